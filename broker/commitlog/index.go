@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"sort"
+	"sync"
 	"sync/atomic"
 )
 
@@ -43,26 +44,56 @@ func (x *index) entry(v *indexView, f io.ReaderAt, i int, buf []byte) error {
 		copy(buf, v.tail[(i-v.onDisk)*x.width:][:x.width])
 		return nil
 	}
-	if n, err := f.ReadAt(buf[:x.width], int64(i)*int64(x.width)); n < x.width {
+	return x.readAt(f, i, buf[:x.width])
+}
+
+// readAt fills buf with entries of the file, from entry i on.
+func (x *index) readAt(f io.ReaderAt, i int, buf []byte) error {
+	if n, err := f.ReadAt(buf, int64(i)*int64(x.width)); n < len(buf) {
 		return fmt.Errorf("%s: %w", x.suffix, shortRead(err))
 	}
 	return nil
 }
 
-// find returns the last entry for which notBehind holds; entries are in order, so that those for which it holds come
-// first. False when it holds for none.
+// searchPages are the memory into which a search reads the entries that are still in question once they are few.
+var searchPages = sync.Pool{New: func() any { return new([4096]byte) }}
+
+// find copies the last entry for which notBehind holds into buf; entries are in order, so that those for which it holds
+// come first. False when it holds for none. Readers near the log's end are served from memory; for the others each halving
+// is a system call, until the rest fits into one read.
 func (x *index) find(v *indexView, f io.ReaderAt, buf []byte, notBehind func(entry []byte) bool) (bool, error) {
-	var failed error
-	first := sort.Search(v.entries(x.width), func(i int) bool {
-		if failed == nil {
-			failed = x.entry(v, f, i, buf)
-		}
-		return failed != nil || !notBehind(buf)
-	})
-	if failed != nil || first == 0 {
-		return false, failed
+	if found := x.findAmong(v.tail, buf, notBehind); found || v.onDisk == 0 {
+		return found, nil
 	}
-	return true, x.entry(v, f, first-1, buf)
+	page := searchPages.Get().(*[4096]byte)
+	defer searchPages.Put(page)
+	from, to := 0, v.onDisk
+	for (to-from)*x.width > len(page) {
+		middle := (from + to) / 2
+		if err := x.readAt(f, middle, page[:x.width]); err != nil {
+			return false, err
+		}
+		if notBehind(page[:x.width]) {
+			from = middle
+		} else {
+			to = middle
+		}
+	}
+	rest := page[:(to-from)*x.width]
+	if err := x.readAt(f, from, rest); err != nil {
+		return false, err
+	}
+	return x.findAmong(rest, buf, notBehind), nil
+}
+
+// findAmong is find for entries in memory.
+func (x *index) findAmong(entries, buf []byte, notBehind func(entry []byte) bool) bool {
+	entry := func(i int) []byte { return entries[i*x.width:][:x.width] }
+	behind := sort.Search(len(entries)/x.width, func(i int) bool { return !notBehind(entry(i)) })
+	if behind > 0 {
+		copy(buf, entry(behind-1))
+	}
+	return behind > 0
 }
 
 // trimZeros finds how many of the n entries in the file come before the zeros that Kafka preallocates.

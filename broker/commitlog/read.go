@@ -32,10 +32,15 @@ type ReadResult struct {
 // readAttempts bounds how often a read starts anew because a segment was deleted under it.
 const readAttempts = 4
 
+// largeBatch is the size of batches from which a read leaves out the one that MaxBytes would cut. Readers throw the piece
+// away and ask for it again: with batches of 256 KiB and fetches of 1 MiB that is a quarter of all bytes sent. Of smaller
+// batches the piece costs less than finding where it begins.
+const largeBatch = 32 << 10
+
 // Read finds the batches from offset on. OFFSET_OUT_OF_RANGE outside of the log. It takes no lock that an append holds.
 //
 // One look at the end bounds the whole read, so that it never returns a batch at or behind UpTo, whatever is appended
-// meanwhile (H42). The piece ends with a whole batch unless MaxBytes cuts it.
+// meanwhile (H42). The piece ends with a whole batch unless MaxBytes cuts it (see largeBatch).
 func (l *Log) Read(from int64, o ReadOptions) (ReadResult, error) {
 	for attempt := 1; ; attempt++ {
 		r, err := l.read(from, o)
@@ -176,6 +181,11 @@ func (l *Log) readSegment(list []*segment, i int, from int64, upTo Position, o R
 			n = first
 		} else {
 			r.FirstEntryIncomplete = true
+		}
+	}
+	if first >= largeBatch && first < n && n < limit-pos {
+		if start := s.indexedUpTo(pos + n); start >= pos+first {
+			n = start - pos
 		}
 	}
 	if n == limit-pos && s.base == upTo.SegmentBase {

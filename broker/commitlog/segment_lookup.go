@@ -138,6 +138,26 @@ func (s *segment) tryLookup(f vfs.File, target int64) (int64, error) {
 	return pos, nil
 }
 
+// indexedUpTo returns the last position up to pos at which the index says that a batch begins; 0 when it knows of none, or
+// cannot be read. The answer is not checked, since a look ahead of a reader would cost a cold disk a seek: it is good only
+// for what may be wrong, like the end of a read.
+func (s *segment) indexedUpTo(pos int64) int64 {
+	v := s.offsets.view.Load()
+	if v == nil {
+		return 0
+	}
+	var buf [offsetEntryBytes]byte
+	found, err := s.offsets.lookupIn(s, v, buf[:], func(e []byte) bool {
+		_, at := offsetEntry(e, s.base)
+		return at <= pos
+	})
+	if err != nil || !found {
+		return 0
+	}
+	_, at := offsetEntry(buf[:], s.base)
+	return at
+}
+
 // lookupIn is find with the file open if any entry has to be read from it.
 func (x *index) lookupIn(s *segment, v *indexView, buf []byte, notBehind func([]byte) bool) (bool, error) {
 	if v.onDisk == 0 {
