@@ -40,6 +40,7 @@ var mayImport = map[string][]string{
 	"broker/purgatory":   {},
 	"broker/metadata":    {},
 	"broker/metrics":     {},
+	"broker/sockbuf":     {},
 	"broker/quota":       {},
 	"broker/wire":        {"broker/vfs"}, // for FileRange, the one type that crosses from log to network
 	"broker/peer":        {"broker/wire"},

@@ -22,6 +22,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/peer"
 	"barnabas/broker/quota"
+	"barnabas/broker/sockbuf"
 	"barnabas/broker/txn"
 	"barnabas/broker/vfs"
 	"barnabas/config"
@@ -304,7 +305,7 @@ func (b *Broker) dialLeader(leader partition.Endpoint, _ int) fetcher.Transport 
 		Addr:          net.JoinHostPort(leader.Host, strconv.Itoa(int(leader.Port))),
 		ClientID:      fmt.Sprintf("broker-%d-fetcher", b.brokerID),
 		Timeout:       b.values.Millis("replica.socket.timeout.ms"),
-		ReceiveBuffer: int(b.values.Int("replica.socket.receive.buffer.bytes")),
+		ReceiveBuffer: sockbuf.Receive(int(b.values.Int("replica.socket.receive.buffer.bytes"))),
 		Security:      b.security.between,
 		Log:           b.log.WithField("part", "fetcher"),
 	})

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"barnabas/broker/netserver"
+	"barnabas/broker/sockbuf"
 	"barnabas/config"
 	"barnabas/zkstate"
 )
@@ -28,8 +29,8 @@ func (b *Broker) bind() error {
 		Protected:       []string{b.values.InterBrokerListener(), b.values.ControlListener()},
 		Arrivals:        b.arrivals,
 		IdleTimeout:     b.values.Millis("connections.max.idle.ms"),
-		SendBuffer:      int(b.values.Int("socket.send.buffer.bytes")),
-		ReceiveBuffer:   int(b.values.Int("socket.receive.buffer.bytes")),
+		SendBuffer:      sockbuf.Send(int(b.values.Int("socket.send.buffer.bytes"))),
+		ReceiveBuffer:   sockbuf.Receive(int(b.values.Int("socket.receive.buffer.bytes"))),
 		Log:             b.log.WithField("part", "network"),
 	}
 	for _, e := range entrances {

@@ -39,14 +39,10 @@ type Config struct {
 	Protected       []string        // listeners that others make room for: those between brokers
 	Arrivals        *quota.Arrivals // holds new connections to their limits per second
 	IdleTimeout     time.Duration   // 0: never [connections.max.idle.ms]
-	// SendBuffer is that of the socket; -1 or 0: the system's choice [socket.send.buffer.bytes]. Kafka's 100 KiB sends
-	// big pieces of files at two thirds of the processor time that the system's growing buffers take.
-	SendBuffer int
-	// ReceiveBuffer is that of the socket; -1 or 0: the system's choice [socket.receive.buffer.bytes]. The system's
-	// choice is kept, too, where it grows to this size by itself.
-	ReceiveBuffer int
-	Backlog       int // connections waiting to be accepted; 0: as many as the system allows [socket.listen.backlog.size]
-	Log           *logrus.Entry
+	SendBuffer      int             // bytes, of each socket; 0: the system's choice [socket.send.buffer.bytes]
+	ReceiveBuffer   int             // likewise [socket.receive.buffer.bytes]
+	Backlog         int             // connections waiting to be accepted; 0: as many as the system allows [socket.listen.backlog.size]
+	Log             *logrus.Entry
 }
 
 // Server accepts connections and exchanges frames with a handler.
