@@ -42,19 +42,13 @@ func (c *core) answerFetch(now time.Time, req *fetchRequest, resp *kmsg.FetchRes
 		defer s.answered(resp.SessionID)
 	}
 
-	names := map[commitlog.TopicID]string{}
-	if resp.Version >= 13 {
-		for tp, a := range s.sent {
-			names[a.id] = tp.Topic
-		}
-	}
 	var ops []op
 	var bad []trouble
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		topic := t.Topic
 		if resp.Version >= 13 {
-			topic = names[t.TopicID]
+			topic = c.topicNames()[t.TopicID]
 		}
 		for j := range t.Partitions {
 			o, tr := c.answerPartition(now, commitlog.TopicPartition{Topic: topic, Partition: t.Partitions[j].Partition}, &t.Partitions[j])
@@ -109,8 +103,10 @@ func (c *core) answerPartition(now time.Time, tp commitlog.TopicPartition, got *
 func (c *core) refused(now time.Time, p *part, err error) *trouble {
 	if errors.Is(err, kerr.FencedLeaderEpoch) {
 		p.failures = max(p.failures, 4)
+		c.rest(now, p)
+	} else {
+		c.delay(now, p)
 	}
-	c.delay(now, p)
 	return &trouble{p.tp, err}
 }
 

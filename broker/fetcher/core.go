@@ -39,6 +39,10 @@ type core struct {
 	turn    int64 // orders partitions: who got records goes to the end
 	session session
 	limits  limits
+
+	// What spares each request a walk over all partitions.
+	allReady bool                         // when last looked, and none that is not was touched since
+	topics   map[commitlog.TopicID]string // of parts; nil: to be made anew
 }
 
 // limits are the sizes and times of a fetch request.
@@ -89,6 +93,7 @@ func newCore(v versions, self int32, backoff time.Duration, l limits) *core {
 // The truncation step follows from the epoch alone, not from who leads: a
 // follower that missed an epoch of the same leader has to cut as well (H03).
 func (c *core) add(handle *partition.Partition, tp commitlog.TopicPartition, id commitlog.TopicID, epoch int32, s partition.FollowerState) {
+	c.topics = nil
 	p := c.parts[tp]
 	if p != nil && p.leaderEpoch == epoch {
 		p.id = id
@@ -125,24 +130,52 @@ func (c *core) start(p *part, s partition.FollowerState) {
 func (c *core) remove(tp commitlog.TopicPartition) {
 	if p := c.parts[tp]; p != nil {
 		delete(c.parts, tp)
+		c.topics = nil
 		c.session.forget(p)
 	}
 }
 
-// touch notes that the session may have to be told something about a partition.
-func (c *core) touch(p *part) { c.session.touch(p) }
+// touch notes that the session may have to be told something about a partition. It follows every change by which one stops
+// being ready.
+func (c *core) touch(p *part) {
+	c.allReady = c.allReady && p.ready()
+	c.session.touch(p)
+}
+
+// topicNames are the names of the followed topics by id; the zero id is among them if one has none.
+func (c *core) topicNames() map[commitlog.TopicID]string {
+	if c.topics == nil {
+		c.topics = map[commitlog.TopicID]string{}
+		for _, p := range c.parts {
+			c.topics[p.id] = p.tp.Topic
+		}
+	}
+	return c.topics
+}
 
 func (c *core) toEnd(p *part) {
 	c.turn++
 	p.turn = c.turn
 }
 
-// delay keeps a partition out of requests for a while. It counts in powers of
-// two up to a minute when the errors do not end.
+// doublings is how often a delay doubles while the errors do not end.
+const doublings = 6
+
+// delay keeps a partition out of requests after its leader failed or refused it. acks=all waits meanwhile, so the first
+// delay is short (often the leader's order is a moment behind the follower's), and none is longer than the backoff: who
+// stays away after an outage is over falls out of the ISR for nothing.
 func (c *core) delay(now time.Time, p *part) {
-	wait := c.backoff << min(p.failures, 6)
+	c.keepOut(now, p, c.backoff>>max(doublings-p.failures, 0))
+}
+
+// rest is delay for what asking again is not likely to mend: from the backoff up to a minute.
+func (c *core) rest(now time.Time, p *part) {
+	c.keepOut(now, p, min(c.backoff<<min(p.failures, doublings), max(time.Minute, c.backoff)))
+}
+
+func (c *core) keepOut(now time.Time, p *part, wait time.Duration) {
 	p.failures++
-	p.delayed = now.Add(min(wait, max(time.Minute, c.backoff)))
+	p.delayed = now.Add(wait)
 	c.toEnd(p)
 	c.touch(p)
 }
@@ -184,6 +217,9 @@ type action struct {
 // next says what to do at now.
 func (c *core) next(now time.Time) action {
 	var soonest time.Time
+	if c.allReady {
+		return c.fetchOrSleep(now, soonest)
+	}
 	var resync, cut, ask, ends, starts bool
 	for _, p := range c.parts {
 		if !p.delayed.IsZero() {
@@ -230,6 +266,12 @@ func (c *core) next(now time.Time) action {
 	case starts:
 		return action{locate: c.inTurn(is(locatingStart))}
 	}
+	c.allReady = soonest.IsZero()
+	return c.fetchOrSleep(now, soonest)
+}
+
+// fetchOrSleep is what to do when no partition needs more than records. soonest is when the first delay ends, if there is one.
+func (c *core) fetchOrSleep(now, soonest time.Time) action {
 	if req := c.buildFetch(); req != nil {
 		return action{fetch: req}
 	}
@@ -272,7 +314,7 @@ func (c *core) done(now time.Time, o *op, s partition.FollowerState, finished bo
 	}
 	if err != nil {
 		p.resync = true
-		c.delay(now, p)
+		c.rest(now, p)
 		return
 	}
 	p.failures = 0

@@ -236,11 +236,23 @@ func TestWholeRequestsErrorDelaysAllAndRestartsTheSession(t *testing.T) {
 	f.c.answerFetch(f.now, req, nil, errors.New("connection lost"))
 	a := f.c.next(f.now)
 	require.NotNil(t, a.sleep)
-	require.Equal(t, time.Second, *a.sleep)
-	f.now = f.now.Add(time.Second)
+	require.Equal(t, time.Second/64, *a.sleep)
+	f.now = f.now.Add(*a.sleep)
 	req = f.fetchNow()
 	require.EqualValues(t, 44, req.req.SessionID, "the old session is given back")
 	require.EqualValues(t, 0, req.req.SessionEpoch)
+}
+
+func TestAFollowerIsBackWithinOneBackoffHoweverLongItsLeaderWasAway(t *testing.T) {
+	f := newFixture(t, "3.9")
+	f.add(tp0, 7, partition.FollowerState{End: 10, LatestEpoch: 5})
+	var pausesMs []int64
+	for range 9 {
+		f.c.answerFetch(f.now, f.fetchNow(), nil, errors.New("connection refused"))
+		pause := *f.c.next(f.now).sleep
+		pausesMs, f.now = append(pausesMs, pause.Milliseconds()), f.now.Add(pause)
+	}
+	require.Equal(t, []int64{15, 31, 62, 125, 250, 500, 1000, 1000, 1000}, pausesMs)
 }
 
 // outOfRange brings a partition to where the leader's log end and start are asked.

@@ -174,12 +174,8 @@ func (c *core) buildFetch() *fetchRequest {
 
 // allHaveIDs tells whether the request can name topics by id.
 func (c *core) allHaveIDs() bool {
-	for _, p := range c.parts {
-		if p.id.IsZero() {
-			return false
-		}
-	}
-	return true
+	_, without := c.topicNames()[commitlog.TopicID{}]
+	return !without
 }
 
 // addTo adds a partition to the request, beside the last one if it is of the same

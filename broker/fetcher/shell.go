@@ -59,7 +59,7 @@ func (l *loop) add(from []partition.FetchFrom) {
 		s, err := f.Partition.FollowerState(f.LeaderEpoch)
 		if err != nil {
 			// The next order for this partition brings it again.
-			l.log.WithField("partition", f.Partition.TP().String()).WithError(err).Warn("not fetched")
+			l.about(f.Partition.TP()).WithError(err).Warn("not fetched")
 			continue
 		}
 		l.mu.core.add(f.Partition, f.Partition.TP(), f.TopicID, f.LeaderEpoch, s)
@@ -87,6 +87,10 @@ func (l *loop) maxLag() (lag int64, partitions int) {
 		lag = max(lag, p.lag)
 	}
 	return lag, len(l.mu.core.parts)
+}
+
+func (l *loop) about(tp commitlog.TopicPartition) *logrus.Entry {
+	return l.log.WithField("partition", tp.String())
 }
 
 func (l *loop) tell() {
@@ -154,7 +158,7 @@ func (l *loop) resync(ps []*part) {
 func (l *loop) drop(p *part, err error) {
 	l.mu.core.remove(p.tp)
 	if !errors.Is(err, partition.ErrStale) {
-		l.log.WithField("partition", p.tp.String()).WithError(err).Error("partition is not fetched any more")
+		l.about(p.tp).WithError(err).Error("partition is not fetched any more")
 	}
 }
 
@@ -232,7 +236,7 @@ func (l *loop) tellTrouble(bad []trouble) {
 		for j < len(bad) && bad[j].err.Error() == bad[i].err.Error() {
 			j++
 		}
-		entry := l.log.WithError(bad[i].err).WithField("partition", bad[i].tp.String())
+		entry := l.about(bad[i].tp).WithError(bad[i].err)
 		if j-i > 1 {
 			entry = entry.WithField("partitions", j-i)
 		}
@@ -257,15 +261,14 @@ func (l *loop) carryOutLocked(ops []op) {
 			continue
 		}
 		s, finished, err := l.do(o)
-		entry := l.log.WithField("partition", o.part.tp.String())
 		switch {
 		case errors.Is(err, partition.ErrStale), errors.Is(err, kerr.KafkaStorageError), errors.Is(err, kerr.NotLeaderForPartition):
 			l.drop(o.part, err)
 			continue
 		case err != nil:
-			entry.WithError(err).Errorf("log operation at offset %d failed; will be tried again", o.offset)
+			l.about(o.part.tp).WithError(err).Errorf("log operation at offset %d failed; will be tried again", o.offset)
 		case o.kind != appendRecords && s.End != o.part.logEnd:
-			entry.Infof("log was cut for leader epoch %d: it ends at %d now (leader's epoch %d ends at %d)", o.epoch, s.End, o.leaderFound, o.leaderEnd)
+			l.about(o.part.tp).Infof("log was cut for leader epoch %d: it ends at %d now (leader's epoch %d ends at %d)", o.epoch, s.End, o.leaderFound, o.leaderEnd)
 		}
 		l.mu.core.done(l.cfg.Now(), o, s, finished, err)
 		if o.kind == appendRecords && l.cfg.Throttle != nil && len(o.fetched.Records) > 0 && o.part.handle.FollowerNamed() {
