@@ -125,7 +125,7 @@ func TestATopicStoredInZstdIsHiddenFromVersionsThatDoNotKnowIt(t *testing.T) {
 	w := newWorld(t, 1, cluster)
 	w.produce(t, "one", "v")
 	log := w.replicas.Partition("one", 0).Log()
-	c := log.Config()
+	c := *log.Config()
 	c.Compression = commitlog.Compression{Codec: record.Zstd}
 	log.SetConfig(c)
 	for version := int16(4); version <= 17; version++ {

@@ -87,17 +87,17 @@ func (l *Log) AppendAsLeader(records []byte, leaderEpoch int32, o AppendOptions)
 	}
 	c := l.Config()
 	if magic, ok := record.PeekMagic(records); c.Format != FormatV2 || !o.RequireV2 && (!ok || magic != 2) {
-		return l.appendOld(records, leaderEpoch, &c, o, info)
+		return l.appendOld(records, leaderEpoch, c, o, info)
 	}
-	b, err := l.oneBatch(records, &c)
+	b, err := l.oneBatch(records, c)
 	if err != nil {
 		return info.refuse(err)
 	}
-	b, res, err := l.validate(b, &c, o.Origin)
+	b, res, err := l.validate(b, c, o.Origin)
 	if err != nil {
 		return info.refuse(err)
 	}
-	return l.appendOne(b, res, leaderEpoch, &c, o, info)
+	return l.appendOne(b, res, leaderEpoch, c, o, info)
 }
 
 // appendOne appends a validated batch.
@@ -275,7 +275,7 @@ func (l *Log) AppendAsFollower(records []byte) (AppendInfo, error) {
 		return info, err
 	}
 	c := l.Config()
-	flush, err := l.appendFetched(records[:size], entries, &c, &info)
+	flush, err := l.appendFetched(records[:size], entries, c, &info)
 	if err != nil {
 		return info, err
 	}

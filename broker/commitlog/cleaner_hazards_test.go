@@ -28,7 +28,7 @@ func chosen(t *testing.T, m *opened) (*Log, *cleanPass) {
 	require.NotNil(t, l)
 	require.NoError(t, l.flushSealed())
 	return l, &cleanPass{
-		l: l, c: l.Config(), scope: scope, nowMs: m.clock.at.UnixMilli(), buffer: 1 << 16, pace: func(int64) error { return nil },
+		l: l, c: *l.Config(), scope: scope, nowMs: m.clock.at.UnixMilli(), buffer: 1 << 16, pace: func(int64) error { return nil },
 	}
 }
 

@@ -195,7 +195,7 @@ func (c *cleaner) choose(nowMs int64) (*Log, cleanScope) {
 		if !cfg.CleanupCompact || l.cleaning.busy || l.cleaning.notAgain > nowMs || l.CleanerError() != nil || l.Err() != nil {
 			continue
 		}
-		facts, err := l.cleanFacts(&cfg, nowMs)
+		facts, err := l.cleanFacts(cfg, nowMs)
 		if err != nil {
 			if l.Err() == nil && !errors.Is(err, errOvertaken) {
 				l.setAside(err)
@@ -277,7 +277,7 @@ func (c *cleaner) clean(l *Log, scope cleanScope, nowMs int64, r *cleanerRun) er
 	}
 	threads := int64(max(r.cfg.Threads, 1))
 	p := cleanPass{
-		l: l, c: l.Config(), scope: scope, nowMs: nowMs, buffer: int(max(r.cfg.BufferBytes/threads/2, minBufferBytes)),
+		l: l, c: *l.Config(), scope: scope, nowMs: nowMs, buffer: int(max(r.cfg.BufferBytes/threads/2, minBufferBytes)),
 		pace: func(n int64) error {
 			if err := l.Err(); err != nil {
 				return err // nothing is gained any more, and who reopens the directory waits for this

@@ -41,7 +41,7 @@ func (l *Log) create(id TopicID) error {
 		return err
 	}
 	c := l.Config()
-	s.jitter = jitter(l.tp, 0, &c)
+	s.jitter = jitter(l.tp, 0, c)
 	list := []*segment{s}
 	l.segments.Store(&list)
 	l.unsettled.Store(true)

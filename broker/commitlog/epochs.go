@@ -187,7 +187,7 @@ func (c *epochCache) load() epochList {
 
 func (c *epochCache) set(list epochList, changed bool) {
 	if changed {
-		c.list.Store(&list)
+		c.list.Store(new(list))
 		c.dirty.Store(true)
 	}
 }

@@ -120,7 +120,7 @@ func (l *Log) openSegments(plan filePlan) error {
 		s := newSegment(&l.place, base, info.Size(), now)
 		s.modified = info.ModTime().UnixMilli()
 		s.indexSynced.Store(true) // of those that recovery looks at it is taken back
-		s.jitter = jitter(l.tp, base, &c)
+		s.jitter = jitter(l.tp, base, c)
 		if !plan.indexed[base].aborted {
 			s.aborted.Store(new([]abortedTx))
 		}
@@ -132,7 +132,7 @@ func (l *Log) openSegments(plan filePlan) error {
 		if err != nil {
 			return err
 		}
-		s.jitter = jitter(l.tp, base, &c)
+		s.jitter = jitter(l.tp, base, c)
 		list = append(list, s)
 		l.newNames.Store(true)
 	}

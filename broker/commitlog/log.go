@@ -161,8 +161,8 @@ func (l *Log) SetTopicID(id TopicID) error {
 	return nil
 }
 
-// Config returns the settings in force.
-func (l *Log) Config() Config { return *l.config.Load() }
+// Config returns the settings in force. They must not be changed: SetConfig puts others in their place.
+func (l *Log) Config() *Config { return l.config.Load() }
 
 // Limits bound what reading a batch of the log may cost.
 func (l *Log) Limits() record.Limits { return l.env.limits }

@@ -60,7 +60,7 @@ func (x *mixedLog) config() Config {
 }
 
 func (x *mixedLog) append(l *Log) {
-	magic, c := int8(x.rng.IntN(3)), l.Config()
+	magic, c := int8(x.rng.IntN(3)), *l.Config()
 	end := l.EndOffset()
 	records := make([]record.Record, 1+x.rng.IntN(6))
 	for i := range records {
@@ -188,7 +188,7 @@ func TestMessagesEndTheHistoryOfEpochs(t *testing.T) {
 	require.NoError(t, l.AssignEpochStart(3, 0))
 	_, err := l.AppendAsLeader(batchSpec{}.build(t), 3, AppendOptions{RequireV2: true})
 	require.NoError(t, err)
-	c := l.Config()
+	c := *l.Config()
 	c.Format = FormatV1
 	l.SetConfig(c)
 	_, err = l.AppendAsLeader(batchSpec{}.build(t), 3, AppendOptions{RequireV2: true})
@@ -201,7 +201,7 @@ func TestMessagesEndTheHistoryOfEpochs(t *testing.T) {
 func TestRecordsThatAnOldFormatHasNoWordForAreRefused(t *testing.T) {
 	m := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data")
 	l := m.log()
-	c := l.Config()
+	c := *l.Config()
 	c.Format = FormatV1
 	l.SetConfig(c)
 	headers := record.NewBuilder(record.BuilderOptions{})
@@ -268,7 +268,7 @@ func TestALogCutInsideOfAWrapperEndsWithItsLastMessage(t *testing.T) {
 		require.Equal(t, int64(5), m.log().EndOffset())
 		require.Equal(t, int64(0), m.log().RecoveryPoint())
 		require.NoError(t, m.log().Flush())
-		m = openManager(t, fs.Image(fs.Ops(), vfs.Synced, 1), m.log().Config(), newClock(), "/data")
+		m = openManager(t, fs.Image(fs.Ops(), vfs.Synced, 1), *m.log().Config(), newClock(), "/data")
 		require.Equal(t, int64(5), m.log().EndOffset())
 		require.False(t, m.log().Recovery().LostCommitted())
 	}
@@ -280,7 +280,7 @@ func TestMessagesEndTheHistoryOfEpochsAlsoInRecovery(t *testing.T) {
 	l := m.log()
 	_, err := l.AppendAsLeader(batchSpec{}.build(t), 3, AppendOptions{RequireV2: true})
 	require.NoError(t, err)
-	c := l.Config()
+	c := *l.Config()
 	c.Format = FormatV1
 	l.SetConfig(c)
 	_, err = l.AppendAsLeader(batchSpec{}.build(t), 3, AppendOptions{RequireV2: true})

@@ -71,7 +71,7 @@ func TestBR043SequencesWrap(t *testing.T) {
 		_, err := idempotent(t, l, 7, 0, last-2, 5)
 		require.NoError(t, err)
 		require.EqualValues(t, 1, l.ProducerStates()[0].LastSequence)
-		c := l.Config()
+		c := *l.Config()
 		c.MaxMessageBytes = 10
 		l.SetConfig(c)
 		_, err = idempotent(t, l, 7, 0, 2, 1)

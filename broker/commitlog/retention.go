@@ -78,7 +78,7 @@ func (l *Log) applyRetention(nowMs int64) error {
 		}
 		facts[i].time = t
 	}
-	n, reason := expired(facts, &c, l.StartOffset(), l.HighWatermark(), nowMs)
+	n, reason := expired(facts, c, l.StartOffset(), l.HighWatermark(), nowMs)
 	if n == 0 {
 		return nil
 	}

@@ -92,7 +92,7 @@ func (l *Log) rollLocked(base int64) error {
 	if err != nil {
 		return l.parent.fail(err)
 	}
-	s.jitter = jitter(l.tp, base, &c)
+	s.jitter = jitter(l.tp, base, c)
 	l.newNames.Store(true)
 	l.mu.producers.end = base
 	if err := l.takeSnapshotLocked(); err != nil {

@@ -21,9 +21,10 @@ import (
 //   - mu guards the indexes against two writers (the appender, and a reader who finds an index that lies) and what is
 //     learned from the files when it is first needed. It is held across reads of the disk, never across an fsync.
 type segment struct {
-	place *place
-	base  int64
-	size  atomic.Int64
+	place   *place
+	base    int64
+	logName string // of the file of batches
+	size    atomic.Int64
 
 	file    handle // the .log
 	offsets index
@@ -60,7 +61,7 @@ const noRollTime = math.MinInt64
 const rebuildAbove = 64 << 10
 
 func newSegment(p *place, base, size, nowMs int64) *segment {
-	s := &segment{place: p, base: base, created: nowMs, modified: nowMs, rollTime: noRollTime}
+	s := &segment{place: p, base: base, logName: fileName(base, logSuffix), created: nowMs, modified: nowMs, rollTime: noRollTime}
 	s.size.Store(size)
 	s.offsets.suffix, s.offsets.width = indexSuffix, offsetEntryBytes
 	s.times.suffix, s.times.width = timeSuffix, timeEntryBytes
@@ -91,10 +92,8 @@ func createSegment(p *place, base, nowMs int64) (*segment, error) {
 	return s, nil
 }
 
-func (s *segment) logName() string { return fileName(s.base, logSuffix) }
-
 // open acquires the file of batches.
-func (s *segment) open() (vfs.File, error) { return s.file.acquire(s.place, s.logName()) }
+func (s *segment) open() (vfs.File, error) { return s.file.acquire(s.place, s.logName) }
 
 // append writes whole batches at the end of the file and indexes them. It does not move size: the log does, together
 // with its end offset. Nothing changed when it returns an error.

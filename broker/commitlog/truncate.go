@@ -241,7 +241,7 @@ func (l *Log) restartLocked(offset, start int64) error {
 		return err
 	}
 	c := l.Config()
-	s.jitter = jitter(l.tp, offset, &c)
+	s.jitter = jitter(l.tp, offset, c)
 	l.newNames.Store(true)
 	list := []*segment{s}
 	end := Position{offset, offset, 0}

@@ -248,6 +248,7 @@ type FetchResult struct {
 	Records              vfs.FileRange // Length 0: none
 
 	replica *Partition // that was read, or that refused; nil: there is none here
+	readIn  int32      // its leader epoch then
 }
 
 // DeleteRecordsResult is the low watermark all live replicas reached, or why not.

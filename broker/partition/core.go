@@ -73,6 +73,7 @@ type remote struct {
 	caughtUp      time.Time
 	lastFetch     time.Time
 	leaderEndThen int64 // leader's log end at lastFetch
+	heard         bool  // it has fetched in this leader epoch
 
 	// rebooted: its registration changed and no fetch under the new one has
 	// reached the high watermark. What it held before may be gone (KIP-903).
@@ -139,7 +140,7 @@ func (c *core) lead(now time.Time, o *LeaderAndISRPartition, end, hw commitlog.P
 			r = old[i]
 			r.leaderEndThen = end.Offset
 			r.lastFetch = time.Time{}
-			r.turnedAway = false
+			r.heard, r.turnedAway = false, false
 		}
 		// A member of the ISR gets the whole time to show itself; for others the
 		// zero time keeps them from holding the high watermark back.
@@ -193,7 +194,7 @@ func (c *core) fetched(now time.Time, id int32, at commitlog.Position, logStart,
 	moved := at.Offset != r.end.Offset
 	r.end = at
 	r.logStart = logStart
-	r.lastFetch = now
+	r.lastFetch, r.heard = now, true
 	r.leaderEndThen = max(r.leaderEndThen, end.Offset)
 	if brokerEpoch < 0 {
 		brokerEpoch = c.liveEpoch(id)

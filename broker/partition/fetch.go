@@ -2,11 +2,13 @@ package partition
 
 import (
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/purgatory"
+	"barnabas/broker/vfs"
 )
 
 // Fetch reads from some partitions and answers
@@ -16,6 +18,7 @@ import (
 //     when the reader should go to another replica
 //   - else when MinBytes can be read up to the reader's bound, when one of those
 //     happens, or when MaxWait is over, whichever is first
+//   - a follower's sooner, while it is expected for another partition (expected.go)
 //
 // Sizes (KIP-74): the first partition that has anything gives at least one whole
 // batch however large; after it nobody exceeds its own MaxBytes nor what is left
@@ -29,116 +32,124 @@ import (
 //
 // A waiting fetch does not read again at each append. It remembers where in its
 // segment each partition's read stood, so that a wake-up is a subtraction, for
-// the one partition that was woken.
+// the one partition that was woken; and in the end it reads again only the
+// partitions in which something has happened, which of a thousand is often one.
 func (m *Manager) Fetch(req *FetchRequest, done func([]FetchResult)) {
-	r := readerOf(req)
-	starts := make([]fetchStart, 0, len(req.Partitions))
-	results, bytes, now := m.readAll(req, r, true, &starts)
-	if now || req.MaxWait <= 0 || len(req.Partitions) == 0 || bytes >= int64(req.MinBytes) {
-		m.account(r, results)
-		done(results)
+	w := &fetchWait{
+		m: m, req: req, reader: readerOf(req), done: done,
+		starts: make([]fetchStart, len(req.Partitions)), results: make([]FetchResult, len(req.Partitions)),
+	}
+	now := m.cfg.Now()
+	bytes, urgent := w.readAll(now, true)
+	if urgent || req.MaxWait <= 0 || len(req.Partitions) == 0 || bytes >= int64(req.MinBytes) {
+		w.answer()
 		return
 	}
-	for i := range results {
-		results[i].Records.Release()
-	}
-	w := &fetchWait{m: m, req: req, reader: r, starts: starts, done: done}
-	lists := make([]*purgatory.List, len(starts))
-	for i := range starts {
-		lists[i] = &starts[i].p.consumers
-		if r.bound == toLogEnd {
-			lists[i] = &starts[i].p.followers
+	lists := make([]*purgatory.List, len(w.results), len(w.results)+1)
+	for i := range w.results {
+		out := &w.results[i]
+		out.Records.Release()
+		out.Records = vfs.FileRange{}
+		lists[i] = &out.replica.consumers
+		if w.reader.follower {
+			lists[i] = &out.replica.followers
 		}
 	}
-	m.waiting.fetches.Park(w, &w.Wait, req.MaxWait, lists...)
+	wait := req.MaxWait
+	switch {
+	case !w.reader.follower:
+	case m.expected.include(now, req.ReplicaID):
+		wait = min(wait, expectedWait)
+	default:
+		lists = append(lists, &m.expected.fetches)
+	}
+	w.places = len(lists)
+	m.waiting.fetches.Park(w, &w.Wait, wait, lists...)
 }
 
-// readAll reads each partition within what is left of the request's size. now
-// tells that the answer must not wait. starts, if given, gets the place of each
-// partition's read.
-func (m *Manager) readAll(req *FetchRequest, r reader, record bool, starts *[]fetchStart) (results []FetchResult, bytes int64, now bool) {
-	results = make([]FetchResult, len(req.Partitions))
-	left := req.MaxBytes
-	oneBatch := req.Version > 2
-	for i := range req.Partitions {
-		in, out := &req.Partitions[i], &results[i]
+// fetchWait is a fetch, which may have to wait for its MinBytes.
+type fetchWait struct {
+	purgatory.Wait
+	m       *Manager
+	req     *FetchRequest
+	reader  reader
+	results []FetchResult // in line with the request's partitions; without records while it waits
+	starts  []fetchStart  // likewise
+	sum     int64         // of starts[].bytes
+	places  int           // lists that it waits in: one for each partition, then maybe that of Manager.expected
+	done    func([]FetchResult)
+}
+
+// fetchStart is one partition of a waiting fetch.
+type fetchStart struct {
+	at    commitlog.Position
+	bytes int64 // readable when last looked
+}
+
+// readAll reads each partition within what is left of the request's size. urgent
+// tells that the answer must not wait. A follower's position is noted at the first
+// reading: the one after the wait says nothing new about it.
+func (w *fetchWait) readAll(now time.Time, first bool) (bytes int64, urgent bool) {
+	left := w.req.MaxBytes
+	oneBatch := w.req.Version > 2
+	for i := range w.req.Partitions {
+		in, out := &w.req.Partitions[i], &w.results[i]
+		if !first && out.replica.unchanged(w.reader, in, out) {
+			continue
+		}
 		out.Topic, out.TopicID, out.Partition = in.Topic, in.TopicID, in.Partition
 		out.clear(in.Err)
-		if in.Err != nil {
-			now = true
-			continue
+		if out.Err == nil {
+			out.replica, out.Err = w.m.hosted(commitlog.TopicPartition{Topic: in.Topic, Partition: in.Partition})
 		}
-		p, err := m.hosted(commitlog.TopicPartition{Topic: in.Topic, Partition: in.Partition})
-		if err != nil {
-			out.Err = err
-			now = true
-			continue
+		if out.Err == nil {
+			w.starts[i].at = out.replica.read(now, w.req, w.reader, in, out, min(left, in.MaxBytes), oneBatch, first)
 		}
-		out.replica = p
-		at := p.read(req, r, in, out, min(left, in.MaxBytes), oneBatch, record)
-		now = now || out.Err != nil || out.DivergingEpoch >= 0 || out.PreferredReadReplica >= 0
+		urgent = urgent || out.Err != nil || out.DivergingEpoch >= 0 || out.PreferredReadReplica >= 0
 		if n := out.Records.Length; n > 0 {
 			oneBatch = false
 			bytes += n
 			left = int32(max(0, int64(left)-n))
 		}
-		if starts != nil {
-			*starts = append(*starts, fetchStart{p: p, in: in, at: at})
-		}
 	}
-	return results, bytes, now
+	return bytes, urgent
 }
 
-// account counts an answer that is about to be given.
-func (m *Manager) account(r reader, results []FetchResult) {
-	m.charge(r, results)
-	m.countFetches(r, results)
-}
-
-// fetchStart is one partition of a waiting fetch.
-type fetchStart struct {
-	p     *Partition
-	in    *FetchPartition
-	at    commitlog.Position
-	bytes int64 // readable when last looked
-}
-
-// fetchWait is a fetch that waits for its MinBytes.
-type fetchWait struct {
-	purgatory.Wait
-	m      *Manager
-	req    *FetchRequest
-	reader reader
-	starts []fetchStart
-	sum    int64 // of starts[].bytes
-	done   func([]FetchResult)
+// answer counts the results and gives them away.
+func (w *fetchWait) answer() {
+	w.m.charge(w.reader, w.results)
+	w.m.countFetches(w.reader, w.results)
+	w.done(w.results)
 }
 
 // TryComplete implements purgatory.Operation.
 func (w *fetchWait) TryComplete(place int) bool {
-	if place != purgatory.Everywhere {
-		return w.look(&w.starts[place])
-	}
-	for i := range w.starts {
-		if w.look(&w.starts[i]) {
-			return true
+	switch place {
+	case purgatory.Everywhere:
+		for each := range w.places {
+			if w.TryComplete(each) {
+				return true
+			}
 		}
+		return false
+	case len(w.starts):
+		return w.m.expected.include(w.m.cfg.Now(), w.req.ReplicaID)
 	}
-	return false
+	return w.look(w.results[place].replica, &w.req.Partitions[place], &w.starts[place])
 }
 
 // look counts what one partition could give now; true when the fetch is to be
 // answered, be it for the bytes or because something about the partition has
 // changed that the reader must learn.
-func (w *fetchWait) look(s *fetchStart) bool {
-	s.p.role.RLock()
-	defer s.p.role.RUnlock()
-	log, err := s.p.local(s.in.CurrentLeaderEpoch, w.reader.leaderOnly)
+func (w *fetchWait) look(p *Partition, in *FetchPartition, s *fetchStart) bool {
+	p.role.RLock()
+	defer p.role.RUnlock()
+	log, err := p.local(in.CurrentLeaderEpoch, w.reader.leaderOnly)
 	if err != nil {
 		// An epoch the leader has not learned yet is no news: it will, and wake us.
 		return !errors.Is(err, kerr.UnknownLeaderEpoch)
 	}
-	if s.p.held(log, w.reader, w.req.ReplicaID) {
+	if p.held(log, w.reader, w.req.ReplicaID) {
 		w.sum -= s.bytes // waits for the throttle; others may be read meanwhile
 		s.bytes = 0
 		return w.sum >= int64(w.req.MinBytes)
@@ -152,13 +163,13 @@ func (w *fetchWait) look(s *fetchStart) bool {
 		if !same {
 			return true // rolled, or no place known: enough reason to read
 		}
-		bytes = min(bytes, int64(s.in.MaxBytes))
+		bytes = min(bytes, int64(in.MaxBytes))
 		w.sum += bytes - s.bytes
 		s.bytes = bytes
 	}
-	if s.in.LastFetchedEpoch >= 0 {
-		epoch, endOffset := log.EndOffsetForEpoch(s.in.LastFetchedEpoch)
-		if epoch < s.in.LastFetchedEpoch || endOffset < s.in.FetchOffset {
+	if in.LastFetchedEpoch >= 0 {
+		epoch, endOffset := log.EndOffsetForEpoch(in.LastFetchedEpoch)
+		if epoch < in.LastFetchedEpoch || endOffset < in.FetchOffset {
 			return true // cut, and grown again under another epoch
 		}
 	}
@@ -167,9 +178,6 @@ func (w *fetchWait) look(s *fetchStart) bool {
 
 // Complete implements purgatory.Operation.
 func (w *fetchWait) Complete(bool) {
-	// The follower's position was noted when the request came; reading again does
-	// not say anything new about it.
-	results, _, _ := w.m.readAll(w.req, w.reader, false, nil)
-	w.m.account(w.reader, results)
-	w.done(results)
+	w.readAll(w.m.cfg.Now(), false)
+	w.answer()
 }

@@ -258,3 +258,33 @@ func BenchmarkWaitingFetch(b *testing.B) {
 		offset++
 	}
 }
+
+func TestAFetchThatWaitedTellsWhatHappenedInPartitionsThatDidNotWakeIt(t *testing.T) {
+	w := newWorld(t)
+	for partition := range int32(3) {
+		w.leadAlso(partition, 1, 2, 3)
+	}
+	w.produced(1, batch(2, 10))
+	answer := w.fetchAt(2, 2, 0, 0)
+	w.fetched(func(r *FetchRequest) { r.ReplicaID, r.Partitions[0].FetchOffset = 3, 2 })
+	require.Empty(t, answer)
+
+	records := batch(1, 10)
+	w.m.Produce(&ProduceRequest{Acks: 1, Version: 9, Partitions: []ProducePartition{{Topic: "a", Partition: 2, Records: records}}}, func([]ProduceResult) {})
+	got := <-answer
+	got[2].Records.Release()
+	require.EqualValues(t, 2, got[0].HighWatermark, "the other follower has moved it")
+	require.NoError(t, got[1].Err)
+	require.Zero(t, got[1].HighWatermark)
+	require.EqualValues(t, len(records), got[2].Records.Length)
+}
+
+func TestMinBytesCountTheBatchThatIsLeftOutOfAFullAnswer(t *testing.T) {
+	w := newWorld(t)
+	w.lead([]int32{1}, []int32{1})
+	records := batch(1, 600_000)
+	w.produced(1, records)
+	w.produced(1, records)
+	got := w.fetched(func(r *FetchRequest) { r.MinBytes, r.MaxWait = 1<<20, time.Minute })
+	require.EqualValues(t, len(records), got[0].Records.Length)
+}

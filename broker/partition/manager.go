@@ -62,6 +62,8 @@ type Manager struct {
 		due map[*Partition]bool // with an ISR change that is to be sent again
 	}
 
+	expected expectations // followers of leader epochs that have just begun
+
 	flusher flusher // of thin ISRs
 
 	transitions int // replicas that change their role at the same time

@@ -224,6 +224,7 @@ func (m *Manager) makeLeaders(ts []transition) {
 	}
 	m.fetchers.Remove(names(ts))
 	m.together(ts, func(t *transition) error { return t.p.becomeLeader(t.order) })
+	m.expected.begin(m.cfg.Now(), ts)
 	for _, t := range ts {
 		t.p.wakeAll()
 	}

@@ -42,7 +42,8 @@ type Partition struct {
 		core
 	}
 
-	broken atomic.Bool // an invariant failed; the partition is going offline
+	broken atomic.Bool            // an invariant failed; the partition is going offline
+	naming atomic.Pointer[naming] // see Partition.named
 
 	returned bool // the replica was offline, and an order has brought it back; guarded by Manager.orders
 

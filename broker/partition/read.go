@@ -55,7 +55,7 @@ func (b bound) position(log *commitlog.Log) commitlog.Position {
 // reader never gets records above the high watermark it is told (H42), and an
 // append that comes after the follower's fetch began does not keep that follower
 // out of sync.
-func (p *Partition) read(req *FetchRequest, r reader, in *FetchPartition, out *FetchResult, maxBytes int32, oneBatch, record bool) commitlog.Position {
+func (p *Partition) read(now time.Time, req *FetchRequest, r reader, in *FetchPartition, out *FetchResult, maxBytes int32, oneBatch, record bool) commitlog.Position {
 	p.role.RLock()
 	log, err := p.local(in.CurrentLeaderEpoch, r.leaderOnly)
 	if err == nil && !in.TopicID.IsZero() {
@@ -72,7 +72,6 @@ func (p *Partition) read(req *FetchRequest, r reader, in *FetchPartition, out *F
 		return unknown
 	}
 
-	now := p.m.cfg.Now()
 	if preferred, ok := p.preferredReplica(req, r, in, log, now); ok {
 		out.PreferredReadReplica = preferred
 		out.HighWatermark, out.LogStartOffset, out.LastStableOffset = log.HighWatermark(), log.StartOffset(), log.LastStableOffset()
@@ -103,6 +102,7 @@ func (p *Partition) read(req *FetchRequest, r reader, in *FetchPartition, out *F
 		return unknown
 	}
 	out.HighWatermark, out.LogStartOffset, out.LastStableOffset = hw, start, stable
+	out.readIn = p.state.leaderEpoch
 	if r.bound == toLastStable && out.Records.Length > 0 {
 		aborted, err := found.AbortedTransactions(in.FetchOffset, upTo)
 		if err != nil {
@@ -135,6 +135,15 @@ func (p *Partition) read(req *FetchRequest, r reader, in *FetchPartition, out *F
 	p.role.RUnlock()
 	p.finish(s, broken)
 	return found.StartPos
+}
+
+// unchanged tells that an earlier read, which stood at the log's end, is still the answer.
+func (p *Partition) unchanged(r reader, in *FetchPartition, out *FetchResult) bool {
+	p.role.RLock()
+	defer p.role.RUnlock()
+	log, err := p.local(in.CurrentLeaderEpoch, r.leaderOnly)
+	return err == nil && p.state.leaderEpoch == out.readIn && log.Err() == nil && log.EndOffset() == in.FetchOffset &&
+		log.HighWatermark() == out.HighWatermark && log.StartOffset() == out.LogStartOffset && log.LastStableOffset() == out.LastStableOffset
 }
 
 // readLog compares epochs if the request asks for it (KIP-595), then reads.

@@ -78,27 +78,36 @@ func named(list string, partition, broker int32) bool {
 	if list == "" {
 		return false
 	}
+	replica := strconv.Itoa(int(partition)) + ":" + strconv.Itoa(int(broker))
 	for item := range strings.SplitSeq(list, ",") {
-		item = strings.TrimSpace(item)
-		if item == "*" {
-			return true
-		}
-		p, b, ok := strings.Cut(item, ":")
-		if ok && p == strconv.Itoa(int(partition)) && b == strconv.Itoa(int(broker)) {
+		if item = strings.TrimSpace(item); item == "*" || item == replica {
 			return true
 		}
 	}
 	return false
 }
 
-// leaderNamed tells that what followers read of this log counts. Under role.
-func (p *Partition) leaderNamed(log *commitlog.Log) bool {
-	return named(log.Config().LeaderThrottle, p.tp.Partition, p.m.cfg.BrokerID)
+// naming is what a topic's two lists say of this replica.
+type naming struct {
+	in               *commitlog.Config
+	leader, follower bool
+}
+
+// named reads the lists once for each change of the settings. A reassignment puts every partition that it moves into them,
+// and each fetch asks for every partition: read each time, they would cost a fetch the square of its partitions.
+func (p *Partition) named(log *commitlog.Log) *naming {
+	c, n := log.Config(), p.naming.Load()
+	if n == nil || n.in != c {
+		index, self := p.tp.Partition, p.m.cfg.BrokerID
+		n = &naming{in: c, leader: named(c.LeaderThrottle, index, self), follower: named(c.FollowerThrottle, index, self)}
+		p.naming.Store(n)
+	}
+	return n
 }
 
 // held tells that a follower gets nothing now. Under role.
 func (p *Partition) held(log *commitlog.Log, r reader, follower int32) bool {
-	if !r.follower || !p.leaderNamed(log) || p.m.LeaderThrottle.Wait(p.m.cfg.Now()) == 0 {
+	if !r.follower || !p.named(log).leader || p.m.LeaderThrottle.Wait(p.m.cfg.Now()) == 0 {
 		return false
 	}
 	p.state.Lock()
@@ -111,7 +120,7 @@ func (p *Partition) held(log *commitlog.Log, r reader, follower int32) bool {
 func (p *Partition) FollowerNamed() bool {
 	p.role.RLock()
 	defer p.role.RUnlock()
-	return p.role.log != nil && named(p.role.log.Config().FollowerThrottle, p.tp.Partition, p.m.cfg.BrokerID)
+	return p.role.log != nil && p.named(p.role.log).follower
 }
 
 // charge counts what an answer takes from named partitions to a follower.
@@ -124,7 +133,7 @@ func (m *Manager) charge(r reader, results []FetchResult) {
 		if n == 0 || p == nil {
 			continue
 		}
-		if log := p.Log(); log != nil && p.leaderNamed(log) {
+		if log := p.Log(); log != nil && p.named(log).leader {
 			m.LeaderThrottle.Take(m.cfg.Now(), n)
 		}
 	}

@@ -85,3 +85,15 @@ func TestAThrottledFollowerWaitsAndOneInSyncDoesNot(t *testing.T) {
 	inSync := <-fetch(3, 0)
 	require.Positive(t, inSync.Records.Length)
 }
+
+func TestListsOfThrottledReplicasAreReadOnceForEachChange(t *testing.T) {
+	w := newWorld(t)
+	w.lead([]int32{1, 2}, []int32{1, 2})
+	p := w.m.Partition("a", 0)
+	before := p.named(p.Log())
+	require.Same(t, before, p.named(p.Log()))
+	require.False(t, p.FollowerNamed())
+	w.config.FollowerThrottle = "1:1, 0:1"
+	p.Log().SetConfig(w.config)
+	require.True(t, p.FollowerNamed())
+}

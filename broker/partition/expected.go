@@ -1,0 +1,62 @@
+package partition
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"barnabas/broker/purgatory"
+)
+
+// A follower has one fetch at a time at each leader. While that one waits for idle partitions, the follower cannot ask for
+// a partition that this broker has just begun to lead, and acks=all waits with it: replica.fetch.wait.max.ms, half a
+// second, after an election or the making of a topic. So the fetches of a follower that is expected wait only a moment.
+// It needs nothing of the follower, which may be Apache Kafka's.
+
+const (
+	// expectFor is how long after the start of a leader epoch its followers are expected: their orders come at about the same
+	// time as the leader's.
+	expectFor = 2 * time.Second
+	// expectedWait is the longest wait of an expected follower's fetch.
+	expectedWait = 10 * time.Millisecond
+)
+
+// expectations are the leader epochs that have just begun.
+type expectations struct {
+	begun   atomic.Pointer[[]begunEpoch] // oldest first; replaced whole, under Manager.orders
+	fetches purgatory.List               // of followers that were not expected when they began to wait
+}
+
+type begunEpoch struct {
+	p     *Partition
+	until time.Time
+}
+
+// begin notes that this broker leads some partitions from now on.
+func (e *expectations) begin(now time.Time, led []transition) {
+	begun := slices.Clone(e.current(now))
+	for _, t := range led {
+		begun = append(begun, begunEpoch{t.p, now.Add(expectFor)})
+	}
+	e.begun.Store(&begun)
+	e.fetches.Wake()
+}
+
+func (e *expectations) current(now time.Time) []begunEpoch {
+	begun := e.begun.Load()
+	if begun == nil {
+		return nil
+	}
+	over, _ := slices.BinarySearchFunc(*begun, now, func(b begunEpoch, now time.Time) int { return b.until.Compare(now) })
+	return (*begun)[over:]
+}
+
+// include tells whether a follower has yet to fetch in one of the epochs.
+func (e *expectations) include(now time.Time, follower int32) bool {
+	return slices.ContainsFunc(e.current(now), func(b begunEpoch) bool {
+		b.p.state.Lock()
+		defer b.p.state.Unlock()
+		i := findRemote(b.p.state.remotes, follower)
+		return i >= 0 && !b.p.state.remotes[i].heard
+	})
+}
