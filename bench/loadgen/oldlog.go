@@ -27,9 +27,11 @@ func settings() map[string]string {
 }
 
 // alter changes settings of a topic.
-func alter() {
+func alter() { alterTo(settings()) }
+
+func alterTo(settings map[string]string) {
 	var changes []kadm.AlterConfig
-	for name, value := range settings() {
+	for name, value := range settings {
 		changes = append(changes, kadm.AlterConfig{Name: name, Value: &value})
 	}
 	cl := client()

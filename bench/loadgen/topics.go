@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"strconv"
 	"strings"
 	"time"
@@ -70,11 +71,7 @@ func await() map[string]any {
 		if ok && *probe {
 			l := leaders(*addr, *topic)
 			for _, i := range []int{0, len(l) / 2, len(l) - 1} {
-				if c, err := dial(l[i]); err != nil || c.send(produceReq(*topic, int32(i), 1, batch(1, 10, "none", 1))) != nil || c.produced() != nil {
-					ok = false
-				} else {
-					c.Close()
-				}
+				ok = ok && acknowledges(l[i], int32(i), 1)
 			}
 		}
 		for _, t := range m.Topics {
@@ -134,4 +131,52 @@ func reassign() {
 		}
 	}
 	out(map[string]any{"seconds": time.Since(t0).Seconds()})
+}
+
+// throttle names all replicas of the topic as throttled, as a reassignment of it does. No rate is set.
+func throttle() {
+	m, err := metadata(*addr, *topic)
+	check(err)
+	var names []string
+	for _, p := range m.Topics[0].Partitions {
+		for _, broker := range p.Replicas {
+			names = append(names, fmt.Sprintf("%d:%d", p.Partition, broker))
+		}
+	}
+	list := strings.Join(names, ",")
+	alterTo(map[string]string{"leader.replication.throttled.replicas": list, "follower.replication.throttled.replicas": list})
+}
+
+// elect hands partition 0 on to the next of -assign, -n times, and measures from the asking for the election to the new
+// leader's first answer to acks=all.
+func elect() {
+	ctx, adm, order := context.Background(), kadm.NewClient(client()), replicas()
+	var waits []time.Duration
+	for range *n {
+		order = append(order[1:], order[0])
+		var q kadm.AlterPartitionAssignmentsReq
+		q.Assign(*topic, 0, order)
+		p, err := adm.AlterPartitionAssignments(ctx, q)
+		check(err)
+		check(p.Error())
+		time.Sleep(time.Second + rand.N(500*time.Millisecond)) // anywhere in the wait of the followers' fetches
+		former, t0 := leaders(*addr, *topic)[0], time.Now()
+		_, err = adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{*topic: {0: {}}})
+		check(err)
+		for l := former; l == former || !acknowledges(l, 0, -1); l = leaders(*addr, *topic)[0] {
+			time.Sleep(time.Millisecond)
+		}
+		waits = append(waits, time.Since(t0))
+	}
+	out(dists(waits))
+}
+
+// acknowledges tells whether a broker takes a record for a partition of the topic.
+func acknowledges(broker string, partition int32, acks int16) bool {
+	c, err := dial(broker)
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	return c.send(produceReq(*topic, partition, acks, batch(1, 10, "none", 1))) == nil && c.produced() == nil
 }
