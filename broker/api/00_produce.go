@@ -254,8 +254,7 @@ func (op *produceCall) done(results []partition.ProduceResult) {
 	if op.version >= 10 {
 		e.leaders = op.d.currentLeaders(results, op.Conn.Listener)
 	}
-	buf := e.encode(op.header.CorrelationID, results)
-	op.Reply(wire.Response{Parts: []wire.Part{{Bytes: buf}}, OnSent: func() { wire.PutBuffer(buf) }})
+	op.Reply(wire.Pooled(e.encode(op.header.CorrelationID, results)))
 }
 
 func (op *produceCall) finishUnanswered(results []partition.ProduceResult) {

@@ -25,7 +25,7 @@ import (
 // coordinator, so that it is no sign of life.
 func (d *Dispatcher) offsetCommit(c *call, req *kmsg.OffsetCommitRequest) {
 	resp := kmsg.NewPtrOffsetCommitResponse()
-	rows := offsetRows(resp)
+	rows := &offsetCommitRows{resp: resp}
 	ask := &group.CommitRequest{Group: req.Group, Generation: req.Generation, MemberID: req.MemberID, InstanceID: req.InstanceID}
 	snapshot := d.deps.Metadata.Load()
 	mayGroup := d.mayGroup(c, kmsg.ACLOperationRead, req.Group)
@@ -73,6 +73,9 @@ func (d *Dispatcher) offsetCommit(c *call, req *kmsg.OffsetCommitRequest) {
 
 // lastOfEach leaves of several commits of a partition the last one, which alone is stored and told of.
 func lastOfEach(commits []group.Commit) []group.Commit {
+	if len(commits) < 2 {
+		return commits
+	}
 	at := make(map[group.TopicPartition]int, len(commits))
 	kept := commits[:0]
 	for _, o := range commits {
@@ -116,24 +119,28 @@ func (d *Dispatcher) commitLegacy(ctx context.Context, name string, o *group.Com
 // offsetCommitRows adds rows to an answer, those of a topic together.
 type offsetCommitRows struct {
 	resp *kmsg.OffsetCommitResponse
-	at   map[string]int
-}
-
-func offsetRows(resp *kmsg.OffsetCommitResponse) *offsetCommitRows {
-	return &offsetCommitRows{resp: resp, at: make(map[string]int)}
+	at   map[string]int // of the rows behind the first: most commits are of one topic
 }
 
 // topic is the index of a topic's row.
 func (r *offsetCommitRows) topic(name string) int {
-	i, known := r.at[name]
-	if !known {
-		i = len(r.resp.Topics)
-		r.at[name] = i
-		t := kmsg.NewOffsetCommitResponseTopic()
-		t.Topic = name
-		r.resp.Topics = append(r.resp.Topics, t)
+	n := len(r.resp.Topics)
+	if n > 0 && r.resp.Topics[0].Topic == name {
+		return 0
 	}
-	return i
+	if i, known := r.at[name]; known {
+		return i
+	}
+	if n == 1 {
+		r.at = map[string]int{}
+	}
+	if n > 0 {
+		r.at[name] = n
+	}
+	t := kmsg.NewOffsetCommitResponseTopic()
+	t.Topic = name
+	r.resp.Topics = append(r.resp.Topics, t)
+	return n
 }
 
 func (r *offsetCommitRows) add(tp group.TopicPartition, err error) {

@@ -273,8 +273,7 @@ func (d *Dispatcher) Handle(r *wire.Request) {
 		c.handling.begin(time.Now())
 		defer func() { c.handling.end(time.Now()) }()
 	}
-	var unsupported *wire.UnsupportedError
-	if errors.As(err, &unsupported) && h.Key == wire.KeyApiVersions {
+	if _, unsupported := errors.AsType[*wire.UnsupportedError](err); unsupported && h.Key == wire.KeyApiVersions {
 		c.apiVersionsUnsupported()
 		return
 	}

@@ -50,6 +50,7 @@ type Shard[C Core] struct {
 
 	// Of the goroutine alone.
 	core     C
+	taken    []event[C]
 	inFlight int // appends, and functions of Go, whose outcome is to come
 	wall     time.Time
 }
@@ -114,12 +115,12 @@ func (s *Shard[C]) nudge() {
 	}
 }
 
+// take empties the queue, which goes on in the memory of the events taken before.
 func (s *Shard[C]) take() ([]event[C], bool) {
 	s.queue.Lock()
 	defer s.queue.Unlock()
-	events := s.queue.events
-	s.queue.events = nil
-	return events, s.queue.closed
+	s.taken, s.queue.events = s.queue.events, s.taken[:0]
+	return s.taken, s.queue.closed
 }
 
 // depose ends the shard.
@@ -153,6 +154,7 @@ func (s *Shard[C]) run() {
 		for _, e := range events {
 			s.handle(e, closed)
 		}
+		clear(events)
 		nowMs := s.nowMs()
 		s.core.Tick(nowMs)
 		s.settle(nowMs)
@@ -269,10 +271,14 @@ func (s *Shard[C]) append(nowMs int64, list []*Append) {
 	})
 }
 
+var rooms = sync.Pool{New: func() any { return new(record.Room) }}
+
 var errDeposed = errors.New("the partition of the coordinator is led by another broker by now")
 
 func (s *Shard[C]) write(nowMs int64, list []*Append, done func(firstOffset int64, err error)) {
-	o := record.BuilderOptions{Codec: s.shell.cfg.Codec}
+	room := rooms.Get().(*record.Room)
+	defer rooms.Put(room)
+	o := record.BuilderOptions{Codec: s.shell.cfg.Codec, Room: room}
 	var guard *commitlog.VerificationGuard
 	if p := list[0].Producer; p != nil {
 		o.Producer = &record.Producer{ID: p.ID, Epoch: p.Epoch, Transactional: true} // from sequence 0 each time, as Kafka writes them; nobody checks the order of a coordinator's own

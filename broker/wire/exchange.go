@@ -2,6 +2,7 @@ package wire
 
 import (
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -168,6 +169,28 @@ func (r Response) Size() int64 {
 
 // Encode makes an answer of one part in a pooled buffer.
 func Encode(h Header, resp kmsg.Response) Response {
-	buf := AppendResponse(GetBuffer(0), h, resp)
-	return Response{Parts: []Part{{Bytes: buf}}, OnSent: func() { PutBuffer(buf) }}
+	return Pooled(AppendResponse(GetBuffer(0), h, resp))
+}
+
+// Pooled makes an answer of a buffer from GetBuffer, which is given back when it is sent.
+func Pooled(buf []byte) Response {
+	r, _ := onePart.Get().(*Response)
+	if r == nil {
+		r = newOnePart()
+	}
+	r.Parts[0].Bytes = buf
+	return *r
+}
+
+// onePart keeps the answers of Pooled, so that most requests allocate nothing for theirs.
+var onePart sync.Pool
+
+func newOnePart() *Response {
+	r := &Response{Parts: make([]Part, 1)}
+	r.OnSent = func() {
+		PutBuffer(r.Parts[0].Bytes)
+		r.Parts[0].Bytes = nil
+		onePart.Put(r)
+	}
+	return r
 }
