@@ -1,7 +1,6 @@
 package netserver
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -83,7 +82,7 @@ func newConn(s *Server, socket net.Conn, from netip.Addr, via Listener) *conn {
 		server: s, raw: socket, socket: socket, via: via, from: from, dying: make(chan struct{}),
 	}
 	if via.TLS != nil {
-		c.socket = tls.Server(socket, via.TLS)
+		c.socket = newTLSConn(socket, via.TLS)
 	}
 	c.out = newSender(c.socket, c.touch)
 	c.wire.Listener, c.wire.SecurityProtocol = via.Name, via.Protocol

@@ -1,7 +1,6 @@
 package netserver
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -15,7 +14,7 @@ const goodbyeLimit = time.Second
 // secure makes the TLS handshake, where the listener wants one, on the connection's own goroutine: a client that is slow at it
 // holds up nobody, and is idle by the same clock as any other.
 func (c *conn) secure() error {
-	secure, encrypted := c.socket.(*tls.Conn)
+	secure, encrypted := c.socket.(*tlsConn)
 	if !encrypted {
 		return nil
 	}
@@ -43,7 +42,7 @@ func (c *conn) secure() error {
 
 // sayGoodbye tells a TLS client that the stream ends here on purpose, or it would take it for cut. Only whoever may write calls it.
 func (c *conn) sayGoodbye() {
-	if secure, encrypted := c.socket.(*tls.Conn); encrypted {
+	if secure, encrypted := c.socket.(*tlsConn); encrypted {
 		_ = c.raw.SetWriteDeadline(time.Now().Add(goodbyeLimit))
 		_ = secure.CloseWrite() // the connection ends in any case
 	}

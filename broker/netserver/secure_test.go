@@ -218,3 +218,33 @@ func TestProtocolAndEncryptionGoTogether(t *testing.T) {
 		require.ErrorContains(t, err, protocol)
 	}
 }
+
+type countedWrites struct {
+	net.Conn
+	n int
+}
+
+func (c *countedWrites) Write(p []byte) (int, error) {
+	c.n++
+	return c.Conn.Write(p)
+}
+
+func TestRecordsOfTLSGoOutTogether(t *testing.T) {
+	ours, theirs := net.Pipe()
+	got := make(chan []byte)
+	go func() {
+		all, _ := io.ReadAll(tls.Client(theirs, &tls.Config{InsecureSkipVerify: true}))
+		got <- all
+	}()
+	socket := &countedWrites{Conn: ours}
+	c := newTLSConn(socket, tlsConfig(t, "none").Listeners[0].TLS)
+	require.NoError(t, c.Handshake())
+	socket.n = 0
+	sent := bytes.Repeat([]byte("abc"), maxScratch)
+	n, err := c.Write(sent)
+	require.NoError(t, err)
+	require.Equal(t, len(sent), n)
+	require.Equal(t, 3, socket.n)
+	require.NoError(t, c.Close())
+	require.Equal(t, sent, <-got)
+}

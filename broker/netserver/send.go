@@ -24,7 +24,7 @@ const copyUpTo = 64 << 10
 // maxScratch bounds the memory in which one send gathers small pieces of files.
 const maxScratch = 64 << 10
 
-// copySender sends over any connection by way of memory, small pieces together: over TLS each write is a record and a system call.
+// copySender sends over any connection by way of memory, small pieces together: over TLS each write is at least a record and a system call.
 type copySender struct {
 	socket   net.Conn
 	touch    func()

@@ -1,0 +1,77 @@
+package netserver
+
+import (
+	"cmp"
+	"crypto/tls"
+	"net"
+	"slices"
+	"sync"
+
+	"barnabas/broker/wire"
+)
+
+// tlsRecord is the most that one record of TLS carries.
+const tlsRecord = 16 << 10
+
+// tlsConn is the server's side of TLS, which sends several records with one system call. crypto/tls makes one for each,
+// which is a fifth of what a large fetch costs.
+type tlsConn struct {
+	*tls.Conn
+	below corkedConn
+}
+
+func newTLSConn(socket net.Conn, cfg *tls.Config) *tlsConn {
+	c := &tlsConn{below: corkedConn{Conn: socket}}
+	c.Conn = tls.Server(&c.below, cfg)
+	return c
+}
+
+// Write is for one goroutine at a time.
+func (c *tlsConn) Write(p []byte) (n int, err error) {
+	if len(p) <= tlsRecord {
+		return c.Conn.Write(p)
+	}
+	for piece := range slices.Chunk(p, maxScratch) {
+		c.below.cork(len(piece) + tlsRecord) // ample for the records' headers
+		_, err := c.Conn.Write(piece)
+		if err := cmp.Or(err, c.below.uncork()); err != nil {
+			return n, err
+		}
+		n += len(piece)
+	}
+	return n, nil
+}
+
+// corkedConn holds back what is written between cork and uncork.
+type corkedConn struct {
+	net.Conn
+	mu struct { // whoever reads TLS writes too: alerts and new keys
+		sync.Mutex
+		held []byte // pooled; nil: not corked
+	}
+}
+
+func (c *corkedConn) cork(room int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.held = wire.GetBuffer(room)
+}
+
+func (c *corkedConn) Write(p []byte) (int, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.mu.held == nil {
+		return c.Conn.Write(p)
+	}
+	c.mu.held = append(c.mu.held, p...)
+	return len(p), nil
+}
+
+func (c *corkedConn) uncork() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, err := c.Conn.Write(c.mu.held)
+	wire.PutBuffer(c.mu.held)
+	c.mu.held = nil
+	return err
+}
