@@ -166,6 +166,7 @@ func many() {
 	wg.Wait()
 	s := time.Since(t0).Seconds()
 	m := dists(all)
+	m["ops"] = len(all)
 	m["connect_s"], m["requests_s"], m["seconds"], m["gb"] = connect, float64(len(all))/s, s, float64(len(all)*10**size)/1e9
 	out(m)
 }
