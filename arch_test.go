@@ -17,15 +17,16 @@ import (
 
 // The house's arrows: what each package may import of this module. A package that is not here fails the test, so that a new one gets its place on purpose.
 var mayImport = map[string][]string{
-	"config":           {"config/secret"},
+	"config":           {"config/secret", "textfile"},
 	"config/secret":    {},
 	"zkstate":          {"zkstate/embedded/client", "zkstate/embedded/proto", "zkstate/sasl"}, // what the common library leaves out
 	"zkstate/sasl":     {"kerberos"},
 	"ssl":              {"javaregexp"},
 	"kerberos":         {"javaregexp"},
 	"javaregexp":       {},
+	"textfile":         {},
 	"oauth":            {"ssl"},
-	"zkstate/embedded": {"zkstate/embedded/...", "ssl"},
+	"zkstate/embedded": {"zkstate/embedded/...", "ssl", "textfile"},
 	"zkstate/zktest":   {"zkstate/embedded", "zkstate/embedded/...", "integration/lane"},
 	"admin":            {"zkstate", "config", "config/secret", "broker/acl"},
 	"admin/plan":       {},
@@ -56,9 +57,9 @@ var mayImport = map[string][]string{
 
 	"controller": {"zkstate", "config", "admin", "broker/wire", "broker/peer"},
 
-	"tools":             {"broker/wire", "broker/auth", "ssl", "broker/acl", "broker/record", "zkstate", "config", "config/secret", "admin", "admin/plan", "admin/cluster", "tools/...", "kerberos", "oauth"},
-	"tools/native":      {"tools", "tools/spelling", "tools/znode", "tools/logdir", "tools/dumplog", "admin", "admin/cluster", "admin/health", "admin/plan", "broker/acl", "broker/commitlog", "broker/record", "zkstate"},
-	"tools/console":     {"tools/native", "admin", "broker/acl", "admin/cluster", "admin/health", "admin/plan"}, // serves the native tools' documents
+	"tools":             {"broker/wire", "broker/auth", "ssl", "broker/acl", "broker/record", "zkstate", "config", "config/secret", "admin", "admin/plan", "admin/cluster", "tools/...", "kerberos", "oauth", "textfile"},
+	"tools/native":      {"tools", "tools/spelling", "tools/znode", "tools/logdir", "tools/dumplog", "admin", "admin/cluster", "admin/health", "admin/plan", "broker/acl", "broker/commitlog", "broker/record", "zkstate", "textfile"},
+	"tools/console":     {"tools/native", "admin", "broker/acl", "admin/cluster", "admin/health", "admin/plan", "textfile"}, // serves the native tools' documents
 	"tools/znode":       {"zkstate"},
 	"tools/logdir":      {"broker/vfs", "broker/commitlog"},
 	"tools/spelling":    {},

@@ -3,8 +3,9 @@ package config
 import (
 	"errors"
 	"fmt"
-	"os"
 	"strings"
+
+	"barnabas/textfile"
 )
 
 // LoginModule is one entry of a JAAS configuration: a Java class, and what it is told. Its options hold secrets.
@@ -107,7 +108,7 @@ func ReadJAASFile(name string) (JAASFile, error) {
 	if name == "" {
 		return JAASFile{}, nil
 	}
-	text, err := os.ReadFile(name)
+	text, err := textfile.Read(name)
 	if err != nil {
 		return nil, err
 	}

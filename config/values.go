@@ -2,16 +2,11 @@ package config
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"sort"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/magiconair/properties"
-	"gopkg.in/yaml.v3"
 )
 
 // Values is a broker's static configuration: what its file and overrides say, checked, over the table's defaults. It does not change.
@@ -73,62 +68,6 @@ func (v *Values) nameTheBrokerTwice() {
 	case byNode && !byBroker:
 		v.set["broker.id"] = node
 	}
-}
-
-func readFile(path string) (map[string]string, error) {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	set := map[string]string{}
-	if ext := strings.ToLower(filepath.Ext(path)); ext == ".yaml" || ext == ".yml" {
-		var tree map[string]any
-		if err := yaml.Unmarshal(data, &tree); err != nil {
-			return nil, fmt.Errorf("%s: %w", path, err)
-		}
-		return set, flatten(set, "", tree)
-	}
-	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-	p, err := loader.LoadBytes(data)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	for _, name := range p.Keys() {
-		value, _ := p.Get(name)
-		set[name] = strings.TrimSpace(value)
-	}
-	return set, nil
-}
-
-// flatten joins nested YAML keys by dots and list items by commas.
-func flatten(set map[string]string, prefix string, node any) error {
-	switch n := node.(type) {
-	case map[string]any:
-		for name, child := range n {
-			key := name
-			if prefix != "" {
-				key = prefix + "." + name
-			}
-			if err := flatten(set, key, child); err != nil {
-				return err
-			}
-		}
-	case []any:
-		items := make([]string, len(n))
-		for i, item := range n {
-			switch item.(type) {
-			case map[string]any, []any:
-				return fmt.Errorf("%s: a list may hold plain values only", prefix)
-			}
-			items[i] = fmt.Sprint(item)
-		}
-		set[prefix] = strings.Join(items, ",")
-	case nil:
-		set[prefix] = ""
-	default:
-		set[prefix] = fmt.Sprint(n)
-	}
-	return nil
 }
 
 // Names returns the keys that were set, sorted.

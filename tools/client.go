@@ -2,13 +2,12 @@ package tools
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
-	"github.com/magiconair/properties"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/config"
 	"barnabas/tools/subcommands"
 )
 
@@ -96,22 +95,10 @@ func connect(settings map[string]string, more ...kgo.Opt) (*kgo.Client, error) {
 
 // readProperties reads a client property file; no path is no settings.
 func readProperties(path string) (map[string]string, error) {
-	set := map[string]string{}
 	if path == "" {
-		return set, nil
+		return map[string]string{}, nil
 	}
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	p, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadBytes(data)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	for _, name := range p.Keys() {
-		set[name], _ = p.Get(name)
-	}
-	return set, nil
+	return config.ReadProperties(path)
 }
 
 // readSettings reads name=value arguments over a property file.

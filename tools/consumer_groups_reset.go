@@ -1,10 +1,10 @@
 package tools
 
 import (
+	"bytes"
 	"encoding/csv"
 	"errors"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -13,6 +13,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/textfile"
 	"barnabas/tools/options"
 )
 
@@ -196,12 +197,11 @@ func resetFile(set *options.Set, group string) (map[plan.Partition]int64, error)
 	if err != nil {
 		return nil, err
 	}
-	file, err := os.Open(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
-	defer file.Close()
-	plans, err := cluster.ReadResetFile(csv.NewReader(file), group)
+	plans, err := cluster.ReadResetFile(csv.NewReader(bytes.NewReader(text)), group)
 	return plans[group], err
 }
 

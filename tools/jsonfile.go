@@ -7,9 +7,10 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"os"
 	"strings"
 	"unicode"
+
+	"barnabas/textfile"
 )
 
 // Files that people write by hand, as JSON, are read strictly: what has the wrong type is refused with a line that names the place, since what a tool lets through is what a controller
@@ -21,24 +22,13 @@ type jsonValue struct {
 	value any
 }
 
-const (
-	maxJSONFile = 256 << 20
-	shownSource = 500 // bytes of a faulty file that its error quotes
-)
+const shownSource = 500 // bytes of a faulty file that its error quotes
 
 // readJSONFile reads a whole file as one JSON object.
 func readJSONFile(path string) (jsonValue, error) {
-	f, err := os.Open(path)
+	data, err := textfile.Read(path)
 	if err != nil {
 		return jsonValue{}, err
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxJSONFile+1))
-	switch {
-	case err != nil:
-		return jsonValue{}, err
-	case len(data) > maxJSONFile:
-		return jsonValue{}, &operationFailed{fmt.Sprintf("%s is larger than %d bytes", path, maxJSONFile)}
 	}
 	return parseJSON(data)
 }

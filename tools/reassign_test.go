@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -322,4 +323,13 @@ func TestByteCountsHaveUnits(t *testing.T) {
 func TestAFileThatIsNotThereIsAnError(t *testing.T) {
 	_, err := readJSONFile(file(t, "") + ".nosuch")
 	assert.ErrorIs(t, err, os.ErrNotExist)
+}
+
+func TestAPlanMayBeSavedByWindows(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "plan.json")
+	for _, text := range []string{"\ufeff{}\r\n", "\xff\xfe{\x00}\x00"} {
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+		_, err := readJSONFile(path)
+		assert.NoError(t, err, "%q", text)
+	}
 }

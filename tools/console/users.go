@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os"
 	"strings"
+
+	"barnabas/textfile"
 )
 
 // Users are who may sign in, by name; nil is nobody in particular.
@@ -32,7 +34,7 @@ func ReadUsers(path string) (Users, error) {
 	if info.Size() > maxUsersFile {
 		return nil, fmt.Errorf("%s is too large for a file of users", path)
 	}
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}

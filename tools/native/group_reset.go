@@ -1,10 +1,10 @@
 package native
 
 import (
+	"bytes"
 	"encoding/csv"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +14,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/textfile"
 )
 
 type resetDocument struct {
@@ -180,12 +181,11 @@ func readReset(c *call, group string, now time.Time) (cluster.Reset, error) {
 }
 
 func resetFile(path, group string) (map[plan.Partition]int64, error) {
-	file, err := os.Open(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
-	defer file.Close()
-	plans, err := cluster.ReadResetFile(csv.NewReader(file), group)
+	plans, err := cluster.ReadResetFile(csv.NewReader(bytes.NewReader(text)), group)
 	if err == nil && plans[group] == nil {
 		err = fmt.Errorf("%s says nothing of group %s", path, group)
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/magiconair/properties"
 	"github.com/sirupsen/logrus"
+
+	"barnabas/textfile"
 )
 
 // Defaults of ZooKeeper 3.8.
@@ -66,8 +68,12 @@ func ParseConfig(file string, options ...ParseOption) (Config, error) {
 	for _, o := range options {
 		o(&rules)
 	}
+	text, err := textfile.Read(file)
+	if err != nil {
+		return Config{}, err
+	}
 	loader := properties.Loader{Encoding: properties.ISO_8859_1, DisableExpansion: true}
-	p, err := loader.LoadFile(file)
+	p, err := loader.LoadBytes(text)
 	if err != nil {
 		return Config{}, fmt.Errorf("read %s: %w", file, err)
 	}

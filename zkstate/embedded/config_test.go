@@ -121,3 +121,9 @@ func FuzzParseConfig(f *testing.F) {
 	f.Add("dataDir=/x\nclientPort=2181\n")
 	f.Fuzz(func(t *testing.T, text string) { _, _ = parse(t, text) })
 }
+
+func TestAFileMayBeSavedByWindows(t *testing.T) {
+	c, err := parse(t, "\ufeffdataDir=/var/\\\r\n  zookeeper\r\nclientPort=2181\r\n")
+	require.NoError(t, err)
+	require.Equal(t, "/var/zookeeper", c.DataDir)
+}

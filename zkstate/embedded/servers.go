@@ -3,10 +3,11 @@ package embedded
 import (
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"barnabas/textfile"
 )
 
 // The server.N lines of a zoo.cfg, and dataDir/myid.
@@ -28,7 +29,7 @@ func (c *Config) join(lines map[string]string, host, port *string) error {
 		e.Servers[id], clients[id] = a, client
 	}
 	file := filepath.Join(c.DataDir, "myid")
-	text, err := os.ReadFile(file)
+	text, err := textfile.Read(file)
 	if err != nil {
 		return fmt.Errorf("a server of an ensemble has its number in %s: %w", file, err)
 	}

@@ -1,0 +1,28 @@
+package textfile
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestATextIsTheSameHoweverItWasSaved(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "text")
+	for saved, want := range map[string]string{
+		"":                             "",
+		"1":                            "1",
+		"ü\n":                          "ü\n",
+		"\xef\xbb\xbfü\r\n":            "ü\n",
+		"\xff\xfe\xfc\x00\r\x00\n\x00": "ü\n",
+		"\xfe\xff\x00\xfc\x00\n":       "ü\n",
+		"\xfc\r\n":                     "\xfc\n",
+	} {
+		require.NoError(t, os.WriteFile(path, []byte(saved), 0o600))
+		got, err := Read(path)
+		require.NoError(t, err)
+		assert.Equal(t, want, string(got), "%q", saved)
+	}
+}
