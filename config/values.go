@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"sort"
 	"strconv"
@@ -16,7 +17,7 @@ type Values struct {
 }
 
 // Load reads a .properties file (or .yaml, .yml, whose nested keys are joined by dots), applies overrides of the form key=value in order,
-// and checks every known key. An error names the key that is at fault.
+// resolves references to providers and checks every known key. An error names the key that is at fault.
 func Load(path string, overrides []string) (*Values, error) {
 	set := map[string]string{}
 	if path != "" {
@@ -31,6 +32,25 @@ func Load(path string, overrides []string) (*Values, error) {
 			return nil, fmt.Errorf("override %q is not of the form key=value", o)
 		}
 		set[strings.TrimSpace(name)] = strings.TrimSpace(value)
+	}
+	set, err := Resolve(set)
+	if err != nil {
+		return nil, err
+	}
+	return New(set)
+}
+
+// LoadZooKeeperKeys is Load for a tool that goes to ZooKeeper by a broker's file: what else stands there need not be good for a broker here, nor its secrets be at hand.
+func LoadZooKeeperKeys(path string) (*Values, error) {
+	set, err := readFile(path)
+	if err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(set, func(name, _ string) bool {
+		return !strings.Contains(name, "zookeeper.") && !strings.HasPrefix(name, providersKey)
+	})
+	if set, err = Resolve(set); err != nil {
+		return nil, err
 	}
 	return New(set)
 }

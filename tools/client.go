@@ -41,7 +41,7 @@ func (o clientOptions) settings(given arguments) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	settings, err := readSettings(file, given.Values(o.single))
+	settings, err := readClientSettings(file, given.Values(o.single))
 	if err != nil {
 		return nil, err
 	}
@@ -86,14 +86,14 @@ func connect(settings map[string]string, more ...kgo.Opt) (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	opts = append(opts, kgo.SeedBrokers(strings.Split(bootstrap, ",")...), kgo.RetryTimeout(60*time.Second), kgo.MetadataMinAge(10*time.Millisecond))
+	opts = append(opts, kgo.SeedBrokers(config.SplitList(bootstrap)...), kgo.RetryTimeout(60*time.Second), kgo.MetadataMinAge(10*time.Millisecond))
 	if id := settings["client.id"]; id != "" {
 		opts = append(opts, kgo.ClientID(id))
 	}
 	return kgo.NewClient(append(opts, more...)...)
 }
 
-// readProperties reads a client property file; no path is no settings.
+// readProperties reads a property file; no path is no settings.
 func readProperties(path string) (map[string]string, error) {
 	if path == "" {
 		return map[string]string{}, nil
@@ -115,4 +115,13 @@ func readSettings(file string, given []string) (map[string]string, error) {
 		set[strings.TrimSpace(name)] = value
 	}
 	return set, nil
+}
+
+// readClientSettings is readSettings for a client, whose values may be kept by providers and have no spaces around them. Those of a formatter may well be a space.
+func readClientSettings(file string, given []string) (map[string]string, error) {
+	set, err := readSettings(file, given)
+	if err != nil {
+		return nil, err
+	}
+	return config.Resolve(set)
 }

@@ -63,7 +63,7 @@ func readE2ECall(f face, args []string) (endToEnd, error) {
 		file = args[5]
 	}
 	var err error
-	if e.settings, err = readProperties(file); err != nil {
+	if e.settings, err = readClientSettings(file, nil); err != nil {
 		return e, err
 	}
 	e.settings["bootstrap.servers"], e.settings["acks"], e.settings["linger.ms"], e.settings["fetch.max.wait.ms"] = args[0], args[3], "0", "0"

@@ -95,7 +95,7 @@ func readPerfCall(stdout io.Writer, call *subcommands.Call) (perfAsked, error) {
 		return a, err
 	}
 	a.transaction = time.Duration(duration) * time.Millisecond
-	if a.settings, err = readSettings(call.Value("producer.config"), call.Values("producer-props")); err != nil {
+	if a.settings, err = readClientSettings(call.Value("producer.config"), call.Values("producer-props")); err != nil {
 		return a, err
 	}
 	switch {

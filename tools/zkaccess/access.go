@@ -29,7 +29,7 @@ func Read(file, prefix, javaOptions string) (a Access, err error) {
 	if a.Account, err = Login(javaOptions); err != nil || file == "" {
 		return a, err
 	}
-	v, err := config.Load(file, nil)
+	v, err := config.LoadZooKeeperKeys(file)
 	if err != nil {
 		return a, fmt.Errorf("zk-tls-config-file: %w", err)
 	}

@@ -1,0 +1,110 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A value may say where it is kept, as ${provider:key} or ${provider:path:key}, so that secrets stay out of the file (KIP-421). The three providers that come with Kafka are served.
+const (
+	providersKey      = "config.providers"
+	fileProvider      = "org.apache.kafka.common.config.provider.FileConfigProvider"
+	directoryProvider = "org.apache.kafka.common.config.provider.DirectoryConfigProvider"
+	envProvider       = "org.apache.kafka.common.config.provider.EnvVarConfigProvider"
+)
+
+var reference = regexp.MustCompile(`\$\{([^:}]*):(?:([^:}]*):)?([^}]*)\}`)
+
+// Resolve returns settings with what their references stand for, and without those of the providers. What names no provider of config.providers is plain text.
+//
+// A reference that leads nowhere is an error. Kafka leaves it standing, and a password is then what anybody can read in the file.
+func Resolve(set map[string]string) (map[string]string, error) {
+	providers := map[string]provider{}
+	for _, name := range SplitList(set[providersKey]) {
+		of := func(setting string) string { return strings.TrimSpace(set[providersKey+"."+name+"."+setting]) }
+		providers[name] = provider{class: of("class"), paths: SplitList(of("param.allowed.paths")), variables: of("param.allowlist.pattern")}
+	}
+	resolved := map[string]string{}
+	var failed []error
+	for _, name := range slices.Sorted(maps.Keys(set)) {
+		if name == providersKey || strings.HasPrefix(name, providersKey+".") {
+			continue
+		}
+		value := reference.ReplaceAllStringFunc(set[name], func(text string) string {
+			parts := reference.FindStringSubmatch(text)
+			p, known := providers[parts[1]]
+			if !known {
+				return text
+			}
+			found, err := p.get(parts[2], parts[3])
+			if err != nil {
+				failed = append(failed, &InvalidError{Name: name, Value: text, Reason: err.Error()})
+			}
+			return found
+		})
+		resolved[name] = strings.TrimSpace(value) // as Kafka does with values of every type; a file of a secret often ends with a line
+	}
+	return resolved, errors.Join(failed...)
+}
+
+// provider is one of config.providers.
+type provider struct {
+	class     string
+	paths     []string // at or below which it may read; none: anywhere
+	variables string   // a pattern of those that it may read; empty: all
+}
+
+func (p provider) get(path, key string) (string, error) {
+	switch {
+	case p.class == envProvider:
+		return p.variable(path, key)
+	case p.class != fileProvider && p.class != directoryProvider:
+		return "", fmt.Errorf("the provider's class %q cannot be loaded; there are %s, %s and %s", p.class, fileProvider, directoryProvider, envProvider)
+	case !p.mayRead(path):
+		return "", errors.New("the path is not among the provider's allowed.paths")
+	case p.class == fileProvider:
+		set, err := ReadProperties(filepath.Clean(path))
+		value, found := set[key]
+		if err == nil && !found {
+			err = errors.New("the file has no such key")
+		}
+		return value, err
+	case key != filepath.Base(key):
+		return "", errors.New("the key is not the name of a file in the directory")
+	}
+	text, err := os.ReadFile(filepath.Join(path, key))
+	return string(text), err
+}
+
+func (p provider) mayRead(path string) bool {
+	return len(p.paths) == 0 || slices.ContainsFunc(p.paths, func(allowed string) bool {
+		below, err := filepath.Rel(allowed, path)
+		return err == nil && filepath.IsLocal(below)
+	})
+}
+
+func (p provider) variable(path, name string) (string, error) {
+	if path != "" {
+		return "", errors.New("the environment has no paths")
+	}
+	if p.variables != "" {
+		allowed, err := regexp.MatchString("^(?:"+p.variables+")$", name)
+		if err != nil {
+			return "", fmt.Errorf("the provider's allowlist.pattern: %w", err)
+		}
+		if !allowed {
+			return "", errors.New("the variable does not match the provider's allowlist.pattern")
+		}
+	}
+	value, found := os.LookupEnv(name)
+	if !found {
+		return "", errors.New("the environment has no such variable")
+	}
+	return value, nil
+}
