@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strconv"
 
@@ -71,7 +70,7 @@ func (b *Broker) endpoints() ([]zkstate.Endpoint, error) {
 			l.Host, l.Port = e.Host, e.Port // a listener stays where it is until the next start
 		}
 		if l.Host == "" {
-			if l.Host, err = os.Hostname(); err != nil {
+			if l.Host, err = machineName(); err != nil {
 				return nil, fmt.Errorf("this machine's name, needed for advertised.listeners: %w", err)
 			}
 		}
