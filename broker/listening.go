@@ -58,7 +58,6 @@ func (b *Broker) endpoints() ([]zkstate.Endpoint, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, own := v.Lookup("advertised.listeners")
 	_, listed := v.Lookup("listeners")
 	var out []zkstate.Endpoint
 	for _, l := range advertised {
@@ -66,7 +65,7 @@ func (b *Broker) endpoints() ([]zkstate.Endpoint, error) {
 		if e == nil || at == nil {
 			continue
 		}
-		if listed && !own {
+		if listed && v.AdvertisesWhereItListens() {
 			l.Host, l.Port = e.Host, e.Port // a listener stays where it is until the next start
 		}
 		if l.Host == "" {

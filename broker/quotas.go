@@ -19,9 +19,10 @@ import (
 
 // clientQuotas brings the limits of users and clients from ZooKeeper to those who hold clients to them.
 type clientQuotas struct {
-	zk   *zkstate.Client
-	log  *logrus.Entry
-	held *quota.Quotas
+	zk       *zkstate.Client
+	log      *logrus.Entry
+	held     *quota.Quotas
+	fromFile map[quota.Kind]float64 // for each client id, unless ZooKeeper has a default
 
 	mu struct {
 		sync.Mutex
@@ -30,7 +31,12 @@ type clientQuotas struct {
 }
 
 func newClientQuotas(zk *zkstate.Client, v *config.Values, log *logrus.Entry) *clientQuotas {
-	q := &clientQuotas{zk: zk, log: log}
+	q := &clientQuotas{zk: zk, log: log, fromFile: map[quota.Kind]float64{}}
+	for kind, name := range map[quota.Kind]string{quota.Produce: "quota.producer.default", quota.Fetch: "quota.consumer.default"} {
+		if limit := v.Int(name); limit != math.MaxInt64 && v.OfKafka2() {
+			q.fromFile[kind] = float64(limit)
+		}
+	}
 	q.held = quota.New(quotaWindows(v, ""), quotaWindows(v, "controller."))
 	q.mu.entities = map[quota.Entity]zkstate.EntityConfig{}
 	return q
@@ -137,6 +143,9 @@ func quotasIn(c zkstate.EntityConfig) zkstate.EntityConfig {
 func (q *clientQuotas) enforceLocked() {
 	for kind, key := range quota.Keys {
 		limits := quota.Limits{}
+		if limit, set := q.fromFile[quota.Kind(kind)]; set {
+			limits[quota.Entity{Client: quota.Anybody}] = limit
+		}
 		for e, c := range q.mu.entities {
 			text, set := c[key]
 			if !set {

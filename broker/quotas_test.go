@@ -53,3 +53,23 @@ func TestQuotasAreTakenFromZooKeeper(t *testing.T) {
 	q.changed(zkstate.ConfigChange{Type: zkstate.UserEntity, Name: odd}, zkstate.EntityConfig{"SCRAM-SHA-256": "secret"})
 	assert.Greater(t, most("a/b c", ""), int64(held), "a limit that was removed")
 }
+
+func TestTheDefaultQuotasOfKafka2Hold(t *testing.T) {
+	speaking := func(protocol string) (*clientQuotas, []string) {
+		v, err := config.New(map[string]string{"quota.producer.default": "1000", "inter.broker.protocol.version": protocol})
+		require.NoError(t, err)
+		q := newClientQuotas(nil, v, quietLog())
+		q.enforceLocked()
+		return q, v.WithoutEffect()
+	}
+	q, idle := speaking("2.8")
+	assert.Empty(t, idle)
+	assert.EqualValues(t, 10*1000, q.held.Most(quota.Produce, quota.Client{ID: "any"}))
+	assert.False(t, q.held.Any(quota.Fetch))
+	q.changed(zkstate.ConfigChange{Type: zkstate.ClientEntity, Name: zkstate.DefaultEntity}, zkstate.EntityConfig{"producer_byte_rate": "2000"})
+	assert.EqualValues(t, 10*2000, q.held.Most(quota.Produce, quota.Client{ID: "any"}), "ZooKeeper's default comes first")
+
+	q, idle = speaking("3.0")
+	assert.Equal(t, []string{"quota.producer.default"}, idle)
+	assert.False(t, q.held.Any(quota.Produce))
+}

@@ -2,7 +2,7 @@ package config
 
 // The broker keys of Apache Kafka 2.8 and 3.9 in ZooKeeper mode, by name.
 var brokerKeys = []Key{
-	{Name: "advertised.host.name", Type: String, Importance: High, Acted: true, Retired: true, Doc: "Host that clients are told to connect to. Superseded by advertised.listeners; used only when that and listeners are absent."},
+	{Name: "advertised.host.name", Type: String, Importance: High, Acted: true, Retired: true, Doc: "Host that clients are told to connect to. Superseded by advertised.listeners; used only when that is absent, and beside listeners only below inter.broker.protocol.version 3.0."},
 	{Name: "advertised.listeners", Type: String, Importance: High, Update: PerBroker, Acted: true, Doc: "Addresses, by listener name, that are published in ZooKeeper for clients and other brokers to connect to. Defaults to listeners. 0.0.0.0 is not allowed here."},
 	{Name: "advertised.port", Type: Int, Importance: High, Acted: true, Retired: true, Doc: "Port that clients are told to connect to. Superseded by advertised.listeners."},
 	{Name: "alter.config.policy.class.name", Type: Class, Importance: Low, Doc: "Java class that vets configuration changes."},
@@ -191,8 +191,8 @@ var brokerKeys = []Key{
 	{Name: "producer.purgatory.purge.interval.requests", Type: Int, Default: new("1000"), Importance: Medium, Doc: "Number of finished waiting produces after which Kafka sweeps them out. Ours leave at once."},
 	{Name: "queued.max.request.bytes", Type: Long, Default: new("-1"), Importance: Medium, Acted: true, Doc: "Most bytes of requests held at once, read or being read; no more is read from sockets above it. -1 leaves the choice to Barnabas."},
 	{Name: "queued.max.requests", Type: Int, Default: new("500"), Valid: atLeast(1), Importance: High, Doc: "Most requests waiting for a handler before sockets are no longer read."},
-	{Name: "quota.consumer.default", Type: Long, Default: new("9223372036854775807"), Valid: atLeast(1), Importance: High, Retired: true, Doc: "Default consumer byte rate per client id, for clients without a quota of their own in ZooKeeper. Superseded by dynamic quotas."},
-	{Name: "quota.producer.default", Type: Long, Default: new("9223372036854775807"), Valid: atLeast(1), Importance: High, Retired: true, Doc: "Default producer byte rate per client id, for clients without a quota of their own in ZooKeeper. Superseded by dynamic quotas."},
+	{Name: "quota.consumer.default", Type: Long, Default: new("9223372036854775807"), Valid: atLeast(1), Importance: High, Acted: true, Retired: true, Doc: "Default consumer byte rate per client id, for clients without a quota of their own in ZooKeeper. Superseded by dynamic quotas; holds below inter.broker.protocol.version 3.0."},
+	{Name: "quota.producer.default", Type: Long, Default: new("9223372036854775807"), Valid: atLeast(1), Importance: High, Acted: true, Retired: true, Doc: "Default producer byte rate per client id, for clients without a quota of their own in ZooKeeper. Superseded by dynamic quotas; holds below inter.broker.protocol.version 3.0."},
 	{Name: "quota.window.num", Type: Int, Default: new("11"), Valid: atLeast(1), Importance: Low, Acted: true, Doc: "Number of samples kept to measure client quotas."},
 	{Name: "quota.window.size.seconds", Type: Int, Default: new("1"), Valid: atLeast(1), Importance: Low, Acted: true, Doc: "Seconds covered by each sample of client quotas."},
 	{Name: "remote.fetch.max.wait.ms", Type: Int, Default: new("500"), Valid: atLeast(1), Importance: Medium, Update: ClusterWide, Doc: "Tiered storage: how long a fetch waits for remote data."},

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"regexp"
@@ -81,19 +82,19 @@ func (v *Values) AdvertisedListeners() ([]Listener, error) {
 	if list, set := v.Lookup("advertised.listeners"); set {
 		return ParseListeners("advertised.listeners", list, v.String("listener.security.protocol.map"))
 	}
-	listeners, err := v.Listeners()
-	if err != nil {
-		return nil, err
+	if v.AdvertisesWhereItListens() {
+		return v.Listeners()
 	}
-	if _, set := v.Lookup("listeners"); !set && len(listeners) == 1 {
-		if host := v.String("advertised.host.name"); host != "" {
-			listeners[0].Host = host
-		}
-		if port := v.Int("advertised.port"); port != 0 {
-			listeners[0].Port = int(port)
-		}
-	}
-	return listeners, nil
+	host, port := cmp.Or(v.String("advertised.host.name"), v.String("host.name")), cmp.Or(v.Int("advertised.port"), v.Int("port"))
+	return ParseListeners("advertised.host.name", fmt.Sprintf("PLAINTEXT://%s:%d", host, port), v.String("listener.security.protocol.map"))
+}
+
+// AdvertisesWhereItListens tells that no key names other addresses to publish. Before Kafka 3.0 advertised.host.name and advertised.port count beside listeners, too.
+func (v *Values) AdvertisesWhereItListens() bool {
+	_, own := v.Lookup("advertised.listeners")
+	_, listed := v.Lookup("listeners")
+	old := v.String("advertised.host.name") != "" || v.Int("advertised.port") != 0
+	return !own && (!old || listed && !v.OfKafka2())
 }
 
 // ControlListener returns the name of the listener by which the controller and brokers talk to each other: control.plane.listener.name, or the

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -22,5 +23,21 @@ func TestTheControlPlaneMayHaveAListener(t *testing.T) {
 	for _, wrong := range []string{"A", "C", "D"} {
 		_, err = New(set(wrong))
 		assert.ErrorContains(t, err, "control.plane.listener.name", wrong)
+	}
+}
+
+func TestTheAdvertisedHostOfKafka2CountsBesideListeners(t *testing.T) {
+	for settings, want := range map[string]string{
+		"advertised.host.name=outside port=1":                                                               "PLAINTEXT://outside:1",
+		"advertised.port=2 host.name=inside":                                                                "PLAINTEXT://inside:2",
+		"advertised.host.name=outside listeners=PLAINTEXT://inside:1":                                       "PLAINTEXT://inside:1",
+		"advertised.host.name=outside listeners=PLAINTEXT://0.0.0.0:9092 inter.broker.protocol.version=2.8": "PLAINTEXT://outside:9092",
+	} {
+		v, err := Load("", strings.Fields(settings))
+		require.NoError(t, err, settings)
+		advertised, err := v.AdvertisedListeners()
+		require.NoError(t, err)
+		require.Len(t, advertised, 1)
+		assert.Equal(t, want, advertised[0].URI(), settings)
 	}
 }

@@ -107,11 +107,22 @@ func (v *Values) Unknown() []string { return v.unknown }
 func (v *Values) WithoutEffect() []string {
 	var names []string
 	for _, name := range v.Names() {
-		if k := LookupBroker(name); k != nil && !k.Acted && (k.Default == nil || *k.Default != v.set[name]) {
+		if k := LookupBroker(name); k != nil && !v.actsOn(k) && (k.Default == nil || *k.Default != v.set[name]) {
 			names = append(names, name)
 		}
 	}
 	return names
+}
+
+// actsOn is Acted, but for retired keys that this configuration leaves asleep.
+func (v *Values) actsOn(k *Key) bool {
+	switch k.Name {
+	case "quota.producer.default", "quota.consumer.default":
+		return v.OfKafka2()
+	case "advertised.host.name", "advertised.port":
+		return !v.AdvertisesWhereItListens()
+	}
+	return k.Acted
 }
 
 // Lookup returns a key's value as it was set; set is false when the default holds.
@@ -177,6 +188,11 @@ func (v *Values) List(name string) []string { return SplitList(v.String(name)) }
 func (v *Values) ProtocolVersion(name string) ProtocolVersion {
 	p, _ := ParseProtocolVersion(v.String(name))
 	return p
+}
+
+// OfKafka2 tells that the brokers speak a protocol before 3.0. Keys that 3.0 dropped are then meant; in a later file they are left over, and to wake them would surprise.
+func (v *Values) OfKafka2() bool {
+	return v.ProtocolVersion("inter.broker.protocol.version") < V3_0IV0
 }
 
 // LogDirs returns the directories of the logs. An empty log.dirs is no fall back to log.dir: a template that was filled in badly must not put the data below /tmp.
