@@ -13,6 +13,11 @@ func (v *Values) checkAuthorizer() error {
 	if class := v.String("authorizer.class.name"); class != "" && !slices.Contains(authorizers, class) {
 		return &InvalidError{Name: "authorizer.class.name", Value: class, Reason: "the authorizers that there are here are " + strings.Join(authorizers, " and ") + "; a class of your own cannot be loaded"}
 	}
+	for _, name := range []string{"create.topic.policy.class.name", "alter.config.policy.class.name"} {
+		if class := v.String(name); class != "" {
+			return &InvalidError{Name: name, Value: class, Reason: "a class of your own cannot be loaded, and what it forbids would be allowed; leave it out to go without"}
+		}
+	}
 	if elsewhere, set := v.Lookup("authorizer.zookeeper.url"); set && elsewhere != v.String("zookeeper.connect") {
 		return &InvalidError{Name: "authorizer.zookeeper.url", Value: elsewhere, Reason: "access lists are kept where zookeeper.connect points"}
 	}

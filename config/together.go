@@ -13,6 +13,12 @@ func (v *Values) checkTogether() error {
 	if v.String("process.roles") != "" {
 		return invalid("process.roles", "this broker runs in ZooKeeper mode, where it must be empty")
 	}
+	if v.Bool("zookeeper.metadata.migration.enable") {
+		return invalid("zookeeper.metadata.migration.enable", "this broker cannot follow a KRaft controller; a migration needs Apache Kafka's brokers")
+	}
+	if v.Bool("remote.log.storage.system.enable") {
+		return invalid("remote.log.storage.system.enable", "there is no tiered storage here, and records that are only in it would be gone for consumers; set it to false if no topic uses it")
+	}
 	if id, reserved := v.Int("broker.id"), v.Int("reserved.broker.max.id"); v.Bool("broker.id.generation.enable") {
 		if id < -1 || id > reserved {
 			return invalid("broker.id", fmt.Sprintf("must be -1, or at least 0 and at most reserved.broker.max.id (%d)", reserved))
