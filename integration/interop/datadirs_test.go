@@ -2,6 +2,7 @@ package interop
 
 import (
 	"archive/tar"
+	"bytes"
 	"compress/gzip"
 	"context"
 	"errors"
@@ -11,12 +12,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
@@ -25,7 +28,7 @@ import (
 )
 
 // A log directory that Apache Kafka left, after a clean stop and after a kill, and the ZooKeeper tree that belongs to it, are taken over by Barnabas: it serves every record that Kafka's own
-// dump lists, leaves the segments as they were, and Kafka, started on what Barnabas left, serves them again.
+// dump lists to clients of each format, leaves the segments as they were, and the Kafka that wrote them, started on what Barnabas left, serves them again; so does the newest.
 func TestBarnabasTakesOverADirectoryOfKafkaAndGivesItBack(t *testing.T) {
 	for _, version := range []string{"2.8.2", "3.9.1"} {
 		for _, how := range []string{"clean", "crashed"} {
@@ -36,27 +39,33 @@ func TestBarnabasTakesOverADirectoryOfKafkaAndGivesItBack(t *testing.T) {
 				unpack(t, filepath.Join(archives[how], version+"-"+how+".tar.gz"), dir)
 				unpack(t, "../../tools/dumplog/testdata/"+version+"-dump.tar.gz", dir)
 				want := dumpedRecords(t, filepath.Join(dir, "dump"))
-				require.Len(t, want, 7, "topics of format 2")
+				require.Len(t, want, map[string]int{"2.8.2": 15, "3.9.1": 7}[version], "only the older one writes formats 0 and 1")
 
 				zk := zktest.Embedded(t)
 				plantTree(t, zk.Addr(), "testdata/datadirs/"+version+"-znodes.txt")
 				logs := filepath.Join(dir, how)
-				c := cluster.Start(t, zk.Addr(), 1, map[string]string{"log.dirs": logs, "log.retention.ms": "-1", "log.cleaner.enable": "false"})
+				c := cluster.Start(t, zk.Addr(), 1, map[string]string{"log.dirs": logs, "log.retention.ms": "-1", "log.cleaner.enable": "false", "inter.broker.protocol.version": version[:3]})
 				b := c.Brokers[0]
 				for topic, records := range want {
 					requireRecords(t, b.Addr, topic, records)
+					if !strings.HasSuffix(topic, "zstd") { // which old clients are refused
+						requireRecordsOfOld(t, b.Addr, topic, records)
+					}
 				}
 				b.Stop(t)
 				for topic := range want {
 					requireSameDump(t, version, logs, filepath.Join(dir, "dump"), topic)
 				}
 
-				lane.KafkaJars(t, "3.9.1")
-				b.Become(cluster.Kafka("3.9.1"))
-				b.Start(t)
-				b.WaitReady(t)
-				for topic, records := range want {
-					requireRecords(t, b.Addr, topic, records)
+				for _, heir := range slices.Compact([]string{version, "3.9.1"}) {
+					lane.KafkaJars(t, heir)
+					b.Become(cluster.Kafka(heir))
+					b.Start(t)
+					b.WaitReady(t)
+					for topic, records := range want {
+						requireRecords(t, b.Addr, topic, records)
+					}
+					b.Stop(t)
 				}
 			})
 		}
@@ -122,8 +131,8 @@ type dumped struct {
 
 // dumpedFields are the fields that a record's line has in every version, wherever they stand in it.
 var dumpedFields = []*regexp.Regexp{
-	regexp.MustCompile(`^\| offset: (\d+)`), regexp.MustCompile(` CreateTime: (-?\d+)`), regexp.MustCompile(` key[sS]ize: (-?\d+)`), regexp.MustCompile(` value[sS]ize: (-?\d+)`),
-	regexp.MustCompile(` headerKeys: \[([^\]]*)\]`), regexp.MustCompile(`\] key: (\S*)`), regexp.MustCompile(` payload: (.*)$`),
+	regexp.MustCompile(`^\| offset: (\d+)`), regexp.MustCompile(` (?:CreateTime|NoTimestampType): (-?\d+)`), regexp.MustCompile(` key[sS]ize: (-?\d+)`), regexp.MustCompile(` value[sS]ize: (-?\d+)`),
+	regexp.MustCompile(` headerKeys: \[([^\]]*)\]`), regexp.MustCompile(` key: (\S*)`), regexp.MustCompile(` payload: (.*)$`),
 }
 
 func parseDumped(line string) (d dumped) {
@@ -135,7 +144,7 @@ func parseDumped(line string) (d dumped) {
 	return d
 }
 
-// dumpedRecords reads Kafka's dumps of every segment of the topics in format 2; markers of transactions are no records.
+// dumpedRecords reads Kafka's dumps of every segment of the users' topics; markers of transactions are no records.
 func dumpedRecords(t *testing.T, dir string) map[string][]dumped {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "*-0-*.txt"))
@@ -143,7 +152,7 @@ func dumpedRecords(t *testing.T, dir string) map[string][]dumped {
 	all := map[string][]dumped{}
 	for _, file := range files { // in the order of their base offsets
 		topic, _, _ := strings.Cut(filepath.Base(file), "-0-0")
-		if !strings.HasPrefix(topic, "fmt-v2-") && topic != "txn" && topic != "compacted" {
+		if strings.HasPrefix(topic, "__") {
 			continue
 		}
 		text, err := os.ReadFile(file)
@@ -159,9 +168,9 @@ func dumpedRecords(t *testing.T, dir string) map[string][]dumped {
 }
 
 // requireRecords reads a topic from its start and compares it, record by record.
-func requireRecords(t *testing.T, addr, topic string, want []dumped) {
+func requireRecords(t *testing.T, addr, topic string, want []dumped, more ...kgo.Opt) {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}))
+	cl, err := kgo.NewClient(append(more, kgo.WithDecompressor(withOldLZ4{kgo.DefaultDecompressor()}), kgo.SeedBrokers(addr), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}))...)
 	require.NoError(t, err)
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -182,10 +191,35 @@ func requireRecords(t *testing.T, addr, topic string, want []dumped) {
 				headers = append(headers, h.Key)
 			}
 			require.Less(t, n, len(want), "%s has more than it should", topic)
-			got := dumped{fmt.Sprint(r.Offset), fmt.Sprint(r.Timestamp.UnixMilli()), size(r.Key), size(r.Value), strings.Join(headers, ","), string(r.Key), string(r.Value)}
+			got := dumped{fmt.Sprint(r.Offset), fmt.Sprint(max(r.Timestamp.UnixMilli(), -1)), size(r.Key), size(r.Value), strings.Join(headers, ","), string(r.Key), string(r.Value)}
 			require.Equal(t, want[n], got, "record %d of %s", n, topic)
 		}
 	}
+}
+
+// requireRecordsOfOld reads as a client of Kafka 0.10, whose format has no headers, and as one of 0.9, whose format has no times either.
+func requireRecordsOfOld(t *testing.T, addr, topic string, want []dumped) {
+	t.Helper()
+	want = slices.Clone(want)
+	for i := range want {
+		want[i].headers = ""
+	}
+	requireRecords(t, addr, topic, want, kgo.MaxVersions(kversion.V0_10_2()))
+	for i := range want {
+		want[i].timestamp = "-1"
+	}
+	requireRecords(t, addr, topic, want, kgo.MaxVersions(kversion.V0_9_0()))
+}
+
+// withOldLZ4 teaches the client the LZ4 frames of format 0, whose header has a checksum that Kafka once got wrong (KIP-57).
+type withOldLZ4 struct{ kgo.Decompressor }
+
+func (d withOldLZ4) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	const header, old, right = "\x04\x22\x4d\x18\x60\x40", "\x1a", "\x82"
+	if blocks, found := bytes.CutPrefix(src, []byte(header+old)); found {
+		src = append([]byte(header+right), blocks...)
+	}
+	return d.Decompressor.Decompress(src, codec)
 }
 
 // requireSameDump holds that our dump of what is there now has the lines of Kafka's dump.
