@@ -52,7 +52,7 @@ func Client(of Settings) (func(addr string) *tls.Config, error) {
 	}
 	roots := c.RootCAs
 	// What crypto/tls checks by itself differs from Java in one thing: Java takes the common name of a certificate that has no
-	// alternative names, as keytool makes them unless told otherwise.
+	// alternative DNS names, as keytool makes them unless told otherwise.
 	c.InsecureSkipVerify = true
 	return func(addr string) *tls.Config {
 		host, _, err := net.SplitHostPort(addr)
@@ -84,8 +84,7 @@ func verify(certificates []*x509.Certificate, roots *x509.CertPool, host *string
 	if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: between}); err != nil || host == nil {
 		return err
 	}
-	alternatives := len(leaf.DNSNames) + len(leaf.IPAddresses) + len(leaf.EmailAddresses) + len(leaf.URIs)
-	if alternatives == 0 && net.ParseIP(*host) == nil && leaf.Subject.CommonName != "" {
+	if len(leaf.DNSNames) == 0 && net.ParseIP(*host) == nil && leaf.Subject.CommonName != "" {
 		leaf = &x509.Certificate{DNSNames: []string{leaf.Subject.CommonName}}
 	}
 	return leaf.VerifyHostname(*host)

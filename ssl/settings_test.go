@@ -151,6 +151,7 @@ func TestTheCommonNameCountsWhereThereIsNoOtherName(t *testing.T) {
 		{x509.Certificate{Subject: pkix.Name{CommonName: "kafka.example.com"}}, "kafka.example.com", true},
 		{x509.Certificate{Subject: pkix.Name{CommonName: "*.example.com"}}, "kafka.example.com", true},
 		{x509.Certificate{Subject: pkix.Name{CommonName: "other.example.com"}}, "kafka.example.com", false},
+		{x509.Certificate{Subject: pkix.Name{CommonName: "kafka.example.com"}, IPAddresses: []net.IP{{10, 0, 0, 1}}}, "kafka.example.com", true},
 		{x509.Certificate{Subject: pkix.Name{CommonName: "10.0.0.1"}}, "10.0.0.1", false},
 		{x509.Certificate{Subject: pkix.Name{CommonName: "kafka.example.com"}, DNSNames: []string{"other.example.com"}}, "kafka.example.com", false},
 	} {
