@@ -60,6 +60,8 @@ func differsOnPurpose(name, value string) bool {
 		return true
 	case "control.plane.listener.name", "inter.broker.listener.name":
 		return value == "" // as good as absent
+	case "remote.log.storage.system.enable":
+		return value == "true" // there is no tiered storage
 	case "inter.broker.protocol.version":
 		return strings.HasPrefix(value, "1.") // before 2.4 other brokers are not understood
 	}
