@@ -74,15 +74,17 @@ func startNode(v *config.Values, will *lastWill, log *logrus.Entry) (*node, erro
 
 // zooKeeper is how the configuration says that ZooKeeper is to be spoken to.
 func zooKeeper(v *config.Values, log *logrus.Entry) (zkstate.Config, error) {
-	secure, err := ssl.ZooKeeper(v.String)
+	javaOptions := os.Getenv("KAFKA_OPTS")
+	of := func(name string) string { return v.ZooKeeperTLS(javaOptions, name) }
+	secure, err := ssl.ZooKeeper(of)
 	if err != nil {
 		return zkstate.Config{}, err
 	}
-	login, err := zkaccess.Login(os.Getenv("KAFKA_OPTS"))
+	login, err := zkaccess.Login(javaOptions)
 	if err != nil {
 		return zkstate.Config{}, err
 	}
-	if v.Bool("zookeeper.set.acl") && login == nil && (secure == nil || v.String("zookeeper.ssl.keystore.location") == "") {
+	if v.Bool("zookeeper.set.acl") && login == nil && (secure == nil || of("zookeeper.ssl.keystore.location") == "") {
 		return zkstate.Config{}, errors.New("zookeeper.set.acl is true, but ZooKeeper would not know whose the nodes are: neither zookeeper.ssl.client.enable with zookeeper.ssl.keystore.location is set, " +
 			"nor does KAFKA_OPTS name a JAAS file (-Djava.security.auth.login.config=FILE) with a section Client")
 	}

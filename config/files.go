@@ -12,8 +12,11 @@ import (
 	"barnabas/textfile"
 )
 
-// readFile reads a broker's file, in the form that its name tells.
+// readFile reads a broker's file, in the form that its name tells; no path is no settings.
 func readFile(path string) (map[string]string, error) {
+	if path == "" {
+		return map[string]string{}, nil
+	}
 	if ext := strings.ToLower(filepath.Ext(path)); ext == ".yaml" || ext == ".yml" {
 		return readYAML(path)
 	}

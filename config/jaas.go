@@ -94,7 +94,7 @@ func ZooKeeperLogin(javaOptions string) (*Account, *Kerberos, error) {
 			ticket.Service = "zookeeper"
 		}
 		return nil, &ticket, nil
-	case digestLoginModule:
+	case digestLoginModule, PlainLoginModule: // ZooKeeper's client takes a name and a password from whichever module has them
 		if m.Options["username"] == "" {
 			return nil, nil, fmt.Errorf("%s: section %s has no username", name, section)
 		}

@@ -19,12 +19,9 @@ type Values struct {
 // Load reads a .properties file (or .yaml, .yml, whose nested keys are joined by dots), applies overrides of the form key=value in order,
 // resolves references to providers and checks every known key. An error names the key that is at fault.
 func Load(path string, overrides []string) (*Values, error) {
-	set := map[string]string{}
-	if path != "" {
-		var err error
-		if set, err = readFile(path); err != nil {
-			return nil, err
-		}
+	set, err := readFile(path)
+	if err != nil {
+		return nil, err
 	}
 	for _, o := range overrides {
 		name, value, ok := strings.Cut(o, "=")
@@ -33,8 +30,7 @@ func Load(path string, overrides []string) (*Values, error) {
 		}
 		set[strings.TrimSpace(name)] = strings.TrimSpace(value)
 	}
-	set, err := Resolve(set)
-	if err != nil {
+	if set, err = Resolve(set); err != nil {
 		return nil, err
 	}
 	return New(set)

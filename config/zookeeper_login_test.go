@@ -23,9 +23,10 @@ func TestZooKeeperIsToldWhoComes(t *testing.T) {
 	for options, want := range map[string]*Account{
 		"":    nil,
 		named: {User: "kafka", Password: "a secret"},
-		named + " -Dzookeeper.sasl.clientconfig=Other":   {User: "other", Password: "x"},
-		named + " -Dzookeeper.sasl.clientconfig=Missing": nil,
-		named + " -Dzookeeper.sasl.client=false":         nil,
+		named + " -Dzookeeper.sasl.clientconfig=Other":       {User: "other", Password: "x"},
+		named + " -Dzookeeper.sasl.clientconfig=KafkaServer": {User: "a", Password: "b"},
+		named + " -Dzookeeper.sasl.clientconfig=Missing":     nil,
+		named + " -Dzookeeper.sasl.client=false":             nil,
 	} {
 		account, ticket, err := ZooKeeperLogin(options)
 		require.NoError(t, err, options)

@@ -3,6 +3,7 @@
 package zkaccess
 
 import (
+	"cmp"
 	"crypto/tls"
 	"fmt"
 	"time"
@@ -23,10 +24,10 @@ type Access struct {
 // Known tells whether ZooKeeper learns who comes. What such a tool makes belongs to it, as in Kafka.
 func (a Access) Known() bool { return a.Account != nil || a.Certificate }
 
-// Read reads the file, "" for none, and the options of a Java program. TLS is for a file that says zookeeper.ssl.client.enable=true. Settings behind prefix come before those without; all others are
+// Read reads the file, "" for none, and the options of a Java program. TLS is for a file that says zookeeper.ssl.client.enable=true, or options that say the same. Settings behind prefix come before those without; all others are
 // passed over, so that a broker's own file will do.
 func Read(file, prefix, javaOptions string) (a Access, err error) {
-	if a.Account, err = Login(javaOptions); err != nil || file == "" {
+	if a.Account, err = Login(javaOptions); err != nil {
 		return a, err
 	}
 	v, err := config.LoadZooKeeperKeys(file)
@@ -37,10 +38,10 @@ func Read(file, prefix, javaOptions string) (a Access, err error) {
 		if value, set := v.Lookup(prefix + name); set {
 			return value
 		}
-		return v.String(name)
+		return v.ZooKeeperTLS(javaOptions, name)
 	}
 	if a.TLS, err = ssl.ZooKeeper(of); err != nil {
-		return a, fmt.Errorf("zk-tls-config-file %s: %w", file, err)
+		return a, fmt.Errorf("zk-tls-config-file %s: %w", cmp.Or(file, "(none, but KAFKA_OPTS)"), err)
 	}
 	a.Certificate = a.TLS != nil && of("zookeeper.ssl.keystore.location") != ""
 	return a, nil

@@ -1,0 +1,32 @@
+package config
+
+// zooKeeperProperties are the system properties of ZooKeeper's client, by the keys that Kafka has had for them since 2.5 (KIP-515). Clusters that were secured before have only the properties.
+var zooKeeperProperties = map[string]string{
+	"zookeeper.clientCnxnSocket":        "zookeeper.clientCnxnSocket",
+	"zookeeper.ssl.cipher.suites":       "zookeeper.ssl.ciphersuites",
+	"zookeeper.ssl.client.enable":       "zookeeper.client.secure",
+	"zookeeper.ssl.crl.enable":          "zookeeper.ssl.crl",
+	"zookeeper.ssl.enabled.protocols":   "zookeeper.ssl.enabledProtocols",
+	"zookeeper.ssl.keystore.location":   "zookeeper.ssl.keyStore.location",
+	"zookeeper.ssl.keystore.password":   "zookeeper.ssl.keyStore.password",
+	"zookeeper.ssl.keystore.type":       "zookeeper.ssl.keyStore.type",
+	"zookeeper.ssl.ocsp.enable":         "zookeeper.ssl.ocsp",
+	"zookeeper.ssl.protocol":            "zookeeper.ssl.protocol",
+	"zookeeper.ssl.truststore.location": "zookeeper.ssl.trustStore.location",
+	"zookeeper.ssl.truststore.password": "zookeeper.ssl.trustStore.password",
+	"zookeeper.ssl.truststore.type":     "zookeeper.ssl.trustStore.type",
+}
+
+// ZooKeeperTLS returns the value of a key of TLS towards ZooKeeper: as it was set, else as the options of a Java program have it, else its default.
+func (v *Values) ZooKeeperTLS(javaOptions, name string) string {
+	if value, set := v.Lookup(name); set {
+		return value
+	}
+	if name == "zookeeper.ssl.endpoint.identification.algorithm" && javaProperty(javaOptions, "zookeeper.ssl.hostnameVerification") == "false" {
+		return ""
+	}
+	if value := javaProperty(javaOptions, zooKeeperProperties[name]); value != "" {
+		return value
+	}
+	return v.String(name)
+}
