@@ -192,7 +192,6 @@ func (s *crashScript) step() {
 	case n < 69:
 		s.m.dirs[0].flusher.work(false)
 		s.now.flushed = max(s.now.flushed, min(l.RecoveryPoint(), l.active().base))
-		s.now.settled = true
 		s.done("background flush")
 	case n < 74:
 		to := l.EndOffset()
@@ -473,17 +472,21 @@ func (c *crashCase) run(imageSeed uint64, deep, twice bool) (opened int) {
 
 func TestWhateverAPowerCutLeavesRecoversToWhatWasPromised(t *testing.T) {
 	var seeds []uint64
-	first, last := uint64(1), uint64(8)
+	first, last, leastPoints := uint64(1), uint64(30), 10_000
+	if testing.Short() {
+		last, leastPoints = 8, 4000
+	}
 	if s := os.Getenv("BARNABAS_SEED"); s != "" { // one seed, or "from-to"
 		_, err := fmt.Sscanf(s+"-"+s, "%d-%d", &first, &last)
 		require.NoError(t, err)
+		leastPoints = 100
 	} else {
 		seeds = append(seeds, 41, 70, 110, 159, 167, 220, 291, 975, 1041) // each found something once
 	}
 	for seed := first; seed <= last; seed++ {
 		seeds = append(seeds, seed)
 	}
-	cuts, disks := 0, 0
+	points, cuts, disks := 0, 0, 0
 	for _, seed := range seeds {
 		t.Run(fmt.Sprintf("seed-%d", seed), func(t *testing.T) {
 			s := &crashScript{t: t, rng: rand.New(rand.NewPCG(seed, 9)), fs: vfs.NewCrashFS(), clock: newClock(), next: map[int64]int32{}, hwLags: seed%2 == 0}
@@ -493,6 +496,7 @@ func TestWhateverAPowerCutLeavesRecoversToWhatWasPromised(t *testing.T) {
 				s.step()
 			}
 			for cut := range s.fs.Ops() + 1 {
+				points++
 				for k, a := range vfs.Adversaries {
 					if (cut+k)%2 == 1 && a != vfs.Synced {
 						continue // each adversary at every other point
@@ -504,8 +508,8 @@ func TestWhateverAPowerCutLeavesRecoversToWhatWasPromised(t *testing.T) {
 			}
 		})
 	}
-	t.Logf("%d power cuts, %d disks recovered", cuts, disks)
+	t.Logf("%d power cuts at %d points, %d disks recovered", cuts, points, disks)
 	if !t.Failed() {
-		require.Greater(t, cuts, 500*len(seeds), "the scripts do next to nothing")
+		require.GreaterOrEqual(t, points, leastPoints, "the scripts do too little")
 	}
 }
