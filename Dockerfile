@@ -1,13 +1,14 @@
-# A static image: the binary, nothing else, and no root.
+# A static image: the binary, the authorities by which an issuer of bearer tokens is trusted, and no root.
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w" -o /barnabas . && mkdir -p /data && chown 65532:65532 /data
+RUN scripts/build-static.sh /barnabas && mkdir -p /data && chown 65532:65532 /data
 
 FROM scratch
 COPY --from=build /barnabas /barnabas
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build --chown=65532:65532 /data /var/lib/barnabas
 USER 65532:65532
 VOLUME /var/lib/barnabas
