@@ -347,3 +347,22 @@ func TestAFutureLogFollowsWhateverHappensToTheCurrentOne(t *testing.T) {
 		require.Empty(t, problems, "seed %d: %v", seed, trace)
 	}
 }
+
+func TestRetentionSparesACopyOnlyUntilItIsTheLog(t *testing.T) {
+	clk := newClock()
+	m := openManager(t, vfs.NewCrashFS(), smallConfig(), clk, "/a", "/b")
+	l := m.log()
+	produce(t, l, batchSpec{ts: 1})
+	next, err := m.GetOrCreate(tp0, TopicID{}, true)
+	require.NoError(t, err)
+	copyTo(t, next, l)
+	next.SetHighWatermark(1)
+	require.NoError(t, next.applyRetention(clk.now().UnixMilli()))
+	require.Zero(t, next.StartOffset())
+
+	_, err = m.PromoteFuture(tp0)
+	require.NoError(t, err)
+	next.SetHighWatermark(1)
+	require.NoError(t, next.applyRetention(clk.now().UnixMilli()))
+	require.EqualValues(t, 1, next.StartOffset())
+}

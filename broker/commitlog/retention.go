@@ -57,7 +57,7 @@ func (l *Log) applyRetention(nowMs int64) error {
 		return err
 	}
 	list := l.list()
-	c := l.Config()
+	c := *l.Config()
 	if l.IsFuture() {
 		c.CleanupDelete = false // its start is that of the log it is a copy of
 	}
@@ -78,7 +78,7 @@ func (l *Log) applyRetention(nowMs int64) error {
 		}
 		facts[i].time = t
 	}
-	n, reason := expired(facts, c, l.StartOffset(), l.HighWatermark(), nowMs)
+	n, reason := expired(facts, &c, l.StartOffset(), l.HighWatermark(), nowMs)
 	if n == 0 {
 		return nil
 	}
