@@ -134,18 +134,33 @@ type producers struct {
 // change is what one append does to the state. It holds copies: dropping it changes nothing.
 type change struct {
 	touched []*producer
+	byID    map[int64]*producer // those of touched behind the first few
 	started []openTxn
 	ended   []endedTxn
 	decided []int64 // producers that wrote into a transaction or ended one: their verification is used up
 }
 
+// fewTouched is how many producers of a change are found without a map. A leader's append has one; what a follower fetches
+// may have thousands.
+const fewTouched = 8
+
+func (c *change) touch(p *producer) {
+	if len(c.touched) == fewTouched {
+		c.byID = map[int64]*producer{}
+	}
+	if c.byID != nil {
+		c.byID[p.id] = p
+	}
+	c.touched = append(c.touched, p)
+}
+
 func (c *change) find(id int64) *producer {
-	for _, p := range c.touched {
+	for _, p := range c.touched[:min(len(c.touched), fewTouched)] {
 		if p.id == id {
 			return p
 		}
 	}
-	return nil
+	return c.byID[id]
 }
 
 // duplicate tells whether a client's batch is one of the remembered ones.
@@ -182,7 +197,7 @@ func (s *producers) plan(c *change, b record.Batch, at Position, origin Origin) 
 		return err
 	}
 	if fresh {
-		c.touched = append(c.touched, p)
+		c.touch(p)
 	}
 	if b.IsTransactional() {
 		c.decided = append(c.decided, id)

@@ -271,3 +271,16 @@ func TestH10TruncationInsideATransactionLeavesTheStateOfAReplay(t *testing.T) {
 	_, err = idempotent(t, l, 1, 0, 0, 1)
 	require.NoError(t, err)
 }
+
+func TestAFollowerKeepsTrackOfManyProducersInOneFetch(t *testing.T) {
+	leader := openManager(t, vfs.NewCrashFS(), DefaultConfig(), newClock(), "/data").log()
+	for seq := range int32(2) {
+		for pid := range int64(3 * fewTouched) {
+			transactional(t, leader, pid+1, seq)
+		}
+	}
+	follower := openManager(t, vfs.NewCrashFS(), DefaultConfig(), newClock(), "/data").log()
+	_, err := follower.CopyFrom(leader, 1<<20)
+	require.NoError(t, err)
+	require.Equal(t, leader.ProducerStates(), follower.ProducerStates())
+}
