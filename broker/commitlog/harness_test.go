@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"io"
+	"math"
 	"slices"
 	"sync"
 	"testing"
@@ -189,7 +190,7 @@ func roll(l *Log) error {
 
 // abortedNow lists the aborted transactions that have records in [from, upTo) as the log is now.
 func abortedNow(l *Log, from, upTo int64) ([]AbortedTxn, error) {
-	return l.abortedIn(l.list(), from, upTo)
+	return l.abortedIn(l.list(), from, upTo, math.MaxInt)
 }
 
 // isOpen tells whether a producer has a transaction open.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
+	"sort"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -184,7 +186,7 @@ func (l *Log) readSegment(list []*segment, i int, from int64, upTo Position, o R
 		}
 	}
 	if first >= largeBatch && first < n && n < limit-pos {
-		if start := s.indexedUpTo(pos + n); start >= pos+first {
+		if _, start := s.indexedUpTo(pos + n); start >= pos+first {
 			n = start - pos
 		}
 	}
@@ -222,25 +224,40 @@ type AbortedTxn struct {
 	FirstOffset int64
 }
 
-// AbortedTransactions lists the aborted transactions that have records in [from, upTo), for batches that were read before.
+// manyAborted is the length of a list from which it pays to find out at which offset a read has ended.
+const manyAborted = 64
+
+// AbortedTransactions lists the aborted transactions that have records among the batches that were read from [from, upTo),
+// and maybe a few that follow. Not all up to upTo: a reader that is far behind would get those of the whole log with each
+// fetch. Range must not be released yet.
 func (r ReadResult) AbortedTransactions(from, upTo int64) ([]AbortedTxn, error) {
 	// A compaction takes out what was aborted, and then it is not listed any more: whoever has read the batches before must
 	// get the list of before.
-	return r.log.abortedIn(r.list, from, upTo)
+	found, err := r.log.abortedIn(r.list, from, upTo, manyAborted)
+	if len(found) < manyAborted {
+		return found, err
+	}
+	s := r.list[floor(r.list, r.StartPos.SegmentBase)]
+	if end, ok := s.offsetBehind(r.Range.Offset, r.Range.Offset+r.Range.Length); ok {
+		upTo = min(upTo, end)
+	}
+	return r.log.abortedIn(r.list, from, upTo, math.MaxInt)
 }
 
-func (l *Log) abortedIn(list []*segment, from, upTo int64) ([]AbortedTxn, error) {
+// abortedIn lists the aborted transactions that have records in [from, upTo), no more than most.
+func (l *Log) abortedIn(list []*segment, from, upTo int64, most int) ([]AbortedTxn, error) {
 	var found []AbortedTxn
 	for _, s := range list[floor(list, from):] {
 		entries, err := s.abortedList()
 		if err != nil {
 			return nil, l.readError(err)
 		}
-		for _, a := range entries {
-			if a.last >= from && a.first < upTo {
+		before := sort.Search(len(entries), func(i int) bool { return entries[i].last >= from })
+		for _, a := range entries[before:] {
+			if a.first < upTo {
 				found = append(found, AbortedTxn{a.producerID, a.first})
 			}
-			if a.stableAfter() >= upTo {
+			if a.stableAfter() >= upTo || len(found) == most {
 				return found, nil
 			}
 		}

@@ -138,13 +138,13 @@ func (s *segment) tryLookup(f vfs.File, target int64) (int64, error) {
 	return pos, nil
 }
 
-// indexedUpTo returns the last position up to pos at which the index says that a batch begins; 0 when it knows of none, or
-// cannot be read. The answer is not checked, since a look ahead of a reader would cost a cold disk a seek: it is good only
-// for what may be wrong, like the end of a read.
-func (s *segment) indexedUpTo(pos int64) int64 {
+// indexedUpTo returns the last entry of the offset index whose batch begins at pos or before; the segment's beginning when
+// there is none, or it cannot be read. The answer is not checked, since a look ahead of a reader would cost a cold disk a
+// seek: as it is, it is good only for what may be wrong, like the end of a read.
+func (s *segment) indexedUpTo(pos int64) (offset, at int64) {
 	v := s.offsets.view.Load()
 	if v == nil {
-		return 0
+		return s.base, 0
 	}
 	var buf [offsetEntryBytes]byte
 	found, err := s.offsets.lookupIn(s, v, buf[:], func(e []byte) bool {
@@ -152,10 +152,32 @@ func (s *segment) indexedUpTo(pos int64) int64 {
 		return at <= pos
 	})
 	if err != nil || !found {
-		return 0
+		return s.base, 0
 	}
-	_, at := offsetEntry(buf[:], s.base)
-	return at
+	return offsetEntry(buf[:], s.base)
+}
+
+// offsetBehind returns the offset that follows the batches with bytes in [from, to), of which the first begins at from; false
+// when they cannot be read.
+func (s *segment) offsetBehind(from, to int64) (int64, bool) {
+	f, err := s.open()
+	if err != nil {
+		return 0, false
+	}
+	defer s.file.release()
+	if offset, at := s.indexedUpTo(to - 1); at > from {
+		if checked, err := s.tryLookup(f, offset); err == nil && checked == at {
+			from = at
+		}
+	}
+	sc := seek(f, from, s.size.Load(), seekWindow)
+	defer sc.done()
+	for {
+		e, at, err := sc.next()
+		if err != nil || at+e.size >= to {
+			return e.last + 1, err == nil
+		}
+	}
 }
 
 // lookupIn is find with the file open if any entry has to be read from it.

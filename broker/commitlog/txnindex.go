@@ -88,7 +88,7 @@ func (s *segment) addAborted(a abortedTx) error {
 	if err != nil {
 		return err
 	}
-	list = append(list[:len(list):len(list)], a)
+	list = append(list, a) // in place: readers look no further than the length that they loaded
 	if err := s.writeAborted(a.encode(), int64(len(list)-1)*abortedBytes); err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (s *segment) cutAborted(offset int64) error {
 	if keep == len(list) {
 		return nil
 	}
-	list = list[:keep:keep]
+	list = list[:keep:keep] // so that the next entry is not written over one that a reader holds
 	if err := s.replaceAborted(list); err != nil {
 		return err
 	}

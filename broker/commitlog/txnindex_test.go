@@ -1,0 +1,63 @@
+package commitlog
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"barnabas/broker/record"
+	"barnabas/broker/vfs"
+)
+
+func TestAReaderFarBehindIsToldOfTheAbortedTransactionsThatItGets(t *testing.T) {
+	l := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data").log()
+	transactional(t, l, 2, 0) // spans half of the others, and several segments
+	for seq := range int32(600) {
+		transactional(t, l, 1, seq)
+		require.NoError(t, endTxn(t, l, 1, record.Abort, 0))
+		if seq == 300 {
+			require.NoError(t, endTxn(t, l, 2, record.Abort, 0))
+		}
+	}
+	end := l.EndOffset()
+	for from := range end {
+		for _, size := range []int{1, 1000, 9000} {
+			r, err := l.Read(from, ReadOptions{MaxBytes: size, MinOneBatch: true, UpTo: end})
+			require.NoError(t, err)
+			told, err := r.AbortedTransactions(from, end)
+			require.NoError(t, err)
+			data, err := r.Range.ReadAll()
+			require.NoError(t, err)
+			r.Range.Release()
+			got, _, err := l.wholeEntries(data)
+			require.NoError(t, err)
+			needed, err := abortedNow(l, from, got[len(got)-1].last+1)
+			require.NoError(t, err)
+			for _, a := range needed {
+				require.True(t, slices.Contains(told, a), "%v in %d bytes from offset %d", a, size, from)
+			}
+			require.LessOrEqual(t, len(told), max(manyAborted, len(needed)+1))
+		}
+	}
+}
+
+func TestAnAbortNeitherCopiesNorChangesTheListThatReadersHold(t *testing.T) {
+	l := openManager(t, vfs.NewCrashFS(), DefaultConfig(), newClock(), "/data").log()
+	abort := func(pid int64) []abortedTx {
+		transactional(t, l, pid, 0)
+		require.NoError(t, endTxn(t, l, pid, record.Abort, 0))
+		return *l.active().aborted.Load()
+	}
+	copies := map[*abortedTx]bool{}
+	for pid := range int64(200) {
+		copies[&abort(pid + 1)[0]] = true
+	}
+	require.Less(t, len(copies), 20)
+
+	held := abort(201)
+	before := slices.Clone(held)
+	require.NoError(t, l.TruncateTo(100))
+	abort(202)
+	require.Equal(t, before, held)
+}
