@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -279,7 +280,8 @@ func (b *Broker) join() error {
 	b.producerIDs = newProducerIDs(b.zk, b.brokerID)
 	b.transactions = b.newTransactions()
 
-	b.live.apply = b.logs.UpdateTopicConfig
+	b.live.apply = b.logs.UpdateTopicConfigs
+	b.live.logsOpened()
 	return nil
 }
 
@@ -320,9 +322,16 @@ func (b *Broker) ControlPlane() peer.Security { return b.security.control }
 // rolesChanged tells the coordinators, and drops what is remembered of topics that were deleted here.
 func (b *Broker) rolesChanged(roles []partition.Role) {
 	b.coordinate(roles)
+	if !slices.ContainsFunc(roles, func(r partition.Role) bool { return r.Deleted }) {
+		return
+	}
+	left := map[string]bool{}
+	for _, l := range b.logs.All() {
+		left[l.TP().Topic] = true
+	}
 	for _, r := range roles {
 		if r.Deleted {
-			b.live.forget(r.TP.Topic)
+			b.live.logDeleted(r.TP.Topic, !left[r.TP.Topic])
 		}
 	}
 }

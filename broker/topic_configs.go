@@ -23,7 +23,7 @@ type liveConfig struct {
 	zk        *zkstate.Client
 	brokerID  string
 	log       *logrus.Entry
-	apply     func(topic string, c commitlog.Config) // tells the logs of a topic
+	apply     func(map[string]commitlog.Config)      // tells the logs, by topic
 	changed   func(topic string, c commitlog.Config) // told of a topic whose own settings changed just now
 	broker    func(v *config.Values)                 // told of the broker's settings
 	quotas    *clientQuotas
@@ -38,6 +38,8 @@ type liveConfig struct {
 		values   *config.Values       // static under the two dynamic layers
 		all, own zkstate.EntityConfig // passwords in the clear
 		topics   map[string]zkstate.EntityConfig
+		sure     map[string]bool // of topics: a new log needs no look at ZooKeeper
+		opened   bool            // the logs that the start found
 	}
 }
 
@@ -45,7 +47,7 @@ func newLiveConfig(zk *zkstate.Client, static *config.Values, brokerID string, l
 	l := &liveConfig{zk: zk, brokerID: brokerID, log: log, passwords: static.PasswordEncoder("password.encoder.secret"), quotas: newClientQuotas(zk, static, log), notified: newChanges(zk, zkstate.ConfigChangesPath)}
 	l.addresses = newAddressQuotas(zk, quota.NewArrivals(quotaWindows(static, "")), log)
 	l.mu.static, l.mu.values = static, static
-	l.mu.topics = map[string]zkstate.EntityConfig{}
+	l.mu.topics, l.mu.sure = map[string]zkstate.EntityConfig{}, map[string]bool{}
 	return l
 }
 
@@ -89,6 +91,7 @@ func (l *liveConfig) loadTopics(ctx context.Context) error {
 	}
 	l.mu.Lock()
 	l.mu.topics = topics
+	clear(l.mu.sure) // replicas may have been taken away between two sessions
 	l.mu.Unlock()
 	return nil
 }
@@ -137,33 +140,47 @@ func layered(static *config.Values, all, own zkstate.EntityConfig) (*config.Valu
 	return config.New(set)
 }
 
-// forTopic is the configuration of a topic's logs. A topic that is not known yet is read from ZooKeeper, since its creation sends no notification.
+// logsOpened ends the time in which what load has read is good for every log.
+func (l *liveConfig) logsOpened() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.opened = true
+}
+
+// forTopic is the configuration of a topic's logs. For its first log it is read from ZooKeeper, whatever is known: that may be of an earlier topic of the name, since a creation sends
+// no notification, and only a broker with a replica is ordered to delete.
 func (l *liveConfig) forTopic(topic string) commitlog.Config {
 	l.mu.Lock()
 	own, known := l.mu.topics[topic]
-	values := l.mu.values
-	l.mu.Unlock()
-	if !known {
-		ctx, cancel := context.WithTimeout(context.Background(), zkReadTimeout)
-		defer cancel()
-		c, _, err := l.zk.EntityConfig(ctx, zkstate.TopicEntity, topic)
-		if err != nil {
-			l.log.WithError(err).Warnf("the settings of topic %s cannot be read now; its defaults hold until they can", topic)
-			return logConfig(values, nil)
-		}
-		l.mu.Lock()
-		l.mu.topics[topic] = c
-		l.mu.Unlock()
-		own = c
+	if known && !l.mu.opened {
+		l.mu.sure[topic] = true
 	}
-	return logConfig(values, own)
+	sure, values := l.mu.sure[topic], l.mu.values
+	l.mu.Unlock()
+	if sure {
+		return logConfig(values, own)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), zkReadTimeout)
+	defer cancel()
+	c, _, err := l.zk.EntityConfig(ctx, zkstate.TopicEntity, topic)
+	if err != nil {
+		l.log.WithError(err).Warnf("the settings of topic %s cannot be read now; those last known, or its defaults, hold until they can", topic)
+		return logConfig(values, own)
+	}
+	l.mu.Lock()
+	l.mu.topics[topic], l.mu.sure[topic] = c, true
+	l.mu.Unlock()
+	return logConfig(values, c)
 }
 
-// forget drops what is known of a topic that has no log here any more: another of the same name may follow.
-func (l *liveConfig) forget(topic string) {
+// logDeleted notes that another topic of the same name may follow. The settings stay while other logs are left, which have to follow changes of the broker's defaults.
+func (l *liveConfig) logDeleted(topic string, last bool) {
 	l.mu.Lock()
-	delete(l.mu.topics, topic)
-	l.mu.Unlock()
+	defer l.mu.Unlock()
+	delete(l.mu.sure, topic)
+	if last {
+		delete(l.mu.topics, topic)
+	}
 }
 
 // values is the broker's configuration now.
@@ -236,7 +253,7 @@ func (l *liveConfig) reread(ctx context.Context, change zkstate.ConfigChange) er
 		l.mu.topics[change.Name] = c
 		values := l.mu.values
 		l.mu.Unlock()
-		l.apply(change.Name, logConfig(values, c))
+		l.apply(map[string]commitlog.Config{change.Name: logConfig(values, c)})
 		l.changed(change.Name, logConfig(values, c))
 		l.log.Infof("topic %s now has the settings %v", change.Name, c)
 	case change.Type == zkstate.UserEntity || change.Type == zkstate.ClientEntity:
@@ -271,8 +288,6 @@ func (l *liveConfig) applyAll() {
 		configs[topic] = logConfig(values, c)
 	}
 	l.mu.Unlock()
-	for topic, c := range configs {
-		l.apply(topic, c)
-	}
+	l.apply(configs)
 	l.broker(values)
 }

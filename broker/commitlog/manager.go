@@ -263,13 +263,13 @@ func (m *Manager) every(d *logDir) []*Log {
 	return list
 }
 
-// UpdateTopicConfig gives every log of the topic new settings.
-func (m *Manager) UpdateTopicConfig(topic string, c Config) {
+// UpdateTopicConfigs gives every log of some topics new settings, in one walk over all logs.
+func (m *Manager) UpdateTopicConfigs(byTopic map[string]Config) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, logs := range []map[TopicPartition]*Log{m.mu.current, m.mu.future} {
 		for tp, l := range logs {
-			if tp.Topic == topic {
+			if c, ok := byTopic[tp.Topic]; ok {
 				l.SetConfig(c)
 			}
 		}

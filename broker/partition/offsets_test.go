@@ -162,7 +162,7 @@ func TestDeleteRecordsErrors(t *testing.T) {
 	w.follower(2, 10)
 	require.ErrorIs(t, (<-w.deleteRecords(time.Millisecond, 1)).Err, kerr.RequestTimedOut)
 	w.config.CleanupDelete, w.config.CleanupCompact = false, true
-	w.logs.UpdateTopicConfig("a", w.config)
+	w.logs.UpdateTopicConfigs(map[string]commitlog.Config{"a": w.config})
 	require.ErrorIs(t, (<-w.deleteRecords(time.Minute, 1)).Err, kerr.PolicyViolation)
 	w.follow([]int32{1, 2})
 	require.ErrorIs(t, (<-w.deleteRecords(time.Minute, 1)).Err, kerr.NotLeaderForPartition)
