@@ -102,7 +102,7 @@ func (c *core) answerPartition(now time.Time, tp commitlog.TopicPartition, got *
 // does not depend on it.
 func (c *core) refused(now time.Time, p *part, err error) *trouble {
 	if errors.Is(err, kerr.FencedLeaderEpoch) {
-		p.failures = max(p.failures, 4)
+		p.rests = max(p.rests, 4)
 		c.rest(now, p)
 	} else {
 		c.delay(now, p)

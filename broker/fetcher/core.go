@@ -62,22 +62,22 @@ const (
 
 // part is one followed partition.
 type part struct {
-	tp          commitlog.TopicPartition
-	id          commitlog.TopicID
-	handle      *partition.Partition // the shell's; the core does not look at it
-	leaderEpoch int32
-	state       state
-	offset      int64 // to fetch from; in state truncating: where to cut if the leader knows no better
-	lastEpoch   int32 // of the last record before offset; -1: not known
-	logStart    int64
-	logEnd      int64
-	leaderEnd   int64     // in state locatingStart
-	delayed     time.Time // no request before; zero: none
-	failures    int       // in a row, for the delay
-	lag         int64     // behind the leader's high watermark at its last answer
-	resync      bool      // where the log stands must be read again before the next request
-	turn        int64
-	listed      bool // in session.changed
+	tp              commitlog.TopicPartition
+	id              commitlog.TopicID
+	handle          *partition.Partition // the shell's; the core does not look at it
+	leaderEpoch     int32
+	state           state
+	offset          int64 // to fetch from; in state truncating: where to cut if the leader knows no better
+	lastEpoch       int32 // of the last record before offset; -1: not known
+	logStart        int64
+	logEnd          int64
+	leaderEnd       int64     // in state locatingStart
+	delayed         time.Time // no request before; zero: none
+	failures, rests int       // in a row, for the delay
+	lag             int64     // behind the leader's high watermark at its last answer
+	resync          bool      // where the log stands must be read again before the next request
+	turn            int64
+	listed          bool // in session.changed
 }
 
 // ready tells that records can be asked for.
@@ -105,7 +105,7 @@ func (c *core) add(handle *partition.Partition, tp commitlog.TopicPartition, id 
 		c.parts[tp] = p
 	}
 	p.handle, p.id, p.leaderEpoch = handle, id, epoch
-	p.delayed, p.failures = time.Time{}, 0
+	p.delayed, p.failures, p.rests = time.Time{}, 0, 0
 	c.start(p, s)
 	c.toEnd(p)
 }
@@ -166,15 +166,16 @@ const doublings = 6
 // stays away after an outage is over falls out of the ISR for nothing.
 func (c *core) delay(now time.Time, p *part) {
 	c.keepOut(now, p, c.backoff>>max(doublings-p.failures, 0))
+	p.failures++
 }
 
 // rest is delay for what asking again is not likely to mend: from the backoff up to a minute.
 func (c *core) rest(now time.Time, p *part) {
-	c.keepOut(now, p, min(c.backoff<<min(p.failures, doublings), max(time.Minute, c.backoff)))
+	c.keepOut(now, p, min(c.backoff<<min(p.rests, doublings), max(time.Minute, c.backoff)))
+	p.rests++
 }
 
 func (c *core) keepOut(now time.Time, p *part, wait time.Duration) {
-	p.failures++
 	p.delayed = now.Add(wait)
 	c.toEnd(p)
 	c.touch(p)
@@ -317,7 +318,7 @@ func (c *core) done(now time.Time, o *op, s partition.FollowerState, finished bo
 		c.rest(now, p)
 		return
 	}
-	p.failures = 0
+	p.failures, p.rests = 0, 0
 	p.logStart, p.logEnd = s.Start, s.End
 	if o.kind == appendRecords {
 		p.lag = max(0, p.lag-(s.End-p.offset))

@@ -253,6 +253,9 @@ func TestAFollowerIsBackWithinOneBackoffHoweverLongItsLeaderWasAway(t *testing.T
 		pausesMs, f.now = append(pausesMs, pause.Milliseconds()), f.now.Add(pause)
 	}
 	require.Equal(t, []int64{15, 31, 62, 125, 250, 500, 1000, 1000, 1000}, pausesMs)
+
+	f.c.done(f.now, &op{part: f.c.parts[tp0], epoch: 7}, partition.FollowerState{}, false, errors.New("corrupt"))
+	require.Equal(t, time.Second, *f.c.next(f.now).sleep, "a first failure of the log is not counted with the leader's")
 }
 
 // outOfRange brings a partition to where the leader's log end and start are asked.
