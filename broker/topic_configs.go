@@ -26,6 +26,7 @@ type liveConfig struct {
 	apply     func(map[string]commitlog.Config)      // tells the logs, by topic
 	changed   func(topic string, c commitlog.Config) // told of a topic whose own settings changed just now
 	broker    func(v *config.Values)                 // told of the broker's settings
+	doubted   chan struct{}                          // tells follow of mu.doubtful
 	quotas    *clientQuotas
 	addresses *addressQuotas
 	users     *credentials    // told of users' settings; nil: nobody asks
@@ -40,12 +41,15 @@ type liveConfig struct {
 		topics   map[string]zkstate.EntityConfig
 		sure     map[string]bool // of topics: a new log needs no look at ZooKeeper
 		opened   bool            // the logs that the start found
+		reads    int             // how often follow has put settings of topics in
+		doubtful map[string]bool // topics that follow is to read again
 	}
 }
 
 func newLiveConfig(zk *zkstate.Client, static *config.Values, brokerID string, log *logrus.Entry) *liveConfig {
 	l := &liveConfig{zk: zk, brokerID: brokerID, log: log, passwords: static.PasswordEncoder("password.encoder.secret"), quotas: newClientQuotas(zk, static, log), notified: newChanges(zk, zkstate.ConfigChangesPath)}
 	l.addresses = newAddressQuotas(zk, quota.NewArrivals(quotaWindows(static, "")), log)
+	l.doubted, l.mu.doubtful = make(chan struct{}, 1), map[string]bool{}
 	l.mu.static, l.mu.values = static, static
 	l.mu.topics, l.mu.sure = map[string]zkstate.EntityConfig{}, map[string]bool{}
 	return l
@@ -91,6 +95,7 @@ func (l *liveConfig) loadTopics(ctx context.Context) error {
 	}
 	l.mu.Lock()
 	l.mu.topics = topics
+	l.mu.reads++
 	clear(l.mu.sure) // replicas may have been taken away between two sessions
 	l.mu.Unlock()
 	return nil
@@ -155,7 +160,7 @@ func (l *liveConfig) forTopic(topic string) commitlog.Config {
 	if known && !l.mu.opened {
 		l.mu.sure[topic] = true
 	}
-	sure, values := l.mu.sure[topic], l.mu.values
+	sure, values, reads := l.mu.sure[topic], l.mu.values, l.mu.reads
 	l.mu.Unlock()
 	if sure {
 		return logConfig(values, own)
@@ -164,13 +169,42 @@ func (l *liveConfig) forTopic(topic string) commitlog.Config {
 	defer cancel()
 	c, _, err := l.zk.EntityConfig(ctx, zkstate.TopicEntity, topic)
 	if err != nil {
-		l.log.WithError(err).Warnf("the settings of topic %s cannot be read now; those last known, or its defaults, hold until they can", topic)
-		return logConfig(values, own)
+		l.log.WithError(err).Warnf("the settings of topic %s cannot be read now; nothing of it is deleted or compacted until they can", topic)
+		l.doubt(topic)
+		careful := logConfig(values, own)
+		careful.CleanupDelete, careful.CleanupCompact = false, false
+		return careful
 	}
 	l.mu.Lock()
 	l.mu.topics[topic], l.mu.sure[topic] = c, true
+	overtaken := l.mu.reads != reads // what was just overwritten may be newer
 	l.mu.Unlock()
+	if overtaken {
+		l.doubt(topic)
+	}
 	return logConfig(values, c)
+}
+
+// doubt has a topic's settings read again as if a notification had named it.
+func (l *liveConfig) doubt(topic string) {
+	l.mu.Lock()
+	l.mu.doubtful[topic] = true
+	l.mu.Unlock()
+	select {
+	case l.doubted <- struct{}{}:
+	default:
+	}
+}
+
+func (l *liveConfig) rereadDoubtful(ctx context.Context) (err error) {
+	l.mu.Lock()
+	topics := l.mu.doubtful
+	l.mu.doubtful = map[string]bool{}
+	l.mu.Unlock()
+	for topic := range topics {
+		err = errors.Join(err, l.reread(ctx, zkstate.ConfigChange{Type: zkstate.TopicEntity, Name: topic}))
+	}
+	return err
 }
 
 // logDeleted notes that another topic of the same name may follow. The settings stay while other logs are left, which have to follow changes of the broker's defaults.
@@ -193,14 +227,16 @@ func (l *liveConfig) values() *config.Values {
 // follow handles notifications until ctx ends. events must hold watch events of the client; it reads the notifications again at each event that can concern them.
 func (l *liveConfig) follow(ctx context.Context, events <-chan zkstate.Event) {
 	for {
+		var err error
 		select {
 		case <-ctx.Done():
 			return
+		case <-l.doubted:
+			err = l.rereadDoubtful(ctx)
 		case e, open := <-events:
 			if !open {
 				return
 			}
-			var err error
 			switch {
 			case e.Kind == zkstate.SessionStarted:
 				if err = l.load(ctx); err == nil && l.users != nil {
@@ -213,9 +249,9 @@ func (l *liveConfig) follow(ctx context.Context, events <-chan zkstate.Event) {
 			case e.Kind == zkstate.NodeChildrenChanged && e.Path == zkstate.ConfigChangesPath:
 				err = l.catchUp(ctx)
 			}
-			if err != nil && ctx.Err() == nil {
-				l.log.WithError(err).Warn("following configuration changes; a new session will read them again")
-			}
+		}
+		if err != nil && ctx.Err() == nil {
+			l.log.WithError(err).Warn("following configuration changes; a new session will read them again")
 		}
 	}
 }
@@ -251,6 +287,7 @@ func (l *liveConfig) reread(ctx context.Context, change zkstate.ConfigChange) er
 	case change.Type == zkstate.TopicEntity && !strings.Contains(change.Name, "/"):
 		l.mu.Lock()
 		l.mu.topics[change.Name] = c
+		l.mu.reads++
 		values := l.mu.values
 		l.mu.Unlock()
 		l.apply(map[string]commitlog.Config{change.Name: logConfig(values, c)})

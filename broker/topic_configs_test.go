@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -54,4 +55,22 @@ func TestLogsFollowTheBrokersDefaultsAfterOneOfTheirTopicWasMovedAway(t *testing
 	l.logDeleted("a", true)
 	l.applyAll()
 	require.Empty(t, told)
+}
+
+func TestALogWhoseSettingsCouldNotBeReadKeepsAllUntilTheyAre(t *testing.T) {
+	l, _ := startedBeside(t)
+	l.logsOpened()
+	reachable := l.zk
+	l.zk = zkClient(t, zktest.Embedded(t))
+	l.zk.Close()
+	require.False(t, l.forTopic("a").CleanupDelete)
+
+	l.zk = reachable
+	ctx, stop := context.WithCancel(within(t, time.Minute))
+	defer stop()
+	var told map[string]commitlog.Config
+	l.apply, l.changed = func(c map[string]commitlog.Config) { told = c }, func(string, commitlog.Config) { stop() }
+	l.follow(ctx, nil)
+	require.True(t, told["a"].CleanupDelete)
+	require.EqualValues(t, 1, told["a"].RetentionMs)
 }

@@ -124,3 +124,14 @@ func TestMetaPropertiesAreReadAndWrittenAsKafkaDoes(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, ok)
 }
+
+func TestSettingsThatChangeWhileALogIsMadeReachIt(t *testing.T) {
+	forEver := DefaultConfig()
+	forEver.RetentionMs = -1
+	var m *opened
+	m = openWith(t, ManagerConfig{Dirs: []string{"/data"}, FS: vfs.NewCrashFS(), Default: DefaultConfig(), TopicConfig: func(topic string) Config {
+		m.UpdateTopicConfigs(map[string]Config{topic: forEver})
+		return DefaultConfig()
+	}}, newClock())
+	require.EqualValues(t, -1, m.log().Config().RetentionMs)
+}

@@ -29,6 +29,7 @@ type Manager struct {
 		prefer   map[TopicPartition]string // where the next log of a partition goes
 		replaced []*Log                    // found when the directories were opened beside what replaced them
 		closed   bool
+		making   map[TopicPartition]*Config // logs that are being made, with the settings that have come meanwhile or nil
 	}
 
 	creating  [32]sync.Mutex // by hash: who holds one makes a log
@@ -92,6 +93,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 	cfg.setDefaults()
 	m := &Manager{cfg: cfg, log: cfg.Log, stop: make(chan struct{})}
 	m.cleaner.m = m
+	m.mu.making = map[TopicPartition]*Config{}
 	m.mu.current = map[TopicPartition]*Log{}
 	m.mu.future = map[TopicPartition]*Log{}
 	m.mu.prefer = map[TopicPartition]string{}
@@ -162,6 +164,7 @@ func (m *Manager) GetOrCreate(tp TopicPartition, id TopicID, isFuture bool) (*Lo
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", kerr.InvalidTopicException, err)
 	}
+	defer m.making(tp)()
 	c := m.cfg.TopicConfig(tp.Topic)
 	for {
 		d, err := m.takePlace(tp, isFuture)
@@ -190,6 +193,19 @@ func (m *Manager) GetOrCreate(tp TopicPartition, id TopicID, isFuture bool) (*Lo
 	}
 }
 
+// making keeps what UpdateTopicConfigs says for a log that is in no map yet, until over is called: a topic is often altered
+// right after it was created.
+func (m *Manager) making(tp TopicPartition) (over func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.making[tp] = nil
+	return func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		delete(m.mu.making, tp)
+	}
+}
+
 // create makes the files of a log that was planned.
 func (m *Manager) create(l *Log, id TopicID) error {
 	// The checkpoints may still speak of an earlier log of that name. After a crash it would be believed of this one,
@@ -211,6 +227,9 @@ func (m *Manager) use(l *Log) error {
 	if err := l.parent.err(); err != nil {
 		l.parent.logs--
 		return err // the directory may be about to begin another life
+	}
+	if c := m.mu.making[l.tp]; c != nil {
+		l.SetConfig(*c)
 	}
 	m.logs(l.IsFuture())[l.tp] = l
 	delete(m.mu.prefer, l.tp)
@@ -267,6 +286,11 @@ func (m *Manager) every(d *logDir) []*Log {
 func (m *Manager) UpdateTopicConfigs(byTopic map[string]Config) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	for tp := range m.mu.making {
+		if c, ok := byTopic[tp.Topic]; ok {
+			m.mu.making[tp] = &c
+		}
+	}
 	for _, logs := range []map[TopicPartition]*Log{m.mu.current, m.mu.future} {
 		for tp, l := range logs {
 			if c, ok := byTopic[tp.Topic]; ok {
