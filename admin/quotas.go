@@ -220,6 +220,9 @@ func (a *Admin) removeEntity(ctx context.Context, t zkstate.EntityType, name str
 	}
 	for i, path := range paths {
 		_, err := a.zk.One(ctx, zkstate.Delete(path, zkstate.AnyVersion))
+		for errors.Is(err, zkstate.ErrConnectionLoss) && ctx.Err() == nil { // it may be gone, and then the brokers must be told
+			_, err = a.zk.One(ctx, zkstate.Delete(path, zkstate.AnyVersion))
+		}
 		switch {
 		case err == nil, errors.Is(err, zkstate.ErrNoNode):
 		case errors.Is(err, zkstate.ErrNotEmpty):

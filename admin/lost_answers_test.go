@@ -1,0 +1,91 @@
+package admin_test
+
+import (
+	"encoding/binary"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	. "barnabas/admin"
+	"barnabas/broker/acl"
+	"barnabas/zkstate"
+	"barnabas/zkstate/zktest"
+)
+
+// losingAnAnswer is the address of a ZooKeeper that carries out the first deletion, but breaks the connection in place of the answer.
+func losingAnAnswer(t *testing.T) string {
+	const opDelete = 2
+	srv := zktest.Embedded(t)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	var running sync.WaitGroup
+	var lost atomic.Bool
+	running.Go(func() {
+		for {
+			client, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			server, err := net.Dial("tcp", srv.Addr())
+			if err != nil {
+				client.Close()
+				continue
+			}
+			var deletion atomic.Uint32 // the number of its request
+			running.Go(func() {
+				passFrames(server, client, func(xid, op uint32) bool {
+					if op == opDelete {
+						deletion.Store(xid)
+					}
+					return true
+				})
+			})
+			running.Go(func() {
+				passFrames(client, server, func(xid, _ uint32) bool { return xid == 0 || xid != deletion.Load() || lost.Swap(true) })
+			})
+		}
+	})
+	t.Cleanup(func() {
+		listener.Close()
+		running.Wait()
+		require.True(t, lost.Load(), "no answer was lost")
+	})
+	return listener.Addr().String()
+}
+
+// passFrames copies frames for as long as passes agrees to their first two numbers.
+func passFrames(to, from net.Conn, passes func(first, second uint32) bool) {
+	defer to.Close()
+	defer from.Close()
+	for {
+		var head [3]uint32 // the length comes first
+		if binary.Read(from, binary.BigEndian, &head) != nil || !passes(head[1], head[2]) || binary.Write(to, binary.BigEndian, head) != nil {
+			return
+		}
+		if _, err := io.CopyN(to, from, int64(head[0])-8); err != nil {
+			return
+		}
+	}
+}
+
+func TestBrokersAreToldOfARevokedPermissionThoughAnAnswerWasLost(t *testing.T) {
+	_, zk := newAdmin(t, losingAnAnswer(t), nil)
+	lists := loaded(t, zk)
+	require.NoError(t, lists.Create(bounded(t), []acl.Binding{reading("alice", kmsg.ACLResourcePatternTypeLiteral, "orders")})[0])
+	require.NoError(t, lists.Delete(bounded(t), []acl.Filter{everyACL})[0][0].Err)
+	require.Equal(t, "TOPIC:orders", data(t, zk, "/kafka-acl-changes/acl_changes_0000000001"))
+}
+
+func TestBrokersAreToldOfADeletedCredentialThoughAnAnswerWasLost(t *testing.T) {
+	a, zk := newAdmin(t, losingAnAnswer(t), nil)
+	require.NoError(t, zk.PutEntityConfig(bounded(t), zkstate.UserEntity, "alice", zkstate.EntityConfig{ScramSHA256.String(): "any"}))
+	results := a.AlterUserScramCredentials(bounded(t), nil, []ScramDeletion{{User: "alice", Mechanism: ScramSHA256}})
+	missing(t, zk, "/config/users/alice")
+	require.Contains(t, data(t, zk, "/config/changes/config_change_0000000000"), "users/alice")
+	require.NoError(t, results[0].Err)
+}
