@@ -109,12 +109,7 @@ func (b *Broker) followTree(controller Controller) {
 			with(b.life, events.C())
 		})
 	}
-	follow(func(ctx context.Context, events <-chan zkstate.Event) {
-		if err := b.live.catchUp(ctx); err != nil && ctx.Err() == nil {
-			b.log.WithError(err).Warn("reading configuration changes")
-		}
-		b.live.follow(ctx, events)
-	})
+	follow(b.live.follow)
 	follow(b.features.follow)
 	if b.authorizer != nil {
 		follow(b.authorizer.follow)

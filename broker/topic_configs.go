@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/sirupsen/logrus"
 
@@ -33,6 +34,11 @@ type liveConfig struct {
 	notified  *changes        // read by who follows
 	passwords *secret.Encoder // nil: there is no secret, and passwords cannot be read
 
+	loaded struct { // when load last began; the start's, and then of who follows
+		at      time.Time
+		session int
+	}
+
 	mu struct {
 		sync.Mutex
 		static   *config.Values
@@ -57,6 +63,8 @@ func newLiveConfig(zk *zkstate.Client, static *config.Values, brokerID string, l
 
 // load reads all settings side by side, those of one kind in pipelined batches.
 func (l *liveConfig) load(ctx context.Context) error {
+	l.loaded.at = time.Now()
+	_, l.loaded.session = l.zk.Session()
 	var reading sync.WaitGroup
 	var topics, brokers, clients, addresses error
 	reading.Go(func() { topics = l.loadTopics(ctx) })
@@ -226,6 +234,9 @@ func (l *liveConfig) values() *config.Values {
 
 // follow handles notifications until ctx ends. events must hold watch events of the client; it reads the notifications again at each event that can concern them.
 func (l *liveConfig) follow(ctx context.Context, events <-chan zkstate.Event) {
+	if err := l.sinceStart(ctx); err != nil && ctx.Err() == nil {
+		l.log.WithError(err).Warn("reading configuration changes")
+	}
 	for {
 		var err error
 		select {
@@ -239,13 +250,7 @@ func (l *liveConfig) follow(ctx context.Context, events <-chan zkstate.Event) {
 			}
 			switch {
 			case e.Kind == zkstate.SessionStarted:
-				if err = l.load(ctx); err == nil && l.users != nil {
-					err = l.users.load(ctx)
-				}
-				if err == nil {
-					l.applyAll()
-					err = l.catchUp(ctx)
-				}
+				err = l.startAgain(ctx)
 			case e.Kind == zkstate.NodeChildrenChanged && e.Path == zkstate.ConfigChangesPath:
 				err = l.catchUp(ctx)
 			}
@@ -254,6 +259,27 @@ func (l *liveConfig) follow(ctx context.Context, events <-chan zkstate.Event) {
 			l.log.WithError(err).Warn("following configuration changes; a new session will read them again")
 		}
 	}
+}
+
+// sinceStart makes up for the time between the start's load and now. Notifications do not cover it when recovering the logs took about as long as they are kept, or when a session
+// has ended, which may have cut the reading short.
+func (l *liveConfig) sinceStart(ctx context.Context) error {
+	if _, session := l.zk.Session(); session != l.loaded.session || time.Since(l.loaded.at) > changeKept/2 {
+		return l.startAgain(ctx)
+	}
+	return l.catchUp(ctx)
+}
+
+// startAgain reads everything. It goes on to leave the watch whatever fails: without one nothing would be heard for the rest of the session.
+func (l *liveConfig) startAgain(ctx context.Context) error {
+	err := l.load(ctx)
+	if l.users != nil {
+		err = errors.Join(err, l.users.load(ctx))
+	}
+	if err == nil {
+		l.applyAll()
+	}
+	return errors.Join(err, l.catchUp(ctx))
 }
 
 // catchUp reads again what notifications tell of that came since the last time, leaving the next watch.

@@ -74,3 +74,46 @@ func TestALogWhoseSettingsCouldNotBeReadKeepsAllUntilTheyAre(t *testing.T) {
 	require.True(t, told["a"].CleanupDelete)
 	require.EqualValues(t, 1, told["a"].RetentionMs)
 }
+
+// firstLook has the configuration follow for its first look only, and tells the retention that the logs of "a" were given last, 0 for none.
+func firstLook(t *testing.T, l *liveConfig) (retentionMs int64) {
+	l.apply = func(c map[string]commitlog.Config) { retentionMs = c["a"].RetentionMs }
+	l.changed, l.broker = func(string, commitlog.Config) {}, func(*config.Values) {}
+	events := make(chan zkstate.Event)
+	close(events)
+	l.follow(within(t, time.Minute), events)
+	return retentionMs
+}
+
+func TestAStartReadsTheSettingsAgainWhenItMayHaveMissedSome(t *testing.T) {
+	l, changeUntold := startedBeside(t)
+	changeUntold("2")
+	require.Zero(t, firstLook(t, l), "a quick start reads them once")
+
+	l.loaded.at = l.loaded.at.Add(-changeKept)
+	require.EqualValues(t, 2, firstLook(t, l), "it took longer than notifications are kept")
+
+	changeUntold("3")
+	l.loaded.session--
+	require.EqualValues(t, 3, firstLook(t, l), "it lost a session")
+}
+
+func TestSettingsThatANewSessionCannotReadDoNotEndTheFollowingOfOthers(t *testing.T) {
+	l, _ := startedBeside(t)
+	ctx := t.Context()
+	var told int64
+	l.apply = func(map[string]commitlog.Config) {}
+	l.changed = func(_ string, c commitlog.Config) { told = c.RetentionMs }
+	events, done := make(chan zkstate.Event), make(chan struct{})
+	go func() {
+		defer close(done)
+		l.follow(ctx, events)
+	}()
+	events <- zkstate.Event{Kind: zkstate.Connected} // taken when the first look is over
+	require.NoError(t, l.zk.CreateRecursive(ctx, zkstate.EntityPath(zkstate.BrokerEntity, "1"), []byte("{")))
+	require.NoError(t, l.zk.SetEntityConfig(ctx, zkstate.TopicEntity, "a", zkstate.EntityConfig{"retention.ms": "2"}))
+	events <- zkstate.Event{Kind: zkstate.SessionStarted}
+	close(events)
+	<-done
+	require.EqualValues(t, 2, told)
+}
