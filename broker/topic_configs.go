@@ -178,6 +178,7 @@ func (l *liveConfig) forTopic(topic string) commitlog.Config {
 	c, _, err := l.zk.EntityConfig(ctx, zkstate.TopicEntity, topic)
 	if err != nil {
 		l.log.WithError(err).Warnf("the settings of topic %s cannot be read now; nothing of it is deleted or compacted until they can", topic)
+		l.logDeleted(topic, true) // what is known may be an earlier topic's, and must not come into force with the broker's next change
 		l.doubt(topic)
 		careful := logConfig(values, own)
 		careful.CleanupDelete, careful.CleanupCompact = false, false

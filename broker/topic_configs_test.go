@@ -64,6 +64,8 @@ func TestALogWhoseSettingsCouldNotBeReadKeepsAllUntilTheyAre(t *testing.T) {
 	l.zk = zkClient(t, zktest.Embedded(t))
 	l.zk.Close()
 	require.False(t, l.forTopic("a").CleanupDelete)
+	l.apply, l.broker = func(c map[string]commitlog.Config) { require.Empty(t, c) }, func(*config.Values) {}
+	l.applyAll()
 
 	l.zk = reachable
 	ctx, stop := context.WithCancel(within(t, time.Minute))
