@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/config"
 	"barnabas/zkstate/embedded"
 )
 
@@ -29,7 +30,8 @@ func zookeeperCommand() *cli.Command {
 			if path == "" {
 				return errors.New("zookeeper needs --config FILE, such as config/zookeeper.properties")
 			}
-			var options []embedded.ParseOption
+			javaOptions := os.ExpandEnv("$KAFKA_OPTS $SERVER_JVMFLAGS $JVMFLAGS") // of Kafka's start script, and of ZooKeeper's own
+			options := []embedded.ParseOption{embedded.SystemProperties(func(name string) string { return config.JavaProperty(javaOptions, name) })}
 			if c.Bool("alone") {
 				options = append(options, embedded.Alone())
 			}

@@ -49,11 +49,11 @@ type JAASFile map[string][]LoginModule
 
 // LoginFile finds the JAAS file that the options of a Java program name, as KAFKA_OPTS holds them; "" when they name none.
 func LoginFile(javaOptions string) string {
-	return strings.TrimPrefix(javaProperty(javaOptions, "java.security.auth.login.config"), "file:")
+	return strings.TrimPrefix(JavaProperty(javaOptions, "java.security.auth.login.config"), "file:")
 }
 
-// javaProperty is the value of a system property among the options of a Java program; the last counts.
-func javaProperty(javaOptions, name string) (value string) {
+// JavaProperty is the value of a system property among the options of a Java program; the last counts.
+func JavaProperty(javaOptions, name string) (value string) {
 	for _, option := range strings.Fields(javaOptions) {
 		if v, ok := strings.CutPrefix(strings.Trim(option, `"'`), "-D"+name+"="); ok {
 			value = strings.Trim(v, `"'`)
@@ -68,7 +68,7 @@ const digestLoginModule = "org.apache.zookeeper.server.auth.DigestLoginModule"
 // ZooKeeperLogin is as whom ZooKeeper is to know this process, from the options of a Java program: by the account or the login to Kerberos in section Client of their JAAS file, or in that which
 // zookeeper.sasl.clientconfig names. Both nil: as nobody.
 func ZooKeeperLogin(javaOptions string) (*Account, *Kerberos, error) {
-	if strings.EqualFold(javaProperty(javaOptions, "zookeeper.sasl.client"), "false") {
+	if strings.EqualFold(JavaProperty(javaOptions, "zookeeper.sasl.client"), "false") {
 		return nil, nil, nil
 	}
 	name := LoginFile(javaOptions)
@@ -76,7 +76,7 @@ func ZooKeeperLogin(javaOptions string) (*Account, *Kerberos, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("the JAAS file that KAFKA_OPTS names: %w", err)
 	}
-	section := javaProperty(javaOptions, "zookeeper.sasl.clientconfig")
+	section := JavaProperty(javaOptions, "zookeeper.sasl.clientconfig")
 	if section == "" {
 		section = "Client"
 	}
@@ -90,7 +90,7 @@ func ZooKeeperLogin(javaOptions string) (*Account, *Kerberos, error) {
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: section %s: %w", name, section, err)
 		}
-		if ticket.Service = javaProperty(javaOptions, "zookeeper.sasl.client.username"); ticket.Service == "" {
+		if ticket.Service = JavaProperty(javaOptions, "zookeeper.sasl.client.username"); ticket.Service == "" {
 			ticket.Service = "zookeeper"
 		}
 		return nil, &ticket, nil

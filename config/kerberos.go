@@ -87,7 +87,7 @@ func withoutScheme(file string) string {
 
 // KerberosFile is where krb5.conf lies: where the options of a Java program say, as KAFKA_OPTS holds them, or KRB5_CONFIG, or where it always is.
 func KerberosFile(javaOptions string) string {
-	if file := javaProperty(javaOptions, "java.security.krb5.conf"); file != "" {
+	if file := JavaProperty(javaOptions, "java.security.krb5.conf"); file != "" {
 		return file
 	}
 	if file, _, _ := strings.Cut(os.Getenv("KRB5_CONFIG"), ":"); file != "" {

@@ -81,5 +81,5 @@ func BearerOptions(modules []LoginModule) (options map[string]string, err error)
 
 // AllowedTokenURLs are the only ones that settings for bearer tokens may name, from the options of a Java program, as KAFKA_OPTS holds them; nil: any.
 func AllowedTokenURLs(javaOptions string) []string {
-	return SplitList(javaProperty(javaOptions, "org.apache.kafka.sasl.oauthbearer.allowed.urls"))
+	return SplitList(JavaProperty(javaOptions, "org.apache.kafka.sasl.oauthbearer.allowed.urls"))
 }

@@ -22,10 +22,10 @@ func (v *Values) ZooKeeperTLS(javaOptions, name string) string {
 	if value, set := v.Lookup(name); set {
 		return value
 	}
-	if name == "zookeeper.ssl.endpoint.identification.algorithm" && javaProperty(javaOptions, "zookeeper.ssl.hostnameVerification") == "false" {
+	if name == "zookeeper.ssl.endpoint.identification.algorithm" && JavaProperty(javaOptions, "zookeeper.ssl.hostnameVerification") == "false" {
 		return ""
 	}
-	if value := javaProperty(javaOptions, zooKeeperProperties[name]); value != "" {
+	if value := JavaProperty(javaOptions, zooKeeperProperties[name]); value != "" {
 		return value
 	}
 	return v.String(name)

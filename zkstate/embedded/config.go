@@ -55,7 +55,20 @@ var ignoredKeys = []string{
 // ParseOption changes how ParseConfig takes a file.
 type ParseOption func(*parseRules)
 
-type parseRules struct{ alone bool }
+type parseRules struct {
+	alone    bool
+	property func(name string) string
+}
+
+// systemProperties are the settings that Apache ZooKeeper also takes as options of its JVM. Their keys in a file lack the "zookeeper.".
+var systemProperties = []string{
+	"zookeeper.4lw.commands.whitelist", "zookeeper.DigestAuthenticationProvider.superDigest", "zookeeper.extendedTypesEnabled", "jute.maxbuffer", "znode.container.checkIntervalMs",
+}
+
+// SystemProperties takes what the file does not set from Java's system properties; of gives the value of one, "" when it is not set.
+func SystemProperties(of func(name string) string) ParseOption {
+	return func(r *parseRules) { r.property = of }
+}
 
 // Alone takes a file that names an ensemble and serves by itself all the same: for test suites that write such files. Servers of
 // one file then share nothing.
@@ -64,7 +77,7 @@ func Alone() ParseOption { return func(r *parseRules) { r.alone = true } }
 // ParseConfig reads a zoo.cfg or zookeeper.properties with the keys of the real ZooKeeper. Keys that it does not know become
 // warnings. More than one server.N line makes it one of an ensemble, which dataDir/myid numbers. Log is left to the caller.
 func ParseConfig(file string, options ...ParseOption) (Config, error) {
-	var rules parseRules
+	rules := parseRules{property: func(string) string { return "" }}
 	for _, o := range options {
 		o(&rules)
 	}
@@ -78,6 +91,14 @@ func ParseConfig(file string, options ...ParseOption) (Config, error) {
 		return Config{}, fmt.Errorf("read %s: %w", file, err)
 	}
 	c := Config{MaxClientConns: defaultMaxClientConns}
+	for _, name := range systemProperties {
+		key, value := strings.TrimPrefix(name, "zookeeper."), rules.property(name)
+		if _, inFile := p.Get(key); value != "" && !inFile {
+			if err := c.set(key, value); err != nil {
+				return Config{}, fmt.Errorf("-D%s: %w", name, err)
+			}
+		}
+	}
 	var host, port, secureHost, securePort string
 	ssl := tlsKeys{}
 	servers := map[string]string{}

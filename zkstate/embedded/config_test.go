@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func parse(t *testing.T, text string) (Config, error) {
+func parse(t *testing.T, text string, options ...ParseOption) (Config, error) {
 	file := filepath.Join(t.TempDir(), "zoo.cfg")
 	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
-	return ParseConfig(file)
+	return ParseConfig(file, options...)
 }
 
 func TestZooKeepersOwnKeysAreRead(t *testing.T) {
@@ -126,4 +126,12 @@ func TestAFileMayBeSavedByWindows(t *testing.T) {
 	c, err := parse(t, "\ufeffdataDir=/var/\\\r\n  zookeeper\r\nclientPort=2181\r\n")
 	require.NoError(t, err)
 	require.Equal(t, "/var/zookeeper", c.DataDir)
+}
+
+func TestSystemPropertiesCountWhereTheFileIsSilent(t *testing.T) {
+	set := map[string]string{"zookeeper.extendedTypesEnabled": "true", "zookeeper.4lw.commands.whitelist": "*"}
+	c, err := parse(t, "dataDir=d\nclientPort=1\n4lw.commands.whitelist=ruok", SystemProperties(func(name string) string { return set[name] }))
+	require.NoError(t, err)
+	require.True(t, c.ExtendedTypes)
+	require.Equal(t, []string{"ruok"}, c.FourLetterWhitelist)
 }
