@@ -112,8 +112,8 @@ type entry struct {
 
 // read gives all records of a log.
 func read(log *commitlog.Log) ([]entry, error) {
-	var out []entry
 	end := log.EndOffset()
+	out := make([]entry, 0, max(0, end-log.StartOffset()))
 	for at := log.StartOffset(); at < end; {
 		r, err := log.Read(at, commitlog.ReadOptions{MaxBytes: 1 << 20, MinOneBatch: true, UpTo: end})
 		if err != nil {
@@ -190,7 +190,9 @@ func (s *Sim) holdsAll(n *node, in incarnation, log *commitlog.Log) []entry {
 	for _, e := range entries {
 		if value, committed := h.committed[e.offset]; committed {
 			have++
-			s.check(value == e.value, "I1: %s offset %d is committed as %q, and leader %d has %q", in.tp, e.offset, value, n.id, e.value)
+			if value != e.value {
+				s.check(false, "I1: %s offset %d is committed as %q, and leader %d has %q", in.tp, e.offset, value, n.id, e.value)
+			}
 		}
 	}
 	if have < len(h.committed) {
@@ -282,6 +284,7 @@ func (s *Sim) inspectPartition(in incarnation) {
 	}
 	state := s.facts.states[zkstate.PartitionStatePath(in.tp.Topic, in.tp.Partition)]
 	internal := in.tp.Topic == offsetsTopic || in.tp.Topic == transactionTopic
+	sent := s.history(in).sent
 	var first []entry
 	var whose int32
 	for _, n := range s.nodes {
@@ -301,7 +304,9 @@ func (s *Sim) inspectPartition(in incarnation) {
 			entries, _ = read(log)
 		}
 		for _, e := range entries {
-			s.check(internal || e.control || s.history(in).sent[e.value], "I18: node %d has %q at offset %d of %s, and nobody sent it to this topic", n.id, e.value, e.offset, in.tp)
+			if !internal && !e.control && !sent[e.value] {
+				s.check(false, "I18: node %d has %q at offset %d of %s, and nobody sent it to this topic", n.id, e.value, e.offset, in.tp)
+			}
 		}
 		s.epochsOf(n, in, log, entries)
 		if first != nil {
@@ -327,7 +332,9 @@ func (s *Sim) match(in incarnation, x int32, xs []entry, y int32, ys []entry) {
 			continue
 		}
 		same = same || xs[i].epoch == ys[j].epoch
-		s.check(!same || xs[i] == ys[j], "I4: %s offset %d is %v at %d and %v at %d, and they agree further on", in.tp, xs[i].offset, xs[i], x, ys[j], y)
+		if same && xs[i] != ys[j] {
+			s.check(false, "I4: %s offset %d is %v at %d and %v at %d, and they agree further on", in.tp, xs[i].offset, xs[i], x, ys[j], y)
+		}
 		i, j = i-1, j-1
 	}
 }
@@ -335,7 +342,7 @@ func (s *Sim) match(in incarnation, x int32, xs []entry, y int32, ys []entry) {
 // once: no record of an idempotent producer is there twice (I12).
 func (s *Sim) once(n *node, in incarnation, entries []entry) {
 	h := s.history(in)
-	seen := map[string]int64{}
+	seen := make(map[string]int64, len(entries))
 	for _, e := range entries {
 		if before, twice := seen[e.value]; twice && h.once[e.value] {
 			s.check(false, "I12: %s has %q at offsets %d and %d of leader %d", in.tp, e.value, before, e.offset, n.id)
@@ -348,8 +355,8 @@ func (s *Sim) once(n *node, in incarnation, entries []entry) {
 func (s *Sim) epochsOf(n *node, in incarnation, log *commitlog.Log, entries []entry) {
 	for i, e := range entries {
 		last := i == len(entries)-1
-		if i > 0 {
-			s.check(e.epoch >= entries[i-1].epoch, "I10: node %d, %s: epoch %d follows epoch %d at offset %d", n.id, in.tp, e.epoch, entries[i-1].epoch, e.offset)
+		if i > 0 && e.epoch < entries[i-1].epoch {
+			s.check(false, "I10: node %d, %s: epoch %d follows epoch %d at offset %d", n.id, in.tp, e.epoch, entries[i-1].epoch, e.offset)
 		}
 		if !last && entries[i+1].epoch == e.epoch {
 			continue

@@ -135,7 +135,8 @@ func (s *Sim) failed(seed uint64, err error) error {
 	return fmt.Errorf("seed %d at %v: %w", seed, s.w.now, err)
 }
 
-// check notes an invariant that does not hold; the run ends after this step.
+// check notes an invariant that does not hold; the run ends after this step. Its arguments go to the heap also when all is
+// well, so loops over records ask first.
 func (s *Sim) check(holds bool, format string, args ...any) {
 	if !holds && s.broken == nil {
 		s.broken = fmt.Errorf(format, args...)

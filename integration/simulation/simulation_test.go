@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -25,7 +26,10 @@ var (
 	which = flag.String("scenario", "", "the scenario to run, as H27; empty for everything")
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(800) // a run keeps a few megabytes and makes much garbage: by default the collector hardly rests
+	goleak.VerifyTestMain(m)
+}
 
 func TestSeeds(t *testing.T) {
 	only, known := scenarios[*which]
