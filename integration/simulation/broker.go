@@ -365,6 +365,7 @@ func (b *broker) afterwards() {
 	if b.logs == nil {
 		return
 	}
+	b.n.acted = true
 	if b.replicas.Flushes() > 0 && !b.flushing {
 		b.flushing = true
 		b.n.later(b.n.s.w.between(time.Millisecond, 20*time.Millisecond), func() {

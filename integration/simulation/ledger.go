@@ -240,16 +240,20 @@ func sortedOffsets(m map[int64]string) []int64 {
 	return out
 }
 
-// marks: what holds of every replica at every step (I2).
+// marks: what holds of every replica at every step (I2). Logs change only when their node acts.
 func (s *Sim) marks() {
 	for _, n := range s.nodes {
-		if !n.up || n.broker.logs == nil || n.broker.failed {
+		if !n.acted || !n.up || n.broker.logs == nil || n.broker.failed {
 			continue
 		}
+		n.acted = false
 		for _, p := range n.broker.replicas.All() {
-			if log := p.Log(); log != nil {
-				s.check(log.StartOffset() <= log.HighWatermark() && log.HighWatermark() <= log.EndOffset() && log.LastStableOffset() <= log.HighWatermark(),
-					"I2: node %d, %s: %s, last stable %d", n.id, p.TP(), ends{log}, log.LastStableOffset())
+			log := p.Log()
+			if log == nil {
+				continue
+			}
+			if hw := log.HighWatermark(); log.StartOffset() > hw || hw > log.EndOffset() || log.LastStableOffset() > hw {
+				s.check(false, "I2: node %d, %s: %s, last stable %d", n.id, p.TP(), ends{log}, log.LastStableOffset())
 			}
 		}
 	}

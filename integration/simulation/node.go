@@ -24,6 +24,7 @@ type node struct {
 	up     bool
 	paused bool
 	held   []func()
+	acted  bool // since its replicas were last looked at
 	// cutFromZK keeps the node from reaching any ZooKeeper server.
 	cutFromZK bool
 
@@ -52,6 +53,7 @@ func (n *node) atLife(life int, do func()) {
 	case n.paused:
 		n.held = append(n.held, do)
 	default:
+		n.acted = true
 		do()
 	}
 }
@@ -119,7 +121,7 @@ func (n *node) resume() {
 		return
 	}
 	n.s.w.tell("node %d: goes on", n.id)
-	n.paused, n.since = false, n.s.w.now
+	n.paused, n.acted, n.since = false, true, n.s.w.now
 	held := n.held
 	n.held = nil
 	for i, do := range held {

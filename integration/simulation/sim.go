@@ -100,9 +100,7 @@ func runScenario(seed uint64, trace *strings.Builder, plant string, drop map[int
 		}
 	}()
 	look := func() error {
-		if s.w.steps%8 == 0 {
-			s.marks()
-		}
+		s.marks()
 		return s.broken
 	}
 	s.planFault()
