@@ -57,7 +57,7 @@ func (c *isrByController) ChangeISR(req partition.ISRChange, done func(partition
 	c.mu.waiting[req.TP] = isrItem{req, done}
 	c.mu.Unlock()
 	if twice {
-		earlier.done(partition.ISRChanged{PartitionEpoch: partition.None}, kerr.OperationNotAttempted)
+		earlier.done(partition.ISRChanged{PartitionEpoch: partition.None}, partition.ErrOvertaken)
 	}
 	select {
 	case c.wake <- struct{}{}:
@@ -115,7 +115,7 @@ func (c *isrByController) putBack(items []isrItem) {
 		}
 	}
 	c.mu.Unlock()
-	c.finish(overtaken, kerr.OperationNotAttempted)
+	c.finish(overtaken, partition.ErrOvertaken)
 }
 
 func (c *isrByController) finish(items []isrItem, err error) {

@@ -98,6 +98,29 @@ func TestALostAnswerIsAskedForAgain(t *testing.T) {
 	assert.Equal(t, 3, tries)
 }
 
+// A leader that is told "not attempted" commits without the follower that it asked for, while the controller may still write that one into the ISR.
+func TestH12_AnOvertakenChangeIsNotReportedAsRefused(t *testing.T) {
+	begun, lost := make(chan struct{}, 1), make(chan struct{})
+	c := newISRByController(func(context.Context, kmsg.Request, int16) (kmsg.Response, error) {
+		select {
+		case begun <- struct{}{}:
+		default:
+		}
+		<-lost
+		return nil, errors.New("connection lost")
+	}, 1, func() int64 { return 1 }, true, quiet())
+	defer c.close()
+	sent := ask(c, change("t", 1))
+	<-begun
+	waiting := ask(c, change("t", 1))
+	late := change("t", 1)
+	late.LeaderEpoch--
+	ask(c, late)
+	close(lost)
+	assert.ErrorIs(t, (<-sent).err, partition.ErrOvertaken)
+	assert.ErrorIs(t, (<-waiting).err, partition.ErrOvertaken)
+}
+
 func TestTheControllersVerdictOnOnePartitionConcernsOnlyThat(t *testing.T) {
 	c := newISRByController(func(_ context.Context, req kmsg.Request, _ int16) (kmsg.Response, error) {
 		resp := agreeing(3, req.(*kmsg.AlterPartitionRequest))

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"errors"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -129,6 +130,12 @@ type ISRChanged struct {
 type ISRChanger interface {
 	ChangeISR(req ISRChange, done func(ISRChanged, error))
 }
+
+// ErrOvertaken ends a change whose place in an ISRChanger was taken by another of
+// the same partition. It is no verdict: the change may have been sent and may yet
+// be written, and it may be the one that counts, since a change of an earlier
+// leader epoch can be handed in late.
+var ErrOvertaken = errors.New("another ISR change of the partition took its place")
 
 // Endpoint is where a broker is reached on the inter-broker listener.
 type Endpoint struct {

@@ -49,7 +49,7 @@ func (c *isrChanges) ChangeISR(req partition.ISRChange, done func(partition.ISRC
 	earlier, twice := c.waiting[req.TP]
 	c.waiting[req.TP] = isrItem{req, done}
 	if twice {
-		earlier.done(noState, kerr.OperationNotAttempted)
+		earlier.done(noState, partition.ErrOvertaken)
 	}
 	c.send()
 }
@@ -83,7 +83,7 @@ func (c *isrChanges) send() {
 		}
 		for _, i := range items {
 			if _, newer := c.waiting[i.TP]; newer {
-				i.done(noState, kerr.OperationNotAttempted)
+				i.done(noState, partition.ErrOvertaken)
 			} else {
 				c.waiting[i.TP] = i
 			}
