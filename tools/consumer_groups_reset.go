@@ -25,7 +25,7 @@ func (g groupTool) reset() error {
 	if err != nil || len(groups) == 0 {
 		return err
 	}
-	described, err := g.cluster.DescribeGroups(g.ctx, groups)
+	described, err := g.cluster.AwaitGroups(g.ctx, groups)
 	if err != nil {
 		return err
 	}

@@ -141,7 +141,7 @@ func listed(set *options.Set, option string) (list []string) {
 
 // endMembers sees to it that nobody is in the group: whoever is would go on committing.
 func (a streamsApplication) endMembers() error {
-	described, err := a.cluster.DescribeGroups(a.ctx, []string{a.id})
+	described, err := a.cluster.AwaitGroups(a.ctx, []string{a.id})
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -60,6 +61,31 @@ func (c *Cluster) DescribeGroups(ctx context.Context, names []string) (kadm.Desc
 		err = failed.Errs[0].Err // in the protocol's words rather than the library's
 	}
 	return told, err
+}
+
+const (
+	coordinatorTime  = 15 * time.Second // for a group to get a coordinator
+	coordinatorPause = 200 * time.Millisecond
+)
+
+// AwaitGroups is DescribeGroups for commands. It asks again while a group has no coordinator: one is elected, or the first group that anybody asks for has their topic made.
+func (c *Cluster) AwaitGroups(ctx context.Context, names []string) (kadm.DescribedGroups, error) {
+	return awaitCoordinator(ctx, coordinatorTime, coordinatorPause, func() (kadm.DescribedGroups, error) { return c.DescribeGroups(ctx, names) })
+}
+
+func awaitCoordinator(ctx context.Context, limit, pause time.Duration, ask func() (kadm.DescribedGroups, error)) (kadm.DescribedGroups, error) {
+	until := time.Now().Add(limit)
+	for {
+		told, err := ask()
+		if !errors.Is(err, kerr.CoordinatorNotAvailable) || !time.Now().Before(until) {
+			return told, err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return told, err
+		}
+	}
 }
 
 // Gone tells whether a group does not exist, which is told in one of two ways.

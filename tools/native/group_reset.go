@@ -86,7 +86,7 @@ func resetGroup(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
-	told, err := c.describeGroups([]string{name})
+	told, err := c.cluster.AwaitGroups(c.ctx, []string{name})
 	if err != nil {
 		return nil, err
 	}
