@@ -16,9 +16,6 @@ import (
 // and follower are of the one kind, of the other, and of both.
 func TestUncleanElectionInMixedClusters(t *testing.T) {
 	for _, mix := range mixes {
-		if mix.ibp == "2.4" {
-			continue
-		}
 		t.Run(mix.name, func(t *testing.T) {
 			t.Parallel()
 			m := startMix(t, mix.ibp, mix.programs, mix.versions, shortSession)
