@@ -605,6 +605,7 @@ func TestSmallWorldBreaksNoInvariant(t *testing.T) {
 				}
 			}
 			t.Logf("%d states, up to %d events deep, in %v", len(ways), len(depth(int32(len(ways)-1))), time.Since(began).Round(time.Millisecond))
+			require.GreaterOrEqual(t, len(ways), *smallWorld, "the world has fewer states than were asked for")
 		})
 	}
 }
