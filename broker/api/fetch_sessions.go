@@ -26,6 +26,7 @@ import (
 //   - All sessions together hold at most a thousand partitions a slot, so that
 //     memory has a bound: beyond it no session is made, and one that wants to
 //     grow is dropped, which its client takes as a reason to fetch without one.
+//     Sessions that nobody used for two minutes give up their share first.
 //   - There are never more sessions than slots. A session gives way to a
 //     newcomer when nobody used it for two minutes; or else when it is older
 //     than that (or, for a follower as newcomer, belongs to a consumer) and
@@ -75,7 +76,7 @@ func (t *fetchSessions) begin(now time.Time, req sessionRequest, names namer) fe
 		}
 		return fetchTurn{asks: req.asks, create: req.epoch == initialFetchEpoch, request: req}
 	}
-	s := t.get(req.id, len(req.asks))
+	s := t.get(req.id)
 	if s == nil {
 		return fetchTurn{err: kerr.FetchSessionIDNotFound}
 	}
@@ -84,8 +85,8 @@ func (t *fetchSessions) begin(now time.Time, req sessionRequest, names namer) fe
 	case turn.err != nil:
 	case size == 0:
 		t.remove(s)
-	default:
-		t.touch(s, now, size)
+	case !t.touch(s, now, size):
+		return fetchTurn{err: kerr.FetchSessionIDNotFound}
 	}
 	return turn
 }
@@ -147,12 +148,31 @@ func (t *fetchSessions) create(now time.Time, turn *fetchTurn, results []partiti
 func (t *fetchSessions) mayCreate(now time.Time, privileged bool, size int) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.roomLocked(size) && (len(t.mu.byID) < t.slots || t.victimLocked(now, privileged, size) != nil)
+	return t.roomLocked(now, size) && (len(t.mu.byID) < t.slots || t.victimLocked(now, privileged, size) != nil)
 }
 
-// roomLocked tells whether so many more partitions may be remembered.
-func (t *fetchSessions) roomLocked(more int) bool {
-	return t.mu.partitions+more <= t.slots*partitionsPerSlot
+// roomLocked tells whether so many more partitions may be remembered, and drops
+// stale sessions to that end: large ones that their clients left behind reach the
+// bound while slots are free, so that nothing else would ever take them away.
+func (t *fetchSessions) roomLocked(now time.Time, more int) bool {
+	for t.mu.partitions+more > t.slots*partitionsPerSlot {
+		s := t.staleLocked(now)
+		if s == nil {
+			return false
+		}
+		t.removeLocked(s)
+	}
+	return true
+}
+
+// staleLocked is the least recently used session if nobody used it for long, or nil.
+func (t *fetchSessions) staleLocked(now time.Time) *fetchSession {
+	if oldest := t.mu.recency.Front(); oldest != nil {
+		if s := oldest.Value.(*fetchSession); now.Sub(s.cached.lastUsed) > fetchSessionEviction {
+			return s
+		}
+	}
+	return nil
 }
 
 func (t *fetchSessions) makeRoomLocked(now time.Time, privileged bool, size int) bool {
@@ -172,11 +192,7 @@ func (t *fetchSessions) makeRoomLocked(now time.Time, privileged bool, size int)
 // if it is worth no more than the newcomer. Worth is counted by kind
 // (followers' sessions above consumers'), then by partitions.
 func (t *fetchSessions) victimLocked(now time.Time, privileged bool, size int) *fetchSession {
-	oldest := t.mu.recency.Front()
-	if oldest == nil {
-		return nil
-	}
-	if s := oldest.Value.(*fetchSession); now.Sub(s.cached.lastUsed) > fetchSessionEviction {
+	if s := t.staleLocked(now); s != nil {
 		return s
 	}
 	var least *fetchSession
@@ -204,25 +220,27 @@ func (s *fetchSession) worthLess(o *fetchSession) bool {
 	return s.id < o.id
 }
 
-// get finds a session; one that may grow beyond what there is room for is
-// dropped.
-func (t *fetchSessions) get(id int32, growth int) *fetchSession {
+func (t *fetchSessions) get(id int32) *fetchSession {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s := t.mu.byID[id]
-	if s != nil && growth > 0 && !t.roomLocked(growth) {
-		t.removeLocked(s)
-		return nil
-	}
-	return s
+	return t.mu.byID[id]
 }
 
-func (t *fetchSessions) touch(s *fetchSession, now time.Time, size int) {
+// touch notes that a session was used. False: it has grown beyond what there is
+// room for, and is dropped.
+func (t *fetchSessions) touch(s *fetchSession, now time.Time, size int) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.mu.byID[s.id] == s {
-		t.touchLocked(s, now, size)
+	if t.mu.byID[s.id] != s {
+		return true // it gave way meanwhile, which its next request is told
 	}
+	grown := size > s.cached.size
+	t.touchLocked(s, now, size)
+	if grown && !t.roomLocked(now, 0) {
+		t.removeLocked(s)
+		return false
+	}
+	return true
 }
 
 func (t *fetchSessions) touchLocked(s *fetchSession, now time.Time, size int) {

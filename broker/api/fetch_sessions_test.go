@@ -295,8 +295,28 @@ func TestSessionsHoldNoMoreThanTheirShareOfPartitions(t *testing.T) {
 	require.Zero(t, partitions)
 	full := w.open(false, many...)
 	require.NotEqual(t, noSession, full)
-	require.NoError(t, w.next(full, 1, nil).err)
+	require.NoError(t, w.next(full, 1, asksFor(many...)).err, "what it has already takes no room")
 	require.ErrorIs(t, w.next(full, 2, asksFor("b")).err, kerr.FetchSessionIDNotFound)
+}
+
+func TestAbandonedSessionsGiveUpTheirPartitions(t *testing.T) {
+	w := newSessionWorld(t, 3)
+	var many []string
+	for i := range 3*partitionsPerSlot - 1 {
+		many = append(many, fmt.Sprint("t", i))
+	}
+	small := w.open(false, "a")
+	require.NotEqual(t, noSession, w.open(false, many...))
+	require.Equal(t, noSession, w.open(false, "b"))
+
+	w.now = w.now.Add(fetchSessionEviction + time.Second)
+	require.NoError(t, w.next(small, 1, nil).err)
+	require.NotEqual(t, noSession, w.open(false, many...), "to a newcomer")
+
+	w.now = w.now.Add(fetchSessionEviction + time.Second)
+	require.NoError(t, w.next(small, 2, asksFor("b")).err, "to one that grows")
+	_, partitions := w.table.counts()
+	require.Equal(t, 2, partitions)
 }
 
 func TestNoSessionsWithoutSlots(t *testing.T) {
