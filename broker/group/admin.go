@@ -75,8 +75,16 @@ func (c *Core) DeleteOffsets(nowMs int64, name string, partitions []TopicPartiti
 
 // TopicsDeleted removes what was committed for partitions that exist no more.
 func (c *Core) TopicsDeleted(nowMs int64, partitions []TopicPartition) {
+	places := make(map[TopicPartition]int, len(partitions))
+	for i, tp := range slices.Backward(partitions) {
+		places[tp] = i
+	}
 	for _, name := range c.names() {
-		c.forget(c.groups[name], nowMs, partitions, false)
+		g, gone := c.groups[name], partitions
+		if len(g.committed) < len(partitions) { // the shorter list is gone through: heartbeats wait meanwhile
+			gone = g.among(places)
+		}
+		c.forget(g, nowMs, gone, false)
 	}
 }
 

@@ -474,6 +474,28 @@ func TestOffsetsOfDeletedTopicsGo(t *testing.T) {
 	assert.Equal(t, int64(1), d.fetch("g", "u", false).Offset)
 }
 
+func TestOfManyDeletedPartitionsAGroupLosesItsOwnInTheOrderGiven(t *testing.T) {
+	c, g := NewCore(deskConfig()), newGroup("g", 0)
+	c.groups["g"] = g
+	deleted := []TopicPartition{{"t", 5}, {"t", 4}, {"t", 3}, {"t", 2}, {"t", 1}, {"t", 5}}
+	kept := TopicPartition{"u", 0}
+	for _, tp := range []TopicPartition{deleted[0], deleted[1], kept} {
+		g.put(tp, &offset{})
+	}
+	g.begin(deleted[2], &offset{})
+	c.beginOpen(g, 7, deleted[3], &offset{})
+
+	c.TopicsDeleted(0, deleted)
+	var keys [][]byte
+	for _, r := range c.Take().Appends[0].Records {
+		keys = append(keys, r.Key)
+	}
+	assert.Equal(t, [][]byte{offsetKey("g", deleted[0]), offsetKey("g", deleted[1])}, keys)
+	assert.Equal(t, []TopicPartition{kept}, g.sorted(every))
+	assert.Empty(t, g.underway)
+	assert.Empty(t, g.open)
+}
+
 func TestOffsetsAndGroupsAreDeletedWhereNobodyUsesThem(t *testing.T) {
 	d := newDesk(t, deskConfig())
 	a, gen := d.stable("g", "t")

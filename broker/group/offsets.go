@@ -1,5 +1,7 @@
 package group
 
+import "slices"
+
 // offset is a committed offset as the log has it.
 type offset struct {
 	offset      int64
@@ -131,6 +133,29 @@ func (o *offsets) drop(tp TopicPartition) bool {
 	_, found := o.committed[tp]
 	delete(o.committed, tp)
 	return found
+}
+
+// among are those of some partitions of which anything is known here, in the order
+// of their places.
+func (o *offsets) among(places map[TopicPartition]int) []TopicPartition {
+	list := appendPlaced(nil, o.committed, places)
+	list = appendPlaced(list, o.underway, places)
+	//purecore:anyorder they are sorted
+	for _, pending := range o.open {
+		list = appendPlaced(list, pending, places)
+	}
+	slices.SortFunc(list, func(a, b TopicPartition) int { return places[a] - places[b] })
+	return slices.Compact(list)
+}
+
+func appendPlaced[V any](list []TopicPartition, from map[TopicPartition]V, places map[TopicPartition]int) []TopicPartition {
+	//purecore:anyorder the caller sorts them
+	for tp := range from {
+		if _, found := places[tp]; found {
+			list = append(list, tp)
+		}
+	}
+	return list
 }
 
 // sorted are the partitions that have an offset, in order.
