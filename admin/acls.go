@@ -154,7 +154,7 @@ func (a *ACLs) Delete(ctx context.Context, filters []acl.Filter) [][]DeletedACL 
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	patterns := map[acl.Pattern]bool{}
-	for _, p := range a.table.Load().Patterns() {
+	for _, p := range a.table.Load().Patterns(filters...) {
 		patterns[p] = true
 	}
 	for _, f := range filters {
@@ -176,9 +176,6 @@ func (a *ACLs) Delete(ctx context.Context, filters []acl.Filter) [][]DeletedACL 
 
 // deleteLocked removes from one pattern what filters choose of it, and lists that by filter.
 func (a *ACLs) deleteLocked(ctx context.Context, p acl.Pattern, filters []acl.Filter) ([][]acl.Entry, error) {
-	if !slices.ContainsFunc(filters, func(f acl.Filter) bool { return f.MatchesPattern(p) }) {
-		return nil, nil
-	}
 	chosen := make([][]acl.Entry, len(filters))
 	seen := map[acl.Entry]bool{}
 	err := a.updateLocked(ctx, p, func(entries []acl.Entry) ([]acl.Entry, error) {

@@ -101,7 +101,8 @@ func TestATableThatChangedLeavesTheOneBeforeAsItWas(t *testing.T) {
 	assert.False(t, Policy{}.Allows(before, alice(), kmsg.ACLOperationWrite, topic, "orders"))
 	assert.False(t, Policy{}.Allows(after, alice(), kmsg.ACLOperationRead, topic, "orders"))
 	assert.True(t, Policy{}.Allows(after, alice(), kmsg.ACLOperationWrite, topic, "orders"))
-	assert.Equal(t, []Pattern{{topic, "ord", prefixed}}, after.Patterns())
+	assert.Equal(t, []Pattern{{topic, "ord", prefixed}}, after.Patterns(Filter{Resource: kmsg.ACLResourceTypeAny, Type: kmsg.ACLResourcePatternTypeAny}))
+	assert.Empty(t, after.Patterns(Filter{Resource: topic, Type: literal}))
 
 	_, err = before.With(map[Pattern][]Entry{{topic, "t", literal}: {{"alice", "*", kmsg.ACLOperationRead, allow}}})
 	assert.EqualError(t, err, "expected a string in format principalType:principalName but got alice")

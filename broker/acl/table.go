@@ -89,10 +89,7 @@ func rulesOf(entries []Entry) ([]rule, error) {
 // Bindings lists what a filter chooses, by pattern.
 func (t *Table) Bindings(f Filter) []Binding {
 	var found []Binding
-	for _, p := range t.Patterns() {
-		if !f.MatchesPattern(p) {
-			continue
-		}
+	for _, p := range t.Patterns(f) {
 		for _, e := range t.Entries(p) {
 			if f.MatchesEntry(e) {
 				found = append(found, Binding{p, e})
@@ -102,14 +99,17 @@ func (t *Table) Bindings(f Filter) []Binding {
 	return found
 }
 
-// Patterns lists the patterns that have entries, in order.
-func (t *Table) Patterns() []Pattern {
+// Patterns lists the patterns that have entries and match any of the filters, in order.
+func (t *Table) Patterns(filters ...Filter) []Pattern {
 	var all []Pattern
 	for resource := range resources {
 		ix := t.index(kmsg.ACLResourceType(resource))
 		for _, kind := range []kmsg.ACLResourcePatternType{kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLResourcePatternTypePrefixed} {
 			for name := range ix.of(kind) {
-				all = append(all, Pattern{kmsg.ACLResourceType(resource), name, kind})
+				p := Pattern{kmsg.ACLResourceType(resource), name, kind}
+				if slices.ContainsFunc(filters, func(f Filter) bool { return f.MatchesPattern(p) }) {
+					all = append(all, p)
+				}
 			}
 		}
 	}
