@@ -98,6 +98,15 @@ func (a *Admin) exists(ctx context.Context, path string) (bool, error) {
 	return err == nil, err
 }
 
+// readAll has many reads underway at once, where one after the other would cost a round trip each. Every result says for itself why it failed.
+func (a *Admin) readAll(ctx context.Context, reads []zkstate.Op) []zkstate.Result {
+	results, err := a.zk.Do(ctx, reads)
+	if err != nil {
+		return slices.Repeat([]zkstate.Result{{Err: err}}, len(reads))
+	}
+	return results
+}
+
 // unavailable turns a failure to reach ZooKeeper into an answer that makes clients try again; what has a code keeps it.
 func unavailable(err error) error {
 	var coded *kerr.Error

@@ -213,18 +213,27 @@ func (a *Admin) alter(ctx context.Context, r Resource, change func(map[string]st
 
 // readConfig is an entity's configuration and the order of its keys.
 func (a *Admin) readConfig(ctx context.Context, t zkstate.EntityType, name string) (map[string]string, []string, error) {
-	r, err := a.zk.One(ctx, zkstate.Get(zkstate.EntityPath(t, name)))
-	if errors.Is(err, zkstate.ErrNoNode) {
-		return map[string]string{}, nil, nil
+	r, readErr := a.zk.One(ctx, zkstate.Get(zkstate.EntityPath(t, name)))
+	c, err := configIn(r, t, name)
+	if readErr != nil || err != nil {
+		return c, nil, err
 	}
-	if err != nil {
-		return nil, nil, err
+	return c, zkstate.KeyOrder(r.Data), nil
+}
+
+// configIn is what the read of an entity's node says; one without a node has no settings.
+func configIn(r zkstate.Result, t zkstate.EntityType, name string) (map[string]string, error) {
+	if errors.Is(r.Err, zkstate.ErrNoNode) {
+		return map[string]string{}, nil
+	}
+	if r.Err != nil {
+		return nil, r.Err
 	}
 	c, err := zkstate.DecodeEntityConfig(r.Data)
 	if err != nil {
-		return nil, nil, fmt.Errorf("configuration of %s/%s: %w", t, name, err)
+		return nil, fmt.Errorf("configuration of %s/%s: %w", t, name, err)
 	}
-	return c, zkstate.KeyOrder(r.Data), nil
+	return c, nil
 }
 
 // entityOf is where a resource's configuration is, if the resource is one that this broker may change.

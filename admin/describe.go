@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sort"
 	"strconv"
@@ -22,13 +23,17 @@ import (
 func (a *Admin) DescribeConfigs(ctx context.Context, specs []DescribeSpec, o DescribeOptions) []DescribeResult {
 	results := make([]DescribeResult, len(specs))
 	broker, err := a.brokerValues(ctx)
+	var topics map[string]topicValues
+	if err == nil {
+		topics = a.topicValues(ctx, specs)
+	}
 	for i, spec := range specs {
 		results[i].Resource = spec.Resource
 		if err != nil {
 			results[i].Err = unavailable(err)
 			continue
 		}
-		all, err := a.describe(ctx, spec.Resource, broker, o)
+		all, err := a.describe(spec.Resource, topics, broker, o)
 		if err != nil {
 			results[i].Err = unavailable(err)
 			continue
@@ -42,24 +47,52 @@ func (a *Admin) DescribeConfigs(ctx context.Context, specs []DescribeSpec, o Des
 	return results
 }
 
-func (a *Admin) describe(ctx context.Context, r Resource, broker brokerValues, o DescribeOptions) ([]ConfigDescription, error) {
+// topicValues are a topic's own settings, or why there are none to tell.
+type topicValues struct {
+	set map[string]string
+	err error
+}
+
+// topicValues reads all topics of a request together: monitors ask for every topic, again and again.
+func (a *Admin) topicValues(ctx context.Context, specs []DescribeSpec) map[string]topicValues {
+	topics := map[string]topicValues{}
+	var names []string
+	var checks, reads []zkstate.Op // apart, since only plain reads go in bulk
+	for _, spec := range specs {
+		name := spec.Resource.Name
+		if _, twice := topics[name]; twice || spec.Resource.Type != ResourceTopic {
+			continue
+		}
+		err := ValidateTopicName(name)
+		topics[name] = topicValues{err: err}
+		if err == nil {
+			names = append(names, name)
+			checks = append(checks, zkstate.Exists(zkstate.TopicPath(name)))
+			reads = append(reads, zkstate.Get(zkstate.EntityPath(zkstate.TopicEntity, name)))
+		}
+	}
+	there, nodes := a.readAll(ctx, checks), a.readAll(ctx, reads)
+	for i, name := range names {
+		v := topicValues{err: there[i].Err}
+		switch {
+		case v.err == nil:
+			v.set, v.err = configIn(nodes[i], zkstate.TopicEntity, name)
+		case errors.Is(v.err, zkstate.ErrNoNode):
+			v.err = kerr.UnknownTopicOrPartition
+		}
+		topics[name] = v
+	}
+	return topics
+}
+
+func (a *Admin) describe(r Resource, topics map[string]topicValues, broker brokerValues, o DescribeOptions) ([]ConfigDescription, error) {
 	switch r.Type {
 	case ResourceTopic:
-		if err := ValidateTopicName(r.Name); err != nil {
-			return nil, err
+		topic := topics[r.Name]
+		if topic.err != nil {
+			return nil, topic.err
 		}
-		there, err := a.exists(ctx, zkstate.TopicPath(r.Name))
-		if err != nil {
-			return nil, err
-		}
-		if !there {
-			return nil, kerr.UnknownTopicOrPartition
-		}
-		set, _, err := a.readConfig(ctx, zkstate.TopicEntity, r.Name)
-		if err != nil {
-			return nil, err
-		}
-		return a.describeTopic(set, broker, o), nil
+		return a.describeTopic(topic.set, broker, o), nil
 	case ResourceBroker:
 		name, err := a.brokerEntity(r.Name, "Broker id must be an integer, but it is: %s", "Unexpected broker id, expected %d or empty string, but received %s")
 		if err != nil {

@@ -58,24 +58,28 @@ func (a *Admin) DescribeClientQuotas(ctx context.Context, filters []QuotaFilter,
 	if namesNobody(byType, strict) {
 		return nil, kerr.UnknownServerError
 	}
-	entities, err := a.quotaEntities(ctx)
+	entities, err := a.quotaEntities(ctx, byType[UserPart])
 	if err != nil {
 		return nil, unavailable(err)
 	}
+	entities = slices.DeleteFunc(entities, func(e storedEntity) bool { return !matches(e.entity, byType, strict) })
+	reads := make([]zkstate.Op, len(entities))
+	for i, e := range entities {
+		reads[i] = zkstate.Get(zkstate.EntityPath(e.entityType, e.name))
+	}
 	var out []QuotaDescription
-	for _, e := range entities {
-		if matches(e.entity, byType, strict) {
-			configs, _, err := a.readConfig(ctx, e.entityType, e.name)
-			if err != nil {
-				return nil, unavailable(err)
-			}
-			values, err := quotaValues(configs, e.keys)
-			if err != nil {
-				return nil, err
-			}
-			if len(values) > 0 {
-				out = append(out, QuotaDescription{Entity: e.entity, Values: values})
-			}
+	for i, node := range a.readAll(ctx, reads) {
+		e := entities[i]
+		configs, err := configIn(node, e.entityType, e.name)
+		if err != nil {
+			return nil, unavailable(err)
+		}
+		values, err := quotaValues(configs, e.keys)
+		if err != nil {
+			return nil, err
+		}
+		if len(values) > 0 {
+			out = append(out, QuotaDescription{Entity: e.entity, Values: values})
 		}
 	}
 	return out, nil
@@ -112,13 +116,23 @@ func matches(entity QuotaEntity, filters map[string]*QuotaFilter, strict bool) b
 				return false
 			}
 			continue
-		case f.Match == MatchDefault && part.Name != nil,
-			f.Match == MatchExact && (part.Name == nil || f.Name == nil || *part.Name != *f.Name):
+		case !f.fits(part):
 			return false
 		}
 		matched++
 	}
 	return matched == len(filters)
+}
+
+// fits tells whether a part of the filter's type has a name that it asks for.
+func (f *QuotaFilter) fits(part EntityPart) bool {
+	switch f.Match {
+	case MatchDefault:
+		return part.Name == nil
+	case MatchExact:
+		return part.Name != nil && f.Name != nil && *part.Name == *f.Name
+	}
+	return true
 }
 
 // storedEntity is an entity that has a node.
@@ -129,8 +143,9 @@ type storedEntity struct {
 	keys       map[string]ConfigType
 }
 
-// quotaEntities lists every user, client, client of a user and address that has a node.
-func (a *Admin) quotaEntities(ctx context.Context) ([]storedEntity, error) {
+// quotaEntities lists every user, client, client of a user and address that has a node. Users that do not fit a filter, which may be nil,
+// are passed over: the clients of each cost a read.
+func (a *Admin) quotaEntities(ctx context.Context, user *QuotaFilter) ([]storedEntity, error) {
 	var out []storedEntity
 	for _, k := range []struct {
 		t    zkstate.EntityType
@@ -141,26 +156,46 @@ func (a *Admin) quotaEntities(ctx context.Context) ([]storedEntity, error) {
 		if err != nil {
 			return nil, err
 		}
+		var found []storedEntity
 		for _, name := range names {
 			own, err := part(k.part, name)
 			if err != nil {
 				return nil, err
 			}
-			out = append(out, storedEntity{QuotaEntity{own}, k.t, name, k.keys})
-			if k.t != zkstate.UserEntity {
-				continue
+			if k.t != zkstate.UserEntity || user == nil || user.fits(own) {
+				found = append(found, storedEntity{QuotaEntity{own}, k.t, name, k.keys})
 			}
-			clients, err := a.children(ctx, zkstate.EntityPath(k.t, name)+"/"+string(zkstate.ClientEntity))
+		}
+		if k.t == zkstate.UserEntity {
+			if found, err = a.withClients(ctx, found); err != nil {
+				return nil, err
+			}
+		}
+		out = append(out, found...)
+	}
+	return out, nil
+}
+
+// withClients lists users, each followed by its clients.
+func (a *Admin) withClients(ctx context.Context, users []storedEntity) ([]storedEntity, error) {
+	reads := make([]zkstate.Op, len(users))
+	for i, u := range users {
+		reads[i] = zkstate.Children(zkstate.EntityPath(u.entityType, u.name) + "/" + string(zkstate.ClientEntity))
+	}
+	var out []storedEntity
+	for i, r := range a.readAll(ctx, reads) {
+		if r.Err != nil && !errors.Is(r.Err, zkstate.ErrNoNode) {
+			return nil, r.Err
+		}
+		u := users[i]
+		out = append(out, u)
+		slices.Sort(r.Children)
+		for _, client := range r.Children {
+			second, err := part(ClientIDPart, client)
 			if err != nil {
 				return nil, err
 			}
-			for _, client := range clients {
-				second, err := part(ClientIDPart, client)
-				if err != nil {
-					return nil, err
-				}
-				out = append(out, storedEntity{QuotaEntity{own, second}, k.t, zkstate.UserClientEntity(name, client), k.keys})
-			}
+			out = append(out, storedEntity{QuotaEntity{u.entity[0], second}, u.entityType, zkstate.UserClientEntity(u.name, client), u.keys})
 		}
 	}
 	return out, nil

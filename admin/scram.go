@@ -161,7 +161,8 @@ func (a *Admin) DescribeUserScramCredentials(ctx context.Context, users []string
 		case twice:
 			d.Err = failed(kerr.DuplicateResource, "Cannot describe SCRAM credentials for the same user twice in a single request: %s", user)
 		default:
-			d.Credentials, d.Err = a.scramOf(ctx, zkstate.SanitizeName(user))
+			name := zkstate.SanitizeName(user)
+			d.Credentials, d.Err = scramIn(a.readUsers(ctx, name)[0], name)
 			if d.Err == nil && len(d.Credentials) == 0 {
 				d.Err = failed(kerr.ResourceNotFound, "Attempt to describe a user credential that does not exist: %s", user)
 			}
@@ -178,8 +179,9 @@ func (a *Admin) describeAllScram(ctx context.Context) ([]ScramDescription, error
 		return nil, unavailable(err)
 	}
 	var out []ScramDescription
-	for _, name := range names {
-		infos, err := a.scramOf(ctx, name)
+	for i, node := range a.readUsers(ctx, names...) {
+		name := names[i]
+		infos, err := scramIn(node, name)
 		if err == nil && len(infos) == 0 {
 			continue
 		}
@@ -193,8 +195,16 @@ func (a *Admin) describeAllScram(ctx context.Context) ([]ScramDescription, error
 	return out, nil
 }
 
-func (a *Admin) scramOf(ctx context.Context, name string) ([]ScramInfo, error) {
-	configs, _, err := a.readConfig(ctx, zkstate.UserEntity, name)
+func (a *Admin) readUsers(ctx context.Context, names ...string) []zkstate.Result {
+	reads := make([]zkstate.Op, len(names))
+	for i, name := range names {
+		reads[i] = zkstate.Get(zkstate.EntityPath(zkstate.UserEntity, name))
+	}
+	return a.readAll(ctx, reads)
+}
+
+func scramIn(node zkstate.Result, name string) ([]ScramInfo, error) {
+	configs, err := configIn(node, zkstate.UserEntity, name)
 	if err != nil {
 		return nil, err
 	}

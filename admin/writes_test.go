@@ -38,6 +38,7 @@ var behaviours = []struct {
 	{"ATopicBeingReassignedIsNotEnlarged", aTopicBeingReassignedIsNotEnlarged},
 	{"NewPartitionsContinueTheRound", newPartitionsContinueTheRound},
 	{"QuotasAreWrittenAsKafkaWritesThemAndRemovedWhenEmpty", quotasAreWritten},
+	{"OfManyThatAreDescribedTogetherEachGetsItsOwn", ofManyThatAreDescribedTogetherEachGetsItsOwn},
 	{"BadQuotasAreRefused", badQuotasAreRefused},
 	{"CredentialsAreSetDescribedAndDeleted", credentialsAreSetDescribedAndDeleted},
 	{"ChangesThatNoTopicCouldHaveAreRefusedFirst", changesThatNoTopicCouldHaveAreRefusedFirst},
@@ -69,6 +70,43 @@ func manual(name string, replicas ...int32) TopicSpec {
 }
 
 func one(results []TopicResult) error { return results[0].Err }
+
+func ofManyThatAreDescribedTogetherEachGetsItsOwn(t *testing.T, a *Admin, zk *zkstate.Client) {
+	const many = 120 // enough to be read in bulk
+	ctx := context.Background()
+	topic := func(name string) DescribeSpec {
+		return DescribeSpec{Resource: Resource{Type: ResourceTopic, Name: name}, Keys: []string{"retention.ms"}}
+	}
+	specs := []DescribeSpec{topic("no/name"), topic("gone"), topic("1007")}
+	writes := []zkstate.Op{zkstate.Create(zkstate.EntityPath(zkstate.TopicEntity, "gone"), zkstate.EntityConfig{}.Encode())}
+	for i := range many {
+		name := fmt.Sprint(1000 + i)
+		specs = append(specs, topic(name))
+		writes = append(writes, zkstate.Create(zkstate.TopicPath(name), nil),
+			zkstate.Create(zkstate.EntityPath(zkstate.TopicEntity, name), zkstate.EntityConfig{"retention.ms": name}.Encode()),
+			zkstate.Create(zkstate.EntityPath(zkstate.UserEntity, name), zkstate.EntityConfig{"producer_byte_rate": name}.Encode()))
+	}
+	_, err := zk.Multi(ctx, writes)
+	require.NoError(t, err)
+
+	topics := a.DescribeConfigs(ctx, specs, DescribeOptions{})
+	assert.ErrorIs(t, topics[0].Err, kerr.InvalidTopicException)
+	assert.ErrorIs(t, topics[1].Err, kerr.UnknownTopicOrPartition)
+	for _, r := range topics[2:] {
+		require.NoError(t, r.Err)
+		assert.Equal(t, r.Resource.Name, *r.Configs[0].Value)
+	}
+
+	quotas, err := a.DescribeClientQuotas(ctx, nil, false)
+	require.NoError(t, err)
+	require.Len(t, quotas, many)
+	for _, q := range quotas {
+		assert.Equal(t, *q.Entity[0].Name, fmt.Sprint(q.Values[0].Value))
+	}
+	ofOne, err := a.DescribeClientQuotas(ctx, []QuotaFilter{{Type: UserPart, Match: MatchExact, Name: ptr("1007")}}, false)
+	require.NoError(t, err)
+	assert.Equal(t, quotas[7:8], ofOne)
+}
 
 func aTopicIsWrittenAsKafkaWritesIt(t *testing.T, a *Admin, zk *zkstate.Client) {
 	spec := manual("clicks", 2)
