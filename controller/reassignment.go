@@ -131,8 +131,9 @@ func (c *Core) takeUpReassignment(tp TopicPartition, to assignment) error {
 		}
 		if len(unneeded) > 0 {
 			// Leaving the ISR raises the leader epoch. Who is not in it would get an order of the epoch it knows, and brokers
-			// before 3.5 take that for a stale one and keep the replica.
-			if len(without(unneeded, p.leadership.isr)) == len(unneeded) {
+			// before 3.5 take that for a stale one and keep the replica. Where leaders write the ISR themselves, who is in it is
+			// not known here, and only a new epoch keeps them from taking in again whom they had put out, while it is deleted.
+			if !c.cfg.IBP.alterPartition() || len(without(unneeded, p.leadership.isr)) == len(unneeded) {
 				if err := c.openEpoch(tp, to); err != nil {
 					return err
 				}
