@@ -11,6 +11,7 @@ type faults struct {
 	every               time.Duration
 	kinds               []func(*Sim, *node)
 	lose, delay, repeat float64 // per message between nodes
+	lateWrite           float64 // per write of a transaction: it comes after its producer has given up
 }
 
 func drawFaults(w *world) faults {

@@ -136,3 +136,9 @@ func TestH56_APartitionHasOneOwnerInAGeneration(t *testing.T) {
 		fails(t, 100, scenarios["H56"], plant)
 	}
 }
+
+// Records come when their transaction has been aborted: they begin no other one (KIP-890).
+func TestH51_AWriteThatComesAfterItsTransactionIsRefused(t *testing.T) {
+	holds(t, 30, "H51-late", func(d Tally) int { return d.AbortedTxns })
+	fails(t, 200, scenarios["H51-late"], "late writes of a transaction are not noticed")
+}

@@ -239,7 +239,17 @@ func (w *work) produce(left []int32, parts map[int32][]string, then func()) {
 		as := producer
 		t.m.s.plants.producer(t.id, &as)
 		req := partition.ProducePartition{Topic: in.tp.Topic, Partition: p, Records: transactional(b.n, values, as, seq)}
-		b.produceInTransaction(t.id, as, seq, req, func(r partition.ProduceResult) { reply(r.Err) })
+		write := func() { b.produceInTransaction(t.id, as, seq, req, func(r partition.ProduceResult) { reply(r.Err) }) }
+		if s := t.m.s; s.calm || s.faults.lateWrite == 0 || !s.w.chance(s.faults.lateWrite) {
+			write()
+			return
+		}
+		b.n.later(t.m.s.w.between(memberPatience, 2*memberPatience), func() {
+			if !b.failed {
+				write()
+				b.afterwards()
+			}
+		})
 	}, func() {
 		t.seq[p] = seq + int32(len(values))
 		w.produce(left[1:], parts, then)

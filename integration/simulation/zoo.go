@@ -129,7 +129,7 @@ func (p plants) weigh(s *Sim) {
 		kinds(powerCut)
 		s.flush = partition.FlushAlways
 	case "late writes of a transaction are not noticed":
-		s.faults.delay, s.only.clubs = 0.3, &clubs{transforms: true}
+		s.faults.lateWrite, s.only.clubs = 0.3, &clubs{transforms: true}
 	case "unclean elections where they are not allowed":
 		kinds(crash, isolate)
 	case "orders are carried out when they are sent":
