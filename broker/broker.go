@@ -260,7 +260,7 @@ func (b *Broker) join() error {
 		Now:      time.Now,
 	})
 	var selector partition.Selector
-	if v.String("replica.selector.class") == "org.apache.kafka.common.replica.RackAwareReplicaSelector" {
+	if v.String("replica.selector.class") == config.RackAwareSelector {
 		selector = partition.RackAware{}
 	}
 	b.replicas = partition.NewManager(partition.Config{

@@ -229,3 +229,11 @@ func TestWhatIsActedOnIsNotSaidToHaveNoEffect(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, []string{"num.io.threads"}, v.WithoutEffect())
 }
+
+func TestAReplicaSelectorOfOnesOwnIsNamedAsWithoutEffect(t *testing.T) {
+	for class, named := range map[string][]string{RackAwareSelector: nil, "com.example.Nearest": {"replica.selector.class"}} {
+		v, err := New(map[string]string{"replica.selector.class": class})
+		require.NoError(t, err)
+		require.Equal(t, named, v.WithoutEffect())
+	}
+}

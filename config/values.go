@@ -110,11 +110,16 @@ func (v *Values) WithoutEffect() []string {
 	return names
 }
 
-// actsOn is Acted, but for retired keys that this configuration leaves asleep.
+// RackAwareSelector is the one value of replica.selector.class that is served (KIP-392).
+const RackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+
+// actsOn is Acted, but for retired keys that this configuration leaves asleep and for a class that is not there.
 func (v *Values) actsOn(k *Key) bool {
 	switch k.Name {
 	case "quota.producer.default", "quota.consumer.default":
 		return v.OfKafka2()
+	case "replica.selector.class":
+		return v.String(k.Name) == RackAwareSelector
 	case "advertised.host.name", "advertised.port":
 		return !v.AdvertisesWhereItListens()
 	}
