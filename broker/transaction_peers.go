@@ -10,6 +10,7 @@ import (
 
 	"barnabas/broker/metadata"
 	"barnabas/broker/txn"
+	"barnabas/zkstate"
 )
 
 // transactionPeers is the cluster as the transaction coordinator asks it: markers to the leaders of partitions, verifications to coordinators. It implements txn.Cluster.
@@ -200,4 +201,10 @@ func eachTopic(list []txn.TopicPartition, f func(topic string, partitions []int3
 	for _, topic := range topics {
 		f(topic, byTopic[topic])
 	}
+}
+
+// Deleted implements txn.Cluster.
+func (t transactionPeers) Deleted(ctx context.Context, tp txn.TopicPartition) bool {
+	found, err := t.b.zk.Do(ctx, []zkstate.Op{zkstate.Exists(zkstate.DeleteTopicPath(tp.Topic)), zkstate.Exists(zkstate.PartitionStatePath(tp.Topic, tp.Partition))})
+	return err == nil && (found[0].Err == nil || errors.Is(found[1].Err, zkstate.ErrNoNode))
 }

@@ -21,6 +21,8 @@ func (a alone) Leader(tp txn.TopicPartition) (int32, bool) {
 	return 1, a.cache.Load().Partition(tp.Topic, tp.Partition) != nil
 }
 
+func (alone) Deleted(context.Context, txn.TopicPartition) bool { return true }
+
 func (a alone) Coordinator(int32) int32 {
 	if a.cache.Load().Topic(transactionsTopic) == nil {
 		return txn.NoBroker

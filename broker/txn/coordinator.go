@@ -18,12 +18,15 @@ type ProducerIDs interface {
 // NoBroker is the leader of a partition that has none which is alive.
 const NoBroker = int32(-1)
 
-// Cluster is how other brokers, and this one, are found and asked. Both requests
+// Cluster is how other brokers, and this one, are found and asked. Requests
 // block until they are answered, have failed, or ctx ends.
 type Cluster interface {
 	// Leader is the broker that leads a partition; false when the metadata does not
 	// know the partition.
 	Leader(tp TopicPartition) (broker int32, exists bool)
+	// Deleted tells that ZooKeeper does not have a partition, or has its topic marked
+	// for deletion; false when it cannot be asked.
+	Deleted(ctx context.Context, tp TopicPartition) bool
 	// Coordinator is the leader of a partition of __transaction_state, or NoBroker.
 	Coordinator(partition int32) int32
 	// WriteMarkers has a broker write markers to partitions that it leads. There is

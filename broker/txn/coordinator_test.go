@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -54,7 +55,11 @@ func (m *memory) Next(context.Context) (int64, error) {
 	return m.next, nil
 }
 
-func (m *memory) Leader(tp TopicPartition) (int32, bool) { return 2, tp.Topic != "deleted" }
+func (m *memory) Leader(tp TopicPartition) (int32, bool) {
+	return 2, tp.Topic != "deleted" && tp.Topic != "untold"
+}
+
+func (m *memory) Deleted(_ context.Context, tp TopicPartition) bool { return tp.Topic == "deleted" }
 
 func (m *memory) Coordinator(int32) int32 { return m.coord }
 
@@ -284,4 +289,20 @@ func TestCloseAnswersWhatIsUnderway(t *testing.T) {
 	c.Close()
 	assert.Error(t, (<-asked)[0])
 	assert.ErrorIs(t, initialised(t, c, "id", 60_000).Err, kerr.NotCoordinator)
+}
+
+func TestAMarkerIsLeftOutOnlyForAPartitionThatZooKeeperDoesNotHave(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMemory().coordinator(t)
+		leadAll(t, c, 0)
+		for topic, state := range map[string]string{"deleted": "CompleteCommit", "untold": "PrepareCommit"} {
+			p := initialised(t, c, topic, 60_000).Producer
+			require.NoError(t, answered(t, func(reply func(error)) {
+				c.AddPartitions(&PartitionsRequest{ID: topic, Producer: p, Partitions: []TopicPartition{{Topic: topic}}}, reply)
+			}))
+			require.NoError(t, answered(t, func(reply func(error)) { c.End(&EndRequest{ID: topic, Producer: p, Commit: true}, reply) }))
+			time.Sleep(3 * deletedMs * time.Millisecond)
+			assert.Equal(t, state, stateOf(t, c, topic), topic)
+		}
+	})
 }

@@ -7,13 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// ErrNoPartition is the outcome of a marker for a partition that the metadata does
-// not know.
-var ErrNoPartition = errors.New("txn: the partition is not in the metadata")
+// ErrNoPartition is the outcome of a marker for a partition that neither the
+// metadata nor ZooKeeper knows.
+var ErrNoPartition = errors.New("txn: the partition does not exist")
 
-// deletedMs is how long a partition has to be missing from the metadata to be
-// taken for deleted. Its log, and with it the transaction's records, are gone
-// then; a coordinator that was elected just now may have yet to hear of it.
+// deletedMs is how long a partition has to be missing to be taken for deleted. Its
+// log, and with it the transaction's records, are gone then; of a new one the
+// server of ZooKeeper that was asked may have yet to hear.
 const deletedMs = 5000
 
 // mark begins to write the markers of a decision that is committed.

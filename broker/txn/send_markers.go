@@ -39,7 +39,29 @@ func (c *Coordinator) sendMarker(s *shard, m *Marker) {
 		c.markers.add(broker, outgoingMarker{s, parts[broker]})
 	}
 	marked(s, nowhere, slices.Repeat([]error{kerr.LeaderNotAvailable}, len(nowhere.Partitions)))
-	marked(s, unknown, slices.Repeat([]error{ErrNoPartition}, len(unknown.Partitions)))
+	if len(unknown.Partitions) > 0 {
+		c.markers.add(NoBroker, outgoingMarker{s, unknown})
+	}
+}
+
+// lookForUnknown judges markers for partitions that the metadata does not know. That alone does not make them deleted: a
+// broker that has just registered knows none until a controller tells it, however long that takes, and a marker that is
+// left out leaves a transaction open for ever.
+func (c *Coordinator) lookForUnknown(ctx context.Context, items []outgoingMarker) {
+	outcomes := map[TopicPartition]error{}
+	for _, m := range items {
+		errs := make([]error, len(m.Partitions))
+		for i, tp := range m.Partitions {
+			if outcomes[tp] == nil {
+				outcomes[tp] = kerr.LeaderNotAvailable
+				if c.cluster.Deleted(ctx, tp) {
+					outcomes[tp] = ErrNoPartition
+				}
+			}
+			errs[i] = outcomes[tp]
+		}
+		marked(m.from, m.Marker, errs)
+	}
 }
 
 // part is the marker for none of its partitions.
@@ -60,6 +82,10 @@ func marked(s *shard, m *Marker, errs []error) {
 func (c *Coordinator) writeMarkers(ctx context.Context, broker int32, items []outgoingMarker) {
 	items = slices.DeleteFunc(items, func(m outgoingMarker) bool { return m.from.Deposed() })
 	if len(items) == 0 {
+		return
+	}
+	if broker == NoBroker {
+		c.lookForUnknown(ctx, items)
 		return
 	}
 	markers := make([]*Marker, len(items))

@@ -34,8 +34,9 @@ func (s *shard) sendMarker(m *txn.Marker) {
 		known, exists := s.b.metadata[controller.TopicPartition(tp)]
 		part := *m
 		part.Partitions = []txn.TopicPartition{tp}
+		_, inZooKeeper := n.s.exists(n.s.incarnation(controller.TopicPartition(tp)))
 		switch {
-		case !exists:
+		case !exists && !inZooKeeper:
 			told(&part, txn.ErrNoPartition)
 		case known.Leader <= 0:
 			told(&part, kerr.LeaderNotAvailable)

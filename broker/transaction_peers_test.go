@@ -1,0 +1,24 @@
+package broker
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"barnabas/broker/txn"
+	"barnabas/zkstate"
+	"barnabas/zkstate/zktest"
+)
+
+func TestAPartitionIsDeletedWhenZooKeeperSaysSo(t *testing.T) {
+	zk, ctx := zkClient(t, zktest.Embedded(t)), within(t, time.Minute)
+	deleted := func() bool { return transactionPeers{&Broker{zk: zk}}.Deleted(ctx, txn.TopicPartition{Topic: "a"}) }
+	require.True(t, deleted())
+	require.NoError(t, zk.CreateRecursive(ctx, zkstate.PartitionStatePath("a", 0), nil))
+	require.False(t, deleted())
+	require.NoError(t, zk.CreateRecursive(ctx, zkstate.DeleteTopicPath("a"), nil))
+	require.True(t, deleted())
+	zk.Close()
+	require.False(t, deleted(), "nobody can say")
+}
