@@ -2,7 +2,9 @@ package commitlog
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -267,19 +269,18 @@ func (m *Manager) list(future bool) []*Log {
 	return list
 }
 
-// every returns the current and future logs of a directory.
+// every returns the current logs of a directory and then its future ones, by name: what is done to a disk has an order that
+// a simulation can repeat.
 func (m *Manager) every(d *logDir) []*Log {
 	m.mu.Lock()
-	defer m.mu.Unlock()
-	var list []*Log
-	for _, logs := range []map[TopicPartition]*Log{m.mu.current, m.mu.future} {
-		for _, l := range logs {
-			if l.parent == d {
-				list = append(list, l)
-			}
-		}
+	current, future := slices.Collect(maps.Values(m.mu.current)), slices.Collect(maps.Values(m.mu.future))
+	m.mu.Unlock()
+	inOrder := func(logs []*Log) []*Log {
+		logs = slices.DeleteFunc(logs, func(l *Log) bool { return l.parent != d })
+		slices.SortFunc(logs, func(a, b *Log) int { return a.tp.compare(b.tp) })
+		return logs
 	}
-	return list
+	return append(inOrder(current), inOrder(future)...)
 }
 
 // UpdateTopicConfigs gives every log of some topics new settings, in one walk over all logs.

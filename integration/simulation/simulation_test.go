@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -16,6 +17,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+
+	"barnabas/broker/vfs"
 )
 
 var (
@@ -127,6 +130,19 @@ func TestAFailingSeedIsMadeSmallerAndKept(t *testing.T) {
 	t.Logf("seed %d: of %d faults and works %d are left: %s", small.Seed, happened, len(s.happened), small.Found)
 }
 
+var randomInNames = regexp.MustCompile(`[0-9a-f]{32}`)
+
+// done is what was done to a disk. Its order decides what a fault of the disk hits.
+func done(disk *vfs.CrashFS) string {
+	var text strings.Builder
+	for _, op := range disk.History(0) {
+		if !randomInNames.MatchString(op.Name) { // logs that were put away go in the order of their random names
+			fmt.Fprintln(&text, op)
+		}
+	}
+	return randomInNames.ReplaceAllString(text.String(), "")
+}
+
 func TestASeedReplaysExactly(t *testing.T) {
 	for seed := uint64(1); seed <= 10; seed++ {
 		a, errA := Run(seed, nil)
@@ -134,6 +150,9 @@ func TestASeedReplaysExactly(t *testing.T) {
 		assert.Equal(t, fmt.Sprint(errA), fmt.Sprint(errB))
 		assert.Equal(t, a.Done, b.Done, "seed %d", seed)
 		assert.Equal(t, a.w.digest, b.w.digest, "seed %d", seed)
+		for i, n := range a.nodes {
+			require.Equal(t, done(n.disk), done(b.nodes[i].disk), "seed %d, the disk of node %d", seed, n.id)
+		}
 	}
 }
 
