@@ -83,7 +83,7 @@ func shortRead(err error) error {
 // appendOffsetCheckpoint encodes a checkpoint of offsets: the version, the number of entries, then "topic partition offset"
 // lines. Kafka writes them in no order; we sort, so that equal states are equal files.
 func appendOffsetCheckpoint(dst []byte, offsets map[TopicPartition]int64) []byte {
-	tps := slices.SortedFunc(maps.Keys(offsets), TopicPartition.compare)
+	tps := slices.SortedFunc(maps.Keys(offsets), TopicPartition.Compare)
 	dst = fmt.Appendf(dst, "%d\n%d\n", checkpointVersion, len(tps))
 	for _, tp := range tps {
 		dst = fmt.Appendf(dst, "%s %d %d\n", tp.Topic, tp.Partition, offsets[tp])

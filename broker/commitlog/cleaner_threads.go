@@ -189,7 +189,7 @@ func (c *cleaner) choose(nowMs int64) (*Log, cleanScope) {
 	var best *Log
 	var scope cleanScope
 	logs := c.m.All()
-	slices.SortFunc(logs, func(a, b *Log) int { return a.tp.compare(b.tp) })
+	slices.SortFunc(logs, func(a, b *Log) int { return a.tp.Compare(b.tp) })
 	for _, l := range logs {
 		cfg := l.Config()
 		if !cfg.CleanupCompact || l.cleaning.busy || l.cleaning.notAgain > nowMs || l.CleanerError() != nil || l.Err() != nil {

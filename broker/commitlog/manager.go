@@ -277,7 +277,7 @@ func (m *Manager) every(d *logDir) []*Log {
 	m.mu.Unlock()
 	inOrder := func(logs []*Log) []*Log {
 		logs = slices.DeleteFunc(logs, func(l *Log) bool { return l.parent != d })
-		slices.SortFunc(logs, func(a, b *Log) int { return a.tp.compare(b.tp) })
+		slices.SortFunc(logs, func(a, b *Log) int { return a.tp.Compare(b.tp) })
 		return logs
 	}
 	return append(inOrder(current), inOrder(future)...)

@@ -1,11 +1,6 @@
 package partition
 
-import (
-	"cmp"
-	"slices"
-
-	"barnabas/broker/commitlog"
-)
+import "barnabas/broker/commitlog"
 
 // Driven is a Manager that does nothing by itself: whoever owns it says when ISRs are reviewed and logs are flushed, so
 // that one thread can run many brokers in an order of its own. Requests that wait have deadlines of the real clock all
@@ -22,14 +17,14 @@ func NewDriven(cfg Config, logs *commitlog.Manager, isr ISRChanger, fetchers Fet
 
 // ReviewISRs asks for those to leave who lag, and repeats changes whose answer was uncertain.
 func (d Driven) ReviewISRs() {
-	for _, p := range d.inOrder() {
+	for _, p := range d.All() {
 		p.shrinkISR()
 	}
 	d.retries.Lock()
 	due := d.retries.due
 	d.retries.due = map[*Partition]bool{}
 	d.retries.Unlock()
-	for _, p := range d.inOrder() {
+	for _, p := range d.All() {
 		if due[p] {
 			p.retryISR()
 		}
@@ -58,12 +53,4 @@ func (d Driven) Flush() bool {
 	d.flusher.mu.Unlock()
 	p.flushNow()
 	return true
-}
-
-func (d Driven) inOrder() []*Partition {
-	all := d.All()
-	slices.SortFunc(all, func(a, b *Partition) int {
-		return cmp.Or(cmp.Compare(a.tp.Topic, b.tp.Topic), cmp.Compare(a.tp.Partition, b.tp.Partition))
-	})
-	return all
 }

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -180,16 +181,18 @@ func (m *Manager) retryISRs() {
 	}
 }
 
-// All returns the replicas that are not offline, in no particular order.
+// All returns the replicas that are not offline, by name: whoever waits for them is woken in an order that a simulation can
+// repeat.
 func (m *Manager) All() []*Partition {
 	m.mu.RLock()
-	defer m.mu.RUnlock()
 	all := make([]*Partition, 0, len(m.mu.partitions))
 	for _, p := range m.mu.partitions {
 		if p != nil {
 			all = append(all, p)
 		}
 	}
+	m.mu.RUnlock()
+	slices.SortFunc(all, func(a, b *Partition) int { return a.tp.Compare(b.tp) })
 	return all
 }
 
