@@ -134,13 +134,17 @@ func (c *isrByController) send(items []isrItem) error {
 			limit = 1 // by name
 		}
 	}
-	topics := map[string]int{}
+	type topic struct { // a change of a deleted topic may wait beside one of its successor
+		name string
+		id   commitlog.TopicID
+	}
+	topics := map[topic]int{}
 	names := map[[16]byte]string{}
 	for _, i := range items {
-		at, known := topics[i.TP.Topic]
+		at, known := topics[topic{i.TP.Topic, i.TopicID}]
 		if !known {
 			at = len(req.Topics)
-			topics[i.TP.Topic] = at
+			topics[topic{i.TP.Topic, i.TopicID}] = at
 			names[i.TopicID] = i.TP.Topic
 			t := kmsg.NewAlterPartitionRequestTopic()
 			t.Topic, t.TopicID = i.TP.Topic, i.TopicID

@@ -151,3 +151,17 @@ func TestEveryChangeIsAnsweredWhenTheBrokerStops(t *testing.T) {
 	assert.Error(t, (<-first).err)
 	assert.Error(t, (<-second).err)
 }
+
+func TestChangesOfTwoTopicsOfOneNameKeepTheirIDs(t *testing.T) {
+	var asked *kmsg.AlterPartitionRequest
+	c := &isrByController{topicIDs: true, brokerEpoch: func() int64 { return 99 }, ask: func(_ context.Context, req kmsg.Request, most int16) (kmsg.Response, error) {
+		asked = req.(*kmsg.AlterPartitionRequest)
+		return agreeing(most, asked), nil
+	}}
+	deleted, present := change("a", 1), change("a", 2)
+	present.TP.Partition = 1
+	granted := func(_ partition.ISRChanged, err error) { assert.NoError(t, err) }
+	require.NoError(t, c.send([]isrItem{{deleted, granted}, {present, granted}}))
+	require.Len(t, asked.Topics, 2)
+	assert.EqualValues(t, present.TopicID, asked.Topics[1].TopicID)
+}
