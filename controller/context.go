@@ -68,7 +68,11 @@ type cluster struct {
 	topicNames map[TopicID]string
 	// unreadable are the topics whose node is there and makes no sense. They are left alone until it changes.
 	unreadable map[string]bool
+	// deleted are the names of the last deletedKept topics that this controller has deleted.
+	deleted []string
 }
+
+const deletedKept = 1000
 
 func newCluster(epoch, epochVersion int32) *cluster {
 	return &cluster{

@@ -71,7 +71,7 @@ type isrWish struct {
 type isrVerdict struct {
 	state   leadership
 	err     *kerr.Error
-	unaware bool // the leader has not heard of the assignment
+	unaware bool // the leader may not know what holds, and is elected again
 }
 
 // alterPartition is AlterPartition (api 56, KIP-497): a leader asks for another ISR of partitions that it leads.
@@ -253,6 +253,12 @@ func (c *Core) judge(req *kmsg.AlterPartitionRequest, w isrWish) (isrVerdict, bo
 	case !subset(w.want.isr, p.assignment.replicas):
 		// A former controller wrote the assignment and died before it told the leader, who would ask for the same again and again.
 		v, settled := refuse(kerr.InvalidRequest, "the ISR must have nobody who is not a replica")
+		v.unaware = true
+		return v, settled
+	case req.Version < 2 && now.leaderEpoch == 0 && slices.Contains(c.cluster.deleted, w.tp.Topic):
+		// Without a topic id it may be a late wish of the deleted topic's leader. Granted, it would leave the present one counting
+		// on a version that is gone. If it is the present one's, it comes again in the next epoch.
+		v, settled := refuse(kerr.FencedLeaderEpoch, "it may be meant for an earlier topic of that name")
 		v.unaware = true
 		return v, settled
 	}

@@ -326,6 +326,7 @@ func (c *Core) finishDeletion(t *topic) error {
 	if err := c.removeTopicNodes(t.name); err != nil {
 		return err
 	}
+	c.cluster.deleted = append(c.cluster.deleted[max(0, len(c.cluster.deleted)+1-deletedKept):], t.name)
 	c.logf(LogInfo, "topic %s is deleted", t.name)
 	return nil
 }
