@@ -77,6 +77,9 @@ func (l *Log) CopyFrom(current *Log, maxBytes int) (copied int, err error) {
 // agreeWith cuts the log to where its history and that of the current one part. What has nothing of it, or lacks its
 // beginning, begins anew: where the current log starts inside a batch only an empty log can take that batch.
 func (l *Log) agreeWith(current *Log) error {
+	if err := current.Err(); err != nil {
+		return err // its offsets may be half of a change
+	}
 	start, end := current.StartOffset(), l.EndOffset()
 	to := min(end, current.EndOffset())
 	if start < to {

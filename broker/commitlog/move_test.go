@@ -366,3 +366,30 @@ func TestRetentionSparesACopyOnlyUntilItIsTheLog(t *testing.T) {
 	require.NoError(t, next.applyRetention(clk.now().UnixMilli()))
 	require.EqualValues(t, 1, next.StartOffset())
 }
+
+// What a log says of itself after its directory has failed may be half of a change.
+func TestALogThatFailedIsNotReplacedByItsCopy(t *testing.T) {
+	fs := vfs.NewCrashFS()
+	m := openManager(t, fs, DefaultConfig(), newClock(), "/a", "/b")
+	l := m.log()
+	for range 20 {
+		produce(t, l, batchSpec{ts: 1})
+	}
+	next, err := m.GetOrCreate(tp0, TopicID{}, true)
+	require.NoError(t, err)
+	copyTo(t, next, l)
+	failing := l.ParentDir() + "/"
+	fs.Inject(func(o vfs.Op) error {
+		if strings.HasPrefix(o.Name, failing) {
+			return syscall.EIO
+		}
+		return nil
+	})
+	require.ErrorIs(t, l.TruncateTo(3), kerr.KafkaStorageError)
+
+	_, err = m.PromoteFuture(tp0)
+	require.ErrorIs(t, err, kerr.KafkaStorageError)
+	_, err = next.CopyFrom(l, 3000)
+	require.ErrorIs(t, err, kerr.KafkaStorageError)
+	require.EqualValues(t, 20, next.EndOffset(), "the copy is not cut by it")
+}

@@ -286,6 +286,7 @@ func TestADirectoryFailsDuringAMove(t *testing.T) {
 			}
 			b.throttle.SetRate(time.Now(), 1)
 			require.NoError(t, b.ask("/to"))
+			current := b.logs.Get(tp0)
 			fs.Inject(func(o vfs.Op) error {
 				if strings.HasPrefix(o.Name, failing+"/") {
 					return syscall.EIO
@@ -295,8 +296,7 @@ func TestADirectoryFailsDuringAMove(t *testing.T) {
 			if failing == "/to" {
 				b.throttle.SetRate(time.Now(), 0)
 			} else {
-				require.Error(t, b.logs.Get(tp0).SetTopicID(commitlog.TopicID{2}))
-				require.Error(t, b.logs.Get(tp0).TruncateTo(3))
+				require.Error(t, current.Flush())
 			}
 			require.Equal(t, failing, <-b.failed)
 			require.Eventually(t, func() bool { return b.movers.Moving() == 0 }, time.Minute, time.Millisecond)
