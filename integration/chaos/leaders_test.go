@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/integration/cluster"
+	"barnabas/integration/history"
 	"barnabas/integration/lane"
 	"barnabas/zkstate/zktest"
 )
@@ -203,11 +204,8 @@ func everyValue(t *testing.T, seeds []string, topic string) (values []string) {
 	require.NoError(t, err)
 	defer client.Close()
 	ctx := lane.Patience(t)
-	ends, err := kadm.NewClient(client).ListEndOffsets(ctx, topic)
-	require.NoError(t, err)
-	end, found := ends.Lookup(topic, 0)
+	end, found := history.Offsets(t, kadm.NewClient(client).ListEndOffsets, topic).Lookup(topic, 0)
 	require.True(t, found)
-	require.NoError(t, end.Err)
 	for int64(len(values)) < end.Offset {
 		fetches := client.PollFetches(ctx)
 		require.NoError(t, ctx.Err())

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -152,6 +153,11 @@ func TestAnOpenTransactionStaysHiddenOverRestartsAndLeaders(t *testing.T) {
 	}
 	require.NoError(t, client.EndTransaction(t.Context(), kgo.TryAbort))
 	eventually(t, func() bool { return seenEnd(dial(t, leaderOf(t, c, topic).Addr), topic, committed, latest) == 9 }, "the marker is there")
+	// A coordinator that is killed before it has noted the end sends the marker again.
+	eventually(t, func() bool {
+		described, err := kadm.NewClient(client).DescribeTransactions(t.Context(), topic)
+		return err == nil && described[topic].State == "CompleteAbort"
+	}, "the transaction is over")
 	for _, b := range c.Brokers {
 		b.Kill(t)
 	}

@@ -2,6 +2,7 @@ package history
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -178,6 +179,23 @@ func (l *Load) Finish(t testing.TB, promise Promise) []string {
 	return Judge(l.acks, logs, promise)
 }
 
+// Offsets asks list until every partition of a topic has answered. Leaders change in a healthy cluster too, by preferred elections, and the admin client does not follow them.
+func Offsets(t testing.TB, list func(context.Context, ...string) (kadm.ListedOffsets, error), topic string) kadm.ListedOffsets {
+	t.Helper()
+	ctx := lane.Patience(t)
+	for {
+		offsets, err := list(ctx, topic)
+		if err = errors.Join(err, offsets.Error()); err == nil {
+			return offsets
+		}
+		select {
+		case <-ctx.Done():
+			require.NoError(t, err, "offsets of %s", topic)
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
 // ReadAll reads a topic from start to end.
 func ReadAll(t testing.TB, seeds []string, topic string) map[int32][]Read {
 	t.Helper()
@@ -185,9 +203,7 @@ func ReadAll(t testing.TB, seeds []string, topic string) map[int32][]Read {
 		kgo.UnknownTopicRetries(-1), kgo.AlwaysRetryEOF())
 	require.NoError(t, err)
 	defer client.Close()
-	ends, err := kadm.NewClient(client).ListEndOffsets(lane.Patience(t), topic)
-	require.NoError(t, err)
-	require.NoError(t, ends.Error())
+	ends := Offsets(t, kadm.NewClient(client).ListEndOffsets, topic)
 	left := int64(0)
 	ends.Each(func(o kadm.ListedOffset) { left += o.Offset })
 	logs := map[int32][]Read{}
@@ -214,9 +230,7 @@ func ReadCommitted(t testing.TB, seeds []string, topic string, each func(*kgo.Re
 		kgo.UnknownTopicRetries(-1), kgo.AlwaysRetryEOF(), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
 	require.NoError(t, err)
 	defer client.Close()
-	ends, err := kadm.NewClient(client).ListCommittedOffsets(lane.Patience(t), topic)
-	require.NoError(t, err)
-	require.NoError(t, ends.Error())
+	ends := Offsets(t, kadm.NewClient(client).ListCommittedOffsets, topic)
 	left := map[int32]int64{}
 	ends.Each(func(o kadm.ListedOffset) {
 		if o.Offset > 0 {

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"barnabas/integration/cluster"
+	"barnabas/integration/history"
 	"barnabas/integration/lane"
 	"barnabas/zkstate/zktest"
 )
@@ -136,10 +137,7 @@ func (s *scene) lost() (lost []string) {
 	require.NoError(s.t, err)
 	defer client.Close()
 	ctx := lane.Patience(s.t)
-	ends, err := kadm.NewClient(client).ListEndOffsets(ctx, topic)
-	require.NoError(s.t, err)
-	end, _ := ends.Lookup(topic, 0)
-	require.NoError(s.t, end.Err)
+	end, _ := history.Offsets(s.t, kadm.NewClient(client).ListEndOffsets, topic).Lookup(topic, 0)
 	there := map[string]bool{}
 	for n := int64(0); n < end.Offset; {
 		fetched := client.PollFetches(ctx)
