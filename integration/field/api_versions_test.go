@@ -60,3 +60,15 @@ func TestWhatIsNotServedEndsTheConnection(t *testing.T) {
 		}
 	})
 }
+
+// Envelope (KIP-590) carries requests to a KRaft controller. Outside a migration to KRaft, Kafka lists it and serves none, not even as controller on the listener between brokers.
+func TestAnEnvelopeEndsTheConnection(t *testing.T) {
+	eachBroker(t, func(t *testing.T, addr string) {
+		req := kmsg.NewPtrEnvelopeRequest()
+		req.RequestData = kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrCreateTopicsRequest(), 1)[4:]
+		req.ClientHostAddress = []byte{127, 0, 0, 1}
+		c := dial(t, addr)
+		c.send(req)
+		c.requireClosed()
+	})
+}
