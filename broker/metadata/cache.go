@@ -24,6 +24,8 @@ import (
 //   - What was told to an earlier registration of this broker is forgotten when
 //     a later one is first addressed (KIP-380): the controller then tells all
 //     there is, but names no topic that was deleted in between.
+//   - Only what is named as deleted is reported so: a new controller of Apache
+//     Kafka's tells of partitions without a living replica in a later update.
 type Cache struct {
 	current atomic.Pointer[Snapshot]
 
@@ -57,14 +59,12 @@ func (c *Cache) Apply(req *kmsg.UpdateMetadataRequest) ([]TopicPartition, error)
 			req.ControllerID, req.ControllerEpoch, old.ControllerEpoch, kerr.StaleControllerEpoch)
 	}
 	begin := old
-	reborn := false
 	// A new controller first tells of brokers alone; that is not yet all there is.
 	if len(req.TopicStates)+len(req.PartitionStates) > 0 && req.BrokerEpoch > c.brokerEpoch {
-		reborn = c.brokerEpoch > 0
+		if c.brokerEpoch > 0 {
+			begin = emptySnapshot()
+		}
 		c.brokerEpoch = req.BrokerEpoch
-	}
-	if reborn {
-		begin = emptySnapshot()
 	}
 	u := newUpdate(begin)
 	if req.ControllerEpoch == old.ControllerEpoch {
@@ -89,24 +89,8 @@ func (c *Cache) Apply(req *kmsg.UpdateMetadataRequest) ([]TopicPartition, error)
 		}
 	}
 	next, deleted := u.finish()
-	if reborn {
-		deleted = gone(old, next)
-	}
 	c.current.Store(next)
 	return deleted, nil
-}
-
-// gone lists the partitions that one snapshot has and the next has not.
-func gone(old, next *Snapshot) []TopicPartition {
-	var list []TopicPartition
-	for t := range old.Topics() {
-		for _, p := range t.Partitions {
-			if next.Partition(t.Name, p.ID) == nil {
-				list = append(list, TopicPartition{t.Name, p.ID})
-			}
-		}
-	}
-	return list
 }
 
 // update builds the next snapshot: shards and topics are copied when first

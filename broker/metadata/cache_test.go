@@ -198,7 +198,7 @@ func TestANewRegistrationOfThisBrokerIsToldAllAnew(t *testing.T) {
 	tell(10, topic("a", 1, part(0, 1, 0)), topic("b", 2, part(0, 1, 0)))
 	require.Empty(t, tell(20), "brokers alone are not all there is")
 	require.NotNil(t, c.Load().Topic("a"))
-	require.Equal(t, []TopicPartition{{"a", 0}}, tell(20, topic("b", 2, part(0, 2, 1))))
+	require.Empty(t, tell(20, topic("b", 2, part(0, 2, 1))), "what is left out may come later: its offsets must stay")
 	require.Nil(t, c.Load().Topic("a"))
 	require.NotNil(t, c.Load().Topic("b"))
 	tell(20, topic("c", 3, part(0, 1, 0)))
