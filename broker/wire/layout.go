@@ -249,6 +249,9 @@ func (in *inspection) text(it *item) error {
 	if err != nil || n < 0 {
 		return err
 	}
+	if n > math.MaxInt16 { // a compact string could say more than the records of coordinators can store
+		return fmt.Errorf("a string of %d bytes", n)
+	}
 	in.cost += n + 8 // allocations are rounded up
 	if it.nullFrom != never {
 		in.cost += 16
