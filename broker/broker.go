@@ -55,6 +55,7 @@ type Broker struct {
 	transactions  *txn.Coordinator
 	cluster       *metadata.Cache
 	peers         *peers
+	markers       *peers // a marker waits for an ISR, and with it all that follows on its connection
 	control       *peers // by the control plane's listener; peers, where there is none
 	isr           isrChanger
 	live          *liveConfig
@@ -222,10 +223,13 @@ func maxDecompressed(v *config.Values) int {
 func (b *Broker) join() error {
 	v := b.values
 	ibp := v.ProtocolVersion("inter.broker.protocol.version")
-	b.peers = newPeers(b.cluster, v.InterBrokerListener(), b.brokerID, v.Millis("request.timeout.ms"), b.security.between, b.log.WithField("part", "peer"))
+	by := func(listener string, security peer.Security) *peers {
+		return newPeers(b.cluster, listener, b.brokerID, v.Millis("request.timeout.ms"), security, b.log.WithField("part", "peer"))
+	}
+	b.peers, b.markers = by(v.InterBrokerListener(), b.security.between), by(v.InterBrokerListener(), b.security.between)
 	b.control = b.peers
 	if name := v.ControlListener(); name != v.InterBrokerListener() {
-		b.control = newPeers(b.cluster, name, b.brokerID, v.Millis("request.timeout.ms"), b.security.control, b.log.WithField("part", "peer"))
+		b.control = by(name, b.security.control)
 	}
 	if ibp >= config.V2_7IV2 {
 		b.isr = newISRByController(b.control.askController, b.brokerID, b.BrokerEpoch, ibp >= config.V2_8IV0, b.log.WithField("part", "isr"))
@@ -357,6 +361,7 @@ func (b *Broker) Stop(ctx context.Context) error {
 	b.replicas.Close()
 	b.isr.close()
 	b.peers.close()
+	b.markers.close()
 	b.control.close()
 	b.following.Wait()
 	return errors.Join(err, b.logs.Close())

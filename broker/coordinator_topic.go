@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"barnabas/broker/commitlog"
+	"barnabas/broker/coordinator"
 	"barnabas/broker/partition"
 	"barnabas/broker/record"
 )
@@ -34,10 +35,14 @@ type coordinatorTopic struct {
 const produceVersion = 3
 
 // Append implements coordinator.Topic.
-func (t *coordinatorTopic) Append(p int32, batch []byte, guard *commitlog.VerificationGuard, done func(int64, error)) {
+func (t *coordinatorTopic) Append(p int32, batch []byte, terms coordinator.Terms, done func(int64, error)) {
+	acks := t.acks
+	if terms.LeaderOnly {
+		acks = 1
+	}
 	t.replicas.Produce(&partition.ProduceRequest{
-		Acks: t.acks, Timeout: t.timeout, Version: produceVersion, Origin: commitlog.Coordinator, RequireVerification: t.verify != nil && t.verify(),
-		Partitions: []partition.ProducePartition{{Topic: t.name, Partition: p, Records: batch, Verification: guard}},
+		Acks: acks, Timeout: t.timeout, Version: produceVersion, Origin: commitlog.Coordinator, RequireVerification: t.verify != nil && t.verify(),
+		Partitions: []partition.ProducePartition{{Topic: t.name, Partition: p, Records: batch, Verification: terms.Guard}},
 	}, func(r []partition.ProduceResult) { done(r[0].BaseOffset, r[0].Err) })
 }
 

@@ -63,7 +63,7 @@ func (t transactionPeers) WriteMarkers(ctx context.Context, broker int32, marker
 		})
 		req.Markers = append(req.Markers, to)
 	}
-	answer, err := t.ask(ctx, broker, req, markersVersion)
+	answer, err := t.ask(ctx, t.b.markers, broker, req, markersVersion)
 	if err != nil {
 		return failedMarkers(markers, err)
 	}
@@ -129,7 +129,7 @@ func (t transactionPeers) Verify(ctx context.Context, broker int32, reqs []*txn.
 		})
 		req.Transactions = append(req.Transactions, to)
 	}
-	answer, err := t.ask(ctx, broker, req, verifyVersion)
+	answer, err := t.ask(ctx, t.b.peers, broker, req, verifyVersion)
 	switch {
 	case errors.Is(err, kerr.UnsupportedVersion):
 		return verified(reqs, func(*txn.PartitionsRequest, txn.TopicPartition) error { return nil })
@@ -174,8 +174,8 @@ func verified(reqs []*txn.PartitionsRequest, of func(*txn.PartitionsRequest, txn
 }
 
 // ask sends a request to another broker at the highest version that both know.
-func (t transactionPeers) ask(ctx context.Context, broker int32, req kmsg.Request, limit int16) (kmsg.Response, error) {
-	to, err := t.b.peers.to(broker)
+func (t transactionPeers) ask(ctx context.Context, by *peers, broker int32, req kmsg.Request, limit int16) (kmsg.Response, error) {
+	to, err := by.to(broker)
 	if err != nil {
 		return nil, err
 	}

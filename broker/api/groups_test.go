@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/commitlog"
+	"barnabas/broker/coordinator"
 	"barnabas/broker/group"
 	"barnabas/broker/metadata"
 	"barnabas/broker/record"
@@ -19,7 +19,7 @@ import (
 // playedTopic is a topic of a coordinator, which takes everything and begins empty.
 type playedTopic struct{ next atomic.Int64 }
 
-func (p *playedTopic) Append(_ int32, batch []byte, _ *commitlog.VerificationGuard, done func(int64, error)) {
+func (p *playedTopic) Append(_ int32, batch []byte, _ coordinator.Terms, done func(int64, error)) {
 	n := int64(record.Batch(batch).Count())
 	done(p.next.Add(n)-n, nil)
 }

@@ -31,7 +31,7 @@ type Append struct {
 	Records  []KeyValue
 	Producer *Producer                                 // not nil: a batch of that transaction
 	Alone    bool                                      // not in one batch with others: they would share its failure
-	Done     func(nowMs, firstOffset int64, err error) // see Ended; nil: nobody waits
+	Done     func(nowMs, firstOffset int64, err error) // see Ended; nil: nobody waits, and it is Terms.LeaderOnly
 }
 
 // Ended says with what offset the first record is committed, and the others behind
@@ -71,8 +71,9 @@ func gather(list []*Append) int {
 		}
 		records += len(a.Records)
 		alone := a.Alone || a.Producer != nil
+		otherTerms := (a.Done == nil) != (list[0].Done == nil)
 		switch {
-		case i > 0 && (alone || bytes > gatherBytes || records > gatherRecords):
+		case i > 0 && (alone || otherTerms || bytes > gatherBytes || records > gatherRecords):
 			return i
 		case alone:
 			return 1

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/record"
 )
 
@@ -78,7 +77,7 @@ type memory struct {
 	writing func()        // called in each Append
 }
 
-func (m *memory) Append(p int32, b []byte, _ *commitlog.VerificationGuard, done func(int64, error)) {
+func (m *memory) Append(p int32, b []byte, _ Terms, done func(int64, error)) {
 	m.mu.Lock()
 	if writing := m.writing; writing != nil {
 		m.mu.Unlock()

@@ -11,7 +11,6 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/record"
 )
 
@@ -279,10 +278,10 @@ func (s *Shard[C]) write(nowMs int64, list []*Append, done func(firstOffset int6
 	room := rooms.Get().(*record.Room)
 	defer rooms.Put(room)
 	o := record.BuilderOptions{Codec: s.shell.cfg.Codec, Room: room}
-	var guard *commitlog.VerificationGuard
+	terms := Terms{LeaderOnly: list[0].Done == nil}
 	if p := list[0].Producer; p != nil {
 		o.Producer = &record.Producer{ID: p.ID, Epoch: p.Epoch, Transactional: true} // from sequence 0 each time, as Kafka writes them; nobody checks the order of a coordinator's own
-		guard = p.Guard
+		terms.Guard = p.Guard
 	}
 	b := record.NewBuilder(o)
 	for _, a := range list {
@@ -301,5 +300,5 @@ func (s *Shard[C]) write(nowMs int64, list []*Append, done func(firstOffset int6
 		done(0, errors.Join(kerr.NotLeaderForPartition, errDeposed))
 		return
 	}
-	s.shell.topic.Append(s.partition, batch, guard, done)
+	s.shell.topic.Append(s.partition, batch, terms, done)
 }

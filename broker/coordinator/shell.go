@@ -17,13 +17,19 @@ type Topic interface {
 	// Append writes one batch and calls done exactly once, from any goroutine and
 	// maybe before it returns: with the offset of the first record when the batch
 	// is as much committed as the topic's coordinator asks for, or with the error.
-	// The batch is not touched any more when Append has returned. The guard goes
-	// with records of a transaction whose coordinator was asked about it (KIP-890);
-	// nil otherwise.
-	Append(partition int32, batch []byte, guard *commitlog.VerificationGuard, done func(firstOffset int64, err error))
+	// The batch is not touched any more when Append has returned.
+	Append(partition int32, batch []byte, terms Terms, done func(firstOffset int64, err error))
 	// Read gives every entry from the start of the log to its end, in order. An
 	// entry is valid during the call. It ends early with ctx.
 	Read(ctx context.Context, partition int32, each func(record.Entry)) error
+}
+
+// Terms say how a batch is appended.
+type Terms struct {
+	// Guard goes with records of a transaction whose coordinator was asked about it (KIP-890); nil otherwise.
+	Guard *commitlog.VerificationGuard
+	// LeaderOnly: nobody waits for the batch and nobody would write it again, so it is taken below min.insync.replicas too.
+	LeaderOnly bool
 }
 
 // Loader gathers what the entries of a partition say, from the first to the last.
@@ -219,10 +225,11 @@ func (sh *Shell[C]) all() (list []*Shard[C], loading bool) {
 	return list, loading
 }
 
-// Each has f run with all cores that are loaded.
+// Each has f run with all cores; those that are being loaded hear of it afterwards.
 func (sh *Shell[C]) Each(f func(core C, nowMs int64)) {
-	shards, _ := sh.all()
-	for _, s := range shards {
+	sh.mu.RLock()
+	defer sh.mu.RUnlock()
+	for _, s := range sh.mu.shards {
 		s.Tell(f)
 	}
 }

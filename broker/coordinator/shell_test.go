@@ -35,10 +35,12 @@ func TestH53_NothingIsAnsweredBeforeAllIsLoaded(t *testing.T) {
 		assert.Empty(t, all)
 		assert.ErrorIs(t, err, kerr.CoordinatorLoadInProgress)
 	})
-	told := make(chan int, 1)
+	told, heardByEach := make(chan int, 1), 0
+	sh.Each(func(c *sums, _ int64) { heardByEach = c.total })
 	sh.Tell(0, func(c *sums, _ int64) { told <- c.total })
 	close(m.reading)
 	assert.Equal(t, 5, <-told, "what is told while it loads is heard afterwards")
+	assert.Equal(t, 5, heardByEach, "and what all are told")
 	awaitLoaded(t, sh)
 	assert.Equal(t, answer{total: 7}, <-add(sh, 0, 2, false))
 }
@@ -290,4 +292,10 @@ func TestWhoIsReadyGetsIntoOneBatch(t *testing.T) {
 	asking.Wait()
 	require.Equal(t, askers, ask(t, sh, 0, func(c *sums) int { return c.total }))
 	require.Less(t, m.count(0), askers/4)
+}
+
+func TestWhatIsAwaitedSharesNoBatchWithWhatIsNot(t *testing.T) {
+	awaited, not := &Append{Done: func(int64, int64, error) {}}, &Append{}
+	assert.Equal(t, 2, gather([]*Append{not, not, awaited}))
+	assert.Equal(t, 2, gather([]*Append{awaited, awaited, not}))
 }

@@ -432,6 +432,16 @@ func TestBR062_OffsetsExpireWhenNobodyNeedsThem(t *testing.T) {
 		d.restart()
 		assert.Empty(t, d.core.groups)
 	})
+	t.Run("not under an open transaction", func(t *testing.T) {
+		d := newDesk(t, deskConfig())
+		d.commit(commitOne("g", NoGeneration, "", "t", 1))
+		d.pass(60_000)
+		req := commitOne("g", NoGeneration, "", "t", 2)
+		req.Producer = &Producer{ID: 7}
+		d.commit(req)
+		assert.False(t, gone(d, "g", "t"))
+		assert.ErrorIs(t, d.fetch("g", "t", true).Err, kerr.UnstableOffsetCommit)
+	})
 	t.Run("as the commit asked", func(t *testing.T) {
 		d := newDesk(t, deskConfig())
 		req := commitOne("g", NoGeneration, "", "t", 1)
@@ -620,4 +630,16 @@ func TestAClockThatIsSetEndsNoSession(t *testing.T) {
 	assert.NoError(t, d.heartbeat("g", gen, a))
 	d.pass(10_000)
 	assert.ErrorIs(t, d.heartbeat("g", gen, a), kerr.UnknownMemberID)
+}
+
+func TestAMemberWithTheLongestClientIDIsLoadedAgain(t *testing.T) {
+	d := newDesk(t, deskConfig())
+	req := joinRequest("g", "", "t")
+	req.ClientID, req.RequireMemberID = strings.Repeat("é", 32767/2), false
+	joined := d.join(req)
+	d.pass(3000)
+	member, generation := joined.value.MemberID, joined.value.Generation
+	require.NoError(t, d.sync("g", generation, member).value.Err)
+	d.restart()
+	assert.NoError(t, d.heartbeat("g", generation, member))
 }

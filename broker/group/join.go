@@ -1,6 +1,9 @@
 package group
 
 import (
+	"math"
+	"strings"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -53,7 +56,7 @@ func (c *Core) hasRoom(g *group, memberID string) bool {
 // joinNew is a join without a member id.
 func (c *Core) joinNew(nowMs int64, g *group, req *JoinRequest, reply func(JoinResult)) {
 	if req.InstanceID != nil {
-		id := *req.InstanceID + "-" + c.cfg.NewID()
+		id := c.newMemberID(*req.InstanceID)
 		if old, taken := g.static[*req.InstanceID]; taken {
 			c.remark("group %q: static member %q comes again as %s, %s is fenced", g.name, *req.InstanceID, id, old)
 			c.replaceStatic(nowMs, g, g.members[old], id, req, reply)
@@ -62,7 +65,7 @@ func (c *Core) joinNew(nowMs int64, g *group, req *JoinRequest, reply func(JoinR
 		c.addMember(nowMs, g, id, req, reply)
 		return
 	}
-	id := req.ClientID + "-" + c.cfg.NewID()
+	id := c.newMemberID(req.ClientID)
 	if !req.RequireMemberID {
 		c.addMember(nowMs, g, id, req, reply)
 		return
@@ -74,6 +77,15 @@ func (c *Core) joinNew(nowMs int64, g *group, req *JoinRequest, reply func(JoinR
 	g.pending[id] = t
 	c.timers.set(t, nowMs+int64(req.SessionTimeoutMs))
 	c.refuseJoin(reply, id, kerr.MemberIDRequired)
+}
+
+// newMemberID begins with as much of a name as a string of the group's record has room for.
+func (c *Core) newMemberID(name string) string {
+	unique := "-" + c.cfg.NewID()
+	if room := math.MaxInt16 - len(unique); len(name) > room {
+		name = strings.ToValidUTF8(name[:room], "")
+	}
+	return name + unique
 }
 
 // joinPending is the second step of a dynamic member (KIP-394).

@@ -193,7 +193,7 @@ func (g *group) expired(nowMs, retentionMs int64) []TopicPartition {
 	}
 	return g.sorted(func(tp TopicPartition, v *offset) bool {
 		switch {
-		case wanted[tp.Topic] || g.underway[tp] != nil:
+		case wanted[tp.Topic] || g.unstable(tp):
 			return false
 		case v.expireMs != NoTime:
 			return nowMs >= v.expireMs

@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/coordinator"
 	"barnabas/broker/record"
 )
@@ -32,7 +31,7 @@ type memory struct {
 	coord   int32
 }
 
-func (m *memory) Append(p int32, batch []byte, _ *commitlog.VerificationGuard, done func(int64, error)) {
+func (m *memory) Append(p int32, batch []byte, _ coordinator.Terms, done func(int64, error)) {
 	m.mu.Lock()
 	m.logs[p] = append(m.logs[p], record.Batch(batch))
 	m.mu.Unlock()

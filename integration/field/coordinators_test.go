@@ -1,0 +1,91 @@
+package field
+
+import (
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/integration/cluster"
+	"barnabas/integration/lane"
+	"barnabas/zkstate/zktest"
+)
+
+// The records of coordinators count a string's bytes in 16 bits: a longer group id would be loaded as another group's.
+func TestAStringOfMoreThan32767BytesEndsTheConnection(t *testing.T) {
+	eachBroker(t, func(t *testing.T, addr string) {
+		c, req := dial(t, addr), at(8, kmsg.NewPtrOffsetCommitRequest())
+		req.Group = strings.Repeat("g", 32767)
+		ask[*kmsg.OffsetCommitResponse](c, req)
+		req.Group += "g"
+		c.send(req)
+		c.requireClosed()
+	})
+}
+
+func TestAGroupDeletedBelowMinISRStaysDeleted(t *testing.T) {
+	b := cluster.Start(t, zktest.Embedded(t).Addr(), 1, lonely).Brokers[0]
+	topic := newTopic(t, b.Addr, 1)
+	groupWorks(t, b.Addr, topic, "g")
+	require.Zero(t, incrementally(dial(t, b.Addr), "__consumer_offsets", false, change("min.insync.replicas", kmsg.IncrementalAlterConfigOpSet, "2")))
+	afterRestart := func() int64 {
+		b.Stop(t)
+		b.Start(t)
+		b.WaitReady(t)
+		c, req := dial(t, b.Addr), at(5, kmsg.NewPtrOffsetFetchRequest())
+		req.Group = "g"
+		eventually(t, func() bool { return ask[*kmsg.OffsetFetchResponse](c, req).ErrorCode == 0 }, "the group is loaded")
+		return committedOffset(c, "g", topic, 0)
+	}
+	require.EqualValues(t, 2, afterRestart())
+
+	req := kmsg.NewPtrDeleteGroupsRequest()
+	req.Groups = []string{"g"}
+	require.Zero(t, ask[*kmsg.DeleteGroupsResponse](dial(t, b.Addr), req).Groups[0].ErrorCode)
+	require.EqualValues(t, -1, afterRestart())
+}
+
+// Broker 1 has a marker waiting at broker 2 for a dead follower, and must ask the same broker about another transaction.
+func TestAWaitingMarkerHoldsUpNoOtherTransaction(t *testing.T) {
+	settings := maps.Clone(lonely)
+	maps.Copy(settings, map[string]string{"zookeeper.session.timeout.ms": "60000", "replica.lag.time.max.ms": "600000", "request.timeout.ms": "600000", "barnabas.last.will.enable": "false"})
+	c := cluster.Start(t, zktest.Embedded(t).Addr(), 3, settings)
+	addr := c.Brokers[0].Addr
+	for name, replicas := range map[string][][]int32{"__transaction_state": {{1}, {2}}, "slow": {{2, 3}}, "quick": {{1}}} {
+		topic := creation(name, -1, -1)
+		for p, ids := range replicas {
+			topic.ReplicaAssignment = append(topic.ReplicaAssignment, assignment(int32(p), ids...))
+		}
+		require.Zero(t, create(dialController(t, addr), 5, false, topic)[name].ErrorCode)
+	}
+	const atFirst, atSecond = "b", "a" // transactional ids, by their hashes
+	begin := func(id, topic string) *kgo.Client {
+		client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.TransactionalID(id), kgo.AlwaysRetryEOF())
+		require.NoError(t, err)
+		t.Cleanup(client.Close)
+		require.NoError(t, client.BeginTransaction())
+		require.NoError(t, client.ProduceSync(lane.Patience(t), &kgo.Record{Topic: topic}).FirstErr())
+		return client
+	}
+	slow := begin(atFirst, "slow")
+	admin := kadm.NewClient(slow)
+	c.Brokers[2].Kill(t)
+	require.NoError(t, slow.EndTransaction(lane.Patience(t), kgo.TryCommit))
+	eventually(t, func() bool {
+		described, err := admin.DescribeProducers(t.Context(), kadm.TopicsSet{"slow": {0: {}}})
+		producers := described.SortedProducers()
+		return err == nil && len(producers) == 1 && producers[0].CurrentTxnStartOffset < 0
+	}, "the leader has the marker")
+
+	begin(atSecond, "quick")
+	described, err := admin.DescribeTransactions(lane.Patience(t), atFirst)
+	require.NoError(t, err)
+	require.Equal(t, "PrepareCommit", described[atFirst].State, "the marker still waits")
+	for _, b := range c.Brokers[:2] {
+		b.Kill(t) // a controlled shutdown might wait for a dead controller
+	}
+}
