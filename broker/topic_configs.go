@@ -158,6 +158,7 @@ func (l *liveConfig) logsOpened() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.opened = true
+	clear(l.mu.sure) // a log that was found may be nobody's replica, and then no order tells of its topic's end
 }
 
 // forTopic is the configuration of a topic's logs. For its first log it is read from ZooKeeper, whatever is known: that may be of an earlier topic of the name, since a creation sends

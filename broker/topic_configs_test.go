@@ -43,6 +43,8 @@ func TestLogsThatAStartFindsTakeTheSettingsThatItHasRead(t *testing.T) {
 	l, create := startedBeside(t)
 	create("2")
 	require.EqualValues(t, 1, l.forTopic("a").RetentionMs)
+	l.logsOpened()
+	require.EqualValues(t, 2, l.forTopic("a").RetentionMs, "a later log may be of another topic")
 }
 
 func TestLogsFollowTheBrokersDefaultsAfterOneOfTheirTopicWasMovedAway(t *testing.T) {

@@ -343,10 +343,14 @@ func (op *fetchCall) hideZstd(told []partition.FetchResult) {
 	for i := range told {
 		r := &told[i]
 		p := op.d.deps.Replicas.Partition(r.Topic, r.Partition)
-		if p == nil || p.Log() == nil {
+		if p == nil {
 			continue
 		}
-		if c := p.Log().Config().Compression; c.Producer || c.Codec != record.Zstd {
+		log := p.Log()
+		if log == nil {
+			continue
+		}
+		if c := log.Config().Compression; c.Producer || c.Codec != record.Zstd {
 			continue
 		}
 		r.Records.Release()

@@ -36,9 +36,8 @@ const (
 type AppendOptions struct {
 	Origin Origin
 	// RequireV2: a request of version 3 or later carries exactly one batch of format v2. Others may carry messages of the
-	// formats before it, and none at all. Acks is what the client waits for; the log treats all acks alike.
+	// formats before it, and none at all.
 	RequireV2 bool
-	Acks      int16
 	// Verification is what VerifyTransaction returned before the coordinator was asked; with RequireVerification the
 	// first batch of a transaction is refused without it (INVALID_TXN_STATE).
 	Verification        *VerificationGuard

@@ -1,12 +1,13 @@
 package commitlog
 
 import (
-	"barnabas/broker/vfs"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"barnabas/broker/vfs"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -129,9 +130,21 @@ func TestSettingsThatChangeWhileALogIsMadeReachIt(t *testing.T) {
 	forEver := DefaultConfig()
 	forEver.RetentionMs = -1
 	var m *opened
-	m = openWith(t, ManagerConfig{Dirs: []string{"/data"}, FS: vfs.NewCrashFS(), Default: DefaultConfig(), TopicConfig: func(topic string) Config {
+	disk, asked := vfs.NewCrashFS(), 0
+	m = openWith(t, ManagerConfig{Dirs: []string{"/a", "/b"}, FS: disk, Default: DefaultConfig(), TopicConfig: func(topic string) Config {
+		asked++
 		m.UpdateTopicConfigs(map[string]Config{topic: forEver})
 		return DefaultConfig()
 	}}, newClock())
 	require.EqualValues(t, -1, m.log().Config().RetentionMs)
+
+	fillUp(t, disk, m.log())
+	disk.Inject(nil)
+	require.NoError(t, m.Reopen("/a"))
+	require.EqualValues(t, -1, m.log().Config().RetentionMs, "and one that is opened again")
+
+	future, err := m.GetOrCreate(tp0, TopicID{}, true)
+	require.NoError(t, err)
+	require.EqualValues(t, -1, future.Config().RetentionMs)
+	require.Equal(t, 2, asked, "nobody is asked for those of a future log")
 }

@@ -32,6 +32,7 @@ type Manager struct {
 		replaced []*Log                    // found when the directories were opened beside what replaced them
 		closed   bool
 		making   map[TopicPartition]*Config // logs that are being made, with the settings that have come meanwhile or nil
+		missed   map[string]Config          // by topic, settings that have come while a directory is reopened; else nil
 	}
 
 	creating  [32]sync.Mutex // by hash: who holds one makes a log
@@ -167,7 +168,7 @@ func (m *Manager) GetOrCreate(tp TopicPartition, id TopicID, isFuture bool) (*Lo
 		return nil, fmt.Errorf("%w: %w", kerr.InvalidTopicException, err)
 	}
 	defer m.making(tp)()
-	c := m.cfg.TopicConfig(tp.Topic)
+	c := m.configOfNew(tp)
 	for {
 		d, err := m.takePlace(tp, isFuture)
 		if err != nil {
@@ -193,6 +194,15 @@ func (m *Manager) GetOrCreate(tp TopicPartition, id TopicID, isFuture bool) (*Lo
 		}
 		return l, nil
 	}
+}
+
+// configOfNew is the settings of a log to be made. A future log takes the current one's: TopicConfig may wait for
+// ZooKeeper, while a replica in service waits for this.
+func (m *Manager) configOfNew(tp TopicPartition) Config {
+	if current := m.Get(tp); current != nil {
+		return *current.Config()
+	}
+	return m.cfg.TopicConfig(tp.Topic)
 }
 
 // making keeps what UpdateTopicConfigs says for a log that is in no map yet, until over is called: a topic is often altered
@@ -287,6 +297,9 @@ func (m *Manager) every(d *logDir) []*Log {
 func (m *Manager) UpdateTopicConfigs(byTopic map[string]Config) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.mu.missed != nil {
+		maps.Copy(m.mu.missed, byTopic)
+	}
 	for tp := range m.mu.making {
 		if c, ok := byTopic[tp.Topic]; ok {
 			m.mu.making[tp] = &c

@@ -77,6 +77,8 @@ func (m *Manager) Reopen(dir string) error {
 	if err := m.lockDir(d); err != nil {
 		return old.again(err)
 	}
+	m.noteMissedIn(map[string]Config{})
+	defer m.noteMissedIn(nil)
 	life := &logDir{path: d.path} // a failure before it is in use is told by this function's error
 	logs, err := m.loadAgain(d, life)
 	if err != nil {
@@ -93,6 +95,13 @@ func (m *Manager) Reopen(dir string) error {
 	}
 	m.log.WithField("dir", d.path).Infof("log directory has room again and is online with %d logs", len(logs))
 	return nil
+}
+
+// noteMissedIn has UpdateTopicConfigs kept for logs that are in no map yet: a full disk is just when retention is altered.
+func (m *Manager) noteMissedIn(byTopic map[string]Config) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.missed = byTopic
 }
 
 // again notes that a try to bring the directory back has failed: for lack of room, or for good.
@@ -216,6 +225,9 @@ func (m *Manager) beginLife(d *managedDir, life *logDir, logs []*Log) (tooMany [
 		if m.logs(l.IsFuture())[l.tp] != nil {
 			tooMany = append(tooMany, l)
 			continue
+		}
+		if c, ok := m.mu.missed[l.tp.Topic]; ok {
+			l.SetConfig(c)
 		}
 		m.adoptLocked(l)
 	}

@@ -131,6 +131,7 @@ func (l *Log) discardLocked(gone []*segment) error {
 		return nil
 	}
 	for _, s := range gone {
+		_, _ = s.abortedList() // for who holds a range: without the file it would seem that nothing was aborted
 		for _, suffix := range suffixes {
 			if err := rename(fileName(s.base, suffix)); err != nil {
 				return err

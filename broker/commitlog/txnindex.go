@@ -78,7 +78,7 @@ func (s *segment) abortedList() ([]abortedTx, error) {
 		return nil, err
 	}
 	s.aborted.CompareAndSwap(nil, &list)
-	return list, nil
+	return *s.aborted.Load(), nil // who was first may have taken the file away since
 }
 
 // addAborted appends an entry. A rewrite of the whole file would be atomic, but an entry that is torn by a crash belongs

@@ -61,3 +61,24 @@ func TestAnAbortNeitherCopiesNorChangesTheListThatReadersHold(t *testing.T) {
 	abort(202)
 	require.Equal(t, before, held)
 }
+
+func TestAReaderOfASegmentThatIsDeletedMeanwhileIsToldWhatWasAborted(t *testing.T) {
+	fs, clk := vfs.NewCrashFS(), newClock()
+	m := openManager(t, fs, smallConfig(), clk, "/data")
+	transactional(t, m.log(), 1, 0)
+	require.NoError(t, endTxn(t, m.log(), 1, record.Abort, 0))
+	require.NoError(t, roll(m.log()))
+	require.NoError(t, m.Close())
+
+	l := openManager(t, fs, smallConfig(), clk, "/data").log()
+	end := l.EndOffset()
+	l.SetHighWatermark(end)
+	r, err := l.Read(0, ReadOptions{MaxBytes: 1 << 20, UpTo: end})
+	require.NoError(t, err)
+	defer r.Range.Release()
+	require.NoError(t, l.applyRetention(clk.now().UnixMilli()+2*l.Config().RetentionMs))
+	require.Equal(t, end, l.StartOffset())
+	told, err := r.AbortedTransactions(0, end)
+	require.NoError(t, err)
+	require.Equal(t, []AbortedTxn{{1, 0}}, told)
+}
