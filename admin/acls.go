@@ -203,7 +203,6 @@ func (a *ACLs) updateLocked(ctx context.Context, p acl.Pattern, change func([]ac
 	r := resourceOf(p)
 	version, known := a.mu.versions[p]
 	entries := a.table.Load().Entries(p)
-	changed := false // by any attempt: after a lost answer the next one finds the work done, and nobody told
 	for attempt := range updateAttempts {
 		if attempt > 0 || !known {
 			found, err := a.zk.ACL(ctx, r)
@@ -216,17 +215,10 @@ func (a *ACLs) updateLocked(ctx context.Context, p acl.Pattern, change func([]ac
 		if err != nil {
 			return err
 		}
-		changed = changed || !slices.Equal(wanted, entries)
-		written, err := a.zk.PutACL(ctx, r, zkstate.VersionedACL{Entries: nodeEntries(wanted), Version: version})
+		written, err := a.zk.PutACL(ctx, r, zkstate.VersionedACL{Entries: nodeEntries(wanted), Version: version}, !slices.Equal(wanted, entries))
 		switch {
 		case err == nil:
-			if err := a.learnLocked(p, wanted, written); err != nil {
-				return err
-			}
-			if changed {
-				return unavailable(a.zk.NotifyACLChange(ctx, r))
-			}
-			return nil
+			return a.learnLocked(p, wanted, written)
 		case !overtaken(err):
 			return unavailable(err)
 		}

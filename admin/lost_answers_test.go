@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -17,9 +18,9 @@ import (
 	"barnabas/zkstate/zktest"
 )
 
-// losingAnAnswer is the address of a ZooKeeper that carries out the first deletion, but breaks the connection in place of the answer.
-func losingAnAnswer(t *testing.T) string {
-	const opDelete = 2
+// losingAnAnswer is the address of a ZooKeeper that carries out the first multi once armed, but breaks the connection in place of the answer.
+func losingAnAnswer(t *testing.T, armed *atomic.Bool) string {
+	const opMulti = 14
 	srv := zktest.Embedded(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -36,17 +37,17 @@ func losingAnAnswer(t *testing.T) string {
 				client.Close()
 				continue
 			}
-			var deletion atomic.Uint32 // the number of its request
+			var multi atomic.Uint32 // the number of its request
 			running.Go(func() {
 				passFrames(server, client, func(xid, op uint32) bool {
-					if op == opDelete {
-						deletion.Store(xid)
+					if op == opMulti && armed.Load() {
+						multi.Store(xid)
 					}
 					return true
 				})
 			})
 			running.Go(func() {
-				passFrames(client, server, func(xid, _ uint32) bool { return xid == 0 || xid != deletion.Load() || lost.Swap(true) })
+				passFrames(client, server, func(xid, _ uint32) bool { return xid == 0 || xid != multi.Load() || lost.Swap(true) })
 			})
 		}
 	})
@@ -74,18 +75,48 @@ func passFrames(to, from net.Conn, passes func(first, second uint32) bool) {
 }
 
 func TestBrokersAreToldOfARevokedPermissionThoughAnAnswerWasLost(t *testing.T) {
-	_, zk := newAdmin(t, losingAnAnswer(t), nil)
+	var armed atomic.Bool
+	_, zk := newAdmin(t, losingAnAnswer(t, &armed), nil)
 	lists := loaded(t, zk)
 	require.NoError(t, lists.Create(bounded(t), []acl.Binding{reading("alice", kmsg.ACLResourcePatternTypeLiteral, "orders")})[0])
+	armed.Store(true)
 	require.NoError(t, lists.Delete(bounded(t), []acl.Filter{everyACL})[0][0].Err)
 	require.Equal(t, "TOPIC:orders", data(t, zk, "/kafka-acl-changes/acl_changes_0000000001"))
 }
 
 func TestBrokersAreToldOfADeletedCredentialThoughAnAnswerWasLost(t *testing.T) {
-	a, zk := newAdmin(t, losingAnAnswer(t), nil)
-	require.NoError(t, zk.PutEntityConfig(bounded(t), zkstate.UserEntity, "alice", zkstate.EntityConfig{ScramSHA256.String(): "any"}))
+	var armed atomic.Bool
+	a, zk := newAdmin(t, losingAnAnswer(t, &armed), nil)
+	require.NoError(t, zk.CreateRecursive(bounded(t), "/config/users/alice", zkstate.EntityConfig{ScramSHA256.String(): "any"}.Encode()))
+	armed.Store(true)
 	results := a.AlterUserScramCredentials(bounded(t), nil, []ScramDeletion{{User: "alice", Mechanism: ScramSHA256}})
 	missing(t, zk, "/config/users/alice")
 	require.Contains(t, data(t, zk, "/config/changes/config_change_0000000000"), "users/alice")
 	require.NoError(t, results[0].Err)
+}
+
+func TestWhatBrokersCannotBeToldOfIsNotChanged(t *testing.T) {
+	a, zk := newAdmin(t, zktest.Embedded(t).Addr(), nil)
+	lists, ctx := loaded(t, zk), bounded(t)
+	orders := []acl.Binding{reading("alice", kmsg.ACLResourcePatternTypeLiteral, "orders")}
+	credential := zkstate.EntityConfig{ScramSHA256.String(): "any"}
+	require.NoError(t, lists.Create(ctx, orders)[0])
+	require.NoError(t, zk.SetEntityConfig(ctx, zkstate.UserEntity, "alice", credential))
+	for _, dir := range []string{zkstate.ACLChangesPath, zkstate.ConfigChangesPath} {
+		_, err := zk.One(ctx, zkstate.Op{Kind: zkstate.OpSetACL, Path: dir, Version: zkstate.AnyVersion, ACL: []zkstate.ACL{{Perms: zkstate.PermRead, Scheme: "world", ID: "anyone"}}})
+		require.NoError(t, err)
+	}
+
+	assert.Error(t, lists.Delete(ctx, []acl.Filter{everyACL})[0][0].Err)
+	for _, topic := range []string{"orders", "new"} {
+		assert.Error(t, lists.Create(ctx, []acl.Binding{reading("bob", kmsg.ACLResourcePatternTypeLiteral, topic)})[0])
+	}
+	assert.Equal(t, orders, loaded(t, zk).Find(everyACL))
+
+	assert.Error(t, a.AlterUserScramCredentials(ctx, nil, []ScramDeletion{{User: "alice", Mechanism: ScramSHA256}})[0].Err)
+	for _, user := range []string{"alice", "new"} {
+		assert.Error(t, zk.SetEntityConfig(ctx, zkstate.UserEntity, user, nil))
+	}
+	assert.Equal(t, string(credential.Encode()), data(t, zk, "/config/users/alice"))
+	missing(t, zk, "/config/users/new")
 }

@@ -193,45 +193,25 @@ func (a *Admin) setClientConfig(ctx context.Context, t zkstate.EntityType, name 
 	if len(configs) > 0 {
 		return a.zk.SetEntityConfig(ctx, t, name, configs, order...)
 	}
-	removed, err := a.removeEntity(ctx, t, name)
-	if err != nil {
-		return err
-	}
-	if !removed {
+	err := a.zk.DeleteEntityConfig(ctx, t, name)
+	if errors.Is(err, zkstate.ErrNotEmpty) {
 		return a.zk.SetEntityConfig(ctx, t, name, configs)
 	}
-	return a.zk.NotifyConfigChange(ctx, zkstate.ConfigChange{Type: t, Name: name})
+	if user, _, ok := strings.Cut(name, "/"+string(zkstate.ClientEntity)+"/"); err == nil && ok && t == zkstate.UserEntity {
+		a.pruneUser(ctx, user)
+	}
+	return err
 }
 
-// removeEntity deletes an entity without children, and above a user's client what became empty with it: the directory
-// of the user's clients and the user. A child that appears meanwhile keeps a node.
-func (a *Admin) removeEntity(ctx context.Context, t zkstate.EntityType, name string) (bool, error) {
-	paths := []string{zkstate.EntityPath(t, name)}
-	if user, _, ok := strings.Cut(name, "/"+string(zkstate.ClientEntity)+"/"); ok && t == zkstate.UserEntity {
-		userPath := zkstate.EntityPath(t, user)
-		paths = append(paths, userPath+"/"+string(zkstate.ClientEntity))
-		configs, _, err := a.readConfig(ctx, t, user)
-		if err != nil {
-			return false, err
-		}
-		if len(configs) == 0 {
-			paths = append(paths, userPath)
-		}
+// pruneUser removes the directory of a user's clients, and the user, as far as they are empty. A failure is not told:
+// an empty node means the same as none.
+func (a *Admin) pruneUser(ctx context.Context, user string) {
+	path := zkstate.EntityPath(zkstate.UserEntity, user)
+	removals := []zkstate.Op{zkstate.Delete(path+"/"+string(zkstate.ClientEntity), zkstate.AnyVersion)}
+	if configs, version, err := a.zk.EntityConfig(ctx, zkstate.UserEntity, user); err == nil && len(configs) == 0 && version != zkstate.AnyVersion {
+		removals = append(removals, zkstate.Delete(path, version))
 	}
-	for i, path := range paths {
-		_, err := a.zk.One(ctx, zkstate.Delete(path, zkstate.AnyVersion))
-		for errors.Is(err, zkstate.ErrConnectionLoss) && ctx.Err() == nil { // it may be gone, and then the brokers must be told
-			_, err = a.zk.One(ctx, zkstate.Delete(path, zkstate.AnyVersion))
-		}
-		switch {
-		case err == nil, errors.Is(err, zkstate.ErrNoNode):
-		case errors.Is(err, zkstate.ErrNotEmpty):
-			return i > 0, nil
-		default:
-			return i > 0, err
-		}
-	}
-	return true, nil
+	_, _ = a.zk.Do(ctx, removals)
 }
 
 // quotaValues are the limits among an entity's settings, by key.

@@ -122,7 +122,7 @@ func TestNotificationsAreReadOnceAndOldOnesRemoved(t *testing.T) {
 	ctx := within(t, time.Minute)
 	require.NoError(t, zk.MakePersistentPaths(ctx))
 	tell := func(topic string) {
-		require.NoError(t, zk.NotifyConfigChange(ctx, zkstate.ConfigChange{Type: zkstate.TopicEntity, Name: topic}))
+		require.NoError(t, zk.SetEntityConfig(ctx, zkstate.TopicEntity, topic, nil))
 	}
 	heard := func(c *changes) (topics []string) {
 		news, err := c.unseen(ctx)

@@ -17,8 +17,11 @@ import (
 func startedBeside(t *testing.T) (l *liveConfig, create func(retentionMs string)) {
 	zk, ctx := zkClient(t, zktest.Embedded(t)), within(t, time.Minute)
 	require.NoError(t, zk.MakePersistentPaths(ctx))
+	path := zkstate.EntityPath(zkstate.TopicEntity, "a")
+	require.NoError(t, zk.CreateRecursive(ctx, path, nil))
 	create = func(retentionMs string) {
-		require.NoError(t, zk.PutEntityConfig(ctx, zkstate.TopicEntity, "a", zkstate.EntityConfig{"retention.ms": retentionMs}))
+		_, err := zk.One(ctx, zkstate.Set(path, zkstate.EntityConfig{"retention.ms": retentionMs}.Encode(), zkstate.AnyVersion))
+		require.NoError(t, err)
 	}
 	create("1")
 	v, err := config.New(nil)

@@ -207,11 +207,6 @@ func (c *Client) MakeACLPaths(ctx context.Context) error {
 	return c.makePaths(ctx, append(paths, ACLChangesPath, ExtendedACLChangesPath)...)
 }
 
-// NotifyACLChange tells the brokers that a pattern's entries have changed.
-func (c *Client) NotifyACLChange(ctx context.Context, r Resource) error {
-	return c.notify(ctx, r.ChangePath(), r.EncodeChange())
-}
-
 // VersionedACL is what stands at a Resource.Path; Version is -1 where there is no node.
 type VersionedACL struct {
 	Entries []ACLEntry
@@ -283,20 +278,25 @@ func (c *Client) ACLs(ctx context.Context) (map[Resource]VersionedACL, error) {
 
 // PutACL replaces a pattern's entries if they still have the version given; NoACLVersion makes the node, and no entries
 // remove it. It returns the new version. Another's change answers ErrBadVersion, ErrNodeExists or ErrNoNode.
-func (c *Client) PutACL(ctx context.Context, r Resource, acl VersionedACL) (int32, error) {
+// With notify, the brokers are told in the same write.
+func (c *Client) PutACL(ctx context.Context, r Resource, acl VersionedACL, notify bool) (int32, error) {
+	var ops []Op
 	switch {
 	case len(acl.Entries) == 0 && acl.Version == NoACLVersion:
 		return NoACLVersion, nil
 	case len(acl.Entries) == 0:
-		_, err := c.One(ctx, Delete(r.Path(), acl.Version))
-		if errors.Is(err, ErrNoNode) {
-			err = nil
-		}
-		return NoACLVersion, err
+		ops = append(ops, Delete(r.Path(), acl.Version))
 	case acl.Version == NoACLVersion:
-		return 0, c.createBelow(ctx, r.Path(), EncodeACL(acl.Entries, ACLSince3))
+		ops = append(ops, Create(r.Path(), EncodeACL(acl.Entries, ACLSince3)))
 	default:
-		set, err := c.One(ctx, Set(r.Path(), EncodeACL(acl.Entries, ACLSince3), acl.Version))
-		return set.Stat.Version, err
+		ops = append(ops, Set(r.Path(), EncodeACL(acl.Entries, ACLSince3), acl.Version))
 	}
+	if notify {
+		ops = append(ops, CreateSequential(r.ChangePath(), r.EncodeChange()))
+	}
+	written, err := c.together(ctx, ops...)
+	if len(acl.Entries) == 0 {
+		return NoACLVersion, err
+	}
+	return written.Version, err
 }

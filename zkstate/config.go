@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Configurations that can be changed while the cluster runs. A change is two writes: the entity's node, then a
+// Configurations that can be changed while the cluster runs. A change is one multi: the entity's node, and a
 // numbered notification whose only meaning is "read that entity again". Brokers delete old notifications.
 
 // EntityType is what is configured; its text is the directory below /config.
@@ -173,19 +173,11 @@ func (c *Client) EntityConfig(ctx context.Context, t EntityType, name string) (E
 
 // SetEntityConfig replaces an entity's configuration and notifies the brokers. earlier is EntityConfig.Encode's.
 func (c *Client) SetEntityConfig(ctx context.Context, t EntityType, name string, config EntityConfig, earlier ...string) error {
-	if err := c.PutEntityConfig(ctx, t, name, config, earlier...); err != nil {
-		return err
-	}
-	return c.NotifyConfigChange(ctx, ConfigChange{Type: t, Name: name})
-}
-
-// PutEntityConfig replaces an entity's configuration without telling anybody.
-func (c *Client) PutEntityConfig(ctx context.Context, t EntityType, name string, config EntityConfig, earlier ...string) error {
-	path, data := EntityPath(t, name), config.Encode(earlier...)
+	path, data, note := EntityPath(t, name), config.Encode(earlier...), configNotification(t, name)
 	for {
-		_, err := c.One(ctx, Set(path, data, AnyVersion))
+		_, err := c.together(ctx, Set(path, data, AnyVersion), note)
 		if errors.Is(err, ErrNoNode) {
-			err = c.createBelow(ctx, path, data)
+			_, err = c.together(ctx, Create(path, data), note)
 		}
 		switch {
 		case err == nil:
@@ -198,22 +190,40 @@ func (c *Client) PutEntityConfig(ctx context.Context, t EntityType, name string,
 	}
 }
 
-// createBelow creates a node, and what is above it when that is missing.
-func (c *Client) createBelow(ctx context.Context, path string, data []byte) error {
-	_, err := c.One(ctx, Create(path, data))
-	if !errors.Is(err, ErrNoNode) {
-		return err
+// DeleteEntityConfig removes an entity's node and notifies the brokers. One with children answers ErrNotEmpty.
+func (c *Client) DeleteEntityConfig(ctx context.Context, t EntityType, name string) error {
+	for {
+		_, err := c.together(ctx, Delete(EntityPath(t, name), AnyVersion), configNotification(t, name))
+		if !errors.Is(err, ErrConnectionLoss) || ctx.Err() != nil {
+			return err
+		}
 	}
-	if err := c.CreateRecursive(ctx, parent(path), nil); err != nil {
-		return err
-	}
-	_, err = c.One(ctx, Create(path, data))
-	return err
 }
 
-// NotifyConfigChange makes the brokers read an entity's configuration again.
-func (c *Client) NotifyConfigChange(ctx context.Context, change ConfigChange) error {
-	return c.notify(ctx, ConfigChangesPath+"/"+configChangePrefix, change.Encode())
+func configNotification(t EntityType, name string) Op {
+	return CreateSequential(ConfigChangesPath+"/"+configChangePrefix, ConfigChange{Type: t, Name: name}.Encode())
+}
+
+// together writes a change and its notification in one multi: after a crash between the two, brokers would never hear of
+// it. Directories that are missing are made. It answers the Stat of a change that is a set.
+func (c *Client) together(ctx context.Context, ops ...Op) (Stat, error) {
+	for len(ops) > 0 {
+		results, err := c.Multi(ctx, ops)
+		if err == nil {
+			return results[0].Stat, nil
+		}
+		switch i := slices.IndexFunc(results, func(r Result) bool { return errors.Is(r.Err, ErrNoNode) }); {
+		case i < 0 || ops[i].Kind == OpSet:
+			return Stat{}, err
+		case ops[i].Kind == OpDelete: // whoever removed it may have told nobody
+			ops = slices.Concat(ops[:i], ops[i+1:])
+		default:
+			if err := c.CreateRecursive(ctx, parent(ops[i].Path), nil); err != nil {
+				return Stat{}, err
+			}
+		}
+	}
+	return Stat{}, nil
 }
 
 // notify creates a numbered notification. After a lost answer it makes another: telling twice does no harm.
