@@ -49,7 +49,10 @@ func (a *ACLs) AllowsAny(who acl.Subject, op kmsg.ACLOperation, resource kmsg.AC
 	return a.policy.AllowsAny(a.table.Load(), who, op, resource)
 }
 
-// Load makes the directories and reads everything.
+// denyAll stands in for a list that cannot be read, which may deny anything. It has no version, so no change starts from it.
+var denyAll = []acl.Entry{{Principal: "User:*", Host: acl.Wildcard, Operation: kmsg.ACLOperationAll, Permission: kmsg.ACLPermissionTypeDeny}}
+
+// Load makes the directories and reads everything. A list that cannot be read is an error, but the others come into force.
 func (a *ACLs) Load(ctx context.Context) error {
 	if err := a.zk.MakeACLPaths(ctx); err != nil {
 		return err
@@ -61,9 +64,15 @@ func (a *ACLs) Load(ctx context.Context) error {
 		return err
 	}
 	changes, versions := make(map[acl.Pattern][]acl.Entry, len(all)), make(map[acl.Pattern]int32, len(all))
+	var unreadable []error
 	for r, found := range all {
-		p := patternOf(r)
-		changes[p], versions[p] = entriesOf(found.Entries), found.Version
+		p, entries := patternOf(r), entriesOf(found.Entries)
+		if err := errors.Join(found.Err, checkPrincipals(entries)); err != nil {
+			changes[p] = denyAll
+			unreadable = append(unreadable, fmt.Errorf("%s cannot be read, and lets nobody in: %w", r.Path(), err))
+			continue
+		}
+		changes[p], versions[p] = entries, found.Version
 	}
 	table, err := (*acl.Table)(nil).With(changes)
 	if err != nil {
@@ -71,6 +80,15 @@ func (a *ACLs) Load(ctx context.Context) error {
 	}
 	a.table.Store(table)
 	a.mu.versions = versions
+	return errors.Join(unreadable...)
+}
+
+func checkPrincipals(entries []acl.Entry) error {
+	for _, e := range entries {
+		if _, err := acl.ParsePrincipal(e.Principal); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

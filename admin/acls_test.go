@@ -15,6 +15,7 @@ import (
 	. "barnabas/admin"
 	"barnabas/broker/acl"
 	"barnabas/zkstate"
+	"barnabas/zkstate/zktest"
 )
 
 var everyACL = acl.Filter{Resource: kmsg.ACLResourceTypeAny, Type: kmsg.ACLResourcePatternTypeAny, Operation: kmsg.ACLOperationAny, Permission: kmsg.ACLPermissionTypeAny}
@@ -140,4 +141,28 @@ func badAccessListsAreRefusedOneByOne(t *testing.T, _ *Admin, zk *zkstate.Client
 	assert.ErrorContains(t, errs[1], "principalType:principalName")
 	assert.NoError(t, errs[2])
 	assert.Len(t, lists.Find(everyACL), 1)
+}
+
+func TestAListThatCannotBeReadClosesItsResourceAndHoldsUpNoOther(t *testing.T) {
+	for _, bad := range []string{"{", `{"version":1,"acls":[{"principal":"alice","permissionType":"Deny","operation":"Read","host":"*"}]}`} {
+		_, zk := newAdmin(t, zktest.Embedded(t).Addr(), nil)
+		lists, ctx := loaded(t, zk), bounded(t)
+		may := func(topic string) bool {
+			return lists.Allows(acl.Subject{Principal: acl.Principal{Type: "User", Name: "alice"}}, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic)
+		}
+		require.Equal(t, []error{nil, nil}, lists.Create(ctx, []acl.Binding{reading("alice", kmsg.ACLResourcePatternTypeLiteral, "orders"), reading("alice", kmsg.ACLResourcePatternTypePrefixed, "pay")}))
+		broken := zkstate.Resource{Type: zkstate.TopicResource, Name: "payroll"}
+		_, err := zk.Multi(ctx, []zkstate.Op{zkstate.Delete("/kafka-acl/Topic/orders", zkstate.AnyVersion), zkstate.Create(broken.Path(), []byte(bad))})
+		require.NoError(t, err)
+
+		assert.ErrorContains(t, lists.Load(ctx), broken.Path())
+		assert.False(t, may("orders"), "it was revoked")
+		assert.False(t, may("payroll"))
+		assert.True(t, may("payments"))
+
+		_, err = zk.One(ctx, zkstate.Delete(broken.Path(), zkstate.AnyVersion))
+		require.NoError(t, err)
+		require.NoError(t, lists.Reread(ctx, broken))
+		assert.True(t, may("payroll"))
+	}
 }

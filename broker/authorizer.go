@@ -71,7 +71,7 @@ func (a *authorizer) startAgain(ctx context.Context, lists ...*changes) {
 		errs = append(errs, err)
 	}
 	if err := errors.Join(append(errs, a.Load(ctx))...); err != nil && ctx.Err() == nil {
-		a.log.WithError(err).Error("reading access lists; those of before hold until a new session reads them again")
+		a.log.WithError(err).Error("reading access lists; a new session will read them again")
 	}
 }
 

@@ -225,10 +225,6 @@ func (c *Client) ACL(ctx context.Context, r Resource) (VersionedACL, error) {
 	if err != nil {
 		return VersionedACL{}, fmt.Errorf("reading %s: %w", r.Path(), err)
 	}
-	return decodeVersionedACL(r, got)
-}
-
-func decodeVersionedACL(r Resource, got Result) (VersionedACL, error) {
 	entries, err := DecodeACL(got.Data)
 	if err != nil {
 		return VersionedACL{}, fmt.Errorf("reading %s: %w", r.Path(), err)
@@ -236,8 +232,14 @@ func decodeVersionedACL(r Resource, got Result) (VersionedACL, error) {
 	return VersionedACL{Entries: entries, Version: got.Stat.Version}, nil
 }
 
+// StoredACL is one access list among all. Err tells that its node is malformed, or not for this client to read.
+type StoredACL struct {
+	VersionedACL
+	Err error
+}
+
 // ACLs reads the entries of every pattern. Types of resources that are not known are passed over.
-func (c *Client) ACLs(ctx context.Context) (map[Resource]VersionedACL, error) {
+func (c *Client) ACLs(ctx context.Context) (map[Resource]StoredACL, error) {
 	var resources []Resource
 	for _, prefixed := range []bool{false, true} {
 		for _, t := range ResourceTypes {
@@ -261,16 +263,17 @@ func (c *Client) ACLs(ctx context.Context) (map[Resource]VersionedACL, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading access lists: %w", err)
 	}
-	all := make(map[Resource]VersionedACL, len(resources))
+	all := make(map[Resource]StoredACL, len(resources))
 	for i, got := range results {
-		if errors.Is(got.Err, ErrNoNode) {
-			continue // deleted since it was listed
-		}
-		if got.Err != nil {
+		switch {
+		case got.Err == nil:
+			entries, err := DecodeACL(got.Data)
+			all[resources[i]] = StoredACL{VersionedACL{Entries: entries, Version: got.Stat.Version}, err}
+		case errors.Is(got.Err, ErrNoAuth):
+			all[resources[i]] = StoredACL{Err: got.Err}
+		case errors.Is(got.Err, ErrNoNode): // deleted since it was listed
+		default:
 			return nil, fmt.Errorf("reading %s: %w", resources[i].Path(), got.Err)
-		}
-		if all[resources[i]], err = decodeVersionedACL(resources[i], got); err != nil {
-			return nil, err
 		}
 	}
 	return all, nil
