@@ -28,14 +28,15 @@ type ACLs struct {
 
 	mu struct { // held over a change, so that what is read and what was changed here come in an order
 		sync.Mutex
-		versions map[acl.Pattern]int32 // of those in the table
+		versions map[acl.Pattern]int32       // of those in the table
+		learnt   map[acl.Pattern][]acl.Entry // for the next table: making one copies all patterns, so it is done once for many
 	}
 }
 
 // NewACLs makes an empty ACLs; Load fills it.
 func NewACLs(zk *zkstate.Client, policy acl.Policy) *ACLs {
 	a := &ACLs{zk: zk, policy: policy}
-	a.mu.versions = map[acl.Pattern]int32{}
+	a.mu.versions, a.mu.learnt = map[acl.Pattern]int32{}, map[acl.Pattern][]acl.Entry{}
 	return a
 }
 
@@ -92,23 +93,34 @@ func checkPrincipals(entries []acl.Entry) error {
 	return nil
 }
 
-// Reread reads the entries of one pattern, of which another broker has told that they changed.
-func (a *ACLs) Reread(ctx context.Context, r zkstate.Resource) error {
+// Reread reads the entries of patterns of which a broker has told that they changed. Those that cannot be read stay as they were.
+func (a *ACLs) Reread(ctx context.Context, resources ...zkstate.Resource) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	found, err := a.zk.ACL(ctx, r)
-	if err != nil {
-		return err
+	defer a.publishLocked()
+	var errs []error
+	for _, r := range resources {
+		if found, err := a.zk.ACL(ctx, r); err != nil {
+			errs = append(errs, err)
+		} else if err := a.learnLocked(patternOf(r), entriesOf(found.Entries), found.Version); err != nil {
+			errs = append(errs, fmt.Errorf("reading %s: %w", r.Path(), err))
+		}
 	}
-	return a.learnLocked(patternOf(r), entriesOf(found.Entries), found.Version)
+	return errors.Join(errs...)
+}
+
+// publishLocked puts in force what was learnt.
+func (a *ACLs) publishLocked() {
+	table, _ := a.table.Load().With(a.mu.learnt) // learnLocked has checked the principals
+	a.table.Store(table)
+	clear(a.mu.learnt)
 }
 
 func (a *ACLs) learnLocked(p acl.Pattern, entries []acl.Entry, version int32) error {
-	table, err := a.table.Load().With(map[acl.Pattern][]acl.Entry{p: entries})
-	if err != nil {
+	if err := checkPrincipals(entries); err != nil {
 		return err
 	}
-	a.table.Store(table)
+	a.mu.learnt[p] = entries
 	if version == zkstate.NoACLVersion || len(entries) == 0 {
 		delete(a.mu.versions, p)
 	} else {
@@ -133,6 +145,7 @@ func (a *ACLs) Create(ctx context.Context, bindings []acl.Binding) []error {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	defer a.publishLocked()
 	for _, p := range slices.SortedFunc(maps.Keys(at), acl.Pattern.Compare) {
 		err := a.updateLocked(ctx, p, func(entries []acl.Entry) ([]acl.Entry, error) {
 			for _, i := range at[p] {
@@ -171,6 +184,7 @@ type DeletedACL struct {
 func (a *ACLs) Delete(ctx context.Context, filters []acl.Filter) [][]DeletedACL {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	defer a.publishLocked()
 	patterns := map[acl.Pattern]bool{}
 	for _, p := range a.table.Load().Patterns(filters...) {
 		patterns[p] = true

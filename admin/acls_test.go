@@ -3,6 +3,7 @@ package admin_test
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"sync"
 	"testing"
 	"time"
@@ -165,4 +166,28 @@ func TestAListThatCannotBeReadClosesItsResourceAndHoldsUpNoOther(t *testing.T) {
 		require.NoError(t, lists.Reread(ctx, broken))
 		assert.True(t, may("payroll"))
 	}
+}
+
+func TestManyNewListsDoNotEachCopyAllOthers(t *testing.T) {
+	_, zk := newAdmin(t, zktest.Embedded(t).Addr(), nil)
+	allocated := func(prefix string) uint64 {
+		lists := loaded(t, zk)
+		var bindings []acl.Binding
+		for i := range 50 {
+			bindings = append(bindings, reading("alice", kmsg.ACLResourcePatternTypeLiteral, fmt.Sprint(prefix, i)))
+		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		require.Equal(t, make([]error, len(bindings)), lists.Create(bounded(t), bindings))
+		runtime.ReadMemStats(&after)
+		return after.TotalAlloc - before.TotalAlloc
+	}
+	alone := allocated("first")
+	others := make([]zkstate.Op, 4000)
+	for i := range others {
+		others[i] = zkstate.Create(fmt.Sprint("/kafka-acl/Topic/", i), zkstate.EncodeACL([]zkstate.ACLEntry{{Principal: "User:bob"}}, zkstate.ACLSince3))
+	}
+	_, err := zk.Multi(bounded(t), others)
+	require.NoError(t, err)
+	assert.Less(t, allocated("second"), alone+8<<20, "a copy for each would be 20 MB")
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/sirupsen/logrus"
 
@@ -94,10 +96,9 @@ func (a *authorizer) catchUp(ctx context.Context, c *changes, decode func([]byte
 			continue
 		}
 		told[r] = true
-		if err := a.Reread(ctx, r); err != nil && ctx.Err() == nil {
-			a.log.WithError(err).Errorf("reading the access list of %s; the one of before holds", r.Path())
-			continue
-		}
 		a.log.Infof("the access list of %s changed", r.Path())
+	}
+	if err := a.Reread(ctx, slices.Collect(maps.Keys(told))...); err != nil && ctx.Err() == nil {
+		a.log.WithError(err).Error("reading access lists that changed; in their place those of before hold")
 	}
 }
