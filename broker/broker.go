@@ -210,8 +210,11 @@ func (b *Broker) readCredentials(ctx context.Context) error {
 	if b.live.users != nil {
 		return nil
 	}
+	if err := b.zk.ThroughSessions(ctx, "reading credentials", func() error { return b.security.credentials.load(ctx) }); err != nil {
+		return err
+	}
 	b.live.users = b.security.credentials
-	return b.zk.ThroughSessions(ctx, "reading credentials", func() error { return b.security.credentials.load(ctx) })
+	return nil
 }
 
 // maxDecompressed bounds what one compressed batch may grow to: generous beside the largest batch, small beside the memory.

@@ -7,6 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/config"
+	"barnabas/zkstate"
+	"barnabas/zkstate/zktest"
 )
 
 func TestWhichListenersMayBeChangedUnderABroker(t *testing.T) {
@@ -41,4 +43,14 @@ func TestWhichListenersMayBeChangedUnderABroker(t *testing.T) {
 		}
 	}
 	assert.Len(t, s.open(), 2, "nothing is opened by asking")
+}
+
+func TestCredentialsThatCouldNotBeReadAreReadForTheNextListener(t *testing.T) {
+	zk, ctx := zkClient(t, zktest.Embedded(t)), t.Context()
+	b := &Broker{zk: zk, live: &liveConfig{}, security: &security{credentials: newCredentials(zk, quietLog())}}
+	require.ErrorIs(t, b.readCredentials(ctx), zkstate.ErrNoNode)
+	require.NoError(t, zk.SetEntityConfig(ctx, zkstate.UserEntity, "alice", zkstate.EntityConfig{config.ScramSHA256: "salt=YQ==,stored_key=YQ==,server_key=YQ==,iterations=4096"}))
+	require.NoError(t, b.readCredentials(ctx))
+	_, known := b.security.credentials.lookup(config.ScramSHA256)("alice")
+	assert.True(t, known)
 }
