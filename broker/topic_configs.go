@@ -75,8 +75,11 @@ func (l *liveConfig) load(ctx context.Context) error {
 	return errors.Join(topics, brokers, clients, addresses)
 }
 
-// loadTopics reads every topic's settings.
+// loadTopics reads every topic's settings. What forTopic reads meanwhile stays: it may be of a topic that was created since, of which no notification tells.
 func (l *liveConfig) loadTopics(ctx context.Context) error {
+	l.mu.Lock()
+	clear(l.mu.sure) // replicas may have been taken away between two sessions
+	l.mu.Unlock()
 	listed, err := l.zk.One(ctx, zkstate.Children(zkstate.EntityTypePath(zkstate.TopicEntity)))
 	if err != nil {
 		return err
@@ -96,15 +99,18 @@ func (l *liveConfig) loadTopics(ctx context.Context) error {
 		}
 		c, err := zkstate.DecodeEntityConfig(r.Data)
 		if err != nil {
-			l.log.WithError(err).Warnf("the settings of topic %s cannot be read; its defaults hold", listed.Children[i])
+			l.log.WithError(err).Warnf("the settings of topic %s cannot be read; those of before hold, or its defaults", listed.Children[i])
 			continue
 		}
 		topics[listed.Children[i]] = c
 	}
 	l.mu.Lock()
-	l.mu.topics = topics
+	for topic, c := range topics {
+		if !l.mu.sure[topic] {
+			l.mu.topics[topic] = c
+		}
+	}
 	l.mu.reads++
-	clear(l.mu.sure) // replicas may have been taken away between two sessions
 	l.mu.Unlock()
 	return nil
 }

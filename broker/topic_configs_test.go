@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sirupsen/logrus"
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/commitlog"
@@ -123,4 +124,28 @@ func TestSettingsThatANewSessionCannotReadDoNotEndTheFollowingOfOthers(t *testin
 	close(events)
 	<-done
 	require.EqualValues(t, 2, told)
+}
+
+// whenLogged runs in the midst of whatever writes to the log.
+type whenLogged func()
+
+func (whenLogged) Levels() []logrus.Level      { return logrus.AllLevels }
+func (do whenLogged) Fire(*logrus.Entry) error { do(); return nil }
+
+func TestTopicsCreatedWhileAllSettingsAreReadKeepTheirs(t *testing.T) {
+	l, create := startedBeside(t)
+	l.logsOpened()
+	ctx := t.Context()
+	require.NoError(t, l.zk.CreateRecursive(ctx, zkstate.EntityPath(zkstate.TopicEntity, "broken"), []byte("{")))
+	l.log.Logger.AddHook(whenLogged(func() { // of the broken one: all are read, and none is taken over yet
+		create("2")
+		require.NoError(t, l.zk.CreateRecursive(ctx, zkstate.EntityPath(zkstate.TopicEntity, "b"), zkstate.EntityConfig{"retention.ms": "3"}.Encode()))
+		l.forTopic("a")
+		l.forTopic("b")
+	}))
+	require.NoError(t, l.loadTopics(ctx))
+	var told map[string]commitlog.Config
+	l.apply, l.broker = func(c map[string]commitlog.Config) { told = c }, func(*config.Values) {}
+	l.applyAll()
+	require.Equal(t, []int64{2, 3}, []int64{told["a"].RetentionMs, told["b"].RetentionMs})
 }
