@@ -83,6 +83,9 @@ func TestBR017IndexesThatAreMissingTornZeroedOrForeign(t *testing.T) {
 			appendTo(t, filepath.Join(dir, "txn-0", fileName(388, logSuffix)), make([]byte, 100))
 		}},
 	}
+	if testing.Short() {
+		cases = cases[:3]
+	}
 	for _, c := range cases {
 		for _, marker := range []bool{true, false} {
 			t.Run(c.name+map[bool]string{true: ", marked clean", false: ", not marked"}[marker], func(t *testing.T) {

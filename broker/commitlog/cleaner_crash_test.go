@@ -317,7 +317,7 @@ func TestAPowerCutDuringACleaningKeepsTheLastRecordOfEachKey(t *testing.T) {
 				s.step()
 			}
 			cleanings += s.cleanings
-			for cut := range s.fs.Ops() + 1 {
+			for _, cut := range cutPoints(s.fs) {
 				for k, a := range vfs.Adversaries {
 					if (cut+k)%3 != 0 {
 						continue // each adversary at every third point

@@ -470,16 +470,33 @@ func (c *crashCase) run(imageSeed uint64, deep, twice bool) (opened int) {
 	return opened
 }
 
+// cutStride thins out the power cuts of a short run, whose race detector learns nothing from more of them. It is a prime, so that
+// what is done at every second, third or fourth point still gets its turn.
+func cutStride() int {
+	if testing.Short() {
+		return 11
+	}
+	return 1
+}
+
+// cutPoints are the operations behind which the power is cut.
+func cutPoints(fs *vfs.CrashFS) (points []int) {
+	for cut := 0; cut <= fs.Ops(); cut += cutStride() {
+		points = append(points, cut)
+	}
+	return points
+}
+
 func TestWhateverAPowerCutLeavesRecoversToWhatWasPromised(t *testing.T) {
 	var seeds []uint64
 	first, last, leastPoints := uint64(1), uint64(30), 10_000
 	if testing.Short() {
-		last, leastPoints = 8, 4000
+		last, leastPoints = 8, 400
 	}
 	if s := os.Getenv("BARNABAS_SEED"); s != "" { // one seed, or "from-to"
 		_, err := fmt.Sscanf(s+"-"+s, "%d-%d", &first, &last)
 		require.NoError(t, err)
-		leastPoints = 100
+		leastPoints = 100 / cutStride()
 	} else {
 		seeds = append(seeds, 41, 70, 110, 159, 167, 220, 291, 975, 1041) // each found something once
 	}
@@ -495,7 +512,7 @@ func TestWhateverAPowerCutLeavesRecoversToWhatWasPromised(t *testing.T) {
 			for range 80 {
 				s.step()
 			}
-			for cut := range s.fs.Ops() + 1 {
+			for _, cut := range cutPoints(s.fs) {
 				points++
 				for k, a := range vfs.Adversaries {
 					if (cut+k)%2 == 1 && a != vfs.Synced {

@@ -84,7 +84,7 @@ func TestRecordsAreNeverFoundUnderTheIDOfAnotherTopic(t *testing.T) {
 	}
 
 	disks := 0
-	for cut := range fs.Ops() + 1 {
+	for _, cut := range cutPoints(fs) {
 		before := promises[0]
 		for _, p := range promises {
 			if p.ops <= cut {

@@ -137,7 +137,10 @@ func TestAPowerCutDuringAMoveLosesNothing(t *testing.T) {
 				before = p
 			}
 		}
-		for _, a := range vfs.Adversaries {
+		for k, a := range vfs.Adversaries {
+			if testing.Short() && k != cut%len(vfs.Adversaries) {
+				continue // they take turns, and no point is left out: few lie between the two names
+			}
 			{
 				seed := uint64(cut)
 				where := fmt.Sprintf("cut behind operation %d, %s %d, after %q: %v", cut, a, seed, before.what, fs.History(max(0, cut-4))[:min(4, cut)])
