@@ -242,6 +242,9 @@ func slicesWithoutACL(m *proto.MultiRequest) *proto.MultiRequest {
 
 func TestAnswersEqualThoseOfApacheZooKeeper(t *testing.T) {
 	seed, steps := uint64(1), 3000
+	if testing.Short() {
+		steps = 300
+	}
 	if s := os.Getenv("BARNABAS_SEED"); s != "" {
 		n, err := strconv.ParseUint(s, 10, 64)
 		require.NoError(t, err)
