@@ -122,7 +122,7 @@ func aSessionOutlivesABrokenConnectionWithItsNodesAndWatches(t *testing.T, addr 
 	other := connect(t, addr, nil)
 	_, err := c.Do(ctx, []Op{CreateEphemeral("/e", nil), Exists("/new").Watched()})
 	require.NoError(t, err)
-	events := c.Subscribe()
+	events, watches := c.Subscribe(), c.Subscribe() // a watch may fire before the connection is announced
 	id, generation := c.Session()
 
 	p.refuse()
@@ -131,7 +131,7 @@ func aSessionOutlivesABrokenConnectionWithItsNodesAndWatches(t *testing.T, addr 
 	require.NoError(t, err)
 	p.heal()
 	expect(t, events, Connected)
-	assert.Equal(t, "/new", expect(t, events, NodeCreated).Path, "what changed while away is told")
+	assert.Equal(t, "/new", expect(t, watches, NodeCreated).Path, "what changed while away is told")
 	nowID, nowGeneration := c.Session()
 	assert.Equal(t, []any{id, generation}, []any{nowID, nowGeneration})
 	_, err = c.One(ctx, Exists("/e"))
@@ -209,8 +209,7 @@ func aWriteWhoseAnswerIsLostIsReportedAsUnknown(t *testing.T, addr string) {
 	}()
 	other := connect(t, addr, nil)
 	waitFor(t, func() bool { _, err := other.One(ctx, Exists("/x")); return err == nil })
-	p.heal()
-	p.cut()
+	p.cutAndUnmute()
 	require.ErrorIs(t, <-done, ErrConnectionLoss)
 	_, err := c.One(ctx, Get("/x"))
 	require.NoError(t, err, "reads are repeated by themselves")
@@ -284,7 +283,7 @@ func anotherServerIsTriedWhenTheFirstHangsOrSpeaksSomethingElse(t *testing.T, ad
 
 func closeEndsTheSessionAtOnceAndEverythingThatWaits(t *testing.T, addr string) {
 	p := newProxy(t, addr)
-	c, err := Connect(Config{Servers: p.addr() + chroot(t), SessionTimeout: 30 * time.Second, Log: quiet()})
+	c, err := Connect(Config{Servers: p.addr() + chroot(t), SessionTimeout: longSession, Log: quiet()})
 	require.NoError(t, err)
 	ctx := within(t, time.Minute)
 	_, err = c.One(ctx, CreateEphemeral("/e", nil))
@@ -294,8 +293,8 @@ func closeEndsTheSessionAtOnceAndEverythingThatWaits(t *testing.T, addr string) 
 	for range events {
 	}
 	other := connect(t, addr, nil)
-	_, err = other.One(ctx, Exists("/e"))
-	require.ErrorIs(t, err, ErrNoNode, "the session said goodbye")
+	// Close waits only a second for the server to answer.
+	require.NoError(t, other.AwaitUnheld(within(t, longSession/3), "/e"), "the session said goodbye")
 	_, err = c.One(ctx, Get("/"))
 	require.ErrorIs(t, err, ErrClosed)
 	_, open := <-c.Subscribe().C()
@@ -345,6 +344,8 @@ func credentialsHoldAfterAReconnectionAndInTheNextSession(t *testing.T, addr str
 	})
 	_, err := c.One(ctx, Create("/config", nil))
 	require.NoError(t, err)
+	_, err = c.One(ctx, CreateEphemeral("/e", nil))
+	require.NoError(t, err)
 	events := c.Subscribe()
 	p.cut()
 	expect(t, events, Connected)
@@ -352,7 +353,8 @@ func credentialsHoldAfterAReconnectionAndInTheNextSession(t *testing.T, addr str
 	require.NoError(t, err)
 	p.refuse()
 	expect(t, events, SessionLapsed)
-	time.AfterFunc(2*shortSession, p.heal)
+	waitFor(t, func() bool { return !sessionAlive(t, addr, chroot(t)+"/e") })
+	p.heal()
 	expect(t, events, SessionStarted)
 	_, err = c.One(ctx, Set("/config", []byte("2"), AnyVersion))
 	require.NoError(t, err)

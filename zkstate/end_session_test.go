@@ -72,8 +72,7 @@ func aSessionIsEndedThroughAnyServerThatAnswers(t *testing.T, addr string) {
 	// A server that swallowed the answer may have ended the session all the same, so it does not matter who did.
 	_, err = c.EndSession(within(t, time.Minute), key)
 	require.NoError(t, err)
-	here.cut()
-	here.heal()
+	here.cutAndUnmute()
 	begun := time.Now()
 	require.NoError(t, c.AwaitUnheld(within(t, time.Minute), BrokerIDPath(1)))
 	assert.Less(t, time.Since(begun), longSession/2)

@@ -30,7 +30,8 @@ func sessionsExpireAgainAndAgainUnderLoad(t *testing.T, addr string) {
 	stop := make(chan struct{})
 	var wrote atomic.Int64
 	var wg sync.WaitGroup
-	for w := range 4 {
+	const writers = 4
+	for w := range writers {
 		wg.Add(1)
 		go func() {
 			defer wg.Done()
@@ -67,6 +68,8 @@ func sessionsExpireAgainAndAgainUnderLoad(t *testing.T, addr string) {
 	}
 	_, err := c.RegisterEphemeral(ctx, BrokerIDPath(1), []byte("x"))
 	require.NoError(t, err)
+	earlier := wrote.Load() + writers // each may have yet to count a node of an ended session
+	waitFor(t, func() bool { return wrote.Load() > earlier })
 	close(stop)
 	wg.Wait()
 
@@ -91,7 +94,7 @@ func sessionsExpireAgainAndAgainUnderLoad(t *testing.T, addr string) {
 // Whoever acts on a session that may be over acts beside a successor. The client stops being sure before the server takes the session for ended, also when nobody tells it anything.
 func clientKnowsThatItsSessionMayBeOverBeforeItIs(t *testing.T, addr string) {
 	p := newProxy(t, addr)
-	c := connect(t, p.addr(), func(c *Config) { c.SessionTimeout = 2 * shortSession })
+	c := connect(t, p.addr(), func(c *Config) { c.SessionTimeout = shortSession })
 	ctx := within(t, 60*time.Second)
 	require.NoError(t, c.MakePersistentPaths(ctx))
 	_, err := c.RegisterEphemeral(ctx, BrokerIDPath(1), []byte("x"))
@@ -134,10 +137,13 @@ func aStartOutlivesItsSession(t *testing.T, addr string) {
 	require.NoError(t, err)
 	var met []error
 	require.NoError(t, c.ThroughSessions(ctx, "looking", func() error {
+		ctx := ctx
 		if len(met) == 0 {
+			_, generation := c.Session()
+			ctx = WithGeneration(ctx, generation) // the next session may begin before the question is put
 			p.refuse()
 			waitFor(t, func() bool { return !sessionAlive(t, addr, chroot(t)+BrokerIDPath(1)) })
-			time.AfterFunc(100*time.Millisecond, p.heal)
+			p.heal()
 		}
 		_, err := c.One(ctx, Children("/"))
 		met = append(met, err)

@@ -113,8 +113,8 @@ func connect(t *testing.T, addr string, change func(*Config)) *Client {
 	return c
 }
 
-// Sessions that tests let end: longer than a busy machine holds a process up, as a rule.
-const shortSession = 1500 * time.Millisecond
+// Sessions that tests let end: a client hangs up after a silence of two thirds of it, which must be longer than a busy machine holds a server up.
+const shortSession = 4 * time.Second
 
 func within(t *testing.T, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
@@ -189,6 +189,9 @@ func (p *proxy) accept() {
 		}
 		p.mu.Lock()
 		p.conns[in], p.conns[out] = true, true
+		if p.refusing { // since the look above
+			p.cutLocked()
+		}
 		p.mu.Unlock()
 		p.wg.Add(2)
 		go p.copy(out, in, false)
@@ -234,8 +237,7 @@ func (p *proxy) loseAnswerTo(t *testing.T, request string, happened func() bool,
 	go func() { defer close(done); f() }()
 	<-sprung
 	waitFor(t, happened)
-	p.heal()
-	p.cut()
+	p.cutAndUnmute()
 	<-done
 }
 
@@ -243,6 +245,18 @@ func (p *proxy) loseAnswerTo(t *testing.T, request string, happened func() bool,
 func (p *proxy) cut() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.cutLocked()
+}
+
+// cutAndUnmute is one step: between two, a late answer would pass, or the greeting of the next connection be swallowed.
+func (p *proxy) cutAndUnmute() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.cutLocked()
+	p.muted = false
+}
+
+func (p *proxy) cutLocked() {
 	for c := range p.conns {
 		_ = c.Close()
 	}

@@ -134,7 +134,7 @@ func sequenceNumbers(t *testing.T, srv zktest.Server, dir string) {
 
 func closedSession(t *testing.T, srv zktest.Server, dir string) {
 	other := dial(t, srv)
-	owner, _, err := zk.Connect([]string{srv.Addr()}, 10*time.Second, zk.WithLogger(quietZK{}))
+	owner, _, err := zk.Connect([]string{srv.Addr()}, time.Minute, zk.WithLogger(quietZK{}))
 	require.NoError(t, err)
 	for i := range 3 {
 		_, err := owner.Create(fmt.Sprintf("%s/e%d", dir, i), nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll))
@@ -144,7 +144,8 @@ func closedSession(t *testing.T, srv zktest.Server, dir string) {
 	require.NoError(t, err)
 	before := r.Stat()
 	require.EqualValues(t, 3, before.NumChildren)
-	owner.Close()
+	owner.Close() // waits only a second for the server to answer
+	require.Eventually(t, func() bool { return !exists(t, other, dir+"/e0") }, 20*time.Second, 10*time.Millisecond, "long before it would expire")
 	r, err = other.Call(proto.OpExists, &proto.ReadRequest{Path: dir})
 	require.NoError(t, err)
 	after := r.Stat()

@@ -40,13 +40,13 @@ func scripted(t testing.TB, answer []byte) string {
 var hello = proto.ConnectResponse(5000, 7, make([]byte, 16), true)
 
 func TestAnAnswerOfZeroIsAnExpiredSession(t *testing.T) {
-	_, err := Dial(scripted(t, proto.ConnectResponse(0, 0, make([]byte, 16), true)), time.Second, Session{ID: 5}, nil)
+	_, err := Dial(scripted(t, proto.ConnectResponse(0, 0, make([]byte, 16), true)), time.Minute, Session{ID: 5}, nil)
 	require.ErrorIs(t, err, ErrExpired)
 }
 
 func TestAnAnswerNobodyAskedForEndsTheConnection(t *testing.T) {
 	stray := proto.Seal(proto.AppendReplyHeader(proto.Frame(), 77, 1, proto.OK))
-	c, err := Dial(scripted(t, append(append([]byte{}, hello...), stray...)), time.Second, Session{}, nil)
+	c, err := Dial(scripted(t, append(append([]byte{}, hello...), stray...)), time.Minute, Session{}, nil)
 	require.NoError(t, err)
 	<-c.Done()
 	_, err = c.Do(proto.OpPing, &proto.EmptyRequest{})
