@@ -129,7 +129,7 @@ type testCluster struct {
 }
 
 func startCluster(t *testing.T, brokers int) *testCluster {
-	server, err := embedded.Start(embedded.Config{Addr: "127.0.0.1:0", DataDir: t.TempDir(), TickTime: 100 * time.Millisecond, Log: quietLog()})
+	server, err := embedded.Start(embedded.Config{Addr: "127.0.0.1:0", DataDir: t.TempDir(), Log: quietLog()})
 	require.NoError(t, err)
 	tc := &testCluster{t: t, server: server, brokers: newFakeBrokers()}
 	t.Cleanup(func() { _ = server.Close() })
@@ -140,7 +140,7 @@ func startCluster(t *testing.T, brokers int) *testCluster {
 }
 
 func (tc *testCluster) startNode(id int32) *node {
-	zk, err := zkstate.Connect(zkstate.Config{Servers: tc.server.Addr(), SessionTimeout: 10 * time.Second, Log: quietLog()})
+	zk, err := zkstate.Connect(zkstate.Config{Servers: tc.server.Addr(), SessionTimeout: time.Minute, Log: quietLog()})
 	require.NoError(tc.t, err)
 	require.NoError(tc.t, zk.MakePersistentPaths(context.Background()))
 	c, err := New(Config{BrokerID: id, IBP: "3.9", Listener: "PLAINTEXT", DeleteTopics: true, AutoRebalance: true, RebalancePercent: 10,
@@ -189,7 +189,7 @@ func (tc *testCluster) createTopic(name string, assignment ...[]int32) {
 	for p, replicas := range assignment {
 		node.Partitions[int32(p)] = zkstate.ReplicaAssignment{Replicas: replicas}
 	}
-	_, err := tc.nodes[len(tc.nodes)-1].zk.One(context.Background(), zkstate.Create(zkstate.TopicPath(name), node.Encode()))
+	_, err := tc.controller().zk.One(context.Background(), zkstate.Create(zkstate.TopicPath(name), node.Encode()))
 	require.NoError(tc.t, err)
 }
 
