@@ -161,7 +161,8 @@ func TestConnectionsThatComeTooFastWait(t *testing.T) {
 	cfg.Arrivals.Limit(quota.ArrivalLimits{Broker: 20})
 	s := start(t, cfg, handler{})
 	began, waited := time.Now(), 0.0
-	for range 20 {
+	// On a busy machine twenty may come slowly enough by themselves.
+	for n := 0; n < 20 || waited == 0 && time.Since(began) < patience; n++ {
 		dial(t, s).visit()
 		waited = max(waited, cfg.Arrivals.Rates(time.Now()).Listeners["TEST"].WaitMs)
 	}

@@ -55,8 +55,8 @@ func TestAThrottledFollowerWaitsAndOneInSyncDoesNot(t *testing.T) {
 	p.Log().SetConfig(w.config)
 	require.NoError(t, w.produced(1, batch(10, 100)).Err)
 
-	w.follower(3, 10) // and 2 is behind the high watermark
-	w.m.LeaderThrottle.SetRate(time.Now(), 1000)
+	w.follower(3, 10)                         // and 2 is behind the high watermark
+	w.m.LeaderThrottle.SetRate(time.Now(), 1) // one batch uses it up for longer than the test can take
 	fetch := func(id int32, wait time.Duration) chan FetchResult {
 		got := make(chan FetchResult, 1)
 		w.m.Fetch(&FetchRequest{ReplicaID: id, ReplicaEpoch: -1, Version: 12, MaxWait: wait, MinBytes: 1, MaxBytes: 1 << 20,

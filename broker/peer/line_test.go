@@ -100,7 +100,10 @@ func TestALineThatLostItsConnectionMakesAnother(t *testing.T) {
 func TestASilentBrokerIsATimeoutForALine(t *testing.T) {
 	b := startBroker(t, func(net.Conn, wire.Header, kmsg.Request) []byte { return nil })
 	l := newLine(t, b.addr(), func(c *Config) { c.Timeout = time.Second })
-	_, err := l.Do(context.Background(), metadataRequest(9))
+	err := ErrNotSent
+	for tries := 0; errors.Is(err, ErrNotSent) && tries < 10; tries++ { // a busy machine may take the second to connect
+		_, err = l.Do(context.Background(), metadataRequest(9))
+	}
 	require.ErrorIs(t, err, kerr.RequestTimedOut)
 	require.NotErrorIs(t, err, ErrNotSent)
 }

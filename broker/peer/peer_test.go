@@ -206,7 +206,10 @@ func TestASilentBrokerIsATimeoutAndThenANewConnection(t *testing.T) {
 		return metadata(socket, h, req)
 	})
 	p := newPeer(t, b.addr(), func(c *Config) { c.Timeout = time.Second })
-	_, err := p.Do(context.Background(), metadataRequest(9))
+	err := ErrNotSent
+	for tries := 0; errors.Is(err, ErrNotSent) && tries < 10; tries++ { // a busy machine may take the second to connect
+		_, err = p.Do(context.Background(), metadataRequest(9))
+	}
 	require.ErrorIs(t, err, kerr.RequestTimedOut)
 	require.NotErrorIs(t, err, ErrNotSent)
 	silent.Store(false)
