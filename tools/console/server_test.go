@@ -23,7 +23,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 	require.NoError(t, err)
 	defer s.Close()
 	ask := func(conn net.Conn, patience time.Duration) error {
-		require.NoError(t, conn.SetDeadline(time.Now().Add(patience)))
+		require.NoError(t, conn.SetReadDeadline(time.Now().Add(patience)))
 		_, err := io.WriteString(conn, "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
 		require.NoError(t, err)
 		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
