@@ -23,6 +23,8 @@ const tokenAttempts = 10
 
 // Issue implements api.Tokens.
 func (t *tokens) Issue(ctx context.Context, asked token.Token, lifetime int64) (token.Token, error) {
+	t.turn.Lock()
+	defer t.turn.Unlock()
 	asked.ID = newTokenID()
 	made := t.rules.Issue(asked, lifetime, time.Now().UnixMilli())
 	for range tokenAttempts {
@@ -79,6 +81,8 @@ func (t *tokens) change(ctx context.Context, hmac []byte, decide func(token.Toke
 
 // rewrite lets decide make something else of a token, or end it, until that is in ZooKeeper.
 func (t *tokens) rewrite(ctx context.Context, id string, decide func(token.Token) (next token.Token, gone bool, err error)) (token.Token, error) {
+	t.turn.Lock()
+	defer t.turn.Unlock()
 	var ended token.Token // what a removal left whose answer was lost
 	for range tokenAttempts {
 		stored, err := t.zk.Tokens(ctx, id)

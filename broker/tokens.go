@@ -33,6 +33,9 @@ type tokens struct {
 	notified *changes // read by who follows
 	session  int      // generation of the one in which everything was read
 
+	// turn is held from asking ZooKeeper until the answer is taken over: one that was overtaken would bring back a token whose end has been heard of.
+	turn sync.Mutex
+
 	mu struct {
 		sync.RWMutex
 		byID   map[string]*heldToken
@@ -88,6 +91,8 @@ func (t *tokens) load(ctx context.Context) error {
 
 // reread takes over what the nodes of tokens say now.
 func (t *tokens) reread(ctx context.Context, ids ...string) error {
+	t.turn.Lock()
+	defer t.turn.Unlock()
 	stored, err := t.zk.Tokens(ctx, ids...)
 	if err != nil {
 		return err

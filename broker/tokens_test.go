@@ -233,3 +233,34 @@ func TestANodeThatCannotBeReadLetsNobodyIn(t *testing.T) {
 	kept = tokenKeeper(t, srv, nil)
 	assert.Equal(t, []token.Token{good}, kept.All())
 }
+
+func TestChangesAndReadingsOfTokensTakeTurns(t *testing.T) {
+	kept, ctx := tokenKeeper(t, zktest.Embedded(t), nil), t.Context()
+	var alone []bool
+	kept.log.Logger.AddHook(whenLogged(func() { // each says so when it takes its answer over
+		free := kept.turn.TryLock()
+		if free {
+			kept.turn.Unlock()
+		}
+		alone = append(alone, !free)
+	}))
+	made, err := kept.Issue(ctx, aliceToken(), -1)
+	require.NoError(t, err)
+	_, err = kept.Renew(ctx, bobUser, kept.HMAC(made.ID), -1)
+	require.NoError(t, err)
+	require.NoError(t, kept.zk.CreateRecursive(ctx, zkstate.TokenPath("broken"), []byte("{")))
+	require.NoError(t, kept.reread(ctx, "broken"))
+	assert.Equal(t, []bool{true, true, true}, alone)
+}
+
+func TestATokenOutlivesARenewalThatZooKeeperDoesNotAnswer(t *testing.T) {
+	srv := zktest.Embedded(t)
+	kept := tokenKeeper(t, srv, nil)
+	made, err := kept.Issue(t.Context(), aliceToken(), -1)
+	require.NoError(t, err)
+	srv.Stop()
+	defer srv.Start()
+	_, err = kept.Renew(within(t, 100*time.Millisecond), bobUser, kept.HMAC(made.ID), -1)
+	require.Error(t, err)
+	assert.Equal(t, []token.Token{made}, kept.All())
+}

@@ -118,6 +118,9 @@ func (c *Client) Tokens(ctx context.Context, ids ...string) ([]StoredToken, erro
 	}
 	found := make([]StoredToken, len(ids))
 	for i, r := range results {
+		if lostAnswer(r.Err) {
+			return nil, fmt.Errorf("reading delegation tokens: %w", r.Err)
+		}
 		found[i] = StoredToken{DataVersion: r.Stat.Version, Err: r.Err}
 		if r.Err == nil {
 			found[i].Token, found[i].Err = DecodeToken(r.Data)
