@@ -112,6 +112,19 @@ func TestSessionNamesOnlyWhatChanged(t *testing.T) {
 	require.Equal(t, []int32{1}, third.req.ForgottenTopics[0].Partitions)
 }
 
+func TestAPartitionWithANewIDIsForgottenOnlyWhereIDsAreSent(t *testing.T) {
+	for ibp, forgotten := range map[string]int{"2.8": 0, "3.9": 1} {
+		f, state := newFixture(t, ibp), partition.FollowerState{End: 10, LatestEpoch: 5}
+		f.add(tp0, 7, state)
+		first := f.fetchNow()
+		f.c.answerFetch(f.now, first, answer(first, 44), nil)
+		f.c.add(nil, tp0, commitlog.TopicID{99}, 7, state)
+		second := f.fetchNow().req
+		require.Len(t, second.Topics, 1, ibp)
+		require.Len(t, second.ForgottenTopics, forgotten, ibp)
+	}
+}
+
 func TestLostSessionBeginsAnew(t *testing.T) {
 	f := newFixture(t, "3.9")
 	f.add(tp0, 7, partition.FollowerState{End: 10, LatestEpoch: 5})

@@ -164,7 +164,7 @@ func (c *core) buildFetch() *fetchRequest {
 		return cmp.Or(cmp.Compare(a.tp.Topic, b.tp.Topic), cmp.Compare(a.tp.Partition, b.tp.Partition))
 	})
 	for _, a := range s.gone {
-		if now, back := s.sent[a.tp]; !back || now.id != a.id {
+		if now, back := s.sent[a.tp]; !back || s.byID && now.id != a.id { // by name it would be the one just asked for
 			forgetIn(req, a)
 		}
 	}
