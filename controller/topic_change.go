@@ -196,6 +196,14 @@ func (c *Core) partitionsChanged(name string) error {
 		c.cluster.removeTopic(name)
 		return c.topicsChanged()
 	}
+	if version := results[0].Stat.Version; node.ID == (TopicID{}) && t.id != (TopicID{}) && version > 0 {
+		// Tools from before 2.8 drop the id. The next controller would draw another, and every replica refuse it.
+		c.logf(LogWarn, "the node of topic %s has lost its id; it is written back", name)
+		node.Version, node.ID = topicNodeVersion, t.id
+		if _, err := c.write(zkstate.Set(zkstate.TopicPath(name), node.Encode(), version)); err != nil { // overtaken, it is read again
+			return err
+		}
+	}
 	var added []int32
 	for _, id := range sortedKeys(node.Partitions) {
 		if t.partitions[id] == nil {

@@ -32,7 +32,7 @@ type transition struct {
 //   - STALE_CONTROLLER_EPOCH: the leader epoch is not newer than the known one
 //   - UNKNOWN_TOPIC_OR_PARTITION: this broker is not among the replicas
 //   - INCONSISTENT_TOPIC_ID: the replica here is of another topic of that name,
-//     given by the same controller
+//     given by the same controller; or it may be the same topic under a new id
 //   - KAFKA_STORAGE_ERROR: the log cannot be had
 //
 // A log of an earlier topic with the same name, one that the present controller
@@ -134,8 +134,9 @@ func (m *Manager) classify(o *LeaderAndISRPartition, tp commitlog.TopicPartition
 	}
 
 	if log := m.logs.Get(tp); log != nil && !o.TopicID.IsZero() && !log.TopicID().IsZero() && log.TopicID() != o.TopicID {
-		if p != nil && !o.IsNew && p.controllerEpoch() == m.orders.controllerEpoch {
-			m.cfg.Log.WithField("partition", tp.String()).Errorf("topic id is %s here, %s in the order", log.TopicID(), o.TopicID)
+		if !o.IsNew && (p != nil && p.controllerEpoch() == m.orders.controllerEpoch || o.continues(m.cfg.BrokerID, log)) {
+			m.cfg.Log.WithField("partition", tp.String()).Errorf("topic id is %s here, %s in the order. Stop the broker and remove partition.metadata from %s if it is the same topic, else the directory",
+				log.TopicID(), o.TopicID, log.Dir())
 			return nil, kerr.InconsistentTopicID
 		}
 		m.cfg.Log.WithField("partition", tp.String()).Warnf("log of an earlier topic (id %s, now %s) is set aside", log.TopicID(), o.TopicID)
@@ -146,6 +147,10 @@ func (m *Manager) classify(o *LeaderAndISRPartition, tp commitlog.TopicPartition
 	}
 
 	if p == nil && !back && m.restartedUnseen(o, tp) {
+		if m.lastAliveOf(o.ISR) {
+			// The controller is about to drop the others, in a new epoch. After a refusal Apache Kafka's would elect nobody.
+			return nil, kerr.StaleControllerEpoch
+		}
 		m.cfg.Log.WithField("partition", tp.String()).Warnf("this broker led in epoch %d before it crashed, and others are in sync: it does not lead on", o.LeaderEpoch)
 		m.mu.Lock()
 		m.mu.partitions[tp], m.mu.offline[tp] = nil, offline{back: true, held: None}
@@ -162,19 +167,38 @@ func (m *Manager) classify(o *LeaderAndISRPartition, tp commitlog.TopicPartition
 		return p, nil
 	}
 	_, epoch := p.leaderHint()
-	switch {
-	case o.LeaderEpoch > epoch:
+	if o.LeaderEpoch > epoch {
 		return p, nil
-	case o.LeaderEpoch == epoch && !o.TopicID.IsZero():
-		// The controller began to use topic ids without electing anybody.
-		if log := p.Log(); log != nil && log.TopicID().IsZero() {
+	}
+	// While inter.broker.protocol.version is raised past 2.8, controllers begin and end to use topic ids without electing anybody.
+	if log := p.Log(); log != nil && o.LeaderEpoch == epoch {
+		switch {
+		case log.TopicID().IsZero() && !o.TopicID.IsZero():
 			return nil, log.SetTopicID(o.TopicID)
+		case !log.TopicID().IsZero() && o.TopicID.IsZero() && o.Leader != m.cfg.BrokerID:
+			return nil, nil
 		}
 	}
 	return nil, kerr.StaleControllerEpoch
 }
 
-// knownByID tells the fetcher of a partition that its topic has an id now.
+// continues tells that the order may count on a log's records, whatever id it names. Tools from before 2.8 drop the id
+// when they rewrite a topic's node, and the next controller draws another: all replicas would begin empty.
+func (o *LeaderAndISRPartition) continues(id int32, log *commitlog.Log) bool {
+	latest, _ := log.LatestEpoch()
+	return slices.Contains(o.ISR, id) && log.EndOffset() > 0 && o.LeaderEpoch >= latest
+}
+
+// lastAliveOf tells that this broker is known to be alive, and no other of some.
+func (m *Manager) lastAliveOf(ids []int32) bool {
+	brokers := m.aliveBrokers()
+	return !slices.ContainsFunc(ids, func(id int32) bool {
+		_, alive := brokers[id]
+		return alive != (id == m.cfg.BrokerID)
+	})
+}
+
+// knownByID tells the fetcher of a partition that its topic has an id now, or none any more.
 func (m *Manager) knownByID(o *LeaderAndISRPartition, tp commitlog.TopicPartition, endpoint func(int32) (Endpoint, bool)) []FetchFrom {
 	leader, alive := endpoint(o.Leader)
 	p := m.lookup(tp)

@@ -197,13 +197,30 @@ func TestH36_LogOfAnEarlierTopicIsSetAside(t *testing.T) {
 	w.close()
 	w.open() // the topic was deleted and made again meanwhile
 	w.epoch = 0
-	o := w.order(1, []int32{1}, []int32{1})
+	o := w.order(2, []int32{1, 2}, []int32{2})
 	o.TopicID = commitlog.TopicID{2}
 	o.IsNew = false
 	require.NoError(t, w.apply(o)[0].Err)
 	require.Zero(t, w.m.Partition("a", 0).Log().EndOffset())
 	require.Equal(t, commitlog.TopicID{2}, w.m.Partition("a", 0).Log().TopicID())
 	require.Len(t, w.dirs("-stray"), 1)
+}
+
+func TestALivingTopicThatGetsAnotherIDIsNotEmptied(t *testing.T) {
+	w := newWorld(t)
+	w.lead([]int32{1}, []int32{1})
+	require.NoError(t, w.produced(1, batch(5, 10)).Err)
+	w.close()
+	w.open()
+	o := w.order(1, []int32{1}, []int32{1})
+	o.TopicID = commitlog.TopicID{2}
+	require.ErrorIs(t, w.apply(o)[0].Err, kerr.InconsistentTopicID)
+
+	w.close() // as the log line advises
+	require.NoError(t, os.Remove(filepath.Join(w.dir, "a-0", "partition.metadata")))
+	w.open()
+	require.NoError(t, w.apply(o)[0].Err)
+	require.EqualValues(t, 5, w.logs.Get(topicA).EndOffset())
 }
 
 func TestH36_RecreatedWhileTheOldReplicaLives(t *testing.T) {
@@ -239,6 +256,9 @@ func TestFetcherLearnsTheTopicID(t *testing.T) {
 	require.NoError(t, w.apply(o)[0].Err)
 	require.Equal(t, commitlog.TopicID{4}, w.fetchers.added[1].TopicID)
 	require.Equal(t, w.fetchers.added[0].LeaderEpoch, w.fetchers.added[1].LeaderEpoch)
+	o.TopicID = commitlog.TopicID{}
+	require.NoError(t, w.apply(o)[0].Err, "a controller of the older protocol has taken over")
+	require.Zero(t, w.fetchers.added[2].TopicID)
 }
 
 func TestUncertainISRChangeIsSentAgain(t *testing.T) {

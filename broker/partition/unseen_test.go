@@ -43,6 +43,20 @@ func TestH20_WhoCrashedUnseenDoesNotLeadOnWhereOthersAreInSync(t *testing.T) {
 	w.lead([]int32{1, 2}, []int32{1, 2})
 }
 
+func TestH20_WhoCrashedUnseenAndIsAloneAliveLeadsInTheNextEpoch(t *testing.T) {
+	w := newWorld(t)
+	w.lead([]int32{1, 2}, []int32{1, 2})
+	require.NoError(t, w.produced(1, batch(5, 10)).Err)
+	w.crash()
+	w.m.SetAliveBrokers(map[int32]BrokerInfo{1: {}, 3: {}})
+	again := w.order(1, []int32{1, 2}, []int32{1, 2})
+	again.LeaderEpoch = 1
+	require.ErrorIs(t, w.apply(again)[0].Err, kerr.StaleControllerEpoch)
+	require.Error(t, w.produced(1, batch(1, 1)).Err)
+	w.lead([]int32{1, 2}, []int32{1})
+	require.NoError(t, w.produced(1, batch(1, 1)).Err)
+}
+
 func TestH20_WhoIsElectedAfterACrashLeads(t *testing.T) {
 	for name, c := range map[string]struct {
 		isr   []int32
