@@ -2,12 +2,17 @@
 package chaos
 
 import (
+	"context"
 	"math/rand/v2"
+	"net"
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/integration/cluster"
@@ -22,28 +27,58 @@ const partitions = 6
 func TestAcknowledgedRecordsSurviveTwentyKills(t *testing.T) {
 	const kills = 20
 	zk := zktest.Embedded(t)
-	c := cluster.Start(t, zk.Addr(), 1, map[string]string{"log.segment.bytes": "4194304", "zookeeper.session.timeout.ms": "2000"})
+	c := cluster.Start(t, zk.Addr(), 1, map[string]string{"log.segment.bytes": "262144", "zookeeper.session.timeout.ms": "2000"})
 	createTopic(t, c.Seeds(), loaded, partitions, 1)
+	// Producers stay out from a kill until what it left is judged: a log that is being written to looks torn.
+	var door sync.RWMutex
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		door.RLock()
+		defer door.RUnlock()
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}
 	load := history.Start(t, history.Config{Seeds: c.Seeds(), Topic: loaded, Producers: 3, PerSecond: 10_000, MaxValue: 200,
-		Options: []kgo.Opt{kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck())},
+		Options: []kgo.Opt{kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()), kgo.Dialer(dial)},
 		Codecs:  []kgo.CompressionCodec{kgo.NoCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}})
 	b := c.Brokers[0]
-	for round := range kills {
-		load.Progress(t, 2000, "after kill "+strconv.Itoa(round))
-		time.Sleep(time.Duration(rand.IntN(100)) * time.Millisecond) // at no particular moment
+	verify := func(when string) {
+		for p := range partitions {
+			require.Empty(t, history.Verify(b.Dir, loaded+"-"+strconv.Itoa(p)), when)
+		}
+	}
+	killAndJudge := func(when string) {
+		door.Lock()
+		defer door.Unlock()
 		b.Kill(t)
 		b.Start(t)
 		b.WaitReady(t)
+		waitServed(t, b)
+		require.Empty(t, load.Check(t, history.Promise{}), when)
+		verify(when)
+	}
+	for round := range kills {
+		load.Progress(t, 2000, "after kill "+strconv.Itoa(round))
+		time.Sleep(time.Duration(rand.IntN(100)) * time.Millisecond) // at no particular moment
+		killAndJudge("after kill " + strconv.Itoa(round+1))
 	}
 	assert.Empty(t, load.Finish(t, history.Promise{}))
-	b.Kill(t)
-	b.Start(t)
-	b.WaitReady(t)
+	killAndJudge("after a kill at rest")
 	b.Stop(t)
-	for p := range partitions {
-		assert.Empty(t, history.Verify(b.Dir, loaded+"-"+strconv.Itoa(p)))
-	}
+	verify("after a clean stop")
 	t.Logf("%d kills, %d acknowledged records", kills, load.Acked())
+}
+
+// waitServed waits until the only broker answers for every partition under load. Its metadata may name it as the leader before it is one.
+func waitServed(t *testing.T, b *cluster.Broker) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.RequestRetries(0)) // a new one remembers no metadata
+		if err != nil {
+			return false
+		}
+		defer client.Close()
+		ends, err := kadm.NewClient(client).ListEndOffsets(t.Context(), loaded)
+		return err == nil && ends.Error() == nil && len(ends[loaded]) == partitions
+	}, 3*time.Minute, 20*time.Millisecond, "all partitions are served")
 }
 
 // Any broker of three is killed, the controller among them, while idempotent producers wait for all in-sync replicas: what was acknowledged is there, at its offset, once, in order.

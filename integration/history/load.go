@@ -171,11 +171,19 @@ func (l *Load) Refused() string {
 func (l *Load) Finish(t testing.TB, promise Promise) []string {
 	t.Helper()
 	l.end()
+	return l.Check(t, promise)
+}
+
+// Check reads everything back and returns the faults in what was acknowledged so far. Nothing may reach the topic meanwhile.
+func (l *Load) Check(t testing.TB, promise Promise) []string {
+	t.Helper()
 	seeds := l.cfg.Readers
 	if seeds == nil {
 		seeds = l.cfg.Seeds
 	}
 	logs := ReadAll(t, seeds, l.cfg.Topic)
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	return Judge(l.acks, logs, promise)
 }
 
