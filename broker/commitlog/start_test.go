@@ -121,6 +121,69 @@ func TestAStartDoesNotReadOldSegments(t *testing.T) {
 	}
 }
 
+// oldFS counts what is asked about the files of segments that begin below an offset.
+type oldFS struct {
+	vfs.FS
+	below        int64
+	opens, stats atomic.Int64
+}
+
+func (o *oldFS) count(n *atomic.Int64, name string) {
+	if base, _, ok := parseFileName(filepath.Base(name)); ok && base < o.below {
+		n.Add(1)
+	}
+}
+
+func (o *oldFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	o.count(&o.opens, name)
+	return o.FS.OpenFile(name, flag, perm)
+}
+
+func (o *oldFS) Stat(name string) (fs.FileInfo, error) {
+	o.count(&o.stats, name)
+	return o.FS.Stat(name)
+}
+
+// With thousands of logs, too, an old segment costs a start one question about its size. What is not opened may be of any size.
+func TestAStartOfManyLogsOpensNoOldSegment(t *testing.T) {
+	const old = 2
+	logs := 10_000
+	if testing.Short() {
+		logs = 2000
+	}
+	disk := vfs.NewCrashFS()
+	cfg := still(ManagerConfig{Dirs: []string{"/data"}, FS: disk, Default: smallConfig()}, newClock())
+	m, err := load(cfg)
+	require.NoError(t, err)
+	for p := range int32(logs) {
+		l, err := m.GetOrCreate(TopicPartition{"topic", p}, TopicID{1}, false)
+		require.NoError(t, err)
+		for range old {
+			produce(t, l, batchSpec{ts: 1})
+			require.NoError(t, roll(l))
+		}
+		require.NoError(t, l.Flush())
+		produce(t, l, batchSpec{ts: 1})
+	}
+	m.checkpointRecoveryPoints()
+	killed := disk.Image(disk.Ops(), vfs.Everything, 1)
+	require.NoError(t, m.Close())
+	for after, left := range map[string]vfs.FS{"a kill": killed, "a clean shutdown": disk} {
+		meter := &oldFS{FS: left, below: old}
+		cfg.FS = meter
+		m, err := load(cfg)
+		require.NoError(t, err)
+		require.Zero(t, meter.opens.Load(), "after %s", after)
+		require.EqualValues(t, logs*old, meter.stats.Load(), "after %s", after)
+		require.Len(t, m.All(), logs)
+		for _, l := range m.All() {
+			require.NoError(t, l.Err())
+			require.EqualValues(t, old+1, l.EndOffset())
+		}
+		m.unlock()
+	}
+}
+
 // After a kill every log is recovered, which opens its files. They are closed as they become many: ten thousand partitions
 // must not need more descriptors than the system gives.
 func TestARecoveryOfManyLogsKeepsFewFilesOpen(t *testing.T) {
