@@ -156,6 +156,22 @@ func TestMovesThatAreCancelledOrOverriddenLeaveNothingBehind(t *testing.T) {
 	}
 }
 
+func TestAMoveThatChangesTheReplicationFactorIsRefusedOnRequest(t *testing.T) {
+	const disallow = "--disallow-replication-factor-change"
+	m := newMover(t)
+	m.c.WaitWhole(t, m.topic, movedPartitions, 1) // the command may ask any broker
+	said, code := m.reassign([]int{1, 2}, "--execute", disallow, "--throttle", "1000000")
+	assert.Equal(t, 1, code, said)
+	for p := range movedPartitions {
+		assert.Contains(t, said, fmt.Sprintf("moved-%d: The replication factor is changed from 1 to 2", p))
+	}
+	assert.True(t, m.laidOn(1), "nothing has begun")
+	assert.Empty(t, m.throttles())
+
+	m.mustReassign([]int{2}, "--execute", disallow)
+	eventually(t, func() bool { return m.laidOn(2) }, "a move that keeps the factor ends")
+}
+
 // BR-056: the controller and a target that go down together in the middle of a move delay it; nobody has to ask again.
 func TestAMoveOutlivesItsControllerAndItsTarget(t *testing.T) {
 	m := newMover(t)
