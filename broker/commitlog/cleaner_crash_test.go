@@ -299,7 +299,7 @@ func (s *compactionScript) cut(cut int, a vfs.Adversary, imageSeed uint64, deep 
 	check(m.Get(tp0))
 }
 
-func TestAPowerCutDuringACleaningKeepsTheLastRecordOfEachKey(t *testing.T) {
+func TestH48APowerCutDuringACleaningKeepsTheLastRecordOfEachKey(t *testing.T) {
 	first, last := uint64(1), uint64(4)
 	if s := os.Getenv("BARNABAS_SEED"); s != "" { // one seed, or "from-to"
 		_, err := fmt.Sscanf(s+"-"+s, "%d-%d", &first, &last)

@@ -133,6 +133,10 @@ func TestH48SegmentsWhoseOffsetsDoNotFitIntoOneStayApart(t *testing.T) {
 			require.Less(t, l.list()[i-1].base, s.base)
 		}
 	}
+	require.NoError(t, m.Close())
+	problems, err := Verify(l.env.fs, l.Dir())
+	require.NoError(t, err)
+	require.Empty(t, problems, "no offset is too far from its segment's base for an index")
 }
 
 func TestWhatTheMapHasNoRoomForIsCleanedInTheNextRounds(t *testing.T) {

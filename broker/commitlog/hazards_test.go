@@ -61,6 +61,30 @@ func TestH07ABrokenEpochCheckpointIsRebuiltFromTheLog(t *testing.T) {
 	}
 }
 
+func TestH07APowerCutInATruncationLeavesTheOldEpochsOrTheNew(t *testing.T) {
+	fs := vfs.NewCrashFS()
+	l := openManager(t, fs, smallConfig(), newClock(), "/data").log()
+	for epoch := range int32(5) {
+		_, err := l.AppendAsLeader(batchSpec{count: 2, ts: 1}.build(t), epoch, AppendOptions{})
+		require.NoError(t, err)
+	}
+	require.NoError(t, l.Flush())
+	before, from := l.epochs.load(), fs.Ops()
+	require.NoError(t, l.TruncateTo(4))
+	after, to := l.epochs.load(), fs.Ops()
+	require.Len(t, after, 2)
+	for _, adversary := range vfs.Adversaries {
+		for at := from; at <= to; at++ {
+			got, err := readEpochs(fs.Image(at, adversary, 1), l.Dir())
+			require.NoError(t, err, "%s at %d", adversary, at)
+			require.Contains(t, []epochList{before, after}, got, "%s at %d", adversary, at)
+			if at == to {
+				require.Equal(t, after, got, "%s, when it is done", adversary)
+			}
+		}
+	}
+}
+
 func TestH09FullTruncationKeepsTheMarksInOrder(t *testing.T) {
 	l := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data").log()
 	for range 10 {
@@ -259,6 +283,18 @@ func flip(t testing.TB, fs vfs.FS, path string, at int64) {
 	require.NoError(t, err)
 	b[0] ^= 0x40
 	_, err = f.WriteAt(b[:], at)
+	require.NoError(t, err)
+}
+
+func TestH47AFollowerDoesNotCopyDamage(t *testing.T) {
+	l := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data").log()
+	b := batchSpec{size: 100, ts: 1}.build(t)
+	b[100] ^= 0x40
+	_, err := l.AppendAsFollower(b)
+	require.ErrorIs(t, err, kerr.CorruptMessage)
+	require.Zero(t, l.Size())
+	b[100] ^= 0x40
+	_, err = l.AppendAsFollower(b)
 	require.NoError(t, err)
 }
 

@@ -104,6 +104,12 @@ func TestH11_JoinNeedsTheHighWatermarkAndTheStartOfTheEpoch(t *testing.T) {
 	require.Nil(t, w.fetch(3, 99).change)
 	s := w.fetch(3, 100)
 	require.Equal(t, []int32{1, 2, 3}, ids(s.change))
+
+	w = leading(t, []int32{1, 2}, 100, 100)
+	w.append(20)
+	w.fetch(2, 120)
+	require.Nil(t, w.fetch(3, 119).change, "within the epoch but below the high watermark")
+	require.Equal(t, []int32{1, 2, 3}, ids(w.fetch(3, 120).change))
 }
 
 func TestH12_ExpansionInFlightCountsForTheHighWatermark(t *testing.T) {
@@ -315,6 +321,20 @@ func TestH17_CleanRestartStaysInTheISR(t *testing.T) {
 	require.Nil(t, w.fetch(2, 100).change)
 	w.append(5)
 	require.True(t, w.fetch(2, 105).highWatermark)
+}
+
+// A fetch may tell of a restart before the controller does.
+func TestH17_AFollowerCountsUnderTheRegistrationItFetchedUnder(t *testing.T) {
+	w := leading(t, []int32{1, 2}, 10, 10)
+	fetch := func(id int32, brokerEpoch int64) *ISRChange {
+		return w.c.fetched(w.now, id, at(10), 0, brokerEpoch, at(w.end), w.min).change
+	}
+	require.Nil(t, fetch(2, 21))
+	require.Nil(t, fetch(3, 31), "nobody joins under a registration that the leader does not know")
+	w.c.setBrokers(map[int32]BrokerInfo{1: {Epoch: 10}, 2: {Epoch: 20}, 3: {Epoch: 31}})
+	change := fetch(3, 31)
+	require.NotNil(t, change)
+	require.Equal(t, []ISRMember{{ID: 1, BrokerEpoch: 10}, {ID: 2, BrokerEpoch: 21}, {ID: 3, BrokerEpoch: 31}}, change.ISR)
 }
 
 // A change that is sent again tells of the registration that fetched, not of what the broker is since: whoever decides can see that it has restarted.

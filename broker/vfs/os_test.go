@@ -31,9 +31,9 @@ func TestAppendAddsPiecesInOrderAtTheTrackedEnd(t *testing.T) {
 	require.Len(t, many[0], 1, "the caller's slices are left alone")
 }
 
-// TestAppendTakesBackWhatAFullDiskLetIn limits the size of files of a child process, so that the system itself writes
+// TestH46AppendTakesBackWhatAFullDiskLetIn limits the size of files of a child process, so that the system itself writes
 // only a part.
-func TestAppendTakesBackWhatAFullDiskLetIn(t *testing.T) {
+func TestH46AppendTakesBackWhatAFullDiskLetIn(t *testing.T) {
 	if name := os.Getenv("BARNABAS_TEST_APPEND"); name != "" {
 		require.NoError(t, unix.Setrlimit(unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: 1000, Max: 1000}))
 		f := open(t, OS, name)
@@ -41,7 +41,7 @@ func TestAppendTakesBackWhatAFullDiskLetIn(t *testing.T) {
 		require.ErrorIs(t, f.Append(make([]byte, 200)), unix.EFBIG)
 		require.Equal(t, int64(900), f.Size())
 		require.ErrorIs(t, f.Append(make([]byte, 60), make([]byte, 60)), unix.EFBIG)
-		require.NoError(t, f.Append(make([]byte, 50), make([]byte, 50)))
+		require.NoError(t, f.Append(make([]byte, 20), make([]byte, 20)))
 		return
 	}
 	name := filepath.Join(t.TempDir(), "f")
@@ -51,7 +51,7 @@ func TestAppendTakesBackWhatAFullDiskLetIn(t *testing.T) {
 	require.NoError(t, err, "%s", out)
 	st, err := os.Stat(name)
 	require.NoError(t, err)
-	require.Equal(t, int64(1000), st.Size())
+	require.Equal(t, int64(940), st.Size(), "nothing of the refused appends is left behind the last one")
 }
 
 func TestLockHasOneHolder(t *testing.T) {
