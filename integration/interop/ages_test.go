@@ -88,7 +88,7 @@ func ageWriters(t *testing.T) []ageWriter {
 // javaWith runs a class that stands beside the jars of a release.
 func javaWith(t *testing.T, version, classes, class string, args ...string) {
 	t.Helper()
-	run(t, "", "java", append([]string{"-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", classes + ":" + lane.KafkaJars(t, version) + "/*", class}, args...)...)
+	run(t, "", "java", append([]string{"-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classes + ":" + lane.KafkaJars(t, version) + "/*", class}, args...)...)
 }
 
 // oldJavaProduce is the Scala producer of Kafka 0.8, which 0.10.2 still had: Produce version 0.
@@ -187,6 +187,7 @@ func saramaRead(version sarama.KafkaVersion) func(*testing.T, string, string, in
 }
 
 func TestClientsOfEveryAgeShareATopic(t *testing.T) {
+	t.Parallel()
 	needAges(t)
 	zk := zktest.Embedded(t)
 	c := cluster.Start(t, zk.Addr(), 1, map[string]string{"auto.create.topics.enable": "true"})

@@ -178,11 +178,11 @@ func pythonConsume(script string) func(*testing.T, string, string, int) {
 	}
 }
 
-// javaTool runs a main class of one Kafka version.
+// javaTool runs a main class of one Kafka version. It ends too soon for the optimizing compiler to earn what it costs.
 func javaTool(t *testing.T, version, input, class string, args ...string) *os.File {
 	t.Helper()
 	lib := lane.KafkaJars(t, version)
-	return run(t, input, "java", append([]string{"-Xmx512m", "-cp", lib + "/*", class}, args...)...)
+	return run(t, input, "java", append([]string{"-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", lib + "/*", class}, args...)...)
 }
 
 func javaProduce(version string) func(*testing.T, string, string, string, int) {
@@ -206,6 +206,7 @@ func javaConsume(version string) func(*testing.T, string, string, int) {
 
 // The perf tools of each release run as people run them to size a cluster: a million records through a group.
 func TestJavasPerfToolsRun(t *testing.T) {
+	t.Parallel()
 	for _, version := range []string{"2.4.1", "2.8.2", "3.9.1"} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()

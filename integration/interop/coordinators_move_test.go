@@ -173,6 +173,7 @@ var circles = []struct {
 // transactions; when the coordinator dies with a decision taken; and when it is stopped. Whoever comes next reads what the other wrote and goes on with it: the members of the group stay in
 // and lose nothing that they committed, and no transaction is torn, left open, or ended by a zombie.
 func TestCoordinatorsMoveBetweenKafkaAndBarnabas(t *testing.T) {
+	t.Parallel()
 	for _, mix := range circles {
 		if mix.left && !allMixes() {
 			continue

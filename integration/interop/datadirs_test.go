@@ -30,6 +30,7 @@ import (
 // A log directory that Apache Kafka left, after a clean stop and after a kill, and the ZooKeeper tree that belongs to it, are taken over by Barnabas: it serves every record that Kafka's own
 // dump lists to clients of each format, leaves the segments as they were, and the Kafka that wrote them, started on what Barnabas left, serves them again; so does the newest.
 func TestBarnabasTakesOverADirectoryOfKafkaAndGivesItBack(t *testing.T) {
+	t.Parallel()
 	for _, version := range []string{"2.8.2", "3.9.1"} {
 		for _, how := range []string{"clean", "crashed"} {
 			t.Run(version+" "+how, func(t *testing.T) {

@@ -105,6 +105,7 @@ func (b *apacheBroker) tool(stdin, name string, args ...string) string {
 // An unmodified Apache Kafka broker lives on the embedded ZooKeeper: it starts, becomes controller, creates a topic, serves its own
 // console clients, and comes back after both it and ZooKeeper were restarted.
 func TestApacheKafkaRunsOnTheEmbeddedZooKeeper(t *testing.T) {
+	t.Parallel()
 	for _, version := range []string{"3.9.1", "2.8.2"} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()

@@ -16,6 +16,7 @@ import (
 // Every way to reset offsets is worked out by our tool and by Kafka's, for the same two groups, as a table and as CSV. The judge is 2.8.2: 3.9.1 comes to the same offsets,
 // but does not end the lines of its table, and writes warnings into its CSV.
 func TestOffsetsAreResetInEveryModeAsByKafkasTool(t *testing.T) {
+	t.Parallel()
 	lane.Java(t)
 	c := cluster.Start(t, zktest.Embedded(t).Addr(), 1, map[string]string{"transaction.partition.verification.enable": "false", "offsets.topic.num.partitions": "1",
 		"offsets.topic.replication.factor": "1", "transaction.state.log.num.partitions": "1", "transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1"})

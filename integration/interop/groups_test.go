@@ -193,6 +193,7 @@ func (s *groupStage) empty() {
 
 // Two members of each kind of consumer share a topic; one comes later and one goes first.
 func TestGroupMembersOfEveryKindShareATopic(t *testing.T) {
+	t.Parallel()
 	zk := zktest.Embedded(t)
 	c := cluster.Start(t, zk.Addr(), 1, map[string]string{"group.initial.rebalance.delay.ms": "0"})
 	for _, name := range slices.Sorted(maps.Keys(memberKinds)) {

@@ -47,6 +47,7 @@ var kcatSteps = []struct{ name, script string }{
 }
 
 func TestKcatDoesWhatPeopleDoWithIt(t *testing.T) {
+	t.Parallel()
 	lane.Program(t, "kcat")
 	c := cluster.Start(t, zktest.Embedded(t).Addr(), 3, map[string]string{"auto.create.topics.enable": "true"})
 	dir := t.TempDir()

@@ -124,7 +124,7 @@ func (s *dirScene) tool(what, class string, args ...string) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	lib := lane.KafkaJars(s.t, s.version)
-	cmd := exec.CommandContext(ctx, s.java, append([]string{"-XX:TieredStopAtLevel=1", "-Xshare:auto", "-cp", filepath.Join(lib, "*"), class, "--bootstrap-server", s.broker.Addr}, args...)...)
+	cmd := exec.CommandContext(ctx, s.java, append([]string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "-cp", filepath.Join(lib, "*"), class, "--bootstrap-server", s.broker.Addr}, args...)...)
 	text, err := cmd.Output()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {

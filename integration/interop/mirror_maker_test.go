@@ -181,6 +181,7 @@ func contents(t *testing.T, client *kgo.Client, n int64, topics ...string) []str
 }
 
 func TestAMirrorIsKeptByOurMirrorMakerAndByKafkasInTurn(t *testing.T) {
+	t.Parallel()
 	lane.Java(t)
 	m := startMirrors(t, "mirror")
 	for topic, partitions := range map[string]int32{"orders": 3, "clicks": 1, "other": 1} {
@@ -217,6 +218,7 @@ func TestAMirrorIsKeptByOurMirrorMakerAndByKafkasInTurn(t *testing.T) {
 }
 
 func TestAMirrorStopsAtARecordThatTheTargetDoesNotTake(t *testing.T) {
+	t.Parallel()
 	m := startMirrors(t, "strict")
 	makeTopic(t, m.source, "t", 1)
 	small := "100"

@@ -82,6 +82,7 @@ func (m *mixed) create(t *testing.T, topic string, partitions int) {
 // Barnabas and Apache Kafka brokers in one cluster, the controller on either side: brokers of each kind are killed and stopped, and whoever comes back is taken in again. Nothing that was
 // acknowledged is lost, doubled or out of order, and no idempotent producer is refused.
 func TestMixedClustersKeepWhatTheyAcknowledge(t *testing.T) {
+	t.Parallel()
 	for _, mix := range mixes {
 		if mix.calm {
 			continue

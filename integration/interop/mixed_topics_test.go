@@ -25,6 +25,7 @@ const patience = 3 * time.Minute
 
 // What administrators do to topics, under each kind's controller, with replicas on both kinds: moves through both doors, elections through both, configuration, deletion and a second life.
 func TestTopicsAreAdministeredInMixedClusters(t *testing.T) {
+	t.Parallel()
 	for _, mix := range mixes {
 		t.Run(mix.name, func(t *testing.T) {
 			t.Parallel()

@@ -15,6 +15,7 @@ import (
 // The last in-sync replica is gone for good as far as anybody knows, and an operator chooses the one that was left behind. When the former returns, it gives up what only it had. Leader
 // and follower are of the one kind, of the other, and of both.
 func TestUncleanElectionInMixedClusters(t *testing.T) {
+	t.Parallel()
 	for _, mix := range mixes {
 		t.Run(mix.name, func(t *testing.T) {
 			t.Parallel()

@@ -39,6 +39,7 @@ var oldToolSteps = []struct {
 
 // The tools of releases that knew --zookeeper read what our brokers write there, and our controller does what they ask for.
 func TestKafkasOlderToolsAdministerThroughZooKeeper(t *testing.T) {
+	t.Parallel()
 	lane.Java(t)
 	c := cluster.Start(t, zktest.Embedded(t).Addr(), 3, map[string]string{"auto.leader.rebalance.enable": "false"})
 	for i, version := range []string{"0.10.2.2", "1.1.1", "2.4.1", "2.8.2"} {

@@ -24,6 +24,7 @@ import (
 
 // A record of one replica is replaced by another of the same length, with a checksum that is right: nothing that one broker can check alone is wrong then.
 func TestAReplicaThatDiffersIsFound(t *testing.T) {
+	t.Parallel()
 	c := cluster.Start(t, zktest.Embedded(t).Addr(), 2, nil)
 	client := franz(t, c, kgo.DefaultProduceTopic("t"))
 	_, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, 2, nil, "t")

@@ -19,6 +19,7 @@ import (
 
 // One broker's id, address, directories and znodes go from Barnabas to Apache Kafka and back, through clean stops and kills: whoever runs reads what the other wrote, byte for byte.
 func TestABrokerChangesHandsWithItsDataDirectory(t *testing.T) {
+	t.Parallel()
 	for _, version := range []string{"3.9.1", "2.8.2"} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
@@ -88,6 +89,7 @@ func connect(t *testing.T, zookeeper string) *zkstate.Client {
 
 // A directory of before batches, with znodes of before topic ids: what is in it is read, and what comes later is appended to the same segments.
 func TestADirectoryOfKafka010IsTakenOver(t *testing.T) {
+	t.Parallel()
 	lane.KafkaJars(t, "0.10.2.2")
 	zk := zktest.Real(t)
 	nodes := connect(t, zk.Addr()) // a Java of today lacks what Kafka 0.10 makes cluster ids with
