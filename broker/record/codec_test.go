@@ -59,7 +59,7 @@ func TestStreamsInOneAnother(t *testing.T) {
 		require.NoError(t, err)
 		return p
 	}
-	for _, c := range []Codec{Gzip, Snappy, LZ4, Zstd} {
+	for _, c := range []Codec{Gzip, Snappy, Zstd} {
 		got, err := Decompress(c, join(c), Limits{})
 		require.NoError(t, err, c)
 		require.Equal(t, both, string(got), c)
@@ -78,7 +78,7 @@ func TestForeignFrames(t *testing.T) {
 			_, err := w.Write(s2.EncodeSnappyBest(nil, src))
 			return err
 		}},
-		"lz4 with linked blocks of 4 MiB, checksums and size": {LZ4, func(w io.Writer) error {
+		"lz4 with blocks of 4 MiB, checksums and size": {LZ4, func(w io.Writer) error {
 			z := lz4.NewWriter(w)
 			if err := z.Apply(lz4.BlockSizeOption(lz4.Block4Mb), lz4.ChecksumOption(true), lz4.BlockChecksumOption(true), lz4.SizeOption(uint64(len(src)))); err != nil {
 				return err

@@ -33,7 +33,7 @@ func newDecoder(c Codec, src []byte) (io.ReadCloser, error) {
 	case Snappy:
 		return newSnappy(src)
 	case LZ4:
-		return newLZ4(src), nil
+		return newLZ4(src)
 	case Zstd:
 		return newZstd(src)
 	}
@@ -57,7 +57,11 @@ func newGzip(src []byte) (io.ReadCloser, error) {
 	return d, nil
 }
 
-func newLZ4(src []byte) io.ReadCloser {
+func newLZ4(src []byte) (io.ReadCloser, error) {
+	src, err := firstLZ4Frame(src)
+	if err != nil {
+		return nil, err
+	}
 	d, _ := lz4Decoders.Get().(*decoder)
 	if d == nil {
 		d = &decoder{Reader: lz4.NewReader(nil)}
@@ -65,7 +69,7 @@ func newLZ4(src []byte) io.ReadCloser {
 	}
 	d.in.Reset(src)
 	d.Reader.(*lz4.Reader).Reset(&d.in)
-	return d
+	return d, nil
 }
 
 // zstd's memory is its window, which a frame of a few bytes may set to anything. Up to windowPooled frames share pooled

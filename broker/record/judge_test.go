@@ -6,12 +6,15 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/klauspost/compress/s2"
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/lane"
@@ -169,4 +172,39 @@ func TestKafkasOwnValidatorRefusesTheSameBrokenRecords(t *testing.T) {
 		got := verdict(list[i].batch, list[i].rules)
 		require.False(t, strings.HasPrefix(line, "ok") || strings.HasPrefix(got, "ok"), "%s: %q, %q", list[i].what, line, got)
 	}
+}
+
+// What the libraries here could read and Kafka's consumers could not, and the reverse; at once and as a stream.
+func TestCompressedBytesAreTakenWhereKafkaCanReadThem(t *testing.T) {
+	var list []refusal
+	var taken []bool
+	for _, size := range []int{1000, wholeSize} {
+		plain := bomb(t, None, size, 2)
+		raw := []byte(plain[HeaderSize:])
+		add := func(what string, ok bool, c Codec, packed []byte) {
+			b := with(slices.Concat(plain[:HeaderSize], packed), offAttributes+1, byte(c))
+			binary.BigEndian.PutUint32(b[offLength:], uint32(len(b)-offLength-4))
+			binary.BigEndian.PutUint32(b[offCRC:], crc32.Checksum(b[offAttributes:], crc32.MakeTable(crc32.Castagnoli)))
+			list, taken = append(list, refusal{what: fmt.Sprint(what, ", ", size), batch: b, rules: appendTime}), append(taken, ok)
+		}
+		described := func(flags, blocks byte) []byte {
+			return withLZ4HeaderChecksum(with(compressLZ4Fast(nil, raw), 4, flags, blocks))
+		}
+		add("lz4", true, LZ4, described(0x60, 0x40))
+		add("bytes behind the frame", true, LZ4, append(described(0x60, 0x40), "padding"...))
+		add("linked blocks", false, LZ4, described(0x40, 0x40))
+		add("reserved bits", false, LZ4, described(0x60, 0x41))
+		add("two frames", false, LZ4, compressLZ4Fast(compressLZ4Fast(nil, raw[:100]), raw[100:]))
+		add("snappy", true, Snappy, s2.EncodeSnappy(nil, raw))
+		add("s2", false, Snappy, s2.Encode(nil, raw))
+	}
+	for i, c := range list {
+		_, err := Validate(c.batch, c.rules)
+		require.Equal(t, taken[i], err == nil, "%s: %v", c.what, err)
+	}
+	t.Run("apache", func(t *testing.T) {
+		for i, line := range ask(t, list) {
+			require.Equal(t, taken[i], strings.HasPrefix(line, "ok"), "%s: %s", list[i].what, line)
+		}
+	})
 }

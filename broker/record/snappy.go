@@ -5,12 +5,13 @@ import (
 	"errors"
 	"io"
 
+	"github.com/golang/snappy"
 	"github.com/klauspost/compress/s2"
-	"github.com/klauspost/compress/snappy"
 )
 
 // Snappy comes in two dresses: as one raw block (librdkafka, franz-go) or in the framing of xerial's snappy-java, which
 // Kafka itself and sarama write: a header of 16 bytes, then chunks of a 4 byte length and a raw block each.
+// Blocks are decoded by golang/snappy: the decoder of s2 also takes its own extensions, which no consumer can read.
 var xerialMagic = []byte{0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0}
 
 const (

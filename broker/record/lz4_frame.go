@@ -1,0 +1,113 @@
+package record
+
+import (
+	"encoding/binary"
+	"errors"
+	"io"
+
+	"github.com/pierrec/lz4/v4"
+)
+
+// LZ4 is read as Kafka's consumers read it, which is less than the format allows: one frame, of blocks that do not
+// depend on one another. Whatever else a broker took would stop them at its offset. What follows the frame is
+// passed over.
+
+// Of a frame's descriptor: flags, the code of the largest block, maybe the size of the content, a checksum.
+const (
+	lz4Usual        = 0x60 // version 1, independent blocks
+	lz4HasBlockSums = 0x10
+	lz4HasSize      = 0x08
+	lz4HasSum       = 0x04
+	lz4Stored       = 1 << 31 // in a block's size: it is not compressed
+	lz4Smallest     = 4       // code of blocks of 64 KiB; each further one means four times as much
+	lz4Largest      = 7
+)
+
+var errLZ4 = errors.New("broken LZ4 frame, or one that Kafka's consumers cannot read")
+
+// lz4Frame is the blocks of a frame that are not read yet.
+type lz4Frame struct {
+	src  []byte
+	most int // bytes of a block
+	sum  int // bytes of checksum behind each block
+	tail int // and behind the end mark
+}
+
+func openLZ4(src []byte) (f lz4Frame, err error) {
+	if len(src) < 7 || binary.LittleEndian.Uint32(src) != lz4Magic {
+		return f, errLZ4
+	}
+	flags, code, head := src[4], int(src[5]>>4), 6
+	if flags&^(lz4HasBlockSums|lz4HasSize|lz4HasSum) != lz4Usual || src[5]&0x0f != 0 || code < lz4Smallest || code > lz4Largest {
+		return f, errLZ4
+	}
+	if flags&lz4HasSize != 0 {
+		head += 8
+	}
+	if flags&lz4HasBlockSums != 0 {
+		f.sum = 4
+	}
+	if flags&lz4HasSum != 0 {
+		f.tail = 4
+	}
+	if len(src) <= head || src[head] != byte(xxh32(src[4:head])>>8) {
+		return f, errLZ4
+	}
+	f.src, f.most = src[head+1:], 64<<10<<(2*(code-lz4Smallest))
+	return f, nil
+}
+
+// next gives a block as it is in the frame, and io.EOF at the end mark.
+func (f *lz4Frame) next() (block []byte, stored bool, err error) {
+	if len(f.src) < 4 {
+		return nil, false, errLZ4
+	}
+	size := binary.LittleEndian.Uint32(f.src)
+	n := int(size &^ lz4Stored)
+	f.src = f.src[4:]
+	switch {
+	case size == 0:
+		return nil, false, io.EOF
+	case n == 0 || n > f.most || n+f.sum > len(f.src): // Kafka takes an empty block for the end, others do not
+		return nil, false, errLZ4
+	}
+	block, f.src = f.src[:n], f.src[n+f.sum:]
+	return block, size&lz4Stored != 0, nil
+}
+
+// firstLZ4Frame cuts src behind the frame that it begins with.
+func firstLZ4Frame(src []byte) ([]byte, error) {
+	f, err := openLZ4(src)
+	for err == nil {
+		_, _, err = f.next()
+	}
+	if err != io.EOF || len(f.src) < f.tail {
+		return nil, errLZ4
+	}
+	return src[:len(src)-len(f.src)+f.tail], nil
+}
+
+// lz4Whole takes frames without checksums of blocks. As in Kafka, the checksum of the content is passed over: the
+// batch's own covers the same bytes, compressed.
+func lz4Whole(dst, src []byte) ([]byte, bool) {
+	f, err := openLZ4(src)
+	if err != nil || f.sum > 0 {
+		return dst, false
+	}
+	for {
+		block, stored, err := f.next()
+		if err != nil {
+			sized := src[4]&lz4HasSize == 0 || binary.LittleEndian.Uint64(src[6:]) == uint64(len(dst))
+			return dst, err == io.EOF && len(f.src) >= f.tail && sized
+		}
+		room, n := dst[len(dst):min(cap(dst), len(dst)+f.most)], len(block)
+		if !stored {
+			if n, err = lz4.UncompressBlock(block, room); err != nil {
+				return dst, false
+			}
+		} else if copy(room, block) < n {
+			return dst, false
+		}
+		dst = dst[:len(dst)+n]
+	}
+}
