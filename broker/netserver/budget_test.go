@@ -145,6 +145,20 @@ func TestStalledSendersLoseTheirMemoryToThoseWhoWait(t *testing.T) {
 	}
 }
 
+func TestAQuickStartDoesNotExcuseAFrameThatStalls(t *testing.T) {
+	const size = 32 << 20
+	cfg := testConfig()
+	cfg.MaxRequestBytes = size
+	s := start(t, cfg, handler{})
+	c := dial(t, s)
+	_, err := c.Write(append(binary.BigEndian.AppendUint32(nil, size), make([]byte, size-1)...))
+	require.NoError(t, err)
+	eventually(t, "it is closed", func() bool {
+		s.endStalled(time.Now().Add(stallAfter + time.Second))
+		return s.Connections() == 0
+	})
+}
+
 // Else producers that wait for followers could hold all memory, and the followers' fetches would find none.
 func TestARequestThatWaitsCanGiveItsMemoryBack(t *testing.T) {
 	cfg := testConfig()

@@ -21,8 +21,9 @@ const (
 	maxTrust   = 4 << 20
 
 	// While clients wait for memory, a frame that takes longer than stallAfter has to come in at stallRate at least.
-	stallAfter = 10 * time.Second
-	stallRate  = 64 << 10 // bytes per second
+	stallAfter  = 10 * time.Second
+	stallRate   = 64 << 10  // bytes per second
+	stallCredit = 640 << 10 // after so many bytes the count begins anew: a quick start buys no slow end
 )
 
 const (
@@ -39,8 +40,8 @@ type frameReader struct {
 	start, end int // what is buffered and not consumed
 	trust      int // largest frame that has come in whole, at most maxTrust
 
-	// Of the frame being read, for the caretaker: when it began (Unix ns; 0: none is, or it waits for memory), and
-	// how many bytes have come.
+	// Of the frame being read, for the caretaker: when its count began (Unix ns; 0: none is, or it waits for memory), and
+	// how many bytes have come since.
 	began   atomic.Int64
 	arrived atomic.Int64
 }
@@ -119,7 +120,10 @@ func (r *frameReader) body(c *claim, size int) ([]byte, error) {
 		}
 		n, err := r.read(frame[len(frame):room])
 		frame = frame[:len(frame)+n]
-		r.arrived.Add(int64(n))
+		if r.arrived.Add(int64(n)) >= stallCredit {
+			r.began.Store(time.Now().UnixNano())
+			r.arrived.Store(0)
+		}
 		if err != nil {
 			return frame, err
 		}
