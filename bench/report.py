@@ -49,7 +49,7 @@ def main():
         for family, figures in table.items():
             for w in dict.fromkeys(r["workload"] for r in runs if family in (r["workload"], r["workload"].partition("/")[0])):
                 pairs = list(zip(*([r for r in runs if (r["workload"], r["target"]) == (w, target)] for target in ("kafka", "barnabas"))))
-                for i, shown in enumerate(figures.split()):
+                for i, shown in enumerate(figures.split() if pairs else []):
                     print(f"| {'' if i else f'{w} ({len(pairs)})'} | {row(pairs, shown)} |")
         print()
 
