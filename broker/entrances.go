@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"barnabas/broker/auth"
 	"barnabas/broker/netserver"
@@ -96,7 +95,7 @@ func (e *entrance) offer(ctx context.Context, s *security, v *config.Values) err
 		if keep != nil {
 			e.keepers = append(e.keepers, keep)
 		}
-		e.offers = append(e.offers, auth.Offer{Mechanism: m, Lifetime: time.Duration(v.MaxReauth(e.Name, name)) * time.Millisecond})
+		e.offers = append(e.offers, auth.Offer{Mechanism: m, Lifetime: v.MaxReauth(e.Name, name)})
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -236,4 +237,20 @@ func TestAReplicaSelectorOfOnesOwnIsNamedAsWithoutEffect(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, named, v.WithoutEffect())
 	}
+}
+
+func TestSpacesThatJavaDoesNotTrimAreRefused(t *testing.T) {
+	for name, value := range map[string]string{"retention.ms": "1000_", "preallocate": "_true", "cleanup.policy": "compact,_delete", "compression.type": "lz4_"} {
+		assert.NoError(t, Topic.Lookup(name).Check(strings.ReplaceAll(value, "_", " \t\r\n")), name)
+		for _, space := range []string{"\u0085", "\u00a0", "\u2003"} {
+			assert.Error(t, Topic.Lookup(name).Check(strings.ReplaceAll(value, "_", space)), "%s with %q", name, space)
+		}
+	}
+}
+
+func TestTimesBeyondADurationKeepTheirSign(t *testing.T) {
+	v, err := New(map[string]string{"connections.max.reauth.ms": "9223372036854775807", "connections.max.idle.ms": "-9223372036854775807"})
+	require.NoError(t, err)
+	assert.Greater(t, v.MaxReauth("INSIDE", Plain), 1_000_000*time.Hour)
+	assert.Negative(t, v.Millis("connections.max.idle.ms"))
 }

@@ -22,11 +22,11 @@ func (v *Values) MaxConnectionsOf() (map[string]int, error) {
 		if at < 0 {
 			return nil, v.badOverride("%q is not of the form host:number", item)
 		}
-		n, err := strconv.ParseInt(strings.TrimSpace(item[at+1:]), 10, 32)
+		n, err := strconv.ParseInt(Trim(item[at+1:]), 10, 32)
 		if err != nil {
 			return nil, v.badOverride("%q is not of the form host:number", item)
 		}
-		host := strings.TrimSpace(item[:at])
+		host := Trim(item[:at])
 		if !hostName.MatchString(host) {
 			return nil, v.badOverride("%q is not the name of a host", host)
 		}

@@ -10,16 +10,21 @@ import (
 )
 
 // javaDouble is what Double.parseDouble reads, beside NaN and Infinity: decimal or hexadecimal, with the suffix of a literal.
-var javaDouble = regexp.MustCompile(`^([+-]?(?:[0-9]+\.?[0-9]*(?:[eE][+-]?[0-9]+)?|\.[0-9]+(?:[eE][+-]?[0-9]+)?|0[xX](?:[0-9a-fA-F]+\.?[0-9a-fA-F]*|\.[0-9a-fA-F]+)[pP][+-]?[0-9]+|NaN|Infinity))[dDfF]?$`)
+var javaDouble = regexp.MustCompile(`^([+-]?(?:[0-9]+\.?[0-9]*(?:[eE][+-]?[0-9]+)?|\.[0-9]+(?:[eE][+-]?[0-9]+)?|0[xX](?:[0-9a-fA-F]+\.?[0-9a-fA-F]*|\.[0-9a-fA-F]+)[pP][+-]?[0-9]+))[dDfF]?$`)
 
 // ParseDouble reads a DOUBLE as Kafka does, so that a file that Kafka starts with means the same here: what is too large is infinite, and NaN is a number.
 func ParseDouble(text string) (float64, error) {
-	m := javaDouble.FindStringSubmatch(strings.TrimSpace(text))
+	switch Trim(text) {
+	case "NaN", "+NaN", "-NaN":
+		return math.NaN(), nil
+	case "Infinity", "+Infinity":
+		return math.Inf(1), nil
+	case "-Infinity":
+		return math.Inf(-1), nil
+	}
+	m := javaDouble.FindStringSubmatch(Trim(text))
 	if m == nil {
 		return 0, fmt.Errorf("%q is not a number", text)
-	}
-	if strings.HasSuffix(m[1], "NaN") {
-		return math.NaN(), nil // Java's may have a sign
 	}
 	f, err := strconv.ParseFloat(m[1], 64)
 	if errors.Is(err, strconv.ErrRange) {

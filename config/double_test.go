@@ -17,7 +17,7 @@ func TestDoublesAreReadAndWrittenAsByJava(t *testing.T) {
 		require.NoError(t, err, text)
 		assert.Equal(t, want, FormatDouble(f), text)
 	}
-	for _, text := range []string{"", "abc", "1_0", "inf", "Inf", "nan", "infinity", "0x10", "1e", "e5", ".", "1.0dd", "1 0"} {
+	for _, text := range []string{"", "abc", "1_0", "inf", "Inf", "nan", "infinity", "0x10", "1e", "e5", ".", "1.0dd", "1 0", "NaNd", "-Infinityf", "0.5\u00a0"} {
 		_, err := ParseDouble(text)
 		assert.Error(t, err, text)
 	}

@@ -98,7 +98,7 @@ func (k *Key) Check(value string) error {
 }
 
 func (k *Key) check(value string) (shown, reason string) {
-	value = strings.TrimSpace(value)
+	value = Trim(value)
 	v := Value{name: k.Name}
 	switch k.Type {
 	case Boolean:
@@ -130,14 +130,18 @@ func (k *Key) check(value string) (shown, reason string) {
 	return shown, reason
 }
 
+// Trim takes the white space of ASCII off a value that is to be checked. Java leaves the other spaces of Unicode where they are, and values are
+// stored as they came: one that passed without them would keep Kafka's brokers from starting.
+func Trim(value string) string { return strings.Trim(value, " \t\n\v\f\r") }
+
 // SplitList splits a LIST value at commas and trims the items; an empty value is an empty list.
 func SplitList(value string) []string {
-	if strings.TrimSpace(value) == "" {
+	if Trim(value) == "" {
 		return nil
 	}
 	items := strings.Split(value, ",")
 	for i := range items {
-		items[i] = strings.TrimSpace(items[i])
+		items[i] = Trim(items[i])
 	}
 	return items
 }

@@ -31,11 +31,11 @@ func ParseListeners(key, list, protocolMap string) ([]Listener, error) {
 	protocols := map[string]string{}
 	for _, pair := range SplitList(protocolMap) {
 		name, protocol, ok := strings.Cut(pair, ":")
-		protocol = strings.ToUpper(strings.TrimSpace(protocol))
+		protocol = strings.ToUpper(Trim(protocol))
 		if !ok || !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) {
 			return nil, &InvalidError{Name: "listener.security.protocol.map", Value: protocolMap, Reason: fmt.Sprintf("%q is not of the form NAME:PROTOCOL", pair)}
 		}
-		protocols[strings.ToUpper(strings.TrimSpace(name))] = protocol
+		protocols[strings.ToUpper(Trim(name))] = protocol
 	}
 	var listeners []Listener
 	for _, uri := range SplitList(list) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // The mechanisms of SASL that are served.
@@ -48,14 +49,14 @@ func (v *Values) forMechanism(listener, mechanism, name string) (string, bool) {
 	return value, set
 }
 
-// MaxReauth returns connections.max.reauth.ms for a mechanism on a listener, in milliseconds.
-func (v *Values) MaxReauth(listener, mechanism string) int64 {
+// MaxReauth returns connections.max.reauth.ms for a mechanism on a listener.
+func (v *Values) MaxReauth(listener, mechanism string) time.Duration {
 	for _, name := range []string{OnListener(listener, strings.ToLower(mechanism)+".connections.max.reauth.ms"), OnListener(listener, "connections.max.reauth.ms")} {
 		if _, set := v.set[name]; set {
-			return v.Int(name)
+			return v.Millis(name)
 		}
 	}
-	return v.Int("connections.max.reauth.ms")
+	return v.Millis("connections.max.reauth.ms")
 }
 
 // Logins returns the login modules for a mechanism on a listener: those of its own sasl.jaas.config, else those of the file's section

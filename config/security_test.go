@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -78,9 +79,9 @@ func TestAListenersOwnSettingsCountBeforeThoseOfAll(t *testing.T) {
 	})
 	assert.Equal(t, "own", v.ForListener("OUTSIDE", "ssl.keystore.location"))
 	assert.Equal(t, "all", v.ForListener("INSIDE", "ssl.keystore.location"))
-	assert.EqualValues(t, 3, v.MaxReauth("INSIDE", Plain))
-	assert.EqualValues(t, 2, v.MaxReauth("INSIDE", ScramSHA256))
-	assert.EqualValues(t, 1, v.MaxReauth("OUTSIDE", Plain))
+	assert.Equal(t, 3*time.Millisecond, v.MaxReauth("INSIDE", Plain))
+	assert.Equal(t, 2*time.Millisecond, v.MaxReauth("INSIDE", ScramSHA256))
+	assert.Equal(t, 1*time.Millisecond, v.MaxReauth("OUTSIDE", Plain))
 }
 
 func TestLoginsComeFromTheSettingThatNamesTheMechanismOrFromTheFile(t *testing.T) {

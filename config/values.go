@@ -179,7 +179,7 @@ func (v *Values) Bool(name string) bool {
 // Millis returns the value of a key in milliseconds as a duration, cut off at the longest one.
 func (v *Values) Millis(name string) time.Duration {
 	const longest = int64(1<<63-1) / int64(time.Millisecond)
-	return time.Duration(min(v.Int(name), longest)) * time.Millisecond
+	return time.Duration(max(-longest, min(v.Int(name), longest))) * time.Millisecond
 }
 
 // List returns the items of a LIST key, or of a STRING key that holds a list.
