@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"io/fs"
+	"math"
 	"sync"
 	"time"
 )
@@ -22,8 +23,10 @@ type deletion struct {
 func (m *Manager) removeLater(d *logDir, delayMs int64, paths []string) {
 	m.deletions.mu.Lock()
 	defer m.deletions.mu.Unlock()
+	now := m.env.nowMs()
+	due := now + min(delayMs, math.MaxInt64-now) // the longest delay must not wrap into the past
 	for _, p := range paths {
-		m.deletions.waiting = append(m.deletions.waiting, deletion{m.env.nowMs() + delayMs, d, p})
+		m.deletions.waiting = append(m.deletions.waiting, deletion{due, d, p})
 	}
 }
 

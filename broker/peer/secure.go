@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"time"
 
@@ -67,7 +68,7 @@ func (cfg *Config) tryToSecure(ctx context.Context, socket net.Conn) (secured, e
 	}
 	if lifetime > 0 {
 		// Leave in time: the other side closes the connection at the first request after the end.
-		c.until = time.Now().Add(lifetime * 85 / 100)
+		c.until = time.Now().Add(lifetime / 100 * 85)
 	}
 	return c, nil
 }
@@ -110,7 +111,7 @@ func (cfg *Config) authenticate(ctx context.Context, socket net.Conn) (time.Dura
 				continue
 			}
 		}
-		return time.Duration(resp.SessionLifetimeMillis) * time.Millisecond, nil
+		return time.Duration(min(resp.SessionLifetimeMillis, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond, nil
 	}
 }
 

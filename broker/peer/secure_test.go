@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"crypto/tls"
+	"math"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -150,5 +151,17 @@ func TestAConnectionIsLeftBeforeItsSessionEnds(t *testing.T) {
 		waiting.Wait()
 		require.Nil(t, failed.Load())
 		require.True(t, time.Now().Before(deadline))
+	}
+}
+
+func TestAConnectionWhoseSessionLastsForYearsIsKept(t *testing.T) {
+	for _, lifetime := range []time.Duration{5 * 365 * 24 * time.Hour, math.MaxInt64} {
+		b := startSecure(t, lifetime)
+		line := newLine(t, b.addr(), securedBy(t, "PLAIN", "secret"))
+		for range 3 {
+			_, err := line.Do(t.Context(), metadataRequest(9))
+			require.NoError(t, err)
+		}
+		require.EqualValues(t, 1, b.accepted.Load())
 	}
 }
