@@ -148,12 +148,17 @@ func (a *ACLs) Create(ctx context.Context, bindings []acl.Binding) []error {
 	defer a.publishLocked()
 	for _, p := range slices.SortedFunc(maps.Keys(at), acl.Pattern.Compare) {
 		err := a.updateLocked(ctx, p, func(entries []acl.Entry) ([]acl.Entry, error) {
+			there := make(map[acl.Entry]bool, len(entries))
+			for _, e := range entries {
+				there[e] = true
+			}
 			for _, i := range at[p] {
 				if _, err := acl.ParsePrincipal(bindings[i].Principal); err != nil {
 					return nil, err
 				}
-				if !slices.Contains(entries, bindings[i].Entry) {
-					entries = append(entries, bindings[i].Entry)
+				if e := bindings[i].Entry; !there[e] {
+					there[e] = true
+					entries = append(entries, e)
 				}
 			}
 			return entries, nil

@@ -167,10 +167,24 @@ func splitItems(value string) []string {
 // editList adds items that the list does not hold yet, or takes items out of it. What is given twice is added twice, as by Kafka.
 func editList(op OpType, list, items []string) []string {
 	if op == OpSubtract {
-		return slices.DeleteFunc(list, func(s string) bool { return slices.Contains(items, s) })
+		return without(list, items)
 	}
-	fresh := slices.DeleteFunc(slices.Clone(items), func(s string) bool { return slices.Contains(list, s) })
-	return append(list, fresh...)
+	return append(list, without(items, list)...)
+}
+
+// without is the items that are not among gone. Both may be as long as a request.
+func without(items, gone []string) []string {
+	times := counted(gone)
+	return slices.DeleteFunc(slices.Clone(items), func(s string) bool { return times[s] > 0 })
+}
+
+// counted tells how often each name is there.
+func counted(names []string) map[string]int {
+	times := map[string]int{}
+	for _, name := range names {
+		times[name]++
+	}
+	return times
 }
 
 // alter applies one change to one resource. change gets the configuration that is there and answers the new one.
@@ -291,7 +305,7 @@ func (a *Admin) validateTopicConfig(entries []ConfigEntry) error {
 // checkTopicConfigs judges a topic's settings: first the names, then the values, in the order given and then by name,
 // then all together. An error without a code still lacks the resource that Kafka names before it.
 func (a *Admin) checkTopicConfigs(configs map[string]string, order []string) error {
-	names := keysInOrder(configs, order)
+	names := zkstate.EntityConfig(configs).Keys(order...)
 	for _, name := range names {
 		if _, ok := a.cfg.Table.TopicKey(name); !ok {
 			return failed(kerr.InvalidConfig, "Unknown topic config name: %s", name)
@@ -303,23 +317,6 @@ func (a *Admin) checkTopicConfigs(configs map[string]string, order []string) err
 		}
 	}
 	return a.cfg.Table.CheckTopicTogether(configs)
-}
-
-func keysInOrder(configs map[string]string, order []string) []string {
-	names := make([]string, 0, len(configs))
-	for _, name := range order {
-		if _, ok := configs[name]; ok && !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
-	var rest []string
-	for name := range configs {
-		if !slices.Contains(names, name) {
-			rest = append(rest, name)
-		}
-	}
-	slices.Sort(rest)
-	return append(names, rest...)
 }
 
 // invalidFor completes an error about a value as Kafka does when it alters.

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sort"
 	"strconv"
@@ -38,8 +39,9 @@ func (a *Admin) DescribeConfigs(ctx context.Context, specs []DescribeSpec, o Des
 			results[i].Err = unavailable(err)
 			continue
 		}
+		asked := counted(spec.Keys)
 		for _, d := range all {
-			if len(spec.Keys) == 0 || slices.Contains(spec.Keys, d.Name) {
+			if len(asked) == 0 || asked[d.Name] > 0 {
 				results[i].Configs = append(results[i].Configs, d)
 			}
 		}
@@ -245,13 +247,10 @@ func (a *Admin) finish(d ConfigDescription, all []Synonym, doc string, o Describ
 func (a *Admin) describeBroker(v brokerValues, o DescribeOptions) []ConfigDescription {
 	names := slices.DeleteFunc(a.cfg.Table.BrokerKeys(), func(name string) bool { return slices.Contains(authorizerKeys, name) })
 	for _, place := range []map[string]string{v.dynamic, v.dynamicDefault, v.static} {
-		for name := range place {
-			if !slices.Contains(names, name) {
-				names = append(names, name)
-			}
-		}
+		names = slices.AppendSeq(names, maps.Keys(place))
 	}
 	sort.Strings(names)
+	names = slices.Compact(names)
 	out := make([]ConfigDescription, 0, len(names))
 	for _, name := range names {
 		out = append(out, a.describeBrokerKey(name, v, o, false))
@@ -261,7 +260,7 @@ func (a *Admin) describeBroker(v brokerValues, o DescribeOptions) []ConfigDescri
 
 func (a *Admin) describeDefaultBroker(v brokerValues, o DescribeOptions) []ConfigDescription {
 	var out []ConfigDescription
-	for _, name := range keysInOrder(v.dynamicDefault, nil) {
+	for _, name := range slices.Sorted(maps.Keys(v.dynamicDefault)) {
 		out = append(out, a.describeBrokerKey(name, v, o, true))
 	}
 	return out

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -71,7 +72,7 @@ func (a *Admin) validateBroker(r Resource, configs, stored map[string]string) er
 		return failed(kerr.InvalidRequest, "%s: %s(%s)", why, set, strings.Join(names, ", "))
 	}
 	var readOnly, bare, perBroker []string
-	names := keysInOrder(configs, nil)
+	names := slices.Sorted(maps.Keys(configs))
 	for _, name := range names {
 		base, prefixed := listenerKey(name)
 		key, known := a.brokerKey(name)

@@ -118,9 +118,14 @@ func newPartitions(spec PartitionsSpec, existing map[int32]zkstate.ReplicaAssign
 // givenPartitions judges the assignment that the request brings.
 func givenPartitions(spec PartitionsSpec, have int32, replicationFactor int, brokers []BrokerRack) (map[int32][]int32, error) {
 	var unknown []int32
+	seen := map[int32]bool{}
+	for _, b := range brokers {
+		seen[b.ID] = true
+	}
 	for _, replicas := range spec.Assignment {
 		for _, id := range replicas {
-			if !slices.ContainsFunc(brokers, func(b BrokerRack) bool { return b.ID == id }) && !slices.Contains(unknown, id) {
+			if !seen[id] {
+				seen[id] = true
 				unknown = append(unknown, id)
 			}
 		}

@@ -3,6 +3,7 @@ package admin
 import (
 	"errors"
 	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -45,7 +46,7 @@ func Decrypted(stored map[string]string, with *secret.Encoder) (plain map[string
 
 // changedPasswords are the passwords in a changed configuration that are not those that stand there, which are encrypted.
 func changedPasswords(configs, stored map[string]string) (names []string) {
-	for _, name := range keysInOrder(configs, nil) {
+	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		if value, kept := stored[name]; IsPassword(name) && (!kept || value != configs[name]) {
 			names = append(names, name)
 		}

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"slices"
 	"strconv"
@@ -11,6 +12,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/zkstate"
 )
 
 // The lines are calls of Kafka 3.9.1's AdminUtils: brokers (id or id:rack), partitions, replicas, start, first
@@ -162,8 +165,8 @@ func TestAQuotaFilterMatchesNamesDefaultsAndAbsence(t *testing.T) {
 }
 
 func TestSettingsAreCheckedInTheOrderGiven(t *testing.T) {
-	assert.Equal(t, []string{"z", "a", "b", "c"}, keysInOrder(map[string]string{"a": "", "b": "", "z": "", "c": ""}, []string{"z", "a", "gone", "z"}))
-	assert.True(t, slices.IsSorted(keysInOrder(map[string]string{"b": "", "a": ""}, nil)))
+	assert.Equal(t, []string{"z", "a", "b", "c"}, zkstate.EntityConfig{"a": "", "b": "", "z": "", "c": ""}.Keys("z", "a", "gone", "z"))
+	assert.True(t, slices.IsSorted(zkstate.EntityConfig{"b": "", "a": ""}.Keys()))
 }
 
 // A cluster of Kafka 3.9.1 stored this for SCRAM-SHA-256=[iterations=4096,password=secret].
@@ -179,4 +182,29 @@ func TestCredentialsAreThoseThatKafkaMakesOfTheSamePassword(t *testing.T) {
 		_, err := ParseScramCredential(bad)
 		assert.Error(t, err, bad)
 	}
+}
+
+func TestNothingIsStoredThatKafkaCannotRead(t *testing.T) {
+	text, err := quotaText(QuotaOp{Key: "connection_creation_rate", Value: math.NaN()}, ipQuotas)
+	require.NoError(t, err)
+	assert.Equal(t, "0", text)
+	assert.Error(t, checkAtLeastZero("leader.replication.throttled.rate", "1000\u00a0"))
+}
+
+func TestListsAsLongAsARequestAreWorkedOff(t *testing.T) {
+	const n = 200_000
+	names, ids, deletions := make([]string, n), make([]int32, n), make([]ScramDeletion, n)
+	for i := range n {
+		names[i], ids[i], deletions[i].User = strconv.Itoa(i), int32(i/2), strconv.Itoa(i/2)
+	}
+	assert.Equal(t, []string{"0"}, editList(OpSubtract, names, names[1:]))
+	_, err := givenPartitions(PartitionsSpec{Assignment: [][]int32{ids}}, 1, 1, []BrokerRack{{ID: 1}})
+	assert.ErrorContains(t, err, "assignment: 0, 2, 3, ")
+
+	var a Admin // all of this is refused before ZooKeeper is asked
+	assert.Len(t, a.AlterUserScramCredentials(t.Context(), nil, deletions), n/2)
+	described, err := a.DescribeUserScramCredentials(t.Context(), slices.Concat(names, names))
+	require.NoError(t, err)
+	require.Len(t, described, n)
+	assert.ErrorIs(t, described[n-1].Err, kerr.DuplicateResource)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"net"
 	"slices"
@@ -160,6 +161,9 @@ func quotaText(op QuotaOp, keys map[string]ConfigType) (string, error) {
 	if t == TypeDouble {
 		return config.FormatDouble(op.Value), nil
 	}
+	if math.IsNaN(op.Value) {
+		return "0", nil // as Java converts it; Go's result is out of an INT's range on some machines
+	}
 	// A negative whole number misses itself by one here, as in Kafka, and so is refused.
 	const epsilon = 1e-6
 	whole := math.Trunc(op.Value + epsilon)
@@ -177,7 +181,7 @@ func quotaText(op QuotaOp, keys map[string]ConfigType) (string, error) {
 }
 
 func checkAtLeastZero(name, value string) error {
-	n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
+	n, err := strconv.ParseInt(config.Trim(value), 10, 64)
 	if err != nil {
 		return fmt.Errorf("Invalid value %s for configuration %s: Not a number of type LONG", value, name) // Kafka's words
 	}
@@ -217,7 +221,7 @@ func (a *Admin) pruneUser(ctx context.Context, user string) {
 // quotaValues are the limits among an entity's settings, by key.
 func quotaValues(configs map[string]string, keys map[string]ConfigType) ([]QuotaValue, error) {
 	var values []QuotaValue
-	for _, key := range keysInOrder(configs, nil) {
+	for _, key := range slices.Sorted(maps.Keys(configs)) {
 		if _, ok := keys[key]; !ok {
 			continue // credentials
 		}

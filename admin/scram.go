@@ -149,16 +149,17 @@ func (a *Admin) DescribeUserScramCredentials(ctx context.Context, users []string
 		return a.describeAllScram(ctx)
 	}
 	var out []ScramDescription
-	for i, user := range users {
+	untold := counted(users)
+	for _, user := range users {
 		d := ScramDescription{User: user}
-		first := slices.Index(users, user) == i
-		twice := slices.Contains(users[i+1:], user)
+		times := untold[user]
+		delete(untold, user)
 		switch {
-		case !first:
+		case times == 0:
 			continue
 		case user == "":
 			d.Err = failed(kerr.ResourceNotFound, "Username must not be empty")
-		case twice:
+		case times > 1:
 			d.Err = failed(kerr.DuplicateResource, "Cannot describe SCRAM credentials for the same user twice in a single request: %s", user)
 		default:
 			name := zkstate.SanitizeName(user)
@@ -246,22 +247,23 @@ type ScramResult struct {
 // AlterUserScramCredentials sets and removes credentials.
 func (a *Admin) AlterUserScramCredentials(ctx context.Context, upsertions []ScramUpsertion, deletions []ScramDeletion) []ScramResult {
 	var users []string
+	ups, downs := map[string][]ScramUpsertion{}, map[string][]ScramDeletion{}
 	note := func(user string) {
-		if !slices.Contains(users, user) {
+		if ups[user] == nil && downs[user] == nil {
 			users = append(users, user)
 		}
 	}
 	for _, d := range deletions {
 		note(d.User)
+		downs[d.User] = append(downs[d.User], d)
 	}
 	for _, u := range upsertions {
 		note(u.User)
+		ups[u.User] = append(ups[u.User], u)
 	}
 	results := make([]ScramResult, len(users))
 	for i, user := range users {
-		mineUp := slices.DeleteFunc(slices.Clone(upsertions), func(u ScramUpsertion) bool { return u.User != user })
-		mineDown := slices.DeleteFunc(slices.Clone(deletions), func(d ScramDeletion) bool { return d.User != user })
-		results[i] = ScramResult{User: user, Err: unavailable(a.alterScram(ctx, user, mineUp, mineDown))}
+		results[i] = ScramResult{User: user, Err: unavailable(a.alterScram(ctx, user, ups[user], downs[user]))}
 	}
 	return results
 }

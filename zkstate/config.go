@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -52,27 +53,29 @@ func UserClientEntity(user, client string) string {
 // EntityConfig is the data of EntityPath.
 type EntityConfig map[string]string
 
+// Keys lists each key once: those among first in that order, then the others sorted.
+func (c EntityConfig) Keys(first ...string) []string {
+	keys := make([]string, 0, len(c))
+	rest := maps.Clone(c)
+	for _, k := range first {
+		if _, ok := rest[k]; ok {
+			keys = append(keys, k)
+			delete(rest, k)
+		}
+	}
+	return append(keys, keysOf(rest)...)
+}
+
 // Encode writes the node. Kafka's order of keys is that of a hash table; where keys share a bucket it is the order in
 // which they were set, for which earlier may list the keys of the node that is replaced (KeyOrder) and what is new.
 func (c EntityConfig) Encode(earlier ...string) []byte {
-	keys := make([]string, 0, len(c))
-	for _, k := range earlier {
-		if _, ok := c[k]; ok && !slices.Contains(keys, k) {
-			keys = append(keys, k)
-		}
-	}
-	for _, k := range keysOf(c) {
-		if !slices.Contains(keys, k) {
-			keys = append(keys, k)
-		}
-	}
 	var w jsonWriter
 	w.open('{')
 	w.key("version")
 	w.int(1)
 	w.key("config")
 	w.open('{')
-	for _, k := range javaOrder(keys) {
+	for _, k := range javaOrder(c.Keys(earlier...)) {
 		w.key(k)
 		w.str(c[k])
 	}
