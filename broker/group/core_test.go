@@ -643,3 +643,15 @@ func TestAMemberWithTheLongestClientIDIsLoadedAgain(t *testing.T) {
 	d.restart()
 	assert.NoError(t, d.heartbeat("g", generation, member))
 }
+
+func TestAProtocolIsChosenAmongVeryMany(t *testing.T) {
+	protocols := []Protocol{{Name: "0"}}
+	for i := range 200_000 {
+		protocols = append(protocols, Protocol{Name: fmt.Sprint(i)})
+	}
+	g := newGroup("g", 0)
+	g.add(&member{id: "a", protocols: protocols}, "consumer")
+	g.add(&member{id: "b", protocols: protocols[1:]}, "consumer")
+	assert.Equal(t, 2, g.speakers["0"])
+	assert.Equal(t, "1", g.choose(), "the first was named twice")
+}

@@ -96,11 +96,13 @@ func (g *group) add(m *member, protocolType string) {
 
 // count adds to the speakers what a member speaks, a name given twice once.
 func (g *group) count(m *member, n int) {
+	seen := map[string]bool{}
 	for i := range m.protocols {
 		name := m.protocols[i].Name
-		if slices.ContainsFunc(m.protocols[:i], func(p Protocol) bool { return p.Name == name }) {
+		if seen[name] {
 			continue
 		}
+		seen[name] = true
 		if g.speakers[name] += n; g.speakers[name] == 0 {
 			delete(g.speakers, name)
 		}
@@ -165,16 +167,31 @@ func (g *group) rebalanceTimeoutMs() int64 {
 	return int64(longest)
 }
 
+// namedTwice is the protocols that some member names more than once.
+func (g *group) namedTwice() map[string]bool {
+	twice, lastBy := map[string]bool{}, map[string]*member{}
+	for _, m := range g.order {
+		for _, p := range m.protocols {
+			if lastBy[p.Name] == m {
+				twice[p.Name] = true
+			}
+			lastBy[p.Name] = m
+		}
+	}
+	return twice
+}
+
 // choose is the protocol of the next generation: of those that all speak, the
 // one that most members like best; between equals, the one voted for first. One
 // that somebody named twice is chosen only if there is no other: Kafka counts
 // each time that a protocol is named, and so believes that too many speak it.
 func (g *group) choose() string {
+	twice := g.namedTwice()
 	candidates, repeated := map[string]bool{}, map[string]bool{}
 	for _, p := range g.order[0].protocols {
 		switch {
 		case g.speakers[p.Name] != len(g.members):
-		case slices.ContainsFunc(g.order, func(m *member) bool { return m.repeats(p.Name) }):
+		case twice[p.Name]:
 			repeated[p.Name] = true
 		default:
 			candidates[p.Name] = true
