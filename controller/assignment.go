@@ -58,13 +58,8 @@ func (a assignment) origin() []int32 { return without(a.replicas, a.adding) }
 // replicas that were being added and are not wanted any more are simply absent from the result.
 func (a assignment) reassignTo(target []int32) assignment {
 	origin := a.origin()
-	full := slices.Clone(target)
-	for _, id := range origin {
-		if !slices.Contains(full, id) {
-			full = append(full, id)
-		}
-	}
-	return assignment{replicas: full, adding: without(full, origin), removing: without(full, target)}
+	removing := without(origin, target)
+	return assignment{replicas: slices.Concat(target, removing), adding: without(target, origin), removing: removing}
 }
 
 func (a assignment) removeReplica(id int32) assignment {
@@ -114,6 +109,18 @@ func without(ids, gone []int32) []int32 {
 		}
 	}
 	return kept
+}
+
+// doubled finds the first id that is there a second time.
+func doubled(ids []int32) (int32, bool) {
+	seen := map[int32]bool{}
+	for _, id := range ids {
+		if seen[id] {
+			return id, true
+		}
+		seen[id] = true
+	}
+	return 0, false
 }
 
 func subset(small, big []int32) bool {

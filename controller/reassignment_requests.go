@@ -145,10 +145,8 @@ func (c *Core) checkTarget(tp TopicPartition, target []int32, alive bool) *fault
 	refuse := func(e *kerr.Error, format string, args ...any) *fault {
 		return &fault{e.Code, fmt.Sprintf(format, args...)}
 	}
-	for i, id := range target {
-		if slices.Contains(target[:i], id) { // which is looked for in the whole list before anything else is
-			return refuse(kerr.InvalidReplicaAssignment, "Duplicate replica ids in partition reassignment replica list: %s", scalaBuffer(target))
-		}
+	if _, found := doubled(target); found { // which is looked for in the whole list before anything else is
+		return refuse(kerr.InvalidReplicaAssignment, "Duplicate replica ids in partition reassignment replica list: %s", scalaBuffer(target))
 	}
 	if slices.ContainsFunc(target, func(id int32) bool { return id < 0 }) {
 		return refuse(kerr.InvalidReplicaAssignment, "Invalid broker id in replica list: %s", scalaBuffer(target))
@@ -230,7 +228,8 @@ func (c *Core) alterReassignments(id uint64, req *kmsg.AlterPartitionAssignments
 	}
 	// The latest wish wins, whichever door it came through.
 	if err := c.removeFromReassignNode(func(tp TopicPartition, _ []int32) bool {
-		return slices.ContainsFunc(changes, func(ch change) bool { return ch.tp == tp })
+		_, asked := wanted[tp]
+		return asked && faults[tp] == nil
 	}); err != nil {
 		return err
 	}

@@ -342,3 +342,31 @@ func TestAnUnreachableBrokerKeepsOnlyItsOwnRequestsWaiting(t *testing.T) {
 		return known
 	})
 }
+
+func TestAReassignmentThatOutgrowsTheTopicsNodeIsRefused(t *testing.T) {
+	tc := startCluster(t, 1)
+	n := tc.controller()
+	tc.createTopic("wide", []int32{1})
+	tc.brokers.eventually(t, "a leader", func() bool {
+		_, _, known := tc.brokers.leaderOf(1, TopicPartition{"wide", 0})
+		return known
+	})
+	read := func(path string) string {
+		r, err := n.zk.One(t.Context(), zkstate.Get(path))
+		require.NoError(t, err)
+		return string(r.Data)
+	}
+	epoch, topic := read(zkstate.ControllerEpochPath), read(zkstate.TopicPath("wide"))
+	move := zkstate.Reassignment{TopicPartition: zkstate.TopicPartition{Topic: "wide"}}
+	for i := range int32(60_000) { // they fit in a node once, and the topic's would list them twice
+		move.Replicas = append(move.Replicas, 1_000_000_000+i)
+	}
+	_, err := n.zk.One(t.Context(), zkstate.Create(zkstate.ReassignPartitionsPath, zkstate.EncodeReassignments([]zkstate.Reassignment{move})))
+	require.NoError(t, err)
+	tc.brokers.eventually(t, "the wish is removed", func() bool {
+		_, err := n.zk.One(t.Context(), zkstate.Exists(zkstate.ReassignPartitionsPath))
+		require.Equal(t, epoch, read(zkstate.ControllerEpochPath), "the controller stays")
+		return errors.Is(err, zkstate.ErrNoNode)
+	})
+	assert.Equal(t, topic, read(zkstate.TopicPath("wide")))
+}

@@ -70,10 +70,8 @@ func checkTopicNode(node zkstate.TopicAssignment) error {
 		if len(replicas) == 0 {
 			return fmt.Errorf("partition %d has no replicas", id)
 		}
-		for i, r := range replicas {
-			if slices.Contains(replicas[:i], r) {
-				return fmt.Errorf("partition %d has broker %d twice", id, r)
-			}
+		if r, found := doubled(replicas); found {
+			return fmt.Errorf("partition %d has broker %d twice", id, r)
 		}
 	}
 	return nil
@@ -231,6 +229,9 @@ func (c *Core) writeAssignment(t *topic) error {
 	results, err := c.write(zkstate.Set(zkstate.TopicPath(t.name), encodeTopic(t), zkstate.AnyVersion))
 	if err != nil {
 		return err
+	}
+	if errors.Is(results[0].Err, zkstate.ErrTooLarge) { // no reason to abdicate: the next controller would fare no better
+		return fmt.Errorf("%w: %w", errReassignment, results[0].Err)
 	}
 	if results[0].Err != nil {
 		return fmt.Errorf("writing the assignment of topic %s: %w", t.name, results[0].Err)
