@@ -32,7 +32,7 @@ func (d *Dispatcher) writeTxnMarkers(c *call, req *kmsg.WriteTxnMarkersRequest) 
 	}
 	answer := func(results [][]error) {
 		resp := kmsg.NewPtrWriteTxnMarkersResponse()
-		rows := map[int64]int{}
+		rows, topics := map[int64]int{}, map[markedTopic]int{}
 		for i, m := range markers {
 			at, known := rows[m.Producer.ID]
 			if !known {
@@ -40,7 +40,7 @@ func (d *Dispatcher) writeTxnMarkers(c *call, req *kmsg.WriteTxnMarkersRequest) 
 				rows[m.Producer.ID] = at
 				resp.Markers = append(resp.Markers, kmsg.WriteTxnMarkersResponseMarker{ProducerID: m.Producer.ID})
 			}
-			markerRow(&resp.Markers[at], m, results[i])
+			markerRow(&resp.Markers[at], topics, m, results[i])
 		}
 		c.answer(resp)
 	}
@@ -63,11 +63,19 @@ func (d *Dispatcher) writeTxnMarkers(c *call, req *kmsg.WriteTxnMarkersRequest) 
 	d.WriteMarkers(markers, answer)
 }
 
-func markerRow(row *kmsg.WriteTxnMarkersResponseMarker, m *txn.Marker, errs []error) {
+// markedTopic is a topic in the row of a producer.
+type markedTopic struct {
+	producer int64
+	topic    string
+}
+
+func markerRow(row *kmsg.WriteTxnMarkersResponseMarker, places map[markedTopic]int, m *txn.Marker, errs []error) {
 	for _, t := range transactionRow(&txn.PartitionsRequest{Partitions: m.Partitions}, errs).Topics {
-		at := slices.IndexFunc(row.Topics, func(known kmsg.WriteTxnMarkersResponseMarkerTopic) bool { return known.Topic == t.Topic })
-		if at < 0 {
+		key := markedTopic{row.ProducerID, t.Topic}
+		at, known := places[key]
+		if !known {
 			at = len(row.Topics)
+			places[key] = at
 			row.Topics = append(row.Topics, kmsg.WriteTxnMarkersResponseMarkerTopic{Topic: t.Topic})
 		}
 		for _, p := range t.Partitions {

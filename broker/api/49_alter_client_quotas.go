@@ -44,10 +44,12 @@ func (d *Dispatcher) alterClientQuotas(c *call, req *kmsg.AlterClientQuotasReque
 // quotaEntity is whom an entry is about; of two parts of one type the last counts.
 func quotaEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) []admin.EntityPart {
 	var entity []admin.EntityPart
+	places := map[string]int{}
 	for _, part := range parts {
-		at := slices.IndexFunc(entity, func(e admin.EntityPart) bool { return e.Type == part.Type })
-		if at < 0 {
+		at, known := places[part.Type]
+		if !known {
 			at = len(entity)
+			places[part.Type] = at
 			entity = append(entity, admin.EntityPart{Type: part.Type})
 		}
 		entity[at].Name = part.Name

@@ -16,11 +16,17 @@ func (d *Dispatcher) describeProducers(c *call, req *kmsg.DescribeProducersReque
 	for i := range req.Topics {
 		t := kmsg.NewDescribeProducersResponseTopic()
 		t.Topic = req.Topics[i].Topic
-		for _, id := range req.Topics[i].Partitions {
+		illegal := admin.ValidateTopicName(t.Topic)
+		for j, id := range req.Topics[i].Partitions {
 			p := kmsg.NewDescribeProducersResponseTopicPartition()
 			p.Partition = id
-			if err := d.activeProducers(c, &p, t.Topic); err != nil {
-				p.ErrorCode, p.ErrorMessage = described(err)
+			switch {
+			case illegal == nil:
+				p.ErrorCode, p.ErrorMessage = described(d.activeProducers(c, &p, t.Topic))
+			case j < maxRepeats:
+				p.ErrorCode, p.ErrorMessage = described(illegal)
+			default: // the message quotes the name, however long that is
+				p.ErrorCode = kerr.InvalidTopicException.Code
 			}
 			t.Partitions = append(t.Partitions, p)
 		}
@@ -39,9 +45,6 @@ func described(err error) (int16, *string) {
 }
 
 func (d *Dispatcher) activeProducers(c *call, to *kmsg.DescribeProducersResponseTopicPartition, topic string) error {
-	if err := admin.ValidateTopicName(topic); err != nil {
-		return err
-	}
 	if !d.mayTopic(c, kmsg.ACLOperationRead, topic) {
 		return &admin.Error{Code: kerr.TopicAuthorizationFailed, Message: "Topic authorization failed."}
 	}

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/txn"
@@ -17,12 +15,15 @@ func (d *Dispatcher) listTransactions(c *call, req *kmsg.ListTransactionsRequest
 		ask.LongerMs = req.DurationFilterMillis
 	}
 	resp := kmsg.NewPtrListTransactionsResponse()
+	seen := map[string]bool{}
 	for _, name := range req.StateFilters {
+		if seen[name] {
+			continue
+		}
+		seen[name] = true
 		state, known := txn.ParseState(name)
 		if !known {
-			if !slices.Contains(resp.UnknownStateFilters, name) {
-				resp.UnknownStateFilters = append(resp.UnknownStateFilters, name)
-			}
+			resp.UnknownStateFilters = append(resp.UnknownStateFilters, name)
 			ask.NoState = true
 			continue
 		}

@@ -289,6 +289,10 @@ func (d *Dispatcher) Handle(r *wire.Request) {
 		r.Close(err)
 		return
 	}
+	if repetitive(req) {
+		r.Close(errRepeats)
+		return
+	}
 	if h.Key != produceKey {
 		r.FreeFrame() // all but records was copied
 	}

@@ -1,0 +1,61 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/admin"
+)
+
+// maxRepeats is how often one answer tells the same large thing. Kafka describes what is named each time that it is named, so
+// a request of kilobytes can ask for gigabytes.
+const maxRepeats = 16
+
+var errRepeats = fmt.Errorf("the request names the same thing more than %d times", maxRepeats)
+
+// repetitive tells whether a request asks too often for something whose description may be large.
+func repetitive(req kmsg.Request) bool {
+	switch req := req.(type) {
+	case *kmsg.OffsetFetchRequest:
+		return tooOften(req.Groups, func(g kmsg.OffsetFetchRequestGroup) string { return g.Group })
+	case *kmsg.DescribeGroupsRequest:
+		return tooOften(req.Groups, itself)
+	case *kmsg.DescribeConfigsRequest:
+		return tooOften(req.Resources, resourceMeant)
+	case *kmsg.DescribeTransactionsRequest:
+		return tooOften(req.TransactionalIDs, itself)
+	case *kmsg.DescribeProducersRequest:
+		asked := map[string][]int32{}
+		for _, t := range req.Topics {
+			asked[t.Topic] = append(asked[t.Topic], t.Partitions...)
+		}
+		for _, partitions := range asked {
+			if tooOften(partitions, itself) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func tooOften[T any, K comparable](asked []T, key func(T) K) bool {
+	times := map[K]int{}
+	return slices.ContainsFunc(asked, func(item T) bool {
+		k := key(item)
+		times[k]++
+		return times[k] > maxRepeats
+	})
+}
+
+func itself[T any](v T) T { return v }
+
+// resourceMeant is the same for all spellings of a broker's id.
+func resourceMeant(r kmsg.DescribeConfigsRequestResource) admin.Resource {
+	if r.ResourceType != kmsg.ConfigResourceTypeTopic {
+		r.ResourceName = strings.TrimLeft(r.ResourceName, "+-0")
+	}
+	return admin.Resource{Type: admin.ResourceType(r.ResourceType), Name: r.ResourceName}
+}
