@@ -278,6 +278,9 @@ func (l *Log) AppendAsFollower(records []byte) (AppendInfo, error) {
 	if err != nil {
 		return info, err
 	}
+	if err := l.coverGaps(); err != nil {
+		return info, err
+	}
 	if flush {
 		err = l.Flush()
 	}
@@ -365,7 +368,7 @@ func (l *Log) writeLocked(data []byte, entries []written, c *Config, origin Orig
 	base, pos := s.base, s.size.Load()
 	roll := facts.roll(c, s.jitter)
 	if roll {
-		base, pos = max(l.EndOffset(), entries[0].firstKnown()), 0
+		base, pos = nextBase(l.EndOffset(), entries), 0
 	}
 	var ch change
 	for i := range entries {

@@ -245,6 +245,10 @@ func (m *Manager) checkpointRecoveryPoints() {
 	}
 }
 
+func (m *Manager) checkpointFlushed(l *Log) error {
+	return m.recoveryPointWritten(m.dirOf(l), l, l.active().base)
+}
+
 func (m *Manager) checkpointStartOffsets() {
 	for _, d := range m.dirs {
 		_ = m.writeStartOffsets(d)

@@ -52,6 +52,7 @@ type Log struct {
 	cleaned       atomic.Int64 // everything below is compacted, as the checkpoint says; noOffset: it never was
 	cleaning      cleaningState
 	newNames      atomic.Bool // files were made whose names are not synced
+	newGaps       atomic.Bool // offsets are missing between segments, behind the recovery point on disk
 	unsettled     atomic.Bool // the log was created and nothing of it is synced
 	decided       atomic.Bool // transactions wait for the high watermark to pass their marker
 
@@ -79,6 +80,7 @@ type environment struct {
 	expirationMs atomic.Int64                                   // producer.id.expiration.ms
 	flushSoon    func(l *Log)                                   // flush sealed segments in the background
 	removeLater  func(d *logDir, delayMs int64, paths []string) // delete files after a while
+	flushed      func(l *Log) error                             // bring the recovery point to disk now
 	lowered      func(l *Log) error                             // points fell: bring them to disk before anything is appended
 }
 

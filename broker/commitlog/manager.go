@@ -103,7 +103,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 	m.env = &environment{
 		fs: cfg.FS, now: cfg.Now, log: cfg.Log, files: &openFiles{},
 		limits:    record.Limits{MaxDecompressed: cfg.MaxDecompressed},
-		flushSoon: m.flushSoon, removeLater: m.removeLater, lowered: m.pointsLowered,
+		flushSoon: m.flushSoon, removeLater: m.removeLater, flushed: m.checkpointFlushed, lowered: m.pointsLowered,
 	}
 	m.ExpireProducerIDs(cfg.ProducerIDExpiration)
 	seen := map[string]bool{}
@@ -132,6 +132,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 		return nil, err
 	}
 	m.putReplacedAway()
+	m.eachLog(func(l *Log) { _ = l.coverGaps() }) // an error has taken the directory offline
 	if !m.anyOnline() {
 		m.unlock()
 		return nil, fmt.Errorf("no log directory can be used: %w", m.dirs[0].err())

@@ -194,7 +194,10 @@ func (l *Log) takeOver(old *Log) error {
 	if err := l.settled(); err != nil {
 		return err
 	}
-	return l.Flush()
+	if err := l.Flush(); err != nil {
+		return err
+	}
+	return l.env.flushed(l) // this is about to be the only copy: recovery must not cut it at a gap
 }
 
 // readReplaces tells how many moves led to where the log is; 0 when none left a trace.

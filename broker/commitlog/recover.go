@@ -43,12 +43,16 @@ func (l *Log) recover(first int, c checkpoints, epochs epochList, fresh bool) er
 		if err := l.walkSegment(s, &w); err != nil {
 			return err
 		}
-		if w.bad == nil && i+1 < len(list) && w.order.next < list[i+1].base && list[i+1].base > max(c.recoveryPoint, c.cleaned) {
-			// A power cut can take whole batches off the end of a segment. Compaction leaves such gaps too, but ours only
-			// below the recovery point, and Kafka's below its checkpoint, all but the one that the stop has interrupted.
-			w.damage = damage{offset: w.order.next}
-			w.bad = corruptAt(l.segmentPath(s.base, logSuffix), w.pos, "ends before offset %d, the next segment begins at %d",
-				w.order.next, list[i+1].base)
+		if w.bad == nil && i+1 < len(list) && w.order.next < list[i+1].base {
+			torn, err := l.tornBefore(list[i+1].base, c)
+			if err != nil {
+				return err
+			}
+			if torn {
+				w.damage = damage{offset: w.order.next}
+				w.bad = corruptAt(l.segmentPath(s.base, logSuffix), w.pos, "ends before offset %d, the next segment begins at %d",
+					w.order.next, list[i+1].base)
+			}
 		}
 		if w.bad != nil {
 			w.damage.more = w.damage.more || l.anyGood(list[i+1:])

@@ -100,6 +100,9 @@ func (l *Log) rollLocked(base int64) error {
 	}
 	list := append(l.list()[:len(l.list()):len(l.list())], s)
 	l.segments.Store(&list)
+	if base > l.EndOffset() {
+		l.newGaps.Store(true)
+	}
 	l.moveEndLocked(Position{l.EndOffset(), base, 0})
 	l.env.flushSoon(l)
 	return nil

@@ -1,0 +1,86 @@
+package commitlog
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"barnabas/broker/record"
+	"barnabas/broker/vfs"
+)
+
+// batchAt is a batch of one record as a leader sends it.
+func batchAt(t testing.TB, offset int64, size int) []byte {
+	b := record.Batch(batchSpec{size: size, ts: 1, keys: true}.build(t))
+	b.SetBaseOffset(offset)
+	b.SetPartitionLeaderEpoch(0)
+	return b
+}
+
+// replicateAt appends batches of which each fills a segment of compacted().
+func replicateAt(t testing.TB, l *Log, offsets ...int64) {
+	for _, o := range offsets {
+		_, err := l.AppendAsFollower(batchAt(t, o, 1500))
+		require.NoError(t, err)
+	}
+	l.SetHighWatermark(l.EndOffset())
+}
+
+func afterKill(disk *vfs.CrashFS) *vfs.CrashFS { return disk.Image(disk.Ops(), vfs.Everything, 0) }
+
+// diskWith has these files in the folder of tp0.
+func diskWith(t testing.TB, files map[string][]byte) *vfs.CrashFS {
+	disk := vfs.NewCrashFS()
+	require.NoError(t, disk.MkdirAll("/data/topic-0", 0o755))
+	for name, data := range files {
+		require.NoError(t, replaceFile(disk, "/data/topic-0", name, data))
+	}
+	return disk
+}
+
+func TestAKilledFollowerKeepsWhatLiesBehindTheGapsOfCompaction(t *testing.T) {
+	for _, want := range [][]int64{{0, 10, 20}, {5, 1 << 32, 1<<32 + 10}, {1 << 32, 1 << 33}} {
+		disk := vfs.NewCrashFS()
+		replicateAt(t, openManager(t, disk, compacted(), newClock(), "/data").log(), want...)
+		_, got := kept(t, openManager(t, afterKill(disk), compacted(), newClock(), "/data").log())
+		require.Equal(t, want, got)
+	}
+}
+
+func TestAKillAfterAMoveKeepsWhatLiesBehindTheGapsOfCompaction(t *testing.T) {
+	disk := vfs.NewCrashFS()
+	m := openManager(t, disk, compacted(), newClock(), "/a", "/b")
+	replicateAt(t, m.log(), 0, 10)
+	require.NoError(t, m.log().skipTo(20))
+	next, err := m.GetOrCreate(tp0, TopicID{}, true)
+	require.NoError(t, err)
+	copyTo(t, next, m.log())
+	_, err = m.PromoteFuture(tp0)
+	require.NoError(t, err)
+	produce(t, next, batchSpec{ts: 1, keys: true})
+	_, got := kept(t, openManager(t, afterKill(disk), compacted(), newClock(), "/a", "/b").log())
+	require.Equal(t, []int64{0, 10, 20}, got)
+}
+
+func TestOnlyACompactedLogOfKafkasKeepsGapsBehindTheRecoveryPoint(t *testing.T) {
+	for _, c := range []struct {
+		config Config
+		index  int32
+		want   []int64
+	}{
+		{compacted(), compacted().SegmentIndexBytes, []int64{0, 10}},
+		{compacted(), offsetEntryBytes, []int64{0}},
+		{smallConfig(), smallConfig().SegmentIndexBytes, []int64{0}},
+	} {
+		disk := diskWith(t, map[string][]byte{
+			fileName(0, logSuffix):    batchAt(t, 0, 1),
+			fileName(10, logSuffix):   batchAt(t, 10, 1),
+			fileName(10, indexSuffix): make([]byte, c.index),
+		})
+		for range 2 {
+			_, got := kept(t, openManager(t, disk, c.config, newClock(), "/data").log())
+			require.Equal(t, c.want, got)
+			disk = afterKill(disk)
+		}
+	}
+}
