@@ -386,6 +386,11 @@ func (l *Log) writeLocked(data []byte, entries []written, c *Config, origin Orig
 		}
 		s = l.active()
 	}
+	if len(ch.ended) > 0 {
+		if err := l.mendAbortedLocked(s); err != nil {
+			return l.readError(err)
+		}
+	}
 	if c.Preallocate && pos == 0 && !s.reserved {
 		if err := s.reserve(int64(c.SegmentBytes)); err != nil {
 			return l.parent.fail(err)

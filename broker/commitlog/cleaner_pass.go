@@ -37,7 +37,7 @@ func (p *cleanPass) run(bytes int64, load float64) error {
 		return errOvertaken
 	}
 	for _, s := range p.l.list() {
-		list, err := s.abortedList()
+		list, err := p.l.abortedOf(s)
 		if err != nil {
 			return p.told(err)
 		}

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -26,3 +27,5 @@ func (e *CorruptionError) Unwrap() error { return kerr.KafkaStorageError }
 func corruptAt(file string, pos int64, format string, args ...any) *CorruptionError {
 	return &CorruptionError{File: file, Position: pos, Cause: fmt.Sprintf(format, args...)}
 }
+
+func isCorruption(err error) bool { return err != nil && errors.As(err, new(*CorruptionError)) }

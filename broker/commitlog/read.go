@@ -248,7 +248,7 @@ func (r ReadResult) AbortedTransactions(from, upTo int64) ([]AbortedTxn, error) 
 func (l *Log) abortedIn(list []*segment, from, upTo int64, most int) ([]AbortedTxn, error) {
 	var found []AbortedTxn
 	for _, s := range list[floor(list, from):] {
-		entries, err := s.abortedList()
+		entries, err := l.abortedOf(s)
 		if err != nil {
 			return nil, l.readError(err)
 		}

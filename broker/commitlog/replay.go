@@ -67,7 +67,7 @@ func (l *Log) replayLocked(end int64) error {
 		if s.base >= end {
 			break
 		}
-		if err := l.replaySegment(s, p, end); err != nil {
+		if _, err := l.replaySegment(s, p, end); err != nil {
 			return err
 		}
 	}
@@ -75,34 +75,37 @@ func (l *Log) replayLocked(end int64) error {
 	return nil
 }
 
-func (l *Log) replaySegment(s *segment, p *producers, end int64) error {
+// replaySegment applies the batches of s below end, and returns the transactions that they abort.
+func (l *Log) replaySegment(s *segment, p *producers, end int64) (aborted []abortedTx, err error) {
 	if s.size.Load() == 0 {
-		return nil
+		return nil, nil
 	}
 	f, err := s.open()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer s.file.release()
 	from, err := s.lookup(f, p.end)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	sc := newScanner(f, from, s.size.Load(), walkWindow)
 	for {
 		e, pos, err := sc.next()
 		if err == io.EOF || err == nil && e.base >= end {
-			return nil
+			return aborted, nil
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if e.last < p.end {
 			continue
 		}
-		if _, err := p.replay(sc, e, pos, s.base); err != nil {
-			return err
+		ended, err := p.replay(sc, e, pos, s.base)
+		if err != nil {
+			return nil, err
 		}
+		aborted = append(aborted, ended...)
 	}
 }
 

@@ -126,7 +126,7 @@ func (s *segment) tryLookup(f vfs.File, target int64) (int64, error) {
 	sc := seek(f, pos, s.size.Load(), peekBytes)
 	e, _, err := sc.next()
 	sc.done()
-	if corrupt := (*CorruptionError)(nil); errors.As(err, &corrupt) {
+	if isCorruption(err) {
 		return 0, errLies
 	}
 	if err != nil {
@@ -351,7 +351,7 @@ func (s *segment) lastTimeEntry(f vfs.File, v *indexView) (timeOffset, bool, err
 }
 
 func ignoreCorruption(err error) error {
-	if corrupt := (*CorruptionError)(nil); errors.As(err, &corrupt) {
+	if isCorruption(err) {
 		return nil
 	}
 	return err

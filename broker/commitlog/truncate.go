@@ -113,6 +113,9 @@ func (l *Log) truncateLocked(offset int64) error {
 	}
 	keep := list[:floor(list, offset)+1]
 	last := keep[len(keep)-1]
+	if err := l.mendAbortedLocked(last); err != nil {
+		return err
+	}
 	f, err := last.open()
 	if err != nil {
 		return err

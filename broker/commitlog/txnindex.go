@@ -7,8 +7,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
+	"slices"
 )
 
 const (
@@ -79,6 +81,58 @@ func (s *segment) abortedList() ([]abortedTx, error) {
 	}
 	s.aborted.CompareAndSwap(nil, &list)
 	return *s.aborted.Load(), nil // who was first may have taken the file away since
+}
+
+// abortedOf is abortedList, with a file that is broken built anew. That is done when it is needed: a start reads no old segment.
+func (l *Log) abortedOf(s *segment) ([]abortedTx, error) {
+	list, err := s.abortedList()
+	if !isCorruption(err) {
+		return list, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.Err() != nil || !slices.Contains(l.list(), s) {
+		return nil, errors.Join(err, fs.ErrNotExist) // the name may be another segment's by now
+	}
+	if err := l.mendAbortedLocked(s); err != nil {
+		return nil, err
+	}
+	return s.abortedList()
+}
+
+// mendAbortedLocked loads the entries of one of the log's segments. If the file is broken they come from the batches, replayed
+// from the nearest good snapshot on.
+func (l *Log) mendAbortedLocked(s *segment) error {
+	_, err := s.abortedList()
+	if !isCorruption(err) {
+		return err
+	}
+	l.warnf("transaction index is built anew: %v", err)
+	list := l.list()
+	list = list[:floor(list, s.base)+1]
+	var p producers
+	for _, from := range slices.Backward(list) {
+		known, err := readSnapshot(l.env.fs, l.Dir(), from.base)
+		if err == nil {
+			p.load(known, from.base, 0, math.MaxInt64)
+			break
+		}
+		if !isCorruption(err) {
+			return err
+		}
+	}
+	var aborted []abortedTx
+	for _, next := range list[floor(list, p.end):] {
+		if aborted, err = l.replaySegment(next, &p, math.MaxInt64); err != nil {
+			return err
+		}
+		p.committed(p.end)
+	}
+	if err := s.replaceAborted(aborted); err != nil {
+		return err
+	}
+	s.aborted.Store(&aborted)
+	return nil
 }
 
 // addAborted appends an entry. A rewrite of the whole file would be atomic, but an entry that is torn by a crash belongs

@@ -82,3 +82,43 @@ func TestAReaderOfASegmentThatIsDeletedMeanwhileIsToldWhatWasAborted(t *testing.
 	require.NoError(t, err)
 	require.Equal(t, []AbortedTxn{{1, 0}}, told)
 }
+
+func TestABrokenTransactionIndexIsBuiltAnewByWhoeverNeedsIt(t *testing.T) {
+	for name, first := range map[string]func(*testing.T, *opened){
+		"read": func(*testing.T, *opened) {},
+		"read without a snapshot": func(t *testing.T, m *opened) {
+			require.NoError(t, m.cfg.FS.Remove(m.log().segmentPath(1, snapshotSuffix)))
+		},
+		"abort":      func(t *testing.T, m *opened) { require.NoError(t, endTxn(t, m.log(), 2, record.Abort, 0)) },
+		"truncation": func(t *testing.T, m *opened) { require.NoError(t, m.log().TruncateTo(2)) },
+		"cleaning": func(t *testing.T, m *opened) {
+			m.log().SetConfig(compacted())
+			m.log().SetHighWatermark(3)
+			require.True(t, m.cleanOnce())
+			require.NoError(t, m.log().CleanerError())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fs := vfs.NewCrashFS()
+			m := openManager(t, fs, smallConfig(), newClock(), "/data")
+			l := m.log()
+			transactional(t, l, 1, 0)
+			require.NoError(t, roll(l))
+			require.NoError(t, endTxn(t, l, 1, record.Abort, 0))
+			transactional(t, l, 2, 0)
+			require.NoError(t, m.Close())
+			good, err := readSmallFile(fs, l.segmentPath(1, txnSuffix), maxAbortedBytes)
+			require.NoError(t, err)
+			require.NoError(t, replaceFile(fs, l.Dir(), fileName(1, txnSuffix), good[:len(good)-1]))
+
+			m = openManager(t, fs, smallConfig(), newClock(), "/data")
+			first(t, m)
+			told, err := abortedNow(m.log(), 0, 2)
+			require.NoError(t, err)
+			require.Equal(t, []AbortedTxn{{1, 0}}, told)
+			mended, err := readSmallFile(fs, l.segmentPath(1, txnSuffix), maxAbortedBytes)
+			require.NoError(t, err)
+			require.Equal(t, good, mended[:len(good)])
+		})
+	}
+}
