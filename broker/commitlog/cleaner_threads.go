@@ -167,7 +167,7 @@ func (c *cleaner) cleanDirtiest(r *cleanerRun) bool {
 	case errors.Is(err, errOvertaken):
 		l.cleaning.notAgain = retry
 	case l.Err() != nil: // the directory is offline, or the log is gone
-	case isFull(err):
+	case isFull(err), lacksDescriptors(err):
 		l.cleaning.notAgain = retry
 		l.warnf("the log cannot be compacted before there is room: %v", err)
 	default:
@@ -197,7 +197,7 @@ func (c *cleaner) choose(nowMs int64) (*Log, cleanScope) {
 		}
 		facts, err := l.cleanFacts(cfg, nowMs)
 		if err != nil {
-			if l.Err() == nil && !errors.Is(err, errOvertaken) {
+			if l.Err() == nil && !errors.Is(err, errOvertaken) && !lacksDescriptors(err) {
 				l.setAside(err)
 			}
 			continue

@@ -46,7 +46,7 @@ func (h *handle) create(p *place, name string) (vfs.File, error) {
 func (h *handle) get(p *place, name string, flag int) (vfs.File, error) {
 	f, opened, err := h.use(p, name, flag)
 	if opened {
-		p.files.add(h) // not while h is locked: sweep locks in the other order
+		p.files.add(h)
 	}
 	return f, err
 }
@@ -108,7 +108,7 @@ func (h *handle) closeIfIdleLocked() bool {
 // idleFiles is how many files may stay open that nobody uses, until the next sweep.
 const idleFiles = 2048
 
-// openFiles knows every open handle of a manager.
+// openFiles knows every open handle of a manager. Who holds mu waits for no handle: one that is being opened may wait for mu.
 type openFiles struct {
 	tick   atomic.Int64
 	mu     sync.Mutex
@@ -125,9 +125,12 @@ func (o *openFiles) add(h *handle) {
 		o.open, o.enough = map[*handle]struct{}{}, idleFiles
 	}
 	o.open[h] = struct{}{}
-	if len(o.open) <= o.enough {
-		return
+	if len(o.open) > o.enough {
+		o.closeIdleLocked()
 	}
+}
+
+func (o *openFiles) closeIdleLocked() {
 	for other := range o.open {
 		if other.closeIfIdle() {
 			delete(o.open, other)
@@ -167,9 +170,11 @@ func (o *openFiles) sweep() {
 func (o *openFiles) forget(h *handle) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	h.mu.Lock() // somebody may have opened it again
+	if !h.mu.TryLock() {
+		return // left to the next sweep
+	}
 	defer h.mu.Unlock()
-	if h.f == nil {
+	if h.f == nil { // somebody may have opened it again
 		delete(o.open, h)
 	}
 }

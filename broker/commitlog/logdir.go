@@ -34,7 +34,7 @@ func (d *logDir) err() error {
 	return nil
 }
 
-// full tells that the directory is offline for lack of room and for nothing else.
+// full tells that the directory is offline for lack of room (on the disk, or among the open files) and for nothing else.
 func (d *logDir) full() bool { return d.err() != nil && !d.broken.Load() }
 
 // fail takes the directory offline and returns the error that callers give on.
@@ -45,6 +45,8 @@ func (d *logDir) fail(cause error) error {
 	what := "a disk error"
 	if isFull(cause) {
 		what = "a full disk"
+	} else if lacksDescriptors(cause) {
+		what = "a lack of file descriptors"
 	}
 	if !lacksOnlyRoom(cause) {
 		d.broken.Store(true)
@@ -62,7 +64,7 @@ func (d *logDir) fail(cause error) error {
 // isFull tells that a disk, or the share of it that this user may have, is used up.
 func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// lacksOnlyRoom tells that all that went wrong is that something could not be written. A sync is another matter, whatever
+// lacksOnlyRoom tells that all that went wrong is that something could not be written or opened. A sync is another matter, whatever
 // it failed for: what it was asked for is lost, though it can still be read (H43).
 func lacksOnlyRoom(err error) bool {
 	if path := (*fs.PathError)(nil); errors.As(err, &path) && (path.Op == "sync" || path.Op == "syncdir") {
@@ -70,7 +72,7 @@ func lacksOnlyRoom(err error) bool {
 	}
 	switch wraps := err.(type) {
 	case syscall.Errno:
-		return isFull(wraps)
+		return isFull(wraps) || lacksDescriptors(wraps)
 	case interface{ Unwrap() error }:
 		return lacksOnlyRoom(wraps.Unwrap())
 	case interface{ Unwrap() []error }:

@@ -94,6 +94,8 @@ func (m *Manager) ExpireProducerIDs(after time.Duration) {
 // load is Open without the background work.
 func load(cfg ManagerConfig) (*Manager, error) {
 	cfg.setDefaults()
+	files := &openFiles{}
+	cfg.FS = thriftyFS{cfg.FS, files}
 	m := &Manager{cfg: cfg, log: cfg.Log, stop: make(chan struct{})}
 	m.cleaner.m = m
 	m.mu.making = map[TopicPartition]*Config{}
@@ -101,7 +103,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 	m.mu.future = map[TopicPartition]*Log{}
 	m.mu.prefer = map[TopicPartition]string{}
 	m.env = &environment{
-		fs: cfg.FS, now: cfg.Now, log: cfg.Log, files: &openFiles{},
+		fs: cfg.FS, now: cfg.Now, log: cfg.Log, files: files,
 		limits:    record.Limits{MaxDecompressed: cfg.MaxDecompressed},
 		flushSoon: m.flushSoon, removeLater: m.removeLater, flushed: m.checkpointFlushed, lowered: m.pointsLowered,
 	}

@@ -1,0 +1,66 @@
+package commitlog
+
+import (
+	"io/fs"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"barnabas/broker/vfs"
+)
+
+// scarceFS opens only so many files at once.
+type scarceFS struct {
+	vfs.FS
+	free int
+}
+
+type scarceFile struct {
+	vfs.File
+	of *scarceFS
+}
+
+func (s *scarceFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	if s.free <= 0 {
+		return nil, &fs.PathError{Op: "open", Path: name, Err: syscall.EMFILE}
+	}
+	f, err := s.FS.OpenFile(name, flag, perm)
+	if err != nil {
+		return nil, err
+	}
+	s.free--
+	return scarceFile{f, s}, nil
+}
+
+func (f scarceFile) Close() error {
+	f.of.free++
+	return f.File.Close()
+}
+
+func TestALackOfDescriptorsPasses(t *testing.T) {
+	disk, clk := &scarceFS{vfs.NewCrashFS(), 10}, newClock()
+	m, err := load(still(ManagerConfig{Dirs: []string{"/data"}, FS: disk, Default: compacted()}, clk))
+	require.NoError(t, err)
+	l, err := m.GetOrCreate(tp0, TopicID{}, false)
+	require.NoError(t, err)
+	for o := range int64(20) {
+		replicateAt(t, l, o)
+		require.NoError(t, l.Flush(), "idle files make room")
+	}
+	m.checkpointRecoveryPoints()
+
+	disk.free -= 10
+	_, err = l.Read(0, ReadOptions{MaxBytes: 1, UpTo: 20})
+	require.ErrorIs(t, err, syscall.EMFILE)
+	require.True(t, m.cleanOnce())
+	require.NoError(t, l.CleanerError())
+	require.NoError(t, l.Err())
+
+	_, err = l.AppendAsFollower(batchAt(t, 20, 1500))
+	require.ErrorIs(t, err, syscall.EMFILE)
+	require.ErrorIs(t, m.Reopen("/data"), ErrNoRoom)
+	disk.free += 10
+	require.NoError(t, m.Reopen("/data"))
+	require.Len(t, readAll(t, m.Get(tp0), 0, 20), 20)
+}
