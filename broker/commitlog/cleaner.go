@@ -128,7 +128,7 @@ func groupSegments(list []groupFact, bound int64, maxBytes, maxIndexBytes int64)
 				end = list[i+n+1].base
 			}
 			if sum.size+s.size > maxBytes || sum.offsets+s.offsets > maxIndexBytes || sum.times+s.times > maxIndexBytes ||
-				end-1-first > math.MaxInt32 {
+				s.size > 0 && end-1-first > math.MaxInt32 {
 				break
 			}
 			sum.size, sum.offsets, sum.times = sum.size+s.size, sum.offsets+s.offsets, sum.times+s.times

@@ -49,7 +49,7 @@ func (f *cleanFilter) entry(whole []byte) ([]byte, error) {
 		f.stats.recordsRead += int64(b.Count())
 		return f.emptied(b), nil
 	}
-	tombstonesStay := !b.HasDeleteHorizon() || f.nowMs < b.BaseTimestamp()
+	tombstonesStay := !f.horizonPassed(b)
 	left, r, err := f.retainer.Retain(b, func(run []record.Keyed, keep []bool) {
 		f.hashes = f.keys.hashRun(f.hashes[:0], run)
 		for i := range run {
@@ -65,9 +65,14 @@ func (f *cleanFilter) entry(whole []byte) ([]byte, error) {
 	case r.Kept == 0:
 		return f.emptied(b), nil
 	case r.Tombstones && !b.HasDeleteHorizon():
-		return left.WithDeleteHorizon(f.nowMs+f.retainMs, f.retainer.Limits)
+		return left.WithDeleteHorizon(msAfter(f.nowMs, f.retainMs), f.retainer.Limits)
 	}
 	return left, nil
+}
+
+// horizonPassed tells that the batch's tombstones or marker may go. A negative horizon is a sum that wrapped in Kafka: never.
+func (f *cleanFilter) horizonPassed(b record.Batch) bool {
+	return b.HasDeleteHorizon() && b.BaseTimestamp() >= 0 && b.BaseTimestamp() <= f.nowMs
 }
 
 // keeps decides about one record; h is the hash of its key.
@@ -94,11 +99,11 @@ func (f *cleanFilter) control(b record.Batch) ([]byte, error) {
 	}
 	f.kept = kept
 	switch {
-	case b.Count() == 0 || needless && b.HasDeleteHorizon() && b.BaseTimestamp() <= f.nowMs:
+	case b.Count() == 0 || needless && f.horizonPassed(b):
 		return f.emptied(b), nil
 	case needless && !b.HasDeleteHorizon():
 		f.stats.recordsWritten += int64(b.Count())
-		return b.WithDeleteHorizon(f.nowMs+f.retainMs, f.retainer.Limits)
+		return b.WithDeleteHorizon(msAfter(f.nowMs, f.retainMs), f.retainer.Limits)
 	}
 	f.stats.recordsWritten += int64(b.Count())
 	return b, nil

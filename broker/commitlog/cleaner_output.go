@@ -14,7 +14,8 @@ import (
 func cleanedName(base int64, suffix string) string { return fileName(base, suffix) + cleanedSuffix }
 
 // cleanOutput writes what a cleaning leaves of some segments: one new segment, or several when the offsets do not fit into
-// one (KAFKA-6264). All files stay open until they have their final names, so that nobody has to open them by a name that is
+// one (KAFKA-6264), or the bytes, which delete horizons and another compression can make more.
+// All files stay open until they have their final names, so that nobody has to open them by a name that is
 // about to change.
 type cleanOutput struct {
 	place    *place
@@ -72,7 +73,7 @@ func (o *cleanOutput) create(h *handle, suffix string) (vfs.File, error) {
 
 // add writes one entry behind the others. e tells its offsets and time.
 func (o *cleanOutput) add(data []byte, e entry) error {
-	if e.last-o.s.base > math.MaxInt32 {
+	if e.last-o.s.base > math.MaxInt32 || o.pos+int64(len(o.buf))+int64(len(data)) > math.MaxInt32 {
 		if err := o.finish(); err != nil {
 			return err
 		}
@@ -126,7 +127,8 @@ func (o *cleanOutput) finish() error {
 	if len(o.aborted) == 0 {
 		return nil
 	}
-	s.aborted.Store(&o.aborted)
+	aborted := o.aborted // the field goes on to the next segment
+	s.aborted.Store(&aborted)
 	var data []byte
 	for _, a := range o.aborted {
 		data = append(data, a.encode()...)

@@ -112,7 +112,7 @@ func (p *cleanPass) each(s *segment, from int64, take func(e entry, whole []byte
 
 // fill reads the keys of the dirty part into the map, as far as there is room.
 func (p *cleanPass) fill() error {
-	f := cleanFilter{keys: p.keys, retainer: record.Retainer{Limits: p.l.env.limits}}
+	f := cleanFilter{keys: p.keys, retainer: record.Retainer{Limits: p.l.env.stored}}
 	first := floor(p.list, p.scope.dirty)
 	f.txns = newTxnTracker(p.aborted, p.scope.dirty) // the walk meets no marker before
 	full := false
@@ -162,7 +162,7 @@ func (p *cleanPass) copyAll() error {
 	}
 	f := cleanFilter{
 		keys: p.keys, txns: newTxnTracker(p.aborted, list[0].base), nowMs: p.nowMs, retainMs: p.c.DeleteRetentionMs,
-		retainer: record.Retainer{Limits: p.l.env.limits},
+		retainer: record.Retainer{Limits: p.l.env.stored},
 	}
 	horizon := int64(0) // by the age of the last segment that was clean before
 	for _, s := range list {
@@ -203,9 +203,6 @@ func (p *cleanPass) copyRun(run []*segment, f *cleanFilter, horizon int64) error
 			if err != nil {
 				return false, err
 			}
-			if f.kept != nil {
-				out.aborted = append(out.aborted, *f.kept)
-			}
 			if left == nil {
 				return true, nil
 			}
@@ -213,7 +210,11 @@ func (p *cleanPass) copyRun(run []*segment, f *cleanFilter, horizon int64) error
 			if e, err = parseEntry(left[:min(len(left), peekBytes)]); err != nil {
 				return false, err
 			}
-			return true, out.add(left, e)
+			err = out.add(left, e) // first: the marker may begin another segment
+			if f.kept != nil {
+				out.aborted = append(out.aborted, *f.kept)
+			}
+			return true, err
 		})
 	}
 	if err == nil {

@@ -117,7 +117,7 @@ type ManagerConfig struct {
 	ProducerIDCheck               time.Duration // producer.id.expiration.check.interval.ms
 
 	MaxTransactionTimeout time.Duration // transaction.max.timeout.ms: a sooner end of an open transaction is not late
-	MaxDecompressed       int           // bytes that one compressed batch may grow to
+	MaxDecompressed       int           // bytes that a client's compressed batch may grow to
 	Cleaner               CleanerConfig // log compaction
 	BrokerEpoch           func() int64  // written into the marker of a clean shutdown; nil: -1
 
@@ -125,4 +125,13 @@ type ManagerConfig struct {
 	Log          *logrus.Entry
 	OnDirFailure func(dir string, err error) // called once for each directory that fails
 	OnLocked     func([]DirInfo)             // called by Open before it reads anything: from now on no other process uses the directories; nil: nobody cares
+}
+
+// msAfter adds a setting to a time without wrapping: Long.MAX_VALUE is how people say never.
+func msAfter(nowMs, delayMs int64) int64 { return nowMs + min(delayMs, math.MaxInt64-max(nowMs, 0)) }
+
+// storedLimits are wider than those for clients: a delete horizon adds up to nine bytes to a record of seven, and a leader may
+// have admitted more than this broker would.
+func storedLimits(admitted int) record.Limits {
+	return record.Limits{MaxDecompressed: max(record.DefaultMaxDecompressed, 3*min(admitted, math.MaxInt32/3))}
 }

@@ -3,7 +3,6 @@ package commitlog
 import (
 	"errors"
 	"io/fs"
-	"math"
 	"sync"
 	"time"
 )
@@ -23,10 +22,8 @@ type deletion struct {
 func (m *Manager) removeLater(d *logDir, delayMs int64, paths []string) {
 	m.deletions.mu.Lock()
 	defer m.deletions.mu.Unlock()
-	now := m.env.nowMs()
-	due := now + min(delayMs, math.MaxInt64-now) // the longest delay must not wrap into the past
 	for _, p := range paths {
-		m.deletions.waiting = append(m.deletions.waiting, deletion{due, d, p})
+		m.deletions.waiting = append(m.deletions.waiting, deletion{msAfter(m.env.nowMs(), delayMs), d, p})
 	}
 }
 

@@ -76,7 +76,8 @@ type environment struct {
 	now          func() time.Time
 	log          *logrus.Entry
 	files        *openFiles
-	limits       record.Limits
+	limits       record.Limits                                  // of what clients send
+	stored       record.Limits                                  // of what is in a log
 	expirationMs atomic.Int64                                   // producer.id.expiration.ms
 	flushSoon    func(l *Log)                                   // flush sealed segments in the background
 	removeLater  func(d *logDir, delayMs int64, paths []string) // delete files after a while
@@ -167,7 +168,7 @@ func (l *Log) SetTopicID(id TopicID) error {
 func (l *Log) Config() *Config { return l.config.Load() }
 
 // Limits bound what reading a batch of the log may cost.
-func (l *Log) Limits() record.Limits { return l.env.limits }
+func (l *Log) Limits() record.Limits { return l.env.stored }
 
 // SetConfig puts new settings in force.
 func (l *Log) SetConfig(c Config) { l.config.Store(&c) }

@@ -104,7 +104,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 	m.mu.prefer = map[TopicPartition]string{}
 	m.env = &environment{
 		fs: cfg.FS, now: cfg.Now, log: cfg.Log, files: files,
-		limits:    record.Limits{MaxDecompressed: cfg.MaxDecompressed},
+		limits: record.Limits{MaxDecompressed: cfg.MaxDecompressed}, stored: storedLimits(cfg.MaxDecompressed),
 		flushSoon: m.flushSoon, removeLater: m.removeLater, flushed: m.checkpointFlushed, lowered: m.pointsLowered,
 	}
 	m.ExpireProducerIDs(cfg.ProducerIDExpiration)

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"hash/maphash"
+	"math"
 	"math/bits"
 
 	"barnabas/broker/record"
@@ -32,6 +33,10 @@ type offsetSlot struct {
 // newOffsetMap makes a map of at most bytes, and no larger than it has to be for the given number of records. It holds
 // load of its slots, and one key at the least.
 func newOffsetMap(bytes int64, load float64, records int64) *offsetMap {
+	if math.IsNaN(load) {
+		load = defaultLoadFactor
+	}
+	bytes = min(bytes, math.MaxInt32) // as Kafka; records is no bound where most offsets are missing
 	load = min(max(load, 0.01), 1)
 	slots := max(bytes/offsetMapEntry, 2)
 	if need := float64(records)/load + 2; need < float64(slots) {

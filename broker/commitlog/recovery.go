@@ -125,9 +125,10 @@ func checkFrom(segments []int64, clean bool, recoveryPoint int64) int {
 
 // damage is the first place of a log at which no good batch stands.
 type damage struct {
-	offset int64 // that the batch there should have, or more
-	framed bool  // a whole batch stands there, and its content is wrong
-	more   bool  // good batches follow
+	offset   int64 // that the batch there should have, or more
+	framed   bool  // a whole batch stands there, and its content is wrong
+	more     bool  // good batches follow
+	overflow bool  // the batch is good, but its offsets do not fit the segment: an old Kafka did that, not a crash
 }
 
 // verdict is what to do about a damage.
@@ -142,7 +143,7 @@ const (
 // it: a file that lost its end is no flipped bit, and what is missing can be fetched again; Log.Recovery tells the caller
 // that it is missing.
 func judge(d damage, recoveryPoint int64) verdict {
-	if d.offset < recoveryPoint && (d.framed || d.more) {
+	if d.overflow || d.offset < recoveryPoint && (d.framed || d.more) {
 		return refuse
 	}
 	return cut

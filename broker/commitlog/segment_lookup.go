@@ -260,7 +260,7 @@ func (b *indexBuilder) add(e entry, pos int64) {
 	if e.maxTime > b.newest.ts {
 		b.newest = timeOffset{e.maxTime, e.last}
 	}
-	if pos-b.indexed <= b.interval {
+	if pos-b.indexed <= b.interval || e.last-b.base > math.MaxInt32 { // an entry that wrapped would lie
 		return
 	}
 	b.offsets = binary.BigEndian.AppendUint32(b.offsets, uint32(e.last-b.base))

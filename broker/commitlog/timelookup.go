@@ -153,7 +153,7 @@ func (l *Log) searchBatch(sc *scanner, e entry, pos, start, ts int64) (timeHit, 
 	if err != nil {
 		return hit, err
 	}
-	err = eachRecord(whole, l.env.limits, func(r record.Record) bool {
+	err = eachRecord(whole, l.env.stored, func(r record.Record) bool {
 		if r.Offset >= start && r.Timestamp >= ts {
 			hit = timeHit{r.Offset, r.Timestamp, true}
 		}
@@ -242,7 +242,7 @@ func (l *Log) scanSegmentMax(s *segment, end Position, start int64, best *timeHi
 		return err
 	}
 	defer s.file.release()
-	return maxFrom(f, s, start, l.limitOf(s, end), l.env.limits, best)
+	return maxFrom(f, s, start, l.limitOf(s, end), l.env.stored, best)
 }
 
 func maxFrom(f vfs.File, s *segment, start, limit int64, limits record.Limits, best *timeHit) error {

@@ -69,7 +69,7 @@ func (l *Log) batchBase(offset int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	first, err := s.firstOffset(f, e, pos, l.env.limits)
+	first, err := s.firstOffset(f, e, pos, l.env.stored)
 	return min(offset, first), err
 }
 
@@ -130,7 +130,7 @@ func (l *Log) truncateLocked(offset int64) error {
 	case err != nil:
 		return err
 	default:
-		if first, err = last.firstOffset(f, e, pos, l.env.limits); err != nil {
+		if first, err = last.firstOffset(f, e, pos, l.env.stored); err != nil {
 			return err
 		}
 	}

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -9,6 +10,8 @@ import (
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
 )
+
+var errOverflow = errors.New("too far from the segment's base (KAFKA-6264)")
 
 // batchOrder knows what the next batch of a log must look like.
 type batchOrder struct {
@@ -23,7 +26,7 @@ func (o *batchOrder) checkOffsets(e entry) error {
 	case e.base < o.next && (e.magic == 2 || e.last < o.next):
 		return fmt.Errorf("offsets %d to %d where %d is next", e.base, e.last, o.next)
 	case e.last-o.base > math.MaxInt32:
-		return fmt.Errorf("offset %d is too far from the segment's base", e.last)
+		return fmt.Errorf("offset %d is %w", e.last, errOverflow)
 	}
 	return nil
 }
@@ -74,7 +77,7 @@ func (w *segmentWalk) run(f vfs.File, base, size int64) error {
 			return err
 		}
 		w.bad = bad
-		w.damage = damage{offset: w.order.next, framed: e.size > 0}
+		w.damage.offset, w.damage.framed = w.order.next, e.size > 0
 		w.damage.more, err = batchFollows(f, pos+1, size, w.order.next)
 		return err
 	}
@@ -91,6 +94,7 @@ func (w *segmentWalk) take(sc *scanner, e entry, pos, base int64) error {
 	err = checkEntry(whole)
 	if err == nil {
 		err = w.order.checkOffsets(e)
+		w.damage.overflow = errors.Is(err, errOverflow)
 	}
 	if err == nil && e.last >= w.from {
 		err = w.order.checkEpoch(e)

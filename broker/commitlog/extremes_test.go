@@ -1,0 +1,106 @@
+package commitlog
+
+import (
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"barnabas/broker/record"
+	"barnabas/broker/vfs"
+)
+
+// cleanAgain makes the log dirty and cleans all of it.
+func (o *opened) cleanAgain() {
+	appendKeyed(o.t, o.log(), record.BuilderOptions{}, 1, keyed{key: "other"})
+	require.NoError(o.t, roll(o.log()))
+	require.True(o.t, o.cleanOnce())
+	require.NoError(o.t, o.log().CleanerError())
+}
+
+func TestTheLongestDelaysNeverEnd(t *testing.T) {
+	c, disk := compacted(), vfs.NewCrashFS()
+	c.DeleteRetentionMs, c.FileDeleteDelayMs = math.MaxInt64, math.MaxInt64
+	m := openManager(t, disk, c, newClock(), "/data")
+	l := m.log()
+	wrapped := m.env.nowMs() + c.DeleteRetentionMs
+	_, err := l.AppendAsFollower(keyedBatch(t, record.BuilderOptions{DeleteHorizon: &wrapped}, 7, keyed{key: "Kafka's", tombstone: true}))
+	require.NoError(t, err)
+	appendKeyed(t, l, record.BuilderOptions{}, 7, keyed{key: "ours", tombstone: true})
+	require.NoError(t, endTxn(t, l, 1, record.Commit, 0))
+	m.cleanAgain()
+	m.cleanAgain()
+	left := readAll(t, l, 0, 3)
+	require.Len(t, left, 3)
+	require.EqualValues(t, 7, left[1].Timestamp)
+	m.removeDue(m.clock.now())
+	_, err = disk.Stat(l.segmentPath(0, logSuffix) + deletedSuffix)
+	require.NoError(t, err)
+}
+
+func TestABatchThatOutgrowsTheLimitForClientsIsStillCleaned(t *testing.T) {
+	tombstone := keyed{key: "a key longer than the other", tombstone: true}
+	limit := len(keyedBatch(t, record.BuilderOptions{}, 1, tombstone).Payload())
+	m := openWith(t, ManagerConfig{Dirs: []string{"/data"}, FS: vfs.NewCrashFS(), Default: compacted(), MaxDecompressed: limit}, newClock())
+	appendKeyed(t, m.log(), record.BuilderOptions{Codec: record.Gzip}, 1, tombstone)
+	m.cleanAgain()
+	m.cleanAgain()
+}
+
+func TestRecoveryDoesNotCutOffsetsThatOverflow(t *testing.T) {
+	data := append(batchAt(t, 0, 1), batchAt(t, 1<<32, 1)...)
+	disk := diskWith(t, map[string][]byte{fileName(0, logSuffix): data})
+	l := openManager(t, disk, compacted(), newClock(), "/data").log()
+	require.ErrorContains(t, l.Err(), "too far")
+	after, err := readSmallFile(disk, l.segmentPath(0, logSuffix), 1<<20)
+	require.NoError(t, err)
+	require.Equal(t, data, after)
+}
+
+func TestOffsetsThatOverflowAreReadWithoutTheIndex(t *testing.T) {
+	l := openManager(t, vfs.NewCrashFS(), compacted(), newClock(), "/data").log()
+	_, err := l.AppendAsFollower(append(batchAt(t, 1, 2*indexEvery), batchAt(t, 1<<32+5, 1)...))
+	require.NoError(t, err)
+	require.Len(t, readAll(t, l, 1<<32, l.EndOffset()), 1)
+}
+
+func TestEachPieceOfASplitHasTheAbortsOfItsMarkers(t *testing.T) {
+	m := openManager(t, vfs.NewCrashFS(), compacted(), newClock(), "/data")
+	l := m.log()
+	var data []byte
+	for i, at := range [][2]int64{{1, 2}, {3, 1 << 32}} {
+		b := record.Batch(batchSpec{ts: 1, keys: true, pid: int64(i + 1), txn: true}.build(t))
+		marker := record.NewEndTxnBatch(record.EndTxnMarker{Type: record.Abort}, b.ProducerID(), 0, 1)
+		b.SetBaseOffset(at[0])
+		marker.SetBaseOffset(at[1])
+		data = append(append(data, b...), marker...)
+	}
+	_, err := l.AppendAsFollower(data)
+	require.NoError(t, err)
+	m.cleanAgain()
+	for _, marker := range []int64{2, 1 << 32} {
+		list, err := l.list()[floor(l.list(), marker)].abortedList()
+		require.NoError(t, err)
+		require.Len(t, list, 1)
+		require.Equal(t, marker, list[0].last)
+	}
+}
+
+func TestACleanedSegmentEndsBeforeItsPositionsOverflow(t *testing.T) {
+	l := openManager(t, vfs.NewCrashFS(), compacted(), newClock(), "/data").log()
+	out := cleanOutput{place: &l.place, like: l.active(), written: func(int64) error { return nil }}
+	defer out.discard()
+	require.NoError(t, out.begin(0))
+	out.pos = math.MaxInt32 - 10
+	require.NoError(t, out.add(batchAt(t, 5, 1), entry{base: 5, last: 5}))
+	require.Len(t, out.done, 2)
+}
+
+func TestEmptySegmentsAreMergedHoweverFarApart(t *testing.T) {
+	list := []groupFact{{base: 0, size: 1}, {base: 1 << 31}, {base: 2 << 31}, {base: 3 << 31, size: 1}}
+	require.Equal(t, []int{3, 1}, groupSegments(list, 4<<31, 100, 100))
+}
+
+func TestALoadFactorThatIsNoNumberIsTheDefault(t *testing.T) {
+	require.NotPanics(t, func() { require.GreaterOrEqual(t, newOffsetMap(math.MaxInt64, math.NaN(), 100).limit, 100) })
+}
