@@ -2,6 +2,7 @@ package group
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -109,7 +110,7 @@ func (c *Core) commits(nowMs int64, g *group, req *CommitRequest, errs []error) 
 			v.commitMs = in.TimeMs
 		}
 		if in.RetentionMs != NoTime {
-			v.expireMs = nowMs + in.RetentionMs
+			v.expireMs = nowMs + min(in.RetentionMs, math.MaxInt64-nowMs)
 		}
 		if req.Producer != nil {
 			c.beginOpen(g, req.Producer.ID, in.TopicPartition, v)

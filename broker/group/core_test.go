@@ -2,6 +2,7 @@ package group
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 
@@ -441,6 +442,13 @@ func TestBR062_OffsetsExpireWhenNobodyNeedsThem(t *testing.T) {
 		d.commit(req)
 		assert.False(t, gone(d, "g", "t"))
 		assert.ErrorIs(t, d.fetch("g", "t", true).Err, kerr.UnstableOffsetCommit)
+	})
+	t.Run("never, if the commit asked for the longest time", func(t *testing.T) {
+		d := newDesk(t, deskConfig())
+		req := commitOne("g", NoGeneration, "", "t", 1)
+		req.Offsets[0].RetentionMs = math.MaxInt64
+		d.commit(req)
+		assert.False(t, gone(d, "g", "t"))
 	})
 	t.Run("as the commit asked", func(t *testing.T) {
 		d := newDesk(t, deskConfig())
