@@ -48,6 +48,7 @@ var topicsOptions = []options.Option{
 // topicAsked is what kafka-topics was asked to do, after the arguments were found to make sense.
 type topicAsked struct {
 	topic, topicID        string
+	named                 bool  // --topic was given: an empty one, as of a shell variable that is not set, matches nothing
 	partitions            int32 // -1: not given
 	replicationFactor     int16 // -1: not given
 	assignment            [][]int32
@@ -169,7 +170,7 @@ func wrongTopicsCall(set *options.Set) string {
 }
 
 func readTopicsCall(set *options.Set) (topicAsked, error) {
-	a := topicAsked{configs: set.Values("config"), deleteConfigs: set.Values("delete-config"), ifExists: set.Has("if-exists"), ifNotExists: set.Has("if-not-exists"),
+	a := topicAsked{named: set.Has("topic"), configs: set.Values("config"), deleteConfigs: set.Values("delete-config"), ifExists: set.Has("if-exists"), ifNotExists: set.Has("if-not-exists"),
 		excludeInternal: set.Has("exclude-internal"), disableRackAware: set.Has("disable-rack-aware"), overridesOnly: set.Has("topics-with-overrides")}
 	for _, filter := range []string{"under-replicated-partitions", "under-min-isr-partitions", "at-min-isr-partitions", "unavailable-partitions"} {
 		if set.Has(filter) {
@@ -340,7 +341,7 @@ func matching(service topicService, a topicAsked) ([]string, error) {
 	}
 	sort.Strings(all)
 	var pattern *regexp.Regexp
-	if a.topic != "" {
+	if a.named {
 		if pattern, err = regexp.Compile("^(?:" + strings.ReplaceAll(strings.Trim(strings.TrimSpace(a.topic), `"'`), ",", "|") + ")$"); err != nil {
 			return nil, &badArgument{a.topic + " is an invalid regex."}
 		}
@@ -348,13 +349,13 @@ func matching(service topicService, a topicAsked) ([]string, error) {
 	names := slices.DeleteFunc(all, func(name string) bool {
 		return pattern != nil && !pattern.MatchString(name) || a.excludeInternal && cluster.IsInternal(name)
 	})
-	if len(names) == 0 && a.topic != "" && !a.ifExists {
-		if compat39() {
-			return nil, &badArgument{fmt.Sprintf("Topic 'Optional[%s]' does not exist as expected", a.topic)}
-		}
-		return nil, &badArgument{fmt.Sprintf("Topic '%s' does not exist as expected", a.topic)}
+	switch {
+	case len(names) > 0, !a.named, a.ifExists, compat39() && a.topic == "":
+		return names, nil
+	case compat39():
+		return nil, &badArgument{fmt.Sprintf("Topic 'Optional[%s]' does not exist as expected", a.topic)}
 	}
-	return names, nil
+	return nil, &badArgument{fmt.Sprintf("Topic '%s' does not exist as expected", a.topic)}
 }
 
 func listTopics(f face, service topicService, a topicAsked) error {
@@ -364,7 +365,7 @@ func listTopics(f face, service topicService, a topicAsked) error {
 	}
 	sort.Strings(names)
 	a.ifExists = true
-	if a.topic != "" {
+	if a.named {
 		if names, err = matching(service, a); err != nil {
 			return err
 		}

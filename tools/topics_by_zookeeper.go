@@ -118,6 +118,9 @@ func (s *topicsByZooKeeper) alter(a topicAsked, names []string) error {
 		if a.partitions < 0 {
 			continue
 		}
+		if cluster.IsInternal(name) { // their number says where a group's or a transaction's state is
+			return &badArgument{fmt.Sprintf("The number of partitions for the internal topic %s cannot be changed.", name)}
+		}
 		fmt.Fprintln(s.f.stdout, "WARNING: If partitions are increased for a topic that has a key, the partition logic or ordering of the messages will be affected")
 		if err := s.enlarge(name, a); err != nil {
 			return err
@@ -155,7 +158,12 @@ func (s *topicsByZooKeeper) enlarge(name string, a topicAsked) error {
 	return s.admin.CreatePartitions(context.Background(), []admin.PartitionsSpec{spec}, false)[0].Err
 }
 
+// delete stops at the first internal topic, as the original does.
 func (s *topicsByZooKeeper) delete(names []string) error {
+	var refused error
+	if at := slices.IndexFunc(names, cluster.IsInternal); at >= 0 {
+		names, refused = names[:at], &operationFailed{fmt.Sprintf("Topic %s is a kafka internal topic and is not allowed to be marked for deletion.", names[at])}
+	}
 	for _, r := range s.admin.DeleteTopics(context.Background(), names) {
 		switch {
 		case r.Err != nil:
@@ -166,7 +174,7 @@ func (s *topicsByZooKeeper) delete(names []string) error {
 			fmt.Fprintf(s.f.stdout, "Topic %s is marked for deletion.\nNote: This will have no impact if delete.topic.enable is not set to true.\n", r.Name)
 		}
 	}
-	return nil
+	return refused
 }
 
 func (s *topicsByZooKeeper) list() ([]string, map[string]bool, error) {
