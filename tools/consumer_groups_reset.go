@@ -201,7 +201,11 @@ func resetFile(set *options.Set, group string) (map[plan.Partition]int64, error)
 	if err != nil {
 		return nil, err
 	}
-	plans, err := cluster.ReadResetFile(csv.NewReader(bytes.NewReader(text)), group)
+	only := group
+	if set.Has("all-groups") || len(set.Values("group")) > 1 {
+		only = "" // a line that names no group would be taken for each
+	}
+	plans, err := cluster.ReadResetFile(csv.NewReader(bytes.NewReader(text)), only)
 	return plans[group], err
 }
 

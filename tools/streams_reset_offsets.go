@@ -102,12 +102,12 @@ func (a streamsApplication) newOffsets(reset cluster.Reset, partitions []plan.Pa
 			return nil, &badArgument{fmt.Sprintf("The file has offsets of [%s], but the input topics have the partitions [%s]", joinPartitions(given, ", "), joinPartitions(partitions, ", "))}
 		}
 	case cluster.ToTime:
-		later, _, err := a.cluster.Offsets(a.ctx, partitions, reset.Number)
+		later, failed, err := a.cluster.Offsets(a.ctx, partitions, reset.Number)
 		if err != nil {
 			return nil, err
 		}
 		for _, p := range partitions {
-			if _, there := later[p]; !there {
+			if _, there := later[p]; !there && failed[p] == nil {
 				fmt.Fprintf(a.f.stdout, "Partition %d from topic %s is empty, without a committed record. Falling back to latest known offset.\n", p.ID, p.Topic)
 			}
 		}

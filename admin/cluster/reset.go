@@ -131,7 +131,7 @@ func PartitionsOf(offsets map[plan.Partition]int64) []plan.Partition {
 
 // complete are the offsets of a time, and the end where nothing is as late. A partition about which nothing is known is an error.
 func (c *Cluster) complete(ctx context.Context, partitions []plan.Partition, at int64) (map[plan.Partition]int64, error) {
-	found, _, err := c.Offsets(ctx, partitions, at)
+	found, failed, err := c.Offsets(ctx, partitions, at)
 	if err != nil {
 		return nil, err
 	}
@@ -146,6 +146,11 @@ func (c *Cluster) complete(ctx context.Context, partitions []plan.Partition, at 
 	}
 	if which := map[int64]string{Latest: "ending", Earliest: "starting"}[at]; which != "" {
 		return nil, &ImpossibleResetError{fmt.Sprintf("Error getting %s offset of topic partition: %v", which, later[0])}
+	}
+	for _, p := range later {
+		if failed[p] != nil { // it may well have later records, which its end would pass over
+			return nil, fmt.Errorf("looking up the time in partition %v: %w", p, failed[p])
+		}
 	}
 	ends, err := c.complete(ctx, later, Latest)
 	for p, end := range ends {
@@ -191,7 +196,7 @@ func (c *Cluster) Scope(ctx context.Context, args []string) ([]plan.Partition, e
 	return slices.Compact(list), nil
 }
 
-// ReadResetFile reads topic,partition,offset for one group, or group,topic,partition,offset.
+// ReadResetFile reads topic,partition,offset for one group, or group,topic,partition,offset; with the group "" only the latter.
 func ReadResetFile(r *csv.Reader, group string) (map[string]map[plan.Partition]int64, error) {
 	r.FieldsPerRecord, r.TrimLeadingSpace = -1, true
 	rows, err := r.ReadAll()
@@ -200,6 +205,9 @@ func ReadResetFile(r *csv.Reader, group string) (map[string]map[plan.Partition]i
 	}
 	plans := map[string]map[plan.Partition]int64{}
 	for i, row := range rows {
+		if len(row) == 3 && group == "" {
+			return nil, fmt.Errorf("line %d of the file names no group: topic,partition,offset is for exactly one group", i+1)
+		}
 		to := group
 		if len(row) == 4 {
 			to, row = row[0], row[1:]
