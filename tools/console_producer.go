@@ -39,7 +39,7 @@ var consoleProducerOptions = []options.Option{
 	{Name: "request-timeout-ms", Arity: options.One, Value: "Integer: request timeout ms", Doc: "How long the broker may take for its acknowledgement. (default: 1500)"},
 	{Name: "retry-backoff-ms", Arity: options.One, Value: "Long", Doc: "Pause before a send is tried again. (default: 100)"},
 	{Name: "socket-buffer-size", Arity: options.One, Value: "Integer: size", Doc: "Accepted; the system chooses."},
-	{Name: "sync", Doc: "Send one record at a time."},
+	{Name: "sync", Doc: "Send one record at a time, and stop at the first that fails."},
 	{Name: "timeout", Arity: options.One, Value: "Long: timeout_ms", Doc: "How long records are gathered before they are sent. (default: 1000)"},
 	{Name: "topic", Arity: options.One, Value: "String: topic", Doc: "The topic. Required."},
 	{Name: "version", Doc: "Print the version."},
@@ -56,17 +56,25 @@ func ConsoleProducer(args []string, stdin io.Reader, stdout, stderr io.Writer) i
 	if !set.Has("bootstrap-server") && !set.Has("broker-list") {
 		return f.usage(missing("bootstrap-server"))
 	}
-	switch err := consoleProduce(f, set, stdin); {
+	ctx, restore := untilStopped()
+	defer restore()
+	context.AfterFunc(ctx, restore) // a second signal does not wait for brokers
+	var named *thrown
+	switch err := consoleProduce(ctx, f, set, stdin); {
+	case errors.As(err, &named):
+		fmt.Fprint(stderr, stackTrace(err))
+		return 1
 	case errors.Is(err, errUnfinished) && strict():
 		return 1
 	case err != nil && !errors.Is(err, errUnfinished):
 		fmt.Fprintf(stderr, "%s: %s\n", "org.apache.kafka.common.KafkaException", err)
 		return 1
 	}
-	return 0
+	return stopCode(ctx)
 }
 
-func consoleProduce(f face, set *options.Set, stdin io.Reader) error {
+// consoleProduce sends lines until they end or the context does. The whole lines that it has read by then are still sent; with --sync only the one under way.
+func consoleProduce(ctx context.Context, f face, set *options.Set, stdin io.Reader) error {
 	reader, err := newLineReader(set)
 	if err != nil {
 		return err
@@ -84,11 +92,12 @@ func consoleProduce(f face, set *options.Set, stdin io.Reader) error {
 		}
 	}
 	var failures sendFailures
-	lines := bufio.NewReaderSize(stdin, 1<<16)
+	oneByOne := set.Has("sync")
+	lines := bufio.NewReaderSize(readUntil(ctx, stdin), 1<<16)
 	fmt.Fprint(f.stdout, prompt)
 	for number := 1; ; number++ {
 		line, readErr := lines.ReadString('\n')
-		if line == "" && readErr != nil {
+		if line == "" || ctx.Err() != nil && (readErr != nil || oneByOne) {
 			break
 		}
 		r, err := reader.record(strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r"), number)
@@ -99,9 +108,9 @@ func consoleProduce(f face, set *options.Set, stdin io.Reader) error {
 		if number == 1 {
 			awaitTopic(client, r.Topic)
 		}
-		if set.Has("sync") {
+		if oneByOne {
 			if err := client.ProduceSync(context.Background(), r).FirstErr(); err != nil {
-				failures.report(f, r, err)
+				return &thrown{"java.util.concurrent.ExecutionException", exceptionClass(err) + ": " + err.Error()}
 			}
 		} else {
 			client.Produce(context.Background(), r, func(r *kgo.Record, err error) {
@@ -122,6 +131,17 @@ func consoleProduce(f face, set *options.Set, stdin io.Reader) error {
 		return errUnfinished
 	}
 	return nil
+}
+
+// readUntil is an input that ends with the context, even while a read waits, which of standard input cannot be broken off.
+func readUntil(ctx context.Context, in io.Reader) io.Reader {
+	r, w := io.Pipe()
+	context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })
+	go func() {
+		_, err := io.Copy(w, in)
+		w.CloseWithError(err)
+	}()
+	return r
 }
 
 // awaitTopic waits while a topic, which asking for it may just have made, is not there yet. The library counts its looks at the metadata as tries to send, of which there are few; the
