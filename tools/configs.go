@@ -294,6 +294,12 @@ func wrongAlter(set *options.Set, a configsAsked) error {
 	} else if len(a.names) == 0 {
 		return &badArgument{"an entity-name or default entity must be specified with --alter of users, clients, brokers or ips"}
 	}
+	// The original takes an empty name for the default, so that a shell variable that is not set changes what holds for everybody.
+	for _, option := range []string{"entity-name", "client", "user", "broker", "ip"} {
+		if slices.Contains(set.Values(option), "") {
+			return &badArgument{"--" + option + " cannot be empty with --alter; the default entity is named by --entity-default"}
+		}
+	}
 	if set.Has("add-config") && set.Has("add-config-file") {
 		return &badArgument{"Only one of --add-config or --add-config-file must be specified"}
 	}

@@ -2,6 +2,7 @@ package tools
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -156,4 +157,15 @@ func TestOnlyQuotasGoToClientsAndCredentialsStandAlone(t *testing.T) {
 		assert.EqualError(t, wrongQuotaKeys(c.a), c.want)
 	}
 	assert.NoError(t, wrongQuotaKeys(configsAsked{types: []string{"users"}, names: []string{"a"}, add: []setting{{"producer_byte_rate", "1"}}}))
+}
+
+func TestAnEmptyNameDoesNotAlterTheDefault(t *testing.T) {
+	read := func(entity string) error {
+		_, err := readConfigsCall(parsed(t, configsOptions, strings.Fields("--bootstrap-server b --alter --add-config a=1 "+entity)...))
+		return err
+	}
+	for _, entity := range []string{"--entity-type users --entity-name=", "--broker=", "--ip=", "--user=", "--user u --client="} {
+		assert.ErrorContains(t, read(entity), "cannot be empty", entity)
+	}
+	assert.NoError(t, read("--entity-type users --entity-default"))
 }

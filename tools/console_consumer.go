@@ -107,6 +107,10 @@ func consumerClient(f face, set *options.Set) (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	if id, there := settings["group.id"]; there && set.Has("group") && id != text("group") { // or an empty --group would commit for the application whose file was borrowed
+		return nil, &badArgument{fmt.Sprintf("The group ids provided in different places (directly using '--group', via '--consumer-property', or via '--consumer.config') do not match. "+
+			"Detected group ids: '%s', '%s'", text("group"), id)}
+	}
 	if set.Has("from-beginning") {
 		settings["auto.offset.reset"] = "earliest"
 	}

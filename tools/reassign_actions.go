@@ -86,8 +86,8 @@ func (r reassigner) execute(set *options.Set) error {
 		return err
 	}
 	if err != nil {
-		if rate >= 0 || dirRate >= 0 { // nothing runs that it could be for
-			err = errors.Join(err, r.clearThrottles(asked))
+		if rate >= 0 || dirRate >= 0 {
+			err = errors.Join(err, r.clearThrottles(asked, nil))
 		}
 		return err
 	}
@@ -346,7 +346,7 @@ func (r reassigner) cancel(set *options.Set) error {
 		return err
 	}
 	if !set.Has("preserve-throttles") {
-		if err := r.clearThrottles(asked); err != nil {
+		if err := r.clearThrottles(asked, running); err != nil {
 			return err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -332,4 +333,30 @@ func TestAPlanMayBeSavedByWindows(t *testing.T) {
 		_, err := readJSONFile(path)
 		assert.NoError(t, err, "%q", text)
 	}
+}
+
+// cancelling is a cluster that still lists what was cancelled.
+type cancelling struct {
+	*fakeCluster
+	directories
+}
+
+func (cancelling) cancelMoves([]plan.Partition) (map[plan.Partition]error, error) { return nil, nil }
+
+func TestWhatStillMovesKeepsItsThrottleAfterARefusalOrACancel(t *testing.T) {
+	door := newFakeCluster()
+	door.moves, door.steps = cluster.Moves{{Topic: "u"}: {Replicas: []int32{3, 2}, Adding: []int32{3}}}, 1000
+	door.refuse = map[plan.Partition]error{{Topic: "t"}: errors.New("no")}
+	r := reassigner{face{stdout: io.Discard, stderr: io.Discard}, cancelling{fakeCluster: door}}
+	of := func(partitions string) string {
+		return "--reassignment-json-file=" + file(t, `{"partitions":[`+partitions+`]}`)
+	}
+
+	require.Error(t, r.execute(parsed(t, reassignOptions, of(`{"topic":"t","partition":0,"replicas":[3,2]}`), "--additional", "--wait", "--throttle=5")))
+	assert.Empty(t, door.rates[1])
+	assert.NotEmpty(t, door.rates[3])
+	require.ErrorIs(t, r.cancel(parsed(t, reassignOptions, of(""))), errUnfinished)
+	assert.NotEmpty(t, door.rates[3])
+	require.NoError(t, r.cancel(parsed(t, reassignOptions, of(`{"topic":"u","partition":0,"replicas":[3,2]}`))))
+	assert.False(t, door.throttled())
 }

@@ -82,7 +82,7 @@ func (r reassigner) verifyNow(asked reassignmentFile, preserveThrottles bool) er
 		r.say("%s", strings.Join(lines, "\n")) // an empty line when there are none
 	}
 	if len(active) == 0 && movesEnded && !preserveThrottles {
-		if err := r.clearThrottles(asked); err != nil {
+		if err := r.clear(asked, nil); err != nil {
 			return err
 		}
 	}
@@ -145,12 +145,19 @@ func (r reassigner) dirStates(dirs map[cluster.Replica]string) (map[cluster.Repl
 	return states, nil
 }
 
-// clearThrottles takes back all throttles of the topics and of all brokers: which brokers took part is not known any more.
-func (r reassigner) clearThrottles(asked reassignmentFile) error {
-	return r.clear(asked, nil)
+// clearThrottles takes back the throttles that no running move needs. What was just cancelled may still be listed, and does not count.
+func (r reassigner) clearThrottles(asked reassignmentFile, cancelled plan.Assignment) error {
+	active, err := r.door.active()
+	if err != nil {
+		return err
+	}
+	for p := range cancelled {
+		delete(active, p)
+	}
+	return r.clear(asked, active)
 }
 
-// clear takes back the throttles of the file's topics and of all brokers, but for those of topics and brokers that take part in what still runs.
+// clear takes back the throttles of the file's topics and of all brokers (which took part is not known any more), but for those of topics and brokers that take part in what still runs.
 func (r reassigner) clear(asked reassignmentFile, active cluster.Moves) error {
 	alive, err := r.door.brokers()
 	if err != nil {
