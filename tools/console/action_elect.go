@@ -90,6 +90,9 @@ func electLeaders(ctx context.Context, c *Console, in url.Values) (string, error
 	if err != nil {
 		return "", err
 	}
+	if len(ready) == 0 { // somebody was quicker, and to name none would be to name all
+		return "found no leader left to elect", nil
+	}
 	results, err := c.Cluster.Elect(ctx, cluster.ElectPreferred, ready)
 	if err != nil {
 		return "", err

@@ -107,3 +107,10 @@ func TestOnlyReplicasInSyncAreElected(t *testing.T) {
 func TestCommandLinesAreQuotedForAShell(t *testing.T) {
 	assert.Equal(t, `barnabas group delete 'a b; rm -rf /' 'it'\''s' ''`, command("barnabas", "group", "delete", "a b; rm -rf /", "it's", ""))
 }
+
+func TestAnElectionWithNothingLeftIsNotOneOfAll(t *testing.T) {
+	f := newFake()
+	_, err := electLeaders(t.Context(), serve(t, f, nil).console, url.Values{"topic": {"orders"}})
+	require.NoError(t, err)
+	assert.Empty(t, f.deeds())
+}

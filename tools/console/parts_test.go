@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"strings"
@@ -201,4 +202,21 @@ func TestBytesAreShownForPeople(t *testing.T) {
 func TestASpreadsheetRunsNothing(t *testing.T) {
 	assert.Equal(t, "'=cmd()", cell([]byte("=cmd()")))
 	assert.Equal(t, "plain", cell([]byte("plain")))
+}
+
+// timeless is a cluster that cannot look up times.
+type timeless struct{ *fake }
+
+func (c timeless) Offsets(ctx context.Context, partitions []plan.Partition, at int64) (map[plan.Partition]int64, map[plan.Partition]error, error) {
+	if at < 0 {
+		return c.fake.Offsets(ctx, partitions, at)
+	}
+	return nil, map[plan.Partition]error{partitions[0]: errors.New("no index")}, nil
+}
+
+func TestAScanTellsOfATimeThatCouldNotBeLookedUp(t *testing.T) {
+	f, topic := stored(10)
+	got, err := scan{topic: topic, from: "time", at: 1000, most: 9, records: scanRecords}.run(t.Context(), timeless{f})
+	require.NoError(t, err)
+	assert.Equal(t, []string{topic.Name + "-0: no index"}, got.Faults)
 }

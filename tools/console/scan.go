@@ -118,9 +118,10 @@ func (s scan) readers(ctx context.Context, c Cluster, f *found) ([]*reader, erro
 	if err != nil {
 		return nil, err
 	}
-	times := map[plan.Partition]int64{}
+	var times map[plan.Partition]int64
+	var untimed map[plan.Partition]error
 	if s.from == "time" {
-		if times, _, err = c.Offsets(ctx, partitions, s.at); err != nil {
+		if times, untimed, err = c.Offsets(ctx, partitions, s.at); err != nil {
 			return nil, err
 		}
 	}
@@ -147,6 +148,9 @@ func (s scan) readers(ctx context.Context, c Cluster, f *found) ([]*reader, erro
 			r.at = min(max(start, s.offset), end)
 		case "time":
 			r.at = end
+			if err := untimed[r.partition]; err != nil {
+				f.Faults = append(f.Faults, r.partition.String()+": "+err.Error())
+			}
 			if at, later := times[r.partition]; later {
 				r.at = max(start, at)
 			}
