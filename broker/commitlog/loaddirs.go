@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -95,7 +96,8 @@ func (m *Manager) examine(d *managedDir, life *logDir) (foundDir, error) {
 	}
 	for _, e := range entries {
 		name := e.Name()
-		if !e.IsDir() || strings.HasPrefix(name, ".") || name == "lost+found" {
+		dangling := e.Type() == fs.ModeSymlink
+		if !e.IsDir() && !dangling || strings.HasPrefix(name, ".") || name == "lost+found" {
 			continue
 		}
 		tp, state, ok := parseDirName(name)
@@ -106,6 +108,8 @@ func (m *Manager) examine(d *managedDir, life *logDir) (foundDir, error) {
 			m.removeLater(life, m.cfg.Default.FileDeleteDelayMs, []string{filepath.Join(d.path, name)})
 		case state == strayDir:
 			m.log.WithField("dir", d.path).Warnf("%s was set aside earlier and is kept", name)
+		case dangling: // its volume may not be mounted: an empty log must not take its place
+			return found, fmt.Errorf("%s is a link that cannot be followed", filepath.Join(d.path, name))
 		default:
 			found.logs = append(found.logs, foundLog{tp, name, state == futureDir})
 		}

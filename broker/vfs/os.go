@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 )
@@ -35,10 +36,22 @@ func (osFS) Rename(from, to string) error                      { return os.Renam
 func (osFS) Remove(name string) error                          { return os.Remove(name) }
 func (osFS) RemoveAll(name string) error                       { return os.RemoveAll(name) }
 func (osFS) MkdirAll(name string, perm fs.FileMode) error      { return os.MkdirAll(name, perm) }
-func (osFS) ReadDir(name string) ([]fs.DirEntry, error)        { return os.ReadDir(name) }
 func (osFS) Stat(name string) (fs.FileInfo, error)             { return os.Stat(name) }
 func (osFS) SetModified(name string, at time.Time) error       { return os.Chtimes(name, at, at) }
 func (osFS) Space(dir string) (total, usable int64, err error) { return diskSpace(dir) }
+
+func (osFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	entries, err := os.ReadDir(name)
+	for i, e := range entries {
+		if e.Type() != fs.ModeSymlink {
+			continue
+		}
+		if target, err := os.Stat(filepath.Join(name, e.Name())); err == nil {
+			entries[i] = fs.FileInfoToDirEntry(target)
+		}
+	}
+	return entries, err
+}
 
 func (osFS) SyncDir(dir string) error {
 	d, err := os.Open(dir)

@@ -44,7 +44,8 @@ type FS interface {
 	RemoveAll(name string) error
 	// MkdirAll makes a directory and its missing parents.
 	MkdirAll(name string, perm fs.FileMode) error
-	// ReadDir lists a directory in the order of names.
+	// ReadDir lists a directory in the order of names. A symbolic link is described as what it leads to, and as a link
+	// only if it cannot be followed.
 	ReadDir(name string) ([]fs.DirEntry, error)
 	// Stat describes a file or directory.
 	Stat(name string) (fs.FileInfo, error)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -33,7 +32,7 @@ func Find(path string) ([]Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	entries, err := os.ReadDir(path)
+	entries, err := vfs.OS.ReadDir(path)
 	if err != nil {
 		return nil, err
 	}
@@ -44,11 +43,11 @@ func Find(path string) ([]Log, error) {
 	var logs []Log
 	for _, e := range entries {
 		tp, future, ok := commitlog.PartitionOfDir(e.Name())
-		if !ok || !e.IsDir() {
+		if !ok || !e.IsDir() && e.Type() != fs.ModeSymlink { // a link to nowhere is an error below
 			continue
 		}
 		l := Log{filepath.Join(path, e.Name()), tp, future}
-		within, err := os.ReadDir(l.Dir)
+		within, err := vfs.OS.ReadDir(l.Dir)
 		if err != nil {
 			return nil, err
 		}
@@ -61,7 +60,7 @@ func Find(path string) ([]Log, error) {
 
 // Segments are the segment files of a log, in order, with the bytes of all.
 func (l Log) Segments() (files []string, bytes int64, err error) {
-	entries, err := os.ReadDir(l.Dir)
+	entries, err := vfs.OS.ReadDir(l.Dir)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -106,7 +105,7 @@ type Rehearsal struct {
 func Rehearse(dir string, logs []Log) (Rehearsal, error) {
 	r := Rehearsal{Logs: map[string]Outcome{}}
 	scratch := vfs.NewScratch(vfs.OS, time.Now)
-	entries, err := os.ReadDir(dir)
+	entries, err := vfs.OS.ReadDir(dir)
 	if err != nil {
 		return r, err
 	}

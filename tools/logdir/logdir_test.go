@@ -184,3 +184,22 @@ func TestALogThatABrokerHasIsKnownToBeInUse(t *testing.T) {
 	require.NoError(t, err)
 	assert.False(t, used)
 }
+
+func TestAPartitionsDirectoryMayBeALink(t *testing.T) {
+	dir := written(t, true)
+	link, elsewhere := filepath.Join(dir, "orders-0"), filepath.Join(t.TempDir(), "moved")
+	require.NoError(t, os.Rename(link, elsewhere))
+	require.NoError(t, os.Symlink(elsewhere, link))
+	logs, err := Find(dir)
+	require.NoError(t, err)
+	assert.Len(t, logs, 2)
+	r, err := Rehearse(dir, logs)
+	require.NoError(t, err)
+	assert.EqualValues(t, 10, r.Logs[link].End)
+
+	require.NoError(t, os.RemoveAll(elsewhere))
+	_, err = Find(dir)
+	assert.ErrorContains(t, err, link)
+	_, err = Rehearse(dir, logs)
+	assert.ErrorContains(t, err, "orders-0 is a link that cannot be followed")
+}
