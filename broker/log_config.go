@@ -56,6 +56,9 @@ func logConfig(broker *config.Values, topic map[string]string) commitlog.Config 
 		c.CleanupDelete = c.CleanupDelete || policy == "delete"
 		c.CleanupCompact = c.CleanupCompact || policy == "compact"
 	}
+	if checkCleanup(topic) != nil {
+		c.CleanupDelete, c.CleanupCompact = false, false
+	}
 	// The older key limits both directions; the newer ones come first where they are set (KIP-937).
 	difference := long("message.timestamp.difference.max.ms")
 	limit := func(name string) int64 {
@@ -66,6 +69,18 @@ func logConfig(broker *config.Values, topic map[string]string) commitlog.Config 
 	}
 	c.TimestampBefore, c.TimestampAfter = limit("message.timestamp.before.max.ms"), limit("message.timestamp.after.max.ms")
 	return c
+}
+
+// checkCleanup finds an illegal value among those that say what a topic keeps. The broker's default cannot stand in for it: that may delete what was meant to stay.
+func checkCleanup(topic map[string]string) error {
+	for _, name := range []string{"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms"} {
+		if value, ok := topic[name]; ok {
+			if err := config.Topic.Lookup(name).Check(value); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // messageFormat is the format that message.format.version stands for. Brokers of 3.0 and later write batches whatever it

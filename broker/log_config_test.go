@@ -84,3 +84,22 @@ func TestTheMessageFormatIsHonouredBelowProtocolVersion30(t *testing.T) {
 	}
 	assert.False(t, logConfig(values(t, nil), map[string]string{"message.downconversion.enable": "false"}).DownConversion)
 }
+
+func TestABrokersDefaultsMeanTheSameHoweverTheyAreSpelled(t *testing.T) {
+	c := logConfig(values(t, map[string]string{"log.retention.bytes": "-1 ", "log.cleaner.delete.retention.ms": " +5", "log.preallocate": "TRUE\n", "log.retention.hours": "2147483647"}), nil)
+	assert.Equal(t, []int64{-1, 5, math.MaxInt32 * 3_600_000}, []int64{c.RetentionBytes, c.DeleteRetentionMs, c.RetentionMs})
+	assert.True(t, c.Preallocate)
+}
+
+func TestAnEmptyCleanupPolicyOfTheBrokerDeletesNothing(t *testing.T) {
+	assert.False(t, logConfig(values(t, map[string]string{"log.cleanup.policy": ""}), nil).CleanupDelete)
+}
+
+func TestATopicKeepsAllWhileWhatItIsToKeepIsIllegal(t *testing.T) {
+	v := values(t, map[string]string{"log.cleanup.policy": "compact,delete"})
+	for name, value := range map[string]string{"cleanup.policy": "Compact", "retention.ms": "-2", "retention.bytes": "1T", "delete.retention.ms": "-1", "min.compaction.lag.ms": "99999999999999999999"} {
+		c := logConfig(v, map[string]string{name: value})
+		assert.False(t, c.CleanupDelete || c.CleanupCompact, name)
+	}
+	assert.True(t, logConfig(v, map[string]string{"segment.bytes": "many"}).CleanupDelete)
+}

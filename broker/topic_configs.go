@@ -44,6 +44,7 @@ type liveConfig struct {
 		static   *config.Values
 		values   *config.Values       // static under the two dynamic layers
 		all, own zkstate.EntityConfig // passwords in the clear
+		inForce  layers               // what values is made of
 		topics   map[string]zkstate.EntityConfig
 		sure     map[string]bool // of topics: a new log needs no look at ZooKeeper
 		opened   bool            // the logs that the start found
@@ -102,6 +103,7 @@ func (l *liveConfig) loadTopics(ctx context.Context) error {
 			l.log.WithError(err).Warnf("the settings of topic %s cannot be read; those of before hold, or its defaults", listed.Children[i])
 			continue
 		}
+		l.warnOfCleanup(listed.Children[i], c)
 		topics[listed.Children[i]] = c
 	}
 	l.mu.Lock()
@@ -113,6 +115,12 @@ func (l *liveConfig) loadTopics(ctx context.Context) error {
 	l.mu.reads++
 	l.mu.Unlock()
 	return nil
+}
+
+func (l *liveConfig) warnOfCleanup(topic string, c zkstate.EntityConfig) {
+	if err := checkCleanup(c); err != nil {
+		l.log.WithError(err).Warnf("nothing of topic %s is deleted or compacted until its settings are put right", topic)
+	}
 }
 
 // loadBrokers reads the settings of this broker and of all.
@@ -133,14 +141,21 @@ func (l *liveConfig) loadBrokers(ctx context.Context) error {
 	return nil
 }
 
-// layerLocked puts in force what is known.
+// layers are the dynamic settings of all brokers and of this one.
+type layers struct{ all, own zkstate.EntityConfig }
+
+// layerLocked puts in force what is known. A layer that is refused stays as it last held, and does not take the other with it: the file's retention may be far shorter.
 func (l *liveConfig) layerLocked() {
-	v, err := layered(l.mu.static, l.mu.all, l.mu.own)
-	if err != nil {
-		l.log.WithError(err).Error("dynamic settings contradict each other or the file; none of them holds")
-		v = l.mu.static
+	for i, try := range []layers{{l.mu.all, l.mu.own}, {l.mu.all, l.mu.inForce.own}, {l.mu.inForce.all, l.mu.own}} {
+		v, err := layered(l.mu.static, try.all, try.own)
+		if err == nil {
+			l.mu.values, l.mu.inForce = v, try
+			return
+		}
+		if i == 0 {
+			l.log.WithError(err).Error("dynamic settings contradict each other or the file; those of this broker, or of all brokers, stay as they were")
+		}
 	}
-	l.mu.values = v
 }
 
 // layered puts the dynamic settings over the file's. Settings that the table refuses are left out: a broker must come up whatever stands in ZooKeeper.
@@ -191,6 +206,7 @@ func (l *liveConfig) forTopic(topic string) commitlog.Config {
 		careful.CleanupDelete, careful.CleanupCompact = false, false
 		return careful
 	}
+	l.warnOfCleanup(topic, c)
 	l.mu.Lock()
 	l.mu.topics[topic], l.mu.sure[topic] = c, true
 	overtaken := l.mu.reads != reads // what was just overwritten may be newer
@@ -327,6 +343,7 @@ func (l *liveConfig) reread(ctx context.Context, change zkstate.ConfigChange) er
 		l.apply(map[string]commitlog.Config{change.Name: logConfig(values, c)})
 		l.changed(change.Name, logConfig(values, c))
 		l.log.Infof("topic %s now has the settings %v", change.Name, c)
+		l.warnOfCleanup(change.Name, c)
 	case change.Type == zkstate.UserEntity || change.Type == zkstate.ClientEntity:
 		l.quotas.changed(change, c)
 		if change.Type == zkstate.UserEntity && l.users != nil && !strings.Contains(change.Name, "/") {

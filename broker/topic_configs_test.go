@@ -149,3 +149,28 @@ func TestTopicsCreatedWhileAllSettingsAreReadKeepTheirs(t *testing.T) {
 	l.applyAll()
 	require.Equal(t, []int64{2, 3}, []int64{told["a"].RetentionMs, told["b"].RetentionMs})
 }
+
+func TestALayerOfSettingsThatIsRefusedLeavesTheOtherAndItsOwnLastInForce(t *testing.T) {
+	l := newLiveConfig(nil, values(t, nil), "1", quietLog())
+	bad := zkstate.EntityConfig{"log.roll.ms": "0"}
+	for i, step := range []struct {
+		all, own  zkstate.EntityConfig
+		ms, bytes int64
+	}{
+		{zkstate.EntityConfig{"log.retention.ms": "-1"}, bad, -1, -1},
+		{bad, zkstate.EntityConfig{"log.retention.bytes": "7"}, -1, 7},
+		{bad, bad, -1, 7},
+		{zkstate.EntityConfig{"log.retention.ms": "5"}, bad, 5, 7},
+	} {
+		l.mu.all, l.mu.own = step.all, step.own
+		l.layerLocked()
+		c := logConfig(l.values(), nil)
+		require.Equal(t, []int64{step.ms, step.bytes}, []int64{c.RetentionMs, c.RetentionBytes}, "step %d", i)
+	}
+}
+
+func TestARateMayHaveSpacesAroundIt(t *testing.T) {
+	l := newLiveConfig(nil, values(t, nil), "1", quietLog())
+	l.mu.all = zkstate.EntityConfig{moveRate: "1000 "}
+	require.EqualValues(t, 1000, l.rate(moveRate))
+}

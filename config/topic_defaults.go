@@ -13,11 +13,9 @@ func (v *Values) TopicDefault(name string) (value string, from string) {
 		return "", ""
 	}
 	for _, s := range k.Synonyms {
-		set, ok := v.set[s.Name]
-		if !ok || set == "" {
-			continue
+		if set, ok := v.set[s.Name]; ok { // even if empty: no cleanup policy is not the policy "delete"
+			return s.Convert(strings.TrimSpace(set)), s.Name // dynamic settings may have spaces around them
 		}
-		return s.Convert(set), s.Name
 	}
 	if k.Default == nil {
 		return "", ""
