@@ -281,7 +281,8 @@ func (c *Core) dropReplicas(tp TopicPartition, ids []int32) error {
 }
 
 // dropStrays takes out of the ISR who is not a replica: a controller died between writing an assignment and dropping
-// whom it does not name, or a leader that writes the ISR itself had not heard of the assignment.
+// whom it does not name, or a leader that writes the ISR itself had not heard of the assignment. Their logs stay:
+// it looks the same when the topic's node was edited by hand, and then the replicas it names may have no records yet.
 func (c *Core) dropStrays(tps []TopicPartition) error {
 	for _, tp := range tps {
 		p := c.cluster.partition(tp)
@@ -293,7 +294,9 @@ func (c *Core) dropStrays(tps []TopicPartition) error {
 			continue
 		}
 		c.logf(LogWarn, "partition %s has %v in its ISR, which are not replicas of it", tp, strays)
+		var stopped []replica
 		for _, id := range strays {
+			stopped = append(stopped, replica{tp, id})
 			p.replicas[id] = onlineReplica
 		}
 		if slices.Contains(strays, p.leadership.leader) {
@@ -305,8 +308,11 @@ func (c *Core) dropStrays(tps []TopicPartition) error {
 		if err := c.tolerate(tp, c.openEpoch(tp, p.assignment)); err != nil {
 			return err
 		}
-		if err := c.dropReplicas(tp, strays); err != nil {
+		if err := c.moveReplicas(stopped, offlineReplica); err != nil {
 			return err
+		}
+		for _, r := range stopped {
+			c.moveReplica(r, nonExistentReplica)
 		}
 	}
 	return nil
