@@ -111,18 +111,6 @@ func without(ids, gone []int32) []int32 {
 	return kept
 }
 
-// doubled finds the first id that is there a second time.
-func doubled(ids []int32) (int32, bool) {
-	seen := map[int32]bool{}
-	for _, id := range ids {
-		if seen[id] {
-			return id, true
-		}
-		seen[id] = true
-	}
-	return 0, false
-}
-
 func subset(small, big []int32) bool {
 	for _, id := range small {
 		if !slices.Contains(big, id) {

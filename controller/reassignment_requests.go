@@ -145,7 +145,7 @@ func (c *Core) checkTarget(tp TopicPartition, target []int32, alive bool) *fault
 	refuse := func(e *kerr.Error, format string, args ...any) *fault {
 		return &fault{e.Code, fmt.Sprintf(format, args...)}
 	}
-	if _, found := doubled(target); found { // which is looked for in the whole list before anything else is
+	if len(distinct(target)) < len(target) { // which is looked for in the whole list before anything else is
 		return refuse(kerr.InvalidReplicaAssignment, "Duplicate replica ids in partition reassignment replica list: %s", scalaBuffer(target))
 	}
 	if slices.ContainsFunc(target, func(id int32) bool { return id < 0 }) {

@@ -63,22 +63,19 @@ func (c *Core) ignoreTopic(name string, why error) {
 	c.cluster.unreadable[name] = true
 }
 
-// checkTopicNode refuses what would break the controller later: empty and doubled replica lists.
+// checkTopicNode refuses what would break the controller later: empty replica lists.
 func checkTopicNode(node zkstate.TopicAssignment) error {
 	for _, id := range sortedKeys(node.Partitions) {
 		replicas := node.Partitions[id].Replicas
 		if len(replicas) == 0 {
 			return fmt.Errorf("partition %d has no replicas", id)
 		}
-		if r, found := doubled(replicas); found {
-			return fmt.Errorf("partition %d has broker %d twice", id, r)
-		}
 	}
 	return nil
 }
 
 func toAssignment(a zkstate.ReplicaAssignment) assignment {
-	return assignment{replicas: a.Replicas, adding: a.Adding, removing: a.Removing}
+	return assignment{replicas: distinct(a.Replicas), adding: a.Adding, removing: a.Removing}
 }
 
 // giveIDs gives topics that were created without an id one (KIP-516).

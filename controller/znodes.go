@@ -34,12 +34,23 @@ func encodeState(l leadership) []byte {
 		Recovering: l.recovery == recovering}.Encode()
 }
 
+// distinct keeps the first of each id. Kafka lives with a broker that a topic's node names twice, and copies it into the ISR.
+func distinct(ids []int32) []int32 {
+	seen, kept := map[int32]bool{}, make([]int32, 0, len(ids))
+	for _, id := range ids {
+		if !seen[id] {
+			seen[id], kept = true, append(kept, id)
+		}
+	}
+	return kept
+}
+
 func decodeState(r zkstate.Result) (leadership, error) {
 	s, err := zkstate.DecodePartitionState(r.Data)
 	if err != nil {
 		return leadership{}, err
 	}
-	l := leadership{leader: s.Leader, leaderEpoch: s.LeaderEpoch, isr: s.ISR, controllerEpoch: s.ControllerEpoch, version: r.Stat.Version}
+	l := leadership{leader: s.Leader, leaderEpoch: s.LeaderEpoch, isr: distinct(s.ISR), controllerEpoch: s.ControllerEpoch, version: r.Stat.Version}
 	if s.Recovering {
 		l.recovery = recovering
 	}

@@ -33,3 +33,14 @@ func TestTheExamplesOfTheFormatPageAreWhatIsReadAndWritten(t *testing.T) {
 		assert.True(t, used[i], "no example of %v", f.path)
 	}
 }
+
+func TestWhatKafkaOverlooksInNodesEditedByHand(t *testing.T) {
+	for _, node := range []string{`{"version":"1","partitions":{"0":[1]}}`, `{"version":1,"partitions":{"0":[1]}}}'`} {
+		topic, err := DecodeTopicAssignment([]byte(node))
+		assert.NoError(t, err)
+		assert.Equal(t, TopicAssignment{Version: 1, Partitions: map[int32]ReplicaAssignment{0: {Replicas: []int32{1}}}}, topic)
+	}
+	c, err := DecodeEntityConfig([]byte(`{"version":1,"config":{"a":"b"}};`))
+	assert.NoError(t, err)
+	assert.Equal(t, EntityConfig{"a": "b"}, c)
+}

@@ -120,7 +120,7 @@ func parseObject(what string, data []byte) *jsonObject {
 	case len(data) == 0:
 		o.err = errNoData
 	default:
-		o.err = json.Unmarshal(data, &o.fields)
+		o.err = json.NewDecoder(bytes.NewReader(data)).Decode(&o.fields) // like Jackson, it overlooks what follows the object
 		if o.err == nil && o.fields == nil {
 			o.err = errors.New("not an object")
 		}

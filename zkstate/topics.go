@@ -124,7 +124,8 @@ func (t TopicAssignment) Encode() []byte {
 // DecodeTopicAssignment reads any version of the node.
 func DecodeTopicAssignment(data []byte) (TopicAssignment, error) {
 	o := parseObject("topic", data)
-	t := TopicAssignment{Version: o.int32Or("version", 1), Partitions: map[int32]ReplicaAssignment{}}
+	t := TopicAssignment{Version: 1, Partitions: map[int32]ReplicaAssignment{}}
+	_ = json.Unmarshal(o.fields["version"], &t.Version) // Kafka never reads it, so anything may stand there
 	if o.has("topic_id") {
 		id, err := ParseTopicID(o.str("topic_id"))
 		if err != nil {
