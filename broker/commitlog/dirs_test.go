@@ -74,7 +74,7 @@ func TestBR067ForeignNamesAreLeftAloneAndTwoLogsOfAPartitionAreRefused(t *testin
 	for _, name := range []string{".DS_Store", "x.log"} {
 		require.NoError(t, os.WriteFile(filepath.Join(a, name), []byte("x"), 0o644))
 	}
-	require.NoError(t, os.Symlink(b, filepath.Join(a, "link-0")))
+	require.NoError(t, os.Symlink(b, filepath.Join(a, "link")))
 	clk := newClock()
 	m := openManager(t, vfs.OS, smallConfig(), clk, a, b)
 	require.Empty(t, m.All())
