@@ -228,6 +228,11 @@ func (c *Core) completeReassignment(tp TopicPartition, a assignment) error {
 		p.assignment = a
 		return err
 	}
+	if len(a.removing) > 0 && !subset(done.replicas, p.leadership.isr) {
+		// A leader that writes the ISR itself has put a member of the target out meanwhile: those that were to go are needed.
+		p.assignment = a
+		return c.openEpoch(tp, a)
+	}
 	if err := c.dropReplicas(tp, a.removing); err != nil {
 		return err
 	}
