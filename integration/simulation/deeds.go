@@ -17,12 +17,13 @@ import (
 
 // deeds is what was promised of transactions (I13, I14, H51): what may be seen of each, and who may act for an id.
 type deeds struct {
-	s       *Sim
-	all     []*deed
-	newest  map[string]txn.Producer // that an id was given
-	gifts   map[string]int
-	readers []*reader
-	by      map[inputRecord]int // which deed made of it what is seen
+	s         *Sim
+	all       []*deed
+	newest    map[string]txn.Producer // that an id was given
+	everGiven []txn.Producer
+	gifts     map[string]int
+	readers   []*reader
+	by        map[inputRecord]int // which deed made of it what is seen
 }
 
 type inputRecord struct {
@@ -44,14 +45,25 @@ func (d *deeds) begin(input group.TopicPartition, entries []entry, outputs int) 
 	return n
 }
 
-// given sees a coordinator give out a producer id and an epoch: never less than what was given before.
-func (d *deeds) given(id string, p txn.Producer) {
+// asked sees a coordinator be asked for a producer id and an epoch, and returns what sees them given: never twice, and never less than what was given before the question. A deposed
+// coordinator may learn late that its record was committed, and answer after its successor has.
+func (d *deeds) asked(id string) func(txn.Producer) {
 	before, known := d.newest[id]
-	d.s.check(!known || p.ID != before.ID || p.Epoch > before.Epoch, "H51: %s is given epoch %d of producer %d after epoch %d", id, p.Epoch, p.ID, before.Epoch)
+	return func(p txn.Producer) {
+		d.s.check(!known || p.ID != before.ID || p.Epoch > before.Epoch, "H51: %s is given epoch %d of producer %d after epoch %d", id, p.Epoch, p.ID, before.Epoch)
+		d.given(id, p)
+	}
+}
+
+func (d *deeds) given(id string, p txn.Producer) {
+	d.s.check(!slices.Contains(d.everGiven, p), "H51: %s is given epoch %d of producer %d again", id, p.Epoch, p.ID)
+	d.everGiven = append(d.everGiven, p)
 	for _, other := range slices.Sorted(maps.Keys(d.newest)) {
 		d.s.check(other == id || d.newest[other].ID != p.ID, "H52: %s and %s are given producer %d", id, other, p.ID)
 	}
-	d.newest[id] = p
+	if newest, known := d.newest[id]; !known || p.ID != newest.ID || p.Epoch > newest.Epoch {
+		d.newest[id] = p
+	}
 	d.gifts[id]++
 }
 

@@ -83,9 +83,10 @@ func (t *transformer) init(life int, over func()) {
 	viaConnection(t.m, s.leaderFor(coordinates(transactionTopic, t.id)), memberPatience, true, func(b *broker, reply func(txn.InitResult)) {
 		req := &txn.InitRequest{ID: t.id, TimeoutMs: int32(transactionTimeout.Milliseconds())}
 		b.coordinators.ofID(t.id, func(core *txn.Core, nowMs int64) {
+			given := s.deeds.asked(t.id)
 			core.Init(nowMs, req, func(r txn.InitResult) {
 				if r.Err == nil {
-					s.deeds.given(t.id, r.Producer)
+					given(r.Producer)
 				}
 				reply(r)
 			})
