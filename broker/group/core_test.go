@@ -663,3 +663,21 @@ func TestAProtocolIsChosenAmongVeryMany(t *testing.T) {
 	assert.Equal(t, 2, g.speakers["0"])
 	assert.Equal(t, "1", g.choose(), "the first was named twice")
 }
+
+// A request that was sent again may arrive after its twin was answered, and be refused by the log.
+func TestAFailedCommitOfATransactionDoesNotTakeAnAcknowledgedOneWithIt(t *testing.T) {
+	for _, failsFirst := range []bool{true, false} {
+		d := newDesk(t, deskConfig())
+		req := commitOne("g", NoGeneration, "", "t", 12)
+		req.Producer = &Producer{ID: 7}
+		d.commit(req)
+		d.hold = true
+		d.commit(req)
+		if failsFirst {
+			d.release(kerr.NotEnoughReplicas)
+		}
+		d.core.EndTransaction(7, true)
+		d.release(kerr.InvalidTxnState)
+		assert.EqualValues(t, 12, d.fetch("g", "t", true).Offset)
+	}
+}

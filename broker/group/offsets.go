@@ -21,11 +21,12 @@ type offset struct {
 //     order the appends are acknowledged in
 //   - underway is the latest commit of a partition that is not acknowledged yet;
 //     such a partition's offset does not expire
-//   - open are commits of transactions that have not ended (KIP-447)
+//   - open are commits of transactions that have not ended (KIP-447), oldest
+//     first. One that is in the log stays until a later one is: that may fail
 type offsets struct {
 	committed map[TopicPartition]offset
 	underway  map[TopicPartition]*offset
-	open      map[int64]map[TopicPartition]*offset
+	open      map[int64]map[TopicPartition][]*offset
 }
 
 // NoOffset is the offset of a partition without one.
@@ -70,18 +71,24 @@ func (o *offsets) put(tp TopicPartition, v *offset) {
 
 func (o *offsets) beginOpen(producer int64, tp TopicPartition, v *offset) {
 	if o.open == nil {
-		o.open = map[int64]map[TopicPartition]*offset{}
+		o.open = map[int64]map[TopicPartition][]*offset{}
 	}
 	if o.open[producer] == nil {
-		o.open[producer] = map[TopicPartition]*offset{}
+		o.open[producer] = map[TopicPartition][]*offset{}
 	}
-	o.open[producer][tp] = v
+	list := o.open[producer][tp]
+	for len(list) > 1 && list[1].at != notInLog {
+		list = list[1:]
+	}
+	o.open[producer][tp] = append(list, v)
 }
 
 // failOpen takes back a transaction's commit that did not reach the log.
 func (o *offsets) failOpen(producer int64, tp TopicPartition, v *offset) {
 	pending := o.open[producer]
-	if pending[tp] == v {
+	if left := slices.DeleteFunc(pending[tp], func(other *offset) bool { return other == v }); len(left) > 0 {
+		pending[tp] = left
+	} else {
 		delete(pending, tp)
 	}
 	if len(pending) == 0 {
@@ -98,9 +105,11 @@ func (o *offsets) endOpen(producer int64, commit bool) {
 		return
 	}
 	//purecore:anyorder each partition for itself
-	for tp, v := range pending {
-		if v.at != notInLog {
-			o.put(tp, v)
+	for tp, list := range pending {
+		for _, v := range list {
+			if v.at != notInLog {
+				o.put(tp, v)
+			}
 		}
 	}
 }

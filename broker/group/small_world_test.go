@@ -550,7 +550,7 @@ func (w *smallWorld) groupKey(b []byte, c *Core, g *group) []byte {
 	if u := g.underway[worldPartition]; u != nil {
 		num(u.offset, u.at)
 	}
-	if o := g.open[worldProducer][worldPartition]; o != nil {
+	for _, o := range g.open[worldProducer][worldPartition] {
 		num(o.offset, o.at)
 	}
 	num(int64(len(c.open)))
