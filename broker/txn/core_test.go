@@ -169,6 +169,9 @@ func TestATransactionIsCommittedWhenAllMarkersAreWritten(t *testing.T) {
 	s.mark(nil)
 	assert.Equal(t, CompleteCommit, s.state("id"))
 	assert.NoError(t, s.end("id", r.Producer, true), "a repeated request")
+	s.fail = kerr.NotLeaderForPartition
+	assert.ErrorIs(t, s.end("id", r.Producer, true), kerr.NotCoordinator, "who was deposed cannot tell it from the end of a later transaction")
+	s.fail = nil
 	assert.ErrorIs(t, s.end("id", r.Producer, false), kerr.InvalidTxnState)
 
 	require.NoError(t, s.add("id", r.Producer, p0))

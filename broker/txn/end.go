@@ -26,6 +26,9 @@ func (c *Core) End(nowMs int64, req *EndRequest, reply func(error)) {
 		c.decide(nowMs, t, PrepareAbort, func(err error) { c.answer(func() { reply(err) }) })
 		return
 	case t.now.state == CompleteCommit && req.Commit, t.now.state == CompleteAbort && !req.Commit:
+		// To a coordinator that was deposed unawares, the end of a later transaction looks the same. Its append fails.
+		c.append(t, t.now, recordValue(&t.now), func(_ int64, err error) { c.answer(func() { reply(err) }) })
+		return
 	default:
 		err = kerr.InvalidTxnState
 	}

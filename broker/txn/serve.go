@@ -49,7 +49,7 @@ func (c *Coordinator) End(req *EndRequest, reply func(error)) {
 		reply(kerr.InvalidRequest)
 		return
 	}
-	c.DoCertainly(req.ID, func(core *Core, nowMs int64) { core.End(nowMs, req, reply) }, reply) // a repeated one appends nothing
+	c.DoCertainly(req.ID, func(core *Core, nowMs int64) { core.End(nowMs, req, reply) }, reply) // a refusal appends nothing
 }
 
 // Describe is [Core.Describe] on the shard of the transactional id.
