@@ -123,7 +123,7 @@ func (s *Sim) recoversFromPowerCut(n *node) bool {
 
 // breakDisk makes a node's disk fail at some operation soon. The broker ends; the disk is exchanged for a copy of it.
 func breakDisk(s *Sim, n *node) {
-	if !n.up || n.broker.failed || s.flush == partition.FlushThinISR && !s.othersHold(n) {
+	if !n.up || n.broker.failed || s.flush == partition.FlushThinISR && (!s.othersHold(n) || s.aloneUnawares(n)) {
 		return
 	}
 	s.Done.DiskErrors++

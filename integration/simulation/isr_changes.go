@@ -119,7 +119,7 @@ func (c *isrChanges) send() {
 func refusesMembers(r *kmsg.AlterPartitionResponse) bool {
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
-			if p.ErrorCode == kerr.IneligibleReplica.Code {
+			if p.ErrorCode == kerr.IneligibleReplica.Code || p.ErrorCode == kerr.OperationNotAttempted.Code { // the latter before version 2
 				return true
 			}
 		}
