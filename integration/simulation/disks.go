@@ -102,7 +102,7 @@ func (s *Sim) othersHold(n *node) bool {
 		return false
 	}
 	for _, o := range s.nodes {
-		if o != n && (!o.up || o.paused || o.cutFromZK || o.zk.session == nil || o.zk.session.expired || !o.zk.connected || o.broker.epoch == 0 || o.broker.failed || s.w.now-o.since < 4*time.Second) {
+		if o != n && (!o.up || o.stopsAt >= s.w.now || o.paused || o.cutFromZK || o.zk.session == nil || o.zk.session.expired || !o.zk.connected || o.broker.epoch == 0 || o.broker.failed || s.w.now-o.since < 4*time.Second) {
 			return false
 		}
 		if l := c.lanes[o.id]; o != n && (l == nil || l.to.BrokerEpoch != o.broker.epoch) {

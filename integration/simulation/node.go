@@ -43,6 +43,7 @@ type node struct {
 	disk      *vfs.CrashFS
 	since     time.Duration // when it last started, or went on after a pause
 	powerLost time.Duration // when it last lost its power, while that matters
+	stopsAt   time.Duration // after it has asked for its shutdown
 	clockOff  time.Duration
 }
 

@@ -295,7 +295,9 @@ func shutDown(s *Sim) {
 	life := n.life
 	s.w.tell("node %d: asks for its shutdown", n.id)
 	s.net(n, c, func() { c.ask(overTheWire(req), func(kmsg.Response) {}) })
-	s.w.in(s.w.between(50*time.Millisecond, time.Second), func() {
+	left := s.w.between(50*time.Millisecond, time.Second)
+	n.stopsAt = s.w.now + left
+	s.w.in(left, func() {
 		if n.life != life {
 			return
 		}
