@@ -34,6 +34,7 @@ type broker struct {
 	follows      map[int32]*following // by leader
 	coordinators *coordinators
 	isr          *isrChanges
+	disputed     []*commitlog.Log // for which an order was refused, as it named another topic id
 	flushing     bool
 	failed       bool // the directory failed: the process ends, or there is no room
 }
@@ -226,6 +227,9 @@ func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 	for i, e := range each {
 		part := kmsg.LeaderAndISRResponseTopicPartition{Topic: e.TP.Topic, Partition: e.TP.Partition, ErrorCode: codeOf(e.Err)}
 		resp.Partitions = append(resp.Partitions, part)
+		if part.ErrorCode == kerr.InconsistentTopicID.Code {
+			b.disputed = append(b.disputed, b.logs.Get(e.TP))
+		}
 		id := commitlog.TopicID(order.Partitions[i].TopicID)
 		if _, known := at[id]; !known {
 			at[id] = len(resp.Topics)

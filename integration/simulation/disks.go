@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/broker/vfs"
 	"barnabas/controller"
@@ -186,11 +187,9 @@ func (s *Sim) operate() {
 
 func (s *Sim) replaceDamaged(n *node) {
 	for _, log := range n.broker.logs.All() {
-		if log.Err() == nil {
-			continue
-		}
 		state := s.facts.states[zkstate.PartitionStatePath(log.TP().Topic, log.TP().Partition)]
-		if slices.Equal(state.ISR, []int32{n.id}) {
+		damaged := log.Err() != nil && !slices.Equal(state.ISR, []int32{n.id})
+		if !damaged && !s.ofAnEarlierTopic(n, log) {
 			continue
 		}
 		s.Done.Damaged++
@@ -203,6 +202,15 @@ func (s *Sim) replaceDamaged(n *node) {
 		n.start()
 		return
 	}
+}
+
+// ofAnEarlierTopic tells that a broker has asked its operator about a log which is not that of the present topic: it cannot tell a new topic from a new id.
+func (s *Sim) ofAnEarlierTopic(n *node, log *commitlog.Log) bool {
+	if !slices.Contains(n.broker.disputed, log) {
+		return false
+	}
+	present, _, _ := s.topicNode(log.TP().Topic)
+	return log.TopicID() != commitlog.TopicID(present.ID)
 }
 
 // jumpClock moves a node's clock; timeouts do not care, timestamps do.
