@@ -100,9 +100,28 @@ func (c *Core) mayDrop(tp TopicPartition, ids []int32) error {
 		return fmt.Errorf("%w: partition %s: %w", errReassignment, tp, outcomes[tp])
 	}
 	if subset(l.isr, ids) {
-		return fmt.Errorf("%w of partition %s: the only in-sync replicas %v are among those that would be dropped", errWouldLose, tp, l.isr)
+		return wouldLose(tp, l)
 	}
-	return nil
+	if c.cfg.IBP.alterPartition() || !slices.Contains(ids, l.leader) {
+		return nil
+	}
+	// A leader that writes the ISR itself could put the others out at any moment. An epoch that it is not told of stops that.
+	if l, err = c.writeNoOp(tp); err != nil {
+		return err
+	}
+	p := c.cluster.partition(tp)
+	p.leadership = &l
+	if !subset(l.isr, ids) {
+		return nil
+	}
+	if err := c.openEpoch(tp, p.assignment); err != nil {
+		return err
+	}
+	return wouldLose(tp, l)
+}
+
+func wouldLose(tp TopicPartition, l leadership) error {
+	return fmt.Errorf("%w of partition %s: the only in-sync replicas %v are among those that would be dropped", errWouldLose, tp, l.isr)
 }
 
 // takeUpReassignment makes an assignment that differs from the present one the partition's own, in ZooKeeper first.
