@@ -59,13 +59,18 @@ func (s *Sim) forgiveSingles(n *node) {
 		for p := range int32(len(a.Partitions)) {
 			tp := controller.TopicPartition{Topic: name, Partition: p}
 			status, _ := n.broker.status(tp)
-			settled := slices.DeleteFunc(slices.Clone(a.Partitions[p].Replicas), func(id int32) bool { return slices.Contains(a.Partitions[p].Adding, id) })
-			if slices.Equal(settled, []int32{n.id}) || slices.Equal(status.Replicas, []int32{n.id}) {
+			if onlyReplica(a.Partitions[p], n.id) || slices.Equal(status.Replicas, []int32{n.id}) {
 				h := s.history(s.incarnation(tp))
 				h.forgiven, h.lossy = true, true
 			}
 		}
 	}
+}
+
+// onlyReplica tells that a partition has one replica, beside those that are only being added.
+func onlyReplica(a zkstate.ReplicaAssignment, id int32) bool {
+	settled := slices.DeleteFunc(slices.Clone(a.Replicas), func(id int32) bool { return slices.Contains(a.Adding, id) })
+	return slices.Equal(settled, []int32{id})
 }
 
 // standsAlone is a node that is the last in the ISR of a partition with more replicas, if there is one: what is at stake.

@@ -170,7 +170,7 @@ func (s *Sim) takesLead(n *node, tp commitlog.TopicPartition, log *commitlog.Log
 	}
 	s.ledIn(zkstate.PartitionStatePath(tp.Topic, tp.Partition), tp.Topic, epoch, n.id)
 	s.Done.Leads++
-	if h := s.history(in); s.recoversFromPowerCut(n) && slices.Equal(a.Partitions[tp.Partition].Replicas, []int32{n.id}) {
+	if h := s.history(in); s.recoversFromPowerCut(n) && onlyReplica(a.Partitions[tp.Partition], n.id) {
 		h.forgiven, h.lossy = true, true // as by forgiveSingles: its owner may have cut it down to this replica before anybody missed the node
 	}
 	s.holdsAll(n, in, log)
