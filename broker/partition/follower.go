@@ -97,6 +97,9 @@ func (p *Partition) appendFetched(f Fetched) (FollowerState, bool, error) {
 	if end := log.EndOffset(); f.Offset != end {
 		return stateOf(log), false, fmt.Errorf("fetched from offset %d, the log ends at %d", f.Offset, end)
 	}
+	if err := p.dropUncompared(log, f); err != nil {
+		return stateOf(log), false, err
+	}
 	if len(f.Records) > 0 {
 		if err := p.beginInsideBatch(log, f); err != nil {
 			return stateOf(log), false, err
@@ -129,6 +132,21 @@ func (p *Partition) appendFetched(f Fetched) (FollowerState, bool, error) {
 		return stateOf(log), moved, broken{err}
 	}
 	return stateOf(log), moved, nil
+}
+
+// dropUncompared empties a log that ends where the leader's starts, with records of an earlier epoch that were never known
+// to be committed. They may be of another history, and the log start alone hides them only until a crash sets it back.
+func (p *Partition) dropUncompared(log *commitlog.Log, f Fetched) error {
+	end := log.EndOffset()
+	if f.LogStartOffset < end || log.HighWatermark() == end {
+		return nil
+	}
+	if latest, _ := log.LatestEpoch(); latest == f.LeaderEpoch {
+		return nil
+	}
+	p.role.cutting.Lock()
+	defer p.role.cutting.Unlock()
+	return log.TruncateFullyAndStartAt(end, None)
 }
 
 // beginInsideBatch moves a log of which nothing is left at the leader back to the start of the first batch it is to hold.

@@ -186,6 +186,18 @@ func TestFollowerBeginsInsideABatch(t *testing.T) {
 	require.EqualValues(t, 100, s.HighWatermark)
 }
 
+func TestFollowerKeepsNoUncommittedRecordsBelowTheLeadersStart(t *testing.T) {
+	w := newWorld(t)
+	w.lead([]int32{1, 2}, []int32{1, 2})
+	require.NoError(t, w.produced(1, batch(3, 10)).Err)
+	w.follow([]int32{1, 2})
+	p := w.m.Partition("a", 0)
+	s, err := p.AppendFetched(Fetched{LeaderEpoch: w.epoch, Offset: 3, HighWatermark: 3, LogStartOffset: 3})
+	require.NoError(t, err)
+	require.EqualValues(t, 3, s.End)
+	require.Zero(t, p.Log().Size())
+}
+
 // A follower wrote offsets of its own, and the leader deleted its records up to where that one ends, inside a batch. By its epochs it finds nothing to cut; what it has is worth nothing all the same.
 func TestFollowerThatEndsWhereTheLeaderBeginsInsideABatchBeginsAnew(t *testing.T) {
 	w := newWorld(t)
