@@ -560,3 +560,11 @@ func TestLegalTransitions(t *testing.T) {
 	}
 	assert.Panics(t, func() { mustFollow("id", Empty, PrepareCommit) })
 }
+
+func TestADeposedCoordinatorDoesNotConfirmAPartitionThatItHas(t *testing.T) {
+	s := newStage(t)
+	p := s.init("id", nil).Producer
+	require.NoError(t, s.add("id", p, p0))
+	s.fail = kerr.NotLeaderForPartition
+	assert.ErrorIs(t, s.add("id", p, p0), kerr.NotCoordinator)
+}

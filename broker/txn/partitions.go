@@ -14,8 +14,7 @@ func (c *Core) AddPartitions(nowMs int64, req *PartitionsRequest, reply func(err
 	case err != nil:
 	case t.next != nil || t.now.state.decided():
 		err = kerr.ConcurrentTransactions
-	case t.now.state == Ongoing && t.now.hasAll(req.Partitions):
-	default:
+	default: // also for partitions that it has: a coordinator that was deposed unawares may have them in an earlier transaction
 		next := t.now
 		next.state, next.partitions, next.updateMs = Ongoing, t.now.with(req.Partitions), nowMs
 		if t.now.state != Ongoing {

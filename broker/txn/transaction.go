@@ -95,15 +95,6 @@ func (s *status) has(tp TopicPartition) bool {
 	return found
 }
 
-func (s *status) hasAll(list []TopicPartition) bool {
-	for _, tp := range list {
-		if !s.has(tp) {
-			return false
-		}
-	}
-	return true
-}
-
 // with are the partitions and those of list.
 func (s *status) with(list []TopicPartition) []TopicPartition {
 	all := append(slices.Clone(s.partitions), list...)
