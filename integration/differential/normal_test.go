@@ -20,6 +20,7 @@ import (
 //   - Ids of topics, members and clusters are made of random numbers; a topic's is told as its name, a member's as the group that it was given for.
 //   - Addresses, ports and directories are the side's own.
 //   - The room on a disk, and when a transaction began, are told as whether they are known.
+//   - So is the size of __transaction_state, to which Barnabas appends a repeated request on purpose.
 //   - Markers of transactions have the time at which they were written; records keep their own, which is long ago.
 //   - The id of a fetch session is a random number.
 //   - What a configuration key means is said in other words; it is compared whether it is said.
@@ -83,6 +84,11 @@ func (s *side) value(v reflect.Value, field string, mask *strings.Replacer) any 
 }
 
 func (s *side) struc(v reflect.Value, mask *strings.Replacer) map[string]any {
+	if t, ok := v.Interface().(kmsg.DescribeLogDirsResponseDirTopic); ok && t.Topic == "__transaction_state" {
+		for i := range t.Partitions {
+			t.Partitions[i].Size = min(t.Partitions[i].Size, 1)
+		}
+	}
 	fields := map[string]any{}
 	for i := range v.NumField() {
 		switch f := v.Type().Field(i).Name; f {
