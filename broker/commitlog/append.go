@@ -329,10 +329,7 @@ func (l *Log) appendFetched(data []byte, entries []written, c *Config, info *App
 	}
 	epochs, changed := l.epochs.load(), false
 	for i := range entries {
-		next, more, err := entries[i].follow(epochs)
-		if err != nil {
-			return false, fmt.Errorf("%w: %s: %w", kerr.FencedLeaderEpoch, l.tp, err)
-		}
+		next, more := entries[i].follow(epochs)
 		epochs, changed = next, changed || more
 	}
 	if err := l.writeLocked(data, entries, c, Replication); err != nil {

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sort"
 	"strconv"
 	"sync"
@@ -45,27 +46,19 @@ func (e epochList) assign(epoch int32, start int64) (epochList, bool) {
 	return append(e[:keep:keep], epochStart{epoch, start}), true
 }
 
-// follow is assign for a batch that a leader sent. An epoch below the newest is taken only if the newer ones have
-// written nothing: a leader that wrote nothing leaves an entry at its log's end (H06).
-func (e epochList) follow(epoch int32, base int64) (epochList, bool, error) {
-	if epoch < 0 {
-		return e, false, nil
+// follow is assign for a batch that has its place in the log; one that lies before the last entry is described already.
+// Its epoch may be below the newest: a leader that wrote nothing leaves an entry at its log's end (H06), and epochs begin
+// anew when a topic is made again over its logs, as after the loss of ZooKeeper's data.
+func (e epochList) follow(epoch int32, base int64) (epochList, bool) {
+	if epoch < 0 || len(e) > 0 && base < e[len(e)-1].start {
+		return e, false
 	}
-	list, cut := e.cutEmpty(epoch, base)
-	if latest, ok := list.latest(); ok && latest > epoch {
-		return e, false, fmt.Errorf("epoch %d at offset %d follows epoch %d from %d", epoch, base, latest, list[len(list)-1].start)
-	}
-	list, changed := list.assign(epoch, base)
-	return list, cut || changed, nil
+	return e.assign(epoch, base)
 }
 
-// cutEmpty drops entries above epoch that start at or behind base.
-func (e epochList) cutEmpty(epoch int32, base int64) (epochList, bool) {
-	keep := len(e)
-	for keep > 0 && e[keep-1].epoch > epoch && e[keep-1].start >= base {
-		keep--
-	}
-	return e[:keep:keep], keep < len(e)
+// fellFrom tells that behind offset the epochs began anew, at or below epoch, which took its entry away.
+func (e epochList) fellFrom(epoch int32, offset int64) bool {
+	return slices.ContainsFunc(e, func(s epochStart) bool { return s.start > offset && s.epoch <= epoch })
 }
 
 // cutEnd drops the entries that start at or behind end.

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"fmt"
 	"math"
 	"testing"
 
@@ -55,6 +56,55 @@ func TestRecoveryDoesNotCutOffsetsThatOverflow(t *testing.T) {
 	after, err := readSmallFile(disk, l.segmentPath(0, logSuffix), 1<<20)
 	require.NoError(t, err)
 	require.Equal(t, data, after)
+}
+
+func TestRecoveryKeepsASealedSegmentThatOverflowsInUse(t *testing.T) {
+	late := record.Batch(batchSpec{ts: 9, keys: true}.build(t))
+	late.SetBaseOffset(1 << 31)
+	disk := diskWith(t, map[string][]byte{
+		fileName(0, logSuffix):       append(batchAt(t, 0, 2*indexEvery), late...),
+		fileName(1<<31+1, logSuffix): batchAt(t, 1<<31+1, 1),
+	})
+	for range 2 { // recovered, then by the indexes that recovery made
+		m := openManager(t, disk, compacted(), newClock(), "/data")
+		l := m.log()
+		require.NoError(t, l.Err())
+		require.Len(t, readAll(t, l, 0, l.EndOffset()), 3)
+		at, _, _, _, err := l.OffsetForTimestamp(5)
+		require.NoError(t, err)
+		require.EqualValues(t, 1<<31, at)
+		at, _, _, _, err = l.MaxTimestampOffset()
+		require.NoError(t, err)
+		require.EqualValues(t, 1<<31, at)
+		require.NoError(t, m.Close())
+	}
+}
+
+// Leader epochs begin anew when a topic is made again over its logs.
+func TestLeaderEpochsThatFallSurviveAKillAndAreReplicated(t *testing.T) {
+	epochs, want := []int32{0, 7, 7, 1, 1, 2}, epochList{{0, 0}, {1, 3}, {2, 5}}
+	var data []byte
+	for offset, epoch := range epochs {
+		b := record.Batch(batchAt(t, int64(offset), 1))
+		b.SetPartitionLeaderEpoch(epoch)
+		data = append(data, b...)
+	}
+	follower := openManager(t, vfs.NewCrashFS(), compacted(), newClock(), "/data").log()
+	_, err := follower.AppendAsFollower(data)
+	require.NoError(t, err)
+	require.Equal(t, want, follower.epochs.load())
+
+	for point := range len(epochs) + 1 {
+		disk := diskWith(t, map[string][]byte{fileName(0, logSuffix): data, epochFile: want.encode()})
+		require.NoError(t, replaceFile(disk, "/data", "recovery-point-offset-checkpoint", fmt.Appendf(nil, "0\n1\ntopic 0 %d\n", point)))
+		m := openManager(t, disk, compacted(), newClock(), "/data")
+		require.EqualValues(t, len(epochs), m.log().EndOffset(), "recovery point %d", point)
+		require.Equal(t, want, m.log().epochs.load(), "recovery point %d", point)
+		require.NoError(t, m.Close())
+		problems, err := Verify(disk, "/data/topic-0")
+		require.NoError(t, err)
+		require.Empty(t, problems)
+	}
 }
 
 func TestOffsetsThatOverflowAreReadWithoutTheIndex(t *testing.T) {

@@ -36,11 +36,6 @@ func TestH06AnEpochThatWroteNothingDoesNotStandInTheWayOfTheNext(t *testing.T) {
 	epoch, end := l.EndOffsetForEpoch(4)
 	require.EqualValues(t, 4, epoch)
 	require.EqualValues(t, 2, end)
-	next = record.Batch(batchSpec{ts: 2}.build(t))
-	next.SetBaseOffset(2)
-	next.SetPartitionLeaderEpoch(3)
-	_, err = l.AppendAsFollower(next)
-	require.ErrorIs(t, err, kerr.FencedLeaderEpoch, "an epoch never goes back")
 }
 
 func TestH07ABrokenEpochCheckpointIsRebuiltFromTheLog(t *testing.T) {

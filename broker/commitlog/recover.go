@@ -32,9 +32,12 @@ func (l *Log) recover(first int, c checkpoints, epochs epochList, fresh bool) er
 	}
 	for i := first; i < len(list); i++ {
 		s := list[i]
-		latest, _ := epochs.latest()
+		known := committed
+		if i+1 < len(list) {
+			known = list[i+1].base
+		}
 		w := segmentWalk{
-			order: batchOrder{base: s.base, next: s.base, epoch: latest}, from: from, producers: p, epochs: epochs,
+			order: batchOrder{base: s.base, next: s.base}, known: known, producers: p, epochs: epochs,
 			index: indexBuilder{
 				base: s.base, interval: int64(l.Config().IndexInterval),
 				newest: timeOffset{record.NoTimestamp, s.base}, lastTime: record.NoTimestamp,

@@ -128,7 +128,7 @@ type damage struct {
 	offset   int64 // that the batch there should have, or more
 	framed   bool  // a whole batch stands there, and its content is wrong
 	more     bool  // good batches follow
-	overflow bool  // the batch is good, but its offsets do not fit the segment: an old Kafka did that, not a crash
+	overflow bool  // the batch is good, but its offsets do not fit the segment, and nothing tells whether an old Kafka gave them
 }
 
 // verdict is what to do about a damage.

@@ -144,7 +144,7 @@ func (v *verifier) batches(f vfs.File, base int64) ([]placed, []abortedTx, error
 		}
 		if err := checkEntry(whole); err != nil {
 			v.addf(f.Name(), pos, "%v", err)
-		} else if err := errors.Join(v.order.checkOffsets(e), v.order.checkEpoch(e)); err != nil {
+		} else if err := v.order.checkOffsets(e); err != nil {
 			v.addf(f.Name(), pos, "%v", err)
 		}
 		if e.header != nil {
@@ -153,7 +153,7 @@ func (v *verifier) batches(f vfs.File, base int64) ([]placed, []abortedTx, error
 		if e.base > v.order.next && e.header != nil || e.header != nil && e.header.Count() <= e.header.LastOffsetDelta() {
 			v.compacted, v.whole = true, false
 		}
-		if epoch, ok := v.epochs.at(e.base); ok && e.epoch >= 0 && epoch != e.epoch {
+		if epoch, ok := v.epochs.at(e.base); ok && e.epoch >= 0 && epoch != e.epoch && !v.epochs.fellFrom(e.epoch, e.base) {
 			v.addf(f.Name(), pos, "leader epoch is %d, by %s it is %d", e.epoch, epochFile, epoch)
 		}
 		ended, err := v.producers.replay(sc, e, pos, base)
@@ -161,7 +161,7 @@ func (v *verifier) batches(f vfs.File, base int64) ([]placed, []abortedTx, error
 			v.add(err)
 		}
 		aborted = append(aborted, ended...)
-		v.order.step(e)
+		v.order.next = e.last + 1
 		batches = append(batches, placed{e.base, e.last, pos, e.maxTime})
 	}
 }

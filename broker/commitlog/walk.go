@@ -15,9 +15,8 @@ var errOverflow = errors.New("too far from the segment's base (KAFKA-6264)")
 
 // batchOrder knows what the next batch of a log must look like.
 type batchOrder struct {
-	base  int64 // of the segment
-	next  int64 // lowest offset that may come
-	epoch int32 // lowest leader epoch that may come
+	base int64 // of the segment
+	next int64 // lowest offset that may come
 }
 
 // checkOffsets says what is wrong with the offsets of a batch that comes next.
@@ -31,23 +30,10 @@ func (o *batchOrder) checkOffsets(e entry) error {
 	return nil
 }
 
-// checkEpoch notices what a truncation had removed and a power cut brought back.
-func (o *batchOrder) checkEpoch(e entry) error {
-	if e.epoch >= 0 && e.epoch < o.epoch {
-		return fmt.Errorf("leader epoch %d follows %d", e.epoch, o.epoch)
-	}
-	return nil
-}
-
-func (o *batchOrder) step(e entry) {
-	o.next = e.last + 1
-	o.epoch = max(o.epoch, e.epoch)
-}
-
 // segmentWalk goes over one segment in recovery. It checks every batch, and gathers on the way what is derived from them.
 type segmentWalk struct {
 	order     batchOrder
-	from      int64 // offset from which leader epochs must not go back
+	known     int64 // offsets below this one are known to have been given
 	index     indexBuilder
 	producers producers
 	aborted   []abortedTx
@@ -94,12 +80,12 @@ func (w *segmentWalk) take(sc *scanner, e entry, pos, base int64) error {
 	err = checkEntry(whole)
 	if err == nil {
 		err = w.order.checkOffsets(e)
-		w.damage.overflow = errors.Is(err, errOverflow)
 	}
-	if err == nil && e.last >= w.from {
-		err = w.order.checkEpoch(e)
+	if errors.Is(err, errOverflow) && e.last < w.known {
+		err = nil // read without the index until compaction splits the segment
 	}
 	if err != nil {
+		w.damage.overflow = errors.Is(err, errOverflow)
 		return corruptAt(sc.name, pos, "%v", err)
 	}
 	if e.header != nil {
@@ -110,14 +96,12 @@ func (w *segmentWalk) take(sc *scanner, e entry, pos, base int64) error {
 		return err
 	}
 	w.aborted = append(w.aborted, aborted...)
-	w.order.step(e)
+	w.order.next = e.last + 1
 	w.index.add(e, pos)
-	switch latest, ok := w.epochs.latest(); {
-	case e.magic < 2:
+	if e.magic < 2 {
 		w.epochs = nil // as when it was written (written.follow)
-	case e.epoch >= 0 && (!ok || e.epoch > latest):
-		w.epochs, _ = w.epochs.assign(e.epoch, e.base)
 	}
+	w.epochs, _ = w.epochs.follow(e.epoch, e.base)
 	return nil
 }
 

@@ -56,9 +56,9 @@ func (w *written) count() int {
 
 // follow is what the entry makes of the epochs of a log that is appended to. Messages have none: where they are written
 // truncation has to go by the high watermark again, as in the releases that wrote them.
-func (w *written) follow(epochs epochList) (epochList, bool, error) {
+func (w *written) follow(epochs epochList) (epochList, bool) {
 	if w.batch == nil {
-		return nil, len(epochs) > 0, nil
+		return nil, len(epochs) > 0
 	}
 	return epochs.follow(w.batch.PartitionLeaderEpoch(), w.base)
 }

@@ -140,7 +140,7 @@ func (m *Manager) lostAlone(log *commitlog.Log, o *LeaderAndISRPartition) error 
 	if len(o.ISR) != 1 || settled(o) < 2 || log.Config().UncleanElection {
 		return nil
 	}
-	return fmt.Errorf("log ends at %d but held committed records up to %d before the crash; it does not lead as the only in-sync replica (unclean.leader.election.enable=true for the topic accepts the loss): %w",
+	return fmt.Errorf("log ends at %d but held committed records up to %d before the crash; it does not lead as the only in-sync replica (unclean.leader.election.enable=true for the topic accepts the loss; this replica is offline until the broker restarts): %w",
 		log.EndOffset(), r.KnownCommitted, kerr.KafkaStorageError)
 }
 
