@@ -43,7 +43,7 @@ var mayImport = map[string][]string{
 	"broker/metrics":     {},
 	"broker/sockbuf":     {},
 	"broker/quota":       {},
-	"broker/wire":        {"broker/vfs"}, // for FileRange, the one type that crosses from log to network
+	"broker/wire":        {"broker/vfs", "broker/purgatory"}, // for FileRange, which crosses from log to network, and for what waits for a connection
 	"broker/peer":        {"broker/wire"},
 	"broker/netserver":   {"broker/wire", "broker/vfs", "broker/quota"},
 	"broker/commitlog":   {"broker/record", "broker/vfs"},

@@ -75,12 +75,18 @@ func (d *Dispatcher) fetch(c *call, req *kmsg.FetchRequest) {
 		ReadCommitted: req.IsolationLevel == 1,
 		RackID:        req.Rack,
 		Partitions:    op.turn.asks[:readable],
+		Waiting:       &c.Conn.Fetches,
 	}
 	if req.Rack != "" && c.Conn.Remote != nil { // it is for the choice of a replica near the rack
 		op.request.ClientID, op.request.ClientAddr = c.clientID(), c.Conn.Remote.String()
 	}
+	c.Conn.Fetches.Trim(maxWaitingFetches - 1)
 	d.deps.Replicas.Fetch(&op.request, op.done)
 }
+
+// maxWaitingFetches bounds what one connection holds of the purgatory: the next
+// fetch ends the wait of the oldest. Clients have one under way.
+const maxWaitingFetches = 16
 
 // refuseFetch answers a request that makes no sense: with the error for the
 // whole and, as far as versions have no such field or may not look at it, for

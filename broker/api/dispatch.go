@@ -260,9 +260,9 @@ func handle[R kmsg.Request](h func(*Dispatcher, *call, R)) handler {
 // Connected does nothing: no state is kept before a client speaks.
 func (d *Dispatcher) Connected(*wire.Conn) {}
 
-// Disconnected does nothing: fetch sessions outlive their connection (KIP-227),
-// and what is parked runs into its deadline.
-func (d *Dispatcher) Disconnected(*wire.Conn) {}
+// Disconnected ends the connection's waiting fetches, whose deadline may be weeks
+// away. Fetch sessions outlive it (KIP-227).
+func (d *Dispatcher) Disconnected(c *wire.Conn) { c.Fetches.Trim(0) }
 
 // Handle answers one request. What cannot be read closes the connection, as
 // does an API or version that is not served, ApiVersions excepted.

@@ -7,6 +7,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/broker/commitlog"
+	"barnabas/broker/purgatory"
 	"barnabas/broker/vfs"
 )
 
@@ -221,6 +222,7 @@ type FetchRequest struct {
 	ClientID      string
 	ClientAddr    string
 	Partitions    []FetchPartition
+	Waiting       *purgatory.List // if not nil, the fetch stands in it while it waits, so that the caller can end the wait (Trim)
 }
 
 // FetchPartition is where to read one partition.

@@ -45,7 +45,7 @@ func (m *Manager) Fetch(req *FetchRequest, done func([]FetchResult)) {
 		w.answer()
 		return
 	}
-	lists := make([]*purgatory.List, len(w.results), len(w.results)+1)
+	lists := make([]*purgatory.List, len(w.results), len(w.results)+2)
 	for i := range w.results {
 		out := &w.results[i]
 		out.Records.Release()
@@ -64,6 +64,9 @@ func (m *Manager) Fetch(req *FetchRequest, done func([]FetchResult)) {
 		lists = append(lists, &m.expected.fetches)
 	}
 	w.places = len(lists)
+	if req.Waiting != nil {
+		lists = append(lists, req.Waiting)
+	}
 	m.waiting.fetches.Park(w, &w.Wait, wait, lists...)
 }
 
@@ -76,7 +79,7 @@ type fetchWait struct {
 	results []FetchResult // in line with the request's partitions; without records while it waits
 	starts  []fetchStart  // likewise
 	sum     int64         // of starts[].bytes
-	places  int           // lists that it waits in: one for each partition, then maybe that of Manager.expected
+	places  int           // lists that wake it: one for each partition, then maybe that of Manager.expected
 	done    func([]FetchResult)
 }
 

@@ -44,7 +44,7 @@ type Wait struct {
 	op       Operation
 	owner    *Purgatory
 	places   []entry
-	one      [1]entry // backs places for the common single list
+	few      [2]entry // backs places for the common few lists
 	deadline time.Time
 	heapAt   int // index in the heap; -1 when not in it. Guarded by Purgatory.mu
 }
@@ -92,6 +92,20 @@ func (l *List) Wake() {
 	}
 	*buf = waiting[:0]
 	wakes.Put(buf)
+}
+
+// Trim answers the oldest requests as if their time were over, until at most keep
+// are left. It must be called without locks that an Operation takes.
+func (l *List) Trim(keep int) {
+	for l.Len() > keep {
+		l.mu.Lock()
+		oldest := l.first
+		l.mu.Unlock()
+		if oldest != nil {
+			l.remove(oldest)
+			oldest.wait.expire()
+		}
+	}
 }
 
 func (l *List) add(e *entry) {
@@ -168,8 +182,8 @@ func (p *Purgatory) Park(op Operation, w *Wait, timeout time.Duration, lists ...
 		return
 	}
 	w.deadline = time.Now().Add(timeout)
-	w.places = w.one[:0]
-	if len(lists) > 1 {
+	w.places = w.few[:0]
+	if len(lists) > len(w.few) {
 		w.places = make([]entry, 0, len(lists))
 	}
 
@@ -210,6 +224,18 @@ func (w *Wait) look(place int) {
 	w.mu.Unlock()
 	p.leave(w)
 	w.op.Complete(false)
+}
+
+// expire answers a request as expired, unless it is answered already.
+func (w *Wait) expire() {
+	w.mu.Lock()
+	first := !w.done
+	w.done = true
+	w.mu.Unlock()
+	if first {
+		w.owner.leave(w)
+		w.op.Complete(true)
+	}
 }
 
 // leave takes a finished Wait out of everything.
@@ -271,14 +297,7 @@ func (p *Purgatory) expire() {
 		var sleep time.Duration
 		due, sleep, closed = p.due(due[:0], time.Now())
 		for i, w := range due {
-			w.mu.Lock()
-			first := !w.done
-			w.done = true
-			w.mu.Unlock()
-			if first {
-				p.leave(w)
-				w.op.Complete(true)
-			}
+			w.expire()
 			due[i] = nil
 		}
 		if len(due) > 0 {

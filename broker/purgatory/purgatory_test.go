@@ -45,6 +45,21 @@ func (w *waiter) Complete(expired bool) {
 	w.done <- struct{}{}
 }
 
+func TestTrimEndsTheOldestWaits(t *testing.T) {
+	p := New(10)
+	defer p.Close()
+	var own, other List
+	oldest, newest := newWaiter(), newWaiter()
+	p.Park(oldest, &oldest.Wait, time.Hour, &other, &own)
+	p.Park(newest, &newest.Wait, time.Hour, &other, &own)
+	own.Trim(1)
+	require.True(t, oldest.expired.Load())
+	require.Zero(t, newest.completed.Load())
+	own.Trim(0)
+	require.EqualValues(t, 1, newest.completed.Load())
+	require.Zero(t, p.Len()+other.Len())
+}
+
 func TestReadyRequestDoesNotWait(t *testing.T) {
 	p := New(10)
 	defer p.Close()

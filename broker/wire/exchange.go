@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/broker/purgatory"
 	"barnabas/broker/vfs"
 )
 
@@ -31,6 +32,9 @@ type Conn struct {
 
 	// FrameLimit is the size of the largest frame that is taken from now on; 0: the server's own limit. Same rule as Attachment.
 	FrameLimit int32
+
+	// Fetches are those of this connection that wait for records.
+	Fetches purgatory.List
 
 	lastUse    atomic.Int64
 	mutedUntil atomic.Int64

@@ -328,6 +328,16 @@ func (a *attacker) neverReading(ctx context.Context) {
 	}
 }
 
+// waitingForEver sends fetches that nothing will satisfy, many on a connection, and leaves.
+func (a *attacker) waitingForEver(ctx context.Context) {
+	req := kmsg.NewPtrFetchRequest()
+	req.Version, req.MinBytes, req.MaxWaitMillis, req.Rack = 11, math.MaxInt32, math.MaxInt32, string(make([]byte, 16<<10))
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: topicName(a.target), Partitions: []kmsg.FetchRequestTopicPartition{{CurrentLeaderEpoch: -1, PartitionMaxBytes: 1}}}}
+	for many := bytes.Repeat(frame(req), 50); ctx.Err() == nil; {
+		a.oneShot(many)
+	}
+}
+
 func (a *attacker) comeAndGo(ctx context.Context) {
 	for ctx.Err() == nil {
 		var sockets []net.Conn

@@ -58,6 +58,7 @@ func attacks() []attack {
 		{"compressed bombs", 1, false, (*attacker).bombs},
 		{"one byte at a time", 1, false, (*attacker).slowSenders},
 		{"never reading", 1, true, (*attacker).neverReading},
+		{"waiting for ever", 1, true, (*attacker).waitingForEver},
 		{"connecting and leaving", 1, true, (*attacker).comeAndGo},
 	}
 }
