@@ -34,7 +34,8 @@ type broker struct {
 	follows      map[int32]*following // by leader
 	coordinators *coordinators
 	isr          *isrChanges
-	disputed     []*commitlog.Log // for which an order was refused, as it named another topic id
+	disputed     []*commitlog.Log            // for which an order was refused, as it named another topic id
+	inspected    map[*commitlog.Log][2]int64 // start and end when each was last looked into
 	flushing     bool
 	failed       bool // the directory failed: the process ends, or there is no room
 }
@@ -48,7 +49,7 @@ const (
 
 func newBroker(n *node) *broker {
 	b := &broker{n: n, controllerID: -1, lastTaken: map[int32]int{}, metadata: map[controller.TopicPartition]kmsg.UpdateMetadataRequestTopicPartition{},
-		names: map[commitlog.TopicID]string{}, follows: map[int32]*following{}}
+		names: map[commitlog.TopicID]string{}, follows: map[int32]*following{}, inspected: map[*commitlog.Log][2]int64{}}
 	b.coordinators = &coordinators{b: b, shards: map[controller.TopicPartition]*shard{}}
 	b.isr = &isrChanges{b: b, waiting: map[commitlog.TopicPartition]isrItem{}}
 	s := n.s

@@ -10,9 +10,10 @@
 // links, clocks that jump, controllers that are deposed.
 //
 // A run has two phases. In the first, faults and administrators do their worst while clients produce and consume, and
-// the invariants hold (numbers as in the table of hazards and invariants: I1 to I19): those that cost
-// little after every step, those that read whole logs when somebody takes the lead, when something is committed, and
-// every 0.7 s. Then all faults end, and within 90 s of virtual time the cluster must converge: one controller, the
+// the invariants hold (numbers as in the table of hazards and invariants: I1 to I20) after every step. Those that read
+// whole logs are checked after each step that moves the start or end of one, makes a leader or commits a record, and
+// every 0.7 s besides. Of I20 it sees the controller's queues and what is left waiting, not memory.
+// Then all faults end, and within 90 s of virtual time the cluster must converge: one controller, the
 // preferred leader and a full ISR for every partition, logs equal to each other and to the high watermark, every
 // request answered, every broker with the metadata that ZooKeeper has, no deletion or reassignment left over; all members
 // of a group in one generation, with all partitions between them; no transaction open, none seen in part, and every

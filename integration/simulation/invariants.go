@@ -183,6 +183,9 @@ func (s *Sim) converged() error {
 		if n.broker.epoch == 0 || s.zk.leader.nodes[zkstate.BrokerIDPath(n.id)] == nil {
 			return fmt.Errorf("broker %d is not registered", n.id)
 		}
+		if c := n.broker.replicas.Counts(); c.WaitingProduces+c.WaitingDeletes > 0 && !s.hostsStray(n) { // nothing expires here
+			return fmt.Errorf("I20: %d produces and %d deletions of records still wait at broker %d", c.WaitingProduces, c.WaitingDeletes, n.id)
+		}
 		if len(n.waiting) > 0 && !n.core.Busy() {
 			return fmt.Errorf("node %d has not answered %d requests", n.id, len(n.waiting))
 		}
@@ -222,6 +225,17 @@ func (s *Sim) converged() error {
 		}
 	}
 	return s.clientsConverged()
+}
+
+// hostsStray tells that a broker has a replica that is not assigned to it. One that was moved away and then deleted with its topic, both
+// while the broker had no session, stays until a restart; what waits there is left to its timeout.
+func (s *Sim) hostsStray(n *node) bool {
+	for _, p := range n.broker.replicas.All() {
+		if a, _, _ := s.topicNode(p.TP().Topic); !slices.Contains(a.Partitions[p.TP().Partition].Replicas, n.id) {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *Sim) partitionConverged(tp controller.TopicPartition, a zkstate.TopicAssignment) error {

@@ -108,6 +108,15 @@ type entry struct {
 	value  string
 	// control tells that it is a marker and no record of a client.
 	control bool
+	by      writer
+}
+
+// writer is who wrote a batch, and what that leaves of a producer's state.
+type writer struct {
+	id            int64
+	epoch         int16
+	lastSequence  int32
+	inTransaction bool
 }
 
 // read gives all records of a log.
@@ -142,12 +151,13 @@ func unpack(out []entry, buf []byte, from int64) ([]entry, int64, error) {
 		if err != nil {
 			return out, from, err
 		}
+		by := writer{b.ProducerID(), b.ProducerEpoch(), b.LastSequence(), b.IsTransactional() && !b.IsControl()}
 		for r, err := range b.Records(record.Limits{MaxDecompressed: 1 << 20}) {
 			if err != nil {
 				return out, from, err
 			}
 			if r.Offset >= from {
-				out = append(out, entry{r.Offset, b.PartitionLeaderEpoch(), string(r.Value), b.IsControl()})
+				out = append(out, entry{r.Offset, b.PartitionLeaderEpoch(), string(r.Value), b.IsControl(), by})
 			}
 		}
 		from, buf = max(from, b.LastOffset()+1), rest
@@ -243,7 +253,8 @@ func sortedOffsets(m map[int64]string) []int64 {
 	return out
 }
 
-// marks: what holds of every replica at every step (I2). Logs change only when their node acts.
+// marks: what holds of every replica at every step (I2), and of all replicas of a partition when one of them has changed.
+// Logs change only when their node acts.
 func (s *Sim) marks() {
 	for _, n := range s.nodes {
 		if !n.acted || !n.up || n.broker.logs == nil || n.broker.failed {
@@ -258,6 +269,10 @@ func (s *Sim) marks() {
 			if hw := log.HighWatermark(); log.StartOffset() > hw || hw > log.EndOffset() || log.LastStableOffset() > hw {
 				s.check(false, "I2: node %d, %s: %s, last stable %d", n.id, p.TP(), ends{log}, log.LastStableOffset())
 			}
+			if span := [2]int64{log.StartOffset(), log.EndOffset()}; span != n.broker.inspected[log] {
+				n.broker.inspected[log] = span
+				s.inspectPartition(s.incarnation(controller.TopicPartition(p.TP())))
+			}
 		}
 	}
 }
@@ -270,7 +285,7 @@ func (s *Sim) planInspection() {
 	})
 }
 
-// inspect compares the replicas of every partition with each other and with what was promised (I1, I4, I10, I12).
+// inspect compares the replicas of every partition with each other and with what was promised (I1, I4, I10 to I12).
 func (s *Sim) inspect() {
 	s.deeds.read()
 	for _, name := range s.topicNames() {
@@ -316,6 +331,7 @@ func (s *Sim) inspectPartition(in incarnation) {
 			}
 		}
 		s.epochsOf(n, in, log, entries)
+		s.producersOf(n, in, log, entries)
 		if first != nil {
 			s.match(in, whose, first, n.id, entries)
 		}
@@ -374,5 +390,21 @@ func (s *Sim) epochsOf(n *node, in incarnation, log *commitlog.Log, entries []en
 		}
 		found, end := log.EndOffsetForEpoch(e.epoch)
 		s.check(found == e.epoch && end == want, "I10: node %d, %s: epoch %d ends at %d, the cache says epoch %d ends at %d", n.id, in.tp, e.epoch, want, found, end)
+	}
+}
+
+// producersOf: what a log remembers of each producer is what the last batch of that one says (I11).
+func (s *Sim) producersOf(n *node, in incarnation, log *commitlog.Log, entries []entry) {
+	states := log.ProducerStates()
+	seen := []int64{record.NoProducerID}
+	for _, e := range slices.Backward(entries) {
+		if slices.Contains(seen, e.by.id) {
+			continue
+		}
+		seen = append(seen, e.by.id)
+		i := slices.IndexFunc(states, func(p commitlog.ProducerState) bool { return p.ProducerID == e.by.id })
+		if i < 0 || states[i].Epoch != e.by.epoch || states[i].TxnStartOffset >= 0 != e.by.inTransaction || !e.control && states[i].LastSequence != e.by.lastSequence {
+			s.check(false, "I11: node %d, %s: %+v is the last of its producer, and the log remembers %+v", n.id, in.tp, e, states)
+		}
 	}
 }

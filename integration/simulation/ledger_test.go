@@ -12,14 +12,14 @@ func TestAnUncleanElectionIsForgivenWhatItsLogPartsFromAndNothingElse(t *testing
 		log  []entry
 		left int64
 	}{
-		"all of it is there":              {[]entry{{0, 1, "a", false}, {1, 1, "b", false}, {2, 3, "x", false}, {3, 3, "y", false}}, 4},
-		"its log is shorter":              {[]entry{{0, 1, "a", false}, {1, 1, "b", false}, {2, 3, "x", false}}, 3},
+		"all of it is there":              {[]entry{{offset: 0, epoch: 1, value: "a"}, {offset: 1, epoch: 1, value: "b"}, {offset: 2, epoch: 3, value: "x"}, {offset: 3, epoch: 3, value: "y"}}, 4},
+		"its log is shorter":              {[]entry{{offset: 0, epoch: 1, value: "a"}, {offset: 1, epoch: 1, value: "b"}, {offset: 2, epoch: 3, value: "x"}}, 3},
 		"it is empty":                     {nil, 0},
-		"its log goes on in another way":  {[]entry{{0, 1, "a", false}, {1, 1, "b", false}, {2, 1, "c", false}, {3, 1, "d", false}, {4, 1, "e", false}}, 2},
-		"a marker is where a record was":  {[]entry{{0, 1, "a", false}, {1, 1, "b", false}, {2, 1, "", true}}, 2},
-		"a repeat came to the same place": {[]entry{{0, 1, "a", false}, {1, 1, "b", false}, {2, 2, "x", false}, {3, 2, "z", false}}, 3},
-		"a record of one leader differs":  {[]entry{{0, 1, "a", false}, {1, 1, "damaged", false}, {2, 3, "x", false}, {3, 3, "y", false}}, 4},
-		"its log was deleted up to 1":     {[]entry{{1, 1, "b", false}, {2, 1, "c", false}}, 2},
+		"its log goes on in another way":  {[]entry{{offset: 0, epoch: 1, value: "a"}, {offset: 1, epoch: 1, value: "b"}, {offset: 2, epoch: 1, value: "c"}, {offset: 3, epoch: 1, value: "d"}, {offset: 4, epoch: 1, value: "e"}}, 2},
+		"a marker is where a record was":  {[]entry{{offset: 0, epoch: 1, value: "a"}, {offset: 1, epoch: 1, value: "b"}, {offset: 2, epoch: 1, value: "", control: true}}, 2},
+		"a repeat came to the same place": {[]entry{{offset: 0, epoch: 1, value: "a"}, {offset: 1, epoch: 1, value: "b"}, {offset: 2, epoch: 2, value: "x"}, {offset: 3, epoch: 2, value: "z"}}, 3},
+		"a record of one leader differs":  {[]entry{{offset: 0, epoch: 1, value: "a"}, {offset: 1, epoch: 1, value: "damaged"}, {offset: 2, epoch: 3, value: "x"}, {offset: 3, epoch: 3, value: "y"}}, 4},
+		"its log was deleted up to 1":     {[]entry{{offset: 1, epoch: 1, value: "b"}, {offset: 2, epoch: 1, value: "c"}}, 2},
 	} {
 		h := &history{committed: map[int64]string{0: "a", 1: "b", 2: "x", 3: "y"}, written: map[int64]int32{0: 1, 1: 1, 2: 3, 3: 3}, end: 4}
 		h.forget(h.parting(c.log, logEnd(c.log)))

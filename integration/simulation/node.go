@@ -283,7 +283,11 @@ type lane struct {
 
 const controlTimeout = 700 * time.Millisecond
 
+// longestLane is far more than faults give reason for: a controller that reaches it talks in circles.
+const longestLane = 1000
+
 func (l *lane) sendNext() {
+	l.from.s.check(len(l.queue) < longestLane, "I20: node %d has %d requests queued for broker %d", l.from.id, len(l.queue), l.to.BrokerID)
 	if l.busy || l.closed || len(l.queue) == 0 {
 		return
 	}
