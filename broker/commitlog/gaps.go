@@ -2,6 +2,9 @@ package commitlog
 
 // Gaps between segments. Behind the recovery point a gap is how a power cut shows that took whole batches off the end of a
 // segment. The copy of a compacted log lacks offsets too, so it keeps them inside its segments, or below the recovery point.
+//
+// A log is listed in the checkpoint of recovery points before its first roll. One that has several segments and no line there
+// was brought by hand, or the file was deleted: its gaps may be years old, and are kept.
 
 import (
 	"errors"
@@ -30,12 +33,25 @@ func (l *Log) coverGaps() error {
 	return l.env.flushed(l)
 }
 
+// mayBeTorn tells that gaps behind the recovery point can be a power cut's work.
+func (c checkpoints) mayBeTorn() bool { return c.listed && !c.clean }
+
+// keepGaps ends a load: the next recovery must not cut at a gap that this one let pass. The flush comes now, since the first
+// checkpoint that is written lists all logs.
+func (l *Log) keepGaps(c checkpoints) error {
+	if c.mayBeTorn() || l.Segments() == 1 || l.active().base <= c.recoveryPoint {
+		return nil
+	}
+	l.newGaps.Store(true)
+	return l.flushSealed()
+}
+
 // tornBefore tells whether recovery takes the gap before the segment at base for a power cut's work.
 //
 // Kafka's followers leave compaction's gaps between segments, and nothing tells those from a lost end. So a compacted log that
 // Kafka was writing to keeps them, as it would with Kafka. It is known by its last index, which is preallocated.
 func (l *Log) tornBefore(base int64, c checkpoints) (bool, error) {
-	if base <= max(c.recoveryPoint, c.cleaned) {
+	if !c.mayBeTorn() || base <= max(c.recoveryPoint, c.cleaned) {
 		return false, nil
 	}
 	cfg, last := l.Config(), l.active()

@@ -77,10 +77,51 @@ func TestOnlyACompactedLogOfKafkasKeepsGapsBehindTheRecoveryPoint(t *testing.T) 
 			fileName(10, logSuffix):   batchAt(t, 10, 1),
 			fileName(10, indexSuffix): make([]byte, c.index),
 		})
+		writeRecoveryPoint(t, disk, 0)
 		for range 2 {
 			_, got := kept(t, openManager(t, disk, c.config, newClock(), "/data").log())
 			require.Equal(t, c.want, got)
 			disk = afterKill(disk)
 		}
 	}
+}
+
+func writeRecoveryPoint(t testing.TB, disk vfs.FS, point int64) {
+	require.NoError(t, replaceFile(disk, "/data", recoveryPointFile, appendOffsetCheckpoint(nil, map[TopicPartition]int64{tp0: point})))
+}
+
+// Operators move and copy replicas without their lines in the checkpoints, and delete those files.
+func TestALogKeepsItsGapsWithoutItsCheckpoints(t *testing.T) {
+	for name, c := range map[string]struct{ clean, stale, brokenEpochs bool }{
+		"after a kill":                {},
+		"after a clean stop":          {clean: true},
+		"over another replica":        {clean: true, stale: true},
+		"with epochs that are broken": {clean: true, stale: true, brokenEpochs: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			disk := diskWith(t, map[string][]byte{fileName(0, logSuffix): batchAt(t, 0, 1), fileName(10, logSuffix): batchAt(t, 10, 1)})
+			if c.clean {
+				require.NoError(t, writeCleanShutdown(disk, "/data", noBrokerEpoch))
+			}
+			if c.stale {
+				writeRecoveryPoint(t, disk, 0)
+			}
+			if c.brokenEpochs {
+				require.NoError(t, replaceFile(disk, "/data/topic-0", epochFile, []byte("?")))
+			}
+			for range 2 {
+				_, got := kept(t, openManager(t, disk, smallConfig(), newClock(), "/data").log())
+				require.Equal(t, []int64{0, 10}, got)
+				disk = afterKill(disk)
+			}
+		})
+	}
+}
+
+func TestALogYoungerThanTheLastCheckpointIsCutWhereASegmentLostItsEnd(t *testing.T) {
+	disk := vfs.NewCrashFS()
+	replicateAt(t, openManager(t, disk, compacted(), newClock(), "/data").log(), 0, 1, 2)
+	disk = afterKill(disk)
+	require.NoError(t, replaceFile(disk, "/data/topic-0", fileName(1, logSuffix), nil))
+	require.EqualValues(t, 1, openManager(t, disk, compacted(), newClock(), "/data").log().EndOffset())
 }

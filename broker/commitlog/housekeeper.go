@@ -246,6 +246,18 @@ func (m *Manager) checkpointFlushed(l *Log) error {
 	return m.recoveryPointWritten(m.dirOf(l), l, l.active().base)
 }
 
+// enlist writes the recovery points if the log is younger than their checkpoint (gaps.go).
+func (m *Manager) enlist(l *Log) error {
+	d := m.dirOf(l)
+	d.checkpoint.Lock()
+	_, listed := d.written[recoveryPointFile][l.tp]
+	d.checkpoint.Unlock()
+	if listed {
+		return nil
+	}
+	return m.writeCheckpoint(d, recoveryPointFile, (*Log).checkpointPoint)
+}
+
 func (m *Manager) checkpointStartOffsets() {
 	for _, d := range m.dirs {
 		_ = m.writeStartOffsets(d)

@@ -11,6 +11,7 @@ import (
 // checkpoints is what the log directory's files said of one partition.
 type checkpoints struct {
 	clean         bool
+	listed        bool // it has a recovery point
 	recoveryPoint int64
 	start         int64
 	highWatermark int64

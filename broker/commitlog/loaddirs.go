@@ -128,10 +128,15 @@ func (m *Manager) loadLog(d *logDir, f foundLog, found *foundDir) *Log {
 	if !ok || f.future {
 		cleaned = noOffset // of an earlier log in this directory, if anything
 	}
-	err := l.load(checkpoints{
-		clean: found.clean, recoveryPoint: found.recoveryPoints[f.tp], start: found.starts[f.tp], highWatermark: found.highMarks[f.tp],
+	point, listed := found.recoveryPoints[f.tp]
+	c := checkpoints{
+		clean: found.clean, listed: listed, recoveryPoint: point, start: found.starts[f.tp], highWatermark: found.highMarks[f.tp],
 		cleaned: cleaned,
-	})
+	}
+	err := l.load(c)
+	if err == nil {
+		err = l.keepGaps(c)
+	}
 	if corrupt := (*CorruptionError)(nil); errors.As(err, &corrupt) {
 		m.log.WithField("partition", f.tp.String()).Errorf("the log is out of use: %v", err)
 		l.corrupt.Store(corrupt)

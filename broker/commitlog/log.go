@@ -82,6 +82,7 @@ type environment struct {
 	flushSoon    func(l *Log)                                   // flush sealed segments in the background
 	removeLater  func(d *logDir, delayMs int64, paths []string) // delete files after a while
 	flushed      func(l *Log) error                             // bring the recovery point to disk now
+	enlist       func(l *Log) error                             // see to it that some recovery point of the log is on disk
 	lowered      func(l *Log) error                             // points fell: bring them to disk before anything is appended
 }
 

@@ -105,7 +105,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 	m.env = &environment{
 		fs: cfg.FS, now: cfg.Now, log: cfg.Log, files: files,
 		limits: record.Limits{MaxDecompressed: cfg.MaxDecompressed}, stored: storedLimits(cfg.MaxDecompressed),
-		flushSoon: m.flushSoon, removeLater: m.removeLater, flushed: m.checkpointFlushed, lowered: m.pointsLowered,
+		flushSoon: m.flushSoon, removeLater: m.removeLater, flushed: m.checkpointFlushed, enlist: m.enlist, lowered: m.pointsLowered,
 	}
 	m.ExpireProducerIDs(cfg.ProducerIDExpiration)
 	seen := map[string]bool{}

@@ -83,6 +83,11 @@ func jitter(tp TopicPartition, base int64, c *Config) int64 {
 // rollLocked makes a segment that begins at base the active one. The old one is made durable in the background: until
 // then the recovery point stays where it is.
 func (l *Log) rollLocked(base int64) error {
+	if l.Segments() == 1 { // later rolls need not wait for the lock of checkpoints
+		if err := l.env.enlist(l); err != nil {
+			return err
+		}
+	}
 	old := l.active()
 	if err := old.seal(); err != nil {
 		return l.parent.fail(err)
