@@ -40,6 +40,10 @@ func (l *Log) load(c checkpoints) error {
 		return err
 	}
 	first := checkFrom(plan.segments, c.clean, c.recoveryPoint)
+	metProducers, err := l.reindex(l.list()[:first], plan)
+	if err != nil {
+		return err
+	}
 	if first < len(plan.segments) || broken {
 		if broken {
 			// A log that has lost its epochs derives them from the start.
@@ -51,7 +55,7 @@ func (l *Log) load(c checkpoints) error {
 	} else if err := l.findEnd(c, epochs); err != nil {
 		return err
 	}
-	return l.alignToEnd(c)
+	return l.alignToEnd(c, metProducers)
 }
 
 // loadTopicID reads partition.metadata. A broken one beside an empty log comes from a crash right after its creation.
@@ -126,7 +130,7 @@ func (s *segment) findEnd() (int64, error) {
 }
 
 // alignToEnd brings the rest in line with the log's end, now that it is known.
-func (l *Log) alignToEnd(c checkpoints) error {
+func (l *Log) alignToEnd(c checkpoints, metProducers bool) error {
 	end := l.EndOffset()
 	if end < c.start {
 		// Its segments were taken away, or a crash cut it to before the point from which records are kept.
@@ -147,7 +151,7 @@ func (l *Log) alignToEnd(c checkpoints) error {
 		h = l.EndPosition()
 	}
 	l.high.Store(&h)
-	if err := l.alignProducers(c.clean); err != nil {
+	if err := l.alignProducers(c.clean && !metProducers); err != nil { // snapshots may have gone with the indexes
 		return err
 	}
 	l.updateUnstableLocked()

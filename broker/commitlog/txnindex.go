@@ -135,6 +135,46 @@ func (l *Log) mendAbortedLocked(s *segment) error {
 	return nil
 }
 
+// reindex builds the indexes of segments that have neither .index nor .txnindex, and tells whether it met producers. Whoever
+// deleted the one may have deleted the other, and aborted records would count as committed. It cannot wait for a reader:
+// once the .index is back, nothing tells.
+func (l *Log) reindex(list []*segment, plan filePlan) (found bool, err error) {
+	var p producers
+	reached := -1 // p is the state before this segment
+	for i, s := range list {
+		if has := plan.indexed[s.base]; has.offsets || has.aborted || s.size.Load() == 0 {
+			continue
+		}
+		var err error
+		if reached != i {
+			p, err = l.producersBefore(s.base)
+		}
+		if err == nil {
+			err = l.reindexSegment(s, &p)
+		}
+		if isCorruption(err) {
+			l.warnf("indexes are not built anew: %v", err)
+		} else if err != nil {
+			return false, err
+		}
+		found, reached = found || len(p.byID) > 0, i+1
+	}
+	return found, nil
+}
+
+func (l *Log) reindexSegment(s *segment, p *producers) error {
+	aborted, err := l.replaySegment(s, p, math.MaxInt64)
+	if err != nil {
+		return err
+	}
+	p.committed(p.end)
+	if err := s.replaceAborted(aborted); err != nil {
+		return err
+	}
+	s.aborted.Store(&aborted)
+	return s.rebuild()
+}
+
 // addAborted appends an entry. A rewrite of the whole file would be atomic, but an entry that is torn by a crash belongs
 // to a marker that is recovered, and its entry with it.
 func (s *segment) addAborted(a abortedTx) error {

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -120,5 +121,40 @@ func TestABrokenTransactionIndexIsBuiltAnewByWhoeverNeedsIt(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, good, mended[:len(good)])
 		})
+	}
+}
+
+// "rm *index" is a common cure for broken indexes, and takes those of transactions too.
+func TestWhatWasAbortedStaysSoWhenAllIndexesAreDeleted(t *testing.T) {
+	for _, gone := range [][]string{{"index"}, {"index", snapshotSuffix}} {
+		for _, clean := range []bool{true, false} {
+			disk := vfs.NewCrashFS()
+			m := openManager(t, disk, smallConfig(), newClock(), "/data")
+			l := m.log()
+			transactional(t, l, 1, 0)
+			require.NoError(t, roll(l))
+			require.NoError(t, endTxn(t, l, 1, record.Abort, 0))
+			require.NoError(t, roll(l))
+			transactional(t, l, 2, 0)
+			require.NoError(t, m.Close())
+			names, err := l.fileNames()
+			require.NoError(t, err)
+			for _, name := range names {
+				if slices.ContainsFunc(gone, func(end string) bool { return strings.HasSuffix(name, end) }) {
+					require.NoError(t, disk.Remove(l.place.path(name)))
+				}
+			}
+			if !clean {
+				require.NoError(t, disk.Remove("/data/"+cleanShutdownFile))
+			}
+			for range 2 {
+				l = openManager(t, disk, smallConfig(), newClock(), "/data").log()
+				told, err := abortedNow(l, 0, 2)
+				require.NoError(t, err)
+				require.Equal(t, []AbortedTxn{{1, 0}}, told, "without %v, clean: %v", gone, clean)
+				require.True(t, isOpen(l, 2), "without %v, clean: %v", gone, clean)
+				disk = afterKill(disk)
+			}
+		}
 	}
 }
