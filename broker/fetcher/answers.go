@@ -259,6 +259,8 @@ func (c *core) answerOffsets(now time.Time, req *kmsg.ListOffsetsRequest, ends b
 					ops = append(ops, op{part: p, epoch: p.leaderEpoch, kind: emptyAt, offset: offset, finished: true})
 				default:
 					p.state, p.offset = fetching, p.logEnd
+					// It may be the epoch that was refused, and a downgrade of the format takes that away.
+					p.resync = c.cutByFetch && p.lastEpoch >= 0
 					c.delay(now, p) // the leader's answers do not fit together; they may in a while
 				}
 			}

@@ -307,6 +307,16 @@ func TestH09_FollowerBelowTheLeadersStartBeginsAnew(t *testing.T) {
 	require.EqualValues(t, 300, f.fetchNow().req.Topics[0].Partitions[0].FetchOffset)
 }
 
+// A leader that writes messages of old knows no epochs any more, and refuses whoever names one.
+func TestAFollowerRefusedWithinTheLeadersLogLooksAtItsEpochAgain(t *testing.T) {
+	f := newFixture(t, "2.8")
+	outOfRange(f, 10)
+	require.Empty(t, f.offsets(true, 12))
+	require.Empty(t, f.offsets(false, 0))
+	require.Empty(t, f.c.next(f.now).resync, "not before its delay is over")
+	require.Len(t, f.c.next(f.now.Add(time.Second)).resync, 1)
+}
+
 func TestFollowerBeyondTheLeadersEndCuts(t *testing.T) {
 	f := newFixture(t, "3.9")
 	outOfRange(f, 100)

@@ -17,7 +17,7 @@ var ErrStale = errors.New("the replica no longer follows in this leader epoch")
 type FollowerState struct {
 	Start, End    int64
 	HighWatermark int64
-	LatestEpoch   int32 // -1: the log knows none
+	LatestEpoch   int32 // -1: the log knows none, or its format has none
 }
 
 // Fetched is what a fetcher brings from the leader.
@@ -59,7 +59,8 @@ func (p *Partition) FollowerState(epoch int32) (FollowerState, error) {
 
 func stateOf(log *commitlog.Log) FollowerState {
 	s := FollowerState{Start: log.StartOffset(), End: log.EndOffset(), HighWatermark: log.HighWatermark(), LatestEpoch: None}
-	if e, ok := log.LatestEpoch(); ok {
+	// After a downgrade of the format the leader forgets its epochs, and refuses a fetch that names one.
+	if e, ok := log.LatestEpoch(); ok && log.Config().Format == commitlog.FormatV2 {
 		s.LatestEpoch = e
 	}
 	return s

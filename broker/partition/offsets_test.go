@@ -254,3 +254,17 @@ func TestLogDirsDescribeEveryLog(t *testing.T) {
 	require.Positive(t, dirs[0].Partitions[0].Size)
 	require.Zero(t, dirs[0].Partitions[0].OffsetLag)
 }
+
+func TestAFollowerNamesNoEpochOnceItsFormatIsOld(t *testing.T) {
+	w := newWorld(t)
+	w.lead([]int32{1, 2}, []int32{1, 2})
+	require.NoError(t, w.produced(1, batch(3, 10)).Err)
+	w.follow([]int32{1, 2})
+	p := w.m.Partition("a", 0)
+	c := *p.Log().Config()
+	c.Format = commitlog.FormatV1
+	p.Log().SetConfig(c)
+	s, err := p.FollowerState(w.epoch)
+	require.NoError(t, err)
+	require.EqualValues(t, None, s.LatestEpoch)
+}
