@@ -109,3 +109,15 @@ func TestH34_WhoseReplicaWasMovedAwayUnheardLeadsNoMore(t *testing.T) {
 	w.lead([]int32{1, 2}, []int32{1, 2})
 	require.NoError(t, w.produced(1, batch(1, 1)).Err)
 }
+
+func TestWhoCrashedLeadsATopicThatIsMadeAgainOverItsLog(t *testing.T) {
+	w := newWorld(t)
+	w.lead([]int32{1, 2}, []int32{1, 2})
+	require.NoError(t, w.produced(1, batch(5, 10)).Err)
+	w.crash()
+	o := w.order(1, []int32{1, 3}, []int32{1, 3})
+	o.IsNew, o.LeaderEpoch = true, 0
+	require.NoError(t, w.apply(o)[0].Err, "3 would be elected, which has nothing")
+	require.NoError(t, w.produced(1, batch(1, 1)).Err)
+	require.EqualValues(t, 6, w.logs.Get(topicA).EndOffset())
+}
