@@ -65,6 +65,10 @@ func (m *Manager) ApplyLeaderAndISR(req LeaderAndISR) (all error, each []Partiti
 	for i := range req.Partitions {
 		o := &req.Partitions[i]
 		each[i] = PartitionError{TP: commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}, TopicID: o.TopicID}
+		if o.Leader == m.cfg.BrokerID && !slices.Contains(o.ISR, o.Leader) {
+			// The state was edited by hand. Kafka leads all the same, and a leader is in sync with itself.
+			o.ISR = append(slices.Clone(o.ISR), o.Leader)
+		}
 		p, err := m.classify(o, each[i].TP)
 		if p == nil {
 			each[i].Err = err

@@ -314,3 +314,12 @@ func TestManyPartitionsChangeRolesTogether(t *testing.T) {
 	require.Equal(t, 50, w.m.Counts().Leaders)
 	require.Len(t, roles, 100)
 }
+
+func TestALeaderThatWasSetByHandOutsideTheISRLeads(t *testing.T) {
+	w := newWorld(t)
+	w.lead([]int32{1, 2}, []int32{2})
+	require.NoError(t, w.produced(1, batch(5, 10)).Err)
+	require.Zero(t, w.logs.Get(topicA).HighWatermark(), "who may be elected still counts")
+	w.follower(2, 5)
+	require.EqualValues(t, 5, w.logs.Get(topicA).HighWatermark())
+}
