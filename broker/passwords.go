@@ -25,6 +25,9 @@ func (l *liveConfig) reencrypt(ctx context.Context) error {
 		return nil
 	}
 	c, _, err := l.zk.EntityConfig(ctx, zkstate.BrokerEntity, l.brokerID)
+	if malformed(err) {
+		return nil // load tells of it
+	}
 	if err != nil {
 		return err
 	}

@@ -125,21 +125,41 @@ func (l *liveConfig) warnOfCleanup(topic string, c zkstate.EntityConfig) {
 
 // loadBrokers reads the settings of this broker and of all.
 func (l *liveConfig) loadBrokers(ctx context.Context) error {
-	all, _, err := l.zk.EntityConfig(ctx, zkstate.BrokerEntity, zkstate.DefaultEntity)
+	l.mu.Lock()
+	before := layers{l.mu.all, l.mu.own}
+	l.mu.Unlock()
+	all, err := l.readLayer(ctx, zkstate.DefaultEntity, before.all)
 	if err != nil {
 		return err
 	}
-	own, _, err := l.zk.EntityConfig(ctx, zkstate.BrokerEntity, l.brokerID)
+	own, err := l.readLayer(ctx, l.brokerID, before.own)
 	if err != nil {
 		return err
 	}
-	all, own = l.readable(all), l.readable(own)
 	l.mu.Lock()
 	l.mu.all, l.mu.own = all, own
 	l.layerLocked()
 	l.mu.Unlock()
 	return nil
 }
+
+// readLayer reads the dynamic settings of a broker, or of all; before is nil at the start. A malformed node stops no start, as it stops none of Kafka's. But it may have meant
+// a longer retention than the file's.
+func (l *liveConfig) readLayer(ctx context.Context, name string, before zkstate.EntityConfig) (zkstate.EntityConfig, error) {
+	c, _, err := l.zk.EntityConfig(ctx, zkstate.BrokerEntity, name)
+	switch path := zkstate.EntityPath(zkstate.BrokerEntity, name); {
+	case !malformed(err):
+		return l.readable(c), err
+	case before != nil:
+		l.log.WithError(err).Errorf("%s is ignored; the settings of before hold", path)
+		return before, nil
+	default:
+		l.log.WithError(err).Errorf("%s is ignored; the default retention is unlimited until it is put right", path)
+		return zkstate.EntityConfig{"log.retention.ms": "-1", "log.retention.bytes": "-1"}, nil
+	}
+}
+
+func malformed(err error) bool { return errors.As(err, new(*zkstate.MalformedError)) }
 
 // layers are the dynamic settings of all brokers and of this one.
 type layers struct{ all, own zkstate.EntityConfig }

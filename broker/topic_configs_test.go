@@ -118,7 +118,8 @@ func TestSettingsThatANewSessionCannotReadDoNotEndTheFollowingOfOthers(t *testin
 		l.follow(ctx, events)
 	}()
 	events <- zkstate.Event{Kind: zkstate.Connected} // taken when the first look is over
-	require.NoError(t, l.zk.CreateRecursive(ctx, zkstate.EntityPath(zkstate.BrokerEntity, "1"), []byte("{")))
+	_, err := l.zk.One(ctx, zkstate.Delete(zkstate.EntityTypePath(zkstate.ClientEntity), zkstate.AnyVersion))
+	require.NoError(t, err)
 	require.NoError(t, l.zk.SetEntityConfig(ctx, zkstate.TopicEntity, "a", zkstate.EntityConfig{"retention.ms": "2"}))
 	events <- zkstate.Event{Kind: zkstate.SessionStarted}
 	close(events)
@@ -173,4 +174,21 @@ func TestARateMayHaveSpacesAroundIt(t *testing.T) {
 	l := newLiveConfig(nil, values(t, nil), "1", quietLog())
 	l.mu.all = zkstate.EntityConfig{moveRate: "1000 "}
 	require.EqualValues(t, 1000, l.rate(moveRate))
+}
+
+func TestABrokerStartsWithMalformedDynamicSettings(t *testing.T) {
+	for _, name := range []string{"1", zkstate.DefaultEntity} {
+		running, _ := startedBeside(t)
+		ctx, before := within(t, time.Minute), running.forTopic("b").RetentionMs
+		require.NoError(t, running.zk.CreateRecursive(ctx, zkstate.EntityPath(zkstate.BrokerEntity, name), []byte(`{"config":{`)))
+		require.NoError(t, running.load(ctx))
+		require.Equal(t, before, running.forTopic("b").RetentionMs, "a new session keeps what held")
+
+		l := newLiveConfig(running.zk, running.mu.static, "1", quietLog())
+		require.NoError(t, l.load(ctx))
+		require.EqualValues(t, -1, l.forTopic("b").RetentionMs, "the node may have meant more than the file")
+		require.NoError(t, l.zk.SetEntityConfig(ctx, zkstate.BrokerEntity, name, nil))
+		require.NoError(t, l.load(ctx))
+		require.Equal(t, before, l.forTopic("b").RetentionMs)
+	}
 }
