@@ -37,15 +37,17 @@ def number(v):
 def row(pairs, shown):
     key, sign, aim = shown.partition("≥" if "≥" in shown else "≤")
     theirs, ours = (statistics.median(figure(run, key) for run in side) for side in zip(*pairs))
-    ratio = statistics.median(figure(b, key) / figure(k, key) for k, b in pairs)
+    ratios = [figure(b, key) / figure(k, key) for k, b in pairs]
+    ratio = statistics.median(ratios)
+    spread = f"{min(ratios):.3g} – {max(ratios):.3g}" if len(ratios) > 1 else ""
     missed = aim and (ratio < float(aim) if sign == "≥" else ratio > float(aim))
-    return f"{LABELS[key]} | {number(theirs)} | {number(ours)} | {ratio:.3g} | {sign} {aim}{' **missed**' if missed else ''}"
+    return f"{LABELS[key]} | {number(theirs)} | {number(ours)} | {ratio:.3g} | {spread} | {sign} {aim}{' **missed**' if missed else ''}"
 
 
 def main():
     runs = [json.loads(line) for name in sys.argv[1:] for line in open(name)]
     for title, table in TABLES.items():
-        print(f"## {title}\n\n| workload (pairs) | figure | Kafka 3.9.1 | Barnabas | ratio | aim |\n|---|---|--:|--:|--:|---|")
+        print(f"## {title}\n\n| workload (pairs) | figure | Kafka 3.9.1 | Barnabas | ratio | range | aim |\n|---|---|--:|--:|--:|--:|---|")
         for family, figures in table.items():
             for w in dict.fromkeys(r["workload"] for r in runs if family in (r["workload"], r["workload"].partition("/")[0])):
                 pairs = list(zip(*([r for r in runs if (r["workload"], r["target"]) == (w, target)] for target in ("kafka", "barnabas"))))
