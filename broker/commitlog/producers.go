@@ -174,10 +174,10 @@ func (s *producers) duplicate(b record.Batch) (batchMeta, bool) {
 
 // plan works out what a batch with its final offsets does, on top of what c already holds. at is the place of the batch.
 func (s *producers) plan(c *change, b record.Batch, at Position, origin Origin) error {
-	id := b.ProducerID()
-	if id == record.NoProducerID {
+	if !b.HasProducerID() {
 		return nil
 	}
+	id := b.ProducerID()
 	p := c.find(id)
 	fresh := p == nil
 	if fresh {

@@ -284,3 +284,16 @@ func TestAFollowerKeepsTrackOfManyProducersInOneFetch(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, leader.ProducerStates(), follower.ProducerStates())
 }
+
+func TestEveryNegativeProducerIDMeansNoProducer(t *testing.T) {
+	restarts(t, func(l *Log) {
+		for _, txn := range []bool{true, false, false} {
+			nobody := &record.Producer{ID: -2, Transactional: txn}
+			require.False(t, produce(t, l, batchSpec{ts: 1, builder: record.BuilderOptions{Producer: nobody}}).Duplicate)
+		}
+	}, func(t *testing.T, l *Log) {
+		l.SetHighWatermark(l.EndOffset())
+		require.EqualValues(t, 3, l.LastStableOffset())
+		require.Empty(t, l.ProducerStates())
+	})
+}

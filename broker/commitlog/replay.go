@@ -111,7 +111,7 @@ func (l *Log) replaySegment(s *segment, p *producers, end int64) (aborted []abor
 
 // replay applies one batch of the log to the state.
 func (s *producers) replay(sc *scanner, e entry, pos, base int64) ([]abortedTx, error) {
-	if e.header == nil || e.header.ProducerID() == record.NoProducerID {
+	if e.header == nil || !e.header.HasProducerID() {
 		s.end = e.last + 1
 		return nil, nil
 	}
