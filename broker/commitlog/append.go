@@ -260,7 +260,7 @@ func (l *Log) unflushedReached(c *Config) bool {
 }
 
 // AppendAsFollower writes batches that already have their offsets, as fetched from the leader. A last batch that is
-// incomplete is left out.
+// incomplete is left out, and so are those whose offsets fit into no segment with the first: the next fetch brings them.
 func (l *Log) AppendAsFollower(records []byte) (AppendInfo, error) {
 	info := l.nothingAppended()
 	if err := l.Err(); err != nil {
@@ -303,6 +303,9 @@ func (l *Log) wholeEntries(records []byte) ([]written, int, error) {
 		if w.last < w.base || w.base <= last {
 			return nil, 0, fmt.Errorf("%w: what the leader of %s sent goes from offset %d to %d to %d",
 				kerr.CorruptMessage, l.tp, last, w.base, w.last)
+		}
+		if len(entries) > 0 && w.last-entries[0].base > math.MaxInt32 { // the leader's segment has overflowed (KAFKA-6264)
+			return entries, len(records) - len(rest), nil
 		}
 		last = w.last
 		entries = append(entries, w)

@@ -107,16 +107,19 @@ func TestLeaderEpochsThatFallSurviveAKillAndAreReplicated(t *testing.T) {
 	}
 }
 
+// overflowed opens one segment as an old Kafka left it.
+func overflowed(t *testing.T, data []byte) *opened {
+	disk := diskWith(t, map[string][]byte{fileName(0, logSuffix): data})
+	require.NoError(t, writeCleanShutdown(disk, "/data", noBrokerEpoch))
+	return openManager(t, disk, compacted(), newClock(), "/data")
+}
+
 func TestOffsetsThatOverflowAreReadWithoutTheIndex(t *testing.T) {
-	l := openManager(t, vfs.NewCrashFS(), compacted(), newClock(), "/data").log()
-	_, err := l.AppendAsFollower(append(batchAt(t, 1, 2*indexEvery), batchAt(t, 1<<32+5, 1)...))
-	require.NoError(t, err)
+	l := overflowed(t, append(batchAt(t, 1, 2*indexEvery), batchAt(t, 1<<32+5, 1)...)).log()
 	require.Len(t, readAll(t, l, 1<<32, l.EndOffset()), 1)
 }
 
 func TestEachPieceOfASplitHasTheAbortsOfItsMarkers(t *testing.T) {
-	m := openManager(t, vfs.NewCrashFS(), compacted(), newClock(), "/data")
-	l := m.log()
 	var data []byte
 	for i, at := range [][2]int64{{1, 2}, {3, 1 << 32}} {
 		b := record.Batch(batchSpec{ts: 1, keys: true, pid: int64(i + 1), txn: true}.build(t))
@@ -125,8 +128,8 @@ func TestEachPieceOfASplitHasTheAbortsOfItsMarkers(t *testing.T) {
 		marker.SetBaseOffset(at[1])
 		data = append(append(data, b...), marker...)
 	}
-	_, err := l.AppendAsFollower(data)
-	require.NoError(t, err)
+	m := overflowed(t, data)
+	l := m.log()
 	m.cleanAgain()
 	for _, marker := range []int64{2, 1 << 32} {
 		list, err := l.list()[floor(l.list(), marker)].abortedList()
@@ -153,4 +156,21 @@ func TestEmptySegmentsAreMergedHoweverFarApart(t *testing.T) {
 
 func TestALoadFactorThatIsNoNumberIsTheDefault(t *testing.T) {
 	require.NotPanics(t, func() { require.GreaterOrEqual(t, newOffsetMap(math.MaxInt64, math.NaN(), 100).limit, 100) })
+}
+
+// A leader's segment may have overflowed (KAFKA-6264), and then one fetch holds more offsets than a segment can.
+func TestAFollowerDoesNotCopyAnOverflow(t *testing.T) {
+	for _, want := range [][]int64{{0, 1 << 31}, {1, 1 << 32}} {
+		disk := vfs.NewCrashFS()
+		l := openManager(t, disk, compacted(), newClock(), "/data").log()
+		for rest := append(batchAt(t, want[0], 1), batchAt(t, want[1], 1)...); len(rest) > 0; {
+			info, err := l.AppendAsFollower(rest)
+			require.NoError(t, err)
+			require.Positive(t, info.Bytes)
+			rest = rest[info.Bytes:]
+		}
+		require.LessOrEqual(t, want[1]-l.active().base, int64(math.MaxInt32))
+		_, got := kept(t, openManager(t, afterKill(disk), compacted(), newClock(), "/data").log())
+		require.Equal(t, want, got)
+	}
 }
