@@ -125,3 +125,14 @@ func TestALogYoungerThanTheLastCheckpointIsCutWhereASegmentLostItsEnd(t *testing
 	require.NoError(t, replaceFile(disk, "/data/topic-0", fileName(1, logSuffix), nil))
 	require.EqualValues(t, 1, openManager(t, disk, compacted(), newClock(), "/data").log().EndOffset())
 }
+
+// Broken epochs have recovery write the indexes of old segments anew, and no flush goes back to those.
+func TestARecoveryFromTheStartLeavesOldSegmentsDurable(t *testing.T) {
+	disk := diskWith(t, map[string][]byte{
+		fileName(0, logSuffix): batchAt(t, 0, 1), fileName(10, logSuffix): batchAt(t, 10, 1), epochFile: []byte("?"),
+	})
+	writeRecoveryPoint(t, disk, 10)
+	openManager(t, disk, compacted(), newClock(), "/data").checkpointRecoveryPoints()
+	_, got := kept(t, openManager(t, afterKill(disk), compacted(), newClock(), "/data").log())
+	require.Equal(t, []int64{0, 10}, got)
+}

@@ -75,6 +75,11 @@ func (l *Log) recover(first int, c checkpoints, epochs epochList, fresh bool) er
 			l.end.Store(&Position{w.order.next, s.base, s.size.Load()})
 			break
 		}
+		if list[i+1].base <= c.recoveryPoint { // its indexes are new, and no flush goes back so far
+			if err := s.syncAll(); err != nil {
+				return err
+			}
+		}
 	}
 	kept, _ := asRead.cutEnd(l.EndOffset())
 	l.epochs.set(epochs, true)
