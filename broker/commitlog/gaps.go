@@ -22,6 +22,23 @@ func nextBase(end int64, entries []written) int64 {
 	return max(entries[0].firstKnown(), min(lowest, entries[0].base))
 }
 
+// rollInGap begins a segment if a truncation has left the log's end beyond its last batch. A later roll would put that gap
+// between two segments unnoticed.
+func (l *Log) rollInGap() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.active()
+	if s.size.Load() == 0 {
+		return nil
+	}
+	end, err := s.findEnd()
+	if err != nil || end >= l.EndOffset() {
+		return l.readError(err)
+	}
+	l.newGaps.Store(true)
+	return l.rollLocked(l.EndOffset())
+}
+
 // coverGaps brings the recovery point on disk behind the gaps that could not be avoided.
 func (l *Log) coverGaps() error {
 	if !l.newGaps.Swap(false) {

@@ -136,3 +136,22 @@ func TestARecoveryFromTheStartLeavesOldSegmentsDurable(t *testing.T) {
 	_, got := kept(t, openManager(t, afterKill(disk), compacted(), newClock(), "/data").log())
 	require.Equal(t, []int64{0, 10}, got)
 }
+
+func TestALogThatWasCutInAGapKeepsWhatFollows(t *testing.T) {
+	for _, flushed := range []bool{false, true} {
+		disk := vfs.NewCrashFS()
+		m := openManager(t, disk, compacted(), newClock(), "/data")
+		l := m.log()
+		_, err := l.AppendAsFollower(append(batchAt(t, 0, 1500), batchAt(t, 10, 1)...))
+		require.NoError(t, err)
+		if flushed {
+			require.NoError(t, l.Flush())
+			m.checkpointRecoveryPoints()
+		}
+		require.NoError(t, l.TruncateTo(10))
+		replicateAt(t, l, 10)
+		require.NoError(t, l.Flush())
+		_, got := kept(t, openManager(t, afterKill(disk), compacted(), newClock(), "/data").log())
+		require.Equal(t, []int64{0, 10}, got, "flushed: %v", flushed)
+	}
+}

@@ -20,6 +20,13 @@ import (
 
 // TruncateTo removes every batch that holds an offset at or above offset.
 func (l *Log) TruncateTo(offset int64) error {
+	if err := l.truncateTo(offset); err != nil {
+		return err
+	}
+	return l.coverGaps()
+}
+
+func (l *Log) truncateTo(offset int64) error {
 	if err := l.Err(); err != nil {
 		return err
 	}
@@ -50,7 +57,10 @@ func (l *Log) TruncateTo(offset int64) error {
 	if l.truncations.Load() == before {
 		return nil
 	}
-	return l.syncTruncation()
+	if err := l.syncTruncation(); err != nil {
+		return err
+	}
+	return l.rollInGap()
 }
 
 // batchBase returns the first offset of the batch that holds offset, or offset when there is none.
