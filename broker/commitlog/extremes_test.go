@@ -1,8 +1,11 @@
 package commitlog
 
 import (
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"math"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -172,5 +175,22 @@ func TestAFollowerDoesNotCopyAnOverflow(t *testing.T) {
 		require.LessOrEqual(t, want[1]-l.active().base, int64(math.MaxInt32))
 		_, got := kept(t, openManager(t, afterKill(disk), compacted(), newClock(), "/data").log())
 		require.Equal(t, want, got)
+	}
+}
+
+// Kafka 1.0.0 counts a batch's base back from its last offset, by a delta that it does not check.
+func TestRecoveryKeepsBatchesWhoseDeltaIsOneTooLarge(t *testing.T) {
+	wide := batchAt(t, 0, 1)
+	binary.BigEndian.PutUint32(wide[23:], 1)
+	binary.BigEndian.PutUint32(wide[17:], crc32.Checksum(wide[21:], castagnoli))
+	for _, c := range []struct {
+		second     []byte
+		point, end int64
+	}{{wide, 0, 3}, {wide, 3, 3}, {batchSpec{count: 2, ts: 1}.build(t), 0, 1}} {
+		disk := diskWith(t, map[string][]byte{fileName(0, logSuffix): slices.Concat(batchAt(t, 0, 1), c.second, batchAt(t, 2, 1))})
+		writeRecoveryPoint(t, disk, c.point)
+		l := openManager(t, disk, smallConfig(), newClock(), "/data").log()
+		require.NoError(t, l.Err())
+		require.Len(t, readAll(t, l, 0, l.EndOffset()), int(c.end))
 	}
 }

@@ -142,13 +142,13 @@ func (v *verifier) batches(f vfs.File, base int64) ([]placed, []abortedTx, error
 		if err != nil {
 			return batches, aborted, err
 		}
+		if e.header != nil {
+			e.header = record.Batch(whole)
+		}
 		if err := checkEntry(whole); err != nil {
 			v.addf(f.Name(), pos, "%v", err)
 		} else if err := v.order.checkOffsets(e); err != nil {
 			v.addf(f.Name(), pos, "%v", err)
-		}
-		if e.header != nil {
-			e.header = record.Batch(whole)
 		}
 		if e.base > v.order.next && e.header != nil || e.header != nil && e.header.Count() <= e.header.LastOffsetDelta() {
 			v.compacted, v.whole = true, false

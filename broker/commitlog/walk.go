@@ -21,8 +21,12 @@ type batchOrder struct {
 
 // checkOffsets says what is wrong with the offsets of a batch that comes next.
 func (o *batchOrder) checkOffsets(e entry) error {
+	first := e.base
+	if e.header != nil && e.last > e.base && e.header.Count() <= e.header.LastOffsetDelta() {
+		first++ // Kafka 1.0.0 let a batch begin one too early when its client gave the count for the delta
+	}
 	switch {
-	case e.base < o.next && (e.magic == 2 || e.last < o.next):
+	case first < o.next:
 		return fmt.Errorf("offsets %d to %d where %d is next", e.base, e.last, o.next)
 	case e.last-o.base > math.MaxInt32:
 		return fmt.Errorf("offset %d is %w", e.last, errOverflow)
@@ -77,6 +81,9 @@ func (w *segmentWalk) take(sc *scanner, e entry, pos, base int64) error {
 	if err != nil {
 		return err
 	}
+	if e.header != nil {
+		e.header = record.Batch(whole) // the scanner may have moved its buffer
+	}
 	err = checkEntry(whole)
 	if err == nil {
 		err = w.order.checkOffsets(e)
@@ -87,9 +94,6 @@ func (w *segmentWalk) take(sc *scanner, e entry, pos, base int64) error {
 	if err != nil {
 		w.damage.overflow = errors.Is(err, errOverflow)
 		return corruptAt(sc.name, pos, "%v", err)
-	}
-	if e.header != nil {
-		e.header = record.Batch(whole) // the scanner may have moved its buffer
 	}
 	aborted, err := w.producers.replay(sc, e, pos, base)
 	if err != nil {
