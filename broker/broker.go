@@ -78,6 +78,8 @@ type Broker struct {
 	}
 	rooms rooms
 
+	partitionsAtStart map[string]int32 // of the internal topics that existed
+
 	epoch atomic.Int64 // broker epoch, noBrokerEpoch while not registered
 	state atomic.Int32 // for metrics
 
@@ -135,6 +137,9 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 	}
 	err = zk.ThroughSessions(ctx, "waiting for the registration before to end", func() error { return zk.AwaitUnheld(ctx, zkstate.BrokerIDPath(b.brokerID)) })
 	if err != nil {
+		return nil, errors.Join(err, b.logs.Close())
+	}
+	if err := zk.ThroughSessions(ctx, "reading the internal topics", func() error { return b.countInternalPartitions(ctx) }); err != nil {
 		return nil, errors.Join(err, b.logs.Close())
 	}
 	if err := b.bind(); err != nil {

@@ -2,12 +2,14 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/coordinator"
 	"barnabas/broker/partition"
 	"barnabas/broker/record"
+	"barnabas/zkstate"
 )
 
 // The internal topics in which the coordinators keep their state.
@@ -15,6 +17,36 @@ const (
 	offsetsTopic     = "__consumer_offsets"
 	transactionTopic = "__transaction_state"
 )
+
+// countInternalPartitions reads the sizes of the internal topics at the start, as Kafka does. By the first request a topic may have been enlarged, or the metadata may hold only a part of it.
+// With another count than the other brokers', groups would be looked for where their offsets are not.
+func (b *Broker) countInternalPartitions(ctx context.Context) error {
+	b.partitionsAtStart = map[string]int32{}
+	for _, topic := range []string{offsetsTopic, transactionTopic} {
+		r, err := b.zk.One(ctx, zkstate.Get(zkstate.TopicPath(topic)))
+		if errors.Is(err, zkstate.ErrNoNode) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if t, err := zkstate.DecodeTopicAssignment(r.Data); err == nil { // a malformed node stops no start
+			b.partitionsAtStart[topic] = int32(len(t.Partitions))
+		}
+	}
+	return nil
+}
+
+// internalPartitions is how many partitions an internal topic counts, or would have by a setting if it existed.
+func (b *Broker) internalPartitions(topic, setting string) (count int32, exists bool) {
+	if count := b.partitionsAtStart[topic]; count > 0 {
+		return count, true
+	}
+	if t := b.cluster.Load().Topic(topic); t != nil && len(t.Partitions) > 0 {
+		return int32(len(t.Partitions)), true
+	}
+	return int32(b.values.Int(setting)), false
+}
 
 // coordinatorTopic is an internal topic as its coordinator reads and writes it, over the partitions that this broker leads. It implements coordinator.Topic.
 type coordinatorTopic struct {

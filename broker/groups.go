@@ -42,10 +42,7 @@ func (b *Broker) newGroups() *group.Coordinator {
 }
 
 func (b *Broker) offsetsPartitions() (int32, bool) {
-	if t := b.cluster.Load().Topic(offsetsTopic); t != nil && len(t.Partitions) > 0 {
-		return int32(len(t.Partitions)), true
-	}
-	return int32(b.values.Int("offsets.topic.num.partitions")), false
+	return b.internalPartitions(offsetsTopic, "offsets.topic.num.partitions")
 }
 
 // coordinate loads and unloads groups and transactions as this broker begins and ends to lead partitions of their topics.

@@ -34,10 +34,7 @@ func (b *Broker) newTransactions() *txn.Coordinator {
 }
 
 func (b *Broker) transactionPartitions() (int32, bool) {
-	if t := b.cluster.Load().Topic(transactionTopic); t != nil && len(t.Partitions) > 0 {
-		return int32(len(t.Partitions)), true
-	}
-	return int32(b.values.Int("transaction.state.log.num.partitions")), false
+	return b.internalPartitions(transactionTopic, "transaction.state.log.num.partitions")
 }
 
 // verifyTransactions tells whether the first write of a transaction to a partition needs the coordinator's word.

@@ -1,0 +1,32 @@
+package broker
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/metadata"
+	"barnabas/config"
+	"barnabas/zkstate"
+	"barnabas/zkstate/zktest"
+)
+
+func TestInternalTopicsCountAsTheStartFoundThem(t *testing.T) {
+	v, err := config.New(nil)
+	require.NoError(t, err)
+	b, ctx := &Broker{values: v, zk: zkClient(t, zktest.Embedded(t)), cluster: metadata.NewCache()}, within(t, time.Minute)
+	require.NoError(t, b.zk.CreateRecursive(ctx, zkstate.TopicPath(offsetsTopic), []byte(`{"version":1,"partitions":{"0":[1],"1":[2]}}`)))
+	require.NoError(t, b.countInternalPartitions(ctx))
+
+	for p := range int32(3) { // told in part, told whole, enlarged
+		states := []kmsg.UpdateMetadataRequestTopicPartition{{Topic: offsetsTopic, Partition: p}, {Topic: transactionTopic, Partition: p}}
+		_, err := b.cluster.Apply(&kmsg.UpdateMetadataRequest{PartitionStates: states})
+		require.NoError(t, err)
+		count, _ := b.offsetsPartitions()
+		require.EqualValues(t, 2, count)
+		count, _ = b.transactionPartitions()
+		require.Equal(t, p+1, count, "it was made after the start")
+	}
+}
