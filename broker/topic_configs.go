@@ -146,8 +146,12 @@ func (l *liveConfig) loadBrokers(ctx context.Context) error {
 // readLayer reads the dynamic settings of a broker, or of all; before is nil at the start. A malformed node stops no start, as it stops none of Kafka's. But it may have meant
 // a longer retention than the file's.
 func (l *liveConfig) readLayer(ctx context.Context, name string, before zkstate.EntityConfig) (zkstate.EntityConfig, error) {
-	c, _, err := l.zk.EntityConfig(ctx, zkstate.BrokerEntity, name)
+	c, version, err := l.zk.EntityConfig(ctx, zkstate.BrokerEntity, name)
 	switch path := zkstate.EntityPath(zkstate.BrokerEntity, name); {
+	case err == nil && version == zkstate.AnyVersion && len(before) > 0:
+		// Removing settings leaves their node, so ZooKeeper may have lost its data.
+		l.log.Errorf("%s is gone; the settings of before hold", path)
+		return before, nil
 	case !malformed(err):
 		return l.readable(c), err
 	case before != nil:

@@ -192,3 +192,20 @@ func TestABrokerStartsWithMalformedDynamicSettings(t *testing.T) {
 		require.Equal(t, before, l.forTopic("b").RetentionMs)
 	}
 }
+
+func TestANewSessionWithAnEmptiedZooKeeperKeepsTheDynamicRetention(t *testing.T) {
+	for _, name := range []string{"1", zkstate.DefaultEntity} {
+		l, _ := startedBeside(t)
+		ctx, ofFile := within(t, time.Minute), l.forTopic("b").RetentionMs
+		require.NoError(t, l.zk.SetEntityConfig(ctx, zkstate.BrokerEntity, name, zkstate.EntityConfig{"log.retention.ms": "-1"}))
+		require.NoError(t, l.load(ctx))
+		_, err := l.zk.One(ctx, zkstate.Delete(zkstate.EntityPath(zkstate.BrokerEntity, name), zkstate.AnyVersion))
+		require.NoError(t, err)
+		require.NoError(t, l.load(ctx))
+		require.EqualValues(t, -1, l.forTopic("b").RetentionMs)
+
+		require.NoError(t, l.zk.SetEntityConfig(ctx, zkstate.BrokerEntity, name, nil))
+		require.NoError(t, l.load(ctx))
+		require.Equal(t, ofFile, l.forTopic("b").RetentionMs, "a setting that was removed leaves its node")
+	}
+}
