@@ -38,6 +38,7 @@ type Manager struct {
 		sync.Mutex
 		controllerEpoch int32
 		closed          bool
+		setAside        []Role // by the order under way, and not told yet
 	}
 
 	mu struct {

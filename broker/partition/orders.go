@@ -83,6 +83,7 @@ func (m *Manager) ApplyLeaderAndISR(req LeaderAndISR) (all error, each []Partiti
 			followers = append(followers, transition{p: p, order: o, out: &each[i]})
 		}
 	}
+	m.tellSetAside()
 	m.makeLeaders(leaders)
 	m.makeFollowers(followers, endpoint)
 	if len(renamed) > 0 {

@@ -323,3 +323,17 @@ func TestALeaderThatWasSetByHandOutsideTheISRLeads(t *testing.T) {
 	w.follower(2, 5)
 	require.EqualValues(t, 5, w.logs.Get(topicA).HighWatermark())
 }
+
+func TestALogThatIsSetAsideIsToldAsDeletedBeforeTheNextBegins(t *testing.T) {
+	w := newWorld(t)
+	w.lead([]int32{1}, []int32{1})
+	var told []Role
+	w.m.cfg.OnRoles = func(roles []Role) {
+		told = append(told, roles...)
+		require.Equal(t, roles[0].Deleted, w.logs.Get(topicA) == nil)
+	}
+	o := w.order(1, []int32{1}, []int32{1})
+	o.TopicID, o.IsNew, o.LeaderEpoch = commitlog.TopicID{2}, true, 0
+	require.NoError(t, w.apply(o)[0].Err)
+	require.Equal(t, []Role{{TP: topicA, Stopped: true, Deleted: true}, {TP: topicA, Leader: true}}, told)
+}

@@ -108,7 +108,17 @@ func (m *Manager) remove(tp commitlog.TopicPartition, do func(commitlog.TopicPar
 // setAside ends a replica and keeps its files under another name.
 func (m *Manager) setAside(tp commitlog.TopicPartition) error {
 	m.fetchers.Remove([]commitlog.TopicPartition{tp})
+	m.orders.setAside = append(m.orders.setAside, Role{TP: tp, Stopped: true, Deleted: true})
 	return m.remove(tp, m.logs.SetAside)
+}
+
+// tellSetAside comes before new logs are made: they would get the settings of the
+// earlier topic, and a coordinator would go on from what the earlier log said.
+func (m *Manager) tellSetAside() {
+	if m.cfg.OnRoles != nil && len(m.orders.setAside) > 0 {
+		m.cfg.OnRoles(m.orders.setAside)
+	}
+	m.orders.setAside = nil
 }
 
 // setStraysAside sets aside every log that a full order does not give to this
