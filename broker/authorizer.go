@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -19,8 +20,9 @@ import (
 // authorizer decides by the access lists in ZooKeeper, as AclAuthorizer does, and follows their changes.
 type authorizer struct {
 	*admin.ACLs
-	zk  *zkstate.Client
-	log *logrus.Entry
+	zk      *zkstate.Client
+	log     *logrus.Entry
+	cluster []byte // the node of the cluster's id, as it was when the lists were first read
 }
 
 var _ api.Authorizer = (*authorizer)(nil)
@@ -36,10 +38,23 @@ func newAuthorizer(ctx context.Context, zk *zkstate.Client, v *config.Values, lo
 	}
 	policy := acl.Policy{SuperUsers: superUsers, AllowUnlisted: v.Bool("allow.everyone.if.no.acl.found")}
 	a := &authorizer{ACLs: admin.NewACLs(zk, policy), zk: zk, log: log}
-	if err := zk.ThroughSessions(ctx, "reading access lists", func() error { return a.Load(ctx) }); err != nil {
+	if err := zk.ThroughSessions(ctx, "reading access lists", func() error { return a.load(ctx) }); err != nil {
 		return nil, err
 	}
 	return a, nil
+}
+
+// load reads every list, but not from a ZooKeeper that has lost its data: allow.everyone.if.no.acl.found would then open all to all.
+func (a *authorizer) load(ctx context.Context) error {
+	id, err := a.zk.One(ctx, zkstate.Get(zkstate.ClusterIDPath))
+	if err != nil && !errors.Is(err, zkstate.ErrNoNode) {
+		return err
+	}
+	if a.cluster != nil && !bytes.Equal(a.cluster, id.Data) {
+		return fmt.Errorf("%s was %s and is %q; the lists of before hold", zkstate.ClusterIDPath, a.cluster, id.Data)
+	}
+	a.cluster = id.Data
+	return a.Load(ctx)
 }
 
 // follow reads what notifications tell of, and everything in each new session, until ctx ends.
@@ -72,7 +87,7 @@ func (a *authorizer) startAgain(ctx context.Context, lists ...*changes) {
 		_, err := c.unseen(ctx)
 		errs = append(errs, err)
 	}
-	if err := errors.Join(append(errs, a.Load(ctx))...); err != nil && ctx.Err() == nil {
+	if err := errors.Join(append(errs, a.load(ctx))...); err != nil && ctx.Err() == nil {
 		a.log.WithError(err).Error("reading access lists; a new session will read them again")
 	}
 }

@@ -94,6 +94,21 @@ func TestAnAuthorizerFollowsWhatOthersChangeAlsoOverARestartOfZooKeeper(t *testi
 	becomes(true)
 }
 
+func TestAZooKeeperThatLostItsDataOpensNothing(t *testing.T) {
+	ctx, zk := within(t, time.Minute), zkClient(t, zktest.Embedded(t))
+	_, err := zk.JoinCluster(ctx, "first")
+	require.NoError(t, err)
+	a, err := guarded(t, zk, map[string]string{"allow.everyone.if.no.acl.found": "true"})
+	require.NoError(t, err)
+	require.NoError(t, a.Create(ctx, carolReads(kmsg.ACLResourcePatternTypeLiteral, "orders"))[0])
+	for _, path := range []string{zkstate.ClusterIDPath, "/kafka-acl/Topic/orders"} {
+		_, err := zk.One(ctx, zkstate.Delete(path, zkstate.AnyVersion))
+		require.NoError(t, err)
+	}
+	a.startAgain(ctx)
+	assert.False(t, a.Allows(carol, kmsg.ACLOperationWrite, someTopic, "orders"))
+}
+
 func TestSuperUsersAreReadAsKafkaReadsThem(t *testing.T) {
 	zk := zkClient(t, zktest.Embedded(t))
 	a, err := guarded(t, zk, map[string]string{"super.users": " User:CN=a,OU=b ;User:carol;"})
