@@ -1,22 +1,57 @@
-// Package lane tells a test whether the foreign programs that it needs are on this machine.
+// Package lane decides which tests run, and finds the foreign programs that they need.
 //
-// A newcomer's `go test ./...` skips what cannot run there and says so. With BARNABAS_REQUIRE=1, as in
-// continuous integration, the same skip is a failure, so a lane can never pass by not running.
+// `go test ./...` runs the same quick tests whatever is installed. BARNABAS_LONG=1 adds the long
+// suites and those that need Java or other programs; one that lacks its program is skipped and says
+// so. BARNABAS_REQUIRE=1, as in CI, does the same but fails such a test, so that a suite cannot pass
+// by not running.
 package lane
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
 )
 
+const longOnly = "long suite: set BARNABAS_LONG=1 to run it"
+
 // Required tells whether a missing program fails a test instead of skipping it.
 func Required() bool { return os.Getenv("BARNABAS_REQUIRE") == "1" }
 
-// Need skips t (or fails it, when lanes are required) unless ok holds; what names the missing thing.
+// IsLong tells whether the long suites run.
+func IsLong() bool { return os.Getenv("BARNABAS_LONG") == "1" || Required() }
+
+// Long skips t unless the long suites run.
+func Long(t testing.TB) {
+	t.Helper()
+	if !IsLong() {
+		t.Skip(longOnly)
+	}
+}
+
+// LongSuite is the TestMain of a package that has only long tests.
+func LongSuite(m *testing.M) {
+	if !IsLong() {
+		fmt.Println(longOnly)
+		return
+	}
+	m.Run()
+}
+
+// Count is the amount of work for a test that runs in both sizes.
+func Count(quick, long int) int {
+	if IsLong() {
+		return long
+	}
+	return quick
+}
+
+// Need marks t as long, and skips it (or fails it, see Required) unless ok holds; what names the
+// missing thing.
 func Need(t testing.TB, ok bool, what string) {
 	t.Helper()
+	Long(t)
 	if ok {
 		return
 	}
