@@ -146,7 +146,7 @@ func commitTo(t testing.TB, client *kgo.Client, offset int64) {
 // While ZooKeeper is away for everybody no session vouches for a coordinator, but its followers do: it goes on telling offsets and ending transactions.
 func TestCoordinatorsAnswerWhileZooKeeperIsAway(t *testing.T) {
 	w := newWorldWith(t, 3, 1, 8, map[string]string{"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1"})
-	client, err := kgo.NewClient(kgo.SeedBrokers(w.Seeds()...), kgo.MetadataMinAge(50*time.Millisecond), kgo.AlwaysRetryEOF(), kgo.DefaultProduceTopic(loaded), kgo.TransactionalID("steady"))
+	client, err := kgo.NewClient(kgo.SeedBrokers(w.Seeds()...), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(50*time.Millisecond), kgo.AlwaysRetryEOF(), kgo.DefaultProduceTopic(loaded), kgo.TransactionalID("steady"))
 	require.NoError(t, err)
 	defer client.Close()
 	commitTo(t, client, 10)

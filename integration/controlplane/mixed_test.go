@@ -59,7 +59,7 @@ func startMixed(t *testing.T, ibp string, versions ...string) *mixed {
 	client, err := zkstate.Connect(zkstate.Config{Servers: zk.Addr(), SessionTimeout: 10 * time.Second, Log: logrus.NewEntry(quiet)})
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
-	kc, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(200*time.Millisecond), kgo.RecordDeliveryTimeout(patience))
+	kc, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(200*time.Millisecond), kgo.RecordDeliveryTimeout(patience))
 	require.NoError(t, err)
 	t.Cleanup(kc.Close)
 	return &mixed{t: t, c: c, zk: client, admin: kadm.NewClient(kc), log: kc}

@@ -106,7 +106,7 @@ func (s *groupStage) describe() (g kadm.DescribedGroup) {
 // more produces n records into each partition and waits until they are seen.
 func (s *groupStage) more(n int64) {
 	s.t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(s.bootstrap, ",")...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic(s.topic), kgo.MetadataMinAge(20*time.Millisecond), kgo.AlwaysRetryEOF())
+	cl, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(s.bootstrap, ",")...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic(s.topic), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(20*time.Millisecond), kgo.AlwaysRetryEOF())
 	require.NoError(s.t, err)
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)

@@ -38,7 +38,7 @@ func exactlyOnce(t *testing.T) *cluster.Cluster {
 }
 
 func franz(t *testing.T, c *cluster.Cluster, opts ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Seeds()...), kgo.MetadataMinAge(100 * time.Millisecond), kgo.AlwaysRetryEOF()}, opts...)...)
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Seeds()...), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(100 * time.Millisecond), kgo.AlwaysRetryEOF()}, opts...)...)
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
 	return client

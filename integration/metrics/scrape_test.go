@@ -94,7 +94,7 @@ func call(t *testing.T) context.Context {
 
 func dial(t *testing.T, c *cluster.Cluster, more ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Seeds()...), kgo.MetadataMinAge(10 * time.Millisecond)}, more...)...)
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Seeds()...), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(10 * time.Millisecond)}, more...)...)
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
 	return client

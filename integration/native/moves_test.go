@@ -36,7 +36,7 @@ func newMover(t *testing.T, program cluster.Program, brokers int) *mover {
 	m.ok("topic create orders --partitions 4 --replication-factor " + strconv.Itoa(brokers-1))
 	c.WaitWhole(t, "orders", 4, brokers-1)
 	const batch = 60_000 // bytes, of one record: a throttled follower gets a batch now and then
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(batch), kgo.MetadataMinAge(10*time.Millisecond), kgo.RecordDeliveryTimeout(settle))
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(batch), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(10*time.Millisecond), kgo.RecordDeliveryTimeout(settle))
 	require.NoError(t, err)
 	defer client.Close()
 	var records []*kgo.Record

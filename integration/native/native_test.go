@@ -77,7 +77,7 @@ func newScene(t *testing.T, program cluster.Program, more ...string) *scene {
 // furnish puts records into orders, of which a group without members has read some.
 func (s *scene) furnish() {
 	ctx := lane.Patience(s.t)
-	client, err := kgo.NewClient(kgo.SeedBrokers(s.server), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(10*time.Millisecond))
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.server), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(10*time.Millisecond))
 	require.NoError(s.t, err)
 	defer client.Close()
 	for i := range 10 {

@@ -70,7 +70,7 @@ func startSide(t *testing.T, name string, program cluster.Program, zk zktest.Ser
 	tree, err := zkstate.Connect(zkstate.Config{Servers: zk.Addr(), SessionTimeout: 20 * time.Second, Log: logrus.NewEntry(quiet)})
 	require.NoError(t, err)
 	t.Cleanup(tree.Close)
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.MetadataMinAge(20*time.Millisecond), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(20*time.Millisecond), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
 	s := &side{name: name, Cluster: c, client: client, admin: kadm.NewClient(client), tree: tree}

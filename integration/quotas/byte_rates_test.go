@@ -45,7 +45,7 @@ func (h *throttles) OnBrokerThrottle(_ kgo.BrokerMetadata, pause time.Duration, 
 func dial(t *testing.T, c *cluster.Cluster, id string, more ...kgo.Opt) (*kgo.Client, *throttles) {
 	t.Helper()
 	h := &throttles{}
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Seeds()...), kgo.ClientID(id), kgo.WithHooks(h), kgo.MetadataMinAge(10 * time.Millisecond),
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Seeds()...), kgo.ClientID(id), kgo.WithHooks(h), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(10 * time.Millisecond),
 		kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()), kgo.MaxProduceRequestsInflightPerBroker(1),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(batch + 4096)}, more...)...)
 	require.NoError(t, err)

@@ -198,7 +198,7 @@ func TestBrokersOfBothKindsKnowEachOtherByTickets(t *testing.T) {
 	for _, b := range c.Brokers {
 		b.WaitReady(t)
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.MetadataMinAge(20*time.Millisecond), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.AlwaysRetryEOF(), kgo.RecordDeliveryTimeout(patienceOfPrograms))
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(20*time.Millisecond), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.AlwaysRetryEOF(), kgo.RecordDeliveryTimeout(patienceOfPrograms))
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
 	const partitions = 6

@@ -43,7 +43,7 @@ func startMixed(t *testing.T, zk string, settings map[string]string) *mixed {
 		b.WaitReady(t)
 	}
 	var err error
-	m.client, err = kgo.NewClient(kgo.SeedBrokers(m.Seeds()...), kgo.MetadataMinAge(20*time.Millisecond), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.AlwaysRetryEOF(), kgo.RecordDeliveryTimeout(patienceOfPrograms),
+	m.client, err = kgo.NewClient(kgo.SeedBrokers(m.Seeds()...), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(20*time.Millisecond), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.AlwaysRetryEOF(), kgo.RecordDeliveryTimeout(patienceOfPrograms),
 		kgo.ConsumeTopics("t"))
 	require.NoError(t, err)
 	t.Cleanup(m.client.Close)

@@ -42,7 +42,7 @@ func TestBrokersAndToolsAreKnownToZooKeeperByTickets(t *testing.T) {
 		b.Start(t)
 		b.WaitReady(t) // the first is controller
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.MetadataMinAge(20*time.Millisecond), kgo.AlwaysRetryEOF(), kgo.RecordDeliveryTimeout(patienceOfPrograms))
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(20*time.Millisecond), kgo.AlwaysRetryEOF(), kgo.RecordDeliveryTimeout(patienceOfPrograms))
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
 	_, err = kadm.NewClient(client).CreateTopic(lane.Patience(t), 3, 2, nil, "t")

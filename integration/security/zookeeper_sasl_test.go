@@ -33,7 +33,7 @@ func TestBrokersAndToolsAreKnownToZooKeeperBySASL(t *testing.T) {
 	c := cluster.StartMixed(t, zk, []cluster.Program{cluster.Barnabas, cluster.Kafka("3.9.1")}, map[string]string{"zookeeper.set.acl": "true", "zookeeper.session.timeout.ms": "30000"})
 	ours := c.Brokers[0]
 
-	producer, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.MetadataMinAge(20*time.Millisecond), kgo.AlwaysRetryEOF(), kgo.RecordDeliveryTimeout(patienceOfPrograms))
+	producer, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(20*time.Millisecond), kgo.AlwaysRetryEOF(), kgo.RecordDeliveryTimeout(patienceOfPrograms))
 	require.NoError(t, err)
 	t.Cleanup(producer.Close)
 	_, err = kadm.NewClient(producer).CreateTopic(lane.Patience(t), 20, 2, nil, "t") // a controller that takes over reads them in bulk
