@@ -20,7 +20,7 @@ type Target struct {
 	Addr string // host:port of a plaintext listener
 	PID  int    // of the broker, for its memory and descriptors; 0: they are not looked at
 
-	Duration     time.Duration // of the storm; 0: 10 s
+	Duration     time.Duration // of the storm, at least; 0: 10 s
 	Malformed    int64         // frames that no client would send: however slow the machine, the storm does not end before there were so many
 	MemoryGrowth int64         // bytes of resident memory that it may add; 0: 128 MiB
 	Patience     time.Duration // that the healthy client has with one record, there and back; 0: 1 min
@@ -36,6 +36,8 @@ type Report struct {
 	MemoryStart int64 // resident bytes before the storm
 	MemoryPeak  int64
 }
+
+const minFramesOfEachKind = 20
 
 // attack is one kind of attacker: it works on connections of its own until ctx is done.
 type attack struct {
@@ -98,8 +100,19 @@ func Storm(t *testing.T, target Target) Report {
 		}
 		return sum
 	}
+	// The storm ends by the work done, not by the clock alone: on a busy machine, compressing the
+	// bombs can take longer than Duration.
+	began := time.Now()
+	enough := func() bool {
+		for i := range kinds {
+			if frames[i].Load() < minFramesOfEachKind {
+				return false
+			}
+		}
+		return time.Since(began) >= target.Duration && malformed() >= target.Malformed
+	}
 	records := int64(0)
-	for began := time.Now(); (time.Since(began) < target.Duration || malformed() < target.Malformed) && ctx.Err() == nil && !t.Failed(); {
+	for !enough() && ctx.Err() == nil && !t.Failed() {
 		healthy.roundTrip(t)
 		records++
 	}
