@@ -19,12 +19,18 @@ type Registry struct{ zk *zkstate.Client }
 // OpenRegistry looks into a ZooKeeper until the test ends.
 func OpenRegistry(t testing.TB, zookeeper string) *Registry {
 	t.Helper()
+	return &Registry{ConnectZooKeeper(t, zookeeper)}
+}
+
+// ConnectZooKeeper opens a session that lasts until the test ends.
+func ConnectZooKeeper(t testing.TB, zookeeper string) *zkstate.Client {
+	t.Helper()
 	quiet := logrus.New()
 	quiet.SetOutput(io.Discard)
 	zk, err := zkstate.Connect(zkstate.Config{Servers: zookeeper, SessionTimeout: time.Minute, Log: logrus.NewEntry(quiet)})
 	require.NoError(t, err)
 	t.Cleanup(zk.Close)
-	return &Registry{zk}
+	return zk
 }
 
 // Epoch is the broker epoch of a registration, 0 when there is none.
