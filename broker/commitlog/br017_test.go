@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/vfs"
+	"barnabas/integration/lane"
 )
 
 // eachFile calls do for every file of a data directory with this suffix.
@@ -83,7 +84,7 @@ func TestBR017IndexesThatAreMissingTornZeroedOrForeign(t *testing.T) {
 			appendTo(t, filepath.Join(dir, "txn-0", fileName(388, logSuffix)), make([]byte, 100))
 		}},
 	}
-	if testing.Short() {
+	if !lane.FullSize() {
 		cases = cases[:3]
 	}
 	for _, c := range cases {

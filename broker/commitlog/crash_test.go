@@ -25,6 +25,7 @@ import (
 
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
+	"barnabas/integration/lane"
 )
 
 // crashState is what is known of the log when an operation has returned.
@@ -473,7 +474,7 @@ func (c *crashCase) run(imageSeed uint64, deep, twice bool) (opened int) {
 // cutStride thins out the power cuts of a short run, whose race detector learns nothing from more of them. It is a prime, so that
 // what is done at every second, third or fourth point still gets its turn.
 func cutStride() int {
-	if testing.Short() {
+	if !lane.FullSize() {
 		return 11
 	}
 	return 1
@@ -490,7 +491,7 @@ func cutPoints(fs *vfs.CrashFS) (points []int) {
 func TestWhateverAPowerCutLeavesRecoversToWhatWasPromised(t *testing.T) {
 	var seeds []uint64
 	first, last, leastPoints := uint64(1), uint64(30), 10_000
-	if testing.Short() {
+	if !lane.FullSize() {
 		last, leastPoints = 8, 400
 	}
 	if s := os.Getenv("BARNABAS_SEED"); s != "" { // one seed, or "from-to"

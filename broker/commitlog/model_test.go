@@ -17,6 +17,7 @@ import (
 
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
+	"barnabas/integration/lane"
 )
 
 const (
@@ -422,7 +423,7 @@ func (m *model) step() {
 
 func TestRandomOperationsAgreeWithAPlainList(t *testing.T) {
 	first, last := uint64(1), uint64(modelSeeds)
-	if testing.Short() {
+	if !lane.FullSize() {
 		last = modelSeedsFew
 	}
 	if s := os.Getenv("BARNABAS_SEED"); s != "" { // one seed, or "from-to"

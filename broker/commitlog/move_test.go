@@ -14,6 +14,7 @@ import (
 
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
+	"barnabas/integration/lane"
 )
 
 // copyTo brings a future log to where the current one ends.
@@ -138,7 +139,7 @@ func TestAPowerCutDuringAMoveLosesNothing(t *testing.T) {
 			}
 		}
 		for k, a := range vfs.Adversaries {
-			if testing.Short() && k != cut%len(vfs.Adversaries) {
+			if !lane.FullSize() && k != cut%len(vfs.Adversaries) {
 				continue // they take turns, and no point is left out: few lie between the two names
 			}
 			{

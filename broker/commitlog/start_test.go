@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/vfs"
+	"barnabas/integration/lane"
 )
 
 // meterFS counts what is asked of a disk.
@@ -148,7 +149,7 @@ func (o *oldFS) Stat(name string) (fs.FileInfo, error) {
 func TestAStartOfManyLogsOpensNoOldSegment(t *testing.T) {
 	const old = 2
 	logs := 10_000
-	if testing.Short() {
+	if !lane.FullSize() {
 		logs = 2000
 	}
 	disk := vfs.NewCrashFS()

@@ -14,6 +14,7 @@ import (
 
 	"barnabas/broker/coordinator"
 	"barnabas/broker/record"
+	"barnabas/integration/lane"
 	"barnabas/integration/smallworld"
 )
 
@@ -574,7 +575,7 @@ func exploreGroup(open bool, plant string, limit int) smallworld.Found {
 
 // smallWorldLimit is small where each step takes long, as under the race detector.
 func smallWorldLimit() int {
-	if testing.Short() {
+	if !lane.FullSize() {
 		return min(*smallWorldStates, 2000)
 	}
 	return *smallWorldStates

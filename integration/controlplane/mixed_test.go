@@ -254,9 +254,6 @@ func (m *mixed) scenario(topic string) {
 }
 
 func TestKafkaObeysOurControllerAndWeObeyIts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("not run: takes minutes")
-	}
 	for _, c := range []struct {
 		ibp      string
 		versions []string

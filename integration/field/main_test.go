@@ -12,9 +12,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	code := m.Run()
+	lane.LongSuite(m)
 	shared.end()
-	os.Exit(code)
 }
 
 // shared are the brokers that tests use together, each test with topics of its own. They start when they are first wanted.

@@ -39,9 +39,13 @@ func LongSuite(m *testing.M) {
 	m.Run()
 }
 
-// Count is the amount of work for a test that runs in both sizes.
+// FullSize tells whether tests that run in two sizes do the larger amount of work. CI's race stage
+// runs the long tests at the smaller size, by -short.
+func FullSize() bool { return IsLong() && !testing.Short() }
+
+// Count is the amount of work for a test that runs in two sizes.
 func Count(quick, long int) int {
-	if IsLong() {
+	if FullSize() {
 		return long
 	}
 	return quick

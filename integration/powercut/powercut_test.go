@@ -20,7 +20,12 @@ import (
 	"barnabas/zkstate/zktest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	if lane.IsLong() {
+		goleak.VerifyTestMain(m)
+	}
+	lane.LongSuite(m)
+}
 
 const (
 	topic     = "orders"

@@ -30,8 +30,8 @@ func byCertificate(t testing.TB, kind string) map[string]string {
 	return with(stores(t, "client", kind), map[string]string{"security.protocol": "SSL"})
 }
 
-// long is set for every console and every library with every listener.
-func long() bool { return os.Getenv("BARNABAS_LONG") != "" }
+// allMixes tells whether every client is tried with every listener, rather than a sample.
+func allMixes() bool { return os.Getenv("BARNABAS_ALL_MIXES") == "1" }
 
 func TestEveryClientComesInByWhatItProves(t *testing.T) {
 	b := start(t, cluster.Barnabas)
@@ -61,7 +61,7 @@ func consoles(t *testing.T, b broker) {
 		{"2.8.2", "SSL", byCertificate(t, "JKS"), false}, {"3.9.1", "SSL", byCertificate(t, "PKCS12"), false},
 		{"2.8.2", "SASL_SSL", with(byScram("SCRAM-SHA-512"), trust), false}, {"3.9.1", "SASL_PLAINTEXT", byPlain("SASL_PLAINTEXT"), false},
 	} {
-		if !c.always && !long() {
+		if !c.always && !allMixes() {
 			continue
 		}
 		t.Run(c.version+" "+c.listener+" "+c.settings["ssl.keystore.type"], func(t *testing.T) {
@@ -73,7 +73,7 @@ func consoles(t *testing.T, b broker) {
 			}
 			out := java(t, c.version, "", consumer, "--bootstrap-server", b.addrs[c.listener], "--topic", topic, "--consumer.config", file, "--from-beginning", "--max-messages", "1", "--timeout-ms", "120000", "--group", topic)
 			assert.Contains(t, out, "hello")
-			if long() {
+			if allMixes() {
 				assert.Contains(t, java(t, c.version, "", groups, "--bootstrap-server", b.addrs[c.listener], "--command-config", file, "--list"), topic)
 			}
 		})

@@ -86,7 +86,7 @@ func TestEveryClientComesInByItsToken(t *testing.T) {
 			{"issued", "3.9.1", "SIGNED", byIssuedToken(p, appSecret), true}, {"unsigned", "2.8.2", "UNSIGNED", byUnsignedToken("alice"), true},
 			{"unsigned", "3.9.1", "UNSIGNED", byUnsignedToken("alice"), false}, {"in a file", "3.9.1", "SIGNED", byTokenInFile(t), false},
 		} {
-			if !c.always && !long() {
+			if !c.always && !allMixes() {
 				continue
 			}
 			t.Run("console "+c.version+" "+c.name, func(t *testing.T) {
@@ -102,7 +102,7 @@ func TestEveryClientComesInByItsToken(t *testing.T) {
 		}
 		libraries := map[string]func(*testing.T, door, string){"franz-go": franzRound, "sarama": ibmRound, "old sarama": shopifyRound, "confluent-kafka": pythonRound("confluent_kafka"), "kafka-python": pythonRound("kafka")}
 		for name, round := range libraries {
-			if name == "kafka-python" && !long() {
+			if name == "kafka-python" && !allMixes() {
 				continue
 			}
 			t.Run(name, func(t *testing.T) {

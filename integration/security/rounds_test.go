@@ -60,7 +60,7 @@ func rounds(t *testing.T, b broker) {
 				{"PEM", "", "", "", true}, {"SASL_SSL", "PLAIN", "alice", "alice-secret", false}, {"SASL_SSL", "SCRAM-SHA-256", "carol", "carol-secret", false},
 				{"SASL_SSL", "SCRAM-SHA-512", "carol", "carol-secret", true}, {"SASL_PLAINTEXT", "SCRAM-SHA-512", "carol", "carol-secret", false},
 			} {
-				if library.slow && !d.always && !long() {
+				if library.slow && !d.always && !allMixes() {
 					continue
 				}
 				t.Run(d.listener+" "+d.mechanism, func(t *testing.T) {

@@ -123,7 +123,7 @@ func TestTheOtherShellsTakeTheirScripts(t *testing.T) {
 		assert.Zero(t, code)
 		assert.Contains(t, script, "__complete")
 		path, err := exec.LookPath(shell)
-		if err != nil {
+		if err != nil || !lane.IsLong() {
 			continue
 		}
 		file := filepath.Join(t.TempDir(), "script")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/integration/lane"
 	"barnabas/zkstate/embedded/client"
 	"barnabas/zkstate/embedded/proto"
 	"barnabas/zkstate/zktest"
@@ -242,7 +243,7 @@ func slicesWithoutACL(m *proto.MultiRequest) *proto.MultiRequest {
 
 func TestAnswersEqualThoseOfApacheZooKeeper(t *testing.T) {
 	seed, steps := uint64(1), 3000
-	if testing.Short() {
+	if !lane.FullSize() {
 		steps = 300
 	}
 	if s := os.Getenv("BARNABAS_SEED"); s != "" {
