@@ -23,6 +23,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/wire"
 	"barnabas/config"
+	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
@@ -179,11 +180,10 @@ func TestACLsDecideAsInKafka(t *testing.T) {
 }
 
 // TestALiveBrokerDecidesAsKafkaDoes has the plays performed by a whole broker of this
-// project, whose clients authenticate. Which program to start is told by the
-// environment.
+// project, whose clients authenticate.
 func TestALiveBrokerDecidesAsKafkaDoes(t *testing.T) {
-	program := os.Getenv("BARNABAS_PROGRAM")
-	lane.Need(t, program != "", "the built program, named by BARNABAS_PROGRAM")
+	lane.Long(t)
+	program := cluster.Binary(t)
 	for name, script := range aclPlays {
 		t.Run(name, func(t *testing.T) {
 			text := performOnBroker(t, script, func(dir, properties string) { start(t, dir, program, "broker", properties) })

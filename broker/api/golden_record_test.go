@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 )
 
@@ -42,10 +43,9 @@ func TestRecordGoldens(t *testing.T) {
 
 // TestALiveBrokerAnswersAsKafkaDoes asks two whole brokers of this project, over
 // the network and with Apache's ZooKeeper behind them, what the goldens hold.
-// Which program to start is told by the environment.
 func TestALiveBrokerAnswersAsKafkaDoes(t *testing.T) {
-	program := os.Getenv("BARNABAS_PROGRAM")
-	lane.Need(t, program != "", "the built program, named by BARNABAS_PROGRAM")
+	lane.Long(t)
+	program := cluster.Binary(t)
 	dir := t.TempDir()
 	k := startCluster(t, dir, func(properties string) { start(t, dir, program, "broker", properties) })
 	r := &recorder{t: t, kafka: k, cluster: recordedCluster{topicIDs: make(map[string][16]byte), doors: k.doors}, patience: time.Minute}

@@ -2,18 +2,18 @@ package api
 
 import (
 	"net"
-	"os"
 	"testing"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 )
 
 // TestALiveBrokerPlaysGroupsAsKafkaDoes has the plays performed by a whole broker
 // of this project, over the network and its own offsets topic, with Apache's
-// ZooKeeper behind it. Which program to start is told by the environment.
+// ZooKeeper behind it.
 func TestALiveBrokerPlaysGroupsAsKafkaDoes(t *testing.T) {
-	program := os.Getenv("BARNABAS_PROGRAM")
-	lane.Need(t, program != "", "the built program, named by BARNABAS_PROGRAM")
+	lane.Long(t)
+	program := cluster.Binary(t)
 	addr := oneBroker(t, func(dir, properties string) { start(t, dir, program, "broker", properties) })
 	for _, name := range groupPlayNames() {
 		t.Run(name, func(t *testing.T) {

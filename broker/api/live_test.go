@@ -2,7 +2,6 @@ package api
 
 import (
 	"fmt"
-	"os"
 	"testing"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 )
 
@@ -17,8 +17,8 @@ import (
 // writes and looks up, on the broker that answered; the other broker may be
 // behind for a moment, and says so with errors that clients retry.
 func TestTopicsAreUsableWhenTheirCreationIsAnswered(t *testing.T) {
-	program := os.Getenv("BARNABAS_PROGRAM")
-	lane.Need(t, program != "", "the built program, named by BARNABAS_PROGRAM")
+	lane.Long(t)
+	program := cluster.Binary(t)
 	dir := t.TempDir()
 	k := startCluster(t, dir, func(properties string) { start(t, dir, program, "broker", properties) })
 	r := &recorder{t: t, kafka: k, cluster: recordedCluster{topicIDs: make(map[string][16]byte), doors: k.doors}, patience: time.Minute}

@@ -77,9 +77,10 @@ func (s suite) run(t *testing.T) {
 	dir := s.sources(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "go", "test", "-mod=mod", "-json", "-count=1", "-timeout", "10m", "-tags", s.tags, "-run", "^("+strings.Join(strings.Fields(string(names)), "|")+")$", "-skip", cmp.Or(s.skip, "^$"), s.pkg)
+	cmd := exec.CommandContext(ctx, "go", "test", "-mod=mod", "-json", "-vet=off", "-count=1", "-timeout", "10m", "-tags", s.tags, "-run", "^("+strings.Join(strings.Fields(string(names)), "|")+")$", "-skip", cmp.Or(s.skip, "^$"), s.pkg)
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), append(s.env, "GOFLAGS=-buildvcs=false", "GOWORK=off")...)
+	// With -trimpath the build cache serves each new copy of the sources.
+	cmd.Env = append(os.Environ(), append(s.env, "GOFLAGS=-buildvcs=false -trimpath", "GOWORK=off")...)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	failed := cmd.Run()
@@ -136,14 +137,8 @@ func (s suite) run(t *testing.T) {
 // ending is the end of a long text.
 func ending(text string) string { return text[max(0, len(text)-3000):] }
 
-func needSuites(t *testing.T) {
-	t.Helper()
-	lane.Need(t, lane.Required(), "BARNABAS_REQUIRE=1: the suites of other projects bring modules of their own")
-}
-
 // Needs only what `quickstart` gives: one broker.
 func TestTheSuiteOfFranzGo(t *testing.T) {
-	needSuites(t)
 	addr := quickstart(t)
 	suite{
 		module: "github.com/twmb/franz-go", list: "franz-go.txt", pass: 530, pkg: "./pkg/kgo",
@@ -174,7 +169,6 @@ func quickstart(t *testing.T) string {
 }
 
 func TestTheSuiteOfKafkaGo(t *testing.T) {
-	needSuites(t)
 	c := cluster.Start(t, zktest.Embedded(t).Addr(), 1, map[string]string{"message.max.bytes": "200000000", "num.partitions": "1", "advertised.listeners": "PLAINTEXT://localhost:${port}"})
 	_, port, err := net.SplitHostPort(c.Brokers[0].Addr)
 	require.NoError(t, err)
@@ -195,7 +189,6 @@ func TestTheSuiteOfShopifySarama(t *testing.T) {
 
 // saramaSuite runs a suite against five brokers behind a proxy that the suite controls.
 func saramaSuite(t *testing.T, s suite) {
-	needSuites(t)
 	base := lane.Ports(t, 6)
 	listen, upstream := map[string]string{}, map[string]string{}
 	inside := map[int]string{}
