@@ -156,9 +156,12 @@ func TestAStartOfManyLogsOpensNoOldSegment(t *testing.T) {
 	cfg := still(ManagerConfig{Dirs: []string{"/data"}, FS: disk, Default: smallConfig()}, newClock())
 	m, err := load(cfg)
 	require.NoError(t, err)
+	// All logs exist before the first roll, as with a real topic, so that one checkpoint lists them.
 	for p := range int32(logs) {
-		l, err := m.GetOrCreate(TopicPartition{"topic", p}, TopicID{1}, false)
+		_, err := m.GetOrCreate(TopicPartition{"topic", p}, TopicID{1}, false)
 		require.NoError(t, err)
+	}
+	for _, l := range m.All() {
 		for range old {
 			produce(t, l, batchSpec{ts: 1})
 			require.NoError(t, roll(l))

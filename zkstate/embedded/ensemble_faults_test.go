@@ -125,6 +125,7 @@ func (e *processes) whole() {
 
 // Processes of an ensemble are killed, one or all at once, stopped in their tracks, and lose their disks, while clients write. $BARNABAS_ENSEMBLE_FAULTS is how often.
 func TestWhatAnEnsembleAcknowledgedSurvivesFaults(t *testing.T) {
+	lane.Long(t)
 	faults, seed := 8, uint64(time.Now().UnixNano())
 	if n, err := strconv.Atoi(os.Getenv("BARNABAS_ENSEMBLE_FAULTS")); err == nil {
 		faults = n
