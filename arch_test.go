@@ -69,6 +69,7 @@ var mayImport = map[string][]string{
 	"tools/zkaccess":    {"config", "ssl", "kerberos", "zkstate/sasl"},
 	"tools/zkshell":     {"tools/options", "tools/zkaccess", "zkstate/embedded/client", "zkstate/embedded/proto"}, // a shell needs what the common library leaves out
 
+	"internal/examples/...": {},
 	"integration/...": {"..."},
 	".":               {"..."},
 }
@@ -167,7 +168,7 @@ func TestArrowsPointOneWay(t *testing.T) {
 func TestTheMapHasEveryRoom(t *testing.T) {
 	text, err := os.ReadFile("ARCHITECTURE.md")
 	require.NoError(t, err)
-	_, rest, found := strings.Cut(string(text), "## The rooms\n")
+	_, rest, found := strings.Cut(string(text), "## The map\n")
 	require.True(t, found)
 	rooms, _, found := strings.Cut(rest, "\n## ")
 	require.True(t, found)
