@@ -70,8 +70,8 @@ var mayImport = map[string][]string{
 	"tools/zkshell":     {"tools/options", "tools/zkaccess", "zkstate/embedded/client", "zkstate/embedded/proto"}, // a shell needs what the common library leaves out
 
 	"internal/examples/...": {},
-	"integration/...": {"..."},
-	".":               {"..."},
+	"integration/...":       {"..."},
+	".":                     {"..."},
 }
 
 // Packages outside of this module that have one importer, and why.
