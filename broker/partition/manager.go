@@ -44,6 +44,7 @@ type Manager struct {
 	mu struct {
 		sync.RWMutex
 		partitions map[commitlog.TopicPartition]*Partition // nil value: offline
+		sorted     atomic.Pointer[[]*Partition]            // what All returns; nil after a change of partitions
 		offline    map[commitlog.TopicPartition]offline
 		brokers    map[int32]BrokerInfo
 		traffic    map[string]*traffic // by topic
@@ -186,15 +187,32 @@ func (m *Manager) retryISRs() {
 // repeat.
 func (m *Manager) All() []*Partition {
 	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if all := m.mu.sorted.Load(); all != nil {
+		return slices.Clone(*all)
+	}
 	all := make([]*Partition, 0, len(m.mu.partitions))
 	for _, p := range m.mu.partitions {
 		if p != nil {
 			all = append(all, p)
 		}
 	}
-	m.mu.RUnlock()
 	slices.SortFunc(all, func(a, b *Partition) int { return a.tp.Compare(b.tp) })
-	return all
+	m.mu.sorted.Store(&all)
+	return slices.Clone(all)
+}
+
+// setLocked enters a replica, or with nil marks it as offline.
+func (m *Manager) setLocked(tp commitlog.TopicPartition, p *Partition) {
+	m.mu.partitions[tp] = p
+	m.mu.sorted.Store(nil)
+}
+
+// dropLocked forgets a replica, online or offline.
+func (m *Manager) dropLocked(tp commitlog.TopicPartition) {
+	delete(m.mu.partitions, tp)
+	delete(m.mu.offline, tp)
+	m.mu.sorted.Store(nil)
 }
 
 // Partition returns a replica of this broker, or nil if it has none or it is

@@ -133,8 +133,7 @@ func (m *Manager) mayReturn(o *LeaderAndISRPartition, tp commitlog.TopicPartitio
 	if !known.back || o.trusts(m.cfg.BrokerID) && (o.Leader == m.cfg.BrokerID || !whole) {
 		return false
 	}
-	delete(m.mu.offline, tp)
-	delete(m.mu.partitions, tp)
+	m.dropLocked(tp)
 	return true
 }
 
@@ -225,7 +224,7 @@ func (m *Manager) markOffline(p *Partition) {
 	}
 	m.mu.Lock()
 	if m.mu.partitions[p.tp] == p {
-		m.mu.partitions[p.tp] = nil
+		m.setLocked(p.tp, nil)
 		m.leaveTrafficLocked(p)
 		m.mu.offline[p.tp] = offline{held: held}
 	}

@@ -158,7 +158,8 @@ func (m *Manager) classify(o *LeaderAndISRPartition, tp commitlog.TopicPartition
 		}
 		m.cfg.Log.WithField("partition", tp.String()).Warnf("this broker led in epoch %d before it crashed, and others are in sync: it does not lead on", o.LeaderEpoch)
 		m.mu.Lock()
-		m.mu.partitions[tp], m.mu.offline[tp] = nil, offline{back: true, held: None}
+		m.setLocked(tp, nil)
+		m.mu.offline[tp] = offline{back: true, held: None}
 		m.mu.Unlock()
 		return nil, kerr.KafkaStorageError
 	}
@@ -166,7 +167,7 @@ func (m *Manager) classify(o *LeaderAndISRPartition, tp commitlog.TopicPartition
 		m.mu.Lock()
 		p = newPartition(m, tp)
 		p.state.brokers = m.mu.brokers
-		m.mu.partitions[tp] = p
+		m.setLocked(tp, p)
 		m.mu.Unlock()
 		p.returned = back
 		return p, nil

@@ -91,11 +91,10 @@ func (m *Manager) remove(tp commitlog.TopicPartition, do func(commitlog.TopicPar
 	m.mu.Lock()
 	p := m.mu.partitions[tp]
 	if p != nil {
-		delete(m.mu.partitions, tp)
+		m.dropLocked(tp)
 		m.leaveTrafficLocked(p)
 	} else if m.mu.offline[tp].back {
-		delete(m.mu.partitions, tp)
-		delete(m.mu.offline, tp)
+		m.dropLocked(tp)
 	}
 	m.mu.Unlock()
 	if p != nil {

@@ -36,6 +36,7 @@ type broker struct {
 	isr          *isrChanges
 	disputed     []*commitlog.Log            // for which an order was refused, as it named another topic id
 	inspected    map[*commitlog.Log][2]int64 // start and end when each was last looked into
+	readings     map[*commitlog.Log]*reading
 	flushing     bool
 	failed       bool // the directory failed: the process ends, or there is no room
 }
@@ -49,7 +50,7 @@ const (
 
 func newBroker(n *node) *broker {
 	b := &broker{n: n, controllerID: -1, lastTaken: map[int32]int{}, metadata: map[controller.TopicPartition]kmsg.UpdateMetadataRequestTopicPartition{},
-		names: map[commitlog.TopicID]string{}, follows: map[int32]*following{}, inspected: map[*commitlog.Log][2]int64{}}
+		names: map[commitlog.TopicID]string{}, follows: map[int32]*following{}, inspected: map[*commitlog.Log][2]int64{}, readings: map[*commitlog.Log]*reading{}}
 	b.coordinators = &coordinators{b: b, shards: map[controller.TopicPartition]*shard{}}
 	b.isr = &isrChanges{b: b, waiting: map[commitlog.TopicPartition]isrItem{}}
 	s := n.s

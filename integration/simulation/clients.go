@@ -324,11 +324,11 @@ func (c *consumer) shown(n *node, in incarnation, buf []byte) {
 		err = nil // the limit cuts through a batch that is not the first
 	}
 	c.s.check(err == nil, "I17: node %d gives records of %s that cannot be read: %v", n.id, in.tp, err)
-	for _, e := range entries {
-		if c.s.unclean && !c.s.leadsNow(n, in) {
-			break // a follower that has more than an unclean leader shows it until it is cut
+	if !c.s.unclean || c.s.leadsNow(n, in) { // a follower that has more than an unclean leader shows it until it truncates
+		epoch, how := n.epochAt(in.tp), fmt.Sprintf("shown by %d", n.id)
+		for _, e := range entries {
+			c.s.commits(in, epoch, e.offset, e.value, how)
 		}
-		c.s.commits(in, n.epochAt(in.tp), e.offset, e.value, fmt.Sprintf("shown by %d", n.id))
 	}
 	c.s.Done.Read += len(entries)
 	c.at[in] = next

@@ -26,6 +26,7 @@ type history struct {
 	latest    map[int32]int64
 	sent      map[string]bool
 	once      map[string]bool // values of idempotent producers
+	forgets   int             // calls of forget
 	forgiven  bool            // its only replica lost its power, or the log of an unclean leader was not seen yet
 	lossy     bool            // that happened at least once
 	begins    int32           // the epoch of the last unclean election: what was committed before it may be lost
@@ -66,7 +67,9 @@ func (s *Sim) commits(in incarnation, epoch int32, offset int64, value, how stri
 		return
 	}
 	if before, known := h.committed[offset]; known {
-		s.check(before == value, "I1: %s offset %d is committed as %q and, %s, as %q", in.tp, offset, before, how, value)
+		if before != value {
+			s.check(false, "I1: %s offset %d is committed as %q and, %s, as %q", in.tp, offset, before, how, value)
+		}
 		return
 	}
 	s.Done.Committed++
@@ -82,12 +85,11 @@ func (s *Sim) commits(in incarnation, epoch int32, offset int64, value, how stri
 			continue
 		}
 		log := n.broker.logOf(in.tp, a.ID)
-		if log != nil && log.EndOffset() > offset {
-			if written, known := log.EpochAt(offset); known {
-				h.written[offset] = written
-			}
+		if log == nil || log.EndOffset() <= offset {
+			s.check(false, "I6: %s offset %d is committed (%s) and in-sync replica %d does not have it: %s", in.tp, offset, how, id, ends{log})
+		} else if written, known := log.EpochAt(offset); known {
+			h.written[offset] = written
 		}
-		s.check(log != nil && log.EndOffset() > offset, "I6: %s offset %d is committed (%s) and in-sync replica %d does not have it: %s", in.tp, offset, how, id, ends{log})
 	}
 }
 
@@ -101,77 +103,13 @@ func (e ends) String() string {
 	return fmt.Sprintf("its log is %d to %d, high watermark %d", e.StartOffset(), e.EndOffset(), e.HighWatermark())
 }
 
-// entry is one record of a replica.
-type entry struct {
-	offset int64
-	epoch  int32
-	value  string
-	// control tells that it is a marker and no record of a client.
-	control bool
-	by      writer
-}
-
-// writer is who wrote a batch, and what that leaves of a producer's state.
-type writer struct {
-	id            int64
-	epoch         int16
-	lastSequence  int32
-	inTransaction bool
-}
-
-// read gives all records of a log.
-func read(log *commitlog.Log) ([]entry, error) {
-	end := log.EndOffset()
-	out := make([]entry, 0, max(0, end-log.StartOffset()))
-	for at := log.StartOffset(); at < end; {
-		r, err := log.Read(at, commitlog.ReadOptions{MaxBytes: 1 << 20, MinOneBatch: true, UpTo: end})
-		if err != nil {
-			return out, err
-		}
-		buf, err := r.Range.ReadAll()
-		r.Range.Release()
-		if err != nil {
-			return out, err
-		}
-		before := at
-		if out, at, err = unpack(out, buf, at); err != nil {
-			return out, err
-		}
-		if at == before {
-			return out, fmt.Errorf("nothing at offset %d of a log that ends at %d", at, end)
-		}
-	}
-	return out, nil
-}
-
-// unpack adds the records of some batches that are at an offset or behind it.
-func unpack(out []entry, buf []byte, from int64) ([]entry, int64, error) {
-	for len(buf) > 0 {
-		b, rest, err := record.Next(buf)
-		if err != nil {
-			return out, from, err
-		}
-		by := writer{b.ProducerID(), b.ProducerEpoch(), b.LastSequence(), b.IsTransactional() && !b.IsControl()}
-		for r, err := range b.Records(record.Limits{MaxDecompressed: 1 << 20}) {
-			if err != nil {
-				return out, from, err
-			}
-			if r.Offset >= from {
-				out = append(out, entry{r.Offset, b.PartitionLeaderEpoch(), string(r.Value), b.IsControl(), by})
-			}
-		}
-		from, buf = max(from, b.LastOffset()+1), rest
-	}
-	return out, from, nil
-}
-
 // takesLead looks at the log of a broker that becomes leader: all that is committed is in it (I1).
 func (s *Sim) takesLead(n *node, tp commitlog.TopicPartition, log *commitlog.Log, epoch int32) {
 	in := s.incarnation(controller.TopicPartition(tp))
 	a, ok := s.exists(in)
 	if h := s.history(in); ok && h.elected && epoch >= h.begins && n.broker.logOf(in.tp, a.ID) == log {
-		entries, _ := read(log) // holdsAll tells of errors
-		h.forget(h.parting(entries, log.EndOffset()))
+		r, _ := n.broker.read(log) // holdsAll tells of errors
+		h.forget(h.parting(r.entries, log.EndOffset()))
 		h.elected = false
 	}
 	state := s.facts.states[zkstate.PartitionStatePath(tp.Topic, tp.Partition)]
@@ -186,36 +124,54 @@ func (s *Sim) takesLead(n *node, tp commitlog.TopicPartition, log *commitlog.Log
 	s.holdsAll(n, in, log)
 }
 
-func (s *Sim) holdsAll(n *node, in incarnation, log *commitlog.Log) []entry {
+func (s *Sim) holdsAll(n *node, in incarnation, log *commitlog.Log) *reading {
 	h := s.history(in)
 	if h.forgiven {
 		h.forget(log.EndOffset())
 		h.forgiven = s.recoversFromPowerCut(n)
 	}
-	entries, err := read(log)
+	r, err := n.broker.read(log)
 	if log.Err() != nil || n.broker.failed {
-		return nil
+		return &reading{}
 	}
-	s.check(err == nil, "I17: node %d cannot read its log of %s: %v", n.id, in.tp, err)
-	s.check(log.StartOffset() <= h.deleted, "I1: node %d begins its log of %s at %d, and only what is below %d may be deleted", n.id, in.tp, log.StartOffset(), h.deleted)
-	s.check(log.EndOffset() >= h.end, "I1: node %d leads %s with a log that ends at %d; committed is all up to %d", n.id, in.tp, log.EndOffset(), h.end)
-	have := 0
-	for _, e := range entries {
-		if value, committed := h.committed[e.offset]; committed {
-			have++
-			if value != e.value {
-				s.check(false, "I1: %s offset %d is committed as %q, and leader %d has %q", in.tp, e.offset, value, n.id, e.value)
-			}
+	if err != nil || log.StartOffset() > h.deleted || log.EndOffset() < h.end {
+		s.check(err == nil, "I17: node %d cannot read its log of %s: %v", n.id, in.tp, err)
+		s.check(log.StartOffset() <= h.deleted, "I1: node %d begins its log of %s at %d, and only what is below %d may be deleted", n.id, in.tp, log.StartOffset(), h.deleted)
+		s.check(log.EndOffset() >= h.end, "I1: node %d leads %s with a log that ends at %d; committed is all up to %d", n.id, in.tp, log.EndOffset(), h.end)
+	}
+	c := r.progress(h)
+	have := c.committed
+	for i := c.committed; i < len(r.entries); i++ {
+		e := &r.entries[i]
+		value, committed := h.committed[e.offset]
+		if !committed {
+			continue
+		}
+		have++
+		if value != e.value {
+			s.check(false, "I1: %s offset %d is committed as %q, and leader %d has %q", in.tp, e.offset, value, n.id, e.value)
+		} else if i == c.committed {
+			c.committed++
 		}
 	}
-	if have < len(h.committed) {
+	if have < len(h.committed) && have < h.committedFrom(log.StartOffset()) {
 		for _, offset := range sortedOffsets(h.committed) {
-			if offset >= log.StartOffset() && !slices.ContainsFunc(entries, func(e entry) bool { return e.offset == offset }) {
+			if offset >= log.StartOffset() && !slices.ContainsFunc(r.entries, func(e entry) bool { return e.offset == offset }) {
 				s.check(false, "I1: leader %d lost %s offset %d, committed as %q", n.id, in.tp, offset, h.committed[offset])
 			}
 		}
 	}
-	return entries
+	return r
+}
+
+// committedFrom counts the committed records at or behind an offset.
+func (h *history) committedFrom(start int64) (n int) {
+	for offset := range h.committed {
+		if offset >= start {
+			n++
+		}
+	}
+	return n
 }
 
 // parting is the offset up to which the log of an unclean leader has what was committed: its end, or where another leader
@@ -241,6 +197,7 @@ func (h *history) forget(end int64) {
 		}
 	}
 	h.end, h.forgiven = min(h.end, end), false
+	h.forgets++
 	clear(h.latest)
 }
 
@@ -306,7 +263,7 @@ func (s *Sim) inspectPartition(in incarnation) {
 	}
 	state := s.facts.states[zkstate.PartitionStatePath(in.tp.Topic, in.tp.Partition)]
 	internal := in.tp.Topic == offsetsTopic || in.tp.Topic == transactionTopic
-	sent := s.history(in).sent
+	h := s.history(in)
 	var first []entry
 	var whose int32
 	for _, n := range s.nodes {
@@ -318,15 +275,16 @@ func (s *Sim) inspectPartition(in incarnation) {
 			continue
 		}
 		status, hosted := n.broker.status(in.tp)
-		var entries []entry
+		var r *reading
 		if hosted && status.IsLeader && state.Leader == n.id && state.LeaderEpoch == status.LeaderEpoch {
-			entries = s.holdsAll(n, in, log)
-			s.once(n, in, entries)
+			r = s.holdsAll(n, in, log)
+			s.once(n, in, r)
 		} else {
-			entries, _ = read(log)
+			r, _ = n.broker.read(log)
 		}
-		for _, e := range entries {
-			if !internal && !e.control && !sent[e.value] {
+		entries := r.entries
+		for c := r.progress(h); c.sent < len(entries); c.sent++ {
+			if e := &entries[c.sent]; !internal && !e.control && !h.sent[e.value] {
 				s.check(false, "I18: node %d has %q at offset %d of %s, and nobody sent it to this topic", n.id, e.value, e.offset, in.tp)
 			}
 		}
@@ -363,20 +321,24 @@ func (s *Sim) match(in incarnation, x int32, xs []entry, y int32, ys []entry) {
 }
 
 // once: no record of an idempotent producer is there twice (I12).
-func (s *Sim) once(n *node, in incarnation, entries []entry) {
+func (s *Sim) once(n *node, in incarnation, r *reading) {
 	h := s.history(in)
-	seen := make(map[string]int64, len(entries))
-	for _, e := range entries {
-		if before, twice := seen[e.value]; twice && h.once[e.value] {
+	for c := r.progress(h); c.once < len(r.entries); c.once++ {
+		e := &r.entries[c.once]
+		if !h.once[e.value] {
+			continue
+		}
+		if before, twice := c.offsets[e.value]; twice {
 			s.check(false, "I12: %s has %q at offsets %d and %d of leader %d", in.tp, e.value, before, e.offset, n.id)
 		}
-		seen[e.value] = e.offset
+		c.offsets[e.value] = e.offset
 	}
 }
 
 // epochsOf: epochs never fall, and the cache of epochs says of each where it ends (I10).
 func (s *Sim) epochsOf(n *node, in incarnation, log *commitlog.Log, entries []entry) {
-	for i, e := range entries {
+	for i := range entries {
+		e := &entries[i]
 		last := i == len(entries)-1
 		if i > 0 && e.epoch < entries[i-1].epoch {
 			s.check(false, "I10: node %d, %s: epoch %d follows epoch %d at offset %d", n.id, in.tp, e.epoch, entries[i-1].epoch, e.offset)
@@ -388,23 +350,25 @@ func (s *Sim) epochsOf(n *node, in incarnation, log *commitlog.Log, entries []en
 		if !last {
 			want = entries[i+1].offset
 		}
-		found, end := log.EndOffsetForEpoch(e.epoch)
-		s.check(found == e.epoch && end == want, "I10: node %d, %s: epoch %d ends at %d, the cache says epoch %d ends at %d", n.id, in.tp, e.epoch, want, found, end)
+		if found, end := log.EndOffsetForEpoch(e.epoch); found != e.epoch || end != want {
+			s.check(false, "I10: node %d, %s: epoch %d ends at %d, the cache says epoch %d ends at %d", n.id, in.tp, e.epoch, want, found, end)
+		}
 	}
 }
 
 // producersOf: what a log remembers of each producer is what the last batch of that one says (I11).
 func (s *Sim) producersOf(n *node, in incarnation, log *commitlog.Log, entries []entry) {
 	states := log.ProducerStates()
-	seen := []int64{record.NoProducerID}
-	for _, e := range slices.Backward(entries) {
+	seen := append(make([]int64, 0, 16), record.NoProducerID)
+	for at := len(entries) - 1; at >= 0; at-- {
+		e := &entries[at]
 		if slices.Contains(seen, e.by.id) {
 			continue
 		}
 		seen = append(seen, e.by.id)
 		i := slices.IndexFunc(states, func(p commitlog.ProducerState) bool { return p.ProducerID == e.by.id })
 		if i < 0 || states[i].Epoch != e.by.epoch || states[i].TxnStartOffset >= 0 != e.by.inTransaction || !e.control && states[i].LastSequence != e.by.lastSequence {
-			s.check(false, "I11: node %d, %s: %+v is the last of its producer, and the log remembers %+v", n.id, in.tp, e, states)
+			s.check(false, "I11: node %d, %s: %+v is the last of its producer, and the log remembers %+v", n.id, in.tp, *e, states)
 		}
 	}
 }

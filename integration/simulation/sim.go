@@ -49,6 +49,7 @@ type Sim struct {
 	drop        map[int]bool // faults and works that do not happen, by number: how a run is made smaller
 	acts        int          // faults and works so far
 	happened    []int
+	scratch     []byte // for reading logs
 }
 
 // Tally counts what a run did, so that a lane that did nothing cannot pass for one that found nothing.

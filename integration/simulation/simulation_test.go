@@ -4,6 +4,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -30,7 +31,9 @@ var (
 )
 
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(800) // a run keeps a few megabytes and makes much garbage: by default the collector hardly rests
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(800) // a run keeps a few megabytes and makes much garbage: by default the collector hardly rests
+	}
 	goleak.VerifyTestMain(m)
 }
 

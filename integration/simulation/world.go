@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"container/heap"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -27,18 +26,39 @@ type happening struct {
 	do    func()
 }
 
+func (h *happening) before(o *happening) bool {
+	return h.at < o.at || h.at == o.at && h.order < o.order
+}
+
+// agenda is a binary heap. container/heap would allocate twice for each step.
 type agenda []happening
 
-func (a agenda) Len() int { return len(a) }
-func (a agenda) Less(i, j int) bool {
-	return a[i].at < a[j].at || a[i].at == a[j].at && a[i].order < a[j].order
+func (a *agenda) push(h happening) {
+	q := append(*a, h)
+	i := len(q) - 1
+	for ; i > 0 && h.before(&q[(i-1)/2]); i = (i - 1) / 2 {
+		q[i] = q[(i-1)/2]
+	}
+	q[i], *a = h, q
 }
-func (a agenda) Swap(i, j int) { a[i], a[j] = a[j], a[i] }
-func (a *agenda) Push(x any)   { *a = append(*a, x.(happening)) }
-func (a *agenda) Pop() any {
-	last := (*a)[len(*a)-1]
-	*a = (*a)[:len(*a)-1]
-	return last
+
+func (a *agenda) pop() happening {
+	q := *a
+	n := len(q) - 1
+	first, last := q[0], q[n]
+	i := 0
+	for child := 1; child < n; i, child = child, 2*child+1 {
+		if child+1 < n && q[child+1].before(&q[child]) {
+			child++
+		}
+		if last.before(&q[child]) {
+			break
+		}
+		q[i] = q[child]
+	}
+	q[i] = last
+	q[n], *a = happening{}, q[:n]
+	return first
 }
 
 func newWorld(seed uint64) *world {
@@ -48,13 +68,13 @@ func newWorld(seed uint64) *world {
 // in plans something for after a while.
 func (w *world) in(after time.Duration, do func()) {
 	w.planned++
-	heap.Push(&w.agenda, happening{w.now + after, w.planned, do})
+	w.agenda.push(happening{w.now + after, w.planned, do})
 }
 
 // runUntil lets things happen up to a moment, looking after each of them.
 func (w *world) runUntil(end time.Duration, look func() error) error {
 	for len(w.agenda) > 0 && w.agenda[0].at <= end {
-		next := heap.Pop(&w.agenda).(happening)
+		next := w.agenda.pop()
 		w.now = next.at
 		w.steps++
 		next.do()

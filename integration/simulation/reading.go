@@ -1,0 +1,156 @@
+package simulation
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"barnabas/broker/commitlog"
+	"barnabas/broker/record"
+)
+
+// entry is one record of a replica.
+type entry struct {
+	offset int64
+	epoch  int32
+	value  string
+	// control tells that it is a marker and no record of a client.
+	control bool
+	by      writer
+}
+
+// writer is who wrote a batch, and what that leaves of a producer's state.
+type writer struct {
+	id            int64
+	epoch         int16
+	lastSequence  int32
+	inTransaction bool
+}
+
+// reading is a log as it was last read. Every inspection reads the whole log, but decodes only the
+// bytes that differ from the last reading, and checks a fact that cannot change once per record.
+type reading struct {
+	pieces  []piece
+	entries []entry
+	checked checked
+}
+
+// piece is the result of one Log.Read.
+type piece struct {
+	from, next int64
+	raw        []byte
+	entries    int // of the log, up to the end of this piece
+}
+
+// checked counts the leading entries that have passed each check. It starts again when an entry or
+// the topic changes.
+type checked struct {
+	of        *history
+	sent      int
+	once      int
+	offsets   map[string]int64 // of the idempotent values among the first once entries
+	committed int              // committed with these values
+	forgets   int              // history.forgets when committed was counted
+}
+
+// progress is how far the log has been checked against a history.
+func (r *reading) progress(h *history) *checked {
+	c := &r.checked
+	if c.of != h {
+		*c = checked{of: h, offsets: map[string]int64{}}
+	}
+	if c.forgets != h.forgets {
+		c.committed, c.forgets = 0, h.forgets
+	}
+	return c
+}
+
+// keep drops all but the first n pieces.
+func (r *reading) keep(n int) {
+	if n == len(r.pieces) {
+		return
+	}
+	entries := 0
+	if n > 0 {
+		entries = r.pieces[n-1].entries
+	}
+	r.pieces, r.entries, r.checked = r.pieces[:n], r.entries[:entries], checked{}
+}
+
+// take makes raw, which was read from an offset on, piece i, and returns the offset behind it.
+func (r *reading) take(i int, from int64, raw []byte) (next int64, err error) {
+	if i < len(r.pieces) && r.pieces[i].from == from && bytes.HasPrefix(raw, r.pieces[i].raw) {
+		if len(raw) == len(r.pieces[i].raw) {
+			return r.pieces[i].next, nil
+		}
+		r.keep(i + 1)
+	} else {
+		r.keep(i)
+		r.pieces = append(r.pieces, piece{from: from, next: from})
+	}
+	p := &r.pieces[i]
+	added := raw[len(p.raw):]
+	r.entries, p.next, err = unpack(r.entries, added, p.next)
+	p.raw, p.entries = append(p.raw, added...), len(r.entries)
+	if err != nil {
+		p.from = -1 // matches no later read, so the error is found again
+	}
+	return p.next, err
+}
+
+// read reads all records of one of the broker's logs. The result is valid until it is read again.
+func (b *broker) read(log *commitlog.Log) (*reading, error) {
+	r := b.readings[log]
+	if r == nil {
+		r = &reading{}
+		b.readings[log] = r
+	}
+	s, pieces := b.n.s, 0
+	defer func() { r.keep(pieces) }()
+	for at, end := log.StartOffset(), log.EndOffset(); at < end; {
+		got, err := log.Read(at, commitlog.ReadOptions{MaxBytes: 1 << 20, MinOneBatch: true, UpTo: end})
+		if err != nil {
+			return r, err
+		}
+		if got.Bytes == 0 {
+			return r, fmt.Errorf("nothing at offset %d of a log that ends at %d", at, end)
+		}
+		s.scratch = slices.Grow(s.scratch[:0], int(got.Range.Length))[:got.Range.Length]
+		err = got.Range.ReadInto(s.scratch)
+		got.Range.Release()
+		if err != nil {
+			return r, err
+		}
+		before := at
+		at, err = r.take(pieces, at, s.scratch)
+		pieces++
+		if err != nil {
+			return r, err
+		}
+		if at == before {
+			return r, fmt.Errorf("nothing at offset %d of a log that ends at %d", at, end)
+		}
+	}
+	return r, nil
+}
+
+// unpack adds the records of some batches that are at an offset or behind it.
+func unpack(out []entry, buf []byte, from int64) ([]entry, int64, error) {
+	for len(buf) > 0 {
+		b, rest, err := record.Next(buf)
+		if err != nil {
+			return out, from, err
+		}
+		by := writer{b.ProducerID(), b.ProducerEpoch(), b.LastSequence(), b.IsTransactional() && !b.IsControl()}
+		for r, err := range b.Records(record.Limits{MaxDecompressed: 1 << 20}) {
+			if err != nil {
+				return out, from, err
+			}
+			if r.Offset >= from {
+				out = append(out, entry{r.Offset, b.PartitionLeaderEpoch(), string(r.Value), b.IsControl(), by})
+			}
+		}
+		from, buf = max(from, b.LastOffset()+1), rest
+	}
+	return out, from, nil
+}
