@@ -36,6 +36,9 @@ func (p *cleanPass) run(bytes int64, load float64) error {
 	if len(p.list) == 0 {
 		return errOvertaken
 	}
+	if err := p.checkAborted(); err != nil {
+		return p.told(err)
+	}
 	for _, s := range p.l.list() {
 		list, err := p.l.abortedOf(s)
 		if err != nil {
@@ -52,6 +55,29 @@ func (p *cleanPass) run(bytes int64, load float64) error {
 		return fmt.Errorf("the memory for its keys is too small for a single batch at offset %d", p.scope.dirty)
 	}
 	return p.told(p.copyAll())
+}
+
+// checkAborted checks the transaction indexes of the whole log: a record that is wrongly taken for
+// committed would replace the committed value of its key for good. It goes a segment at a time, so
+// that consumers can check in between.
+func (p *cleanPass) checkAborted() error {
+	list, start := p.l.list(), p.l.StartOffset()
+	for i, s := range list {
+		upTo := p.l.txnCheck.below.Load()
+		if max(start, s.base) >= upTo {
+			break
+		}
+		if i+1 < len(list) {
+			upTo = min(upTo, list[i+1].base)
+		}
+		if err := p.l.checkAborted(list, start, upTo); err != nil {
+			return err
+		}
+		if err := p.pace(s.size.Load()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // told turns what happens when segments go away during the cleaning into errOvertaken.

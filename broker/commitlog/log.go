@@ -41,11 +41,13 @@ type Log struct {
 	unstable atomic.Pointer[Position] // nil: no transaction is open or waits for its marker to be committed
 	cursor   atomic.Pointer[Position] // where the last reader that caught up will go on
 	epochs   epochCache
+	txnCheck txnCheck
 
 	recovered Recovery
 	// owed is what Recovery knows to have been committed, more than came back, until a leader or its follower goes on with
 	// what there is. It stays in the checkpoint: another restart must not make it forgotten.
 	owed          atomic.Int64
+	lossAccepted  atomic.Bool
 	recoveryPoint atomic.Int64
 	lastFlush     atomic.Int64 // ms
 	truncations   atomic.Int64 // so that a flush or a cleaning notices that the log was cut meanwhile
@@ -191,6 +193,18 @@ func (l *Log) Err() error {
 
 // Recovery tells what was done when the log was opened.
 func (l *Log) Recovery() Recovery { return l.recovered }
+
+// LacksCommitted tells that the log ends below what it had committed before a crash, and that this
+// loss has not been accepted.
+func (l *Log) LacksCommitted() bool {
+	return l.recovered.LostCommitted() && l.EndOffset() < l.recovered.KnownCommitted && !l.lossAccepted.Load()
+}
+
+// AcceptLoss gives up the committed records that a crash took from the log.
+func (l *Log) AcceptLoss() {
+	l.lossAccepted.Store(true)
+	l.owed.Store(0)
+}
 
 // StartOffset is the first offset that may be read.
 func (l *Log) StartOffset() int64 { return l.start.Load() }

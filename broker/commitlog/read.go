@@ -231,17 +231,27 @@ const manyAborted = 64
 // and maybe a few that follow. Not all up to upTo: a reader that is far behind would get those of the whole log with each
 // fetch. Range must not be released yet.
 func (r ReadResult) AbortedTransactions(from, upTo int64) ([]AbortedTxn, error) {
+	if from < r.log.txnCheck.below.Load() {
+		if err := r.log.checkAborted(r.list, from, r.end(upTo)); err != nil {
+			return nil, r.log.readError(err)
+		}
+	}
 	// A compaction takes out what was aborted, and then it is not listed any more: whoever has read the batches before must
 	// get the list of before.
 	found, err := r.log.abortedIn(r.list, from, upTo, manyAborted)
 	if len(found) < manyAborted {
 		return found, err
 	}
+	return r.log.abortedIn(r.list, from, r.end(upTo), math.MaxInt)
+}
+
+// end is the offset behind the batches that were read, at most upTo.
+func (r ReadResult) end(upTo int64) int64 {
 	s := r.list[floor(r.list, r.StartPos.SegmentBase)]
 	if end, ok := s.offsetBehind(r.Range.Offset, r.Range.Offset+r.Range.Length); ok {
-		upTo = min(upTo, end)
+		return min(upTo, end)
 	}
-	return r.log.abortedIn(r.list, from, upTo, math.MaxInt)
+	return upTo
 }
 
 // abortedIn lists the aborted transactions that have records in [from, upTo), no more than most.

@@ -15,6 +15,7 @@ func (l *Log) recover(first int, c checkpoints, epochs epochList, fresh bool) er
 	list := l.list()
 	committed := max(c.recoveryPoint, c.highWatermark)
 	l.recovered = Recovery{Ran: true, KnownCommitted: committed}
+	l.txnCheck.below.Store(list[first].base)
 	from := c.recoveryPoint
 	if c.clean {
 		from = list[first].base // its end is damaged: believe nothing of this segment

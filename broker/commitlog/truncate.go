@@ -184,6 +184,7 @@ func (l *Log) shrink(end Position) {
 	if l.high.Load().Offset >= end.Offset {
 		l.high.Store(&end)
 	}
+	l.txnCheck.trustFrom(end.Offset)
 	l.end.Store(&end)
 	l.cursor.Store(nil)
 	if l.RecoveryPoint() > end.Offset {
@@ -260,6 +261,7 @@ func (l *Log) restartLocked(offset, start int64) error {
 	end := Position{offset, offset, 0}
 	l.marks.Lock()
 	l.segments.Store(&list)
+	l.txnCheck.trustFrom(0)
 	l.end.Store(&end)
 	l.start.Store(start)
 	l.high.Store(&end)

@@ -100,14 +100,19 @@ func (l *Log) abortedOf(s *segment) ([]abortedTx, error) {
 	return s.abortedList()
 }
 
-// mendAbortedLocked loads the entries of one of the log's segments. If the file is broken they come from the batches, replayed
-// from the nearest good snapshot on.
+// mendAbortedLocked loads the entries of one of the log's segments, and rebuilds a broken file.
 func (l *Log) mendAbortedLocked(s *segment) error {
 	_, err := s.abortedList()
 	if !isCorruption(err) {
 		return err
 	}
-	l.warnf("transaction index is built anew: %v", err)
+	return l.rebuildAbortedLocked(s, err)
+}
+
+// rebuildAbortedLocked derives a segment's entries from the batches, replayed from the nearest good
+// snapshot on.
+func (l *Log) rebuildAbortedLocked(s *segment, why error) (err error) {
+	l.warnf("transaction index is built anew: %v", why)
 	list := l.list()
 	list = list[:floor(list, s.base)+1]
 	var p producers

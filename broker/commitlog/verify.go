@@ -24,7 +24,7 @@ func (p Problem) String() string { return corruptAt(p.File, p.Position, "%s", p.
 // A log that is in use, or that was not closed cleanly, may have a torn tail and indexes that end early or in zeros in its
 // last segment: that is told too.
 func Verify(f vfs.FS, dir string) ([]Problem, error) {
-	v := verifier{fs: f, dir: dir}
+	v := verifier{fs: f, dir: dir, open: openTxns{}}
 	entries, err := f.ReadDir(dir)
 	if err != nil {
 		return nil, err
@@ -61,6 +61,8 @@ type verifier struct {
 	epochs    epochList
 	order     batchOrder
 	producers producers
+	open      openTxns
+	needed    []abortedTx // aborted in the current segment, with records in the log
 	started   bool
 	whole     bool // the log holds everything that was ever written: nothing was deleted from its start, nothing compacted
 	compacted bool // records are missing
@@ -106,6 +108,7 @@ func (v *verifier) segment(base, next int64, files fileSet, snapshots []int64) e
 		return err
 	}
 	defer f.Close()
+	v.needed = nil
 	batches, aborted, err := v.batches(f, base)
 	if err != nil {
 		return err
@@ -155,6 +158,9 @@ func (v *verifier) batches(f vfs.File, base int64) ([]placed, []abortedTx, error
 		}
 		if epoch, ok := v.epochs.at(e.base); ok && e.epoch >= 0 && epoch != e.epoch && !v.epochs.fellFrom(e.epoch, e.base) {
 			v.addf(f.Name(), pos, "leader epoch is %d, by %s it is %d", e.epoch, epochFile, epoch)
+		}
+		if t, _ := v.open.see(sc, e, pos); t.aborted { // replay reports a damaged marker
+			v.needed = append(v.needed, t.abortedTx)
 		}
 		ended, err := v.producers.replay(sc, e, pos, base)
 		if err != nil {
@@ -256,6 +262,12 @@ func (v *verifier) aborted(base int64, exists bool, want []abortedTx) error {
 		}
 		if have, err = parseAborted(path, data, base); err != nil {
 			v.add(err)
+			return nil
+		}
+	}
+	for _, a := range v.needed {
+		if !lists(have, a) {
+			v.add(missingAborted(path, a))
 			return nil
 		}
 	}
