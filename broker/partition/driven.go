@@ -29,6 +29,7 @@ func (d Driven) ReviewISRs() {
 			p.retryISR()
 		}
 	}
+	d.releaseByConfig()
 }
 
 // FollowDirs takes the replicas of failed directories offline and brings back those of directories that came back.

@@ -152,6 +152,7 @@ func (m *Manager) housekeep() {
 			m.shrinkISRs()
 		case <-retry.C:
 			m.retryISRs()
+			m.releaseByConfig()
 		case <-m.dirs.tell:
 			m.followDirs()
 		}

@@ -29,7 +29,12 @@ import (
 type offline struct {
 	back bool  // the log can be had again
 	held int64 // where the log ended when it was last used; None: not known
+
+	short   bool  // it refused to lead, see lostAlone
+	refused int32 // in this leader epoch
 }
+
+func (o offline) deletable() bool { return o.back || o.short }
 
 // dirEvent is a log directory that failed or came back.
 type dirEvent struct {
@@ -112,7 +117,7 @@ func (m *Manager) bringBack(dir string) {
 	for tp, o := range m.mu.offline {
 		log := m.logs.Get(tp)
 		if log == nil && all || log != nil && log.ParentDir() == dir {
-			m.mu.offline[tp] = offline{true, o.held}
+			m.mu.offline[tp] = offline{back: true, held: o.held}
 			back++
 		}
 	}
@@ -156,6 +161,13 @@ func (o *LeaderAndISRPartition) trusts(id int32) bool {
 	return o.Leader == id || slices.Contains(o.ISR, id) && !last
 }
 
+// mayDelete tells that an offline replica's log directory works, so that its log can be deleted.
+func (m *Manager) mayDelete(tp commitlog.TopicPartition) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.mu.offline[tp].deletable()
+}
+
 // isBack tells that a replica waits for an order to come back.
 func (m *Manager) isBack(tp commitlog.TopicPartition) bool {
 	m.mu.RLock()
@@ -175,7 +187,7 @@ func (m *Manager) returnAgain(p *Partition) {
 	m.cfg.Log.WithField("partition", p.tp.String()).Warn("replica that came back was stopped by an older order; the controller is asked for another")
 	m.takeOffline([]*Partition{p})
 	m.mu.Lock()
-	m.mu.offline[p.tp] = offline{true, m.mu.offline[p.tp].held}
+	m.mu.offline[p.tp] = offline{back: true, held: m.mu.offline[p.tp].held}
 	m.mu.Unlock()
 }
 

@@ -242,6 +242,9 @@ func (m *Manager) together(ts []transition, do func(*transition) error) {
 		if err := ts[i].out.Err; err != nil && errors.Is(err, kerr.KafkaStorageError) {
 			m.cfg.Log.WithField("partition", ts[i].p.tp.String()).WithError(err).Error("replica is offline")
 			m.takeOffline([]*Partition{ts[i].p})
+			if errors.Is(err, errShortLog) {
+				m.markShort(ts[i].p.tp, ts[i].order.LeaderEpoch)
+			}
 		}
 	}
 }
@@ -400,6 +403,7 @@ func (p *Partition) makeLogLocked(o *LeaderAndISRPartition) error {
 	if err := p.role.log.Err(); err != nil {
 		return err
 	}
+	m.leftISR(p.role.log, o)
 	if !o.TopicID.IsZero() && p.role.log.TopicID().IsZero() {
 		return p.role.log.SetTopicID(o.TopicID)
 	}

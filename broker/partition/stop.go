@@ -73,7 +73,7 @@ func (m *Manager) mayStop(tp commitlog.TopicPartition, r StopReplica) error {
 	p, known := m.mu.partitions[tp]
 	m.mu.RUnlock()
 	if p == nil {
-		if known && !(r.Delete && m.isBack(tp)) {
+		if known && !(r.Delete && m.mayDelete(tp)) {
 			return kerr.KafkaStorageError
 		}
 		return nil // the log may be on disk all the same: the broker was down meanwhile
@@ -93,7 +93,7 @@ func (m *Manager) remove(tp commitlog.TopicPartition, do func(commitlog.TopicPar
 	if p != nil {
 		m.dropLocked(tp)
 		m.leaveTrafficLocked(p)
-	} else if m.mu.offline[tp].back {
+	} else if m.mu.offline[tp].deletable() {
 		m.dropLocked(tp)
 	}
 	m.mu.Unlock()

@@ -11,14 +11,18 @@ type Assigned struct {
 	TP          commitlog.TopicPartition
 	LeaderEpoch int32
 	Replicas    []int32
+	Leader      int32 // -1: none; -2: the topic is being deleted
 }
 
 // TakenAway ends the replicas that this broker has and metadata of a later leader epoch does not give to it (H34). Nobody
 // else tells it so: a broker whose session was over while its replica was moved away gets no StopReplica for that, and
 // would lead on for whoever still asks here. The log is kept, as that of a broker which has just started.
+//
+// Metadata are also all that an offline replica hears of its partition: see releaseByMetadata.
 func (m *Manager) TakenAway(told []Assigned) {
 	m.orders.Lock()
 	defer m.orders.Unlock()
+	m.releaseByMetadata(told)
 	var roles []Role
 	for i := range told {
 		a := &told[i]

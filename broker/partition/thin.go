@@ -1,11 +1,8 @@
 package partition
 
 import (
-	"fmt"
 	"slices"
 	"sync"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog"
 )
@@ -125,23 +122,6 @@ func (p *Partition) flushNow() {
 	if after != nil {
 		p.submit(after)
 	}
-}
-
-// lostAlone refuses leadership to a replica whose log is the only one in the ISR
-// and came back from a crash shorter than what it is known to have held
-// committed. Another replica may have the rest, and leading would make the loss
-// final; KAFKA_STORAGE_ERROR is what a controller, also one of Kafka, knows to
-// handle. unclean.leader.election.enable means to go on all the same.
-func (m *Manager) lostAlone(log *commitlog.Log, o *LeaderAndISRPartition) error {
-	r := log.Recovery()
-	if m.cfg.Flush == FlushAsKafka || !r.LostCommitted() || log.EndOffset() >= r.KnownCommitted {
-		return nil
-	}
-	if len(o.ISR) != 1 || settled(o) < 2 || log.Config().UncleanElection {
-		return nil
-	}
-	return fmt.Errorf("log ends at %d but held committed records up to %d before the crash; it does not lead as the only in-sync replica (unclean.leader.election.enable=true for the topic accepts the loss; this replica is offline until the broker restarts): %w",
-		log.EndOffset(), r.KnownCommitted, kerr.KafkaStorageError)
 }
 
 // settled is how many replicas a partition has apart from those that a reassignment is only just adding: one that had a

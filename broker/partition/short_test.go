@@ -1,0 +1,60 @@
+package partition
+
+import (
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// newShortWorld has a replica that has lost its committed records and has refused to lead alone.
+func newShortWorld(t *testing.T) *world {
+	w := newThinWorld(t)
+	w.lead([]int32{1, 2}, []int32{1})
+	require.NoError(t, w.produced(-1, batch(3, 10)).Err)
+	w.close()
+	require.NoError(t, os.Truncate(filepath.Join(w.dir, "a-0", "00000000000000000000.log"), 0))
+	w.open()
+	require.ErrorIs(t, w.apply(w.order(1, []int32{1, 2}, []int32{1}))[0].Err, kerr.KafkaStorageError)
+	require.ErrorIs(t, w.apply(w.order(-1, []int32{1, 2}, []int32{1}))[0].Err, kerr.KafkaStorageError)
+	return w
+}
+
+// A controller that has just taken over does not know that the replica is offline.
+func TestAShortReplicaIsDeletedByStopReplica(t *testing.T) {
+	w := newShortWorld(t)
+	all, each := w.m.StopReplicas(StopReplicas{ControllerID: 1, ControllerEpoch: 1, BrokerEpoch: 100, Version: 3,
+		Partitions: []StopReplica{{Topic: "a", LeaderEpoch: EpochDuringDelete, Delete: true}}})
+	require.NoError(t, all)
+	require.NoError(t, each[0].Err)
+	require.Nil(t, w.logs.Get(topicA))
+	require.Zero(t, w.m.Counts().Offline)
+}
+
+func TestAShortReplicaNoticesThatUncleanElectionsAreAllowed(t *testing.T) {
+	w := newShortWorld(t)
+	var asked atomic.Bool
+	w.m.mu.Lock() // the housekeeper runs
+	w.m.cfg.OnReturn = func() { asked.Store(true) }
+	w.m.mu.Unlock()
+	config := w.config
+	config.UncleanElection = true
+	w.logs.Get(topicA).SetConfig(config)
+	require.Eventually(t, asked.Load, time.Minute, time.Millisecond)
+	require.NoError(t, w.apply(w.order(-1, []int32{1, 2}, []int32{1}))[0].Err)
+	w.lead([]int32{1, 2}, []int32{1})
+	require.NoError(t, w.produced(-1, batch(1, 10)).Err)
+}
+
+func TestAShortReplicaThatLeftTheISRMayLeadAloneLater(t *testing.T) {
+	w := newShortWorld(t)
+	w.m.TakenAway([]Assigned{{TP: topicA, Leader: 2, LeaderEpoch: 1, Replicas: []int32{1, 2}}})
+	require.False(t, w.m.isBack(topicA), "metadata from before the refusal")
+	w.m.TakenAway([]Assigned{{TP: topicA, Leader: 2, LeaderEpoch: w.epoch + 1, Replicas: []int32{1, 2}}})
+	require.NoError(t, w.apply(w.order(2, []int32{1, 2}, []int32{2}))[0].Err)
+	w.lead([]int32{1, 2}, []int32{1})
+}
