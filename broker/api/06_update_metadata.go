@@ -63,7 +63,7 @@ func (d *Dispatcher) applyMetadata(req *kmsg.UpdateMetadataRequest) error {
 func assigned(req *kmsg.UpdateMetadataRequest) []partition.Assigned {
 	var told []partition.Assigned
 	add := func(topic string, p *kmsg.UpdateMetadataRequestTopicPartition) {
-		told = append(told, partition.Assigned{TP: commitlog.TopicPartition{Topic: topic, Partition: p.Partition}, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas})
+		told = append(told, partition.Assigned{TP: commitlog.TopicPartition{Topic: topic, Partition: p.Partition}, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, Leader: p.Leader})
 	}
 	for i := range req.PartitionStates { // before version 5: not grouped
 		add(req.PartitionStates[i].Topic, &req.PartitionStates[i])
