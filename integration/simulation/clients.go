@@ -12,7 +12,6 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/record"
 	"barnabas/controller"
-	"barnabas/zkstate"
 )
 
 // producer writes to all partitions that there are, one batch at a time to each.
@@ -217,7 +216,7 @@ func (p *producer) acked(in incarnation, st *stream, epoch int32, base int64) {
 // leadsNow tells whether a node leads a partition in the newest epoch.
 func (s *Sim) leadsNow(n *node, in incarnation) bool {
 	status, ok := n.broker.status(in.tp)
-	state := s.facts.states[zkstate.PartitionStatePath(in.tp.Topic, in.tp.Partition)]
+	state := s.facts.states[s.statePath(in.tp.Topic, in.tp.Partition)]
 	return ok && status.IsLeader && state.Leader == n.id && state.LeaderEpoch == status.LeaderEpoch
 }
 
@@ -367,7 +366,7 @@ func deleteRecords(s *Sim) {
 		return
 	}
 	p := n.broker.replicas.Partition(tp.Topic, tp.Partition)
-	state := s.facts.states[zkstate.PartitionStatePath(tp.Topic, tp.Partition)]
+	state := s.facts.states[s.statePath(tp.Topic, tp.Partition)]
 	if p == nil || p.Log() == nil || state.Leader != n.id {
 		return
 	}

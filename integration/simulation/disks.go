@@ -93,7 +93,7 @@ func (s *Sim) standsAlone(n *node) *node {
 // it holds was not flushed for that. To lose its power now would be the second failure.
 func (s *Sim) aloneUnawares(n *node) bool {
 	for _, p := range n.broker.everyPartition() {
-		state, led := s.facts.states[zkstate.PartitionStatePath(p.TP().Topic, p.TP().Partition)]
+		state, led := s.facts.states[s.statePath(p.TP().Topic, p.TP().Partition)]
 		if st := p.Status(); led && slices.Equal(state.ISR, []int32{n.id}) && !(st.IsLeader && st.LeaderEpoch == state.LeaderEpoch) {
 			return true
 		}
@@ -192,7 +192,7 @@ func (s *Sim) operate() {
 
 func (s *Sim) replaceDamaged(n *node) {
 	for _, log := range n.broker.logs.All() {
-		state := s.facts.states[zkstate.PartitionStatePath(log.TP().Topic, log.TP().Partition)]
+		state := s.facts.states[s.statePath(log.TP().Topic, log.TP().Partition)]
 		damaged := log.Err() != nil && !slices.Equal(state.ISR, []int32{n.id})
 		if !damaged && !s.ofAnEarlierTopic(n, log) {
 			continue

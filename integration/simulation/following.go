@@ -154,6 +154,11 @@ func (b *broker) serveFetch(req *kmsg.FetchRequest) kmsg.Response {
 	if req.Version >= 15 {
 		q.ReplicaID, q.ReplicaEpoch = req.ReplicaState.ID, req.ReplicaState.Epoch
 	}
+	count := 0
+	for i := range req.Topics {
+		count += len(req.Topics[i].Partitions)
+	}
+	q.Partitions = make([]partition.FetchPartition, 0, count)
 	for _, t := range req.Topics {
 		name, known := t.Topic, true
 		if req.Version >= 13 {
@@ -171,6 +176,7 @@ func (b *broker) serveFetch(req *kmsg.FetchRequest) kmsg.Response {
 	b.n.s.plants.fetch(&q)
 	resp := req.ResponseKind().(*kmsg.FetchResponse)
 	b.replicas.Fetch(&q, func(results []partition.FetchResult) {
+		resp.Topics = slices.Grow(resp.Topics, len(results))
 		for i := range results {
 			r := &results[i]
 			records, err := r.Records.ReadAll()

@@ -5,11 +5,14 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"barnabas/integration/lane"
 )
 
 // holds runs the scenario of a hazard on some seeds, which must hold, and did must tell that it did what it is for.
 func holds(t *testing.T, seeds int, hazard string, did func(Tally) int) {
 	t.Helper()
+	lane.Long(t)
 	var sum Tally
 	for seed := uint64(1); seed <= uint64(seeds); seed++ {
 		s, err := runScenario(seed, nil, "", nil, scenarios[hazard])
@@ -22,6 +25,7 @@ func holds(t *testing.T, seeds int, hazard string, did func(Tally) int) {
 // fails runs a scenario without its guard, which some seed must notice.
 func fails(t *testing.T, seeds int, only scenario, plant string) {
 	t.Helper()
+	lane.Long(t)
 	for seed := uint64(1); seed <= uint64(seeds); seed++ {
 		if _, err := runScenario(seed, nil, plant, nil, only); err != nil {
 			t.Logf("without the guard, seed %d: %v", seed, err)

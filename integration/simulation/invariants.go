@@ -35,6 +35,17 @@ func newFacts() facts {
 
 func (f *facts) topicMade(name string) { f.made[name]++ }
 
+// statePath is zkstate.PartitionStatePath without an allocation at each step.
+func (s *Sim) statePath(topic string, partition int32) string {
+	tp := controller.TopicPartition{Topic: topic, Partition: partition}
+	path, known := s.statePaths[tp]
+	if !known {
+		path = zkstate.PartitionStatePath(topic, partition)
+		s.statePaths[tp] = path
+	}
+	return path
+}
+
 // checkBatch holds a batch of the core to its rule: after the election nothing is written without the fence.
 func (s *Sim) checkBatch(n *node, b controller.ZKBatch) {
 	for _, op := range b.Ops {
@@ -169,7 +180,7 @@ func (s *Sim) deletes(n *node, tp controller.TopicPartition, id commitlog.TopicI
 	if !ok || s.zk.leader.nodes[zkstate.DeleteTopicPath(tp.Topic)] != nil || id != commitlog.TopicID(a.ID) {
 		return
 	}
-	state := s.facts.states[zkstate.PartitionStatePath(tp.Topic, tp.Partition)]
+	state := s.facts.states[s.statePath(tp.Topic, tp.Partition)]
 	s.check(!slices.Contains(state.ISR, n.id), "H27: broker %d deletes its replica of %s, which is in the ISR %v", n.id, tp, state.ISR)
 }
 
@@ -246,7 +257,7 @@ func (s *Sim) partitionConverged(tp controller.TopicPartition, a zkstate.TopicAs
 	if s.ibp.AtLeast(2, 8, 0) && a.ID == (zkstate.TopicID{}) {
 		return fmt.Errorf("topic %s has no id", tp.Topic)
 	}
-	state, led := s.facts.states[zkstate.PartitionStatePath(tp.Topic, tp.Partition)]
+	state, led := s.facts.states[s.statePath(tp.Topic, tp.Partition)]
 	if !led || state.Leader < 0 {
 		return fmt.Errorf("%s has no leader", tp)
 	}

@@ -78,7 +78,7 @@ func (s *Sim) commits(in incarnation, epoch int32, offset int64, value, how stri
 		return
 	}
 	h.end = offset + 1
-	state := s.facts.states[zkstate.PartitionStatePath(in.tp.Topic, in.tp.Partition)]
+	state := s.facts.states[s.statePath(in.tp.Topic, in.tp.Partition)]
 	for _, id := range state.ISR {
 		n := s.nodes[id-1]
 		if !n.up || n.broker.failed || s.recoversFromPowerCut(n) {
@@ -112,7 +112,7 @@ func (s *Sim) takesLead(n *node, tp commitlog.TopicPartition, log *commitlog.Log
 		h.forget(h.parting(r.entries, log.EndOffset()))
 		h.elected = false
 	}
-	state := s.facts.states[zkstate.PartitionStatePath(tp.Topic, tp.Partition)]
+	state := s.facts.states[s.statePath(tp.Topic, tp.Partition)]
 	if !ok || n.broker.logOf(in.tp, a.ID) != log || state.Leader != n.id || state.LeaderEpoch != epoch {
 		return
 	}
@@ -261,7 +261,7 @@ func (s *Sim) inspectPartition(in incarnation) {
 	if !ok {
 		return
 	}
-	state := s.facts.states[zkstate.PartitionStatePath(in.tp.Topic, in.tp.Partition)]
+	state := s.facts.states[s.statePath(in.tp.Topic, in.tp.Partition)]
 	internal := in.tp.Topic == offsetsTopic || in.tp.Topic == transactionTopic
 	h := s.history(in)
 	var first []entry

@@ -33,7 +33,7 @@ type node struct {
 	noted   *session // of the life before, if it was killed: what its note in the log directory names
 	core    *controller.Core
 	status  controller.StatusChanged
-	lanes   map[int32]*lane
+	lanes   map[int32]*controlLane
 	timers  map[controller.TimerID]int
 	waiting map[uint64]func(kmsg.Response)
 	broker  *broker
@@ -70,7 +70,7 @@ func (n *node) start() {
 	n.up, n.paused, n.held, n.former, n.since = true, false, nil, nil, n.s.w.now
 	n.s.w.tell("node %d: starts", n.id)
 	n.status = controller.StatusChanged{ControllerID: -1}
-	n.lanes, n.timers, n.waiting = map[int32]*lane{}, map[controller.TimerID]int{}, map[uint64]func(kmsg.Response){}
+	n.lanes, n.timers, n.waiting = map[int32]*controlLane{}, map[controller.TimerID]int{}, map[uint64]func(kmsg.Response){}
 	n.broker = newBroker(n)
 	n.core = controller.NewCore(n.s.coreConfig(n))
 	n.zk = newZKClient(n)
@@ -220,7 +220,7 @@ func (n *node) carryOut(e controller.Effect) {
 		n.s.checkBatch(n, e)
 		n.zk.run(e, func(rs []zkstate.Result, err error) { n.step(controller.ZKDone{Tag: e.Tag, Results: rs, Err: err}) })
 	case controller.Connect:
-		n.lanes[e.To.BrokerID] = &lane{from: n, to: e.To}
+		n.lanes[e.To.BrokerID] = &controlLane{from: n, to: e.To}
 	case controller.Disconnect:
 		if l := n.lanes[e.BrokerID]; l != nil && l.to.BrokerEpoch == e.BrokerEpoch {
 			l.closed = true
@@ -271,8 +271,8 @@ func (n *node) ask(req kmsg.Request, done func(kmsg.Response)) {
 	n.step(controller.Requested{ID: id, Request: req})
 }
 
-// lane is the queue of control requests to one registration of a broker: one in flight, repeated until answered.
-type lane struct {
+// controlLane is the queue of control requests to one registration of a broker: one in flight, repeated until answered.
+type controlLane struct {
 	from    *node
 	to      controller.Endpoint
 	queue   []kmsg.Request
@@ -286,7 +286,7 @@ const controlTimeout = 700 * time.Millisecond
 // longestLane is far more than faults give reason for: a controller that reaches it talks in circles.
 const longestLane = 1000
 
-func (l *lane) sendNext() {
+func (l *controlLane) sendNext() {
 	l.from.s.check(len(l.queue) < longestLane, "I20: node %d has %d requests queued for broker %d", l.from.id, len(l.queue), l.to.BrokerID)
 	if l.busy || l.closed || len(l.queue) == 0 {
 		return

@@ -11,6 +11,7 @@ type scenario struct {
 	// succeeds: a node that was killed ends the session of its life before, every other time. Elsewhere it waits, as a
 	// broker does that was started in another place: that is the longer and the more troubled way.
 	succeeds bool
+	digests  bool // see world.digest
 }
 
 // clubs says which groups there are; nil: it is drawn.

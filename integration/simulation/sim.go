@@ -45,6 +45,7 @@ type Sim struct {
 	deeds      *deeds
 	// assignments are the topics as they were decoded last.
 	assignments map[string]decoded
+	statePaths  map[controller.TopicPartition]string
 	ids         int
 	drop        map[int]bool // faults and works that do not happen, by number: how a run is made smaller
 	acts        int          // faults and works so far
@@ -67,18 +68,22 @@ const (
 )
 
 // Run runs one seed to its end. It returns the first invariant that did not hold, or what did not converge.
-func Run(seed uint64, trace *strings.Builder) (*Sim, error) { return run(seed, trace, "", nil) }
+func Run(seed uint64, trace *strings.Builder) (*Sim, error) {
+	return runScenario(seed, trace, "", nil, scenario{digests: true})
+}
 
 // run plants a fault of the zoo, by name, and leaves out some faults and works, by number.
 func run(seed uint64, trace *strings.Builder, plant string, drop map[int]bool) (*Sim, error) {
 	return runScenario(seed, trace, plant, drop, scenario{})
 }
 
-func runScenario(seed uint64, trace *strings.Builder, plant string, drop map[int]bool, only scenario) (*Sim, error) {
+// newSim starts the nodes of a cluster.
+func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool, only scenario) *Sim {
 	s := &Sim{w: newWorld(seed), cut: map[[2]int32]bool{}, facts: newFacts(), ledger: map[incarnation]*history{}, assignments: map[string]decoded{}, drop: drop, only: only}
 	s.plants = plants{s, plant}
 	s.deeds = newDeeds(s)
-	s.w.trace = trace
+	s.statePaths = map[controller.TopicPartition]string{}
+	s.w.trace, s.w.digests = trace, only.digests
 	s.zk = newEnsemble(s.w)
 	s.zk.committed = s.committed
 	s.zk.ignoreFence = s.planted("controllers write without the fence")
@@ -94,29 +99,38 @@ func runScenario(seed uint64, trace *strings.Builder, plant string, drop map[int
 	for _, n := range s.nodes {
 		n.start()
 	}
-	defer func() {
-		for _, n := range s.nodes {
-			n.core.Stop(s.wallClock())
-			n.broker.die()
-		}
-	}()
-	look := func() error {
-		s.marks()
-		return s.broken
+	return s
+}
+
+func (s *Sim) close() {
+	for _, n := range s.nodes {
+		n.core.Stop(s.wallClock())
+		n.broker.die()
 	}
+}
+
+// look checks the invariants after a step.
+func (s *Sim) look() error {
+	s.marks()
+	return s.broken
+}
+
+func runScenario(seed uint64, trace *strings.Builder, plant string, drop map[int]bool, only scenario) (*Sim, error) {
+	s := newSim(seed, trace, plant, drop, only)
+	defer s.close()
 	s.planFault()
 	s.planWork()
 	s.planInspection()
 	s.startClients()
 	s.planTrouble()
 	s.operate()
-	if err := s.w.runUntil(stormLasts, look); err != nil {
+	if err := s.w.runUntil(stormLasts, s.look); err != nil {
 		return s, s.failed(seed, err)
 	}
 	s.heal()
 	var left error
 	for s.w.now < stormLasts+calmLasts {
-		if err := s.w.runUntil(s.w.now+time.Second, look); err != nil {
+		if err := s.w.runUntil(s.w.now+time.Second, s.look); err != nil {
 			return s, s.failed(seed, err)
 		}
 		if left = s.converged(); left == nil {

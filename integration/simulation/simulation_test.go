@@ -20,10 +20,11 @@ import (
 	"go.uber.org/goleak"
 
 	"barnabas/broker/vfs"
+	"barnabas/integration/lane"
 )
 
 var (
-	seeds = flag.Int("seeds", 300, "how many seeds to run")
+	seeds = flag.Int("seeds", lane.Count(20, 300), "how many seeds to run")
 	seed  = flag.Uint64("seed", 0, "the one seed to run, telling everything; 0 for many")
 	plant = flag.String("plant", "", "with -seed: the planted fault of the zoo")
 	first = flag.Uint64("first", 1, "the first of many seeds")
@@ -111,6 +112,7 @@ func TestKeptSeeds(t *testing.T) {
 // A fault that shows late, after many faults and works: most of them are left out, and what is kept fails in the same way,
 // as often as it is replayed.
 func TestAFailingSeedIsMadeSmallerAndKept(t *testing.T) {
+	lane.Long(t)
 	big := kept{Plant: "aborted transactions are not listed"}
 	happened := 0
 	for big.Seed = 1; happened < 20; big.Seed++ {
@@ -147,7 +149,7 @@ func done(disk *vfs.CrashFS) string {
 }
 
 func TestASeedReplaysExactly(t *testing.T) {
-	for seed := uint64(1); seed <= 10; seed++ {
+	for seed := uint64(1); seed <= uint64(lane.Count(2, 10)); seed++ {
 		a, errA := Run(seed, nil)
 		b, errB := Run(seed, nil)
 		assert.Equal(t, fmt.Sprint(errA), fmt.Sprint(errB))

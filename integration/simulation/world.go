@@ -17,7 +17,8 @@ type world struct {
 	steps   int
 	trace   *strings.Builder // nil unless a run is to be told in full
 	// digest sums up all that happened, so that two runs can be compared without their traces.
-	digest uint64
+	digest  uint64
+	digests bool // the digest is wanted; it costs the formatting of every line
 }
 
 type happening struct {
@@ -96,6 +97,9 @@ func pick[T any](w *world, from []T) T { return from[w.rand.IntN(len(from))] }
 
 // tell notes what happened, for the digest and, if asked for, the trace.
 func (w *world) tell(format string, args ...any) {
+	if w.trace == nil && !w.digests {
+		return
+	}
 	line := fmt.Sprintf(format, args...)
 	const prime = 1099511628211
 	for _, b := range []byte(line) {

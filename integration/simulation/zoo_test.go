@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"barnabas/integration/lane"
 )
 
 var zooOnly = flag.String("zoo-only", "", "hazards of the zoo to look at, as H20,H27; empty for all")
@@ -59,6 +61,9 @@ var zoo = []struct{ hazard, plant string }{
 	{"H56", "instance ids are not compared"},
 }
 
+// quickZoo are the hazards of the quick run: the first few seeds find their planted faults.
+const quickZoo = "H03,H23,H42,H50"
+
 // rare are the faults that one seed in hundreds meets, with a seed from which the search finds them soon.
 var rare = map[string]uint64{
 	"fetches are not fenced": 300,
@@ -67,9 +72,13 @@ var rare = map[string]uint64{
 // A simulation that finds nothing proves nothing: each planted fault must be found, and without one the same seeds find
 // nothing (TestSeeds).
 func TestZoo(t *testing.T) {
+	only := *zooOnly
+	if only == "" && !lane.IsLong() {
+		only = quickZoo
+	}
 	needed := make([]string, len(zoo)) // the seeds that each took, as a table
 	each(len(zoo), func(i int) {
-		if *zooOnly == "" || strings.Contains(*zooOnly, zoo[i].hazard) {
+		if only == "" || strings.Contains(only, zoo[i].hazard) {
 			needed[i] = hunt(t, zoo[i].hazard, zoo[i].plant)
 			t.Log(needed[i])
 		}

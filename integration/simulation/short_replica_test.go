@@ -1,0 +1,180 @@
+package simulation
+
+import (
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/commitlog"
+	"barnabas/broker/partition"
+	"barnabas/broker/record"
+	"barnabas/controller"
+	"barnabas/zkstate"
+)
+
+// shortCluster has a partition on brokers 2 and 3 whose last in-sync replica, 2, has come back from
+// a crash with 4 of its 10 committed records. Broker 3 has all of them, and is down.
+type shortCluster struct {
+	*Sim
+	t           *testing.T
+	trace       strings.Builder
+	short, peer *node
+	life        int // of the short replica's process
+}
+
+var shortTP = controller.TopicPartition{Topic: "short"}
+
+func newShortCluster(t *testing.T, seed uint64) *shortCluster {
+	c := &shortCluster{t: t}
+	c.Sim = newSim(seed, &c.trace, "", nil, scenario{clubs: &clubs{}, prepare: func(s *Sim) {
+		s.calm, s.flush, s.zk.maxLag = true, partition.FlushThinISR, 5*time.Millisecond
+		s.logConfig.SegmentBytes, s.logConfig.MinInsync = 1<<20, 1
+	}})
+	t.Cleanup(c.close)
+	c.short, c.peer = c.nodes[1], c.nodes[2]
+	c.pass(time.Second)
+	topic := zkstate.TopicAssignment{Version: 3, Partitions: map[int32]zkstate.ReplicaAssignment{0: {Replicas: []int32{2, 3}}}}
+	c.create(zkstate.TopicPath(shortTP.Topic), topic.Encode())
+	c.pass(time.Second)
+	var sizes []int64
+	for range 10 {
+		c.produce(c.short)
+		sizes = append(sizes, c.log(c.short).Size())
+	}
+	c.pass(time.Second)
+	c.peer.crash(processEnds)
+	c.pass(20 * time.Second) // the ISR shrinks, and the checkpoints are written
+	segment := path.Join(c.log(c.short).Dir(), "00000000000000000000.log")
+	c.short.crash(processEnds)
+	f, err := c.short.disk.OpenFile(segment, os.O_RDWR, 0)
+	require.NoError(t, err)
+	require.NoError(t, f.Truncate(sizes[3]))
+	require.NoError(t, f.Close())
+	c.pass(5 * time.Second)
+	c.short.start()
+	c.life = c.short.life
+	c.pass(5 * time.Second)
+	c.requireState(-1, 2)
+	epoch := c.state().LeaderEpoch
+	c.pass(20 * time.Second)
+	require.Equal(t, epoch, c.state().LeaderEpoch, "it is not elected again and again")
+	return c
+}
+
+func (c *shortCluster) pass(d time.Duration) {
+	c.t.Helper()
+	require.NoError(c.t, c.w.runUntil(c.w.now+d, c.look))
+}
+
+func (c *shortCluster) create(path string, data []byte) {
+	_, err := c.zk.commit(admin, []zkstate.Op{zkstate.Create(path, data)})
+	require.NoError(c.t, err)
+}
+
+func (c *shortCluster) log(n *node) *commitlog.Log {
+	return n.broker.logs.Get(commitlog.TopicPartition(shortTP))
+}
+
+func (c *shortCluster) state() zkstate.PartitionState {
+	return c.facts.states[c.statePath(shortTP.Topic, shortTP.Partition)]
+}
+
+func (c *shortCluster) requireState(leader int32, isr ...int32) {
+	c.t.Helper()
+	require.Equal(c.t, leader, c.state().Leader, "leader")
+	require.Equal(c.t, isr, slices.Sorted(slices.Values(c.state().ISR)), "ISR")
+	require.Equal(c.t, c.life, c.short.life, "no restart")
+}
+
+func (c *shortCluster) produce(n *node) {
+	c.history(c.incarnation(shortTP)).sent["v"] = true
+	b := record.NewBuilder(record.BuilderOptions{})
+	b.Append(c.wallClock().UnixMilli(), nil, []byte("v"))
+	records, err := b.Build()
+	require.NoError(c.t, err)
+	n.broker.replicas.Produce(&partition.ProduceRequest{Acks: 1, Timeout: farAway, Version: 9,
+		Partitions: []partition.ProducePartition{{Topic: shortTP.Topic, Records: records}}},
+		func(rs []partition.ProduceResult) { require.NoError(c.t, rs[0].Err) })
+	n.broker.afterwards()
+}
+
+// allowUnclean sets unclean.leader.election.enable.
+func (c *shortCluster) allowUnclean(on bool) {
+	c.unclean = on
+	config := *c.log(c.short).Config()
+	config.UncleanElection = on
+	c.log(c.short).SetConfig(config)
+	if on {
+		c.active().step(controller.UncleanElectionEnabled{Topic: shortTP.Topic})
+	}
+}
+
+// withShortClusters runs a test on seeds that draw protocol versions with and without AlterPartition.
+func withShortClusters(t *testing.T, test func(*testing.T, *shortCluster)) {
+	withAlterPartition := map[bool]bool{}
+	for seed := uint64(1); seed <= 8; seed++ {
+		c := newShortCluster(t, seed)
+		withAlterPartition[c.alterPartition] = true
+		test(t, c)
+	}
+	require.Len(t, withAlterPartition, 2)
+}
+
+func TestTheTopicOfAShortLastReplicaIsDeletedWithoutARestart(t *testing.T) {
+	withShortClusters(t, func(t *testing.T, c *shortCluster) {
+		c.peer.start()
+		c.pass(5 * time.Second)
+		c.create(zkstate.DeleteTopicPath(shortTP.Topic), nil)
+		c.pass(5 * time.Second)
+		require.Empty(t, c.topicNames())
+		require.Nil(t, c.log(c.short))
+		require.Zero(t, c.short.broker.replicas.Counts().Offline)
+		require.Equal(t, c.life, c.short.life)
+	})
+}
+
+func TestAShortLastReplicaFollowsAfterAnUncleanElection(t *testing.T) {
+	withShortClusters(t, func(t *testing.T, c *shortCluster) {
+		c.peer.start()
+		c.pass(5 * time.Second)
+		c.requireState(-1, 2)
+		req := kmsg.NewPtrElectLeadersRequest()
+		req.Version, req.ElectionType = 2, 1
+		c.unclean = true // for the checker: the topic's config stays false
+		c.active().ask(req, func(kmsg.Response) {})
+		c.pass(20 * time.Second)
+		c.requireState(2, 2, 3) // the preferred leader again
+		require.EqualValues(t, 10, c.log(c.short).HighWatermark(), "the other replica had every record")
+		require.Contains(t, c.trace.String(), "broker 3 won an unclean election")
+	})
+}
+
+func TestAShortLastReplicaLeadsOnceItsTopicAllowsUncleanElections(t *testing.T) {
+	withShortClusters(t, func(t *testing.T, c *shortCluster) {
+		c.allowUnclean(true)
+		c.pass(5 * time.Second)
+		c.requireState(2, 2)
+		require.Contains(t, c.trace.String(), "Data loss: committed offsets 4 to 9 were lost")
+		c.produce(c.short)
+		require.EqualValues(t, 5, c.log(c.short).EndOffset())
+
+		// The loss stays accepted when the config is turned off and the replica is elected again.
+		c.allowUnclean(false)
+		epoch := c.state().LeaderEpoch
+		endSession(c.Sim, c.short)
+		c.pass(10 * time.Second)
+		c.requireState(2, 2)
+		require.Greater(t, c.state().LeaderEpoch, epoch)
+
+		c.peer.start()
+		c.pass(10 * time.Second)
+		c.requireState(2, 2, 3)
+		require.EqualValues(t, 5, c.log(c.peer).EndOffset())
+	})
+}
