@@ -200,10 +200,20 @@ func (l *Log) LacksCommitted() bool {
 	return l.recovered.LostCommitted() && l.EndOffset() < l.recovered.KnownCommitted && !l.lossAccepted.Load()
 }
 
-// AcceptLoss gives up the committed records that a crash took from the log.
-func (l *Log) AcceptLoss() {
+// ForgetLoss gives up the committed records that a crash took from the log. The next checkpoints
+// record that.
+func (l *Log) ForgetLoss() {
 	l.lossAccepted.Store(true)
 	l.owed.Store(0)
+}
+
+// AcceptLoss is ForgetLoss with the checkpoints lowered at once, so that recovery after another
+// crash does not take new records at these offsets for flushed or committed.
+func (l *Log) AcceptLoss() error {
+	l.flushing.Lock()
+	defer l.flushing.Unlock()
+	l.ForgetLoss()
+	return l.env.lowered(l)
 }
 
 // StartOffset is the first offset that may be read.

@@ -40,15 +40,14 @@ func (m *Manager) lostAlone(log *commitlog.Log, o *LeaderAndISRPartition) error 
 	m.cfg.Log.WithField("partition", log.TP().String()).Warnf(
 		"Data loss: committed offsets %d to %d were lost in a crash; leading without them because unclean.leader.election.enable is true",
 		end, committed-1)
-	log.AcceptLoss()
-	return nil
+	return log.AcceptLoss()
 }
 
 // leftISR ends the refusal for a replica outside the ISR: it gets back in only by catching up, or
 // by an unclean election.
 func (m *Manager) leftISR(log *commitlog.Log, o *LeaderAndISRPartition) {
 	if !slices.Contains(o.ISR, m.cfg.BrokerID) && log.LacksCommitted() {
-		log.AcceptLoss()
+		log.ForgetLoss()
 	}
 }
 

@@ -58,3 +58,16 @@ func TestAShortReplicaThatLeftTheISRMayLeadAloneLater(t *testing.T) {
 	require.NoError(t, w.apply(w.order(2, []int32{1, 2}, []int32{2}))[0].Err)
 	w.lead([]int32{1, 2}, []int32{1})
 }
+
+func TestAnAcceptedLossIsCheckpointedBeforeTheReplicaLeads(t *testing.T) {
+	w := newShortWorld(t)
+	w.close()
+	w.config.UncleanElection = true
+	w.open()
+	w.lead([]int32{1, 2}, []int32{1})
+	for _, name := range []string{"recovery-point-offset-checkpoint", "replication-offset-checkpoint"} {
+		text, err := os.ReadFile(filepath.Join(w.dir, name))
+		require.NoError(t, err)
+		require.Contains(t, string(text), "a 0 0\n", name)
+	}
+}
