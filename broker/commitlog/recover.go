@@ -210,3 +210,25 @@ func (s *segment) install(w *segmentWalk) error {
 	s.aborted.Store(&list)
 	return nil
 }
+
+// LacksCommitted tells that the log ends below what it had committed before a crash, and that this
+// loss has not been accepted.
+func (l *Log) LacksCommitted() bool {
+	return l.recovered.LostCommitted() && l.EndOffset() < l.recovered.KnownCommitted && !l.lossAccepted.Load()
+}
+
+// ForgetLoss gives up the committed records that a crash took from the log. The next checkpoints
+// record that.
+func (l *Log) ForgetLoss() {
+	l.lossAccepted.Store(true)
+	l.owed.Store(0)
+}
+
+// AcceptLoss is ForgetLoss with the checkpoints lowered at once, so that recovery after another
+// crash does not take new records at these offsets for flushed or committed.
+func (l *Log) AcceptLoss() error {
+	l.flushing.Lock()
+	defer l.flushing.Unlock()
+	l.ForgetLoss()
+	return l.env.lowered(l)
+}
