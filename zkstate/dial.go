@@ -111,6 +111,7 @@ type handshake struct {
 	seen     []byte
 	past     bool
 	asked    conversation
+	watches  setWatches
 }
 
 const readBuffer = 16 << 10
@@ -125,7 +126,7 @@ func (h *handshake) SetReadDeadline(t time.Time) error {
 // Write notes when packets leave: go-zookeeper writes each by itself, with its length.
 func (h *handshake) Write(p []byte) (int, error) {
 	h.asked.leaves(time.Now())
-	return h.Conn.Write(p)
+	return h.Conn.Write(h.watches.request(p))
 }
 
 func (h *handshake) Read(p []byte) (int, error) {
@@ -134,6 +135,9 @@ func (h *handshake) Read(p []byte) (int, error) {
 		n, err = h.confirm(p, n, err)
 	}
 	h.asked.comes(p[:n])
+	if refused := h.watches.responses(p[:n]); refused != nil {
+		return 0, refused
+	}
 	return n, err
 }
 

@@ -9,7 +9,8 @@ type EventKind int8
 const (
 	// SessionStarted: a session that did not exist before is usable. What was ephemeral or watched before is gone.
 	SessionStarted EventKind = iota + 1
-	// Connected: the session of before is usable again; its ephemeral nodes and watches hold.
+	// Connected: the session of before is usable again, with its ephemeral nodes. Its watches fire for
+	// later changes, but may miss those made during the gap: read every watched node again.
 	Connected
 	// Disconnected: no server is reachable. The session may still be alive.
 	Disconnected

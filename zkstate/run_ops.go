@@ -201,7 +201,8 @@ func (c *Client) attempt(ctx context.Context, g *generation, u unit, started *at
 		started.Store(true)
 		o := c.send(g, u)
 		switch {
-		case errors.Is(o.err, zk.ErrNoServer), errors.Is(o.err, zk.ErrSessionExpired), errors.Is(o.err, zk.ErrSessionMoved):
+		case errors.Is(o.err, zk.ErrNoServer), errors.Is(o.err, zk.ErrSessionExpired), errors.Is(o.err, zk.ErrSessionMoved),
+			errors.Is(o.err, errThrottled):
 			// The connection gave up before sending, or the server refused to look at the request.
 			started.Store(false)
 		case !lostAnswer(o.err):
@@ -390,6 +391,12 @@ const (
 	codeRequestTimeout   = "-122"
 )
 
+// An overloaded server drops requests without running them (zookeeper.throttled_op_wait_time). They
+// are sent again: a dropped read would leave no watch.
+const codeThrottled = "-127"
+
+var errThrottled = errors.New("zookeeper: throttled by the server")
+
 func translate(err error) error {
 	if err == nil {
 		return nil
@@ -404,6 +411,8 @@ func translate(err error) error {
 	switch code {
 	case codeConnectionLoss, codeOperationTimeout, codeRequestTimeout:
 		return err
+	case codeThrottled:
+		return errThrottled
 	}
 	return fmt.Errorf("%w: code %s", ErrServer, code)
 }

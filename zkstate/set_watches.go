@@ -1,0 +1,101 @@
+package zkstate
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+	"sync"
+
+	"barnabas/zkstate/embedded/proto"
+)
+
+// After a reconnect go-zookeeper registers the session's watches again, in SetWatches requests of
+// 128 KiB. Each request names a zxid, and the server fires the watches of nodes changed since.
+//
+// The library takes that zxid from the latest response, which may be one of the new connection, and
+// it drops the remaining requests when one is refused. setWatches corrects both on the wire. So a
+// watch fires for every change made after its connection was opened. For earlier changes there is
+// no such promise, because a connection may break before all requests are sent: see Connected.
+
+var errWatchesRefused = errors.New("zookeeper: the server refused to register watches again")
+
+// Offsets in packets, which begin with their length.
+const (
+	xidAt          = 4
+	opcodeAt       = 8
+	connectZxidAt  = 8  // ConnectRequest.lastZxidSeen
+	relativeZxidAt = 12 // SetWatches.relativeZxid
+	replyCodeAt    = 16
+	replyHead      = 20
+)
+
+// setWatches follows the SetWatches requests of one connection.
+type setWatches struct {
+	// Of the writer.
+	connected bool
+	since     [8]byte // the last zxid seen before this connection
+
+	mu      sync.Mutex
+	pending []uint32 // xids without a response
+
+	// Of the reader.
+	head [replyHead]byte
+	have int
+	skip int
+}
+
+// request returns the packet to send in place of p, which is one whole packet.
+func (s *setWatches) request(p []byte) []byte {
+	if len(p) < relativeZxidAt+len(s.since) {
+		return p
+	}
+	if !s.connected {
+		s.connected = true
+		copy(s.since[:], p[connectZxidAt:])
+		return p
+	}
+	if proto.Op(binary.BigEndian.Uint32(p[opcodeAt:])) != proto.OpSetWatches {
+		return p
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.pending = append(s.pending, binary.BigEndian.Uint32(p[xidAt:]))
+	p = slices.Clone(p)
+	copy(p[relativeZxidAt:], s.since[:])
+	return p
+}
+
+// responses takes the next bytes from the server. An error must end the connection: the next one
+// registers all watches again.
+func (s *setWatches) responses(p []byte) error {
+	for len(p) > 0 {
+		if n := min(s.skip, len(p)); n > 0 {
+			s.skip -= n
+			p = p[n:]
+			continue
+		}
+		n := copy(s.head[s.have:], p)
+		p = p[n:]
+		if s.have += n; s.have < replyHead {
+			return nil
+		}
+		s.have = 0
+		s.skip = max(int(int32(binary.BigEndian.Uint32(s.head[:])))+4-replyHead, 0)
+		xid, code := binary.BigEndian.Uint32(s.head[xidAt:]), binary.BigEndian.Uint32(s.head[replyCodeAt:])
+		if s.settle(xid) && code != 0 {
+			return errWatchesRefused
+		}
+	}
+	return nil
+}
+
+// settle tells whether xid is that of a SetWatches request, and forgets it.
+func (s *setWatches) settle(xid uint32) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := slices.Index(s.pending, xid)
+	if i >= 0 {
+		s.pending = slices.Delete(s.pending, i, i+1)
+	}
+	return i >= 0
+}
