@@ -41,6 +41,10 @@ type topic struct {
 	name       string
 	id         TopicID
 	partitions map[int32]*partition
+	// read is the topic's znode as it was last read with a watch.
+	read struct{ czxid, mzxid int64 }
+	// version is the latest version of the znode that has no partition unknown to the controller.
+	version int32
 
 	queuedForDeletion bool
 	// dying is set from the moment on which nothing stands between the request and the deletion.

@@ -26,7 +26,8 @@
 //     change in one multi.
 //   - State is written to ZooKeeper before any broker is told of it. A leader epoch never goes back.
 //   - Watches are hints. A watch makes the core read the state again (leaving the next watch in the same call) and act
-//     on the difference between what it reads and what it knows.
+//     on the difference between what it reads and what it knows. After a reconnect it does so for every
+//     watched node, whether or not its watch fired.
 //   - Requests reach a broker in the order in which they were decided, one at a time, and carry the broker epoch (the
 //     czxid of its registration), so that a restarted broker cannot obey orders meant for its former life.
 package controller

@@ -148,7 +148,7 @@ func (c *Core) enqueue(ev Event) {
 	switch ev := ev.(type) {
 	case Requested:
 		c.open[ev.ID] = ev.Request
-	case NodeChanged, TimerFired, look, stand:
+	case NodeChanged, Reconnected, TimerFired, look, stand, compareTopics:
 		if c.waiting[ev] {
 			return
 		}
@@ -161,7 +161,7 @@ func (c *Core) dequeue() Event {
 	ev := c.queue[0]
 	c.queue = c.queue[1:]
 	switch ev.(type) {
-	case NodeChanged, TimerFired, look, stand:
+	case NodeChanged, Reconnected, TimerFired, look, stand, compareTopics:
 		delete(c.waiting, ev)
 	}
 	return ev
@@ -307,6 +307,9 @@ func (c *Core) handle(ev Event) error {
 		return c.nodeChanged(ev.Path)
 	case look:
 		return c.nodeChanged(ev.path)
+	case Reconnected:
+		c.resync()
+		return nil
 	case Requested:
 		return c.requested(ev)
 	case TimerFired:
@@ -318,6 +321,8 @@ func (c *Core) handle(ev Event) error {
 	switch ev := ev.(type) {
 	case BrokerAnswered:
 		return c.brokerAnswered(ev)
+	case compareTopics:
+		return c.compareTopicsAfter(ev.after)
 	case UncleanElectionEnabled:
 		return c.uncleanElectionEnabled(ev.Topic)
 	}

@@ -28,6 +28,10 @@ type SessionExpired struct {
 // NodeChanged is a watch that fired.
 type NodeChanged struct{ Path string }
 
+// Reconnected says that the session continues on a new connection. Watches may have missed what
+// changed during the gap.
+type Reconnected struct{}
+
 // ZKDone carries the results of the batch with this tag.
 type ZKDone struct {
 	Tag     uint64
@@ -60,6 +64,7 @@ type UncleanElectionEnabled struct{ Topic string }
 func (SessionReady) event()           {}
 func (SessionExpired) event()         {}
 func (NodeChanged) event()            {}
+func (Reconnected) event()            {}
 func (ZKDone) event()                 {}
 func (BrokerAnswered) event()         {}
 func (TimerFired) event()             {}

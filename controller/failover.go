@@ -78,15 +78,27 @@ func (c *Core) lookAround() (surroundings, error) {
 		if *names, err = listed(results[i+1]); err != nil {
 			return surroundings{}, err
 		}
+		if r := results[i+1]; r.Err != nil {
+			c.enqueue(look{r.Path}) // a missing directory has no watch yet
+		}
 	}
 	return found, nil
 }
 
-// children lists a node's children, leaving a watch.
+// children lists a node's children, leaving a watch; on a missing node, one for its creation.
 func (c *Core) children(path string) ([]string, error) {
 	results, err := c.read(zkstate.Children(path).Watched())
 	if err != nil {
 		return nil, err
+	}
+	if errors.Is(results[0].Err, zkstate.ErrNoNode) {
+		created, err := c.read(zkstate.Exists(path).Watched())
+		if err != nil {
+			return nil, err
+		}
+		if created[0].Err == nil {
+			c.enqueue(look{path})
+		}
 	}
 	return listed(results[0])
 }

@@ -90,6 +90,27 @@ type stage struct {
 	nextID  uint64
 	pending []Event
 	log     LogLevel
+
+	disconnected bool
+	races        []race
+	racing       bool
+}
+
+// race is a command of the script that waits for an operation of the core.
+type race struct {
+	op      string
+	command []string
+}
+
+func (s *stage) runRaces(op zkstate.Op) {
+	s.racing = true
+	for len(s.races) > 0 && s.races[0].op == op.Kind.String()+" "+op.Path {
+		command := s.races[0].command
+		s.races = s.races[1:]
+		s.printf("meanwhile: %s", strings.Join(command, " "))
+		s.command(command)
+	}
+	s.racing = false
 }
 
 type stageNode struct {
@@ -205,6 +226,7 @@ func (s *stage) runBatch(b ZKBatch) Event {
 	results := make([]zkstate.Result, len(b.Ops))
 	s.zxid++
 	for i, op := range b.Ops {
+		s.runRaces(op)
 		if !op.Kind.Writes() {
 			if s.reads && op.Kind != zkstate.OpSync {
 				s.printf("zk: %s %s", op.Kind, op.Path)
@@ -229,7 +251,7 @@ func (s *stage) runBatch(b ZKBatch) Event {
 		if b.Multi && results[i].Err != nil {
 			return ZKDone{Tag: b.Tag, Results: results, Err: results[i].Err}
 		}
-		if s.lose {
+		if s.lose && !b.Multi {
 			s.lose = false
 			s.printf("zk: the answer is lost")
 			results[i] = zkstate.Result{Err: zkstate.ErrConnectionLoss}
@@ -237,6 +259,11 @@ func (s *stage) runBatch(b ZKBatch) Event {
 	}
 	if b.Multi && fenced {
 		return ZKDone{Tag: b.Tag, Results: results, Err: zkstate.ErrFenced}
+	}
+	if b.Multi && s.lose {
+		s.lose = false
+		s.printf("zk: the answer is lost")
+		return ZKDone{Tag: b.Tag, Err: zkstate.ErrConnectionLoss}
 	}
 	return ZKDone{Tag: b.Tag, Results: results}
 }
@@ -267,7 +294,7 @@ func (s *stage) read(op zkstate.Op) zkstate.Result {
 		if op.Kind == zkstate.OpSync {
 			return zkstate.Result{}
 		}
-		return zkstate.Result{Err: zkstate.ErrNoNode}
+		return zkstate.Result{Err: zkstate.ErrNoNode, Path: op.Path}
 	}
 	return zkstate.Result{Data: n.data, Children: s.children(op.Path), Path: op.Path,
 		Stat: zkstate.Stat{Czxid: n.czxid, Mzxid: n.mzxid, Version: n.version, EphemeralOwner: n.owner}}
@@ -276,7 +303,7 @@ func (s *stage) read(op zkstate.Op) zkstate.Result {
 func watchKey(path string, children bool) string { return path + " " + strconv.FormatBool(children) }
 
 func (s *stage) fire(path string, children bool) {
-	if s.watches[watchKey(path, children)] {
+	if s.watches[watchKey(path, children)] && !s.disconnected {
 		delete(s.watches, watchKey(path, children))
 		s.pending = append(s.pending, NodeChanged{Path: path})
 	}
@@ -390,6 +417,13 @@ func (s *stage) command(words []string) {
 		s.step(SessionExpired{Session: s.session})
 	case "again": // the same session is ready again
 		s.step(SessionReady{Session: s.session, Generation: int(s.session)})
+	case "disconnect": // watches miss every change until the reconnect
+		s.disconnected = true
+	case "reconnect":
+		s.disconnected = false
+		s.step(Reconnected{})
+	case "before": // before delete /a set /a x: runs the command right before that operation of the core
+		s.races = append(s.races, race{op: arg(1) + " " + arg(2), command: words[3:]})
 	case "timer":
 		s.step(TimerFired{ID: TimerID(s.number(arg(1)))})
 	case "silent": // silent 2 [no]: answers nothing; then what it was asked meanwhile
@@ -421,7 +455,7 @@ func (s *stage) command(words []string) {
 }
 
 func (s *stage) flush() {
-	for len(s.pending) > 0 {
+	for len(s.pending) > 0 && !s.racing {
 		next := s.pending[0]
 		s.pending = s.pending[1:]
 		s.step(next)

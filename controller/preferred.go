@@ -44,10 +44,27 @@ func (c *Core) preferredElectionNodeChanged() error {
 	if _, err := c.bringOnline(tps, forPreferred); err != nil {
 		return err
 	}
-	if _, err := c.write(zkstate.Delete(zkstate.PreferredReplicaElectionPath, zkstate.AnyVersion)); err != nil {
+	return c.removePreferredElectionNode(results[0].Stat)
+}
+
+// removePreferredElectionNode deletes the request that was read, and no later one. The version alone
+// would not tell: a znode that was deleted and created again is back at version 0.
+func (c *Core) removePreferredElectionNode(read zkstate.Stat) error {
+	const path = zkstate.PreferredReplicaElectionPath
+	results, err := c.read(zkstate.Exists(path))
+	if err != nil {
 		return err
 	}
-	c.enqueue(look{zkstate.PreferredReplicaElectionPath})
+	if results[0].Err == nil && results[0].Stat.Mzxid == read.Mzxid {
+		if results, err = c.writeOnce(zkstate.Delete(path, read.Version)); err != nil {
+			return err
+		}
+	}
+	if err := results[0].Err; err != nil && !outdated(err) {
+		c.logf(LogError, "%s cannot be removed: %v", path, err)
+		return nil
+	}
+	c.enqueue(look{path})
 	return nil
 }
 

@@ -37,8 +37,11 @@ func (c *Core) reassignmentNodeChanged() error {
 // carried out are logged and removed. It tells which partitions it began.
 func (c *Core) takeUpReassignNode() (map[TopicPartition]bool, error) {
 	taken := map[TopicPartition]bool{}
-	wanted, exists, err := c.readReassignNode(true)
-	if err != nil || !exists {
+	wanted, stat, err := c.readReassignNode(true)
+	if err != nil || stat == nil {
+		return taken, err
+	}
+	if err := c.discoverPartitions(sortedPartitions(wanted)); err != nil {
 		return taken, err
 	}
 	refused := map[TopicPartition]bool{}
@@ -65,65 +68,97 @@ func (c *Core) takeUpReassignNode() (map[TopicPartition]bool, error) {
 	if len(refused) == 0 && len(wanted) > 0 {
 		return taken, nil
 	}
-	return taken, c.removeFromReassignNode(func(tp TopicPartition, _ []int32) bool { return refused[tp] })
+	return taken, c.removeFromReassignNode(func(tp TopicPartition, target []int32) bool {
+		return refused[tp] && slices.Equal(target, wanted[tp])
+	})
 }
 
-// readReassignNode reads what the node asks for. A node that is not readable asks for nothing.
-func (c *Core) readReassignNode(watch bool) (wanted map[TopicPartition][]int32, exists bool, err error) {
+// discoverPartitions reads the topics of unknown partitions before a plan is refused for them. After
+// a reconnect, watches do not fire in the order of the changes.
+func (c *Core) discoverPartitions(tps []TopicPartition) error {
+	if slices.ContainsFunc(tps, func(tp TopicPartition) bool { return c.cluster.topics[tp.Topic] == nil }) {
+		if err := c.topicsChanged(); err != nil {
+			return err
+		}
+	}
+	read := map[string]bool{}
+	for _, tp := range tps {
+		if c.cluster.topics[tp.Topic] == nil || c.cluster.partition(tp) != nil || read[tp.Topic] {
+			continue
+		}
+		read[tp.Topic] = true
+		if err := c.partitionsChanged(tp.Topic); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readReassignNode reads what the node asks for; stat is nil if there is none. A node that is not
+// readable asks for nothing.
+func (c *Core) readReassignNode(watch bool) (wanted map[TopicPartition][]int32, stat *zkstate.Stat, err error) {
 	if watch {
 		if _, err := c.read(zkstate.Exists(zkstate.ReassignPartitionsPath).Watched()); err != nil {
-			return nil, false, err
+			return nil, nil, err
 		}
 	}
 	results, err := c.read(zkstate.Get(zkstate.ReassignPartitionsPath))
 	switch {
 	case err != nil:
-		return nil, false, err
+		return nil, nil, err
 	case errors.Is(results[0].Err, zkstate.ErrNoNode):
-		return nil, false, nil
+		return nil, nil, nil
 	case results[0].Err != nil:
-		return nil, false, results[0].Err
+		return nil, nil, results[0].Err
 	}
 	wanted = map[TopicPartition][]int32{}
 	asked, err := zkstate.DecodeReassignments(results[0].Data)
 	if err != nil {
 		c.logf(LogError, "%s is not readable and will be removed: %v", zkstate.ReassignPartitionsPath, err)
-		return wanted, true, nil
+		return wanted, &results[0].Stat, nil
 	}
 	for _, r := range asked {
 		wanted[TopicPartition(r.TopicPartition)] = r.Replicas
 	}
-	return wanted, true, nil
+	return wanted, &results[0].Stat, nil
 }
 
 // removeFromReassignNode takes entries out of /admin/reassign_partitions, and the node itself when nothing remains.
+// It writes at the version that it read, so a plan written meanwhile is not lost.
 func (c *Core) removeFromReassignNode(remove func(TopicPartition, []int32) bool) error {
-	wanted, exists, err := c.readReassignNode(false)
-	if err != nil || !exists {
-		return err
-	}
-	var kept []zkstate.Reassignment
-	removed := 0
-	for _, tp := range sortedPartitions(wanted) {
-		if remove(tp, wanted[tp]) {
-			removed++
-			continue
+	const path = zkstate.ReassignPartitionsPath
+	for {
+		wanted, stat, err := c.readReassignNode(false)
+		if err != nil || stat == nil {
+			return err
 		}
-		kept = append(kept, zkstate.Reassignment{TopicPartition: zkstate.TopicPartition(tp), Replicas: wanted[tp]})
-	}
-	if removed == 0 && len(kept) > 0 {
+		var kept []zkstate.Reassignment
+		for _, tp := range sortedPartitions(wanted) {
+			if !remove(tp, wanted[tp]) {
+				kept = append(kept, zkstate.Reassignment{TopicPartition: zkstate.TopicPartition(tp), Replicas: wanted[tp]})
+			}
+		}
+		op := zkstate.Delete(path, stat.Version)
+		if len(kept) > 0 {
+			if len(kept) == len(wanted) {
+				return nil
+			}
+			op = zkstate.Set(path, zkstate.EncodeReassignments(kept), stat.Version)
+		}
+		results, err := c.writeOnce(op)
+		switch {
+		case err != nil:
+			return err
+		case outdated(results[0].Err):
+			continue
+		case results[0].Err != nil:
+			c.logf(LogError, "%s cannot be updated: %v", path, results[0].Err)
+		case len(kept) == 0:
+			// The next one may have been written already: look, and leave a watch.
+			c.enqueue(look{path})
+		}
 		return nil
 	}
-	if len(kept) > 0 {
-		_, err := c.write(zkstate.Set(zkstate.ReassignPartitionsPath, zkstate.EncodeReassignments(kept), zkstate.AnyVersion))
-		return err
-	}
-	if _, err := c.write(zkstate.Delete(zkstate.ReassignPartitionsPath, zkstate.AnyVersion)); err != nil {
-		return err
-	}
-	// The next one may have been written already: look, and leave a watch.
-	c.enqueue(look{zkstate.ReassignPartitionsPath})
-	return nil
 }
 
 // tryReassign tells apart a reassignment that failed by itself from the end of the controllership.

@@ -229,6 +229,8 @@ func (c *Controller) passWatches(sub *zkstate.Subscription) {
 				if lapsed {
 					lapsed = false
 					c.put(item{event: SessionReady{Session: ev.Session, Generation: ev.Generation}})
+				} else {
+					c.put(item{event: Reconnected{}})
 				}
 			case zkstate.NodeCreated, zkstate.NodeDeleted, zkstate.NodeDataChanged, zkstate.NodeChildrenChanged:
 				c.put(item{event: NodeChanged{Path: ev.Path}})

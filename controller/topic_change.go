@@ -44,6 +44,8 @@ func (c *Core) readTopics(names []string) ([]TopicPartition, error) {
 		}
 		delete(c.cluster.unreadable, name)
 		t := c.cluster.addTopic(name, node.ID)
+		stat := results[i].Stat
+		t.read.czxid, t.read.mzxid, t.version = stat.Czxid, stat.Mzxid, stat.Version
 		for _, id := range sortedKeys(node.Partitions) {
 			t.addPartition(id, toAssignment(node.Partitions[id]))
 			found = append(found, TopicPartition{name, id})
@@ -88,13 +90,19 @@ func (c *Core) giveIDs(topics []*topic) error {
 		}
 		t.id = id
 		c.cluster.topicNames[id] = t.name
-		ops[i] = zkstate.Set(zkstate.TopicPath(t.name), encodeTopic(t), zkstate.AnyVersion)
+		ops[i] = zkstate.Set(zkstate.TopicPath(t.name), topicNode(t).Encode(), t.version)
 	}
 	results, err := c.write(ops...)
 	if err != nil {
 		return err
 	}
 	for i, r := range results {
+		switch {
+		case r.Err == nil:
+			topics[i].version = r.Stat.Version
+		case errors.Is(r.Err, zkstate.ErrBadVersion):
+			r.Err = c.writeAssignment(topics[i])
+		}
 		if r.Err != nil && !errors.Is(r.Err, zkstate.ErrNoNode) {
 			return fmt.Errorf("giving topic %s an id: %w", topics[i].name, r.Err)
 		}
@@ -177,7 +185,12 @@ func (c *Core) partitionsChanged(name string) error {
 		return nil // the watch on the list of topics tells of it
 	case results[0].Err != nil:
 		return results[0].Err
+	case results[0].Stat.Czxid != t.read.czxid:
+		c.logf(LogWarn, "topic %s was replaced by another of the same name: its znode was created again", name)
+		c.cluster.removeTopic(name)
+		return c.topicsChanged()
 	}
+	t.read.mzxid = results[0].Stat.Mzxid
 	node, err := zkstate.DecodeTopicAssignment(results[0].Data)
 	if err == nil {
 		err = checkTopicNode(node)
@@ -191,11 +204,12 @@ func (c *Core) partitionsChanged(name string) error {
 		c.cluster.removeTopic(name)
 		return c.topicsChanged()
 	}
-	if version := results[0].Stat.Version; node.ID == (TopicID{}) && t.id != (TopicID{}) && version > 0 {
+	t.version = results[0].Stat.Version
+	if node.ID == (TopicID{}) && t.id != (TopicID{}) && t.version > 0 {
 		// Tools from before 2.8 drop the id. The next controller would draw another, and every replica refuse it.
 		c.logf(LogWarn, "the node of topic %s has lost its id; it is written back", name)
 		node.Version, node.ID = topicNodeVersion, t.id
-		if _, err := c.write(zkstate.Set(zkstate.TopicPath(name), node.Encode(), version)); err != nil { // overtaken, it is read again
+		if _, err := c.write(zkstate.Set(zkstate.TopicPath(name), node.Encode(), t.version)); err != nil { // overtaken, it is read again
 			return err
 		}
 	}
@@ -222,16 +236,54 @@ func (c *Core) partitionsChanged(name string) error {
 }
 
 // writeAssignment writes the assignment of all partitions of a topic as the controller knows it.
+// Partitions that were added since the znode was read are kept: its watch will report them.
 func (c *Core) writeAssignment(t *topic) error {
-	results, err := c.write(zkstate.Set(zkstate.TopicPath(t.name), encodeTopic(t), zkstate.AnyVersion))
+	path, node, version := zkstate.TopicPath(t.name), topicNode(t), t.version
+	for {
+		results, err := c.write(zkstate.Set(path, node.Encode(), version))
+		if err != nil {
+			return err
+		}
+		switch r := results[0]; {
+		case r.Err == nil:
+			if len(node.Partitions) == len(t.partitions) {
+				t.version = r.Stat.Version
+			}
+			return nil
+		case errors.Is(r.Err, zkstate.ErrTooLarge): // no reason to abdicate: the next controller would fare no better
+			return fmt.Errorf("%w: %w", errReassignment, r.Err)
+		case !errors.Is(r.Err, zkstate.ErrBadVersion):
+			return fmt.Errorf("writing the assignment of topic %s: %w", t.name, r.Err)
+		}
+		if node, version, err = c.withAddedPartitions(t); err != nil {
+			return err
+		}
+	}
+}
+
+// withAddedPartitions is the controller's assignment of a topic plus the partitions that only the
+// znode has, and the znode's version.
+func (c *Core) withAddedPartitions(t *topic) (zkstate.TopicAssignment, int32, error) {
+	node := topicNode(t)
+	results, err := c.read(zkstate.Get(zkstate.TopicPath(t.name)))
 	if err != nil {
-		return err
+		return node, 0, err
 	}
-	if errors.Is(results[0].Err, zkstate.ErrTooLarge) { // no reason to abdicate: the next controller would fare no better
-		return fmt.Errorf("%w: %w", errReassignment, results[0].Err)
+	r := results[0]
+	if r.Err == nil && r.Stat.Czxid != t.read.czxid {
+		r.Err = zkstate.ErrNoNode // it belongs to another topic of the same name
 	}
-	if results[0].Err != nil {
-		return fmt.Errorf("writing the assignment of topic %s: %w", t.name, results[0].Err)
+	if r.Err != nil {
+		return node, 0, fmt.Errorf("writing the assignment of topic %s: %w", t.name, r.Err)
 	}
-	return nil
+	stored, err := zkstate.DecodeTopicAssignment(r.Data)
+	if err != nil || checkTopicNode(stored) != nil || t.queuedForDeletion {
+		return node, r.Stat.Version, nil
+	}
+	for _, id := range sortedKeys(stored.Partitions) {
+		if t.partitions[id] == nil {
+			node.Partitions[id] = stored.Partitions[id]
+		}
+	}
+	return node, r.Stat.Version, nil
 }

@@ -55,7 +55,29 @@ func (c *Core) queueDeletions(names []string) error {
 	if err != nil {
 		return err
 	}
-	return c.deleteNodes(zkstate.DeleteTopicsPath, append(refused, missing...))
+	return c.dropDeletionRequests(append(refused, missing...))
+}
+
+// dropDeletionRequests removes requests that are not carried out. After a lost response they are
+// judged again: the name may belong to a new request.
+func (c *Core) dropDeletionRequests(names []string) error {
+	ops := make([]zkstate.Op, len(names))
+	for i, name := range names {
+		ops[i] = zkstate.Delete(zkstate.DeleteTopicPath(name), zkstate.AnyVersion)
+	}
+	results, err := c.writeOnce(ops...)
+	if err != nil {
+		return err
+	}
+	for i, r := range results {
+		switch {
+		case errors.Is(r.Err, zkstate.ErrConnectionLoss):
+			c.enqueue(look{zkstate.DeleteTopicsPath})
+		case r.Err != nil && !errors.Is(r.Err, zkstate.ErrNoNode):
+			c.logf(LogWarn, "removing %s: %v", ops[i].Path, r.Err)
+		}
+	}
+	return nil
 }
 
 // missingTopics gives those of the unknown topics that do not exist. One whose node is not readable has no replicas
@@ -346,20 +368,22 @@ func (c *Core) removeTopicNodes(name string) error {
 	return nil
 }
 
-// deleteTogether removes those of the nodes that exist in one multi.
+// deleteTogether removes those of the nodes that exist in one multi. After a lost response it spares
+// nodes that were created since: they belong to a new topic of the same name.
 func (c *Core) deleteTogether(paths ...string) error {
-	for range electionAttempts {
-		checks := make([]zkstate.Op, len(paths))
-		for i, path := range paths {
-			checks[i] = zkstate.Exists(path)
-		}
+	checks := make([]zkstate.Op, len(paths))
+	for i, path := range paths {
+		checks[i] = zkstate.Exists(path)
+	}
+	var beforeLoss []zkstate.Result
+	for {
 		there, err := c.read(checks...)
 		if err != nil {
 			return err
 		}
 		var ops []zkstate.Op
 		for i, path := range paths {
-			if there[i].Err == nil {
+			if there[i].Err == nil && (beforeLoss == nil || there[i].Stat.Czxid == beforeLoss[i].Stat.Czxid) {
 				ops = append(ops, zkstate.Delete(path, zkstate.AnyVersion))
 			}
 		}
@@ -368,14 +392,17 @@ func (c *Core) deleteTogether(paths ...string) error {
 		}
 		_, err = c.batch(ZKBatch{Ops: ops, Multi: true, Fence: c.cluster.epochVersion})
 		switch {
-		case err == nil:
-			return nil
-		case errors.Is(err, zkstate.ErrNoNode), errors.Is(err, zkstate.ErrConnectionLoss):
-		default:
+		case errors.Is(err, zkstate.ErrConnectionLoss):
+			if beforeLoss == nil {
+				beforeLoss = there
+			}
+		case !errors.Is(err, zkstate.ErrNoNode):
+			return err
+		}
+		if err := c.sync(); err != nil {
 			return err
 		}
 	}
-	return fmt.Errorf("removing %v: still unsettled after %d attempts", paths, electionAttempts)
 }
 
 // deleteBelow removes everything below a node, level by level from the bottom.

@@ -87,6 +87,32 @@ func (c *Core) write(ops ...zkstate.Op) ([]zkstate.Result, error) {
 	return results, nil
 }
 
+// writeOnce runs fenced writes like write, but repeats none whose response was lost: the znode may
+// be another request's by then, at the same version. Such a write has zkstate.ErrConnectionLoss,
+// and the reads that follow see its outcome.
+func (c *Core) writeOnce(ops ...zkstate.Op) ([]zkstate.Result, error) {
+	results, err := c.batch(ZKBatch{Ops: ops, Fence: c.cluster.epochVersion})
+	if err != nil {
+		return nil, err
+	}
+	lost := false
+	for _, r := range results {
+		if errors.Is(r.Err, zkstate.ErrFenced) {
+			return nil, r.Err
+		}
+		lost = lost || errors.Is(r.Err, zkstate.ErrConnectionLoss)
+	}
+	if lost {
+		return results, c.sync()
+	}
+	return results, nil
+}
+
+// outdated tells whether a result of writeOnce calls for reading the znode again.
+func outdated(err error) bool {
+	return errors.Is(err, zkstate.ErrBadVersion) || errors.Is(err, zkstate.ErrNoNode) || errors.Is(err, zkstate.ErrConnectionLoss)
+}
+
 // readBack settles operations of unknown outcome and gives those that were not carried out. The session may be with
 // another server by now, which has not seen them yet: it is brought up to date first.
 func (c *Core) readBack(ops []zkstate.Op, unsure []int, results []zkstate.Result) ([]int, error) {

@@ -57,13 +57,13 @@ func decodeState(r zkstate.Result) (leadership, error) {
 	return l, nil
 }
 
-func encodeTopic(t *topic) []byte {
+func topicNode(t *topic) zkstate.TopicAssignment {
 	node := zkstate.TopicAssignment{Version: topicNodeVersion, ID: t.id, Partitions: map[int32]zkstate.ReplicaAssignment{}}
 	for _, id := range sortedKeys(t.partitions) {
 		a := t.partitions[id].assignment
 		node.Partitions[id] = zkstate.ReplicaAssignment{Replicas: a.replicas, Adding: a.adding, Removing: a.removing}
 	}
-	return node.Encode()
+	return node
 }
 
 // brokerIDOf reads the id out of the path of a broker's registration.

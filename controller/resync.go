@@ -1,0 +1,78 @@
+package controller
+
+import (
+	"errors"
+	"slices"
+
+	"barnabas/zkstate"
+)
+
+// After a reconnect within the session, watches may stay silent about what changed during the gap.
+// The core therefore reads every watched node again and acts on the differences, as it would for a
+// watch. Where nothing changed, nothing is written and no broker gets a request.
+
+// topicsPerComparison bounds one step of the comparison; other events are handled between steps.
+const topicsPerComparison = 10_000
+
+// compareTopics compares the znodes of the next topics, by name, with what was last read of them.
+type compareTopics struct{ after string }
+
+func (compareTopics) event() {}
+
+// resync queues a read of everything that is watched, the most urgent first.
+func (c *Core) resync() {
+	c.enqueue(look{zkstate.ControllerPath})
+	if c.cluster == nil {
+		return
+	}
+	c.enqueue(look{zkstate.BrokerIDsPath})
+	for _, id := range c.cluster.registered() {
+		c.enqueue(look{zkstate.BrokerIDPath(id)})
+	}
+	for _, path := range []string{
+		zkstate.LogDirEventNotificationPath, zkstate.ISRChangeNotificationPath, zkstate.TopicsPath,
+		zkstate.DeleteTopicsPath, zkstate.ReassignPartitionsPath, zkstate.PreferredReplicaElectionPath,
+	} {
+		c.enqueue(look{path})
+	}
+	if !c.cfg.IBP.alterPartition() {
+		reassigning := func(_ TopicPartition, _ *topic, p *partition) bool { return p.reassigning }
+		for _, tp := range c.cluster.partitionsWhere(reassigning) {
+			c.enqueue(look{zkstate.PartitionStatePath(tp.Topic, tp.Partition)})
+		}
+	}
+	c.enqueue(compareTopics{})
+}
+
+// compareTopicsAfter finds the topics whose znodes changed unnoticed. Its reads leave no watch, so
+// that they can go in bulk; the watches registered on this connection report all later changes.
+func (c *Core) compareTopicsAfter(after string) error {
+	names := sortedKeys(c.cluster.topics)
+	at, found := slices.BinarySearch(names, after)
+	if found {
+		at++
+	}
+	names = names[at:]
+	more := len(names) > topicsPerComparison
+	names = names[:min(len(names), topicsPerComparison)]
+	ops := make([]zkstate.Op, len(names))
+	for i, name := range names {
+		ops[i] = zkstate.Get(zkstate.TopicPath(name))
+	}
+	results, err := c.read(ops...)
+	if err != nil {
+		return err
+	}
+	for i, r := range results {
+		switch {
+		case errors.Is(r.Err, zkstate.ErrNoNode):
+			c.enqueue(look{zkstate.TopicsPath})
+		case r.Err != nil || r.Stat.Mzxid != c.cluster.topics[names[i]].read.mzxid:
+			c.enqueue(look{ops[i].Path})
+		}
+	}
+	if more {
+		c.enqueue(compareTopics{after: names[len(names)-1]})
+	}
+	return nil
+}
