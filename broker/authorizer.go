@@ -71,6 +71,9 @@ func (a *authorizer) follow(ctx context.Context, events <-chan zkstate.Event) {
 				return
 			case e.Kind == zkstate.SessionStarted:
 				a.startAgain(ctx, literal, prefixed)
+			case e.Kind == zkstate.Connected:
+				a.catchUp(ctx, literal, zkstate.DecodeACLChange)
+				a.catchUp(ctx, prefixed, zkstate.DecodeExtendedACLChange)
 			case e.Path == literal.dir:
 				a.catchUp(ctx, literal, zkstate.DecodeACLChange)
 			case e.Path == prefixed.dir:
@@ -84,8 +87,9 @@ func (a *authorizer) follow(ctx context.Context, events <-chan zkstate.Event) {
 func (a *authorizer) startAgain(ctx context.Context, lists ...*changes) {
 	var errs []error
 	for _, c := range lists {
-		_, err := c.unseen(ctx)
-		errs = append(errs, err)
+		if _, err := c.unseen(ctx); !errors.Is(err, errChangesMissed) {
+			errs = append(errs, err)
+		}
 	}
 	if err := errors.Join(append(errs, a.load(ctx))...); err != nil && ctx.Err() == nil {
 		a.log.WithError(err).Error("reading access lists; a new session will read them again")
@@ -94,10 +98,18 @@ func (a *authorizer) startAgain(ctx context.Context, lists ...*changes) {
 
 func (a *authorizer) catchUp(ctx context.Context, c *changes, decode func([]byte) (zkstate.Resource, error)) {
 	news, err := c.unseen(ctx)
+	if errors.Is(err, errChangesMissed) {
+		a.log.Warnf("Reloading all ACLs: %s: %v", c.dir, err)
+		a.startAgain(ctx)
+		return
+	}
 	if err != nil {
 		if ctx.Err() == nil {
 			a.log.WithError(err).Error("following changes of access lists; a new session will read them again")
 		}
+		return
+	}
+	if len(news) == 0 {
 		return
 	}
 	told := map[zkstate.Resource]bool{}

@@ -6,7 +6,8 @@ import (
 	"barnabas/zkstate"
 )
 
-// follow looks now, in each new session and whenever a node or the list below it changes, until ctx ends. Each look has to leave the watch for the next.
+// follow looks now, on each new connection and whenever a node or the list below it changes, until
+// ctx ends. Each look has to leave the watch for the next.
 func follow(ctx context.Context, events <-chan zkstate.Event, path string, look func(context.Context)) {
 	look(ctx)
 	for {
@@ -17,7 +18,7 @@ func follow(ctx context.Context, events <-chan zkstate.Event, path string, look 
 			if !open {
 				return
 			}
-			if e.Kind == zkstate.SessionStarted || e.Path == path {
+			if e.Kind == zkstate.SessionStarted || e.Kind == zkstate.Connected || e.Path == path {
 				look(ctx)
 			}
 		}

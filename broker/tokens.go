@@ -197,8 +197,8 @@ func (t *tokens) look(ctx context.Context) {
 	_, session := t.zk.Session()
 	news, err := t.notified.unseen(ctx)
 	switch {
-	case err != nil:
-	case session != t.session:
+	case err != nil && !errors.Is(err, errChangesMissed):
+	case err != nil || session != t.session:
 		if err = t.load(ctx); err == nil {
 			t.session = session
 		}

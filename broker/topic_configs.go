@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"maps"
 	"strings"
 	"sync"
 	"time"
@@ -299,7 +300,7 @@ func (l *liveConfig) follow(ctx context.Context, events <-chan zkstate.Event) {
 			switch {
 			case e.Kind == zkstate.SessionStarted:
 				err = l.startAgain(ctx)
-			case e.Kind == zkstate.NodeChildrenChanged && e.Path == zkstate.ConfigChangesPath:
+			case e.Kind == zkstate.Connected || e.Path == zkstate.ConfigChangesPath:
 				err = l.catchUp(ctx)
 			}
 		}
@@ -320,19 +321,42 @@ func (l *liveConfig) sinceStart(ctx context.Context) error {
 
 // startAgain reads everything. It goes on to leave the watch whatever fails: without one nothing would be heard for the rest of the session.
 func (l *liveConfig) startAgain(ctx context.Context) error {
+	return errors.Join(l.reload(ctx), l.catchUp(ctx))
+}
+
+// reload reads all configs and applies them, as if a notification had named each that differs.
+func (l *liveConfig) reload(ctx context.Context) error {
+	before := l.topicOverrides()
 	err := l.load(ctx)
 	if l.users != nil {
 		err = errors.Join(err, l.users.load(ctx))
 	}
-	if err == nil {
-		l.applyAll()
+	if err != nil {
+		return err
 	}
-	return errors.Join(err, l.catchUp(ctx))
+	l.applyAll()
+	values := l.values()
+	for topic, c := range l.topicOverrides() {
+		if !maps.Equal(c, before[topic]) {
+			l.changed(topic, logConfig(values, c))
+		}
+	}
+	return nil
+}
+
+func (l *liveConfig) topicOverrides() map[string]zkstate.EntityConfig {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return maps.Clone(l.mu.topics)
 }
 
 // catchUp reads again what notifications tell of that came since the last time, leaving the next watch.
 func (l *liveConfig) catchUp(ctx context.Context) error {
 	news, err := l.notified.unseen(ctx)
+	if errors.Is(err, errChangesMissed) {
+		l.log.Warnf("Reloading all configs: %s: %v", l.notified.dir, err)
+		return l.reload(ctx)
+	}
 	if err != nil {
 		return err
 	}
