@@ -1,0 +1,302 @@
+package reconnect
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sirupsen/logrus"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/admin"
+	"barnabas/broker/acl"
+	"barnabas/integration/cluster"
+	"barnabas/integration/lane"
+	"barnabas/zkstate"
+	"barnabas/zkstate/zktest"
+)
+
+func TestMain(m *testing.M) { lane.LongSuite(m) }
+
+const (
+	patience = 2 * time.Minute
+	// absentBroker holds the idle topics, so that they cost watches and no logs.
+	absentBroker = 99
+	// visitor is a broker of which only the registration comes and goes.
+	visitor = 7
+)
+
+func size(t *testing.T, variable string, standard int) int {
+	text := os.Getenv(variable)
+	if text == "" {
+		return standard
+	}
+	n, err := strconv.Atoi(text)
+	require.NoError(t, err, variable)
+	return n
+}
+
+// campaign is two brokers behind a proxy, and an operator with a direct connection to ZooKeeper.
+type campaign struct {
+	t       *testing.T
+	ctx     context.Context
+	zk      *zkstate.Client
+	acls    *admin.ACLs
+	client  *kgo.Client
+	idle    []string
+	nowhere int32 // the visitor's port
+}
+
+// The controller has a watch on every topic, too many for one SetWatches request. In each round the
+// connections are cut, the cluster is changed, and the sessions reconnect. Two of three rounds are
+// cut again between two SetWatches requests; every fourth loses its notifications to the purge.
+func TestNoChangeIsMissedOverReconnects(t *testing.T) {
+	topics, rounds := size(t, "BARNABAS_RECONNECT_TOPICS", 2000), size(t, "BARNABAS_RECONNECTS", 6)
+	require.GreaterOrEqual(t, topics, max(1000, 2*rounds), "too few topics for several SetWatches requests")
+	server := zktest.Real(t)
+	c := newCampaign(t, server.Addr())
+	c.createIdleTopics(topics)
+	p := startProxy(t, server.Addr())
+	brokers := cluster.Start(t, p.addr(), 2, map[string]string{
+		"zookeeper.session.timeout.ms": "60000", "auto.leader.rebalance.enable": "false",
+		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "allow.everyone.if.no.acl.found": "true",
+	})
+	c.putTopic("steady", []int32{1}, []int32{2})
+	brokers.WaitWhole(t, "steady", 2, 1)
+	c.connect(brokers.Seeds())
+	before := c.epochs()
+
+	var took []time.Duration
+	for round := range rounds {
+		p.cut()
+		checks := slices.Concat(c.changeACLs(round), c.changeConfig(round), c.changeTopics(round), c.changeBrokers(round))
+		if round%4 == 3 {
+			c.purgeNotifications()
+		}
+		restored := time.Now()
+		p.restore(round % 3)
+		c.await(round, check{"the cuts between SetWatches requests", func() bool {
+			_, due := p.cuts()
+			return due == 0
+		}})
+		c.await(round, checks...)
+		took = append(took, time.Since(restored))
+		c.await(round, c.enlarge(c.idle[len(c.idle)-1-round])) // the watches work again
+	}
+	require.Equal(t, before, c.epochs(), "a reconnect elects no controller and no leader, and keeps the sessions")
+	slices.Sort(took)
+	made, _ := p.cuts()
+	t.Logf("%d reconnects at %d topics, %d more cuts between SetWatches requests: none missed; converged after %v (median), %v (longest)",
+		rounds, topics, made, took[len(took)/2].Round(time.Millisecond), took[len(took)-1].Round(time.Millisecond))
+}
+
+func newCampaign(t *testing.T, server string) *campaign {
+	log := logrus.New()
+	log.SetOutput(io.Discard)
+	zk, err := zkstate.Connect(zkstate.Config{Servers: server, SessionTimeout: time.Minute, Log: logrus.NewEntry(log)})
+	require.NoError(t, err)
+	t.Cleanup(zk.Close)
+	c := &campaign{t: t, ctx: t.Context(), zk: zk, acls: admin.NewACLs(zk, acl.Policy{}), nowhere: int32(lane.Port(t))}
+	require.NoError(t, zk.MakePersistentPaths(c.ctx))
+	require.NoError(t, c.acls.Load(c.ctx))
+	return c
+}
+
+func (c *campaign) connect(seeds []string) {
+	var err error
+	c.client, err = kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
+	require.NoError(c.t, err)
+	c.t.Cleanup(c.client.Close)
+}
+
+// check is one change, and whether the cluster has acted on it.
+type check struct {
+	what string
+	seen func() bool
+}
+
+func (c *campaign) await(round int, checks ...check) {
+	for deadline := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+		if checks = slices.DeleteFunc(checks, func(k check) bool { return k.seen() }); len(checks) == 0 {
+			return
+		}
+		if time.Now().After(deadline) {
+			var missed []string
+			for _, k := range checks {
+				missed = append(missed, k.what)
+			}
+			c.t.Fatalf("round %d: missed: %s", round, strings.Join(missed, "; "))
+		}
+	}
+}
+
+// onEachBroker makes a check of the response of each broker to a request.
+func (c *campaign) onEachBroker(what string, request func() kmsg.Request, seen func(kmsg.Response) bool) (checks []check) {
+	for i, b := range c.client.SeedBrokers() {
+		checks = append(checks, check{fmt.Sprintf("%s, at broker %d", what, i+1), func() bool {
+			response, err := b.Request(c.ctx, request())
+			return err == nil && seen(response)
+		}})
+	}
+	return checks
+}
+
+func (c *campaign) do(op zkstate.Op) zkstate.Result {
+	r, err := c.zk.One(c.ctx, op)
+	require.NoError(c.t, err, "%v %s", op.Kind, op.Path)
+	return r
+}
+
+func (c *campaign) exists(path string) bool {
+	_, err := c.zk.One(c.ctx, zkstate.Exists(path))
+	if !errors.Is(err, zkstate.ErrNoNode) {
+		require.NoError(c.t, err)
+	}
+	return err == nil
+}
+
+// epochs are the zxids that a failover, an election or a new session would change.
+func (c *campaign) epochs() []int64 {
+	stat := func(path string) zkstate.Stat { return c.do(zkstate.Exists(path)).Stat }
+	return []int64{
+		stat(zkstate.ControllerEpochPath).Mzxid, stat(zkstate.BrokerIDPath(1)).Czxid, stat(zkstate.BrokerIDPath(2)).Czxid,
+		stat(zkstate.PartitionStatePath("steady", 0)).Mzxid, stat(zkstate.PartitionStatePath("steady", 1)).Mzxid,
+	}
+}
+
+func assignment(replicas ...[]int32) zkstate.TopicAssignment {
+	a := zkstate.TopicAssignment{Version: 3, Partitions: map[int32]zkstate.ReplicaAssignment{}}
+	rand.Read(a.ID[:])
+	for p, ids := range replicas {
+		a.Partitions[int32(p)] = zkstate.ReplicaAssignment{Replicas: ids}
+	}
+	return a
+}
+
+func (c *campaign) putTopic(name string, replicas ...[]int32) {
+	c.do(zkstate.Create(zkstate.TopicPath(name), assignment(replicas...).Encode()))
+}
+
+// createIdleTopics gives few topics long names, so that their watches fill several requests.
+func (c *campaign) createIdleTopics(n int) {
+	padding := strings.Repeat("x", min(200, 500_000/n))
+	var ops []zkstate.Op
+	for i := range n {
+		c.idle = append(c.idle, fmt.Sprintf("idle-%06d-%s", i, padding))
+		ops = append(ops, zkstate.Create(zkstate.TopicPath(c.idle[i]), assignment([]int32{absentBroker}).Encode()))
+	}
+	for batch := range slices.Chunk(ops, 500) {
+		_, err := c.zk.Multi(c.ctx, batch)
+		require.NoError(c.t, err)
+	}
+}
+
+// changeACLs revokes all ACLs and grants a literal and a prefixed one.
+func (c *campaign) changeACLs(round int) []check {
+	all := acl.Filter{Resource: kmsg.ACLResourceTypeAny, Type: kmsg.ACLResourcePatternTypeAny, Operation: kmsg.ACLOperationAny, Permission: kmsg.ACLPermissionTypeAny}
+	for _, deleted := range c.acls.Delete(c.ctx, []acl.Filter{all})[0] {
+		require.NoError(c.t, deleted.Err)
+	}
+	name := fmt.Sprintf("secret-%d", round)
+	for _, kind := range []kmsg.ACLResourcePatternType{kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLResourcePatternTypePrefixed} {
+		require.NoError(c.t, c.acls.Create(c.ctx, []acl.Binding{{
+			Pattern: acl.Pattern{Resource: kmsg.ACLResourceTypeTopic, Name: name, Type: kind},
+			Entry:   acl.Entry{Principal: "User:carol", Host: "*", Operation: kmsg.ACLOperationRead, Permission: kmsg.ACLPermissionTypeAllow},
+		}})[0])
+	}
+	return c.onEachBroker("the ACLs", func() kmsg.Request {
+		req := kmsg.NewPtrDescribeACLsRequest()
+		req.ResourceType, req.ResourcePatternType, req.Operation, req.PermissionType = all.Resource, all.Type, all.Operation, all.Permission
+		return req
+	}, func(response kmsg.Response) bool {
+		found := response.(*kmsg.DescribeACLsResponse).Resources
+		return len(found) == 2 && found[0].ResourceName == name && found[1].ResourceName == name
+	})
+}
+
+// changeConfig raises max.message.bytes: each leader has to take a record that it refused before.
+func (c *campaign) changeConfig(round int) (checks []check) {
+	limit := 2000 * (round + 1)
+	require.NoError(c.t, c.zk.SetEntityConfig(c.ctx, zkstate.TopicEntity, "steady", zkstate.EntityConfig{"max.message.bytes": strconv.Itoa(limit)}))
+	for partition := range int32(2) {
+		produce := func(bytes int) error {
+			return c.client.ProduceSync(c.ctx, &kgo.Record{Topic: "steady", Partition: partition, Value: make([]byte, bytes)}).FirstErr()
+		}
+		checks = append(checks, check{fmt.Sprintf("the topic config, at broker %d", partition+1), func() bool {
+			return produce(limit-1000) == nil && produce(limit) != nil
+		}})
+	}
+	return checks
+}
+
+// changeTopics creates a topic, enlarges one, and requests an election. It deletes one in the rounds
+// without the visitor, which would never confirm the deletion.
+func (c *campaign) changeTopics(round int) []check {
+	name := fmt.Sprintf("new-%d", round)
+	c.putTopic(name, []int32{1, 2})
+	checks := c.onEachBroker("the new topic", func() kmsg.Request {
+		req := kmsg.NewPtrMetadataRequest()
+		req.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
+		return req
+	}, func(response kmsg.Response) bool {
+		topics := response.(*kmsg.MetadataResponse).Topics
+		return len(topics) == 1 && len(topics[0].Partitions) == 1 && topics[0].Partitions[0].Leader == 1
+	})
+	c.do(zkstate.Create(zkstate.PreferredReplicaElectionPath, zkstate.EncodePreferredReplicaElection([]zkstate.TopicPartition{{Topic: "steady"}})))
+	checks = append(checks, c.enlarge(c.idle[round]), check{"the election request", func() bool { return !c.exists(zkstate.PreferredReplicaElectionPath) }})
+	if round%2 == 1 {
+		old := fmt.Sprintf("new-%d", round-1)
+		c.do(zkstate.Create(zkstate.DeleteTopicPath(old), nil))
+		checks = append(checks, check{"the topic deletion", func() bool { return !c.exists(zkstate.TopicPath(old)) }})
+	}
+	return checks
+}
+
+// enlarge adds a partition on a live broker to an idle topic.
+func (c *campaign) enlarge(topic string) check {
+	read := c.do(zkstate.Get(zkstate.TopicPath(topic)))
+	a, err := zkstate.DecodeTopicAssignment(read.Data)
+	require.NoError(c.t, err)
+	a.Partitions[1] = zkstate.ReplicaAssignment{Replicas: []int32{2}}
+	c.do(zkstate.Set(zkstate.TopicPath(topic), a.Encode(), read.Stat.Version))
+	return check{"the added partition", func() bool { return c.exists(zkstate.PartitionStatePath(topic, 1)) }}
+}
+
+// changeBrokers registers the visitor in even rounds and removes it in odd ones.
+func (c *campaign) changeBrokers(round int) []check {
+	comes := round%2 == 0
+	if path := zkstate.BrokerIDPath(visitor); comes {
+		c.do(zkstate.CreateEphemeral(path, zkstate.Broker{ID: visitor, Version: 5, JMXPort: -1, Endpoints: []zkstate.Endpoint{
+			{Listener: "PLAINTEXT", Protocol: "PLAINTEXT", Host: "127.0.0.1", Port: c.nowhere}}}.Encode()))
+	} else {
+		c.do(zkstate.Delete(path, zkstate.AnyVersion))
+	}
+	return c.onEachBroker("the live brokers", func() kmsg.Request {
+		req := kmsg.NewPtrMetadataRequest()
+		req.Topics = []kmsg.MetadataRequestTopic{}
+		return req
+	}, func(response kmsg.Response) bool {
+		brokers := response.(*kmsg.MetadataResponse).Brokers
+		return comes == slices.ContainsFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == visitor })
+	})
+}
+
+// purgeNotifications does what other brokers do to notifications after 15 minutes.
+func (c *campaign) purgeNotifications() {
+	for _, dir := range []string{zkstate.ConfigChangesPath, zkstate.ACLChangesPath, zkstate.ExtendedACLChangesPath} {
+		for _, name := range c.do(zkstate.Children(dir)).Children {
+			c.do(zkstate.Delete(dir+"/"+name, zkstate.AnyVersion))
+		}
+	}
+}
