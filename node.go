@@ -84,6 +84,10 @@ func zooKeeper(v *config.Values, log *logrus.Entry) (zkstate.Config, error) {
 	if err != nil {
 		return zkstate.Config{}, err
 	}
+	maxPacket, err := zkaccess.MaxPacketBytes(javaOptions)
+	if err != nil {
+		return zkstate.Config{}, err
+	}
 	if v.Bool("zookeeper.set.acl") && login == nil && (secure == nil || of("zookeeper.ssl.keystore.location") == "") {
 		return zkstate.Config{}, errors.New("zookeeper.set.acl is true, but ZooKeeper would not know whose the nodes are: neither zookeeper.ssl.client.enable with zookeeper.ssl.keystore.location is set, " +
 			"nor does KAFKA_OPTS name a JAAS file (-Djava.security.auth.login.config=FILE) with a section Client")
@@ -95,6 +99,7 @@ func zooKeeper(v *config.Values, log *logrus.Entry) (zkstate.Config, error) {
 		SessionTimeout: v.Millis("zookeeper.session.timeout.ms"),
 		ConnectTimeout: v.Millis("zookeeper.connection.timeout.ms"),
 		MaxInFlight:    int(v.Int("zookeeper.max.in.flight.requests")),
+		MaxPacketBytes: maxPacket,
 		SecureACLs:     v.Bool("zookeeper.set.acl"),
 		Log:            log.WithField("part", "zookeeper"),
 	}, nil

@@ -35,5 +35,6 @@ func ConnectZooKeeper(servers, tlsFile string, within time.Duration) (*zkstate.C
 	}
 	quiet := logrus.New()
 	quiet.SetOutput(io.Discard)
-	return zkstate.Connect(zkstate.Config{Servers: servers, TLS: access.TLS, SASL: access.Account, Reads: true, SessionTimeout: toolsTimeout, ConnectTimeout: within, Log: logrus.NewEntry(quiet)})
+	return zkstate.Connect(zkstate.Config{Servers: servers, TLS: access.TLS, SASL: access.Account, MaxPacketBytes: access.MaxPacketBytes,
+		Reads: true, SessionTimeout: toolsTimeout, ConnectTimeout: within, Log: logrus.NewEntry(quiet)})
 }

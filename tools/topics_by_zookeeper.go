@@ -42,7 +42,8 @@ const toolsTimeout = 30 * time.Second
 func openZooKeeper(servers string, access zkaccess.Access, secure bool, session, connection time.Duration) (*zkstate.Client, error) {
 	quiet := logrus.New()
 	quiet.SetOutput(io.Discard)
-	return zkstate.Connect(zkstate.Config{Servers: servers, TLS: access.TLS, SASL: access.Account, SecureACLs: secure, SessionTimeout: session, ConnectTimeout: connection, Log: logrus.NewEntry(quiet)})
+	return zkstate.Connect(zkstate.Config{Servers: servers, TLS: access.TLS, SASL: access.Account, MaxPacketBytes: access.MaxPacketBytes,
+		SecureACLs: secure, SessionTimeout: session, ConnectTimeout: connection, Log: logrus.NewEntry(quiet)})
 }
 
 func openTopicsByZooKeeper(f face, servers string) (topicService, error) {

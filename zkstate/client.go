@@ -28,14 +28,13 @@ type Config struct {
 	MaxInFlight    int                           // zookeeper.max.in.flight.requests, for each call of Do; default 10
 	SecureACLs     bool                          // zookeeper.set.acl: nodes are made with Kafka's ACLs instead of open to all
 	Reads          bool                          // nothing is to be written: a chroot that is missing is not made
-	MaxPacketBytes int                           // jute.maxbuffer of the servers; default theirs, 1 MiB - 1
+	MaxPacketBytes int                           // jute.maxbuffer: the largest request, if the servers take it; default 4 MiB
 	Log            *logrus.Entry
 }
 
 const (
 	defaultSessionTimeout = 18 * time.Second
 	defaultMaxInFlight    = 10
-	defaultMaxPacket      = 0xfffff
 )
 
 func (c Config) withDefaults() Config {
@@ -51,6 +50,7 @@ func (c Config) withDefaults() Config {
 	if c.MaxPacketBytes <= 0 {
 		c.MaxPacketBytes = defaultMaxPacket
 	}
+	c.MaxPacketBytes = min(c.MaxPacketBytes, largestPacket)
 	return c
 }
 

@@ -51,10 +51,10 @@ func (d *dialer) timeout() time.Duration {
 // alive tells whether the session cannot be over yet.
 func (d *dialer) alive(now time.Time) bool { return d.lease.runs(now, d.timeout()) }
 
-func (d *dialer) dial(network, address string, _ time.Duration) (net.Conn, error) {
+func (d *dialer) dial(_, address string, _ time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(d.ctx, d.limit)
 	defer cancel()
-	conn, err := d.connect(ctx, network, address)
+	conn, err := d.connect(ctx, address)
 	if err != nil {
 		err = fmt.Errorf("%s: %w", address, err)
 		if d.ctx.Err() == nil { // or it was given up, and only says so
@@ -68,8 +68,8 @@ func (d *dialer) dial(network, address string, _ time.Duration) (net.Conn, error
 }
 
 // connect opens a connection as the configuration wants it, over which nothing was said yet.
-func (d *dialer) connect(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := (&net.Dialer{}).DialContext(ctx, network, address)
+func (d *dialer) connect(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := client.DialAny(ctx, net.DefaultResolver, address)
 	if err != nil || d.tls == nil {
 		return conn, err
 	}
@@ -84,7 +84,7 @@ func (d *dialer) connect(ctx context.Context, network, address string) (net.Conn
 func (d *dialer) open(ctx context.Context, server string, session client.Session, limit time.Duration) (*client.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	nc, err := d.connect(ctx, "tcp", server)
+	nc, err := d.connect(ctx, server)
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +93,7 @@ func (d *dialer) open(ctx context.Context, server string, session client.Session
 		return conn, err
 	}
 	defer context.AfterFunc(ctx, conn.Drop)()
-	if err := conn.Login(d.account, server); err != nil {
+	if err := conn.Login(sasl.At(d.account, nc.RemoteAddr()), server); err != nil {
 		conn.Drop()
 		return nil, err
 	}

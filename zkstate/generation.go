@@ -22,6 +22,7 @@ type generation struct {
 	wire   *dialer
 
 	authenticated atomic.Bool
+	largestTaken  atomic.Int64 // a request size that the server is known to take
 
 	mu struct {
 		sync.Mutex
@@ -45,7 +46,7 @@ func (g *generation) serve() {
 	c := g.client
 	conn, events, err := zk.Connect(c.servers, c.cfg.SessionTimeout,
 		zk.WithHostProvider(&rotation{}), zk.WithDialer(g.wire.dial), zk.WithLogger(debugLog{c.log}), zk.WithLogInfo(false),
-		zk.WithMaxConnBufferSize(c.cfg.MaxPacketBytes+packetSlack), zk.WithMaxBufferSize(maxAnswer), zk.WithEventCallback(g.happened))
+		zk.WithMaxConnBufferSize(max(c.cfg.MaxPacketBytes, serverMaxPacket)+packetSlack), zk.WithMaxBufferSize(maxAnswer), zk.WithEventCallback(g.happened))
 	if err != nil { // only an empty list of servers, which parseConnect has refused
 		c.log.WithError(err).Error("ZooKeeper: cannot begin a connection")
 		close(g.made)

@@ -17,7 +17,7 @@ import (
 // login authenticates the connection.
 func (h *handshake) login(a sasl.Login) error {
 	xid := int32(0)
-	err := a.Login(h.server, func(token []byte) ([]byte, error) {
+	err := sasl.At(a, h.RemoteAddr()).Login(h.server, func(token []byte) ([]byte, error) {
 		xid++
 		return h.saslStep(xid, token)
 	})

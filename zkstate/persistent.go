@@ -90,6 +90,12 @@ func (c *Client) CreateRecursive(ctx context.Context, path string, data []byte) 
 			return nil
 		case errors.Is(err, ErrConnectionLoss) && ctx.Err() == nil:
 			// Trying again finds the node if it was made.
+		case errors.Is(err, ErrNoAuth):
+			// A server checks the parent's ACL before it looks whether the node exists.
+			if _, missing := c.One(ctx, Exists(path)); missing == nil || errors.Is(missing, ErrNoAuth) {
+				return nil
+			}
+			return fmt.Errorf("%w to create %s", err, path)
 		case errors.Is(err, ErrNoNode) && path != "/":
 			if err := c.CreateRecursive(ctx, parent(path), nil); err != nil {
 				return err

@@ -198,6 +198,9 @@ func (c *Client) attempt(ctx context.Context, g *generation, u unit, started *at
 		if err := g.wait(ctx); err != nil {
 			return u.failed(err)
 		}
+		if err := c.serverTakes(ctx, g, u); err != nil {
+			return u.failed(err)
+		}
 		started.Store(true)
 		o := c.send(g, u)
 		switch {
@@ -236,12 +239,10 @@ func (c *Client) attemptEach(ctx context.Context, g *generation, u unit, started
 }
 
 func (c *Client) checkUnit(u unit) error {
-	size := 0
 	for _, op := range u.ops {
 		if err := checkPath(op.Path); err != nil {
 			return err
 		}
-		size += len(c.chroot) + len(op.Path) + len(op.Data) + 128
 		if u.multi && op.Kind.inMulti() == nil {
 			return fmt.Errorf("%w: %v cannot be part of a multi", ErrBadArguments, op.Kind)
 		}
@@ -249,8 +250,9 @@ func (c *Client) checkUnit(u unit) error {
 			return fmt.Errorf("%w: check stands only in a multi", ErrBadArguments)
 		}
 	}
-	if size > c.cfg.MaxPacketBytes {
-		return fmt.Errorf("%w: %d bytes at %s", ErrTooLarge, size, u.ops[0].Path)
+	if size := u.size(c.chroot); size > c.cfg.MaxPacketBytes {
+		return fmt.Errorf("%w: %d bytes at %s, and the client's jute.maxbuffer is %d (-Djute.maxbuffer in KAFKA_OPTS)",
+			ErrTooLarge, size, u.ops[len(u.ops)-1].Path, c.cfg.MaxPacketBytes)
 	}
 	return nil
 }

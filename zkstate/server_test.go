@@ -36,6 +36,7 @@ var behaviours = []struct {
 }{
 	{"OperationsAreAnsweredEachByItselfInTheOrderGiven", operationsAreAnsweredEachByItselfInTheOrderGiven},
 	{"TheChrootIsMadeWhenItIsMissing", theChrootIsMadeWhenItIsMissing},
+	{"AChrootNeedsNoPermissionOnItsParent", aChrootNeedsNoPermissionOnItsParent},
 	{"AMultiHappensWholeOrNotAtAll", aMultiHappensWholeOrNotAtAll},
 	{"ThousandsOfOperationsArePipelinedAndThoseOnOneNodeKeepTheirOrder", thousandsOfOperationsArePipelinedAndThoseOnOneNodeKeepTheirOrder},
 	{"AnOperationTooLargeForAServerIsNotSent", anOperationTooLargeForAServerIsNotSent},

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"fmt"
+	"net"
 	"time"
 
 	"barnabas/config"
@@ -19,15 +20,23 @@ type Access struct {
 	TLS         func(addr string) *tls.Config // for the server at host:port; nil: in plaintext
 	Certificate bool                          // TLS shows a certificate
 	Account     sasl.Login                    // nil: nobody
+
+	MaxPacketBytes int // jute.maxbuffer; 0 if it is not set
 }
 
 // Known tells whether ZooKeeper learns who comes. What such a tool makes belongs to it, as in Kafka.
 func (a Access) Known() bool { return a.Account != nil || a.Certificate }
 
+// AccountAt is the account for a connection to the server at peer.
+func (a Access) AccountAt(peer net.Addr) sasl.Login { return sasl.At(a.Account, peer) }
+
 // Read reads the file, "" for none, and the options of a Java program. TLS is for a file that says zookeeper.ssl.client.enable=true, or options that say the same. Settings behind prefix come before those without; all others are
 // passed over, so that a broker's own file will do.
 func Read(file, prefix, javaOptions string) (a Access, err error) {
 	if a.Account, err = Login(javaOptions); err != nil {
+		return a, err
+	}
+	if a.MaxPacketBytes, err = MaxPacketBytes(javaOptions); err != nil {
 		return a, err
 	}
 	v, err := config.LoadZooKeeperKeys(file)
@@ -59,7 +68,7 @@ func Login(javaOptions string) (sasl.Login, error) {
 		tickets := kerberos.NewTickets(kerberos.Account{
 			ConfigFile: config.KerberosFile(javaOptions), Cache: ticket.Cache, Principal: ticket.Principal, KeyTable: ticket.KeyTable, Now: time.Now,
 		})
-		return sasl.Kerberos{Tickets: tickets, Service: ticket.Service, Who: ticket.Who()}, nil
+		return withServerPrincipal(sasl.Kerberos{Tickets: tickets, Service: ticket.Service, Who: ticket.Who()}, javaOptions)
 	}
 	return nil, nil
 }

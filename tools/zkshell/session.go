@@ -1,6 +1,7 @@
 package zkshell
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -116,22 +117,20 @@ func (s *session) connected() (*client.Conn, error) {
 
 // open takes the session up at one server.
 func (s *session) open(host string, remembered client.Session) (*client.Conn, error) {
-	dialer := &net.Dialer{Timeout: s.timeout}
-	var nc net.Conn
-	var err error
-	if s.access.TLS == nil {
-		nc, err = dialer.Dial("tcp", host)
-	} else {
-		nc, err = tls.DialWithDialer(dialer, "tcp", host, s.access.TLS(host))
-	}
+	ctx, cancel := context.WithTimeout(context.Background(), s.timeout)
+	defer cancel()
+	nc, err := client.DialAny(ctx, net.DefaultResolver, host)
 	if err != nil {
 		return nil, err
+	}
+	if s.access.TLS != nil {
+		nc = tls.Client(nc, s.access.TLS(host)) // the handshake is part of Open, and within its timeout
 	}
 	c, err := client.Open(nc, s.timeout, remembered, func(e client.Event) { s.event("SyncConnected", eventName(e.Type), s.strip(e.Path)) })
 	if err != nil || s.access.Account == nil {
 		return c, err
 	}
-	if err := c.Login(s.access.Account, host); err != nil {
+	if err := c.Login(s.access.AccountAt(nc.RemoteAddr()), host); err != nil {
 		s.event("AuthFailed", "None", "null")
 		c.Drop()
 		return nil, err

@@ -2,7 +2,6 @@ package sasl
 
 import (
 	"context"
-	"net"
 	"time"
 
 	"barnabas/kerberos"
@@ -21,6 +20,12 @@ type Kerberos struct {
 	Tickets *kerberos.Tickets
 	Service string // what servers are called: the first part of their principals
 	Who     string
+	// Host is the second part of every server's principal; empty: each server's own host name.
+	Host string
+	// KeepHostName uses a server's name as the connect string has it, not its canonical name.
+	KeepHostName bool
+
+	peer string // the IP address of the server, see At
 }
 
 func (k Kerberos) String() string { return k.Who }
@@ -32,7 +37,7 @@ const ticketTime = 10 * time.Second
 func (k Kerberos) Login(server string, ask func(token []byte) ([]byte, error)) error {
 	ctx, cancel := context.WithTimeout(context.Background(), ticketTime)
 	defer cancel()
-	ticket, err := k.Tickets.For(ctx, k.Service, kerberos.ServiceHost(ctx, server, net.DefaultResolver))
+	ticket, err := k.ticket(ctx, server)
 	if err != nil {
 		return err
 	}

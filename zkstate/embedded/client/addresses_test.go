@@ -1,0 +1,39 @@
+package client
+
+import (
+	"context"
+	"net"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+type addresses []string
+
+func (a addresses) LookupHost(context.Context, string) ([]string, error) { return a, nil }
+
+func TestEveryAddressOfANameGetsConnections(t *testing.T) {
+	first, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer first.Close()
+	_, port, _ := net.SplitHostPort(first.Addr().String())
+	second, err := net.Listen("tcp", "127.0.0.2:"+port)
+	if err != nil {
+		t.Skipf("no second loopback address: %v", err)
+	}
+	defer second.Close()
+
+	// Nothing listens on the third. One of the others is missed with a chance of 2^-59.
+	ensemble := addresses{"127.0.0.1", "127.0.0.2", "127.0.0.3"}
+	reached := map[string]bool{}
+	for range 60 {
+		conn, err := DialAny(t.Context(), ensemble, "zookeeper:"+port)
+		require.NoError(t, err)
+		reached[conn.RemoteAddr().String()] = true
+		require.NoError(t, conn.Close())
+	}
+	require.Equal(t, map[string]bool{first.Addr().String(): true, second.Addr().String(): true}, reached)
+
+	_, err = DialAny(t.Context(), ensemble[2:], "zookeeper:"+port)
+	require.ErrorContains(t, err, "127.0.0.3:"+port)
+}

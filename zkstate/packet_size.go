@@ -1,0 +1,56 @@
+package zkstate
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"barnabas/zkstate/embedded/proto"
+)
+
+// A server closes the connection on a request above its jute.maxbuffer, and does not tell its limit.
+// A write that is too large would look like a lost connection and be repeated for ever. So a size
+// above the servers' default is first tried with a read, on a connection of its own.
+
+const (
+	// serverMaxPacket is the default jute.maxbuffer of servers.
+	serverMaxPacket = 0xfffff
+	// defaultMaxPacket is the jute.maxbuffer that Kafka gives its ZooKeeper client.
+	defaultMaxPacket = 4 << 20
+	// largestPacket caps Config.MaxPacketBytes: go-zookeeper allocates its send buffer at that size.
+	largestPacket = 64 << 20
+)
+
+// size is an upper bound of the request's length.
+func (u unit) size(chroot string) int {
+	size := 0
+	for _, op := range u.ops {
+		size += len(chroot) + len(op.Path) + len(op.Data) + 128
+	}
+	return size
+}
+
+// serverTakes returns ErrTooLarge if the server refuses requests of the unit's size. If the server
+// cannot be asked, the request itself has to show.
+func (c *Client) serverTakes(ctx context.Context, g *generation, u unit) error {
+	size := u.size(c.chroot)
+	if size <= serverMaxPacket || int64(size) <= g.largestTaken.Load() {
+		return nil
+	}
+	// One closed connection may have another cause.
+	for range 2 {
+		conn, err := c.dialForBulk(ctx, g)
+		if err != nil {
+			c.log.WithError(err).Debug("ZooKeeper: no connection for trying the size of a request")
+			return nil
+		}
+		if _, err := conn.Do(proto.OpExists, &proto.ReadRequest{Path: "/" + strings.Repeat("x", size)}); err != nil {
+			conn.Drop()
+			continue
+		}
+		g.largestTaken.Store(int64(size))
+		_ = conn.Close() // otherwise the session ends with its timeout
+		return nil
+	}
+	return fmt.Errorf("%w: %d bytes at %s; raise jute.maxbuffer on the ZooKeeper servers", ErrTooLarge, size, u.ops[len(u.ops)-1].Path)
+}
