@@ -331,17 +331,14 @@ func (l *liveConfig) reload(ctx context.Context) error {
 	if l.users != nil {
 		err = errors.Join(err, l.users.load(ctx))
 	}
-	if err != nil {
-		return err
-	}
-	l.applyAll()
+	l.applyAll() // also after an error: no notification will name the rest again
 	values := l.values()
 	for topic, c := range l.topicOverrides() {
 		if !maps.Equal(c, before[topic]) {
 			l.changed(topic, logConfig(values, c))
 		}
 	}
-	return nil
+	return err
 }
 
 func (l *liveConfig) topicOverrides() map[string]zkstate.EntityConfig {

@@ -110,7 +110,7 @@ func TestSettingsThatANewSessionCannotReadDoNotEndTheFollowingOfOthers(t *testin
 	l, _ := startedBeside(t)
 	ctx := t.Context()
 	var told int64
-	l.apply = func(map[string]commitlog.Config) {}
+	l.apply, l.broker = func(map[string]commitlog.Config) {}, func(*config.Values) {}
 	l.changed = func(_ string, c commitlog.Config) { told = c.RetentionMs }
 	events, done := make(chan zkstate.Event), make(chan struct{})
 	go func() {
