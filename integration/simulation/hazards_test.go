@@ -75,7 +75,7 @@ func TestH30_ABrokerWithoutASessionAcknowledgesNothingThatIsLost(t *testing.T) {
 // Watches fire once: what changes between a reading and the next watch must not be missed.
 func TestH32_NoChangeIsMissedBetweenTheReadingAndTheWatch(t *testing.T) {
 	holds(t, 8, "H32", func(d Tally) int { return d.TopicsDeleted })
-	fails(t, 30, scenarios["H32"], "watches are left after the read")
+	fails(t, 100, scenarios["H32"], "watches are left after the read")
 }
 
 // Brokers leave in good order while the controller goes from one to the next, and several at once.

@@ -91,25 +91,39 @@ func (c *zkClient) reached(s *server) {
 	for _, u := range c.outstanding {
 		c.send(u)
 	}
-	if fresh {
+	switch {
+	case fresh:
 		c.node.sessionStarted()
+	case !c.node.s.planted("re-registered watches are trusted"):
+		c.node.step(controller.Reconnected{})
 	}
 }
 
 // leaveWatchesAgain is what a client does on a new connection: the server tells at once what changed since.
+//
+// The watches go in several SetWatches requests. When the connection breaks between two of them, the
+// client has seen a later zxid by then, and the remaining watches miss what changed during the gap.
 func (c *zkClient) leaveWatchesAgain() {
 	kept := c.watches
 	c.watches = nil
+	if len(kept) == 0 {
+		return
+	}
+	late := c.w.chance(0.5)
 	for _, op := range kept {
+		since := c.lastZxid
+		if late && c.w.chance(0.75) {
+			since = c.server.tree.zxid
+		}
 		n := c.server.tree.nodes[op.Path]
 		var missed bool
 		switch {
 		case op.Kind == zkstate.OpChildren:
-			missed = n == nil || n.pzxid > c.lastZxid
+			missed = n == nil || n.pzxid > since
 		case op.Kind == zkstate.OpExists && op.Version == watchedMissing:
 			missed = n != nil
 		default:
-			missed = n == nil || n.mzxid > c.lastZxid
+			missed = n == nil || n.mzxid > since
 		}
 		if missed {
 			c.deliver(func() { c.node.changed(op.Path) })

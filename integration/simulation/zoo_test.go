@@ -39,6 +39,7 @@ var zoo = []struct{ hazard, plant string }{
 	{"H27", "orders are carried out when they are sent"},
 	{"H28", "a registration of any session is the own"},
 	{"H32", "watches are left after the read"},
+	{"H32", "re-registered watches are trusted"},
 	{"H33", "the state of before is taken for the outcome"},
 	{"H34", "control requests are sent once"},
 	{"H36", "topic ids are not compared"},
