@@ -247,7 +247,12 @@ func (c *conn) breakLocked(reason error) {
 	}
 	c.mu.broken = reason
 	close(c.dying)
-	_ = c.raw.Close() // a reset by the client is no news
+	if c.mu.writing {
+		// Close waits for the writer, which may be in sendfile on a stalled disk.
+		go c.raw.Close()
+	} else {
+		_ = c.raw.Close() // a reset by the client is no news
+	}
 	c.mu.change.Broadcast()
 }
 

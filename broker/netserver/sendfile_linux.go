@@ -48,6 +48,7 @@ type socketSender struct {
 	pieces         [][]byte
 	flags          int
 	file           *os.File
+	permits        *vfs.Permits // of file
 	offset, length int64
 	failure        error
 	sendmsgStep    func(fd uintptr) bool
@@ -165,7 +166,7 @@ func (s *socketSender) addRange(r vfs.FileRange) error {
 		return err
 	}
 	s.scratch = s.scratch[:0] // what it held is sent
-	s.file, s.offset, s.length = file, r.Offset, r.Length
+	s.file, s.permits, s.offset, s.length = file, r.Permits(), r.Offset, r.Length
 	err := s.run(s.sendfileStep)
 	s.file = nil
 	return err
@@ -279,7 +280,9 @@ func (s *socketSender) consume(n int) {
 // sendfile sends the range until all is gone; false: the socket is full.
 func (s *socketSender) sendfile(fd uintptr) bool {
 	for s.length > 0 {
+		s.permits.Acquire() // the socket is non-blocking, so the call waits for the disk only
 		n, err := unix.Sendfile(int(fd), int(s.file.Fd()), &s.offset, int(min(s.length, sendfileChunk)))
+		s.permits.Release()
 		switch {
 		case n > 0: // the kernel has moved s.offset
 			s.touch()

@@ -79,3 +79,11 @@ func (r FileRange) OSFile() *os.File {
 	}
 	return nil
 }
+
+// Permits bounds the system calls on OSFile: the caller holds one permit for each.
+func (r FileRange) Permits() *Permits {
+	if f, ok := r.File.(*osFile); ok {
+		return f.io
+	}
+	return nil
+}

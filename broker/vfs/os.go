@@ -69,7 +69,7 @@ func (osFS) Lock(name string) (Lock, error) {
 	if err := lockFile(f); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", name, err), f.Close())
 	}
-	return osLock{f}, nil
+	return osLock{f, identity(f)}, nil
 }
 
 // Held tells whether somebody has the lock of a file of the operating system. A file that does not exist nobody has locked.
@@ -85,28 +85,64 @@ func Held(name string) (bool, error) {
 	return held(f)
 }
 
-// osLock is asked through its open file: the name may meanwhile be another file's.
-type osLock struct{ *os.File }
+// osLock reads its identity once, from the open file: the name may later be another file's, and
+// callers of Identity hold locks that all log directories share.
+type osLock struct {
+	*os.File
+	identity string
+}
 
-func (l osLock) Identity() string { return identity(l.File) }
+func (l osLock) Identity() string { return l.identity }
 
 // osFile tracks the end of the file itself: the handle is the file's only writer, and a size known without a system
 // call is read on every fetch.
 type osFile struct {
 	f   *os.File
 	end atomic.Int64
+
+	io, syncs *Permits // nil unless a Bounded opened the file
 }
 
 func (f *osFile) Name() string { return f.f.Name() }
 func (f *osFile) Size() int64  { return f.end.Load() }
-func (f *osFile) Close() error { return f.f.Close() }
-func (f *osFile) Sync() error  { return f.f.Sync() }
 
-func (f *osFile) Reserve(size int64) { reserve(f.f, size) }
+// Close never waits for a permit, since idle files of one directory are closed on behalf of
+// another. Without a free permit the file is closed later, and an error is lost; Sync reports the
+// errors that matter.
+func (f *osFile) Close() error {
+	if f.io.tryAcquire() {
+		defer f.io.Release()
+		return f.f.Close()
+	}
+	go func() {
+		f.io.Acquire()
+		defer f.io.Release()
+		_ = f.f.Close()
+	}()
+	return nil
+}
 
-func (f *osFile) ReadAt(p []byte, off int64) (int, error) { return f.f.ReadAt(p, off) }
+func (f *osFile) Sync() error {
+	f.syncs.Acquire()
+	defer f.syncs.Release()
+	return f.f.Sync()
+}
+
+func (f *osFile) Reserve(size int64) {
+	f.io.Acquire()
+	defer f.io.Release()
+	reserve(f.f, size)
+}
+
+func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
+	f.io.Acquire()
+	defer f.io.Release()
+	return f.f.ReadAt(p, off)
+}
 
 func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
+	f.io.Acquire()
+	defer f.io.Release()
 	n, err := f.f.WriteAt(p, off)
 	if end := off + int64(n); n > 0 && end > f.end.Load() {
 		f.end.Store(end)
@@ -115,6 +151,8 @@ func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
 }
 
 func (f *osFile) Truncate(size int64) error {
+	f.io.Acquire()
+	defer f.io.Release()
 	if err := f.f.Truncate(size); err != nil {
 		return err
 	}
@@ -126,6 +164,8 @@ func (f *osFile) Truncate(size int64) error {
 // append. When it fails midway the bytes that did get written are cut off again: what follows an append that was
 // refused must not be found behind half of it.
 func (f *osFile) Append(p ...[]byte) error {
+	f.io.Acquire()
+	defer f.io.Release()
 	end := f.end.Load()
 	n, err := writeVector(f.f, p, end)
 	if err == nil {

@@ -1,0 +1,140 @@
+package vfs
+
+import (
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// stalledAfter is the wait for a permit from which a directory is reported as stalled.
+const stalledAfter = 10 * time.Second
+
+// Bounded is OS with a limit on the threads that each of some directories can block. A stalled
+// disk then takes a fixed number of threads, and none that another directory needs.
+//
+// Paths must be clean and begin as the directories do. Other paths have no limit.
+type Bounded struct {
+	dirs []boundedDir // longest path first, since one may be mounted below another
+}
+
+// boundedDir separates the calls that are slow even on a healthy disk from those that the page
+// cache serves: a burst of syncs must not delay fetches.
+type boundedDir struct {
+	path  string
+	io    *Permits // reads, writes, opens and the like
+	syncs *Permits // syncs and deletions
+	space *Permits // statfs, which most file systems serve from memory while their disk is stalled
+}
+
+// NewBounded allows each directory limit reads or writes at a time, and as many syncs. onStall,
+// if not nil, is called when a call has waited long for its turn, and again when that wait is over.
+func NewBounded(dirs []string, limit int, onStall func(dir string, waited time.Duration, over bool)) *Bounded {
+	b := &Bounded{}
+	for _, dir := range dirs {
+		var s *stall
+		if onStall != nil {
+			s = &stall{after: stalledAfter, report: func(waited time.Duration, over bool) { onStall(dir, waited, over) }}
+		}
+		b.dirs = append(b.dirs, boundedDir{filepath.Clean(dir), newPermits(limit, s), newPermits(limit, s), newPermits(1, s)})
+	}
+	slices.SortFunc(b.dirs, func(x, y boundedDir) int { return len(y.path) - len(x.path) })
+	return b
+}
+
+// Resize changes the limit. Calls in progress above a lower one finish.
+func (b *Bounded) Resize(limit int) {
+	for _, d := range b.dirs {
+		d.io.resize(limit)
+		d.syncs.resize(limit)
+	}
+}
+
+func (b *Bounded) dirOf(name string) boundedDir {
+	const separator = string(filepath.Separator)
+	for _, d := range b.dirs {
+		rest, ok := strings.CutPrefix(name, d.path)
+		if ok && (rest == "" || strings.HasPrefix(rest, separator) || d.path == separator) {
+			return d
+		}
+	}
+	return boundedDir{}
+}
+
+// hold acquires a permit for `defer hold(p).Release()`.
+func hold(p *Permits) *Permits {
+	p.Acquire()
+	return p
+}
+
+// OpenFile implements FS. The file's calls count against its directory's limit.
+func (b *Bounded) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
+	d := b.dirOf(name)
+	defer hold(d.io).Release()
+	f, err := osFS{}.OpenFile(name, flag, perm)
+	if opened, ok := f.(*osFile); ok {
+		opened.io, opened.syncs = d.io, d.syncs
+	}
+	return f, err
+}
+
+// Rename implements FS.
+func (b *Bounded) Rename(from, to string) error {
+	defer hold(b.dirOf(from).io).Release()
+	return OS.Rename(from, to)
+}
+
+// Remove implements FS.
+func (b *Bounded) Remove(name string) error {
+	defer hold(b.dirOf(name).syncs).Release()
+	return OS.Remove(name)
+}
+
+// RemoveAll implements FS.
+func (b *Bounded) RemoveAll(name string) error {
+	defer hold(b.dirOf(name).syncs).Release()
+	return OS.RemoveAll(name)
+}
+
+// MkdirAll implements FS.
+func (b *Bounded) MkdirAll(name string, perm fs.FileMode) error {
+	defer hold(b.dirOf(name).io).Release()
+	return OS.MkdirAll(name, perm)
+}
+
+// ReadDir implements FS.
+func (b *Bounded) ReadDir(name string) ([]fs.DirEntry, error) {
+	defer hold(b.dirOf(name).io).Release()
+	return OS.ReadDir(name)
+}
+
+// Stat implements FS.
+func (b *Bounded) Stat(name string) (fs.FileInfo, error) {
+	defer hold(b.dirOf(name).io).Release()
+	return OS.Stat(name)
+}
+
+// SetModified implements FS.
+func (b *Bounded) SetModified(name string, at time.Time) error {
+	defer hold(b.dirOf(name).io).Release()
+	return OS.SetModified(name, at)
+}
+
+// SyncDir implements FS.
+func (b *Bounded) SyncDir(dir string) error {
+	defer hold(b.dirOf(dir).syncs).Release()
+	return OS.SyncDir(dir)
+}
+
+// Lock implements FS.
+func (b *Bounded) Lock(name string) (Lock, error) {
+	defer hold(b.dirOf(name).io).Release()
+	return OS.Lock(name)
+}
+
+// Space implements FS.
+func (b *Bounded) Space(dir string) (total, usable int64, err error) {
+	defer hold(b.dirOf(dir).space).Release()
+	return OS.Space(dir)
+}

@@ -1,0 +1,112 @@
+package vfs
+
+import (
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// maxPermits is Go's limit of threads, past which a process aborts.
+const maxPermits = 10_000
+
+// Permits bounds how many goroutines are in a blocking system call, where each takes a thread.
+// The others wait in order, without a thread. A nil *Permits has no limit.
+//
+// A permit is held for system calls on files only, never while waiting for a socket, a lock or
+// another permit, so permits cannot deadlock.
+type Permits struct {
+	free    atomic.Int64  // negative: the number of waiters
+	surplus atomic.Int64  // permits in use that a lower limit retires on release
+	granted chan struct{} // permits passed to waiters
+
+	stall *stall // nil: long waits are not reported
+
+	resizing sync.Mutex
+	limit    int
+}
+
+// stall reports long waits for the permits of one directory, one at a time.
+type stall struct {
+	after    time.Duration
+	report   func(waited time.Duration, over bool)
+	reported atomic.Bool
+}
+
+func newPermits(limit int, s *stall) *Permits {
+	// Empty elements take no memory, and Release never blocks.
+	p := &Permits{granted: make(chan struct{}, math.MaxInt32), stall: s}
+	p.resize(limit)
+	return p
+}
+
+// Acquire waits for a permit.
+func (p *Permits) Acquire() {
+	if p != nil && p.free.Add(-1) < 0 {
+		p.wait()
+	}
+}
+
+func (p *Permits) wait() {
+	if p.stall == nil {
+		<-p.granted
+		return
+	}
+	began := time.Now()
+	timer := time.NewTimer(p.stall.after)
+	defer timer.Stop()
+	select {
+	case <-p.granted:
+		return
+	case <-timer.C:
+	}
+	if !p.stall.reported.CompareAndSwap(false, true) {
+		<-p.granted
+		return
+	}
+	p.stall.report(p.stall.after, false)
+	<-p.granted
+	waited := time.Since(began)
+	go func() { // not with the permit held: the log may block
+		p.stall.report(waited, true)
+		p.stall.reported.Store(false)
+	}()
+}
+
+// tryAcquire takes a permit if one is free.
+func (p *Permits) tryAcquire() bool { return p == nil || decrement(&p.free) }
+
+// Release returns a permit.
+func (p *Permits) Release() {
+	if p != nil && !decrement(&p.surplus) && p.free.Add(1) <= 0 {
+		p.granted <- struct{}{}
+	}
+}
+
+// resize changes the limit without waiting for permits in use.
+func (p *Permits) resize(limit int) {
+	p.resizing.Lock()
+	defer p.resizing.Unlock()
+	limit = min(max(limit, 1), maxPermits)
+	for ; p.limit < limit; p.limit++ {
+		p.Release()
+	}
+	for ; p.limit > limit; p.limit-- {
+		if !p.tryAcquire() {
+			p.surplus.Add(1)
+		}
+	}
+}
+
+// decrement subtracts one from a positive n and reports whether it did.
+func decrement(n *atomic.Int64) bool {
+	for {
+		now := n.Load()
+		if now <= 0 {
+			return false
+		}
+		if n.CompareAndSwap(now, now-1) {
+			return true
+		}
+	}
+}
