@@ -23,9 +23,7 @@ func (t thriftyFS) try(open func() error) error {
 	if err := open(); !lacksDescriptors(err) {
 		return err
 	}
-	t.files.mu.Lock()
-	t.files.closeIdleLocked()
-	t.files.mu.Unlock()
+	t.files.closeIdle()
 	return open()
 }
 

@@ -120,32 +120,39 @@ type openFiles struct {
 // logs opens thirty thousand files within seconds.
 func (o *openFiles) add(h *handle) {
 	o.mu.Lock()
-	defer o.mu.Unlock()
 	if o.open == nil {
 		o.open, o.enough = map[*handle]struct{}{}, idleFiles
 	}
 	o.open[h] = struct{}{}
-	if len(o.open) > o.enough {
-		o.closeIdleLocked()
+	many := len(o.open) > o.enough
+	o.mu.Unlock()
+	if many {
+		o.closeIdle()
 	}
 }
 
-func (o *openFiles) closeIdleLocked() {
-	for other := range o.open {
-		if other.closeIfIdle() {
-			delete(o.open, other)
+// closeIdle closes the files that are not in use, outside of mu: all directories share it.
+func (o *openFiles) closeIdle() {
+	var idle []vfs.File
+	o.mu.Lock()
+	for h := range o.open {
+		if !h.mu.TryLock() {
+			continue // in use
 		}
+		if h.refs == 0 && !h.pinned {
+			if h.f != nil {
+				idle = append(idle, h.f)
+			}
+			h.f = nil
+			delete(o.open, h)
+		}
+		h.mu.Unlock()
 	}
 	o.enough = max(idleFiles, 2*len(o.open)) // what is in use is not looked through for each one more
-}
-
-// closeIfIdle closes the file unless somebody uses it, and tells that it is closed.
-func (h *handle) closeIfIdle() bool {
-	if !h.mu.TryLock() {
-		return false // somebody does
+	o.mu.Unlock()
+	for _, f := range idle {
+		_ = f.Close() // read only, or synced before: nothing is lost
 	}
-	defer h.mu.Unlock()
-	return h.closeIfIdleLocked()
 }
 
 // sweep closes the files that nobody has used since the sweep before the last one.
