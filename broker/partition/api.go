@@ -74,6 +74,14 @@ type Config struct {
 	// nobody does.
 	Movers Movers
 
+	// Detach, if set, runs a function on another goroutine. It keeps a stalled log directory from
+	// blocking the goroutines that complete fetches of the other directories.
+	Detach func(func())
+
+	// AppendBytes bounds the produce requests that wait for a disk; each of several log directories
+	// gets an equal share. Zero means no bound.
+	AppendBytes int64
+
 	FS  vfs.FS // for the sizes of volumes in LogDirs
 	Log *logrus.Entry
 	Now func() time.Time

@@ -84,6 +84,7 @@ func (m *Manager) Produce(req *ProduceRequest, done func([]ProduceResult)) {
 	results := make([]ProduceResult, len(req.Partitions))
 	valid := req.Acks >= -1 && req.Acks <= 1
 	var wait *produceWait
+	requestBytes := req.recordBytes()
 	for i := range req.Partitions {
 		in, out := &req.Partitions[i], &results[i]
 		*out = ProduceResult{
@@ -95,7 +96,7 @@ func (m *Manager) Produce(req *ProduceRequest, done func([]ProduceResult)) {
 		case !valid:
 			out.Err = kerr.InvalidRequiredAcks
 		default:
-			if w := m.produceOne(req, in, out); w.p != nil && req.Acks == -1 {
+			if w := m.produceOne(req, in, out, requestBytes); w.p != nil && req.Acks == -1 {
 				if wait == nil {
 					wait = &produceWait{results: results, done: done}
 				}
@@ -122,13 +123,13 @@ func (m *Manager) Produce(req *ProduceRequest, done func([]ProduceResult)) {
 
 // produceOne appends to one partition. The returned pendingAppend has no
 // partition when nothing was appended.
-func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *ProduceResult) pendingAppend {
+func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *ProduceResult, requestBytes int64) pendingAppend {
 	p, err := m.hosted(commitlog.TopicPartition{Topic: in.Topic, Partition: in.Partition})
 	if err != nil {
 		out.Err = err
 		return pendingAppend{}
 	}
-	a, s, broken, err := p.append(in.Records, req, in.Verification)
+	a, s, broken, err := m.appendWithinBudget(p, req, in, requestBytes)
 	p.countAppend(len(in.Records), a.info.Count, err)
 	if err != nil {
 		out.Err = err

@@ -180,7 +180,16 @@ func (w *fetchWait) look(p *Partition, in *FetchPartition, s *fetchStart) bool {
 }
 
 // Complete implements purgatory.Operation.
-func (w *fetchWait) Complete(bool) {
+func (w *fetchWait) Complete(expired bool) {
+	// The caller is the purgatory's only timer, or has appended to just one of the partitions.
+	if detach := w.m.cfg.Detach; detach != nil && (expired || len(w.results) > 1) {
+		detach(w.complete)
+		return
+	}
+	w.complete()
+}
+
+func (w *fetchWait) complete() {
 	w.readAll(w.m.cfg.Now(), false)
 	w.answer()
 }

@@ -69,6 +69,8 @@ type Manager struct {
 
 	flusher flusher // of thin ISRs
 
+	perDir map[string]*perDir // by path; nil with a single log directory
+
 	transitions int // replicas that change their role at the same time
 
 	dirs struct {
@@ -88,7 +90,7 @@ type Manager struct {
 func NewManager(cfg Config, logs *commitlog.Manager, isr ISRChanger, fetchers Fetchers) *Manager {
 	m := newManager(cfg, logs, isr, fetchers)
 	m.transitions = transitionsAtOnce
-	m.flusher.start()
+	m.startPerDir()
 	go m.housekeep()
 	return m
 }
@@ -128,7 +130,7 @@ func (m *Manager) Close() {
 	}
 	close(m.stop)
 	<-m.stopped
-	m.flusher.stop()
+	m.stopPerDir()
 	m.waiting.produces.Close()
 	m.waiting.fetches.Close()
 	m.waiting.deletes.Close()

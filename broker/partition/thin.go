@@ -72,7 +72,7 @@ func (p *Partition) flushThen(after *ISRChange) {
 	p.flush.queued = true
 	p.flush.Unlock()
 	if !queued {
-		p.m.flusher.add(p)
+		p.m.flusherOf(p).add(p)
 	}
 }
 
@@ -136,7 +136,7 @@ func settled(o *LeaderAndISRPartition) int {
 	return n
 }
 
-// flushersAtOnce bounds how many logs are flushed at the same time.
+// flushersAtOnce bounds how many logs of one directory are flushed at the same time.
 const flushersAtOnce = 4
 
 // flusher is a queue of partitions and the goroutines that flush them.

@@ -1,0 +1,137 @@
+package partition
+
+import (
+	"fmt"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/broker/commitlog"
+)
+
+// perDir is what each of several log directories has to itself, so that a stalled disk cannot use
+// up what the others need.
+type perDir struct {
+	flusher *flusher
+	appends appendBudget
+}
+
+// startPerDir starts the flushers. A single directory needs only Manager.flusher.
+func (m *Manager) startPerDir() {
+	m.flusher.start()
+	dirs := m.logs.Dirs()
+	if len(dirs) < 2 {
+		return
+	}
+	m.perDir = map[string]*perDir{}
+	for i, info := range dirs {
+		d := &perDir{flusher: &m.flusher, appends: appendBudget{limit: m.cfg.AppendBytes / int64(len(dirs)), timeout: appendStall}}
+		if i > 0 {
+			d.flusher = &flusher{}
+			d.flusher.init()
+			d.flusher.start()
+		}
+		m.perDir[info.Path] = d
+	}
+}
+
+func (m *Manager) stopPerDir() {
+	m.flusher.stop()
+	for _, d := range m.perDir {
+		d.flusher.stop()
+	}
+}
+
+// dirOf returns the directory of p's log; nil without a log, or with a single directory.
+func (m *Manager) dirOf(p *Partition) *perDir {
+	if m.perDir == nil {
+		return nil
+	}
+	log := p.Log()
+	if log == nil {
+		return nil
+	}
+	return m.perDir[filepath.Dir(log.Dir())]
+}
+
+func (m *Manager) flusherOf(p *Partition) *flusher {
+	if d := m.dirOf(p); d != nil {
+		return d.flusher
+	}
+	return &m.flusher
+}
+
+// appendWithinBudget is Partition.append. A client's is charged with all records of its request,
+// which stay in memory while it waits for the disk.
+func (m *Manager) appendWithinBudget(p *Partition, req *ProduceRequest, in *ProducePartition, requestBytes int64) (appended, step, error, error) {
+	if d := m.dirOf(p); d != nil && d.appends.limit > 0 && req.Origin == commitlog.Client {
+		if err := d.appends.acquire(requestBytes); err != nil {
+			return appended{}, step{}, nil, err
+		}
+		defer d.appends.release(requestBytes)
+	}
+	return p.append(in.Records, req, in.Verification)
+}
+
+func (r *ProduceRequest) recordBytes() (n int64) {
+	for i := range r.Partitions {
+		n += int64(len(r.Partitions[i].Records))
+	}
+	return n
+}
+
+// appendStall is how long a directory with a full budget may complete no append before further
+// ones are refused.
+const appendStall = 5 * time.Second
+
+var errDirStalled = fmt.Errorf("the log directory is stalled: %w", kerr.KafkaStorageError)
+
+// appendBudget bounds the bytes of requests that wait inside one directory's appends, where they
+// cannot give up. Without it they would fill queued.max.request.bytes and stop every connection.
+type appendBudget struct {
+	limit   int64
+	timeout time.Duration
+
+	mu       sync.Mutex
+	used     int64
+	released chan struct{} // closed by the next release; nil without waiters
+	stalled  bool          // a waiter timed out, and nothing was released since
+}
+
+// acquire waits for n bytes for as long as appends complete. A request larger than the limit is
+// admitted alone.
+func (b *appendBudget) acquire(n int64) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for b.used > 0 && b.used+n > b.limit {
+		if b.stalled {
+			return errDirStalled
+		}
+		if b.released == nil {
+			b.released = make(chan struct{})
+		}
+		released := b.released
+		b.mu.Unlock()
+		select {
+		case <-released:
+		case <-time.After(b.timeout):
+		}
+		b.mu.Lock()
+		b.stalled = b.stalled || b.released == released
+	}
+	b.used += n
+	return nil
+}
+
+func (b *appendBudget) release(n int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.used -= n
+	b.stalled = false
+	if b.released != nil {
+		close(b.released)
+		b.released = nil
+	}
+}
