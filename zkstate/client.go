@@ -70,6 +70,8 @@ type Client struct {
 	stopped sync.WaitGroup
 	closing sync.Once
 
+	kraft kraftFence
+
 	bulk bulk
 
 	announced [AuthFailed + 1]atomic.Int64 // events about the session, by kind

@@ -139,6 +139,7 @@ type pipelined struct {
 	ctx      context.Context
 	units    []unit
 	waits    [][]int
+	kraft    kraftCheck
 	next     atomic.Int64
 	started  []atomic.Bool   // handed to the connection
 	finished []chan struct{} // closed when the unit has its outcome
@@ -155,7 +156,7 @@ func (r *pipelined) work() {
 		for _, j := range r.waits[i] {
 			<-r.finished[j] // j < i, so a worker has it, and it ends
 		}
-		o := r.client.attempt(r.ctx, r.g, r.units[i], &r.started[i])
+		o := r.attemptUnlessKRaft(r.units[i], &r.started[i])
 		r.arrived <- numbered{i, o}
 		close(r.finished[i])
 	}

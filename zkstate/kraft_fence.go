@@ -1,0 +1,127 @@
+package zkstate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// During and after a migration to KRaft (KIP-866) the metadata log is the source of truth, and a
+// KRaft controller never reads what others write to ZooKeeper.
+//
+// A KRaft controller writes /controller and raises /controller_epoch in one multi. So a client
+// reads the version of /controller_epoch, then sees that /controller is not a KRaft controller's,
+// and checks that version in the multi of each write: no write can follow the takeover.
+//
+// /migration decides nothing. It is written after /controller, and a revert may leave it behind.
+
+// ErrKRaftController is the error of a write that was refused because the cluster's controller is
+// a KRaft one.
+var ErrKRaftController = errors.New("the cluster is migrating or has migrated to KRaft")
+
+// KRaftError describes a KRaft controller and the way to KRaft. It is nil for a broker's node.
+func (c Controller) KRaftError() error {
+	if c.KRaftEpoch < 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: %s names KRaft controller %d (kraftControllerEpoch %d), which ignores what Barnabas would write to ZooKeeper. "+
+		"To move to KRaft, hand the brokers back to Apache Kafka 3.9, then migrate; to stay on ZooKeeper, revert the migration (see docs/migration.md)",
+		ErrKRaftController, ControllerPath, c.BrokerID, c.KRaftEpoch)
+}
+
+// kraftFence is a Client's state of the fence.
+type kraftFence struct {
+	on    atomic.Bool
+	check atomic.Pointer[Op] // of /controller_epoch as last read; nil: to be read
+}
+
+// FenceKRaft makes every later write fail with ErrKRaftController while the controller is a KRaft one.
+func (c *Client) FenceKRaft() { c.kraft.on.Store(true) }
+
+// CheckNotKRaft fails with ErrKRaftController if the controller is a KRaft one.
+func (c *Client) CheckNotKRaft(ctx context.Context) error {
+	r, _ := c.One(ctx, Get(ControllerPath))
+	return kraftError(r)
+}
+
+// kraftError judges a read of /controller. A KRaft controller writes no malformed node.
+func kraftError(r Result) error {
+	if errors.Is(r.Err, ErrNoNode) {
+		return nil
+	}
+	if r.Err != nil {
+		return fmt.Errorf("reading %s: %w", ControllerPath, r.Err)
+	}
+	if node, err := DecodeController(r.Data); err == nil {
+		return node.KRaftError()
+	}
+	return nil
+}
+
+// kraftCheck lets the writes of one call share a read of /controller.
+type kraftCheck struct {
+	sync.Mutex
+	check *Op
+}
+
+// attemptUnlessKRaft is Client.attempt behind the fence.
+func (r *pipelined) attemptUnlessKRaft(u unit, started *atomic.Bool) outcome {
+	c := r.client
+	if !c.kraft.on.Load() || !u.writes() || u.checksEpoch() {
+		return c.attempt(r.ctx, r.g, u, started)
+	}
+	var outdated *Op
+	for {
+		check, err := r.epochCheck(outdated)
+		if err != nil {
+			return u.failed(err)
+		}
+		if check == nil || u.ops[0].Kind.inMulti() == nil {
+			return c.attempt(r.ctx, r.g, u, started)
+		}
+		o := c.attempt(r.ctx, r.g, unit{ops: slices.Concat([]Op{*check}, u.ops), multi: true}, started)
+		if unfence(o) != ErrFenced {
+			return outcome{results: o.results[1:], err: o.err}
+		}
+		started.Store(false) // an election came between, and nothing was written
+		outdated = check
+	}
+}
+
+// checksEpoch reports whether u is a controller's write, which a takeover fences already.
+func (u unit) checksEpoch() bool {
+	return u.ops[0].Kind == OpCheck && u.ops[0].Path == ControllerEpochPath
+}
+
+// epochCheck returns the check that fences a write. It is nil before a cluster's first election,
+// when a KRaft controller cannot take over.
+func (r *pipelined) epochCheck(outdated *Op) (*Op, error) {
+	r.kraft.Lock()
+	defer r.kraft.Unlock()
+	if r.kraft.check != nil && r.kraft.check != outdated {
+		return r.kraft.check, nil
+	}
+	read := func(op Op) Result {
+		return r.client.attempt(r.ctx, r.g, unit{ops: []Op{op}}, new(atomic.Bool)).results[0]
+	}
+	check := r.client.kraft.check.Load()
+	if check == nil || outdated != nil {
+		switch epoch := read(Exists(ControllerEpochPath)); {
+		case epoch.Err == nil:
+			check = new(Check(ControllerEpochPath, epoch.Stat.Version))
+		case errors.Is(epoch.Err, ErrNoNode):
+			check = nil
+		default:
+			return nil, epoch.Err
+		}
+		r.client.kraft.check.Store(check)
+	}
+	if err := kraftError(read(Get(ControllerPath))); err != nil {
+		return nil, err
+	}
+	r.kraft.check = check
+	return check, nil
+}
