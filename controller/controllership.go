@@ -116,6 +116,8 @@ func (c *Core) readOwner() (owner, error) {
 	if err != nil {
 		c.logf(LogError, "/controller is not readable: %v", err)
 		node.BrokerID = -1
+	} else if err := node.KRaftError(); err != nil {
+		c.logf(LogError, "This broker has stopped writing to ZooKeeper: %v", err)
 	}
 	return owner{exists: true, broker: node.BrokerID, session: got[0].Stat.EphemeralOwner, czxid: got[0].Stat.Czxid}, nil
 }

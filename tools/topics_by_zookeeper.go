@@ -33,7 +33,11 @@ func connectZooKeeper(servers, tlsFile, prefix string) (*zkstate.Client, error) 
 	if err != nil {
 		return nil, err
 	}
-	return openZooKeeper(servers, access, access.Known(), toolsTimeout, toolsTimeout)
+	zk, err := openZooKeeper(servers, access, access.Known(), toolsTimeout, toolsTimeout)
+	if err == nil {
+		zk.FenceKRaft()
+	}
+	return zk, err
 }
 
 // toolsTimeout is how long the originals wait for ZooKeeper, and for how long they ask to be remembered.
