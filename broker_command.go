@@ -43,6 +43,7 @@ func brokerCommand() *cli.Command {
 				return err
 			}
 			log := newLog()
+			runAsServer(log)
 			log.Infof("Barnabas %s, process %d, starts a broker with its logs in %s, on ZooKeeper at %s", version, os.Getpid(), strings.Join(values.LogDirs(), ", "), values.String("zookeeper.connect"))
 			logEffects(values, log)
 			will := makeWill(values, log)

@@ -132,6 +132,7 @@ func consoleCommand() *cli.Command {
 			if os.Getenv("BARNABAS_LOG_LEVEL") == "" {
 				log.Logger.SetLevel(logrus.WarnLevel)
 			}
+			runAsServer(log)
 			served, err := serveConsole(console.Config{Listener: c.String("listen"), Bootstrap: c.String("bootstrap-server"), Users: users, Log: log}, client)
 			if err != nil {
 				return fmt.Errorf("--listen %s: %w", c.String("listen"), err)

@@ -121,6 +121,7 @@ func lastWillCommand() *cli.Command {
 		Hidden: true,
 		Action: func(*cli.Context) error {
 			signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP) // meant for the broker, which may take its time to stop
+			signal.Ignore(syscall.SIGPIPE)
 			debug.SetGCPercent(20)
 			last, err := awaitEnd(os.Stdin)
 			if err != nil {

@@ -49,6 +49,7 @@ func quickstartCommand() *cli.Command {
 			if os.Getenv("BARNABAS_LOG_LEVEL") == "" {
 				q.log.Logger.SetLevel(logrus.WarnLevel) // the banner is what a newcomer should see
 			}
+			runAsServer(q.log)
 			return q.run()
 		},
 	}

@@ -40,6 +40,7 @@ func zookeeperCommand() *cli.Command {
 				return err
 			}
 			cfg.Log = newLog().WithField("part", "zookeeper")
+			runAsServer(cfg.Log)
 			ctx, restore := untilStopped()
 			defer restore()
 			return embedded.Serve(ctx, cfg)
