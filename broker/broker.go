@@ -46,6 +46,7 @@ type Broker struct {
 
 	server        *netserver.Server
 	arrivals      *quota.Arrivals
+	disks         *vfs.Bounded
 	logs          *commitlog.Manager
 	fetchers      *fetcher.Manager
 	movers        *fetcher.Movers
@@ -96,6 +97,9 @@ type isrChanger interface {
 
 // Open establishes who the broker is, opens its logs, and binds its listeners once no predecessor is registered any more. Nothing is served before Serve.
 func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus.Entry) (*Broker, error) {
+	if err := refuseKRaft(ctx, zk, log); err != nil {
+		return nil, err
+	}
 	credentials := newCredentials(zk, log.WithField("part", "security"))
 	tokens := newTokens(zk, v, log.WithField("part", "security"))
 	var id identity
@@ -178,10 +182,12 @@ func (b *Broker) openLogs(ctx context.Context) error {
 	if err := prepareDirs(v.LogDirs()); err != nil {
 		return err
 	}
+	b.logMemoryBudgets()
+	b.disks = b.newDisks()
 	var err error
 	b.logs, err = commitlog.Open(commitlog.ManagerConfig{
 		Dirs:                          absolute(v.LogDirs()),
-		FS:                            vfs.OS,
+		FS:                            b.disks,
 		Default:                       logConfig(b.live.values(), nil),
 		TopicConfig:                   b.live.forTopic,
 		RecoveryThreadsPerDir:         int(b.live.values().Int("num.recovery.threads.per.data.dir")),
@@ -204,7 +210,7 @@ func (b *Broker) openLogs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := writeMeta(vfs.OS, b.logs.Dirs(), b.identity); err != nil {
+	if err := writeMeta(b.disks, b.logs.Dirs(), b.identity); err != nil {
 		return errors.Join(err, b.logs.Close())
 	}
 	return nil
@@ -284,7 +290,9 @@ func (b *Broker) join() error {
 		OnRoles:           b.rolesChanged,
 		OnReturn:          b.askForOrders,
 		Movers:            b.movers,
-		FS:                vfs.OS,
+		AppendBytes:       queuedMaxBytes(v) / 2,
+		Detach:            b.detach(),
+		FS:                b.disks,
 		Log:               b.log.WithField("part", "partition"),
 		Now:               time.Now,
 	}, b.logs, b.isr, b.fetchers)

@@ -42,15 +42,6 @@ func (b *Broker) bind() error {
 	return err
 }
 
-// queuedMaxBytes bounds the requests held at once. Kafka's default is no bound; ours is one that a small machine survives and a loaded one does not feel.
-func queuedMaxBytes(v *config.Values) int64 {
-	const sane = 256 << 20
-	if n := v.Int("queued.max.request.bytes"); n > 0 {
-		return n
-	}
-	return max(sane, 2*v.Int("socket.request.max.bytes"))
-}
-
 // endpoints are the addresses to publish: an empty host becomes this machine's name, port 0 the one that was bound. What is not bound is not published.
 func (b *Broker) endpoints() ([]zkstate.Endpoint, error) {
 	v := b.live.values()

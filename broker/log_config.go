@@ -100,7 +100,7 @@ func messageFormat(version string, ibp config.ProtocolVersion) commitlog.Format 
 func cleanerConfig(v *config.Values) commitlog.CleanerConfig {
 	c := commitlog.CleanerConfig{
 		Threads:           int(v.Int("log.cleaner.threads")),
-		DedupeBytes:       v.Int("log.cleaner.dedupe.buffer.size"),
+		DedupeBytes:       dedupeBytes(v),
 		LoadFactor:        v.Float("log.cleaner.io.buffer.load.factor"),
 		BufferBytes:       v.Int("log.cleaner.io.buffer.size"),
 		MaxBytesPerSecond: v.Float("log.cleaner.io.max.bytes.per.second"),

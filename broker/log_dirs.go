@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"barnabas/broker/commitlog"
-	"barnabas/broker/vfs"
 )
 
 // What becomes of a log directory that fails: its replicas go offline, and the controller is told to ask for all of this broker's replicas, as with Kafka (KIP-112). A directory that was only
@@ -131,7 +130,7 @@ func (b *Broker) awaitRoom(dir string) bool {
 		}
 	}
 	b.rooms.back(dir, time.Now())
-	if err := writeMeta(vfs.OS, b.logs.Dirs(), b.identity); err != nil {
+	if err := writeMeta(b.disks, b.logs.Dirs(), b.identity); err != nil {
 		b.log.WithError(err).Warn("storing this broker's identity in a log directory that came back")
 	}
 	b.replicas.LogDirReturned(dir)

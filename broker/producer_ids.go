@@ -47,7 +47,7 @@ func (p *producerIDs) Next(ctx context.Context) (int64, error) {
 
 // retriable makes ZooKeeper's absence an error that producers wait out: the one that Kafka's brokers answer while they have no block (KIP-730). Anything unknown ends a producer for good.
 func retriable(err error) error {
-	for _, passing := range []error{zkstate.ErrConnectionLoss, zkstate.ErrSessionExpired, context.DeadlineExceeded, context.Canceled} {
+	for _, passing := range []error{zkstate.ErrConnectionLoss, zkstate.ErrSessionExpired, zkstate.ErrKRaftController, context.DeadlineExceeded, context.Canceled} {
 		if errors.Is(err, passing) {
 			return fmt.Errorf("%w: %w", kerr.CoordinatorLoadInProgress, err)
 		}

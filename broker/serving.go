@@ -38,6 +38,7 @@ func (b *Broker) heedSettings(controller Controller) {
 		b.changeListeners(v)
 		b.reloadKeyStores(v)
 		b.limitConnections(v)
+		b.disks.Resize(int(v.Int("num.io.threads")))
 		b.logs.ConfigureCleaner(cleanerConfig(v))
 		b.logs.ExpireProducerIDs(v.Millis("producer.id.expiration.ms"))
 		b.fetchers.Resize(int(v.Int("num.replica.fetchers")))

@@ -226,9 +226,9 @@ func TestKeysBesideKafkas(t *testing.T) {
 }
 
 func TestWhatIsActedOnIsNotSaidToHaveNoEffect(t *testing.T) {
-	v, err := New(map[string]string{"log.message.downconversion.enable": "false", "log.message.format.version": "2.8", "replica.socket.receive.buffer.bytes": "1", "num.io.threads": "9"})
+	v, err := New(map[string]string{"log.message.downconversion.enable": "false", "log.message.format.version": "2.8", "replica.socket.receive.buffer.bytes": "1", "num.network.threads": "9"})
 	require.NoError(t, err)
-	assert.Equal(t, []string{"num.io.threads"}, v.WithoutEffect())
+	assert.Equal(t, []string{"num.network.threads"}, v.WithoutEffect())
 }
 
 func TestAReplicaSelectorOfOnesOwnIsNamedAsWithoutEffect(t *testing.T) {

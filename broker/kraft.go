@@ -1,0 +1,29 @@
+package broker
+
+import (
+	"context"
+	"errors"
+
+	"github.com/sirupsen/logrus"
+
+	"barnabas/zkstate"
+)
+
+// refuseKRaft stops a start under a KRaft controller, before anything is written, and fences the
+// session's writes against one that takes over later.
+func refuseKRaft(ctx context.Context, zk *zkstate.Client, log *logrus.Entry) error {
+	zk.FenceKRaft()
+	return zk.ThroughSessions(ctx, "checking for a KRaft controller", func() error {
+		if err := zk.CheckNotKRaft(ctx); err != nil {
+			return err
+		}
+		_, err := zk.One(ctx, zkstate.Exists(zkstate.MigrationPath))
+		if errors.Is(err, zkstate.ErrNoNode) {
+			return nil
+		}
+		if err == nil {
+			log.Warnf("%s in ZooKeeper is left from a reverted migration to KRaft; delete it before the next one, which would otherwise skip copying the metadata", zkstate.MigrationPath)
+		}
+		return err
+	})
+}

@@ -1,0 +1,30 @@
+package broker
+
+import (
+	"barnabas/config"
+	"barnabas/internal/memlimit"
+)
+
+// queuedMaxBytes bounds the requests held at once. Kafka's default is no bound; ours is one that a
+// small machine survives and a loaded one does not feel. A single larger request is still read.
+func queuedMaxBytes(v *config.Values) int64 {
+	const sane = 256 << 20
+	if n := v.Int("queued.max.request.bytes"); n > 0 {
+		return n
+	}
+	return memlimit.Fit(max(sane, 2*v.Int("socket.request.max.bytes")))
+}
+
+// dedupeBytes is log.cleaner.dedupe.buffer.size, whose default shrinks under a small memory limit.
+// The cleaner then needs more passes.
+func dedupeBytes(v *config.Values) int64 {
+	const key = "log.cleaner.dedupe.buffer.size"
+	if _, set := v.Lookup(key); set {
+		return v.Int(key)
+	}
+	return memlimit.Fit(v.Int(key))
+}
+
+func (b *Broker) logMemoryBudgets() {
+	b.log.Infof("Memory budgets: queued.max.request.bytes=%d, log.cleaner.dedupe.buffer.size=%d", queuedMaxBytes(b.values), dedupeBytes(b.live.values()))
+}
