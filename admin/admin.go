@@ -118,6 +118,8 @@ func unavailable(err error) error {
 		return failed(kerr.RequestTimedOut, "ZooKeeper did not answer in time: %v", err)
 	case errors.Is(err, zkstate.ErrSessionExpired), errors.Is(err, zkstate.ErrClosed):
 		return failed(kerr.NotController, "The session with ZooKeeper ended: %v", err)
+	case errors.Is(err, zkstate.ErrKRaftController): // not worth a retry, but the client should see why
+		return failed(kerr.UnknownServerError, "%v", err)
 	}
 	return fmt.Errorf("administering through ZooKeeper: %w", err)
 }
