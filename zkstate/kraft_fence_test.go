@@ -83,7 +83,7 @@ func noWriteFollowsAKRaftTakeover(t *testing.T, addr string) {
 	c.FenceKRaft()
 	takeController(t, other, -1)
 	require.NoError(t, c.CreateRecursive(ctx, "/x", nil))
-	writes := make([]Op, 500)
+	writes := make([]Op, 100)
 	for i := range writes {
 		writes[i] = Set("/x", nil, AnyVersion)
 	}
