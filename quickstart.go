@@ -61,14 +61,29 @@ type quickstart struct {
 	log                                *logrus.Entry
 }
 
+// startZooKeeper honours the -D options of the environment, as the brokers do.
+func (q quickstart) startZooKeeper() (*embedded.Server, error) {
+	log := q.log.WithField("part", "zookeeper")
+	cfg, err := embedded.ParseKeys(map[string]string{
+		"dataDir": filepath.Join(q.data, "zookeeper"), "clientPortAddress": "127.0.0.1", "clientPort": strconv.Itoa(q.zkPort),
+		"tickTime": "2000", "maxClientCnxns": "0",
+	}, zooKeeperOptions(log)...)
+	if err != nil {
+		return nil, err
+	}
+	if cfg.FourLetterWhitelist == nil {
+		cfg.FourLetterWhitelist = []string{"*"}
+	}
+	cfg.Log = log
+	return embedded.Start(cfg)
+}
+
 func (q quickstart) run() error {
 	values, err := q.check()
 	if err != nil {
 		return err
 	}
-	zk, err := embedded.Start(embedded.Config{
-		Addr: loopback(q.zkPort), DataDir: filepath.Join(q.data, "zookeeper"), TickTime: 2 * time.Second, FourLetterWhitelist: []string{"*"}, Log: q.log.WithField("part", "zookeeper"),
-	})
+	zk, err := q.startZooKeeper()
 	if err != nil {
 		return fmt.Errorf("ZooKeeper did not start: %w", err)
 	}

@@ -5,11 +5,12 @@ import (
 	"errors"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 
+	"github.com/sirupsen/logrus"
 	"github.com/urfave/cli/v2"
 
-	"barnabas/config"
 	"barnabas/zkstate/embedded"
 )
 
@@ -30,8 +31,8 @@ func zookeeperCommand() *cli.Command {
 			if path == "" {
 				return errors.New("zookeeper needs --config FILE, such as config/zookeeper.properties")
 			}
-			javaOptions := os.ExpandEnv("$KAFKA_OPTS $SERVER_JVMFLAGS $JVMFLAGS") // of Kafka's start script, and of ZooKeeper's own
-			options := []embedded.ParseOption{embedded.SystemProperties(func(name string) string { return config.JavaProperty(javaOptions, name) })}
+			log := newLog().WithField("part", "zookeeper")
+			options := zooKeeperOptions(log)
 			if c.Bool("alone") {
 				options = append(options, embedded.Alone())
 			}
@@ -39,12 +40,34 @@ func zookeeperCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			cfg.Log = newLog().WithField("part", "zookeeper")
-			runAsServer(cfg.Log)
+			cfg.Log = log
+			runAsServer(log)
 			ctx, restore := untilStopped()
 			defer restore()
 			return embedded.Serve(ctx, cfg)
 		},
+	}
+}
+
+// zooKeeperJVMVariables reach the JVM of an Apache ZooKeeper that Kafka's or ZooKeeper's own script
+// starts. A later one wins.
+var zooKeeperJVMVariables = []string{
+	"JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "KAFKA_HEAP_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_GC_LOG_OPTS", "KAFKA_JMX_OPTS",
+	"KAFKA_LOG4J_OPTS", "KAFKA_OPTS", "EXTRA_ARGS", "SERVER_JVMFLAGS", "JVMFLAGS", "_JAVA_OPTIONS",
+}
+
+// zooKeeperOptions gives the embedded server the -D options of the environment, and logs the keys
+// that have no effect.
+func zooKeeperOptions(log *logrus.Entry) []embedded.ParseOption {
+	var options []string
+	for _, name := range zooKeeperJVMVariables {
+		options = append(options, os.Getenv(name))
+	}
+	return []embedded.ParseOption{
+		embedded.JavaOptions(strings.Join(options, " ")),
+		embedded.WithoutEffect(func(keys []string) {
+			log.Warnf("These configs are accepted but have no effect on the embedded ZooKeeper: %s", strings.Join(keys, ", "))
+		}),
 	}
 }
 

@@ -3,16 +3,15 @@ package embedded
 import (
 	"crypto/tls"
 	"fmt"
-	"net"
-	"slices"
-	"strconv"
+	"os"
+	"regexp"
 	"strings"
 	"time"
 
-	"github.com/magiconair/properties"
 	"github.com/sirupsen/logrus"
 
-	"barnabas/textfile"
+	"barnabas/config"
+	"barnabas/zkstate/embedded/core"
 )
 
 // Defaults of ZooKeeper 3.8.
@@ -25,7 +24,7 @@ const (
 
 // Config says how to serve. A zero field takes ZooKeeper's default; MaxClientConns zero means no limit, as it does there.
 type Config struct {
-	Addr                string      // host:port to listen on; port 0 picks one
+	Addr                string      // host:port to listen on; port 0 picks one; empty beside SecureAddr: TLS only
 	SecureAddr          string      // host:port for TLS; empty: none
 	TLS                 *tls.Config // what the secure port shows and demands
 	DataDir             string      // must be writable; created if missing
@@ -33,39 +32,50 @@ type Config struct {
 	MinSessionTimeout   time.Duration // default 2 ticks
 	MaxSessionTimeout   time.Duration // default 20 ticks
 	MaxClientConns      int           // per client address
-	FourLetterWhitelist []string      // default srvr alone; "*" allows all
-	JuteMaxBuffer       int           // largest request in bytes; a longer one ends the connection
-	SuperDigest         string        // "user:base64(sha1(user:password))" of the superuser
-	ExtendedTypes       bool          // TTL nodes
-	ReconfigEnabled     bool          // decides only how reconfig is refused
-	ContainerCheck      time.Duration // how often empty containers and outlived TTL nodes are looked for
-	Ensemble            *Ensemble     // nil: it stands alone
-	ListenOnAll         bool          // the ports for the ensemble's other servers are opened on all addresses
-	Warnings            []string      // what ParseConfig did not understand; Start logs it
+	MaxConns            int           // per port; zero means no limit
+	Auth                core.Auth
+	SASLUsers           map[string]string // DIGEST-MD5 passwords by user; nil: no SASL
+	FourLetterWhitelist []string          // default srvr alone; "*" allows all
+	JuteMaxBuffer       int               // largest request in bytes; a longer one ends the connection
+	SuperDigest         string            // "user:base64(sha1(user:password))" of the superuser
+	ExtendedTypes       bool              // TTL nodes
+	ReconfigEnabled     bool              // decides only how reconfig is refused
+	ContainerCheck      time.Duration     // how often empty containers and outlived TTL nodes are looked for
+	Ensemble            *Ensemble         // nil: it stands alone
+	ListenOnAll         bool              // the ports for the ensemble's other servers are opened on all addresses
+	Warnings            []string          // what ParseConfig did not understand; Start logs it
 	Log                 *logrus.Entry
-}
-
-// ignoredKeys mean something to ZooKeeper and nothing to a server that has its own way to replicate, no snapshots and no HTTP port.
-var ignoredKeys = []string{
-	"dataLogDir", "initLimit", "syncLimit", "electionAlg", "peerType", "syncEnabled", "standaloneEnabled",
-	"autopurge.", "admin.", "metricsProvider.", "clientPortListenBacklog", "snapCount", "preAllocSize", "snapshot.",
-	"connectToLearnerMasterLimit", "multiAddress.", "serverCnxnFactory", "globalOutstandingLimit", "authProvider.", "leaderServes",
 }
 
 // ParseOption changes how ParseConfig takes a file.
 type ParseOption func(*parseRules)
 
 type parseRules struct {
-	alone    bool
-	property func(name string) string
+	alone         bool
+	property      func(name string) string
+	javaOptions   string
+	withoutEffect func(keys []string)
 }
 
-// systemProperties are the settings that Apache ZooKeeper also takes as options of its JVM. Their keys in a file lack the "zookeeper.".
-var systemProperties = []string{
-	"zookeeper.4lw.commands.whitelist", "zookeeper.DigestAuthenticationProvider.superDigest", "zookeeper.extendedTypesEnabled", "jute.maxbuffer", "znode.container.checkIntervalMs",
+// JavaOptions takes the system properties and the JAAS file from the options of a JVM.
+func JavaOptions(options string) ParseOption {
+	return func(r *parseRules) {
+		r.javaOptions = options
+		r.property = func(name string) string { return config.JavaProperty(options, name) }
+	}
+}
+
+// propertyName finds the names of the system properties among the options of a JVM.
+var propertyName = regexp.MustCompile(`(?:^|[\s"'])-D([^\s="']+)`)
+
+// WithoutEffect has report called with the keys that ZooKeeper knows and that have no effect here,
+// if there are any.
+func WithoutEffect(report func(keys []string)) ParseOption {
+	return func(r *parseRules) { r.withoutEffect = report }
 }
 
 // SystemProperties takes what the file does not set from Java's system properties; of gives the value of one, "" when it is not set.
+// It cannot list them, so it misses authProvider.N and superUser: JavaOptions does not.
 func SystemProperties(of func(name string) string) ParseOption {
 	return func(r *parseRules) { r.property = of }
 }
@@ -74,152 +84,98 @@ func SystemProperties(of func(name string) string) ParseOption {
 // one file then share nothing.
 func Alone() ParseOption { return func(r *parseRules) { r.alone = true } }
 
-// ParseConfig reads a zoo.cfg or zookeeper.properties with the keys of the real ZooKeeper. Keys that it does not know become
-// warnings. More than one server.N line makes it one of an ensemble, which dataDir/myid numbers. Log is left to the caller.
+// ParseConfig reads a zoo.cfg or zookeeper.properties with the keys of the real ZooKeeper. A key
+// that restricts access or changes what a server is either works or is an error. Unknown keys become
+// warnings. More than one server.N line makes it one of an ensemble, which dataDir/myid numbers.
+// Log is left to the caller.
 func ParseConfig(file string, options ...ParseOption) (Config, error) {
-	rules := parseRules{property: func(string) string { return "" }}
-	for _, o := range options {
-		o(&rules)
-	}
-	text, err := textfile.Read(file)
+	keys, err := readZooCfg(file)
 	if err != nil {
 		return Config{}, err
 	}
-	loader := properties.Loader{Encoding: properties.ISO_8859_1, DisableExpansion: true}
-	p, err := loader.LoadBytes(text)
+	c, err := ParseKeys(keys, options...)
 	if err != nil {
-		return Config{}, fmt.Errorf("read %s: %w", file, err)
-	}
-	c := Config{MaxClientConns: defaultMaxClientConns}
-	for _, name := range systemProperties {
-		key, value := strings.TrimPrefix(name, "zookeeper."), rules.property(name)
-		if _, inFile := p.Get(key); value != "" && !inFile {
-			if err := c.set(key, value); err != nil {
-				return Config{}, fmt.Errorf("-D%s: %w", name, err)
-			}
-		}
-	}
-	var host, port, secureHost, securePort string
-	ssl := tlsKeys{}
-	servers := map[string]string{}
-	for _, key := range p.Keys() {
-		value := strings.TrimSpace(p.GetString(key, ""))
-		switch {
-		case key == "clientPort":
-			port = value
-		case key == "clientPortAddress":
-			host = value
-		case strings.HasPrefix(key, "server."):
-			servers[strings.TrimPrefix(key, "server.")] = value
-		case key == "secureClientPort":
-			securePort = value
-		case key == "secureClientPortAddress":
-			secureHost = value
-		case strings.HasPrefix(key, "ssl."):
-			ssl[key] = value
-		default:
-			if err := c.set(key, value); err != nil {
-				return Config{}, fmt.Errorf("%s: %w", file, err)
-			}
-		}
-	}
-	if len(servers) > 1 && !rules.alone && c.DataDir != "" {
-		if err := c.join(servers, &host, &port); err != nil {
-			return Config{}, fmt.Errorf("%s: %w", file, err)
-		}
-	}
-	switch {
-	case c.DataDir == "":
-		return Config{}, fmt.Errorf("%s: dataDir is not set", file)
-	case port == "":
-		return Config{}, fmt.Errorf("%s: clientPort is not set", file)
-	}
-	if len(servers) > 1 && rules.alone {
-		c.Warnings = append(c.Warnings, fmt.Sprintf("the file names %d servers: this one serves ALONE, with a tree of its own", len(servers)))
-	}
-	if c.Addr, err = address("clientPort", host, port); err != nil {
 		return Config{}, fmt.Errorf("%s: %w", file, err)
-	}
-	if securePort != "" {
-		c.SecureAddr, err = address("secureClientPort", secureHost, securePort)
-		if err == nil {
-			c.TLS, err = ssl.config()
-		}
-		if err != nil {
-			return Config{}, fmt.Errorf("%s: %w", file, err)
-		}
 	}
 	return c, nil
 }
 
-// address joins host and port; key names the port's setting in an error.
-func address(key, host, port string) (string, error) {
-	n, err := strconv.ParseUint(port, 10, 16)
-	if err != nil {
-		return "", fmt.Errorf("%s is not a port: %q", key, port)
+// readZooCfg reads a file as ZooKeeper does: by Java's Properties, with the keys trimmed.
+func readZooCfg(file string) (map[string]string, error) {
+	raw, err := config.ReadProperties(file)
+	keys := map[string]string{}
+	for key, value := range raw {
+		keys[strings.TrimSpace(key)] = value
 	}
-	return net.JoinHostPort(host, strconv.FormatUint(n, 10)), nil
+	return keys, err
 }
 
-// set takes one key over.
-func (c *Config) set(key, value string) (err error) {
-	switch key {
-	case "dataDir":
-		c.DataDir = value
-	case "tickTime":
-		c.TickTime, err = millis(key, value)
-	case "minSessionTimeout":
-		c.MinSessionTimeout, err = millis(key, value)
-	case "maxSessionTimeout":
-		c.MaxSessionTimeout, err = millis(key, value)
-	case "znode.container.checkIntervalMs":
-		c.ContainerCheck, err = millis(key, value)
-	case "maxClientCnxns":
-		c.MaxClientConns, err = number(key, value)
-	case "jute.maxbuffer":
-		c.JuteMaxBuffer, err = number(key, value)
-	case "4lw.commands.whitelist":
-		for name := range strings.SplitSeq(value, ",") {
-			c.FourLetterWhitelist = append(c.FourLetterWhitelist, strings.TrimSpace(name))
-		}
-	case "DigestAuthenticationProvider.superDigest":
-		c.SuperDigest = value
-	case "extendedTypesEnabled":
-		c.ExtendedTypes = value == "true"
-	case "quorumListenOnAllIPs":
-		c.ListenOnAll = value == "true"
-	case "sslQuorum", "portUnification", "quorum.auth.enableSasl":
-		if value == "true" {
-			err = fmt.Errorf("%s=true: the servers of this ensemble talk to each other in the clear; keep their ports to themselves", key)
-		}
-	case "reconfigEnabled":
-		c.ReconfigEnabled = value == "true"
-	default:
-		if strings.HasPrefix(key, "group.") || strings.HasPrefix(key, "weight.") {
-			return fmt.Errorf("%s: each server of this ensemble has one vote, and there are no groups", key)
-		}
-		known := slices.ContainsFunc(ignoredKeys, func(k string) bool {
-			return k == key || strings.HasSuffix(k, ".") && strings.HasPrefix(key, k)
-		})
-		if !known {
-			c.Warnings = append(c.Warnings, "unknown key "+key+" is ignored")
-		}
+// ParseKeys is ParseConfig for keys that do not come from a file.
+func ParseKeys(keys map[string]string, options ...ParseOption) (Config, error) {
+	rules := parseRules{property: func(string) string { return "" }}
+	for _, o := range options {
+		o(&rules)
 	}
-	return err
+	s := &settings{file: keys, property: rules.property, read: map[string]bool{}}
+	for _, match := range propertyName.FindAllStringSubmatch(rules.javaOptions, -1) {
+		s.properties = append(s.properties, match[1])
+	}
+	c := Config{
+		DataDir:             s.dataDir(),
+		TickTime:            s.millis("tickTime"),
+		MinSessionTimeout:   s.millis("minSessionTimeout"),
+		MaxSessionTimeout:   s.millis("maxSessionTimeout"),
+		ContainerCheck:      s.millis("znode.container.checkIntervalMs"),
+		MaxClientConns:      s.number("maxClientCnxns", defaultMaxClientConns),
+		MaxConns:            s.number("maxCnxns", 0),
+		JuteMaxBuffer:       s.number("jute.maxbuffer", 0),
+		FourLetterWhitelist: s.list("4lw.commands.whitelist"),
+		SuperDigest:         s.text("DigestAuthenticationProvider.superDigest"),
+		ExtendedTypes:       s.flag("extendedTypesEnabled", false),
+		ListenOnAll:         s.flag("quorumListenOnAllIPs", false),
+		ReconfigEnabled:     s.flag("reconfigEnabled", false),
+	}
+	if c.ReconfigEnabled {
+		s.warn("%s=true has no effect: reconfig requests fail; change the server.N lines and restart instead", s.name("reconfigEnabled"))
+	}
+	s.refuse(unsupportedKeys)
+	var own string
+	c.Ensemble, own = s.readServers(c.DataDir, rules.alone)
+	c.Addr, c.SecureAddr = s.readAddresses(own)
+	if c.SecureAddr != "" {
+		c.TLS = s.readTLS()
+	}
+	c.Auth = s.readAuth(c.SecureAddr != "")
+	c.SASLUsers = s.readSASLUsers(rules.javaOptions, c.Auth)
+	if s.err != nil {
+		return Config{}, s.err
+	}
+	if unused := s.unread(); len(unused) > 0 && rules.withoutEffect != nil {
+		rules.withoutEffect(unused)
+	}
+	c.Warnings = s.warnings
+	return c, nil
 }
 
-func number(key, value string) (int, error) {
-	n, err := strconv.ParseInt(value, 10, 32)
-	if err != nil || n < -1 {
-		return 0, fmt.Errorf("%s is not a number in range: %q", key, value)
+func (s *settings) dataDir() string {
+	dir := s.text("dataDir")
+	if dir == "" {
+		s.fail("dataDir is not set")
 	}
-	return int(n), nil
-}
-
-// millis reads milliseconds; -1 stands for the default, as in ZooKeeper.
-func millis(key, value string) (time.Duration, error) {
-	n, err := number(key, value)
-	return time.Duration(max(n, 0)) * time.Millisecond, err
+	// Java reads a UTF-8 file as Latin-1. A directory that was created under that name holds the data.
+	var latin1 strings.Builder
+	for _, b := range []byte(dir) {
+		latin1.WriteRune(rune(b))
+	}
+	if _, err := os.Stat(latin1.String()); err == nil {
+		dir = latin1.String()
+	}
+	if !s.flag("datadir.autocreate", true) {
+		if _, err := os.Stat(dir); err != nil {
+			s.fail("%s=false, and dataDir has to be created first: %w", s.name("datadir.autocreate"), err)
+		}
+	}
+	return dir
 }
 
 // withDefaults fills what is zero and refuses what cannot work.

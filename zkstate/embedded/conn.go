@@ -1,16 +1,19 @@
 package embedded
 
 import (
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"sync"
 	"time"
 
 	"barnabas/zkstate/embedded/core"
 	"barnabas/zkstate/embedded/proto"
+	"barnabas/zkstate/sasl"
 )
 
 // Limits on what one connection may hold of the server.
@@ -25,15 +28,16 @@ const (
 
 // conn is one client's connection. Its reader and writer share only the queue.
 type conn struct {
-	s      *Server
-	e      *engine // that serves it; nil before the first frame, and for one that is relayed
-	id     core.Conn
-	nc     net.Conn
-	ip     string
-	counts bool          // among its address's connections
-	slots  chan struct{} // one token per request in flight; put by the reader, taken by the engine
-	stats  connStats     // the engine's
-	sent   chan struct{} // closed when the writer has nothing more to say
+	s     *Server
+	e     *engine // that serves it; nil before the first frame, and for one that is relayed
+	id    core.Conn
+	nc    net.Conn
+	ip    string
+	port  net.Listener       // that accepted it; nil for one that is relayed
+	login *sasl.DigestServer // the reader's; nil before the first SASL request
+	slots chan struct{}      // one token per request in flight; put by the reader, taken by the engine
+	stats connStats          // the engine's
+	sent  chan struct{}      // closed when the writer has nothing more to say
 
 	queue struct {
 		sync.Mutex
@@ -148,7 +152,9 @@ func (c *conn) readLoop() {
 	defer c.s.leave(c)
 	defer c.kill()
 	err := c.read()
-	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
+	if r, refused := errors.AsType[*refusal](err); refused {
+		c.s.logRefusal(c.nc.RemoteAddr(), r)
+	} else if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
 		c.s.log.WithError(err).WithField("client", c.nc.RemoteAddr()).Debug("Connection ended")
 	}
 	if c.e != nil {
@@ -156,13 +162,39 @@ func (c *conn) readLoop() {
 	}
 }
 
-func (c *conn) read() error {
+// begin completes the TLS handshake, if any, and reads the first four bytes. A client that leaves
+// without a byte is a port probe, and no refusal.
+func (c *conn) begin() (head [4]byte, err error) {
 	_ = c.nc.SetReadDeadline(time.Now().Add(firstFrameWait))
-	var head [4]byte
-	if _, err := io.ReadFull(c.nc, head[:]); err != nil {
+	if secure, ok := c.nc.(*tls.Conn); ok {
+		switch err := secure.Handshake(); {
+		case isHangUp(err):
+			return head, err
+		case err != nil:
+			return head, &refusal{"Closing connection: TLS handshake failed", err.Error()}
+		}
+	}
+	n, err := io.ReadFull(c.nc, head[:])
+	switch {
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return head, errNoConnectRequest
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return head, malformed("the connection ended after %d bytes", n)
+	}
+	return head, err
+}
+
+var errNoConnectRequest = &refusal{"Closing idle connection", fmt.Sprintf("no connect request within %v", firstFrameWait)}
+
+func (c *conn) read() error {
+	head, err := c.begin()
+	if err != nil {
 		return err
 	}
 	if command, ok := fourLetter(string(head[:])); ok {
+		if !c.s.whitelisted(string(head[:])) {
+			c.s.logRefusal(c.nc.RemoteAddr(), &refusal{"Refusing four-letter command", string(head[:]) + " is not in 4lw.commands.whitelist"})
+		}
 		if e := c.s.engine.Load(); e != nil {
 			e.submit(event{kind: evCommand, conn: c, command: command, name: string(head[:])})
 		} else {
@@ -176,41 +208,72 @@ func (c *conn) read() error {
 		}
 		return err
 	}
+	if what := foreignProtocol(head); what != "" {
+		return &refusal{"Closing connection: not a ZooKeeper request", what}
+	}
 	if c.e = c.s.engine.Load(); c.e == nil {
 		return c.relay(head[:])
 	}
 	frame, err := c.frame(head)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return errNoConnectRequest
+	}
 	if err != nil {
 		return err
 	}
 	req, err := proto.DecodeConnect(frame)
 	if err != nil {
-		return err
+		return malformed("the first frame is not a ZooKeeper connect request (is this a Kafka client?): %v", err)
 	}
 	_ = c.nc.SetReadDeadline(time.Time{}) // from here on the session's timeout watches over the connection
-	if !c.submit(event{kind: evConnect, conn: c, connect: req, certificate: certificateOf(c.nc), size: int64(len(frame))}) {
+	if !c.submit(event{kind: evConnect, conn: c, connect: req, certificate: c.s.certificateOf(c.nc), size: int64(len(frame))}) {
 		return net.ErrClosed
 	}
+	return c.readRequests()
+}
+
+// readRequests reads what follows the connect request.
+func (c *conn) readRequests() error {
+	var head [4]byte
 	for {
 		if _, err := io.ReadFull(c.nc, head[:]); err != nil {
 			return err
 		}
-		if frame, err = c.frame(head); err != nil {
+		frame, err := c.frame(head)
+		if err != nil {
 			return err
 		}
 		h, body, err := proto.DecodeHeader(frame)
 		if err != nil {
-			return err
+			return malformed("request header: %v", err)
 		}
 		ev := event{kind: evRequest, conn: c, header: h, size: int64(len(frame))}
 		if proto.Known(h.Op) {
 			// A body that does not decode is answered with a marshalling error by the core.
-			ev.request, _ = proto.DecodeRequest(h.Op, body)
+			if ev.request, err = proto.DecodeRequest(h.Op, body); err != nil {
+				c.s.logRefusal(c.nc.RemoteAddr(), &refusal{"Malformed request", fmt.Sprintf("type %d: %v", h.Op, err)})
+			}
+		}
+		if r, ok := ev.request.(*proto.SASLRequest); ok {
+			ev.sasl = c.saslStep(r.Token)
 		}
 		if !c.submit(ev) {
 			return net.ErrClosed
 		}
 	}
+}
+
+// saslStep runs the SASL mechanism on one token.
+func (c *conn) saslStep(token []byte) *core.SASLStep {
+	if c.s.cfg.SASLUsers == nil {
+		return &core.SASLStep{Err: errors.New("this server has no JAAS section Server")}
+	}
+	if c.login == nil {
+		c.login = sasl.NewDigestServer(c.s.cfg.SASLUsers)
+	}
+	var step core.SASLStep
+	step.Token, step.User, step.Err = c.login.Step(token)
+	return &step
 }
 
 // submit takes a slot and passes the event on; it waits while the client has too much in flight.
@@ -234,13 +297,17 @@ func (c *conn) submit(ev event) bool {
 func (c *conn) frame(head [4]byte) ([]byte, error) {
 	n := int32(binary.BigEndian.Uint32(head[:]))
 	if n < 0 || int(n) > c.s.cfg.JuteMaxBuffer {
-		return nil, fmt.Errorf("frame of %d bytes is over the limit of %d (jute.maxbuffer)", n, c.s.cfg.JuteMaxBuffer)
+		return nil, &refusal{"Closing connection: request too large", fmt.Sprintf("frame of %d bytes is over the limit of %d (jute.maxbuffer)", uint32(n), c.s.cfg.JuteMaxBuffer)}
 	}
 	buf := make([]byte, 0, min(int(n), stepBytes))
 	for len(buf) < int(n) {
 		step := min(int(n)-len(buf), stepBytes)
 		buf = append(buf, make([]byte, step)...)
-		if _, err := io.ReadFull(c.nc, buf[len(buf)-step:]); err != nil {
+		got, err := io.ReadFull(c.nc, buf[len(buf)-step:])
+		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+			return nil, malformed("the connection ended after %d bytes of a frame of %d", len(buf)-step+got, n)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}

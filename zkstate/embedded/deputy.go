@@ -2,7 +2,6 @@ package embedded
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 )
@@ -27,7 +26,7 @@ func (s *Server) mode() string {
 
 // runDeputy answers a command without an engine.
 func (s *Server) runDeputy(name string) string {
-	if !slices.Contains(s.cfg.FourLetterWhitelist, name) && !slices.Contains(s.cfg.FourLetterWhitelist, "*") {
+	if !s.whitelisted(name) {
 		return refusedCommand(name)
 	}
 	serving := s.ensemble.leader() != ""

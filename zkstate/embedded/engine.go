@@ -34,7 +34,8 @@ type event struct {
 	connect     proto.ConnectRequest
 	certificate string // the client's name in it, "" without one
 	header      proto.Header
-	request     proto.Request // nil: did not decode
+	request     proto.Request  // nil: did not decode
+	sasl        *core.SASLStep // the outcome of a SASL request
 	command     command
 	name        string
 	size        int64 // bytes taken from the budget
@@ -66,7 +67,7 @@ func newEngine(s *Server, state core.State, id uint64, keep func(core.Changes) e
 	m, err := core.New(core.Options{
 		MinSessionTimeoutMs: s.cfg.MinSessionTimeout.Milliseconds(), MaxSessionTimeoutMs: s.cfg.MaxSessionTimeout.Milliseconds(),
 		ContainerCheckMs: s.cfg.ContainerCheck.Milliseconds(), SuperDigest: s.cfg.SuperDigest, ExtendedTypes: s.cfg.ExtendedTypes,
-		ReconfigEnabled: s.cfg.ReconfigEnabled, PasswordSecret: s.store.secret,
+		ReconfigEnabled: s.cfg.ReconfigEnabled, PasswordSecret: s.store.secret, Auth: s.cfg.Auth,
 		FirstSessionID: int64(id)<<56 | int64(uint64(time.Now().UnixMilli())<<24>>8),
 	}, state, e.now())
 	if err != nil {
@@ -167,13 +168,23 @@ func (e *engine) handle(ev event) {
 		if ev.certificate != "" {
 			e.m.Certified(ev.conn.id, ev.certificate)
 		}
+		if p, ok := ev.conn.nc.(*passedOn); ok {
+			e.m.Require(ev.conn.id, p.required)
+		}
 	case evRequest:
-		e.m.Request(e.now(), ev.conn.id, ev.header, ev.request)
+		if ev.sasl != nil {
+			e.m.SASL(ev.conn.id, ev.header.Xid, *ev.sasl)
+		} else {
+			e.m.Request(e.now(), ev.conn.id, ev.header, ev.request)
+		}
 	case evGone:
 		e.m.Gone(ev.conn.id)
 		delete(e.conns, ev.conn.id)
 	case evCommand:
 		ev.conn.enqueue([]byte(e.runCommand(ev.name, ev.command)), true)
+	}
+	for _, r := range e.m.TakeRefusals() {
+		e.s.logRefusal(ev.conn.nc.RemoteAddr(), &refusal{r.Reason, r.Detail})
 	}
 }
 

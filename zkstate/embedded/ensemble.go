@@ -65,6 +65,7 @@ func takePart(s *Server, full bool) (*ensemble, error) {
 	}
 	en.member, err = quorum.Start(quorum.Config{
 		ID: cfg.ID, Servers: members, Listener: peers, DB: s.store.db, State: s.store, Full: full, OnRole: en.become, Log: s.log,
+		OnMalformed: s.logEnsemblePort,
 	})
 	if err != nil {
 		return nil, errors.Join(err, peers.Close(), en.relays.Close())

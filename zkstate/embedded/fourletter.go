@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -43,13 +44,16 @@ func fourLetter(word string) (command, bool) {
 
 // runCommand answers a command, or says that it is not allowed.
 func (e *engine) runCommand(name string, c command) string {
-	allowed := slices.Contains(e.s.cfg.FourLetterWhitelist, name) || slices.Contains(e.s.cfg.FourLetterWhitelist, "*")
-	if !allowed {
+	if !e.s.whitelisted(name) {
 		return refusedCommand(name)
 	}
 	var w strings.Builder
 	c(e, &w)
 	return w.String()
+}
+
+func (s *Server) whitelisted(name string) bool {
+	return slices.Contains(s.cfg.FourLetterWhitelist, name) || slices.Contains(s.cfg.FourLetterWhitelist, "*")
 }
 
 func refusedCommand(name string) string {
@@ -183,7 +187,7 @@ func (e *engine) writeConf(w *strings.Builder) { e.s.writeConf(w) }
 
 func (s *Server) writeConf(w *strings.Builder) {
 	c := s.cfg
-	port, secure := s.Addr(), "-1"
+	port, secure := cmp.Or(s.Addr(), "-1"), "-1"
 	id := uint64(0)
 	if c.Ensemble != nil {
 		id = c.Ensemble.ID

@@ -15,6 +15,8 @@ import (
 
 const (
 	relayProtocol = "barnabas-relay-1"
+	// relayWithAuth marks a hello with Required. A leader that would ignore the field refuses it.
+	relayWithAuth = "barnabas-relay-2"
 	relayWait     = 3 * time.Second
 	maxRelayHello = 16 << 10
 )
@@ -25,10 +27,15 @@ type relayed struct {
 	Server      uint64 `json:"server"` // that took it
 	Client      string `json:"client"` // its address
 	Certificate string `json:"certificate,omitempty"`
+	// Required are the authentication schemes that the relaying server requires. The leader enforces
+	// them beside its own, which differ while a new config is rolled out.
+	Required []string `json:"required,omitempty"`
 }
 
 // errNoLeader ends a client's connection: it looks for another server.
-var errNoLeader = errors.New("no leader to serve it")
+var errNoLeader = errors.New("the ensemble has no leader")
+
+const notServingReason = "Closing connection: not serving requests"
 
 // halfCloser is a connection whose one direction can end: TCP and TLS.
 type halfCloser interface{ CloseWrite() error }
@@ -41,14 +48,18 @@ func (c *conn) relay(head []byte) error {
 		addr = en.leader()
 	}
 	if addr == "" {
-		return errNoLeader
+		return &refusal{notServingReason, errNoLeader.Error()}
 	}
 	up, err := net.DialTimeout("tcp", addr, relayWait)
 	if err != nil {
-		return fmt.Errorf("the leader cannot be reached: %w", err)
+		return &refusal{notServingReason, "the leader cannot be reached: " + err.Error()}
 	}
 	defer up.Close() //nolint:errcheck // both sides have ended, or cannot be told
-	hello, err := json.Marshal(relayed{relayProtocol, en.id, c.nc.RemoteAddr().String(), certificateOf(c.nc)})
+	client := relayed{relayProtocol, en.id, c.nc.RemoteAddr().String(), c.s.certificateOf(c.nc), c.s.cfg.Auth.Required}
+	if len(client.Required) > 0 {
+		client.Protocol = relayWithAuth
+	}
+	hello, err := json.Marshal(client)
 	if err != nil {
 		return err
 	}
@@ -82,6 +93,7 @@ type passedOn struct {
 	net.Conn
 	client      net.Addr
 	certificate string
+	required    []string
 }
 
 func (p *passedOn) RemoteAddr() net.Addr { return p.client }
@@ -105,11 +117,11 @@ func (s *Server) takeRelayed(nc net.Conn) {
 		client, err = net.ResolveTCPAddr("tcp", hello.Client)
 	}
 	if err != nil {
-		s.log.WithError(err).WithField("client", nc.RemoteAddr()).Debug("Relayed connection not taken")
+		s.logEnsemblePort(nc.RemoteAddr(), err)
 		_ = nc.Close()
 		return
 	}
-	if c := s.enter(&passedOn{nc, client, hello.Certificate}, client.IP.String(), false); c != nil {
+	if c := s.enter(&passedOn{nc, client, hello.Certificate, hello.Required}, client.IP.String(), nil); c != nil {
 		s.wg.Go(c.readLoop)
 		s.wg.Go(c.writeLoop)
 	}
@@ -131,7 +143,7 @@ func readRelayed(r io.Reader) (h relayed, err error) {
 	if err := json.Unmarshal(body, &h); err != nil {
 		return h, err
 	}
-	if h.Protocol != relayProtocol {
+	if h.Protocol != relayProtocol && h.Protocol != relayWithAuth {
 		return h, fmt.Errorf("relay of protocol %.40q, not %q", h.Protocol, relayProtocol)
 	}
 	return h, nil

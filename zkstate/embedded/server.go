@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,7 +25,7 @@ const serverID = 1
 type Server struct {
 	cfg      Config
 	log      *logrus.Entry
-	listener net.Listener
+	listener net.Listener // nil with TLS only
 	secure   net.Listener // nil without TLS
 	store    *store
 	engine   atomic.Pointer[engine] // who answers clients; nil on a member of an ensemble that does not lead
@@ -33,14 +34,16 @@ type Server struct {
 	done     chan struct{} // closed when the server serves no more
 	stop     sync.Once
 	wg       sync.WaitGroup // accept loop, readers, writers
+	refusals refusalLimiter
 
 	mu struct {
 		sync.Mutex
-		conns  map[*conn]struct{}
-		perIP  map[string]int
-		nextID core.Conn
-		closed bool
-		err    error
+		conns   map[*conn]struct{}
+		perIP   map[string]int
+		perPort map[net.Listener]int
+		nextID  core.Conn
+		closed  bool
+		err     error
 	}
 }
 
@@ -56,7 +59,7 @@ func Start(cfg Config) (*Server, error) {
 		return nil, fmt.Errorf("embedded ZooKeeper: %w", err)
 	}
 	s := &Server{cfg: cfg, log: cfg.Log, store: st, started: time.Now(), done: make(chan struct{})}
-	s.mu.conns, s.mu.perIP = map[*conn]struct{}{}, map[string]int{}
+	s.mu.conns, s.mu.perIP, s.mu.perPort = map[*conn]struct{}{}, map[string]int{}, map[net.Listener]int{}
 	if err = s.listen(); err == nil {
 		if err = s.begin(state); err != nil {
 			err = errors.Join(err, s.unlisten())
@@ -68,9 +71,8 @@ func Start(cfg Config) (*Server, error) {
 	for _, w := range cfg.Warnings {
 		s.log.Warn(w)
 	}
-	s.wg.Go(func() { s.accept(s.listener, s.takeClient) })
-	if s.secure != nil {
-		s.wg.Go(func() { s.accept(s.secure, s.takeClient) })
+	for _, l := range s.clientPorts() {
+		s.wg.Go(func() { s.accept(l, func(nc net.Conn) { s.takeClient(nc, l) }) })
 	}
 	return s, nil
 }
@@ -78,8 +80,17 @@ func Start(cfg Config) (*Server, error) {
 // begin starts what answers: an engine, or this server's part in an ensemble.
 func (s *Server) begin(state core.State) error {
 	log := s.log.WithFields(logrus.Fields{
-		"addr": s.Addr(), "dataDir": s.cfg.DataDir, "nodes": len(state.Nodes), "sessions": len(state.Sessions), "zxid": fmt.Sprintf("0x%x", state.Zxid),
+		"dataDir": s.cfg.DataDir, "nodes": len(state.Nodes), "sessions": len(state.Sessions), "zxid": fmt.Sprintf("0x%x", state.Zxid),
 	})
+	if s.listener != nil {
+		log = log.WithField("addr", s.Addr())
+	}
+	if s.secure != nil {
+		log = log.WithField("secureAddr", s.SecureAddr())
+	}
+	if required := s.cfg.Auth.Required; len(required) > 0 {
+		log = log.WithField("requiredAuth", strings.Join(required, ","))
+	}
 	if s.cfg.Ensemble == nil {
 		e, err := newEngine(s, state, serverID, s.store.commit)
 		if err != nil {
@@ -116,23 +127,27 @@ func Serve(ctx context.Context, cfg Config) error {
 
 // listen binds the ports, both or none.
 func (s *Server) listen() (err error) {
-	if s.listener, err = net.Listen("tcp", s.cfg.Addr); err != nil {
-		return err
+	if s.cfg.Addr != "" || s.cfg.SecureAddr == "" {
+		if s.listener, err = net.Listen("tcp", s.cfg.Addr); err != nil {
+			return err
+		}
 	}
 	if s.cfg.SecureAddr == "" {
 		return nil
 	}
-	s.secure, err = tls.Listen("tcp", s.cfg.SecureAddr, s.cfg.TLS)
-	if err != nil {
-		_ = s.listener.Close()
+	if s.secure, err = tls.Listen("tcp", s.cfg.SecureAddr, s.cfg.TLS); err != nil {
+		return errors.Join(err, s.unlisten())
 	}
-	return err
+	return nil
 }
 
-func (s *Server) unlisten() error {
-	err := s.listener.Close()
-	if s.secure != nil {
-		err = errors.Join(err, s.secure.Close())
+func (s *Server) clientPorts() []net.Listener {
+	return slices.DeleteFunc([]net.Listener{s.listener, s.secure}, func(l net.Listener) bool { return l == nil })
+}
+
+func (s *Server) unlisten() (err error) {
+	for _, l := range s.clientPorts() {
+		err = errors.Join(err, l.Close())
 	}
 	if s.ensemble != nil {
 		err = errors.Join(err, s.ensemble.relays.Close())
@@ -148,8 +163,13 @@ func (s *Server) SecureAddr() string {
 	return s.secure.Addr().String()
 }
 
-// Addr is the address that clients connect to.
-func (s *Server) Addr() string { return s.listener.Addr().String() }
+// Addr is the address that clients connect to in plaintext, empty on a server with TLS only.
+func (s *Server) Addr() string {
+	if s.listener == nil {
+		return ""
+	}
+	return s.listener.Addr().String()
+}
 
 // Done is closed when the server serves no more: after Close, or after its disk failed.
 func (s *Server) Done() <-chan struct{} { return s.done }
@@ -219,30 +239,39 @@ func (s *Server) accept(l net.Listener, take func(net.Conn)) {
 }
 
 // takeClient serves a client's connection.
-func (s *Server) takeClient(nc net.Conn) {
+func (s *Server) takeClient(nc net.Conn, port net.Listener) {
 	ip, _, _ := net.SplitHostPort(nc.RemoteAddr().String())
-	if c := s.enter(nc, ip, true); c != nil {
+	if c := s.enter(nc, ip, port); c != nil {
 		s.wg.Go(c.readLoop)
 		s.wg.Go(c.writeLoop)
 	}
 }
 
-// enter registers a connection, unless its address has too many already, if that counts, or the server is ending.
-func (s *Server) enter(nc net.Conn, ip string, counts bool) *conn {
+// enter registers a connection, unless it is over a limit or the server is ending. port is nil for
+// a relayed connection, which the relaying server has counted.
+func (s *Server) enter(nc net.Conn, ip string, port net.Listener) *conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	tooMany := counts && s.cfg.MaxClientConns > 0 && s.mu.perIP[ip] >= s.cfg.MaxClientConns
-	if tooMany || s.mu.closed {
-		if tooMany {
-			s.log.WithFields(logrus.Fields{"client": ip, "maxClientCnxns": s.cfg.MaxClientConns}).Warn("Too many connections from one address")
-		}
+	var over *refusal
+	switch {
+	case port == nil:
+	case s.cfg.MaxClientConns > 0 && s.mu.perIP[ip] >= s.cfg.MaxClientConns:
+		over = &refusal{"Too many connections from one address", fmt.Sprintf("maxClientCnxns is %d", s.cfg.MaxClientConns)}
+	case s.cfg.MaxConns > 0 && s.mu.perPort[port] >= s.cfg.MaxConns:
+		over = &refusal{"Too many connections", fmt.Sprintf("maxCnxns is %d", s.cfg.MaxConns)}
+	}
+	if over != nil {
+		s.logRefusal(nc.RemoteAddr(), over)
+	}
+	if over != nil || s.mu.closed {
 		_ = nc.Close()
 		return nil
 	}
 	s.mu.nextID++
 	c := newConn(s, s.mu.nextID, nc, ip)
 	s.mu.conns[c] = struct{}{}
-	if c.counts = counts; counts {
+	if c.port = port; port != nil {
+		s.mu.perPort[port]++
 		s.mu.perIP[ip]++
 	}
 	return c
@@ -256,9 +285,10 @@ func (s *Server) leave(c *conn) {
 		return
 	}
 	delete(s.mu.conns, c)
-	if !c.counts {
+	if c.port == nil {
 		return
 	}
+	s.mu.perPort[c.port]--
 	if s.mu.perIP[c.ip]--; s.mu.perIP[c.ip] == 0 {
 		delete(s.mu.perIP, c.ip)
 	}

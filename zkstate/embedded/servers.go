@@ -1,78 +1,225 @@
 package embedded
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
 	"net"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
 	"barnabas/textfile"
 )
 
-// The server.N lines of a zoo.cfg, and dataDir/myid.
+// The addresses of a zoo.cfg: its client ports, its server.N lines, and dataDir/myid.
 
-// join makes the server one of an ensemble: lines are the server.N lines by their N. A client port that stands in this server's line is taken
-// where the file has none of its own.
-func (c *Config) join(lines map[string]string, host, port *string) error {
-	e := &Ensemble{Servers: map[uint64]Addresses{}}
-	clients := map[uint64]string{}
+// serverLines returns the server.N lines by their N, from dynamicConfigFile if that is set.
+func (s *settings) serverLines() map[string]string {
+	source, dynamic := s.file, s.text("dynamicConfigFile")
+	if dynamic != "" {
+		var err error
+		if source, err = readZooCfg(dynamic); err != nil {
+			s.fail("dynamicConfigFile: %w", err)
+		}
+		for _, key := range slices.Sorted(maps.Keys(s.file)) {
+			if hasAnyPrefix(key, []string{"server.", "group.", "weight."}) {
+				s.fail("%.100s must be in dynamicConfigFile, %s", key, dynamic)
+			}
+		}
+	}
+	lines := map[string]string{}
+	for _, key := range slices.Sorted(maps.Keys(source)) {
+		if n, ok := strings.CutPrefix(key, "server."); ok {
+			s.read[key], lines[n] = true, strings.TrimSpace(source[key])
+		} else if hasAnyPrefix(key, []string{"group.", "weight."}) {
+			s.fail("%.100s is not supported: each server of an embedded ensemble has one vote, and there are no groups. Remove it, or use Apache ZooKeeper", key)
+		}
+	}
+	return lines
+}
+
+// readServers returns the ensemble, nil for a standalone server, and the client address in this
+// server's own line, if any.
+func (s *settings) readServers(dataDir string, alone bool) (e *Ensemble, client string) {
+	lines := s.serverLines()
+	if len(lines) == 0 {
+		return nil, ""
+	}
+	myid := filepath.Join(dataDir, "myid")
+	id, err := readMyID(myid)
+	own, named := "", false
 	for n, line := range lines {
+		// The only line is this server's, unless myid says otherwise.
+		if number, _ := strconv.ParseUint(n, 10, 8); err == nil && number == id || len(lines) == 1 && errors.Is(err, fs.ErrNotExist) {
+			own, named = line, true
+		}
+	}
+	if err == nil && !alone || s.peek("clientPort") == "" {
+		_, client, _ = strings.Cut(own, ";")
+	}
+	switch {
+	case len(lines) == 1:
+		if strings.Contains(strings.ToLower(own), ":observer") {
+			s.fail("the only server.N line, %.200s, is an observer; remove :observer", own)
+		}
+	case alone:
+		s.warn("the file names %d servers: this one serves ALONE, with a tree of its own", len(lines))
+	default:
+		e = &Ensemble{ID: id, Servers: s.members(lines)}
+		if err != nil {
+			s.fail("%w", err)
+		} else if !named {
+			s.fail("%s says that this is server %d, which no server.N line names", myid, id)
+		}
+	}
+	return e, strings.TrimSpace(client)
+}
+
+func (s *settings) members(lines map[string]string) map[uint64]Addresses {
+	members := map[uint64]Addresses{}
+	for _, n := range slices.Sorted(maps.Keys(lines)) {
 		id, err := strconv.ParseUint(n, 10, 8)
 		if err != nil || id == 0 {
-			return fmt.Errorf("server.%s: a server's number is one of 1 to 255", n)
+			s.fail("server.%.100s: a server's number is one of 1 to 255", n)
 		}
-		a, client, err := parseServer(line)
-		if err != nil {
-			return fmt.Errorf("server.%s=%s: %w", n, line, err)
+		if members[id], err = parseServer(lines[n]); err != nil {
+			s.fail("server.%s=%.200s: %w", n, lines[n], err)
 		}
-		e.Servers[id], clients[id] = a, client
 	}
-	file := filepath.Join(c.DataDir, "myid")
+	return members
+}
+
+func readMyID(file string) (uint64, error) {
 	text, err := textfile.Read(file)
 	if err != nil {
-		return fmt.Errorf("a server of an ensemble has its number in %s: %w", file, err)
+		return 0, fmt.Errorf("a server of an ensemble has its number in %s: %w", file, err)
 	}
-	if e.ID, err = strconv.ParseUint(strings.TrimSpace(string(text)), 10, 8); err != nil {
-		return fmt.Errorf("%s has %q, not a number of 1 to 255", file, strings.TrimSpace(string(text)))
+	number := strings.TrimSpace(string(text))
+	id, err := strconv.ParseUint(number, 10, 8)
+	if err != nil {
+		return 0, fmt.Errorf("%s has %.100q, not a number of 1 to 255", file, number)
 	}
-	if _, ok := e.Servers[e.ID]; !ok {
-		return fmt.Errorf("%s says that this is server %d, which no server.N line names", file, e.ID)
+	return id, nil
+}
+
+// readAddresses returns the plaintext and the TLS address; either may be empty. own is the
+// [host:]port in this server's server.N line.
+func (s *settings) readAddresses(own string) (plain, secure string) {
+	plain, secure = s.listenAddress("clientPort"), s.listenAddress("secureClientPort")
+	if own != "" {
+		plain = s.withOwnLine(plain, own)
 	}
-	if client := clients[e.ID]; client != "" && *port == "" {
-		if h, p, err := net.SplitHostPort(client); err == nil {
-			*host, *port = h, p
-		} else {
-			*port = client
-		}
+	// To ZooKeeper port 0 means no port. Only where that would leave none, the system picks one.
+	if isOpen(plain) && !isOpen(secure) {
+		secure = ""
+	} else if isOpen(secure) && !isOpen(plain) {
+		plain = ""
 	}
-	c.Ensemble = e
-	return nil
+	switch {
+	case plain == "" && secure == "":
+		s.fail("clientPort is not set, nor secureClientPort, nor a client port in this server's server.N line")
+	case plain == "" && s.peek("clientPortAddress") != "" && s.peek("secureClientPortAddress") == "":
+		s.fail("clientPortAddress is set but clientPort is not; secureClientPortAddress binds the TLS port")
+	}
+	return plain, secure
+}
+
+func isOpen(addr string) bool { return addr != "" && !strings.HasSuffix(addr, ":0") }
+
+// listenAddress joins a port's key and that of its address; it is empty when the port is not set.
+func (s *settings) listenAddress(portKey string) string {
+	port := s.text(portKey)
+	if port == "" {
+		return ""
+	}
+	addr, err := address(portKey, s.host(portKey+"Address"), port)
+	if err != nil {
+		s.fail("%w", err)
+	}
+	return addr
+}
+
+// host reads a bind address. Java resolves an empty one to loopback.
+func (s *settings) host(key string) string {
+	host := strings.Trim(s.text(key), "[]")
+	if _, set := s.file[key]; set && host == "" {
+		return "127.0.0.1"
+	}
+	return host
+}
+
+// withOwnLine combines clientPort and clientPortAddress with the client address of this server's
+// line. A specific host wins over a wildcard, whichever of the two has it.
+func (s *settings) withOwnLine(static, own string) string {
+	host, port, err := net.SplitHostPort(own)
+	if err != nil {
+		host, port = "", own
+	}
+	staticHost := s.host("clientPortAddress")
+	if isWildcard(host) && staticHost != "" {
+		host = staticHost
+	}
+	addr, err := address("the client port of this server's server.N line", host, port)
+	if err != nil {
+		s.fail("%w", err)
+		return ""
+	}
+	_, port, _ = net.SplitHostPort(addr)
+	if isOpen(static) && !strings.HasSuffix(static, ":"+port) || !isWildcard(staticHost) && !sameHost(staticHost, host) {
+		s.fail("clientPort and clientPortAddress differ from %s in this server's server.N line; remove one of them", own)
+	}
+	return addr
+}
+
+func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
+
+func sameHost(a, b string) bool {
+	if a == b {
+		return true
+	}
+	ipA, errA := net.ResolveIPAddr("ip", a)
+	ipB, errB := net.ResolveIPAddr("ip", b)
+	return errA == nil && errB == nil && ipA.IP.Equal(ipB.IP)
+}
+
+// address joins host and port; key names the port's setting in an error.
+func address(key, host, port string) (string, error) {
+	n, err := strconv.ParseUint(strings.TrimPrefix(port, "+"), 10, 16)
+	if err != nil {
+		return "", fmt.Errorf("%s is not a port: %.100q", key, port)
+	}
+	return net.JoinHostPort(host, strconv.FormatUint(n, 10)), nil
 }
 
 // parseServer takes host:port:port[:participant][;client port] apart.
-func parseServer(line string) (a Addresses, client string, err error) {
-	line, client, _ = strings.Cut(line, ";")
+func parseServer(line string) (a Addresses, err error) {
+	line, _, _ = strings.Cut(line, ";")
+	if strings.Contains(line, "|") {
+		return a, errors.New("several addresses for one server are not supported; keep one host:port:port")
+	}
 	host, rest := line, ""
 	if strings.HasPrefix(line, "[") {
 		var ok bool
 		if host, rest, ok = strings.Cut(line[1:], "]:"); !ok {
-			return a, "", fmt.Errorf("not [address]:port:port")
+			return a, fmt.Errorf("not [address]:port:port")
 		}
 	} else {
 		host, rest, _ = strings.Cut(line, ":")
 	}
 	parts := strings.Split(rest, ":")
-	if len(parts) == 3 && parts[2] != "participant" {
-		return a, "", fmt.Errorf("%s: all servers of this ensemble are participants", parts[2])
+	if len(parts) == 3 && !strings.EqualFold(parts[2], "participant") {
+		return a, fmt.Errorf("%.20s is not supported: all servers of an embedded ensemble are participants. Remove it, or use Apache ZooKeeper", parts[2])
 	}
-	if host == "" || len(parts) < 2 || len(parts) > 3 || strings.Contains(line, "|") {
-		return a, "", fmt.Errorf("not host:port:port")
+	if host == "" || len(parts) < 2 || len(parts) > 3 {
+		return a, fmt.Errorf("not host:port:port")
 	}
 	if a.Quorum, err = address("the first port", host, parts[0]); err == nil {
 		a.Relay, err = address("the second port", host, parts[1])
 	}
-	return a, client, err
+	return a, err
 }
 
 // bindTo is where a port for the other servers is opened.

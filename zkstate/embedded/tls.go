@@ -1,53 +1,109 @@
 package embedded
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
+	"path/filepath"
 	"strings"
 
 	"barnabas/ssl"
+	"barnabas/textfile"
 )
 
 // tlsKeys are the ssl.* keys of a zoo.cfg that matter to a server, with their values.
 type tlsKeys map[string]string
 
-// config builds what the secure port needs. Keystores may be JKS, PKCS12 or PEM, told by ssl.keyStore.type or the file's name; clients must
-// show a certificate that the trust store vouches for, unless ssl.clientAuth says otherwise. The
-// certificate's name is the client's identity of the scheme x509.
+// readTLS builds the configuration of the secure port.
+func (s *settings) readTLS() *tls.Config {
+	s.refuse(unsupportedWithTLS)
+	for _, u := range unsupportedJDKProperties {
+		u.check(s, "-D"+u.key, s.property(u.key))
+	}
+	keys := tlsKeys{}
+	for _, key := range []string{"ssl.clientAuth", "ssl.protocol", "ssl.enabledProtocols", "ssl.ciphersuites"} {
+		keys[key] = s.text(key)
+	}
+	for _, store := range []string{"ssl.keyStore.", "ssl.trustStore."} {
+		for _, key := range []string{"location", "type", "password"} {
+			keys[store+key] = s.text(store + key)
+		}
+		if file := s.text(store + "passwordPath"); file != "" {
+			password, err := textfile.Read(file)
+			if err != nil {
+				s.fail("%s: %w", s.name(store+"passwordPath"), err)
+			}
+			keys[store+"password"] = strings.TrimSuffix(string(password), "\n")
+		}
+	}
+	c, err := keys.config()
+	if err != nil {
+		s.fail("%w", err)
+	}
+	return c
+}
+
+// clientAuthModes are the values of ssl.clientAuth, with those of Kafka's ssl.client.auth.
+var clientAuthModes = map[string]string{"": "required", "need": "required", "want": "requested", "none": "none"}
+
+// zooKeeperNames turns Kafka's names of the TLS settings into ZooKeeper's.
+var zooKeeperNames = strings.NewReplacer(
+	"ssl.keystore.", "ssl.keyStore.", "ssl.truststore.", "ssl.trustStore.", "ssl.key.password", "ssl.keyStore.password",
+	"ssl.enabled.protocols", "ssl.enabledProtocols", "ssl.cipher.suites", "ssl.ciphersuites", "ssl.client.auth", "ssl.clientAuth",
+)
+
+// config builds the secure port like a broker's listener, so that both accept the same
+// certificates. Clients need a trusted certificate unless ssl.clientAuth says otherwise; its subject
+// is their identity in the scheme x509.
 func (k tlsKeys) config() (*tls.Config, error) {
-	keys, err := k.store("keyStore")
+	mode, known := clientAuthModes[strings.ToLower(k["ssl.clientAuth"])]
+	if !known {
+		return nil, fmt.Errorf("ssl.clientAuth: %q is none of none, want, need", k["ssl.clientAuth"])
+	}
+	if k["ssl.keyStore.location"] == "" {
+		return nil, errors.New("secureClientPort needs ssl.keyStore.location")
+	}
+	listener := k.asListener(mode != "none")
+	c, err := ssl.Server(func(name string) string { return listener[name] }, mode)
 	if err != nil {
-		return nil, err
+		return nil, errors.New(zooKeeperNames.Replace(err.Error()))
 	}
-	if len(keys.Keys) == 0 {
-		return nil, errors.New("ssl.keyStore.location: holds no private key")
+	if mode != "none" && k["ssl.trustStore.location"] == "" {
+		return nil, errors.New("secureClientPort needs ssl.trustStore.location, or ssl.clientAuth=none")
 	}
-	c := &tls.Config{MinVersion: tls.VersionTLS12}
-	for _, key := range keys.Keys {
-		c.Certificates = append(c.Certificates, key.Certificate())
-	}
-	switch auth := strings.ToLower(k["ssl.clientAuth"]); auth {
-	case "none":
-		return c, nil
-	case "want":
-		c.ClientAuth = tls.VerifyClientCertIfGiven
-	case "", "need":
-		c.ClientAuth = tls.RequireAndVerifyClientCert
-	default:
-		return nil, fmt.Errorf("ssl.clientAuth: %q is none of none, want, need", auth)
-	}
-	trust, err := k.store("trustStore")
-	if err != nil {
-		return nil, err
-	}
-	c.ClientCAs = trust.Trust()
 	return c, nil
 }
 
+// asListener translates the keys into the settings of a Kafka listener.
+func (k tlsKeys) asListener(withTrustStore bool) map[string]string {
+	listener := map[string]string{"ssl.cipher.suites": k["ssl.ciphersuites"], "ssl.enabled.protocols": k["ssl.enabledProtocols"]}
+	if protocol := k["ssl.protocol"]; protocol != "TLS" { // without a list, ZooKeeper enables this one only
+		listener["ssl.enabled.protocols"] = cmp.Or(k["ssl.enabledProtocols"], protocol)
+	}
+	stores := []string{"ssl.keyStore."}
+	if withTrustStore {
+		stores = append(stores, "ssl.trustStore.")
+	}
+	for _, from := range stores {
+		to, file, kind := strings.ToLower(from), k[from+"location"], "JKS" // JKS also reads PKCS12
+		if strings.EqualFold(filepath.Ext(file), ".pem") {
+			kind = "PEM"
+		}
+		kind = cmp.Or(k[from+"type"], kind)
+		listener[to+"location"], listener[to+"type"] = file, kind
+		if !strings.EqualFold(kind, "PEM") {
+			listener[to+"password"] = k[from+"password"]
+		} else if from == "ssl.keyStore." {
+			listener["ssl.key.password"] = k[from+"password"]
+		}
+	}
+	return listener
+}
+
 // certificateOf is the name in the verified certificate of the other side, as Java writes it; "" when there is none.
-func certificateOf(conn net.Conn) string {
+func (s *Server) certificateOf(conn net.Conn) string {
 	if p, ok := conn.(*passedOn); ok {
 		return p.certificate
 	}
@@ -55,33 +111,14 @@ func certificateOf(conn net.Conn) string {
 	if !ok {
 		return ""
 	}
-	chains := secure.ConnectionState().VerifiedChains
-	if len(chains) == 0 {
+	state := secure.ConnectionState()
+	verified := len(state.VerifiedChains) > 0 || s.cfg.TLS.VerifyConnection != nil // a custom check records no chains
+	if !verified || len(state.PeerCertificates) == 0 {
 		return ""
 	}
-	name, err := ssl.DistinguishedName(chains[0][0].RawSubject)
+	name, err := ssl.DistinguishedName(state.PeerCertificates[0].RawSubject)
 	if err != nil {
 		return ""
 	}
 	return name
-}
-
-// store reads the keystore that ssl.<which>.location names.
-func (k tlsKeys) store(which string) (*ssl.Store, error) {
-	prefix := "ssl." + which + "."
-	file, kind := k[prefix+"location"], k[prefix+"type"]
-	if file == "" {
-		return nil, fmt.Errorf("secureClientPort needs %slocation", prefix)
-	}
-	if kind == "" {
-		kind = "JKS"
-		if strings.HasSuffix(strings.ToLower(file), ".pem") {
-			kind = "PEM"
-		}
-	}
-	s, err := ssl.Load(kind, file, k[prefix+"password"], "")
-	if err != nil {
-		return nil, fmt.Errorf("%slocation: %w", prefix, err)
-	}
-	return s, nil
 }

@@ -1,4 +1,5 @@
-// Package sasl is the client's side of SASL towards ZooKeeper: DIGEST-MD5 (RFC 2831) with authentication alone, which is what ZooKeeper's DigestLoginModule stands for, and GSSAPI.
+// Package sasl is SASL as ZooKeeper uses it: both sides of DIGEST-MD5 (RFC 2831, authentication
+// only), which is what DigestLoginModule stands for, and the client's side of GSSAPI.
 package sasl
 
 import (
@@ -84,14 +85,18 @@ const count = "00000001"
 // digest is what both sides know.
 type digest struct {
 	user, realm, nonce, cnonce string
+	authzid                    string         // optional; Java's client sends it
 	secret                     [md5.Size]byte // of user, realm and password
 }
 
 // response proves that the password is known: the client's with the method AUTHENTICATE, the server's with none.
 func (d digest) response(method string) string {
-	a1 := sum(string(d.secret[:]) + ":" + d.nonce + ":" + d.cnonce)
+	a1 := string(d.secret[:]) + ":" + d.nonce + ":" + d.cnonce
+	if d.authzid != "" {
+		a1 += ":" + d.authzid
+	}
 	a2 := sum(method + ":" + service + "/" + host)
-	return sum(a1 + ":" + d.nonce + ":" + count + ":" + d.cnonce + ":auth:" + a2)
+	return sum(sum(a1) + ":" + d.nonce + ":" + count + ":" + d.cnonce + ":auth:" + a2)
 }
 
 func sum(text string) string {

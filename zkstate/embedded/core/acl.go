@@ -16,7 +16,7 @@ type identity struct{ scheme, id string }
 
 // permits decides whether a connection may do something to a node. A nil connection is the server itself.
 func (m *Machine) permits(c *conn, acl []proto.ACL, perm int32) bool {
-	if c == nil || len(acl) == 0 || slices.ContainsFunc(c.auth, func(i identity) bool { return i.scheme == "super" }) {
+	if c == nil || len(acl) == 0 || m.opt.Auth.SkipACL || c.has("super") {
 		return true
 	}
 	for _, a := range acl {
@@ -27,7 +27,7 @@ func (m *Machine) permits(c *conn, acl []proto.ACL, perm int32) bool {
 			return true
 		}
 		for _, who := range c.auth {
-			if who.scheme == a.Scheme && matches(who, a.ID) {
+			if who.scheme == a.Scheme && m.matches(who, a.ID) {
 				return true
 			}
 		}
@@ -35,10 +35,13 @@ func (m *Machine) permits(c *conn, acl []proto.ACL, perm int32) bool {
 	return false
 }
 
-func matches(who identity, aclID string) bool {
+func (m *Machine) matches(who identity, aclID string) bool {
 	switch who.scheme {
 	case "digest", "x509":
 		return who.id == aclID
+	case "sasl": // the user named super matches every sasl entry
+		anyUser := m.opt.Auth.AnySASLUser
+		return m.opt.Auth.SASL && (who.id == aclID || who.id == "super" || anyUser != "" && aclID == anyUser)
 	case "ip":
 		prefix, err := ipPrefix(aclID)
 		addr, addrErr := netip.ParseAddr(who.id)
@@ -77,13 +80,13 @@ func (m *Machine) effectiveACL(c *conn, want []proto.ACL) ([]proto.ACL, proto.Co
 			continue
 		}
 		switch {
-		case a.Scheme == "world" && a.ID == "anyone", a.Scheme == "digest" && validDigestID(a.ID), a.Scheme == "ip" && validIPID(a.ID),
-			a.Scheme == "x509" && a.ID != "":
+		case a.Scheme == "world" && a.ID == "anyone", a.Scheme == "ip" && validIPID(a.ID), a.Scheme == "x509" && a.ID != "",
+			a.Scheme == "digest" && !m.opt.Auth.NoDigest && validDigestID(a.ID), a.Scheme == "sasl" && m.opt.Auth.SASL && validSASLID(a.ID):
 			out = append(out, a)
 		case a.Scheme == "auth":
 			known := false
 			for _, who := range c.auth {
-				if who.scheme == "digest" || who.scheme == "x509" {
+				if who.scheme == "digest" || who.scheme == "x509" || who.scheme == "sasl" && m.opt.Auth.SASL {
 					known = true
 					out = append(out, proto.ACL{Perms: a.Perms, Scheme: who.scheme, ID: who.id})
 				}
@@ -103,6 +106,12 @@ func validDigestID(id string) bool {
 	return ok && user != "" && digest != "" && !strings.Contains(digest, ":")
 }
 
+// validSASLID accepts any name without a realm, and name[/host]@REALM.
+func validSASLID(id string) bool {
+	name, realm, hasRealm := strings.Cut(id, "@")
+	return !hasRealm || strings.Count(name, "/") <= 1 && !strings.ContainsAny(realm, "/@")
+}
+
 func validIPID(id string) bool {
 	_, err := ipPrefix(id)
 	return err == nil
@@ -113,34 +122,6 @@ func Digest(userPassword string) string {
 	user, _, _ := strings.Cut(userPassword, ":")
 	sum := sha1.Sum([]byte(userPassword))
 	return user + ":" + base64.StdEncoding.EncodeToString(sum[:])
-}
-
-// authenticate adds an identity to a connection. Its answer carries no zxid, and a refusal ends the connection.
-func (m *Machine) authenticate(c *conn, h proto.Header, req proto.Request) {
-	answer := func(code proto.Code) {
-		m.send(c.id, proto.Seal(proto.AppendReplyHeader(proto.Frame(), h.Xid, 0, code)))
-	}
-	r, ok := req.(*proto.AuthRequest)
-	if !ok || (r.Scheme != "digest" && r.Scheme != "ip") {
-		answer(proto.AuthFailed)
-		m.hangUp(c.id)
-		return
-	}
-	if r.Scheme == "digest" { // the address is known from the start
-		digest := Digest(string(r.Auth))
-		if m.opt.SuperDigest != "" && digest == m.opt.SuperDigest {
-			c.add(identity{"super", ""})
-		}
-		c.add(identity{"digest", digest})
-	}
-	answer(proto.OK)
-}
-
-// Certified tells by which name a client's certificate knows it, which the server has verified. It is to follow Connect.
-func (m *Machine) Certified(id Conn, name string) {
-	if c := m.conns[id]; c != nil {
-		c.add(identity{"x509", name})
-	}
 }
 
 func (c *conn) add(who identity) {

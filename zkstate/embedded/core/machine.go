@@ -1,6 +1,7 @@
 package core
 
 import (
+	"errors"
 	"maps"
 	"slices"
 
@@ -23,6 +24,7 @@ type Options struct {
 	ReconfigEnabled                          bool
 	PasswordSecret                           []byte // keys the passwords of sessions; must survive restarts
 	FirstSessionID                           int64
+	Auth                                     Auth
 }
 
 // Send is one frame for a connection. Close asks to end the connection after the frame (or at once, without one).
@@ -49,14 +51,16 @@ type Machine struct {
 	nextSweep int64
 	out       []Send
 	expired   []int64
+	refusals  []Refusal
 	dirty     dirtySet
 }
 
 // conn is what the machine knows of an attached connection.
 type conn struct {
-	id      Conn
-	session *session
-	auth    []identity
+	id       Conn
+	session  *session
+	auth     []identity
+	required []string // see Require
 }
 
 // New builds a machine from what the disk held; a zero State is a fresh server.
@@ -145,14 +149,16 @@ func (m *Machine) Request(now Now, id Conn, h proto.Header, req proto.Request) {
 		m.authenticate(c, h, req)
 		return
 	}
-	if !m.touch(c, now) {
+	if h.Op == proto.OpSASL { // a well-formed one comes through SASL
+		m.SASL(id, h.Xid, SASLStep{Err: errors.New("the SASL request is malformed")})
+		return
+	}
+	if !m.admits(c, h.Xid) || !m.touch(c, now) {
 		return
 	}
 	switch {
-	case h.Op == proto.OpSASL:
-		m.reply(c, h.Xid, proto.AuthFailed, nil)
-		m.hangUp(id)
 	case !proto.Known(h.Op):
+		m.noteRefusal(id, "Closing connection: unknown request type", "%d", h.Op)
 		m.reply(c, h.Xid, proto.Unimplemented, nil)
 		m.hangUp(id)
 	case h.Op == proto.OpPing:

@@ -31,6 +31,8 @@ func (m *Machine) password(id int64) []byte {
 // A client that has seen a later zxid than ours is hung up on without an answer: this tree is older than what it was told.
 func (m *Machine) Connect(now Now, id Conn, ip string, req proto.ConnectRequest) {
 	if req.LastZxidSeen > m.zxid {
+		m.noteRefusal(id, "Refusing session request", "the client has seen zxid 0x%x, and this server's last zxid is 0x%x; "+
+			"if dataDir was emptied or restored, restart the client", req.LastZxidSeen, m.zxid)
 		m.out = append(m.out, Send{Conn: id, Close: true})
 		return
 	}
@@ -49,6 +51,7 @@ func (m *Machine) Connect(now Now, id Conn, ip string, req proto.ConnectRequest)
 			m.hangUp(s.conn)
 		}
 		if s == nil || subtle.ConstantTimeCompare(m.password(s.id), req.Password) != 1 {
+			m.noteRefusal(id, "Refusing to resume session", "session 0x%x has expired, or its password is wrong", uint64(req.SessionID))
 			m.send(id, proto.ConnectResponse(0, 0, make([]byte, 16), req.HasReadOnly))
 			m.out = append(m.out, Send{Conn: id, Close: true})
 			return

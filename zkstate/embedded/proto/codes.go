@@ -60,6 +60,7 @@ const (
 	InvalidACL              Code = -114
 	AuthFailed              Code = -115
 	NoWatcher               Code = -121
+	AuthRequired            Code = -124 // SessionClosedRequireAuthException
 )
 
 // Transaction ids (xid) that a client gives to requests outside of its own numbering.

@@ -42,7 +42,9 @@ type Config struct {
 	Full     bool // the state is not empty although the disk may be of no ensemble yet
 	// OnRole is told what this member is, first and at each change, in order, by the member's goroutine. It must not block.
 	OnRole func(Role)
-	Log    *logrus.Entry
+	// OnMalformed, if set, is told of a connection that does not speak the members' protocol.
+	OnMalformed func(peer net.Addr, err error)
+	Log         *logrus.Entry
 }
 
 // Role is what a member is.

@@ -139,6 +139,9 @@ func (n *network) receive(nc net.Conn) {
 	theirs, err := readHello(r)
 	if err != nil {
 		n.m.cfg.Log.WithError(err).WithField("client", nc.RemoteAddr()).Debug("Not a member's connection")
+		if n.m.cfg.OnMalformed != nil {
+			n.m.cfg.OnMalformed(nc.RemoteAddr(), err)
+		}
 		return
 	}
 	mine := n.m.identity()

@@ -1,0 +1,105 @@
+package embedded
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"barnabas/config"
+	"barnabas/zkstate/embedded/core"
+)
+
+// providerSchemes are the classes that authProvider.N may name, with their schemes.
+var providerSchemes = map[string]string{
+	"org.apache.zookeeper.server.auth.SASLAuthenticationProvider":   "sasl",
+	"org.apache.zookeeper.server.auth.X509AuthenticationProvider":   "x509",
+	"org.apache.zookeeper.server.auth.DigestAuthenticationProvider": "digest",
+	"org.apache.zookeeper.server.auth.IPAuthenticationProvider":     "ip",
+}
+
+// enablers say how to get a scheme that is not available.
+var enablers = map[string]string{
+	"sasl":   "add authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
+	"x509":   "set secureClientPort",
+	"digest": "remove DigestAuthenticationProvider.enabled=false",
+}
+
+// passwordModules are the JAAS login modules whose user_NAME options ZooKeeper takes as accounts.
+var passwordModules = []string{
+	"org.apache.zookeeper.server.auth.DigestLoginModule", config.PlainLoginModule, config.ScramLoginModule,
+}
+
+// readAuth reads the authentication providers, the super users and what clients must prove.
+func (s *settings) readAuth(securePort bool) core.Auth {
+	schemes := map[string]bool{"ip": true, "digest": s.flag("DigestAuthenticationProvider.enabled", true), "x509": securePort}
+	a := core.Auth{
+		AllowFailedSASL: s.flag("allowSaslFailedClients", false),
+		AnySASLUser:     s.text("letAnySaslUserDoX"),
+		X509SuperUser:   s.text("X509AuthenticationProvider.superUser"),
+		SkipACL:         s.text("skipACL") == "yes",
+	}
+	for _, key := range s.keys() {
+		switch {
+		case strings.HasPrefix(key, "authProvider."):
+			class := s.text(key)
+			if scheme, known := providerSchemes[class]; known {
+				schemes[scheme] = true
+			} else {
+				unsupported{why: "Java classes cannot be loaded, and only the SASL, X509, Digest and IP providers are built in"}.check(s, s.name(key), class)
+			}
+		case key == "superUser", strings.HasPrefix(key, "superUser."):
+			a.SASLSuperUsers = append(a.SASLSuperUsers, s.text(key))
+		}
+	}
+	a.SASL, a.NoDigest = schemes["sasl"], !schemes["digest"]
+	if a.SkipACL {
+		s.warn("%s=yes: ACLs are not checked, and every client can change every znode", s.name("skipACL"))
+	}
+
+	requiredBy := "sessionRequireClientSASLAuth"
+	if s.flag(requiredBy, false) {
+		a.Required = []string{"sasl"}
+	} else if s.flag("enforce.auth.enabled", false) {
+		requiredBy = "enforce.auth.schemes"
+		if a.Required = s.list(requiredBy); len(a.Required) == 0 {
+			s.fail("%s=true needs enforce.auth.schemes, such as sasl", s.name("enforce.auth.enabled"))
+		}
+	}
+	for _, scheme := range a.Required {
+		if !schemes[scheme] {
+			s.fail("%s: authentication scheme %.40s is not available; %s", s.name(requiredBy), scheme, cmp.Or(enablers[scheme], "use sasl, x509, digest or ip"))
+		}
+	}
+	return a
+}
+
+// readSASLUsers reads the accounts of the JAAS section Server; nil when there is no such section.
+func (s *settings) readSASLUsers(javaOptions string, a core.Auth) map[string]string {
+	path := config.LoginFile(javaOptions)
+	file, err := config.ReadJAASFile(path)
+	if err != nil {
+		s.fail("-Djava.security.auth.login.config: %w", err)
+	}
+	section := cmp.Or(s.text("sasl.serverconfig"), "Server")
+	if len(file[section]) == 0 {
+		if a.SASL {
+			s.warn("No client can authenticate by SASL: -Djava.security.auth.login.config names no JAAS file with a section %s", section)
+		}
+		return nil
+	}
+	users := map[string]string{}
+	for _, module := range file[section] {
+		if !slices.Contains(passwordModules, module.Class) {
+			s.fail("%s: section %s: %s is not supported: SASL is DIGEST-MD5 only. Use %s, or Apache ZooKeeper", path, section, module.Class, passwordModules[0])
+		}
+		for option, password := range module.Options {
+			if user, ok := strings.CutPrefix(option, "user_"); ok {
+				users[user] = password
+			}
+		}
+	}
+	if _, listed := users["super"]; listed {
+		users["super"] = cmp.Or(s.text("SASLAuthenticationProvider.superPassword"), users["super"])
+	}
+	return users
+}

@@ -1,0 +1,146 @@
+package embedded
+
+import (
+	"slices"
+	"strings"
+)
+
+// The keys of ZooKeeper 3.8 that the embedded server does not implement. One that restricts access
+// or changes what a server is stops the start; the others are reported as having no effect.
+// docs/zookeeper.md lists both kinds.
+
+// unsupported is a key that is accepted only with the values that ask for nothing.
+type unsupported struct {
+	key      string
+	harmless []string // compared without regard to case; an empty value is harmless too
+	why      string
+}
+
+var (
+	off  = []string{"false"}
+	zero = []string{"0", "-1"}
+)
+
+const noQuorumSecurity = "the servers of an embedded ensemble neither encrypt nor authenticate their own traffic, " +
+	"so only a firewall protects their two ports"
+
+var unsupportedKeys = []unsupported{
+	{"sslQuorum", off, noQuorumSecurity},
+	{"portUnification", off, noQuorumSecurity},
+	{"quorum.auth.enableSasl", off, noQuorumSecurity},
+	{"quorum.auth.serverRequireSasl", off, noQuorumSecurity},
+	{"quorum.auth.learnerRequireSasl", off, noQuorumSecurity},
+	{"peerType", []string{"participant"}, "all servers of an embedded ensemble vote"},
+	{"observerMasterPort", zero, "there are no observers"},
+	{"oraclePath", nil, "only a majority of the servers forms a quorum"},
+	{"readonlymode.enabled", off, "a server without a quorum serves no reads"},
+	{"client.portUnification", off, "clientPort is plaintext only, and TLS needs secureClientPort"},
+	{"enforceQuota", off, "quotas are not enforced"},
+	{"connection_throttle_tokens", zero, "the rate of new connections is not limited, only their number (maxCnxns, maxClientCnxns)"},
+	{"audit.enable", off, "there is no audit log"},
+	{"db.autocreate", []string{"true"}, "an empty dataDir always gets a new database"},
+	{"DigestAuthenticationProvider.digestAlg", []string{"SHA1", "SHA-1", "SHA"}, "digest ACLs use SHA1"},
+	{"serverCnxnFactory", []string{
+		"org.apache.zookeeper.server.NIOServerCnxnFactory", "org.apache.zookeeper.server.NettyServerCnxnFactory",
+	}, "Java classes cannot be loaded"},
+}
+
+// unsupportedWithTLS matter only where there is a secure port.
+var unsupportedWithTLS = []unsupported{
+	{"ssl.crl", off, "certificate revocation is not checked"},
+	{"ssl.ocsp", off, "certificate revocation is not checked"},
+	{"ssl.clientHostnameVerification", off, "a client's certificate is not checked against its host"},
+	{"ssl.authProvider", []string{"x509"}, "a client's identity is always the subject of its certificate"},
+	{"ssl.context.supplier.class", nil, "Java classes cannot be loaded"},
+}
+
+// unsupportedJDKProperties are the JDK's own restrictions on a TLS server, by their full names.
+var unsupportedJDKProperties = []unsupported{
+	{"com.sun.net.ssl.checkRevocation", off, "certificate revocation is not checked"},
+	{"java.security.properties", nil, "the JDK's security properties are not read"},
+	{"jdk.tls.server.protocols", nil, "only ssl.enabledProtocols limits the protocols"},
+	{"jdk.tls.server.cipherSuites", nil, "only ssl.ciphersuites limits the cipher suites"},
+	{"jdk.tls.server.SignatureSchemes", nil, "signature schemes cannot be limited"},
+	{"jdk.tls.namedGroups", nil, "key exchange groups cannot be limited"},
+}
+
+func (u unsupported) check(s *settings, name, value string) {
+	if value != "" && !slices.ContainsFunc(u.harmless, func(h string) bool { return strings.EqualFold(h, value) }) {
+		s.fail("%s=%.100s is not supported: %s. Remove it, or use Apache ZooKeeper", name, value, u.why)
+	}
+}
+
+func (s *settings) refuse(keys []unsupported) {
+	for _, u := range keys {
+		u.check(s, s.name(u.key), s.text(u.key))
+	}
+}
+
+// keysWithoutEffect tune parts that the embedded server does not have, or belong to a feature that
+// is off or refused. A final * stands for any ending.
+var keysWithoutEffect = strings.Fields(`
+	dataLogDir snapCount snapSizeLimitInKb snapshotSizeFactor snapshot.* preAllocSize txnLogSizeLimitInKb commitLogCount
+	autopurge.* forceSync forceSnapshotSync fsync.* syncEnabled flushDelay maxWriteQueuePollTime maxBatchSize digest.enabled
+	closeSessionTxn.enabled serializeLastProcessedZxid.enabled
+
+	initLimit syncLimit electionAlg electionPortBindRetry standaloneEnabled leaderServes cnxTimeout quorumCnxnTimeoutMs
+	connectToLearnerMasterLimit leaderConnectDelayDuringRetryMs tcpKeepAlive fastleader.* leader.* learner.* follower.*
+	observer.* observerMaster.* multiAddress.* quorum.* sslQuorumReloadCertFiles localSessionsEnabled
+	localSessionsUpgradingEnabled forward_learner_requests_to_commit_processor_disabled enableEagerACLCheck
+
+	clientPortListenBacklog clientTcpKeepAlive globalOutstandingLimit largeRequestMaxBytes largeRequestThreshold
+	throttled_op_wait_time request_throttle* request_stale_* connection_throttle_* nio.* netty.* commitProcessor.*
+	maxResponseCacheSize maxGetChildrenResponseCacheSize intBufferStartingSizeBytes jute.maxbuffer.extrasize
+	watchManagerName watcherClean* maxInProcessingDeadWatchers bitHashCacheSize znode.container.* emulate353TTLNodes
+
+	admin.* metricsProvider.* jvm.pause.* jmx.* messageTracker.* pathStats.* audit.impl.class log.* root.logger console.*
+
+	ssl.* fips-mode kerberos.* kinit security.auth_to_local requireKerberosConfig jaasLoginRenew ensembleAuthName
+	enforce.auth.enabled enforce.auth.schemes SASLAuthenticationProvider.superPassword
+
+	sasl.client* client.secure clientCnxnSocket server.principal server.realm request.timeout disableAutoWatchReset
+`)
+
+func hasNoEffect(key string) bool {
+	return slices.Contains(fileOnlyKeys, key) || slices.ContainsFunc(keysWithoutEffect, func(k string) bool {
+		prefix, open := strings.CutSuffix(k, "*")
+		return k == key || open && strings.HasPrefix(key, prefix)
+	})
+}
+
+// maxUnknownKeys keeps the log short when the file is not a zoo.cfg at all.
+const maxUnknownKeys = 20
+
+// unread returns the known keys that nothing has read, and warns of the unknown ones.
+func (s *settings) unread() (withoutEffect []string) {
+	unknown := 0
+	for _, key := range s.keys() {
+		switch name := s.name(key); {
+		case s.read[key], key == "admin.enableServer" && strings.EqualFold(s.peek(key), "false"):
+		case hasNoEffect(key):
+			withoutEffect = append(withoutEffect, name)
+		case key == "requireClientAuthScheme":
+			s.warn("%s has no effect, as in Apache ZooKeeper; sessionRequireClientSASLAuth=true refuses clients without SASL", name)
+		default:
+			if unknown++; unknown <= maxUnknownKeys {
+				s.warn("unknown key %.100s is ignored%s", name, s.hint(key))
+			}
+		}
+	}
+	if unknown > maxUnknownKeys {
+		s.warn("%d more unknown keys are ignored", unknown-maxUnknownKeys)
+	}
+	return withoutEffect
+}
+
+// hint names the key that was probably meant: ZooKeeper too ignores a key in the wrong case, or
+// with the prefix of a system property.
+func (s *settings) hint(key string) string {
+	key = strings.TrimPrefix(key, "zookeeper.")
+	for known := range s.read {
+		if strings.EqualFold(known, key) && s.peek(known) == "" {
+			return " (did you mean " + known + "?)"
+		}
+	}
+	return ""
+}

@@ -1,0 +1,136 @@
+package core
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"barnabas/zkstate/embedded/proto"
+)
+
+// Auth configures authentication and ACL checks. The zero value is ZooKeeper's default.
+type Auth struct {
+	Required        []string // a client must be authenticated by one of these schemes; empty: optional
+	SASL            bool     // the ACL scheme sasl is available
+	AllowFailedSASL bool     // a failed SASL login continues as anonymous, unless sasl is required
+	SASLSuperUsers  []string
+	AnySASLUser     string // an ACL entry for this sasl id matches every SASL user
+	X509SuperUser   string
+	NoDigest        bool // the scheme digest is not available
+	SkipACL         bool
+}
+
+// SASLStep is the outcome of one SASL token. The shell runs the mechanism, which needs randomness.
+type SASLStep struct {
+	Token []byte // for the client
+	User  string // set by the step that authenticates the client
+	Err   error
+}
+
+// Refusal is a connection or login that the server refused, for the log.
+type Refusal struct {
+	Conn   Conn
+	Reason string // one of a fixed set, so that the log can be limited per reason
+	Detail string
+}
+
+// TakeRefusals returns the refusals since the last call.
+func (m *Machine) TakeRefusals() []Refusal {
+	out := m.refusals
+	m.refusals = nil
+	return out
+}
+
+func (m *Machine) noteRefusal(id Conn, reason, format string, args ...any) {
+	m.refusals = append(m.refusals, Refusal{id, reason, fmt.Sprintf(format, args...)})
+}
+
+// refuse responds with an error code and closes the connection. As in ZooKeeper, the response has
+// no zxid and the session lives until its timeout.
+func (m *Machine) refuse(c *conn, xid int32, code proto.Code) {
+	m.send(c.id, proto.Seal(proto.AppendReplyHeader(proto.Frame(), xid, 0, code)))
+	m.hangUp(c.id)
+}
+
+// Require adds to Auth.Required for one connection: the schemes that the ensemble member which
+// accepted it requires. It is to follow Connect.
+func (m *Machine) Require(id Conn, schemes []string) {
+	if c := m.conns[id]; c != nil {
+		c.required = schemes
+	}
+}
+
+// admits closes a connection that lacks a required authentication, and reports whether it stays.
+func (m *Machine) admits(c *conn, xid int32) bool {
+	for _, schemes := range [][]string{m.opt.Auth.Required, c.required} {
+		if len(schemes) > 0 && !slices.ContainsFunc(schemes, c.has) {
+			m.noteRefusal(c.id, "Closing connection: client is not authenticated", "this server requires authentication by %s", strings.Join(schemes, " or "))
+			m.refuse(c, xid, proto.AuthRequired)
+			return false
+		}
+	}
+	return true
+}
+
+func (c *conn) has(scheme string) bool {
+	return slices.ContainsFunc(c.auth, func(who identity) bool { return who.scheme == scheme })
+}
+
+// SASL responds to one SASL request, and gives the connection its user when the login is complete.
+func (m *Machine) SASL(id Conn, xid int32, step SASLStep) {
+	c := m.conns[id]
+	if c == nil {
+		return
+	}
+	if step.Err != nil {
+		m.noteRefusal(id, "Failed SASL authentication", "%v", step.Err)
+		switch {
+		case slices.Contains(m.opt.Auth.Required, "sasl"), slices.Contains(c.required, "sasl"):
+			m.refuse(c, xid, proto.AuthRequired)
+			return
+		case !m.opt.Auth.AllowFailedSASL:
+			m.refuse(c, xid, proto.AuthFailed)
+			return
+		}
+	} else if step.User != "" {
+		c.add(identity{"sasl", step.User})
+		if slices.Contains(m.opt.Auth.SASLSuperUsers, step.User) {
+			c.add(identity{"super", ""})
+		}
+	}
+	m.send(id, proto.Seal(proto.AppendBuffer(proto.AppendReplyHeader(proto.Frame(), xid, 0, proto.OK), step.Token)))
+}
+
+// authenticate handles addauth. Its response carries no zxid, and a refusal ends the connection.
+func (m *Machine) authenticate(c *conn, h proto.Header, req proto.Request) {
+	r, ok := req.(*proto.AuthRequest)
+	if !ok {
+		r = &proto.AuthRequest{}
+	}
+	switch {
+	case r.Scheme == "ip", r.Scheme == "x509" && c.has("x509"): // known since the connection began
+	case r.Scheme == "digest" && !m.opt.Auth.NoDigest:
+		digest := Digest(string(r.Auth))
+		if m.opt.SuperDigest != "" && digest == m.opt.SuperDigest {
+			c.add(identity{"super", ""})
+		}
+		c.add(identity{"digest", digest})
+	default:
+		m.noteRefusal(c.id, "Closing connection: authentication failed", "addauth with scheme %.40q is not available", r.Scheme)
+		m.refuse(c, h.Xid, proto.AuthFailed)
+		return
+	}
+	m.send(c.id, proto.Seal(proto.AppendReplyHeader(proto.Frame(), h.Xid, 0, proto.OK)))
+}
+
+// Certified gives a connection the subject of its verified certificate. It is to follow Connect.
+func (m *Machine) Certified(id Conn, name string) {
+	c := m.conns[id]
+	if c == nil {
+		return
+	}
+	if name == m.opt.Auth.X509SuperUser {
+		c.add(identity{"super", name})
+	}
+	c.add(identity{"x509", name})
+}

@@ -1,0 +1,142 @@
+package embedded
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// settings is a zoo.cfg on top of the JVM's system properties. ZooKeeper turns each key that its
+// parser does not know into the property zookeeper.KEY, so most keys can be given either way, and
+// the file wins. Keys are named as in the file.
+//
+// The accessors record the first error and which keys were read. What is left unread has no effect.
+type settings struct {
+	file       map[string]string
+	property   func(name string) string
+	properties []string // names of the system properties that are set, as far as they are known
+	read       map[string]bool
+	warnings   []string
+	err        error
+}
+
+// fileOnlyKeys are read by ZooKeeper's parser itself, which does not look at system properties.
+var fileOnlyKeys = []string{
+	"dataDir", "clientPort", "clientPortAddress", "secureClientPort", "secureClientPortAddress", "tickTime", "maxClientCnxns",
+	"minSessionTimeout", "maxSessionTimeout", "quorumListenOnAllIPs", "dynamicConfigFile",
+}
+
+// unprefixed are the beginnings of ZooKeeper's system properties that lack "zookeeper.".
+var unprefixed = []string{"jute.", "znode.container.", "readonlymode.", "fsync."}
+
+func hasAnyPrefix(key string, prefixes []string) bool {
+	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(key, p) })
+}
+
+// propertyOf is the system property that stands for a key.
+func propertyOf(key string) string {
+	if hasAnyPrefix(key, unprefixed) {
+		return key
+	}
+	return "zookeeper." + key
+}
+
+// name is a key as the user wrote it.
+func (s *settings) name(key string) string {
+	if _, inFile := s.file[key]; inFile || !s.isProperty(key) {
+		return key
+	}
+	return "-D" + propertyOf(key)
+}
+
+func (s *settings) isProperty(key string) bool {
+	return slices.Contains(s.properties, propertyOf(key)) || s.property(propertyOf(key)) != ""
+}
+
+// keys are all keys that are set, in order.
+func (s *settings) keys() []string {
+	keys := slices.Collect(maps.Keys(s.file))
+	for _, name := range s.properties {
+		if key := strings.TrimPrefix(name, "zookeeper."); propertyOf(key) == name {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+// peek returns a value without counting its key as read.
+func (s *settings) peek(key string) string {
+	value, inFile := s.file[key]
+	if !inFile && !slices.Contains(fileOnlyKeys, key) {
+		value = s.property(propertyOf(key))
+	}
+	return strings.TrimSpace(value)
+}
+
+func (s *settings) text(key string) string {
+	if _, inFile := s.file[key]; inFile || !slices.Contains(fileOnlyKeys, key) {
+		s.read[key] = true
+	}
+	return s.peek(key)
+}
+
+func (s *settings) list(key string) (items []string) {
+	for item := range strings.SplitSeq(s.text(key), ",") {
+		if item = strings.TrimSpace(item); item != "" {
+			items = append(items, item)
+		}
+	}
+	return items
+}
+
+// flag reads a boolean. Java takes "yes" or "true # comment" for false, which would silently turn
+// a restriction off, so anything but true and false is an error.
+func (s *settings) flag(key string, otherwise bool) bool {
+	switch value := s.text(key); strings.ToLower(value) {
+	case "true":
+		return true
+	case "false":
+		return false
+	case "":
+	default:
+		s.fail("%s must be true or false, not %.100q", s.name(key), value)
+	}
+	return otherwise
+}
+
+// number reads an integer of -1 or more.
+func (s *settings) number(key string, otherwise int) int {
+	value := s.text(key)
+	if value == "" {
+		return otherwise
+	}
+	digits, base := value, 10
+	if hex, ok := strings.CutPrefix(value, "0x"); ok { // as in the default of jute.maxbuffer, 0xfffff
+		digits, base = hex, 16
+	}
+	n, err := strconv.ParseInt(digits, base, 32)
+	if err != nil || n < -1 {
+		s.fail("%s is not a number in range: %.100q", s.name(key), value)
+		return otherwise
+	}
+	return int(n)
+}
+
+// millis reads milliseconds; -1 stands for the default, as in ZooKeeper.
+func (s *settings) millis(key string) time.Duration {
+	return time.Duration(max(s.number(key, 0), 0)) * time.Millisecond
+}
+
+func (s *settings) fail(format string, args ...any) {
+	if s.err == nil {
+		s.err = fmt.Errorf(format, args...)
+	}
+}
+
+func (s *settings) warn(format string, args ...any) {
+	s.warnings = append(s.warnings, fmt.Sprintf(format, args...))
+}
