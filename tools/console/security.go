@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 //   - With users, everybody says who he is (Basic authentication): viewers read, operators act too.
 //   - Without users, and bound to a loopback address, whoever is on this machine may act. Requests have to name it by a loopback name, or any page of the web could have its own name resolved to
 //     127.0.0.1 and read along.
+//     A request that came through a proxy is from another machine, and has the rights below.
 //   - Without users and bound to anything else, nobody may act and nobody reads records; the rest can be read.
 //
 // A request that changes something comes from a page of this console: browsers say where from (Sec-Fetch-Site, Origin), and it has to carry the token of its user, which only those pages hold.
@@ -72,7 +74,8 @@ func (g guard) who(w http.ResponseWriter, r *http.Request) (user, bool) {
 			plain(w, http.StatusMisdirectedRequest, "this console is asked by a loopback address or localhost only")
 			return user{}, false
 		}
-		return user{acts: g.local, records: g.local}, true
+		local := g.local && !proxied(r)
+		return user{acts: local, records: local}, true
 	}
 	name, password, given := r.BasicAuth()
 	if given {
@@ -94,6 +97,24 @@ func (g guard) who(w http.ResponseWriter, r *http.Request) (user, bool) {
 	w.Header().Set("WWW-Authenticate", `Basic realm="barnabas", charset="UTF-8"`)
 	plain(w, http.StatusUnauthorized, "sign in")
 	return user{}, false
+}
+
+// proxyHeaders are the beginnings of the headers that proxies and tunnels add, in lower case.
+var proxyHeaders = []string{
+	"forwarded", "via", "x-forwarded", "x-real-ip", "x-original-", "x-client-ip", "x-cluster-client-ip", "client-ip", "true-client-ip",
+	"x-proxyuser-ip", "x-envoy-", "x-azure-", "x-amzn-trace-id", "cf-", "cdn-loop", "fastly-client-ip", "fly-client-ip", "tailscale-",
+}
+
+// proxied reports whether a request shows that it came through a proxy. nginx adds no header unless
+// told to, but by default forwards in HTTP/1.0, which no browser sends.
+func proxied(r *http.Request) bool {
+	for name := range r.Header {
+		name = strings.ToLower(name)
+		if slices.ContainsFunc(proxyHeaders, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
+			return true
+		}
+	}
+	return !r.ProtoAtLeast(1, 1)
 }
 
 func namesLoopback(host string) bool {

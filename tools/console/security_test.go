@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"net/url"
 	"os"
@@ -115,6 +116,29 @@ func TestWithoutUsersStrangersReadOnlyAndNoRecords(t *testing.T) {
 	assert.Equal(t, http.StatusForbidden, s.get("/do/delete-topic?topic=orders").code)
 	assert.Equal(t, http.StatusForbidden, s.ask(http.MethodPost, "/do/delete-topic", url.Values{"topic": {"orders"}, "step": {"do"}, "typed": {"orders"}}, nil).code)
 	assert.Empty(t, f.deeds())
+}
+
+func TestWithoutUsersAProxiedRequestIsRemote(t *testing.T) {
+	f := newFake()
+	s := serve(t, f, nil)
+	proxies := map[string]func(*http.Request){}
+	for _, header := range []string{"X-Forwarded-For", "X-Forwarded-Host", "Forwarded", "X-Real-IP", "Via", "CF-Connecting-IP"} {
+		proxies[header] = func(r *http.Request) { r.Header.Set(header, "127.0.0.1") }
+	}
+	form := url.Values{"topic": {"orders"}, "step": {"do"}, "typed": {"orders"}, "token": {s.console.guard.token(user{})}}
+	for name, proxy := range proxies {
+		assert.Equal(t, http.StatusOK, s.ask(http.MethodGet, "/", nil, proxy).code, name)
+		assert.Equal(t, http.StatusForbidden, s.ask(http.MethodGet, "/topic/messages?name=orders", nil, proxy).code, name)
+		assert.Equal(t, http.StatusForbidden, s.ask(http.MethodPost, "/do/delete-topic", form, proxy).code, name)
+	}
+	nginx := httptest.NewRequest(http.MethodGet, "http://127.0.0.1/", nil)
+	nginx.Proto, nginx.ProtoMinor = "HTTP/1.0", 0
+	who, admitted := s.console.guard.who(httptest.NewRecorder(), nginx)
+	assert.True(t, admitted)
+	assert.Equal(t, user{}, who)
+	assert.Empty(t, f.deeds())
+	s.ask(http.MethodPost, "/do/delete-topic", form, nil)
+	assert.Equal(t, []string{"delete [orders]"}, f.deeds(), "the same form without a proxy")
 }
 
 func TestViewersReadAndOperatorsAct(t *testing.T) {
