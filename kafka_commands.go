@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"io"
 	"os"
 
@@ -15,6 +14,16 @@ import (
 // kafkaCommand runs one of the tools that people know from Kafka's bin folder. It gets its arguments unparsed, since their rules are not those of this program's own commands,
 // and returns the exit code.
 type kafkaCommand func(args []string, stdin io.Reader, stdout, stderr io.Writer) int
+
+const kafkaCategory = "Kafka's tools"
+
+// zooKeeperShell prints the usage for --help, which the shell would skip as an unknown option.
+func zooKeeperShell(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	if len(args) == 1 && args[0] == "--help" {
+		args = nil
+	}
+	return zkshell.Run(args, stdin, stdout, stderr)
+}
 
 func kafkaCommands() []*cli.Command {
 	table := []struct {
@@ -54,7 +63,11 @@ func kafkaCommands() []*cli.Command {
 			return dumplog.Run(args, stdout, stderr)
 		}},
 		{"zookeeper-security-migration", "give Kafka's znodes access lists, or take them away", tools.SecurityMigration},
-		{"zookeeper-shell", "read and write znodes", zkshell.Run},
+		{"zookeeper-shell", "read and write znodes", zooKeeperShell},
+		{"kafka-server-start", "start a broker, with -daemon in the background", brokerKind.start},
+		{"kafka-server-stop", "stop the brokers on this machine, or one by --node-id", brokerKind.stop},
+		{"zookeeper-server-start", "start the embedded ZooKeeper, with -daemon in the background", zooKeeperKind.start},
+		{"zookeeper-server-stop", "stop the embedded ZooKeeper", zooKeeperKind.stop},
 	}
 	byName := map[string]kafkaCommand{}
 	for _, c := range table {
@@ -63,22 +76,11 @@ func kafkaCommands() []*cli.Command {
 	table = append(table, struct {
 		name, usage string
 		run         kafkaCommand
-	}{"kafka-run-class", "run the tool that a Java main class of Kafka stands for", func(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-		if len(args) == 0 {
-			fmt.Fprintln(stdout, "USAGE: kafka-run-class.sh classname [opts]")
-			return 1
-		}
-		run := byName[tools.CommandOfClass(args[0])]
-		if run == nil {
-			fmt.Fprintf(stderr, "Error: Could not find or load main class %s\n", args[0])
-			return 1
-		}
-		return run(args[1:], stdin, stdout, stderr)
-	}})
+	}{"kafka-run-class", "run the tool or server that a Java main class of Kafka stands for", runClass(byName)})
 	var commands []*cli.Command
 	for _, c := range table {
 		commands = append(commands, &cli.Command{
-			Name: c.name, Usage: c.usage, Category: "Kafka's tools", SkipFlagParsing: true, HideHelp: true,
+			Name: c.name, Usage: c.usage, Category: kafkaCategory, SkipFlagParsing: true, HideHelp: true,
 			Action: func(ctx *cli.Context) error {
 				if code := c.run(ctx.Args().Slice(), os.Stdin, os.Stdout, os.Stderr); code != 0 {
 					return exitCode(code)

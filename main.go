@@ -2,9 +2,11 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"slices"
 
 	"github.com/sirupsen/logrus"
@@ -13,21 +15,38 @@ import (
 	"barnabas/tools/native"
 )
 
-// version is set when a release is built.
+// version is set when a release is built. main adds the commit.
 var version = "dev"
 
-func main() {
-	app := &cli.App{
+func newApp() *cli.App {
+	own := []*cli.Command{quickstartCommand(), brokerCommand(), zookeeperCommand(), consoleCommand(), helpCommand(), versionCommand()}
+	for _, c := range own {
+		checkUsage(c)
+	}
+	return &cli.App{
 		Name:                   "barnabas",
 		Usage:                  "a ZooKeeper-coordinated Kafka broker and its tools",
 		Version:                version,
 		HideHelpCommand:        true,
-		Suggest:                true,
+		Flags:                  []cli.Flag{cli.HelpFlag}, // the library adds it only where there is no command named help
 		UseShortOptionHandling: true,
-		Commands:               slices.Concat([]*cli.Command{quickstartCommand(), brokerCommand(), zookeeperCommand(), consoleCommand(), lastWillCommand(), native.CompleteCommand()}, native.Commands(), kafkaCommands()),
-		ExitErrHandler:         func(*cli.Context, error) {}, // errors are printed once, below
+		Commands:               slices.Concat(own, []*cli.Command{lastWillCommand(), native.CompleteCommand()}, native.Commands(), kafkaCommands()),
+		Action:                 rootAction,
+		OnUsageError:           native.Refuse,
+		ExitErrHandler:         func(*cli.Context, error) {}, // errors are printed once, in main
 	}
-	err := app.Run(native.Arrange(os.Args, app.Commands))
+}
+
+func main() {
+	build, _ := debug.ReadBuildInfo()
+	version = describeBuild(version, build)
+	app := newApp()
+	var noTopic error // of --help WORD
+	app.CommandNotFound = func(c *cli.Context, word string) {
+		noTopic = native.Refuse(c, native.UnknownCommand([]string{word}, c.Command.Subcommands), true)
+	}
+	err := app.Run(native.Arrange(byLinkName(os.Args, app.Commands), app.Commands))
+	err = cmp.Or(err, noTopic)
 	var code cli.ExitCoder
 	switch {
 	case err == nil:

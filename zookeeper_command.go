@@ -3,14 +3,17 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/signal"
+	"strconv"
 	"strings"
 	"syscall"
 
 	"github.com/sirupsen/logrus"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/tools/native"
 	"barnabas/zkstate/embedded"
 )
 
@@ -24,19 +27,22 @@ func zookeeperCommand() *cli.Command {
 			&cli.BoolFlag{Name: "alone", Usage: "serve although the file names an ensemble: each such server keeps a tree of its own"},
 		},
 		Action: func(c *cli.Context) error {
-			path := c.String("config")
-			if path == "" {
-				path = c.Args().First()
+			args := c.Args().Slice()
+			if path := c.String("config"); path != "" {
+				args = append([]string{path}, args...)
 			}
-			if path == "" {
+			if len(args) == 0 {
 				return errors.New("zookeeper needs --config FILE, such as config/zookeeper.properties")
+			}
+			if _, err := strconv.ParseUint(args[0], 10, 16); len(args) > 1 && (err != nil || len(args) > len(zooKeeperArguments)) {
+				return native.Refuse(c, fmt.Errorf("unexpected argument %.100q: it takes one config file", args[1]), true)
 			}
 			log := newLog().WithField("part", "zookeeper")
 			options := zooKeeperOptions(log)
 			if c.Bool("alone") {
 				options = append(options, embedded.Alone())
 			}
-			cfg, err := embedded.ParseConfig(path, options...)
+			cfg, err := zooKeeperConfig(args, options)
 			if err != nil {
 				return err
 			}
@@ -47,6 +53,20 @@ func zookeeperCommand() *cli.Command {
 			return embedded.Serve(ctx, cfg)
 		},
 	}
+}
+
+// zooKeeperArguments are the keys that ZooKeeper's main classes take as arguments in place of a file.
+var zooKeeperArguments = []string{"clientPort", "dataDir", "tickTime", "maxClientCnxns"}
+
+func zooKeeperConfig(args []string, options []embedded.ParseOption) (embedded.Config, error) {
+	if len(args) == 1 {
+		return embedded.ParseConfig(args[0], options...)
+	}
+	keys := map[string]string{"maxClientCnxns": "0"}
+	for i, value := range args {
+		keys[zooKeeperArguments[i]] = value
+	}
+	return embedded.ParseKeys(keys, options...)
 }
 
 // zooKeeperJVMVariables reach the JVM of an Apache ZooKeeper that Kafka's or ZooKeeper's own script

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs the barnabas binary: $BARNABAS, or the one in the root of this folder's project, which is built on first use in a checkout.
-# Java's settings (KAFKA_HEAP_OPTS, KAFKA_OPTS but for the JAAS file that it names, KAFKA_JVM_PERFORMANCE_OPTS, KAFKA_GC_LOG_OPTS, KAFKA_LOG4J_OPTS, JAVA_HOME) are accepted and have no meaning here.
+# Of Java's settings (KAFKA_OPTS, KAFKA_HEAP_OPTS, JAVA_HOME and the like) only -D options have a meaning here.
 here=$(cd "$(dirname "$(readlink -f "$0" 2>/dev/null || echo "$0")")" && pwd) || exit 1
 root=$(dirname "$here")
 if [ -z "${BARNABAS:-}" ]; then
@@ -13,4 +13,5 @@ if [ -z "${BARNABAS:-}" ]; then
 		fi
 	fi
 fi
+export BARNABAS_HOME="$root" # its logs/ is the default of LOG_DIR
 exec "$BARNABAS" "$@"

@@ -1,3 +1,2 @@
 #!/bin/sh
-# --process-role and --node-id of the original are accepted.
-exec "$(dirname "$(readlink -f "$0" 2>/dev/null || echo "$0")")/stop-server.sh" kafkaServer broker "No kafka server to stop"
+exec "$(dirname "$(readlink -f "$0" 2>/dev/null || echo "$0")")/barnabas.sh" kafka-server-stop "$@"

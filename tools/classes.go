@@ -1,7 +1,18 @@
 package tools
 
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"barnabas/tools/spelling"
+)
+
 // commandsOfClasses names the tools of Java's main classes, which scripts run by kafka-run-class.sh: by the names that they had while they were Scala, and by those that they have since.
 var commandsOfClasses = map[string]string{
+	"kafka.Kafka": "kafka-server-start",
+	"org.apache.zookeeper.server.quorum.QuorumPeerMain":          "zookeeper-server-start",
+	"org.apache.zookeeper.server.ZooKeeperServerMain":            "zookeeper-server-start",
 	"kafka.admin.TopicCommand":                                   "kafka-topics",
 	"org.apache.kafka.tools.TopicCommand":                        "kafka-topics",
 	"kafka.admin.AclCommand":                                     "kafka-acls",
@@ -57,3 +68,18 @@ var commandsOfClasses = map[string]string{
 
 // CommandOfClass names the tool that a Java main class stands for, "" for a class that is not known.
 func CommandOfClass(class string) string { return commandsOfClasses[class] }
+
+// ClassLike is the known main class that was probably meant, or "". Only the simple names are
+// compared, since the tools have moved between packages.
+func ClassLike(class string) string {
+	simple := func(class string) string { return strings.ToLower(class[strings.LastIndexByte(class, '.')+1:]) }
+	bySimpleName := map[string]string{}
+	for _, known := range slices.Sorted(maps.Keys(commandsOfClasses)) {
+		bySimpleName[simple(known)] = known
+	}
+	like := spelling.Closest(simple(class), slices.Collect(maps.Keys(bySimpleName)))
+	if like == nil {
+		return ""
+	}
+	return bySimpleName[like[0]]
+}

@@ -54,6 +54,9 @@ func Arrange(args []string, commands []*cli.Command) []string {
 		}
 		options = append(options, arg)
 	}
+	if slices.Contains(options, "--help") || slices.Contains(options, "-h") {
+		rest = nil // the library would look for a help topic of that name
+	}
 	if len(rest) > 0 {
 		options = append(append(options, "--"), rest...)
 	}

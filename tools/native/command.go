@@ -94,12 +94,6 @@ func parent(name, usage string, children ...*cli.Command) *cli.Command {
 		}}
 }
 
-// refuse says that a call makes no sense.
-func refuse(ctx *cli.Context, err error, _ bool) error {
-	fmt.Fprintf(ctx.App.ErrWriter, "barnabas %s: %v\nbarnabas %[1]s --help tells more.\n", strings.TrimPrefix(ctx.Command.HelpName, ctx.App.Name+" "), err)
-	return WrongUsage
-}
-
 const (
 	defaultServer    = "127.0.0.1:9092"
 	defaultZooKeeper = "127.0.0.1:2181"

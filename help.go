@@ -1,0 +1,116 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"barnabas/tools/native"
+)
+
+func helpCommand() *cli.Command {
+	return &cli.Command{
+		Name: "help", Usage: "show the commands, or the help of one", ArgsUsage: "[COMMAND [SUBCOMMAND]]", HideHelpCommand: true,
+		Action: func(c *cli.Context) error {
+			words, level := c.Args().Slice(), c.App.Commands
+			for i, word := range words {
+				at := slices.IndexFunc(level, func(c *cli.Command) bool { return c.HasName(word) })
+				if at < 0 {
+					return native.Refuse(c, native.UnknownCommand(words[i:], level), true)
+				}
+				level = level[at].Subcommands
+			}
+			// Kafka's tools exit with 1 after their help, as the originals do. Asking for it is no failure.
+			_ = newApp().Run(slices.Concat([]string{c.App.Name}, words, []string{"--help"}))
+			return nil
+		},
+	}
+}
+
+func versionCommand() *cli.Command {
+	return &cli.Command{
+		Name: "version", Usage: "print the version and the commit", HideHelpCommand: true,
+		Action: func(c *cli.Context) error {
+			fmt.Fprintf(c.App.Writer, "barnabas version %s\n%s %s/%s\n", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			return nil
+		},
+	}
+}
+
+// describeBuild completes the version that was set at link time from what Go records in a binary.
+// info may be nil.
+func describeBuild(release string, info *debug.BuildInfo) string {
+	commit, modified := "unknown", ""
+	if info != nil {
+		if release == "dev" && info.Main.Version != "" && info.Main.Version != "(devel)" {
+			release = info.Main.Version
+		}
+		for _, s := range info.Settings {
+			switch {
+			case s.Key == "vcs.revision":
+				commit = s.Value
+			case s.Key == "vcs.modified" && s.Value == "true":
+				modified = ", modified"
+			}
+		}
+	}
+	return fmt.Sprintf("%s (commit %.12s%s)", release, commit, modified)
+}
+
+// rootAction runs when the first word is no command.
+func rootAction(c *cli.Context) error {
+	if c.NArg() == 0 {
+		return cli.ShowAppHelp(c)
+	}
+	return native.Refuse(c, native.UnknownCommand(c.Args().Slice(), c.App.Commands), true)
+}
+
+// checkUsage has a top-level command refuse unknown flags and arguments as the native tools do.
+func checkUsage(command *cli.Command) {
+	command.OnUsageError = native.Refuse
+	action := command.Action
+	command.Action = func(c *cli.Context) error {
+		var err error
+		switch {
+		case command.Name == "broker":
+			err = checkBrokerArguments(c)
+		case command.ArgsUsage == "" && c.NArg() > 0:
+			err = fmt.Errorf("takes no arguments, and does not know what to do with %.100q", c.Args().First())
+		}
+		if err != nil {
+			return native.Refuse(c, err, true)
+		}
+		return action(c)
+	}
+}
+
+// checkBrokerArguments tells a misspelt subcommand from a config file.
+func checkBrokerArguments(c *cli.Context) error {
+	word := c.Args().First()
+	if word != "" && !c.IsSet("config") && !strings.ContainsAny(word, "./") {
+		if _, err := os.Stat(word); errors.Is(err, os.ErrNotExist) {
+			return fmt.Errorf("%w; nor is there a config file of that name", native.UnknownCommand(c.Args().Slice(), c.Command.Subcommands))
+		}
+	}
+	if _, _, err := whatToRun(c.String("config"), nil, c.Args().Slice()); err != nil {
+		return fmt.Errorf("%s; only --override KEY=VALUE may follow the file", strings.TrimPrefix(err.Error(), "broker "))
+	}
+	return nil
+}
+
+// byLinkName makes a call through a link named like one of Kafka's scripts a call of that tool.
+func byLinkName(args []string, commands []*cli.Command) []string {
+	name := strings.TrimSuffix(filepath.Base(args[0]), ".sh")
+	isTool := slices.ContainsFunc(commands, func(c *cli.Command) bool { return c.Category == kafkaCategory && c.Name == name })
+	if !isTool || len(args) == 2 && args[1] == lastWillWord { // a broker starts its session watchdog by its own path
+		return args
+	}
+	return slices.Concat(args[:1], []string{name}, args[1:])
+}
