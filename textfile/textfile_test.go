@@ -18,6 +18,9 @@ func TestATextIsTheSameHoweverItWasSaved(t *testing.T) {
 		"\xef\xbb\xbfü\r\n":            "ü\n",
 		"\xff\xfe\xfc\x00\r\x00\n\x00": "ü\n",
 		"\xfe\xff\x00\xfc\x00\n":       "ü\n",
+		"a\rb\r\r\nc":                  "a\nb\n\nc",
+		"a\x00b\x00":                   "ab",
+		"\x00a\x00b":                   "ab",
 		"\xfc\r\n":                     "\xfc\n",
 	} {
 		require.NoError(t, os.WriteFile(path, []byte(saved), 0o600))
