@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"barnabas/textfile"
 )
 
 // Type is the type of a key's value, as Kafka's DescribeConfigs answers name it.
@@ -77,7 +79,7 @@ type InvalidError struct {
 }
 
 func (e *InvalidError) Error() string {
-	return fmt.Sprintf("Invalid value %s for configuration %s: %s", e.Value, e.Name, e.Reason)
+	return fmt.Sprintf("Invalid value %s for configuration %s: %s", textfile.Excerpt(e.Value), textfile.Excerpt(e.Name), textfile.Screenful(e.Reason))
 }
 
 // ContradictionError says that settings which are legal one by one do not go together. Its text is the one that Kafka's has.

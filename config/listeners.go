@@ -29,16 +29,20 @@ var listenerURI = regexp.MustCompile(`^(.*)://\[?([0-9a-zA-Z\-%._:]*)\]?:(-?[0-9
 // The errors name key.
 func ParseListeners(key, list, protocolMap string) ([]Listener, error) {
 	protocols := map[string]string{}
-	for _, pair := range SplitList(protocolMap) {
-		name, protocol, ok := strings.Cut(pair, ":")
-		protocol = strings.ToUpper(Trim(protocol))
-		if !ok || !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) {
+	for _, pair := range SplitList(strings.TrimRight(protocolMap, ", \t\n\v\f\r")) {
+		colon := strings.LastIndexByte(pair, ':')
+		name, protocol := pair[:max(colon, 0)], strings.ToUpper(Trim(pair[colon+1:]))
+		if colon < 0 || !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) {
 			return nil, &InvalidError{Name: "listener.security.protocol.map", Value: protocolMap, Reason: fmt.Sprintf("%q is not of the form NAME:PROTOCOL", pair)}
 		}
 		protocols[strings.ToUpper(Trim(name))] = protocol
 	}
 	var listeners []Listener
+	names, addresses := map[string]bool{}, map[Listener]bool{}
 	for _, uri := range SplitList(list) {
+		if uri == "" {
+			continue
+		}
 		m := listenerURI.FindStringSubmatch(uri)
 		if m == nil {
 			return nil, &InvalidError{Name: key, Value: list, Reason: fmt.Sprintf("%q is not of the form NAME://host:port", uri)}
@@ -51,14 +55,14 @@ func ParseListeners(key, list, protocolMap string) ([]Listener, error) {
 		if l.Protocol = protocols[l.Name]; l.Protocol == "" {
 			return nil, &InvalidError{Name: key, Value: list, Reason: fmt.Sprintf("listener %s has no protocol in listener.security.protocol.map", l.Name)}
 		}
-		for _, other := range listeners {
-			if other.Name == l.Name {
-				return nil, &InvalidError{Name: key, Value: list, Reason: "each listener must have a different name"}
-			}
-			if other.Port == l.Port && l.Port != 0 && key == "listeners" && other.Host == l.Host {
-				return nil, &InvalidError{Name: key, Value: list, Reason: "each listener must have a different port"}
-			}
+		address := Listener{Host: l.Host, Port: l.Port}
+		if names[l.Name] {
+			return nil, &InvalidError{Name: key, Value: list, Reason: "each listener must have a different name"}
 		}
+		if addresses[address] && l.Port != 0 && key == "listeners" {
+			return nil, &InvalidError{Name: key, Value: list, Reason: "each listener must have a different port"}
+		}
+		names[l.Name], addresses[address] = true, true
 		listeners = append(listeners, l)
 	}
 	return listeners, nil

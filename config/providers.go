@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"barnabas/textfile"
 )
 
 // A value may say where it is kept, as ${provider:key} or ${provider:path:key}, so that secrets stay out of the file (KIP-421). The three providers that come with Kafka are served.
@@ -19,6 +21,9 @@ const (
 	envProvider       = "org.apache.kafka.common.config.provider.EnvVarConfigProvider"
 )
 
+// reportedReferences is how many unresolved references an error names.
+const reportedReferences = 5
+
 var reference = regexp.MustCompile(`\$\{([^:}]*):(?:([^:}]*):)?([^}]*)\}`)
 
 // Resolve returns settings with what their references stand for, and without those of the providers. What names no provider of config.providers is plain text.
@@ -26,12 +31,14 @@ var reference = regexp.MustCompile(`\$\{([^:}]*):(?:([^:}]*):)?([^}]*)\}`)
 // A reference that leads nowhere is an error. Kafka leaves it standing, and a password is then what anybody can read in the file.
 func Resolve(set map[string]string) (map[string]string, error) {
 	providers := map[string]provider{}
+	files := map[string]map[string]string{}
 	for _, name := range SplitList(set[providersKey]) {
 		of := func(setting string) string { return strings.TrimSpace(set[providersKey+"."+name+"."+setting]) }
-		providers[name] = provider{class: of("class"), paths: SplitList(of("param.allowed.paths")), variables: of("param.allowlist.pattern")}
+		providers[name] = provider{class: of("class"), paths: SplitList(of("param.allowed.paths")), variables: of("param.allowlist.pattern"), files: files}
 	}
 	resolved := map[string]string{}
 	var failed []error
+	size := 0
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		if name == providersKey || strings.HasPrefix(name, providersKey+".") {
 			continue
@@ -39,16 +46,22 @@ func Resolve(set map[string]string) (map[string]string, error) {
 		value := reference.ReplaceAllStringFunc(set[name], func(text string) string {
 			parts := reference.FindStringSubmatch(text)
 			p, known := providers[parts[1]]
-			if !known {
+			if !known || len(failed) > reportedReferences {
 				return text
 			}
 			found, err := p.get(parts[2], parts[3])
+			if size += len(found); size > textfile.Config.Bytes() {
+				found, err = "", fmt.Errorf("the references resolve to more than %v, the limit", textfile.Config)
+			}
 			if err != nil {
 				failed = append(failed, &InvalidError{Name: name, Value: text, Reason: err.Error()})
 			}
 			return found
 		})
 		resolved[name] = strings.TrimSpace(value) // as Kafka does with values of every type; a file of a secret often ends with a line
+	}
+	if len(failed) > reportedReferences {
+		failed[reportedReferences] = errors.New("and more references that cannot be resolved")
 	}
 	return resolved, errors.Join(failed...)
 }
@@ -58,6 +71,8 @@ type provider struct {
 	class     string
 	paths     []string // at or below which it may read; none: anywhere
 	variables string   // a pattern of those that it may read; empty: all
+
+	files map[string]map[string]string // read so far, by path: a pipe can be read only once
 }
 
 func (p provider) get(path, key string) (string, error) {
@@ -69,17 +84,27 @@ func (p provider) get(path, key string) (string, error) {
 	case !p.mayRead(path):
 		return "", errors.New("the path is not among the provider's allowed.paths")
 	case p.class == fileProvider:
-		set, err := ReadProperties(filepath.Clean(path))
-		value, found := set[key]
-		if err == nil && !found {
-			err = errors.New("the file has no such key")
-		}
-		return value, err
+		return p.property(filepath.Clean(path), key)
 	case key != filepath.Base(key):
 		return "", errors.New("the key is not the name of a file in the directory")
 	}
-	text, err := os.ReadFile(filepath.Join(path, key))
+	text, err := textfile.Secret.ReadBytes(filepath.Join(path, key))
 	return string(text), err
+}
+
+func (p provider) property(path, key string) (string, error) {
+	if p.files[path] == nil {
+		set, err := ReadProperties(path)
+		if err != nil {
+			return "", err
+		}
+		p.files[path] = set
+	}
+	value, found := p.files[path][key]
+	if !found {
+		return "", errors.New("the file has no such key")
+	}
+	return value, nil
 }
 
 func (p provider) mayRead(path string) bool {
