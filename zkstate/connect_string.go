@@ -1,10 +1,12 @@
 package zkstate
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"strconv"
 	"strings"
+	"unicode"
 )
 
 const defaultZooKeeperPort = "2181"
@@ -12,6 +14,12 @@ const defaultZooKeeperPort = "2181"
 // parseConnect takes zookeeper.connect apart: servers as host:port, and the chroot ("" when there is none).
 func parseConnect(s string) (servers []string, chroot string, err error) {
 	hosts, path, _ := strings.Cut(s, "/")
+	if strings.HasSuffix(hosts, ":") && strings.HasPrefix(path, "/") {
+		return nil, "", fmt.Errorf("zookeeper.connect %.300q: expected host:port, without %.300s//", s, hosts)
+	}
+	if strings.ContainsFunc(path, unicode.IsControl) {
+		return nil, "", fmt.Errorf("zookeeper.connect %.300q: the chroot has a control character", s)
+	}
 	if path = strings.Trim(path, "/"); path != "" {
 		chroot = "/" + path
 		if err := checkPath(chroot); err != nil {
@@ -23,19 +31,29 @@ func parseConnect(s string) (servers []string, chroot string, err error) {
 		if server == "" {
 			continue
 		}
-		host, port, err := net.SplitHostPort(server)
-		if err != nil { // no port, perhaps an IPv6 address with or without brackets
-			host, port = strings.Trim(server, "[]"), defaultZooKeeperPort
+		host, port := splitServer(server)
+		n, err := strconv.Atoi(port)
+		if err != nil || n < 1 || n > 65535 {
+			return nil, "", fmt.Errorf("zookeeper.connect %.300q: %.300q is no host:port", s, server)
 		}
-		if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 || host == "" {
-			return nil, "", fmt.Errorf("zookeeper.connect %q: %q is no host:port", s, server)
-		}
-		servers = append(servers, net.JoinHostPort(host, port))
+		servers = append(servers, net.JoinHostPort(host, strconv.Itoa(n)))
 	}
 	if len(servers) == 0 {
 		return nil, "", fmt.Errorf("zookeeper.connect %q names no server", s)
 	}
 	return servers, chroot, nil
+}
+
+// splitServer splits at the last colon, as ZooKeeper's client does; an empty host is this machine.
+func splitServer(server string) (host, port string) {
+	host = server
+	if colon := strings.LastIndexByte(server, ':'); colon >= 0 && !strings.HasSuffix(server, "]") {
+		host, port = server[:colon], server[colon+1:]
+	}
+	if net.ParseIP(server) != nil && net.ParseIP(host) == nil { // an IPv6 address without a port
+		host, port = server, ""
+	}
+	return cmp.Or(strings.Trim(host, "[]"), "localhost"), cmp.Or(port, defaultZooKeeperPort)
 }
 
 // checkPath refuses what a server would refuse, before it costs a connection.

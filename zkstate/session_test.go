@@ -159,7 +159,7 @@ func TestConnectStringsAreTakenApartAsKafkaDoes(t *testing.T) {
 		assert.Equal(t, want.servers, servers, in)
 		assert.Equal(t, want.chroot, chroot, in)
 	}
-	for _, bad := range []string{"", "/kafka", "host:port", "h:0", ":2181", "h/../x", "h//x//y"} {
+	for _, bad := range []string{"", "/kafka", "host:port", "h:0", "zk://h:2181", "h/../x", "h//x//y"} {
 		_, _, err := parseConnect(bad)
 		assert.Error(t, err, bad)
 	}
