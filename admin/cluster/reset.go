@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/csv"
 	"fmt"
 	"maps"
 	"slices"
@@ -194,39 +193,4 @@ func (c *Cluster) Scope(ctx context.Context, args []string) ([]plan.Partition, e
 	list = append(list, replicas.Partitions()...)
 	slices.SortFunc(list, plan.Partition.Compare)
 	return slices.Compact(list), nil
-}
-
-// ReadResetFile reads topic,partition,offset for one group, or group,topic,partition,offset; with the group "" only the latter.
-func ReadResetFile(r *csv.Reader, group string) (map[string]map[plan.Partition]int64, error) {
-	r.FieldsPerRecord, r.TrimLeadingSpace = -1, true
-	rows, err := r.ReadAll()
-	if err != nil {
-		return nil, err
-	}
-	plans := map[string]map[plan.Partition]int64{}
-	for i, row := range rows {
-		if len(row) == 3 && group == "" {
-			return nil, fmt.Errorf("line %d of the file names no group: topic,partition,offset is for exactly one group", i+1)
-		}
-		to := group
-		if len(row) == 4 {
-			to, row = row[0], row[1:]
-		}
-		if len(row) != 3 {
-			return nil, fmt.Errorf("line %d of the file has %d fields: topic,partition,offset or group,topic,partition,offset are needed", i+1, len(row))
-		}
-		id, err := strconv.ParseInt(strings.TrimSpace(row[1]), 10, 32)
-		if err != nil || id < 0 {
-			return nil, fmt.Errorf("line %d of the file has no partition: %q", i+1, row[1])
-		}
-		at, err := strconv.ParseInt(strings.TrimSpace(row[2]), 10, 64)
-		if err != nil {
-			return nil, fmt.Errorf("line %d of the file has no offset: %q", i+1, row[2])
-		}
-		if plans[to] == nil {
-			plans[to] = map[plan.Partition]int64{}
-		}
-		plans[to][plan.Partition{Topic: row[0], ID: int32(id)}] = at
-	}
-	return plans, nil
 }

@@ -20,6 +20,7 @@ type Topic struct {
 	ReplicationFactor int // of the first partition, without the replicas that a reassignment adds
 	Partitions        []Partition
 	Overrides         []Setting         // the topic's own settings, in the broker's order
+	NonDefault        []Setting         // overrides and what the brokers' configs set, in the broker's order
 	Settings          map[string]string // all that hold for it; nil where they were not or may not be read
 	MinISR            int               // min.insync.replicas that holds for it; 0 where that is not known
 }
@@ -203,6 +204,9 @@ func addSettings(ctx context.Context, via kmsg.Requestor, topics []Topic, names 
 				value = *s.Value
 			}
 			d.Settings[s.Name] = value
+			if s.Source != kmsg.ConfigSourceDefaultConfig && !s.IsDefault {
+				d.NonDefault = append(d.NonDefault, Setting{s.Name, value})
+			}
 			if s.Source == kmsg.ConfigSourceDynamicTopicConfig || resp.Version == 0 && !s.IsDefault {
 				d.Overrides = append(d.Overrides, Setting{s.Name, value})
 			}
