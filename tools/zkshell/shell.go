@@ -1,7 +1,6 @@
 package zkshell
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"barnabas/textfile"
 	"barnabas/tools/zkaccess"
 )
 
@@ -19,7 +19,6 @@ const (
 	defaultServer  = "localhost:2181"
 	defaultTimeout = 30 * time.Second
 	exitNotFound   = 127
-	maxLine        = 4 << 20
 )
 
 // shell is one run.
@@ -149,19 +148,19 @@ func (s *shell) print(text string) {
 // interact runs the lines of standard input.
 func (s *shell) interact(stdin io.Reader) {
 	s.zk.connectInBackground()
-	lines := bufio.NewScanner(stdin)
-	lines.Buffer(nil, maxLine)
-	for !s.quit && lines.Scan() {
-		words := split(lines.Text())
-		if len(words) == 0 {
-			continue
+	for lines := textfile.Command.Lines(stdin); !s.quit; {
+		line, err := lines.Next()
+		if err != nil {
+			if !errors.Is(err, io.EOF) {
+				fmt.Fprintln(s.stderr, err)
+				s.exitCode = 1
+			}
+			return
 		}
-		s.history = append(s.history, lines.Text())
-		s.execute(words)
-	}
-	if err := lines.Err(); err != nil {
-		fmt.Fprintln(s.stderr, err)
-		s.exitCode = 1
+		if words := split(string(line)); len(words) > 0 {
+			s.history = append(s.history, string(line))
+			s.execute(words)
+		}
 	}
 }
 
