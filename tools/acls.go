@@ -103,6 +103,11 @@ func runACLs(f face, set *options.Set, call aclCall, stdin *bufio.Reader) error 
 }
 
 func addACLs(f face, service aclService, call aclCall) error {
+	for _, on := range call.on { // a broker would refuse it after the resources before it were changed
+		if *on.filter.Name == "" {
+			return &thrown{"org.apache.kafka.common.errors.InvalidRequestException", "Invalid empty resource name"}
+		}
+	}
 	for _, on := range call.on {
 		pattern := acl.Pattern{Resource: on.filter.Resource, Name: *on.filter.Name, Type: on.filter.Type}
 		fmt.Fprintf(f.stdout, "Adding ACLs for resource `%s`: \n %s \n\n", patternText(pattern.Resource, pattern.Name, pattern.Type), entryLines(on.entries))

@@ -2,6 +2,7 @@ package tools
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -78,15 +79,18 @@ const dialTimeout = 10 * time.Second
 
 // connect makes a client of a cluster; settings are those of a client property file.
 func connect(settings map[string]string, more ...kgo.Opt) (*kgo.Client, error) {
-	bootstrap := settings["bootstrap.servers"]
-	if bootstrap == "" {
-		return nil, &badArgument{"no bootstrap servers are given"}
+	servers, err := parseBootstrap(settings["bootstrap.servers"])
+	if err != nil {
+		return nil, err
 	}
 	opts, err := secure(settings)
 	if err != nil {
 		return nil, err
 	}
-	opts = append(opts, kgo.SeedBrokers(config.SplitList(bootstrap)...), kgo.RetryTimeout(60*time.Second), kgo.MetadataMinAge(10*time.Millisecond))
+	if slices.Contains([]string{"", "PLAINTEXT", "SASL_PLAINTEXT"}, strings.ToUpper(settings["security.protocol"])) {
+		opts = append(opts, kgo.Dialer(newSeedDialer(servers).dial))
+	}
+	opts = append(opts, kgo.SeedBrokers(servers...), kgo.RetryTimeout(60*time.Second), kgo.MetadataMinAge(10*time.Millisecond))
 	if id := settings["client.id"]; id != "" {
 		opts = append(opts, kgo.ClientID(id))
 	}

@@ -1,11 +1,11 @@
 package tools
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"slices"
 	"strings"
@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/textfile"
 	"barnabas/tools/options"
 )
 
@@ -79,11 +80,11 @@ func consoleProduce(ctx context.Context, f face, set *options.Set, stdin io.Read
 	if err != nil {
 		return err
 	}
-	client, err := producerClient(f, set)
+	producer, err := newConsoleProducer(f, set)
 	if err != nil {
 		return err
 	}
-	defer client.Close()
+	defer producer.Close()
 
 	prompt := ""
 	if file, ok := stdin.(*os.File); ok {
@@ -93,44 +94,64 @@ func consoleProduce(ctx context.Context, f face, set *options.Set, stdin io.Read
 	}
 	var failures sendFailures
 	oneByOne := set.Has("sync")
-	lines := bufio.NewReaderSize(readUntil(ctx, stdin), 1<<16)
+	number := 0
 	fmt.Fprint(f.stdout, prompt)
-	for number := 1; ; number++ {
-		line, readErr := lines.ReadString('\n')
-		if line == "" || ctx.Err() != nil && (readErr != nil || oneByOne) {
+	for line, err := range javaLines(readUntil(ctx, stdin)) {
+		if ctx.Err() != nil && (err != nil || oneByOne) {
 			break
 		}
-		r, err := reader.record(strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r"), number)
+		number++
+		var r *kgo.Record
+		if err == nil {
+			r, err = reader.record(line, number)
+		}
 		if err != nil {
-			_ = client.Flush(context.Background()) // earlier lines are sent, as by the original
+			_ = producer.Flush(context.Background()) // earlier lines are sent, as by the original
 			return err
 		}
 		if number == 1 {
-			awaitTopic(client, r.Topic)
+			awaitTopic(producer.client, r.Topic)
 		}
 		if oneByOne {
-			if err := client.ProduceSync(context.Background(), r).FirstErr(); err != nil {
+			if err := producer.produceSync(r); err != nil {
 				return &thrown{"java.util.concurrent.ExecutionException", exceptionClass(err) + ": " + err.Error()}
 			}
 		} else {
-			client.Produce(context.Background(), r, func(r *kgo.Record, err error) {
+			producer.Produce(context.Background(), r, func(r *kgo.Record, err error) {
 				if err != nil {
 					failures.report(f, r, err)
 				}
 			})
 		}
 		fmt.Fprint(f.stdout, prompt)
-		if readErr != nil {
-			break
-		}
 	}
-	if err := client.Flush(context.Background()); err != nil {
+	if err := producer.Flush(context.Background()); err != nil {
 		return err
 	}
 	if failures.some { // all promises are kept by now
 		return errUnfinished
 	}
 	return nil
+}
+
+// javaLines yields lines that end at LF, CR LF or CR, as Java's do, and last an error if one occurs.
+func javaLines(in io.Reader) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
+		for lines := textfile.Record.Lines(in); ; {
+			text, err := lines.Next()
+			if err != nil {
+				if !errors.Is(err, io.EOF) {
+					yield("", err)
+				}
+				return
+			}
+			for line := range strings.SplitSeq(string(text), "\r") {
+				if !yield(line, nil) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // readUntil is an input that ends with the context, even while a read waits, which of standard input cannot be broken off.
@@ -199,7 +220,7 @@ var consoleProducerSettings = []struct{ option, setting, def string }{
 	{"request-required-acks", "acks", "-1"},
 }
 
-func producerClient(f face, set *options.Set) (*kgo.Client, error) {
+func newConsoleProducer(f face, set *options.Set) (*Producer, error) {
 	settings, err := clientOptions{[]string{"bootstrap-server", "broker-list"}, "producer.config", "producer-property"}.settings(set)
 	if err != nil {
 		return nil, err
@@ -224,11 +245,22 @@ func producerClient(f face, set *options.Set) (*kgo.Client, error) {
 		}
 	}
 	nameClient(settings, "console-producer")
-	opts, err := producerOptions(settings, true)
+	connect := func(idempotent bool) (*kgo.Client, error) {
+		opts, err := producerOptions(settings, idempotent)
+		if err != nil {
+			return nil, err
+		}
+		return f.connect(settings, append(opts, kgo.UnknownTopicRetries(10))...)
+	}
+	client, err := connect(true)
 	if err != nil {
 		return nil, err
 	}
-	return f.connect(settings, append(opts, kgo.UnknownTopicRetries(10))...)
+	producer := &Producer{client: client}
+	if settings["enable.idempotence"] != "true" {
+		producer.fallback = func() (*kgo.Client, error) { return connect(false) }
+	}
+	return producer, nil
 }
 
 // lineReader turns lines into records, by the rules of the original's reader.
@@ -270,7 +302,7 @@ func (r *lineReader) record(line string, number int) (*kgo.Record, error) {
 			for _, pair := range strings.Split(headers, r.headersSeparator) {
 				key, value, ok := strings.Cut(pair, r.headersKeyValue)
 				if !ok && !r.ignoreError {
-					return nil, fmt.Errorf("No header key separator found in pair '%s' on line number %d", pair, number)
+					return nil, fmt.Errorf("No header key separator found in pair '%s' on line number %d", textfile.Excerpt(pair), number)
 				}
 				h := kgo.RecordHeader{Key: key, Value: []byte(value)}
 				if r.nullMarker != "" && value == r.nullMarker {
@@ -279,7 +311,7 @@ func (r *lineReader) record(line string, number int) (*kgo.Record, error) {
 				rec.Headers = append(rec.Headers, h)
 			}
 		case !r.ignoreError:
-			return nil, fmt.Errorf("No header delimiter found on line number %d: '%s'", number, line)
+			return nil, fmt.Errorf("No header delimiter found on line number %d: '%s'", number, textfile.Excerpt(line))
 		}
 	}
 	if r.parseKey {
@@ -288,9 +320,9 @@ func (r *lineReader) record(line string, number int) (*kgo.Record, error) {
 		case ok:
 			rec.Key, rest = r.bytes(key), value
 		case !r.ignoreError && compat39():
-			return nil, fmt.Errorf("No key separator found on line number %d: '%s'", number, line)
+			return nil, fmt.Errorf("No key separator found on line number %d: '%s'", number, textfile.Excerpt(line))
 		case !r.ignoreError:
-			return nil, fmt.Errorf("No key found on line %d: %s", number, line)
+			return nil, fmt.Errorf("No key found on line %d: %s", number, textfile.Excerpt(line))
 		}
 	}
 	rec.Value = r.bytes(rest)

@@ -29,6 +29,10 @@ func (g groupTool) reset() error {
 	if err != nil {
 		return err
 	}
+	file, err := resetFile(g.set, g.onlyGroup())
+	if err != nil {
+		return err
+	}
 	resets := map[string]map[plan.Partition]int64{}
 	refused := false
 	for _, group := range groups {
@@ -41,9 +45,11 @@ func (g groupTool) reset() error {
 			resets[group], refused = nil, true
 			continue
 		}
-		if resets[group], err = g.newOffsets(group); err != nil {
+		if resets[group], err = g.newOffsets(group, file[group]); err != nil {
 			return err
 		}
+	}
+	for _, group := range groups { // only when the offsets of all groups are worked out
 		if g.set.Has("execute") && len(resets[group]) > 0 {
 			if err := g.cluster.Commit(g.ctx, group, resets[group]); err != nil {
 				return err
@@ -51,7 +57,7 @@ func (g groupTool) reset() error {
 		}
 	}
 	if g.set.Has("export") {
-		fmt.Fprintln(g.f.stdout, exportedOffsets(resets, len(g.set.Values("group")) == 1 && !g.set.Has("all-groups")))
+		fmt.Fprintln(g.f.stdout, exportedOffsets(resets, g.onlyGroup() != ""))
 	} else {
 		g.printReset(resets)
 	}
@@ -59,6 +65,14 @@ func (g groupTool) reset() error {
 		return errUnfinished
 	}
 	return nil
+}
+
+// onlyGroup is the group that CSV lines without a group are about: "" unless exactly one is named.
+func (g groupTool) onlyGroup() string {
+	if named := g.set.Values("group"); len(named) == 1 && !g.set.Has("all-groups") {
+		return named[0]
+	}
+	return ""
 }
 
 func (g groupTool) printReset(resets map[string]map[plan.Partition]int64) {
@@ -99,7 +113,7 @@ func (g groupTool) scope(committed map[plan.Partition]int64) ([]plan.Partition, 
 }
 
 // newOffsets works out where a group goes.
-func (g groupTool) newOffsets(group string) (map[plan.Partition]int64, error) {
+func (g groupTool) newOffsets(group string, fromFile cluster.GivenOffsets) (map[plan.Partition]int64, error) {
 	committed, err := g.cluster.Committed(g.ctx, group)
 	if err != nil {
 		return nil, err
@@ -110,7 +124,7 @@ func (g groupTool) newOffsets(group string) (map[plan.Partition]int64, error) {
 			return nil, err
 		}
 	}
-	reset, given, err := resetAsked(g.set, group)
+	reset, given, err := resetAsked(g.set, fromFile)
 	if err != nil {
 		return nil, err
 	}
@@ -120,6 +134,13 @@ func (g groupTool) newOffsets(group string) (map[plan.Partition]int64, error) {
 	if reset.Mode == cluster.ToGiven && reset.Given == nil {
 		g.f.groupError(fmt.Sprintf("No reset plan for group %s found", group))
 		return nil, nil
+	}
+	if err := g.cluster.CheckGiven(g.ctx, fromFile); err != nil {
+		if _, impossible := errors.AsType[*cluster.ImpossibleResetError](err); impossible {
+			g.f.groupError(fmt.Sprintf("Cannot reset the offsets of group %s: %s", group, err))
+			return nil, errFailed
+		}
+		return nil, err
 	}
 	to, clamped, err := g.cluster.NewOffsets(g.ctx, reset, partitions, committed)
 	for _, c := range clamped {
@@ -137,8 +158,8 @@ func badReset(err error) error {
 	return err
 }
 
-// resetAsked reads which way was asked for, if any was; a file is read for the group.
-func resetAsked(set *options.Set, group string) (r cluster.Reset, given bool, err error) {
+// resetAsked reads which way was asked for, if any was.
+func resetAsked(set *options.Set, fromFile cluster.GivenOffsets) (r cluster.Reset, given bool, err error) {
 	number := func(option string) (int64, error) {
 		n, err := set.Int(option, 0)
 		if err != nil {
@@ -149,8 +170,7 @@ func resetAsked(set *options.Set, group string) (r cluster.Reset, given bool, er
 	text := ""
 	switch {
 	case set.Has("from-file"):
-		r.Mode = cluster.ToGiven
-		r.Given, err = resetFile(set, group)
+		r.Mode, r.Given = cluster.ToGiven, fromFile.Offsets
 	case set.Has("to-earliest"):
 		r.Mode = cluster.ToEarliest
 	case set.Has("to-latest"):
@@ -191,22 +211,20 @@ func (g groupTool) warn(text string) {
 	fmt.Fprintf(g.f.stderr, "[%s] WARN %s (%s)\n", time.Now().Format("2006-01-02 15:04:05,000"), text, g.f.class)
 }
 
-// resetFile reads what the file of --from-file says of a group.
-func resetFile(set *options.Set, group string) (map[plan.Partition]int64, error) {
+// resetFile reads the file of --from-file, if there is one. Lines without a group are about group.
+func resetFile(set *options.Set, group string) (cluster.ResetFile, error) {
+	if !set.Has("from-file") {
+		return nil, nil
+	}
 	path, err := set.Value("from-file")
 	if err != nil {
 		return nil, err
 	}
-	text, err := textfile.Read(path)
+	text, err := textfile.Offsets.Read(path)
 	if err != nil {
 		return nil, err
 	}
-	only := group
-	if set.Has("all-groups") || len(set.Values("group")) > 1 {
-		only = "" // a line that names no group would be taken for each
-	}
-	plans, err := cluster.ReadResetFile(csv.NewReader(bytes.NewReader(text)), only)
-	return plans[group], err
+	return cluster.ParseResetFile(csv.NewReader(bytes.NewReader(text)), group)
 }
 
 // partitionsOf reads topic or topic:0,1 arguments; a topic alone is all its partitions.

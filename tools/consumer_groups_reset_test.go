@@ -15,7 +15,9 @@ import (
 
 func TestLinesWithoutAGroupAreForExactlyOne(t *testing.T) {
 	read := func(groups, text string) (map[plan.Partition]int64, error) {
-		return resetFile(parsed(t, consumerGroupsOptions, append(strings.Fields(groups), "--from-file", file(t, text))...), "a")
+		g := groupTool{set: parsed(t, consumerGroupsOptions, append(strings.Fields(groups), "--from-file", file(t, text))...)}
+		given, err := resetFile(g.set, g.onlyGroup())
+		return given["a"].Offsets, err
 	}
 	for _, groups := range []string{"--all-groups", "--group a --group b"} {
 		_, err := read(groups, "t,0,7")

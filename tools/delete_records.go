@@ -11,6 +11,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/textfile"
 	"barnabas/tools/options"
 )
 
@@ -85,7 +86,7 @@ func readOffsetsToDelete(file jsonValue) (partitions []plan.Partition, before ma
 		return nil, nil, err
 	}
 	before = map[plan.Partition]int64{}
-	for _, item := range list {
+	for item := range list {
 		p, err := readPartition(item)
 		if err != nil {
 			return nil, nil, err
@@ -100,7 +101,7 @@ func readOffsetsToDelete(file jsonValue) (partitions []plan.Partition, before ma
 		partitions = append(partitions, p)
 	}
 	if twice := duplicates(partitions); len(twice) > 0 {
-		return nil, nil, &commandFailed{"Offset json file contains duplicate topic partitions: " + joinPartitions(twice, ",")}
+		return nil, nil, &commandFailed{"Offset json file contains duplicate topic partitions: " + textfile.List(twice, ",")}
 	}
 	return partitions, before, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/textfile"
 	"barnabas/tools/options"
 )
 
@@ -140,8 +141,8 @@ func readElectionFile(set *options.Set, what string) ([]plan.Partition, error) {
 	if err != nil {
 		return nil, err
 	}
-	partitions := make([]plan.Partition, 0, len(list))
-	for _, item := range list {
+	partitions := []plan.Partition{}
+	for item := range list {
 		p, err := readPartition(item)
 		if err != nil {
 			return nil, err
@@ -149,7 +150,7 @@ func readElectionFile(set *options.Set, what string) ([]plan.Partition, error) {
 		partitions = append(partitions, p)
 	}
 	if twice := duplicates(partitions); len(twice) > 0 {
-		return nil, &operationFailed{fmt.Sprintf("%s election data contains duplicate partitions: %s", what, joinPartitions(twice, ","))}
+		return nil, &operationFailed{fmt.Sprintf("%s election data contains duplicate partitions: %s", what, textfile.List(twice, ","))}
 	}
 	return partitions, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/textfile"
 )
 
 // The originals report errors as Java exceptions, and scripts look for them. Here errors are errors; this file knows under which name each goes out.
@@ -21,7 +22,7 @@ func answered(code int16, message *string) error { return cluster.Answered(code,
 // badArgument is a call that makes no sense, found after the arguments were parsed.
 type badArgument struct{ reason string }
 
-func (e *badArgument) Error() string { return e.reason }
+func (e *badArgument) Error() string { return textfile.Screenful(e.reason) }
 
 // commandFailed is an administrative command that cannot be done, operationFailed one whose input is wrong; the originals keep them apart.
 type (
@@ -32,15 +33,15 @@ type (
 // thrown is an error under the name of the exception that the originals throw.
 type thrown struct{ class, reason string }
 
-func (e *thrown) Error() string { return e.reason }
+func (e *thrown) Error() string { return textfile.Screenful(e.reason) }
 
 // notSupported is a request, by its name in the originals' errors, that a broker does not serve.
 type notSupported struct{ request string }
 
 func (e *notSupported) Error() string { return "The node does not support " + e.request }
 
-func (e *commandFailed) Error() string   { return e.reason }
-func (e *operationFailed) Error() string { return e.reason }
+func (e *commandFailed) Error() string   { return textfile.Screenful(e.reason) }
+func (e *operationFailed) Error() string { return textfile.Screenful(e.reason) }
 
 // classes are exceptions whose names do not follow from the names of their codes.
 var classes = map[int16]string{
@@ -139,4 +140,4 @@ func fromBroker(err error) bool {
 // terse is an error that the originals print without a word before it.
 type terse struct{ text string }
 
-func (e *terse) Error() string { return e.text }
+func (e *terse) Error() string { return textfile.Screenful(e.text) }

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"math"
+	"strconv"
 	"strings"
 	"unicode"
 
@@ -19,14 +21,14 @@ import (
 // jsonValue is a value in such a file, and where it stands.
 type jsonValue struct {
 	place string // such as partitions[2].replicas; "" for the whole
-	value any
+	value textfile.JSON
 }
 
 const shownSource = 500 // bytes of a faulty file that its error quotes
 
 // readJSONFile reads a whole file as one JSON object.
 func readJSONFile(path string) (jsonValue, error) {
-	data, err := textfile.Read(path)
+	data, err := textfile.Plan.Read(path)
 	if err != nil {
 		return jsonValue{}, err
 	}
@@ -37,16 +39,14 @@ func parseJSON(data []byte) (jsonValue, error) {
 	if len(bytes.TrimSpace(data)) == 0 {
 		return jsonValue{}, &operationFailed{"The input string is not a valid JSON: it is empty"}
 	}
-	d := json.NewDecoder(bytes.NewReader(data))
-	d.UseNumber()
-	var v any
-	if err := d.Decode(&v); err != nil {
-		return jsonValue{}, jsonFault(data, err)
+	if err := textfile.CheckDepth(data); err != nil {
+		return jsonValue{}, &operationFailed{"The input string is not a valid JSON: " + err.Error()}
 	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return jsonValue{}, &operationFailed{fmt.Sprintf("The input string is not a valid JSON: more follows after its end at line %d, column %d", lineOf(data, d.InputOffset()), columnOf(data, d.InputOffset()))}
+	if !json.Valid(data) {
+		return jsonValue{}, jsonFault(data, json.Unmarshal(data, new(struct{})))
 	}
-	if _, ok := v.(map[string]any); !ok {
+	v := textfile.JSON(bytes.TrimSpace(data))
+	if !v.IsObject() {
 		return jsonValue{}, &operationFailed{"Expected a JSON object, but it is " + kindOf(v)}
 	}
 	return jsonValue{"", v}, nil
@@ -55,10 +55,13 @@ func parseJSON(data []byte) (jsonValue, error) {
 // jsonFault words a syntax error. A word that is none of JSON's gets the text that the originals print.
 func jsonFault(data []byte, err error) error {
 	var syntax *json.SyntaxError
-	if !errors.As(err, &syntax) {
+	if !errors.As(err, &syntax) || endsEarly(data, syntax) {
 		return &operationFailed{"The input string is not a valid JSON: it ends too early"}
 	}
 	at := max(syntax.Offset-1, 0)
+	if json.Valid(data[:at]) {
+		return &operationFailed{fmt.Sprintf("The input string is not a valid JSON: more follows after its end at line %d, column %d", lineOf(data, at+1), columnOf(data, at+1))}
+	}
 	start := at
 	for start > 0 && wordByte(data[start-1]) {
 		start--
@@ -68,16 +71,24 @@ func jsonFault(data []byte, err error) error {
 		end++
 	}
 	if start < end && unicode.IsLetter(rune(data[start])) {
-		source := fmt.Sprintf("(String)\"%s\"", data)
+		source := fmt.Sprintf("(String)\"%s\"", data[:min(len(data), shownSource)])
 		if compat39() {
 			source = "REDACTED (`StreamReadFeature.INCLUDE_SOURCE_IN_LOCATION` disabled)"
 		} else if len(data) > shownSource {
-			source = fmt.Sprintf("(String)\"%s\"[truncated %d chars]", data[:shownSource], len(data)-shownSource)
+			source += fmt.Sprintf("[truncated %d chars]", len(data)-shownSource)
 		}
 		return &operationFailed{fmt.Sprintf("Unrecognized token '%s': was expecting (JSON String, Number, Array, Object or token 'null', 'true' or 'false')\n at [Source: %s; line: %d, column: %d]",
-			data[start:end], source, lineOf(data, end), columnOf(data, end))}
+			textfile.Excerpt(string(data[start:end])), source, lineOf(data, end), columnOf(data, end))}
 	}
 	return &operationFailed{fmt.Sprintf("The input string is not a valid JSON: %s at line %d, column %d", syntax, lineOf(data, at), columnOf(data, at))}
+}
+
+// endsEarly tells an error at the end of the text from one in its last byte.
+func endsEarly(data []byte, syntax *json.SyntaxError) bool {
+	if syntax.Offset < int64(len(data)) {
+		return false
+	}
+	return errors.Is(json.NewDecoder(bytes.NewReader(data)).Decode(new(struct{})), io.ErrUnexpectedEOF)
 }
 
 func wordByte(b byte) bool {
@@ -90,19 +101,16 @@ func columnOf(data []byte, offset int64) int64 {
 	return offset - int64(bytes.LastIndexByte(data[:offset], '\n'))
 }
 
-func kindOf(v any) string {
-	switch v := v.(type) {
-	case nil:
-		return "null"
-	case map[string]any:
+func kindOf(v textfile.JSON) string {
+	switch text, isText := v.Text(); {
+	case v.IsObject():
 		return "an object"
-	case []any:
+	case v.IsList():
 		return "a list"
-	case string:
-		return fmt.Sprintf("the text %q", shortened(v))
-	default:
-		return fmt.Sprint(v)
+	case isText:
+		return fmt.Sprintf("the text %q", shortened(text))
 	}
+	return shortened(string(v))
 }
 
 func shortened(text string) string {
@@ -119,11 +127,14 @@ func (j jsonValue) wrong(expected string) error {
 
 // field is a field of an object; there tells whether it exists.
 func (j jsonValue) field(name string) (v jsonValue, there bool, err error) {
-	object, ok := j.value.(map[string]any)
-	if !ok {
+	if !j.value.IsObject() {
 		return v, false, j.wrong("an object")
 	}
-	v.value, there = object[name]
+	for key, value := range j.value.Fields() {
+		if key == name { // the last one counts, as in Kafka's tools
+			v.value, there = value, true
+		}
+	}
 	if v.place = name; j.place != "" {
 		v.place = j.place + "." + name
 	}
@@ -139,20 +150,23 @@ func (j jsonValue) need(name string) (jsonValue, error) {
 	return v, err
 }
 
-func (j jsonValue) list() ([]jsonValue, error) {
-	array, ok := j.value.([]any)
-	if !ok {
+func (j jsonValue) list() (iter.Seq[jsonValue], error) {
+	if !j.value.IsList() {
 		return nil, j.wrong("a list")
 	}
-	out := make([]jsonValue, len(array))
-	for i, v := range array {
-		out[i] = jsonValue{fmt.Sprintf("%s[%d]", j.place, i), v}
-	}
-	return out, nil
+	return func(yield func(jsonValue) bool) {
+		i := 0
+		for item := range j.value.Items() {
+			if !yield(jsonValue{j.place + "[" + strconv.Itoa(i) + "]", item}) {
+				return
+			}
+			i++
+		}
+	}, nil
 }
 
 func (j jsonValue) text() (string, error) {
-	s, ok := j.value.(string)
+	s, ok := j.value.Text()
 	if !ok {
 		return "", j.wrong("a text")
 	}
@@ -160,11 +174,10 @@ func (j jsonValue) text() (string, error) {
 }
 
 func (j jsonValue) integer(low, high int64) (int64, error) {
-	n, ok := j.value.(json.Number)
-	if !ok {
+	if first := j.value[0]; first != '-' && (first < '0' || first > '9') {
 		return 0, j.wrong("a whole number")
 	}
-	i, err := n.Int64()
+	i, err := strconv.ParseInt(string(j.value), 10, 64)
 	if err != nil || i < low || i > high {
 		return 0, j.wrong(fmt.Sprintf("a whole number from %d to %d", low, high))
 	}

@@ -3,6 +3,7 @@ package tools
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/textfile"
 	"barnabas/tools/subcommands"
 )
 
@@ -130,8 +132,11 @@ func readPayloads(stdout io.Writer, path, delimiter string) ([][]byte, error) {
 	if whole, err := filepath.Abs(path); err == nil {
 		fmt.Fprintf(stdout, "Reading payloads from: %s\n", whole)
 	}
-	data, err := os.ReadFile(path)
-	if err != nil || len(data) == 0 {
+	data, err := textfile.Payloads.ReadBytes(path)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, &badArgument{err.Error()}
+	}
+	if len(data) == 0 {
 		return nil, &badArgument{"File does not exist or empty file provided."}
 	}
 	payloads := bytes.Split(bytes.TrimSuffix(data, []byte(delimiter)), []byte(delimiter))

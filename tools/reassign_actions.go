@@ -10,6 +10,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/textfile"
 	"barnabas/tools/options"
 )
 
@@ -107,15 +108,16 @@ func (r reassigner) admissible(asked reassignmentFile, additional bool) (cluster
 	if err != nil {
 		return nil, nil, err
 	}
-	var unknown []int32
+	absent := map[int32]bool{}
 	for _, replicas := range asked.replicas {
 		for _, id := range replicas {
-			if !slices.Contains(unknown, id) && !slices.ContainsFunc(brokers, func(b plan.Broker) bool { return b.ID == id }) {
-				unknown = append(unknown, id)
-			}
+			absent[id] = true
 		}
 	}
-	slices.Sort(unknown)
+	for _, b := range brokers {
+		delete(absent, b.ID)
+	}
+	unknown := sortedKeys(absent)
 	if len(unknown) > 0 && !r.byZooKeeper() {
 		return nil, nil, &commandFailed{fmt.Sprintf("Unknown broker id %d", unknown[0])}
 	}
@@ -133,15 +135,15 @@ func (r reassigner) admissible(asked reassignmentFile, additional bool) (cluster
 	}
 	switch {
 	case r.byZooKeeper() && len(missing) > 0:
-		return nil, nil, &commandFailed{fmt.Sprintf("The proposed assignment contains non-existent partitions: List(%s)", joinPartitions(missing, ", "))}
+		return nil, nil, &commandFailed{fmt.Sprintf("The proposed assignment contains non-existent partitions: List(%s)", textfile.List(missing, ", "))}
 	case r.byZooKeeper() && len(unknown) > 0:
-		return nil, nil, &commandFailed{"The proposed assignment contains non-existent brokerIDs: " + joinInts(unknown)}
+		return nil, nil, &commandFailed{"The proposed assignment contains non-existent brokerIDs: " + textfile.List(unknown, ",")}
 	case r.byZooKeeper() && len(active) > 0:
 		return nil, nil, &terse{alreadyReassigning}
 	case len(failed) > 0:
 		return nil, nil, topicError(failed)
 	case len(missing) > 0:
-		return nil, nil, &commandFailed{"Unable to find partition: " + joinPartitions(missing, ", ")}
+		return nil, nil, &commandFailed{"Unable to find partition: " + textfile.List(missing, ", ")}
 	}
 	return active, now, nil
 }
@@ -167,7 +169,7 @@ func sameFactors(targets, now plan.Assignment, active cluster.Moves) error {
 	if lines == nil {
 		return nil
 	}
-	return &terse{"Error reassigning partition(s):\n" + strings.Join(lines, "\n")}
+	return &terse{"Error reassigning partition(s):\n" + textfile.List(lines, "\n")}
 }
 
 // throttle limits what is about to move.
@@ -229,7 +231,7 @@ func errorLines(failed map[plan.Partition]error) string {
 	for _, p := range list.Partitions() {
 		lines = append(lines, fmt.Sprintf("%v: %s", p, failed[p]))
 	}
-	return strings.Join(lines, "\n")
+	return textfile.List(lines, "\n")
 }
 
 // dirMovePause is between two attempts to move replicas that are not on their brokers yet.

@@ -10,6 +10,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/textfile"
 )
 
 // reassignmentFile is what --reassignment-json-file says, in the order of the file.
@@ -63,7 +64,7 @@ func readReassignment(file jsonValue) (reassignmentFile, error) {
 	if err != nil {
 		return f, err
 	}
-	for _, item := range list {
+	for item := range list {
 		p, err := readPartition(item)
 		if err != nil {
 			return f, err
@@ -91,7 +92,7 @@ func readReplicas(item jsonValue, p plan.Partition) (replicas []int32, dirs []st
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, v := range list {
+	for v := range list {
 		id, err := v.id()
 		if err != nil {
 			return nil, nil, err
@@ -105,7 +106,7 @@ func readReplicas(item jsonValue, p plan.Partition) (replicas []int32, dirs []st
 	if list, err = field.list(); err != nil {
 		return nil, nil, err
 	}
-	for _, v := range list {
+	for v := range list {
 		dir, err := v.text()
 		if err != nil {
 			return nil, nil, err
@@ -149,7 +150,7 @@ func readReassignmentToExecute(file jsonValue) (reassignmentFile, error) {
 		}
 	}
 	if twice := duplicates(f.partitions); len(twice) > 0 {
-		return f, &commandFailed{"Partition reassignment contains duplicate topic partitions: " + joinPartitions(twice, ",")}
+		return f, &commandFailed{"Partition reassignment contains duplicate topic partitions: " + textfile.List(twice, ",")}
 	}
 	var repeated []string
 	for i, p := range f.partitions {
@@ -158,7 +159,7 @@ func readReassignmentToExecute(file jsonValue) (reassignmentFile, error) {
 		}
 	}
 	if repeated != nil {
-		return f, &commandFailed{"Partition replica lists may not contain duplicate entries: " + strings.Join(repeated, ". ")}
+		return f, &commandFailed{"Partition replica lists may not contain duplicate entries: " + textfile.List(repeated, ". ")}
 	}
 	return f, nil
 }
@@ -189,7 +190,7 @@ func readTopicsToMove(file jsonValue) ([]string, error) {
 		return nil, err
 	}
 	var topics []string
-	for _, item := range list {
+	for item := range list {
 		v, err := item.need("topic")
 		if err != nil {
 			return nil, err
@@ -201,7 +202,7 @@ func readTopicsToMove(file jsonValue) ([]string, error) {
 		topics = append(topics, name)
 	}
 	if twice := duplicates(topics); len(twice) > 0 {
-		return nil, &commandFailed{"List of topics to reassign contains duplicate entries: " + strings.Join(twice, ",")}
+		return nil, &commandFailed{"List of topics to reassign contains duplicate entries: " + textfile.List(twice, ",")}
 	}
 	return topics, nil
 }

@@ -90,6 +90,7 @@ type streamsApplication struct {
 	input, intermediate []string
 	topics              []string // those that are there, without the brokers' own
 	dryRun              bool
+	reset               *cluster.Reset // of the input topics, once it has been read
 }
 
 // streamsReset resets an application; whole is false when topics that were named are not there.
@@ -115,6 +116,13 @@ func streamsReset(f face, set *options.Set) (whole bool, err error) {
 	defer cancel()
 	a := streamsApplication{f: f, set: set, cluster: cluster.New(client), ctx: ctx, settings: settings, id: id, dryRun: set.Has("dry-run"),
 		input: listed(set, "input-topics"), intermediate: listed(set, "intermediate-topics")}
+	if set.Has("force") && a.input != nil { // a bad date or file must not cost the group its members
+		reset, err := a.readReset()
+		if err != nil {
+			return false, err
+		}
+		a.reset = &reset
+	}
 	if err := a.endMembers(); err != nil {
 		return false, err
 	}

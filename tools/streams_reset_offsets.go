@@ -8,6 +8,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/textfile"
 )
 
 // there are those of some topics that are in the cluster.
@@ -77,7 +78,7 @@ func (a streamsApplication) inputOffsets(topics []string) (map[plan.Partition]in
 		return nil, badReset(err)
 	}
 	fmt.Fprintf(a.f.stdout, "Following input topics offsets will be reset to (for consumer group %s)\n", a.id)
-	reset, _, err := resetAsked(a.set, a.id) // without any, it is to the first offsets
+	reset, err := a.readReset()
 	if err == nil {
 		to, err = a.newOffsets(reset, partitions)
 	}
@@ -93,13 +94,26 @@ func (a streamsApplication) inputOffsets(topics []string) (map[plan.Partition]in
 	return to, nil
 }
 
+// readReset reads where the input topics' offsets go; without any option, to the first offsets.
+func (a streamsApplication) readReset() (cluster.Reset, error) {
+	if a.reset != nil {
+		return *a.reset, nil
+	}
+	file, err := resetFile(a.set, a.id)
+	if err != nil {
+		return cluster.Reset{}, err
+	}
+	reset, _, err := resetAsked(a.set, file[a.id])
+	return reset, err
+}
+
 // newOffsets works out where a reset of all partitions of the input topics goes.
 func (a streamsApplication) newOffsets(reset cluster.Reset, partitions []plan.Partition) (map[plan.Partition]int64, error) {
 	var committed map[plan.Partition]int64
 	switch reset.Mode {
 	case cluster.ToGiven:
 		if given := cluster.PartitionsOf(reset.Given); !slices.Equal(given, partitions) {
-			return nil, &badArgument{fmt.Sprintf("The file has offsets of [%s], but the input topics have the partitions [%s]", joinPartitions(given, ", "), joinPartitions(partitions, ", "))}
+			return nil, &badArgument{fmt.Sprintf("The file has offsets of [%s], but the input topics have the partitions [%s]", textfile.List(given, ", "), textfile.List(partitions, ", "))}
 		}
 	case cluster.ToTime:
 		later, failed, err := a.cluster.Offsets(a.ctx, partitions, reset.Number)

@@ -64,6 +64,7 @@ type topicAsked struct {
 // topicDescription is a topic as --describe shows it.
 type topicDescription struct {
 	cluster.Topic
+	configs  []cluster.Setting // that are shown: brokers also report what their own configs set
 	deleting bool
 }
 
@@ -393,7 +394,7 @@ func describeTopics(f face, service topicService, a topicAsked, names []string) 
 		return err
 	}
 	for _, t := range described {
-		if a.overridesOnly && len(t.Overrides) == 0 {
+		if a.overridesOnly && len(t.configs) == 0 {
 			continue
 		}
 		if a.filter == "" {
@@ -416,8 +417,8 @@ func printTopic(w io.Writer, t topicDescription) {
 	if t.ID != "" {
 		fmt.Fprintf(w, "\tTopicId: %s", t.ID)
 	}
-	configs := make([]string, len(t.Overrides))
-	for i, s := range t.Overrides {
+	configs := make([]string, len(t.configs))
+	for i, s := range t.configs {
 		configs[i] = s.String()
 	}
 	fmt.Fprintf(w, "\tPartitionCount: %d\tReplicationFactor: %d\tConfigs: %s", len(t.Partitions), t.ReplicationFactor, strings.Join(configs, ","))

@@ -45,6 +45,11 @@ func (s *topicsByBroker) alter(a topicAsked, names []string) error {
 		}
 		list = append(list, e)
 	}
+	if len(list) > 1 { // the controller would enlarge some and refuse others
+		if err := s.cluster.Enlarge(context.Background(), list, true); err != nil {
+			return err
+		}
+	}
 	return s.cluster.Enlarge(context.Background(), list, false)
 }
 
@@ -72,7 +77,7 @@ func (s *topicsByBroker) describe(names []string, a topicAsked) ([]topicDescript
 	}
 	described := make([]topicDescription, len(topics))
 	for i, t := range topics {
-		described[i].Topic = t
+		described[i] = topicDescription{Topic: t, configs: t.NonDefault}
 	}
 	return described, nil
 }

@@ -112,30 +112,46 @@ func (s *topicsByZooKeeper) alter(a topicAsked, names []string) error {
 		return err
 	}
 	for _, name := range names {
-		if len(a.configs) > 0 || len(a.deleteConfigs) > 0 {
-			fmt.Fprintln(s.f.stdout, "WARNING: Altering topic configuration from this script has been deprecated and may be removed in future releases.")
-			fmt.Fprintln(s.f.stdout, "         Going forward, please use kafka-configs.sh for this functionality")
-			if err := s.alterConfig(name, a); err != nil {
-				return err
-			}
-			fmt.Fprintf(s.f.stdout, "Updated config for topic %s.\n", name)
-		}
-		if a.partitions < 0 {
-			continue
-		}
-		if cluster.IsInternal(name) { // their number says where a group's or a transaction's state is
-			return &badArgument{fmt.Sprintf("The number of partitions for the internal topic %s cannot be changed.", name)}
-		}
-		fmt.Fprintln(s.f.stdout, "WARNING: If partitions are increased for a topic that has a key, the partition logic or ordering of the messages will be affected")
-		if err := s.enlarge(name, a); err != nil {
+		var warnings strings.Builder // the original prints them before its error
+		if err := s.alterTopic(&warnings, name, a, true); err != nil {
+			fmt.Fprint(s.f.stdout, warnings.String())
 			return err
 		}
-		fmt.Fprintln(s.f.stdout, "Adding partitions succeeded!")
+	}
+	for _, name := range names {
+		if err := s.alterTopic(s.f.stdout, name, a, false); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-func (s *topicsByZooKeeper) alterConfig(name string, a topicAsked) error {
+func (s *topicsByZooKeeper) alterTopic(out io.Writer, name string, a topicAsked, validateOnly bool) error {
+	if len(a.configs) > 0 || len(a.deleteConfigs) > 0 {
+		fmt.Fprintln(out, "WARNING: Altering topic configuration from this script has been deprecated and may be removed in future releases.")
+		fmt.Fprintln(out, "         Going forward, please use kafka-configs.sh for this functionality")
+		if err := s.alterConfig(name, a, validateOnly); err != nil {
+			return err
+		}
+		if !validateOnly {
+			fmt.Fprintf(out, "Updated config for topic %s.\n", name)
+		}
+	}
+	if a.partitions < 0 {
+		return nil
+	}
+	if cluster.IsInternal(name) { // their number says where a group's or a transaction's state is
+		return &badArgument{fmt.Sprintf("The number of partitions for the internal topic %s cannot be changed.", name)}
+	}
+	fmt.Fprintln(out, "WARNING: If partitions are increased for a topic that has a key, the partition logic or ordering of the messages will be affected")
+	if err := s.enlarge(name, a, validateOnly); err != nil || validateOnly {
+		return err
+	}
+	fmt.Fprintln(out, "Adding partitions succeeded!")
+	return nil
+}
+
+func (s *topicsByZooKeeper) alterConfig(name string, a topicAsked, validateOnly bool) error {
 	var ops []admin.ConfigOp
 	for _, c := range a.configs {
 		key, value, _ := strings.Cut(c, "=")
@@ -145,10 +161,10 @@ func (s *topicsByZooKeeper) alterConfig(name string, a topicAsked) error {
 	for _, key := range a.deleteConfigs {
 		ops = append(ops, admin.ConfigOp{Name: strings.TrimSpace(key), Op: admin.OpDelete})
 	}
-	return s.admin.IncrementalAlterConfigs(context.Background(), []admin.IncrementalSpec{{Resource: admin.Resource{Type: admin.ResourceTopic, Name: name}, Ops: ops}}, false)[0].Err
+	return s.admin.IncrementalAlterConfigs(context.Background(), []admin.IncrementalSpec{{Resource: admin.Resource{Type: admin.ResourceTopic, Name: name}, Ops: ops}}, validateOnly)[0].Err
 }
 
-func (s *topicsByZooKeeper) enlarge(name string, a topicAsked) error {
+func (s *topicsByZooKeeper) enlarge(name string, a topicAsked, validateOnly bool) error {
 	current, err := s.read(name)
 	if err != nil {
 		return err
@@ -160,7 +176,7 @@ func (s *topicsByZooKeeper) enlarge(name string, a topicAsked) error {
 	if len(a.assignment) > len(current.Partitions) {
 		spec.Assignment = a.assignment[len(current.Partitions):]
 	}
-	return s.admin.CreatePartitions(context.Background(), []admin.PartitionsSpec{spec}, false)[0].Err
+	return s.admin.CreatePartitions(context.Background(), []admin.PartitionsSpec{spec}, validateOnly)[0].Err
 }
 
 // delete stops at the first internal topic, as the original does.
@@ -269,9 +285,9 @@ func (s *topicsByZooKeeper) read(name string) (topicDescription, error) {
 			return topicDescription{}, err
 		}
 		for key, value := range settings {
-			d.Overrides = append(d.Overrides, cluster.Setting{Name: key, Value: value})
+			d.configs = append(d.configs, cluster.Setting{Name: key, Value: value})
 		}
-		slices.SortFunc(d.Overrides, func(a, b cluster.Setting) int { return cmp.Compare(a.Name, b.Name) })
+		slices.SortFunc(d.configs, func(a, b cluster.Setting) int { return cmp.Compare(a.Name, b.Name) })
 	}
 	for i, id := range ids {
 		p := cluster.Partition{ID: id, Leader: -1, Replicas: topic.Partitions[id].Replicas}

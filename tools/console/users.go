@@ -1,13 +1,11 @@
 package console
 
 import (
-	"bufio"
-	"bytes"
 	"crypto/sha256"
 	"crypto/subtle"
 	"fmt"
-	"os"
 	"strings"
+	"unicode/utf8"
 
 	"barnabas/textfile"
 )
@@ -20,28 +18,20 @@ type signIn struct {
 	operator bool
 }
 
-const maxUsersFile = 1 << 20
-
 // ReadUsers reads a file of lines name:role:password, where role is viewer or operator; # begins a comment. An empty path is no users.
 func ReadUsers(path string) (Users, error) {
 	if path == "" {
 		return nil, nil
 	}
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, err
-	}
-	if info.Size() > maxUsersFile {
-		return nil, fmt.Errorf("%s is too large for a file of users", path)
-	}
-	data, err := textfile.Read(path)
+	data, err := textfile.Users.Read(path)
 	if err != nil {
 		return nil, err
 	}
 	users := Users{}
-	lines := bufio.NewScanner(bytes.NewReader(data))
-	for n := 1; lines.Scan(); n++ {
-		line := strings.TrimSpace(lines.Text())
+	n := 0
+	for line := range strings.Lines(string(data)) {
+		n++
+		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' {
 			continue
 		}
@@ -50,15 +40,18 @@ func ReadUsers(path string) (Users, error) {
 		if !ok || name == "" || password == "" || role != "viewer" && role != "operator" {
 			return nil, fmt.Errorf("%s, line %d: name:viewer:password or name:operator:password is needed", path, n)
 		}
+		if !utf8.ValidString(line) { // browsers send UTF-8, so this user could never sign in
+			return nil, fmt.Errorf("%s, line %d: the line is not UTF-8; save the file as UTF-8", path, n)
+		}
 		if _, twice := users[name]; twice {
-			return nil, fmt.Errorf("%s, line %d: %s is there twice", path, n, name)
+			return nil, fmt.Errorf("%s, line %d: %s is there twice", path, n, textfile.Excerpt(name))
 		}
 		users[name] = signIn{sha256.Sum256([]byte(password)), role == "operator"}
 	}
 	if len(users) == 0 {
 		return nil, fmt.Errorf("%s names no users", path)
 	}
-	return users, lines.Err()
+	return users, nil
 }
 
 // check tells whether a password is a user's, and whether he may act.

@@ -3,6 +3,7 @@ package native
 import (
 	"fmt"
 	"io"
+	"strings"
 )
 
 // changes is what a command that alters has done, or with --dry-run would do.
@@ -61,12 +62,43 @@ func (c *changes) result(one change, err error) error {
 	return err
 }
 
+// validated runs a command's changes as a dry run, and for real only if none of them fails there.
+// After a failed dry run the document marks the valid changes as not done.
+func (c *call) validated(apply func(d *changes) error) (document, error) {
+	d := &changes{documentVersion, true, []change{}}
+	err := apply(d)
+	if d.DryRun = c.Bool("dry-run"); err == nil && !d.DryRun {
+		d.Changes = []change{}
+		err = apply(d)
+	}
+	if err != nil && len(d.Changes) == 0 {
+		return nil, err
+	}
+	return d, err
+}
+
 // exitOfFirst is the exit code of the first of several results that failed. What is wrong with each stands in the document.
 func exitOfFirst(errs []error) error {
 	for _, err := range errs {
 		if err != nil {
 			return exitOf(err)
 		}
+	}
+	return nil
+}
+
+// distinctTopics refuses new topics that are valid one by one, but not together.
+func distinctTopics(names []string, mayRepeat bool) error {
+	seen := map[string]string{}
+	for _, name := range names {
+		key := strings.ReplaceAll(name, ".", "_")
+		switch other, twice := seen[key]; {
+		case twice && other != name:
+			return wrongUsage("topics %s and %s collide: Kafka does not tell . from _", other, name)
+		case twice && !mayRepeat:
+			return wrongUsage("topic %s is given twice", name)
+		}
+		seen[key] = name
 	}
 	return nil
 }

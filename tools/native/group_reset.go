@@ -5,7 +5,6 @@ import (
 	"encoding/csv"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -86,6 +85,16 @@ func resetGroup(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
+	if reset.Mode == cluster.ToGiven {
+		given, err := resetFile(c.String("from-file"), name)
+		if err != nil {
+			return nil, err
+		}
+		if err := c.cluster.CheckGiven(c.ctx, given); err != nil {
+			return nil, err
+		}
+		reset.Given = given.Offsets
+	}
 	told, err := c.cluster.AwaitGroups(c.ctx, []string{name})
 	if err != nil {
 		return nil, err
@@ -120,14 +129,15 @@ func resetGroup(c *call) (document, error) {
 
 func resetOf(name string, dry bool, to, committed map[plan.Partition]int64, clamped []cluster.Clamped) *resetDocument {
 	d := &resetDocument{documentVersion, name, dry, []resetLine{}}
+	asked := map[plan.Partition]*int64{}
+	for _, c := range clamped {
+		asked[c.Partition] = &c.Asked
+	}
 	for _, p := range cluster.PartitionsOf(to) {
-		line := resetLine{Topic: p.Topic, Partition: p.ID, New: to[p]}
+		line := resetLine{Topic: p.Topic, Partition: p.ID, New: to[p], Asked: asked[p]}
 		if old, there := committed[p]; there {
 			difference := to[p] - old
 			line.Old, line.Difference = &old, &difference
-		}
-		if i := slices.IndexFunc(clamped, func(c cluster.Clamped) bool { return c.Partition == p }); i >= 0 {
-			line.Asked = &clamped[i].Asked
 		}
 		d.Offsets = append(d.Offsets, line)
 	}
@@ -176,18 +186,18 @@ func readReset(c *call, group string, now time.Time) (cluster.Reset, error) {
 		}
 		return cluster.Reset{Mode: cluster.ToTime, Number: now.Add(-back).UnixMilli()}, nil
 	}
-	given, err := resetFile(c.String("from-file"), group)
-	return cluster.Reset{Mode: cluster.ToGiven, Given: given}, err
+	return cluster.Reset{Mode: cluster.ToGiven}, nil
 }
 
-func resetFile(path, group string) (map[plan.Partition]int64, error) {
-	text, err := textfile.Read(path)
+// resetFile reads a group's offsets from a CSV file.
+func resetFile(path, group string) (cluster.GivenOffsets, error) {
+	text, err := textfile.Offsets.Read(path)
 	if err != nil {
-		return nil, err
+		return cluster.GivenOffsets{}, err
 	}
-	plans, err := cluster.ReadResetFile(csv.NewReader(bytes.NewReader(text)), group)
-	if err == nil && plans[group] == nil {
+	file, err := cluster.ParseResetFile(csv.NewReader(bytes.NewReader(text)), group)
+	if err == nil && file[group].Offsets == nil {
 		err = fmt.Errorf("%s says nothing of group %s", path, group)
 	}
-	return plans[group], err
+	return file[group], err
 }

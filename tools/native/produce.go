@@ -1,7 +1,6 @@
 package native
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -16,7 +15,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
+	"barnabas/textfile"
 	"barnabas/tools"
 )
 
@@ -47,7 +49,7 @@ func produceCommand() *cli.Command {
 		name: "produce", usage: "send lines or rows to a topic", arguments: "TOPIC", least: 1, most: 1, alters: true, lasts: true,
 		help: `Reads standard input to its end and sends a record a line, with acks=all. What cannot be read ends it with 1 and the number of the line; the lines before it have been sent then. The topic has to be there.
 
-With --input json-rows a line is a row as 'barnabas consume -o json-rows' prints it: key, value, headers and timestamp are sent as they are, null as null, to the topic that is named here. The partition is chosen by the key, or with --keep-partition is that of the row. With --dry-run lines are read and nothing is sent.
+With --input json-rows a line is a row as 'barnabas consume -o json-rows' prints it: key, value, headers and timestamp are sent as they are, null as null, to the topic that is named here. The partition is chosen by the key, or with --keep-partition is that of the row. A row with an unknown or repeated field, or with bytes that are not UTF-8, is refused. With --dry-run lines are read and nothing is sent.
 
 Fields: topic, dry_run, records, partitions (how many went to each), failed, error.
 
@@ -79,7 +81,7 @@ func produce(c *call) (document, error) {
 	if c.IsSet("partition") || c.Bool("keep-partition") {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
-	client, err := tools.Connect(c.String("bootstrap-server"), c.String("command-config"), "barnabas", opts...)
+	client, err := tools.NewProducer(c.String("bootstrap-server"), c.String("command-config"), "barnabas", opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +90,14 @@ func produce(c *call) (document, error) {
 	defer giveUp(nil)
 	s := newSending(&producedDocument{Version: documentVersion, Topic: topic, DryRun: c.Bool("dry-run"), Partitions: map[string]int64{}}, func() { giveUp(errUntaken) })
 	defer s.idle.Stop()
-	bad := lines(ctx, c.App.Reader, func(number int, line []byte) error {
+	input, rows := c.App.Reader, c.String("input") == "json-rows"
+	if rows { // JSON is text, which Windows may have saved; plain lines are bytes
+		input = transform.NewReader(input, unicode.BOMOverride(transform.Nop))
+	}
+	bad := lines(ctx, input, func(number int, line []byte) error {
+		if rows && len(bytes.TrimSpace(line)) == 0 {
+			return nil
+		}
 		r, err := parse(line)
 		if err != nil {
 			return fmt.Errorf("line %d: %w", number, err)
@@ -254,16 +263,19 @@ func readHeaders(given []string) ([]kgo.RecordHeader, error) {
 
 // lines gives lines that are bounded, each with its number, until the context ends. What reads them may then still wait for the next, which nothing but the end of the process ends.
 func lines(ctx context.Context, from io.Reader, each func(number int, line []byte) error) error {
-	const longest = 64 << 20
-	scanner := bufio.NewScanner(from)
-	scanner.Buffer(make([]byte, 64<<10), longest)
 	read := make(chan []byte)
+	var ended error // set before read is closed
 	go func() {
 		defer close(read)
-		for scanner.Scan() {
+		for in := textfile.Record.Lines(from); ; {
+			var line []byte
+			if line, ended = in.Next(); ended != nil {
+				return
+			}
 			select {
-			case read <- bytes.Clone(scanner.Bytes()):
+			case read <- line:
 			case <-ctx.Done():
+				ended = context.Cause(ctx)
 				return
 			}
 		}
@@ -274,10 +286,10 @@ func lines(ctx context.Context, from io.Reader, each func(number int, line []byt
 			return context.Cause(ctx)
 		case line, more := <-read:
 			if !more {
-				if err := scanner.Err(); err != nil {
-					return fmt.Errorf("line %d: %w", number, err)
+				if errors.Is(ended, io.EOF) {
+					return nil
 				}
-				return nil
+				return ended
 			}
 			if err := each(number, line); err != nil {
 				return err

@@ -41,6 +41,9 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 			if err != nil {
 				return nil, err
 			}
+			if _, err := c.rate(); err != nil { // before the rollback file is written
+				return nil, err
+			}
 			w, err := c.cluster.World(c.ctx)
 			if err != nil {
 				return nil, err

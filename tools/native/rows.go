@@ -2,7 +2,6 @@ package native
 
 import (
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -115,24 +114,6 @@ func (r *row) record() (*kgo.Record, error) {
 			return nil, fmt.Errorf("header %d: %w", i, err)
 		}
 		out.Headers = append(out.Headers, kgo.RecordHeader{Key: string(key), Value: value})
-	}
-	return out, nil
-}
-
-// parseRow reads a line. A row has to say what the value is, if only that there is none: a deletion does not come of a field that was forgotten.
-func parseRow(line []byte) (*row, error) {
-	out := &row{Timestamp: -1, Partition: -1}
-	if err := json.Unmarshal(line, out); err != nil {
-		return nil, err
-	}
-	if out.Value == nil && out.ValBytes == nil {
-		var fields map[string]json.RawMessage
-		if err := json.Unmarshal(line, &fields); err != nil {
-			return nil, err
-		}
-		if _, said := fields["value"]; !said {
-			return nil, errors.New("it has neither value nor value_base64; a deletion has \"value\":null")
-		}
 	}
 	return out, nil
 }

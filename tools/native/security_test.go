@@ -1,7 +1,6 @@
 package native
 
 import (
-	"bufio"
 	"os/exec"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"barnabas/admin"
 	"barnabas/admin/cluster"
 	"barnabas/broker/acl"
+	"barnabas/textfile"
 )
 
 func binding(resource kmsg.ACLResourceType, name string, kind kmsg.ACLResourcePatternType, principal, host string, op kmsg.ACLOperation, permission kmsg.ACLPermissionType) acl.Binding {
@@ -88,10 +88,10 @@ func TestQuotasNameWhomTheyAreFor(t *testing.T) {
 
 func TestAPasswordIsOneLine(t *testing.T) {
 	for input, want := range map[string]string{"secret\nrest\n": "secret", "with space \r\n": "with space ", "no end": "no end"} {
-		got, err := oneLine(bufio.NewReader(strings.NewReader(input)))
+		got, err := oneLine(textfile.Password.Lines(strings.NewReader(input)))
 		require.NoError(t, err)
 		assert.Equal(t, want, got)
 	}
-	_, err := oneLine(bufio.NewReader(strings.NewReader("\n")))
+	_, err := oneLine(textfile.Password.Lines(strings.NewReader("\n")))
 	assert.EqualError(t, err, "there is no password on standard input")
 }

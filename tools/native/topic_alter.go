@@ -12,7 +12,7 @@ import (
 func topicAlter() *cli.Command {
 	return command{
 		name: "alter", usage: "change settings, partitions and the replication factor of a topic", arguments: "TOPIC", least: 1, most: 1, alters: true,
-		help: `Changes a topic, and says what each thing was and is. With --dry-run brokers are asked whether they would do it.
+		help: `Changes a topic, and says what each thing was and is. All changes are validated first; if one is invalid, none is made. With --dry-run brokers are asked whether they would do it.
 
 More partitions change where keyed records go. Another replication factor starts a reassignment, which adds replicas in other racks and on brokers that have few, or takes the last ones away, and never changes the preferred leader; 'barnabas reassign watch' shows how it goes on.
 
@@ -40,6 +40,17 @@ func alterTopic(c *call) (document, error) {
 	if len(set)+len(remove) == 0 && !c.IsSet("partitions") && !c.IsSet("replication-factor") {
 		return nil, wrongUsage("one of --config, --delete-config, --partitions and --replication-factor has to be given")
 	}
+	var partitions, factor int32 // 0: unchanged
+	if c.IsSet("partitions") {
+		if partitions, err = positive(c, "partitions", 1<<31-1); err != nil {
+			return nil, err
+		}
+	}
+	if c.IsSet("replication-factor") {
+		if factor, err = positive(c, "replication-factor", 1<<15-1); err != nil {
+			return nil, err
+		}
+	}
 	if err := c.needTopics([]string{name}); err != nil {
 		return nil, err
 	}
@@ -47,33 +58,20 @@ func alterTopic(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := alteration{c, topics[0], &changes{documentVersion, c.Bool("dry-run"), []change{}}}
-	var failures []error
-	if len(set)+len(remove) > 0 {
-		failures = append(failures, a.configs(set, remove))
-	}
-	if c.IsSet("partitions") {
-		n, err := positive(c, "partitions", 1<<31-1)
-		if err != nil {
-			return nil, err
+	return c.validated(func(d *changes) error {
+		a := alteration{c, topics[0], d}
+		var failures []error
+		if len(set)+len(remove) > 0 {
+			failures = append(failures, a.configs(set, remove))
 		}
-		err = c.cluster.Enlarge(c.ctx, []cluster.Enlargement{{Topic: name, Count: n}}, a.said.DryRun)
-		failures = append(failures, a.result("set", "partitions", words("%d", len(a.topic.Partitions)), words("%d", n), err))
-		if err == nil && !a.said.DryRun { // the new ones count for the replication factor
-			if topics, err = c.cluster.Topics(c.ctx, []string{name}); err != nil {
-				return a.said, err
-			}
-			a.topic = topics[0]
+		if partitions > 0 {
+			failures = append(failures, a.partitions(partitions))
 		}
-	}
-	if c.IsSet("replication-factor") {
-		n, err := positive(c, "replication-factor", 1<<15-1)
-		if err != nil {
-			return nil, err
+		if factor > 0 {
+			failures = append(failures, a.factor(int(factor)))
 		}
-		failures = append(failures, a.factor(int(n)))
-	}
-	return a.said, exitOfFirst(failures)
+		return exitOfFirst(failures)
+	})
 }
 
 // alteration is the changing of one topic.
@@ -83,12 +81,12 @@ type alteration struct {
 	said  *changes
 }
 
-func (a alteration) result(action, what string, from, to *string, err error) error {
+func (a *alteration) result(action, what string, from, to *string, err error) error {
 	return a.said.result(change{Kind: "topic", Name: a.topic.Name, Action: action, What: what, From: from, To: to}, err)
 }
 
 // configs changes settings, all or none.
-func (a alteration) configs(set []cluster.Setting, remove []string) error {
+func (a *alteration) configs(set []cluster.Setting, remove []string) error {
 	own := map[string]*string{}
 	for _, s := range a.topic.Overrides {
 		own[s.Name] = &s.Value
@@ -103,9 +101,17 @@ func (a alteration) configs(set []cluster.Setting, remove []string) error {
 	return err
 }
 
+func (a *alteration) partitions(n int32) error {
+	err := a.cluster.Enlarge(a.ctx, []cluster.Enlargement{{Topic: a.topic.Name, Count: n}}, a.said.DryRun)
+	return a.result("set", "partitions", words("%d", len(a.topic.Partitions)), words("%d", n), err)
+}
+
 // factor gives the topic's partitions another number of replicas.
-func (a alteration) factor(n int) error {
+func (a *alteration) factor(n int) error {
 	targets, err := a.planFactor(n)
+	if err == nil && len(targets) > 0 {
+		err = a.prepareReassignment()
+	}
 	if err != nil {
 		return a.result("set", "replication factor", words("%d", a.topic.ReplicationFactor), words("%d", n), err)
 	}
@@ -127,8 +133,22 @@ func (a alteration) factor(n int) error {
 	return first
 }
 
+// prepareReassignment checks in a dry run that this client may reassign, by a request without
+// partitions. Otherwise it reads the topic again, to include partitions that were just added.
+func (a *alteration) prepareReassignment() error {
+	if a.said.DryRun {
+		_, err := a.cluster.Reassign(a.ctx, nil, nil)
+		return err
+	}
+	topics, err := a.cluster.Topics(a.ctx, []string{a.topic.Name})
+	if err == nil {
+		a.topic = topics[0]
+	}
+	return err
+}
+
 // planFactor works out where the topic's replicas go.
-func (a alteration) planFactor(n int) (plan.Assignment, error) {
+func (a *alteration) planFactor(n int) (plan.Assignment, error) {
 	w, err := a.cluster.World(a.ctx)
 	if err != nil {
 		return nil, err

@@ -1,7 +1,6 @@
 package native
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -9,11 +8,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin"
 	"barnabas/admin/cluster"
+	"barnabas/textfile"
 )
 
 // Users that log in by SASL/SCRAM. A password comes from standard input or from somebody who types it, never from an argument, which others on the machine could see and a shell would remember.
@@ -176,8 +177,7 @@ func (c *call) credentials(name string) (map[admin.ScramMechanism]int32, error) 
 
 // password reads one: the first line, or what somebody types twice.
 func (c *call) password(user string) (string, error) {
-	const longest = 1 << 10
-	in := bufio.NewReader(io.LimitReader(c.App.Reader, longest))
+	in := textfile.Password.Lines(c.App.Reader)
 	terminal, isFile := c.App.Reader.(*os.File)
 	if !isFile || !isTerminal(terminal) {
 		return oneLine(in)
@@ -204,13 +204,17 @@ func (c *call) password(user string) (string, error) {
 }
 
 // oneLine is the first line, which must not be empty. An end without a line break is one, too.
-func oneLine(in *bufio.Reader) (string, error) {
-	line, err := in.ReadString('\n')
+func oneLine(in *textfile.Lines) (string, error) {
+	data, err := in.Next()
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", err
 	}
-	if line = strings.TrimRight(line, "\r\n"); line == "" {
+	line := strings.TrimRight(strings.TrimPrefix(string(data), "\ufeff"), "\r")
+	if line == "" {
 		return "", errors.New("there is no password on standard input")
+	}
+	if !utf8.ValidString(line) || strings.ContainsRune(line, 0) { // SCRAM clients hash UTF-8
+		return "", errors.New("the password is not UTF-8 text; save its file as UTF-8")
 	}
 	return line, nil
 }
