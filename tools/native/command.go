@@ -16,6 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
+	"barnabas/textfile"
 	"barnabas/tools"
 	"barnabas/tools/spelling"
 )
@@ -282,7 +283,7 @@ func (d command) sentence(ctx *cli.Context, err error, code Exit) string {
 	if code == Unreachable {
 		return d.asks.silent(ctx, err)
 	}
-	return err.Error()
+	return textfile.Screenful(err.Error())
 }
 
 // failure is why a command failed.

@@ -252,13 +252,12 @@ func describedOf(name string, told kadm.DescribedGroup, partitions []cluster.Gro
 func groupDelete() *cli.Command {
 	return command{
 		name: "delete", usage: "delete groups without members, with their offsets", arguments: "GROUP...", least: 1, most: -1, alters: true, risky: true,
-		help: `Deletes the groups that are named. A group that has members is refused, and its members are named. At a terminal the first name has to be typed; elsewhere --yes has to be given.
+		help: `Deletes the groups that are named. A group that has members is refused, and its members are named; if one is refused or missing, none is deleted. At a terminal the first name has to be typed; elsewhere --yes has to be given.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 
     barnabas group delete billing --dry-run`,
 		run: func(c *call) (document, error) {
-			d := &changes{documentVersion, c.Bool("dry-run"), []change{}}
 			names := slices.Compact(slices.Sorted(slices.Values(c.Args().Slice())))
 			if err := c.sure("deleting "+strings.Join(names, ", "), c.Args().First()); err != nil {
 				return nil, err
@@ -267,25 +266,27 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			if err != nil {
 				return nil, err
 			}
-			var failures []error
-			for _, name := range names {
-				one := change{Kind: "group", Name: name, Action: "delete"}
-				committed, err := c.cluster.Committed(c.ctx, name)
-				if err != nil {
-					return nil, err
+			return c.validated(func(d *changes) error {
+				var failures []error
+				for _, name := range names {
+					one := change{Kind: "group", Name: name, Action: "delete"}
+					committed, err := c.cluster.Committed(c.ctx, name)
+					if err != nil {
+						return err
+					}
+					one.What = "offsets of " + count(len(committed), "partition")
+					switch {
+					case cluster.Gone(told[name]):
+						err = &cluster.NotFoundError{Kind: "group", Name: name}
+					case !cluster.Inactive(told[name]):
+						err = active(told[name])
+					case !d.DryRun:
+						err = c.cluster.DeleteGroup(c.ctx, name)
+					}
+					failures = append(failures, d.result(one, err))
 				}
-				one.What = "offsets of " + count(len(committed), "partition")
-				switch {
-				case cluster.Gone(told[name]):
-					err = &cluster.NotFoundError{Kind: "group", Name: name}
-				case !cluster.Inactive(told[name]):
-					err = active(told[name])
-				case !d.DryRun:
-					err = c.cluster.DeleteGroup(c.ctx, name)
-				}
-				failures = append(failures, d.result(one, err))
-			}
-			return d, exitOfFirst(failures)
+				return exitOfFirst(failures)
+			})
 		},
 	}.build()
 }

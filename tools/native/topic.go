@@ -224,7 +224,11 @@ func settings(given []string) ([]cluster.Setting, error) {
 		if name = strings.TrimSpace(name); !ok || name == "" {
 			return nil, wrongUsage("%s is not of the form NAME=VALUE", text)
 		}
-		list = append(list, cluster.Setting{Name: name, Value: strings.TrimSpace(value)})
+		value = strings.TrimSpace(value)
+		if slices.ContainsFunc(list, func(s cluster.Setting) bool { return s.Name == name && s.Value != value }) {
+			return nil, wrongUsage("%s is given twice, with different values", name)
+		}
+		list = append(list, cluster.Setting{Name: name, Value: value})
 	}
 	return list, nil
 }
@@ -261,21 +265,25 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 				}
 				spec.ReplicationFactor = int16(n)
 			}
-			d := &changes{documentVersion, c.Bool("dry-run"), []change{}}
-			var failures []error
-			for _, name := range c.Args().Slice() {
-				spec.Name = name
-				err := c.cluster.CreateTopic(c.ctx, spec, d.DryRun)
-				one := change{Kind: "topic", Name: name, Action: "create", What: layout(spec)}
-				if errors.Is(err, kerr.TopicAlreadyExists) && c.Bool("if-not-exists") {
-					one.Action, one.What, err = "leave", "it exists", nil
-				}
-				if cluster.IsUnreachable(err) {
-					return nil, err
-				}
-				failures = append(failures, d.result(one, err))
+			if err := distinctTopics(c.Args().Slice(), c.Bool("if-not-exists")); err != nil {
+				return nil, err
 			}
-			return d, exitOfFirst(failures)
+			return c.validated(func(d *changes) error {
+				var failures []error
+				for _, name := range c.Args().Slice() {
+					spec.Name = name
+					err := c.cluster.CreateTopic(c.ctx, spec, d.DryRun)
+					one := change{Kind: "topic", Name: name, Action: "create", What: layout(spec)}
+					if errors.Is(err, kerr.TopicAlreadyExists) && c.Bool("if-not-exists") {
+						one.Action, one.What, err = "leave", "it exists", nil
+					}
+					if cluster.IsUnreachable(err) {
+						return err
+					}
+					failures = append(failures, d.result(one, err))
+				}
+				return exitOfFirst(failures)
+			})
 		},
 	}.build()
 }
