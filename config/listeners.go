@@ -28,14 +28,9 @@ var listenerURI = regexp.MustCompile(`^(.*)://\[?([0-9a-zA-Z\-%._:]*)\]?:(-?[0-9
 // ParseListeners reads a list such as PLAINTEXT://:9092,INTERNAL://10.0.0.1:9093 with the protocols of listener.security.protocol.map.
 // The errors name key.
 func ParseListeners(key, list, protocolMap string) ([]Listener, error) {
-	protocols := map[string]string{}
-	for _, pair := range SplitList(strings.TrimRight(protocolMap, ", \t\n\v\f\r")) {
-		colon := strings.LastIndexByte(pair, ':')
-		name, protocol := pair[:max(colon, 0)], strings.ToUpper(Trim(pair[colon+1:]))
-		if colon < 0 || !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) {
-			return nil, &InvalidError{Name: "listener.security.protocol.map", Value: protocolMap, Reason: fmt.Sprintf("%q is not of the form NAME:PROTOCOL", pair)}
-		}
-		protocols[strings.ToUpper(Trim(name))] = protocol
+	protocols, err := parseProtocolMap(protocolMap)
+	if err != nil {
+		return nil, err
 	}
 	var listeners []Listener
 	names, addresses := map[string]bool{}, map[Listener]bool{}
@@ -66,6 +61,23 @@ func ParseListeners(key, list, protocolMap string) ([]Listener, error) {
 		listeners = append(listeners, l)
 	}
 	return listeners, nil
+}
+
+// parseProtocolMap reads listener.security.protocol.map. As in Kafka, it may end in commas and the
+// last protocol of a name counts.
+func parseProtocolMap(text string) (map[string]string, error) {
+	pairs := SplitList(strings.TrimRight(text, ", \t\n\v\f\r"))
+	protocols, seen := map[string]string{}, map[string]bool{}
+	for _, pair := range slices.Backward(pairs) {
+		colon := strings.LastIndexByte(pair, ':')
+		name, protocol := Trim(pair[:max(colon, 0)]), strings.ToUpper(Trim(pair[colon+1:]))
+		if colon < 0 || !seen[name] && !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) {
+			return nil, &InvalidError{Name: "listener.security.protocol.map", Value: text, Reason: fmt.Sprintf("%q is not of the form NAME:PROTOCOL", pair)}
+		}
+		seen[name] = true
+		protocols[strings.ToUpper(name)] = cmp.Or(protocols[strings.ToUpper(name)], protocol)
+	}
+	return protocols, nil
 }
 
 // Listeners returns the addresses to listen on.

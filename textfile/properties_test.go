@@ -23,7 +23,7 @@ func TestPropertiesAreReadAsRecordedOfJava(t *testing.T) {
 		}
 		require.NoError(t, json.Unmarshal([]byte(line), &c))
 		got, err := parseProperties(string(unixLineEnds([]byte(c.Input))))
-		if got[""] == "" && c.Java[""] == "" { // Java makes this entry of some lone backslashes at the end
+		if strings.HasSuffix(strings.TrimRight(c.Input, "\r\n"), `\`) { // Java may make an empty key of it
 			delete(got, "")
 			delete(c.Java, "")
 		}

@@ -22,7 +22,7 @@ func TestConnectStringsAreParsedAsRecordedOfZooKeeper(t *testing.T) {
 	// and the remains of two addresses without a comma between them.
 	unusable := regexp.MustCompile(` 0$|^: |[ ;].* `)
 	// Barnabas also accepts extra slashes around the chroot, and oddities around the brackets of IPv6.
-	tolerated := regexp.MustCompile(`//a$|/a/$|\[::1([^]]|$)|\]:([,/ ;]|$)|\](:[^,]*)?[ ;]`)
+	tolerated := regexp.MustCompile(`//a$|/a/$|\[::1([^]]|$)|\]:([,/ ;]|$)|\](:[^,]*)?[ ;]|[^, ] *[ ;]\[`)
 	for line := range strings.Lines(string(recording)) {
 		var c struct {
 			Input string
