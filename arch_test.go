@@ -26,7 +26,7 @@ var mayImport = map[string][]string{
 	"javaregexp":       {},
 	"textfile":         {},
 	"oauth":            {"ssl"},
-	"zkstate/embedded": {"zkstate/embedded/...", "ssl", "textfile"},
+	"zkstate/embedded": {"zkstate/embedded/...", "zkstate/sasl", "config", "ssl", "textfile"},
 	"zkstate/zktest":   {"zkstate/embedded", "zkstate/embedded/...", "integration/lane"},
 	"admin":            {"zkstate", "config", "config/secret", "broker/acl"},
 	"admin/plan":       {},
@@ -53,7 +53,7 @@ var mayImport = map[string][]string{
 	"broker/txn":         {"broker/coordinator", "broker/record"},
 	"broker/fetcher":     {"broker/wire", "broker/record", "broker/peer", "broker/partition", "broker/commitlog", "broker/vfs"},
 	"broker/api":         {"broker/wire", "broker/acl", "broker/token", "broker/quota", "broker/group", "broker/txn", "broker/record", "broker/metadata", "broker/partition", "broker/commitlog", "broker/vfs", "admin"},
-	"broker":             {"broker/...", "zkstate", "config", "config/secret", "admin", "ssl", "kerberos", "oauth"},
+	"broker":             {"broker/...", "zkstate", "config", "config/secret", "admin", "ssl", "kerberos", "oauth", "internal/memlimit"},
 
 	"controller": {"zkstate", "config", "admin", "broker/wire", "broker/peer"},
 
@@ -67,8 +67,9 @@ var mayImport = map[string][]string{
 	"tools/subcommands": {"tools/spelling"},
 	"tools/dumplog":     {"broker/vfs", "broker/record", "broker/commitlog", "tools/options"},
 	"tools/zkaccess":    {"config", "ssl", "kerberos", "zkstate/sasl"},
-	"tools/zkshell":     {"tools/options", "tools/zkaccess", "zkstate/embedded/client", "zkstate/embedded/proto"}, // a shell needs what the common library leaves out
+	"tools/zkshell":     {"tools/options", "tools/zkaccess", "zkstate/embedded/client", "zkstate/embedded/proto", "textfile"}, // a shell needs what the common library leaves out
 
+	"internal/memlimit":     {},
 	"internal/examples/...": {},
 	"integration/...":       {"..."},
 	".":                     {"..."},
