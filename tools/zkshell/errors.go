@@ -26,6 +26,7 @@ var known = map[proto.Code]struct{ name, class, sentence string }{
 	proto.SessionExpired:          {"Session expired", "SessionExpired", ""},
 	proto.InvalidACL:              {"InvalidACL", "InvalidACL", "Acl is not valid : "},
 	proto.AuthFailed:              {"AuthFailed", "AuthFailed", ""},
+	proto.AuthRequired:            {"Session closed because client failed to authenticate", "SessionClosedRequireAuth", ""},
 	proto.NoWatcher:               {"No such watcher", "NoWatcher", ""},
 	proto.ReconfigDisabled:        {"Reconfig is disabled", "ReconfigDisabled", ""},
 }
