@@ -81,7 +81,7 @@ func checkUsage(command *cli.Command) {
 		switch {
 		case command.Name == "broker":
 			err = checkBrokerArguments(c)
-		case command.ArgsUsage == "" && c.NArg() > 0:
+		case command.ArgsUsage == "" && c.NArg() > 0 && command.Name != "quickstart": // that has its own check
 			err = fmt.Errorf("takes no arguments, and does not know what to do with %.100q", c.Args().First())
 		}
 		if err != nil {

@@ -39,7 +39,7 @@ func TestAnUnknownWordGetsASuggestionAndExitsWithTwo(t *testing.T) {
 		"broker --confg x":                "did you mean --config?",
 		"broker x.properties --overide a": "only --override",
 		"zookeeper zoo.cfg more":          `unexpected argument "more"`,
-		"quickstart now":                  "takes no arguments",
+		"console now":                     "takes no arguments",
 		"console --lisen x":               "did you mean --listen?",
 		"--verison":                       "did you mean --version?",
 		"--bootstrap-server x topic list": "--bootstrap-server goes after the command",

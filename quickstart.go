@@ -42,6 +42,9 @@ func quickstartCommand() *cli.Command {
 			&cli.IntFlag{Name: "brokers", Value: 1, Usage: "how many brokers; each of several is a process of its own"},
 		},
 		Action: func(c *cli.Context) error {
+			if c.NArg() > 0 {
+				return fmt.Errorf("quickstart does not know what to do with %q", c.Args().First())
+			}
 			q := quickstart{data: c.String("data"), port: c.Int("port"), zkPort: c.Int("zookeeper-port"), consolePort: c.Int("console-port"), brokers: c.Int("brokers"), log: newLog()}
 			if os.Getenv("BARNABAS_LOG_LEVEL") == "" {
 				q.log.Logger.SetLevel(logrus.WarnLevel) // the banner is what a newcomer should see

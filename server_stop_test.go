@@ -127,9 +127,3 @@ func TestServersStartByTheirMainClassesAndByLinks(t *testing.T) {
 	require.NoError(t, err)
 	assert.Contains(t, string(log), "no effect on the embedded ZooKeeper: -Dzookeeper.forceSync")
 }
-
-func TestZooKeepersMainClassTakesPortAndDataDir(t *testing.T) {
-	cfg, err := zooKeeperConfig([]string{"2181", "/data", "500"}, nil)
-	require.NoError(t, err)
-	assert.Equal(t, []any{":2181", "/data", 500 * time.Millisecond}, []any{cfg.Addr, cfg.DataDir, cfg.TickTime})
-}

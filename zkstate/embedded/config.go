@@ -160,7 +160,10 @@ func ParseKeys(keys map[string]string, options ...ParseOption) (Config, error) {
 func (s *settings) dataDir() string {
 	dir := s.text("dataDir")
 	if dir == "" {
-		s.fail("dataDir is not set")
+		s.fail("dataDir is not set%s", s.misspelt("dataDir"))
+	}
+	if strings.Contains(dir, " #") || strings.Contains(dir, "\t#") {
+		s.warn("dataDir is %q, with the #: as in Java, a comment needs a line of its own", dir)
 	}
 	// Java reads a UTF-8 file as Latin-1. A directory that was created under that name holds the data.
 	var latin1 strings.Builder

@@ -59,6 +59,9 @@ func (s *settings) readAuth(securePort bool) core.Auth {
 	requiredBy := "sessionRequireClientSASLAuth"
 	if s.flag(requiredBy, false) {
 		a.Required = []string{"sasl"}
+		if s.peek("enforce.auth.schemes") == "sasl" { // they say the same, so they are not without effect
+			s.read["enforce.auth.enabled"], s.read["enforce.auth.schemes"] = true, true
+		}
 	} else if s.flag("enforce.auth.enabled", false) {
 		requiredBy = "enforce.auth.schemes"
 		if a.Required = s.list(requiredBy); len(a.Required) == 0 {

@@ -144,3 +144,13 @@ func (s *settings) hint(key string) string {
 	}
 	return ""
 }
+
+// misspelt points out a key of the file that differs from a missing one only in case.
+func (s *settings) misspelt(missing string) string {
+	for key := range s.file {
+		if key != missing && strings.EqualFold(key, missing) {
+			return " (keys are case-sensitive, and the file has " + key + ")"
+		}
+	}
+	return ""
+}

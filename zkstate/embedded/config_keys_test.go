@@ -67,6 +67,14 @@ func TestEveryOtherKeyIsNamedAsWithoutEffect(t *testing.T) {
 	}, c.Warnings)
 }
 
+func TestCommonSlipsAreNamed(t *testing.T) {
+	_, err := parse(t, "DATADIR=/x\nclientPort=1")
+	assert.ErrorContains(t, err, "the file has DATADIR")
+	c, err := parse(t, "dataDir=/x # the data\nclientPort=1")
+	require.NoError(t, err)
+	assert.Equal(t, []string{`dataDir is "/x # the data", with the #: as in Java, a comment needs a line of its own`}, c.Warnings)
+}
+
 func TestTheManualListsEveryRefusedKey(t *testing.T) {
 	page, err := os.ReadFile("../../docs/zookeeper.md")
 	require.NoError(t, err)

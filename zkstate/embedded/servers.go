@@ -120,7 +120,7 @@ func (s *settings) readAddresses(own string) (plain, secure string) {
 	}
 	switch {
 	case plain == "" && secure == "":
-		s.fail("clientPort is not set, nor secureClientPort, nor a client port in this server's server.N line")
+		s.fail("clientPort is not set, nor secureClientPort, nor a client port in this server's server.N line%s", s.misspelt("clientPort"))
 	case plain == "" && s.peek("clientPortAddress") != "" && s.peek("secureClientPortAddress") == "":
 		s.fail("clientPortAddress is set but clientPort is not; secureClientPortAddress binds the TLS port")
 	}
