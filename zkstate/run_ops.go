@@ -398,6 +398,8 @@ const (
 // are sent again: a dropped read would leave no watch.
 const codeThrottled = "-127"
 
+const codeAuthRequired = "-124"
+
 var errThrottled = errors.New("zookeeper: throttled by the server")
 
 func translate(err error) error {
@@ -416,6 +418,8 @@ func translate(err error) error {
 		return err
 	case codeThrottled:
 		return errThrottled
+	case codeAuthRequired:
+		return fmt.Errorf("%w: code %s: it requires authentication; log in by a JAAS section Client or a TLS client certificate", ErrServer, code)
 	}
 	return fmt.Errorf("%w: code %s", ErrServer, code)
 }
