@@ -121,6 +121,9 @@ func (c *core) order(o *LeaderAndISRPartition) {
 // in it).
 func (c *core) lead(now time.Time, o *LeaderAndISRPartition, end, hw commitlog.Position, durable int64) {
 	wasLeader := c.role == roleLeader
+	// Another broker may have led in an epoch that this one never heard of, and had the followers
+	// truncate what they had fetched here.
+	skipped := o.LeaderEpoch > c.leaderEpoch+1
 	c.order(o)
 	c.role = roleLeader
 	c.isr = slices.Clone(o.ISR)
@@ -141,6 +144,9 @@ func (c *core) lead(now time.Time, o *LeaderAndISRPartition, end, hw commitlog.P
 			r.leaderEndThen = end.Offset
 			r.lastFetch = time.Time{}
 			r.heard, r.turnedAway = false, false
+			if skipped {
+				r.end, r.logStart = unknown, None
+			}
 		}
 		// A member of the ISR gets the whole time to show itself; for others the
 		// zero time keeps them from holding the high watermark back.
