@@ -23,6 +23,9 @@ func readYAML(path string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	if mostValues(text) > textfile.MaxYAMLValues {
+		return nil, fmt.Errorf("%s has more than %d lines and list items, the limit", path, textfile.MaxYAMLValues)
+	}
 	f := flattening{set: map[string]string{}, lines: map[string]int{}}
 	for documents := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var document yaml.Node
@@ -35,6 +38,15 @@ func readYAML(path string) (map[string]string, error) {
 			return nil, fmt.Errorf("%s, %w", path, err)
 		}
 	}
+}
+
+// mostValues bounds the values of a file without parsing it, which takes 200 bytes for each.
+func mostValues(text []byte) int {
+	n := 0
+	for _, separator := range []string{"\n", ",", "[", "{", "- ", "? "} {
+		n += bytes.Count(text, []byte(separator))
+	}
+	return n
 }
 
 // flattening collects the configs of a YAML file.
