@@ -53,6 +53,9 @@ func ParseResetFile(r *csv.Reader, group string) (ResetFile, error) {
 			return nil, err
 		}
 		line, _ := r.FieldPos(0)
+		if at := strings.IndexAny(row[0], ";\t"); len(row) == 1 && at >= 0 { // as spreadsheets save it
+			row = strings.Split(row[0], row[0][at:at+1])
+		}
 		for i := range row {
 			row[i] = strings.TrimSpace(row[i])
 		}

@@ -28,7 +28,7 @@ func parseRow(line []byte) (*row, error) {
 		return nil, err
 	}
 	if !json.Valid(line) {
-		return nil, json.Unmarshal(line, new(struct{}))
+		return nil, fmt.Errorf("expected one JSON object a line: %w", json.Unmarshal(line, new(struct{})))
 	}
 	text := textfile.JSON(bytes.TrimSpace(line))
 	if err := text.CheckUnicode(); err != nil {
