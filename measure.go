@@ -38,6 +38,7 @@ func (n *node) measureController(s *metrics.Scrape) {
 	s.Set(&metrics.TopicsHalted, float64(stats.Counts.TopicsHalted))
 	s.Set(&metrics.ReplicasToDelete, float64(stats.Counts.ReplicasToDelete))
 	s.Set(&metrics.ReplicasHalted, float64(stats.Counts.ReplicasHalted))
+	s.Set(&metrics.UncleanElections, float64(stats.Counts.UncleanElections))
 	s.Set(&metrics.ControllerQueue, float64(stats.Queued))
 	s.Set(&metrics.ControllerBusyTotal, stats.Busy.Seconds())
 }

@@ -75,7 +75,7 @@ func (c *Core) brokersChanged() error {
 	if len(arrived)+len(bounced)+len(lost) == 0 {
 		return nil
 	}
-	c.logf(LogInfo, "brokers arrived: %v, restarted: %v, gone: %v, alive: %v", arrived, bounced, lost, sortedKeys(found))
+	c.reportBrokers(arrived, bounced, lost, sortedKeys(found))
 	if err := c.brokersArrived(found, arrived); err != nil {
 		return err
 	}

@@ -62,6 +62,9 @@ func (c *Core) standForElection() error {
 				id = -1 // a former life of this broker; its node goes when ZooKeeper ends that session, and the watch fires
 			}
 			c.setStatus(StatusChanged{ControllerID: id})
+			if id >= 0 {
+				c.reports.previousController = []int32{id}
+			}
 			return nil
 		default:
 			c.leaveIfActive()

@@ -1,6 +1,7 @@
 package controller
 
-// Counts is what the controller knows, for its metrics; all zero while this broker is not the controller.
+// Counts is what the controller knows, for its metrics. All but UncleanElections are zero while this
+// broker is not the controller.
 type Counts struct {
 	Brokers, Topics, Partitions int
 	// Offline partitions have no leader; Imbalanced ones are led by another than their first replica.
@@ -8,11 +9,13 @@ type Counts struct {
 	// TopicsToDelete wait for deletion, TopicsHalted of them are halted; ReplicasToDelete are not deleted yet.
 	TopicsToDelete, TopicsHalted, ReplicasToDelete, ReplicasHalted int
 	Reassigning                                                    int
+	// UncleanElections are the leaders that this process has elected from outside the ISR.
+	UncleanElections int
 }
 
 // Counts counts over the whole state.
 func (c *Core) Counts() Counts {
-	var n Counts
+	n := Counts{UncleanElections: c.reports.uncleanElections}
 	if c.cluster == nil {
 		return n
 	}

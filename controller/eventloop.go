@@ -67,6 +67,7 @@ type Core struct {
 	status  StatusChanged
 	cluster *cluster // nil unless this broker is the controller
 	outbox  outbox
+	reports reports
 
 	queue []Event
 	// waiting are the hints in the queue.

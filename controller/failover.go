@@ -38,6 +38,7 @@ func (c *Core) failover() error {
 		{"ISR change notifications", func() error { return c.deleteNodes(zkstate.ISRChangeNotificationPath, found.isrChanges) }},
 		{"brokers", func() error { return c.loadBrokers(found.brokers) }},
 		{"topics", func() error { return c.loadTopics(found.topics) }},
+		{"brokers that are down", c.reportBrokersDown},
 		{"partition states", func() (err error) {
 			unseen, err = c.loadStates()
 			return err

@@ -97,9 +97,9 @@ func (c *Core) bringOnline(tps []TopicPartition, s strategy) (map[TopicPartition
 			return nil, err
 		}
 	}
+	c.reportFailedElections(outcomes, s)
 	for _, tp := range sortedPartitions(outcomes) {
 		if outcomes[tp] != nil {
-			c.logf(LogWarn, "no leader for partition %s (%s): %v", tp, s, outcomes[tp])
 			continue
 		}
 		p := c.cluster.partition(tp)
@@ -189,6 +189,7 @@ func (c *Core) elect(tps []TopicPartition, s strategy, outcomes map[TopicPartiti
 	if err != nil {
 		return nil, err
 	}
+	var elected []TopicPartition
 	for i, tp := range winners {
 		switch {
 		case results[i].Err == nil:
@@ -197,6 +198,7 @@ func (c *Core) elect(tps []TopicPartition, s strategy, outcomes map[TopicPartiti
 			p := c.cluster.partition(tp)
 			p.leadership, p.electionDue = &l, false
 			outcomes[tp] = nil
+			elected = append(elected, tp)
 			c.outbox.leaderAndISR(c, c.recipients(tp, s), tp, false)
 		case errors.Is(results[i].Err, zkstate.ErrBadVersion):
 			again = append(again, tp)
@@ -204,6 +206,7 @@ func (c *Core) elect(tps []TopicPartition, s strategy, outcomes map[TopicPartiti
 			outcomes[tp] = results[i].Err
 		}
 	}
+	c.reportUncleanElections(elected, current, s)
 	return again, nil
 }
 

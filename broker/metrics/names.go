@@ -104,7 +104,7 @@ var (
 	GroupsDead      = gauge("kafka_coordinator_group_groupmetadatamanager_numgroupsdead", "Groups that are about to be removed.")
 )
 
-// Of the controller; zero on every broker but the one that is it.
+// Of the controller. The gauges are zero on every other broker.
 var (
 	ActiveController    = gauge("kafka_controller_kafkacontroller_activecontrollercount", "1 on the broker that is the controller.")
 	OfflinePartitions   = gauge("kafka_controller_kafkacontroller_offlinepartitionscount", "Partitions without a leader.")
@@ -116,6 +116,7 @@ var (
 	TopicsHalted        = gauge("kafka_controller_kafkacontroller_topicsineligibletodeletecount", "Of those, the ones that cannot be deleted now.")
 	ReplicasToDelete    = gauge("kafka_controller_kafkacontroller_replicastodeletecount", "Replicas that wait for their deletion.")
 	ReplicasHalted      = gauge("kafka_controller_kafkacontroller_replicasineligibletodeletecount", "Of those, the ones that cannot be deleted now.")
+	UncleanElections    = counter("kafka_controller_controllerstats_uncleanleaderelections_total", "Leaders that this broker, as controller, elected from outside the ISR. Each may have lost committed records.")
 	ControllerQueue     = gauge("kafka_controller_controllereventmanager_eventqueuesize", "Events that the controller has not handled yet.")
 	ControllerBusyTotal = counter("barnabas_controller_busy_seconds_total", "Time that the controller spent handling events.")
 )
