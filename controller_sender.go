@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"net"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -26,27 +28,47 @@ type controllerSender struct {
 
 	mu struct {
 		sync.Mutex
-		peers map[controller.Endpoint]*peer.Peer
+		peers map[controller.Endpoint]*brokerChannel
 	}
+}
+
+// brokerChannel is the connection to one registration of a broker.
+type brokerChannel struct {
+	*peer.Peer
+	failures atomic.Int64 // requests that failed in a row
 }
 
 func newControllerSender(brokerID int32, timeout time.Duration, security peer.Security, log *logrus.Entry) *controllerSender {
 	s := &controllerSender{clientID: strconv.Itoa(int(brokerID)), timeout: timeout, security: security, log: log}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.mu.peers = map[controller.Endpoint]*peer.Peer{}
+	s.mu.peers = map[controller.Endpoint]*brokerChannel{}
 	return s
 }
 
 // Send implements controller.Sender.
 func (s *controllerSender) Send(to controller.Endpoint, req kmsg.Request, done func(kmsg.Response, error)) {
+	addr := net.JoinHostPort(to.Host, strconv.Itoa(int(to.Port)))
 	s.mu.Lock()
 	p := s.mu.peers[to]
 	if p == nil {
-		p = peer.New(peer.Config{ID: to.BrokerID, Addr: net.JoinHostPort(to.Host, strconv.Itoa(int(to.Port))), ClientID: s.clientID, Timeout: s.timeout, MaxInFlight: 1, Security: s.security, Log: s.log})
+		p = &brokerChannel{Peer: peer.New(peer.Config{ID: to.BrokerID, Addr: addr, ClientID: s.clientID, Timeout: s.timeout, MaxInFlight: 1, Security: s.security, Log: s.log})}
 		s.mu.peers[to] = p
 	}
 	s.mu.Unlock()
-	p.Send(s.ctx, req, done)
+	p.Send(s.ctx, req, func(resp kmsg.Response, err error) {
+		// The controller retries until the broker responds, so only the first failure is logged.
+		switch {
+		case err == nil:
+			if n := p.failures.Swap(0); n > 0 {
+				s.log.Infof("The controller reaches broker %d at %s again, after %d failed requests", to.BrokerID, addr, n)
+			}
+		case errors.Is(err, peer.ErrClosed) || s.ctx.Err() != nil:
+		case p.failures.Add(1) == 1:
+			s.log.WithError(err).Warnf("The controller cannot reach broker %d at its advertised address %s; "+
+				"the broker gets no metadata or leader changes until it can", to.BrokerID, addr)
+		}
+		done(resp, err)
+	})
 }
 
 // Forget implements controller.Sender.
@@ -65,7 +87,7 @@ func (s *controllerSender) close() {
 	s.cancel()
 	s.mu.Lock()
 	peers := s.mu.peers
-	s.mu.peers = map[controller.Endpoint]*peer.Peer{}
+	s.mu.peers = map[controller.Endpoint]*brokerChannel{}
 	s.mu.Unlock()
 	for _, p := range peers {
 		_ = p.Close()
