@@ -3,6 +3,8 @@ package fetcher
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -23,6 +25,8 @@ type loop struct {
 	cancel context.CancelFunc
 	ended  chan struct{}
 	told   chan struct{} // partitions came or went
+
+	failures []string // of the previous request; the loop's goroutine owns them
 
 	// mu guards the core. It is held while logs are appended to and cut, so that
 	// after a removal nothing more happens to a log; never during a request.
@@ -229,8 +233,11 @@ func orNoAnswer(err error, answered bool) error {
 	return err
 }
 
-// tellTrouble logs what the leader said, once for many partitions.
+// tellTrouble logs what the leader said, once for many partitions and for requests that fail alike.
 func (l *loop) tellTrouble(bad []trouble) {
+	logged := l.failures
+	l.failures = nil
+	slices.SortStableFunc(bad, func(a, b trouble) int { return strings.Compare(a.err.Error(), b.err.Error()) })
 	for i := 0; i < len(bad); {
 		j := i + 1
 		for j < len(bad) && bad[j].err.Error() == bad[i].err.Error() {
@@ -240,7 +247,10 @@ func (l *loop) tellTrouble(bad []trouble) {
 		if j-i > 1 {
 			entry = entry.WithField("partitions", j-i)
 		}
-		entry.Warn("fetching from the leader failed; will go on after a pause")
+		cause := bad[i].err.Error()
+		if l.failures = append(l.failures, cause); !slices.Contains(logged, cause) {
+			entry.Warn("fetching from the leader failed; will go on after a pause")
+		}
 		i = j
 	}
 }
@@ -267,8 +277,6 @@ func (l *loop) carryOutLocked(ops []op) {
 			continue
 		case err != nil:
 			l.about(o.part.tp).WithError(err).Errorf("log operation at offset %d failed; will be tried again", o.offset)
-		case o.kind != appendRecords && s.End != o.part.logEnd:
-			l.about(o.part.tp).Infof("log was cut for leader epoch %d: it ends at %d now (leader's epoch %d ends at %d)", o.epoch, s.End, o.leaderFound, o.leaderEnd)
 		}
 		l.mu.core.done(l.cfg.Now(), o, s, finished, err)
 		if o.kind == appendRecords && l.cfg.Throttle != nil && len(o.fetched.Records) > 0 && o.part.handle.FollowerNamed() {

@@ -189,10 +189,12 @@ func (p *Partition) cut(epoch int32, do func(*commitlog.Log) error) (FollowerSta
 	log, err := p.following(epoch)
 	var s FollowerState
 	if err == nil {
+		before := stateOf(log)
 		p.role.cutting.Lock()
 		err = do(log)
 		p.role.cutting.Unlock()
 		s = stateOf(log)
+		p.reportTruncation(p.state.leader, epoch, before, s)
 		if err == nil {
 			if e := checkOffsets(log); e != nil {
 				err = broken{e}

@@ -274,11 +274,11 @@ func (m *Manager) makeFollowers(ts []transition, endpoint func(int32) (Endpoint,
 	m.together(ts, func(t *transition) error {
 		if _, alive := endpoint(t.order.Leader); !alive {
 			t.idle = true
-			m.cfg.Log.WithField("partition", t.p.tp.String()).Warnf("cannot follow in leader epoch %d: leader %d is not alive", t.order.LeaderEpoch, t.order.Leader)
 			return t.p.makeLog(t.order)
 		}
 		return t.p.becomeFollower(t.order)
 	})
+	m.reportIdle(ts)
 	follow := slices.DeleteFunc(slices.Clone(ts), func(t transition) bool {
 		return t.out.Err != nil || t.idle
 	})

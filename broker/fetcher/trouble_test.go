@@ -1,0 +1,37 @@
+package fetcher
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/sirupsen/logrus"
+	"github.com/sirupsen/logrus/hooks/test"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"barnabas/broker/commitlog"
+)
+
+func TestFailedFetchesAreLoggedOncePerCause(t *testing.T) {
+	log, lines := test.NewNullLogger()
+	l := &loop{log: logrus.NewEntry(log)}
+	fail := func(causes ...string) {
+		var bad []trouble
+		for i, cause := range causes {
+			bad = append(bad, trouble{commitlog.TopicPartition{Topic: "t", Partition: int32(i)}, errors.New(cause)})
+		}
+		l.tellTrouble(bad)
+	}
+	fail("fenced", "not the leader", "fenced")
+	require.Len(t, lines.Entries, 2)
+	assert.Equal(t, 2, lines.Entries[0].Data["partitions"])
+
+	for range 3 {
+		fail("connection refused", "connection refused")
+	}
+	assert.Len(t, lines.Entries, 3)
+
+	fail()
+	fail("connection refused")
+	assert.Len(t, lines.Entries, 4, "a failure after a success is a new event")
+}
