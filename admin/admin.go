@@ -28,8 +28,11 @@ type Config struct {
 	// Judge tells whether the broker could live with other dynamic settings: its own, or the default of all. Passwords are in the clear, and
 	// are not to be told in the error. nil: there is no broker.
 	Judge func(defaults bool, set map[string]string) error
-	Intn  func(n int) int // random in [0, n): where assignments begin; default math/rand
-	Log   *logrus.Entry
+	// InForce returns the dynamic configs that the broker runs with, its own or the default of all,
+	// given those in the znode (nil if it is missing or malformed). nil: there is no broker.
+	InForce func(defaults bool, stored map[string]string) map[string]string
+	Intn    func(n int) int // random in [0, n): where assignments begin; default math/rand
+	Log     *logrus.Entry
 }
 
 // Admin administers the cluster behind a ZooKeeper client. It keeps no state: every request looks at the tree.

@@ -94,7 +94,7 @@ func (a *Admin) describe(r Resource, topics map[string]topicValues, broker broke
 		if topic.err != nil {
 			return nil, topic.err
 		}
-		return a.describeTopic(topic.set, broker, o), nil
+		return a.describeTopic(appliedTopicConfigs(topic.set), broker, o), nil
 	case ResourceBroker:
 		name, err := a.brokerEntity(r.Name, "Broker id must be an integer, but it is: %s", "Unexpected broker id, expected %d or empty string, but received %s")
 		if err != nil {
@@ -121,11 +121,30 @@ type brokerValues struct{ dynamic, dynamicDefault, static map[string]string }
 func (a *Admin) brokerValues(ctx context.Context) (brokerValues, error) {
 	var err error
 	v := brokerValues{static: a.cfg.Table.Static()}
-	if v.dynamic, _, err = a.readConfig(ctx, zkstate.BrokerEntity, strconv.Itoa(int(a.cfg.BrokerID))); err != nil {
+	if v.dynamic, err = a.dynamicValues(ctx, strconv.Itoa(int(a.cfg.BrokerID))); err != nil {
 		return v, err
 	}
-	v.dynamicDefault, _, err = a.readConfig(ctx, zkstate.BrokerEntity, zkstate.DefaultEntity)
+	v.dynamicDefault, err = a.dynamicValues(ctx, zkstate.DefaultEntity)
 	return v, err
+}
+
+// dynamicValues are the configs that apply of one znode below /config/brokers.
+func (a *Admin) dynamicValues(ctx context.Context, name string) (map[string]string, error) {
+	r, readErr := a.zk.One(ctx, zkstate.Get(zkstate.EntityPath(zkstate.BrokerEntity, name)))
+	missing := errors.Is(readErr, zkstate.ErrNoNode)
+	if readErr != nil && !missing {
+		return nil, readErr
+	}
+	stored, err := configIn(r, zkstate.BrokerEntity, name)
+	if a.cfg.InForce == nil {
+		return appliedBrokerConfigs(stored), err
+	}
+	if missing || err != nil {
+		stored = nil
+	} else if stored == nil {
+		stored = map[string]string{}
+	}
+	return appliedBrokerConfigs(a.cfg.InForce(name == zkstate.DefaultEntity, stored)), nil
 }
 
 // lookup is the value of a broker key: that of the place of highest precedence, else the default.

@@ -65,6 +65,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		Table:                    admin.NewConfigTable(v),
 		Passwords:                b.live.passwords,
 		Judge:                    b.judge,
+		InForce:                  b.live.inForce,
 		Log:                      b.log.WithField("part", "admin"),
 	}, b.zk)
 	var gate api.Authorizer

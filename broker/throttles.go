@@ -25,13 +25,10 @@ func (b *Broker) setThrottles() {
 func (l *liveConfig) rate(name string) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	value, set := l.mu.own[name]
-	if !set {
-		value = l.mu.all[name]
+	for _, value := range []string{l.mu.own[name], l.mu.all[name]} {
+		if n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64); err == nil && n >= 0 {
+			return n
+		}
 	}
-	n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
-	if err != nil || n < 0 {
-		return 0
-	}
-	return n
+	return 0
 }

@@ -34,6 +34,7 @@ type liveConfig struct {
 	users     *credentials    // told of users' settings; nil: nobody asks
 	notified  *changes        // read by who follows
 	passwords *secret.Encoder // nil: there is no secret, and passwords cannot be read
+	ignored   ignoredConfigs
 
 	loaded struct { // when load last began; the start's, and then of who follows
 		at      time.Time
@@ -104,7 +105,7 @@ func (l *liveConfig) loadTopics(ctx context.Context) error {
 			l.log.WithError(err).Warnf("the settings of topic %s cannot be read; those of before hold, or its defaults", listed.Children[i])
 			continue
 		}
-		l.warnOfCleanup(listed.Children[i], c)
+		l.reportIgnoredOfTopic(listed.Children[i], c)
 		topics[listed.Children[i]] = c
 	}
 	l.mu.Lock()
@@ -116,12 +117,6 @@ func (l *liveConfig) loadTopics(ctx context.Context) error {
 	l.mu.reads++
 	l.mu.Unlock()
 	return nil
-}
-
-func (l *liveConfig) warnOfCleanup(topic string, c zkstate.EntityConfig) {
-	if err := checkCleanup(c); err != nil {
-		l.log.WithError(err).Warnf("nothing of topic %s is deleted or compacted until its settings are put right", topic)
-	}
 }
 
 // loadBrokers reads the settings of this broker and of all.
@@ -171,6 +166,7 @@ type layers struct{ all, own zkstate.EntityConfig }
 
 // layerLocked puts in force what is known. A layer that is refused stays as it last held, and does not take the other with it: the file's retention may be far shorter.
 func (l *liveConfig) layerLocked() {
+	l.reportIgnoredOfBrokers(layers{l.mu.all, l.mu.own})
 	for i, try := range []layers{{l.mu.all, l.mu.own}, {l.mu.all, l.mu.inForce.own}, {l.mu.inForce.all, l.mu.own}} {
 		v, err := layered(l.mu.static, try.all, try.own)
 		if err == nil {
@@ -231,7 +227,7 @@ func (l *liveConfig) forTopic(topic string) commitlog.Config {
 		careful.CleanupDelete, careful.CleanupCompact = false, false
 		return careful
 	}
-	l.warnOfCleanup(topic, c)
+	l.reportIgnoredOfTopic(topic, c)
 	l.mu.Lock()
 	l.mu.topics[topic], l.mu.sure[topic] = c, true
 	overtaken := l.mu.reads != reads // what was just overwritten may be newer
@@ -388,7 +384,7 @@ func (l *liveConfig) reread(ctx context.Context, change zkstate.ConfigChange) er
 		l.apply(map[string]commitlog.Config{change.Name: logConfig(values, c)})
 		l.changed(change.Name, logConfig(values, c))
 		l.log.Infof("topic %s now has the settings %v", change.Name, c)
-		l.warnOfCleanup(change.Name, c)
+		l.reportIgnoredOfTopic(change.Name, c)
 	case change.Type == zkstate.UserEntity || change.Type == zkstate.ClientEntity:
 		l.quotas.changed(change, c)
 		if change.Type == zkstate.UserEntity && l.users != nil && !strings.Contains(change.Name, "/") {
