@@ -1,8 +1,10 @@
 package config
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"barnabas/textfile"
@@ -47,19 +49,35 @@ func Login(modules []LoginModule, mechanism string) (a Account, found bool) {
 // JAASFile is what a JAAS file says, by the names of its sections.
 type JAASFile map[string][]LoginModule
 
-// LoginFile finds the JAAS file that the options of a Java program name, as KAFKA_OPTS holds them; "" when they name none.
+const loginConfigProperty = "java.security.auth.login.config"
+
+// LoginFile finds the JAAS file that the options of a Java program name; "" when they name none.
 func LoginFile(javaOptions string) string {
-	return strings.TrimPrefix(JavaProperty(javaOptions, "java.security.auth.login.config"), "file:")
+	name, err := Java{System: systemProperties(javaOptions)}.file(loginConfigProperty)
+	if err != nil {
+		return JavaProperty(javaOptions, loginConfigProperty) // opening it fails, and shows the reference
+	}
+	return name
 }
 
-// JavaProperty is the value of a system property among the options of a Java program; the last counts.
-func JavaProperty(javaOptions, name string) (value string) {
-	for _, option := range strings.Fields(javaOptions) {
-		if v, ok := strings.CutPrefix(strings.Trim(option, `"'`), "-D"+name+"="); ok {
-			value = strings.Trim(v, `"'`)
+// Logins reads the JAAS file that -Djava.security.auth.login.config names, or else
+// ~/.java.login.config if there is one.
+func (j Java) Logins() (JAASFile, error) {
+	name, err := j.file(loginConfigProperty)
+	if err != nil {
+		return nil, err
+	}
+	if home, known := j.property("user.home"); name == "" && known {
+		fallback := filepath.Join(home, ".java.login.config")
+		if _, err := os.Stat(fallback); err == nil {
+			return j.readJAASFile(fallback)
 		}
 	}
-	return value
+	f, err := j.readJAASFile(name)
+	if err != nil {
+		return nil, fmt.Errorf("the JAAS file that KAFKA_OPTS names (-D%s): %w", loginConfigProperty, err)
+	}
+	return f, nil
 }
 
 // digestLoginModule is how ZooKeeper's clients authenticate by DIGEST-MD5.
@@ -71,11 +89,15 @@ func ZooKeeperLogin(javaOptions string) (*Account, *Kerberos, error) {
 	if strings.EqualFold(JavaProperty(javaOptions, "zookeeper.sasl.client"), "false") {
 		return nil, nil, nil
 	}
-	name := LoginFile(javaOptions)
-	file, err := ReadJAASFile(name)
+	java, err := ReadJava(javaOptions)
 	if err != nil {
-		return nil, nil, fmt.Errorf("the JAAS file that KAFKA_OPTS names: %w", err)
+		return nil, nil, err
 	}
+	file, err := java.Logins()
+	if err != nil {
+		return nil, nil, err
+	}
+	name := cmp.Or(LoginFile(javaOptions), "~/.java.login.config")
 	section := JavaProperty(javaOptions, "zookeeper.sasl.clientconfig")
 	if section == "" {
 		section = "Client"
@@ -87,6 +109,9 @@ func ZooKeeperLogin(javaOptions string) (*Account, *Kerberos, error) {
 	switch m.Class {
 	case krb5LoginModule:
 		ticket, err := m.kerberos()
+		if err == nil {
+			err = java.checkKerberos()
+		}
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: section %s: %w", name, section, err)
 		}
@@ -103,8 +128,13 @@ func ZooKeeperLogin(javaOptions string) (*Account, *Kerberos, error) {
 	return nil, nil, fmt.Errorf("%s: section %s wants %s, and towards ZooKeeper %s and %s are served (-Dzookeeper.sasl.client=false goes without)", name, section, m.Class, digestLoginModule, krb5LoginModule)
 }
 
-// ReadJAASFile reads a JAAS file; no name is an empty one.
+// ReadJAASFile reads a JAAS file; no name is an empty one. ${property} refers to the -D options of
+// [JavaOptions].
 func ReadJAASFile(name string) (JAASFile, error) {
+	return Java{System: systemProperties(JavaOptions())}.readJAASFile(name)
+}
+
+func (j Java) readJAASFile(name string) (JAASFile, error) {
 	if name == "" {
 		return JAASFile{}, nil
 	}
@@ -112,144 +142,9 @@ func ReadJAASFile(name string) (JAASFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := ParseJAASFile(string(text))
+	f, err := j.parseJAASFile(string(text))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return f, nil
-}
-
-// Errors of JAAS texts never quote them.
-var (
-	errJAASQuote = errors.New("JAAS: a quoted text or a comment does not end")
-	errJAASEntry = errors.New("JAAS: an entry is not of the form CLASS FLAG option=value ... ;")
-	errJAASFile  = errors.New("JAAS: a section is not of the form NAME { entries };")
-	errJAASOne   = errors.New("JAAS: one login module is wanted")
-)
-
-// ParseJAASFile reads sections of the form NAME { CLASS FLAG option=value ... ; ... };
-func ParseJAASFile(text string) (JAASFile, error) {
-	tokens, err := jaasTokens(text)
-	if err != nil {
-		return nil, err
-	}
-	f := JAASFile{}
-	for len(tokens) > 0 {
-		if len(tokens) < 2 || tokens[0].mark || !tokens[1].is("{") {
-			return nil, errJAASFile
-		}
-		name := tokens[0].text
-		tokens = tokens[2:]
-		for len(tokens) > 0 && !tokens[0].is("}") {
-			var m LoginModule
-			if m, tokens, err = jaasEntry(tokens); err != nil {
-				return nil, err
-			}
-			f[name] = append(f[name], m)
-		}
-		if len(tokens) < 2 || !tokens[1].is(";") {
-			return nil, errJAASFile
-		}
-		tokens = tokens[2:]
-	}
-	return f, nil
-}
-
-// ParseJAASConfig reads the value of sasl.jaas.config: one entry.
-func ParseJAASConfig(text string) (LoginModule, error) {
-	tokens, err := jaasTokens(text)
-	if err != nil {
-		return LoginModule{}, err
-	}
-	m, rest, err := jaasEntry(tokens)
-	if err == nil && len(rest) > 0 {
-		err = errJAASOne
-	}
-	return m, err
-}
-
-func jaasEntry(tokens []jaasToken) (m LoginModule, rest []jaasToken, err error) {
-	if len(tokens) < 3 || tokens[0].mark || tokens[1].mark {
-		return m, nil, errJAASEntry
-	}
-	switch strings.ToLower(tokens[1].text) {
-	case "required", "requisite", "sufficient", "optional":
-	default:
-		return m, nil, errJAASEntry
-	}
-	m = LoginModule{Class: tokens[0].text, Options: map[string]string{}}
-	for rest = tokens[2:]; len(rest) > 0 && !rest[0].is(";"); rest = rest[3:] {
-		if len(rest) < 4 || rest[0].mark || !rest[1].is("=") || rest[2].mark {
-			return m, nil, errJAASEntry
-		}
-		m.Options[rest[0].text] = rest[2].text
-	}
-	if len(rest) == 0 {
-		return m, nil, errJAASEntry
-	}
-	return m, rest[1:], nil
-}
-
-// jaasToken is a word, or one of the marks { } ; =
-type jaasToken struct {
-	text string
-	mark bool
-}
-
-func (t jaasToken) is(mark string) bool { return t.mark && t.text == mark }
-
-const jaasMarks = "{};="
-
-// jaasTokens splits a text into words, quoted ones included, and marks; comments are left out.
-func jaasTokens(text string) ([]jaasToken, error) {
-	var tokens []jaasToken
-	for text != "" {
-		switch c := text[0]; {
-		case strings.IndexByte(" \t\r\n\f", c) >= 0:
-			text = text[1:]
-		case strings.IndexByte(jaasMarks, c) >= 0:
-			tokens, text = append(tokens, jaasToken{text[:1], true}), text[1:]
-		case strings.HasPrefix(text, "//"):
-			_, text, _ = strings.Cut(text, "\n")
-		case strings.HasPrefix(text, "/*"):
-			_, rest, ended := strings.Cut(text[2:], "*/")
-			if !ended {
-				return nil, errJAASQuote
-			}
-			text = rest
-		case c == '"' || c == '\'':
-			word, rest, ended := jaasQuoted(text[1:], c)
-			if !ended {
-				return nil, errJAASQuote
-			}
-			tokens, text = append(tokens, jaasToken{word, false}), rest
-		default:
-			end := strings.IndexAny(text, " \t\r\n\f\"'"+jaasMarks)
-			if end < 0 {
-				end = len(text)
-			}
-			tokens, text = append(tokens, jaasToken{text[:end], false}), text[end:]
-		}
-	}
-	return tokens, nil
-}
-
-// jaasQuoted reads up to the quote that ends a text; a backslash takes the next character as it is, but for those that Java names.
-func jaasQuoted(text string, quote byte) (word, rest string, ended bool) {
-	named := map[byte]byte{'n': '\n', 't': '\t', 'r': '\r', 'f': '\f', 'b': '\b', 'a': '\a', 'v': '\v'}
-	var out strings.Builder
-	for i := 0; i < len(text); i++ {
-		c := text[i]
-		if c == quote {
-			return out.String(), text[i+1:], true
-		}
-		if c == '\\' && i+1 < len(text) {
-			i++
-			if c = text[i]; named[c] != 0 {
-				c = named[c]
-			}
-		}
-		out.WriteByte(c)
-	}
-	return "", "", false
 }

@@ -36,7 +36,7 @@ func whyNotServed(k *Key, class string) string {
 	if _, known := bearerClasses[k.Name][class]; known {
 		return "it counts only behind a listener and its mechanism, as listener.name.LISTENER.oauthbearer." + k.Name
 	}
-	return "it is Java code, which this broker cannot run"
+	return "it is Java code, which this broker cannot run; remove the config to use the built-in implementation"
 }
 
 // SignedTokens tells whether a listener's bearer tokens have to be signed.
@@ -81,5 +81,9 @@ func BearerOptions(modules []LoginModule) (options map[string]string, err error)
 
 // AllowedTokenURLs are the only ones that settings for bearer tokens may name, from the options of a Java program, as KAFKA_OPTS holds them; nil: any.
 func AllowedTokenURLs(javaOptions string) []string {
-	return SplitList(JavaProperty(javaOptions, "org.apache.kafka.sasl.oauthbearer.allowed.urls"))
+	const property = "org.apache.kafka.sasl.oauthbearer.allowed.urls"
+	if _, set := systemProperties(javaOptions)[property]; !set {
+		return nil
+	}
+	return append([]string{}, SplitList(JavaProperty(javaOptions, property))...) // an empty list allows none
 }

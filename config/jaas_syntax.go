@@ -1,0 +1,244 @@
+package config
+
+// The syntax of JAAS files is that of the JDK, the syntax of sasl.jaas.config is Kafka's. Both are
+// built on java.io.StreamTokenizer, and a password depends on its details. Errors give a line and
+// never quote a value.
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// ParseJAASFile reads sections of the form NAME { CLASS FLAG option=value ... ; ... };
+// A ${property} that only a -D option could define is an error; see [Java.Logins].
+func ParseJAASFile(text string) (JAASFile, error) { return Java{}.parseJAASFile(text) }
+
+func (j Java) parseJAASFile(text string) (JAASFile, error) {
+	s := newJAASScanner(text, true)
+	f := JAASFile{}
+	for s.kind != jaasEnd {
+		name := s.text
+		if _, twice := f[name]; twice {
+			return nil, s.errorf("section %.100q is defined twice; merge the two", name)
+		}
+		if s.next(); !s.skip('{') {
+			return nil, s.errorf("expected { after the name of a section")
+		}
+		f[name] = nil
+		for !s.skip('}') {
+			m, err := s.entry(j.optionValue)
+			if err != nil {
+				return nil, err
+			}
+			f[name] = append(f[name], m)
+		}
+		if !s.skip(';') {
+			return nil, s.errorf("expected ; after the } of a section")
+		}
+	}
+	return f, nil
+}
+
+// optionValue is the value of an option in a JAAS file, with its system properties expanded.
+func (j Java) optionValue(text string) (string, error) {
+	if text == "" || j.Security["policy.expandProperties"] == "false" {
+		return text, nil
+	}
+	value, err := j.expand(text)
+	if err == nil && value == "" {
+		err = errors.New("its system property is empty")
+	}
+	return value, err
+}
+
+// ParseJAASConfig reads the value of sasl.jaas.config: one entry. As in Kafka, system properties are
+// not expanded there.
+func ParseJAASConfig(text string) (LoginModule, error) {
+	s := newJAASScanner(text, false)
+	m, err := s.entry(func(value string) (string, error) { return value, nil })
+	if err == nil && s.kind != jaasEnd {
+		err = s.errorf("one login module is wanted, but text follows its ;")
+	}
+	return m, err
+}
+
+// entry reads CLASS FLAG option=value ... ;
+func (s *jaasScanner) entry(valueOf func(string) (string, error)) (LoginModule, error) {
+	class, ok := s.word()
+	if !ok || class == "" {
+		return LoginModule{}, s.errorf("expected the class of a login module")
+	}
+	if flag, _ := s.word(); !slices.Contains([]string{"REQUIRED", "REQUISITE", "SUFFICIENT", "OPTIONAL"}, strings.ToUpper(flag)) {
+		return LoginModule{}, s.errorf("expected required, requisite, sufficient or optional after the class")
+	}
+	const hint = "; put double quotes around a name or value that does not begin with a letter or contains punctuation"
+	m := LoginModule{Class: class, Options: map[string]string{}}
+	for !s.skip(';') {
+		name, named := s.word()
+		if !named && (s.inFile || s.kind == jaasEnd) {
+			return LoginModule{}, s.errorf("expected an option or the ; that ends the entry" + hint)
+		}
+		if !named {
+			s.next() // Kafka takes any token here, and such an option has no name
+		}
+		if !s.skip('=') {
+			return LoginModule{}, s.errorf("expected = after the name of an option" + hint)
+		}
+		line := s.line
+		text, ok := s.word()
+		if !ok {
+			return LoginModule{}, s.errorf("expected a value after =" + hint)
+		}
+		value, err := valueOf(text)
+		if err != nil {
+			return LoginModule{}, fmt.Errorf("JAAS: line %d: option %.100s: %w", line, name, err)
+		}
+		if named {
+			m.Options[name] = value
+		}
+	}
+	return m, nil
+}
+
+// The kinds of tokens, beside quoted text (its quote) and single characters (themselves).
+const (
+	jaasEnd rune = -1 - iota
+	jaasWord
+	jaasNumber
+)
+
+// jaasScanner is at one token of a text.
+type jaasScanner struct {
+	rest   string
+	inFile bool
+	line   int
+
+	kind rune
+	text string // of a word or quoted text
+}
+
+func newJAASScanner(text string, inFile bool) *jaasScanner {
+	s := &jaasScanner{rest: text, inFile: inFile, line: 1}
+	s.next()
+	return s
+}
+
+func (s *jaasScanner) errorf(format string, args ...any) error {
+	return fmt.Errorf("JAAS: line %d: %s", s.line, fmt.Sprintf(format, args...))
+}
+
+// skip consumes the token if it is of that kind.
+func (s *jaasScanner) skip(kind rune) bool {
+	if s.kind != kind {
+		return false
+	}
+	s.next()
+	return true
+}
+
+// word consumes a word or quoted text. The JDK refuses single quotes in files; they are unambiguous, and
+// are accepted here.
+func (s *jaasScanner) word() (string, bool) {
+	text := s.text
+	if s.skip(jaasWord) || s.skip('"') || s.skip('\'') {
+		return text, true
+	}
+	return "", false
+}
+
+func (s *jaasScanner) consume(n int) string {
+	text := s.rest[:n]
+	s.rest, s.line = s.rest[n:], s.line+strings.Count(text, "\n")
+	return text
+}
+
+// while consumes characters as long as they fit.
+func (s *jaasScanner) while(fits func(rune) bool) string {
+	if end := strings.IndexFunc(s.rest, func(r rune) bool { return !fits(r) }); end >= 0 {
+		return s.consume(end)
+	}
+	return s.consume(len(s.rest))
+}
+
+func (s *jaasScanner) skipBlanks() {
+	for {
+		s.while(func(r rune) bool { return r <= ' ' })
+		switch {
+		case strings.HasPrefix(s.rest, "/*"):
+			_, after, _ := strings.Cut(s.rest[2:], "*/")
+			s.consume(len(s.rest) - len(after))
+		case strings.HasPrefix(s.rest, "/"): // one slash is enough for a comment
+			s.consume(min(2, len(s.rest))) // what follows it is skipped even if it ends the line
+			s.while(func(r rune) bool { return r != '\n' && r != '\r' })
+		default:
+			return
+		}
+	}
+}
+
+func isDigit(r rune) bool   { return '0' <= r && r <= '9' }
+func isNumeric(r rune) bool { return isDigit(r) || r == '.' || r == '-' }
+
+func (s *jaasScanner) isLetter(r rune) bool {
+	return 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || r >= 160 || r == '_' || r == '$' || r == '*' && s.inFile
+}
+
+func (s *jaasScanner) next() {
+	s.skipBlanks()
+	s.kind, s.text = jaasEnd, ""
+	first, size := utf8.DecodeRuneInString(s.rest)
+	switch {
+	case size == 0:
+	case isNumeric(first):
+		s.kind = jaasNumber
+		s.rest = strings.TrimPrefix(s.rest, "-")
+		if s.while(isDigit); strings.HasPrefix(s.rest, ".") {
+			s.consume(1)
+			s.while(isDigit)
+		}
+	case s.isLetter(first):
+		s.kind, s.text = jaasWord, s.while(func(r rune) bool { return s.isLetter(r) || isNumeric(r) })
+	default:
+		s.kind = first
+		if s.consume(size); first == '"' || first == '\'' {
+			s.text = s.quoted(first)
+		}
+	}
+	s.text = strings.ToValidUTF8(s.text, "\ufffd")
+}
+
+// quoted reads up to the closing quote or the end of the line.
+func (s *jaasScanner) quoted(quote rune) string {
+	var out strings.Builder
+	for {
+		out.WriteString(s.while(func(r rune) bool { return r != quote && r != '\\' && r != '\n' && r != '\r' }))
+		if !strings.HasPrefix(s.rest, `\`) {
+			s.rest = strings.TrimPrefix(s.rest, string(quote))
+			return out.String()
+		}
+		s.consume(1)
+		out.WriteRune(s.escaped())
+	}
+}
+
+// escaped reads what follows a backslash: an octal number up to 377, a letter that names a control
+// character, or a character that stands for itself.
+func (s *jaasScanner) escaped() rune {
+	var r rune
+	digits := 0
+	for ; digits < 3 && r < 0o40 && s.rest != "" && '0' <= s.rest[0] && s.rest[0] <= '7'; digits++ {
+		r = r<<3 | rune(s.consume(1)[0]-'0')
+	}
+	if digits > 0 {
+		return r
+	}
+	r, size := utf8.DecodeRuneInString(s.rest)
+	s.consume(size)
+	if i := strings.IndexRune("abfnrtv", r); i >= 0 {
+		return rune("\a\b\f\n\r\t\v"[i])
+	}
+	return r
+}
