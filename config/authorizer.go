@@ -21,5 +21,9 @@ func (v *Values) checkAuthorizer() error {
 	if elsewhere, set := v.Lookup("authorizer.zookeeper.url"); set && elsewhere != v.String("zookeeper.connect") {
 		return &InvalidError{Name: "authorizer.zookeeper.url", Value: elsewhere, Reason: "access lists are kept where zookeeper.connect points"}
 	}
+	const encrypted = "authorizer.zookeeper.ssl.client.enable"
+	if v.Bool(encrypted) && !v.Bool("zookeeper.ssl.client.enable") {
+		return &InvalidError{Name: encrypted, Value: v.String(encrypted), Reason: "ACLs are read over the broker's own ZooKeeper connection; set zookeeper.ssl.* instead"}
+	}
 	return nil
 }

@@ -50,6 +50,9 @@ func (v *Values) checkTogether() error {
 	if err := v.checkPasswords(); err != nil {
 		return err
 	}
+	if err := v.checkUnsupported(); err != nil {
+		return err
+	}
 	if err := v.checkAuthorizer(); err != nil {
 		return err
 	}

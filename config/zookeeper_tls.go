@@ -1,5 +1,7 @@
 package config
 
+import "strings"
+
 // zooKeeperProperties are the system properties of ZooKeeper's client, by the keys that Kafka has had for them since 2.5 (KIP-515). Clusters that were secured before have only the properties.
 var zooKeeperProperties = map[string]string{
 	"zookeeper.clientCnxnSocket":        "zookeeper.clientCnxnSocket",
@@ -19,6 +21,9 @@ var zooKeeperProperties = map[string]string{
 
 // ZooKeeperTLS returns the value of a key of TLS towards ZooKeeper: as it was set, else as the options of a Java program have it, else its default.
 func (v *Values) ZooKeeperTLS(javaOptions, name string) string {
+	if name == "zookeeper.ssl.client.enable" && strings.EqualFold(JavaProperty(javaOptions, zooKeeperProperties[name]), "true") {
+		return "true" // Kafka passes on only a true, so ZooKeeper's client still sees the property
+	}
 	if value, set := v.Lookup(name); set {
 		return value
 	}
