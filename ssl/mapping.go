@@ -21,6 +21,10 @@ type rule struct {
 
 func same(s string) string { return s }
 
+// toLower and toUpper include the two Latin letters that Java maps to two characters.
+func toLower(s string) string { return strings.ToLower(strings.ReplaceAll(s, "İ", "i\u0307")) }
+func toUpper(s string) string { return strings.ToUpper(strings.ReplaceAll(s, "ß", "SS")) }
+
 // ParseMapping reads a list of rules.
 func ParseMapping(text string) (*Mapping, error) {
 	m := &Mapping{}
@@ -68,9 +72,9 @@ func parseReplacement(text string) (r *rule, rest string, err error) {
 	}
 	switch {
 	case strings.HasPrefix(rest, "L"):
-		r.letters, rest = strings.ToLower, rest[1:]
+		r.letters, rest = toLower, rest[1:]
 	case strings.HasPrefix(rest, "U"):
-		r.letters, rest = strings.ToUpper, rest[1:]
+		r.letters, rest = toUpper, rest[1:]
 	}
 	if r.part, err = regexp.Compile(pattern); err == nil {
 		r.whole, err = regexp.Compile(`\A(?:` + pattern + `)\z`)

@@ -1,6 +1,7 @@
 package ssl
 
 import (
+	"bytes"
 	"encoding/asn1"
 	"encoding/hex"
 	"fmt"
@@ -57,25 +58,50 @@ func (a attribute) text() string {
 	return kind + "=#" + hex.EncodeToString(a.Value.FullBytes)
 }
 
-// stringValue reads the kinds of strings that names are made of.
+// stringValue reads the kinds of strings that names are made of. Java 17 reads the bytes of all of
+// them as UTF-8, even those of a BMPString, and existing ACLs name the result.
 func stringValue(v asn1.RawValue) (string, bool) {
 	if v.Class != asn1.ClassUniversal {
 		return "", false
 	}
 	switch v.Tag {
-	case asn1.TagUTF8String, asn1.TagPrintableString, asn1.TagIA5String:
-		return string(v.Bytes), utf8.Valid(v.Bytes)
+	case asn1.TagUTF8String, asn1.TagPrintableString, asn1.TagIA5String, asn1.TagT61String, asn1.TagGeneralString, asn1.TagBMPString:
+		return decodeUTF8(v.Bytes), true
 	}
 	return "", false
 }
 
-// escape puts backslashes where Java does: before the characters that RFC 2253 names, before = and #, and before spaces at both ends.
+// decodeUTF8 decodes as Java does: one U+FFFD replaces each incomplete sequence or surrogate.
+func decodeUTF8(b []byte) string {
+	var out strings.Builder
+	for len(b) > 0 {
+		r, size := utf8.DecodeRune(b)
+		if r == utf8.RuneError && size == 1 {
+			sequence := bytes.Clone(b[:min(len(b), utf8.UTFMax)])
+			if sequence[0] == 0xed { // measure a surrogate like any other sequence of three bytes
+				sequence[0] = 0xe1
+			}
+			for size < len(sequence) && !utf8.FullRune(sequence[:size]) && (!utf8.FullRune(sequence[:size+1]) || utf8.Valid(sequence[:size+1])) {
+				size++
+			}
+		}
+		out.WriteRune(r)
+		b = b[size:]
+	}
+	return out.String()
+}
+
+// escape puts backslashes where Java does: before the characters that RFC 2253 names, before = and #, and before spaces and carriage returns at both ends.
 func escape(s string) string {
 	var out strings.Builder
-	first := len(s) - len(strings.TrimLeft(s, " "))
-	end := len(strings.TrimRight(s, " "))
+	first := len(s) - len(strings.TrimLeft(s, " \r"))
+	end := len(strings.TrimRight(s, " \r"))
 	for i, r := range s {
-		if strings.ContainsRune(`,=+<>#;"\`, r) || r == ' ' && (i < first || i >= end) {
+		if r == 0 {
+			out.WriteString(`\00`)
+			continue
+		}
+		if strings.ContainsRune(`,=+<>#;"\`, r) || i < first || i >= end {
 			out.WriteByte('\\')
 		}
 		out.WriteRune(r)

@@ -1,12 +1,12 @@
 package ssl
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strings"
 )
 
@@ -21,28 +21,62 @@ var clientAuth = map[string]tls.ClientAuthType{
 	"": tls.NoClientCert, "none": tls.NoClientCert, "requested": tls.VerifyClientCertIfGiven, "required": tls.RequireAndVerifyClientCert,
 }
 
-// Server is the configuration of a listener. clientAuthentication is the value of ssl.client.auth that holds for it: which one does
-// depends on the listener.
+// Server is [Runtime.Server] for a JVM without options.
 func Server(of Settings, clientAuthentication string) (*tls.Config, error) {
-	c, err := common(of)
+	return Runtime{}.Server(of, clientAuthentication)
+}
+
+// Client is [Runtime.Client] for a JVM without options.
+func Client(of Settings) (func(addr string) *tls.Config, error) { return Runtime{}.Client(of) }
+
+// Server is the configuration of a listener. clientAuthentication is the value of ssl.client.auth
+// that holds for it: which one does depends on the listener. Clients are verified by the
+// result's VerifyConnection, so a connection has no VerifiedChains. A configuration that wraps the
+// result has to call its GetConfigForClient.
+func (r Runtime) Server(of Settings, clientAuthentication string) (*tls.Config, error) {
+	e, err := r.endpoint(of, asServer)
 	if err != nil {
 		return nil, err
 	}
-	if len(c.Certificates) == 0 {
+	if len(e.keys) == 0 {
 		return nil, errors.New("ssl.keystore.location: a listener with TLS needs a key store")
+	}
+	if !e.fitsKeys(e.keys) {
+		return nil, errors.New("ssl.cipher.suites: no usable suite fits the key of the key store; add a TLS_ECDHE_RSA suite for an RSA key, a TLS_ECDHE_ECDSA suite for an EC key")
 	}
 	auth, known := clientAuth[strings.ToLower(clientAuthentication)]
 	if !known {
 		return nil, fmt.Errorf("ssl.client.auth: %q is none of none, requested, required", clientAuthentication)
 	}
-	c.ClientAuth, c.ClientCAs = auth, c.RootCAs
-	c.RootCAs = nil
+	if auth != tls.NoClientCert && e.roots == nil {
+		r.warnf("ssl.client.auth is %s without ssl.truststore.location: a certificate of any public CA is accepted", clientAuthentication)
+	}
+	c := e.config()
+	c.ClientAuth, c.ClientCAs = auth, e.roots
+	c.VerifyConnection = func(state tls.ConnectionState) error {
+		if err := e.checkSuite(state.CipherSuite); err != nil || len(state.PeerCertificates) == 0 {
+			return err
+		}
+		return e.verify(state.PeerCertificates, asClient, x509.KeyUsageDigitalSignature)
+	}
+	c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		e.steer(hello)
+		// The verification of crypto/tls would come first, and refuses certificates that Java accepts.
+		own := c.Clone()
+		switch c.ClientAuth {
+		case tls.VerifyClientCertIfGiven:
+			own.ClientAuth = tls.RequestClientCert
+		case tls.RequireAndVerifyClientCert:
+			own.ClientAuth = tls.RequireAnyClientCert
+		}
+		return own, nil
+	}
 	return c, nil
 }
 
 // Client gives the configuration of connections to the broker at an address, host:port.
-func Client(of Settings) (func(addr string) *tls.Config, error) {
-	c, err := common(of)
+func (r Runtime) Client(of Settings) (func(addr string) *tls.Config, error) {
+	e, err := r.endpoint(of, asClient)
 	if err != nil {
 		return nil, err
 	}
@@ -50,78 +84,88 @@ func Client(of Settings) (func(addr string) *tls.Config, error) {
 	if algorithm != "" && !strings.EqualFold(algorithm, "https") {
 		return nil, fmt.Errorf("ssl.endpoint.identification.algorithm: %q is neither https nor empty", algorithm)
 	}
-	roots := c.RootCAs
-	// What crypto/tls checks by itself differs from Java in one thing: Java takes the common name of a certificate that has no
-	// alternative DNS names, as keytool makes them unless told otherwise.
-	c.InsecureSkipVerify = true
 	return func(addr string) *tls.Config {
 		host, _, err := net.SplitHostPort(addr)
 		if err != nil {
 			host = addr
 		}
-		own := c.Clone()
-		own.ServerName = host
-		own.VerifyConnection = func(state tls.ConnectionState) error {
-			if algorithm == "" {
-				return verify(state.PeerCertificates, roots, nil)
+		c := e.config()
+		c.ServerName, c.RootCAs = host, e.roots
+		c.InsecureSkipVerify = true // VerifyConnection does it, by Java's rules
+		c.VerifyConnection = func(state tls.ConnectionState) error {
+			keyUsage := x509.KeyUsageDigitalSignature
+			if strings.HasPrefix(tls.CipherSuiteName(state.CipherSuite), "TLS_RSA_") {
+				keyUsage = x509.KeyUsageKeyEncipherment
 			}
-			return verify(state.PeerCertificates, roots, &host)
+			if err := cmp.Or(e.verify(state.PeerCertificates, asServer, keyUsage), e.checkSuite(state.CipherSuite)); err != nil || algorithm == "" {
+				return err
+			}
+			return verifyHost(state.PeerCertificates[0], host)
 		}
-		return own
+		return c
 	}, nil
 }
 
-// verify checks a server's certificates, and that they are for the host unless that is nil.
-func verify(certificates []*x509.Certificate, roots *x509.CertPool, host *string) error {
-	if len(certificates) == 0 {
-		return errors.New("the server shows no certificate")
+// HTTPSClient is [Runtime.Client] for a connection that Java makes with its default SSLContext: its
+// key store is that of -Djavax.net.ssl.keyStore, which Kafka's own connections ignore.
+func (r Runtime) HTTPSClient(addr string) (*tls.Config, error) {
+	defaults := map[string]string{"ssl.protocol": "TLS", "ssl.endpoint.identification.algorithm": "https"}
+	configs, err := r.Client(func(name string) string { return defaults[name] })
+	if err != nil {
+		return nil, err
 	}
-	leaf := certificates[0]
-	between := x509.NewCertPool()
-	for _, cert := range certificates[1:] {
-		between.AddCert(cert)
-	}
-	if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: between}); err != nil || host == nil {
-		return err
-	}
-	if len(leaf.DNSNames) == 0 && net.ParseIP(*host) == nil && leaf.Subject.CommonName != "" {
-		leaf = &x509.Certificate{DNSNames: []string{leaf.Subject.CommonName}}
-	}
-	return leaf.VerifyHostname(*host)
-}
-
-// common is what both sides have: own certificates, and whom to trust (nil: whom the system trusts).
-func common(of Settings) (*tls.Config, error) {
-	for _, name := range []string{"ssl.provider", "ssl.engine.factory.class"} {
-		if value := of(name); value != "" {
-			return nil, fmt.Errorf("%s: %s is Java code, which is not served", name, value)
+	c := configs(addr)
+	keys, err := r.defaultStore("keyStore")
+	if keys != nil {
+		for _, key := range keys.Keys {
+			c.Certificates = append(c.Certificates, key.Certificate())
 		}
 	}
-	c := &tls.Config{}
-	var err error
-	if c.MinVersion, c.MaxVersion, err = versions(split(of("ssl.enabled.protocols"))); err != nil {
-		return nil, invalid("ssl.enabled.protocols", err)
+	return c, err
+}
+
+// endpoint is what both sides of a connection have.
+type endpoint struct {
+	negotiation
+	verifier
+	keys []Key
+}
+
+func (r Runtime) endpoint(of Settings, side role) (*endpoint, error) {
+	if err := r.check(of, side); err != nil {
+		return nil, err
 	}
-	if c.CipherSuites, err = suites(split(of("ssl.cipher.suites"))); err != nil {
-		return nil, invalid("ssl.cipher.suites", err)
+	off, err := r.disabled()
+	if err != nil {
+		return nil, err
+	}
+	e := &endpoint{verifier: verifier{disabled: off, maxChain: r.maxChain(side)}}
+	if e.negotiation, err = r.negotiation(of, side, off); err != nil {
+		return nil, err
 	}
 	keys, err := keyStore(of)
 	if err != nil {
 		return nil, err
 	}
 	if keys != nil {
-		for _, key := range keys.Keys {
-			c.Certificates = append(c.Certificates, key.Certificate())
-		}
+		e.keys = keys.Keys
 	}
 	trust, err := trustStore(of)
-	if err != nil {
-		return nil, err
+	if err == nil && trust == nil {
+		trust, err = r.defaultStore("trustStore")
 	}
 	if trust != nil {
-		c.RootCAs = trust.Trust()
+		e.trust(trust)
 	}
-	return c, nil
+	return e, err
+}
+
+func (e *endpoint) config() *tls.Config {
+	c := &tls.Config{MinVersion: e.versions[0], MaxVersion: e.versions[len(e.versions)-1], CipherSuites: e.suites, CurvePreferences: e.groups}
+	for _, key := range e.keys {
+		c.Certificates = append(c.Certificates, key.Certificate())
+	}
+	return c
 }
 
 func keyStore(of Settings) (s *Store, err error) {
@@ -176,6 +220,8 @@ func trustStore(of Settings) (s *Store, err error) {
 			return nil, errors.New("ssl.truststore.location: is given beside ssl.truststore.certificates")
 		}
 		s, err = parsePEM([]byte(certificates), nil, "")
+	case file == "" && password != "":
+		return nil, errors.New("ssl.truststore.location: is missing although ssl.truststore.password is set; name the trust store, or remove the password to trust the public CAs")
 	case file == "":
 		return nil, nil
 	case inPEM && password != "":
@@ -194,43 +240,6 @@ func kindOr(kind string) string {
 		return "JKS"
 	}
 	return kind
-}
-
-var versionNames = []string{"TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"} // tls.VersionTLS10 and on
-
-// versions turns the list of protocols into a range.
-func versions(names []string) (lowest, highest uint16, err error) {
-	if len(names) == 0 {
-		names = []string{"TLSv1.2", "TLSv1.3"}
-	}
-	var on []int
-	for _, name := range names {
-		i := slices.Index(versionNames, name)
-		if i < 0 {
-			return 0, 0, fmt.Errorf("%s is not served", name)
-		}
-		on = append(on, i)
-	}
-	slices.Sort(on)
-	on = slices.Compact(on)
-	if first, last := on[0], on[len(on)-1]; last-first+1 != len(on) {
-		return 0, 0, fmt.Errorf("leaves out a version between %s and %s, which cannot be done", versionNames[first], versionNames[last])
-	}
-	return tls.VersionTLS10 + uint16(on[0]), tls.VersionTLS10 + uint16(on[len(on)-1]), nil
-}
-
-// suites finds cipher suites by name. Those of TLS 1.3 are always on.
-func suites(names []string) ([]uint16, error) {
-	var ids []uint16
-	known := append(tls.CipherSuites(), tls.InsecureCipherSuites()...)
-	for _, name := range names {
-		i := slices.IndexFunc(known, func(s *tls.CipherSuite) bool { return s.Name == name })
-		if i < 0 {
-			return nil, fmt.Errorf("%s is not served", name)
-		}
-		ids = append(ids, known[i].ID)
-	}
-	return ids, nil
 }
 
 func split(list string) []string {

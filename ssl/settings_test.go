@@ -37,22 +37,22 @@ func with(changes map[string]string) Settings {
 
 func TestWhatCannotBeServedIsRefusedByName(t *testing.T) {
 	for want, changes := range map[string]map[string]string{
-		"ssl.keystore.location: a listener with TLS needs a key store":            {"ssl.keystore.location": ""},
-		"ssl.keystore.location: open ":                                            {"ssl.keystore.location": "none.jks"},
-		"ssl.keystore.location: " + made + "ca.pem: not a key store":              {"ssl.keystore.location": made + "ca.pem"},
-		"ssl.keystore.password: is missing":                                       {"ssl.keystore.password": ""},
-		"ssl.keystore.password: does not go with PEM":                             {"ssl.keystore.type": "PEM"},
-		"ssl.keystore.location: holds no private key":                             {"ssl.keystore.type": "PEM", "ssl.keystore.location": made + "ca.pem", "ssl.keystore.password": ""},
-		"ssl.keystore.type: a private key can be given by itself":                 {"ssl.keystore.key": "x"},
-		"ssl.keystore.key and ssl.keystore.certificate.chain":                     {"ssl.keystore.type": "PEM", "ssl.keystore.key": "x"},
-		"ssl.truststore.location: " + made + "trust.jks: wrong password":          {"ssl.truststore.password": "simsim"},
-		"ssl.truststore.type: certificates can be given by themselves":            {"ssl.truststore.certificates": "x"},
-		"ssl.enabled.protocols: SSLv3 is not served":                              {"ssl.enabled.protocols": "TLSv1.2,SSLv3"},
-		"ssl.enabled.protocols: leaves out a version between TLSv1.1 and TLSv1.3": {"ssl.enabled.protocols": "TLSv1.3,TLSv1.1"},
-		"ssl.cipher.suites: TLS_DHE_RSA_WITH_AES_256_GCM_SHA384 is not served":    {"ssl.cipher.suites": "TLS_DHE_RSA_WITH_AES_256_GCM_SHA384"},
-		"ssl.provider: BCFIPS is Java code":                                       {"ssl.provider": "BCFIPS"},
-		`ssl.client.auth: "maybe" is none of none, requested, required`:           {"auth": "maybe"},
-		"ssl.keystore.location: key stores of type BCFKS are not served":          {"ssl.keystore.type": "BCFKS"},
+		"ssl.keystore.location: a listener with TLS needs a key store":         {"ssl.keystore.location": ""},
+		"ssl.keystore.location: open ":                                         {"ssl.keystore.location": "none.jks"},
+		"ssl.keystore.location: " + made + "ca.pem: not a key store":           {"ssl.keystore.location": made + "ca.pem"},
+		"ssl.keystore.password: is missing":                                    {"ssl.keystore.password": ""},
+		"ssl.keystore.password: does not go with PEM":                          {"ssl.keystore.type": "PEM"},
+		"ssl.keystore.location: holds no private key":                          {"ssl.keystore.type": "PEM", "ssl.keystore.location": made + "ca.pem", "ssl.keystore.password": ""},
+		"ssl.keystore.type: a private key can be given by itself":              {"ssl.keystore.key": "x"},
+		"ssl.keystore.key and ssl.keystore.certificate.chain":                  {"ssl.keystore.type": "PEM", "ssl.keystore.key": "x"},
+		"ssl.truststore.location: " + made + "trust.jks: wrong password":       {"ssl.truststore.password": "simsim"},
+		"ssl.truststore.type: certificates can be given by themselves":         {"ssl.truststore.certificates": "x"},
+		"ssl.enabled.protocols: no protocol is left (SSLv3 is not supported)":  {"ssl.enabled.protocols": "SSLv3"},
+		"ssl.enabled.protocols: no protocol is left (TLSv1.1 is disabled":      {"ssl.enabled.protocols": "TLSv1.1"},
+		"ssl.cipher.suites: no cipher suite is left (TLS_DHE_RSA_WITH_AES_256": {"ssl.cipher.suites": "TLS_DHE_RSA_WITH_AES_256_GCM_SHA384"},
+		"ssl.provider: BCFIPS is Java code":                                    {"ssl.provider": "BCFIPS"},
+		`ssl.client.auth: "maybe" is none of none, requested, required`:        {"auth": "maybe"},
+		"ssl.keystore.location: key stores of type BCFKS are not served":       {"ssl.keystore.type": "BCFKS"},
 	} {
 		s := with(changes)
 		_, err := Server(s, s("auth"))
@@ -108,19 +108,15 @@ func shake(t *testing.T, client *tls.Config, server tls.Certificate) error {
 	return err
 }
 
-// selfSigned makes a certificate, and a client's settings that trust it.
-func selfSigned(t *testing.T, template x509.Certificate) (tls.Certificate, *x509.CertPool) {
+// selfSigned makes a certificate.
+func selfSigned(t *testing.T, template x509.Certificate) tls.Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
 	template.SerialNumber, template.NotAfter = big.NewInt(1), time.Now().Add(time.Hour)
 	der, err := x509.CreateCertificate(rand.Reader, &template, &template, &key.PublicKey, key)
 	require.NoError(t, err)
-	leaf, err := x509.ParseCertificate(der)
-	require.NoError(t, err)
-	pool := x509.NewCertPool()
-	pool.AddCert(leaf)
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, pool
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
 func TestAClientTakesABrokerOnlyForTheOneItIs(t *testing.T) {
@@ -137,7 +133,7 @@ func TestAClientTakesABrokerOnlyForTheOneItIs(t *testing.T) {
 	require.NoError(t, err)
 	assert.NoError(t, shake(t, anyName("kafka.example.com:9092"), broker))
 
-	stranger, _ := selfSigned(t, x509.Certificate{DNSNames: []string{"kafka.example.com"}})
+	stranger := selfSigned(t, x509.Certificate{DNSNames: []string{"kafka.example.com"}})
 	assert.ErrorContains(t, shake(t, anyName("kafka.example.com:9092"), stranger), "unknown authority")
 }
 
@@ -155,10 +151,10 @@ func TestTheCommonNameCountsWhereThereIsNoOtherName(t *testing.T) {
 		{x509.Certificate{Subject: pkix.Name{CommonName: "10.0.0.1"}}, "10.0.0.1", false},
 		{x509.Certificate{Subject: pkix.Name{CommonName: "kafka.example.com"}, DNSNames: []string{"other.example.com"}}, "kafka.example.com", false},
 	} {
-		cert, pool := selfSigned(t, c.template)
+		cert := selfSigned(t, c.template)
 		leaf, err := x509.ParseCertificate(cert.Certificate[0])
 		require.NoError(t, err)
-		err = verify([]*x509.Certificate{leaf}, pool, &c.host)
+		err = verifyHost(leaf, c.host)
 		assert.Equal(t, c.fits, err == nil, "%v for %s: %v", c.template.Subject, c.host, err)
 	}
 }

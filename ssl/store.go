@@ -40,15 +40,20 @@ type Store struct {
 // Trust is the certificates that the store vouches for: trusted ones, and those of its own keys, as Java takes it.
 func (s *Store) Trust() *x509.CertPool {
 	pool := x509.NewCertPool()
-	for _, cert := range s.Trusted {
+	for _, cert := range s.anchors() {
 		pool.AddCert(cert)
 	}
+	return pool
+}
+
+func (s *Store) anchors() []*x509.Certificate {
+	anchors := slices.Clone(s.Trusted)
 	for _, key := range s.Keys {
 		if len(key.Chain) > 0 {
-			pool.AddCert(key.Chain[0])
+			anchors = append(anchors, key.Chain[0])
 		}
 	}
-	return pool
+	return anchors
 }
 
 // Load reads a key store. kind is JKS, PKCS12 or PEM, in any case; as in Java, either of the first two also takes a file of the
@@ -96,7 +101,14 @@ func parsePKCS12(file []byte, password, keyPassword string) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
-	return sortOut(private, append([]*x509.Certificate{first}, others...)), nil
+	s := sortOut(private, append([]*x509.Certificate{first}, others...))
+	// Java trusts only certificates that carry its own attribute, which openssl's -certfile does not
+	// add. The library shows attributes only by ToPEM, which fails on that one.
+	//lint:ignore SA1019 the PEM blocks are not used
+	if _, err := pkcs12.ToPEM(file, password); err == nil {
+		s.Trusted = nil
+	}
+	return s, nil
 }
 
 // sortOut tells the chain of a key from the trusted certificates beside it: keytool puts both into one PKCS12 file in an order of
@@ -114,7 +126,7 @@ func sortOut(private any, certificates []*x509.Certificate) *Store {
 	take(func(c *x509.Certificate) bool { return Key{private, []*x509.Certificate{c}}.complete() })
 	for more := len(key.Chain) > 0; more; {
 		last := key.Chain[len(key.Chain)-1]
-		more = !bytes.Equal(last.RawIssuer, last.RawSubject) && take(func(c *x509.Certificate) bool { return last.CheckSignatureFrom(c) == nil })
+		more = !bytes.Equal(last.RawIssuer, last.RawSubject) && take(func(c *x509.Certificate) bool { return issued(c, last) })
 	}
 	return &Store{Keys: []Key{key}, Trusted: certificates}
 }

@@ -1,8 +1,10 @@
 package ssl
 
 import (
+	"cmp"
 	"crypto/tls"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 )
@@ -14,7 +16,10 @@ var clientSockets = map[string]bool{"ClientCnxnSocketNetty": true, "ClientCnxnSo
 
 // ZooKeeper gives the configuration of connections to the ZooKeeper server at an address, host:port; nil when zookeeper.ssl.client.enable is not true. Unlike Kafka, which goes in plaintext where
 // zookeeper.clientCnxnSocket is not set, it takes the first at its word. What cannot be served is an error that begins with the setting's name.
-func ZooKeeper(of Settings) (func(addr string) *tls.Config, error) {
+func ZooKeeper(of Settings) (func(addr string) *tls.Config, error) { return Runtime{}.ZooKeeper(of) }
+
+// ZooKeeper is the function [ZooKeeper] with the JVM's options applied.
+func (r Runtime) ZooKeeper(of Settings) (func(addr string) *tls.Config, error) {
 	socket := of("zookeeper.clientCnxnSocket")
 	encrypts, known := clientSockets[strings.TrimPrefix(socket, "org.apache.zookeeper.")]
 	if socket != "" && !known {
@@ -28,14 +33,44 @@ func ZooKeeper(of Settings) (func(addr string) *tls.Config, error) {
 	}
 	for _, name := range []string{"zookeeper.ssl.crl.enable", "zookeeper.ssl.ocsp.enable"} {
 		if isTrue(of(name)) {
-			return nil, fmt.Errorf("%s: whether certificates were revoked cannot be checked", name)
+			return nil, fmt.Errorf("%s: whether certificates were revoked cannot be checked; set it to false to connect without that check", name)
 		}
 	}
-	configs, err := Client(zooKeeperSettings{of}.client)
-	if err != nil {
-		return nil, fmt.Errorf("zookeeper.%w", err) // it begins with the name behind the prefix
+	const supplier = "zookeeper.ssl.context.supplier.class"
+	if class := r.System[supplier]; class != "" {
+		return nil, fmt.Errorf("-D%s: %s is Java code, which cannot be loaded; name the stores by zookeeper.ssl.* and remove the option", supplier, class)
 	}
-	return configs, nil
+	of, err := r.withPasswordFiles(of)
+	if err != nil {
+		return nil, err
+	}
+	if warn := r.Warn; warn != nil {
+		r.Warn = func(message string) { warn("connections to ZooKeeper: " + message) }
+	}
+	configs, err := r.Client(zooKeeperSettings{of}.client)
+	if err != nil && strings.HasPrefix(err.Error(), "ssl.") { // it begins with the name behind the prefix
+		err = fmt.Errorf("zookeeper.%w", err)
+	}
+	return configs, err
+}
+
+// withPasswordFiles applies -Dzookeeper.ssl.keyStore.passwordPath and its like for the trust store:
+// the first line of that file is the password.
+func (r Runtime) withPasswordFiles(of Settings) (Settings, error) {
+	passwords := map[string]string{}
+	for _, store := range []string{"keyStore", "trustStore"} {
+		property := "zookeeper.ssl." + store + ".passwordPath"
+		if r.System[property] == "" {
+			continue
+		}
+		text, err := os.ReadFile(r.System[property])
+		if err != nil {
+			return nil, invalid("-D"+property, err)
+		}
+		line, _, _ := strings.Cut(string(text), "\n")
+		passwords["zookeeper.ssl."+strings.ToLower(store)+".password"] = strings.TrimSuffix(line, "\r")
+	}
+	return func(name string) string { return cmp.Or(passwords[name], of(name)) }, nil
 }
 
 func isTrue(value string) bool { return strings.EqualFold(value, "true") }
@@ -48,7 +83,7 @@ func (s zooKeeperSettings) client(name string) string {
 	case "ssl.keystore.type", "ssl.truststore.type":
 		return s.kind(strings.TrimSuffix(name, "type"))
 	case "ssl.keystore.password", "ssl.truststore.password":
-		if s.kind(strings.TrimSuffix(name, "password")) == "PEM" {
+		if store := strings.TrimSuffix(name, "password"); s.kind(store) == "PEM" || s.of("zookeeper."+store+"location") == "" {
 			return ""
 		}
 	case "ssl.key.password":
@@ -56,6 +91,8 @@ func (s zooKeeperSettings) client(name string) string {
 			return ""
 		}
 		name = "ssl.keystore.password"
+	case "ssl.protocol": // it only is the default of the next
+		return ""
 	case "ssl.enabled.protocols":
 		if s.of("zookeeper."+name) == "" {
 			name = "ssl.protocol"

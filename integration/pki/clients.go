@@ -1,0 +1,210 @@
+package pki
+
+import (
+	"crypto/ed25519"
+	"crypto/elliptic"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Client is a client certificate and what Kafka makes of it.
+type Client struct {
+	Name string
+	Identity
+	Principal string // as Kafka names it; "": Kafka refuses it
+	Stricter  bool   // Barnabas refuses it although Kafka accepts it
+}
+
+// Matrix is client certificates, and the trust store that they are judged by.
+type Matrix struct {
+	Root    Identity // the ordinary CA
+	Trusted []Identity
+	Clients []Client
+	t       testing.TB
+}
+
+// NewMatrix makes the certificates.
+func NewMatrix(t testing.TB) *Matrix {
+	m := &Matrix{t: t}
+	m.Root = m.trust(Root(t, "root"))
+	m.addSubjects()
+	m.addLeaves()
+	m.addChains(func(*Template) {}, "")
+	m.addChains(SHA1, ", SHA-1")
+	m.addAnchors()
+	m.addConstraints()
+	return m
+}
+
+func (m *Matrix) trust(id Identity) Identity {
+	m.Trusted = append(m.Trusted, id)
+	return id
+}
+
+func (m *Matrix) accepted(name string, issuer Identity, options ...Option) {
+	m.Clients = append(m.Clients, Client{Name: name, Identity: issuer.Issue(m.t, "app", options...), Principal: "CN=app"})
+}
+
+func (m *Matrix) refused(name string, issuer Identity, options ...Option) {
+	m.Clients = append(m.Clients, Client{Name: name, Identity: issuer.Issue(m.t, "app", options...)})
+}
+
+func (m *Matrix) stricter(name string, issuer Identity, options ...Option) {
+	m.accepted(name, issuer, options...)
+	m.Clients[len(m.Clients)-1].Stricter = true
+}
+
+func (m *Matrix) der(value any, params string) []byte {
+	der, err := asn1.MarshalWithParams(value, params)
+	require.NoError(m.t, err)
+	return der
+}
+
+func (m *Matrix) extension(critical bool, value any, oid ...int) Option {
+	return func(c *Template) {
+		c.ExtraExtensions = append(c.ExtraExtensions, pkix.Extension{Id: oid, Critical: critical, Value: m.der(value, "")})
+	}
+}
+
+func attribute(tag int, value string, oid ...int) pkix.AttributeTypeAndValue {
+	return pkix.AttributeTypeAndValue{Type: oid, Value: asn1.RawValue{Tag: tag, Bytes: []byte(value)}}
+}
+
+func commonName(tag int, value string) pkix.AttributeTypeAndValue {
+	return attribute(tag, value, 2, 5, 4, 3)
+}
+
+func (m *Matrix) addSubjects() {
+	add := func(name, principal string, subject pkix.RDNSequence) {
+		id := m.Root.Issue(m.t, "", func(c *Template) { c.RawSubject = m.der(subject, "") })
+		m.Clients = append(m.Clients, Client{Name: "subject: " + name, Identity: id, Principal: principal})
+	}
+	for _, s := range []struct {
+		name             string
+		tag              int
+		value, principal string
+	}{
+		{"UTF8String", asn1.TagUTF8String, "my_app", "CN=my_app"},
+		{"T61String", asn1.TagT61String, "my_app", "CN=my_app"},
+		{"IA5String", asn1.TagIA5String, "my_app", "CN=my_app"},
+		{"BMPString", asn1.TagBMPString, "\x00m\x00y\x00_\x00a\x00p\x00p", `CN=\00m\00y\00_\00a\00p\00p`},
+		{"NumericString", asn1.TagNumericString, "12", "CN=#12023132"},
+		{"T61String in Latin-1", asn1.TagT61String, "M\xfcller \xe9\xe8", "CN=M\ufffdller \ufffd\ufffd"},
+		{"T61String in UTF-8", asn1.TagT61String, "Müller", "CN=Müller"},
+		{"T61String in broken UTF-8", asn1.TagT61String, "a\xed\xa0\x80b\xf0\x90\x80c\xe0\x80d\xf4\x90\x80e\xe9\xa0", "CN=a\ufffdb\ufffdc\ufffd\ufffdd\ufffd\ufffd\ufffde\ufffd"},
+		{"NUL", asn1.TagUTF8String, "a\x00b", `CN=a\00b`},
+		{"special characters", asn1.TagUTF8String, "\r #a,b=c+d\\ \r", "CN=\\\r\\ \\#a\\,b\\=c\\+d\\\\\\ \\\r"},
+	} {
+		add(s.name, s.principal, pkix.RDNSequence{{commonName(s.tag, s.value)}})
+	}
+	add("several attributes", "1.2.840.113549.1.9.1=#1603614062,CN=a+OU=ops,DC=org", pkix.RDNSequence{
+		{attribute(asn1.TagIA5String, "org", 0, 9, 2342, 19200300, 100, 1, 25)},
+		{commonName(asn1.TagUTF8String, "a"), attribute(asn1.TagT61String, "ops", 2, 5, 4, 11)},
+		{attribute(asn1.TagIA5String, "a@b", 1, 2, 840, 113549, 1, 9, 1)},
+	})
+	add("empty", "", pkix.RDNSequence{})
+}
+
+func (m *Matrix) addLeaves() {
+	t, root := m.t, m.Root
+	m.accepted("ordinary", root)
+	m.accepted("RSA 2048", root, RSA(t, 2048))
+	m.accepted("RSA 1024", root, RSA(t, 1024))
+	m.accepted("P-384", root, Curve(t, elliptic.P384()))
+	m.accepted("Ed25519", root, func(c *Template) { c.Key = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)) })
+	m.refused("self-signed", Identity{})
+	m.refused("of another CA", Root(t, "other"))
+	m.refused("not yet valid", root, func(c *Template) { c.NotBefore = time.Now().Add(24 * time.Hour) })
+
+	m.accepted("keyUsage digitalSignature", root, Usage(x509.KeyUsageDigitalSignature))
+	m.refused("keyUsage keyEncipherment", root, Usage(x509.KeyUsageKeyEncipherment))
+	m.refused("keyUsage empty", root, m.extension(true, asn1.BitString{}, 2, 5, 29, 15))
+	m.accepted("for clients", root, Purposes(x509.ExtKeyUsageClientAuth))
+	m.accepted("for any purpose", root, Purposes(x509.ExtKeyUsageAny))
+	m.refused("for servers", root, Purposes(x509.ExtKeyUsageServerAuth))
+	netscape := func(bits byte) Option {
+		return m.extension(false, asn1.BitString{Bytes: []byte{bits}, BitLength: 2}, 2, 16, 840, 1, 113730, 1, 1)
+	}
+	m.accepted("nsCertType client", root, netscape(0xc0))
+	m.refused("nsCertType server", root, netscape(0x40))
+
+	m.accepted("unknown extension", root, m.extension(false, 1, 1, 2, 3, 4))
+	m.refused("critical CRL distribution points", root, func(c *Template) {
+		c.CRLDistributionPoints = []string{"file:///none.crl"}
+		for _, e := range root.Issue(t, "model", func(model *Template) { model.CRLDistributionPoints = c.CRLDistributionPoints }).Chain[0].Extensions {
+			if e.Critical = true; e.Id.String() == "2.5.29.31" {
+				c.ExtraExtensions = append(c.ExtraExtensions, e)
+			}
+		}
+	})
+	policy, qualifier := asn1.ObjectIdentifier{1, 2, 3}, []any{asn1.ObjectIdentifier{1, 3, 6, 1, 5, 5, 7, 2, 1}, asn1.RawValue{Tag: asn1.TagIA5String, Bytes: []byte("cps")}}
+	m.accepted("critical policy", root, m.extension(true, []any{[]any{policy}}, 2, 5, 29, 32))
+	m.refused("critical policy with qualifiers", root, m.extension(true, []any{[]any{policy, []any{qualifier}}}, 2, 5, 29, 32))
+}
+
+// addChains adds the cases that depend on the path, with each certificate signed as sign says.
+func (m *Matrix) addChains(sign Option, suffix string) {
+	t, root := m.t, m.Root
+	ca := func(options ...Option) Identity {
+		return root.Issue(t, "intermediate", append([]Option{CA, sign}, options...)...)
+	}
+	m.accepted("by the root"+suffix, root, sign)
+	m.accepted("by an intermediate"+suffix, ca(), sign)
+	m.accepted("by an intermediate for servers"+suffix, ca(Purposes(x509.ExtKeyUsageServerAuth)), sign)
+	m.refused("expired"+suffix, root, sign, Expired)
+	m.refused("by another CA of the root's name"+suffix, Root(t, "root"), sign)
+	m.refused("keyUsage keyAgreement"+suffix, root, sign, Usage(x509.KeyUsageKeyAgreement))
+	m.refused("unknown critical extension"+suffix, root, sign, m.extension(true, 1, 1, 2, 3, 4))
+	m.refused("by an expired intermediate"+suffix, ca(Expired), sign)
+	m.refused("by a leaf"+suffix, root.Issue(t, "leaf", sign), sign)
+	m.refused("by an intermediate without keyCertSign"+suffix, ca(Usage(x509.KeyUsageDigitalSignature)), sign)
+	m.refused("by an intermediate on P-224"+suffix, ca(Curve(t, elliptic.P224())), sign)
+	last := ca(func(c *Template) { c.MaxPathLen, c.MaxPathLenZero = 0, true })
+	m.accepted("at the path length"+suffix, last, sign)
+	m.refused("past the path length"+suffix, last.Issue(t, "below", CA, sign), sign)
+	m.refused("outside of name constraints"+suffix, ca(permit("example.com")), sign, dnsName("app.example.org"))
+	deep := root
+	for i := range 10 {
+		deep = deep.Issue(t, fmt.Sprint("level ", i), CA, sign)
+	}
+	m.refused("in a chain of 12"+suffix, deep, sign)
+}
+
+func (m *Matrix) addAnchors() {
+	t := m.t
+	m.accepted("by an expired root", m.trust(Root(t, "expired root", Expired)))
+	m.accepted("by a root signed with SHA-1", m.trust(Root(t, "old root", SHA1)))
+	m.accepted("by a trusted intermediate", m.trust(Root(t, "unknown root").Issue(t, "trusted intermediate", CA)))
+	leaf := m.trust(Identity{}.Issue(t, "trusted leaf", Usage(x509.KeyUsageKeyEncipherment), Expired))
+	m.Clients = append(m.Clients, Client{Name: "in the trust store itself", Identity: leaf, Principal: "CN=trusted leaf"})
+	m.refused("by a trusted leaf", leaf)
+	m.refused("by a trusted leaf, SHA-1", leaf, SHA1)
+	m.refused("by a root without keyCertSign", m.trust(Root(t, "signing root", Usage(x509.KeyUsageDigitalSignature))))
+	m.stricter("outside of the root's name constraints", m.trust(Root(t, "constrained root", permit("example.com"))), dnsName("app.example.org"))
+}
+
+func permit(domain string) Option {
+	return func(c *Template) { c.PermittedDNSDomains = []string{domain} }
+}
+
+func dnsName(name string) Option { return func(c *Template) { c.DNSNames = []string{name} } }
+
+func (m *Matrix) addConstraints() {
+	byDomain := m.Root.Issue(m.t, "by domain", CA, permit("example.com"))
+	m.accepted("within name constraints", byDomain, dnsName("app.example.com"))
+	m.stricter("within name constraints, SHA-1", byDomain, dnsName("app.example.com"), SHA1)
+	m.refused("common name outside of name constraints", byDomain)
+	bySubject := func(name string) Identity {
+		directory := asn1.RawValue{Class: asn1.ClassContextSpecific, Tag: 4, IsCompound: true, Bytes: m.der(pkix.Name{CommonName: name}.ToRDNSequence(), "")}
+		permitted := asn1.RawValue{FullBytes: m.der([]any{[]any{directory}}, "tag:0")}
+		return m.Root.Issue(m.t, "by subject", CA, m.extension(false, []any{permitted}, 2, 5, 29, 30))
+	}
+	m.refused("outside of a directoryName constraint", bySubject("other"))
+	m.stricter("within a directoryName constraint", bySubject("app"))
+}

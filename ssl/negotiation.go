@@ -1,0 +1,239 @@
+package ssl
+
+import (
+	"crypto/rsa"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// ErrCipherSuite says that the peer chose a cipher suite that the configuration does not allow.
+// crypto/tls always offers all suites of TLS 1.3, so a client can only refuse the server's choice.
+var ErrCipherSuite = errors.New("cipher suite is not allowed")
+
+var versionNames = []string{"TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"} // tls.VersionTLS10 and on
+
+// negotiation is what a handshake may agree on.
+type negotiation struct {
+	versions []uint16 // ascending
+	suites   []uint16 // nil: the defaults of crypto/tls
+	groups   []tls.CurveID
+}
+
+func isTLS13(suite uint16) bool { return suite>>8 == 0x13 }
+
+func (n negotiation) allows(suite uint16) bool {
+	return n.suites == nil || slices.Contains(n.suites, suite)
+}
+
+func (r Runtime) negotiation(of Settings, side role, off disabled) (n negotiation, err error) {
+	source, listed := "ssl.cipher.suites", split(of("ssl.cipher.suites"))
+	if property := "jdk.tls." + string(side) + ".cipherSuites"; len(listed) == 0 && len(r.list(property)) > 0 {
+		source, listed = "-D"+property, r.list(property)
+	}
+	if n.suites, err = r.suites(source, listed, off); err != nil {
+		return n, invalid(source, err)
+	}
+	if n.versions, err = r.versions(of, side, len(listed) > 0, off); err != nil {
+		return n, err
+	}
+	n.versions = slices.DeleteFunc(n.versions, func(version uint16) bool {
+		return n.suites != nil && !slices.ContainsFunc(knownSuites(), func(s *tls.CipherSuite) bool {
+			return n.allows(s.ID) && slices.Contains(s.SupportedVersions, version)
+		})
+	})
+	if len(n.versions) == 0 {
+		return n, fmt.Errorf("%s: no usable suite belongs to a protocol of ssl.enabled.protocols; add TLS_AES_256_GCM_SHA384 for TLSv1.3 "+
+			"or TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384 for TLSv1.2", source)
+	}
+	if first, last := n.versions[0], n.versions[len(n.versions)-1]; int(last-first)+1 != len(n.versions) {
+		return n, fmt.Errorf("ssl.enabled.protocols: leaves out a version between %s and %s, which cannot be done; list consecutive versions",
+			versionNames[first-tls.VersionTLS10], versionNames[last-tls.VersionTLS10])
+	}
+	n.groups, err = r.groups(off)
+	return n, err
+}
+
+// contextProtocols are the protocols that Java's SSLContext for ssl.protocol enables by default;
+// nil: all.
+func (r Runtime) contextProtocols(protocol string, side role) ([]string, error) {
+	if containsFold([]string{"TLS", "SSL"}, protocol) {
+		return r.list("jdk.tls." + string(side) + ".protocols"), nil
+	}
+	at := slices.IndexFunc(versionNames, func(name string) bool { return strings.EqualFold(name, protocol) })
+	switch {
+	case at < 0 && protocol != "" && !strings.EqualFold(protocol, "SSLv3"):
+		return nil, fmt.Errorf("ssl.protocol: %s is unknown; use TLSv1.3, TLSv1.2 or TLS", protocol)
+	case side == asServer || at < 0:
+		return nil, nil
+	}
+	return versionNames[:at+1], nil
+}
+
+// versions are those of ssl.enabled.protocols that the JDK would use.
+func (r Runtime) versions(of Settings, side role, suitesListed bool, off disabled) ([]uint16, error) {
+	const config = "ssl.enabled.protocols"
+	context, err := r.contextProtocols(of("ssl.protocol"), side)
+	if err != nil {
+		return nil, err
+	}
+	names := split(of(config))
+	if len(names) == 0 {
+		names = []string{"TLSv1.2", "TLSv1.3"}
+	}
+	var on []uint16
+	var reasons []string
+	for _, name := range names {
+		at := slices.Index(versionNames, name)
+		entry, isOff := off.inHandshake(0, name)
+		switch {
+		case name == "SSLv2Hello" || name == "SSLv3":
+			reasons = append(reasons, name+" is not supported")
+		case at < 0:
+			return nil, fmt.Errorf("%s: %s is unknown; use TLSv1.2 and TLSv1.3", config, name)
+		case isOff:
+			reasons = append(reasons, fmt.Sprintf("%s is disabled by %s", name, entry))
+		case !suitesListed && len(context) > 0 && (name == "TLSv1.3" && !slices.Contains(context, name) || name != "TLSv1.3" && slices.Equal(context, []string{"TLSv1.3"})):
+			// Java's default cipher suites are those of the context's protocols.
+			reasons = append(reasons, fmt.Sprintf("%s is not among the protocols of ssl.protocol=%s", name, of("ssl.protocol")))
+		default:
+			on = append(on, tls.VersionTLS10+uint16(at))
+		}
+	}
+	if len(on) == 0 {
+		return nil, fmt.Errorf("%s: no protocol is left (%s); list TLSv1.2 or TLSv1.3, or override %s in a file named by -Djava.security.properties",
+			config, strings.Join(reasons, "; "), tlsDisabled)
+	}
+	for _, reason := range reasons {
+		r.warnf("%s: %s and is left out", config, reason)
+	}
+	slices.Sort(on)
+	return slices.Compact(on), nil
+}
+
+func knownSuites() []*tls.CipherSuite {
+	return append(tls.CipherSuites(), tls.InsecureCipherSuites()...)
+}
+
+// standardSuiteName is IANA's name for a suite; Java begins the oldest with SSL_.
+func standardSuiteName(name string) string {
+	if rest, old := strings.CutPrefix(name, "SSL_"); old {
+		return "TLS_" + rest
+	}
+	return name
+}
+
+// suites finds the listed cipher suites that can be used; without a list, the secure ones that are
+// not disabled. nil stands for the defaults.
+func (r Runtime) suites(source string, names []string, off disabled) ([]uint16, error) {
+	listed := len(names) > 0
+	if !listed {
+		for _, s := range tls.CipherSuites() {
+			names = append(names, s.Name)
+		}
+	}
+	known := knownSuites()
+	var ids []uint16
+	var reasons []string
+	for _, written := range names {
+		name := standardSuiteName(written)
+		at := slices.IndexFunc(known, func(s *tls.CipherSuite) bool { return s.Name == name })
+		entry, isOff := off.suite(name)
+		switch {
+		case name == "TLS_EMPTY_RENEGOTIATION_INFO_SCSV": // a signal, which is always understood
+		case at < 0 && !otherSuite.MatchString(name):
+			return nil, fmt.Errorf("%s is no cipher suite; use names such as TLS_AES_256_GCM_SHA384", written)
+		case at < 0:
+			reasons = append(reasons, written+" is not supported")
+		case isOff:
+			reasons = append(reasons, fmt.Sprintf("%s is disabled by %s", written, entry))
+		default:
+			ids = append(ids, known[at].ID)
+		}
+	}
+	switch {
+	case len(ids) == 0:
+		return nil, fmt.Errorf("no cipher suite is left (%.500s); add one such as TLS_AES_256_GCM_SHA384 or TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384", strings.Join(reasons, "; "))
+	case listed:
+		for _, reason := range reasons {
+			r.warnf("%s: %s and is left out", source, reason)
+		}
+	case len(reasons) == 0:
+		return nil, nil
+	}
+	return ids, nil
+}
+
+// otherSuite matches the names of the suites that Java has and Go has not.
+var otherSuite = regexp.MustCompile(`^TLS_(RSA|KRB5|ECDHE?_(RSA|ECDSA|anon)|DHE?_(RSA|DSS|anon))(_EXPORT)?_WITH_` +
+	`(AES_(128|256)_(GCM|CBC)|CHACHA20_POLY1305|3DES_EDE_CBC|DES(40)?_CBC(_40)?|RC4_(40|128)|NULL)_(SHA(256|384)?|MD5)$`)
+
+var namedGroups = []struct {
+	name, algorithm string
+	bits            int
+	id              tls.CurveID
+}{{"x25519", "XDH", 255, tls.X25519}, {"secp256r1", "EC", 256, tls.CurveP256}, {"secp384r1", "EC", 384, tls.CurveP384}, {"secp521r1", "EC", 521, tls.CurveP521}}
+
+// groups are those for key exchange; nil stands for the defaults.
+func (r Runtime) groups(off disabled) ([]tls.CurveID, error) {
+	listed := r.list("jdk.tls.namedGroups")
+	var ids []tls.CurveID
+	for _, g := range namedGroups {
+		if _, isOff := off.inHandshake(g.bits, g.name, g.algorithm); !isOff && (len(listed) == 0 || containsFold(listed, g.name)) {
+			ids = append(ids, g.id)
+		}
+	}
+	switch {
+	case len(ids) == 0:
+		return nil, errors.New("-Djdk.tls.namedGroups and " + tlsDisabled + " leave no supported group; allow x25519, secp256r1, secp384r1 or secp521r1")
+	case len(listed) == 0 && len(ids) == len(namedGroups):
+		return nil, nil
+	}
+	return ids, nil
+}
+
+// checkSuite refuses a connection whose suite is not allowed.
+func (n negotiation) checkSuite(suite uint16) error {
+	if n.allows(suite) {
+		return nil
+	}
+	return fmt.Errorf("%w: the peer chose %s; add it to ssl.cipher.suites, or restrict the peer to the same suites", ErrCipherSuite, tls.CipherSuiteName(suite))
+}
+
+// steer makes a server choose an allowed suite of TLS 1.3. crypto/tls has no option for that, but it
+// chooses from the slice that it shows to GetConfigForClient, and hashes the hello's original bytes.
+// Should that change, checkSuite still refuses the other suites.
+//
+// After a HelloRetryRequest crypto/tls compares the slice with the client's second hello, so a
+// connection that has a BeforeNextWrite method gets the slice restored once the choice is made.
+func (n negotiation) steer(hello *tls.ClientHelloInfo) {
+	if n.suites == nil {
+		return
+	}
+	offered := slices.Clone(hello.CipherSuites)
+	for i, suite := range offered {
+		if isTLS13(suite) && !n.allows(suite) {
+			hello.CipherSuites[i] = 0 // TLS_NULL_WITH_NULL_NULL, which is never chosen
+		}
+	}
+	if conn, ok := hello.Conn.(interface{ BeforeNextWrite(func()) }); ok {
+		conn.BeforeNextWrite(func() { copy(hello.CipherSuites, offered) })
+	}
+}
+
+// fitsKeys tells whether a server with these keys can use any of the suites.
+func (n negotiation) fitsKeys(keys []Key) bool {
+	if n.suites == nil || slices.Contains(n.versions, tls.VersionTLS13) {
+		return true
+	}
+	for _, key := range keys {
+		_, isRSA := key.Private.(*rsa.PrivateKey)
+		if slices.ContainsFunc(n.suites, func(s uint16) bool { return !isTLS13(s) && strings.Contains(tls.CipherSuiteName(s), "_RSA_") == isRSA }) {
+			return true
+		}
+	}
+	return false
+}

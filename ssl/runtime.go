@@ -1,0 +1,111 @@
+package ssl
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Runtime is what a JVM adds to Kafka's ssl.* configs. The zero value is Java 17 without options.
+type Runtime struct {
+	System   map[string]string // the -D options
+	Security map[string]string // overrides of the JDK's java.security file
+	// Warn is told of each protocol and cipher suite that is listed but left out. It may be nil.
+	Warn func(message string)
+}
+
+func (r Runtime) warnf(format string, args ...any) {
+	if r.Warn != nil {
+		r.Warn(fmt.Sprintf(format, args...))
+	}
+}
+
+// role is a side of a connection, spelled as in the names of the JDK's properties.
+type role string
+
+const (
+	asClient role = "client"
+	asServer role = "server"
+)
+
+// builtIn lists, for each config that selects Java code, the JDK's own implementations. Any other
+// may trust other peers or keep its keys elsewhere.
+var builtIn = []struct {
+	config string
+	values []string
+}{
+	{"ssl.provider", []string{"SunJSSE"}},
+	{"ssl.engine.factory.class", []string{"org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"}},
+	{"security.providers", nil},
+	{"ssl.trustmanager.algorithm", []string{"PKIX", "SunPKIX", "X509", "X.509", "SunX509"}},
+	{"ssl.keymanager.algorithm", []string{"SunX509", "NewSunX509", "PKIX"}},
+	{"ssl.secure.random.implementation", []string{"SHA1PRNG", "DRBG", "NativePRNG", "NativePRNGBlocking", "NativePRNGNonBlocking"}},
+}
+
+// check refuses configs and system properties that restrict TLS in a way that cannot be applied.
+func (r Runtime) check(of Settings, side role) error {
+	for _, b := range builtIn {
+		if value := of(b.config); value != "" && !containsFold(b.values, value) {
+			return fmt.Errorf("%s: %s is Java code, which cannot be loaded; remove the config to use the built-in TLS", b.config, value)
+		}
+	}
+	for _, p := range []struct {
+		name, value, problem string // no value: any
+	}{
+		{"com.sun.net.ssl.checkRevocation", "true", "revocation (CRL, OCSP) cannot be checked; deny revoked principals by ACLs"},
+		{"jdk.tls." + string(side) + ".SignatureSchemes", "", "signature schemes cannot be chosen; accept the built-in ones, which exclude SHA-1 and MD5,"},
+		{"jdk.tls.allowLegacyMasterSecret", "false", "the extended master secret cannot be required; set ssl.enabled.protocols=TLSv1.3"},
+	} {
+		if value := r.System[p.name]; value != "" && (p.value == "" || strings.EqualFold(value, p.value)) {
+			return fmt.Errorf("-D%s=%s: %s and remove the option", p.name, value, p.problem)
+		}
+	}
+	return nil
+}
+
+func containsFold(list []string, value string) bool {
+	return slices.ContainsFunc(list, func(item string) bool { return strings.EqualFold(item, value) })
+}
+
+// list reads a system property that holds a list, which Java allows in double quotes.
+func (r Runtime) list(name string) []string { return split(strings.Trim(r.System[name], `"`)) }
+
+// maxChain is the most certificates that the peer may send.
+func (r Runtime) maxChain(side role) int {
+	for _, name := range []string{"jdk.tls." + string(side) + ".maxInboundCertificateChainLength", "jdk.tls.maxCertificateChainLength"} {
+		if n, err := strconv.Atoi(r.System[name]); err == nil && n >= 0 {
+			return n
+		}
+	}
+	if side == asServer {
+		return 8
+	}
+	return 10
+}
+
+// defaultStore loads the store that -Djavax.net.ssl.trustStore or keyStore names; nil: there is none.
+// A file that cannot be read is an error, whereas Java silently trusts the public CAs instead.
+func (r Runtime) defaultStore(which string) (*Store, error) {
+	name := "javax.net.ssl." + which
+	file := r.System[name]
+	if provider := r.System[name+"Provider"]; provider != "" && provider != "SUN" && provider != "SunJSSE" {
+		return nil, fmt.Errorf("-D%sProvider: %s is Java code, which cannot be loaded; export the store as JKS or PKCS12 and remove the option", name, provider)
+	}
+	if file == "" {
+		return nil, nil
+	}
+	if file == "NONE" {
+		return nil, invalid("-D"+name, errors.New("a store without a file is not supported; export it as JKS or PKCS12"))
+	}
+	s, err := Load(cmp.Or(r.System[name+"Type"], "PKCS12"), file, r.System[name+"Password"], "")
+	if errors.Is(err, ErrPassword) {
+		err = fmt.Errorf("%w; check -D%sPassword", err, name)
+	}
+	if err != nil {
+		return nil, invalid("-D"+name, err)
+	}
+	return s, nil
+}
