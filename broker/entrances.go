@@ -21,6 +21,7 @@ import (
 type entrance struct {
 	netserver.Listener
 	encryption *atomic.Pointer[tls.Config] // nil: none. From key stores that may be altered while the broker runs
+	clientAuth string                      // ssl.client.auth when the listener was opened
 	offers     []auth.Offer
 	keepers    []keeper
 	close      context.CancelFunc // ends the keepers of one that was opened while the broker ran
@@ -31,7 +32,7 @@ func (s *security) newEntrance(ctx context.Context, v *config.Values, l config.L
 	e := &entrance{Listener: netserver.Listener{Name: l.Name, Host: l.Host, Port: l.Port, Protocol: l.Protocol}, close: func() {}}
 	var err error
 	if l.Encrypted() {
-		err = e.encrypt(v, l)
+		err = e.encrypt(s, v, l)
 	}
 	if err == nil && l.Authenticated() {
 		err = e.offer(ctx, s, v)
@@ -52,10 +53,16 @@ func settings(v *config.Values, listener string) ssl.Settings {
 	return func(name string) string { return v.ForListener(listener, name) }
 }
 
-func (e *entrance) encrypt(v *config.Values, l config.Listener) error {
-	encryption, err := ssl.Server(settings(v, l.Name), clientAuth(v, l))
+func (e *entrance) encrypt(s *security, v *config.Values, l config.Listener) error {
+	e.clientAuth = clientAuth(v, l)
+	encryption, err := s.runtime(l.Name).Server(settings(v, l.Name), e.clientAuth)
 	if err != nil {
 		return err
+	}
+	const trustStore = "ssl.truststore.location"
+	_, forAll := v.Lookup(trustStore)
+	if _, own := v.Lookup(config.OnListener(l.Name, trustStore)); (forAll || own) && encryption.ClientAuth != tls.NoClientCert && encryption.ClientCAs == nil {
+		return fmt.Errorf("%s: is empty; name the trust store, or remove the config to accept clients of the public CAs", trustStore)
 	}
 	rules, err := ssl.ParseMapping(v.ForListener(l.Name, "ssl.principal.mapping.rules"))
 	if err != nil {
@@ -63,7 +70,9 @@ func (e *entrance) encrypt(v *config.Values, l config.Listener) error {
 	}
 	e.encryption = &atomic.Pointer[tls.Config]{}
 	e.encryption.Store(encryption)
-	e.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return e.encryption.Load(), nil }}
+	e.TLS = &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		return e.encryption.Load().GetConfigForClient(hello)
+	}}
 	e.Identify = func(c *x509.Certificate) (wire.Principal, error) { return identify(c, rules) }
 	return nil
 }
@@ -102,6 +111,13 @@ func (e *entrance) offer(ctx context.Context, s *security, v *config.Values) err
 
 // mechanism makes one that a listener offers, and what keeps it fresh, if it wants that.
 func (s *security) mechanism(ctx context.Context, v *config.Values, listener, name string) (auth.Mechanism, keeper, error) {
+	modules, err := v.Logins(listener, name, s.logins)
+	if err == nil {
+		err = s.java.CheckSASL(name, modules)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
 	switch name {
 	case config.GSSAPI:
 		m, err := s.acceptor(v, listener)
@@ -113,7 +129,7 @@ func (s *security) mechanism(ctx context.Context, v *config.Values, listener, na
 	case config.OAuthBearer:
 		return s.bearers(ctx, v, listener)
 	}
-	m, err := s.plain(v, listener, name)
+	m, err := plain(modules, listener, name)
 	return m, nil, err
 }
 
@@ -122,14 +138,10 @@ func (s *security) known(mechanism string) auth.Known {
 }
 
 // plain is PLAIN, whose users stand in the listener's JAAS configuration.
-func (s *security) plain(v *config.Values, listener, name string) (auth.Mechanism, error) {
-	modules, err := v.Logins(listener, name, s.logins)
-	if err != nil {
-		return nil, err
-	}
+func plain(modules []config.LoginModule, listener, name string) (auth.Mechanism, error) {
 	users := map[string]string{}
 	found := false
-	for _, m := range modules {
+	for _, m := range slices.Backward(modules) { // a user's first entry counts
 		if m.Class != config.PlainLoginModule {
 			continue
 		}

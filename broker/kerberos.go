@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sasl"
@@ -72,4 +71,4 @@ func (s *security) kerberosLogin(v *config.Values, listener string) (config.Kerb
 	return login, err
 }
 
-func kerberosFile() string { return config.KerberosFile(os.Getenv("KAFKA_OPTS")) }
+func kerberosFile() string { return config.KerberosFile(config.ServerJavaOptions()) }

@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -27,7 +26,8 @@ func (s *security) bearerConfig(v *config.Values, listener string) (oauth.Config
 	return oauth.Config{
 		Setting:     func(name string) string { return v.ForMechanism(listener, config.OAuthBearer, name) },
 		Options:     options,
-		AllowedURLs: config.AllowedTokenURLs(os.Getenv("KAFKA_OPTS")),
+		AllowedURLs: config.AllowedTokenURLs(config.ServerJavaOptions()),
+		TLS:         s.runtime(listener),
 	}, nil
 }
 

@@ -53,7 +53,7 @@ func TestPasswordsAreReadAndEncryptedAnewWhenTheSecretChanges(t *testing.T) {
 }
 
 func TestDynamicSettingsThatTheBrokerCannotLiveWithAreRefused(t *testing.T) {
-	s, err := secured(t, nil)
+	s, err := secured(t, anyIdentity)
 	require.NoError(t, err)
 	l := newLiveConfig(nil, s.values, "1", quietLog())
 	b := &Broker{values: s.values, live: l, security: s}

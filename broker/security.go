@@ -3,9 +3,7 @@ package broker
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -18,13 +16,14 @@ import (
 	"barnabas/broker/peer"
 	"barnabas/config"
 	"barnabas/kerberos"
-	"barnabas/ssl"
 )
 
 // security is what encrypts the listeners and who may come in by them, and as whom this broker goes to others. What cannot be served as it is meant is refused before anything is opened.
 type security struct {
 	values      *config.Values
+	java        config.Java
 	logins      config.JAASFile
+	warned      sync.Map // the warnings about TLS that were logged
 	credentials *credentials
 	tokens      *tokens // nil: there are none
 	replays     kerberos.Replays
@@ -51,8 +50,11 @@ func newSecurity(ctx context.Context, v *config.Values, credentials *credentials
 	if err != nil {
 		return nil, err
 	}
-	if s.logins, err = config.ReadJAASFile(config.LoginFile(os.Getenv("KAFKA_OPTS"))); err != nil {
-		return nil, fmt.Errorf("the JAAS file that KAFKA_OPTS names: %w", err)
+	if s.java, err = config.ReadJava(config.ServerJavaOptions()); err != nil {
+		return nil, err
+	}
+	if s.logins, err = s.java.Logins(); err != nil {
+		return nil, err
 	}
 	for _, l := range listeners {
 		e, err := s.newEntrance(ctx, v, l)
@@ -76,50 +78,6 @@ func newSecurity(ctx context.Context, v *config.Values, credentials *credentials
 	return s, err
 }
 
-// outbound is the encryption of connections to an address, host:port.
-type outbound func(addr string) *tls.Config
-
-// reload reads the key stores anew that v names: those of listeners may be altered while the broker runs (KIP-226), and a file may be another one than it was. Connections that are there
-// stay as they are. What cannot be read changes nothing.
-func (s *security) reload(v *config.Values) error {
-	return s.read(v, func(e *entrance, encryption *tls.Config) { e.encryption.Store(encryption) },
-		func(name string, encryption outbound) { s.towards[name].Store(&encryption) })
-}
-
-// check tells whether all key stores that v names can be read.
-func (s *security) check(v *config.Values) error {
-	return s.read(v, func(*entrance, *tls.Config) {}, func(string, outbound) {})
-}
-
-// read reads the key stores that v names for its listeners, and hands over those that can be read.
-func (s *security) read(v *config.Values, inbound func(e *entrance, encryption *tls.Config), towards func(listener string, encryption outbound)) error {
-	listeners, err := v.Listeners()
-	if err != nil {
-		return err
-	}
-	var failed []error
-	for _, e := range s.open() {
-		if e.encryption == nil || !e.among(listeners) {
-			continue
-		}
-		encryption, err := ssl.Server(settings(v, e.Name), "")
-		if err != nil {
-			failed = append(failed, fmt.Errorf("listener %s: %w", e.Name, err))
-			continue
-		}
-		encryption.ClientAuth = e.encryption.Load().ClientAuth
-		inbound(e, encryption)
-	}
-	for name := range s.towards {
-		if encryption, err := ssl.Client(settings(v, name)); err != nil {
-			failed = append(failed, fmt.Errorf("towards other brokers by listener %s: %w", name, err))
-		} else {
-			towards(name, encryption)
-		}
-	}
-	return errors.Join(failed...)
-}
-
 // towardsBrokers is how this broker goes to others by a listener of theirs.
 func (s *security) towardsBrokers(ctx context.Context, listeners []config.Listener, name string) (out peer.Security, err error) {
 	at := slices.IndexFunc(listeners, func(l config.Listener) bool { return l.Name == name })
@@ -128,7 +86,10 @@ func (s *security) towardsBrokers(ctx context.Context, listeners []config.Listen
 	}
 	l := listeners[at]
 	if l.Encrypted() {
-		encryption, err := ssl.Client(settings(s.values, name))
+		encryption, err := s.runtime(name).Client(settings(s.values, name))
+		if err == nil && name == s.values.InterBrokerListener() {
+			err = checkInterBroker(encryption, s.entrance(name).encryption.Load())
+		}
 		if err != nil {
 			return out, fmt.Errorf("listener %s: %w", name, err)
 		}

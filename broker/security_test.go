@@ -12,7 +12,6 @@ import (
 
 	"barnabas/admin"
 	"barnabas/broker/auth"
-	"barnabas/broker/netserver"
 	"barnabas/config"
 	"barnabas/ssl"
 	"barnabas/zkstate"
@@ -22,6 +21,9 @@ const (
 	madeStores = "../integration/security/testdata/"
 	plainUsers = config.PlainLoginModule + ` required username="broker" password="broker-secret" user_broker="broker-secret" user_alice="alice-secret";`
 )
+
+// anyIdentity lets a test replace the broker's key store by the client's.
+var anyIdentity = map[string]string{"ssl.allow.dn.changes": "true", "ssl.allow.san.changes": "true"}
 
 // secured is the security of a broker with SASL_SSL between brokers and SSL for clients; changes of "" take settings away.
 func secured(t *testing.T, changes map[string]string) (*security, error) {
@@ -46,9 +48,9 @@ func secured(t *testing.T, changes map[string]string) (*security, error) {
 func TestListenersOfferWhatTheirSettingsSay(t *testing.T) {
 	s, err := secured(t, nil)
 	require.NoError(t, err)
-	inside, outside := s.open()[0].Listener, s.open()[1].Listener
-	assert.Equal(t, tls.NoClientCert, inForce(t, inside).ClientAuth, "SASL tells who a client is")
-	assert.Equal(t, tls.RequireAndVerifyClientCert, inForce(t, outside).ClientAuth)
+	inside, outside := s.open()[0], s.open()[1]
+	assert.Equal(t, tls.NoClientCert, inForce(inside).ClientAuth, "SASL tells who a client is")
+	assert.Equal(t, tls.RequireAndVerifyClientCert, inForce(outside).ClientAuth)
 	require.Len(t, s.gate.Offers("INSIDE"), 2)
 	assert.Empty(t, s.gate.Offers("OUTSIDE"))
 	assert.Equal(t, 5*time.Second, s.gate.Offers("INSIDE")[1].Lifetime)
@@ -61,7 +63,7 @@ func TestListenersOfferWhatTheirSettingsSay(t *testing.T) {
 
 	s, err = secured(t, map[string]string{"listener.name.inside.ssl.client.auth": "requested", "sasl.enabled.mechanisms": "PLAIN"})
 	require.NoError(t, err)
-	assert.Equal(t, tls.VerifyClientCertIfGiven, inForce(t, s.open()[0].Listener).ClientAuth, "unless the listener itself asks for a certificate")
+	assert.Equal(t, tls.VerifyClientCertIfGiven, inForce(s.open()[0]).ClientAuth, "unless the listener itself asks for a certificate")
 	assert.False(t, s.usesCredentials())
 }
 
@@ -78,13 +80,8 @@ func TestTheControlPlaneIsSecuredByItsOwnListener(t *testing.T) {
 	require.NoError(t, s.reload(s.values))
 }
 
-// inForce is what a client would be met with now.
-func inForce(t *testing.T, l netserver.Listener) *tls.Config {
-	t.Helper()
-	c, err := l.TLS.GetConfigForClient(nil)
-	require.NoError(t, err)
-	return c
-}
+// inForce is the current TLS configuration of a listener.
+func inForce(e *entrance) *tls.Config { return e.encryption.Load() }
 
 func TestAListenerThatGoesNeedsNoKeyStore(t *testing.T) {
 	s, err := secured(t, nil)
@@ -100,9 +97,9 @@ func TestAListenerThatGoesNeedsNoKeyStore(t *testing.T) {
 }
 
 func TestKeyStoresMayBeAlteredWhileTheBrokerRuns(t *testing.T) {
-	s, err := secured(t, nil)
+	s, err := secured(t, anyIdentity)
 	require.NoError(t, err)
-	shown := func(i int) []byte { return inForce(t, s.open()[i].Listener).Certificates[0].Certificate[0] }
+	shown := func(i int) []byte { return inForce(s.open()[i]).Certificates[0].Certificate[0] }
 	inside, outside := shown(0), shown(1)
 	file := filepath.Join(t.TempDir(), "own.jks")
 	copyFile := func(name string) {
@@ -116,7 +113,7 @@ func TestKeyStoresMayBeAlteredWhileTheBrokerRuns(t *testing.T) {
 	require.NoError(t, s.reload(altered))
 	assert.Equal(t, inside, shown(0))
 	assert.NotEqual(t, outside, shown(1))
-	assert.Equal(t, tls.RequireAndVerifyClientCert, inForce(t, s.open()[1].Listener).ClientAuth)
+	assert.Equal(t, tls.RequireAndVerifyClientCert, inForce(s.open()[1]).ClientAuth)
 
 	copyFile("broker.jks")
 	require.NoError(t, s.reload(altered))

@@ -2,15 +2,17 @@ package oauth
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 	"time"
-
-	"barnabas/ssl"
 )
 
 const (
@@ -33,19 +35,30 @@ func (c Config) caller(where *url.URL, connecting, answering time.Duration) (*ca
 		DisableKeepAlives:   true,
 	}
 	if where.Scheme == schemeHTTPS {
-		encryption, err := ssl.Client(func(name string) string {
-			value, given := c.Options[name]
-			if !given && name == "ssl.endpoint.identification.algorithm" {
-				return "https"
-			}
-			return value
-		})
-		if err != nil {
-			return nil, fmt.Errorf("the login module's options: %w", err)
+		var err error
+		if transport.TLSClientConfig, err = c.encryption(net.JoinHostPort(where.Hostname(), where.Port())); err != nil {
+			return nil, err
 		}
-		transport.TLSClientConfig = encryption(net.JoinHostPort(where.Hostname(), where.Port()))
 	}
 	return &caller{&http.Client{Transport: transport, Timeout: connecting + answering}}, nil
+}
+
+// encryption follows the login module's ssl.* options or, without any, the JVM's defaults.
+func (c Config) encryption(addr string) (*tls.Config, error) {
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(c.Options)), func(name string) bool { return strings.HasPrefix(name, "ssl.") }) {
+		return c.TLS.HTTPSClient(addr)
+	}
+	encryption, err := c.TLS.Client(func(name string) string {
+		value, given := c.Options[name]
+		if !given && name == "ssl.endpoint.identification.algorithm" {
+			return "https"
+		}
+		return value
+	})
+	if err != nil {
+		return nil, fmt.Errorf("the login module's options: %w", err)
+	}
+	return encryption(addr), nil
 }
 
 func (c *caller) ask(req *http.Request) (status int, body []byte, err error) {

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"barnabas/ssl"
 )
 
 // Config is what a listener's mechanism, or a client, is told.
@@ -18,6 +20,8 @@ type Config struct {
 	Options map[string]string
 	// AllowedURLs are the only ones that settings may name; nil: any.
 	AllowedURLs []string
+	// TLS is what the JVM's options add to HTTPS connections.
+	TLS ssl.Runtime
 }
 
 func (c Config) text(name, otherwise string) string {

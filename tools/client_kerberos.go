@@ -1,7 +1,6 @@
 package tools
 
 import (
-	"os"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sasl"
@@ -21,7 +20,7 @@ func kerberosLogin(settings map[string]string, modules []config.LoginModule) (sa
 		return nil, &badArgument{"neither sasl.jaas.config nor the section KafkaClient of a JAAS file that KAFKA_OPTS names has an entry of Krb5LoginModule, by which GSSAPI authenticates"}
 	}
 	tickets := kerberos.NewTickets(kerberos.Account{
-		ConfigFile: config.KerberosFile(os.Getenv("KAFKA_OPTS")), Cache: login.Cache, Principal: login.Principal, KeyTable: login.KeyTable, Now: time.Now,
+		ConfigFile: config.KerberosFile(config.JavaOptions()), Cache: login.Cache, Principal: login.Principal, KeyTable: login.KeyTable, Now: time.Now,
 	})
 	return auth.ClientGSSAPI(tickets, login.Service), nil
 }

@@ -3,7 +3,6 @@ package tools
 import (
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/sasl"
@@ -14,7 +13,7 @@ import (
 )
 
 // bearerLogin is the client's side of OAUTHBEARER: with a token that is issued, or one that nobody signs. What goes wrong is told by whoever asks for the token.
-func bearerLogin(settings map[string]string, modules []config.LoginModule) (sasl.Mechanism, error) {
+func bearerLogin(settings map[string]string, modules []config.LoginModule, java config.Java) (sasl.Mechanism, error) {
 	const handler = "sasl.login.callback.handler.class"
 	options, err := config.BearerOptions(modules)
 	if err != nil {
@@ -33,7 +32,8 @@ func bearerLogin(settings map[string]string, modules []config.LoginModule) (sasl
 	login, err := newLogin(oauth.Config{
 		Setting:     func(name string) string { return settings[name] },
 		Options:     options,
-		AllowedURLs: config.AllowedTokenURLs(os.Getenv("KAFKA_OPTS")),
+		AllowedURLs: config.AllowedTokenURLs(config.JavaOptions()),
+		TLS:         tlsRuntime(java),
 	}, logrus.NewEntry(silent))
 	if err != nil {
 		return nil, &badArgument{err.Error()}

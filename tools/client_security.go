@@ -3,9 +3,9 @@ package tools
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strings"
 
@@ -31,7 +31,11 @@ func secure(settings map[string]string) ([]kgo.Opt, error) {
 	}
 	dial := (&net.Dialer{Timeout: dialTimeout}).DialContext
 	if strings.HasSuffix(protocol, "SSL") {
-		encryption, err := ssl.Client(func(name string) string {
+		java, err := config.ReadJava(config.JavaOptions())
+		if err != nil {
+			return nil, err
+		}
+		encryption, err := tlsRuntime(java).Client(func(name string) string {
 			value, given := settings[name]
 			if !given && name == "ssl.endpoint.identification.algorithm" {
 				return "https"
@@ -44,7 +48,7 @@ func secure(settings map[string]string) ([]kgo.Opt, error) {
 		dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 			defer cancel()
-			return (&tls.Dialer{Config: encryption(addr)}).DialContext(ctx, network, addr)
+			return dialTLS(ctx, network, addr, encryption(addr))
 		}
 	}
 	opts := []kgo.Opt{kgo.Dialer(dial)}
@@ -58,6 +62,24 @@ func secure(settings map[string]string) ([]kgo.Opt, error) {
 	return opts, nil
 }
 
+func tlsRuntime(java config.Java) ssl.Runtime {
+	return ssl.Runtime{System: java.System, Security: java.Security}
+}
+
+// dialTLS falls back to TLS 1.2, if that is enabled, when the broker chooses a suite of TLS 1.3 that
+// ssl.cipher.suites does not list: only in TLS 1.2 can the client limit what it offers.
+func dialTLS(ctx context.Context, network, addr string, c *tls.Config) (net.Conn, error) {
+	conn, err := (&tls.Dialer{Config: c}).DialContext(ctx, network, addr)
+	if !errors.Is(err, ssl.ErrCipherSuite) || c.MinVersion > tls.VersionTLS12 {
+		return conn, err
+	}
+	c.MaxVersion = tls.VersionTLS12
+	if conn, again := (&tls.Dialer{Config: c}).DialContext(ctx, network, addr); again == nil {
+		return conn, nil
+	}
+	return nil, err
+}
+
 // login is the client's side of sasl.mechanism, as the user that sasl.jaas.config names, or the section KafkaClient of the JAAS file in KAFKA_OPTS.
 func login(settings map[string]string) (sasl.Mechanism, error) {
 	name := settings["sasl.mechanism"]
@@ -67,7 +89,19 @@ func login(settings map[string]string) (sasl.Mechanism, error) {
 	if !slices.Contains(config.Mechanisms, name) {
 		return nil, &badArgument{fmt.Sprintf("sasl.mechanism %s is not supported; %s are", name, strings.Join(config.Mechanisms, ", "))}
 	}
-	modules, err := loginModules(settings["sasl.jaas.config"])
+	for _, key := range []string{"security.providers", "sasl.login.class", "sasl.client.callback.handler.class", "sasl.login.callback.handler.class"} {
+		if class := settings[key]; class != "" && (name != config.OAuthBearer || key != "sasl.login.callback.handler.class") {
+			return nil, &badArgument{fmt.Sprintf("%s %s is Java code, which is not supported; remove it and put the credentials into sasl.jaas.config", key, class)}
+		}
+	}
+	java, err := config.ReadJava(config.JavaOptions())
+	if err != nil {
+		return nil, err
+	}
+	modules, err := loginModules(settings["sasl.jaas.config"], java)
+	if err == nil {
+		err = java.CheckSASL(name, modules)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +109,7 @@ func login(settings map[string]string) (sasl.Mechanism, error) {
 	case config.GSSAPI:
 		return kerberosLogin(settings, modules)
 	case config.OAuthBearer:
-		return bearerLogin(settings, modules)
+		return bearerLogin(settings, modules, java)
 	}
 	account, found := config.Login(modules, name)
 	if !found {
@@ -84,11 +118,11 @@ func login(settings map[string]string) (sasl.Mechanism, error) {
 	return auth.Client(name, account.User, account.Password, account.ByToken), nil
 }
 
-func loginModules(jaas string) ([]config.LoginModule, error) {
+func loginModules(jaas string, java config.Java) ([]config.LoginModule, error) {
 	if jaas != "" {
 		m, err := config.ParseJAASConfig(jaas)
 		return []config.LoginModule{m}, err
 	}
-	file, err := config.ReadJAASFile(config.LoginFile(os.Getenv("KAFKA_OPTS")))
+	file, err := java.Logins()
 	return file["KafkaClient"], err
 }

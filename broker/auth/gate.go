@@ -60,5 +60,12 @@ func (g *Gate) Handle(r *wire.Request) {
 		return
 	}
 	r.FreeFrame()
-	time.AfterFunc(g.FailureDelay, func() { r.ReplyLast(answer, v.Failure) })
+	time.AfterFunc(g.FailureDelay, func() { r.ReplyLast(answer, failure{v.Failure}) })
 }
+
+// failure marks an error for the network server, which logs it as a failed authentication.
+type failure struct{ error }
+
+func (f failure) Unwrap() error { return f.error }
+
+func (failure) FailedAuthentication() {}

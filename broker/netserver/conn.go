@@ -293,6 +293,10 @@ func (c *conn) logEnd(reason error) {
 		if skipped > 0 {
 			log = log.WithField("not_logged", skipped)
 		}
+		if failed, ok := errors.AsType[authenticationError](reason); ok {
+			log.Infof("Failed authentication with /%s (%v)", c.from, failed)
+			return
+		}
 		log.WithError(reason).Info("Connection closed, as the client sent what cannot be served")
 	}
 }

@@ -11,6 +11,16 @@ import (
 // goodbyeLimit bounds how long the end of an encrypted stream may take to be told to a client that reads no more.
 const goodbyeLimit = time.Second
 
+// authenticationError is a reason to close a connection that is logged as a failed authentication.
+type authenticationError interface {
+	error
+	FailedAuthentication()
+}
+
+type handshakeError struct{ error }
+
+func (handshakeError) FailedAuthentication() {}
+
 // secure makes the TLS handshake, where the listener wants one, on the connection's own goroutine: a client that is slow at it
 // holds up nobody, and is idle by the same clock as any other.
 func (c *conn) secure() error {
@@ -25,7 +35,7 @@ func (c *conn) secure() error {
 		case errors.Is(err, io.EOF): // a probe that connects and goes
 			return err
 		}
-		return &protocolError{fmt.Errorf("TLS handshake: %w", err)}
+		return &protocolError{handshakeError{fmt.Errorf("SSL handshake failed: %w", err)}}
 	}
 	c.touch()
 	certificates := secure.ConnectionState().PeerCertificates
@@ -34,7 +44,7 @@ func (c *conn) secure() error {
 	}
 	principal, err := c.via.Identify(certificates[0])
 	if err != nil {
-		return &protocolError{err}
+		return &protocolError{handshakeError{err}}
 	}
 	c.wire.Principal = principal
 	return nil

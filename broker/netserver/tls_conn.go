@@ -47,7 +47,8 @@ type corkedConn struct {
 	net.Conn
 	mu struct { // whoever reads TLS writes too: alerts and new keys
 		sync.Mutex
-		held []byte // pooled; nil: not corked
+		held        []byte // pooled; nil: not corked
+		beforeWrite func()
 	}
 }
 
@@ -57,9 +58,21 @@ func (c *corkedConn) cork(room int) {
 	c.mu.held = wire.GetBuffer(room)
 }
 
+// BeforeNextWrite has f called once, when the server has chosen its reply to the client's hello.
+// Package ssl needs that moment to enforce the cipher suites of TLS 1.3.
+func (c *corkedConn) BeforeNextWrite(f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.beforeWrite = f
+}
+
 func (c *corkedConn) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if f := c.mu.beforeWrite; f != nil {
+		c.mu.beforeWrite = nil
+		f()
+	}
 	if c.mu.held == nil {
 		return c.Conn.Write(p)
 	}

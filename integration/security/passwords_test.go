@@ -39,6 +39,7 @@ func TestPasswordsOfKeyStoresAreKeptAsKafkaKeepsThem(t *testing.T) {
 	c := cluster.Prepare(t, zk, 1, map[string]string{
 		"listeners": "PLAINTEXT://${addr},OUTSIDE://" + outside, "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,OUTSIDE:SSL", "inter.broker.listener.name": "PLAINTEXT",
 		"listener.name.outside.ssl.keystore.location": testdata(t, "broker.p12"), "listener.name.outside.ssl.keystore.type": "PKCS12",
+		"ssl.allow.dn.changes":    "true", // the test puts the client's key store in place of the broker's
 		"password.encoder.secret": "the secret", "password.encoder.cipher.algorithm": "AES/GCM/NoPadding", "password.encoder.key.length": "256",
 	}, func(int) map[string]string { return nil })
 	const key = "listener.name.outside.ssl.keystore.password"
