@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"sync"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 	"barnabas/broker/metrics"
 	"barnabas/config"
 	"barnabas/controller"
-	"barnabas/ssl"
 	"barnabas/tools/console"
 	"barnabas/tools/zkaccess"
 	"barnabas/zkstate"
@@ -74,9 +72,9 @@ func startNode(v *config.Values, will *lastWill, log *logrus.Entry) (*node, erro
 
 // zooKeeper is how the configuration says that ZooKeeper is to be spoken to.
 func zooKeeper(v *config.Values, log *logrus.Entry) (zkstate.Config, error) {
-	javaOptions := os.Getenv("KAFKA_OPTS")
+	javaOptions := config.ServerJavaOptions()
 	of := func(name string) string { return v.ZooKeeperTLS(javaOptions, name) }
-	secure, err := ssl.ZooKeeper(of)
+	secure, err := zkaccess.TLS(of, javaOptions, func(message string) { log.Warn(message) })
 	if err != nil {
 		return zkstate.Config{}, err
 	}

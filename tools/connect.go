@@ -2,7 +2,6 @@ package tools
 
 import (
 	"io"
-	"os"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -29,7 +28,7 @@ func Connect(server, file, name string, more ...kgo.Opt) (*kgo.Client, error) {
 // ConnectZooKeeper opens a session for who only reads, by the settings of a file for --zk-tls-config-file, "" for none, and as whom KAFKA_OPTS says. It fails with zkstate.ErrNoSession when no server gives
 // one in time.
 func ConnectZooKeeper(servers, tlsFile string, within time.Duration) (*zkstate.Client, error) {
-	access, err := zkaccess.Read(tlsFile, "", os.Getenv("KAFKA_OPTS"))
+	access, err := zkaccess.Read(tlsFile, "", zkaccess.JavaOptions())
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"time"
 
@@ -46,7 +45,7 @@ func migrateSecurity(f face, set *options.Set) (code int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	javaOptions := os.Getenv("KAFKA_OPTS")
+	javaOptions := zkaccess.JavaOptions()
 	access, err := zkaccess.Read(tlsFile, "", javaOptions)
 	if err != nil {
 		return 0, err

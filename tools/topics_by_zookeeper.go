@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"sort"
 	"strings"
@@ -29,7 +28,7 @@ type topicsByZooKeeper struct {
 
 // connectZooKeeper opens a session for a tool, as a file says that the option zk-tls-config-file named; "" is in plaintext. Settings behind prefix come first.
 func connectZooKeeper(servers, tlsFile, prefix string) (*zkstate.Client, error) {
-	access, err := zkaccess.Read(tlsFile, prefix, os.Getenv("KAFKA_OPTS"))
+	access, err := zkaccess.Read(tlsFile, prefix, zkaccess.JavaOptions())
 	if err != nil {
 		return nil, err
 	}

@@ -49,11 +49,24 @@ func Read(file, prefix, javaOptions string) (a Access, err error) {
 		}
 		return v.ZooKeeperTLS(javaOptions, name)
 	}
-	if a.TLS, err = ssl.ZooKeeper(of); err != nil {
+	if a.TLS, err = TLS(of, javaOptions, nil); err != nil {
 		return a, fmt.Errorf("zk-tls-config-file %s: %w", cmp.Or(file, "(none, but KAFKA_OPTS)"), err)
 	}
 	a.Certificate = a.TLS != nil && of("zookeeper.ssl.keystore.location") != ""
 	return a, nil
+}
+
+// JavaOptions are the Java options that the environment holds for a tool.
+func JavaOptions() string { return config.JavaOptions() }
+
+// TLS is how connections to ZooKeeper are encrypted, by the zookeeper.ssl.* configs and the options of
+// a Java program; nil: not at all. warn may be nil.
+func TLS(of ssl.Settings, javaOptions string, warn func(string)) (func(addr string) *tls.Config, error) {
+	java, err := config.ReadJava(javaOptions)
+	if err != nil {
+		return nil, err
+	}
+	return ssl.Runtime{System: java.System, Security: java.Security, Warn: warn}.ZooKeeper(of)
 }
 
 // Login is as whom ZooKeeper is to know this process, by the JAAS file that the options of a Java program name; nil: as nobody.

@@ -113,7 +113,7 @@ func (s *shell) options(args []string) ([]string, error) {
 		}
 	}
 	var err error
-	s.access, err = zkaccess.Read(tlsFile, "", os.Getenv("KAFKA_OPTS"))
+	s.access, err = zkaccess.Read(tlsFile, "", zkaccess.JavaOptions())
 	return args, err
 }
 
