@@ -1,0 +1,303 @@
+package parity
+
+import (
+	"crypto/tls"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"barnabas/integration/cluster"
+	"barnabas/integration/lane"
+	"barnabas/integration/pki"
+	"barnabas/zkstate/zktest"
+)
+
+func TestMain(m *testing.M) { lane.LongSuite(m) }
+
+const (
+	plainModule = "org.apache.kafka.common.security.plain.PlainLoginModule"
+	jaasFile    = `KafkaServer {
+  ` + plainModule + ` required
+    user_alice="${alice.pw}" user_bob="b\157b" user_carol=carol/ends-here
+    user_dave="first" "user_eve@example.com"="eve" user_my_app="mine";
+  ` + plainModule + ` optional user_dave="second";
+  org.apache.kafka.common.security.scram.ScramLoginModule required;
+};
+own.KafkaServer { ` + plainModule + ` required user_alice="own"; };
+`
+)
+
+// listener is one listener of the brokers, with its own configs.
+type listener struct {
+	name, protocol string
+	configs        map[string]string
+}
+
+// setup is the files and Java options that both brokers start with.
+type setup struct {
+	*pki.Matrix
+	options   string
+	listeners []listener
+}
+
+// verdicts are the outcomes of the cases on one broker, by the names of the cases.
+type verdicts map[string]string
+
+// running is one broker.
+type running struct {
+	*cluster.Broker
+	*setup
+	t        *testing.T
+	addrs    map[string]string
+	verdicts verdicts
+}
+
+func (s *setup) start(t *testing.T, program cluster.Program) *running {
+	zk := zktest.Embedded(t).Addr()
+	out, err := exec.Command(cluster.Binary(t), "kafka-configs", "--zookeeper", zk, "--alter", "--entity-type", "users", "--entity-name", "frank",
+		"--add-config", "SCRAM-SHA-256=[password=frank]").CombinedOutput()
+	require.NoError(t, err, string(out))
+	configs := map[string]string{
+		"ssl.keystore.type": "PEM", "ssl.keystore.location": s.Root.Issue(t, "broker", pki.Loopback, pki.RSA(t, 2048)).KeyStore(t),
+		"ssl.client.auth": "required", "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256", "connection.failed.authentication.delay.ms": "0",
+		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS",
+		"delegation.token.secret.key": "secret", "zookeeper.session.timeout.ms": "40000",
+	}
+	r := &running{setup: s, t: t, addrs: map[string]string{}, verdicts: verdicts{}}
+	listeners, protocols := "PLAINTEXT://${addr}", "PLAINTEXT:PLAINTEXT"
+	for _, l := range s.listeners {
+		r.addrs[l.name] = net.JoinHostPort("127.0.0.1", strconv.Itoa(lane.Port(t)))
+		listeners += "," + strings.ToUpper(l.name) + "://" + r.addrs[l.name]
+		protocols += "," + strings.ToUpper(l.name) + ":" + l.protocol
+		for name, value := range l.configs {
+			configs["listener.name."+l.name+"."+name] = value
+		}
+	}
+	configs["listeners"], configs["listener.security.protocol.map"], configs["num.network.threads"] = listeners, protocols, "1"
+	options := fmt.Sprintf("JAVA_TOOL_OPTIONS=%s -Djavax.net.ssl.trustStore=%s -Djavax.net.ssl.trustStorePassword=%s", s.options, pki.TrustStore(t, s.Trusted...), pki.Password)
+	withOptions := func(t testing.TB, properties string) *exec.Cmd {
+		cmd := program(t, properties)
+		cmd.Env = append(os.Environ(), options)
+		return cmd
+	}
+	r.Broker = cluster.StartProgram(t, withOptions, zk, 1, configs, func(int) map[string]string { return nil }).Brokers[0]
+	r.createACLs()
+	return r
+}
+
+// createACLs lets all but my_app describe the cluster.
+func (r *running) createACLs() {
+	conn := dial(r.t, r.Addr)
+	defer conn.Close()
+	req := &kmsg.CreateACLsRequest{}
+	for principal, permission := range map[string]kmsg.ACLPermissionType{"*": kmsg.ACLPermissionTypeAllow, "CN=my_app": kmsg.ACLPermissionTypeDeny, "my_app": kmsg.ACLPermissionTypeDeny} {
+		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
+			ResourceType: kmsg.ACLResourceTypeCluster, ResourceName: "kafka-cluster", Principal: "User:" + principal, Host: "*",
+			Operation: kmsg.ACLOperationDescribe, PermissionType: permission,
+		})
+	}
+	resp, err := request(conn, req, 0)
+	require.NoError(r.t, err)
+	for _, result := range resp.(*kmsg.CreateACLsResponse).Results {
+		require.Zero(r.t, result.ErrorCode)
+	}
+}
+
+func presenting(id pki.Identity, version uint16) *tls.Config {
+	return &tls.Config{InsecureSkipVerify: true, MinVersion: version, MaxVersion: version, GetClientCertificate: id.Present}
+}
+
+func (r *running) tryCertificates(listener string, version uint16) {
+	for _, c := range append([]pki.Client{{Name: "no certificate"}}, r.Clients...) {
+		r.verdicts[fmt.Sprintf("%s, %s: %s", listener, tls.VersionName(version), c.Name)] = admission(r.t, r.addrs[listener], presenting(c.Identity, version), nil)
+	}
+}
+
+func (r *running) trySuites(listener string) {
+	try := func(version, suite uint16) {
+		r.verdicts[fmt.Sprintf("%s, %s: %s", listener, tls.VersionName(version), suiteName(suite))] = negotiate(r.t, r.addrs[listener], version, suite)
+	}
+	for _, s := range append(tls.CipherSuites(), tls.InsecureCipherSuites()...) {
+		for _, version := range s.SupportedVersions {
+			if !strings.Contains(s.Name, "ECDSA") { // the broker's key is RSA
+				try(version, s.ID)
+			}
+		}
+	}
+	for suite := range javaOnly {
+		try(tls.VersionTLS12, suite)
+	}
+}
+
+// tryWholeHandshake records what a client that offers everything ends up with.
+func (r *running) tryWholeHandshake(listener string) {
+	c := presenting(r.Root.Issue(r.t, "app"), 0)
+	var agreed string
+	c.VerifyConnection = func(state tls.ConnectionState) error {
+		agreed = fmt.Sprintf(" by %s, %s", tls.VersionName(state.Version), tls.CipherSuiteName(state.CipherSuite))
+		return nil
+	}
+	verdict := admission(r.t, r.addrs[listener], c, nil)
+	r.verdicts[listener+": any suite"] = verdict + agreed
+}
+
+func (r *running) tryCredentials(listener, how string, encryption *tls.Config) {
+	mechanisms := map[string]sasl.Mechanism{
+		"no SASL":                     nil,
+		"PLAIN as another user":       plain.Auth{Zid: "bob", User: "dave", Pass: "first"}.AsMechanism(),
+		"SCRAM":                       scram.Auth{User: "frank", Pass: "frank"}.AsSha256Mechanism(),
+		"SCRAM, wrong password":       scram.Auth{User: "frank", Pass: "Frank"}.AsSha256Mechanism(),
+		"SCRAM, user of PLAIN":        scram.Auth{User: "bob", Pass: "bob"}.AsSha256Mechanism(),
+		"SCRAM, mechanism that's off": scram.Auth{User: "frank", Pass: "frank"}.AsSha512Mechanism(),
+	}
+	for user, passwords := range map[string][]string{
+		"alice": {"right one", "${alice.pw}", "own"}, "bob": {"bob", "b157b"}, "carol": {"carol", "carol/ends-here"}, "dave": {"first", "second"},
+		"Dave": {"first"}, "eve@example.com": {"eve"}, "my_app": {"mine"}, "frank": {"frank"},
+	} {
+		for _, password := range passwords {
+			mechanisms["PLAIN "+user+"/"+password] = plain.Auth{User: user, Pass: password}.AsMechanism()
+		}
+	}
+	for name, mechanism := range mechanisms {
+		r.verdicts[listener+how+": "+name] = admission(r.t, r.addrs[listener], encryption, mechanism)
+	}
+}
+
+// stricter tells whether a case is among the documented ones that only Kafka admits.
+func (s *setup) stricter(name string) bool {
+	where, what, _ := strings.Cut(name, ": ")
+	if slices.ContainsFunc(s.Clients, func(c pki.Client) bool { return c.Stricter && c.Name == what }) {
+		return true
+	}
+	if slices.Contains(slices.Collect(maps.Values(javaOnly)), what) {
+		return true
+	}
+	listsSuites := slices.ContainsFunc(s.listeners, func(l listener) bool {
+		return strings.HasPrefix(where, l.name+",") && l.configs["ssl.cipher.suites"] != ""
+	})
+	return !listsSuites && (strings.HasPrefix(what, "TLS_RSA_") || strings.HasSuffix(what, "_CBC_SHA256")) // off unless listed
+}
+
+// compare runs the cases on both brokers and returns Kafka's verdicts, and the Barnabas broker.
+func (s *setup) compare(t *testing.T, cases func(*running)) (verdicts, *running) {
+	lane.KafkaJars(t, "3.9.1")
+	kafka := s.start(t, cluster.Kafka("3.9.1"))
+	cases(kafka)
+	kafka.Kill(t)
+	ours := s.start(t, cluster.Barnabas)
+	cases(ours)
+	admitted, stricter := 0, 0
+	for _, name := range slices.Sorted(maps.Keys(kafka.verdicts)) {
+		want, got := kafka.verdicts[name], ours.verdicts[name]
+		if want != refused {
+			admitted++
+		}
+		if want != got && got == refused && s.stricter(name) {
+			stricter++
+		} else if want != got {
+			t.Errorf("%s: Kafka %q, Barnabas %q", name, want, got)
+		}
+	}
+	t.Logf("%d cases; Kafka admits %d, of which Barnabas refuses %d", len(kafka.verdicts), admitted, stricter)
+	return kafka.verdicts, ours
+}
+
+func TestBothBrokersAdmitTheSameClients(t *testing.T) {
+	m := pki.NewMatrix(t)
+	byProtocols := []listener{
+		{"defaults", "SSL", nil},
+		{"old", "SSL", map[string]string{"ssl.enabled.protocols": "TLSv1.2,TLSv1.1,TLSv1,SSLv2Hello", "ssl.provider": "SunJSSE"}},
+		{"context", "SSL", map[string]string{"ssl.protocol": "TLSv1.2"}},
+		{"aes256", "SSL", map[string]string{"ssl.enabled.protocols": "TLSv1.3", "ssl.cipher.suites": "TLS_AES_256_GCM_SHA384"}},
+		{"chacha", "SSL", map[string]string{"ssl.cipher.suites": "TLS_CHACHA20_POLY1305_SHA256"}},
+		{"list", "SSL", map[string]string{"ssl.cipher.suites": "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA384,TLS_DHE_RSA_WITH_AES_256_GCM_SHA384"}},
+		{"weak", "SSL", map[string]string{"ssl.cipher.suites": "TLS_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256,SSL_RSA_WITH_3DES_EDE_CBC_SHA,TLS_ECDHE_RSA_WITH_RC4_128_SHA"}},
+	}
+	s := &setup{Matrix: m, options: "'-Dalice.pw=right one' -Djava.security.auth.login.config==" + pki.Write(t, "jaas.conf", []byte(jaasFile))}
+	s.listeners = append([]listener{
+		{"requested", "SSL", map[string]string{"ssl.client.auth": "requested", "ssl.principal.mapping.rules": "RULE:^CN=(my_.*)$/$1/,RULE:^CN=(M.*|app)$/$1/U"}},
+		{"bundle", "SSL", map[string]string{
+			"ssl.truststore.location": pki.Identity{}.Issue(t, "bundle").Bundle(t, m.Root.Chain[0]), "ssl.truststore.type": "PKCS12", "ssl.truststore.password": pki.Password,
+		}},
+		{"sasl", "SASL_PLAINTEXT", nil},
+		{"own", "SASL_SSL", nil},
+		{"mutual", "SASL_SSL", map[string]string{"ssl.client.auth": "required", "plain.sasl.jaas.config": plainModule + ` required user_alice="${alice.pw}";`}},
+	}, byProtocols...)
+	kafka, ours := s.compare(t, func(r *running) {
+		r.tryCertificates("defaults", tls.VersionTLS13)
+		r.tryCertificates("defaults", tls.VersionTLS12)
+		r.tryCertificates("requested", tls.VersionTLS13)
+		for _, l := range byProtocols {
+			r.trySuites(l.name)
+		}
+		for _, name := range []string{"aes256", "chacha", "list"} {
+			r.tryWholeHandshake(name)
+		}
+		app := presenting(m.Root.Issue(t, "app"), 0)
+		r.verdicts["bundle: ordinary"] = admission(t, r.addrs["bundle"], app, nil)
+		r.tryCredentials("sasl", "", nil)
+		r.tryCredentials("own", "", presenting(pki.Identity{}, 0))
+		r.tryCredentials("mutual", "", app)
+		r.tryCredentials("mutual", ", no certificate", presenting(pki.Identity{}, 0))
+	})
+
+	for _, c := range m.Clients { // the quick tests of package ssl rely on these
+		want := c.Principal
+		if want == "" {
+			want = refused
+		}
+		assert.Equal(t, want, strings.TrimSuffix(kafka["defaults, TLS 1.3: "+c.Name], " denied"), c.Name)
+	}
+	assert.Subset(t, kafka, verdicts{
+		"defaults, TLS 1.3: subject: T61String": "CN=my_app denied", "requested, TLS 1.3: no certificate": "ANONYMOUS", "bundle: ordinary": refused,
+		"sasl: PLAIN alice/right one": "alice", "sasl: PLAIN alice/${alice.pw}": refused, "sasl: PLAIN my_app/mine": "my_app denied", "sasl: SCRAM": "frank",
+		"old, TLS 1.0: TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA": refused, "aes256: any suite": "CN=app by TLS 1.3, TLS_AES_256_GCM_SHA384",
+	})
+	assert.Eventually(t, func() bool {
+		return strings.Contains(ours.LogTail(1<<20), "Failed authentication with /127.0.0.1 (SSL handshake failed: ")
+	}, time.Minute, 50*time.Millisecond)
+}
+
+func TestBothBrokersFollowTheJDKsProperties(t *testing.T) {
+	security := pki.Write(t, "java.security", []byte(`
+jdk.tls.disabledAlgorithms=SSLv3, TLSv1, RC4, DES, 3DES_EDE_CBC, anon, NULL, \
+    AES_256_CBC, TLS_CHACHA20_POLY1305_SHA256, ECDH, include jdk.disabled.namedCurves
+jdk.disabled.namedCurves=secp521r1
+jdk.certpath.disabledAlgorithms=MD2, MD5, SHA1, RSA keySize < 2048
+`))
+	s := &setup{Matrix: pki.NewMatrix(t), listeners: []listener{
+		{"defaults", "SSL", nil},
+		{"old", "SSL", map[string]string{"ssl.enabled.protocols": "TLSv1.2,TLSv1.1,TLSv1"}},
+		{"context", "SSL", map[string]string{"ssl.protocol": "TLS"}},
+		{"aes256", "SSL", map[string]string{"ssl.cipher.suites": "TLS_AES_256_GCM_SHA384,TLS_CHACHA20_POLY1305_SHA256"}},
+	}}
+	s.options = "-Djava.security.properties=" + security + " -Djdk.tls.namedGroups=secp384r1,secp256r1 -Djdk.tls.server.protocols=TLSv1.2"
+	kafka, _ := s.compare(t, func(r *running) {
+		r.tryCertificates("defaults", tls.VersionTLS13)
+		for _, l := range s.listeners {
+			r.trySuites(l.name)
+		}
+		r.tryWholeHandshake("aes256") // takes a HelloRetryRequest: the client's key share is x25519
+		onlyX25519 := presenting(s.Root.Issue(t, "app"), 0)
+		onlyX25519.CurvePreferences = []tls.CurveID{tls.X25519}
+		r.verdicts["defaults: x25519"] = admission(t, r.addrs["defaults"], onlyX25519, nil)
+	})
+	assert.Subset(t, kafka, verdicts{
+		"defaults, TLS 1.3: ordinary": "CN=app", "defaults, TLS 1.3: RSA 1024": refused, "defaults, TLS 1.3: by the root, SHA-1": refused, "defaults: x25519": refused,
+		"old, TLS 1.1: TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA": "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA", "aes256: any suite": "CN=app by TLS 1.3, TLS_AES_256_GCM_SHA384",
+	})
+}
