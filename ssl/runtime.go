@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,7 +15,7 @@ import (
 type Runtime struct {
 	System   map[string]string // the -D options
 	Security map[string]string // overrides of the JDK's java.security file
-	// Warn is told of each protocol and cipher suite that is listed but left out. It may be nil.
+	// Warn is told of each protocol, cipher suite and option that is left out. It may be nil.
 	Warn func(message string)
 }
 
@@ -31,6 +33,20 @@ const (
 	asServer role = "server"
 )
 
+var (
+	trustManagers = []string{"PKIX", "SunPKIX", "X509", "X.509", "SunX509"}
+	keyManagers   = []string{"SunX509", "NewSunX509", "PKIX"}
+)
+
+// aboutTLS matches the system properties that are meant for TLS, applied those that this package
+// applies or refuses. The rest tune the JDK, loosen its checks, or have no effect in Java either.
+var (
+	aboutTLS = regexp.MustCompile(`^(jdk\.(tls|certpath)|jsse|ocsp|javax\.net\.ssl|sun\.security\.ssl|com\.sun\.(net\.ssl|security))\.`)
+	applied  = regexp.MustCompile(`^(javax\.net\.ssl\.(key|trust)Store.*|com\.sun\.net\.ssl\.checkRevocation|` +
+		`jdk\.tls\.(namedGroups|maxCertificateChainLength|allowLegacy(MasterSecret|Resumption)|server\.enableSessionTicketExtension|` +
+		`(client|server)\.(protocols|cipherSuites|SignatureSchemes|maxInboundCertificateChainLength)))$`)
+)
+
 // builtIn lists, for each config that selects Java code, the JDK's own implementations. Any other
 // may trust other peers or keep its keys elsewhere.
 var builtIn = []struct {
@@ -40,8 +56,8 @@ var builtIn = []struct {
 	{"ssl.provider", []string{"SunJSSE"}},
 	{"ssl.engine.factory.class", []string{"org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"}},
 	{"security.providers", nil},
-	{"ssl.trustmanager.algorithm", []string{"PKIX", "SunPKIX", "X509", "X.509", "SunX509"}},
-	{"ssl.keymanager.algorithm", []string{"SunX509", "NewSunX509", "PKIX"}},
+	{"ssl.trustmanager.algorithm", trustManagers},
+	{"ssl.keymanager.algorithm", keyManagers},
 	{"ssl.secure.random.implementation", []string{"SHA1PRNG", "DRBG", "NativePRNG", "NativePRNGBlocking", "NativePRNGNonBlocking"}},
 }
 
@@ -50,6 +66,16 @@ func (r Runtime) check(of Settings, side role) error {
 	for _, b := range builtIn {
 		if value := of(b.config); value != "" && !containsFold(b.values, value) {
 			return fmt.Errorf("%s: %s is Java code, which cannot be loaded; remove the config to use the built-in TLS", b.config, value)
+		}
+	}
+	for property, like := range map[string][]string{"ssl.TrustManagerFactory.algorithm": trustManagers, "ssl.KeyManagerFactory.algorithm": keyManagers} {
+		if value := r.Security[property]; value != "" && !containsFold(like, value) {
+			return fmt.Errorf("the security property %s: %s is Java code, which cannot be loaded; remove the property to use the built-in TLS", property, value)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.System)) {
+		if aboutTLS.MatchString(name) && !applied.MatchString(name) {
+			r.warnf("-D%s has no effect", name)
 		}
 	}
 	for _, p := range []struct {
@@ -79,9 +105,6 @@ func (r Runtime) maxChain(side role) int {
 		if n, err := strconv.Atoi(r.System[name]); err == nil && n >= 0 {
 			return n
 		}
-	}
-	if side == asServer {
-		return 8
 	}
 	return 10
 }

@@ -39,9 +39,15 @@ func TestTheJVMsTrustStoreHoldsWhereKafkaHasNone(t *testing.T) {
 	require.NoError(t, err)
 	assert.NoError(t, Handshake(https, server))
 
+	r.System["https.protocols"], r.System["jdk.tls.server.enableSessionTicketExtension"] = "TLSv1.2", "false"
+	https, err = r.HTTPSClient("broker:1")
+	require.NoError(t, err)
+	assert.EqualValues(t, tls.VersionTLS12, https.MaxVersion)
+
 	server, err = r.Server(stores(t, ours.Issue(t, "broker"), nil, other), "required")
 	require.NoError(t, err)
 	assert.Error(t, Handshake(presenting(ours.Issue(t, "app")), server), "Kafka's own trust store comes first")
+	assert.True(t, server.SessionTicketsDisabled)
 }
 
 func TestWhatRestrictsTLSAndCannotBeAppliedIsRefused(t *testing.T) {
@@ -66,6 +72,8 @@ func TestWhatRestrictsTLSAndCannotBeAppliedIsRefused(t *testing.T) {
 		{system: "javax.net.ssl.trustStore=NONE", want: "-Djavax.net.ssl.trustStore"},
 		{system: "javax.net.ssl.trustStore=" + made + "trust.p12", want: "-Djavax.net.ssl.trustStorePassword"},
 		{system: "javax.net.ssl.trustStoreProvider=BCFIPS", want: "-Djavax.net.ssl.trustStoreProvider"},
+		{security: "ssl.TrustManagerFactory.algorithm=Spiffe", want: "ssl.TrustManagerFactory.algorithm"},
+		{security: tlsDisabled + "=EC keySize < 384", want: "ssl.keystore.location: certificate \"CN=broker\" has an EC key of 256 bits"},
 		{security: tlsDisabled + "=RSASSA-PSS", want: `"RSASSA-PSS" cannot be disabled`},
 		{security: certPathDisabled + "=RSA keySize about 2048", want: "invalid keySize"},
 	} {
@@ -104,6 +112,7 @@ func TestAHandshakeAgreesOnlyOnWhatIsAllowed(t *testing.T) {
 		{security: tlsDisabled + "=TLSv1.3, AES_128_GCM, ChaCha20-Poly1305, TLS_*_CBC_*", want: "TLS 1.2 " + gcm, warning: "TLSv1.3 is disabled"},
 		{security: certPathDisabled + "=SHA1", want: `"SHA1" in jdk.certpath.disabledAlgorithms`},
 		{security: certPathDisabled + "=EC keySize <= 256", want: "EC key of 256 bits"},
+		{system: tlsDisabled + "=TLSv1.3", want: "TLS 1.3", warning: "-Djdk.tls.disabledAlgorithms has no effect"},
 		{system: "jdk.tls.maxCertificateChainLength=1", want: "sent 2 certificates"},
 	} {
 		var got, warnings string

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 )
 
@@ -44,6 +45,10 @@ func (r Runtime) Server(of Settings, clientAuthentication string) (*tls.Config, 
 	if !e.fitsKeys(e.keys) {
 		return nil, errors.New("ssl.cipher.suites: no usable suite fits the key of the key store; add a TLS_ECDHE_RSA suite for an RSA key, a TLS_ECDHE_ECDSA suite for an EC key")
 	}
+	inHandshakes := slices.DeleteFunc(slices.Clone(e.disabled), func(r restriction) bool { return r.property != tlsDisabled })
+	if err := inHandshakes.certificate(e.keys[0].Chain[0], true); err != nil {
+		return nil, fmt.Errorf("ssl.keystore.location: %w; replace the key", err)
+	}
 	auth, known := clientAuth[strings.ToLower(clientAuthentication)]
 	if !known {
 		return nil, fmt.Errorf("ssl.client.auth: %q is none of none, requested, required", clientAuthentication)
@@ -53,6 +58,7 @@ func (r Runtime) Server(of Settings, clientAuthentication string) (*tls.Config, 
 	}
 	c := e.config()
 	c.ClientAuth, c.ClientCAs = auth, e.roots
+	c.SessionTicketsDisabled = containsFold([]string{r.System["jdk.tls.server.enableSessionTicketExtension"], r.System["jdk.tls.allowLegacyResumption"]}, "false")
 	c.VerifyConnection = func(state tls.ConnectionState) error {
 		if err := e.checkSuite(state.CipherSuite); err != nil || len(state.PeerCertificates) == 0 {
 			return err
@@ -109,7 +115,10 @@ func (r Runtime) Client(of Settings) (func(addr string) *tls.Config, error) {
 // HTTPSClient is [Runtime.Client] for a connection that Java makes with its default SSLContext: its
 // key store is that of -Djavax.net.ssl.keyStore, which Kafka's own connections ignore.
 func (r Runtime) HTTPSClient(addr string) (*tls.Config, error) {
-	defaults := map[string]string{"ssl.protocol": "TLS", "ssl.endpoint.identification.algorithm": "https"}
+	defaults := map[string]string{
+		"ssl.protocol": "TLS", "ssl.endpoint.identification.algorithm": "https",
+		"ssl.enabled.protocols": r.System["https.protocols"], "ssl.cipher.suites": r.System["https.cipherSuites"],
+	}
 	configs, err := r.Client(func(name string) string { return defaults[name] })
 	if err != nil {
 		return nil, err

@@ -170,10 +170,11 @@ func (m *Matrix) addChains(sign Option, suffix string) {
 	m.refused("past the path length"+suffix, last.Issue(t, "below", CA, sign), sign)
 	m.refused("outside of name constraints"+suffix, ca(permit("example.com")), sign, dnsName("app.example.org"))
 	deep := root
-	for i := range 10 {
+	for i := range 8 {
 		deep = deep.Issue(t, fmt.Sprint("level ", i), CA, sign)
 	}
-	m.refused("in a chain of 12"+suffix, deep, sign)
+	m.accepted("in a chain of 10"+suffix, deep, sign)
+	m.refused("in a chain of 11"+suffix, deep.Issue(t, "last level", CA, sign), sign)
 }
 
 func (m *Matrix) addAnchors() {
