@@ -267,3 +267,16 @@ func (j Java) checkKerberos() error {
 	}
 	return nil
 }
+
+// checkProvidersAllowed refuses a config provider that the JVM is told not to load.
+func checkProvidersAllowed(set map[string]string) error {
+	const property = "org.apache.kafka.automatic.config.providers"
+	allowed, restricted := systemProperties(ServerJavaOptions())[property]
+	for _, name := range SplitList(set[providersKey]) {
+		key := providersKey + "." + name + ".class"
+		if class := Trim(set[key]); restricted && class != "" && !slices.Contains(SplitList(allowed), class) {
+			return &InvalidError{Name: key, Value: class, Reason: "it is not allowed by -D" + property + "; add it there, or remove the provider"}
+		}
+	}
+	return nil
+}

@@ -85,3 +85,13 @@ func TestSystemPropertiesRestrictSASL(t *testing.T) {
 	assert.NoError(t, java.CheckSASL(ScramSHA256, []LoginModule{{Class: ScramLoginModule}}))
 	assert.Equal(t, []string{}, AllowedTokenURLs("-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls="), "an empty list allows no URL")
 }
+
+func TestASystemPropertyRestrictsConfigProviders(t *testing.T) {
+	set := map[string]string{"config.providers": "env", "config.providers.env.class": envProvider}
+	t.Setenv("KAFKA_OPTS", "-Dorg.apache.kafka.automatic.config.providers=none")
+	_, err := Resolve(set)
+	assert.ErrorContains(t, err, "-Dorg.apache.kafka.automatic.config.providers")
+	t.Setenv("KAFKA_OPTS", "-Dorg.apache.kafka.automatic.config.providers="+fileProvider+","+envProvider)
+	_, err = Resolve(set)
+	assert.NoError(t, err)
+}

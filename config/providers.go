@@ -30,6 +30,9 @@ var reference = regexp.MustCompile(`\$\{([^:}]*):(?:([^:}]*):)?([^}]*)\}`)
 //
 // A reference that leads nowhere is an error. Kafka leaves it standing, and a password is then what anybody can read in the file.
 func Resolve(set map[string]string) (map[string]string, error) {
+	if err := checkProvidersAllowed(set); err != nil {
+		return nil, err
+	}
 	providers := map[string]provider{}
 	files := map[string]map[string]string{}
 	for _, name := range SplitList(set[providersKey]) {
