@@ -13,6 +13,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/config"
 	"barnabas/tools/native"
 	"barnabas/zkstate/embedded"
 )
@@ -69,22 +70,11 @@ func zooKeeperConfig(args []string, options []embedded.ParseOption) (embedded.Co
 	return embedded.ParseKeys(keys, options...)
 }
 
-// zooKeeperJVMVariables reach the JVM of an Apache ZooKeeper that Kafka's or ZooKeeper's own script
-// starts. A later one wins.
-var zooKeeperJVMVariables = []string{
-	"JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "KAFKA_HEAP_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_GC_LOG_OPTS", "KAFKA_JMX_OPTS",
-	"KAFKA_LOG4J_OPTS", "KAFKA_OPTS", "EXTRA_ARGS", "SERVER_JVMFLAGS", "JVMFLAGS", "_JAVA_OPTIONS",
-}
-
 // zooKeeperOptions gives the embedded server the -D options of the environment, and logs the keys
 // that have no effect.
 func zooKeeperOptions(log *logrus.Entry) []embedded.ParseOption {
-	var options []string
-	for _, name := range zooKeeperJVMVariables {
-		options = append(options, os.Getenv(name))
-	}
 	return []embedded.ParseOption{
-		embedded.JavaOptions(strings.Join(options, " ")),
+		embedded.JavaOptions(config.ServerJavaOptions("SERVER_JVMFLAGS", "JVMFLAGS")), // those of ZooKeeper's own script
 		embedded.WithoutEffect(func(keys []string) {
 			log.Warnf("These configs are accepted but have no effect on the embedded ZooKeeper: %s", strings.Join(keys, ", "))
 		}),

@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"os"
-	"regexp"
 	"strings"
 	"time"
 
@@ -65,9 +64,6 @@ func JavaOptions(options string) ParseOption {
 	}
 }
 
-// propertyName finds the names of the system properties among the options of a JVM.
-var propertyName = regexp.MustCompile(`(?:^|[\s"'])-D([^\s="']+)`)
-
 // WithoutEffect has report called with the keys that ZooKeeper knows and that have no effect here,
 // if there are any.
 func WithoutEffect(report func(keys []string)) ParseOption {
@@ -116,10 +112,11 @@ func ParseKeys(keys map[string]string, options ...ParseOption) (Config, error) {
 	for _, o := range options {
 		o(&rules)
 	}
-	s := &settings{file: keys, property: rules.property, read: map[string]bool{}}
-	for _, match := range propertyName.FindAllStringSubmatch(rules.javaOptions, -1) {
-		s.properties = append(s.properties, match[1])
+	java, err := config.ReadJava(rules.javaOptions)
+	if err != nil {
+		return Config{}, err
 	}
+	s := &settings{file: keys, property: rules.property, java: java, read: map[string]bool{}}
 	c := Config{
 		DataDir:             s.dataDir(),
 		TickTime:            s.millis("tickTime"),
@@ -146,7 +143,7 @@ func ParseKeys(keys map[string]string, options ...ParseOption) (Config, error) {
 		c.TLS = s.readTLS()
 	}
 	c.Auth = s.readAuth(c.SecureAddr != "")
-	c.SASLUsers = s.readSASLUsers(rules.javaOptions, c.Auth)
+	c.SASLUsers = s.readSASLUsers(c.Auth)
 	if s.err != nil {
 		return Config{}, s.err
 	}

@@ -77,11 +77,10 @@ func (s *settings) readAuth(securePort bool) core.Auth {
 }
 
 // readSASLUsers reads the accounts of the JAAS section Server; nil when there is no such section.
-func (s *settings) readSASLUsers(javaOptions string, a core.Auth) map[string]string {
-	path := config.LoginFile(javaOptions)
-	file, err := config.ReadJAASFile(path)
+func (s *settings) readSASLUsers(a core.Auth) map[string]string {
+	file, err := s.java.Logins()
 	if err != nil {
-		s.fail("-Djava.security.auth.login.config: %w", err)
+		s.fail("%w", err)
 	}
 	section := cmp.Or(s.text("sasl.serverconfig"), "Server")
 	if len(file[section]) == 0 {
@@ -90,10 +89,13 @@ func (s *settings) readSASLUsers(javaOptions string, a core.Auth) map[string]str
 		}
 		return nil
 	}
+	if err := s.java.CheckSASL("DIGEST-MD5", file[section]); err != nil {
+		s.fail("JAAS section %s: %w", section, err)
+	}
 	users := map[string]string{}
 	for _, module := range file[section] {
 		if !slices.Contains(passwordModules, module.Class) {
-			s.fail("%s: section %s: %s is not supported: SASL is DIGEST-MD5 only. Use %s, or Apache ZooKeeper", path, section, module.Class, passwordModules[0])
+			s.fail("JAAS section %s: %s is not supported: SASL is DIGEST-MD5 only. Use %s, or Apache ZooKeeper", section, module.Class, passwordModules[0])
 		}
 		for option, password := range module.Options {
 			if user, ok := strings.CutPrefix(option, "user_"); ok {

@@ -54,16 +54,6 @@ var unsupportedWithTLS = []unsupported{
 	{"ssl.context.supplier.class", nil, "Java classes cannot be loaded"},
 }
 
-// unsupportedJDKProperties are the JDK's own restrictions on a TLS server, by their full names.
-var unsupportedJDKProperties = []unsupported{
-	{"com.sun.net.ssl.checkRevocation", off, "certificate revocation is not checked"},
-	{"java.security.properties", nil, "the JDK's security properties are not read"},
-	{"jdk.tls.server.protocols", nil, "only ssl.enabledProtocols limits the protocols"},
-	{"jdk.tls.server.cipherSuites", nil, "only ssl.ciphersuites limits the cipher suites"},
-	{"jdk.tls.server.SignatureSchemes", nil, "signature schemes cannot be limited"},
-	{"jdk.tls.namedGroups", nil, "key exchange groups cannot be limited"},
-}
-
 func (u unsupported) check(s *settings, name, value string) {
 	if value != "" && !slices.ContainsFunc(u.harmless, func(h string) bool { return strings.EqualFold(h, value) }) {
 		s.fail("%s=%.100s is not supported: %s. Remove it, or use Apache ZooKeeper", name, value, u.why)

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"barnabas/config"
 )
 
 // settings is a zoo.cfg on top of the JVM's system properties. ZooKeeper turns each key that its
@@ -15,12 +17,12 @@ import (
 //
 // The accessors record the first error and which keys were read. What is left unread has no effect.
 type settings struct {
-	file       map[string]string
-	property   func(name string) string
-	properties []string // names of the system properties that are set, as far as they are known
-	read       map[string]bool
-	warnings   []string
-	err        error
+	file     map[string]string
+	property func(name string) string
+	java     config.Java // lists the system properties, unless they come from SystemProperties
+	read     map[string]bool
+	warnings []string
+	err      error
 }
 
 // fileOnlyKeys are read by ZooKeeper's parser itself, which does not look at system properties.
@@ -53,13 +55,14 @@ func (s *settings) name(key string) string {
 }
 
 func (s *settings) isProperty(key string) bool {
-	return slices.Contains(s.properties, propertyOf(key)) || s.property(propertyOf(key)) != ""
+	_, listed := s.java.System[propertyOf(key)]
+	return listed || s.property(propertyOf(key)) != ""
 }
 
 // keys are all keys that are set, in order.
 func (s *settings) keys() []string {
 	keys := slices.Collect(maps.Keys(s.file))
-	for _, name := range s.properties {
+	for name := range s.java.System {
 		if key := strings.TrimPrefix(name, "zookeeper."); propertyOf(key) == name {
 			keys = append(keys, key)
 		}

@@ -19,9 +19,6 @@ type tlsKeys map[string]string
 // readTLS builds the configuration of the secure port.
 func (s *settings) readTLS() *tls.Config {
 	s.refuse(unsupportedWithTLS)
-	for _, u := range unsupportedJDKProperties {
-		u.check(s, "-D"+u.key, s.property(u.key))
-	}
 	keys := tlsKeys{}
 	for _, key := range []string{"ssl.clientAuth", "ssl.protocol", "ssl.enabledProtocols", "ssl.ciphersuites"} {
 		keys[key] = s.text(key)
@@ -38,7 +35,9 @@ func (s *settings) readTLS() *tls.Config {
 			keys[store+"password"] = strings.TrimSuffix(string(password), "\n")
 		}
 	}
-	c, err := keys.config()
+	c, err := keys.configIn(ssl.Runtime{System: s.java.System, Security: s.java.Security, Warn: func(message string) {
+		s.warn("%s", zooKeeperNames.Replace(message))
+	}})
 	if err != nil {
 		s.fail("%w", err)
 	}
@@ -54,10 +53,10 @@ var zooKeeperNames = strings.NewReplacer(
 	"ssl.enabled.protocols", "ssl.enabledProtocols", "ssl.cipher.suites", "ssl.ciphersuites", "ssl.client.auth", "ssl.clientAuth",
 )
 
-// config builds the secure port like a broker's listener, so that both accept the same
+// configIn builds the secure port like a broker's listener, so that both accept the same
 // certificates. Clients need a trusted certificate unless ssl.clientAuth says otherwise; its subject
 // is their identity in the scheme x509.
-func (k tlsKeys) config() (*tls.Config, error) {
+func (k tlsKeys) configIn(jvm ssl.Runtime) (*tls.Config, error) {
 	mode, known := clientAuthModes[strings.ToLower(k["ssl.clientAuth"])]
 	if !known {
 		return nil, fmt.Errorf("ssl.clientAuth: %q is none of none, want, need", k["ssl.clientAuth"])
@@ -66,7 +65,7 @@ func (k tlsKeys) config() (*tls.Config, error) {
 		return nil, errors.New("secureClientPort needs ssl.keyStore.location")
 	}
 	listener := k.asListener(mode != "none")
-	c, err := ssl.Server(func(name string) string { return listener[name] }, mode)
+	c, err := jvm.Server(func(name string) string { return listener[name] }, mode)
 	if err != nil {
 		return nil, errors.New(zooKeeperNames.Replace(err.Error()))
 	}

@@ -51,11 +51,11 @@ func TestTheSecurePortAsksForACertificateItTrusts(t *testing.T) {
 }
 
 func TestKeystoresMayBePEM(t *testing.T) {
-	_, err := tlsKeys{"ssl.keyStore.location": "../../ssl/testdata/cert.pem"}.config()
+	_, err := tlsKeys{"ssl.keyStore.location": "../../ssl/testdata/cert.pem"}.configIn(ssl.Runtime{})
 	require.ErrorContains(t, err, "no private key")
-	_, err = tlsKeys{"ssl.keyStore.location": "../../ssl/testdata/key.jks", "ssl.keyStore.password": "simsim"}.config()
+	_, err = tlsKeys{"ssl.keyStore.location": "../../ssl/testdata/key.jks", "ssl.keyStore.password": "simsim"}.configIn(ssl.Runtime{})
 	require.ErrorContains(t, err, "password")
-	cfg, err := tlsKeys{"ssl.keyStore.location": "../../ssl/testdata/key.jks", "ssl.keyStore.password": "sesame", "ssl.trustStore.location": "../../ssl/testdata/cert.pem"}.config()
+	cfg, err := tlsKeys{"ssl.keyStore.location": "../../ssl/testdata/key.jks", "ssl.keyStore.password": "sesame", "ssl.trustStore.location": "../../ssl/testdata/cert.pem"}.configIn(ssl.Runtime{})
 	require.NoError(t, err)
 	require.Equal(t, tls.RequireAndVerifyClientCert, cfg.ClientAuth)
 }
