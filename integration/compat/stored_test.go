@@ -2,6 +2,7 @@ package compat
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -123,6 +124,11 @@ func (s *store) fill(t *testing.T) {
 	deleted, err := adm.DeleteRecords(ctx, offsets)
 	require.NoError(t, err)
 	require.NoError(t, deleted.Error())
+	// A log start offset is stored in the background, after the response.
+	require.Eventually(t, func() bool {
+		checkpoint, _ := os.ReadFile(filepath.Join(s.broker.Dir, "log-start-offset-checkpoint"))
+		return strings.Contains(string(checkpoint), "\ntrimmed 0 2\n")
+	}, patience, pace)
 	require.NoError(t, adm.CommitAllOffsets(ctx, "billing", offsets))
 
 	// Each is checked by verify.
