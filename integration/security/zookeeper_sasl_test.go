@@ -83,6 +83,7 @@ func TestBrokersAndToolsAreKnownToZooKeeperBySASL(t *testing.T) {
 	assert.Equal(t, closed, aclsOf(t, zk))
 
 	ours.Stop(t)
+	t.Setenv("JDK_JAVA_OPTIONS", "") // Barnabas reads it too
 	for options, says := range map[string]string{
 		"":                   "zookeeper.set.acl is true",
 		jaasFile(t, "wrong"): `authenticating as "kafka"`,
