@@ -1,7 +1,10 @@
 package native
 
 import (
+	"cmp"
+	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -59,7 +62,7 @@ func alterTopic(c *call) (document, error) {
 		return nil, err
 	}
 	return c.validated(func(d *changes) error {
-		a := alteration{c, topics[0], d}
+		a := alteration{call: c, topic: topics[0], said: d}
 		var failures []error
 		if len(set)+len(remove) > 0 {
 			failures = append(failures, a.configs(set, remove))
@@ -79,14 +82,16 @@ type alteration struct {
 	*call
 	topic cluster.Topic
 	said  *changes
+
+	enlargedTo int // partitions, if this command has added some
 }
 
-func (a *alteration) result(action, what string, from, to *string, err error) error {
+func (a alteration) result(action, what string, from, to *string, err error) error {
 	return a.said.result(change{Kind: "topic", Name: a.topic.Name, Action: action, What: what, From: from, To: to}, err)
 }
 
 // configs changes settings, all or none.
-func (a *alteration) configs(set []cluster.Setting, remove []string) error {
+func (a alteration) configs(set []cluster.Setting, remove []string) error {
 	own := map[string]*string{}
 	for _, s := range a.topic.Overrides {
 		own[s.Name] = &s.Value
@@ -103,58 +108,68 @@ func (a *alteration) configs(set []cluster.Setting, remove []string) error {
 
 func (a *alteration) partitions(n int32) error {
 	err := a.cluster.Enlarge(a.ctx, []cluster.Enlargement{{Topic: a.topic.Name, Count: n}}, a.said.DryRun)
+	if err == nil && !a.said.DryRun {
+		a.enlargedTo = int(n)
+	}
 	return a.result("set", "partitions", words("%d", len(a.topic.Partitions)), words("%d", n), err)
 }
 
 // factor gives the topic's partitions another number of replicas.
-func (a *alteration) factor(n int) error {
-	targets, err := a.planFactor(n)
-	if err == nil && len(targets) > 0 {
-		err = a.prepareReassignment()
-	}
-	if err != nil {
+func (a alteration) factor(n int) error {
+	refused := func(err error) error {
 		return a.result("set", "replication factor", words("%d", a.topic.ReplicationFactor), words("%d", n), err)
 	}
-	var failed map[plan.Partition]error
-	if !a.said.DryRun && len(targets) > 0 {
-		if failed, err = a.cluster.Reassign(a.ctx, targets.Partitions(), targets); err != nil {
-			return a.result("set", "replication factor", words("%d", a.topic.ReplicationFactor), words("%d", n), err)
-		}
+	w, now, err := a.world()
+	if err != nil {
+		return refused(err)
+	}
+	targets, err := w.Factor(n)
+	if err != nil {
+		return refused(err)
+	}
+	if len(targets) == 0 {
+		return nil
+	}
+	partitions := targets.Partitions()
+	if a.said.DryRun {
+		partitions = nil // such a request only checks that this client may reassign
+	}
+	failed, err := a.cluster.Reassign(a.ctx, partitions, targets)
+	if err != nil {
+		return refused(err)
 	}
 	var first error
-	for _, p := range a.topic.Partitions {
-		key := plan.Partition{Topic: a.topic.Name, ID: p.ID}
-		if to, moves := targets[key]; moves {
-			if err := a.result("set", "replicas of "+strconv.Itoa(int(p.ID)), words("%s", ids(p.Replicas)), words("%s", ids(to)), failed[key]); err != nil && first == nil {
-				first = err
-			}
-		}
+	for _, p := range targets.Partitions() {
+		first = cmp.Or(first, a.result("set", "replicas of "+strconv.Itoa(int(p.ID)), words("%s", ids(now[p])), words("%s", ids(targets[p])), failed[p]))
 	}
 	return first
 }
 
-// prepareReassignment checks in a dry run that this client may reassign, by a request without
-// partitions. Otherwise it reads the topic again, to include partitions that were just added.
-func (a *alteration) prepareReassignment() error {
-	if a.said.DryRun {
-		_, err := a.cluster.Reassign(a.ctx, nil, nil)
-		return err
+// world returns the cluster to plan on, and the topic's replicas in it. It waits for partitions
+// that were just added: a broker's metadata may lag behind the controller's response.
+func (a alteration) world() (*cluster.World, plan.Assignment, error) {
+	const pause = 50 * time.Millisecond
+	for {
+		w, err := a.cluster.World(a.ctx)
+		if err != nil {
+			return nil, nil, err
+		}
+		w.World.Moves = func(p plan.Partition) bool { return p.Topic == a.topic.Name }
+		now := plan.Assignment{}
+		for _, p := range w.Partitions {
+			if p.Topic == a.topic.Name {
+				now[p.Partition] = p.Replicas
+			}
+		}
+		if len(now) >= a.enlargedTo {
+			return w, now, nil
+		}
+		select {
+		case <-time.After(pause):
+		case <-a.ctx.Done():
+			return nil, nil, fmt.Errorf("waiting for the new partitions: %w", a.ctx.Err())
+		}
 	}
-	topics, err := a.cluster.Topics(a.ctx, []string{a.topic.Name})
-	if err == nil {
-		a.topic = topics[0]
-	}
-	return err
-}
-
-// planFactor works out where the topic's replicas go.
-func (a *alteration) planFactor(n int) (plan.Assignment, error) {
-	w, err := a.cluster.World(a.ctx)
-	if err != nil {
-		return nil, err
-	}
-	w.World.Moves = func(p plan.Partition) bool { return p.Topic == a.topic.Name }
-	return w.Factor(n)
 }
 
 func topicFactor() *cli.Command {
@@ -178,7 +193,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			if err != nil {
 				return nil, err
 			}
-			a := alteration{c, topics[0], &changes{documentVersion, c.Bool("dry-run"), []change{}}}
+			a := alteration{call: c, topic: topics[0], said: &changes{documentVersion, c.Bool("dry-run"), []change{}}}
 			return a.said, exitOfFirst([]error{a.factor(int(n))})
 		},
 	}.build()
