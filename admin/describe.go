@@ -23,7 +23,10 @@ import (
 // DescribeConfigs tells effective values and where they come from.
 func (a *Admin) DescribeConfigs(ctx context.Context, specs []DescribeSpec, o DescribeOptions) []DescribeResult {
 	results := make([]DescribeResult, len(specs))
-	broker, err := a.brokerValues(ctx)
+	broker, err := brokerValues{static: a.cfg.Table.Static()}, error(nil)
+	if slices.ContainsFunc(specs, a.mayBeDynamic) {
+		broker, err = a.brokerValues(ctx)
+	}
 	var topics map[string]topicValues
 	if err == nil {
 		topics = a.topicValues(ctx, specs)
@@ -47,6 +50,17 @@ func (a *Admin) DescribeConfigs(ctx context.Context, specs []DescribeSpec, o Des
 		}
 	}
 	return results
+}
+
+// mayBeDynamic is false for a request for read-only broker configs. It is served without ZooKeeper,
+// as by Kafka, so that tools can learn zookeeper.connect while ZooKeeper is down.
+func (a *Admin) mayBeDynamic(spec DescribeSpec) bool {
+	return spec.Resource.Type != ResourceBroker || len(spec.Keys) == 0 || slices.ContainsFunc(spec.Keys, func(name string) bool {
+		key, known := a.describedKey(name)
+		_, quota := quotaKeys[name]
+		_, prefixed := listenerKey(name)
+		return !known || key.Mode != ReadOnly || quota || prefixed
+	})
 }
 
 // topicValues are a topic's own settings, or why there are none to tell.
