@@ -73,6 +73,7 @@ type part struct {
 	logEnd          int64
 	leaderEnd       int64     // in state locatingStart
 	delayed         time.Time // no request before; zero: none
+	held            bool      // delayed by the throttle
 	failures, rests int       // in a row, for the delay
 	lag             int64     // behind the leader's high watermark at its last answer
 	resync          bool      // where the log stands must be read again before the next request
@@ -176,7 +177,7 @@ func (c *core) rest(now time.Time, p *part) {
 }
 
 func (c *core) keepOut(now time.Time, p *part, wait time.Duration) {
-	p.delayed = now.Add(wait)
+	p.delayed, p.held = now.Add(wait), false
 	c.toEnd(p)
 	c.touch(p)
 }
@@ -186,10 +187,27 @@ func (c *core) keepOut(now time.Time, p *part, wait time.Duration) {
 func (c *core) hold(until time.Time, named func(*part) bool) {
 	for _, p := range c.parts {
 		if p.lag > 0 && p.ready() && named(p) {
-			p.delayed = until
+			p.delayed, p.held = until, true
 			c.touch(p)
 		}
 	}
+}
+
+// shortenHolds ends the throttle's holds at until, and at once for partitions that are no longer
+// throttled. It tells whether any partition is still held.
+func (c *core) shortenHolds(now, until time.Time, named func(*part) bool) (holding bool) {
+	for _, p := range c.parts {
+		switch {
+		case !p.held || !p.delayed.After(now):
+		case !named(p):
+			p.delayed = now
+		default:
+			if holding = true; p.delayed.After(until) {
+				p.delayed = until
+			}
+		}
+	}
+	return holding
 }
 
 // inTurn returns the partitions for which want holds, ordered by turn.

@@ -32,7 +32,8 @@ type loop struct {
 	// after a removal nothing more happens to a log; never during a request.
 	mu struct {
 		sync.Mutex
-		core *core
+		core    *core
+		recheck time.Time // when the throttle's holds are next compared with its rate; zero: none
 	}
 }
 
@@ -116,6 +117,7 @@ func (l *loop) run(ctx context.Context) {
 	defer timer.Stop()
 	for ctx.Err() == nil {
 		l.mu.Lock()
+		holding := l.recheckHolds()
 		a := l.mu.core.next(l.cfg.Now())
 		l.mu.Unlock()
 		switch {
@@ -123,6 +125,9 @@ func (l *loop) run(ctx context.Context) {
 			sleep := *a.sleep
 			if sleep < 0 {
 				sleep = time.Hour
+			}
+			if holding {
+				sleep = min(sleep, holdRecheck)
 			}
 			timer.Reset(sleep)
 			select {
@@ -294,7 +299,27 @@ func (l *loop) hold() {
 	now := l.cfg.Now()
 	if wait := l.cfg.Throttle.Wait(now); wait > 0 {
 		l.mu.core.hold(now.Add(wait), func(p *part) bool { return p.handle.FollowerNamed() })
+		if l.mu.recheck.IsZero() {
+			l.mu.recheck = now.Add(holdRecheck)
+		}
 	}
+}
+
+// holdRecheck is how soon a raised or removed throttle takes effect. A hold at a low rate lasts hours.
+const holdRecheck = time.Second
+
+// recheckHolds tells whether the throttle holds partitions back.
+func (l *loop) recheckHolds() bool {
+	if l.mu.recheck.IsZero() {
+		return false
+	}
+	if now := l.cfg.Now(); !now.Before(l.mu.recheck) {
+		l.mu.recheck = time.Time{}
+		if l.mu.core.shortenHolds(now, now.Add(l.cfg.Throttle.Wait(now)), func(p *part) bool { return p.handle.FollowerNamed() }) {
+			l.mu.recheck = now.Add(holdRecheck)
+		}
+	}
+	return !l.mu.recheck.IsZero()
 }
 
 // do carries out one operation; finished tells that the logs agree afterwards.

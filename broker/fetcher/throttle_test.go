@@ -26,3 +26,16 @@ func TestAThrottledPartitionIsLeftOutWhileItIsBehind(t *testing.T) {
 	f.c.hold(f.now.Add(time.Second), func(*part) bool { return false })
 	require.Len(t, f.fetchNow().req.Topics[0].Partitions, 2, "not named, not held")
 }
+
+func TestAHoldEndsWhenTheThrottleIsRaisedOrRemoved(t *testing.T) {
+	f := newFixture(t, "3.9")
+	f.add(tp0, 5, partition.FollowerState{LatestEpoch: 4})
+	f.add(tp1, 5, partition.FollowerState{LatestEpoch: 4})
+	f.c.parts[tp0].lag, f.c.parts[tp1].lag = 10, 10
+	f.c.hold(f.now.Add(24*time.Hour), func(*part) bool { return true })
+	require.True(t, f.c.shortenHolds(f.now, f.now.Add(time.Second), func(p *part) bool { return p.tp == tp0 }))
+	require.Len(t, f.fetchNow().req.Topics[0].Partitions, 1, "tp1 is no longer throttled")
+	f.now = f.now.Add(time.Second)
+	require.Len(t, f.fetchNow().req.Topics[0].Partitions, 2)
+	require.False(t, f.c.shortenHolds(f.now, f.now, func(*part) bool { return true }))
+}
