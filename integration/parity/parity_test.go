@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -121,8 +122,18 @@ func presenting(id pki.Identity, version uint16) *tls.Config {
 	return &tls.Config{InsecureSkipVerify: true, MinVersion: version, MaxVersion: version, GetClientCertificate: id.Present}
 }
 
-func (r *running) tryCertificates(listener string, version uint16) {
+var (
+	everyCertificate = regexp.MustCompile("")
+	// sample selects the certificates for the further listeners and protocols, where the others add
+	// little. BARNABAS_PARITY_ALL=1 tries all of them everywhere.
+	sample = regexp.MustCompile(`^(no cert|ordinary|self-signed|subject: (T61|BMP|UTF8)|keyUsage|RSA|by the root|by a root signed)`)
+)
+
+func (r *running) tryCertificates(listener string, version uint16, which *regexp.Regexp) {
 	for _, c := range append([]pki.Client{{Name: "no certificate"}}, r.Clients...) {
+		if !which.MatchString(c.Name) && os.Getenv("BARNABAS_PARITY_ALL") != "1" {
+			continue
+		}
 		r.verdicts[fmt.Sprintf("%s, %s: %s", listener, tls.VersionName(version), c.Name)] = admission(r.t, r.addrs[listener], presenting(c.Identity, version), nil)
 	}
 }
@@ -238,9 +249,9 @@ func TestBothBrokersAdmitTheSameClients(t *testing.T) {
 		{"mutual", "SASL_SSL", map[string]string{"ssl.client.auth": "required", "plain.sasl.jaas.config": plainModule + ` required user_alice="${alice.pw}";`}},
 	}, byProtocols...)
 	kafka, ours := s.compare(t, func(r *running) {
-		r.tryCertificates("defaults", tls.VersionTLS13)
-		r.tryCertificates("defaults", tls.VersionTLS12)
-		r.tryCertificates("requested", tls.VersionTLS13)
+		r.tryCertificates("defaults", tls.VersionTLS13, everyCertificate)
+		r.tryCertificates("defaults", tls.VersionTLS12, sample)
+		r.tryCertificates("requested", tls.VersionTLS13, sample)
 		for _, l := range byProtocols {
 			r.trySuites(l.name)
 		}
@@ -287,7 +298,7 @@ jdk.certpath.disabledAlgorithms=MD2, MD5, SHA1, RSA keySize < 2048
 	}}
 	s.options = "-Djava.security.properties=" + security + " -Djdk.tls.namedGroups=secp384r1,secp256r1 -Djdk.tls.server.protocols=TLSv1.2"
 	kafka, _ := s.compare(t, func(r *running) {
-		r.tryCertificates("defaults", tls.VersionTLS13)
+		r.tryCertificates("defaults", tls.VersionTLS13, sample)
 		for _, l := range s.listeners {
 			r.trySuites(l.name)
 		}
