@@ -22,7 +22,7 @@ func (v *Values) checkAuthorizer() error {
 		return &InvalidError{Name: "authorizer.zookeeper.url", Value: elsewhere, Reason: "access lists are kept where zookeeper.connect points"}
 	}
 	const encrypted = "authorizer.zookeeper.ssl.client.enable"
-	if v.Bool(encrypted) && !v.Bool("zookeeper.ssl.client.enable") {
+	if v.String("authorizer.class.name") != "" && v.Bool(encrypted) && !v.Bool("zookeeper.ssl.client.enable") {
 		return &InvalidError{Name: encrypted, Value: v.String(encrypted), Reason: "ACLs are read over the broker's own ZooKeeper connection; set zookeeper.ssl.* instead"}
 	}
 	return nil

@@ -62,7 +62,7 @@ func TestKeysThatRestrictAndCannotWorkStopTheStart(t *testing.T) {
 		"process.roles":                                 "broker",
 		"authorizer.zookeeper.ssl.client.enable":        "true",
 	} {
-		_, err := New(map[string]string{name: value})
+		_, err := New(map[string]string{name: value, "authorizer.class.name": authorizers[0]})
 		assert.ErrorContains(t, err, "for configuration "+name+": ")
 	}
 	for name := range unsupported {
