@@ -133,7 +133,7 @@ func consoleCommand() *cli.Command {
 				log.Logger.SetLevel(logrus.WarnLevel)
 			}
 			runAsServer(log)
-			served, err := serveConsole(console.Config{Listener: c.String("listen"), Bootstrap: c.String("bootstrap-server"), Users: users, Log: log}, client)
+			served, err := serveConsole(console.Config{Listener: c.String("listen"), Bootstrap: c.String("bootstrap-server"), CommandConfig: c.String("command-config"), Users: users, Log: log}, client)
 			if err != nil {
 				return fmt.Errorf("--listen %s: %w", c.String("listen"), err)
 			}

@@ -3,7 +3,10 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
+	"maps"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -74,4 +77,114 @@ func replicasBy(ctx context.Context, via kmsg.Requestor, topics []string) (found
 		}
 	}
 	return found, failed, nil
+}
+
+// addresses remembers brokers' addresses: Metadata has none for a broker that is down.
+type addresses struct {
+	mu   sync.Mutex
+	byID map[int32]Broker
+}
+
+// update records the registered brokers and returns all that were ever recorded.
+func (a *addresses) update(registered []Broker) map[int32]Broker {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.byID == nil {
+		a.byID = map[int32]Broker{}
+	}
+	for _, b := range registered {
+		a.byID[b.ID] = b
+	}
+	return maps.Clone(a.byID)
+}
+
+// downBrokers are the ids of the brokers that have replicas and are not registered, in order.
+func downBrokers(registered []Broker, topics []Topic) []int32 {
+	down := map[int32]bool{}
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			for _, id := range p.Replicas {
+				down[id] = true
+			}
+		}
+	}
+	for _, b := range registered {
+		delete(down, b.ID)
+	}
+	return slices.Sorted(maps.Keys(down))
+}
+
+// ErrNoMetadata is why a broker reports a cluster without brokers and topics.
+var ErrNoMetadata = errors.New("the bootstrap broker has received no metadata from a controller")
+
+// clusterMetadata fetches the metadata of all topics, and fails rather than report an empty cluster.
+func (c *Cluster) clusterMetadata(ctx context.Context) (*kmsg.MetadataResponse, error) {
+	resp, err := c.metadata(ctx, nil)
+	if err == nil && len(resp.Brokers) == 0 {
+		return nil, ErrNoMetadata
+	}
+	return resp, err
+}
+
+// DownBrokers lists the brokers that have replicas and are not registered, by id.
+func (c *Cluster) DownBrokers(ctx context.Context) ([]int32, error) {
+	resp, err := c.clusterMetadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return downBrokers(brokersOf(resp), topicsOf(resp)), nil
+}
+
+// BrokerState is up, unresponsive or down.
+type BrokerState string
+
+// The states of a broker.
+const (
+	BrokerUp           BrokerState = "up"
+	BrokerUnresponsive BrokerState = "unresponsive" // registered, and does not respond
+	BrokerDown         BrokerState = "down"         // has replicas, and is not registered
+)
+
+// BrokerStatus is a broker with its partition counts. Over all brokers, Preferred adds up to the
+// number of partitions and Leaders to the number of those that are not offline.
+type BrokerStatus struct {
+	Broker                                  // without Host if it is down and was never seen
+	State                                   BrokerState
+	Leaders, Preferred, Replicas, OutOfSync int
+}
+
+// BrokerStatuses lists the registered brokers and those that are down, by id.
+func (s *Snapshot) BrokerStatuses() []BrokerStatus {
+	byID := map[int32]*BrokerStatus{}
+	for _, b := range s.Brokers {
+		byID[b.ID] = &BrokerStatus{Broker: b, State: BrokerUp}
+		if s.Silent[b.ID] != nil {
+			byID[b.ID].State = BrokerUnresponsive
+		}
+	}
+	for _, id := range downBrokers(s.Brokers, s.Topics) {
+		byID[id] = &BrokerStatus{Broker: s.Addresses[id], State: BrokerDown}
+		byID[id].ID = id
+	}
+	for _, t := range s.Topics {
+		for _, p := range t.Partitions {
+			if leader := byID[p.Leader]; leader != nil && !p.Unavailable() {
+				leader.Leaders++
+			}
+			for i, id := range p.Replicas {
+				b := byID[id]
+				if b.Replicas++; i == 0 {
+					b.Preferred++
+				}
+				if b.State == BrokerDown || !slices.Contains(p.ISR, id) { // the last member stays in the ISR
+					b.OutOfSync++
+				}
+			}
+		}
+	}
+	var list []BrokerStatus
+	for _, id := range slices.Sorted(maps.Keys(byID)) {
+		list = append(list, *byID[id])
+	}
+	return list
 }

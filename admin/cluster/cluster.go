@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,10 +20,21 @@ import (
 type Cluster struct {
 	client *kgo.Client
 	admin  *kadm.Client
+
+	// StallTime is how long a group or a reassignment may make no progress before it is reported as
+	// stalled. Set it before the first call.
+	StallTime time.Duration
+
+	probes    probes
+	ensemble  ensemble
+	commits   commits
+	addresses addresses
 }
 
 // New makes a Cluster of a client.
-func New(client *kgo.Client) *Cluster { return &Cluster{client, kadm.NewClient(client)} }
+func New(client *kgo.Client) *Cluster {
+	return &Cluster{client: client, admin: kadm.NewClient(client), StallTime: DefaultStallTime}
+}
 
 // TimeoutMs is how long the controller may take until what was asked is done on all brokers.
 const TimeoutMs = 30000

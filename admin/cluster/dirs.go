@@ -35,7 +35,7 @@ func (c *Cluster) Dirs(ctx context.Context, broker int32, partitions map[string]
 		t.Topic, t.Partitions = topic, ids
 		req.Topics = append(req.Topics, t)
 	}
-	resp, err := req.RequestWith(ctx, c.client.Broker(int(broker)))
+	resp, err := req.RequestWith(ctx, retrying{c.client.Broker(int(broker))})
 	if err != nil {
 		return nil, err
 	}

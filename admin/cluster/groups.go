@@ -216,6 +216,11 @@ type GroupPartition struct {
 	Current, End int64                      // -1: not known
 	Member       *kadm.DescribedGroupMember // that has it; nil: nobody
 	Fault        error                      // why the end is not known
+
+	// Set by GroupsPartitions only.
+	Empty    bool // without a commit, and without records
+	Progress CommitProgress
+	Idle     time.Duration // for how long the group was seen with a backlog and this commit
 }
 
 // Lag is how far the group is behind, where that is known. It is not negative: the end was read before the commit came where it is the smaller one, or the records behind it are lost.
@@ -273,13 +278,17 @@ func (c *Cluster) GroupsPartitions(ctx context.Context, described kadm.Described
 			asked[p.Partition] = nil
 		}
 	}
-	ends, failed, err := c.Offsets(ctx, asked.Partitions(), Latest)
+	ends, failed, err := c.currentOffsets(ctx, asked.Partitions(), Latest)
 	if err != nil {
 		return nil, nil, err
 	}
 	for name := range of {
 		of[name] = withEnds(of[name], ends, failed)
 	}
+	if err := c.markEmpty(ctx, of); err != nil {
+		return nil, nil, err
+	}
+	c.commits.observe(of, time.Now(), c.StallTime)
 	return of, failures, nil
 }
 
@@ -324,14 +333,15 @@ func withEnds(list []GroupPartition, ends map[plan.Partition]int64, failed map[p
 	return list
 }
 
-// TotalLag is the sum of the lags that are known; known is false when none is.
+// TotalLag is the sum of the lags that are known: a lower bound unless UnknownLags is 0. known is
+// false when no lag is known, and for a lower bound of 0, which would read as "caught up".
 func TotalLag(list []GroupPartition) (total int64, known bool) {
 	for _, g := range list {
 		if lag, ok := g.Lag(); ok {
 			total, known = total+lag, true
 		}
 	}
-	return total, known
+	return total, known && (total > 0 || UnknownLags(list) == 0)
 }
 
 // Readers are the groups that have committed offsets of topics, by topic and name.

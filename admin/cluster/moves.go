@@ -29,10 +29,12 @@ func (m Moves) of(topic string, partition int32) (Move, bool) {
 }
 
 // Moves lists what is being reassigned (KIP-455).
-func (c *Cluster) Moves(ctx context.Context) (Moves, error) {
+func (c *Cluster) Moves(ctx context.Context) (Moves, error) { return movesBy(ctx, c.client) }
+
+func movesBy(ctx context.Context, via kmsg.Requestor) (Moves, error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.TimeoutMillis = TimeoutMs
-	resp, err := req.RequestWith(ctx, c.client)
+	resp, err := req.RequestWith(ctx, via)
 	if err != nil {
 		return nil, err
 	}

@@ -20,37 +20,40 @@ type Reading struct {
 	Starts, Ends                 map[plan.Partition]int64
 	Sizes                        map[int32]map[plan.Partition]int64 // of the replicas on each broker that answered, in bytes
 	Committed                    map[string]map[plan.Partition]int64
+
+	// What the reading lacks.
+	Offline       map[plan.Partition]bool
+	Down          []int32                     // brokers that have replicas and reported no sizes
+	Unsized       map[string]bool             // topics with a replica that is offline or on such a broker
+	Uncommitted   map[string][]plan.Partition // by group: assigned to a member, and without a commit
+	GroupsMissing error                       // why Committed lacks groups
 }
 
 // Reading reads a cluster; now tells the time. Commits come before ends, so that no lag is negative.
 func (c *Cluster) Reading(ctx context.Context, now func() time.Time) (*Reading, error) {
 	r := &Reading{Leaders: map[plan.Partition]int32{}, Sizes: map[int32]map[plan.Partition]int64{}, Committed: map[string]map[plan.Partition]int64{}}
-	resp, err := c.metadata(ctx, nil)
+	resp, err := c.clusterMetadata(ctx)
 	if err != nil {
 		return nil, err
 	}
+	topics := topicsOf(resp)
+	r.Offline, r.Unsized = map[plan.Partition]bool{}, map[string]bool{}
 	var all []plan.Partition
-	for _, t := range topicsOf(resp) {
+	for _, t := range topics {
 		for _, p := range t.Partitions {
 			key := plan.Partition{Topic: t.Name, ID: p.ID}
-			if all = append(all, key); !p.Unavailable() {
-				r.Leaders[key] = p.Leader
+			if !p.Unavailable() {
+				all, r.Leaders[key] = append(all, key), p.Leader
+				continue
+			}
+			if r.Offline[key] = true; t.Name == offsetsTopic {
+				r.GroupsMissing = ErrGroupsMissing
 			}
 		}
 	}
 	r.CommittedAt = now()
-	groups, err := c.Groups(ctx)
-	if err != nil {
+	if err := c.readCommits(ctx, r); err != nil {
 		return nil, err
-	}
-	for _, g := range groups {
-		committed, err := c.Committed(ctx, g.Name)
-		if IsUnreachable(err) {
-			return nil, err
-		}
-		if err == nil {
-			r.Committed[g.Name] = committed
-		}
 	}
 	r.EndsAt = now()
 	if r.Ends, _, err = c.Offsets(ctx, all, Latest); err != nil {
@@ -75,7 +78,69 @@ func (c *Cluster) Reading(ctx context.Context, now func() time.Time) (*Reading, 
 			}
 		}
 	}
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			for _, id := range p.Replicas {
+				if r.Sizes[id] == nil && !slices.Contains(r.Down, id) {
+					r.Down = append(r.Down, id)
+				}
+				if r.Sizes[id] == nil || len(p.Offline) > 0 {
+					r.Unsized[t.Name] = true
+				}
+			}
+		}
+	}
 	return r, ctx.Err()
+}
+
+// readCommits reads the groups' offsets. A group that cannot be read is there without offsets.
+func (c *Cluster) readCommits(ctx context.Context, r *Reading) error {
+	groups, err := c.Groups(ctx)
+	if err != nil || len(groups) == 0 {
+		return err
+	}
+	var names []string
+	for _, g := range groups {
+		names = append(names, g.Name)
+		if r.Committed[g.Name], err = c.Committed(ctx, g.Name); IsUnreachable(err) {
+			return err
+		}
+	}
+	described, err := c.DescribeGroups(ctx, names)
+	if IsUnreachable(err) {
+		return err
+	}
+	r.Uncommitted = map[string][]plan.Partition{}
+	for name, d := range described {
+		for _, g := range join(r.Committed[name], d.Members) {
+			if g.Current < 0 {
+				r.Uncommitted[name] = append(r.Uncommitted[name], g.Partition)
+			}
+		}
+	}
+	return nil
+}
+
+// lacks tells whether a partition exists and its end offset is not known.
+func (r *Reading) lacks(p plan.Partition) bool {
+	_, online := r.Leaders[p]
+	_, known := r.Ends[p]
+	return r.Offline[p] || online && !known
+}
+
+// unknownLags counts the partitions that a group's lag leaves out.
+func (r *Reading) unknownLags(group string) (n int) {
+	for p := range r.Committed[group] {
+		if r.lacks(p) {
+			n++
+		}
+	}
+	for _, p := range r.Uncommitted[group] {
+		if r.lacks(p) || r.Ends[p] > r.Starts[p] {
+			n++
+		}
+	}
+	return n
 }
 
 // Rate is an amount a second, where it is known.
@@ -96,6 +161,24 @@ type Traffic struct {
 	Size     int64 // of all replicas together; -1: not known
 	Lag      int64 // of a group; -1: not known
 	LagRate  Rate  // how its lag grows
+
+	Unknown int  // partitions that the rates and the lag leave out
+	Unsized bool // Size leaves out replicas
+}
+
+// hideZeros turns a partial sum of 0 into an unknown one.
+func (t *Traffic) hideZeros() {
+	if t.Unknown > 0 {
+		for _, r := range []*Rate{&t.Messages, &t.BytesIn, &t.BytesOut} {
+			r.Known = r.Known && r.PerSecond > 0
+		}
+		if t.Lag == 0 {
+			t.Lag = -1
+		}
+	}
+	if t.Unsized && t.Size == 0 {
+		t.Size = -1
+	}
 }
 
 // Clears tells when the lag is gone, as it goes now.
@@ -190,7 +273,19 @@ func Rates(before, after *Reading) (brokers, topics, groups []Traffic) {
 		if rate, known := b.bytes[p]; known {
 			topic(p.Topic).BytesIn.add(rate)
 		}
-		topic(p.Topic)
+		if t := topic(p.Topic); after.lacks(p) {
+			t.Unknown++
+			broker(leader).Unknown++
+		}
+	}
+	for p := range after.Offline {
+		topic(p.Topic).Unknown++
+	}
+	for name := range after.Unsized {
+		topic(name).Unsized = true
+	}
+	for _, id := range after.Down {
+		broker(id).Unsized = true
 	}
 	for id, sizes := range after.Sizes {
 		t := broker(id)
@@ -207,7 +302,7 @@ func Rates(before, after *Reading) (brokers, topics, groups []Traffic) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(after.Committed)) {
-		g := Traffic{Name: name, Lag: after.lag(name), Size: -1}
+		g := Traffic{Name: name, Lag: after.lag(name), Size: -1, Unknown: after.unknownLags(name)}
 		for p, rate := range b.read(name) {
 			g.Messages.add(rate)
 			if mean, known := b.mean[p]; known {
@@ -218,17 +313,20 @@ func Rates(before, after *Reading) (brokers, topics, groups []Traffic) {
 				}
 			}
 		}
-		if was := before.lag(name); was >= 0 && g.Lag >= 0 {
+		if was := before.lag(name); was >= 0 && g.Lag >= 0 && g.Unknown+before.unknownLags(name) == 0 {
 			if rate, ok := per(g.Lag-was, before.EndsAt, after.EndsAt); ok {
 				g.LagRate.add(rate)
 			}
 		}
+		g.hideZeros()
 		groups = append(groups, g)
 	}
 	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
+		byBroker[id].hideZeros()
 		brokers = append(brokers, *byBroker[id])
 	}
 	for _, name := range slices.Sorted(maps.Keys(byTopic)) {
+		byTopic[name].hideZeros()
 		topics = append(topics, *byTopic[name])
 	}
 	slices.SortStableFunc(groups, func(a, b Traffic) int { return cmp.Compare(a.Name, b.Name) })

@@ -2,14 +2,12 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
@@ -36,16 +34,25 @@ type Snapshot struct {
 	Moves      Moves           // nil: not known
 	Dirs       map[int32][]Dir // by broker
 	Throttles  map[int32][]Setting
-	Unread     []string // what could not be asked for, and why: what depends on it is not judged
+	Unread     []string // what could not be fetched, and why
+
+	Optional           []string // the entries of Unread that the verdict does not depend on
+	ZooKeeper          ZooKeeper
+	ControllerInactive bool             // Controller responds NOT_CONTROLLER
+	DefaultThrottles   []Setting        // cluster-wide defaults; Throttles has the per-broker ones
+	Addresses          map[int32]Broker // the last known of every broker seen so far
 
 	// Of a thorough snapshot only.
 	Groups  map[string][]GroupPartition
 	Starts  map[plan.Partition]int64 // log start offsets of what groups read
 	Hanging []OpenTransaction
+
+	GroupStates  map[string]string
+	StalledMoves []plan.Partition // reassignments that copied nothing for the stall time
 }
 
 // settingsRead are the topic settings that a snapshot has.
-var settingsRead = []string{"cleanup.policy", "min.insync.replicas", "retention.bytes", "retention.ms", "segment.bytes", "unclean.leader.election.enable", LeaderThrottleReplicas, FollowerThrottleReplicas}
+var settingsRead = []string{"cleanup.policy", "max.message.bytes", "min.insync.replicas", "retention.bytes", "retention.ms", "segment.bytes", "unclean.leader.election.enable", LeaderThrottleReplicas, FollowerThrottleReplicas}
 
 const (
 	patience       = 5 * time.Second // with one broker
@@ -75,22 +82,20 @@ func (c *Cluster) Snapshot(ctx context.Context, now time.Time, thorough bool) (*
 		s.Controller, s.Brokers, s.Topics = first.ControllerID, brokersOf(first), topicsOf(first)
 		s.Views, s.Silent = c.views(ctx, s.Brokers)
 	}
+	s.Addresses = c.addresses.update(s.Brokers)
+	static := c.readStaticConfig(ctx, s)
+	c.readZooKeeper(ctx, s, static)
 	c.readSettings(ctx, s)
 	c.readMoves(ctx, s)
 	c.readDirs(ctx, s)
-	c.readThrottles(ctx, s)
+	sized := time.Now()
+	c.readThrottles(ctx, s, !thorough)
 	if thorough {
 		c.readGroups(ctx, s)
-		c.readHanging(ctx, s)
+		c.readHanging(ctx, s, static.longestTxn)
+		c.observe(ctx, s, sized)
 	}
 	return s, ctx.Err()
-}
-
-// unread notes what could not be asked for.
-func (s *Snapshot) unread(what string, err error) {
-	if err != nil {
-		s.Unread = append(s.Unread, fmt.Sprintf("%s: %v", what, err))
-	}
 }
 
 // each asks brokers at the same time, each for a while, and returns the answers and the failures.
@@ -122,7 +127,10 @@ func (c *Cluster) views(ctx context.Context, brokers []Broker) (map[int32]View, 
 		ids = append(ids, b.ID)
 	}
 	return each(ctx, ids, func(ctx context.Context, id int32) (View, error) {
-		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c.client.Broker(int(id)))
+		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, retrying{c.client.Broker(int(id))})
+		if isTimeout(err) {
+			return View{}, fmt.Errorf("request timed out: %w", err)
+		}
 		if err != nil {
 			return View{}, err
 		}
@@ -142,55 +150,6 @@ func (c *Cluster) views(ctx context.Context, brokers []Broker) (map[int32]View, 
 // Answering are the brokers that answered, by id.
 func (s *Snapshot) Answering() []int32 { return slices.Sorted(maps.Keys(s.Views)) }
 
-// via is a broker that answered, so that a question does not wait for one that does not.
-func (c *Cluster) via(s *Snapshot) (*kgo.Broker, error) {
-	for _, id := range s.Answering() {
-		return c.client.Broker(int(id)), nil
-	}
-	return nil, errors.New("no broker answers")
-}
-
-func (c *Cluster) readSettings(ctx context.Context, s *Snapshot) {
-	via, err := c.via(s)
-	if err != nil {
-		s.unread("the topics' settings", err)
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	for some := range slices.Chunk(s.Topics, topicsAtOnce) {
-		if err := addSettings(ctx, via, some, settingsRead); err != nil {
-			s.unread("the topics' settings", err)
-			return
-		}
-	}
-}
-
-func (c *Cluster) readMoves(ctx context.Context, s *Snapshot) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	moves, err := c.Moves(ctx)
-	s.unread("reassignments", err)
-	s.Moves = moves
-	addMoves(s.Topics, moves)
-}
-
-func (c *Cluster) readDirs(ctx context.Context, s *Snapshot) {
-	dirs, failures := each(ctx, s.Answering(), func(ctx context.Context, id int32) ([]Dir, error) { return c.Dirs(ctx, id, nil) })
-	s.Dirs = dirs
-	for _, id := range slices.Sorted(maps.Keys(failures)) {
-		s.unread(fmt.Sprintf("the log directories of broker %d", id), failures[id])
-	}
-}
-
-func (c *Cluster) readThrottles(ctx context.Context, s *Snapshot) {
-	throttles, failures := c.throttlesOf(ctx, s.Answering())
-	s.Throttles = throttles
-	for _, id := range slices.Sorted(maps.Keys(failures)) {
-		s.unread(fmt.Sprintf("the settings of broker %d", id), failures[id])
-	}
-}
-
 // throttlesOf reads the rates that brokers are held back to.
 func (c *Cluster) throttlesOf(ctx context.Context, brokers []int32) (map[int32][]Setting, map[int32]error) {
 	settings, failures := each(ctx, brokers, func(ctx context.Context, id int32) ([]Setting, error) { return c.ownBrokerSettings(ctx, id) })
@@ -203,57 +162,6 @@ func (c *Cluster) throttlesOf(ctx context.Context, brokers []int32) (map[int32][
 		}
 	}
 	return throttles, failures
-}
-
-func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
-	listed, err := c.Groups(ctx)
-	if err != nil {
-		s.unread("the groups", err)
-		return
-	}
-	var names []string
-	for _, g := range listed {
-		names = append(names, g.Name)
-	}
-	if len(names) == 0 {
-		return
-	}
-	described, err := c.DescribeGroups(ctx, names)
-	if err != nil {
-		s.unread("the groups", err)
-		return
-	}
-	groups, failures, err := c.GroupsPartitions(ctx, described)
-	if err != nil {
-		s.unread("the groups", err)
-		return
-	}
-	for _, name := range slices.Sorted(maps.Keys(failures)) {
-		s.unread("the group "+name, failures[name])
-	}
-	all := plan.Assignment{}
-	for _, of := range groups {
-		for _, p := range of {
-			all[p.Partition] = nil
-		}
-	}
-	starts, _, err := c.Offsets(ctx, all.Partitions(), Earliest)
-	s.unread("the first offsets of partitions", err)
-	s.Groups, s.Starts = groups, starts
-}
-
-func (c *Cluster) readHanging(ctx context.Context, s *Snapshot) {
-	var all []plan.Partition
-	for _, t := range s.Topics {
-		for _, p := range t.Partitions {
-			if !p.Unavailable() {
-				all = append(all, plan.Partition{Topic: t.Name, ID: p.ID})
-			}
-		}
-	}
-	hanging, err := c.Hanging(ctx, all, nil, s.Taken, hangsFor)
-	s.unread("transactions that hang", err)
-	s.Hanging = hanging
 }
 
 // Disagreement is something that brokers tell differently.
@@ -275,7 +183,9 @@ func (s *Snapshot) Disagreements() []Disagreement {
 			list = append(list, Disagreement{what, says})
 		}
 	}
-	compare("controller", func(v View) string { return fmt.Sprint(v.Controller) })
+	if s.ZooKeeper.State != ZooKeeperNotUsed { // a KRaft broker names a random broker
+		compare("controller", func(v View) string { return fmt.Sprint(v.Controller) })
+	}
 	compare("brokers", func(v View) string {
 		var ids []int32
 		for _, b := range v.Brokers {

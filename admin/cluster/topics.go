@@ -174,6 +174,15 @@ func topicsOf(resp *kmsg.MetadataResponse) []Topic {
 
 // addSettings asks for the topics' settings: those named, or all.
 func addSettings(ctx context.Context, via kmsg.Requestor, topics []Topic, names []string) error {
+	failures, err := describeSettings(ctx, via, topics, names)
+	if len(failures) > 0 {
+		return failures[0]
+	}
+	return err
+}
+
+// describeSettings is addSettings that goes on after a topic's error.
+func describeSettings(ctx context.Context, via kmsg.Requestor, topics []Topic, names []string) (failures []error, err error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	at := map[string]*Topic{}
 	for i := range topics {
@@ -183,15 +192,16 @@ func addSettings(ctx context.Context, via kmsg.Requestor, topics []Topic, names 
 		req.Resources = append(req.Resources, r)
 	}
 	if len(topics) == 0 {
-		return nil
+		return nil, nil
 	}
 	resp, err := req.RequestWith(ctx, via)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, r := range resp.Resources {
 		if err := Answered(r.ErrorCode, r.ErrorMessage); err != nil {
-			return err
+			failures = append(failures, err)
+			continue
 		}
 		d := at[r.ResourceName]
 		if d == nil {
@@ -213,7 +223,7 @@ func addSettings(ctx context.Context, via kmsg.Requestor, topics []Topic, names 
 		}
 		d.MinISR, _ = strconv.Atoi(d.Settings["min.insync.replicas"])
 	}
-	return nil
+	return failures, nil
 }
 
 // addMoves marks the replicas that a reassignment adds and removes.

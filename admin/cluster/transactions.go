@@ -48,7 +48,7 @@ func (e *StepError) Unwrap() error { return e.Err }
 func (c *Cluster) need(ctx context.Context, request kmsg.Request, name string) error {
 	served, err := Serves(ctx, c.client, request.Key())
 	if err == nil && !served {
-		err = fmt.Errorf("The node does not support %s", name)
+		err = fmt.Errorf("%w %s", errUnsupported, name)
 	}
 	return err
 }

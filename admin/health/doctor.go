@@ -9,92 +9,50 @@ import (
 	"time"
 
 	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
 )
 
-// Doctor examines a cluster, adds what is going to be trouble, and says for each finding what mends it. server is what commands are to be given as --bootstrap-server.
+// Doctor is Diagnose for a cluster that needs only --bootstrap-server.
 func Doctor(s *cluster.Snapshot, server string) ([]Finding, Counts) {
-	found, counts := Examine(s)
-	d := doctor{s, "--bootstrap-server " + server}
-	for i := range found {
-		d.mend(&found[i])
+	return Diagnose(s, Connection{Bootstrap: server})
+}
+
+// Diagnose adds risks to the findings of Examine, and gives each finding its remedy. A finding has
+// commands only if they can clear it in the cluster's present state.
+func Diagnose(s *cluster.Snapshot, c Connection) ([]Finding, Counts) {
+	examined, counts := Examine(s)
+	d := doctor{s, c}
+	var found []Finding
+	for _, f := range examined {
+		found = append(found, d.remedy(f)...)
 	}
 	for _, rule := range []func() []Finding{
-		d.duplicateReplicas, d.hangingTransactions, d.offsetsOutOfRange, d.internalTopicsNotCompacted, d.leftoverThrottles, d.singleReplicas, d.minISRLeavesNoRoom, d.oneRack, d.unevenLeaders,
-		d.fullDisks, d.retentionBelowSegment, d.uncleanElections,
+		d.duplicateReplicas, d.hangingTransactions, d.stalledGroups, d.offsetsOutOfRange, d.unattendedGroups, d.internalTopicsNotCompacted, d.stalledReassignments,
+		d.leftoverThrottles, d.singleReplicas, d.minISRLeavesNoRoom, d.oneRack, d.unevenLeaders, d.fullDisks, d.retentionBelowSegment, d.shortRetention, d.uncleanElections,
 	} {
 		found = append(found, rule()...)
 	}
+	withholdCommands(found)
 	bySeverity(found)
 	return found, counts
 }
 
 type doctor struct {
-	s      *cluster.Snapshot
-	server string
+	s *cluster.Snapshot
+	Connection
 }
 
-// mend says what to do about what Examine found.
-func (d doctor) mend(f *Finding) {
-	switch f.Rule {
-	case "controller_missing", "controller_disagreement":
-		f.Advice = "brokers elect the controller through ZooKeeper: look whether it is there and whether brokers hold a session"
-		f.Commands = []string{"barnabas zookeeper-shell ZOOKEEPER:2181 get /controller"}
-	case "broker_not_answering":
-		f.Advice = "look at that broker's process and log; when it hangs, stop it: its leaders move when its ZooKeeper session ends"
-		f.Commands = []string{"barnabas kafka-broker-api-versions " + d.server}
-	case "broker_missing":
-		f.Advice = "start the broker; when it is lost for good, move its replicas to others"
-		f.Commands = []string{fmt.Sprintf("barnabas kafka-reassign-partitions %s --topics-to-move-json-file TOPICS.json --broker-list %s --generate", d.server, d.brokerList())}
-	case "offline_partitions":
-		f.Advice = "start the brokers that have their replicas, the last leader first. Only when these are lost: elect an unclean leader, which loses what it does not have"
-		f.Commands = []string{"barnabas kafka-topics " + d.server + " --describe --unavailable-partitions"}
-		if topic, id, ok := cutPartition(f.Subjects[0]); ok {
-			f.Commands = append(f.Commands, fmt.Sprintf("barnabas kafka-leader-election %s --election-type unclean --topic %s --partition %s", d.server, topic, id))
+// withholdCommands removes all commands while admin requests would fail or hang.
+func withholdCommands(found []Finding) {
+	blocking := []string{"zookeeper_unavailable", "zookeeper_disconnected", "controller_missing", "controller_disagreement", "broker_not_answering"}
+	at := slices.IndexFunc(found, func(f Finding) bool { return slices.Contains(blocking, f.Rule) })
+	for i, f := range found {
+		if at >= 0 && len(f.Commands) > 0 {
+			found[i].Commands, found[i].Advice = nil, f.Advice+". Fix "+found[at].Rule+" first, then run doctor again for the command"
 		}
-	case "under_min_isr_partitions":
-		f.Advice = "bring the replicas that are out of sync back, and give topics that have too few of them more; lowering min.insync.replicas lets producers go on at the price of safety"
-		f.Commands = []string{"barnabas kafka-topics " + d.server + " --describe --under-min-isr-partitions"}
-		for _, t := range d.s.Topics {
-			if slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool { return len(p.Replicas) < t.MinISR }) { // no replica is missing: there are too few
-				f.Commands = append(f.Commands, d.alterTopic(t.Name, fmt.Sprintf("--replication-factor %d", min(t.MinISR, len(d.s.Brokers)))))
-			}
-		}
-	case "under_replicated_partitions":
-		f.Advice = "start the missing brokers, or see why their fetchers do not keep up (disk, network, a throttle)"
-		f.Commands = []string{"barnabas kafka-topics " + d.server + " --describe --under-replicated-partitions"}
-	case "failed_log_dirs":
-		f.Advice = "mend or replace the disk and restart the broker; its replicas there are copied again"
-		f.Commands = []string{"barnabas disk " + d.server + " --by dir"}
-	case "metadata_disagreement", "brokers_disagreement":
-		f.Advice = "a broker does not hear from the controller: look at its log and at the controller's; a restart of the one that is alone makes it read everything again"
-	case "leaders_not_preferred":
-		f.Advice = "let the preferred replicas lead again"
-		f.Commands = []string{"barnabas kafka-leader-election " + d.server + " --election-type preferred --all-topic-partitions"}
-	case "reassignments":
-		f.Advice = "nothing to mend; watch them end"
-		f.Commands = []string{"barnabas kafka-reassign-partitions " + d.server + " --list"}
 	}
 }
 
-// cutPartition is a partition's topic and number.
-func cutPartition(name string) (topic, id string, ok bool) {
-	at := strings.LastIndexByte(name, '-')
-	if at < 0 {
-		return "", "", false
-	}
-	return name[:at], name[at+1:], true
-}
-
-func (d doctor) brokerList() string {
-	var ids []string
-	for _, b := range d.s.Brokers {
-		ids = append(ids, strconv.Itoa(int(b.ID)))
-	}
-	return strings.Join(ids, ",")
-}
-
-// one is a finding when there is something that it is true of.
+// one is the finding if it has subjects.
 func one(f Finding) []Finding {
 	if len(f.Subjects) == 0 {
 		return nil
@@ -102,188 +60,50 @@ func one(f Finding) []Finding {
 	return []Finding{f}
 }
 
-func (d doctor) alterTopic(topic, change string) string {
-	return fmt.Sprintf("barnabas topic alter %s %s %s", d.server, change, topic)
-}
-
-// eachTopic is a finding about the topics that a rule is true of, with a command for each.
-func (d doctor) eachTopic(f Finding, is func(t cluster.Topic) bool, command func(t cluster.Topic) string) []Finding {
+// eachTopic reports the topics that match, each with its command.
+func (d doctor) eachTopic(h *halves, matches func(t cluster.Topic) bool, command func(t cluster.Topic) string) []Finding {
 	for _, t := range d.s.Topics {
-		if is(t) {
-			f.Subjects = append(f.Subjects, t.Name)
-			f.Commands = append(f.Commands, command(t))
+		if matches(t) {
+			h.add(t.Name, command(t))
 		}
 	}
-	return one(f)
+	return h.findings()
 }
 
-func (d doctor) duplicateReplicas() []Finding {
-	f := Finding{Rule: "duplicate_replicas", Severity: Critical, Summary: "partitions whose list of replicas names a broker twice: they have fewer copies than it seems",
-		Advice: "give them a list without the duplicate", Commands: []string{"barnabas kafka-reassign-partitions " + d.server + " --reassignment-json-file FILE --execute"}}
-	for _, t := range d.s.Topics {
-		for _, p := range t.Partitions {
-			if sorted := slices.Sorted(slices.Values(p.Replicas)); len(slices.Compact(sorted)) < len(p.Replicas) {
-				f.Subjects = append(f.Subjects, plan.Partition{Topic: t.Name, ID: p.ID}.String())
-			}
-		}
-	}
-	return one(f)
+// override sets a config on the topic, which works whether the bad value is the topic's or a default.
+func (d doctor) override(f Finding, matches func(t cluster.Topic) bool, config string) []Finding {
+	return d.eachTopic(split(f, ""), matches, func(t cluster.Topic) string { return d.alterTopic(t.Name, "--config", config) })
 }
 
 func (d doctor) hangingTransactions() []Finding {
-	f := Finding{Rule: "hanging_transactions", Severity: Critical, Summary: "transactions that no coordinator will end: consumers of committed records wait behind them for ever",
+	f := Finding{Rule: "hanging_transactions", Severity: Critical, Summary: "hanging transactions: no coordinator will end them, and read_committed consumers cannot get past them",
 		Advice: "abort them"}
 	for _, h := range d.s.Hanging {
 		f.Subjects = append(f.Subjects, h.Partition.String())
-		f.Commands = append(f.Commands, fmt.Sprintf("barnabas kafka-transactions %s abort --topic %s --partition %d --start-offset %d", d.server, h.Partition.Topic, h.Partition.ID, h.CurrentTxnStartOffset))
+		f.Commands = append(f.Commands, d.command("kafka-transactions", "abort", "--topic", h.Partition.Topic, "--partition", fmt.Sprint(h.Partition.ID), "--start-offset", fmt.Sprint(h.CurrentTxnStartOffset)))
 	}
 	return one(f)
-}
-
-func (d doctor) offsetsOutOfRange() []Finding {
-	lost := Finding{Rule: "offsets_before_start", Severity: Warning, Summary: "groups whose committed offset is below the first record: retention deleted what they had not read, and they go on where auto.offset.reset says",
-		Advice: "keep records for longer, or set the group to where the partition begins"}
-	beyond := Finding{Rule: "offsets_beyond_end", Severity: Warning, Summary: "groups whose committed offset is beyond the end: the partition was truncated, or its topic made anew; they wait, or start over where auto.offset.reset says",
-		Advice: "set the group to where it is to go on"}
-	gone := Finding{Rule: "offsets_of_missing_topics", Severity: Note, Summary: "groups with offsets of partitions that are not there", Advice: "nothing to mend: they expire"}
-	for _, group := range slices.Sorted(maps.Keys(d.s.Groups)) {
-		for _, p := range d.s.Groups[group] {
-			subject := group + " " + p.Partition.String()
-			reset := func(to string) string {
-				return fmt.Sprintf("barnabas group reset %s --topic %s:%d %s %s", d.server, p.Partition.Topic, p.Partition.ID, to, group)
-			}
-			start, known := d.s.Starts[p.Partition]
-			switch {
-			case p.Current < 0:
-			case known && p.Current < start:
-				lost.Subjects, lost.Commands = append(lost.Subjects, subject), append(lost.Commands, reset("--to-earliest"))
-			case p.End >= 0 && p.Current > p.End:
-				beyond.Subjects, beyond.Commands = append(beyond.Subjects, subject), append(beyond.Commands, reset("--to-latest"))
-			case p.Unknown() == "no_such_partition":
-				gone.Subjects = append(gone.Subjects, subject)
-			}
-		}
-	}
-	return slices.Concat(one(lost), one(beyond), one(gone))
 }
 
 func (d doctor) internalTopicsNotCompacted() []Finding {
-	return d.eachTopic(Finding{Rule: "internal_topic_not_compacted", Severity: Critical, Summary: "a topic in which coordinators keep their state is not compacted only: retention deletes offsets and transactions that are in use",
-		Advice: "compact it"}, func(t cluster.Topic) bool {
+	return d.override(Finding{Rule: "internal_topic_not_compacted", Severity: Critical, Summary: "internal topics whose cleanup.policy is not compact: retention deletes offsets and transaction state that are in use",
+		Advice: "set cleanup.policy=compact"}, func(t cluster.Topic) bool {
 		return cluster.IsInternal(t.Name) && t.Settings != nil && t.Settings["cleanup.policy"] != "compact"
-	}, func(t cluster.Topic) string { return d.alterTopic(t.Name, "--config cleanup.policy=compact") })
-}
-
-// leftoverThrottles finds what holds replication back although nothing moves.
-func (d doctor) leftoverThrottles() []Finding {
-	if d.s.Moves == nil || len(d.s.Moves) > 0 {
-		return nil // not known, or in use
-	}
-	f := Finding{Rule: "leftover_throttles", Severity: Warning, Summary: "throttles of a reassignment that is over: replication is held back, and a replica that falls behind may never catch up",
-		Advice: "take them back"}
-	for _, id := range slices.Sorted(maps.Keys(d.s.Throttles)) {
-		var names []string
-		for _, t := range d.s.Throttles[id] {
-			names = append(names, t.Name)
-		}
-		f.Subjects = append(f.Subjects, broker(id))
-		f.Commands = append(f.Commands, fmt.Sprintf("barnabas kafka-configs %s --alter --entity-type brokers --entity-name %d --delete-config %s", d.server, id, strings.Join(names, ",")))
-	}
-	for _, t := range d.s.Topics {
-		var change []string
-		for _, o := range t.Overrides {
-			if (o.Name == cluster.LeaderThrottleReplicas || o.Name == cluster.FollowerThrottleReplicas) && o.Value != "" {
-				change = append(change, "--delete-config "+o.Name)
-			}
-		}
-		if change != nil {
-			f.Subjects = append(f.Subjects, t.Name)
-			f.Commands = append(f.Commands, d.alterTopic(t.Name, strings.Join(change, " ")))
-		}
-	}
-	return one(f)
-}
-
-func (d doctor) singleReplicas() []Finding {
-	if len(d.s.Brokers) < 2 {
-		return nil // there is nowhere else to put one
-	}
-	factor := min(3, len(d.s.Brokers))
-	return d.eachTopic(Finding{Rule: "single_replica", Severity: Warning, Summary: "topics with one replica: when its broker stops they cannot be used, when its disk is lost so are they",
-		Advice: "give them more replicas"}, func(t cluster.Topic) bool { return t.ReplicationFactor == 1 },
-		func(t cluster.Topic) string {
-			return d.alterTopic(t.Name, "--replication-factor "+strconv.Itoa(factor))
-		})
+	}, "cleanup.policy=compact")
 }
 
 func (d doctor) minISRLeavesNoRoom() []Finding {
-	return d.eachTopic(Finding{Rule: "min_isr_leaves_no_room", Severity: Warning, Summary: "topics whose min.insync.replicas is as large as their replication factor, or larger: when any one broker stops, acks=all is refused",
-		Advice: "ask for one in-sync replica less than there are"}, func(t cluster.Topic) bool { return t.ReplicationFactor > 1 && t.MinISR >= t.ReplicationFactor },
-		func(t cluster.Topic) string {
-			return d.alterTopic(t.Name, fmt.Sprintf("--config min.insync.replicas=%d", t.ReplicationFactor-1))
-		})
-}
-
-func (d doctor) oneRack() []Finding {
-	racks := map[int32]string{}
-	all := map[string]bool{}
-	for _, b := range d.s.Brokers {
-		racks[b.ID], all[b.Rack] = b.Rack, true
-	}
-	if len(all) < 2 || all[""] {
-		return nil
-	}
-	return d.eachTopic(Finding{Rule: "one_rack", Severity: Warning, Summary: "topics with partitions whose replicas are all in one rack",
-		Advice: "plan them anew: put {\"version\":1,\"topics\":[{\"topic\":\"NAME\"}]} into a file"}, func(t cluster.Topic) bool {
-		return slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool {
-			in := map[string]bool{}
-			for _, id := range p.Replicas {
-				in[racks[id]] = true
-			}
-			return len(p.Replicas) > 1 && len(in) == 1
-		})
-	}, func(cluster.Topic) string { return d.generate() })
-}
-
-func (d doctor) generate() string {
-	return fmt.Sprintf("barnabas kafka-reassign-partitions %s --topics-to-move-json-file TOPICS.json --broker-list %s --generate", d.server, d.brokerList())
-}
-
-// unevenLeaders compares who should lead, so that leaders that are merely away are not told twice.
-func (d doctor) unevenLeaders() []Finding {
-	preferred := map[int32]int{}
-	total := 0
-	for _, t := range d.s.Topics {
-		for _, p := range t.Partitions {
-			if id := p.Preferred(); registered(d.s, id) {
-				preferred[id]++
-				total++
-			}
-		}
-	}
-	const tolerated = 5 // leaders more than the average, with few partitions
-	var most, least []string
-	for _, b := range d.s.Brokers {
-		average := float64(total) / float64(len(d.s.Brokers))
-		n := preferred[b.ID]
-		switch {
-		case float64(n) > average*1.5 && float64(n) > average+tolerated:
-			most = append(most, fmt.Sprintf("broker %d (%d of %d)", b.ID, n, total))
-		case float64(n) < average*0.5 && float64(n) < average-tolerated:
-			least = append(least, fmt.Sprintf("broker %d (%d of %d)", b.ID, n, total))
-		}
-	}
-	return one(Finding{Rule: "uneven_leaders", Severity: Warning, Subjects: append(most, least...), Summary: "preferred leaders are spread unevenly: some brokers do much more than their share, or less",
-		Advice: "plan the largest topics anew", Commands: []string{d.generate()}})
+	return d.eachTopic(split(Finding{Rule: "min_isr_leaves_no_room", Severity: Warning, Summary: "topics whose min.insync.replicas is not below the replication factor: produce with acks=all fails when one broker stops",
+		Advice: "set min.insync.replicas to one less than the replication factor"}, ""), func(t cluster.Topic) bool { return t.ReplicationFactor > 1 && t.MinISR >= t.ReplicationFactor }, d.lowerMinISR)
 }
 
 func (d doctor) fullDisks() []Finding {
 	const low = 0.15
-	f := Finding{Rule: "disk_nearly_full", Severity: Warning, Summary: "log directories with less than 15% of their disk left: a full disk takes all replicas on it out of use",
-		Advice: "see what is large, then shorten retention or move partitions", Commands: []string{"barnabas disk " + d.server + " --by topic"}}
+	f := Finding{Rule: "disk_nearly_full", Severity: Warning, Summary: "log directories with less than 15% of their disk free: a full disk takes all its replicas offline",
+		Advice: "lower the retention of the largest topics, reassign partitions, or grow the disk", Inspect: []string{d.command("disk", "--by", "topic")}}
 	for _, id := range slices.Sorted(maps.Keys(d.s.Dirs)) {
 		for _, dir := range d.s.Dirs[id] {
-			if dir.Err == nil && dir.Total > 0 && dir.Usable >= 0 && float64(dir.Usable) < low*float64(dir.Total) {
+			if dir.Err == nil && dir.Total > 0 && dir.Usable >= 0 && float64(dir.Usable) < low*float64(dir.Total) && !diskFull(dir) {
 				f.Subjects = append(f.Subjects, broker(id)+":"+dir.Path)
 			}
 		}
@@ -291,35 +111,43 @@ func (d doctor) fullDisks() []Finding {
 	return one(f)
 }
 
-func (d doctor) retentionBelowSegment() []Finding {
-	number := func(t cluster.Topic, key string) int64 {
-		n, err := strconv.ParseInt(t.Settings[key], 10, 64)
-		if err != nil {
-			return -1
-		}
-		return n
+// number is a numeric config of a topic, or -1.
+func number(t cluster.Topic, key string) int64 {
+	n, err := strconv.ParseInt(t.Settings[key], 10, 64)
+	if err != nil {
+		return -1
 	}
-	deleting := func(t cluster.Topic) bool { return strings.Contains(t.Settings["cleanup.policy"], "delete") }
-	bytes := d.eachTopic(Finding{Rule: "retention_below_segment", Severity: Note, Summary: "topics whose retention.bytes is smaller than a segment: only whole segments are deleted, so that each partition keeps up to segment.bytes more",
-		Advice: "make segments smaller than what is to be kept"}, func(t cluster.Topic) bool {
-		keep, segment := number(t, "retention.bytes"), number(t, "segment.bytes")
-		return deleting(t) && keep >= 0 && segment > keep
+	return n
+}
+
+func deletes(t cluster.Topic) bool { return strings.Contains(t.Settings["cleanup.policy"], "delete") }
+
+func (d doctor) retentionBelowSegment() []Finding {
+	h := split(Finding{Rule: "retention_below_segment", Severity: Note, Summary: "topics whose retention.bytes is below segment.bytes: only whole segments are deleted, so a partition keeps up to segment.bytes more",
+		Advice: "lower segment.bytes"}, "raise retention.bytes: a segment this small would reject batches that max.message.bytes allows")
+	return d.eachTopic(h, func(t cluster.Topic) bool {
+		retention := number(t, "retention.bytes")
+		return deletes(t) && retention >= 0 && number(t, "segment.bytes") > retention
 	}, func(t cluster.Topic) string {
-		const segments, smallest = 4, 14 // so many in what is kept; no segment may be smaller
-		return d.alterTopic(t.Name, fmt.Sprintf("--config segment.bytes=%d", max(number(t, "retention.bytes")/segments, smallest)))
+		const segments = 4 // per retention.bytes
+		retention := number(t, "retention.bytes")
+		segment := max(retention/segments, number(t, "max.message.bytes"), defaultMaxMessageBytes)
+		if segment > retention {
+			return ""
+		}
+		return d.alterTopic(t.Name, "--config", fmt.Sprintf("segment.bytes=%d", segment))
 	})
-	short := d.eachTopic(Finding{Rule: "retention_very_short", Severity: Warning, Summary: "topics that keep records for less than a minute: a consumer that restarts loses what it had not read",
-		Advice: "keep them for longer"}, func(t cluster.Topic) bool {
-		keep := number(t, "retention.ms")
-		return deleting(t) && keep >= 0 && keep < time.Minute.Milliseconds()
-	}, func(t cluster.Topic) string { return d.alterTopic(t.Name, "--delete-config retention.ms") })
-	return slices.Concat(bytes, short)
+}
+
+func (d doctor) shortRetention() []Finding {
+	return d.override(Finding{Rule: "retention_very_short", Severity: Warning, Summary: "topics whose retention.ms is under a minute: a consumer that restarts misses records",
+		Advice: "raise retention.ms, for example to Kafka's default of 7 days"}, func(t cluster.Topic) bool {
+		retention := number(t, "retention.ms")
+		return deletes(t) && retention >= 0 && retention < time.Minute.Milliseconds()
+	}, "retention.ms=604800000")
 }
 
 func (d doctor) uncleanElections() []Finding {
-	return d.eachTopic(Finding{Rule: "unclean_elections", Severity: Warning, Summary: "topics in which a replica that is out of sync may become leader: acknowledged records are lost then",
-		Advice: "wait for an in-sync replica instead"}, func(t cluster.Topic) bool { return t.Settings["unclean.leader.election.enable"] == "true" },
-		func(t cluster.Topic) string {
-			return d.alterTopic(t.Name, "--config unclean.leader.election.enable=false")
-		})
+	return d.override(Finding{Rule: "unclean_elections", Severity: Warning, Summary: "topics with unclean.leader.election.enable=true: a replica outside the ISR can become leader and lose acknowledged records",
+		Advice: "disable unclean leader election"}, func(t cluster.Topic) bool { return t.Settings["unclean.leader.election.enable"] == "true" }, "unclean.leader.election.enable=false")
 }

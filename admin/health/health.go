@@ -1,5 +1,5 @@
-// Package health judges a cluster: what is wrong with it, and, for who asks the doctor, what is going to be and which command mends it. It is pure: the same snapshot gives the same findings in the
-// same order.
+// Package health has the rules of health and doctor: what is wrong with a cluster, what is at risk,
+// and which command fixes it. It is pure: the same snapshot gives the same findings in the same order.
 package health
 
 import (
@@ -17,21 +17,27 @@ import (
 // Severity is how much a finding matters.
 type Severity string
 
-// Critical is what makes a cluster unhealthy: somebody cannot write or read, or the next failure costs records. A Warning is not as it should be, a Note is worth knowing.
+// The severities. Critical makes a cluster unhealthy: clients fail, or the next failure loses records.
+// Unknown is a check that could not be made, which is not a pass. Warning and Note do not change the
+// verdict.
 const (
 	Critical Severity = "critical"
+	Unknown  Severity = "unknown"
 	Warning  Severity = "warning"
 	Note     Severity = "note"
 )
 
-// Finding is one thing that was found, with all that it is true of.
+// Finding is the result of one rule.
 type Finding struct {
 	Rule     string   `json:"rule"`
 	Severity Severity `json:"severity"`
 	Summary  string   `json:"summary"`
-	Subjects []string `json:"subjects"`           // partitions, topics, brokers or groups
-	Advice   string   `json:"advice,omitempty"`   // of the doctor
-	Commands []string `json:"commands,omitempty"` // that mend it, or tell more; of the doctor
+	Subjects []string `json:"subjects"` // partitions, topics, brokers or groups
+
+	// Set by the doctor only.
+	Advice   string   `json:"advice,omitempty"`
+	Commands []string `json:"commands,omitempty"` // shell commands that together clear the finding
+	Inspect  []string `json:"inspect,omitempty"`  // read-only shell commands that show details
 }
 
 // Counts are the figures of a cluster.
@@ -47,10 +53,49 @@ type Counts struct {
 	BrokersNotAnswering int `json:"brokers_not_answering"`
 }
 
-// Healthy tells whether nothing critical was found.
-func Healthy(findings []Finding) bool {
-	return !slices.ContainsFunc(findings, func(f Finding) bool { return f.Severity == Critical })
+// Known replaces with -1 each count that is 0 only because its data could not be fetched.
+func (c Counts) Known(s *cluster.Snapshot) Counts {
+	if len(s.Brokers) == 0 { // see cluster.ErrNoMetadata
+		return Counts{-1, -1, -1, -1, -1, -1, -1, -1, -1}
+	}
+	if c.UnderMinISR == 0 && len(s.Unread) > 0 && slices.ContainsFunc(s.Topics, func(t cluster.Topic) bool { return t.MinISR == 0 }) {
+		c.UnderMinISR = -1
+	}
+	if s.Moves == nil {
+		c.Reassigning = -1
+	}
+	if c.FailedDirs == 0 && slices.ContainsFunc(s.Brokers, func(b cluster.Broker) bool { return s.Dirs[b.ID] == nil }) {
+		c.FailedDirs = -1
+	}
+	return c
 }
+
+// Status is the verdict on a cluster.
+type Status string
+
+// The verdicts.
+const (
+	StatusHealthy   Status = "healthy"
+	StatusUnhealthy Status = "unhealthy"
+	StatusUnknown   Status = "unknown" // nothing critical was found, but a check could not be made
+)
+
+// StatusOf is the verdict that findings add up to.
+func StatusOf(findings []Finding) Status {
+	has := func(s Severity) bool {
+		return slices.ContainsFunc(findings, func(f Finding) bool { return f.Severity == s })
+	}
+	switch {
+	case has(Critical):
+		return StatusUnhealthy
+	case has(Unknown):
+		return StatusUnknown
+	}
+	return StatusHealthy
+}
+
+// Healthy tells whether every check was made and none found anything critical.
+func Healthy(findings []Finding) bool { return StatusOf(findings) == StatusHealthy }
 
 // examined is what an examination goes through the partitions for, once.
 type examined struct {
@@ -74,7 +119,7 @@ func examine(s *cluster.Snapshot) (examined, Counts) {
 			if p.UnderMinISR(t.MinISR) {
 				e.underMinISR = append(e.underMinISR, name)
 			}
-			if !p.Unavailable() && p.Leader != p.Preferred() {
+			if leaderNotPreferred(p) {
 				e.notPreferred = append(e.notPreferred, name)
 			}
 			for _, id := range p.Replicas {
@@ -95,6 +140,11 @@ func examine(s *cluster.Snapshot) (examined, Counts) {
 	return e, c
 }
 
+// leaderNotPreferred leaves out a partition whose first replica a reassignment is still adding.
+func leaderNotPreferred(p cluster.Partition) bool {
+	return !p.Unavailable() && p.Leader != p.Preferred() && !slices.Contains(p.Adding, p.Preferred())
+}
+
 func registered(s *cluster.Snapshot, id int32) bool {
 	return slices.ContainsFunc(s.Brokers, func(b cluster.Broker) bool { return b.ID == id })
 }
@@ -102,33 +152,40 @@ func registered(s *cluster.Snapshot, id int32) bool {
 // Examine finds what is wrong now, the most severe first.
 func Examine(s *cluster.Snapshot) ([]Finding, Counts) {
 	e, counts := examine(s)
-	var found []Finding
+	found := zooKeeperFindings(s.ZooKeeper)
 	add := func(rule string, severity Severity, subjects []string, format string, args ...any) {
 		if len(subjects) > 0 {
 			found = append(found, Finding{Rule: rule, Severity: severity, Subjects: subjects, Summary: fmt.Sprintf(format, args...)})
 		}
 	}
-	if s.Controller < 0 {
-		add("controller_missing", Critical, []string{"cluster"}, "no broker is the controller: no leader is elected, no topic is made or deleted")
+	if why := noController(s); why != "" {
+		add("controller_missing", Critical, []string{"cluster"}, "no active controller (%s): no leader elections, and no topics are created or deleted", why)
 	}
-	for _, id := range slices.Sorted(maps.Keys(s.Silent)) {
-		add("broker_not_answering", Critical, []string{broker(id)}, "broker %d is registered and does not answer: %v", id, s.Silent[id])
+	for _, b := range s.Brokers {
+		if err := s.Silent[b.ID]; err != nil {
+			add("broker_not_answering", Critical, []string{broker(b.ID)}, "broker %d is registered but does not respond at its advertised address %s: %v", b.ID, b.Address(), err)
+		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(e.onMissing)) {
-		add("broker_missing", Critical, e.onMissing[id], "broker %d is not registered and has %s", id, replicasOf(len(e.onMissing[id])))
+		add("broker_missing", Critical, e.onMissing[id], "broker %d is down: it is not registered and has %s", id, replicasOf(len(e.onMissing[id])))
 	}
-	add("offline_partitions", Critical, e.offline, "%s without a living leader: nobody can write or read", partitions(len(e.offline)))
-	add("under_min_isr_partitions", Critical, e.underMinISR, "%s with fewer in-sync replicas than min.insync.replicas: acks=all is refused", partitions(len(e.underMinISR)))
-	add("under_replicated_partitions", Critical, e.underReplicated, "%s with a replica out of sync", partitions(len(e.underReplicated)))
+	add("offline_partitions", Critical, e.offline, "%s offline: without a leader, produce and fetch fail", partitions(len(e.offline)))
+	add("under_min_isr_partitions", Critical, e.underMinISR, "%s with an ISR smaller than min.insync.replicas: produce with acks=all fails", partitions(len(e.underMinISR)))
+	add("under_replicated_partitions", Critical, e.underReplicated, "%s under-replicated: a replica is not in the ISR", partitions(len(e.underReplicated)))
 	for _, id := range slices.Sorted(maps.Keys(s.Dirs)) {
 		for _, d := range s.Dirs[id] {
-			if d.Err != nil {
-				add("failed_log_dirs", Critical, []string{broker(id) + ":" + d.Path}, "log directory %s of broker %d is out of use: %v", d.Path, id, d.Err)
+			switch subject := []string{broker(id) + ":" + d.Path}; {
+			case d.Err != nil:
+				add("failed_log_dirs", Critical, subject, "log directory %s of broker %d is offline: %v", d.Path, id, d.Err)
+			case diskFull(d):
+				add("disk_full", Critical, subject, "the disk of log directory %s of broker %d is full: %s left", d.Path, id, cluster.ByteCount(d.Usable))
 			}
 		}
 	}
 	found = append(found, disagreements(s.Disagreements())...)
-	add("leaders_not_preferred", Warning, e.notPreferred, "%s led by another than the preferred replica", partitions(len(e.notPreferred)))
+	skipped := slices.DeleteFunc(slices.Clone(s.Unread), func(what string) bool { return slices.Contains(s.Optional, what) })
+	add("check_skipped", Unknown, skipped, "%s skipped: the data could not be fetched", count(len(skipped), "check"))
+	add("leaders_not_preferred", Warning, e.notPreferred, notPreferredSummary, partitions(len(e.notPreferred)))
 	var moving []string
 	for _, p := range slices.SortedFunc(maps.Keys(s.Moves), plan.Partition.Compare) {
 		moving = append(moving, p.String())
@@ -137,6 +194,30 @@ func Examine(s *cluster.Snapshot) ([]Finding, Counts) {
 	bySeverity(found)
 	return found, counts
 }
+
+const notPreferredSummary = "%s not led by the preferred replica"
+
+// noController is the evidence that there is no active controller, or "".
+func noController(s *cluster.Snapshot) string {
+	switch {
+	case s.Controller < 0 && len(s.Brokers) == 0:
+		return cluster.ErrNoMetadata.Error()
+	case s.Controller < 0:
+		return "the metadata names none"
+	case !registered(s, s.Controller):
+		return broker(s.Controller) + " was the controller and is down"
+	case s.ControllerInactive:
+		return broker(s.Controller) + " responds NOT_CONTROLLER"
+	}
+	return ""
+}
+
+// diskFull tells whether a disk has no space for one more batch of the default maximum size.
+func diskFull(d cluster.Dir) bool {
+	return d.Usable >= 0 && d.Usable < defaultMaxMessageBytes && d.Usable*100 < d.Total
+}
+
+const defaultMaxMessageBytes = 1<<20 + 12
 
 // disagreements tells those about the controller and the brokers each, and those about leaders together.
 func disagreements(list []cluster.Disagreement) []Finding {
@@ -151,11 +232,11 @@ func disagreements(list []cluster.Disagreement) []Finding {
 			}
 			continue
 		}
-		found = append(found, Finding{Rule: d.What + "_disagreement", Severity: Critical, Subjects: []string{"cluster"}, Summary: fmt.Sprintf("brokers do not agree on the %s: %s", d.What, text)})
+		found = append(found, Finding{Rule: d.What + "_disagreement", Severity: Critical, Subjects: []string{"cluster"}, Summary: fmt.Sprintf("brokers disagree on the %s: %s", strings.Replace(d.What, "brokers", "live brokers", 1), text)})
 	}
 	if leaders != nil {
 		found = append(found, Finding{Rule: "metadata_disagreement", Severity: Critical, Subjects: leaders,
-			Summary: fmt.Sprintf("brokers do not agree on who leads %s; of %s: %s", partitions(len(leaders)), leaders[0], example)})
+			Summary: fmt.Sprintf("brokers disagree on the leader of %s; for %s, %s", partitions(len(leaders)), leaders[0], example)})
 	}
 	return found
 }
@@ -170,17 +251,19 @@ func says(d cluster.Disagreement) string {
 
 // bySeverity puts the most severe first and leaves the order within a severity.
 func bySeverity(found []Finding) {
-	rank := map[Severity]int{Critical: 0, Warning: 1, Note: 2}
+	rank := map[Severity]int{Critical: 0, Unknown: 1, Warning: 2, Note: 3}
 	slices.SortStableFunc(found, func(a, b Finding) int { return cmp.Compare(rank[a.Severity], rank[b.Severity]) })
 }
 
 func broker(id int32) string { return "broker " + strconv.Itoa(int(id)) }
 
-func partitions(n int) string {
-	if n == 1 {
-		return "1 partition"
+func partitions(n int) string { return count(n, "partition") }
+
+func count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
 	}
-	return strconv.Itoa(n) + " partitions"
+	return strconv.Itoa(n) + " " + noun
 }
 
 func replicasOf(n int) string {

@@ -56,12 +56,12 @@ func TestEachTroubleIsFound(t *testing.T) {
 		subject string
 		command string
 	}{
-		"no controller":   {func(s *cluster.Snapshot) { s.Controller = -1 }, []string{"critical controller_missing"}, "cluster", "zookeeper-shell"},
-		"two controllers": {func(s *cluster.Snapshot) { s.Views[2] = cluster.View{Controller: 2, Brokers: s.Brokers} }, []string{"critical controller_disagreement"}, "cluster", "zookeeper-shell"},
+		"no controller":   {func(s *cluster.Snapshot) { s.Controller = -1 }, []string{"critical controller_missing"}, "cluster", "broker list"},
+		"two controllers": {func(s *cluster.Snapshot) { s.Views[2] = cluster.View{Controller: 2, Brokers: s.Brokers} }, []string{"critical controller_disagreement"}, "cluster", "broker list"},
 		"a silent broker": {func(s *cluster.Snapshot) {
 			delete(s.Views, 3)
 			s.Silent = map[int32]error{3: errors.New("connection refused")}
-		}, []string{"critical broker_not_answering"}, "broker 3", "kafka-broker-api-versions"},
+		}, []string{"critical broker_not_answering"}, "broker 3", "broker list"},
 		"a broker that is gone": {func(s *cluster.Snapshot) {
 			s.Brokers = s.Brokers[:2]
 			for id := range s.Views {
@@ -77,7 +77,7 @@ func TestEachTroubleIsFound(t *testing.T) {
 					}
 				}
 			}
-		}, []string{"critical broker_missing", "critical under_replicated_partitions", "warning leaders_not_preferred"}, "orders-2", "--broker-list 1,2"},
+		}, []string{"critical broker_missing", "critical under_replicated_partitions", "warning leaders_not_preferred"}, "orders-2", ""},
 		"nobody leads": {func(s *cluster.Snapshot) {
 			p := &s.Topics[orders].Partitions[1]
 			p.Leader, p.LeaderAlive = -1, false
@@ -92,8 +92,8 @@ func TestEachTroubleIsFound(t *testing.T) {
 			}
 		}, []string{"critical metadata_disagreement"}, "orders-0", ""},
 		"another leads":        {func(s *cluster.Snapshot) { s.Topics[orders].Partitions[0].Leader = 2 }, []string{"warning leaders_not_preferred"}, "orders-0", "--election-type preferred --all-topic-partitions"},
-		"a move":               {func(s *cluster.Snapshot) { s.Moves = cluster.Moves{{Topic: "orders", ID: 0}: {}} }, []string{"note reassignments"}, "orders-0", "kafka-reassign-partitions --bootstrap-server h:9092 --list"},
-		"a broker named twice": {func(s *cluster.Snapshot) { s.Topics[orders].Partitions[0].Replicas = []int32{1, 2, 2} }, []string{"critical duplicate_replicas"}, "orders-0", "--reassignment-json-file"},
+		"a move":               {func(s *cluster.Snapshot) { s.Moves = cluster.Moves{{Topic: "orders", ID: 0}: {}} }, []string{"note reassignments"}, "orders-0", "reassign list --bootstrap-server h:9092"},
+		"a broker named twice": {func(s *cluster.Snapshot) { s.Topics[orders].Partitions[0].Replicas = []int32{1, 2, 2} }, []string{"critical duplicate_replicas"}, "orders-0", ""},
 		"a hanging transaction": {func(s *cluster.Snapshot) {
 			h := cluster.OpenTransaction{Partition: plan.Partition{Topic: "orders", ID: 2}}
 			h.CurrentTxnStartOffset = 77
@@ -125,15 +125,15 @@ func TestEachTroubleIsFound(t *testing.T) {
 				s.Brokers[i].Rack = []string{"a", "a", "b"}[i]
 			}
 			s.Topics[orders].Partitions[0].Replicas, s.Topics[orders].Partitions[0].ISR = []int32{1, 2}, []int32{1, 2}
-		}, []string{"warning one_rack"}, "orders", "--generate"},
+		}, []string{"warning one_rack"}, "orders", "plan racks --bootstrap-server h:9092 -o json --topic orders | barnabas reassign run"},
 		"uneven leaders": {func(s *cluster.Snapshot) {
 			for i := int32(3); i < 40; i++ {
 				s.Topics[orders].Partitions = append(s.Topics[orders].Partitions, cluster.Partition{ID: i, Leader: 1, LeaderAlive: true, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}})
 			}
-		}, []string{"warning uneven_leaders"}, "broker 1 (39 of 41)", "--generate"},
+		}, []string{"warning uneven_leaders"}, "broker 1 (39 of 41)", "plan leaders"},
 		"a full disk":          {func(s *cluster.Snapshot) { s.Dirs[1][0].Usable = 14 }, []string{"warning disk_nearly_full"}, "broker 1:/d", "--by topic"},
 		"retention in vain":    {func(s *cluster.Snapshot) { s.Topics[orders].Settings["retention.bytes"] = "8388608" }, []string{"note retention_below_segment"}, "orders", "--config segment.bytes=2097152 orders"},
-		"hardly any retention": {func(s *cluster.Snapshot) { s.Topics[orders].Settings["retention.ms"] = "1000" }, []string{"warning retention_very_short"}, "orders", "--delete-config retention.ms orders"},
+		"hardly any retention": {func(s *cluster.Snapshot) { s.Topics[orders].Settings["retention.ms"] = "1000" }, []string{"warning retention_very_short"}, "orders", "--config retention.ms=604800000 orders"},
 		"unclean elections":    {func(s *cluster.Snapshot) { s.Topics[orders].Settings["unclean.leader.election.enable"] = "true" }, []string{"warning unclean_elections"}, "orders", "=false orders"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -142,7 +142,7 @@ func TestEachTroubleIsFound(t *testing.T) {
 			found, _ := Doctor(s, "h:9092")
 			require.Equal(t, c.want, rules(found))
 			assert.Contains(t, found[0].Subjects, c.subject)
-			assert.Contains(t, strings.Join(found[0].Commands, "\n"), c.command)
+			assert.Contains(t, strings.Join(slices.Concat(found[0].Commands, found[0].Inspect), "\n"), c.command)
 			assert.Equal(t, !strings.HasPrefix(c.want[0], "critical"), Healthy(found))
 			for _, f := range found {
 				assert.NotEmpty(t, f.Advice, f.Rule)
@@ -185,7 +185,7 @@ func TestTopicsWithTooFewReplicasForTheirMinimumAreGivenMore(t *testing.T) {
 	s.Topics[1].Partitions, s.Topics[1].ReplicationFactor = []cluster.Partition{{Leader: 1, LeaderAlive: true, Replicas: []int32{1}, ISR: []int32{1}}}, 1
 	found, _ := Doctor(s, "h:9092")
 	require.Equal(t, []string{"critical under_min_isr_partitions", "warning single_replica"}, rules(found))
-	assert.Contains(t, found[0].Commands, "barnabas topic alter --bootstrap-server h:9092 --replication-factor 2 orders")
+	assert.Contains(t, found[0].Commands, "barnabas topic alter --bootstrap-server h:9092 --replication-factor 3 orders")
 }
 
 func TestTheRulesTouchNothingOutside(t *testing.T) { purecore.Check(t, ".") }

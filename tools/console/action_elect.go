@@ -46,7 +46,7 @@ func (c *Console) electable(ctx context.Context, topic string) (all, ready []pla
 			key := plan.Partition{Topic: t.Name, ID: p.ID}
 			all = append(all, key)
 			will := "stays: the preferred replica is not in sync"
-			if slices.Contains(p.ISR, p.Preferred()) {
+			if slices.Contains(p.ISR, p.Preferred()) && !p.Unavailable() { // an offline partition keeps a dead replica in its ISR
 				ready, will = append(ready, key), "broker "+strconv.Itoa(int(p.Preferred()))
 			}
 			rows = append(rows, []string{key.String(), leaderName(p), will})
@@ -75,11 +75,15 @@ func previewElection(ctx context.Context, c *Console, in url.Values) (*preview, 
 		return nil, errors.New("the preferred replicas lead everywhere already")
 	}
 	p := &preview{Sentence: "The preferred replicas of " + plural(len(ready), "partition") + " become leaders. Clients follow within moments; no data is copied.", Heading: []string{"Partition", "Leader now", "Then"}, Rows: rows}
-	p.Commands = []string{command("kafka-leader-election.sh", "--bootstrap-server", c.Bootstrap, "--election-type", "preferred", "--all-topic-partitions")}
+	elect := []string{"kafka-leader-election.sh", "--bootstrap-server", c.Bootstrap, "--election-type", "preferred"}
+	if file := c.connection().CommandConfig; file != "" {
+		elect = append(elect, "--admin.config", file)
+	}
+	p.Commands = []string{command(slices.Concat(elect, []string{"--all-topic-partitions"})...)}
 	if topic != "" {
 		p.Commands = nil
 		for _, one := range ready[:min(len(ready), 5)] {
-			p.Commands = append(p.Commands, command("kafka-leader-election.sh", "--bootstrap-server", c.Bootstrap, "--election-type", "preferred", "--topic", topic, "--partition", strconv.Itoa(int(one.ID))))
+			p.Commands = append(p.Commands, command(slices.Concat(elect, []string{"--topic", topic, "--partition", strconv.Itoa(int(one.ID))})...))
 		}
 	}
 	return p, nil

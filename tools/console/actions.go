@@ -156,6 +156,9 @@ func command(words ...string) string {
 // commands are the line of our own tool and that of Kafka's, each with where the brokers are.
 func (c *Console) commands(own, kafka []string) []string {
 	at := []string{"--bootstrap-server", c.Bootstrap}
+	if file := c.connection().CommandConfig; file != "" {
+		at = append(at, "--command-config", file)
+	}
 	lines := []string{command(append(append([]string{"barnabas"}, own...), at...)...)}
 	if kafka != nil {
 		lines = append(lines, command(append(append([]string{kafka[0]}, at...), kafka[1:]...)...))

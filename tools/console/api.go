@@ -32,7 +32,7 @@ var apiPaths = map[string]func(ctx context.Context, c *Console) (document any, c
 		if err != nil {
 			return nil, 0, err
 		}
-		return native.GroupsDocument(g.listed, g.described, g.partitions, g.failures), http.StatusOK, nil
+		return native.PartialGroupsDocument(g.listed, g.described, g.partitions, g.failures, c.missingGroups(ctx)), http.StatusOK, nil
 	},
 	"/api/v1/health": func(ctx context.Context, c *Console) (any, int, error) {
 		s, err := c.snapshot(ctx, time.Second)

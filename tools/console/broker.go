@@ -17,12 +17,13 @@ func brokerPage() page {
 
 // brokerData is one broker: what it holds, what would become of its partitions if it stopped, and its settings.
 type brokerData struct {
-	Row        brokerRow
-	Dirs       []dirRow
-	StopFault  string // why it should not be stopped now; "" when it can be
-	Partitions pageOf[partitionRow]
-	Settings   []cluster.DescribedSetting // that are not defaults
-	Fault      string                     // why the settings are not known
+	Row         brokerRow
+	Dirs        []dirRow
+	StopFault   string // why it should not be stopped now; "" when it can be
+	StopUnknown string // why that cannot be told
+	Partitions  pageOf[partitionRow]
+	Settings    []cluster.DescribedSetting // that are not defaults
+	Fault       string                     // why the settings are not known
 }
 
 func (d *brokerData) title() string { return fmt.Sprintf("Broker %d", d.Row.ID) }
@@ -53,7 +54,7 @@ func broker(ctx context.Context, c *Console, q question) (any, error) {
 	if at < 0 {
 		return nil, &cluster.NotFoundError{Kind: "broker", Name: q.get("id")}
 	}
-	d := &brokerData{Row: rows[at], Dirs: dirRows(s.Dirs[int32(id)]), StopFault: stopFault(s, int32(id))}
+	d := &brokerData{Row: rows[at], Dirs: dirRows(s.Dirs[int32(id)]), StopFault: stopFault(s, int32(id)), StopUnknown: stopUnknown(s)}
 	var here []partitionRow
 	sizes := sizesOf(s)
 	for _, t := range s.Topics {
@@ -64,6 +65,10 @@ func broker(ctx context.Context, c *Console, q question) (any, error) {
 		}
 	}
 	d.Partitions = paged(here, q)
+	if d.Row.Down {
+		d.Fault = "the broker is down"
+		return d, nil
+	}
 	if d.Row.Fault != "" {
 		d.Fault = "it does not answer"
 		return d, nil
@@ -84,7 +89,7 @@ func dirRows(dirs []cluster.Dir) []dirRow {
 	for _, d := range dirs {
 		row := dirRow{Path: d.Path, Replicas: len(d.Replicas), Total: d.Total, Usable: d.Usable}
 		if d.Err != nil {
-			row.Fault = d.Err.Error()
+			row.Fault, row.Bytes = d.Err.Error(), -1
 		}
 		for _, r := range d.Replicas {
 			row.Bytes += r.Size
@@ -92,6 +97,19 @@ func dirRows(dirs []cluster.Dir) []dirRow {
 		rows = append(rows, row)
 	}
 	return rows
+}
+
+// stopUnknown is why stopFault may miss something, or "".
+func stopUnknown(s *cluster.Snapshot) string {
+	switch {
+	case staleness(s) != "":
+		return staleness(s)
+	case len(s.Silent) > 0:
+		return "a broker that does not respond may still be listed in ISRs"
+	case slices.ContainsFunc(s.Topics, func(t cluster.Topic) bool { return t.MinISR == 0 }):
+		return "min.insync.replicas could not be fetched"
+	}
+	return ""
 }
 
 // stopFault tells what would be lost to clients if a broker stopped now: partitions that nobody else could lead, and those that would refuse acks=all.

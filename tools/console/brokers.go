@@ -2,9 +2,6 @@ package console
 
 import (
 	"context"
-	"net"
-	"slices"
-	"strconv"
 	"time"
 
 	"barnabas/admin/cluster"
@@ -17,7 +14,8 @@ func brokersPage() page {
 // brokersData is the list of brokers, each against the mean.
 type brokersData struct {
 	Brokers   []brokerRow
-	Missing   []int32 // with replicas, and not registered
+	Stale     string // see staleness
+	Offline   int    // partitions without a leader
 	Disagree  []cluster.Disagreement
 	NotJudged []string
 }
@@ -27,23 +25,11 @@ func brokers(ctx context.Context, c *Console, _ question) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &brokersData{Brokers: brokerRows(s), Missing: missingBrokers(s), Disagree: s.Disagreements(), NotJudged: s.Unread}, nil
-}
-
-// missingBrokers have replicas and are not registered, by id.
-func missingBrokers(s *cluster.Snapshot) []int32 {
-	var missing []int32
-	for _, t := range s.Topics {
-		for _, p := range t.Partitions {
-			for _, id := range p.Replicas {
-				if !slices.ContainsFunc(s.Brokers, func(b cluster.Broker) bool { return b.ID == id }) {
-					missing = append(missing, id)
-				}
-			}
-		}
+	d := &brokersData{Brokers: brokerRows(s), Stale: staleness(s), Disagree: s.Disagreements(), NotJudged: s.Unread}
+	for _, b := range d.Brokers {
+		d.Offline += b.Preferred - b.Leaders
 	}
-	slices.Sort(missing)
-	return slices.Compact(missing)
+	return d, nil
 }
 
 // brokerRow is a broker in a list.
@@ -52,6 +38,8 @@ type brokerRow struct {
 	Address       string
 	Rack          string
 	Controller    bool
+	Down          bool // has replicas, and is not registered
+	NoZooKeeper   bool
 	Fault         string // why it does not answer
 	Leaders       int
 	Preferred     int // partitions that it should lead
@@ -70,54 +58,32 @@ func (b brokerRow) Used() int64 {
 	return b.Total - b.Usable
 }
 
-// brokerRows are all brokers, counted in one go through the partitions.
+// brokerRows are all brokers, also those that are down.
 func brokerRows(s *cluster.Snapshot) []brokerRow {
-	rows := make([]brokerRow, 0, len(s.Brokers))
-	at := map[int32]*brokerRow{}
-	for _, b := range s.Brokers {
-		row := brokerRow{ID: b.ID, Address: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), Rack: b.Rack, Controller: b.ID == s.Controller, Bytes: -1, Total: -1, Usable: -1}
+	var rows []brokerRow
+	for _, b := range s.BrokerStatuses() {
+		row := brokerRow{ID: b.ID, Address: b.Address(), Rack: b.Rack, Down: b.State == cluster.BrokerDown, NoZooKeeper: s.ZooKeeper.Failed[b.ID] != nil,
+			Leaders: b.Leaders, Preferred: b.Preferred, Replicas: b.Replicas, OutOfSync: b.OutOfSync, Bytes: -1, Total: -1, Usable: -1}
+		row.Controller = b.ID == s.Controller && !row.Down && !s.ControllerInactive
+		if len(s.ZooKeeper.Failed) > 0 && s.ZooKeeper.Count(cluster.ServerServing)+len(s.ZooKeeper.Reached) == 0 {
+			row.NoZooKeeper = true // not probed, since ZooKeeper itself is unavailable
+		}
 		if err := s.Silent[b.ID]; err != nil {
 			row.Fault = err.Error()
 		}
 		row.addDirs(s.Dirs[b.ID])
 		rows = append(rows, row)
 	}
-	for i := range rows {
-		at[rows[i].ID] = &rows[i]
-	}
-	for _, t := range s.Topics {
-		for _, p := range t.Partitions {
-			if b := at[p.Leader]; b != nil {
-				b.Leaders++
-			}
-			if b := at[p.Preferred()]; b != nil {
-				b.Preferred++
-			}
-			for _, id := range p.Replicas {
-				b := at[id]
-				if b == nil {
-					continue
-				}
-				b.Replicas++
-				if !slices.Contains(p.ISR, id) {
-					b.OutOfSync++
-				}
-			}
-		}
-	}
 	return rows
 }
 
 func (b *brokerRow) addDirs(dirs []cluster.Dir) {
-	for i, d := range dirs {
-		if i == 0 {
-			b.Bytes = 0
-		}
+	for _, d := range dirs {
 		if d.Err != nil {
 			b.FailedDirs++
 			continue
 		}
-		if d.Total >= 0 {
+		if b.Bytes = max(b.Bytes, 0); d.Total >= 0 {
 			b.Total, b.Usable = max(b.Total, 0)+d.Total, max(b.Usable, 0)+d.Usable
 		}
 		for _, r := range d.Replicas {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"barnabas/admin/health"
+	"barnabas/tools/native"
 )
 
 func doctorPage() page {
@@ -13,7 +14,7 @@ func doctorPage() page {
 
 // doctorData is what is wrong or going to be.
 type doctorData struct {
-	Healthy   bool
+	Status    health.Status
 	Findings  []health.Finding
 	Counts    health.Counts
 	NotJudged []string
@@ -24,6 +25,10 @@ func doctor(ctx context.Context, c *Console, _ question) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	findings, counts := health.Doctor(s, c.Bootstrap)
-	return &doctorData{health.Healthy(findings), findings, counts, s.Unread}, nil
+	findings, counts := health.Diagnose(s, c.connection())
+	return &doctorData{health.StatusOf(findings), findings, counts, s.Optional}, nil
+}
+
+func (c *Console) connection() health.Connection {
+	return native.Connection(c.Bootstrap, c.CommandConfig)
 }

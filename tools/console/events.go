@@ -14,7 +14,7 @@ import (
 // event is something that happened to the cluster, as far as it was looked at, or that somebody did here.
 type event struct {
 	At   time.Time
-	Kind string // what it is about: broker, controller, isr, leader, topic, move, action
+	Kind string // what it is about: zookeeper, broker, controller, isr, leader, topic, move, action
 	Text string
 	Bad  bool
 	Who  string // who did it; "" of what was seen
@@ -50,6 +50,12 @@ func changes(before, after *cluster.Snapshot) []event {
 		} else {
 			d.add("controller", false, "broker %d is the controller now", after.Controller)
 		}
+	}
+	switch was, is := before.ZooKeeper.State, after.ZooKeeper.State; {
+	case was != is && is == cluster.ZooKeeperUnavailable:
+		d.add("zookeeper", true, "ZooKeeper is unavailable")
+	case was == cluster.ZooKeeperUnavailable && is == cluster.ZooKeeperAvailable:
+		d.add("zookeeper", false, "ZooKeeper is available again")
 	}
 	d.topics()
 	d.partitions()

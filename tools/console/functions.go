@@ -22,6 +22,12 @@ var functions = template.FuncMap{
 		return cluster.ByteCount(n)
 	},
 	"number": number,
+	"figure": func(n int) string {
+		if n < 0 {
+			return "unknown"
+		}
+		return strconv.Itoa(n)
+	},
 	"count": func(n int, one string) string {
 		if n != 1 {
 			one += "s"

@@ -3,8 +3,10 @@ package console
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"html/template"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -56,6 +58,9 @@ func group(ctx context.Context, c *Console, q question) (any, error) {
 	}
 	at := slices.IndexFunc(g.listed, func(one cluster.ListedGroup) bool { return one.Name == name })
 	if at < 0 {
+		if err := c.missingGroups(ctx); err != nil {
+			return nil, fmt.Errorf("the state of group %s is unknown: %w", name, err)
+		}
 		return nil, &cluster.NotFoundError{Kind: "group", Name: name}
 	}
 	only := *g
@@ -82,7 +87,7 @@ func group(ctx context.Context, c *Console, q question) (any, error) {
 func groupPartitionRowOf(p cluster.GroupPartition) groupPartitionRow {
 	row := groupPartitionRow{Topic: p.Partition.Topic, ID: p.Partition.ID, Current: p.Current, End: p.End}
 	if row.Lag, row.Known = p.Lag(); !row.Known {
-		row.Unknown = p.Unknown()
+		row.Unknown = strings.ReplaceAll(p.Unknown(), "_", " ")
 	}
 	if p.Member != nil {
 		row.Member, row.Client, row.Host = p.Member.MemberID, p.Member.ClientID, p.Member.ClientHost

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -15,17 +16,18 @@ func groupsPage() page {
 
 // groupsData is one page of the groups that were asked for.
 type groupsData struct {
-	Search   string
-	Chips    []chip[groupRow]
-	Groups   pageOf[groupRow]
-	All, Bad int // of those, before the page was cut
+	Search              string
+	Chips               []chip[groupRow]
+	Groups              pageOf[groupRow]
+	All, Bad, Undecided int   // of those, before the page was cut
+	Missing             error // why groups are missing
 }
 
 var groupChips = []chip[groupRow]{
 	{Name: "attention", Title: "need attention", is: func(g groupRow) bool { return g.Bad }},
 	{Name: "behind", Title: "behind", is: func(g groupRow) bool { return g.Lag > 0 }},
 	{Name: "empty", Title: "without members", is: func(g groupRow) bool { return g.Members == 0 }},
-	{Name: "unknown", Title: "lag not known", is: func(g groupRow) bool { return !g.Known }},
+	{Name: "unknown", Title: "lag not known", is: func(g groupRow) bool { return !g.Known || g.Unknown > 0 }},
 }
 
 func groups(ctx context.Context, c *Console, q question) (any, error) {
@@ -33,11 +35,14 @@ func groups(ctx context.Context, c *Console, q question) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &groupsData{Search: q.get("q"), All: len(g.listed)}
+	d := &groupsData{Search: q.get("q"), All: len(g.listed), Missing: c.missingGroups(ctx)}
 	rows := groupRows(g, &c.keeper)
 	for _, row := range rows {
 		if row.Bad {
 			d.Bad++
+		}
+		if row.Undecided {
+			d.Undecided++
 		}
 	}
 	var keep func(groupRow) bool
@@ -52,11 +57,26 @@ type groupRow struct {
 	Name, State, Type string
 	Members, Topics   int
 	Lag               int64
-	Known             bool // whether the lag of any partition is
+	Known             bool // whether Lag is
+	Unknown           int  // partitions that Lag leaves out
 	Trend             int  // of the lag over the last minutes: 1 grows, -1 shrinks
 	Verdict           string
 	Bad               bool
+	Undecided         bool // neither shown to be fine nor Bad
 	Fault             string
+}
+
+// LagText marks a sum that leaves out partitions.
+func (g groupRow) LagText() string {
+	switch {
+	case g.Known && g.Unknown > 0:
+		return "≥ " + number(g.Lag)
+	case g.Known:
+		return number(g.Lag)
+	case g.Unknown > 0 || g.Fault != "":
+		return "unknown"
+	}
+	return "–"
 }
 
 // groupRows are all groups, those that need attention first, then by lag.
@@ -71,11 +91,13 @@ func groupRows(g *groupsPicture, k *keeper) []groupRow {
 		}
 		row.Topics = len(topics)
 		row.Lag, row.Known = cluster.TotalLag(partitions)
-		row.Trend = trend(k.lagOf(one.Name, ""))
+		if row.Unknown = cluster.UnknownLags(partitions); unknownEnds(partitions) == 0 {
+			row.Trend = trend(k.lagOf(one.Name, ""))
+		}
 		if err := g.failures[one.Name]; err != nil {
 			row.Fault = err.Error()
 		}
-		row.Verdict, row.Bad = judge(row)
+		row.judge(partitions)
 		rows = append(rows, row)
 	}
 	slices.SortStableFunc(rows, func(a, b groupRow) int {
@@ -109,23 +131,55 @@ func trend(list []sample) int {
 	return 0
 }
 
-// judge says how a group does, and why.
-func judge(g groupRow) (verdict string, bad bool) {
+// unknownEnds counts the partitions that exist and whose log end offset is not known.
+func unknownEnds(partitions []cluster.GroupPartition) (n int) {
+	for _, p := range partitions {
+		if p.End < 0 && p.Unknown() != "no_such_partition" {
+			n++
+		}
+	}
+	return n
+}
+
+// judge sets the verdict. A group is fine only if it has no lag or was seen to make progress.
+func (g *groupRow) judge(partitions []cluster.GroupPartition) {
+	stalled, idle, committing, waiting := 0, time.Duration(0), false, false
+	for _, p := range partitions {
+		lag, _ := p.Lag()
+		switch {
+		case p.Progress == cluster.Stalled && (p.Member != nil || cluster.Rebalancing(g.State)):
+			stalled, idle = stalled+1, max(idle, p.Idle)
+		case lag <= 1:
+		case p.Progress == cluster.Advancing:
+			committing = true
+		default:
+			waiting = true
+		}
+	}
 	switch {
 	case g.Fault != "":
-		return "not known: " + g.Fault, true
-	case g.State == "PreparingRebalance" || g.State == "CompletingRebalance":
-		return "rebalancing", false
+		g.Verdict, g.Bad = "not known: "+g.Fault, true
+	case unknownEnds(partitions) > 0:
+		g.Verdict, g.Bad = "log end offset unknown for "+plural(unknownEnds(partitions), "partition"), true
+	case stalled > 0:
+		g.Verdict, g.Bad = fmt.Sprintf("stalled, no commit on %s for %s s", plural(stalled, "partition"), number(int64(idle.Seconds()))), true
+	case cluster.Rebalancing(g.State):
+		g.Verdict, g.Undecided = "rebalancing", true
+	case g.Members == 0 && g.Lag > 0:
+		g.Verdict, g.Bad = "no members", true
+	case g.Unknown > 0:
+		g.Verdict, g.Undecided = "no committed offset for "+plural(g.Unknown, "partition")+" with records", true
 	case !g.Known:
-		return "no lag is known", false
+		g.Verdict, g.Undecided = "no committed offsets", true
 	case g.Lag == 0:
-		return "caught up", false
-	case g.Members == 0:
-		return "nobody reads, and there is lag", true
+		g.Verdict = "caught up"
 	case g.Trend > 0:
-		return "falls behind", true
+		g.Verdict, g.Bad = "increasing", true
+	case waiting || !committing:
+		g.Verdict, g.Undecided = "no commit seen yet", true
 	case g.Trend < 0:
-		return "catches up", false
+		g.Verdict = "decreasing"
+	default:
+		g.Verdict = "steady, and committing"
 	}
-	return "behind, and steady", false
 }

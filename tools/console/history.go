@@ -37,7 +37,7 @@ func (h *history) note(g *groupsPicture) {
 	at := g.taken.Unix()
 	h.forget(at)
 	for name, partitions := range g.partitions {
-		if lag, known := cluster.TotalLag(partitions); known {
+		if lag, known := cluster.TotalLag(partitions); known && unknownEnds(partitions) == 0 { // a partial sum would look like progress
 			h.add(seriesKey{name, ""}, sample{at, lag})
 		}
 		byTopic := map[string][]cluster.GroupPartition{}
@@ -48,7 +48,7 @@ func (h *history) note(g *groupsPicture) {
 			continue // it is the group's
 		}
 		for topic, some := range byTopic {
-			if lag, known := cluster.TotalLag(some); known {
+			if lag, known := cluster.TotalLag(some); known && unknownEnds(some) == 0 {
 				h.add(seriesKey{name, topic}, sample{at, lag})
 			}
 		}

@@ -48,7 +48,7 @@ func (k *keeper) saw(s *cluster.Snapshot) {
 		return
 	}
 	left := int64(0)
-	for _, bytes := range cluster.BytesLeft(storedOf(s), s.Moves) {
+	for _, bytes := range cluster.BytesLeft(s.Stored(), s.Moves) {
 		left += bytes
 	}
 	k.pace.See(s.Taken, left)

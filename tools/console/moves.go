@@ -21,6 +21,7 @@ type movesData struct {
 	Rate      int64 // bytes a second; 0: cannot be said
 	Remaining string
 	Stalled   bool
+	Unsized   []int32 // target brokers that are down or reported no sizes
 	Throttles []throttleRow
 	Moves     pageOf[moveRow]
 	Events    []event
@@ -43,7 +44,7 @@ func moves(ctx context.Context, c *Console, q question) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	stored := storedOf(s)
+	stored := s.Stored()
 	left := cluster.BytesLeft(stored, s.Moves)
 	d := &movesData{Known: s.Moves != nil}
 	full := map[plan.Partition]int64{}
@@ -59,6 +60,11 @@ func moves(ctx context.Context, c *Console, q question) (any, error) {
 		row.Done = row.Full - left[p]
 		rows = append(rows, row)
 		d.Left += left[p]
+		for _, id := range plan.Without(m.Replicas, m.Removing) {
+			if s.Dirs[id] == nil && !slices.Contains(d.Unsized, id) {
+				d.Unsized = append(d.Unsized, id)
+			}
+		}
 	}
 	d.Moves = paged(rows, q)
 	for _, id := range slices.Sorted(maps.Keys(s.Throttles)) {
@@ -73,19 +79,4 @@ func moves(ctx context.Context, c *Console, q question) (any, error) {
 		}
 	}
 	return d, nil
-}
-
-// storedOf is what the directories of a snapshot hold of the partitions that move.
-func storedOf(s *cluster.Snapshot) []cluster.StoredReplica {
-	var list []cluster.StoredReplica
-	for id, dirs := range s.Dirs {
-		for _, dir := range dirs {
-			for _, r := range dir.Replicas {
-				if _, moving := s.Moves[r.Partition]; moving {
-					list = append(list, cluster.StoredReplica{Replica: cluster.Replica{Partition: r.Partition, Broker: id}, Dir: dir.Path, Size: r.Size, Lag: r.OffsetLag, Future: r.Future})
-				}
-			}
-		}
-	}
-	return list
 }

@@ -17,17 +17,19 @@ func overviewPage() page {
 
 // overviewData is one look at the whole cluster.
 type overviewData struct {
-	Healthy    bool
-	Sentence   string
-	Findings   []health.Finding
-	NotJudged  []string
-	Controller int32
-	Counts     health.Counts
-	AtMinISR   int
-	Brokers    []brokerRow
-	Worst      []groupRow
-	GroupFault string
-	Events     []event
+	Status        health.Status
+	ZooKeeper     cluster.ZooKeeperState
+	Sentence      string
+	Findings      []health.Finding
+	NotJudged     []string
+	Controller    int32
+	Counts        health.Counts
+	AtMinISR      int // -1: not known
+	Brokers       []brokerRow
+	Worst         []groupRow
+	GroupFault    string
+	MissingGroups error
+	Events        []event
 }
 
 const (
@@ -42,7 +44,7 @@ func overview(ctx context.Context, c *Console, _ question) (any, error) {
 	}
 	findings, counts := health.Examine(s)
 	events := c.keeper.recent(eventsShown)
-	d := &overviewData{Healthy: health.Healthy(findings), Findings: findings, NotJudged: s.Unread, Controller: s.Controller, Counts: counts, Brokers: brokerRows(s), Events: events}
+	d := &overviewData{Status: health.StatusOf(findings), ZooKeeper: s.ZooKeeper.State, Findings: findings, NotJudged: s.Optional, Controller: s.Controller, Counts: counts.Known(s), Brokers: brokerRows(s), Events: events}
 	d.Sentence = sentence(s, findings, counts, events)
 	for _, t := range s.Topics {
 		for _, p := range t.Partitions {
@@ -51,13 +53,24 @@ func overview(ctx context.Context, c *Console, _ question) (any, error) {
 			}
 		}
 	}
+	if d.AtMinISR == 0 && d.Counts.UnderMinISR < 0 {
+		d.AtMinISR = -1
+	}
+	if s.ControllerInactive {
+		d.Controller = -1
+	}
+	if len(s.Silent) > 0 { // ListGroups would wait for that broker, and the verdict with it
+		d.GroupFault = "not every broker responds"
+		return d, nil
+	}
+	d.MissingGroups = c.missingGroups(ctx)
 	groups, err := c.allGroups(ctx, 2*time.Second)
 	if err != nil {
 		d.GroupFault = err.Error()
 		return d, nil
 	}
 	d.Worst = groupRows(groups, &c.keeper)
-	d.Worst = slices.DeleteFunc(d.Worst, func(g groupRow) bool { return !g.Known || g.Lag == 0 })
+	d.Worst = slices.DeleteFunc(d.Worst, func(g groupRow) bool { return !g.Bad && g.Unknown == 0 && g.Lag == 0 })
 	d.Worst = d.Worst[:min(worstShown, len(d.Worst))]
 	return d, nil
 }
@@ -69,6 +82,9 @@ func sentence(s *cluster.Snapshot, findings []health.Finding, counts health.Coun
 		if f.Severity == health.Critical {
 			critical = append(critical, f.Summary)
 		}
+	}
+	if health.StatusOf(findings) == health.StatusUnknown {
+		return "Unknown: " + findings[0].Summary + "."
 	}
 	if len(critical) == 0 {
 		if len(findings) > 0 {

@@ -20,7 +20,7 @@ func TestAHealthyClusterIsSaidToBeHealthy(t *testing.T) {
 	assert.Contains(t, body, "Healthy: 3 brokers answering, 1 topic, 3 partitions, and every replica in sync.")
 	assert.Contains(t, body, `class="verdict good"`)
 	assert.Contains(t, body, `<span class="tag">controller</span>`)
-	assert.Contains(t, body, "nobody reads, and there is lag")
+	assert.Contains(t, body, "no members")
 }
 
 func TestABrokerThatLeftIsTheFirstSentence(t *testing.T) {
@@ -30,7 +30,7 @@ func TestABrokerThatLeftIsTheFirstSentence(t *testing.T) {
 	f.set(withoutBroker(3), nil)
 	s.console.changed()
 	body := s.page("/")
-	assert.Contains(t, body, "Degraded: broker 3 is not registered and has replicas of 3 partitions")
+	assert.Contains(t, body, "Degraded: broker 3 is down: it is not registered and has replicas of 3 partitions")
 	assert.Contains(t, body, "broker 3 left the in-sync replicas of orders-0, orders-1, orders-2")
 	assert.Contains(t, body, "broker 3 is not registered any more")
 	assert.Contains(t, s.page("/topic?name=orders"), `<span class="replica offline" title="broker 3 or its directory is out of use">3<i>✕</i></span>`)
@@ -91,8 +91,8 @@ func TestAGroupShowsItsLagAndWhyOneIsNotKnown(t *testing.T) {
 	f := newFake()
 	f.read["billing"] = append(f.read["billing"], cluster.GroupPartition{Partition: plan.Partition{Topic: "orders", ID: 9}, Current: -1, End: 4})
 	body := serve(t, f, nil).page("/group?name=billing")
-	assert.Contains(t, body, "15 behind: nobody reads, and there is lag.")
-	assert.Contains(t, body, "not known: no_commit")
+	assert.Contains(t, body, "Lag ≥ 15: no members.")
+	assert.Contains(t, body, "not known: no commit")
 	assert.Contains(t, body, `data-testid="lag-chart"`)
 }
 

@@ -67,6 +67,31 @@ func (c *Console) allGroups(ctx context.Context, oldest time.Duration) (*groupsP
 	})
 }
 
+// missingGroups is why allGroups may lack groups, or nil.
+func (c *Console) missingGroups(ctx context.Context) error {
+	s, err := c.snapshot(ctx, 2*time.Second)
+	switch {
+	case err != nil:
+		return err
+	case len(s.Brokers) == 0:
+		return cluster.ErrNoMetadata
+	case s.OfflineCoordinators() > 0:
+		return cluster.ErrGroupsMissing
+	}
+	return nil
+}
+
+// staleness is why the leaders and ISRs in a snapshot may be out of date, or "".
+func staleness(s *cluster.Snapshot) string {
+	switch {
+	case s.ZooKeeper.State == cluster.ZooKeeperUnavailable:
+		return "ZooKeeper is unavailable"
+	case s.Controller < 0 || s.ControllerInactive || s.Silent[s.Controller] != nil:
+		return "there is no active controller"
+	}
+	return ""
+}
+
 // changed makes everybody look anew after an action.
 func (c *Console) changed() {
 	c.picture.snapshot.forget()

@@ -23,6 +23,8 @@ type Config struct {
 	Ready     func() error // why whoever runs the console is not ready; nil: it always is
 	Version   string
 	Log       *logrus.Entry
+
+	CommandConfig string // the client's property file, for the command lines that are shown; "": none
 }
 
 // Server serves a console. One goroutine accepts, one serves each connection, one runs each view that is watched and one the keeper; Close ends them.

@@ -81,7 +81,7 @@ func topic(ctx context.Context, c *Console, q question) (any, error) {
 	sizes := sizesOf(s)
 	for _, p := range t.Partitions {
 		rows = append(rows, partitionRowOf(t, p, sizes))
-		if !p.Unavailable() {
+		if !p.Unavailable() && s.Silent[p.Leader] == nil {
 			led = append(led, plan.Partition{Topic: t.Name, ID: p.ID})
 		}
 	}

@@ -15,7 +15,8 @@ func topicGroupsPage() page {
 // topicGroupsData is the groups that read a topic, with their lag in it alone.
 type topicGroupsData struct {
 	topicHead
-	Groups []groupRow
+	Groups  []groupRow
+	Missing error // why groups are missing
 }
 
 func topicGroups(ctx context.Context, c *Console, q question) (any, error) {
@@ -41,5 +42,5 @@ func topicGroups(ctx context.Context, c *Console, q question) (any, error) {
 		}
 	}
 	rows := groupRows(&here, &c.keeper)
-	return &topicGroupsData{topicHead{t.Name, t.Internal, "groups"}, slices.Clip(rows)}, nil
+	return &topicGroupsData{topicHead{t.Name, t.Internal, "groups"}, slices.Clip(rows), c.missingGroups(ctx)}, nil
 }

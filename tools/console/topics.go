@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -29,8 +30,10 @@ type topicRow struct {
 	Internal                              bool
 	Partitions, Factor                    int
 	UnderReplicated, Offline, UnderMinISR int
-	Size                                  int64 // of all replicas; -1: not known
-	Overrides                             int
+	Size                                  int64  // of all replicas; -1: not known
+	SizePartial                           bool   // Size leaves out replicas
+	Unknown                               string // why it may be in trouble although the counts are 0
+	Overrides                             int    // -1: not known
 	Cleanup, Retention                    string
 }
 
@@ -89,7 +92,17 @@ func topicRows(s *cluster.Snapshot) []topicRow {
 		if size, known := sizes[t.Name]; known {
 			row.Size = size
 		}
+		if t.Settings == nil {
+			row.Overrides, row.Unknown = -1, "min.insync.replicas could not be fetched"
+		}
+		row.Unknown = cmp.Or(staleness(s), row.Unknown)
 		for _, p := range t.Partitions {
+			for _, id := range p.Replicas {
+				row.SizePartial = row.SizePartial || s.Dirs[id] == nil || len(p.Offline) > 0
+				if s.Silent[id] != nil {
+					row.Unknown = fmt.Sprintf("broker %d does not respond", id)
+				}
+			}
 			if p.UnderReplicated() {
 				row.UnderReplicated++
 			}
@@ -99,6 +112,9 @@ func topicRows(s *cluster.Snapshot) []topicRow {
 			if p.UnderMinISR(t.MinISR) {
 				row.UnderMinISR++
 			}
+		}
+		if row.SizePartial && row.Size == 0 {
+			row.Size = -1
 		}
 		rows = append(rows, row)
 	}

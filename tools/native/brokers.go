@@ -1,9 +1,8 @@
 package native
 
 import (
+	"fmt"
 	"io"
-	"net"
-	"slices"
 	"strconv"
 	"time"
 
@@ -13,24 +12,31 @@ import (
 )
 
 type brokersDocument struct {
-	Version    int          `json:"version"`
-	Controller *int64       `json:"controller"`
-	Brokers    []brokerLine `json:"brokers"`
+	Version    int                    `json:"version"`
+	Controller *int64                 `json:"controller"`
+	Brokers    []brokerLine           `json:"brokers"`
+	Partitions int                    `json:"partitions"`
+	Offline    int                    `json:"offline_partitions"` // with the brokers' leaders, these add up to Partitions
+	ZooKeeper  cluster.ZooKeeperState `json:"zookeeper"`
 }
 
 type brokerLine struct {
-	ID         int32   `json:"id"`
-	Host       string  `json:"host"`
-	Port       int32   `json:"port"`
-	Rack       *string `json:"rack"`
-	Controller bool    `json:"controller"`
-	Answering  bool    `json:"answering"`
-	Leaders    int     `json:"leaders"`
-	Preferred  int     `json:"preferred_leaders"` // partitions that it should lead
-	Replicas   int     `json:"replicas"`
-	OutOfSync  int     `json:"replicas_out_of_sync"`
-	Size       *int64  `json:"size_bytes"`
-	Error      *string `json:"error"` // why it does not answer
+	ID         int32               `json:"id"`
+	Host       *string             `json:"host"`
+	Port       *int32              `json:"port"`
+	Rack       *string             `json:"rack"`
+	Controller bool                `json:"controller"`
+	State      cluster.BrokerState `json:"state"`
+	Answering  bool                `json:"answering"`
+	Leaders    int                 `json:"leaders"`
+	Preferred  int                 `json:"preferred_leaders"` // partitions that it should lead
+	Replicas   int                 `json:"replicas"`
+	OutOfSync  int                 `json:"replicas_out_of_sync"`
+	Size       *int64              `json:"size_bytes"`
+	FailedDirs *int64              `json:"failed_log_dirs"` // which Size leaves out
+	Error      *string             `json:"error"`           // why it does not answer
+
+	address string
 }
 
 func (d *brokersDocument) show(w io.Writer) {
@@ -40,13 +46,24 @@ func (d *brokersDocument) show(w io.Writer) {
 		if b.Controller {
 			role = "controller"
 		}
-		if b.Error != nil {
+		switch {
+		case b.State == cluster.BrokerDown:
+			state = "down: " + *b.Error
+		case b.Error != nil:
 			state = "does not answer: " + *b.Error
+		case orNone(b.FailedDirs) > 0:
+			state += fmt.Sprintf("; log directories offline: %d", *b.FailedDirs)
 		}
-		rows = append(rows, []string{strconv.Itoa(int(b.ID)), net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), text(b.Rack), role, strconv.Itoa(b.Leaders), strconv.Itoa(b.Preferred), strconv.Itoa(b.Replicas),
+		rows = append(rows, []string{strconv.Itoa(int(b.ID)), orDash(b.address), text(b.Rack), role, strconv.Itoa(b.Leaders), strconv.Itoa(b.Preferred), strconv.Itoa(b.Replicas),
 			strconv.Itoa(b.OutOfSync), size(b.Size), state})
 	}
 	columns(w, rows)
+	if d.Offline > 0 {
+		fmt.Fprintf(w, "\nWithout a leader: %d of %s.\n", d.Offline, count(d.Partitions, "partition"))
+	}
+	if d.ZooKeeper == cluster.ZooKeeperUnavailable {
+		fmt.Fprintln(w, "\nZooKeeper is unavailable: this list may be stale.")
+	}
 }
 
 // BrokerCommands are the sub-commands of what runs a broker.
@@ -55,13 +72,16 @@ func BrokerCommands() []*cli.Command { return []*cli.Command{brokerList(), broke
 func brokerList() *cli.Command {
 	return command{
 		name: "list", usage: "list the brokers of a cluster with what they lead and hold", watched: true,
-		help: `Asks every registered broker whether it answers. A registered broker that does not is in the list, with the reason.
+		help: `Lists the registered brokers, and those that have replicas and are not registered. The state is up, unresponsive (registered, but does not respond) or down. The metadata has no address for a broker that is down.
 
-Fields: controller, brokers (id, host, port, rack, controller, answering, leaders, preferred_leaders, replicas, replicas_out_of_sync, size_bytes, error).`,
+Fields: controller, brokers (id, host, port, rack, controller, state, answering, leaders, preferred_leaders, replicas, replicas_out_of_sync, size_bytes, failed_log_dirs, error), partitions, offline_partitions, zookeeper.`,
 		run: func(c *call) (document, error) {
 			s, err := c.cluster.Snapshot(c.ctx, time.Now(), false)
 			if err != nil {
 				return nil, err
+			}
+			if len(s.Brokers) == 0 {
+				return nil, cluster.ErrNoMetadata
 			}
 			return brokersOf(s), nil
 		},
@@ -69,45 +89,46 @@ Fields: controller, brokers (id, host, port, rack, controller, answering, leader
 }
 
 func brokersOf(s *cluster.Snapshot) *brokersDocument {
-	d := &brokersDocument{documentVersion, known(int64(s.Controller)), []brokerLine{}}
-	for _, b := range s.Brokers {
-		line := brokerLine{ID: b.ID, Host: b.Host, Port: b.Port, Controller: b.ID == s.Controller, Answering: s.Silent[b.ID] == nil}
+	d := &brokersDocument{Version: documentVersion, Brokers: []brokerLine{}, ZooKeeper: zooKeeperState(s)}
+	if !s.ControllerInactive {
+		d.Controller = known(int64(s.Controller))
+	}
+	for _, b := range s.BrokerStatuses() {
+		line := brokerLine{ID: b.ID, Controller: int64(b.ID) == orNone(d.Controller) && b.State != cluster.BrokerDown, State: b.State, Answering: b.State == cluster.BrokerUp,
+			Leaders: b.Leaders, Preferred: b.Preferred, Replicas: b.Replicas, OutOfSync: b.OutOfSync, address: b.Address()}
+		if b.Host != "" {
+			line.Host, line.Port = &b.Host, &b.Port
+		}
 		if b.Rack != "" {
 			line.Rack = &b.Rack
 		}
-		if err := s.Silent[b.ID]; err != nil {
-			line.Error = words("%v", err)
+		switch b.State {
+		case cluster.BrokerDown:
+			line.Error = words("not registered in ZooKeeper")
+		case cluster.BrokerUnresponsive:
+			line.Error = words("%v", s.Silent[b.ID])
 		}
-		if dirs, told := s.Dirs[b.ID]; told {
-			line.Size = new(int64)
-			for _, dir := range dirs {
-				for _, r := range dir.Replicas {
-					*line.Size += r.Size
-				}
-			}
-		}
-		for _, t := range s.Topics {
-			for _, p := range t.Partitions {
-				line.count(p)
-			}
+		if dirs, reported := s.Dirs[b.ID]; reported {
+			line.addDirs(dirs)
 		}
 		d.Brokers = append(d.Brokers, line)
+		d.Partitions += b.Preferred
+		d.Offline += b.Preferred - b.Leaders
 	}
 	return d
 }
 
-// count adds what the broker has of a partition.
-func (b *brokerLine) count(p cluster.Partition) {
-	if p.Leader == b.ID {
-		b.Leaders++
-	}
-	if p.Preferred() == b.ID {
-		b.Preferred++
-	}
-	if slices.Contains(p.Replicas, b.ID) {
-		b.Replicas++
-		if !slices.Contains(p.ISR, b.ID) {
-			b.OutOfSync++
+func (b *brokerLine) addDirs(dirs []cluster.Dir) {
+	var bytes, failed int64
+	for _, dir := range dirs {
+		if dir.Err != nil {
+			failed++
 		}
+		for _, r := range dir.Replicas {
+			bytes += r.Size
+		}
+	}
+	if b.FailedDirs = &failed; bytes > 0 || failed == 0 {
+		b.Size = &bytes
 	}
 }

@@ -2,6 +2,7 @@ package native
 
 import (
 	"cmp"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -17,6 +18,10 @@ type diskDocument struct {
 	By      string     `json:"by"`
 	Total   int64      `json:"total_bytes"` // of all replicas that were asked for
 	Rows    []diskLine `json:"rows"`
+
+	// What the sizes leave out.
+	Down       []int32 `json:"brokers_down"`
+	FailedDirs int     `json:"failed_log_dirs"`
 }
 
 // diskLine has what its kind of row is about; the other places are null.
@@ -25,8 +30,8 @@ type diskLine struct {
 	Dir       *string `json:"log_dir"`
 	Topic     *string `json:"topic"`
 	Partition *int64  `json:"partition"`
-	Replicas  int     `json:"replicas"`
-	Size      int64   `json:"size_bytes"`
+	Replicas  *int64  `json:"replicas"`
+	Size      *int64  `json:"size_bytes"`
 	Volume    *int64  `json:"volume_bytes"` // of log directories: the whole disk, and what is left of it
 	Usable    *int64  `json:"usable_bytes"`
 	OffsetLag *int64  `json:"offset_lag"` // of partitions
@@ -45,11 +50,11 @@ func (d *diskDocument) show(w io.Writer) {
 	}
 	rows := [][]string{head}
 	for _, r := range d.Rows {
-		cells := map[string]string{"BROKER": maybe(r.Broker), "DIR": text(r.Dir), "TOPIC": text(r.Topic), "PARTITION": maybe(r.Partition), "SIZE": cluster.ByteCount(r.Size), "REPLICAS": strconv.Itoa(r.Replicas),
+		cells := map[string]string{"BROKER": maybe(r.Broker), "DIR": text(r.Dir), "TOPIC": text(r.Topic), "PARTITION": maybe(r.Partition), "SIZE": size(r.Size), "REPLICAS": maybe(r.Replicas),
 			"VOLUME": size(r.Volume), "USABLE": size(r.Usable), "OFFSET-LAG": maybe(r.OffsetLag), "STATE": "in use"}
 		switch {
 		case r.Error != nil:
-			cells["STATE"] = "out of use: " + *r.Error
+			cells["STATE"] = "offline: " + *r.Error
 		case r.Future:
 			cells["STATE"] = "moving here"
 		}
@@ -60,6 +65,21 @@ func (d *diskDocument) show(w io.Writer) {
 		rows = append(rows, row)
 	}
 	columns(w, rows)
+	if len(d.Down) > 0 {
+		fmt.Fprintf(w, "\nNot included: brokers that are down (%s).\n", ids(d.Down))
+	}
+	if d.FailedDirs > 0 {
+		fmt.Fprintf(w, "\nNot included: offline log directories (%d).\n", d.FailedDirs)
+	}
+}
+
+// add makes the row's sums known, and adds to them.
+func (l *diskLine) add(replicas, bytes int64) {
+	if l.Size == nil {
+		l.Replicas, l.Size = new(int64), new(int64)
+	}
+	*l.Replicas += replicas
+	*l.Size += bytes
 }
 
 func size(n *int64) string {
@@ -76,7 +96,7 @@ func disk() *cli.Command {
 		name: "disk", usage: "show what takes how much room on the brokers' disks", watched: true,
 		help: `Sizes are those of the brokers' log directories, of all replicas. Volumes are told by brokers from 3.3 on.
 
-Fields: by, total_bytes, rows (broker, log_dir, topic, partition, replicas, size_bytes, volume_bytes, usable_bytes, offset_lag, future, error). A row has what it is about; the rest is null.
+Fields: by, total_bytes, rows (broker, log_dir, topic, partition, replicas, size_bytes, volume_bytes, usable_bytes, offset_lag, future, error), brokers_down and failed_log_dirs (which the sizes leave out). A row has what it is about; the rest is null.
 
     barnabas disk --by topic --top 10
     barnabas disk --by partition --topic orders --broker 2 -o json`,
@@ -105,17 +125,25 @@ Fields: by, total_bytes, rows (broker, log_dir, topic, partition, replicas, size
 			if err != nil {
 				return nil, err
 			}
+			down, err := c.cluster.DownBrokers(c.ctx)
+			if err != nil {
+				return nil, err
+			}
 			if asked := c.Int("broker"); c.IsSet("broker") {
 				id := int32(asked)
+				if int(id) == asked && slices.Contains(down, id) {
+					return nil, fmt.Errorf("broker %d is down, so its log directories are unknown: %w", id, &cluster.NotFoundError{Kind: "live broker", Name: strconv.Itoa(asked)})
+				}
 				of, there := dirs[id]
 				if !there || int(id) != asked {
 					return nil, &cluster.NotFoundError{Kind: "broker", Name: strconv.Itoa(asked)}
 				}
-				dirs = map[int32][]cluster.Dir{id: of}
+				dirs, down = map[int32][]cluster.Dir{id: of}, nil
 			}
 			d := diskOf(dirs, by, c.String("topic"))
+			d.Down = listed(down)
 			if order == "size" {
-				slices.SortStableFunc(d.Rows, func(a, b diskLine) int { return cmp.Compare(b.Size, a.Size) })
+				slices.SortStableFunc(d.Rows, func(a, b diskLine) int { return cmp.Compare(orNone(b.Size), orNone(a.Size)) })
 			}
 			d.Rows = topRows(c, d.Rows)
 			return d, nil
@@ -136,6 +164,10 @@ func diskOf(dirs map[int32][]cluster.Dir, by, topic string) *diskDocument {
 			row := diskLine{Broker: &broker, Dir: &dir.Path, Volume: known(dir.Total), Usable: known(dir.Usable)}
 			if dir.Err != nil {
 				row.Error = words("%v", dir.Err)
+				d.FailedDirs++
+			} else {
+				row.add(0, 0)
+				whole.add(0, 0)
 			}
 			for _, r := range dir.Replicas {
 				if topic != "" && r.Partition.Topic != topic {
@@ -148,11 +180,10 @@ func diskOf(dirs map[int32][]cluster.Dir, by, topic string) *diskDocument {
 					topics[r.Partition.Topic] = of
 				}
 				for _, sum := range []*diskLine{&row, &whole, of} {
-					sum.Size += r.Size
-					sum.Replicas++
+					sum.add(1, r.Size)
 				}
 				if number := int64(r.Partition.ID); by == "partition" {
-					d.Rows = append(d.Rows, diskLine{Broker: &broker, Dir: &dir.Path, Topic: &r.Partition.Topic, Partition: &number, Replicas: 1, Size: r.Size, OffsetLag: &r.OffsetLag, Future: r.Future})
+					d.Rows = append(d.Rows, diskLine{Broker: &broker, Dir: &dir.Path, Topic: &r.Partition.Topic, Partition: &number, Replicas: new(int64(1)), Size: &r.Size, OffsetLag: &r.OffsetLag, Future: r.Future})
 				}
 			}
 			if by == "dir" {

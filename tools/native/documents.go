@@ -23,7 +23,15 @@ func TopicsDocument(topics []cluster.Topic) any {
 
 // GroupsDocument is the document of `group list`.
 func GroupsDocument(groups []cluster.ListedGroup, told kadm.DescribedGroups, partitions map[string][]cluster.GroupPartition, failures map[string]error) any {
-	d := &groupsDocument{documentVersion, []groupLine{}}
+	return PartialGroupsDocument(groups, told, partitions, failures, nil)
+}
+
+// PartialGroupsDocument is GroupsDocument with the reason why groups are missing, or nil.
+func PartialGroupsDocument(groups []cluster.ListedGroup, told kadm.DescribedGroups, partitions map[string][]cluster.GroupPartition, failures map[string]error, missing error) any {
+	d := &groupsDocument{Version: documentVersion, Groups: []groupLine{}}
+	if missing != nil {
+		d.Incomplete = words("%v", missing)
+	}
 	for _, g := range groups {
 		d.Groups = append(d.Groups, lineOf(g, told[g.Name], partitions[g.Name], failures[g.Name]))
 	}

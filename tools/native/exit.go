@@ -20,9 +20,10 @@ const (
 	NotFound    Exit = 3
 	Unreachable Exit = 4
 	Unhealthy   Exit = 5
+	Incomplete  Exit = 6
 )
 
-const exitCodes = "Exit codes: 0 done, 1 failed, 2 called wrongly, 3 not found, 4 no broker reachable, 5 done but the cluster is unhealthy."
+const exitCodes = "Exit codes: 0 done, 1 failed, 2 called wrongly, 3 not found, 4 no broker reachable, 5 done but the cluster is unhealthy, 6 done but a part could not be checked or listed."
 
 func (e Exit) Error() string { return fmt.Sprintf("exit %d", int(e)) }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"slices"
 	"strconv"
@@ -17,38 +18,89 @@ import (
 )
 
 type groupsDocument struct {
-	Version int         `json:"version"`
-	Groups  []groupLine `json:"groups"`
+	Version    int         `json:"version"`
+	Groups     []groupLine `json:"groups"`
+	Incomplete *string     `json:"incomplete"` // why groups are missing
 }
 
 type groupLine struct {
-	Group   string  `json:"group"`
-	State   string  `json:"state"`
-	Type    string  `json:"type"`
-	Members int     `json:"members"`
-	Topics  int     `json:"topics"`
-	Lag     *int64  `json:"lag"` // of the partitions whose lag is known
-	Error   *string `json:"error"`
+	Group   string `json:"group"`
+	State   string `json:"state"`
+	Type    string `json:"type"`
+	Members *int64 `json:"members"`
+	Topics  *int64 `json:"topics"`
+	lagSum
+	Error *string `json:"error"`
+}
+
+// lagSum is a group's lag over its partitions.
+type lagSum struct {
+	Lag     *int64 `json:"lag"`                    // a lower bound unless Unknown is 0
+	Unknown *int64 `json:"lag_unknown_partitions"` // which Lag leaves out
+}
+
+func lagSumOf(partitions []cluster.GroupPartition) lagSum {
+	sum := lagSum{Unknown: new(int64(cluster.UnknownLags(partitions)))}
+	if lag, ok := cluster.TotalLag(partitions); ok {
+		sum.Lag = &lag
+	}
+	return sum
+}
+
+func (s lagSum) text() string {
+	switch n := int(orNone(s.Unknown)); {
+	case n <= 0:
+		return maybe(s.Lag)
+	case s.Lag == nil:
+		return fmt.Sprintf("unknown (%s)", count(n, "partition"))
+	default:
+		return fmt.Sprintf(">=%d (%s unknown)", *s.Lag, count(n, "partition"))
+	}
+}
+
+// rank orders by lag. An unknown lag ranks highest, so that --top does not drop it.
+func (s lagSum) rank() int64 {
+	if s.Lag == nil && orNone(s.Unknown) != 0 {
+		return math.MaxInt64
+	}
+	return orNone(s.Lag)
 }
 
 func (d *groupsDocument) show(w io.Writer) {
 	rows := [][]string{{"GROUP", "STATE", "TYPE", "MEMBERS", "TOPICS", "LAG"}}
 	for _, g := range d.Groups {
-		lag := maybe(g.Lag)
+		lag := g.text()
 		if g.Error != nil {
 			lag = "not known: " + *g.Error
 		}
-		rows = append(rows, []string{g.Group, orDash(g.State), orDash(g.Type), strconv.Itoa(g.Members), strconv.Itoa(g.Topics), lag})
+		rows = append(rows, []string{g.Group, orDash(g.State), orDash(g.Type), maybe(g.Members), maybe(g.Topics), lag})
 	}
 	columns(w, rows)
+	showIncomplete(w, d.Incomplete)
+}
+
+func showIncomplete(w io.Writer, why *string) {
+	if why != nil {
+		fmt.Fprintf(w, "\nIncomplete: %s.\n", *why)
+	}
+}
+
+// exitIncomplete is the exit code of a list that may lack rows.
+func exitIncomplete(why *string) error {
+	if why != nil {
+		return Incomplete
+	}
+	return nil
 }
 
 func groupList() *cli.Command {
 	return command{
 		name: "list", usage: "list groups with their state and lag", watched: true,
-		help: `Lists all consumer groups, also those without members. The lag is the sum over the partitions whose lag is known; it is null (-) when none is. When some broker does not answer the command fails, since its groups would be missing.
+		help: `Lists all consumer groups, also those without members. The lag is the sum over the partitions whose lag is known. If that leaves partitions out (offline, or with records and no commit), it is shown as a lower bound, or as unknown (null) instead of 0.
 
-Fields: group, state, type, members, topics, lag, error.
+The command fails when a broker does not respond, since its groups would be missing. When partitions of __consumer_offsets are offline it lists the other groups and exits with 6.
+
+Fields: groups (group, state, type, members, topics, lag, lag_unknown_partitions, error), incomplete.
 
     barnabas group list --sort lag --top 10`,
 		flags: []cli.Flag{
@@ -73,9 +125,16 @@ func listGroups(c *call) (document, error) {
 		states := strings.Split(strings.ToLower(c.String("state")), ",")
 		groups = slices.DeleteFunc(groups, func(g cluster.ListedGroup) bool { return !slices.Contains(states, strings.ToLower(g.State)) })
 	}
-	d := &groupsDocument{documentVersion, []groupLine{}}
+	d := &groupsDocument{Version: documentVersion, Groups: []groupLine{}}
+	offline, err := c.cluster.OfflineCoordinators(c.ctx)
+	if err != nil {
+		return nil, err
+	}
+	if offline > 0 {
+		d.Incomplete = words("%v", cluster.ErrGroupsMissing)
+	}
 	if len(groups) == 0 {
-		return d, nil
+		return d, exitIncomplete(d.Incomplete)
 	}
 	var names []string
 	for _, g := range groups {
@@ -93,25 +152,26 @@ func listGroups(c *call) (document, error) {
 		d.Groups = append(d.Groups, lineOf(g, told[g.Name], partitions[g.Name], failures[g.Name]))
 	}
 	if order == "lag" {
-		slices.SortStableFunc(d.Groups, func(a, b groupLine) int { return cmp.Compare(orNone(b.Lag), orNone(a.Lag)) })
+		slices.SortStableFunc(d.Groups, func(a, b groupLine) int { return cmp.Compare(b.rank(), a.rank()) })
 	}
 	d.Groups = topRows(c, d.Groups)
-	return d, nil
+	return d, exitIncomplete(d.Incomplete)
 }
 
 func lineOf(g cluster.ListedGroup, told kadm.DescribedGroup, partitions []cluster.GroupPartition, failure error) groupLine {
-	line := groupLine{Group: g.Name, State: cmp.Or(told.State, g.State), Type: g.Type, Members: len(told.Members)}
+	line := groupLine{Group: g.Name, State: cmp.Or(told.State, g.State), Type: g.Type}
+	if told.Err == nil && told.State != "" {
+		line.Members = new(int64(len(told.Members)))
+	}
 	if failure != nil {
 		line.Error = words("%v", failure)
+		return line
 	}
 	topics := map[string]bool{}
 	for _, p := range partitions {
 		topics[p.Partition.Topic] = true
 	}
-	line.Topics = len(topics)
-	if lag, ok := cluster.TotalLag(partitions); ok {
-		line.Lag = &lag
-	}
+	line.Topics, line.lagSum = new(int64(len(topics))), lagSumOf(partitions)
 	return line
 }
 
@@ -121,14 +181,14 @@ type describedGroups struct {
 }
 
 type describedGroup struct {
-	Group       string           `json:"group"`
-	State       string           `json:"state"`
-	Strategy    string           `json:"assignment_strategy"`
-	Coordinator *coordinator     `json:"coordinator"`
-	Lag         *int64           `json:"lag"`
-	Members     []member         `json:"members"`
-	Partitions  []groupPartition `json:"partitions"`
-	Error       *string          `json:"error"`
+	Group       string       `json:"group"`
+	State       string       `json:"state"`
+	Strategy    string       `json:"assignment_strategy"`
+	Coordinator *coordinator `json:"coordinator"`
+	lagSum
+	Members    []member         `json:"members"`
+	Partitions []groupPartition `json:"partitions"`
+	Error      *string          `json:"error"`
 }
 
 type coordinator struct {
@@ -166,7 +226,7 @@ func (d *describedGroups) show(w io.Writer) {
 			fmt.Fprintf(w, "Group %s: %s\n", g.Group, *g.Error)
 			continue
 		}
-		fmt.Fprintf(w, "Group %s  %s  members %d  lag %s  strategy %s  coordinator %s (%d)\n", g.Group, g.State, len(g.Members), maybe(g.Lag), orDash(g.Strategy), net.JoinHostPort(g.Coordinator.Host, strconv.Itoa(int(g.Coordinator.Port))), g.Coordinator.ID)
+		fmt.Fprintf(w, "Group %s  %s  members %d  lag %s  strategy %s  coordinator %s (%d)\n", g.Group, g.State, len(g.Members), g.text(), orDash(g.Strategy), net.JoinHostPort(g.Coordinator.Host, strconv.Itoa(int(g.Coordinator.Port))), g.Coordinator.ID)
 		if len(g.Members) > 0 {
 			rows := [][]string{{"MEMBER", "INSTANCE", "CLIENT", "HOST", "PARTITIONS"}}
 			for _, m := range g.Members {
@@ -193,9 +253,9 @@ func (d *describedGroups) show(w io.Writer) {
 func groupDescribe() *cli.Command {
 	return command{
 		name: "describe", usage: "show members, offsets and lag of groups", arguments: "GROUP...", least: 1, most: -1, watched: true,
-		help: `Shows groups, also those without members. The commit is read first and the end of the partition second, so that no lag is negative. A lag that is not known is null, and lag_unknown says why: no_commit, no_such_partition, no_leader, leader_unreachable or not_authorized.
+		help: `Shows groups, also those without members. The commit is read first and the end of the partition second, so that no lag is negative. A lag that is not known is null, and lag_unknown says why: no_commit, no_such_partition, no_leader, leader_unreachable or not_authorized. The group's lag is then a lower bound, or null instead of 0.
 
-Fields of a group: group, state, assignment_strategy, coordinator (id, host, port), lag, members, partitions, error.
+Fields of a group: group, state, assignment_strategy, coordinator (id, host, port), lag, lag_unknown_partitions, members, partitions, error.
 Fields of a member: member_id, group_instance_id, client_id, host, partitions.
 Fields of a partition: topic, partition, current_offset, log_end_offset, lag, lag_unknown, member_id, client_id, host.
 
@@ -243,9 +303,7 @@ func describedOf(name string, told kadm.DescribedGroup, partitions []cluster.Gro
 		}
 		d.Partitions = append(d.Partitions, line)
 	}
-	if lag, ok := cluster.TotalLag(partitions); ok {
-		d.Lag = &lag
-	}
+	d.lagSum = lagSumOf(partitions)
 	return d
 }
 

@@ -1,8 +1,10 @@
 package native
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -14,56 +16,115 @@ import (
 
 type verdict struct {
 	Version    int              `json:"version"`
-	Healthy    bool             `json:"healthy"`
+	Healthy    *bool            `json:"healthy"`
+	Status     health.Status    `json:"status"`
 	Controller *int64           `json:"controller"`
 	Registered []int32          `json:"brokers_registered"`
 	Answering  []int32          `json:"brokers_answering"`
-	Counts     health.Counts    `json:"counts"`
+	Down       []int32          `json:"brokers_down"`
+	ZooKeeper  zooKeeperLine    `json:"zookeeper"`
+	Counts     verdictCounts    `json:"counts"`
 	Findings   []health.Finding `json:"findings"`
-	NotJudged  []string         `json:"not_judged"` // what could not be asked for
+	NotJudged  []string         `json:"not_judged"` // what could not be fetched
+
+	optional []string // the part of NotJudged that no finding lists
+}
+
+type zooKeeperLine struct {
+	State   cluster.ZooKeeperState    `json:"state"`
+	Servers []cluster.ZooKeeperServer `json:"servers"`
+}
+
+// verdictCounts is health.Counts with null for what could not be counted.
+type verdictCounts struct {
+	Topics              *int64 `json:"topics"`
+	Partitions          *int64 `json:"partitions"`
+	Offline             *int64 `json:"offline_partitions"`
+	UnderReplicated     *int64 `json:"under_replicated_partitions"`
+	UnderMinISR         *int64 `json:"under_min_isr_partitions"`
+	NotPreferred        *int64 `json:"leaders_not_preferred"`
+	Reassigning         *int64 `json:"reassigning_partitions"`
+	FailedDirs          *int64 `json:"failed_log_dirs"`
+	BrokersNotAnswering *int64 `json:"brokers_not_answering"`
 }
 
 func verdictOf(s *cluster.Snapshot, findings []health.Finding, counts health.Counts) *verdict {
-	v := &verdict{Version: documentVersion, Healthy: health.Healthy(findings), Controller: known(int64(s.Controller)), Registered: []int32{}, Answering: listed(s.Answering()), Counts: counts,
-		Findings: listed(findings), NotJudged: listed(s.Unread)}
-	for _, b := range s.Brokers {
-		v.Registered = append(v.Registered, b.ID)
+	c, n := counts.Known(s), func(count int) *int64 { return known(int64(count)) }
+	v := &verdict{Version: documentVersion, Status: health.StatusOf(findings), Controller: known(int64(s.Controller)), Registered: []int32{}, Answering: listed(s.Answering()), Down: []int32{},
+		ZooKeeper: zooKeeperLine{zooKeeperState(s), listed(s.ZooKeeper.Servers)}, Findings: listed(findings), NotJudged: listed(s.Unread), optional: s.Optional,
+		Counts: verdictCounts{n(c.Topics), n(c.Partitions), n(c.Offline), n(c.UnderReplicated), n(c.UnderMinISR), n(c.NotPreferred), n(c.Reassigning), n(c.FailedDirs), n(c.BrokersNotAnswering)}}
+	if v.Status != health.StatusUnknown {
+		v.Healthy = new(v.Status == health.StatusHealthy)
+	}
+	if s.ControllerInactive {
+		v.Controller = nil
+	}
+	for _, b := range s.BrokerStatuses() {
+		if b.State == cluster.BrokerDown {
+			v.Down = append(v.Down, b.ID)
+		} else {
+			v.Registered = append(v.Registered, b.ID)
+		}
 	}
 	return v
 }
 
+func zooKeeperState(s *cluster.Snapshot) cluster.ZooKeeperState {
+	return cmp.Or(s.ZooKeeper.State, cluster.ZooKeeperUnknown)
+}
+
 // exit is the code that the verdict ends with.
 func (v *verdict) exit() error {
-	if v.Healthy {
-		return nil
+	switch v.Status {
+	case health.StatusUnhealthy:
+		return Unhealthy
+	case health.StatusUnknown:
+		return Incomplete
 	}
-	return Unhealthy
+	return nil
 }
 
 func (v *verdict) show(w io.Writer) {
-	word := "HEALTHY"
-	if !v.Healthy {
-		word = "UNHEALTHY"
+	line := func(format string, args ...any) { // findings contain the names of groups and clients
+		fmt.Fprintln(w, strings.Map(pictured, fmt.Sprintf(format, args...)))
 	}
-	fmt.Fprintf(w, "%s: controller %s, brokers %s registered, %s answering, %d topics, %d partitions (%d offline, %d under-replicated, %d under min ISR)\n", word, maybe(v.Controller), ids(v.Registered), ids(v.Answering),
-		v.Counts.Topics, v.Counts.Partitions, v.Counts.Offline, v.Counts.UnderReplicated, v.Counts.UnderMinISR)
-	for _, f := range v.Findings {
-		fmt.Fprintf(w, "\n[%s] %s: %s\n", f.Severity, f.Rule, f.Summary)
-		fmt.Fprintf(w, "    %s\n", some(f.Subjects))
-		if f.Advice != "" {
-			fmt.Fprintf(w, "    What to do: %s.\n", f.Advice)
-		}
+	commands := func(list []string) {
 		const shown = 5
-		for i, command := range f.Commands {
-			if i == shown {
-				fmt.Fprintf(w, "        ... and %d more; -o json has all\n", len(f.Commands)-shown)
-				break
-			}
-			fmt.Fprintf(w, "        %s\n", command)
+		for _, command := range list[:min(len(list), shown)] {
+			line("        %s", command)
+		}
+		if len(list) > shown {
+			line("        ... and %d more; -o json has all", len(list)-shown)
 		}
 	}
-	for _, what := range v.NotJudged {
-		fmt.Fprintf(w, "\nNot judged, since it could not be asked for: %s\n", what)
+	down := ""
+	if len(v.Down) > 0 {
+		down = ", " + ids(v.Down) + " down"
+	}
+	n := func(count *int64) string {
+		if count == nil {
+			return "unknown"
+		}
+		return maybe(count)
+	}
+	line("%s: controller %s, brokers %s registered, %s answering%s, %s topics, %s partitions (%s offline, %s under-replicated, %s under min ISR), ZooKeeper %s",
+		strings.ToUpper(string(v.Status)), maybe(v.Controller), ids(v.Registered), ids(v.Answering), down,
+		n(v.Counts.Topics), n(v.Counts.Partitions), n(v.Counts.Offline), n(v.Counts.UnderReplicated), n(v.Counts.UnderMinISR), strings.ReplaceAll(string(v.ZooKeeper.State), "_", " "))
+	for _, f := range v.Findings {
+		fmt.Fprintln(w)
+		line("[%s] %s: %s", f.Severity, f.Rule, f.Summary)
+		line("    %s", some(f.Subjects))
+		if f.Advice != "" {
+			line("    What to do: %s.", f.Advice)
+		}
+		commands(f.Commands)
+		for _, command := range f.Inspect {
+			line("    Details: %s", command)
+		}
+	}
+	for _, what := range v.optional {
+		fmt.Fprintln(w)
+		line("Not checked: %s", what)
 	}
 }
 
@@ -76,14 +137,18 @@ func some(list []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(list[:shown], ", "), len(list)-shown)
 }
 
-const verdictFields = `Fields: healthy, controller, brokers_registered, brokers_answering, counts (topics, partitions, offline_partitions, under_replicated_partitions, under_min_isr_partitions, leaders_not_preferred, reassigning_partitions, failed_log_dirs, brokers_not_answering), findings (rule, severity, summary, subjects`
+const verdictFields = `Fields: healthy (null if unknown), status (healthy, unhealthy or unknown), controller, brokers_registered, brokers_answering, brokers_down, zookeeper (state, servers), counts (topics, partitions, offline_partitions, under_replicated_partitions, under_min_isr_partitions, leaders_not_preferred, reassigning_partitions, failed_log_dirs, brokers_not_answering), findings (rule, severity, summary, subjects`
 
 func healthCommand() *cli.Command {
 	c := command{
 		name: "health", usage: "one verdict on the cluster, with its reasons", watched: true,
-		help: `Asks every broker, and says whether the cluster is healthy and why not.
+		help: `Checks ZooKeeper, the controller, every broker, the partitions and the log directories.
 
-Critical, and so unhealthy: no controller, brokers that do not agree on the controller, on each other or on who leads (for longer than a second), a registered broker that does not answer, a broker with replicas that is not registered, partitions that are offline, under-replicated or below min.insync.replicas, log directories out of use. Leaders that are not the preferred ones are a warning, reassignments under way a note. What could not be asked for, such as for want of rights, is not judged, and listed.
+UNHEALTHY (exit code 5): ZooKeeper is unavailable; there is no active controller; a broker is down or does not respond; brokers disagree on metadata for more than a second; partitions are offline, under-replicated or under min ISR; a log directory is offline or its disk is full.
+UNKNOWN (exit code 6): none of that was found, but a check could not be made, for example for lack of ACLs.
+Leaders that are not the preferred ones and single ZooKeeper servers that are down are warnings, and do not change the exit code.
+
+ZooKeeper is checked through the brokers, so it need not be reachable from here.
 
 ` + verdictFields + `), not_judged.
 
@@ -106,23 +171,39 @@ Critical, and so unhealthy: no controller, brokers that do not agree on the cont
 
 func doctorCommand() *cli.Command {
 	c := command{
-		name: "doctor", usage: "what is wrong or going to be, and the commands that mend it",
-		help: `Finds what health finds, and what is going to be trouble: throttles left over from a reassignment, transactions that hang, topics with one replica or whose min.insync.replicas leaves no room, replicas all in one rack or named twice, groups whose offsets are out of range, uneven leaders, disks that are nearly full, retention that does not do what it seems to, unclean elections. For each it says what to do and gives the commands. It changes nothing.
+		name: "doctor", usage: "what is wrong or going to be, and the commands that fix it",
+		help: `Reports what health reports, and also: consumers that do not commit, groups with lag and no members, offsets out of range, stalled reassignments, leftover throttles, hanging transactions, replication factor 1, a min.insync.replicas that tolerates no failure, replicas in one rack or listed twice, uneven leaders, nearly full disks, retention that does not work as it seems, and unclean leader election. It changes nothing.
 
-` + verdictFields + `, advice, commands), not_judged.
+Each finding has advice. It has commands only if they can fix it now; they carry this call's connection flags and are written for a POSIX shell. While a group with lag or a reassignment has shown no progress, doctor observes it for up to --stall-time.
+
+` + verdictFields + `, advice, commands, inspect), not_judged.
 
     barnabas doctor
     barnabas doctor -o json | jq -r '.findings[].commands[]?'`,
+		flags: []cli.Flag{&cli.DurationFlag{Name: "stall-time", Value: cluster.DefaultStallTime, Usage: "how long a group may go without a commit, or a reassignment without progress; raise --timeout with it"}},
 		run: func(c *call) (document, error) {
+			stallTime := c.Duration("stall-time")
+			if stallTime <= 0 || c.IsSet("stall-time") && stallTime >= c.Duration("timeout") {
+				return nil, wrongUsage("--stall-time %v must be positive and shorter than --timeout %v", stallTime, c.Duration("timeout"))
+			}
+			c.cluster.StallTime = stallTime
 			s, err := c.cluster.Snapshot(c.ctx, time.Now(), true)
 			if err != nil {
 				return nil, err
 			}
-			findings, counts := health.Doctor(s, c.String("bootstrap-server"))
+			findings, counts := health.Diagnose(s, Connection(c.String("bootstrap-server"), c.String("command-config")))
 			v := verdictOf(s, findings, counts)
 			return v, v.exit()
 		},
 	}.build()
 	c.Category = category
 	return c
+}
+
+// Connection is how the commands in doctor's findings connect, from any working directory.
+func Connection(bootstrap, commandConfig string) health.Connection {
+	if absolute, err := filepath.Abs(commandConfig); commandConfig != "" && err == nil {
+		commandConfig = absolute
+	}
+	return health.Connection{Bootstrap: bootstrap, CommandConfig: commandConfig}
 }

@@ -247,11 +247,12 @@ func TestDisksAreAddedUpByWhatWasAsked(t *testing.T) {
 		diskOf(dirs, by, topic).show(&out)
 		return out.String()
 	}
-	assert.Equal(t, "BROKER  SIZE  REPLICAS\n1       15 B  2\n2       17 B  2\n", show("broker", ""))
-	assert.Equal(t, "TOPIC  SIZE  REPLICAS\na      25 B  3\nb      7 B   1\n", show("topic", ""))
+	const note = "\nNot included: offline log directories (1).\n"
+	assert.Equal(t, "BROKER  SIZE  REPLICAS\n1       15 B  2\n2       17 B  2\n"+note, show("broker", ""))
+	assert.Equal(t, "TOPIC  SIZE  REPLICAS\na      25 B  3\nb      7 B   1\n"+note, show("topic", ""))
 	assert.Equal(t, "BROKER  DIR  SIZE  REPLICAS  VOLUME  USABLE  STATE\n1       /x   15 B  2         100 B   40 B    in use\n2       /x   10 B  1         100 B   40 B    in use\n"+
-		"2       /y   0 B   0         -       -       out of use: KAFKA_STORAGE_ERROR: Disk error when trying to access log file on the disk.\n", show("dir", "a"))
-	assert.Equal(t, "TOPIC  PARTITION  BROKER  DIR  SIZE  OFFSET-LAG  STATE\na      0          1       /x   10 B  0           in use\na      0          2       /x   10 B  0           in use\na      1          1       /x   5 B   0           moving here\n", show("partition", "a"))
+		"2       /y   -     -         -       -       offline: KAFKA_STORAGE_ERROR: Disk error when trying to access log file on the disk.\n"+note, show("dir", "a"))
+	assert.Equal(t, "TOPIC  PARTITION  BROKER  DIR  SIZE  OFFSET-LAG  STATE\na      0          1       /x   10 B  0           in use\na      0          2       /x   10 B  0           in use\na      1          1       /x   5 B   0           moving here\n"+note, show("partition", "a"))
 	assert.EqualValues(t, 32, diskOf(dirs, "dir", "").Total)
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -17,6 +18,8 @@ type topDocument struct {
 	By      string    `json:"by"`
 	Over    float64   `json:"over_seconds"` // between the two readings
 	Rows    []topLine `json:"rows"`
+
+	Incomplete *string `json:"incomplete"` // why rows are missing
 }
 
 // topLine has what its kind of row is about; what is not known is null.
@@ -31,6 +34,24 @@ type topLine struct {
 	Lag      *int64   `json:"lag"`
 	LagRate  *float64 `json:"lag_per_second"`
 	Clears   *int64   `json:"clear_in_seconds"`
+
+	Unknown     int  `json:"unknown_partitions"` // which the rates and the lag leave out
+	SizePartial bool `json:"size_partial"`       // Size leaves out replicas
+}
+
+// note says what a row's sums leave out.
+func (l topLine) note() string {
+	var notes []string
+	if l.Unknown > 0 {
+		notes = append(notes, count(l.Unknown, "partition")+" unknown")
+	}
+	switch {
+	case l.SizePartial && l.Broker != nil:
+		notes = append(notes, "down or not responding")
+	case l.SizePartial:
+		notes = append(notes, "size without offline replicas")
+	}
+	return strings.Join(notes, "; ")
 }
 
 var topKinds = []string{"topic", "broker", "group"}
@@ -41,10 +62,13 @@ func (d *topDocument) show(w io.Writer) {
 		"broker": {"BROKER", "MESSAGES/S", "IN", "OUT (ABOUT)", "SIZE"},
 		"group":  {"GROUP", "READS/S", "OUT (ABOUT)", "LAG", "LAG/S", "CLEAR IN"},
 	}[d.By]
+	if slices.ContainsFunc(d.Rows, func(l topLine) bool { return l.note() != "" }) {
+		head = append(head, "NOTE")
+	}
 	rows := [][]string{head}
 	for _, l := range d.Rows {
 		cells := map[string]string{"TOPIC": text(l.Topic), "BROKER": maybe(l.Broker), "GROUP": text(l.Group), "MESSAGES/S": decimal(l.Messages, "%.1f"), "READS/S": decimal(l.Messages, "%.1f"), "IN": perSecond(l.BytesIn),
-			"OUT (ABOUT)": perSecond(l.BytesOut), "SIZE": size(l.Size), "LAG": maybe(l.Lag), "LAG/S": decimal(l.LagRate, "%+.1f"), "CLEAR IN": seconds(l.Clears)}
+			"OUT (ABOUT)": perSecond(l.BytesOut), "SIZE": size(l.Size), "LAG": maybe(l.Lag), "LAG/S": decimal(l.LagRate, "%+.1f"), "CLEAR IN": seconds(l.Clears), "NOTE": orDash(l.note())}
 		var row []string
 		for _, name := range head {
 			row = append(row, cells[name])
@@ -52,6 +76,7 @@ func (d *topDocument) show(w io.Writer) {
 		rows = append(rows, row)
 	}
 	columns(w, rows)
+	showIncomplete(w, d.Incomplete)
 }
 
 func decimal(n *float64, format string) string {
@@ -77,9 +102,13 @@ func bytesOf(r cluster.Rate) *int64 {
 
 func topOf(by string, before, after *cluster.Reading) *topDocument {
 	d := &topDocument{Version: documentVersion, By: by, Over: after.EndsAt.Sub(before.EndsAt).Round(time.Millisecond).Seconds(), Rows: []topLine{}}
+	if by == "group" && after.GroupsMissing != nil {
+		d.Incomplete = words("%v", after.GroupsMissing)
+	}
 	brokers, topics, groups := cluster.Rates(before, after)
 	for _, t := range map[string][]cluster.Traffic{"broker": brokers, "topic": topics, "group": groups}[by] {
-		line := topLine{Messages: rateOf(t.Messages), BytesIn: bytesOf(t.BytesIn), BytesOut: bytesOf(t.BytesOut), Size: known(t.Size), Lag: known(t.Lag), LagRate: rateOf(t.LagRate)}
+		line := topLine{Messages: rateOf(t.Messages), BytesIn: bytesOf(t.BytesIn), BytesOut: bytesOf(t.BytesOut), Size: known(t.Size), Lag: known(t.Lag), LagRate: rateOf(t.LagRate),
+			Unknown: t.Unknown, SizePartial: t.Unsized}
 		switch by {
 		case "broker":
 			line.Broker = known(int64(t.Broker))
@@ -100,7 +129,7 @@ func topOf(by string, before, after *cluster.Reading) *topDocument {
 func (d *topDocument) busiest() {
 	slices.SortStableFunc(d.Rows, func(a, b topLine) int {
 		if d.By == "group" {
-			return cmp.Compare(orNone(b.Lag), orNone(a.Lag))
+			return cmp.Compare(lagSum{b.Lag, new(int64(b.Unknown))}.rank(), lagSum{a.Lag, new(int64(a.Unknown))}.rank())
 		}
 		return cmp.Compare(orNone(b.BytesIn), orNone(a.BytesIn))
 	})
@@ -121,7 +150,7 @@ func topCommand() *cli.Command {
 
 Topics and brokers are sorted by bytes that come in, groups by their lag.
 
-Fields: by, over_seconds, rows (broker, topic, group, messages_per_second, bytes_in_per_second, bytes_out_per_second, size_bytes, lag, lag_per_second, clear_in_seconds). A row has what it is about; the rest, and what is not known, is null.
+Fields: by, over_seconds, rows (broker, topic, group, messages_per_second, bytes_in_per_second, bytes_out_per_second, size_bytes, lag, lag_per_second, clear_in_seconds, unknown_partitions, size_partial), incomplete. A sum that leaves out partitions or replicas is a lower bound, marked by the last two fields of its row. A row has what it is about; the rest, and what is not known, is null.
 
     barnabas top --watch
     barnabas top --by group --over 10s -o json`,
@@ -164,7 +193,7 @@ Fields: by, over_seconds, rows (broker, topic, group, messages_per_second, bytes
 				d.busiest()
 			}
 			d.Rows = topRows(c, d.Rows)
-			return d, nil
+			return d, exitIncomplete(d.Incomplete)
 		},
 	}.build()
 	c.Category = category

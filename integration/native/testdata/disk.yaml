@@ -13,3 +13,5 @@ rows:
     offset_lag: null
     future: false
     error: null
+brokers_down: []
+failed_log_dirs: 0

@@ -1,10 +1,18 @@
 version: 1
 healthy: true
+status: healthy
 controller: 1
 brokers_registered:
   - 1
 brokers_answering:
   - 1
+brokers_down: []
+zookeeper:
+  state: available
+  servers:
+    - address: HOST:PORT
+      state: serving
+      detail: standalone
 counts:
   topics: 2
   partitions: 4
@@ -16,12 +24,18 @@ counts:
   failed_log_dirs: 0
   brokers_not_answering: 0
 findings:
+  - rule: group_without_members
+    severity: note
+    summary: groups with lag and no members
+    subjects:
+      - billing (lag 5)
+    advice: start the consumers, or delete the group if it is no longer used; consumers that call assign() commit without being members
+    inspect:
+      - barnabas group list --bootstrap-server HOST:PORT --state empty
   - rule: retention_below_segment
     severity: note
-    summary: 'topics whose retention.bytes is smaller than a segment: only whole segments are deleted, so that each partition keeps up to segment.bytes more'
+    summary: 'topics whose retention.bytes is below segment.bytes: only whole segments are deleted, so a partition keeps up to segment.bytes more'
     subjects:
       - orders
-    advice: make segments smaller than what is to be kept
-    commands:
-      - barnabas topic alter --bootstrap-server HOST:PORT --config segment.bytes=250000 orders
+    advice: 'raise retention.bytes: a segment this small would reject batches that max.message.bytes allows'
 not_judged: []

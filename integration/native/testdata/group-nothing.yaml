@@ -8,6 +8,7 @@ groups:
       host: 127.0.0.1
       port: PORT
     lag: 3
+    lag_unknown_partitions: 0
     members: []
     partitions:
       - topic: orders
@@ -25,6 +26,7 @@ groups:
     assignment_strategy: ""
     coordinator: null
     lag: null
+    lag_unknown_partitions: null
     members: []
     partitions: []
     error: group nope does not exist

@@ -8,6 +8,7 @@ groups:
       host: 127.0.0.1
       port: PORT
     lag: 3
+    lag_unknown_partitions: 0
     members: []
     partitions:
       - topic: orders

@@ -6,4 +6,6 @@ groups:
     members: 0
     topics: 1
     lag: 3
+    lag_unknown_partitions: 0
     error: null
+incomplete: null

@@ -1,10 +1,18 @@
 version: 1
 healthy: true
+status: healthy
 controller: 1
 brokers_registered:
   - 1
 brokers_answering:
   - 1
+brokers_down: []
+zookeeper:
+  state: available
+  servers:
+    - address: HOST:PORT
+      state: serving
+      detail: standalone
 counts:
   topics: 2
   partitions: 4

@@ -1,0 +1,215 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/admin/plan"
+)
+
+// UnknownLags counts the partitions that TotalLag leaves out although they may have lag. Deleted
+// and empty partitions have none.
+func UnknownLags(list []GroupPartition) (n int) {
+	for _, g := range list {
+		if why := g.Unknown(); why != "" && why != "no_such_partition" && !g.Empty {
+			n++
+		}
+	}
+	return n
+}
+
+// currentOffsets is Offsets for reports: a partition that is offline, or whose leader does not
+// respond, is in failed and does not hold up or fail the rest.
+func (c *Cluster) currentOffsets(ctx context.Context, partitions []plan.Partition, at int64) (found map[plan.Partition]int64, failed map[plan.Partition]error, err error) {
+	offline, err := c.offline(ctx, topicsIn(assignmentOf(partitions)))
+	if err != nil {
+		return nil, nil, err
+	}
+	var online []plan.Partition
+	for _, p := range partitions {
+		if !offline[p] {
+			online = append(online, p)
+		}
+	}
+	limited, cancel := context.WithTimeout(ctx, patience+settle)
+	defer cancel()
+	found, failed, _ = c.Offsets(limited, online, at) // its error is that of limited, and is in failed
+	for _, p := range partitions {
+		if offline[p] {
+			failed[p] = kerr.LeaderNotAvailable
+		}
+	}
+	return found, failed, ctx.Err()
+}
+
+func assignmentOf(partitions []plan.Partition) plan.Assignment {
+	set := plan.Assignment{}
+	for _, p := range partitions {
+		set[p] = nil
+	}
+	return set
+}
+
+// offline is the set of the topics' partitions that have no leader.
+func (c *Cluster) offline(ctx context.Context, topics []string) (map[plan.Partition]bool, error) {
+	if len(topics) == 0 {
+		return nil, nil
+	}
+	asked := make([]kmsg.MetadataRequestTopic, len(topics))
+	for i := range topics {
+		asked[i].Topic = &topics[i]
+	}
+	resp, err := c.metadata(ctx, asked)
+	if err != nil {
+		return nil, err
+	}
+	offline := map[plan.Partition]bool{}
+	for _, t := range topicsOf(resp) {
+		for _, p := range t.Partitions {
+			if p.Unavailable() {
+				offline[plan.Partition{Topic: t.Name, ID: p.ID}] = true
+			}
+		}
+	}
+	return offline, nil
+}
+
+const offsetsTopic = "__consumer_offsets"
+
+// OfflineCoordinators counts the offline partitions of __consumer_offsets. No broker lists their
+// groups, so Groups is incomplete unless this is 0.
+func (c *Cluster) OfflineCoordinators(ctx context.Context) (int, error) {
+	resp, err := c.clusterMetadata(ctx) // naming the topic makes old brokers create it
+	if err != nil {
+		return 0, err
+	}
+	return (&Snapshot{Topics: topicsOf(resp)}).OfflineCoordinators(), nil
+}
+
+// OfflineCoordinators is Cluster.OfflineCoordinators at the time of the snapshot.
+func (s *Snapshot) OfflineCoordinators() (n int) {
+	for _, t := range s.Topics {
+		for _, p := range t.Partitions {
+			if t.Name == offsetsTopic && p.Unavailable() {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// ErrGroupsMissing is why a list of groups is incomplete; see OfflineCoordinators.
+var ErrGroupsMissing = errors.New("partitions of __consumer_offsets are offline, and their groups are not listed")
+
+// markEmpty sets Empty on the partitions without a commit.
+func (c *Cluster) markEmpty(ctx context.Context, groups map[string][]GroupPartition) error {
+	uncommitted := plan.Assignment{}
+	for _, list := range groups {
+		for _, g := range list {
+			if g.Current < 0 && g.End > 0 {
+				uncommitted[g.Partition] = nil
+			}
+		}
+	}
+	starts, _, err := c.currentOffsets(ctx, uncommitted.Partitions(), Earliest)
+	for _, list := range groups {
+		for i, g := range list {
+			list[i].Empty = g.Current < 0 && g.End >= 0 && starts[g.Partition] >= g.End
+		}
+	}
+	return err
+}
+
+// DefaultStallTime is how long a consumer may go without a commit, or a reassignment without
+// copying, before it counts as stalled: twice the default auto.commit.interval.ms.
+const DefaultStallTime = 10 * time.Second
+
+// CommitProgress tells whether a group's committed offset advances. It takes two readings to know.
+type CommitProgress int8
+
+// The kinds of CommitProgress.
+const (
+	ProgressUnknown CommitProgress = iota
+	Advancing                      // nothing to consume, or the offset changed within the stall time
+	Stalled                        // records to consume, and no commit for the stall time
+)
+
+// backlog tells whether the group has records to consume. A lag of 1 does not count: it is what a
+// transaction marker leaves behind a consumer that has read everything.
+func (g GroupPartition) backlog() bool {
+	if g.Current < 0 {
+		return g.End > 0 && !g.Empty
+	}
+	return g.End-g.Current > 1
+}
+
+// commits remembers committed offsets between readings.
+type commits struct {
+	mu   sync.Mutex
+	seen map[commitKey]commitSeen
+}
+
+type commitKey struct {
+	group     string
+	partition plan.Partition
+}
+
+type commitSeen struct {
+	offset   int64
+	backlog  bool
+	assigned bool
+	progress CommitProgress
+	since    time.Time // first reading with this offset and a backlog
+	last     time.Time
+}
+
+// observe sets Progress and Idle of the groups' partitions from the readings before.
+func (c *commits) observe(groups map[string][]GroupPartition, now time.Time, stallTime time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.seen == nil {
+		c.seen = map[commitKey]commitSeen{}
+	}
+	for name, list := range groups {
+		for i, g := range list {
+			key := commitKey{name, g.Partition}
+			if g.End < 0 {
+				delete(c.seen, key)
+				continue
+			}
+			was := c.seen[key]
+			is := commitSeen{offset: g.Current, backlog: g.backlog(), assigned: g.Member != nil, since: now, last: now}
+			switch recent := now.Sub(was.last) < 3*max(stallTime, DefaultStallTime); {
+			case !is.backlog:
+				is.progress = Advancing
+			case was.backlog && was.offset == is.offset:
+				is.since, is.progress = was.since, was.progress
+				if is.assigned && !was.assigned && was.progress == Stalled { // a new member gets time to commit
+					is.since, is.progress = now, ProgressUnknown
+				}
+				if now.Sub(is.since) >= stallTime {
+					is.progress = Stalled
+				}
+			case recent:
+				is.progress = Advancing
+			}
+			c.seen[key] = is
+			list[i].Progress, list[i].Idle = is.progress, now.Sub(is.since)
+		}
+	}
+	for key, seen := range c.seen {
+		if now.Sub(seen.last) > time.Hour {
+			delete(c.seen, key)
+		}
+	}
+}
+
+// Rebalancing tells whether a group in this state has members whose assignment is not reported.
+func Rebalancing(state string) bool {
+	return state == "PreparingRebalance" || state == "CompletingRebalance" || state == "AwaitingSync"
+}

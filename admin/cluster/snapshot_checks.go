@@ -1,0 +1,339 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/admin/plan"
+)
+
+var (
+	errNoBroker    = errors.New("no broker responds")
+	errNoZooKeeper = errors.New("ZooKeeper is unavailable")
+	errUnsupported = errors.New("The node does not support") // Kafka's words, followed by the API
+)
+
+// isUnsupported tells whether a request failed because the broker's version does not have it.
+func isUnsupported(err error) bool {
+	// kgo does not export its error.
+	return errors.Is(err, errUnsupported) || errors.Is(err, kerr.UnsupportedVersion) || err != nil && strings.Contains(err.Error(), "broker is too old")
+}
+
+func isDenied(err error) bool {
+	return errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed)
+}
+
+// unread records that something could not be fetched.
+func (s *Snapshot) unread(what string, err error) { s.skip(what, err, isUnsupported(err)) }
+
+func (s *Snapshot) skip(what string, err error, optional bool) {
+	if err == nil {
+		return
+	}
+	text := fmt.Sprintf("%s: %v", what, err)
+	if isUnsupported(err) {
+		text = what + ": not supported by the broker's version"
+	}
+	if s.Unread = append(s.Unread, text); optional {
+		s.Optional = append(s.Optional, text)
+	}
+}
+
+func (c *Cluster) readSettings(ctx context.Context, s *Snapshot) {
+	ids := s.Answering()
+	switch {
+	case len(s.Topics) == 0:
+		return
+	case len(ids) == 0:
+		s.unread("topic configs", errNoBroker)
+		return
+	case len(s.ZooKeeper.Failed) > 0:
+		s.unread("topic configs", errNoZooKeeper)
+		return
+	}
+	var refused error
+	for some := range slices.Chunk(s.Topics, topicsAtOnce) {
+		limited, cancel := context.WithTimeout(ctx, patience)
+		failures, err := describeSettings(limited, retrying{c.client.Broker(int(ids[0]))}, some, settingsRead)
+		cancel()
+		if err != nil {
+			s.unread("topic configs", err)
+			return
+		}
+		for _, err := range failures {
+			if refused == nil && !errors.Is(err, kerr.UnknownTopicOrPartition) { // deleted meanwhile
+				refused = err
+			}
+		}
+	}
+	s.unread("topic configs", refused)
+}
+
+// readMoves also verifies the controller: Metadata names the last one, active or not.
+func (c *Cluster) readMoves(ctx context.Context, s *Snapshot) {
+	const what = "reassignments"
+	switch _, responds := s.Views[s.Controller]; {
+	case !responds:
+		s.unread(what, errors.New("no controller responds"))
+		return
+	case len(s.ZooKeeper.Failed) > 0:
+		s.unread(what, errNoZooKeeper)
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	moves, err := movesBy(ctx, retrying{c.client.Broker(int(s.Controller))})
+	if errors.Is(err, kerr.NotController) && sleep(ctx, settle) == nil { // an election may be under way
+		if _, controller, failed := c.Brokers(ctx); failed == nil && controller >= 0 {
+			moves, err = movesBy(ctx, retrying{c.client.Broker(int(controller))})
+		}
+	}
+	s.ControllerInactive = errors.Is(err, kerr.NotController)
+	s.unread(what, err)
+	s.Moves = moves
+	addMoves(s.Topics, moves)
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+func (c *Cluster) readDirs(ctx context.Context, s *Snapshot) {
+	dirs, failures := each(ctx, s.Answering(), func(ctx context.Context, id int32) ([]Dir, error) {
+		dirs, err := c.Dirs(ctx, id, nil)
+		if err == nil && len(dirs) == 0 { // how brokers before 3.2 refuse
+			err = kerr.ClusterAuthorizationFailed
+		}
+		return dirs, err
+	})
+	s.Dirs = dirs
+	for _, id := range slices.Sorted(maps.Keys(failures)) {
+		s.unread(fmt.Sprintf("log directories of broker %d", id), failures[id])
+	}
+}
+
+// brokerConfigs describes some configs of a broker, with their synonyms.
+func (c *Cluster) brokerConfigs(ctx context.Context, id int32, names ...string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	r := kmsg.NewDescribeConfigsRequestResource()
+	r.ResourceType, r.ResourceName, r.ConfigNames = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(id)), names
+	req.Resources, req.IncludeSynonyms = append(req.Resources, r), true
+	resp, err := req.RequestWith(ctx, retrying{c.client.Broker(int(id))})
+	if err != nil || len(resp.Resources) == 0 {
+		return nil, err
+	}
+	return resp.Resources[0].Configs, Answered(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
+}
+
+// readThrottles is optional for health, which has no rule about throttles.
+func (c *Cluster) readThrottles(ctx context.Context, s *Snapshot, optional bool) {
+	if len(s.ZooKeeper.Failed) > 0 {
+		s.skip("broker configs", errNoZooKeeper, optional)
+		return
+	}
+	configs, failures := each(ctx, s.Answering(), func(ctx context.Context, id int32) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+		return c.brokerConfigs(ctx, id, LeaderThrottleRate, FollowerThrottleRate, LogDirThrottleRate)
+	})
+	s.Throttles = map[int32][]Setting{}
+	for _, id := range slices.Sorted(maps.Keys(configs)) {
+		for _, config := range configs[id] {
+			for _, from := range config.ConfigSynonyms {
+				set := Setting{Name: config.Name}
+				if from.Value != nil { // some versions of Kafka hide it
+					set.Value = *from.Value
+				}
+				switch {
+				case from.Source == kmsg.ConfigSourceDynamicBrokerConfig:
+					s.Throttles[id] = append(s.Throttles[id], set)
+				case from.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig && !slices.Contains(s.DefaultThrottles, set):
+					s.DefaultThrottles = append(s.DefaultThrottles, set)
+				}
+			}
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(failures)) {
+		s.skip(fmt.Sprintf("configs of broker %d", id), failures[id], optional || isUnsupported(failures[id]))
+	}
+}
+
+// groupsTime limits one reading of all groups, so that the other findings are still reported.
+const groupsTime = 3 * patience
+
+func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
+	const what = "consumer groups"
+	if len(s.Silent) > 0 || len(s.Views) == 0 {
+		s.unread(what, errors.New("not every broker responds"))
+		return
+	}
+	if s.OfflineCoordinators() > 0 {
+		s.unread(what, ErrGroupsMissing)
+	}
+	ctx, cancel := context.WithTimeout(ctx, groupsTime)
+	defer cancel()
+	listed, err := c.Groups(ctx)
+	if err != nil || len(listed) == 0 {
+		s.unread(what, err)
+		return
+	}
+	var names []string
+	for _, g := range listed {
+		names = append(names, g.Name)
+	}
+	s.Groups, s.GroupStates = map[string][]GroupPartition{}, map[string]string{}
+	if !c.updateGroups(ctx, s, names) {
+		return
+	}
+	all := plan.Assignment{}
+	for _, of := range s.Groups {
+		for _, p := range of {
+			all[p.Partition] = nil
+		}
+	}
+	s.Starts, _, err = c.currentOffsets(ctx, all.Partitions(), Earliest)
+	s.unread("log start offsets", err)
+}
+
+// updateGroups reads some groups into the snapshot, and tells whether all could be read.
+func (c *Cluster) updateGroups(ctx context.Context, s *Snapshot, names []string) bool {
+	var groups map[string][]GroupPartition
+	var failures map[string]error
+	described, err := c.DescribeGroups(ctx, names)
+	if err == nil {
+		groups, failures, err = c.GroupsPartitions(ctx, described)
+	}
+	s.unread("consumer groups", err)
+	for _, name := range names {
+		var deleted *NotFoundError
+		if !errors.As(failures[name], &deleted) {
+			s.unread("group "+name, failures[name])
+		}
+		delete(s.Groups, name)
+		if list, read := groups[name]; read {
+			s.Groups[name], s.GroupStates[name] = list, described[name].State
+		}
+	}
+	return err == nil
+}
+
+// observe rereads the groups and reassignments that have work to do until each has made progress,
+// for at most the stall time.
+func (c *Cluster) observe(ctx context.Context, s *Snapshot, sized time.Time) {
+	left := BytesLeft(s.Stored(), s.Moves)
+	maps.DeleteFunc(left, func(p plan.Partition, bytes int64) bool { return bytes == 0 || !s.allRespond(s.Moves[p].Adding) })
+	copied := addedBytes(s.Stored(), s.Moves)
+	deadline, limited := ctx.Deadline()
+	for end := time.Now().Add(c.StallTime); ; {
+		groups := s.undecidedGroups()
+		if len(groups)+len(left) == 0 || time.Now().After(end.Add(time.Second)) {
+			return
+		}
+		if limited && time.Until(deadline) < patience || sleep(ctx, min(time.Second, c.StallTime)) != nil {
+			s.unread("the progress of consumers and reassignments", errors.New("the timeout is too short to observe it"))
+			return
+		}
+		if len(groups) > 0 {
+			limited, cancel := context.WithTimeout(ctx, groupsTime)
+			c.updateGroups(limited, s, groups)
+			cancel()
+		}
+		if len(left) == 0 {
+			continue
+		}
+		stored, err := c.Stored(ctx, PartitionsOf(left))
+		if err != nil {
+			s.unread("the progress of reassignments", err)
+			clear(left)
+		}
+		now := addedBytes(stored, s.Moves)
+		maps.DeleteFunc(left, func(p plan.Partition, _ int64) bool { return now[p] != copied[p] })
+		if time.Since(sized) >= c.StallTime {
+			s.StalledMoves, left = PartitionsOf(left), nil
+		}
+	}
+}
+
+func (s *Snapshot) allRespond(ids []int32) bool {
+	return !slices.ContainsFunc(ids, func(id int32) bool { return s.Dirs[id] == nil })
+}
+
+// addedBytes is the size of the replicas that reassignments add, by partition.
+func addedBytes(stored []StoredReplica, moves Moves) map[plan.Partition]int64 {
+	sizes := map[plan.Partition]int64{}
+	for _, r := range stored {
+		if slices.Contains(moves[r.Partition].Adding, r.Broker) {
+			sizes[r.Partition] += r.Size
+		}
+	}
+	return sizes
+}
+
+// Stored lists the replicas of the partitions that are being reassigned.
+func (s *Snapshot) Stored() []StoredReplica {
+	var list []StoredReplica
+	for id, dirs := range s.Dirs {
+		for _, dir := range dirs {
+			for _, r := range dir.Replicas {
+				if _, moving := s.Moves[r.Partition]; moving {
+					list = append(list, StoredReplica{Replica{r.Partition, id}, dir.Path, r.Size, r.OffsetLag, r.Future})
+				}
+			}
+		}
+	}
+	return list
+}
+
+// undecidedGroups have members and a backlog, and have neither committed nor stalled yet.
+func (s *Snapshot) undecidedGroups() (names []string) {
+	for name, list := range s.Groups {
+		if slices.ContainsFunc(list, func(g GroupPartition) bool {
+			return g.backlog() && g.Progress == ProgressUnknown && (g.Member != nil || Rebalancing(s.GroupStates[name]))
+		}) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+func (c *Cluster) readHanging(ctx context.Context, s *Snapshot, longestTxn time.Duration) {
+	const what = "open transactions"
+	if len(s.Silent) > 0 {
+		s.unread(what, errors.New("not every broker responds"))
+		return
+	}
+	var all []plan.Partition
+	for _, t := range s.Topics {
+		for _, p := range t.Partitions {
+			if !p.Unavailable() {
+				all = append(all, plan.Partition{Topic: t.Name, ID: p.ID})
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*patience)
+	defer cancel()
+	hanging, err := c.Hanging(ctx, all, nil, s.Taken, longestTxn)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) { // a topic was deleted meanwhile
+		if names, failed := c.TopicNames(ctx); failed == nil {
+			all = slices.DeleteFunc(all, func(p plan.Partition) bool { _, exists := slices.BinarySearch(names, p.Topic); return !exists })
+			hanging, err = c.Hanging(ctx, all, nil, s.Taken, longestTxn)
+		}
+	}
+	if step := (*StepError)(nil); errors.As(err, &step) {
+		err = step.Err
+	}
+	s.unread(what, err)
+	s.Hanging = hanging
+}

@@ -1,0 +1,82 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/admin/plan"
+)
+
+func TestAPartialLagIsCountedAndNeverZero(t *testing.T) {
+	caughtUp, behind := GroupPartition{Current: 5, End: 5}, GroupPartition{Current: 5, End: 9}
+	for _, c := range []struct {
+		other   GroupPartition
+		unknown int
+	}{
+		{GroupPartition{Current: 1, End: -1, Fault: kerr.LeaderNotAvailable}, 1},
+		{GroupPartition{Current: -1, End: 700}, 1},
+		{GroupPartition{Current: -1, End: 700, Empty: true}, 0},
+		{GroupPartition{Current: 1, End: -1, Fault: kerr.UnknownTopicOrPartition}, 0},
+	} {
+		assert.Equal(t, c.unknown, UnknownLags([]GroupPartition{caughtUp, c.other}), "%+v", c.other)
+		_, known := TotalLag([]GroupPartition{caughtUp, c.other})
+		assert.Equal(t, c.unknown == 0, known, "%+v", c.other)
+		lag, known := TotalLag([]GroupPartition{behind, c.other})
+		assert.Equal(t, []any{int64(4), true}, []any{lag, known})
+	}
+}
+
+func TestProgressTakesTwoReadings(t *testing.T) {
+	var c commits
+	for _, step := range []struct {
+		second, current, end int64
+		want                 CommitProgress
+	}{
+		{0, 0, 700, ProgressUnknown}, {9, 0, 700, ProgressUnknown}, {10, 0, 700, Stalled},
+		{11, 5, 700, Advancing}, {20, 5, 700, Advancing}, {21, 5, 700, Stalled},
+		{22, 699, 700, Advancing}, {50, 699, 700, Advancing}, // a transaction marker is left
+		{51, 699, 800, Advancing}, {61, 699, 800, Stalled},
+		{62, 699, -1, ProgressUnknown}, {80, 699, 800, ProgressUnknown}, // an outage is not the consumer's fault
+		{900, 750, 800, ProgressUnknown}, // it committed, but when is not known
+	} {
+		groups := map[string][]GroupPartition{"g": {{Current: step.current, End: step.end}}}
+		c.observe(groups, time.Unix(step.second, 0), DefaultStallTime)
+		assert.Equal(t, step.want, groups["g"][0].Progress, "second %d", step.second)
+	}
+}
+
+func TestRatesMarkOfflinePartitionsAndDownBrokers(t *testing.T) {
+	p, q := plan.Partition{Topic: "t", ID: 0}, plan.Partition{Topic: "t", ID: 1}
+	committed := map[string]map[plan.Partition]int64{"g": {p: 10, q: 0}}
+	sizes := map[int32]map[plan.Partition]int64{1: {p: 100}}
+	before := &Reading{EndsAt: time.Unix(1, 0), Leaders: map[plan.Partition]int32{p: 1, q: 2}, Ends: map[plan.Partition]int64{p: 10, q: 700}, Committed: committed, Sizes: sizes}
+	after := &Reading{EndsAt: time.Unix(2, 0), Leaders: map[plan.Partition]int32{p: 1}, Ends: map[plan.Partition]int64{p: 10}, Committed: committed, Sizes: sizes,
+		Offline: map[plan.Partition]bool{q: true}, Down: []int32{2}, Unsized: map[string]bool{"t": true}}
+	brokers, topics, groups := Rates(before, after)
+	assert.Equal(t, []Traffic{{Name: "g", Size: -1, Lag: -1, Unknown: 1}}, groups)
+	assert.Equal(t, []Traffic{{Name: "t", Size: 100, Lag: -1, Unknown: 1, Unsized: true}}, topics)
+	assert.Equal(t, Traffic{Broker: 2, Size: -1, Lag: -1, Unsized: true}, brokers[1])
+}
+
+func TestServersOfZooKeeperConnect(t *testing.T) {
+	assert.Equal(t, []string{"a:2181", "b:2182", "[2001:db8::1]:2181"}, serversOf("a, b:2182,[2001:db8::1],a:2181/kafka", "kafka1"))
+	assert.Empty(t, serversOf("localhost:2181", "kafka1"), "that is another machine's loopback")
+	assert.Equal(t, []string{"localhost:2181"}, serversOf("localhost:2181", "127.0.0.1"))
+	assert.Empty(t, serversOf("", "127.0.0.1"))
+}
+
+func TestSrvrResponses(t *testing.T) {
+	for response, want := range map[string]ServerState{
+		"Zxid: 0x1\nMode: follower\nNode count: 5\n":                  ServerServing,
+		"Zxid: 0x1\nMode: read-only\n":                                ServerNoQuorum,
+		"This ZooKeeper instance is not currently serving requests\n": ServerNoQuorum,
+		"srvr is not executed because it is not in the whitelist.\n":  ServerUnknown,
+		"": ServerUnknown,
+	} {
+		state, _ := parseSrvr(response)
+		assert.Equal(t, want, state, response)
+	}
+}

@@ -1,0 +1,68 @@
+package health
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"unicode"
+
+	"barnabas/admin/plan"
+)
+
+// Connection is how the commands in findings connect to the cluster.
+type Connection struct {
+	Bootstrap     string // for --bootstrap-server
+	CommandConfig string // for --command-config; "" for none
+}
+
+// command is a barnabas command line for a POSIX shell. name is the command with its subcommand.
+func (c Connection) command(name string, args ...string) string {
+	words := []string{"barnabas", name, "--bootstrap-server", quote(c.Bootstrap)}
+	switch {
+	case c.CommandConfig == "":
+	case name == "kafka-leader-election":
+		words = append(words, "--admin.config", quote(c.CommandConfig))
+	default:
+		words = append(words, "--command-config", quote(c.CommandConfig))
+	}
+	for _, arg := range args {
+		words = append(words, quote(arg))
+	}
+	return strings.Join(words, " ")
+}
+
+// commandOn is a command that ends with the names of topics, partitions or groups.
+func (c Connection) commandOn(name string, flags []string, operands ...string) string {
+	if slices.ContainsFunc(operands, func(s string) bool { return strings.HasPrefix(s, "-") }) {
+		operands = slices.Concat([]string{"--"}, operands)
+	}
+	return c.command(name, slices.Concat(flags, operands)...)
+}
+
+func (c Connection) alterTopic(topic string, change ...string) string {
+	return c.commandOn("topic alter", change, topic)
+}
+
+// runPlan is a pipeline that computes a reassignment and waits for its end. It passes --additional
+// because the command of another finding may have started one.
+func (c Connection) runPlan(goal string, args ...string) string {
+	return c.command("plan "+goal, append([]string{"-o", "json"}, args...)...) + " | " + c.command("reassign run", "--wait", "--additional", "-")
+}
+
+// echo is the start of a pipeline that passes a reassignment file.
+func echo(a plan.Assignment) string {
+	file, _ := json.Marshal(a.File()) // strings and numbers only
+	return "echo " + quote(string(file)) + " | "
+}
+
+// quote makes a string one word for a POSIX shell.
+func quote(word string) string {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_=.,:/+@%"
+	if word != "" && strings.Trim(word, plain) == "" {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}
+
+// pastable tells whether a name survives being printed on a terminal and pasted.
+func pastable(name string) bool { return !strings.ContainsFunc(name, unicode.IsControl) }

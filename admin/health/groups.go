@@ -1,0 +1,116 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"barnabas/admin/cluster"
+)
+
+func (d doctor) groupNames() []string { return slices.Sorted(maps.Keys(d.s.Groups)) }
+
+func (d doctor) describeGroup(name string) []string {
+	if !pastable(name) {
+		return nil
+	}
+	return []string{d.commandOn("group describe", nil, name)}
+}
+
+// stalledGroups finds members that keep their session and commit nothing.
+func (d doctor) stalledGroups() []Finding {
+	var found []Finding
+	for _, name := range d.groupNames() {
+		rebalancing := cluster.Rebalancing(d.s.GroupStates[name])
+		stalled := slices.DeleteFunc(slices.Clone(d.s.Groups[name]), func(p cluster.GroupPartition) bool {
+			return p.Progress != cluster.Stalled || p.Member == nil && !rebalancing
+		})
+		if len(stalled) == 0 {
+			continue
+		}
+		f := Finding{Rule: "group_stalled", Severity: Warning, Inspect: d.describeGroup(name),
+			Advice: "check the consumer's log and threads, and restart it if it is stuck; ignore this if it commits less often or stores its offsets elsewhere"}
+		members, idle := map[string]bool{}, stalled[0].Idle
+		for _, p := range stalled {
+			f.Subjects, idle = append(f.Subjects, name+" "+p.Partition.String()), min(idle, p.Idle)
+			if p.Member != nil {
+				members[fmt.Sprintf("%s at %s", p.Member.ClientID, strings.TrimPrefix(p.Member.ClientHost, "/"))] = true
+			}
+		}
+		backlog := "records and no committed offset"
+		if lag, known := cluster.TotalLag(stalled); known {
+			backlog = "lag " + lagText(lag, stalled)
+		}
+		clients := slices.Sorted(maps.Keys(members))
+		state := "its members heartbeat: " + strings.Join(clients[:min(len(clients), 3)], ", ")
+		if rebalancing {
+			state = "it is rebalancing"
+		}
+		f.Summary = fmt.Sprintf("group %s has not committed for at least %v on %s with %s; %s", name, idle.Truncate(time.Second), partitions(len(stalled)), backlog, state)
+		found = append(found, f)
+	}
+	return found
+}
+
+func lagText(lag int64, list []cluster.GroupPartition) string {
+	if cluster.UnknownLags(list) > 0 {
+		return fmt.Sprint("at least ", lag)
+	}
+	return fmt.Sprint(lag)
+}
+
+// unattendedGroups finds lag that no member consumes, and lag that is not known.
+func (d doctor) unattendedGroups() []Finding {
+	empty := Finding{Rule: "group_without_members", Severity: Note, Summary: "groups with lag and no members",
+		Advice:  "start the consumers, or delete the group if it is no longer used; consumers that call assign() commit without being members",
+		Inspect: []string{d.command("group list", "--state", "empty")}}
+	unknown := Finding{Rule: "lag_unknown", Severity: Unknown, Summary: "groups whose lag is unknown: the log end offset could not be fetched",
+		Advice: "bring the partitions' leaders back, or use a principal with Describe on the topics", Inspect: []string{d.command("group list")}}
+	for _, name := range d.groupNames() {
+		list := d.s.Groups[name]
+		if lag, _ := cluster.TotalLag(list); lag > 0 && d.s.GroupStates[name] == "Empty" {
+			empty.Subjects = append(empty.Subjects, fmt.Sprintf("%s (lag %s)", name, lagText(lag, list)))
+		}
+		for _, p := range list {
+			if p.End < 0 && p.Current >= 0 && p.Unknown() != "no_such_partition" {
+				unknown.Subjects = append(unknown.Subjects, name+" "+p.Partition.String())
+			}
+		}
+	}
+	return slices.Concat(one(empty), one(unknown))
+}
+
+func (d doctor) offsetsOutOfRange() []Finding {
+	const active = "offsets can be reset only while the group has no members; its consumers continue from auto.offset.reset and clear this with their next commit"
+	lost := split(Finding{Rule: "offsets_before_start", Severity: Warning, Summary: "groups whose committed offset is below the log start offset: records were deleted before they were consumed",
+		Advice: "reset the group to the log start offset, and consider a longer retention"}, active)
+	beyond := split(Finding{Rule: "offsets_beyond_end", Severity: Warning, Summary: "groups whose committed offset is beyond the log end offset: the partition was truncated or the topic re-created",
+		Advice: "reset the group to the log end offset, or to the offset at which it should continue"}, active)
+	gone := Finding{Rule: "offsets_of_missing_topics", Severity: Note, Summary: "groups with offsets for partitions that do not exist", Advice: "nothing: the offsets expire"}
+	for _, group := range d.groupNames() {
+		state := d.s.GroupStates[group]
+		resettable := pastable(group) && (state == "" || state == "Empty")
+		for _, p := range d.s.Groups[group] {
+			subject := group + " " + p.Partition.String()
+			reset := func(to string) string {
+				if !resettable {
+					return ""
+				}
+				return d.commandOn("group reset", []string{"--topic", fmt.Sprintf("%s:%d", p.Partition.Topic, p.Partition.ID), to}, group)
+			}
+			start, known := d.s.Starts[p.Partition]
+			switch {
+			case p.Current < 0:
+			case known && p.Current < start:
+				lost.add(subject, reset("--to-earliest"))
+			case p.End >= 0 && p.Current > p.End:
+				beyond.add(subject, reset("--to-latest"))
+			case p.Unknown() == "no_such_partition":
+				gone.Subjects = append(gone.Subjects, subject)
+			}
+		}
+	}
+	return slices.Concat(lost.findings(), beyond.findings(), one(gone))
+}

@@ -1,0 +1,219 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"barnabas/admin/cluster"
+	"barnabas/admin/plan"
+)
+
+const notReassignable = "fix the critical findings and let running reassignments finish, then run doctor again for the command"
+
+// duplicateReplicas has no command. Only Apache Kafka's controller keeps a duplicate, and it takes a
+// reassignment that drops one as the removal of that broker.
+func (d doctor) duplicateReplicas() []Finding {
+	f := Finding{Rule: "duplicate_replicas", Severity: Critical, Summary: "partitions whose assignment names a broker twice: they have fewer copies than their replication factor",
+		Advice: "reassign them to brokers other than the duplicated one; Kafka's controller mishandles a reassignment that only drops the duplicate"}
+	d.eachPartition(func(_ cluster.Topic, p cluster.Partition, name plan.Partition) {
+		if sorted := slices.Sorted(slices.Values(p.Replicas)); len(slices.Compact(sorted)) < len(p.Replicas) {
+			f.Subjects = append(f.Subjects, name.String())
+		}
+	})
+	return one(f)
+}
+
+// stalledReassignments finds reassignments that will not finish by themselves.
+func (d doctor) stalledReassignments() []Finding {
+	stalled := func(summary, advice string) Finding {
+		return Finding{Rule: "reassignment_stalled", Severity: Warning, Summary: summary, Advice: advice, Inspect: []string{d.command("reassign list")}}
+	}
+	blocked := stalled("reassignments that cannot finish: a target replica is offline", "start the broker or repair its log directory; otherwise cancel the reassignments")
+	leaderless := stalled("reassignments that cannot finish: the partition has no leader to copy from", "bring the partition back online")
+	throttled := stalled("throttled reassignments that copy nothing, or need more than a week at this rate", "remove the throttle, or raise it with 'barnabas reassign throttle RATE'")
+	idle := stalled("reassignments that copy nothing", "check the logs of the target brokers, and that they can reach the leader")
+	left, cancel := cluster.BytesLeft(d.s.Stored(), d.s.Moves), plan.Assignment{}
+	d.eachPartition(func(t cluster.Topic, p cluster.Partition, name plan.Partition) {
+		m, moving := d.s.Moves[name]
+		if !moving {
+			return
+		}
+		const week = 7 * 24 * time.Hour
+		rate, limited := d.throttleOf(t, m)
+		stopped := slices.Contains(d.s.StalledMoves, name)
+		switch {
+		case p.Unavailable():
+			leaderless.Subjects = append(leaderless.Subjects, name.String())
+		case slices.ContainsFunc(plan.Without(m.Replicas, m.Removing), func(id int32) bool { return !d.online(p, id) }):
+			blocked.Subjects, cancel[name] = append(blocked.Subjects, name.String()), plan.Without(m.Replicas, m.Adding)
+		case limited && (stopped || rate > 0 && left[name]/rate > int64(week.Seconds())):
+			throttled.Subjects = append(throttled.Subjects, name.String())
+		case stopped:
+			idle.Subjects = append(idle.Subjects, name.String())
+		}
+	})
+	throttled.Commands = []string{d.command("reassign throttle", "off")}
+	if blocked.Commands = []string{d.command("reassign cancel", "--all")}; len(cancel) < len(d.s.Moves) {
+		blocked.Commands = []string{echo(cancel) + d.command("reassign cancel", "-")}
+	}
+	return slices.Concat(one(blocked), one(leaderless), one(throttled), one(idle))
+}
+
+// throttleOf is the lowest replication throttle of a reassignment; 0 if brokers hide its value.
+func (d doctor) throttleOf(t cluster.Topic, m cluster.Move) (rate int64, throttled bool) {
+	if len(throttledReplicas(t)) == 0 {
+		return 0, false
+	}
+	for _, id := range m.Replicas {
+		for _, set := range slices.Concat(d.s.Throttles[id], d.s.DefaultThrottles) {
+			if set.Name == cluster.LogDirThrottleRate {
+				continue
+			}
+			if n, err := strconv.ParseInt(set.Value, 10, 64); err == nil && (rate == 0 || n < rate) {
+				rate = n
+			}
+			throttled = true
+		}
+	}
+	return rate, throttled
+}
+
+// throttledReplicas are the names of the throttle configs that a topic overrides.
+func throttledReplicas(t cluster.Topic) (names []string) {
+	for _, o := range t.Overrides {
+		if (o.Name == cluster.LeaderThrottleReplicas || o.Name == cluster.FollowerThrottleReplicas) && o.Value != "" {
+			names = append(names, o.Name)
+		}
+	}
+	return names
+}
+
+func (d doctor) leftoverThrottles() []Finding {
+	if d.s.Moves == nil || len(d.s.Moves) > 0 || d.movesBetweenDirs() {
+		return nil // not known, or in use
+	}
+	h := split(Finding{Rule: "leftover_throttles", Severity: Warning, Summary: "replication throttles without a reassignment: a replica that falls out of the ISR may never catch up",
+		Advice: "remove them"}, "")
+	unset := func(subject string, throttles []cluster.Setting, entity ...string) {
+		var names []string
+		for _, t := range throttles {
+			names = append(names, t.Name)
+		}
+		if names != nil {
+			args := slices.Concat([]string{"--alter", "--entity-type", "brokers"}, entity, []string{"--delete-config", strings.Join(names, ",")})
+			h.add(subject, d.command("kafka-configs", args...))
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(d.s.Throttles)) {
+		unset(broker(id), d.s.Throttles[id], "--entity-name", strconv.Itoa(int(id)))
+	}
+	unset("the default of all brokers", d.s.DefaultThrottles, "--entity-default")
+	for _, t := range d.s.Topics {
+		var change []string
+		for _, name := range throttledReplicas(t) {
+			change = append(change, "--delete-config", name)
+		}
+		if change != nil {
+			h.add(t.Name, d.alterTopic(t.Name, change...))
+		}
+	}
+	return h.findings()
+}
+
+func (d doctor) movesBetweenDirs() bool {
+	for _, id := range slices.Sorted(maps.Keys(d.s.Dirs)) {
+		for _, dir := range d.s.Dirs[id] {
+			if slices.ContainsFunc(dir.Replicas, func(r cluster.DirReplica) bool { return r.Future }) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (d doctor) singleReplicas() []Finding {
+	if len(d.s.Brokers) < 2 {
+		return nil // there is nowhere else to put one
+	}
+	return d.eachTopic(split(Finding{Rule: "single_replica", Severity: Warning, Summary: "topics with replication factor 1: they go offline with their broker and are lost with its disk",
+		Advice: "raise the replication factor"}, notReassignable), func(t cluster.Topic) bool {
+		return slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool { return len(p.Replicas) == 1 })
+	}, d.addReplicas)
+}
+
+func (d doctor) oneRack() []Finding {
+	racks := map[int32]string{}
+	all := map[string]bool{}
+	for _, b := range d.s.Brokers {
+		racks[b.ID], all[b.Rack] = b.Rack, true
+	}
+	if len(all) < 2 || all[""] {
+		return nil
+	}
+	inOneRack := func(p cluster.Partition) bool { // the rack of a broker that is down is not known
+		return len(p.Replicas) > 1 && !slices.ContainsFunc(p.Replicas, func(id int32) bool { return racks[id] == "" || racks[id] != racks[p.Replicas[0]] })
+	}
+	return d.eachTopic(split(Finding{Rule: "one_rack", Severity: Warning, Summary: "topics with partitions whose replicas are all in one rack", Advice: "spread the replicas over the racks"}, notReassignable),
+		func(t cluster.Topic) bool { return slices.ContainsFunc(t.Partitions, inOneRack) },
+		func(t cluster.Topic) string {
+			if slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool { return !d.reassignable(p, plan.Partition{Topic: t.Name, ID: p.ID}) }) {
+				return ""
+			}
+			return d.runPlan("racks", "--topic", t.Name)
+		})
+}
+
+// unevenLeaders counts preferred leaders; leaders_not_preferred covers the actual ones.
+func (d doctor) unevenLeaders() []Finding {
+	var w plan.World
+	reassignable := true
+	for _, b := range d.s.Brokers {
+		w.Brokers = append(w.Brokers, plan.Broker{ID: b.ID, Rack: b.Rack})
+	}
+	d.eachPartition(func(_ cluster.Topic, p cluster.Partition, name plan.Partition) {
+		reassignable = reassignable && d.reassignable(p, name)
+		if registered(d.s, p.Preferred()) {
+			w.Partitions = append(w.Partitions, plan.Placed{Partition: name, Replicas: p.Replicas})
+		}
+	})
+	f := Finding{Rule: "uneven_leaders", Severity: Warning, Subjects: unevenBrokers(w, nil), Summary: "preferred leaders are spread unevenly over the brokers", Advice: notReassignable}
+	if len(f.Subjects) == 0 || !reassignable {
+		return one(f)
+	}
+	if reordered, err := w.EvenLeaders(); err == nil && len(unevenBrokers(w, reordered)) == 0 {
+		f.Advice, f.Commands = "reorder the replicas; no data is copied", []string{d.runPlan("leaders")}
+	} else if spread, err := w.Spread(); err == nil && len(unevenBrokers(w, spread)) == 0 {
+		f.Advice, f.Commands = "spread the replicas over the brokers; this copies data, which --throttle RATE at the end limits", []string{d.runPlan("spread")}
+	} else {
+		f.Advice = "give every broker a broker.rack, and each rack a similar number of brokers; no reassignment evens them out otherwise"
+	}
+	return one(f)
+}
+
+// unevenBrokers are those far from the average number of preferred leaders, after some changes.
+func unevenBrokers(w plan.World, changes plan.Assignment) []string {
+	preferred := map[int32]int{}
+	for _, p := range w.Partitions {
+		if replicas := changes[p.Partition]; len(replicas) > 0 {
+			p.Replicas = replicas
+		}
+		preferred[p.Replicas[0]]++
+	}
+	const tolerated = 5 // leaders more than the average, with few partitions
+	var most, least []string
+	for _, b := range w.Brokers {
+		average, n := float64(len(w.Partitions))/float64(len(w.Brokers)), float64(preferred[b.ID])
+		subject := fmt.Sprintf("broker %d (%d of %d)", b.ID, preferred[b.ID], len(w.Partitions))
+		switch {
+		case n > average*1.5 && n > average+tolerated:
+			most = append(most, subject)
+		case n < average*0.5 && n < average-tolerated:
+			least = append(least, subject)
+		}
+	}
+	return append(most, least...)
+}

@@ -1,0 +1,242 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"barnabas/admin/cluster"
+	"barnabas/admin/plan"
+)
+
+// remedy adds advice and commands to a finding of Examine. It splits a finding whose commands would
+// fix only some of the subjects.
+func (d doctor) remedy(f Finding) []Finding {
+	switch f.Rule {
+	case "zookeeper_unavailable":
+		f.Advice = "start or restart the ZooKeeper servers until a majority runs, and check their logs, their disks and the network from the brokers; the brokers reconnect by themselves"
+	case "zookeeper_disconnected":
+		f.Advice = "check the broker's log, its zookeeper.connect and its network path to ZooKeeper"
+	case "zookeeper_servers_down":
+		f.Advice = "start these servers or check their logs; do not stop another one meanwhile"
+	case "check_skipped":
+		f.Advice = "fix the other findings first; if authorization failed, use a principal with Describe and DescribeConfigs on the cluster and all topics (doctor also needs Describe on groups and Read on topics)"
+	case "controller_missing", "controller_disagreement":
+		f.Advice = "check the brokers' logs: they elect the controller through the /controller znode, and the controller must reach every broker at its advertised.listeners"
+		f.Inspect = []string{d.command("broker list")}
+	case "broker_not_answering":
+		f.Advice = "check that the broker runs and that its advertised.listeners resolves and is reachable from here; if it hangs, stop it: its leaders move when its ZooKeeper session expires"
+		f.Inspect = []string{d.command("broker list")}
+	case "broker_missing":
+		d.replaceBrokers(&f)
+	case "offline_partitions":
+		return d.electUnclean(f)
+	case "under_min_isr_partitions":
+		return d.reachMinISR(f)
+	case "under_replicated_partitions":
+		f.Advice = "start the brokers that are down; for a broker that is up, check its log, disk, network and replication throttles"
+		f.Inspect = []string{d.command("kafka-topics", "--describe", "--under-replicated-partitions")}
+	case "failed_log_dirs":
+		f.Advice = "free space if the disk is full; otherwise repair or replace it and restart the broker, which then copies the replicas again"
+		f.Inspect = []string{d.command("disk", "--by", "dir")}
+	case "disk_full":
+		f.Advice = "free space, grow the disk, or lower the retention of the largest topics"
+		f.Inspect = []string{d.command("disk", "--by", "topic")}
+	case "metadata_disagreement", "brokers_disagreement":
+		f.Advice = "a broker gets no UpdateMetadata from the controller: check both logs and its advertised.listeners, then restart it"
+	case "leaders_not_preferred":
+		return d.electPreferred(f)
+	case "reassignments":
+		f.Advice = "wait for them to finish"
+		f.Inspect = []string{d.command("reassign list")}
+	}
+	return []Finding{f}
+}
+
+// eachPartition visits the partitions with their names.
+func (d doctor) eachPartition(visit func(t cluster.Topic, p cluster.Partition, name plan.Partition)) {
+	for _, t := range d.s.Topics {
+		for _, p := range t.Partitions {
+			visit(t, p, plan.Partition{Topic: t.Name, ID: p.ID})
+		}
+	}
+}
+
+// online tells whether a replica's broker and log directory are up.
+func (d doctor) online(p cluster.Partition, id int32) bool {
+	return registered(d.s, id) && !slices.Contains(p.Offline, id)
+}
+
+// reassignable tells whether a reassignment that keeps the partition's replicas would finish.
+func (d doctor) reassignable(p cluster.Partition, name plan.Partition) bool {
+	_, moving := d.s.Moves[name]
+	return d.s.Moves != nil && !moving && !p.Unavailable() && !slices.ContainsFunc(p.Replicas, func(id int32) bool { return !d.online(p, id) })
+}
+
+// halves is a finding split into the subjects that commands fix and those that need the operator.
+type halves struct{ fixable, manual Finding }
+
+func split(f Finding, manualAdvice string) *halves {
+	f.Subjects = nil
+	h := &halves{f, f}
+	h.manual.Advice = manualAdvice
+	return h
+}
+
+// add records a subject; one without a command is manual.
+func (h *halves) add(subject, command string) {
+	if command == "" {
+		h.manual.Subjects = append(h.manual.Subjects, subject)
+		return
+	}
+	h.fixable.Subjects = append(h.fixable.Subjects, subject)
+	if n := len(h.fixable.Commands); n == 0 || h.fixable.Commands[n-1] != command {
+		h.fixable.Commands = append(h.fixable.Commands, command)
+	}
+}
+
+func (h *halves) findings() []Finding { return slices.Concat(one(h.fixable), one(h.manual)) }
+
+// counted is findings for a summary that begins with the number of partitions.
+func (h *halves) counted(all int) []Finding {
+	found := h.findings()
+	for i, f := range found {
+		found[i].Summary = partitions(len(f.Subjects)) + strings.TrimPrefix(f.Summary, partitions(all))
+	}
+	return found
+}
+
+// replaceBrokers reassigns the replicas of all brokers that are down in one plan: a reassignment that
+// keeps a dead replica never finishes.
+func (d doctor) replaceBrokers(f *Finding) {
+	down, obstacle := map[int32]bool{}, ""
+	d.eachPartition(func(_ cluster.Topic, p cluster.Partition, name plan.Partition) {
+		for _, id := range p.Replicas {
+			if registered(d.s, id) {
+				continue
+			}
+			switch down[id] = true; {
+			case obstacle != "":
+			case len(d.s.Moves) > 0 || d.s.Moves == nil:
+				obstacle = "other reassignments have to end first"
+			case p.Unavailable():
+				obstacle = fmt.Sprintf("%v has no leader to copy from", name)
+			case len(p.Replicas) > len(d.s.Brokers):
+				obstacle = fmt.Sprintf("%v has %d replicas, and there are %s", name, len(p.Replicas), count(len(d.s.Brokers), "live broker"))
+			case slices.ContainsFunc(p.Offline, func(id int32) bool { return registered(d.s, id) }):
+				obstacle = fmt.Sprintf("%v has a replica in an offline log directory", name)
+			}
+		}
+	})
+	if obstacle != "" {
+		f.Advice = "start the broker, or a new one with the same broker.id. Its replicas cannot be reassigned: " + obstacle
+		return
+	}
+	var ids []string
+	for _, id := range slices.Sorted(maps.Keys(down)) {
+		ids = append(ids, strconv.Itoa(int(id)))
+	}
+	f.Advice = "start the broker. Only if it is gone for good, reassign its replicas to the live brokers"
+	f.Commands = []string{d.runPlan("drain", ids...)}
+}
+
+func (d doctor) electUnclean(f Finding) []Finding {
+	f.Advice = "start the brokers in the ISR. Only if their data is lost, run an unclean election: it loses the records that the new leader does not have"
+	f.Inspect = []string{d.command("kafka-topics", "--describe", "--unavailable-partitions")}
+	h := split(f, "start a broker that has a replica, or repair its log directory; no replica is online, so no election can help")
+	d.eachPartition(func(t cluster.Topic, p cluster.Partition, name plan.Partition) {
+		switch {
+		case !p.Unavailable():
+		case slices.ContainsFunc(p.Replicas, func(id int32) bool { return d.online(p, id) }):
+			h.add(name.String(), d.command("kafka-leader-election", "--election-type", "unclean", "--topic", t.Name, "--partition", strconv.Itoa(int(p.ID))))
+		default:
+			h.add(name.String(), "")
+		}
+	})
+	return h.counted(len(f.Subjects))
+}
+
+func (d doctor) reachMinISR(f Finding) []Finding {
+	f.Advice = "the replication factor is below min.insync.replicas: add replicas or, with too few brokers for that, lower min.insync.replicas"
+	f.Inspect = []string{d.command("kafka-topics", "--describe", "--under-min-isr-partitions")}
+	h := split(f, "bring the missing replicas back into the ISR; lowering min.insync.replicas lets producers continue, at the risk of losing records")
+	for _, t := range d.s.Topics {
+		command, planned := "", false
+		for _, p := range t.Partitions {
+			name := plan.Partition{Topic: t.Name, ID: p.ID}.String()
+			switch {
+			case !p.UnderMinISR(t.MinISR):
+			case p.UnderReplicated() || p.Unavailable():
+				h.add(name, "")
+			default:
+				if !planned {
+					command, planned = d.minISRCommand(t), true
+				}
+				h.add(name, command)
+			}
+		}
+	}
+	return h.counted(len(f.Subjects))
+}
+
+func (d doctor) minISRCommand(t cluster.Topic) string {
+	if t.MinISR <= len(d.s.Brokers) {
+		return d.addReplicas(t)
+	}
+	return d.lowerMinISR(t)
+}
+
+// lowerMinISR leaves room for one replica to fail.
+func (d doctor) lowerMinISR(t cluster.Topic) string {
+	fewest := t.ReplicationFactor
+	for _, p := range t.Partitions {
+		fewest = min(fewest, len(p.Replicas)-len(p.Adding))
+	}
+	return d.alterTopic(t.Name, "--config", fmt.Sprintf("min.insync.replicas=%d", max(1, fewest-1)))
+}
+
+// addReplicas raises a topic's replication factor, or is "" if that cannot finish. All rules use
+// the same factor, so that their commands do not undo each other.
+func (d doctor) addReplicas(t cluster.Topic) string {
+	const usual = 3
+	factor := min(max(usual, t.MinISR+1), len(d.s.Brokers))
+	for _, p := range t.Partitions {
+		if !d.reassignable(p, plan.Partition{Topic: t.Name, ID: p.ID}) {
+			return ""
+		}
+		factor = max(factor, len(p.Replicas))
+	}
+	if factor > len(d.s.Brokers) {
+		return ""
+	}
+	return d.alterTopic(t.Name, "--replication-factor", strconv.Itoa(factor))
+}
+
+func (d doctor) electPreferred(f Finding) []Finding {
+	f.Advice = "run a preferred leader election"
+	h := split(f, "the preferred replica is down or not in the ISR; it can be elected when it has caught up")
+	everywhere := true // an election of all partitions would report no error
+	d.eachPartition(func(_ cluster.Topic, p cluster.Partition, name plan.Partition) {
+		electable := d.online(p, p.Preferred()) && slices.Contains(p.ISR, p.Preferred())
+		switch {
+		case !leaderNotPreferred(p):
+			everywhere = everywhere && !p.Unavailable() && p.Leader == p.Preferred()
+		case electable:
+			h.fixable.Subjects = append(h.fixable.Subjects, name.String())
+		default:
+			everywhere = false
+			h.add(name.String(), "")
+		}
+	})
+	if everywhere {
+		h.fixable.Commands = []string{d.command("kafka-leader-election", "--election-type", "preferred", "--all-topic-partitions")}
+		return h.counted(len(f.Subjects))
+	}
+	const perCommand = 200
+	for some := range slices.Chunk(h.fixable.Subjects, perCommand) {
+		h.fixable.Commands = append(h.fixable.Commands, d.commandOn("elect", nil, some...))
+	}
+	return h.counted(len(f.Subjects))
+}
