@@ -1,0 +1,97 @@
+package failures
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// failure is one induced failure and what the tools must make of it.
+type failure struct {
+	name     string
+	induce   func(w *world)
+	user     string // of health and doctor; "" is admin
+	rule     string // of doctor's finding; alternatives are separated by |
+	mentions string // in its summary or subjects
+	exit     int    // of health
+	remedy   bool   // the finding has commands, which clear it; otherwise it has none
+	also     func(w *world)
+	repair   func(w *world) // makes the cluster healthy for the next failure
+}
+
+// Each cluster goes through its failures in order. The clusters run at the same time, by goroutines
+// since they mostly wait and t.Parallel would run only as many as there are cores.
+func TestInducedFailures(t *testing.T) {
+	var all sync.WaitGroup
+	for _, c := range []struct {
+		name     string
+		layout   layout
+		failures []failure
+	}{
+		{"standalone", layout{brokers: 1}, slices.Concat(zooKeeperFailures(true), groupFailures())},
+		{"kafka", layout{brokers: 1, kafka: true}, slices.Concat(zooKeeperFailures(false), throttleFailures(), []failure{missingACLs, noController, duplicateReplica})},
+		{"ensemble", layout{zooKeepers: 3, brokers: 1}, ensembleFailures()},
+		{"configs", layout{brokers: 3, configs: twoRacks}, slices.Concat(topicFailures(), throttleFailures(), []failure{missingACLs})},
+		{"deaths", layout{brokers: 3}, deathFailures()},
+		{"brokers", layout{brokers: 2}, brokerFailures()},
+		{"disks", layout{brokers: 2}, diskFailures()},
+	} {
+		all.Go(func() {
+			t.Run(c.name, func(t *testing.T) {
+				shared := c.layout.start(t)
+				shared.must("health")
+				for _, f := range c.failures {
+					if !t.Run(f.name, func(t *testing.T) { w := *shared; w.T = t; f.check(&w) }) {
+						return
+					}
+				}
+			})
+		})
+	}
+	all.Wait()
+}
+
+func (f failure) check(w *world) {
+	user := cmp.Or(f.user, "admin")
+	f.induce(w)
+	var found finding
+	eventually(w.T, func() string {
+		list, _, output := w.doctor(user, f.rule, f.mentions)
+		if len(list) != 1 || f.remedy != (len(list[0].Commands) > 0) {
+			return fmt.Sprintf("want one %s about %q, with commands: %v; got %s", f.rule, f.mentions, f.remedy, output)
+		}
+		found = list[0]
+		return ""
+	})
+	w.Logf("%s: %s %q", found.Rule, found.Summary, found.Commands)
+	require.NotEmpty(w, found.Advice)
+	eventually(w.T, func() string {
+		if _, output, code := w.runAs(user, "health"); code != f.exit {
+			return fmt.Sprintf("health: exit code %d, want %d: %s", code, f.exit, output)
+		}
+		return ""
+	})
+	if f.also != nil {
+		f.also(w)
+	}
+	for _, command := range found.Commands {
+		_, output, code := w.exec("sh", "-c", command)
+		require.Zero(w, code, "%s: %s", command, output)
+	}
+	if f.remedy {
+		eventually(w.T, func() string {
+			if list, complete, output := w.doctor(user, f.rule, f.mentions); len(list) > 0 || !complete {
+				return fmt.Sprintf("%q did not clear the finding: %s", found.Commands, output)
+			}
+			return ""
+		})
+	}
+	if f.repair != nil {
+		f.repair(w)
+	}
+	w.must("health")
+}

@@ -1,0 +1,311 @@
+package failures
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/sirupsen/logrus"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/integration/cluster"
+	"barnabas/integration/lane"
+	"barnabas/zkstate"
+)
+
+func TestMain(m *testing.M) { lane.LongSuite(m) }
+
+const (
+	patience = 2 * time.Minute
+	pace     = 700 * time.Millisecond
+)
+
+// eventually retries a check, which returns "" or what it saw instead.
+func eventually(t *testing.T, check func() string) {
+	t.Helper()
+	for deadline := time.Now().Add(patience); ; time.Sleep(pace) {
+		saw := check()
+		if saw == "" {
+			return
+		}
+		require.True(t, time.Now().Before(deadline), saw)
+	}
+}
+
+func address(t *testing.T) string { return fmt.Sprintf("127.0.0.1:%d", lane.Port(t)) }
+
+// zooKeeper is a process of `barnabas zookeeper`.
+type zooKeeper struct {
+	addr, config string
+	cmd          *exec.Cmd
+}
+
+func startEnsemble(t *testing.T, n int) (servers []*zooKeeper) {
+	peers := ""
+	for id := 1; id <= n && n > 1; id++ {
+		peers += fmt.Sprintf("server.%d=%s:%d\n", id, address(t), lane.Port(t))
+	}
+	for id := 1; id <= n; id++ {
+		dir, port := t.TempDir(), lane.Port(t)
+		z := &zooKeeper{addr: fmt.Sprint("127.0.0.1:", port), config: filepath.Join(dir, "zoo.cfg")}
+		text := fmt.Sprintf("tickTime=1000\nmaxSessionTimeout=120000\ndataDir=%s\nclientPortAddress=127.0.0.1\nclientPort=%d\nmaxClientCnxns=0\n%s", dir, port, peers)
+		require.NoError(t, os.WriteFile(z.config, []byte(text), 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "myid"), fmt.Appendln(nil, id), 0o600))
+		z.start(t)
+		t.Cleanup(z.kill)
+		servers = append(servers, z)
+	}
+	return servers
+}
+
+func (z *zooKeeper) start(t *testing.T) {
+	z.cmd = exec.Command(cluster.Binary(t), "zookeeper", "--config", z.config)
+	lane.Bind(z.cmd)
+	require.NoError(t, z.cmd.Start())
+}
+
+func (z *zooKeeper) kill() {
+	_ = z.cmd.Process.Kill()
+	_ = z.cmd.Wait()
+}
+
+func (z *zooKeeper) signal(t *testing.T, s syscall.Signal) {
+	require.NoError(t, z.cmd.Process.Signal(s))
+}
+
+// world is a cluster whose tools must authenticate, so that a command without the connection flags
+// fails. Broker 1 is the controller.
+type world struct {
+	*testing.T
+	*cluster.Cluster
+	zk      []*zooKeeper
+	sasl    map[int]string // the listeners for tools, by broker id
+	files   string
+	console string
+}
+
+// layout is what distinguishes one world from another.
+type layout struct {
+	zooKeepers, brokers int
+	kafka               bool
+	configs             func(t *testing.T, id int) map[string]string
+}
+
+func (l layout) start(t *testing.T) *world {
+	program := cluster.Barnabas
+	if l.kafka {
+		lane.Java(t)
+		lane.KafkaJars(t, "3.9.1")
+		program = cluster.Kafka("3.9.1")
+	}
+	w := &world{T: t, zk: startEnsemble(t, max(1, l.zooKeepers)), sasl: map[int]string{}, files: filepath.Join(t.TempDir(), "client files"), console: address(t)}
+	require.NoError(t, os.Mkdir(w.files, 0o700))
+	require.NoError(t, os.Symlink(cluster.Binary(t), filepath.Join(w.files, "barnabas")))
+	const module = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+	for _, user := range []string{"admin", "guest"} {
+		text := fmt.Sprintf("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config=%s username=%q password=\"secret\";\n", module, user)
+		require.NoError(t, os.WriteFile(filepath.Join(w.files, user), []byte(text), 0o600))
+	}
+	var connect []string
+	for _, z := range w.zk {
+		connect = append(connect, z.addr)
+	}
+	w.Cluster = cluster.Prepare(t, strings.Join(connect, ","), l.brokers, map[string]string{
+		"sasl.enabled.mechanisms": "PLAIN", "listener.name.sasl_plaintext.plain.sasl.jaas.config": module + ` user_admin="secret" user_guest="secret";`,
+		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS;User:admin",
+		"zookeeper.session.timeout.ms": "120000", "auto.leader.rebalance.enable": "false", "group.initial.rebalance.delay.ms": "0",
+		"offsets.topic.num.partitions": "1", "offsets.topic.replication.factor": "1", "transaction.partition.verification.enable": "false",
+	}, func(id int) map[string]string {
+		w.sasl[id] = address(t)
+		own := map[string]string{"listeners": "PLAINTEXT://${addr},SASL_PLAINTEXT://" + w.sasl[id]}
+		if id == 1 && !l.kafka {
+			own["barnabas.console.listener"] = w.console
+		}
+		if l.configs != nil {
+			maps.Copy(own, l.configs(t, id))
+		}
+		return own
+	})
+	w.session().Close() // ZooKeeper serves
+	for i, b := range w.Brokers {
+		b.Become(program)
+		if b.Start(t); i == 0 {
+			b.WaitReady(t)
+		}
+	}
+	w.WaitTogether(t)
+	return w
+}
+
+func (w *world) session() *zkstate.Client {
+	log := logrus.New()
+	log.SetOutput(io.Discard)
+	zk, err := zkstate.Connect(zkstate.Config{Servers: w.ZooKeeper, SessionTimeout: time.Minute, ConnectTimeout: patience, Log: logrus.NewEntry(log)})
+	require.NoError(w, err)
+	return zk
+}
+
+// write changes znodes in one transaction.
+func (w *world) write(ops ...zkstate.Op) {
+	zk := w.session()
+	defer zk.Close()
+	_, err := zk.Multi(lane.Patience(w), ops)
+	require.NoError(w, err)
+}
+
+func (w *world) broker(id int) *cluster.Broker { return w.Brokers[id-1] }
+
+func (w *world) restart(id int) {
+	w.broker(id).Start(w)
+	w.broker(id).WaitReady(w)
+	w.until(0, matches(fmt.Sprintf(`(?m)^%d .* answers`, id)), "broker list")
+}
+
+// exec runs a program with barnabas on the path and without connection flags in the environment.
+func (w *world) exec(name string, args ...string) (stdout, all string, code int) {
+	cmd := exec.CommandContext(lane.Patience(w), name, args...)
+	cmd.Env = []string{"PATH=" + w.files + ":" + os.Getenv("PATH")}
+	var out, errs bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &errs
+	_ = cmd.Run() // shows in the exit code
+	return out.String(), out.String() + errs.String(), cmd.ProcessState.ExitCode()
+}
+
+func (w *world) runAs(user, call string) (stdout, all string, code int) {
+	return w.exec(cluster.Binary(w), append(strings.Fields(call), "--bootstrap-server", w.sasl[1], "--command-config", filepath.Join(w.files, user))...)
+}
+
+// must runs a tool until it succeeds.
+func (w *world) must(format string, args ...any) (stdout string) {
+	w.Helper()
+	w.until(0, func(out string) bool { stdout = out; return true }, format, args...)
+	return stdout
+}
+
+// until runs a tool until it has an exit code and its output satisfies a condition.
+func (w *world) until(exit int, ok func(stdout string) bool, format string, args ...any) {
+	w.Helper()
+	call := fmt.Sprintf(format, args...)
+	eventually(w.T, func() string {
+		stdout, all, code := w.runAs("admin", call)
+		if code == exit && ok(stdout) {
+			return ""
+		}
+		return fmt.Sprintf("%s: exit code %d: %s", call, code, all)
+	})
+}
+
+func contains(parts ...string) func(string) bool {
+	return func(text string) bool {
+		return !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(text, part) })
+	}
+}
+
+// create creates a topic from an assignment as kafka-topics takes it, and waits for its ISRs.
+func (w *world) create(topic, assignment string, configs ...string) {
+	w.Helper()
+	call := "kafka-topics --create --if-not-exists --topic " + topic + " --replica-assignment " + assignment
+	for _, config := range configs {
+		call += " --config " + config
+	}
+	w.must("%s", call)
+	partitions := strings.Split(assignment, ",")
+	w.WaitWhole(w, topic, len(partitions), strings.Count(partitions[0], ":")+1)
+}
+
+func (w *world) delete(topic string) { w.must("topic delete %s --yes --if-exists", topic) }
+
+// reassign asks the controller alone to move partition 0 to a broker.
+func (w *world) reassign(topic string, to int32) {
+	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{to}}}}}
+	resp := w.request(1, req).(*kmsg.AlterPartitionAssignmentsResponse)
+	require.Zero(w, resp.ErrorCode)
+	require.Zero(w, resp.Topics[0].Partitions[0].ErrorCode)
+}
+
+// crawl starts to move 5 MB from broker 1 to broker 2 at one byte per second.
+func (w *world) crawl(topic string) {
+	w.create(topic, "1", "follower.replication.throttled.replicas=*")
+	w.produce(topic, 0, 50, 100_000)
+	w.must("config set broker 2 follower.replication.throttled.rate=1")
+	w.broker(2).Stop(w) // after a start the throttle is certain to be in force
+	w.restart(2)
+	w.reassign(topic, 2)
+}
+
+func (w *world) client(opts ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(w.broker(1).Addr), kgo.MetadataMinAge(50*time.Millisecond))...)
+	require.NoError(w, err)
+	w.Cleanup(client.Close)
+	return client
+}
+
+func (w *world) request(broker int, req kmsg.Request) kmsg.Response {
+	resp, err := w.client().Broker(broker).RetriableRequest(lane.Patience(w), req)
+	require.NoError(w, err)
+	return resp
+}
+
+func (w *world) produce(topic string, partition int32, n, size int) {
+	client := w.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	var records []*kgo.Record
+	for range n {
+		records = append(records, &kgo.Record{Topic: topic, Partition: partition, Value: make([]byte, size)})
+	}
+	require.NoError(w, client.ProduceSync(lane.Patience(w), records...).FirstErr())
+}
+
+// page waits until a path of broker 1's console has a status and contains some texts.
+func (w *world) page(path string, status int, parts ...string) {
+	w.Helper()
+	eventually(w.T, func() string {
+		req, err := http.NewRequestWithContext(lane.Patience(w), http.MethodGet, "http://"+w.console+path, nil)
+		require.NoError(w, err)
+		resp, err := http.DefaultClient.Do(req)
+		if err != nil {
+			return err.Error()
+		}
+		defer resp.Body.Close()
+		body, _ := io.ReadAll(resp.Body) // a short body fails the check
+		if resp.StatusCode == status && contains(parts...)(string(body)) {
+			return ""
+		}
+		return fmt.Sprintf("%s: %s: %s", path, resp.Status, body)
+	})
+}
+
+type finding struct {
+	Rule, Summary, Advice       string
+	Subjects, Commands, Inspect []string
+}
+
+// doctor returns the findings of a rule that mention a text. complete is false if doctor failed or
+// skipped a check, so that finding none proves nothing.
+func (w *world) doctor(user, rule, mentions string) (found []finding, complete bool, output string) {
+	stdout, output, _ := w.runAs(user, "doctor --stall-time 2s -o json")
+	var verdict struct {
+		Findings  []finding
+		NotJudged []string `json:"not_judged"`
+	}
+	err := json.Unmarshal([]byte(stdout), &verdict)
+	for _, f := range verdict.Findings {
+		if slices.Contains(strings.Split(rule, "|"), f.Rule) && strings.Contains(f.Summary+" "+strings.Join(f.Subjects, " "), mentions) {
+			found = append(found, f)
+		}
+	}
+	return found, err == nil && len(verdict.NotJudged) == 0, output
+}
