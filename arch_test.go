@@ -69,10 +69,14 @@ var mayImport = map[string][]string{
 	"tools/zkaccess":    {"config", "ssl", "kerberos", "zkstate/sasl"},
 	"tools/zkshell":     {"tools/options", "tools/zkaccess", "zkstate/embedded/client", "zkstate/embedded/proto", "textfile"}, // a shell needs what the common library leaves out
 
+	"internal/cli":          {"internal/node", "internal/watchdog", "internal/webconsole", "internal/memlimit", "config", "tools", "tools/console", "tools/dumplog", "tools/native", "tools/zkshell", "zkstate/embedded"},
+	"internal/node":         {"internal/webconsole", "broker", "broker/metrics", "broker/peer", "config", "controller", "tools/console", "tools/zkaccess", "zkstate"},
+	"internal/watchdog":     {"internal/node", "config", "zkstate"},
+	"internal/webconsole":   {"admin/cluster", "tools/console"},
 	"internal/memlimit":     {},
 	"internal/examples/...": {},
 	"integration/...":       {"..."},
-	".":                     {"..."},
+	".":                     {"internal/cli"},
 }
 
 // Packages outside of this module that have one importer, and why.

@@ -1,14 +1,10 @@
-package main
+package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"os"
-	"os/signal"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/sirupsen/logrus"
 	"github.com/urfave/cli/v2"
@@ -21,11 +17,11 @@ import (
 func zookeeperCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "zookeeper",
-		Usage:     "run the embedded server of ZooKeeper's protocol, alone or as one of an ensemble",
+		Usage:     "run the embedded ZooKeeper, standalone or as a member of an ensemble",
 		ArgsUsage: "[zookeeper.properties]",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "config", Usage: "`FILE` with ZooKeeper's own keys, such as config/zookeeper.properties"},
-			&cli.BoolFlag{Name: "alone", Usage: "serve although the file names an ensemble: each such server keeps a tree of its own"},
+			&cli.StringFlag{Name: "config", Usage: "ZooKeeper config `FILE`, such as config/zookeeper.properties"},
+			&cli.BoolFlag{Name: "alone", Usage: "run standalone even if the config lists an ensemble; the data is not replicated"},
 		},
 		Action: func(c *cli.Context) error {
 			args := c.Args().Slice()
@@ -33,12 +29,12 @@ func zookeeperCommand() *cli.Command {
 				args = append([]string{path}, args...)
 			}
 			if len(args) == 0 {
-				return errors.New("zookeeper needs --config FILE, such as config/zookeeper.properties")
+				return errors.New("no config file given; use --config FILE, such as config/zookeeper.properties")
 			}
 			if _, err := strconv.ParseUint(args[0], 10, 16); len(args) > 1 && (err != nil || len(args) > len(zooKeeperArguments)) {
-				return native.Refuse(c, fmt.Errorf("unexpected argument %.100q: it takes one config file", args[1]), true)
+				return native.Refuse(c, fmt.Errorf("unexpected argument %.100q: expected one config file", args[1]), true)
 			}
-			log := newLog().WithField("part", "zookeeper")
+			log := newLog(logrus.InfoLevel).WithField("part", "zookeeper")
 			options := zooKeeperOptions(log)
 			if c.Bool("alone") {
 				options = append(options, embedded.Alone())
@@ -49,7 +45,7 @@ func zookeeperCommand() *cli.Command {
 			}
 			cfg.Log = log
 			runAsServer(log)
-			ctx, restore := untilStopped()
+			ctx, restore := stopContext()
 			defer restore()
 			return embedded.Serve(ctx, cfg)
 		},
@@ -79,34 +75,4 @@ func zooKeeperOptions(log *logrus.Entry) []embedded.ParseOption {
 			log.Warnf("These configs are accepted but have no effect on the embedded ZooKeeper: %s", strings.Join(keys, ", "))
 		}),
 	}
-}
-
-// waitForSignal returns when the process is asked to stop, or when one of the things it stands on has gone, and tells which. A second signal ends the process at once.
-func waitForSignal(gone ...<-chan struct{}) (why string) {
-	over, restore := untilStopped(gone...)
-	<-over.Done()
-	defer restore()
-	if cause := context.Cause(over); cause != context.Canceled {
-		return cause.Error()
-	}
-	return "what it stands on has gone"
-}
-
-// untilStopped listens from now on until restore: who tells the user to press Ctrl-C must be listening before. A closed terminal asks to stop, too, unless nohup has it passed over.
-func untilStopped(gone ...<-chan struct{}) (over context.Context, restore context.CancelFunc) {
-	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) {
-		signals = append(signals, syscall.SIGHUP)
-	}
-	over, restore = signal.NotifyContext(context.Background(), signals...)
-	for _, one := range gone {
-		go func() {
-			select {
-			case <-one:
-				restore()
-			case <-over.Done():
-			}
-		}()
-	}
-	return over, restore
 }

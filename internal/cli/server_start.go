@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"cmp"
@@ -88,7 +88,7 @@ func (k serverKind) run(l launch, args []string, stdin io.Reader, stdout, stderr
 		return 2
 	}
 	if k == brokerKind && os.Getenv("JMX_PORT") != "" {
-		fmt.Fprintln(stderr, "JMX_PORT has no effect, since this is no Java process: barnabas.metrics.listener serves the figures over HTTP, under the names of the JMX exporter")
+		fmt.Fprintln(stderr, "JMX_PORT has no effect: Barnabas has no JMX. Set barnabas.metrics.listener to serve metrics over HTTP, with the JMX exporter's names.")
 	}
 	l.name = cmp.Or(l.name, k.name)
 	return l.run(slices.Concat([]string{k.command, "--config"}, args), stderr)

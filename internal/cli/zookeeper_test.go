@@ -1,9 +1,10 @@
-package main
+package cli
 
 import (
 	"testing"
 	"time"
 
+	"github.com/sirupsen/logrus"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -12,7 +13,7 @@ import (
 
 func TestQuickstartsZooKeeperTakesDashDOptions(t *testing.T) {
 	t.Setenv("KAFKA_OPTS", "-Dzookeeper.enforce.auth.enabled=true -Dzookeeper.enforce.auth.schemes=digest")
-	zk, err := quickstart{data: t.TempDir(), zkPort: cluster.Port(t), log: newLog()}.startZooKeeper()
+	zk, err := quickstart{data: t.TempDir(), zkPort: cluster.Port(t), log: newLog(logrus.InfoLevel)}.startZooKeeper()
 	require.NoError(t, err)
 	defer zk.Close()
 	out, code := call(t, nil, cluster.Binary(t), "zookeeper-shell", zk.Addr(), "create", "/anonymous")

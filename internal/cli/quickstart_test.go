@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bufio"
@@ -24,20 +24,20 @@ import (
 	"barnabas/integration/lane"
 )
 
-// started is a running quickstart.
-type started struct {
-	cmd   *exec.Cmd
-	lines chan string
-	said  strings.Builder
+// quickstartProcess is a running quickstart.
+type quickstartProcess struct {
+	cmd    *exec.Cmd
+	lines  chan string
+	output strings.Builder
 }
 
-func startQuickstart(t *testing.T, args ...string) *started {
+func startQuickstart(t *testing.T, args ...string) *quickstartProcess {
 	t.Helper()
-	s := &started{cmd: exec.Command(cluster.Binary(t), append([]string{"quickstart", "--console-port", "0"}, args...)...), lines: make(chan string, 1000)}
+	s := &quickstartProcess{cmd: exec.Command(cluster.Binary(t), append([]string{"quickstart", "--console-port", "0"}, args...)...), lines: make(chan string, 1000)}
 	out, err := s.cmd.StdoutPipe()
 	require.NoError(t, err)
 	s.cmd.Stderr = s.cmd.Stdout
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // under nohup the program would be as deaf to it as this test
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // under nohup the child would inherit that it is ignored
 	require.NoError(t, s.cmd.Start())
 	go func() {
 		defer close(s.lines)
@@ -49,29 +49,29 @@ func startQuickstart(t *testing.T, args ...string) *started {
 	return s
 }
 
-func (s *started) until(t *testing.T, text string) {
+func (s *quickstartProcess) until(t *testing.T, text string) {
 	t.Helper()
 	limit := time.After(3 * time.Minute)
 	for {
 		select {
 		case line, open := <-s.lines:
-			fmt.Fprintln(&s.said, line)
+			fmt.Fprintln(&s.output, line)
 			if strings.Contains(line, text) {
 				return
 			}
-			require.True(t, open, "ended without saying %q:\n%s", text, s.said.String())
+			require.True(t, open, "exited without printing %q:\n%s", text, s.output.String())
 		case <-limit:
-			t.Fatalf("did not say %q:\n%s", text, s.said.String())
+			t.Fatalf("did not print %q:\n%s", text, s.output.String())
 		}
 	}
 }
 
-func (s *started) interrupt(t *testing.T) {
+func (s *quickstartProcess) interrupt(t *testing.T) {
 	t.Helper()
 	s.stop(t, os.Interrupt)
 }
 
-func (s *started) stop(t *testing.T, by os.Signal) {
+func (s *quickstartProcess) stop(t *testing.T, by os.Signal) {
 	t.Helper()
 	require.NoError(t, s.cmd.Process.Signal(by))
 	s.until(t, "everything is kept")
@@ -87,19 +87,19 @@ func tool(t *testing.T, stdin string, args ...string) string {
 	return string(out)
 }
 
-// free returns the first of n ports in a row that are free now, and one more for ZooKeeper.
-func free(t *testing.T, n int) (first, zookeeper int) {
+// freePorts returns the first of n ports in a row that are freePorts now, and one more for ZooKeeper.
+func freePorts(t *testing.T, n int) (first, zookeeper int) {
 	t.Helper()
 	return lane.Ports(t, n), lane.Port(t)
 }
 
 func TestQuickstartKeepsEverythingBetweenRuns(t *testing.T) {
-	port, zk := free(t, 1)
+	port, zk := freePorts(t, 1)
 	args := []string{"--data", filepath.Join(t.TempDir(), "data"), "--port", strconv.Itoa(port), "--zookeeper-port", strconv.Itoa(zk)}
 	s := startQuickstart(t, args...)
 	s.until(t, "Ctrl-C")
 	for _, command := range []string{"kafka-topics.sh", "kafka-console-producer.sh", "kafka-console-consumer.sh"} {
-		assert.Contains(t, s.said.String(), command)
+		assert.Contains(t, s.output.String(), command)
 	}
 	server := loopback(port)
 	assert.Equal(t, "Created topic hello.\n", tool(t, "", "kafka-topics", "--bootstrap-server", server, "--create", "--topic", "hello"))
@@ -114,10 +114,10 @@ func TestQuickstartKeepsEverythingBetweenRuns(t *testing.T) {
 }
 
 func TestQuickstartWithSeveralBrokersRunsAProcessForEach(t *testing.T) {
-	port, zk := free(t, 3)
+	port, zk := freePorts(t, 3)
 	s := startQuickstart(t, "--data", filepath.Join(t.TempDir(), "data"), "--port", strconv.Itoa(port), "--zookeeper-port", strconv.Itoa(zk), "--brokers", "3")
 	s.until(t, "broker 3 is process")
-	described := func(as func(said string) bool) func() bool { // any of the brokers is asked, who may not have heard yet of a topic or a death
+	described := func(as func(output string) bool) func() bool { // the metadata of a broker may be stale
 		return func() bool {
 			out, err := exec.Command(cluster.Binary(t), "kafka-topics", "--bootstrap-server", loopback(port)+","+loopback(port+1), "--describe", "--topic", "hello").Output()
 			return err == nil && as(string(out))
@@ -127,19 +127,19 @@ func TestQuickstartWithSeveralBrokersRunsAProcessForEach(t *testing.T) {
 		out, err := exec.Command(cluster.Binary(t), "kafka-topics", "--bootstrap-server", loopback(port), "--create", "--if-not-exists", "--topic", "hello", "--partitions", "3", "--replication-factor", "3").CombinedOutput()
 		return err == nil || strings.Contains(string(out), "exists")
 	}, time.Minute, 100*time.Millisecond)
-	require.Eventually(t, described(func(said string) bool { return strings.Contains(said, "ReplicationFactor: 3") }), time.Minute, 100*time.Millisecond)
+	require.Eventually(t, described(func(output string) bool { return strings.Contains(output, "ReplicationFactor: 3") }), time.Minute, 100*time.Millisecond)
 
-	line := s.said.String()[strings.Index(s.said.String(), "broker 3 is process")+len("broker 3 is process "):]
+	line := s.output.String()[strings.Index(s.output.String(), "broker 3 is process")+len("broker 3 is process "):]
 	pid, err := strconv.Atoi(strings.TrimSpace(line))
 	require.NoError(t, err)
 	require.NoError(t, syscall.Kill(pid, syscall.SIGKILL))
-	s.until(t, "broker 3 has ended (signal: killed)")
-	require.Eventually(t, described(func(said string) bool { return !strings.Contains(said, "Leader: 3") }), time.Minute, 200*time.Millisecond, "the leaderships of a killed broker go to others")
+	s.until(t, "Broker 3 exited (signal: killed)")
+	require.Eventually(t, described(func(output string) bool { return !strings.Contains(output, "Leader: 3") }), time.Minute, 200*time.Millisecond, "the partitions of a killed broker get new leaders")
 	s.interrupt(t)
 }
 
 func TestQuickstartThatIsStoppedWhileItStartsLeavesNoBroker(t *testing.T) {
-	port, zk := free(t, 3)
+	port, zk := freePorts(t, 3)
 	data := filepath.Join(t.TempDir(), "data")
 	s := startQuickstart(t, "--data", data, "--port", strconv.Itoa(port), "--zookeeper-port", strconv.Itoa(zk), "--brokers", "3")
 	require.Eventually(t, func() bool {
@@ -152,17 +152,17 @@ func TestQuickstartThatIsStoppedWhileItStartsLeavesNoBroker(t *testing.T) {
 	assert.NotContains(t, string(running), data)
 }
 
-func TestQuickstartRefusesInOneSentenceAndTouchesNothing(t *testing.T) {
+func TestQuickstartRefusesInOneLineAndWritesNothing(t *testing.T) {
 	refused := func(t *testing.T, args ...string) string {
 		t.Helper()
 		out, err := exec.Command(cluster.Binary(t), append([]string{"quickstart", "--console-port", "0"}, args...)...).CombinedOutput()
 		var exit *exec.ExitError
 		require.ErrorAs(t, err, &exit, "%s", out)
 		assert.NotZero(t, exit.ExitCode())
-		assert.Equal(t, 1, strings.Count(string(out), "\n"), "one sentence: %s", out)
+		assert.Equal(t, 1, strings.Count(string(out), "\n"), "one line: %s", out)
 		return string(out)
 	}
-	port, zk := free(t, 1)
+	port, zk := freePorts(t, 1)
 	ports := []string{"--port", strconv.Itoa(port), "--zookeeper-port", strconv.Itoa(zk)}
 
 	t.Run("a busy port", func(t *testing.T) {
@@ -170,9 +170,9 @@ func TestQuickstartRefusesInOneSentenceAndTouchesNothing(t *testing.T) {
 		l, err := net.Listen("tcp", loopback(port))
 		require.NoError(t, err)
 		defer l.Close()
-		said := refused(t, append(ports, "--data", data)...)
-		assert.Contains(t, said, fmt.Sprintf("port %d", port))
-		assert.Contains(t, said, "--port")
+		output := refused(t, append(ports, "--data", data)...)
+		assert.Contains(t, output, fmt.Sprintf("port %d", port))
+		assert.Contains(t, output, "--port")
 		assert.NoDirExists(t, data)
 	})
 	t.Run("a busy ZooKeeper port", func(t *testing.T) {
@@ -181,28 +181,28 @@ func TestQuickstartRefusesInOneSentenceAndTouchesNothing(t *testing.T) {
 		defer l.Close()
 		assert.Contains(t, refused(t, append(ports, "--data", filepath.Join(t.TempDir(), "data"))...), "--zookeeper-port")
 	})
-	t.Run("one port for two", func(t *testing.T) {
+	t.Run("one port used twice", func(t *testing.T) {
 		data := filepath.Join(t.TempDir(), "data")
-		said := refused(t, "--data", data, "--port", strconv.Itoa(port), "--zookeeper-port", strconv.Itoa(port+1), "--brokers", "2")
-		assert.Contains(t, said, fmt.Sprintf("port %d is meant for ZooKeeper and for broker 2", port+1))
+		output := refused(t, "--data", data, "--port", strconv.Itoa(port), "--zookeeper-port", strconv.Itoa(port+1), "--brokers", "2")
+		assert.Contains(t, output, fmt.Sprintf("port %d is assigned to both ZooKeeper and broker 2", port+1))
 		assert.NoDirExists(t, data)
 	})
-	t.Run("a folder that log.dirs takes for two", func(t *testing.T) {
+	t.Run("a comma in the directory", func(t *testing.T) {
 		dir := t.TempDir()
 		assert.Contains(t, refused(t, append(ports, "--data", filepath.Join(dir, "a,b"))...), "comma")
 		entries, _ := os.ReadDir(dir)
 		assert.Empty(t, entries)
 	})
-	t.Run("no folder, and words too many", func(t *testing.T) {
+	t.Run("no directory, and an extra argument", func(t *testing.T) {
 		assert.Contains(t, refused(t, append(ports, "--data", "")...), "--data")
 		assert.Contains(t, refused(t, append(ports, "there")...), "there")
 	})
-	t.Run("a file in place of the folder", func(t *testing.T) {
+	t.Run("a file in place of the directory", func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "file")
 		require.NoError(t, os.WriteFile(file, []byte("x"), 0o600))
 		assert.Contains(t, refused(t, append(ports, "--data", file)...), "is a file")
 	})
-	t.Run("a folder of something else", func(t *testing.T) {
+	t.Run("a directory with other files", func(t *testing.T) {
 		dir := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "thesis.txt"), []byte("x"), 0o600))
 		assert.Contains(t, refused(t, append(ports, "--data", dir)...), "neither empty nor")
@@ -218,7 +218,7 @@ func TestQuickstartRefusesInOneSentenceAndTouchesNothing(t *testing.T) {
 	})
 	t.Run("logs of another cluster", func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "data")
-		port, zk := free(t, 1) // those of before may have been taken by a connection since
+		port, zk := freePorts(t, 1) // a connection may have taken the earlier ports
 		ports := []string{"--port", strconv.Itoa(port), "--zookeeper-port", strconv.Itoa(zk)}
 		s := startQuickstart(t, append(ports, "--data", dir)...)
 		s.until(t, "Ctrl-C")
@@ -228,23 +228,23 @@ func TestQuickstartRefusesInOneSentenceAndTouchesNothing(t *testing.T) {
 		require.NoError(t, err)
 		foreign := strings.Replace(string(text), "cluster.id=", "cluster.id=Z", 1)
 		require.NoError(t, os.WriteFile(meta, []byte(foreign), 0o600))
-		said := refused(t, append(ports, "--data", dir)...)
-		assert.Contains(t, said, "belongs to cluster Z")
+		output := refused(t, append(ports, "--data", dir)...)
+		assert.Contains(t, output, "belongs to cluster Z")
 		after, err := os.ReadFile(meta)
 		require.NoError(t, err)
 		assert.Equal(t, foreign, string(after))
 	})
 	t.Run("the logs of one of several brokers of another cluster", func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "data")
-		port, zk := free(t, 2)
+		port, zk := freePorts(t, 2)
 		require.NoError(t, os.MkdirAll(filepath.Join(dir, "zookeeper"), 0o755))
 		require.NoError(t, os.MkdirAll(filepath.Join(dir, "broker-2"), 0o755))
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "broker-2", "meta.properties"), []byte("version=0\nbroker.id=9\n"), 0o600))
-		said := refused(t, "--data", dir, "--port", strconv.Itoa(port), "--zookeeper-port", strconv.Itoa(zk), "--brokers", "2")
-		assert.Contains(t, said, "broker 2 did not start (exit status 1)")
+		output := refused(t, "--data", dir, "--port", strconv.Itoa(port), "--zookeeper-port", strconv.Itoa(zk), "--brokers", "2")
+		assert.Contains(t, output, "broker 2 did not start (exit status 1)")
 	})
-	t.Run("a folder that may not be written", func(t *testing.T) {
-		dir, err := os.MkdirTemp("", "barnabas-read-only-") // t.TempDir lies below a folder that only this user may enter
+	t.Run("a directory that may not be written", func(t *testing.T) {
+		dir, err := os.MkdirTemp("", "barnabas-read-only-") // t.TempDir lies below a directory that only this user may enter
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = os.RemoveAll(dir) })
 		require.NoError(t, os.Chmod(dir, 0o555))
@@ -255,17 +255,17 @@ func TestQuickstartRefusesInOneSentenceAndTouchesNothing(t *testing.T) {
 		out, err := cmd.CombinedOutput()
 		var exit *exec.ExitError
 		require.Error(t, err)
-		lane.Need(t, errors.As(err, &exit), "a folder for temporary files that other users may enter")
+		lane.Need(t, errors.As(err, &exit), "a directory for temporary files that other users may enter")
 		assert.Contains(t, string(out), "cannot be written")
 	})
 }
 
 func TestQuickstartServesTheConsole(t *testing.T) {
-	port, zk := free(t, 1)
+	port, zk := freePorts(t, 1)
 	console := cluster.Port(t)
 	s := startQuickstart(t, "--data", filepath.Join(t.TempDir(), "data"), "--port", strconv.Itoa(port), "--zookeeper-port", strconv.Itoa(zk), "--console-port", strconv.Itoa(console))
 	s.until(t, "Ctrl-C stops it")
-	assert.Contains(t, s.said.String(), "web console           http://"+loopback(console)+"/")
+	assert.Contains(t, s.output.String(), "web console           http://"+loopback(console)+"/")
 	tool(t, "", "topic", "create", "orders", "--partitions", "2", "--bootstrap-server", loopback(port))
 	tool(t, "<script>alert(1)</script>\n", "kafka-console-producer", "--topic", "orders", "--bootstrap-server", loopback(port))
 
@@ -291,16 +291,16 @@ func TestQuickstartServesTheConsole(t *testing.T) {
 	s.interrupt(t)
 }
 
-func TestWaitingEndsWithWhateverGoesFirst(t *testing.T) {
+func TestStopContextEndsOnAnyFailure(t *testing.T) {
 	for at := range 2 {
-		gone := []chan struct{}{make(chan struct{}), make(chan struct{})}
-		over, restore := untilStopped(gone[0], gone[1])
-		require.NoError(t, over.Err())
-		close(gone[at])
+		failures := []chan struct{}{make(chan struct{}), make(chan struct{})}
+		stopped, restore := stopContext(failures[0], failures[1])
+		require.NoError(t, stopped.Err())
+		close(failures[at])
 		select {
-		case <-over.Done():
+		case <-stopped.Done():
 		case <-time.After(time.Minute):
-			t.Fatalf("the loss of number %d is not noticed", at)
+			t.Fatalf("failure %d did not end the context", at)
 		}
 		restore()
 	}

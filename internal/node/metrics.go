@@ -1,4 +1,4 @@
-package main
+package node
 
 import (
 	"fmt"
@@ -6,23 +6,23 @@ import (
 	"barnabas/broker/metrics"
 )
 
-// serveMetrics shows broker and controller at an address; an empty one means nowhere.
-func (n *node) serveMetrics(address string) error {
+// serveMetrics serves the broker's and the controller's metrics, unless address is empty.
+func (n *Node) serveMetrics(address string) error {
 	if address == "" {
 		return nil
 	}
 	r := metrics.New()
 	r.Add(n.broker.Measure)
-	r.Add(n.measureController)
+	r.Add(n.collectControllerMetrics)
 	var err error
 	if n.metrics, err = metrics.Serve(address, r, n.log.WithField("part", "metrics")); err != nil {
 		return fmt.Errorf("barnabas.metrics.listener %s: %w", address, err)
 	}
-	n.log.Infof("metrics are served at http://%s/metrics", n.metrics.Addr())
+	n.log.Infof("Serving metrics at http://%s/metrics", n.metrics.Addr())
 	return nil
 }
 
-func (n *node) measureController(s *metrics.Scrape) {
+func (n *Node) collectControllerMetrics(s *metrics.Scrape) {
 	stats := n.controller.Stats()
 	active := 0.0
 	if n.controller.IsActive() {

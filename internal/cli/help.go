@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"errors"
@@ -12,12 +12,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/watchdog"
 	"barnabas/tools/native"
 )
 
 func helpCommand() *cli.Command {
 	return &cli.Command{
-		Name: "help", Usage: "show the commands, or the help of one", ArgsUsage: "[COMMAND [SUBCOMMAND]]", HideHelpCommand: true,
+		Name: "help", Usage: "list the commands, or show the help for one", ArgsUsage: "[COMMAND [SUBCOMMAND]]", HideHelpCommand: true,
 		Action: func(c *cli.Context) error {
 			words, level := c.Args().Slice(), c.App.Commands
 			for i, word := range words {
@@ -28,7 +29,7 @@ func helpCommand() *cli.Command {
 				level = level[at].Subcommands
 			}
 			// Kafka's tools exit with 1 after their help, as the originals do. Asking for it is no failure.
-			_ = newApp().Run(slices.Concat([]string{c.App.Name}, words, []string{"--help"}))
+			_ = newApp(c.App.Version).Run(slices.Concat([]string{c.App.Name}, words, []string{"--help"}))
 			return nil
 		},
 	}
@@ -38,7 +39,7 @@ func versionCommand() *cli.Command {
 	return &cli.Command{
 		Name: "version", Usage: "print the version and the commit", HideHelpCommand: true,
 		Action: func(c *cli.Context) error {
-			fmt.Fprintf(c.App.Writer, "barnabas version %s\n%s %s/%s\n", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			fmt.Fprintf(c.App.Writer, "barnabas version %s\n%s %s/%s\n", c.App.Version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 			return nil
 		},
 	}
@@ -64,7 +65,7 @@ func describeBuild(release string, info *debug.BuildInfo) string {
 	return fmt.Sprintf("%s (commit %.12s%s)", release, commit, modified)
 }
 
-// rootAction runs when the first word is no command.
+// rootAction runs when the first argument is not a command.
 func rootAction(c *cli.Context) error {
 	if c.NArg() == 0 {
 		return cli.ShowAppHelp(c)
@@ -82,7 +83,7 @@ func checkUsage(command *cli.Command) {
 		case command.Name == "broker":
 			err = checkBrokerArguments(c)
 		case command.ArgsUsage == "" && c.NArg() > 0 && command.Name != "quickstart": // that has its own check
-			err = fmt.Errorf("takes no arguments, and does not know what to do with %.100q", c.Args().First())
+			err = fmt.Errorf("unexpected argument %.100q: this command takes no arguments", c.Args().First())
 		}
 		if err != nil {
 			return native.Refuse(c, err, true)
@@ -96,20 +97,18 @@ func checkBrokerArguments(c *cli.Context) error {
 	word := c.Args().First()
 	if word != "" && !c.IsSet("config") && !strings.ContainsAny(word, "./") {
 		if _, err := os.Stat(word); errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("%w; nor is there a config file of that name", native.UnknownCommand(c.Args().Slice(), c.Command.Subcommands))
+			return fmt.Errorf("%w; no config file has that name either", native.UnknownCommand(c.Args().Slice(), c.Command.Subcommands))
 		}
 	}
-	if _, _, err := whatToRun(c.String("config"), nil, c.Args().Slice()); err != nil {
-		return fmt.Errorf("%s; only --override KEY=VALUE may follow the file", strings.TrimPrefix(err.Error(), "broker "))
-	}
-	return nil
+	_, _, err := parseBrokerArguments(c.String("config"), nil, c.Args().Slice())
+	return err
 }
 
 // byLinkName makes a call through a link named like one of Kafka's scripts a call of that tool.
 func byLinkName(args []string, commands []*cli.Command) []string {
 	name := strings.TrimSuffix(filepath.Base(args[0]), ".sh")
 	isTool := slices.ContainsFunc(commands, func(c *cli.Command) bool { return c.Category == kafkaCategory && c.Name == name })
-	if !isTool || len(args) == 2 && args[1] == lastWillWord { // a broker starts its session watchdog by its own path
+	if !isTool || len(args) == 2 && args[1] == watchdog.Command { // a broker starts its session watchdog by its own path
 		return args
 	}
 	return slices.Concat(args[:1], []string{name}, args[1:])

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"fmt"
@@ -18,10 +18,12 @@ import (
 	"barnabas/integration/lane"
 )
 
+const scriptsDir = "../../scripts"
+
 // script runs one of the scripts with the binary under test.
 func script(t *testing.T, env []string, name string, args ...string) (string, int) {
 	t.Helper()
-	cmd := exec.Command(filepath.Join("scripts", name), args...)
+	cmd := exec.Command(filepath.Join(scriptsDir, name), args...)
 	cmd.Env = append(append(os.Environ(), "BARNABAS="+cluster.Binary(t)), env...)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -31,7 +33,7 @@ func script(t *testing.T, env []string, name string, args ...string) (string, in
 	return string(out), cmd.ProcessState.ExitCode()
 }
 
-func TestServersStartAndStopByTheScriptsOfOld(t *testing.T) {
+func TestServersStartAndStopByKafkasScripts(t *testing.T) {
 	dir := t.TempDir()
 	zk, port := cluster.Port(t), cluster.Port(t)
 	zookeeper := filepath.Join(dir, "zookeeper.properties")
@@ -63,11 +65,16 @@ func TestServersStartAndStopByTheScriptsOfOld(t *testing.T) {
 		_, err := os.Stat(filepath.Join(dir, "logs", ".kafka_cleanshutdown"))
 		return err == nil
 	}, time.Minute, 50*time.Millisecond, "a stop by script is a clean one")
-	log, err := os.ReadFile(filepath.Join(dir, "out", "kafkaServer.out"))
-	require.NoError(t, err)
+	var log []byte
+	require.Eventually(t, func() bool {
+		log, _ = os.ReadFile(filepath.Join(dir, "out", "kafkaServer.out"))
+		return strings.Contains(string(log), "[KafkaServer id=7] shut down completed (kafka.server.KafkaServer)")
+	}, time.Minute, 50*time.Millisecond, "the shutdown is logged")
+	assert.Contains(t, string(log), "[KafkaServer id=7] started (kafka.server.KafkaServer)")
+	assert.Regexp(t, `(?m)^time="[\d-]+ [\d:.]+(Z|[+-]\d\d:\d\d)" `, string(log), "times carry their zone")
 	assert.NotContains(t, string(log), "panic")
 	assert.Contains(t, string(log), "reached at PLAINTEXT://"+loopback(port))
-	assert.Contains(t, string(log), "stopping: terminated")
+	assert.Contains(t, string(log), "Stopping the broker: terminated")
 	out, code = script(t, env, "zookeeper-server-stop.sh")
 	assert.Zero(t, code, out)
 	awaitGone(t, zk)
@@ -97,14 +104,14 @@ func awaitGone(t *testing.T, port int) {
 
 func TestAScriptMayBeCalledByALinkToIt(t *testing.T) {
 	lane.Program(t, "readlink") // without it a script looks beside the link
-	all, err := filepath.Glob("scripts/*.sh")
+	all, err := filepath.Glob(scriptsDir + "/*.sh")
 	require.NoError(t, err)
 	for _, name := range all {
 		text, err := os.ReadFile(name)
 		require.NoError(t, err)
 		assert.NotContains(t, string(text), `dirname "$0"`, "%s looks for its neighbours beside the link", name)
 	}
-	here, err := filepath.Abs("scripts")
+	here, err := filepath.Abs(scriptsDir)
 	require.NoError(t, err)
 	link := filepath.Join(t.TempDir(), "topics here")
 	require.NoError(t, os.Symlink(filepath.Join(here, "kafka-topics.sh"), link))
@@ -115,7 +122,7 @@ func TestAScriptMayBeCalledByALinkToIt(t *testing.T) {
 }
 
 // What ps shows is made up, so that no server of this machine is stopped.
-func TestAStopLooksAtWhatRunsUnderAnIdThatWasLeftBehind(t *testing.T) {
+func TestAStopChecksTheProcessBehindAStalePid(t *testing.T) {
 	dir := t.TempDir()
 	sleeper := func() *exec.Cmd {
 		cmd := exec.Command("sleep", "1000")
@@ -126,28 +133,28 @@ func TestAStopLooksAtWhatRunsUnderAnIdThatWasLeftBehind(t *testing.T) {
 		})
 		return cmd
 	}
-	stranger, server, tool := sleeper(), sleeper(), sleeper()
+	unrelated, server, tool := sleeper(), sleeper(), sleeper()
 	write := func(name, format string, args ...any) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), fmt.Appendf(nil, format, args...), 0o755))
 	}
 	env := []string{"LOG_DIR=" + dir, "PATH=" + dir + ":" + os.Getenv("PATH")}
-	write("ps", "#!/bin/sh\necho '%d sleep 1000'\necho '%d /opt/my kafka/barnabas broker list --watch'\n", stranger.Process.Pid, tool.Process.Pid)
-	write("kafkaServer.pid", "%d\n%d\n", stranger.Process.Pid, tool.Process.Pid)
+	write("ps", "#!/bin/sh\necho '%d sleep 1000'\necho '%d /opt/my kafka/barnabas broker list --watch'\n", unrelated.Process.Pid, tool.Process.Pid)
+	write("kafkaServer.pid", "%d\n%d\n", unrelated.Process.Pid, tool.Process.Pid)
 	out, code := script(t, env, "kafka-server-stop.sh")
 	assert.Equal(t, 1, code)
 	assert.Equal(t, "No kafka server to stop\n", out)
 
-	write("ps", "#!/bin/sh\necho '%d sleep 1000'\necho '%d /opt/my kafka/other-name broker --config a b.properties'\n", stranger.Process.Pid, server.Process.Pid)
-	write("kafkaServer.pid", "%d\n%d\n", stranger.Process.Pid, server.Process.Pid)
+	write("ps", "#!/bin/sh\necho '%d sleep 1000'\necho '%d /opt/my kafka/other-name broker --config a b.properties'\n", unrelated.Process.Pid, server.Process.Pid)
+	write("kafkaServer.pid", "%d\n%d\n", unrelated.Process.Pid, server.Process.Pid)
 	out, code = script(t, env, "kafka-server-stop.sh")
 	require.Zero(t, code, out)
 	require.EqualError(t, server.Wait(), "signal: terminated")
-	for _, alive := range []*exec.Cmd{stranger, tool} {
+	for _, alive := range []*exec.Cmd{unrelated, tool} {
 		assert.NoError(t, alive.Process.Signal(syscall.Signal(0)))
 	}
 }
 
-func TestScriptsSayHowTheyAreCalled(t *testing.T) {
+func TestScriptsPrintTheirUsage(t *testing.T) {
 	for _, name := range []string{"kafka-server-start.sh", "zookeeper-server-start.sh"} {
 		out, code := script(t, nil, name)
 		assert.Equal(t, 1, code)
@@ -157,7 +164,7 @@ func TestScriptsSayHowTheyAreCalled(t *testing.T) {
 
 func TestEveryKafkaCommandHasItsScript(t *testing.T) {
 	for _, c := range kafkaCommands() {
-		text, err := os.ReadFile(filepath.Join("scripts", c.Name+".sh"))
+		text, err := os.ReadFile(filepath.Join(scriptsDir, c.Name+".sh"))
 		require.NoError(t, err)
 		assert.Contains(t, string(text), " "+c.Name+" ")
 	}

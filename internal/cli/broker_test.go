@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"os/exec"
@@ -19,22 +19,22 @@ func TestAnOverrideMayHoldCommas(t *testing.T) {
 
 func TestOverridesMayFollowTheFile(t *testing.T) {
 	for _, c := range []struct {
-		path            string
-		given, rest     []string
-		wantPath, fault string
-		want            []string
+		path              string
+		given, rest       []string
+		wantPath, wantErr string
+		want              []string
 	}{
 		{path: "a", wantPath: "a"},
 		{rest: []string{"a", "--override", "k=1,2", "--override=l=3"}, wantPath: "a", want: []string{"k=1,2", "l=3"}},
 		{path: "a", given: []string{"k=1"}, rest: []string{"--override", "k=2"}, wantPath: "a", want: []string{"k=1", "k=2"}},
-		{rest: []string{"a", "b"}, fault: `"b"`},
-		{path: "a", rest: []string{"b"}, fault: `"b"`},
-		{rest: []string{"a", "--override"}, fault: `"--override"`},
-		{rest: []string{"a", "--overide", "k=1"}, fault: `"--overide"`},
+		{rest: []string{"a", "b"}, wantErr: `"b"`},
+		{path: "a", rest: []string{"b"}, wantErr: `"b"`},
+		{rest: []string{"a", "--override"}, wantErr: `"--override"`},
+		{rest: []string{"a", "--overide", "k=1"}, wantErr: `"--overide"`},
 	} {
-		path, overrides, err := whatToRun(c.path, c.given, c.rest)
-		if c.fault != "" {
-			assert.ErrorContains(t, err, c.fault)
+		path, overrides, err := parseBrokerArguments(c.path, c.given, c.rest)
+		if c.wantErr != "" {
+			assert.ErrorContains(t, err, c.wantErr)
 			continue
 		}
 		require.NoError(t, err)

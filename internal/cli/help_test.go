@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"os"
@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/integration/cluster"
+	"barnabas/internal/watchdog"
 )
 
 // call runs a program and returns its output and exit code.
@@ -60,7 +61,7 @@ func TestEveryOwnCommandRefusesAnUnknownFlag(t *testing.T) {
 			check(c.Subcommands)
 		}
 	}
-	check(newApp().Commands)
+	check(newApp("dev").Commands)
 }
 
 func TestHelpAndVersion(t *testing.T) {
@@ -110,6 +111,6 @@ func TestALinkWithAToolsNameIsThatTool(t *testing.T) {
 		out, _ := call(t, nil, link(t, t.TempDir(), name), "--help")
 		assert.Contains(t, out, want, name)
 	}
-	watchdog := []string{"/bin/kafka-server-start", lastWillWord}
-	assert.Equal(t, watchdog, byLinkName(watchdog, newApp().Commands))
+	args := []string{"/bin/kafka-server-start", watchdog.Command}
+	assert.Equal(t, args, byLinkName(args, newApp("dev").Commands))
 }

@@ -1,4 +1,4 @@
-package main
+package node
 
 import (
 	"context"
@@ -16,7 +16,8 @@ import (
 	"barnabas/controller"
 )
 
-// controllerSender carries the controller's requests to brokers, itself included, over one connection for each registration.
+// controllerSender sends controller requests to brokers, this one included, over one connection
+// per broker registration.
 type controllerSender struct {
 	clientID string
 	timeout  time.Duration
@@ -78,11 +79,12 @@ func (s *controllerSender) Forget(to controller.Endpoint) {
 	delete(s.mu.peers, to)
 	s.mu.Unlock()
 	if p != nil {
-		s.closing.Go(func() { _ = p.Close() }) // fails what is in flight, whose callbacks may wait for the controller's loop
+		// Close fails the requests in flight, whose callbacks may wait for the controller's loop.
+		s.closing.Go(func() { _ = p.Close() })
 	}
 }
 
-// close ends every connection. The controller has stopped.
+// close closes all connections. The controller must have stopped.
 func (s *controllerSender) close() {
 	s.cancel()
 	s.mu.Lock()

@@ -1,0 +1,107 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/sirupsen/logrus"
+	"github.com/urfave/cli/v2"
+
+	"barnabas/config"
+	"barnabas/internal/node"
+	"barnabas/internal/watchdog"
+	"barnabas/tools/native"
+)
+
+func brokerCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "broker",
+		Usage:     "run a broker; list the live brokers, or drain one",
+		ArgsUsage: "[server.properties]",
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "config", Usage: "config `FILE`: Kafka's .properties format, or .yaml with the same keys"},
+			&cli.GenericFlag{Name: "override", Usage: "override a config of the file with `KEY=VALUE`; repeatable", Value: &native.Repeated{}},
+			&cli.BoolFlag{Name: "help-config", Usage: "print all broker configs and exit"},
+		},
+		Subcommands: native.BrokerCommands(),
+		Action: func(c *cli.Context) error {
+			if c.Bool("help-config") {
+				if err := config.Own.WriteHelp(os.Stdout); err != nil {
+					return err
+				}
+				return config.Broker.WriteHelp(os.Stdout)
+			}
+			path, overrides, err := parseBrokerArguments(c.String("config"), *c.Generic("override").(*native.Repeated), c.Args().Slice())
+			if err != nil {
+				return err
+			}
+			if path == "" && len(overrides) == 0 {
+				return errors.New("no config file given; use --config FILE, such as config/server.properties")
+			}
+			values, err := config.Load(path, overrides)
+			if err != nil {
+				return err
+			}
+			return runBroker(values, c.App.Version)
+		},
+	}
+}
+
+// runBroker runs a broker until it gets a signal or all its log directories are offline.
+func runBroker(values *config.Values, version string) error {
+	log := newLog(logrus.InfoLevel)
+	runAsServer(log)
+	log.Infof("Starting Barnabas %s as process %d; log directories: %s; ZooKeeper: %s",
+		version, os.Getpid(), strings.Join(values.LogDirs(), ","), values.String("zookeeper.connect"))
+	logIgnoredConfigs(values, log)
+	dog := watchdog.Start(values, log)
+	defer dog.Stop()
+	n, err := node.Start(values, node.Options{Version: version, Log: log, OnRegistered: dog.SetSession})
+	if err != nil {
+		return err
+	}
+	stopped, restore := stopContext(n.LogDirsOffline())
+	n.LogStarted()
+	<-stopped.Done()
+	restore()
+	if cause := context.Cause(stopped); cause != context.Canceled {
+		log.Infof("Stopping the broker: %v", cause)
+	} else {
+		log.Info("Stopping the broker: all log directories are offline")
+	}
+	return n.Stop()
+}
+
+// parseBrokerArguments reads the arguments in the form of kafka-server-start.sh: the config file,
+// unless --config named it, then overrides.
+func parseBrokerArguments(path string, overrides, rest []string) (string, []string, error) {
+	if path == "" && len(rest) > 0 {
+		path, rest = rest[0], rest[1:]
+	}
+	for len(rest) > 0 {
+		override, joined := strings.CutPrefix(rest[0], "--override=")
+		switch {
+		case joined:
+			rest = rest[1:]
+		case rest[0] == "--override" && len(rest) > 1:
+			override, rest = rest[1], rest[2:]
+		default:
+			return "", nil, fmt.Errorf("unexpected argument %.100q; only --override KEY=VALUE may follow the config file", rest[0])
+		}
+		overrides = append(overrides, override)
+	}
+	return path, overrides, nil
+}
+
+// logIgnoredConfigs warns about the configs that are set but have no effect.
+func logIgnoredConfigs(v *config.Values, log *logrus.Entry) {
+	for _, name := range v.Unknown() {
+		log.Warnf("Unknown config %s is ignored", name)
+	}
+	for _, name := range v.WithoutEffect() {
+		log.Warnf("Config %s is accepted but has no effect in Barnabas", name)
+	}
+}

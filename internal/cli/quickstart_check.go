@@ -1,0 +1,118 @@
+package cli
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"barnabas/config"
+)
+
+// check validates the flags without writing anything, and returns the first broker's config.
+func (q quickstart) check() (*config.Values, error) {
+	if q.brokers < 1 {
+		return nil, fmt.Errorf("--brokers %d: must be at least 1", q.brokers)
+	}
+	if q.data == "" {
+		return nil, errors.New("--data must name a directory")
+	}
+	if err := q.checkPorts(); err != nil {
+		return nil, err
+	}
+	values, err := config.New(q.brokerConfig(1))
+	if err != nil {
+		return nil, err
+	}
+	if dirs := values.LogDirs(); !slices.Equal(dirs, []string{q.brokerDir(1)}) {
+		return nil, fmt.Errorf("--data %q is not valid in log.dirs; choose a path without commas and without leading or trailing spaces", q.data)
+	}
+	return values, q.checkData()
+}
+
+// portUse is a port, the component that listens on it, and the flag that sets it.
+type portUse struct {
+	port            int
+	component, flag string
+}
+
+func (q quickstart) checkPorts() error {
+	ports := []portUse{{q.zkPort, "ZooKeeper", "--zookeeper-port"}}
+	for id := 1; id <= q.brokers; id++ {
+		ports = append(ports, portUse{q.brokerPort(id), fmt.Sprintf("broker %d", id), "--port"})
+	}
+	if q.consolePort != 0 {
+		ports = append(ports, portUse{q.consolePort, "the web console", "--console-port"})
+	}
+	taken := map[int]portUse{}
+	for _, p := range ports {
+		if other, twice := taken[p.port]; twice {
+			return fmt.Errorf("port %d is assigned to both %s and %s; choose another with %s or %s", p.port, other.component, p.component, other.flag, p.flag)
+		}
+		taken[p.port] = p
+	}
+	for _, p := range ports {
+		l, err := net.Listen("tcp", loopback(p.port))
+		if err != nil {
+			return fmt.Errorf("cannot listen on port %d for %s (%v); choose another with %s", p.port, p.component, errors.Unwrap(err), p.flag)
+		}
+		l.Close()
+	}
+	return nil
+}
+
+func (q quickstart) checkData() error {
+	info, err := os.Stat(q.data)
+	if errors.Is(err, os.ErrNotExist) {
+		parent := filepath.Dir(filepath.Clean(q.data))
+		for {
+			if _, err := os.Stat(parent); err == nil || parent == filepath.Dir(parent) {
+				break
+			}
+			parent = filepath.Dir(parent)
+		}
+		return writable(parent, q.data)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot read the data directory %s: %w", q.data, err)
+	}
+	if !info.IsDir() {
+		return fmt.Errorf("%s is a file, not a directory; choose another path with --data", q.data)
+	}
+	if err := writable(q.data, q.data); err != nil {
+		return err
+	}
+	entries, err := os.ReadDir(q.data)
+	if err != nil {
+		return fmt.Errorf("cannot read the data directory %s: %w", q.data, err)
+	}
+	if _, err := os.Stat(q.zooKeeperDir()); err == nil || len(entries) == 0 {
+		return nil
+	}
+	for _, e := range entries {
+		meta, err := os.ReadFile(filepath.Join(q.data, e.Name(), "meta.properties"))
+		if err != nil {
+			continue
+		}
+		id := "unknown"
+		if _, after, ok := bytes.Cut(meta, []byte("cluster.id=")); ok {
+			line, _, _ := bytes.Cut(after, []byte("\n"))
+			id = string(line)
+		}
+		return fmt.Errorf("%s has log directories of cluster %s, but its ZooKeeper data in %s is missing; "+
+			"restore it, or choose an empty directory with --data (nothing was changed)", q.data, id, q.zooKeeperDir())
+	}
+	return fmt.Errorf("%s is neither empty nor a quickstart data directory; choose another with --data (nothing was changed)", q.data)
+}
+
+// writable checks that this process may create files in dir. shown is the value of --data.
+func writable(dir, shown string) error {
+	if err := syscall.Access(dir, 2 /* W_OK */); err != nil {
+		return fmt.Errorf("the data directory %s cannot be written (%v on %s); choose another with --data", shown, err, dir)
+	}
+	return nil
+}

@@ -1,0 +1,177 @@
+// Package node runs one broker, its controller and the ZooKeeper session that they share. It starts
+// and stops them in order, and passes session events on to both.
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/sirupsen/logrus"
+
+	"barnabas/broker"
+	"barnabas/broker/metrics"
+	"barnabas/config"
+	"barnabas/controller"
+	"barnabas/internal/webconsole"
+	"barnabas/tools/console"
+	"barnabas/zkstate"
+)
+
+// ballastBytes are allocated and never touched, so they use no physical memory. The garbage
+// collector counts them as live heap: without them a broker, with its live heap of about 10 MB,
+// collects after every 10 MB of small requests.
+const ballastBytes = 16 << 20
+
+const stopTimeout = 60 * time.Second
+
+// Options are what a node needs besides the broker's config.
+type Options struct {
+	Version string // shown by the console
+	Log     *logrus.Entry
+	// OnRegistered, if set, is called with the ZooKeeper session after each registration.
+	OnRegistered func(zkstate.SessionKey)
+}
+
+// Node is a running broker with its controller.
+type Node struct {
+	opts       Options
+	log        *logrus.Entry
+	zk         *zkstate.Client
+	broker     *broker.Broker
+	controller *controller.Controller
+	sender     *controllerSender
+	metrics    *metrics.Server    // nil without barnabas.metrics.listener
+	console    *webconsole.Server // nil without barnabas.console.listener
+	ballast    []byte
+
+	cancel   context.CancelFunc
+	events   *zkstate.Subscription
+	watching sync.WaitGroup
+}
+
+// Start starts a broker, and returns when it is registered and serves requests.
+func Start(v *config.Values, opts Options) (*Node, error) {
+	if v.String("zookeeper.connect") == "" {
+		return nil, errors.New("zookeeper.connect is not set; set it to the HOST:PORT of ZooKeeper")
+	}
+	users, err := consoleUsers(v)
+	if err != nil {
+		return nil, err
+	}
+	cfg, err := ZooKeeperConfig(v, opts.Log)
+	if err != nil {
+		return nil, err
+	}
+	zk, err := zkstate.Connect(cfg)
+	if err != nil {
+		return nil, fmt.Errorf("cannot connect to ZooKeeper at %s: %w", v.String("zookeeper.connect"), err)
+	}
+	n := &Node{opts: opts, log: opts.Log, zk: zk, ballast: make([]byte, ballastBytes)}
+	if err := n.start(v, users); err != nil {
+		zk.Close()
+		return nil, err
+	}
+	return n, nil
+}
+
+func (n *Node) start(v *config.Values, users console.Users) error {
+	ctx, cancel := context.WithCancel(context.Background())
+	n.cancel = cancel
+	events := n.zk.Subscribe()
+	_, generation := n.zk.Session()
+
+	var err error
+	if n.broker, err = broker.Open(ctx, v, n.zk, n.log); err != nil {
+		cancel()
+		events.Close()
+		return err
+	}
+	n.sender = newControllerSender(n.broker.ID(), v.Millis("controller.socket.timeout.ms"), n.broker.ControlPlane(), n.log.WithField("part", "controller"))
+	n.controller, err = controller.New(controller.Config{
+		BrokerID:          n.broker.ID(),
+		IBP:               v.ProtocolVersion("inter.broker.protocol.version").String(),
+		Listener:          v.ControlListener(),
+		LeaderListener:    v.InterBrokerListener(),
+		DeleteTopics:      v.Bool("delete.topic.enable"),
+		UncleanElection:   v.Bool("unclean.leader.election.enable"),
+		AutoRebalance:     v.Bool("auto.leader.rebalance.enable"),
+		RebalanceInterval: time.Duration(v.Int("leader.imbalance.check.interval.seconds")) * time.Second,
+		RebalancePercent:  int(v.Int("leader.imbalance.per.broker.percentage")),
+		Log:               n.log.WithField("part", "controller"),
+	}, n.zk, n.sender)
+	if err == nil {
+		n.controller.Start()
+		n.broker.Serve(n.controller)
+		err = n.serveMetrics(v.String("barnabas.metrics.listener"))
+	}
+	if err == nil {
+		err = n.serveConsole(v, users)
+	}
+	if err == nil {
+		err = n.zk.ThroughSessions(ctx, "Registering the broker", func() error { return n.broker.Register(ctx) })
+	}
+	if err != nil {
+		cancel()
+		events.Close()
+		return errors.Join(err, n.stopComponents())
+	}
+	n.onRegistered()
+	n.events = events
+	n.watching.Go(func() { n.watchSession(ctx, events.C(), generation) })
+	return nil
+}
+
+// LogStarted logs Kafka's line for a started broker. Call it once signals are handled: a script may
+// stop the broker as soon as it sees the line.
+func (n *Node) LogStarted() { n.logState("started") }
+
+// logState logs a lifecycle event in Kafka's words, which scripts and readiness checks wait for.
+func (n *Node) logState(state string) {
+	n.log.Infof("[KafkaServer id=%d] %s (kafka.server.KafkaServer)", n.broker.ID(), state)
+}
+
+// LogDirsOffline is closed when all log directories are offline. The caller then has to call Stop.
+func (n *Node) LogDirsOffline() <-chan struct{} { return n.broker.Homeless() }
+
+// Stop shuts the node down. The session is closed last, which deletes the ephemeral znodes.
+func (n *Node) Stop() error {
+	n.logState("shutting down")
+	n.cancel()
+	n.watching.Wait()
+	n.watching.Go(func() { n.watchSessionDuringShutdown(n.events.C()) })
+	err := n.stopComponents()
+	n.events.Close()
+	n.watching.Wait()
+	n.zk.Close()
+	n.broker.SessionClosed()
+	select {
+	case <-n.LogDirsOffline():
+		return errors.Join(broker.ErrHomeless, err)
+	default:
+	}
+	if err == nil {
+		n.logState("shut down completed")
+	}
+	return err
+}
+
+func (n *Node) stopComponents() error {
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+	defer cancel()
+	var err error
+	if n.console != nil {
+		err = n.console.Close()
+	}
+	err = errors.Join(err, n.broker.Stop(ctx))
+	if n.metrics != nil { // closed after the broker, so that it shows the progress of the shutdown
+		err = errors.Join(err, n.metrics.Close())
+	}
+	if n.controller != nil {
+		n.controller.Stop()
+		n.sender.close()
+	}
+	return err
+}
