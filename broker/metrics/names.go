@@ -3,120 +3,123 @@ package metrics
 func gauge(name, help string) Family   { return Family{Name: name, Help: help, Kind: Gauge} }
 func counter(name, help string) Family { return Family{Name: name, Help: help, Kind: Counter} }
 
-// Of topics, with a label topic, and without it of all together (BrokerTopicMetrics). All records, whole batches
-// and requests are those of this broker.
+// docs/reference/metrics.md is generated from the blocks below and their comments.
+
+// Topics. Each has a series per topic (label topic) and a total without the label, for this
+// broker only.
 var (
 	MessagesIn      = counter("kafka_server_brokertopicmetrics_messagesin_total", "Records appended by clients.")
 	BytesIn         = counter("kafka_server_brokertopicmetrics_bytesin_total", "Bytes of batches appended by clients.")
-	BytesOut        = counter("kafka_server_brokertopicmetrics_bytesout_total", "Bytes of batches read for consumers, what a quota then withheld included.")
-	BytesRejected   = counter("kafka_server_brokertopicmetrics_bytesrejected_total", "Bytes of appends refused because a batch was larger than max.message.bytes.")
-	ReplicationIn   = counter("kafka_server_brokertopicmetrics_replicationbytesin_total", "Bytes fetched from leaders. Kafka has no value per topic.")
-	ReplicationOut  = counter("kafka_server_brokertopicmetrics_replicationbytesout_total", "Bytes read by followers. Kafka has no value per topic.")
-	ProduceRequests = counter("kafka_server_brokertopicmetrics_totalproducerequests_total", "Appends asked for, one for each partition that a request names.")
-	FetchRequests   = counter("kafka_server_brokertopicmetrics_totalfetchrequests_total", "Reads asked for, one for each partition that a request or its session names.")
-	FailedProduces  = counter("kafka_server_brokertopicmetrics_failedproducerequests_total", "Appends that failed, errors left aside that belong to a cluster's ordinary life.")
-	FailedFetches   = counter("kafka_server_brokertopicmetrics_failedfetchrequests_total", "Reads that failed, errors left aside that belong to a cluster's ordinary life.")
+	BytesOut        = counter("kafka_server_brokertopicmetrics_bytesout_total", "Bytes of batches read for consumers, including responses withheld by a quota.")
+	BytesRejected   = counter("kafka_server_brokertopicmetrics_bytesrejected_total", "Bytes rejected because a batch was larger than max.message.bytes.")
+	ReplicationIn   = counter("kafka_server_brokertopicmetrics_replicationbytesin_total", "Bytes fetched from leaders. Kafka reports only the total.")
+	ReplicationOut  = counter("kafka_server_brokertopicmetrics_replicationbytesout_total", "Bytes read by followers. Kafka reports only the total.")
+	ProduceRequests = counter("kafka_server_brokertopicmetrics_totalproducerequests_total", "Produce requests, counted once per partition.")
+	FetchRequests   = counter("kafka_server_brokertopicmetrics_totalfetchrequests_total", "Fetch requests, counted once per partition of the request or its fetch session.")
+	FailedProduces  = counter("kafka_server_brokertopicmetrics_failedproducerequests_total", "Failed produce requests, counted per partition, excluding routine errors such as a leader change.")
+	FailedFetches   = counter("kafka_server_brokertopicmetrics_failedfetchrequests_total", "Failed fetch requests, counted per partition, excluding routine errors such as a leader change.")
 )
 
-// Of replicas here (ReplicaManager).
+// Replication.
 var (
 	LeaderCount       = gauge("kafka_server_replicamanager_leadercount", "Partitions that this broker leads.")
-	PartitionCount    = gauge("kafka_server_replicamanager_partitioncount", "Replicas on this broker, offline ones included.")
-	UnderReplicated   = gauge("kafka_server_replicamanager_underreplicatedpartitions", "Partitions led here whose in-sync set is smaller than their replicas.")
-	UnderMinISR       = gauge("kafka_server_replicamanager_underminisrpartitioncount", "Partitions led here whose in-sync set is smaller than min.insync.replicas.")
-	AtMinISR          = gauge("kafka_server_replicamanager_atminisrpartitioncount", "Partitions led here whose in-sync set has just min.insync.replicas members.")
-	OfflineReplicas   = gauge("kafka_server_replicamanager_offlinereplicacount", "Replicas in failed log directories.")
-	Reassigning       = gauge("kafka_server_replicamanager_reassigningpartitions", "Partitions led here whose replicas are being moved.")
-	ISRShrinks        = counter("kafka_server_replicamanager_isrshrinks_total", "In-sync sets that became smaller.")
-	ISRExpands        = counter("kafka_server_replicamanager_isrexpands_total", "In-sync sets that became larger.")
-	FailedISRUpdates  = counter("kafka_server_replicamanager_failedisrupdates_total", "Changes of in-sync sets that were refused or had no certain answer.")
-	MaxLag            = gauge("kafka_server_replicafetchermanager_maxlag", "Records that the follower here that is furthest behind its leader's high watermark lacks.")
-	FailedPartitions  = gauge("kafka_server_replicafetchermanager_failedpartitionscount", "Partitions whose fetching was given up until the controller orders it again.")
-	PurgatorySize     = gauge("kafka_server_delayedoperationpurgatory_purgatorysize", "Requests that wait: fetches for records, produces for followers.")
-	FetchSessions     = gauge("kafka_server_fetchsessioncache_numincrementalfetchsessions", "Fetch sessions (KIP-227).")
-	SessionPartitions = gauge("kafka_server_fetchsessioncache_numincrementalfetchpartitionscached", "Partitions in fetch sessions.")
+	PartitionCount    = gauge("kafka_server_replicamanager_partitioncount", "Replicas on this broker, including offline ones.")
+	UnderReplicated   = gauge("kafka_server_replicamanager_underreplicatedpartitions", "Partitions led by this broker whose ISR is smaller than the replication factor.")
+	UnderMinISR       = gauge("kafka_server_replicamanager_underminisrpartitioncount", "Partitions led by this broker whose ISR is smaller than min.insync.replicas.")
+	AtMinISR          = gauge("kafka_server_replicamanager_atminisrpartitioncount", "Partitions led by this broker whose ISR size equals min.insync.replicas.")
+	OfflineReplicas   = gauge("kafka_server_replicamanager_offlinereplicacount", "Replicas in offline log directories.")
+	Reassigning       = gauge("kafka_server_replicamanager_reassigningpartitions", "Partitions led by this broker that are being reassigned.")
+	ISRShrinks        = counter("kafka_server_replicamanager_isrshrinks_total", "ISR shrinks.")
+	ISRExpands        = counter("kafka_server_replicamanager_isrexpands_total", "ISR expansions.")
+	FailedISRUpdates  = counter("kafka_server_replicamanager_failedisrupdates_total", "ISR updates that were rejected or whose outcome is unknown.")
+	MaxLag            = gauge("kafka_server_replicafetchermanager_maxlag", "Maximum lag of this broker's follower replicas behind the leader's high watermark, in records.")
+	FailedPartitions  = gauge("kafka_server_replicafetchermanager_failedpartitionscount", "Partitions that stopped replicating after an error, until the next LeaderAndIsr request.")
+	PurgatorySize     = gauge("kafka_server_delayedoperationpurgatory_purgatorysize", "Delayed requests: fetches that wait for records, and produces that wait for replication.")
+	FetchSessions     = gauge("kafka_server_fetchsessioncache_numincrementalfetchsessions", "Cached incremental fetch sessions (KIP-227).")
+	SessionPartitions = gauge("kafka_server_fetchsessioncache_numincrementalfetchpartitionscached", "Partitions in cached fetch sessions.")
 )
 
-// Of single partitions, with labels topic and partition.
+// Partitions. Labels: topic and partition.
 var (
-	LogSize                  = gauge("kafka_log_log_size", "Bytes in the log's segments.")
-	LogEndOffset             = gauge("kafka_log_log_logendoffset", "Offset that the next record will get.")
-	LogStartOffset           = gauge("kafka_log_log_logstartoffset", "First offset that can be read.")
-	LogSegments              = gauge("kafka_log_log_numlogsegments", "Segments of the log.")
-	PartitionUnderReplicated = gauge("kafka_cluster_partition_underreplicated", "1 if the partition is led here and its in-sync set is smaller than its replicas.")
-	PartitionUnderMinISR     = gauge("kafka_cluster_partition_underminisr", "1 if the partition is led here and its in-sync set is smaller than min.insync.replicas.")
-	PartitionAtMinISR        = gauge("kafka_cluster_partition_atminisr", "1 if the partition is led here and its in-sync set has just min.insync.replicas members.")
-	PartitionReplicas        = gauge("kafka_cluster_partition_replicascount", "Replicas of the partition if it is led here, else 0.")
-	PartitionInSync          = gauge("kafka_cluster_partition_insyncreplicascount", "Members of the in-sync set if the partition is led here, else 0.")
+	LogSize                  = gauge("kafka_log_log_size", "Size of the log in bytes.")
+	LogEndOffset             = gauge("kafka_log_log_logendoffset", "Log end offset: the offset of the next record.")
+	LogStartOffset           = gauge("kafka_log_log_logstartoffset", "Log start offset: the first offset that can be read.")
+	LogSegments              = gauge("kafka_log_log_numlogsegments", "Number of log segments.")
+	PartitionUnderReplicated = gauge("kafka_cluster_partition_underreplicated", "1 if this broker is the leader and the ISR is smaller than the replication factor.")
+	PartitionUnderMinISR     = gauge("kafka_cluster_partition_underminisr", "1 if this broker is the leader and the ISR is smaller than min.insync.replicas.")
+	PartitionAtMinISR        = gauge("kafka_cluster_partition_atminisr", "1 if this broker is the leader and the ISR size equals min.insync.replicas.")
+	PartitionReplicas        = gauge("kafka_cluster_partition_replicascount", "Number of replicas if this broker is the leader, otherwise 0.")
+	PartitionInSync          = gauge("kafka_cluster_partition_insyncreplicascount", "ISR size if this broker is the leader, otherwise 0.")
 	StableOffsetLag          = gauge("kafka_cluster_partition_laststableoffsetlag", "Records between the last stable offset and the high watermark.")
 )
 
-// Of log directories and their care.
+// Log directories and the log cleaner.
 var (
-	OfflineDirectories   = gauge("kafka_log_logmanager_offlinelogdirectorycount", "Log directories that failed.")
-	DirectoryOffline     = gauge("kafka_log_logmanager_logdirectoryoffline", "1 if the log directory failed.")
+	OfflineDirectories   = gauge("kafka_log_logmanager_offlinelogdirectorycount", "Offline log directories.")
+	DirectoryOffline     = gauge("kafka_log_logmanager_logdirectoryoffline", "1 if the log directory is offline.")
 	UncleanablePartition = gauge("kafka_log_logcleanermanager_uncleanable_partitions_count", "Partitions whose compaction failed.")
-	Cleanings            = counter("barnabas_log_cleaner_cleanings_total", "Compactions of a log that came to their end.")
-	CleanerBytesRead     = counter("barnabas_log_cleaner_read_bytes_total", "Bytes that compaction read.")
-	CleanerBytesWritten  = counter("barnabas_log_cleaner_written_bytes_total", "Bytes that compaction wrote.")
+	Cleanings            = counter("barnabas_log_cleaner_cleanings_total", "Completed log compactions.")
+	CleanerBytesRead     = counter("barnabas_log_cleaner_read_bytes_total", "Bytes read by the log cleaner.")
+	CleanerBytesWritten  = counter("barnabas_log_cleaner_written_bytes_total", "Bytes written by the log cleaner.")
 )
 
-// Of requests, with labels request and version.
+// Requests. Labels: request and version.
 var (
-	RequestsTotal    = counter("kafka_network_requestmetrics_requests_total", "Requests answered.")
-	RequestTime      = gauge("kafka_network_requestmetrics_totaltimems", "Milliseconds from the arrival of a request until its answer was given to the connection, over about the last five minutes.")
-	RequestTimeCount = counter("kafka_network_requestmetrics_totaltimems_count", "Requests that were timed.")
-	RequestTimeSum   = counter("kafka_network_requestmetrics_totaltimems_sum", "Milliseconds that they took together.")
+	RequestsTotal    = counter("kafka_network_requestmetrics_requests_total", "Completed requests.")
+	RequestTime      = gauge("kafka_network_requestmetrics_totaltimems", "Milliseconds from receiving a request to handing its response to the connection, over about the last five minutes.")
+	RequestTimeCount = counter("kafka_network_requestmetrics_totaltimems_count", "Number of timed requests.")
+	RequestTimeSum   = counter("kafka_network_requestmetrics_totaltimems_sum", "Total time of the timed requests, in milliseconds.")
 	Connections      = gauge("kafka_server_socket_server_metrics_connection_count", "Open connections of clients and brokers.")
 )
 
-// Of new connections, over the windows of quotas, with a label listener; the rate also with a label ip, of addresses that have a limit.
+// New connections. Measured over the quota windows, with the label listener. The accept rate also
+// has the label ip, for addresses that have a limit.
 var (
 	AcceptRate         = gauge("kafka_server_socket_server_metrics_connection_accept_rate", "New connections per second.")
-	BrokerAcceptRate   = gauge("kafka_server_socket_server_metrics_broker_connection_accept_rate", "New connections per second on all listeners, that between brokers left aside. It has no label.")
-	AcceptThrottle     = gauge("kafka_server_socket_server_metrics_connection_accept_throttle_time", "Milliseconds that new connections waited for a limit of the listener or the broker, on average of those that waited in about the last minute.")
-	AcceptThrottleOfIP = gauge("kafka_server_socket_server_metrics_ip_connection_accept_throttle_time", "Milliseconds after which connections were closed because their address opened them too fast, on average of about the last minute.")
+	BrokerAcceptRate   = gauge("kafka_server_socket_server_metrics_broker_connection_accept_rate", "New connections per second on all listeners except the inter-broker listener. No labels.")
+	AcceptThrottle     = gauge("kafka_server_socket_server_metrics_connection_accept_throttle_time", "Average throttle time in milliseconds of connections delayed by a listener or broker rate limit, over about the last minute.")
+	AcceptThrottleOfIP = gauge("kafka_server_socket_server_metrics_ip_connection_accept_throttle_time", "Average throttle time in milliseconds of connections closed by a per-IP rate limit, over about the last minute.")
 )
 
-// Of clients that have a quota, with labels resource and, as far as the quota is theirs, user and clientId. The exempt time has
-// none of them; the exporter's example does not name it.
+// Client quotas. Reported for clients that have a quota, with the label resource, and with user
+// and clientId where the quota is set for them.
 var (
-	QuotaByteRate     = gauge("kafka_server_quota_byte_rate", "Bytes per second over the quota's window; resource is Produce or Fetch.")
-	QuotaRequestTime  = gauge("kafka_server_quota_request_time", "Percent of a goroutine's time that requests take, over the quota's window; resource is Request.")
+	QuotaByteRate     = gauge("kafka_server_quota_byte_rate", "Bytes per second over the quota window; resource is Produce or Fetch.")
+	QuotaRequestTime  = gauge("kafka_server_quota_request_time", "Request handling time as a percentage of one thread, over the quota window; resource is Request.")
 	QuotaMutationRate = gauge("kafka_server_quota_mutation_rate", "Partitions created and deleted per second, over about the last minute; resource is ControllerMutation.")
-	QuotaTokens       = gauge("kafka_server_quota_tokens", "Partitions that may be created or deleted now; below zero the client is refused. resource is ControllerMutation.")
-	QuotaThrottleTime = gauge("kafka_server_quota_throttle_time", "Milliseconds that clients were told to pause, on average of the pauses of about the last minute.")
-	ExemptRequestTime = gauge("kafka_server_request_exempt_request_time", "Percent of a goroutine's time that requests between brokers take, while there is a quota of requests.")
+	QuotaTokens       = gauge("kafka_server_quota_tokens", "Remaining partition creations and deletions; below zero, requests are rejected. resource is ControllerMutation.")
+	QuotaThrottleTime = gauge("kafka_server_quota_throttle_time", "Average throttle time in milliseconds of throttled requests, over about the last minute.")
+	ExemptRequestTime = gauge("kafka_server_request_exempt_request_time", "Handling time of inter-broker requests as a percentage of one thread, while a request quota is set. No labels.")
 )
 
-// Of the broker in its cluster.
+// Broker, ZooKeeper session and consumer groups.
 var (
-	BrokerState     = gauge("kafka_server_kafkaserver_brokerstate", "1 while it starts, 3 while it runs, 6 while it hands over its leaderships.")
-	ZKDisconnects   = counter("kafka_server_sessionexpirelistener_zookeeperdisconnects_total", "Times that the connection to ZooKeeper was lost.")
-	ZKConnects      = counter("kafka_server_sessionexpirelistener_zookeepersyncconnects_total", "Times that a connection to ZooKeeper was made.")
-	ZKExpires       = counter("kafka_server_sessionexpirelistener_zookeeperexpires_total", "Sessions with ZooKeeper that expired.")
-	ZKAuthFailures  = counter("kafka_server_sessionexpirelistener_zookeeperauthfailures_total", "Times that ZooKeeper refused the credentials.")
-	Groups          = gauge("kafka_coordinator_group_groupmetadatamanager_numgroups", "Consumer groups coordinated here.")
-	GroupsEmpty     = gauge("kafka_coordinator_group_groupmetadatamanager_numgroupsempty", "Groups without members.")
-	GroupsPreparing = gauge("kafka_coordinator_group_groupmetadatamanager_numgroupspreparingrebalance", "Groups that wait for their members to join.")
-	GroupsCompletes = gauge("kafka_coordinator_group_groupmetadatamanager_numgroupscompletingrebalance", "Groups that wait for their leader's assignment.")
-	GroupsStable    = gauge("kafka_coordinator_group_groupmetadatamanager_numgroupsstable", "Groups whose members have their partitions.")
-	GroupsDead      = gauge("kafka_coordinator_group_groupmetadatamanager_numgroupsdead", "Groups that are about to be removed.")
+	BrokerState     = gauge("kafka_server_kafkaserver_brokerstate", "Broker state: 1 starting, 3 running, 6 in controlled shutdown.")
+	ZKDisconnects   = counter("kafka_server_sessionexpirelistener_zookeeperdisconnects_total", "Disconnections from ZooKeeper.")
+	ZKConnects      = counter("kafka_server_sessionexpirelistener_zookeepersyncconnects_total", "Connections established to ZooKeeper.")
+	ZKExpires       = counter("kafka_server_sessionexpirelistener_zookeeperexpires_total", "Expired ZooKeeper sessions.")
+	ZKAuthFailures  = counter("kafka_server_sessionexpirelistener_zookeeperauthfailures_total", "Failed authentications with ZooKeeper.")
+	Groups          = gauge("kafka_coordinator_group_groupmetadatamanager_numgroups", "Consumer groups that this broker coordinates.")
+	GroupsEmpty     = gauge("kafka_coordinator_group_groupmetadatamanager_numgroupsempty", "Groups in state Empty: no members.")
+	GroupsPreparing = gauge("kafka_coordinator_group_groupmetadatamanager_numgroupspreparingrebalance", "Groups in state PreparingRebalance: waiting for members to join.")
+	GroupsCompletes = gauge("kafka_coordinator_group_groupmetadatamanager_numgroupscompletingrebalance", "Groups in state CompletingRebalance: waiting for the leader's assignment.")
+	GroupsStable    = gauge("kafka_coordinator_group_groupmetadatamanager_numgroupsstable", "Groups in state Stable.")
+	GroupsDead      = gauge("kafka_coordinator_group_groupmetadatamanager_numgroupsdead", "Groups in state Dead: about to be removed.")
 )
 
-// Of the controller. The gauges are zero on every other broker.
+// Controller. The gauges are 0 on all other brokers.
 var (
-	ActiveController    = gauge("kafka_controller_kafkacontroller_activecontrollercount", "1 on the broker that is the controller.")
+	ActiveController    = gauge("kafka_controller_kafkacontroller_activecontrollercount", "1 if this broker is the active controller.")
 	OfflinePartitions   = gauge("kafka_controller_kafkacontroller_offlinepartitionscount", "Partitions without a leader.")
-	PreferredImbalance  = gauge("kafka_controller_kafkacontroller_preferredreplicaimbalancecount", "Partitions that are not led by their first replica.")
-	GlobalTopics        = gauge("kafka_controller_kafkacontroller_globaltopiccount", "Topics of the cluster.")
-	GlobalPartitions    = gauge("kafka_controller_kafkacontroller_globalpartitioncount", "Partitions of the cluster.")
-	ActiveBrokers       = gauge("kafka_controller_kafkacontroller_activebrokercount", "Brokers that are registered.")
-	TopicsToDelete      = gauge("kafka_controller_kafkacontroller_topicstodeletecount", "Topics that wait for their deletion.")
-	TopicsHalted        = gauge("kafka_controller_kafkacontroller_topicsineligibletodeletecount", "Of those, the ones that cannot be deleted now.")
-	ReplicasToDelete    = gauge("kafka_controller_kafkacontroller_replicastodeletecount", "Replicas that wait for their deletion.")
-	ReplicasHalted      = gauge("kafka_controller_kafkacontroller_replicasineligibletodeletecount", "Of those, the ones that cannot be deleted now.")
-	UncleanElections    = counter("kafka_controller_controllerstats_uncleanleaderelections_total", "Leaders that this broker, as controller, elected from outside the ISR. Each may have lost committed records.")
-	ControllerQueue     = gauge("kafka_controller_controllereventmanager_eventqueuesize", "Events that the controller has not handled yet.")
-	ControllerBusyTotal = counter("barnabas_controller_busy_seconds_total", "Time that the controller spent handling events.")
+	PreferredImbalance  = gauge("kafka_controller_kafkacontroller_preferredreplicaimbalancecount", "Partitions whose leader is not the preferred replica.")
+	GlobalTopics        = gauge("kafka_controller_kafkacontroller_globaltopiccount", "Topics in the cluster.")
+	GlobalPartitions    = gauge("kafka_controller_kafkacontroller_globalpartitioncount", "Partitions in the cluster.")
+	ActiveBrokers       = gauge("kafka_controller_kafkacontroller_activebrokercount", "Brokers registered in ZooKeeper.")
+	TopicsToDelete      = gauge("kafka_controller_kafkacontroller_topicstodeletecount", "Topics pending deletion.")
+	TopicsHalted        = gauge("kafka_controller_kafkacontroller_topicsineligibletodeletecount", "Topics pending deletion that cannot be deleted yet.")
+	ReplicasToDelete    = gauge("kafka_controller_kafkacontroller_replicastodeletecount", "Replicas pending deletion.")
+	ReplicasHalted      = gauge("kafka_controller_kafkacontroller_replicasineligibletodeletecount", "Replicas pending deletion that cannot be deleted yet.")
+	UncleanElections    = counter("kafka_controller_controllerstats_uncleanleaderelections_total", "Unclean leader elections by this broker as controller. Each may have lost committed records.")
+	ControllerQueue     = gauge("kafka_controller_controllereventmanager_eventqueuesize", "Events in the controller's queue.")
+	ControllerBusyTotal = counter("barnabas_controller_busy_seconds_total", "Seconds that the controller spent processing events.")
 )
