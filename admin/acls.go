@@ -70,14 +70,14 @@ func (a *ACLs) Load(ctx context.Context) error {
 		p, entries := patternOf(r), entriesOf(found.Entries)
 		if err := errors.Join(found.Err, checkPrincipals(entries)); err != nil {
 			changes[p] = denyAll
-			unreadable = append(unreadable, fmt.Errorf("%s cannot be read, and lets nobody in: %w", r.Path(), err))
+			unreadable = append(unreadable, fmt.Errorf("cannot parse the ACLs at %s; access to the resource is denied: %w", r.Path(), err))
 			continue
 		}
 		changes[p], versions[p] = entries, found.Version
 	}
 	table, err := (*acl.Table)(nil).With(changes)
 	if err != nil {
-		return fmt.Errorf("reading access lists: %w", err)
+		return fmt.Errorf("reading ACLs: %w", err)
 	}
 	a.table.Store(table)
 	a.mu.versions = versions
@@ -265,7 +265,7 @@ func (a *ACLs) updateLocked(ctx context.Context, p acl.Pattern, change func([]ac
 			return unavailable(ctx.Err())
 		}
 	}
-	return fmt.Errorf("the access list of %s changed %d times while it was to be changed here", r.Path(), updateAttempts)
+	return fmt.Errorf("cannot update the ACLs at %s: %d attempts conflicted with concurrent updates", r.Path(), updateAttempts)
 }
 
 // overtaken tells whether a write came too late, or may have.

@@ -118,11 +118,11 @@ func unavailable(err error) error {
 	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.Is(err, zkstate.ErrConnectionLoss):
-		return failed(kerr.RequestTimedOut, "ZooKeeper did not answer in time: %v", err)
+		return failed(kerr.RequestTimedOut, "ZooKeeper request timed out: %v", err)
 	case errors.Is(err, zkstate.ErrSessionExpired), errors.Is(err, zkstate.ErrClosed):
-		return failed(kerr.NotController, "The session with ZooKeeper ended: %v", err)
+		return failed(kerr.NotController, "The ZooKeeper session ended: %v", err)
 	case errors.Is(err, zkstate.ErrKRaftController): // not worth a retry, but the client should see why
 		return failed(kerr.UnknownServerError, "%v", err)
 	}
-	return fmt.Errorf("administering through ZooKeeper: %w", err)
+	return fmt.Errorf("admin operation in ZooKeeper: %w", err)
 }

@@ -15,9 +15,9 @@ import (
 
 // quotaKeys are broker keys that exist only as dynamic settings; no file has them.
 var quotaKeys = map[string]string{
-	"leader.replication.throttled.rate":              "Bytes per second that this broker sends, as leader, to the replicas listed in leader.replication.throttled.replicas.",
-	"follower.replication.throttled.rate":            "Bytes per second that this broker fetches, as follower, for the replicas listed in follower.replication.throttled.replicas.",
-	"replica.alter.log.dirs.io.max.bytes.per.second": "Bytes per second for moving replicas between this broker's log directories.",
+	"leader.replication.throttled.rate":              "Replication throttle in bytes per second on the leader, for the replicas in leader.replication.throttled.replicas.",
+	"follower.replication.throttled.rate":            "Replication throttle in bytes per second on the follower, for the replicas in follower.replication.throttled.replicas.",
+	"replica.alter.log.dirs.io.max.bytes.per.second": "Throttle in bytes per second for moving replicas between this broker's log directories.",
 }
 
 const quotaDefault = "9223372036854775807"

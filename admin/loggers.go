@@ -46,7 +46,7 @@ func (a *Admin) alterLoggers(spec IncrementalSpec, validateOnly bool) error {
 		return nil
 	}
 	for _, op := range spec.Ops {
-		a.cfg.Log.Warnf("the log's level becomes %s until the next start", *op.Value)
+		a.cfg.Log.Warnf("Log level set to %s until the broker restarts", *op.Value)
 		a.cfg.Log.Logger.SetLevel(levels[*op.Value])
 	}
 	return nil

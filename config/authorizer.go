@@ -11,15 +11,15 @@ var authorizers = []string{"kafka.security.authorizer.AclAuthorizer", "kafka.sec
 // checkAuthorizer refuses what would leave the cluster less guarded than its configuration says.
 func (v *Values) checkAuthorizer() error {
 	if class := v.String("authorizer.class.name"); class != "" && !slices.Contains(authorizers, class) {
-		return &InvalidError{Name: "authorizer.class.name", Value: class, Reason: "the authorizers that there are here are " + strings.Join(authorizers, " and ") + "; a class of your own cannot be loaded"}
+		return &InvalidError{Name: "authorizer.class.name", Value: class, Reason: "the supported authorizers are " + strings.Join(authorizers, " and ") + "; a custom class cannot be loaded"}
 	}
 	for _, name := range []string{"create.topic.policy.class.name", "alter.config.policy.class.name"} {
 		if class := v.String(name); class != "" {
-			return &InvalidError{Name: name, Value: class, Reason: "a class of your own cannot be loaded, and what it forbids would be allowed; leave it out to go without"}
+			return &InvalidError{Name: name, Value: class, Reason: "a custom class cannot be loaded, so the policy would not be enforced; remove this config to run without it"}
 		}
 	}
 	if elsewhere, set := v.Lookup("authorizer.zookeeper.url"); set && elsewhere != v.String("zookeeper.connect") {
-		return &InvalidError{Name: "authorizer.zookeeper.url", Value: elsewhere, Reason: "access lists are kept where zookeeper.connect points"}
+		return &InvalidError{Name: "authorizer.zookeeper.url", Value: elsewhere, Reason: "ACLs are always stored in the ZooKeeper of zookeeper.connect; remove this config"}
 	}
 	const encrypted = "authorizer.zookeeper.ssl.client.enable"
 	if v.String("authorizer.class.name") != "" && v.Bool(encrypted) && !v.Bool("zookeeper.ssl.client.enable") {

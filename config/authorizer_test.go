@@ -13,7 +13,7 @@ func TestAnAuthorizerThatIsNotThereIsRefused(t *testing.T) {
 	}
 	_, err := New(map[string]string{"zookeeper.connect": "z", "authorizer.class.name": "org.example.Ranger"})
 	assert.ErrorContains(t, err, "authorizer.class.name")
-	assert.ErrorContains(t, err, "a class of your own cannot be loaded")
+	assert.ErrorContains(t, err, "a custom class cannot be loaded")
 	_, err = New(map[string]string{"zookeeper.connect": "z/here", "authorizer.zookeeper.url": "z/there"})
-	assert.ErrorContains(t, err, "access lists are kept where zookeeper.connect points")
+	assert.ErrorContains(t, err, "ACLs are always stored in the ZooKeeper of zookeeper.connect")
 }

@@ -28,7 +28,7 @@ func (v *Values) MaxConnectionsOf() (map[string]int, error) {
 		}
 		host := Trim(item[:at])
 		if !hostName.MatchString(host) {
-			return nil, v.badOverride("%q is not the name of a host", host)
+			return nil, v.badOverride("%q is not a valid host name", host)
 		}
 		most[host] = int(n)
 	}

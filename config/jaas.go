@@ -75,7 +75,7 @@ func (j Java) Logins() (JAASFile, error) {
 	}
 	f, err := j.readJAASFile(name)
 	if err != nil {
-		return nil, fmt.Errorf("the JAAS file that KAFKA_OPTS names (-D%s): %w", loginConfigProperty, err)
+		return nil, fmt.Errorf("JAAS file (-D%s in KAFKA_OPTS): %w", loginConfigProperty, err)
 	}
 	return f, nil
 }
@@ -125,7 +125,7 @@ func ZooKeeperLogin(javaOptions string) (*Account, *Kerberos, error) {
 		}
 		return &Account{User: m.Options["username"], Password: m.Options["password"]}, nil, nil
 	}
-	return nil, nil, fmt.Errorf("%s: section %s wants %s, and towards ZooKeeper %s and %s are served (-Dzookeeper.sasl.client=false goes without)", name, section, m.Class, digestLoginModule, krb5LoginModule)
+	return nil, nil, fmt.Errorf("%s: section %s uses %s, but only %s and %s are supported for ZooKeeper; set -Dzookeeper.sasl.client=false to connect without SASL", name, section, m.Class, digestLoginModule, krb5LoginModule)
 }
 
 // ReadJAASFile reads a JAAS file; no name is an empty one. ${property} refers to the -D options of

@@ -60,7 +60,7 @@ func ParseJAASConfig(text string) (LoginModule, error) {
 	s := newJAASScanner(text, false)
 	m, err := s.entry(func(value string) (string, error) { return value, nil })
 	if err == nil && s.kind != jaasEnd {
-		err = s.errorf("one login module is wanted, but text follows its ;")
+		err = s.errorf("expected one login module, but text follows its ;")
 	}
 	return m, err
 }

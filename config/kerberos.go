@@ -22,7 +22,7 @@ type Kerberos struct {
 // Who names it in messages.
 func (k Kerberos) Who() string {
 	if k.Principal == "" {
-		return "whose tickets lie in " + k.Cache
+		return "the principal of ticket cache " + k.Cache
 	}
 	return k.Principal
 }
@@ -41,10 +41,10 @@ func KerberosLogin(modules []LoginModule, configured string) (k Kerberos, found 
 	case k.Service == "":
 		k.Service = configured
 	case configured != "" && configured != k.Service:
-		return k, true, fmt.Errorf("serviceName of the login module is %s, and sasl.kerberos.service.name is %s", k.Service, configured)
+		return k, true, fmt.Errorf("serviceName of the login module is %s, but sasl.kerberos.service.name is %s; they must match", k.Service, configured)
 	}
 	if k.Service == "" {
-		return k, true, errors.New("neither sasl.kerberos.service.name nor the login module's serviceName says what brokers are called")
+		return k, true, errors.New("no Kerberos service name; set sasl.kerberos.service.name or the login module's serviceName")
 	}
 	return k, true, nil
 }
@@ -57,11 +57,11 @@ func (m LoginModule) kerberos() (k Kerberos, err error) {
 	}
 	if is("useKeyTab") {
 		if k.KeyTable = withoutScheme(m.Options["keyTab"]); k.KeyTable == "" || k.Principal == "" {
-			return k, errors.New("useKeyTab wants keyTab and principal")
+			return k, errors.New("useKeyTab requires the options keyTab and principal")
 		}
 	}
 	if k.Cache == "" && k.KeyTable == "" {
-		return k, errors.New("the login module has neither useKeyTab=true nor useTicketCache=true, and nobody can be asked for a password")
+		return k, errors.New("the login module needs useKeyTab=true or useTicketCache=true; password prompts are not supported")
 	}
 	return k, nil
 }

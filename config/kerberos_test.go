@@ -46,17 +46,17 @@ func TestALoginToKerberosIsByKeysOrByTickets(t *testing.T) {
 
 func TestALoginToKerberosThatLacksSomethingIsRefused(t *testing.T) {
 	for says, m := range map[string]LoginModule{
-		"neither useKeyTab=true nor useTicketCache=true": krb5("principal", "a"),
-		"useKeyTab wants keyTab":                         krb5("useKeyTab", "true", "keyTab", "/etc/k"),
+		"needs useKeyTab=true or useTicketCache=true": krb5("principal", "a"),
+		"useKeyTab requires the options keyTab":                         krb5("useKeyTab", "true", "keyTab", "/etc/k"),
 		"and principal":                                  krb5("useKeyTab", "true", "principal", "a"),
-		"is other, and":                                  krb5("useTicketCache", "true", "serviceName", "other"),
+		"is other, but":                                  krb5("useTicketCache", "true", "serviceName", "other"),
 	} {
 		_, found, err := KerberosLogin([]LoginModule{m}, "kafka")
 		assert.True(t, found)
 		assert.ErrorContains(t, err, says)
 	}
 	_, _, err := KerberosLogin([]LoginModule{krb5("useTicketCache", "true")}, "")
-	assert.ErrorContains(t, err, "what brokers are called")
+	assert.ErrorContains(t, err, "no Kerberos service name")
 }
 
 func TestTheKerberosFileIsWhereJavaAndOthersLookForIt(t *testing.T) {

@@ -34,7 +34,7 @@ func servesClass(name string, k *Key, class string) bool {
 
 func whyNotServed(k *Key, class string) string {
 	if _, known := bearerClasses[k.Name][class]; known {
-		return "it counts only behind a listener and its mechanism, as listener.name.LISTENER.oauthbearer." + k.Name
+		return "it needs a listener and mechanism prefix: listener.name.LISTENER.oauthbearer." + k.Name
 	}
 	return "it is Java code, which this broker cannot run; remove the config to use the built-in implementation"
 }
@@ -60,7 +60,7 @@ func IssuedTokens(class string) (issued, served bool) {
 	return issued, served
 }
 
-var errBearerModule = errors.New("OAUTHBEARER wants one entry of " + OAuthBearerLoginModule)
+var errBearerModule = errors.New("OAUTHBEARER requires exactly one entry of " + OAuthBearerLoginModule)
 
 // BearerOptions are those of the login module for OAUTHBEARER, of which there has to be one.
 func BearerOptions(modules []LoginModule) (options map[string]string, err error) {

@@ -26,7 +26,7 @@ func (v *Values) PasswordEncoder(key string) *secret.Encoder {
 func (v *Values) checkPasswords() error {
 	if e := v.PasswordEncoder("password.encoder.secret"); e != nil {
 		if err := e.Check(); err != nil {
-			return fmt.Errorf("passwords cannot be encrypted as password.encoder.* say: %w", err)
+			return fmt.Errorf("invalid password.encoder.* configs: %w", err)
 		}
 	}
 	return nil

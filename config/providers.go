@@ -83,7 +83,7 @@ func (p provider) get(path, key string) (string, error) {
 	case p.class == envProvider:
 		return p.variable(path, key)
 	case p.class != fileProvider && p.class != directoryProvider:
-		return "", fmt.Errorf("the provider's class %q cannot be loaded; there are %s, %s and %s", p.class, fileProvider, directoryProvider, envProvider)
+		return "", fmt.Errorf("the provider's class %q cannot be loaded; the supported ones are %s, %s and %s", p.class, fileProvider, directoryProvider, envProvider)
 	case !p.mayRead(path):
 		return "", errors.New("the path is not among the provider's allowed.paths")
 	case p.class == fileProvider:
@@ -119,7 +119,7 @@ func (p provider) mayRead(path string) bool {
 
 func (p provider) variable(path, name string) (string, error) {
 	if path != "" {
-		return "", errors.New("the environment has no paths")
+		return "", errors.New("the environment provider takes no path")
 	}
 	if p.variables != "" {
 		allowed, err := regexp.MatchString("^(?:"+p.variables+")$", name)

@@ -36,7 +36,7 @@ func TestValuesMayBeKeptElsewhere(t *testing.T) {
 	for value, why := range map[string]string{
 		"${env:KEPT_NOWHERE}":        "no such variable",
 		"${env:OTHER_KEPT_ID}":       "allowlist.pattern",
-		"${env:/etc:KEPT_ID}":        "no paths",
+		"${env:/etc:KEPT_ID}":        "takes no path",
 		"${file:" + file + ":other}": "no such key",
 		"${file:" + file + "x:word}": "no such file",
 		"${dir:" + dir + "/..:word}": "allowed.paths",

@@ -100,15 +100,15 @@ func (v *Values) checkSecurity(listeners []Listener) error {
 		}
 		enabled := SplitList(v.ForListener(l.Name, "sasl.enabled.mechanisms"))
 		if len(enabled) == 0 {
-			return invalid("sasl.enabled.mechanisms", "", fmt.Sprintf("listener %s wants SASL and has no mechanism", l.Name))
+			return invalid("sasl.enabled.mechanisms", "", fmt.Sprintf("listener %s uses SASL but has no enabled mechanism", l.Name))
 		}
 		for _, m := range enabled {
 			if !slices.Contains(Mechanisms, m) {
-				return invalid("sasl.enabled.mechanisms", strings.Join(enabled, ","), fmt.Sprintf("%s on listener %s is not served by this version; %s are", m, l.Name, strings.Join(Mechanisms, ", ")))
+				return invalid("sasl.enabled.mechanisms", strings.Join(enabled, ","), fmt.Sprintf("%s on listener %s is not supported; the supported mechanisms are %s", m, l.Name, strings.Join(Mechanisms, ", ")))
 			}
 		}
 		if between := v.ForListener(l.Name, "sasl.mechanism.inter.broker.protocol"); l.Name == v.InterBrokerListener() && !slices.Contains(enabled, between) {
-			return invalid("sasl.mechanism.inter.broker.protocol", between, "must be among sasl.enabled.mechanisms of the listener between brokers")
+			return invalid("sasl.mechanism.inter.broker.protocol", between, "must be in sasl.enabled.mechanisms of the inter-broker listener")
 		}
 	}
 	return nil

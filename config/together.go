@@ -17,7 +17,7 @@ func (v *Values) checkTogether() error {
 		return invalid("zookeeper.metadata.migration.enable", "this broker cannot follow a KRaft controller; a migration needs Apache Kafka's brokers")
 	}
 	if v.Bool("remote.log.storage.system.enable") {
-		return invalid("remote.log.storage.system.enable", "there is no tiered storage here, and records that are only in it would be gone for consumers; set it to false if no topic uses it")
+		return invalid("remote.log.storage.system.enable", "tiered storage is not supported, so consumers could not read records that are only in remote storage; set it to false if no topic uses it")
 	}
 	if id, reserved := v.Int("broker.id"), v.Int("reserved.broker.max.id"); v.Bool("broker.id.generation.enable") {
 		if id < -1 || id > reserved {
@@ -30,10 +30,10 @@ func (v *Values) checkTogether() error {
 		return invalid("node.id", fmt.Sprintf("must be the same as broker.id (%d)", v.Int("broker.id")))
 	}
 	if v.ProtocolVersion("inter.broker.protocol.version") < V2_4IV1 {
-		return invalid("inter.broker.protocol.version", "Barnabas speaks 2.4 and later between brokers")
+		return invalid("inter.broker.protocol.version", "Barnabas supports inter-broker protocol 2.4 and later")
 	}
 	if v.Int("log.cleaner.threads") < 1 {
-		return invalid("log.cleaner.threads", "must be at least 1; log.cleaner.enable=false leaves the cleaner out")
+		return invalid("log.cleaner.threads", "must be at least 1; to disable the log cleaner, set log.cleaner.enable=false")
 	}
 	if err := v.checkRequirements(); err != nil {
 		return err
@@ -126,11 +126,11 @@ func (v *Values) checkListeners() error {
 		case !slices.ContainsFunc(advertised, func(l Listener) bool { return l.Name == name }):
 			return invalid("control.plane.listener.name", "it is not among advertised.listeners")
 		case name == v.InterBrokerListener():
-			return invalid("control.plane.listener.name", "it is the listener between brokers already: leave it out, or give the control plane a listener of its own")
+			return invalid("control.plane.listener.name", "it must differ from the inter-broker listener; remove this config, or add a separate control plane listener")
 		}
 	}
 	if name := v.InterBrokerListener(); !slices.ContainsFunc(advertised, func(l Listener) bool { return l.Name == name }) {
-		return invalid("inter.broker.listener.name", fmt.Sprintf("the listener between brokers, %s, is not among advertised.listeners", name))
+		return invalid("inter.broker.listener.name", fmt.Sprintf("the inter-broker listener %s is not among advertised.listeners", name))
 	}
 	return nil
 }

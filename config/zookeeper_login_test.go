@@ -41,7 +41,7 @@ func TestZooKeeperIsToldWhoComes(t *testing.T) {
 	}
 	for options, says := range map[string]string{
 		named + " -Dzookeeper.sasl.clientconfig=Foreign":  "org.example.LoginModule",
-		named + " -Dzookeeper.sasl.clientconfig=Keyless":  "useKeyTab wants keyTab and principal",
+		named + " -Dzookeeper.sasl.clientconfig=Keyless":  "useKeyTab requires the options keyTab and principal",
 		named + " -Dzookeeper.sasl.clientconfig=Nameless": "no username",
 		named + "x": "no such file",
 	} {

@@ -74,9 +74,9 @@ const (
 const noLayer = 1
 
 var (
-	errOver   = errors.New("the exchange is over")
-	errLayer  = errors.New("a security layer was asked for that was not offered")
-	errAnswer = errors.New("an answer came where none belongs")
+	errOver   = errors.New("the GSSAPI exchange is already complete")
+	errLayer  = errors.New("the client requested a SASL security layer that was not offered")
+	errAnswer = errors.New("unexpected GSSAPI response from the client")
 )
 
 // Step takes what the client sent and gives what to send it; a nil answer is none. When client names somebody, he has proven to be that, by the name that the rules give him, and the exchange
@@ -106,7 +106,7 @@ func (x *Acceptance) accept(token []byte) ([]byte, error) {
 		return nil, err
 	}
 	if kind != requestToken {
-		return nil, fmt.Errorf("%w: kind %x, where a request belongs", errToken, kind)
+		return nil, fmt.Errorf("%w: token type %x, expected AP-REQ", errToken, kind)
 	}
 	a := x.acceptor
 	keys, err := a.keys.read()

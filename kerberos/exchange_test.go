@@ -374,11 +374,11 @@ func TestNeitherOldKeysNorInvalidTicketsCount(t *testing.T) {
 	old := keyTableOf(t, etypeID.RC4_HMAC, kafka, "kafka's secret")
 	ticket := ticketOf(t, old, etypeID.RC4_HMAC, alice, kafka, w.now, types.NewKrbFlags())
 	_, _, err := Initiate(ticket)
-	assert.ErrorContains(t, err, "AES is")
+	assert.ErrorContains(t, err, "use AES")
 	good := w.ticket(t, alice, w.now)
 	good.ticket = ticket.ticket
 	_, err = w.try(t, good)
-	assert.ErrorContains(t, err, "AES is")
+	assert.ErrorContains(t, err, "use AES")
 
 	bits := types.NewKrbFlags()
 	types.SetFlag(&bits, flags.Invalid)
@@ -387,7 +387,7 @@ func TestNeitherOldKeysNorInvalidTicketsCount(t *testing.T) {
 
 	file := writeKeys(t, old)
 	_, err = NewAcceptor(Service{ConfigFile: write(t, "krb5.conf", ""), KeyTable: file, Principal: kafka.String()})
-	assert.ErrorContains(t, err, "has only keys of DES or RC4")
+	assert.ErrorContains(t, err, "has only DES or RC4 keys")
 }
 
 func TestKeysMayChangeWhileTheServiceRuns(t *testing.T) {

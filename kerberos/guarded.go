@@ -27,7 +27,7 @@ func modern(keyType int32) bool { return slices.Contains(modernTypes, keyType) }
 // checkKey tells whether a key from a message can be used.
 func checkKey(key types.EncryptionKey) error {
 	if !modern(key.KeyType) {
-		return fmt.Errorf("encryption type %d is not served: AES is", key.KeyType)
+		return fmt.Errorf("encryption type %d is not supported; use AES", key.KeyType)
 	}
 	if size := keySize(key.KeyType); len(key.KeyValue) != size {
 		return fmt.Errorf("a key of encryption type %d has %d bytes, not %d", key.KeyType, size, len(key.KeyValue))
@@ -51,7 +51,7 @@ func decrypt(sealed types.EncryptedData, key types.EncryptionKey, usage uint32) 
 		return nil, err
 	}
 	if len(sealed.Cipher) < cipher.GetConfounderByteSize()+cipher.GetHMACBitLength()/8 {
-		return nil, fmt.Errorf("%d encrypted bytes are too few", len(sealed.Cipher))
+		return nil, fmt.Errorf("ciphertext of %d bytes is too short", len(sealed.Cipher))
 	}
 	return crypto.DecryptEncPart(sealed, key, usage)
 }

@@ -33,8 +33,8 @@ type Initiation struct {
 }
 
 var (
-	errNotTheService = errors.New("who answers is not the service that the ticket is for: it cannot tell what it was sent")
-	errInsists       = errors.New("the service insists on a security layer, which Kafka has none of")
+	errNotTheService = errors.New("mutual authentication failed: the server did not prove that it is the ticket's service")
+	errInsists       = errors.New("the server requires a SASL security layer, which Kafka does not support")
 )
 
 // Initiate begins an exchange, and gives the first token.
@@ -89,10 +89,10 @@ func (x *Initiation) verify(token []byte) error {
 		if err := guarded(func() error { return said.Unmarshal(message) }); err != nil {
 			return err
 		}
-		return fmt.Errorf("the service answers: %w", said)
+		return fmt.Errorf("the server returned an error: %w", said)
 	}
 	if kind != replyToken {
-		return fmt.Errorf("%w: kind %x, where a reply belongs", errToken, kind)
+		return fmt.Errorf("%w: token type %x, expected AP-REP", errToken, kind)
 	}
 	return guarded(func() error { return x.open(message) })
 }

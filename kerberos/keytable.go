@@ -42,7 +42,7 @@ func (k *keyTable) read() (*keytab.Keytab, error) {
 
 func load(file string, size int64) (*keytab.Keytab, error) {
 	if size > maxKeyTable {
-		return nil, fmt.Errorf("%s: a key table of %d bytes", file, size)
+		return nil, fmt.Errorf("%s: too large for a keytab (%d bytes)", file, size)
 	}
 	var table *keytab.Keytab
 	err := guarded(func() (err error) {
@@ -53,7 +53,7 @@ func load(file string, size int64) (*keytab.Keytab, error) {
 		if _, notThere := os.Stat(file); notThere != nil {
 			return nil, notThere
 		}
-		return nil, fmt.Errorf("%s is no key table", file) // the library's error quotes it
+		return nil, fmt.Errorf("%s is not a keytab", file) // the library's error quotes it
 	}
 	return table, nil
 }
@@ -79,7 +79,7 @@ func (k *keyTable) check(n Name) error {
 		}
 	}
 	if old {
-		return fmt.Errorf("%s: %s has only keys of DES or RC4, and AES is served", k.file, n)
+		return fmt.Errorf("%s: %s has only DES or RC4 keys; only AES is supported", k.file, n)
 	}
-	return fmt.Errorf("%s has no key of %s, but of %s", k.file, n, strings.Join(known, ", "))
+	return fmt.Errorf("%s has no key for %s; it has keys for %s", k.file, n, strings.Join(known, ", "))
 }

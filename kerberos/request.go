@@ -28,7 +28,7 @@ type Transient string
 func (t Transient) Error() string { return string(t) }
 
 const (
-	errReplay      = Transient("the request has been shown before")
+	errReplay      = Transient("the request is a replay")
 	errNotYetValid = Transient("the ticket is not valid yet")
 )
 
@@ -36,7 +36,7 @@ var (
 	errTicketExpired = errors.New("the ticket has expired")
 	errClocks        = errors.New("the clocks of client and broker differ by more than clockskew")
 	errOtherClient   = errors.New("ticket and authenticator name different clients")
-	errNoFlags       = errors.New("the authenticator has no checksum of GSS-API")
+	errNoFlags       = errors.New("the authenticator has no GSS-API checksum")
 )
 
 // request is an AP_REQ that holds: a client, which has a ticket for this service and the key in it.
@@ -105,7 +105,7 @@ func tryToOpen(message []byte, keys *keytab.Keytab, service Name, now time.Time,
 
 func openTicket(t *messages.Ticket, keys *keytab.Keytab, service Name) (*messages.EncTicketPart, error) {
 	if !modern(t.EncPart.EType) {
-		return nil, fmt.Errorf("encryption type %d is not served: AES is", t.EncPart.EType)
+		return nil, fmt.Errorf("encryption type %d is not supported; use AES", t.EncPart.EType)
 	}
 	key, _, err := keys.GetEncryptionKey(service.principal(), service.Realm, t.EncPart.KVNO, t.EncPart.EType)
 	if err != nil {

@@ -49,14 +49,14 @@ func parseRule(text string) (r rule, err error) {
 		return r, errors.New("neither DEFAULT nor of the form RULE:[n:string](regexp)s/pattern/replacement/g/L")
 	}
 	if rest := text[len(found[0]):]; rest != "" {
-		return r, fmt.Errorf("%q is too much", rest)
+		return r, fmt.Errorf("unexpected text %q after the rule", rest)
 	}
 	r = rule{text: text, isDefault: found[1] != "", format: found[3], replacement: found[8], all: found[9] != "", letters: letters[found[10]]}
 	if r.isDefault {
 		return r, nil
 	}
 	if r.components, err = strconv.Atoi(found[2]); err != nil {
-		return r, errors.New("no number of components")
+		return r, errors.New("invalid number of components")
 	}
 	if found[4] != "" {
 		if r.whole, err = regexp.Compile(`\A(?:` + found[5] + `)\z`); err != nil {
@@ -108,7 +108,7 @@ func (r *rule) apply(n Name, defaultRealm string) (short string, applies bool, e
 		short = javaregexp.Replace(r.part, short, r.replacement, r.all)
 	}
 	if short == "" || strings.ContainsAny(short, "/@") {
-		return "", false, fmt.Errorf("rule %s makes %q of %s, which is no name", r.text, short, n)
+		return "", false, fmt.Errorf("rule %s produces the invalid short name %q for %s", r.text, short, n)
 	}
 	return r.letters(short), true, nil
 }
@@ -126,7 +126,7 @@ func format(text string, parts []string) (string, error) {
 		number := after[:len(after)-len(text)]
 		n, err := strconv.Atoi(number)
 		if err != nil || n >= len(parts) {
-			return "", fmt.Errorf("there is no $%s", number)
+			return "", fmt.Errorf("the principal has no component $%s", number)
 		}
 		out.WriteString(parts[n])
 	}

@@ -43,14 +43,14 @@ var included = regexp.MustCompile(`^([A-Za-z0-9_-]+|[^.].*\.conf)$`)
 // include appends a file, with what it includes in its place: the library passes over include and includedir.
 func include(out *strings.Builder, file string, depth int) error {
 	if depth > maxIncludes {
-		return fmt.Errorf("%s: included too deeply", file)
+		return fmt.Errorf("%s: includes are nested too deeply", file)
 	}
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
 	if out.Len()+len(text) > maxSettings {
-		return fmt.Errorf("%s: more than %d bytes of settings", file, maxSettings)
+		return fmt.Errorf("%s: the Kerberos config is larger than %d bytes", file, maxSettings)
 	}
 	for line := range strings.Lines(string(text)) {
 		words := strings.Fields(line)

@@ -47,8 +47,8 @@ func TestKeysThatAreNotThereAreNamed(t *testing.T) {
 	keys := writeKeys(t, keyTableOf(t, keyTypes["aes256-cts-hmac-sha1-96"], kafka, "secret"))
 	for says, s := range map[string]Service{
 		"no such file":       {ConfigFile: conf, Principal: kafka.String(), KeyTable: keys + "x"},
-		"is no key table":    {ConfigFile: conf, Principal: kafka.String(), KeyTable: conf},
-		"has no key of":      {ConfigFile: conf, Principal: "kafka/broker2.example.com", KeyTable: keys},
+		"is not a keytab":    {ConfigFile: conf, Principal: kafka.String(), KeyTable: conf},
+		"has no key for":      {ConfigFile: conf, Principal: "kafka/broker2.example.com", KeyTable: keys},
 		"malformed Kerberos": {ConfigFile: conf, Principal: "kafka/a/b", KeyTable: keys},
 		"krb5.conf":          {ConfigFile: conf + "x", Principal: kafka.String(), KeyTable: keys},
 	} {

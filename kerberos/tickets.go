@@ -200,7 +200,7 @@ func (t *Tickets) fromCache(conf *krb5.Config) (*client.Client, error) {
 		return nil, err
 	}
 	if now := t.account.Now(); !now.Before(found.EndTime) {
-		return nil, fmt.Errorf("the ticket of %s expired at %s: kinit gets another", owner, found.EndTime.UTC().Format(time.RFC3339))
+		return nil, fmt.Errorf("the ticket of %s expired at %s; run kinit to get a new one", owner, found.EndTime.UTC().Format(time.RFC3339))
 	}
 	t.granter = newTicket(ticket, found.Key, cache.GetClientPrincipalName(), realm, found.AuthTime, found.StartTime, found.EndTime)
 	return door, nil

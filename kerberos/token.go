@@ -25,7 +25,7 @@ var mechanism = []byte{0x06, 0x09, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x12, 0x01, 0x0
 
 const contextTag = 0x60 // of the frame around a message: application 0, constructed
 
-var errToken = errors.New("not a token of Kerberos 5")
+var errToken = errors.New("not a Kerberos 5 token")
 
 // frame puts a message into a token: 0x60, length, mechanism, kind, message (RFC 2743, 3.1).
 func frame(kind [2]byte, message []byte) []byte {
@@ -111,10 +111,10 @@ func (k contextKey) wrap(from side, sequence uint64, message []byte) ([]byte, er
 // key, or follows a request that is not taken twice.
 func (k contextKey) unwrap(from side, token []byte) ([]byte, error) {
 	if len(token) < gssapi.HdrLen {
-		return nil, fmt.Errorf("a wrapped message of %d bytes", len(token))
+		return nil, fmt.Errorf("wrap token of %d bytes is too short", len(token))
 	}
 	if token[2]&sealedFlag != 0 {
-		return nil, errors.New("an encrypted message, where a plain one belongs")
+		return nil, errors.New("the wrap token is encrypted, which is not supported")
 	}
 	// The header tells by how much the rest was rotated to the right.
 	rest := token[gssapi.HdrLen:]
@@ -131,7 +131,7 @@ func (k contextKey) unwrap(from side, token []byte) ([]byte, error) {
 		return nil, err
 	}
 	if !hmac.Equal(own.CheckSum, wrapped.CheckSum) {
-		return nil, errors.New("a wrapped message whose checksum does not hold")
+		return nil, errors.New("the wrap token has an invalid checksum")
 	}
 	return wrapped.Payload, nil
 }

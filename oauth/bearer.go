@@ -39,7 +39,7 @@ type Validator interface {
 // claims are what a token says (RFC 7519), as JSON has it. What is null is not said.
 type claims map[string]any
 
-var errNotJSON = errors.New("what should be a JSON object is none")
+var errNotJSON = errors.New("expected a JSON object")
 
 func parseClaims(text []byte) (claims, error) {
 	var c claims
@@ -53,7 +53,7 @@ func parseClaims(text []byte) (claims, error) {
 func decodeClaims(section string) (claims, error) {
 	text, err := base64.RawURLEncoding.DecodeString(strings.NewReplacer("+", "-", "/", "_").Replace(strings.TrimRight(section, "=")))
 	if err != nil {
-		return nil, errors.New("a section is not in base64")
+		return nil, errors.New("a section of the token is not valid base64")
 	}
 	return parseClaims(text)
 }
@@ -65,7 +65,7 @@ func (c claims) text(name string) (string, error) {
 	}
 	value, ok := c[name].(string)
 	if !ok {
-		return "", fmt.Errorf("claim %s is no text", name)
+		return "", fmt.Errorf("claim %s is not a string", name)
 	}
 	return value, nil
 }
@@ -76,7 +76,7 @@ func (c claims) seconds(name string) (value float64, said bool, err error) {
 	}
 	value, ok := c[name].(float64)
 	if !ok {
-		return 0, true, fmt.Errorf("claim %s is no number", name)
+		return 0, true, fmt.Errorf("claim %s is not a number", name)
 	}
 	return value, true, nil
 }
@@ -93,13 +93,13 @@ func (c claims) texts(name string) ([]string, error) {
 		for _, item := range value {
 			text, ok := item.(string)
 			if !ok {
-				return nil, fmt.Errorf("claim %s is a list of more than texts", name)
+				return nil, fmt.Errorf("claim %s has an item that is not a string", name)
 			}
 			all = append(all, text)
 		}
 		return all, nil
 	}
-	return nil, fmt.Errorf("claim %s is neither a text nor a list", name)
+	return nil, fmt.Errorf("claim %s is neither a string nor a list", name)
 }
 
 // subject is who the token is about: a claim with more than blanks in it, which are cut off around it.
@@ -109,7 +109,7 @@ func (c claims) subject(name string) (string, error) {
 		return "", err
 	}
 	if value = strings.TrimSpace(value); value == "" {
-		return "", fmt.Errorf("claim %s names nobody", name)
+		return "", fmt.Errorf("claim %s is missing or empty", name)
 	}
 	return value, nil
 }

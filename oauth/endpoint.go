@@ -81,7 +81,7 @@ func (e *tokenEndpoint) once(ctx context.Context) (string, error) {
 		AccessToken string `json:"access_token"`
 	}
 	if json.Unmarshal(body, &answer) != nil || strings.TrimSpace(answer.AccessToken) == "" {
-		return "", final{errors.New("the answer has no access_token")} // and may hold secrets
+		return "", final{errors.New("the response has no access_token")} // and may hold secrets
 	}
 	return strings.TrimSpace(answer.AccessToken), nil
 }

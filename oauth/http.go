@@ -70,7 +70,7 @@ func (c *caller) ask(req *http.Request) (status int, body []byte, err error) {
 	defer resp.Body.Close()
 	body, err = io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1))
 	if err == nil && len(body) > maxAnswer {
-		err = fmt.Errorf("the answer is larger than %d bytes", maxAnswer)
+		err = fmt.Errorf("the response is larger than %d bytes", maxAnswer)
 	}
 	return resp.StatusCode, body, err
 }

@@ -198,9 +198,9 @@ func TestKeysThatCannotBeReadAtTheStartAreAnError(t *testing.T) {
 	url := "sasl.oauthbearer.jwks.endpoint.url"
 	failing := serve(t, (&keyServer{}).ServeHTTP)
 	for want, set := range map[string]map[string]string{
-		"is not set": {}, "HTTP status 500": {url: failing}, "no such file": {url: "file:///none"}, "names no file": {url: "file:"}, "none of file, http, https": {url: "ftp://host/x"},
-		"names no host": {url: "http:///x"}, "refresh.ms: 0 is too often": {url: failing, "sasl.oauthbearer.jwks.endpoint.refresh.ms": "0"},
-		`refresh.ms: "x" is no whole`: {url: failing, "sasl.oauthbearer.jwks.endpoint.refresh.ms": "x"}, "is less than": {url: failing, "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms": "1"},
+		"is not set": {}, "HTTP status 500": {url: failing}, "no such file": {url: "file:///none"}, "names no file": {url: "file:"}, "not a file, http or https URL": {url: "ftp://host/x"},
+		"names no host": {url: "http:///x"}, "refresh.ms: must be greater than 0": {url: failing, "sasl.oauthbearer.jwks.endpoint.refresh.ms": "0"},
+		`refresh.ms: "x" is not a non-negative integer`: {url: failing, "sasl.oauthbearer.jwks.endpoint.refresh.ms": "x"}, "is less than": {url: failing, "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms": "1"},
 	} {
 		_, err := ReadKeys(t.Context(), told(set, nil), quiet())
 		assert.ErrorContains(t, err, want)

@@ -56,7 +56,7 @@ func parseKeys(text []byte) (keySet, error) {
 		Keys *[]json.RawMessage `json:"keys"`
 	}
 	if err := json.Unmarshal(text, &document); err != nil || document.Keys == nil {
-		return nil, errors.New("not a set of keys (RFC 7517)")
+		return nil, errors.New("not a JWKS (RFC 7517)")
 	}
 	var set keySet
 	for _, raw := range *document.Keys {
@@ -114,7 +114,7 @@ func ReadKeys(ctx context.Context, c Config, log *logrus.Entry) (*Keys, error) {
 		return nil, err
 	}
 	if k.interval <= 0 {
-		return nil, errors.New("sasl.oauthbearer.jwks.endpoint.refresh.ms: 0 is too often")
+		return nil, errors.New("sasl.oauthbearer.jwks.endpoint.refresh.ms: must be greater than 0")
 	}
 	if k.pause, k.tries, err = c.pauses("sasl.oauthbearer.jwks.endpoint.retry.backoff"); err != nil {
 		return nil, err
@@ -168,7 +168,7 @@ func (k *Keys) Keep(ctx context.Context) {
 		case <-due.C:
 		}
 		if err := retry(ctx, k.pause, k.tries, func() error { return k.read(ctx) }); err != nil && ctx.Err() == nil {
-			k.log.WithError(err).Warnf("the keys of bearer tokens cannot be read from %s; those before stay in use", k.where.Redacted())
+			k.log.WithError(err).Warnf("Cannot refresh the JWKS from %s; the previous keys stay in use", k.where.Redacted())
 		}
 		calm = time.After(leastPause)
 		due.Reset(k.interval)

@@ -59,7 +59,7 @@ func NewLogin(c Config, log *logrus.Entry) (*Login, error) {
 		}
 		b, err := readBearer(token, scopeClaim, subjectClaim)
 		if err != nil {
-			return Bearer{}, fmt.Errorf("%s: what it gives is no token: %w", name, err)
+			return Bearer{}, fmt.Errorf("%s: returned an invalid token: %w", name, err)
 		}
 		return b, nil
 	})
@@ -79,7 +79,7 @@ func (c Config) login(extensions string, log *logrus.Entry, obtain func(context.
 	for option, value := range c.Options {
 		if name, ok := strings.CutPrefix(option, extensions); ok {
 			if !IsExtension(name, value) {
-				return nil, fmt.Errorf("the login module's option %s is no extension (RFC 7628, section 3.1)", option)
+				return nil, fmt.Errorf("the login module's option %s is not a valid SASL extension (RFC 7628, section 3.1)", option)
 			}
 			l.Extensions[name] = value
 		}
@@ -152,7 +152,7 @@ func (l *Login) renew(ctx context.Context) (Bearer, error) {
 	}
 	if ctx.Err() == nil {
 		l.mu.next = now.Add(renewalPause)
-		l.log.WithError(err).Warnf("no new bearer token; the next try is in %s", renewalPause)
+		l.log.WithError(err).Warnf("Cannot refresh the OAuth token; retrying in %s", renewalPause)
 	}
 	if now.Before(l.mu.current.Expires) {
 		return l.mu.current, nil
@@ -161,7 +161,7 @@ func (l *Login) renew(ctx context.Context) (Bearer, error) {
 	return Bearer{}, err
 }
 
-var errSections = errors.New("a token has three sections")
+var errSections = errors.New("a JWT must have three sections")
 
 // readBearer reads what a client looks at: of the signature it knows nothing.
 func readBearer(token, scopeClaim, subjectClaim string) (Bearer, error) {
@@ -182,12 +182,12 @@ func readBearer(token, scopeClaim, subjectClaim string) (Bearer, error) {
 	}
 	expires, said, err := c.seconds("exp")
 	if err != nil || !said || expires < 0 {
-		return Bearer{}, errors.Join(errors.New("it does not say when it ends"), err)
+		return Bearer{}, errors.Join(errors.New("the exp claim is missing or invalid"), err)
 	}
 	b.Expires = moment(expires)
 	issued, said, err := c.seconds("iat")
 	if err != nil || issued < 0 {
-		return Bearer{}, errors.Join(errors.New("it does not say when it began"), err)
+		return Bearer{}, errors.Join(errors.New("the iat claim is invalid"), err)
 	}
 	if said {
 		b.Issued = moment(issued)

@@ -156,7 +156,7 @@ func TestATokenMayStandInAFile(t *testing.T) {
 		}
 		write(c)
 		_, err = l.obtain(t.Context())
-		assert.ErrorContains(t, err, "no token", name)
+		assert.ErrorContains(t, err, "returned an invalid token", name)
 	}
 	require.NoError(t, os.WriteFile(file, []byte(unsigned(noSignature, "{}")), 0o600))
 	_, err = l.obtain(t.Context())

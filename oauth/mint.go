@@ -28,7 +28,7 @@ func newMint(options map[string]string) (*mint, error) {
 			continue
 		}
 		if name == "iat" || name == "exp" {
-			return nil, fmt.Errorf("the login module's option %s: the claim %s is not for options to say", option, name)
+			return nil, fmt.Errorf("the login module's option %s: the claim %s is reserved", option, name)
 		}
 		switch kind {
 		case "String":
@@ -36,7 +36,7 @@ func newMint(options map[string]string) (*mint, error) {
 		case "Number":
 			n, err := strconv.ParseFloat(value, 64)
 			if err != nil {
-				return nil, fmt.Errorf("the login module's option %s is no number", option)
+				return nil, fmt.Errorf("the login module's option %s is not a number", option)
 			}
 			m.claims[name] = n
 		case "List":
@@ -46,7 +46,7 @@ func newMint(options map[string]string) (*mint, error) {
 	if text := options[prefix+"LifetimeSeconds"]; text != "" {
 		seconds, err := strconv.ParseInt(text, 10, 32)
 		if err != nil {
-			return nil, fmt.Errorf("the login module's option %sLifetimeSeconds is no number of seconds", prefix)
+			return nil, fmt.Errorf("the login module's option %sLifetimeSeconds is not a number of seconds", prefix)
 		}
 		m.lifetime = time.Duration(seconds) * time.Second
 	}
@@ -56,10 +56,10 @@ func newMint(options map[string]string) (*mint, error) {
 	}
 	m.subject, _ = m.claims[principal].(string)
 	if strings.TrimSpace(m.subject) == "" {
-		return nil, fmt.Errorf("the login module has no option %sStringClaim_%s, which says who the holder of the token is", prefix, principal)
+		return nil, fmt.Errorf("the login module has no option %sStringClaim_%s, which sets the token's principal", prefix, principal)
 	}
 	if _, err := json.Marshal(m.claims); err != nil {
-		return nil, errors.New("the login module's options make no claims") // a number that is none
+		return nil, errors.New("the login module's options define no claims") // a number that is none
 	}
 	return m, nil
 }

@@ -39,7 +39,7 @@ func (c Config) span(name string, unit, otherwise time.Duration) (time.Duration,
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 0 {
-		return 0, fmt.Errorf("%s: %q is no whole number from 0 on", name, text)
+		return 0, fmt.Errorf("%s: %q is not a non-negative integer", name, text)
 	}
 	return time.Duration(min(n, math.MaxInt64/int64(unit))) * unit, nil
 }
@@ -51,7 +51,7 @@ func (c Config) fraction(name string, otherwise float64) (float64, error) {
 	}
 	f, err := strconv.ParseFloat(text, 64)
 	if err != nil || !(f >= 0 && f <= 1) {
-		return 0, fmt.Errorf("%s: %q is no number from 0 to 1", name, text)
+		return 0, fmt.Errorf("%s: %q is not a number from 0 to 1", name, text)
 	}
 	return f, nil
 }
@@ -83,10 +83,10 @@ func (c Config) endpoint(name string) (*url.URL, error) {
 			return nil, fmt.Errorf("%s: %s names no host", name, u.Redacted())
 		}
 	default:
-		return nil, fmt.Errorf("%s: %s is none of file, http, https", name, u.Redacted())
+		return nil, fmt.Errorf("%s: %s is not a file, http or https URL", name, u.Redacted())
 	}
 	if c.AllowedURLs != nil && !slices.Contains(c.AllowedURLs, text) {
-		return nil, fmt.Errorf("%s: %s is not among those that the system property org.apache.kafka.sasl.oauthbearer.allowed.urls allows", name, u.Redacted())
+		return nil, fmt.Errorf("%s: %s is not allowed by the system property org.apache.kafka.sasl.oauthbearer.allowed.urls", name, u.Redacted())
 	}
 	return u, nil
 }

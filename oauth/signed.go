@@ -52,7 +52,7 @@ func (s *Signed) read(token string, now time.Time) (Bearer, error) {
 	var unknown *jose.ErrUnexpectedSignatureAlgorithm
 	switch {
 	case errors.As(err, &unknown):
-		return Bearer{}, fmt.Errorf("signed by %.20q, which is believed of no key", unknown.Got)
+		return Bearer{}, fmt.Errorf("unsupported signature algorithm %.20q", unknown.Got)
 	case err != nil:
 		return Bearer{}, fmt.Errorf("not a signed token: %w", err)
 	}
@@ -63,7 +63,7 @@ func (s *Signed) read(token string, now time.Time) (Bearer, error) {
 	}
 	payload, err := jws.Verify(key)
 	if err != nil {
-		return Bearer{}, fmt.Errorf("the signature does not hold: %w", err)
+		return Bearer{}, fmt.Errorf("invalid signature: %w", err)
 	}
 	c, err := parseClaims(payload)
 	if err != nil {
@@ -91,7 +91,7 @@ func (s *Signed) meant(c claims) error {
 		}
 	}
 	if issuer, _ := c.text("iss"); s.issuer != "" && issuer != s.issuer {
-		return fmt.Errorf("the token is from %q, not from %q", issuer, s.issuer)
+		return fmt.Errorf("the token's issuer is %q, expected %q", issuer, s.issuer)
 	}
 	audience, err := c.texts("aud")
 	if err != nil {
@@ -105,7 +105,7 @@ func (s *Signed) meant(c claims) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("the token is for %q, not for %q", audience, s.audience)
+	return fmt.Errorf("the token's audience is %q, expected one of %q", strings.Join(audience, ","), strings.Join(s.audience, ","))
 }
 
 // inTime checks exp and iat, which have to be there, and nbf. They count in whole seconds, and so does the clock.
@@ -127,11 +127,11 @@ func (s *Signed) inTime(c claims, now time.Time) (issued, expires time.Time, err
 	now = now.Truncate(time.Second)
 	switch {
 	case !now.Add(-s.skew).Before(expires):
-		err = fmt.Errorf("the token ended at %s", expires.UTC())
+		err = fmt.Errorf("the token expired at %s", expires.UTC())
 	case expires.Before(issued) || expires.Before(notBefore):
-		err = errors.New("the token ends before it begins")
+		err = errors.New("the token expires before it is issued or becomes valid")
 	case now.Add(s.skew).Before(notBefore):
-		err = fmt.Errorf("the token is not good before %s", notBefore.UTC())
+		err = fmt.Errorf("the token is not valid before %s", notBefore.UTC())
 	case issued.Before(time.Unix(0, 0)):
 		err = errors.New("the token was issued before 1970")
 	}
@@ -153,7 +153,7 @@ func checkScope(c claims, name string) error {
 	for _, item := range scope {
 		item = strings.TrimSpace(item)
 		if item == "" || seen[item] {
-			return fmt.Errorf("claim %s has an item that is empty or there twice", name)
+			return fmt.Errorf("claim %s has an empty or duplicate item", name)
 		}
 		seen[item] = true
 	}

@@ -33,13 +33,13 @@ func NewUnsecured(c Config) (*Unsecured, error) {
 	u.requiredScope = strings.Fields(scope)
 	for _, item := range u.requiredScope {
 		if !isScope(item) {
-			return nil, fmt.Errorf("%s: %q is no scope (RFC 6749, section 3.3)", name, item)
+			return nil, fmt.Errorf("%s: %q is not a valid scope (RFC 6749, section 3.3)", name, item)
 		}
 	}
 	name, skew := option("AllowableClockSkewMs", "0")
 	ms, err := strconv.ParseInt(skew, 10, 32)
 	if err != nil || ms < 0 {
-		return nil, fmt.Errorf("%s: %q is no number of milliseconds", name, skew)
+		return nil, fmt.Errorf("%s: %q is not a number of milliseconds", name, skew)
 	}
 	u.skew = time.Duration(ms) * time.Millisecond
 	return u, nil
@@ -69,14 +69,14 @@ func (u *Unsecured) Validate(token string, now time.Time) (Bearer, error) {
 func (u *Unsecured) read(token string) (b Bearer, scope []string, err error) {
 	sections := strings.Split(token, ".")
 	if len(sections) != 3 || sections[1] == "" || sections[2] != "" {
-		return b, nil, errors.New("not a token without a signature")
+		return b, nil, errors.New("not an unsecured JWT")
 	}
 	header, err := decodeClaims(sections[0])
 	if err != nil {
 		return b, nil, err
 	}
 	if algorithm, _ := header.text("alg"); algorithm != "none" {
-		return b, nil, errors.New("the token says that it is signed")
+		return b, nil, errors.New("the token's alg is not none")
 	}
 	c, err := decodeClaims(sections[1])
 	if err != nil {
@@ -84,7 +84,7 @@ func (u *Unsecured) read(token string) (b Bearer, scope []string, err error) {
 	}
 	expires, said, err := c.seconds("exp")
 	if err == nil && !said {
-		err = errors.New("the token does not say when it ends")
+		err = errors.New("the token's exp claim is missing or invalid")
 	}
 	if err != nil {
 		return b, nil, err
@@ -99,7 +99,7 @@ func (u *Unsecured) read(token string) (b Bearer, scope []string, err error) {
 	}
 	// Not trimmed, as with Kafka: a name that another program takes for another is another.
 	if b.Subject, err = c.text(u.principalClaim); err == nil && strings.TrimSpace(b.Subject) == "" {
-		err = fmt.Errorf("claim %s names nobody", u.principalClaim)
+		err = fmt.Errorf("claim %s is missing or empty", u.principalClaim)
 	}
 	if err != nil {
 		return b, nil, err
@@ -116,9 +116,9 @@ func (u *Unsecured) inTime(b Bearer, now time.Time) error {
 	case b.Issued.After(now.Add(u.skew)):
 		return fmt.Errorf("the token is issued at %s, in the future", b.Issued.UTC())
 	case !now.Add(-u.skew).Before(b.Expires):
-		return fmt.Errorf("the token ended at %s", b.Expires.UTC())
+		return fmt.Errorf("the token expired at %s", b.Expires.UTC())
 	case !b.Issued.IsZero() && !b.Expires.After(b.Issued):
-		return errors.New("the token ends before it is issued")
+		return errors.New("the token expires before it is issued")
 	}
 	return nil
 }

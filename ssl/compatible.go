@@ -89,7 +89,7 @@ func CheckReplacement(of Settings, current, next *tls.Config) error {
 	}
 	lost := slices.DeleteFunc(names[0], func(name string) bool { return slices.Contains(names[1], name) })
 	if !isTrue(of("ssl.allow.san.changes")) && len(lost) > 0 {
-		return fmt.Errorf("ssl.keystore.location: Keystore SubjectAltNames do not match: the new one lacks %q; restart the broker with it, or with ssl.allow.san.changes=true", lost)
+		return fmt.Errorf("ssl.keystore.location: Keystore SubjectAltNames do not match: the new one lacks %q; restart the broker with it, or with ssl.allow.san.changes=true", strings.Join(lost, ", "))
 	}
 	return nil
 }

@@ -133,7 +133,7 @@ func (s *Store) jksEntry(r *jksReader, secret []byte) error {
 		}
 		s.Keys = append(s.Keys, key)
 	default:
-		return fmt.Errorf("%w: entry of kind %d", ErrMalformed, tag)
+		return fmt.Errorf("%w: unknown entry type %d", ErrMalformed, tag)
 	}
 	if r.bad {
 		return ErrMalformed
@@ -163,7 +163,7 @@ func openJKS(sealed, secret []byte) (any, error) {
 		return nil, fmt.Errorf("%w: private key", ErrMalformed)
 	}
 	if !info.Algorithm.ID.Equal(sunKeyProtector) || len(info.Data) < 2*sha1.Size {
-		return nil, fmt.Errorf("%w: private key under an unknown cipher", ErrMalformed)
+		return nil, fmt.Errorf("%w: the private key is encrypted with an unknown cipher", ErrMalformed)
 	}
 	chain, plain := info.Data[:sha1.Size], append([]byte(nil), info.Data[sha1.Size:len(info.Data)-sha1.Size]...)
 	for at := 0; at < len(plain); at += sha1.Size {

@@ -50,7 +50,7 @@ func (r Runtime) negotiation(of Settings, side role, off disabled) (n negotiatio
 			"or TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384 for TLSv1.2", source)
 	}
 	if first, last := n.versions[0], n.versions[len(n.versions)-1]; int(last-first)+1 != len(n.versions) {
-		return n, fmt.Errorf("ssl.enabled.protocols: leaves out a version between %s and %s, which cannot be done; list consecutive versions",
+		return n, fmt.Errorf("ssl.enabled.protocols: skipping a version between %s and %s is not supported; list consecutive versions",
 			versionNames[first-tls.VersionTLS10], versionNames[last-tls.VersionTLS10])
 	}
 	n.groups, err = r.groups(off)
@@ -145,7 +145,7 @@ func (r Runtime) suites(source string, names []string, off disabled) ([]uint16, 
 		switch {
 		case name == "TLS_EMPTY_RENEGOTIATION_INFO_SCSV": // a signal, which is always understood
 		case at < 0 && !otherSuite.MatchString(name):
-			return nil, fmt.Errorf("%s is no cipher suite; use names such as TLS_AES_256_GCM_SHA384", written)
+			return nil, fmt.Errorf("%s is not a cipher suite; use names such as TLS_AES_256_GCM_SHA384", written)
 		case at < 0:
 			reasons = append(reasons, written+" is not supported")
 		case isOff:

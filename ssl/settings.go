@@ -51,7 +51,7 @@ func (r Runtime) Server(of Settings, clientAuthentication string) (*tls.Config, 
 	}
 	auth, known := clientAuth[strings.ToLower(clientAuthentication)]
 	if !known {
-		return nil, fmt.Errorf("ssl.client.auth: %q is none of none, requested, required", clientAuthentication)
+		return nil, fmt.Errorf("ssl.client.auth: %q must be none, requested or required", clientAuthentication)
 	}
 	if auth != tls.NoClientCert && e.roots == nil {
 		r.warnf("ssl.client.auth is %s without ssl.truststore.location: a certificate of any public CA is accepted", clientAuthentication)
@@ -187,17 +187,17 @@ func keyStore(of Settings) (s *Store, err error) {
 		named = "ssl.keystore.key"
 		switch {
 		case !inPEM:
-			return nil, errors.New("ssl.keystore.type: a private key can be given by itself only when it is PEM")
+			return nil, errors.New("ssl.keystore.type: must be PEM when ssl.keystore.key is set")
 		case key == "" || chain == "":
-			return nil, errors.New("ssl.keystore.key and ssl.keystore.certificate.chain: one is not enough")
+			return nil, errors.New("ssl.keystore.key and ssl.keystore.certificate.chain: both must be set")
 		case file != "":
-			return nil, errors.New("ssl.keystore.location: is given beside ssl.keystore.key")
+			return nil, errors.New("ssl.keystore.location: cannot be set together with ssl.keystore.key")
 		}
 		s, err = parsePEM([]byte(chain), []byte(key), keyPassword)
 	case file == "":
 		return nil, nil
 	case inPEM && password != "":
-		return nil, errors.New("ssl.keystore.password: does not go with PEM, only ssl.key.password does")
+		return nil, errors.New("ssl.keystore.password: cannot be used with PEM; use ssl.key.password for an encrypted key")
 	case !inPEM && password == "":
 		return nil, errors.New("ssl.keystore.password: is missing")
 	default:
@@ -210,7 +210,7 @@ func keyStore(of Settings) (s *Store, err error) {
 		return nil, invalid(named, errors.New("holds no private key"))
 	}
 	if !s.Keys[0].complete() {
-		return nil, invalid(named, errors.New("the first certificate is not that of the private key"))
+		return nil, invalid(named, errors.New("the first certificate does not match the private key"))
 	}
 	return s, nil
 }
@@ -223,10 +223,10 @@ func trustStore(of Settings) (s *Store, err error) {
 	case certificates != "":
 		named = "ssl.truststore.certificates"
 		if !inPEM {
-			return nil, errors.New("ssl.truststore.type: certificates can be given by themselves only when it is PEM")
+			return nil, errors.New("ssl.truststore.type: must be PEM when ssl.truststore.certificates is set")
 		}
 		if file != "" {
-			return nil, errors.New("ssl.truststore.location: is given beside ssl.truststore.certificates")
+			return nil, errors.New("ssl.truststore.location: cannot be set together with ssl.truststore.certificates")
 		}
 		s, err = parsePEM([]byte(certificates), nil, "")
 	case file == "" && password != "":
@@ -234,7 +234,7 @@ func trustStore(of Settings) (s *Store, err error) {
 	case file == "":
 		return nil, nil
 	case inPEM && password != "":
-		return nil, errors.New("ssl.truststore.password: does not go with PEM")
+		return nil, errors.New("ssl.truststore.password: cannot be used with PEM")
 	default:
 		s, err = Load(kindOr(kind), file, password, "")
 	}

@@ -77,7 +77,7 @@ func Load(kind, file, password, keyPassword string) (*Store, error) {
 			s, err = parsePKCS12(text, password, keyPassword)
 		}
 	default:
-		return nil, fmt.Errorf("key stores of type %s are not served; JKS, PKCS12 and PEM are", kind)
+		return nil, fmt.Errorf("key store type %s is not supported; use JKS, PKCS12 or PEM", kind)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
@@ -88,7 +88,7 @@ func Load(kind, file, password, keyPassword string) (*Store, error) {
 // parsePKCS12 reads a store of trusted certificates, or of one key.
 func parsePKCS12(file []byte, password, keyPassword string) (*Store, error) {
 	if keyPassword != password {
-		return nil, errors.New("a PKCS12 key store whose key has another password than the store is not served")
+		return nil, errors.New("a PKCS12 key store whose key password differs from the store password is not supported")
 	}
 	trusted, err := pkcs12.DecodeTrustStore(file, password)
 	if err == nil {

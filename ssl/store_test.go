@@ -53,7 +53,7 @@ func TestAKeyStoreThatCannotBeReadIsNamed(t *testing.T) {
 		want                              string
 	}{
 		{"JKS", "broker.jks", "simsim", "", "wrong password"}, {"JKS", "broker.jks", "sesame1", "simsim", "wrong password"}, {"PKCS12", "broker.p12", "simsim", "", "wrong password"},
-		{"PKCS12", "broker.p12", "sesame1", "simsim", "another password"}, {"PKCS12", "make.sh", "sesame1", "", "not a key store"}, {"PEM", "make.sh", "", "", "no certificate"},
+		{"PKCS12", "broker.p12", "sesame1", "simsim", "key password differs from the store password"}, {"PKCS12", "make.sh", "sesame1", "", "not a key store"}, {"PEM", "make.sh", "", "", "no certificate"},
 		{"BCFKS", "broker.jks", "sesame1", "", "type BCFKS"}, {"JKS", "none.jks", "x", "", "no such file"},
 	} {
 		_, err := Load(c.kind, made+c.file, c.password, c.keyPassword)

@@ -140,7 +140,7 @@ func checkChainWithSHA1(chain []*x509.Certificate, now time.Time) error {
 		case !c.BasicConstraintsValid || !c.IsCA:
 			problem = "is not a CA"
 		case !anchor && c.MaxPathLen >= 0 && i-1 > c.MaxPathLen:
-			problem = "allows no chain this long"
+			problem = "has a path length constraint that the chain exceeds"
 		}
 		if problem != "" {
 			return fmt.Errorf("%q %s", c.Subject, problem)

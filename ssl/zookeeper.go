@@ -23,17 +23,17 @@ func (r Runtime) ZooKeeper(of Settings) (func(addr string) *tls.Config, error) {
 	socket := of("zookeeper.clientCnxnSocket")
 	encrypts, known := clientSockets[strings.TrimPrefix(socket, "org.apache.zookeeper.")]
 	if socket != "" && !known {
-		return nil, fmt.Errorf("zookeeper.clientCnxnSocket: %s is Java code, which is not served", socket)
+		return nil, fmt.Errorf("zookeeper.clientCnxnSocket: %s is Java code, which cannot be loaded", socket)
 	}
 	if !isTrue(of("zookeeper.ssl.client.enable")) {
 		return nil, nil
 	}
 	if socket != "" && !encrypts {
-		return nil, fmt.Errorf("zookeeper.clientCnxnSocket: %s speaks no TLS, which zookeeper.ssl.client.enable wants; org.apache.zookeeper.ClientCnxnSocketNetty does", socket)
+		return nil, fmt.Errorf("zookeeper.clientCnxnSocket: %s does not support TLS, which zookeeper.ssl.client.enable requires; use org.apache.zookeeper.ClientCnxnSocketNetty", socket)
 	}
 	for _, name := range []string{"zookeeper.ssl.crl.enable", "zookeeper.ssl.ocsp.enable"} {
 		if isTrue(of(name)) {
-			return nil, fmt.Errorf("%s: whether certificates were revoked cannot be checked; set it to false to connect without that check", name)
+			return nil, fmt.Errorf("%s: certificate revocation cannot be checked; set it to false to connect without that check", name)
 		}
 	}
 	const supplier = "zookeeper.ssl.context.supplier.class"

@@ -101,7 +101,7 @@ func check(partitions []Placed, brokers []Broker) error {
 	racked := 0
 	for i, b := range brokers {
 		if i > 0 && brokers[i-1].ID == b.ID {
-			return fmt.Errorf("broker %d is named twice", b.ID)
+			return fmt.Errorf("broker %d is listed twice", b.ID)
 		}
 		if b.Rack != "" {
 			racked++
@@ -113,7 +113,7 @@ func check(partitions []Placed, brokers []Broker) error {
 	for i, p := range partitions {
 		switch {
 		case i > 0 && partitions[i-1].Partition == p.Partition:
-			return fmt.Errorf("partition %v is named twice", p.Partition)
+			return fmt.Errorf("partition %v is listed twice", p.Partition)
 		case len(p.Replicas) == 0:
 			return fmt.Errorf("partition %v has no replicas", p.Partition)
 		case len(p.Replicas) > len(brokers):

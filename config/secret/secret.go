@@ -69,13 +69,13 @@ func (e Encoder) parts() (keyFactory string, derive func() hash.Hash, err error)
 	derive, known := keyFactories[keyFactory]
 	switch {
 	case !known:
-		return "", nil, fmt.Errorf("the key factory %q is not known here", keyFactory)
+		return "", nil, fmt.Errorf("unsupported key factory algorithm %q", keyFactory)
 	case e.Cipher != cbc && e.Cipher != gcm:
-		return "", nil, fmt.Errorf("the cipher %q is not known here: %s and %s are", e.Cipher, cbc, gcm)
+		return "", nil, fmt.Errorf("unsupported cipher %q; use %s or %s", e.Cipher, cbc, gcm)
 	case !slices.Contains([]int{128, 192, 256}, e.KeyBits):
-		return "", nil, fmt.Errorf("a key of AES has 128, 192 or 256 bits, not %d", e.KeyBits)
+		return "", nil, fmt.Errorf("the AES key length must be 128, 192 or 256 bits, not %d", e.KeyBits)
 	case e.Iterations < 1 || e.Iterations > most:
-		return "", nil, fmt.Errorf("the derivation of a key cannot be repeated %d times", e.Iterations)
+		return "", nil, fmt.Errorf("invalid number of key derivation iterations: %d", e.Iterations)
 	}
 	return keyFactory, derive, nil
 }
@@ -152,21 +152,21 @@ func (e Encoder) Decode(encoded string) (string, error) {
 	number := func(name string) int {
 		n, err := strconv.Atoi(pairs[name])
 		if err != nil {
-			broken = fmt.Errorf("an encrypted password has no number as its %s", name)
+			broken = fmt.Errorf("field %s of the encrypted password is not a valid number", name)
 		}
 		return n
 	}
 	bytes := func(name string) []byte {
 		b, err := base64.StdEncoding.DecodeString(pairs[name])
 		if err != nil || len(b) == 0 {
-			broken = fmt.Errorf("an encrypted password has no bytes as its %s", name)
+			broken = fmt.Errorf("field %s of the encrypted password is missing or not base64", name)
 		}
 		return b
 	}
 	then := Encoder{Secret: e.Secret, KeyFactory: pairs[keyFactory], Cipher: pairs[keyCipher], KeyBits: number(keyBits), Iterations: number(keyIterations)}
 	salt, vector, encrypted, length := bytes(keySalt), bytes(keyVector), bytes(keyEncrypted), number(keyLength)
 	if then.Cipher == gcm && number(keyTag) != tagBits {
-		broken = errors.New("an encrypted password has an authentication tag of another length than 128 bits")
+		broken = errors.New("the authentication tag of the encrypted password is not 128 bits long")
 	}
 	if broken != nil {
 		return "", broken

@@ -122,7 +122,7 @@ func TestClientsComeInByTickets(t *testing.T) {
 		says     string
 	}{
 		"keys of before":       {byTicket(kdc.Login(stale, "carol")), "KDC_ERR_PREAUTH_FAILED"},
-		"an unknown principal": {byTicket(kdc.Login(keys, "eve")), "has no key of eve@" + kdc.Realm},
+		"an unknown principal": {byTicket(kdc.Login(keys, "eve")), "has no key for eve@" + kdc.Realm},
 		"no such service":      {with(byTicket(kdc.Login(keys, alicePrincipal)), map[string]string{"sasl.kerberos.service.name": "http"}), "KDC_ERR_S_PRINCIPAL_UNKNOWN"},
 		"no service":           {with(byTicket(kdc.Login(keys, alicePrincipal)), map[string]string{"sasl.kerberos.service.name": ""}), "sasl.kerberos.service.name"},
 	} {
@@ -156,8 +156,8 @@ func TestABrokerThatKerberosDoesNotKnowIsRefusedAtStart(t *testing.T) {
 	}{
 		"no login":            {nil, "listener.name.sasl_plaintext.gssapi.sasl.jaas.config"},
 		"no service":          {map[string]string{"sasl.kerberos.service.name": "", "listener.name.sasl_plaintext.gssapi.sasl.jaas.config": kdc.Login(stale, brokerPrincipal)}, "sasl.kerberos.service.name"},
-		"no keys":             {map[string]string{"listener.name.sasl_plaintext.gssapi.sasl.jaas.config": kdc.Login(file, brokerPrincipal)}, "is no key table"},
-		"keys of another":     {map[string]string{"listener.name.sasl_plaintext.gssapi.sasl.jaas.config": kdc.Login(stale, "kafka/elsewhere")}, "has no key of kafka/elsewhere@" + kdc.Realm},
+		"no keys":             {map[string]string{"listener.name.sasl_plaintext.gssapi.sasl.jaas.config": kdc.Login(file, brokerPrincipal)}, "is not a keytab"},
+		"keys of another":     {map[string]string{"listener.name.sasl_plaintext.gssapi.sasl.jaas.config": kdc.Login(stale, "kafka/elsewhere")}, "has no key for kafka/elsewhere@" + kdc.Realm},
 		"tickets for keys":    {map[string]string{"listener.name.sasl_plaintext.gssapi.sasl.jaas.config": kdc.LoginByCache(file)}, "useKeyTab=true"},
 		"rules that are none": {map[string]string{"sasl.kerberos.principal.to.local.rules": "RULE:[1", "listener.name.sasl_plaintext.gssapi.sasl.jaas.config": kdc.Login(stale, brokerPrincipal)}, "sasl.kerberos.principal.to.local.rules"},
 		"keys of before":      {map[string]string{"listener.name.sasl_plaintext.gssapi.sasl.jaas.config": kdc.Login(stale, brokerPrincipal)}, "KDC_ERR_PREAUTH_FAILED"},

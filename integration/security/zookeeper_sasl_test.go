@@ -87,7 +87,7 @@ func TestBrokersAndToolsAreKnownToZooKeeperBySASL(t *testing.T) {
 	for options, says := range map[string]string{
 		"":                   "zookeeper.set.acl is true",
 		jaasFile(t, "wrong"): `authenticating as "kafka"`,
-		login + " -Dzookeeper.sasl.clientconfig=Kerberos": "useKeyTab wants keyTab and principal",
+		login + " -Dzookeeper.sasl.clientconfig=Kerberos": "useKeyTab requires the options keyTab and principal",
 	} {
 		t.Setenv("KAFKA_OPTS", options)
 		ours.Set("zookeeper.connection.timeout.ms", "3000")
