@@ -47,9 +47,9 @@ func TestALoginToKerberosIsByKeysOrByTickets(t *testing.T) {
 func TestALoginToKerberosThatLacksSomethingIsRefused(t *testing.T) {
 	for says, m := range map[string]LoginModule{
 		"needs useKeyTab=true or useTicketCache=true": krb5("principal", "a"),
-		"useKeyTab requires the options keyTab":                         krb5("useKeyTab", "true", "keyTab", "/etc/k"),
-		"and principal":                                  krb5("useKeyTab", "true", "principal", "a"),
-		"is other, but":                                  krb5("useTicketCache", "true", "serviceName", "other"),
+		"useKeyTab requires the options keyTab":       krb5("useKeyTab", "true", "keyTab", "/etc/k"),
+		"and principal":                               krb5("useKeyTab", "true", "principal", "a"),
+		"is other, but":                               krb5("useTicketCache", "true", "serviceName", "other"),
 	} {
 		_, found, err := KerberosLogin([]LoginModule{m}, "kafka")
 		assert.True(t, found)

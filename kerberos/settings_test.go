@@ -48,7 +48,7 @@ func TestKeysThatAreNotThereAreNamed(t *testing.T) {
 	for says, s := range map[string]Service{
 		"no such file":       {ConfigFile: conf, Principal: kafka.String(), KeyTable: keys + "x"},
 		"is not a keytab":    {ConfigFile: conf, Principal: kafka.String(), KeyTable: conf},
-		"has no key for":      {ConfigFile: conf, Principal: "kafka/broker2.example.com", KeyTable: keys},
+		"has no key for":     {ConfigFile: conf, Principal: "kafka/broker2.example.com", KeyTable: keys},
 		"malformed Kerberos": {ConfigFile: conf, Principal: "kafka/a/b", KeyTable: keys},
 		"krb5.conf":          {ConfigFile: conf + "x", Principal: kafka.String(), KeyTable: keys},
 	} {
