@@ -65,7 +65,7 @@ func (q *addressQuotas) load(ctx context.Context) error {
 			err = q.putLocked(ctx, listed.Children[i], c)
 		}
 		if err != nil {
-			q.log.WithError(err).Warnf("the quota of ip %s cannot be read and does not hold", listed.Children[i])
+			q.log.WithError(err).Warnf("Ignoring the invalid connection quota of IP %s", listed.Children[i])
 		}
 	}
 	q.enforceLocked()
@@ -77,11 +77,11 @@ func (q *addressQuotas) changed(ctx context.Context, name string, c zkstate.Enti
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if err := q.putLocked(ctx, name, c); err != nil {
-		q.log.WithError(err).Warnf("the quota of ip %s cannot be read; that of before holds", name)
+		q.log.WithError(err).Warnf("Ignoring the invalid connection quota of IP %s; the previous quota stays in effect", name)
 		return
 	}
 	q.enforceLocked()
-	q.log.Infof("ip %s now has the quotas %v", name, c)
+	q.log.Infof("IP %s: %s", name, describe("quotas", c, func(key string) bool { return key == "connection_creation_rate" }))
 }
 
 func (q *addressQuotas) putLocked(ctx context.Context, name string, c zkstate.EntityConfig) error {
@@ -90,7 +90,7 @@ func (q *addressQuotas) putLocked(ctx context.Context, name string, c zkstate.En
 	if set {
 		n, err := strconv.ParseInt(text, 10, 32)
 		if err != nil || n < 0 {
-			return fmt.Errorf("connection_creation_rate=%s is no number of connections", text)
+			return fmt.Errorf("connection_creation_rate=%s is not a non-negative 32-bit integer", text)
 		}
 		if n < math.MaxInt32 { // which Kafka writes for no limit
 			limit = float64(n)

@@ -38,7 +38,7 @@ func newAuthorizer(ctx context.Context, zk *zkstate.Client, v *config.Values, lo
 	}
 	policy := acl.Policy{SuperUsers: superUsers, AllowUnlisted: v.Bool("allow.everyone.if.no.acl.found")}
 	a := &authorizer{ACLs: admin.NewACLs(zk, policy), zk: zk, log: log}
-	if err := zk.ThroughSessions(ctx, "reading access lists", func() error { return a.load(ctx) }); err != nil {
+	if err := zk.ThroughSessions(ctx, "loading ACLs", func() error { return a.load(ctx) }); err != nil {
 		return nil, err
 	}
 	return a, nil
@@ -51,7 +51,7 @@ func (a *authorizer) load(ctx context.Context) error {
 		return err
 	}
 	if a.cluster != nil && !bytes.Equal(a.cluster, id.Data) {
-		return fmt.Errorf("%s was %s and is %q; the lists of before hold", zkstate.ClusterIDPath, a.cluster, id.Data)
+		return fmt.Errorf("%s changed from %s to %q; the previous ACLs stay in effect", zkstate.ClusterIDPath, a.cluster, id.Data)
 	}
 	a.cluster = id.Data
 	return a.Load(ctx)
@@ -92,7 +92,7 @@ func (a *authorizer) startAgain(ctx context.Context, lists ...*changes) {
 		}
 	}
 	if err := errors.Join(append(errs, a.load(ctx))...); err != nil && ctx.Err() == nil {
-		a.log.WithError(err).Error("reading access lists; a new session will read them again")
+		a.log.WithError(err).Error("Could not load ACLs; retrying in the next ZooKeeper session")
 	}
 }
 
@@ -105,7 +105,7 @@ func (a *authorizer) catchUp(ctx context.Context, c *changes, decode func([]byte
 	}
 	if err != nil {
 		if ctx.Err() == nil {
-			a.log.WithError(err).Error("following changes of access lists; a new session will read them again")
+			a.log.WithError(err).Error("Could not read ACL change notifications; retrying in the next ZooKeeper session")
 		}
 		return
 	}
@@ -116,16 +116,16 @@ func (a *authorizer) catchUp(ctx context.Context, c *changes, decode func([]byte
 	for _, data := range news {
 		r, err := decode(data)
 		if err != nil {
-			a.log.WithError(err).Errorf("a change of access lists cannot be read and is ignored: %q", data)
+			a.log.WithError(err).Errorf("Ignoring malformed ACL change notification %q", data)
 			continue
 		}
 		if told[r] {
 			continue
 		}
 		told[r] = true
-		a.log.Infof("the access list of %s changed", r.Path())
+		a.log.Infof("ACLs changed in %s", r.Path())
 	}
 	if err := a.Reread(ctx, slices.Collect(maps.Keys(told))...); err != nil && ctx.Err() == nil {
-		a.log.WithError(err).Error("reading access lists that changed; in their place those of before hold")
+		a.log.WithError(err).Error("Could not reload changed ACLs; the previous ACLs stay in effect")
 	}
 }

@@ -103,7 +103,7 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 	credentials := newCredentials(zk, log.WithField("part", "security"))
 	tokens := newTokens(zk, v, log.WithField("part", "security"))
 	var id identity
-	err := zk.ThroughSessions(ctx, "finding out who this broker is", func() (err error) {
+	err := zk.ThroughSessions(ctx, "determining the broker id and cluster id", func() (err error) {
 		id, err = establish(ctx, zk, v, vfs.OS)
 		return err
 	})
@@ -139,7 +139,7 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 			return nil, errors.Join(err, b.logs.Close())
 		}
 	}
-	err = zk.ThroughSessions(ctx, "waiting for the registration before to end", func() error { return zk.AwaitUnheld(ctx, zkstate.BrokerIDPath(b.brokerID)) })
+	err = zk.ThroughSessions(ctx, "waiting for the previous broker registration to expire", func() error { return zk.AwaitUnheld(ctx, zkstate.BrokerIDPath(b.brokerID)) })
 	if err != nil {
 		return nil, errors.Join(err, b.logs.Close())
 	}
@@ -165,14 +165,14 @@ func (b *Broker) ClusterID() string { return b.clusterID }
 func (b *Broker) openLive(ctx context.Context) error {
 	b.live = newLiveConfig(b.zk, b.values, strconv.Itoa(int(b.brokerID)), b.log.WithField("part", "configuration"))
 	b.arrivals = b.live.addresses.held
-	err := b.zk.ThroughSessions(ctx, "reading settings", func() error {
+	err := b.zk.ThroughSessions(ctx, "loading dynamic configs", func() error {
 		if err := b.live.reencrypt(ctx); err != nil {
 			return err
 		}
 		return b.live.load(ctx)
 	})
 	if err != nil {
-		return fmt.Errorf("reading dynamic settings: %w", err)
+		return fmt.Errorf("loading dynamic configs: %w", err)
 	}
 	return nil
 }
@@ -221,7 +221,7 @@ func (b *Broker) readCredentials(ctx context.Context) error {
 	if b.live.users != nil {
 		return nil
 	}
-	if err := b.zk.ThroughSessions(ctx, "reading credentials", func() error { return b.security.credentials.load(ctx) }); err != nil {
+	if err := b.zk.ThroughSessions(ctx, "loading SCRAM credentials", func() error { return b.security.credentials.load(ctx) }); err != nil {
 		return err
 	}
 	b.live.users = b.security.credentials

@@ -28,10 +28,10 @@ func addressOf(ctx context.Context, host string) (netip.Addr, error) {
 		found, err = net.DefaultResolver.LookupNetIP(ctx, "ip6", host)
 	}
 	if err == nil && len(found) == 0 {
-		err = errors.New("it has no address")
+		err = errors.New("no address found")
 	}
 	if err != nil {
-		return netip.Addr{}, fmt.Errorf("the host %q that a limit of connections is for: %w", host, err)
+		return netip.Addr{}, fmt.Errorf("cannot resolve host %q of a connection limit: %w", host, err)
 	}
 	return found[0].Unmap(), nil
 }
@@ -76,7 +76,7 @@ func (b *Broker) limitConnections(v *config.Values) {
 	b.arrivals.Limit(arrivalLimits(v, b.security.open()))
 	limits, err := connectionLimits(b.life, v, b.security.open())
 	if err != nil {
-		b.log.WithError(err).Error("limits of connections cannot be changed; those before hold")
+		b.log.WithError(err).Error("Could not update the connection limits; the previous limits stay in effect")
 		return
 	}
 	b.server.Limit(limits)

@@ -50,7 +50,7 @@ func (c *credentials) load(ctx context.Context) error {
 		}
 		settings, err := zkstate.DecodeEntityConfig(r.Data)
 		if err != nil {
-			c.log.WithError(err).Warnf("the settings of user %s cannot be read", listed.Children[i])
+			c.log.WithError(err).Warnf("Ignoring the SCRAM credentials of user %s: its config znode is malformed", listed.Children[i])
 			continue
 		}
 		c.put(of, listed.Children[i], settings)
@@ -71,7 +71,7 @@ func (c *credentials) changed(name string, settings zkstate.EntityConfig) {
 func (c *credentials) put(of map[string]map[string]auth.Credential, name string, settings zkstate.EntityConfig) {
 	user, err := zkstate.DesanitizeName(name)
 	if err != nil {
-		c.log.WithError(err).Warnf("%s is not the name of a user", name)
+		c.log.WithError(err).Warnf("Ignoring the SCRAM credentials in /config/users/%s: invalid user name", name)
 		return
 	}
 	for _, mechanism := range []string{config.ScramSHA256, config.ScramSHA512} {
@@ -85,7 +85,7 @@ func (c *credentials) put(of map[string]map[string]auth.Credential, name string,
 		}
 		known, err := admin.ParseScramCredential(text)
 		if err != nil {
-			c.log.WithError(err).Warnf("the credential of user %s for %s cannot be read", user, mechanism)
+			c.log.WithError(err).Warnf("User %s: ignoring malformed %s credential", user, mechanism)
 			delete(of[mechanism], user)
 			continue
 		}

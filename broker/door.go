@@ -35,7 +35,7 @@ func newSignal() signal {
 	return signal{done, sync.OnceFunc(func() { close(done) })}
 }
 
-var errNotRegistered = errors.New("this broker stops before it was registered")
+var errNotRegistered = errors.New("the broker shut down before it registered in ZooKeeper")
 
 // Handle implements wire.Handler.
 func (d *door) Handle(r *wire.Request) {

@@ -153,7 +153,7 @@ func plain(modules []config.LoginModule, listener, name string) (auth.Mechanism,
 		}
 	}
 	if !found {
-		return nil, fmt.Errorf("%s has no users: %s, or a JAAS file that KAFKA_OPTS names, has to have an entry of %s",
+		return nil, fmt.Errorf("%s has no users: %s, or the JAAS file in KAFKA_OPTS, needs a %s entry",
 			name, config.OnListener(listener, strings.ToLower(name)+".sasl.jaas.config"), config.PlainLoginModule)
 	}
 	return &auth.Plain{Passwords: users}, nil

@@ -17,12 +17,12 @@ func (b *Broker) handOver(ctx context.Context) {
 			return
 		}
 		if err != nil {
-			b.log.WithError(err).Warn("controlled shutdown was not possible")
+			b.log.WithError(err).Warn("Controlled shutdown request failed")
 		} else {
-			b.log.Warnf("controlled shutdown: %d partitions are still led from here", remaining)
+			b.log.Warnf("Controlled shutdown is incomplete: this broker still leads %d partitions", remaining)
 		}
 		if attempt >= retries {
-			b.log.Warn("stopping without handing everything over; the controller will see this broker's session end")
+			b.log.Warn("Controlled shutdown failed after all retries (controlled.shutdown.max.retries); shutting down anyway. The controller elects new leaders when the ZooKeeper session closes")
 			return
 		}
 		if !b.registeredAfter(ctx, b.values.Millis("controlled.shutdown.retry.backoff.ms")) {

@@ -51,14 +51,14 @@ func establish(ctx context.Context, zk *zkstate.Client, v *config.Values, fs vfs
 			return identity{}, fmt.Errorf("%s/meta.properties has version %d: the directory belongs to a broker in KRaft mode, and this one runs on ZooKeeper; give it another log.dirs", dir, meta.Version)
 		}
 		if meta.ClusterID != "" && meta.ClusterID != clusterID {
-			return identity{}, fmt.Errorf("%s belongs to cluster %s (its meta.properties), but ZooKeeper at %s is of cluster %s; point zookeeper.connect at the right one, or give this broker another log.dirs",
+			return identity{}, fmt.Errorf("%s belongs to cluster %s (its meta.properties), but ZooKeeper at %s has cluster id %s; correct zookeeper.connect, or give this broker another log.dirs",
 				dir, meta.ClusterID, v.String("zookeeper.connect"), clusterID)
 		}
 		if !meta.HasBrokerID {
 			continue
 		}
 		if storedIn != "" && meta.BrokerID != storedID {
-			return identity{}, fmt.Errorf("%s belongs to broker %d and %s to broker %d (their meta.properties); the directories of log.dirs must be of one broker", storedIn, storedID, dir, meta.BrokerID)
+			return identity{}, fmt.Errorf("%s belongs to broker %d and %s to broker %d (their meta.properties); all log.dirs must have the same broker.id", storedIn, storedID, dir, meta.BrokerID)
 		}
 		storedID, storedIn = meta.BrokerID, dir
 	}
@@ -95,7 +95,7 @@ func prepareDirs(dirs []string) error {
 	usable := 0
 	for _, dir := range dirs {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
-			failed = fmt.Errorf("the log directory %s cannot be made: %w", dir, err)
+			failed = fmt.Errorf("cannot create log directory %s: %w", dir, err)
 			continue
 		}
 		usable++

@@ -40,14 +40,14 @@ func (l *liveConfig) reportIgnored(path string, ignored map[string]error, effect
 func (l *liveConfig) reportIgnoredOfTopic(topic string, c zkstate.EntityConfig) {
 	effect := "The broker's default applies"
 	if checkCleanup(c) != nil {
-		effect = "Nothing of the topic is deleted or compacted"
+		effect = "Retention and compaction of the topic are paused"
 	}
 	l.reportIgnored(zkstate.EntityPath(zkstate.TopicEntity, topic), admin.IgnoredTopicConfigs(c), effect+" until the config is set again or removed")
 }
 
 func (l *liveConfig) reportIgnoredOfBrokers(stored layers) {
 	l.reportIgnored(zkstate.EntityPath(zkstate.BrokerEntity, zkstate.DefaultEntity), admin.IgnoredBrokerConfigs(stored.all),
-		"The broker's own config or the default applies")
+		"The per-broker config, the static config or the default applies")
 	l.reportIgnored(zkstate.EntityPath(zkstate.BrokerEntity, l.brokerID), admin.IgnoredBrokerConfigs(stored.own),
 		"The cluster-wide config, the static config or the default applies")
 }

@@ -80,7 +80,7 @@ func (c *isrByController) run() {
 		}
 		for items := c.take(); len(items) > 0; items = c.take() {
 			if err := c.send(items); err != nil {
-				c.log.WithError(err).Debug("asking the controller for new ISRs; will ask again")
+				c.log.WithError(err).Debug("AlterPartition request to the controller failed; retrying")
 				c.putBack(items)
 				select {
 				case <-time.After(isrRetry):

@@ -113,7 +113,7 @@ func (c *isrByZooKeeper) tell() {
 				continue
 			}
 			if err := c.zk.NotifyISRChange(c.ctx, changed); err != nil {
-				c.log.WithError(err).Warn("telling the controller of changed ISRs; will tell again")
+				c.log.WithError(err).Warn("Could not write the ISR change notification to ZooKeeper; retrying")
 				c.mu.Lock()
 				c.mu.changed = append(changed, c.mu.changed...)
 				c.mu.Unlock()

@@ -20,7 +20,7 @@ func (s *security) acceptor(v *config.Values, listener string) (auth.Mechanism, 
 		return nil, err
 	}
 	if login.KeyTable == "" {
-		return nil, errors.New("a broker proves itself by keys: the login module wants useKeyTab=true")
+		return nil, errors.New("a broker needs a keytab for GSSAPI: set useKeyTab=true in its Krb5LoginModule entry")
 	}
 	acceptor, err := kerberos.NewAcceptor(kerberos.Service{
 		ConfigFile: kerberosFile(),
@@ -66,7 +66,7 @@ func (s *security) kerberosLogin(v *config.Values, listener string) (config.Kerb
 	case err != nil:
 		err = fmt.Errorf("%s: %w", config.GSSAPI, err)
 	case !found:
-		err = fmt.Errorf("%s has no login: %s, or a JAAS file that KAFKA_OPTS names, has to have an entry of Krb5LoginModule", config.GSSAPI, config.OnListener(listener, "gssapi.sasl.jaas.config"))
+		err = fmt.Errorf("%s has no login: %s, or the JAAS file in KAFKA_OPTS, needs a Krb5LoginModule entry", config.GSSAPI, config.OnListener(listener, "gssapi.sasl.jaas.config"))
 	}
 	return login, err
 }

@@ -61,7 +61,7 @@ func (b *Broker) endpoints() ([]zkstate.Endpoint, error) {
 		}
 		if l.Host == "" {
 			if l.Host, err = machineName(); err != nil {
-				return nil, fmt.Errorf("this machine's name, needed for advertised.listeners: %w", err)
+				return nil, fmt.Errorf("cannot determine the host name for advertised.listeners: %w", err)
 			}
 		}
 		if l.Port == 0 {
@@ -78,7 +78,7 @@ func (b *Broker) endpoints() ([]zkstate.Endpoint, error) {
 func (b *Broker) changeListeners(v *config.Values) {
 	wanted, err := v.Listeners()
 	if err != nil {
-		b.log.WithError(err).Error("listeners cannot be changed; those before stay open")
+		b.log.WithError(err).Error("Could not update the listeners; the previous listeners stay open")
 		return
 	}
 	for _, e := range b.security.open() {
@@ -86,7 +86,7 @@ func (b *Broker) changeListeners(v *config.Values) {
 			b.server.Shut(e.Name)
 			b.security.remove(e)
 			e.close()
-			b.log.Infof("listener %s is closed", e.Name)
+			b.log.Infof("Closed listener %s", e.Name)
 		}
 	}
 	for _, l := range wanted {
@@ -94,10 +94,10 @@ func (b *Broker) changeListeners(v *config.Values) {
 			continue
 		}
 		if err := b.openListener(v, l); err != nil {
-			b.log.WithError(err).Errorf("%s cannot be opened", l.URI())
+			b.log.WithError(err).Errorf("Could not open listener %s", l.URI())
 			continue
 		}
-		b.log.Infof("%s is open", l.URI())
+		b.log.Infof("Opened listener %s", l.URI())
 	}
 }
 
@@ -151,7 +151,7 @@ func (b *Broker) checkListeners(then *config.Values) error {
 			return refused("Security protocol cannot be updated for existing listener %s", l.Name)
 		}
 		if !back && (l.Host != e.Host || l.Port != e.Port) {
-			return refused("listener %s stays where it is until the broker starts anew: add one of another name, or change its file", l.Name)
+			return refused("The address of listener %s cannot be updated dynamically: add a listener with another name, or edit server.properties and restart the broker", l.Name)
 		}
 	}
 	return nil
@@ -173,7 +173,7 @@ func (b *Broker) AdvertisedBetweenBrokers() (string, error) {
 			return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), nil
 		}
 	}
-	return "", fmt.Errorf("the listener between brokers, %s, is not advertised", name)
+	return "", fmt.Errorf("inter-broker listener %s is not in advertised.listeners", name)
 }
 
 // Addr is the address that a listener is bound to.

@@ -32,8 +32,8 @@ func TestWhichListenersMayBeChangedUnderABroker(t *testing.T) {
 		{with(inside, plain, inside), ""},
 		{with(inside+",MORE://127.0.0.1:9094", more, inside), ""},
 		{with(inside+","+outside, mixed, inside), "Security protocol cannot be updated for existing listener OUTSIDE"},
-		{with(inside+",OUTSIDE://127.0.0.1:9094", plain, inside), "listener OUTSIDE stays where it is until the broker starts anew: add one of another name, or change its file"},
-		{with(inside+",PROVEN://127.0.0.1:9094", more, inside), "listener PROVEN: GSSAPI has no login: listener.name.proven.gssapi.sasl.jaas.config, or a JAAS file that KAFKA_OPTS names, has to have an entry of Krb5LoginModule"},
+		{with(inside+",OUTSIDE://127.0.0.1:9094", plain, inside), "The address of listener OUTSIDE cannot be updated dynamically: add a listener with another name, or edit server.properties and restart the broker"},
+		{with(inside+",PROVEN://127.0.0.1:9094", more, inside), "listener PROVEN: GSSAPI has no login: listener.name.proven.gssapi.sasl.jaas.config, or the JAAS file in KAFKA_OPTS, needs a Krb5LoginModule entry"},
 	} {
 		err := b.checkListeners(c.then)
 		if c.refusal == "" {

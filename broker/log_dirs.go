@@ -94,9 +94,9 @@ func (b *Broker) attend(dir string) {
 	if b.isFull(dir) && b.awaitRoom(dir) {
 		return
 	}
-	b.log.Errorf("log directory %s stays offline until a restart", dir)
+	b.log.Errorf("Log directory %s stays offline until the broker restarts", dir)
 	if !slices.ContainsFunc(b.logs.Dirs(), func(d commitlog.DirInfo) bool { return d.Err == nil || d.Full }) {
-		b.log.Error("every log directory has failed: this broker can hold nothing and stops")
+		b.log.Error("Shutting down the broker because all log directories have failed")
 		b.homeless.close()
 	}
 }
@@ -109,7 +109,7 @@ func (b *Broker) isFull(dir string) bool {
 func (b *Broker) awaitRoom(dir string) bool {
 	now := time.Now()
 	pause := b.rooms.full(dir, now)
-	b.log.Warnf("log directory %s is full: its replicas are offline until there is room", dir)
+	b.log.Warnf("Log directory %s is full; its replicas are offline until disk space is freed", dir)
 	told := now
 	for {
 		if !waitFor(b.life, pause) {
@@ -121,17 +121,17 @@ func (b *Broker) awaitRoom(dir string) bool {
 			break
 		}
 		if !errors.Is(err, commitlog.ErrNoRoom) {
-			b.log.WithError(err).Errorf("log directory %s was full", dir)
+			b.log.WithError(err).Errorf("Could not reopen log directory %s after it was full", dir)
 			return false
 		}
 		if now := time.Now(); now.Sub(told) >= stillFull {
 			told = now
-			b.log.WithError(err).Warnf("log directory %s is still offline", dir)
+			b.log.WithError(err).Warnf("Log directory %s is still full and offline", dir)
 		}
 	}
 	b.rooms.back(dir, time.Now())
 	if err := writeMeta(b.disks, b.logs.Dirs(), b.identity); err != nil {
-		b.log.WithError(err).Warn("storing this broker's identity in a log directory that came back")
+		b.log.WithError(err).Warn("Could not write meta.properties after a log directory came back online")
 	}
 	b.replicas.LogDirReturned(dir)
 	b.following.Go(func() {
@@ -157,7 +157,7 @@ func (b *Broker) reportDirs() {
 		if err == nil || b.life.Err() != nil {
 			return
 		}
-		b.log.WithError(err).Warn("telling the controller of a log directory")
+		b.log.WithError(err).Warn("Could not notify the controller of a log directory change; retrying")
 		if !waitFor(b.life, reportBackoff) {
 			return
 		}
@@ -180,4 +180,4 @@ func waitFor(ctx context.Context, d time.Duration) bool {
 func (b *Broker) Homeless() <-chan struct{} { return b.homeless.done }
 
 // ErrHomeless is why a broker ends that has lost every log directory.
-var ErrHomeless = errors.New("every log directory has failed")
+var ErrHomeless = errors.New("all log directories have failed")

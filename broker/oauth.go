@@ -21,7 +21,7 @@ func (s *security) bearerConfig(v *config.Values, listener string) (oauth.Config
 	}
 	options, err := config.BearerOptions(modules)
 	if err != nil {
-		return oauth.Config{}, fmt.Errorf("%w in %s, or in a JAAS file that KAFKA_OPTS names", err, config.OnListener(listener, strings.ToLower(config.OAuthBearer)+".sasl.jaas.config"))
+		return oauth.Config{}, fmt.Errorf("%w in %s, or in the JAAS file in KAFKA_OPTS", err, config.OnListener(listener, strings.ToLower(config.OAuthBearer)+".sasl.jaas.config"))
 	}
 	return oauth.Config{
 		Setting:     func(name string) string { return v.ForMechanism(listener, config.OAuthBearer, name) },
@@ -42,8 +42,8 @@ func (s *security) bearers(ctx context.Context, v *config.Values, listener strin
 		if err != nil {
 			return nil, nil, err
 		}
-		s.log.Warnf("listener %s believes OAUTHBEARER tokens that NOBODY HAS SIGNED: whoever reaches it can be anybody. This is the default of Apache Kafka, for development only; "+
-			"signatures are checked with %s=org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler and sasl.oauthbearer.jwks.endpoint.url",
+		s.log.Warnf("Listener %s accepts UNSIGNED OAUTHBEARER tokens: any client can claim any principal. This is Apache Kafka's default, for development only; "+
+			"to verify signatures, set %s=org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler and sasl.oauthbearer.jwks.endpoint.url",
 			listener, config.OnListener(listener, strings.ToLower(config.OAuthBearer)+".sasl.server.callback.handler.class"))
 		return &auth.OAuthBearer{Tokens: tokens, Now: time.Now}, nil, nil
 	}

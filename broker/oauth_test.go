@@ -62,7 +62,7 @@ func TestTokensThatNobodySignsAreBelievedWithAWarning(t *testing.T) {
 	assert.Equal(t, "broker", user)
 	require.Len(t, hook.AllEntries(), 1)
 	assert.Equal(t, logrus.WarnLevel, hook.LastEntry().Level)
-	assert.Contains(t, hook.LastEntry().Message, "listener INSIDE believes OAUTHBEARER tokens that NOBODY HAS SIGNED")
+	assert.Contains(t, hook.LastEntry().Message, "Listener INSIDE accepts UNSIGNED OAUTHBEARER tokens")
 }
 
 func TestSignedTokensAreBelievedByTheSettingsOfTheListener(t *testing.T) {

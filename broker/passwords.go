@@ -12,7 +12,7 @@ import (
 func (l *liveConfig) readable(c zkstate.EntityConfig) zkstate.EntityConfig {
 	plain, unreadable := admin.Decrypted(c, l.passwords)
 	for name, why := range unreadable {
-		l.log.WithError(why).Errorf("the dynamic password %s is ignored", name)
+		l.log.WithError(why).Errorf("Ignoring dynamic config %s: the password cannot be decrypted", name)
 	}
 	return plain
 }
@@ -46,7 +46,7 @@ func (l *liveConfig) reencrypt(ctx context.Context) error {
 	if changed == 0 {
 		return nil
 	}
-	l.log.Infof("%d dynamic passwords are encrypted with the new password.encoder.secret", changed)
+	l.log.Infof("Re-encrypting %d dynamic password configs with the new password.encoder.secret", changed)
 	return l.zk.SetEntityConfig(ctx, zkstate.BrokerEntity, l.brokerID, c)
 }
 

@@ -46,7 +46,7 @@ func newPeers(cluster *metadata.Cache, listener string, brokerID int32, timeout 
 func (p *peers) to(id int32) (*peer.Peer, error) {
 	b := p.cluster.Load().Brokers[id]
 	if b == nil {
-		return nil, fmt.Errorf("broker %d is not known to be alive", id)
+		return nil, fmt.Errorf("broker %d is not among the live brokers", id)
 	}
 	e, ok := b.Endpoint(p.listener)
 	if !ok {

@@ -78,7 +78,7 @@ func decodeSessionNote(data []byte) (sessionNote, error) {
 		return sessionNote{}, err
 	}
 	if j.Version != noteVersion {
-		return sessionNote{}, fmt.Errorf("version %d is not known", j.Version)
+		return sessionNote{}, fmt.Errorf("unknown version %d", j.Version)
 	}
 	id, err := strconv.ParseUint(j.Session, 0, 64)
 	if err != nil {
@@ -86,7 +86,7 @@ func decodeSessionNote(data []byte) (sessionNote, error) {
 	}
 	password, err := hex.DecodeString(j.Password)
 	if err != nil {
-		return sessionNote{}, errors.New("the password is not in hexadecimal digits") // without what it is
+		return sessionNote{}, errors.New("the session password is not hexadecimal") // without what it is
 	}
 	return sessionNote{boot: j.Boot, lock: j.Lock, broker: j.Broker, cluster: j.Cluster, key: zkstate.SessionKey{ID: int64(id), Password: password}}, nil
 }

@@ -93,7 +93,7 @@ func (q *clientQuotas) load(ctx context.Context) error {
 			err = q.put(entities, changes[i], c)
 		}
 		if err != nil {
-			q.log.WithError(err).Warnf("the quotas of %s %s cannot be read and do not hold", changes[i].Type, changes[i].Name)
+			q.log.WithError(err).Warnf("Ignoring the invalid quotas in /config/%s/%s", changes[i].Type, changes[i].Name)
 		}
 	}
 	q.mu.Lock()
@@ -108,11 +108,11 @@ func (q *clientQuotas) changed(change zkstate.ConfigChange, c zkstate.EntityConf
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if err := q.put(q.mu.entities, change, c); err != nil {
-		q.log.WithError(err).Warnf("the quotas of %s %s cannot be read; those of before hold", change.Type, change.Name)
+		q.log.WithError(err).Warnf("Ignoring the invalid quotas in /config/%s/%s; the previous quotas stay in effect", change.Type, change.Name)
 		return
 	}
 	q.enforceLocked()
-	q.log.Infof("%s %s now has the quotas %v", change.Type, change.Name, quotasIn(c))
+	q.log.Infof("Entity %s/%s: %s", change.Type, change.Name, describeQuotas(c))
 }
 
 func (q *clientQuotas) put(entities map[quota.Entity]zkstate.EntityConfig, change zkstate.ConfigChange, c zkstate.EntityConfig) error {
@@ -154,7 +154,7 @@ func (q *clientQuotas) enforceLocked() {
 			kind := quota.Kind(kind)
 			limit, err := quotaLimit(kind, text)
 			if err != nil {
-				q.log.WithError(err).Warnf("the quota %s=%s does not hold", key, text)
+				q.log.WithError(err).Warnf("Ignoring invalid quota %s=%s", key, text)
 				continue
 			}
 			limits[e] = limit * kind.Unit()
@@ -169,13 +169,13 @@ func quotaLimit(kind quota.Kind, text string) (float64, error) {
 	if kind == quota.Produce || kind == quota.Fetch {
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err == nil && n <= 0 {
-			err = errors.New("it is not a positive number of bytes per second")
+			err = errors.New("not a positive number of bytes per second")
 		}
 		return float64(n), err
 	}
 	n, err := strconv.ParseFloat(text, 64)
 	if err == nil && (n < 0 || math.IsNaN(n) || math.IsInf(n, 0)) {
-		err = errors.New("it is negative or no number")
+		err = errors.New("not a finite, non-negative number")
 	}
 	return n, err
 }
@@ -200,7 +200,7 @@ func quotaPart(node string) (quota.Part, error) {
 	}
 	name, err := zkstate.DesanitizeName(node)
 	if err != nil {
-		return quota.Part{}, fmt.Errorf("%q is no name: %w", node, err)
+		return quota.Part{}, fmt.Errorf("invalid entity name %q: %w", node, err)
 	}
 	return quota.Named(name), nil
 }

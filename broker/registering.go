@@ -28,7 +28,8 @@ func (b *Broker) Register(ctx context.Context) error {
 	b.replicas.SetBrokerEpoch(stat.Czxid)
 	b.state.CompareAndSwap(stateStarting, stateRunning)
 	b.door.open()
-	b.log.Infof("registered in cluster %s as broker %d, epoch %d, reached at %s", b.clusterID, b.brokerID, stat.Czxid, shown(reg.Endpoints))
+	b.log.Infof("Registered broker %d at path %s with addresses %s, broker epoch %d, in cluster %s",
+		b.brokerID, zkstate.BrokerIDPath(b.brokerID), shown(reg.Endpoints), stat.Czxid, b.clusterID)
 	b.notes.leave(b.logs.Dirs(), stat.EphemeralOwner)
 	return nil
 }
@@ -61,11 +62,11 @@ func (b *Broker) advertiseAnew(ctx context.Context) {
 		return
 	}
 	if err != nil {
-		b.log.WithError(err).Error("other addresses cannot be published; those before stay")
+		b.log.WithError(err).Error("Could not update the advertised listeners in ZooKeeper; the previous addresses stay registered")
 		return
 	}
 	b.registration.endpoints = reg.Endpoints
-	b.log.Infof("reached at %s from now on", shown(reg.Endpoints))
+	b.log.Infof("Updated the advertised listeners in ZooKeeper to %s", shown(reg.Endpoints))
 }
 
 // shown are addresses as configuration files have them.

@@ -82,7 +82,7 @@ func newSecurity(ctx context.Context, v *config.Values, credentials *credentials
 func (s *security) towardsBrokers(ctx context.Context, listeners []config.Listener, name string) (out peer.Security, err error) {
 	at := slices.IndexFunc(listeners, func(l config.Listener) bool { return l.Name == name })
 	if at < 0 {
-		return out, fmt.Errorf("the listener between brokers, %s, is not among listeners", name)
+		return out, fmt.Errorf("inter-broker listener %s is not in listeners", name)
 	}
 	l := listeners[at]
 	if l.Encrypted() {
@@ -120,7 +120,7 @@ func (s *security) login(ctx context.Context, listener, mechanism string) (sasl.
 	}
 	account, found := config.Login(modules, mechanism)
 	if !found {
-		return nil, fmt.Errorf("brokers authenticate to each other by %s, and neither %s nor a JAAS file that KAFKA_OPTS names says as which user",
+		return nil, fmt.Errorf("sasl.mechanism.inter.broker.protocol is %s, but neither %s nor the JAAS file in KAFKA_OPTS sets a username",
 			mechanism, config.OnListener(listener, strings.ToLower(mechanism)+".sasl.jaas.config"))
 	}
 	return auth.Client(mechanism, account.User, account.Password, account.ByToken), nil

@@ -136,12 +136,12 @@ func TestUsersMayStandInTheFileThatKafkaOptsName(t *testing.T) {
 func TestAStartThatWouldServeLessThanIsMeantIsRefused(t *testing.T) {
 	t.Setenv("KAFKA_OPTS", "")
 	for want, changes := range map[string]map[string]string{
-		"listener INSIDE: PLAIN has no users: listener.name.inside.plain.sasl.jaas.config":             {"listener.name.inside.plain.sasl.jaas.config": ""},
-		"listener INSIDE: PLAIN has no users":                                                          {"listener.name.inside.plain.sasl.jaas.config": "org.example.Module required user_alice=alice-secret;"},
-		"listener INSIDE: listener.name.inside.plain.sasl.jaas.config: JAAS":                           {"listener.name.inside.plain.sasl.jaas.config": "nonsense alice-secret"},
-		"brokers authenticate to each other by SCRAM-SHA-512, and neither listener.name.inside.scram-": {"sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512"},
-		"listener OUTSIDE: ssl.keystore.location: open":                                                {"listener.name.outside.ssl.keystore.location": "none.jks"},
-		"listener OUTSIDE: ssl.principal.mapping.rules":                                                {"listener.name.outside.ssl.principal.mapping.rules": "RULE:x"},
+		"listener INSIDE: PLAIN has no users: listener.name.inside.plain.sasl.jaas.config":               {"listener.name.inside.plain.sasl.jaas.config": ""},
+		"listener INSIDE: PLAIN has no users":                                                            {"listener.name.inside.plain.sasl.jaas.config": "org.example.Module required user_alice=alice-secret;"},
+		"listener INSIDE: listener.name.inside.plain.sasl.jaas.config: JAAS":                             {"listener.name.inside.plain.sasl.jaas.config": "nonsense alice-secret"},
+		"sasl.mechanism.inter.broker.protocol is SCRAM-SHA-512, but neither listener.name.inside.scram-": {"sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512"},
+		"listener OUTSIDE: ssl.keystore.location: open":                                                  {"listener.name.outside.ssl.keystore.location": "none.jks"},
+		"listener OUTSIDE: ssl.principal.mapping.rules":                                                  {"listener.name.outside.ssl.principal.mapping.rules": "RULE:x"},
 	} {
 		_, err := secured(t, changes)
 		require.ErrorContains(t, err, want)

@@ -154,6 +154,6 @@ func (b *Broker) keepFresh() {
 // reloadKeyStores takes over the key stores that dynamic settings name.
 func (b *Broker) reloadKeyStores(v *config.Values) {
 	if err := b.security.reload(v); err != nil {
-		b.log.WithError(err).Error("key stores cannot be read anew; those before stay in use")
+		b.log.WithError(err).Error("Could not reload the key stores; the previous ones stay in use")
 	}
 }

@@ -43,7 +43,7 @@ func (s *sessionNotes) endPredecessor(ctx context.Context, dirs []commitlog.DirI
 	registered, err := s.zk.One(ctx, zkstate.Exists(zkstate.BrokerIDPath(s.brokerID)))
 	if err != nil {
 		if !errors.Is(err, zkstate.ErrNoNode) {
-			s.log.WithError(err).Warn("finding out who is registered as this broker")
+			s.log.WithError(err).Warn("Could not check whether a previous process is still registered as this broker")
 		}
 		return
 	}
@@ -51,7 +51,7 @@ func (s *sessionNotes) endPredecessor(ctx context.Context, dirs []commitlog.DirI
 		note, err := s.read(dir.Path)
 		if err != nil {
 			if !errors.Is(err, fs.ErrNotExist) {
-				s.log.WithError(err).Infof("the note about a session in %s is not used", dir.Path)
+				s.log.WithError(err).Infof("Ignoring the unreadable ZooKeeper session file in %s", dir.Path)
 			}
 			continue
 		}
@@ -62,9 +62,9 @@ func (s *sessionNotes) endPredecessor(ctx context.Context, dirs []commitlog.DirI
 		ended, err := s.zk.EndSession(ctx, note.key)
 		switch {
 		case err != nil:
-			entry.WithError(err).Warn("this broker was killed, and the ZooKeeper session of its life before could not be ended: it has to be waited for")
+			entry.WithError(err).Warn("Could not close the ZooKeeper session of the previous broker process, which was killed; waiting for it to expire")
 		case ended:
-			entry.Info("this broker was killed: the ZooKeeper session of its life before is ended")
+			entry.Info("Closed the ZooKeeper session of the previous broker process, which was killed")
 		}
 		return // the others name the same session
 	}
@@ -83,7 +83,7 @@ func (s *sessionNotes) leave(dirs []commitlog.DirInfo, session int64) {
 		}
 		note := sessionNote{boot: s.boot, lock: dir.Lock, broker: s.brokerID, cluster: s.clusterID, key: key}
 		if err := s.write(dir.Path, note); err != nil {
-			s.log.WithError(err).Warnf("no note about the ZooKeeper session can be left in %s: after a kill the next start has to wait for the session's timeout", dir.Path)
+			s.log.WithError(err).Warnf("Could not write the ZooKeeper session file in %s; a restart after a crash will wait for the session to expire", dir.Path)
 		}
 	}
 }
@@ -108,7 +108,7 @@ func (s *sessionNotes) read(dir string) (sessionNote, error) {
 	}
 	defer f.Close()
 	if f.Size() > maxNote {
-		return sessionNote{}, fmt.Errorf("%s: %d bytes are too many", path, f.Size())
+		return sessionNote{}, fmt.Errorf("%s is too large: %d bytes", path, f.Size())
 	}
 	data := make([]byte, f.Size())
 	if n, err := f.ReadAt(data, 0); n < len(data) {

@@ -32,7 +32,7 @@ func (t *tokens) Issue(ctx context.Context, asked token.Token, lifetime int64) (
 		switch {
 		case err == nil, errors.Is(err, zkstate.ErrNodeExists): // an attempt whose answer was lost: nobody else has this id
 			t.hold(made)
-			t.log.Infof("delegation token %s was created for %s", made.ID, made.Owner)
+			t.log.Infof("Created delegation token %s for owner %s", made.ID, made.Owner)
 			return made, nil
 		case !errors.Is(err, zkstate.ErrConnectionLoss) || ctx.Err() != nil:
 			return token.Token{}, err
@@ -112,11 +112,11 @@ func (t *tokens) rewrite(ctx context.Context, id string, decide func(token.Token
 		switch {
 		case err == nil && gone:
 			t.forget(id)
-			t.log.Infof("delegation token %s of %s was ended", id, next.Owner)
+			t.log.Infof("Removed delegation token %s of owner %s", id, next.Owner)
 			return next, nil
 		case err == nil:
 			t.hold(next)
-			t.log.Infof("delegation token %s of %s ends at %s", id, next.Owner, time.UnixMilli(next.Expires).Format(time.RFC3339))
+			t.log.Infof("Delegation token %s of owner %s expires at %s", id, next.Owner, time.UnixMilli(next.Expires).Format(time.RFC3339))
 			return next, nil
 		case errors.Is(err, zkstate.ErrBadVersion), errors.Is(err, zkstate.ErrNoNode):
 			ended = token.Token{} // it was not this attempt that removed it
@@ -124,7 +124,7 @@ func (t *tokens) rewrite(ctx context.Context, id string, decide func(token.Token
 			return token.Token{}, err
 		}
 	}
-	return token.Token{}, fmt.Errorf("delegation token %s changed %d times while it was to be changed here", id, tokenAttempts)
+	return token.Token{}, fmt.Errorf("could not update delegation token %s in %d attempts: concurrent updates or lost ZooKeeper connections", id, tokenAttempts)
 }
 
 // sweepLook is how soon a broker that has become the controller notices that the tokens are its to sweep now.
@@ -152,7 +152,7 @@ func (t *tokens) sweep(ctx context.Context, interval time.Duration, active func(
 }
 
 // errStillGood tells that a token was renewed meanwhile.
-var errStillGood = errors.New("the token is good")
+var errStillGood = errors.New("the token has not expired")
 
 func (t *tokens) removeExpired(ctx context.Context) {
 	for _, known := range t.All() {
@@ -166,7 +166,7 @@ func (t *tokens) removeExpired(ctx context.Context) {
 			return found, true, nil
 		})
 		if err != nil && !errors.Is(err, errStillGood) && !errors.Is(err, kerr.DelegationTokenNotFound) && ctx.Err() == nil {
-			t.log.WithError(err).Errorf("removing delegation token %s, which has expired", known.ID)
+			t.log.WithError(err).Errorf("Could not remove expired delegation token %s", known.ID)
 		}
 	}
 }

@@ -111,7 +111,7 @@ func (t *tokens) learn(id string, stored zkstate.StoredToken) {
 	}
 	known, err := fromNode(id, stored)
 	if err != nil {
-		t.log.WithError(err).Errorf("delegation token %s cannot be read, and lets nobody in", id)
+		t.log.WithError(err).Errorf("Could not read delegation token %s; authentication with it will fail", id)
 		t.forget(id)
 		return
 	}
@@ -210,7 +210,7 @@ func (t *tokens) look(ctx context.Context) {
 		err = t.reread(ctx, ids...)
 	}
 	if err != nil && ctx.Err() == nil {
-		t.log.WithError(err).Error("following delegation tokens; a new session will read them again")
+		t.log.WithError(err).Error("Could not read delegation token changes; retrying in the next ZooKeeper session")
 	}
 }
 
@@ -220,7 +220,7 @@ func fromNode(id string, stored zkstate.StoredToken) (token.Token, error) {
 		return token.Token{}, stored.Err
 	}
 	if stored.ID != id {
-		return token.Token{}, fmt.Errorf("it names itself %q", stored.ID)
+		return token.Token{}, fmt.Errorf("the znode contains another token id, %q", stored.ID)
 	}
 	t := token.Token{ID: id, Issued: stored.IssuedMs, Expires: stored.ExpiresMs, Latest: stored.ExpiresAtMs, Renewers: make([]acl.Principal, len(stored.Renewers))}
 	var errs [3]error

@@ -102,7 +102,7 @@ func (l *liveConfig) loadTopics(ctx context.Context) error {
 		}
 		c, err := zkstate.DecodeEntityConfig(r.Data)
 		if err != nil {
-			l.log.WithError(err).Warnf("the settings of topic %s cannot be read; those of before hold, or its defaults", listed.Children[i])
+			l.log.WithError(err).Warnf("Topic %s: ignoring its malformed config znode; the previous overrides or the defaults apply", listed.Children[i])
 			continue
 		}
 		l.reportIgnoredOfTopic(listed.Children[i], c)
@@ -146,15 +146,15 @@ func (l *liveConfig) readLayer(ctx context.Context, name string, before zkstate.
 	switch path := zkstate.EntityPath(zkstate.BrokerEntity, name); {
 	case err == nil && version == zkstate.AnyVersion && len(before) > 0:
 		// Removing settings leaves their node, so ZooKeeper may have lost its data.
-		l.log.Errorf("%s is gone; the settings of before hold", path)
+		l.log.Errorf("%s is missing from ZooKeeper; the previous configs stay in effect", path)
 		return before, nil
 	case !malformed(err):
 		return l.readable(c), err
 	case before != nil:
-		l.log.WithError(err).Errorf("%s is ignored; the settings of before hold", path)
+		l.log.WithError(err).Errorf("Ignoring malformed %s; the previous configs stay in effect", path)
 		return before, nil
 	default:
-		l.log.WithError(err).Errorf("%s is ignored; the default retention is unlimited until it is put right", path)
+		l.log.WithError(err).Errorf("Ignoring malformed %s; the default retention is unlimited until the znode is fixed", path)
 		return zkstate.EntityConfig{"log.retention.ms": "-1", "log.retention.bytes": "-1"}, nil
 	}
 }
@@ -174,7 +174,7 @@ func (l *liveConfig) layerLocked() {
 			return
 		}
 		if i == 0 {
-			l.log.WithError(err).Error("dynamic settings contradict each other or the file; those of this broker, or of all brokers, stay as they were")
+			l.log.WithError(err).Error("Dynamic broker configs conflict with each other or with the static config; the previous per-broker or cluster-wide configs stay in effect")
 		}
 	}
 }
@@ -220,7 +220,7 @@ func (l *liveConfig) forTopic(topic string) commitlog.Config {
 	defer cancel()
 	c, _, err := l.zk.EntityConfig(ctx, zkstate.TopicEntity, topic)
 	if err != nil {
-		l.log.WithError(err).Warnf("the settings of topic %s cannot be read now; nothing of it is deleted or compacted until they can", topic)
+		l.log.WithError(err).Warnf("Topic %s: could not read its configs; retention and compaction are paused until they can be read", topic)
 		l.logDeleted(topic, true) // what is known may be an earlier topic's, and must not come into force with the broker's next change
 		l.doubt(topic)
 		careful := logConfig(values, own)
@@ -280,7 +280,7 @@ func (l *liveConfig) values() *config.Values {
 // follow handles notifications until ctx ends. events must hold watch events of the client; it reads the notifications again at each event that can concern them.
 func (l *liveConfig) follow(ctx context.Context, events <-chan zkstate.Event) {
 	if err := l.sinceStart(ctx); err != nil && ctx.Err() == nil {
-		l.log.WithError(err).Warn("reading configuration changes")
+		l.log.WithError(err).Warn("Could not read config change notifications at startup")
 	}
 	for {
 		var err error
@@ -301,7 +301,7 @@ func (l *liveConfig) follow(ctx context.Context, events <-chan zkstate.Event) {
 			}
 		}
 		if err != nil && ctx.Err() == nil {
-			l.log.WithError(err).Warn("following configuration changes; a new session will read them again")
+			l.log.WithError(err).Warn("Could not apply config changes; retrying in the next ZooKeeper session")
 		}
 	}
 }
@@ -358,7 +358,7 @@ func (l *liveConfig) catchUp(ctx context.Context) error {
 	for _, data := range news {
 		change, err := zkstate.DecodeConfigChange(data)
 		if err != nil {
-			l.log.WithError(err).Warnf("a configuration change cannot be read and is ignored: %q", data)
+			l.log.WithError(err).Warnf("Ignoring malformed config change notification %q", data)
 			continue
 		}
 		if !seen[change] {
@@ -383,7 +383,7 @@ func (l *liveConfig) reread(ctx context.Context, change zkstate.ConfigChange) er
 		l.mu.Unlock()
 		l.apply(map[string]commitlog.Config{change.Name: logConfig(values, c)})
 		l.changed(change.Name, logConfig(values, c))
-		l.log.Infof("topic %s now has the settings %v", change.Name, c)
+		l.log.Infof("Topic %s: %s", change.Name, describeTopic(c))
 		l.reportIgnoredOfTopic(change.Name, c)
 	case change.Type == zkstate.UserEntity || change.Type == zkstate.ClientEntity:
 		l.quotas.changed(change, c)
@@ -403,7 +403,7 @@ func (l *liveConfig) reread(ctx context.Context, change zkstate.ConfigChange) er
 		l.layerLocked()
 		l.mu.Unlock()
 		l.applyAll()
-		l.log.Infof("dynamic settings of %s changed", change.Name)
+		l.log.Infof("Broker %s: %s", change.Name, describeBroker(c))
 	}
 	return nil
 }

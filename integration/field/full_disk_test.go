@@ -246,5 +246,5 @@ func TestABrokerWithoutAnyLogDirectoryEnds(t *testing.T) {
 	c2 := dial(t, b.Addr)
 	c2.send(produceRequest(9, "t", 0, 1, batch{records: plainly(1, "moves the high watermark, which is written down")}.encode(t)))
 	require.NotZero(t, b.ExitCode(t, patience))
-	require.Contains(t, b.LogTail(4000), "every log directory has failed")
+	require.Contains(t, b.LogTail(4000), "all log directories have failed")
 }

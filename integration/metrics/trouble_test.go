@@ -205,7 +205,7 @@ func TestInvalidConfigsInZooKeeperAreLoggedAndNotDescribed(t *testing.T) {
 		for phrase, cause := range map[string]string{
 			"/config/brokers/1":         "Invalid value many for configuration log.segment.bytes: Not a number of type INT; num.partitions cannot be updated dynamically",
 			"/config/brokers/<default>": "Invalid value fast for configuration leader.replication.throttled.rate",
-			"/config/topics/orders":     "Invalid value big for configuration segment.bytes: Not a number of type INT. Nothing of the topic is deleted",
+			"/config/topics/orders":     "Invalid value big for configuration segment.bytes: Not a number of type INT. Retention and compaction of the topic are paused",
 		} {
 			require.Eventually(t, func() bool { return len(logged(phrase, b)) >= starts }, patience, 20*time.Millisecond, phrase)
 			lines := logged(phrase, b)
@@ -232,7 +232,7 @@ func TestInvalidConfigsInZooKeeperAreLoggedAndNotDescribed(t *testing.T) {
 
 	// The previous configs stay in force when the new ones contradict each other, or are malformed.
 	store(zkstate.BrokerEntity, "1", zkstate.EntityConfig{"message.max.bytes": "3000000", "max.connections.per.ip": "0"})
-	loggedOnce(t, "error", "contradict each other", b)
+	loggedOnce(t, "error", "conflict with each other", b)
 	assert.Equal(t, "2000000 DYNAMIC_BROKER_CONFIG", described(adm.DescribeBrokerConfigs(call(t), 1))["message.max.bytes"])
 	_, err = zk.One(call(t), zkstate.Set(zkstate.EntityPath(zkstate.BrokerEntity, "1"), []byte("{"), zkstate.AnyVersion))
 	require.NoError(t, err)

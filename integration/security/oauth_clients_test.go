@@ -119,7 +119,7 @@ func TestEveryClientComesInByItsToken(t *testing.T) {
 	log := b.Brokers[0].LogTail(1 << 20)
 	assert.NotContains(t, log, appSecret)
 	assert.NotContains(t, log, aToken)
-	assert.Contains(t, log, "NOBODY HAS SIGNED")
+	assert.Contains(t, log, "accepts UNSIGNED OAUTHBEARER tokens")
 }
 
 // newTokenForEachSession goes on for some sessions, by tokens that last for a few seconds.
