@@ -55,6 +55,9 @@ var mayImport = map[string][]string{
 	"broker/api":         {"broker/wire", "broker/acl", "broker/token", "broker/quota", "broker/group", "broker/txn", "broker/record", "broker/metadata", "broker/partition", "broker/commitlog", "broker/vfs", "admin"},
 	"broker":             {"broker/...", "zkstate", "config", "config/secret", "admin", "ssl", "kerberos", "oauth", "internal/memlimit"},
 
+	"broker/internal/brokertest": {"zkstate", "zkstate/zktest"},
+	"broker/internal/isr":        {"broker/commitlog", "broker/partition", "zkstate"},
+
 	"controller": {"zkstate", "config", "admin", "broker/wire", "broker/peer"},
 
 	"tools":             {"broker/wire", "broker/auth", "ssl", "broker/acl", "broker/record", "zkstate", "config", "config/secret", "admin", "admin/plan", "admin/cluster", "tools/...", "kerberos", "oauth", "textfile"},

@@ -9,16 +9,17 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/broker/internal/brokertest"
 	"barnabas/broker/quota"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )
 
 func TestQuotasOfAddressesAreTakenFromZooKeeper(t *testing.T) {
-	zk := zkClient(t, zktest.Embedded(t))
-	ctx := within(t, time.Minute)
+	zk := brokertest.Connect(t, zktest.Embedded(t))
+	ctx := brokertest.Context(t, time.Minute)
 	held := quota.NewArrivals(quota.Windows{Samples: 11, Size: time.Second})
-	q := newAddressQuotas(zk, held, quietLog())
+	q := newAddressQuotas(zk, held, brokertest.Log())
 	require.NoError(t, q.load(ctx), "a cluster without the folder")
 
 	// taken is how many of an address come in at once.

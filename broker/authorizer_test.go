@@ -2,49 +2,28 @@ package broker
 
 import (
 	"context"
-	"io"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/sirupsen/logrus"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin"
 	"barnabas/broker/acl"
+	"barnabas/broker/internal/brokertest"
 	"barnabas/config"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )
-
-func quietLog() *logrus.Entry {
-	log := logrus.New()
-	log.SetOutput(io.Discard)
-	return logrus.NewEntry(log)
-}
-
-func zkClient(t *testing.T, srv zktest.Server) *zkstate.Client {
-	t.Helper()
-	zk, err := zkstate.Connect(zkstate.Config{Servers: srv.Addr(), SessionTimeout: 10 * time.Second, ConnectTimeout: 10 * time.Second, Log: quietLog()})
-	require.NoError(t, err)
-	t.Cleanup(func() { zk.Close() })
-	return zk
-}
-
-func within(t *testing.T, d time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), d)
-	t.Cleanup(cancel)
-	return ctx
-}
 
 func guarded(t *testing.T, zk *zkstate.Client, settings map[string]string) (*authorizer, error) {
 	t.Helper()
 	settings["authorizer.class.name"], settings["zookeeper.connect"] = "kafka.security.authorizer.AclAuthorizer", "here"
 	v, err := config.New(settings)
 	require.NoError(t, err)
-	return newAuthorizer(within(t, time.Minute), zk, v, quietLog())
+	return newAuthorizer(brokertest.Context(t, time.Minute), zk, v, brokertest.Log())
 }
 
 var (
@@ -61,11 +40,11 @@ func carolReads(kind kmsg.ACLResourcePatternType, name string) []acl.Binding {
 
 func TestAnAuthorizerFollowsWhatOthersChangeAlsoOverARestartOfZooKeeper(t *testing.T) {
 	srv := zktest.Embedded(t)
-	mine := zkClient(t, srv)
+	mine := brokertest.Connect(t, srv)
 	a, err := guarded(t, mine, map[string]string{})
 	require.NoError(t, err)
-	others := admin.NewACLs(zkClient(t, srv), acl.Policy{})
-	require.NoError(t, others.Load(within(t, time.Minute)))
+	others := admin.NewACLs(brokertest.Connect(t, srv), acl.Policy{})
+	require.NoError(t, others.Load(brokertest.Context(t, time.Minute)))
 
 	ctx, cancel := context.WithCancel(context.Background())
 	events := mine.Subscribe()
@@ -83,19 +62,19 @@ func TestAnAuthorizerFollowsWhatOthersChangeAlsoOverARestartOfZooKeeper(t *testi
 	everything := acl.Filter{Resource: kmsg.ACLResourceTypeAny, Type: kmsg.ACLResourcePatternTypeAny, Operation: kmsg.ACLOperationAny, Permission: kmsg.ACLPermissionTypeAny}
 	for _, lists := range [][]acl.Binding{carolReads(kmsg.ACLResourcePatternTypeLiteral, "orders"), carolReads(kmsg.ACLResourcePatternTypePrefixed, "ord")} {
 		require.False(t, may())
-		require.NoError(t, others.Create(within(t, time.Minute), lists)[0])
+		require.NoError(t, others.Create(brokertest.Context(t, time.Minute), lists)[0])
 		becomes(true)
-		others.Delete(within(t, time.Minute), []acl.Filter{everything})
+		others.Delete(brokertest.Context(t, time.Minute), []acl.Filter{everything})
 		becomes(false)
 	}
 	srv.Stop()
 	srv.Start()
-	require.NoError(t, others.Create(within(t, time.Minute), carolReads(kmsg.ACLResourcePatternTypeLiteral, "orders"))[0])
+	require.NoError(t, others.Create(brokertest.Context(t, time.Minute), carolReads(kmsg.ACLResourcePatternTypeLiteral, "orders"))[0])
 	becomes(true)
 }
 
 func TestAZooKeeperThatLostItsDataOpensNothing(t *testing.T) {
-	ctx, zk := within(t, time.Minute), zkClient(t, zktest.Embedded(t))
+	ctx, zk := brokertest.Context(t, time.Minute), brokertest.Connect(t, zktest.Embedded(t))
 	_, err := zk.JoinCluster(ctx, "first")
 	require.NoError(t, err)
 	a, err := guarded(t, zk, map[string]string{"allow.everyone.if.no.acl.found": "true"})
@@ -110,7 +89,7 @@ func TestAZooKeeperThatLostItsDataOpensNothing(t *testing.T) {
 }
 
 func TestSuperUsersAreReadAsKafkaReadsThem(t *testing.T) {
-	zk := zkClient(t, zktest.Embedded(t))
+	zk := brokertest.Connect(t, zktest.Embedded(t))
 	a, err := guarded(t, zk, map[string]string{"super.users": " User:CN=a,OU=b ;User:carol;"})
 	require.NoError(t, err)
 	assert.True(t, a.Allows(carol, kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, acl.ClusterName))
@@ -126,15 +105,15 @@ func TestSuperUsersAreReadAsKafkaReadsThem(t *testing.T) {
 
 	v, err := config.New(map[string]string{"zookeeper.connect": "here"})
 	require.NoError(t, err)
-	none, err := newAuthorizer(within(t, time.Minute), zk, v, quietLog())
+	none, err := newAuthorizer(brokertest.Context(t, time.Minute), zk, v, brokertest.Log())
 	require.NoError(t, err)
 	assert.Nil(t, none)
 }
 
 func TestNotificationsAreReadOnceAndOldOnesRemoved(t *testing.T) {
 	srv := zktest.Embedded(t)
-	zk := zkClient(t, srv)
-	ctx := within(t, time.Minute)
+	zk := brokertest.Connect(t, srv)
+	ctx := brokertest.Context(t, time.Minute)
 	require.NoError(t, zk.MakePersistentPaths(ctx))
 	tell := func(topic string) {
 		require.NoError(t, zk.SetEntityConfig(ctx, zkstate.TopicEntity, topic, nil))

@@ -17,6 +17,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/fetcher"
 	"barnabas/broker/group"
+	"barnabas/broker/internal/isr"
 	"barnabas/broker/metadata"
 	"barnabas/broker/metrics"
 	"barnabas/broker/netserver"
@@ -58,7 +59,7 @@ type Broker struct {
 	peers         *peers
 	markers       *peers // a marker waits for an ISR, and with it all that follows on its connection
 	control       *peers // by the control plane's listener; peers, where there is none
-	isr           isrChanger
+	isr           isr.Changer
 	live          *liveConfig
 	features      *features
 	security      *security
@@ -87,12 +88,6 @@ type Broker struct {
 	life          context.Context // until Stop
 	stopFollowing context.CancelFunc
 	following     sync.WaitGroup
-}
-
-// isrChanger is one of the two ways of changing an ISR.
-type isrChanger interface {
-	partition.ISRChanger
-	close()
 }
 
 // Open establishes who the broker is, opens its logs, and binds its listeners once no predecessor is registered any more. Nothing is served before Serve.
@@ -246,9 +241,9 @@ func (b *Broker) join() error {
 		b.control = by(name, b.security.control)
 	}
 	if ibp >= config.V2_7IV2 {
-		b.isr = newISRByController(b.control.askController, b.brokerID, b.BrokerEpoch, ibp >= config.V2_8IV0, b.log.WithField("part", "isr"))
+		b.isr = isr.NewAlterPartition(b.control.askController, b.brokerID, b.BrokerEpoch, ibp >= config.V2_8IV0, b.log.WithField("part", "isr"))
 	} else {
-		b.isr = newISRByZooKeeper(b.zk, b.log.WithField("part", "isr"))
+		b.isr = isr.NewZooKeeper(b.zk, b.log.WithField("part", "isr"))
 	}
 	var err error
 	b.fetchers, err = fetcher.New(fetcher.Config{
@@ -375,7 +370,7 @@ func (b *Broker) Stop(ctx context.Context) error {
 	b.fetchers.Close()
 	b.movers.Close()
 	b.replicas.Close()
-	b.isr.close()
+	b.isr.Close()
 	b.peers.close()
 	b.markers.close()
 	b.control.close()

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"testing"
 	"time"
 
@@ -11,43 +10,18 @@ import (
 	"barnabas/admin"
 	"barnabas/broker/acl"
 	"barnabas/broker/commitlog"
+	"barnabas/broker/internal/brokertest"
 	"barnabas/broker/token"
 	"barnabas/config"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )
 
-// withoutWatches runs a follower to which no watch is ever reported. reconnect returns when the
-// follower has handled a reconnect within the session.
-func withoutWatches(t *testing.T, follow func(context.Context, <-chan zkstate.Event)) (reconnect func()) {
-	events, done := make(chan zkstate.Event), make(chan struct{})
-	go func() {
-		defer close(done)
-		follow(t.Context(), events)
-	}()
-	t.Cleanup(func() { <-done })
-	idle := func() { events <- zkstate.Event{Kind: zkstate.Disconnected} }
-	idle()
-	return func() {
-		events <- zkstate.Event{Kind: zkstate.Connected}
-		idle()
-	}
-}
-
-func purge(t *testing.T, zk *zkstate.Client, dir string) {
-	listed, err := zk.One(t.Context(), zkstate.Children(dir))
-	require.NoError(t, err)
-	for _, name := range listed.Children {
-		_, err := zk.One(t.Context(), zkstate.Delete(dir+"/"+name, zkstate.AnyVersion))
-		require.NoError(t, err)
-	}
-}
-
 func TestACLsRevokedDuringAGapAreRevokedAfterIt(t *testing.T) {
-	zk := zkClient(t, zktest.Embedded(t))
+	zk := brokertest.Connect(t, zktest.Embedded(t))
 	a, err := guarded(t, zk, map[string]string{})
 	require.NoError(t, err)
-	reconnect := withoutWatches(t, a.follow)
+	reconnect := brokertest.WithoutWatches(t, a.follow)
 	others := admin.NewACLs(zk, acl.Policy{})
 	all := acl.Filter{Resource: kmsg.ACLResourceTypeAny, Type: kmsg.ACLResourcePatternTypeAny, Operation: kmsg.ACLOperationAny, Permission: kmsg.ACLPermissionTypeAny}
 	for kind, dir := range map[kmsg.ACLResourcePatternType]string{
@@ -57,7 +31,7 @@ func TestACLsRevokedDuringAGapAreRevokedAfterIt(t *testing.T) {
 		reconnect()
 		require.True(t, a.Allows(carol, kmsg.ACLOperationRead, someTopic, "orders"))
 		others.Delete(t.Context(), []acl.Filter{all})
-		purge(t, zk, dir)
+		brokertest.Purge(t, zk, dir)
 		reconnect()
 		require.False(t, a.Allows(carol, kmsg.ACLOperationRead, someTopic, "orders"))
 	}
@@ -70,17 +44,17 @@ func TestConfigsChangedDuringAGapApplyAfterIt(t *testing.T) {
 	l.apply = func(c map[string]commitlog.Config) { applied = c["a"] }
 	l.changed = func(_ string, c commitlog.Config) { announced = c }
 	l.broker = func(*config.Values) { reloads++ }
-	reconnect := withoutWatches(t, l.follow)
+	reconnect := brokertest.WithoutWatches(t, l.follow)
 
 	require.NoError(t, l.zk.SetEntityConfig(t.Context(), zkstate.TopicEntity, "a", zkstate.EntityConfig{"retention.ms": "2"}))
 	reconnect()
 	require.EqualValues(t, 2, applied.RetentionMs)
-	purge(t, l.zk, zkstate.ConfigChangesPath)
+	brokertest.Purge(t, l.zk, zkstate.ConfigChangesPath)
 	reconnect()
 	require.Zero(t, reloads, "all notifications were read before the purge")
 
 	require.NoError(t, l.zk.SetEntityConfig(t.Context(), zkstate.TopicEntity, "a", zkstate.EntityConfig{"unclean.leader.election.enable": "true"}))
-	purge(t, l.zk, zkstate.ConfigChangesPath)
+	brokertest.Purge(t, l.zk, zkstate.ConfigChangesPath)
 	reconnect()
 	require.True(t, applied.UncleanElection)
 	require.True(t, announced.UncleanElection, "the controller has to elect")
@@ -89,7 +63,7 @@ func TestConfigsChangedDuringAGapApplyAfterIt(t *testing.T) {
 func TestTokensEndedDuringAGapAreEndedAfterIt(t *testing.T) {
 	srv := zktest.Embedded(t)
 	mine, other := tokenKeeper(t, srv, nil), tokenKeeper(t, srv, nil)
-	reconnect := withoutWatches(t, mine.follow)
+	reconnect := brokertest.WithoutWatches(t, mine.follow)
 	issued, err := other.Issue(t.Context(), token.Token{Owner: carol.Principal, Requester: carol.Principal}, -1)
 	require.NoError(t, err)
 	synced := func() {
@@ -101,17 +75,17 @@ func TestTokensEndedDuringAGapAreEndedAfterIt(t *testing.T) {
 	require.Len(t, mine.All(), 1)
 	_, err = other.Expire(t.Context(), carol.Principal, other.HMAC(issued.ID), -1)
 	require.NoError(t, err)
-	purge(t, mine.zk, zkstate.DelegationTokenChangesPath)
+	brokertest.Purge(t, mine.zk, zkstate.DelegationTokenChangesPath)
 	reconnect()
 	require.Empty(t, mine.All())
 }
 
 func TestRegistrationsAndFeaturesAreReadAgainAfterAGap(t *testing.T) {
-	zk := zkClient(t, zktest.Embedded(t))
+	zk := brokertest.Connect(t, zktest.Embedded(t))
 	require.NoError(t, zk.MakePersistentPaths(t.Context()))
 	r, f := newRegistrations(zk), newFeatures(zk)
 	r.changed = func() {}
-	reconnects := []func(){withoutWatches(t, r.follow), withoutWatches(t, f.follow)}
+	reconnects := []func(){brokertest.WithoutWatches(t, r.follow), brokertest.WithoutWatches(t, f.follow)}
 	stat, err := zk.RegisterEphemeral(t.Context(), zkstate.BrokerIDPath(2), nil)
 	require.NoError(t, err)
 	require.NoError(t, zk.CreateRecursive(t.Context(), zkstate.FeaturePath, nil))
@@ -124,7 +98,7 @@ func TestRegistrationsAndFeaturesAreReadAgainAfterAGap(t *testing.T) {
 
 func TestMissedNotificationsAreNoticed(t *testing.T) {
 	zktest.Each(t, func(t *testing.T, srv zktest.Server) {
-		zk, ctx := zkClient(t, srv), within(t, time.Minute)
+		zk, ctx := brokertest.Connect(t, srv), brokertest.Context(t, time.Minute)
 		const dir = zkstate.ConfigChangesPath
 		require.NoError(t, zk.MakePersistentPaths(ctx))
 		c := newChanges(zk, dir)
@@ -137,19 +111,19 @@ func TestMissedNotificationsAreNoticed(t *testing.T) {
 		}
 		notify()
 		expect(1, nil)
-		purge(t, zk, dir)
+		brokertest.Purge(t, zk, dir)
 		notify()
 		expect(1, nil)
 
 		notify()
-		purge(t, zk, dir)
+		brokertest.Purge(t, zk, dir)
 		notify()
 		expect(0, errChangesMissed)
 		notify()
 		expect(1, nil)
 
 		// A new directory numbers its notifications from 0 again.
-		purge(t, zk, dir)
+		brokertest.Purge(t, zk, dir)
 		_, err := zk.One(ctx, zkstate.Delete(dir, zkstate.AnyVersion))
 		require.NoError(t, err)
 		expect(0, zkstate.ErrNoNode)

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/broker/internal/brokertest"
 	"barnabas/broker/metadata"
 	"barnabas/config"
 	"barnabas/zkstate"
@@ -16,7 +17,7 @@ import (
 func TestInternalTopicsCountAsTheStartFoundThem(t *testing.T) {
 	v, err := config.New(nil)
 	require.NoError(t, err)
-	b, ctx := &Broker{values: v, zk: zkClient(t, zktest.Embedded(t)), cluster: metadata.NewCache()}, within(t, time.Minute)
+	b, ctx := &Broker{values: v, zk: brokertest.Connect(t, zktest.Embedded(t)), cluster: metadata.NewCache()}, brokertest.Context(t, time.Minute)
 	require.NoError(t, b.zk.CreateRecursive(ctx, zkstate.TopicPath(offsetsTopic), []byte(`{"version":1,"partitions":{"0":[1],"1":[2]}}`)))
 	require.NoError(t, b.countInternalPartitions(ctx))
 

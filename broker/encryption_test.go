@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/broker/internal/brokertest"
 	"barnabas/config"
 	"barnabas/integration/pki"
 	"barnabas/zkstate"
@@ -82,6 +83,6 @@ func TestAnEmptyTrustStoreLocationDoesNotStandForThePublicCAs(t *testing.T) {
 		"ssl.keystore.location": madeStores + "broker.jks", "ssl.keystore.password": "sesame1",
 	})
 	require.NoError(t, err)
-	_, err = newSecurity(t.Context(), v, newCredentials(nil, quiet()), nil, quiet())
+	_, err = newSecurity(t.Context(), v, newCredentials(nil, brokertest.Log()), nil, brokertest.Log())
 	assert.ErrorContains(t, err, "listener SSL: ssl.truststore.location: is empty")
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/broker/internal/brokertest"
 	"barnabas/config"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
@@ -20,7 +21,7 @@ func TestWhichListenersMayBeChangedUnderABroker(t *testing.T) {
 	}
 	const plain, mixed, more = "INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT", "INSIDE:PLAINTEXT,OUTSIDE:SSL", "INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT,MORE:PLAINTEXT,PROVEN:SASL_PLAINTEXT"
 	bound, file := with(inside+","+outside, plain, inside), with("INSIDE://127.0.0.1:9095", plain, "INSIDE://127.0.0.1:9095")
-	s, err := newSecurity(t.Context(), bound, newCredentials(nil, quiet()), nil, quiet())
+	s, err := newSecurity(t.Context(), bound, newCredentials(nil, brokertest.Log()), nil, brokertest.Log())
 	require.NoError(t, err)
 	b := &Broker{values: file, security: s, life: t.Context()}
 	for _, c := range []struct {
@@ -46,8 +47,8 @@ func TestWhichListenersMayBeChangedUnderABroker(t *testing.T) {
 }
 
 func TestCredentialsThatCouldNotBeReadAreReadForTheNextListener(t *testing.T) {
-	zk, ctx := zkClient(t, zktest.Embedded(t)), t.Context()
-	b := &Broker{zk: zk, live: &liveConfig{}, security: &security{credentials: newCredentials(zk, quietLog())}}
+	zk, ctx := brokertest.Connect(t, zktest.Embedded(t)), t.Context()
+	b := &Broker{zk: zk, live: &liveConfig{}, security: &security{credentials: newCredentials(zk, brokertest.Log())}}
 	require.ErrorIs(t, b.readCredentials(ctx), zkstate.ErrNoNode)
 	require.NoError(t, zk.SetEntityConfig(ctx, zkstate.UserEntity, "alice", zkstate.EntityConfig{config.ScramSHA256: "salt=YQ==,stored_key=YQ==,server_key=YQ==,iterations=4096"}))
 	require.NoError(t, b.readCredentials(ctx))

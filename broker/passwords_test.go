@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/broker/internal/brokertest"
 	"barnabas/config"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
@@ -15,14 +16,14 @@ import (
 const outsidePassword = "listener.name.outside.ssl.keystore.password"
 
 func TestPasswordsAreReadAndEncryptedAnewWhenTheSecretChanges(t *testing.T) {
-	zk := zkClient(t, zktest.Embedded(t))
-	ctx := within(t, time.Minute)
+	zk := brokertest.Connect(t, zktest.Embedded(t))
+	ctx := brokertest.Context(t, time.Minute)
 	require.NoError(t, zk.MakePersistentPaths(ctx))
 	live := func(secret, old string) *liveConfig {
 		set := map[string]string{"password.encoder.secret": secret, "password.encoder.iterations": "1024", "password.encoder.old.secret": old}
 		v, err := config.New(set)
 		require.NoError(t, err)
-		l := newLiveConfig(zk, v, "1", quietLog())
+		l := newLiveConfig(zk, v, "1", brokertest.Log())
 		require.NoError(t, l.reencrypt(ctx))
 		require.NoError(t, l.load(ctx))
 		return l
@@ -55,7 +56,7 @@ func TestPasswordsAreReadAndEncryptedAnewWhenTheSecretChanges(t *testing.T) {
 func TestDynamicSettingsThatTheBrokerCannotLiveWithAreRefused(t *testing.T) {
 	s, err := secured(t, anyIdentity)
 	require.NoError(t, err)
-	l := newLiveConfig(nil, s.values, "1", quietLog())
+	l := newLiveConfig(nil, s.values, "1", brokertest.Log())
 	b := &Broker{values: s.values, live: l, security: s}
 	right := map[string]string{"listener.name.outside.ssl.keystore.location": madeStores + "client.jks", outsidePassword: "sesame1"}
 	require.NoError(t, b.judge(false, right))

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/broker/internal/brokertest"
 	"barnabas/broker/quota"
 	"barnabas/config"
 	"barnabas/zkstate"
@@ -14,8 +15,8 @@ import (
 )
 
 func TestQuotasAreTakenFromZooKeeper(t *testing.T) {
-	zk := zkClient(t, zktest.Embedded(t))
-	ctx := within(t, time.Minute)
+	zk := brokertest.Connect(t, zktest.Embedded(t))
+	ctx := brokertest.Context(t, time.Minute)
 	require.NoError(t, zk.MakePersistentPaths(ctx))
 	limited := zkstate.EntityConfig{"producer_byte_rate": "1000", "consumer_byte_rate": "nonsense", "SCRAM-SHA-256": "secret"}
 	odd := zkstate.SanitizeName("a/b c")
@@ -32,7 +33,7 @@ func TestQuotasAreTakenFromZooKeeper(t *testing.T) {
 
 	v, err := config.New(map[string]string{"zookeeper.connect": "here"})
 	require.NoError(t, err)
-	q := newClientQuotas(zk, v, quietLog())
+	q := newClientQuotas(zk, v, brokertest.Log())
 	require.NoError(t, q.load(ctx))
 	most := func(user, client string) int64 {
 		return q.held.Most(quota.Produce, quota.Client{User: user, ID: client})
@@ -58,7 +59,7 @@ func TestTheDefaultQuotasOfKafka2Hold(t *testing.T) {
 	speaking := func(protocol string) (*clientQuotas, []string) {
 		v, err := config.New(map[string]string{"quota.producer.default": "1000", "inter.broker.protocol.version": protocol})
 		require.NoError(t, err)
-		q := newClientQuotas(nil, v, quietLog())
+		q := newClientQuotas(nil, v, brokertest.Log())
 		q.enforceLocked()
 		return q, v.WithoutEffect()
 	}

@@ -12,6 +12,7 @@ import (
 
 	"barnabas/admin"
 	"barnabas/broker/auth"
+	"barnabas/broker/internal/brokertest"
 	"barnabas/config"
 	"barnabas/ssl"
 	"barnabas/zkstate"
@@ -42,7 +43,7 @@ func secured(t *testing.T, changes map[string]string) (*security, error) {
 	}
 	v, err := config.New(set)
 	require.NoError(t, err)
-	return newSecurity(t.Context(), v, newCredentials(nil, quiet()), nil, quiet())
+	return newSecurity(t.Context(), v, newCredentials(nil, brokertest.Log()), nil, brokertest.Log())
 }
 
 func TestListenersOfferWhatTheirSettingsSay(t *testing.T) {
@@ -162,7 +163,7 @@ func TestPrincipalsAreNamedByTheRulesOfTheListener(t *testing.T) {
 }
 
 func TestCredentialsFollowTheSettingsOfUsers(t *testing.T) {
-	c := newCredentials(nil, quiet())
+	c := newCredentials(nil, brokertest.Log())
 	text := admin.NewScramCredential(admin.ScramSHA256, []byte("salt"), []byte("salted"), 4096).String()
 	c.changed("a%40b", zkstate.EntityConfig{"SCRAM-SHA-256": text, "producer_byte_rate": "1"})
 	found, known := c.lookup("SCRAM-SHA-256")("a@b")

@@ -14,6 +14,7 @@ import (
 
 	"barnabas/broker/acl"
 	"barnabas/broker/auth"
+	"barnabas/broker/internal/brokertest"
 	"barnabas/broker/token"
 	"barnabas/config"
 	"barnabas/zkstate"
@@ -31,9 +32,9 @@ func tokenKeeper(t *testing.T, srv zktest.Server, settings map[string]string) *t
 	}
 	v, err := config.New(set)
 	require.NoError(t, err)
-	kept := newTokens(zkClient(t, srv), v, quietLog())
+	kept := newTokens(brokertest.Connect(t, srv), v, brokertest.Log())
 	require.NotNil(t, kept)
-	require.NoError(t, kept.load(within(t, time.Minute)))
+	require.NoError(t, kept.load(brokertest.Context(t, time.Minute)))
 	return kept
 }
 
@@ -63,11 +64,11 @@ func TestWithoutASecretThereAreNoTokens(t *testing.T) {
 	for _, settings := range []map[string]string{{}, {"delegation.token.secret.key": ""}, {"delegation.token.master.key": ""}, {"delegation.token.secret.key": "", "delegation.token.master.key": "old"}} {
 		v, err := config.New(settings)
 		require.NoError(t, err)
-		assert.Nil(t, newTokens(nil, v, quietLog()), "%v", settings)
+		assert.Nil(t, newTokens(nil, v, brokertest.Log()), "%v", settings)
 	}
 	v, err := config.New(map[string]string{"delegation.token.master.key": "old"})
 	require.NoError(t, err)
-	assert.Equal(t, token.Secret("old"), newTokens(nil, v, quietLog()).secret)
+	assert.Equal(t, token.Secret("old"), newTokens(nil, v, brokertest.Log()).secret)
 	assert.Nil(t, (*tokens)(nil).lookup(config.ScramSHA256))
 }
 
@@ -75,7 +76,7 @@ func TestATokenIsGoodOnEveryBrokerUntilItEnds(t *testing.T) {
 	srv := zktest.Embedded(t)
 	mine, other := tokenKeeper(t, srv, nil), tokenKeeper(t, srv, nil)
 	following(t, other)
-	made, err := mine.Issue(within(t, time.Minute), aliceToken(), -1)
+	made, err := mine.Issue(brokertest.Context(t, time.Minute), aliceToken(), -1)
 	require.NoError(t, err)
 	assert.Len(t, made.ID, 22)
 	assert.Equal(t, []token.Token{made}, mine.All())
@@ -97,16 +98,16 @@ func TestATokenIsGoodOnEveryBrokerUntilItEnds(t *testing.T) {
 		}
 	}
 
-	expires, err := other.Renew(within(t, time.Minute), bobUser, other.HMAC(made.ID), 2*made.Latest)
+	expires, err := other.Renew(brokertest.Context(t, time.Minute), bobUser, other.HMAC(made.ID), 2*made.Latest)
 	require.NoError(t, err)
 	assert.Equal(t, made.Latest, expires)
-	expires, err = mine.Expire(within(t, time.Minute), aliceUser, mine.HMAC(made.ID), 0)
+	expires, err = mine.Expire(brokertest.Context(t, time.Minute), aliceUser, mine.HMAC(made.ID), 0)
 	require.NoError(t, err, "though it was not told yet of the renewal")
 	becomes(t, func() bool { all := other.All(); return len(all) == 1 && all[0].Expires == expires })
 
-	_, err = other.Expire(within(t, time.Minute), ritaUser, other.HMAC(made.ID), -1)
+	_, err = other.Expire(brokertest.Context(t, time.Minute), ritaUser, other.HMAC(made.ID), -1)
 	assert.ErrorIs(t, err, kerr.DelegationTokenOwnerMismatch)
-	_, err = mine.Expire(within(t, time.Minute), bobUser, mine.HMAC(made.ID), -1)
+	_, err = mine.Expire(brokertest.Context(t, time.Minute), bobUser, mine.HMAC(made.ID), -1)
 	require.NoError(t, err)
 	assert.Empty(t, mine.All())
 	becomes(t, func() bool { return len(other.All()) == 0 })
@@ -121,7 +122,7 @@ func proven(t *testing.T, a scram.Auth, server auth.Mechanism) (last auth.Identi
 	if server.Name() == config.ScramSHA512 {
 		client = a.AsSha512Mechanism()
 	}
-	session, message, err := client.Authenticate(within(t, time.Minute), "broker:9092")
+	session, message, err := client.Authenticate(brokertest.Context(t, time.Minute), "broker:9092")
 	require.NoError(t, err)
 	for x, done := server.Begin(), false; !done; {
 		var answer []byte
@@ -138,17 +139,17 @@ func proven(t *testing.T, a scram.Auth, server auth.Mechanism) (last auth.Identi
 func TestWhoRenewsATokenThatWasEndedElsewhereDoesNotBringItBack(t *testing.T) {
 	srv := zktest.Embedded(t)
 	mine, other := tokenKeeper(t, srv, nil), tokenKeeper(t, srv, nil)
-	made, err := mine.Issue(within(t, time.Minute), aliceToken(), -1)
+	made, err := mine.Issue(brokertest.Context(t, time.Minute), aliceToken(), -1)
 	require.NoError(t, err)
-	require.NoError(t, other.load(within(t, time.Minute)))
-	_, err = mine.Expire(within(t, time.Minute), aliceUser, mine.HMAC(made.ID), -1)
+	require.NoError(t, other.load(brokertest.Context(t, time.Minute)))
+	_, err = mine.Expire(brokertest.Context(t, time.Minute), aliceUser, mine.HMAC(made.ID), -1)
 	require.NoError(t, err)
 
-	_, err = other.Renew(within(t, time.Minute), aliceUser, other.HMAC(made.ID), -1)
+	_, err = other.Renew(brokertest.Context(t, time.Minute), aliceUser, other.HMAC(made.ID), -1)
 	assert.ErrorIs(t, err, kerr.DelegationTokenNotFound)
-	_, err = mine.Renew(within(t, time.Minute), aliceUser, mine.HMAC(made.ID), -1)
+	_, err = mine.Renew(brokertest.Context(t, time.Minute), aliceUser, mine.HMAC(made.ID), -1)
 	assert.ErrorIs(t, err, kerr.DelegationTokenNotFound)
-	_, err = mine.zk.One(within(t, time.Minute), zkstate.Exists(zkstate.TokenPath(made.ID)))
+	_, err = mine.zk.One(brokertest.Context(t, time.Minute), zkstate.Exists(zkstate.TokenPath(made.ID)))
 	assert.ErrorIs(t, err, zkstate.ErrNoNode)
 	assert.Empty(t, other.All())
 }
@@ -159,10 +160,10 @@ func TestTokensAreReadAgainAfterARestartOfZooKeeper(t *testing.T) {
 	following(t, other)
 	srv.Stop()
 	srv.Start()
-	made, err := mine.Issue(within(t, time.Minute), aliceToken(), -1)
+	made, err := mine.Issue(brokertest.Context(t, time.Minute), aliceToken(), -1)
 	require.NoError(t, err)
 	becomes(t, func() bool { return len(other.All()) == 1 })
-	_, err = mine.Expire(within(t, time.Minute), aliceUser, mine.HMAC(made.ID), -1)
+	_, err = mine.Expire(brokertest.Context(t, time.Minute), aliceUser, mine.HMAC(made.ID), -1)
 	require.NoError(t, err)
 	becomes(t, func() bool { return len(other.All()) == 0 })
 }
@@ -170,19 +171,19 @@ func TestTokensAreReadAgainAfterARestartOfZooKeeper(t *testing.T) {
 func TestTheControllerRemovesTokensThatAreOver(t *testing.T) {
 	srv := zktest.Embedded(t)
 	mine, other := tokenKeeper(t, srv, nil), tokenKeeper(t, srv, nil)
-	short, err := mine.Issue(within(t, time.Minute), aliceToken(), 1)
+	short, err := mine.Issue(brokertest.Context(t, time.Minute), aliceToken(), 1)
 	require.NoError(t, err)
-	stays, err := mine.Issue(within(t, time.Minute), aliceToken(), -1)
+	stays, err := mine.Issue(brokertest.Context(t, time.Minute), aliceToken(), -1)
 	require.NoError(t, err)
-	renewed, err := mine.Issue(within(t, time.Minute), aliceToken(), -1)
+	renewed, err := mine.Issue(brokertest.Context(t, time.Minute), aliceToken(), -1)
 	require.NoError(t, err)
-	_, err = mine.Expire(within(t, time.Minute), aliceUser, mine.HMAC(renewed.ID), 0)
+	_, err = mine.Expire(brokertest.Context(t, time.Minute), aliceUser, mine.HMAC(renewed.ID), 0)
 	require.NoError(t, err)
-	require.NoError(t, other.load(within(t, time.Minute)))
+	require.NoError(t, other.load(brokertest.Context(t, time.Minute)))
 	becomes(t, func() bool { return short.Over(time.Now().UnixMilli()) })
-	stored, err := mine.zk.Tokens(within(t, time.Minute), renewed.ID)
+	stored, err := mine.zk.Tokens(brokertest.Context(t, time.Minute), renewed.ID)
 	require.NoError(t, err)
-	require.NoError(t, mine.zk.SetToken(within(t, time.Minute), mine.node(renewed), stored[0].DataVersion))
+	require.NoError(t, mine.zk.SetToken(brokertest.Context(t, time.Minute), mine.node(renewed), stored[0].DataVersion))
 
 	ctx, cancel := context.WithCancel(context.Background())
 	var sweeping sync.WaitGroup
@@ -192,7 +193,7 @@ func TestTheControllerRemovesTokensThatAreOver(t *testing.T) {
 	cancel()
 	sweeping.Wait()
 	assert.Len(t, other.All(), 3, "it is not the controller")
-	require.NoError(t, mine.load(within(t, time.Minute)))
+	require.NoError(t, mine.load(brokertest.Context(t, time.Minute)))
 	left := []string{mine.All()[0].ID, mine.All()[1].ID}
 	assert.ElementsMatch(t, []string{stays.ID, renewed.ID}, left, "one was renewed by another broker")
 }
@@ -202,13 +203,13 @@ func TestATokenIsWrittenSoThatTheOldestBrokerReadsIt(t *testing.T) {
 	srv := zktest.Embedded(t)
 	for ibp, want := range map[string]int32{"2.8": zkstate.TokenVersion1, "3.2": zkstate.TokenVersion1, "3.3": zkstate.TokenVersion3, "3.9": zkstate.TokenVersion3} {
 		kept := tokenKeeper(t, srv, map[string]string{"inter.broker.protocol.version": ibp})
-		own, err := kept.Issue(within(t, time.Minute), aliceToken(), -1)
+		own, err := kept.Issue(brokertest.Context(t, time.Minute), aliceToken(), -1)
 		require.NoError(t, err)
 		asked := aliceToken()
 		asked.Requester = ritaUser
-		others, err := kept.Issue(within(t, time.Minute), asked, -1)
+		others, err := kept.Issue(brokertest.Context(t, time.Minute), asked, -1)
 		require.NoError(t, err)
-		stored, err := kept.zk.Tokens(within(t, time.Minute), own.ID, others.ID)
+		stored, err := kept.zk.Tokens(brokertest.Context(t, time.Minute), own.ID, others.ID)
 		require.NoError(t, err)
 		assert.Equal(t, want, stored[0].Version, ibp)
 		assert.EqualValues(t, zkstate.TokenVersion3, stored[1].Version, "nothing else names the requester")
@@ -225,10 +226,10 @@ func TestANodeThatCannotBeReadLetsNobodyIn(t *testing.T) {
 		"nobody's":  `{"version":1,"tokenId":"nobody's","owner":"alice","renewers":[],"issueTimestamp":1,"expiryTimestamp":2,"maxTimestamp":3}`,
 		"another's": `{"version":1,"tokenId":"a","owner":"User%3Aalice","renewers":[],"issueTimestamp":1,"expiryTimestamp":2,"maxTimestamp":3}`,
 	} {
-		_, err := kept.zk.One(within(t, time.Minute), zkstate.Create(zkstate.TokenPath(name), []byte(data)))
+		_, err := kept.zk.One(brokertest.Context(t, time.Minute), zkstate.Create(zkstate.TokenPath(name), []byte(data)))
 		require.NoError(t, err)
 	}
-	good, err := kept.Issue(within(t, time.Minute), aliceToken(), -1)
+	good, err := kept.Issue(brokertest.Context(t, time.Minute), aliceToken(), -1)
 	require.NoError(t, err)
 	kept = tokenKeeper(t, srv, nil)
 	assert.Equal(t, []token.Token{good}, kept.All())
@@ -237,7 +238,7 @@ func TestANodeThatCannotBeReadLetsNobodyIn(t *testing.T) {
 func TestChangesAndReadingsOfTokensTakeTurns(t *testing.T) {
 	kept, ctx := tokenKeeper(t, zktest.Embedded(t), nil), t.Context()
 	var alone []bool
-	kept.log.Logger.AddHook(whenLogged(func() { // each says so when it takes its answer over
+	kept.log.Logger.AddHook(brokertest.OnLog(func() { // each says so when it takes its answer over
 		free := kept.turn.TryLock()
 		if free {
 			kept.turn.Unlock()
@@ -260,7 +261,7 @@ func TestATokenOutlivesARenewalThatZooKeeperDoesNotAnswer(t *testing.T) {
 	require.NoError(t, err)
 	srv.Stop()
 	defer srv.Start()
-	_, err = kept.Renew(within(t, 100*time.Millisecond), bobUser, kept.HMAC(made.ID), -1)
+	_, err = kept.Renew(brokertest.Context(t, 100*time.Millisecond), bobUser, kept.HMAC(made.ID), -1)
 	require.Error(t, err)
 	assert.Equal(t, []token.Token{made}, kept.All())
 }

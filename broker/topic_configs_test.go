@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sirupsen/logrus"
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/commitlog"
+	"barnabas/broker/internal/brokertest"
 	"barnabas/config"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
@@ -16,7 +16,7 @@ import (
 
 // startedBeside is the configuration of a broker that starts while topic "a" keeps its records for 1 ms. create writes the settings as a new topic of that name does.
 func startedBeside(t *testing.T) (l *liveConfig, create func(retentionMs string)) {
-	zk, ctx := zkClient(t, zktest.Embedded(t)), within(t, time.Minute)
+	zk, ctx := brokertest.Connect(t, zktest.Embedded(t)), brokertest.Context(t, time.Minute)
 	require.NoError(t, zk.MakePersistentPaths(ctx))
 	path := zkstate.EntityPath(zkstate.TopicEntity, "a")
 	require.NoError(t, zk.CreateRecursive(ctx, path, nil))
@@ -27,7 +27,7 @@ func startedBeside(t *testing.T) (l *liveConfig, create func(retentionMs string)
 	create("1")
 	v, err := config.New(nil)
 	require.NoError(t, err)
-	l = newLiveConfig(zk, v, "1", quietLog())
+	l = newLiveConfig(zk, v, "1", brokertest.Log())
 	require.NoError(t, l.load(ctx))
 	return l, create
 }
@@ -67,14 +67,14 @@ func TestALogWhoseSettingsCouldNotBeReadKeepsAllUntilTheyAre(t *testing.T) {
 	l, _ := startedBeside(t)
 	l.logsOpened()
 	reachable := l.zk
-	l.zk = zkClient(t, zktest.Embedded(t))
+	l.zk = brokertest.Connect(t, zktest.Embedded(t))
 	l.zk.Close()
 	require.False(t, l.forTopic("a").CleanupDelete)
 	l.apply, l.broker = func(c map[string]commitlog.Config) { require.Empty(t, c) }, func(*config.Values) {}
 	l.applyAll()
 
 	l.zk = reachable
-	ctx, stop := context.WithCancel(within(t, time.Minute))
+	ctx, stop := context.WithCancel(brokertest.Context(t, time.Minute))
 	defer stop()
 	var told map[string]commitlog.Config
 	l.apply, l.changed = func(c map[string]commitlog.Config) { told = c }, func(string, commitlog.Config) { stop() }
@@ -89,7 +89,7 @@ func firstLook(t *testing.T, l *liveConfig) (retentionMs int64) {
 	l.changed, l.broker = func(string, commitlog.Config) {}, func(*config.Values) {}
 	events := make(chan zkstate.Event)
 	close(events)
-	l.follow(within(t, time.Minute), events)
+	l.follow(brokertest.Context(t, time.Minute), events)
 	return retentionMs
 }
 
@@ -127,18 +127,12 @@ func TestSettingsThatANewSessionCannotReadDoNotEndTheFollowingOfOthers(t *testin
 	require.EqualValues(t, 2, told)
 }
 
-// whenLogged runs in the midst of whatever writes to the log.
-type whenLogged func()
-
-func (whenLogged) Levels() []logrus.Level      { return logrus.AllLevels }
-func (do whenLogged) Fire(*logrus.Entry) error { do(); return nil }
-
 func TestTopicsCreatedWhileAllSettingsAreReadKeepTheirs(t *testing.T) {
 	l, create := startedBeside(t)
 	l.logsOpened()
 	ctx := t.Context()
 	require.NoError(t, l.zk.CreateRecursive(ctx, zkstate.EntityPath(zkstate.TopicEntity, "broken"), []byte("{")))
-	l.log.Logger.AddHook(whenLogged(func() { // of the broken one: all are read, and none is taken over yet
+	l.log.Logger.AddHook(brokertest.OnLog(func() { // of the broken one: all are read, and none is taken over yet
 		create("2")
 		require.NoError(t, l.zk.CreateRecursive(ctx, zkstate.EntityPath(zkstate.TopicEntity, "b"), zkstate.EntityConfig{"retention.ms": "3"}.Encode()))
 		l.forTopic("a")
@@ -152,7 +146,7 @@ func TestTopicsCreatedWhileAllSettingsAreReadKeepTheirs(t *testing.T) {
 }
 
 func TestALayerOfSettingsThatIsRefusedLeavesTheOtherAndItsOwnLastInForce(t *testing.T) {
-	l := newLiveConfig(nil, values(t, nil), "1", quietLog())
+	l := newLiveConfig(nil, values(t, nil), "1", brokertest.Log())
 	bad := zkstate.EntityConfig{"log.roll.ms": "0"}
 	for i, step := range []struct {
 		all, own  zkstate.EntityConfig
@@ -171,7 +165,7 @@ func TestALayerOfSettingsThatIsRefusedLeavesTheOtherAndItsOwnLastInForce(t *test
 }
 
 func TestARateMayHaveSpacesAroundIt(t *testing.T) {
-	l := newLiveConfig(nil, values(t, nil), "1", quietLog())
+	l := newLiveConfig(nil, values(t, nil), "1", brokertest.Log())
 	l.mu.all = zkstate.EntityConfig{moveRate: "1000 "}
 	require.EqualValues(t, 1000, l.rate(moveRate))
 }
@@ -179,12 +173,12 @@ func TestARateMayHaveSpacesAroundIt(t *testing.T) {
 func TestABrokerStartsWithMalformedDynamicSettings(t *testing.T) {
 	for _, name := range []string{"1", zkstate.DefaultEntity} {
 		running, _ := startedBeside(t)
-		ctx, before := within(t, time.Minute), running.forTopic("b").RetentionMs
+		ctx, before := brokertest.Context(t, time.Minute), running.forTopic("b").RetentionMs
 		require.NoError(t, running.zk.CreateRecursive(ctx, zkstate.EntityPath(zkstate.BrokerEntity, name), []byte(`{"config":{`)))
 		require.NoError(t, running.load(ctx))
 		require.Equal(t, before, running.forTopic("b").RetentionMs, "a new session keeps what held")
 
-		l := newLiveConfig(running.zk, running.mu.static, "1", quietLog())
+		l := newLiveConfig(running.zk, running.mu.static, "1", brokertest.Log())
 		require.NoError(t, l.load(ctx))
 		require.EqualValues(t, -1, l.forTopic("b").RetentionMs, "the node may have meant more than the file")
 		require.NoError(t, l.zk.SetEntityConfig(ctx, zkstate.BrokerEntity, name, nil))
@@ -196,7 +190,7 @@ func TestABrokerStartsWithMalformedDynamicSettings(t *testing.T) {
 func TestANewSessionWithAnEmptiedZooKeeperKeepsTheDynamicRetention(t *testing.T) {
 	for _, name := range []string{"1", zkstate.DefaultEntity} {
 		l, _ := startedBeside(t)
-		ctx, ofFile := within(t, time.Minute), l.forTopic("b").RetentionMs
+		ctx, ofFile := brokertest.Context(t, time.Minute), l.forTopic("b").RetentionMs
 		require.NoError(t, l.zk.SetEntityConfig(ctx, zkstate.BrokerEntity, name, zkstate.EntityConfig{"log.retention.ms": "-1"}))
 		require.NoError(t, l.load(ctx))
 		_, err := l.zk.One(ctx, zkstate.Delete(zkstate.EntityPath(zkstate.BrokerEntity, name), zkstate.AnyVersion))

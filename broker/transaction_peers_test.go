@@ -6,13 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/broker/internal/brokertest"
 	"barnabas/broker/txn"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )
 
 func TestAPartitionIsDeletedWhenZooKeeperSaysSo(t *testing.T) {
-	zk, ctx := zkClient(t, zktest.Embedded(t)), within(t, time.Minute)
+	zk, ctx := brokertest.Connect(t, zktest.Embedded(t)), brokertest.Context(t, time.Minute)
 	deleted := func() bool { return transactionPeers{&Broker{zk: zk}}.Deleted(ctx, txn.TopicPartition{Topic: "a"}) }
 	require.True(t, deleted())
 	require.NoError(t, zk.CreateRecursive(ctx, zkstate.PartitionStatePath("a", 0), nil))

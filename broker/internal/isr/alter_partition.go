@@ -1,4 +1,4 @@
-package broker
+package isr
 
 import (
 	"context"
@@ -13,12 +13,13 @@ import (
 	"barnabas/broker/partition"
 )
 
-// isrByController changes ISRs by AlterPartition requests to the controller (KIP-497), as inter.broker.protocol.version 2.7-IV2 and later wants it.
+// AlterPartition changes ISRs by AlterPartition requests to the controller (KIP-497).
 //
-// One request is in flight at a time and carries everything that was asked meanwhile. A request without an answer, or refused as a whole, is sent again: the controller compares
-// the partition epoch, and answers a change that already happened with success, so repeating is safe.
-type isrByController struct {
-	ask         func(context.Context, kmsg.Request, int16) (kmsg.Response, error)
+// One request is in flight at a time, and the next carries all changes submitted meanwhile. A
+// request that gets no response, or a top-level error, is sent again. That is safe: the controller
+// compares the partition epoch, and reports success for a change that is already applied.
+type AlterPartition struct {
+	request     RequestFunc
 	brokerID    int32
 	brokerEpoch func() int64
 	topicIDs    bool
@@ -31,30 +32,34 @@ type isrByController struct {
 
 	mu struct {
 		sync.Mutex
-		waiting map[commitlog.TopicPartition]isrItem
+		pending map[commitlog.TopicPartition]pendingChange
 	}
 }
 
-type isrItem struct {
+type pendingChange struct {
 	partition.ISRChange
 	done func(partition.ISRChanged, error)
 }
 
-const isrRetry = 50 * time.Millisecond
+const retryBackoff = 50 * time.Millisecond
 
-func newISRByController(ask func(context.Context, kmsg.Request, int16) (kmsg.Response, error), brokerID int32, brokerEpoch func() int64, topicIDs bool, log *logrus.Entry) *isrByController {
-	c := &isrByController{ask: ask, brokerID: brokerID, brokerEpoch: brokerEpoch, topicIDs: topicIDs, log: log, wake: make(chan struct{}, 1)}
-	c.mu.waiting = map[commitlog.TopicPartition]isrItem{}
+// RequestFunc sends a request to the controller, at no higher version than maxVersion.
+type RequestFunc func(ctx context.Context, req kmsg.Request, maxVersion int16) (kmsg.Response, error)
+
+// NewAlterPartition starts the goroutine that sends the requests.
+func NewAlterPartition(request RequestFunc, brokerID int32, brokerEpoch func() int64, topicIDs bool, log *logrus.Entry) *AlterPartition {
+	c := &AlterPartition{request: request, brokerID: brokerID, brokerEpoch: brokerEpoch, topicIDs: topicIDs, log: log, wake: make(chan struct{}, 1)}
+	c.mu.pending = map[commitlog.TopicPartition]pendingChange{}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.done.Go(c.run)
 	return c
 }
 
 // ChangeISR implements partition.ISRChanger.
-func (c *isrByController) ChangeISR(req partition.ISRChange, done func(partition.ISRChanged, error)) {
+func (c *AlterPartition) ChangeISR(req partition.ISRChange, done func(partition.ISRChanged, error)) {
 	c.mu.Lock()
-	earlier, twice := c.mu.waiting[req.TP]
-	c.mu.waiting[req.TP] = isrItem{req, done}
+	earlier, twice := c.mu.pending[req.TP]
+	c.mu.pending[req.TP] = pendingChange{req, done}
 	c.mu.Unlock()
 	if twice {
 		earlier.done(partition.ISRChanged{PartitionEpoch: partition.None}, partition.ErrOvertaken)
@@ -65,12 +70,13 @@ func (c *isrByController) ChangeISR(req partition.ISRChange, done func(partition
 	}
 }
 
-func (c *isrByController) close() {
+// Close implements Changer.
+func (c *AlterPartition) Close() {
 	c.cancel()
 	c.done.Wait()
 }
 
-func (c *isrByController) run() {
+func (c *AlterPartition) run() {
 	defer func() { c.finish(c.take(), context.Canceled) }()
 	for {
 		select {
@@ -81,9 +87,9 @@ func (c *isrByController) run() {
 		for items := c.take(); len(items) > 0; items = c.take() {
 			if err := c.send(items); err != nil {
 				c.log.WithError(err).Debug("AlterPartition request to the controller failed; retrying")
-				c.putBack(items)
+				c.requeue(items)
 				select {
-				case <-time.After(isrRetry):
+				case <-time.After(retryBackoff):
 				case <-c.ctx.Done():
 					return
 				}
@@ -92,49 +98,50 @@ func (c *isrByController) run() {
 	}
 }
 
-func (c *isrByController) take() []isrItem {
+func (c *AlterPartition) take() []pendingChange {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	items := make([]isrItem, 0, len(c.mu.waiting))
-	for _, i := range c.mu.waiting {
+	items := make([]pendingChange, 0, len(c.mu.pending))
+	for _, i := range c.mu.pending {
 		items = append(items, i)
 	}
-	clear(c.mu.waiting)
+	clear(c.mu.pending)
 	return items
 }
 
-// putBack keeps items for the next request, unless the partition has asked anew since.
-func (c *isrByController) putBack(items []isrItem) {
-	var overtaken []isrItem
+// requeue keeps items for the next request, unless their partition has a newer change pending.
+func (c *AlterPartition) requeue(items []pendingChange) {
+	var overtaken []pendingChange
 	c.mu.Lock()
 	for _, i := range items {
-		if _, newer := c.mu.waiting[i.TP]; newer {
+		if _, newer := c.mu.pending[i.TP]; newer {
 			overtaken = append(overtaken, i)
 		} else {
-			c.mu.waiting[i.TP] = i
+			c.mu.pending[i.TP] = i
 		}
 	}
 	c.mu.Unlock()
 	c.finish(overtaken, partition.ErrOvertaken)
 }
 
-func (c *isrByController) finish(items []isrItem, err error) {
+func (c *AlterPartition) finish(items []pendingChange, err error) {
 	for _, i := range items {
 		i.done(partition.ISRChanged{PartitionEpoch: partition.None}, err)
 	}
 }
 
-// send asks for the changes and reports each; an error means that nothing was reported and all are to be sent again.
-func (c *isrByController) send(items []isrItem) error {
+// send requests the changes and completes each. After an error none was completed, and all must be
+// sent again.
+func (c *AlterPartition) send(items []pendingChange) error {
 	req := kmsg.NewPtrAlterPartitionRequest()
 	req.BrokerID, req.BrokerEpoch = c.brokerID, c.brokerEpoch()
-	limit := int16(3)
+	maxVersion := int16(3)
 	for _, i := range items {
 		if !c.topicIDs || i.TopicID == (commitlog.TopicID{}) {
-			limit = 1 // by name
+			maxVersion = 1 // by name
 		}
 	}
-	type topic struct { // a change of a deleted topic may wait beside one of its successor
+	type topic struct { // a deleted topic and its recreation may both have a change pending
 		name string
 		id   commitlog.TopicID
 	}
@@ -164,17 +171,17 @@ func (c *isrByController) send(items []isrItem) error {
 		req.Topics[at].Partitions = append(req.Topics[at].Partitions, p)
 	}
 
-	answer, err := c.ask(c.ctx, req, limit)
+	response, err := c.request(c.ctx, req, maxVersion)
 	if err != nil {
 		return err
 	}
-	resp := answer.(*kmsg.AlterPartitionResponse)
+	resp := response.(*kmsg.AlterPartitionResponse)
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return err
 	}
-	asked := map[commitlog.TopicPartition]isrItem{}
+	requested := map[commitlog.TopicPartition]pendingChange{}
 	for _, i := range items {
-		asked[i.TP] = i
+		requested[i.TP] = i
 	}
 	for _, t := range resp.Topics {
 		name := t.Topic
@@ -183,11 +190,11 @@ func (c *isrByController) send(items []isrItem) error {
 		}
 		for _, p := range t.Partitions {
 			tp := commitlog.TopicPartition{Topic: name, Partition: p.Partition}
-			i, ok := asked[tp]
+			i, ok := requested[tp]
 			if !ok {
 				continue
 			}
-			delete(asked, tp)
+			delete(requested, tp)
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 				i.done(partition.ISRChanged{PartitionEpoch: partition.None}, err)
 				continue
@@ -195,7 +202,7 @@ func (c *isrByController) send(items []isrItem) error {
 			i.done(partition.ISRChanged{LeaderID: p.LeaderID, LeaderEpoch: p.LeaderEpoch, ISR: p.ISR, PartitionEpoch: p.PartitionEpoch, Recovering: p.LeaderRecoveryState == 1}, nil)
 		}
 	}
-	for _, i := range asked { // a controller that leaves a partition out has not judged it
+	for _, i := range requested { // the response omits these, so their outcome is unknown
 		i.done(partition.ISRChanged{PartitionEpoch: partition.None}, kerr.UnknownServerError)
 	}
 	return nil

@@ -1,4 +1,4 @@
-package broker
+package isr
 
 import (
 	"context"
@@ -14,9 +14,10 @@ import (
 	"barnabas/zkstate"
 )
 
-// isrByZooKeeper changes ISRs by writing the partition's state znode, conditional on its version, and tells the controller by a notification: the way before
-// inter.broker.protocol.version 2.7-IV2. Notifications are gathered as Kafka gathers them, since each makes the controller update every broker.
-type isrByZooKeeper struct {
+// ZooKeeper changes ISRs by writing the partition's state znode, conditional on its version, and
+// then notifies the controller. Notifications are batched as in Kafka, since each makes the
+// controller send UpdateMetadata to every broker.
+type ZooKeeper struct {
 	zk  *zkstate.Client
 	log *logrus.Entry
 
@@ -26,36 +27,38 @@ type isrByZooKeeper struct {
 
 	mu struct {
 		sync.Mutex
-		changed              []zkstate.TopicPartition
-		lastChange, lastTold time.Time
+		changed                  []zkstate.TopicPartition
+		lastChange, lastNotified time.Time
 	}
 }
 
-// How often notifications are considered, how long changes must have been quiet, and how long they may be held back.
+// A notification is sent when no ISR has changed for notifyLinger, or after notifyMaxDelay.
 const (
-	isrTellEvery = 2500 * time.Millisecond
-	isrQuiet     = 5 * time.Second
-	isrHoldMax   = 60 * time.Second
+	notifyCheckInterval = 2500 * time.Millisecond
+	notifyLinger        = 5 * time.Second
+	notifyMaxDelay      = 60 * time.Second
 )
 
-func newISRByZooKeeper(zk *zkstate.Client, log *logrus.Entry) *isrByZooKeeper {
-	c := &isrByZooKeeper{zk: zk, log: log}
+// NewZooKeeper starts the goroutine that notifies the controller.
+func NewZooKeeper(zk *zkstate.Client, log *logrus.Entry) *ZooKeeper {
+	c := &ZooKeeper{zk: zk, log: log}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.done.Go(c.tell)
+	c.done.Go(c.notifyLoop)
 	return c
 }
 
 // ChangeISR implements partition.ISRChanger.
-func (c *isrByZooKeeper) ChangeISR(req partition.ISRChange, done func(partition.ISRChanged, error)) {
+func (c *ZooKeeper) ChangeISR(req partition.ISRChange, done func(partition.ISRChanged, error)) {
 	c.done.Go(func() { done(c.change(req)) })
 }
 
-func (c *isrByZooKeeper) close() {
+// Close implements Changer.
+func (c *ZooKeeper) Close() {
 	c.cancel()
 	c.done.Wait()
 }
 
-func (c *isrByZooKeeper) change(req partition.ISRChange) (partition.ISRChanged, error) {
+func (c *ZooKeeper) change(req partition.ISRChange) (partition.ISRChanged, error) {
 	refused := partition.ISRChanged{PartitionEpoch: partition.None}
 	path := zkstate.PartitionStatePath(req.TP.Topic, req.TP.Partition)
 	want := zkstate.PartitionState{Leader: req.LeaderID, LeaderEpoch: req.LeaderEpoch, ControllerEpoch: req.ControllerEpoch}
@@ -67,7 +70,7 @@ func (c *isrByZooKeeper) change(req partition.ISRChange) (partition.ISRChanged, 
 	switch {
 	case err == nil:
 	case errors.Is(err, zkstate.ErrBadVersion), errors.Is(err, zkstate.ErrConnectionLoss):
-		// The write may be our own, whose answer was lost: what stands there decides.
+		// The conflict may be this broker's own write, whose response was lost. The znode decides.
 		got, readErr := c.zk.One(c.ctx, zkstate.Get(path))
 		if readErr != nil {
 			return refused, readErr
@@ -94,8 +97,8 @@ func (c *isrByZooKeeper) change(req partition.ISRChange) (partition.ISRChanged, 
 	return partition.ISRChanged{LeaderID: want.Leader, LeaderEpoch: want.LeaderEpoch, ISR: want.ISR, PartitionEpoch: version}, nil
 }
 
-func (c *isrByZooKeeper) tell() {
-	ticker := time.NewTicker(isrTellEvery)
+func (c *ZooKeeper) notifyLoop() {
+	ticker := time.NewTicker(notifyCheckInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -104,9 +107,9 @@ func (c *isrByZooKeeper) tell() {
 		case now := <-ticker.C:
 			c.mu.Lock()
 			changed := c.mu.changed
-			due := len(changed) > 0 && (now.Sub(c.mu.lastChange) > isrQuiet || now.Sub(c.mu.lastTold) > isrHoldMax)
+			due := len(changed) > 0 && (now.Sub(c.mu.lastChange) > notifyLinger || now.Sub(c.mu.lastNotified) > notifyMaxDelay)
 			if due {
-				c.mu.changed, c.mu.lastTold = nil, now
+				c.mu.changed, c.mu.lastNotified = nil, now
 			}
 			c.mu.Unlock()
 			if !due {
