@@ -17,6 +17,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/fetcher"
 	"barnabas/broker/group"
+	"barnabas/broker/internal/identity"
 	"barnabas/broker/internal/isr"
 	"barnabas/broker/metadata"
 	"barnabas/broker/metrics"
@@ -40,10 +41,11 @@ const (
 
 // Broker is one running broker.
 type Broker struct {
-	identity
-	values *config.Values
-	zk     *zkstate.Client
-	log    *logrus.Entry
+	brokerID  int32
+	clusterID string
+	values    *config.Values
+	zk        *zkstate.Client
+	log       *logrus.Entry
 
 	server        *netserver.Server
 	arrivals      *quota.Arrivals
@@ -71,7 +73,7 @@ type Broker struct {
 
 	followerThrottle partition.Throttle
 	moveThrottle     partition.Throttle
-	notes            *sessionNotes
+	sessionFiles     *identity.SessionFiles
 	door             *door
 	homeless         signal
 	registration     struct {
@@ -97,15 +99,15 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 	}
 	credentials := newCredentials(zk, log.WithField("part", "security"))
 	tokens := newTokens(zk, v, log.WithField("part", "security"))
-	var id identity
+	var id identity.Identity
 	err := zk.ThroughSessions(ctx, "determining the broker id and cluster id", func() (err error) {
-		id, err = establish(ctx, zk, v, vfs.OS)
+		id, err = identity.Establish(ctx, zk, v, vfs.OS)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	b := &Broker{identity: id, values: v, zk: zk, log: log.WithField("broker", id.brokerID), cluster: metadata.NewCache(), features: newFeatures(zk), registrations: newRegistrations(zk)}
+	b := &Broker{brokerID: id.BrokerID, clusterID: id.ClusterID, values: v, zk: zk, log: log.WithField("broker", id.BrokerID), cluster: metadata.NewCache(), features: newFeatures(zk), registrations: newRegistrations(zk)}
 	if err := b.openLive(ctx); err != nil {
 		return nil, err
 	}
@@ -113,7 +115,7 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 		return nil, err
 	}
 	b.tokens = tokens
-	b.notes = newSessionNotes(zk, vfs.OS, id, b.log.WithField("part", "zookeeper"))
+	b.sessionFiles = identity.NewSessionFiles(zk, vfs.OS, id, b.log.WithField("part", "zookeeper"))
 	b.door, b.homeless = newDoor(), newSignal()
 	b.life, b.stopFollowing = context.WithCancel(context.Background())
 	b.epoch.Store(noBrokerEpoch)
@@ -155,6 +157,11 @@ func (b *Broker) ID() int32 { return b.brokerID }
 
 // ClusterID is the cluster's id.
 func (b *Broker) ClusterID() string { return b.clusterID }
+
+// writeMeta stores this broker's identity in the log directories that lack it.
+func (b *Broker) writeMeta() error {
+	return identity.WriteMeta(b.disks, b.logs.Dirs(), identity.Identity{BrokerID: b.brokerID, ClusterID: b.clusterID})
+}
 
 // openLive reads what is set dynamically: it may be what makes a listener's key store readable.
 func (b *Broker) openLive(ctx context.Context) error {
@@ -200,12 +207,12 @@ func (b *Broker) openLogs(ctx context.Context) error {
 		Now:                           time.Now,
 		Log:                           b.log.WithField("part", "log"),
 		OnDirFailure:                  b.dirFailed,
-		OnLocked:                      func(dirs []commitlog.DirInfo) { b.notes.endPredecessor(ctx, dirs) },
+		OnLocked:                      func(dirs []commitlog.DirInfo) { b.sessionFiles.ClosePreviousSession(ctx, dirs) },
 	})
 	if err != nil {
 		return err
 	}
-	if err := writeMeta(b.disks, b.logs.Dirs(), b.identity); err != nil {
+	if err := b.writeMeta(); err != nil {
 		return errors.Join(err, b.logs.Close())
 	}
 	return nil

@@ -3,6 +3,9 @@ package broker
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -130,7 +133,7 @@ func (b *Broker) awaitRoom(dir string) bool {
 		}
 	}
 	b.rooms.back(dir, time.Now())
-	if err := writeMeta(b.disks, b.logs.Dirs(), b.identity); err != nil {
+	if err := b.writeMeta(); err != nil {
 		b.log.WithError(err).Warn("Could not write meta.properties after a log directory came back online")
 	}
 	b.replicas.LogDirReturned(dir)
@@ -181,3 +184,31 @@ func (b *Broker) Homeless() <-chan struct{} { return b.homeless.done }
 
 // ErrHomeless is why a broker ends that has lost every log directory.
 var ErrHomeless = errors.New("all log directories have failed")
+
+// absolute makes directories absolute, as tools name them that ask for a replica to be in one.
+func absolute(dirs []string) []string {
+	out := slices.Clone(dirs)
+	for i, dir := range dirs {
+		if path, err := filepath.Abs(dir); err == nil {
+			out[i] = path
+		}
+	}
+	return out
+}
+
+// prepareDirs creates missing log directories, and says so in words for people when it cannot.
+func prepareDirs(dirs []string) error {
+	var failed error
+	usable := 0
+	for _, dir := range dirs {
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			failed = fmt.Errorf("cannot create log directory %s: %w", dir, err)
+			continue
+		}
+		usable++
+	}
+	if usable == 0 {
+		return failed
+	}
+	return nil
+}

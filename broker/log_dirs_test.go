@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -23,4 +24,12 @@ func TestADirectoryThatFillsUpAgainAtOnceIsLeftAloneForLonger(t *testing.T) {
 	require.Equal(t, lookForRoom, r.full("/b", now), "each directory by itself")
 	r.back("/a", now)
 	require.Equal(t, lookForRoom, r.full("/a", now.Add(lasting*longestPause)), "it was good for a while")
+}
+
+// Tools that move replicas compare the directories they were given with those that the broker describes.
+func TestLogDirectoriesAreNamedByTheirWholePath(t *testing.T) {
+	t.Chdir(t.TempDir())
+	here, err := filepath.Abs(".")
+	require.NoError(t, err)
+	require.Equal(t, []string{filepath.Join(here, "data", "a"), "/b"}, absolute([]string{"data/a/", "/b"}))
 }

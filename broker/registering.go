@@ -30,7 +30,7 @@ func (b *Broker) Register(ctx context.Context) error {
 	b.door.open()
 	b.log.Infof("Registered broker %d at path %s with addresses %s, broker epoch %d, in cluster %s",
 		b.brokerID, zkstate.BrokerIDPath(b.brokerID), shown(reg.Endpoints), stat.Czxid, b.clusterID)
-	b.notes.leave(b.logs.Dirs(), stat.EphemeralOwner)
+	b.sessionFiles.Save(b.logs.Dirs(), stat.EphemeralOwner)
 	return nil
 }
 
@@ -82,7 +82,7 @@ func shown(endpoints []zkstate.Endpoint) string {
 func (b *Broker) SessionExpired() { b.epoch.Store(noBrokerEpoch) }
 
 // SessionClosed says that the session was closed for good, after Stop: a successor has nothing to end.
-func (b *Broker) SessionClosed() { b.notes.remove(b.logs.Dirs()) }
+func (b *Broker) SessionClosed() { b.sessionFiles.Remove(b.logs.Dirs()) }
 
 // BrokerEpoch implements api.BrokerEpoch: the czxid of the registration.
 func (b *Broker) BrokerEpoch() int64 { return b.epoch.Load() }

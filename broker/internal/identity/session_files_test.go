@@ -1,4 +1,4 @@
-package broker
+package identity
 
 import (
 	"context"
@@ -20,7 +20,7 @@ import (
 	"barnabas/zkstate/zktest"
 )
 
-// killedWhileRegistered registers a broker as a process that is killed then: its session lives on, and nobody by it.
+// killedWhileRegistered registers a broker and drops the connection without closing the session.
 func killedWhileRegistered(t *testing.T, addr, path string) zkstate.SessionKey {
 	conn, err := client.Dial(addr, 30*time.Second, client.Session{}, nil)
 	require.NoError(t, err)
@@ -30,7 +30,7 @@ func killedWhileRegistered(t *testing.T, addr, path string) zkstate.SessionKey {
 	return zkstate.SessionKey{ID: conn.Session().ID, Password: conn.Session().Password}
 }
 
-func TestTheSessionOfTheLifeBeforeIsEndedAndThatOfACopysOriginalIsNot(t *testing.T) {
+func TestPreviousSessionIsClosedFromAMovedDirectoryButNotFromACopy(t *testing.T) {
 	zktest.Each(t, func(t *testing.T, srv zktest.Server) {
 		quiet := logrus.New()
 		quiet.SetOutput(io.Discard)
@@ -41,55 +41,55 @@ func TestTheSessionOfTheLifeBeforeIsEndedAndThatOfACopysOriginalIsNot(t *testing
 		require.NoError(t, err)
 		defer zk.Close()
 		require.NoError(t, zk.MakePersistentPaths(ctx))
-		id := identity{brokerID: 7, clusterID: "c"}
-		path := zkstate.BrokerIDPath(id.brokerID)
+		id := Identity{BrokerID: 7, ClusterID: "c"}
+		path := zkstate.BrokerIDPath(id.BrokerID)
 		open := func(dir string, locked func([]commitlog.DirInfo)) *commitlog.Manager {
 			logs, err := commitlog.Open(commitlog.ManagerConfig{Dirs: []string{dir}, FS: vfs.OS, Default: commitlog.DefaultConfig(), Now: time.Now, Log: log, OnLocked: locked})
 			require.NoError(t, err)
 			t.Cleanup(func() { require.NoError(t, logs.Close()) })
 			return logs
 		}
-		notes := newSessionNotes(zk, vfs.OS, id, log)
-		if notes.boot == "" {
-			t.Skip("there are no notes on this system")
+		files := NewSessionFiles(zk, vfs.OS, id, log)
+		if files.boot == "" {
+			t.Skip("this system has no boot id")
 		}
-		asSuccessor := func(dirs []commitlog.DirInfo) { notes.endPredecessor(ctx, dirs) }
+		restart := func(dirs []commitlog.DirInfo) { files.ClosePreviousSession(ctx, dirs) }
 
 		key := killedWhileRegistered(t, srv.Addr(), path)
 		dir := filepath.Join(t.TempDir(), "logs")
 		logs := open(dir, nil)
-		require.NoError(t, notes.write(dir, sessionNote{boot: notes.boot, lock: logs.Dirs()[0].Lock, broker: id.brokerID, cluster: id.clusterID, key: key}))
+		require.NoError(t, files.write(dir, sessionRecord{boot: files.boot, lock: logs.Dirs()[0].Lock, broker: id.BrokerID, cluster: id.ClusterID, key: key}))
 		copied := filepath.Join(t.TempDir(), "logs")
 		require.NoError(t, os.CopyFS(copied, os.DirFS(dir)))
-		open(copied, asSuccessor)
+		open(copied, restart)
 		_, err = zk.One(ctx, zkstate.Exists(path))
 		require.NoError(t, err)
 
 		require.NoError(t, logs.Close()) // as the end of its process frees the lock
 		moved := filepath.Join(t.TempDir(), "moved")
 		require.NoError(t, os.Rename(dir, moved))
-		logs = open(moved, asSuccessor)
+		logs = open(moved, restart)
 		_, err = zk.One(ctx, zkstate.Exists(path))
 		require.ErrorIs(t, err, zkstate.ErrNoNode)
 
-		// Its own life now.
+		// The new process registers.
 		stat, err := zk.RegisterEphemeral(ctx, path, nil)
 		require.NoError(t, err)
-		notes.leave(logs.Dirs(), stat.EphemeralOwner)
-		info, err := os.Stat(filepath.Join(moved, noteFile))
+		files.Save(logs.Dirs(), stat.EphemeralOwner)
+		info, err := os.Stat(filepath.Join(moved, sessionFile))
 		require.NoError(t, err)
-		assert.Equal(t, os.FileMode(0o600), info.Mode(), "who reads it can speak for the session")
-		left, err := notes.read(moved)
+		assert.Equal(t, os.FileMode(0o600), info.Mode(), "it holds the session's password")
+		saved, err := files.read(moved)
 		require.NoError(t, err)
-		assert.True(t, left.tellsOfPredecessor(vantage{boot: notes.boot, lock: logs.Dirs()[0].Lock, broker: 7, cluster: "c", holder: stat.EphemeralOwner}))
-		newSessionNotes(zk, vfs.OS, id, log).remove(logs.Dirs())
-		require.FileExists(t, filepath.Join(moved, noteFile), "another's note")
-		notes.remove(logs.Dirs())
-		require.NoFileExists(t, filepath.Join(moved, noteFile))
+		assert.True(t, saved.isOfPreviousProcess(startState{boot: files.boot, lock: logs.Dirs()[0].Lock, broker: 7, cluster: "c", owner: stat.EphemeralOwner}))
+		NewSessionFiles(zk, vfs.OS, id, log).Remove(logs.Dirs())
+		require.FileExists(t, filepath.Join(moved, sessionFile), "another process's file")
+		files.Remove(logs.Dirs())
+		require.NoFileExists(t, filepath.Join(moved, sessionFile))
 	})
 }
 
-func TestANoteThatCannotBeReadOrWrittenCostsNothing(t *testing.T) {
+func TestUnusableSessionFileIsHarmless(t *testing.T) {
 	srv := zktest.Embedded(t)
 	quiet := logrus.New()
 	quiet.SetOutput(io.Discard)
@@ -104,18 +104,18 @@ func TestANoteThatCannotBeReadOrWrittenCostsNothing(t *testing.T) {
 	require.NoError(t, err)
 	dir := t.TempDir()
 	dirs := []commitlog.DirInfo{{Path: dir, Lock: "1:2"}}
-	notes := newSessionNotes(zk, vfs.OS, identity{brokerID: 7, clusterID: "c"}, log)
-	path := filepath.Join(dir, noteFile)
-	for _, content := range []string{"", "{", `{"version":1,"session":"x"}`, string(make([]byte, maxNote+1))} {
+	files := NewSessionFiles(zk, vfs.OS, Identity{BrokerID: 7, ClusterID: "c"}, log)
+	path := filepath.Join(dir, sessionFile)
+	for _, content := range []string{"", "{", `{"version":1,"session":"x"}`, string(make([]byte, maxRecordBytes+1))} {
 		require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
-		notes.endPredecessor(ctx, dirs)
+		files.ClosePreviousSession(ctx, dirs)
 		require.FileExists(t, path)
 	}
 	require.NoError(t, os.Remove(path))
 	require.NoError(t, os.Mkdir(path, 0o755))
-	notes.endPredecessor(ctx, dirs)
-	notes.leave(dirs, stat.EphemeralOwner)
-	notes.remove(dirs)
+	files.ClosePreviousSession(ctx, dirs)
+	files.Save(dirs, stat.EphemeralOwner)
+	files.Remove(dirs)
 	after, err := zk.One(ctx, zkstate.Exists(zkstate.BrokerIDPath(7)))
 	require.NoError(t, err)
 	require.Equal(t, stat.Czxid, after.Stat.Czxid)
