@@ -58,6 +58,7 @@ var mayImport = map[string][]string{
 	"broker/internal/brokertest": {"zkstate", "zkstate/zktest"},
 	"broker/internal/isr":        {"broker/commitlog", "broker/partition", "zkstate"},
 	"broker/internal/identity":   {"broker/commitlog", "broker/vfs", "config", "zkstate"},
+	"broker/internal/notify":     {"zkstate"},
 
 	"controller": {"zkstate", "config", "admin", "broker/wire", "broker/peer"},
 

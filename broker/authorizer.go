@@ -13,6 +13,7 @@ import (
 	"barnabas/admin"
 	"barnabas/broker/acl"
 	"barnabas/broker/api"
+	"barnabas/broker/internal/notify"
 	"barnabas/config"
 	"barnabas/zkstate"
 )
@@ -59,7 +60,7 @@ func (a *authorizer) load(ctx context.Context) error {
 
 // follow reads what notifications tell of, and everything in each new session, until ctx ends.
 func (a *authorizer) follow(ctx context.Context, events <-chan zkstate.Event) {
-	literal, prefixed := newChanges(a.zk, zkstate.ACLChangesPath), newChanges(a.zk, zkstate.ExtendedACLChangesPath)
+	literal, prefixed := notify.NewReader(a.zk, zkstate.ACLChangesPath), notify.NewReader(a.zk, zkstate.ExtendedACLChangesPath)
 	a.startAgain(ctx, literal, prefixed)
 	for {
 		select {
@@ -74,9 +75,9 @@ func (a *authorizer) follow(ctx context.Context, events <-chan zkstate.Event) {
 			case e.Kind == zkstate.Connected:
 				a.catchUp(ctx, literal, zkstate.DecodeACLChange)
 				a.catchUp(ctx, prefixed, zkstate.DecodeExtendedACLChange)
-			case e.Path == literal.dir:
+			case e.Path == literal.Dir():
 				a.catchUp(ctx, literal, zkstate.DecodeACLChange)
-			case e.Path == prefixed.dir:
+			case e.Path == prefixed.Dir():
 				a.catchUp(ctx, prefixed, zkstate.DecodeExtendedACLChange)
 			}
 		}
@@ -84,10 +85,10 @@ func (a *authorizer) follow(ctx context.Context, events <-chan zkstate.Event) {
 }
 
 // startAgain leaves the watches before it reads everything, so that no change falls between.
-func (a *authorizer) startAgain(ctx context.Context, lists ...*changes) {
+func (a *authorizer) startAgain(ctx context.Context, lists ...*notify.Reader) {
 	var errs []error
 	for _, c := range lists {
-		if _, err := c.unseen(ctx); !errors.Is(err, errChangesMissed) {
+		if _, err := c.Next(ctx); !errors.Is(err, notify.ErrMissed) {
 			errs = append(errs, err)
 		}
 	}
@@ -96,10 +97,10 @@ func (a *authorizer) startAgain(ctx context.Context, lists ...*changes) {
 	}
 }
 
-func (a *authorizer) catchUp(ctx context.Context, c *changes, decode func([]byte) (zkstate.Resource, error)) {
-	news, err := c.unseen(ctx)
-	if errors.Is(err, errChangesMissed) {
-		a.log.Warnf("Reloading all ACLs: %s: %v", c.dir, err)
+func (a *authorizer) catchUp(ctx context.Context, c *notify.Reader, decode func([]byte) (zkstate.Resource, error)) {
+	news, err := c.Next(ctx)
+	if errors.Is(err, notify.ErrMissed) {
+		a.log.Warnf("Reloading all ACLs: %s: %v", c.Dir(), err)
 		a.startAgain(ctx)
 		return
 	}

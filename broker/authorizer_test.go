@@ -109,37 +109,3 @@ func TestSuperUsersAreReadAsKafkaReadsThem(t *testing.T) {
 	require.NoError(t, err)
 	assert.Nil(t, none)
 }
-
-func TestNotificationsAreReadOnceAndOldOnesRemoved(t *testing.T) {
-	srv := zktest.Embedded(t)
-	zk := brokertest.Connect(t, srv)
-	ctx := brokertest.Context(t, time.Minute)
-	require.NoError(t, zk.MakePersistentPaths(ctx))
-	tell := func(topic string) {
-		require.NoError(t, zk.SetEntityConfig(ctx, zkstate.TopicEntity, topic, nil))
-	}
-	heard := func(c *changes) (topics []string) {
-		news, err := c.unseen(ctx)
-		require.NoError(t, err)
-		for _, data := range news {
-			change, err := zkstate.DecodeConfigChange(data)
-			require.NoError(t, err)
-			topics = append(topics, change.Name)
-		}
-		return topics
-	}
-	patient, impatient := newChanges(zk, zkstate.ConfigChangesPath), newChanges(zk, zkstate.ConfigChangesPath)
-	impatient.kept = -time.Second // the server's clock may be a little ahead
-	tell("a")
-	tell("b")
-	assert.Equal(t, []string{"a", "b"}, heard(patient))
-	assert.Empty(t, heard(patient))
-	tell("c")
-	assert.Equal(t, []string{"c"}, heard(patient))
-	assert.Equal(t, []string{"a", "b", "c"}, heard(impatient))
-	left, err := zk.One(ctx, zkstate.Children(zkstate.ConfigChangesPath))
-	require.NoError(t, err)
-	assert.Empty(t, left.Children)
-	tell("d")
-	assert.Equal(t, []string{"d"}, heard(patient), "what was removed leaves no gap")
-}

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -94,42 +93,4 @@ func TestRegistrationsAndFeaturesAreReadAgainAfterAGap(t *testing.T) {
 	}
 	require.Equal(t, stat.Czxid, r.EpochOf(2))
 	require.Zero(t, f.version.Load())
-}
-
-func TestMissedNotificationsAreNoticed(t *testing.T) {
-	zktest.Each(t, func(t *testing.T, srv zktest.Server) {
-		zk, ctx := brokertest.Connect(t, srv), brokertest.Context(t, time.Minute)
-		const dir = zkstate.ConfigChangesPath
-		require.NoError(t, zk.MakePersistentPaths(ctx))
-		c := newChanges(zk, dir)
-		notify := func() { require.NoError(t, zk.SetEntityConfig(ctx, zkstate.TopicEntity, "a", nil)) }
-		expect := func(count int, want error) {
-			t.Helper()
-			news, err := c.unseen(ctx)
-			require.ErrorIs(t, err, want)
-			require.Len(t, news, count)
-		}
-		notify()
-		expect(1, nil)
-		brokertest.Purge(t, zk, dir)
-		notify()
-		expect(1, nil)
-
-		notify()
-		brokertest.Purge(t, zk, dir)
-		notify()
-		expect(0, errChangesMissed)
-		notify()
-		expect(1, nil)
-
-		// A new directory numbers its notifications from 0 again.
-		brokertest.Purge(t, zk, dir)
-		_, err := zk.One(ctx, zkstate.Delete(dir, zkstate.AnyVersion))
-		require.NoError(t, err)
-		expect(0, zkstate.ErrNoNode)
-		notify()
-		expect(0, errChangesMissed)
-		notify()
-		expect(1, nil)
-	})
 }

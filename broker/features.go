@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"barnabas/broker/internal/notify"
 	"barnabas/zkstate"
 )
 
@@ -22,7 +23,7 @@ func newFeatures(zk *zkstate.Client) *features {
 
 // follow reads the node now and at each change until ctx ends. A read that fails is made up for by the next session.
 func (f *features) follow(ctx context.Context, events <-chan zkstate.Event) {
-	follow(ctx, events, zkstate.FeaturePath, f.look)
+	notify.Follow(ctx, events, zkstate.FeaturePath, f.look)
 }
 
 // look leaves a watch by the same call, also when the node is not there yet.

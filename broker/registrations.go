@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"sync/atomic"
 
+	"barnabas/broker/internal/notify"
 	"barnabas/zkstate"
 )
 
@@ -32,7 +33,7 @@ func (r *registrations) EpochOf(id int32) int64 {
 
 // follow looks now and at each change until ctx ends.
 func (r *registrations) follow(ctx context.Context, events <-chan zkstate.Event) {
-	follow(ctx, events, zkstate.BrokerIDsPath, r.look)
+	notify.Follow(ctx, events, zkstate.BrokerIDsPath, r.look)
 }
 
 // look reads all registrations and leaves a watch for the next change. A broker that registers anew is a change of the list, twice: its node goes and another

@@ -17,6 +17,7 @@ import (
 	"barnabas/broker/acl"
 	"barnabas/broker/api"
 	"barnabas/broker/auth"
+	"barnabas/broker/internal/notify"
 	"barnabas/broker/token"
 	"barnabas/config"
 	"barnabas/zkstate"
@@ -30,8 +31,8 @@ type tokens struct {
 	version int32 // that tokens are written with
 	log     *logrus.Entry
 
-	notified *changes // read by who follows
-	session  int      // generation of the one in which everything was read
+	notified *notify.Reader // read by who follows
+	session  int            // generation of the one in which everything was read
 
 	// turn is held from asking ZooKeeper until the answer is taken over: one that was overtaken would bring back a token whose end has been heard of.
 	turn sync.Mutex
@@ -64,7 +65,7 @@ func newTokens(zk *zkstate.Client, v *config.Values, log *logrus.Entry) *tokens 
 	t := &tokens{
 		zk: zk, secret: token.Secret(secret), log: log, version: zkstate.TokenVersion3,
 		rules:    token.Rules{Lifetime: v.Int("delegation.token.max.lifetime.ms"), Renewal: v.Int("delegation.token.expiry.time.ms")},
-		notified: newChanges(zk, zkstate.DelegationTokenChangesPath),
+		notified: notify.NewReader(zk, zkstate.DelegationTokenChangesPath),
 	}
 	if v.ProtocolVersion("inter.broker.protocol.version") < config.V3_3IV0 {
 		t.version = zkstate.TokenVersion1
@@ -189,15 +190,15 @@ func (t *tokens) HMAC(id string) []byte { return t.secret.HMAC(id) }
 
 // follow reads what notifications tell of, and everything in each new session, until ctx ends.
 func (t *tokens) follow(ctx context.Context, events <-chan zkstate.Event) {
-	follow(ctx, events, t.notified.dir, t.look)
+	notify.Follow(ctx, events, t.notified.Dir(), t.look)
 }
 
 // look leaves the watch before it reads, so that no change falls between. A session that is newer than what was read may have missed notifications: they are kept for a while only.
 func (t *tokens) look(ctx context.Context) {
 	_, session := t.zk.Session()
-	news, err := t.notified.unseen(ctx)
+	news, err := t.notified.Next(ctx)
 	switch {
-	case err != nil && !errors.Is(err, errChangesMissed):
+	case err != nil && !errors.Is(err, notify.ErrMissed):
 	case err != nil || session != t.session:
 		if err = t.load(ctx); err == nil {
 			t.session = session

@@ -11,6 +11,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/broker/commitlog"
+	"barnabas/broker/internal/notify"
 	"barnabas/broker/quota"
 	"barnabas/config"
 	"barnabas/config/secret"
@@ -32,7 +33,7 @@ type liveConfig struct {
 	quotas    *clientQuotas
 	addresses *addressQuotas
 	users     *credentials    // told of users' settings; nil: nobody asks
-	notified  *changes        // read by who follows
+	notified  *notify.Reader  // read by who follows
 	passwords *secret.Encoder // nil: there is no secret, and passwords cannot be read
 	ignored   ignoredConfigs
 
@@ -56,7 +57,7 @@ type liveConfig struct {
 }
 
 func newLiveConfig(zk *zkstate.Client, static *config.Values, brokerID string, log *logrus.Entry) *liveConfig {
-	l := &liveConfig{zk: zk, brokerID: brokerID, log: log, passwords: static.PasswordEncoder("password.encoder.secret"), quotas: newClientQuotas(zk, static, log), notified: newChanges(zk, zkstate.ConfigChangesPath)}
+	l := &liveConfig{zk: zk, brokerID: brokerID, log: log, passwords: static.PasswordEncoder("password.encoder.secret"), quotas: newClientQuotas(zk, static, log), notified: notify.NewReader(zk, zkstate.ConfigChangesPath)}
 	l.addresses = newAddressQuotas(zk, quota.NewArrivals(quotaWindows(static, "")), log)
 	l.doubted, l.mu.doubtful = make(chan struct{}, 1), map[string]bool{}
 	l.mu.static, l.mu.values = static, static
@@ -309,7 +310,7 @@ func (l *liveConfig) follow(ctx context.Context, events <-chan zkstate.Event) {
 // sinceStart makes up for the time between the start's load and now. Notifications do not cover it when recovering the logs took about as long as they are kept, or when a session
 // has ended, which may have cut the reading short.
 func (l *liveConfig) sinceStart(ctx context.Context) error {
-	if _, session := l.zk.Session(); session != l.loaded.session || time.Since(l.loaded.at) > changeKept/2 {
+	if _, session := l.zk.Session(); session != l.loaded.session || time.Since(l.loaded.at) > notify.Retention/2 {
 		return l.startAgain(ctx)
 	}
 	return l.catchUp(ctx)
@@ -345,9 +346,9 @@ func (l *liveConfig) topicOverrides() map[string]zkstate.EntityConfig {
 
 // catchUp reads again what notifications tell of that came since the last time, leaving the next watch.
 func (l *liveConfig) catchUp(ctx context.Context) error {
-	news, err := l.notified.unseen(ctx)
-	if errors.Is(err, errChangesMissed) {
-		l.log.Warnf("Reloading all configs: %s: %v", l.notified.dir, err)
+	news, err := l.notified.Next(ctx)
+	if errors.Is(err, notify.ErrMissed) {
+		l.log.Warnf("Reloading all configs: %s: %v", l.notified.Dir(), err)
 		return l.reload(ctx)
 	}
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/internal/brokertest"
+	"barnabas/broker/internal/notify"
 	"barnabas/config"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
@@ -98,7 +99,7 @@ func TestAStartReadsTheSettingsAgainWhenItMayHaveMissedSome(t *testing.T) {
 	changeUntold("2")
 	require.Zero(t, firstLook(t, l), "a quick start reads them once")
 
-	l.loaded.at = l.loaded.at.Add(-changeKept)
+	l.loaded.at = l.loaded.at.Add(-notify.Retention)
 	require.EqualValues(t, 2, firstLook(t, l), "it took longer than notifications are kept")
 
 	changeUntold("3")

@@ -1,0 +1,139 @@
+package notify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"barnabas/zkstate"
+)
+
+const (
+	// Retention is how long a notification is kept, as in Kafka. By then every broker has read it,
+	// or reloads everything.
+	Retention = 15 * time.Minute
+	// purgeBatch bounds how many notifications one call checks for expiry.
+	purgeBatch = 100
+)
+
+// ErrMissed means that notifications were purged before they were read, or cannot be read. The
+// caller must reload everything that they could have named.
+var ErrMissed = errors.New("change notifications were purged before this broker read them")
+
+// Reader reads the sequential notifications below a znode, each once. It is not safe for concurrent
+// use.
+type Reader struct {
+	zk        *zkstate.Client
+	dir       string
+	retention time.Duration
+	last      string        // newest one seen
+	seen      *zkstate.Stat // of dir when it was last listed
+}
+
+// NewReader returns a Reader of the notifications below the znode dir.
+func NewReader(zk *zkstate.Client, dir string) *Reader {
+	return &Reader{zk: zk, dir: dir, retention: Retention}
+}
+
+// Dir is the znode whose watch events call for Next.
+func (r *Reader) Dir() string { return r.dir }
+
+// Next returns the notifications created since the last call, in order, sets the watch for the
+// next, and purges expired ones. It fails with ErrMissed, when the znode is missing, or when the
+// session is lost; the caller then reloads everything.
+func (r *Reader) Next(ctx context.Context) ([][]byte, error) {
+	listed, err := r.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	names := slices.Sorted(slices.Values(listed.Children))
+	at, seen := slices.BinarySearch(names, r.last)
+	if seen {
+		at++
+	}
+	missed := false
+	if r.seen != nil {
+		missed = listed.Stat.Czxid != r.seen.Czxid || createdBetween(*r.seen, listed.Stat) != len(names)-at
+	}
+	var payloads [][]byte
+	if !missed {
+		if payloads, err = r.read(ctx, names[at:]); errors.Is(err, ErrMissed) {
+			missed = true
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	r.last, r.seen = "", &listed.Stat
+	if len(names) > 0 {
+		r.last = names[len(names)-1]
+	}
+	if err := r.purgeExpired(ctx, names[:min(len(names), purgeBatch)]); err != nil {
+		return nil, err
+	}
+	if missed {
+		return nil, ErrMissed
+	}
+	return payloads, nil
+}
+
+// createdBetween counts the children created under a znode, also those deleted since. Cversion
+// counts creations plus deletions, NumChildren creations minus deletions. Cversion may wrap.
+func createdBetween(before, now zkstate.Stat) int {
+	return int(uint32(now.Cversion+now.NumChildren-before.Cversion-before.NumChildren) / 2)
+}
+
+// list leaves a watch on the directory, also when it is missing.
+func (r *Reader) list(ctx context.Context) (zkstate.Result, error) {
+	for {
+		listed, err := r.zk.One(ctx, zkstate.Children(r.dir).Watched())
+		if !errors.Is(err, zkstate.ErrNoNode) {
+			return listed, err
+		}
+		if _, err := r.zk.One(ctx, zkstate.Exists(r.dir).Watched()); err != nil {
+			return listed, fmt.Errorf("%s: %w", r.dir, err)
+		}
+	}
+}
+
+func (r *Reader) read(ctx context.Context, names []string) ([][]byte, error) {
+	reads := make([]zkstate.Op, len(names))
+	for i, name := range names {
+		reads[i] = zkstate.Get(path.Join(r.dir, name))
+	}
+	results, err := r.zk.Do(ctx, reads)
+	if err != nil {
+		return nil, err
+	}
+	payloads := make([][]byte, len(results))
+	for i, result := range results {
+		if errors.Is(result.Err, zkstate.ErrNoNode) || errors.Is(result.Err, zkstate.ErrNoAuth) {
+			return nil, ErrMissed
+		}
+		if result.Err != nil {
+			return nil, result.Err
+		}
+		payloads[i] = result.Data
+	}
+	return payloads, nil
+}
+
+func (r *Reader) purgeExpired(ctx context.Context, names []string) error {
+	var stats, removals []zkstate.Op
+	for _, name := range names {
+		stats = append(stats, zkstate.Exists(path.Join(r.dir, name)))
+	}
+	results, err := r.zk.Do(ctx, stats)
+	if err != nil {
+		return err
+	}
+	for i, result := range results {
+		if result.Err == nil && time.Since(time.UnixMilli(result.Stat.Ctime)) > r.retention {
+			removals = append(removals, zkstate.Delete(stats[i].Path, zkstate.AnyVersion))
+		}
+	}
+	_, err = r.zk.Do(ctx, removals) // another broker may have deleted them first
+	return err
+}
