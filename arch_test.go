@@ -59,6 +59,7 @@ var mayImport = map[string][]string{
 	"broker/internal/isr":        {"broker/commitlog", "broker/partition", "zkstate"},
 	"broker/internal/identity":   {"broker/commitlog", "broker/vfs", "config", "zkstate"},
 	"broker/internal/notify":     {"zkstate"},
+	"broker/internal/dynconfig":  {"broker/internal/notify", "broker/commitlog", "broker/record", "broker/quota", "admin", "config", "config/secret", "zkstate"},
 
 	"controller": {"zkstate", "config", "admin", "broker/wire", "broker/peer"},
 

@@ -17,6 +17,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/fetcher"
 	"barnabas/broker/group"
+	"barnabas/broker/internal/dynconfig"
 	"barnabas/broker/internal/identity"
 	"barnabas/broker/internal/isr"
 	"barnabas/broker/metadata"
@@ -62,7 +63,7 @@ type Broker struct {
 	markers       *peers // a marker waits for an ISR, and with it all that follows on its connection
 	control       *peers // by the control plane's listener; peers, where there is none
 	isr           isr.Changer
-	live          *liveConfig
+	configs       *dynconfig.Manager
 	features      *features
 	security      *security
 	registrations *registrations
@@ -108,10 +109,10 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 		return nil, err
 	}
 	b := &Broker{brokerID: id.BrokerID, clusterID: id.ClusterID, values: v, zk: zk, log: log.WithField("broker", id.BrokerID), cluster: metadata.NewCache(), features: newFeatures(zk), registrations: newRegistrations(zk)}
-	if err := b.openLive(ctx); err != nil {
+	if err := b.loadConfigs(ctx); err != nil {
 		return nil, err
 	}
-	if b.security, err = newSecurity(ctx, b.live.values(), credentials, tokens, b.log.WithField("part", "security")); err != nil {
+	if b.security, err = newSecurity(ctx, b.configs.Values(), credentials, tokens, b.log.WithField("part", "security")); err != nil {
 		return nil, err
 	}
 	b.tokens = tokens
@@ -163,15 +164,15 @@ func (b *Broker) writeMeta() error {
 	return identity.WriteMeta(b.disks, b.logs.Dirs(), identity.Identity{BrokerID: b.brokerID, ClusterID: b.clusterID})
 }
 
-// openLive reads what is set dynamically: it may be what makes a listener's key store readable.
-func (b *Broker) openLive(ctx context.Context) error {
-	b.live = newLiveConfig(b.zk, b.values, strconv.Itoa(int(b.brokerID)), b.log.WithField("part", "configuration"))
-	b.arrivals = b.live.addresses.held
+// loadConfigs reads the dynamic configs. It comes first: they may hold a key store's password.
+func (b *Broker) loadConfigs(ctx context.Context) error {
+	b.configs = dynconfig.New(b.zk, b.values, strconv.Itoa(int(b.brokerID)), b.log.WithField("part", "configuration"))
+	b.arrivals = b.configs.ConnectionQuotas()
 	err := b.zk.ThroughSessions(ctx, "loading dynamic configs", func() error {
-		if err := b.live.reencrypt(ctx); err != nil {
+		if err := b.configs.Reencrypt(ctx); err != nil {
 			return err
 		}
-		return b.live.load(ctx)
+		return b.configs.Load(ctx)
 	})
 	if err != nil {
 		return fmt.Errorf("loading dynamic configs: %w", err)
@@ -190,19 +191,19 @@ func (b *Broker) openLogs(ctx context.Context) error {
 	b.logs, err = commitlog.Open(commitlog.ManagerConfig{
 		Dirs:                          absolute(v.LogDirs()),
 		FS:                            b.disks,
-		Default:                       logConfig(b.live.values(), nil),
-		TopicConfig:                   b.live.forTopic,
-		RecoveryThreadsPerDir:         int(b.live.values().Int("num.recovery.threads.per.data.dir")),
+		Default:                       b.configs.DefaultLogConfig(),
+		TopicConfig:                   b.configs.LogConfig,
+		RecoveryThreadsPerDir:         int(b.configs.Values().Int("num.recovery.threads.per.data.dir")),
 		RetentionCheck:                v.Millis("log.retention.check.interval.ms"),
 		FlushCheck:                    v.Millis("log.flush.scheduler.interval.ms"),
 		CheckpointInterval:            v.Millis("log.flush.offset.checkpoint.interval.ms"),
 		StartOffsetCheckpointInterval: v.Millis("log.flush.start.offset.checkpoint.interval.ms"),
 		HighWatermarkInterval:         v.Millis("replica.high.watermark.checkpoint.interval.ms"),
-		ProducerIDExpiration:          b.live.values().Millis("producer.id.expiration.ms"),
+		ProducerIDExpiration:          b.configs.Values().Millis("producer.id.expiration.ms"),
 		ProducerIDCheck:               v.Millis("producer.id.expiration.check.interval.ms"),
 		MaxTransactionTimeout:         v.Millis("transaction.max.timeout.ms"),
 		MaxDecompressed:               maxDecompressed(v),
-		Cleaner:                       cleanerConfig(b.live.values()),
+		Cleaner:                       cleanerConfig(b.configs.Values()),
 		BrokerEpoch:                   b.BrokerEpoch,
 		Now:                           time.Now,
 		Log:                           b.log.WithField("part", "log"),
@@ -218,16 +219,9 @@ func (b *Broker) openLogs(ctx context.Context) error {
 	return nil
 }
 
-// readCredentials reads what SCRAM has to know of users, and has it told of changes from then on.
+// readCredentials loads the SCRAM credentials and keeps them current from then on.
 func (b *Broker) readCredentials(ctx context.Context) error {
-	if b.live.users != nil {
-		return nil
-	}
-	if err := b.zk.ThroughSessions(ctx, "loading SCRAM credentials", func() error { return b.security.credentials.load(ctx) }); err != nil {
-		return err
-	}
-	b.live.users = b.security.credentials
-	return nil
+	return b.configs.TrackCredentials(ctx, b.security.credentials)
 }
 
 // maxDecompressed bounds what one compressed batch may grow to: generous beside the largest batch, small beside the memory.
@@ -257,7 +251,7 @@ func (b *Broker) join() error {
 		BrokerID:     b.brokerID,
 		BrokerEpoch:  b.BrokerEpoch,
 		IBP:          ibp.String(),
-		NumFetchers:  int(b.live.values().Int("num.replica.fetchers")),
+		NumFetchers:  int(b.configs.Values().Int("num.replica.fetchers")),
 		MaxBytes:     int32(v.Int("replica.fetch.response.max.bytes")),
 		PartitionMax: int32(v.Int("replica.fetch.max.bytes")),
 		MinBytes:     int32(v.Int("replica.fetch.min.bytes")),
@@ -302,8 +296,7 @@ func (b *Broker) join() error {
 	b.producerIDs = newProducerIDs(b.zk, b.brokerID)
 	b.transactions = b.newTransactions()
 
-	b.live.apply = b.logs.UpdateTopicConfigs
-	b.live.logsOpened()
+	b.configs.LogsOpened()
 	return nil
 }
 
@@ -353,7 +346,7 @@ func (b *Broker) rolesChanged(roles []partition.Role) {
 	}
 	for _, r := range roles {
 		if r.Deleted {
-			b.live.logDeleted(r.TP.Topic, !left[r.TP.Topic])
+			b.configs.LogDeleted(r.TP.Topic, !left[r.TP.Topic])
 		}
 	}
 }

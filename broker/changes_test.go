@@ -8,10 +8,8 @@ import (
 
 	"barnabas/admin"
 	"barnabas/broker/acl"
-	"barnabas/broker/commitlog"
 	"barnabas/broker/internal/brokertest"
 	"barnabas/broker/token"
-	"barnabas/config"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )
@@ -34,29 +32,6 @@ func TestACLsRevokedDuringAGapAreRevokedAfterIt(t *testing.T) {
 		reconnect()
 		require.False(t, a.Allows(carol, kmsg.ACLOperationRead, someTopic, "orders"))
 	}
-}
-
-func TestConfigsChangedDuringAGapApplyAfterIt(t *testing.T) {
-	l, _ := startedBeside(t)
-	var applied, announced commitlog.Config
-	reloads := 0
-	l.apply = func(c map[string]commitlog.Config) { applied = c["a"] }
-	l.changed = func(_ string, c commitlog.Config) { announced = c }
-	l.broker = func(*config.Values) { reloads++ }
-	reconnect := brokertest.WithoutWatches(t, l.follow)
-
-	require.NoError(t, l.zk.SetEntityConfig(t.Context(), zkstate.TopicEntity, "a", zkstate.EntityConfig{"retention.ms": "2"}))
-	reconnect()
-	require.EqualValues(t, 2, applied.RetentionMs)
-	brokertest.Purge(t, l.zk, zkstate.ConfigChangesPath)
-	reconnect()
-	require.Zero(t, reloads, "all notifications were read before the purge")
-
-	require.NoError(t, l.zk.SetEntityConfig(t.Context(), zkstate.TopicEntity, "a", zkstate.EntityConfig{"unclean.leader.election.enable": "true"}))
-	brokertest.Purge(t, l.zk, zkstate.ConfigChangesPath)
-	reconnect()
-	require.True(t, applied.UncleanElection)
-	require.True(t, announced.UncleanElection, "the controller has to elect")
 }
 
 func TestTokensEndedDuringAGapAreEndedAfterIt(t *testing.T) {

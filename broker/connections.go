@@ -2,39 +2,13 @@ package broker
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"net"
 	"net/netip"
-	"time"
 
+	"barnabas/broker/internal/dynconfig"
 	"barnabas/broker/netserver"
 	"barnabas/broker/quota"
 	"barnabas/config"
 )
-
-// lookupTimeout bounds how long the name of a host is looked for that a limit is for.
-const lookupTimeout = 5 * time.Second
-
-// addressOf is the address that a limit is for: Kafka takes names of hosts too, and the first address that Java finds.
-func addressOf(ctx context.Context, host string) (netip.Addr, error) {
-	if a, err := netip.ParseAddr(host); err == nil {
-		return a.Unmap(), nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip4", host)
-	if err != nil || len(found) == 0 {
-		found, err = net.DefaultResolver.LookupNetIP(ctx, "ip6", host)
-	}
-	if err == nil && len(found) == 0 {
-		err = errors.New("no address found")
-	}
-	if err != nil {
-		return netip.Addr{}, fmt.Errorf("cannot resolve host %q of a connection limit: %w", host, err)
-	}
-	return found[0].Unmap(), nil
-}
 
 // connectionLimits are how many connections v allows. What it allows on all listeners is the limit of each of them, too, that has none of its own.
 func connectionLimits(ctx context.Context, v *config.Values, listeners []*entrance) (netserver.Limits, error) {
@@ -52,7 +26,7 @@ func connectionLimits(ctx context.Context, v *config.Values, listeners []*entran
 		return limits, err
 	}
 	for host, most := range overrides {
-		from, err := addressOf(ctx, host)
+		from, err := dynconfig.ResolveHost(ctx, host)
 		if err != nil {
 			return limits, err
 		}

@@ -30,7 +30,7 @@ func newCredentials(zk *zkstate.Client, log *logrus.Entry) *credentials {
 }
 
 // load reads those of all users.
-func (c *credentials) load(ctx context.Context) error {
+func (c *credentials) Load(ctx context.Context) error {
 	listed, err := c.zk.One(ctx, zkstate.Children(zkstate.EntityTypePath(zkstate.UserEntity)))
 	if err != nil {
 		return err
@@ -62,7 +62,7 @@ func (c *credentials) load(ctx context.Context) error {
 }
 
 // changed takes over what the settings of a user say now. name is that of the node.
-func (c *credentials) changed(name string, settings zkstate.EntityConfig) {
+func (c *credentials) Update(name string, settings zkstate.EntityConfig) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.put(c.mu.of, name, settings)

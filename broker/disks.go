@@ -9,7 +9,7 @@ import (
 // newDisks bounds the threads that each log directory can block. Recovery may use more than
 // num.io.threads, which applies from Serve on.
 func (b *Broker) newDisks() *vfs.Bounded {
-	v := b.live.values()
+	v := b.configs.Values()
 	limit := max(v.Int("num.io.threads"), v.Int("num.recovery.threads.per.data.dir"))
 	return vfs.NewBounded(absolute(b.values.LogDirs()), int(limit), b.logStall)
 }
@@ -20,7 +20,7 @@ func (b *Broker) logStall(dir string, waited time.Duration, over bool) {
 		return
 	}
 	b.log.Warnf("Log directory %s is stalled or overloaded: all of its I/O threads (num.io.threads=%d) are busy, and a request has waited %s",
-		dir, b.live.values().Int("num.io.threads"), waited)
+		dir, b.configs.Values().Int("num.io.threads"), waited)
 }
 
 // detach is partition.Config.Detach. With one log directory there is no other to protect, and

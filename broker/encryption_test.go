@@ -48,7 +48,7 @@ func TestAKeyStoreIsReplacedOnlyByACompatibleOne(t *testing.T) {
 	require.NoError(t, err)
 	alter := func(listener string, own pki.Identity, trusted ...pki.Identity) error {
 		prefix := "listener.name." + listener + "."
-		v, err := layered(s.values, nil, zkstate.EntityConfig{prefix + "ssl.keystore.location": own.KeyStore(t), prefix + "ssl.truststore.location": pki.TrustStore(t, trusted...)})
+		v, err := overridden(s.values, zkstate.EntityConfig{prefix + "ssl.keystore.location": own.KeyStore(t), prefix + "ssl.truststore.location": pki.TrustStore(t, trusted...)})
 		require.NoError(t, err)
 		return s.reload(v)
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 func (b *Broker) bind() error {
-	v := b.live.values()
+	v := b.configs.Values()
 	entrances := b.security.open()
 	limits, err := connectionLimits(b.life, v, entrances)
 	if err != nil {
@@ -44,7 +44,7 @@ func (b *Broker) bind() error {
 
 // endpoints are the addresses to publish: an empty host becomes this machine's name, port 0 the one that was bound. What is not bound is not published.
 func (b *Broker) endpoints() ([]zkstate.Endpoint, error) {
-	v := b.live.values()
+	v := b.configs.Values()
 	advertised, err := v.AdvertisedListeners()
 	if err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/internal/brokertest"
+	"barnabas/broker/internal/dynconfig"
 	"barnabas/config"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
@@ -48,7 +49,9 @@ func TestWhichListenersMayBeChangedUnderABroker(t *testing.T) {
 
 func TestCredentialsThatCouldNotBeReadAreReadForTheNextListener(t *testing.T) {
 	zk, ctx := brokertest.Connect(t, zktest.Embedded(t)), t.Context()
-	b := &Broker{zk: zk, live: &liveConfig{}, security: &security{credentials: newCredentials(zk, brokertest.Log())}}
+	v, err := config.New(nil)
+	require.NoError(t, err)
+	b := &Broker{zk: zk, configs: dynconfig.New(zk, v, "1", brokertest.Log()), security: &security{credentials: newCredentials(zk, brokertest.Log())}}
 	require.ErrorIs(t, b.readCredentials(ctx), zkstate.ErrNoNode)
 	require.NoError(t, zk.SetEntityConfig(ctx, zkstate.UserEntity, "alice", zkstate.EntityConfig{config.ScramSHA256: "salt=YQ==,stored_key=YQ==,server_key=YQ==,iterations=4096"}))
 	require.NoError(t, b.readCredentials(ctx))

@@ -197,7 +197,7 @@ var quotaFamilies = map[quota.Kind]struct {
 func (b *Broker) measureQuotas(s *metrics.Scrape) {
 	now := time.Now()
 	for kind, family := range quotaFamilies {
-		for _, r := range b.live.quotas.held.Rates(kind, now) {
+		for _, r := range b.configs.ClientQuotas().Rates(kind, now) {
 			labels := []metrics.Label{{Name: "resource", Value: family.resource}}
 			if r.Client.User != "" {
 				labels = append(labels, metrics.Label{Name: "user", Value: r.Client.User})
@@ -215,8 +215,8 @@ func (b *Broker) measureQuotas(s *metrics.Scrape) {
 			}
 		}
 	}
-	if b.live.quotas.held.Any(quota.Request) {
-		s.Set(&metrics.ExemptRequestTime, b.live.quotas.held.ExemptRate(now))
+	if b.configs.ClientQuotas().Any(quota.Request) {
+		s.Set(&metrics.ExemptRequestTime, b.configs.ClientQuotas().ExemptRate(now))
 	}
 }
 

@@ -26,5 +26,5 @@ func dedupeBytes(v *config.Values) int64 {
 }
 
 func (b *Broker) logMemoryBudgets() {
-	b.log.Infof("Memory budgets: queued.max.request.bytes=%d, log.cleaner.dedupe.buffer.size=%d", queuedMaxBytes(b.values), dedupeBytes(b.live.values()))
+	b.log.Infof("Memory budgets: queued.max.request.bytes=%d, log.cleaner.dedupe.buffer.size=%d", queuedMaxBytes(b.values), dedupeBytes(b.configs.Values()))
 }

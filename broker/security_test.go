@@ -13,6 +13,7 @@ import (
 	"barnabas/admin"
 	"barnabas/broker/auth"
 	"barnabas/broker/internal/brokertest"
+	"barnabas/broker/internal/dynconfig"
 	"barnabas/config"
 	"barnabas/ssl"
 	"barnabas/zkstate"
@@ -88,11 +89,11 @@ func TestAListenerThatGoesNeedsNoKeyStore(t *testing.T) {
 	s, err := secured(t, nil)
 	require.NoError(t, err)
 	dynamic := zkstate.EntityConfig{"listener.name.outside.ssl.keystore.location": "/nowhere"}
-	stays, err := layered(s.values, nil, dynamic)
+	stays, err := overridden(s.values, dynamic)
 	require.NoError(t, err)
 	require.Error(t, s.check(stays))
 	dynamic["listeners"] = "INSIDE://127.0.0.1:0"
-	goes, err := layered(s.values, nil, dynamic)
+	goes, err := overridden(s.values, dynamic)
 	require.NoError(t, err)
 	require.NoError(t, s.check(goes))
 }
@@ -109,7 +110,7 @@ func TestKeyStoresMayBeAlteredWhileTheBrokerRuns(t *testing.T) {
 		require.NoError(t, os.WriteFile(file, text, 0o600))
 	}
 	copyFile("client.jks")
-	altered, err := layered(s.values, nil, zkstate.EntityConfig{"listener.name.outside.ssl.keystore.location": file})
+	altered, err := overridden(s.values, zkstate.EntityConfig{"listener.name.outside.ssl.keystore.location": file})
 	require.NoError(t, err)
 	require.NoError(t, s.reload(altered))
 	assert.Equal(t, inside, shown(0))
@@ -165,17 +166,22 @@ func TestPrincipalsAreNamedByTheRulesOfTheListener(t *testing.T) {
 func TestCredentialsFollowTheSettingsOfUsers(t *testing.T) {
 	c := newCredentials(nil, brokertest.Log())
 	text := admin.NewScramCredential(admin.ScramSHA256, []byte("salt"), []byte("salted"), 4096).String()
-	c.changed("a%40b", zkstate.EntityConfig{"SCRAM-SHA-256": text, "producer_byte_rate": "1"})
+	c.Update("a%40b", zkstate.EntityConfig{"SCRAM-SHA-256": text, "producer_byte_rate": "1"})
 	found, known := c.lookup("SCRAM-SHA-256")("a@b")
 	assert.True(t, known)
 	assert.Equal(t, 4096, found.Iterations)
 	_, known = c.lookup("SCRAM-SHA-512")("a@b")
 	assert.False(t, known)
-	c.changed("a%40b", zkstate.EntityConfig{"SCRAM-SHA-256": "nonsense"})
+	c.Update("a%40b", zkstate.EntityConfig{"SCRAM-SHA-256": "nonsense"})
 	_, known = c.lookup("SCRAM-SHA-256")("a@b")
 	assert.False(t, known)
-	c.changed("a%40b", zkstate.EntityConfig{"SCRAM-SHA-256": text})
-	c.changed("a%40b", zkstate.EntityConfig{})
+	c.Update("a%40b", zkstate.EntityConfig{"SCRAM-SHA-256": text})
+	c.Update("a%40b", zkstate.EntityConfig{})
 	_, known = c.lookup("SCRAM-SHA-256")("a@b")
 	assert.False(t, known)
+}
+
+// overridden returns the static config with per-broker dynamic configs applied.
+func overridden(static *config.Values, dynamic map[string]string) (*config.Values, error) {
+	return dynconfig.New(nil, static, "1", brokertest.Log()).Proposed(false, dynamic)
 }

@@ -1,13 +1,13 @@
 package broker
 
 import (
+	"context"
+
 	"barnabas/admin"
 	"barnabas/broker/api"
-	"barnabas/broker/commitlog"
 	"barnabas/broker/metrics"
 	"barnabas/config"
 	"barnabas/zkstate"
-	"context"
 )
 
 // Controller is this process's part of the cluster's controller.
@@ -21,35 +21,13 @@ type Controller interface {
 // Serve answers requests from the first registration on.
 func (b *Broker) Serve(controller Controller) {
 	b.keepFresh()
-	b.heedSettings(controller)
+	b.reconfigure(controller, b.configs.Values()) // some parts were built from the static config
 	b.dispatcher = b.newDispatcher(controller)
 	b.followTree(controller)
 	b.security.gate.Next = b.dispatcher
 	b.door.Handler = b.security.gate
 	b.attendFullDirs()
 	b.server.Serve(b.door)
-}
-
-// heedSettings has what may change while the broker runs take effect, at once for what has changed before.
-func (b *Broker) heedSettings(controller Controller) {
-	b.live.broker = func(v *config.Values) {
-		controller.SetUncleanElection(v.Bool("unclean.leader.election.enable"))
-		b.setThrottles()
-		b.changeListeners(v)
-		b.reloadKeyStores(v)
-		b.limitConnections(v)
-		b.disks.Resize(int(v.Int("num.io.threads")))
-		b.logs.ConfigureCleaner(cleanerConfig(v))
-		b.logs.ExpireProducerIDs(v.Millis("producer.id.expiration.ms"))
-		b.fetchers.Resize(int(v.Int("num.replica.fetchers")))
-		b.advertiseAnew(b.life)
-	}
-	b.live.broker(b.live.values()) // the parts began with what the file says
-	b.live.changed = func(topic string, c commitlog.Config) {
-		if c.UncleanElection {
-			controller.UncleanElectionEnabled(topic)
-		}
-	}
 }
 
 // newDispatcher puts the parts of this broker behind its APIs.
@@ -63,9 +41,9 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		TopicIDs:                 ibp >= config.V2_8IV0,
 		DeleteTopics:             v.Bool("delete.topic.enable"),
 		Table:                    admin.NewConfigTable(v),
-		Passwords:                b.live.passwords,
-		Judge:                    b.judge,
-		InForce:                  b.live.inForce,
+		Passwords:                b.configs.Passwords(),
+		Judge:                    b.validateConfigs,
+		InForce:                  b.configs.InEffect,
 		Log:                      b.log.WithField("part", "admin"),
 	}, b.zk)
 	var gate api.Authorizer
@@ -98,7 +76,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 	}, api.Dependencies{
 		Replicas: b.replicas, Metadata: b.cluster, Admin: adm, Controller: controller, ProducerIDs: b.producerIDs, BrokerEpoch: b, Registrations: b.registrations,
 		Groups: b.groups, Transactions: b.transactions, LegacyOffsets: legacyOffsets{b.zk},
-		Authorizer: gate, Tokens: delegated, Meter: meter, Quotas: b.live.quotas.held,
+		Authorizer: gate, Tokens: delegated, Meter: meter, Quotas: b.configs.ClientQuotas(),
 	})
 }
 
@@ -111,7 +89,9 @@ func (b *Broker) followTree(controller Controller) {
 			with(b.life, events.C())
 		})
 	}
-	follow(b.live.follow)
+	follow(func(ctx context.Context, events <-chan zkstate.Event) {
+		b.configs.Follow(ctx, events, b.configSubscribers(controller))
+	})
 	follow(b.features.follow)
 	if b.authorizer != nil {
 		follow(b.authorizer.follow)
@@ -128,7 +108,7 @@ func (b *Broker) followTree(controller Controller) {
 
 // autoTopic is how a topic is laid out that is made because somebody asked for it.
 func (b *Broker) autoTopic(name string) api.AutoTopic {
-	v := b.live.values()
+	v := b.configs.Values()
 	switch name {
 	case offsetsTopic:
 		return api.AutoTopic{Partitions: int32(v.Int("offsets.topic.num.partitions")), ReplicationFactor: int16(v.Int("offsets.topic.replication.factor")), Configs: map[string]string{

@@ -39,5 +39,5 @@ func (b *Broker) transactionPartitions() (int32, bool) {
 
 // verifyTransactions tells whether the first write of a transaction to a partition needs the coordinator's word.
 func (b *Broker) verifyTransactions() bool {
-	return b.live.values().Bool("transaction.partition.verification.enable")
+	return b.configs.Values().Bool("transaction.partition.verification.enable")
 }

@@ -1,4 +1,4 @@
-package broker
+package dynconfig
 
 import (
 	"strconv"
@@ -9,8 +9,9 @@ import (
 	"barnabas/config"
 )
 
-// logConfig is the effective configuration of a topic's logs: the topic's own settings over the broker's. Both were checked when they were accepted; a value in ZooKeeper that
-// is no longer legal counts as absent, as a broker must come up whatever stands there.
+// logConfig returns the effective config of a topic's logs: the topic's overrides over the broker's
+// defaults. An invalid value in ZooKeeper counts as absent, since a broker must start whatever is
+// stored there.
 func logConfig(broker *config.Values, topic map[string]string) commitlog.Config {
 	get := func(name string) string {
 		if value, ok := topic[name]; ok && config.Topic.Lookup(name).Check(value) == nil {
@@ -23,7 +24,7 @@ func logConfig(broker *config.Values, topic map[string]string) commitlog.Config 
 		n, _ := strconv.ParseInt(get(name), 10, 64)
 		return n
 	}
-	truth := func(name string) bool { return strings.EqualFold(get(name), "true") }
+	boolean := func(name string) bool { return strings.EqualFold(get(name), "true") }
 	ratio, _ := config.ParseDouble(get("min.cleanable.dirty.ratio"))
 
 	c := commitlog.Config{
@@ -38,16 +39,16 @@ func logConfig(broker *config.Values, topic map[string]string) commitlog.Config 
 		FlushMessages:          long("flush.messages"),
 		FlushMs:                long("flush.ms"),
 		MaxMessageBytes:        int32(long("max.message.bytes")),
-		Preallocate:            truth("preallocate"),
+		Preallocate:            boolean("preallocate"),
 		MinCleanableDirtyRatio: ratio,
 		DeleteRetentionMs:      long("delete.retention.ms"),
 		MinCompactionLagMs:     long("min.compaction.lag.ms"),
 		MaxCompactionLagMs:     long("max.compaction.lag.ms"),
 		Format:                 messageFormat(get("message.format.version"), broker.ProtocolVersion("inter.broker.protocol.version")),
-		DownConversion:         truth("message.downconversion.enable"),
+		DownConversion:         boolean("message.downconversion.enable"),
 		Compression:            compression(get, long),
 		LogAppendTime:          get("message.timestamp.type") == "LogAppendTime",
-		UncleanElection:        truth("unclean.leader.election.enable"),
+		UncleanElection:        boolean("unclean.leader.election.enable"),
 		MinInsync:              int32(long("min.insync.replicas")),
 		LeaderThrottle:         get("leader.replication.throttled.replicas"),
 		FollowerThrottle:       get("follower.replication.throttled.replicas"),
@@ -59,7 +60,7 @@ func logConfig(broker *config.Values, topic map[string]string) commitlog.Config 
 	if checkCleanup(topic) != nil {
 		c.CleanupDelete, c.CleanupCompact = false, false
 	}
-	// The older key limits both directions; the newer ones come first where they are set (KIP-937).
+	// The older key limits both directions; the newer ones take precedence if set (KIP-937).
 	difference := long("message.timestamp.difference.max.ms")
 	limit := func(name string) int64 {
 		if n := long(name); get(name) != *config.Topic.Lookup(name).Default {
@@ -71,7 +72,8 @@ func logConfig(broker *config.Values, topic map[string]string) commitlog.Config 
 	return c
 }
 
-// checkCleanup finds an illegal value among those that say what a topic keeps. The broker's default cannot stand in for it: that may delete what was meant to stay.
+// checkCleanup finds an invalid value among a topic's retention and compaction overrides. The
+// broker's default cannot replace it: that might delete records that were meant to stay.
 func checkCleanup(topic map[string]string) error {
 	for _, name := range []string{"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms"} {
 		if value, ok := topic[name]; ok {
@@ -83,8 +85,8 @@ func checkCleanup(topic map[string]string) error {
 	return nil
 }
 
-// messageFormat is the format that message.format.version stands for. Brokers of 3.0 and later write batches whatever it
-// says, and a format that the brokers' protocol does not know yet is not honoured either (KIP-724).
+// messageFormat returns the format that message.format.version selects. From protocol version 3.0
+// on it is always v2, and a format newer than the protocol version is ignored too (KIP-724).
 func messageFormat(version string, ibp config.ProtocolVersion) commitlog.Format {
 	v, err := config.ParseProtocolVersion(version)
 	switch {
@@ -94,22 +96,6 @@ func messageFormat(version string, ibp config.ProtocolVersion) commitlog.Format 
 		return commitlog.FormatV1
 	}
 	return commitlog.FormatV0
-}
-
-// cleanerConfig is how the broker compacts; without log.cleaner.enable it does not.
-func cleanerConfig(v *config.Values) commitlog.CleanerConfig {
-	c := commitlog.CleanerConfig{
-		Threads:           int(v.Int("log.cleaner.threads")),
-		DedupeBytes:       dedupeBytes(v),
-		LoadFactor:        v.Float("log.cleaner.io.buffer.load.factor"),
-		BufferBytes:       v.Int("log.cleaner.io.buffer.size"),
-		MaxBytesPerSecond: v.Float("log.cleaner.io.max.bytes.per.second"),
-		Backoff:           v.Millis("log.cleaner.backoff.ms"),
-	}
-	if !v.Bool("log.cleaner.enable") {
-		c.Threads = 0
-	}
-	return c
 }
 
 func compression(get func(string) string, long func(string) int64) commitlog.Compression {

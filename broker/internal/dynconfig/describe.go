@@ -1,4 +1,4 @@
-package broker
+package dynconfig
 
 import (
 	"maps"
@@ -36,7 +36,7 @@ func describeBroker(c zkstate.EntityConfig) string {
 			// An endpoint's URL may carry credentials.
 			return k.Type != config.Password && !strings.HasSuffix(key, ".url")
 		}
-		return key == leaderRate || key == followerRate || key == moveRate
+		return key == LeaderRate || key == FollowerRate || key == LogDirRate
 	})
 }
 

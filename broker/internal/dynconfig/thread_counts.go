@@ -1,4 +1,4 @@
-package broker
+package dynconfig
 
 import (
 	"fmt"
@@ -6,11 +6,12 @@ import (
 	"barnabas/config"
 )
 
-// threadCounts are settings that Kafka lets change by a factor of two at a time while a broker runs, lest a slip of the finger stops it. Who scales by scripts relies on being refused.
+// threadCounts are the configs that Kafka lets change by at most a factor of two at a time, to
+// guard against typos.
 var threadCounts = []string{"num.io.threads", "num.network.threads", "num.replica.fetchers", "num.recovery.threads.per.data.dir", "background.threads"}
 
-// checkThreadCounts refuses what is too far from now, in Kafka's words.
-func checkThreadCounts(now, then *config.Values) error {
+// CheckThreadCounts rejects too large a change of a thread count, with Kafka's message.
+func CheckThreadCounts(now, then *config.Values) error {
 	const refused = "org.apache.kafka.common.config.ConfigException: Dynamic thread count update validation failed for %s=%d, value should %s the current value %d"
 	const tooFew = "org.apache.kafka.common.config.ConfigException: Dynamic thread count update validation failed for %s=%d, value should be at least 1"
 	for _, name := range threadCounts {

@@ -1,4 +1,4 @@
-package broker
+package dynconfig
 
 import (
 	"testing"
@@ -14,7 +14,7 @@ func TestConfigChangesAreLoggedWithoutPasswords(t *testing.T) {
 	assert.Equal(t, "config overrides set to cleanup.policy=compact, retention.ms=5, unknown=[hidden]",
 		describeTopic(zkstate.EntityConfig{"retention.ms": "5", "cleanup.policy": "compact", "unknown": "sesame"}))
 	assert.Equal(t, "dynamic configs set to leader.replication.throttled.rate=9, num.io.threads=4",
-		describeBroker(zkstate.EntityConfig{"num.io.threads": "4", leaderRate: "9"}))
+		describeBroker(zkstate.EntityConfig{"num.io.threads": "4", LeaderRate: "9"}))
 	for _, key := range []string{
 		"listener.name.a.ssl.keystore.password", "listener.name.a.plain.sasl.jaas.config", "ssl.keystore.key",
 		"password.encoder.secret", "sasl.oauthbearer.token.endpoint.url", "plugin.secret",

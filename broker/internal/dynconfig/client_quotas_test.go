@@ -1,4 +1,4 @@
-package broker
+package dynconfig
 
 import (
 	"testing"
@@ -36,26 +36,26 @@ func TestQuotasAreTakenFromZooKeeper(t *testing.T) {
 	q := newClientQuotas(zk, v, brokertest.Log())
 	require.NoError(t, q.load(ctx))
 	most := func(user, client string) int64 {
-		return q.held.Most(quota.Produce, quota.Client{User: user, ID: client})
+		return q.limiter.Most(quota.Produce, quota.Client{User: user, ID: client})
 	}
-	const held = 10 * 1000 // eleven samples of a second, all but one
-	assert.EqualValues(t, held, most("a/b c", ""), "a user")
-	assert.EqualValues(t, held, most("carol", "a/b c"), "a user's client, in a folder of a user without limits")
-	assert.EqualValues(t, held, most("dave", "any"), "the default of a user's clients")
-	assert.EqualValues(t, held, most("frank", "a/b c"), "a client")
-	assert.Greater(t, most("erin", "any"), int64(held))
-	assert.False(t, q.held.Any(quota.Fetch), "what is no number holds nobody")
+	const allowed = 10 * 1000 // eleven samples of a second, all but one
+	assert.EqualValues(t, allowed, most("a/b c", ""), "a user")
+	assert.EqualValues(t, allowed, most("carol", "a/b c"), "a user's client, in a folder of a user without limits")
+	assert.EqualValues(t, allowed, most("dave", "any"), "the default of a user's clients")
+	assert.EqualValues(t, allowed, most("frank", "a/b c"), "a client")
+	assert.Greater(t, most("erin", "any"), int64(allowed))
+	assert.False(t, q.limiter.Any(quota.Fetch), "what is no number holds nobody")
 
 	q.changed(zkstate.ConfigChange{Type: zkstate.UserEntity, Name: zkstate.UserClientEntity(zkstate.DefaultEntity, zkstate.DefaultEntity)},
 		zkstate.EntityConfig{"producer_byte_rate": "2000"})
-	assert.EqualValues(t, 2*held, most("erin", "any"), "the default of all")
-	assert.EqualValues(t, held, most("a/b c", ""))
+	assert.EqualValues(t, 2*allowed, most("erin", "any"), "the default of all")
+	assert.EqualValues(t, allowed, most("a/b c", ""))
 	q.changed(zkstate.ConfigChange{Type: zkstate.UserEntity, Name: "%zz"}, limited)
 	q.changed(zkstate.ConfigChange{Type: zkstate.UserEntity, Name: odd}, zkstate.EntityConfig{"SCRAM-SHA-256": "secret"})
-	assert.Greater(t, most("a/b c", ""), int64(held), "a limit that was removed")
+	assert.Greater(t, most("a/b c", ""), int64(allowed), "a limit that was removed")
 }
 
-func TestTheDefaultQuotasOfKafka2Hold(t *testing.T) {
+func TestStaticDefaultQuotasOfKafka2Apply(t *testing.T) {
 	speaking := func(protocol string) (*clientQuotas, []string) {
 		v, err := config.New(map[string]string{"quota.producer.default": "1000", "inter.broker.protocol.version": protocol})
 		require.NoError(t, err)
@@ -65,12 +65,12 @@ func TestTheDefaultQuotasOfKafka2Hold(t *testing.T) {
 	}
 	q, idle := speaking("2.8")
 	assert.Empty(t, idle)
-	assert.EqualValues(t, 10*1000, q.held.Most(quota.Produce, quota.Client{ID: "any"}))
-	assert.False(t, q.held.Any(quota.Fetch))
+	assert.EqualValues(t, 10*1000, q.limiter.Most(quota.Produce, quota.Client{ID: "any"}))
+	assert.False(t, q.limiter.Any(quota.Fetch))
 	q.changed(zkstate.ConfigChange{Type: zkstate.ClientEntity, Name: zkstate.DefaultEntity}, zkstate.EntityConfig{"producer_byte_rate": "2000"})
-	assert.EqualValues(t, 10*2000, q.held.Most(quota.Produce, quota.Client{ID: "any"}), "ZooKeeper's default comes first")
+	assert.EqualValues(t, 10*2000, q.limiter.Most(quota.Produce, quota.Client{ID: "any"}), "ZooKeeper's default comes first")
 
 	q, idle = speaking("3.0")
 	assert.Equal(t, []string{"quota.producer.default"}, idle)
-	assert.False(t, q.held.Any(quota.Produce))
+	assert.False(t, q.limiter.Any(quota.Produce))
 }

@@ -1,4 +1,4 @@
-package broker
+package dynconfig
 
 import (
 	"math"
@@ -15,19 +15,19 @@ import (
 	"barnabas/zkstate/zktest"
 )
 
-func TestQuotasOfAddressesAreTakenFromZooKeeper(t *testing.T) {
+func TestIPQuotasAreLoadedFromZooKeeper(t *testing.T) {
 	zk := brokertest.Connect(t, zktest.Embedded(t))
 	ctx := brokertest.Context(t, time.Minute)
-	held := quota.NewArrivals(quota.Windows{Samples: 11, Size: time.Second})
-	q := newAddressQuotas(zk, held, brokertest.Log())
+	limiter := quota.NewArrivals(quota.Windows{Samples: 11, Size: time.Second})
+	q := newIPQuotas(zk, limiter, brokertest.Log())
 	require.NoError(t, q.load(ctx), "a cluster without the folder")
 
-	// taken is how many of an address come in at once.
+	// taken counts the connections that an address may open at once.
 	taken := func(address string) (n int) {
 		from := netip.MustParseAddr(address)
-		for ; n < 1000 && held.From("A", false, from, time.UnixMilli(0)) == 0; n++ {
+		for ; n < 1000 && limiter.From("A", false, from, time.UnixMilli(0)) == 0; n++ {
 		}
-		held.LimitAddresses(quota.AddressLimits{}) // forget what came
+		limiter.LimitAddresses(quota.AddressLimits{}) // forget what came
 		q.enforceLocked()
 		return n
 	}
@@ -43,14 +43,14 @@ func TestQuotasOfAddressesAreTakenFromZooKeeper(t *testing.T) {
 	assert.Equal(t, 30, taken("10.0.0.1"))
 	assert.Equal(t, 0, taken("::1"))
 	assert.Equal(t, 1000, taken("10.0.0.2"), "an exception to the default")
-	assert.Equal(t, 20, taken("10.0.0.3"), "what is no number does not hold")
+	assert.Equal(t, 20, taken("10.0.0.3"), "an invalid quota is ignored")
 	assert.Equal(t, 20, taken("10.0.0.4"))
 
 	q.changed(ctx, "10.0.0.1", zkstate.EntityConfig{"connection_creation_rate": "-1"})
-	assert.Equal(t, 30, taken("10.0.0.1"), "what of before holds")
+	assert.Equal(t, 30, taken("10.0.0.1"), "the previous quota stays")
 	q.changed(ctx, "10.0.0.1", zkstate.EntityConfig{})
 	assert.Equal(t, 20, taken("10.0.0.1"))
 	q.changed(ctx, zkstate.DefaultEntity, zkstate.EntityConfig{})
 	assert.Equal(t, 1000, taken("10.0.0.1"))
-	assert.Equal(t, math.Inf(1), q.mu.own["10.0.0.2"].limit)
+	assert.Equal(t, math.Inf(1), q.mu.byName["10.0.0.2"].limit)
 }

@@ -1,4 +1,4 @@
-package broker
+package dynconfig
 
 import (
 	"testing"
@@ -10,10 +10,10 @@ import (
 )
 
 func TestThreadCountsChangeByAFactorOfTwoAtATime(t *testing.T) {
-	with := func(settings ...string) *config.Values {
+	with := func(configs ...string) *config.Values {
 		set := map[string]string{}
-		for i := 0; i < len(settings); i += 2 {
-			set[settings[i]] = settings[i+1]
+		for i := 0; i < len(configs); i += 2 {
+			set[configs[i]] = configs[i+1]
 		}
 		v, err := config.New(set)
 		require.NoError(t, err)
@@ -32,7 +32,7 @@ func TestThreadCountsChangeByAFactorOfTwoAtATime(t *testing.T) {
 		{"log.cleaner.threads", "4", "1", "Log cleaner threads cannot be reduced to less than half the current value 4"},
 		{"num.replica.fetchers", "1", "0", "Dynamic thread count update validation failed for num.replica.fetchers=0, value should be at least 1"},
 	} {
-		err := checkThreadCounts(with(c.name, c.now), with(c.name, c.then))
+		err := CheckThreadCounts(with(c.name, c.now), with(c.name, c.then))
 		if c.refusal == "" {
 			assert.NoError(t, err, "%s from %s to %s", c.name, c.now, c.then)
 		} else {

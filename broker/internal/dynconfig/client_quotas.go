@@ -1,4 +1,4 @@
-package broker
+package dynconfig
 
 import (
 	"context"
@@ -17,12 +17,12 @@ import (
 	"barnabas/zkstate"
 )
 
-// clientQuotas brings the limits of users and clients from ZooKeeper to those who hold clients to them.
+// clientQuotas loads the quotas of users and client ids from ZooKeeper into the limiter.
 type clientQuotas struct {
-	zk       *zkstate.Client
-	log      *logrus.Entry
-	held     *quota.Quotas
-	fromFile map[quota.Kind]float64 // for each client id, unless ZooKeeper has a default
+	zk      *zkstate.Client
+	log     *logrus.Entry
+	limiter *quota.Quotas
+	static  map[quota.Kind]float64 // per client id, unless ZooKeeper has a default
 
 	mu struct {
 		sync.Mutex
@@ -31,23 +31,23 @@ type clientQuotas struct {
 }
 
 func newClientQuotas(zk *zkstate.Client, v *config.Values, log *logrus.Entry) *clientQuotas {
-	q := &clientQuotas{zk: zk, log: log, fromFile: map[quota.Kind]float64{}}
+	q := &clientQuotas{zk: zk, log: log, static: map[quota.Kind]float64{}}
 	for kind, name := range map[quota.Kind]string{quota.Produce: "quota.producer.default", quota.Fetch: "quota.consumer.default"} {
 		if limit := v.Int(name); limit != math.MaxInt64 && v.OfKafka2() {
-			q.fromFile[kind] = float64(limit)
+			q.static[kind] = float64(limit)
 		}
 	}
-	q.held = quota.New(quotaWindows(v, ""), quotaWindows(v, "controller."))
+	q.limiter = quota.New(quotaWindows(v, ""), quotaWindows(v, "controller."))
 	q.mu.entities = map[quota.Entity]zkstate.EntityConfig{}
 	return q
 }
 
-// quotaWindows are those of quotas; prefix is "controller." for those of mutations.
+// quotaWindows returns the sampling windows; prefix is "controller." for mutation quotas.
 func quotaWindows(v *config.Values, prefix string) quota.Windows {
 	return quota.Windows{Samples: int(v.Int(prefix + "quota.window.num")), Size: time.Duration(v.Int(prefix+"quota.window.size.seconds")) * time.Second}
 }
 
-// load reads the limits of all, in pipelined batches.
+// load reads all client quotas, in pipelined batches.
 func (q *clientQuotas) load(ctx context.Context) error {
 	listed, err := q.zk.Do(ctx, []zkstate.Op{zkstate.Children(zkstate.EntityTypePath(zkstate.UserEntity)), zkstate.Children(zkstate.EntityTypePath(zkstate.ClientEntity))})
 	if err != nil {
@@ -103,7 +103,7 @@ func (q *clientQuotas) load(ctx context.Context) error {
 	return nil
 }
 
-// changed takes what was read of one user or client.
+// changed applies the new configs of one user or client id.
 func (q *clientQuotas) changed(change zkstate.ConfigChange, c zkstate.EntityConfig) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -128,7 +128,7 @@ func (q *clientQuotas) put(entities map[quota.Entity]zkstate.EntityConfig, chang
 	return nil
 }
 
-// quotasIn is what of a configuration is held to: a user's passwords stand there too.
+// quotasIn selects the quotas of an entity's configs, which also hold a user's SCRAM credentials.
 func quotasIn(c zkstate.EntityConfig) zkstate.EntityConfig {
 	limits := zkstate.EntityConfig{}
 	for _, key := range quota.Keys {
@@ -139,11 +139,11 @@ func quotasIn(c zkstate.EntityConfig) zkstate.EntityConfig {
 	return limits
 }
 
-// enforceLocked puts in force what is known. Limits are few: all are made anew.
+// enforceLocked rebuilds all limits, since there are few, and passes them to the limiter.
 func (q *clientQuotas) enforceLocked() {
 	for kind, key := range quota.Keys {
 		limits := quota.Limits{}
-		if limit, set := q.fromFile[quota.Kind(kind)]; set {
+		if limit, set := q.static[quota.Kind(kind)]; set {
 			limits[quota.Entity{Client: quota.Anybody}] = limit
 		}
 		for e, c := range q.mu.entities {
@@ -159,12 +159,12 @@ func (q *clientQuotas) enforceLocked() {
 			}
 			limits[e] = limit * kind.Unit()
 		}
-		q.held.Set(quota.Kind(kind), limits)
+		q.limiter.Set(quota.Kind(kind), limits)
 	}
 }
 
-// quotaLimit reads a limit. Bytes are counted in whole ones, and a limit of none holds nobody, as with Kafka; where fractions
-// are allowed, nothing is a limit.
+// quotaLimit parses a quota. Byte rates are integers, and as in Kafka 0 limits nothing. For the
+// fractional quotas 0 is a limit.
 func quotaLimit(kind quota.Kind, text string) (float64, error) {
 	if kind == quota.Produce || kind == quota.Fetch {
 		n, err := strconv.ParseInt(text, 10, 64)
@@ -180,7 +180,7 @@ func quotaLimit(kind quota.Kind, text string) (float64, error) {
 	return n, err
 }
 
-// quotaEntity is whom a node below /config/users or /config/clients is about.
+// quotaEntity returns the entity that a znode below /config/users or /config/clients names.
 func quotaEntity(change zkstate.ConfigChange) (e quota.Entity, err error) {
 	if change.Type == zkstate.ClientEntity {
 		e.Client, err = quotaPart(change.Name)

@@ -1,4 +1,4 @@
-package broker
+package dynconfig
 
 import (
 	"math"
@@ -19,11 +19,11 @@ func values(t *testing.T, set map[string]string) *config.Values {
 	return v
 }
 
-func TestALogWithoutAnySettingIsAsKafkaWouldHaveIt(t *testing.T) {
+func TestDefaultLogConfigIsKafkas(t *testing.T) {
 	assert.Equal(t, commitlog.DefaultConfig(), logConfig(values(t, nil), nil))
 }
 
-func TestATopicsOwnSettingsComeBeforeTheBrokers(t *testing.T) {
+func TestTopicOverridesPrecedeBrokerDefaults(t *testing.T) {
 	v := values(t, map[string]string{"log.retention.hours": "1", "log.segment.bytes": "1000000", "min.insync.replicas": "2", "log.cleanup.policy": "compact"})
 	c := logConfig(v, map[string]string{"retention.ms": "-1", "cleanup.policy": "compact,delete", "compression.type": "zstd", "compression.zstd.level": "7", "message.timestamp.type": "LogAppendTime"})
 	assert.EqualValues(t, -1, c.RetentionMs)
@@ -34,7 +34,7 @@ func TestATopicsOwnSettingsComeBeforeTheBrokers(t *testing.T) {
 	assert.EqualValues(t, 3_600_000, logConfig(v, nil).RetentionMs)
 }
 
-func TestAnIllegalSettingInZooKeeperCountsAsAbsent(t *testing.T) {
+func TestInvalidOverrideCountsAsAbsent(t *testing.T) {
 	c := logConfig(values(t, nil), map[string]string{"segment.bytes": "many", "retention.ms": "-7", "min.insync.replicas": "3"})
 	assert.Equal(t, commitlog.DefaultConfig().SegmentBytes, c.SegmentBytes)
 	assert.Equal(t, commitlog.DefaultConfig().RetentionMs, c.RetentionMs)
@@ -51,7 +51,7 @@ func TestTimestampLimitsOldAndNew(t *testing.T) {
 	assert.Equal(t, []int64{math.MaxInt64, math.MaxInt64}, []int64{c.TimestampBefore, c.TimestampAfter})
 }
 
-func TestDynamicSettingsOfBrokersLieOverTheFile(t *testing.T) {
+func TestDynamicBrokerConfigsOverrideStaticOnes(t *testing.T) {
 	v, err := layered(values(t, map[string]string{"log.segment.bytes": "1000000", "broker.id": "1"}),
 		map[string]string{"log.segment.bytes": "2000000", "log.retention.ms": "5", "broker.id": "9"}, map[string]string{"log.retention.ms": "6", "message.max.bytes": "none"})
 	require.NoError(t, err)
@@ -61,7 +61,7 @@ func TestDynamicSettingsOfBrokersLieOverTheFile(t *testing.T) {
 	assert.EqualValues(t, 1048588, v.Int("message.max.bytes"), "what the table refuses is left out")
 }
 
-// KIP-724: brokers of 3.0 and later write batches whatever the setting says.
+// KIP-724: brokers of 3.0 and later write batches whatever the config says.
 func TestTheMessageFormatIsHonouredBelowProtocolVersion30(t *testing.T) {
 	for _, c := range []struct {
 		ibp, broker, topic string
@@ -95,7 +95,7 @@ func TestAnEmptyCleanupPolicyOfTheBrokerDeletesNothing(t *testing.T) {
 	assert.False(t, logConfig(values(t, map[string]string{"log.cleanup.policy": ""}), nil).CleanupDelete)
 }
 
-func TestATopicKeepsAllWhileWhatItIsToKeepIsIllegal(t *testing.T) {
+func TestInvalidRetentionOverridePausesCleanup(t *testing.T) {
 	v := values(t, map[string]string{"log.cleanup.policy": "compact,delete"})
 	for name, value := range map[string]string{"cleanup.policy": "Compact", "retention.ms": "-2", "retention.bytes": "1T", "delete.retention.ms": "-1", "min.compaction.lag.ms": "99999999999999999999"} {
 		c := logConfig(v, map[string]string{name: value})

@@ -1,0 +1,126 @@
+package dynconfig
+
+import (
+	"context"
+	"errors"
+	"maps"
+
+	"barnabas/config"
+	"barnabas/zkstate"
+)
+
+// layers are the two levels of dynamic broker configs.
+type layers struct{ clusterWide, perBroker zkstate.EntityConfig }
+
+// loadBrokers reads the cluster-wide and the per-broker configs.
+func (m *Manager) loadBrokers(ctx context.Context) error {
+	m.mu.Lock()
+	before := layers{m.mu.clusterWide, m.mu.perBroker}
+	m.mu.Unlock()
+	clusterWide, err := m.readLayer(ctx, zkstate.DefaultEntity, before.clusterWide)
+	if err != nil {
+		return err
+	}
+	perBroker, err := m.readLayer(ctx, m.brokerID, before.perBroker)
+	if err != nil {
+		return err
+	}
+	m.mu.Lock()
+	m.mu.clusterWide, m.mu.perBroker = clusterWide, perBroker
+	m.layerLocked()
+	m.mu.Unlock()
+	return nil
+}
+
+// readLayer reads the per-broker or cluster-wide configs; before is nil at startup. As in Kafka, a
+// malformed znode does not stop the start. But it may have set a longer retention than the static
+// config, so retention is then unlimited.
+func (m *Manager) readLayer(ctx context.Context, name string, before zkstate.EntityConfig) (zkstate.EntityConfig, error) {
+	c, version, err := m.zk.EntityConfig(ctx, zkstate.BrokerEntity, name)
+	switch path := zkstate.EntityPath(zkstate.BrokerEntity, name); {
+	case err == nil && version == zkstate.AnyVersion && len(before) > 0:
+		// Removing configs leaves their znode, so ZooKeeper may have lost its data.
+		m.log.Errorf("%s is missing from ZooKeeper; the previous configs stay in effect", path)
+		return before, nil
+	case !malformed(err):
+		return m.decrypt(c), err
+	case before != nil:
+		m.log.WithError(err).Errorf("Ignoring malformed %s; the previous configs stay in effect", path)
+		return before, nil
+	default:
+		m.log.WithError(err).Errorf("Ignoring malformed %s; the default retention is unlimited until the znode is fixed", path)
+		return zkstate.EntityConfig{"log.retention.ms": "-1", "log.retention.bytes": "-1"}, nil
+	}
+}
+
+func malformed(err error) bool { return errors.As(err, new(*zkstate.MalformedError)) }
+
+// layerLocked applies the layers as last read. A rejected layer keeps its last valid content and
+// does not invalidate the other: the static retention may be far shorter.
+func (m *Manager) layerLocked() {
+	m.reportInvalidBrokerConfigs(layers{m.mu.clusterWide, m.mu.perBroker})
+	for i, try := range []layers{{m.mu.clusterWide, m.mu.perBroker}, {m.mu.clusterWide, m.mu.applied.perBroker}, {m.mu.applied.clusterWide, m.mu.perBroker}} {
+		v, err := layered(m.mu.static, try.clusterWide, try.perBroker)
+		if err == nil {
+			m.mu.values, m.mu.applied = v, try
+			return
+		}
+		if i == 0 {
+			m.log.WithError(err).Error("Dynamic broker configs conflict with each other or with the static config; the previous per-broker or cluster-wide configs stay in effect")
+		}
+	}
+}
+
+// layered overlays the static config with the dynamic ones. Invalid values are skipped: a broker
+// must start whatever ZooKeeper holds.
+func layered(static *config.Values, clusterWide, perBroker zkstate.EntityConfig) (*config.Values, error) {
+	set := map[string]string{}
+	for _, name := range static.Names() {
+		set[name], _ = static.Lookup(name)
+	}
+	for _, layer := range []zkstate.EntityConfig{clusterWide, perBroker} {
+		for name, value := range layer {
+			if k := config.LookupBroker(name); k != nil && k.Update != config.ReadOnly && k.Check(value) == nil {
+				set[name] = value
+			}
+		}
+	}
+	return config.New(set)
+}
+
+// Proposed returns the broker config that would result if set replaced the cluster-wide layer
+// (defaults) or the per-broker one.
+func (m *Manager) Proposed(defaults bool, set map[string]string) (*config.Values, error) {
+	m.mu.Lock()
+	static, clusterWide, perBroker := m.mu.static, m.mu.clusterWide, m.mu.perBroker
+	m.mu.Unlock()
+	if defaults {
+		clusterWide = set
+	} else {
+		perBroker = set
+	}
+	return layered(static, clusterWide, perBroker)
+}
+
+// InEffect implements admin.Config.InForce. It returns what the caller has just read, which may be
+// newer than the last notification, unless that znode is unusable or this broker has rejected it.
+func (m *Manager) InEffect(defaults bool, stored map[string]string) map[string]string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	known, applied := m.mu.perBroker, m.mu.applied.perBroker
+	if defaults {
+		known, applied = m.mu.clusterWide, m.mu.applied.clusterWide
+	}
+	if stored != nil && maps.Equal(known, applied) {
+		return stored
+	}
+	configs := map[string]string{}
+	maps.Copy(configs, applied)
+	for _, name := range []string{LeaderRate, FollowerRate, LogDirRate} { // these apply even from a refused znode
+		delete(configs, name)
+		if value, set := known[name]; set {
+			configs[name] = value
+		}
+	}
+	return configs
+}

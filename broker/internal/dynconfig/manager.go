@@ -1,0 +1,118 @@
+package dynconfig
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/sirupsen/logrus"
+
+	"barnabas/broker/commitlog"
+	"barnabas/broker/internal/notify"
+	"barnabas/broker/quota"
+	"barnabas/config"
+	"barnabas/config/secret"
+	"barnabas/zkstate"
+)
+
+// Manager holds the dynamic configs as last read from ZooKeeper.
+//
+// A notification below /config/changes only names the entity to read again. When one may have been
+// missed (at startup, in a new session) everything is read, so the state in ZooKeeper decides, not
+// the sequence of notifications.
+type Manager struct {
+	zk            *zkstate.Client
+	brokerID      string
+	log           *logrus.Entry
+	subscribers   Subscribers   // set by Follow
+	staleSignal   chan struct{} // wakes Follow for mu.stale
+	quotas        *clientQuotas
+	ips           *ipQuotas
+	credentials   Credentials     // nil until a listener enables SCRAM
+	notifications *notify.Reader  // used only by Follow
+	passwords     *secret.Encoder // nil without password.encoder.secret
+	invalid       invalidConfigs
+
+	loaded struct { // when Load last began; written at startup, then only by Follow
+		at      time.Time
+		session int
+	}
+
+	mu struct {
+		sync.Mutex
+		static                 *config.Values
+		values                 *config.Values       // static, overlaid with the two dynamic layers
+		clusterWide, perBroker zkstate.EntityConfig // as last read, with passwords decrypted
+		applied                layers               // the layers that values was built from
+		topics                 map[string]zkstate.EntityConfig
+		current                map[string]bool // topics whose new logs need no read from ZooKeeper
+		opened                 bool            // the logs found at startup are open
+		reads                  int             // counts the updates of topics by Load and Follow
+		stale                  map[string]bool // topics that Follow must read again
+	}
+}
+
+// New returns a Manager that has only the static config. Load reads the rest.
+func New(zk *zkstate.Client, static *config.Values, brokerID string, log *logrus.Entry) *Manager {
+	m := &Manager{zk: zk, brokerID: brokerID, log: log,
+		passwords: static.PasswordEncoder("password.encoder.secret"), quotas: newClientQuotas(zk, static, log),
+		notifications: notify.NewReader(zk, zkstate.ConfigChangesPath)}
+	m.ips = newIPQuotas(zk, quota.NewArrivals(quotaWindows(static, "")), log)
+	m.staleSignal, m.mu.stale = make(chan struct{}, 1), map[string]bool{}
+	m.mu.static, m.mu.values = static, static
+	m.mu.topics, m.mu.current = map[string]zkstate.EntityConfig{}, map[string]bool{}
+	return m
+}
+
+// Load reads all dynamic configs, the entity types concurrently and each in pipelined batches.
+func (m *Manager) Load(ctx context.Context) error {
+	m.loaded.at = time.Now()
+	_, m.loaded.session = m.zk.Session()
+	var reading sync.WaitGroup
+	var topics, brokers, clients, ips error
+	reading.Go(func() { topics = m.loadTopics(ctx) })
+	reading.Go(func() { brokers = m.loadBrokers(ctx) })
+	reading.Go(func() { clients = m.quotas.load(ctx) })
+	reading.Go(func() { ips = m.ips.load(ctx) })
+	reading.Wait()
+	return errors.Join(topics, brokers, clients, ips)
+}
+
+// Values returns the effective broker config.
+func (m *Manager) Values() *config.Values {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mu.values
+}
+
+// DefaultLogConfig returns the config of a log whose topic has no overrides.
+func (m *Manager) DefaultLogConfig() commitlog.Config { return logConfig(m.Values(), nil) }
+
+// ClientQuotas returns the limiter that enforces the quotas of users and client ids.
+func (m *Manager) ClientQuotas() *quota.Quotas { return m.quotas.limiter }
+
+// ConnectionQuotas returns the limiter that enforces connection creation rates.
+func (m *Manager) ConnectionQuotas() *quota.Arrivals { return m.ips.limiter }
+
+// Passwords returns the encoder of dynamic passwords, or nil without password.encoder.secret.
+func (m *Manager) Passwords() *secret.Encoder { return m.passwords }
+
+// Credentials is a cache of the SCRAM credentials in user configs.
+type Credentials interface {
+	Load(ctx context.Context) error
+	Update(name string, configs zkstate.EntityConfig)
+}
+
+// TrackCredentials loads c and keeps it current from then on. After one success it does nothing.
+// Call it before Follow starts, or from a subscriber.
+func (m *Manager) TrackCredentials(ctx context.Context, c Credentials) error {
+	if m.credentials != nil {
+		return nil
+	}
+	if err := m.zk.ThroughSessions(ctx, "loading SCRAM credentials", func() error { return c.Load(ctx) }); err != nil {
+		return err
+	}
+	m.credentials = c
+	return nil
+}

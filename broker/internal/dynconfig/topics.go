@@ -1,0 +1,139 @@
+package dynconfig
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"time"
+
+	"barnabas/broker/commitlog"
+	"barnabas/zkstate"
+)
+
+// readTimeout bounds how long the creation of a log waits for its topic's overrides.
+const readTimeout = 10 * time.Second
+
+// loadTopics reads every topic's overrides. What LogConfig reads meanwhile is kept: it may belong
+// to a topic created since, and creation sends no notification.
+func (m *Manager) loadTopics(ctx context.Context) error {
+	m.mu.Lock()
+	clear(m.mu.current) // replicas may have been removed between two sessions
+	m.mu.Unlock()
+	listed, err := m.zk.One(ctx, zkstate.Children(zkstate.EntityTypePath(zkstate.TopicEntity)))
+	if err != nil {
+		return err
+	}
+	ops := make([]zkstate.Op, 0, len(listed.Children))
+	for _, topic := range listed.Children {
+		ops = append(ops, zkstate.Get(zkstate.EntityPath(zkstate.TopicEntity, topic)))
+	}
+	results, err := m.zk.Do(ctx, ops)
+	if err != nil {
+		return err
+	}
+	topics := map[string]zkstate.EntityConfig{}
+	for i, r := range results {
+		if r.Err != nil {
+			continue // deleted since it was listed
+		}
+		c, err := zkstate.DecodeEntityConfig(r.Data)
+		if err != nil {
+			m.log.WithError(err).Warnf("Topic %s: ignoring its malformed config znode; the previous overrides or the defaults apply", listed.Children[i])
+			continue
+		}
+		m.reportInvalidTopicConfigs(listed.Children[i], c)
+		topics[listed.Children[i]] = c
+	}
+	m.mu.Lock()
+	for topic, c := range topics {
+		if !m.mu.current[topic] {
+			m.mu.topics[topic] = c
+		}
+	}
+	m.mu.reads++
+	m.mu.Unlock()
+	return nil
+}
+
+// LogsOpened ends the startup phase, in which the overrides read by Load are valid for every log.
+func (m *Manager) LogsOpened() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.opened = true
+	clear(m.mu.current) // a stray log gets no StopReplica when its topic is deleted
+}
+
+// LogConfig returns the config of a topic's logs. For the topic's first log it reads ZooKeeper even
+// if overrides are cached. They may belong to an earlier topic of the same name: creation sends no
+// notification, and only brokers with a replica get a StopReplica.
+func (m *Manager) LogConfig(topic string) commitlog.Config {
+	m.mu.Lock()
+	overrides, known := m.mu.topics[topic]
+	if known && !m.mu.opened {
+		m.mu.current[topic] = true
+	}
+	current, values, reads := m.mu.current[topic], m.mu.values, m.mu.reads
+	m.mu.Unlock()
+	if current {
+		return logConfig(values, overrides)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
+	defer cancel()
+	c, _, err := m.zk.EntityConfig(ctx, zkstate.TopicEntity, topic)
+	if err != nil {
+		m.log.WithError(err).Warnf("Topic %s: could not read its configs; retention and compaction are paused until they can be read", topic)
+		m.LogDeleted(topic, true) // the cache may be an earlier topic's and must not be applied later
+		m.markStale(topic)
+		noCleanup := logConfig(values, overrides)
+		noCleanup.CleanupDelete, noCleanup.CleanupCompact = false, false
+		return noCleanup
+	}
+	m.reportInvalidTopicConfigs(topic, c)
+	m.mu.Lock()
+	m.mu.topics[topic], m.mu.current[topic] = c, true
+	overtaken := m.mu.reads != reads // what was just overwritten may be newer
+	m.mu.Unlock()
+	if overtaken {
+		m.markStale(topic)
+	}
+	return logConfig(values, c)
+}
+
+// markStale makes Follow read a topic's overrides again, as if a notification had named it.
+func (m *Manager) markStale(topic string) {
+	m.mu.Lock()
+	m.mu.stale[topic] = true
+	m.mu.Unlock()
+	select {
+	case m.staleSignal <- struct{}{}:
+	default:
+	}
+}
+
+func (m *Manager) rereadStale(ctx context.Context) (err error) {
+	m.mu.Lock()
+	topics := m.mu.stale
+	m.mu.stale = map[string]bool{}
+	m.mu.Unlock()
+	for topic := range topics {
+		err = errors.Join(err, m.reread(ctx, zkstate.ConfigChange{Type: zkstate.TopicEntity, Name: topic}))
+	}
+	return err
+}
+
+// LogDeleted notes that another topic of the same name may follow. The overrides stay cached until
+// the last log is deleted, since the others must follow changes of the broker's defaults.
+func (m *Manager) LogDeleted(topic string, last bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.mu.current, topic)
+	if last {
+		delete(m.mu.topics, topic)
+	}
+}
+
+func (m *Manager) topicOverrides() map[string]zkstate.EntityConfig {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return maps.Clone(m.mu.topics)
+}

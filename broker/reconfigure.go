@@ -1,0 +1,80 @@
+package broker
+
+import (
+	"time"
+
+	"barnabas/broker/commitlog"
+	"barnabas/broker/internal/dynconfig"
+	"barnabas/config"
+)
+
+// configSubscribers are the parts of this broker that dynamic configs act on.
+func (b *Broker) configSubscribers(controller Controller) dynconfig.Subscribers {
+	return dynconfig.Subscribers{
+		Logs: b.logs.UpdateTopicConfigs,
+		Topic: func(topic string, c commitlog.Config) {
+			if c.UncleanElection {
+				controller.UncleanElectionEnabled(topic)
+			}
+		},
+		Broker: func(v *config.Values) { b.reconfigure(controller, v) },
+	}
+}
+
+// reconfigure applies the effective broker config to the running parts.
+func (b *Broker) reconfigure(controller Controller, v *config.Values) {
+	controller.SetUncleanElection(v.Bool("unclean.leader.election.enable"))
+	b.setThrottles()
+	b.changeListeners(v)
+	b.reloadKeyStores(v)
+	b.limitConnections(v)
+	b.disks.Resize(int(v.Int("num.io.threads")))
+	b.logs.ConfigureCleaner(cleanerConfig(v))
+	b.logs.ExpireProducerIDs(v.Millis("producer.id.expiration.ms"))
+	b.fetchers.Resize(int(v.Int("num.replica.fetchers")))
+	b.advertiseAnew(b.life)
+}
+
+// setThrottles applies the throttle rates; without one, replication is unlimited.
+func (b *Broker) setThrottles() {
+	now := time.Now()
+	b.replicas.LeaderThrottle.SetRate(now, b.configs.Rate(dynconfig.LeaderRate))
+	b.followerThrottle.SetRate(now, b.configs.Rate(dynconfig.FollowerRate))
+	b.moveThrottle.SetRate(now, b.configs.Rate(dynconfig.LogDirRate))
+}
+
+// validateConfigs checks whether this broker could apply set as the cluster-wide configs (defaults)
+// or as its per-broker ones. Passwords are in plain text. Key stores that are already unusable do
+// not block another change.
+func (b *Broker) validateConfigs(defaults bool, set map[string]string) error {
+	v, err := b.configs.Proposed(defaults, set)
+	if err == nil {
+		err = dynconfig.CheckThreadCounts(b.configs.Values(), v)
+	}
+	if err == nil {
+		err = b.checkListeners(v)
+	}
+	if err != nil {
+		return err
+	}
+	if err = b.security.check(v); err != nil && b.security.check(b.configs.Values()) != nil {
+		return nil
+	}
+	return err
+}
+
+// cleanerConfig is the log cleaner's config; without log.cleaner.enable it has no threads.
+func cleanerConfig(v *config.Values) commitlog.CleanerConfig {
+	c := commitlog.CleanerConfig{
+		Threads:           int(v.Int("log.cleaner.threads")),
+		DedupeBytes:       dedupeBytes(v),
+		LoadFactor:        v.Float("log.cleaner.io.buffer.load.factor"),
+		BufferBytes:       v.Int("log.cleaner.io.buffer.size"),
+		MaxBytesPerSecond: v.Float("log.cleaner.io.max.bytes.per.second"),
+		Backoff:           v.Millis("log.cleaner.backoff.ms"),
+	}
+	if !v.Bool("log.cleaner.enable") {
+		c.Threads = 0
+	}
+	return c
+}
