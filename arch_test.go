@@ -60,6 +60,7 @@ var mayImport = map[string][]string{
 	"broker/internal/identity":   {"broker/commitlog", "broker/vfs", "config", "zkstate"},
 	"broker/internal/notify":     {"zkstate"},
 	"broker/internal/dynconfig":  {"broker/internal/notify", "broker/commitlog", "broker/record", "broker/quota", "admin", "config", "config/secret", "zkstate"},
+	"broker/internal/security":   {"broker/internal/notify", "broker/acl", "broker/api", "broker/auth", "broker/netserver", "broker/peer", "broker/token", "broker/wire", "admin", "config", "kerberos", "oauth", "ssl", "zkstate"},
 
 	"controller": {"zkstate", "config", "admin", "broker/wire", "broker/peer"},
 

@@ -20,6 +20,7 @@ import (
 	"barnabas/broker/internal/dynconfig"
 	"barnabas/broker/internal/identity"
 	"barnabas/broker/internal/isr"
+	"barnabas/broker/internal/security"
 	"barnabas/broker/metadata"
 	"barnabas/broker/metrics"
 	"barnabas/broker/netserver"
@@ -65,10 +66,10 @@ type Broker struct {
 	isr           isr.Changer
 	configs       *dynconfig.Manager
 	features      *features
-	security      *security
+	security      *security.Manager
 	registrations *registrations
-	authorizer    *authorizer // nil: everybody may do everything
-	tokens        *tokens     // nil: there are no delegation tokens here
+	authorizer    *security.Authorizer // nil: everybody may do everything
+	tokens        *security.Tokens     // nil: there are no delegation tokens here
 	dispatcher    *api.Dispatcher
 	requests      *metrics.Requests // nil: nobody asks for metrics
 
@@ -98,8 +99,8 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 	if err := refuseKRaft(ctx, zk, log); err != nil {
 		return nil, err
 	}
-	credentials := newCredentials(zk, log.WithField("part", "security"))
-	tokens := newTokens(zk, v, log.WithField("part", "security"))
+	credentials := security.NewCredentials(zk, log.WithField("part", "security"))
+	tokens := security.NewTokens(zk, v, log.WithField("part", "security"))
 	var id identity.Identity
 	err := zk.ThroughSessions(ctx, "determining the broker id and cluster id", func() (err error) {
 		id, err = identity.Establish(ctx, zk, v, vfs.OS)
@@ -112,7 +113,7 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 	if err := b.loadConfigs(ctx); err != nil {
 		return nil, err
 	}
-	if b.security, err = newSecurity(ctx, b.configs.Values(), credentials, tokens, b.log.WithField("part", "security")); err != nil {
+	if b.security, err = security.New(ctx, b.configs.Values(), credentials, tokens, b.log.WithField("part", "security")); err != nil {
 		return nil, err
 	}
 	b.tokens = tokens
@@ -121,19 +122,19 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 	b.life, b.stopFollowing = context.WithCancel(context.Background())
 	b.epoch.Store(noBrokerEpoch)
 	b.state.Store(stateStarting)
-	if b.authorizer, err = newAuthorizer(ctx, zk, v, b.log.WithField("part", "authorizer")); err != nil {
+	if b.authorizer, err = security.NewAuthorizer(ctx, zk, v, b.log.WithField("part", "authorizer")); err != nil {
 		return nil, err
 	}
 	if err := b.openLogs(ctx); err != nil {
 		return nil, err
 	}
-	if b.security.usesCredentials() {
+	if b.security.UsesSCRAM() {
 		if err := b.readCredentials(ctx); err != nil {
 			return nil, errors.Join(err, b.logs.Close())
 		}
 	}
 	if tokens != nil {
-		if err := zk.ThroughSessions(ctx, "reading delegation tokens", func() error { return tokens.load(ctx) }); err != nil {
+		if err := zk.ThroughSessions(ctx, "reading delegation tokens", func() error { return tokens.Load(ctx) }); err != nil {
 			return nil, errors.Join(err, b.logs.Close())
 		}
 	}
@@ -221,7 +222,7 @@ func (b *Broker) openLogs(ctx context.Context) error {
 
 // readCredentials loads the SCRAM credentials and keeps them current from then on.
 func (b *Broker) readCredentials(ctx context.Context) error {
-	return b.configs.TrackCredentials(ctx, b.security.credentials)
+	return b.configs.TrackCredentials(ctx, b.security.Credentials())
 }
 
 // maxDecompressed bounds what one compressed batch may grow to: generous beside the largest batch, small beside the memory.
@@ -233,13 +234,13 @@ func maxDecompressed(v *config.Values) int {
 func (b *Broker) join() error {
 	v := b.values
 	ibp := v.ProtocolVersion("inter.broker.protocol.version")
-	by := func(listener string, security peer.Security) *peers {
-		return newPeers(b.cluster, listener, b.brokerID, v.Millis("request.timeout.ms"), security, b.log.WithField("part", "peer"))
+	by := func(listener string, secured peer.Security) *peers {
+		return newPeers(b.cluster, listener, b.brokerID, v.Millis("request.timeout.ms"), secured, b.log.WithField("part", "peer"))
 	}
-	b.peers, b.markers = by(v.InterBrokerListener(), b.security.between), by(v.InterBrokerListener(), b.security.between)
+	b.peers, b.markers = by(v.InterBrokerListener(), b.security.InterBroker()), by(v.InterBrokerListener(), b.security.InterBroker())
 	b.control = b.peers
 	if name := v.ControlListener(); name != v.InterBrokerListener() {
-		b.control = by(name, b.security.control)
+		b.control = by(name, b.security.ControlPlane())
 	}
 	if ibp >= config.V2_7IV2 {
 		b.isr = isr.NewAlterPartition(b.control.askController, b.brokerID, b.BrokerEpoch, ibp >= config.V2_8IV0, b.log.WithField("part", "isr"))
@@ -323,16 +324,16 @@ func (b *Broker) dialLeader(leader partition.Endpoint, _ int) fetcher.Transport 
 		ClientID:      fmt.Sprintf("broker-%d-fetcher", b.brokerID),
 		Timeout:       b.values.Millis("replica.socket.timeout.ms"),
 		ReceiveBuffer: sockbuf.Receive(int(b.values.Int("replica.socket.receive.buffer.bytes"))),
-		Security:      b.security.between,
+		Security:      b.security.InterBroker(),
 		Log:           b.log.WithField("part", "fetcher"),
 	})
 }
 
 // BetweenBrokers is how this broker's connections to others are secured.
-func (b *Broker) BetweenBrokers() peer.Security { return b.security.between }
+func (b *Broker) BetweenBrokers() peer.Security { return b.security.InterBroker() }
 
 // ControlPlane is how connections of the controller to brokers are secured.
-func (b *Broker) ControlPlane() peer.Security { return b.security.control }
+func (b *Broker) ControlPlane() peer.Security { return b.security.ControlPlane() }
 
 // rolesChanged tells the coordinators, and drops what is remembered of topics that were deleted here.
 func (b *Broker) rolesChanged(roles []partition.Role) {

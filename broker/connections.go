@@ -5,13 +5,14 @@ import (
 	"net/netip"
 
 	"barnabas/broker/internal/dynconfig"
+	"barnabas/broker/internal/security"
 	"barnabas/broker/netserver"
 	"barnabas/broker/quota"
 	"barnabas/config"
 )
 
 // connectionLimits are how many connections v allows. What it allows on all listeners is the limit of each of them, too, that has none of its own.
-func connectionLimits(ctx context.Context, v *config.Values, listeners []*entrance) (netserver.Limits, error) {
+func connectionLimits(ctx context.Context, v *config.Values, listeners []*security.Listener) (netserver.Limits, error) {
 	limits := netserver.Limits{
 		Connections: int(v.Int("max.connections")),
 		OnListener:  map[string]int{},
@@ -36,7 +37,7 @@ func connectionLimits(ctx context.Context, v *config.Values, listeners []*entran
 }
 
 // arrivalLimits are how many connections v allows per second.
-func arrivalLimits(v *config.Values, listeners []*entrance) quota.ArrivalLimits {
+func arrivalLimits(v *config.Values, listeners []*security.Listener) quota.ArrivalLimits {
 	const name = "max.connection.creation.rate"
 	limits := quota.ArrivalLimits{Broker: float64(v.Int(name)), Listeners: map[string]float64{}}
 	for _, l := range listeners {
@@ -47,8 +48,8 @@ func arrivalLimits(v *config.Values, listeners []*entrance) quota.ArrivalLimits 
 
 // limitConnections puts in force what v says of connections.
 func (b *Broker) limitConnections(v *config.Values) {
-	b.arrivals.Limit(arrivalLimits(v, b.security.open()))
-	limits, err := connectionLimits(b.life, v, b.security.open())
+	b.arrivals.Limit(arrivalLimits(v, b.security.Listeners()))
+	limits, err := connectionLimits(b.life, v, b.security.Listeners())
 	if err != nil {
 		b.log.WithError(err).Error("Could not update the connection limits; the previous limits stay in effect")
 		return

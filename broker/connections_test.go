@@ -8,12 +8,13 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/broker/internal/security"
 	"barnabas/broker/netserver"
 	"barnabas/broker/quota"
 	"barnabas/config"
 )
 
-var twoListeners = []*entrance{{Listener: netserver.Listener{Name: "CLIENTS"}}, {Listener: netserver.Listener{Name: "BROKERS"}}}
+var twoListeners = []*security.Listener{{Listener: netserver.Listener{Name: "CLIENTS"}}, {Listener: netserver.Listener{Name: "BROKERS"}}}
 
 func TestLimitsOfConnectionsAreTakenFromTheConfiguration(t *testing.T) {
 	v, err := config.New(map[string]string{"max.connections": "100", "max.connections.per.ip": "10", "max.connections.per.ip.overrides": "::ffff:10.0.0.1:5,::1:7",

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"slices"
@@ -15,12 +14,12 @@ import (
 
 func (b *Broker) bind() error {
 	v := b.configs.Values()
-	entrances := b.security.open()
-	limits, err := connectionLimits(b.life, v, entrances)
+	listeners := b.security.Listeners()
+	limits, err := connectionLimits(b.life, v, listeners)
 	if err != nil {
 		return err
 	}
-	b.arrivals.Limit(arrivalLimits(v, entrances))
+	b.arrivals.Limit(arrivalLimits(v, listeners))
 	cfg := netserver.Config{
 		MaxRequestBytes: int32(b.values.Int("socket.request.max.bytes")),
 		QueuedMaxBytes:  queuedMaxBytes(b.values),
@@ -32,7 +31,7 @@ func (b *Broker) bind() error {
 		ReceiveBuffer:   sockbuf.Receive(int(b.values.Int("socket.receive.buffer.bytes"))),
 		Log:             b.log.WithField("part", "network"),
 	}
-	for _, e := range entrances {
+	for _, e := range listeners {
 		cfg.Listeners = append(cfg.Listeners, e.Listener)
 	}
 	if backlog, set := b.values.Lookup("socket.listen.backlog.size"); set {
@@ -52,7 +51,7 @@ func (b *Broker) endpoints() ([]zkstate.Endpoint, error) {
 	_, listed := v.Lookup("listeners")
 	var out []zkstate.Endpoint
 	for _, l := range advertised {
-		e, at := b.security.entrance(l.Name), b.server.Addr(l.Name)
+		e, at := b.security.Listener(l.Name), b.server.Addr(l.Name)
 		if e == nil || at == nil {
 			continue
 		}
@@ -81,16 +80,16 @@ func (b *Broker) changeListeners(v *config.Values) {
 		b.log.WithError(err).Error("Could not update the listeners; the previous listeners stay open")
 		return
 	}
-	for _, e := range b.security.open() {
-		if !e.among(wanted) {
+	for _, e := range b.security.Listeners() {
+		if !e.In(wanted) {
 			b.server.Shut(e.Name)
-			b.security.remove(e)
-			e.close()
+			b.security.Remove(e)
+			e.StopRefresh()
 			b.log.Infof("Closed listener %s", e.Name)
 		}
 	}
 	for _, l := range wanted {
-		if b.security.entrance(l.Name) != nil {
+		if b.security.Listener(l.Name) != nil {
 			continue
 		}
 		if err := b.openListener(v, l); err != nil {
@@ -102,32 +101,23 @@ func (b *Broker) changeListeners(v *config.Values) {
 }
 
 func (b *Broker) openListener(v *config.Values, l config.Listener) error {
-	e, err := b.security.newEntrance(b.life, v, l)
+	e, err := b.security.NewListener(b.life, v, l)
 	if err != nil {
 		return err
 	}
-	b.security.add(e) // before the first client comes by it
-	if b.security.usesCredentials() {
+	b.security.Add(e) // before the first client comes by it
+	if b.security.UsesSCRAM() {
 		err = b.readCredentials(b.life)
 	}
 	if err == nil {
 		err = b.server.Open(e.Listener)
 	}
 	if err != nil {
-		b.security.remove(e)
+		b.security.Remove(e)
 		return err
 	}
-	b.keep(e)
+	e.StartRefresh(b.life, b.following.Go)
 	return nil
-}
-
-// keep starts what keeps a listener's mechanisms fresh, until it is closed or the broker stops.
-func (b *Broker) keep(e *entrance) {
-	var life context.Context
-	life, e.close = context.WithCancel(b.life)
-	for _, keep := range e.keepers {
-		b.following.Go(func() { keep(life) })
-	}
 }
 
 // checkListeners refuses dynamic settings by which a listener would be somewhere else, or something else, than it is: other addresses would be published, or nothing would be heard,
@@ -140,9 +130,9 @@ func (b *Broker) checkListeners(then *config.Values) error {
 	file, err := b.values.Listeners()
 	back := err == nil && slices.Equal(wanted, file)
 	for _, l := range wanted {
-		e := b.security.entrance(l.Name)
+		e := b.security.Listener(l.Name)
 		if e == nil {
-			if _, err := b.security.newEntrance(b.life, then, l); err != nil {
+			if _, err := b.security.NewListener(b.life, then, l); err != nil {
 				return refused("%w", err)
 			}
 			continue

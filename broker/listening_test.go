@@ -8,6 +8,7 @@ import (
 
 	"barnabas/broker/internal/brokertest"
 	"barnabas/broker/internal/dynconfig"
+	"barnabas/broker/internal/security"
 	"barnabas/config"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
@@ -22,7 +23,7 @@ func TestWhichListenersMayBeChangedUnderABroker(t *testing.T) {
 	}
 	const plain, mixed, more = "INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT", "INSIDE:PLAINTEXT,OUTSIDE:SSL", "INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT,MORE:PLAINTEXT,PROVEN:SASL_PLAINTEXT"
 	bound, file := with(inside+","+outside, plain, inside), with("INSIDE://127.0.0.1:9095", plain, "INSIDE://127.0.0.1:9095")
-	s, err := newSecurity(t.Context(), bound, newCredentials(nil, brokertest.Log()), nil, brokertest.Log())
+	s, err := security.New(t.Context(), bound, security.NewCredentials(nil, brokertest.Log()), nil, brokertest.Log())
 	require.NoError(t, err)
 	b := &Broker{values: file, security: s, life: t.Context()}
 	for _, c := range []struct {
@@ -44,17 +45,21 @@ func TestWhichListenersMayBeChangedUnderABroker(t *testing.T) {
 			assert.EqualError(t, err, "org.apache.kafka.common.config.ConfigException: "+c.refusal)
 		}
 	}
-	assert.Len(t, s.open(), 2, "nothing is opened by asking")
+	assert.Len(t, s.Listeners(), 2, "nothing is opened by asking")
 }
 
 func TestCredentialsThatCouldNotBeReadAreReadForTheNextListener(t *testing.T) {
 	zk, ctx := brokertest.Connect(t, zktest.Embedded(t)), t.Context()
-	v, err := config.New(nil)
+	v, err := config.New(map[string]string{
+		"listeners": "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": config.ScramSHA256,
+	})
 	require.NoError(t, err)
-	b := &Broker{zk: zk, configs: dynconfig.New(zk, v, "1", brokertest.Log()), security: &security{credentials: newCredentials(zk, brokertest.Log())}}
+	s, err := security.New(ctx, v, security.NewCredentials(zk, brokertest.Log()), nil, brokertest.Log())
+	require.NoError(t, err)
+	b := &Broker{zk: zk, configs: dynconfig.New(zk, v, "1", brokertest.Log()), security: s}
 	require.ErrorIs(t, b.readCredentials(ctx), zkstate.ErrNoNode)
 	require.NoError(t, zk.SetEntityConfig(ctx, zkstate.UserEntity, "alice", zkstate.EntityConfig{config.ScramSHA256: "salt=YQ==,stored_key=YQ==,server_key=YQ==,iterations=4096"}))
 	require.NoError(t, b.readCredentials(ctx))
-	_, known := b.security.credentials.lookup(config.ScramSHA256)("alice")
+	_, known := b.security.Credentials().Lookup(config.ScramSHA256)("alice")
 	assert.True(t, known)
 }

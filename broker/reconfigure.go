@@ -57,7 +57,7 @@ func (b *Broker) validateConfigs(defaults bool, set map[string]string) error {
 	if err != nil {
 		return err
 	}
-	if err = b.security.check(v); err != nil && b.security.check(b.configs.Values()) != nil {
+	if err = b.security.CheckTLS(v); err != nil && b.security.CheckTLS(b.configs.Values()) != nil {
 		return nil
 	}
 	return err

@@ -8,14 +8,24 @@ import (
 
 	"barnabas/broker/internal/brokertest"
 	"barnabas/broker/internal/dynconfig"
+	"barnabas/broker/internal/security"
+	"barnabas/config"
 )
 
 func TestDynamicConfigsThatCannotBeAppliedAreRejected(t *testing.T) {
-	s, err := secured(t, anyIdentity)
+	const madeStores = "../integration/security/testdata/"
+	v, err := config.New(map[string]string{
+		"listeners": "INSIDE://127.0.0.1:0,OUTSIDE://127.0.0.1:0", "inter.broker.listener.name": "INSIDE",
+		"listener.security.protocol.map": "INSIDE:PLAINTEXT,OUTSIDE:SSL",
+		"ssl.keystore.location":          madeStores + "broker.jks", "ssl.keystore.password": "sesame1",
+		"ssl.allow.dn.changes": "true", "ssl.allow.san.changes": "true",
+	})
 	require.NoError(t, err)
-	l := dynconfig.New(nil, s.values, "1", brokertest.Log())
+	s, err := security.New(t.Context(), v, nil, nil, brokertest.Log())
+	require.NoError(t, err)
+	l := dynconfig.New(nil, v, "1", brokertest.Log())
 	const outsidePassword = "listener.name.outside.ssl.keystore.password"
-	b := &Broker{values: s.values, configs: l, security: s}
+	b := &Broker{values: v, configs: l, security: s}
 	right := map[string]string{"listener.name.outside.ssl.keystore.location": madeStores + "client.jks", outsidePassword: "sesame1"}
 	require.NoError(t, b.validateConfigs(false, right))
 	wrong := map[string]string{outsidePassword: "no such word"}

@@ -9,6 +9,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/broker/internal/brokertest"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )
@@ -64,4 +65,20 @@ func TestARestartedBrokerIsToldByTheEpochOfItsRegistration(t *testing.T) {
 	_, err = other.One(ctx, zkstate.Delete(zkstate.BrokerIDPath(7), zkstate.AnyVersion))
 	require.NoError(t, err)
 	until(func() bool { return r.EpochOf(7) == noBrokerEpoch })
+}
+
+func TestRegistrationsAndFeaturesAreReadAgainAfterAGap(t *testing.T) {
+	zk := brokertest.Connect(t, zktest.Embedded(t))
+	require.NoError(t, zk.MakePersistentPaths(t.Context()))
+	r, f := newRegistrations(zk), newFeatures(zk)
+	r.changed = func() {}
+	reconnects := []func(){brokertest.WithoutWatches(t, r.follow), brokertest.WithoutWatches(t, f.follow)}
+	stat, err := zk.RegisterEphemeral(t.Context(), zkstate.BrokerIDPath(2), nil)
+	require.NoError(t, err)
+	require.NoError(t, zk.CreateRecursive(t.Context(), zkstate.FeaturePath, nil))
+	for _, reconnect := range reconnects {
+		reconnect()
+	}
+	require.Equal(t, stat.Czxid, r.EpochOf(2))
+	require.Zero(t, f.version.Load())
 }

@@ -20,12 +20,11 @@ type Controller interface {
 
 // Serve answers requests from the first registration on.
 func (b *Broker) Serve(controller Controller) {
-	b.keepFresh()
+	b.security.StartRefresh(b.life, b.following.Go)
 	b.reconfigure(controller, b.configs.Values()) // some parts were built from the static config
 	b.dispatcher = b.newDispatcher(controller)
 	b.followTree(controller)
-	b.security.gate.Next = b.dispatcher
-	b.door.Handler = b.security.gate
+	b.door.Handler = b.security.Authenticate(b.dispatcher)
 	b.attendFullDirs()
 	b.server.Serve(b.door)
 }
@@ -94,12 +93,12 @@ func (b *Broker) followTree(controller Controller) {
 	})
 	follow(b.features.follow)
 	if b.authorizer != nil {
-		follow(b.authorizer.follow)
+		follow(b.authorizer.Follow)
 	}
 	if b.tokens != nil {
-		follow(b.tokens.follow)
+		follow(b.tokens.Follow)
 		b.following.Go(func() {
-			b.tokens.sweep(b.life, b.values.Millis("delegation.token.expiry.check.interval.ms"), controller.IsActive)
+			b.tokens.RunExpiry(b.life, b.values.Millis("delegation.token.expiry.check.interval.ms"), controller.IsActive)
 		})
 	}
 	b.registrations.changed = b.dispatcher.RegistrationsChanged
@@ -121,19 +120,9 @@ func (b *Broker) autoTopic(name string) api.AutoTopic {
 	return api.AutoTopic{Partitions: int32(v.Int("num.partitions")), ReplicationFactor: int16(v.Int("default.replication.factor"))}
 }
 
-// keepFresh starts what keeps the means of authentication fresh.
-func (b *Broker) keepFresh() {
-	for _, keep := range b.security.keepers {
-		b.following.Go(func() { keep(b.life) })
-	}
-	for _, e := range b.security.open() {
-		b.keep(e)
-	}
-}
-
 // reloadKeyStores takes over the key stores that dynamic settings name.
 func (b *Broker) reloadKeyStores(v *config.Values) {
-	if err := b.security.reload(v); err != nil {
+	if err := b.security.ReloadTLS(v); err != nil {
 		b.log.WithError(err).Error("Could not reload the key stores; the previous ones stay in use")
 	}
 }

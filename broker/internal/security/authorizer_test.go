@@ -1,4 +1,4 @@
-package broker
+package security
 
 import (
 	"context"
@@ -18,12 +18,12 @@ import (
 	"barnabas/zkstate/zktest"
 )
 
-func guarded(t *testing.T, zk *zkstate.Client, settings map[string]string) (*authorizer, error) {
+func loadedAuthorizer(t *testing.T, zk *zkstate.Client, configs map[string]string) (*Authorizer, error) {
 	t.Helper()
-	settings["authorizer.class.name"], settings["zookeeper.connect"] = "kafka.security.authorizer.AclAuthorizer", "here"
-	v, err := config.New(settings)
+	configs["authorizer.class.name"], configs["zookeeper.connect"] = "kafka.security.authorizer.AclAuthorizer", "here"
+	v, err := config.New(configs)
 	require.NoError(t, err)
-	return newAuthorizer(brokertest.Context(t, time.Minute), zk, v, brokertest.Log())
+	return NewAuthorizer(brokertest.Context(t, time.Minute), zk, v, brokertest.Log())
 }
 
 var (
@@ -41,7 +41,7 @@ func carolReads(kind kmsg.ACLResourcePatternType, name string) []acl.Binding {
 func TestAnAuthorizerFollowsWhatOthersChangeAlsoOverARestartOfZooKeeper(t *testing.T) {
 	srv := zktest.Embedded(t)
 	mine := brokertest.Connect(t, srv)
-	a, err := guarded(t, mine, map[string]string{})
+	a, err := loadedAuthorizer(t, mine, map[string]string{})
 	require.NoError(t, err)
 	others := admin.NewACLs(brokertest.Connect(t, srv), acl.Policy{})
 	require.NoError(t, others.Load(brokertest.Context(t, time.Minute)))
@@ -50,7 +50,7 @@ func TestAnAuthorizerFollowsWhatOthersChangeAlsoOverARestartOfZooKeeper(t *testi
 	events := mine.Subscribe()
 	defer events.Close()
 	var following sync.WaitGroup
-	following.Go(func() { a.follow(ctx, events.C()) })
+	following.Go(func() { a.Follow(ctx, events.C()) })
 	defer following.Wait()
 	defer cancel()
 
@@ -60,9 +60,9 @@ func TestAnAuthorizerFollowsWhatOthersChangeAlsoOverARestartOfZooKeeper(t *testi
 		require.Eventually(t, func() bool { return may() == want }, time.Minute, 5*time.Millisecond)
 	}
 	everything := acl.Filter{Resource: kmsg.ACLResourceTypeAny, Type: kmsg.ACLResourcePatternTypeAny, Operation: kmsg.ACLOperationAny, Permission: kmsg.ACLPermissionTypeAny}
-	for _, lists := range [][]acl.Binding{carolReads(kmsg.ACLResourcePatternTypeLiteral, "orders"), carolReads(kmsg.ACLResourcePatternTypePrefixed, "ord")} {
+	for _, bindings := range [][]acl.Binding{carolReads(kmsg.ACLResourcePatternTypeLiteral, "orders"), carolReads(kmsg.ACLResourcePatternTypePrefixed, "ord")} {
 		require.False(t, may())
-		require.NoError(t, others.Create(brokertest.Context(t, time.Minute), lists)[0])
+		require.NoError(t, others.Create(brokertest.Context(t, time.Minute), bindings)[0])
 		becomes(true)
 		others.Delete(brokertest.Context(t, time.Minute), []acl.Filter{everything})
 		becomes(false)
@@ -73,39 +73,59 @@ func TestAnAuthorizerFollowsWhatOthersChangeAlsoOverARestartOfZooKeeper(t *testi
 	becomes(true)
 }
 
-func TestAZooKeeperThatLostItsDataOpensNothing(t *testing.T) {
+func TestACLsSurviveZooKeeperDataLoss(t *testing.T) {
 	ctx, zk := brokertest.Context(t, time.Minute), brokertest.Connect(t, zktest.Embedded(t))
 	_, err := zk.JoinCluster(ctx, "first")
 	require.NoError(t, err)
-	a, err := guarded(t, zk, map[string]string{"allow.everyone.if.no.acl.found": "true"})
+	a, err := loadedAuthorizer(t, zk, map[string]string{"allow.everyone.if.no.acl.found": "true"})
 	require.NoError(t, err)
 	require.NoError(t, a.Create(ctx, carolReads(kmsg.ACLResourcePatternTypeLiteral, "orders"))[0])
 	for _, path := range []string{zkstate.ClusterIDPath, "/kafka-acl/Topic/orders"} {
 		_, err := zk.One(ctx, zkstate.Delete(path, zkstate.AnyVersion))
 		require.NoError(t, err)
 	}
-	a.startAgain(ctx)
+	a.resync(ctx)
 	assert.False(t, a.Allows(carol, kmsg.ACLOperationWrite, someTopic, "orders"))
 }
 
 func TestSuperUsersAreReadAsKafkaReadsThem(t *testing.T) {
 	zk := brokertest.Connect(t, zktest.Embedded(t))
-	a, err := guarded(t, zk, map[string]string{"super.users": " User:CN=a,OU=b ;User:carol;"})
+	a, err := loadedAuthorizer(t, zk, map[string]string{"super.users": " User:CN=a,OU=b ;User:carol;"})
 	require.NoError(t, err)
 	assert.True(t, a.Allows(carol, kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, acl.ClusterName))
 	assert.True(t, a.Allows(acl.Subject{Principal: acl.Principal{Type: "User", Name: "CN=a,OU=b"}}, kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, acl.ClusterName))
 	assert.False(t, a.Allows(acl.Subject{Principal: acl.Principal{Type: "Group", Name: "carol"}}, kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, acl.ClusterName))
 
-	_, err = guarded(t, zk, map[string]string{"super.users": "carol"})
+	_, err = loadedAuthorizer(t, zk, map[string]string{"super.users": "carol"})
 	assert.EqualError(t, err, "super.users: expected a string in format principalType:principalName but got carol")
 
-	open, err := guarded(t, zk, map[string]string{"allow.everyone.if.no.acl.found": "true"})
+	open, err := loadedAuthorizer(t, zk, map[string]string{"allow.everyone.if.no.acl.found": "true"})
 	require.NoError(t, err)
 	assert.True(t, open.Allows(carol, kmsg.ACLOperationRead, someTopic, "orders"))
 
 	v, err := config.New(map[string]string{"zookeeper.connect": "here"})
 	require.NoError(t, err)
-	none, err := newAuthorizer(brokertest.Context(t, time.Minute), zk, v, brokertest.Log())
+	none, err := NewAuthorizer(brokertest.Context(t, time.Minute), zk, v, brokertest.Log())
 	require.NoError(t, err)
 	assert.Nil(t, none)
+}
+
+func TestACLsRevokedDuringAGapAreRevokedAfterIt(t *testing.T) {
+	zk := brokertest.Connect(t, zktest.Embedded(t))
+	a, err := loadedAuthorizer(t, zk, map[string]string{})
+	require.NoError(t, err)
+	reconnect := brokertest.WithoutWatches(t, a.Follow)
+	others := admin.NewACLs(zk, acl.Policy{})
+	all := acl.Filter{Resource: kmsg.ACLResourceTypeAny, Type: kmsg.ACLResourcePatternTypeAny, Operation: kmsg.ACLOperationAny, Permission: kmsg.ACLPermissionTypeAny}
+	for kind, dir := range map[kmsg.ACLResourcePatternType]string{
+		kmsg.ACLResourcePatternTypeLiteral: zkstate.ACLChangesPath, kmsg.ACLResourcePatternTypePrefixed: zkstate.ExtendedACLChangesPath,
+	} {
+		require.NoError(t, others.Create(t.Context(), carolReads(kind, "orders"))[0])
+		reconnect()
+		require.True(t, a.Allows(carol, kmsg.ACLOperationRead, someTopic, "orders"))
+		others.Delete(t.Context(), []acl.Filter{all})
+		brokertest.Purge(t, zk, dir)
+		reconnect()
+		require.False(t, a.Allows(carol, kmsg.ACLOperationRead, someTopic, "orders"))
+	}
 }

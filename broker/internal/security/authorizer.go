@@ -1,4 +1,4 @@
-package broker
+package security
 
 import (
 	"bytes"
@@ -18,18 +18,18 @@ import (
 	"barnabas/zkstate"
 )
 
-// authorizer decides by the access lists in ZooKeeper, as AclAuthorizer does, and follows their changes.
-type authorizer struct {
+// Authorizer enforces the ACLs in ZooKeeper, like Kafka's AclAuthorizer, and follows their changes.
+type Authorizer struct {
 	*admin.ACLs
 	zk      *zkstate.Client
 	log     *logrus.Entry
-	cluster []byte // the node of the cluster's id, as it was when the lists were first read
+	cluster []byte // content of the cluster id znode when the ACLs were first loaded
 }
 
-var _ api.Authorizer = (*authorizer)(nil)
+var _ api.Authorizer = (*Authorizer)(nil)
 
-// newAuthorizer reads every access list; nil where none is configured.
-func newAuthorizer(ctx context.Context, zk *zkstate.Client, v *config.Values, log *logrus.Entry) (*authorizer, error) {
+// NewAuthorizer loads all ACLs. It returns nil if authorizer.class.name is not set.
+func NewAuthorizer(ctx context.Context, zk *zkstate.Client, v *config.Values, log *logrus.Entry) (*Authorizer, error) {
 	if v.String("authorizer.class.name") == "" {
 		return nil, nil
 	}
@@ -38,15 +38,16 @@ func newAuthorizer(ctx context.Context, zk *zkstate.Client, v *config.Values, lo
 		return nil, fmt.Errorf("super.users: %w", err)
 	}
 	policy := acl.Policy{SuperUsers: superUsers, AllowUnlisted: v.Bool("allow.everyone.if.no.acl.found")}
-	a := &authorizer{ACLs: admin.NewACLs(zk, policy), zk: zk, log: log}
+	a := &Authorizer{ACLs: admin.NewACLs(zk, policy), zk: zk, log: log}
 	if err := zk.ThroughSessions(ctx, "loading ACLs", func() error { return a.load(ctx) }); err != nil {
 		return nil, err
 	}
 	return a, nil
 }
 
-// load reads every list, but not from a ZooKeeper that has lost its data: allow.everyone.if.no.acl.found would then open all to all.
-func (a *authorizer) load(ctx context.Context) error {
+// load reads all ACLs, but not from a ZooKeeper that has lost its data: with
+// allow.everyone.if.no.acl.found that would allow everything.
+func (a *Authorizer) load(ctx context.Context) error {
 	id, err := a.zk.One(ctx, zkstate.Get(zkstate.ClusterIDPath))
 	if err != nil && !errors.Is(err, zkstate.ErrNoNode) {
 		return err
@@ -58,10 +59,10 @@ func (a *authorizer) load(ctx context.Context) error {
 	return a.Load(ctx)
 }
 
-// follow reads what notifications tell of, and everything in each new session, until ctx ends.
-func (a *authorizer) follow(ctx context.Context, events <-chan zkstate.Event) {
+// Follow applies change notifications, and reloads everything in each new session, until ctx ends.
+func (a *Authorizer) Follow(ctx context.Context, events <-chan zkstate.Event) {
 	literal, prefixed := notify.NewReader(a.zk, zkstate.ACLChangesPath), notify.NewReader(a.zk, zkstate.ExtendedACLChangesPath)
-	a.startAgain(ctx, literal, prefixed)
+	a.resync(ctx, literal, prefixed)
 	for {
 		select {
 		case <-ctx.Done():
@@ -71,7 +72,7 @@ func (a *authorizer) follow(ctx context.Context, events <-chan zkstate.Event) {
 			case !open:
 				return
 			case e.Kind == zkstate.SessionStarted:
-				a.startAgain(ctx, literal, prefixed)
+				a.resync(ctx, literal, prefixed)
 			case e.Kind == zkstate.Connected:
 				a.catchUp(ctx, literal, zkstate.DecodeACLChange)
 				a.catchUp(ctx, prefixed, zkstate.DecodeExtendedACLChange)
@@ -84,10 +85,10 @@ func (a *authorizer) follow(ctx context.Context, events <-chan zkstate.Event) {
 	}
 }
 
-// startAgain leaves the watches before it reads everything, so that no change falls between.
-func (a *authorizer) startAgain(ctx context.Context, lists ...*notify.Reader) {
+// resync sets the watches before it reloads all ACLs, so that no change is lost in between.
+func (a *Authorizer) resync(ctx context.Context, readers ...*notify.Reader) {
 	var errs []error
-	for _, c := range lists {
+	for _, c := range readers {
 		if _, err := c.Next(ctx); !errors.Is(err, notify.ErrMissed) {
 			errs = append(errs, err)
 		}
@@ -97,11 +98,11 @@ func (a *authorizer) startAgain(ctx context.Context, lists ...*notify.Reader) {
 	}
 }
 
-func (a *authorizer) catchUp(ctx context.Context, c *notify.Reader, decode func([]byte) (zkstate.Resource, error)) {
-	news, err := c.Next(ctx)
+func (a *Authorizer) catchUp(ctx context.Context, c *notify.Reader, decode func([]byte) (zkstate.Resource, error)) {
+	payloads, err := c.Next(ctx)
 	if errors.Is(err, notify.ErrMissed) {
 		a.log.Warnf("Reloading all ACLs: %s: %v", c.Dir(), err)
-		a.startAgain(ctx)
+		a.resync(ctx)
 		return
 	}
 	if err != nil {
@@ -110,23 +111,23 @@ func (a *authorizer) catchUp(ctx context.Context, c *notify.Reader, decode func(
 		}
 		return
 	}
-	if len(news) == 0 {
+	if len(payloads) == 0 {
 		return
 	}
-	told := map[zkstate.Resource]bool{}
-	for _, data := range news {
+	changed := map[zkstate.Resource]bool{}
+	for _, data := range payloads {
 		r, err := decode(data)
 		if err != nil {
 			a.log.WithError(err).Errorf("Ignoring malformed ACL change notification %q", data)
 			continue
 		}
-		if told[r] {
+		if changed[r] {
 			continue
 		}
-		told[r] = true
+		changed[r] = true
 		a.log.Infof("ACLs changed in %s", r.Path())
 	}
-	if err := a.Reread(ctx, slices.Collect(maps.Keys(told))...); err != nil && ctx.Err() == nil {
+	if err := a.Reread(ctx, slices.Collect(maps.Keys(changed))...); err != nil && ctx.Err() == nil {
 		a.log.WithError(err).Error("Could not reload changed ACLs; the previous ACLs stay in effect")
 	}
 }

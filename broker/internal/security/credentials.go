@@ -1,4 +1,4 @@
-package broker
+package security
 
 import (
 	"context"
@@ -12,8 +12,9 @@ import (
 	"barnabas/zkstate"
 )
 
-// credentials are those of SCRAM that stand below /config/users, as this broker last read them: an exchange with a client waits for no ZooKeeper.
-type credentials struct {
+// Credentials caches the SCRAM credentials below /config/users, so that authentication never waits
+// for ZooKeeper.
+type Credentials struct {
 	zk  *zkstate.Client
 	log *logrus.Entry
 
@@ -23,14 +24,15 @@ type credentials struct {
 	}
 }
 
-func newCredentials(zk *zkstate.Client, log *logrus.Entry) *credentials {
-	c := &credentials{zk: zk, log: log}
+// NewCredentials returns an empty cache.
+func NewCredentials(zk *zkstate.Client, log *logrus.Entry) *Credentials {
+	c := &Credentials{zk: zk, log: log}
 	c.mu.of = map[string]map[string]auth.Credential{}
 	return c
 }
 
-// load reads those of all users.
-func (c *credentials) Load(ctx context.Context) error {
+// Load reads the credentials of all users.
+func (c *Credentials) Load(ctx context.Context) error {
 	listed, err := c.zk.One(ctx, zkstate.Children(zkstate.EntityTypePath(zkstate.UserEntity)))
 	if err != nil {
 		return err
@@ -48,12 +50,12 @@ func (c *credentials) Load(ctx context.Context) error {
 		if r.Err != nil {
 			continue // deleted since it was listed
 		}
-		settings, err := zkstate.DecodeEntityConfig(r.Data)
+		configs, err := zkstate.DecodeEntityConfig(r.Data)
 		if err != nil {
 			c.log.WithError(err).Warnf("Ignoring the SCRAM credentials of user %s: its config znode is malformed", listed.Children[i])
 			continue
 		}
-		c.put(of, listed.Children[i], settings)
+		c.put(of, listed.Children[i], configs)
 	}
 	c.mu.Lock()
 	c.mu.of = of
@@ -61,14 +63,14 @@ func (c *credentials) Load(ctx context.Context) error {
 	return nil
 }
 
-// changed takes over what the settings of a user say now. name is that of the node.
-func (c *credentials) Update(name string, settings zkstate.EntityConfig) {
+// Update applies the new configs of a user. name is the sanitized name of its znode.
+func (c *Credentials) Update(name string, configs zkstate.EntityConfig) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.put(c.mu.of, name, settings)
+	c.put(c.mu.of, name, configs)
 }
 
-func (c *credentials) put(of map[string]map[string]auth.Credential, name string, settings zkstate.EntityConfig) {
+func (c *Credentials) put(of map[string]map[string]auth.Credential, name string, configs zkstate.EntityConfig) {
 	user, err := zkstate.DesanitizeName(name)
 	if err != nil {
 		c.log.WithError(err).Warnf("Ignoring the SCRAM credentials in /config/users/%s: invalid user name", name)
@@ -78,7 +80,7 @@ func (c *credentials) put(of map[string]map[string]auth.Credential, name string,
 		if of[mechanism] == nil {
 			of[mechanism] = map[string]auth.Credential{}
 		}
-		text, there := settings[mechanism]
+		text, there := configs[mechanism]
 		if !there {
 			delete(of[mechanism], user)
 			continue
@@ -93,8 +95,8 @@ func (c *credentials) put(of map[string]map[string]auth.Credential, name string,
 	}
 }
 
-// lookup finds the credentials of a mechanism.
-func (c *credentials) lookup(mechanism string) func(user string) (auth.Credential, bool) {
+// Lookup returns the credential lookup of a mechanism.
+func (c *Credentials) Lookup(mechanism string) func(user string) (auth.Credential, bool) {
 	return func(user string) (auth.Credential, bool) {
 		c.mu.RLock()
 		defer c.mu.RUnlock()

@@ -1,4 +1,4 @@
-package broker
+package security
 
 import (
 	"context"
@@ -26,8 +26,8 @@ const (
 	inside        = "listener.name.inside."
 )
 
-// bearing is the security of a broker with OAUTHBEARER between brokers.
-func bearing(t *testing.T, log *logrus.Logger, changes map[string]string) (*security, error) {
+// withOAuth returns a Manager with OAUTHBEARER between brokers.
+func withOAuth(t *testing.T, log *logrus.Logger, changes map[string]string) (*Manager, error) {
 	t.Helper()
 	set := map[string]string{
 		"listeners": "INSIDE://127.0.0.1:0", "listener.security.protocol.map": "INSIDE:SASL_PLAINTEXT", "inter.broker.listener.name": "INSIDE",
@@ -41,23 +41,23 @@ func bearing(t *testing.T, log *logrus.Logger, changes map[string]string) (*secu
 	}
 	v, err := config.New(set)
 	require.NoError(t, err)
-	return newSecurity(t.Context(), v, nil, nil, logrus.NewEntry(log))
+	return New(t.Context(), v, nil, nil, logrus.NewEntry(log))
 }
 
-// comesIn is as whom a broker comes in by its own listener.
-func comesIn(t *testing.T, s *security) (string, error) {
+// authenticateToSelf returns the user that a broker authenticates as on its own listener.
+func authenticateToSelf(t *testing.T, s *Manager) (string, error) {
 	t.Helper()
-	_, first, err := s.between.SASL.Authenticate(t.Context(), "b1:9092")
+	_, first, err := s.interBroker.SASL.Authenticate(t.Context(), "b1:9092")
 	require.NoError(t, err)
 	_, proven, err := s.gate.Offers("INSIDE")[0].Begin().Step(first)
 	return proven.User, err
 }
 
-func TestTokensThatNobodySignsAreBelievedWithAWarning(t *testing.T) {
+func TestUnsignedTokensAreAcceptedWithAWarning(t *testing.T) {
 	log, hook := logged.NewNullLogger()
-	s, err := bearing(t, log, nil)
+	s, err := withOAuth(t, log, nil)
 	require.NoError(t, err)
-	user, err := comesIn(t, s)
+	user, err := authenticateToSelf(t, s)
 	require.NoError(t, err)
 	assert.Equal(t, "broker", user)
 	require.Len(t, hook.AllEntries(), 1)
@@ -65,7 +65,7 @@ func TestTokensThatNobodySignsAreBelievedWithAWarning(t *testing.T) {
 	assert.Contains(t, hook.LastEntry().Message, "Listener INSIDE accepts UNSIGNED OAUTHBEARER tokens")
 }
 
-func TestSignedTokensAreBelievedByTheSettingsOfTheListener(t *testing.T) {
+func TestSignedTokensAreValidatedByListenerConfigs(t *testing.T) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
 	keys, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: key.Public(), KeyID: "1"}}})
@@ -89,29 +89,29 @@ func TestSignedTokensAreBelievedByTheSettingsOfTheListener(t *testing.T) {
 		inside + "sasl.oauthbearer.sub.claim.name":                "client",
 	}
 	log, hook := logged.NewNullLogger()
-	s, err := bearing(t, log, set)
+	s, err := withOAuth(t, log, set)
 	require.NoError(t, err)
-	user, err := comesIn(t, s)
+	user, err := authenticateToSelf(t, s)
 	require.NoError(t, err)
 	assert.Equal(t, "b1", user)
 	assert.Empty(t, hook.AllEntries())
-	keepers := append(s.keepers, s.entrance("INSIDE").keepers...)
-	assert.Len(t, keepers, 2)
+	refreshers := append(s.refreshers, s.Listener("INSIDE").refreshers...)
+	assert.Len(t, refreshers, 2)
 	ended, end := context.WithCancel(t.Context())
 	end()
-	for _, keep := range keepers {
-		keep(ended)
+	for _, refresh := range refreshers {
+		refresh(ended)
 	}
 
 	set[inside+"oauthbearer.sasl.oauthbearer.expected.audience"] = "another"
-	s, err = bearing(t, log, set)
+	s, err = withOAuth(t, log, set)
 	require.NoError(t, err)
-	user, err = comesIn(t, s)
+	user, err = authenticateToSelf(t, s)
 	require.NoError(t, err, "the client is told first")
 	assert.Empty(t, user)
 }
 
-func TestABrokerThatCannotDealWithTokensDoesNotStart(t *testing.T) {
+func TestInvalidOAuthConfigsFailTheStart(t *testing.T) {
 	t.Setenv("KAFKA_OPTS", "")
 	const jaas, server, login = inside + "oauthbearer.sasl.jaas.config", inside + "oauthbearer.sasl.server.callback.handler.class", inside + "oauthbearer.sasl.login.callback.handler.class"
 	for want, changes := range map[string]map[string]string{
@@ -123,11 +123,11 @@ func TestABrokerThatCannotDealWithTokensDoesNotStart(t *testing.T) {
 		"listener INSIDE: sasl.oauthbearer.token.endpoint.url: open /none": {login: bearerPackage + "OAuthBearerLoginCallbackHandler", "sasl.oauthbearer.token.endpoint.url": "file:/none"},
 	} {
 		log, _ := logged.NewNullLogger()
-		_, err := bearing(t, log, changes)
+		_, err := withOAuth(t, log, changes)
 		assert.ErrorContains(t, err, want)
 	}
 	t.Setenv("KAFKA_OPTS", "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=https://issuer/keys")
 	log, _ := logged.NewNullLogger()
-	_, err := bearing(t, log, map[string]string{login: bearerPackage + "OAuthBearerLoginCallbackHandler", "sasl.oauthbearer.token.endpoint.url": "file:/none"})
+	_, err := withOAuth(t, log, map[string]string{login: bearerPackage + "OAuthBearerLoginCallbackHandler", "sasl.oauthbearer.token.endpoint.url": "file:/none"})
 	assert.ErrorContains(t, err, "allowed.urls")
 }

@@ -1,4 +1,4 @@
-package broker
+package security
 
 import (
 	"crypto/tls"
@@ -20,22 +20,23 @@ import (
 )
 
 const (
-	madeStores = "../integration/security/testdata/"
+	testStores = "../../../integration/security/testdata/"
 	plainUsers = config.PlainLoginModule + ` required username="broker" password="broker-secret" user_broker="broker-secret" user_alice="alice-secret";`
 )
 
 // anyIdentity lets a test replace the broker's key store by the client's.
 var anyIdentity = map[string]string{"ssl.allow.dn.changes": "true", "ssl.allow.san.changes": "true"}
 
-// secured is the security of a broker with SASL_SSL between brokers and SSL for clients; changes of "" take settings away.
-func secured(t *testing.T, changes map[string]string) (*security, error) {
+// secured returns a Manager with SASL_SSL between brokers and SSL for clients. An empty value in
+// changes removes the config.
+func secured(t *testing.T, changes map[string]string) (*Manager, error) {
 	t.Helper()
 	set := map[string]string{
 		"listeners": "INSIDE://127.0.0.1:0,OUTSIDE://127.0.0.1:0", "listener.security.protocol.map": "INSIDE:SASL_SSL,OUTSIDE:SSL", "inter.broker.listener.name": "INSIDE",
 		"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-512", "sasl.mechanism.inter.broker.protocol": "PLAIN", "connections.max.reauth.ms": "5000",
 		"listener.name.inside.plain.sasl.jaas.config": plainUsers,
-		"ssl.keystore.location":                       madeStores + "broker.jks", "ssl.keystore.password": "sesame1",
-		"ssl.truststore.location": madeStores + "trust.jks", "ssl.truststore.password": "sesame1", "ssl.client.auth": "required",
+		"ssl.keystore.location":                       testStores + "broker.jks", "ssl.keystore.password": "sesame1",
+		"ssl.truststore.location": testStores + "trust.jks", "ssl.truststore.password": "sesame1", "ssl.client.auth": "required",
 	}
 	for name, value := range changes {
 		if set[name] = value; value == "" {
@@ -44,98 +45,98 @@ func secured(t *testing.T, changes map[string]string) (*security, error) {
 	}
 	v, err := config.New(set)
 	require.NoError(t, err)
-	return newSecurity(t.Context(), v, newCredentials(nil, brokertest.Log()), nil, brokertest.Log())
+	return New(t.Context(), v, NewCredentials(nil, brokertest.Log()), nil, brokertest.Log())
 }
 
-func TestListenersOfferWhatTheirSettingsSay(t *testing.T) {
+func TestListenersFollowTheirConfigs(t *testing.T) {
 	s, err := secured(t, nil)
 	require.NoError(t, err)
-	inside, outside := s.open()[0], s.open()[1]
-	assert.Equal(t, tls.NoClientCert, inForce(inside).ClientAuth, "SASL tells who a client is")
-	assert.Equal(t, tls.RequireAndVerifyClientCert, inForce(outside).ClientAuth)
+	inside, outside := s.Listeners()[0], s.Listeners()[1]
+	assert.Equal(t, tls.NoClientCert, currentTLS(inside).ClientAuth, "SASL authenticates the client")
+	assert.Equal(t, tls.RequireAndVerifyClientCert, currentTLS(outside).ClientAuth)
 	require.Len(t, s.gate.Offers("INSIDE"), 2)
 	assert.Empty(t, s.gate.Offers("OUTSIDE"))
 	assert.Equal(t, 5*time.Second, s.gate.Offers("INSIDE")[1].Lifetime)
 	_, proven, err := s.gate.Offers("INSIDE")[0].Begin().Step([]byte("\x00alice\x00alice-secret"))
 	require.NoError(t, err)
 	assert.Equal(t, auth.Identity{User: "alice"}, proven)
-	assert.True(t, s.usesCredentials())
-	assert.Equal(t, "PLAIN", s.between.SASL.Name())
-	assert.Equal(t, "b1", s.between.TLS("b1:9092").ServerName)
+	assert.True(t, s.UsesSCRAM())
+	assert.Equal(t, "PLAIN", s.interBroker.SASL.Name())
+	assert.Equal(t, "b1", s.interBroker.TLS("b1:9092").ServerName)
 
 	s, err = secured(t, map[string]string{"listener.name.inside.ssl.client.auth": "requested", "sasl.enabled.mechanisms": "PLAIN"})
 	require.NoError(t, err)
-	assert.Equal(t, tls.VerifyClientCertIfGiven, inForce(s.open()[0]).ClientAuth, "unless the listener itself asks for a certificate")
-	assert.False(t, s.usesCredentials())
+	assert.Equal(t, tls.VerifyClientCertIfGiven, currentTLS(s.Listeners()[0]).ClientAuth, "unless the listener itself asks for a certificate")
+	assert.False(t, s.UsesSCRAM())
 }
 
 func TestTheControlPlaneIsSecuredByItsOwnListener(t *testing.T) {
 	s, err := secured(t, nil)
 	require.NoError(t, err)
-	assert.Equal(t, "PLAIN", s.control.SASL.Name(), "that between brokers, where it has none")
+	assert.Equal(t, "PLAIN", s.controlPlane.SASL.Name(), "that between brokers, where it has none")
 
 	s, err = secured(t, map[string]string{"control.plane.listener.name": "OUTSIDE"})
 	require.NoError(t, err)
-	assert.Nil(t, s.control.SASL)
-	assert.NotNil(t, s.control.TLS)
-	assert.Equal(t, "PLAIN", s.between.SASL.Name())
-	require.NoError(t, s.reload(s.values))
+	assert.Nil(t, s.controlPlane.SASL)
+	assert.NotNil(t, s.controlPlane.TLS)
+	assert.Equal(t, "PLAIN", s.interBroker.SASL.Name())
+	require.NoError(t, s.ReloadTLS(s.values))
 }
 
-// inForce is the current TLS configuration of a listener.
-func inForce(e *entrance) *tls.Config { return e.encryption.Load() }
+// currentTLS returns the TLS config that a listener uses.
+func currentTLS(e *Listener) *tls.Config { return e.serverTLS.Load() }
 
-func TestAListenerThatGoesNeedsNoKeyStore(t *testing.T) {
+func TestRemovedListenerNeedsNoKeyStore(t *testing.T) {
 	s, err := secured(t, nil)
 	require.NoError(t, err)
 	dynamic := zkstate.EntityConfig{"listener.name.outside.ssl.keystore.location": "/nowhere"}
 	stays, err := overridden(s.values, dynamic)
 	require.NoError(t, err)
-	require.Error(t, s.check(stays))
+	require.Error(t, s.CheckTLS(stays))
 	dynamic["listeners"] = "INSIDE://127.0.0.1:0"
 	goes, err := overridden(s.values, dynamic)
 	require.NoError(t, err)
-	require.NoError(t, s.check(goes))
+	require.NoError(t, s.CheckTLS(goes))
 }
 
 func TestKeyStoresMayBeAlteredWhileTheBrokerRuns(t *testing.T) {
 	s, err := secured(t, anyIdentity)
 	require.NoError(t, err)
-	shown := func(i int) []byte { return inForce(s.open()[i]).Certificates[0].Certificate[0] }
+	shown := func(i int) []byte { return currentTLS(s.Listeners()[i]).Certificates[0].Certificate[0] }
 	inside, outside := shown(0), shown(1)
 	file := filepath.Join(t.TempDir(), "own.jks")
 	copyFile := func(name string) {
-		text, err := os.ReadFile(madeStores + name)
+		text, err := os.ReadFile(testStores + name)
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(file, text, 0o600))
 	}
 	copyFile("client.jks")
 	altered, err := overridden(s.values, zkstate.EntityConfig{"listener.name.outside.ssl.keystore.location": file})
 	require.NoError(t, err)
-	require.NoError(t, s.reload(altered))
+	require.NoError(t, s.ReloadTLS(altered))
 	assert.Equal(t, inside, shown(0))
 	assert.NotEqual(t, outside, shown(1))
-	assert.Equal(t, tls.RequireAndVerifyClientCert, inForce(s.open()[1]).ClientAuth)
+	assert.Equal(t, tls.RequireAndVerifyClientCert, currentTLS(s.Listeners()[1]).ClientAuth)
 
 	copyFile("broker.jks")
-	require.NoError(t, s.reload(altered))
+	require.NoError(t, s.ReloadTLS(altered))
 	assert.Equal(t, outside, shown(1), "the file is read again")
 
 	require.NoError(t, os.WriteFile(file, []byte("no key store"), 0o600))
-	assert.ErrorContains(t, s.reload(altered), "listener OUTSIDE: ssl.keystore.location")
+	assert.ErrorContains(t, s.ReloadTLS(altered), "listener OUTSIDE: ssl.keystore.location")
 	assert.Equal(t, outside, shown(1))
 }
 
-func TestUsersMayStandInTheFileThatKafkaOptsName(t *testing.T) {
+func TestUsersMayComeFromTheJAASFileInKafkaOpts(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "jaas.conf")
 	require.NoError(t, os.WriteFile(file, []byte("KafkaServer { "+plainUsers+" };"), 0o600))
 	t.Setenv("KAFKA_OPTS", "-Dx=y -Djava.security.auth.login.config="+file)
 	s, err := secured(t, map[string]string{"listener.name.inside.plain.sasl.jaas.config": ""})
 	require.NoError(t, err)
-	assert.NotNil(t, s.between.SASL)
+	assert.NotNil(t, s.interBroker.SASL)
 }
 
-func TestAStartThatWouldServeLessThanIsMeantIsRefused(t *testing.T) {
+func TestInvalidSecurityConfigsFailTheStart(t *testing.T) {
 	t.Setenv("KAFKA_OPTS", "")
 	for want, changes := range map[string]map[string]string{
 		"listener INSIDE: PLAIN has no users: listener.name.inside.plain.sasl.jaas.config":               {"listener.name.inside.plain.sasl.jaas.config": ""},
@@ -152,32 +153,32 @@ func TestAStartThatWouldServeLessThanIsMeantIsRefused(t *testing.T) {
 }
 
 func TestPrincipalsAreNamedByTheRulesOfTheListener(t *testing.T) {
-	store, err := ssl.Load("JKS", madeStores+"client.jks", "sesame1", "")
+	store, err := ssl.Load("JKS", testStores+"client.jks", "sesame1", "")
 	require.NoError(t, err)
 	for rules, want := range map[string]string{"": `User:CN=client,OU=Tests,O=Barnabas\, the broker,C=AQ`, "RULE:^CN=(.*?),.*$/$1/U": "User:CLIENT"} {
 		s, err := secured(t, map[string]string{"listener.name.outside.ssl.principal.mapping.rules": rules})
 		require.NoError(t, err)
-		p, err := s.open()[1].Identify(store.Keys[0].Chain[0])
+		p, err := s.Listeners()[1].Identify(store.Keys[0].Chain[0])
 		require.NoError(t, err)
 		assert.Equal(t, want, p.String())
 	}
 }
 
-func TestCredentialsFollowTheSettingsOfUsers(t *testing.T) {
-	c := newCredentials(nil, brokertest.Log())
+func TestCredentialsFollowUserConfigs(t *testing.T) {
+	c := NewCredentials(nil, brokertest.Log())
 	text := admin.NewScramCredential(admin.ScramSHA256, []byte("salt"), []byte("salted"), 4096).String()
 	c.Update("a%40b", zkstate.EntityConfig{"SCRAM-SHA-256": text, "producer_byte_rate": "1"})
-	found, known := c.lookup("SCRAM-SHA-256")("a@b")
+	found, known := c.Lookup("SCRAM-SHA-256")("a@b")
 	assert.True(t, known)
 	assert.Equal(t, 4096, found.Iterations)
-	_, known = c.lookup("SCRAM-SHA-512")("a@b")
+	_, known = c.Lookup("SCRAM-SHA-512")("a@b")
 	assert.False(t, known)
 	c.Update("a%40b", zkstate.EntityConfig{"SCRAM-SHA-256": "nonsense"})
-	_, known = c.lookup("SCRAM-SHA-256")("a@b")
+	_, known = c.Lookup("SCRAM-SHA-256")("a@b")
 	assert.False(t, known)
 	c.Update("a%40b", zkstate.EntityConfig{"SCRAM-SHA-256": text})
 	c.Update("a%40b", zkstate.EntityConfig{})
-	_, known = c.lookup("SCRAM-SHA-256")("a@b")
+	_, known = c.Lookup("SCRAM-SHA-256")("a@b")
 	assert.False(t, known)
 }
 

@@ -1,4 +1,4 @@
-package broker
+package security
 
 import (
 	"context"
@@ -13,8 +13,8 @@ import (
 	"barnabas/kerberos"
 )
 
-// acceptor is the mechanism GSSAPI of a listener.
-func (s *security) acceptor(v *config.Values, listener string) (auth.Mechanism, error) {
+// acceptor returns the server side of GSSAPI for a listener.
+func (s *Manager) acceptor(v *config.Values, listener string) (auth.Mechanism, error) {
 	login, err := s.kerberosLogin(v, listener)
 	if err != nil {
 		return nil, err
@@ -36,8 +36,9 @@ func (s *security) acceptor(v *config.Values, listener string) (auth.Mechanism, 
 	return &auth.GSSAPI{Acceptor: acceptor}, nil
 }
 
-// initiator is the client's side of GSSAPI towards brokers. It logs in at once, as Kafka's brokers do: who is not known is not to find out when it is too late.
-func (s *security) initiator(ctx context.Context, listener string) (sasl.Mechanism, error) {
+// initiator returns the client side of GSSAPI for inter-broker connections. Like Kafka it logs in
+// at once, so that a wrong principal or keytab fails the start.
+func (s *Manager) initiator(ctx context.Context, listener string) (sasl.Mechanism, error) {
 	login, err := s.kerberosLogin(s.values, listener)
 	if err != nil {
 		return nil, err
@@ -56,7 +57,7 @@ func (s *security) initiator(ctx context.Context, listener string) (sasl.Mechani
 	return auth.ClientGSSAPI(tickets, login.Service), nil
 }
 
-func (s *security) kerberosLogin(v *config.Values, listener string) (config.Kerberos, error) {
+func (s *Manager) kerberosLogin(v *config.Values, listener string) (config.Kerberos, error) {
 	modules, err := v.Logins(listener, config.GSSAPI, s.logins)
 	if err != nil {
 		return config.Kerberos{}, err

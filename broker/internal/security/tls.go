@@ -1,4 +1,4 @@
-package broker
+package security
 
 import (
 	"cmp"
@@ -10,12 +10,12 @@ import (
 	"barnabas/ssl"
 )
 
-// outbound is the encryption of connections to an address, host:port.
-type outbound func(addr string) *tls.Config
+// clientTLSFunc returns the TLS config for connections to host:port.
+type clientTLSFunc func(addr string) *tls.Config
 
 // runtime is the JVM's part of the TLS configuration of a listener. Each warning is logged once,
 // however often the key stores are reloaded.
-func (s *security) runtime(listener string) ssl.Runtime {
+func (s *Manager) runtime(listener string) ssl.Runtime {
 	return ssl.Runtime{System: s.java.System, Security: s.java.Security, Warn: func(message string) {
 		message = "listener " + listener + ": " + message
 		if _, logged := s.warned.LoadOrStore(message, true); !logged {
@@ -24,21 +24,22 @@ func (s *security) runtime(listener string) ssl.Runtime {
 	}}
 }
 
-// reload reads the key stores anew that v names: those of listeners may be altered while the broker runs (KIP-226), and a file may be another one than it was. Connections that are there
-// stay as they are. What cannot be read changes nothing.
-func (s *security) reload(v *config.Values) error { return s.read(v, true) }
+// ReloadTLS reads the key stores and trust stores in v again: their configs are dynamic (KIP-226),
+// and a file may have been replaced. Existing connections are unaffected. A listener whose stores
+// are unusable keeps its previous ones.
+func (s *Manager) ReloadTLS(v *config.Values) error { return s.loadTLS(v, true) }
 
-// check tells whether reload would succeed.
-func (s *security) check(v *config.Values) error { return s.read(v, false) }
+// CheckTLS reports whether ReloadTLS would succeed.
+func (s *Manager) CheckTLS(v *config.Values) error { return s.loadTLS(v, false) }
 
-func (s *security) read(v *config.Values, apply bool) error {
+func (s *Manager) loadTLS(v *config.Values, apply bool) error {
 	listeners, err := v.Listeners()
 	if err != nil {
 		return err
 	}
 	var failed []error
-	for _, e := range s.open() {
-		if e.encryption == nil || !e.among(listeners) {
+	for _, e := range s.Listeners() {
+		if e.serverTLS == nil || !e.In(listeners) {
 			continue
 		}
 		server, client, err := s.replacement(v, e)
@@ -47,9 +48,9 @@ func (s *security) read(v *config.Values, apply bool) error {
 			continue
 		}
 		if apply {
-			e.encryption.Store(server)
+			e.serverTLS.Store(server)
 			if client != nil {
-				s.towards[e.Name].Store(&client)
+				s.clientTLS[e.Name].Store(&client)
 			}
 		}
 	}
@@ -58,20 +59,20 @@ func (s *security) read(v *config.Values, apply bool) error {
 
 // replacement reads and validates the TLS configurations of an open listener. client is nil unless
 // this broker connects to others on that listener.
-func (s *security) replacement(v *config.Values, e *entrance) (server *tls.Config, client outbound, err error) {
-	of, current := settings(v, e.Name), e.encryption.Load()
+func (s *Manager) replacement(v *config.Values, e *Listener) (server *tls.Config, client clientTLSFunc, err error) {
+	of, current := tlsConfigs(v, e.Name), e.serverTLS.Load()
 	if server, err = s.runtime(e.Name).Server(of, e.clientAuth); err != nil {
 		return nil, nil, err
 	}
-	if err := ssl.CheckReplacement(of, current, server); err != nil || s.towards[e.Name] == nil {
+	if err := ssl.CheckReplacement(of, current, server); err != nil || s.clientTLS[e.Name] == nil {
 		return server, nil, err
 	}
 	if client, err = s.runtime(e.Name).Client(of); err != nil || e.Name != s.values.InterBrokerListener() {
 		return server, client, err
 	}
-	// The brokers of a cluster are not altered at the same time, so old and new must accept each other.
+	// Brokers are not updated at the same time, so old and new stores must accept each other.
 	// Stores that no longer work, such as expired ones, may be replaced by any that do.
-	previous := *s.towards[e.Name].Load()
+	previous := *s.clientTLS[e.Name].Load()
 	if err := checkInterBroker(client, server); err != nil || checkInterBroker(previous, current) != nil {
 		return server, client, err
 	}
@@ -80,7 +81,7 @@ func (s *security) replacement(v *config.Values, e *entrance) (server *tls.Confi
 
 // checkInterBroker refuses stores with which brokers could not connect to each other. As in Kafka,
 // the host name is not checked.
-func checkInterBroker(client outbound, server *tls.Config) error {
+func checkInterBroker(client clientTLSFunc, server *tls.Config) error {
 	if err := ssl.Handshake(client(""), server); err != nil {
 		return fmt.Errorf("brokers cannot connect to each other with these TLS configs: %w; the certificate of ssl.keystore.location must be valid, "+
 			"and its CA must be in ssl.truststore.location", err)

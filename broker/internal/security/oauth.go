@@ -1,4 +1,4 @@
-package broker
+package security
 
 import (
 	"context"
@@ -13,8 +13,8 @@ import (
 	"barnabas/oauth"
 )
 
-// bearerConfig is what a listener's settings say of bearer tokens.
-func (s *security) bearerConfig(v *config.Values, listener string) (oauth.Config, error) {
+// oauthConfig collects a listener's OAUTHBEARER configs.
+func (s *Manager) oauthConfig(v *config.Values, listener string) (oauth.Config, error) {
 	modules, err := v.Logins(listener, config.OAuthBearer, s.logins)
 	if err != nil {
 		return oauth.Config{}, err
@@ -31,9 +31,9 @@ func (s *security) bearerConfig(v *config.Values, listener string) (oauth.Config
 	}, nil
 }
 
-// bearers is the server's side of OAUTHBEARER, and what keeps the keys fresh that tokens are signed with.
-func (s *security) bearers(ctx context.Context, v *config.Values, listener string) (auth.Mechanism, keeper, error) {
-	c, err := s.bearerConfig(v, listener)
+// oauthServer returns the server side of OAUTHBEARER, and the refresher of its signing keys.
+func (s *Manager) oauthServer(ctx context.Context, v *config.Values, listener string) (auth.Mechanism, refresher, error) {
+	c, err := s.oauthConfig(v, listener)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -55,9 +55,10 @@ func (s *security) bearers(ctx context.Context, v *config.Values, listener strin
 	return &auth.OAuthBearer{Tokens: tokens, Now: time.Now}, keys.Keep, err
 }
 
-// bearer is the client's side of OAUTHBEARER. A first token has to be had at the start, as with Kafka.
-func (s *security) bearer(ctx context.Context, listener string) (sasl.Mechanism, error) {
-	c, err := s.bearerConfig(s.values, listener)
+// oauthClient returns the client side of OAUTHBEARER. As in Kafka, the start fails without a first
+// token.
+func (s *Manager) oauthClient(ctx context.Context, listener string) (sasl.Mechanism, error) {
+	c, err := s.oauthConfig(s.values, listener)
 	if err != nil {
 		return nil, err
 	}
@@ -72,6 +73,6 @@ func (s *security) bearer(ctx context.Context, listener string) (sasl.Mechanism,
 	if _, err := login.Token(ctx); err != nil {
 		return nil, err
 	}
-	s.keepers = append(s.keepers, login.Keep)
+	s.refreshers = append(s.refreshers, login.Keep)
 	return auth.BearerClient(login), nil
 }

@@ -1,4 +1,4 @@
-package broker
+package security
 
 import (
 	"crypto/x509"
@@ -22,7 +22,7 @@ func storesOf(t *testing.T, prefix string, own pki.Identity, trusted ...pki.Iden
 	}
 }
 
-func TestABrokerThatOthersLikeItWouldRefuseDoesNotStart(t *testing.T) {
+func TestUnusableInterBrokerCertificateFailsTheStart(t *testing.T) {
 	root := pki.Root(t, "root")
 	for want, own := range map[string]pki.Identity{
 		"unknown authority": pki.Root(t, "other").Issue(t, "broker"),
@@ -50,7 +50,7 @@ func TestAKeyStoreIsReplacedOnlyByACompatibleOne(t *testing.T) {
 		prefix := "listener.name." + listener + "."
 		v, err := overridden(s.values, zkstate.EntityConfig{prefix + "ssl.keystore.location": own.KeyStore(t), prefix + "ssl.truststore.location": pki.TrustStore(t, trusted...)})
 		require.NoError(t, err)
-		return s.reload(v)
+		return s.ReloadTLS(v)
 	}
 	assert.ErrorContains(t, alter("outside", root.Issue(t, "another", pki.Loopback), root), "ssl.allow.dn.changes")
 	assert.ErrorContains(t, alter("outside", root.Issue(t, "broker"), root), "ssl.allow.san.changes")
@@ -80,9 +80,9 @@ func TestPasswordsOfAJAASFileAreThoseThatKafkaReads(t *testing.T) {
 func TestAnEmptyTrustStoreLocationDoesNotStandForThePublicCAs(t *testing.T) {
 	v, err := config.New(map[string]string{
 		"listeners": "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "ssl.client.auth": "required", "ssl.truststore.location": "",
-		"ssl.keystore.location": madeStores + "broker.jks", "ssl.keystore.password": "sesame1",
+		"ssl.keystore.location": testStores + "broker.jks", "ssl.keystore.password": "sesame1",
 	})
 	require.NoError(t, err)
-	_, err = newSecurity(t.Context(), v, newCredentials(nil, brokertest.Log()), nil, brokertest.Log())
+	_, err = New(t.Context(), v, NewCredentials(nil, brokertest.Log()), nil, brokertest.Log())
 	assert.ErrorContains(t, err, "listener SSL: ssl.truststore.location: is empty")
 }

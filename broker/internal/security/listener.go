@@ -1,0 +1,139 @@
+package security
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"barnabas/broker/auth"
+	"barnabas/broker/netserver"
+	"barnabas/broker/wire"
+	"barnabas/config"
+	"barnabas/ssl"
+)
+
+// Listener is a listener's address with its TLS config and SASL mechanisms.
+type Listener struct {
+	netserver.Listener
+	serverTLS   *atomic.Pointer[tls.Config] // nil without TLS; replaced when key stores are reloaded
+	clientAuth  string                      // ssl.client.auth when the listener was opened
+	offers      []auth.Offer
+	refreshers  []refresher
+	stopRefresh context.CancelFunc
+}
+
+// NewListener builds and validates a listener from v. It opens no socket.
+func (s *Manager) NewListener(ctx context.Context, v *config.Values, l config.Listener) (*Listener, error) {
+	e := &Listener{Listener: netserver.Listener{Name: l.Name, Host: l.Host, Port: l.Port, Protocol: l.Protocol}, stopRefresh: func() {}}
+	var err error
+	if l.Encrypted() {
+		err = e.enableTLS(s, v, l)
+	}
+	if err == nil && l.Authenticated() {
+		err = e.enableSASL(ctx, s, v)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("listener %s: %w", l.Name, err)
+	}
+	return e, nil
+}
+
+// In reports whether listeners has one of this name.
+func (e *Listener) In(listeners []config.Listener) bool {
+	return slices.ContainsFunc(listeners, func(l config.Listener) bool { return l.Name == e.Name })
+}
+
+// tlsConfigs looks up the ssl.* configs of a listener.
+func tlsConfigs(v *config.Values, listener string) ssl.Settings {
+	return func(name string) string { return v.ForListener(listener, name) }
+}
+
+func (e *Listener) enableTLS(s *Manager, v *config.Values, l config.Listener) error {
+	e.clientAuth = clientAuth(v, l)
+	serverTLS, err := s.runtime(l.Name).Server(tlsConfigs(v, l.Name), e.clientAuth)
+	if err != nil {
+		return err
+	}
+	const trustStore = "ssl.truststore.location"
+	_, forAll := v.Lookup(trustStore)
+	if _, own := v.Lookup(config.OnListener(l.Name, trustStore)); (forAll || own) && serverTLS.ClientAuth != tls.NoClientCert && serverTLS.ClientCAs == nil {
+		return fmt.Errorf("%s: is empty; name the trust store, or remove the config to accept clients of the public CAs", trustStore)
+	}
+	rules, err := ssl.ParseMapping(v.ForListener(l.Name, "ssl.principal.mapping.rules"))
+	if err != nil {
+		return err
+	}
+	e.serverTLS = &atomic.Pointer[tls.Config]{}
+	e.serverTLS.Store(serverTLS)
+	e.TLS = &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		return e.serverTLS.Load().GetConfigForClient(hello)
+	}}
+	e.Identify = func(c *x509.Certificate) (wire.Principal, error) { return identify(c, rules) }
+	return nil
+}
+
+// clientAuth returns a listener's ssl.client.auth. On a SASL listener only the listener-prefixed
+// key counts (KIP-684).
+func clientAuth(v *config.Values, l config.Listener) string {
+	const name = "ssl.client.auth"
+	if own, set := v.Lookup(config.OnListener(l.Name, name)); set || l.Authenticated() {
+		return own
+	}
+	return v.String(name)
+}
+
+func identify(c *x509.Certificate, rules *ssl.Mapping) (wire.Principal, error) {
+	name, err := ssl.DistinguishedName(c.RawSubject)
+	if err == nil {
+		name, err = rules.Name(name)
+	}
+	return wire.Principal{Type: wire.Anonymous.Type, Name: name}, err
+}
+
+// Listeners returns the listeners that are open, or about to be.
+func (s *Manager) Listeners() []*Listener {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return slices.Clone(s.mu.listeners)
+}
+
+// Listener returns the listener of that name, or nil.
+func (s *Manager) Listener(name string) *Listener {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for _, e := range s.mu.listeners {
+		if e.Name == name {
+			return e
+		}
+	}
+	return nil
+}
+
+// Add registers a listener. Call it before the listener accepts its first connection.
+func (s *Manager) Add(e *Listener) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.listeners = append(s.mu.listeners, e)
+}
+
+// Remove unregisters a listener.
+func (s *Manager) Remove(e *Listener) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.listeners = slices.DeleteFunc(s.mu.listeners, func(o *Listener) bool { return o == e })
+}
+
+// StartRefresh runs the listener's refreshers until ctx ends or StopRefresh is called. The caller
+// owns the goroutines, which spawn starts.
+func (e *Listener) StartRefresh(ctx context.Context, spawn func(func())) {
+	ctx, e.stopRefresh = context.WithCancel(ctx)
+	for _, refresh := range e.refreshers {
+		spawn(func() { refresh(ctx) })
+	}
+}
+
+// StopRefresh ends the refreshers of a listener that was closed.
+func (e *Listener) StopRefresh() { e.stopRefresh() }

@@ -1,0 +1,136 @@
+package security
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/sirupsen/logrus"
+
+	"barnabas/broker/auth"
+	"barnabas/broker/peer"
+	"barnabas/broker/wire"
+	"barnabas/config"
+	"barnabas/kerberos"
+)
+
+// Manager holds the TLS and SASL state of the listeners, and of this broker's connections to
+// others.
+type Manager struct {
+	values      *config.Values
+	java        config.Java
+	logins      config.JAASFile
+	warned      sync.Map // TLS warnings already logged
+	credentials *Credentials
+	tokens      *Tokens // nil if delegation tokens are disabled
+	replays     kerberos.Replays
+	log         *logrus.Entry
+
+	gate         *auth.Gate
+	interBroker  peer.Security
+	controlPlane peer.Security // equals interBroker without a control plane listener
+
+	mu struct {
+		sync.RWMutex
+		listeners []*Listener // open, or about to be
+	}
+	clientTLS  map[string]*atomic.Pointer[clientTLSFunc] // by listener; replaced when key stores are reloaded
+	refreshers []refresher
+}
+
+// refresher renews a token or signing keys until its context ends.
+type refresher func(context.Context)
+
+// New validates the configs of all listeners and logs in for inter-broker connections. It opens no
+// socket. tokens is nil if delegation tokens are disabled.
+func New(ctx context.Context, v *config.Values, credentials *Credentials, tokens *Tokens, log *logrus.Entry) (*Manager, error) {
+	s := &Manager{values: v, credentials: credentials, tokens: tokens, log: log, clientTLS: map[string]*atomic.Pointer[clientTLSFunc]{}}
+	listeners, err := v.Listeners()
+	if err != nil {
+		return nil, err
+	}
+	if s.java, err = config.ReadJava(config.ServerJavaOptions()); err != nil {
+		return nil, err
+	}
+	if s.logins, err = s.java.Logins(); err != nil {
+		return nil, err
+	}
+	for _, l := range listeners {
+		e, err := s.NewListener(ctx, v, l)
+		if err != nil {
+			return nil, err
+		}
+		s.Add(e)
+	}
+	s.gate = &auth.Gate{
+		Offers:       s.offers,
+		MaxFrame:     int32(v.Int("sasl.server.max.receive.size")),
+		FailureDelay: v.Millis("connection.failed.authentication.delay.ms"),
+	}
+	if s.interBroker, err = s.clientSecurity(ctx, listeners, v.InterBrokerListener()); err != nil {
+		return nil, err
+	}
+	s.controlPlane = s.interBroker
+	if name := v.ControlListener(); name != v.InterBrokerListener() {
+		s.controlPlane, err = s.clientSecurity(ctx, listeners, name)
+	}
+	return s, err
+}
+
+// clientSecurity returns how this broker connects to the named listener of other brokers.
+func (s *Manager) clientSecurity(ctx context.Context, listeners []config.Listener, name string) (out peer.Security, err error) {
+	at := slices.IndexFunc(listeners, func(l config.Listener) bool { return l.Name == name })
+	if at < 0 {
+		return out, fmt.Errorf("inter-broker listener %s is not in listeners", name)
+	}
+	l := listeners[at]
+	if l.Encrypted() {
+		client, err := s.runtime(name).Client(tlsConfigs(s.values, name))
+		if err == nil && name == s.values.InterBrokerListener() {
+			err = checkInterBroker(client, s.Listener(name).serverTLS.Load())
+		}
+		if err != nil {
+			return out, fmt.Errorf("listener %s: %w", name, err)
+		}
+		current := &atomic.Pointer[clientTLSFunc]{}
+		current.Store((*clientTLSFunc)(&client))
+		s.clientTLS[name] = current
+		out.TLS = func(addr string) *tls.Config { return (*current.Load())(addr) }
+	}
+	if l.Authenticated() {
+		if out.SASL, err = s.login(ctx, name, s.values.ForListener(name, "sasl.mechanism.inter.broker.protocol")); err != nil {
+			return out, fmt.Errorf("listener %s: %w", name, err)
+		}
+	}
+	return out, nil
+}
+
+// InterBroker returns the security of this broker's connections to other brokers.
+func (s *Manager) InterBroker() peer.Security { return s.interBroker }
+
+// ControlPlane returns the security of connections between the controller and brokers.
+func (s *Manager) ControlPlane() peer.Security { return s.controlPlane }
+
+// Credentials returns the SCRAM credentials that the listeners authenticate against.
+func (s *Manager) Credentials() *Credentials { return s.credentials }
+
+// Authenticate returns the handler that runs SASL exchanges and passes all other permitted requests
+// to next. Call it once, before serving.
+func (s *Manager) Authenticate(next wire.Handler) wire.Handler {
+	s.gate.Next = next
+	return s.gate
+}
+
+// StartRefresh runs the refreshers of the inter-broker logins and of all listeners until ctx ends.
+// The caller owns the goroutines, which spawn starts.
+func (s *Manager) StartRefresh(ctx context.Context, spawn func(func())) {
+	for _, refresh := range s.refreshers {
+		spawn(func() { refresh(ctx) })
+	}
+	for _, e := range s.Listeners() {
+		e.StartRefresh(ctx, spawn)
+	}
+}
