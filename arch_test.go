@@ -61,6 +61,7 @@ var mayImport = map[string][]string{
 	"broker/internal/notify":     {"zkstate"},
 	"broker/internal/dynconfig":  {"broker/internal/notify", "broker/commitlog", "broker/record", "broker/quota", "admin", "config", "config/secret", "zkstate"},
 	"broker/internal/security":   {"broker/internal/notify", "broker/acl", "broker/api", "broker/auth", "broker/netserver", "broker/peer", "broker/token", "broker/wire", "admin", "config", "kerberos", "oauth", "ssl", "zkstate"},
+	"broker/internal/statetopic": {"broker/commitlog", "broker/coordinator", "broker/partition", "broker/record"},
 
 	"controller": {"zkstate", "config", "admin", "broker/wire", "broker/peer"},
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"barnabas/broker/group"
+	"barnabas/broker/internal/statetopic"
 	"barnabas/broker/partition"
 	"barnabas/broker/record"
 )
@@ -11,17 +12,16 @@ import (
 // newGroups makes the group coordinator over the partitions of the offsets topic.
 func (b *Broker) newGroups() *group.Coordinator {
 	v := b.values
-	topic := &coordinatorTopic{
-		replicas: b.replicas,
-		name:     offsetsTopic,
-		acks:     int16(v.Int("offsets.commit.required.acks")),
-		timeout:  v.Millis("offsets.commit.timeout.ms"),
-		reader:   newLogReader(b.replicas, offsetsTopic, v.Int("offsets.load.buffer.size")),
-		verify:   b.verifyTransactions,
-		tenure:   newTenure(b.zk),
-
-		heldIsSafe: true,
-	}
+	topic := statetopic.New(statetopic.Config{
+		Replicas:   b.replicas,
+		Name:       offsetsTopic,
+		Acks:       int16(v.Int("offsets.commit.required.acks")),
+		Timeout:    v.Millis("offsets.commit.timeout.ms"),
+		LoadBuffer: v.Int("offsets.load.buffer.size"),
+		Verify:     b.verifyTransactions,
+		Sessions:   b.zk,
+		ISRIsSafe:  true,
+	})
 	return group.New(group.Config{
 		Core: group.CoreConfig{
 			InitialRebalanceDelayMs: v.Int("group.initial.rebalance.delay.ms"),

@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"barnabas/broker/internal/statetopic"
 	"barnabas/broker/record"
 	"barnabas/broker/txn"
 )
@@ -10,14 +11,14 @@ import (
 // newTransactions makes the transaction coordinator over the partitions of the transaction topic.
 func (b *Broker) newTransactions() *txn.Coordinator {
 	v := b.values
-	topic := &coordinatorTopic{
-		replicas: b.replicas,
-		name:     transactionTopic,
-		acks:     -1,
-		timeout:  v.Millis("request.timeout.ms"),
-		reader:   newLogReader(b.replicas, transactionTopic, v.Int("transaction.state.log.load.buffer.size")),
-		tenure:   newTenure(b.zk),
-	}
+	topic := statetopic.New(statetopic.Config{
+		Replicas:   b.replicas,
+		Name:       transactionTopic,
+		Acks:       -1,
+		Timeout:    v.Millis("request.timeout.ms"),
+		LoadBuffer: v.Int("transaction.state.log.load.buffer.size"),
+		Sessions:   b.zk,
+	})
 	return txn.New(txn.Config{
 		BrokerID: b.brokerID,
 		Core: txn.CoreConfig{

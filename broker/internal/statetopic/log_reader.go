@@ -1,4 +1,4 @@
-package broker
+package statetopic
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 	"barnabas/broker/record"
 )
 
-// logReader reads the partitions of an internal topic that this broker leads, for the coordinators to load.
+// logReader loads the partitions of an internal topic that this broker leads.
 type logReader struct {
 	replicas *partition.Manager
 	topic    string
@@ -23,16 +23,19 @@ type logReader struct {
 	slots    chan struct{} // one for each partition that is read at a time
 }
 
-// newLogReader reads as many partitions at a time as there are processors: one that becomes leader of all 50 at once shall not have 50 buffers full.
+// newLogReader loads at most one partition per processor at a time, so that a broker that becomes
+// leader of all 50 does not fill 50 buffers.
 func newLogReader(replicas *partition.Manager, topic string, buffer int64) logReader {
 	return logReader{replicas, topic, int(buffer), make(chan struct{}, runtime.GOMAXPROCS(0))}
 }
 
-// safePoll is how often it is looked at whether what was read is on the other replicas: a fetch of theirs away, mostly.
+// safePoll is how often readSafe checks for replication, which usually takes one follower fetch.
 const safePoll = 2 * time.Millisecond
 
-// readSafe is readLog, and returns when all that it gave is safe. The end of a leader's log may still be lost with this broker: a coordinator that answers from it tells an offset that
-// goes back, or an assignment of a generation that comes again with other members, or writes markers of a decision that nobody remembers.
+// readSafe is readLog, but returns only when everything it read is safe. The end of a leader's log
+// can still be lost with this broker. A coordinator that responded from it could return an offset
+// that later goes back, or an assignment of a generation that recurs with other members, or write
+// markers for an outcome that is then lost.
 func (l logReader) readSafe(ctx context.Context, log *commitlog.Log, safe func(end int64) bool, each func(record.Entry)) error {
 	if err := l.readLog(ctx, log, each); err != nil {
 		return err
@@ -53,8 +56,10 @@ func (l logReader) readSafe(ctx context.Context, log *commitlog.Log, safe func(e
 	return nil
 }
 
-// readLog gives every entry of a partition. It reads to where the log ends while it reads, the high watermark or not: what a leader has in its log is going to be committed, and a commit must not
-// be missing afterwards. Compaction may have left nothing at the end, and a batch may be larger than the buffer (BR-041): neither ends the reading early, nor makes it go on for ever.
+// readLog passes every entry of a partition to each. It reads to the log end offset, past the high
+// watermark: what a leader has in its log is going to be committed, and must not be missing
+// afterwards. Compaction may have left no records at the end, and a batch may be larger than the
+// buffer (BR-041); neither ends the read early or makes it loop.
 func (l logReader) readLog(ctx context.Context, log *commitlog.Log, each func(record.Entry)) error {
 	select {
 	case l.slots <- struct{}{}:
@@ -79,7 +84,7 @@ func (l logReader) readLog(ctx context.Context, log *commitlog.Log, each func(re
 	return ctx.Err()
 }
 
-// readSome reads one buffer full and returns the offset behind it. The buffer is kept for the next.
+// readSome reads one buffer of entries and returns the next offset. It reuses buf.
 func (l logReader) readSome(log *commitlog.Log, from int64, buf *[]byte, each func(record.Entry)) (int64, error) {
 	r, err := log.Read(from, commitlog.ReadOptions{MaxBytes: l.buffer, MinOneBatch: true, UpTo: log.EndOffset()})
 	if err != nil || r.Bytes == 0 {

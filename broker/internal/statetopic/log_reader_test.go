@@ -1,22 +1,26 @@
-package broker
+package statetopic
 
 import (
 	"context"
-	"io"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
-	"github.com/sirupsen/logrus"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"go.uber.org/goleak"
 
 	"barnabas/broker/commitlog"
+	"barnabas/broker/internal/brokertest"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
 )
+
+const offsetsTopic = "__consumer_offsets"
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // openLog returns a log of the offsets topic that has this in its one segment.
 func openLog(t *testing.T, segment []byte) *commitlog.Log {
@@ -25,8 +29,6 @@ func openLog(t *testing.T, segment []byte) *commitlog.Log {
 
 // openLogs opens a directory with one log, of __consumer_offsets-0.
 func openLogs(t *testing.T, segment []byte) *commitlog.Manager {
-	quiet := logrus.New()
-	quiet.SetOutput(io.Discard)
 	dir := t.TempDir()
 	if segment != nil {
 		require.NoError(t, os.Mkdir(filepath.Join(dir, offsetsTopic+"-0"), 0o755))
@@ -34,7 +36,7 @@ func openLogs(t *testing.T, segment []byte) *commitlog.Manager {
 	}
 	logs, err := commitlog.Open(commitlog.ManagerConfig{
 		Dirs: []string{dir}, FS: vfs.OS, Default: commitlog.DefaultConfig(), TopicConfig: func(string) commitlog.Config { return commitlog.DefaultConfig() },
-		Now: time.Now, Log: logrus.NewEntry(quiet),
+		Now: time.Now, Log: brokertest.Log(),
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, logs.Close()) })
@@ -54,8 +56,9 @@ func addBatch(t *testing.T, log *commitlog.Log, size int, last int64) {
 	require.NoError(t, err)
 }
 
-// A coordinator that answered from what is in its log alone would, when this broker goes before the others have it, have told an offset that its successor does not know.
-func TestWhatACoordinatorLoadsIsSafe(t *testing.T) {
+// A coordinator that responded from unreplicated records could return an offset that the next
+// coordinator does not have.
+func TestLoadWaitsUntilRecordsAreCommitted(t *testing.T) {
 	logs := openLogs(t, nil)
 	log := logs.Get(commitlog.TopicPartition{Topic: offsetsTopic})
 	for last := range int64(3) {
@@ -84,7 +87,8 @@ func TestWhatACoordinatorLoadsIsSafe(t *testing.T) {
 		"what becomes of a log that was moved to another directory is not waited for")
 }
 
-// BR-041: batches larger than the buffer, and a log whose end has no records, as compaction leaves it. Loading sees every record once and ends.
+// BR-041: batches larger than the buffer, and a log whose last records were compacted away. Loading
+// sees every record once and ends.
 func TestBR041_ALogIsReadToItsEnd(t *testing.T) {
 	log := openLog(t, nil)
 	add := func(size int, last int64) { addBatch(t, log, size, last) }
@@ -105,10 +109,11 @@ func TestBR041_ALogIsReadToItsEnd(t *testing.T) {
 	}
 }
 
-// A log of message sets of both old formats, of wrapped ones, and of batches behind them (see group/testdata) is read whole, whatever the buffer: a coordinator that took
-// the old ones for corruption would try again for ever.
+// A log of both old message formats, compressed message sets and record batches (see
+// group/testdata) is read whole with any buffer. A coordinator that took the old formats for
+// corruption would retry forever.
 func TestALogOfOldFormatsIsReadToItsEnd(t *testing.T) {
-	data, err := os.ReadFile("group/testdata/kafka-0.10.2.2-to-2.4.1.log")
+	data, err := os.ReadFile("../../group/testdata/kafka-0.10.2.2-to-2.4.1.log")
 	require.NoError(t, err)
 	log := openLog(t, data)
 	for _, buffer := range []int64{1, 300, 1 << 20} {

@@ -1,0 +1,44 @@
+package statetopic
+
+import "sync"
+
+// leaderLease records in which ZooKeeper session this broker became leader of each partition of a
+// topic. While that session lives, the controller elects another leader only on request, and then
+// tells this broker at once. A later session proves nothing about an earlier leadership.
+type leaderLease struct {
+	sessions Sessions
+
+	mu    sync.RWMutex
+	since map[int32]int // session generation, by partition
+}
+
+// Sessions is the part of *zkstate.Client that leader leases need.
+type Sessions interface {
+	Session() (id int64, generation int)
+	Alive(generation int) bool
+}
+
+func newLeaderLease(s Sessions) *leaderLease {
+	return &leaderLease{sessions: s, since: map[int32]int{}}
+}
+
+func (l *leaderLease) began(p int32) {
+	_, generation := l.sessions.Session()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.since[p] = generation
+}
+
+func (l *leaderLease) ended(p int32) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.since, p)
+}
+
+// valid reports whether no other leader can have been elected yet.
+func (l *leaderLease) valid(p int32) bool {
+	l.mu.RLock()
+	generation, leads := l.since[p]
+	l.mu.RUnlock()
+	return leads && l.sessions.Alive(generation)
+}

@@ -1,0 +1,112 @@
+package statetopic
+
+import (
+	"context"
+	"time"
+
+	"barnabas/broker/commitlog"
+	"barnabas/broker/coordinator"
+	"barnabas/broker/partition"
+	"barnabas/broker/record"
+)
+
+// Topic implements coordinator.Topic and coordinator.Witness over the partitions of an internal
+// topic that this broker leads.
+type Topic struct {
+	Config
+	reader logReader
+	lease  *leaderLease
+}
+
+// Config describes an internal topic and how its coordinator writes to it.
+type Config struct {
+	Name       string
+	Replicas   *partition.Manager
+	Sessions   Sessions
+	Acks       int16
+	Timeout    time.Duration
+	LoadBuffer int64 // bytes read at once when a partition is loaded
+
+	// Verify reports whether a transaction's first write must be verified with its coordinator. It
+	// is nil if the topic takes no transactional writes.
+	Verify func() bool
+
+	// ISRIsSafe lets a load finish once the whole ISR has the records, even while the ISR is below
+	// min.insync.replicas and they are not committed. Consumers that only fetch their offsets
+	// should not wait for other replicas to return; a transaction's outcome must be committed.
+	ISRIsSafe bool
+}
+
+// New returns the topic that c describes.
+func New(c Config) *Topic {
+	return &Topic{Config: c, reader: newLogReader(c.Replicas, c.Name, c.LoadBuffer), lease: newLeaderLease(c.Sessions)}
+}
+
+// produceVersion is a Produce version that carries record batches.
+const produceVersion = 3
+
+// Append implements coordinator.Topic.
+func (t *Topic) Append(p int32, batch []byte, terms coordinator.Terms, done func(int64, error)) {
+	acks := t.Acks
+	if terms.LeaderOnly {
+		acks = 1
+	}
+	t.Replicas.Produce(&partition.ProduceRequest{
+		Acks: acks, Timeout: t.Timeout, Version: produceVersion, Origin: commitlog.Coordinator, RequireVerification: t.Verify != nil && t.Verify(),
+		Partitions: []partition.ProducePartition{{Topic: t.Name, Partition: p, Records: batch, Verification: terms.Guard}},
+	}, func(r []partition.ProduceResult) { done(r[0].BaseOffset, r[0].Err) })
+}
+
+// Read implements coordinator.Topic.
+func (t *Topic) Read(ctx context.Context, p int32, each func(record.Entry)) error {
+	log, err := t.reader.log(p)
+	if err != nil {
+		return err
+	}
+	return t.reader.readSafe(ctx, log, func(end int64) bool { return t.safe(log, p, end) }, each)
+}
+
+func (t *Topic) safe(log *commitlog.Log, p int32, end int64) bool {
+	if log.HighWatermark() >= end {
+		return true
+	}
+	replica := t.Replicas.Partition(t.Name, p)
+	return t.ISRIsSafe && replica != nil && replica.Held(end)
+}
+
+// Began implements coordinator.Witness.
+func (t *Topic) Began(p int32) { t.lease.began(p) }
+
+// Ended implements coordinator.Witness.
+func (t *Topic) Ended(p int32) { t.lease.ended(p) }
+
+// Leads implements coordinator.Witness.
+func (t *Topic) Leads(p int32) bool { return t.lease.valid(p) }
+
+// Confirm implements coordinator.Witness. It waits for new fetches from the ISR, from which any
+// other leader would be elected.
+func (t *Topic) Confirm(ctx context.Context, p int32) bool {
+	start := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, confirmWait)
+	defer cancel()
+	tick := time.NewTicker(confirmPoll)
+	defer tick.Stop()
+	for {
+		if replica := t.Replicas.Partition(t.Name, p); replica == nil {
+			return false
+		} else if replica.LedAfter(start) {
+			return true
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-tick.C:
+		}
+	}
+}
+
+// Followers fetch at least every replica.fetch.wait.max.ms, by default 500 ms.
+const (
+	confirmWait = 2 * time.Second
+	confirmPoll = 5 * time.Millisecond
+)
