@@ -76,13 +76,13 @@ type Broker struct {
 	followerThrottle partition.Throttle
 	moveThrottle     partition.Throttle
 	sessionFiles     *identity.SessionFiles
-	door             *door
-	homeless         signal
+	gate             *startupGate
+	allDirsFailed    signal
 	registration     struct {
 		sync.Mutex
 		endpoints []zkstate.Endpoint // as published
 	}
-	rooms rooms
+	fullDirs fullDirBackoff
 
 	partitionsAtStart map[string]int32 // of the internal topics that existed
 
@@ -94,7 +94,8 @@ type Broker struct {
 	following     sync.WaitGroup
 }
 
-// Open establishes who the broker is, opens its logs, and binds its listeners once no predecessor is registered any more. Nothing is served before Serve.
+// Open determines the broker's identity, opens its logs, and binds its listeners once no previous
+// process is registered. Nothing is served before Serve.
 func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus.Entry) (*Broker, error) {
 	if err := refuseKRaft(ctx, zk, log); err != nil {
 		return nil, err
@@ -118,7 +119,7 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 	}
 	b.tokens = tokens
 	b.sessionFiles = identity.NewSessionFiles(zk, vfs.OS, id, b.log.WithField("part", "zookeeper"))
-	b.door, b.homeless = newDoor(), newSignal()
+	b.gate, b.allDirsFailed = newStartupGate(), newSignal()
 	b.life, b.stopFollowing = context.WithCancel(context.Background())
 	b.epoch.Store(noBrokerEpoch)
 	b.state.Store(stateStarting)
@@ -285,7 +286,7 @@ func (b *Broker) join() error {
 		Flush:             flushPolicies[v.String("barnabas.flush.policy")],
 		InMetadata:        b.inMetadata,
 		OnRoles:           b.rolesChanged,
-		OnReturn:          b.askForOrders,
+		OnReturn:          b.requestLeaderAndISR,
 		Movers:            b.movers,
 		AppendBytes:       queuedMaxBytes(v) / 2,
 		Detach:            b.detach(),
@@ -354,15 +355,15 @@ func (b *Broker) rolesChanged(roles []partition.Role) {
 
 // Stop hands leaderships over, closes connections, and closes the logs cleanly.
 func (b *Broker) Stop(ctx context.Context) error {
-	b.state.Store(stateHandingOver)
+	b.state.Store(stateControlledShutdown)
 	if b.values.Bool("controlled.shutdown.enable") && b.epoch.Load() != noBrokerEpoch {
-		b.handOver(ctx)
+		b.controlledShutdown(ctx)
 	}
 	b.groups.Close() // while appends are still answered; members that wait would hold the connections open
 	b.transactions.Close()
 	drain, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	b.door.close()
+	b.gate.close()
 	err := b.server.Close(drain)
 	b.stopFollowing()
 	if b.dispatcher != nil {

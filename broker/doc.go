@@ -1,8 +1,10 @@
-// Package broker composes one broker of its parts, and starts and stops them in order.
+// Package broker wires the parts of one broker together, and starts and stops them in order.
 //
-// Starting: identity (who am I, in which cluster), listeners are bound so that a busy port is found before anything changes, logs are opened and recovered, requests are served, the
-// broker registers in ZooKeeper, and only then may it become controller.
+// Open determines the identity, loads dynamic configs and security, opens and recovers the logs,
+// waits for a previous registration to expire, and binds the listeners. Serve accepts connections
+// and starts following ZooKeeper. Requests wait until Register has registered the broker; only then
+// may it become controller.
 //
-// Stopping: leaderships are handed over (controlled shutdown), connections are closed, followers stop, logs are flushed and marked clean. The ZooKeeper session, which belongs to the
-// caller, ends last.
+// Stop moves leaderships away (controlled shutdown), closes connections, stops the fetchers, and
+// flushes the logs and marks them clean. The ZooKeeper session belongs to the caller and ends last.
 package broker

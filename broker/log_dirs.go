@@ -13,39 +13,41 @@ import (
 	"barnabas/broker/commitlog"
 )
 
-// What becomes of a log directory that fails: its replicas go offline, and the controller is told to ask for all of this broker's replicas, as with Kafka (KIP-112). A directory that was only
-// full is opened again when there is room, and the controller is told to ask again (H46).
+// When a log directory fails, its replicas go offline and the controller is notified, as in Kafka
+// (KIP-112). A directory that was only full is reopened when disk space is freed, and the
+// controller is notified again (H46).
 //
-// A broker that has no directory left ends, as Kafka's does, unless room would help: to be started again and again on a full disk, as a supervisor would have it, helps nobody, and while
-// it waits it still answers for metadata and may be the controller.
+// Like Kafka, a broker shuts down when all its log directories have failed, unless one is only
+// full. A supervisor would just restart it on the full disk, and while it waits it still serves
+// metadata and may be the controller.
 
 const (
-	lookForRoom   = time.Second
-	stillFull     = time.Minute // between two lines in the log
-	lasting       = 10          // a directory that is full again within so many pauses gets one twice as long
-	longestPause  = 5 * time.Minute
-	reportBackoff = time.Second
-	askAgain      = 5 * time.Second
+	spaceCheckInterval = time.Second
+	stillFull          = time.Minute // between two lines in the log
+	lasting            = 10          // a directory that is full again within so many pauses gets one twice as long
+	longestPause       = 5 * time.Minute
+	reportBackoff      = time.Second
+	askAgain           = 5 * time.Second
 )
 
-// rooms is how patient to be with directories that fill up.
-type rooms struct {
-	mu     sync.Mutex
-	places map[string]*room
+// fullDirBackoff spaces out the reopening of log directories that keep filling up.
+type fullDirBackoff struct {
+	mu   sync.Mutex
+	dirs map[string]*dirBackoff
 }
 
-type room struct {
+type dirBackoff struct {
 	pause    time.Duration
 	returned time.Time
 }
 
 // full notes that a directory is full and tells how long to leave it alone.
-func (r *rooms) full(dir string, now time.Time) time.Duration {
+func (r *fullDirBackoff) full(dir string, now time.Time) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	p := r.placeLocked(dir)
+	p := r.dirLocked(dir)
 	if p.returned.IsZero() || now.Sub(p.returned) >= lasting*p.pause {
-		p.pause = lookForRoom
+		p.pause = spaceCheckInterval
 	} else {
 		p.pause = min(2*p.pause, longestPause)
 	}
@@ -53,20 +55,20 @@ func (r *rooms) full(dir string, now time.Time) time.Duration {
 }
 
 // back notes that a directory came back.
-func (r *rooms) back(dir string, now time.Time) {
+func (r *fullDirBackoff) back(dir string, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.placeLocked(dir).returned = now
+	r.dirLocked(dir).returned = now
 }
 
-func (r *rooms) placeLocked(dir string) *room {
-	if r.places == nil {
-		r.places = map[string]*room{}
+func (r *fullDirBackoff) dirLocked(dir string) *dirBackoff {
+	if r.dirs == nil {
+		r.dirs = map[string]*dirBackoff{}
 	}
-	p := r.places[dir]
+	p := r.dirs[dir]
 	if p == nil {
-		p = &room{}
-		r.places[dir] = p
+		p = &dirBackoff{}
+		r.dirs[dir] = p
 	}
 	return p
 }
@@ -94,13 +96,13 @@ func (b *Broker) attendFullDirs() {
 
 // attend stays with a directory that is offline until it is back or will not come back.
 func (b *Broker) attend(dir string) {
-	if b.isFull(dir) && b.awaitRoom(dir) {
+	if b.isFull(dir) && b.awaitDiskSpace(dir) {
 		return
 	}
 	b.log.Errorf("Log directory %s stays offline until the broker restarts", dir)
 	if !slices.ContainsFunc(b.logs.Dirs(), func(d commitlog.DirInfo) bool { return d.Err == nil || d.Full }) {
 		b.log.Error("Shutting down the broker because all log directories have failed")
-		b.homeless.close()
+		b.allDirsFailed.close()
 	}
 }
 
@@ -108,17 +110,18 @@ func (b *Broker) isFull(dir string) bool {
 	return slices.ContainsFunc(b.logs.Dirs(), func(d commitlog.DirInfo) bool { return d.Path == dir && d.Full })
 }
 
-// awaitRoom brings a directory back when there is room; false when something else turns out to be wrong with it, true also when the broker stops.
-func (b *Broker) awaitRoom(dir string) bool {
+// awaitDiskSpace reopens a full directory when it has space. It returns false if the directory
+// fails for another reason, and true also when the broker stops.
+func (b *Broker) awaitDiskSpace(dir string) bool {
 	now := time.Now()
-	pause := b.rooms.full(dir, now)
+	pause := b.fullDirs.full(dir, now)
 	b.log.Warnf("Log directory %s is full; its replicas are offline until disk space is freed", dir)
 	told := now
 	for {
 		if !waitFor(b.life, pause) {
 			return true
 		}
-		pause = lookForRoom
+		pause = spaceCheckInterval
 		err := b.logs.Reopen(dir)
 		if err == nil {
 			break
@@ -132,7 +135,7 @@ func (b *Broker) awaitRoom(dir string) bool {
 			b.log.WithError(err).Warnf("Log directory %s is still full and offline", dir)
 		}
 	}
-	b.rooms.back(dir, time.Now())
+	b.fullDirs.back(dir, time.Now())
 	if err := b.writeMeta(); err != nil {
 		b.log.WithError(err).Warn("Could not write meta.properties after a log directory came back online")
 	}
@@ -147,8 +150,8 @@ func (b *Broker) awaitRoom(dir string) bool {
 	return true
 }
 
-// askForOrders has the controller ask for the replicas of this broker.
-func (b *Broker) askForOrders() { b.following.Go(b.reportDirs) }
+// requestLeaderAndISR makes the controller send LeaderAndIsr for all replicas of this broker.
+func (b *Broker) requestLeaderAndISR() { b.following.Go(b.reportDirs) }
 
 // reportDirs tells the controller that a log directory failed or came back: there is one notification for both, upon which it sends orders for all replicas of this broker and learns from
 // the answers which of them work. A new registration tells it as well.
@@ -180,7 +183,7 @@ func waitFor(ctx context.Context, d time.Duration) bool {
 }
 
 // Homeless is closed when the last log directory has failed: there is nothing left to serve.
-func (b *Broker) Homeless() <-chan struct{} { return b.homeless.done }
+func (b *Broker) Homeless() <-chan struct{} { return b.allDirsFailed.done }
 
 // ErrHomeless is why a broker ends that has lost every log directory.
 var ErrHomeless = errors.New("all log directories have failed")

@@ -9,9 +9,9 @@ import (
 )
 
 func TestADirectoryThatFillsUpAgainAtOnceIsLeftAloneForLonger(t *testing.T) {
-	var r rooms
+	var r fullDirBackoff
 	now := time.Unix(1_700_000_000, 0)
-	require.Equal(t, lookForRoom, r.full("/a", now))
+	require.Equal(t, spaceCheckInterval, r.full("/a", now))
 	var pauses []time.Duration
 	for range 12 {
 		now = now.Add(time.Second)
@@ -21,9 +21,9 @@ func TestADirectoryThatFillsUpAgainAtOnceIsLeftAloneForLonger(t *testing.T) {
 	}
 	require.Equal(t, []time.Duration{2 * time.Second, 4 * time.Second, 8 * time.Second}, pauses[:3])
 	require.Equal(t, longestPause, pauses[11])
-	require.Equal(t, lookForRoom, r.full("/b", now), "each directory by itself")
+	require.Equal(t, spaceCheckInterval, r.full("/b", now), "each directory by itself")
 	r.back("/a", now)
-	require.Equal(t, lookForRoom, r.full("/a", now.Add(lasting*longestPause)), "it was good for a while")
+	require.Equal(t, spaceCheckInterval, r.full("/a", now.Add(lasting*longestPause)), "it was good for a while")
 }
 
 // Tools that move replicas compare the directories they were given with those that the broker describes.

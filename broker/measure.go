@@ -15,9 +15,9 @@ import (
 
 // States of a broker as Kafka numbers them.
 const (
-	stateStarting    = 1
-	stateRunning     = 3
-	stateHandingOver = 6
+	stateStarting           = 1
+	stateRunning            = 3
+	stateControlledShutdown = 6
 )
 
 // groupsWait is how long a scrape waits for the group coordinator's partitions, each of which answers in its turn.

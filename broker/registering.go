@@ -27,7 +27,7 @@ func (b *Broker) Register(ctx context.Context) error {
 	b.epoch.Store(stat.Czxid)
 	b.replicas.SetBrokerEpoch(stat.Czxid)
 	b.state.CompareAndSwap(stateStarting, stateRunning)
-	b.door.open()
+	b.gate.open()
 	b.log.Infof("Registered broker %d at path %s with addresses %s, broker epoch %d, in cluster %s",
 		b.brokerID, zkstate.BrokerIDPath(b.brokerID), shown(reg.Endpoints), stat.Czxid, b.clusterID)
 	b.sessionFiles.Save(b.logs.Dirs(), stat.EphemeralOwner)

@@ -24,9 +24,9 @@ func (b *Broker) Serve(controller Controller) {
 	b.reconfigure(controller, b.configs.Values()) // some parts were built from the static config
 	b.dispatcher = b.newDispatcher(controller)
 	b.followTree(controller)
-	b.door.Handler = b.security.Authenticate(b.dispatcher)
+	b.gate.Handler = b.security.Authenticate(b.dispatcher)
 	b.attendFullDirs()
-	b.server.Serve(b.door)
+	b.server.Serve(b.gate)
 }
 
 // newDispatcher puts the parts of this broker behind its APIs.

@@ -8,11 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// handOver asks the controller to move leaderships away (controlled shutdown), as often as configured.
-func (b *Broker) handOver(ctx context.Context) {
+// controlledShutdown asks the controller to move this broker's leaderships away, with up to
+// controlled.shutdown.max.retries retries.
+func (b *Broker) controlledShutdown(ctx context.Context) {
 	retries := b.values.Int("controlled.shutdown.max.retries")
 	for attempt := int64(0); ; attempt++ {
-		remaining, err := b.askToStop(ctx)
+		remaining, err := b.requestShutdown(ctx)
 		if err == nil && remaining == 0 {
 			return
 		}
@@ -49,7 +50,7 @@ func (b *Broker) registeredAfter(ctx context.Context, pause time.Duration) bool 
 	return false
 }
 
-func (b *Broker) askToStop(ctx context.Context) (remaining int, err error) {
+func (b *Broker) requestShutdown(ctx context.Context) (remaining int, err error) {
 	req := kmsg.NewPtrControlledShutdownRequest()
 	req.BrokerID, req.BrokerEpoch = b.brokerID, b.epoch.Load()
 	ctx, cancel := context.WithTimeout(ctx, b.values.Millis("controller.socket.timeout.ms"))

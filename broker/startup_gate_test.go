@@ -19,14 +19,14 @@ func (answering) Connected(*wire.Conn)     {}
 func (answering) Disconnected(*wire.Conn)  {}
 func (answering) Handle(req *wire.Request) { req.NoReply() }
 
-func TestNothingIsAnsweredBeforeTheFirstRegistration(t *testing.T) {
+func TestRequestsWaitForTheFirstRegistration(t *testing.T) {
 	for _, row := range []struct {
 		name string
-		end  func(*door)
+		end  func(*startupGate)
 		want error
-	}{{"registered", func(d *door) { d.open(); d.open() }, nil}, {"stopped", func(d *door) { d.close(); d.close() }, errNotRegistered}} {
+	}{{"registered", func(d *startupGate) { d.open(); d.open() }, nil}, {"stopped", func(d *startupGate) { d.close(); d.close() }, errNotRegistered}} {
 		t.Run(row.name, func(t *testing.T) {
-			d := newDoor()
+			d := newStartupGate()
 			d.Handler = answering{}
 			seen := make(outcomes, 1)
 			asked := make(chan struct{})

@@ -1,0 +1,58 @@
+package broker
+
+import (
+	"errors"
+	"sync"
+
+	"barnabas/broker/wire"
+)
+
+// startupGate holds requests until the broker has registered for the first time, which follows at
+// once after it starts listening.
+//
+// A process that was killed and restarted can be reached by a controller that still sees the
+// previous registration. That controller's incremental updates would be all the metadata this
+// process has, and clients would be told that a topic has two partitions of six. Without its own
+// broker epoch the process cannot tell which process a controller request is meant for. Kafka's
+// brokers also register before they read any request. Closing the connections instead would make
+// clients suspect a TLS listener.
+//
+// Losing the session later does not close the gate: the broker keeps serving (H29).
+type startupGate struct {
+	wire.Handler
+	opened, shut signal
+}
+
+func newStartupGate() *startupGate { return &startupGate{opened: newSignal(), shut: newSignal()} }
+
+func (g *startupGate) open()  { g.opened.close() }
+func (g *startupGate) close() { g.shut.close() }
+
+// signal is a channel that may be closed more than once.
+type signal struct {
+	done  chan struct{}
+	close func()
+}
+
+func newSignal() signal {
+	done := make(chan struct{})
+	return signal{done, sync.OnceFunc(func() { close(done) })}
+}
+
+var errNotRegistered = errors.New("the broker shut down before it registered in ZooKeeper")
+
+// Handle implements wire.Handler.
+func (g *startupGate) Handle(r *wire.Request) {
+	select {
+	case <-g.opened.done:
+		g.Handler.Handle(r)
+		return
+	default:
+	}
+	select {
+	case <-g.opened.done:
+		g.Handler.Handle(r)
+	case <-g.shut.done:
+		r.Close(errNotRegistered)
+	}
+}
