@@ -44,7 +44,7 @@ func TestQuotasAreTakenFromZooKeeper(t *testing.T) {
 	assert.EqualValues(t, allowed, most("dave", "any"), "the default of a user's clients")
 	assert.EqualValues(t, allowed, most("frank", "a/b c"), "a client")
 	assert.Greater(t, most("erin", "any"), int64(allowed))
-	assert.False(t, q.limiter.Any(quota.Fetch), "what is no number holds nobody")
+	assert.False(t, q.limiter.Any(quota.Fetch), "an invalid quota is ignored")
 
 	q.changed(zkstate.ConfigChange{Type: zkstate.UserEntity, Name: zkstate.UserClientEntity(zkstate.DefaultEntity, zkstate.DefaultEntity)},
 		zkstate.EntityConfig{"producer_byte_rate": "2000"})
