@@ -49,12 +49,20 @@ func (c *Cluster) ClientMetricsConfig(ctx context.Context, name string) ([]Descr
 	return describeConfig(ctx, c.client, kmsg.ConfigResourceTypeClientMetrics, name)
 }
 
-func describeConfig(ctx context.Context, via kmsg.Requestor, kind kmsg.ConfigResourceType, name string) ([]DescribedSetting, error) {
+// describeConfigsRequest asks for some configs, or with nil for all, of resources of one type.
+func describeConfigsRequest(kind kmsg.ConfigResourceType, configs []string, resources ...string) *kmsg.DescribeConfigsRequest {
 	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, name := range resources {
+		r := kmsg.NewDescribeConfigsRequestResource()
+		r.ResourceType, r.ResourceName, r.ConfigNames = kind, name, configs
+		req.Resources = append(req.Resources, r)
+	}
+	return req
+}
+
+func describeConfig(ctx context.Context, via kmsg.Requestor, kind kmsg.ConfigResourceType, name string) ([]DescribedSetting, error) {
+	req := describeConfigsRequest(kind, nil, name)
 	req.IncludeSynonyms, req.IncludeDocumentation = true, true
-	r := kmsg.NewDescribeConfigsRequestResource()
-	r.ResourceType, r.ResourceName = kind, name
-	req.Resources = append(req.Resources, r)
 	resp, err := req.RequestWith(ctx, via)
 	if err != nil {
 		return nil, err

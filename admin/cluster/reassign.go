@@ -39,7 +39,7 @@ func (c *Cluster) StartMoves(ctx context.Context, targets plan.Assignment, rate 
 		return nil, err
 	}
 	if len(active) > 0 && !additional {
-		return nil, fmt.Errorf("reassignments are under way already, of %d partitions", len(active))
+		return nil, fmt.Errorf("reassignments of %d partitions are already running", len(active))
 	}
 	now, err := c.Admissible(ctx, targets)
 	if err != nil {
@@ -313,7 +313,7 @@ func (c *Cluster) Throttles(ctx context.Context) (map[int32][]Setting, error) {
 	}
 	throttles, failures := c.throttlesOf(ctx, ids)
 	for _, id := range slices.Sorted(maps.Keys(failures)) {
-		return throttles, fmt.Errorf("the settings of broker %d: %w", id, failures[id])
+		return throttles, fmt.Errorf("the configs of broker %d: %w", id, failures[id])
 	}
 	return throttles, nil
 }

@@ -148,7 +148,7 @@ func (c *Cluster) complete(ctx context.Context, partitions []plan.Partition, at 
 	}
 	for _, p := range later {
 		if failed[p] != nil { // it may well have later records, which its end would pass over
-			return nil, fmt.Errorf("looking up the time in partition %v: %w", p, failed[p])
+			return nil, fmt.Errorf("looking up the offset by timestamp in partition %v: %w", p, failed[p])
 		}
 	}
 	ends, err := c.complete(ctx, later, Latest)

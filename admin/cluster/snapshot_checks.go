@@ -127,10 +127,8 @@ func (c *Cluster) readDirs(ctx context.Context, s *Snapshot) {
 
 // brokerConfigs describes some configs of a broker, with their synonyms.
 func (c *Cluster) brokerConfigs(ctx context.Context, id int32, names ...string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	r := kmsg.NewDescribeConfigsRequestResource()
-	r.ResourceType, r.ResourceName, r.ConfigNames = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(id)), names
-	req.Resources, req.IncludeSynonyms = append(req.Resources, r), true
+	req := describeConfigsRequest(kmsg.ConfigResourceTypeBroker, names, strconv.Itoa(int(id)))
+	req.IncludeSynonyms = true
 	resp, err := req.RequestWith(ctx, retrying{c.client.Broker(int(id))})
 	if err != nil || len(resp.Resources) == 0 {
 		return nil, err

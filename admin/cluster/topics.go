@@ -183,18 +183,14 @@ func addSettings(ctx context.Context, via kmsg.Requestor, topics []Topic, names 
 
 // describeSettings is addSettings that goes on after a topic's error.
 func describeSettings(ctx context.Context, via kmsg.Requestor, topics []Topic, names []string) (failures []error, err error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	at := map[string]*Topic{}
-	for i := range topics {
-		at[topics[i].Name] = &topics[i]
-		r := kmsg.NewDescribeConfigsRequestResource()
-		r.ResourceType, r.ResourceName, r.ConfigNames = kmsg.ConfigResourceTypeTopic, topics[i].Name, names
-		req.Resources = append(req.Resources, r)
-	}
 	if len(topics) == 0 {
 		return nil, nil
 	}
-	resp, err := req.RequestWith(ctx, via)
+	at, resources := map[string]*Topic{}, make([]string, len(topics))
+	for i := range topics {
+		at[topics[i].Name], resources[i] = &topics[i], topics[i].Name
+	}
+	resp, err := describeConfigsRequest(kmsg.ConfigResourceTypeTopic, names, resources...).RequestWith(ctx, via)
 	if err != nil {
 		return nil, err
 	}

@@ -53,7 +53,7 @@ func (c *Cluster) World(ctx context.Context) (*World, error) {
 		}
 	}
 	if racked != 0 && racked != len(w.Brokers) {
-		w.Notes = append(w.Notes, "some brokers have a rack and others none: racks are not respected")
+		w.Notes = append(w.Notes, "only some brokers have broker.rack, so racks are ignored")
 		for i := range w.Brokers {
 			w.Brokers[i].Rack = ""
 		}
@@ -69,7 +69,7 @@ func (c *Cluster) sizes(ctx context.Context, w *World) map[plan.Partition]int64 
 	}
 	all, failures := each(ctx, ids, func(ctx context.Context, id int32) ([]Dir, error) { return c.Dirs(ctx, id, nil) })
 	for _, id := range slices.Sorted(maps.Keys(failures)) {
-		w.Notes = append(w.Notes, fmt.Sprintf("the sizes on broker %d are not known: %v", id, failures[id]))
+		w.Notes = append(w.Notes, fmt.Sprintf("the replica sizes on broker %d are unknown: %v", id, failures[id]))
 	}
 	sizes := map[plan.Partition]int64{}
 	for id, dirs := range all {
@@ -105,10 +105,10 @@ func (w *World) Factor(n int) (plan.Assignment, error) {
 			continue
 		}
 		if _, moving := w.Moving[p.Partition]; moving {
-			return nil, fmt.Errorf("partition %v is being reassigned; wait until that is over", p.Partition)
+			return nil, fmt.Errorf("partition %v is being reassigned; wait for the reassignment to complete", p.Partition)
 		}
 		if n < len(p.Replicas) && w.InSync[p.Partition] < len(p.Replicas) {
-			return nil, fmt.Errorf("partition %v has a replica out of sync; replicas are taken away only from partitions that have all in sync", p.Partition)
+			return nil, fmt.Errorf("partition %v is under-replicated; replicas are removed only when all are in the ISR", p.Partition)
 		}
 		placed = append(placed, p)
 	}

@@ -48,7 +48,7 @@ func (d doctor) stalledGroups() []Finding {
 		if rebalancing {
 			state = "it is rebalancing"
 		}
-		f.Summary = fmt.Sprintf("group %s has not committed for at least %v on %s with %s; %s", name, idle.Truncate(time.Second), partitions(len(stalled)), backlog, state)
+		f.Summary = fmt.Sprintf("group %s has not committed for at least %v on %s with %s; %s", name, cluster.FormatDuration(idle.Truncate(time.Second)), partitions(len(stalled)), backlog, state)
 		found = append(found, f)
 	}
 	return found

@@ -1,8 +1,0 @@
-package native
-
-import "golang.org/x/sys/unix"
-
-const (
-	readTerminal  = unix.TCGETS
-	writeTerminal = unix.TCSETS
-)
