@@ -14,7 +14,7 @@ import (
 )
 
 func aclCommand() *cli.Command {
-	return parent("acl", "show and change who may do what, and ask whether somebody may", aclList(), aclAdd(), aclRemove(), aclCheck(), aclExport())
+	return parent("acl", "list, add, remove, check and export ACLs", aclList(), aclAdd(), aclRemove(), aclCheck(), aclExport())
 }
 
 type aclsDocument struct {
@@ -82,10 +82,10 @@ func readResource(text string, bare bool) (kmsg.ACLResourceType, *string, error)
 	kind, err := kmsg.ParseACLResourceType(word)
 	switch {
 	case err != nil || kind == kmsg.ACLResourceTypeAny:
-		return 0, nil, wrongUsage("%s is none of %s", text, resourceWords)
+		return 0, nil, wrongUsage("%s is not one of %s", text, resourceWords)
 	case kind == kmsg.ACLResourceTypeCluster:
 		if named && name != acl.ClusterName {
-			return 0, nil, wrongUsage("the cluster's name is %s", acl.ClusterName)
+			return 0, nil, wrongUsage("the cluster resource must be named %s", acl.ClusterName)
 		}
 		return kind, kmsg.StringPtr(acl.ClusterName), nil
 	case named && name != "":
@@ -93,7 +93,7 @@ func readResource(text string, bare bool) (kmsg.ACLResourceType, *string, error)
 	case bare && !named:
 		return kind, nil, nil
 	}
-	return 0, nil, wrongUsage("%s names no %s", text, word)
+	return 0, nil, wrongUsage("resource %s needs a name, as in %s:NAME", text, word)
 }
 
 // readPrincipal reads a principal; nil is the word any.
@@ -125,7 +125,7 @@ func (c *call) operations() ([]kmsg.ACLOperation, error) {
 func readOperation(word string) (kmsg.ACLOperation, error) {
 	op, err := kmsg.ParseACLOperation(strings.TrimSpace(word))
 	if err != nil || op == kmsg.ACLOperationAny {
-		return 0, wrongUsage("%q is no operation such as read, write, describe or all", word)
+		return 0, wrongUsage("%q is not an operation such as read, write, describe or all", word)
 	}
 	return op, nil
 }
@@ -140,11 +140,11 @@ func suits(op kmsg.ACLOperation, resource kmsg.ACLResourceType) error {
 	for _, v := range valid {
 		words = append(words, kebab(v))
 	}
-	return wrongUsage("a %s has no operation %s; it has %s", kebab(resource), kebab(op), strings.Join(words, ", "))
+	return wrongUsage("resource type %s does not support operation %s; it supports %s", kebab(resource), kebab(op), strings.Join(words, ", "))
 }
 
 func prefixedFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "prefixed", Usage: "of all resources whose names begin with NAME"}
+	return &cli.BoolFlag{Name: "prefixed", Usage: "treat NAME as a prefix (pattern type prefixed)"}
 }
 
 // patternType is what --prefixed says.
@@ -158,9 +158,9 @@ func (c *call) patternType() kmsg.ACLResourcePatternType {
 // entryFlags choose entries.
 func entryFlags() []cli.Flag {
 	return []cli.Flag{
-		many("op", "only of an `OPERATION`, such as read or alter-configs; any number of times, also with commas"),
-		&cli.StringFlag{Name: "host", Usage: "only with the host `ADDRESS`; '*' are those for every host"},
-		&cli.StringFlag{Name: "permission", Usage: "only those that allow, or that deny"},
+		many("op", "only ACLs for `OPERATION`, such as read or alter-configs (repeatable, or comma-separated)"),
+		&cli.StringFlag{Name: "host", Usage: "only ACLs for the host `ADDRESS`; '*' selects the wildcard host"},
+		&cli.StringFlag{Name: "permission", Usage: "only ACLs with this permission: allow or deny"},
 	}
 }
 
@@ -240,8 +240,8 @@ func (c *call) found(filters []acl.Filter) ([]acl.Binding, error) {
 // listFlags choose what is listed and exported.
 func listFlags() []cli.Flag {
 	return append([]cli.Flag{
-		many("principal", "only those for `TYPE:NAME`; any number of times"),
-		&cli.BoolFlag{Name: "exact", Usage: "only lists of exactly the names given, whether whole names or prefixes"},
+		many("principal", "only ACLs for the principal `TYPE:NAME` (repeatable)"),
+		&cli.BoolFlag{Name: "exact", Usage: "only ACLs with exactly the given resource names, literal or prefixed"},
 	}, entryFlags()...)
 }
 
@@ -265,8 +265,8 @@ const resourceArguments = `RESOURCE is ` + resourceWords
 
 func aclList() *cli.Command {
 	return command{
-		name: "list", usage: "list the access lists of resources or principals", arguments: "[RESOURCE...]", least: 0, most: -1, watched: true,
-		help: `Lists all entries, or those that concern the resources that are named: lists of that name, of prefixes of it, and of all. ` + resourceArguments + `; a type alone, as topic, is all of its lists.
+		name: "list", usage: "list ACLs by resource or principal", arguments: "[RESOURCE...]", least: 0, most: -1, watched: true,
+		help: `Lists all ACLs, or those that apply to the given resources: literal, prefixed and wildcard. ` + resourceArguments + `; a type alone, as topic, selects all ACLs of that type.
 
 Fields: acls (` + aclFields + `).
 
@@ -285,10 +285,10 @@ Fields: acls (` + aclFields + `).
 
 func aclCheck() *cli.Command {
 	return command{
-		name: "check", usage: "tell whether somebody may do something, and by which entry", arguments: "PRINCIPAL OPERATION RESOURCE", least: 3, most: 3, watched: true,
-		help: `Decides by the rule of brokers over the access lists that hold now: whoever is denied by an entry may not, whoever is allowed by one and denied by none may. Ends with 1 when it is not allowed. Without --host it is asked for a host that no entry names.
+		name: "check", usage: "check whether a principal is authorized, and by which ACL", arguments: "PRINCIPAL OPERATION RESOURCE", least: 3, most: 3, watched: true,
+		help: `Evaluates the current ACLs as a broker does: an operation is allowed if an ACL allows it and none denies it. Exits with 1 if it is denied. Without --host it checks a host that no ACL names.
 
-What stands above the lists brokers keep to themselves, other than that it is not set: what is not known and could change the answer is in not_known, and can be given.
+Brokers do not reveal the values of super.users and allow.everyone.if.no.acl.found. If one could change the result it is listed in not_known, and can be given as a flag.
 
 ` + resourceArguments + `.
 
@@ -296,9 +296,9 @@ Fields: principal, host, operation, resource_type, resource, allowed, reason (en
 
     barnabas acl check User:alice read topic:orders --host 10.0.0.7`,
 		flags: []cli.Flag{
-			&cli.StringFlag{Name: "host", Value: acl.Wildcard, Usage: "from which `ADDRESS`"},
-			many("super-user", "`TYPE:NAME` of somebody who may do everything; any number of times"),
-			&cli.BoolFlag{Name: "allow-unlisted", Usage: "brokers have allow.everyone.if.no.acl.found=true"},
+			&cli.StringFlag{Name: "host", Value: acl.Wildcard, Usage: "client host `ADDRESS`"},
+			many("super-user", "principal `TYPE:NAME` that is in super.users (repeatable)"),
+			&cli.BoolFlag{Name: "allow-unlisted", Usage: "assume allow.everyone.if.no.acl.found=true"},
 		},
 		run: checkACL,
 	}.build()
@@ -325,15 +325,15 @@ func (d *aclAnswer) show(w io.Writer) {
 		word, may = "DENIED", "may not"
 	}
 	why := map[string]string{
-		"no_entry": "no entry of the lists that concern it allows it", "super_user": "super.users has the principal",
-		"no_list": "no list concerns it, and allow.everyone.if.no.acl.found decides",
+		"no_entry": "no ACL on the resource allows it", "super_user": "the principal is in super.users",
+		"no_list": "the resource has no ACLs, so allow.everyone.if.no.acl.found applies",
 	}[d.Reason]
 	if d.Entry != nil {
 		why = fmt.Sprintf("%s, on %s (%s)", d.Entry.sentence(), d.Entry.resource(), d.Entry.Pattern)
 	}
 	columns(w, [][]string{{fmt.Sprintf("%s: %s %s %s %s:%s from %s", word, d.Principal, may, d.Operation, d.ResourceType, d.Resource, d.Host)}, {"    " + why}})
 	for _, what := range d.NotKnown {
-		fmt.Fprintf(w, "    brokers do not tell %s\n", what)
+		fmt.Fprintf(w, "    brokers do not reveal %s\n", what)
 	}
 }
 

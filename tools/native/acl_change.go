@@ -13,10 +13,10 @@ import (
 
 func aclAdd() *cli.Command {
 	return command{
-		name: "add", usage: "allow or deny somebody something", arguments: "PRINCIPAL RESOURCE...", least: 2, most: -1, alters: true,
-		help: `Adds entries for a principal (TYPE:NAME; User:* is everybody) to each of the resources, one for each operation and host. ` + resourceArguments + `; a NAME of * is all of the type. Entries that are there are left alone.
+		name: "add", usage: "add allow or deny ACLs", arguments: "PRINCIPAL RESOURCE...", least: 2, most: -1, alters: true,
+		help: `Adds ACLs for a principal (TYPE:NAME; User:* is every user) to each resource, one per operation and host. ` + resourceArguments + `; a NAME of * matches every resource of the type. Existing ACLs are unchanged.
 
---producer is what a producer needs: create, write and describe on topics, write and describe on transactional ids. --consumer: read and describe on topics, read on groups.
+--producer allows create, write and describe on topics, write and describe on transactional ids. --consumer allows read and describe on topics, read on groups.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 
@@ -24,12 +24,12 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
     barnabas acl add User:alice topic:pay. --prefixed --op read,describe --host 10.0.0.7 --dry-run
     barnabas acl add User:mallory topic:* --op all --deny`,
 		flags: []cli.Flag{
-			many("op", "`OPERATION`, such as read or alter-configs, or all; any number of times, also with commas"),
-			many("host", "only from `ADDRESS`; any number of times (default: from everywhere)"),
-			&cli.BoolFlag{Name: "deny", Usage: "deny it: that counts for more than all that allow"},
-			&cli.BoolFlag{Name: "producer", Usage: "what a producer needs"},
-			&cli.BoolFlag{Name: "consumer", Usage: "what a consumer needs"},
-			&cli.BoolFlag{Name: "idempotent", Usage: "with --producer: idempotent-write on the cluster too, which brokers before 3.0 want"},
+			many("op", "`OPERATION`, such as read or alter-configs, or all (repeatable, or comma-separated)"),
+			many("host", "client host `ADDRESS` (repeatable; default: all hosts)"),
+			&cli.BoolFlag{Name: "deny", Usage: "add deny ACLs, which take precedence over allow ACLs"},
+			&cli.BoolFlag{Name: "producer", Usage: "allow the operations that a producer needs"},
+			&cli.BoolFlag{Name: "consumer", Usage: "allow the operations that a consumer needs"},
+			&cli.BoolFlag{Name: "idempotent", Usage: "with --producer: also allow idempotent-write on the cluster, which brokers before 3.0 require"},
 			prefixedFlag(),
 		},
 		run: addACLs,
@@ -66,7 +66,7 @@ func addACLs(c *call) (document, error) {
 		one := aclChange("add", b)
 		at := slices.Index(missing, b)
 		if at < 0 {
-			one.Action, one.What = "leave", one.What+": it is there"
+			one.Action, one.What = "leave", one.What+": already exists"
 			_ = d.result(one, nil)
 			continue
 		}
@@ -141,11 +141,11 @@ func (c *call) needs() ([]acl.Need, error) {
 	case err != nil:
 		return nil, err
 	case len(ops) > 0 == (producer || consumer):
-		return nil, wrongUsage("either --op, or --producer and --consumer, have to be given")
+		return nil, wrongUsage("either --op, or --producer and --consumer, is required")
 	case c.Bool("deny") && len(ops) == 0:
-		return nil, wrongUsage("--deny goes with --op")
+		return nil, wrongUsage("--deny requires --op")
 	case c.Bool("idempotent") && !producer:
-		return nil, wrongUsage("--idempotent goes with --producer")
+		return nil, wrongUsage("--idempotent requires --producer")
 	case len(ops) > 0:
 		return []acl.Need{{Resource: kmsg.ACLResourceTypeAny, Operations: ops}}, nil
 	}
@@ -179,15 +179,15 @@ func operationsOn(resource kmsg.ACLResourceType, needs []acl.Need) ([]kmsg.ACLOp
 		}
 	}
 	if len(ops) == 0 {
-		return nil, wrongUsage("nothing is needed on a %s", kebab(resource))
+		return nil, wrongUsage("--producer and --consumer need no ACL on a resource of type %s", kebab(resource))
 	}
 	return ops, nil
 }
 
 func aclRemove() *cli.Command {
 	return command{
-		name: "remove", usage: "take entries away", arguments: "PRINCIPAL RESOURCE...", least: 2, most: -1, alters: true, risky: true,
-		help: `Takes away the entries of a principal on the resources, all or those that the options choose, and names each. The principal may be the word any. Only lists of exactly the name are touched: with --prefixed those of the prefix. ` + resourceArguments + `. At a terminal the first resource has to be typed; elsewhere --yes has to be given.
+		name: "remove", usage: "remove ACLs", arguments: "PRINCIPAL RESOURCE...", least: 2, most: -1, alters: true, risky: true,
+		help: `Removes a principal's ACLs from the resources, all or those that match the flags, and lists each. The principal any matches every principal. Only literal ACLs with exactly that name are removed, or with --prefixed only prefixed ones. ` + resourceArguments + `. At a terminal the first resource must be typed to confirm; otherwise --yes is required.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 
@@ -208,7 +208,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			if filters, err = c.narrowed(filters); err != nil {
 				return nil, err
 			}
-			if err := c.sure("taking access lists away from "+strings.Join(args[1:], ", "), args[1]); err != nil {
+			if err := c.sure("removing ACLs from "+strings.Join(args[1:], ", "), args[1]); err != nil {
 				return nil, err
 			}
 			found, err := c.found(filters)
@@ -216,7 +216,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 				return nil, err
 			}
 			if len(found) == 0 {
-				return nil, &cluster.NotFoundError{Kind: "access list entry", Name: "for " + args[0] + " on " + strings.Join(args[1:], ", ")}
+				return nil, &cluster.NotFoundError{Kind: "ACL", Name: "for " + args[0] + " on " + strings.Join(args[1:], ", ")}
 			}
 			d := &changes{documentVersion, c.Bool("dry-run"), []change{}}
 			if !d.DryRun {

@@ -14,8 +14,8 @@ import (
 
 func aclExport() *cli.Command {
 	return command{
-		name: "export", usage: "print access lists as kafka-acls commands", arguments: "[RESOURCE...]", least: 0, most: -1,
-		help: `Prints the commands that would make the same entries anew, for this or another cluster; it takes what 'barnabas acl list' takes.
+		name: "export", usage: "print ACLs as kafka-acls commands", arguments: "[RESOURCE...]", least: 0, most: -1,
+		help: `Prints the commands that recreate the ACLs on this or another cluster. It takes the same filters as 'barnabas acl list'.
 
 Fields: commands.
 

@@ -88,22 +88,39 @@ func many(name, usage string) cli.Flag {
 	return &cli.GenericFlag{Name: name, Usage: usage, Value: &Repeated{}}
 }
 
+// timeoutFlag is --timeout, which has no default for a long-running command.
+func timeoutFlag(longRunning bool) cli.Flag {
+	flag := &cli.DurationFlag{Name: "timeout", Value: 45 * time.Second, Usage: "fail if the command takes longer than `DURATION`"}
+	if longRunning {
+		flag.Value, flag.DefaultText = 0, "no limit"
+	}
+	return flag
+}
+
+// yesFlag is --yes. Commands that never ask accept it too, so that scripts can always pass it.
+func yesFlag(asks bool) cli.Flag {
+	if !asks {
+		return &cli.BoolFlag{Name: "yes", Usage: "no effect: this command never asks for confirmation"}
+	}
+	return &cli.BoolFlag{Name: "yes", Usage: "do not ask for confirmation; required without a terminal"}
+}
+
 // byFlag is --by, which says what a row is about; kind reads it.
 func byFlag(kinds []string, usual string) cli.Flag {
-	return &cli.StringFlag{Name: "by", Value: usual, Usage: "what a row is: " + strings.Join(kinds, ", ")}
+	return &cli.StringFlag{Name: "by", Value: usual, Usage: "group rows by: " + strings.Join(kinds, ", ")}
 }
 
 func (c *call) kind(kinds []string) (string, error) {
 	by := c.String("by")
 	if !slices.Contains(kinds, by) {
-		return "", wrongUsage("--by %s is none of %s", by, strings.Join(kinds, ", "))
+		return "", wrongUsage("--by %s is not one of %s", by, strings.Join(kinds, ", "))
 	}
 	return by, nil
 }
 
 // topFlag is --top; topRows leaves as many rows as it says.
 func topFlag() cli.Flag {
-	return &cli.IntFlag{Name: "top", Usage: "only so many rows (default: all)"}
+	return &cli.IntFlag{Name: "top", Usage: "show only the first `N` rows (default: all)"}
 }
 
 func topRows[R any](c *call, rows []R) []R {

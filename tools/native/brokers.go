@@ -50,7 +50,7 @@ func (d *brokersDocument) show(w io.Writer) {
 		case b.State == cluster.BrokerDown:
 			state = "down: " + *b.Error
 		case b.Error != nil:
-			state = "does not answer: " + *b.Error
+			state = "does not respond: " + *b.Error
 		case orNone(b.FailedDirs) > 0:
 			state += fmt.Sprintf("; log directories offline: %d", *b.FailedDirs)
 		}
@@ -71,7 +71,7 @@ func BrokerCommands() []*cli.Command { return []*cli.Command{brokerList(), broke
 
 func brokerList() *cli.Command {
 	return command{
-		name: "list", usage: "list the brokers of a cluster with what they lead and hold", watched: true,
+		name: "list", usage: "list brokers with their leader and replica counts", watched: true,
 		help: `Lists the registered brokers, and those that have replicas and are not registered. The state is up, unresponsive (registered, but does not respond) or down. The metadata has no address for a broker that is down.
 
 Fields: controller, brokers (id, host, port, rack, controller, state, answering, leaders, preferred_leaders, replicas, replicas_out_of_sync, size_bytes, failed_log_dirs, error), partitions, offline_partitions, zookeeper.`,

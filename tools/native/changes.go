@@ -94,7 +94,7 @@ func distinctTopics(names []string, mayRepeat bool) error {
 		key := strings.ReplaceAll(name, ".", "_")
 		switch other, twice := seen[key]; {
 		case twice && other != name:
-			return wrongUsage("topics %s and %s collide: Kafka does not tell . from _", other, name)
+			return wrongUsage("topics %s and %s collide: Kafka treats '.' and '_' as the same in metric names", other, name)
 		case twice && !mayRepeat:
 			return wrongUsage("topic %s is given twice", name)
 		}

@@ -21,7 +21,10 @@ import (
 	"barnabas/tools/spelling"
 )
 
-const category = "Native tools"
+const (
+	category    = "Native tools"
+	clockFormat = time.DateTime + " MST"
+)
 
 // Commands are the native commands of the program. What runs a broker has a sub-command of this face too: see BrokerCommands.
 func Commands() []*cli.Command {
@@ -61,8 +64,8 @@ type command struct {
 	flags       []cli.Flag
 	watched     bool // --watch makes sense
 	alters      bool // --dry-run makes sense
-	risky       bool // --yes makes sense: what it does cannot be taken back
-	lasts       bool // goes on until it is done or interrupted, however long that takes
+	risky       bool // needs confirmation or --yes
+	lasts       bool // has no default timeout: runs until it is done or interrupted
 	asks        asks
 	run         func(c *call) (document, error)
 }
@@ -85,13 +88,13 @@ func parent(name, usage string, children ...*cli.Command) *cli.Command {
 			}
 			word := ctx.Args().First()
 			if word == "" {
-				return refuse(ctx, wrongUsage("one of these has to follow: %s", strings.Join(names, ", ")), true)
+				return refuse(ctx, wrongUsage("expected one of: %s", strings.Join(names, ", ")), true)
 			}
 			meant := ""
 			if like := spelling.Closest(word, names); like != nil {
 				meant = fmt.Sprintf(" (did you mean %s?)", like[0])
 			}
-			return refuse(ctx, wrongUsage("%q is none of %s%s", word, strings.Join(names, ", "), meant), true)
+			return refuse(ctx, wrongUsage("%q is not one of %s%s", word, strings.Join(names, ", "), meant), true)
 		}}
 }
 
@@ -105,15 +108,15 @@ func (a asks) flags() []cli.Flag {
 	switch a {
 	case zooKeeper:
 		return []cli.Flag{
-			&cli.StringFlag{Name: "zookeeper", Value: defaultZooKeeper, EnvVars: []string{"BARNABAS_ZOOKEEPER"}, Usage: "servers of ZooKeeper with the chroot, as `HOST:PORT[,HOST:PORT...][/CHROOT]`"},
+			&cli.StringFlag{Name: "zookeeper", Value: defaultZooKeeper, EnvVars: []string{"BARNABAS_ZOOKEEPER"}, Usage: "ZooKeeper connect string, as `HOST:PORT[,HOST:PORT...][/CHROOT]`"},
 			&cli.StringFlag{Name: "zk-tls-config-file", Usage: "property `FILE` with zookeeper.ssl.* for TLS to ZooKeeper"},
 		}
 	case nobody:
 		return nil
 	}
 	return []cli.Flag{
-		&cli.StringFlag{Name: "bootstrap-server", Value: defaultServer, EnvVars: []string{"BARNABAS_BOOTSTRAP"}, Usage: "brokers to ask first, as `HOST:PORT[,HOST:PORT...]`"},
-		&cli.StringFlag{Name: "command-config", EnvVars: []string{"BARNABAS_COMMAND_CONFIG"}, Usage: "property `FILE` with settings of the client, such as security.protocol"},
+		&cli.StringFlag{Name: "bootstrap-server", Value: defaultServer, EnvVars: []string{"BARNABAS_BOOTSTRAP"}, Usage: "bootstrap brokers, as `HOST:PORT[,HOST:PORT...]`"},
+		&cli.StringFlag{Name: "command-config", EnvVars: []string{"BARNABAS_COMMAND_CONFIG"}, Usage: "property `FILE` with client configs, such as security.protocol"},
 	}
 }
 
@@ -139,9 +142,9 @@ func (a asks) reach(c *call) (leave func(), err error) {
 // silent says that nobody answered.
 func (a asks) silent(ctx *cli.Context, err error) string {
 	if a == zooKeeper {
-		return fmt.Sprintf("no answer from ZooKeeper at %s: %v", ctx.String("zookeeper"), err)
+		return fmt.Sprintf("no response from ZooKeeper at %s: %v", ctx.String("zookeeper"), err)
 	}
-	return fmt.Sprintf("no answer from the brokers at %s: %v", ctx.String("bootstrap-server"), err)
+	return fmt.Sprintf("no response from the brokers at %s: %v", ctx.String("bootstrap-server"), err)
 }
 
 func (d command) build() *cli.Command {
@@ -150,26 +153,21 @@ func (d command) build() *cli.Command {
 		formats = d.formats
 	}
 	flags := slices.Concat(d.flags, []cli.Flag{
-		&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "table", Usage: "how to say it: " + strings.Join(formats, ", ")},
+		&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "table", Usage: "output format: " + strings.Join(formats, ", ")},
 	}, d.asks.flags())
-	if !d.lasts {
-		flags = append(flags, &cli.DurationFlag{Name: "timeout", Value: 45 * time.Second, Usage: "how long the whole may take"})
-	}
+	flags = append(flags, timeoutFlag(d.lasts), yesFlag(d.risky))
 	if d.watched {
-		flags = append(flags, &cli.DurationFlag{Name: "watch", Usage: "say it again and again, every `PACE` (2s unless given), until interrupted"})
+		flags = append(flags, &cli.DurationFlag{Name: "watch", DefaultText: "once", Usage: "repeat every `INTERVAL` until interrupted (2s if no interval follows)"})
 	}
 	if d.alters {
-		flags = append(flags, &cli.BoolFlag{Name: "dry-run", Usage: "say what would be done, and change nothing"})
-	}
-	if d.risky {
-		flags = append(flags, &cli.BoolFlag{Name: "yes", Usage: "do it without asking; needed where nobody can be asked"})
+		flags = append(flags, &cli.BoolFlag{Name: "dry-run", Usage: "show what would be done, and change nothing"})
 	}
 	return &cli.Command{Name: d.name, Usage: d.usage, ArgsUsage: d.arguments, Description: strings.TrimSpace(d.help) + "\n\n" + exitCodes, Flags: flags, HideHelpCommand: true, OnUsageError: refuse,
 		Action: func(ctx *cli.Context) error {
 			format := ctx.String("output")
 			switch n := ctx.NArg(); {
 			case !slices.Contains(formats, format):
-				return refuse(ctx, wrongUsage("-o %s is none of %s", format, strings.Join(formats, ", ")), true)
+				return refuse(ctx, wrongUsage("-o %s is not one of %s", format, strings.Join(formats, ", ")), true)
 			case n < d.least, d.most >= 0 && n > d.most:
 				return refuse(ctx, wrongUsage("takes %s", d.wanted()), true)
 			}
@@ -212,7 +210,7 @@ func (d command) perform(ctx *cli.Context, format string) error {
 	if d.lasts {
 		until, stop := signal.NotifyContext(ctx.Context, os.Interrupt, syscall.SIGTERM)
 		defer stop()
-		return d.end(ctx, format, once(until))
+		return d.end(ctx, format, runWithin(until, ctx.Duration("timeout"), once))
 	}
 	if pace <= 0 {
 		return d.end(ctx, format, once(ctx.Context))
@@ -237,6 +235,30 @@ func (d command) perform(ctx *cli.Context, format string) error {
 	}
 }
 
+// runWithin interrupts a long-running command after limit, if that is positive. The context is
+// cancelled as by a signal, so that the command cleans up in the same way; the result is a failure.
+func runWithin(parent context.Context, limit time.Duration, run func(context.Context) error) error {
+	if limit <= 0 {
+		return run(parent)
+	}
+	ctx, cancel := context.WithCancel(parent)
+	defer cancel()
+	timer := time.AfterFunc(limit, cancel)
+	err := run(ctx)
+	if timer.Stop() {
+		return err
+	}
+	message := fmt.Sprintf("timed out after %s (--timeout)", cluster.FormatDuration(limit))
+	var interrupted *errInterrupted
+	switch {
+	case errors.As(err, &interrupted):
+		message += ": " + interrupted.what
+	case err != nil && exitOnly(err) == nil && !errors.Is(err, context.Canceled):
+		message += ": " + err.Error()
+	}
+	return errors.New(message)
+}
+
 // exitOnly leaves of an error what the command found out; that it was interrupted is no failure.
 func exitOnly(err error) error {
 	var exit Exit
@@ -253,9 +275,9 @@ func between(w io.Writer, format string) {
 		fmt.Fprintln(w, "---")
 	case format == "json":
 	case isTerminal(w):
-		fmt.Fprintf(w, "\x1b[H\x1b[2J%s\n\n", time.Now().Format(time.DateTime))
+		fmt.Fprintf(w, "\x1b[H\x1b[2J%s\n\n", time.Now().Format(clockFormat))
 	default:
-		fmt.Fprintf(w, "\n%s\n", time.Now().Format(time.DateTime))
+		fmt.Fprintf(w, "\n%s\n", time.Now().Format(clockFormat))
 	}
 }
 

@@ -35,8 +35,9 @@ var completionScripts embed.FS
 var shells = []string{"bash", "zsh", "fish"}
 
 func completionCommand() *cli.Command {
-	return &cli.Command{Name: "completion", Usage: "print what makes a shell complete commands, options and names of the cluster", ArgsUsage: "SHELL", Category: category, HideHelpCommand: true, OnUsageError: refuse,
-		Description: "SHELL is " + strings.Join(shells, ", ") + `. Topics, groups, brokers and users are those of the cluster that the line, or BARNABAS_BOOTSTRAP, names; one that does not answer at once offers none.
+	return &cli.Command{Name: "completion", Usage: "print a shell completion script", ArgsUsage: "SHELL", Category: category, HideHelpCommand: true, OnUsageError: refuse,
+		Flags: []cli.Flag{timeoutFlag(true), yesFlag(false)},
+		Description: "SHELL is " + strings.Join(shells, ", ") + `. Topics, groups, brokers and users are completed from the cluster in --bootstrap-server or BARNABAS_BOOTSTRAP, if it responds promptly.
 
     . <(barnabas completion bash)
     barnabas completion zsh > "${fpath[1]}/_barnabas"
@@ -45,7 +46,7 @@ func completionCommand() *cli.Command {
 ` + exitCodes,
 		Action: func(ctx *cli.Context) error {
 			if ctx.NArg() != 1 || !slices.Contains(shells, ctx.Args().First()) {
-				return refuse(ctx, wrongUsage("one of these has to follow: %s", strings.Join(shells, ", ")), true)
+				return refuse(ctx, wrongUsage("expected one of: %s", strings.Join(shells, ", ")), true)
 			}
 			script, err := completionScripts.ReadFile("completion/" + ctx.Args().First())
 			if err != nil {

@@ -21,7 +21,7 @@ import (
 const entities = "topic NAME, broker ID, broker default, user NAME, user default, client ID or client default"
 
 func configCommand() *cli.Command {
-	return parent("config", "show, set, unset and compare settings of topics, brokers, users and clients", configGet(), configSet(), configUnset(), configDiff())
+	return parent("config", "get, set, unset and compare configs of topics, brokers, users and clients", configGet(), configSet(), configUnset(), configDiff())
 }
 
 type configDocument struct {
@@ -41,7 +41,7 @@ type settingLine struct {
 }
 
 func (d *configDocument) show(w io.Writer) {
-	rows := [][]string{{"SETTING", "VALUE", "SOURCE", "DEFAULT"}}
+	rows := [][]string{{"CONFIG", "VALUE", "SOURCE", "DEFAULT"}}
 	for _, s := range d.Settings {
 		source := s.Source
 		if s.ReadOnly {
@@ -105,7 +105,7 @@ func (c *call) described(kind, name string) ([]settingLine, error) {
 			list = append(list, cluster.DescribedSetting{Name: key, Value: &value, Source: -1})
 		}
 	default:
-		err = wrongUsage("%s is none of %s", kind, entities)
+		err = wrongUsage("%s is not one of %s", kind, entities)
 	}
 	lines := []settingLine{}
 	for _, s := range list {
@@ -145,16 +145,16 @@ func (c *call) registered(text string) (int32, error) {
 
 func configGet() *cli.Command {
 	return command{
-		name: "get", usage: "show settings with where they come from", arguments: "KIND NAME [SETTING...]", least: 2, most: -1,
-		help: `KIND NAME is one of ` + entities + `. Without names of settings it shows those that somebody has set, with --all every one that holds. What a setting is by default stands beside it, where the broker tells. Settings of users and clients are quotas.
+		name: "get", usage: "show configs and their sources", arguments: "KIND NAME [CONFIG...]", least: 2, most: -1,
+		help: `KIND NAME is one of ` + entities + `. Without config names it shows the configs that are set explicitly, and with --all every config. The default is shown if the broker reports it. The configs of users and clients are quotas.
 
-Source is topic, broker, all-brokers, file (the broker's own), default, user or client.
+The source is topic, broker, all-brokers, file (server.properties), default, user or client.
 
 Fields: kind, name, settings (name, value, source, default, read_only, sensitive).
 
     barnabas config get topic orders
     barnabas config get broker 1 log.retention.ms -o json`,
-		flags: []cli.Flag{&cli.BoolFlag{Name: "all", Usage: "those too that nobody has set"}},
+		flags: []cli.Flag{&cli.BoolFlag{Name: "all", Usage: "include configs that have their default value"}},
 		run: func(c *call) (document, error) {
 			args := c.Args().Slice()
 			lines, err := c.described(args[0], args[1])
@@ -170,7 +170,7 @@ Fields: kind, name, settings (name, value, source, default, read_only, sensitive
 			}
 			for _, name := range args[2:] {
 				if !slices.ContainsFunc(d.Settings, func(s settingLine) bool { return s.Name == name }) {
-					return nil, &cluster.NotFoundError{Kind: "setting", Name: name}
+					return nil, &cluster.NotFoundError{Kind: "config", Name: name}
 				}
 			}
 			return d, nil
@@ -182,8 +182,8 @@ const changeFields = `Fields: dry_run, changes (kind, name, action, what, from, 
 
 func configSet() *cli.Command {
 	return command{
-		name: "set", usage: "set settings, all or none", arguments: "KIND NAME SETTING=VALUE...", least: 3, most: -1, alters: true,
-		help: `KIND NAME is one of ` + entities + `. With --dry-run brokers are asked whether they would do it.
+		name: "set", usage: "set configs; if one is invalid, none is set", arguments: "KIND NAME CONFIG=VALUE...", least: 3, most: -1, alters: true,
+		help: `KIND NAME is one of ` + entities + `. With --dry-run the brokers only validate the change.
 
 ` + changeFields + `
 
@@ -202,8 +202,8 @@ func configSet() *cli.Command {
 
 func configUnset() *cli.Command {
 	return command{
-		name: "unset", usage: "take settings back", arguments: "KIND NAME SETTING...", least: 3, most: -1, alters: true,
-		help: `What holds then is what 'barnabas config get' shows as default, or what brokers have. KIND NAME is one of ` + entities + `.
+		name: "unset", usage: "remove config overrides", arguments: "KIND NAME CONFIG...", least: 3, most: -1, alters: true,
+		help: `The configs revert to the broker's value or to the default that 'barnabas config get' shows. KIND NAME is one of ` + entities + `.
 
 ` + changeFields,
 		run: func(c *call) (document, error) {
@@ -276,10 +276,10 @@ type diffLine struct {
 
 func (d *diffDocument) show(w io.Writer) {
 	if len(d.Differences) == 0 {
-		fmt.Fprintf(w, "No setting of %s %s and %s differs.\n", d.Kind, d.Left, d.Right)
+		fmt.Fprintf(w, "The configs of %s %s and %s are the same.\n", d.Kind, d.Left, d.Right)
 		return
 	}
-	rows := [][]string{{"SETTING", strings.ToUpper(d.Kind) + " " + d.Left, d.Right}}
+	rows := [][]string{{"CONFIG", strings.ToUpper(d.Kind) + " " + d.Left, d.Right}}
 	for _, l := range d.Differences {
 		rows = append(rows, []string{l.Name, text(l.Left), text(l.Right)})
 	}
@@ -308,8 +308,8 @@ func differing(left, right []settingLine) []diffLine {
 
 func configDiff() *cli.Command {
 	return command{
-		name: "diff", usage: "compare settings with those of another, or with the defaults", arguments: "KIND NAME [OTHER]", least: 2, most: 3,
-		help: `Shows what differs of all settings that hold for two topics, brokers, users or clients; without OTHER, between what holds and what would if nobody had set it. Passwords are not compared.
+		name: "diff", usage: "compare the configs of two resources, or of one with the defaults", arguments: "KIND NAME [OTHER]", least: 2, most: 3,
+		help: `Shows the effective configs that differ between two topics, brokers, users or clients. Without OTHER it compares with the defaults. Passwords are not compared.
 
 Fields: kind, left, right, differences (name, left, right).
 

@@ -22,30 +22,30 @@ import (
 
 func consumeCommand() *cli.Command {
 	c := command{
-		name: "consume", usage: "print records of a topic, from anywhere to the end", arguments: "TOPIC", least: 1, most: 1, lasts: true, formats: []string{"table", "json", "json-rows", "yaml"},
-		help: `Prints records, and ends where the partitions ended when it began, unless --follow is given. It is in no group and commits nothing. Records of transactions that are open or were aborted are printed too.
+		name: "consume", usage: "print the records of a topic", arguments: "TOPIC", least: 1, most: 1, lasts: true, formats: []string{"table", "json", "json-rows", "yaml"},
+		help: `Prints records up to the log end offsets at the time of the call, unless --follow is given. It joins no group and commits no offsets. Records of open and aborted transactions are included (read_uncommitted).
 
--o json (or json-rows) gives a record a line, from which 'barnabas produce --input json-rows' makes the same record: what is not valid UTF-8 is base64 in key_base64 or value_base64, and null is null. With -f a record is printed as a format says: %t topic, %p partition, %o offset, %T milliseconds, %k key, %v value, %K and %V their lengths (-1 of null), %h headers, %%; \n, \t, \0.
+-o json (or json-rows) prints one record per line, from which 'barnabas produce --input json-rows' recreates the record: data that is not valid UTF-8 is base64 in key_base64 or value_base64, and null is null. -f takes a format string: %t topic, %p partition, %o offset, %T milliseconds, %k key, %v value, %K and %V their lengths (-1 for null), %h headers, %%; \n, \t, \0.
 
-Times are 2006-01-02T15:04:05.000 in UTC, or with Z or +01:00, or a duration such as 10m before now, or now.
+Times are 2006-01-02T15:04:05.000 in UTC, or with Z or +01:00, or a duration such as 10m (that long ago), or now.
 
-Fields: topic, partition, offset, timestamp (milliseconds; -1 is none), timestamp_type, headers (key, value), key, value; key_base64 and value_base64 in place of key and value where they are no text.
+Fields: topic, partition, offset, timestamp (milliseconds; -1 is none), timestamp_type, headers (key, value), key, value; key_base64 and value_base64 replace key and value if those are not UTF-8.
 
     barnabas consume orders --tail 20
     barnabas consume orders --since 10m --grep-value refund --header tenant=a -o json-rows
     barnabas consume orders -o json-rows | barnabas produce orders-copy --input json-rows`,
 		flags: []cli.Flag{
-			many("partition", "only the partition with this `NUMBER`; any number of times"),
-			&cli.StringFlag{Name: "from", Value: "oldest", Usage: "where to begin: oldest, newest, an `OFFSET` or a time"},
-			&cli.StringFlag{Name: "since", Usage: "begin at the first records of `TIME`, such as 10m"},
-			&cli.StringFlag{Name: "until", Usage: "end before the first records of `TIME`"},
-			&cli.IntFlag{Name: "tail", Usage: "only the last `N` records, of all partitions together, by time"},
-			&cli.IntFlag{Name: "max", Usage: "end after `N` records"},
-			&cli.BoolFlag{Name: "follow", Usage: "go on with what comes, until interrupted"},
-			&cli.StringFlag{Name: "grep-key", Usage: "only records whose key a regular `EXPRESSION` matches"},
-			&cli.StringFlag{Name: "grep-value", Usage: "only records whose value a regular `EXPRESSION` matches"},
-			many("header", "only records with the header `NAME=VALUE`; any number of times"),
-			&cli.StringFlag{Name: "format", Aliases: []string{"f"}, Usage: "how a record is printed, as `FORMAT`"},
+			many("partition", "only partition `NUMBER` (repeatable)"),
+			&cli.StringFlag{Name: "from", Value: "oldest", Usage: "start position: oldest, newest, an `OFFSET` or a time"},
+			&cli.StringFlag{Name: "since", Usage: "start at `TIME`, or a duration ago such as 10m"},
+			&cli.StringFlag{Name: "until", Usage: "stop before the first record at or after `TIME`"},
+			&cli.IntFlag{Name: "tail", Usage: "only the last `N` records by timestamp, across all partitions"},
+			&cli.IntFlag{Name: "max", Usage: "stop after `N` records"},
+			&cli.BoolFlag{Name: "follow", Usage: "keep consuming new records until interrupted"},
+			&cli.StringFlag{Name: "grep-key", Usage: "only records whose key matches the regular `EXPRESSION`"},
+			&cli.StringFlag{Name: "grep-value", Usage: "only records whose value matches the regular `EXPRESSION`"},
+			many("header", "only records with the header `NAME=VALUE` (repeatable)"),
+			&cli.StringFlag{Name: "format", Aliases: []string{"f"}, Usage: "`FORMAT` string for each record"},
 		},
 		run: consume,
 	}.build()
@@ -78,10 +78,10 @@ func consume(c *call) (document, error) {
 		k.left = n
 	}
 	if c.IsSet("tail") && (c.IsSet("since") || c.IsSet("from") || c.Bool("follow")) {
-		return nil, wrongUsage("--tail goes with neither --from, --since nor --follow")
+		return nil, wrongUsage("--tail cannot be combined with --from, --since or --follow")
 	}
 	if c.IsSet("from") && c.IsSet("since") {
-		return nil, wrongUsage("either --from or --since can be given")
+		return nil, wrongUsage("--from cannot be combined with --since")
 	}
 	var err error
 	if k.wanted, err = readFilter(c); err != nil {
@@ -250,7 +250,7 @@ func readTime(text string, now time.Time) (time.Time, error) {
 	if text == "now" {
 		return now, nil
 	}
-	if back, err := time.ParseDuration(text); err == nil && back >= 0 {
+	if back, err := cluster.ParseAnyDuration(text); err == nil && back >= 0 {
 		return now.Add(-back), nil
 	}
 	if at, err := time.Parse(time.RFC3339, text); err == nil {
@@ -258,7 +258,7 @@ func readTime(text string, now time.Time) (time.Time, error) {
 	}
 	at, err := cluster.ParseDateTime(text)
 	if err != nil {
-		return at, wrongUsage("%q is no offset, no duration such as 10m and no time such as 2006-01-02T15:04:05.000Z", text)
+		return at, wrongUsage("%q is not an offset, a duration such as 10m or a time such as 2006-01-02T15:04:05.000Z", text)
 	}
 	return at, nil
 }
@@ -346,7 +346,7 @@ func (k *consumption) piece(p *reading, keep func(*kgo.Record) error) error {
 			return err
 		}
 		if starts[p.partition] <= p.at {
-			return fmt.Errorf("partition %v ends before offset %d now: records were lost", p.partition, p.at)
+			return fmt.Errorf("partition %v was truncated below offset %d: records were lost", p.partition, p.at)
 		}
 		p.at = starts[p.partition]
 		return nil

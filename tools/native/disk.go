@@ -51,12 +51,12 @@ func (d *diskDocument) show(w io.Writer) {
 	rows := [][]string{head}
 	for _, r := range d.Rows {
 		cells := map[string]string{"BROKER": maybe(r.Broker), "DIR": text(r.Dir), "TOPIC": text(r.Topic), "PARTITION": maybe(r.Partition), "SIZE": size(r.Size), "REPLICAS": maybe(r.Replicas),
-			"VOLUME": size(r.Volume), "USABLE": size(r.Usable), "OFFSET-LAG": maybe(r.OffsetLag), "STATE": "in use"}
+			"VOLUME": size(r.Volume), "USABLE": size(r.Usable), "OFFSET-LAG": maybe(r.OffsetLag), "STATE": "online"}
 		switch {
 		case r.Error != nil:
 			cells["STATE"] = "offline: " + *r.Error
 		case r.Future:
-			cells["STATE"] = "moving here"
+			cells["STATE"] = "future replica"
 		}
 		var row []string
 		for _, name := range head {
@@ -93,10 +93,10 @@ var diskKinds = []string{"broker", "dir", "topic", "partition"}
 
 func disk() *cli.Command {
 	c := command{
-		name: "disk", usage: "show what takes how much room on the brokers' disks", watched: true,
-		help: `Sizes are those of the brokers' log directories, of all replicas. Volumes are told by brokers from 3.3 on.
+		name: "disk", usage: "show disk usage by broker, log directory, topic or partition", watched: true,
+		help: `Sizes include all replicas. Brokers report volume sizes from Kafka 3.3 on.
 
-Fields: by, total_bytes, rows (broker, log_dir, topic, partition, replicas, size_bytes, volume_bytes, usable_bytes, offset_lag, future, error), brokers_down and failed_log_dirs (which the sizes leave out). A row has what it is about; the rest is null.
+Fields: by, total_bytes, rows (broker, log_dir, topic, partition, replicas, size_bytes, volume_bytes, usable_bytes, offset_lag, future, error), brokers_down and failed_log_dirs (which the sizes leave out). Fields that do not apply to a row are null.
 
     barnabas disk --by topic --top 10
     barnabas disk --by partition --topic orders --broker 2 -o json`,
@@ -104,7 +104,7 @@ Fields: by, total_bytes, rows (broker, log_dir, topic, partition, replicas, size
 			byFlag(diskKinds, "dir"),
 			&cli.IntFlag{Name: "broker", Value: -1, DefaultText: "all", Usage: "only the broker with this `ID`"},
 			&cli.StringFlag{Name: "topic", Usage: "only replicas of `TOPIC`"},
-			&cli.StringFlag{Name: "sort", Value: "size", Usage: "size with the largest first, or name"},
+			&cli.StringFlag{Name: "sort", Value: "size", Usage: "sort by size (largest first) or name"},
 			topFlag(),
 		},
 		run: func(c *call) (document, error) {

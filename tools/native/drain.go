@@ -12,16 +12,16 @@ import (
 
 func brokerDrain() *cli.Command {
 	return command{
-		name: "drain", usage: "take all replicas off a broker, so that it can be stopped", arguments: "BROKER", least: 1, most: 1, alters: true, risky: true, lasts: true,
-		help: `First others take the lead of what the broker leads, then its replicas move to other brokers, and nothing else moves. It also works for a broker that is dead. With --wait or --throttle it waits for the end, tells how far it is on standard error, and whether the broker is empty then. With --dry-run it shows the plan as 'barnabas plan drain' does. When a broker lacks room, --yes is needed.
+		name: "drain", usage: "reassign all replicas off a broker, so that it can be stopped", arguments: "BROKER", least: 1, most: 1, alters: true, risky: true, lasts: true,
+		help: `Moves leadership off the broker, then reassigns its replicas to other brokers. No other replica moves. The broker may be down. With --wait or --throttle it prints progress on standard error until the reassignment completes, then reports whether the broker is empty. With --dry-run it shows the plan, as 'barnabas plan drain' does. If a target broker lacks disk space, --yes is required.
 
-Fields: of a dry run those of 'barnabas plan', otherwise dry_run, changes (kind, name, action, what, from, to, done, error).
+Fields: with --dry-run those of 'barnabas plan', otherwise dry_run, changes (kind, name, action, what, from, to, done, error).
 
     barnabas broker drain 3 --dry-run
     barnabas broker drain 3 --throttle 50MB/s --rollback back.json`,
 		flags: slices.Concat([]cli.Flag{
-			&cli.StringFlag{Name: "to", Usage: "only to brokers with these `IDS`, as 4,5"}, throttleFlag(),
-			&cli.BoolFlag{Name: "wait", Usage: "wait until all is done"}, &cli.BoolFlag{Name: "additional", Usage: "start although others run"},
+			&cli.StringFlag{Name: "to", Usage: "target broker `IDS`, such as 4,5"}, throttleFlag(),
+			&cli.BoolFlag{Name: "wait", Usage: "wait for the reassignment to complete"}, &cli.BoolFlag{Name: "additional", Usage: "start even if other reassignments are running"},
 		}, scope(), planFiles()),
 		run: drain,
 	}.build()
@@ -61,7 +61,7 @@ func drain(c *call) (document, error) {
 	case len(left) > 0:
 		c.note("Broker %d still has replicas of %s.", id, count(len(left), "partition"))
 	default:
-		c.note("Broker %d has no replicas any more: it can be stopped.", id)
+		c.note("Broker %d has no replicas left: it can be stopped.", id)
 	}
 	return said, nil
 }
@@ -88,7 +88,7 @@ func (c *call) stepDown(w *cluster.World, id int32, to plan.Assignment) error {
 		}
 		select {
 		case <-c.ctx.Done():
-			return &errInterrupted{"nothing was moved"}
+			return &errInterrupted{"nothing was reassigned"}
 		case <-time.After(progressPause / 5):
 		}
 	}

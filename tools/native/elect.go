@@ -16,14 +16,14 @@ import (
 
 func electCommand() *cli.Command {
 	c := command{
-		name: "elect", usage: "have preferred replicas lead, or, where none in sync is alive, another", arguments: "[TOPIC[-PARTITION]...]", most: -1, alters: true, risky: true,
-		help: `Elects leaders of the partitions or topics that are named, or with --all of every one. The first replica is preferred, and leads if it is in sync. With --unclean a replica that is not in sync leads where no other is alive, and what it lacks is lost; that is asked about, or needs --yes. Partitions whose leader stays are not shown.
+		name: "elect", usage: "run a preferred or unclean leader election", arguments: "[TOPIC[-PARTITION]...]", most: -1, alters: true, risky: true,
+		help: `Elects leaders for the given topics or partitions, or with --all for every partition. The preferred (first) replica becomes leader if it is in the ISR. With --unclean a replica outside the ISR is elected if no ISR member is alive, and the records that it lacks are lost; this needs confirmation or --yes. Partitions whose leader does not change are not shown.
 
 ` + changeFields + `
 
     barnabas elect --all
     barnabas elect orders-3 --unclean --dry-run`,
-		flags: []cli.Flag{&cli.BoolFlag{Name: "all", Usage: "all partitions"}, &cli.BoolFlag{Name: "unclean", Usage: "elect replicas that lack records, where no other is alive"}},
+		flags: []cli.Flag{&cli.BoolFlag{Name: "all", Usage: "all partitions"}, &cli.BoolFlag{Name: "unclean", Usage: "elect a replica outside the ISR if no ISR member is alive; may lose records"}},
 		run:   elect,
 	}.build()
 	c.Category = category
@@ -36,10 +36,10 @@ func elect(c *call) (document, error) {
 		kind = cluster.ElectUnclean
 	}
 	if (c.NArg() > 0) == c.Bool("all") {
-		return nil, wrongUsage("either topics or partitions, or --all, have to be given")
+		return nil, wrongUsage("either topics or partitions, or --all, is required")
 	}
 	if kind == cluster.ElectUnclean {
-		if err := c.sure("losing records by an unclean election", "unclean"); err != nil {
+		if err := c.sure("an unclean leader election, which may lose records,", "unclean"); err != nil {
 			return nil, err
 		}
 	}

@@ -71,7 +71,7 @@ func (d *groupsDocument) show(w io.Writer) {
 	for _, g := range d.Groups {
 		lag := g.text()
 		if g.Error != nil {
-			lag = "not known: " + *g.Error
+			lag = "unknown: " + *g.Error
 		}
 		rows = append(rows, []string{g.Group, orDash(g.State), orDash(g.Type), maybe(g.Members), maybe(g.Topics), lag})
 	}
@@ -105,7 +105,7 @@ Fields: groups (group, state, type, members, topics, lag, lag_unknown_partitions
     barnabas group list --sort lag --top 10`,
 		flags: []cli.Flag{
 			&cli.StringFlag{Name: "state", Usage: "only groups in one of these `STATES`, separated by commas"},
-			&cli.StringFlag{Name: "sort", Value: "name", Usage: "name, or lag with the largest first"},
+			&cli.StringFlag{Name: "sort", Value: "name", Usage: "sort by name or lag (largest first)"},
 			topFlag(),
 		},
 		run: listGroups,
@@ -253,7 +253,7 @@ func (d *describedGroups) show(w io.Writer) {
 func groupDescribe() *cli.Command {
 	return command{
 		name: "describe", usage: "show members, offsets and lag of groups", arguments: "GROUP...", least: 1, most: -1, watched: true,
-		help: `Shows groups, also those without members. The commit is read first and the end of the partition second, so that no lag is negative. A lag that is not known is null, and lag_unknown says why: no_commit, no_such_partition, no_leader, leader_unreachable or not_authorized. The group's lag is then a lower bound, or null instead of 0.
+		help: `Shows groups, also those without members. The committed offset is read before the log end offset, so that no lag is negative. A lag that is not known is null, and lag_unknown says why: no_commit, no_such_partition, no_leader, leader_unreachable or not_authorized. The group's lag is then a lower bound, or null instead of 0.
 
 Fields of a group: group, state, assignment_strategy, coordinator (id, host, port), lag, lag_unknown_partitions, members, partitions, error.
 Fields of a member: member_id, group_instance_id, client_id, host, partitions.
@@ -310,7 +310,7 @@ func describedOf(name string, told kadm.DescribedGroup, partitions []cluster.Gro
 func groupDelete() *cli.Command {
 	return command{
 		name: "delete", usage: "delete groups without members, with their offsets", arguments: "GROUP...", least: 1, most: -1, alters: true, risky: true,
-		help: `Deletes the groups that are named. A group that has members is refused, and its members are named; if one is refused or missing, none is deleted. At a terminal the first name has to be typed; elsewhere --yes has to be given.
+		help: `Deletes the given groups. If one has active members or does not exist, none is deleted, and the members are listed. At a terminal the first name must be typed to confirm; otherwise --yes is required.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 

@@ -40,7 +40,7 @@ func (d *resetDocument) show(w io.Writer) {
 			difference = fmt.Sprintf("%+d", *o.Difference)
 		}
 		if o.Asked != nil {
-			note = fmt.Sprintf("%d is outside of the partition", *o.Asked)
+			note = fmt.Sprintf("offset %d is out of range", *o.Asked)
 		}
 		rows = append(rows, []string{o.Topic, strconv.Itoa(int(o.Partition)), maybe(o.Old), strconv.FormatInt(o.New, 10), difference, note})
 	}
@@ -54,26 +54,26 @@ var resetWays = []string{"to-earliest", "to-latest", "to-offset", "shift-by", "t
 
 func groupReset() *cli.Command {
 	return command{
-		name: "reset", usage: "set the offsets of a group without members", arguments: "GROUP", least: 1, most: 1, alters: true,
-		help: `Sets what a group has committed, and shows the old offsets, the new ones and the differences. What is reset is said by --topic or --all-topics (the topics that it has offsets of), where to by one of the other options. Offsets outside of a partition become its first or its end. A group with members is refused, and its members are named. A group that does not exist yet is made, if --topic or --from-file says what of.
+		name: "reset", usage: "reset the offsets of a group without members", arguments: "GROUP", least: 1, most: 1, alters: true,
+		help: `Resets a group's committed offsets, and shows the old and new offsets and their difference. --topic or --all-topics selects the partitions, and one of the other flags the new offsets. An offset out of range becomes the log start or log end offset. A group with active members is refused, and its members are listed. With --topic or --from-file, a group that does not exist is created.
 
-Unlike Kafka's command this one acts unless --dry-run is given.
+Unlike kafka-consumer-groups, this command applies the change unless --dry-run is given.
 
 Fields: group, dry_run, offsets (topic, partition, old_offset, new_offset, difference, asked_offset).
 
     barnabas group reset billing --topic orders --to-earliest --dry-run
     barnabas group reset billing --topic orders:0,3 --shift-by -100
-    barnabas group reset billing --all-topics --by-duration PT1H`,
+    barnabas group reset billing --all-topics --by-duration 1h`,
 		flags: []cli.Flag{
-			many("topic", "`TOPIC` or TOPIC:0,1 with some partitions; any number of times"),
-			&cli.BoolFlag{Name: "all-topics", Usage: "all partitions that the group has offsets of"},
-			&cli.BoolFlag{Name: "to-earliest", Usage: "to the first records"},
-			&cli.BoolFlag{Name: "to-latest", Usage: "to the ends"},
-			&cli.Int64Flag{Name: "to-offset", Usage: "to `OFFSET`"},
-			&cli.Int64Flag{Name: "shift-by", Usage: "to `N` after what is committed, before it when negative"},
-			&cli.StringFlag{Name: "to-datetime", Usage: "to the first records of `TIME`, as 2006-01-02T15:04:05.000 with Z or +01:00 after it, in UTC without"},
-			&cli.StringFlag{Name: "by-duration", Usage: "to the first records of `DURATION` ago, as P1DT2H or PT30M"},
-			&cli.StringFlag{Name: "from-file", Usage: "to what a CSV `FILE` says: topic,partition,offset lines"},
+			many("topic", "`TOPIC`, or TOPIC:0,1 for some of its partitions (repeatable)"),
+			&cli.BoolFlag{Name: "all-topics", Usage: "all partitions for which the group has committed offsets"},
+			&cli.BoolFlag{Name: "to-earliest", Usage: "reset to the log start offset"},
+			&cli.BoolFlag{Name: "to-latest", Usage: "reset to the log end offset"},
+			&cli.Int64Flag{Name: "to-offset", Usage: "reset to `OFFSET`"},
+			&cli.Int64Flag{Name: "shift-by", Usage: "shift the committed offset by `N`, which may be negative"},
+			&cli.StringFlag{Name: "to-datetime", Usage: "reset to `TIME`, as 2006-01-02T15:04:05.000 followed by Z or +01:00 (default: UTC)"},
+			&cli.StringFlag{Name: "by-duration", Usage: "reset to `DURATION` ago, such as 1h, 30m or P1DT2H"},
+			&cli.StringFlag{Name: "from-file", Usage: "reset to the offsets in a CSV `FILE` of topic,partition,offset lines"},
 		},
 		run: resetGroup,
 	}.build()
@@ -160,9 +160,9 @@ func readReset(c *call, group string, now time.Time) (cluster.Reset, error) {
 	}
 	switch {
 	case len(ways) != 1:
-		return cluster.Reset{}, wrongUsage("one of --%s has to be given", strings.Join(resetWays, ", --"))
+		return cluster.Reset{}, wrongUsage("one of --%s is required", strings.Join(resetWays, ", --"))
 	case scopes != 1:
-		return cluster.Reset{}, wrongUsage("one of --topic, --all-topics and --from-file has to be given")
+		return cluster.Reset{}, wrongUsage("one of --topic, --all-topics and --from-file is required")
 	}
 	switch ways[0] {
 	case "to-earliest":
@@ -180,7 +180,7 @@ func readReset(c *call, group string, now time.Time) (cluster.Reset, error) {
 		}
 		return cluster.Reset{Mode: cluster.ToTime, Number: at.UnixMilli()}, nil
 	case "by-duration":
-		back, err := cluster.ParseDuration(c.String("by-duration"))
+		back, err := cluster.ParseAnyDuration(c.String("by-duration"))
 		if err != nil {
 			return cluster.Reset{}, wrongUsage("--by-duration: %v", err)
 		}
@@ -197,7 +197,7 @@ func resetFile(path, group string) (cluster.GivenOffsets, error) {
 	}
 	file, err := cluster.ParseResetFile(csv.NewReader(bytes.NewReader(text)), group)
 	if err == nil && file[group].Offsets == nil {
-		err = fmt.Errorf("%s says nothing of group %s", path, group)
+		err = fmt.Errorf("%s has no offsets for group %s", path, group)
 	}
 	return file[group], err
 }

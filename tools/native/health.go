@@ -141,7 +141,7 @@ const verdictFields = `Fields: healthy (null if unknown), status (healthy, unhea
 
 func healthCommand() *cli.Command {
 	c := command{
-		name: "health", usage: "one verdict on the cluster, with its reasons", watched: true,
+		name: "health", usage: "check whether the cluster is healthy, and report why not", watched: true,
 		help: `Checks ZooKeeper, the controller, every broker, the partitions and the log directories.
 
 UNHEALTHY (exit code 5): ZooKeeper is unavailable; there is no active controller; a broker is down or does not respond; brokers disagree on metadata for more than a second; partitions are offline, under-replicated or under min ISR; a log directory is offline or its disk is full.
@@ -171,7 +171,7 @@ ZooKeeper is checked through the brokers, so it need not be reachable from here.
 
 func doctorCommand() *cli.Command {
 	c := command{
-		name: "doctor", usage: "what is wrong or going to be, and the commands that fix it",
+		name: "doctor", usage: "find current and likely problems, and the commands that fix them",
 		help: `Reports what health reports, and also: consumers that do not commit, groups with lag and no members, offsets out of range, stalled reassignments, leftover throttles, hanging transactions, replication factor 1, a min.insync.replicas that tolerates no failure, replicas in one rack or listed twice, uneven leaders, nearly full disks, retention that does not work as it seems, and unclean leader election. It changes nothing.
 
 Each finding has advice. It has commands only if they can fix it now; they carry this call's connection flags and are written for a POSIX shell. While a group with lag or a reassignment has shown no progress, doctor observes it for up to --stall-time.
@@ -184,7 +184,7 @@ Each finding has advice. It has commands only if they can fix it now; they carry
 		run: func(c *call) (document, error) {
 			stallTime := c.Duration("stall-time")
 			if stallTime <= 0 || c.IsSet("stall-time") && stallTime >= c.Duration("timeout") {
-				return nil, wrongUsage("--stall-time %v must be positive and shorter than --timeout %v", stallTime, c.Duration("timeout"))
+				return nil, wrongUsage("--stall-time %v must be positive and shorter than --timeout %v", cluster.FormatDuration(stallTime), cluster.FormatDuration(c.Duration("timeout")))
 			}
 			c.cluster.StallTime = stallTime
 			s, err := c.cluster.Snapshot(c.ctx, time.Now(), true)

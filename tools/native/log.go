@@ -22,7 +22,7 @@ import (
 )
 
 func logCommand() *cli.Command {
-	return parent("log", "look into log directories, without a broker", logDump(), logVerify())
+	return parent("log", "inspect log directories without a broker", logDump(), logVerify())
 }
 
 // batchLine is a batch of a log.
@@ -81,7 +81,7 @@ func (l *batchLine) show(w io.Writer) {
 	state := "valid"
 	switch {
 	case !l.Valid:
-		state = "CHECKSUM WRONG"
+		state = "CRC MISMATCH"
 	case l.Marker != nil:
 		state = *l.Marker
 	case l.Transactional:
@@ -93,20 +93,20 @@ func (l *batchLine) show(w io.Writer) {
 
 func logDump() *cli.Command {
 	return command{
-		name: "dump", usage: "print batches or records of logs", arguments: "PATH...", least: 1, most: -1, asks: nobody, lasts: true, formats: []string{"table", "json", "json-rows", "yaml"},
-		help: `Reads segment files, or all of a partition's directory, as they lie on disk, also of a broker that does not start: a line for each batch, or with --records for each record. -o json (or json-rows) gives a document a line; records are those of 'barnabas consume', so that 'barnabas produce --input json-rows' takes what can be saved of a log.
+		name: "dump", usage: "print the batches or records of log segments", arguments: "PATH...", least: 1, most: -1, asks: nobody, lasts: true, formats: []string{"table", "json", "json-rows", "yaml"},
+		help: `Reads segment files or a partition directory directly from disk, and prints one line per batch, or with --records per record. -o json (or json-rows) prints one document per line. Records have the format of 'barnabas consume', so that 'barnabas produce --input json-rows' can restore the readable part of a log.
 
-A checksum that is wrong is told, and reading goes on; where bytes are no batches any more it ends with 1. 'barnabas log verify' says what a broker would make of it. kafka-dump-log shows indexes, snapshots and the coordinators' topics.
+A CRC mismatch is reported and reading continues. Bytes that are not a batch end the command with exit code 1. 'barnabas log verify' shows what log recovery would do. kafka-dump-log shows indexes, snapshots and internal topics.
 
 Fields of a batch: file, position, size_bytes, base_offset, last_offset, count, magic, codec, max_timestamp (milliseconds), timestamp_type, leader_epoch, producer_id, producer_epoch, base_sequence, transactional, marker (of a control batch: commit, abort or other), valid.
-Fields of a record: topic, partition, offset, timestamp, timestamp_type, headers (key, value), key, value; key_base64 and value_base64 in place of key and value where they are no text.
+Fields of a record: topic, partition, offset, timestamp, timestamp_type, headers (key, value), key, value; key_base64 and value_base64 replace key and value if those are not UTF-8.
 
     barnabas log dump /var/lib/kafka/orders-0 --from 1000 --max 10
     barnabas log dump /var/lib/kafka/orders-0 --records -o json-rows | barnabas produce orders-saved --input json-rows`,
 		flags: []cli.Flag{
-			&cli.BoolFlag{Name: "records", Usage: "print records in place of batches; control records are left out"},
-			&cli.Int64Flag{Name: "from", Usage: "begin at the batch that has `OFFSET`, with --records at the record"},
-			&cli.Int64Flag{Name: "max", Usage: "end after `N` of them"},
+			&cli.BoolFlag{Name: "records", Usage: "print records instead of batches, without control records"},
+			&cli.Int64Flag{Name: "from", Usage: "start at the batch that contains `OFFSET`, or with --records at that record"},
+			&cli.Int64Flag{Name: "max", Usage: "stop after `N` batches or records"},
 		},
 		run: dumpLogs,
 	}.build()
@@ -194,7 +194,7 @@ func (d *dump) file(file string, of logdir.Log) error {
 	case err != nil && !errors.Is(err, errEnough):
 		return fmt.Errorf("%s: %w", file, err)
 	case err == nil && rest > 0:
-		d.note("%s: %s at the end are no whole batch", file, count(int(rest), "byte"))
+		d.note("%s: the last %s are not a complete batch", file, count(int(rest), "byte"))
 	}
 	return err
 }
@@ -273,9 +273,9 @@ func (l verifiedLog) sound() bool {
 
 func (d *verifiedLogs) show(w io.Writer) {
 	for _, dir := range d.InUse {
-		fmt.Fprintf(w, "%s is in use: what a broker is writing looks torn.\n", dir)
+		fmt.Fprintf(w, "%s is in use: a segment that the broker is writing may look incomplete.\n", dir)
 	}
-	rows := [][]string{{"LOG", "SEGMENTS", "BYTES", "START", "END", "PROBLEMS", "A START WOULD"}}
+	rows := [][]string{{"LOG", "SEGMENTS", "BYTES", "START", "END", "PROBLEMS", "ON STARTUP"}}
 	for _, l := range d.Logs {
 		start, end, would := "-", "-", "-"
 		if s := l.Start; s != nil {
@@ -295,29 +295,29 @@ func (d *verifiedLogs) show(w io.Writer) {
 func (s *startOfLog) would() string {
 	switch {
 	case s.OutOfUse != nil:
-		return "take it out of use: " + *s.OutOfUse
+		return "take it offline: " + *s.OutOfUse
 	case s.Committed != nil:
-		return fmt.Sprintf("cut %s, and records up to offset %d that were committed would be missing", count(int(s.Cut), "byte"), *s.Committed)
+		return fmt.Sprintf("truncate %s, losing committed records up to offset %d", count(int(s.Cut), "byte"), *s.Committed)
 	case s.Cut > 0:
-		return "cut " + count(int(s.Cut), "byte") + " that were not whole"
+		return "truncate " + count(int(s.Cut), "byte") + " of incomplete data"
 	case s.Recovers:
-		return "check it, and keep all"
+		return "recover it without truncation"
 	}
-	return "use it as it is"
+	return "load it without recovery"
 }
 
 func logVerify() *cli.Command {
 	return command{
-		name: "verify", usage: "check logs, and tell what a start would make of them", arguments: "DIR...", least: 1, most: -1, asks: nobody, lasts: true,
-		help: `Reads every batch, index, leader epoch and producer snapshot of the logs in log directories, or of single partitions' directories, and tells what does not fit; then it rehearses a start, by the broker's own recovery but in memory. It changes nothing. Ends with 5 when something is wrong with a log.
+		name: "verify", usage: "verify logs, and show what log recovery would do", arguments: "DIR...", least: 1, most: -1, asks: nobody, lasts: true,
+		help: `Checks every batch, index, leader epoch and producer snapshot in the given log or partition directories, then simulates the broker's log recovery in memory. It changes nothing. Exits with 5 if a log has a problem.
 
-After a stop that was not clean the last segment may have a torn tail and indexes that end early: those are told as problems, and the start says that it mends them. What is in use by a broker is told, and looks like that, too.
+After an unclean shutdown the last segment may end in an incomplete batch and have short indexes. These are reported as problems that recovery fixes. A directory that a broker is using is reported as in use, and may show the same problems.
 
 Fields: sound, in_use, logs (dir, topic, partition, future, segments, size_bytes, problems (file, position, cause), start (clean_stop, recovers, cut_bytes, log_start_offset, log_end_offset, lost_up_to, out_of_use)).
 
     barnabas log verify /var/lib/kafka
     barnabas log verify /var/lib/kafka/orders-0 --no-start -o json`,
-		flags: []cli.Flag{&cli.BoolFlag{Name: "no-start", Usage: "do not rehearse a start"}},
+		flags: []cli.Flag{&cli.BoolFlag{Name: "no-start", Usage: "do not simulate log recovery"}},
 		run: func(c *call) (document, error) {
 			d := &verifiedLogs{documentVersion, true, []string{}, []verifiedLog{}}
 			for _, path := range c.Args().Slice() {

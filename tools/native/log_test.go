@@ -90,7 +90,7 @@ func TestDamageIsToldWhereItIs(t *testing.T) {
 	assert.Equal(t, &startOfLog{Clean: true, End: 6}, d.Logs[0].Start)
 	assert.Equal(t, []any{"orders", int32(4), 1}, []any{d.Logs[0].Topic, d.Logs[0].Partition, d.Logs[0].Segments})
 	_, out, _ := run("log", "verify", dir)
-	assert.Regexp(t, `(?m)^orders-4 +1 +\d+ +0 +6 +0 +use it as it is$`, out)
+	assert.Regexp(t, `(?m)^orders-4 +1 +\d+ +0 +6 +0 +load it without recovery$`, out)
 
 	data, err := os.ReadFile(segment)
 	require.NoError(t, err)
@@ -102,7 +102,7 @@ func TestDamageIsToldWhereItIs(t *testing.T) {
 	require.NotEmpty(t, d.Logs[0].Problems)
 	assert.Positive(t, *d.Logs[0].Problems[0].Position)
 	_, out, _ = run("log", "dump", segment)
-	assert.Contains(t, out, "CHECKSUM WRONG")
+	assert.Contains(t, out, "CRC MISMATCH")
 
 	require.NoError(t, os.Remove(filepath.Join(dir, ".kafka_cleanshutdown")))
 	require.NoError(t, os.Remove(filepath.Join(dir, "recovery-point-offset-checkpoint")))
@@ -110,7 +110,7 @@ func TestDamageIsToldWhereItIs(t *testing.T) {
 	s := d.Logs[0].Start
 	assert.Equal(t, []any{false, true, int64(4)}, []any{s.Clean, s.Recovers, s.End})
 	assert.Positive(t, s.Cut)
-	assert.Equal(t, "cut "+count(int(s.Cut), "byte")+" that were not whole", s.would())
+	assert.Equal(t, "truncate "+count(int(s.Cut), "byte")+" of incomplete data", s.would())
 	after, err := os.ReadFile(segment)
 	require.NoError(t, err)
 	assert.Equal(t, data, after, "nothing was changed")

@@ -59,89 +59,89 @@ func TestOptionsMayFollowArguments(t *testing.T) {
 
 func TestWrongCallsEndWithTwoAndSayWhy(t *testing.T) {
 	for call, want := range map[string]string{
-		"topic":                         "one of these has to follow: list, describe, create, alter, rf, delete",
-		"topic lst":                     `"lst" is none of list, describe, create, alter, rf, delete (did you mean list?)`,
+		"topic":                         "expected one of: list, describe, create, alter, rf, delete",
+		"topic lst":                     `"lst" is not one of list, describe, create, alter, rf, delete (did you mean list?)`,
 		"topic list --frob":             "flag provided but not defined: -frob",
 		"topic list extra":              "takes no arguments",
-		"topic list -o xml":             "-o xml is none of table, json, yaml",
+		"topic list -o xml":             "-o xml is not one of table, json, yaml",
 		"topic list --match (":          "--match: error parsing regexp",
 		"topic describe":                "takes the arguments TOPIC...",
 		"topic create t --partitions 0": "--partitions 0 is not between 1 and 2147483647",
 		"topic create t --replication-factor 40000":         "--replication-factor 40000 is not between 1 and 32767",
 		"topic create t --config novalue":                   "novalue is not of the form NAME=VALUE",
-		"topic alter t":                                     "one of --config, --delete-config, --partitions and --replication-factor has to be given",
+		"topic alter t":                                     "one of --config, --delete-config, --partitions and --replication-factor is required",
 		"topic alter t u --partitions 3":                    "takes the arguments TOPIC",
 		"group list --sort age":                             "--sort age is neither name nor lag",
 		"group reset g --topic t":                           "one of --to-earliest, --to-latest,",
 		"group reset g --topic t --to-latest --to-earliest": "one of --to-earliest, --to-latest,",
-		"group reset g --to-latest":                         "one of --topic, --all-topics and --from-file has to be given",
-		"group reset g --to-latest --all-topics --topic t":  "one of --topic, --all-topics and --from-file has to be given",
-		"group reset g --topic t --by-duration 1h":          "--by-duration: Text cannot be parsed to a Duration",
+		"group reset g --to-latest":                         "one of --topic, --all-topics and --from-file is required",
+		"group reset g --to-latest --all-topics --topic t":  "one of --topic, --all-topics and --from-file is required",
+		"group reset g --topic t --by-duration soon":        `--by-duration: "soon" is not a duration such as 1h`,
 		"group reset g --topic t --to-datetime soon":        "--to-datetime: ",
-		"disk --by colour":                                  "--by colour is none of broker, dir, topic, partition",
+		"disk --by colour":                                  "--by colour is not one of broker, dir, topic, partition",
 		"disk --sort age":                                   "--sort age is neither size nor name",
 		"health --watch=soon":                               "invalid value",
-		"plan":                                              "one of these has to follow: drain, replace, fill, rf, racks, spread, leaders, bytes",
+		"plan":                                              "expected one of: drain, replace, fill, rf, racks, spread, leaders, bytes",
 		"plan drain":                                        "takes the arguments BROKER...",
 		"plan replace 1":                                    "takes the arguments OLD NEW",
 		"plan racks --match (":                              "--match: error parsing regexp",
 		"topic rf t 0":                                      `the replication factor "0" is not a number from 1 to 32767`,
-		"reassign cancel":                                   "either FILE or --all has to be given",
-		"reassign cancel f --all":                           "either FILE or --all has to be given",
-		"elect":                                             "either topics or partitions, or --all, have to be given",
-		"topic delete t u":                                  "deleting t, u cannot be taken back: --yes does it without asking, --dry-run shows it",
-		"group delete g":                                    "deleting g cannot be taken back: --yes",
-		"elect t --unclean":                                 "losing records by an unclean election cannot be taken back: --yes",
-		"config get topic":                                  "takes the arguments KIND NAME [SETTING...]",
-		"config get group g":                                "group is none of topic NAME, broker ID",
+		"reassign cancel":                                   "either FILE or --all is required",
+		"reassign cancel f --all":                           "either FILE or --all is required",
+		"elect":                                             "either topics or partitions, or --all, is required",
+		"topic delete t u":                                  "deleting t, u cannot be undone: use --yes to confirm, or --dry-run to preview",
+		"group delete g":                                    "deleting g cannot be undone: use --yes",
+		"elect t --unclean":                                 "an unclean leader election, which may lose records, cannot be undone: use --yes",
+		"config get topic":                                  "takes the arguments KIND NAME [CONFIG...]",
+		"config get group g":                                "group is not one of topic NAME, broker ID",
 		"config set topic t x":                              "x is not of the form NAME=VALUE",
-		"consume t --tail 3 --from newest":                  "--tail goes with neither --from, --since nor --follow",
+		"consume t --tail 3 --from newest":                  "--tail cannot be combined with --from, --since or --follow",
 		"consume t --grep-key (":                            "--grep-key: error parsing regexp",
 		"consume t --header x":                              "--header x is not of the form NAME=VALUE",
-		"consume t -f %q":                                   "-f: %q is none of",
-		"consume t -o xml":                                  "-o xml is none of table, json, json-rows, yaml",
+		"consume t -f %q":                                   "-f: %q is not one of",
+		"consume t -o xml":                                  "-o xml is not one of table, json, json-rows, yaml",
 		"produce t --input csv":                             "--input csv is neither lines nor json-rows",
-		"produce t --partition 4294967296":                  "--partition is a number from 0 on",
-		"produce t --keep-partition":                        "--keep-partition goes with --input json-rows",
+		"produce t --partition 4294967296":                  "--partition must be 0 or more",
+		"produce t --keep-partition":                        "--keep-partition requires --input json-rows",
 		"produce t --header =v":                             "--header =v is not of the form NAME=VALUE",
 		"acl add User:a":                                    "takes the arguments PRINCIPAL RESOURCE...",
 		"acl add alice topic:t --op read":                   "the principal alice is not of the form TYPE:NAME",
-		"acl add User:a topic:t":                            "either --op, or --producer and --consumer, have to be given",
-		"acl add User:a topic:t --op read --producer":       "either --op, or --producer and --consumer, have to be given",
-		"acl add User:a topic:t --consumer --deny":          "--deny goes with --op",
-		"acl add User:a topic:t --consumer --idempotent":    "--idempotent goes with --producer",
-		"acl add User:a group:g --producer":                 "nothing is needed on a group",
-		"acl add User:a group:g --op write":                 "a group has no operation write; it has all, read, describe, delete",
-		"acl add User:a topic --op read":                    "topic names no topic",
-		"acl add User:a queue:q --op read":                  "queue:q is none of topic:NAME, group:NAME, cluster",
+		"acl add User:a topic:t":                            "either --op, or --producer and --consumer, is required",
+		"acl add User:a topic:t --op read --producer":       "either --op, or --producer and --consumer, is required",
+		"acl add User:a topic:t --consumer --deny":          "--deny requires --op",
+		"acl add User:a topic:t --consumer --idempotent":    "--idempotent requires --producer",
+		"acl add User:a group:g --producer":                 "need no ACL on a resource of type group",
+		"acl add User:a group:g --op write":                 "resource type group does not support operation write; it supports all, read, describe, delete",
+		"acl add User:a topic --op read":                    "resource topic needs a name, as in topic:NAME",
+		"acl add User:a queue:q --op read":                  "queue:q is not one of topic:NAME, group:NAME, cluster",
 		"acl list --permission maybe":                       "--permission maybe is neither allow nor deny",
-		"acl list --op sing":                                `"sing" is no operation`,
-		"acl remove any topic:t":                            "taking access lists away from topic:t cannot be taken back: --yes",
-		"acl check User:a any topic:t":                      `"any" is no operation`,
-		"acl check User:a read cluster:other":               "the cluster's name is kafka-cluster",
-		"quota set producer_byte_rate=1":                    "whom it is for has to be given",
+		"acl list --op sing":                                `"sing" is not an operation`,
+		"acl remove any topic:t":                            "removing ACLs from topic:t cannot be undone: use --yes",
+		"acl check User:a any topic:t":                      `"any" is not an operation`,
+		"acl check User:a read cluster:other":               "the cluster resource must be named kafka-cluster",
+		"quota set producer_byte_rate=1":                    "an entity is required",
 		"quota set producer_byte_rate=fast --user a":        `"fast" is not a rate such as 80MB/s`,
 		"quota set request_percentage=1k --user a":          `request_percentage: "1k" is not a number`,
-		"quota set x=1 --user a --user-default":             "either --user or --user-default can be given",
-		"quota set x=1 --user a --ip 1.2.3.4":               "an address goes with neither a user nor a client",
-		"quota set x=1 --client=":                           "--client has no name; --client-default is all",
-		"quota unset --user a":                              "either names of quotas or --all have to be given",
-		"user add a --mechanism MD5":                        "--mechanism MD5 is none of [SCRAM-SHA-256 SCRAM-SHA-512]",
+		"quota set x=1 --user a --user-default":             "--user cannot be combined with --user-default",
+		"quota set x=1 --user a --ip 1.2.3.4":               "an IP quota cannot be combined with a user or client",
+		"quota set x=1 --client=":                           "--client needs a name; use --client-default",
+		"quota unset --user a":                              "either quota names or --all is required",
+		"user add a --mechanism MD5":                        "--mechanism MD5 is neither SCRAM-SHA-256 nor SCRAM-SHA-512",
 		"user add a --iterations 10":                        "--iterations 10 is not between 4096 and 16384",
-		"user remove a":                                     "taking credentials of a away cannot be taken back: --yes",
-		"top --by colour":                                   "--by colour is none of topic, broker, group",
-		"top --over 0s":                                     "--over has to be longer than nothing",
-		"zk":                                                "one of these has to follow: get, ls, tree, stat",
+		"user remove a":                                     "removing the credentials of a cannot be undone: use --yes",
+		"top --by colour":                                   "--by colour is not one of topic, broker, group",
+		"top --over 0s":                                     "--over must be positive",
+		"zk":                                                "expected one of: get, ls, tree, stat",
 		"zk get nope":                                       "the path nope does not begin with /",
-		"zk tree --max 0":                                   "--max has to be at least 1",
+		"zk tree --max 0":                                   "--max must be at least 1",
 		"log verify":                                        "takes the arguments DIR...",
-		"completion tcsh":                                   "one of these has to follow: bash, zsh, fish",
+		"completion tcsh":                                   "expected one of: bash, zsh, fish",
 	} {
 		code, stdout, stderr := run(strings.Fields(call)...)
 		assert.Equal(t, WrongUsage, code, call)
 		assert.Empty(t, stdout, call)
 		assert.Contains(t, stderr, want, call)
-		assert.Contains(t, stderr, "--help tells more.", call)
+		assert.Contains(t, stderr, "--help' for usage.", call)
 	}
 }
 
@@ -166,10 +166,10 @@ func TestAnUnreachableClusterEndsWithFour(t *testing.T) {
 		code, stdout, stderr := run(append(strings.Fields(call), "--bootstrap-server", "127.0.0.1:1")...)
 		assert.Equal(t, Unreachable, code, call)
 		assert.Empty(t, stdout, call)
-		assert.Contains(t, stderr, "no answer from the brokers at 127.0.0.1:1", call)
+		assert.Contains(t, stderr, "no response from the brokers at 127.0.0.1:1", call)
 	}
 	_, _, stderr := run("health", "-o", "json", "--bootstrap-server", "127.0.0.1:1")
-	assert.Regexp(t, `^\{"version":1,"error":"no answer from the brokers at 127.0.0.1:1: .*connection refused","exit_code":4\}\n$`, stderr)
+	assert.Regexp(t, `^\{"version":1,"error":"no response from the brokers at 127.0.0.1:1: .*connection refused","exit_code":4\}\n$`, stderr)
 }
 
 func TestAClientFileThatCannotBeReadFails(t *testing.T) {
@@ -192,7 +192,7 @@ func TestEveryErrorHasItsExitCode(t *testing.T) {
 
 func TestADeletionThatIsNotOverIsNotCalledDone(t *testing.T) {
 	err := notYetDeleted(cluster.Answered(kerr.RequestTimedOut.Code, nil))
-	assert.ErrorContains(t, err, "it is marked for deletion")
+	assert.ErrorContains(t, err, "the topic is marked for deletion")
 	assert.Equal(t, Failed, exitOf(err))
 	assert.NoError(t, notYetDeleted(nil))
 	assert.Equal(t, kerr.InvalidTopicException, notYetDeleted(kerr.InvalidTopicException))
@@ -250,9 +250,9 @@ func TestDisksAreAddedUpByWhatWasAsked(t *testing.T) {
 	const note = "\nNot included: offline log directories (1).\n"
 	assert.Equal(t, "BROKER  SIZE  REPLICAS\n1       15 B  2\n2       17 B  2\n"+note, show("broker", ""))
 	assert.Equal(t, "TOPIC  SIZE  REPLICAS\na      25 B  3\nb      7 B   1\n"+note, show("topic", ""))
-	assert.Equal(t, "BROKER  DIR  SIZE  REPLICAS  VOLUME  USABLE  STATE\n1       /x   15 B  2         100 B   40 B    in use\n2       /x   10 B  1         100 B   40 B    in use\n"+
+	assert.Equal(t, "BROKER  DIR  SIZE  REPLICAS  VOLUME  USABLE  STATE\n1       /x   15 B  2         100 B   40 B    online\n2       /x   10 B  1         100 B   40 B    online\n"+
 		"2       /y   -     -         -       -       offline: KAFKA_STORAGE_ERROR: Disk error when trying to access log file on the disk.\n"+note, show("dir", "a"))
-	assert.Equal(t, "TOPIC  PARTITION  BROKER  DIR  SIZE  OFFSET-LAG  STATE\na      0          1       /x   10 B  0           in use\na      0          2       /x   10 B  0           in use\na      1          1       /x   5 B   0           moving here\n"+note, show("partition", "a"))
+	assert.Equal(t, "TOPIC  PARTITION  BROKER  DIR  SIZE  OFFSET-LAG  STATE\na      0          1       /x   10 B  0           online\na      0          2       /x   10 B  0           online\na      1          1       /x   5 B   0           future replica\n"+note, show("partition", "a"))
 	assert.EqualValues(t, 32, diskOf(dirs, "dir", "").Total)
 }
 
@@ -261,5 +261,5 @@ func TestAResetShowsWhatItChanges(t *testing.T) {
 	d := resetOf("g", true, map[plan.Partition]int64{p: 10, q: 0}, map[plan.Partition]int64{p: 25}, []cluster.Clamped{{Partition: p, Asked: 99, Set: 10}})
 	var out strings.Builder
 	d.show(&out)
-	assert.Equal(t, "TOPIC  PARTITION  OLD  NEW  DIFFERENCE  NOTE\nt      0          25   10   -15         99 is outside of the partition\nt      1          -    0    -           -\n\nNothing was changed (--dry-run).\n", out.String())
+	assert.Equal(t, "TOPIC  PARTITION  OLD  NEW  DIFFERENCE  NOTE\nt      0          25   10   -15         offset 99 is out of range\nt      1          -    0    -           -\n\nNothing was changed (--dry-run).\n", out.String())
 }

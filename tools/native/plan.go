@@ -73,20 +73,20 @@ func planOf(goal string, w *cluster.World, to plan.Assignment) *planDocument {
 			then := free - s.In + s.Out
 			line.Free, line.FreeThen = &free, &then
 			if s.In > free {
-				d.Warnings = append(d.Warnings, fmt.Sprintf("broker %d gets %s and has room for %s", s.ID, cluster.ByteCount(s.In), cluster.ByteCount(free)))
+				d.Warnings = append(d.Warnings, fmt.Sprintf("broker %d would receive %s but has only %s free", s.ID, cluster.ByteCount(s.In), cluster.ByteCount(free)))
 			}
 		}
 		d.Brokers = append(d.Brokers, line)
 	}
 	if preview.SmallestISR == 0 {
-		d.Warnings = append(d.Warnings, fmt.Sprintf("partition %v has no replica in sync: its new ones have nobody to copy from", preview.SmallestISRAt))
+		d.Warnings = append(d.Warnings, fmt.Sprintf("partition %v has no in-sync replica for the new replicas to copy from", preview.SmallestISRAt))
 	}
 	return d
 }
 
 func (d *planDocument) show(w io.Writer) {
 	if len(d.Moves) == 0 {
-		fmt.Fprintf(w, "%s: nothing has to change.\n", d.Goal)
+		fmt.Fprintf(w, "%s: no reassignment is needed.\n", d.Goal)
 		d.showWords(w)
 		return
 	}
@@ -112,10 +112,10 @@ func (d *planDocument) show(w io.Writer) {
 	}
 	columns(w, rows)
 	if d.ISR != nil {
-		fmt.Fprintf(w, "\nSmallest ISR meanwhile: %d, of %s.\n", *d.ISR, *d.ISRAt)
+		fmt.Fprintf(w, "\nSmallest ISR during the reassignment: %d, for %s.\n", *d.ISR, *d.ISRAt)
 	}
 	if d.Crowded != [2]int{} {
-		fmt.Fprintf(w, "Partitions with more replicas in one rack than they must have: %d, after it %d.\n", d.Crowded[0], d.Crowded[1])
+		fmt.Fprintf(w, "Partitions with more replicas in one rack than necessary: %d before, %d after.\n", d.Crowded[0], d.Crowded[1])
 	}
 	d.showWords(w)
 }

@@ -22,10 +22,10 @@ type goal struct {
 }
 
 var goals = []goal{
-	{"drain", "take everything off brokers", "BROKER...", 1, -1, "Brokers may be dead. What they have goes to the others, or with --to to some; nothing else moves.",
-		[]cli.Flag{&cli.StringFlag{Name: "to", Usage: "only to brokers with these `IDS`, as 4,5"}},
+	{"drain", "reassign all replicas off brokers", "BROKER...", 1, -1, "The brokers may be down. Their replicas go to the other brokers, or to those in --to. No other replica moves.",
+		[]cli.Flag{&cli.StringFlag{Name: "to", Usage: "target broker `IDS`, such as 4,5"}},
 		func(c *call, w *cluster.World) (plan.Assignment, error) { return drained(c, w, c.Args().Slice()) }},
-	{"replace", "put one broker in the place of another", "OLD NEW", 2, 2, "The old one may be dead. The new one comes in the same places, and so leads what the other led.", nil,
+	{"replace", "replace one broker with another", "OLD NEW", 2, 2, "The old broker may be down. The new one takes its position in each replica list, and so its preferred leaderships.", nil,
 		func(c *call, w *cluster.World) (plan.Assignment, error) {
 			old, err := brokerID(c.Args().Get(0))
 			if err != nil {
@@ -37,7 +37,7 @@ var goals = []goal{
 			}
 			return w.Replace(old, by[0])
 		}},
-	{"fill", "give new brokers their share", "BROKER...", 1, -1, "Replicas come from the brokers that have most, until all have as many. Nothing moves between the others.", nil,
+	{"fill", "reassign replicas to new brokers", "BROKER...", 1, -1, "Replicas move from the brokers with the most until the counts are even. No replica moves between the other brokers.", nil,
 		func(c *call, w *cluster.World) (plan.Assignment, error) {
 			ids, err := aliveIDs(w, c.Args().Slice())
 			if err != nil {
@@ -45,29 +45,29 @@ var goals = []goal{
 			}
 			return w.Fill(ids)
 		}},
-	{"rf", "give topics another replication factor", "N", 1, 1, "Replicas are added in other racks and on brokers that have few, or taken from the end. The preferred leader stays.", nil,
+	{"rf", "change the replication factor of topics", "N", 1, 1, "Replicas are added in other racks and on the brokers with the fewest, or removed from the end of the replica list. The preferred leader does not change.", nil,
 		func(c *call, w *cluster.World) (plan.Assignment, error) {
 			n, err := strconv.ParseInt(c.Args().First(), 10, 16)
 			if err != nil || n < 1 {
 				return nil, wrongUsage("the replication factor %q is not a number from 1 to 32767", c.Args().First())
 			}
 			if !scoped(c) {
-				return nil, wrongUsage("--topic or --match has to say which topics")
+				return nil, wrongUsage("--topic or --match is required")
 			}
 			to, err := w.Factor(int(n))
 			return w.Changes(to), err
 		}},
-	{"racks", "spread the replicas of partitions over the racks", "", 0, 0, "Moves only replicas of partitions that have more in one rack than they must have.", nil,
+	{"racks", "spread the replicas of partitions over the racks", "", 0, 0, "Reassigns only partitions with more replicas in one rack than necessary.", nil,
 		func(c *call, w *cluster.World) (plan.Assignment, error) { return w.SpreadRacks() }},
-	{"spread", "even out replicas and leaders", "", 0, 0, "Over racks first, then of each topic and of all over the brokers, with the fewest bytes moved. kafka-reassign-partitions --generate proposes the same.", nil,
+	{"spread", "balance replicas and leaders", "", 0, 0, "Balances replicas across racks, then across brokers per topic and in total, copying as few bytes as possible. kafka-reassign-partitions --generate proposes the same plan.", nil,
 		func(c *call, w *cluster.World) (plan.Assignment, error) { return w.Spread() }},
-	{"leaders", "even out preferred leaders", "", 0, 0, "Changes only the order of replicas. No data moves.", nil,
+	{"leaders", "balance preferred leaders", "", 0, 0, "Changes only the order of replicas. No data moves.", nil,
 		func(c *call, w *cluster.World) (plan.Assignment, error) { return w.EvenLeaders() }},
-	{"bytes", "even out what brokers store", "", 0, 0, "Moves replicas from the fullest brokers to the emptiest, never more bytes than that takes off their difference; what differs by less than a twentieth of the mean is left.", nil,
+	{"bytes", "balance disk usage", "", 0, 0, "Moves replicas from the fullest brokers to the emptiest, never copying more bytes than the difference shrinks by. Differences under 5% of the mean are ignored.", nil,
 		func(c *call, w *cluster.World) (plan.Assignment, error) { return w.EvenBytes() }},
 }
 
-const planFields = `Fields: goal, partitions (what kafka-reassign-partitions and 'barnabas reassign run' read), moves (topic, partition, from, to, bytes, preferred_leader_from, preferred_leader_to), brokers (broker, rack, replicas, preferred_leaders, bytes: each before and after; bytes_in, bytes_out, free_bytes, free_bytes_after), replicas_moved, bytes_moved, preferred_leaders_changed, partitions_crowded_in_racks (before and after), smallest_isr, smallest_isr_partition, warnings, notes, rollback (a file that takes it back).
+const planFields = `Fields: goal, partitions (what kafka-reassign-partitions and 'barnabas reassign run' read), moves (topic, partition, from, to, bytes, preferred_leader_from, preferred_leader_to), brokers (broker, rack, replicas, preferred_leaders, bytes: each before and after; bytes_in, bytes_out, free_bytes, free_bytes_after), replicas_moved, bytes_moved, preferred_leaders_changed, partitions_crowded_in_racks (before and after), smallest_isr, smallest_isr_partition, warnings, notes, rollback (the plan that undoes it).
 
     barnabas plan drain 3 --save moves.json --rollback back.json
     barnabas plan spread -o json | barnabas reassign run - --throttle 50MB/s`
@@ -75,15 +75,15 @@ const planFields = `Fields: goal, partitions (what kafka-reassign-partitions and
 // scope are the options that say which topics a plan may touch.
 func scope() []cli.Flag {
 	return []cli.Flag{
-		many("topic", "move only partitions of `TOPIC`; any number of times"),
-		&cli.StringFlag{Name: "match", Usage: "move only partitions of topics whose whole name a regular `EXPRESSION` matches"},
+		many("topic", "reassign only partitions of `TOPIC` (repeatable)"),
+		&cli.StringFlag{Name: "match", Usage: "reassign only partitions of topics whose whole name matches the regular `EXPRESSION`"},
 	}
 }
 
 func planFiles() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "save", Usage: "write the plan into a new `FILE`"},
-		&cli.StringFlag{Name: "rollback", Usage: "write what takes it back into a new `FILE`"},
+		&cli.StringFlag{Name: "save", Usage: "write the plan to a new `FILE`"},
+		&cli.StringFlag{Name: "rollback", Usage: "write the rollback plan to a new `FILE`"},
 	}
 }
 
@@ -92,7 +92,7 @@ func planCommand() *cli.Command {
 	for _, g := range goals {
 		commands = append(commands, command{
 			name: g.name, usage: g.usage, arguments: g.arguments, least: g.least, most: g.most,
-			help:  g.help + " Nothing is changed; 'barnabas reassign run' carries a plan out. The same cluster gives the same plan. What is being reassigned counts as if that were over.\n\n" + planFields,
+			help:  g.help + " Nothing is changed; 'barnabas reassign run' executes a plan. The same cluster state gives the same plan. Running reassignments count as complete.\n\n" + planFields,
 			flags: slices.Concat(g.flags, scope(), planFiles()),
 			run: func(c *call) (document, error) {
 				d, _, _, err := c.plan(strings.TrimSpace(g.name+" "+strings.Join(c.Args().Slice(), " ")), g.plan)
@@ -103,7 +103,7 @@ func planCommand() *cli.Command {
 			},
 		}.build())
 	}
-	return parent("plan", "work out moves of replicas: drain, replace, fill, spread and more", commands...)
+	return parent("plan", "plan reassignments: drain, replace, fill, spread and more", commands...)
 }
 
 // plan works out a plan for the topics that were named.
@@ -139,7 +139,7 @@ func scoped(c *call) bool { return len(c.values("topic")) > 0 || c.IsSet("match"
 func brokerID(text string) (int32, error) {
 	id, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || id < 0 {
-		return 0, wrongUsage("%q is not the id of a broker", text)
+		return 0, wrongUsage("%q is not a broker id", text)
 	}
 	return int32(id), nil
 }

@@ -44,8 +44,8 @@ BROKER  RACK  REPLICAS  AFTER  LEADERS  AFTER  IN      OUT     FREE    AFTER
 2       -     2         2      1        1      0 B     0 B     -       -
 3       -     0         2      0        1      3.0 kB  0 B     1.5 kB  -1.5 kB
 
-Smallest ISR meanwhile: 1, of t-1.
-Warning: broker 3 gets 3.0 kB and has room for 1.5 kB.
+Smallest ISR during the reassignment: 1, for t-1.
+Warning: broker 3 would receive 3.0 kB but has only 1.5 kB free.
 `, out.String())
 	assert.Equal(t, plan.Assignment{{Topic: "t", ID: 0}: {1, 2}, {Topic: "t", ID: 1}: {2, 1}}.File(), d.Rollback)
 }
@@ -89,9 +89,9 @@ func TestProgressSaysWhatStandsStill(t *testing.T) {
 	var out strings.Builder
 	d.show(&out)
 	assert.Equal(t, `2 partitions moving, 1.5 kB left, 1.0 kB/s, about 2s to go, stalled
-PARTITION  REPLICAS  ADDING  REMOVING  LEFT    RATE      TO GO  STATE
-t-0        3,1       3       1         1.0 kB  1.0 kB/s  1s     moving
-t-1        3,1       3       -         500 B   -         -      stalled
+PARTITION  REPLICAS  ADDING  REMOVING  LEFT    RATE      ETA  STATE
+t-0        3,1       3       1         1.0 kB  1.0 kB/s  1s   moving
+t-1        3,1       3       -         500 B   -         -    stalled
 Broker 2: leader.replication.throttled.rate 1.0 MB/s
 `, out.String())
 }

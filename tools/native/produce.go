@@ -39,28 +39,28 @@ func (d *producedDocument) show(w io.Writer) {
 	}
 	fmt.Fprintf(w, "%s %s to %s", verb, count(d.Records, "record"), d.Topic)
 	if d.Failed > 0 {
-		fmt.Fprintf(w, "; %d failed, the first: %s", d.Failed, *d.Error)
+		fmt.Fprintf(w, "; %d failed, first error: %s", d.Failed, *d.Error)
 	}
 	fmt.Fprintln(w, ".")
 }
 
 func produceCommand() *cli.Command {
 	c := command{
-		name: "produce", usage: "send lines or rows to a topic", arguments: "TOPIC", least: 1, most: 1, alters: true, lasts: true,
-		help: `Reads standard input to its end and sends a record a line, with acks=all. What cannot be read ends it with 1 and the number of the line; the lines before it have been sent then. The topic has to be there.
+		name: "produce", usage: "produce records from standard input", arguments: "TOPIC", least: 1, most: 1, alters: true, lasts: true,
+		help: `Produces one record per line of standard input, with acks=all. An invalid line ends the command with exit code 1 and its line number; earlier lines have been sent. The topic must exist.
 
 With --input json-rows a line is a row as 'barnabas consume -o json-rows' prints it: key, value, headers and timestamp are sent as they are, null as null, to the topic that is named here. The partition is chosen by the key, or with --keep-partition is that of the row. A row with an unknown or repeated field, or with bytes that are not UTF-8, is refused. With --dry-run lines are read and nothing is sent.
 
-Fields: topic, dry_run, records, partitions (how many went to each), failed, error.
+Fields: topic, dry_run, records, partitions (records per partition), failed, error.
 
     echo 'k1:hello' | barnabas produce orders --key-separator : --header source=shell
     barnabas consume orders -o json-rows | barnabas produce orders-copy --input json-rows`,
 		flags: []cli.Flag{
-			&cli.StringFlag{Name: "input", Value: "lines", Usage: "what a line is: lines (a value) or json-rows"},
-			&cli.StringFlag{Name: "key-separator", Usage: "what stands between key and value of a line, such as : or \\t"},
-			many("header", "`NAME=VALUE` of a header that every record gets; any number of times"),
-			&cli.IntFlag{Name: "partition", Value: -1, DefaultText: "by the key", Usage: "send all to the partition with this `NUMBER`"},
-			&cli.BoolFlag{Name: "keep-partition", Usage: "send rows to the partitions that they name"},
+			&cli.StringFlag{Name: "input", Value: "lines", Usage: "input format: lines (one value per line) or json-rows"},
+			&cli.StringFlag{Name: "key-separator", Usage: "separator between key and value, such as : or \\t"},
+			many("header", "header `NAME=VALUE` to add to every record (repeatable)"),
+			&cli.IntFlag{Name: "partition", Value: -1, DefaultText: "by the key", Usage: "send all records to partition `NUMBER`"},
+			&cli.BoolFlag{Name: "keep-partition", Usage: "send each row to the partition in its partition field"},
 		},
 		run: produce,
 	}.build()
@@ -119,7 +119,7 @@ func produce(c *call) (document, error) {
 // untaken is for how long no broker may take a record before the rest is given up. The library's own delivery timeout would begin at the record's time, which may be long ago.
 const untaken = time.Minute
 
-var errUntaken = fmt.Errorf("for %v no broker has taken a record", untaken)
+var errUntaken = fmt.Errorf("no broker has acknowledged a record for %.0f s", untaken.Seconds())
 
 // sending counts what became of records.
 type sending struct {
@@ -199,11 +199,11 @@ func readInput(c *call) (func([]byte) (*kgo.Record, error), error) {
 	case input != "lines" && input != "json-rows":
 		return nil, wrongUsage("--input %s is neither lines nor json-rows", input)
 	case input == "json-rows" && separator != "":
-		return nil, wrongUsage("--key-separator goes with --input lines")
+		return nil, wrongUsage("--key-separator requires --input lines")
 	case input == "lines" && c.Bool("keep-partition"):
-		return nil, wrongUsage("--keep-partition goes with --input json-rows")
+		return nil, wrongUsage("--keep-partition requires --input json-rows")
 	case c.IsSet("partition") && (partition < 0 || partition > math.MaxInt32 || c.Bool("keep-partition")):
-		return nil, wrongUsage("--partition is a number from 0 on, and goes without --keep-partition")
+		return nil, wrongUsage("--partition must be 0 or more, and cannot be combined with --keep-partition")
 	}
 	finish := func(r *kgo.Record) *kgo.Record {
 		if !c.Bool("keep-partition") {
@@ -227,7 +227,7 @@ func readInput(c *call) (func([]byte) (*kgo.Record, error), error) {
 			return nil, err
 		}
 		if c.Bool("keep-partition") && parsed.Partition < 0 {
-			return nil, errors.New("it names no partition")
+			return nil, errors.New("the row has no partition field")
 		}
 		r, err := parsed.record()
 		if err != nil {
@@ -244,7 +244,7 @@ func lineRecord(line []byte, separator string) (*kgo.Record, error) {
 	}
 	key, value, found := bytes.Cut(line, []byte(separator))
 	if !found {
-		return nil, fmt.Errorf("there is no %q in it", separator)
+		return nil, fmt.Errorf("the key separator %q is missing", separator)
 	}
 	return &kgo.Record{Key: key, Value: value}, nil
 }

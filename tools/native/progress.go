@@ -71,10 +71,10 @@ func speed(pace *cluster.Pace) (rate, eta *int64) {
 
 func (d *progressDocument) show(w io.Writer) {
 	if len(d.Moves) == 0 {
-		fmt.Fprintln(w, "Nothing is being reassigned.")
+		fmt.Fprintln(w, "No reassignment is running.")
 	} else {
 		fmt.Fprintln(w, d.line())
-		rows := [][]string{{"PARTITION", "REPLICAS", "ADDING", "REMOVING", "LEFT", "RATE", "TO GO", "STATE"}}
+		rows := [][]string{{"PARTITION", "REPLICAS", "ADDING", "REMOVING", "LEFT", "RATE", "ETA", "STATE"}}
 		for _, m := range d.Moves {
 			state := "moving"
 			if m.Stalled {
@@ -117,7 +117,7 @@ func seconds(n *int64) string {
 	if n == nil {
 		return "-"
 	}
-	return (time.Duration(*n) * time.Second).String()
+	return cluster.FormatDuration(time.Duration(*n) * time.Second)
 }
 
 const (
@@ -135,7 +135,7 @@ func (c *call) follow(only []plan.Partition, pace time.Duration, tell func(*prog
 	progress := c.cluster.Follow(only)
 	tick := time.NewTicker(progressPause)
 	defer tick.Stop()
-	interrupted := &errInterrupted{"the reassignment goes on, and so does its throttle; 'barnabas reassign watch' sees both to their end"}
+	interrupted := &errInterrupted{"the reassignment and its throttle remain active; 'barnabas reassign watch' waits for it and removes the throttle"}
 	var told time.Time
 	for {
 		left, total, overall, err := progress.Look(c.ctx)

@@ -15,7 +15,7 @@ import (
 )
 
 func quotaCommand() *cli.Command {
-	return parent("quota", "show and change what users, clients and addresses may use", quotaList(), quotaSet(), quotaUnset())
+	return parent("quota", "list, set and unset quotas of users, clients and IP addresses", quotaList(), quotaSet(), quotaUnset())
 }
 
 type quotasDocument struct {
@@ -106,11 +106,11 @@ func quotasOf(found []admin.QuotaDescription) *quotasDocument {
 func whoFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "user", Usage: "the user `NAME`"},
-		&cli.StringFlag{Name: "client", Usage: "the client `ID`, of any user or with --user of that one"},
-		&cli.StringFlag{Name: "ip", Usage: "the `ADDRESS` that clients connect from"},
-		&cli.BoolFlag{Name: "user-default", Usage: "all users that have none of their own"},
-		&cli.BoolFlag{Name: "client-default", Usage: "all clients that have none of their own"},
-		&cli.BoolFlag{Name: "ip-default", Usage: "all addresses that have none of their own"},
+		&cli.StringFlag{Name: "client", Usage: "the client `ID`; with --user, only for that user"},
+		&cli.StringFlag{Name: "ip", Usage: "the client IP `ADDRESS`"},
+		&cli.BoolFlag{Name: "user-default", Usage: "the default quota for users"},
+		&cli.BoolFlag{Name: "client-default", Usage: "the default quota for clients"},
+		&cli.BoolFlag{Name: "ip-default", Usage: "the default quota for IP addresses"},
 	}
 }
 
@@ -122,9 +122,9 @@ func (c *call) who() (admin.QuotaEntity, error) {
 		named, everyone := c.IsSet(word), c.Bool(word+"-default")
 		switch {
 		case named && everyone:
-			return nil, wrongUsage("either --%s or --%[1]s-default can be given", word)
+			return nil, wrongUsage("--%s cannot be combined with --%[1]s-default", word)
 		case named && c.String(word) == "":
-			return nil, wrongUsage("--%s has no name; --%[1]s-default is all that have none of their own", word)
+			return nil, wrongUsage("--%s needs a name; use --%[1]s-default for the default quota", word)
 		case named:
 			name := c.String(word)
 			entity = append(entity, admin.EntityPart{Type: kind, Name: &name})
@@ -133,7 +133,7 @@ func (c *call) who() (admin.QuotaEntity, error) {
 		}
 	}
 	if len(entity) > 1 && entity[len(entity)-1].Type == admin.IPPart {
-		return nil, wrongUsage("an address goes with neither a user nor a client")
+		return nil, wrongUsage("an IP quota cannot be combined with a user or client")
 	}
 	return entity, nil
 }
@@ -153,16 +153,16 @@ func whoText(entity admin.QuotaEntity) string {
 
 var quotaNames = []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate", "connection_creation_rate"}
 
-const quotaKeys = "producer_byte_rate, consumer_byte_rate (bytes a second on each broker), request_percentage (of one thread's time) and controller_mutation_rate (partitions made or deleted a second); addresses have connection_creation_rate"
+const quotaKeys = "producer_byte_rate, consumer_byte_rate (bytes per second per broker), request_percentage (of one thread's time) and controller_mutation_rate (partitions created or deleted per second); IP addresses have connection_creation_rate"
 
 func quotaList() *cli.Command {
 	return command{
 		name: "list", usage: "list quotas", watched: true,
-		help: `Lists all quotas, or those for whom options name; --user alice alone also lists those of alice's clients.
+		help: `Lists all quotas, or those of the entity in the flags. --user alice alone includes the quotas of alice's clients.
 
 Quotas are ` + quotaKeys + `.
 
-Fields: quotas (user, client, ip, quotas, defaults). Of user, client and ip those are null that are no part of whom the quotas are for; defaults names those that stand for all that have none of their own.
+Fields: quotas (user, client, ip, quotas, defaults). user, client and ip are null unless they are part of the entity; defaults lists the parts that are default entities.
 
     barnabas quota list
     barnabas quota list --user alice -o json`,
@@ -191,8 +191,8 @@ Fields: quotas (user, client, ip, quotas, defaults). Of user, client and ip thos
 
 func quotaSet() *cli.Command {
 	return command{
-		name: "set", usage: "set quotas of a user, a client, both or an address", arguments: "QUOTA=VALUE...", least: 1, most: -1, alters: true,
-		help: `Sets quotas, all or none. Quotas are ` + quotaKeys + `. Rates of bytes may be written as 10MB/s or 50MiB. With --dry-run brokers are asked whether they would do it.
+		name: "set", usage: "set quotas of a user, a client, both, or an IP address", arguments: "QUOTA=VALUE...", least: 1, most: -1, alters: true,
+		help: `Sets quotas; if one is invalid, none is set. Quotas are ` + quotaKeys + `. Byte rates may be written as 10MB/s or 50MiB. With --dry-run the brokers only validate the change.
 
 ` + changeFields + `
 
@@ -232,17 +232,17 @@ func quotaValue(key, text string) (float64, error) {
 
 func quotaUnset() *cli.Command {
 	return command{
-		name: "unset", usage: "take quotas back", arguments: "[QUOTA...]", least: 0, most: -1, alters: true,
-		help: `Takes quotas back, by name, or with --all every one; what holds then is what the defaults say.
+		name: "unset", usage: "remove quotas", arguments: "[QUOTA...]", least: 0, most: -1, alters: true,
+		help: `Removes the named quotas, or with --all every quota of the entity. The default quotas then apply.
 
 ` + changeFields + `
 
     barnabas quota unset producer_byte_rate --user alice
     barnabas quota unset --all --user alice --client batch`,
-		flags: append(whoFlags(), &cli.BoolFlag{Name: "all", Usage: "all quotas that it has"}),
+		flags: append(whoFlags(), &cli.BoolFlag{Name: "all", Usage: "remove all quotas of the entity"}),
 		run: func(c *call) (document, error) {
 			if c.Bool("all") == (c.NArg() > 0) {
-				return nil, wrongUsage("either names of quotas or --all have to be given")
+				return nil, wrongUsage("either quota names or --all is required")
 			}
 			var ops []admin.QuotaOp
 			for _, key := range c.Args().Slice() {
@@ -260,7 +260,7 @@ func (c *call) changeQuotas(ops []admin.QuotaOp) (document, error) {
 		return nil, err
 	}
 	if len(entity) == 0 {
-		return nil, wrongUsage("whom it is for has to be given: --user, --client, --ip or one of their defaults")
+		return nil, wrongUsage("an entity is required: --user, --client, --ip or one of their -default flags")
 	}
 	now, err := c.cluster.QuotasOf(c.ctx, entity)
 	if err != nil {

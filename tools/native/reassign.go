@@ -15,7 +15,7 @@ import (
 )
 
 func reassignCommand() *cli.Command {
-	return parent("reassign", "carry out, follow and end moves of replicas", reassignRun(), reassignList(), reassignWatch(), reassignVerify(), reassignCancel(), reassignThrottle())
+	return parent("reassign", "run, watch, throttle and cancel partition reassignments", reassignRun(), reassignList(), reassignWatch(), reassignVerify(), reassignCancel(), reassignThrottle())
 }
 
 // readPlan reads the targets of a file; "-" is standard input.
@@ -28,14 +28,14 @@ func readPlan(path string) (plan.Assignment, error) {
 
 func reassignRun() *cli.Command {
 	return command{
-		name: "run", usage: "carry out a plan", arguments: "FILE", least: 1, most: 1, alters: true, risky: true, lasts: true,
-		help: `Carries out what a plan, or a file for kafka-reassign-partitions, says; FILE - is standard input. With --wait or --throttle it waits until all is done, telling how far it is on standard error, then elects the replicas that are to lead, and takes the throttle back; also when nothing could be started. The rate can be changed meanwhile with 'barnabas reassign throttle'. Interrupted, it leaves the move and its throttle to 'barnabas reassign watch'.
+		name: "run", usage: "execute a reassignment plan", arguments: "FILE", least: 1, most: 1, alters: true, risky: true, lasts: true,
+		help: `Executes a plan from 'barnabas plan' or a kafka-reassign-partitions file; FILE - is standard input. With --wait or --throttle it prints progress on standard error until the reassignment completes, then elects the preferred leaders and removes the throttle. The throttle is also removed if nothing could be started. 'barnabas reassign throttle' changes the rate meanwhile. After an interrupt or timeout the reassignment and its throttle remain; 'barnabas reassign watch' resumes waiting.
 
-A plan for which a broker lacks room needs --yes. While others run it is refused, unless --additional is given.
+If a target broker lacks disk space, --yes is required. If other reassignments are running, --additional is required.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
-		flags: []cli.Flag{throttleFlag(), &cli.BoolFlag{Name: "wait", Usage: "wait until all is done"}, &cli.BoolFlag{Name: "additional", Usage: "start although others run"},
-			&cli.StringFlag{Name: "rollback", Usage: "write what takes it back into a new `FILE` first"}},
+		flags: []cli.Flag{throttleFlag(), &cli.BoolFlag{Name: "wait", Usage: "wait for the reassignment to complete"}, &cli.BoolFlag{Name: "additional", Usage: "start even if other reassignments are running"},
+			&cli.StringFlag{Name: "rollback", Usage: "first write the rollback plan to a new `FILE`"}},
 		run: func(c *call) (document, error) {
 			targets, err := readPlan(c.Args().First())
 			if err != nil {
@@ -68,7 +68,7 @@ func (c *call) carryOut(w *cluster.World, d *planDocument, targets plan.Assignme
 	}
 	out := &changes{documentVersion, c.Bool("dry-run"), []change{}}
 	if len(d.Warnings) > 0 && !out.DryRun && !c.Bool("yes") {
-		return nil, fmt.Errorf("%s; --yes does it nevertheless", d.Warnings[0])
+		return nil, fmt.Errorf("%s; use --yes to proceed anyway", d.Warnings[0])
 	}
 	waits := c.Bool("wait") || rate >= 0
 	action := "start moving"
@@ -78,7 +78,7 @@ func (c *call) carryOut(w *cluster.World, d *planDocument, targets plan.Assignme
 	if !out.DryRun && len(targets) > 0 {
 		unreachable, err := c.cluster.StartMoves(c.ctx, targets, rate, c.Bool("additional"))
 		if len(unreachable) > 0 {
-			c.note("Brokers %s are not registered and cannot be held back.", ids(unreachable))
+			c.note("Brokers %s are not registered and cannot be throttled.", ids(unreachable))
 		}
 		var refused *cluster.RefusedError
 		if err != nil && !errors.As(err, &refused) {
@@ -129,7 +129,7 @@ func (c *call) awaitMoves(w *cluster.World, targets plan.Assignment, throttled b
 	}
 	for _, p := range targets.Partitions() {
 		if !slices.Equal(now[p], targets[p]) {
-			return fmt.Errorf("partition %v is on %s and not on %s: its reassignment was ended by somebody else", p, ids(now[p]), ids(targets[p]))
+			return fmt.Errorf("partition %v has replicas %s instead of %s: another client cancelled or replaced its reassignment", p, ids(now[p]), ids(targets[p]))
 		}
 	}
 	return c.elect(led(w, targets))
@@ -157,7 +157,7 @@ func (c *call) elect(partitions []plan.Partition) error {
 	}
 	for _, p := range partitions {
 		if err := results[p]; err != nil && !errors.Is(err, kerr.ElectionNotNeeded) {
-			c.note("The preferred replica of %v does not lead yet: %v", p, err)
+			c.note("The preferred replica of %v is not the leader yet: %v", p, err)
 		}
 	}
 	return nil
@@ -175,8 +175,8 @@ const progressFields = `Fields: moves (topic, partition, replicas, adding_replic
 
 func reassignList() *cli.Command {
 	return command{
-		name: "list", usage: "list what is being reassigned, with what is left and the throttles", watched: true,
-		help: "Whoever started it. Rates need two looks: see 'barnabas reassign watch'.\n\n" + progressFields,
+		name: "list", usage: "list running reassignments with remaining bytes and throttles", watched: true,
+		help: "Lists all running reassignments. For rates, use 'barnabas reassign watch'.\n\n" + progressFields,
 		run: func(c *call) (document, error) {
 			left, total, pace, err := c.cluster.Follow(nil).Look(c.ctx)
 			if err != nil {
@@ -190,11 +190,11 @@ func reassignList() *cli.Command {
 
 func reassignWatch() *cli.Command {
 	return command{
-		name: "watch", usage: "follow all reassignments to their end, then take throttles back", lasts: true,
-		help: `Tells again and again what is left, how fast it goes and how long it takes, until nothing is being reassigned. With -o json it is one document a line. Then throttles that are left over are taken back, unless --keep-throttles is given. A move is stalled when for 10 s nothing of it was copied.
+		name: "watch", usage: "wait for all reassignments to complete, then remove the throttles", lasts: true,
+		help: `Prints the remaining bytes, rate and estimated time until no reassignment is running; -o json prints one document per line. Then it removes leftover throttles, unless --keep-throttles is given. A reassignment is stalled if it has copied nothing for 10 s.
 
 ` + progressFields,
-		flags: []cli.Flag{&cli.BoolFlag{Name: "keep-throttles", Usage: "leave throttles as they are"}, &cli.DurationFlag{Name: "interval", Value: progressEvery, Usage: "how often"}},
+		flags: []cli.Flag{&cli.BoolFlag{Name: "keep-throttles", Usage: "do not remove the throttles"}, &cli.DurationFlag{Name: "interval", Value: progressEvery, Usage: "`DURATION` between progress reports"}},
 		run: func(c *call) (document, error) {
 			format := c.String("output")
 			err := c.follow(nil, c.Duration("interval"), func(d *progressDocument) error {
@@ -218,14 +218,14 @@ func reassignWatch() *cli.Command {
 
 func reassignCancel() *cli.Command {
 	return command{
-		name: "cancel", usage: "end reassignments where they are", arguments: "[FILE]", most: 1, alters: true,
-		help: `Ends the reassignments of the partitions in FILE, or with --all every one, and takes their throttles back. What a new replica has copied is thrown away.
+		name: "cancel", usage: "cancel running reassignments", arguments: "[FILE]", most: 1, alters: true,
+		help: `Cancels the reassignments of the partitions in FILE, or with --all every reassignment, and removes their throttles. Data already copied to new replicas is deleted.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
-		flags: []cli.Flag{&cli.BoolFlag{Name: "all", Usage: "all that there are"}},
+		flags: []cli.Flag{&cli.BoolFlag{Name: "all", Usage: "cancel all running reassignments"}},
 		run: func(c *call) (document, error) {
 			if (c.NArg() == 1) == c.Bool("all") {
-				return nil, wrongUsage("either FILE or --all has to be given")
+				return nil, wrongUsage("either FILE or --all is required")
 			}
 			active, err := c.cluster.Moves(c.ctx)
 			if err != nil {

@@ -13,7 +13,7 @@ import (
 // Holding the replication of what moves back, and letting it go.
 
 func throttleFlag() cli.Flag {
-	return &cli.StringFlag{Name: "throttle", Usage: "hold replication of what moves back to `RATE`, such as 80MB/s, and wait for the end to take that back"}
+	return &cli.StringFlag{Name: "throttle", Usage: "throttle the reassignment to `RATE`, such as 80MB/s; waits, then removes the throttle"}
 }
 
 // rate is what --throttle says; -1 without it.
@@ -35,8 +35,8 @@ func (c *call) unthrottleAll() error {
 
 func reassignThrottle() *cli.Command {
 	return command{
-		name: "throttle", usage: "change the throttle of what is being reassigned, or take left over ones back", arguments: "RATE|off", least: 1, most: 1, alters: true,
-		help: `Holds replication of all that is being reassigned back to RATE, such as 80MB/s, whoever started it; 'off' takes every throttle of topics and brokers back. Without anything under way a rate is refused, since nobody would take it back.
+		name: "throttle", usage: "change or remove the reassignment throttle", arguments: "RATE|off", least: 1, most: 1, alters: true,
+		help: `Throttles all running reassignments to RATE, such as 80MB/s. 'off' removes every replication throttle from topics and brokers. A rate is refused if no reassignment is running, because nothing would remove it.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 		run: func(c *call) (document, error) {
@@ -58,7 +58,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 				return nil, err
 			}
 			if len(active) == 0 {
-				return nil, errors.New("nothing is being reassigned that could be held back")
+				return nil, errors.New("no reassignment is running, so there is nothing to throttle")
 			}
 			return d, c.throttleTo(d, before, active, rate)
 		},
@@ -108,7 +108,7 @@ func (c *call) throttleTo(d *changes, before map[int32][]cluster.Setting, active
 		}
 		failure := err
 		if slices.Contains(unreachable, id) {
-			failure = errors.New("it is not registered")
+			failure = errors.New("the broker is not registered")
 		}
 		_ = d.result(one, failure)
 	}

@@ -24,7 +24,7 @@ type verifyLine struct {
 }
 
 func (d *verifyDocument) show(w io.Writer) {
-	rows := [][]string{{"PARTITION", "WANTED", "REPLICAS", "STATE"}}
+	rows := [][]string{{"PARTITION", "PLANNED", "REPLICAS", "STATE"}}
 	for _, p := range d.Partitions {
 		rows = append(rows, []string{plan.Partition{Topic: p.Topic, ID: p.Partition}.String(), ids(p.Wanted), ids(p.Replicas), p.State})
 	}
@@ -53,8 +53,8 @@ func verified(targets, now plan.Assignment, active cluster.Moves) *verifyDocumen
 
 func reassignVerify() *cli.Command {
 	return command{
-		name: "verify", usage: "compare a plan with what is", arguments: "FILE", least: 1, most: 1,
-		help: `Tells of each partition whether it is where the plan wants it: complete, moving, different (and nothing moves it) or missing. Ends with 1 unless all is complete. It changes nothing; throttles that are left over are taken back by 'barnabas reassign throttle off'.
+		name: "verify", usage: "compare a plan with the current assignment", arguments: "FILE", least: 1, most: 1,
+		help: `Reports each partition of the plan as complete, moving, different (and not being reassigned) or missing. Exits with 1 unless all are complete. It changes nothing; 'barnabas reassign throttle off' removes leftover throttles.
 
 Fields: complete, partitions (topic, partition, wanted_replicas, replicas, state).`,
 		run: func(c *call) (document, error) {

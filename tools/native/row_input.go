@@ -52,7 +52,7 @@ func parseRow(line []byte) (*row, error) {
 	case err != nil:
 		return nil, err
 	case out.ValBytes == nil && fields["value"] == nil:
-		return nil, errors.New("it has neither value nor value_base64; a deletion has \"value\":null")
+		return nil, errors.New("the row has neither value nor value_base64; a tombstone has \"value\":null")
 	case out.Timestamp < -1 || out.Timestamp > latestTimestamp:
 		return nil, fmt.Errorf("timestamp %d is not milliseconds between 1970 and 2262, or -1 for none", out.Timestamp)
 	}
@@ -62,7 +62,7 @@ func parseRow(line []byte) (*row, error) {
 func checkHeader(header textfile.JSON) error {
 	fields, err := knownFields(header, headerFields)
 	if err == nil && fields["key"] == nil && fields["key_base64"] == nil {
-		return errors.New("it has no key")
+		return errors.New("the key is missing")
 	}
 	return err
 }

@@ -50,7 +50,7 @@ func written(bytes []byte) (text, coded *string) {
 func read(text, coded *string) ([]byte, error) {
 	switch {
 	case text != nil && coded != nil:
-		return nil, errors.New("it has both a text and base64 of the same")
+		return nil, errors.New("both the text field and its base64 field are set")
 	case text != nil:
 		return []byte(*text), nil
 	case coded != nil:
@@ -104,7 +104,7 @@ func (r *row) record() (*kgo.Record, error) {
 	for i, h := range r.Headers {
 		key, err := read(h.Key, h.KeyBytes)
 		if err == nil && key == nil {
-			err = errors.New("it has no key")
+			err = errors.New("the key is missing")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("header %d: %w", i, err)
@@ -178,7 +178,7 @@ func readFormat(format string) ([]piece, error) {
 		if c == '\\' {
 			text, known := escapes[format[i]]
 			if !known {
-				return nil, wrongUsage(`-f: \%c is none of \n, \t, \r, \0 and \\`, format[i])
+				return nil, wrongUsage(`-f: \%c is not one of \n, \t, \r, \0 and \\`, format[i])
 			}
 			literal(text)
 			continue
@@ -211,7 +211,7 @@ func readFormat(format string) ([]piece, error) {
 				return []byte(strings.Join(list, ","))
 			})
 		default:
-			return nil, wrongUsage("-f: %%%c is none of %%t, %%p, %%o, %%T, %%k, %%v, %%K, %%V, %%h and %%%%", format[i])
+			return nil, wrongUsage("-f: %%%c is not one of %%t, %%p, %%o, %%T, %%k, %%v, %%K, %%V, %%h and %%%%", format[i])
 		}
 	}
 	return pieces, nil

@@ -54,10 +54,10 @@ func FuzzRowsOfOthersAreReadOrRefused(f *testing.F) {
 
 func TestRowsThatDoNotSayWhatTheyMeanAreRefused(t *testing.T) {
 	for line, want := range map[string]string{
-		`{"key":"k"}`:                                     `it has neither value nor value_base64; a deletion has "value":null`,
-		`{"value":"a","value_base64":"YQ=="}`:             "value: it has both a text and base64 of the same",
+		`{"key":"k"}`:                                     `the row has neither value nor value_base64; a tombstone has "value":null`,
+		`{"value":"a","value_base64":"YQ=="}`:             "value: both the text field and its base64 field are set",
 		`{"key_base64":"!","value":null}`:                 "key: illegal base64 data at input byte 0",
-		`{"value":null,"headers":[{"value":"v"}]}`:        "header 0: it has no key",
+		`{"value":null,"headers":[{"value":"v"}]}`:        "header 0: the key is missing",
 		`{"value":5}`:                                     "json: cannot unmarshal number",
 		`{"value":null,"timestamp":"now"}`:                "json: cannot unmarshal string",
 		`{"value":null} {"value":"two rows in one line"}`: "invalid character '{' after top-level value",

@@ -59,7 +59,7 @@ func TestADecisionSaysWhatItRestsOn(t *testing.T) {
 	}
 	assert.Equal(t, "ALLOWED: User:alice may read topic:orders from *\n    allow read to User:alice from *, on topic:orders (literal)\n",
 		show(answerOf(cluster.ACLPolicy{}, who, acl.Decision{Allowed: true, Reason: acl.ByEntry, By: reads})), "what is not known could not change it")
-	assert.Equal(t, "DENIED: User:alice may not read topic:orders from *\n    no entry of the lists that concern it allows it\n    brokers do not tell super.users\n",
+	assert.Equal(t, "DENIED: User:alice may not read topic:orders from *\n    no ACL on the resource allows it\n    brokers do not reveal super.users\n",
 		show(answerOf(cluster.ACLPolicy{}, who, acl.Decision{Reason: acl.NoEntry})))
 	assert.Equal(t, []string{"super.users", "allow.everyone.if.no.acl.found"}, answerOf(cluster.ACLPolicy{}, who, acl.Decision{Reason: acl.Unlisted}).NotKnown)
 	assert.Empty(t, answerOf(cluster.ACLPolicy{SuperUsersKnown: true, UnlistedKnown: true}, who, acl.Decision{Reason: acl.Unlisted}).NotKnown)

@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"strings"
+
+	"golang.org/x/term"
 )
 
 // sure asks whether what cannot be taken back is meant: the word has to be typed. Where nobody can be asked --yes has to have been given.
@@ -15,12 +17,12 @@ func (c *call) sure(what, word string) error {
 		return nil
 	}
 	if !isTerminal(c.App.Reader) || !isTerminal(c.App.ErrWriter) {
-		return wrongUsage("%s cannot be taken back: --yes does it without asking, --dry-run shows it", what)
+		return wrongUsage("%s cannot be undone: use --yes to confirm, or --dry-run to preview", what)
 	}
-	fmt.Fprintf(c.App.ErrWriter, "%s cannot be taken back. Type %s to go on: ", what, word)
+	fmt.Fprintf(c.App.ErrWriter, "%s cannot be undone. Type %s to confirm: ", what, word)
 	answer, _ := bufio.NewReader(io.LimitReader(c.App.Reader, 1<<10)).ReadString('\n')
 	if strings.TrimSpace(answer) != word {
-		return errors.New("it was not confirmed; nothing was changed")
+		return errors.New("not confirmed; nothing was changed")
 	}
 	return nil
 }
@@ -28,9 +30,5 @@ func (c *call) sure(what, word string) error {
 // isTerminal tells whether somebody may sit at a stream.
 func isTerminal(stream any) bool {
 	file, isFile := stream.(*os.File)
-	if !isFile {
-		return false
-	}
-	info, err := file.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
+	return isFile && term.IsTerminal(int(file.Fd()))
 }

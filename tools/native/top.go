@@ -58,9 +58,9 @@ var topKinds = []string{"topic", "broker", "group"}
 
 func (d *topDocument) show(w io.Writer) {
 	head := map[string][]string{
-		"topic":  {"TOPIC", "MESSAGES/S", "IN", "OUT (ABOUT)", "SIZE"},
-		"broker": {"BROKER", "MESSAGES/S", "IN", "OUT (ABOUT)", "SIZE"},
-		"group":  {"GROUP", "READS/S", "OUT (ABOUT)", "LAG", "LAG/S", "CLEAR IN"},
+		"topic":  {"TOPIC", "MESSAGES/S", "IN", "OUT (EST.)", "SIZE"},
+		"broker": {"BROKER", "MESSAGES/S", "IN", "OUT (EST.)", "SIZE"},
+		"group":  {"GROUP", "READS/S", "OUT (EST.)", "LAG", "LAG/S", "CATCH-UP"},
 	}[d.By]
 	if slices.ContainsFunc(d.Rows, func(l topLine) bool { return l.note() != "" }) {
 		head = append(head, "NOTE")
@@ -68,7 +68,7 @@ func (d *topDocument) show(w io.Writer) {
 	rows := [][]string{head}
 	for _, l := range d.Rows {
 		cells := map[string]string{"TOPIC": text(l.Topic), "BROKER": maybe(l.Broker), "GROUP": text(l.Group), "MESSAGES/S": decimal(l.Messages, "%.1f"), "READS/S": decimal(l.Messages, "%.1f"), "IN": perSecond(l.BytesIn),
-			"OUT (ABOUT)": perSecond(l.BytesOut), "SIZE": size(l.Size), "LAG": maybe(l.Lag), "LAG/S": decimal(l.LagRate, "%+.1f"), "CLEAR IN": seconds(l.Clears), "NOTE": orDash(l.note())}
+			"OUT (EST.)": perSecond(l.BytesOut), "SIZE": size(l.Size), "LAG": maybe(l.Lag), "LAG/S": decimal(l.LagRate, "%+.1f"), "CATCH-UP": seconds(l.Clears), "NOTE": orDash(l.note())}
 		var row []string
 		for _, name := range head {
 			row = append(row, cells[name])
@@ -145,19 +145,19 @@ func orNone(n *int64) int64 {
 func topCommand() *cli.Command {
 	var last *cluster.Reading // of the run before, with --watch
 	c := command{
-		name: "top", usage: "show what goes through topics, brokers or groups, the most first", watched: true,
-		help: `Reads offsets, sizes of logs and commits twice, some time apart; with --watch each time is compared with the one before. Messages are what offsets tell: those that are compacted away, and markers of transactions, count too. Bytes that come in are what logs grow by, of a broker with its followers' replicas. Bytes that go out are about what groups have read, by the size that messages have on disk; who commits nothing is not seen. A group's lag clears when it goes on as now.
+		name: "top", usage: "show throughput by topic, broker or group, highest first", watched: true,
+		help: `Samples offsets, log sizes and committed offsets twice; with --watch each sample is compared with the previous one. Message rates come from offsets, so they include compacted records and transaction markers. Bytes in is log growth, which for a broker includes its follower replicas. Bytes out is estimated from committed offsets and the record size on disk, so consumers that do not commit are not counted. A group's catch-up time assumes the current rates.
 
-Topics and brokers are sorted by bytes that come in, groups by their lag.
+Topics and brokers are sorted by bytes in, groups by lag.
 
-Fields: by, over_seconds, rows (broker, topic, group, messages_per_second, bytes_in_per_second, bytes_out_per_second, size_bytes, lag, lag_per_second, clear_in_seconds, unknown_partitions, size_partial), incomplete. A sum that leaves out partitions or replicas is a lower bound, marked by the last two fields of its row. A row has what it is about; the rest, and what is not known, is null.
+Fields: by, over_seconds, rows (broker, topic, group, messages_per_second, bytes_in_per_second, bytes_out_per_second, size_bytes, lag, lag_per_second, clear_in_seconds, unknown_partitions, size_partial), incomplete. A sum that leaves out partitions or replicas is a lower bound, marked by the last two fields of its row. Fields that are unknown or do not apply to a row are null.
 
     barnabas top --watch
     barnabas top --by group --over 10s -o json`,
 		flags: []cli.Flag{
 			byFlag(topKinds, "topic"),
-			&cli.DurationFlag{Name: "over", Value: 2 * time.Second, Usage: "how far apart the first two readings are"},
-			&cli.StringFlag{Name: "sort", Value: "rate", Usage: "rate, or name"},
+			&cli.DurationFlag{Name: "over", Value: 2 * time.Second, Usage: "`DURATION` between the first two samples"},
+			&cli.StringFlag{Name: "sort", Value: "rate", Usage: "sort by rate or name"},
 			topFlag(),
 		},
 		run: func(c *call) (document, error) {
@@ -170,7 +170,7 @@ Fields: by, over_seconds, rows (broker, topic, group, messages_per_second, bytes
 			case order != "rate" && order != "name":
 				return nil, wrongUsage("--sort %s is neither rate nor name", order)
 			case c.Duration("over") <= 0:
-				return nil, wrongUsage("--over has to be longer than nothing")
+				return nil, wrongUsage("--over must be positive")
 			}
 			before := last
 			if before == nil {

@@ -26,7 +26,7 @@ func TestTopShowsTheMostFirstAndWhatIsNotKnownAsADash(t *testing.T) {
 		d.show(&out)
 		return out.String()
 	}
-	assert.Equal(t, "TOPIC  MESSAGES/S  IN         OUT (ABOUT)  SIZE\nbusy   1000.0      50.0 kB/s  0 B/s        150.0 kB\nquiet  0.0         0 B/s      -            1.0 kB\n", show("topic"))
-	assert.Equal(t, "BROKER  MESSAGES/S  IN         OUT (ABOUT)  SIZE\n1       1000.0      50.0 kB/s  0 B/s        151.0 kB\n", show("broker"))
-	assert.Equal(t, "GROUP  READS/S  OUT (ABOUT)  LAG   LAG/S    CLEAR IN\nslow   0.0      0 B/s        2900  +1000.0  -\nnew    -        -            -     -        -\n", show("group"))
+	assert.Equal(t, "TOPIC  MESSAGES/S  IN         OUT (EST.)  SIZE\nbusy   1000.0      50.0 kB/s  0 B/s       150.0 kB\nquiet  0.0         0 B/s      -           1.0 kB\n", show("topic"))
+	assert.Equal(t, "BROKER  MESSAGES/S  IN         OUT (EST.)  SIZE\n1       1000.0      50.0 kB/s  0 B/s       151.0 kB\n", show("broker"))
+	assert.Equal(t, "GROUP  READS/S  OUT (EST.)  LAG   LAG/S    CATCH-UP\nslow   0.0      0 B/s       2900  +1000.0  -\nnew    -        -           -     -        -\n", show("group"))
 }

@@ -53,8 +53,8 @@ Fields: topic, topic_id, internal, partitions, replication_factor, under_replica
 
     barnabas topic list --match 'orders.*' -o json`,
 		flags: []cli.Flag{
-			&cli.StringFlag{Name: "match", Usage: "only topics whose whole name a regular `EXPRESSION` matches"},
-			&cli.BoolFlag{Name: "exclude-internal", Usage: "leave out the topics of the coordinators"},
+			&cli.StringFlag{Name: "match", Usage: "only topics whose whole name matches the regular `EXPRESSION`"},
+			&cli.BoolFlag{Name: "exclude-internal", Usage: "exclude internal topics"},
 		},
 		run: func(c *call) (document, error) {
 			pattern, err := regexp.Compile("^(?:" + c.String("match") + ")$")
@@ -139,11 +139,11 @@ func (d *describedTopics) show(w io.Writer) {
 
 func topicDescribe() *cli.Command {
 	return command{
-		name: "describe", usage: "show partitions, leaders, replicas, offsets and settings of topics", arguments: "TOPIC...", least: 1, most: -1, watched: true,
-		help: `Shows topics as their brokers and leaders tell of them.
+		name: "describe", usage: "show partitions, leaders, replicas, offsets and configs of topics", arguments: "TOPIC...", least: 1, most: -1, watched: true,
+		help: `Describes the given topics.
 
-Fields of a topic: topic, topic_id, internal, replication_factor, min_insync_replicas, configs (the topic's own), partitions.
-Fields of a partition: partition, leader, leader_epoch, preferred_leader, replicas, isr, offline_replicas, adding_replicas, removing_replicas, log_start_offset, log_end_offset. What is not known, such as the leader of a partition that is offline, is null.
+Fields of a topic: topic, topic_id, internal, replication_factor, min_insync_replicas, configs (overrides), partitions.
+Fields of a partition: partition, leader, leader_epoch, preferred_leader, replicas, isr, offline_replicas, adding_replicas, removing_replicas, log_start_offset, log_end_offset. Unknown values, such as the leader of an offline partition, are null.
 
     barnabas topic describe orders payments
     barnabas topic describe orders -o json | jq '.topics[].partitions[] | select(.leader == null)'`,
@@ -236,16 +236,16 @@ func settings(given []string) ([]cluster.Setting, error) {
 func topicCreate() *cli.Command {
 	return command{
 		name: "create", usage: "create topics", arguments: "TOPIC...", least: 1, most: -1, alters: true,
-		help: `Creates topics that are alike. What is not given is the cluster's default. With --dry-run the controller is asked whether it would do it.
+		help: `Creates topics with the same options. Omitted options take the cluster's defaults. With --dry-run the controller only validates the request.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 
     barnabas topic create orders --partitions 12 --replication-factor 3 --config cleanup.policy=compact`,
 		flags: []cli.Flag{
-			&cli.IntFlag{Name: "partitions", Usage: "how many partitions (default: the cluster's)"},
-			&cli.IntFlag{Name: "replication-factor", Usage: "how many replicas of each (default: the cluster's)"},
-			many("config", "`NAME=VALUE` of a setting; any number of times"),
-			&cli.BoolFlag{Name: "if-not-exists", Usage: "leave topics alone that are there"},
+			&cli.IntFlag{Name: "partitions", Usage: "number of partitions (default: num.partitions)"},
+			&cli.IntFlag{Name: "replication-factor", Usage: "replicas per partition (default: default.replication.factor)"},
+			many("config", "topic config as `NAME=VALUE` (repeatable)"),
+			&cli.BoolFlag{Name: "if-not-exists", Usage: "skip topics that already exist"},
 		},
 		run: func(c *call) (document, error) {
 			own, err := settings(c.values("config"))
@@ -275,7 +275,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 					err := c.cluster.CreateTopic(c.ctx, spec, d.DryRun)
 					one := change{Kind: "topic", Name: name, Action: "create", What: layout(spec)}
 					if errors.Is(err, kerr.TopicAlreadyExists) && c.Bool("if-not-exists") {
-						one.Action, one.What, err = "leave", "it exists", nil
+						one.Action, one.What, err = "leave", "already exists", nil
 					}
 					if cluster.IsUnreachable(err) {
 						return err
@@ -309,12 +309,12 @@ func layout(spec cluster.TopicSpec) string {
 func topicDelete() *cli.Command {
 	return command{
 		name: "delete", usage: "delete topics", arguments: "TOPIC...", least: 1, most: -1, alters: true, risky: true,
-		help: `Deletes the topics that are named; there are no patterns. With --dry-run it asks all brokers what would be lost: how large each topic is, and which groups have read it. When one of them is not there, nothing is deleted, unless --if-exists is given. At a terminal the first name has to be typed; elsewhere --yes has to be given.
+		help: `Deletes the given topics; patterns are not supported. With --dry-run it shows each topic's size and the groups that have consumed it. If a topic does not exist, nothing is deleted, unless --if-exists is given. At a terminal the first name must be typed to confirm; otherwise --yes is required.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 
     barnabas topic delete orders --dry-run`,
-		flags: []cli.Flag{&cli.BoolFlag{Name: "if-exists", Usage: "pass over topics that are not there"}},
+		flags: []cli.Flag{&cli.BoolFlag{Name: "if-exists", Usage: "skip topics that do not exist"}},
 		run: func(c *call) (document, error) {
 			names := c.Args().Slice()
 			if err := c.sure("deleting "+strings.Join(names, ", "), names[0]); err != nil {
@@ -353,7 +353,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 // notYetDeleted words that the controller has taken a deletion up and not ended it.
 func notYetDeleted(err error) error {
 	if errors.Is(err, kerr.RequestTimedOut) {
-		return fmt.Errorf("it is marked for deletion and goes when all brokers that have replicas of it are there: %w", err)
+		return fmt.Errorf("the topic is marked for deletion and will be deleted when all brokers with its replicas are up: %w", err)
 	}
 	return err
 }
@@ -377,9 +377,9 @@ func (c *call) whatWouldBeLost(names []string) (map[string]string, error) {
 		return nil, err
 	}
 	for _, t := range topics {
-		who := "no group reads it"
+		who := "no consumer groups"
 		if groups := readers[t.Name]; groups != nil {
-			who = "read by " + strings.Join(groups, ", ")
+			who = "consumed by " + strings.Join(groups, ", ")
 		}
 		lost[t.Name] = fmt.Sprintf("%s, %s on all brokers, %s", count(len(t.Partitions), "partition"), cluster.ByteCount(sizes[t.Name]), who)
 	}

@@ -14,20 +14,20 @@ import (
 
 func topicAlter() *cli.Command {
 	return command{
-		name: "alter", usage: "change settings, partitions and the replication factor of a topic", arguments: "TOPIC", least: 1, most: 1, alters: true,
-		help: `Changes a topic, and says what each thing was and is. All changes are validated first; if one is invalid, none is made. With --dry-run brokers are asked whether they would do it.
+		name: "alter", usage: "change configs, partitions and the replication factor of a topic", arguments: "TOPIC", least: 1, most: 1, alters: true,
+		help: `Changes a topic, and shows the old and new values. All changes are validated first; if one is invalid, none is made. With --dry-run the brokers only validate the change.
 
-More partitions change where keyed records go. Another replication factor starts a reassignment, which adds replicas in other racks and on brokers that have few, or takes the last ones away, and never changes the preferred leader; 'barnabas reassign watch' shows how it goes on.
+Adding partitions changes the partition of keyed records. A new replication factor starts a reassignment, which adds replicas in other racks and on the brokers with the fewest, or removes the last ones, and never changes the preferred leader; 'barnabas reassign watch' shows its progress.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 
     barnabas topic alter orders --config retention.ms=86400000 --delete-config segment.bytes
     barnabas topic alter orders --replication-factor 3 --dry-run`,
 		flags: []cli.Flag{
-			many("config", "`NAME=VALUE` of a setting to set; any number of times"),
-			many("delete-config", "`NAME` of a setting to take back; any number of times"),
-			&cli.IntFlag{Name: "partitions", Usage: "how many partitions it is to have"},
-			&cli.IntFlag{Name: "replication-factor", Usage: "how many replicas each partition is to have"},
+			many("config", "config to set, as `NAME=VALUE` (repeatable)"),
+			many("delete-config", "`NAME` of a config override to remove (repeatable)"),
+			&cli.IntFlag{Name: "partitions", Usage: "new total number of partitions"},
+			&cli.IntFlag{Name: "replication-factor", Usage: "new number of replicas per partition"},
 		},
 		run: alterTopic,
 	}.build()
@@ -41,7 +41,7 @@ func alterTopic(c *call) (document, error) {
 	}
 	remove := c.values("delete-config")
 	if len(set)+len(remove) == 0 && !c.IsSet("partitions") && !c.IsSet("replication-factor") {
-		return nil, wrongUsage("one of --config, --delete-config, --partitions and --replication-factor has to be given")
+		return nil, wrongUsage("one of --config, --delete-config, --partitions and --replication-factor is required")
 	}
 	var partitions, factor int32 // 0: unchanged
 	if c.IsSet("partitions") {
@@ -174,8 +174,8 @@ func (a alteration) world() (*cluster.World, plan.Assignment, error) {
 
 func topicFactor() *cli.Command {
 	return command{
-		name: "rf", usage: "give a topic another replication factor", arguments: "TOPIC N", least: 2, most: 2, alters: true,
-		help: `Starts what 'barnabas plan rf' shows with sizes and brokers: replicas are added in other racks and on brokers that have few, or taken from the end, and the preferred leader stays. 'barnabas reassign watch' shows how it goes on. Partitions that have as many replicas are left alone; those that are being reassigned are refused, and so are those that would lose replicas while one is out of sync.
+		name: "rf", usage: "change the replication factor of a topic", arguments: "TOPIC N", least: 2, most: 2, alters: true,
+		help: `Starts the reassignment that 'barnabas plan rf' shows. Replicas are added in other racks and on the brokers with the fewest, or removed from the end of the replica list. The preferred leader does not change. 'barnabas reassign watch' shows the progress. Partitions that already have N replicas are skipped. It refuses partitions that are being reassigned, and removing replicas from under-replicated partitions.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 

@@ -20,7 +20,7 @@ func refuse(ctx *cli.Context, err error, _ bool) error {
 		message = fmt.Sprintf("%.200s%s", message, flagHint(ctx.Command, flag))
 	}
 	name := strings.TrimSpace(ctx.App.Name + " " + strings.TrimPrefix(strings.TrimPrefix(ctx.Command.HelpName, ctx.App.Name), " "))
-	fmt.Fprintf(ctx.App.ErrWriter, "%s: %s\n%[1]s --help tells more.\n", name, message)
+	fmt.Fprintf(ctx.App.ErrWriter, "%s: %s\nRun '%[1]s --help' for usage.\n", name, message)
 	return WrongUsage
 }
 

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -20,7 +21,7 @@ import (
 // Users that log in by SASL/SCRAM. A password comes from standard input or from somebody who types it, never from an argument, which others on the machine could see and a shell would remember.
 
 func userCommand() *cli.Command {
-	return parent("user", "list, add and remove users that log in by SCRAM", userList(), userAdd(), userRemove())
+	return parent("user", "list, add and remove SCRAM users", userList(), userAdd(), userRemove())
 }
 
 type usersDocument struct {
@@ -43,7 +44,7 @@ func (d *usersDocument) show(w io.Writer) {
 	rows := [][]string{{"USER", "MECHANISM", "ITERATIONS"}}
 	for _, u := range d.Users {
 		if u.Error != nil {
-			rows = append(rows, []string{u.User, "not known: " + *u.Error, "-"})
+			rows = append(rows, []string{u.User, "unknown: " + *u.Error, "-"})
 		}
 		for _, c := range u.Credentials {
 			rows = append(rows, []string{u.User, c.Mechanism, strconv.Itoa(int(c.Iterations))})
@@ -71,7 +72,7 @@ func usersOf(found []admin.ScramDescription) (*usersDocument, error) {
 func userList() *cli.Command {
 	return command{
 		name: "list", usage: "list users with their mechanisms", arguments: "[USER...]", least: 0, most: -1, watched: true,
-		help: `Lists the users that have SCRAM credentials, all or those that are named. Neither passwords nor what is kept of them can be asked for. Users of other mechanisms stand in the brokers' own files.
+		help: `Lists all users with SCRAM credentials, or the given ones. Passwords and their hashes cannot be retrieved. Users of other SASL mechanisms are in the brokers' config files and are not listed.
 
 Fields: users (user, credentials (mechanism, iterations), error).`,
 		run: func(c *call) (document, error) {
@@ -97,7 +98,7 @@ func (c *call) mechanisms() ([]admin.ScramMechanism, error) {
 	for _, name := range c.values("mechanism") {
 		m, known := admin.ParseScramMechanism(strings.ToUpper(name))
 		if !known {
-			return nil, wrongUsage("--mechanism %s is none of %v", name, admin.ScramMechanisms())
+			return nil, wrongUsage("--mechanism %s is neither SCRAM-SHA-256 nor SCRAM-SHA-512", name)
 		}
 		if !slices.Contains(list, m) {
 			list = append(list, m)
@@ -108,16 +109,16 @@ func (c *call) mechanisms() ([]admin.ScramMechanism, error) {
 
 func userAdd() *cli.Command {
 	return command{
-		name: "add", usage: "give a user a password, a new one or in place of the one it has", arguments: "USER", least: 1, most: 1, alters: true,
-		help: `The password is the first line of standard input; at a terminal it is asked for twice and not shown. It goes to the brokers salted: they never see it. With --dry-run no password is asked for.
+		name: "add", usage: "create a SCRAM user or change its password", arguments: "USER", least: 1, most: 1, alters: true,
+		help: `The password is the first line of standard input; at a terminal it is asked for twice and not shown. Only the salted hash is sent to the brokers. With --dry-run no password is asked for.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 
     barnabas user add alice < password-file
     barnabas user add alice --mechanism SCRAM-SHA-256 --iterations 8192`,
 		flags: []cli.Flag{
-			mechanismFlag("`NAME` of a SCRAM mechanism; any number of times (default: SCRAM-SHA-512)"),
-			&cli.IntFlag{Name: "iterations", Value: admin.MinScramIterations, Usage: fmt.Sprintf("how often the password is hashed: %d to %d", admin.MinScramIterations, admin.MaxScramIterations)},
+			mechanismFlag("`NAME` of a SCRAM mechanism (repeatable) (default: SCRAM-SHA-512)"),
+			&cli.IntFlag{Name: "iterations", Value: admin.MinScramIterations, Usage: fmt.Sprintf("SCRAM iteration count: %d to %d", admin.MinScramIterations, admin.MaxScramIterations)},
 		},
 		run: func(c *call) (document, error) {
 			mechanisms, err := c.mechanisms()
@@ -177,28 +178,24 @@ func (c *call) credentials(name string) (map[admin.ScramMechanism]int32, error) 
 
 // password reads one: the first line, or what somebody types twice.
 func (c *call) password(user string) (string, error) {
-	in := textfile.Password.Lines(c.App.Reader)
 	terminal, isFile := c.App.Reader.(*os.File)
 	if !isFile || !isTerminal(terminal) {
-		return oneLine(in)
+		return oneLine(textfile.Password.Lines(c.App.Reader))
 	}
-	restore, err := hideTyping(terminal)
-	if err != nil {
-		return "", fmt.Errorf("the password would be seen here; give it as standard input: %w", err)
+	ask := func(prompt string) (string, error) {
+		typed, err := c.promptPassword(terminal, prompt)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return "", err
+		}
+		return oneLine(textfile.Password.Lines(bytes.NewReader(typed)))
 	}
-	defer restore()
-	ask := func(question string) (string, error) {
-		fmt.Fprint(c.App.ErrWriter, question)
-		defer fmt.Fprintln(c.App.ErrWriter)
-		return oneLine(in)
-	}
-	first, err := ask("Password of " + strconv.Quote(user) + ": ")
+	first, err := ask("Password for " + strconv.Quote(user) + ": ")
 	if err != nil {
 		return "", err
 	}
-	again, err := ask("Once more: ")
+	again, err := ask("Repeat the password: ")
 	if err == nil && again != first {
-		err = errors.New("they differ; nothing was changed")
+		err = errors.New("the passwords do not match; nothing was changed")
 	}
 	return first, err
 }
@@ -221,18 +218,18 @@ func oneLine(in *textfile.Lines) (string, error) {
 
 func userRemove() *cli.Command {
 	return command{
-		name: "remove", usage: "take a user's credentials away", arguments: "USER", least: 1, most: 1, alters: true, risky: true,
-		help: `Takes all credentials of a user away, or those of some mechanisms: it cannot log in by them any more; connections that stand stay until they authenticate again. Its access lists and quotas stay. At a terminal the name has to be typed; elsewhere --yes has to be given.
+		name: "remove", usage: "remove a user's SCRAM credentials", arguments: "USER", least: 1, most: 1, alters: true, risky: true,
+		help: `Removes all of a user's credentials, or those of the given mechanisms. Open connections stay until they re-authenticate. The user's ACLs and quotas are kept. At a terminal the name must be typed to confirm; otherwise --yes is required.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
-		flags: []cli.Flag{mechanismFlag("only of the mechanism `NAME`; any number of times")},
+		flags: []cli.Flag{mechanismFlag("only the mechanism `NAME` (repeatable)")},
 		run: func(c *call) (document, error) {
 			name := c.Args().First()
 			mechanisms, err := c.mechanisms()
 			if err != nil {
 				return nil, err
 			}
-			if err := c.sure("taking credentials of "+name+" away", name); err != nil {
+			if err := c.sure("removing the credentials of "+name, name); err != nil {
 				return nil, err
 			}
 			has, err := c.credentials(name)

@@ -21,7 +21,7 @@ import (
 )
 
 func zkCommand() *cli.Command {
-	return parent("zk", "look into ZooKeeper, with what Kafka's nodes say decoded", zkGet(), zkList(), zkTreeCommand(), zkStat())
+	return parent("zk", "read ZooKeeper and decode Kafka's znodes", zkGet(), zkList(), zkTreeCommand(), zkStat())
 }
 
 // zkTree is the cluster's tree in ZooKeeper, for reading.
@@ -72,7 +72,7 @@ func inWords(path string, err error) error {
 	case errors.Is(err, zkstate.ErrNoNode):
 		return &cluster.NotFoundError{Kind: "znode", Name: path}
 	case errors.Is(err, zkstate.ErrNoAuth):
-		return fmt.Errorf("%s may not be read by whom ZooKeeper takes this for; KAFKA_OPTS names a JAAS file with who to be: %w", path, err)
+		return fmt.Errorf("not authorized to read znode %s; set KAFKA_OPTS to a JAAS file with ZooKeeper credentials: %w", path, err)
 	}
 	return err
 }
@@ -198,16 +198,16 @@ func flattened(content any) [][]string {
 
 func zkGet() *cli.Command {
 	return command{
-		name: "get", usage: "show what a node says", arguments: "PATH", least: 1, most: 1, watched: true, asks: zooKeeper,
-		help: `Shows a node. What Kafka keeps in it is decoded: registrations, topics, states of partitions, the controller, settings and quotas, access lists, requests and notifications, producer ids, features, tokens. Secrets are left out. A node of Kafka's whose data is not what it should be ends with 1. With --raw its bytes are printed as they are, secrets too.
+		name: "get", usage: "show a znode's data", arguments: "PATH", least: 1, most: 1, watched: true, asks: zooKeeper,
+		help: `Shows a znode and decodes Kafka's data: broker registrations, topics, partition states, the controller, configs and quotas, ACLs, admin requests and notifications, producer ids, features and delegation tokens. Secrets are hidden. Exits with 1 if a Kafka znode has invalid data. --raw prints the bytes unchanged, including secrets.
 
-It changes nothing: for that there is zookeeper-shell. As whom ZooKeeper is asked is said by the section Client of the JAAS file that KAFKA_OPTS names, as for Kafka's tools.
+It is read-only; use zookeeper-shell for changes. Like Kafka's tools, it authenticates with the Client section of the JAAS file in KAFKA_OPTS.
 
 Fields: path, family (null: not one of Kafka's), content, text, problem, ` + statFields + `.
 
     barnabas zk get /brokers/topics/orders/partitions/0/state
     barnabas zk get /controller -o json | jq .content.broker`,
-		flags: []cli.Flag{&cli.BoolFlag{Name: "raw", Usage: "print the bytes, and nothing else"}},
+		flags: []cli.Flag{&cli.BoolFlag{Name: "raw", Usage: "print only the raw bytes"}},
 		run: func(c *call) (document, error) {
 			at, err := znodePath(c.Args().First())
 			if err != nil {
@@ -259,8 +259,8 @@ func byNumber(a, b string) int {
 
 func zkList() *cli.Command {
 	return command{
-		name: "ls", usage: "list the names below a node", arguments: "PATH", least: 1, most: 1, watched: true, asks: zooKeeper,
-		help: `Lists the children of a node, numbers by their value.
+		name: "ls", usage: "list the children of a znode", arguments: "PATH", least: 1, most: 1, watched: true, asks: zooKeeper,
+		help: `Lists the children of a znode; numeric names are sorted by value.
 
 Fields: path, children.
 
@@ -311,21 +311,21 @@ func (d *treeDocument) show(w io.Writer) {
 	}
 	columns(w, rows)
 	if d.Truncated {
-		fmt.Fprintln(w, "... and more; --max shows more, --depth less")
+		fmt.Fprintln(w, "... truncated; raise --max or lower --depth")
 	}
 }
 
 func zkTreeCommand() *cli.Command {
 	return command{
-		name: "tree", usage: "list all nodes below a node", arguments: "[PATH]", least: 0, most: 1, asks: zooKeeper,
-		help: `Lists a node and what is below it, level by level as far as --depth, and as many as --max. Nodes that come and go meanwhile may be missing.
+		name: "tree", usage: "list a znode and its descendants", arguments: "[PATH]", least: 0, most: 1, asks: zooKeeper,
+		help: `Lists a znode and its descendants level by level, up to --depth levels and --max znodes. Znodes created or deleted meanwhile may be missing.
 
 Fields: path, nodes (path, family, data_version, bytes, children, ephemeral), truncated.
 
     barnabas zk tree /config --depth 2`,
 		flags: []cli.Flag{
-			&cli.IntFlag{Name: "depth", Value: 64, Usage: "how many levels below PATH"},
-			&cli.IntFlag{Name: "max", Value: 10000, Usage: "how many nodes at most"},
+			&cli.IntFlag{Name: "depth", Value: 64, Usage: "maximum number of levels below PATH"},
+			&cli.IntFlag{Name: "max", Value: 10000, Usage: "maximum number of znodes"},
 		},
 		run: func(c *call) (document, error) {
 			from := "/"
@@ -336,7 +336,7 @@ Fields: path, nodes (path, family, data_version, bytes, children, ephemeral), tr
 				}
 			}
 			if c.Int("max") < 1 || c.Int("depth") < 0 {
-				return nil, wrongUsage("--max has to be at least 1 and --depth at least 0")
+				return nil, wrongUsage("--max must be at least 1 and --depth at least 0")
 			}
 			return c.walk(from, c.Int("depth"), c.Int("max"))
 		},
@@ -410,8 +410,8 @@ func (d *statDocument) show(w io.Writer) {
 
 func zkStat() *cli.Command {
 	return command{
-		name: "stat", usage: "show what ZooKeeper knows of a node", arguments: "PATH", least: 1, most: 1, watched: true, asks: zooKeeper,
-		help: `Shows versions, transactions and times of a node, and whose session an ephemeral one belongs to. The created_zxid of a broker's registration is the broker's epoch, the data_version of a partition's state the partition's epoch, that of /controller_epoch what the controller's writes are fenced by.
+		name: "stat", usage: "show a znode's metadata", arguments: "PATH", least: 1, most: 1, watched: true, asks: zooKeeper,
+		help: `Shows a znode's versions, zxids, times and ephemeral owner. The created_zxid of a broker registration is the broker epoch. The data_version of a partition state is the partition epoch, and that of /controller_epoch fences the controller's writes.
 
 Fields: path, family, ` + statFields + `.`,
 		run: func(c *call) (document, error) {

@@ -1,0 +1,60 @@
+package native
+
+import (
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/urfave/cli/v2"
+)
+
+func TestEveryCommandAcceptsYesTimeoutAndShortDurations(t *testing.T) {
+	var check func(path []string, commands []*cli.Command)
+	check = func(path []string, commands []*cli.Command) {
+		for _, c := range commands {
+			path := append(path[:len(path):len(path)], c.Name)
+			if len(c.Subcommands) > 0 {
+				check(path, c.Subcommands)
+				continue
+			}
+			args := append(path, "--yes", "--timeout", "1h")
+			for _, f := range c.Flags {
+				if d, ok := f.(*cli.DurationFlag); ok {
+					args = append(args, "--"+d.Name, "1h")
+				}
+			}
+			code, stdout, stderr := run(append(args, "--help")...)
+			assert.Zero(t, code, "%s: %s", path, stderr)
+			assert.NotRegexp(t, `\dm0s|default: 0s`, stdout, path)
+		}
+	}
+	check(nil, Commands())
+	check([]string{"broker"}, BrokerCommands())
+}
+
+// silentBroker accepts connections and never responds.
+func silentBroker(t *testing.T) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = l.Close() })
+	return l.Addr().String()
+}
+
+func TestTimeoutEndsCommandsThatHaveNoneByDefault(t *testing.T) {
+	server := silentBroker(t)
+	for _, call := range []string{"consume orders --follow", "produce orders", "reassign watch", "broker drain 1"} {
+		code, _, stderr := run(append(strings.Fields(call), "--timeout", "20ms", "--bootstrap-server", server)...)
+		assert.EqualValues(t, Failed, code, call)
+		assert.Contains(t, stderr, "timed out after 20ms (--timeout)", call)
+	}
+}
+
+func TestByDurationTakesBothForms(t *testing.T) {
+	server := silentBroker(t)
+	for text, want := range map[string]Exit{"1h": Unreachable, "PT1H": Unreachable, "soon": WrongUsage} {
+		code, _, stderr := run("group", "reset", "g", "--all-topics", "--by-duration", text, "--timeout", "20ms", "--bootstrap-server", server)
+		assert.EqualValues(t, want, code, "%s: %s", text, stderr)
+	}
+}

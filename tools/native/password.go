@@ -1,0 +1,35 @@
+package native
+
+import (
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"golang.org/x/term"
+)
+
+// promptPassword reads a line from a terminal without echo. On a signal it restores the echo,
+// which term.ReadPassword would leave off.
+func (c *call) promptPassword(terminal *os.File, prompt string) ([]byte, error) {
+	fd := int(terminal.Fd())
+	before, err := term.GetState(fd)
+	if err != nil {
+		return nil, fmt.Errorf("could not turn off the terminal's echo; pass the password on standard input: %w", err)
+	}
+	interrupted, done := make(chan os.Signal, 1), make(chan struct{})
+	signal.Notify(interrupted, os.Interrupt, syscall.SIGTERM)
+	defer signal.Stop(interrupted)
+	defer close(done)
+	go func() {
+		select {
+		case <-interrupted:
+			_ = term.Restore(fd, before)
+			os.Exit(int(Failed))
+		case <-done:
+		}
+	}()
+	fmt.Fprint(c.App.ErrWriter, prompt)
+	defer fmt.Fprintln(c.App.ErrWriter)
+	return term.ReadPassword(fd)
+}
