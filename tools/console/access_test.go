@@ -25,9 +25,9 @@ func TestAccessListsQuotasAndUsersAreShown(t *testing.T) {
 	}
 	body = s.page("/access?q=nobody")
 	assert.NotContains(t, body, "User:alice")
-	assert.Contains(t, body, "No entry is like that.")
+	assert.Contains(t, body, "No matching ACLs.")
 	f.acls, f.aclFault = nil, cluster.Answered(54, nil) // SECURITY_DISABLED
-	assert.Contains(t, s.page("/access"), "The brokers have no authorizer: everybody may do everything.")
+	assert.Contains(t, s.page("/access"), "The brokers have no authorizer: every operation is allowed.")
 }
 
 func TestAccessIsNotForWhoHasNotSignedIn(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 func electAction() action {
 	return action{path: "/do/elect", title: "Elect preferred leaders",
 		fields: func(_ context.Context, _ *Console, in url.Values) ([]field, error) {
-			return []field{{Name: "topic", Label: "Topic", Value: in.Get("topic"), Kind: "text", Help: "empty: all topics"}}, nil
+			return []field{{Name: "topic", Label: "Topic", Value: in.Get("topic"), Kind: "text", Help: "empty for all topics"}}, nil
 		},
 		preview: previewElection, do: electLeaders,
 		back: func(in url.Values) string {
@@ -45,7 +45,7 @@ func (c *Console) electable(ctx context.Context, topic string) (all, ready []pla
 			}
 			key := plan.Partition{Topic: t.Name, ID: p.ID}
 			all = append(all, key)
-			will := "stays: the preferred replica is not in sync"
+			will := "unchanged: the preferred replica is not in the ISR"
 			if slices.Contains(p.ISR, p.Preferred()) && !p.Unavailable() { // an offline partition keeps a dead replica in its ISR
 				ready, will = append(ready, key), "broker "+strconv.Itoa(int(p.Preferred()))
 			}
@@ -70,11 +70,11 @@ func previewElection(ctx context.Context, c *Console, in url.Values) (*preview, 
 	}
 	if len(ready) == 0 {
 		if len(all) > 0 {
-			return nil, errors.New("no preferred replica that does not lead is in sync")
+			return nil, errors.New("no election is possible: the preferred replicas are not in the ISR")
 		}
-		return nil, errors.New("the preferred replicas lead everywhere already")
+		return nil, errors.New("every partition is already led by its preferred replica")
 	}
-	p := &preview{Sentence: "The preferred replicas of " + plural(len(ready), "partition") + " become leaders. Clients follow within moments; no data is copied.", Heading: []string{"Partition", "Leader now", "Then"}, Rows: rows}
+	p := &preview{Sentence: "The preferred replicas of " + plural(len(ready), "partition") + " become leaders. Clients follow within moments; no data is copied.", Heading: []string{"Partition", "Current leader", "Then"}, Rows: rows}
 	elect := []string{"kafka-leader-election.sh", "--bootstrap-server", c.Bootstrap, "--election-type", "preferred"}
 	if file := c.connection().CommandConfig; file != "" {
 		elect = append(elect, "--admin.config", file)
@@ -95,7 +95,7 @@ func electLeaders(ctx context.Context, c *Console, in url.Values) (string, error
 		return "", err
 	}
 	if len(ready) == 0 { // somebody was quicker, and to name none would be to name all
-		return "found no leader left to elect", nil
+		return "no leader election was needed", nil
 	}
 	results, err := c.Cluster.Elect(ctx, cluster.ElectPreferred, ready)
 	if err != nil {

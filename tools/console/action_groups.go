@@ -24,10 +24,10 @@ func resetOffsetsAction() action {
 		fields: func(_ context.Context, _ *Console, in url.Values) ([]field, error) {
 			return []field{
 				fixed("group", "Group", in.Get("group")),
-				{Name: "topics", Label: "What of", Value: in.Get("topics"), Kind: "text", Help: "topics, or TOPIC:0,1 with some partitions, separated by blanks; empty: all that the group has offsets of"},
-				{Name: "way", Label: "Where to", Value: in.Get("way"), Kind: "choice", Choices: resetWays},
-				{Name: "value", Label: "With", Value: in.Get("value"), Kind: "text", Help: "to-offset: an offset; shift-by: a number, negative to read again; to-datetime: 2026-01-31T09:00 (UTC); by-duration: PT1H or P1D ago"},
-				{Name: "given", Label: "Offsets of from-file", Value: in.Get("given"), Kind: "lines", Help: "topic,partition,offset, one a line"},
+				{Name: "topics", Label: "Topics", Value: in.Get("topics"), Kind: "text", Help: "space-separated topics, or TOPIC:0,1 for some partitions; empty for all with committed offsets"},
+				{Name: "way", Label: "Reset to", Value: in.Get("way"), Kind: "choice", Choices: resetWays},
+				{Name: "value", Label: "Value", Value: in.Get("value"), Kind: "text", Help: "to-offset: an offset; shift-by: a number, negative to go back; to-datetime: 2026-01-31T09:00 (UTC); by-duration: how long ago, such as 1h or P1D"},
+				{Name: "given", Label: "Offsets for from-file", Value: in.Get("given"), Kind: "lines", Help: "one topic,partition,offset per line"},
 			}, nil
 		},
 		preview: previewReset,
@@ -41,9 +41,9 @@ func resetOffsetsAction() action {
 				return "", err
 			}
 			if len(offsets) == 0 {
-				return "", errors.New("there was no preview")
+				return "", errors.New("preview the reset first")
 			}
-			return fmt.Sprintf("set the offsets of group %s in %s", name, plural(len(offsets), "partition")), c.Cluster.Commit(ctx, name, offsets)
+			return fmt.Sprintf("reset the offsets of group %s for %s", name, plural(len(offsets), "partition")), c.Cluster.Commit(ctx, name, offsets)
 		},
 		back: toGroup,
 	}
@@ -75,7 +75,7 @@ func previewReset(ctx context.Context, c *Console, in url.Values) (*preview, err
 		return nil, err
 	}
 	if len(to) == 0 {
-		return nil, errors.New("the group has committed nothing there: name topics")
+		return nil, errors.New("the group has no committed offsets: enter the topics to reset")
 	}
 	p := &preview{Heading: []string{"Partition", "Old", "New", "Difference"}, Commands: c.commands(resetCommand(in, scope, true), resetCommand(in, scope, false))}
 	var settle strings.Builder
@@ -92,7 +92,7 @@ func previewReset(ctx context.Context, c *Console, in url.Values) (*preview, err
 	for _, one := range clamped {
 		p.Warnings = append(p.Warnings, one.String()+".")
 	}
-	p.Sentence = fmt.Sprintf("%s of group %s would be set: %s offsets are read again, %s are passed over.", plural(len(to), "partition"), name, number(again), number(skipped))
+	p.Sentence = fmt.Sprintf("%s of group %s would be reset: %s offsets are consumed again, %s are skipped.", plural(len(to), "partition"), name, number(again), number(skipped))
 	p.Carry = map[string]string{"settle": settle.String()}
 	return p, nil
 }
@@ -114,6 +114,9 @@ func resetCommand(in url.Values, scope []string, own bool) []string {
 		}
 		words = append(words, "--"+in.Get("way"))
 		if value := strings.TrimSpace(in.Get("value")); value != "" && in.Get("way") != "to-earliest" && in.Get("way") != "to-latest" {
+			if d, err := time.ParseDuration(value); err == nil && !own && in.Get("way") == "by-duration" {
+				value = "PT" + strconv.FormatFloat(d.Seconds(), 'f', -1, 64) + "S" // Kafka takes only ISO 8601
+			}
 			words = append(words, value)
 		}
 	}
@@ -128,7 +131,7 @@ func readReset(in url.Values, now time.Time) (cluster.Reset, error) {
 	count := func(mode cluster.ResetMode) (cluster.Reset, error) {
 		n, err := strconv.ParseInt(value, 10, 64)
 		if err != nil {
-			return cluster.Reset{}, fmt.Errorf("%q is no number", value)
+			return cluster.Reset{}, fmt.Errorf("%q is not a number", value)
 		}
 		return cluster.Reset{Mode: mode, Number: n}, nil
 	}
@@ -145,19 +148,19 @@ func readReset(in url.Values, now time.Time) (cluster.Reset, error) {
 		at, err := parseTime(value)
 		return cluster.Reset{Mode: cluster.ToTime, Number: at.UnixMilli()}, err
 	case "by-duration":
-		back, err := cluster.ParseDuration(value)
+		back, err := cluster.ParseAnyDuration(value)
 		if err != nil {
-			return cluster.Reset{}, fmt.Errorf("%q is no duration such as PT1H or P1D", value)
+			return cluster.Reset{}, fmt.Errorf("%q is not a duration such as 1h, 30m or P1D", value)
 		}
 		return cluster.Reset{Mode: cluster.ToTime, Number: now.Add(-back).UnixMilli()}, nil
 	case "from-file":
 		given, err := givenOffsets(in.Get("given"), in.Get("group"))
 		if err == nil && len(given) == 0 {
-			err = errors.New("no offsets are given")
+			err = errors.New("no offsets were given")
 		}
 		return cluster.Reset{Mode: cluster.ToGiven, Given: given}, err
 	}
-	return cluster.Reset{}, fmt.Errorf("%q is no way to reset", in.Get("way"))
+	return cluster.Reset{}, fmt.Errorf("%q is not a reset strategy", in.Get("way"))
 }
 
 // givenOffsets reads topic,partition,offset lines.
@@ -169,7 +172,7 @@ func givenOffsets(text, group string) (map[plan.Partition]int64, error) {
 // needInactive fails with the members of a group that has any.
 func (c *Console) needInactive(ctx context.Context, name string) error {
 	if name == "" {
-		return errors.New("which group?")
+		return errors.New("a group name is required")
 	}
 	told, err := c.Cluster.DescribeGroups(ctx, []string{name})
 	if err != nil {
@@ -203,7 +206,7 @@ func deleteGroupAction() action {
 			if err != nil {
 				return nil, err
 			}
-			p := &preview{Sentence: fmt.Sprintf("Group %s would be forgotten with its offsets of %s. Who comes back as it begins where auto.offset.reset says.", name, plural(len(committed), "partition")), Type: name, Heading: []string{"Partition", "Committed"},
+			p := &preview{Sentence: fmt.Sprintf("Group %s would be deleted with its committed offsets for %s. Consumers that rejoin start from auto.offset.reset.", name, plural(len(committed), "partition")), Type: name, Heading: []string{"Partition", "Committed"},
 				Commands: c.commands([]string{"group", "delete", name}, []string{"kafka-consumer-groups.sh", "--delete", "--group", name})}
 			for _, at := range cluster.PartitionsOf(committed) {
 				p.Rows = append(p.Rows, []string{at.String(), strconv.FormatInt(committed[at], 10)})

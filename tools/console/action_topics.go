@@ -20,9 +20,9 @@ func createTopicAction() action {
 		fields: func(_ context.Context, _ *Console, in url.Values) ([]field, error) {
 			return []field{
 				{Name: "topic", Label: "Name", Value: in.Get("topic"), Kind: "text", Help: "letters, digits, . _ -"},
-				{Name: "partitions", Label: "Partitions", Value: in.Get("partitions"), Kind: "number", Help: "empty: the cluster's default"},
-				{Name: "factor", Label: "Replication factor", Value: in.Get("factor"), Kind: "number", Help: "empty: the cluster's default"},
-				{Name: "settings", Label: "Settings", Value: in.Get("settings"), Kind: "lines", Help: "name=value, one a line; empty: the defaults"},
+				{Name: "partitions", Label: "Partitions", Value: in.Get("partitions"), Kind: "number", Help: "empty for the cluster's default"},
+				{Name: "factor", Label: "Replication factor", Value: in.Get("factor"), Kind: "number", Help: "empty for the cluster's default"},
+				{Name: "settings", Label: "Configs", Value: in.Get("settings"), Kind: "lines", Help: "one name=value per line; empty for the defaults"},
 			}, nil
 		},
 		preview: func(ctx context.Context, c *Console, in url.Values) (*preview, error) {
@@ -49,7 +49,7 @@ func createTopicAction() action {
 				p.Rows = append(p.Rows, []string{s.Name, s.Value})
 			}
 			if spec.ReplicationFactor == 1 {
-				p.Warnings = append(p.Warnings, "With one replica the topic cannot be used while its broker is away, and is lost with its disk.")
+				p.Warnings = append(p.Warnings, "With one replica the topic is offline while its broker is down, and is lost if its disk fails.")
 			}
 			p.Commands = c.commands(own, kafka)
 			return p, nil
@@ -73,19 +73,19 @@ func createTopicAction() action {
 func topicSpec(in url.Values) (cluster.TopicSpec, error) {
 	spec := cluster.TopicSpec{Name: strings.TrimSpace(in.Get("topic")), Partitions: -1, ReplicationFactor: -1}
 	if spec.Name == "" {
-		return spec, errors.New("the topic needs a name")
+		return spec, errors.New("a topic name is required")
 	}
 	if text := in.Get("partitions"); text != "" {
 		n, err := strconv.ParseInt(text, 10, 32)
 		if err != nil || n < 1 {
-			return spec, fmt.Errorf("%q is no number of partitions", text)
+			return spec, fmt.Errorf("%q is not a number of partitions", text)
 		}
 		spec.Partitions = int32(n)
 	}
 	if text := in.Get("factor"); text != "" {
 		n, err := strconv.ParseInt(text, 10, 16)
 		if err != nil || n < 1 {
-			return spec, fmt.Errorf("%q is no replication factor", text)
+			return spec, fmt.Errorf("%q is not a replication factor", text)
 		}
 		spec.ReplicationFactor = int16(n)
 	}
@@ -104,7 +104,7 @@ func topicSpec(in url.Values) (cluster.TopicSpec, error) {
 }
 
 func topicConfigAction() action {
-	return action{path: "/do/topic-config", title: "Change a setting",
+	return action{path: "/do/topic-config", title: "Change a config",
 		fields: func(ctx context.Context, c *Console, in url.Values) ([]field, error) {
 			now, err := c.settingNow(ctx, in)
 			if err != nil {
@@ -116,9 +116,9 @@ func topicConfigAction() action {
 			}
 			return []field{
 				fixed("topic", "Topic", in.Get("topic")),
-				fixed("setting", "Setting", in.Get("setting")),
+				fixed("setting", "Config", in.Get("setting")),
 				{Name: "value", Label: "Value", Value: value, Kind: "text", Help: now.Doc},
-				{Name: "take", Label: "Or", Value: in.Get("take"), Kind: "choice", Choices: []string{"", "take back the topic's own value"}},
+				{Name: "take", Label: "Or", Value: in.Get("take"), Kind: "choice", Choices: []string{"", "remove the topic's override"}},
 			}, nil
 		},
 		preview: func(ctx context.Context, c *Console, in url.Values) (*preview, error) {
@@ -128,7 +128,7 @@ func topicConfigAction() action {
 			}
 			set, remove, to := settingChange(in)
 			if remove != nil && !now.Own() {
-				return nil, errors.New("the topic has no value of its own")
+				return nil, errors.New("the topic has no override for this config")
 			}
 			if err := c.Cluster.AlterTopicConfig(ctx, in.Get("topic"), set, remove, true); err != nil {
 				return nil, err
@@ -142,7 +142,7 @@ func topicConfigAction() action {
 			if remove != nil {
 				change, kafka = []string{"--delete-config", in.Get("setting")}, []string{"--delete-config", in.Get("setting")}
 			}
-			return &preview{Sentence: "The brokers would take the change; it holds at once.", Heading: []string{"Setting", "Now", "From", "Then"},
+			return &preview{Sentence: "The brokers validated the change. It takes effect immediately.", Heading: []string{"Config", "Current", "Source", "Then"},
 				Rows: [][]string{{in.Get("setting"), from, source(now.Source), to}},
 				Commands: c.commands(append([]string{"topic", "alter", in.Get("topic")}, change...),
 					append([]string{"kafka-configs.sh", "--alter", "--entity-type", "topics", "--entity-name", in.Get("topic")}, kafka...))}, nil
@@ -157,7 +157,7 @@ func topicConfigAction() action {
 
 func settingChange(in url.Values) (set []cluster.Setting, remove []string, to string) {
 	if in.Get("take") != "" {
-		return nil, []string{in.Get("setting")}, "what holds for all topics"
+		return nil, []string{in.Get("setting")}, "the broker default"
 	}
 	return []cluster.Setting{{Name: in.Get("setting"), Value: in.Get("value")}}, nil, in.Get("value")
 }
@@ -169,7 +169,7 @@ func (c *Console) settingNow(ctx context.Context, in url.Values) (cluster.Descri
 	}
 	at := slices.IndexFunc(settings, func(s cluster.DescribedSetting) bool { return s.Name == in.Get("setting") })
 	if at < 0 {
-		return cluster.DescribedSetting{}, &cluster.NotFoundError{Kind: "setting", Name: in.Get("setting")}
+		return cluster.DescribedSetting{}, &cluster.NotFoundError{Kind: "config", Name: in.Get("setting")}
 	}
 	return settings[at], nil
 }
@@ -177,7 +177,7 @@ func (c *Console) settingNow(ctx context.Context, in url.Values) (cluster.Descri
 func addPartitionsAction() action {
 	return action{path: "/do/add-partitions", title: "Add partitions",
 		fields: func(_ context.Context, _ *Console, in url.Values) ([]field, error) {
-			return []field{fixed("topic", "Topic", in.Get("topic")), {Name: "count", Label: "Partitions in all", Value: in.Get("count"), Kind: "number"}}, nil
+			return []field{fixed("topic", "Topic", in.Get("topic")), {Name: "count", Label: "Total partitions", Value: in.Get("count"), Kind: "number"}}, nil
 		},
 		preview: func(ctx context.Context, c *Console, in url.Values) (*preview, error) {
 			e, err := enlargement(in)
@@ -192,8 +192,8 @@ func addPartitionsAction() action {
 				return nil, err
 			}
 			count := in.Get("count")
-			return &preview{Sentence: "The controller would add partitions.", Heading: []string{"Topic", "Partitions now", "Then"}, Rows: [][]string{{e.Topic, strconv.Itoa(len(t.Partitions)), count}},
-				Warnings: []string{"Records with a key go to other partitions from then on: whoever relies on the order of a key's records, or keeps state by partition, is hit.", "Partitions cannot be taken away again."},
+			return &preview{Sentence: "The controller would add partitions.", Heading: []string{"Topic", "Current partitions", "Then"}, Rows: [][]string{{e.Topic, strconv.Itoa(len(t.Partitions)), count}},
+				Warnings: []string{"Keyed records will go to different partitions. This affects consumers that rely on per-key order or keep state by partition.", "Partitions cannot be removed later."},
 				Commands: c.commands([]string{"topic", "alter", e.Topic, "--partitions", count}, []string{"kafka-topics.sh", "--alter", "--topic", e.Topic, "--partitions", count})}, nil
 		},
 		do: func(ctx context.Context, c *Console, in url.Values) (string, error) {
@@ -201,7 +201,7 @@ func addPartitionsAction() action {
 			if err != nil {
 				return "", err
 			}
-			return fmt.Sprintf("topic %s has %d partitions now", e.Topic, e.Count), c.Cluster.Enlarge(ctx, []cluster.Enlargement{e}, false)
+			return fmt.Sprintf("topic %s now has %d partitions", e.Topic, e.Count), c.Cluster.Enlarge(ctx, []cluster.Enlargement{e}, false)
 		},
 		back: toTopic,
 	}
@@ -210,7 +210,7 @@ func addPartitionsAction() action {
 func enlargement(in url.Values) (cluster.Enlargement, error) {
 	n, err := strconv.ParseInt(in.Get("count"), 10, 32)
 	if err != nil || n < 1 {
-		return cluster.Enlargement{}, fmt.Errorf("%q is no number of partitions", in.Get("count"))
+		return cluster.Enlargement{}, fmt.Errorf("%q is not a number of partitions", in.Get("count"))
 	}
 	return cluster.Enlargement{Topic: in.Get("topic"), Count: int32(n)}, nil
 }
@@ -232,16 +232,16 @@ func deleteTopicAction() action {
 				Rows:     [][]string{{"partitions", strconv.Itoa(row.Partitions)}, {"size, all replicas", sizeText(row.Size)}},
 				Commands: c.commands([]string{"topic", "delete", t.Name}, []string{"kafka-topics.sh", "--delete", "--topic", t.Name})}
 			if t.Internal {
-				p.Warnings = append(p.Warnings, "This is a topic of the coordinators: all groups' offsets or all transactions are lost with it.")
+				p.Warnings = append(p.Warnings, "This is an internal topic: deleting it loses all committed offsets or all transaction state.")
 			}
 			groups, err := c.allGroups(ctx, time.Second)
 			if err != nil {
-				p.Warnings = append(p.Warnings, "Which groups read it is not known: "+err.Error())
+				p.Warnings = append(p.Warnings, "Could not list its consumer groups: "+err.Error())
 				return p, nil
 			}
 			for _, g := range groups.listed {
 				if slices.ContainsFunc(groups.partitions[g.Name], func(p cluster.GroupPartition) bool { return p.Partition.Topic == t.Name }) {
-					p.Warnings = append(p.Warnings, fmt.Sprintf("Group %s (%s) reads it.", g.Name, groups.stateOf(g)))
+					p.Warnings = append(p.Warnings, fmt.Sprintf("Group %s (%s) consumes it.", g.Name, groups.stateOf(g)))
 				}
 			}
 			return p, nil
@@ -260,7 +260,7 @@ func deleteTopicAction() action {
 
 func sizeText(n int64) string {
 	if n < 0 {
-		return "not known"
+		return "unknown"
 	}
 	return cluster.ByteCount(n)
 }

@@ -91,7 +91,7 @@ func (c *Console) serveAction(w http.ResponseWriter, r *http.Request, who user) 
 	if in.Get("step") != "do" || p.Type != "" && in.Get("typed") != p.Type {
 		d := actionData{Preview: p, Hidden: hidden(in, p.Carry)}
 		if in.Get("step") == "do" {
-			d.Fault = "what was typed is not " + p.Type
+			d.Fault = "the confirmation does not match " + p.Type
 		}
 		d.More = max(0, len(p.Rows)-mostPreviewRows)
 		p.Rows = p.Rows[:min(len(p.Rows), mostPreviewRows)]

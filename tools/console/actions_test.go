@@ -44,11 +44,11 @@ func TestDeletingNeedsTheNameTyped(t *testing.T) {
 		form.Set("typed", "order")
 		a := s.post(path, form)
 		assert.Equal(t, http.StatusOK, a.code, path)
-		assert.Contains(t, a.body, "what was typed is not")
+		assert.Contains(t, a.body, "the confirmation does not match")
 	}
 	assert.Empty(t, f.deeds())
 	a := s.post("/do/delete-topic", url.Values{"topic": {"orders"}, "step": {"preview"}})
-	assert.Contains(t, a.body, "Group billing (Empty) reads it.")
+	assert.Contains(t, a.body, "Group billing (Empty) consumes it.")
 	assert.Equal(t, http.StatusSeeOther, s.post("/do/delete-group", url.Values{"group": {"billing"}, "step": {"do"}, "typed": {"billing"}}).code)
 	assert.Equal(t, []string{"delete group billing"}, f.deeds())
 }
@@ -59,7 +59,7 @@ func TestAResetSetsWhatItsPreviewShowed(t *testing.T) {
 	form := url.Values{"group": {"billing"}, "way": {"shift-by"}, "value": {"-4"}, "step": {"preview"}}
 	a := s.post("/do/reset-offsets", form)
 	require.Equal(t, http.StatusOK, a.code, a.body)
-	assert.Contains(t, a.body, "3 partitions of group billing would be set: 12 offsets are read again, 0 are passed over.")
+	assert.Contains(t, a.body, "3 partitions of group billing would be reset: 12 offsets are consumed again, 0 are skipped.")
 	assert.Contains(t, a.body, "barnabas group reset billing --all-topics --shift-by -4 --bootstrap-server kafka:9091")
 	settled := regexp.MustCompile(`name="settle" value="([^"]*)"`).FindStringSubmatch(a.body)
 	require.NotNil(t, settled)
@@ -113,4 +113,10 @@ func TestAnElectionWithNothingLeftIsNotOneOfAll(t *testing.T) {
 	_, err := electLeaders(t.Context(), serve(t, f, nil).console, url.Values{"topic": {"orders"}})
 	require.NoError(t, err)
 	assert.Empty(t, f.deeds())
+}
+
+func TestKafkasResetCommandGetsAnISODuration(t *testing.T) {
+	in := url.Values{"group": {"g"}, "way": {"by-duration"}, "value": {"1h"}}
+	assert.Contains(t, resetCommand(in, nil, true), "1h")
+	assert.Contains(t, resetCommand(in, nil, false), "PT3600S")
 }

@@ -63,7 +63,7 @@ func (c *Console) serveAPI(answer func(ctx context.Context, c *Console) (any, in
 		}
 		text, err := json.MarshalIndent(document, "", "  ")
 		if err != nil {
-			plain(w, http.StatusInternalServerError, "the answer could not be made")
+			plain(w, http.StatusInternalServerError, "could not encode the response")
 			return
 		}
 		w.Header().Set("Content-Type", "application/json; charset=utf-8")

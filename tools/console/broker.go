@@ -43,7 +43,7 @@ func (d dirRow) Used() int64 { return d.Total - d.Usable }
 func broker(ctx context.Context, c *Console, q question) (any, error) {
 	id, err := strconv.ParseInt(q.get("id"), 10, 32)
 	if err != nil {
-		return nil, bad("id says which broker: a number")
+		return nil, bad("id must be a numeric broker id")
 	}
 	s, err := c.snapshot(ctx, 2*time.Second)
 	if err != nil {
@@ -70,7 +70,7 @@ func broker(ctx context.Context, c *Console, q question) (any, error) {
 		return d, nil
 	}
 	if d.Row.Fault != "" {
-		d.Fault = "it does not answer"
+		d.Fault = "the broker does not respond"
 		return d, nil
 	}
 	if q.again {

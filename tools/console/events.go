@@ -46,9 +46,9 @@ func changes(before, after *cluster.Snapshot) []event {
 	d.brokers()
 	if before.Controller != after.Controller {
 		if after.Controller < 0 {
-			d.add("controller", true, "there is no controller any more; it was broker %d", before.Controller)
+			d.add("controller", true, "no active controller; broker %d was the controller", before.Controller)
 		} else {
-			d.add("controller", false, "broker %d is the controller now", after.Controller)
+			d.add("controller", false, "broker %d became the controller", after.Controller)
 		}
 	}
 	switch was, is := before.ZooKeeper.State, after.ZooKeeper.State; {
@@ -61,8 +61,8 @@ func changes(before, after *cluster.Snapshot) []event {
 	d.partitions()
 	if before.Moves != nil && after.Moves != nil {
 		begun, ended := only(after.Moves, before.Moves), only(before.Moves, after.Moves)
-		d.some("move", false, begun, "%s began to move")
-		d.some("move", false, ended, "%s ended moving")
+		d.some("move", false, begun, "reassignment of %s started")
+		d.some("move", false, ended, "reassignment of %s ended")
 	}
 	return d.found
 }
@@ -113,7 +113,7 @@ func (d *difference) brokers() {
 	was, is := known(d.before), known(d.after)
 	for _, id := range slices.Sorted(maps.Keys(was)) {
 		if !is[id] {
-			d.add("broker", true, "broker %d is not registered any more", id)
+			d.add("broker", true, "broker %d is down: it is no longer registered", id)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(is)) {
@@ -122,9 +122,9 @@ func (d *difference) brokers() {
 		case !was[id]:
 			d.add("broker", false, "broker %d is registered", id)
 		case silentBefore == nil && silent != nil:
-			d.add("broker", true, "broker %d does not answer: %v", id, silent)
+			d.add("broker", true, "broker %d does not respond: %v", id, silent)
 		case silentBefore != nil && silent == nil:
-			d.add("broker", false, "broker %d answers again", id)
+			d.add("broker", false, "broker %d responds again", id)
 		}
 	}
 }
@@ -190,13 +190,13 @@ func (d *difference) partitions() {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(left)) {
-		d.add("isr", true, "broker %d left the in-sync replicas of %s", id, few(left[id]))
+		d.add("isr", true, "broker %d left the ISR of %s", id, few(left[id]))
 	}
 	for _, id := range slices.Sorted(maps.Keys(joined)) {
-		d.add("isr", false, "broker %d is in sync again with %s", id, few(joined[id]))
+		d.add("isr", false, "broker %d rejoined the ISR of %s", id, few(joined[id]))
 	}
 	for _, id := range slices.Sorted(maps.Keys(led)) {
-		d.add("leader", false, "broker %d leads %s now", id, few(led[id]))
+		d.add("leader", false, "broker %d became the leader of %s", id, few(led[id]))
 	}
 	d.some("leader", true, offline, "without a leader: %s")
 }

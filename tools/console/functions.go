@@ -35,8 +35,8 @@ var functions = template.FuncMap{
 		return number(int64(n)) + " " + one
 	},
 	"ids":     func(list []int32) string { return joinIDs(list) },
-	"time":    func(t time.Time) string { return t.Format(time.DateTime) },
-	"clock":   func(t time.Time) string { return t.Format(time.TimeOnly) },
+	"time":    func(t time.Time) string { return t.Format(time.DateTime + " MST") },
+	"clock":   func(t time.Time) string { return t.Format(clockFormat) },
 	"instant": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 	"millis":  func(t time.Time) int64 { return t.UnixMilli() },
 	"link":    link,
@@ -51,6 +51,8 @@ var functions = template.FuncMap{
 	"source": source,
 	"list":   func(items ...any) []any { return items },
 }
+
+const clockFormat = time.TimeOnly + " MST"
 
 // number shows a number in groups of three digits; a negative one is not known.
 func number(n int64) string {
@@ -95,13 +97,13 @@ func link(path string, values ...any) string {
 func source(s kmsg.ConfigSource) string {
 	switch s {
 	case kmsg.ConfigSourceDynamicTopicConfig:
-		return "the topic"
+		return "topic override"
 	case kmsg.ConfigSourceDynamicBrokerConfig:
 		return "this broker, dynamic"
 	case kmsg.ConfigSourceDynamicDefaultBrokerConfig:
 		return "all brokers, dynamic"
 	case kmsg.ConfigSourceStaticBrokerConfig:
-		return "the broker's file"
+		return "server.properties"
 	case kmsg.ConfigSourceDefaultConfig:
 		return "default"
 	}

@@ -27,7 +27,7 @@ var groupChips = []chip[groupRow]{
 	{Name: "attention", Title: "need attention", is: func(g groupRow) bool { return g.Bad }},
 	{Name: "behind", Title: "behind", is: func(g groupRow) bool { return g.Lag > 0 }},
 	{Name: "empty", Title: "without members", is: func(g groupRow) bool { return g.Members == 0 }},
-	{Name: "unknown", Title: "lag not known", is: func(g groupRow) bool { return !g.Known || g.Unknown > 0 }},
+	{Name: "unknown", Title: "lag unknown", is: func(g groupRow) bool { return !g.Known || g.Unknown > 0 }},
 }
 
 func groups(ctx context.Context, c *Console, q question) (any, error) {
@@ -158,7 +158,7 @@ func (g *groupRow) judge(partitions []cluster.GroupPartition) {
 	}
 	switch {
 	case g.Fault != "":
-		g.Verdict, g.Bad = "not known: "+g.Fault, true
+		g.Verdict, g.Bad = "unknown: "+g.Fault, true
 	case unknownEnds(partitions) > 0:
 		g.Verdict, g.Bad = "log end offset unknown for "+plural(unknownEnds(partitions), "partition"), true
 	case stalled > 0:

@@ -59,7 +59,7 @@ func (k *keeper) progress() (rate int64, remaining string, stalled bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if left, known := k.pace.Remaining(); known {
-		remaining = left.String()
+		remaining = cluster.FormatDuration(left)
 	}
 	return int64(k.pace.Rate()), remaining, k.pace.Stalled()
 }

@@ -54,7 +54,7 @@ type regionData struct {
 func (c *Console) serveEvents(w http.ResponseWriter, r *http.Request, who user) {
 	target, err := url.Parse(r.URL.Query().Get("view"))
 	if err != nil {
-		plain(w, http.StatusBadRequest, "view is no address")
+		plain(w, http.StatusBadRequest, "view is not a valid URL")
 		return
 	}
 	p, known := c.pages[target.Path]
@@ -66,7 +66,7 @@ func (c *Console) serveEvents(w http.ResponseWriter, r *http.Request, who user) 
 	messages, leave, ok := c.watch(p, q)
 	if !ok {
 		w.Header().Set("Retry-After", "10")
-		plain(w, http.StatusServiceUnavailable, "too many watch; the page can be loaded again instead")
+		plain(w, http.StatusServiceUnavailable, "too many live views are open; reload the page to update it")
 		return
 	}
 	defer leave()

@@ -58,7 +58,7 @@ func TestARowChangesWhenABrokerStops(t *testing.T) {
 	delete(silent.Views, 3)
 	f.set(silent, nil)
 	w.until("event: region")
-	assert.Contains(t, w.until("data:"), "does not answer")
+	assert.Contains(t, w.until("data:"), "does not respond")
 }
 
 func TestAFailureIsToldAndTheStreamGoesOn(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 )
 
 func movesPage() page {
-	return page{path: "/moves", title: "Moves", file: "moves.html", under: "/moves", entry: true, pace: 2 * time.Second, live: []string{"moves"}, data: moves}
+	return page{path: "/moves", title: "Reassignments", file: "moves.html", under: "/moves", entry: true, pace: 2 * time.Second, live: []string{"moves"}, data: moves}
 }
 
 // movesData is the reassignments under way.

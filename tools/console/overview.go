@@ -98,7 +98,7 @@ func sentence(s *cluster.Snapshot, findings []health.Finding, counts health.Coun
 	}
 	at := slices.IndexFunc(events, func(e event) bool { return e.Kind == "broker" && e.Bad })
 	if at >= 0 {
-		text += fmt.Sprintf(". At %s: %s", events[at].At.Format(time.TimeOnly), events[at].Text)
+		text += fmt.Sprintf(". At %s: %s", events[at].At.Format(clockFormat), events[at].Text)
 	}
 	return text + "."
 }

@@ -105,7 +105,7 @@ func (c *Console) servePage(w http.ResponseWriter, r *http.Request, who user) {
 	p := c.pages[r.URL.Path]
 	q := question{path: r.URL.Path, values: r.URL.Query(), who: who}
 	if p.needs != nil && !p.needs(who) {
-		c.serveFault(w, q, http.StatusForbidden, errors.New("this page is not for who has not signed in: "+c.guard.String()))
+		c.serveFault(w, q, http.StatusForbidden, errors.New("this page requires signing in: "+c.guard.String()))
 		return
 	}
 	data, err := p.data(r.Context(), c, q)
@@ -146,7 +146,7 @@ func (c *Console) write(w http.ResponseWriter, code int, file, name string, data
 	var out bytes.Buffer
 	if err := c.templates[file].ExecuteTemplate(&out, name, data); err != nil {
 		c.Log.WithError(err).Errorf("the page %s", file)
-		plain(w, http.StatusInternalServerError, "the page could not be made")
+		plain(w, http.StatusInternalServerError, "could not render the page")
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
@@ -167,7 +167,7 @@ func printable(page string) string {
 // regions makes the live parts of a page.
 func (c *Console) regions(ctx context.Context, p page, q question) (map[string]string, error) {
 	if p.needs != nil && !p.needs(q.who) {
-		return nil, errors.New("not for who asks")
+		return nil, errors.New("access denied")
 	}
 	data, err := p.data(ctx, c, q)
 	if err != nil {

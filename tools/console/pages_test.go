@@ -31,9 +31,9 @@ func TestABrokerThatLeftIsTheFirstSentence(t *testing.T) {
 	s.console.changed()
 	body := s.page("/")
 	assert.Contains(t, body, "Degraded: broker 3 is down: it is not registered and has replicas of 3 partitions")
-	assert.Contains(t, body, "broker 3 left the in-sync replicas of orders-0, orders-1, orders-2")
-	assert.Contains(t, body, "broker 3 is not registered any more")
-	assert.Contains(t, s.page("/topic?name=orders"), `<span class="replica offline" title="broker 3 or its directory is out of use">3<i>✕</i></span>`)
+	assert.Contains(t, body, "broker 3 left the ISR of orders-0, orders-1, orders-2")
+	assert.Contains(t, body, "broker 3 is down: it is no longer registered")
+	assert.Contains(t, s.page("/topic?name=orders"), `<span class="replica offline" title="broker 3 or its log directory is offline">3<i>✕</i></span>`)
 	assert.Contains(t, s.page("/brokers"), "Broker 3 has replicas and is not registered.")
 	assert.Contains(t, s.page("/broker?id=1"), "Do not stop it now: 3 partitions would refuse acks=all.")
 }
@@ -54,7 +54,7 @@ func TestAClusterThatDoesNotAnswerIsAPageToo(t *testing.T) {
 	f.set(nil, errors.New("unable to dial: connection refused"))
 	a := serve(t, f, nil).get("/")
 	assert.Equal(t, http.StatusServiceUnavailable, a.code)
-	assert.Contains(t, a.body, "No broker answered.")
+	assert.Contains(t, a.body, "No broker responded.")
 }
 
 func TestThousandsOfTopicsAreShortPages(t *testing.T) {
@@ -92,7 +92,7 @@ func TestAGroupShowsItsLagAndWhyOneIsNotKnown(t *testing.T) {
 	f.read["billing"] = append(f.read["billing"], cluster.GroupPartition{Partition: plan.Partition{Topic: "orders", ID: 9}, Current: -1, End: 4})
 	body := serve(t, f, nil).page("/group?name=billing")
 	assert.Contains(t, body, "Lag ≥ 15: no members.")
-	assert.Contains(t, body, "not known: no commit")
+	assert.Contains(t, body, "unknown: no commit")
 	assert.Contains(t, body, `data-testid="lag-chart"`)
 }
 
@@ -102,7 +102,7 @@ func TestMovesShowWhatIsCopied(t *testing.T) {
 	f.snapshot.Moves = cluster.Moves{p: {Replicas: replicas(1, 2, 3), Adding: replicas(3), Removing: replicas(2)}}
 	f.snapshot.Dirs[3][0].Replicas[0].Size = 250
 	body := serve(t, f, nil).page("/moves")
-	assert.Contains(t, body, "1 partition moves, 750 B still to copy")
+	assert.Contains(t, body, "1 partition being reassigned, 750 B left to copy")
 	assert.Contains(t, body, "25%")
 }
 

@@ -29,16 +29,16 @@ func TestChangesBetweenLooksBecomeEvents(t *testing.T) {
 	gone := withoutBroker(2)
 	gone.Controller = 1
 	assert.Equal(t, []string{
-		"broker: broker 2 is not registered any more",
-		"controller: broker 1 is the controller now",
-		"isr: broker 2 left the in-sync replicas of orders-0, orders-1, orders-2",
-		"leader: broker 3 leads orders-1 now",
+		"broker: broker 2 is down: it is no longer registered",
+		"controller: broker 1 became the controller",
+		"isr: broker 2 left the ISR of orders-0, orders-1, orders-2",
+		"leader: broker 3 became the leader of orders-1",
 	}, texts(changes(threeBrokers(), gone)))
 	assert.Equal(t, []string{
 		"broker: broker 2 is registered",
-		"controller: broker 2 is the controller now",
-		"isr: broker 2 is in sync again with orders-0, orders-1, orders-2",
-		"leader: broker 2 leads orders-1 now",
+		"controller: broker 2 became the controller",
+		"isr: broker 2 rejoined the ISR of orders-0, orders-1, orders-2",
+		"leader: broker 2 became the leader of orders-1",
 	}, texts(changes(gone, threeBrokers())))
 	assert.Empty(t, changes(threeBrokers(), threeBrokers()))
 }
@@ -158,10 +158,10 @@ func TestAScanSaysHowFarItCameAndWhereToGoOn(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, int64(10), got.Next)
 	assert.Equal(t, int64(50), got.Of)
-	assert.Equal(t, "enough were found", got.Stopped)
+	assert.Equal(t, "the result limit was reached", got.Stopped)
 	got, err = scan{topic: topic, only: 0, from: "oldest", text: "nowhere", in: "any", most: 10, records: 20}.run(context.Background(), f)
 	require.NoError(t, err)
-	assert.Equal(t, "enough records were read", got.Stopped)
+	assert.Equal(t, "the scan's record limit was reached", got.Stopped)
 	assert.Equal(t, int64(20), got.Scanned)
 	assert.Equal(t, int64(20), got.Next)
 }

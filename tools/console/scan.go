@@ -79,7 +79,7 @@ func (s scan) run(ctx context.Context, c Cluster) (*found, error) {
 		piece, err := c.Read(ctx, r.leader, r.partition, r.at, pieceBytes)
 		switch {
 		case ctx.Err() != nil:
-			f.Stopped = "the time was up"
+			f.Stopped = "the time limit was reached"
 			continue
 		case err != nil:
 			f.Faults = append(f.Faults, r.partition.String()+": "+err.Error())
@@ -105,7 +105,7 @@ func (s scan) readers(ctx context.Context, c Cluster, f *found) ([]*reader, erro
 		}
 		key := plan.Partition{Topic: s.topic.Name, ID: p.ID}
 		if p.Unavailable() {
-			f.Faults = append(f.Faults, key.String()+": nobody leads it")
+			f.Faults = append(f.Faults, key.String()+": the partition has no leader")
 			continue
 		}
 		readers, partitions = append(readers, &reader{partition: key, leader: p.Leader}), append(partitions, key)
@@ -133,7 +133,7 @@ func (s scan) readers(ctx context.Context, c Cluster, f *found) ([]*reader, erro
 		start, begun := starts[r.partition]
 		end, ended := ends[r.partition]
 		if !begun || !ended {
-			reason := "its offsets are not known"
+			reason := "its offsets are unknown"
 			if err := failed[r.partition]; err != nil {
 				reason = err.Error()
 			}
@@ -175,12 +175,12 @@ func (s scan) keep(r *reader, records []*kgo.Record, f *found) {
 		}
 		switch {
 		case s.from != "newest" && len(r.kept) >= s.most && s.only >= 0:
-			f.Stopped, f.Next = "enough were found", one.Offset+1
+			f.Stopped, f.Next = "the result limit was reached", one.Offset+1
 			return
 		case f.Scanned >= s.records:
-			f.Stopped = "enough records were read"
+			f.Stopped = "the scan's record limit was reached"
 		case f.Bytes >= scanBytes:
-			f.Stopped = "enough bytes were read"
+			f.Stopped = "the scan's byte limit was reached"
 		default:
 			continue
 		}

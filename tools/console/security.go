@@ -60,18 +60,18 @@ func isLoopback(addr net.Addr) bool {
 func (g guard) String() string {
 	switch {
 	case g.users != nil:
-		return "for those who sign in"
+		return "restricted to signed-in users"
 	case g.local:
-		return "open to everybody on this machine"
+		return "open to this machine without authentication"
 	}
-	return "read-only and without records, since it can be reached from elsewhere and has no users (barnabas.console.users)"
+	return "read-only and hides records, because it is reachable from other hosts and has no users (barnabas.console.users)"
 }
 
 // who tells who asks; it answers the request itself when he may not.
 func (g guard) who(w http.ResponseWriter, r *http.Request) (user, bool) {
 	if g.users == nil {
 		if g.local && !namesLoopback(r.Host) {
-			plain(w, http.StatusMisdirectedRequest, "this console is asked by a loopback address or localhost only")
+			plain(w, http.StatusMisdirectedRequest, "this console accepts only a loopback address or localhost as the host name")
 			return user{}, false
 		}
 		local := g.local && !proxied(r)
@@ -89,10 +89,10 @@ func (g guard) who(w http.ResponseWriter, r *http.Request) (user, bool) {
 			return user{name: name, acts: acts, records: true}, true
 		case !looked:
 			w.Header().Set("Retry-After", "1")
-			plain(w, http.StatusTooManyRequests, "a wrong password came from there just now: try again in a second")
+			plain(w, http.StatusTooManyRequests, "too many failed sign-ins from this address: try again in a second")
 			return user{}, false
 		}
-		g.log.Warnf("console: a wrong password of %q from %s", name, r.RemoteAddr)
+		g.log.Warnf("console: failed authentication for user %q from %s", name, r.RemoteAddr)
 	}
 	w.Header().Set("WWW-Authenticate", `Basic realm="barnabas", charset="UTF-8"`)
 	plain(w, http.StatusUnauthorized, "sign in")
@@ -139,7 +139,7 @@ func (g *guard) reading(serve handlerFunc) http.Handler {
 func (g *guard) acting(serve handlerFunc) http.Handler {
 	return g.reading(func(w http.ResponseWriter, r *http.Request, who user) {
 		if !who.acts {
-			plain(w, http.StatusForbidden, "you may look here, and not act")
+			plain(w, http.StatusForbidden, "you have read-only access")
 			return
 		}
 		if r.Method == http.MethodPost {
@@ -161,7 +161,7 @@ func (g *guard) checkPost(w http.ResponseWriter, r *http.Request, who user) erro
 		return err
 	}
 	if !hmac.Equal([]byte(r.PostForm.Get("token")), []byte(g.token(who))) {
-		return errors.New("the form is not of this console, or of before it was started again: load the page anew")
+		return errors.New("the form is from another site or from before the console restarted: reload the page")
 	}
 	return nil
 }
@@ -185,7 +185,7 @@ func protected(next http.Handler) http.Handler {
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
 		h.Set("Cache-Control", "no-store")
 		if len(r.RequestURI) > maxURL {
-			plain(w, http.StatusRequestURITooLong, "the address is too long")
+			plain(w, http.StatusRequestURITooLong, "the URL is too long")
 			return
 		}
 		next.ServeHTTP(w, r)

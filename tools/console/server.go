@@ -67,7 +67,7 @@ func Serve(cfg Config) (*Server, error) {
 	go func() {
 		defer close(s.ended)
 		if err := s.http.Serve(netutil.LimitListener(socket, connections)); !errors.Is(err, http.ErrServerClosed) {
-			cfg.Log.WithError(err).Error("the console is not served any more")
+			cfg.Log.WithError(err).Error("the console has stopped")
 		}
 	}()
 	return s, nil
@@ -196,7 +196,7 @@ func (c *Console) limited(serve handlerFunc) handlerFunc {
 			defer func() { <-c.places }()
 		default:
 			w.Header().Set("Retry-After", "1")
-			plain(w, http.StatusServiceUnavailable, "too many requests are under way")
+			plain(w, http.StatusServiceUnavailable, "too many concurrent requests")
 			return
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), askTime)

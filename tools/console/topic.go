@@ -128,7 +128,7 @@ func partitionRowOf(t cluster.Topic, p cluster.Partition, sizes map[plan.Partiti
 }
 
 func boxOf(p cluster.Partition, id int32, stored *storedSize) replicaBox {
-	box := replicaBox{ID: id, State: "insync", Title: fmt.Sprintf("broker %d is in sync", id)}
+	box := replicaBox{ID: id, State: "insync", Title: fmt.Sprintf("broker %d is in the ISR", id)}
 	behind := ""
 	if stored != nil {
 		if lag, told := stored.lag[id]; told && lag > 0 {
@@ -139,13 +139,13 @@ func boxOf(p cluster.Partition, id int32, stored *storedSize) replicaBox {
 	case slices.Contains(p.Adding, id):
 		box.State, box.Title = "adding", fmt.Sprintf("broker %d is being added%s", id, behind)
 	case slices.Contains(p.Offline, id):
-		box.State, box.Title = "offline", fmt.Sprintf("broker %d or its directory is out of use", id)
+		box.State, box.Title = "offline", fmt.Sprintf("broker %d or its log directory is offline", id)
 	case !slices.Contains(p.ISR, id):
-		box.State, box.Title = "lagging", fmt.Sprintf("broker %d is not in sync%s", id, behind)
+		box.State, box.Title = "lagging", fmt.Sprintf("broker %d is not in the ISR%s", id, behind)
 	case slices.Contains(p.Removing, id):
-		box.State, box.Title = "removing", fmt.Sprintf("broker %d is going to leave", id)
+		box.State, box.Title = "removing", fmt.Sprintf("broker %d is being removed", id)
 	case id == p.Leader:
-		box.State, box.Title = "leader", fmt.Sprintf("broker %d leads", id)
+		box.State, box.Title = "leader", fmt.Sprintf("broker %d is the leader", id)
 	}
 	return box
 }

@@ -118,7 +118,7 @@ func (d *messagesData) read(t cluster.Topic, q question) (scan, error) {
 	if text := q.get("most"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 {
-			return s, bad("%q is no number of records", text)
+			return s, bad("%q is not a number of records", text)
 		}
 		s.most = min(n, mostRows)
 		d.Asked.Most = s.most
@@ -126,14 +126,14 @@ func (d *messagesData) read(t cluster.Topic, q question) (scan, error) {
 	switch s.in {
 	case "any", "key", "value", "header":
 	default:
-		return s, bad("a text can be looked for in any, key, value or header, not in %q", s.in)
+		return s, bad("the search field must be any, key, value or header, not %q", s.in)
 	}
 	switch s.from {
 	case "newest", "oldest":
 	case "offset":
 		n, err := strconv.ParseInt(d.Asked.Offset, 10, 64)
 		if err != nil || n < 0 {
-			return s, bad("%q is no offset", d.Asked.Offset)
+			return s, bad("%q is not an offset", d.Asked.Offset)
 		}
 		s.offset = n
 	case "time":
@@ -143,7 +143,7 @@ func (d *messagesData) read(t cluster.Topic, q question) (scan, error) {
 		}
 		s.at = at.UnixMilli()
 	default:
-		return s, bad("records can be read from newest, oldest, offset or time, not from %q", s.from)
+		return s, bad("the start position must be newest, oldest, offset or time, not %q", s.from)
 	}
 	return s, nil
 }
@@ -157,7 +157,7 @@ func parseTime(text string) (time.Time, error) {
 	}
 	at, err := cluster.ParseDateTime(text)
 	if err != nil {
-		return at, bad("%q is no time such as 2026-01-31T09:00 (UTC)", text)
+		return at, bad("%q is not a time such as 2026-01-31T09:00 (UTC)", text)
 	}
 	return at, nil
 }

@@ -41,7 +41,7 @@ var topicChips = []chip[topicRow]{
 	{Name: "under-replicated", Title: "under-replicated", is: func(t topicRow) bool { return t.UnderReplicated > 0 }},
 	{Name: "unavailable", Title: "unavailable", is: func(t topicRow) bool { return t.Offline > 0 }},
 	{Name: "under-min-isr", Title: "under min ISR", is: func(t topicRow) bool { return t.UnderMinISR > 0 }},
-	{Name: "overrides", Title: "own settings", is: func(t topicRow) bool { return t.Overrides > 0 }},
+	{Name: "overrides", Title: "with overrides", is: func(t topicRow) bool { return t.Overrides > 0 }},
 	{Name: "internal", Title: "internal", is: func(t topicRow) bool { return t.Internal }},
 	{Name: "empty", Title: "nothing stored", is: func(t topicRow) bool { return t.Size == 0 }},
 }
@@ -158,11 +158,11 @@ func retention(ms string) string {
 	d, err := time.ParseDuration(ms + "ms")
 	switch {
 	case ms == "-1":
-		return "for ever"
+		return "unlimited"
 	case err != nil:
 		return ms + " ms"
 	case d%(24*time.Hour) == 0 && d > 0:
 		return plural(int(d/(24*time.Hour)), "day")
 	}
-	return d.String()
+	return cluster.FormatDuration(d)
 }

@@ -22,7 +22,7 @@ func TestNothingIsGreenWithoutZooKeeper(t *testing.T) {
 	for _, path := range []string{"/", "/doctor", "/brokers", "/broker?id=2", "/topic?name=orders", "/topics"} {
 		body := s.page(path)
 		assert.NotContains(t, body, green, path)
-		assert.NotContains(t, body, "✓ answers", path)
+		assert.NotContains(t, body, "✓ up", path)
 		assert.Contains(t, body, "ZooKeeper is unavailable", path)
 	}
 	a := s.get("/api/v1/health")

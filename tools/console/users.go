@@ -38,18 +38,18 @@ func ReadUsers(path string) (Users, error) {
 		name, rest, _ := strings.Cut(line, ":")
 		role, password, ok := strings.Cut(rest, ":")
 		if !ok || name == "" || password == "" || role != "viewer" && role != "operator" {
-			return nil, fmt.Errorf("%s, line %d: name:viewer:password or name:operator:password is needed", path, n)
+			return nil, fmt.Errorf("%s, line %d: expected name:viewer:password or name:operator:password", path, n)
 		}
 		if !utf8.ValidString(line) { // browsers send UTF-8, so this user could never sign in
 			return nil, fmt.Errorf("%s, line %d: the line is not UTF-8; save the file as UTF-8", path, n)
 		}
 		if _, twice := users[name]; twice {
-			return nil, fmt.Errorf("%s, line %d: %s is there twice", path, n, textfile.Excerpt(name))
+			return nil, fmt.Errorf("%s, line %d: user %s is listed twice", path, n, textfile.Excerpt(name))
 		}
 		users[name] = signIn{sha256.Sum256([]byte(password)), role == "operator"}
 	}
 	if len(users) == 0 {
-		return nil, fmt.Errorf("%s names no users", path)
+		return nil, fmt.Errorf("%s lists no users", path)
 	}
 	return users, nil
 }

@@ -69,7 +69,7 @@
   async function poll() {
     try {
       const answer = await fetch(location.href, { headers: { Accept: "text/html" } });
-      if (!answer.ok) throw new Error("the console answers " + answer.status);
+      if (!answer.ok) throw new Error("the console responded with HTTP " + answer.status);
       const page = new DOMParser().parseFromString(await answer.text(), "text/html");
       for (const part of page.querySelectorAll("[data-region]")) {
         const here = region(part.dataset.region);
@@ -104,7 +104,7 @@
       tick();
     });
     stream.onerror = () => {
-      fault = "the stream broke off";
+      fault = "the live connection was lost";
       pollFor(true);
       tick();
       if (stream.readyState === EventSource.CLOSED) setTimeout(listen, 10000); // refused: it is full, or gone
