@@ -24,7 +24,7 @@ func TestTheNativeToolsComeInByWhatTheyProve(t *testing.T) {
 	assert.Contains(t, native("hello\n", "produce orders"), "Produced 1 record to orders.")
 	assert.Equal(t, "hello", native("", "consume orders -f %v"))
 	assert.Contains(t, native("", "health"), "HEALTHY")
-	assert.Contains(t, native("", "plan spread"), "nothing has to change")
+	assert.Contains(t, native("", "plan spread"), "no reassignment is needed")
 
 	carol["sasl.jaas.config"] = strings.ReplaceAll(carol["sasl.jaas.config"], "carol-secret", "guess")
 	out, err := tryToRun(t, "", bin, "topic", "list", "--bootstrap-server", door, "--command-config", write(t, carol))

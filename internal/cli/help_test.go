@@ -49,7 +49,7 @@ func TestAnUnknownWordGetsASuggestionAndExitsWithTwo(t *testing.T) {
 		out, code := call(t, nil, cluster.Binary(t), strings.Fields(line)...)
 		assert.Equal(t, 2, code, line)
 		assert.Contains(t, out, want, line)
-		assert.Contains(t, out, "--help tells more", line)
+		assert.Contains(t, out, "--help' for usage", line)
 	}
 }
 

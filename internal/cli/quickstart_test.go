@@ -281,7 +281,7 @@ func TestQuickstartServesTheConsole(t *testing.T) {
 	}
 	for path, want := range map[string]string{
 		"/": "Healthy: 1 broker answering", "/brokers": "127.0.0.1:" + strconv.Itoa(port), "/topics": `id="topic-orders"`, "/topic?name=orders": "Every replica is in sync.",
-		"/topic/config?name=orders": "retention.ms", "/topic/messages?name=orders": "&lt;script&gt;alert(1)&lt;/script&gt;", "/groups": "There are no groups.", "/moves": "Nothing moves.", "/doctor": "Nothing is wrong",
+		"/topic/config?name=orders": "retention.ms", "/topic/messages?name=orders": "&lt;script&gt;alert(1)&lt;/script&gt;", "/groups": "There are no groups.", "/moves": "No reassignment is running.", "/doctor": "Nothing is wrong",
 		"/readyz": "ready", "/api/v1/health": `"healthy": true`,
 	} {
 		code, body := get(path)
