@@ -128,12 +128,12 @@ func (m *mover) emptied(brokers int) {
 	assert.Equal(m.t, before, now, "a dry run changes nothing")
 
 	got := m.ok("broker drain " + last + " --throttle 50MB/s --rollback " + back)
-	assert.Contains(m.t, got.stderr, "Broker "+last+" has no replicas any more: it can be stopped.")
+	assert.Contains(m.t, got.stderr, "Broker "+last+" has no replicas left: it can be stopped.")
 	m.eventually(each(func(replicas []int32, leader int32) bool {
 		return !slices.Contains(replicas, int32(brokers)) && len(replicas) == brokers-1 && leader == replicas[0]
 	}), "the broker is empty, and who is to lead does, though nobody evens leaders out")
 	assert.Zero(m.t, m.throttles(), "the throttle does not outlive the move")
-	assert.Contains(m.t, m.ok("broker drain "+last+" --dry-run").stdout, "nothing has to change")
+	assert.Contains(m.t, m.ok("broker drain "+last+" --dry-run").stdout, "no reassignment is needed")
 
 	assert.Equal(m.t, 1, m.run("reassign verify "+back).code)
 	m.ok("reassign run " + back + " --wait")
@@ -176,7 +176,7 @@ func (m *mover) hurried(brokers int) {
 	select {
 	case got := <-ended:
 		assert.Equal(m.t, 1, got.code)
-		assert.Contains(m.t, got.stderr, "ended by somebody else")
+		assert.Contains(m.t, got.stderr, "another client cancelled or replaced")
 	case <-time.After(settle):
 		require.Fail(m.t, "nobody told that the move was cancelled")
 	}
@@ -215,7 +215,7 @@ func TestABrokerIsDrainedAndFilledAgain(t *testing.T) {
 	m.eventually(each(func(replicas []int32, _ int32) bool { return len(replicas) == 2 }), "two replicas")
 	m.c.Brokers[brokers-1].Kill(t)
 	got := m.ok("broker drain 3 --wait")
-	assert.Contains(t, got.stderr, "Broker 3 has no replicas any more")
+	assert.Contains(t, got.stderr, "Broker 3 has no replicas left")
 	m.eventually(each(func(replicas []int32, _ int32) bool { return len(replicas) == 2 && !slices.Contains(replicas, 3) }), "all are on the other two")
 }
 

@@ -76,7 +76,7 @@ func (s *scene) records() {
 	assert.Equal(s.t, "x=1:2/a=b;y=/a=b;", s.ok("consume copy --partition 0 --from 2 -f %k=%v/%h;", "").stdout)
 	bad := runWith(s.t, "a:1\nb\n", s.server, "produce", "copy", "--key-separator", ":")
 	assert.Equal(s.t, 1, bad.code)
-	assert.Contains(s.t, bad.stderr, `line 2: there is no ":" in it`)
+	assert.Contains(s.t, bad.stderr, `line 2: the key separator ":" is missing`)
 	for _, call := range []string{"consume nope", "produce nope", "consume raw --partition 7"} {
 		assert.Equal(s.t, 3, runWith(s.t, "", s.server, strings.Fields(call)...).code, call)
 	}
@@ -117,7 +117,7 @@ func (s *scene) settings() {
 		s.ok("config unset "+c.entity+" "+c.name, "")
 	}
 	s.ok("config set topic raw retention.ms=60000", "")
-	assert.Equal(s.t, "SETTING       TOPIC raw  copy\nretention.ms  60000      604800000\n", s.ok("config diff topic raw copy", "").stdout)
+	assert.Equal(s.t, "CONFIG        TOPIC raw  copy\nretention.ms  60000      604800000\n", s.ok("config diff topic raw copy", "").stdout)
 	refused := runWith(s.t, "", s.server, "config", "set", "topic", "raw", "retention.ms=soon")
 	assert.Equal(s.t, 1, refused.code)
 	for _, call := range []string{"config get topic nope", "config get broker 9", "config get topic raw no.such", "elect nope"} {

@@ -66,7 +66,7 @@ func TestTheSameIsPrintedOfApacheKafkasSecurity(t *testing.T) {
 func (s *scene) secured(record bool) {
 	s.play(secured, record)
 	s.exported()
-	assert.Equal(s.t, run(s.t, s.server, "acl", "check", "User:ANONYMOUS", "alter", "cluster").stdout, "DENIED: User:ANONYMOUS may not alter cluster:kafka-cluster from *\n    no list concerns it, and allow.everyone.if.no.acl.found decides\n    brokers do not tell super.users\n", "what brokers keep to themselves is said")
+	assert.Equal(s.t, run(s.t, s.server, "acl", "check", "User:ANONYMOUS", "alter", "cluster").stdout, "DENIED: User:ANONYMOUS may not alter cluster:kafka-cluster from *\n    the resource has no ACLs, so allow.everyone.if.no.acl.found applies\n    brokers do not reveal super.users\n", "what brokers keep to themselves is said")
 	s.looked()
 }
 
@@ -140,5 +140,5 @@ func (s *scene) looked() {
 	assert.Equal(s.t, 2, strings.Count(rows, "\n"), rows)
 	assert.Contains(s.t, rows, `"value":"value 9"`)
 	sound := s.ok("log verify "+s.c.Brokers[0].Dir, "").stdout
-	assert.Regexp(s.t, `(?m)^orders-1 +1 +\d+ +0 +5 +0 +use it as it is$`, sound)
+	assert.Regexp(s.t, `(?m)^orders-1 +1 +\d+ +0 +5 +0 +load it without recovery$`, sound)
 }

@@ -81,7 +81,7 @@ func TestTroubleIsSeenAndMended(t *testing.T) {
 	assert.Contains(t, v.rules(), "broker_not_answering", "long before its session ends")
 	list := run(t, server, "broker", "list")
 	assert.Zero(t, list.code)
-	assert.Contains(t, list.stdout, "does not answer: ")
+	assert.Contains(t, list.stdout, "does not respond: ")
 }
 
 func TestAGroupWithMembersIsLeftAloneAndItsMembersAreNamed(t *testing.T) {

@@ -4,7 +4,7 @@ changes:
   - kind: topic
     name: orders
     action: delete
-    what: 2 partitions, 760 B on all brokers, read by billing
+    what: 2 partitions, 760 B on all brokers, consumed by billing
     from: null
     to: null
     done: false
