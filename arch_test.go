@@ -65,7 +65,7 @@ var mayImport = map[string][]string{
 
 	"controller": {"zkstate", "config", "admin", "broker/wire", "broker/peer"},
 
-	"tools":             {"broker/wire", "broker/auth", "ssl", "broker/acl", "broker/record", "zkstate", "config", "config/secret", "admin", "admin/plan", "admin/cluster", "tools/...", "kerberos", "oauth", "textfile"},
+	"tools":             {"tools/internal/...", "tools/spelling", "admin/plan", "zkstate"},
 	"tools/native":      {"tools", "tools/spelling", "tools/znode", "tools/logdir", "tools/dumplog", "admin", "admin/cluster", "admin/health", "admin/plan", "broker/acl", "broker/commitlog", "broker/record", "zkstate", "textfile"},
 	"tools/console":     {"tools/native", "admin", "broker/acl", "admin/cluster", "admin/health", "admin/plan", "textfile"}, // serves the native tools' documents
 	"tools/znode":       {"zkstate"},
@@ -76,6 +76,12 @@ var mayImport = map[string][]string{
 	"tools/dumplog":     {"broker/vfs", "broker/record", "broker/commitlog", "tools/options"},
 	"tools/zkaccess":    {"config", "ssl", "kerberos", "zkstate/sasl"},
 	"tools/zkshell":     {"tools/options", "tools/zkaccess", "zkstate/embedded/client", "zkstate/embedded/proto", "textfile"}, // a shell needs what the common library leaves out
+
+	"tools/internal/...":       {"broker/wire", "broker/acl", "broker/record", "zkstate", "config", "config/secret", "admin", "admin/plan", "admin/cluster", "tools/internal/cli", "tools/internal/connect", "tools/options", "tools/subcommands", "tools/spelling", "tools/zkaccess", "textfile"},
+	"tools/internal/elections": {"zkstate", "admin/plan", "admin/cluster", "tools/internal/cli", "tools/internal/connect", "tools/internal/reassign", "tools/options", "textfile"},
+	"tools/internal/connect":   {"broker/auth", "ssl", "kerberos", "oauth", "zkstate", "config", "config/secret", "textfile", "admin", "tools/internal/cli", "tools/subcommands", "tools/zkaccess"},
+	"tools/internal/cli":       {"config", "admin/plan", "admin/cluster", "tools/options", "textfile"},
+	"tools/internal/tooltest":  {"tools/options"},
 
 	"internal/cli":          {"internal/node", "internal/watchdog", "internal/webconsole", "internal/memlimit", "config", "tools", "tools/console", "tools/dumplog", "tools/native", "tools/zkshell", "zkstate/embedded"},
 	"internal/node":         {"internal/webconsole", "broker", "broker/metrics", "broker/peer", "config", "controller", "tools/console", "tools/zkaccess", "zkstate"},

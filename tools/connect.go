@@ -1,39 +1,31 @@
 package tools
 
 import (
-	"io"
 	"time"
 
-	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/tools/zkaccess"
+	"barnabas/tools/internal/connect"
 	"barnabas/zkstate"
 )
 
-// Connect makes a client of the brokers at server (host:port, separated by commas) with the settings of a client property file, "" for none: what --bootstrap-server and --command-config give to
-// Kafka's commands. name is what the client is called unless the file says otherwise.
+// Connect creates a client as --bootstrap-server and --command-config do. server is a
+// comma-separated list of host:port, file a client properties file or "", and name the client.id
+// unless the file sets one.
 func Connect(server, file, name string, more ...kgo.Opt) (*kgo.Client, error) {
-	settings, err := readClientSettings(file, nil)
-	if err != nil {
-		return nil, err
-	}
-	if server != "" {
-		settings["bootstrap.servers"] = server
-	}
-	nameClient(settings, name)
-	return connect(settings, more...)
+	return connect.FromFile(server, file, name, more...)
 }
 
-// ConnectZooKeeper opens a session for who only reads, by the settings of a file for --zk-tls-config-file, "" for none, and as whom KAFKA_OPTS says. It fails with zkstate.ErrNoSession when no server gives
-// one in time.
+// ConnectZooKeeper opens a session for reading. tlsFile is as for --zk-tls-config-file, or "", and
+// the SASL login comes from KAFKA_OPTS. It returns zkstate.ErrNoSession on a timeout.
 func ConnectZooKeeper(servers, tlsFile string, within time.Duration) (*zkstate.Client, error) {
-	access, err := zkaccess.Read(tlsFile, "", zkaccess.JavaOptions())
-	if err != nil {
-		return nil, err
-	}
-	quiet := logrus.New()
-	quiet.SetOutput(io.Discard)
-	return zkstate.Connect(zkstate.Config{Servers: servers, TLS: access.TLS, SASL: access.Account, MaxPacketBytes: access.MaxPacketBytes,
-		Reads: true, SessionTimeout: toolsTimeout, ConnectTimeout: within, Log: logrus.NewEntry(quiet)})
+	return connect.ReadOnlyZooKeeper(servers, tlsFile, within)
+}
+
+// Producer writes to one topic, idempotently unless the topic's message format is older than 0.11.
+type Producer = connect.Producer
+
+// NewProducer connects as [Connect] does.
+func NewProducer(server, file, name string, more ...kgo.Opt) (*Producer, error) {
+	return connect.NewProducer(server, file, name, more...)
 }

@@ -86,7 +86,7 @@ var parsers = []struct {
 	input      func(source) string
 }{
 	{"properties", "../../textfile/testdata/java-properties.jsonl", source.properties},
-	{"bootstrap", "../../tools/testdata/kafka-bootstrap.jsonl", source.bootstrap},
+	{"bootstrap", "../../tools/internal/connect/testdata/kafka-bootstrap.jsonl", source.bootstrap},
 	{"listeners", "../../config/testdata/kafka-listeners.jsonl", source.listeners},
 	{"zookeeper", "../../zkstate/testdata/zookeeper-connect.jsonl", source.zookeeper},
 }

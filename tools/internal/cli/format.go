@@ -1,0 +1,105 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/base64"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/google/uuid"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/admin/plan"
+	"barnabas/config"
+)
+
+// JoinPartitions lists partitions as topic-number.
+func JoinPartitions(list []plan.Partition, separator string) string {
+	parts := make([]string, len(list))
+	for i, p := range list {
+		parts[i] = p.String()
+	}
+	return strings.Join(parts, separator)
+}
+
+// JavaList is a list as Java prints it.
+func JavaList(list []string) string { return "[" + strings.Join(list, ", ") + "]" }
+
+// Plural is the ending of a noun that counts n things.
+func Plural(n int) string {
+	if n == 1 {
+		return ""
+	}
+	return "s"
+}
+
+// RandomUUID is a random id as Kafka writes them: 22 characters of base64, the first of which would not make it look like an option.
+func RandomUUID() string {
+	for {
+		id := uuid.New()
+		if text := base64.RawURLEncoding.EncodeToString(id[:]); text[0] != '-' {
+			return text
+		}
+	}
+}
+
+func TopicKeyList() string {
+	var names []string
+	for _, k := range config.Topic.Keys() {
+		names = append(names, k.Name)
+	}
+	return strings.Join(names, ", ")
+}
+
+// Described is what Kafka says of an error code.
+func Described(err error) string {
+	var code *kerr.Error
+	if errors.As(err, &code) {
+		return code.Description
+	}
+	return err.Error()
+}
+
+// Duplicates lists what is in a list more than once.
+func Duplicates[T comparable](list []T) []T {
+	times := map[T]int{}
+	var twice []T
+	for _, item := range list {
+		if times[item]++; times[item] == 2 {
+			twice = append(twice, item)
+		}
+	}
+	return twice
+}
+
+func SortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
+	keys := slices.Collect(maps.Keys(m))
+	slices.Sort(keys)
+	return keys
+}
+
+func JoinInts(ids []int32) string {
+	parts := make([]string, len(ids))
+	for i, id := range ids {
+		parts[i] = strconv.Itoa(int(id))
+	}
+	return strings.Join(parts, ",")
+}
+
+// SyncWriter lets several goroutines write.
+type SyncWriter struct {
+	mu sync.Mutex
+	W  io.Writer
+}
+
+// Write waits until nobody else writes.
+func (t *SyncWriter) Write(p []byte) (int, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.W.Write(p)
+}

@@ -1,0 +1,15 @@
+package clients
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"barnabas/tools/internal/cli"
+	"barnabas/tools/internal/tooltest"
+)
+
+func TestAnEmptyGroupIsNotThatOfTheFile(t *testing.T) {
+	_, err := consumerClient(cli.Command{}, tooltest.Parsed(t, consoleConsumerOptions, "--topic", "t", "--group", "", "--consumer.config", tooltest.TempFile(t, "group.id=billing")))
+	assert.ErrorContains(t, err, "Detected group ids: '', 'billing'")
+}

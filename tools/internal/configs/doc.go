@@ -1,0 +1,3 @@
+// Package configs is kafka-configs (configs, quotas and SCRAM credentials, through brokers or
+// directly on ZooKeeper) and kafka-client-metrics.
+package configs

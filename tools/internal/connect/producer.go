@@ -1,0 +1,132 @@
+package connect
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Producer writes to one topic, idempotently unless the topic's message format is older than 0.11.
+// Brokers reject every idempotent batch for such a topic, so the records are sent again, in order,
+// by a client without idempotence. That needs no permission to read the topic's config.
+type Producer struct {
+	sending  sync.Mutex // held to use or replace client
+	Client   *kgo.Client
+	fallback func() (*kgo.Client, error) // nil: there is none, or it is in use
+
+	mu       sync.Mutex // promises take this one only, since they run while sending is held
+	rejected []rejectedRecord
+}
+
+type rejectedRecord struct {
+	ctx     context.Context
+	record  *kgo.Record
+	promise func(*kgo.Record, error)
+}
+
+// NewProducer connects as [FromFile] does.
+func NewProducer(server, file, name string, more ...kgo.Opt) (*Producer, error) {
+	client, err := FromFile(server, file, name, more...)
+	if err != nil {
+		return nil, err
+	}
+	return WrapProducer(client, func() (*kgo.Client, error) {
+		return kgo.NewClient(append(client.Opts(), kgo.DisableIdempotentWrite())...)
+	}), nil
+}
+
+// ! WrapProducer makes a Producer of a client. fallback creates the client without idempotence, or
+// ! is nil if idempotence is required.
+func WrapProducer(client *kgo.Client, fallback func() (*kgo.Client, error)) *Producer {
+	return &Producer{Client: client, fallback: fallback}
+}
+
+// Produce sends a record, and calls promise once with the final result.
+func (p *Producer) Produce(ctx context.Context, r *kgo.Record, promise func(*kgo.Record, error)) {
+	p.sending.Lock()
+	defer p.sending.Unlock()
+	p.resend()
+	if p.fallback == nil {
+		p.Client.Produce(ctx, r, promise)
+		return
+	}
+	p.Client.Produce(ctx, r, func(r *kgo.Record, err error) {
+		if !errors.Is(err, kerr.UnsupportedForMessageFormat) {
+			promise(r, err)
+			return
+		}
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.rejected = append(p.rejected, rejectedRecord{ctx, r, promise}); len(p.rejected) == 1 {
+			go func() { // the next record may be long in coming
+				p.sending.Lock()
+				defer p.sending.Unlock()
+				p.resend()
+			}()
+		}
+	})
+}
+
+// ProduceSync sends a record at once and waits for its result.
+func (p *Producer) ProduceSync(r *kgo.Record) error {
+	result := make(chan error, 1)
+	p.Produce(context.Background(), r, func(_ *kgo.Record, err error) { result <- err })
+	if err := p.Flush(context.Background()); err != nil {
+		return err
+	}
+	return <-result
+}
+
+// resend changes to the fallback client if records were rejected. The caller holds sending.
+func (p *Producer) resend() {
+	p.mu.Lock()
+	var first []rejectedRecord
+	if len(p.rejected) > 0 {
+		first = p.rejected[:1]
+	}
+	p.mu.Unlock()
+	if first == nil || p.fallback == nil {
+		return
+	}
+	// The records in flight are rejected too. The flush fails only when their context has ended,
+	// and then they fail with its error.
+	_ = p.Client.Flush(first[0].ctx)
+	client, err := p.fallback()
+	if p.fallback = nil; err == nil {
+		p.Client.Close()
+		p.Client = client
+	}
+	p.mu.Lock()
+	rejected := p.rejected
+	p.rejected = nil
+	p.mu.Unlock()
+	for _, r := range rejected {
+		if err != nil {
+			r.promise(r.record, err)
+		} else {
+			p.Client.Produce(r.ctx, r.record, r.promise)
+		}
+	}
+}
+
+// Flush waits until every record has its final result.
+func (p *Producer) Flush(ctx context.Context) error {
+	p.sending.Lock()
+	defer p.sending.Unlock()
+	if err := p.Client.Flush(ctx); err != nil {
+		return err
+	}
+	p.resend()
+	return p.Client.Flush(ctx)
+}
+
+// Close ends the connections; records that were not flushed fail.
+func (p *Producer) Close() {
+	p.sending.Lock()
+	defer p.sending.Unlock()
+	p.fallback = nil
+	p.Client.Close()
+}

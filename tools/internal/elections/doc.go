@@ -1,0 +1,2 @@
+// Package elections is kafka-leader-election and kafka-preferred-replica-election.
+package elections

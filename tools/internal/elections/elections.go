@@ -1,0 +1,205 @@
+package elections
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/admin/cluster"
+	"barnabas/admin/plan"
+	"barnabas/textfile"
+	"barnabas/tools/internal/cli"
+	"barnabas/tools/internal/connect"
+	"barnabas/tools/options"
+)
+
+var leaderElectionOptions = []options.Option{
+	{Name: "admin.config", Arity: options.One, Value: "String: config file", Doc: "Property file with settings of the client."},
+	{Name: "all-topic-partitions", Doc: "Elect for all partitions that are eligible."},
+	{Name: "bootstrap-server", Arity: options.One, Value: "String: host:port", Doc: "Brokers to connect to, as host:port, separated by commas. Required."},
+	{Name: "election-type", Arity: options.One, Value: "[PREFERRED,UNCLEAN]: election type", Doc: "preferred: the first replica becomes leader where it is in sync; unclean: where no replica in sync is alive, another becomes leader, and what it lacks is lost. Required."},
+	{Name: "help", Doc: "Print this text."},
+	{Name: "partition", Arity: options.One, Value: "Integer: partition id", Doc: "The partition, with --topic."},
+	{Name: "path-to-json-file", Arity: options.One, Value: "String: Path to JSON file", Doc: `The partitions: {"partitions": [{"topic": "foo", "partition": 1}, {"topic": "foobar", "partition": 2}]}.`},
+	{Name: "topic", Arity: options.One, Value: "String: topic name", Doc: "The topic, with --partition."},
+	{Name: "version", Doc: "Print the version."},
+}
+
+// LeaderElection is kafka-leader-election.
+func LeaderElection(args []string, _ io.Reader, stdout, stderr io.Writer) int {
+	f := cli.Command{Class: "kafka.admin.LeaderElectionCommand", Options: leaderElectionOptions, OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr,
+		Intro: "This tool attempts to elect a new leader for a set of topic partitions. The type of elections supported are preferred replicas and unclean replicas."}
+	set, code, over := f.Parse(args)
+	if over {
+		return code
+	}
+	if err := leaderElection(f, set); err != nil {
+		return f.Uncaught(err)
+	}
+	return 0
+}
+
+func leaderElection(f cli.Command, set *options.Set) error {
+	if err := wrongElectionCall(set); err != nil {
+		return err
+	}
+	text, err := set.Value("election-type")
+	if err != nil {
+		return err
+	}
+	kind := cluster.ElectPreferred
+	switch strings.ToLower(text) {
+	case "preferred":
+	case "unclean":
+		kind = cluster.ElectUnclean
+	default:
+		return &cli.BadArgument{Reason: fmt.Sprintf("Cannot parse argument '%s' of option election-type", text)}
+	}
+	var partitions []plan.Partition
+	switch {
+	case set.Has("path-to-json-file"):
+		if partitions, err = readElectionFile(set, "Replica"); err != nil {
+			return err
+		}
+	case set.Has("topic"):
+		topic, err := set.Value("topic")
+		if err != nil {
+			return err
+		}
+		number, err := set.Value("partition")
+		if err != nil {
+			return err
+		}
+		id, err := strconv.ParseInt(number, 10, 32)
+		if err != nil {
+			return &cli.BadArgument{Reason: fmt.Sprintf("Cannot parse argument '%s' of option partition", number)}
+		}
+		partitions = []plan.Partition{{Topic: topic, ID: int32(id)}}
+	}
+	client, err := connect.ElectionClient.Connect(set)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	results, err := cluster.New(client).Elect(context.Background(), kind, partitions)
+	if err != nil {
+		return electionRefused(f, err)
+	}
+	return printElection(f, results, electionWords{
+		done:  fmt.Sprintf("Successfully completed leader election (%s) for partitions", kind),
+		noop:  "Valid replica already elected for partitions",
+		fault: fmt.Sprintf("Error completing leader election (%s) for partition:", kind),
+		sum:   "replica(s) could not be elected",
+	})
+}
+
+// wrongElectionCall says what options lack, all of them at once.
+func wrongElectionCall(set *options.Set) error {
+	var missing []string
+	for _, option := range []string{"election-type", "bootstrap-server"} {
+		if !set.Has(option) {
+			missing = append(missing, option)
+		}
+	}
+	if missing != nil {
+		return &cli.CommandFailed{Reason: "Missing required option(s): " + strings.Join(missing, ", ")}
+	}
+	ways := 0
+	for _, option := range []string{"topic", "all-topic-partitions", "path-to-json-file"} {
+		if set.Has(option) {
+			ways++
+		}
+	}
+	switch {
+	case ways != 1:
+		return &cli.CommandFailed{Reason: "One and only one of the following options is required: topic, all-topic-partitions, path-to-json-file"}
+	case set.Has("topic") && !set.Has("partition"):
+		return &cli.CommandFailed{Reason: "Missing required option(s): partition"}
+	case set.Has("partition") && !set.Has("topic"):
+		return &cli.CommandFailed{Reason: "Option partition is only allowed if topic is used"}
+	}
+	return nil
+}
+
+// readElectionFile reads which partitions an election is for; what names them in errors.
+func readElectionFile(set *options.Set, what string) ([]plan.Partition, error) {
+	file, err := cli.ReadFileOption(set, "path-to-json-file")
+	if err != nil {
+		return nil, err
+	}
+	field, there, err := file.Field("partitions")
+	if err != nil {
+		return nil, err
+	}
+	if !there {
+		return nil, &cli.OperationFailed{Reason: what + ` election data is missing "partitions" field`}
+	}
+	list, err := field.List()
+	if err != nil {
+		return nil, err
+	}
+	partitions := []plan.Partition{}
+	for item := range list {
+		p, err := cli.ReadPartition(item)
+		if err != nil {
+			return nil, err
+		}
+		partitions = append(partitions, p)
+	}
+	if twice := cli.Duplicates(partitions); len(twice) > 0 {
+		return nil, &cli.OperationFailed{Reason: fmt.Sprintf("%s election data contains duplicate partitions: %s", what, textfile.List(twice, ","))}
+	}
+	return partitions, nil
+}
+
+// electionRefused says what the originals say when an election is refused as a whole.
+func electionRefused(f cli.Command, err error) error {
+	for code, text := range map[*kerr.Error]string{kerr.RequestTimedOut: "Timeout waiting for election results", kerr.ClusterAuthorizationFailed: "Not authorized to perform leader election"} {
+		if errors.Is(err, code) {
+			fmt.Fprintln(f.Stdout, text)
+			return &cli.CommandFailed{Reason: text}
+		}
+	}
+	return err
+}
+
+// electionWords are what the two election tools say.
+type electionWords struct{ done, noop, fault, sum string }
+
+func printElection(f cli.Command, results map[plan.Partition]error, words electionWords) error {
+	all := plan.Assignment{}
+	for p := range results {
+		all[p] = nil
+	}
+	var done, noop []plan.Partition
+	var failed []error
+	for _, p := range all.Partitions() {
+		switch err := results[p]; {
+		case err == nil:
+			done = append(done, p)
+		case errors.Is(err, kerr.ElectionNotNeeded):
+			noop = append(noop, p)
+		}
+	}
+	if done != nil {
+		fmt.Fprintf(f.Stdout, "%s %s\n", words.done, cli.JoinPartitions(done, ", "))
+	}
+	if noop != nil {
+		fmt.Fprintf(f.Stdout, "%s %s\n", words.noop, cli.JoinPartitions(noop, ", "))
+	}
+	for _, p := range all.Partitions() {
+		if err := results[p]; err != nil && !errors.Is(err, kerr.ElectionNotNeeded) {
+			fmt.Fprintf(f.Stdout, "%s %v: %s: %s\n", words.fault, p, cli.ExceptionClass(err), err)
+			failed = append(failed, err)
+		}
+	}
+	if failed == nil {
+		return nil
+	}
+	return &cli.SuppressedErrors{CommandFailed: cli.CommandFailed{Reason: fmt.Sprintf("%d %s", len(failed), words.sum)}, Others: failed}
+}

@@ -1,0 +1,2 @@
+// Package groups is kafka-consumer-groups and kafka-streams-application-reset.
+package groups

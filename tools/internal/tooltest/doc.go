@@ -1,0 +1,2 @@
+// Package tooltest runs tools in tests, and has a fake broker for them.
+package tooltest

@@ -1,0 +1,2 @@
+// Package topics is kafka-topics, through brokers or directly on ZooKeeper.
+package topics
