@@ -8,7 +8,8 @@ import (
 	"barnabas/tools/spelling"
 )
 
-// commandsOfClasses names the tools of Java's main classes, which scripts run by kafka-run-class.sh: by the names that they had while they were Scala, and by those that they have since.
+// commandsOfClasses maps the Java main classes that scripts pass to kafka-run-class.sh to commands.
+// It has both the old Scala names and the current ones.
 var commandsOfClasses = map[string]string{
 	"kafka.Kafka": "kafka-server-start",
 	"org.apache.zookeeper.server.quorum.QuorumPeerMain":          "zookeeper-server-start",
@@ -66,7 +67,8 @@ var commandsOfClasses = map[string]string{
 	"org.apache.zookeeper.ZooKeeperMain":                         "zookeeper-shell",
 }
 
-// CommandOfClass names the tool that a Java main class stands for, "" for a class that is not known.
+// CommandOfClass names the tool that a Java main class stands for, "" for a class that is not
+// known.
 func CommandOfClass(class string) string { return commandsOfClasses[class] }
 
 // ClassLike is the known main class that was probably meant, or "". Only the simple names are

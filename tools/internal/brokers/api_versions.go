@@ -24,10 +24,10 @@ var apiVersionsOptions = []options.Option{
 	{Name: "version", Doc: "Print the version."},
 }
 
-// BrokerAPIVersions is kafka-broker-api-versions: what each broker of the cluster serves.
+// BrokerAPIVersions is kafka-broker-api-versions: the API versions of each broker.
 func BrokerAPIVersions(args []string, _ io.Reader, stdout, stderr io.Writer) int {
-	f := cli.Command{Class: "kafka.admin.BrokerApiVersionsCommand$", Intro: "This tool helps to retrieve broker version information.", Options: apiVersionsOptions, Required: []string{"bootstrap-server"}, Stdout: stdout, Stderr: stderr}
-	set, code, over := f.Parse(args)
+	cmd := cli.Command{Class: "kafka.admin.BrokerApiVersionsCommand$", Intro: "This tool helps to retrieve broker version information.", Options: apiVersionsOptions, Required: []string{"bootstrap-server"}, Stdout: stdout, Stderr: stderr}
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
@@ -78,7 +78,8 @@ func apiVersions(stdout io.Writer, set *options.Set) error {
 	return nil
 }
 
-// apiLines describes every API that this program knows, then those that the broker serves and this program does not.
+// apiLines describes every API that this program knows, then those that the broker serves and this
+// program does not.
 func apiLines(keys []kmsg.ApiVersionsResponseApiKey) []string {
 	served := map[int16]kmsg.ApiVersionsResponseApiKey{}
 	for _, k := range keys {

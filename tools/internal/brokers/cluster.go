@@ -32,7 +32,7 @@ var clusterArguments = []subcommands.Argument{
 // errNoControllers refuses --bootstrap-controller.
 var errNoControllers = errors.New("This cluster has no controllers of its own: it is coordinated by ZooKeeper. Please specify --bootstrap-server.")
 
-// clusterCommand39 is what 3.9.1 made of the command: it can also ask the controllers of a cluster that has no ZooKeeper, and one of the two has to be given.
+// clusterCommand39 is the command as of 3.9.1, which takes either brokers or KRaft controllers.
 func clusterCommand39() subcommands.Command {
 	command := clusterCommand
 	command.Commands = slices.Clone(command.Commands)
@@ -55,7 +55,7 @@ func Cluster(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	if err != nil {
 		return subcommands.Report(err, stdout, stderr)
 	}
-	settings, err := connect.Options{Servers: []string{"bootstrap-server"}, File: "config", Single: ""}.Settings(connect.CallArguments{Call: call})
+	props, err := connect.Options{Servers: []string{"bootstrap-server"}, File: "config", Single: ""}.Properties(connect.CallArguments{Call: call})
 	if err != nil {
 		fmt.Fprintln(stderr, err)
 		return 1
@@ -64,18 +64,19 @@ func Cluster(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stderr, errNoControllers)
 		return 1
 	}
-	if settings["bootstrap.servers"] == "" {
+	if props["bootstrap.servers"] == "" {
 		fmt.Fprintln(stderr, "Please specify --bootstrap-server.")
 		return 1
 	}
-	client, err := connect.NewClient(settings)
+	client, err := connect.NewClient(props)
 	if err != nil {
 		fmt.Fprintln(stderr, err)
 		return 1
 	}
 	defer client.Close()
 	if call.Command == "unregister" {
-		// Brokers register themselves in ZooKeeper for as long as they live; only clusters without it have registrations to take back.
+		// A broker's registration is an ephemeral znode; only KRaft clusters can unregister a
+		// broker.
 		fmt.Fprintln(stdout, "The target cluster does not support the broker unregistration API.")
 		return 0
 	}

@@ -14,9 +14,11 @@ import (
 	"barnabas/tools/internal/cli"
 )
 
-// kafka-features has two faces: flags in 2.8, sub-commands since 3.3. A cluster on ZooKeeper has no features (KIP-584): there is nothing to show, and every change is refused.
+// kafka-features has two syntaxes: flags in 2.8, subcommands since 3.3. A ZooKeeper cluster has no
+// features (KIP-584), so there is nothing to show and every update is refused.
 
-// Features is kafka-features. It is called by sub-commands when one is named, or when the newer texts are asked for.
+// Features is kafka-features. It uses the subcommand syntax if a subcommand is given or 3.9's
+// output is selected.
 func Features(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	if cli.Compat39() || slices.ContainsFunc(args, featuresCommand.IsCommand) {
 		return featuresByCommand(args, stdout, stderr)
@@ -24,13 +26,13 @@ func Features(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	return featuresByFlags(args, stdout, stderr)
 }
 
-// featureTime is how long a question about features may take.
+// featureTime is the timeout of requests about features.
 const featureTime = time.Minute
 
 // featureLevels are the lowest and the highest level of a feature.
 type featureLevels struct{ low, high int16 }
 
-// describedFeatures is what a broker tells of features.
+// describedFeatures holds the features that a broker reports.
 type describedFeatures struct {
 	supported, finalized map[string]featureLevels
 	epoch                string // of the finalized ones, "-" where there is none
@@ -71,13 +73,13 @@ const (
 	featureUnsafeDowngrade
 )
 
-// featureUpdate is a feature with the level that it is to have; 0 takes it away.
+// featureUpdate is a feature with its new level. Level 0 disables it.
 type featureUpdate struct {
 	level int16
 	kind  int8
 }
 
-// updateFeatures asks the controller for changes and tells of each feature what became of it, nil where it was done.
+// updateFeatures sends updates to the controller and returns each feature's error, or nil.
 func updateFeatures(ctx context.Context, client *kgo.Client, updates map[string]featureUpdate, dryRun bool) (map[string]error, error) {
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.ValidateOnly = dryRun

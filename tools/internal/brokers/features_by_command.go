@@ -34,7 +34,7 @@ var (
 	featureDryRun = subcommands.Argument{Name: "dry-run", Doc: "Only tell whether it would be done."}
 )
 
-// featuresByCommand is the face of 3.3 and later.
+// featuresByCommand is the syntax of 3.3 and later.
 func featuresByCommand(args []string, stdout, stderr io.Writer) int {
 	call, err := featuresCommand.Parse(args)
 	if err != nil {
@@ -66,10 +66,10 @@ func featuresCalled(out io.Writer, call *subcommands.Call) error {
 		return err
 	}
 	if len(updates) == 0 {
-		return &cli.BadArgument{Reason: "You must specify at least one feature to " + call.Command}
+		return &cli.ArgumentError{Reason: "You must specify at least one feature to " + call.Command}
 	}
 	results, err := updateFeatures(ctx, client, updates, call.Has("dry-run"))
-	if err != nil { // told of each
+	if err != nil { // already printed per feature
 		results = map[string]error{}
 		for name := range updates {
 			results[name] = err
@@ -113,25 +113,25 @@ func featureUpdates(call *subcommands.Call) (map[string]featureUpdate, error) {
 		if call.Command != "disable" {
 			before, after, found := strings.Cut(text, "=")
 			if !found {
-				return nil, &cli.BadArgument{Reason: fmt.Sprintf("Can't parse feature=level string %s: equals sign not found.", text)}
+				return nil, &cli.ArgumentError{Reason: fmt.Sprintf("Can't parse feature=level string %s: equals sign not found.", text)}
 			}
 			name = strings.TrimSpace(before)
 			var err error
 			if level, err = strconv.ParseInt(strings.TrimSpace(after), 10, 16); err != nil {
-				return nil, &cli.BadArgument{Reason: fmt.Sprintf("Can't parse feature=level string %s: unable to parse %s as a short.", text, strings.TrimSpace(after))}
+				return nil, &cli.ArgumentError{Reason: fmt.Sprintf("Can't parse feature=level string %s: unable to parse %s as a short.", text, strings.TrimSpace(after))}
 			}
 		}
 		if _, twice := updates[name]; twice {
-			return nil, &cli.BadArgument{Reason: fmt.Sprintf("Feature %s was specified more than once.", name)}
+			return nil, &cli.ArgumentError{Reason: fmt.Sprintf("Feature %s was specified more than once.", name)}
 		}
 		if strings.TrimSpace(name) == "" {
-			return nil, &cli.BadArgument{Reason: "Provided feature can not be empty."}
+			return nil, &cli.ArgumentError{Reason: "Provided feature can not be empty."}
 		}
 		switch {
 		case level == 0 && kind == featureUpgrade:
-			return nil, &cli.BadArgument{Reason: "The upgradeType flag should be set to SAFE_DOWNGRADE or UNSAFE_DOWNGRADE when the provided maxVersionLevel:0 is < 1."}
+			return nil, &cli.ArgumentError{Reason: "The upgradeType flag should be set to SAFE_DOWNGRADE or UNSAFE_DOWNGRADE when the provided maxVersionLevel:0 is < 1."}
 		case level < 0:
-			return nil, &cli.BadArgument{Reason: "Cannot specify a negative version level."}
+			return nil, &cli.ArgumentError{Reason: "Cannot specify a negative version level."}
 		}
 		updates[name] = featureUpdate{int16(level), kind}
 	}

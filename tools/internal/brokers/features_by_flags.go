@@ -24,10 +24,10 @@ var featuresOptions = []options.Option{
 	{Name: "version", Doc: "Print the version."},
 }
 
-// featuresByFlags is the face of 2.8.
+// featuresByFlags is the syntax of 2.8.
 func featuresByFlags(args []string, stdout, stderr io.Writer) int {
-	f := cli.Command{Class: "kafka.admin.FeatureCommand", Intro: "This tool describes and updates finalized features.", Options: featuresOptions, OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr}
-	set, code, over := f.Parse(args)
+	cmd := cli.Command{Class: "kafka.admin.FeatureCommand", Intro: "This tool describes and updates finalized features.", Options: featuresOptions, OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr}
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
@@ -39,13 +39,13 @@ func featuresByFlags(args []string, stdout, stderr io.Writer) int {
 	}
 	switch {
 	case actions != 1:
-		return f.Usage("Command must include exactly one action: --describe, --upgrade-all, --downgrade-all.")
+		return cmd.Usage("Command must include exactly one action: --describe, --upgrade-all, --downgrade-all.")
 	case !set.Has("bootstrap-server"):
-		return f.Usage(cli.Missing("bootstrap-server"))
+		return cmd.Usage(cli.MissingOption("bootstrap-server"))
 	case set.Has("dry-run") && set.Has("describe"):
-		return f.Usage("Command can contain --dry-run option only when either --upgrade-all or --downgrade-all actions are provided.")
+		return cmd.Usage("Command can contain --dry-run option only when either --upgrade-all or --downgrade-all actions are provided.")
 	}
-	err := featuresAsked(f, set)
+	err := runFeatureFlags(cmd, set)
 	if err == nil {
 		return 0
 	}
@@ -55,7 +55,7 @@ func featuresByFlags(args []string, stdout, stderr io.Writer) int {
 	return 1
 }
 
-func featuresAsked(f cli.Command, set *options.Set) error {
+func runFeatureFlags(cmd cli.Command, set *options.Set) error {
 	client, err := connect.AdminClient.Connect(set)
 	if err != nil {
 		return err
@@ -68,15 +68,15 @@ func featuresAsked(f cli.Command, set *options.Set) error {
 	case err != nil:
 		return err
 	case set.Has("describe"):
-		printFeatures(f, d)
+		printFeatures(cmd, d)
 		return nil
 	case set.Has("downgrade-all"):
-		return takeFeaturesAway(ctx, f, client, d, set.Has("dry-run"))
+		return takeFeaturesAway(ctx, cmd, client, d, set.Has("dry-run"))
 	}
 	return nil // no feature is known here that could be finalized or upgraded
 }
 
-func printFeatures(f cli.Command, d describedFeatures) {
+func printFeatures(cmd cli.Command, d describedFeatures) {
 	level := func(of map[string]featureLevels, name string) (low, high string) {
 		if l, there := of[name]; there {
 			return fmt.Sprint(l.low), fmt.Sprint(l.high)
@@ -86,13 +86,13 @@ func printFeatures(f cli.Command, d describedFeatures) {
 	for _, name := range d.names() {
 		supportedLow, supportedHigh := level(d.supported, name)
 		low, high := level(d.finalized, name)
-		fmt.Fprintf(f.Stdout, "Feature: %s\tSupportedMinVersion: %s\tSupportedMaxVersion: %s\tFinalizedMinVersionLevel: %s\tFinalizedMaxVersionLevel: %s\tEpoch: %s\n",
+		fmt.Fprintf(cmd.Stdout, "Feature: %s\tSupportedMinVersion: %s\tSupportedMaxVersion: %s\tFinalizedMinVersionLevel: %s\tFinalizedMaxVersionLevel: %s\tEpoch: %s\n",
 			name, supportedLow, supportedHigh, low, high, d.epoch)
 	}
 }
 
-// takeFeaturesAway deletes what is finalized: none of it is known here.
-func takeFeaturesAway(ctx context.Context, f cli.Command, client *kgo.Client, d describedFeatures, dryRun bool) error {
+// takeFeaturesAway deletes all finalized features, since this tool knows none of them.
+func takeFeaturesAway(ctx context.Context, cmd cli.Command, client *kgo.Client, d describedFeatures, dryRun bool) error {
 	updates := map[string]featureUpdate{}
 	for name := range d.finalized {
 		updates[name] = featureUpdate{0, featureDowngrade}
@@ -104,14 +104,14 @@ func takeFeaturesAway(ctx context.Context, f cli.Command, client *kgo.Client, d 
 		return fmt.Sprintf("%11s\tFeature: %s\tExistingFinalizedMaxVersion: %d\tNewFinalizedMaxVersion: -", "[Delete]", name, d.finalized[name].high)
 	}
 	if dryRun {
-		fmt.Fprint(f.Stdout, "Expected feature updates:")
+		fmt.Fprint(cmd.Stdout, "Expected feature updates:")
 		for i, name := range cli.SortedKeys(updates) {
 			if i > 0 {
-				fmt.Fprintln(f.Stdout)
+				fmt.Fprintln(cmd.Stdout)
 			}
-			fmt.Fprint(f.Stdout, line(name))
+			fmt.Fprint(cmd.Stdout, line(name))
 		}
-		fmt.Fprintln(f.Stdout)
+		fmt.Fprintln(cmd.Stdout)
 		return nil
 	}
 	results, err := updateFeatures(ctx, client, updates, false)
@@ -121,11 +121,11 @@ func takeFeaturesAway(ctx context.Context, f cli.Command, client *kgo.Client, d 
 	var failed error
 	for _, name := range cli.SortedKeys(results) {
 		if err := results[name]; err != nil {
-			fmt.Fprintf(f.Stdout, "%s\tResult: FAILED due to %s: %s\n", line(name), cli.ExceptionClass(err), err)
+			fmt.Fprintf(cmd.Stdout, "%s\tResult: FAILED due to %s: %s\n", line(name), cli.ExceptionClass(err), err)
 			failed = cli.ErrFailed
 			continue
 		}
-		fmt.Fprintf(f.Stdout, "%s\tResult: OK\n", line(name))
+		fmt.Fprintf(cmd.Stdout, "%s\tResult: OK\n", line(name))
 	}
 	return failed
 }

@@ -84,7 +84,7 @@ func TestFeaturesAreShownAsEachReleaseShowsThem(t *testing.T) {
 		"Feature: b\tSupportedMinVersion: 1\tSupportedMaxVersion: 3\tFinalizedMinVersionLevel: 1\tFinalizedMaxVersionLevel: 3\tEpoch: 7\n", out.String())
 }
 
-func TestWhatBecameOfFeaturesIsTold(t *testing.T) {
+func TestFeatureUpdateResultsArePrinted(t *testing.T) {
 	updates := map[string]featureUpdate{"a": {2, featureUpgrade}, "b": {0, featureDowngrade}}
 	results := map[string]error{"a": nil, "b": errors.New("why not.")}
 	for args, want := range map[string]string{

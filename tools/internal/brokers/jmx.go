@@ -23,14 +23,14 @@ var jmxOptions = []options.Option{
 	{Name: "wait", Doc: "Wait until the objects are there."},
 }
 
-// JMX is kafka-jmx, which asks a Java process for its figures. A broker here is none: it serves the same figures over HTTP, and the tool says where.
+// JMX is kafka-jmx. Barnabas has no JMX, so the tool points to the HTTP metrics endpoint.
 func JMX(args []string, _ io.Reader, stdout, stderr io.Writer) int {
-	f := cli.Command{Class: "kafka.tools.JmxTool", Intro: "Dump JMX values to standard output.", Options: jmxOptions, Stdout: stdout, Stderr: stderr}
-	if set, err := options.Parse(f.Options, args); err == nil && set.Has("help") && !cli.Compat39() {
-		options.WriteHelp(stdout, f.Options)
+	cmd := cli.Command{Class: "kafka.tools.JmxTool", Intro: "Dump JMX values to standard output.", Options: jmxOptions, Stdout: stdout, Stderr: stderr}
+	if set, err := options.Parse(cmd.Options, args); err == nil && set.Has("help") && !cli.Compat39() {
+		options.WriteHelp(stdout, cmd.Options)
 		return 0
 	}
-	if _, code, over := f.Parse(args); over {
+	if _, code, over := cmd.Parse(args); over {
 		return code
 	}
 	fmt.Fprintln(stderr, "Barnabas is no Java process and has no JMX: set barnabas.metrics.listener (such as 127.0.0.1:9404) and read the figures, under the names that the JMX exporter gives them, from http://HOST:PORT/metrics.")

@@ -94,7 +94,7 @@ func TestADirectoryIsNotFormattedByATool(t *testing.T) {
 	assert.Equal(t, 0, tooltest.RunLine(storageTool, "--help").Code)
 }
 
-func TestWhoLooksForJMXIsToldOfMetrics(t *testing.T) {
+func TestJMXPointsToTheMetricsEndpoint(t *testing.T) {
 	got := tooltest.RunLine(jmxTool, "--object-name kafka.server:type=BrokerTopicMetrics,name=MessagesInPerSec")
 	assert.Equal(t, 1, got.Code)
 	assert.Contains(t, got.Stderr, "/metrics")

@@ -16,9 +16,10 @@ import (
 	"barnabas/tools/subcommands"
 )
 
-// A metadata quorum keeps what ZooKeeper keeps, in clusters without it. Here there is none, and that is what brokers say.
+// The metadata quorum replaces ZooKeeper in KRaft clusters. A ZooKeeper cluster has none, which its
+// brokers report.
 
-// brokersOrControllers is how the commands that know clusters without ZooKeeper are told where to ask.
+// brokersOrControllers are the connection options of the commands that support KRaft.
 var brokersOrControllers = []subcommands.Argument{
 	{Name: "bootstrap-server", Value: "BOOTSTRAP_SERVER", Doc: "Brokers to connect to, as host:port, separated by commas."},
 	{Name: "bootstrap-controller", Value: "BOOTSTRAP_CONTROLLER", Doc: "Controllers of a cluster without ZooKeeper. This one has ZooKeeper."},
@@ -56,7 +57,7 @@ var quorumRequests = map[string]struct {
 func MetadataQuorum(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	call, err := metadataQuorumCommand.Parse(args)
 	if err != nil {
-		return helpIsNoFailure(err, subcommands.Report(err, stdout, stderr))
+		return helpExitCode(err, subcommands.Report(err, stdout, stderr))
 	}
 	err = metadataQuorum(call)
 	var unsupported *cli.UnsupportedRequest
@@ -72,8 +73,8 @@ func MetadataQuorum(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	return 1
 }
 
-// helpIsNoFailure is the exit code of the tools that end well when only their help was asked for.
-func helpIsNoFailure(err error, code int) int {
+// helpExitCode returns the exit code for tools that exit with 0 after --help.
+func helpExitCode(err error, code int) int {
 	var help *subcommands.HelpError
 	if errors.As(err, &help) {
 		return 0
@@ -112,13 +113,13 @@ func metadataQuorum(call *subcommands.Call) error {
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	asked := quorumRequests[call.Command]
-	served, err := cluster.Serves(ctx, client, asked.key)
+	requested := quorumRequests[call.Command]
+	served, err := cluster.Serves(ctx, client, requested.key)
 	switch {
 	case err != nil:
 		return err
 	case served:
 		return errors.New("This cluster keeps its metadata in a quorum of controllers and not in ZooKeeper: ask it by the kafka-metadata-quorum of its own release.")
 	}
-	return &cli.UnsupportedRequest{Request: asked.name}
+	return &cli.UnsupportedRequest{Request: requested.name}
 }

@@ -8,7 +8,8 @@ import (
 	"barnabas/tools/internal/cli"
 )
 
-// metadataVersion is the feature whose levels have the names of releases (KIP-778). Clusters on ZooKeeper do not have it.
+// metadataVersion is the feature whose levels have the names of releases (KIP-778). Clusters on
+// ZooKeeper do not have it.
 const metadataVersion = "metadata.version"
 
 // metadataVersions are the names of its levels, from 1 on.
@@ -31,10 +32,10 @@ func metadataLevel(name string) (int16, error) {
 		}
 	}
 	if _, err := config.ParseProtocolVersion(name); level == 0 && err == nil { // from before there were levels
-		return 0, &cli.BadArgument{Reason: "Cannot specify a negative version level."}
+		return 0, &cli.ArgumentError{Reason: "Cannot specify a negative version level."}
 	}
 	if level == 0 {
-		return 0, &cli.BadArgument{Reason: fmt.Sprintf("Unsupported metadata.version %s. Supported metadata.version are %s", name, strings.Join(metadataVersions[firstToStart-1:], ", "))}
+		return 0, &cli.ArgumentError{Reason: fmt.Sprintf("Unsupported metadata.version %s. Supported metadata.version are %s", name, strings.Join(metadataVersions[firstToStart-1:], ", "))}
 	}
 	return level, nil
 }

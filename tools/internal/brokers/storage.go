@@ -16,7 +16,8 @@ import (
 	"barnabas/tools/subcommands"
 )
 
-// A broker that has ZooKeeper formats its log directories itself when it starts. So this tool shows them, makes ids, and refuses to format.
+// In ZooKeeper mode a broker formats its log directories at startup. So this tool shows them and
+// generates ids, but refuses to format.
 
 var storageConfig = subcommands.Argument{Name: "config", Short: "c", Value: "CONFIG", Required: true, Doc: "The broker's configuration file."}
 
@@ -43,7 +44,7 @@ func Storage(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	if err != nil {
 		code := subcommands.Report(err, stdout, stderr)
 		if cli.Compat39() {
-			code = helpIsNoFailure(err, code)
+			code = helpExitCode(err, code)
 		}
 		return code
 	}
@@ -127,11 +128,11 @@ func showStorage(out io.Writer, paths []string) int {
 	}
 	listOf(out, "Found log directory:", "Found log directories:", found)
 	if first != nil {
-		var settings []string
+		var props []string
 		for _, name := range cli.SortedKeys(first) {
-			settings = append(settings, name+"="+first[name])
+			props = append(props, name+"="+first[name])
 		}
-		fmt.Fprintf(out, "Found metadata: {%s}\n\n", strings.Join(settings, ", "))
+		fmt.Fprintf(out, "Found metadata: {%s}\n\n", strings.Join(props, ", "))
 	}
 	listOf(out, "Found problem:", "Found problems:", problems)
 	if problems != nil {

@@ -9,7 +9,7 @@ import (
 	"barnabas/tools/options"
 )
 
-func TestUnreadableArgumentsAreExplainedAsEachOriginalDoesIt(t *testing.T) {
+func TestParseErrorsArePrintedInEachToolsStyle(t *testing.T) {
 	known := []options.Option{{Name: "bootstrap-server", Arity: options.One, Value: "S", Doc: "Where."}}
 	for how, want := range map[parseErrorStyle]string{
 		reasonAndHelp: "boostrap-server is not a recognized option\nDid you mean --bootstrap-server?\nOption ",

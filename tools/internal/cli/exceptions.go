@@ -11,37 +11,39 @@ import (
 	"barnabas/textfile"
 )
 
-// The originals report errors as Java exceptions, and scripts look for them. Here errors are errors; this file knows under which name each goes out.
+// Kafka's tools report errors as Java exceptions, and scripts match their names. This file maps
+// errors to exception classes.
 
-// ResponseError is a Kafka error code with the message that the broker gave beside it.
+// ResponseError is a Kafka error code with the broker's message.
 type ResponseError = cluster.AnswerError
 
-// CheckResponse turns an error code and message of an answer into an error; nil for code 0.
+// CheckResponse turns a response's error code and message into an error, or nil for code 0.
 func CheckResponse(code int16, message *string) error { return cluster.Answered(code, message) }
 
-// BadArgument is a call that makes no sense, found after the arguments were parsed.
-type BadArgument struct{ Reason string }
+// ArgumentError is an invalid argument found after parsing: an IllegalArgumentException.
+type ArgumentError struct{ Reason string }
 
-func (e *BadArgument) Error() string { return textfile.Screenful(e.Reason) }
+func (e *ArgumentError) Error() string { return textfile.Screenful(e.Reason) }
 
-// CommandFailed is an administrative command that cannot be done, OperationFailed one whose input is wrong; the originals keep them apart.
+// AdminCommandError is Kafka's AdminCommandFailedException, and AdminOperationError its
+// AdminOperationException.
 type (
-	CommandFailed   struct{ Reason string }
-	OperationFailed struct{ Reason string }
+	AdminCommandError   struct{ Reason string }
+	AdminOperationError struct{ Reason string }
 )
 
-// Exception is an error under the name of the exception that the originals throw.
+// Exception is an error printed as the given exception class.
 type Exception struct{ Class, Reason string }
 
 func (e *Exception) Error() string { return textfile.Screenful(e.Reason) }
 
-// UnsupportedRequest is a request, by its name in the originals' errors, that a broker does not serve.
+// UnsupportedRequest is a request that a broker does not serve, named as in Kafka's errors.
 type UnsupportedRequest struct{ Request string }
 
 func (e *UnsupportedRequest) Error() string { return "The node does not support " + e.Request }
 
-func (e *CommandFailed) Error() string   { return textfile.Screenful(e.Reason) }
-func (e *OperationFailed) Error() string { return textfile.Screenful(e.Reason) }
+func (e *AdminCommandError) Error() string   { return textfile.Screenful(e.Reason) }
+func (e *AdminOperationError) Error() string { return textfile.Screenful(e.Reason) }
 
 // classes are exceptions whose names do not follow from the names of their codes.
 var classes = map[int16]string{
@@ -64,11 +66,11 @@ var classes = map[int16]string{
 	kerr.DelegationTokenAuthorizationFailed.Code: "DelegationTokenAuthorizationException",
 }
 
-// ExceptionClass names the Java class that stands for an error in what the originals print.
+// ExceptionClass returns the Java class that Kafka's tools print for an error.
 func ExceptionClass(err error) string {
-	var bad *BadArgument
-	var failed *CommandFailed
-	var operation *OperationFailed
+	var bad *ArgumentError
+	var failed *AdminCommandError
+	var operation *AdminOperationError
 	var tooFew *plan.TooFewBrokersError
 	var named *Exception
 	var unsupported *UnsupportedRequest
@@ -107,7 +109,8 @@ func ExceptionClass(err error) string {
 	return errorsPackage + name.String()
 }
 
-// StackTrace is an error as an exception prints itself, without the places in Java's code. What a broker answered arrives wrapped.
+// StackTrace formats an error as a Java stack trace without frames. A broker's error is wrapped in
+// an ExecutionException.
 func StackTrace(err error) string {
 	own := ExceptionClass(err) + ": " + err.Error() + "\n"
 	var sum *SuppressedErrors
@@ -123,7 +126,8 @@ func StackTrace(err error) string {
 	return own
 }
 
-// ExecutionFailure is the message of an error where the originals print that of what they waited for: what a broker answered is named by its class.
+// ExecutionFailure returns an error's message as an ExecutionException has it: a broker's error is
+// prefixed with its class.
 func ExecutionFailure(err error) string {
 	if FromBroker(err) {
 		return ExceptionClass(err) + ": " + err.Error()
@@ -131,13 +135,13 @@ func ExecutionFailure(err error) string {
 	return err.Error()
 }
 
-// FromBroker tells whether a broker answered the error.
+// FromBroker reports whether the error came in a broker's response.
 func FromBroker(err error) bool {
-	var answer *ResponseError
-	return errors.As(err, &answer)
+	var response *ResponseError
+	return errors.As(err, &response)
 }
 
-// BareError is an error that the originals print without a word before it.
+// BareError is an error that Kafka's tools print without a prefix.
 type BareError struct{ Text string }
 
 func (e *BareError) Error() string { return textfile.Screenful(e.Text) }
@@ -145,13 +149,13 @@ func (e *BareError) Error() string { return textfile.Screenful(e.Text) }
 // ErrFailed makes the exit code 1, and prints nothing.
 var ErrFailed = errors.New("what was asked for cannot be told")
 
-// SuppressedErrors is a failure that sums up others; its trace lists them.
+// SuppressedErrors is an error with suppressed errors, which its stack trace lists.
 type SuppressedErrors struct {
-	CommandFailed
+	AdminCommandError
 	Others []error
 }
 
-func (e *SuppressedErrors) Unwrap() error { return &e.CommandFailed }
+func (e *SuppressedErrors) Unwrap() error { return &e.AdminCommandError }
 
-// ErrUnfinished makes the exit code 1 where BARNABAS_STRICT asks for it, and prints nothing.
-var ErrUnfinished = errors.New("not all that was asked for is so")
+// ErrIncomplete makes the exit code 1 under BARNABAS_STRICT, and prints nothing.
+var ErrIncomplete = errors.New("not all that was asked for is so")

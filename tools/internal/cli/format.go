@@ -38,7 +38,8 @@ func Plural(n int) string {
 	return "s"
 }
 
-// RandomUUID is a random id as Kafka writes them: 22 characters of base64, the first of which would not make it look like an option.
+// RandomUUID returns a random id in Kafka's format: 22 base64 characters, never starting with a
+// dash.
 func RandomUUID() string {
 	for {
 		id := uuid.New()
@@ -48,6 +49,7 @@ func RandomUUID() string {
 	}
 }
 
+// TopicKeyList lists the names of all topic configs, for help texts.
 func TopicKeyList() string {
 	var names []string
 	for _, k := range config.Topic.Keys() {
@@ -56,8 +58,8 @@ func TopicKeyList() string {
 	return strings.Join(names, ", ")
 }
 
-// Described is what Kafka says of an error code.
-func Described(err error) string {
+// ErrorDescription returns Kafka's description of an error code.
+func ErrorDescription(err error) string {
 	var code *kerr.Error
 	if errors.As(err, &code) {
 		return code.Description
@@ -77,12 +79,14 @@ func Duplicates[T comparable](list []T) []T {
 	return twice
 }
 
+// SortedKeys returns a map's keys in order.
 func SortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
 	keys := slices.Collect(maps.Keys(m))
 	slices.Sort(keys)
 	return keys
 }
 
+// JoinInts joins ids with commas.
 func JoinInts(ids []int32) string {
 	parts := make([]string, len(ids))
 	for i, id := range ids {
@@ -91,13 +95,13 @@ func JoinInts(ids []int32) string {
 	return strings.Join(parts, ",")
 }
 
-// SyncWriter lets several goroutines write.
+// SyncWriter serializes writes from several goroutines.
 type SyncWriter struct {
 	mu sync.Mutex
 	W  io.Writer
 }
 
-// Write waits until nobody else writes.
+// Write writes under the lock.
 func (t *SyncWriter) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

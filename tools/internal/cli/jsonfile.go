@@ -17,8 +17,8 @@ import (
 	"barnabas/tools/options"
 )
 
-// Files that people write by hand, as JSON, are read strictly: what has the wrong type is refused with a line that names the place, since what a tool lets through is what a controller
-// has to live with. Fields that are not known are passed over.
+// JSON input files are read strictly: a value of the wrong type is refused with its path, since the
+// controller has to act on whatever a tool lets through. Unknown fields are ignored.
 
 // JSONValue is a value in such a file, and where it stands.
 type JSONValue struct {
@@ -39,30 +39,30 @@ func ReadJSONFile(path string) (JSONValue, error) {
 
 func ParseJSON(data []byte) (JSONValue, error) {
 	if len(bytes.TrimSpace(data)) == 0 {
-		return JSONValue{}, &OperationFailed{"The input string is not a valid JSON: it is empty"}
+		return JSONValue{}, &AdminOperationError{"The input string is not a valid JSON: it is empty"}
 	}
 	if err := textfile.CheckDepth(data); err != nil {
-		return JSONValue{}, &OperationFailed{"The input string is not a valid JSON: " + err.Error()}
+		return JSONValue{}, &AdminOperationError{"The input string is not a valid JSON: " + err.Error()}
 	}
 	if !json.Valid(data) {
-		return JSONValue{}, jsonFault(data, json.Unmarshal(data, new(struct{})))
+		return JSONValue{}, syntaxError(data, json.Unmarshal(data, new(struct{})))
 	}
 	v := textfile.JSON(bytes.TrimSpace(data))
 	if !v.IsObject() {
-		return JSONValue{}, &OperationFailed{"Expected a JSON object, but it is " + kindOf(v)}
+		return JSONValue{}, &AdminOperationError{"Expected a JSON object, but it is " + kindOf(v)}
 	}
 	return JSONValue{"", v}, nil
 }
 
-// jsonFault words a syntax error. A word that is none of JSON's gets the text that the originals print.
-func jsonFault(data []byte, err error) error {
+// syntaxError formats a syntax error. An unrecognized token gets Kafka's message.
+func syntaxError(data []byte, err error) error {
 	var syntax *json.SyntaxError
 	if !errors.As(err, &syntax) || endsEarly(data, syntax) {
-		return &OperationFailed{"The input string is not a valid JSON: it ends too early"}
+		return &AdminOperationError{"The input string is not a valid JSON: it ends too early"}
 	}
 	at := max(syntax.Offset-1, 0)
 	if json.Valid(data[:at]) {
-		return &OperationFailed{fmt.Sprintf("The input string is not a valid JSON: more follows after its end at line %d, column %d", lineOf(data, at+1), columnOf(data, at+1))}
+		return &AdminOperationError{fmt.Sprintf("The input string is not a valid JSON: more follows after its end at line %d, column %d", lineOf(data, at+1), columnOf(data, at+1))}
 	}
 	start := at
 	for start > 0 && wordByte(data[start-1]) {
@@ -79,13 +79,13 @@ func jsonFault(data []byte, err error) error {
 		} else if len(data) > shownSource {
 			source += fmt.Sprintf("[truncated %d chars]", len(data)-shownSource)
 		}
-		return &OperationFailed{fmt.Sprintf("Unrecognized token '%s': was expecting (JSON String, Number, Array, Object or token 'null', 'true' or 'false')\n at [Source: %s; line: %d, column: %d]",
+		return &AdminOperationError{fmt.Sprintf("Unrecognized token '%s': was expecting (JSON String, Number, Array, Object or token 'null', 'true' or 'false')\n at [Source: %s; line: %d, column: %d]",
 			textfile.Excerpt(string(data[start:end])), source, lineOf(data, end), columnOf(data, end))}
 	}
-	return &OperationFailed{fmt.Sprintf("The input string is not a valid JSON: %s at line %d, column %d", syntax, lineOf(data, at), columnOf(data, at))}
+	return &AdminOperationError{fmt.Sprintf("The input string is not a valid JSON: %s at line %d, column %d", syntax, lineOf(data, at), columnOf(data, at))}
 }
 
-// endsEarly tells an error at the end of the text from one in its last byte.
+// endsEarly distinguishes a truncated text from an error in its last byte.
 func endsEarly(data []byte, syntax *json.SyntaxError) bool {
 	if syntax.Offset < int64(len(data)) {
 		return false
@@ -124,10 +124,10 @@ func shortened(text string) string {
 }
 
 func (j JSONValue) wrong(expected string) error {
-	return &OperationFailed{fmt.Sprintf("Expected %s at %s, but it is %s", expected, j.place, kindOf(j.value))}
+	return &AdminOperationError{fmt.Sprintf("Expected %s at %s, but it is %s", expected, j.place, kindOf(j.value))}
 }
 
-// Field is a field of an object; there tells whether it exists.
+// Field is a field of an object; there reports whether it exists.
 func (j JSONValue) Field(name string) (v JSONValue, there bool, err error) {
 	if !j.value.IsObject() {
 		return v, false, j.wrong("an object")
@@ -147,7 +147,7 @@ func (j JSONValue) Field(name string) (v JSONValue, there bool, err error) {
 func (j JSONValue) Need(name string) (JSONValue, error) {
 	v, there, err := j.Field(name)
 	if err == nil && !there {
-		err = &OperationFailed{fmt.Sprintf("No such field exists: `%s` at %s", name, j.place)}
+		err = &AdminOperationError{fmt.Sprintf("No such field exists: `%s` at %s", name, j.place)}
 	}
 	return v, err
 }
@@ -192,7 +192,7 @@ func (j JSONValue) ID() (int32, error) {
 	return int32(n), err
 }
 
-// PlainJSON writes plain data as one line, without the escapes that only pages need.
+// PlainJSON encodes plain data as one line, without HTML escapes.
 func PlainJSON(v any) []byte {
 	var out bytes.Buffer
 	w := json.NewEncoder(&out)
@@ -235,7 +235,7 @@ func CheckVersion(file JSONValue) error {
 	}
 	n, err := v.Integer(math.MinInt32, math.MaxInt32)
 	if err == nil && n != 1 {
-		err = &OperationFailed{fmt.Sprintf("Not supported version field value %d", n)}
+		err = &AdminOperationError{fmt.Sprintf("Not supported version field value %d", n)}
 	}
 	return err
 }

@@ -9,31 +9,32 @@ import (
 	"syscall"
 )
 
-// stopped is the signal that asked a command to stop.
+// stopped is the signal that stopped a command.
 type stopped syscall.Signal
 
 func (s stopped) Error() string { return fmt.Sprintf("stopped by signal %d", int(s)) }
 
-// UntilStopped returns a context that ends when the process is asked to stop, and how to end listening for that.
+// UntilStopped returns a context that ends at SIGINT or SIGTERM, and a function that stops
+// listening for them.
 func UntilStopped() (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(context.Background())
-	asked := make(chan os.Signal, 1)
-	signal.Notify(asked, os.Interrupt, syscall.SIGTERM)
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() {
 		select {
-		case s := <-asked:
+		case s := <-signals:
 			number, _ := s.(syscall.Signal)
 			cancel(stopped(number))
 		case <-ctx.Done():
 		}
 	}()
 	return ctx, func() {
-		signal.Stop(asked)
+		signal.Stop(signals)
 		cancel(nil)
 	}
 }
 
-// StopCode is the exit code of a command that was asked to stop, as a Java process ends; 0 where it was not.
+// StopCode returns the JVM's exit code for the signal that ended ctx, or 0.
 func StopCode(ctx context.Context) int {
 	var s stopped
 	if errors.As(context.Cause(ctx), &s) {

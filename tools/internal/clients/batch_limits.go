@@ -11,10 +11,10 @@ import (
 	"barnabas/admin/cluster"
 )
 
-// batchLimits are the sizes of batches that topics take (max.message.bytes). The original's client splits a batch that turns out to be too large; ours would fail all of its records, so its batches
-// are kept within what the topic takes.
+// batchLimits holds each topic's max.message.bytes. The Java producer splits a batch that is too
+// large, but franz-go fails all its records, so batches are kept within the topic's limit.
 type batchLimits struct {
-	most    int32 // that the client's settings allow
+	most    int32 // from the producer config
 	mu      sync.Mutex
 	byTopic map[string]int32
 }
@@ -23,7 +23,7 @@ func newBatchLimits(most int32) *batchLimits {
 	return &batchLimits{most: most, byTopic: map[string]int32{}}
 }
 
-// of is the limit of a topic, in bytes. The client asks for it when it hears of the topic.
+// of returns a topic's limit in bytes. The client calls it when it first sees the topic.
 func (l *batchLimits) of(topic string) int32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -33,7 +33,8 @@ func (l *batchLimits) of(topic string) int32 {
 	return l.most
 }
 
-// learn asks for the limit of a topic, before the first record is sent there. Where it is not told, the topic not there yet or its settings not to be read, that of the client's settings holds.
+// learn fetches a topic's limit before the first record is sent to it. If the topic does not exist
+// yet or its config cannot be read, the producer's limit applies.
 func (l *batchLimits) learn(ctx context.Context, client *kgo.Client, topic string) {
 	const patience = 10 * time.Second
 	l.mu.Lock()
@@ -44,9 +45,9 @@ func (l *batchLimits) learn(ctx context.Context, client *kgo.Client, topic strin
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	settings, _ := cluster.New(client).TopicConfig(ctx, topic)
+	props, _ := cluster.New(client).TopicConfig(ctx, topic)
 	limit := l.most
-	for _, s := range settings {
+	for _, s := range props {
 		if s.Name != "max.message.bytes" || s.Value == nil {
 			continue
 		}

@@ -43,31 +43,30 @@ var consoleConsumerOptions = []options.Option{
 	{Name: "whitelist", Arity: options.One, Value: "String: whitelist", Doc: "Old name of --include."},
 }
 
-// ConsoleConsumer is kafka-console-consumer: records are printed, a line each.
-//
-// Without --group the original joins a group with a random name that nobody else ever sees; here all partitions are then read without a group.
+// ConsoleConsumer is kafka-console-consumer: it prints one record per line. Without --group,
+// Kafka's tool joins a group with a random name; this one reads all partitions without a group.
 func ConsoleConsumer(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	stderr = &cli.SyncWriter{W: stderr}
-	f := cli.Command{Class: "kafka.tools.ConsoleConsumer$", Intro: "This tool helps to read data from Kafka topics and outputs it to standard output.", Options: consoleConsumerOptions, Stdout: stdout, Stderr: stderr}
+	cmd := cli.Command{Class: "kafka.tools.ConsoleConsumer$", Intro: "This tool helps to read data from Kafka topics and outputs it to standard output.", Options: consoleConsumerOptions, Stdout: stdout, Stderr: stderr}
 	if cli.Compat39() {
-		f.Class = "org.apache.kafka.tools.consumer.ConsoleConsumer"
+		cmd.Class = "org.apache.kafka.tools.consumer.ConsoleConsumer"
 	}
-	set, code, over := f.Parse(args)
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
-	if reason := wrongConsumerCall(set); reason != "" {
-		return f.Usage(reason)
+	if reason := checkConsumerArgs(set); reason != "" {
+		return cmd.Usage(reason)
 	}
-	code, err := consoleConsume(f, set)
+	code, err := consoleConsume(cmd, set)
 	if err != nil {
-		fmt.Fprintf(stderr, "%sUnknown error when running consumer:  (%s)\n%s: %s\n", f.LogLine("ERROR"), f.Class, cli.ExceptionClass(err), err)
+		fmt.Fprintf(stderr, "%sUnknown error when running consumer:  (%s)\n%s: %s\n", cmd.LogLine("ERROR"), cmd.Class, cli.ExceptionClass(err), err)
 		return 1
 	}
 	return code
 }
 
-func wrongConsumerCall(set *options.Set) string {
+func checkConsumerArgs(set *options.Set) string {
 	sources := 0
 	for _, name := range []string{"topic", "include", "whitelist"} {
 		if set.Has(name) {
@@ -81,7 +80,7 @@ func wrongConsumerCall(set *options.Set) string {
 		return "Exactly one of whitelist/topic is required."
 	}
 	if !set.Has("bootstrap-server") {
-		return cli.Missing("bootstrap-server")
+		return cli.MissingOption("bootstrap-server")
 	}
 	if set.Has("partition") && !set.Has("topic") {
 		return "The topic is required when partition is specified."
@@ -103,29 +102,29 @@ func wrongConsumerCall(set *options.Set) string {
 	return ""
 }
 
-func consumerClient(f cli.Command, set *options.Set) (*kgo.Client, error) {
+func consumerClient(cmd cli.Command, set *options.Set) (*kgo.Client, error) {
 	text := func(name string) string { v, _ := set.Value(name); return v }
-	settings, err := connect.Options{Servers: []string{"bootstrap-server"}, File: "consumer.config", Single: "consumer-property"}.Settings(set)
+	props, err := connect.Options{Servers: []string{"bootstrap-server"}, File: "consumer.config", Single: "consumer-property"}.Properties(set)
 	if err != nil {
 		return nil, err
 	}
-	if id, there := settings["group.id"]; there && set.Has("group") && id != text("group") { // or an empty --group would commit for the application whose file was borrowed
-		return nil, &cli.BadArgument{Reason: fmt.Sprintf("The group ids provided in different places (directly using '--group', via '--consumer-property', or via '--consumer.config') do not match. "+
+	if id, there := props["group.id"]; there && set.Has("group") && id != text("group") { // or an empty --group would commit for the application whose file was borrowed
+		return nil, &cli.ArgumentError{Reason: fmt.Sprintf("The group ids provided in different places (directly using '--group', via '--consumer-property', or via '--consumer.config') do not match. "+
 			"Detected group ids: '%s', '%s'", text("group"), id)}
 	}
 	if set.Has("from-beginning") {
-		settings["auto.offset.reset"] = "earliest"
+		props["auto.offset.reset"] = "earliest"
 	}
 	for option, name := range map[string]string{"isolation-level": "isolation.level", "group": "group.id"} {
 		if v := text(option); v != "" {
-			settings[name] = v
+			props[name] = v
 		}
 	}
 	if set.Has("partition") {
-		delete(settings, "group.id")
+		delete(props, "group.id")
 	}
-	connect.DefaultClientID(settings, "console-consumer")
-	opts, err := consumerOptions(settings)
+	connect.DefaultClientID(props, "console-consumer")
+	opts, err := consumerOptions(props)
 	if err != nil {
 		return nil, err
 	}
@@ -150,10 +149,10 @@ func consumerClient(f cli.Command, set *options.Set) (*kgo.Client, error) {
 		}
 		opts = append(opts, topics...)
 	}
-	return connect.WithWarnings(f, settings, opts...)
+	return connect.WithWarnings(cmd, props, opts...)
 }
 
-// startOffset reads --offset. A negative number is refused, as by the original.
+// startOffset reads --offset. A negative number is refused, as by Kafka's tool.
 func startOffset(text string, fromBeginning bool) (kgo.Offset, error) {
 	switch {
 	case strings.EqualFold(text, "earliest"), text == "" && fromBeginning:
@@ -163,12 +162,12 @@ func startOffset(text string, fromBeginning bool) (kgo.Offset, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 0 {
-		return kgo.Offset{}, &cli.BadArgument{Reason: fmt.Sprintf("The provided offset value '%s' is incorrect. Valid values are 'earliest', 'latest', or a non-negative long.", text)}
+		return kgo.Offset{}, &cli.ArgumentError{Reason: fmt.Sprintf("The provided offset value '%s' is incorrect. Valid values are 'earliest', 'latest', or a non-negative long.", text)}
 	}
 	return kgo.NewOffset().At(n), nil
 }
 
-func consoleConsume(f cli.Command, set *options.Set) (int, error) {
+func consoleConsume(cmd cli.Command, set *options.Set) (int, error) {
 	limit, err := set.Int("max-messages", -1)
 	if err != nil {
 		return 0, err
@@ -181,7 +180,7 @@ func consoleConsume(f cli.Command, set *options.Set) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	client, err := consumerClient(f, set)
+	client, err := consumerClient(cmd, set)
 	if err != nil {
 		return 0, err
 	}
@@ -191,7 +190,7 @@ func consoleConsume(f cli.Command, set *options.Set) (int, error) {
 
 	printed := int64(0)
 	defer commitPrinted(client)
-	defer func() { fmt.Fprintf(f.Stderr, "Processed a total of %d messages\n", printed) }()
+	defer func() { fmt.Fprintf(cmd.Stderr, "Processed a total of %d messages\n", printed) }()
 	for limit < 0 || printed < limit {
 		ctx, cancel := interrupted, context.CancelFunc(func() {})
 		if timeout >= 0 {
@@ -209,15 +208,15 @@ func consoleConsume(f cli.Command, set *options.Set) (int, error) {
 		}
 		if fetches.NumRecords() == 0 {
 			if timeout >= 0 {
-				fmt.Fprintf(f.Stderr, "%sError processing message, terminating consumer process:  (%s)\norg.apache.kafka.common.errors.TimeoutException\n", f.LogLine("ERROR"), f.Class)
+				fmt.Fprintf(cmd.Stderr, "%sError processing message, terminating consumer process:  (%s)\norg.apache.kafka.common.errors.TimeoutException\n", cmd.LogLine("ERROR"), cmd.Class)
 				return 0, nil
 			}
 			continue
 		}
 		for records := fetches.RecordIter(); !records.Done() && (limit < 0 || printed < limit); {
 			r := records.Next()
-			if _, err := f.Stdout.Write(format.line(r)); err != nil {
-				return 1, nil // whoever read our output has gone
+			if _, err := cmd.Stdout.Write(format.line(r)); err != nil {
+				return 1, nil // the output pipe is closed
 			}
 			client.MarkCommitRecords(r)
 			printed++
@@ -226,15 +225,15 @@ func consoleConsume(f cli.Command, set *options.Set) (int, error) {
 	return 0, nil
 }
 
-// commitPrinted commits for its group, if there is one, what was printed since the last commit.
+// commitPrinted commits the offsets of the records printed so far, if the client has a group.
 func commitPrinted(client *kgo.Client) {
 	const patience = 5 * time.Second
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	_ = client.CommitMarkedOffsets(ctx) // the group has gone on without it, or sees the records again
+	_ = client.CommitMarkedOffsets(ctx) // the group has rebalanced, or reads the records again
 }
 
-// formatter prints a record as the original's default formatter does.
+// formatter prints a record as Kafka's default formatter does.
 type formatter struct {
 	off                                               bool
 	timestamp, key, offset, partition, headers, value bool
@@ -277,7 +276,7 @@ func newFormatter(set *options.Set) (*formatter, error) {
 	case "LoggingMessageFormatter":
 		f.timestamp, f.key = true, true
 	default:
-		return nil, &cli.BadArgument{Reason: "the formatter " + name + " is not known here"}
+		return nil, &cli.ArgumentError{Reason: "the formatter " + name + " is not known here"}
 	}
 	return f, nil
 }
@@ -364,5 +363,5 @@ func deserializer(class string) (func([]byte) string, error) {
 			return strconv.FormatFloat(float64(math.Float32frombits(binary.BigEndian.Uint32(b))), 'g', -1, 32)
 		}), nil
 	}
-	return nil, &cli.BadArgument{Reason: "the deserializer " + class + " is not known here"}
+	return nil, &cli.ArgumentError{Reason: "the deserializer " + class + " is not known here"}
 }

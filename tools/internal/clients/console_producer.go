@@ -51,38 +51,39 @@ var consoleProducerOptions = []options.Option{
 // ConsoleProducer is kafka-console-producer: lines of standard input become records.
 func ConsoleProducer(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	stderr = &cli.SyncWriter{W: stderr}
-	f := cli.Command{Class: "kafka.tools.ConsoleProducer$", Intro: "This tool helps to read data from standard input and publish it to Kafka.", Options: consoleProducerOptions, Required: []string{"topic"}, Stdout: stdout, Stderr: stderr}
-	set, code, over := f.Parse(args)
+	cmd := cli.Command{Class: "kafka.tools.ConsoleProducer$", Intro: "This tool helps to read data from standard input and publish it to Kafka.", Options: consoleProducerOptions, Required: []string{"topic"}, Stdout: stdout, Stderr: stderr}
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
 	if !set.Has("bootstrap-server") && !set.Has("broker-list") {
-		return f.Usage(cli.Missing("bootstrap-server"))
+		return cmd.Usage(cli.MissingOption("bootstrap-server"))
 	}
 	ctx, restore := cli.UntilStopped()
 	defer restore()
 	context.AfterFunc(ctx, restore) // a second signal does not wait for brokers
 	var named *cli.Exception
-	switch err := consoleProduce(ctx, f, set, stdin); {
+	switch err := consoleProduce(ctx, cmd, set, stdin); {
 	case errors.As(err, &named):
 		fmt.Fprint(stderr, cli.StackTrace(err))
 		return 1
-	case errors.Is(err, cli.ErrUnfinished) && cli.Strict():
+	case errors.Is(err, cli.ErrIncomplete) && cli.Strict():
 		return 1
-	case err != nil && !errors.Is(err, cli.ErrUnfinished):
+	case err != nil && !errors.Is(err, cli.ErrIncomplete):
 		fmt.Fprintf(stderr, "%s: %s\n", "org.apache.kafka.common.KafkaException", err)
 		return 1
 	}
 	return cli.StopCode(ctx)
 }
 
-// consoleProduce sends lines until they end or the context does. The whole lines that it has read by then are still sent; with --sync only the one under way.
-func consoleProduce(ctx context.Context, f cli.Command, set *options.Set, stdin io.Reader) error {
+// consoleProduce sends lines until the input or the context ends. Complete lines already read are
+// still sent; with --sync, only the one in flight.
+func consoleProduce(ctx context.Context, cmd cli.Command, set *options.Set, stdin io.Reader) error {
 	reader, err := newLineReader(set)
 	if err != nil {
 		return err
 	}
-	producer, err := newConsoleProducer(f, set)
+	producer, err := newConsoleProducer(cmd, set)
 	if err != nil {
 		return err
 	}
@@ -97,7 +98,7 @@ func consoleProduce(ctx context.Context, f cli.Command, set *options.Set, stdin 
 	var failures sendFailures
 	oneByOne := set.Has("sync")
 	number := 0
-	fmt.Fprint(f.Stdout, prompt)
+	fmt.Fprint(cmd.Stdout, prompt)
 	for line, err := range javaLines(readUntil(ctx, stdin)) {
 		if ctx.Err() != nil && (err != nil || oneByOne) {
 			break
@@ -108,7 +109,7 @@ func consoleProduce(ctx context.Context, f cli.Command, set *options.Set, stdin 
 			r, err = reader.record(line, number)
 		}
 		if err != nil {
-			_ = producer.Flush(context.Background()) // earlier lines are sent, as by the original
+			_ = producer.Flush(context.Background()) // earlier lines are sent, as by Kafka's tool
 			return err
 		}
 		if number == 1 {
@@ -121,22 +122,23 @@ func consoleProduce(ctx context.Context, f cli.Command, set *options.Set, stdin 
 		} else {
 			producer.Produce(context.Background(), r, func(r *kgo.Record, err error) {
 				if err != nil {
-					failures.report(f, r, err)
+					failures.report(cmd, r, err)
 				}
 			})
 		}
-		fmt.Fprint(f.Stdout, prompt)
+		fmt.Fprint(cmd.Stdout, prompt)
 	}
 	if err := producer.Flush(context.Background()); err != nil {
 		return err
 	}
-	if failures.some { // all promises are kept by now
-		return cli.ErrUnfinished
+	if failures.some { // all callbacks have run
+		return cli.ErrIncomplete
 	}
 	return nil
 }
 
-// javaLines yields lines that end at LF, CR LF or CR, as Java's do, and last an error if one occurs.
+// javaLines yields lines that end at LF, CR LF or CR, as Java's do, and last an error if one
+// occurs.
 func javaLines(in io.Reader) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		for lines := textfile.Record.Lines(in); ; {
@@ -156,7 +158,8 @@ func javaLines(in io.Reader) iter.Seq2[string, error] {
 	}
 }
 
-// readUntil is an input that ends with the context, even while a read waits, which of standard input cannot be broken off.
+// readUntil returns a reader that ends with the context even during a read, since a read of
+// standard input cannot be interrupted.
 func readUntil(ctx context.Context, in io.Reader) io.Reader {
 	r, w := io.Pipe()
 	context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })
@@ -167,8 +170,8 @@ func readUntil(ctx context.Context, in io.Reader) io.Reader {
 	return r
 }
 
-// awaitTopic waits while a topic, which asking for it may just have made, is not there yet. The library counts its looks at the metadata as tries to send, of which there are few; the
-// original's tries begin when it knows where to send.
+// awaitTopic waits for a topic that is being auto-created. franz-go counts metadata refreshes
+// against the few retries, while the Java producer's retries begin once it knows the leader.
 func awaitTopic(client *kgo.Client, topic string) {
 	const asLongAsTheOriginal, pause = 60 * time.Second, 100 * time.Millisecond
 	ctx, cancel := context.WithTimeout(context.Background(), asLongAsTheOriginal)
@@ -181,7 +184,8 @@ func awaitTopic(client *kgo.Client, topic string) {
 	}
 }
 
-// isBeingMade asks the first broker that answers. Whatever else is wrong is told by the first record.
+// isBeingMade checks with the first broker that responds. Other errors surface with the first
+// record.
 func isBeingMade(ctx context.Context, client *kgo.Client, topic string) bool {
 	req := kmsg.NewPtrMetadataRequest()
 	req.AllowAutoTopicCreation = true
@@ -194,13 +198,13 @@ func isBeingMade(ctx context.Context, client *kgo.Client, topic string) bool {
 	return false
 }
 
-// sendFailures reports records that could not be sent; the original goes on and exits with 0.
+// sendFailures reports records that could not be sent; Kafka's tool goes on and exits with 0.
 type sendFailures struct {
 	mu   sync.Mutex
 	some bool
 }
 
-func (s *sendFailures) report(f cli.Command, r *kgo.Record, err error) {
+func (s *sendFailures) report(cmd cli.Command, r *kgo.Record, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.some = true
@@ -208,12 +212,13 @@ func (s *sendFailures) report(f cli.Command, r *kgo.Record, err error) {
 	if r.Key != nil {
 		key = fmt.Sprintf("%d bytes", len(r.Key))
 	}
-	fmt.Fprintf(f.Stderr, "%sError when sending message to topic %s with key: %s, value: %d bytes with error: (org.apache.kafka.clients.producer.internals.ErrorLoggingCallback)\n%s: %s\n",
-		f.LogLine("ERROR"), r.Topic, key, len(r.Value), cli.ExceptionClass(err), err)
+	fmt.Fprintf(cmd.Stderr, "%sError when sending message to topic %s with key: %s, value: %d bytes with error: (org.apache.kafka.clients.producer.internals.ErrorLoggingCallback)\n%s: %s\n",
+		cmd.LogLine("ERROR"), r.Topic, key, len(r.Value), cli.ExceptionClass(err), err)
 }
 
-// consoleProducerSettings are the settings that have options of their own, which count before those of the file, and their defaults, which are not the producer's.
-var consoleProducerSettings = []struct{ option, setting, def string }{
+// consoleProducerConfigs are the configs that have their own options, which override the file.
+// Their defaults differ from the producer's.
+var consoleProducerConfigs = []struct{ option, setting, def string }{
 	{"timeout", "linger.ms", "1000"},
 	{"batch-size", "batch.size", "16384"},
 	{"request-timeout-ms", "request.timeout.ms", "1500"},
@@ -222,49 +227,49 @@ var consoleProducerSettings = []struct{ option, setting, def string }{
 	{"request-required-acks", "acks", "-1"},
 }
 
-func newConsoleProducer(f cli.Command, set *options.Set) (*connect.Producer, error) {
-	settings, err := connect.Options{Servers: []string{"bootstrap-server", "broker-list"}, File: "producer.config", Single: "producer-property"}.Settings(set)
+func newConsoleProducer(cmd cli.Command, set *options.Set) (*connect.Producer, error) {
+	props, err := connect.Options{Servers: []string{"bootstrap-server", "broker-list"}, File: "producer.config", Single: "producer-property"}.Properties(set)
 	if err != nil {
 		return nil, err
 	}
-	for _, s := range consoleProducerSettings {
+	for _, s := range consoleProducerConfigs {
 		value, err := set.Value(s.option)
 		switch {
 		case err != nil:
 			return nil, err
 		case value != "":
-			settings[s.setting] = value
-		case settings[s.setting] == "":
-			settings[s.setting] = s.def
+			props[s.setting] = value
+		case props[s.setting] == "":
+			props[s.setting] = s.def
 		}
 	}
 	if set.Has("compression-codec") {
-		if settings["compression.type"], err = set.Value("compression-codec"); err != nil {
+		if props["compression.type"], err = set.Value("compression-codec"); err != nil {
 			return nil, err
 		}
-		if settings["compression.type"] == "" {
-			settings["compression.type"] = "gzip"
+		if props["compression.type"] == "" {
+			props["compression.type"] = "gzip"
 		}
 	}
-	connect.DefaultClientID(settings, "console-producer")
+	connect.DefaultClientID(props, "console-producer")
 	open := func(idempotent bool) (*kgo.Client, error) {
-		opts, err := producerOptions(settings, idempotent)
+		opts, err := producerOptions(props, idempotent)
 		if err != nil {
 			return nil, err
 		}
-		return connect.WithWarnings(f, settings, append(opts, kgo.UnknownTopicRetries(10))...)
+		return connect.WithWarnings(cmd, props, append(opts, kgo.UnknownTopicRetries(10))...)
 	}
 	client, err := open(true)
 	if err != nil {
 		return nil, err
 	}
-	if settings["enable.idempotence"] == "true" {
+	if props["enable.idempotence"] == "true" {
 		return connect.WrapProducer(client, nil), nil
 	}
 	return connect.WrapProducer(client, func() (*kgo.Client, error) { return open(false) }), nil
 }
 
-// lineReader turns lines into records, by the rules of the original's reader.
+// lineReader turns lines into records, by the rules of Kafka's reader.
 type lineReader struct {
 	topic                                               string
 	parseKey, parseHeaders, ignoreError                 bool

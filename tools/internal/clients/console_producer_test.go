@@ -19,7 +19,7 @@ import (
 	"barnabas/tools/internal/tooltest"
 )
 
-func TestWhatCannotBeSentIsAFailureForThoseWhoAsk(t *testing.T) {
+func TestAFailedSendIsAnErrorInStrictMode(t *testing.T) {
 	args := strings.Fields("--bootstrap-server 127.0.0.1:1 --topic t --producer-property delivery.timeout.ms=1000")
 	run := func() tooltest.Result {
 		return tooltest.Run(func(args []string, out, errs *bytes.Buffer) int {
@@ -57,7 +57,8 @@ func TestALastLineNeedsNoEnd(t *testing.T) {
 	assert.EqualValues(t, 3, records.Load())
 }
 
-// signalling is an input that has the process stopped when it is read, and again whenever again says; it ends with the test.
+// signalling is an input that has the process stopped when it is read, and again whenever again
+// says; it ends with the test.
 type signalling struct {
 	t     *testing.T
 	again <-chan time.Time

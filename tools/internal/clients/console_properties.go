@@ -7,16 +7,16 @@ import (
 	"barnabas/tools/options"
 )
 
-// consoleProperties are what the console tools are told of how records are read and printed.
+// consoleProperties configure the console tools' line reader and formatter.
 type consoleProperties map[string]string
 
-// readConsoleProperties reads them from the file that an option names; those of --property count before it.
+// readConsoleProperties reads the file that an option names, overridden by --property.
 func readConsoleProperties(set *options.Set, option string) (consoleProperties, error) {
 	file, err := set.Value(option)
 	if err != nil {
 		return nil, err
 	}
-	return connect.ReadSettings(file, set.Values("property"))
+	return connect.ReadOverrides(file, set.Values("property"))
 }
 
 func (p consoleProperties) get(name, def string) string {

@@ -42,11 +42,11 @@ const perfDateFormat = "yyyy-MM-dd HH:mm:ss:SSS"
 // ConsumerPerf is kafka-consumer-perf-test.
 func ConsumerPerf(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	stderr = &cli.SyncWriter{W: stderr}
-	f := cli.Command{Class: "kafka.tools.ConsumerPerformance$", Intro: "This tool helps in performance test for the full zookeeper consumer", Options: consumerPerfOptions, Stdout: stdout, Stderr: stderr}
+	cmd := cli.Command{Class: "kafka.tools.ConsumerPerformance$", Intro: "This tool helps in performance test for the full zookeeper consumer", Options: consumerPerfOptions, Stdout: stdout, Stderr: stderr}
 	if cli.Compat39() {
-		f.Class, f.Intro = "org.apache.kafka.tools.ConsumerPerformance", "This tool is used to verify the consumer performance."
+		cmd.Class, cmd.Intro = "org.apache.kafka.tools.ConsumerPerformance", "This tool is used to verify the consumer performance."
 	}
-	set, code, over := f.Parse(args)
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
@@ -54,36 +54,36 @@ func ConsumerPerf(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stdout, "WARNING: option [threads] and [num-fetch-threads] have been deprecated and will be ignored by the test")
 	}
 	if !set.Has("bootstrap-server") && !set.Has("broker-list") {
-		return f.Usage("Missing required option(s) [bootstrap-server]")
+		return cmd.Usage("Missing required option(s) [bootstrap-server]")
 	}
 	for _, needed := range []string{"topic", "messages"} {
 		if !set.Has(needed) {
-			return f.Usage(cli.Missing(needed))
+			return cmd.Usage(cli.MissingOption(needed))
 		}
 	}
-	complete, err := consumerPerf(f, set)
+	complete, err := consumerPerf(cmd, set)
 	switch {
 	case err != nil:
-		return f.Uncaught(err)
+		return cmd.Uncaught(err)
 	case !complete && cli.Strict():
 		return 1
 	}
 	return 0
 }
 
-// consumerPerfAsked is what a measurement is to do.
-type consumerPerfAsked struct {
+// consumerPerfArgs holds the parsed arguments of kafka-consumer-perf-test.
+type consumerPerfArgs struct {
 	topic            string
 	messages         int64
 	timeout, every   time.Duration
 	detailed, header bool
 	metrics          bool
 	clock            func(time.Time) string
-	settings         map[string]string
+	props            map[string]string
 }
 
-func readConsumerPerfCall(set *options.Set) (a consumerPerfAsked, err error) {
-	a = consumerPerfAsked{detailed: set.Has("show-detailed-stats"), header: !set.Has("hide-header"), metrics: set.Has("print-metrics")}
+func readConsumerPerfArgs(set *options.Set) (a consumerPerfArgs, err error) {
+	a = consumerPerfArgs{detailed: set.Has("show-detailed-stats"), header: !set.Has("hide-header"), metrics: set.Has("print-metrics")}
 	var timeout, every, fetchSize int64
 	for _, option := range []struct {
 		name   string
@@ -92,13 +92,13 @@ func readConsumerPerfCall(set *options.Set) (a consumerPerfAsked, err error) {
 	}{{"messages", &a.messages, 0}, {"timeout", &timeout, 10_000}, {"reporting-interval", &every, 5000}, {"fetch-size", &fetchSize, 1 << 20}, {"socket-buffer-size", new(int64), 0}} {
 		if *option.target = option.def; len(set.Values(option.name)) > 0 {
 			if *option.target, err = set.Int(option.name, option.def); err != nil {
-				return a, &cli.BadArgument{Reason: err.Error()}
+				return a, &cli.ArgumentError{Reason: err.Error()}
 			}
 		}
 	}
 	a.timeout, a.every = time.Duration(timeout)*time.Millisecond, time.Duration(every)*time.Millisecond
 	if every <= 0 {
-		return a, &cli.BadArgument{Reason: "Reporting interval must be greater than 0."}
+		return a, &cli.ArgumentError{Reason: "Reporting interval must be greater than 0."}
 	}
 	format, err := set.Value("date-format")
 	if err != nil {
@@ -113,7 +113,7 @@ func readConsumerPerfCall(set *options.Set) (a consumerPerfAsked, err error) {
 	if a.topic, err = set.Value("topic"); err != nil {
 		return a, err
 	}
-	if a.settings, err = (connect.Options{Servers: []string{"bootstrap-server", "broker-list"}, File: "consumer.config", Single: ""}).Settings(set); err != nil {
+	if a.props, err = (connect.Options{Servers: []string{"bootstrap-server", "broker-list"}, File: "consumer.config", Single: ""}).Properties(set); err != nil {
 		return a, err
 	}
 	group, err := set.Value("group")
@@ -124,51 +124,51 @@ func readConsumerPerfCall(set *options.Set) (a consumerPerfAsked, err error) {
 		const groups = 100_000
 		group = fmt.Sprintf("perf-consumer-%d", rand.IntN(groups))
 	}
-	a.settings["group.id"], a.settings["max.partition.fetch.bytes"], a.settings["check.crcs"], a.settings["auto.offset.reset"] = group, fmt.Sprint(fetchSize), "false", "earliest"
+	a.props["group.id"], a.props["max.partition.fetch.bytes"], a.props["check.crcs"], a.props["auto.offset.reset"] = group, fmt.Sprint(fetchSize), "false", "earliest"
 	if set.Has("from-latest") {
-		a.settings["auto.offset.reset"] = "latest"
+		a.props["auto.offset.reset"] = "latest"
 	}
-	connect.DefaultClientID(a.settings, "perf-consumer-client")
+	connect.DefaultClientID(a.props, "perf-consumer-client")
 	return a, nil
 }
 
-// consumerPerf measures; complete tells that all the messages that were asked for came.
-func consumerPerf(f cli.Command, set *options.Set) (complete bool, err error) {
-	a, err := readConsumerPerfCall(set)
+// consumerPerf runs the test. complete reports that all requested messages arrived.
+func consumerPerf(cmd cli.Command, set *options.Set) (complete bool, err error) {
+	a, err := readConsumerPerfArgs(set)
 	if err != nil {
 		return false, err
 	}
-	opts, err := consumerOptions(a.settings)
+	opts, err := consumerOptions(a.props)
 	if err != nil {
 		return false, err
 	}
-	perPoll, err := recordsPerPoll(a.settings)
+	perPoll, err := recordsPerPoll(a.props)
 	if err != nil {
 		return false, err
 	}
 	if a.header {
-		fmt.Fprintln(f.Stdout, consumerPerfHeader(a.detailed))
+		fmt.Fprintln(cmd.Stdout, consumerPerfHeader(a.detailed))
 	}
 	joins := &joinTimes{began: time.Now()}
 	opts = append(opts, kgo.ConsumeTopics(a.topic), kgo.OnPartitionsAssigned(joins.assigned), kgo.OnPartitionsRevoked(joins.revoked))
-	client, err := connect.WithWarnings(f, a.settings, opts...)
+	client, err := connect.WithWarnings(cmd, a.props, opts...)
 	if err != nil {
 		return false, err
 	}
 	defer client.Close()
-	m := consumerMeasurement{f: f, asked: a, joins: joins, began: time.Now()}
+	m := consumerMeasurement{cmd: cmd, asked: a, joins: joins, began: time.Now()}
 	if err := m.consume(client, perPoll); err != nil {
 		return false, err
 	}
 	ended := time.Now()
 	if m.all.messages < a.messages {
-		if m.all.messages == 0 && m.fault != nil {
-			fmt.Fprintf(f.Stderr, "%s%s (%s)\n", f.LogLine("WARN"), m.fault, f.Class)
+		if m.all.messages == 0 && m.err != nil {
+			fmt.Fprintf(cmd.Stderr, "%s%s (%s)\n", cmd.LogLine("WARN"), m.err, cmd.Class)
 		}
-		fmt.Fprintf(f.Stdout, "WARNING: Exiting before consuming the expected number of messages: timeout (%d ms) exceeded. You can use the --timeout option to increase the timeout.\n", a.timeout.Milliseconds())
+		fmt.Fprintf(cmd.Stdout, "WARNING: Exiting before consuming the expected number of messages: timeout (%d ms) exceeded. You can use the --timeout option to increase the timeout.\n", a.timeout.Milliseconds())
 	}
 	if !a.detailed {
-		fmt.Fprintln(f.Stdout, m.totalLine(ended))
+		fmt.Fprintln(cmd.Stdout, m.totalLine(ended))
 	}
 	if a.metrics {
 		m.printMetrics(ended)
@@ -186,13 +186,13 @@ func consumerPerfHeader(detailed bool) string {
 
 // consumerMeasurement counts what was consumed, altogether and up to the last line.
 type consumerMeasurement struct {
-	f             cli.Command
-	asked         consumerPerfAsked
+	cmd           cli.Command
+	asked         consumerPerfArgs
 	joins         *joinTimes
 	began         time.Time
 	all, reported consumed
 	polls         int64
-	fault         error // what went wrong last, and may have mended since
+	err           error // the last error, which may have been temporary
 }
 
 type consumed struct{ messages, bytes int64 }
@@ -206,12 +206,12 @@ func (m *consumerMeasurement) consume(client *kgo.Client, perPoll int) error {
 		fetches := client.PollRecords(ctx, perPoll)
 		late := ctx.Err() != nil
 		cancel()
-		if err := hopeless(fetches); err != nil {
+		if err := fatalPollError(fetches); err != nil {
 			return err
 		}
 		for _, e := range fetches.Errors() {
 			if !errors.Is(e.Err, context.DeadlineExceeded) {
-				m.fault = e.Err
+				m.err = e.Err
 			}
 		}
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
@@ -235,7 +235,7 @@ func (m *consumerMeasurement) consume(client *kgo.Client, perPoll int) error {
 			}
 			joining := m.joins.since()
 			if m.asked.detailed {
-				fmt.Fprintln(m.f.Stdout, m.line(lastLine, now, joining))
+				fmt.Fprintln(m.cmd.Stdout, m.line(lastLine, now, joining))
 			}
 			lastLine, m.reported = now, m.all
 		}
@@ -267,10 +267,10 @@ func (m *consumerMeasurement) totalLine(ended time.Time) string {
 // perMillis turns an amount in so many milliseconds into one a second.
 func perMillis(ms int64) float64 { return 1000 / float64(max(ms, 1)) }
 
-// printMetrics prints what this consumer can say of itself under the names of the original's metrics.
+// printMetrics prints this consumer's metrics under the Java consumer's names.
 func (m *consumerMeasurement) printMetrics(ended time.Time) {
 	elapsed := perMillis(ended.Sub(m.began).Milliseconds())
-	printMetrics(m.f, m.asked.settings["client.id"], []metric{
+	printMetrics(m.cmd, m.asked.props["client.id"], []metric{
 		{"consumer-coordinator-metrics:rebalance-latency-total", float64(m.joins.total().Milliseconds())},
 		{"consumer-coordinator-metrics:rebalance-total", float64(m.joins.rounds())},
 		{"consumer-fetch-manager-metrics:bytes-consumed-rate", float64(m.all.bytes) * elapsed},

@@ -20,24 +20,25 @@ import (
 	"barnabas/tools/internal/connect"
 )
 
-// E2ELatency is kafka-e2e-latency, known as kafka.tools.EndToEndLatency before it had a script: how long a record takes from a producer to a consumer, one at a time.
+// E2ELatency is kafka-e2e-latency, known as kafka.tools.EndToEndLatency before it had a script: how
+// long a record takes from a producer to a consumer, one at a time.
 func E2ELatency(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	stderr = &cli.SyncWriter{W: stderr}
-	f := cli.Command{Class: "kafka.tools.EndToEndLatency$", Stdout: stdout, Stderr: stderr}
+	cmd := cli.Command{Class: "kafka.tools.EndToEndLatency$", Stdout: stdout, Stderr: stderr}
 	if cli.Compat39() {
-		f.Class = "org.apache.kafka.tools.EndToEndLatency"
+		cmd.Class = "org.apache.kafka.tools.EndToEndLatency"
 	}
 	const needed, most = 5, 6
 	if len(args) != needed && len(args) != most {
-		fmt.Fprintf(stderr, "USAGE: java %s broker_list topic num_messages producer_acks message_size_bytes [optional] properties_file\n", f.Class)
+		fmt.Fprintf(stderr, "USAGE: java %s broker_list topic num_messages producer_acks message_size_bytes [optional] properties_file\n", cmd.Class)
 		return 1
 	}
-	e, err := readE2ECall(f, args)
+	e, err := readE2EArgs(cmd, args)
 	if err == nil {
 		err = e.run(context.Background())
 	}
 	if err != nil {
-		return f.Uncaught(err)
+		return cmd.Uncaught(err)
 	}
 	return 0
 }
@@ -47,16 +48,16 @@ type endToEnd struct {
 	cli.Command
 	topic          string
 	messages, size int
-	settings       map[string]string
+	props          map[string]string
 }
 
-func readE2ECall(f cli.Command, args []string) (endToEnd, error) {
-	e := endToEnd{Command: f, topic: args[1]}
+func readE2EArgs(cmd cli.Command, args []string) (endToEnd, error) {
+	e := endToEnd{Command: cmd, topic: args[1]}
 	const most = 1 << 30
 	for target, text := range map[*int]string{&e.messages: args[2], &e.size: args[4]} {
 		n, err := strconv.ParseInt(text, 10, 32)
 		if err != nil || n < 1 || n > most {
-			return e, &cli.BadArgument{Reason: fmt.Sprintf("For input string: %q", text)}
+			return e, &cli.ArgumentError{Reason: fmt.Sprintf("For input string: %q", text)}
 		}
 		*target = int(n)
 	}
@@ -65,22 +66,22 @@ func readE2ECall(f cli.Command, args []string) (endToEnd, error) {
 		file = args[5]
 	}
 	var err error
-	if e.settings, err = connect.ReadClientSettings(file, nil); err != nil {
+	if e.props, err = connect.ReadClientConfig(file, nil); err != nil {
 		return e, err
 	}
-	e.settings["bootstrap.servers"], e.settings["acks"], e.settings["linger.ms"], e.settings["fetch.max.wait.ms"] = args[0], args[3], "0", "0"
+	e.props["bootstrap.servers"], e.props["acks"], e.props["linger.ms"], e.props["fetch.max.wait.ms"] = args[0], args[3], "0", "0"
 	if args[3] != "1" && args[3] != "all" {
-		return e, &cli.BadArgument{Reason: "Latency testing requires synchronous acknowledgement. Please use 1 or all"}
+		return e, &cli.ArgumentError{Reason: "Latency testing requires synchronous acknowledgement. Please use 1 or all"}
 	}
 	return e, nil
 }
 
 func (e endToEnd) run(ctx context.Context) error {
-	opts, err := producerOptions(e.settings, cli.Compat39())
+	opts, err := producerOptions(e.props, cli.Compat39())
 	if err != nil {
 		return err
 	}
-	producer, err := connect.WithWarnings(e.Command, e.settings, append(opts, kgo.DefaultProduceTopic(e.topic))...)
+	producer, err := connect.WithWarnings(e.Command, e.props, append(opts, kgo.DefaultProduceTopic(e.topic))...)
 	if err != nil {
 		return err
 	}
@@ -89,11 +90,11 @@ func (e endToEnd) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	delete(e.settings, "group.id") // partitions are read without a group
-	if opts, err = consumerOptions(e.settings); err != nil {
+	delete(e.props, "group.id") // partitions are read without a group
+	if opts, err = consumerOptions(e.props); err != nil {
 		return err
 	}
-	consumer, err := connect.WithWarnings(e.Command, e.settings, append(opts, kgo.ConsumePartitions(ends))...)
+	consumer, err := connect.WithWarnings(e.Command, e.props, append(opts, kgo.ConsumePartitions(ends))...)
 	if err != nil {
 		return err
 	}
@@ -115,9 +116,9 @@ func (e endToEnd) run(ctx context.Context) error {
 	return nil
 }
 
-// prepareTopic creates the topic where it is missing, and tells where its partitions end.
+// prepareTopic creates the topic if it is missing, and returns its end offsets.
 func (e endToEnd) prepareTopic(ctx context.Context, adm *kadm.Client) (map[string]map[int32]kgo.Offset, error) {
-	topics, err := adm.ListTopicsWithInternal(ctx) // all of them: to ask for one creates it on some brokers
+	topics, err := adm.ListTopicsWithInternal(ctx) // all topics: requesting one by name may auto-create it
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +132,8 @@ func (e endToEnd) prepareTopic(ctx context.Context, adm *kadm.Client) (map[strin
 	return endsOf(ctx, adm, e.topic)
 }
 
-// endsOf tells where partitions end, once all of them have leaders: those of a new topic are elected after it was created.
+// endsOf returns the end offsets once all partitions have leaders, which a new topic gets shortly
+// after creation.
 func endsOf(ctx context.Context, adm *kadm.Client, topic string) (map[string]map[int32]kgo.Offset, error) {
 	const patience, pause = 30 * time.Second, 100 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -184,7 +186,7 @@ func roundTrip(ctx context.Context, producer, consumer *kgo.Client, message []by
 	return took, nil
 }
 
-// latencyLines sum up. Percentiles are whole milliseconds, as the original's.
+// latencyLines sum up. Percentiles are whole milliseconds, as Kafka's.
 func latencyLines(took []time.Duration) string {
 	var sum time.Duration
 	for _, one := range took {

@@ -9,7 +9,8 @@ import (
 	"barnabas/tools/internal/cli"
 )
 
-// javaDateFormat turns a pattern of java.text.SimpleDateFormat into what formats a time so, in this machine's zone. Eras and weeks of years are not known.
+// javaDateFormat turns a java.text.SimpleDateFormat pattern into a formatter for the local time
+// zone. Eras and weeks of the year are not supported.
 func javaDateFormat(pattern string) (func(time.Time) string, error) {
 	var parts []func(time.Time) string
 	for rest := []rune(pattern); len(rest) > 0; {
@@ -28,7 +29,7 @@ func javaDateFormat(pattern string) (func(time.Time) string, error) {
 			}
 			field := dateFields[c]
 			if field == nil {
-				return nil, &cli.BadArgument{Reason: fmt.Sprintf("Illegal pattern character '%c'", c)}
+				return nil, &cli.ArgumentError{Reason: fmt.Sprintf("Illegal pattern character '%c'", c)}
 			}
 			width := n
 			parts = append(parts, func(t time.Time) string { return field(t, width) })
@@ -66,10 +67,11 @@ func quoted(from []rune) (text string, length int, err error) {
 		}
 		return out.String(), i + 1, nil
 	}
-	return "", 0, &cli.BadArgument{Reason: "Unterminated quote"}
+	return "", 0, &cli.ArgumentError{Reason: "Unterminated quote"}
 }
 
-// dateFields are the letters of a pattern; how often one stands there is the least width of a number, and from three on (four for whole names) asks for words.
+// dateFields are the pattern letters. A letter's count is a number's minimum width; three select
+// short names and four full names.
 var dateFields = map[rune]func(t time.Time, width int) string{
 	'y': func(t time.Time, width int) string {
 		if width == 2 {

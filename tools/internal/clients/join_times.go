@@ -8,7 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// joinTimes measures how long a member of a group waits for partitions: from the start, or from when it lost its last one, until it has some.
+// joinTimes measures how long a member of a group waits for partitions: from the start, or from
+// when it lost its last one, until it has some.
 type joinTimes struct {
 	mu          sync.Mutex
 	began       time.Time
@@ -39,7 +40,7 @@ func (j *joinTimes) assigned(_ context.Context, _ *kgo.Client, partitions map[st
 }
 
 func (j *joinTimes) revoked(_ context.Context, client *kgo.Client, partitions map[string][]int32) {
-	commitPrinted(client) // in place of what the client does where nobody listens
+	commitPrinted(client) // replaces the client's default callback
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.held -= count(partitions); j.held == 0 {

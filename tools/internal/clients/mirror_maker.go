@@ -18,8 +18,9 @@ import (
 	"barnabas/tools/options"
 )
 
-// kafka-mirror-maker copies topics from one cluster into another. Some consumers of one group, the streams, share one producer. A stream's offsets are committed only when all that was read
-// before has been taken by the target, so records may be copied twice, but none is left out.
+// kafka-mirror-maker copies topics from one cluster to another. Several consumers of one group, the
+// streams, share one producer. A stream commits offsets only after the target has acknowledged all
+// it read, so records may be duplicated but not lost.
 
 var mirrorMakerOptions = []options.Option{
 	{Name: "abort.on.send.failure", Arity: options.One, Value: "String: Stop the entire mirror maker when a send failure occurs", Doc: "Stop when the target does not take a record; false leaves the record out. (default: true)"},
@@ -44,21 +45,21 @@ const abnormalExit = 255
 // MirrorMaker is kafka-mirror-maker. It runs until it is stopped.
 func MirrorMaker(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	stderr = &cli.SyncWriter{W: stderr}
-	f := cli.Command{Class: "kafka.tools.MirrorMaker$", Intro: "This tool helps to copy data from one Kafka cluster to another as it comes in.", Options: mirrorMakerOptions, Stdout: stdout, Stderr: stderr}
+	cmd := cli.Command{Class: "kafka.tools.MirrorMaker$", Intro: "This tool helps to copy data from one Kafka cluster to another as it comes in.", Options: mirrorMakerOptions, Stdout: stdout, Stderr: stderr}
 	if cli.Compat39() {
-		fmt.Fprintf(stderr, "%sThis tool is deprecated and may be removed in a future major release. (%s)\n", f.LogLine("WARN"), f.Class)
+		fmt.Fprintf(stderr, "%sThis tool is deprecated and may be removed in a future major release. (%s)\n", cmd.LogLine("WARN"), cmd.Class)
 	}
-	if _, err := options.Parse(f.Options, args); err != nil {
-		notStarted(f, &cli.Exception{Class: "joptsimple.OptionException", Reason: err.Error()})
+	if _, err := options.Parse(cmd.Options, args); err != nil {
+		notStarted(cmd, &cli.Exception{Class: "joptsimple.OptionException", Reason: err.Error()})
 		return 1
 	}
-	set, code, over := f.Parse(args)
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
 	for _, needed := range []string{"consumer.config", "producer.config"} {
 		if !set.Has(needed) {
-			return f.Usage(cli.Missing(needed))
+			return cmd.Usage(cli.MissingOption(needed))
 		}
 	}
 	if !set.Has("include") && !set.Has("whitelist") {
@@ -66,55 +67,55 @@ func MirrorMaker(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 		if cli.Compat39() {
 			what = "include list"
 		}
-		fmt.Fprintf(stderr, "%s%s must be specified (%s)\n", f.LogLine("ERROR"), what, f.Class)
+		fmt.Fprintf(stderr, "%s%s must be specified (%s)\n", cmd.LogLine("ERROR"), what, cmd.Class)
 		return 1
 	}
-	m, err := newMirror(f, set)
+	m, err := newMirror(cmd, set)
 	if err != nil {
-		notStarted(f, err)
+		notStarted(cmd, err)
 		return 1
 	}
 	stop, restore := cli.UntilStopped()
 	defer restore()
 	if err := m.run(stop); err != nil {
-		fmt.Fprintf(stderr, "%sMirror maker thread failure due to  (%s)\n%s", f.LogLine("ERROR"), f.Class, cli.StackTrace(err))
+		fmt.Fprintf(stderr, "%sMirror maker thread failure due to  (%s)\n%s", cmd.LogLine("ERROR"), cmd.Class, cli.StackTrace(err))
 		return abnormalExit
 	}
 	return cli.StopCode(stop)
 }
 
-// notStarted says why nothing is copied.
-func notStarted(f cli.Command, err error) {
-	fmt.Fprintf(f.Stderr, "%sException when starting mirror maker. (%s)\n%s", f.LogLine("ERROR"), f.Class, cli.StackTrace(err))
+// notStarted prints why the mirror maker could not start.
+func notStarted(cmd cli.Command, err error) {
+	fmt.Fprintf(cmd.Stderr, "%sException when starting mirror maker. (%s)\n%s", cmd.LogLine("ERROR"), cmd.Class, cli.StackTrace(err))
 }
 
 // mirror copies records.
 type mirror struct {
-	f        cli.Command
+	cmd      cli.Command
 	target   *kgo.Client
 	limits   *batchLimits
 	streams  []*mirrorStream
 	interval time.Duration               // between two commits
-	abort    bool                        // on the first record that the target does not take
-	oneByOne bool                        // each record waits for the one before it to be taken
-	patience time.Duration               // of a record with the target; 0 is for ever
+	abort    bool                        // at the first failed send
+	oneByOne bool                        // each record waits for the previous one's acknowledgement
+	patience time.Duration               // for the delivery of a record; 0 is unlimited
 	failed   atomic.Pointer[sendFailure] // nil while there is none, or none that counts
 
-	// sending ends when records that the target has not taken are given up.
+	// sending ends when unacknowledged records are abandoned.
 	sending context.Context
 	giveUp  context.CancelFunc
 }
 
-// sendFailure is the first record that the target did not take.
+// sendFailure is the first record that the target rejected.
 type sendFailure struct{ err error }
 
-func newMirror(f cli.Command, set *options.Set) (*mirror, error) {
+func newMirror(cmd cli.Command, set *options.Set) (*mirror, error) {
 	for option, what := range map[string]string{"message.handler": "would be handed each record", "consumer.rebalance.listener": "would be told of each rebalance"} {
 		if set.Has(option) {
-			return nil, &cli.BadArgument{Reason: fmt.Sprintf("--%s names a Java class that %s, and there is no Java here to load it.", option, what)}
+			return nil, &cli.ArgumentError{Reason: fmt.Sprintf("--%s names a Java class that %s, and there is no Java here to load it.", option, what)}
 		}
 	}
-	m := &mirror{f: f, abort: true}
+	m := &mirror{cmd: cmd, abort: true}
 	m.sending, m.giveUp = context.WithCancel(context.Background())
 	streams, err := m.read(set)
 	if err == nil {
@@ -139,7 +140,7 @@ func (m *mirror) read(set *options.Set) (streams int, err error) {
 	}
 	if set.Has("abort.on.send.failure") {
 		if m.abort, err = strconv.ParseBool(abort); err != nil {
-			return 0, &cli.BadArgument{Reason: fmt.Sprintf("For input string: \"%s\"", abort)}
+			return 0, &cli.ArgumentError{Reason: fmt.Sprintf("For input string: \"%s\"", abort)}
 		}
 	}
 	millis, err := set.Int("offset.commit.interval.ms", 60_000)
@@ -149,50 +150,52 @@ func (m *mirror) read(set *options.Set) (streams int, err error) {
 	m.interval = time.Duration(millis) * time.Millisecond
 	n, err := set.Int("num.streams", 1)
 	if err == nil && (n < 1 || n > most) {
-		err = &cli.BadArgument{Reason: fmt.Sprintf("--num.streams must be between 1 and %d", most)}
+		err = &cli.ArgumentError{Reason: fmt.Sprintf("--num.streams must be between 1 and %d", most)}
 	}
 	return int(n), err
 }
 
-// connectTarget makes the producer. Unless the file says otherwise it waits for as long as it takes, so that nothing is lost, and has one request under way, so that the order is kept.
+// connectTarget creates the producer. By default it retries forever, so that nothing is lost, and
+// has one request in flight, so that order is kept.
 func (m *mirror) connectTarget(set *options.Set) error {
-	settings, err := connect.Options{Servers: nil, File: "producer.config", Single: ""}.Settings(set)
+	props, err := connect.Options{Servers: nil, File: "producer.config", Single: ""}.Properties(set)
 	if err != nil {
 		return err
 	}
-	m.oneByOne = settings["producer.type"] == "sync"
-	if settings["max.in.flight.requests.per.connection"] == "" {
-		settings["max.in.flight.requests.per.connection"] = "1"
+	m.oneByOne = props["producer.type"] == "sync"
+	if props["max.in.flight.requests.per.connection"] == "" {
+		props["max.in.flight.requests.per.connection"] = "1"
 	}
-	s := &clientSettings{of: settings}
+	s := &clientConfig{of: props}
 	m.limits = newBatchLimits(batchLimit(s))
 	if m.patience = s.millis("delivery.timeout.ms", 0); m.patience >= math.MaxInt32*time.Millisecond {
 		m.patience = 0
 	}
-	if s.fault != nil {
-		return s.fault
+	if s.err != nil {
+		return s.err
 	}
-	connect.DefaultClientID(settings, "producer-1")
-	opts, err := producerOptions(settings, cli.Compat39())
+	connect.DefaultClientID(props, "producer-1")
+	opts, err := producerOptions(props, cli.Compat39())
 	if err != nil {
 		return err
 	}
-	// The client counts a record's time from its timestamp, and these are as old as they are in the source. So the time is counted here.
+	// The client counts a record's time from its timestamp, and these are as old as they are in the
+	// source. So the time is counted here.
 	opts = append(opts, kgo.RecordDeliveryTimeout(0), kgo.UnknownTopicRetries(-1), kgo.ProducerBatchMaxBytesFn(m.limits.of))
-	m.target, err = connect.WithWarnings(m.f, settings, opts...)
+	m.target, err = connect.WithWarnings(m.cmd, props, opts...)
 	return err
 }
 
 // connectSource makes the consumers.
 func (m *mirror) connectSource(set *options.Set, streams int) error {
-	settings, err := connect.Options{Servers: nil, File: "consumer.config", Single: ""}.Settings(set)
+	props, err := connect.Options{Servers: nil, File: "consumer.config", Single: ""}.Properties(set)
 	if err != nil {
 		return err
 	}
-	if settings["partition.assignment.strategy"] == "" {
-		fmt.Fprintln(m.f.Stderr, "WARNING: The default partition assignment strategy of the mirror maker will change from 'range' to 'roundrobin' in an upcoming release (so that better load balancing can be achieved). If you prefer to make this switch in advance of that release add the following to the corresponding config: 'partition.assignment.strategy=org.apache.kafka.clients.consumer.RoundRobinAssignor'")
+	if props["partition.assignment.strategy"] == "" {
+		fmt.Fprintln(m.cmd.Stderr, "WARNING: The default partition assignment strategy of the mirror maker will change from 'range' to 'roundrobin' in an upcoming release (so that better load balancing can be achieved). If you prefer to make this switch in advance of that release add the following to the corresponding config: 'partition.assignment.strategy=org.apache.kafka.clients.consumer.RoundRobinAssignor'")
 	}
-	group := settings["group.id"]
+	group := props["group.id"]
 	if group == "" {
 		return &cli.Exception{Class: "org.apache.kafka.common.errors.InvalidGroupIdException", Reason: "To use the group management or offset commit APIs, you must provide a valid group.id in the consumer configuration."}
 	}
@@ -208,10 +211,10 @@ func (m *mirror) connectSource(set *options.Set, streams int) error {
 	if err != nil {
 		return err
 	}
-	settings["enable.auto.commit"] = "false"
+	props["enable.auto.commit"] = "false"
 	for i := range streams {
-		settings["client.id"] = fmt.Sprintf("%s-%d", group, i)
-		s, err := newMirrorStream(m, settings, topics)
+		props["client.id"] = fmt.Sprintf("%s-%d", group, i)
+		s, err := newMirrorStream(m, props, topics)
 		if err != nil {
 			return err
 		}
@@ -220,7 +223,7 @@ func (m *mirror) connectSource(set *options.Set, streams int) error {
 	return nil
 }
 
-// run copies until it is to stop, or one of the streams cannot go on, which stops all of them.
+// run copies until it is stopped or a stream fails, which stops all streams.
 func (m *mirror) run(stop context.Context) error {
 	defer m.close()
 	ctx, cancel := context.WithCancelCause(stop)
@@ -240,17 +243,18 @@ func (m *mirror) run(stop context.Context) error {
 	return m.outcome(faults)
 }
 
-// outcome is the fault that ended the streams, if one did. What had to be given up is a consequence: of that fault, or of a stop.
+// outcome returns the error that ended the streams, if any. Abandoned records are only a
+// consequence of that error or of a stop.
 func (m *mirror) outcome(faults []error) error {
 	givenUp := false
-	for _, fault := range faults {
-		if fault != nil && !errors.Is(fault, errGivenUp) {
-			return fault
+	for _, failure := range faults {
+		if failure != nil && !errors.Is(failure, errAbandoned) {
+			return failure
 		}
-		givenUp = givenUp || fault != nil
+		givenUp = givenUp || failure != nil
 	}
 	if givenUp {
-		fmt.Fprintf(m.f.Stderr, "%s%s (%s)\n", m.f.LogLine("WARN"), errGivenUp, m.f.Class)
+		fmt.Fprintf(m.cmd.Stderr, "%s%s (%s)\n", m.cmd.LogLine("WARN"), errAbandoned, m.cmd.Class)
 	}
 	return nil
 }
@@ -265,10 +269,11 @@ func (m *mirror) close() {
 	}
 }
 
-// send copies a record into the topic of the same name; which partition it goes to is decided anew, by its key. done is called when the target has it, or it failed.
+// send produces a record to the topic of the same name, partitioned again by its key. done is
+// called when it is acknowledged or has failed.
 func (m *mirror) send(ctx context.Context, r *kgo.Record, done func()) {
 	record := &kgo.Record{Topic: r.Topic, Key: r.Key, Value: r.Value, Headers: r.Headers}
-	if r.Attrs.TimestampType() >= 0 { // else it has none, and gets that of now
+	if r.Attrs.TimestampType() >= 0 { // otherwise it has no timestamp and gets the current time
 		record.Timestamp = r.Timestamp
 	}
 	m.limits.learn(ctx, m.target, r.Topic)
@@ -277,12 +282,12 @@ func (m *mirror) send(ctx context.Context, r *kgo.Record, done func()) {
 		switch {
 		case err == nil:
 			return
-		case m.sending.Err() != nil: // no commit must follow, whatever is to become of failures
-			m.failed.CompareAndSwap(nil, &sendFailure{errGivenUp})
+		case m.sending.Err() != nil: // no commit may follow, regardless of --abort.on.send.failure
+			m.failed.CompareAndSwap(nil, &sendFailure{errAbandoned})
 			return
 		}
-		fmt.Fprintf(m.f.Stderr, "%sError when sending message to topic %s with key: %d bytes, value: %d bytes (%s)\n%s: %s\n", m.f.LogLine("ERROR"), r.Topic, len(r.Key), len(r.Value), m.f.Class,
-			cli.ExceptionClass(err), cli.Described(err))
+		fmt.Fprintf(m.cmd.Stderr, "%sError when sending message to topic %s with key: %d bytes, value: %d bytes (%s)\n%s: %s\n", m.cmd.LogLine("ERROR"), r.Topic, len(r.Key), len(r.Value), m.cmd.Class,
+			cli.ExceptionClass(err), cli.ErrorDescription(err))
 		if m.abort {
 			m.failed.CompareAndSwap(nil, &sendFailure{err})
 		}
@@ -292,7 +297,7 @@ func (m *mirror) send(ctx context.Context, r *kgo.Record, done func()) {
 	}
 }
 
-// limit is the context of records that are sent now: it ends when they have taken as long as they may.
+// limit returns the context for records sent now, which ends at their delivery timeout.
 func (m *mirror) limit() (context.Context, context.CancelFunc) {
 	if m.patience == 0 {
 		return m.sending, func() {}
@@ -300,7 +305,7 @@ func (m *mirror) limit() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(m.sending, m.patience)
 }
 
-// taken waits until the target has everything that was sent. It fails when something is not taken.
+// taken waits until the target has acknowledged everything sent, and fails if a record failed.
 func (m *mirror) taken() error {
 	const pace = time.Minute
 	for began := time.Now(); ; {
@@ -313,15 +318,15 @@ func (m *mirror) taken() error {
 		case err == nil:
 			return nil
 		case m.sending.Err() != nil:
-			return errGivenUp
+			return errAbandoned
 		}
-		fmt.Fprintf(m.f.Stderr, "%s%d records have been waiting for %d s to be taken by the target (%s)\n", m.f.LogLine("WARN"), m.target.BufferedProduceRecords(), int(time.Since(began).Seconds()), m.f.Class)
+		fmt.Fprintf(m.cmd.Stderr, "%s%d records have been waiting for %d s to be taken by the target (%s)\n", m.cmd.LogLine("WARN"), m.target.BufferedProduceRecords(), int(time.Since(began).Seconds()), m.cmd.Class)
 	}
 }
 
-var errGivenUp = errors.New("the target did not take what was read before the stop: it will be read again")
+var errAbandoned = errors.New("the target did not take what was read before the stop: it will be read again")
 
-// aborted is why nothing more is to be sent, nil while nothing went wrong.
+// aborted returns the error that stops further sends, or nil.
 func (m *mirror) aborted() error {
 	if f := m.failed.Load(); f != nil {
 		return f.err

@@ -50,11 +50,11 @@ func TestMirrorsThatMakeNoSense(t *testing.T) {
 
 func TestAStopOfAMirrorIsOneWhateverTheTargetDoes(t *testing.T) {
 	var errs bytes.Buffer
-	m := &mirror{f: cli.Command{Stderr: &errs}}
-	fault := errors.New("the group is gone")
+	m := &mirror{cmd: cli.Command{Stderr: &errs}}
+	failure := errors.New("the group is gone")
 	assert.NoError(t, m.outcome([]error{nil, nil}))
-	assert.Equal(t, fault, m.outcome([]error{errGivenUp, nil, fault}), "what was given up is a consequence")
+	assert.Equal(t, failure, m.outcome([]error{errAbandoned, nil, failure}), "what was given up is a consequence")
 	assert.Empty(t, errs.String())
-	assert.NoError(t, m.outcome([]error{nil, errGivenUp}))
-	assert.Contains(t, errs.String(), "WARN "+errGivenUp.Error())
+	assert.NoError(t, m.outcome([]error{nil, errAbandoned}))
+	assert.Contains(t, errs.String(), "WARN "+errAbandoned.Error())
 }

@@ -16,43 +16,44 @@ import (
 	"barnabas/tools/internal/connect"
 )
 
-// mirrorStream is one of the consumers of a mirror. No partition is taken from it between its reading records and its having sent them.
+// mirrorStream is one consumer of a mirror. No partition is revoked between reading records and
+// sending them.
 type mirrorStream struct {
 	m       *mirror
 	source  *kgo.Client
 	perPoll int
 
 	mu        sync.Mutex
-	read      map[string]map[int32]kgo.EpochOffset // what is to be committed when the target has it
+	read      map[string]map[int32]kgo.EpochOffset // to commit once the target has acknowledged
 	committed time.Time
 }
 
-func newMirrorStream(m *mirror, settings map[string]string, topics []kgo.Opt) (*mirrorStream, error) {
+func newMirrorStream(m *mirror, props map[string]string, topics []kgo.Opt) (*mirrorStream, error) {
 	s := &mirrorStream{m: m, read: map[string]map[int32]kgo.EpochOffset{}, committed: time.Now()}
-	opts, err := consumerOptions(settings)
+	opts, err := consumerOptions(props)
 	if err != nil {
 		return nil, err
 	}
-	if s.perPoll, err = recordsPerPoll(settings); err != nil {
+	if s.perPoll, err = recordsPerPoll(props); err != nil {
 		return nil, err
 	}
 	opts = append(opts, topics...)
 	opts = append(opts, kgo.BlockRebalanceOnPoll(),
 		kgo.OnPartitionsRevoked(func(context.Context, *kgo.Client, map[string][]int32) { _ = s.commit() }),
 		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, lost map[string][]int32) { s.forget(lost) }))
-	s.source, err = connect.WithWarnings(m.f, settings, opts...)
+	s.source, err = connect.WithWarnings(m.cmd, props, opts...)
 	return s, err
 }
 
 // run copies until the context ends, and then commits what was copied.
 func (s *mirrorStream) run(ctx context.Context) error {
-	const idle = time.Second // after which it is seen whether offsets are to be committed
+	const idle = time.Second // then the commit interval is checked
 	for ctx.Err() == nil && s.m.aborted() == nil {
 		waiting, cancel := context.WithTimeout(ctx, idle)
 		fetches := s.source.PollRecords(waiting, s.perPoll)
 		cancel()
 		s.copy(fetches)
-		err := hopeless(fetches)
+		err := fatalPollError(fetches)
 		if err == nil && s.due() {
 			err = s.commit()
 		}
@@ -95,7 +96,8 @@ func (s *mirrorStream) due() bool {
 	return time.Since(s.committed) > s.m.interval
 }
 
-// commit waits until the target has all that was read, and commits that. A commit that fails is no fault: what it is about is committed with the next one, or read again.
+// commit waits until the target has acknowledged all records read, and commits their offsets. A
+// failed commit is not fatal: the next one covers them, or they are read again.
 func (s *mirrorStream) commit() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,7 +110,7 @@ func (s *mirrorStream) commit() error {
 	}
 	var failed error
 	s.source.CommitOffsetsSync(context.Background(), s.read, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
-		failed = commitFault(resp, err)
+		failed = commitError(resp, err)
 	})
 	switch {
 	case failed == nil:
@@ -116,12 +118,12 @@ func (s *mirrorStream) commit() error {
 	case errors.Is(failed, kerr.FencedInstanceID):
 		return failed
 	default:
-		fmt.Fprintf(s.m.f.Stderr, "%sFailed to commit offsets: %s (%s)\n", s.m.f.LogLine("WARN"), cli.Described(failed), s.m.f.Class)
+		fmt.Fprintf(s.m.cmd.Stderr, "%sFailed to commit offsets: %s (%s)\n", s.m.cmd.LogLine("WARN"), cli.ErrorDescription(failed), s.m.cmd.Class)
 	}
 	return nil
 }
 
-// forget drops what was read of partitions that others have got meanwhile.
+// forget drops the pending offsets of partitions that were assigned to other members.
 func (s *mirrorStream) forget(lost map[string][]int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,12 +10,13 @@ import (
 
 var producerCodecs = map[string]kgo.CompressionCodec{"": kgo.NoCompression(), "none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}
 
-// requiredAcks are the values of acks; only all of them go with idempotence.
+// requiredAcks are the values of acks. Idempotence needs acks=all.
 var requiredAcks = []named[kgo.Acks]{{"all", kgo.AllISRAcks()}, {"-1", kgo.AllISRAcks()}, {"0", kgo.NoAck()}, {"1", kgo.LeaderAck()}}
 
-// producerOptions turns the settings of a Java producer into those of ours; idempotent is the original's default for enable.idempotence.
-func producerOptions(settings map[string]string, idempotent bool) ([]kgo.Opt, error) {
-	s := &clientSettings{of: settings}
+// producerOptions translates a Java producer's config. idempotent is the tool's default for
+// enable.idempotence.
+func producerOptions(props map[string]string, idempotent bool) ([]kgo.Opt, error) {
+	s := &clientConfig{of: props}
 	opts := []kgo.Opt{
 		kgo.AllowAutoTopicCreation(),
 		kgo.ProducerLinger(s.millis("linger.ms", 0)),
@@ -26,28 +27,29 @@ func producerOptions(settings map[string]string, idempotent bool) ([]kgo.Opt, er
 		kgo.ProduceRequestTimeout(s.millis("request.timeout.ms", 30_000)),
 		kgo.RequiredAcks(choice(s, "acks", "all", requiredAcks)),
 	}
-	if _, given := settings["retries"]; given {
+	if _, given := props["retries"]; given {
 		opts = append(opts, kgo.RecordRetries(int(s.number("retries", 0))))
 	}
-	codec, known := producerCodecs[settings["compression.type"]]
+	codec, known := producerCodecs[props["compression.type"]]
 	if !known {
-		return nil, &cli.BadArgument{Reason: "Unknown compression type: " + settings["compression.type"]}
+		return nil, &cli.ArgumentError{Reason: "Unknown compression type: " + props["compression.type"]}
 	}
 	opts = append(opts, kgo.ProducerBatchCompression(codec))
-	switch settings["enable.idempotence"] {
+	switch props["enable.idempotence"] {
 	case "true":
 		idempotent = true
 	case "false":
 		idempotent = false
 	}
-	if acks := settings["acks"]; !idempotent || acks == "0" || acks == "1" {
+	if acks := props["acks"]; !idempotent || acks == "0" || acks == "1" {
 		opts = append(opts, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(int(max(s.number("max.in.flight.requests.per.connection", 5), 1))))
 	}
-	return opts, s.fault
+	return opts, s.err
 }
 
-// batchLimit is how large a batch may become, in bytes. The original sends a record that is larger than its batch size in a batch of its own; ours has one limit for both.
-func batchLimit(s *clientSettings) int32 {
+// batchLimit is how large a batch may become, in bytes. Kafka's tool sends a record that is larger
+// than its batch size in a batch of its own; ours has one limit for both.
+func batchLimit(s *clientConfig) int32 {
 	const largest = 1 << 30
 	return int32(min(max(s.number("batch.size", 16384), s.number("max.request.size", 1<<20)), largest))
 }

@@ -58,32 +58,32 @@ func ProducerPerf(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stderr, "producer-performance: error: Either --producer-props or --producer.config must be specified.")
 		return 1
 	}
-	f := cli.Command{Class: "org.apache.kafka.tools.ProducerPerformance", Stdout: stdout, Stderr: stderr}
-	failures, err := producerPerf(f, call)
+	cmd := cli.Command{Class: "org.apache.kafka.tools.ProducerPerformance", Stdout: stdout, Stderr: stderr}
+	failures, err := producerPerf(cmd, call)
 	switch {
 	case err != nil:
-		return f.Uncaught(err)
+		return cmd.Uncaught(err)
 	case failures > 0 && cli.Strict():
 		return 1
 	}
 	return 0
 }
 
-// perfAsked is what a measurement is to do.
-type perfAsked struct {
+// producerPerfArgs holds the parsed arguments of kafka-producer-perf-test.
+type producerPerfArgs struct {
 	topic               string
 	records, throughput int64
 	payload             func(n int64) []byte
 	transaction         time.Duration
-	settings            map[string]string
+	props               map[string]string
 }
 
-func readPerfCall(stdout io.Writer, call *subcommands.Call) (perfAsked, error) {
-	a := perfAsked{topic: call.Value("topic")}
+func readProducerPerfArgs(stdout io.Writer, call *subcommands.Call) (producerPerfArgs, error) {
+	a := producerPerfArgs{topic: call.Value("topic")}
 	number := func(name string, low int64) (int64, error) {
 		n, err := strconv.ParseInt(call.Value(name), 10, 64)
 		if err != nil || n < low {
-			return 0, &cli.BadArgument{Reason: fmt.Sprintf("argument --%s: could not convert '%s' to a number of at least %d", name, call.Value(name), low)}
+			return 0, &cli.ArgumentError{Reason: fmt.Sprintf("argument --%s: could not convert '%s' to a number of at least %d", name, call.Value(name), low)}
 		}
 		return n, nil
 	}
@@ -99,7 +99,7 @@ func readPerfCall(stdout io.Writer, call *subcommands.Call) (perfAsked, error) {
 		return a, err
 	}
 	a.transaction = time.Duration(duration) * time.Millisecond
-	if a.settings, err = connect.ReadClientSettings(call.Value("producer.config"), call.Values("producer-props")); err != nil {
+	if a.props, err = connect.ReadClientConfig(call.Value("producer.config"), call.Values("producer-props")); err != nil {
 		return a, err
 	}
 	switch {
@@ -119,7 +119,7 @@ func readPerfCall(stdout io.Writer, call *subcommands.Call) (perfAsked, error) {
 		}
 		const largest = 1 << 30
 		if size > largest {
-			return a, &cli.BadArgument{Reason: fmt.Sprintf("--record-size must be at most %d", largest)}
+			return a, &cli.ArgumentError{Reason: fmt.Sprintf("--record-size must be at most %d", largest)}
 		}
 		payload, chance := make([]byte, size), rand.New(rand.NewPCG(0, 0))
 		for i := range payload {
@@ -136,48 +136,48 @@ func readPayloads(stdout io.Writer, path, delimiter string) ([][]byte, error) {
 	}
 	data, err := textfile.Payloads.ReadBytes(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, &cli.BadArgument{Reason: err.Error()}
+		return nil, &cli.ArgumentError{Reason: err.Error()}
 	}
 	if len(data) == 0 {
-		return nil, &cli.BadArgument{Reason: "File does not exist or empty file provided."}
+		return nil, &cli.ArgumentError{Reason: "File does not exist or empty file provided."}
 	}
 	payloads := bytes.Split(bytes.TrimSuffix(data, []byte(delimiter)), []byte(delimiter))
 	fmt.Fprintf(stdout, "Number of messages read: %d\n", len(payloads))
 	return payloads, nil
 }
 
-func producerPerf(f cli.Command, call *subcommands.Call) (failures int64, err error) {
-	a, err := readPerfCall(f.Stdout, call)
+func producerPerf(cmd cli.Command, call *subcommands.Call) (failures int64, err error) {
+	a, err := readProducerPerfArgs(cmd.Stdout, call)
 	if err != nil {
 		return 0, err
 	}
-	connect.DefaultClientID(a.settings, "perf-producer-client")
-	opts, err := producerOptions(a.settings, cli.Compat39())
+	connect.DefaultClientID(a.props, "perf-producer-client")
+	opts, err := producerOptions(a.props, cli.Compat39())
 	if err != nil {
 		return 0, err
 	}
 	if a.transaction > 0 {
 		opts = append(opts, kgo.TransactionalID(call.Value("transactional-id")))
 	}
-	client, err := connect.WithWarnings(f, a.settings, append(opts, kgo.DefaultProduceTopic(a.topic))...)
+	client, err := connect.WithWarnings(cmd, a.props, append(opts, kgo.DefaultProduceTopic(a.topic))...)
 	if err != nil {
 		return 0, err
 	}
 	defer client.Close()
-	stats := newPerfStats(f, a.records)
+	stats := newPerfStats(cmd, a.records)
 	if err := sendAll(client, a, stats); err != nil {
 		return 0, err
 	}
 	stats.printTotal()
 	if call.Has("print-metrics") {
-		stats.printMetrics(a.settings["client.id"])
+		stats.printMetrics(a.props["client.id"])
 	}
 	return stats.failures, nil
 }
 
-func sendAll(client *kgo.Client, a perfAsked, stats *perfStats) error {
+func sendAll(client *kgo.Client, a producerPerfArgs, stats *perfStats) error {
 	ctx := context.Background()
-	pace := pace{time.Now(), a.throughput}
+	pace := throttle{time.Now(), a.throughput}
 	var transactionBegan time.Time
 	open := false
 	for n := range a.records {
@@ -218,9 +218,9 @@ const (
 	perfSamples     = 500_000 // at most so many latencies are kept for percentiles
 )
 
-// perfStats counts what was acknowledged and when. Latencies are whole milliseconds, as the original's.
+// perfStats counts what was acknowledged and when. Latencies are whole milliseconds, as Kafka's.
 type perfStats struct {
-	f         cli.Command
+	cmd       cli.Command
 	mu        sync.Mutex
 	began     time.Time
 	every     int64 // one latency in so many is kept
@@ -236,9 +236,9 @@ type perfWindow struct {
 	latency, worst int64 // sum and maximum, milliseconds
 }
 
-func newPerfStats(f cli.Command, records int64) *perfStats {
+func newPerfStats(cmd cli.Command, records int64) *perfStats {
 	now := time.Now()
-	return &perfStats{f: f, began: now, every: max(records/perfSamples, 1), all: perfWindow{began: now}, window: perfWindow{began: now}}
+	return &perfStats{cmd: cmd, began: now, every: max(records/perfSamples, 1), all: perfWindow{began: now}, window: perfWindow{began: now}}
 }
 
 func (w *perfWindow) add(latency int64, size int) {
@@ -260,7 +260,7 @@ func (s *perfStats) record(began, now time.Time, size int, err error) {
 	defer s.mu.Unlock()
 	if err != nil {
 		s.failures++
-		fmt.Fprint(s.f.Stderr, cli.ExceptionClass(err)+": "+err.Error()+"\n")
+		fmt.Fprint(s.cmd.Stderr, cli.ExceptionClass(err)+": "+err.Error()+"\n")
 		return
 	}
 	latency := now.Sub(began).Milliseconds()
@@ -270,7 +270,7 @@ func (s *perfStats) record(began, now time.Time, size int, err error) {
 	s.all.add(latency, size)
 	s.window.add(latency, size)
 	if now.Sub(s.window.began) >= perfReportEvery {
-		fmt.Fprintln(s.f.Stdout, s.window.line(now))
+		fmt.Fprintln(s.cmd.Stdout, s.window.line(now))
 		s.window = perfWindow{began: now}
 	}
 }
@@ -283,7 +283,7 @@ func (w *perfWindow) line(now time.Time) string {
 func (s *perfStats) printTotal() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	fmt.Fprintln(s.f.Stdout, totalLine(s.all, s.latencies, time.Now()))
+	fmt.Fprintln(s.cmd.Stdout, totalLine(s.all, s.latencies, time.Now()))
 }
 
 func totalLine(all perfWindow, latencies []int64, now time.Time) string {
@@ -299,10 +299,10 @@ func totalLine(all perfWindow, latencies []int64, now time.Time) string {
 		all.count, records, megabytes, all.average(), float64(all.worst), at(0.5), at(0.95), at(0.99), at(0.999))
 }
 
-// printMetrics prints what this producer can say of itself under the names of the original's metrics.
+// printMetrics prints this producer's metrics under the Java producer's names.
 func (s *perfStats) printMetrics(client string) {
 	records, _ := s.all.rates(time.Now())
-	printMetrics(s.f, client, []metric{
+	printMetrics(s.cmd, client, []metric{
 		{"producer-metrics:record-error-total", float64(s.failures)}, {"producer-metrics:record-send-rate", records}, {"producer-metrics:record-send-total", float64(s.all.count)},
 		{"producer-metrics:request-latency-avg", s.all.average()}, {"producer-metrics:request-latency-max", float64(s.all.worst)},
 	})

@@ -52,20 +52,20 @@ func TestPayloadsAreRead(t *testing.T) {
 	assert.Error(t, err)
 }
 
-func TestProducerSettingsThatMakeNoSense(t *testing.T) {
-	for _, settings := range []map[string]string{{"acks": "2"}, {"compression.type": "x"}, {"linger.ms": "x"}, {"retries": "-1"}} {
-		_, err := producerOptions(settings, true)
-		assert.Error(t, err, settings)
+func TestInvalidProducerConfigs(t *testing.T) {
+	for _, props := range []map[string]string{{"acks": "2"}, {"compression.type": "x"}, {"linger.ms": "x"}, {"retries": "-1"}} {
+		_, err := producerOptions(props, true)
+		assert.Error(t, err, props)
 	}
 	_, err := producerOptions(map[string]string{"acks": "all", "compression.type": "zstd", "batch.size": "99999999999"}, true)
 	assert.NoError(t, err)
 }
 
-func TestAPaceEndsWhenItIsCalledOff(t *testing.T) {
+func TestAThrottleStopsWaitingWhenCancelled(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	assert.Error(t, pace{time.Now(), 0}.wait(ctx, 0))
-	assert.Error(t, pace{time.Now(), 1}.wait(ctx, 100))
-	assert.NoError(t, pace{time.Now().Add(-time.Hour), 1}.wait(context.Background(), 100))
-	assert.NoError(t, pace{time.Now(), -1}.wait(context.Background(), 100))
+	assert.Error(t, throttle{time.Now(), 0}.wait(ctx, 0))
+	assert.Error(t, throttle{time.Now(), 1}.wait(ctx, 100))
+	assert.NoError(t, throttle{time.Now().Add(-time.Hour), 1}.wait(context.Background(), 100))
+	assert.NoError(t, throttle{time.Now(), -1}.wait(context.Background(), 100))
 }

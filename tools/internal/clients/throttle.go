@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// pace spaces what is done out over time: so many a second, or at once when that is negative.
-type pace struct {
+// throttle limits events to a rate per second. A negative rate is unlimited.
+type throttle struct {
 	began     time.Time
 	perSecond int64
 }
 
 // wait returns when the n-th, from 0 on, is due; 0 a second is never.
-func (p pace) wait(ctx context.Context, n int64) error {
-	const slack = 2 * time.Millisecond // shorter sleeps are longer than asked for
+func (p throttle) wait(ctx context.Context, n int64) error {
+	const slack = 2 * time.Millisecond // shorter sleeps overshoot
 	if p.perSecond < 0 {
 		return ctx.Err()
 	}

@@ -51,8 +51,8 @@ func VerifiableConsumer(args []string, _ io.Reader, stdout, stderr io.Writer) in
 	if err != nil {
 		return subcommands.Report(err, stdout, stderr)
 	}
-	f := cli.Command{Class: "org.apache.kafka.tools.VerifiableConsumer", Stdout: stdout, Stderr: stderr}
-	v, err := newVerifiableConsumer(f, call)
+	cmd := cli.Command{Class: "org.apache.kafka.tools.VerifiableConsumer", Stdout: stdout, Stderr: stderr}
+	v, err := newVerifiableConsumer(cmd, call)
 	if err != nil {
 		fmt.Fprintf(stderr, "verifiable-consumer: error: %s\n", err)
 		return 1
@@ -60,7 +60,7 @@ func VerifiableConsumer(args []string, _ io.Reader, stdout, stderr io.Writer) in
 	ctx, restore := cli.UntilStopped()
 	defer restore()
 	if err := v.run(ctx); err != nil {
-		fmt.Fprintf(stderr, "%sError during processing, terminating consumer process:  (%s)\n%s: %s\n", f.LogLine("ERROR"), f.Class, cli.ExceptionClass(err), cli.Described(err))
+		fmt.Fprintf(stderr, "%sError during processing, terminating consumer process:  (%s)\n%s: %s\n", cmd.LogLine("ERROR"), cmd.Class, cli.ExceptionClass(err), cli.ErrorDescription(err))
 		if cli.Strict() {
 			return 1
 		}
@@ -68,8 +68,8 @@ func VerifiableConsumer(args []string, _ io.Reader, stdout, stderr io.Writer) in
 	return cli.StopCode(ctx)
 }
 
-// verifiableConsumer consumes a topic and tells of all that happens to it. Rebalances wait while records are dealt with, so that lines stand in the order in which things came about: no record of a
-// partition after the partition is revoked.
+// verifiableConsumer consumes a topic and prints its events. Rebalances wait while records are
+// processed, so that no record of a partition is printed after its revocation.
 type verifiableConsumer struct {
 	eventLog
 	client     *kgo.Client
@@ -119,70 +119,70 @@ type (
 	}
 )
 
-func newVerifiableConsumer(f cli.Command, call *subcommands.Call) (*verifiableConsumer, error) {
-	v := &verifiableConsumer{eventLog: eventLog{out: f.Stdout}, protocol: call.Value("group-protocol"), left: call.Int("max-messages"), verbose: call.Has("verbose"), autoCommit: call.Has("enable-autocommit")}
-	settings, err := connect.Options{Servers: []string{"bootstrap-server", "broker-list"}, File: "consumer.config", Single: ""}.Settings(connect.CallArguments{Call: call})
+func newVerifiableConsumer(cmd cli.Command, call *subcommands.Call) (*verifiableConsumer, error) {
+	v := &verifiableConsumer{eventLog: eventLog{out: cmd.Stdout}, protocol: call.Value("group-protocol"), left: call.Int("max-messages"), verbose: call.Has("verbose"), autoCommit: call.Has("enable-autocommit")}
+	props, err := connect.Options{Servers: []string{"bootstrap-server", "broker-list"}, File: "consumer.config", Single: ""}.Properties(connect.CallArguments{Call: call})
 	if err != nil {
 		return nil, err
 	}
 	for name, argument := range map[string]string{"group.id": "group-id", "group.instance.id": "group-instance-id", "session.timeout.ms": "session-timeout", "auto.offset.reset": "reset-policy",
 		"partition.assignment.strategy": "assignment-strategy"} {
 		if call.Has(argument) {
-			settings[name] = call.Value(argument)
+			props[name] = call.Value(argument)
 		}
 	}
-	settings["enable.auto.commit"] = fmt.Sprint(v.autoCommit)
-	connect.DefaultClientID(settings, "consumer-"+settings["group.id"]+"-1")
-	opts, err := consumerOptions(settings)
+	props["enable.auto.commit"] = fmt.Sprint(v.autoCommit)
+	connect.DefaultClientID(props, "consumer-"+props["group.id"]+"-1")
+	opts, err := consumerOptions(props)
 	if err != nil {
 		return nil, err
 	}
-	if v.perPoll, err = recordsPerPoll(settings); err != nil {
+	if v.perPoll, err = recordsPerPoll(props); err != nil {
 		return nil, err
 	}
 	revoked := func(_ context.Context, client *kgo.Client, partitions map[string][]int32) {
 		if v.autoCommit {
 			commitPrinted(client)
 		}
-		v.tellPartitions("partitions_revoked", partitions)
+		v.emitPartitions("partitions_revoked", partitions)
 	}
 	opts = append(opts, kgo.ConsumeTopics(call.Value("topic")), kgo.BlockRebalanceOnPoll(),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
-			v.tellPartitions("partitions_assigned", partitions)
+			v.emitPartitions("partitions_assigned", partitions)
 		}),
 		kgo.OnPartitionsRevoked(revoked),
 		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
 			if len(partitions) > 0 {
-				v.tellPartitions("partitions_revoked", partitions)
+				v.emitPartitions("partitions_revoked", partitions)
 			}
 		}))
-	v.client, err = connect.WithWarnings(f, settings, opts...)
+	v.client, err = connect.WithWarnings(cmd, props, opts...)
 	return v, err
 }
 
-func (v *verifiableConsumer) tellPartitions(name string, partitions map[string][]int32) {
+func (v *verifiableConsumer) emitPartitions(name string, partitions map[string][]int32) {
 	list := []topicPartition{}
 	for _, topic := range cli.SortedKeys(partitions) {
 		for _, id := range slices.Sorted(slices.Values(partitions[topic])) {
 			list = append(list, topicPartition{topic, id})
 		}
 	}
-	v.tell(partitionsEvent{now(name), list})
+	v.emit(partitionsEvent{now(name), list})
 }
 
-// run consumes until what was asked for is there, something cannot be mended, or the context ends.
+// run consumes until it has enough messages, a fatal error occurs, or the context ends.
 func (v *verifiableConsumer) run(ctx context.Context) error {
-	v.tell(now("startup_complete"))
+	v.emit(now("startup_complete"))
 	defer func() {
 		v.client.CloseAllowingRebalance()
-		v.tell(now("shutdown_complete"))
+		v.emit(now("shutdown_complete"))
 	}()
 	if strings.EqualFold(v.protocol, "consumer") {
 		return kerr.UnsupportedVersion
 	}
 	for v.left != 0 && ctx.Err() == nil {
 		fetches := v.client.PollRecords(ctx, v.perPoll)
-		err := errors.Join(v.consumed(fetches), hopeless(fetches))
+		err := errors.Join(v.consumed(fetches), fatalPollError(fetches))
 		v.client.AllowRebalance()
 		if err != nil {
 			return err
@@ -191,7 +191,7 @@ func (v *verifiableConsumer) run(ctx context.Context) error {
 	return nil
 }
 
-// consumed tells what came, as much of it as is still wanted, and commits that.
+// consumed prints and commits the polled records, up to the remaining count.
 func (v *verifiableConsumer) consumed(fetches kgo.Fetches) error {
 	if fetches.NumRecords() == 0 {
 		return nil
@@ -216,11 +216,11 @@ func (v *verifiableConsumer) consumed(fetches kgo.Fetches) error {
 		offsets[p.Topic][p.Partition] = kgo.EpochOffset{Epoch: last.LeaderEpoch, Offset: last.Offset + 1}
 		if v.verbose {
 			for _, r := range records {
-				v.tell(recordEvent{now("record_data"), textOrNull(r.Key), textOrNull(r.Value), where, r.Offset})
+				v.emit(recordEvent{now("record_data"), textOrNull(r.Key), textOrNull(r.Value), where, r.Offset})
 			}
 		}
 	})
-	v.tell(line)
+	v.emit(line)
 	if v.autoCommit {
 		v.client.MarkCommitOffsets(offsets)
 		return nil
@@ -236,7 +236,7 @@ func textOrNull(b []byte) *string {
 	return &text
 }
 
-// commit commits offsets and tells how that went; only a member that another has taken the place of has to stop.
+// commit commits offsets and prints the result. Only a fenced member has to stop.
 func (v *verifiableConsumer) commit(offsets map[string]map[int32]kgo.EpochOffset) error {
 	line := committedEvent{event: event{Name: "offsets_committed"}, Offsets: []committedOffset{}, Success: true}
 	for _, topic := range cli.SortedKeys(offsets) {
@@ -246,21 +246,21 @@ func (v *verifiableConsumer) commit(offsets map[string]map[int32]kgo.EpochOffset
 	}
 	var failed error
 	v.client.CommitOffsetsSync(context.Background(), offsets, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
-		failed = commitFault(resp, err)
+		failed = commitError(resp, err)
 	})
 	if errors.Is(failed, kerr.FencedInstanceID) {
 		return failed
 	}
 	if failed != nil {
-		line.Error, line.Success = cli.Described(failed), false
+		line.Error, line.Success = cli.ErrorDescription(failed), false
 	}
 	line.Timestamp = now("").Timestamp
-	v.tell(line)
+	v.emit(line)
 	return nil
 }
 
-// commitFault is what went wrong with a commit, or with any partition of it.
-func commitFault(resp *kmsg.OffsetCommitResponse, err error) error {
+// commitError returns the error of a commit or of any of its partitions.
+func commitError(resp *kmsg.OffsetCommitResponse, err error) error {
 	if err != nil {
 		return err
 	}
@@ -272,8 +272,9 @@ func commitFault(resp *kmsg.OffsetCommitResponse, err error) error {
 	return err
 }
 
-// hopeless finds, in what a poll returned, what no further poll will mend: a group that does not take this member, a partition that must not be read or has no place to begin.
-func hopeless(fetches kgo.Fetches) error {
+// fatalPollError returns a poll's error that no retry can fix: the group rejects this member, or a
+// partition is not authorized or has no start offset.
+func fatalPollError(fetches kgo.Fetches) error {
 	for _, e := range fetches.Errors() {
 		var group *kgo.ErrGroupSession
 		var loss *kgo.ErrDataLoss
@@ -281,7 +282,7 @@ func hopeless(fetches kgo.Fetches) error {
 		where := plan.Partition{Topic: e.Topic, ID: e.Partition}
 		switch {
 		case errors.As(e.Err, &group):
-			if errors.As(e.Err, &code) && slices.Contains(groupRefusals, code) {
+			if errors.As(e.Err, &code) && slices.Contains(fatalGroupErrors, code) {
 				return code
 			}
 		case errors.As(e.Err, &code):
@@ -296,6 +297,6 @@ func hopeless(fetches kgo.Fetches) error {
 	return nil
 }
 
-// groupRefusals are the answers after which joining again is of no use.
-var groupRefusals = []*kerr.Error{kerr.GroupAuthorizationFailed, kerr.TopicAuthorizationFailed, kerr.FencedInstanceID, kerr.InvalidGroupID, kerr.InvalidSessionTimeout, kerr.InconsistentGroupProtocol,
+// fatalGroupErrors are the errors after which rejoining cannot succeed.
+var fatalGroupErrors = []*kerr.Error{kerr.GroupAuthorizationFailed, kerr.TopicAuthorizationFailed, kerr.FencedInstanceID, kerr.InvalidGroupID, kerr.InvalidSessionTimeout, kerr.InconsistentGroupProtocol,
 	kerr.GroupMaxSizeReached, kerr.UnsupportedVersion}

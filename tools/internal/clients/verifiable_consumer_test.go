@@ -48,10 +48,10 @@ func TestEventsHaveTheirFieldsInOrder(t *testing.T) {
 	var out bytes.Buffer
 	log := eventLog{out: &out}
 	at, key := topicPartition{"t", 1}, "k"
-	log.tell(partitionsEvent{event{1, "partitions_assigned"}, []topicPartition{}})
-	log.tell(recordEvent{event{1, "record_data"}, &key, nil, at, 5})
-	log.tell(consumedEvent{event{1, "records_consumed"}, 3, []consumedPartitions{{at, 2, 5, 6}}})
-	log.tell(committedEvent{event{1, "offsets_committed"}, []committedOffset{{at, 7}}, "no", false})
+	log.emit(partitionsEvent{event{1, "partitions_assigned"}, []topicPartition{}})
+	log.emit(recordEvent{event{1, "record_data"}, &key, nil, at, 5})
+	log.emit(consumedEvent{event{1, "records_consumed"}, 3, []consumedPartitions{{at, 2, 5, 6}}})
+	log.emit(committedEvent{event{1, "offsets_committed"}, []committedOffset{{at, 7}}, "no", false})
 	assert.Equal(t, `{"timestamp":1,"name":"partitions_assigned","partitions":[]}
 {"timestamp":1,"name":"record_data","key":"k","value":null,"topic":"t","partition":1,"offset":5}
 {"timestamp":1,"name":"records_consumed","count":3,"partitions":[{"topic":"t","partition":1,"count":2,"minOffset":5,"maxOffset":6}]}
@@ -59,15 +59,15 @@ func TestEventsHaveTheirFieldsInOrder(t *testing.T) {
 `, out.String())
 }
 
-func TestOnlyWhatNoPollMendsEndsAConsumer(t *testing.T) {
+func TestOnlyFatalPollErrorsEndAConsumer(t *testing.T) {
 	failed := func(topic string, err error) kgo.Fetches {
 		return kgo.Fetches{{Topics: []kgo.FetchTopic{{Topic: topic, Partitions: []kgo.FetchPartition{{Err: err}}}}}}
 	}
 	for _, err := range []error{kerr.UnknownTopicOrPartition, kerr.NotLeaderForPartition, &kgo.ErrDataLoss{}, &kgo.ErrGroupSession{Err: kerr.UnknownMemberID}, &kgo.ErrGroupSession{Err: errors.New("unable to dial")}} {
-		assert.NoError(t, hopeless(failed("t", err)))
+		assert.NoError(t, fatalPollError(failed("t", err)))
 	}
 	for _, err := range []error{kerr.TopicAuthorizationFailed, kerr.OffsetOutOfRange, errors.New("partition has no prior committed offset"), &kgo.ErrGroupSession{Err: kerr.FencedInstanceID}} {
-		assert.Error(t, hopeless(failed("t", err)))
+		assert.Error(t, fatalPollError(failed("t", err)))
 	}
-	assert.NoError(t, hopeless(failed("", errors.New("unable to dial"))))
+	assert.NoError(t, fatalPollError(failed("", errors.New("unable to dial"))))
 }

@@ -59,7 +59,7 @@ func VerifiableProducer(args []string, _ io.Reader, stdout, stderr io.Writer) in
 	return cli.StopCode(ctx)
 }
 
-// verifiable produces numbers and tells of each what became of it.
+// verifiable produces numbers and prints the result of each send.
 type verifiable struct {
 	eventLog
 	client               *kgo.Client
@@ -97,36 +97,36 @@ type failureEvent struct {
 	Value     string  `json:"value"`
 }
 
-func newVerifiable(f cli.Command, call *subcommands.Call) (*verifiable, error) {
-	v := &verifiable{eventLog: eventLog{out: f.Stdout}, topic: call.Value("topic"), messages: call.Int("max-messages"), throughput: call.Int("throughput"), created: call.Int("message-create-time"),
+func newVerifiable(cmd cli.Command, call *subcommands.Call) (*verifiable, error) {
+	v := &verifiable{eventLog: eventLog{out: cmd.Stdout}, topic: call.Value("topic"), messages: call.Int("max-messages"), throughput: call.Int("throughput"), created: call.Int("message-create-time"),
 		keys: call.Int("repeating-keys")}
 	if call.Has("value-prefix") {
 		v.prefix = call.Value("value-prefix") + "."
 	}
-	settings, err := connect.Options{Servers: []string{"bootstrap-server", "broker-list"}, File: "producer.config", Single: ""}.Settings(connect.CallArguments{Call: call})
+	props, err := connect.Options{Servers: []string{"bootstrap-server", "broker-list"}, File: "producer.config", Single: ""}.Properties(connect.CallArguments{Call: call})
 	if err != nil {
 		return nil, err
 	}
 	for name, value := range map[string]string{"acks": call.Value("acks"), "retries": "0"} {
-		if _, given := settings[name]; !given {
-			settings[name] = value
+		if _, given := props[name]; !given {
+			props[name] = value
 		}
 	}
-	connect.DefaultClientID(settings, "producer-1")
-	opts, err := producerOptions(settings, false)
+	connect.DefaultClientID(props, "producer-1")
+	opts, err := producerOptions(props, false)
 	if err != nil {
 		return nil, err
 	}
-	v.client, err = connect.WithWarnings(f, settings, append(opts, kgo.DefaultProduceTopic(v.topic))...)
+	v.client, err = connect.WithWarnings(cmd, props, append(opts, kgo.DefaultProduceTopic(v.topic))...)
 	return v, err
 }
 
 func (v *verifiable) run(ctx context.Context) {
 	began := time.Now()
-	v.tell(event{began.UnixMilli(), "startup_complete"})
-	pace := pace{began, v.throughput}
+	v.emit(event{began.UnixMilli(), "startup_complete"})
+	pace := throttle{began, v.throughput}
 	if v.throughput == 0 {
-		pace.perSecond = -1 // a throughput of 0 holds nothing back here
+		pace.perSecond = -1 // a throughput of 0 is unlimited here
 	}
 	for n := int64(0); v.messages < 0 || n < v.messages; n++ {
 		if pace.wait(ctx, n) != nil {
@@ -134,12 +134,12 @@ func (v *verifiable) run(ctx context.Context) {
 		}
 		v.send(n, began)
 	}
-	_ = v.client.Flush(context.Background()) // what fails is told where it fails
+	_ = v.client.Flush(context.Background()) // failures are printed by the callback
 	v.client.Close()
-	v.tell(now("shutdown_complete"))
+	v.emit(now("shutdown_complete"))
 	sent, acked := v.sent.Load(), v.acked.Load()
 	average := 1000 * float64(acked) / float64(max(time.Since(began).Milliseconds(), 1))
-	v.tell(totalEvent{now("tool_data"), sent, acked, v.throughput, json.Number(config.FormatDouble(average))})
+	v.emit(totalEvent{now("tool_data"), sent, acked, v.throughput, json.Number(config.FormatDouble(average))})
 }
 
 func (v *verifiable) send(n int64, began time.Time) {
@@ -157,10 +157,10 @@ func (v *verifiable) send(n int64, began time.Time) {
 	v.sent.Add(1)
 	v.client.Produce(context.Background(), r, func(r *kgo.Record, err error) {
 		if err != nil {
-			v.tell(failureEvent{now("producer_send_error"), "class " + cli.ExceptionClass(err), key, err.Error(), v.topic, value})
+			v.emit(failureEvent{now("producer_send_error"), "class " + cli.ExceptionClass(err), key, err.Error(), v.topic, value})
 			return
 		}
 		v.acked.Add(1)
-		v.tell(sendEvent{now("producer_send_success"), key, value, r.Offset, r.Topic, r.Partition})
+		v.emit(sendEvent{now("producer_send_success"), key, value, r.Offset, r.Topic, r.Partition})
 	})
 }

@@ -15,15 +15,17 @@ import (
 	"barnabas/tools/internal/cli"
 )
 
-// configsByBroker asks brokers, as --bootstrap-server wants it. Settings of topics and brokers are here, those of clients, users and addresses in quotas_by_broker.go.
-type configsByBroker struct {
-	f      cli.Command
+// byBroker implements --bootstrap-server. Topic and broker configs are here; those of clients,
+// users and IPs are in quotas_by_broker.go.
+type byBroker struct {
+	cmd    cli.Command
 	client *kgo.Client
 }
 
-func (s *configsByBroker) close() { s.client.Close() }
+func (s *byBroker) close() { s.client.Close() }
 
-// configResource is how the protocol names an entity of a type, and from where settings of its own come; loggers have nothing else.
+// configResource returns an entity type's resource type, and the config source of its overrides.
+// Loggers have only one source.
 func configResource(entityType, name string) (kmsg.ConfigResourceType, kmsg.ConfigSource) {
 	switch {
 	case entityType == topicsType:
@@ -36,7 +38,7 @@ func configResource(entityType, name string) (kmsg.ConfigResourceType, kmsg.Conf
 	return kmsg.ConfigResourceTypeBroker, kmsg.ConfigSourceDynamicBrokerConfig
 }
 
-func (s *configsByBroker) describe(a configsAsked) error {
+func (s *byBroker) describe(a configsArgs) error {
 	if a.types[0] == usersType || a.types[0] == clientsType || a.types[0] == ipsType {
 		return s.describeQuotas(a)
 	}
@@ -51,25 +53,25 @@ func (s *configsByBroker) describe(a configsAsked) error {
 		singular := strings.TrimSuffix(a.types[0], "s")
 		switch {
 		case name == "":
-			fmt.Fprintf(s.f.Stdout, "Default configs for %s in the cluster are:\n", a.types[0])
+			fmt.Fprintf(s.cmd.Stdout, "Default configs for %s in the cluster are:\n", a.types[0])
 		case a.all:
-			fmt.Fprintf(s.f.Stdout, "All configs for %s %s are:\n", singular, name)
+			fmt.Fprintf(s.cmd.Stdout, "All configs for %s %s are:\n", singular, name)
 		default:
-			fmt.Fprintf(s.f.Stdout, "Dynamic configs for %s %s are:\n", singular, name)
+			fmt.Fprintf(s.cmd.Stdout, "Dynamic configs for %s %s are:\n", singular, name)
 		}
-		entries, err := s.settings(a.types[0], name, a.all)
+		entries, err := s.describeConfigs(a.types[0], name, a.all)
 		if err != nil {
 			return err
 		}
 		for _, e := range entries {
-			fmt.Fprintln(s.f.Stdout, settingLine(e))
+			fmt.Fprintln(s.cmd.Stdout, configLine(e))
 		}
 	}
 	return nil
 }
 
-// settingLine shows a setting with all places that say something about it, the one that counts first.
-func settingLine(e kmsg.DescribeConfigsResponseResourceConfig) string {
+// configLine formats a config with its synonyms, in order of precedence.
+func configLine(e kmsg.DescribeConfigsResponseResourceConfig) string {
 	synonyms := make([]string, len(e.ConfigSynonyms))
 	for i, synonym := range e.ConfigSynonyms {
 		synonyms[i] = fmt.Sprintf("%s:%s=%s", synonym.Source, synonym.Name, orNull(synonym.Value))
@@ -85,7 +87,7 @@ func orNull(text *string) string {
 }
 
 // allOf names all topics, or all brokers and their defaults.
-func (s *configsByBroker) allOf(entityType string) ([]string, error) {
+func (s *byBroker) allOf(entityType string) ([]string, error) {
 	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(context.Background(), s.client)
 	if err != nil {
 		return nil, err
@@ -107,8 +109,8 @@ func (s *configsByBroker) allOf(entityType string) ([]string, error) {
 	return append(names, ""), nil
 }
 
-// settings reads an entity's own settings, or all that hold for it, by name.
-func (s *configsByBroker) settings(entityType, name string, all bool) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+// describeConfigs returns an entity's overrides, or all its configs, sorted by name.
+func (s *byBroker) describeConfigs(entityType, name string, all bool) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	kind, own := configResource(entityType, name)
 	r := kmsg.NewDescribeConfigsRequestResource()
 	r.ResourceType, r.ResourceName = kind, name
@@ -133,10 +135,10 @@ func (s *configsByBroker) settings(entityType, name string, all bool) ([]kmsg.De
 	return entries, nil
 }
 
-func (s *configsByBroker) alter(a configsAsked) error {
+func (s *byBroker) alter(a configsArgs) error {
 	var err error
 	if a.types[0] == topicsType || a.types[0] == brokersType || a.types[0] == loggersType {
-		err = s.alterSettings(a)
+		err = s.alterConfigs(a)
 	} else {
 		err = s.alterQuotas(a)
 	}
@@ -144,15 +146,15 @@ func (s *configsByBroker) alter(a configsAsked) error {
 		return err
 	}
 	if a.names[0] == "" {
-		fmt.Fprintf(s.f.Stdout, "Completed updating default config for %s in the cluster.\n", a.types[0])
+		fmt.Fprintf(s.cmd.Stdout, "Completed updating default config for %s in the cluster.\n", a.types[0])
 	} else {
-		fmt.Fprintf(s.f.Stdout, "Completed updating config for %s %s.\n", strings.TrimSuffix(a.types[0], "s"), a.names[0])
+		fmt.Fprintf(s.cmd.Stdout, "Completed updating config for %s %s.\n", strings.TrimSuffix(a.types[0], "s"), a.names[0])
 	}
 	return nil
 }
 
-func (s *configsByBroker) alterSettings(a configsAsked) error {
-	existing, err := s.settings(a.types[0], a.names[0], false)
+func (s *byBroker) alterConfigs(a configsArgs) error {
+	existing, err := s.describeConfigs(a.types[0], a.names[0], false)
 	if err != nil {
 		return err
 	}
@@ -167,10 +169,10 @@ func (s *configsByBroker) alterSettings(a configsAsked) error {
 			}
 		}
 		if unknown != nil {
-			return &cli.BadArgument{Reason: "Invalid broker logger(s): " + strings.Join(unknown, ",")}
+			return &cli.ArgumentError{Reason: "Invalid broker logger(s): " + strings.Join(unknown, ",")}
 		}
 	}
-	if err := missingSettings(a.remove, has); err != nil {
+	if err := checkConfigsExist(a.remove, has); err != nil {
 		return err
 	}
 	kind, _ := configResource(a.types[0], a.names[0])
@@ -189,9 +191,9 @@ func (s *configsByBroker) alterSettings(a configsAsked) error {
 	return cluster.New(s.client).AlterConfigs(context.Background(), false, r)
 }
 
-func keysOf(settings []setting) []string {
-	keys := make([]string, len(settings))
-	for i, s := range settings {
+func keysOf(entries []configEntry) []string {
+	keys := make([]string, len(entries))
+	for i, s := range entries {
 		keys[i] = s.key
 	}
 	return keys

@@ -17,29 +17,30 @@ import (
 	"barnabas/zkstate"
 )
 
-// configsByZooKeeper works on ZooKeeper directly, as --zookeeper wants it: for what brokers have to find when they start, and for clusters whose brokers have no API for it.
-type configsByZooKeeper struct {
-	f     cli.Command
+// byZooKeeper implements --zookeeper: for configs that brokers need at startup, and for brokers
+// that lack the API.
+type byZooKeeper struct {
+	cmd   cli.Command
 	zk    *zkstate.Client
 	admin *admin.Admin
 }
 
-func openConfigsByZooKeeper(f cli.Command, servers, tlsFile string) (configsService, error) {
+func openConfigsByZooKeeper(cmd cli.Command, servers, tlsFile string) (configsService, error) {
 	zk, err := connect.ZooKeeper(servers, tlsFile, "")
 	if err != nil {
 		return nil, err
 	}
-	adm, err := connect.AdminOfTool(zk, nil)
+	adm, err := connect.NewAdmin(zk, nil)
 	if err != nil {
 		zk.Close()
 		return nil, err
 	}
-	return &configsByZooKeeper{f, zk, adm}, nil
+	return &byZooKeeper{cmd, zk, adm}, nil
 }
 
-func (s *configsByZooKeeper) close() { s.zk.Close() }
+func (s *byZooKeeper) close() { s.zk.Close() }
 
-// zkEntity is an entity with its node's name, and how it is shown.
+// zkEntity is an entity with its znode name and its display name.
 type zkEntity struct {
 	kind  zkstate.EntityType
 	name  string
@@ -54,7 +55,7 @@ type zkPart struct {
 
 var zkTypes = map[string]zkstate.EntityType{topicsType: zkstate.TopicEntity, clientsType: zkstate.ClientEntity, usersType: zkstate.UserEntity, brokersType: zkstate.BrokerEntity, ipsType: zkstate.IPEntity}
 
-// shown names a part as people read it.
+// shown returns the part's display name.
 func (p zkPart) shown() string {
 	kind := map[zkstate.EntityType]string{zkstate.UserEntity: "user-principal", zkstate.ClientEntity: "client-id", zkstate.TopicEntity: "topic"}[p.kind]
 	if kind == "" {
@@ -72,8 +73,8 @@ func (p zkPart) shown() string {
 	return fmt.Sprintf("%s '%s'", kind, name)
 }
 
-// zkParts are the parts of the entity that was asked for; a user comes before its client however they were given.
-func zkParts(a configsAsked) []zkPart {
+// zkParts returns the parts of the requested entity, always with the user before the client.
+func zkParts(a configsArgs) []zkPart {
 	var parts []zkPart
 	for i, t := range a.types {
 		p := zkPart{kind: zkTypes[t]}
@@ -106,7 +107,7 @@ func entityOf(parts []zkPart) zkEntity {
 }
 
 // entities lists what the parts stand for.
-func (s *configsByZooKeeper) entities(parts []zkPart) ([]zkEntity, error) {
+func (s *byZooKeeper) entities(parts []zkPart) ([]zkEntity, error) {
 	roots := []string{}
 	if parts[0].name != nil {
 		roots = append(roots, *parts[0].name)
@@ -139,7 +140,7 @@ func (s *configsByZooKeeper) entities(parts []zkPart) ([]zkEntity, error) {
 	return list, nil
 }
 
-func (s *configsByZooKeeper) children(path string) ([]string, error) {
+func (s *byZooKeeper) children(path string) ([]string, error) {
 	r, err := s.zk.One(context.Background(), zkstate.Children(path))
 	if errors.Is(err, zkstate.ErrNoNode) {
 		return nil, nil
@@ -148,8 +149,8 @@ func (s *configsByZooKeeper) children(path string) ([]string, error) {
 	return r.Children, err
 }
 
-// read is an entity's settings in the order of its node.
-func (s *configsByZooKeeper) read(e zkEntity) ([]setting, error) {
+// read returns an entity's configs in the order of its znode.
+func (s *byZooKeeper) read(e zkEntity) ([]configEntry, error) {
 	r, err := s.zk.One(context.Background(), zkstate.Get(zkstate.EntityPath(e.kind, e.name)))
 	if errors.Is(err, zkstate.ErrNoNode) {
 		return nil, nil
@@ -161,14 +162,14 @@ func (s *configsByZooKeeper) read(e zkEntity) ([]setting, error) {
 	if err != nil {
 		return nil, err
 	}
-	var list []setting
+	var list []configEntry
 	for _, key := range zkstate.KeyOrder(r.Data) {
-		list = append(list, setting{key, values[key]})
+		list = append(list, configEntry{key, values[key]})
 	}
 	return list, nil
 }
 
-func (s *configsByZooKeeper) describe(a configsAsked) error {
+func (s *byZooKeeper) describe(a configsArgs) error {
 	parts := zkParts(a)
 	if cli.Compat39() && a.types[0] == brokersType {
 		if err := s.needStopped(entityName(parts), "--bootstrap-server option must be specified to describe brokers"); err != nil {
@@ -181,18 +182,18 @@ func (s *configsByZooKeeper) describe(a configsAsked) error {
 	}
 	allUsers := parts[0].kind == zkstate.UserEntity && parts[0].name == nil && len(parts) == 1
 	for _, e := range list {
-		settings, err := s.read(e)
+		entries, err := s.read(e)
 		if err != nil {
 			return err
 		}
-		if allUsers && len(settings) == 0 {
+		if allUsers && len(entries) == 0 {
 			continue // only the directory of its clients
 		}
-		texts := make([]string, len(settings))
-		for i, setting := range settings {
-			texts[i] = setting.key + "=" + setting.value
+		texts := make([]string, len(entries))
+		for i, entry := range entries {
+			texts[i] = entry.key + "=" + entry.value
 		}
-		fmt.Fprintf(s.f.Stdout, "Configs for %s are %s\n", e.shown, strings.Join(texts, ","))
+		fmt.Fprintf(s.cmd.Stdout, "Configs for %s are %s\n", e.shown, strings.Join(texts, ","))
 	}
 	return nil
 }
@@ -204,8 +205,8 @@ func entityName(parts []zkPart) string {
 	return *parts[0].name
 }
 
-// needStopped refuses while a broker runs that the settings are for.
-func (s *configsByZooKeeper) needStopped(name, message string) error {
+// needStopped fails if an affected broker is running.
+func (s *byZooKeeper) needStopped(name, message string) error {
 	running, err := s.children(zkstate.BrokerIDsPath)
 	if err != nil {
 		return err
@@ -213,20 +214,20 @@ func (s *configsByZooKeeper) needStopped(name, message string) error {
 	const info = "Broker configuration operations using ZooKeeper are only supported if the affected broker(s) are not running."
 	if name != zkstate.DefaultEntity && name != "" {
 		if slices.Contains(running, name) {
-			return &cli.BadArgument{Reason: fmt.Sprintf("requirement failed: %s - broker %s is running. %s", message, name, info)}
+			return &cli.ArgumentError{Reason: fmt.Sprintf("requirement failed: %s - broker %s is running. %s", message, name, info)}
 		}
 		return nil
 	}
 	if len(running) > 0 {
-		return &cli.BadArgument{Reason: fmt.Sprintf("requirement failed: %s - %d brokers are running. %s", message, len(running), info)}
+		return &cli.ArgumentError{Reason: fmt.Sprintf("requirement failed: %s - %d brokers are running. %s", message, len(running), info)}
 	}
 	return nil
 }
 
-// throttleRates are the settings that may be changed here while brokers run.
+// throttleRates are the configs that may be changed here while brokers run.
 var throttleRates = []string{cluster.LeaderThrottleRate, cluster.FollowerThrottleRate, cluster.LogDirThrottleRate}
 
-func (s *configsByZooKeeper) alter(a configsAsked) error {
+func (s *byZooKeeper) alter(a configsArgs) error {
 	e := entityOf(zkParts(a))
 	if err := s.mayAlter(a, e); err != nil {
 		return err
@@ -236,7 +237,7 @@ func (s *configsByZooKeeper) alter(a configsAsked) error {
 		return err
 	}
 	has := func(key string) bool { return slices.Contains(keysOf(existing), key) }
-	if err := missingSettings(a.remove, has); err != nil {
+	if err := checkConfigsExist(a.remove, has); err != nil {
 		return err
 	}
 	switch e.kind {
@@ -250,17 +251,17 @@ func (s *configsByZooKeeper) alter(a configsAsked) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.f.Stdout, "Completed updating config for entity: %s.\n", e.shown)
+	fmt.Fprintf(s.cmd.Stdout, "Completed updating config for entity: %s.\n", e.shown)
 	return nil
 }
 
-// mayAlter refuses what only brokers can judge, or what the newer release keeps for them.
-func (s *configsByZooKeeper) mayAlter(a configsAsked, e zkEntity) error {
+// mayAlter refuses changes that only brokers can validate, or that 3.9 allows only through brokers.
+func (s *byZooKeeper) mayAlter(a configsArgs, e zkEntity) error {
 	changed := append(keysOf(a.add), a.remove...)
 	if cli.Compat39() {
 		message := fmt.Sprintf("--bootstrap-server option must be specified to update %s configs: {add: {%s}, delete: List(%s)}", e.kind, strings.Join(keysOf(a.add), ", "), strings.Join(a.remove, ", "))
 		if e.kind == zkstate.UserEntity && slices.ContainsFunc(changed, func(key string) bool { return !isScram(key) }) {
-			return &cli.BadArgument{Reason: "requirement failed: " + message + ". User configuration updates using ZooKeeper are only supported for SCRAM credential updates."}
+			return &cli.ArgumentError{Reason: "requirement failed: " + message + ". User configuration updates using ZooKeeper are only supported for SCRAM credential updates."}
 		}
 		if e.kind == zkstate.BrokerEntity {
 			return s.needStopped(e.name, message)
@@ -282,21 +283,21 @@ func (s *configsByZooKeeper) mayAlter(a configsAsked, e zkEntity) error {
 	message := fmt.Sprintf("requirement failed: --bootstrap-server option must be specified to update broker configs Set(%s).", strings.Join(others, ", "))
 	switch {
 	case e.name == zkstate.DefaultEntity && len(running) > 0:
-		return &cli.BadArgument{Reason: fmt.Sprintf("%s for default cluster if any broker is running. %s", message, info)}
+		return &cli.ArgumentError{Reason: fmt.Sprintf("%s for default cluster if any broker is running. %s", message, info)}
 	case slices.Contains(running, e.name):
-		return &cli.BadArgument{Reason: fmt.Sprintf("%s when broker %s is running. %s", message, e.name, info)}
+		return &cli.ArgumentError{Reason: fmt.Sprintf("%s when broker %s is running. %s", message, e.name, info)}
 	}
 	return nil
 }
 
-// alterBroker changes what a broker will find when it starts. Its passwords are encrypted as the settings password.encoder.* say, which
-// are not kept.
-func (s *configsByZooKeeper) alterBroker(name string, a configsAsked) error {
+// alterBroker changes the configs that a broker reads at startup. Passwords are encrypted by the
+// password.encoder.* configs, which are not stored.
+func (s *byZooKeeper) alterBroker(name string, a configsArgs) error {
 	if name == zkstate.DefaultEntity {
 		name = ""
 	}
 	encoding := map[string]string{}
-	a.add = slices.DeleteFunc(slices.Clone(a.add), func(add setting) bool {
+	a.add = slices.DeleteFunc(slices.Clone(a.add), func(add configEntry) bool {
 		isEncoding := strings.HasPrefix(add.key, "password.encoder.")
 		if isEncoding {
 			encoding[add.key] = add.value
@@ -305,21 +306,21 @@ func (s *configsByZooKeeper) alterBroker(name string, a configsAsked) error {
 	})
 	how, err := config.New(encoding)
 	if err != nil {
-		return &cli.BadArgument{Reason: err.Error()}
+		return &cli.ArgumentError{Reason: err.Error()}
 	}
 	passwords := how.PasswordEncoder("password.encoder.secret")
 	if secrets := slices.DeleteFunc(keysOf(a.add), func(key string) bool { return !admin.IsPassword(key) }); len(secrets) > 0 && passwords == nil {
-		return &cli.BadArgument{Reason: fmt.Sprintf("requirement failed: password.encoder.secret must be specified to update Set(%s). Other password encoder configs like cipher algorithm and iterations"+
+		return &cli.ArgumentError{Reason: fmt.Sprintf("requirement failed: password.encoder.secret must be specified to update Set(%s). Other password encoder configs like cipher algorithm and iterations"+
 			" may also be specified to override the default encoding parameters. Password encoder configs will not be persisted in ZooKeeper.", strings.Join(secrets, ", "))}
 	}
-	adm, err := connect.AdminOfTool(s.zk, passwords)
+	adm, err := connect.NewAdmin(s.zk, passwords)
 	if err != nil {
 		return err
 	}
 	return alterResource(adm, admin.Resource{Type: admin.ResourceBroker, Name: name}, a)
 }
 
-func alterResource(adm *admin.Admin, r admin.Resource, a configsAsked) error {
+func alterResource(adm *admin.Admin, r admin.Resource, a configsArgs) error {
 	var ops []admin.ConfigOp
 	for _, add := range a.add {
 		ops = append(ops, admin.ConfigOp{Name: add.key, Op: admin.OpSet, Value: &add.value})
@@ -330,14 +331,15 @@ func alterResource(adm *admin.Admin, r admin.Resource, a configsAsked) error {
 	return adm.IncrementalAlterConfigs(context.Background(), []admin.IncrementalSpec{{Resource: r, Ops: ops}}, false)[0].Err
 }
 
-// alterClient changes what a client, user or address has: its node holds quotas as they were written, and credentials.
-func (s *configsByZooKeeper) alterClient(e zkEntity, a configsAsked, existing []setting) error {
+// alterClient changes the znode of a client, user or IP, which holds quotas as written, and
+// credentials.
+func (s *byZooKeeper) alterClient(e zkEntity, a configsArgs, existing []configEntry) error {
 	values, order := zkstate.EntityConfig{}, keysOf(existing)
 	for _, old := range existing {
 		values[old.key] = old.value
 	}
 	for _, add := range a.add {
-		value, err := clientSetting(e.kind, add)
+		value, err := clientConfigValue(e.kind, add)
 		if err != nil {
 			return err
 		}
@@ -349,8 +351,8 @@ func (s *configsByZooKeeper) alterClient(e zkEntity, a configsAsked, existing []
 	return s.zk.SetEntityConfig(context.Background(), e.kind, e.name, values, order...)
 }
 
-// clientSetting is a quota or credential as a node holds it.
-func clientSetting(kind zkstate.EntityType, s setting) (string, error) {
+// clientConfigValue returns a quota or credential as it is stored in the znode.
+func clientConfigValue(kind zkstate.EntityType, s configEntry) (string, error) {
 	known, number, bits := clientQuotaKeys, "LONG", 64
 	if kind == zkstate.IPEntity {
 		known, number, bits = []string{"connection_creation_rate"}, "INT", 32
@@ -368,7 +370,7 @@ func clientSetting(kind zkstate.EntityType, s setting) (string, error) {
 		}
 		return admin.NewScramCredential(scramMechanism(s.key), salt, salted, iterations).String(), nil
 	case !slices.Contains(known, s.key):
-		return "", &cli.BadArgument{Reason: fmt.Sprintf("requirement failed: Unknown Dynamic Configuration: HashSet(%s).", s.key)}
+		return "", &cli.ArgumentError{Reason: fmt.Sprintf("requirement failed: Unknown Dynamic Configuration: HashSet(%s).", s.key)}
 	case s.key == "request_percentage" || s.key == "controller_mutation_rate":
 		n, err := config.ParseDouble(s.value)
 		return s.value, badQuota(s, "DOUBLE", n < 0, err)
@@ -377,12 +379,12 @@ func clientSetting(kind zkstate.EntityType, s setting) (string, error) {
 	return s.value, badQuota(s, number, n < 0, err)
 }
 
-func badQuota(s setting, kind string, negative bool, err error) error {
+func badQuota(s configEntry, kind string, negative bool, err error) error {
 	switch {
 	case err != nil:
-		return &cli.BadArgument{Reason: fmt.Sprintf("Invalid value %s for configuration %s: Not a number of type %s", s.value, s.key, kind)}
+		return &cli.ArgumentError{Reason: fmt.Sprintf("Invalid value %s for configuration %s: Not a number of type %s", s.value, s.key, kind)}
 	case negative:
-		return &cli.BadArgument{Reason: fmt.Sprintf("Invalid value %s for configuration %s: Value must be at least 0", s.value, s.key)}
+		return &cli.ArgumentError{Reason: fmt.Sprintf("Invalid value %s for configuration %s: Value must be at least 0", s.value, s.key)}
 	}
 	return nil
 }

@@ -16,7 +16,8 @@ import (
 	"barnabas/tools/options"
 )
 
-// Clients push metrics to brokers (KIP-714) only where there is no ZooKeeper. The tool asks nevertheless, so that what is said is the brokers' word.
+// Clients push metrics to brokers (KIP-714) only in KRaft mode. The tool sends its requests anyway,
+// so that the result is the brokers' own.
 
 var clientMetricsOptions = []options.Option{
 	{Name: "alter", Doc: "Change what clients are to push."},
@@ -36,29 +37,29 @@ var clientMetricsOptions = []options.Option{
 
 // ClientMetrics is kafka-client-metrics, which came with 3.7: there is one text.
 func ClientMetrics(args []string, _ io.Reader, stdout, stderr io.Writer) int {
-	f := cli.Command{Class: "org.apache.kafka.tools.ClientMetricsCommand", Intro: "This tool helps to show and change which metrics clients push to brokers.", Options: clientMetricsOptions,
+	cmd := cli.Command{Class: "org.apache.kafka.tools.ClientMetricsCommand", Intro: "This tool helps to show and change which metrics clients push to brokers.", Options: clientMetricsOptions,
 		OnParseError: cli.OnlyReason, Stdout: stdout, Stderr: stderr}
-	set, code, over := f.Parse(args)
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
-	reason, err := wrongMetricsCall(set)
+	reason, err := checkMetricsArgs(set)
 	switch {
 	case reason != "":
-		return f.Usage(reason)
+		return cmd.Usage(reason)
 	case err != nil:
 		fmt.Fprintf(stderr, "%s\n%s\n", err, cli.StackTrace(err))
 		return 1
 	}
-	if err := clientMetrics(f, set); err != nil {
+	if err := clientMetrics(cmd, set); err != nil {
 		fmt.Fprintf(stdout, "Error while executing client metrics command : %s\n", err)
-		f.LogError(err)
+		cmd.LogError(err)
 		return 1
 	}
 	return 0
 }
 
-// metricsActions are what can be done, each with what makes no sense with it.
+// metricsActions are the actions, each with the options that conflict with it.
 var metricsActions = []struct {
 	name   string
 	denies []string
@@ -69,8 +70,9 @@ var metricsActions = []struct {
 	{"list", []string{"name", "generate-name", "interval", "match", "metrics"}},
 }
 
-// wrongMetricsCall says what is wrong with a call: as a reason that comes with the help, or as an error.
-func wrongMetricsCall(set *options.Set) (reason string, err error) {
+// checkMetricsArgs validates the arguments. It returns a reason to print with the help, or an
+// error.
+func checkMetricsArgs(set *options.Set) (reason string, err error) {
 	actions := 0
 	for _, a := range metricsActions {
 		if set.Has(a.name) {
@@ -81,25 +83,25 @@ func wrongMetricsCall(set *options.Set) (reason string, err error) {
 		return "Command must include exactly one action: --alter, --delete, --describe or --list.", nil
 	}
 	if !set.Has("bootstrap-server") {
-		return "", &cli.BadArgument{Reason: "--bootstrap-server must be specified."}
+		return "", &cli.ArgumentError{Reason: "--bootstrap-server must be specified."}
 	}
 	for _, a := range metricsActions {
 		for _, denied := range a.denies {
 			if set.Has(a.name) && set.Has(denied) {
-				return cli.NotTogether(a.name, denied), nil
+				return cli.ConflictingOptions(a.name, denied), nil
 			}
 		}
 	}
 	switch {
 	case set.Has("alter") && set.Has("name") == set.Has("generate-name"):
-		return "", &cli.BadArgument{Reason: "One of --name or --generate-name must be specified with --alter."}
+		return "", &cli.ArgumentError{Reason: "One of --name or --generate-name must be specified with --alter."}
 	case set.Has("delete") && !set.Has("name"):
-		return "", &cli.BadArgument{Reason: "A client metrics resource name must be specified with --delete."}
+		return "", &cli.ArgumentError{Reason: "A client metrics resource name must be specified with --delete."}
 	}
 	return "", nil
 }
 
-func clientMetrics(f cli.Command, set *options.Set) error {
+func clientMetrics(cmd cli.Command, set *options.Set) error {
 	const patience = 30 * time.Second
 	name, err := set.Value("name")
 	if err != nil {
@@ -118,33 +120,33 @@ func clientMetrics(f cli.Command, set *options.Set) error {
 		if set.Has("generate-name") {
 			name = cli.RandomUUID()
 		}
-		settings, err := metricsSettings(set)
+		entries, err := metricsConfigs(set)
 		if err != nil {
 			return err
 		}
-		if err := alterMetrics(ctx, c, name, settings); err != nil {
+		if err := alterMetrics(ctx, c, name, entries); err != nil {
 			return err
 		}
-		fmt.Fprintf(f.Stdout, "Altered client metrics config for %s.\n", name)
+		fmt.Fprintf(cmd.Stdout, "Altered client metrics config for %s.\n", name)
 	case set.Has("delete"):
 		present, err := c.ClientMetricsConfig(ctx, name)
 		if err != nil {
 			return err
 		}
-		var settings []cluster.Setting
+		var entries []cluster.Setting
 		for _, s := range present {
-			settings = append(settings, cluster.Setting{Name: s.Name})
+			entries = append(entries, cluster.Setting{Name: s.Name})
 		}
-		if err := alterMetrics(ctx, c, name, settings); err != nil {
+		if err := alterMetrics(ctx, c, name, entries); err != nil {
 			return err
 		}
-		fmt.Fprintf(f.Stdout, "Deleted client metrics config for %s.\n", name)
+		fmt.Fprintf(cmd.Stdout, "Deleted client metrics config for %s.\n", name)
 	case set.Has("list"):
 		names, err := metricsNames(ctx, client)
 		if err != nil {
 			return err
 		}
-		fmt.Fprintln(f.Stdout, strings.Join(names, "\n"))
+		fmt.Fprintln(cmd.Stdout, strings.Join(names, "\n"))
 	default:
 		names := []string{name}
 		if !set.Has("name") {
@@ -152,49 +154,49 @@ func clientMetrics(f cli.Command, set *options.Set) error {
 				return err
 			}
 		}
-		return describeMetrics(ctx, f, c, names)
+		return describeMetrics(ctx, cmd, c, names)
 	}
 	return nil
 }
 
-func describeMetrics(ctx context.Context, f cli.Command, c *cluster.Cluster, names []string) error {
+func describeMetrics(ctx context.Context, cmd cli.Command, c *cluster.Cluster, names []string) error {
 	for _, name := range names {
-		fmt.Fprintf(f.Stdout, "Client metrics configs for %s are:\n", name)
-		settings, err := c.ClientMetricsConfig(ctx, name)
+		fmt.Fprintf(cmd.Stdout, "Client metrics configs for %s are:\n", name)
+		entries, err := c.ClientMetricsConfig(ctx, name)
 		if err != nil {
 			return err
 		}
-		for _, s := range settings {
+		for _, s := range entries {
 			value := "null"
 			if s.Value != nil {
 				value = *s.Value
 			}
-			fmt.Fprintf(f.Stdout, "  %s=%s\n", s.Name, value)
+			fmt.Fprintf(cmd.Stdout, "  %s=%s\n", s.Name, value)
 		}
 	}
 	return nil
 }
 
-// metricsSettings reads what is to be set; an empty value takes a setting back.
-func metricsSettings(set *options.Set) ([]cluster.Setting, error) {
-	var settings []cluster.Setting
+// metricsConfigs reads the configs to set. An empty value deletes a config.
+func metricsConfigs(set *options.Set) ([]cluster.Setting, error) {
+	var entries []cluster.Setting
 	for _, s := range []struct{ option, name string }{{"interval", "interval.ms"}, {"metrics", "metrics"}, {"match", "match"}} {
 		value, err := set.Value(s.option)
 		if err != nil {
 			return nil, err
 		}
 		if set.Has(s.option) {
-			settings = append(settings, cluster.Setting{Name: s.name, Value: value})
+			entries = append(entries, cluster.Setting{Name: s.name, Value: value})
 		}
 	}
-	return settings, nil
+	return entries, nil
 }
 
-// alterMetrics sets settings, and takes those without a value back.
-func alterMetrics(ctx context.Context, c *cluster.Cluster, name string, settings []cluster.Setting) error {
+// alterMetrics sets configs, and deletes those without a value.
+func alterMetrics(ctx context.Context, c *cluster.Cluster, name string, entries []cluster.Setting) error {
 	r := kmsg.NewIncrementalAlterConfigsRequestResource()
 	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeClientMetrics, name
-	for _, s := range settings {
+	for _, s := range entries {
 		var value *string
 		if s.Value != "" {
 			value = &s.Value
@@ -204,7 +206,7 @@ func alterMetrics(ctx context.Context, c *cluster.Cluster, name string, settings
 	return c.AlterConfigs(ctx, false, r)
 }
 
-// metricsNames lists the names, which brokers of a cluster on ZooKeeper do not serve.
+// metricsNames lists the client metrics resources. Brokers in ZooKeeper mode do not serve this API.
 func metricsNames(ctx context.Context, client *kgo.Client) ([]string, error) {
 	req := kmsg.NewPtrListConfigResourcesRequest()
 	served, err := cluster.Serves(ctx, client, req.Key())

@@ -62,44 +62,45 @@ var (
 	clientQuotaKeys     = []string{"consumer_byte_rate", "controller_mutation_rate", "producer_byte_rate", "request_percentage"}
 )
 
-// configsAsked is what kafka-configs was asked to do. Names belong to types by their place; a type without a name means all of that type, an empty name the default.
-type configsAsked struct {
+// configsArgs holds the parsed arguments of kafka-configs. Names pair with types by position. A
+// type without a name means all its entities, and an empty name means the default.
+type configsArgs struct {
 	alter, all bool
 	types      []string
 	names      []string
-	add        []setting // no key twice
+	add        []configEntry // no key twice
 	remove     []string
 }
 
-type setting struct{ key, value string }
+type configEntry struct{ key, value string }
 
-// configsService does the work through one of the two doors.
+// configsService reads and changes configs, through brokers or directly in ZooKeeper.
 type configsService interface {
-	describe(a configsAsked) error
-	alter(a configsAsked) error
+	describe(a configsArgs) error
+	alter(a configsArgs) error
 	close()
 }
 
 // Run is kafka-configs.
 func Run(args []string, _ io.Reader, stdout, stderr io.Writer) int {
-	f := cli.Command{Class: "kafka.admin.ConfigCommand", Intro: "This tool helps to manipulate and describe entity config for a topic, client, user, broker or ip", Options: configsOptions, OnParseError: cli.OnlyReason, Stdout: stdout, Stderr: stderr}
-	set, code, over := f.Parse(args)
+	cmd := cli.Command{Class: "kafka.admin.ConfigCommand", Intro: "This tool helps to manipulate and describe entity config for a topic, client, user, broker or ip", Options: configsOptions, OnParseError: cli.OnlyReason, Stdout: stdout, Stderr: stderr}
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
 	if set.Has("alter") == set.Has("describe") {
-		return f.Usage("Command must include exactly one action: --describe, --alter")
+		return cmd.Usage("Command must include exactly one action: --describe, --alter")
 	}
 	for _, option := range []string{"add-config", "delete-config"} {
 		if set.Has("describe") && set.Has(option) {
-			return f.Usage(cli.NotTogether("describe", option))
+			return cmd.Usage(cli.ConflictingOptions("describe", option))
 		}
 	}
-	err := configs(f, set)
+	err := configs(cmd, set)
 	if err == nil {
 		return 0
 	}
-	var bad *cli.BadArgument
+	var bad *cli.ArgumentError
 	var refused *admin.Error
 	if errors.As(err, &bad) || errors.As(err, &refused) {
 		fmt.Fprintln(stderr, err)
@@ -109,14 +110,14 @@ func Run(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	return 1
 }
 
-func configs(f cli.Command, set *options.Set) error {
-	a, err := readConfigsCall(set)
+func configs(cmd cli.Command, set *options.Set) error {
+	a, err := readConfigsArgs(set)
 	if err != nil {
 		return err
 	}
 	if set.Has("zookeeper") {
-		fmt.Fprintln(f.Stdout, "Warning: --zookeeper is deprecated and will be removed in a future version of Kafka.")
-		fmt.Fprintln(f.Stdout, "Use --bootstrap-server instead to specify a broker to connect to.")
+		fmt.Fprintln(cmd.Stdout, "Warning: --zookeeper is deprecated and will be removed in a future version of Kafka.")
+		fmt.Fprintln(cmd.Stdout, "Use --bootstrap-server instead to specify a broker to connect to.")
 	}
 	if a.alter {
 		if a.add, a.remove, err = readChanges(set); err != nil {
@@ -124,11 +125,11 @@ func configs(f cli.Command, set *options.Set) error {
 		}
 		for _, s := range a.add {
 			if s.key == "message.format.version" {
-				fmt.Fprintf(f.Stdout, "WARNING: The configuration message.format.version=%s is specified. This configuration will be ignored if the version is newer than the inter.broker.protocol.version specified in the broker.\n", s.value)
+				fmt.Fprintf(cmd.Stdout, "WARNING: The configuration message.format.version=%s is specified. This configuration will be ignored if the version is newer than the inter.broker.protocol.version specified in the broker.\n", s.value)
 			}
 		}
 	}
-	service, err := openConfigs(f, set)
+	service, err := openConfigs(cmd, set)
 	if err != nil {
 		return err
 	}
@@ -139,7 +140,7 @@ func configs(f cli.Command, set *options.Set) error {
 	return service.describe(a)
 }
 
-func openConfigs(f cli.Command, set *options.Set) (configsService, error) {
+func openConfigs(cmd cli.Command, set *options.Set) (configsService, error) {
 	if set.Has("zookeeper") {
 		servers, err := set.Value("zookeeper")
 		if err != nil {
@@ -149,16 +150,17 @@ func openConfigs(f cli.Command, set *options.Set) (configsService, error) {
 		if err != nil {
 			return nil, err
 		}
-		return openConfigsByZooKeeper(f, servers, tlsFile)
+		return openConfigsByZooKeeper(cmd, servers, tlsFile)
 	}
 	client, err := connect.AdminClient.Connect(set)
 	if err != nil {
 		return nil, err
 	}
-	return &configsByBroker{f, client}, nil
+	return &byBroker{cmd, client}, nil
 }
 
-// entityFlags are the short forms of a type with a name, in the order in which they count, and the defaults' after them.
+// entityFlags are the short forms of a type with a name, in the order in which they count, and the
+// defaults' after them.
 var (
 	entityFlags        = [][2]string{{"topic", topicsType}, {"client", clientsType}, {"user", usersType}, {"broker", brokersType}, {"broker-logger", loggersType}, {"ip", ipsType}}
 	entityDefaultFlags = [][2]string{{"client-defaults", clientsType}, {"user-defaults", usersType}, {"broker-defaults", brokersType}, {"ip-defaults", ipsType}}
@@ -194,37 +196,37 @@ func readEntities(set *options.Set) (types, names []string, short bool, err erro
 	return types, names, short, nil
 }
 
-func readConfigsCall(set *options.Set) (configsAsked, error) {
+func readConfigsArgs(set *options.Set) (configsArgs, error) {
 	types, names, short, err := readEntities(set)
-	a := configsAsked{alter: set.Has("alter"), all: set.Has("all"), types: types, names: names}
+	a := configsArgs{alter: set.Has("alter"), all: set.Has("all"), types: types, names: names}
 	if err != nil {
 		return a, err
 	}
-	if reason := wrongTypes(set, types); reason != "" {
-		return a, &cli.BadArgument{Reason: reason}
+	if reason := checkEntityTypes(set, types); reason != "" {
+		return a, &cli.ArgumentError{Reason: reason}
 	}
 	if short && (set.Has("entity-name") || set.Has("entity-type") || set.Has("entity-default")) {
-		return a, &cli.BadArgument{Reason: "--entity-{type,name,default} should not be used in conjunction with specific entity flags"}
+		return a, &cli.ArgumentError{Reason: "--entity-{type,name,default} should not be used in conjunction with specific entity flags"}
 	}
 	if set.Has("bootstrap-server") == set.Has("zookeeper") {
 		if set.Has("zookeeper") {
-			return a, &cli.BadArgument{Reason: "Only one of --bootstrap-server or --zookeeper must be specified"}
+			return a, &cli.ArgumentError{Reason: "Only one of --bootstrap-server or --zookeeper must be specified"}
 		}
-		return a, &cli.BadArgument{Reason: "One of the required --bootstrap-server or --zookeeper arguments must be specified"}
+		return a, &cli.ArgumentError{Reason: "One of the required --bootstrap-server or --zookeeper arguments must be specified"}
 	}
 	if a.all && set.Has("zookeeper") {
-		return a, &cli.BadArgument{Reason: "--bootstrap-server must be specified for --all"}
+		return a, &cli.ArgumentError{Reason: "--bootstrap-server must be specified for --all"}
 	}
-	if reason := wrongNames(a); reason != "" {
-		return a, &cli.BadArgument{Reason: reason}
+	if reason := checkEntityNames(a); reason != "" {
+		return a, &cli.ArgumentError{Reason: reason}
 	}
 	if !a.alter {
 		return a, nil
 	}
-	return a, wrongAlter(set, a)
+	return a, checkAlter(set, a)
 }
 
-func wrongTypes(set *options.Set, types []string) string {
+func checkEntityTypes(set *options.Set, types []string) string {
 	var twice []string
 	for i, t := range types {
 		if slices.Contains(types[:i], t) {
@@ -234,21 +236,21 @@ func wrongTypes(set *options.Set, types []string) string {
 	if twice != nil {
 		return "Duplicate entity type(s) specified: " + strings.Join(twice, ",")
 	}
-	allowed, door := []string{topicsType, clientsType, usersType, brokersType, ipsType}, "--zookeeper argument"
+	allowed, svc := []string{topicsType, clientsType, usersType, brokersType, ipsType}, "--zookeeper argument"
 	if cli.Compat39() {
 		allowed = []string{usersType, brokersType}
 	}
 	if set.Has("bootstrap-server") {
-		allowed, door = []string{topicsType, clientsType, usersType, brokersType, ipsType, loggersType}, "--bootstrap-server argument"
+		allowed, svc = []string{topicsType, clientsType, usersType, brokersType, ipsType, loggersType}, "--bootstrap-server argument"
 	}
 	for _, t := range types {
 		if slices.Contains(allowed, t) {
 			continue
 		}
 		if cli.Compat39() {
-			return fmt.Sprintf("Invalid entity type %s, the entity type must be one of %s with a %s", t, strings.Join(allowed, ", "), door)
+			return fmt.Sprintf("Invalid entity type %s, the entity type must be one of %s with a %s", t, strings.Join(allowed, ", "), svc)
 		}
-		return fmt.Sprintf("Invalid entity type %s, the entity type must be one of %s with the %s", t, strings.Join(allowed, ","), door)
+		return fmt.Sprintf("Invalid entity type %s, the entity type must be one of %s with the %s", t, strings.Join(allowed, ","), svc)
 	}
 	switch {
 	case len(types) == 0:
@@ -259,7 +261,7 @@ func wrongTypes(set *options.Set, types []string) string {
 	return ""
 }
 
-func wrongNames(a configsAsked) string {
+func checkEntityNames(a configsArgs) string {
 	if len(a.names) > len(a.types) {
 		return "More entity names specified than entity types"
 	}
@@ -286,38 +288,39 @@ func wrongNames(a configsAsked) string {
 	return ""
 }
 
-func wrongAlter(set *options.Set, a configsAsked) error {
+func checkAlter(set *options.Set, a configsArgs) error {
 	hasName := slices.ContainsFunc(a.names, func(n string) bool { return n != "" })
 	if a.types[0] == topicsType || a.types[0] == loggersType {
 		if !hasName {
-			return &cli.BadArgument{Reason: "an entity name must be specified with --alter of " + strings.Join(a.types, ",")}
+			return &cli.ArgumentError{Reason: "an entity name must be specified with --alter of " + strings.Join(a.types, ",")}
 		}
 	} else if len(a.names) == 0 {
-		return &cli.BadArgument{Reason: "an entity-name or default entity must be specified with --alter of users, clients, brokers or ips"}
+		return &cli.ArgumentError{Reason: "an entity-name or default entity must be specified with --alter of users, clients, brokers or ips"}
 	}
-	// The original takes an empty name for the default, so that a shell variable that is not set changes what holds for everybody.
+	// Kafka's tool takes an empty name for the default, so an unset shell variable would change the
+	// config of all entities.
 	for _, option := range []string{"entity-name", "client", "user", "broker", "ip"} {
 		if slices.Contains(set.Values(option), "") {
-			return &cli.BadArgument{Reason: "--" + option + " cannot be empty with --alter; the default entity is named by --entity-default"}
+			return &cli.ArgumentError{Reason: "--" + option + " cannot be empty with --alter; the default entity is named by --entity-default"}
 		}
 	}
 	if set.Has("add-config") && set.Has("add-config-file") {
-		return &cli.BadArgument{Reason: "Only one of --add-config or --add-config-file must be specified"}
+		return &cli.ArgumentError{Reason: "Only one of --add-config or --add-config-file must be specified"}
 	}
 	if !set.Has("add-config") && !set.Has("add-config-file") && !set.Has("delete-config") {
-		return &cli.BadArgument{Reason: "At least one of --add-config, --add-config-file, or --delete-config must be specified with --alter"}
+		return &cli.ArgumentError{Reason: "At least one of --add-config, --add-config-file, or --delete-config must be specified with --alter"}
 	}
 	if len(a.names) != len(a.types) {
 		if set.Has("zookeeper") {
-			return &cli.BadArgument{Reason: "--entity-name or --entity-default must be specified with each --entity-type for --alter"}
+			return &cli.ArgumentError{Reason: "--entity-name or --entity-default must be specified with each --entity-type for --alter"}
 		}
-		return &cli.BadArgument{Reason: "An entity name must be specified for every entity type"}
+		return &cli.ArgumentError{Reason: "An entity name must be specified for every entity type"}
 	}
 	return nil
 }
 
-// readChanges reads what is to be added and taken back.
-func readChanges(set *options.Set) (add []setting, remove []string, err error) {
+// readChanges reads the configs to add and delete.
+func readChanges(set *options.Set) (add []configEntry, remove []string, err error) {
 	file, err := set.Value("add-config-file")
 	if err != nil {
 		return nil, nil, err
@@ -327,7 +330,7 @@ func readChanges(set *options.Set) (add []setting, remove []string, err error) {
 		return nil, nil, err
 	}
 	for key, value := range fromFile {
-		add = append(add, setting{key, value})
+		add = append(add, configEntry{key, value})
 	}
 	sort.Slice(add, func(i, j int) bool { return add[i].key < add[j].key })
 	if set.Has("add-config") {
@@ -335,7 +338,7 @@ func readChanges(set *options.Set) (add []setting, remove []string, err error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		if add, err = parseSettings(text); err != nil {
+		if add, err = parseConfigs(text); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -347,19 +350,20 @@ func readChanges(set *options.Set) (add []setting, remove []string, err error) {
 	return add, remove, nil
 }
 
-// parseSettings reads k1=v1,k2=[v1,v2]: commas and equal signs inside brackets belong to the value. Of a key that is given twice the last value counts.
-func parseSettings(text string) ([]setting, error) {
-	var list []setting
+// parseConfigs reads k1=v1,k2=[v1,v2]: commas and equal signs inside brackets belong to the value.
+// Of a key that is given twice the last value counts.
+func parseConfigs(text string) ([]configEntry, error) {
+	var list []configEntry
 	for _, part := range splitOutside(text, ',') {
 		pair := splitOutside(part, '=')
 		if len(pair) != 2 {
-			return nil, &cli.BadArgument{Reason: `requirement failed: Invalid entity config: all configs to be added must be in the format "key=val".`}
+			return nil, &cli.ArgumentError{Reason: `requirement failed: Invalid entity config: all configs to be added must be in the format "key=val".`}
 		}
-		s := setting{strings.TrimSpace(pair[0]), strings.TrimSpace(strings.NewReplacer("[", "", "]", "").Replace(pair[1]))}
+		s := configEntry{strings.TrimSpace(pair[0]), strings.TrimSpace(strings.NewReplacer("[", "", "]", "").Replace(pair[1]))}
 		if cli.Compat39() && strings.Trim(s.key, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-") != "" {
-			return nil, &cli.BadArgument{Reason: "Invalid character found for config key: " + s.key}
+			return nil, &cli.ArgumentError{Reason: "Invalid character found for config key: " + s.key}
 		}
-		list = slices.DeleteFunc(list, func(old setting) bool { return old.key == s.key })
+		list = slices.DeleteFunc(list, func(old configEntry) bool { return old.key == s.key })
 		list = append(list, s)
 	}
 	return list, nil
@@ -382,13 +386,13 @@ func splitOutside(text string, separator byte) []string {
 	return append(parts, text[start:])
 }
 
-// missingSettings is the error of taking back what is not set; nil when all is there.
-func missingSettings(remove []string, has func(key string) bool) error {
+// checkConfigsExist returns the error for deleting configs that are not set, or nil.
+func checkConfigsExist(remove []string, has func(key string) bool) error {
 	missing := slices.DeleteFunc(slices.Clone(remove), has)
 	if len(missing) == 0 {
 		return nil
 	}
-	return &cli.BadArgument{Reason: "Invalid config(s): " + strings.Join(missing, ",")}
+	return &cli.ArgumentError{Reason: "Invalid config(s): " + strings.Join(missing, ",")}
 }
 
 // scramSecret reads [iterations=N,]password=TEXT.
@@ -398,7 +402,7 @@ func scramSecret(mechanism, text string) (iterations int, password string, err e
 	if given {
 		number, after, ok := strings.Cut(rest, ",")
 		if iterations, err = strconv.Atoi(number); err != nil || !ok {
-			return 0, "", &cli.BadArgument{Reason: fmt.Sprintf("Invalid credential property %s=%s", mechanism, text)}
+			return 0, "", &cli.ArgumentError{Reason: fmt.Sprintf("Invalid credential property %s=%s", mechanism, text)}
 		}
 		if rest = after; iterations == -1 {
 			iterations = defaultScramIterations
@@ -406,10 +410,10 @@ func scramSecret(mechanism, text string) (iterations int, password string, err e
 	}
 	password, ok := strings.CutPrefix(rest, "password=")
 	if !ok {
-		return 0, "", &cli.BadArgument{Reason: fmt.Sprintf("Invalid credential property %s=%s", mechanism, text)}
+		return 0, "", &cli.ArgumentError{Reason: fmt.Sprintf("Invalid credential property %s=%s", mechanism, text)}
 	}
 	if iterations < defaultScramIterations {
-		return 0, "", &cli.BadArgument{Reason: fmt.Sprintf("Iterations %d is less than the minimum %d required for %s", iterations, defaultScramIterations, mechanism)}
+		return 0, "", &cli.ArgumentError{Reason: fmt.Sprintf("Iterations %d is less than the minimum %d required for %s", iterations, defaultScramIterations, mechanism)}
 	}
 	return iterations, password, nil
 }

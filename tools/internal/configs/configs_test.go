@@ -18,8 +18,8 @@ func runConfigs(args ...string) tooltest.Result {
 	return tooltest.Run(func(args []string, out, errs *bytes.Buffer) int { return Run(args, nil, out, errs) }, args...)
 }
 
-func TestSettingsAreSplitOutsideOfBrackets(t *testing.T) {
-	for text, want := range map[string][]setting{
+func TestConfigsAreSplitOutsideOfBrackets(t *testing.T) {
+	for text, want := range map[string][]configEntry{
 		"a=1":                                  {{"a", "1"}},
 		"a=1,b = 2":                            {{"a", "1"}, {"b", "2"}},
 		"a=[1,2,3],b=4":                        {{"a", "1,2,3"}, {"b", "4"}},
@@ -27,25 +27,25 @@ func TestSettingsAreSplitOutsideOfBrackets(t *testing.T) {
 		"a=":                                   {{"a", ""}},
 		"a=1,a=2":                              {{"a", "2"}},
 	} {
-		got, err := parseSettings(text)
+		got, err := parseConfigs(text)
 		require.NoError(t, err, text)
 		assert.Equal(t, want, got, text)
 	}
 	for _, text := range []string{"a", "a=1,b", "a=1=2", "password=a=b"} {
-		_, err := parseSettings(text)
+		_, err := parseConfigs(text)
 		assert.ErrorContains(t, err, "all configs to be added must be in the format", text)
 	}
 }
 
 func TestNamesBelongToTypesInTheOrderGiven(t *testing.T) {
 	set := tooltest.Parsed(t, configsOptions, "--zookeeper", "z", "--describe", "--entity-type", "users", "--entity-default", "--entity-type", "clients", "--entity-name", "app")
-	a, err := readConfigsCall(set)
+	a, err := readConfigsArgs(set)
 	require.NoError(t, err)
 	assert.Equal(t, []string{"users", "clients"}, a.types)
 	assert.Equal(t, []string{"", "app"}, a.names)
 
 	set = tooltest.Parsed(t, configsOptions, "--bootstrap-server", "b", "--describe", "--client", "app", "--user-defaults")
-	a, err = readConfigsCall(set)
+	a, err = readConfigsArgs(set)
 	require.NoError(t, err)
 	assert.Equal(t, []string{"clients", "users"}, a.types)
 	assert.Equal(t, []string{"app", ""}, a.names)
@@ -86,15 +86,15 @@ func TestTheNewerReleaseKeepsZooKeeperForUsersAndBrokers(t *testing.T) {
 	assert.Equal(t, tooltest.Result{Code: 1, Stdout: "", Stderr: "Invalid entity type topics, the entity type must be one of users, brokers with a --zookeeper argument\n"}, got)
 }
 
-func TestASettingIsShownWithWhereItComesFrom(t *testing.T) {
+func TestAConfigIsShownWithItsSynonyms(t *testing.T) {
 	e := kmsg.NewDescribeConfigsResponseResourceConfig()
 	e.Name, e.Value = "cleanup.policy", kmsg.StringPtr("compact,delete")
 	s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
 	s.Name, s.Value, s.Source = "log.cleanup.policy", kmsg.StringPtr("delete"), kmsg.ConfigSourceDefaultConfig
 	e.ConfigSynonyms = append(e.ConfigSynonyms, s)
-	assert.Equal(t, "  cleanup.policy=compact,delete sensitive=false synonyms={DEFAULT_CONFIG:log.cleanup.policy=delete}", settingLine(e))
+	assert.Equal(t, "  cleanup.policy=compact,delete sensitive=false synonyms={DEFAULT_CONFIG:log.cleanup.policy=delete}", configLine(e))
 	e.Value, e.IsSensitive, e.ConfigSynonyms = nil, true, nil
-	assert.Equal(t, "  cleanup.policy=null sensitive=true synonyms={}", settingLine(e))
+	assert.Equal(t, "  cleanup.policy=null sensitive=true synonyms={}", configLine(e))
 }
 
 func TestAQuotaIsShownWithItsEntity(t *testing.T) {
@@ -132,37 +132,37 @@ func TestCredentialsAreReadAsWritten(t *testing.T) {
 }
 
 func TestAUserComesBeforeItsClientInZooKeeper(t *testing.T) {
-	parts := zkParts(configsAsked{types: []string{"clients", "users"}, names: []string{"app 1", "alice"}})
+	parts := zkParts(configsArgs{types: []string{"clients", "users"}, names: []string{"app 1", "alice"}})
 	e := entityOf(parts)
 	assert.Equal(t, zkstate.UserEntity, e.kind)
 	assert.Equal(t, "alice/clients/app%201", e.name)
 	assert.Equal(t, "user-principal 'alice', client-id 'app 1'", e.shown)
 
-	parts = zkParts(configsAsked{types: []string{"clients", "users"}, names: []string{"alice"}})
+	parts = zkParts(configsArgs{types: []string{"clients", "users"}, names: []string{"alice"}})
 	assert.Equal(t, "alice", *parts[0].name)
 	assert.Nil(t, parts[1].name)
-	assert.Equal(t, "default client-id", entityOf(zkParts(configsAsked{types: []string{"clients"}, names: []string{""}})).shown)
+	assert.Equal(t, "default client-id", entityOf(zkParts(configsArgs{types: []string{"clients"}, names: []string{""}})).shown)
 }
 
 func TestOnlyQuotasGoToClientsAndCredentialsStandAlone(t *testing.T) {
 	for _, c := range []struct {
-		a    configsAsked
+		a    configsArgs
 		want string
 	}{
-		{configsAsked{types: []string{"clients"}, names: []string{"a"}, add: []setting{{"SCRAM-SHA-256", "password=x"}}}, "Only quota configs can be added for 'clients' using --bootstrap-server. Unexpected config names: Set(SCRAM-SHA-256)"},
-		{configsAsked{types: []string{"users"}, names: []string{"a"}, remove: []string{"x"}}, "Only quota and SCRAM credential configs can be deleted for 'users' using --bootstrap-server. Unexpected config names: Set(x)"},
-		{configsAsked{types: []string{"users"}, names: []string{""}, add: []setting{{"SCRAM-SHA-256", "password=x"}}}, "The use of --entity-default or --user-defaults is not allowed with User SCRAM Credentials using --bootstrap-server."},
-		{configsAsked{types: []string{"users"}, names: []string{"a"}, add: []setting{{"SCRAM-SHA-256", "password=x"}, {"producer_byte_rate", "1"}}}, "Cannot alter both quota and SCRAM credential configs simultaneously for 'users' using --bootstrap-server."},
-		{configsAsked{types: []string{"ips"}, names: []string{"1.2.3.4"}, add: []setting{{"producer_byte_rate", "1"}}}, "Only connection quota configs can be added for 'ips' using --bootstrap-server. Unexpected config names: producer_byte_rate"},
+		{configsArgs{types: []string{"clients"}, names: []string{"a"}, add: []configEntry{{"SCRAM-SHA-256", "password=x"}}}, "Only quota configs can be added for 'clients' using --bootstrap-server. Unexpected config names: Set(SCRAM-SHA-256)"},
+		{configsArgs{types: []string{"users"}, names: []string{"a"}, remove: []string{"x"}}, "Only quota and SCRAM credential configs can be deleted for 'users' using --bootstrap-server. Unexpected config names: Set(x)"},
+		{configsArgs{types: []string{"users"}, names: []string{""}, add: []configEntry{{"SCRAM-SHA-256", "password=x"}}}, "The use of --entity-default or --user-defaults is not allowed with User SCRAM Credentials using --bootstrap-server."},
+		{configsArgs{types: []string{"users"}, names: []string{"a"}, add: []configEntry{{"SCRAM-SHA-256", "password=x"}, {"producer_byte_rate", "1"}}}, "Cannot alter both quota and SCRAM credential configs simultaneously for 'users' using --bootstrap-server."},
+		{configsArgs{types: []string{"ips"}, names: []string{"1.2.3.4"}, add: []configEntry{{"producer_byte_rate", "1"}}}, "Only connection quota configs can be added for 'ips' using --bootstrap-server. Unexpected config names: producer_byte_rate"},
 	} {
-		assert.EqualError(t, wrongQuotaKeys(c.a), c.want)
+		assert.EqualError(t, checkQuotaKeys(c.a), c.want)
 	}
-	assert.NoError(t, wrongQuotaKeys(configsAsked{types: []string{"users"}, names: []string{"a"}, add: []setting{{"producer_byte_rate", "1"}}}))
+	assert.NoError(t, checkQuotaKeys(configsArgs{types: []string{"users"}, names: []string{"a"}, add: []configEntry{{"producer_byte_rate", "1"}}}))
 }
 
 func TestAnEmptyNameDoesNotAlterTheDefault(t *testing.T) {
 	read := func(entity string) error {
-		_, err := readConfigsCall(tooltest.Parsed(t, configsOptions, strings.Fields("--bootstrap-server b --alter --add-config a=1 "+entity)...))
+		_, err := readConfigsArgs(tooltest.Parsed(t, configsOptions, strings.Fields("--bootstrap-server b --alter --add-config a=1 "+entity)...))
 		return err
 	}
 	for _, entity := range []string{"--entity-type users --entity-name=", "--broker=", "--ip=", "--user=", "--user u --client="} {

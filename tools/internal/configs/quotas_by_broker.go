@@ -15,25 +15,26 @@ import (
 	"barnabas/tools/internal/cli"
 )
 
-// Quotas of clients, users and addresses, and the credentials of users, have APIs of their own (KIP-546, KIP-554).
+// Quotas of clients, users and addresses, and the credentials of users, have APIs of their own
+// (KIP-546, KIP-554).
 
 // quotaPart is how the protocol names a part of a quota's entity.
 var quotaPart = map[string]string{usersType: admin.UserPart, clientsType: admin.ClientIDPart, ipsType: admin.IPPart}
 
-// shownParts are how people read them, in the order in which parts are shown.
+// shownParts are the parts' display names, in display order.
 var shownParts = [][2]string{{admin.UserPart, "user-principal"}, {admin.ClientIDPart, "client-id"}, {admin.IPPart, "ip"}}
 
-// needAPI refuses what brokers do not serve with a sentence that says what to do.
-func (s *configsByBroker) needAPI(req kmsg.Request) error {
+// needAPI fails with a remedy if the brokers do not serve an API.
+func (s *byBroker) needAPI(req kmsg.Request) error {
 	ok, err := cluster.Serves(context.Background(), s.client, req.Key())
 	if err == nil && !ok {
-		return &cli.BadArgument{Reason: fmt.Sprintf("The brokers do not serve %s; quotas and credentials can be read and changed with --zookeeper in place of --bootstrap-server", kmsg.NameForKey(req.Key()))}
+		return &cli.ArgumentError{Reason: fmt.Sprintf("The brokers do not serve %s; quotas and credentials can be read and changed with --zookeeper in place of --bootstrap-server", kmsg.NameForKey(req.Key()))}
 	}
 	return err
 }
 
-// quotasOf reads the quotas of the entities that are asked for, and of no others.
-func (s *configsByBroker) quotasOf(a configsAsked) ([]admin.QuotaDescription, error) {
+// quotasOf reads the quotas of exactly the requested entities.
+func (s *byBroker) quotasOf(a configsArgs) ([]admin.QuotaDescription, error) {
 	if err := s.needAPI(kmsg.NewPtrDescribeClientQuotasRequest()); err != nil {
 		return nil, err
 	}
@@ -50,7 +51,7 @@ func (s *configsByBroker) quotasOf(a configsAsked) ([]admin.QuotaDescription, er
 	return cluster.New(s.client).Quotas(context.Background(), true, filters...)
 }
 
-func (s *configsByBroker) describeQuotas(a configsAsked) error {
+func (s *byBroker) describeQuotas(a configsArgs) error {
 	entries, err := s.quotasOf(a)
 	if err != nil {
 		return err
@@ -61,7 +62,7 @@ func (s *configsByBroker) describeQuotas(a configsAsked) error {
 	}
 	sort.Strings(lines)
 	for _, line := range lines {
-		fmt.Fprintln(s.f.Stdout, line)
+		fmt.Fprintln(s.cmd.Stdout, line)
 	}
 	if slices.Contains(a.types, usersType) && !slices.Contains(a.types, clientsType) && !slices.Contains(a.names, "") {
 		return s.describeCredentials(a.names)
@@ -90,7 +91,7 @@ func quotaLine(e admin.QuotaDescription) string {
 	return fmt.Sprintf("Quota configs for %s are %s", strings.Join(who, ", "), strings.Join(values, ", "))
 }
 
-func (s *configsByBroker) describeCredentials(users []string) error {
+func (s *byBroker) describeCredentials(users []string) error {
 	if err := s.needAPI(kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()); err != nil {
 		return err
 	}
@@ -106,15 +107,16 @@ func (s *configsByBroker) describeCredentials(users []string) error {
 		for _, c := range u.Credentials {
 			infos = append(infos, fmt.Sprintf("%s=iterations=%d", c.Mechanism, c.Iterations))
 		}
-		fmt.Fprintf(s.f.Stdout, "SCRAM credential configs for user-principal '%s' are %s\n", u.User, strings.Join(infos, ", "))
+		fmt.Fprintf(s.cmd.Stdout, "SCRAM credential configs for user-principal '%s' are %s\n", u.User, strings.Join(infos, ", "))
 	}
 	return nil
 }
 
 func isScram(key string) bool { return slices.Contains(scramMechanismNames, key) }
 
-// wrongQuotaKeys says which keys an entity cannot have, or that quotas and credentials cannot be changed at once.
-func wrongQuotaKeys(a configsAsked) error {
+// checkQuotaKeys refuses keys that an entity cannot have, and changing quotas and credentials
+// together.
+func checkQuotaKeys(a configsArgs) error {
 	isQuota := func(key string) bool { return slices.Contains(clientQuotaKeys, key) }
 	check := func(keys []string, verb string) error {
 		var unknown []string
@@ -132,11 +134,11 @@ func wrongQuotaKeys(a configsAsked) error {
 		what := "quota and SCRAM credential configs can be " + verb + " for 'users'"
 		switch {
 		case a.types[0] == ipsType:
-			return &cli.BadArgument{Reason: "Only connection quota configs can be added for 'ips' using --bootstrap-server. Unexpected config names: " + strings.Join(unknown, ",")}
+			return &cli.ArgumentError{Reason: "Only connection quota configs can be added for 'ips' using --bootstrap-server. Unexpected config names: " + strings.Join(unknown, ",")}
 		case slices.Contains(a.types, clientsType):
 			what = "quota configs can be " + verb + " for 'clients'"
 		}
-		return &cli.BadArgument{Reason: fmt.Sprintf("Only %s using --bootstrap-server. Unexpected config names: Set(%s)", what, strings.Join(unknown, ", "))}
+		return &cli.ArgumentError{Reason: fmt.Sprintf("Only %s using --bootstrap-server. Unexpected config names: Set(%s)", what, strings.Join(unknown, ", "))}
 	}
 	if err := check(keysOf(a.add), "added"); err != nil {
 		return err
@@ -147,17 +149,17 @@ func wrongQuotaKeys(a configsAsked) error {
 	all := append(keysOf(a.add), a.remove...)
 	if slices.ContainsFunc(all, isScram) {
 		if slices.Contains(a.names, "") {
-			return &cli.BadArgument{Reason: "The use of --entity-default or --user-defaults is not allowed with User SCRAM Credentials using --bootstrap-server."}
+			return &cli.ArgumentError{Reason: "The use of --entity-default or --user-defaults is not allowed with User SCRAM Credentials using --bootstrap-server."}
 		}
 		if slices.ContainsFunc(all, isQuota) {
-			return &cli.BadArgument{Reason: "Cannot alter both quota and SCRAM credential configs simultaneously for 'users' using --bootstrap-server."}
+			return &cli.ArgumentError{Reason: "Cannot alter both quota and SCRAM credential configs simultaneously for 'users' using --bootstrap-server."}
 		}
 	}
 	return nil
 }
 
-func (s *configsByBroker) alterQuotas(a configsAsked) error {
-	if err := wrongQuotaKeys(a); err != nil {
+func (s *byBroker) alterQuotas(a configsArgs) error {
+	if err := checkQuotaKeys(a); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(append(keysOf(a.add), a.remove...), isScram) {
@@ -170,7 +172,7 @@ func (s *configsByBroker) alterQuotas(a configsAsked) error {
 	has := func(key string) bool {
 		return len(existing) > 0 && slices.ContainsFunc(existing[0].Values, func(v admin.QuotaValue) bool { return v.Key == key })
 	}
-	if err := missingSettings(a.remove, has); err != nil {
+	if err := checkConfigsExist(a.remove, has); err != nil {
 		return err
 	}
 	var entity admin.QuotaEntity
@@ -185,7 +187,7 @@ func (s *configsByBroker) alterQuotas(a configsAsked) error {
 	for _, add := range a.add {
 		value, err := config.ParseDouble(add.value)
 		if err != nil {
-			return &cli.BadArgument{Reason: fmt.Sprintf("Cannot parse quota configuration value for %s: %s", add.key, add.value)}
+			return &cli.ArgumentError{Reason: fmt.Sprintf("Cannot parse quota configuration value for %s: %s", add.key, add.value)}
 		}
 		ops = append(ops, admin.QuotaOp{Key: add.key, Value: value})
 	}
@@ -196,7 +198,7 @@ func (s *configsByBroker) alterQuotas(a configsAsked) error {
 }
 
 // alterCredentials sets and removes credentials of one user.
-func (s *configsByBroker) alterCredentials(a configsAsked) error {
+func (s *byBroker) alterCredentials(a configsArgs) error {
 	var remove []admin.ScramMechanism
 	for _, key := range a.remove {
 		remove = append(remove, scramMechanism(key))

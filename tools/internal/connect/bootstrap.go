@@ -41,7 +41,7 @@ func parseBootstrap(list string) ([]string, error) {
 		servers = append(servers, net.JoinHostPort(host, strconv.FormatUint(n, 10)))
 	}
 	if servers == nil {
-		return nil, &cli.BadArgument{Reason: "no bootstrap servers are given"}
+		return nil, &cli.ArgumentError{Reason: "no bootstrap servers are given"}
 	}
 	return servers, nil
 }

@@ -45,7 +45,8 @@ func TestBootstrapServersAreParsedAsRecordedOfKafka(t *testing.T) {
 		require.NoError(t, json.Unmarshal([]byte(line), &c))
 		got, err := parseBootstrap(c.Input)
 		// Kafka drops whatever precedes a character that no host name has, and reads ::1 as the
-		// host ":". Barnabas refuses the former or uses all addresses, and gives the latter port 9092.
+		// host ":". Barnabas refuses the former or uses all addresses, and gives the latter port
+		// 9092.
 		several := slices.ContainsFunc(strings.Split(c.Input, ","), func(url string) bool { return strings.ContainsAny(strings.TrimSpace(url), " ;") })
 		if c.Java == nil || slices.Contains(c.Java, ": 1") || err != nil && (several || strings.ContainsAny(c.Input, `@é"`)) {
 			continue

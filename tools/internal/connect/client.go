@@ -13,11 +13,11 @@ import (
 	"barnabas/tools/subcommands"
 )
 
-// Options names the options that tell a tool of its cluster and of how to be a client of it.
+// Options names the options through which a tool gets its brokers and client config.
 type Options struct {
-	Servers []string // the first that is given counts
-	File    string   // names a property file
-	Single  string   // gives single settings as name=value; "" where a tool has none
+	Servers []string // the first one given wins
+	File    string   // a properties file
+	Single  string   // single name=value properties; "" if the tool has no such option
 }
 
 var (
@@ -25,25 +25,26 @@ var (
 	ElectionClient = Options{[]string{"bootstrap-server"}, "admin.config", ""}
 )
 
-// arguments are what a command was given.
+// arguments are a command's parsed arguments.
 type arguments interface {
 	Value(name string) (string, error)
 	Values(name string) []string
 }
 
-// CallArguments are the arguments of a command that has sub-commands, or options in the manner of getopt.
+// CallArguments adapts the arguments of a command with subcommands or getopt-style options.
 type CallArguments struct{ *subcommands.Call }
 
-// Value is the last value of an argument, of which there may be many.
+// Value returns the last value of a repeatable argument.
 func (c CallArguments) Value(name string) (string, error) { return c.Call.Value(name), nil }
 
-// Settings are what the client is to be, under the names of a client property file: single settings count before the file's, and what the option says about brokers before both.
-func (o Options) Settings(given arguments) (map[string]string, error) {
+// Properties returns the client config. Single properties override the file, and the brokers option
+// overrides both.
+func (o Options) Properties(given arguments) (map[string]string, error) {
 	file, err := given.Value(o.File)
 	if err != nil {
 		return nil, err
 	}
-	settings, err := ReadClientSettings(file, given.Values(o.Single))
+	props, err := ReadClientConfig(file, given.Values(o.Single))
 	if err != nil {
 		return nil, err
 	}
@@ -53,52 +54,52 @@ func (o Options) Settings(given arguments) (map[string]string, error) {
 			return nil, err
 		}
 		if servers != "" {
-			settings["bootstrap.servers"] = servers
+			props["bootstrap.servers"] = servers
 			break
 		}
 	}
-	return settings, nil
+	return props, nil
 }
 
-// DefaultClientID gives a client a name in the brokers' eyes, unless it has one.
-func DefaultClientID(settings map[string]string, name string) {
-	if settings["client.id"] == "" {
-		settings["client.id"] = name
+// DefaultClientID sets client.id unless it is set.
+func DefaultClientID(props map[string]string, name string) {
+	if props["client.id"] == "" {
+		props["client.id"] = name
 	}
 }
 
-// Connect makes a client as the options say.
+// Connect creates a client from the options.
 func (o Options) Connect(given arguments) (*kgo.Client, error) {
-	settings, err := o.Settings(given)
+	props, err := o.Properties(given)
 	if err != nil {
 		return nil, err
 	}
-	return NewClient(settings)
+	return NewClient(props)
 }
 
 const dialTimeout = 10 * time.Second
 
-// NewClient makes a client of a cluster; settings are those of a client property file.
-func NewClient(settings map[string]string, more ...kgo.Opt) (*kgo.Client, error) {
-	servers, err := parseBootstrap(settings["bootstrap.servers"])
+// NewClient creates a client from Java client properties.
+func NewClient(props map[string]string, more ...kgo.Opt) (*kgo.Client, error) {
+	servers, err := parseBootstrap(props["bootstrap.servers"])
 	if err != nil {
 		return nil, err
 	}
-	opts, err := secure(settings)
+	opts, err := secure(props)
 	if err != nil {
 		return nil, err
 	}
-	if slices.Contains([]string{"", "PLAINTEXT", "SASL_PLAINTEXT"}, strings.ToUpper(settings["security.protocol"])) {
+	if slices.Contains([]string{"", "PLAINTEXT", "SASL_PLAINTEXT"}, strings.ToUpper(props["security.protocol"])) {
 		opts = append(opts, kgo.Dialer(newSeedDialer(servers).dial))
 	}
 	opts = append(opts, kgo.SeedBrokers(servers...), kgo.RetryTimeout(60*time.Second), kgo.MetadataMinAge(10*time.Millisecond))
-	if id := settings["client.id"]; id != "" {
+	if id := props["client.id"]; id != "" {
 		opts = append(opts, kgo.ClientID(id))
 	}
 	return kgo.NewClient(append(opts, more...)...)
 }
 
-// ReadProperties reads a property file; no path is no settings.
+// ReadProperties reads a properties file. An empty path gives no properties.
 func ReadProperties(path string) (map[string]string, error) {
 	if path == "" {
 		return map[string]string{}, nil
@@ -106,8 +107,8 @@ func ReadProperties(path string) (map[string]string, error) {
 	return config.ReadProperties(path)
 }
 
-// ReadSettings reads name=value arguments over a property file.
-func ReadSettings(file string, given []string) (map[string]string, error) {
+// ReadOverrides reads a properties file and applies name=value arguments over it.
+func ReadOverrides(file string, given []string) (map[string]string, error) {
 	set, err := ReadProperties(file)
 	if err != nil {
 		return nil, err
@@ -115,16 +116,17 @@ func ReadSettings(file string, given []string) (map[string]string, error) {
 	for _, p := range given {
 		name, value, ok := strings.Cut(p, "=")
 		if !ok || name == "" {
-			return nil, &cli.BadArgument{Reason: fmt.Sprintf("Invalid command line properties: %q is not of the form name=value", p)}
+			return nil, &cli.ArgumentError{Reason: fmt.Sprintf("Invalid command line properties: %q is not of the form name=value", p)}
 		}
 		set[strings.TrimSpace(name)] = value
 	}
 	return set, nil
 }
 
-// ReadClientSettings is ReadSettings for a client, whose values may be kept by providers and have no spaces around them. Those of a formatter may well be a space.
-func ReadClientSettings(file string, given []string) (map[string]string, error) {
-	set, err := ReadSettings(file, given)
+// ReadClientConfig is ReadOverrides for a client: it resolves config providers and trims values. A
+// formatter's values are not trimmed, since a separator may be a space.
+func ReadClientConfig(file string, given []string) (map[string]string, error) {
+	set, err := ReadOverrides(file, given)
 	if err != nil {
 		return nil, err
 	}

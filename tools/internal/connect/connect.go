@@ -2,16 +2,16 @@ package connect
 
 import "github.com/twmb/franz-go/pkg/kgo"
 
-// FromFile makes a client of the brokers at server (host:port, separated by commas) with the settings of a client property file, "" for none: what --bootstrap-server and --command-config give to
-// Kafka's commands. name is what the client is called unless the file says otherwise.
+// FromFile creates a client as --bootstrap-server and --command-config do. file may be "", and name
+// is the client.id unless the file sets one.
 func FromFile(server, file, name string, more ...kgo.Opt) (*kgo.Client, error) {
-	settings, err := ReadClientSettings(file, nil)
+	props, err := ReadClientConfig(file, nil)
 	if err != nil {
 		return nil, err
 	}
 	if server != "" {
-		settings["bootstrap.servers"] = server
+		props["bootstrap.servers"] = server
 	}
-	DefaultClientID(settings, name)
-	return NewClient(settings, more...)
+	DefaultClientID(props, name)
+	return NewClient(props, more...)
 }

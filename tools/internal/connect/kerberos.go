@@ -11,14 +11,14 @@ import (
 	"barnabas/tools/internal/cli"
 )
 
-// kerberosLogin is the client's side of GSSAPI, as the login modules say.
-func kerberosLogin(settings map[string]string, modules []config.LoginModule) (sasl.Mechanism, error) {
-	login, found, err := config.KerberosLogin(modules, settings["sasl.kerberos.service.name"])
+// kerberosLogin is the client side of GSSAPI, configured by the JAAS login modules.
+func kerberosLogin(props map[string]string, modules []config.LoginModule) (sasl.Mechanism, error) {
+	login, found, err := config.KerberosLogin(modules, props["sasl.kerberos.service.name"])
 	if err != nil {
-		return nil, &cli.BadArgument{Reason: err.Error()}
+		return nil, &cli.ArgumentError{Reason: err.Error()}
 	}
 	if !found {
-		return nil, &cli.BadArgument{Reason: "neither sasl.jaas.config nor the section KafkaClient of a JAAS file that KAFKA_OPTS names has an entry of Krb5LoginModule, by which GSSAPI authenticates"}
+		return nil, &cli.ArgumentError{Reason: "neither sasl.jaas.config nor the section KafkaClient of a JAAS file that KAFKA_OPTS names has an entry of Krb5LoginModule, by which GSSAPI authenticates"}
 	}
 	tickets := kerberos.NewTickets(kerberos.Account{
 		ConfigFile: config.KerberosFile(config.JavaOptions()), Cache: login.Cache, Principal: login.Principal, KeyTable: login.KeyTable, Now: time.Now,

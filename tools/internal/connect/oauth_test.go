@@ -9,7 +9,7 @@ import (
 
 const bearerPackage = "org.apache.kafka.common.security.oauthbearer."
 
-func TestABearerTokenIsMadeOrIssuedAsTheSettingsSay(t *testing.T) {
+func TestABearerTokenIsUnsecuredOrFetchedAsConfigured(t *testing.T) {
 	set := map[string]string{"sasl.mechanism": "OAUTHBEARER", "sasl.jaas.config": bearerPackage + `OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="alice" unsecuredLoginExtension_x="y";`}
 	m, err := login(set)
 	require.NoError(t, err)

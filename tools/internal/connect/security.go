@@ -21,14 +21,14 @@ import (
 // securityProtocols are the values of security.protocol.
 var securityProtocols = []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 
-// secure makes a client speak TLS and prove who it is, as security.protocol, the ssl.* and the sasl.* settings of a Java client say.
-func secure(settings map[string]string) ([]kgo.Opt, error) {
-	protocol := strings.ToUpper(settings["security.protocol"])
+// secure returns the TLS and SASL options for security.protocol and the ssl.* and sasl.* configs.
+func secure(props map[string]string) ([]kgo.Opt, error) {
+	protocol := strings.ToUpper(props["security.protocol"])
 	if protocol == "" {
 		protocol = "PLAINTEXT"
 	}
 	if !slices.Contains(securityProtocols, protocol) {
-		return nil, &cli.BadArgument{Reason: fmt.Sprintf("Invalid value %s for configuration security.protocol: must be one of %s", settings["security.protocol"], strings.Join(securityProtocols, ", "))}
+		return nil, &cli.ArgumentError{Reason: fmt.Sprintf("Invalid value %s for configuration security.protocol: must be one of %s", props["security.protocol"], strings.Join(securityProtocols, ", "))}
 	}
 	dial := (&net.Dialer{Timeout: dialTimeout}).DialContext
 	if strings.HasSuffix(protocol, "SSL") {
@@ -37,7 +37,7 @@ func secure(settings map[string]string) ([]kgo.Opt, error) {
 			return nil, err
 		}
 		encryption, err := tlsRuntime(java).Client(func(name string) string {
-			value, given := settings[name]
+			value, given := props[name]
 			if !given && name == "ssl.endpoint.identification.algorithm" {
 				return "https"
 			}
@@ -54,7 +54,7 @@ func secure(settings map[string]string) ([]kgo.Opt, error) {
 	}
 	opts := []kgo.Opt{kgo.Dialer(dial)}
 	if strings.HasPrefix(protocol, "SASL") {
-		mechanism, err := login(settings)
+		mechanism, err := login(props)
 		if err != nil {
 			return nil, err
 		}
@@ -67,8 +67,8 @@ func tlsRuntime(java config.Java) ssl.Runtime {
 	return ssl.Runtime{System: java.System, Security: java.Security}
 }
 
-// dialTLS falls back to TLS 1.2, if that is enabled, when the broker chooses a suite of TLS 1.3 that
-// ssl.cipher.suites does not list: only in TLS 1.2 can the client limit what it offers.
+// dialTLS falls back to TLS 1.2, if that is enabled, when the broker chooses a suite of TLS 1.3
+// that ssl.cipher.suites does not list: only in TLS 1.2 can the client limit what it offers.
 func dialTLS(ctx context.Context, network, addr string, c *tls.Config) (net.Conn, error) {
 	conn, err := (&tls.Dialer{Config: c}).DialContext(ctx, network, addr)
 	if !errors.Is(err, ssl.ErrCipherSuite) || c.MinVersion > tls.VersionTLS12 {
@@ -81,25 +81,26 @@ func dialTLS(ctx context.Context, network, addr string, c *tls.Config) (net.Conn
 	return nil, err
 }
 
-// login is the client's side of sasl.mechanism, as the user that sasl.jaas.config names, or the section KafkaClient of the JAAS file in KAFKA_OPTS.
-func login(settings map[string]string) (sasl.Mechanism, error) {
-	name := settings["sasl.mechanism"]
+// login is the client's side of sasl.mechanism, as the user that sasl.jaas.config names, or the
+// section KafkaClient of the JAAS file in KAFKA_OPTS.
+func login(props map[string]string) (sasl.Mechanism, error) {
+	name := props["sasl.mechanism"]
 	if name == "" {
 		name = config.GSSAPI
 	}
 	if !slices.Contains(config.Mechanisms, name) {
-		return nil, &cli.BadArgument{Reason: fmt.Sprintf("sasl.mechanism %s is not supported; %s are", name, strings.Join(config.Mechanisms, ", "))}
+		return nil, &cli.ArgumentError{Reason: fmt.Sprintf("sasl.mechanism %s is not supported; %s are", name, strings.Join(config.Mechanisms, ", "))}
 	}
 	for _, key := range []string{"security.providers", "sasl.login.class", "sasl.client.callback.handler.class", "sasl.login.callback.handler.class"} {
-		if class := settings[key]; class != "" && (name != config.OAuthBearer || key != "sasl.login.callback.handler.class") {
-			return nil, &cli.BadArgument{Reason: fmt.Sprintf("%s %s is Java code, which is not supported; remove it and put the credentials into sasl.jaas.config", key, class)}
+		if class := props[key]; class != "" && (name != config.OAuthBearer || key != "sasl.login.callback.handler.class") {
+			return nil, &cli.ArgumentError{Reason: fmt.Sprintf("%s %s is Java code, which is not supported; remove it and put the credentials into sasl.jaas.config", key, class)}
 		}
 	}
 	java, err := config.ReadJava(config.JavaOptions())
 	if err != nil {
 		return nil, err
 	}
-	modules, err := loginModules(settings["sasl.jaas.config"], java)
+	modules, err := loginModules(props["sasl.jaas.config"], java)
 	if err == nil {
 		err = java.CheckSASL(name, modules)
 	}
@@ -108,13 +109,13 @@ func login(settings map[string]string) (sasl.Mechanism, error) {
 	}
 	switch name {
 	case config.GSSAPI:
-		return kerberosLogin(settings, modules)
+		return kerberosLogin(props, modules)
 	case config.OAuthBearer:
-		return bearerLogin(settings, modules, java)
+		return oauthLogin(props, modules, java)
 	}
 	account, found := config.Login(modules, name)
 	if !found {
-		return nil, &cli.BadArgument{Reason: fmt.Sprintf("neither sasl.jaas.config nor the section KafkaClient of a JAAS file that KAFKA_OPTS names says as which user to authenticate by %s", name)}
+		return nil, &cli.ArgumentError{Reason: fmt.Sprintf("neither sasl.jaas.config nor the section KafkaClient of a JAAS file that KAFKA_OPTS names says as which user to authenticate by %s", name)}
 	}
 	return auth.Client(name, account.User, account.Password, account.ByToken), nil
 }

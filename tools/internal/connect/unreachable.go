@@ -13,21 +13,23 @@ import (
 	"barnabas/tools/internal/cli"
 )
 
-// unreachable warns of brokers that cannot be connected to. The tools that work on until they are stopped would try for ever and say nothing.
+// unreachable warns when a connection to a broker fails. Long-running tools would otherwise retry
+// forever in silence.
 type unreachable struct {
-	f    cli.Command
-	mu   sync.Mutex
-	said map[string]time.Time
-	over bool // the client was closed; a connection that it was making may still end
+	cmd        cli.Command
+	mu         sync.Mutex
+	lastWarned map[string]time.Time
+	over       bool // the client was closed; a connection that it was making may still end
 }
 
-// WithWarnings makes a client that warns on standard error, as the originals' log does. Others may write there at the same time: see SyncWriter.
-func WithWarnings(f cli.Command, settings map[string]string, more ...kgo.Opt) (*kgo.Client, error) {
-	return NewClient(settings, append(more, kgo.WithHooks(newUnreachable(f)))...)
+// WithWarnings creates a client that logs connection failures to standard error, as Kafka's tools
+// do. Wrap that stream in a cli.SyncWriter if others write to it.
+func WithWarnings(cmd cli.Command, props map[string]string, more ...kgo.Opt) (*kgo.Client, error) {
+	return NewClient(props, append(more, kgo.WithHooks(newUnreachable(cmd)))...)
 }
 
-func newUnreachable(f cli.Command) *unreachable {
-	return &unreachable{f: f, said: map[string]time.Time{}}
+func newUnreachable(cmd cli.Command) *unreachable {
+	return &unreachable{cmd: cmd, lastWarned: map[string]time.Time{}}
 }
 
 var (
@@ -48,20 +50,21 @@ func (u *unreachable) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, 
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	where := net.JoinHostPort(meta.Host, fmt.Sprint(meta.Port))
-	if err == nil || u.over || errors.Is(err, context.Canceled) || time.Since(u.said[where]) < pause {
+	if err == nil || u.over || errors.Is(err, context.Canceled) || time.Since(u.lastWarned[where]) < pause {
 		return
 	}
-	u.said[where] = time.Now()
-	fmt.Fprintf(u.f.Stderr, "%s%s (org.apache.kafka.clients.NetworkClient)\n", u.f.LogLine("WARN"), connectionFault(meta.NodeID, where, err))
+	u.lastWarned[where] = time.Now()
+	fmt.Fprintf(u.cmd.Stderr, "%s%s (org.apache.kafka.clients.NetworkClient)\n", u.cmd.LogLine("WARN"), connectionWarning(meta.NodeID, where, err))
 }
 
-// connectionFault says that a broker cannot be reached and, where the address is not the user's own but what the broker tells its clients, who has to mend that.
-func connectionFault(node int32, where string, err error) string {
+// connectionWarning formats a connection failure. For an advertised address it points to
+// advertised.listeners.
+func connectionWarning(node int32, where string, err error) string {
 	var dial *net.OpError
 	if errors.As(err, &dial) {
 		err = dial.Err
 	}
-	if node < 0 { // one of those that were given
+	if node < 0 { // a bootstrap address
 		return fmt.Sprintf("Connection to node -1 (%s) could not be established. Node may not be available: %s", where, err)
 	}
 	return fmt.Sprintf("Connection to node %d (%s) could not be established. Node may not be available: %s. This is the address that the broker advertises (advertised.listeners); it has to be reachable from here",

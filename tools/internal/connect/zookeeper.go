@@ -14,9 +14,10 @@ import (
 	"barnabas/zkstate"
 )
 
-// AdminOfTool makes what decides about topics and settings where the brokers decide it too. A tool has no broker's defaults, and asks for numbers instead. It gives no topic id:
-// the controller does, where the protocol between brokers has ids.
-func AdminOfTool(zk *zkstate.Client, passwords *secret.Encoder) (*admin.Admin, error) {
+// NewAdmin returns the admin logic that brokers also use for topics and configs. A tool has no
+// broker defaults, so it needs explicit counts. It assigns no topic id: the controller does, if the
+// inter-broker protocol has ids.
+func NewAdmin(zk *zkstate.Client, passwords *secret.Encoder) (*admin.Admin, error) {
 	defaults, err := config.New(nil)
 	if err != nil {
 		return nil, err
@@ -26,8 +27,8 @@ func AdminOfTool(zk *zkstate.Client, passwords *secret.Encoder) (*admin.Admin, e
 	return admin.New(admin.Config{BrokerID: -1, DefaultPartitions: 1, DefaultReplicationFactor: 1, DeleteTopics: true, Table: admin.NewConfigTable(defaults), Passwords: passwords, Intn: rand.IntN, Log: logrus.NewEntry(quiet)}, zk), nil
 }
 
-// ReadOnlyZooKeeper opens a session for who only reads, by the settings of a file for --zk-tls-config-file, "" for none, and as whom KAFKA_OPTS says. It fails with zkstate.ErrNoSession when no server gives
-// one in time.
+// ReadOnlyZooKeeper opens a session for reading. tlsFile is as for --zk-tls-config-file, or "", and
+// the SASL login comes from KAFKA_OPTS. It returns zkstate.ErrNoSession on a timeout.
 func ReadOnlyZooKeeper(servers, tlsFile string, within time.Duration) (*zkstate.Client, error) {
 	access, err := zkaccess.Read(tlsFile, "", zkaccess.JavaOptions())
 	if err != nil {
@@ -36,24 +37,25 @@ func ReadOnlyZooKeeper(servers, tlsFile string, within time.Duration) (*zkstate.
 	quiet := logrus.New()
 	quiet.SetOutput(io.Discard)
 	return zkstate.Connect(zkstate.Config{Servers: servers, TLS: access.TLS, SASL: access.Account, MaxPacketBytes: access.MaxPacketBytes,
-		Reads: true, SessionTimeout: ToolsTimeout, ConnectTimeout: within, Log: logrus.NewEntry(quiet)})
+		Reads: true, SessionTimeout: ZooKeeperTimeout, ConnectTimeout: within, Log: logrus.NewEntry(quiet)})
 }
 
-// ZooKeeper opens a session for a tool, as a file says that the option zk-tls-config-file named; "" is in plaintext. Settings behind prefix come first.
+// ZooKeeper opens a session for a tool. tlsFile is the file of --zk-tls-config-file, or "" for
+// plaintext. Properties with the prefix take precedence.
 func ZooKeeper(servers, tlsFile, prefix string) (*zkstate.Client, error) {
 	access, err := zkaccess.Read(tlsFile, prefix, zkaccess.JavaOptions())
 	if err != nil {
 		return nil, err
 	}
-	zk, err := OpenZooKeeper(servers, access, access.Known(), ToolsTimeout, ToolsTimeout)
+	zk, err := OpenZooKeeper(servers, access, access.Known(), ZooKeeperTimeout, ZooKeeperTimeout)
 	if err == nil {
 		zk.FenceKRaft()
 	}
 	return zk, err
 }
 
-// ToolsTimeout is how long the originals wait for ZooKeeper, and for how long they ask to be remembered.
-const ToolsTimeout = 30 * time.Second
+// ZooKeeperTimeout is the connection and session timeout of Kafka's tools.
+const ZooKeeperTimeout = 30 * time.Second
 
 func OpenZooKeeper(servers string, access zkaccess.Access, secure bool, session, connection time.Duration) (*zkstate.Client, error) {
 	quiet := logrus.New()

@@ -32,20 +32,20 @@ var leaderElectionOptions = []options.Option{
 
 // LeaderElection is kafka-leader-election.
 func LeaderElection(args []string, _ io.Reader, stdout, stderr io.Writer) int {
-	f := cli.Command{Class: "kafka.admin.LeaderElectionCommand", Options: leaderElectionOptions, OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr,
+	cmd := cli.Command{Class: "kafka.admin.LeaderElectionCommand", Options: leaderElectionOptions, OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr,
 		Intro: "This tool attempts to elect a new leader for a set of topic partitions. The type of elections supported are preferred replicas and unclean replicas."}
-	set, code, over := f.Parse(args)
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
-	if err := leaderElection(f, set); err != nil {
-		return f.Uncaught(err)
+	if err := leaderElection(cmd, set); err != nil {
+		return cmd.Uncaught(err)
 	}
 	return 0
 }
 
-func leaderElection(f cli.Command, set *options.Set) error {
-	if err := wrongElectionCall(set); err != nil {
+func leaderElection(cmd cli.Command, set *options.Set) error {
+	if err := checkElectionArgs(set); err != nil {
 		return err
 	}
 	text, err := set.Value("election-type")
@@ -58,7 +58,7 @@ func leaderElection(f cli.Command, set *options.Set) error {
 	case "unclean":
 		kind = cluster.ElectUnclean
 	default:
-		return &cli.BadArgument{Reason: fmt.Sprintf("Cannot parse argument '%s' of option election-type", text)}
+		return &cli.ArgumentError{Reason: fmt.Sprintf("Cannot parse argument '%s' of option election-type", text)}
 	}
 	var partitions []plan.Partition
 	switch {
@@ -77,7 +77,7 @@ func leaderElection(f cli.Command, set *options.Set) error {
 		}
 		id, err := strconv.ParseInt(number, 10, 32)
 		if err != nil {
-			return &cli.BadArgument{Reason: fmt.Sprintf("Cannot parse argument '%s' of option partition", number)}
+			return &cli.ArgumentError{Reason: fmt.Sprintf("Cannot parse argument '%s' of option partition", number)}
 		}
 		partitions = []plan.Partition{{Topic: topic, ID: int32(id)}}
 	}
@@ -88,18 +88,18 @@ func leaderElection(f cli.Command, set *options.Set) error {
 	defer client.Close()
 	results, err := cluster.New(client).Elect(context.Background(), kind, partitions)
 	if err != nil {
-		return electionRefused(f, err)
+		return electionRefused(cmd, err)
 	}
-	return printElection(f, results, electionWords{
-		done:  fmt.Sprintf("Successfully completed leader election (%s) for partitions", kind),
-		noop:  "Valid replica already elected for partitions",
-		fault: fmt.Sprintf("Error completing leader election (%s) for partition:", kind),
-		sum:   "replica(s) could not be elected",
+	return printElection(cmd, results, electionMessages{
+		done: fmt.Sprintf("Successfully completed leader election (%s) for partitions", kind),
+		noop: "Valid replica already elected for partitions",
+		err:  fmt.Sprintf("Error completing leader election (%s) for partition:", kind),
+		sum:  "replica(s) could not be elected",
 	})
 }
 
-// wrongElectionCall says what options lack, all of them at once.
-func wrongElectionCall(set *options.Set) error {
+// checkElectionArgs reports all missing options at once.
+func checkElectionArgs(set *options.Set) error {
 	var missing []string
 	for _, option := range []string{"election-type", "bootstrap-server"} {
 		if !set.Has(option) {
@@ -107,7 +107,7 @@ func wrongElectionCall(set *options.Set) error {
 		}
 	}
 	if missing != nil {
-		return &cli.CommandFailed{Reason: "Missing required option(s): " + strings.Join(missing, ", ")}
+		return &cli.AdminCommandError{Reason: "Missing required option(s): " + strings.Join(missing, ", ")}
 	}
 	ways := 0
 	for _, option := range []string{"topic", "all-topic-partitions", "path-to-json-file"} {
@@ -117,16 +117,16 @@ func wrongElectionCall(set *options.Set) error {
 	}
 	switch {
 	case ways != 1:
-		return &cli.CommandFailed{Reason: "One and only one of the following options is required: topic, all-topic-partitions, path-to-json-file"}
+		return &cli.AdminCommandError{Reason: "One and only one of the following options is required: topic, all-topic-partitions, path-to-json-file"}
 	case set.Has("topic") && !set.Has("partition"):
-		return &cli.CommandFailed{Reason: "Missing required option(s): partition"}
+		return &cli.AdminCommandError{Reason: "Missing required option(s): partition"}
 	case set.Has("partition") && !set.Has("topic"):
-		return &cli.CommandFailed{Reason: "Option partition is only allowed if topic is used"}
+		return &cli.AdminCommandError{Reason: "Option partition is only allowed if topic is used"}
 	}
 	return nil
 }
 
-// readElectionFile reads which partitions an election is for; what names them in errors.
+// readElectionFile reads the partitions of an election. what names the election in errors.
 func readElectionFile(set *options.Set, what string) ([]plan.Partition, error) {
 	file, err := cli.ReadFileOption(set, "path-to-json-file")
 	if err != nil {
@@ -137,7 +137,7 @@ func readElectionFile(set *options.Set, what string) ([]plan.Partition, error) {
 		return nil, err
 	}
 	if !there {
-		return nil, &cli.OperationFailed{Reason: what + ` election data is missing "partitions" field`}
+		return nil, &cli.AdminOperationError{Reason: what + ` election data is missing "partitions" field`}
 	}
 	list, err := field.List()
 	if err != nil {
@@ -152,26 +152,26 @@ func readElectionFile(set *options.Set, what string) ([]plan.Partition, error) {
 		partitions = append(partitions, p)
 	}
 	if twice := cli.Duplicates(partitions); len(twice) > 0 {
-		return nil, &cli.OperationFailed{Reason: fmt.Sprintf("%s election data contains duplicate partitions: %s", what, textfile.List(twice, ","))}
+		return nil, &cli.AdminOperationError{Reason: fmt.Sprintf("%s election data contains duplicate partitions: %s", what, textfile.List(twice, ","))}
 	}
 	return partitions, nil
 }
 
-// electionRefused says what the originals say when an election is refused as a whole.
-func electionRefused(f cli.Command, err error) error {
+// electionRefused returns the error of Kafka's tools for an election that fails as a whole.
+func electionRefused(cmd cli.Command, err error) error {
 	for code, text := range map[*kerr.Error]string{kerr.RequestTimedOut: "Timeout waiting for election results", kerr.ClusterAuthorizationFailed: "Not authorized to perform leader election"} {
 		if errors.Is(err, code) {
-			fmt.Fprintln(f.Stdout, text)
-			return &cli.CommandFailed{Reason: text}
+			fmt.Fprintln(cmd.Stdout, text)
+			return &cli.AdminCommandError{Reason: text}
 		}
 	}
 	return err
 }
 
-// electionWords are what the two election tools say.
-type electionWords struct{ done, noop, fault, sum string }
+// electionMessages are the messages in which the two election tools differ.
+type electionMessages struct{ done, noop, err, sum string }
 
-func printElection(f cli.Command, results map[plan.Partition]error, words electionWords) error {
+func printElection(cmd cli.Command, results map[plan.Partition]error, words electionMessages) error {
 	all := plan.Assignment{}
 	for p := range results {
 		all[p] = nil
@@ -187,19 +187,19 @@ func printElection(f cli.Command, results map[plan.Partition]error, words electi
 		}
 	}
 	if done != nil {
-		fmt.Fprintf(f.Stdout, "%s %s\n", words.done, cli.JoinPartitions(done, ", "))
+		fmt.Fprintf(cmd.Stdout, "%s %s\n", words.done, cli.JoinPartitions(done, ", "))
 	}
 	if noop != nil {
-		fmt.Fprintf(f.Stdout, "%s %s\n", words.noop, cli.JoinPartitions(noop, ", "))
+		fmt.Fprintf(cmd.Stdout, "%s %s\n", words.noop, cli.JoinPartitions(noop, ", "))
 	}
 	for _, p := range all.Partitions() {
 		if err := results[p]; err != nil && !errors.Is(err, kerr.ElectionNotNeeded) {
-			fmt.Fprintf(f.Stdout, "%s %v: %s: %s\n", words.fault, p, cli.ExceptionClass(err), err)
+			fmt.Fprintf(cmd.Stdout, "%s %v: %s: %s\n", words.err, p, cli.ExceptionClass(err), err)
 			failed = append(failed, err)
 		}
 	}
 	if failed == nil {
 		return nil
 	}
-	return &cli.SuppressedErrors{CommandFailed: cli.CommandFailed{Reason: fmt.Sprintf("%d %s", len(failed), words.sum)}, Others: failed}
+	return &cli.SuppressedErrors{AdminCommandError: cli.AdminCommandError{Reason: fmt.Sprintf("%d %s", len(failed), words.sum)}, Others: failed}
 }

@@ -45,23 +45,23 @@ func TestElectionFilesAreReadStrictly(t *testing.T) {
 	assert.Equal(t, []plan.Partition{{Topic: "t", ID: 1}}, got)
 }
 
-func TestElectionResultsAreToldApart(t *testing.T) {
+func TestElectionResultsAreDistinguished(t *testing.T) {
 	var out, errs bytes.Buffer
-	f := cli.Command{Stdout: &out, Stderr: &errs}
+	cmd := cli.Command{Stdout: &out, Stderr: &errs}
 	gone := &cli.ResponseError{Code: kerr.UnknownTopicOrPartition, Message: "The partition does not exist."}
-	err := printElection(f, map[plan.Partition]error{
+	err := printElection(cmd, map[plan.Partition]error{
 		{Topic: "a", ID: 1}: nil, {Topic: "a", ID: 0}: nil, {Topic: "b", ID: 0}: &cli.ResponseError{Code: kerr.ElectionNotNeeded}, {Topic: "nope", ID: 1}: gone,
-	}, electionWords{"Successfully completed leader election (PREFERRED) for partitions", "Valid replica already elected for partitions", "Error completing leader election (PREFERRED) for partition:", "replica(s) could not be elected"})
+	}, electionMessages{"Successfully completed leader election (PREFERRED) for partitions", "Valid replica already elected for partitions", "Error completing leader election (PREFERRED) for partition:", "replica(s) could not be elected"})
 	assert.Equal(t, `Successfully completed leader election (PREFERRED) for partitions a-0, a-1
 Valid replica already elected for partitions b-0
 Error completing leader election (PREFERRED) for partition: nope-1: org.apache.kafka.common.errors.UnknownTopicOrPartitionException: The partition does not exist.
 `, out.String())
 	require.EqualError(t, err, "1 replica(s) could not be elected")
-	assert.Equal(t, 1, f.Uncaught(err))
+	assert.Equal(t, 1, cmd.Uncaught(err))
 	assert.Equal(t, "Exception in thread \"main\" kafka.common.AdminCommandFailedException: 1 replica(s) could not be elected\n\tSuppressed: org.apache.kafka.common.errors.UnknownTopicOrPartitionException: The partition does not exist.\n", errs.String())
 
 	out.Reset()
-	require.NoError(t, printElection(f, nil, electionWords{}))
+	require.NoError(t, printElection(cmd, nil, electionMessages{}))
 	assert.Empty(t, out.String(), "all partitions and nothing to do")
 }
 

@@ -29,22 +29,22 @@ var preferredElectionOptions = []options.Option{
 // PreferredReplicaElection is kafka-preferred-replica-election.
 func PreferredReplicaElection(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	fmt.Fprintln(stdout, "This tool is deprecated. Please use kafka-leader-election tool. Tracking issue: KAFKA-8405")
-	f := cli.Command{Class: "kafka.admin.PreferredReplicaLeaderElectionCommand", Options: preferredElectionOptions, OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr,
+	cmd := cli.Command{Class: "kafka.admin.PreferredReplicaLeaderElectionCommand", Options: preferredElectionOptions, OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr,
 		Intro: "This tool helps to causes leadership for each partition to be transferred back to the 'preferred replica', it can be used to balance leadership among the servers."}
-	set, code, over := f.Parse(args)
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
 	if set.Has("bootstrap-server") == set.Has("zookeeper") {
-		return f.Usage("Exactly one of '[bootstrap-server]' or '[zookeeper]' must be provided")
+		return cmd.Usage("Exactly one of '[bootstrap-server]' or '[zookeeper]' must be provided")
 	}
-	if err := preferredElection(f, set); err != nil {
-		return f.Uncaught(err)
+	if err := preferredElection(cmd, set); err != nil {
+		return cmd.Uncaught(err)
 	}
 	return 0
 }
 
-func preferredElection(f cli.Command, set *options.Set) error {
+func preferredElection(cmd cli.Command, set *options.Set) error {
 	var partitions []plan.Partition
 	if set.Has("path-to-json-file") {
 		var err error
@@ -53,8 +53,8 @@ func preferredElection(f cli.Command, set *options.Set) error {
 		}
 	}
 	if set.Has("zookeeper") {
-		fmt.Fprintln(f.Stdout, "Warning: --zookeeper is deprecated and will be removed in a future version of Kafka.")
-		fmt.Fprintln(f.Stdout, "Use --bootstrap-server instead to specify a broker to connect to.")
+		fmt.Fprintln(cmd.Stdout, "Warning: --zookeeper is deprecated and will be removed in a future version of Kafka.")
+		fmt.Fprintln(cmd.Stdout, "Use --bootstrap-server instead to specify a broker to connect to.")
 		servers, err := set.Value("zookeeper")
 		if err != nil {
 			return err
@@ -64,7 +64,7 @@ func preferredElection(f cli.Command, set *options.Set) error {
 			return err
 		}
 		defer zk.Close()
-		return preferredElectionByZooKeeper(f, zk, partitions)
+		return preferredElectionByZooKeeper(cmd, zk, partitions)
 	}
 	client, err := connect.ElectionClient.Connect(set)
 	if err != nil {
@@ -73,27 +73,28 @@ func preferredElection(f cli.Command, set *options.Set) error {
 	defer client.Close()
 	results, err := cluster.New(client).Elect(context.Background(), cluster.ElectPreferred, partitions)
 	if err != nil {
-		return electionRefused(f, err)
+		return electionRefused(cmd, err)
 	}
-	return printElection(f, results, electionWords{
-		done:  "Successfully completed preferred leader election for partitions",
-		noop:  "Preferred replica already elected for partitions",
-		fault: "Error completing preferred leader election for partition:",
-		sum:   "preferred replica(s) could not be elected",
+	return printElection(cmd, results, electionMessages{
+		done: "Successfully completed preferred leader election for partitions",
+		noop: "Preferred replica already elected for partitions",
+		err:  "Error completing preferred leader election for partition:",
+		sum:  "preferred replica(s) could not be elected",
 	})
 }
 
-// preferredElectionByZooKeeper leaves a node that asks the controller; partitions that are not there are left out, and named.
-func preferredElectionByZooKeeper(f cli.Command, zk *zkstate.Client, asked []plan.Partition) error {
+// preferredElectionByZooKeeper creates the znode that triggers the election. Unknown partitions are
+// reported and skipped.
+func preferredElectionByZooKeeper(cmd cli.Command, zk *zkstate.Client, requested []plan.Partition) error {
 	ctx := context.Background()
-	existing, err := partitionsInZooKeeper(ctx, zk, asked)
+	existing, err := partitionsInZooKeeper(ctx, zk, requested)
 	if err != nil {
 		return err
 	}
 	elected, missing := existing.Partitions(), []plan.Partition(nil)
-	if asked != nil {
+	if requested != nil {
 		elected = nil
-		for _, p := range asked {
+		for _, p := range requested {
 			if _, there := existing[p]; there {
 				elected = append(elected, p)
 			} else {
@@ -107,20 +108,20 @@ func preferredElectionByZooKeeper(f cli.Command, zk *zkstate.Client, asked []pla
 	}
 	_, err = zk.One(ctx, zkstate.Create(zkstate.PreferredReplicaElectionPath, zkstate.EncodePreferredReplicaElection(list)))
 	if errors.Is(err, zkstate.ErrNodeExists) {
-		return &cli.CommandFailed{Reason: "Admin command failed: Preferred replica leader election currently in progress. Aborting operation"}
+		return &cli.AdminCommandError{Reason: "Admin command failed: Preferred replica leader election currently in progress. Aborting operation"}
 	}
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(f.Stdout, "Created preferred replica election path with %s\n", cli.JoinPartitions(elected, ","))
-	fmt.Fprintf(f.Stdout, "Successfully started preferred replica election for partitions %s\n", scalaSet(elected))
+	fmt.Fprintf(cmd.Stdout, "Created preferred replica election path with %s\n", cli.JoinPartitions(elected, ","))
+	fmt.Fprintf(cmd.Stdout, "Successfully started preferred replica election for partitions %s\n", scalaSet(elected))
 	for _, p := range missing {
-		fmt.Fprintf(f.Stdout, "Skipping preferred replica leader election for partition %v since it doesn't exist.\n", p)
+		fmt.Fprintf(cmd.Stdout, "Skipping preferred replica leader election for partition %v since it doesn't exist.\n", p)
 	}
 	return nil
 }
 
-// scalaSet shows a set as the original's language does, which has another name for sets of more than four.
+// scalaSet formats a set as Scala does, with another class name above four elements.
 func scalaSet(list []plan.Partition) string {
 	const small = 4
 	name := "Set"
@@ -130,15 +131,15 @@ func scalaSet(list []plan.Partition) string {
 	return name + "(" + cli.JoinPartitions(list, ", ") + ")"
 }
 
-// partitionsInZooKeeper lists the partitions of the topics asked for, or of all topics.
-func partitionsInZooKeeper(ctx context.Context, zk *zkstate.Client, asked []plan.Partition) (plan.Assignment, error) {
+// partitionsInZooKeeper lists the partitions of the given topics, or of all topics.
+func partitionsInZooKeeper(ctx context.Context, zk *zkstate.Client, requested []plan.Partition) (plan.Assignment, error) {
 	topics := map[string]bool{}
-	for _, p := range asked {
+	for _, p := range requested {
 		if !strings.Contains(p.Topic, "/") {
 			topics[p.Topic] = true
 		}
 	}
-	if asked == nil {
+	if requested == nil {
 		r, err := zk.One(ctx, zkstate.Children(zkstate.TopicsPath))
 		if err != nil && !errors.Is(err, zkstate.ErrNoNode) {
 			return nil, err
@@ -147,7 +148,7 @@ func partitionsInZooKeeper(ctx context.Context, zk *zkstate.Client, asked []plan
 			topics[name] = true
 		}
 	}
-	door := &reassign.ReassignmentByZooKeeper{ZK: zk}
-	found, _, err := door.Replicas(cli.SortedKeys(topics))
+	svc := &reassign.ByZooKeeper{ZK: zk}
+	found, _, err := svc.Replicas(cli.SortedKeys(topics))
 	return found, err
 }

@@ -59,32 +59,32 @@ var groupActions = []string{"list", "describe", "delete", "reset-offsets", "dele
 
 // ConsumerGroups is kafka-consumer-groups.
 func ConsumerGroups(args []string, _ io.Reader, stdout, stderr io.Writer) int {
-	f := cli.Command{Class: "kafka.admin.ConsumerGroupCommand$", Options: consumerGroupsOptions, Required: []string{"bootstrap-server"}, Stdout: stdout, Stderr: stderr,
+	cmd := cli.Command{Class: "kafka.admin.ConsumerGroupCommand$", Options: consumerGroupsOptions, Required: []string{"bootstrap-server"}, Stdout: stdout, Stderr: stderr,
 		Intro: "This tool helps to list all consumer groups, describe a consumer group, delete consumer group info, or reset consumer group offsets."}
 	if cli.Compat39() {
-		f.Class = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
+		cmd.Class = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
 	}
-	set, code, over := f.Parse(args)
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
-	if reason := wrongGroupsCall(f, set); reason != "" {
-		return f.Usage(reason)
+	if reason := checkGroupsArgs(cmd, set); reason != "" {
+		return cmd.Usage(reason)
 	}
-	err := consumerGroups(f, set)
-	var bad *cli.BadArgument
+	err := consumerGroups(cmd, set)
+	var bad *cli.ArgumentError
 	switch {
 	case err == nil:
 		return 0
 	case errors.As(err, &bad):
-		return f.Usage(bad.Reason)
+		return cmd.Usage(bad.Reason)
 	case errors.Is(err, cli.ErrFailed):
 		return 1
 	case slices.Contains(set.Values("output"), "json"):
 		fmt.Fprintln(stderr, err)
 		return 1
-	case !errors.Is(err, cli.ErrUnfinished):
-		groupError(f, fmt.Sprintf("Executing consumer group command failed due to %s", cli.ExecutionFailure(err)))
+	case !errors.Is(err, cli.ErrIncomplete):
+		groupError(cmd, fmt.Sprintf("Executing consumer group command failed due to %s", cli.ExecutionFailure(err)))
 		fmt.Fprint(stderr, cli.StackTrace(err))
 	}
 	if cli.Strict() {
@@ -93,10 +93,10 @@ func ConsumerGroups(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// groupError reports a failure where the original does.
-func groupError(f cli.Command, text string) { fmt.Fprintf(f.Stdout, "\nError: %s\n", text) }
+// groupError reports a failure where Kafka's tool does.
+func groupError(cmd cli.Command, text string) { fmt.Fprintf(cmd.Stdout, "\nError: %s\n", text) }
 
-func wrongGroupsCall(f cli.Command, set *options.Set) string {
+func checkGroupsArgs(cmd cli.Command, set *options.Set) string {
 	given := func(names ...string) (n int) {
 		for _, name := range names {
 			if set.Has(name) {
@@ -111,7 +111,7 @@ func wrongGroupsCall(f cli.Command, set *options.Set) string {
 	named := given("group", "all-groups") > 0
 	switch {
 	case given("group", "all-groups") == 2:
-		return cli.NotTogether("group", "all-groups")
+		return cli.ConflictingOptions("group", "all-groups")
 	case set.Has("describe") && !named:
 		return "Option [describe] takes one of these options: [group], [all-groups]"
 	case set.Has("describe") && given("members", "offsets", "state") > 1:
@@ -132,7 +132,7 @@ func wrongGroupsCall(f cli.Command, set *options.Set) string {
 		return "Option [reset-offsets] only accepts one of [execute] and [dry-run]"
 	}
 	if given("dry-run", "execute") == 0 {
-		fmt.Fprintln(f.Stderr, "WARN: No action will be performed as the --execute option is missing.In a future major release, the default behavior of this command will be to prompt the user before executing the reset rather than doing a dry run. You should add the --dry-run option explicitly if you are scripting this command and want to keep the current default behavior without prompting.")
+		fmt.Fprintln(cmd.Stderr, "WARN: No action will be performed as the --execute option is missing.In a future major release, the default behavior of this command will be to prompt the user before executing the reset rather than doing a dry run. You should add the --dry-run option explicitly if you are scripting this command and want to keep the current default behavior without prompting.")
 	}
 	if !named {
 		return "Option [reset-offsets] takes one of these options: [group], [all-groups]"
@@ -142,7 +142,7 @@ func wrongGroupsCall(f cli.Command, set *options.Set) string {
 
 // groupTool is what all actions on groups need.
 type groupTool struct {
-	f       cli.Command
+	cmd     cli.Command
 	set     *options.Set
 	client  *kgo.Client
 	cluster *cluster.Cluster
@@ -150,17 +150,17 @@ type groupTool struct {
 	json    bool
 }
 
-func consumerGroups(f cli.Command, set *options.Set) error {
+func consumerGroups(cmd cli.Command, set *options.Set) error {
 	timeout, err := set.Int("timeout", 5000)
 	if err != nil {
-		return &cli.BadArgument{Reason: err.Error()}
+		return &cli.ArgumentError{Reason: err.Error()}
 	}
 	output, err := set.Value("output")
 	if err != nil {
-		return &cli.BadArgument{Reason: err.Error()}
+		return &cli.ArgumentError{Reason: err.Error()}
 	}
 	if set.Has("output") && output != "json" && output != "text" {
-		return &cli.BadArgument{Reason: fmt.Sprintf("Invalid output '%s'. Valid outputs are: text, json", output)}
+		return &cli.ArgumentError{Reason: fmt.Sprintf("Invalid output '%s'. Valid outputs are: text, json", output)}
 	}
 	client, err := connect.AdminClient.Connect(set)
 	if err != nil {
@@ -169,7 +169,7 @@ func consumerGroups(f cli.Command, set *options.Set) error {
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), max(time.Duration(timeout)*time.Millisecond, time.Second)*4)
 	defer cancel()
-	g := groupTool{f, set, client, cluster.New(client), ctx, output == "json"}
+	g := groupTool{cmd, set, client, cluster.New(client), ctx, output == "json"}
 	switch {
 	case set.Has("list"):
 		return g.list()
@@ -198,7 +198,7 @@ func (g groupTool) groups() ([]string, error) {
 	return names, err
 }
 
-// groupStates are the states that a group can be in, in the originals' order.
+// groupStates are the states that a group can be in, in Kafka's order.
 func groupStates() []string {
 	states := []string{"PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Empty"}
 	if cli.Compat39() {
@@ -218,7 +218,7 @@ func (g groupTool) list() error {
 	}
 	for _, state := range wanted["state"] {
 		if !slices.ContainsFunc(groupStates(), func(known string) bool { return strings.EqualFold(known, state) }) {
-			return &cli.BadArgument{Reason: fmt.Sprintf("Invalid state list '%s'. Valid states are: %s", strings.Join(g.set.Values("state"), ","), strings.Join(groupStates(), ", "))}
+			return &cli.ArgumentError{Reason: fmt.Sprintf("Invalid state list '%s'. Valid states are: %s", strings.Join(g.set.Values("state"), ","), strings.Join(groupStates(), ", "))}
 		}
 	}
 	listed, err := g.cluster.Groups(g.ctx)
@@ -253,21 +253,21 @@ func (g groupTool) list() error {
 	}
 	if len(rows[0]) == 1 {
 		for _, row := range rows[1:] {
-			fmt.Fprintln(g.f.Stdout, row[0])
+			fmt.Fprintln(g.cmd.Stdout, row[0])
 		}
 		return nil
 	}
 	for _, row := range rows {
 		if cli.Compat39() || len(row) > 2 {
 			const wider = 10 // than the longest name
-			fmt.Fprintf(g.f.Stdout, "%-*s", width+wider, row[0])
+			fmt.Fprintf(g.cmd.Stdout, "%-*s", width+wider, row[0])
 			for _, cell := range row[1:] {
-				fmt.Fprintf(g.f.Stdout, " %-20s", cell)
+				fmt.Fprintf(g.cmd.Stdout, " %-20s", cell)
 			}
-			fmt.Fprintln(g.f.Stdout)
+			fmt.Fprintln(g.cmd.Stdout)
 			continue
 		}
-		fmt.Fprintf(g.f.Stdout, "%-*s %s\n", width, row[0], row[1])
+		fmt.Fprintf(g.cmd.Stdout, "%-*s %s\n", width, row[0], row[1])
 	}
 	return nil
 }
@@ -284,18 +284,18 @@ func (g groupTool) deleteGroups() error {
 			done = append(done, "'"+group+"'")
 			continue
 		}
-		failed = append(failed, fmt.Sprintf("* Group '%s' could not be deleted due to: java.util.concurrent.ExecutionException: %s: %s", group, cli.ExceptionClass(err), cli.Described(err)))
+		failed = append(failed, fmt.Sprintf("* Group '%s' could not be deleted due to: java.util.concurrent.ExecutionException: %s: %s", group, cli.ExceptionClass(err), cli.ErrorDescription(err)))
 	}
 	if failed == nil {
-		fmt.Fprintf(g.f.Stdout, "Deletion of requested consumer groups (%s) was successful.\n", strings.Join(done, ", "))
+		fmt.Fprintf(g.cmd.Stdout, "Deletion of requested consumer groups (%s) was successful.\n", strings.Join(done, ", "))
 		return nil
 	}
-	groupError(g.f, "Deletion of some consumer groups failed:")
-	fmt.Fprintln(g.f.Stdout, strings.Join(failed, "\n"))
+	groupError(g.cmd, "Deletion of some consumer groups failed:")
+	fmt.Fprintln(g.cmd.Stdout, strings.Join(failed, "\n"))
 	if done != nil {
-		fmt.Fprintf(g.f.Stdout, "\nThese consumer groups were deleted successfully: %s\n", strings.Join(done, ", "))
+		fmt.Fprintf(g.cmd.Stdout, "\nThese consumer groups were deleted successfully: %s\n", strings.Join(done, ", "))
 	}
-	return cli.ErrUnfinished
+	return cli.ErrIncomplete
 }
 
 func (g groupTool) deleteOffsets() error {
@@ -320,35 +320,35 @@ func (g groupTool) deleteOffsets() error {
 			}
 		}
 		if failures > 0 {
-			groupError(g.f, "Encounter some partition level error, see the follow-up details:")
+			groupError(g.cmd, "Encounter some partition level error, see the follow-up details:")
 		} else {
-			fmt.Fprintf(g.f.Stdout, "Request succeed for deleting offsets with topic %s group %s\n", strings.Join(g.set.Values("topic"), ", "), group)
+			fmt.Fprintf(g.cmd.Stdout, "Request succeed for deleting offsets with topic %s group %s\n", strings.Join(g.set.Values("topic"), ", "), group)
 		}
 	case errors.Is(err, kerr.InvalidGroupID):
-		groupError(g.f, fmt.Sprintf("'%s' is not valid.", group))
+		groupError(g.cmd, fmt.Sprintf("'%s' is not valid.", group))
 	case errors.Is(err, kerr.GroupIDNotFound):
-		groupError(g.f, fmt.Sprintf("'%s' does not exist.", group))
+		groupError(g.cmd, fmt.Sprintf("'%s' does not exist.", group))
 	case errors.Is(err, kerr.GroupAuthorizationFailed):
-		groupError(g.f, fmt.Sprintf("Access to '%s' is not authorized.", group))
+		groupError(g.cmd, fmt.Sprintf("Access to '%s' is not authorized.", group))
 	case errors.Is(err, kerr.NonEmptyGroup):
-		groupError(g.f, fmt.Sprintf("Deleting offsets of a consumer group '%s' is forbidden if the group is not empty.", group))
+		groupError(g.cmd, fmt.Sprintf("Deleting offsets of a consumer group '%s' is forbidden if the group is not empty.", group))
 	default:
-		groupError(g.f, fmt.Sprintf("Encounter some unknown error: %s", err))
+		groupError(g.cmd, fmt.Sprintf("Encounter some unknown error: %s", err))
 	}
 	const row = "%-30s %-15s %-15s\n"
-	fmt.Fprintf(g.f.Stdout, "\n"+row, "TOPIC", "PARTITION", "STATUS")
+	fmt.Fprintf(g.cmd.Stdout, "\n"+row, "TOPIC", "PARTITION", "STATUS")
 	for _, topic := range cli.SortedKeys(unknown) {
-		fmt.Fprintf(g.f.Stdout, row, topic, "Not Provided", "Error: "+cli.ExecutionFailure(unknown[topic]))
+		fmt.Fprintf(g.cmd.Stdout, row, topic, "Not Provided", "Error: "+cli.ExecutionFailure(unknown[topic]))
 	}
 	for _, p := range partitions {
 		status := "Successful"
-		if fault := cmp.Or(err, results[p]); fault != nil {
-			status = "Error: " + cli.ExecutionFailure(fault)
+		if failure := cmp.Or(err, results[p]); failure != nil {
+			status = "Error: " + cli.ExecutionFailure(failure)
 		}
-		fmt.Fprintf(g.f.Stdout, row, p.Topic, strconv.Itoa(int(p.ID)), status)
+		fmt.Fprintf(g.cmd.Stdout, row, p.Topic, strconv.Itoa(int(p.ID)), status)
 	}
 	if err != nil || failures > 0 || len(unknown) > 0 {
-		return cli.ErrUnfinished
+		return cli.ErrIncomplete
 	}
 	return nil
 }

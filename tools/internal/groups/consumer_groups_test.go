@@ -49,11 +49,11 @@ func TestALagIsNeverMadeUp(t *testing.T) {
 	assert.Equal(t, "0", offsetCells("g", cluster.GroupPartition{Partition: p, Current: 6, End: 5})[5], "the end was read before the commit came")
 }
 
-func TestGroupsAreToldInJSON(t *testing.T) {
+func TestGroupsArePrintedAsJSON(t *testing.T) {
 	p := plan.Partition{Topic: "t", ID: 0}
 	d := kadm.DescribedGroup{State: "Stable", Protocol: "range", Coordinator: kadm.BrokerDetail{NodeID: 1, Host: "h", Port: 9092}, Members: []kadm.DescribedGroupMember{{MemberID: "m", ClientHost: "/h", ClientID: "c"}}}
 	var out bytes.Buffer
-	g := groupTool{f: cli.Command{Stdout: &out}}
+	g := groupTool{cmd: cli.Command{Stdout: &out}}
 	g.printJSON([]groupJSON{describedGroupJSON("g", d, []cluster.GroupPartition{{Partition: p, Current: 2, End: 5, Member: &d.Members[0]}, {Partition: plan.Partition{Topic: "t", ID: 1}, Current: -1, End: 5}}), {Group: "nope", Error: "not there"}})
 	assert.Equal(t, `{"version":1,"groups":[{"group":"g","state":"Stable","assignmentStrategy":"range","coordinator":{"id":1,"host":"h","port":9092},"lag":3,`+
 		`"members":[{"consumerId":"m","groupInstanceId":null,"host":"/h","clientId":"c","assignment":[]}],`+
@@ -61,7 +61,7 @@ func TestGroupsAreToldInJSON(t *testing.T) {
 		`{"group":"nope","error":"not there"}]}`+"\n", out.String())
 }
 
-func TestWhoAsksForJSONGetsTrueExitCodes(t *testing.T) {
+func TestJSONOutputHasStrictExitCodes(t *testing.T) {
 	got := runGroups(strings.Fields("--bootstrap-server 127.0.0.1:1 --list --output json")...)
 	assert.Equal(t, 1, got.Code)
 	assert.Empty(t, got.Stdout)

@@ -32,7 +32,7 @@ func (g groupTool) describe() error {
 		switch {
 		case cluster.Gone(d):
 			missing = true
-			groupError(g.f, fmt.Sprintf("Consumer group '%s' does not exist.", name))
+			groupError(g.cmd, fmt.Sprintf("Consumer group '%s' does not exist.", name))
 			continue
 		case d.Err != nil:
 			return d.Err
@@ -49,23 +49,23 @@ func (g groupTool) describe() error {
 		}
 	}
 	if missing {
-		return cli.ErrUnfinished
+		return cli.ErrIncomplete
 	}
 	return nil
 }
 
-// sayState says on standard error what explains an empty table.
-func (g groupTool) sayState(name, state string) {
+// printState prints to standard error the group state that explains an empty table.
+func (g groupTool) printState(name, state string) {
 	switch state {
 	case "Empty":
-		fmt.Fprintf(g.f.Stderr, "\nConsumer group '%s' has no active members.\n", name)
+		fmt.Fprintf(g.cmd.Stderr, "\nConsumer group '%s' has no active members.\n", name)
 	case "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling":
-		fmt.Fprintf(g.f.Stderr, "\nWarning: Consumer group '%s' is rebalancing.\n", name)
+		fmt.Fprintf(g.cmd.Stderr, "\nWarning: Consumer group '%s' is rebalancing.\n", name)
 	}
 }
 
 func (g groupTool) describeMembers(name string, d kadm.DescribedGroup) {
-	g.sayState(name, d.State)
+	g.printState(name, d.State)
 	if len(d.Members) == 0 {
 		return
 	}
@@ -101,16 +101,16 @@ func (g groupTool) describeMembers(name string, d kadm.DescribedGroup) {
 			list := cluster.Assigned(members[i-1])
 			count, assignment = strconv.Itoa(len(list)), assignmentText(list)
 		} else {
-			fmt.Fprintln(g.f.Stdout)
+			fmt.Fprintln(g.cmd.Stdout)
 		}
 		for j, cell := range row {
-			fmt.Fprintf(g.f.Stdout, "%-*s ", widths[j], cell)
+			fmt.Fprintf(g.cmd.Stdout, "%-*s ", widths[j], cell)
 		}
-		fmt.Fprintf(g.f.Stdout, "%-15s ", count)
+		fmt.Fprintf(g.cmd.Stdout, "%-15s ", count)
 		if g.set.Has("verbose") {
-			fmt.Fprint(g.f.Stdout, assignment)
+			fmt.Fprint(g.cmd.Stdout, assignment)
 		}
-		fmt.Fprintln(g.f.Stdout)
+		fmt.Fprintln(g.cmd.Stdout)
 	}
 }
 
@@ -132,12 +132,12 @@ func assignmentText(list []plan.Partition) string {
 }
 
 func (g groupTool) describeState(name string, d kadm.DescribedGroup) {
-	g.sayState(name, d.State)
+	g.printState(name, d.State)
 	coordinator := fmt.Sprintf("%s:%d (%d)", d.Coordinator.Host, d.Coordinator.Port, d.Coordinator.NodeID)
 	width := max(25, len(coordinator))
 	const row = "%-*s %-25s %-20s %-15s %s\n"
-	fmt.Fprintf(g.f.Stdout, "\n"+row, width, "GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE", "#MEMBERS")
-	fmt.Fprintf(g.f.Stdout, row, width, name, coordinator, d.Protocol, d.State, strconv.Itoa(len(d.Members)))
+	fmt.Fprintf(g.cmd.Stdout, "\n"+row, width, "GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE", "#MEMBERS")
+	fmt.Fprintf(g.cmd.Stdout, row, width, name, coordinator, d.Protocol, d.State, strconv.Itoa(len(d.Members)))
 }
 
 // offsetCells is one partition of a group. What is not known is a dash: never a number.
@@ -165,7 +165,7 @@ func (g groupTool) describeOffsets(name string, d kadm.DescribedGroup) error {
 	for _, row := range described {
 		rows = append(rows, offsetCells(name, row))
 	}
-	g.sayState(name, d.State)
+	g.printState(name, d.State)
 	if len(rows) == 1 {
 		return nil
 	}
@@ -174,12 +174,12 @@ func (g groupTool) describeOffsets(name string, d kadm.DescribedGroup) error {
 			widths[i] = max(widths[i], len(row[i]))
 		}
 	}
-	fmt.Fprintln(g.f.Stdout)
+	fmt.Fprintln(g.cmd.Stdout)
 	for _, row := range rows {
 		for i, cell := range row[:len(row)-1] {
-			fmt.Fprintf(g.f.Stdout, "%-*s ", widths[i], cell)
+			fmt.Fprintf(g.cmd.Stdout, "%-*s ", widths[i], cell)
 		}
-		fmt.Fprintln(g.f.Stdout, row[len(row)-1])
+		fmt.Fprintln(g.cmd.Stdout, row[len(row)-1])
 	}
 	return nil
 }

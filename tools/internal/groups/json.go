@@ -10,10 +10,11 @@ import (
 	"barnabas/tools/internal/cli"
 )
 
-// What --output json prints: one document for a command, with all that is known, whichever of --offsets, --members and --state was asked for. What is not known is null. A group about which nothing can be
-// told has an error, and the exit code is 1.
+// --output json prints one complete document per command, regardless of --offsets, --members and
+// --state. Unknown values are null. A group that cannot be described has an error, and the exit
+// code is 1.
 
-const groupsJSONVersion = 1 // grows when a field changes its meaning or goes
+const groupsJSONVersion = 1 // incremented when a field changes its meaning or is removed
 
 type (
 	groupsJSON struct {
@@ -57,7 +58,7 @@ type (
 )
 
 func (g groupTool) printJSON(groups []groupJSON) {
-	fmt.Fprintf(g.f.Stdout, "%s\n", cli.PlainJSON(groupsJSON{groupsJSONVersion, groups}))
+	fmt.Fprintf(g.cmd.Stdout, "%s\n", cli.PlainJSON(groupsJSON{groupsJSONVersion, groups}))
 }
 
 func listedGroupsJSON(listed []cluster.ListedGroup) []groupJSON {
@@ -68,7 +69,7 @@ func listedGroupsJSON(listed []cluster.ListedGroup) []groupJSON {
 	return groups
 }
 
-// describeJSON describes groups; what is wrong with one of them stands beside its name.
+// describeJSON describes groups, each with its own error if it has one.
 func (g groupTool) describeJSON(groups []string, described kadm.DescribedGroups) error {
 	var failed error
 	list := make([]groupJSON, 0, len(groups))

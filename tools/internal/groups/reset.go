@@ -18,7 +18,7 @@ import (
 	"barnabas/tools/options"
 )
 
-// resetModes are the ways to say where to, of which one has to be given.
+// resetModes are the reset scenarios. One is required.
 var resetModes = []string{"to-offset", "to-datetime", "by-duration", "to-earliest", "to-latest", "to-current", "shift-by", "from-file"}
 
 func (g groupTool) reset() error {
@@ -42,7 +42,7 @@ func (g groupTool) reset() error {
 			return d.Err
 		}
 		if !cluster.Inactive(d) {
-			groupError(g.f, fmt.Sprintf("Assignments can only be reset if the group '%s' is inactive, but the current state is %s.", group, d.State))
+			groupError(g.cmd, fmt.Sprintf("Assignments can only be reset if the group '%s' is inactive, but the current state is %s.", group, d.State))
 			resets[group], refused = nil, true
 			continue
 		}
@@ -58,12 +58,12 @@ func (g groupTool) reset() error {
 		}
 	}
 	if g.set.Has("export") {
-		fmt.Fprintln(g.f.Stdout, exportedOffsets(resets, g.onlyGroup() != ""))
+		fmt.Fprintln(g.cmd.Stdout, exportedOffsets(resets, g.onlyGroup() != ""))
 	} else {
 		g.printReset(resets)
 	}
 	if refused {
-		return cli.ErrUnfinished
+		return cli.ErrIncomplete
 	}
 	return nil
 }
@@ -77,15 +77,16 @@ func (g groupTool) onlyGroup() string {
 }
 
 func (g groupTool) printReset(resets map[string]map[plan.Partition]int64) {
-	fmt.Fprintf(g.f.Stdout, "\n%-30s %-30s %-10s %-15s\n", "GROUP", "TOPIC", "PARTITION", "NEW-OFFSET")
+	fmt.Fprintf(g.cmd.Stdout, "\n%-30s %-30s %-10s %-15s\n", "GROUP", "TOPIC", "PARTITION", "NEW-OFFSET")
 	for _, group := range cli.SortedKeys(resets) {
 		for _, p := range cluster.PartitionsOf(resets[group]) {
-			fmt.Fprintf(g.f.Stdout, "%-30s %-30s %-10d %-15d\n", group, p.Topic, p.ID, resets[group][p])
+			fmt.Fprintf(g.cmd.Stdout, "%-30s %-30s %-10d %-15d\n", group, p.Topic, p.ID, resets[group][p])
 		}
 	}
 }
 
-// exportedOffsets are the new offsets as CSV, which --from-file reads. The group is left out when there is only one.
+// exportedOffsets are the new offsets as CSV, which --from-file reads. The group is left out when
+// there is only one.
 func exportedOffsets(resets map[string]map[plan.Partition]int64, one bool) string {
 	var out strings.Builder
 	w := csv.NewWriter(&out)
@@ -110,10 +111,10 @@ func (g groupTool) scope(committed map[plan.Partition]int64) ([]plan.Partition, 
 	case g.set.Has("topic"):
 		return g.partitionsOf(g.set.Values("topic"))
 	}
-	return nil, &cli.BadArgument{Reason: "One of the reset scopes should be defined: --all-topics, --topic."}
+	return nil, &cli.ArgumentError{Reason: "One of the reset scopes should be defined: --all-topics, --topic."}
 }
 
-// newOffsets works out where a group goes.
+// newOffsets computes a group's new offsets.
 func (g groupTool) newOffsets(group string, fromFile cluster.GivenOffsets) (map[plan.Partition]int64, error) {
 	committed, err := g.cluster.Committed(g.ctx, group)
 	if err != nil {
@@ -125,20 +126,20 @@ func (g groupTool) newOffsets(group string, fromFile cluster.GivenOffsets) (map[
 			return nil, err
 		}
 	}
-	reset, given, err := resetAsked(g.set, fromFile)
+	reset, given, err := parseReset(g.set, fromFile)
 	if err != nil {
 		return nil, err
 	}
 	if !given {
-		return nil, &cli.BadArgument{Reason: "Option '[reset-offsets]' requires one of the following scenarios: [" + strings.Join(resetModes, "], [") + "]"}
+		return nil, &cli.ArgumentError{Reason: "Option '[reset-offsets]' requires one of the following scenarios: [" + strings.Join(resetModes, "], [") + "]"}
 	}
 	if reset.Mode == cluster.ToGiven && reset.Given == nil {
-		groupError(g.f, fmt.Sprintf("No reset plan for group %s found", group))
+		groupError(g.cmd, fmt.Sprintf("No reset plan for group %s found", group))
 		return nil, nil
 	}
 	if err := g.cluster.CheckGiven(g.ctx, fromFile); err != nil {
 		if _, impossible := errors.AsType[*cluster.ImpossibleResetError](err); impossible {
-			groupError(g.f, fmt.Sprintf("Cannot reset the offsets of group %s: %s", group, err))
+			groupError(g.cmd, fmt.Sprintf("Cannot reset the offsets of group %s: %s", group, err))
 			return nil, cli.ErrFailed
 		}
 		return nil, err
@@ -150,21 +151,21 @@ func (g groupTool) newOffsets(group string, fromFile cluster.GivenOffsets) (map[
 	return to, badReset(err)
 }
 
-// badReset makes what cannot be worked out a wrong call, as the original has it.
+// badReset turns an error of the reset plan into an argument error, as Kafka's tool does.
 func badReset(err error) error {
 	var impossible *cluster.ImpossibleResetError
 	if errors.As(err, &impossible) {
-		return &cli.BadArgument{Reason: impossible.Reason}
+		return &cli.ArgumentError{Reason: impossible.Reason}
 	}
 	return err
 }
 
-// resetAsked reads which way was asked for, if any was.
-func resetAsked(set *options.Set, fromFile cluster.GivenOffsets) (r cluster.Reset, given bool, err error) {
+// parseReset parses the reset scenario, if one is given.
+func parseReset(set *options.Set, fromFile cluster.GivenOffsets) (r cluster.Reset, given bool, err error) {
 	number := func(option string) (int64, error) {
 		n, err := set.Int(option, 0)
 		if err != nil {
-			return 0, &cli.BadArgument{Reason: err.Error()}
+			return 0, &cli.ArgumentError{Reason: err.Error()}
 		}
 		return n, nil
 	}
@@ -209,7 +210,7 @@ func resetAsked(set *options.Set, fromFile cluster.GivenOffsets) (r cluster.Rese
 }
 
 func (g groupTool) warn(text string) {
-	fmt.Fprintf(g.f.Stderr, "[%s] WARN %s (%s)\n", time.Now().Format("2006-01-02 15:04:05,000"), text, g.f.Class)
+	fmt.Fprintf(g.cmd.Stderr, "[%s] WARN %s (%s)\n", time.Now().Format("2006-01-02 15:04:05,000"), text, g.cmd.Class)
 }
 
 // resetFile reads the file of --from-file, if there is one. Lines without a group are about group.

@@ -34,10 +34,10 @@ func TestLinesWithoutAGroupAreForExactlyOne(t *testing.T) {
 
 func TestAFailedLookupByTimeIsNotTheEnd(t *testing.T) {
 	const failing, tooLate = 1000, 2000
-	answers := map[int64]kmsg.ListOffsetsResponseTopicPartition{failing: {ErrorCode: kerr.UnknownServerError.Code}, tooLate: {Offset: -1}, cluster.Latest: {Offset: 9}}
+	responses := map[int64]kmsg.ListOffsetsResponseTopicPartition{failing: {ErrorCode: kerr.UnknownServerError.Code}, tooLate: {Offset: -1}, cluster.Latest: {Offset: 9}}
 	client, err := connect.NewClient(map[string]string{"bootstrap.servers": tooltest.FakeBroker(t, func(req kmsg.Request) kmsg.Response {
 		at := req.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp
-		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsResponseTopicPartition{answers[at]}}}}
+		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsResponseTopicPartition{responses[at]}}}}
 	})})
 	require.NoError(t, err)
 	defer client.Close()

@@ -19,8 +19,8 @@ import (
 	"barnabas/tools/options"
 )
 
-// An application of Kafka Streams is reset by what brokers hold of it: the offsets that its group, which has the application's name, has committed, and the topics that it has made for itself. What
-// its instances keep on their own disks only they can delete.
+// Resetting a Kafka Streams application resets its state on the brokers: its group's committed
+// offsets and its internal topics. Only its instances can delete their local state.
 
 var streamsResetOptions = []options.Option{
 	{Name: "application-id", Arity: options.One, Value: "String: id", Required: true, Doc: "The application's id (application.id)."},
@@ -45,12 +45,12 @@ var streamsResetOptions = []options.Option{
 	{Name: "zookeeper", Doc: "Accepted for old scripts; nothing is asked of ZooKeeper."},
 }
 
-// streamsResetModes are the ways to say where to, of which at most one can be given.
+// streamsResetModes are the reset scenarios. At most one may be given.
 var streamsResetModes = []string{"to-offset", "to-datetime", "by-duration", "to-earliest", "to-latest", "from-file", "shift-by"}
 
 // StreamsReset is kafka-streams-application-reset.
 func StreamsReset(args []string, _ io.Reader, stdout, stderr io.Writer) int {
-	f := cli.Command{Class: "kafka.tools.StreamsResetter", Options: streamsResetOptions, Stdout: stdout, Stderr: stderr,
+	cmd := cli.Command{Class: "kafka.tools.StreamsResetter", Options: streamsResetOptions, Stdout: stdout, Stderr: stderr,
 		Intro: `This tool helps to reset a Streams application, so that it processes its input from scratch.
 * The offsets of its input topics are reset, to the first ones or to where an option says; those of its intermediate topics go to the end.
 * Its own topics (<application.id>-...-changelog, -repartition and the like) are found and deleted. Output topics are left as they are.
@@ -58,17 +58,17 @@ func StreamsReset(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 * All its instances have to be stopped before.
 What is done cannot be undone: look at it with --dry-run first.
 `}
-	set, code, over := f.Parse(args)
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
 	if set.Has("execute") && set.Has("dry-run") {
-		return f.Usage("Only one of --dry-run and --execute can be specified")
+		return cmd.Usage("Only one of --dry-run and --execute can be specified")
 	}
 	if reason := cli.AtMostOne(set, streamsResetModes); reason != "" {
-		return f.Usage(reason)
+		return cmd.Usage(reason)
 	}
-	whole, err := streamsReset(f, set)
+	whole, err := streamsReset(cmd, set)
 	if err != nil {
 		trace := cli.StackTrace(err)
 		first, _, _ := strings.Cut(trace, "\n")
@@ -83,40 +83,40 @@ What is done cannot be undone: look at it with --dry-run first.
 
 // streamsApplication is what is reset.
 type streamsApplication struct {
-	f                   cli.Command
+	cmd                 cli.Command
 	set                 *options.Set
 	cluster             *cluster.Cluster
 	ctx                 context.Context
-	settings            map[string]string // of the client
+	props               map[string]string // of the client
 	id                  string
 	input, intermediate []string
-	topics              []string // those that are there, without the brokers' own
+	topics              []string // existing topics, without Kafka's internal ones
 	dryRun              bool
 	reset               *cluster.Reset // of the input topics, once it has been read
 }
 
 // streamsReset resets an application; whole is false when topics that were named are not there.
-func streamsReset(f cli.Command, set *options.Set) (whole bool, err error) {
+func streamsReset(cmd cli.Command, set *options.Set) (whole bool, err error) {
 	const patience = 5 * time.Minute
-	settings, err := connect.Options{Servers: []string{"bootstrap-server", "bootstrap-servers"}, File: "config-file", Single: ""}.Settings(set)
+	props, err := connect.Options{Servers: []string{"bootstrap-server", "bootstrap-servers"}, File: "config-file", Single: ""}.Properties(set)
 	if err != nil {
 		return false, err
 	}
 	if !set.Has("bootstrap-server") && !set.Has("bootstrap-servers") {
-		settings["bootstrap.servers"] = "localhost:9092"
+		props["bootstrap.servers"] = "localhost:9092"
 	}
 	id, err := set.Value("application-id")
 	if err != nil {
 		return false, err
 	}
-	client, err := connect.NewClient(settings)
+	client, err := connect.NewClient(props)
 	if err != nil {
 		return false, err
 	}
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	a := streamsApplication{f: f, set: set, cluster: cluster.New(client), ctx: ctx, settings: settings, id: id, dryRun: set.Has("dry-run"),
+	a := streamsApplication{cmd: cmd, set: set, cluster: cluster.New(client), ctx: ctx, props: props, id: id, dryRun: set.Has("dry-run"),
 		input: listed(set, "input-topics"), intermediate: listed(set, "intermediate-topics")}
 	if set.Has("force") && a.input != nil { // a bad date or file must not cost the group its members
 		reset, err := a.readReset()
@@ -125,7 +125,7 @@ func streamsReset(f cli.Command, set *options.Set) (whole bool, err error) {
 		}
 		a.reset = &reset
 	}
-	if err := a.endMembers(); err != nil {
+	if err := a.removeMembers(); err != nil {
 		return false, err
 	}
 	if a.topics, err = a.cluster.TopicNames(ctx); err != nil {
@@ -133,12 +133,12 @@ func streamsReset(f cli.Command, set *options.Set) (whole bool, err error) {
 	}
 	a.topics = slices.DeleteFunc(a.topics, cluster.IsInternal)
 	if a.dryRun {
-		fmt.Fprintln(f.Stdout, "----Dry run displays the actions which will be performed when running Streams Reset Tool----")
+		fmt.Fprintln(cmd.Stdout, "----Dry run displays the actions which will be performed when running Streams Reset Tool----")
 	}
 	if whole, err = a.resetOffsets(); err != nil {
 		return false, err
 	}
-	return whole, a.deleteOwnTopics()
+	return whole, a.deleteInternalTopics()
 }
 
 // listed are the values of an option that takes several, separated by commas.
@@ -149,8 +149,8 @@ func listed(set *options.Set, option string) (list []string) {
 	return list
 }
 
-// endMembers sees to it that nobody is in the group: whoever is would go on committing.
-func (a streamsApplication) endMembers() error {
+// removeMembers ensures that the group is empty, since members would keep committing.
+func (a streamsApplication) removeMembers() error {
 	described, err := a.cluster.AwaitGroups(a.ctx, []string{a.id})
 	if err != nil {
 		return err
@@ -171,11 +171,11 @@ func (a streamsApplication) endMembers() error {
 		return &cli.Exception{Class: "java.lang.IllegalStateException", Reason: fmt.Sprintf("Consumer group '%s' is still active and has following members: %s. "+
 			"Make sure to stop all running application instances before running the reset tool. You can use option '--force' to remove active members from the group.", a.id, cli.JavaList(texts))}
 	}
-	fmt.Fprintf(a.f.Stdout, "Force deleting all active members in the group: %s\n", a.id)
+	fmt.Fprintf(a.cmd.Stdout, "Force deleting all active members in the group: %s\n", a.id)
 	return a.cluster.RemoveMembers(a.ctx, a.id, group.Members)
 }
 
-// memberText is a member as the originals print it.
+// memberText is a member as Kafka's tools print it.
 func memberText(m kadm.DescribedGroupMember) string {
 	instance, target := "null", ""
 	if m.InstanceID != nil {
@@ -188,27 +188,29 @@ func memberText(m kadm.DescribedGroupMember) string {
 		cli.JoinPartitions(cluster.Assigned(m), ","), target)
 }
 
-// madeByStreams matches what Kafka Streams calls, behind the application's id, the topics that it makes.
-var madeByStreams = regexp.MustCompile(`(-changelog|-repartition|-subscription-registration-topic|-subscription-response-topic|.-KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\d+-topic)$`)
+// internalTopicPattern matches the names of Kafka Streams' internal topics, after the application
+// id.
+var internalTopicPattern = regexp.MustCompile(`(-changelog|-repartition|-subscription-registration-topic|-subscription-response-topic|.-KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\d+-topic)$`)
 
-// ownTopics are the topics that the application made for itself. One that was named as input or intermediate topic is none, whatever its name looks like.
-func (a streamsApplication) ownTopics() (own []string) {
+// internalTopics returns the application's internal topics. Input and intermediate topics never
+// count, whatever their names.
+func (a streamsApplication) internalTopics() (own []string) {
 	for _, topic := range a.topics {
-		if strings.HasPrefix(topic, a.id+"-") && madeByStreams.MatchString(topic) && !slices.Contains(a.input, topic) && !slices.Contains(a.intermediate, topic) {
+		if strings.HasPrefix(topic, a.id+"-") && internalTopicPattern.MatchString(topic) && !slices.Contains(a.input, topic) && !slices.Contains(a.intermediate, topic) {
 			own = append(own, topic)
 		}
 	}
 	return own
 }
 
-// deleteOwnTopics deletes the application's own topics, or those of them that were named.
-func (a streamsApplication) deleteOwnTopics() error {
-	own, out := a.ownTopics(), a.f.Stdout
+// deleteInternalTopics deletes the application's internal topics, or only the named ones.
+func (a streamsApplication) deleteInternalTopics() error {
+	own, out := a.internalTopics(), a.cmd.Stdout
 	switch named := listed(a.set, "internal-topics"); {
 	case named != nil:
 		for _, topic := range named {
 			if !slices.Contains(own, topic) {
-				return &cli.BadArgument{Reason: fmt.Sprintf("Invalid topic specified in the --internal-topics option: %s is none of the application's own topics, which --dry-run without the option shows", topic)}
+				return &cli.ArgumentError{Reason: fmt.Sprintf("Invalid topic specified in the --internal-topics option: %s is none of the application's own topics, which --dry-run without the option shows", topic)}
 			}
 		}
 		own = named
@@ -227,7 +229,7 @@ func (a streamsApplication) deleteOwnTopics() error {
 			return err
 		}
 		for _, topic := range cli.SortedKeys(failed) {
-			fmt.Fprintf(a.f.Stderr, "ERROR: deleting topic %s\n%s", topic, cli.StackTrace(failed[topic]))
+			fmt.Fprintf(a.cmd.Stderr, "ERROR: deleting topic %s\n%s", topic, cli.StackTrace(failed[topic]))
 		}
 		if len(failed) > 0 {
 			return &cli.Exception{Class: "java.lang.RuntimeException", Reason: "Encountered an error deleting one or more topics"}

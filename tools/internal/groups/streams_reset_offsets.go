@@ -12,7 +12,7 @@ import (
 	"barnabas/tools/internal/cli"
 )
 
-// there are those of some topics that are in the cluster.
+// there returns those of the topics that exist.
 func (a streamsApplication) there(topics []string) (found, missing []string) {
 	for _, topic := range topics {
 		if slices.Contains(a.topics, topic) {
@@ -24,9 +24,10 @@ func (a streamsApplication) there(topics []string) (found, missing []string) {
 	return found, missing
 }
 
-// resetOffsets sets the offsets of input and intermediate topics; whole is false when some of them are not there.
+// resetOffsets sets the offsets of input and intermediate topics; whole is false when some of them
+// are not there.
 func (a streamsApplication) resetOffsets() (whole bool, err error) {
-	out := a.f.Stdout
+	out := a.cmd.Stdout
 	if a.input == nil && a.intermediate == nil {
 		fmt.Fprintln(out, "No input or intermediate topics specified. Skipping seek.")
 		return true, nil
@@ -68,7 +69,7 @@ func (a streamsApplication) resetOffsets() (whole bool, err error) {
 	return whole, nil
 }
 
-// inputOffsets works out, and tells, where the offsets of the input topics go.
+// inputOffsets computes and prints the new offsets of the input topics.
 func (a streamsApplication) inputOffsets(topics []string) (map[plan.Partition]int64, error) {
 	to := map[plan.Partition]int64{}
 	if len(topics) == 0 {
@@ -78,19 +79,19 @@ func (a streamsApplication) inputOffsets(topics []string) (map[plan.Partition]in
 	if err != nil {
 		return nil, badReset(err)
 	}
-	fmt.Fprintf(a.f.Stdout, "Following input topics offsets will be reset to (for consumer group %s)\n", a.id)
+	fmt.Fprintf(a.cmd.Stdout, "Following input topics offsets will be reset to (for consumer group %s)\n", a.id)
 	reset, err := a.readReset()
 	if err == nil {
 		to, err = a.newOffsets(reset, partitions)
 	}
 	if err != nil {
 		if a.set.Has("from-file") || a.set.Has("to-datetime") {
-			fmt.Fprintln(a.f.Stderr, "ERROR: Resetting offsets failed.")
+			fmt.Fprintln(a.cmd.Stderr, "ERROR: Resetting offsets failed.")
 		}
 		return nil, badReset(err)
 	}
 	for _, p := range partitions {
-		fmt.Fprintf(a.f.Stdout, "Topic: %s Partition: %d Offset: %d\n", p.Topic, p.ID, to[p])
+		fmt.Fprintf(a.cmd.Stdout, "Topic: %s Partition: %d Offset: %d\n", p.Topic, p.ID, to[p])
 	}
 	return to, nil
 }
@@ -104,7 +105,7 @@ func (a streamsApplication) readReset() (cluster.Reset, error) {
 	if err != nil {
 		return cluster.Reset{}, err
 	}
-	reset, _, err := resetAsked(a.set, file[a.id])
+	reset, _, err := parseReset(a.set, file[a.id])
 	return reset, err
 }
 
@@ -114,7 +115,7 @@ func (a streamsApplication) newOffsets(reset cluster.Reset, partitions []plan.Pa
 	switch reset.Mode {
 	case cluster.ToGiven:
 		if given := cluster.PartitionsOf(reset.Given); !slices.Equal(given, partitions) {
-			return nil, &cli.BadArgument{Reason: fmt.Sprintf("The file has offsets of [%s], but the input topics have the partitions [%s]", textfile.List(given, ", "), textfile.List(partitions, ", "))}
+			return nil, &cli.ArgumentError{Reason: fmt.Sprintf("The file has offsets of [%s], but the input topics have the partitions [%s]", textfile.List(given, ", "), textfile.List(partitions, ", "))}
 		}
 	case cluster.ToTime:
 		later, failed, err := a.cluster.Offsets(a.ctx, partitions, reset.Number)
@@ -123,7 +124,7 @@ func (a streamsApplication) newOffsets(reset cluster.Reset, partitions []plan.Pa
 		}
 		for _, p := range partitions {
 			if _, there := later[p]; !there && failed[p] == nil {
-				fmt.Fprintf(a.f.Stdout, "Partition %d from topic %s is empty, without a committed record. Falling back to latest known offset.\n", p.ID, p.Topic)
+				fmt.Fprintf(a.cmd.Stdout, "Partition %d from topic %s is empty, without a committed record. Falling back to latest known offset.\n", p.ID, p.Topic)
 			}
 		}
 	case cluster.ShiftBy:
@@ -138,12 +139,12 @@ func (a streamsApplication) newOffsets(reset cluster.Reset, partitions []plan.Pa
 		if c.Asked > c.Set {
 			how = "higher than latest"
 		}
-		fmt.Fprintf(a.f.Stdout, "New offset (%d) is %s offset. Value will be set to %d\n", c.Asked, how, c.Set)
+		fmt.Fprintf(a.cmd.Stdout, "New offset (%d) is %s offset. Value will be set to %d\n", c.Asked, how, c.Set)
 	}
 	return to, err
 }
 
-// positions are where a member of the group would begin: at what is committed, else where auto.offset.reset says.
+// positions returns where a member would start: at the committed offset, or by auto.offset.reset.
 func (a streamsApplication) positions(partitions []plan.Partition) (map[plan.Partition]int64, error) {
 	at, err := a.cluster.Committed(a.ctx, a.id)
 	if err != nil {
@@ -151,7 +152,7 @@ func (a streamsApplication) positions(partitions []plan.Partition) (map[plan.Par
 	}
 	uncommitted := slices.DeleteFunc(slices.Clone(partitions), func(p plan.Partition) bool { _, there := at[p]; return there })
 	start := cluster.ToLatest
-	if a.settings["auto.offset.reset"] == "earliest" {
+	if a.props["auto.offset.reset"] == "earliest" {
 		start = cluster.ToEarliest
 	}
 	starts, _, err := a.cluster.NewOffsets(a.ctx, cluster.Reset{Mode: start}, uncommitted, nil)
@@ -168,9 +169,9 @@ func (a streamsApplication) intermediateOffsets(topics []string) (map[plan.Parti
 	if err != nil {
 		return nil, badReset(err)
 	}
-	fmt.Fprintf(a.f.Stdout, "Following intermediate topics offsets will be reset to end (for consumer group %s)\n", a.id)
+	fmt.Fprintf(a.cmd.Stdout, "Following intermediate topics offsets will be reset to end (for consumer group %s)\n", a.id)
 	for _, p := range partitions {
-		fmt.Fprintf(a.f.Stdout, "Topic: %s\n", p.Topic)
+		fmt.Fprintf(a.cmd.Stdout, "Topic: %s\n", p.Topic)
 	}
 	ends, _, err := a.cluster.NewOffsets(a.ctx, cluster.Reset{Mode: cluster.ToLatest}, partitions, nil)
 	return ends, badReset(err)

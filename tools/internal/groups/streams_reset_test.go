@@ -38,13 +38,13 @@ func TestResetsOfApplicationsThatMakeNoSense(t *testing.T) {
 	assert.Equal(t, tooltest.Result{Code: 0, Stdout: "2.8.2 (Commit:3146c6ff4a24cc24)\n", Stderr: ""}, runStreamsReset("--version"), "which needs no application")
 }
 
-func TestAnApplicationsOwnTopicsAreToldByTheirNames(t *testing.T) {
+func TestInternalTopicsAreRecognizedByName(t *testing.T) {
 	a := streamsApplication{id: "app", input: []string{"app-in-changelog"}, intermediate: []string{"app-mid-repartition"}}
 	own := []string{"app-store-changelog", "app-count-repartition", "app-x-subscription-registration-topic", "app-x-subscription-response-topic",
 		"app-join-KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-0000000004-topic", "app-KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-12-topic"}
 	a.topics = append([]string{"app", "app-in-changelog", "app-mid-repartition", "app-output", "application-store-changelog", "other-store-changelog", "app-KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-x-topic",
 		"app-store-changelog-2"}, own...)
-	assert.ElementsMatch(t, own, a.ownTopics())
+	assert.ElementsMatch(t, own, a.internalTopics())
 }
 
 func TestAMemberIsPrintedAsEachReleasePrintsIt(t *testing.T) {

@@ -27,22 +27,22 @@ var deleteRecordsOptions = []options.Option{
 
 // DeleteRecords is kafka-delete-records.
 func DeleteRecords(args []string, _ io.Reader, stdout, stderr io.Writer) int {
-	f := cli.Command{Class: "kafka.admin.DeleteRecordsCommand", Intro: "This tool helps to delete records of the given partitions down to the specified offset.", Options: deleteRecordsOptions, Required: []string{"bootstrap-server", "offset-json-file"}, OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr}
-	set, code, over := f.Parse(args)
+	cmd := cli.Command{Class: "kafka.admin.DeleteRecordsCommand", Intro: "This tool helps to delete records of the given partitions down to the specified offset.", Options: deleteRecordsOptions, Required: []string{"bootstrap-server", "offset-json-file"}, OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr}
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
-	failures, err := deleteRecords(f, set)
+	failures, err := deleteRecords(cmd, set)
 	switch {
 	case err != nil:
-		return f.Uncaught(err)
+		return cmd.Uncaught(err)
 	case failures > 0 && cli.Strict():
 		return 1
 	}
 	return 0
 }
 
-func deleteRecords(f cli.Command, set *options.Set) (failures int, err error) {
+func deleteRecords(cmd cli.Command, set *options.Set) (failures int, err error) {
 	file, err := cli.ReadFileOption(set, "offset-json-file")
 	if err != nil {
 		return 0, err
@@ -56,18 +56,18 @@ func deleteRecords(f cli.Command, set *options.Set) (failures int, err error) {
 		return 0, err
 	}
 	defer client.Close()
-	fmt.Fprintln(f.Stdout, "Executing records delete operation")
+	fmt.Fprintln(cmd.Stdout, "Executing records delete operation")
 	marks, failed, err := deleteBefore(client, partitions, before)
 	if err != nil {
 		return 0, err
 	}
-	fmt.Fprintln(f.Stdout, "Records delete operation completed:")
+	fmt.Fprintln(cmd.Stdout, "Records delete operation completed:")
 	for _, p := range partitions {
 		if err := failed[p]; err != nil {
-			fmt.Fprintf(f.Stdout, "partition: %v\terror: %s: %s\n", p, cli.ExceptionClass(err), err)
+			fmt.Fprintf(cmd.Stdout, "partition: %v\terror: %s: %s\n", p, cli.ExceptionClass(err), err)
 			continue
 		}
-		fmt.Fprintf(f.Stdout, "partition: %v\tlow_watermark: %d\n", p, marks[p])
+		fmt.Fprintf(cmd.Stdout, "partition: %v\tlow_watermark: %d\n", p, marks[p])
 	}
 	return len(failed), nil
 }
@@ -81,7 +81,7 @@ func readOffsetsToDelete(file cli.JSONValue) (partitions []plan.Partition, befor
 		return nil, nil, err
 	}
 	if !there {
-		return nil, nil, &cli.OperationFailed{Reason: "Missing partitions field"}
+		return nil, nil, &cli.AdminOperationError{Reason: "Missing partitions field"}
 	}
 	list, err := field.List()
 	if err != nil {
@@ -103,12 +103,13 @@ func readOffsetsToDelete(file cli.JSONValue) (partitions []plan.Partition, befor
 		partitions = append(partitions, p)
 	}
 	if twice := cli.Duplicates(partitions); len(twice) > 0 {
-		return nil, nil, &cli.CommandFailed{Reason: "Offset json file contains duplicate topic partitions: " + textfile.List(twice, ",")}
+		return nil, nil, &cli.AdminCommandError{Reason: "Offset json file contains duplicate topic partitions: " + textfile.List(twice, ",")}
 	}
 	return partitions, before, nil
 }
 
-// deleteBefore deletes the records below an offset of each partition, and tells the first offsets that are left, or the error of each partition.
+// deleteBefore deletes the records below an offset of each partition, and returns each partition's
+// low watermark or error.
 func deleteBefore(client *kgo.Client, partitions []plan.Partition, before map[plan.Partition]int64) (marks map[plan.Partition]int64, failed map[plan.Partition]error, err error) {
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.TimeoutMillis = cluster.TimeoutMs
@@ -127,11 +128,11 @@ func deleteBefore(client *kgo.Client, partitions []plan.Partition, before map[pl
 	marks, failed = map[plan.Partition]int64{}, map[plan.Partition]error{}
 	for _, shard := range client.RequestSharded(context.Background(), req) {
 		if shard.Err != nil {
-			asked, ok := shard.Req.(*kmsg.DeleteRecordsRequest)
+			requested, ok := shard.Req.(*kmsg.DeleteRecordsRequest)
 			if !ok {
 				return nil, nil, shard.Err
 			}
-			for _, t := range asked.Topics { // nothing is known of these; the others are done
+			for _, t := range requested.Topics { // nothing is known of these; the others are done
 				for _, p := range t.Partitions {
 					failed[plan.Partition{Topic: t.Topic, ID: p.Partition}] = shard.Err
 				}

@@ -37,19 +37,19 @@ var getOffsetsOptions = []options.Option{
 
 // GetOffsets is kafka-get-offsets, known as kafka.tools.GetOffsetShell before it had a script.
 func GetOffsets(args []string, _ io.Reader, stdout, stderr io.Writer) int {
-	f := cli.Command{Class: "kafka.tools.GetOffsetShell", Intro: "An interactive shell for getting topic-partition offsets.", Options: getOffsetsOptions, Stdout: stdout, Stderr: stderr}
-	set, code, over := f.Parse(args)
+	cmd := cli.Command{Class: "kafka.tools.GetOffsetShell", Intro: "An interactive shell for getting topic-partition offsets.", Options: getOffsetsOptions, Stdout: stdout, Stderr: stderr}
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
 	if !set.Has("bootstrap-server") && !set.Has("broker-list") {
-		return f.Usage(cli.Missing("bootstrap-server"))
+		return cmd.Usage(cli.MissingOption("bootstrap-server"))
 	}
 	if set.Has("topic-partitions") && (set.Has("topic") || set.Has("partitions")) {
 		fmt.Fprintln(stderr, "Error occurred: --topic-partitions cannot be used with --topic or --partitions")
 		return 1
 	}
-	if err := getOffsets(f, set); err != nil {
+	if err := getOffsets(cmd, set); err != nil {
 		prefix := ""
 		if cli.Compat39() {
 			prefix = "Error occurred: "
@@ -77,9 +77,9 @@ func listTime(text string) (int64, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
 		if !cli.Compat39() {
-			return 0, &cli.BadArgument{Reason: fmt.Sprintf("Exception in thread \"main\" joptsimple.OptionArgumentConversionException: Cannot parse argument '%s' of option time", text)}
+			return 0, &cli.ArgumentError{Reason: fmt.Sprintf("Exception in thread \"main\" joptsimple.OptionArgumentConversionException: Cannot parse argument '%s' of option time", text)}
 		}
-		return 0, &cli.BadArgument{Reason: fmt.Sprintf("Malformed time argument %s. Please use -1 or latest / -2 or earliest / -3 or max-timestamp / -4 or earliest-local / -5 or latest-tiered, or a specified long format timestamp", text)}
+		return 0, &cli.ArgumentError{Reason: fmt.Sprintf("Malformed time argument %s. Please use -1 or latest / -2 or earliest / -3 or max-timestamp / -4 or earliest-local / -5 or latest-tiered, or a specified long format timestamp", text)}
 	}
 	return n, nil
 }
@@ -100,7 +100,7 @@ func (p partitionFilter) matches(topic string, partition int32) bool {
 
 const everyPartition = int32(1<<31 - 1)
 
-// readFilters reads which partitions are asked for; a partition is when any filter matches.
+// readFilters parses the partition filters. A partition is selected if any filter matches.
 func readFilters(set *options.Set) ([]partitionFilter, error) {
 	compile := func(text string) (*regexp.Regexp, error) {
 		if text == "" {
@@ -144,7 +144,7 @@ func readFilters(set *options.Set) ([]partitionFilter, error) {
 	for _, id := range strings.FieldsFunc(list, func(r rune) bool { return r == ',' }) {
 		n, err := strconv.ParseInt(strings.TrimSpace(id), 10, 32)
 		if err != nil {
-			return nil, &cli.BadArgument{Reason: fmt.Sprintf("--partitions expects a comma separated list of numeric partition ids, but received: %s", list)}
+			return nil, &cli.ArgumentError{Reason: fmt.Sprintf("--partitions expects a comma separated list of numeric partition ids, but received: %s", list)}
 		}
 		p.only = append(p.only, int32(n))
 	}
@@ -153,7 +153,7 @@ func readFilters(set *options.Set) ([]partitionFilter, error) {
 
 // partitionSpan reads 3, 0-2 (without 2), 5- and -3.
 func partitionSpan(span, rule string) (low, high int32, err error) {
-	bad := &cli.BadArgument{Reason: fmt.Sprintf("Invalid rule: %s", rule)}
+	bad := &cli.ArgumentError{Reason: fmt.Sprintf("Invalid rule: %s", rule)}
 	from, to, ranged := strings.Cut(span, "-")
 	number := func(text string, missing int32) int32 {
 		if text == "" {
@@ -177,7 +177,7 @@ func partitionSpan(span, rule string) (low, high int32, err error) {
 	return low, high, err
 }
 
-func getOffsets(f cli.Command, set *options.Set) error {
+func getOffsets(cmd cli.Command, set *options.Set) error {
 	text, err := set.Value("time")
 	if err != nil {
 		return err
@@ -196,43 +196,44 @@ func getOffsets(f cli.Command, set *options.Set) error {
 	}
 	defer client.Close()
 
-	asked, err := askedPartitions(client, filters, set.Has("exclude-internal-topics"))
+	requested, err := selectedPartitions(client, filters, set.Has("exclude-internal-topics"))
 	if err != nil {
 		return err
 	}
-	if topic, _ := set.Value("topic"); len(asked) == 0 && topic != "" && !cli.Compat39() {
+	if topic, _ := set.Value("topic"); len(requested) == 0 && topic != "" && !cli.Compat39() {
 		return fmt.Errorf("Topic %s does not exist", topic)
 	}
-	if len(asked) == 0 {
+	if len(requested) == 0 {
 		return errors.New("Could not match any topic-partitions with the specified filters")
 	}
-	return printOffsets(f, client, asked, at)
+	return printOffsets(cmd, client, requested, at)
 }
 
-func askedPartitions(client *kgo.Client, filters []partitionFilter, excludeInternal bool) (map[string][]int32, error) {
+func selectedPartitions(client *kgo.Client, filters []partitionFilter, excludeInternal bool) (map[string][]int32, error) {
 	meta, err := kmsg.NewPtrMetadataRequest().RequestWith(context.Background(), client)
 	if err != nil {
 		return nil, err
 	}
-	asked := map[string][]int32{}
+	requested := map[string][]int32{}
 	for _, t := range meta.Topics {
 		if t.Topic == nil || excludeInternal && (t.IsInternal || cluster.IsInternal(*t.Topic)) {
 			continue
 		}
 		for _, p := range t.Partitions {
 			if slices.ContainsFunc(filters, func(f partitionFilter) bool { return f.matches(*t.Topic, p.Partition) }) {
-				asked[*t.Topic] = append(asked[*t.Topic], p.Partition)
+				requested[*t.Topic] = append(requested[*t.Topic], p.Partition)
 			}
 		}
 	}
-	return asked, nil
+	return requested, nil
 }
 
-// printOffsets prints topic:partition:offset lines in order. A partition without an offset at that time is left out; one that fails is reported on stderr.
-func printOffsets(f cli.Command, client *kgo.Client, asked map[string][]int32, at int64) error {
+// printOffsets prints topic:partition:offset lines in order. A partition without an offset at that
+// time is left out; one that fails is reported on stderr.
+func printOffsets(cmd cli.Command, client *kgo.Client, requested map[string][]int32, at int64) error {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1
-	for topic, partitions := range asked {
+	for topic, partitions := range requested {
 		t := kmsg.NewListOffsetsRequestTopic()
 		t.Topic = topic
 		for _, id := range partitions {
@@ -255,7 +256,7 @@ func printOffsets(f cli.Command, client *kgo.Client, asked map[string][]int32, a
 		for _, t := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
 			for _, p := range t.Partitions {
 				if err := cli.CheckResponse(p.ErrorCode, nil); err != nil {
-					fmt.Fprintf(f.Stderr, "Skip getting offsets for topic-partition %s-%d due to error: %s\n", t.Topic, p.Partition, err)
+					fmt.Fprintf(cmd.Stderr, "Skip getting offsets for topic-partition %s-%d due to error: %s\n", t.Topic, p.Partition, err)
 					continue
 				}
 				if p.Offset >= 0 {
@@ -271,7 +272,7 @@ func printOffsets(f cli.Command, client *kgo.Client, asked map[string][]int32, a
 		return lines[i].partition < lines[j].partition
 	})
 	for _, l := range lines {
-		fmt.Fprintf(f.Stdout, "%s:%d:%d\n", l.topic, l.partition, l.offset)
+		fmt.Fprintf(cmd.Stdout, "%s:%d:%d\n", l.topic, l.partition, l.offset)
 	}
 	return nil
 }

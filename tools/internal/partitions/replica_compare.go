@@ -7,16 +7,17 @@ import (
 	"barnabas/broker/record"
 )
 
-// replicaPiece is what one replica holds of a partition from an offset on; nothing where its broker did not answer.
-type replicaPiece struct {
+// replicaChunk is one replica's data from an offset on. It is empty if the broker did not respond.
+type replicaChunk struct {
 	replica       int32
 	highWatermark int64
 	logStart      int64
 	batches       []byte
 }
 
-// next is the next batch that is whole and below the high watermark. The rest is left for the next round.
-func (p *replicaPiece) next() (record.Batch, bool) {
+// next is the next batch that is whole and below the high watermark. The rest is left for the next
+// round.
+func (p *replicaChunk) next() (record.Batch, bool) {
 	b, rest, err := record.Next(p.batches)
 	if err != nil || len(b) == 0 || b.LastOffset() >= p.highWatermark {
 		return nil, false
@@ -25,11 +26,10 @@ func (p *replicaPiece) next() (record.Batch, bool) {
 	return b, true
 }
 
-// compareHeld compares what replicas hold of a partition, batch by batch, as far as all of them have something. It tells up to where that is, and what differs: a checksum is reported and passed
-// over; after different offsets nothing can be compared any more, which is fatal.
-//
-// A partition whose beginning was deleted in the meantime goes on where all replicas begin.
-func compareHeld(p plan.Partition, from int64, held []replicaPiece) (next int64, differences []string, fatal bool) {
+// compareReplicas compares replicas batch by batch, as far as all have data, and returns the offset
+// reached and the differences. A checksum mismatch is reported and skipped. An offset mismatch is
+// fatal. If the log start offset has advanced, comparison resumes where all replicas have data.
+func compareReplicas(p plan.Partition, from int64, held []replicaChunk) (next int64, differences []string, fatal bool) {
 	next = from
 	for _, h := range held {
 		next = max(next, h.logStart)

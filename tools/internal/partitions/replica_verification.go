@@ -33,33 +33,34 @@ var replicaVerificationOptions = []options.Option{
 	{Name: "version", Doc: "Print the version."},
 }
 
-// ReplicaVerification is kafka-replica-verification: it reads what all replicas of partitions hold below the high watermark, and reports where they differ, until it is stopped.
+// ReplicaVerification is kafka-replica-verification: it reads what all replicas of partitions hold
+// below the high watermark, and reports where they differ, until it is stopped.
 func ReplicaVerification(args []string, _ io.Reader, stdout, stderr io.Writer) int {
-	f := cli.Command{Class: "kafka.tools.ReplicaVerificationTool$", Intro: "Validate that all replicas for a set of topics have the same data.", Options: replicaVerificationOptions, Required: []string{"broker-list"}, OnParseError: cli.AsException,
+	cmd := cli.Command{Class: "kafka.tools.ReplicaVerificationTool$", Intro: "Validate that all replicas for a set of topics have the same data.", Options: replicaVerificationOptions, Required: []string{"broker-list"}, OnParseError: cli.AsException,
 		Stdout: stdout, Stderr: stderr}
 	if cli.Compat39() {
-		f.Class = "org.apache.kafka.tools.ReplicaVerificationTool"
+		cmd.Class = "org.apache.kafka.tools.ReplicaVerificationTool"
 	}
-	set, code, over := f.Parse(args)
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
 	v, err := newReplicaVerifier(stdout, set)
 	if err != nil {
-		return f.Uncaught(err)
+		return cmd.Uncaught(err)
 	}
 	defer v.client.Close()
 	ctx, restore := cli.UntilStopped()
 	defer restore()
-	if err := v.run(ctx); err != nil && !errors.Is(err, cli.ErrUnfinished) {
-		return f.Uncaught(err)
+	if err := v.run(ctx); err != nil && !errors.Is(err, cli.ErrIncomplete) {
+		return cmd.Uncaught(err)
 	} else if err != nil {
 		return 1
 	}
 	return cli.StopCode(ctx)
 }
 
-// replicaVerifier fetches, round by round, the same piece of each partition from all its replicas.
+// replicaVerifier fetches the same range of each partition from all its replicas, in rounds.
 type replicaVerifier struct {
 	out        io.Writer
 	client     *kgo.Client
@@ -82,7 +83,7 @@ func newReplicaVerifier(out io.Writer, set *options.Set) (*replicaVerifier, erro
 	}{{"fetch-size", &size, 1 << 20}, {"max-wait-ms", &wait, 1000}, {"report-interval-ms", &interval, 30_000}, {"time", &v.begin, -1}} {
 		var err error
 		if *option.target, err = set.Int(option.name, option.def); err != nil {
-			return nil, &cli.BadArgument{Reason: err.Error()}
+			return nil, &cli.ArgumentError{Reason: err.Error()}
 		}
 	}
 	const largest = 1 << 30
@@ -99,13 +100,13 @@ func newReplicaVerifier(out io.Writer, set *options.Set) (*replicaVerifier, erro
 	}
 	var err error
 	if v.topics, err = regexp.Compile("^(?:" + pattern + ")$"); err != nil {
-		return nil, &cli.BadArgument{Reason: pattern + " is an invalid regex."}
+		return nil, &cli.ArgumentError{Reason: pattern + " is an invalid regex."}
 	}
 	v.client, err = connect.Options{Servers: []string{"broker-list"}}.Connect(set)
 	return v, err
 }
 
-func (v *replicaVerifier) say(format string, args ...any) {
+func (v *replicaVerifier) printLine(format string, args ...any) {
 	fmt.Fprintf(v.out, "%s: %s\n", time.Now().Format("2006-01-02 15:04:05,000"), fmt.Sprintf(format, args...))
 }
 
@@ -114,9 +115,9 @@ func (v *replicaVerifier) run(ctx context.Context) error {
 		return err
 	}
 	if cli.Compat39() {
-		v.say("verification process is started")
+		v.printLine("verification process is started")
 	} else {
-		v.say("verification process is started.")
+		v.printLine("verification process is started.")
 	}
 	reported := time.Now()
 	for ctx.Err() == nil {
@@ -126,10 +127,10 @@ func (v *replicaVerifier) run(ctx context.Context) error {
 			return err
 		}
 		if ctx.Err() == nil && time.Since(reported) > v.interval {
-			v.say("max lag is %d for partition %v at offset %d among %d partitions", lag.records, lag.partition, lag.offset, len(v.partitions))
+			v.printLine("max lag is %d for partition %v at offset %d among %d partitions", lag.records, lag.partition, lag.offset, len(v.partitions))
 			reported = time.Now()
 		}
-		if !whole { // a broker is away: ask the others again only when they would have answered
+		if !whole { // a broker is down: wait as long as a fetch would have
 			rest := time.NewTimer(time.Until(began.Add(v.wait)))
 			select {
 			case <-ctx.Done():
@@ -188,23 +189,23 @@ type greatestLag struct {
 	records, offset int64
 }
 
-// round fetches one piece of each partition from all its replicas and compares them. whole tells that all brokers answered.
+// round fetches and compares one range of each partition. whole reports that all brokers responded.
 func (v *replicaVerifier) round(ctx context.Context) (lag greatestLag, whole bool, err error) {
 	pieces, whole := v.fetchAll(ctx)
 	lag.records = -1
 	for _, p := range v.partitions.Partitions() {
 		replicas := v.partitions[p]
-		held := make([]replicaPiece, len(replicas))
+		held := make([]replicaChunk, len(replicas))
 		for i, id := range replicas {
 			held[i] = pieces[cluster.Replica{Partition: p, Broker: id}]
 			held[i].replica = id
 		}
-		next, differences, fatal := compareHeld(p, v.offsets[p], held)
+		next, differences, fatal := compareReplicas(p, v.offsets[p], held)
 		for _, d := range differences {
-			v.say("%s", d)
+			v.printLine("%s", d)
 		}
 		if fatal {
-			return lag, whole, cli.ErrUnfinished
+			return lag, whole, cli.ErrIncomplete
 		}
 		v.offsets[p] = next
 		var watermark int64
@@ -218,15 +219,15 @@ func (v *replicaVerifier) round(ctx context.Context) (lag greatestLag, whole boo
 	return lag, whole, nil
 }
 
-// fetchAll asks all brokers at once for what they hold from the verified offsets on.
-func (v *replicaVerifier) fetchAll(ctx context.Context) (pieces map[cluster.Replica]replicaPiece, whole bool) {
+// fetchAll fetches from all brokers in parallel, starting at the verified offsets.
+func (v *replicaVerifier) fetchAll(ctx context.Context) (pieces map[cluster.Replica]replicaChunk, whole bool) {
 	byBroker := map[int32][]plan.Partition{}
 	for _, p := range v.partitions.Partitions() {
 		for _, id := range v.partitions[p] {
 			byBroker[id] = append(byBroker[id], p)
 		}
 	}
-	pieces, whole = map[cluster.Replica]replicaPiece{}, true
+	pieces, whole = map[cluster.Replica]replicaChunk{}, true
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for id, partitions := range byBroker {
@@ -241,7 +242,7 @@ func (v *replicaVerifier) fetchAll(ctx context.Context) (pieces map[cluster.Repl
 			for _, t := range resp.(*kmsg.FetchResponse).Topics {
 				for _, p := range t.Partitions {
 					whole = whole && p.ErrorCode == 0
-					pieces[cluster.Replica{Partition: plan.Partition{Topic: t.Topic, ID: p.Partition}, Broker: id}] = replicaPiece{highWatermark: p.HighWatermark, logStart: p.LogStartOffset, batches: p.RecordBatches}
+					pieces[cluster.Replica{Partition: plan.Partition{Topic: t.Topic, ID: p.Partition}, Broker: id}] = replicaChunk{highWatermark: p.HighWatermark, logStart: p.LogStartOffset, batches: p.RecordBatches}
 				}
 			}
 		})
@@ -250,7 +251,7 @@ func (v *replicaVerifier) fetchAll(ctx context.Context) (pieces map[cluster.Repl
 	return pieces, whole
 }
 
-// fetchRequest is that of somebody who may read from followers too, which a replica's request may not.
+// fetchRequest builds a debugging consumer's request, which may read from followers.
 func (v *replicaVerifier) fetchRequest(partitions []plan.Partition) kmsg.Request {
 	const (
 		debugger = -2 // KIP-392: neither a replica nor a common consumer
@@ -273,11 +274,11 @@ func (v *replicaVerifier) fetchRequest(partitions []plan.Partition) kmsg.Request
 	return &cappedRequest{req, byName}
 }
 
-// cappedRequest is a request of which versions after one are not asked for.
+// cappedRequest is a request with a maximum version.
 type cappedRequest struct {
 	*kmsg.FetchRequest
 	most int16
 }
 
-// MaxVersion is the last version that is asked for.
+// MaxVersion is the highest version to send.
 func (r *cappedRequest) MaxVersion() int16 { return r.most }

@@ -66,22 +66,23 @@ func Transactions(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// transactionsFailed says what could not be done and why, as the original does; its last sentence is there for those who look for it.
+// transactionsFailed prints a failure as Kafka's tool does. The last sentence is kept for scripts
+// that match it.
 func transactionsFailed(what string, err error) error {
 	text := err.Error()
-	var answer *cli.ResponseError
-	if !errors.As(err, &answer) { // the client names a code before it says what it means
-		text = cli.Described(err)
+	var respond *cli.ResponseError
+	if !errors.As(err, &respond) { // franz-go prefixes the description with the code's name
+		text = cli.ErrorDescription(err)
 	}
 	return fmt.Errorf("%s: %s. Enable debug logging for additional detail.", what, text)
 }
 
 func transactions(out io.Writer, call *subcommands.Call) error {
-	settings, err := connect.AdminClient.Settings(connect.CallArguments{Call: call})
+	props, err := connect.AdminClient.Properties(connect.CallArguments{Call: call})
 	if err != nil {
 		return transactionsFailed("Failed to load admin client properties", err)
 	}
-	client, err := connect.NewClient(settings)
+	client, err := connect.NewClient(props)
 	if err != nil {
 		return err
 	}
@@ -110,7 +111,8 @@ type transactionTool struct {
 	call   *subcommands.Call
 }
 
-// table prints rows, of which the first is the heading. Each cell is as wide as the widest of its column and ends in a tab.
+// table prints rows, of which the first is the heading. Each cell is as wide as the widest of its
+// column and ends in a tab.
 func (t transactionTool) table(rows [][]string) {
 	widths := make([]int, len(rows[0]))
 	for _, row := range rows {

@@ -15,18 +15,19 @@ import (
 	"barnabas/tools/internal/cli"
 )
 
-// A transaction hangs when records of it are in a partition and no coordinator will ever write a marker there: readers of committed records wait behind it for ever. This file finds such
-// transactions and, on demand, writes an abort marker in the coordinator's place.
+// A transaction hangs when a partition has its records but no coordinator will write a marker,
+// which blocks read_committed consumers forever. This file finds such transactions and, on request,
+// writes the abort marker.
 
-// abortAsked says which transaction of a partition is to be aborted.
-type abortAsked struct {
+// abortSpec identifies the transaction to abort in a partition.
+type abortSpec struct {
 	partition        plan.Partition
 	producer         int64
 	epoch            int16
 	coordinatorEpoch int32
 }
 
-func (a abortAsked) String() string {
+func (a abortSpec) String() string {
 	return fmt.Sprintf("AbortTransactionSpec(topicPartition=%v, producerId=%d, producerEpoch=%d, coordinatorEpoch=%d)", a.partition, a.producer, a.epoch, a.coordinatorEpoch)
 }
 
@@ -41,8 +42,8 @@ func (t transactionTool) abort() error {
 	return nil
 }
 
-func (t transactionTool) readAbort() (abortAsked, error) {
-	a := abortAsked{partition: t.partition()}
+func (t transactionTool) readAbort() (abortSpec, error) {
+	a := abortSpec{partition: t.partition()}
 	if t.call.Has("start-offset") {
 		return t.transactionFrom(a.partition, t.call.Int("start-offset"))
 	}
@@ -54,26 +55,27 @@ func (t transactionTool) readAbort() (abortAsked, error) {
 			return a, errors.New("Missing required argument --" + needed)
 		}
 	}
-	// A producer whose coordinator never wrote a marker is listed with epoch -1; no coordinator is older than 0.
+	// A producer whose coordinator never wrote a marker is listed with epoch -1; no coordinator is
+	// older than 0.
 	a.producer, a.epoch, a.coordinatorEpoch = t.call.Int("producer-id"), int16(t.call.Int("producer-epoch")), max(int32(t.call.Int("coordinator-epoch")), 0)
 	return a, nil
 }
 
 // transactionFrom finds the open transaction of a partition that begins at an offset.
-func (t transactionTool) transactionFrom(p plan.Partition, start int64) (abortAsked, error) {
+func (t transactionTool) transactionFrom(p plan.Partition, start int64) (abortSpec, error) {
 	active, err := cluster.New(t.client).Producers(t.ctx, []plan.Partition{p}, nil)
 	if err != nil {
-		return abortAsked{}, transactionsFailed(fmt.Sprintf("Failed to validate producer state for partition %v", p), err)
+		return abortSpec{}, transactionsFailed(fmt.Sprintf("Failed to validate producer state for partition %v", p), err)
 	}
 	for _, a := range active[p] {
 		if start >= 0 && a.CurrentTxnStartOffset == start {
-			return abortAsked{p, a.ProducerID, int16(a.ProducerEpoch), max(a.CoordinatorEpoch, 0)}, nil
+			return abortSpec{p, a.ProducerID, int16(a.ProducerEpoch), max(a.CoordinatorEpoch, 0)}, nil
 		}
 	}
-	return abortAsked{}, fmt.Errorf("Could not find any open transactions starting at offset %d on partition %v", start, p)
+	return abortSpec{}, fmt.Errorf("Could not find any open transactions starting at offset %d on partition %v", start, p)
 }
 
-func (t transactionTool) writeAbort(a abortAsked) error {
+func (t transactionTool) writeAbort(a abortSpec) error {
 	req := kmsg.NewPtrWriteTxnMarkersRequest()
 	m := kmsg.NewWriteTxnMarkersRequestMarker()
 	m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch = a.producer, a.epoch, a.coordinatorEpoch
@@ -98,8 +100,8 @@ func (t transactionTool) writeAbort(a abortAsked) error {
 	return nil
 }
 
-// abortRefused says why a partition's leader refused a marker.
-func abortRefused(a abortAsked, err error) error {
+// abortRefused explains why a partition's leader refused a marker.
+func abortRefused(a abortSpec, err error) error {
 	for code, text := range map[*kerr.Error]string{
 		kerr.ClusterAuthorizationFailed:   "WriteTxnMarkers request with %v failed due to cluster authorization error",
 		kerr.InvalidProducerEpoch:         "WriteTxnMarkers request with %v failed due an invalid producer epoch",
@@ -146,7 +148,8 @@ func (t transactionTool) findHanging() error {
 	return nil
 }
 
-// searched lists the partitions that are searched: one, those of a topic, or those of all topics; of these, where a broker is named, the ones that it has a replica of.
+// searched lists the partitions that are searched: one, those of a topic, or those of all topics;
+// of these, where a broker is named, the ones that it has a replica of.
 func (t transactionTool) searched(broker *int32) ([]plan.Partition, error) {
 	if t.call.Has("partition") {
 		return []plan.Partition{t.partition()}, nil

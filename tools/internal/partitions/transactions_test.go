@@ -41,7 +41,7 @@ func TestTransactionCallsThatMakeNoSense(t *testing.T) {
 	}
 }
 
-func TestTheVersionIsAskedForWithoutBrokers(t *testing.T) {
+func TestVersionNeedsNoBrokers(t *testing.T) {
 	for _, args := range []string{"-v", "--version", "--version list"} {
 		assert.Equal(t, tooltest.Result{Code: 0, Stdout: "3.9.1 (Commit:f745dfdcee2b9851)\n", Stderr: ""}, runTransactions(strings.Fields(args)...), args)
 	}
@@ -54,7 +54,7 @@ func TestCellsOfTransactionsEndInTabs(t *testing.T) {
 }
 
 func TestARefusedAbortSaysWhy(t *testing.T) {
-	a := abortAsked{plan.Partition{Topic: "t", ID: 1}, 7, 2, 3}
+	a := abortSpec{plan.Partition{Topic: "t", ID: 1}, 7, 2, 3}
 	assert.EqualError(t, abortRefused(a, kerr.InvalidProducerEpoch), "WriteTxnMarkers request with AbortTransactionSpec(topicPartition=t-1, producerId=7, producerEpoch=2, coordinatorEpoch=3) failed due an invalid producer epoch")
 	assert.ErrorContains(t, abortRefused(a, kerr.NotLeaderForPartition), " failed due to unexpected error: This server is not the leader ")
 }

@@ -15,10 +15,10 @@ import (
 	"barnabas/tools/options"
 )
 
-// reassigner carries out the actions of kafka-reassign-partitions through either door.
+// reassigner runs the actions of kafka-reassign-partitions on either service.
 type reassigner struct {
-	f    cli.Command
-	door reassignmentDoor
+	cmd cli.Command
+	svc service
 }
 
 const (
@@ -28,9 +28,9 @@ const (
 	needsBrokers      = "bootstrap-server needs to be provided when replica reassignments are present."
 )
 
-func (r reassigner) byZooKeeper() bool { _, ok := r.door.(*ReassignmentByZooKeeper); return ok }
+func (r reassigner) byZooKeeper() bool { _, ok := r.svc.(*ByZooKeeper); return ok }
 
-func (r reassigner) say(format string, a ...any) { fmt.Fprintf(r.f.Stdout, format+"\n", a...) }
+func (r reassigner) printLine(format string, a ...any) { fmt.Fprintf(r.cmd.Stdout, format+"\n", a...) }
 
 // execute starts a reassignment, with its throttle first.
 func (r reassigner) execute(set *options.Set) error {
@@ -38,7 +38,7 @@ func (r reassigner) execute(set *options.Set) error {
 	if err != nil {
 		return err
 	}
-	asked, err := readReassignmentToExecute(file)
+	requested, err := readReassignmentToExecute(file)
 	if err != nil {
 		return err
 	}
@@ -54,26 +54,26 @@ func (r reassigner) execute(set *options.Set) error {
 	if err != nil {
 		return err
 	}
-	if r.byZooKeeper() && len(asked.dirs) > 0 {
-		return &cli.CommandFailed{Reason: needsBrokers}
+	if r.byZooKeeper() && len(requested.dirs) > 0 {
+		return &cli.AdminCommandError{Reason: needsBrokers}
 	}
-	active, now, err := r.admissible(asked, set.Has("additional"))
+	active, now, err := r.admissible(requested, set.Has("additional"))
 	if err != nil {
 		return err
 	}
 	if set.Has("disallow-replication-factor-change") {
-		if err := sameFactors(asked.targets(), now, active); err != nil {
+		if err := sameFactors(requested.targets(), now, active); err != nil {
 			return err
 		}
 	}
-	r.say("Current partition replica assignment\n\n%s\n\nSave this to use as the --reassignment-json-file option during rollback", reassignmentJSON(now))
+	r.printLine("Current partition replica assignment\n\n%s\n\nSave this to use as the --reassignment-json-file option during rollback", reassignmentJSON(now))
 	if rate >= 0 || dirRate >= 0 {
-		r.say(verifyForThrottle)
+		r.printLine(verifyForThrottle)
 	}
-	if err := r.throttle(asked, active, now, rate, dirRate); err != nil {
+	if err := r.throttle(requested, active, now, rate, dirRate); err != nil {
 		return err
 	}
-	if err = r.start(asked, timeout); err == nil && !set.Has("wait") {
+	if err = r.start(requested, timeout); err == nil && !set.Has("wait") {
 		return nil
 	}
 	if !set.Has("wait") {
@@ -81,28 +81,29 @@ func (r reassigner) execute(set *options.Set) error {
 	}
 	if err != nil {
 		if rate >= 0 || dirRate >= 0 {
-			err = errors.Join(err, r.clearThrottles(asked, nil))
+			err = errors.Join(err, r.clearThrottles(requested, nil))
 		}
 		return err
 	}
-	return r.waitAndVerify(asked, false)
+	return r.waitAndVerify(requested, false)
 }
 
-// admissible refuses what names partitions or brokers that are not there, or comes while others run. It tells what runs and where the partitions are.
-func (r reassigner) admissible(asked reassignmentFile, additional bool) (cluster.Moves, plan.Assignment, error) {
-	active, err := r.door.active()
+// admissible refuses unknown partitions and brokers, and a second reassignment without
+// --additional. It returns the active reassignments and the current assignment.
+func (r reassigner) admissible(requested reassignmentFile, additional bool) (cluster.Moves, plan.Assignment, error) {
+	active, err := r.svc.active()
 	if err != nil {
 		return nil, nil, err
 	}
 	if !r.byZooKeeper() && len(active) > 0 && !additional {
 		return nil, nil, &cli.BareError{Text: alreadyReassigning}
 	}
-	brokers, err := r.door.brokers()
+	brokers, err := r.svc.brokers()
 	if err != nil {
 		return nil, nil, err
 	}
 	absent := map[int32]bool{}
-	for _, replicas := range asked.replicas {
+	for _, replicas := range requested.replicas {
 		for _, id := range replicas {
 			absent[id] = true
 		}
@@ -112,14 +113,14 @@ func (r reassigner) admissible(asked reassignmentFile, additional bool) (cluster
 	}
 	unknown := cli.SortedKeys(absent)
 	if len(unknown) > 0 && !r.byZooKeeper() {
-		return nil, nil, &cli.CommandFailed{Reason: fmt.Sprintf("Unknown broker id %d", unknown[0])}
+		return nil, nil, &cli.AdminCommandError{Reason: fmt.Sprintf("Unknown broker id %d", unknown[0])}
 	}
-	all, failed, err := r.door.Replicas(asked.topics())
+	all, failed, err := r.svc.Replicas(requested.topics())
 	if err != nil {
 		return nil, nil, err
 	}
 	now, missing := plan.Assignment{}, []plan.Partition(nil)
-	for _, p := range asked.partitions {
+	for _, p := range requested.partitions {
 		if replicas, there := all[p]; there {
 			now[p] = replicas
 		} else {
@@ -128,15 +129,15 @@ func (r reassigner) admissible(asked reassignmentFile, additional bool) (cluster
 	}
 	switch {
 	case r.byZooKeeper() && len(missing) > 0:
-		return nil, nil, &cli.CommandFailed{Reason: fmt.Sprintf("The proposed assignment contains non-existent partitions: List(%s)", textfile.List(missing, ", "))}
+		return nil, nil, &cli.AdminCommandError{Reason: fmt.Sprintf("The proposed assignment contains non-existent partitions: List(%s)", textfile.List(missing, ", "))}
 	case r.byZooKeeper() && len(unknown) > 0:
-		return nil, nil, &cli.CommandFailed{Reason: "The proposed assignment contains non-existent brokerIDs: " + textfile.List(unknown, ",")}
+		return nil, nil, &cli.AdminCommandError{Reason: "The proposed assignment contains non-existent brokerIDs: " + textfile.List(unknown, ",")}
 	case r.byZooKeeper() && len(active) > 0:
 		return nil, nil, &cli.BareError{Text: alreadyReassigning}
 	case len(failed) > 0:
 		return nil, nil, topicError(failed)
 	case len(missing) > 0:
-		return nil, nil, &cli.CommandFailed{Reason: "Unable to find partition: " + textfile.List(missing, ", ")}
+		return nil, nil, &cli.AdminCommandError{Reason: "Unable to find partition: " + textfile.List(missing, ", ")}
 	}
 	return active, now, nil
 }
@@ -151,7 +152,8 @@ func topicError(failed map[string]error) error {
 	return failed[topic]
 }
 
-// sameFactors refuses targets with more or fewer replicas than partitions have, not counting those that a running move has added.
+// sameFactors refuses a change of the replication factor. Replicas that an active reassignment is
+// adding do not count.
 func sameFactors(targets, now plan.Assignment, active cluster.Moves) error {
 	var lines []string
 	for _, p := range targets.Partitions() {
@@ -165,54 +167,54 @@ func sameFactors(targets, now plan.Assignment, active cluster.Moves) error {
 	return &cli.BareError{Text: "Error reassigning partition(s):\n" + textfile.List(lines, "\n")}
 }
 
-// throttle limits what is about to move.
-func (r reassigner) throttle(asked reassignmentFile, active cluster.Moves, now plan.Assignment, rate, dirRate int64) error {
+// throttle sets the throttles for the reassignment.
+func (r reassigner) throttle(requested reassignmentFile, active cluster.Moves, now plan.Assignment, rate, dirRate int64) error {
 	if rate >= 0 {
-		t := cluster.ThrottlingOf(active, asked.targets(), now)
-		if err := r.door.setThrottledReplicas(t.Topics); err != nil {
+		t := cluster.ThrottlingOf(active, requested.targets(), now)
+		if err := r.svc.setThrottledReplicas(t.Topics); err != nil {
 			return err
 		}
 		text := strconv.FormatInt(rate, 10)
 		if err := r.setRates(t.Brokers, map[string]string{leaderThrottleRate: text, followerThrottleRate: text}); err != nil {
 			return err
 		}
-		r.say("The inter-broker throttle limit was set to %d B/s", rate)
+		r.printLine("The inter-broker throttle limit was set to %d B/s", rate)
 	}
 	if dirRate >= 0 {
 		brokers := map[int32]bool{}
-		for replica := range asked.dirs {
+		for replica := range requested.dirs {
 			brokers[replica.Broker] = true
 		}
 		if err := r.setRates(cli.SortedKeys(brokers), map[string]string{logDirThrottleRate: strconv.FormatInt(dirRate, 10)}); err != nil {
 			return err
 		}
-		r.say("The replica-alter-dir throttle limit was set to %d B/s", dirRate)
+		r.printLine("The replica-alter-dir throttle limit was set to %d B/s", dirRate)
 	}
 	return nil
 }
 
 func (r reassigner) setRates(brokers []int32, rates map[string]string) error {
-	unreachable, err := r.door.setRates(brokers, rates)
+	unreachable, err := r.svc.setRates(brokers, rates)
 	if len(unreachable) > 0 {
-		fmt.Fprintf(r.f.Stderr, "Broker%s %s cannot be reached; throttles there are as they were. They can be changed with --zookeeper.\n", cli.Plural(len(unreachable)), cli.JoinInts(unreachable))
+		fmt.Fprintf(r.cmd.Stderr, "Broker%s %s cannot be reached; throttles there are as they were. They can be changed with --zookeeper.\n", cli.Plural(len(unreachable)), cli.JoinInts(unreachable))
 	}
 	return err
 }
 
-func (r reassigner) start(asked reassignmentFile, timeout int64) error {
-	targets := asked.targets()
-	failed, err := r.door.start(targets)
+func (r reassigner) start(requested reassignmentFile, timeout int64) error {
+	targets := requested.targets()
+	failed, err := r.svc.start(targets)
 	if err != nil {
 		return err
 	}
 	if len(failed) > 0 {
 		return &cli.BareError{Text: "Error reassigning partition(s):\n" + errorLines(failed)}
 	}
-	r.say("Successfully started partition reassignment%s for %s", cli.Plural(len(targets)), cli.JoinPartitions(targets.Partitions(), ","))
-	if len(asked.dirs) == 0 {
+	r.printLine("Successfully started partition reassignment%s for %s", cli.Plural(len(targets)), cli.JoinPartitions(targets.Partitions(), ","))
+	if len(requested.dirs) == 0 {
 		return nil
 	}
-	return r.moveTo(asked.dirs, timeout)
+	return r.alterLogDirs(requested.dirs, timeout)
 }
 
 func errorLines(failed map[plan.Partition]error) string {
@@ -227,21 +229,23 @@ func errorLines(failed map[plan.Partition]error) string {
 	return textfile.List(lines, "\n")
 }
 
-// dirMovePause is between two attempts to move replicas that are not on their brokers yet.
-const dirMovePause = 100 * time.Millisecond
+// logDirRetryInterval is the wait between attempts to move replicas that their brokers do not host
+// yet.
+const logDirRetryInterval = 100 * time.Millisecond
 
-// moveTo moves replicas between directories of their brokers. Replicas that the reassignment brings are asked for until they are there, for at most timeout milliseconds.
-func (r reassigner) moveTo(dirs map[cluster.Replica]string, timeout int64) error {
-	door, ok := r.door.(directories)
+// alterLogDirs moves replicas between log directories. For replicas that the reassignment is still
+// creating it retries for at most timeout milliseconds.
+func (r reassigner) alterLogDirs(dirs map[cluster.Replica]string, timeout int64) error {
+	svc, ok := r.svc.(logDirService)
 	if !ok {
-		return &cli.CommandFailed{Reason: needsBrokers}
+		return &cli.AdminCommandError{Reason: needsBrokers}
 	}
 	pending := map[cluster.Replica]string{}
 	for replica, dir := range dirs {
 		pending[replica] = dir
 	}
-	for deadline := time.Now().Add(time.Duration(timeout) * time.Millisecond); ; time.Sleep(dirMovePause) {
-		taken, err := door.moveTo(pending)
+	for deadline := time.Now().Add(time.Duration(timeout) * time.Millisecond); ; time.Sleep(logDirRetryInterval) {
+		taken, err := svc.alterLogDirs(pending)
 		if err != nil {
 			return err
 		}
@@ -263,11 +267,11 @@ func (r reassigner) moveTo(dirs map[cluster.Replica]string, timeout int64) error
 
 func (r reassigner) sayMoved(taken []cluster.Replica, dirs map[cluster.Replica]string) {
 	if !cli.Compat39() {
-		r.say("Successfully started log directory move%s for: %s", cli.Plural(len(taken)), joinReplicas(taken))
+		r.printLine("Successfully started log directory move%s for: %s", cli.Plural(len(taken)), joinReplicas(taken))
 		return
 	}
 	for _, replica := range taken {
-		r.say("Successfully started moving log directory to %s for replica %v with broker %d ", dirs[replica], replica.Partition, replica.Broker)
+		r.printLine("Successfully started moving log directory to %s for replica %v with broker %d ", dirs[replica], replica.Partition, replica.Broker)
 	}
 }
 
@@ -288,13 +292,13 @@ func joinReplicas(list []cluster.Replica) string {
 	return strings.Join(texts, ",")
 }
 
-// cancel ends what runs of the partitions in the file, and moves back what moves between directories.
+// cancel cancels the active reassignments and log directory moves of the partitions in the file.
 func (r reassigner) cancel(set *options.Set) error {
 	file, err := cli.ReadFileOption(set, "reassignment-json-file")
 	if err != nil {
 		return err
 	}
-	asked, err := readReassignment(file)
+	requested, err := readReassignment(file)
 	if err != nil {
 		return err
 	}
@@ -302,31 +306,31 @@ func (r reassigner) cancel(set *options.Set) error {
 	if err != nil {
 		return err
 	}
-	door := r.door.(directories) // there is no cancelling through ZooKeeper
-	active, err := r.door.active()
+	svc := r.svc.(logDirService) // there is no cancelling through ZooKeeper
+	active, err := r.svc.active()
 	if err != nil {
 		return err
 	}
 	running := plan.Assignment{}
-	for _, p := range asked.partitions {
+	for _, p := range requested.partitions {
 		if m := active[p]; len(m.Adding)+len(m.Removing) > 0 {
 			running[p] = nil
 		}
 	}
 	if len(running) > 0 {
-		failed, err := door.cancelMoves(running.Partitions())
+		failed, err := svc.cancelReassignments(running.Partitions())
 		if err != nil {
 			return err
 		}
 		if len(failed) > 0 {
 			return &cli.BareError{Text: fmt.Sprintf("Error cancelling partition reassignment%s for:\n%s", cli.Plural(len(failed)), errorLines(failed))}
 		}
-		r.say("Successfully cancelled partition reassignment%s for: %s", cli.Plural(len(running)), cli.JoinPartitions(running.Partitions(), ","))
+		r.printLine("Successfully cancelled partition reassignment%s for: %s", cli.Plural(len(running)), cli.JoinPartitions(running.Partitions(), ","))
 	} else {
-		r.say("None of the specified partition reassignments are active.")
+		r.printLine("None of the specified partition reassignments are active.")
 	}
 	back := map[cluster.Replica]string{}
-	states, err := r.dirStates(asked.dirs)
+	states, err := r.dirStates(requested.dirs)
 	if err != nil {
 		return err
 	}
@@ -336,32 +340,32 @@ func (r reassigner) cancel(set *options.Set) error {
 		}
 	}
 	if len(back) == 0 {
-		r.say("None of the specified partition moves are active.")
-	} else if err := r.moveTo(back, timeout); err != nil {
+		r.printLine("None of the specified partition moves are active.")
+	} else if err := r.alterLogDirs(back, timeout); err != nil {
 		return err
 	}
 	if !set.Has("preserve-throttles") {
-		if err := r.clearThrottles(asked, running); err != nil {
+		if err := r.clearThrottles(requested, running); err != nil {
 			return err
 		}
 	}
 	if len(running)+len(back) == 0 {
-		return cli.ErrUnfinished
+		return cli.ErrIncomplete
 	}
 	return nil
 }
 
-// list shows what runs.
+// list prints the active reassignments.
 func (r reassigner) list() error {
-	active, err := r.door.active()
+	active, err := r.svc.active()
 	if err != nil {
 		return err
 	}
 	if len(active) == 0 {
-		r.say("No partition reassignments found.")
+		r.printLine("No partition reassignments found.")
 		return nil
 	}
-	r.say("Current partition reassignments:")
+	r.printLine("Current partition reassignments:")
 	list := plan.Assignment{}
 	for p := range active {
 		list[p] = nil
@@ -375,7 +379,7 @@ func (r reassigner) list() error {
 		if len(m.Removing) > 0 {
 			line += fmt.Sprintf(" removing: %s.", cli.JoinInts(m.Removing))
 		}
-		r.say("%s", line)
+		r.printLine("%s", line)
 	}
 	return nil
 }

@@ -15,15 +15,15 @@ import (
 	"barnabas/tools/internal/cli"
 )
 
-// reassignmentByBroker asks brokers, as --bootstrap-server wants it (KIP-455).
-type reassignmentByBroker struct {
-	f      cli.Command
+// byBroker implements --bootstrap-server (KIP-455).
+type byBroker struct {
+	cmd    cli.Command
 	client *kgo.Client
 }
 
-func (d *reassignmentByBroker) close() { d.client.Close() }
+func (d *byBroker) close() { d.client.Close() }
 
-func (d *reassignmentByBroker) brokers() ([]plan.Broker, error) {
+func (d *byBroker) brokers() ([]plan.Broker, error) {
 	alive, _, err := cluster.New(d.client).Brokers(context.Background())
 	var list []plan.Broker
 	for _, b := range alive {
@@ -32,35 +32,35 @@ func (d *reassignmentByBroker) brokers() ([]plan.Broker, error) {
 	return list, err
 }
 
-func (d *reassignmentByBroker) Replicas(topics []string) (plan.Assignment, map[string]error, error) {
+func (d *byBroker) Replicas(topics []string) (plan.Assignment, map[string]error, error) {
 	return cluster.New(d.client).Replicas(context.Background(), topics)
 }
 
-func (d *reassignmentByBroker) active() (cluster.Moves, error) {
+func (d *byBroker) active() (cluster.Moves, error) {
 	return cluster.New(d.client).Moves(context.Background())
 }
 
-func (d *reassignmentByBroker) start(targets plan.Assignment) (map[plan.Partition]error, error) {
+func (d *byBroker) start(targets plan.Assignment) (map[plan.Partition]error, error) {
 	return cluster.New(d.client).Reassign(context.Background(), targets.Partitions(), targets)
 }
 
-func (d *reassignmentByBroker) cancelMoves(partitions []plan.Partition) (map[plan.Partition]error, error) {
+func (d *byBroker) cancelReassignments(partitions []plan.Partition) (map[plan.Partition]error, error) {
 	return cluster.New(d.client).Reassign(context.Background(), partitions, nil)
 }
 
-func (d *reassignmentByBroker) setThrottledReplicas(throttles map[string]cluster.ThrottledReplicas) error {
+func (d *byBroker) setThrottledReplicas(throttles map[string]cluster.ThrottledReplicas) error {
 	return cluster.New(d.client).SetThrottledReplicas(context.Background(), throttles)
 }
 
-func (d *reassignmentByBroker) setRates(brokers []int32, rates map[string]string) (unreachable []int32, err error) {
+func (d *byBroker) setRates(brokers []int32, rates map[string]string) (unreachable []int32, err error) {
 	return cluster.New(d.client).SetRates(context.Background(), brokers, rates)
 }
 
-func (d *reassignmentByBroker) stored(partitions []plan.Partition) ([]cluster.StoredReplica, error) {
+func (d *byBroker) stored(partitions []plan.Partition) ([]cluster.StoredReplica, error) {
 	return cluster.New(d.client).Stored(context.Background(), partitions)
 }
 
-func (d *reassignmentByBroker) moveTo(dirs map[cluster.Replica]string) ([]cluster.Replica, error) {
+func (d *byBroker) alterLogDirs(dirs map[cluster.Replica]string) ([]cluster.Replica, error) {
 	byBroker := map[int32]map[string]map[string][]int32{} // then by directory and topic
 	for r, dir := range dirs {
 		if byBroker[r.Broker] == nil {
@@ -94,9 +94,9 @@ func (d *reassignmentByBroker) moveTo(dirs map[cluster.Replica]string) ([]cluste
 				switch err := cli.CheckResponse(p.ErrorCode, nil); {
 				case err == nil:
 					taken = append(taken, r)
-				case errors.Is(err, kerr.ReplicaNotAvailable): // it comes with the reassignment
+				case errors.Is(err, kerr.ReplicaNotAvailable): // the reassignment will create it
 				default:
-					return nil, &cli.CommandFailed{Reason: fmt.Sprintf("Failed to alter dir for %v: %s", r, err)}
+					return nil, &cli.AdminCommandError{Reason: fmt.Sprintf("Failed to alter dir for %v: %s", r, err)}
 				}
 			}
 		}

@@ -15,12 +15,13 @@ import (
 	"barnabas/zkstate"
 )
 
-// ReassignmentByZooKeeper works on ZooKeeper directly, as tools did before brokers had an API for it: the controller does what a node asks for and deletes the node when it is done.
-type ReassignmentByZooKeeper struct{ ZK *zkstate.Client }
+// ByZooKeeper implements --zookeeper: the controller carries out the reassignment znode and deletes
+// it when done.
+type ByZooKeeper struct{ ZK *zkstate.Client }
 
-func (d *ReassignmentByZooKeeper) close() { d.ZK.Close() }
+func (d *ByZooKeeper) close() { d.ZK.Close() }
 
-func (d *ReassignmentByZooKeeper) brokers() ([]plan.Broker, error) {
+func (d *ByZooKeeper) brokers() ([]plan.Broker, error) {
 	ctx := context.Background()
 	r, err := d.ZK.One(ctx, zkstate.Children(zkstate.BrokerIDsPath))
 	if errors.Is(err, zkstate.ErrNoNode) {
@@ -56,7 +57,7 @@ func (d *ReassignmentByZooKeeper) brokers() ([]plan.Broker, error) {
 	return list, nil
 }
 
-func (d *ReassignmentByZooKeeper) Replicas(topics []string) (plan.Assignment, map[string]error, error) {
+func (d *ByZooKeeper) Replicas(topics []string) (plan.Assignment, map[string]error, error) {
 	found, failed := plan.Assignment{}, map[string]error{}
 	for _, topic := range topics {
 		r, err := d.ZK.One(context.Background(), zkstate.Get(zkstate.TopicPath(topic)))
@@ -78,8 +79,8 @@ func (d *ReassignmentByZooKeeper) Replicas(topics []string) (plan.Assignment, ma
 	return found, failed, nil
 }
 
-// active knows only of what was asked for through this door.
-func (d *ReassignmentByZooKeeper) active() (cluster.Moves, error) {
+// active knows only the reassignments that were started through ZooKeeper.
+func (d *ByZooKeeper) active() (cluster.Moves, error) {
 	r, err := d.ZK.One(context.Background(), zkstate.Get(zkstate.ReassignPartitionsPath))
 	if errors.Is(err, zkstate.ErrNoNode) {
 		return nil, nil
@@ -89,13 +90,13 @@ func (d *ReassignmentByZooKeeper) active() (cluster.Moves, error) {
 	}
 	list, err := zkstate.DecodeReassignments(r.Data)
 	out := cluster.Moves{}
-	for _, asked := range list {
-		out[plan.Partition{Topic: asked.Topic, ID: asked.Partition}] = cluster.Move{Replicas: asked.Replicas}
+	for _, requested := range list {
+		out[plan.Partition{Topic: requested.Topic, ID: requested.Partition}] = cluster.Move{Replicas: requested.Replicas}
 	}
 	return out, err
 }
 
-func (d *ReassignmentByZooKeeper) start(targets plan.Assignment) (map[plan.Partition]error, error) {
+func (d *ByZooKeeper) start(targets plan.Assignment) (map[plan.Partition]error, error) {
 	var list []zkstate.Reassignment
 	for _, p := range targets.Partitions() {
 		list = append(list, zkstate.Reassignment{TopicPartition: zkstate.TopicPartition{Topic: p.Topic, Partition: p.ID}, Replicas: targets[p]})
@@ -107,7 +108,7 @@ func (d *ReassignmentByZooKeeper) start(targets plan.Assignment) (map[plan.Parti
 	return nil, err
 }
 
-func (d *ReassignmentByZooKeeper) setThrottledReplicas(throttles map[string]cluster.ThrottledReplicas) error {
+func (d *ByZooKeeper) setThrottledReplicas(throttles map[string]cluster.ThrottledReplicas) error {
 	for _, topic := range cli.SortedKeys(throttles) {
 		t := throttles[topic]
 		if err := d.edit(zkstate.TopicEntity, topic, map[string]string{leaderThrottleReplicas: t.Leaders, followerThrottleReplicas: t.Followers}); err != nil {
@@ -117,7 +118,7 @@ func (d *ReassignmentByZooKeeper) setThrottledReplicas(throttles map[string]clus
 	return nil
 }
 
-func (d *ReassignmentByZooKeeper) setRates(brokers []int32, rates map[string]string) (unreachable []int32, err error) {
+func (d *ByZooKeeper) setRates(brokers []int32, rates map[string]string) (unreachable []int32, err error) {
 	for _, id := range brokers {
 		if err := d.edit(zkstate.BrokerEntity, strconv.Itoa(int(id)), rates); err != nil {
 			return nil, err
@@ -126,8 +127,8 @@ func (d *ReassignmentByZooKeeper) setRates(brokers []int32, rates map[string]str
 	return nil, nil
 }
 
-// edit sets and takes back settings of an entity, and tells nobody when that changes nothing.
-func (d *ReassignmentByZooKeeper) edit(t zkstate.EntityType, name string, settings map[string]string) error {
+// edit sets and deletes an entity's configs. It sends no change notification if nothing changes.
+func (d *ByZooKeeper) edit(t zkstate.EntityType, name string, props map[string]string) error {
 	ctx := context.Background()
 	values, order := zkstate.EntityConfig{}, []string(nil)
 	r, err := d.ZK.One(ctx, zkstate.Get(zkstate.EntityPath(t, name)))
@@ -142,12 +143,12 @@ func (d *ReassignmentByZooKeeper) edit(t zkstate.EntityType, name string, settin
 		order = zkstate.KeyOrder(r.Data)
 	}
 	before := maps.Clone(values)
-	for _, key := range cli.SortedKeys(settings) {
-		if settings[key] == "" {
+	for _, key := range cli.SortedKeys(props) {
+		if props[key] == "" {
 			delete(values, key)
 			continue
 		}
-		values[key], order = settings[key], append(order, key)
+		values[key], order = props[key], append(order, key)
 	}
 	if maps.Equal(before, values) {
 		return nil

@@ -36,7 +36,7 @@ func (r reassigner) generate(set *options.Set) error {
 	if err != nil {
 		return err
 	}
-	now, failed, err := r.door.Replicas(topics)
+	now, failed, err := r.svc.Replicas(topics)
 	if err != nil {
 		return err
 	}
@@ -53,19 +53,19 @@ func (r reassigner) generate(set *options.Set) error {
 	case "", "least":
 		proposed, err = plan.LeastMovement(placed, brokers)
 	case "kafka":
-		proposed, err = dealtAnew(now, brokers)
+		proposed, err = assignLikeKafka(now, brokers)
 	default:
-		return &cli.BadArgument{Reason: fmt.Sprintf("The strategy %q is not known: it is least or kafka", strategy)}
+		return &cli.ArgumentError{Reason: fmt.Sprintf("The strategy %q is not known: it is least or kafka", strategy)}
 	}
 	if errors.Is(err, plan.ErrRacks) {
-		return &cli.OperationFailed{Reason: noRacks}
+		return &cli.AdminOperationError{Reason: noRacks}
 	}
 	if err != nil {
 		return err
 	}
-	r.say("Current partition replica assignment\n%s\n", reassignmentJSON(now))
-	r.say("Proposed partition reassignment configuration\n%s", reassignmentJSON(proposed))
-	fmt.Fprintln(r.f.Stderr, planSummary(plan.Summarize(placed, proposed)))
+	r.printLine("Current partition replica assignment\n%s\n", reassignmentJSON(now))
+	r.printLine("Proposed partition reassignment configuration\n%s", reassignmentJSON(proposed))
+	fmt.Fprintln(r.cmd.Stderr, planSummary(plan.Summarize(placed, proposed)))
 	return nil
 }
 
@@ -73,7 +73,7 @@ const noRacks = "Not all brokers have rack information. Add --disable-rack-aware
 
 // usableBrokers are those of the list that are alive; the others are named and left out.
 func (r reassigner) usableBrokers(wanted []int32, withoutRacks bool) ([]plan.Broker, error) {
-	alive, err := r.door.brokers()
+	alive, err := r.svc.brokers()
 	if err != nil {
 		return nil, err
 	}
@@ -93,21 +93,21 @@ func (r reassigner) usableBrokers(wanted []int32, withoutRacks bool) ([]plan.Bro
 		usable, found = append(usable, b), append(found, b.ID)
 	}
 	if missing := plan.Without(wanted, found); len(missing) > 0 {
-		fmt.Fprintf(r.f.Stderr, "Broker%s %s cannot be reached and will get nothing.\n", cli.Plural(len(missing)), cli.JoinInts(missing))
+		fmt.Fprintf(r.cmd.Stderr, "Broker%s %s cannot be reached and will get nothing.\n", cli.Plural(len(missing)), cli.JoinInts(missing))
 	}
 	if racked != 0 && racked != len(usable) {
-		return nil, &cli.OperationFailed{Reason: noRacks}
+		return nil, &cli.AdminOperationError{Reason: noRacks}
 	}
 	return usable, nil
 }
 
-// placed adds to the partitions what a new replica of each has to copy, where that can be found out.
+// placed adds each partition's size, if it is available.
 func (r reassigner) placed(now plan.Assignment) []plan.Placed {
 	sizes := map[plan.Partition]int64{}
-	if door, ok := r.door.(directories); ok {
-		stored, err := door.stored(now.Partitions())
+	if svc, ok := r.svc.(logDirService); ok {
+		stored, err := svc.stored(now.Partitions())
 		if err != nil {
-			fmt.Fprintf(r.f.Stderr, "The sizes of partitions are not known, so that all count the same: %s\n", err)
+			fmt.Fprintf(r.cmd.Stderr, "The sizes of partitions are not known, so that all count the same: %s\n", err)
 		}
 		for _, s := range stored {
 			sizes[s.Partition] = max(sizes[s.Partition], s.Size)
@@ -120,8 +120,9 @@ func (r reassigner) placed(now plan.Assignment) []plan.Placed {
 	return list
 }
 
-// dealtAnew is the original's algorithm: each topic is dealt as a new one would be, with as many replicas as its first partition has.
-func dealtAnew(now plan.Assignment, brokers []plan.Broker) (plan.Assignment, error) {
+// assignLikeKafka is Kafka's algorithm: each topic is assigned like a new one, with the replication
+// factor of its first partition.
+func assignLikeKafka(now plan.Assignment, brokers []plan.Broker) (plan.Assignment, error) {
 	var dealt []admin.BrokerRack
 	for _, b := range brokers {
 		br := admin.BrokerRack{ID: b.ID}
@@ -153,7 +154,7 @@ func dealtAnew(now plan.Assignment, brokers []plan.Broker) (plan.Assignment, err
 	return out, nil
 }
 
-// planSummary says what a plan costs.
+// planSummary describes the cost of a plan.
 func planSummary(s plan.Summary) string {
 	if s.Moved == 0 && s.LeadersChanged == 0 {
 		return "Nothing has to move: the replicas and leaders are even already."

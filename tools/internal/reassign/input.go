@@ -13,7 +13,7 @@ import (
 	"barnabas/tools/internal/cli"
 )
 
-// reassignmentFile is what --reassignment-json-file says, in the order of the file.
+// reassignmentFile is the content of --reassignment-json-file, in file order.
 type reassignmentFile struct {
 	partitions []plan.Partition
 	replicas   [][]int32
@@ -101,12 +101,12 @@ func readReplicas(item cli.JSONValue, p plan.Partition) (replicas []int32, dirs 
 		dirs = append(dirs, dir)
 	}
 	if len(dirs) != len(replicas) {
-		return nil, nil, &cli.CommandFailed{Reason: fmt.Sprintf("Size of replicas list %s is different from size of log dirs list %s for partition %v", scalaList(ids(replicas)), scalaList(dirs), p)}
+		return nil, nil, &cli.AdminCommandError{Reason: fmt.Sprintf("Size of replicas list %s is different from size of log dirs list %s for partition %v", scalaList(ids(replicas)), scalaList(dirs), p)}
 	}
 	return replicas, dirs, nil
 }
 
-// scalaList is how each release of the originals shows a list.
+// scalaList formats a list as the selected Kafka release does.
 func scalaList(items []string) string {
 	if cli.Compat39() {
 		return "[" + strings.Join(items, ", ") + "]"
@@ -129,15 +129,15 @@ func readReassignmentToExecute(file cli.JSONValue) (reassignmentFile, error) {
 	case err != nil:
 		return f, err
 	case len(f.partitions) == 0:
-		return f, &cli.CommandFailed{Reason: "Partition reassignment list cannot be empty"}
+		return f, &cli.AdminCommandError{Reason: "Partition reassignment list cannot be empty"}
 	}
 	for i, p := range f.partitions {
 		if len(f.replicas[i]) == 0 {
-			return f, &cli.CommandFailed{Reason: fmt.Sprintf("Partition replica list cannot be empty: %v", p)}
+			return f, &cli.AdminCommandError{Reason: fmt.Sprintf("Partition replica list cannot be empty: %v", p)}
 		}
 	}
 	if twice := cli.Duplicates(f.partitions); len(twice) > 0 {
-		return f, &cli.CommandFailed{Reason: "Partition reassignment contains duplicate topic partitions: " + textfile.List(twice, ",")}
+		return f, &cli.AdminCommandError{Reason: "Partition reassignment contains duplicate topic partitions: " + textfile.List(twice, ",")}
 	}
 	var repeated []string
 	for i, p := range f.partitions {
@@ -146,7 +146,7 @@ func readReassignmentToExecute(file cli.JSONValue) (reassignmentFile, error) {
 		}
 	}
 	if repeated != nil {
-		return f, &cli.CommandFailed{Reason: "Partition replica lists may not contain duplicate entries: " + textfile.List(repeated, ". ")}
+		return f, &cli.AdminCommandError{Reason: "Partition replica lists may not contain duplicate entries: " + textfile.List(repeated, ". ")}
 	}
 	return f, nil
 }
@@ -177,7 +177,7 @@ func readTopicsToMove(file cli.JSONValue) ([]string, error) {
 		topics = append(topics, name)
 	}
 	if twice := cli.Duplicates(topics); len(twice) > 0 {
-		return nil, &cli.CommandFailed{Reason: "List of topics to reassign contains duplicate entries: " + textfile.List(twice, ",")}
+		return nil, &cli.AdminCommandError{Reason: "List of topics to reassign contains duplicate entries: " + textfile.List(twice, ",")}
 	}
 	return topics, nil
 }
@@ -188,12 +188,12 @@ func readBrokerList(text string) ([]int32, error) {
 	for _, part := range strings.Split(text, ",") {
 		n, err := strconv.ParseInt(part, 10, 32)
 		if err != nil || n < 0 {
-			return nil, &cli.BadArgument{Reason: fmt.Sprintf("For input string: \"%s\"", part)}
+			return nil, &cli.ArgumentError{Reason: fmt.Sprintf("For input string: \"%s\"", part)}
 		}
 		list = append(list, int32(n))
 	}
 	if twice := cli.Duplicates(list); len(twice) > 0 {
-		return nil, &cli.CommandFailed{Reason: "Broker list contains duplicate entries: " + cli.JoinInts(twice)}
+		return nil, &cli.AdminCommandError{Reason: "Broker list contains duplicate entries: " + cli.JoinInts(twice)}
 	}
 	return list, nil
 }
@@ -201,15 +201,16 @@ func readBrokerList(text string) ([]int32, error) {
 // reassignmentJSON writes an assignment in the form that --reassignment-json-file reads.
 func reassignmentJSON(a plan.Assignment) string { return string(cli.PlainJSON(a.File())) }
 
-// ReadReassignment reads a file as --execute does. Moves between directories of one broker are refused: that is for kafka-reassign-partitions.
+// ReadReassignment reads a file as --execute does. Moves between directories of one broker are
+// refused: that is for kafka-reassign-partitions.
 func ReadReassignment(path string) (plan.Assignment, error) {
 	file, err := cli.ReadJSONFile(path)
 	if err != nil {
 		return nil, err
 	}
-	asked, err := readReassignmentToExecute(file)
-	if err == nil && len(asked.dirs) > 0 {
+	requested, err := readReassignmentToExecute(file)
+	if err == nil && len(requested.dirs) > 0 {
 		err = errors.New("the file names log directories: kafka-reassign-partitions moves replicas between those")
 	}
-	return asked.targets(), err
+	return requested.targets(), err
 }

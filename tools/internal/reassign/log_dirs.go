@@ -29,23 +29,23 @@ var logDirsOptions = []options.Option{
 
 // LogDirs is kafka-log-dirs.
 func LogDirs(args []string, _ io.Reader, stdout, stderr io.Writer) int {
-	f := cli.Command{Class: "kafka.admin.LogDirsCommand", Intro: "This tool helps to query log directory usage on the specified brokers.", Options: logDirsOptions, Required: []string{"bootstrap-server", "describe"}, OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr}
-	set, code, over := f.Parse(args)
+	cmd := cli.Command{Class: "kafka.admin.LogDirsCommand", Intro: "This tool helps to query log directory usage on the specified brokers.", Options: logDirsOptions, Required: []string{"bootstrap-server", "describe"}, OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr}
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
-	if err := logDirs(f, set); err != nil {
+	if err := logDirs(cmd, set); err != nil {
 		var short *cli.BareError
 		if errors.As(err, &short) {
 			fmt.Fprintln(stderr, short.Text)
 			return 1
 		}
-		return f.Uncaught(err)
+		return cmd.Uncaught(err)
 	}
 	return 0
 }
 
-func logDirs(f cli.Command, set *options.Set) error {
+func logDirs(cmd cli.Command, set *options.Set) error {
 	topics, err := set.Value("topic-list")
 	if err != nil {
 		return err
@@ -59,8 +59,8 @@ func logDirs(f cli.Command, set *options.Set) error {
 		return err
 	}
 	defer client.Close()
-	door := &reassignmentByBroker{f, client}
-	alive, err := door.brokers()
+	svc := &byBroker{cmd, client}
+	alive, err := svc.brokers()
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func logDirs(f cli.Command, set *options.Set) error {
 			return &cli.BareError{Text: fmt.Sprintf("ERROR: The given brokers do not exist from --broker-list: %s. Current existent brokers: %s", cli.JoinInts(missing), cli.JoinInts(all))}
 		}
 	}
-	fmt.Fprintln(f.Stdout, "Querying brokers for log directories information")
+	fmt.Fprintln(cmd.Stdout, "Querying brokers for log directories information")
 	wanted := slices.DeleteFunc(strings.Split(topics, ","), func(t string) bool { return t == "" })
 	var described []brokerDirs
 	for _, id := range brokers {
@@ -87,12 +87,13 @@ func logDirs(f cli.Command, set *options.Set) error {
 		}
 		described = append(described, dirs)
 	}
-	fmt.Fprintf(f.Stdout, "Received log directory information from brokers %s\n", cli.JoinInts(brokers))
-	fmt.Fprintln(f.Stdout, dirsJSON(described))
+	fmt.Fprintf(cmd.Stdout, "Received log directory information from brokers %s\n", cli.JoinInts(brokers))
+	fmt.Fprintln(cmd.Stdout, dirsJSON(described))
 	return nil
 }
 
-// brokerDirs is what one broker tells of its directories. The originals' two releases write the same fields in two orders.
+// brokerDirs is one broker's log directories. 2.8 and 3.9 print the same fields in different
+// orders.
 type (
 	brokerDirs struct {
 		Broker  int32     `json:"broker"`
@@ -116,7 +117,7 @@ type (
 	}
 )
 
-// MarshalJSON writes the fields in the order of the release that was asked for.
+// MarshalJSON writes the fields in the order of the selected release.
 func (d dirInfo) MarshalJSON() ([]byte, error) {
 	if cli.Compat39() {
 		return cli.PlainJSON(dirInfo39{d.Partitions, d.Error, d.LogDir}), nil

@@ -13,38 +13,39 @@ import (
 	"barnabas/tools/internal/cli"
 )
 
-// progressPause is between two looks at a reassignment, progressEvery between two lines about it.
+// progressPause is the polling interval, and progressEvery the interval between progress lines.
 const (
 	progressPause = 500 * time.Millisecond
 	progressEvery = 2 * time.Second
 )
 
-// waitAndVerify waits until nothing of the file moves any more, then shows where everything is and removes the throttles. Interrupted, it leaves the throttle to what still moves and says so.
-func (r reassigner) waitAndVerify(asked reassignmentFile, preserveThrottles bool) error {
+// waitAndVerify waits until the file's reassignments finish, prints their status and removes the
+// throttles. If interrupted, it leaves the throttles in place and says so.
+func (r reassigner) waitAndVerify(requested reassignmentFile, preserveThrottles bool) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := r.wait(ctx, asked); err != nil {
+	if err := r.wait(ctx, requested); err != nil {
 		return err
 	}
-	verified := r.verifyNow(asked, preserveThrottles)
-	active, err := r.door.active()
+	verified := r.verifyNow(requested, preserveThrottles)
+	active, err := r.svc.active()
 	if err != nil || len(active) == 0 || preserveThrottles {
 		return errors.Join(verified, err)
 	}
-	// What others have started still runs, and kept the verification from removing throttles.
-	fmt.Fprintln(r.f.Stderr, "Other reassignments are still running; throttles of the topics and brokers that they concern are left to them.")
-	return errors.Join(verified, r.clear(asked, active))
+	// Other reassignments are still active, so the verification did not remove the throttles.
+	fmt.Fprintln(r.cmd.Stderr, "Other reassignments are still running; throttles of the topics and brokers that they concern are left to them.")
+	return errors.Join(verified, r.clear(requested, active))
 }
 
 var errInterrupted = &cli.BareError{Text: "Interrupted: the reassignment goes on. Run --verify --wait to see its end and to have its throttle removed."}
 
-func (r reassigner) wait(ctx context.Context, asked reassignmentFile) error {
+func (r reassigner) wait(ctx context.Context, requested reassignmentFile) error {
 	tick := time.NewTicker(progressPause)
 	defer tick.Stop()
 	var pace cluster.Pace
 	var told time.Time
 	for {
-		left, err := r.left(asked)
+		left, err := r.left(requested)
 		if err != nil {
 			return err
 		}
@@ -55,7 +56,7 @@ func (r reassigner) wait(ctx context.Context, asked reassignmentFile) error {
 		}
 		if now.Sub(told) >= progressEvery {
 			told = now
-			fmt.Fprintln(r.f.Stderr, left.line(&pace))
+			fmt.Fprintln(r.cmd.Stderr, left.line(&pace))
 		}
 		select {
 		case <-ctx.Done():
@@ -71,28 +72,29 @@ type remaining struct {
 	bytes                int64 // -1: not known
 }
 
-// left asks the cluster what still moves. What others move counts too while the throttle holds it back, but only the file's partitions are waited for.
-func (r reassigner) left(asked reassignmentFile) (remaining, error) {
-	active, err := r.door.active()
+// left fetches the remaining work. Other throttled reassignments count too, but only the file's
+// partitions are waited for.
+func (r reassigner) left(requested reassignmentFile) (remaining, error) {
+	active, err := r.svc.active()
 	if err != nil {
 		return remaining{}, err
 	}
 	moves := cluster.Moves{}
-	for _, p := range asked.partitions {
+	for _, p := range requested.partitions {
 		if m, running := active[p]; running {
 			moves[p] = m
 		}
 	}
 	out := remaining{partitions: len(moves), bytes: -1}
-	door, ok := r.door.(directories)
-	if !ok || len(moves)+len(asked.dirs) == 0 {
+	svc, ok := r.svc.(logDirService)
+	if !ok || len(moves)+len(requested.dirs) == 0 {
 		return out, nil
 	}
-	stored, err := door.stored(asked.targets().Partitions())
+	stored, err := svc.stored(requested.targets().Partitions())
 	if err != nil {
-		return out, nil // a broker is away for now
+		return out, nil // a broker is temporarily down
 	}
-	out.bytes, out.dirMoves = cluster.DirBytesLeft(stored, func(r cluster.Replica) bool { _, asked := asked.dirs[r]; return asked })
+	out.bytes, out.dirMoves = cluster.DirBytesLeft(stored, func(r cluster.Replica) bool { _, requested := requested.dirs[r]; return requested })
 	for _, bytes := range cluster.BytesLeft(stored, moves) {
 		out.bytes += bytes
 	}

@@ -37,7 +37,8 @@ var reassignOptions = []options.Option{
 	{Name: "zookeeper", Arity: options.One, Value: "String: urls", Doc: "Deprecated: work on ZooKeeper directly, as host:port[,host:port...][/chroot]."},
 }
 
-// reassignActions are what the tool does, with the options that each needs and those that it takes beside them and the ways to connect.
+// reassignActions are the actions, with their required options and the others that they permit
+// besides the connection options.
 var reassignActions = []struct {
 	name        string
 	needs, also []string
@@ -55,14 +56,14 @@ func Run(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	if cli.Compat39() {
 		known = slices.DeleteFunc(slices.Clone(known), func(o options.Option) bool { return o.Name == "zookeeper" })
 	}
-	f := cli.Command{Class: "kafka.admin.ReassignPartitionsCommand$", Intro: "This tool helps to move topic partitions between replicas.", Options: known, OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr}
-	set, code, over := f.Parse(args)
+	cmd := cli.Command{Class: "kafka.admin.ReassignPartitionsCommand$", Intro: "This tool helps to move topic partitions between replicas.", Options: known, OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr}
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
 	action, reason := reassignAction(set)
 	if reason != "" {
-		return f.Usage(reason)
+		return cmd.Usage(reason)
 	}
 	if !set.Has("bootstrap-server") {
 		for _, option := range []string{"additional", "command-config", "replica-alter-log-dirs-throttle", "timeout"} {
@@ -72,12 +73,12 @@ func Run(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 			}
 		}
 	}
-	err := reassign(f, set, action)
+	err := reassign(cmd, set, action)
 	var short *cli.BareError
 	switch {
-	case err == nil, errors.Is(err, cli.ErrUnfinished) && !cli.Strict():
+	case err == nil, errors.Is(err, cli.ErrIncomplete) && !cli.Strict():
 		return 0
-	case errors.Is(err, cli.ErrUnfinished):
+	case errors.Is(err, cli.ErrIncomplete):
 	case errors.As(err, &short):
 		fmt.Fprintln(stdout, short.Text)
 	case cli.FromBroker(err):
@@ -88,7 +89,7 @@ func Run(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	return 1
 }
 
-// reassignAction says which action was asked for, or what is wrong with the call.
+// reassignAction returns the action, or why the arguments are invalid.
 func reassignAction(set *options.Set) (action, reason string) {
 	var names []string
 	for _, a := range reassignActions {
@@ -116,7 +117,7 @@ func reassignAction(set *options.Set) (action, reason string) {
 	a := reassignActions[at]
 	for _, needed := range a.needs {
 		if !set.Has(needed) {
-			return "", cli.Missing(needed)
+			return "", cli.MissingOption(needed)
 		}
 	}
 	for _, option := range set.Names() {
@@ -127,13 +128,13 @@ func reassignAction(set *options.Set) (action, reason string) {
 	return action, ""
 }
 
-func reassign(f cli.Command, set *options.Set, action string) error {
-	door, err := openReassignment(f, set)
+func reassign(cmd cli.Command, set *options.Set, action string) error {
+	svc, err := openReassignment(cmd, set)
 	if err != nil {
 		return err
 	}
-	defer door.close()
-	r := reassigner{f, door}
+	defer svc.close()
+	r := reassigner{cmd, svc}
 	switch action {
 	case "generate":
 		return r.generate(set)
@@ -147,18 +148,18 @@ func reassign(f cli.Command, set *options.Set, action string) error {
 	return r.list()
 }
 
-func openReassignment(f cli.Command, set *options.Set) (reassignmentDoor, error) {
+func openReassignment(cmd cli.Command, set *options.Set) (service, error) {
 	if set.Has("bootstrap-server") {
 		if set.Has("zookeeper") {
-			fmt.Fprintln(f.Stdout, "Warning: ignoring deprecated --zookeeper option because --bootstrap-server was specified.  The --zookeeper option will be removed in a future version of Kafka.")
+			fmt.Fprintln(cmd.Stdout, "Warning: ignoring deprecated --zookeeper option because --bootstrap-server was specified.  The --zookeeper option will be removed in a future version of Kafka.")
 		}
 		client, err := connect.AdminClient.Connect(set)
 		if err != nil {
 			return nil, err
 		}
-		return &reassignmentByBroker{f, client}, nil
+		return &byBroker{cmd, client}, nil
 	}
-	fmt.Fprintln(f.Stdout, "Warning: --zookeeper is deprecated, and will be removed in a future version of Kafka.")
+	fmt.Fprintln(cmd.Stdout, "Warning: --zookeeper is deprecated, and will be removed in a future version of Kafka.")
 	servers, err := set.Value("zookeeper")
 	if err != nil {
 		return nil, err
@@ -167,5 +168,5 @@ func openReassignment(f cli.Command, set *options.Set) (reassignmentDoor, error)
 	if err != nil {
 		return nil, err
 	}
-	return &ReassignmentByZooKeeper{zk}, nil
+	return &ByZooKeeper{zk}, nil
 }

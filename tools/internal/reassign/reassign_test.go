@@ -47,7 +47,7 @@ func TestReassignRefusesCallsThatMakeNoSense(t *testing.T) {
 	assert.Contains(t, runReassign("--zookeeper", "z", "--list").Stderr, "zookeeper is not a recognized option")
 }
 
-// BR-044: what has the wrong type or shape is refused with a line that names it, before anything is written.
+// A value of the wrong type or shape is refused with its path, before anything is written.
 func TestMalformedReassignmentsAreRefusedByName(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
 		{"partition as text", `{"version":1,"partitions":[{"topic":"t","partition":"0","replicas":[1]}]}`, `Expected a whole number at partitions[0].partition, but it is the text "0"`},
@@ -89,7 +89,7 @@ func TestUnknownFieldsAndAMissingVersionAreAccepted(t *testing.T) {
 	assert.Equal(t, map[cluster.Replica]string{{Partition: plan.Partition{Topic: "t", ID: 0}, Broker: 1}: "/d"}, f.dirs)
 }
 
-func TestWhatIsNoJSONAtAllIsRefusedInTheOriginalsWords(t *testing.T) {
+func TestInvalidJSONGetsKafkasMessage(t *testing.T) {
 	_, err := cli.ParseJSON([]byte("not json\n"))
 	assert.EqualError(t, err, "Unrecognized token 'not': was expecting (JSON String, Number, Array, Object or token 'null', 'true' or 'false')\n at [Source: (String)\"not json\n\"; line: 1, column: 4]")
 	t.Setenv("BARNABAS_COMPAT", "3.9")
@@ -106,15 +106,15 @@ func FuzzReassignmentFile(f *testing.F) {
 		if err != nil {
 			return
 		}
-		asked, err := readReassignmentToExecute(v)
+		requested, err := readReassignmentToExecute(v)
 		if err != nil {
 			return
 		}
-		again, err := cli.ParseJSON([]byte(reassignmentJSON(asked.targets())))
+		again, err := cli.ParseJSON([]byte(reassignmentJSON(requested.targets())))
 		require.NoError(t, err)
 		back, err := readReassignmentToExecute(again)
 		require.NoError(t, err)
-		assert.Equal(t, asked.targets(), back.targets())
+		assert.Equal(t, requested.targets(), back.targets())
 	})
 }
 
@@ -124,7 +124,7 @@ func TestAChangedReplicationFactorIsRefusedOnRequest(t *testing.T) {
 	assert.EqualError(t, sameFactors(plan.Assignment{p: {1, 2, 3}}, plan.Assignment{p: {2, 1}}, nil), "Error reassigning partition(s):\nt-1: The replication factor is changed from 2 to 3")
 }
 
-func TestProgressTellsRateAndEnd(t *testing.T) {
+func TestProgressShowsRateAndTimeLeft(t *testing.T) {
 	var pace cluster.Pace
 	for i := range 60 {
 		pace.See(time.Unix(1000+int64(i), 0), int64(100_000_000-i*1_000_000))
@@ -135,7 +135,7 @@ func TestProgressTellsRateAndEnd(t *testing.T) {
 	assert.Equal(t, "1 partition moving", remaining{1, 0, -1}.line(&none))
 }
 
-func TestADirectoryMoveIsToldByItsState(t *testing.T) {
+func TestALogDirMoveIsReportedByItsState(t *testing.T) {
 	r := cluster.Replica{Partition: plan.Partition{Topic: "big", ID: 0}, Broker: 1}
 	for want, s := range map[string]dirState{
 		"Reassignment of replica big-0-1 completed successfully.":                                                               {"/b", "/b", ""},
@@ -148,7 +148,7 @@ func TestADirectoryMoveIsToldByItsState(t *testing.T) {
 	}
 }
 
-// fakeCluster is a door to a cluster that is only these fields.
+// fakeCluster is an in-memory service.
 type fakeCluster struct {
 	alive     []plan.Broker
 	at        plan.Assignment
@@ -156,7 +156,7 @@ type fakeCluster struct {
 	refuse    map[plan.Partition]error
 	throttles map[string]cluster.ThrottledReplicas
 	rates     map[int32]map[string]string
-	steps     int // looks at what is active until all is done
+	steps     int // polls until the reassignment is done
 }
 
 func (c *fakeCluster) close()                          {}
@@ -232,49 +232,49 @@ func TestAThrottleDoesNotOutliveAReassignmentThatIsWaitedFor(t *testing.T) {
 		{"waited for", func(*fakeCluster) {}, []string{"--wait"}, false, ""},
 		{"refused", func(c *fakeCluster) { c.refuse = map[plan.Partition]error{{Topic: "t", ID: 0}: errors.New("no")} }, []string{"--wait"}, false, "Error reassigning partition(s):\nt-0: no"},
 	} {
-		door := newFakeCluster()
-		c.prepare(door)
+		svc := newFakeCluster()
+		c.prepare(svc)
 		var out, errs bytes.Buffer
-		r := reassigner{cli.Command{Stdout: &out, Stderr: &errs}, door}
+		r := reassigner{cli.Command{Stdout: &out, Stderr: &errs}, svc}
 		err := r.execute(tooltest.Parsed(t, reassignOptions, append([]string{"--bootstrap-server", "b", "--execute", "--reassignment-json-file", moves, "--throttle", "1000"}, c.args...)...))
 		if c.err == "" {
 			require.NoError(t, err, c.name)
 		} else {
 			require.EqualError(t, err, c.err, c.name)
 		}
-		assert.Equal(t, c.throttled, door.throttled(), c.name)
+		assert.Equal(t, c.throttled, svc.throttled(), c.name)
 		assert.Contains(t, out.String(), "The inter-broker throttle limit was set to 1000 B/s\n", c.name)
 	}
 }
 
 func TestThrottlesOfOthersAreLeftToThem(t *testing.T) {
-	door := newFakeCluster()
+	svc := newFakeCluster()
 	other := plan.Partition{Topic: "u", ID: 0}
-	door.moves, door.steps = cluster.Moves{other: {Replicas: []int32{3, 2}, Adding: []int32{3}}}, 1000
-	door.throttles["t"], door.throttles["u"] = cluster.ThrottledReplicas{Leaders: "0:1", Followers: "0:3"}, cluster.ThrottledReplicas{Leaders: "0:2", Followers: "0:3"}
+	svc.moves, svc.steps = cluster.Moves{other: {Replicas: []int32{3, 2}, Adding: []int32{3}}}, 1000
+	svc.throttles["t"], svc.throttles["u"] = cluster.ThrottledReplicas{Leaders: "0:1", Followers: "0:3"}, cluster.ThrottledReplicas{Leaders: "0:2", Followers: "0:3"}
 	for id := int32(1); id <= 3; id++ {
-		door.rates[id] = map[string]string{leaderThrottleRate: "5"}
+		svc.rates[id] = map[string]string{leaderThrottleRate: "5"}
 	}
 	var out, errs bytes.Buffer
-	r := reassigner{cli.Command{Stdout: &out, Stderr: &errs}, door}
+	r := reassigner{cli.Command{Stdout: &out, Stderr: &errs}, svc}
 	set := tooltest.Parsed(t, reassignOptions, "--bootstrap-server", "b", "--verify", "--wait", "--reassignment-json-file", tooltest.TempFile(t, `{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1,2]}]}`))
 	require.NoError(t, r.verify(set))
-	assert.Equal(t, map[string]cluster.ThrottledReplicas{"u": {Leaders: "0:2", Followers: "0:3"}}, door.throttles)
-	assert.Equal(t, map[int32]map[string]string{1: {}, 2: {leaderThrottleRate: "5"}, 3: {leaderThrottleRate: "5"}}, door.rates)
+	assert.Equal(t, map[string]cluster.ThrottledReplicas{"u": {Leaders: "0:2", Followers: "0:3"}}, svc.throttles)
+	assert.Equal(t, map[int32]map[string]string{1: {}, 2: {leaderThrottleRate: "5"}, 3: {leaderThrottleRate: "5"}}, svc.rates)
 	assert.Contains(t, errs.String(), "Other reassignments are still running")
 }
 
-func TestNothingStartsWhileOthersRunUnlessAsked(t *testing.T) {
+func TestASecondReassignmentNeedsAdditional(t *testing.T) {
 	moves := tooltest.TempFile(t, `{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[3,2]}]}`)
 	for _, additional := range []bool{false, true} {
-		door := newFakeCluster()
-		door.moves, door.steps = cluster.Moves{{Topic: "u", ID: 0}: {Replicas: []int32{3, 2}, Adding: []int32{3}}}, 1000
+		svc := newFakeCluster()
+		svc.moves, svc.steps = cluster.Moves{{Topic: "u", ID: 0}: {Replicas: []int32{3, 2}, Adding: []int32{3}}}, 1000
 		args := []string{"--bootstrap-server", "b", "--execute", "--reassignment-json-file", moves}
 		if additional {
 			args = append(args, "--additional")
 		}
 		var out, errs bytes.Buffer
-		err := reassigner{cli.Command{Stdout: &out, Stderr: &errs}, door}.execute(tooltest.Parsed(t, reassignOptions, args...))
+		err := reassigner{cli.Command{Stdout: &out, Stderr: &errs}, svc}.execute(tooltest.Parsed(t, reassignOptions, args...))
 		if additional {
 			assert.NoError(t, err)
 		} else {
@@ -284,10 +284,10 @@ func TestNothingStartsWhileOthersRunUnlessAsked(t *testing.T) {
 	}
 }
 
-func TestGenerateSaysWhatMoves(t *testing.T) {
-	door := newFakeCluster()
+func TestGenerateSummarizesThePlan(t *testing.T) {
+	svc := newFakeCluster()
 	var out, errs bytes.Buffer
-	r := reassigner{cli.Command{Stdout: &out, Stderr: &errs}, door}
+	r := reassigner{cli.Command{Stdout: &out, Stderr: &errs}, svc}
 	topics := tooltest.TempFile(t, `{"topics":[{"topic":"t"}],"version":1}`)
 	require.NoError(t, r.generate(tooltest.Parsed(t, reassignOptions, "--generate", "--topics-to-move-json-file", topics, "--broker-list", "2,3")))
 	assert.Equal(t, `Current partition replica assignment
@@ -311,7 +311,7 @@ Proposed partition reassignment configuration
 		}
 		assert.EqualError(t, r.generate(tooltest.Parsed(t, reassignOptions, more...)), want)
 	}
-	door.alive = []plan.Broker{{ID: 2, Rack: "a"}, {ID: 3}}
+	svc.alive = []plan.Broker{{ID: 2, Rack: "a"}, {ID: 3}}
 	assert.EqualError(t, r.generate(tooltest.Parsed(t, reassignOptions, "--generate", "--topics-to-move-json-file", topics, "--broker-list", "2,3")), noRacks)
 }
 
@@ -338,25 +338,27 @@ func TestAPlanMayBeSavedByWindows(t *testing.T) {
 // cancelling is a cluster that still lists what was cancelled.
 type cancelling struct {
 	*fakeCluster
-	directories
+	logDirService
 }
 
-func (cancelling) cancelMoves([]plan.Partition) (map[plan.Partition]error, error) { return nil, nil }
+func (cancelling) cancelReassignments([]plan.Partition) (map[plan.Partition]error, error) {
+	return nil, nil
+}
 
-func TestWhatStillMovesKeepsItsThrottleAfterARefusalOrACancel(t *testing.T) {
-	door := newFakeCluster()
-	door.moves, door.steps = cluster.Moves{{Topic: "u"}: {Replicas: []int32{3, 2}, Adding: []int32{3}}}, 1000
-	door.refuse = map[plan.Partition]error{{Topic: "t"}: errors.New("no")}
-	r := reassigner{cli.Command{Stdout: io.Discard, Stderr: io.Discard}, cancelling{fakeCluster: door}}
+func TestActiveReassignmentsStayThrottledAfterARefusalOrACancel(t *testing.T) {
+	svc := newFakeCluster()
+	svc.moves, svc.steps = cluster.Moves{{Topic: "u"}: {Replicas: []int32{3, 2}, Adding: []int32{3}}}, 1000
+	svc.refuse = map[plan.Partition]error{{Topic: "t"}: errors.New("no")}
+	r := reassigner{cli.Command{Stdout: io.Discard, Stderr: io.Discard}, cancelling{fakeCluster: svc}}
 	of := func(partitions string) string {
 		return "--reassignment-json-file=" + tooltest.TempFile(t, `{"partitions":[`+partitions+`]}`)
 	}
 
 	require.Error(t, r.execute(tooltest.Parsed(t, reassignOptions, of(`{"topic":"t","partition":0,"replicas":[3,2]}`), "--additional", "--wait", "--throttle=5")))
-	assert.Empty(t, door.rates[1])
-	assert.NotEmpty(t, door.rates[3])
-	require.ErrorIs(t, r.cancel(tooltest.Parsed(t, reassignOptions, of(""))), cli.ErrUnfinished)
-	assert.NotEmpty(t, door.rates[3])
+	assert.Empty(t, svc.rates[1])
+	assert.NotEmpty(t, svc.rates[3])
+	require.ErrorIs(t, r.cancel(tooltest.Parsed(t, reassignOptions, of(""))), cli.ErrIncomplete)
+	assert.NotEmpty(t, svc.rates[3])
 	require.NoError(t, r.cancel(tooltest.Parsed(t, reassignOptions, of(`{"topic":"u","partition":0,"replicas":[3,2]}`))))
-	assert.False(t, door.throttled())
+	assert.False(t, svc.throttled())
 }

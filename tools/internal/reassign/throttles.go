@@ -2,7 +2,7 @@ package reassign
 
 import "barnabas/admin/cluster"
 
-// The settings with which replication is held back while partitions move (KIP-73, KIP-113).
+// The replication throttle configs (KIP-73, KIP-113).
 const (
 	leaderThrottleRate       = cluster.LeaderThrottleRate
 	followerThrottleRate     = cluster.FollowerThrottleRate

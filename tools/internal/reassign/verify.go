@@ -20,29 +20,30 @@ func (r reassigner) verify(set *options.Set) error {
 	if err != nil {
 		return err
 	}
-	asked, err := readReassignment(file)
+	requested, err := readReassignment(file)
 	if err != nil {
 		return err
 	}
 	if r.byZooKeeper() {
-		if len(asked.dirs) > 0 {
-			return &cli.CommandFailed{Reason: needsBrokers}
+		if len(requested.dirs) > 0 {
+			return &cli.AdminCommandError{Reason: needsBrokers}
 		}
-		r.say("Warning: because you are using the deprecated --zookeeper option, the results may be incomplete.  Use --bootstrap-server instead for more accurate results.")
+		r.printLine("Warning: because you are using the deprecated --zookeeper option, the results may be incomplete.  Use --bootstrap-server instead for more accurate results.")
 	}
 	if set.Has("wait") {
-		return r.waitAndVerify(asked, set.Has("preserve-throttles"))
+		return r.waitAndVerify(requested, set.Has("preserve-throttles"))
 	}
-	return r.verifyNow(asked, set.Has("preserve-throttles"))
+	return r.verifyNow(requested, set.Has("preserve-throttles"))
 }
 
-// verifyNow shows how far things are, and removes throttles when nothing runs any more: not even what others have started, since a throttle does not tell for which of them it is.
-func (r reassigner) verifyNow(asked reassignmentFile, preserveThrottles bool) error {
-	active, err := r.door.active()
+// verifyNow prints the status, and removes throttles once no reassignment is active at all, since a
+// throttle does not record which reassignment it is for.
+func (r reassigner) verifyNow(requested reassignmentFile, preserveThrottles bool) error {
+	active, err := r.svc.active()
 	if err != nil {
 		return err
 	}
-	now, failed, err := r.door.Replicas(asked.topics())
+	now, failed, err := r.svc.Replicas(requested.topics())
 	if err != nil {
 		return err
 	}
@@ -51,26 +52,26 @@ func (r reassigner) verifyNow(asked reassignmentFile, preserveThrottles bool) er
 			return err
 		}
 	}
-	r.say("Status of partition reassignment:")
-	targets, finished := asked.targets(), true
+	r.printLine("Status of partition reassignment:")
+	targets, finished := requested.targets(), true
 	for _, p := range targets.Partitions() {
 		_, running := active[p]
 		switch {
 		case running:
 			finished = false
-			r.say("Reassignment of partition %v is still in progress.", p)
+			r.printLine("Reassignment of partition %v is still in progress.", p)
 		case !slices.Equal(now[p], targets[p]):
 			finished = false
-			r.say("There is no active reassignment of partition %v, but replica set is %s rather than %s.", p, cli.JoinInts(now[p]), cli.JoinInts(targets[p]))
+			r.printLine("There is no active reassignment of partition %v, but replica set is %s rather than %s.", p, cli.JoinInts(now[p]), cli.JoinInts(targets[p]))
 		case cli.Compat39():
-			r.say("Reassignment of partition %v is completed.", p)
+			r.printLine("Reassignment of partition %v is completed.", p)
 		default:
-			r.say("Reassignment of partition %v is complete.", p)
+			r.printLine("Reassignment of partition %v is complete.", p)
 		}
 	}
 	movesEnded := true
 	if !r.byZooKeeper() {
-		states, err := r.dirStates(asked.dirs)
+		states, err := r.dirStates(requested.dirs)
 		if err != nil {
 			return err
 		}
@@ -80,23 +81,23 @@ func (r reassigner) verifyNow(asked reassignmentFile, preserveThrottles bool) er
 			movesEnded = movesEnded && states[replica].ended()
 			finished = finished && states[replica].done()
 		}
-		r.say("%s", strings.Join(lines, "\n")) // an empty line when there are none
+		r.printLine("%s", strings.Join(lines, "\n")) // an empty line when there are none
 	}
 	if len(active) == 0 && movesEnded && !preserveThrottles {
-		if err := r.clear(asked, nil); err != nil {
+		if err := r.clear(requested, nil); err != nil {
 			return err
 		}
 	}
 	if !finished {
-		return cli.ErrUnfinished
+		return cli.ErrIncomplete
 	}
 	return nil
 }
 
-// dirState is where a replica is that is to be in a certain directory.
+// dirState is the state of a replica's move to a log directory.
 type dirState struct{ target, current, future string }
 
-// ended tells that nothing will happen any more, done that it is where it should be.
+// ended reports that the move is over, and done that it succeeded.
 func (s dirState) ended() bool { return s.current != "" && s.future == "" }
 func (s dirState) done() bool  { return s.ended() && s.current == s.target }
 
@@ -115,15 +116,15 @@ func (s dirState) line(r cluster.Replica) string {
 }
 
 func (r reassigner) dirStates(dirs map[cluster.Replica]string) (map[cluster.Replica]dirState, error) {
-	door, ok := r.door.(directories)
+	svc, ok := r.svc.(logDirService)
 	if len(dirs) == 0 || !ok {
 		return nil, nil
 	}
-	asked := plan.Assignment{}
+	requested := plan.Assignment{}
 	for replica := range dirs {
-		asked[replica.Partition] = nil
+		requested[replica.Partition] = nil
 	}
-	stored, err := door.stored(asked.Partitions())
+	stored, err := svc.stored(requested.Partitions())
 	if err != nil {
 		return nil, err
 	}
@@ -146,21 +147,23 @@ func (r reassigner) dirStates(dirs map[cluster.Replica]string) (map[cluster.Repl
 	return states, nil
 }
 
-// clearThrottles takes back the throttles that no running move needs. What was just cancelled may still be listed, and does not count.
-func (r reassigner) clearThrottles(asked reassignmentFile, cancelled plan.Assignment) error {
-	active, err := r.door.active()
+// clearThrottles removes the throttles that no active reassignment needs. Just cancelled ones may
+// still be listed, and do not count.
+func (r reassigner) clearThrottles(requested reassignmentFile, cancelled plan.Assignment) error {
+	active, err := r.svc.active()
 	if err != nil {
 		return err
 	}
 	for p := range cancelled {
 		delete(active, p)
 	}
-	return r.clear(asked, active)
+	return r.clear(requested, active)
 }
 
-// clear takes back the throttles of the file's topics and of all brokers (which took part is not known any more), but for those of topics and brokers that take part in what still runs.
-func (r reassigner) clear(asked reassignmentFile, active cluster.Moves) error {
-	alive, err := r.door.brokers()
+// clear removes the throttles of the file's topics and of all brokers, since the participants are
+// no longer known. Topics and brokers of active reassignments keep theirs.
+func (r reassigner) clear(requested reassignmentFile, active cluster.Moves) error {
+	alive, err := r.svc.brokers()
 	if err != nil {
 		return err
 	}
@@ -168,14 +171,14 @@ func (r reassigner) clear(asked reassignmentFile, active cluster.Moves) error {
 	for _, b := range alive {
 		involved[b.ID] = true
 	}
-	for _, replicas := range asked.replicas {
+	for _, replicas := range requested.replicas {
 		for _, id := range replicas {
 			involved[id] = true
 		}
 	}
-	topics, brokers := cluster.ThrottlesToEnd(asked.topics(), cli.SortedKeys(involved), active)
+	topics, brokers := cluster.ThrottlesToEnd(requested.topics(), cli.SortedKeys(involved), active)
 	if len(brokers) > 0 {
-		r.say("Clearing broker-level throttles on broker%s %s", cli.Plural(len(brokers)), cli.JoinInts(brokers))
+		r.printLine("Clearing broker-level throttles on broker%s %s", cli.Plural(len(brokers)), cli.JoinInts(brokers))
 		if err := r.setRates(brokers, map[string]string{leaderThrottleRate: "", followerThrottleRate: "", logDirThrottleRate: ""}); err != nil {
 			return err
 		}
@@ -183,10 +186,10 @@ func (r reassigner) clear(asked reassignmentFile, active cluster.Moves) error {
 	if len(topics) == 0 {
 		return nil
 	}
-	r.say("Clearing topic-level throttles on topic%s %s", cli.Plural(len(topics)), strings.Join(topics, ","))
+	r.printLine("Clearing topic-level throttles on topic%s %s", cli.Plural(len(topics)), strings.Join(topics, ","))
 	none := map[string]cluster.ThrottledReplicas{}
 	for _, topic := range topics {
 		none[topic] = cluster.ThrottledReplicas{}
 	}
-	return r.door.setThrottledReplicas(none)
+	return r.svc.setThrottledReplicas(none)
 }

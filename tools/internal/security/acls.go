@@ -33,7 +33,7 @@ var aclsOptions = []options.Option{
 	{Name: "help", Doc: "Print this text."},
 	{Name: "idempotent", Doc: "With --producer: what an idempotent producer needs. One with a transactional id needs no more than that."},
 	{Name: "list", Doc: "Show access lists, of the resources named or of all."},
-	{Name: "operation", Arity: options.Many, Value: "String", Doc: "What is allowed or denied: " + strings.Join(operationWords(allOperations), ", ") + ". (default: All)"},
+	{Name: "operation", Arity: options.Many, Value: "String", Doc: "What is allowed or denied: " + strings.Join(operationNames(allOperations), ", ") + ". (default: All)"},
 	{Name: "principal", Arity: options.Maybe, Value: "String: principal", Doc: "With --list: only those of a principal, as principalType:name. Any number of times."},
 	{Name: "producer", Doc: "What a producer needs: WRITE, DESCRIBE and CREATE on topics."},
 	{Name: "remove", Doc: "Remove access lists."},
@@ -47,7 +47,7 @@ var aclsOptions = []options.Option{
 
 const throughZooKeeper = "Warning: support for ACL configuration directly through the authorizer is deprecated and will be removed in a future release. Please use --bootstrap-server instead to set ACLs through the admin client."
 
-// aclService reads and changes access lists through one of the two doors.
+// aclService reads and changes ACLs, through brokers or directly in ZooKeeper.
 type aclService interface {
 	find(acl.Filter) ([]acl.Binding, error)
 	create([]acl.Binding) error
@@ -57,24 +57,24 @@ type aclService interface {
 
 // ACLs is kafka-acls.
 func ACLs(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	f := cli.Command{Class: "kafka.admin.AclCommand", Intro: "This tool helps to manage acls on kafka.", Options: aclsOptions, OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr}
-	set, code, over := f.Parse(args)
+	cmd := cli.Command{Class: "kafka.admin.AclCommand", Intro: "This tool helps to manage acls on kafka.", Options: aclsOptions, OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr}
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
-	if reason := aclCallMistake(set); reason != "" {
-		return f.Usage(reason)
+	if reason := checkACLArgs(set); reason != "" {
+		return cmd.Usage(reason)
 	}
 	if !set.Has("bootstrap-server") && cli.Compat39() {
 		fmt.Fprintln(stderr, throughZooKeeper)
 	}
-	call, err := readACLCall(set)
-	var bad *cli.BadArgument
+	call, err := readACLArgs(set)
+	var bad *cli.ArgumentError
 	switch {
 	case errors.As(err, &bad):
-		return f.Usage(bad.Reason)
+		return cmd.Usage(bad.Reason)
 	case err == nil:
-		err = runACLs(f, set, call, bufio.NewReader(stdin))
+		err = runACLs(cmd, set, call, bufio.NewReader(stdin))
 	}
 	if err != nil {
 		fmt.Fprintf(stdout, "Error while executing ACL command: %s\n%s\n", cli.ExecutionFailure(err), cli.StackTrace(err))
@@ -83,7 +83,7 @@ func ACLs(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	return 0
 }
 
-func runACLs(f cli.Command, set *options.Set, call aclCall, stdin *bufio.Reader) error {
+func runACLs(cmd cli.Command, set *options.Set, call aclArgs, stdin *bufio.Reader) error {
 	service, err := openACLs(set)
 	if err != nil {
 		return err
@@ -91,19 +91,19 @@ func runACLs(f cli.Command, set *options.Set, call aclCall, stdin *bufio.Reader)
 	defer service.close()
 	switch {
 	case set.Has("add"):
-		err = addACLs(f, service, call)
+		err = addACLs(cmd, service, call)
 	case set.Has("remove"):
-		err = removeACLs(f, service, call, set.Has("force"), stdin)
+		err = removeACLs(cmd, service, call, set.Has("force"), stdin)
 	default:
-		return listACLs(f, service, call)
+		return listACLs(cmd, service, call)
 	}
 	if err != nil || cli.Compat39() {
 		return err
 	}
-	return listACLs(f, service, call) // the older release shows what is there now
+	return listACLs(cmd, service, call) // 2.8 prints the current ACLs afterwards
 }
 
-func addACLs(f cli.Command, service aclService, call aclCall) error {
+func addACLs(cmd cli.Command, service aclService, call aclArgs) error {
 	for _, on := range call.on { // a broker would refuse it after the resources before it were changed
 		if *on.filter.Name == "" {
 			return &cli.Exception{Class: "org.apache.kafka.common.errors.InvalidRequestException", Reason: "Invalid empty resource name"}
@@ -111,7 +111,7 @@ func addACLs(f cli.Command, service aclService, call aclCall) error {
 	}
 	for _, on := range call.on {
 		pattern := acl.Pattern{Resource: on.filter.Resource, Name: *on.filter.Name, Type: on.filter.Type}
-		fmt.Fprintf(f.Stdout, "Adding ACLs for resource `%s`: \n %s \n\n", patternText(pattern.Resource, pattern.Name, pattern.Type), entryLines(on.entries))
+		fmt.Fprintf(cmd.Stdout, "Adding ACLs for resource `%s`: \n %s \n\n", patternText(pattern.Resource, pattern.Name, pattern.Type), entryLines(on.entries))
 		var bindings []acl.Binding
 		for _, e := range on.entries {
 			bindings = append(bindings, acl.Binding{Pattern: pattern, Entry: e})
@@ -123,14 +123,14 @@ func addACLs(f cli.Command, service aclService, call aclCall) error {
 	return nil
 }
 
-func removeACLs(f cli.Command, service aclService, call aclCall, force bool, stdin *bufio.Reader) error {
+func removeACLs(cmd cli.Command, service aclService, call aclArgs, force bool, stdin *bufio.Reader) error {
 	for _, on := range call.on {
 		resource := patternText(on.filter.Resource, *on.filter.Name, on.filter.Type)
 		question := fmt.Sprintf("Are you sure you want to remove ACLs: \n %s \n from resource filter `%s`? (y/n)", entryLines(on.entries), resource)
 		if len(on.entries) == 0 {
 			question = fmt.Sprintf("Are you sure you want to delete all ACLs for resource filter `%s`? (y/n)", resource)
 		}
-		if !force && !confirmed(f, question, stdin) {
+		if !force && !confirmed(cmd, question, stdin) {
 			continue
 		}
 		filters := []acl.Filter{on.filter}
@@ -149,13 +149,13 @@ func removeACLs(f cli.Command, service aclService, call aclCall, force bool, std
 	return nil
 }
 
-func confirmed(f cli.Command, question string, stdin *bufio.Reader) bool {
-	fmt.Fprintln(f.Stdout, question)
+func confirmed(cmd cli.Command, question string, stdin *bufio.Reader) bool {
+	fmt.Fprintln(cmd.Stdout, question)
 	line, _ := stdin.ReadString('\n')
 	return strings.EqualFold(strings.TrimRight(line, "\r\n"), "y")
 }
 
-func listACLs(f cli.Command, service aclService, call aclCall) error {
+func listACLs(cmd cli.Command, service aclService, call aclArgs) error {
 	filters := call.filters
 	if len(filters) == 0 {
 		filters = []acl.Filter{everyACL}
@@ -173,16 +173,16 @@ func listACLs(f cli.Command, service aclService, call aclCall) error {
 		}
 	}
 	if len(call.principals) == 0 {
-		printACLs(f, all)
+		printACLs(cmd, all)
 	}
 	for _, principal := range call.principals {
-		fmt.Fprintf(f.Stdout, "ACLs for principal `%s`\n", principal)
-		printACLs(f, slices.DeleteFunc(slices.Clone(all), func(b acl.Binding) bool { return b.Principal != principal.String() }))
+		fmt.Fprintf(cmd.Stdout, "ACLs for principal `%s`\n", principal)
+		printACLs(cmd, slices.DeleteFunc(slices.Clone(all), func(b acl.Binding) bool { return b.Principal != principal.String() }))
 	}
 	return nil
 }
 
-func printACLs(f cli.Command, bindings []acl.Binding) {
+func printACLs(cmd cli.Command, bindings []acl.Binding) {
 	var patterns []acl.Pattern
 	entries := map[acl.Pattern][]acl.Entry{}
 	for _, b := range bindings {
@@ -192,7 +192,7 @@ func printACLs(f cli.Command, bindings []acl.Binding) {
 		entries[b.Pattern] = append(entries[b.Pattern], b.Entry)
 	}
 	for _, p := range patterns {
-		fmt.Fprintf(f.Stdout, "Current ACLs for resource `%s`: \n %s \n\n", patternText(p.Resource, p.Name, p.Type), entryLines(entries[p]))
+		fmt.Fprintf(cmd.Stdout, "Current ACLs for resource `%s`: \n %s \n\n", patternText(p.Resource, p.Name, p.Type), entryLines(entries[p]))
 	}
 }
 

@@ -12,14 +12,15 @@ import (
 	"barnabas/tools/options"
 )
 
-// aclCall is what kafka-acls was asked for.
-type aclCall struct {
+// aclArgs holds the parsed arguments of kafka-acls.
+type aclArgs struct {
 	on         []aclsOn
 	filters    []acl.Filter // of a list; none means all
 	principals []acl.Principal
 }
 
-// aclsOn are the entries that are to be added to, or removed from, what a filter chooses; no entries mean all of them.
+// aclsOn are the entries to add to, or remove from, the resources of a filter. No entries means
+// all.
 type aclsOn struct {
 	filter  acl.Filter
 	entries []acl.Entry
@@ -29,13 +30,13 @@ var everyACL = acl.Filter{Resource: kmsg.ACLResourceTypeAny, Type: kmsg.ACLResou
 
 var clusterACLs = acl.Filter{Resource: kmsg.ACLResourceTypeCluster, Name: kmsg.StringPtr(acl.ClusterName), Type: kmsg.ACLResourcePatternTypeLiteral, Operation: kmsg.ACLOperationAny, Permission: kmsg.ACLPermissionTypeAny}
 
-// aclCallMistake tells why options do not go together, "" when they do.
-func aclCallMistake(set *options.Set) string {
+// checkACLArgs returns why the options are invalid together, or "".
+func checkACLArgs(set *options.Set) string {
 	switch {
 	case set.Has("bootstrap-server") && set.Has("authorizer"):
 		return "Only one of --bootstrap-server or --authorizer must be specified"
 	case !set.Has("bootstrap-server") && !set.Has("authorizer-properties"):
-		return cli.Missing("authorizer-properties")
+		return cli.MissingOption("authorizer-properties")
 	case set.Has("command-config") && !set.Has("bootstrap-server"):
 		return "The --command-config option can only be used with --bootstrap-server option"
 	case set.Has("authorizer-properties") && set.Has("bootstrap-server"):
@@ -60,7 +61,7 @@ func aclCallMistake(set *options.Set) string {
 	} {
 		for _, other := range against.excluded {
 			if set.Has(against.used) && set.Has(other) {
-				return cli.NotTogether(against.used, other)
+				return cli.ConflictingOptions(against.used, other)
 			}
 		}
 	}
@@ -77,8 +78,8 @@ func aclCallMistake(set *options.Set) string {
 	return ""
 }
 
-// readACLCall reads what is asked for; a BadArgument is to be shown with the help.
-func readACLCall(set *options.Set) (call aclCall, err error) {
+// readACLArgs parses the arguments. A ArgumentError is to be printed with the help.
+func readACLArgs(set *options.Set) (call aclArgs, err error) {
 	pattern, err := readPatternType(set)
 	if err != nil {
 		return call, err
@@ -88,20 +89,20 @@ func readACLCall(set *options.Set) (call aclCall, err error) {
 		return call, err
 	}
 	if set.Has("add") && pattern != kmsg.ACLResourcePatternTypeLiteral && pattern != kmsg.ACLResourcePatternTypePrefixed {
-		return call, &cli.BadArgument{Reason: fmt.Sprintf("A '--resource-pattern-type' value of '%s' is not valid when adding acls.", pattern)}
+		return call, &cli.ArgumentError{Reason: fmt.Sprintf("A '--resource-pattern-type' value of '%s' is not valid when adding acls.", pattern)}
 	}
 	if len(call.filters) == 0 {
-		return call, &cli.BadArgument{Reason: "You must provide at least one resource: --topic <topic> or --cluster or --group <group> or --delegation-token <Delegation Token ID>"}
+		return call, &cli.ArgumentError{Reason: "You must provide at least one resource: --topic <topic> or --cluster or --group <group> or --delegation-token <Delegation Token ID>"}
 	}
-	if call.on, err = entriesAsked(set, call.filters); err != nil {
+	if call.on, err = requestedEntries(set, call.filters); err != nil {
 		return call, err
 	}
 	for _, on := range call.on {
-		if err := makesSense(on); err != nil {
+		if err := checkOperations(on); err != nil {
 			return call, err
 		}
 		if set.Has("add") && len(on.entries) == 0 {
-			return call, &cli.BadArgument{Reason: "You must specify one of: --allow-principal, --deny-principal when trying to add ACLs."}
+			return call, &cli.ArgumentError{Reason: "You must specify one of: --allow-principal, --deny-principal when trying to add ACLs."}
 		}
 	}
 	return call, nil
@@ -114,7 +115,7 @@ func readPatternType(set *options.Set) (kmsg.ACLResourcePatternType, error) {
 	}
 	pattern, err := kmsg.ParseACLResourcePatternType(text)
 	if err != nil {
-		return 0, &cli.BadArgument{Reason: "Unknown resource-pattern-type: " + text}
+		return 0, &cli.ArgumentError{Reason: "Unknown resource-pattern-type: " + text}
 	}
 	return pattern, nil
 }
@@ -146,7 +147,7 @@ func resourceFilters(set *options.Set, pattern kmsg.ACLResourcePatternType) []ac
 	return filters
 }
 
-// needs are those of the roles that were named, or the operations that were spelled out.
+// needs are the operations of --producer and --consumer, or those given by --operation.
 func needs(set *options.Set) []acl.Need {
 	if !set.Has("producer") && !set.Has("consumer") {
 		return []acl.Need{{Resource: kmsg.ACLResourceTypeAny, Operations: readOperations(set)}}
@@ -164,8 +165,8 @@ func needs(set *options.Set) []acl.Need {
 	return all
 }
 
-// entriesAsked lists the entries of each resource.
-func entriesAsked(set *options.Set, filters []acl.Filter) ([]aclsOn, error) {
+// requestedEntries lists the entries of each resource.
+func requestedEntries(set *options.Set, filters []acl.Filter) ([]aclsOn, error) {
 	var on []aclsOn
 	for _, n := range needs(set) {
 		entries, err := entriesOf(set, n.Operations)
@@ -196,7 +197,7 @@ func withEntries(on []aclsOn, f acl.Filter, entries []acl.Entry) []aclsOn {
 	return on
 }
 
-// entriesOf allows and denies operations to whom options name, from the hosts that they name.
+// entriesOf builds the allow and deny entries for the principals and hosts in the options.
 func entriesOf(set *options.Set, ops []kmsg.ACLOperation) ([]acl.Entry, error) {
 	var entries []acl.Entry
 	for _, side := range []struct {
@@ -241,7 +242,7 @@ func readOperations(set *options.Set) []kmsg.ACLOperation {
 	}
 	var ops []kmsg.ACLOperation
 	for _, text := range texts {
-		op, _ := kmsg.ParseACLOperation(strings.TrimSpace(text)) // what is unknown makes no sense for any resource
+		op, _ := kmsg.ParseACLOperation(strings.TrimSpace(text)) // an unknown operation is invalid for every resource
 		ops = append(ops, op)
 	}
 	return ops
@@ -254,8 +255,8 @@ var allOperations = []kmsg.ACLOperation{
 	kmsg.ACLOperationIdempotentWrite, kmsg.ACLOperationCreateTokens, kmsg.ACLOperationDescribeTokens,
 }
 
-// operationWords are operations as people write them: AlterConfigs.
-func operationWords(ops []kmsg.ACLOperation) []string {
+// operationNames returns the operations' names in camel case, such as AlterConfigs.
+func operationNames(ops []kmsg.ACLOperation) []string {
 	words := make([]string, len(ops))
 	for i, op := range ops {
 		words[i] = acl.Word(op.String())
@@ -263,12 +264,13 @@ func operationWords(ops []kmsg.ACLOperation) []string {
 	return words
 }
 
-// makesSense tells which operations a resource has, where others were asked for.
-func makesSense(on aclsOn) error {
+// checkOperations refuses operations that a resource type does not support, and lists the valid
+// ones.
+func checkOperations(on aclsOn) error {
 	valid := append(slices.Clone(acl.Operations(on.filter.Resource)), kmsg.ACLOperationAll)
 	for _, e := range on.entries {
 		if !slices.Contains(valid, e.Operation) {
-			return &cli.BadArgument{Reason: fmt.Sprintf("ResourceType %s only supports operations %s", on.filter.Resource, strings.Join(operationWords(valid), ", "))}
+			return &cli.ArgumentError{Reason: fmt.Sprintf("ResourceType %s only supports operations %s", on.filter.Resource, strings.Join(operationNames(valid), ", "))}
 		}
 	}
 	return nil

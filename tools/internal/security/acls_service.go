@@ -29,7 +29,7 @@ func openACLs(set *options.Set) (aclService, error) {
 	return &aclsByBroker{client}, nil
 }
 
-// aclsByBroker asks any broker.
+// aclsByBroker sends its requests to any broker.
 type aclsByBroker struct{ client *kgo.Client }
 
 func (s *aclsByBroker) close() { s.client.Close() }
@@ -53,15 +53,15 @@ type aclsByZooKeeper struct {
 	lists *admin.ACLs
 }
 
-// aclWork bounds what is done in ZooKeeper for one call.
-const aclWork = time.Minute
+// zooKeeperTimeout limits the ZooKeeper operations of one command.
+const zooKeeperTimeout = time.Minute
 
 func openACLsByZooKeeper(set *options.Set) (aclService, error) {
 	properties := map[string]string{}
 	for _, pair := range set.Values("authorizer-properties") {
 		key, value, ok := strings.Cut(pair, "=")
 		if !ok {
-			return nil, &cli.BadArgument{Reason: "Invalid command line properties: " + pair}
+			return nil, &cli.ArgumentError{Reason: "Invalid command line properties: " + pair}
 		}
 		properties[key] = value
 	}
@@ -78,16 +78,16 @@ func openACLsByZooKeeper(set *options.Set) (aclService, error) {
 	case err != nil:
 		return nil, err
 	case servers == "":
-		return nil, &cli.BadArgument{Reason: "--authorizer-properties needs zookeeper.connect=host:port"}
+		return nil, &cli.ArgumentError{Reason: "--authorizer-properties needs zookeeper.connect=host:port"}
 	case class != "" && !strings.HasSuffix(class, "AclAuthorizer"):
-		return nil, &cli.BadArgument{Reason: "there is no authorizer " + class + " here; kafka.security.authorizer.AclAuthorizer is the one that keeps access lists in ZooKeeper"}
+		return nil, &cli.ArgumentError{Reason: "there is no authorizer " + class + " here; kafka.security.authorizer.AclAuthorizer is the one that keeps access lists in ZooKeeper"}
 	}
 	zk, err := connect.ZooKeeper(servers, tlsFile, "authorizer.")
 	if err != nil {
 		return nil, err
 	}
 	s := &aclsByZooKeeper{zk, admin.NewACLs(zk, acl.Policy{})}
-	ctx, cancel := context.WithTimeout(context.Background(), aclWork)
+	ctx, cancel := context.WithTimeout(context.Background(), zooKeeperTimeout)
 	defer cancel()
 	if err := s.lists.Load(ctx); err != nil {
 		zk.Close()
@@ -101,13 +101,13 @@ func (s *aclsByZooKeeper) close() { s.zk.Close() }
 func (s *aclsByZooKeeper) find(f acl.Filter) ([]acl.Binding, error) { return s.lists.Find(f), nil }
 
 func (s *aclsByZooKeeper) create(bindings []acl.Binding) error {
-	ctx, cancel := context.WithTimeout(context.Background(), aclWork)
+	ctx, cancel := context.WithTimeout(context.Background(), zooKeeperTimeout)
 	defer cancel()
 	return errors.Join(s.lists.Create(ctx, bindings)...)
 }
 
 func (s *aclsByZooKeeper) remove(filters []acl.Filter) error {
-	ctx, cancel := context.WithTimeout(context.Background(), aclWork)
+	ctx, cancel := context.WithTimeout(context.Background(), zooKeeperTimeout)
 	defer cancel()
 	var errs []error
 	for _, deleted := range s.lists.Delete(ctx, filters) {

@@ -12,9 +12,9 @@ import (
 	"barnabas/zkstate/zktest"
 )
 
-func runACLTool(answers string, args ...string) tooltest.Result {
+func runACLTool(responses string, args ...string) tooltest.Result {
 	return tooltest.Run(func(args []string, out, errs *bytes.Buffer) int {
-		return ACLs(args, strings.NewReader(answers), out, errs)
+		return ACLs(args, strings.NewReader(responses), out, errs)
 	}, args...)
 }
 
@@ -48,8 +48,8 @@ func TestACLCallsThatMakeNoSense(t *testing.T) {
 func TestACLsAreAddedListedAndRemovedInZooKeeper(t *testing.T) {
 	t.Setenv("BARNABAS_COMPAT", "3.9.1")
 	zk := zktest.Embedded(t)
-	run := func(answers string, args ...string) string {
-		got := runACLTool(answers, append([]string{"--authorizer-properties", "zookeeper.connect=" + zk.Addr()}, args...)...)
+	run := func(responses string, args ...string) string {
+		got := runACLTool(responses, append([]string{"--authorizer-properties", "zookeeper.connect=" + zk.Addr()}, args...)...)
 		require.Zero(t, got.Code, got.Stdout+got.Stderr)
 		return got.Stdout
 	}
@@ -97,7 +97,7 @@ func TestTheOlderReleaseShowsWhatIsThereAfterAChange(t *testing.T) {
 	assert.Empty(t, run("--remove", "--force"))
 }
 
-func TestWhatTheAuthorizersPropertiesLackIsSaid(t *testing.T) {
+func TestMissingAuthorizerPropertiesAreReported(t *testing.T) {
 	for args, want := range map[string]string{
 		"--authorizer-properties zookeeper --list":                                              "Invalid command line properties: zookeeper",
 		"--authorizer-properties a=b --list":                                                    "--authorizer-properties needs zookeeper.connect=host:port",

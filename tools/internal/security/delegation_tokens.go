@@ -36,11 +36,11 @@ var delegationTokenOptions = []options.Option{
 	{Name: "version", Doc: "Print the version."},
 }
 
-// tokenActions are what can be done: what each needs, and what makes no sense with it.
+// tokenActions are the actions, each with its required and conflicting options.
 var tokenActions = []struct {
 	name          string
 	needs, denies []string
-	run           func(f cli.Command, client *kgo.Client, set *options.Set) error
+	run           func(cmd cli.Command, client *kgo.Client, set *options.Set) error
 }{
 	{"create", []string{"max-life-time-period"}, []string{"hmac", "renew-time-period", "expiry-time-period"}, createToken},
 	{"renew", []string{"hmac", "renew-time-period"}, []string{"renewer-principal", "max-life-time-period", "expiry-time-period", "owner-principal"}, renewToken},
@@ -50,25 +50,25 @@ var tokenActions = []struct {
 
 // DelegationTokens is kafka-delegation-tokens.
 func DelegationTokens(args []string, _ io.Reader, stdout, stderr io.Writer) int {
-	f := cli.Command{Class: "kafka.admin.DelegationTokenCommand", Intro: "This tool helps to create, renew, expire, or describe delegation tokens.", Options: delegationTokenOptions,
+	cmd := cli.Command{Class: "kafka.admin.DelegationTokenCommand", Intro: "This tool helps to create, renew, expire, or describe delegation tokens.", Options: delegationTokenOptions,
 		OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr}
 	if cli.Compat39() {
-		f.OnParseError = cli.OnlyReason
+		cmd.OnParseError = cli.OnlyReason
 	}
-	set, code, over := f.Parse(args)
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
 	run, reason := tokenAction(set)
 	if reason != "" {
-		return f.Usage(reason)
+		return cmd.Usage(reason)
 	}
 	client, err := connectForTokens(set)
 	if err != nil {
-		return f.Uncaught(err)
+		return cmd.Uncaught(err)
 	}
 	defer client.Close()
-	switch err := run(f, client, set); {
+	switch err := run(cmd, client, set); {
 	case err == nil:
 		return 0
 	case cli.Compat39():
@@ -79,7 +79,7 @@ func DelegationTokens(args []string, _ io.Reader, stdout, stderr io.Writer) int 
 	return 1
 }
 
-// tokenAction finds what is to be done, or why options do not go together.
+// tokenAction returns the action, or why the options are invalid together.
 func tokenAction(set *options.Set) (run func(cli.Command, *kgo.Client, *options.Set) error, mistake string) {
 	needs := []string{"bootstrap-server", "command-config"}
 	actions := 0
@@ -94,37 +94,39 @@ func tokenAction(set *options.Set) (run func(cli.Command, *kgo.Client, *options.
 	}
 	for _, needed := range needs {
 		if !set.Has(needed) {
-			return nil, cli.Missing(needed)
+			return nil, cli.MissingOption(needed)
 		}
 	}
 	for _, a := range tokenActions {
 		for _, denied := range a.denies {
 			if set.Has(a.name) && set.Has(denied) {
-				return nil, cli.NotTogether(a.name, denied)
+				return nil, cli.ConflictingOptions(a.name, denied)
 			}
 		}
 	}
 	return run, ""
 }
 
-// connectForTokens makes a client that does not ask an older broker for a token for somebody else: it would make one for whoever asks.
+// connectForTokens creates a client that never requests a token for another owner from an older
+// broker, which would create it for the requester.
 func connectForTokens(set *options.Set) (*kgo.Client, error) {
-	settings, err := connect.AdminClient.Settings(set)
+	props, err := connect.AdminClient.Properties(set)
 	if err != nil {
 		return nil, err
 	}
 	if !set.Has("create") || !set.Has("owner-principal") {
-		return connect.NewClient(settings)
+		return connect.NewClient(props)
 	}
 	var least kversion.Versions
 	least.SetMaxKeyVersion(kmsg.CreateDelegationToken.Int16(), createForOthers)
-	return connect.NewClient(settings, kgo.MinVersions(&least))
+	return connect.NewClient(props, kgo.MinVersions(&least))
 }
 
-// createForOthers is the version of CreateDelegationToken from which on a request can name another owner (KIP-373).
+// createForOthers is the version of CreateDelegationToken from which on a request can name another
+// owner (KIP-373).
 const createForOthers = 3
 
-func createToken(f cli.Command, client *kgo.Client, set *options.Set) error {
+func createToken(cmd cli.Command, client *kgo.Client, set *options.Set) error {
 	renewers, err := readPrincipals(set.Values("renewer-principal"))
 	if err != nil {
 		return err
@@ -133,7 +135,7 @@ func createToken(f cli.Command, client *kgo.Client, set *options.Set) error {
 	if req.MaxLifetimeMillis, err = set.Int("max-life-time-period", 0); err != nil {
 		return err
 	}
-	fmt.Fprintf(f.Stdout, "Calling create token operation with renewers :%s , max-life-time-period :%d\n", principalTexts(renewers), req.MaxLifetimeMillis)
+	fmt.Fprintf(cmd.Stdout, "Calling create token operation with renewers :%s , max-life-time-period :%d\n", principalTexts(renewers), req.MaxLifetimeMillis)
 	for _, r := range renewers {
 		req.Renewers = append(req.Renewers, kmsg.CreateDelegationTokenRequestRenewer{PrincipalType: r.Type, PrincipalName: r.Name})
 	}
@@ -151,18 +153,18 @@ func createToken(f cli.Command, client *kgo.Client, set *options.Set) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(f.Stdout, "Created delegation token with tokenId : %s\n", resp.TokenID)
+	fmt.Fprintf(cmd.Stdout, "Created delegation token with tokenId : %s\n", resp.TokenID)
 	row := tokenRow{
 		id: resp.TokenID, hmac: resp.HMAC, owner: acl.Principal{Type: resp.PrincipalType, Name: resp.PrincipalName}, renewers: renewers,
 		requester: acl.Principal{Type: resp.TokenRequesterPrincipalType, Name: resp.TokenRequesterPrincipalName},
 		issued:    resp.IssueTimestamp, expires: resp.ExpiryTimestamp, latest: resp.MaxTimestamp,
 	}
-	printTokens(f, []tokenRow{row})
+	printTokens(cmd, []tokenRow{row})
 	return nil
 }
 
-func renewToken(f cli.Command, client *kgo.Client, set *options.Set) error {
-	return moveTokenEnd(f, set, "renew", "renew-time-period", func(hmac []byte, period int64) (int64, int16, error) {
+func renewToken(cmd cli.Command, client *kgo.Client, set *options.Set) error {
+	return changeTokenExpiry(cmd, set, "renew", "renew-time-period", func(hmac []byte, period int64) (int64, int16, error) {
 		req := kmsg.NewPtrRenewDelegationTokenRequest()
 		req.HMAC, req.RenewTimeMillis = hmac, period
 		resp, err := req.RequestWith(context.Background(), client)
@@ -173,8 +175,8 @@ func renewToken(f cli.Command, client *kgo.Client, set *options.Set) error {
 	})
 }
 
-func expireToken(f cli.Command, client *kgo.Client, set *options.Set) error {
-	return moveTokenEnd(f, set, "expire", "expiry-time-period", func(hmac []byte, period int64) (int64, int16, error) {
+func expireToken(cmd cli.Command, client *kgo.Client, set *options.Set) error {
+	return changeTokenExpiry(cmd, set, "expire", "expiry-time-period", func(hmac []byte, period int64) (int64, int16, error) {
 		req := kmsg.NewPtrExpireDelegationTokenRequest()
 		req.HMAC, req.ExpiryPeriodMillis = hmac, period
 		resp, err := req.RequestWith(context.Background(), client)
@@ -185,8 +187,8 @@ func expireToken(f cli.Command, client *kgo.Client, set *options.Set) error {
 	})
 }
 
-// moveTokenEnd asks for another end of the token of --hmac.
-func moveTokenEnd(f cli.Command, set *options.Set, operation, option string, ask func(hmac []byte, period int64) (expires int64, code int16, err error)) error {
+// changeTokenExpiry changes the expiry time of the token of --hmac.
+func changeTokenExpiry(cmd cli.Command, set *options.Set, operation, option string, ask func(hmac []byte, period int64) (expires int64, code int16, err error)) error {
 	text, err := set.Value("hmac")
 	if err != nil {
 		return err
@@ -199,10 +201,10 @@ func moveTokenEnd(f cli.Command, set *options.Set, operation, option string, ask
 	if operation == "expire" && !cli.Compat39() {
 		before = " "
 	}
-	fmt.Fprintf(f.Stdout, "Calling %s token operation with hmac :%s , %s-time-period :%s%d\n", operation, text, operation, before, period)
+	fmt.Fprintf(cmd.Stdout, "Calling %s token operation with hmac :%s , %s-time-period :%s%d\n", operation, text, operation, before, period)
 	hmac, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
-		return &cli.BadArgument{Reason: "--hmac is not base64: " + err.Error()}
+		return &cli.ArgumentError{Reason: "--hmac is not base64: " + err.Error()}
 	}
 	expires, code, err := ask(hmac, period)
 	if err == nil {
@@ -211,26 +213,27 @@ func moveTokenEnd(f cli.Command, set *options.Set, operation, option string, ask
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(f.Stdout, "Completed %s operation. New expiry date : %s", operation, tokenDate(expires))
+	fmt.Fprintf(cmd.Stdout, "Completed %s operation. New expiry date : %s", operation, tokenDate(expires))
 	if !cli.Compat39() {
-		fmt.Fprintln(f.Stdout)
+		fmt.Fprintln(cmd.Stdout)
 	}
 	return nil
 }
 
-// describeTokens asks for all tokens when no owner is named, as the help says and 2.8's tool does; that of 3.9 asks for those of nobody then, and finds none.
-func describeTokens(f cli.Command, client *kgo.Client, set *options.Set) error {
+// describeTokens requests all tokens when no owner is given, as the help says and 2.8's tool does.
+// 3.9's tool sends an empty owner list and finds none.
+func describeTokens(cmd cli.Command, client *kgo.Client, set *options.Set) error {
 	owners, err := readPrincipals(set.Values("owner-principal"))
 	if err != nil {
 		return err
 	}
 	switch {
 	case len(owners) == 0:
-		fmt.Fprintln(f.Stdout, "Calling describe token operation for current user.")
+		fmt.Fprintln(cmd.Stdout, "Calling describe token operation for current user.")
 	case cli.Compat39():
-		fmt.Fprintf(f.Stdout, "Calling describe token operation for owners: %s\n", principalTexts(owners))
+		fmt.Fprintf(cmd.Stdout, "Calling describe token operation for owners: %s\n", principalTexts(owners))
 	default:
-		fmt.Fprintf(f.Stdout, "Calling describe token operation for owners :%s\n", principalTexts(owners))
+		fmt.Fprintf(cmd.Stdout, "Calling describe token operation for owners :%s\n", principalTexts(owners))
 	}
 	req := kmsg.NewPtrDescribeDelegationTokenRequest()
 	for _, o := range owners {
@@ -243,9 +246,9 @@ func describeTokens(f cli.Command, client *kgo.Client, set *options.Set) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(f.Stdout, "Total number of tokens : %d", len(resp.TokenDetails))
+	fmt.Fprintf(cmd.Stdout, "Total number of tokens : %d", len(resp.TokenDetails))
 	if !cli.Compat39() {
-		fmt.Fprintln(f.Stdout)
+		fmt.Fprintln(cmd.Stdout)
 	}
 	var rows []tokenRow
 	for _, d := range resp.TokenDetails {
@@ -259,7 +262,7 @@ func describeTokens(f cli.Command, client *kgo.Client, set *options.Set) error {
 		}
 		rows = append(rows, row)
 	}
-	printTokens(f, rows)
+	printTokens(cmd, rows)
 	return nil
 }
 
@@ -281,7 +284,7 @@ type tokenRow struct {
 }
 
 // printTokens prints the table, which has a column more since 3.9.
-func printTokens(f cli.Command, rows []tokenRow) {
+func printTokens(cmd cli.Command, rows []tokenRow) {
 	columns := []string{"TOKENID", "HMAC", "OWNER", "REQUESTER", "RENEWERS", "ISSUEDATE", "EXPIRYDATE", "MAXDATE"}
 	const requester = 3
 	cells := func(row []string) string {
@@ -295,12 +298,12 @@ func printTokens(f cli.Command, rows []tokenRow) {
 		}
 		return strings.Join(padded, " ")
 	}
-	fmt.Fprintf(f.Stdout, "\n%s", cells(columns))
+	fmt.Fprintf(cmd.Stdout, "\n%s", cells(columns))
 	if cli.Compat39() {
-		fmt.Fprintln(f.Stdout)
+		fmt.Fprintln(cmd.Stdout)
 	}
 	for _, r := range rows {
-		fmt.Fprintf(f.Stdout, "\n%s\n", cells([]string{r.id, base64.StdEncoding.EncodeToString(r.hmac), r.owner.String(), r.requester.String(), principalTexts(r.renewers),
+		fmt.Fprintf(cmd.Stdout, "\n%s\n", cells([]string{r.id, base64.StdEncoding.EncodeToString(r.hmac), r.owner.String(), r.requester.String(), principalTexts(r.renewers),
 			tokenDate(r.issued), tokenDate(r.expires), tokenDate(r.latest)}))
 	}
 }

@@ -26,23 +26,24 @@ var securityMigrationOptions = []options.Option{
 	{Name: "zookeeper.session.timeout", Arity: options.One, Value: "Integer", Doc: "Timeout of the session, in milliseconds. Default: 30000."},
 }
 
-// SecurityMigration is zookeeper-security-migration: it gives Kafka's znodes the access lists that zookeeper.set.acl gives new ones, or takes them away.
+// SecurityMigration is zookeeper-security-migration: it sets on Kafka's znodes the ACLs that
+// zookeeper.set.acl gives new ones, or opens them again.
 func SecurityMigration(args []string, _ io.Reader, stdout, stderr io.Writer) int {
-	f := cli.Command{Class: "kafka.admin.ZkSecurityMigrator", Options: securityMigrationOptions, OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr,
+	cmd := cli.Command{Class: "kafka.admin.ZkSecurityMigrator", Options: securityMigrationOptions, OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr,
 		Intro: "ZooKeeper Migration Tool Help. This tool updates the ACLs of znodes as part of the process of setting up ZooKeeper authentication."}
-	set, code, over := f.Parse(args)
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
-	code, err := migrateSecurity(f, set)
+	code, err := migrateSecurity(cmd, set)
 	if err != nil {
-		fmt.Fprint(f.Stderr, cli.StackTrace(err)) // caught and printed by the original
+		fmt.Fprint(cmd.Stderr, cli.StackTrace(err)) // caught and printed by Kafka's tool
 		return 1
 	}
 	return code
 }
 
-func migrateSecurity(f cli.Command, set *options.Set) (code int, err error) {
+func migrateSecurity(cmd cli.Command, set *options.Set) (code int, err error) {
 	tlsFile, err := set.Value("zk-tls-config-file")
 	if err != nil {
 		return 0, err
@@ -54,20 +55,20 @@ func migrateSecurity(f cli.Command, set *options.Set) (code int, err error) {
 	}
 	if !access.Known() {
 		if file := config.LoginFile(javaOptions); file != "" {
-			fmt.Fprintf(f.Stdout, "ERROR: Security isn't enabled, most likely the file isn't set properly: %s\n", file)
+			fmt.Fprintf(cmd.Stdout, "ERROR: Security isn't enabled, most likely the file isn't set properly: %s\n", file)
 		} else {
-			fmt.Fprintln(f.Stderr, "ERROR: No JAAS configuration file has been specified and no TLS client certificate has been specified. Please make sure that you set the system property "+
+			fmt.Fprintln(cmd.Stderr, "ERROR: No JAAS configuration file has been specified and no TLS client certificate has been specified. Please make sure that you set the system property "+
 				"java.security.auth.login.config or provide a ZooKeeper client TLS configuration via --zk-tls-config-file <filename> identifying at least zookeeper.ssl.client.enable, "+
 				"zookeeper.clientCnxnSocket, and zookeeper.ssl.keystore.location")
 		}
-		return 0, &cli.BadArgument{Reason: "Incorrect configuration"}
+		return 0, &cli.ArgumentError{Reason: "Incorrect configuration"}
 	}
 	acl, err := set.Value("zookeeper.acl")
 	if err != nil {
 		return 0, err
 	}
 	if acl != "secure" && acl != "unsecure" {
-		return f.Usage(f.Intro), nil
+		return cmd.Usage(cmd.Intro), nil
 	}
 	servers, err := set.Value("zookeeper.connect")
 	if err != nil {
@@ -76,11 +77,11 @@ func migrateSecurity(f cli.Command, set *options.Set) (code int, err error) {
 	if servers == "" {
 		servers = "localhost:2181"
 	}
-	session, err := set.Int("zookeeper.session.timeout", connect.ToolsTimeout.Milliseconds())
+	session, err := set.Int("zookeeper.session.timeout", connect.ZooKeeperTimeout.Milliseconds())
 	if err != nil {
 		return 0, err
 	}
-	connection, err := set.Int("zookeeper.connection.timeout", connect.ToolsTimeout.Milliseconds())
+	connection, err := set.Int("zookeeper.connection.timeout", connect.ZooKeeperTimeout.Milliseconds())
 	if err != nil {
 		return 0, err
 	}
@@ -89,20 +90,20 @@ func migrateSecurity(f cli.Command, set *options.Set) (code int, err error) {
 		return 0, err
 	}
 	defer zk.Close()
-	return resetACLs(f, zk, set.Has("enable.path.check"))
+	return resetACLs(cmd, zk, set.Has("enable.path.check"))
 }
 
-func resetACLs(f cli.Command, zk *zkstate.Client, onlyWhole bool) (code int, err error) {
-	ctx := context.Background() // large trees take long; a session that ends ends it
+func resetACLs(cmd cli.Command, zk *zkstate.Client, onlyWhole bool) (code int, err error) {
+	ctx := context.Background() // no timeout: large trees take long, and a session expiry ends it
 	missing, err := zk.MissingSecureRoots(ctx)
 	if err != nil {
 		return 0, err
 	}
 	if len(missing) > 0 {
-		fmt.Fprintf(f.Stdout, "Warning: The following secure root paths do not exist in ZooKeeper: %s\n", strings.Join(missing, ","))
-		fmt.Fprintln(f.Stdout, "That might be due to an incorrect chroot is specified when executing the command.")
+		fmt.Fprintf(cmd.Stdout, "Warning: The following secure root paths do not exist in ZooKeeper: %s\n", strings.Join(missing, ","))
+		fmt.Fprintln(cmd.Stdout, "That might be due to an incorrect chroot is specified when executing the command.")
 		if onlyWhole {
-			fmt.Fprintln(f.Stdout, "Exit the command.")
+			fmt.Fprintln(cmd.Stdout, "Exit the command.")
 			return 1, nil
 		}
 	}

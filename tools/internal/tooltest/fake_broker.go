@@ -11,8 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// FakeBroker is the address of one that leads partition t-0, and answers Produce and ListOffsets as a test says.
-func FakeBroker(t *testing.T, answer func(kmsg.Request) kmsg.Response) string {
+// FakeBroker starts a broker that leads partition t-0 and returns its address. The test supplies
+// the Produce and ListOffsets responses.
+func FakeBroker(t *testing.T, respond func(kmsg.Request) kmsg.Response) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = listener.Close() })
@@ -28,17 +29,17 @@ func FakeBroker(t *testing.T, answer func(kmsg.Request) kmsg.Response) string {
 			return &kmsg.MetadataResponse{Brokers: []kmsg.MetadataResponseBroker{{Host: "127.0.0.1", Port: int32(listener.Addr().(*net.TCPAddr).Port)}},
 				Topics: []kmsg.MetadataResponseTopic{{Topic: kmsg.StringPtr("t"), Partitions: []kmsg.MetadataResponseTopicPartition{{}}}}}
 		}
-		return answer(req)
+		return respond(req)
 	}
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
-			go answerOn(conn, all)
+			go serveConn(conn, all)
 		}
 	}()
 	return listener.Addr().String()
 }
 
-func answerOn(conn net.Conn, answer func(kmsg.Request) kmsg.Response) {
+func serveConn(conn net.Conn, respond func(kmsg.Request) kmsg.Response) {
 	defer conn.Close()
 	var size int32
 	for binary.Read(conn, binary.BigEndian, &size) == nil {
@@ -56,7 +57,7 @@ func answerOn(conn net.Conn, answer func(kmsg.Request) kmsg.Response) {
 		if req.ReadFrom(in.Src) != nil {
 			return
 		}
-		resp := answer(req)
+		resp := respond(req)
 		resp.SetVersion(req.GetVersion())
 		_, _ = conn.Write(kbin.AppendBytes(nil, resp.AppendTo(kbin.AppendInt32(nil, correlation)))) // the next read fails too
 	}

@@ -12,7 +12,7 @@ import (
 	"barnabas/tools/options"
 )
 
-// Result is what a command did.
+// Result is a tool's exit code and output.
 type Result struct {
 	Code           int
 	Stdout, Stderr string

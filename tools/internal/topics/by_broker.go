@@ -14,17 +14,17 @@ import (
 	"barnabas/tools/internal/cli"
 )
 
-// topicsByBroker asks brokers, as --bootstrap-server wants it.
-type topicsByBroker struct {
+// byBroker implements --bootstrap-server.
+type byBroker struct {
 	client  *kgo.Client
 	cluster *cluster.Cluster
 }
 
-func (s *topicsByBroker) close() { s.client.Close() }
+func (s *byBroker) close() { s.client.Close() }
 
 func topicExists(err error) bool { return errors.Is(err, kerr.TopicAlreadyExists) }
 
-func (s *topicsByBroker) create(a topicAsked) error {
+func (s *byBroker) create(a topicArgs) error {
 	spec := cluster.TopicSpec{Name: a.topic, Partitions: a.partitions, ReplicationFactor: a.replicationFactor, Assignment: a.assignment}
 	for _, c := range a.configs {
 		name, value, _ := strings.Cut(c, "=")
@@ -33,7 +33,7 @@ func (s *topicsByBroker) create(a topicAsked) error {
 	return s.cluster.CreateTopic(context.Background(), spec, false)
 }
 
-func (s *topicsByBroker) alter(a topicAsked, names []string) error {
+func (s *byBroker) alter(a topicArgs, names []string) error {
 	described, err := s.describe(names, a)
 	if err != nil {
 		return err
@@ -54,21 +54,21 @@ func (s *topicsByBroker) alter(a topicAsked, names []string) error {
 	return s.cluster.Enlarge(context.Background(), list, false)
 }
 
-func (s *topicsByBroker) delete(names []string) error {
+func (s *byBroker) delete(names []string) error {
 	return s.cluster.DeleteTopics(context.Background(), names)
 }
 
-func (s *topicsByBroker) list() ([]string, map[string]bool, error) {
+func (s *byBroker) list() ([]string, map[string]bool, error) {
 	names, err := s.cluster.TopicNames(context.Background())
 	return names, nil, err
 }
 
-func (s *topicsByBroker) describe(names []string, a topicAsked) ([]topicDescription, error) {
+func (s *byBroker) describe(names []string, a topicArgs) ([]topicDescription, error) {
 	read := func() ([]cluster.Topic, error) { return s.cluster.Topics(context.Background(), names) }
 	if a.topicID != "" {
 		id, err := base64.RawURLEncoding.DecodeString(a.topicID)
 		if err != nil || len(id) != 16 {
-			return nil, &cli.BadArgument{Reason: "Input string `" + a.topicID + "` decoded as " + strconv.Itoa(len(id)) + " bytes, which is not equal to the expected 16 bytes of a base64-encoded UUID"}
+			return nil, &cli.ArgumentError{Reason: "Input string `" + a.topicID + "` decoded as " + strconv.Itoa(len(id)) + " bytes, which is not equal to the expected 16 bytes of a base64-encoded UUID"}
 		}
 		read = func() ([]cluster.Topic, error) { return s.cluster.TopicByID(context.Background(), [16]byte(id)) }
 	}

@@ -17,35 +17,36 @@ import (
 	"barnabas/zkstate"
 )
 
-// topicsByZooKeeper works on ZooKeeper directly, as --zookeeper wants it and as tools did before 3.0: what it writes, the controller acts on.
-type topicsByZooKeeper struct {
-	f     cli.Command
+// byZooKeeper implements --zookeeper, as before 3.0: the controller acts on the znodes that it
+// writes.
+type byZooKeeper struct {
+	cmd   cli.Command
 	zk    *zkstate.Client
 	admin *admin.Admin
 }
 
-func openTopicsByZooKeeper(f cli.Command, servers string) (topicService, error) {
+func openTopicsByZooKeeper(cmd cli.Command, servers string) (topicService, error) {
 	zk, err := connect.ZooKeeper(servers, "", "")
 	if err != nil {
 		return nil, err
 	}
-	adm, err := connect.AdminOfTool(zk, nil)
+	adm, err := connect.NewAdmin(zk, nil)
 	if err != nil {
 		zk.Close()
 		return nil, err
 	}
-	return &topicsByZooKeeper{f, zk, adm}, nil
+	return &byZooKeeper{cmd, zk, adm}, nil
 }
 
-func (s *topicsByZooKeeper) close() { s.zk.Close() }
+func (s *byZooKeeper) close() { s.zk.Close() }
 
-func (s *topicsByZooKeeper) create(a topicAsked) error {
+func (s *byZooKeeper) create(a topicArgs) error {
 	spec := admin.TopicSpec{Name: a.topic, Partitions: a.partitions, ReplicationFactor: a.replicationFactor}
 	if a.partitions < 1 && a.assignment == nil {
-		return &cli.BadArgument{Reason: "Number of partitions must be larger than 0."}
+		return &cli.ArgumentError{Reason: "Number of partitions must be larger than 0."}
 	}
 	if a.replicationFactor < 1 && a.assignment == nil {
-		return &cli.BadArgument{Reason: "Replication factor must be larger than 0."}
+		return &cli.ArgumentError{Reason: "Replication factor must be larger than 0."}
 	}
 	if a.assignment != nil {
 		spec.Assignment = map[int32][]int32{}
@@ -59,14 +60,14 @@ func (s *topicsByZooKeeper) create(a topicAsked) error {
 		spec.Configs = append(spec.Configs, admin.ConfigEntry{Name: strings.TrimSpace(name), Value: &value})
 	}
 	if reason := illegalName(a.topic); reason != "" {
-		return &cli.BadArgument{Reason: reason}
+		return &cli.ArgumentError{Reason: reason}
 	}
 	return s.admin.CreateTopics(context.Background(), []admin.TopicSpec{spec}, false)[0].Err
 }
 
 const longestName = 249
 
-// illegalName says why a topic may not have this name, in the words of the releases that had this door.
+// illegalName returns why a topic name is invalid, worded as in the releases that had --zookeeper.
 func illegalName(name string) string {
 	switch {
 	case name == "":
@@ -81,26 +82,26 @@ func illegalName(name string) string {
 	return ""
 }
 
-func (s *topicsByZooKeeper) alter(a topicAsked, names []string) error {
+func (s *byZooKeeper) alter(a topicArgs, names []string) error {
 	if err := knownConfigs(a.configs); err != nil {
 		return err
 	}
 	for _, name := range names {
-		var warnings strings.Builder // the original prints them before its error
+		var warnings strings.Builder // Kafka's tool prints them before its error
 		if err := s.alterTopic(&warnings, name, a, true); err != nil {
-			fmt.Fprint(s.f.Stdout, warnings.String())
+			fmt.Fprint(s.cmd.Stdout, warnings.String())
 			return err
 		}
 	}
 	for _, name := range names {
-		if err := s.alterTopic(s.f.Stdout, name, a, false); err != nil {
+		if err := s.alterTopic(s.cmd.Stdout, name, a, false); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *topicsByZooKeeper) alterTopic(out io.Writer, name string, a topicAsked, validateOnly bool) error {
+func (s *byZooKeeper) alterTopic(out io.Writer, name string, a topicArgs, validateOnly bool) error {
 	if len(a.configs) > 0 || len(a.deleteConfigs) > 0 {
 		fmt.Fprintln(out, "WARNING: Altering topic configuration from this script has been deprecated and may be removed in future releases.")
 		fmt.Fprintln(out, "         Going forward, please use kafka-configs.sh for this functionality")
@@ -114,8 +115,8 @@ func (s *topicsByZooKeeper) alterTopic(out io.Writer, name string, a topicAsked,
 	if a.partitions < 0 {
 		return nil
 	}
-	if cluster.IsInternal(name) { // their number says where a group's or a transaction's state is
-		return &cli.BadArgument{Reason: fmt.Sprintf("The number of partitions for the internal topic %s cannot be changed.", name)}
+	if cluster.IsInternal(name) { // the partition count determines each group's and transaction's coordinator
+		return &cli.ArgumentError{Reason: fmt.Sprintf("The number of partitions for the internal topic %s cannot be changed.", name)}
 	}
 	fmt.Fprintln(out, "WARNING: If partitions are increased for a topic that has a key, the partition logic or ordering of the messages will be affected")
 	if err := s.enlarge(name, a, validateOnly); err != nil || validateOnly {
@@ -125,7 +126,7 @@ func (s *topicsByZooKeeper) alterTopic(out io.Writer, name string, a topicAsked,
 	return nil
 }
 
-func (s *topicsByZooKeeper) alterConfig(name string, a topicAsked, validateOnly bool) error {
+func (s *byZooKeeper) alterConfig(name string, a topicArgs, validateOnly bool) error {
 	var ops []admin.ConfigOp
 	for _, c := range a.configs {
 		key, value, _ := strings.Cut(c, "=")
@@ -138,13 +139,13 @@ func (s *topicsByZooKeeper) alterConfig(name string, a topicAsked, validateOnly 
 	return s.admin.IncrementalAlterConfigs(context.Background(), []admin.IncrementalSpec{{Resource: admin.Resource{Type: admin.ResourceTopic, Name: name}, Ops: ops}}, validateOnly)[0].Err
 }
 
-func (s *topicsByZooKeeper) enlarge(name string, a topicAsked, validateOnly bool) error {
+func (s *byZooKeeper) enlarge(name string, a topicArgs, validateOnly bool) error {
 	current, err := s.read(name)
 	if err != nil {
 		return err
 	}
 	if have := len(current.Partitions); int(a.partitions) <= have {
-		return &cli.BadArgument{Reason: fmt.Sprintf("The number of partitions for a topic can only be increased. Topic %s currently has %d partitions, %d would not be an increase.", name, have, a.partitions)}
+		return &cli.ArgumentError{Reason: fmt.Sprintf("The number of partitions for a topic can only be increased. Topic %s currently has %d partitions, %d would not be an increase.", name, have, a.partitions)}
 	}
 	spec := admin.PartitionsSpec{Name: name, Count: a.partitions}
 	if len(a.assignment) > len(current.Partitions) {
@@ -153,26 +154,26 @@ func (s *topicsByZooKeeper) enlarge(name string, a topicAsked, validateOnly bool
 	return s.admin.CreatePartitions(context.Background(), []admin.PartitionsSpec{spec}, validateOnly)[0].Err
 }
 
-// delete stops at the first internal topic, as the original does.
-func (s *topicsByZooKeeper) delete(names []string) error {
+// delete stops at the first internal topic, as Kafka's tool does.
+func (s *byZooKeeper) delete(names []string) error {
 	var refused error
 	if at := slices.IndexFunc(names, cluster.IsInternal); at >= 0 {
-		names, refused = names[:at], &cli.OperationFailed{Reason: fmt.Sprintf("Topic %s is a kafka internal topic and is not allowed to be marked for deletion.", names[at])}
+		names, refused = names[:at], &cli.AdminOperationError{Reason: fmt.Sprintf("Topic %s is a kafka internal topic and is not allowed to be marked for deletion.", names[at])}
 	}
 	for _, r := range s.admin.DeleteTopics(context.Background(), names) {
 		switch {
 		case r.Err != nil:
 			return r.Err
 		case r.Already:
-			fmt.Fprintf(s.f.Stdout, "Topic %s is already marked for deletion.\n", r.Name)
+			fmt.Fprintf(s.cmd.Stdout, "Topic %s is already marked for deletion.\n", r.Name)
 		default:
-			fmt.Fprintf(s.f.Stdout, "Topic %s is marked for deletion.\nNote: This will have no impact if delete.topic.enable is not set to true.\n", r.Name)
+			fmt.Fprintf(s.cmd.Stdout, "Topic %s is marked for deletion.\nNote: This will have no impact if delete.topic.enable is not set to true.\n", r.Name)
 		}
 	}
 	return refused
 }
 
-func (s *topicsByZooKeeper) list() ([]string, map[string]bool, error) {
+func (s *byZooKeeper) list() ([]string, map[string]bool, error) {
 	ctx := context.Background()
 	names, err := s.children(ctx, zkstate.TopicsPath)
 	if err != nil {
@@ -186,7 +187,7 @@ func (s *topicsByZooKeeper) list() ([]string, map[string]bool, error) {
 	return names, deleting, err
 }
 
-func (s *topicsByZooKeeper) children(ctx context.Context, path string) ([]string, error) {
+func (s *byZooKeeper) children(ctx context.Context, path string) ([]string, error) {
 	r, err := s.zk.One(ctx, zkstate.Children(path))
 	if errors.Is(err, zkstate.ErrNoNode) {
 		return nil, nil
@@ -194,7 +195,7 @@ func (s *topicsByZooKeeper) children(ctx context.Context, path string) ([]string
 	return r.Children, err
 }
 
-func (s *topicsByZooKeeper) describe(names []string, _ topicAsked) ([]topicDescription, error) {
+func (s *byZooKeeper) describe(names []string, _ topicArgs) ([]topicDescription, error) {
 	ids, err := s.children(context.Background(), zkstate.BrokerIDsPath)
 	if err != nil {
 		return nil, err
@@ -225,8 +226,9 @@ func (s *topicsByZooKeeper) describe(names []string, _ topicAsked) ([]topicDescr
 	return described, nil
 }
 
-// read reads a topic with its partitions' states and its settings, in one pipelined batch after its assignment.
-func (s *topicsByZooKeeper) read(name string) (topicDescription, error) {
+// read reads a topic with its partitions' states and its configs, in one pipelined batch after its
+// assignment.
+func (s *byZooKeeper) read(name string) (topicDescription, error) {
 	ctx := context.Background()
 	r, err := s.zk.One(ctx, zkstate.Get(zkstate.TopicPath(name)))
 	if err != nil {
@@ -254,11 +256,11 @@ func (s *topicsByZooKeeper) read(name string) (topicDescription, error) {
 		return topicDescription{}, err
 	}
 	if results[0].Err == nil {
-		settings, err := zkstate.DecodeEntityConfig(results[0].Data)
+		overrides, err := zkstate.DecodeEntityConfig(results[0].Data)
 		if err != nil {
 			return topicDescription{}, err
 		}
-		for key, value := range settings {
+		for key, value := range overrides {
 			d.configs = append(d.configs, cluster.Setting{Name: key, Value: value})
 		}
 		slices.SortFunc(d.configs, func(a, b cluster.Setting) int { return cmp.Compare(a.Name, b.Name) })

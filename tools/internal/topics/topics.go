@@ -47,8 +47,8 @@ var topicsOptions = []options.Option{
 	{Name: "zookeeper", Arity: options.One, Value: "String: hosts", Doc: "Deprecated: work on ZooKeeper directly, as host:port[,host:port...][/chroot]."},
 }
 
-// topicAsked is what kafka-topics was asked to do, after the arguments were found to make sense.
-type topicAsked struct {
+// topicArgs holds the validated arguments of kafka-topics.
+type topicArgs struct {
 	topic, topicID        string
 	named                 bool  // --topic was given: an empty one, as of a shell variable that is not set, matches nothing
 	partitions            int32 // -1: not given
@@ -66,53 +66,53 @@ type topicAsked struct {
 // topicDescription is a topic as --describe shows it.
 type topicDescription struct {
 	cluster.Topic
-	configs  []cluster.Setting // that are shown: brokers also report what their own configs set
+	configs  []cluster.Setting // to print: brokers also report values from their own config
 	deleting bool
 }
 
-// topicService does the work through one of the two doors.
+// topicService reads and changes topics, through brokers or directly in ZooKeeper.
 type topicService interface {
-	create(a topicAsked) error
-	alter(a topicAsked, names []string) error
+	create(a topicArgs) error
+	alter(a topicArgs, names []string) error
 	delete(names []string) error
 	list() (names []string, deleting map[string]bool, err error)
-	describe(names []string, a topicAsked) ([]topicDescription, error)
+	describe(names []string, a topicArgs) ([]topicDescription, error)
 	close()
 }
 
 // Run is kafka-topics.
 func Run(args []string, _ io.Reader, stdout, stderr io.Writer) int {
-	f := cli.Command{Class: "kafka.admin.TopicCommand$", Intro: "This tool helps to create, delete, describe, or change a topic.", Options: topicsOptions, OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr}
+	cmd := cli.Command{Class: "kafka.admin.TopicCommand$", Intro: "This tool helps to create, delete, describe, or change a topic.", Options: topicsOptions, OnParseError: cli.AsException, Stdout: stdout, Stderr: stderr}
 	if cli.Compat39() {
-		f.Class = "org.apache.kafka.tools.TopicCommand"
+		cmd.Class = "org.apache.kafka.tools.TopicCommand"
 	}
 	if len(args) == 0 {
-		return f.Usage("Create, delete, describe, or change a topic.")
+		return cmd.Usage("Create, delete, describe, or change a topic.")
 	}
-	set, code, over := f.Parse(args)
+	set, code, over := cmd.Parse(args)
 	if over {
 		return code
 	}
-	if reason := wrongTopicsCall(set); reason != "" {
-		return f.Usage(reason)
+	if reason := checkTopicsArgs(set); reason != "" {
+		return cmd.Usage(reason)
 	}
 	if cli.Compat39() && !set.Has("zookeeper") && !set.Has("bootstrap-server") {
-		return f.Uncaught(&cli.BadArgument{Reason: "--bootstrap-server must be specified"})
+		return cmd.Uncaught(&cli.ArgumentError{Reason: "--bootstrap-server must be specified"})
 	}
 	if set.Has("zookeeper") == set.Has("bootstrap-server") {
 		fmt.Fprintln(stderr, `Exception in thread "main" java.lang.IllegalArgumentException: Only one of --bootstrap-server or --zookeeper must be specified`)
 		return 1
 	}
-	if err := topics(f, set); err != nil {
+	if err := topics(cmd, set); err != nil {
 		fmt.Fprintf(stdout, "Error while executing topic command : %s\n", err)
-		f.LogError(err)
+		cmd.LogError(err)
 		return 1
 	}
 	return 0
 }
 
-// wrongTopicsCall says why options do not go together, or "".
-func wrongTopicsCall(set *options.Set) string {
+// checkTopicsArgs returns why the options are invalid together, or "".
+func checkTopicsArgs(set *options.Set) string {
 	actions := 0
 	for _, action := range []string{"list", "describe", "create", "alter", "delete"} {
 		if set.Has(action) {
@@ -124,13 +124,13 @@ func wrongTopicsCall(set *options.Set) string {
 	}
 	for _, action := range []string{"create", "alter", "delete"} {
 		if set.Has(action) && !set.Has("topic") {
-			return cli.Missing("topic")
+			return cli.MissingOption("topic")
 		}
 	}
 	if set.Has("create") && set.Has("zookeeper") && !set.Has("replica-assignment") {
 		for _, needed := range []string{"partitions", "replication-factor"} {
 			if !set.Has(needed) {
-				return cli.Missing(needed)
+				return cli.MissingOption(needed)
 			}
 		}
 	}
@@ -143,7 +143,7 @@ func wrongTopicsCall(set *options.Set) string {
 			return fmt.Sprintf("Option combination \"%s\" can't be used with option \"[alter]\" (the kafka-configs CLI supports altering topic configs with a --bootstrap-server option)", both)
 		}
 		if !set.Has("partitions") {
-			return cli.Missing("partitions")
+			return cli.MissingOption("partitions")
 		}
 	}
 	for _, rule := range []struct {
@@ -157,7 +157,7 @@ func wrongTopicsCall(set *options.Set) string {
 	} {
 		for _, action := range []string{"list", "describe", "create", "alter", "delete"} {
 			if set.Has(rule.option) && set.Has(action) && !slices.Contains(rule.allowed, action) {
-				return cli.NotTogether(rule.option, action)
+				return cli.ConflictingOptions(rule.option, action)
 			}
 		}
 	}
@@ -166,14 +166,14 @@ func wrongTopicsCall(set *options.Set) string {
 		{"at-min-isr-partitions", "zookeeper"}, {"delete-config", "bootstrap-server"}, {"disable-rack-aware", "bootstrap-server"},
 	} {
 		if set.Has(pair[0]) && set.Has(pair[1]) && !(pair[0] == "replica-assignment" && set.Has("alter")) {
-			return cli.NotTogether(pair[0], pair[1])
+			return cli.ConflictingOptions(pair[0], pair[1])
 		}
 	}
 	return cli.AtMostOne(set, []string{"under-replicated-partitions", "under-min-isr-partitions", "at-min-isr-partitions", "unavailable-partitions", "topics-with-overrides"})
 }
 
-func readTopicsCall(set *options.Set) (topicAsked, error) {
-	a := topicAsked{named: set.Has("topic"), configs: set.Values("config"), deleteConfigs: set.Values("delete-config"), ifExists: set.Has("if-exists"), ifNotExists: set.Has("if-not-exists"),
+func readTopicsArgs(set *options.Set) (topicArgs, error) {
+	a := topicArgs{named: set.Has("topic"), configs: set.Values("config"), deleteConfigs: set.Values("delete-config"), ifExists: set.Has("if-exists"), ifNotExists: set.Has("if-not-exists"),
 		excludeInternal: set.Has("exclude-internal"), disableRackAware: set.Has("disable-rack-aware"), overridesOnly: set.Has("topics-with-overrides")}
 	for _, filter := range []string{"under-replicated-partitions", "under-min-isr-partitions", "at-min-isr-partitions", "unavailable-partitions"} {
 		if set.Has(filter) {
@@ -194,10 +194,10 @@ func readTopicsCall(set *options.Set) (topicAsked, error) {
 	a.partitions = int32(n)
 	if set.Has("partitions") && n < 1 && (set.Has("create") || set.Has("alter")) {
 		if cli.Compat39() {
-			return a, &cli.BadArgument{Reason: "The partitions must be greater than 0"}
+			return a, &cli.ArgumentError{Reason: "The partitions must be greater than 0"}
 		}
 		if set.Has("bootstrap-server") {
-			return a, &cli.BadArgument{Reason: "The partitions must be greater than 0"}
+			return a, &cli.ArgumentError{Reason: "The partitions must be greater than 0"}
 		}
 	}
 	if n, err = set.Int("replication-factor", -1); err != nil {
@@ -205,7 +205,7 @@ func readTopicsCall(set *options.Set) (topicAsked, error) {
 	}
 	a.replicationFactor = int16(n)
 	if set.Has("replication-factor") && (n < 1 || n > 1<<15-1) && set.Has("bootstrap-server") {
-		return a, &cli.BadArgument{Reason: fmt.Sprintf("The replication factor must be between 1 and %d inclusive", 1<<15-1)}
+		return a, &cli.ArgumentError{Reason: fmt.Sprintf("The replication factor must be between 1 and %d inclusive", 1<<15-1)}
 	}
 	text, err := set.Value("replica-assignment")
 	if err != nil {
@@ -227,27 +227,27 @@ func parseAssignment(text string) ([][]int32, error) {
 		for _, id := range strings.Split(part, ":") {
 			n, err := strconv.ParseInt(strings.TrimSpace(id), 10, 32)
 			if err != nil {
-				return nil, &cli.BadArgument{Reason: fmt.Sprintf("For input string: %q", id)}
+				return nil, &cli.ArgumentError{Reason: fmt.Sprintf("For input string: %q", id)}
 			}
 			if slices.Contains(replicas, int32(n)) {
-				return nil, &cli.BadArgument{Reason: fmt.Sprintf("Partition replica lists may not contain duplicate entries: %d", n)}
+				return nil, &cli.ArgumentError{Reason: fmt.Sprintf("Partition replica lists may not contain duplicate entries: %d", n)}
 			}
 			replicas = append(replicas, int32(n))
 		}
 		if i > 0 && len(replicas) != len(assignment[0]) {
-			return nil, &cli.BadArgument{Reason: fmt.Sprintf("Partition %d has different replication factor: [%s]", i, cli.JoinInts(replicas))}
+			return nil, &cli.ArgumentError{Reason: fmt.Sprintf("Partition %d has different replication factor: [%s]", i, cli.JoinInts(replicas))}
 		}
 		assignment = append(assignment, replicas)
 	}
 	return assignment, nil
 }
 
-func topics(f cli.Command, set *options.Set) error {
-	a, err := readTopicsCall(set)
+func topics(cmd cli.Command, set *options.Set) error {
+	a, err := readTopicsArgs(set)
 	if err != nil {
 		return err
 	}
-	service, err := openTopicService(f, set)
+	service, err := openTopicService(cmd, set)
 	if err != nil {
 		return err
 	}
@@ -255,12 +255,12 @@ func topics(f cli.Command, set *options.Set) error {
 
 	switch {
 	case set.Has("create"):
-		return createTopic(f, service, a)
+		return createTopic(cmd, service, a)
 	case set.Has("list"):
-		return listTopics(f, service, a)
+		return listTopics(cmd, service, a)
 	}
 	if a.topicID != "" {
-		return describeTopics(f, service, a, nil)
+		return describeTopics(cmd, service, a, nil)
 	}
 	names, err := matching(service, a)
 	if err != nil {
@@ -278,28 +278,28 @@ func topics(f cli.Command, set *options.Set) error {
 		}
 		return service.delete(names)
 	default:
-		return describeTopics(f, service, a, names)
+		return describeTopics(cmd, service, a, names)
 	}
 }
 
-func openTopicService(f cli.Command, set *options.Set) (topicService, error) {
+func openTopicService(cmd cli.Command, set *options.Set) (topicService, error) {
 	if set.Has("zookeeper") {
 		servers, err := set.Value("zookeeper")
 		if err != nil {
 			return nil, err
 		}
-		return openTopicsByZooKeeper(f, servers)
+		return openTopicsByZooKeeper(cmd, servers)
 	}
 	client, err := connect.AdminClient.Connect(set)
 	if err != nil {
 		return nil, err
 	}
-	return &topicsByBroker{client, cluster.New(client)}, nil
+	return &byBroker{client, cluster.New(client)}, nil
 }
 
-func createTopic(f cli.Command, service topicService, a topicAsked) error {
+func createTopic(cmd cli.Command, service topicService, a topicArgs) error {
 	if strings.ContainsAny(a.topic, "._") {
-		fmt.Fprintln(f.Stdout, "WARNING: Due to limitations in metric names, topics with a period ('.') or underscore ('_') could collide. To avoid issues it is best to use either, but not both.")
+		fmt.Fprintln(cmd.Stdout, "WARNING: Due to limitations in metric names, topics with a period ('.') or underscore ('_') could collide. To avoid issues it is best to use either, but not both.")
 	}
 	if err := knownConfigs(a.configs); err != nil {
 		return err
@@ -310,26 +310,27 @@ func createTopic(f cli.Command, service topicService, a topicAsked) error {
 		}
 		return err
 	}
-	fmt.Fprintf(f.Stdout, "Created topic %s.\n", a.topic)
+	fmt.Fprintf(cmd.Stdout, "Created topic %s.\n", a.topic)
 	return nil
 }
 
-// knownConfigs checks that settings have the form name=value and names that there are.
-func knownConfigs(settings []string) error {
-	for _, c := range settings {
+// knownConfigs checks that configs have the form name=value and known names.
+func knownConfigs(overrides []string) error {
+	for _, c := range overrides {
 		name, _, ok := strings.Cut(c, "=")
 		if !ok {
-			return &cli.BadArgument{Reason: "requirement failed: Invalid topic config: all configs to be added must be in the format \"key=val\"."}
+			return &cli.ArgumentError{Reason: "requirement failed: Invalid topic config: all configs to be added must be in the format \"key=val\"."}
 		}
 		if config.Topic.Lookup(strings.TrimSpace(name)) == nil {
-			return &cli.BadArgument{Reason: "Unknown topic config name: " + strings.TrimSpace(name)}
+			return &cli.ArgumentError{Reason: "Unknown topic config name: " + strings.TrimSpace(name)}
 		}
 	}
 	return nil
 }
 
-// matching lists the topics that --topic names, which is a regular expression; a name that fits none is an error unless --if-exists was given.
-func matching(service topicService, a topicAsked) ([]string, error) {
+// matching lists the topics that --topic names, which is a regular expression; a name that fits
+// none is an error unless --if-exists was given.
+func matching(service topicService, a topicArgs) ([]string, error) {
 	all, _, err := service.list()
 	if err != nil {
 		return nil, err
@@ -338,7 +339,7 @@ func matching(service topicService, a topicAsked) ([]string, error) {
 	var pattern *regexp.Regexp
 	if a.named {
 		if pattern, err = regexp.Compile("^(?:" + strings.ReplaceAll(strings.Trim(strings.TrimSpace(a.topic), `"'`), ",", "|") + ")$"); err != nil {
-			return nil, &cli.BadArgument{Reason: a.topic + " is an invalid regex."}
+			return nil, &cli.ArgumentError{Reason: a.topic + " is an invalid regex."}
 		}
 	}
 	names := slices.DeleteFunc(all, func(name string) bool {
@@ -348,12 +349,12 @@ func matching(service topicService, a topicAsked) ([]string, error) {
 	case len(names) > 0, !a.named, a.ifExists, cli.Compat39() && a.topic == "":
 		return names, nil
 	case cli.Compat39():
-		return nil, &cli.BadArgument{Reason: fmt.Sprintf("Topic 'Optional[%s]' does not exist as expected", a.topic)}
+		return nil, &cli.ArgumentError{Reason: fmt.Sprintf("Topic 'Optional[%s]' does not exist as expected", a.topic)}
 	}
-	return nil, &cli.BadArgument{Reason: fmt.Sprintf("Topic '%s' does not exist as expected", a.topic)}
+	return nil, &cli.ArgumentError{Reason: fmt.Sprintf("Topic '%s' does not exist as expected", a.topic)}
 }
 
-func listTopics(f cli.Command, service topicService, a topicAsked) error {
+func listTopics(cmd cli.Command, service topicService, a topicArgs) error {
 	names, deleting, err := service.list()
 	if err != nil {
 		return err
@@ -374,15 +375,15 @@ func listTopics(f cli.Command, service topicService, a topicAsked) error {
 		if deleting[name] {
 			name += " - marked for deletion"
 		}
-		fmt.Fprintln(f.Stdout, name)
+		fmt.Fprintln(cmd.Stdout, name)
 	}
 	if printed == 0 && cli.Compat39() {
-		fmt.Fprintln(f.Stdout)
+		fmt.Fprintln(cmd.Stdout)
 	}
 	return nil
 }
 
-func describeTopics(f cli.Command, service topicService, a topicAsked, names []string) error {
+func describeTopics(cmd cli.Command, service topicService, a topicArgs, names []string) error {
 	described, err := service.describe(names, a)
 	if err != nil {
 		return err
@@ -392,14 +393,14 @@ func describeTopics(f cli.Command, service topicService, a topicAsked, names []s
 			continue
 		}
 		if a.filter == "" {
-			printTopic(f.Stdout, t)
+			printTopic(cmd.Stdout, t)
 		}
 		if a.overridesOnly {
 			continue
 		}
 		for _, p := range t.Partitions {
 			if shown(p, t, a.filter) {
-				printPartition(f.Stdout, t, p)
+				printPartition(cmd.Stdout, t, p)
 			}
 		}
 	}
@@ -440,7 +441,7 @@ func printPartition(w io.Writer, t topicDescription, p cluster.Partition) {
 	fmt.Fprintln(w)
 }
 
-// shown tells whether --describe shows a partition under the filter that was given.
+// shown reports whether --describe shows a partition under the filter that was given.
 func shown(p cluster.Partition, t topicDescription, filter string) bool {
 	switch filter {
 	case "under-replicated-partitions":
