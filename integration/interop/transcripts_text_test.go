@@ -133,7 +133,7 @@ func explainedError(text string) string {
 	text = logged.ReplaceAllString(text, "") // those were recorded without a configuration of logging, which has these lines
 	var lines []string
 	for _, line := range strings.Split(plain(text), "\n") {
-		if strings.HasPrefix(line, "The proposal: ") || strings.HasPrefix(line, "Nothing has to move") {
+		if strings.HasPrefix(line, "The proposal: ") || strings.HasPrefix(line, "No reassignment needed") {
 			continue // what a proposal costs is said beside it
 		}
 		if strings.HasPrefix(line, "WARN: No action will be performed") {

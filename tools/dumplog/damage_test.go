@@ -144,7 +144,7 @@ func TestWrongCalls(t *testing.T) {
 		{[]string{"--files"}, "Option files requires an argument"},
 		{[]string{"--file", "x.log"}, "file is not a recognized option"},
 		{[]string{"--files", "x.log", "--max-bytes", "many"}, "Cannot parse argument 'many' of option max-bytes"},
-		{[]string{"--files", "x.log", "--value-decoder-class", "com.example.Secret"}, "--value-decoder-class com.example.Secret: Java classes cannot be loaded here; leave the option out to print strings"},
+		{[]string{"--files", "x.log", "--value-decoder-class", "com.example.Secret"}, "--value-decoder-class com.example.Secret: Java classes cannot be loaded; omit the option to print strings"},
 		{[]string{"--files", "x.log", "--cluster-metadata-decoder"}, "records of KRaft's metadata log and of tiered storage are not supported"},
 	}
 	for _, c := range cases {

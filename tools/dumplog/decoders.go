@@ -62,19 +62,19 @@ func bytesDecoder(set *options.Set, option string) (func([]byte) (*string, error
 	case "LongDecoder":
 		return func(p []byte) (*string, error) {
 			if len(p) < 8 {
-				return nil, &exception{"java.nio.BufferUnderflowException", fmt.Sprintf("%d bytes are no long", len(p))}
+				return nil, &exception{"java.nio.BufferUnderflowException", fmt.Sprintf("cannot decode %d bytes as a long", len(p))}
 			}
 			return text(strconv.FormatInt(int64(binary.BigEndian.Uint64(p)), 10))
 		}, nil
 	case "IntegerDecoder":
 		return func(p []byte) (*string, error) {
 			if len(p) < 4 {
-				return nil, &exception{"java.nio.BufferUnderflowException", fmt.Sprintf("%d bytes are no integer", len(p))}
+				return nil, &exception{"java.nio.BufferUnderflowException", fmt.Sprintf("cannot decode %d bytes as an integer", len(p))}
 			}
 			return text(strconv.FormatInt(int64(int32(binary.BigEndian.Uint32(p))), 10))
 		}, nil
 	}
-	return nil, fmt.Errorf("--%s %s: Java classes cannot be loaded here; leave the option out to print strings", option, class)
+	return nil, fmt.Errorf("--%s %s: Java classes cannot be loaded; omit the option to print strings", option, class)
 }
 
 func text(s string) (*string, error) { return &s, nil }

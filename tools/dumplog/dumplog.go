@@ -21,22 +21,22 @@ var declared = []options.Option{
 	{Name: "files", Arity: options.One, Value: "String: file1, file2, ...", Doc: "REQUIRED: the log, index, time index, producer snapshot and transaction index files to print, separated by commas."},
 	{Name: "print-data-log", Doc: "Print keys and values of records, too. Implied by every decoder option."},
 	{Name: "deep-iteration", Doc: "Print records and not only batches. Implied by print-data-log."},
-	{Name: "skip-record-metadata", Doc: "Print of a record only what a decoder makes of it."},
+	{Name: "skip-record-metadata", Doc: "Print only the decoded key and value, without record metadata."},
 	{Name: "verify-index-only", Doc: "Check indexes against their log without printing them."},
-	{Name: "index-sanity-check", Doc: "Only make the check of indexes that a broker makes when it starts, which decides whether an index is built anew."},
-	{Name: "max-message-size", Arity: options.One, Value: "Integer: size", Doc: "Largest batch to expect where an index points. (default: 5242880)"},
-	{Name: "max-bytes", Arity: options.One, Value: "Integer: size", Doc: "Stop reading a log behind this many bytes. (default: 2147483647)"},
+	{Name: "index-sanity-check", Doc: "Only run the index sanity check by which a starting broker decides whether to rebuild an index."},
+	{Name: "max-message-size", Arity: options.One, Value: "Integer: size", Doc: "Maximum batch size when verifying an index, in bytes. (default: 5242880)"},
+	{Name: "max-bytes", Arity: options.One, Value: "Integer: size", Doc: "Stop reading a log segment after this many bytes. (default: 2147483647)"},
 	{Name: "offsets-decoder", Doc: "Decode records as those of __consumer_offsets."},
 	{Name: "transaction-log-decoder", Doc: "Decode records as those of __transaction_state."},
 	{Name: "cluster-metadata-decoder", Doc: "Records of KRaft's metadata log: not supported."},
-	{Name: "remote-log-metadata-decoder", Doc: "Records about tiered storage: not supported."},
-	{Name: "key-decoder-class", Arity: options.Maybe, Value: "String", Doc: "StringDecoder, LongDecoder or IntegerDecoder of Kafka's, by full name. Other classes would need a Java runtime. (default: org.apache.kafka.tools.api.StringDecoder)"},
+	{Name: "remote-log-metadata-decoder", Doc: "Tiered storage metadata records: not supported."},
+	{Name: "key-decoder-class", Arity: options.Maybe, Value: "String", Doc: "The full class name of Kafka's StringDecoder, LongDecoder or IntegerDecoder. Other classes would need a Java runtime. (default: org.apache.kafka.tools.api.StringDecoder)"},
 	{Name: "value-decoder-class", Arity: options.Maybe, Value: "String", Doc: "As key-decoder-class, for values. (default: org.apache.kafka.tools.api.StringDecoder)"},
 	{Name: "help", Doc: "Print usage information."},
 	{Name: "version", Doc: "Display Kafka version."},
 }
 
-const intro = "This tool prints log segments and the files beside them, for looking into a log that may be damaged."
+const intro = "This tool prints log segments, indexes and producer snapshots, for example to inspect a corrupt log."
 
 // dumper is one run of the tool.
 type dumper struct {

@@ -126,7 +126,7 @@ func Rehearse(dir string, logs []Log) (Rehearsal, error) {
 	}
 	for _, d := range engine.Dirs() {
 		if d.Err != nil {
-			return r, fmt.Errorf("a start would take %s out of use: %w", d.Path, d.Err)
+			return r, fmt.Errorf("log directory %s would go offline at startup: %w", d.Path, d.Err)
 		}
 	}
 	for _, l := range append(engine.All(), engine.AllFuture()...) {

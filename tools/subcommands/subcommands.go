@@ -107,7 +107,7 @@ func (e *UsageError) Error() string { return e.Reason }
 // HelpError asks for the help text.
 type HelpError struct{ Text string }
 
-func (e *HelpError) Error() string { return "help was asked for" }
+func (e *HelpError) Error() string { return "help requested" }
 
 // Report prints why a call was not parsed, where the originals print it, and returns the exit code.
 func Report(err error, stdout, stderr io.Writer) int {

@@ -100,7 +100,7 @@ func (s *shell) options(args []string) ([]string, error) {
 			args = args[1:]
 			switch opt {
 			case "-client-configuration":
-				return nil, fmt.Errorf("%s is not served; -zk-tls-config-file names a file with zookeeper.ssl.* settings", opt)
+				return nil, fmt.Errorf("%s is not supported; use -zk-tls-config-file with a file of zookeeper.ssl.* configs", opt)
 			case "-zk-tls-config-file":
 				tlsFile = value
 			case "-timeout":

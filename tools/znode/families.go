@@ -139,7 +139,7 @@ type registration struct {
 func broker(n node) (any, error) {
 	id, err := strconv.ParseInt(n.names[0], 10, 32)
 	if err != nil {
-		return nil, fmt.Errorf("%q is no broker's id", n.names[0])
+		return nil, fmt.Errorf("%q is not a broker id", n.names[0])
 	}
 	b, err := zkstate.DecodeBroker(int32(id), n.data)
 	if err != nil {

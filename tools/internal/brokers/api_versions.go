@@ -19,7 +19,7 @@ import (
 
 var apiVersionsOptions = []options.Option{
 	{Name: "bootstrap-server", Arity: options.One, Value: "String: server(s) to use for bootstrapping", Doc: "Brokers to connect to, as host:port, separated by commas. Required."},
-	{Name: "command-config", Arity: options.One, Value: "String: command config property file", Doc: "Property file with settings of the client."},
+	{Name: "command-config", Arity: options.One, Value: "String: command config property file", Doc: "Properties file with client configs."},
 	{Name: "help", Doc: "Print this text."},
 	{Name: "version", Doc: "Print the version."},
 }

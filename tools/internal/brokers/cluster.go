@@ -26,11 +26,11 @@ var clusterCommand = subcommands.Command{
 
 var clusterArguments = []subcommands.Argument{
 	{Name: "bootstrap-server", Short: "b", Value: "BOOTSTRAP_SERVER", Doc: "Brokers to connect to, as host:port, separated by commas."},
-	{Name: "config", Short: "c", Value: "CONFIG", Doc: "Property file with settings of the client."},
+	{Name: "config", Short: "c", Value: "CONFIG", Doc: "Properties file with client configs."},
 }
 
 // errNoControllers refuses --bootstrap-controller.
-var errNoControllers = errors.New("This cluster has no controllers of its own: it is coordinated by ZooKeeper. Please specify --bootstrap-server.")
+var errNoControllers = errors.New("This cluster runs in ZooKeeper mode and has no KRaft controllers. Please specify --bootstrap-server.")
 
 // clusterCommand39 is the command as of 3.9.1, which takes either brokers or KRaft controllers.
 func clusterCommand39() subcommands.Command {
@@ -40,7 +40,7 @@ func clusterCommand39() subcommands.Command {
 		sub := &command.Commands[i]
 		sub.OneOf = [][]string{{"bootstrap-server", "bootstrap-controller"}}
 		sub.Arguments = slices.Insert(slices.Clone(sub.Arguments), 1, subcommands.Argument{Name: "bootstrap-controller", Short: "C", Value: "BOOTSTRAP_CONTROLLER",
-			Doc: "Controllers of a cluster without ZooKeeper. This one has ZooKeeper."})
+			Doc: "KRaft controllers. Not supported in ZooKeeper mode."})
 	}
 	return command
 }

@@ -23,15 +23,15 @@ var featuresCommand = subcommands.Command{
 			{Name: "metadata", Value: "METADATA", Doc: "The level of metadata.version, by the name of a release such as 3.3-IV3."}, featureLevel, featureDryRun}},
 		{Name: "downgrade", Doc: "Lower the levels of features.", Arguments: []subcommands.Argument{
 			{Name: "metadata", Value: "METADATA", Doc: "The level of metadata.version, by the name of a release such as 3.3-IV0."}, featureLevel, featureUnsafe, featureDryRun}},
-		{Name: "disable", Doc: "Take features away, which is what lowering them to 0 does.", Arguments: []subcommands.Argument{
-			{Name: "feature", Value: "FEATURE", Doc: "A feature. Any number of times."}, featureUnsafe, featureDryRun}},
+		{Name: "disable", Doc: "Disable features, the same as downgrading them to level 0.", Arguments: []subcommands.Argument{
+			{Name: "feature", Value: "FEATURE", Doc: "A feature. Repeatable."}, featureUnsafe, featureDryRun}},
 	},
 }
 
 var (
-	featureLevel  = subcommands.Argument{Name: "feature", Value: "FEATURE", Doc: "A feature with the level that it is to have, such as metadata.version=5. Any number of times."}
-	featureUnsafe = subcommands.Argument{Name: "unsafe", Doc: "Do it also where metadata may be lost for good."}
-	featureDryRun = subcommands.Argument{Name: "dry-run", Doc: "Only tell whether it would be done."}
+	featureLevel  = subcommands.Argument{Name: "feature", Value: "FEATURE", Doc: "A feature and its new level, such as metadata.version=5. Repeatable."}
+	featureUnsafe = subcommands.Argument{Name: "unsafe", Doc: "Proceed even if metadata may be lost permanently."}
+	featureDryRun = subcommands.Argument{Name: "dry-run", Doc: "Validate the update without applying it."}
 )
 
 // featuresByCommand is the syntax of 3.3 and later.

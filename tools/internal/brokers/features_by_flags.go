@@ -15,12 +15,12 @@ import (
 
 var featuresOptions = []options.Option{
 	{Name: "bootstrap-server", Arity: options.One, Value: "String: server to connect to", Doc: "Brokers to connect to, as host:port, separated by commas. Required."},
-	{Name: "command-config", Arity: options.Maybe, Value: "String: command config property file", Doc: "Property file with settings of the client."},
+	{Name: "command-config", Arity: options.Maybe, Value: "String: command config property file", Doc: "Properties file with client configs."},
 	{Name: "describe", Doc: "Show the features that a broker supports, and those that are finalized."},
-	{Name: "downgrade-all", Doc: "Take finalized features that this tool does not know away."},
+	{Name: "downgrade-all", Doc: "Delete the finalized features that this tool does not know."},
 	{Name: "dry-run", Doc: "With --upgrade-all and --downgrade-all: only show what would be done."},
 	{Name: "help", Doc: "Print this text."},
-	{Name: "upgrade-all", Doc: "Bring finalized features to the highest levels that this tool knows. It knows none."},
+	{Name: "upgrade-all", Doc: "Upgrade finalized features to the highest known levels. This tool knows no features."},
 	{Name: "version", Doc: "Print the version."},
 }
 

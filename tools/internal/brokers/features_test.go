@@ -39,7 +39,7 @@ func TestFeatureCommandsThatMakeNoSense(t *testing.T) {
 		{"", "kafka-features: error: too few arguments\n"},
 		{"describe", "kafka-features: error: one of the arguments --bootstrap-server --bootstrap-controller is required\n"},
 		{"--bootstrap-server b downgrade --foo", "kafka-features: error: unrecognized arguments: '--foo'\n"},
-		{"--bootstrap-controller b describe", "This cluster has no controllers of its own"},
+		{"--bootstrap-controller b describe", "This cluster runs in ZooKeeper mode and has no KRaft controllers"},
 		{"--bootstrap-server 127.0.0.1:1 upgrade", "You must specify at least one feature to upgrade\n"},
 		{"--bootstrap-server 127.0.0.1:1 disable", "You must specify at least one feature to disable\n"},
 		{"--bootstrap-server 127.0.0.1:1 upgrade --feature a", "Can't parse feature=level string a: equals sign not found.\n"},

@@ -23,7 +23,7 @@ func TestMetadataQuorumCallsThatMakeNoSense(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"", "kafka-metadata-quorum: error: too few arguments\n"},
 		{"describe --status", "kafka-metadata-quorum: error: one of the arguments --bootstrap-server --bootstrap-controller is required\n"},
-		{"--bootstrap-controller c describe --status", "This cluster has no controllers of its own"},
+		{"--bootstrap-controller c describe --status", "This cluster runs in ZooKeeper mode and has no KRaft controllers"},
 		{"--bootstrap-server b describe", "One of --status or --replication must be specified with describe sub-command\n"},
 		{"--bootstrap-server b describe --status --replication", "Only one of --status or --replication should be specified with describe sub-command\n"},
 		{"--bootstrap-server b describe --status --human-readable", "The option --human-readable is only supported along with --replication\n"},

@@ -22,23 +22,23 @@ import (
 // brokersOrControllers are the connection options of the commands that support KRaft.
 var brokersOrControllers = []subcommands.Argument{
 	{Name: "bootstrap-server", Value: "BOOTSTRAP_SERVER", Doc: "Brokers to connect to, as host:port, separated by commas."},
-	{Name: "bootstrap-controller", Value: "BOOTSTRAP_CONTROLLER", Doc: "Controllers of a cluster without ZooKeeper. This one has ZooKeeper."},
-	{Name: "command-config", Value: "COMMAND_CONFIG", Doc: "Property file with settings of the client."},
+	{Name: "bootstrap-controller", Value: "BOOTSTRAP_CONTROLLER", Doc: "KRaft controllers. Not supported in ZooKeeper mode."},
+	{Name: "command-config", Value: "COMMAND_CONFIG", Doc: "Properties file with client configs."},
 }
 
 var metadataQuorumCommand = subcommands.Command{
-	Name: "kafka-metadata-quorum", Doc: "This tool tells of the controllers that keep a cluster's metadata where there is no ZooKeeper.", OneOf: [][]string{{"bootstrap-server", "bootstrap-controller"}},
+	Name: "kafka-metadata-quorum", Doc: "This tool describes the metadata quorum of a KRaft cluster.", OneOf: [][]string{{"bootstrap-server", "bootstrap-controller"}},
 	Arguments: brokersOrControllers,
 	Commands: []subcommands.Command{
 		{Name: "describe", Doc: "Describe the quorum.", Arguments: []subcommands.Argument{
-			{Name: "status", Doc: "In short."},
-			{Name: "replication", Doc: "How far each of its members is."},
-			{Name: "human-readable", Doc: "With --replication: times as people read them."}}},
+			{Name: "status", Doc: "Show a summary of the quorum's status."},
+			{Name: "replication", Doc: "Show the replication state of each quorum member."},
+			{Name: "human-readable", Doc: "With --replication: human-readable times."}}},
 		{Name: "add-controller", Doc: "Add a controller.", Arguments: []subcommands.Argument{
 			{Name: "dry-run", Doc: "Only print what would be done."}}},
 		{Name: "remove-controller", Doc: "Remove a controller.", Arguments: []subcommands.Argument{
-			{Name: "controller-id", Short: "i", Value: "CONTROLLER_ID", Number: subcommands.Integer, Required: true, Doc: "Its id."},
-			{Name: "controller-directory-id", Short: "d", Value: "CONTROLLER_DIRECTORY_ID", Required: true, Doc: "The id of its directory."},
+			{Name: "controller-id", Short: "i", Value: "CONTROLLER_ID", Number: subcommands.Integer, Required: true, Doc: "The controller's id."},
+			{Name: "controller-directory-id", Short: "d", Value: "CONTROLLER_DIRECTORY_ID", Required: true, Doc: "The controller's directory id."},
 			{Name: "dry-run", Doc: "Only print what would be done."}}},
 	},
 }
@@ -119,7 +119,7 @@ func metadataQuorum(call *subcommands.Call) error {
 	case err != nil:
 		return err
 	case served:
-		return errors.New("This cluster keeps its metadata in a quorum of controllers and not in ZooKeeper: ask it by the kafka-metadata-quorum of its own release.")
+		return errors.New("This cluster runs in KRaft mode; use the kafka-metadata-quorum of its Kafka release.")
 	}
 	return &cli.UnsupportedRequest{Request: requested.name}
 }

@@ -147,7 +147,7 @@ type BareError struct{ Text string }
 func (e *BareError) Error() string { return textfile.Screenful(e.Text) }
 
 // ErrFailed makes the exit code 1, and prints nothing.
-var ErrFailed = errors.New("what was asked for cannot be told")
+var ErrFailed = errors.New("the command failed")
 
 // SuppressedErrors is an error with suppressed errors, which its stack trace lists.
 type SuppressedErrors struct {
@@ -158,4 +158,4 @@ type SuppressedErrors struct {
 func (e *SuppressedErrors) Unwrap() error { return &e.AdminCommandError }
 
 // ErrIncomplete makes the exit code 1 under BARNABAS_STRICT, and prints nothing.
-var ErrIncomplete = errors.New("not all that was asked for is so")
+var ErrIncomplete = errors.New("the command did not complete")

@@ -20,25 +20,25 @@ import (
 
 var consoleConsumerOptions = []options.Option{
 	{Name: "bootstrap-server", Arity: options.One, Value: "String: server to connect to", Doc: "Brokers to connect to, as host:port, separated by commas. Required."},
-	{Name: "consumer-property", Arity: options.Many, Value: "String: consumer_prop", Doc: "A setting of the consumer, as name=value."},
-	{Name: "consumer.config", Arity: options.One, Value: "String: config file", Doc: "Property file with settings of the consumer."},
+	{Name: "consumer-property", Arity: options.Many, Value: "String: consumer_prop", Doc: "A consumer config, as name=value."},
+	{Name: "consumer.config", Arity: options.One, Value: "String: config file", Doc: "Properties file with consumer configs."},
 	{Name: "enable-systest-events", Doc: "Also log lifecycle events; accepted for old scripts."},
-	{Name: "formatter", Arity: options.One, Value: "String: class", Doc: "How records are printed: the original's default, logging and no-op formatters are known."},
-	{Name: "formatter-config", Arity: options.One, Value: "String: config file", Doc: "Property file with settings of the formatter."},
+	{Name: "formatter", Arity: options.One, Value: "String: class", Doc: "Message formatter class. Kafka's default, logging and no-op formatters are supported."},
+	{Name: "formatter-config", Arity: options.One, Value: "String: config file", Doc: "Properties file for the formatter."},
 	{Name: "from-beginning", Doc: "Begin with the oldest record when there is no committed offset."},
 	{Name: "group", Arity: options.One, Value: "String: consumer group id", Doc: "Consume as a member of this group."},
 	{Name: "help", Doc: "Print this text."},
 	{Name: "include", Arity: options.One, Value: "String: Java regex (String)", Doc: "A regular expression for the topics."},
 	{Name: "isolation-level", Arity: options.One, Value: "String", Doc: "read_committed leaves records of open and aborted transactions out. (default: read_uncommitted)"},
-	{Name: "key-deserializer", Arity: options.One, Value: "String: deserializer for key", Doc: "Java class whose format keys have: strings, bytes and numbers are known."},
+	{Name: "key-deserializer", Arity: options.One, Value: "String: deserializer for key", Doc: "Deserializer class for keys. Kafka's string, byte and number deserializers are supported."},
 	{Name: "max-messages", Arity: options.One, Value: "Integer: num_messages", Doc: "Stop after that many records."},
 	{Name: "offset", Arity: options.One, Value: "String: consume offset", Doc: "With --partition: where to begin: a number, earliest, or latest. (default: latest)"},
 	{Name: "partition", Arity: options.One, Value: "Integer: partition", Doc: "Consume this partition only."},
-	{Name: "property", Arity: options.Many, Value: "String: prop", Doc: "A setting of the formatter, as name=value: print.timestamp, print.key, print.offset, print.partition, print.headers, print.value, key.separator, line.separator, headers.separator, null.literal, key.deserializer, value.deserializer, header.deserializer."},
+	{Name: "property", Arity: options.Many, Value: "String: prop", Doc: "A formatter property, as name=value: print.timestamp, print.key, print.offset, print.partition, print.headers, print.value, key.separator, line.separator, headers.separator, null.literal, key.deserializer, value.deserializer, header.deserializer."},
 	{Name: "skip-message-on-error", Doc: "Go on after a record that cannot be printed."},
-	{Name: "timeout-ms", Arity: options.One, Value: "Integer: timeout_ms", Doc: "Stop when no record came for so long."},
+	{Name: "timeout-ms", Arity: options.One, Value: "Integer: timeout_ms", Doc: "Stop if no record arrives for this many milliseconds."},
 	{Name: "topic", Arity: options.One, Value: "String: topic", Doc: "The topic."},
-	{Name: "value-deserializer", Arity: options.One, Value: "String: deserializer for values", Doc: "Java class whose format values have."},
+	{Name: "value-deserializer", Arity: options.One, Value: "String: deserializer for values", Doc: "Deserializer class for values."},
 	{Name: "version", Doc: "Print the version."},
 	{Name: "whitelist", Arity: options.One, Value: "String: whitelist", Doc: "Old name of --include."},
 }
@@ -276,7 +276,7 @@ func newFormatter(set *options.Set) (*formatter, error) {
 	case "LoggingMessageFormatter":
 		f.timestamp, f.key = true, true
 	default:
-		return nil, &cli.ArgumentError{Reason: "the formatter " + name + " is not known here"}
+		return nil, &cli.ArgumentError{Reason: "the formatter " + name + " is not supported"}
 	}
 	return f, nil
 }
@@ -363,5 +363,5 @@ func deserializer(class string) (func([]byte) string, error) {
 			return strconv.FormatFloat(float64(math.Float32frombits(binary.BigEndian.Uint32(b))), 'g', -1, 32)
 		}), nil
 	}
-	return nil, &cli.ArgumentError{Reason: "the deserializer " + class + " is not known here"}
+	return nil, &cli.ArgumentError{Reason: "the deserializer " + class + " is not supported"}
 }

@@ -27,13 +27,13 @@ func TestAFailedSendIsAnErrorInStrictMode(t *testing.T) {
 		}, args...)
 	}
 	got := run()
-	assert.Zero(t, got.Code, "as the original")
+	assert.Zero(t, got.Code, "as in Kafka")
 	assert.Contains(t, got.Stderr, "ERROR Error when sending message to topic t with key: null, value: 1 bytes with error: ")
 	t.Setenv("BARNABAS_STRICT", "1")
 	assert.Equal(t, 1, run().Code)
 }
 
-// producingTo is a call for a broker that counts the records it gets and answers with a code.
+// producingTo returns arguments for a broker that counts records and responds with a code.
 func producingTo(t *testing.T, code int16, records *atomic.Int32) []string {
 	return strings.Fields("--topic t --request-required-acks 1 --bootstrap-server " + tooltest.FakeBroker(t, func(req kmsg.Request) kmsg.Response {
 		var batch kmsg.RecordBatch

@@ -103,7 +103,7 @@ func balancers(s *clientConfig) []kgo.GroupBalancer {
 		class = strings.TrimSpace(class)
 		assignor := assignors[class[strings.LastIndexByte(class, '.')+1:]]
 		if assignor == nil {
-			s.err = &cli.ArgumentError{Reason: "the assignor " + class + " is not known here"}
+			s.err = &cli.ArgumentError{Reason: "the assignor " + class + " is not supported"}
 			continue
 		}
 		offered = append(offered, assignor())

@@ -155,7 +155,7 @@ func endsOf(ctx context.Context, adm *kadm.Client, topic string) (map[string]map
 		select {
 		case <-ctx.Done():
 			again.Stop()
-			return nil, errors.Join(fmt.Errorf("no leader of every partition of %s", topic), err)
+			return nil, errors.Join(fmt.Errorf("topic %s has partitions without a leader", topic), err)
 		case <-again.C:
 		}
 	}

@@ -23,20 +23,20 @@ import (
 // it read, so records may be duplicated but not lost.
 
 var mirrorMakerOptions = []options.Option{
-	{Name: "abort.on.send.failure", Arity: options.One, Value: "String: Stop the entire mirror maker when a send failure occurs", Doc: "Stop when the target does not take a record; false leaves the record out. (default: true)"},
-	{Name: "consumer.config", Arity: options.One, Value: "String: config file", Doc: "Property file with settings of the consumers, which read from the source. Required."},
-	{Name: "consumer.rebalance.listener", Arity: options.One, Value: "String: A custom rebalance listener of type ConsumerRebalanceListener", Doc: "A Java class, which is refused here."},
+	{Name: "abort.on.send.failure", Arity: options.One, Value: "String: Stop the entire mirror maker when a send failure occurs", Doc: "Stop when a send fails; false skips the record. (default: true)"},
+	{Name: "consumer.config", Arity: options.One, Value: "String: config file", Doc: "Properties file with consumer configs for the source cluster. Required."},
+	{Name: "consumer.rebalance.listener", Arity: options.One, Value: "String: A custom rebalance listener of type ConsumerRebalanceListener", Doc: "Not supported: Java classes cannot be loaded."},
 	{Name: "help", Doc: "Print this text."},
-	{Name: "include", Arity: options.One, Value: "String: Java regex (String)", Doc: "A regular expression for the topics that are copied."},
-	{Name: "message.handler", Arity: options.One, Value: "String: A custom message handler of type MirrorMakerMessageHandler", Doc: "A Java class, which is refused here."},
+	{Name: "include", Arity: options.One, Value: "String: Java regex (String)", Doc: "A regular expression for the topics to mirror."},
+	{Name: "message.handler", Arity: options.One, Value: "String: A custom message handler of type MirrorMakerMessageHandler", Doc: "Not supported: Java classes cannot be loaded."},
 	{Name: "message.handler.args", Arity: options.One, Value: "String: Arguments passed to message handler constructor.", Doc: "Arguments of that class."},
 	{Name: "new.consumer", Doc: "Accepted for old scripts."},
 	{Name: "num.streams", Arity: options.One, Value: "Integer: Number of threads", Doc: "How many consumers share the partitions. (default: 1)"},
 	{Name: "offset.commit.interval.ms", Arity: options.One, Value: "Integer: offset commit interval in millisecond", Doc: "Milliseconds between two commits of offsets. (default: 60000)"},
-	{Name: "producer.config", Arity: options.One, Value: "String: config file", Doc: "Property file with settings of the producer, which writes to the target. Required."},
+	{Name: "producer.config", Arity: options.One, Value: "String: config file", Doc: "Properties file with producer configs for the target cluster. Required."},
 	{Name: "rebalance.listener.args", Arity: options.One, Value: "String: Arguments passed to custom rebalance listener constructor as a string.", Doc: "Arguments of that class."},
 	{Name: "version", Doc: "Print the version."},
-	{Name: "whitelist", Arity: options.One, Value: "String: Java regex (String)", Doc: "Old name of --include, which counts where both are given."},
+	{Name: "whitelist", Arity: options.One, Value: "String: Java regex (String)", Doc: "Old name of --include, which takes precedence."},
 }
 
 // abnormalExit is the exit code of a mirror maker that could not go on.
@@ -110,9 +110,9 @@ type mirror struct {
 type sendFailure struct{ err error }
 
 func newMirror(cmd cli.Command, set *options.Set) (*mirror, error) {
-	for option, what := range map[string]string{"message.handler": "would be handed each record", "consumer.rebalance.listener": "would be told of each rebalance"} {
+	for option, what := range map[string]string{"message.handler": "handles each record", "consumer.rebalance.listener": "listens for rebalances"} {
 		if set.Has(option) {
-			return nil, &cli.ArgumentError{Reason: fmt.Sprintf("--%s names a Java class that %s, and there is no Java here to load it.", option, what)}
+			return nil, &cli.ArgumentError{Reason: fmt.Sprintf("--%s names a Java class that %s, and Java classes cannot be loaded.", option, what)}
 		}
 	}
 	m := &mirror{cmd: cmd, abort: true}
@@ -320,11 +320,11 @@ func (m *mirror) taken() error {
 		case m.sending.Err() != nil:
 			return errAbandoned
 		}
-		fmt.Fprintf(m.cmd.Stderr, "%s%d records have been waiting for %d s to be taken by the target (%s)\n", m.cmd.LogLine("WARN"), m.target.BufferedProduceRecords(), int(time.Since(began).Seconds()), m.cmd.Class)
+		fmt.Fprintf(m.cmd.Stderr, "%s%d records have been waiting %d s for the target cluster's acknowledgement (%s)\n", m.cmd.LogLine("WARN"), m.target.BufferedProduceRecords(), int(time.Since(began).Seconds()), m.cmd.Class)
 	}
 }
 
-var errAbandoned = errors.New("the target did not take what was read before the stop: it will be read again")
+var errAbandoned = errors.New("the target cluster did not acknowledge all records before shutdown; they will be consumed again")
 
 // aborted returns the error that stops further sends, or nil.
 func (m *mirror) aborted() error {

@@ -32,7 +32,7 @@ func TestMirrorsThatMakeNoSense(t *testing.T) {
 		{files + " --whitelist (", "( is an invalid regex.\n"},
 		{files + " --whitelist a --num.streams 0", "--num.streams must be between 1 and 1000\n"},
 		{files + " --whitelist a --abort.on.send.failure maybe", `For input string: "maybe"`},
-		{files + " --whitelist a --message.handler com.example.Handler", "--message.handler names a Java class that would be handed each record, and there is no Java here to load it.\n"},
+		{files + " --whitelist a --message.handler com.example.Handler", "--message.handler names a Java class that handles each record, and Java classes cannot be loaded.\n"},
 		{files + " --whitelist a --consumer.rebalance.listener com.example.Listener", "--consumer.rebalance.listener names a Java class"},
 		{"--consumer.config /nosuch --producer.config " + target + " --whitelist a", "/nosuch"},
 		{"--consumer.config " + nobody + " --producer.config " + target + " --whitelist a", "InvalidGroupIdException"},

@@ -29,16 +29,16 @@ var producerPerfCommand = subcommands.Command{
 	Arguments: []subcommands.Argument{
 		{Name: "topic", Value: "TOPIC", Required: true, Doc: "produce messages to this topic"},
 		{Name: "num-records", Value: "NUM-RECORDS", Required: true, Doc: "how many messages to produce"},
-		{Name: "payload-delimiter", Value: "PAYLOAD-DELIMITER", Default: `\n`, Doc: "what separates the payloads in --payload-file"},
-		{Name: "throughput", Value: "THROUGHPUT", Required: true, Doc: "about how many messages a second at most; -1 is no limit"},
-		{Name: "producer-props", Value: "PROP-NAME=PROP-VALUE", Many: true, Doc: "settings of the producer, such as bootstrap.servers; they count before those of --producer.config"},
-		{Name: "producer.config", Value: "CONFIG-FILE", Doc: "property file with settings of the producer"},
-		{Name: "print-metrics", Doc: "print figures of the producer at the end"},
+		{Name: "payload-delimiter", Value: "PAYLOAD-DELIMITER", Default: `\n`, Doc: "delimiter of the payloads in --payload-file"},
+		{Name: "throughput", Value: "THROUGHPUT", Required: true, Doc: "approximate maximum of messages per second; -1 is no limit"},
+		{Name: "producer-props", Value: "PROP-NAME=PROP-VALUE", Many: true, Doc: "producer configs, such as bootstrap.servers; they override --producer.config"},
+		{Name: "producer.config", Value: "CONFIG-FILE", Doc: "properties file with producer configs"},
+		{Name: "print-metrics", Doc: "print the producer's metrics at the end"},
 		{Name: "transactional-id", Value: "TRANSACTIONAL-ID", Default: "performance-producer-default-transactional-id", Doc: "the transactional id, when --transaction-duration-ms is more than 0"},
 		{Name: "transaction-duration-ms", Value: "TRANSACTION-DURATION", Default: "0", Doc: "after this time each transaction is committed; without it there are none"},
 		{Name: "record-size", Value: "RECORD-SIZE", Doc: "size of a message in bytes; this or --payload-file"},
-		{Name: "payload-file", Value: "PAYLOAD-FILE", Doc: "file with payloads as UTF-8 text, of which each message gets one by chance"},
-		{Name: "payload-monotonic", Doc: "payloads are numbers that grow"},
+		{Name: "payload-file", Value: "PAYLOAD-FILE", Doc: "file with payloads as UTF-8 text, of which each message gets a random one"},
+		{Name: "payload-monotonic", Doc: "payloads are increasing numbers"},
 	},
 }
 

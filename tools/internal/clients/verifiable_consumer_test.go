@@ -24,7 +24,7 @@ func TestVerifiableConsumerCallsThatMakeNoSense(t *testing.T) {
 		{"--topic t --group-id g --bootstrap-server b --broker-list b", "argument --broker-list: not allowed with argument --bootstrap-server"},
 		{"--topic t --group-id g --bootstrap-server b --max-messages z", `argument --max-messages: could not convert 'z' to Integer (For input string: "z")`},
 		{"--topic t --group-id g --bootstrap-server b --reset-policy z", "Invalid value z for configuration auto.offset.reset: String must be one of: latest, earliest, none"},
-		{"--topic t --group-id g --bootstrap-server b --assignment-strategy org.example.Fair", "the assignor org.example.Fair is not known here"},
+		{"--topic t --group-id g --bootstrap-server b --assignment-strategy org.example.Fair", "the assignor org.example.Fair is not supported"},
 		{"--topic t --group-id g --bootstrap-server b --consumer.config /nosuch", "open /nosuch: no such file or directory"},
 	} {
 		got := runVerifiableConsumer(strings.Fields(c.args)...)

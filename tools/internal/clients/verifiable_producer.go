@@ -22,10 +22,10 @@ var verifiableProducerCommand = subcommands.Command{
 	Arguments: []subcommands.Argument{
 		{Name: "topic", Value: "TOPIC", Required: true, Doc: "the topic"},
 		{Name: "max-messages", Value: "MAX-MESSAGES", Number: subcommands.Integer, Default: "-1", Doc: "how many messages to produce; -1 is until the process is ended"},
-		{Name: "throughput", Value: "THROUGHPUT", Number: subcommands.Integer, Default: "-1", Doc: "about how many messages a second at most, when it is not negative"},
+		{Name: "throughput", Value: "THROUGHPUT", Number: subcommands.Integer, Default: "-1", Doc: "approximate maximum of messages per second; negative is no limit"},
 		{Name: "acks", Value: "ACKS", Number: subcommands.Integer, Default: "-1", Doc: "acknowledgements to wait for: 0, 1 or -1 (all)"},
-		{Name: "producer.config", Value: "CONFIG_FILE", Doc: "property file with settings of the producer"},
-		{Name: "message-create-time", Value: "CREATETIME", Number: subcommands.Long, Default: "-1", Doc: "time of the first message in milliseconds; later ones are as much later as they are sent later"},
+		{Name: "producer.config", Value: "CONFIG_FILE", Doc: "properties file with producer configs"},
+		{Name: "message-create-time", Value: "CREATETIME", Number: subcommands.Long, Default: "-1", Doc: "timestamp of the first message in milliseconds; later messages add the elapsed time"},
 		{Name: "value-prefix", Value: "VALUE-PREFIX", Number: subcommands.Integer, Doc: "a number that each value begins with, before a dot"},
 		{Name: "repeating-keys", Value: "REPEATING-KEYS", Number: subcommands.Integer, Doc: "messages get keys from 0 up to this number, exclusive, over and over"},
 		{Name: "bootstrap-server", Value: "HOST1:PORT1[,HOST2:PORT2[...]]", Doc: "brokers to connect to"},

@@ -20,17 +20,17 @@ import (
 // so that the result is the brokers' own.
 
 var clientMetricsOptions = []options.Option{
-	{Name: "alter", Doc: "Change what clients are to push."},
+	{Name: "alter", Doc: "Alter a client metrics subscription."},
 	{Name: "bootstrap-server", Arity: options.One, Value: "String: server to connect to", Doc: "Brokers to connect to, as host:port, separated by commas. Required."},
-	{Name: "command-config", Arity: options.One, Value: "String: command config property file", Doc: "Property file with settings of the client."},
-	{Name: "delete", Doc: "Delete what clients are to push."},
-	{Name: "describe", Doc: "Show what clients are to push."},
-	{Name: "generate-name", Doc: "Make a random name up."},
+	{Name: "command-config", Arity: options.One, Value: "String: command config property file", Doc: "Properties file with client configs."},
+	{Name: "delete", Doc: "Delete a client metrics subscription."},
+	{Name: "describe", Doc: "Describe client metrics subscriptions."},
+	{Name: "generate-name", Doc: "Generate a random name."},
 	{Name: "help", Doc: "Print this text."},
-	{Name: "interval", Arity: options.One, Value: "String: push interval", Doc: "Milliseconds between two pushes; empty is the default again."},
-	{Name: "list", Doc: "List the names."},
-	{Name: "match", Arity: options.One, Value: "String: k1=v1,k2=v2", Doc: "Which clients, by client_id, client_instance_id, client_software_name, client_software_version, client_source_address and client_source_port."},
-	{Name: "metrics", Arity: options.One, Value: "String: m1,m2", Doc: "What the names of the metrics begin with."},
+	{Name: "interval", Arity: options.One, Value: "String: push interval", Doc: "Push interval in milliseconds; an empty value restores the default."},
+	{Name: "list", Doc: "List the client metrics subscriptions."},
+	{Name: "match", Arity: options.One, Value: "String: k1=v1,k2=v2", Doc: "Selects clients by client_id, client_instance_id, client_software_name, client_software_version, client_source_address and client_source_port."},
+	{Name: "metrics", Arity: options.One, Value: "String: m1,m2", Doc: "Prefixes of the metric names."},
 	{Name: "name", Arity: options.One, Value: "String: name", Doc: "The name."},
 	{Name: "version", Doc: "Print the version."},
 }

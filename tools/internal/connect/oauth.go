@@ -19,7 +19,7 @@ func oauthLogin(props map[string]string, modules []config.LoginModule, java conf
 	const handler = "sasl.login.callback.handler.class"
 	options, err := config.BearerOptions(modules)
 	if err != nil {
-		return nil, &cli.ArgumentError{Reason: fmt.Sprintf("%s in sasl.jaas.config, or in the section KafkaClient of a JAAS file that KAFKA_OPTS names", err)}
+		return nil, &cli.ArgumentError{Reason: fmt.Sprintf("%s in sasl.jaas.config, or in the KafkaClient section of the JAAS file in KAFKA_OPTS", err)}
 	}
 	issued, served := config.IssuedTokens(props[handler])
 	if !served {

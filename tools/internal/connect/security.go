@@ -115,7 +115,7 @@ func login(props map[string]string) (sasl.Mechanism, error) {
 	}
 	account, found := config.Login(modules, name)
 	if !found {
-		return nil, &cli.ArgumentError{Reason: fmt.Sprintf("neither sasl.jaas.config nor the section KafkaClient of a JAAS file that KAFKA_OPTS names says as which user to authenticate by %s", name)}
+		return nil, &cli.ArgumentError{Reason: fmt.Sprintf("%s needs a username in sasl.jaas.config, or in the KafkaClient section of the JAAS file in KAFKA_OPTS", name)}
 	}
 	return auth.Client(name, account.User, account.Password, account.ByToken), nil
 }

@@ -19,10 +19,10 @@ import (
 )
 
 var leaderElectionOptions = []options.Option{
-	{Name: "admin.config", Arity: options.One, Value: "String: config file", Doc: "Property file with settings of the client."},
+	{Name: "admin.config", Arity: options.One, Value: "String: config file", Doc: "Properties file with client configs."},
 	{Name: "all-topic-partitions", Doc: "Elect for all partitions that are eligible."},
 	{Name: "bootstrap-server", Arity: options.One, Value: "String: host:port", Doc: "Brokers to connect to, as host:port, separated by commas. Required."},
-	{Name: "election-type", Arity: options.One, Value: "[PREFERRED,UNCLEAN]: election type", Doc: "preferred: the first replica becomes leader where it is in sync; unclean: where no replica in sync is alive, another becomes leader, and what it lacks is lost. Required."},
+	{Name: "election-type", Arity: options.One, Value: "[PREFERRED,UNCLEAN]: election type", Doc: "preferred: elect the first replica if it is in the ISR; unclean: if no ISR member is alive, elect an out-of-sync replica, which can lose records. Required."},
 	{Name: "help", Doc: "Print this text."},
 	{Name: "partition", Arity: options.One, Value: "Integer: partition id", Doc: "The partition, with --topic."},
 	{Name: "path-to-json-file", Arity: options.One, Value: "String: Path to JSON file", Doc: `The partitions: {"partitions": [{"topic": "foo", "partition": 1}, {"topic": "foobar", "partition": 2}]}.`},

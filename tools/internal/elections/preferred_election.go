@@ -17,7 +17,7 @@ import (
 )
 
 var preferredElectionOptions = []options.Option{
-	{Name: "admin.config", Arity: options.One, Value: "String: config file", Doc: "Property file with settings of the client, with --bootstrap-server."},
+	{Name: "admin.config", Arity: options.One, Value: "String: config file", Doc: "Properties file with client configs, with --bootstrap-server."},
 	{Name: "bootstrap-server", Arity: options.One, Value: "String: host:port", Doc: "Brokers to connect to, as host:port, separated by commas."},
 	{Name: "help", Doc: "Print this text."},
 	{Name: "path-to-json-file", Arity: options.One, Value: "String: list of partitions for which preferred replica leader election needs to be triggered",

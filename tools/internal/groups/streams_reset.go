@@ -26,23 +26,23 @@ var streamsResetOptions = []options.Option{
 	{Name: "application-id", Arity: options.One, Value: "String: id", Required: true, Doc: "The application's id (application.id)."},
 	{Name: "bootstrap-server", Arity: options.One, Value: "String: server to connect to", Doc: "Brokers to connect to, as host:port, separated by commas. (default: localhost:9092)"},
 	{Name: "bootstrap-servers", Arity: options.One, Value: "String: urls", Doc: "Older name of --bootstrap-server."},
-	{Name: "by-duration", Arity: options.One, Value: "String", Doc: "Reset input topics to the offsets of that long ago: PnDTnHnMnS."},
-	{Name: "config-file", Arity: options.One, Value: "String: file name", Doc: "Property file with settings of the client."},
+	{Name: "by-duration", Arity: options.One, Value: "String", Doc: "Reset input topics to the offsets at this duration before now: PnDTnHnMnS."},
+	{Name: "config-file", Arity: options.One, Value: "String: file name", Doc: "Properties file with client configs."},
 	{Name: "dry-run", Doc: "Only show what would be done."},
-	{Name: "execute", Doc: "Do it, which is what is done without it too."},
-	{Name: "force", Doc: "Remove the members that the group has. Instances that still run would join again: stop them first. What it is for are those that have stopped, but whose session lasts."},
+	{Name: "execute", Doc: "Perform the reset. This is the default."},
+	{Name: "force", Doc: "Remove the group's members: stopped instances whose sessions have not expired yet. Stop running instances first, or they rejoin."},
 	{Name: "from-file", Arity: options.One, Value: "String", Doc: "Reset input topics to the offsets in a CSV file: topic,partition,offset."},
 	{Name: "help", Doc: "Print this text."},
-	{Name: "input-topics", Arity: options.Many, Value: "String: list", Doc: "Topics that the application reads, separated by commas. Their offsets are reset to the first ones, or as another option says."},
+	{Name: "input-topics", Arity: options.Many, Value: "String: list", Doc: "Topics that the application reads, separated by commas. Their offsets are reset to the earliest, unless another option is given."},
 	{Name: "intermediate-topics", Arity: options.Many, Value: "String: list", Doc: "Topics that the application writes and reads again, separated by commas. Their offsets are set to the end."},
-	{Name: "internal-topics", Arity: options.Many, Value: "String: list", Doc: "Delete only these of the application's own topics, separated by commas. --dry-run shows all of them."},
-	{Name: "shift-by", Arity: options.One, Value: "Long: number-of-offsets", Doc: "Reset input topics to so many offsets after the current ones, before them when negative."},
+	{Name: "internal-topics", Arity: options.Many, Value: "String: list", Doc: "Delete only these internal topics, separated by commas. --dry-run shows all of them."},
+	{Name: "shift-by", Arity: options.One, Value: "Long: number-of-offsets", Doc: "Shift the input topics' offsets by this number, which may be negative."},
 	{Name: "to-datetime", Arity: options.One, Value: "String", Doc: "Reset input topics to the offsets of a time: YYYY-MM-DDTHH:mm:SS.sss."},
-	{Name: "to-earliest", Doc: "Reset input topics to the first offsets."},
-	{Name: "to-latest", Doc: "Reset input topics to the end."},
+	{Name: "to-earliest", Doc: "Reset input topics to the earliest offsets."},
+	{Name: "to-latest", Doc: "Reset input topics to the latest offsets."},
 	{Name: "to-offset", Arity: options.One, Value: "Long", Doc: "Reset input topics to one offset."},
 	{Name: "version", Doc: "Print the version."},
-	{Name: "zookeeper", Doc: "Accepted for old scripts; nothing is asked of ZooKeeper."},
+	{Name: "zookeeper", Doc: "Accepted for old scripts; ZooKeeper is not contacted."},
 }
 
 // streamsResetModes are the reset scenarios. At most one may be given.
@@ -210,7 +210,7 @@ func (a streamsApplication) deleteInternalTopics() error {
 	case named != nil:
 		for _, topic := range named {
 			if !slices.Contains(own, topic) {
-				return &cli.ArgumentError{Reason: fmt.Sprintf("Invalid topic specified in the --internal-topics option: %s is none of the application's own topics, which --dry-run without the option shows", topic)}
+				return &cli.ArgumentError{Reason: fmt.Sprintf("Invalid topic specified in the --internal-topics option: %s is not an internal topic of the application; --dry-run without the option lists them", topic)}
 			}
 		}
 		own = named

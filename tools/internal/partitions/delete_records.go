@@ -19,7 +19,7 @@ import (
 
 var deleteRecordsOptions = []options.Option{
 	{Name: "bootstrap-server", Arity: options.One, Value: "String: server(s) to use for bootstrapping", Doc: "Brokers to connect to, as host:port, separated by commas. Required."},
-	{Name: "command-config", Arity: options.One, Value: "String: command config property file path", Doc: "Property file with settings of the client."},
+	{Name: "command-config", Arity: options.One, Value: "String: command config property file path", Doc: "Properties file with client configs."},
 	{Name: "help", Doc: "Print this text."},
 	{Name: "offset-json-file", Arity: options.One, Value: "String: Offset json file path", Doc: `Up to which offset, exclusive, records go; -1 is the end: {"partitions": [{"topic": "foo", "partition": 1, "offset": 1}], "version": 1}. Required.`},
 	{Name: "version", Doc: "Print the version."},

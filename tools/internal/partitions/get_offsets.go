@@ -23,15 +23,15 @@ import (
 var getOffsetsOptions = []options.Option{
 	{Name: "bootstrap-server", Arity: options.One, Value: "String: HOST1:PORT1,...,HOST3:PORT3", Doc: "Brokers to connect to, as host:port, separated by commas. Required."},
 	{Name: "broker-list", Arity: options.One, Value: "String: HOST1:PORT1,...,HOST3:PORT3", Doc: "Old name of --bootstrap-server."},
-	{Name: "command-config", Arity: options.One, Value: "String: config file", Doc: "Property file with settings of the client."},
-	{Name: "exclude-internal-topics", Doc: "Leave internal topics out."},
+	{Name: "command-config", Arity: options.One, Value: "String: config file", Doc: "Properties file with client configs."},
+	{Name: "exclude-internal-topics", Doc: "Exclude internal topics."},
 	{Name: "help", Doc: "Print this text."},
 	{Name: "max-wait-ms", Arity: options.One, Value: "Integer: ms", Doc: "Accepted for old scripts; has no effect."},
 	{Name: "offsets", Arity: options.One, Value: "Integer: count", Doc: "Accepted for old scripts; has no effect."},
-	{Name: "partitions", Arity: options.One, Value: "String: partition ids", Doc: "Partitions to ask for, separated by commas; all without it."},
+	{Name: "partitions", Arity: options.One, Value: "String: partition ids", Doc: "Partition ids, separated by commas. Default: all partitions."},
 	{Name: "time", Arity: options.One, Value: "String: <timestamp> / -1 or latest / -2 or earliest / -3 or max-timestamp", Doc: "The offset at that time, by default the latest."},
-	{Name: "topic", Arity: options.One, Value: "String: topic", Doc: "A regular expression for the topics; all without it."},
-	{Name: "topic-partitions", Arity: options.One, Value: "String: topic1:1,topic2:0-3,topic3,topic4:5-,topic5:-3", Doc: "Topics by regular expression, each with a partition or a range of them whose end is left out."},
+	{Name: "topic", Arity: options.One, Value: "String: topic", Doc: "A regular expression for the topics. Default: all topics."},
+	{Name: "topic-partitions", Arity: options.One, Value: "String: topic1:1,topic2:0-3,topic3,topic4:5-,topic5:-3", Doc: "Topics by regular expression, each with a partition or a partition range (end exclusive)."},
 	{Name: "version", Doc: "Print the version."},
 }
 

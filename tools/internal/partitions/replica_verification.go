@@ -23,9 +23,9 @@ import (
 
 var replicaVerificationOptions = []options.Option{
 	{Name: "broker-list", Arity: options.One, Value: "String: hostname:port,...,hostname:port", Doc: "Brokers to connect to, as host:port, separated by commas. Required."},
-	{Name: "fetch-size", Arity: options.One, Value: "Integer: bytes", Doc: "Bytes of a partition that one request fetches. (default: 1048576)"},
+	{Name: "fetch-size", Arity: options.One, Value: "Integer: bytes", Doc: "Maximum bytes to fetch per partition and request. (default: 1048576)"},
 	{Name: "help", Doc: "Print this text."},
-	{Name: "max-wait-ms", Arity: options.One, Value: "Integer: ms", Doc: "How long a request may wait for records. (default: 1000)"},
+	{Name: "max-wait-ms", Arity: options.One, Value: "Integer: ms", Doc: "Maximum wait of a fetch request, in milliseconds. (default: 1000)"},
 	{Name: "report-interval-ms", Arity: options.One, Value: "Long: ms", Doc: "Milliseconds between reports. (default: 30000)"},
 	{Name: "time", Arity: options.One, Value: "Long: timestamp/-1(latest)/-2(earliest)", Doc: "Where to begin. (default: -1)"},
 	{Name: "topic-white-list", Arity: options.One, Value: "String: Java regex (String)", Doc: "Old name of --topics-include."},
@@ -176,7 +176,7 @@ func (v *replicaVerifier) findPartitions(ctx context.Context) error {
 	for p := range v.partitions {
 		o, ok := listed.Lookup(p.Topic, p.ID)
 		if !ok || o.Err != nil {
-			return errors.Join(fmt.Errorf("no offset is known of partition %v", p), o.Err)
+			return errors.Join(fmt.Errorf("could not fetch the offset of partition %v", p), o.Err)
 		}
 		v.offsets[p] = o.Offset
 	}

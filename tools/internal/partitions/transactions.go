@@ -22,7 +22,7 @@ var transactionsCommand = subcommands.Command{
 	Name: "kafka-transactions.sh", Word: "COMMAND", Doc: "This tool is used to analyze the transactional state of producers in the cluster. It can be used to detect and recover from hanging transactions.",
 	Arguments: []subcommands.Argument{
 		{Name: "version", Short: "v", Alone: true, Doc: "print the version"},
-		{Name: "command-config", Value: "FILE", Doc: "property file with settings of the client"},
+		{Name: "command-config", Value: "FILE", Doc: "properties file with client configs"},
 		{Name: "bootstrap-server", Value: "host:port", Required: true, Doc: "brokers to connect to, as host:port, separated by commas"},
 	},
 	Commands: []subcommands.Command{
@@ -31,7 +31,7 @@ var transactionsCommand = subcommands.Command{
 		{Name: "describe", Doc: "describe the state of an active transactional-id", Arguments: []subcommands.Argument{
 			{Name: "transactional-id", Value: "TRANSACTIONAL_ID", Required: true, Doc: "transactional id"}}},
 		{Name: "describe-producers", Doc: "describe the states of active producers for a topic partition", Arguments: []subcommands.Argument{
-			{Name: "broker-id", Value: "BROKER_ID", Number: subcommands.Integer, Doc: "the replica that is asked, in place of the leader"},
+			{Name: "broker-id", Value: "BROKER_ID", Number: subcommands.Integer, Doc: "the broker to query instead of the leader"},
 			{Name: "topic", Value: "TOPIC", Required: true, Doc: "topic name"},
 			{Name: "partition", Value: "PARTITION", Number: subcommands.Integer, Required: true, Doc: "partition number"}}},
 		{Name: "abort", Doc: "abort a hanging transaction (requires administrative privileges)", Arguments: []subcommands.Argument{
@@ -43,7 +43,7 @@ var transactionsCommand = subcommands.Command{
 			{Name: "coordinator-epoch", Value: "COORDINATOR_EPOCH", Number: subcommands.Integer, Doc: "coordinator epoch"}}},
 		{Name: "find-hanging", Doc: "find hanging transactions", Arguments: []subcommands.Argument{
 			{Name: "broker-id", Value: "BROKER_ID", Number: subcommands.Integer, Doc: "search the partitions of this broker"},
-			{Name: "max-transaction-timeout", Value: "MAX_TRANSACTION_TIMEOUT", Number: subcommands.Integer, Default: "15", Doc: "transactions of at most so many minutes are not looked at"},
+			{Name: "max-transaction-timeout", Value: "MAX_TRANSACTION_TIMEOUT", Number: subcommands.Integer, Default: "15", Doc: "ignore transactions open for at most this many minutes"},
 			{Name: "topic", Value: "TOPIC", Doc: "search this topic"},
 			{Name: "partition", Value: "PARTITION", Number: subcommands.Integer, Doc: "search this partition of the topic"}}},
 	},

@@ -196,7 +196,7 @@ func (r reassigner) throttle(requested reassignmentFile, active cluster.Moves, n
 func (r reassigner) setRates(brokers []int32, rates map[string]string) error {
 	unreachable, err := r.svc.setRates(brokers, rates)
 	if len(unreachable) > 0 {
-		fmt.Fprintf(r.cmd.Stderr, "Broker%s %s cannot be reached; throttles there are as they were. They can be changed with --zookeeper.\n", cli.Plural(len(unreachable)), cli.JoinInts(unreachable))
+		fmt.Fprintf(r.cmd.Stderr, "Broker%s %s cannot be reached, so throttles there are unchanged. Use --zookeeper to change them.\n", cli.Plural(len(unreachable)), cli.JoinInts(unreachable))
 	}
 	return err
 }

@@ -86,7 +86,7 @@ func (d *byBroker) alterLogDirs(dirs map[cluster.Replica]string) ([]cluster.Repl
 		}
 		resp, err := req.RequestWith(context.Background(), d.client.Broker(int(id)))
 		if err != nil {
-			return nil, fmt.Errorf("moving replicas between directories of broker %d: %w", id, err)
+			return nil, fmt.Errorf("moving replicas between log directories of broker %d: %w", id, err)
 		}
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {

@@ -138,7 +138,7 @@ func (d *ByZooKeeper) edit(t zkstate.EntityType, name string, props map[string]s
 		return err
 	default:
 		if values, err = zkstate.DecodeEntityConfig(r.Data); err != nil {
-			return fmt.Errorf("settings of %s/%s: %w", t, name, err)
+			return fmt.Errorf("config of %s/%s: %w", t, name, err)
 		}
 		order = zkstate.KeyOrder(r.Data)
 	}

@@ -55,7 +55,7 @@ func (r reassigner) generate(set *options.Set) error {
 	case "kafka":
 		proposed, err = assignLikeKafka(now, brokers)
 	default:
-		return &cli.ArgumentError{Reason: fmt.Sprintf("The strategy %q is not known: it is least or kafka", strategy)}
+		return &cli.ArgumentError{Reason: fmt.Sprintf("Unknown strategy %q; valid strategies are least and kafka", strategy)}
 	}
 	if errors.Is(err, plan.ErrRacks) {
 		return &cli.AdminOperationError{Reason: noRacks}
@@ -93,7 +93,7 @@ func (r reassigner) usableBrokers(wanted []int32, withoutRacks bool) ([]plan.Bro
 		usable, found = append(usable, b), append(found, b.ID)
 	}
 	if missing := plan.Without(wanted, found); len(missing) > 0 {
-		fmt.Fprintf(r.cmd.Stderr, "Broker%s %s cannot be reached and will get nothing.\n", cli.Plural(len(missing)), cli.JoinInts(missing))
+		fmt.Fprintf(r.cmd.Stderr, "Broker%s %s cannot be reached and will get no replicas.\n", cli.Plural(len(missing)), cli.JoinInts(missing))
 	}
 	if racked != 0 && racked != len(usable) {
 		return nil, &cli.AdminOperationError{Reason: noRacks}
@@ -107,7 +107,7 @@ func (r reassigner) placed(now plan.Assignment) []plan.Placed {
 	if svc, ok := r.svc.(logDirService); ok {
 		stored, err := svc.stored(now.Partitions())
 		if err != nil {
-			fmt.Fprintf(r.cmd.Stderr, "The sizes of partitions are not known, so that all count the same: %s\n", err)
+			fmt.Fprintf(r.cmd.Stderr, "Could not fetch partition sizes, so all partitions count the same: %s\n", err)
 		}
 		for _, s := range stored {
 			sizes[s.Partition] = max(sizes[s.Partition], s.Size)
@@ -157,7 +157,7 @@ func assignLikeKafka(now plan.Assignment, brokers []plan.Broker) (plan.Assignmen
 // planSummary describes the cost of a plan.
 func planSummary(s plan.Summary) string {
 	if s.Moved == 0 && s.LeadersChanged == 0 {
-		return "Nothing has to move: the replicas and leaders are even already."
+		return "No reassignment needed: replicas and leaders are already balanced."
 	}
 	var parts []string
 	parts = append(parts, fmt.Sprintf("%d of %d replicas move", s.Moved, s.Replicas))

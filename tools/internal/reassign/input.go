@@ -210,7 +210,7 @@ func ReadReassignment(path string) (plan.Assignment, error) {
 	}
 	requested, err := readReassignmentToExecute(file)
 	if err == nil && len(requested.dirs) > 0 {
-		err = errors.New("the file names log directories: kafka-reassign-partitions moves replicas between those")
+		err = errors.New("the file has log_dirs; use kafka-reassign-partitions to move replicas between log directories")
 	}
 	return requested.targets(), err
 }

@@ -19,11 +19,11 @@ import (
 
 var logDirsOptions = []options.Option{
 	{Name: "bootstrap-server", Arity: options.One, Value: "String: The server(s) to use for bootstrapping", Doc: "Brokers to connect to, as host:port, separated by commas. Required."},
-	{Name: "broker-list", Arity: options.One, Value: "String: Broker list", Doc: "The ids of the brokers that are asked, as 0,1,2; all without it."},
-	{Name: "command-config", Arity: options.One, Value: "String: Admin client property file", Doc: "Property file with settings of the client."},
-	{Name: "describe", Doc: "Show the directories. Required."},
+	{Name: "broker-list", Arity: options.One, Value: "String: Broker list", Doc: "Ids of the brokers to query, as 0,1,2. Default: all brokers."},
+	{Name: "command-config", Arity: options.One, Value: "String: Admin client property file", Doc: "Properties file with client configs."},
+	{Name: "describe", Doc: "Describe the log directories. Required."},
 	{Name: "help", Doc: "Print this text."},
-	{Name: "topic-list", Arity: options.One, Value: "String: Topic list", Doc: "The topics that are shown, as topic1,topic2; all without it."},
+	{Name: "topic-list", Arity: options.One, Value: "String: Topic list", Doc: "Topics to show, as topic1,topic2. Default: all topics."},
 	{Name: "version", Doc: "Print the version."},
 }
 

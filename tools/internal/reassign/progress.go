@@ -33,11 +33,11 @@ func (r reassigner) waitAndVerify(requested reassignmentFile, preserveThrottles 
 		return errors.Join(verified, err)
 	}
 	// Other reassignments are still active, so the verification did not remove the throttles.
-	fmt.Fprintln(r.cmd.Stderr, "Other reassignments are still running; throttles of the topics and brokers that they concern are left to them.")
+	fmt.Fprintln(r.cmd.Stderr, "Other reassignments are still running; their topics and brokers stay throttled.")
 	return errors.Join(verified, r.clear(requested, active))
 }
 
-var errInterrupted = &cli.BareError{Text: "Interrupted: the reassignment goes on. Run --verify --wait to see its end and to have its throttle removed."}
+var errInterrupted = &cli.BareError{Text: "Interrupted: the reassignment continues. Run --verify --wait to wait for it and remove its throttle."}
 
 func (r reassigner) wait(ctx context.Context, requested reassignmentFile) error {
 	tick := time.NewTicker(progressPause)
@@ -104,7 +104,7 @@ func (r reassigner) left(requested reassignmentFile) (remaining, error) {
 func (l remaining) line(pace *cluster.Pace) string {
 	text := fmt.Sprintf("%d partition%s moving", l.partitions, cli.Plural(l.partitions))
 	if l.dirMoves > 0 {
-		text += fmt.Sprintf(", %d between directories", l.dirMoves)
+		text += fmt.Sprintf(", %d between log directories", l.dirMoves)
 	}
 	if l.bytes < 0 {
 		return text

@@ -131,7 +131,7 @@ func TestProgressShowsRateAndTimeLeft(t *testing.T) {
 	}
 	assert.Equal(t, "2 partitions moving, 41.0 MB left, 1.0 MB/s, about 41s to go", remaining{2, 0, 41_000_000}.line(&pace))
 	var none cluster.Pace
-	assert.Equal(t, "1 partition moving, 3 between directories, 41 B left", remaining{1, 3, 41}.line(&none))
+	assert.Equal(t, "1 partition moving, 3 between log directories, 41 B left", remaining{1, 3, 41}.line(&none))
 	assert.Equal(t, "1 partition moving", remaining{1, 0, -1}.line(&none))
 }
 
@@ -302,7 +302,7 @@ Proposed partition reassignment configuration
 		"2,2":   "Broker list contains duplicate entries: 2",
 		"2,x":   `For input string: "x"`,
 		"3":     "Replication factor: 2 larger than available brokers: 1.",
-		"2,3 s": `The strategy "s" is not known: it is least or kafka`,
+		"2,3 s": `Unknown strategy "s"; valid strategies are least and kafka`,
 	} {
 		list, strategy, _ := strings.Cut(args, " ")
 		more := []string{"--generate", "--topics-to-move-json-file", topics, "--broker-list", list}

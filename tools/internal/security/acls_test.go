@@ -101,7 +101,7 @@ func TestMissingAuthorizerPropertiesAreReported(t *testing.T) {
 	for args, want := range map[string]string{
 		"--authorizer-properties zookeeper --list":                                              "Invalid command line properties: zookeeper",
 		"--authorizer-properties a=b --list":                                                    "--authorizer-properties needs zookeeper.connect=host:port",
-		"--authorizer-properties zookeeper.connect=b --authorizer my.Own --list":                "there is no authorizer my.Own here",
+		"--authorizer-properties zookeeper.connect=b --authorizer my.Own --list":                "Authorizer my.Own is not supported",
 		"--authorizer-properties zookeeper.connect=b --zk-tls-config-file /is/not/there --list": "zk-tls-config-file: ",
 	} {
 		got := runACLTool("", strings.Fields(args)...)

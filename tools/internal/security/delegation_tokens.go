@@ -21,18 +21,18 @@ import (
 
 var delegationTokenOptions = []options.Option{
 	{Name: "bootstrap-server", Arity: options.One, Value: "String", Doc: "Brokers to connect to, as host:port, separated by commas. Required."},
-	{Name: "command-config", Arity: options.One, Value: "String", Doc: "Property file with settings of the client. Required: nothing about tokens is answered to a client that does not prove who it is, or that does so by a token."},
-	{Name: "create", Doc: "Make a token. --renewer-principal says who may renew it."},
-	{Name: "describe", Doc: "Show tokens that concern the principals of --owner-principal; without it all that may be seen."},
-	{Name: "expire", Doc: "Move the end of a token to --expiry-time-period from now."},
-	{Name: "expiry-time-period", Arity: options.MaybeNumber, Value: "Long", Doc: "Milliseconds from now after which the token ends; -1 ends it at once."},
+	{Name: "command-config", Arity: options.One, Value: "String", Doc: "Properties file with client configs. Required: token requests need a client that is authenticated, and not by a token."},
+	{Name: "create", Doc: "Create a token. --renewer-principal names its renewers."},
+	{Name: "describe", Doc: "Describe the tokens of the principals of --owner-principal, or all tokens that the client may describe."},
+	{Name: "expire", Doc: "Expire a token after --expiry-time-period."},
+	{Name: "expiry-time-period", Arity: options.MaybeNumber, Value: "Long", Doc: "Milliseconds from now until the token expires; -1 expires it at once."},
 	{Name: "help", Doc: "Print this text."},
 	{Name: "hmac", Arity: options.Maybe, Value: "String", Doc: "HMAC of the token, in base64."},
-	{Name: "max-life-time-period", Arity: options.MaybeNumber, Value: "Long", Doc: "Milliseconds that the token may live in all; -1 is as long as the brokers allow (delegation.token.max.lifetime.ms)."},
-	{Name: "owner-principal", Arity: options.Maybe, Value: "String", Doc: "Owner, as principalType:name. With --create: who the token is to stand for, if that is somebody else."},
+	{Name: "max-life-time-period", Arity: options.MaybeNumber, Value: "Long", Doc: "Maximum lifetime of the token in milliseconds; -1 uses the brokers' maximum (delegation.token.max.lifetime.ms)."},
+	{Name: "owner-principal", Arity: options.Maybe, Value: "String", Doc: "Owner, as principalType:name. With --create: the token's owner, if not the requester."},
 	{Name: "renew", Doc: "Renew a token for --renew-time-period."},
-	{Name: "renew-time-period", Arity: options.MaybeNumber, Value: "Long", Doc: "Milliseconds from now until which the token is good; -1 is what the brokers take (delegation.token.expiry.time.ms)."},
-	{Name: "renewer-principal", Arity: options.Maybe, Value: "String", Doc: "Who may renew the token, as principalType:name. Any number of times."},
+	{Name: "renew-time-period", Arity: options.MaybeNumber, Value: "Long", Doc: "Milliseconds from now until the token expires; -1 uses the brokers' default (delegation.token.expiry.time.ms)."},
+	{Name: "renewer-principal", Arity: options.Maybe, Value: "String", Doc: "Principal that may renew the token, as principalType:name. Repeatable."},
 	{Name: "version", Doc: "Print the version."},
 }
 

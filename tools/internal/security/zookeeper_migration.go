@@ -16,11 +16,11 @@ import (
 )
 
 var securityMigrationOptions = []options.Option{
-	{Name: "enable.path.check", Doc: "Do nothing unless all of Kafka's root nodes exist: a missing one may mean that the chroot is wrong."},
+	{Name: "enable.path.check", Doc: "Do nothing unless all of Kafka's root znodes exist: a missing one may mean that the chroot is wrong."},
 	{Name: "help", Doc: "Print this text."},
 	{Name: "version", Doc: "Print the version."},
-	{Name: "zk-tls-config-file", Arity: options.One, Value: "String: ZooKeeper TLS configuration", Doc: "File with zookeeper.ssl.* settings; others in it are passed over."},
-	{Name: "zookeeper.acl", Arity: options.One, Value: "String", Doc: "secure: only who makes Kafka's nodes may write them, and nobody else may read those with secrets; unsecure: everybody may do everything."},
+	{Name: "zk-tls-config-file", Arity: options.One, Value: "String: ZooKeeper TLS configuration", Doc: "Properties file with zookeeper.ssl.* configs; other properties are ignored."},
+	{Name: "zookeeper.acl", Arity: options.One, Value: "String", Doc: "secure: only the brokers' ZooKeeper identity may write Kafka's znodes or read those with secrets; unsecure: all clients have full access."},
 	{Name: "zookeeper.connect", Arity: options.One, Value: "String", Doc: "ZooKeeper servers as host:port, separated by commas, with an optional chroot. Default: localhost:2181."},
 	{Name: "zookeeper.connection.timeout", Arity: options.One, Value: "Integer", Doc: "How long to wait for ZooKeeper, in milliseconds. Default: 30000."},
 	{Name: "zookeeper.session.timeout", Arity: options.One, Value: "Integer", Doc: "Timeout of the session, in milliseconds. Default: 30000."},
