@@ -47,7 +47,7 @@ func Change(name string, value *string) kmsg.IncrementalAlterConfigsRequestResou
 
 // ownBrokerSettings are the settings that were given to a broker, or to all of them, while it runs, by its own word.
 func (c *Cluster) ownBrokerSettings(ctx context.Context, id int32) ([]Setting, error) {
-	req := describeConfigsRequest(kmsg.ConfigResourceTypeBroker, nil, strconv.Itoa(int(id)))
+	req := DescribeConfigsRequest(kmsg.ConfigResourceTypeBroker, nil, strconv.Itoa(int(id)))
 	resp, err := req.RequestWith(ctx, c.client.Broker(int(id)))
 	if err != nil {
 		return nil, err

@@ -49,8 +49,8 @@ func (c *Cluster) ClientMetricsConfig(ctx context.Context, name string) ([]Descr
 	return describeConfig(ctx, c.client, kmsg.ConfigResourceTypeClientMetrics, name)
 }
 
-// describeConfigsRequest asks for some configs, or with nil for all, of resources of one type.
-func describeConfigsRequest(kind kmsg.ConfigResourceType, configs []string, resources ...string) *kmsg.DescribeConfigsRequest {
+// DescribeConfigsRequest asks for some configs, or with nil for all, of resources of one type.
+func DescribeConfigsRequest(kind kmsg.ConfigResourceType, configs []string, resources ...string) *kmsg.DescribeConfigsRequest {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, name := range resources {
 		r := kmsg.NewDescribeConfigsRequestResource()
@@ -61,7 +61,7 @@ func describeConfigsRequest(kind kmsg.ConfigResourceType, configs []string, reso
 }
 
 func describeConfig(ctx context.Context, via kmsg.Requestor, kind kmsg.ConfigResourceType, name string) ([]DescribedSetting, error) {
-	req := describeConfigsRequest(kind, nil, name)
+	req := DescribeConfigsRequest(kind, nil, name)
 	req.IncludeSynonyms, req.IncludeDocumentation = true, true
 	resp, err := req.RequestWith(ctx, via)
 	if err != nil {

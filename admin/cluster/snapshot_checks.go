@@ -127,7 +127,7 @@ func (c *Cluster) readDirs(ctx context.Context, s *Snapshot) {
 
 // brokerConfigs describes some configs of a broker, with their synonyms.
 func (c *Cluster) brokerConfigs(ctx context.Context, id int32, names ...string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
-	req := describeConfigsRequest(kmsg.ConfigResourceTypeBroker, names, strconv.Itoa(int(id)))
+	req := DescribeConfigsRequest(kmsg.ConfigResourceTypeBroker, names, strconv.Itoa(int(id)))
 	req.IncludeSynonyms = true
 	resp, err := req.RequestWith(ctx, retrying{c.client.Broker(int(id))})
 	if err != nil || len(resp.Resources) == 0 {

@@ -190,7 +190,7 @@ func describeSettings(ctx context.Context, via kmsg.Requestor, topics []Topic, n
 	for i := range topics {
 		at[topics[i].Name], resources[i] = &topics[i], topics[i].Name
 	}
-	resp, err := describeConfigsRequest(kmsg.ConfigResourceTypeTopic, names, resources...).RequestWith(ctx, via)
+	resp, err := DescribeConfigsRequest(kmsg.ConfigResourceTypeTopic, names, resources...).RequestWith(ctx, via)
 	if err != nil {
 		return nil, err
 	}

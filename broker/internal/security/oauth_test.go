@@ -115,7 +115,7 @@ func TestInvalidOAuthConfigsFailTheStart(t *testing.T) {
 	t.Setenv("KAFKA_OPTS", "")
 	const jaas, server, login = inside + "oauthbearer.sasl.jaas.config", inside + "oauthbearer.sasl.server.callback.handler.class", inside + "oauthbearer.sasl.login.callback.handler.class"
 	for want, changes := range map[string]map[string]string{
-		"listener INSIDE: OAUTHBEARER requires exactly one entry of":                  {jaas: ""},
+		"listener INSIDE: OAUTHBEARER requires exactly one entry of":       {jaas: ""},
 		"listener INSIDE: unsecuredValidatorAllowableClockSkewMs":          {jaas: config.OAuthBearerLoginModule + ` required unsecuredLoginStringClaim_sub="b" unsecuredValidatorAllowableClockSkewMs="x";`},
 		"listener INSIDE: the login module has no option unsecuredLogin":   {jaas: config.OAuthBearerLoginModule + " required;"},
 		"listener INSIDE: sasl.oauthbearer.jwks.endpoint.url is not set":   {server: bearerPackage + "OAuthBearerValidatorCallbackHandler"},

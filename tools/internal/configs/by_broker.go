@@ -112,10 +112,8 @@ func (s *byBroker) allOf(entityType string) ([]string, error) {
 // describeConfigs returns an entity's overrides, or all its configs, sorted by name.
 func (s *byBroker) describeConfigs(entityType, name string, all bool) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	kind, own := configResource(entityType, name)
-	r := kmsg.NewDescribeConfigsRequestResource()
-	r.ResourceType, r.ResourceName = kind, name
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources, req.IncludeSynonyms = append(req.Resources, r), true
+	req := cluster.DescribeConfigsRequest(kind, nil, name)
+	req.IncludeSynonyms = true
 	resp, err := req.RequestWith(context.Background(), s.client)
 	if err != nil {
 		return nil, err

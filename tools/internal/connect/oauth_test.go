@@ -21,7 +21,7 @@ func TestABearerTokenIsUnsecuredOrFetchedAsConfigured(t *testing.T) {
 	t.Setenv("KAFKA_OPTS", "")
 	const handler, url = "sasl.login.callback.handler.class", "sasl.oauthbearer.token.endpoint.url"
 	for want, changes := range map[string]map[string]string{
-		"OAUTHBEARER requires exactly one entry of":                {"sasl.jaas.config": ""},
+		"OAUTHBEARER requires exactly one entry of":     {"sasl.jaas.config": ""},
 		"has no option unsecuredLoginStringClaim_sub":   {"sasl.jaas.config": bearerPackage + "OAuthBearerLoginModule required;"},
 		"org.example.Handler is Java code":              {handler: "org.example.Handler"},
 		url + " is not set":                             {handler: bearerPackage + "secured.OAuthBearerLoginCallbackHandler"},
