@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/partition"
 	"barnabas/broker/quota"
@@ -90,21 +89,6 @@ func (c *call) countTime(now time.Time) toll {
 func (c *call) payForTime() (throttleMs int32) {
 	now := time.Now()
 	return c.mute(now, c.countTime(now))
-}
-
-// answer encodes resp at the request's version and replies with it.
-func (c *call) answer(resp kmsg.Response) { c.answerFor(resp, toll{}) }
-
-// answerFor is answer where the client owes a pause already.
-func (c *call) answerFor(resp kmsg.Response, owed toll) {
-	if owed.pause > 0 || c.timed() {
-		now := time.Now()
-		ms := c.mute(now, owed.longer(c.countTime(now)))
-		if told, ok := resp.(kmsg.SetThrottleResponse); ok {
-			told.SetThrottle(ms)
-		}
-	}
-	c.Reply(wire.Encode(c.header, resp))
 }
 
 // countProduced counts a produce request by its size, whatever became of it, as
