@@ -72,7 +72,7 @@ func (a assignment) equal(b assignment) bool {
 }
 
 func (a assignment) String() string {
-	return fmt.Sprintf("replicas=%v adding=%v removing=%v", a.replicas, a.adding, a.removing)
+	return fmt.Sprintf("replicas %s, adding %s, removing %s", joinIDs(a.replicas), joinIDs(a.adding), joinIDs(a.removing))
 }
 
 // leadership is what /brokers/topics/T/partitions/P/state says: who leads, in which epoch, with which ISR.
@@ -97,7 +97,7 @@ func (l leadership) sameState(o leadership) bool {
 }
 
 func (l leadership) String() string {
-	return fmt.Sprintf("leader=%d epoch=%d isr=%v version=%d", l.leader, l.leaderEpoch, l.isr, l.version)
+	return fmt.Sprintf("leader %d, leader epoch %d, ISR %s, partition epoch %d", l.leader, l.leaderEpoch, joinIDs(l.isr), l.version)
 }
 
 // without gives the members of ids that are not in gone, in their order, in a slice of its own.

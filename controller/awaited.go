@@ -44,7 +44,7 @@ func (c *Core) nobodyYet(tp TopicPartition) error {
 		return errNoLeader
 	}
 	p.electionDue = true
-	return fmt.Errorf("%w before brokers %v have confirmed that they have it", errNoLeader, online)
+	return fmt.Errorf("%w until brokers %s confirm that they host the partition", errNoLeader, joinIDs(online))
 }
 
 // awaitedAnswered takes in whom a broker's answer makes a candidate, and elects where only that was missing.

@@ -19,7 +19,7 @@ func (c *Core) readBrokers(names []string) (map[int32]*broker, error) {
 	for _, name := range names {
 		id, ok := parseID(name)
 		if !ok {
-			c.logf(LogWarn, "%s/%s is not a broker id; ignored", zkstate.BrokerIDsPath, name)
+			c.logf(LogWarn, "Ignoring %s/%s: the name is not a broker id", zkstate.BrokerIDsPath, name)
 			continue
 		}
 		ids = append(ids, id)
@@ -39,7 +39,7 @@ func (c *Core) readBrokers(names []string) (map[int32]*broker, error) {
 		}
 		info, err := zkstate.DecodeBroker(id, results[i].Data)
 		if err != nil {
-			c.logf(LogError, "the registration of broker %d is not readable; ignored: %v", id, err)
+			c.logf(LogError, "Ignoring broker %d: its registration in ZooKeeper is invalid: %v", id, err)
 			continue
 		}
 		found[id] = &broker{id: id, epoch: results[i].Stat.Czxid, info: info}
@@ -202,13 +202,13 @@ func (c *Core) brokerInfoChanged(id int32) error {
 	}
 	info, err := zkstate.DecodeBroker(id, results[0].Data)
 	if err != nil {
-		c.logf(LogError, "the registration of broker %d is not readable; the one known is kept: %v", id, err)
+		c.logf(LogError, "Keeping the previous registration of broker %d: the new one is invalid: %v", id, err)
 		return nil
 	}
 	if sameBroker(known.info, info) {
 		return nil
 	}
-	c.logf(LogInfo, "broker %d has changed its endpoints, rack or features", id)
+	c.logf(LogInfo, "Broker %d changed its endpoints, rack or features", id)
 	known.info = info
 	c.connect(id)
 	c.tellEverybody()
@@ -228,7 +228,7 @@ func sameBroker(a, b zkstate.Broker) bool {
 // starts or somebody asks for an election.
 func (c *Core) leaderAndISRAnswered(id int32, req *kmsg.LeaderAndISRRequest, resp *kmsg.LeaderAndISRResponse) error {
 	if resp.ErrorCode != 0 {
-		c.logf(LogError, "broker %d refused LeaderAndIsr: %v", id, kerr.ErrorForCode(resp.ErrorCode))
+		c.logf(LogError, "Broker %d rejected a LeaderAndIsr request: %v", id, kerr.ErrorForCode(resp.ErrorCode))
 		return nil
 	}
 	known := c.cluster.offlineDirs[id]
@@ -255,9 +255,9 @@ func (c *Core) leaderAndISRAnswered(id int32, req *kmsg.LeaderAndISRRequest, res
 			now[p.tp] = true
 		case kerr.StaleControllerEpoch.Code:
 			// It knows this leader epoch already: the same state is often sent for two reasons.
-			c.logf(LogDebug, "broker %d knew the state of partition %s", id, p.tp)
+			c.logf(LogDebug, "Broker %d already has the current leader epoch of partition %s", id, p.tp)
 		default:
-			c.logf(LogWarn, "broker %d refused LeaderAndIsr of partition %s: %v", id, p.tp, kerr.ErrorForCode(p.code))
+			c.logf(LogWarn, "Broker %d rejected LeaderAndIsr for partition %s: %v", id, p.tp, kerr.ErrorForCode(p.code))
 		}
 	}
 	c.cluster.offlineDirs[id] = now
@@ -265,7 +265,7 @@ func (c *Core) leaderAndISRAnswered(id int32, req *kmsg.LeaderAndISRRequest, res
 		return err
 	}
 	if len(newlyLost) > 0 {
-		c.logf(LogWarn, "broker %d lost the log directory of %d replicas", id, len(newlyLost))
+		c.logf(LogWarn, "Broker %d has an offline log directory; replicas offline: %d", id, len(newlyLost))
 		if err := c.replicasLost(newlyLost); err != nil {
 			return err
 		}
@@ -273,7 +273,7 @@ func (c *Core) leaderAndISRAnswered(id int32, req *kmsg.LeaderAndISRRequest, res
 	if len(back) == 0 {
 		return nil
 	}
-	c.logf(LogInfo, "broker %d has %d replicas of a failed log directory again", id, len(back))
+	c.logf(LogInfo, "A log directory of broker %d is online again; replicas back online: %d", id, len(back))
 	told := leaderEpochsTold(req)
 	for _, r := range back {
 		c.outbox.updateMetadata(c, c.cluster.registered(), r.TopicPartition)
@@ -344,7 +344,7 @@ func (c *Core) logDirsFailed() error {
 		}
 		id, err := zkstate.DecodeLogDirEvent(r.Data)
 		if err != nil {
-			c.logf(LogWarn, "%s is not readable; removed: %v", ops[i].Path, err)
+			c.logf(LogWarn, "Removing the invalid log directory notification %s: %v", ops[i].Path, err)
 			continue
 		}
 		if !slices.Contains(ids, id) && c.cluster.brokers[id] != nil {

@@ -16,11 +16,11 @@ func (c *Core) controlledShutdown(id uint64, req *kmsg.ControlledShutdownRequest
 		c.answer(id, refusal(req, kerr.BrokerNotAvailable))
 		return nil
 	case req.BrokerEpoch != unknownEpoch && req.BrokerEpoch < b.epoch:
-		c.logf(LogInfo, "controlled shutdown of broker %d with old broker epoch %d is refused", req.BrokerID, req.BrokerEpoch)
+		c.logf(LogInfo, "Rejected the controlled shutdown of broker %d: broker epoch %d is stale", req.BrokerID, req.BrokerEpoch)
 		c.answer(id, refusal(req, kerr.StaleBrokerEpoch))
 		return nil
 	}
-	c.logf(LogInfo, "broker %d is shutting down", req.BrokerID)
+	c.logf(LogInfo, "Broker %d requested a controlled shutdown", req.BrokerID)
 	c.cluster.shuttingDown[req.BrokerID] = true
 	var led, followed []TopicPartition
 	c.cluster.each(func(tp TopicPartition, t *topic, p *partition) {

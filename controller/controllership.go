@@ -77,7 +77,7 @@ func (c *Core) standForElection() error {
 			}
 		}
 	}
-	c.logf(LogWarn, "the election is unsettled after %d attempts; trying again", electionAttempts)
+	c.logf(LogWarn, "Controller election undecided after %d attempts; retrying", electionAttempts)
 	c.emit(SetTimer{ID: TimerElect, After: electionBackoff})
 	return nil
 }
@@ -117,7 +117,7 @@ func (c *Core) readOwner() (owner, error) {
 	}
 	node, err := zkstate.DecodeController(got[0].Data)
 	if err != nil {
-		c.logf(LogError, "/controller is not readable: %v", err)
+		c.logf(LogError, "Cannot parse /controller: %v", err)
 		node.BrokerID = -1
 	} else if err := node.KRaftError(); err != nil {
 		c.logf(LogError, "This broker has stopped writing to ZooKeeper: %v", err)
@@ -142,7 +142,7 @@ func (c *Core) runForController() (bool, error) {
 	default:
 		if epoch, err = zkstate.DecodeControllerEpoch(read[0].Data); err != nil {
 			c.emit(SetTimer{ID: TimerElect, After: electionBackoff})
-			return false, fmt.Errorf("nobody can be elected: %w", err)
+			return false, fmt.Errorf("cannot elect a controller: %w", err)
 		}
 	}
 	epoch++
@@ -155,7 +155,7 @@ func (c *Core) runForController() (bool, error) {
 		return false, err
 	}
 	if err != nil {
-		c.logf(LogDebug, "election for epoch %d: %v", epoch, err)
+		c.logf(LogDebug, "Controller election for epoch %d failed: %v", epoch, err)
 		return false, nil
 	}
 	raised := results[len(results)-1].Stat
@@ -192,7 +192,7 @@ func (c *Core) takeOver(mine owner) (bool, error) {
 func (c *Core) lead(epoch, version int32) error {
 	c.cluster = newCluster(epoch, version)
 	c.setStatus(StatusChanged{ControllerID: c.cfg.BrokerID, Active: true, Epoch: epoch})
-	c.logf(LogInfo, "elected as controller of epoch %d", epoch)
+	c.logf(LogInfo, "Broker %d successfully elected as the controller, with controller epoch %d", c.cfg.BrokerID, epoch)
 	err := c.failover()
 	if err == nil || errors.Is(err, errAbandoned) || errors.Is(err, errSessionGone) || errors.Is(err, zkstate.ErrFenced) {
 		return err
@@ -210,7 +210,7 @@ func (c *Core) removeOwner(gone owner) error {
 	if now, err := c.readOwner(); err != nil || now != gone {
 		return err
 	}
-	c.logf(LogWarn, "removing %s, which is left over from this broker", zkstate.ControllerPath)
+	c.logf(LogWarn, "Removing %s, which this broker left behind when it was the controller", zkstate.ControllerPath)
 	_, err = c.batch(ZKBatch{Multi: true, Fence: read[0].Stat.Version,
 		Ops: []zkstate.Op{zkstate.Delete(zkstate.ControllerPath, zkstate.AnyVersion)}})
 	if errors.Is(err, errAbandoned) || errors.Is(err, errSessionGone) {

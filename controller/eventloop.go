@@ -46,7 +46,7 @@ var (
 	// errAbandoned: the session was lost while the procedure waited.
 	errAbandoned = errors.New("controller: abandoned")
 	// errSessionGone: ZooKeeper says that the session is over.
-	errSessionGone = errors.New("controller: the ZooKeeper session is over")
+	errSessionGone = errors.New("controller: the ZooKeeper session expired")
 	// errIllegalState: an invariant does not hold. The controllership ends, loudly, and another begins from ZooKeeper.
 	errIllegalState = errors.New("controller: illegal state")
 )
@@ -205,15 +205,15 @@ func (c *Core) settle(p *procedure) {
 	case errors.Is(err, errSessionGone):
 		c.loseSession()
 	case errors.Is(err, zkstate.ErrFenced):
-		c.logf(LogWarn, "another controller has taken over (epoch of this one: %d)", c.epoch())
+		c.logf(LogWarn, "Another broker has become the controller; controller epoch %d is stale", c.epoch())
 		c.leave()
 		c.dropQueue()
 		c.enqueue(stand{})
 	case errors.Is(err, errIllegalState):
-		c.logf(LogError, "giving up the controllership while handling %T: %v", p.event, err)
+		c.logf(LogError, "Resigning as the controller after an error in event %T: %v", p.event, err)
 		c.enqueueFirst(abdicate{})
 	default:
-		c.logf(LogError, "handling of %T failed: %v", p.event, err)
+		c.logf(LogError, "Controller event %T failed: %v", p.event, err)
 	}
 	if r, ok := p.event.(Requested); ok {
 		if req, unanswered := c.open[r.ID]; unanswered {
@@ -251,7 +251,7 @@ const maxFormerSessions = 8
 // leave ends the controllership in memory: nothing is sent any more, and every open request is answered.
 func (c *Core) leave() {
 	if c.cluster != nil {
-		c.logf(LogInfo, "resigned as controller of epoch %d", c.cluster.epoch)
+		c.logf(LogInfo, "Resigned as the controller (controller epoch %d)", c.cluster.epoch)
 		for _, id := range c.cluster.registered() {
 			c.emit(Disconnect{BrokerID: id, BrokerEpoch: c.cluster.brokers[id].epoch})
 		}

@@ -44,8 +44,8 @@ func (c *Core) failover() error {
 			return err
 		}},
 		{"deletions", func() error { return c.queueDeletions(found.deletions) }},
-		{"first states", c.startStates},
-		{"brokers that came unseen", func() error { return c.brokersArrived(unseen, sortedKeys(unseen)) }},
+		{"initial states", c.startStates},
+		{"brokers that restarted during the failover", func() error { return c.brokersArrived(unseen, sortedKeys(unseen)) }},
 		{"reassignments", c.resumeReassignments},
 		{"deletions", c.resumeDeletions},
 		{"preferred elections", c.resumePreferredElections},
@@ -58,7 +58,7 @@ func (c *Core) failover() error {
 	if c.cfg.AutoRebalance {
 		c.emit(SetTimer{ID: TimerRebalance, After: firstRebalance})
 	}
-	c.logf(LogInfo, "ready as controller of epoch %d: %d brokers, %d topics", c.cluster.epoch, len(c.cluster.brokers), len(c.cluster.topics))
+	c.logf(LogInfo, "Controller is ready (controller epoch %d); live brokers: %s; topics: %d", c.cluster.epoch, joinIDs(c.cluster.registered()), len(c.cluster.topics))
 	return nil
 }
 
@@ -127,7 +127,7 @@ func (c *Core) deleteNodes(parent string, names []string) error {
 	}
 	for i, r := range results {
 		if r.Err != nil && !errors.Is(r.Err, zkstate.ErrNoNode) {
-			c.logf(LogWarn, "removing %s: %v", ops[i].Path, r.Err)
+			c.logf(LogWarn, "Cannot remove %s: %v", ops[i].Path, r.Err)
 		}
 	}
 	return nil
@@ -161,7 +161,7 @@ func (c *Core) loadStates() (unseen map[int32]*broker, err error) {
 	}
 	unseen = c.cluster.cameUnseen(changed)
 	for _, id := range sortedKeys(unseen) {
-		c.logf(LogWarn, "broker %d was away while no controller looked: it is taken for one that comes now", id)
+		c.logf(LogWarn, "Broker %d restarted while there was no controller; handling it as a broker startup", id)
 		c.emit(Disconnect{BrokerID: id, BrokerEpoch: unseen[id].epoch})
 		delete(c.cluster.brokers, id)
 	}
@@ -217,7 +217,7 @@ func (c *Core) refreshStates(tps []TopicPartition) (changed map[TopicPartition]i
 		}
 		l, err := decodeState(results[i])
 		if err != nil {
-			c.logf(LogError, "the state of partition %s is not readable: %v", tp, err)
+			c.logf(LogError, "The state of partition %s in ZooKeeper is invalid: %v", tp, err)
 			continue
 		}
 		c.cluster.partition(tp).leadership = &l

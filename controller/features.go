@@ -27,7 +27,7 @@ func (c *Core) setUpFeatures(found zkstate.Result) error {
 	default:
 		present, err := zkstate.DecodeFeatures(r.Data)
 		if err != nil {
-			c.logf(LogError, "%s is not readable and will be written anew: %v", zkstate.FeaturePath, err)
+			c.logf(LogError, "Rewriting %s, which is invalid: %v", zkstate.FeaturePath, err)
 		} else if node.Enabled && present.Enabled {
 			node.Levels = present.Levels
 		}

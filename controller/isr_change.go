@@ -32,7 +32,7 @@ func (c *Core) isrChangesNotified() error {
 		}
 		tps, err := zkstate.DecodeISRChange(r.Data)
 		if err != nil {
-			c.logf(LogWarn, "%s is not readable; removed: %v", ops[i].Path, err)
+			c.logf(LogWarn, "Removing the invalid ISR change notification %s: %v", ops[i].Path, err)
 			continue
 		}
 		for _, tp := range tps {
@@ -78,7 +78,7 @@ type isrVerdict struct {
 func (c *Core) alterPartition(id uint64, req *kmsg.AlterPartitionRequest) error {
 	resp := req.ResponseKind().(*kmsg.AlterPartitionResponse)
 	if b := c.cluster.brokers[req.BrokerID]; b == nil || b.epoch != req.BrokerEpoch {
-		c.logf(LogInfo, "AlterPartition of broker %d with broker epoch %d is refused as stale", req.BrokerID, req.BrokerEpoch)
+		c.logf(LogInfo, "Rejected AlterPartition from broker %d: broker epoch %d is stale", req.BrokerID, req.BrokerEpoch)
 		resp.ErrorCode = kerr.StaleBrokerEpoch.Code
 		c.answer(id, resp)
 		return nil
@@ -116,7 +116,7 @@ func (c *Core) alterPartition(id uint64, req *kmsg.AlterPartitionRequest) error 
 			verdicts[w.tp] = isrVerdict{err: kerr.InvalidUpdateVersion}
 			stale = append(stale, w.tp)
 		default:
-			c.logf(LogError, "writing the ISR of %s: %v", w.tp, results[i].Err)
+			c.logf(LogError, "Cannot write the ISR of partition %s to ZooKeeper: %v", w.tp, results[i].Err)
 			verdicts[w.tp] = isrVerdict{err: kerr.UnknownServerError}
 		}
 	}
@@ -157,7 +157,7 @@ func (c *Core) writtenByOthers(tps []TopicPartition) error {
 		return err
 	}
 	for _, tp := range tps {
-		c.logf(LogWarn, "the state of partition %s was written by somebody else: %s", tp, c.cluster.partition(tp).leadership)
+		c.logf(LogWarn, "The state of partition %s was changed in ZooKeeper by another writer: %s", tp, c.cluster.partition(tp).leadership)
 	}
 	return c.electAgain(tps)
 }
@@ -223,7 +223,7 @@ func (c *Core) wishesOf(req *kmsg.AlterPartitionRequest) (wishes []isrWish, unkn
 // part of the protocol: the error tells the leader what to do next.
 func (c *Core) judge(req *kmsg.AlterPartitionRequest, w isrWish) (isrVerdict, bool) {
 	refuse := func(e *kerr.Error, why string) (isrVerdict, bool) {
-		c.logf(LogInfo, "AlterPartition of broker %d for %s to %s is refused: %s", req.BrokerID, w.tp, w.want, why)
+		c.logf(LogInfo, "Rejected AlterPartition from broker %d for partition %s (%s): %s", req.BrokerID, w.tp, w.want, why)
 		return isrVerdict{err: e}, true
 	}
 	p := c.cluster.partition(w.tp)
@@ -234,31 +234,31 @@ func (c *Core) judge(req *kmsg.AlterPartitionRequest, w isrWish) (isrVerdict, bo
 	switch {
 	case w.want.version > now.version || w.want.leaderEpoch > now.leaderEpoch:
 		// The leader knows more than this controller: it may be deposed, and the leader should look for the new one.
-		return refuse(kerr.NotController, "the leader is ahead of this controller")
+		return refuse(kerr.NotController, "the leader has a newer epoch than this controller")
 	case w.want.leaderEpoch < now.leaderEpoch:
-		return refuse(kerr.FencedLeaderEpoch, "older leader epoch")
+		return refuse(kerr.FencedLeaderEpoch, "stale leader epoch")
 	case w.want.sameState(now):
 		// Asked again because the answer was lost: the same answer, before the partition epoch is looked at.
 		return isrVerdict{state: now}, true
 	case w.want.version < now.version:
-		return refuse(kerr.InvalidUpdateVersion, "older partition epoch")
+		return refuse(kerr.InvalidUpdateVersion, "stale partition epoch")
 	case w.want.leader != now.leader:
-		return refuse(kerr.InvalidRequest, "it does not lead the partition")
+		return refuse(kerr.InvalidRequest, "the broker is not the leader")
 	case w.want.recovery == recovering && len(w.want.isr) > 1:
-		return refuse(kerr.InvalidRequest, "a recovering leader is alone in its ISR")
+		return refuse(kerr.InvalidRequest, "the ISR of a recovering leader must contain only the leader")
 	case now.recovery == recovered && w.want.recovery == recovering:
-		return refuse(kerr.InvalidRequest, "a leader that has recovered cannot become a recovering one")
+		return refuse(kerr.InvalidRequest, "the leader recovery state cannot change from RECOVERED to RECOVERING")
 	case len(w.want.isr) == 0 || !slices.Contains(w.want.isr, now.leader):
-		return refuse(kerr.InvalidRequest, "the ISR must have the leader")
+		return refuse(kerr.InvalidRequest, "the ISR must contain the leader")
 	case !subset(w.want.isr, p.assignment.replicas):
 		// A former controller wrote the assignment and died before it told the leader, who would ask for the same again and again.
-		v, settled := refuse(kerr.InvalidRequest, "the ISR must have nobody who is not a replica")
+		v, settled := refuse(kerr.InvalidRequest, "the ISR must contain only assigned replicas")
 		v.unaware = true
 		return v, settled
 	case req.Version < 2 && now.leaderEpoch == 0 && slices.Contains(c.cluster.deleted, w.tp.Topic):
 		// Without a topic id it may be a late wish of the deleted topic's leader. Granted, it would leave the present one counting
 		// on a version that is gone. If it is the present one's, it comes again in the next epoch.
-		v, settled := refuse(kerr.FencedLeaderEpoch, "it may be meant for an earlier topic of that name")
+		v, settled := refuse(kerr.FencedLeaderEpoch, "the request may be for a deleted topic of the same name")
 		v.unaware = true
 		return v, settled
 	}
@@ -275,9 +275,9 @@ func (c *Core) judge(req *kmsg.AlterPartitionRequest, w isrWish) (isrVerdict, bo
 			ineligible = w.epochs[i] != c.cluster.brokers[member].epoch
 		}
 		if ineligible && req.Version > 1 {
-			return refuse(kerr.IneligibleReplica, "a member is not eligible")
+			return refuse(kerr.IneligibleReplica, "a replica in the new ISR is not eligible")
 		} else if ineligible {
-			return refuse(kerr.OperationNotAttempted, "a member is not eligible")
+			return refuse(kerr.OperationNotAttempted, "a replica in the new ISR is not eligible")
 		}
 	}
 	return isrVerdict{}, false

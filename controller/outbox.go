@@ -243,7 +243,7 @@ func (c *Core) endpointAt(id int32, listener string) (Endpoint, bool) {
 func (c *Core) connect(id int32) {
 	e, ok := c.endpointOf(id)
 	if !ok {
-		c.logf(LogError, "broker %d has no listener %q and cannot be reached", id, c.cfg.Listener)
+		c.logf(LogError, "Broker %d has no listener %q, so the controller cannot send it requests", id, c.cfg.Listener)
 		return
 	}
 	c.emit(Connect{To: e})

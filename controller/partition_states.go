@@ -43,9 +43,9 @@ func (c *Core) mayMove(tps []TopicPartition, to partitionState) []TopicPartition
 		p := c.cluster.partition(tp)
 		switch {
 		case p == nil:
-			c.logf(LogWarn, "partition %s is unknown and cannot become %s", tp, to)
+			c.logf(LogWarn, "Cannot change unknown partition %s to state %s", tp, to)
 		case !slices.Contains(partitionTransitions[to], p.state):
-			c.logf(LogError, "partition %s is %s and cannot become %s", tp, p.state, to)
+			c.logf(LogError, "Invalid state change of partition %s from %s to %s", tp, p.state, to)
 		default:
 			legal = append(legal, tp)
 		}
@@ -66,14 +66,14 @@ const (
 )
 
 func (s strategy) String() string {
-	return [...]string{"offline", "offline, unclean allowed", "reassigned", "preferred", "controlled shutdown"}[s]
+	return [...]string{"leader offline", "unclean election requested", "reassignment", "preferred leader", "controlled shutdown"}[s]
 }
 
 // kafkaStrategies are the names by which Kafka's answers call the strategies of requested elections.
 var kafkaStrategies = map[strategy]string{forPreferred: "PreferredReplicaPartitionLeaderElectionStrategy", forOfflineUnclean: "OfflinePartitionLeaderElectionStrategy(true)"}
 
 // errNoLeader is the outcome of an election that found nobody.
-var errNoLeader = errors.New("no replica may become leader")
+var errNoLeader = errors.New("no replica is eligible as leader")
 
 // bringOnline gives each partition a leader: new ones their first, others the one that the strategy elects. It tells
 // for each partition what came of it, and returns an error only if the controllership is over.
@@ -103,7 +103,7 @@ func (c *Core) bringOnline(tps []TopicPartition, s strategy) (map[TopicPartition
 			continue
 		}
 		p := c.cluster.partition(tp)
-		c.logf(LogDebug, "partition %s: %s to Online, %s", tp, p.state, p.leadership)
+		c.logf(LogDebug, "Partition %s changed from %s to Online: %s", tp, p.state, p.leadership)
 		p.state = onlinePartition
 	}
 	c.outbox.flush(c)
@@ -119,7 +119,7 @@ func (c *Core) initialize(tps []TopicPartition, outcomes map[TopicPartition]erro
 	for _, tp := range tps {
 		online := c.cluster.onlineReplicas(tp, c.cluster.partition(tp).assignment.replicas)
 		if len(online) == 0 {
-			outcomes[tp] = fmt.Errorf("%w: of replicas %v none is alive", errNoLeader, c.cluster.partition(tp).assignment.replicas)
+			outcomes[tp] = fmt.Errorf("%w: replicas %s are all offline", errNoLeader, joinIDs(c.cluster.partition(tp).assignment.replicas))
 			continue
 		}
 		l := leadership{leader: online[0], leaderEpoch: initialLeaderTerm, isr: online, controllerEpoch: c.cluster.epoch}
@@ -206,6 +206,7 @@ func (c *Core) elect(tps []TopicPartition, s strategy, outcomes map[TopicPartiti
 			outcomes[tp] = results[i].Err
 		}
 	}
+	c.reportElections(elected, current, s)
 	c.reportUncleanElections(elected, current, s)
 	return again, nil
 }
@@ -223,7 +224,7 @@ func (c *Core) readStates(tps []TopicPartition, outcomes map[TopicPartition]erro
 	states := map[TopicPartition]leadership{}
 	for i, tp := range tps {
 		if results[i].Err != nil {
-			outcomes[tp] = fmt.Errorf("reading its state: %w", results[i].Err)
+			outcomes[tp] = fmt.Errorf("reading the partition state: %w", results[i].Err)
 			continue
 		}
 		l, err := decodeState(results[i])
@@ -231,7 +232,7 @@ func (c *Core) readStates(tps []TopicPartition, outcomes map[TopicPartition]erro
 		case err != nil:
 			outcomes[tp] = err
 		case l.controllerEpoch > c.cluster.epoch:
-			outcomes[tp] = fmt.Errorf("its state was written by a later controller, of epoch %d", l.controllerEpoch)
+			outcomes[tp] = fmt.Errorf("the partition state was written by a newer controller (epoch %d)", l.controllerEpoch)
 		default:
 			states[tp] = l
 		}
@@ -276,13 +277,13 @@ func (c *Core) uncleanByConfig(topic string, config zkstate.Result) bool {
 	case errors.Is(config.Err, zkstate.ErrNoNode):
 		return c.cfg.UncleanElection()
 	case config.Err != nil:
-		c.logf(LogError, "reading the configuration of topic %s: %v", topic, config.Err)
+		c.logf(LogError, "Cannot read the config of topic %s, so unclean leader election stays off for it: %v", topic, config.Err)
 		return false
 	}
 	value, set, err := decodeUncleanElection(config.Data)
 	switch {
 	case err != nil:
-		c.logf(LogError, "the configuration of topic %s is not readable: %v", topic, err)
+		c.logf(LogError, "The config of topic %s is invalid, so unclean leader election stays off for it: %v", topic, err)
 		return false
 	case set:
 		return value

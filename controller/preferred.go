@@ -32,7 +32,7 @@ func (c *Core) preferredElectionNodeChanged() error {
 	}
 	asked, err := zkstate.DecodePreferredReplicaElection(results[0].Data)
 	if err != nil {
-		c.logf(LogError, "%s is not readable and will be removed: %v", zkstate.PreferredReplicaElectionPath, err)
+		c.logf(LogError, "Removing %s, which is invalid: %v", zkstate.PreferredReplicaElectionPath, err)
 	}
 	var tps []TopicPartition
 	for _, tp := range asked {
@@ -61,7 +61,7 @@ func (c *Core) removePreferredElectionNode(read zkstate.Stat) error {
 		}
 	}
 	if err := results[0].Err; err != nil && !outdated(err) {
-		c.logf(LogError, "%s cannot be removed: %v", path, err)
+		c.logf(LogError, "Cannot remove %s: %v", path, err)
 		return nil
 	}
 	c.enqueue(look{path})
@@ -191,7 +191,7 @@ func (c *Core) rebalanceLeaders() error {
 		if others*100 <= c.cfg.RebalancePercent*all || len(candidates) == 0 {
 			continue
 		}
-		c.logf(LogInfo, "broker %d leads %d of the %d partitions that prefer it; electing it for %d", id, led, all, len(candidates))
+		c.logf(LogInfo, "Leader imbalance: broker %d leads %d of the %d partitions for which it is the preferred leader; starting an election for %d", id, led, all, len(candidates))
 		if _, err := c.bringOnline(candidates, forPreferred); err != nil {
 			return err
 		}

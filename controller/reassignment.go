@@ -28,7 +28,7 @@ var errReassignment = errors.New("reassignment failed")
 var errWouldLose = fmt.Errorf("%w: it would lose records", errReassignment)
 
 // errLeaderless is one whose target has nobody who may lead.
-var errLeaderless = fmt.Errorf("%w: no replica of its target may lead", errReassignment)
+var errLeaderless = fmt.Errorf("%w: no target replica is eligible as leader", errReassignment)
 
 // reassign begins, supersedes, goes on with or completes the reassignment of one partition.
 func (c *Core) reassign(tp TopicPartition, to assignment) error {
@@ -38,7 +38,7 @@ func (c *Core) reassign(tp TopicPartition, to assignment) error {
 		}
 		return c.assignAnew(tp, to)
 	}
-	c.haltDeletion([]string{tp.Topic}, "a reassignment is running")
+	c.haltDeletion([]string{tp.Topic}, "a reassignment is in progress")
 	if err := c.takeUpReassignment(tp, to); err != nil {
 		return err
 	}
@@ -121,7 +121,7 @@ func (c *Core) mayDrop(tp TopicPartition, ids []int32) error {
 }
 
 func wouldLose(tp TopicPartition, l leadership) error {
-	return fmt.Errorf("%w of partition %s: the only in-sync replicas %v are among those that would be dropped", errWouldLose, tp, l.isr)
+	return fmt.Errorf("%w of partition %s: it would remove every replica in the ISR (%s)", errWouldLose, tp, joinIDs(l.isr))
 }
 
 // takeUpReassignment makes an assignment that differs from the present one the partition's own, in ZooKeeper first.
@@ -141,7 +141,7 @@ func (c *Core) takeUpReassignment(tp TopicPartition, to assignment) error {
 		}
 		// Whatever they are sent from here on has a higher leader epoch than the orders of an earlier assignment.
 		p.await(without(to.adding, before.adding), p.leadership.leaderEpoch+1)
-		c.logf(LogInfo, "partition %s is reassigned from (%s) to (%s)", tp, before, to)
+		c.logf(LogInfo, "Reassigning partition %s from replicas %s to %s (adding %s, removing %s)", tp, joinIDs(without(before.replicas, before.adding)), joinIDs(without(to.replicas, to.removing)), joinIDs(to.adding), joinIDs(to.removing))
 		if slices.Contains(unneeded, p.leadership.leader) {
 			// Nobody would look for a leader after it was dropped.
 			if _, err := c.bringOnline([]TopicPartition{tp}, forOffline); err != nil {
@@ -242,7 +242,7 @@ func (c *Core) completeReassignment(tp TopicPartition, a assignment) error {
 	// While replicas are to be dropped, who is left has to lead first. A reassignment that was taken back is over without: the leader comes back with its broker.
 	switch err := c.moveLeaderIfRequired(tp, done); {
 	case errors.Is(err, errLeaderless) && !a.reassigning():
-		c.logf(LogWarn, "partition %s stays without a leader: none of %v may lead it now", tp, done.replicas)
+		c.logf(LogWarn, "Partition %s stays offline: none of replicas %s is eligible as leader", tp, joinIDs(done.replicas))
 	case err != nil:
 		p.assignment = a
 		return err
@@ -266,7 +266,7 @@ func (c *Core) completeReassignment(tp TopicPartition, a assignment) error {
 		return err
 	}
 	c.tellEverybody(tp)
-	c.logf(LogInfo, "partition %s has replicas %v now", tp, done.replicas)
+	c.logf(LogInfo, "Reassignment of partition %s completed; replicas: %s", tp, joinIDs(done.replicas))
 	return c.resumeDeletionOf([]string{tp.Topic})
 }
 
@@ -284,7 +284,7 @@ func (c *Core) moveLeaderIfRequired(tp TopicPartition, done assignment) error {
 		return err
 	}
 	if !slices.Contains(done.replicas, p.leadership.leader) {
-		return fmt.Errorf("%w: partition %s: %v", errLeaderless, tp, done.replicas)
+		return fmt.Errorf("%w: partition %s, replicas %s", errLeaderless, tp, joinIDs(done.replicas))
 	}
 	return nil
 }
@@ -317,7 +317,7 @@ func (c *Core) dropStrays(tps []TopicPartition) error {
 		if len(strays) == 0 || len(strays) == len(p.leadership.isr) {
 			continue
 		}
-		c.logf(LogWarn, "partition %s has %v in its ISR, which are not replicas of it", tp, strays)
+		c.logf(LogWarn, "The ISR of partition %s contains brokers that are not its replicas: %s", tp, joinIDs(strays))
 		var stopped []replica
 		for _, id := range strays {
 			stopped = append(stopped, replica{tp, id})
@@ -358,7 +358,7 @@ func (c *Core) resumeReassignmentsWhere(ok func(TopicPartition, *partition) bool
 // tolerate logs a reassignment that failed by itself, and passes on what ends the controllership.
 func (c *Core) tolerate(tp TopicPartition, err error) error {
 	if errors.Is(err, errReassignment) {
-		c.logf(LogError, "partition %s: %v", tp, err)
+		c.logf(LogError, "Cannot continue the reassignment of partition %s: %v", tp, err)
 		return nil
 	}
 	return err

@@ -59,7 +59,7 @@ func (c *Core) takeUpReassignNode() (map[TopicPartition]bool, error) {
 			}
 		}
 		if failed != nil {
-			c.logf(LogWarn, "the reassignment of %s to %v in %s is refused: %s", tp, target, zkstate.ReassignPartitionsPath, failed.text)
+			c.logf(LogWarn, "Rejected the reassignment of partition %s to replicas %s in %s: %s", tp, joinIDs(target), zkstate.ReassignPartitionsPath, failed.text)
 			refused[tp] = true
 			continue
 		}
@@ -114,7 +114,7 @@ func (c *Core) readReassignNode(watch bool) (wanted map[TopicPartition][]int32, 
 	wanted = map[TopicPartition][]int32{}
 	asked, err := zkstate.DecodeReassignments(results[0].Data)
 	if err != nil {
-		c.logf(LogError, "%s is not readable and will be removed: %v", zkstate.ReassignPartitionsPath, err)
+		c.logf(LogError, "Removing %s, which is invalid: %v", zkstate.ReassignPartitionsPath, err)
 		return wanted, &results[0].Stat, nil
 	}
 	for _, r := range asked {
@@ -152,7 +152,7 @@ func (c *Core) removeFromReassignNode(remove func(TopicPartition, []int32) bool)
 		case outdated(results[0].Err):
 			continue
 		case results[0].Err != nil:
-			c.logf(LogError, "%s cannot be updated: %v", path, results[0].Err)
+			c.logf(LogError, "Cannot update %s: %v", path, results[0].Err)
 		case len(kept) == 0:
 			// The next one may have been written already: look, and leave a watch.
 			c.enqueue(look{path})
@@ -168,7 +168,7 @@ func (c *Core) tryReassign(tp TopicPartition, to assignment) (*fault, error) {
 	case errors.Is(err, errWouldLose):
 		return &fault{kerr.InvalidReplicaAssignment.Code, err.Error()}, nil
 	case errors.Is(err, errReassignment):
-		c.logf(LogError, "partition %s: %v", tp, err)
+		c.logf(LogError, "Cannot reassign partition %s: %v", tp, err)
 		return faultOf(kerr.UnknownServerError), nil
 	}
 	return nil, err

@@ -10,7 +10,7 @@ import (
 // however many partitions it concerns.
 
 const (
-	partitionsShown = 10  // in a line about partitions without a leader
+	partitionsShown = 10  // in a line that lists partitions or topics
 	uncleanPerLine  = 100 // every partition that may have lost records is named
 )
 
@@ -32,6 +32,33 @@ func countPartitions(n int) string {
 		return "1 partition"
 	}
 	return fmt.Sprintf("%d partitions", n)
+}
+
+// listSome joins the first names and counts the rest.
+func listSome(names []string) string {
+	shown := strings.Join(names[:min(len(names), partitionsShown)], ", ")
+	if more := len(names) - partitionsShown; more > 0 {
+		shown += fmt.Sprintf(", and %d more", more)
+	}
+	return shown
+}
+
+// reportElections logs the leaders that were elected from the ISR. before has the states that they
+// replaced.
+func (c *Core) reportElections(elected []TopicPartition, before map[TopicPartition]leadership, s strategy) {
+	var clean []string
+	for _, tp := range elected {
+		if l := c.cluster.partition(tp).leadership; slices.Contains(before[tp].isr, l.leader) {
+			was := "none"
+			if before[tp].leader >= 0 {
+				was = fmt.Sprint(before[tp].leader)
+			}
+			clean = append(clean, fmt.Sprintf("%s (leader %d, was %s; ISR %s)", tp, l.leader, was, joinIDs(l.isr)))
+		}
+	}
+	if len(clean) > 0 {
+		c.logf(LogInfo, "Elected leaders for %s (%s): %s", countPartitions(len(clean)), s, listSome(clean))
+	}
 }
 
 // reportBrokers logs a change of the registered brokers, before the cluster's state has it.

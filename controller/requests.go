@@ -106,7 +106,7 @@ func (c *Core) brokerAnswered(ev BrokerAnswered) error {
 		return c.stopReplicaAnswered(ev.BrokerID, ev.Request.(*kmsg.StopReplicaRequest), resp)
 	case *kmsg.UpdateMetadataResponse:
 		if resp.ErrorCode != 0 {
-			c.logf(LogError, "broker %d refused UpdateMetadata: %v", ev.BrokerID, kerr.ErrorForCode(resp.ErrorCode))
+			c.logf(LogError, "Broker %d rejected an UpdateMetadata request: %v", ev.BrokerID, kerr.ErrorForCode(resp.ErrorCode))
 			return nil
 		}
 		return c.deletionHeard(ev.BrokerID, ev.Request.(*kmsg.UpdateMetadataRequest))

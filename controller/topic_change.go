@@ -35,11 +35,11 @@ func (c *Core) readTopics(names []string) ([]TopicPartition, error) {
 			err = checkTopicNode(node)
 		}
 		if err != nil {
-			c.ignoreTopic(name, fmt.Errorf("its assignment is not readable: %w", err))
+			c.ignoreTopic(name, fmt.Errorf("its replica assignment is invalid: %w", err))
 			continue
 		}
 		if other, taken := c.cluster.topicNames[node.ID]; taken && node.ID != (TopicID{}) {
-			c.ignoreTopic(name, fmt.Errorf("it has the id %s of topic %s", node.ID, other))
+			c.ignoreTopic(name, fmt.Errorf("its topic id %s belongs to topic %s", node.ID, other))
 			continue
 		}
 		delete(c.cluster.unreadable, name)
@@ -60,7 +60,7 @@ func (c *Core) readTopics(names []string) ([]TopicPartition, error) {
 // ignoreTopic leaves a topic alone until its node changes, and says so once.
 func (c *Core) ignoreTopic(name string, why error) {
 	if !c.cluster.unreadable[name] {
-		c.logf(LogError, "topic %s is ignored: %v", name, why)
+		c.logf(LogError, "Ignoring topic %s: %v", name, why)
 	}
 	c.cluster.unreadable[name] = true
 }
@@ -104,7 +104,7 @@ func (c *Core) giveIDs(topics []*topic) error {
 			r.Err = c.writeAssignment(topics[i])
 		}
 		if r.Err != nil && !errors.Is(r.Err, zkstate.ErrNoNode) {
-			return fmt.Errorf("giving topic %s an id: %w", topics[i].name, r.Err)
+			return fmt.Errorf("assigning an id to topic %s: %w", topics[i].name, r.Err)
 		}
 	}
 	return nil
@@ -116,7 +116,7 @@ func (c *Core) newTopicID() (TopicID, error) {
 	for {
 		var id TopicID
 		if _, err := io.ReadFull(c.cfg.Random, id[:]); err != nil {
-			return TopicID{}, fmt.Errorf("drawing a topic id: %w", err)
+			return TopicID{}, fmt.Errorf("generating a topic id: %w", err)
 		}
 		id[6] = id[6]&0x0f | 0x40
 		id[8] = id[8]&0x3f | 0x80
@@ -140,7 +140,7 @@ func (c *Core) topicsChanged() error {
 	}
 	for _, name := range sortedKeys(c.cluster.topics) {
 		if _, there := slices.BinarySearch(names, name); !there {
-			c.logf(LogInfo, "topic %s is gone", name)
+			c.logf(LogInfo, "Topic %s was removed from ZooKeeper", name)
 			c.cluster.removeTopic(name)
 		}
 	}
@@ -149,7 +149,7 @@ func (c *Core) topicsChanged() error {
 		return err
 	}
 	if len(partitions) > 0 {
-		c.logf(LogInfo, "new topics: %v", created)
+		c.logf(LogInfo, "New topics: %s (%s)", listSome(created), countPartitions(len(partitions)))
 	}
 	return c.createPartitions(partitions)
 }
@@ -186,7 +186,7 @@ func (c *Core) partitionsChanged(name string) error {
 	case results[0].Err != nil:
 		return results[0].Err
 	case results[0].Stat.Czxid != t.read.czxid:
-		c.logf(LogWarn, "topic %s was replaced by another of the same name: its znode was created again", name)
+		c.logf(LogWarn, "Topic %s was replaced by another of the same name: its znode was created again", name)
 		c.cluster.removeTopic(name)
 		return c.topicsChanged()
 	}
@@ -196,18 +196,18 @@ func (c *Core) partitionsChanged(name string) error {
 		err = checkTopicNode(node)
 	}
 	if err != nil {
-		c.logf(LogError, "the assignment of topic %s is not readable; the one known is kept: %v", name, err)
+		c.logf(LogError, "Keeping the previous replica assignment of topic %s: the new one is invalid: %v", name, err)
 		return nil
 	}
 	if node.ID != (TopicID{}) && t.id != (TopicID{}) && node.ID != t.id {
-		c.logf(LogWarn, "topic %s was replaced by another of the same name: its id was %s and is %s", name, t.id, node.ID)
+		c.logf(LogWarn, "Topic %s was replaced by another of the same name: its id changed from %s to %s", name, t.id, node.ID)
 		c.cluster.removeTopic(name)
 		return c.topicsChanged()
 	}
 	t.version = results[0].Stat.Version
 	if node.ID == (TopicID{}) && t.id != (TopicID{}) && t.version > 0 {
 		// Tools from before 2.8 drop the id. The next controller would draw another, and every replica refuse it.
-		c.logf(LogWarn, "the node of topic %s has lost its id; it is written back", name)
+		c.logf(LogWarn, "Restoring the topic id of %s, which is missing from its znode", name)
 		node.Version, node.ID = topicNodeVersion, t.id
 		if _, err := c.write(zkstate.Set(zkstate.TopicPath(name), node.Encode(), t.version)); err != nil { // overtaken, it is read again
 			return err
@@ -223,10 +223,10 @@ func (c *Core) partitionsChanged(name string) error {
 		return nil
 	}
 	if t.queuedForDeletion {
-		c.logf(LogWarn, "partitions %v of topic %s are not added, since the topic is being deleted", added, name)
+		c.logf(LogWarn, "Not adding %s to topic %s: the topic is being deleted", countPartitions(len(added)), name)
 		return c.writeAssignment(t)
 	}
-	c.logf(LogInfo, "new partitions of topic %s: %v", name, added)
+	c.logf(LogInfo, "Added %s to topic %s", countPartitions(len(added)), name)
 	var tps []TopicPartition
 	for _, id := range added {
 		t.addPartition(id, toAssignment(node.Partitions[id]))

@@ -43,7 +43,7 @@ func (c *Core) queueDeletions(names []string) error {
 		case t == nil:
 			unknown = append(unknown, name)
 		case !c.cfg.DeleteTopics:
-			c.logf(LogWarn, "topic %s is not deleted, since delete.topic.enable is false", name)
+			c.logf(LogWarn, "Not deleting topic %s: delete.topic.enable is false", name)
 			refused = append(refused, name)
 		case !t.queuedForDeletion:
 			t.queuedForDeletion = true
@@ -74,7 +74,7 @@ func (c *Core) dropDeletionRequests(names []string) error {
 		case errors.Is(r.Err, zkstate.ErrConnectionLoss):
 			c.enqueue(look{zkstate.DeleteTopicsPath})
 		case r.Err != nil && !errors.Is(r.Err, zkstate.ErrNoNode):
-			c.logf(LogWarn, "removing %s: %v", ops[i].Path, r.Err)
+			c.logf(LogWarn, "Cannot remove %s: %v", ops[i].Path, r.Err)
 		}
 	}
 	return nil
@@ -96,12 +96,12 @@ func (c *Core) missingTopics(unknown []string) ([]string, error) {
 	for i, name := range unknown {
 		switch {
 		case errors.Is(results[i].Err, zkstate.ErrNoNode):
-			c.logf(LogWarn, "topic %s does not exist and cannot be deleted", name)
+			c.logf(LogWarn, "Cannot delete topic %s: it does not exist", name)
 			missing = append(missing, name)
 		case c.cluster.unreadable[name] && !c.cfg.DeleteTopics:
 			missing = append(missing, name)
 		case c.cluster.unreadable[name]:
-			c.logf(LogWarn, "topic %s is deleted, though its assignment is not readable", name)
+			c.logf(LogWarn, "Deleting topic %s although its replica assignment is invalid", name)
 			if err := c.removeTopicNodes(name); err != nil {
 				return nil, err
 			}
@@ -128,7 +128,7 @@ func (c *Core) haltDeletion(names []string, reason string) {
 	for _, name := range names {
 		if t := c.cluster.topics[name]; t != nil && t.queuedForDeletion && !t.deletionIneligible {
 			t.deletionIneligible = true
-			c.logf(LogInfo, "deletion of topic %s is halted: %s", name, reason)
+			c.logf(LogInfo, "Deletion of topic %s is paused: %s", name, reason)
 		}
 	}
 }
@@ -187,7 +187,7 @@ func (c *Core) beginDeletion(names []string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	c.logf(LogInfo, "deleting topics %v", names)
+	c.logf(LogInfo, "Deleting topics: %s", listSome(names))
 	for _, name := range names {
 		t := c.cluster.topics[name]
 		t.dying = true
@@ -283,7 +283,7 @@ func (c *Core) stopReplicaAnswered(id int32, req *kmsg.StopReplicaRequest, resp 
 		case !answered:
 			failed = append(failed, replica{tp, id})
 		default:
-			c.logf(LogWarn, "broker %d did not delete its replica of %s: %v", id, tp, kerr.ErrorForCode(code))
+			c.logf(LogWarn, "Broker %d failed to delete its replica of partition %s: %v", id, tp, kerr.ErrorForCode(code))
 			failed = append(failed, replica{tp, id})
 		}
 	}
@@ -349,7 +349,7 @@ func (c *Core) finishDeletion(t *topic) error {
 		return err
 	}
 	c.cluster.deleted = append(c.cluster.deleted[max(0, len(c.cluster.deleted)+1-deletedKept):], t.name)
-	c.logf(LogInfo, "topic %s is deleted", t.name)
+	c.logf(LogInfo, "Deleted topic %s", t.name)
 	return nil
 }
 
