@@ -34,7 +34,7 @@ func resourceOfCode(code string) (ResourceType, error) {
 			return t, nil
 		}
 	}
-	return "", fmt.Errorf("%q is no type of resource", code)
+	return "", fmt.Errorf("%q is not a resource type", code)
 }
 
 // Resource is a resource pattern.
@@ -122,13 +122,13 @@ func DecodeACL(data []byte) ([]ACLEntry, error) {
 	if len(data) == 0 {
 		return nil, nil
 	}
-	o := parseObject("access list", data)
+	o := parseObject("ACL", data)
 	if version := o.int32("version"); o.err == nil && version != 1 {
 		o.fail("version", errVersion)
 	}
 	var out []ACLEntry
 	for _, raw := range o.array("acls") {
-		e := parseObject("access list", raw)
+		e := parseObject("ACL", raw)
 		out = append(out, ACLEntry{Principal: e.str("principal"), Permission: e.str("permissionType"), Operation: e.str("operation"), Host: e.str("host")})
 		if e.err != nil {
 			o.fail("acls", e.err)
@@ -169,18 +169,18 @@ func (r Resource) EncodeChange() []byte {
 func DecodeACLChange(data []byte) (Resource, error) {
 	code, name, ok := strings.Cut(string(data), ":")
 	if !ok {
-		return Resource{}, &MalformedError{What: "access list change", Err: errors.New("no resource")}
+		return Resource{}, &MalformedError{What: "ACL change", Err: errors.New("no resource")}
 	}
 	t, err := resourceOfCode(code)
 	if err != nil {
-		return Resource{}, &MalformedError{What: "access list change", Err: err}
+		return Resource{}, &MalformedError{What: "ACL change", Err: err}
 	}
 	return Resource{Type: t, Name: name}, nil
 }
 
 // DecodeExtendedACLChange reads a notification below ExtendedACLChangesPath.
 func DecodeExtendedACLChange(data []byte) (Resource, error) {
-	o := parseObject("access list change", data)
+	o := parseObject("ACL change", data)
 	r := Resource{Name: o.str("name"), Prefixed: true}
 	code, pattern := o.str("resourceType"), o.str("patternType")
 	if o.err == nil && !strings.EqualFold(pattern, "PREFIXED") {
@@ -261,7 +261,7 @@ func (c *Client) ACLs(ctx context.Context) (map[Resource]StoredACL, error) {
 	}
 	results, err := c.Do(ctx, reads)
 	if err != nil {
-		return nil, fmt.Errorf("reading access lists: %w", err)
+		return nil, fmt.Errorf("reading ACLs: %w", err)
 	}
 	all := make(map[Resource]StoredACL, len(resources))
 	for i, got := range results {

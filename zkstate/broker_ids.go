@@ -181,7 +181,7 @@ func decodeEndpoints(o *jsonObject) []Endpoint {
 func parseEndpoint(url string) (Endpoint, error) {
 	name, hostPort, ok := strings.Cut(url, "://")
 	if !ok {
-		return Endpoint{}, fmt.Errorf("%q is no endpoint", url)
+		return Endpoint{}, fmt.Errorf("%q is not a valid endpoint", url)
 	}
 	host, port, err := net.SplitHostPort(hostPort)
 	if err != nil {

@@ -55,17 +55,17 @@ func (c *Client) readInBulk(ctx context.Context, ops []Op) ([]Result, bool) {
 	}
 	conn, err := c.dialForBulk(ctx, g)
 	if err != nil {
-		c.log.WithError(err).Debug("ZooKeeper: no connection for reading in bulk")
+		c.log.WithError(err).Debug("Cannot open a ZooKeeper connection for bulk reads")
 		return nil, false
 	}
 	defer context.AfterFunc(ctx, conn.Drop)()
 	results, err := c.readOver(conn, ops)
 	if unimplemented(err) {
 		c.bulk.lacking.Store(true)
-		c.log.Info("ZooKeeper: the server has no multiRead (it is older than 3.6): nodes are read one by one")
+		c.log.Info("The ZooKeeper server is older than 3.6 and has no multiRead; reading znodes one by one")
 	}
 	if cerr := conn.Close(); err == nil && cerr != nil {
-		c.log.WithError(cerr).Debug("ZooKeeper: the session for reading in bulk is left to its timeout")
+		c.log.WithError(cerr).Debug("Cannot close the ZooKeeper session for bulk reads; it will expire")
 	}
 	if err != nil || g.over() != nil || ctx.Err() != nil {
 		return nil, false
@@ -131,7 +131,7 @@ func (c *Client) multiRead(conn *client.Conn, ops []Op, results []Result) error 
 		case kind == proto.OpGetData:
 			results[i].Data, results[i].Stat = r.Buffer(), Stat(r.Stat())
 		case kind != proto.OpError:
-			return fmt.Errorf("%w: an answer to operation %d", errNotInBulk, kind)
+			return fmt.Errorf("%w: unexpected response to operation %d", errNotInBulk, kind)
 		default:
 			switch code := proto.Code(r.Int32()); code {
 			case proto.NoNode:

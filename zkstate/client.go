@@ -196,14 +196,23 @@ func (c *Client) current() *generation {
 // Announced is how many events of a kind, other than those of watches, there were since the client was made.
 func (c *Client) Announced(kind EventKind) int64 { return c.announced[kind].Load() }
 
+var sessionLines = map[EventKind]string{
+	SessionStarted: "ZooKeeper session established",
+	Connected:      "Reconnected to ZooKeeper in the same session",
+	Disconnected:   "Disconnected from ZooKeeper; reconnecting",
+	SessionLapsed:  "No ZooKeeper server was reachable within the session timeout; the session may have expired",
+	SessionExpired: "ZooKeeper session expired; starting a new session",
+	AuthFailed:     "ZooKeeper authentication failed; retrying",
+}
+
 func (c *Client) announce(e Event) {
 	c.announced[e.Kind].Add(1)
 	entry := c.log.WithFields(logrus.Fields{"session": fmt.Sprintf("0x%x", e.Session), "generation": e.Generation})
 	switch e.Kind {
 	case SessionStarted, Connected:
-		entry.Info("ZooKeeper: ", e.Kind)
+		entry.Info(sessionLines[e.Kind])
 	default:
-		entry.Warn("ZooKeeper: ", e.Kind)
+		entry.Warn(sessionLines[e.Kind])
 	}
 	c.publish(e)
 }

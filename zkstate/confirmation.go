@@ -18,7 +18,7 @@ const (
 	maxConfirmation = 4096
 )
 
-var errNotZooKeeper = errors.New("the other side does not speak ZooKeeper's protocol")
+var errNotZooKeeper = errors.New("the server does not use the ZooKeeper protocol")
 
 // parseConfirmation reads the packet at the beginning of what a server sent; false while more has to come.
 func parseConfirmation(sent []byte) (c confirmation, whole bool, err error) {

@@ -34,7 +34,7 @@ func parseConnect(s string) (servers []string, chroot string, err error) {
 		host, port := splitServer(server)
 		n, err := strconv.Atoi(port)
 		if err != nil || n < 1 || n > 65535 {
-			return nil, "", fmt.Errorf("zookeeper.connect %.300q: %.300q is no host:port", s, server)
+			return nil, "", fmt.Errorf("zookeeper.connect %.300q: %.300q is not host:port", s, server)
 		}
 		servers = append(servers, net.JoinHostPort(host, strconv.Itoa(n)))
 	}

@@ -19,7 +19,7 @@ func EncodeConsumerOffset(offset int64) []byte { return strconv.AppendInt(nil, o
 func DecodeConsumerOffset(data []byte) (int64, error) {
 	n, err := strconv.ParseInt(string(data), 10, 64)
 	if err != nil {
-		return 0, &MalformedError{What: "consumer offset", Err: fmt.Errorf("%.40q is no number", data)}
+		return 0, &MalformedError{What: "consumer offset", Err: fmt.Errorf("%.40q is not a number", data)}
 	}
 	return n, nil
 }

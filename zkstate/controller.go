@@ -55,7 +55,7 @@ func EncodeControllerEpoch(epoch int32) []byte { return strconv.AppendInt(nil, i
 func DecodeControllerEpoch(data []byte) (int32, error) {
 	n, err := strconv.ParseInt(string(data), 10, 32)
 	if err != nil {
-		return 0, &MalformedError{What: "controller epoch", Err: fmt.Errorf("%.40q is no number", data)}
+		return 0, &MalformedError{What: "controller epoch", Err: fmt.Errorf("%.40q is not a number", data)}
 	}
 	return int32(n), nil
 }

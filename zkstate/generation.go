@@ -48,7 +48,7 @@ func (g *generation) serve() {
 		zk.WithHostProvider(&rotation{}), zk.WithDialer(g.wire.dial), zk.WithLogger(debugLog{c.log}), zk.WithLogInfo(false),
 		zk.WithMaxConnBufferSize(max(c.cfg.MaxPacketBytes, serverMaxPacket)+packetSlack), zk.WithMaxBufferSize(maxAnswer), zk.WithEventCallback(g.happened))
 	if err != nil { // only an empty list of servers, which parseConnect has refused
-		c.log.WithError(err).Error("ZooKeeper: cannot begin a connection")
+		c.log.WithError(err).Error("Cannot open a ZooKeeper connection")
 		close(g.made)
 		return
 	}

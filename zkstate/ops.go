@@ -28,9 +28,9 @@ var (
 	// ErrRolledBack is the answer of an operation inside a multi that failed because of another one.
 	ErrRolledBack = errors.New("zookeeper: rolled back with the rest of the multi")
 	// ErrFenced is the answer of a fenced write by a controller that is not the controller any more.
-	ErrFenced = errors.New("zookeeper: controller epoch has moved on")
+	ErrFenced = errors.New("zookeeper: the controller epoch has changed")
 	// ErrTooLarge is the answer of an operation that exceeds what a server takes in one packet; it was not sent.
-	ErrTooLarge = errors.New("zookeeper: larger than a server takes in one packet")
+	ErrTooLarge = errors.New("zookeeper: request exceeds the maximum packet size")
 	// ErrNoSession is the answer of Connect when no server gave a session in time.
 	ErrNoSession = errors.New("no ZooKeeper session")
 	// ErrClosed is the answer of every operation after Close.

@@ -41,7 +41,7 @@ func (c *Client) serverTakes(ctx context.Context, g *generation, u unit) error {
 	for range 2 {
 		conn, err := c.dialForBulk(ctx, g)
 		if err != nil {
-			c.log.WithError(err).Debug("ZooKeeper: no connection for trying the size of a request")
+			c.log.WithError(err).Debug("Cannot open a ZooKeeper connection to probe the request size limit")
 			return nil
 		}
 		if _, err := conn.Do(proto.OpExists, &proto.ReadRequest{Path: "/" + strings.Repeat("x", size)}); err != nil {

@@ -86,7 +86,7 @@ func (c *Client) RegisterEphemeral(ctx context.Context, path string, data []byte
 			}
 			continue
 		case c.wasOurs(r.Stat.EphemeralOwner):
-			c.log.WithField("path", path).Info("ZooKeeper: deleting the node of this process's ended session")
+			c.log.WithField("path", path).Info("Deleting the ephemeral znode of this process's expired ZooKeeper session")
 			if _, err := c.One(ctx, Delete(path, r.Stat.Version)); err != nil && !errors.Is(err, ErrNoNode) &&
 				!errors.Is(err, ErrBadVersion) && !errors.Is(err, ErrConnectionLoss) {
 				return Stat{}, err
@@ -99,7 +99,7 @@ func (c *Client) RegisterEphemeral(ctx context.Context, path string, data []byte
 		}
 		if !told {
 			told = true
-			c.log.WithField("path", path).Warnf("ZooKeeper: the node belongs to session 0x%x; waiting up to %v for that session to end, as after a crash",
+			c.log.WithField("path", path).Warnf("The znode is owned by ZooKeeper session 0x%x, probably of a crashed process; waiting up to %v for that session to expire",
 				held.Owner, patience)
 		}
 		if err := awaitDeletion(ctx, events, path, deadline.C, held); err != nil {

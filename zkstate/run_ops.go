@@ -248,7 +248,7 @@ func (c *Client) checkUnit(u unit) error {
 			return fmt.Errorf("%w: %v cannot be part of a multi", ErrBadArguments, op.Kind)
 		}
 		if !u.multi && op.Kind == OpCheck {
-			return fmt.Errorf("%w: check stands only in a multi", ErrBadArguments)
+			return fmt.Errorf("%w: check is only valid in a multi", ErrBadArguments)
 		}
 	}
 	if size := u.size(c.chroot); size > c.cfg.MaxPacketBytes {

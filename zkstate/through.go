@@ -17,7 +17,7 @@ func (c *Client) ThroughSessions(ctx context.Context, what string, ask func() er
 		if !errors.Is(err, ErrSessionExpired) && !errors.Is(err, ErrConnectionLoss) {
 			return err
 		}
-		c.log.WithError(err).Warnf("%s: to be tried again in the next session", what)
+		c.log.WithError(err).Warnf("Lost the ZooKeeper connection or session while %s; retrying", what)
 		select {
 		case <-time.After(betweenSessions):
 		case <-ctx.Done():

@@ -138,7 +138,7 @@ func DecodeTopicAssignment(data []byte) (TopicAssignment, error) {
 	for name, raw := range partitions.fields {
 		p, err := strconv.ParseInt(name, 10, 32)
 		if err != nil || p < 0 || strconv.FormatInt(p, 10) != name {
-			o.fail("partitions", fmt.Errorf("%q is no partition", name))
+			o.fail("partitions", fmt.Errorf("%q is not a partition number", name))
 			break
 		}
 		var a ReplicaAssignment

@@ -36,7 +36,7 @@ func (c *Client) AwaitUnheld(ctx context.Context, path string) error {
 			return held
 		}
 		if !told {
-			c.log.WithField("path", path).Warnf("ZooKeeper: the node belongs to session 0x%x; waiting up to %v for that session to end, as after a crash", held.Owner, patience)
+			c.log.WithField("path", path).Warnf("The znode is owned by ZooKeeper session 0x%x, probably of a crashed process; waiting up to %v for that session to expire", held.Owner, patience)
 		}
 		if err := awaitDeletion(ctx, events, path, deadline.C, held); err != nil {
 			return err

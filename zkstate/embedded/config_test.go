@@ -75,7 +75,7 @@ func TestTheServersOfAnEnsembleAreRead(t *testing.T) {
 		_, err := parse(t, lines+line)
 		require.ErrorContains(t, err, want, line)
 	}
-	for id, want := range map[string]string{"7": "no server.N line names", "x": "not a number"} {
+	for id, want := range map[string]string{"7": "no server.N line names", "x": "not a server id"} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "myid"), []byte(id), 0o600))
 		_, err := parse(t, lines)
 		require.ErrorContains(t, err, want)

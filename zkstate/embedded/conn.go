@@ -69,7 +69,7 @@ func (c *conn) enqueue(frame []byte, last bool) {
 	}
 	c.queue.closing = last
 	if c.queue.bytes > hardQueueBytes {
-		c.s.log.WithField("client", c.nc.RemoteAddr()).Warn("Client does not read its answers; connection closed")
+		c.s.log.WithField("client", c.nc.RemoteAddr()).Warn("Closing connection: the client does not read its responses")
 		c.queue.dead = true
 		_ = c.nc.Close()
 	}

@@ -142,13 +142,13 @@ func (e *engine) step(batch []event, tick bool) bool {
 	if err := e.commit(); errors.Is(err, quorum.ErrDeposed) {
 		return false // nothing of it was told to anybody
 	} else if err != nil {
-		e.s.log.WithError(err).Error("Embedded ZooKeeper cannot write its data directory and stops serving; restart it once the disk is well")
+		e.s.log.WithError(err).Error("Embedded ZooKeeper cannot write to its data directory and has stopped serving; fix the disk, then restart it")
 		e.s.shutdown(err)
 		return false
 	}
 	e.deliver()
 	for _, id := range e.m.TakeExpired() {
-		e.s.log.WithField("session", fmt.Sprintf("0x%x", uint64(id))).Info("Session expired: its client was not heard of in time")
+		e.s.log.WithField("session", fmt.Sprintf("0x%x", uint64(id))).Info("Expiring session: no heartbeat within the session timeout")
 	}
 	for _, ev := range batch {
 		if ev.kind == evConnect || ev.kind == evRequest {

@@ -81,7 +81,7 @@ func (en *ensemble) run() {
 			en.resign()
 			return
 		case <-en.member.Failed():
-			en.s.log.WithError(en.member.Err()).Error("This server cannot be of the ensemble and stops serving")
+			en.s.log.WithError(en.member.Err()).Error("This server cannot take part in the ensemble and has stopped serving")
 			en.resign()
 			en.s.shutdown(en.member.Err())
 			return
@@ -125,14 +125,14 @@ func (en *ensemble) follow(r quorum.Role) {
 			}
 			return
 		}
-		log.WithField("zxid", fmt.Sprintf("0x%x", e.m.Zxid())).Info("Embedded ZooKeeper: this server leads the ensemble")
+		log.WithField("zxid", fmt.Sprintf("0x%x", e.m.Zxid())).Info("Embedded ZooKeeper is LEADING the ensemble")
 		en.engine = e
 		en.s.engine.Store(e)
 		go e.run()
 	case r.Leader == 0:
-		log.Info("Embedded ZooKeeper: the ensemble has no leader; not serving until it has")
+		log.Info("Embedded ZooKeeper is LOOKING: the ensemble has no leader; not serving until one is elected")
 	case r.Leader != en.id:
-		log.Info("Embedded ZooKeeper: following")
+		log.Info("Embedded ZooKeeper is FOLLOWING the leader")
 	}
 }
 

@@ -355,7 +355,7 @@ func TestATreeThatStoodAloneBecomesAnEnsembles(t *testing.T) {
 	}
 	two.start(0, 1)
 	<-two.up[0].Done()
-	require.ErrorContains(t, two.up[0].Err(), "trees of their own")
+	require.ErrorContains(t, two.up[0].Err(), "each have their own data")
 	<-two.up[1].Done()
 }
 

@@ -97,7 +97,7 @@ func (s *Server) begin(state core.State) error {
 			return err
 		}
 		s.engine.Store(e)
-		log.Info("Embedded ZooKeeper is serving. It is one process without replication: if its disk is lost, so is the cluster's state.")
+		log.Info("Embedded ZooKeeper is serving in standalone mode, without replication: losing its disk loses the cluster's metadata")
 		go e.run()
 		return nil
 	}
@@ -106,7 +106,7 @@ func (s *Server) begin(state core.State) error {
 		return err
 	}
 	s.ensemble = en
-	log.WithField("server", en.id).Infof("Embedded ZooKeeper is one of an ensemble of %d servers", len(en.servers))
+	log.WithField("server", en.id).Infof("Embedded ZooKeeper started as a member of an ensemble of %d servers", len(en.servers))
 	s.wg.Go(en.run)
 	s.wg.Go(func() { s.accept(en.relays, func(nc net.Conn) { s.wg.Go(func() { s.takeRelayed(nc) }) }) })
 	return nil

@@ -66,7 +66,7 @@ func (s *settings) readServers(dataDir string, alone bool) (e *Ensemble, client 
 			s.fail("the only server.N line, %.200s, is an observer; remove :observer", own)
 		}
 	case alone:
-		s.warn("the file names %d servers: this one serves ALONE, with a tree of its own", len(lines))
+		s.warn("the file lists %d servers, but this one runs standalone and does not share their data", len(lines))
 	default:
 		e = &Ensemble{ID: id, Servers: s.members(lines)}
 		if err != nil {
@@ -83,7 +83,7 @@ func (s *settings) members(lines map[string]string) map[uint64]Addresses {
 	for _, n := range slices.Sorted(maps.Keys(lines)) {
 		id, err := strconv.ParseUint(n, 10, 8)
 		if err != nil || id == 0 {
-			s.fail("server.%.100s: a server's number is one of 1 to 255", n)
+			s.fail("server.%.100s: the server id must be between 1 and 255", n)
 		}
 		if members[id], err = parseServer(lines[n]); err != nil {
 			s.fail("server.%s=%.200s: %w", n, lines[n], err)
@@ -95,12 +95,12 @@ func (s *settings) members(lines map[string]string) map[uint64]Addresses {
 func readMyID(file string) (uint64, error) {
 	text, err := textfile.Read(file)
 	if err != nil {
-		return 0, fmt.Errorf("a server of an ensemble has its number in %s: %w", file, err)
+		return 0, fmt.Errorf("an ensemble member needs its server id in %s: %w", file, err)
 	}
 	number := strings.TrimSpace(string(text))
 	id, err := strconv.ParseUint(number, 10, 8)
 	if err != nil {
-		return 0, fmt.Errorf("%s has %.100q, not a number of 1 to 255", file, number)
+		return 0, fmt.Errorf("%s has %.100q, not a server id between 1 and 255", file, number)
 	}
 	return id, nil
 }

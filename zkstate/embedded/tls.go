@@ -59,7 +59,7 @@ var zooKeeperNames = strings.NewReplacer(
 func (k tlsKeys) configIn(jvm ssl.Runtime) (*tls.Config, error) {
 	mode, known := clientAuthModes[strings.ToLower(k["ssl.clientAuth"])]
 	if !known {
-		return nil, fmt.Errorf("ssl.clientAuth: %q is none of none, want, need", k["ssl.clientAuth"])
+		return nil, fmt.Errorf("ssl.clientAuth must be none, want or need, not %q", k["ssl.clientAuth"])
 	}
 	if k["ssl.keyStore.location"] == "" {
 		return nil, errors.New("secureClientPort needs ssl.keyStore.location")

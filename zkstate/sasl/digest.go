@@ -20,8 +20,8 @@ const (
 
 // Errors of an exchange. None quotes what a server sent.
 var (
-	errChallenge = errors.New("SASL: the server's challenge is not one of DIGEST-MD5")
-	errNoAuth    = errors.New("SASL: the server wants more than authentication")
+	errChallenge = errors.New("SASL: the server's challenge is not a DIGEST-MD5 challenge")
+	errNoAuth    = errors.New("SASL: the server requires integrity or confidentiality protection (qop), which is not supported")
 	errServer    = errors.New("SASL: the server does not know the password")
 )
 
@@ -169,7 +169,7 @@ func parseFields(text string) (map[string]string, error) {
 	}
 }
 
-var errQuote = errors.New("a quoted text does not end")
+var errQuote = errors.New("unterminated quoted string")
 
 func parseValue(text string) (value, rest string, err error) {
 	if !strings.HasPrefix(text, `"`) {

@@ -132,7 +132,7 @@ func readFrame(r io.Reader) ([]byte, error) {
 	}
 	n := int32(binary.BigEndian.Uint32(head[:]))
 	if n < 0 || n > maxFrame {
-		return nil, fmt.Errorf("answer of %d bytes", n)
+		return nil, fmt.Errorf("invalid response size %d", n)
 	}
 	// The buffer grows with what arrives: a length alone reserves nothing.
 	var buf bytes.Buffer
@@ -268,7 +268,7 @@ func (c *Conn) deliver(xid int32, r Reply) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.mu.waiting) == 0 || c.mu.waiting[0].xid != xid {
-		return fmt.Errorf("answer %d out of order", xid)
+		return fmt.Errorf("response with xid %d is out of order", xid)
 	}
 	if r.Zxid > c.mu.session.LastZxid {
 		c.mu.session.LastZxid = r.Zxid

@@ -51,7 +51,7 @@ func (m *Machine) Verify() error {
 		ephemerals -= len(set)
 	}
 	if children != len(t.nodes)-1 || ephemerals != 0 || swept != len(t.swept) {
-		return fmt.Errorf("indexes hold what no node bears out: %d children of %d nodes, %d ephemerals astray, %d of %d to sweep",
+		return fmt.Errorf("the indexes do not match the nodes: %d children of %d nodes, %d stray ephemerals, %d of %d to sweep",
 			children, len(t.nodes), -ephemerals, len(t.swept), swept)
 	}
 	return nil

@@ -32,7 +32,7 @@ type verdict struct {
 func judge(mine hello, heard map[uint64]hello) verdict {
 	for _, id := range slices.Sorted(maps.Keys(heard)) {
 		if h := heard[id]; !slices.Equal(h.Members, mine.Members) {
-			return verdict{refused: fmt.Sprintf("server %d's file names the servers %v, this one's %v", id, h.Members, mine.Members)}
+			return verdict{refused: fmt.Sprintf("the server.N lines differ: server %d lists %s, and this server lists %s", id, joinIDs(h.Members), joinIDs(mine.Members))}
 		}
 	}
 	full := []uint64{}
@@ -52,7 +52,7 @@ func judge(mine hello, heard map[uint64]hello) verdict {
 		case h.Of.ID != "":
 			member := h.Of.Disks[mine.From] == mine.Disk
 			if !member && mine.Full {
-				return verdict{refused: fmt.Sprintf("this server has a tree of its own, and the others are an ensemble without it: to join them it needs an empty dataDir (server %d was asked)", id)}
+				return verdict{refused: fmt.Sprintf("this server has its own data, and the others already form an ensemble (according to server %d): to join them it needs an empty dataDir", id)}
 			}
 			return verdict{of: h.Of, member: member, first: member && h.Of.First == mine.From && h.Of.founders()}
 		default:
@@ -65,7 +65,7 @@ func judge(mine hello, heard map[uint64]hello) verdict {
 	switch {
 	case len(full) > 1:
 		slices.Sort(full)
-		return verdict{refused: fmt.Sprintf("servers %v have trees of their own: an ensemble begins with one tree at the most, the others need an empty dataDir", full)}
+		return verdict{refused: fmt.Sprintf("servers %s each have their own data: only one server of a new ensemble may have data, and the others need an empty dataDir", joinIDs(full))}
 	case len(missing) > 0:
 		return verdict{missing: missing}
 	}
@@ -108,9 +108,9 @@ func (m *Member) join(ctx context.Context) error {
 			}
 			continue
 		}
-		news := fmt.Sprintf("An ensemble begins when all its servers are there; waiting for %v", v.missing)
+		news := fmt.Sprintf("A new ensemble starts when all its servers are up; waiting for servers %s", joinIDs(v.missing))
 		if v.of.ID != "" {
-			news = "The ensemble knows another disk of this server, which was emptied or replaced; waiting to be taken in anew by its leader"
+			news = "This server's dataDir was emptied or replaced; waiting for the leader to add it to the ensemble again"
 		}
 		if news != said {
 			m.cfg.Log.Info(news)
@@ -168,4 +168,8 @@ func (m *Member) askAll(mine hello) map[uint64]hello {
 		}
 	}
 	return heard
+}
+
+func joinIDs(ids []uint64) string {
+	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ",")
 }

@@ -19,7 +19,7 @@ import (
 )
 
 // ErrDeposed says that a proposal was not seen to be committed while its maker led. It may be carried out all the same.
-var ErrDeposed = errors.New("this server does not lead the ensemble any more")
+var ErrDeposed = errors.New("this server is no longer the leader of the ensemble")
 
 // Time is counted in ticks: a leader is heard of every other tick, and given up after some 15 to 30 of them without a word.
 const (
@@ -214,7 +214,7 @@ func (m *Member) serve() (err error) {
 // step gives Raft a message. What Raft refuses is late or misdirected, and nothing is lost with it.
 func (m *Member) step(msg *raftpb.Message) {
 	if err := m.node.Step(msg); err != nil {
-		m.cfg.Log.WithError(err).Debug("A member's message was not taken")
+		m.cfg.Log.WithError(err).Debug("Dropped a message from an ensemble member")
 	}
 }
 
@@ -274,7 +274,7 @@ func (m *Member) applyMembership(entries []*raftpb.Entry) (conf *raftpb.ConfStat
 		}
 		change := &raftpb.ConfChangeV2{}
 		if err := proto.Unmarshal(e.GetData(), change); err != nil {
-			m.cfg.Log.WithError(err).Error("A change of membership cannot be read and is passed over")
+			m.cfg.Log.WithError(err).Error("Skipping an unreadable membership change")
 			change = &raftpb.ConfChangeV2{}
 		}
 		conf = m.node.ApplyConfChange(change)

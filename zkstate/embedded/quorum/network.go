@@ -107,7 +107,7 @@ func (n *network) accept() {
 			return
 		}
 		if err != nil { // out of file descriptors, or the like: it passes
-			n.m.cfg.Log.WithError(err).Warn("A member's connection cannot be accepted")
+			n.m.cfg.Log.WithError(err).Warn("Cannot accept a connection on the quorum port")
 			if !n.pause(redial) {
 				return
 			}
@@ -138,7 +138,7 @@ func (n *network) receive(nc net.Conn) {
 	r := bufio.NewReaderSize(nc, 64<<10)
 	theirs, err := readHello(r)
 	if err != nil {
-		n.m.cfg.Log.WithError(err).WithField("client", nc.RemoteAddr()).Debug("Not a member's connection")
+		n.m.cfg.Log.WithError(err).WithField("client", nc.RemoteAddr()).Debug("Rejected a connection on the quorum port")
 		if n.m.cfg.OnMalformed != nil {
 			n.m.cfg.OnMalformed(nc.RemoteAddr(), err)
 		}
@@ -158,7 +158,7 @@ func (n *network) receive(nc net.Conn) {
 		}
 		msg := &raftpb.Message{}
 		if err := proto.Unmarshal(body, msg); err != nil || msg.GetFrom() != theirs.From || msg.GetTo() != n.m.cfg.ID {
-			n.m.cfg.Log.WithField("server", theirs.From).Warn("A member sent what is not a message to this one; connection closed")
+			n.m.cfg.Log.WithField("server", theirs.From).Warn("Closing connection: an ensemble member sent an invalid or misaddressed message")
 			return
 		}
 		select {
@@ -177,13 +177,13 @@ func refusal(mine, theirs hello) string {
 	case theirs.Ask:
 		return ""
 	case !slices.Contains(mine.Members, theirs.From):
-		return fmt.Sprintf("no server %d is named here", theirs.From)
+		return fmt.Sprintf("server %d is not in this server's server.N lines", theirs.From)
 	case mine.Of.ID == "" || mine.Of.ID != theirs.Of.ID:
-		return "this server is not of that ensemble"
+		return "this server belongs to another ensemble"
 	case mine.Of.Disks[theirs.From] != theirs.Disk && theirs.Of.Disks[theirs.From] != theirs.Disk:
-		return fmt.Sprintf("server %d is known by another disk", theirs.From)
+		return fmt.Sprintf("the dataDir of server %d was emptied or replaced", theirs.From)
 	case theirs.Of.Disks[mine.From] != mine.Disk: // it, or this one, has not heard of a change yet: it will ask again
-		return fmt.Sprintf("this server is known there by another disk than %s", mine.Disk)
+		return fmt.Sprintf("this server is registered there with another dataDir id than %s", mine.Disk)
 	}
 	return ""
 }
@@ -255,7 +255,7 @@ func (n *network) serve(p *peer) {
 		mine.To = p.id
 		nc, theirs, err := greet(p.addr, mine)
 		if err == nil && theirs.Refused != "" {
-			n.m.cfg.Log.WithFields(map[string]any{"server": p.id, "reason": theirs.Refused}).Debug("A member does not take this one's messages")
+			n.m.cfg.Log.WithFields(map[string]any{"server": p.id, "reason": theirs.Refused}).Debug("An ensemble member rejects this server's messages")
 			_ = nc.Close()
 			err = errors.New(theirs.Refused)
 		}

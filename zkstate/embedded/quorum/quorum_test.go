@@ -60,9 +60,9 @@ func TestAnEnsembleBeginsOnceAndWithItsFoundersAlone(t *testing.T) {
 		require.Equal(t, c.want, judge(c.mine, c.heard), c.what)
 	}
 	for want, v := range map[string]verdict{
-		"servers [1 2] have trees of their own":   judge(full(says(1, "a")), hear(full(says(2, "b")))),
-		"an ensemble without it":                  judge(full(says(1, "new")), hear(of(says(2, "b"), founded))),
-		"server 2's file names the servers [1 2]": judge(says(1, "a"), hear(hello{From: 2, Members: []uint64{1, 2}})),
+		"servers 1,2 each have their own data": judge(full(says(1, "a")), hear(full(says(2, "b")))),
+		"already form an ensemble":             judge(full(says(1, "new")), hear(of(says(2, "b"), founded))),
+		"server 2 lists 1,2, and":              judge(says(1, "a"), hear(hello{From: 2, Members: []uint64{1, 2}})),
 	} {
 		require.Contains(t, v.refused, want)
 	}

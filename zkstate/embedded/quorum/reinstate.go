@@ -73,10 +73,16 @@ func (m *Member) reinstate() {
 	}
 }
 
+var changeNames = map[raftpb.ConfChangeType]string{
+	raftpb.ConfChangeRemoveNode:     "remove the server, whose dataDir was emptied or replaced",
+	raftpb.ConfChangeAddLearnerNode: "add the server without a vote until it has caught up",
+	raftpb.ConfChangeAddNode:        "make the server a voting member",
+}
+
 func (m *Member) change(what raftpb.ConfChangeType, id uint64, context []byte) {
 	err := m.node.ProposeConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: &what, NodeId: &id}}, Context: context})
 	if err == nil {
-		m.cfg.Log.WithField("server", id).Infof("Membership of the ensemble: %v", what)
+		m.cfg.Log.WithField("server", id).Infof("Proposed an ensemble membership change: %s", changeNames[what])
 	}
 }
 

@@ -85,10 +85,10 @@ func readHello(r io.Reader) (h hello, err error) {
 
 func decodeHello(body []byte, h *hello) error {
 	if err := json.Unmarshal(body, h); err != nil {
-		return fmt.Errorf("not a member's hello: %w", err)
+		return fmt.Errorf("invalid quorum handshake: %w", err)
 	}
 	if h.Protocol != protocolName {
-		return fmt.Errorf("hello of protocol %.40q, not %q", h.Protocol, protocolName)
+		return fmt.Errorf("quorum handshake for protocol %.40q, expected %q", h.Protocol, protocolName)
 	}
 	return nil
 }
