@@ -101,7 +101,7 @@ func (d *Dispatcher) listOffset(req *kmsg.ListOffsetsRequest, topic string, ask 
 	}
 	ts, offset, leaderEpoch, err := d.deps.Replicas.ListOffset(topic, ask.Partition, ask.Timestamp, req.IsolationLevel == 1, req.ReplicaID, epoch, req.Version)
 	if err != nil {
-		d.faults("looking up an offset", err)
+		d.faults("ListOffsets", err)
 		err = placed(snapshot, topic, ask.Partition, err)
 		to := failedOffset(ask.Partition, err)
 		if to.ErrorCode == kerr.OffsetNotAvailable.Code && req.Version < 5 {
@@ -119,7 +119,7 @@ func (d *Dispatcher) listOffset(req *kmsg.ListOffsetsRequest, topic string, ask 
 func (d *Dispatcher) offsetsBefore(req *kmsg.ListOffsetsRequest, topic string, ask *kmsg.ListOffsetsRequestTopicPartition, snapshot *metadata.Snapshot) kmsg.ListOffsetsResponseTopicPartition {
 	offsets, err := d.deps.Replicas.OffsetsBefore(topic, ask.Partition, ask.Timestamp, int(ask.MaxNumOffsets), req.ReplicaID)
 	if err != nil {
-		d.faults("looking up offsets", err)
+		d.faults("ListOffsets", err)
 		return failedOffset(ask.Partition, placed(snapshot, topic, ask.Partition, err))
 	}
 	to := kmsg.NewListOffsetsResponseTopicPartition()

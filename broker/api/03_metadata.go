@@ -52,7 +52,7 @@ func (d *Dispatcher) metadata(c *call, req *kmsg.MetadataRequest) {
 	}
 	d.work(c, func(ctx context.Context) {
 		for _, t := range d.autoCreate(ctx, c, missing) {
-			d.faults("creating "+t.name, t.err)
+			d.faults("Auto-creating topic "+t.name, t.err)
 			q.fail(t.name, t.err)
 		}
 		c.answer(d.metadataAnswer(&q))

@@ -53,7 +53,7 @@ func (d *Dispatcher) leaderAndISR(c *call, req *kmsg.LeaderAndISRRequest) {
 	d.ordered.add(req, d.deps.Metadata.Load())
 	all, each := d.deps.Replicas.ApplyLeaderAndISR(order)
 	if all != nil {
-		d.log.WithError(all).WithField("controller", req.ControllerID).Info("refused LeaderAndISR")
+		d.log.WithError(all).WithField("controller", req.ControllerID).Info("Rejected a LeaderAndIsr request")
 		c.answer(refusedLeaderAndISR(req.Version, order.Partitions, all))
 		return
 	}

@@ -41,7 +41,7 @@ func (d *Dispatcher) stopReplica(c *call, req *kmsg.StopReplicaRequest) {
 	}
 	all, each := d.deps.Replicas.StopReplicas(order)
 	if all != nil {
-		d.log.WithError(all).WithField("controller", req.ControllerID).Info("refused StopReplica")
+		d.log.WithError(all).WithField("controller", req.ControllerID).Info("Rejected a StopReplica request")
 		each = nil
 	}
 	resp.ErrorCode, _ = code(all)

@@ -29,7 +29,7 @@ func (d *Dispatcher) updateMetadata(c *call, req *kmsg.UpdateMetadataRequest) {
 		err = d.applyMetadata(req)
 	}
 	if err != nil {
-		d.log.WithError(err).WithField("controller", req.ControllerID).Info("refused UpdateMetadata")
+		d.log.WithError(err).WithField("controller", req.ControllerID).Info("Rejected an UpdateMetadata request")
 	}
 	resp.ErrorCode, _ = code(err)
 	c.answer(resp)

@@ -148,7 +148,7 @@ func (op *deleteCall) refused(row *kmsg.DeleteTopicsResponseTopic) bool {
 func (op *deleteCall) marked(results []admin.DeleteResult) {
 	waiting := false
 	for i := range results {
-		op.d.faults("deleting "+results[i].Name, results[i].Err)
+		op.d.faults("Deleting topic "+results[i].Name, results[i].Err)
 		waiting = waiting || results[i].Err == nil
 		op.setError(results[i].Name, results[i].Err)
 	}

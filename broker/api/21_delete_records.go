@@ -42,7 +42,7 @@ func (d *Dispatcher) deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) {
 				return r
 			}
 			r := results[tp]
-			d.faults("deleting records", r.Err)
+			d.faults("DeleteRecords", r.Err)
 			r.Err = placed(snapshot, tp.Topic, tp.Partition, r.Err)
 			return r
 		}))

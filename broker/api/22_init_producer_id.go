@@ -72,7 +72,7 @@ func fencedSince(err error, version, first int16) error {
 func (d *Dispatcher) nextProducerID(ctx context.Context) *kmsg.InitProducerIDResponse {
 	id, err := d.deps.ProducerIDs.Next(ctx)
 	if err != nil {
-		d.log.WithError(err).Warn("no producer id to give")
+		d.log.WithError(err).Warn("Cannot allocate a producer id")
 		return initProducerIDFailed(err)
 	}
 	resp := kmsg.NewPtrInitProducerIDResponse()

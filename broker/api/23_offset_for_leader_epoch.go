@@ -50,7 +50,7 @@ func (d *Dispatcher) endOfEpoch(snapshot *metadata.Snapshot, topic string, ask *
 	to := noEndOfEpoch(ask.Partition)
 	epoch, end, err := d.deps.Replicas.OffsetForLeaderEpoch(topic, ask.Partition, ask.CurrentLeaderEpoch, ask.LeaderEpoch)
 	if err != nil {
-		d.faults("looking up an epoch", err)
+		d.faults("OffsetsForLeaderEpoch", err)
 		to.ErrorCode, _ = code(placed(snapshot, topic, ask.Partition, err))
 		return to
 	}

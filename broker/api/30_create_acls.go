@@ -49,13 +49,13 @@ func (d *Dispatcher) createACLs(c *call, req *kmsg.CreateACLsRequest) {
 		for i, err := range d.deps.Authorizer.Create(ctx, valid) {
 			errs[at[i]] = err
 		}
-		d.faults("creating access lists", errs...)
+		d.faults("Creating ACLs", errs...)
 		c.answer(createdACLs(errs, nil))
 	})
 }
 
 // errUnknownElements closes the connection of a client that speaks of what no protocol knows.
-var errUnknownElements = errors.New("an access list of an unknown resource, pattern, operation or permission")
+var errUnknownElements = errors.New("ACL with an unknown resource type, pattern type, operation or permission type")
 
 // mayChangeACLs tells why the client may not change access lists.
 func (d *Dispatcher) mayChangeACLs(c *call) error {

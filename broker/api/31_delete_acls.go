@@ -39,7 +39,7 @@ func (d *Dispatcher) deleteACLs(c *call, req *kmsg.DeleteACLsRequest) {
 		for _, deleted := range d.deps.Authorizer.Delete(ctx, filters) {
 			r := kmsg.NewDeleteACLsResponseResult()
 			for _, b := range deleted {
-				d.faults("deleting access lists", b.Err)
+				d.faults("Deleting ACLs", b.Err)
 				to := kmsg.NewDeleteACLsResponseResultMatchingACL()
 				to.ErrorCode, to.ErrorMessage = code(b.Err)
 				to.ResourceType, to.ResourceName, to.ResourcePatternType = b.Resource, b.Name, b.Type

@@ -80,7 +80,7 @@ func alter[Spec any](d *Dispatcher, c *call, asked []alteration[Spec], apply fun
 	}
 	d.work(c, func(ctx context.Context) {
 		for i, r := range apply(ctx, specs) {
-			d.faults("configuring "+r.Resource.Name, r.Err)
+			d.faults("Altering the configs of "+r.Resource.Name, r.Err)
 			errs[rows[i]] = r.Err
 		}
 		answer(errs)

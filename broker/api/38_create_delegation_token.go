@@ -36,7 +36,7 @@ func (d *Dispatcher) createDelegationToken(c *call, req *kmsg.CreateDelegationTo
 	lifetime := req.MaxLifetimeMillis
 	d.work(c, func(ctx context.Context) {
 		made, err := d.deps.Tokens.Issue(ctx, asked, lifetime)
-		d.faults("creating a delegation token", err)
+		d.faults("Creating a delegation token", err)
 		if err != nil {
 			c.answer(createdToken(asked, nil, err))
 			return

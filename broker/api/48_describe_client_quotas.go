@@ -36,7 +36,7 @@ func (d *Dispatcher) describeClientQuotas(c *call, req *kmsg.DescribeClientQuota
 		resp.ErrorCode, resp.ErrorMessage = code(err)
 		resp.ErrorMessage = emptyText(resp.ErrorCode, resp.ErrorMessage)
 		if err != nil {
-			d.faults("describing quotas", err)
+			d.faults("Describing client quotas", err)
 			c.answer(resp)
 			return
 		}

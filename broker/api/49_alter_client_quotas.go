@@ -35,7 +35,7 @@ func (d *Dispatcher) alterClientQuotas(c *call, req *kmsg.AlterClientQuotasReque
 	d.work(c, func(ctx context.Context) {
 		results := d.deps.Admin.AlterClientQuotas(ctx, specs, req.ValidateOnly)
 		for _, r := range results {
-			d.faults("changing a quota", r.Err)
+			d.faults("Altering client quotas", r.Err)
 		}
 		c.answer(alteredQuotas(results))
 	})

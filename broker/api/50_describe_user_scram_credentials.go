@@ -27,11 +27,11 @@ func (d *Dispatcher) describeUserScramCredentials(c *call, req *kmsg.DescribeUse
 	d.work(c, func(ctx context.Context) {
 		resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
 		found, err := d.deps.Admin.DescribeUserScramCredentials(ctx, users)
-		d.faults("describing SCRAM credentials", err)
+		d.faults("Describing SCRAM credentials", err)
 		resp.ErrorCode, resp.ErrorMessage = code(err)
 		resp.ErrorMessage = emptyText(resp.ErrorCode, resp.ErrorMessage)
 		for _, f := range found {
-			d.faults("describing the SCRAM credentials of "+f.User, f.Err)
+			d.faults("Describing the SCRAM credentials of "+f.User, f.Err)
 			row := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
 			row.User = f.User
 			row.ErrorCode, row.ErrorMessage = code(f.Err)

@@ -33,7 +33,7 @@ func (d *Dispatcher) alterUserScramCredentials(c *call, req *kmsg.AlterUserSCRAM
 	d.work(c, func(ctx context.Context) {
 		resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
 		for _, r := range d.deps.Admin.AlterUserScramCredentials(ctx, upsertions, deletions) {
-			d.faults("changing the SCRAM credentials of "+r.User, r.Err)
+			d.faults("Altering the SCRAM credentials of "+r.User, r.Err)
 			row := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
 			row.User = r.User
 			row.ErrorCode, row.ErrorMessage = code(r.Err)

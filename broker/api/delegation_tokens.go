@@ -45,7 +45,7 @@ func (d *Dispatcher) moveTokenEnd(c *call, change func(context.Context, acl.Prin
 		if err != nil {
 			expires = noTime
 		}
-		d.faults("changing a delegation token", err)
+		d.faults("Renewing or expiring a delegation token", err)
 		result, _ := code(err)
 		c.answer(answer(expires, result))
 	})

@@ -304,7 +304,7 @@ func (d *downgraded) ReadAt(p []byte, off int64) (n int, err error) {
 // what was before it, asks from there, and is told.
 func (d *downgraded) Lend(off int64, most int) ([]byte, error) {
 	if off != d.at {
-		return nil, fmt.Errorf("converted records of %s are read at %d, are at %d", d.Name(), off, d.at)
+		return nil, fmt.Errorf("down-converted records of %s read at position %d, expected %d", d.Name(), off, d.at)
 	}
 	if d.given == len(d.ready) {
 		left := d.length - d.at

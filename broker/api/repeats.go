@@ -14,7 +14,7 @@ import (
 // a request of kilobytes can ask for gigabytes.
 const maxRepeats = 16
 
-var errRepeats = fmt.Errorf("the request names the same thing more than %d times", maxRepeats)
+var errRepeats = fmt.Errorf("the request repeats an entry more than %d times", maxRepeats)
 
 // repetitive tells whether a request asks too often for something whose description may be large.
 func repetitive(req kmsg.Request) bool {

@@ -30,7 +30,7 @@ type bearerExchange struct {
 	refused   error
 }
 
-var errBearerFormat = errors.New("not the first message of OAUTHBEARER")
+var errBearerFormat = errors.New("invalid OAUTHBEARER client first message")
 
 // Step implements Exchange. The words of refusals are Kafka's.
 func (x *bearerExchange) Step(client []byte) (answer []byte, proven Identity, err error) {

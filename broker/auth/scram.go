@@ -81,10 +81,10 @@ type scramExchange struct {
 }
 
 var (
-	errScramFormat = errors.New("not a SCRAM message of this place in the exchange")
+	errScramFormat = errors.New("invalid or unexpected SCRAM message")
 	errScramUser   = errors.New("no such user")
-	errScramProof  = errors.New("the proof does not hold")
-	errScramOver   = errors.New("the exchange is over")
+	errScramProof  = errors.New("invalid client proof (wrong password)")
+	errScramOver   = errors.New("the SCRAM exchange is already complete")
 	errToken       = errors.New("no such delegation token")
 )
 
@@ -117,7 +117,7 @@ func (x *scramExchange) challengeTo(message string) ([]byte, error) {
 		return nil, Refusal("Authentication failed: Client requested an authorization id that is different from username")
 	}
 	if x.credential.Iterations < LeastIterations {
-		return nil, fmt.Errorf("the credential has %d iterations, %d are the least", x.credential.Iterations, LeastIterations)
+		return nil, fmt.Errorf("the credential has %d iterations; the minimum is %d", x.credential.Iterations, LeastIterations)
 	}
 	x.first, x.nonce = first, first.nonce+x.mechanism.nonce()
 	x.challenge = fmt.Sprintf("r=%s,s=%s,i=%d", x.nonce, base64.StdEncoding.EncodeToString(x.credential.Salt), x.credential.Iterations)

@@ -35,7 +35,7 @@ type Verdict struct {
 const leastReauthInterval = time.Second
 
 var (
-	errExpired      = errors.New("the SASL session has ended and the client did not authenticate again")
+	errExpired      = errors.New("the SASL session expired and the client did not re-authenticate")
 	errTokenExpired = errors.New("the delegation token has expired")
 )
 
@@ -90,7 +90,7 @@ func (s *Session) take(frame []byte, now time.Time) Verdict {
 	case expectToken:
 		return s.token(frame, now)
 	case failed:
-		return Verdict{Failure: errors.New("authentication has failed before")}
+		return Verdict{Failure: errors.New("authentication has already failed")}
 	}
 	key, known := apiKey(frame)
 	switch {
@@ -104,7 +104,7 @@ func (s *Session) take(frame []byte, now time.Time) Verdict {
 	case s.stage == expectAny && len(frame) > 0 && frame[0] == gssapiTag && s.beginWithoutHandshake():
 		return s.token(frame, now)
 	}
-	return Verdict{Failure: errors.New("expected a SASL handshake: the client may be configured for another security protocol, or is no Kafka client")}
+	return Verdict{Failure: errors.New("expected a SASL handshake: the client may be configured for another security protocol, or is not a Kafka client")}
 }
 
 // gssapiTag begins the first token of GSSAPI, and no request.
@@ -165,7 +165,7 @@ func (s *Session) handshake(frame []byte) Verdict {
 	}
 	if s.again && chosen.Name() != s.mechanism.Name() {
 		// As with Kafka, it is the next message that fails.
-		s.doomed = fmt.Errorf("SASL mechanism %s was asked for to authenticate again where %s was used before", asked, s.mechanism.Name())
+		s.doomed = fmt.Errorf("the client requested SASL mechanism %s for re-authentication, but authenticated with %s", asked, s.mechanism.Name())
 	}
 	s.mechanism, s.exchange, s.headers, s.stage = *chosen, chosen.Begin(), h.Version >= 1, expectToken
 	return Verdict{Answer: wire.AppendResponse(nil, h, resp)}
@@ -192,7 +192,7 @@ func (s *Session) token(frame []byte, now time.Time) Verdict {
 		return Verdict{Failure: err}
 	}
 	if h.Key != wire.KeySaslAuthenticate {
-		return Verdict{Failure: fmt.Errorf("API key %d during SASL authentication", h.Key)}
+		return Verdict{Failure: fmt.Errorf("unexpected request with API key %d during SASL authentication", h.Key)}
 	}
 	decoded, err := wire.DecodeRequest(h, body)
 	if err != nil {

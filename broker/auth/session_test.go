@@ -209,7 +209,7 @@ func TestAnotherUserOrMechanismCannotTakeAConnectionOver(t *testing.T) {
 	s = plainSession(10 * time.Second)
 	authenticate(t, s, began, "PLAIN", asAlice)
 	v = authenticate(t, s, began.Add(5*time.Second), "OTHER", asAlice)
-	assert.ErrorContains(t, v.Failure, "OTHER was asked for")
+	assert.ErrorContains(t, v.Failure, "requested SASL mechanism OTHER for re-authentication")
 	assert.Nil(t, v.Answer)
 }
 

@@ -192,7 +192,7 @@ func (l *Log) admitLeader(epoch int32) error {
 		return err
 	}
 	if latest, ok := l.LatestEpoch(); ok && epoch < latest {
-		return fmt.Errorf("%w: append to %s under leader epoch %d, the log has seen %d", kerr.FencedLeaderEpoch, l.tp, epoch, latest)
+		return fmt.Errorf("%w: append to %s with leader epoch %d, but the log's latest epoch is %d", kerr.FencedLeaderEpoch, l.tp, epoch, latest)
 	}
 	return nil
 }
@@ -298,10 +298,10 @@ func (l *Log) wholeEntries(records []byte) ([]written, int, error) {
 			return entries, len(records) - len(rest), nil
 		}
 		if err != nil {
-			return nil, 0, fmt.Errorf("%w: in what the leader of %s sent: %w", kerr.CorruptMessage, l.tp, err)
+			return nil, 0, fmt.Errorf("%w: in the records fetched from the leader of %s: %w", kerr.CorruptMessage, l.tp, err)
 		}
 		if w.last < w.base || w.base <= last {
-			return nil, 0, fmt.Errorf("%w: what the leader of %s sent goes from offset %d to %d to %d",
+			return nil, 0, fmt.Errorf("%w: out-of-order offsets fetched from the leader of %s: %d, %d, %d",
 				kerr.CorruptMessage, l.tp, last, w.base, w.last)
 		}
 		if len(entries) > 0 && w.last-entries[0].base > math.MaxInt32 { // the leader's segment has overflowed (KAFKA-6264)
@@ -323,7 +323,7 @@ func (l *Log) appendFetched(data []byte, entries []written, c *Config, info *App
 	first, end, start := entries[0], l.EndOffset(), l.StartOffset()
 	if first.base < end {
 		if start != end || first.last < end {
-			return false, fmt.Errorf("%w: %s ends at offset %d and was sent offsets from %d", kerr.OffsetOutOfRange, l.tp, end, first.base)
+			return false, fmt.Errorf("%w: the log end offset of %s is %d, but the fetched records start at %d", kerr.OffsetOutOfRange, l.tp, end, first.base)
 		}
 		// The leader's log starts inside a batch (DeleteRecords), and batches travel whole (BR-034).
 		if err := l.restartLocked(first.base, first.base); err != nil {
@@ -428,7 +428,7 @@ func (l *Log) warnOfFuture(entries []written, c *Config) {
 		if ts := entries[i].maxTime; ts-l.env.nowMs() > futureMs {
 			l.mu.warned = true
 			l.env.log.WithField("partition", l.tp.String()).WithField("segment", l.active().base).
-				Warnf("record timestamp %d lies more than a year in the future: retention.ms will keep its segment until then", ts)
+				Warnf("Record timestamp %d is more than a year in the future: retention.ms will not delete its segment before then", ts)
 			return
 		}
 	}

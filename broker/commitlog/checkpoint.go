@@ -63,7 +63,7 @@ func readSmallFile(f vfs.FS, path string, limit int64) ([]byte, error) {
 	defer h.Close()
 	size := h.Size()
 	if size > limit {
-		return nil, corruptAt(path, -1, "%d bytes are too many", size)
+		return nil, corruptAt(path, -1, "the file is too large (%d bytes)", size)
 	}
 	data := make([]byte, size)
 	if n, err := h.ReadAt(data, 0); n < len(data) {
@@ -119,14 +119,14 @@ func parseOffsetCheckpoint(data []byte) (map[TopicPartition]int64, error) {
 func parseCheckpoint(data []byte, entry func(fields []string) error) error {
 	lines := strings.Split(string(bytes.TrimRight(data, "\n")), "\n")
 	if len(lines) < 2 {
-		return errors.New("no version and number of entries")
+		return errors.New("missing version and entry count")
 	}
 	if v, err := strconv.Atoi(strings.TrimSpace(lines[0])); err != nil || v != checkpointVersion {
 		return fmt.Errorf("unknown version %q", lines[0])
 	}
 	n, err := strconv.Atoi(strings.TrimSpace(lines[1]))
 	if err != nil || n != len(lines)-2 {
-		return fmt.Errorf("%q entries announced, %d found", lines[1], len(lines)-2)
+		return fmt.Errorf("expected %q entries, found %d", lines[1], len(lines)-2)
 	}
 	for i, line := range lines[2:] {
 		if err := entry(strings.Fields(line)); err != nil {

@@ -52,7 +52,7 @@ func (p *cleanPass) run(bytes int64, load float64) error {
 	}
 	p.upTo = p.keys.latest + 1
 	if p.upTo <= p.scope.dirty {
-		return fmt.Errorf("the memory for its keys is too small for a single batch at offset %d", p.scope.dirty)
+		return fmt.Errorf("log.cleaner.dedupe.buffer.size is too small for the keys of the batch at offset %d", p.scope.dirty)
 	}
 	return p.told(p.copyAll())
 }

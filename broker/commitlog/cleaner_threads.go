@@ -72,7 +72,7 @@ type cleaner struct {
 }
 
 // errStopping ends a cleaning because the manager is closing, or the cleaner gets other settings.
-var errStopping = errors.New("the cleaner stops")
+var errStopping = errors.New("the log cleaner is stopping")
 
 // cleanerRun is the threads under one configuration.
 type cleanerRun struct {
@@ -169,7 +169,7 @@ func (c *cleaner) cleanDirtiest(r *cleanerRun) bool {
 	case l.Err() != nil: // the directory is offline, or the log is gone
 	case isFull(err), lacksDescriptors(err):
 		l.cleaning.notAgain = retry
-		l.warnf("the log cannot be compacted before there is room: %v", err)
+		l.warnf("Compaction is postponed until there is enough disk space: %v", err)
 	default:
 		l.setAside(err)
 	}
@@ -179,7 +179,7 @@ func (c *cleaner) cleanDirtiest(r *cleanerRun) bool {
 // setAside ends the compaction of a log that fails: to try it again and again would cost the others.
 func (l *Log) setAside(err error) {
 	l.cleaning.failed.Store(&err)
-	l.env.log.WithField("partition", l.tp.String()).Errorf("the log is not compacted any more: %v", err)
+	l.env.log.WithField("partition", l.tp.String()).Errorf("Marked the partition as uncleanable; it is no longer compacted: %v", err)
 }
 
 // choose picks the log with the largest share of dirty bytes, of those worth it, and marks it busy.
@@ -296,7 +296,7 @@ func (c *cleaner) clean(l *Log, scope cleanScope, nowMs int64, r *cleanerRun) er
 	l.marks.Unlock()
 	c.count(p.stats)
 	l.env.log.WithField("partition", l.tp.String()).Infof(
-		"compacted up to offset %d in %v: %d of %d records are left, %d of %d bytes", p.upTo, time.Since(began).Round(time.Millisecond),
+		"Log cleaner compacted up to offset %d in %v: kept %d of %d records, %d of %d bytes", p.upTo, time.Since(began).Round(time.Millisecond),
 		p.stats.recordsWritten, p.stats.recordsRead, p.stats.bytesWritten, p.stats.bytesRead)
 	return c.m.writeCleanedOffsets(d)
 }

@@ -67,13 +67,13 @@ func parseMeta(data []byte) (Meta, error) {
 		case "version":
 			v, err := strconv.Atoi(value)
 			if err != nil {
-				return m, fmt.Errorf("version %q is no number", value)
+				return m, fmt.Errorf("version %q is not a number", value)
 			}
 			m.Version = v
 		case "broker.id":
 			id, err := strconv.ParseInt(value, 10, 32)
 			if err != nil {
-				return m, fmt.Errorf("broker.id %q is no number", value)
+				return m, fmt.Errorf("broker.id %q is not a number", value)
 			}
 			m.BrokerID, m.HasBrokerID = int32(id), true
 		case "cluster.id":
@@ -151,7 +151,7 @@ func parsePartitionMetadata(data []byte) (TopicID, error) {
 		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
 		switch {
 		case !found:
-			return id, fmt.Errorf("line %d is no pair", i+1)
+			return id, fmt.Errorf("line %d is not a key: value pair", i+1)
 		case key == "version":
 			if value != "0" {
 				return id, fmt.Errorf("unknown version %q", value)

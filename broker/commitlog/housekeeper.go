@@ -46,7 +46,7 @@ func (m *Manager) removeDue(now time.Time) {
 			continue // a full one is made room in
 		}
 		if err := m.cfg.FS.RemoveAll(d.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			m.log.Warnf("cannot delete %s: %v", d.path, err)
+			m.log.Warnf("Cannot delete %s: %v", d.path, err)
 		}
 	}
 }
@@ -137,7 +137,7 @@ func (m *Manager) eachLog(do func(l *Log)) {
 func (m *Manager) applyRetention(now time.Time) {
 	m.eachLog(func(l *Log) {
 		if err := l.applyRetention(now.UnixMilli()); err != nil {
-			m.log.WithField("partition", l.tp.String()).Errorf("retention: %v", err)
+			m.log.WithField("partition", l.tp.String()).Errorf("Cannot apply retention: %v", err)
 		}
 	})
 }

@@ -62,7 +62,7 @@ func (l *Log) load(c checkpoints) error {
 func (l *Log) loadTopicID() error {
 	id, err := readPartitionMetadata(l.env.fs, l.Dir())
 	if corrupt := (*CorruptionError)(nil); errors.As(err, &corrupt) && l.Size() == 0 {
-		l.warnf("the topic id of an empty log is not used: %v", err)
+		l.warnf("Ignoring the unreadable topic id of an empty log: %v", err)
 		l.newNames.Store(true)
 		return removeIfThere(l.env.fs, l.place.path(partitionMetadataFile))
 	}
@@ -81,7 +81,7 @@ func (l *Log) findEnd(c checkpoints, epochs epochList) error {
 	s := l.active()
 	end, err := s.findEnd()
 	if corrupt := (*CorruptionError)(nil); errors.As(err, &corrupt) {
-		l.warnf("the log was closed cleanly but its end is damaged: %v", err)
+		l.warnf("The end of the log is corrupt despite a clean shutdown: %v", err)
 		return l.recover(len(l.list())-1, c, epochs, false)
 	}
 	if err != nil {
@@ -135,7 +135,7 @@ func (l *Log) alignToEnd(c checkpoints, metProducers bool) error {
 	end := l.EndOffset()
 	if end < c.start {
 		// Its segments were taken away, or a crash cut it to before the point from which records are kept.
-		l.warnf("the log ends at offset %d, before its start at %d: it begins anew there", end, c.start)
+		l.warnf("Log end offset %d is below log start offset %d; the log restarts empty at the start offset", end, c.start)
 		if err := l.restartLocked(c.start, c.start); err != nil {
 			return err
 		}

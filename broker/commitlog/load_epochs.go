@@ -12,7 +12,7 @@ func (l *Log) loadEpochs() (list epochList, broken bool, err error) {
 	list, err = readEpochs(l.env.fs, l.Dir())
 	if bad := (*CorruptionError)(nil); errors.As(err, &bad) {
 		if l.Size() > 0 { // Kafka leaves an empty file with an empty log
-			l.warnf("leader epochs are derived from the log anew: %v", err)
+			l.warnf("Rebuilding the leader epoch cache from the log: %v", err)
 		}
 		return nil, true, nil
 	}

@@ -44,7 +44,7 @@ func (m *Manager) eachFound(d *logDir, found foundDir, load func(foundLog) error
 		workers = max(workers, min(runtime.GOMAXPROCS(0)*2, 8)) // nothing is recovered: small reads that wait for the disk
 	}
 	if n := len(found.logs); n > 0 && !found.clean {
-		m.log.WithField("dir", d.path).Infof("recovering %d logs: there was no clean shutdown", n)
+		m.log.WithField("dir", d.path).Infof("Recovering from an unclean shutdown; logs to recover: %d", n)
 	}
 	return inParallel(workers, len(found.logs), func(i int) error { return load(found.logs[i]) })
 }
@@ -76,7 +76,7 @@ func (m *Manager) examine(d *managedDir, life *logDir) (foundDir, error) {
 	read := func(name string) map[TopicPartition]int64 {
 		offsets, e := readOffsetCheckpoint(m.cfg.FS, d.path, name)
 		if corrupt := (*CorruptionError)(nil); errors.As(e, &corrupt) {
-			m.log.WithField("dir", d.path).Warnf("checkpoint is not used: %v", e)
+			m.log.WithField("dir", d.path).Warnf("Ignoring an invalid checkpoint file: %v", e)
 			return offsets
 		}
 		err = errors.Join(err, e)
@@ -103,13 +103,13 @@ func (m *Manager) examine(d *managedDir, life *logDir) (foundDir, error) {
 		tp, state, ok := parseDirName(name)
 		switch {
 		case !ok:
-			m.log.WithField("dir", d.path).Warnf("%s is no partition's directory and is left alone", name)
+			m.log.WithField("dir", d.path).Warnf("Ignoring %s, which is not a partition directory", name)
 		case state == deletedDir:
 			m.removeLater(life, m.cfg.Default.FileDeleteDelayMs, []string{filepath.Join(d.path, name)})
 		case state == strayDir:
-			m.log.WithField("dir", d.path).Warnf("%s was set aside earlier and is kept", name)
+			m.log.WithField("dir", d.path).Warnf("Keeping the stray log %s; delete it if its records are not needed", name)
 		case dangling: // its volume may not be mounted: an empty log must not take its place
-			return found, fmt.Errorf("%s is a link that cannot be followed", filepath.Join(d.path, name))
+			return found, fmt.Errorf("%s is a broken symbolic link", filepath.Join(d.path, name))
 		default:
 			found.logs = append(found.logs, foundLog{tp, name, state == futureDir})
 		}
@@ -138,7 +138,7 @@ func (m *Manager) loadLog(d *logDir, f foundLog, found *foundDir) *Log {
 		err = l.keepGaps(c)
 	}
 	if corrupt := (*CorruptionError)(nil); errors.As(err, &corrupt) {
-		m.log.WithField("partition", f.tp.String()).Errorf("the log is out of use: %v", err)
+		m.log.WithField("partition", f.tp.String()).Errorf("Cannot load the log; the partition is offline: %v", err)
 		l.corrupt.Store(corrupt)
 	} else if err != nil {
 		_ = d.fail(fmt.Errorf("load %s: %w", l.Dir(), err))

@@ -46,7 +46,7 @@ type DirInfo struct {
 // brokers on one directory destroy it, so Open fails.
 func (m *Manager) lockDirs() error {
 	if len(m.dirs) == 0 {
-		return errors.New("no log directory is given")
+		return errors.New("no log directory is configured")
 	}
 	for _, d := range m.dirs {
 		if err := m.lockDir(d); errors.Is(err, vfs.ErrLocked) {
@@ -109,7 +109,7 @@ func (m *Manager) anyOnline() bool {
 }
 
 func (m *Manager) dirFailed(dir string, err error) {
-	m.log.WithField("dir", dir).Errorf("log directory goes offline: %v", err)
+	m.log.WithField("dir", dir).Errorf("Taking the log directory offline: %v", err)
 	if m.cfg.OnDirFailure != nil {
 		m.cfg.OnDirFailure(dir, err)
 	}

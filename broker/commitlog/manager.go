@@ -113,7 +113,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 		path = filepath.Clean(path)
 		if seen[path] {
 			m.unlock()
-			return nil, fmt.Errorf("log directory %s is named twice", path)
+			return nil, fmt.Errorf("log directory %s is listed twice", path)
 		}
 		seen[path] = true
 		d := &managedDir{written: map[string]map[TopicPartition]int64{}}
@@ -137,7 +137,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 	m.eachLog(func(l *Log) { _ = l.coverGaps() }) // an error has taken the directory offline
 	if !m.anyOnline() {
 		m.unlock()
-		return nil, fmt.Errorf("no log directory can be used: %w", m.dirs[0].err())
+		return nil, fmt.Errorf("all log directories are offline: %w", m.dirs[0].err())
 	}
 	return m, nil
 }

@@ -67,7 +67,7 @@ func (l *Log) CopyFrom(current *Log, maxBytes int) (copied int, err error) {
 	l.adoptEpochs(current)
 	l.SetHighWatermark(current.HighWatermark())
 	if start := min(current.StartOffset(), l.HighWatermark()); start > l.StartOffset() {
-		if _, err := l.AdvanceStartOffset(start, "start of the log that is moved"); err != nil {
+		if _, err := l.AdvanceStartOffset(start, "log start offset of the current replica"); err != nil {
 			return copied, err
 		}
 	}
@@ -171,7 +171,7 @@ func (m *Manager) PromoteFuture(tp TopicPartition) (*Log, error) {
 	m.mu.Unlock()
 	if err := m.putAway(old, deletedDir); err != nil {
 		// Its directory has failed and may come back with the old log in it.
-		m.log.WithField("partition", tp.String()).Warnf("the log was moved to %s, the old one could not be deleted: %v", next.Dir(), err)
+		m.log.WithField("partition", tp.String()).Warnf("Moved the log to %s, but cannot delete the old one: %v", next.Dir(), err)
 		return next, nil
 	}
 	if moves == 0 {
@@ -184,7 +184,7 @@ func (m *Manager) PromoteFuture(tp TopicPartition) (*Log, error) {
 // now, and the epochs of leaders that have written nothing (H06).
 func (l *Log) takeOver(old *Log) error {
 	l.SetHighWatermark(old.HighWatermark())
-	if _, err := l.AdvanceStartOffset(old.StartOffset(), "start of the log that is moved"); err != nil {
+	if _, err := l.AdvanceStartOffset(old.StartOffset(), "log start offset of the current replica"); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -237,7 +237,7 @@ func (m *Manager) putReplacedAway() {
 	m.mu.replaced = nil
 	m.mu.Unlock()
 	for _, old := range replaced {
-		m.log.WithField("partition", old.tp.String()).Warnf("%s was replaced by %s and is deleted", old.Dir(), m.Get(old.tp).Dir())
+		m.log.WithField("partition", old.tp.String()).Warnf("Deleting %s, which was replaced by %s", old.Dir(), m.Get(old.tp).Dir())
 		_ = m.putAway(old, deletedDir) // an error has taken its directory offline
 	}
 }

@@ -85,5 +85,5 @@ func (m *Manager) dirNamed(dir string) (*managedDir, error) {
 			return d, d.err()
 		}
 	}
-	return nil, fmt.Errorf("%w: %s is no log directory of this broker", kerr.LogDirNotFound, dir)
+	return nil, fmt.Errorf("%w: %s is not a log directory of this broker", kerr.LogDirNotFound, dir)
 }

@@ -237,7 +237,7 @@ func (c *change) endTxn(p *producer, b record.Batch, origin Origin) error {
 		return err
 	}
 	if p.coordinatorEpoch > marker.CoordinatorEpoch && origin != Replication {
-		return fmt.Errorf("%w: marker for producer %d comes from coordinator epoch %d, the log has seen %d",
+		return fmt.Errorf("%w: the marker for producer %d has coordinator epoch %d, older than the current %d",
 			kerr.TransactionCoordinatorFenced, p.id, marker.CoordinatorEpoch, p.coordinatorEpoch)
 	}
 	if p.txnStart != noOffset {

@@ -73,7 +73,7 @@ func (l *Log) read(from int64, o ReadOptions) (ReadResult, error) {
 	end := *l.end.Load()
 	list := l.list()
 	if start := l.StartOffset(); from < start || from > end.Offset {
-		return ReadResult{}, fmt.Errorf("%w: offset %d of %s, which has %d to %d", kerr.OffsetOutOfRange, from, l.tp, start, end.Offset)
+		return ReadResult{}, fmt.Errorf("%w: requested offset %d of %s, but the log has offsets %d to %d", kerr.OffsetOutOfRange, from, l.tp, start, end.Offset)
 	}
 	if from == end.Offset {
 		return ReadResult{StartPos: end}, nil

@@ -63,7 +63,7 @@ func (l *Log) recover(first int, c checkpoints, epochs epochList, fresh bool) er
 			if judge(w.damage, c.recoveryPoint) == refuse {
 				return w.bad
 			}
-			l.warnf("the log is cut at offset %d: %v", w.order.next, w.bad)
+			l.warnf("Truncating to offset %d during log recovery: %v", w.order.next, w.bad)
 			if err := l.cutAt(i, w.pos); err != nil {
 				return err
 			}
@@ -90,7 +90,7 @@ func (l *Log) recover(first int, c checkpoints, epochs epochList, fresh bool) er
 	if l.recovered.LostCommitted() {
 		l.owed.Store(committed)
 		l.env.log.WithField("partition", l.tp.String()).Errorf(
-			"after recovery the log ends at offset %d, but it held committed records up to %d", l.EndOffset(), committed)
+			"Data loss: after recovery the log ends at offset %d, but it held committed records up to %d", l.EndOffset(), committed)
 	}
 	return nil
 }

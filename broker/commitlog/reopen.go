@@ -36,7 +36,7 @@ import (
 )
 
 // ErrNoRoom is why a directory cannot be reopened yet: its disk is as good as full.
-var ErrNoRoom = errors.New("there is no room yet")
+var ErrNoRoom = errors.New("not enough free disk space yet")
 
 // errInUse is why a directory cannot be reopened yet.
 var errInUse = fmt.Errorf("%w: its logs are still being compacted", ErrNoRoom)
@@ -88,12 +88,12 @@ func (m *Manager) Reopen(dir string) error {
 		return old.again(err)
 	}
 	for _, l := range m.beginLife(d, life, logs) {
-		m.log.WithField("partition", l.tp.String()).Warnf("%s came back and is set aside: there is another log of the partition", l.Dir())
+		m.log.WithField("partition", l.tp.String()).Warnf("Renaming %s as stray: the partition got another log while this log directory was offline", l.Dir())
 		if err := m.putAway(l, strayDir); err != nil {
 			return err // it is offline again
 		}
 	}
-	m.log.WithField("dir", d.path).Infof("log directory has room again and is online with %d logs", len(logs))
+	m.log.WithField("dir", d.path).Infof("Log directory has free disk space again and is online with %d logs", len(logs))
 	return nil
 }
 
@@ -123,7 +123,7 @@ func (m *Manager) hasRoom(d *managedDir) error {
 		return err
 	}
 	if need := min(int64(m.cfg.Default.SegmentBytes), total/roomShare); usable < need {
-		return fmt.Errorf("%w: %d of %d bytes are free in %s, it takes %d", ErrNoRoom, usable, total, d.path, need)
+		return fmt.Errorf("%w: %d of %d bytes are free in %s, and %d are needed", ErrNoRoom, usable, total, d.path, need)
 	}
 	return probe(m.cfg.FS, d.path)
 }

@@ -45,7 +45,7 @@ func (l *Log) loadProducersLocked(end int64) error {
 		if bad := (*CorruptionError)(nil); !errors.As(err, &bad) {
 			return err
 		}
-		l.warnf("producer snapshot is not used: %v", err)
+		l.warnf("Ignoring an invalid producer snapshot: %v", err)
 		l.newNames.Store(true)
 		if err := removeIfThere(l.env.fs, l.segmentPath(newest, snapshotSuffix)); err != nil {
 			return err

@@ -29,11 +29,11 @@ func expired(segments []segmentFact, c *Config, start, high, nowMs int64) (n int
 		why := ""
 		switch {
 		case !s.last && s.next <= start:
-			why = "it lies before the log's start"
+			why = "below the log start offset"
 		case over >= s.size && over >= 0:
-			why = "retention.bytes is exceeded"
+			why = "retention.bytes exceeded"
 		case c.CleanupDelete && c.RetentionMs >= 0 && nowMs-s.time > c.RetentionMs:
-			why = "retention.ms is exceeded"
+			why = "retention.ms exceeded"
 		}
 		if why == "" || s.next > high || s.last && s.size == 0 {
 			break
@@ -111,7 +111,7 @@ func (l *Log) deleteOldestLocked(n int, reason string) error {
 	rest = rest[:len(rest):len(rest)]
 	l.segments.Store(&rest)
 	l.env.log.WithField("partition", l.tp.String()).
-		Infof("deleting %d segments up to offset %d: %s", n, rest[0].base, reason)
+		Infof("Deleting segments with offsets %d to %d (%s); segments deleted: %d", gone[0].base, rest[0].base-1, reason, n)
 	return l.parent.fail(l.discardLocked(gone))
 }
 

@@ -110,6 +110,7 @@ func (l *Log) rollLocked(base int64) error {
 	}
 	l.moveEndLocked(Position{l.EndOffset(), base, 0})
 	l.env.flushSoon(l)
+	l.env.log.WithField("partition", l.tp.String()).Infof("Rolled new log segment at offset %d", base)
 	return nil
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 // errLies says that an index leads to where no batch is.
-var errLies = errors.New("index does not fit its segment")
+var errLies = errors.New("the index does not match its segment")
 
 // view returns what is known of an index and looks at its file first if need be.
 func (s *segment) view(x *index) (*indexView, error) {

@@ -46,7 +46,7 @@ func encodeSnapshot(list []*producer) []byte {
 // parseSnapshot reads what encodeSnapshot and Kafka write. file is for the error.
 func parseSnapshot(file string, data []byte) ([]producer, error) {
 	if len(data) < snapshotHeader {
-		return nil, corruptAt(file, 0, "%d bytes are no snapshot", len(data))
+		return nil, corruptAt(file, 0, "%d bytes are too few for a producer snapshot", len(data))
 	}
 	if v := binary.BigEndian.Uint16(data); v != snapshotVersion {
 		return nil, corruptAt(file, 0, "unknown version %d", v)

@@ -306,7 +306,7 @@ func (l *Log) AdvanceStartOffset(offset int64, reason string) (bool, error) {
 	moved, err := l.advanceStartLocked(offset)
 	l.mu.Unlock()
 	if moved {
-		l.env.log.WithField("partition", l.tp.String()).Debugf("log start offset is %d now: %s", offset, reason)
+		l.env.log.WithField("partition", l.tp.String()).Debugf("Incremented log start offset to %d: %s", offset, reason)
 	}
 	return moved, err
 }

@@ -42,7 +42,7 @@ func (a abortedTx) encode() []byte {
 // parseAborted reads a .txnindex of the segment at base. file is for the error.
 func parseAborted(file string, data []byte, base int64) ([]abortedTx, error) {
 	if len(data)%abortedBytes != 0 {
-		return nil, corruptAt(file, int64(len(data)), "%d bytes are no whole number of entries", len(data))
+		return nil, corruptAt(file, int64(len(data)), "size %d is not a multiple of the entry size", len(data))
 	}
 	list := make([]abortedTx, 0, len(data)/abortedBytes)
 	last := base - 1
@@ -112,7 +112,7 @@ func (l *Log) mendAbortedLocked(s *segment) error {
 // rebuildAbortedLocked derives a segment's entries from the batches, replayed from the nearest good
 // snapshot on.
 func (l *Log) rebuildAbortedLocked(s *segment, why error) (err error) {
-	l.warnf("transaction index is built anew: %v", why)
+	l.warnf("Rebuilding the transaction index: %v", why)
 	list := l.list()
 	list = list[:floor(list, s.base)+1]
 	var p producers
@@ -158,7 +158,7 @@ func (l *Log) reindex(list []*segment, plan filePlan) (found bool, err error) {
 			err = l.reindexSegment(s, &p)
 		}
 		if isCorruption(err) {
-			l.warnf("indexes are not built anew: %v", err)
+			l.warnf("Cannot rebuild the indexes: %v", err)
 		} else if err != nil {
 			return false, err
 		}

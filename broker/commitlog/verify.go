@@ -194,7 +194,7 @@ func (v *verifier) index(path string, width int, last bool) ([]byte, error) {
 		data = data[:min(len(data), (end+width-1)/width*width)]
 	}
 	if len(data)%width != 0 {
-		v.addf(path, int64(len(data)), "%d bytes are no whole number of entries", len(data))
+		v.addf(path, int64(len(data)), "size %d is not a multiple of the entry size", len(data))
 		data = data[:len(data)/width*width]
 	}
 	return data, nil
@@ -275,12 +275,12 @@ func (v *verifier) aborted(base int64, exists bool, want []abortedTx) error {
 		if len(want) > 0 && want[0].producerID == a.producerID && want[0].last == a.last && (!v.whole || want[0] == a) {
 			want = want[1:]
 		} else if v.whole {
-			v.addf(path, int64(i)*abortedBytes, "aborted transaction %+v is not what the markers say", a)
+			v.addf(path, int64(i)*abortedBytes, "the aborted transaction of producer %d at offsets %d to %d does not match the markers in the log", a.producerID, a.first, a.last)
 			return nil
 		}
 	}
 	if len(want) > 0 && v.whole {
-		v.addf(path, int64(len(have))*abortedBytes, "aborted transaction %+v is missing", want[0])
+		v.addf(path, int64(len(have))*abortedBytes, "the aborted transaction of producer %d at offsets %d to %d is missing", want[0].producerID, want[0].first, want[0].last)
 	}
 	return nil
 }

@@ -148,7 +148,7 @@ func (s *Shard[C]) run() {
 		if closed && !unloaded {
 			unloaded = true
 			s.core.Unload(s.nowMs())
-			s.log.Info("not the coordinator any more")
+			s.log.Info("Resigned as the coordinator for this partition")
 		}
 		for _, e := range events {
 			s.handle(e, closed)
@@ -222,10 +222,10 @@ func (s *Shard[C]) load() bool {
 			return false
 		case err == nil:
 			what := loader.Load(s.core, s.nowMs())
-			s.log.Infof("coordinator of %s, loaded in %s", what, cfg.Now().Sub(start).Round(time.Millisecond))
+			s.log.Infof("Elected as the coordinator for this partition; loaded %s in %s", what, cfg.Now().Sub(start).Round(time.Millisecond))
 			return true
 		}
-		s.log.WithError(err).Error("the partition cannot be read")
+		s.log.WithError(err).Error("Cannot load the coordinator's partition; retrying")
 		select {
 		case <-s.ctx.Done():
 			return false
@@ -272,7 +272,7 @@ func (s *Shard[C]) append(nowMs int64, list []*Append) {
 
 var rooms = sync.Pool{New: func() any { return new(record.Room) }}
 
-var errDeposed = errors.New("the partition of the coordinator is led by another broker by now")
+var errDeposed = errors.New("this broker is no longer the leader of the coordinator's partition")
 
 func (s *Shard[C]) write(nowMs int64, list []*Append, done func(firstOffset int64, err error)) {
 	room := rooms.Get().(*record.Room)

@@ -174,7 +174,7 @@ func (c *core) answerEpochs(now time.Time, req *kmsg.OffsetForLeaderEpochRequest
 	return ops, bad
 }
 
-var errNoAnswer = errors.New("the leader's answer leaves the partition out")
+var errNoAnswer = errors.New("the partition is missing from the leader's response")
 
 // Timestamps of ListOffsets.
 const (

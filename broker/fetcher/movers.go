@@ -201,10 +201,10 @@ func (m *mover) step() (wait time.Duration, more bool) {
 	case errors.Is(err, partition.ErrNotMoving):
 		done = true
 	case errors.Is(err, kerr.KafkaStorageError):
-		log.WithError(err).Error("replica is not moved any further")
+		log.WithError(err).Error("Stopped moving the replica to another log directory")
 		done = true
 	case err != nil:
-		log.WithError(err).Warn("moving the replica failed; will go on after a pause")
+		log.WithError(err).Warn("Error moving the replica to another log directory; retrying after a backoff")
 		w.delayed = now.Add(m.cfg.Backoff)
 	}
 	if done {

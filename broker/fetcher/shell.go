@@ -64,7 +64,7 @@ func (l *loop) add(from []partition.FetchFrom) {
 		s, err := f.Partition.FollowerState(f.LeaderEpoch)
 		if err != nil {
 			// The next order for this partition brings it again.
-			l.about(f.Partition.TP()).WithError(err).Warn("not fetched")
+			l.about(f.Partition.TP()).WithError(err).Warn("Cannot start fetching the partition")
 			continue
 		}
 		l.mu.core.add(f.Partition, f.Partition.TP(), f.TopicID, f.LeaderEpoch, s)
@@ -167,7 +167,7 @@ func (l *loop) resync(ps []*part) {
 func (l *loop) drop(p *part, err error) {
 	l.mu.core.remove(p.tp)
 	if !errors.Is(err, partition.ErrStale) {
-		l.about(p.tp).WithError(err).Error("partition is not fetched any more")
+		l.about(p.tp).WithError(err).Error("Stopped fetching the partition after an error")
 	}
 }
 
@@ -254,7 +254,7 @@ func (l *loop) tellTrouble(bad []trouble) {
 		}
 		cause := bad[i].err.Error()
 		if l.failures = append(l.failures, cause); !slices.Contains(logged, cause) {
-			entry.Warn("fetching from the leader failed; will go on after a pause")
+			entry.Log(failureLevel(bad[i].err), "Error fetching from the leader; retrying after a backoff")
 		}
 		i = j
 	}
@@ -281,7 +281,7 @@ func (l *loop) carryOutLocked(ops []op) {
 			l.drop(o.part, err)
 			continue
 		case err != nil:
-			l.about(o.part.tp).WithError(err).Errorf("log operation at offset %d failed; will be tried again", o.offset)
+			l.about(o.part.tp).WithError(err).Errorf("Cannot append to or truncate the log at offset %d; retrying", o.offset)
 		}
 		l.mu.core.done(l.cfg.Now(), o, s, finished, err)
 		if o.kind == appendRecords && l.cfg.Throttle != nil && len(o.fetched.Records) > 0 && o.part.handle.FollowerNamed() {
@@ -348,4 +348,14 @@ func (l *loop) do(o *op) (s partition.FollowerState, finished bool, err error) {
 	offset, finished := cutPoint(o.leaderFound, o.leaderEnd, ownFound, ownEnd, s.End, min(o.offset, s.End))
 	s, err = p.TruncateTo(o.epoch, offset)
 	return s, finished, err
+}
+
+// failureLevel is info for the errors that accompany every change of leader or new replica.
+func failureLevel(err error) logrus.Level {
+	for _, routine := range []error{kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch, kerr.NotLeaderForPartition, kerr.OffsetOutOfRange} {
+		if errors.Is(err, routine) {
+			return logrus.InfoLevel
+		}
+	}
+	return logrus.WarnLevel
 }

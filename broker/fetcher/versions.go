@@ -32,7 +32,7 @@ func parseIBP(s string) (ibp, error) {
 	if hasStep {
 		n, err := strconv.Atoi(stepName)
 		if err != nil || n < 0 {
-			return ibp{}, fmt.Errorf("inter.broker.protocol.version %q: no such step", s)
+			return ibp{}, fmt.Errorf("inter.broker.protocol.version %q has an invalid -IV suffix", s)
 		}
 		v.step = n
 	}
@@ -40,7 +40,7 @@ func parseIBP(s string) (ibp, error) {
 	for _, part := range strings.Split(release, ".") {
 		n, err := strconv.Atoi(part)
 		if err != nil || n < 0 {
-			return ibp{}, fmt.Errorf("inter.broker.protocol.version %q: not a version", s)
+			return ibp{}, fmt.Errorf("inter.broker.protocol.version %q is not a valid version", s)
 		}
 		numbers = append(numbers, n)
 	}
@@ -53,7 +53,7 @@ func parseIBP(s string) (ibp, error) {
 		return v, nil
 	}
 	if len(numbers) < 2 {
-		return ibp{}, fmt.Errorf("inter.broker.protocol.version %q: not a version", s)
+		return ibp{}, fmt.Errorf("inter.broker.protocol.version %q is not a valid version", s)
 	}
 	v.major, v.minor = numbers[0], numbers[1]
 	return v, nil

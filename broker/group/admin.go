@@ -98,7 +98,7 @@ func (c *Core) Expire(nowMs int64) {
 		c.forget(g, nowMs, expired, false)
 	}
 	if n > 0 {
-		c.remark("%d expired offsets are removed", n)
+		c.remark("Removed %d expired offsets", n)
 	}
 }
 

@@ -3,6 +3,7 @@ package group
 import (
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -75,6 +76,12 @@ func (c *Core) Shift(byMs int64) {
 
 func (c *Core) remark(format string, args ...any) {
 	c.out.Remarks = append(c.out.Remarks, fmt.Sprintf(format, args...))
+}
+
+// printable escapes what a client's text could break a log line with, without adding quotes.
+func printable(s string) string {
+	quoted := strconv.Quote(s)
+	return quoted[1 : len(quoted)-1]
 }
 
 func (c *Core) answer(f func()) { c.out.Answers = append(c.out.Answers, f) }

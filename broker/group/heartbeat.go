@@ -60,6 +60,6 @@ func (c *Core) leaveOne(g *group, nowMs int64, l *LeavingMember) error {
 	if err != nil {
 		return err
 	}
-	c.leave(g, m, nowMs, "member "+id+" leaves; it says: "+l.Reason)
+	c.leave(g, m, nowMs, "member "+id+" left the group; client reason: "+l.Reason)
 	return nil
 }

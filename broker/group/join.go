@@ -58,7 +58,7 @@ func (c *Core) joinNew(nowMs int64, g *group, req *JoinRequest, reply func(JoinR
 	if req.InstanceID != nil {
 		id := c.newMemberID(*req.InstanceID)
 		if old, taken := g.static[*req.InstanceID]; taken {
-			c.remark("group %q: static member %q comes again as %s, %s is fenced", g.name, *req.InstanceID, id, old)
+			c.remark("Group %q: static member %q rejoined with member id %s; member id %s is fenced", g.name, *req.InstanceID, id, old)
 			c.replaceStatic(nowMs, g, g.members[old], id, req, reply)
 			return
 		}
@@ -113,7 +113,7 @@ func (c *Core) addMember(nowMs int64, g *group, id string, req *JoinRequest, rep
 	}
 	g.add(m, req.ProtocolType)
 	c.timers.set(m.session, nowMs+newMemberJoinTimeoutMs)
-	c.rebalance(g, nowMs, "member "+id+" joins; it says: "+req.Reason)
+	c.rebalance(g, nowMs, "member "+id+" joined; client reason: "+req.Reason)
 }
 
 // joinAgain is a join of somebody who says that it is a member.
@@ -135,7 +135,7 @@ func (c *Core) joinAgain(nowMs int64, g *group, req *JoinRequest, reply func(Joi
 	default:
 		g.update(m, req.Protocols, req.RebalanceTimeoutMs, req.SessionTimeoutMs)
 		c.awaitJoin(g, m, reply)
-		c.rebalance(g, nowMs, "member "+m.id+" joins again; it says: "+req.Reason)
+		c.rebalance(g, nowMs, "member "+m.id+" rejoined; client reason: "+req.Reason)
 	}
 }
 
@@ -167,10 +167,10 @@ func (c *Core) replaceStatic(nowMs int64, g *group, m *member, id string, req *J
 	switch g.state {
 	case CompletingRebalance:
 		// The leader may be assigning to the old id already.
-		c.prepareRebalance(g, nowMs, "static member "+*m.instanceID+" came again before the assignment")
+		c.prepareRebalance(g, nowMs, "static member "+*m.instanceID+" rejoined before the assignment was complete")
 	case Stable:
 		if g.protocol == nil || g.choose() != *g.protocol {
-			c.prepareRebalance(g, nowMs, "static member "+*m.instanceID+" came again and changes the protocol")
+			c.prepareRebalance(g, nowMs, "static member "+*m.instanceID+" rejoined and changed the group's protocol")
 			return
 		}
 		c.storeGroup(g, g.assignments(), func(nowMs int64, err error) {
@@ -187,7 +187,7 @@ func (c *Core) replacedStatic(nowMs int64, g *group, m, was *member, leader, id 
 		return // somebody else came in between, or a rebalance answers
 	}
 	if err != nil {
-		c.remark("group %q: static member %q keeps its old id: %v", g.name, *m.instanceID, err)
+		c.remark("Group %q: static member %q keeps its previous member id, because the group metadata could not be written: %v", g.name, *m.instanceID, err)
 		r := JoinResult{Err: err, Generation: g.generation, ProtocolType: g.protocolType, Protocol: g.protocol, LeaderID: leader}
 		c.joined(g, m, r)
 		g.update(m, was.protocols, was.rebalanceTimeoutMs, was.sessionTimeoutMs)

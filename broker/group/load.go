@@ -160,7 +160,7 @@ func (l *Loader) once(s string) string {
 // Load implements coordinator.Loader.
 func (l *Loader) Load(core *Core, nowMs int64) string {
 	core.Loaded(nowMs, l)
-	return fmt.Sprintf("%d groups, %d records", len(core.groups), l.Records)
+	return fmt.Sprintf("groups: %d, records: %d", len(core.groups), l.Records)
 }
 
 // Loaded takes over what a Loader gathered. The Core must be new, and the Loader
@@ -197,10 +197,10 @@ func (c *Core) Loaded(nowMs int64, l *Loader) {
 			c.heard(m, nowMs)
 		}
 		if len(g.members) > c.cfg.MaxSize {
-			c.prepareRebalance(g, nowMs, "more members than group.max.size")
+			c.prepareRebalance(g, nowMs, "the group has more members than group.max.size")
 		}
 	}
 	if l.Bad > 0 {
-		c.remark("%d records of the offsets topic cannot be read and are left out; the first at %v", l.Bad, l.First)
+		c.remark("Skipped %d unreadable records in __consumer_offsets; the first is at %v", l.Bad, l.First)
 	}
 }

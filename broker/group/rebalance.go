@@ -31,7 +31,7 @@ func (c *Core) prepareRebalance(g *group, nowMs int64, reason string) {
 		g.initial = initialDelay{on: true, endMs: nowMs + max(waitMs, delayMs)}
 		waitMs = delayMs
 	}
-	c.remark("group %q: rebalance of generation %d, %d members: %s", g.name, g.generation, len(g.members), reason)
+	c.remark("Preparing to rebalance group %s in state %s with old generation %d (members: %d; reason: %s)", printable(g.name), g.state, g.generation, len(g.members), printable(reason))
 	g.enter(PreparingRebalance, nowMs)
 	if g.rebalance == nil {
 		g.rebalance = newTimer(func(nowMs int64) { c.waitedForJoins(g, nowMs) })
@@ -68,13 +68,13 @@ func (c *Core) completeJoin(g *group, nowMs int64) {
 	c.timers.cancel(g.rebalance)
 	for _, m := range append([]*member(nil), g.order...) {
 		if m.joining == nil && !m.isStatic() {
-			c.remark("group %q: member %s did not join again and is removed", g.name, m.id)
+			c.remark("Group %q: removed member %s, which did not rejoin within the rebalance timeout", g.name, m.id)
 			c.remove(g, m)
 		}
 	}
 	if !g.electJoined() && len(g.members) > 0 {
 		// Only static members are left, all away. Their sessions end this.
-		c.remark("group %q: no member joined", g.name)
+		c.remark("Group %q: no member has rejoined; waiting for its static members", g.name)
 		g.initial = initialDelay{}
 		c.timers.set(g.rebalance, nowMs+max(g.rebalanceTimeoutMs(), 1000))
 		return
@@ -82,15 +82,15 @@ func (c *Core) completeJoin(g *group, nowMs int64) {
 	g.initial = initialDelay{}
 	g.nextGeneration(nowMs)
 	if g.state == Empty {
-		c.remark("group %q: generation %d is empty", g.name, g.generation)
+		c.remark("Group %s with generation %d is now empty", printable(g.name), g.generation)
 		c.storeGroup(g, nil, func(_ int64, err error) {
 			if err != nil { // the members of the generation before come back at a failover, and time out
-				c.remark("group %q: its emptiness is not in the log: %v", g.name, err)
+				c.remark("Group %q: cannot write the metadata of the empty group: %v", g.name, err)
 			}
 		})
 		return
 	}
-	c.remark("group %q: generation %d has %d members", g.name, g.generation, len(g.members))
+	c.remark("Stabilized group %s generation %d with %d members", printable(g.name), g.generation, len(g.members))
 	for _, m := range g.order {
 		c.joined(g, m, g.generationOf(m))
 		c.heard(m, nowMs)
@@ -111,11 +111,11 @@ func (c *Core) waitedForSyncs(g *group, nowMs int64) {
 	}
 	for _, m := range append([]*member(nil), g.order...) {
 		if g.unsynced[m.id] {
-			c.remark("group %q: member %s did not ask for its assignment and is removed", g.name, m.id)
+			c.remark("Group %q: removed member %s, which sent no SyncGroup request within the rebalance timeout", g.name, m.id)
 			c.remove(g, m)
 		}
 	}
-	c.prepareRebalance(g, nowMs, "members without assignment are gone")
+	c.prepareRebalance(g, nowMs, "removed members that sent no SyncGroup request")
 }
 
 func (c *Core) allSynced(g *group) {
@@ -136,8 +136,8 @@ func (c *Core) watch(g *group, m *member) {
 		if m.alive() {
 			return // it is set again when the member is answered
 		}
-		c.remark("group %q: session of member %s is over", g.name, m.id)
-		c.leave(g, m, nowMs, "member "+m.id+" is silent")
+		c.remark("Member %s in group %s has failed, removing it from the group: no heartbeat within its session timeout", printable(m.id), printable(g.name))
+		c.leave(g, m, nowMs, "member "+m.id+" missed its heartbeats")
 	})
 }
 

@@ -97,13 +97,13 @@ func readKey(b []byte) (key, error) {
 	case 0, offsetKeyVersion:
 		var k kmsg.OffsetCommitKey
 		if err := k.UnsafeReadFrom(b); err != nil {
-			return key{}, fmt.Errorf("key of an offset: %w", err)
+			return key{}, fmt.Errorf("offset commit key: %w", err)
 		}
 		return key{group: k.Group, isOffset: true, tp: TopicPartition{k.Topic, k.Partition}}, nil
 	case groupKeyVersion:
 		var k kmsg.GroupMetadataKey
 		if err := k.UnsafeReadFrom(b); err != nil {
-			return key{}, fmt.Errorf("key of a group: %w", err)
+			return key{}, fmt.Errorf("group metadata key: %w", err)
 		}
 		return key{group: k.Group}, nil
 	default:
@@ -117,7 +117,7 @@ func readOffset(b []byte) (offset, error) {
 	}
 	var v kmsg.OffsetCommitValue
 	if err := v.ReadFrom(b); err != nil {
-		return offset{}, fmt.Errorf("value of an offset: %w", err)
+		return offset{}, fmt.Errorf("offset commit value: %w", err)
 	}
 	o := offset{offset: v.Offset, leaderEpoch: -1, metadata: v.Metadata, commitMs: v.CommitTimestamp, expireMs: NoTime}
 	if v.Version >= 3 {
@@ -147,7 +147,7 @@ func readGroup(name string, b []byte) (*group, error) {
 	}
 	var v kmsg.GroupMetadataValue
 	if err := v.ReadFrom(b); err != nil {
-		return nil, fmt.Errorf("value of a group: %w", err)
+		return nil, fmt.Errorf("group metadata value: %w", err)
 	}
 	g := newGroup(name, NoTime)
 	if v.Version >= 2 {
@@ -167,7 +167,7 @@ func readGroup(name string, b []byte) (*group, error) {
 			m.protocols = []Protocol{{Name: *v.Protocol, Metadata: from.Subscription}}
 		}
 		if g.members[m.id] != nil || m.isStatic() && g.static[*m.instanceID] != "" {
-			return nil, fmt.Errorf("member %q of group %q is there twice", m.id, name)
+			return nil, fmt.Errorf("duplicate member %q in group %q", m.id, name)
 		}
 		g.add(m, v.ProtocolType)
 	}

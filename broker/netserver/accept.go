@@ -42,7 +42,7 @@ func (s *Server) welcome(b *bound, socket net.Conn) {
 	if s.guests.full(b.Name) {
 		if allowed, _ := s.complaints.allow(time.Now()); allowed {
 			s.cfg.Log.WithField("listener", b.Name).
-				Warn("No more connections are taken until others are closed: raise max.connections or the limit of open files")
+				Warn("Not accepting connections until others close: raise max.connections or the open file limit")
 		}
 	}
 	if err := s.guests.enter(b.Name, from); err != nil {

@@ -6,8 +6,8 @@ import (
 )
 
 var (
-	errIdle    = errors.New("idle for too long")
-	errStalled = &protocolError{errors.New("request came in too slowly while others waited for memory")}
+	errIdle    = errors.New("idle for longer than connections.max.idle.ms")
+	errStalled = &protocolError{errors.New("the request arrived too slowly while other requests waited for memory")}
 )
 
 // lookEvery is how often the caretaker asks whether memory is short.

@@ -297,7 +297,7 @@ func (c *conn) logEnd(reason error) {
 			log.Infof("Failed authentication with /%s (%v)", c.from, failed)
 			return
 		}
-		log.WithError(reason).Info("Connection closed, as the client sent what cannot be served")
+		log.WithError(reason).Info("Closed the connection after an invalid or unsupported request")
 	}
 }
 

@@ -62,7 +62,7 @@ func (r *frameReader) next() (*exchange, error) {
 		limit = min(limit, own)
 	}
 	if size < 0 || size > limit {
-		return nil, &protocolError{fmt.Errorf("frame of %d bytes, at most %d are allowed%s", size, limit, otherProtocol(r.buf[r.start:r.end]))}
+		return nil, &protocolError{fmt.Errorf("request of %d bytes is outside the limit of %d%s", size, limit, otherProtocol(r.buf[r.start:r.end]))}
 	}
 	r.start += 4
 	x := &exchange{conn: r.conn}
@@ -85,9 +85,9 @@ func (r *frameReader) next() (*exchange, error) {
 func otherProtocol(start []byte) string {
 	switch first := string(start[:4]); {
 	case start[0] == 0x16 && start[1] == 3:
-		return " (the client speaks TLS; this listener does not)"
+		return " (the client uses TLS and this listener does not)"
 	case first == "GET " || first == "POST" || first == "PUT " || first == "HEAD" || first == "OPTI":
-		return " (the client speaks HTTP)"
+		return " (the client sent an HTTP request)"
 	default:
 		return ""
 	}

@@ -61,7 +61,7 @@ func cut(stream []byte, limit int32) (frames [][]byte, broken bool) {
 
 func TestAnotherProtocolIsNamed(t *testing.T) {
 	for start, want := range map[string]string{
-		"\x16\x03\x01\x02\x00\x01": "speaks TLS", "GET / HTTP/1.1\r\n\r\n": "speaks HTTP", "\xff\xff\xff\xff": "frame of -1 bytes",
+		"\x16\x03\x01\x02\x00\x01": "uses TLS", "GET / HTTP/1.1\r\n\r\n": "sent an HTTP request", "\xff\xff\xff\xff": "request of -1 bytes",
 	} {
 		s := &Server{cfg: Config{MaxRequestBytes: 1000}, memory: newBudget(0)}
 		c := newConn(s, &script{bytes: []byte(start)}, netip.Addr{}, Listener{})

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-var errMuted = errors.New("the connection ended while it was muted")
+var errMuted = errors.New("the connection closed while it was throttled")
 
 // unmuted waits until the next frame may be read (KIP-219). What is answered goes out first: the client is told how
 // long it has to wait. Nothing is read meanwhile, so a client that sends on fills its own buffers. A frame that was

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-var errMadeRoom = errors.New("closed to make room: it was idle for the longest time")
+var errMadeRoom = errors.New("closed as the least recently used connection, to stay within the connection limit")
 
 // Limit puts other limits in force. Over a lower limit of all, the connections that are idle for the longest time are
 // closed; those of protected listeners stay, and so do those over the limit of one listener or address, as with Kafka.

@@ -81,7 +81,7 @@ type bound struct {
 // Listen binds every listener, or none: after an error nothing is left bound.
 func Listen(cfg Config) (*Server, error) {
 	if cfg.MaxRequestBytes <= 0 {
-		return nil, fmt.Errorf("the largest request has to be positive, not %d bytes", cfg.MaxRequestBytes)
+		return nil, fmt.Errorf("the maximum request size must be positive, not %d bytes", cfg.MaxRequestBytes)
 	}
 	descriptors := descriptorLimit()
 	s := &Server{
@@ -145,7 +145,7 @@ func (s *Server) Shut(listener string) {
 
 func bind(cfg Config, l Listener) (net.Listener, error) {
 	if encrypted := l.Protocol == "SSL" || l.Protocol == "SASL_SSL"; encrypted != (l.TLS != nil) {
-		return nil, fmt.Errorf("listener %s: security protocol %s and TLS settings do not go together", l.Name, l.Protocol)
+		return nil, fmt.Errorf("listener %s: the TLS config does not match security protocol %s", l.Name, l.Protocol)
 	}
 	config := net.ListenConfig{Control: socketOptions(cfg.ReceiveBuffer)}
 	socket, err := config.Listen(context.Background(), "tcp", net.JoinHostPort(l.Host, strconv.Itoa(l.Port)))

@@ -144,7 +144,7 @@ type ISRChanger interface {
 // the same partition. It is no verdict: the change may have been sent and may yet
 // be written, and it may be the one that counts, since a change of an earlier
 // leader epoch can be handed in late.
-var ErrOvertaken = errors.New("another ISR change of the partition took its place")
+var ErrOvertaken = errors.New("superseded by another ISR change of the partition")
 
 // Endpoint is where a broker is reached on the inter-broker listener.
 type Endpoint struct {

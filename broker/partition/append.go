@@ -25,19 +25,19 @@ type appended struct {
 // the write. The high watermark is advanced before the lock goes, so with a
 // single replica the records are committed when append returns and nothing ever
 // waits.
-func (p *Partition) append(records []byte, req *ProduceRequest, v *commitlog.VerificationGuard) (appended, step, error, error) {
+func (p *Partition) append(records []byte, req *ProduceRequest, v *commitlog.VerificationGuard) (appended, step, error) {
 	p.role.RLock()
 	defer p.role.RUnlock()
 	log, err := p.local(None, true)
 	if err != nil {
-		return appended{}, step{}, nil, err
+		return appended{}, step{}, err
 	}
 	minISR := log.Config().MinInsync
 	p.state.Lock()
 	short := req.Acks == -1 && p.state.underMin(minISR)
 	p.state.Unlock()
 	if short {
-		return appended{}, step{}, nil, kerr.NotEnoughReplicas
+		return appended{}, step{}, kerr.NotEnoughReplicas
 	}
 
 	info, err := log.AppendAsLeader(records, p.state.leaderEpoch, commitlog.AppendOptions{
@@ -45,13 +45,13 @@ func (p *Partition) append(records []byte, req *ProduceRequest, v *commitlog.Ver
 		Verification: v, RequireVerification: req.RequireVerification,
 	})
 	if err != nil {
-		return appended{info: info}, step{}, nil, err
+		return appended{info: info}, step{}, err
 	}
 	p.state.Lock()
 	s := step{highWatermark: p.state.advance(p.m.cfg.Now(), log.EndPosition(), minISR)}
-	broken := p.settle(log, &s)
+	p.settle(log, &s)
 	p.state.Unlock()
-	return appended{info: info, required: info.LastOffset + 1, term: p.role.term}, s, broken, nil
+	return appended{info: info, required: info.LastOffset + 1, term: p.role.term}, s, nil
 }
 
 // produceWait is an acks=all request whose records wait to be committed.
@@ -129,7 +129,7 @@ func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *Pro
 		out.Err = err
 		return pendingAppend{}
 	}
-	a, s, broken, err := m.appendWithinBudget(p, req, in, requestBytes)
+	a, s, err := m.appendWithinBudget(p, req, in, requestBytes)
 	p.countAppend(len(in.Records), a.info.Count, err)
 	if err != nil {
 		out.Err = err
@@ -143,8 +143,8 @@ func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *Pro
 		return pendingAppend{}
 	}
 	p.followers.Wake()
-	p.finish(s, broken)
-	if broken != nil {
+	p.finish(s)
+	if s.broken != nil {
 		out.Err = kerr.KafkaStorageError
 		return pendingAppend{}
 	}

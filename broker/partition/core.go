@@ -93,6 +93,7 @@ type step struct {
 	lowWatermark  bool       // it may have moved
 	change        *ISRChange // ask for this
 	flush         bool       // what was appended has to reach the disk before it can be committed
+	broken        error      // an invariant does not hold: the replica goes offline
 }
 
 func newCore(self int32, maxLag time.Duration) core {
@@ -304,7 +305,7 @@ func (c *core) check() error {
 		return fmt.Errorf("leader role with leader id %d", c.leader)
 	}
 	if !slices.Contains(c.isr, c.self) {
-		return fmt.Errorf("leader %d is not in its ISR %v", c.self, c.isr)
+		return fmt.Errorf("leader %d is not in its ISR %s", c.self, joinIDs(c.isr))
 	}
 	return nil
 }

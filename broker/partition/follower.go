@@ -11,7 +11,7 @@ import (
 // ErrStale is returned to a fetcher that acts for a leader epoch which is not
 // the present one here: the order that changed it also changed the fetcher, and
 // this is a late answer (H04).
-var ErrStale = errors.New("the replica no longer follows in this leader epoch")
+var ErrStale = errors.New("the replica is no longer a follower in this leader epoch")
 
 // FollowerState is where a follower's log stands.
 type FollowerState struct {
@@ -96,7 +96,7 @@ func (p *Partition) appendFetched(f Fetched) (FollowerState, bool, error) {
 		return FollowerState{}, false, err
 	}
 	if end := log.EndOffset(); f.Offset != end {
-		return stateOf(log), false, fmt.Errorf("fetched from offset %d, the log ends at %d", f.Offset, end)
+		return stateOf(log), false, fmt.Errorf("fetched from offset %d, but the log end offset is %d", f.Offset, end)
 	}
 	if err := p.dropUncompared(log, f); err != nil {
 		return stateOf(log), false, err

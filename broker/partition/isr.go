@@ -17,6 +17,7 @@ type flight struct {
 	want    []ISRMember
 	retryAt time.Time // zero: an answer is awaited
 	tries   int
+	expels  bool // a shrink because of a restart, not of lag; for the log
 }
 
 // Waits between attempts of one change whose answer said nothing certain.
@@ -81,7 +82,9 @@ func (c *core) expel(id int32) *ISRChange {
 		return nil
 	}
 	keep := slices.DeleteFunc(slices.Clone(c.isr), func(m int32) bool { return m == id })
-	return c.ask(keep, None)
+	change := c.ask(keep, None)
+	c.inFlight.expels = true
+	return change
 }
 
 // ask puts a change in flight. A member is asked for under the registration it fetched under, also when the change is sent again: after a restart that is another (H17).

@@ -34,7 +34,7 @@ func (noMovers) Start([]*Partition)              {}
 func (noMovers) Stop([]commitlog.TopicPartition) {}
 
 // ErrNotMoving is returned to a mover whose partition has no future log (any more).
-var ErrNotMoving = errors.New("the replica is not moved")
+var ErrNotMoving = errors.New("the replica is not being moved to another log directory")
 
 // What may be left to do while the replica stands still: pieces to copy, and bytes to flush.
 const (
@@ -64,7 +64,7 @@ func (m *Manager) AlterLogDirs(changes []LogDirChange) []PartitionError {
 	for i, c := range changes {
 		each[i] = PartitionError{TP: c.TP, Err: m.alterLogDir(c)}
 		if each[i].Err != nil {
-			m.cfg.Log.WithField("partition", c.TP.String()).WithError(each[i].Err).Warnf("replica is not moved to %s", c.Dir)
+			m.cfg.Log.WithField("partition", c.TP.String()).WithError(each[i].Err).Warnf("Cannot move the replica to log directory %s", c.Dir)
 		}
 	}
 	return each
@@ -127,7 +127,7 @@ func (p *Partition) beginMove(dir string) (begun bool, err error) {
 		p.role.future = nil
 		return false, err
 	}
-	p.m.cfg.Log.WithField("partition", p.tp.String()).Infof("replica is being moved from %s to %s", log.ParentDir(), dir)
+	p.m.cfg.Log.WithField("partition", p.tp.String()).Infof("Moving the replica from log directory %s to %s", log.ParentDir(), dir)
 	return true, nil
 }
 
@@ -136,9 +136,9 @@ func (m *Manager) endMove(p *Partition) {
 	if p.forgetFuture() == nil {
 		return
 	}
-	m.cfg.Log.WithField("partition", p.tp.String()).Info("move between log directories was ended")
+	m.cfg.Log.WithField("partition", p.tp.String()).Info("Cancelled the move to another log directory")
 	if err := m.logs.DeleteFuture(p.tp); err != nil {
-		m.cfg.Log.WithField("partition", p.tp.String()).WithError(err).Warn("future log could not be deleted")
+		m.cfg.Log.WithField("partition", p.tp.String()).WithError(err).Warn("Cannot delete the future log")
 	}
 }
 
@@ -168,7 +168,7 @@ func (p *Partition) resumeMoveLocked() {
 	other := !future.TopicID().IsZero() && !log.TopicID().IsZero() && future.TopicID() != log.TopicID()
 	if other || future.ParentDir() == log.ParentDir() {
 		if err := p.m.logs.DeleteFuture(p.tp); err != nil {
-			p.m.cfg.Log.WithField("partition", p.tp.String()).WithError(err).Warn("useless future log could not be deleted")
+			p.m.cfg.Log.WithField("partition", p.tp.String()).WithError(err).Warn("Cannot delete the obsolete future log")
 		}
 		return
 	}
@@ -270,7 +270,7 @@ func (p *Partition) swapStanding(maxBytes int) (copied int, done bool, err error
 	p.state.Lock()
 	defer p.state.Unlock()
 	p.state.relocated(promoted.RecoveryPoint())
-	p.m.cfg.Log.WithField("partition", p.tp.String()).Infof("replica was moved from %s to %s", current.ParentDir(), promoted.ParentDir())
+	p.m.cfg.Log.WithField("partition", p.tp.String()).Infof("Moved the replica from log directory %s to %s", current.ParentDir(), promoted.ParentDir())
 	return copied, true, nil
 }
 

@@ -88,7 +88,7 @@ func (m *Manager) offlineDir(dir string) {
 		}
 	}
 	m.takeOffline(gone)
-	m.cfg.Log.WithField("dir", dir).Errorf("log directory failed, %d replicas are offline", len(gone))
+	m.cfg.Log.WithField("dir", dir).Errorf("Log directory failed; replicas offline: %d", len(gone))
 	m.tellGone(gone)
 }
 
@@ -123,7 +123,7 @@ func (m *Manager) bringBack(dir string) {
 	}
 	m.mu.Unlock()
 	m.resumeMovesTo(dir)
-	m.cfg.Log.WithField("dir", dir).Warnf("log directory came back with %d replicas", back)
+	m.cfg.Log.WithField("dir", dir).Warnf("Log directory is online again; replicas back online: %d", back)
 	if back > 0 {
 		m.announceReturn()
 	}
@@ -184,7 +184,7 @@ func (p *Partition) stoppedLate(epoch int32) bool {
 
 // returnAgain takes a replica that came back out of service until the next order.
 func (m *Manager) returnAgain(p *Partition) {
-	m.cfg.Log.WithField("partition", p.tp.String()).Warn("replica that came back was stopped by an older order; the controller is asked for another")
+	m.cfg.Log.WithField("partition", p.tp.String()).Warn("A stale StopReplica request stopped a replica that was back online; asking the controller for its current state")
 	m.takeOffline([]*Partition{p})
 	m.mu.Lock()
 	m.mu.offline[p.tp] = offline{back: true, held: m.mu.offline[p.tp].held}
@@ -222,7 +222,7 @@ func (m *Manager) breakdown(p *Partition, err error) {
 	if p.broken.Swap(true) {
 		return
 	}
-	m.cfg.Log.WithField("partition", p.tp.String()).WithError(err).Error("INVARIANT BROKEN, the replica goes offline until restart")
+	m.cfg.Log.WithField("partition", p.tp.String()).WithError(err).Error("Internal error (invariant broken): the replica is offline until the broker restarts")
 	m.markOffline(p)
 	p.die(kerr.KafkaStorageError)
 	m.cfg.Movers.Stop([]commitlog.TopicPartition{p.tp})

@@ -91,6 +91,7 @@ func (m *Manager) ApplyLeaderAndISR(req LeaderAndISR) (all error, each []Partiti
 	}
 	m.goOnMoving(leaders)
 	m.goOnMoving(followers)
+	m.reportRoles(leaders, followers)
 	m.tellRoles(leaders, followers)
 	return nil, each
 }
@@ -98,11 +99,11 @@ func (m *Manager) ApplyLeaderAndISR(req LeaderAndISR) (all error, each []Partiti
 // admitOrder refuses the orders of the past.
 func (m *Manager) admitOrder(controller, controllerEpoch int32, brokerEpoch int64, what string) error {
 	if own := m.brokerEpoch.Load(); brokerEpoch >= 0 && brokerEpoch < own {
-		m.cfg.Log.Warnf("ignoring %s of controller %d for broker epoch %d, it is %d", what, controller, brokerEpoch, own)
+		m.cfg.Log.Warnf("Ignoring %s from controller %d: it is for broker epoch %d, and the current one is %d", what, controller, brokerEpoch, own)
 		return kerr.StaleBrokerEpoch
 	}
 	if controllerEpoch < m.orders.controllerEpoch {
-		m.cfg.Log.Warnf("ignoring %s of controller %d in epoch %d, the latest known is %d", what, controller, controllerEpoch, m.orders.controllerEpoch)
+		m.cfg.Log.Warnf("Ignoring %s from controller %d: its controller epoch %d is older than %d", what, controller, controllerEpoch, m.orders.controllerEpoch)
 		return kerr.StaleControllerEpoch
 	}
 	m.orders.controllerEpoch = controllerEpoch
@@ -134,17 +135,17 @@ func (m *Manager) classify(o *LeaderAndISRPartition, tp commitlog.TopicPartition
 		return nil, kerr.KafkaStorageError
 	}
 	if !slices.Contains(o.Replicas, m.cfg.BrokerID) {
-		m.cfg.Log.WithField("partition", tp.String()).Warnf("ignoring LeaderAndIsr: broker is not among replicas %v", o.Replicas)
+		m.cfg.Log.WithField("partition", tp.String()).Warnf("Ignoring LeaderAndIsr: this broker is not among the assigned replicas %s", joinIDs(o.Replicas))
 		return nil, kerr.UnknownTopicOrPartition
 	}
 
 	if log := m.logs.Get(tp); log != nil && !o.TopicID.IsZero() && !log.TopicID().IsZero() && log.TopicID() != o.TopicID {
 		if !o.IsNew && (p != nil && p.controllerEpoch() == m.orders.controllerEpoch || o.continues(m.cfg.BrokerID, log)) {
-			m.cfg.Log.WithField("partition", tp.String()).Errorf("topic id is %s here, %s in the order. Stop the broker and remove partition.metadata from %s if it is the same topic, else the directory",
+			m.cfg.Log.WithField("partition", tp.String()).Errorf("Topic id %s in the log does not match %s in the LeaderAndIsr request. Stop the broker, then remove partition.metadata from %s if it is the same topic, or else the whole directory",
 				log.TopicID(), o.TopicID, log.Dir())
 			return nil, kerr.InconsistentTopicID
 		}
-		m.cfg.Log.WithField("partition", tp.String()).Warnf("log of an earlier topic (id %s, now %s) is set aside", log.TopicID(), o.TopicID)
+		m.cfg.Log.WithField("partition", tp.String()).Warnf("Renaming the log as stray: it belongs to a deleted topic of the same name (topic id %s, current id %s)", log.TopicID(), o.TopicID)
 		if err := m.setAside(tp); err != nil {
 			return nil, err
 		}
@@ -156,7 +157,7 @@ func (m *Manager) classify(o *LeaderAndISRPartition, tp commitlog.TopicPartition
 			// The controller is about to drop the others, in a new epoch. After a refusal Apache Kafka's would elect nobody.
 			return nil, kerr.StaleControllerEpoch
 		}
-		m.cfg.Log.WithField("partition", tp.String()).Warnf("this broker led in epoch %d before it crashed, and others are in sync: it does not lead on", o.LeaderEpoch)
+		m.cfg.Log.WithField("partition", tp.String()).Warnf("Not resuming leadership in leader epoch %d: this broker crashed as the leader, and other replicas are in the ISR", o.LeaderEpoch)
 		m.mu.Lock()
 		m.setLocked(tp, nil)
 		m.mu.offline[tp] = offline{back: true, held: None}
@@ -240,7 +241,7 @@ func (m *Manager) together(ts []transition, do func(*transition) error) {
 	wg.Wait()
 	for i := range ts {
 		if err := ts[i].out.Err; err != nil && errors.Is(err, kerr.KafkaStorageError) {
-			m.cfg.Log.WithField("partition", ts[i].p.tp.String()).WithError(err).Error("replica is offline")
+			m.cfg.Log.WithField("partition", ts[i].p.tp.String()).WithError(err).Error("The replica is offline")
 			m.takeOffline([]*Partition{ts[i].p})
 			if errors.Is(err, errShortLog) {
 				m.markShort(ts[i].p.tp, ts[i].order.LeaderEpoch)
@@ -321,36 +322,36 @@ func (m *Manager) tellRoles(leaders, followers []transition) {
 // becomeLeader takes leadership in the order's epoch.
 func (p *Partition) becomeLeader(o *LeaderAndISRPartition) error {
 	p.role.Lock()
-	s, broken, err := p.becomeLeaderLocked(o)
+	s, err := p.becomeLeaderLocked(o)
 	p.role.Unlock()
 	if err != nil {
 		return err
 	}
-	p.finish(s, broken)
+	p.finish(s)
 	return nil
 }
 
-func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (step, error, error) {
+func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (step, error) {
 	if err := p.makeLogLocked(o); err != nil {
-		return step{}, nil, err
+		return step{}, err
 	}
 	log := p.role.log
 	if err := p.m.lostAlone(log, o); err != nil {
-		return step{}, nil, err
+		return step{}, err
 	}
 	end := log.EndPosition()
 	if err := log.AssignEpochStart(o.LeaderEpoch, end.Offset); err != nil {
-		return step{}, nil, fmt.Errorf("note start of leader epoch %d: %w", o.LeaderEpoch, err)
+		return step{}, fmt.Errorf("record the start offset of leader epoch %d: %w", o.LeaderEpoch, err)
 	}
 	now := p.m.cfg.Now()
 	p.state.Lock()
 	defer p.state.Unlock()
 	p.state.lead(now, o, end, log.HighWatermarkPosition(), log.RecoveryPoint())
 	s := step{highWatermark: p.state.advance(now, end, log.Config().MinInsync)}
-	broken := p.settle(log, &s)
-	p.m.cfg.Log.WithField("partition", p.tp.String()).Infof("leader in epoch %d from offset %d, partition epoch %d, high watermark %d, ISR %v, replicas %v",
-		o.LeaderEpoch, end.Offset, o.PartitionEpoch, p.state.hw.Offset, o.ISR, o.Replicas)
-	return s, broken, nil
+	p.settle(log, &s)
+	p.m.cfg.Log.WithField("partition", p.tp.String()).Debugf("Leader in leader epoch %d from offset %d, partition epoch %d, high watermark %d, ISR %s, replicas %s",
+		o.LeaderEpoch, end.Offset, o.PartitionEpoch, p.state.hw.Offset, joinIDs(o.ISR), joinIDs(o.Replicas))
+	return s, nil
 }
 
 // becomeFollower gives up leadership, if there was one, for the order's leader.
@@ -366,7 +367,7 @@ func (p *Partition) becomeFollower(o *LeaderAndISRPartition) error {
 	p.state.Lock()
 	p.state.follow(o)
 	p.state.Unlock()
-	p.m.cfg.Log.WithField("partition", p.tp.String()).Infof("follower of %d in epoch %d, log end %d, high watermark %d",
+	p.m.cfg.Log.WithField("partition", p.tp.String()).Debugf("Follower of broker %d in leader epoch %d, log end offset %d, high watermark %d",
 		o.Leader, o.LeaderEpoch, p.role.log.EndOffset(), p.role.log.HighWatermark())
 	return nil
 }

@@ -168,16 +168,15 @@ func (p *Partition) leaderHint() (id, epoch int32) {
 }
 
 // settle carries the log's high watermark to where the core has it and checks
-// the invariants; the error is a broken one. Under role and state.
-func (p *Partition) settle(log *commitlog.Log, s *step) error {
+// the invariants; a violation goes into s.broken. Under role and state.
+func (p *Partition) settle(log *commitlog.Log, s *step) {
 	s.flush = p.state.wantsFlush(log.EndOffset())
 	if s.highWatermark {
 		log.SetHighWatermarkPosition(p.state.hw)
 	}
-	if err := p.state.check(); err != nil {
-		return err
+	if s.broken = p.state.check(); s.broken == nil {
+		s.broken = checkOffsets(log)
 	}
-	return checkOffsets(log)
 }
 
 // checkOffsets asserts log start <= last stable <= high watermark <= log end.
@@ -195,9 +194,9 @@ func checkOffsets(log *commitlog.Log) error {
 }
 
 // finish does what follows from a step outside of all locks.
-func (p *Partition) finish(s step, broken error) {
-	if broken != nil {
-		p.m.breakdown(p, broken)
+func (p *Partition) finish(s step) {
+	if s.broken != nil {
+		p.m.breakdown(p, s.broken)
 		return
 	}
 	if s.highWatermark {
@@ -238,8 +237,7 @@ func (p *Partition) submit(change *ISRChange) {
 			change.ISR[i].BrokerEpoch = p.m.brokerEpoch.Load()
 		}
 	}
-	p.m.cfg.Log.WithField("partition", p.tp.String()).Infof("asking for ISR %v in leader epoch %d, partition epoch %d",
-		change.ISR, change.LeaderEpoch, change.PartitionEpoch)
+	p.reportISRChange(change)
 	serial := change.serial
 	p.m.isr.ChangeISR(*change, func(got ISRChanged, err error) { p.changed(serial, got, err) })
 }
@@ -254,9 +252,9 @@ func (p *Partition) changed(serial int64, got ISRChanged, err error) {
 	}
 	minISR := p.minISR()
 	p.state.Lock()
-	before := len(p.state.isr)
+	before := p.state.isr
 	s := p.state.changed(p.m.cfg.Now(), serial, got, err, log.EndPosition(), minISR)
-	broken := p.settle(log, &s)
+	p.settle(log, &s)
 	isr, epoch, retry := p.state.isr, p.state.partitionEpoch, p.state.inFlight != nil
 	p.state.Unlock()
 	p.role.RUnlock()
@@ -268,18 +266,22 @@ func (p *Partition) changed(serial int64, got ISRChanged, err error) {
 	switch {
 	case err != nil:
 		p.m.counts.isrFailed.Add(1)
-		entry.WithError(err).Warnf("ISR change was not confirmed (will repeat: %t); ISR %v, partition epoch %d", retry, isr, epoch)
-	case len(isr) > before:
+		next := "not retrying"
+		if retry {
+			next = "retrying"
+		}
+		entry.WithError(err).Warnf("Failed to update the ISR, %s; the ISR is %s in partition epoch %d", next, joinIDs(isr), epoch)
+	case len(isr) > len(before):
 		p.m.counts.isrExpanded.Add(1)
-		entry.Infof("ISR is %v, partition epoch %d", isr, epoch)
-	case len(isr) < before:
+		entry.Infof(isrUpdated, joinIDs(isr), joinIDs(before), epoch)
+	case len(isr) < len(before):
 		p.m.counts.isrShrunk.Add(1)
-		entry.Infof("ISR is %v, partition epoch %d", isr, epoch)
+		entry.Infof(isrUpdated, joinIDs(isr), joinIDs(before), epoch)
 	}
 	// A smaller ISR can let an append be answered, with an error, although the
 	// high watermark stays: the waiting ones look again in any case.
 	p.producers.Wake()
-	p.finish(s, broken)
+	p.finish(s)
 }
 
 // advanced is the step of a high watermark that nothing but the time or the cluster may have held back.
@@ -318,10 +320,10 @@ func (p *Partition) asLeader(decide func(*commitlog.Log) step) {
 	}
 	p.state.Lock()
 	s := decide(log)
-	broken := p.settle(log, &s)
+	p.settle(log, &s)
 	p.state.Unlock()
 	p.role.RUnlock()
-	p.finish(s, broken)
+	p.finish(s)
 }
 
 // setBrokers tells the core who is alive.

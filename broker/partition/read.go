@@ -120,7 +120,6 @@ func (p *Partition) read(now time.Time, req *FetchRequest, r reader, in *FetchPa
 	}
 
 	var s step
-	var broken error
 	if record && r.follower && out.DivergingEpoch < 0 {
 		position := found.StartPos
 		if position.Offset != in.FetchOffset {
@@ -129,11 +128,11 @@ func (p *Partition) read(now time.Time, req *FetchRequest, r reader, in *FetchPa
 		minISR := p.minISR()
 		p.state.Lock()
 		s = p.state.fetched(now, req.ReplicaID, position, in.LogStartOffset, req.ReplicaEpoch, end, minISR)
-		broken = p.settle(log, &s)
+		p.settle(log, &s)
 		p.state.Unlock()
 	}
 	p.role.RUnlock()
-	p.finish(s, broken)
+	p.finish(s)
 	return found.StartPos
 }
 
@@ -183,12 +182,12 @@ func (p *Partition) admitFollower(req *FetchRequest, in *FetchPartition) error {
 	defer p.state.Unlock()
 	if findRemote(p.state.remotes, req.ReplicaID) < 0 {
 		if in.CurrentLeaderEpoch >= 0 {
-			return fmt.Errorf("replica %d is not assigned here: %w", req.ReplicaID, kerr.UnknownLeaderEpoch)
+			return fmt.Errorf("broker %d is not an assigned replica: %w", req.ReplicaID, kerr.UnknownLeaderEpoch)
 		}
-		return fmt.Errorf("replica %d is not assigned here: %w", req.ReplicaID, kerr.NotLeaderForPartition)
+		return fmt.Errorf("broker %d is not an assigned replica: %w", req.ReplicaID, kerr.NotLeaderForPartition)
 	}
 	if p.state.stale(req.ReplicaID, req.ReplicaEpoch) {
-		return fmt.Errorf("replica %d fetched under an old broker epoch: %w", req.ReplicaID, kerr.NotLeaderForPartition)
+		return fmt.Errorf("replica %d fetched with a stale broker epoch: %w", req.ReplicaID, kerr.NotLeaderForPartition)
 	}
 	return nil
 }

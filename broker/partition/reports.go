@@ -9,6 +9,95 @@ import (
 
 const partitionsShown = 10
 
+const isrUpdated = "ISR updated to %s (was %s), partition epoch %d"
+
+func joinIDs(ids []int32) string {
+	if len(ids) == 0 {
+		return "none"
+	}
+	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ",")
+}
+
+func countPartitions(n int) string {
+	if n == 1 {
+		return "1 partition"
+	}
+	return fmt.Sprintf("%d partitions", n)
+}
+
+func listSome(names []string) string {
+	shown := strings.Join(names[:min(len(names), partitionsShown)], ", ")
+	if len(names) > partitionsShown {
+		shown += fmt.Sprintf(", and %d more", len(names)-partitionsShown)
+	}
+	return shown
+}
+
+// reportRoles logs the roles taken for one LeaderAndIsr request. Each partition also has a line at
+// debug level.
+func (m *Manager) reportRoles(leaders, followers []transition) {
+	var led, followed []string
+	for _, t := range leaders {
+		if t.out.Err == nil {
+			t.p.state.Lock()
+			start := t.p.state.epochStart
+			t.p.state.Unlock()
+			led = append(led, fmt.Sprintf("%s (leader epoch %d from offset %d, ISR %s)", t.p.tp, t.order.LeaderEpoch, start, joinIDs(t.order.ISR)))
+		}
+	}
+	for _, t := range followers {
+		if t.out.Err == nil && !t.idle {
+			followed = append(followed, fmt.Sprintf("%s (leader %d, leader epoch %d)", t.p.tp, t.order.Leader, t.order.LeaderEpoch))
+		}
+	}
+	if len(led) > 0 {
+		m.cfg.Log.Infof("Leader of %s: %s", countPartitions(len(led)), listSome(led))
+	}
+	if len(followed) > 0 {
+		m.cfg.Log.Infof("Follower of %s: %s", countPartitions(len(followed)), listSome(followed))
+	}
+}
+
+// reportISRChange logs why the leader requests an ISR change, at its first attempt.
+func (p *Partition) reportISRChange(change *ISRChange) {
+	p.role.RLock()
+	p.state.Lock()
+	line := p.state.describeChange(change.serial)
+	p.state.Unlock()
+	p.role.RUnlock()
+	if line != "" {
+		p.m.cfg.Log.WithField("partition", p.tp.String()).Info(line)
+	}
+}
+
+// describeChange is empty for a change that is being retried or is no longer in flight.
+func (c *core) describeChange(serial int64) string {
+	f := c.inFlight
+	if f == nil || f.serial != serial || f.tries > 0 {
+		return ""
+	}
+	want := make([]int32, len(f.want))
+	for i, member := range f.want {
+		want[i] = member.ID
+	}
+	if f.adds != None {
+		return fmt.Sprintf("Expanding ISR from %s to %s: broker %d has caught up", joinIDs(c.isr), joinIDs(want), f.adds)
+	}
+	var causes []string
+	for _, id := range c.isr {
+		switch {
+		case slices.Contains(want, id):
+		case f.expels:
+			causes = append(causes, fmt.Sprintf("broker %d restarted and may lack committed records", id))
+		case findRemote(c.remotes, id) < 0:
+			causes = append(causes, fmt.Sprintf("broker %d is not an assigned replica", id))
+		default:
+			causes = append(causes, fmt.Sprintf("broker %d has not caught up for %v (replica.lag.time.max.ms)", id, c.maxLag))
+		}
+	}
+	return fmt.Sprintf("Shrinking ISR from %s to %s: %s", joinIDs(c.isr), joinIDs(want), strings.Join(causes, "; "))
+}
+
 // reportIdle logs the partitions of one LeaderAndIsr request that have no live leader to follow.
 func (m *Manager) reportIdle(ts []transition) {
 	byLeader := map[int32][]string{}
@@ -19,10 +108,7 @@ func (m *Manager) reportIdle(ts []transition) {
 	}
 	for _, leader := range slices.Sorted(maps.Keys(byLeader)) {
 		names := byLeader[leader]
-		shown := strings.Join(names[:min(len(names), partitionsShown)], ", ")
-		if len(names) > partitionsShown {
-			shown += fmt.Sprintf(", and %d more", len(names)-partitionsShown)
-		}
+		shown := listSome(names)
 		entry := m.cfg.Log.WithField("partitions", len(names))
 		if leader == None {
 			// A new controller sends this before it elects; it warns of the partitions that stay offline.

@@ -42,10 +42,14 @@ func (m *Manager) StopReplicas(req StopReplicas) (all error, each []PartitionErr
 	}
 	m.fetchers.Remove(tps)
 	var roles []Role
+	var deleted []string
 	for _, i := range stop {
 		tp, del := each[i].TP, req.Partitions[i].Delete
 		if del {
-			each[i].Err = m.remove(tp, m.logs.Delete)
+			hosted := m.logs.Get(tp) != nil
+			if each[i].Err = m.remove(tp, m.logs.Delete); hosted && each[i].Err == nil {
+				deleted = append(deleted, tp.String())
+			}
 		} else if p := m.lookup(tp); p != nil && p.stoppedLate(req.Partitions[i].LeaderEpoch) {
 			m.returnAgain(p)
 			returned = true
@@ -55,6 +59,9 @@ func (m *Manager) StopReplicas(req StopReplicas) (all error, each []PartitionErr
 		if each[i].Err == nil {
 			roles = append(roles, Role{TP: tp, LeaderEpoch: req.Partitions[i].LeaderEpoch, Stopped: true, Deleted: del})
 		}
+	}
+	if len(deleted) > 0 {
+		m.cfg.Log.Infof("Deleted the replicas of %s at the request of controller %d: %s", countPartitions(len(deleted)), req.ControllerID, listSome(deleted))
 	}
 	if m.cfg.OnRoles != nil && len(roles) > 0 {
 		m.cfg.OnRoles(roles)
@@ -82,7 +89,7 @@ func (m *Manager) mayStop(tp commitlog.TopicPartition, r StopReplica) error {
 	if r.LeaderEpoch == EpochDuringDelete || r.LeaderEpoch == EpochNotGiven || r.LeaderEpoch >= epoch {
 		return nil
 	}
-	m.cfg.Log.WithField("partition", tp.String()).Warnf("ignoring StopReplica (delete: %t) of leader epoch %d, it is %d", r.Delete, r.LeaderEpoch, epoch)
+	m.cfg.Log.WithField("partition", tp.String()).Warnf("Ignoring StopReplica (delete: %t): its leader epoch %d is older than %d", r.Delete, r.LeaderEpoch, epoch)
 	return kerr.FencedLeaderEpoch
 }
 
@@ -138,9 +145,9 @@ func (m *Manager) setStraysAside(req *LeaderAndISR) {
 		if log.IsFuture() && m.logs.Get(tp) != nil {
 			continue // goes with its current log
 		}
-		m.cfg.Log.WithField("partition", tp.String()).Warn("stray log is set aside: the controller's full order does not name it")
+		m.cfg.Log.WithField("partition", tp.String()).Warn("Renamed the log as stray: the controller's full LeaderAndIsr request does not assign it to this broker")
 		if err := m.setAside(tp); err != nil {
-			m.cfg.Log.WithField("partition", tp.String()).WithError(err).Error("stray log could not be set aside")
+			m.cfg.Log.WithField("partition", tp.String()).WithError(err).Error("Cannot rename the stray log")
 		}
 	}
 }

@@ -33,10 +33,10 @@ func (m *Manager) TakenAway(told []Assigned) {
 		if _, epoch := p.leaderHint(); epoch >= a.LeaderEpoch {
 			continue
 		}
-		m.cfg.Log.WithField("partition", a.TP.String()).Infof("replica was moved away meanwhile: leader epoch %d has replicas %v", a.LeaderEpoch, a.Replicas)
+		m.cfg.Log.WithField("partition", a.TP.String()).Infof("The replica was reassigned to another broker: the replicas in leader epoch %d are %s", a.LeaderEpoch, joinIDs(a.Replicas))
 		m.fetchers.Remove([]commitlog.TopicPartition{a.TP})
 		if err := m.remove(a.TP, func(commitlog.TopicPartition) error { return nil }); err != nil {
-			m.cfg.Log.WithField("partition", a.TP.String()).WithError(err).Error("the move between directories could not be ended")
+			m.cfg.Log.WithField("partition", a.TP.String()).WithError(err).Error("Cannot cancel the move to another log directory")
 		}
 		roles = append(roles, Role{TP: a.TP, LeaderEpoch: a.LeaderEpoch, Stopped: true})
 	}

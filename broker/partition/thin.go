@@ -97,7 +97,7 @@ func (p *Partition) flushNow() {
 			p.flushThen(after) // the replica was moved to another directory meanwhile
 			return
 		}
-		p.m.cfg.Log.WithField("partition", p.tp.String()).WithError(err).Error("flush of the only in-sync replica failed")
+		p.m.cfg.Log.WithField("partition", p.tp.String()).WithError(err).Error("Cannot flush the log of the only in-sync replica")
 		return
 	}
 
@@ -115,10 +115,10 @@ func (p *Partition) flushNow() {
 	p.state.Lock()
 	p.state.flushed(at)
 	s := step{highWatermark: p.state.advance(p.m.cfg.Now(), log.EndPosition(), minISR)}
-	broken := p.settle(log, &s)
+	p.settle(log, &s)
 	p.state.Unlock()
 	p.role.RUnlock()
-	p.finish(s, broken)
+	p.finish(s)
 	if after != nil {
 		p.submit(after)
 	}

@@ -22,7 +22,7 @@ func (cfg *Config) readHead(in *bufio.Reader) (size, correlation int32, err erro
 	}
 	size = int32(binary.BigEndian.Uint32(head[:])) - 4
 	if size < 0 || size > cfg.MaxResponseBytes {
-		return 0, 0, fmt.Errorf("answer of %d bytes, at most %d are taken", size, cfg.MaxResponseBytes)
+		return 0, 0, fmt.Errorf("response of %d bytes is outside the limit of %d", size, cfg.MaxResponseBytes)
 	}
 	return size, int32(binary.BigEndian.Uint32(head[4:])), nil
 }
@@ -34,7 +34,7 @@ func readBody(in *bufio.Reader, req kmsg.Request, body []byte) (kmsg.Response, e
 	}
 	resp, err := decode(req, body)
 	if err != nil {
-		return nil, fmt.Errorf("answer to %s version %d: %w", kmsg.NameForKey(req.Key()), req.GetVersion(), err)
+		return nil, fmt.Errorf("%s response, version %d: %w", kmsg.NameForKey(req.Key()), req.GetVersion(), err)
 	}
 	return resp, nil
 }
@@ -59,13 +59,13 @@ func decode(req kmsg.Request, body []byte) (kmsg.Response, error) {
 func (cfg *Config) whyNoAnswer(err error) error {
 	switch {
 	case errors.Is(err, io.EOF):
-		return fmt.Errorf("the other side closed the connection: %w", io.ErrUnexpectedEOF)
+		return fmt.Errorf("the remote broker closed the connection: %w", io.ErrUnexpectedEOF)
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("%w: no answer within %s", kerr.RequestTimedOut, cfg.Timeout)
+		return fmt.Errorf("%w: no response within %s", kerr.RequestTimedOut, cfg.Timeout)
 	}
 	return err
 }
 
 func unasked(correlation int32) error {
-	return fmt.Errorf("answer with correlation id %d that nobody waits for", correlation)
+	return fmt.Errorf("response with unexpected correlation id %d", correlation)
 }

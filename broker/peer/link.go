@@ -70,7 +70,7 @@ func (l *link) kill(reason error) {
 
 	_ = l.socket.Close()
 	l.peer.lost(l)
-	l.peer.cfg.Log.WithError(reason).Debug("Connection to broker ended")
+	l.peer.cfg.Log.WithError(reason).Debug("Connection to broker closed")
 	for _, s := range lost {
 		<-l.peer.slots
 		s.done(nil, l.peer.cfg.failure(s.req, reason))

@@ -39,7 +39,7 @@ var (
 	// do anything twice.
 	ErrNotSent = errors.New("request not sent")
 	// ErrBusy is wrapped when too many requests wait already.
-	ErrBusy = errors.New("too many requests wait for this broker")
+	ErrBusy = errors.New("too many requests are queued for this broker")
 )
 
 const (
@@ -230,7 +230,7 @@ func (p *Peer) Negotiate(ctx context.Context, req kmsg.Request, limit int16) err
 	served, ok := versions[req.Key()]
 	version := min(served.Max, limit, req.MaxVersion())
 	if !ok || version < served.Min {
-		return fmt.Errorf("%s at most version %d to broker %d: %w", kmsg.NameForKey(req.Key()), limit, p.cfg.ID, kerr.UnsupportedVersion)
+		return fmt.Errorf("broker %d supports no %s version up to %d: %w", p.cfg.ID, kmsg.NameForKey(req.Key()), limit, kerr.UnsupportedVersion)
 	}
 	req.SetVersion(version)
 	return nil

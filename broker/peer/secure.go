@@ -139,7 +139,7 @@ func (x *saslExchange) ask(req kmsg.Request) (kmsg.Response, error) {
 	case correlation != x.correlation:
 		return nil, unasked(correlation)
 	case size > maxSaslAnswer:
-		return nil, fmt.Errorf("answer of %d bytes to %s", size, kmsg.NameForKey(req.Key()))
+		return nil, fmt.Errorf("invalid size %d of the %s response", size, kmsg.NameForKey(req.Key()))
 	}
 	return readBody(x.in, req, make([]byte, size))
 }

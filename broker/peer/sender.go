@@ -84,7 +84,7 @@ func (p *Peer) retire(ctx context.Context, l *link) error {
 	return nil
 }
 
-var errSessionOver = errors.New("the SASL session is about to end")
+var errSessionOver = errors.New("the SASL session is about to expire")
 
 // cause tells why ctx, a call's with its deadline, is over.
 func (p *Peer) cause(ctx context.Context) error {

@@ -60,7 +60,7 @@ func (c *Core) fence(nowMs int64, t *transaction, done func(error)) {
 	c.decide(nowMs, t, PrepareAbort, func(err error) {
 		t.failedFence = err != nil
 		if err != nil {
-			c.remark("fencing the producer of %q: its epoch is %d now, which may not be in the log: %v", t.id, t.now.producer.Epoch, err)
+			c.remark("Fenced the producer of transactional id %q with epoch %d, but the epoch may not have been written: %v", t.id, t.now.producer.Epoch, err)
 		}
 		done(err)
 	})
@@ -74,7 +74,7 @@ func (c *Core) AbortTimedOut(nowMs int64) int {
 	})
 	for _, t := range late {
 		c.fence(nowMs, t, func(error) {}) // the next search comes to what failed
-		c.remark("%q has a transaction open since %d ms, its timeout is %d ms: aborted", t.id, nowMs-t.openedMs, t.now.timeoutMs)
+		c.remark("Aborting the transaction of transactional id %q: it has been open for %d ms, and its timeout is %d ms", t.id, nowMs-t.openedMs, t.now.timeoutMs)
 	}
 	return len(late)
 }

@@ -67,7 +67,7 @@ func (l *Loader) bad(offset int64, err error) {
 // Load implements coordinator.Loader.
 func (l *Loader) Load(core *Core, nowMs int64) string {
 	core.Loaded(nowMs, l)
-	return fmt.Sprintf("%d transactional ids, %d records", len(core.ids), l.Records)
+	return fmt.Sprintf("transactional ids: %d, records: %d", len(core.ids), l.Records)
 }
 
 // Loaded takes over what a Loader gathered, all of which is committed. The Core
@@ -82,6 +82,6 @@ func (c *Core) Loaded(nowMs int64, l *Loader) {
 		c.mark(nowMs, t)
 	}
 	if l.Bad > 0 {
-		c.remark("%d records of the transaction topic cannot be read and are left out; the first at %v", l.Bad, l.First)
+		c.remark("Skipped %d unreadable records in __transaction_state; the first is at %v", l.Bad, l.First)
 	}
 }

@@ -50,7 +50,7 @@ func (c *Core) Marked(nowMs int64, m *Marker, errs []error) {
 		}
 		switch done, fenced := t.marked(nowMs, tp, errs[i]); {
 		case fenced:
-			c.remark("%q: the marker for %s-%d is refused, another broker is coordinator: %v", t.id, tp.Topic, tp.Partition, errs[i])
+			c.remark("Transactional id %q: the marker for %s-%d was rejected because another broker is the coordinator: %v", t.id, tp.Topic, tp.Partition, errs[i])
 			return // it writes the markers
 		case !done:
 			again = append(again, tp)
@@ -103,7 +103,7 @@ func (c *Core) complete(nowMs int64, t *transaction) {
 		case err == nil:
 			t.left = nil
 		default:
-			c.remark("%q: writing %s failed, trying again: %v", t.id, next.state, err)
+			c.remark("Transactional id %q: cannot write state %s; retrying: %v", t.id, next.state, err)
 			c.later(nowMs, func(nowMs int64) { c.complete(nowMs, t) }) // nothing else changes an id in this state
 		}
 	})

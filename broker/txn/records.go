@@ -49,7 +49,7 @@ func readKey(b []byte) (id string, err error) {
 	}
 	var k kmsg.TxnMetadataKey
 	if err := k.ReadFrom(b); err != nil {
-		return "", fmt.Errorf("key of a transactional id: %w", err)
+		return "", fmt.Errorf("transaction log key: %w", err)
 	}
 	return k.TransactionalID, nil
 }
@@ -63,17 +63,17 @@ func readValue(b []byte) (status, error) {
 	}
 	var v kmsg.TxnMetadataValue
 	if err := v.ReadFrom(b); err != nil {
-		return status{}, fmt.Errorf("value of a transactional id: %w", err)
+		return status{}, fmt.Errorf("transaction log value: %w", err)
 	}
 	s := status{
 		producer: Producer{v.ProducerID, v.ProducerEpoch}, last: Producer{NoProducerID, NoProducerEpoch}, timeoutMs: v.TimeoutMillis,
 		state: State(v.State), startMs: v.StartTimestamp, updateMs: v.LastUpdateTimestamp,
 	}
 	if s.state < Empty || s.state > CompleteAbort {
-		return status{}, fmt.Errorf("state %d, which is never written", v.State)
+		return status{}, fmt.Errorf("unexpected transaction state %d", v.State)
 	}
 	if s.producer.ID < 0 || s.producer.Epoch < 0 {
-		return status{}, fmt.Errorf("producer %d of epoch %d", s.producer.ID, s.producer.Epoch)
+		return status{}, fmt.Errorf("invalid producer id %d or epoch %d", s.producer.ID, s.producer.Epoch)
 	}
 	if s.state == Empty {
 		return s, nil

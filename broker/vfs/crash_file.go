@@ -105,7 +105,7 @@ func (f *crashFile) Append(p ...[]byte) error {
 	if _, err := f.write(all, end); err != nil {
 		f.end = end
 		if cut := f.truncate(end); cut != nil && f.writes && !f.closed {
-			return fmt.Errorf("%w; and the partial append could not be taken back: %w", err, cut)
+			return fmt.Errorf("%w; truncating the partial append also failed: %w", err, cut)
 		}
 		return err
 	}

@@ -222,7 +222,7 @@ func TestAFullDiskRefusesAWholeAppend(t *testing.T) {
 	c.Inject(FailAt(c.Ops(), syscall.EIO)) // now even that fails
 	err := f.Append([]byte("twotwo"))
 	require.ErrorIs(t, err, syscall.EIO)
-	require.ErrorContains(t, err, "could not be taken back")
+	require.ErrorContains(t, err, "truncating the partial append also failed")
 	require.Equal(t, "onetwo", read(t, c, "/f"))
 	_, err = c.OpenFile("/g", os.O_CREATE|os.O_RDWR, 0o644)
 	require.ErrorIs(t, err, syscall.EIO)

@@ -173,7 +173,7 @@ func (f *osFile) Append(p ...[]byte) error {
 		return nil
 	}
 	if cut := f.f.Truncate(end); cut != nil {
-		return fmt.Errorf("%w; and the partial append could not be taken back: %w", err, cut)
+		return fmt.Errorf("%w; truncating the partial append also failed: %w", err, cut)
 	}
 	return err
 }

@@ -78,7 +78,7 @@ func logRebalances(t *testing.T, c *cluster.Cluster) {
 	}
 	for _, b := range c.Brokers {
 		for line := range strings.Lines(b.LogTail(10 << 20)) {
-			if strings.Contains(line, "rebalance of generation") || strings.Contains(line, "Preparing to rebalance") || strings.Contains(line, "has failed") {
+			if strings.Contains(line, "Preparing to rebalance") || strings.Contains(line, "has failed") {
 				t.Logf("broker %d: %s", b.ID, line)
 			}
 		}

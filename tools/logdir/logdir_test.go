@@ -201,5 +201,5 @@ func TestAPartitionsDirectoryMayBeALink(t *testing.T) {
 	_, err = Find(dir)
 	assert.ErrorContains(t, err, link)
 	_, err = Rehearse(dir, logs)
-	assert.ErrorContains(t, err, "orders-0 is a link that cannot be followed")
+	assert.ErrorContains(t, err, "orders-0 is a broken symbolic link")
 }
