@@ -1,0 +1,98 @@
+package logs
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"barnabas/integration/cluster"
+)
+
+const golden = "testdata/scenario.txt"
+
+func anyOf(patterns ...string) *regexp.Regexp { return regexp.MustCompile(strings.Join(patterns, "|")) }
+
+// optional lines depend on timing or on the machine. They are left out of the golden.
+var optional = anyOf(
+	`(?i)memory (limit|budgets)`,
+	// A request or response that crosses a change of leader, or a broker's start or shutdown.
+	`Error fetching from the leader`, `Failed to update the ISR`, `Rejected AlterPartition`,
+	`Rejected an? (LeaderAndIsr|UpdateMetadata|StopReplica) request`, `rejected an? (LeaderAndIsr|UpdateMetadata) request`,
+	`Ignoring (LeaderAndIsr|StopReplica) from controller`, `The controller (cannot reach|reaches) broker`,
+	`Controlled shutdown request failed`,
+	// States that the next controller request replaces, possibly before the broker has seen them.
+	`Waiting for a leader election`, `Cannot follow broker`, `The replica was reassigned to another broker`,
+	`Leader of 1 partition: (clicks-0 \(leader epoch [345]|orders-0 \(leader epoch 4)`,
+	`ISR updated to .* partition=clicks-0`,
+	// A slow machine.
+	`Disconnected from ZooKeeper`, `Reconnected to ZooKeeper`,
+)
+
+// retried lines belong to requests that may be sent again. Only the first of equal ones counts.
+var retried = anyOf(`Expanding ISR`, `(?i)controlled shutdown`)
+
+// variable is what differs from run to run.
+var variable = []struct {
+	pattern *regexp.Regexp
+	with    string
+}{
+	{regexp.MustCompile(`Barnabas .*?(,| as) process \d+`), "Barnabas VERSION$1 process PID"},
+	{regexp.MustCompile(`127\.0\.0\.1:\d+`), "HOST:PORT"},
+	{regexp.MustCompile(`/[^ ]*/logs\b`), "DIR"},
+	{regexp.MustCompile(`0x[0-9a-f]+`), "SESSION"},
+	{regexp.MustCompile(`cluster [\w-]{22}`), "cluster ID"},
+	{regexp.MustCompile(`kgo-[0-9a-f-]{36}`), "MEMBER"},
+	{regexp.MustCompile(`(broker epoch|partition epoch|as broker \d, epoch) \d+`), "$1 N"},
+	{regexp.MustCompile(`(loaded .* in) [\d.a-zµ]+`), "$1 DURATION"},
+}
+
+var logLine = regexp.MustCompile(`^time="[^"]+" level=(\w+) msg=("(?:[^"\\]|\\.)*"|\S+)(.*)$`)
+
+// events normalises a broker's log. Each line starts with the broker's id.
+func events(t *testing.T, id int, log string) []string {
+	var out []string
+	for line := range strings.Lines(log) {
+		m := logLine.FindStringSubmatch(strings.TrimSpace(line))
+		require.NotNil(t, m, "not a log line: %s", line)
+		message, err := strconv.Unquote(m[2])
+		if err != nil {
+			message = m[2] // a single word
+		}
+		assert.NotRegexp(t, `map\[|\[\d+( \d+)+\]|\{\d|%!`, message, "a Go value in a log line")
+		event := fmt.Sprintf("%d %-7s %s", id, m[1], message)
+		if fields := strings.Replace(m[3], fmt.Sprintf(" broker=%d", id), "", 1); fields != "" {
+			event += " |" + fields
+		}
+		for _, v := range variable {
+			event = v.pattern.ReplaceAllString(event, v.with)
+		}
+		if !optional.MatchString(event) && !(retried.MatchString(event) && slices.Contains(out, event)) {
+			out = append(out, event)
+		}
+	}
+	return out
+}
+
+// The golden has the lines in the order of one run, for reading. The comparison ignores the order.
+func TestScenarioLog(t *testing.T) {
+	var got []string
+	for i, log := range runAndCheckPhrases(t, "barnabas", cluster.Barnabas) {
+		got = append(got, events(t, i+1, log)...)
+	}
+	if *update {
+		require.NoError(t, os.WriteFile(golden, []byte(strings.Join(got, "\n")+"\n"), 0o644))
+	}
+	data, err := os.ReadFile(golden)
+	require.NoError(t, err)
+	want := strings.Split(strings.TrimSpace(string(data)), "\n")
+	slices.Sort(want)
+	slices.Sort(got)
+	assert.Equal(t, strings.Join(want, "\n"), strings.Join(got, "\n"), "after a deliberate change, run with -update")
+}
