@@ -91,7 +91,7 @@ func TestAnUncleanElectionAndItsTruncationAreLoggedAndCounted(t *testing.T) {
 	follower.Stop(t)
 	produce(100)
 	leader.Stop(t)
-	assert.Contains(t, loggedOnce(t, "warning", "No leader elected for 1 partition (offline)", controller.Broker), "orders-0 (ISR 2)")
+	assert.Contains(t, loggedOnce(t, "warning", "No leader elected for 1 partition (leader offline)", controller.Broker), "orders-0 (ISR 2)")
 	const metric = "kafka_controller_controllerstats_uncleanleaderelections_total"
 	assert.Zero(t, controller.scrape(t).value(metric, ""))
 

@@ -77,15 +77,15 @@ func TestMessagesAreTakenFromTheEnsemblesDisksAlone(t *testing.T) {
 	with := func(change func(*hello)) hello { h := ok; change(&h); return h }
 	require.Empty(t, refusal(mine, with(func(h *hello) { h.Disk, h.Of = "new", newer })), "it was taken in anew, of which this one has not heard")
 	for want, h := range map[string]hello{
-		"this is server 1, not 3":     with(func(h *hello) { h.To = 3 }),
-		"no server 4 is named here":   with(func(h *hello) { h.From = 4 }),
-		"not of that ensemble":        with(func(h *hello) { h.Of = ensemble{ID: "other"} }),
-		"known by another disk":       with(func(h *hello) { h.Disk = "forged" }),
-		"known there by another disk": with(func(h *hello) { h.Of = e.with([]byte(`{"disks":{"1":"x"}}`)) }),
+		"this is server 1, not 3":                         with(func(h *hello) { h.To = 3 }),
+		"server 4 is not in this server's server.N lines": with(func(h *hello) { h.From = 4 }),
+		"belongs to another ensemble":                     with(func(h *hello) { h.Of = ensemble{ID: "other"} }),
+		"dataDir of server 2 was emptied":                 with(func(h *hello) { h.Disk = "forged" }),
+		"registered there with another dataDir id":        with(func(h *hello) { h.Of = e.with([]byte(`{"disks":{"1":"x"}}`)) }),
 	} {
 		require.Contains(t, refusal(mine, h), want)
 	}
-	require.Contains(t, refusal(hello{From: 1, Members: []uint64{1, 2}, Disk: "a"}, ok), "not of that ensemble")
+	require.Contains(t, refusal(hello{From: 1, Members: []uint64{1, 2}, Disk: "a"}, ok), "belongs to another ensemble")
 	require.Equal(t, "b", e.Disks[2], "the older one is as it was")
 }
 
