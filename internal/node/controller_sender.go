@@ -6,7 +6,6 @@ import (
 	"net"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -36,7 +35,31 @@ type controllerSender struct {
 // brokerChannel is the connection to one registration of a broker.
 type brokerChannel struct {
 	*peer.Peer
-	failures atomic.Int64 // requests that failed in a row
+	mu     sync.Mutex
+	outage outage
+}
+
+// unreachableAfter delays the warning, because a broker that shuts down closes its listeners a
+// moment before its znode is deleted.
+const unreachableAfter = 3 * time.Second
+
+// outage tracks consecutive failed requests to a broker.
+type outage struct {
+	since    time.Time
+	failures int
+	reported bool
+}
+
+// fail counts a failed request. It returns true once per outage, when the warning is due.
+func (o *outage) fail(now time.Time) bool {
+	if o.failures++; o.failures == 1 {
+		o.since = now
+	}
+	if o.reported || now.Sub(o.since) < unreachableAfter {
+		return false
+	}
+	o.reported = true
+	return true
 }
 
 func newControllerSender(brokerID int32, timeout time.Duration, security peer.Security, log *logrus.Entry) *controllerSender {
@@ -57,17 +80,20 @@ func (s *controllerSender) Send(to controller.Endpoint, req kmsg.Request, done f
 	}
 	s.mu.Unlock()
 	p.Send(s.ctx, req, func(resp kmsg.Response, err error) {
-		// The controller retries until the broker responds, so only the first failure is logged.
+		// The controller retries until the broker responds, so an outage is logged only once.
+		p.mu.Lock()
 		switch {
 		case err == nil:
-			if n := p.failures.Swap(0); n > 0 {
-				s.log.Infof("The controller reaches broker %d at %s again, after %d failed requests", to.BrokerID, addr, n)
+			if p.outage.reported {
+				s.log.Infof("The controller reaches broker %d at %s again, after %d failed requests", to.BrokerID, addr, p.outage.failures)
 			}
+			p.outage = outage{}
 		case errors.Is(err, peer.ErrClosed) || s.ctx.Err() != nil:
-		case p.failures.Add(1) == 1:
+		case p.outage.fail(time.Now()):
 			s.log.WithError(err).Warnf("The controller cannot reach broker %d at its advertised address %s; "+
 				"the broker gets no metadata or leader changes until it can", to.BrokerID, addr)
 		}
+		p.mu.Unlock()
 		done(resp, err)
 	})
 }
