@@ -20,7 +20,7 @@ func (b *Broker) controlledShutdown(ctx context.Context) {
 		if err != nil {
 			b.log.WithError(err).Warn("Controlled shutdown request failed")
 		} else {
-			b.log.Warnf("Controlled shutdown is incomplete: this broker still leads %d partitions", remaining)
+			b.log.Warnf("Controlled shutdown is incomplete; partitions that this broker still leads: %d", remaining)
 		}
 		if attempt >= retries {
 			b.log.Warn("Controlled shutdown failed after all retries (controlled.shutdown.max.retries); shutting down anyway. The controller elects new leaders when the ZooKeeper session closes")

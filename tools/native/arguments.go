@@ -120,7 +120,7 @@ func (c *call) kind(kinds []string) (string, error) {
 
 // topFlag is --top; topRows leaves as many rows as it says.
 func topFlag() cli.Flag {
-	return &cli.IntFlag{Name: "top", Usage: "show only the first `N` rows (default: all)"}
+	return &cli.IntFlag{Name: "top", Usage: "show only the first `N` rows", DefaultText: "all"}
 }
 
 func topRows[R any](c *call, rows []R) []R {

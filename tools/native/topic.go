@@ -242,8 +242,8 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 
     barnabas topic create orders --partitions 12 --replication-factor 3 --config cleanup.policy=compact`,
 		flags: []cli.Flag{
-			&cli.IntFlag{Name: "partitions", Usage: "number of partitions (default: num.partitions)"},
-			&cli.IntFlag{Name: "replication-factor", Usage: "replicas per partition (default: default.replication.factor)"},
+			&cli.IntFlag{Name: "partitions", Usage: "number of partitions", DefaultText: "num.partitions"},
+			&cli.IntFlag{Name: "replication-factor", Usage: "replicas per partition", DefaultText: "default.replication.factor"},
 			many("config", "topic config as `NAME=VALUE` (repeatable)"),
 			&cli.BoolFlag{Name: "if-not-exists", Usage: "skip topics that already exist"},
 		},
