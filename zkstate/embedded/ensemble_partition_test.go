@@ -87,6 +87,7 @@ func (k *link) pass(to, from net.Conn) {
 
 // A leader that is cut off from the others, and still has clients, can make nothing happen; what the others acknowledge meanwhile is there when it is back.
 func TestALeaderThatIsCutOffDecidesNothing(t *testing.T) {
+	t.Parallel()
 	e := newServers(t, 3)
 	var links [3][3]*link
 	for i := range 3 {

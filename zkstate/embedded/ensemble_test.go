@@ -189,6 +189,7 @@ func TestAnEnsembleIsOneTreeThroughEachOfItsServers(t *testing.T) {
 }
 
 func TestAMinorityServesNobody(t *testing.T) {
+	t.Parallel()
 	e := newServers(t, 3)
 	e.start(0, 1, 2)
 	leader := e.leader()
@@ -208,6 +209,7 @@ func TestAMinorityServesNobody(t *testing.T) {
 
 // Leaders come and go under load. Sessions and their ephemerals live on, no acknowledged node is lost, and no version of a node is given twice.
 func TestNothingAcknowledgedIsLostWhenLeadersEnd(t *testing.T) {
+	t.Parallel()
 	e := newServers(t, 3)
 	e.start(0, 1, 2)
 	keeper := e.dial(e.leader(), client.Session{})
@@ -230,6 +232,7 @@ func TestNothingAcknowledgedIsLostWhenLeadersEnd(t *testing.T) {
 
 // What waits when a leader loses its majority is gone with it, and leaves no less room for requests when it leads again.
 func TestADeposedLeaderForgetsWhatWaited(t *testing.T) {
+	t.Parallel()
 	e := newServers(t, 3)
 	e.start(0, 1, 2)
 	leader := e.leader()
@@ -267,6 +270,7 @@ func TestADeposedLeaderForgetsWhatWaited(t *testing.T) {
 
 // A server whose disk was emptied is taken in anew, and then counts again; so does one that was away for longer than the log is kept.
 func TestAnEmptiedServerComesBack(t *testing.T) {
+	t.Parallel()
 	e := newServers(t, 3)
 	e.start(0, 1, 2)
 	leader := e.leader()
@@ -293,6 +297,7 @@ func TestAnEmptiedServerComesBack(t *testing.T) {
 
 // Three become five: each gets the longer file and is started again, one after the other, and the new ones are started with it.
 func TestAnEnsembleGrowsByItsFiles(t *testing.T) {
+	t.Parallel()
 	e := newServers(t, 5)
 	longer := make([]*embedded.Ensemble, 3)
 	for i := range 3 {
@@ -322,6 +327,7 @@ func TestAnEnsembleGrowsByItsFiles(t *testing.T) {
 }
 
 func TestATreeThatStoodAloneBecomesAnEnsembles(t *testing.T) {
+	t.Parallel()
 	e := newServers(t, 3)
 	alone := e.cfg[0]
 	alone.Ensemble = nil
