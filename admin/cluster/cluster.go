@@ -25,15 +25,19 @@ type Cluster struct {
 	// stalled. Set it before the first call.
 	StallTime time.Duration
 
-	probes    probes
-	ensemble  ensemble
-	commits   commits
-	addresses addresses
+	// Pointers keep Cluster comparable, which is part of its released API.
+	probes    *probes
+	ensemble  *ensemble
+	commits   *commits
+	addresses *addresses
 }
 
 // New makes a Cluster of a client.
 func New(client *kgo.Client) *Cluster {
-	return &Cluster{client: client, admin: kadm.NewClient(client), StallTime: DefaultStallTime}
+	return &Cluster{
+		client: client, admin: kadm.NewClient(client), StallTime: DefaultStallTime,
+		probes: &probes{}, ensemble: &ensemble{}, commits: &commits{}, addresses: &addresses{},
+	}
 }
 
 // TimeoutMs is how long the controller may take until what was asked is done on all brokers.
