@@ -60,6 +60,8 @@ func differsOnPurpose(name, value string) bool {
 		return true
 	case "control.plane.listener.name", "inter.broker.listener.name":
 		return value == "" // as good as absent
+	case "security.providers":
+		return value != "" // ignoring a provider could change which peers are trusted
 	case "remote.log.storage.system.enable":
 		return value == "true" // there is no tiered storage
 	case "inter.broker.protocol.version":
