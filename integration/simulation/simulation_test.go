@@ -24,7 +24,7 @@ import (
 )
 
 var (
-	seeds = flag.Int("seeds", lane.Count(20, 300), "how many seeds to run")
+	seeds = flag.Int("seeds", 0, "how many seeds to run (default 20, or 300 in the long suites)")
 	seed  = flag.Uint64("seed", 0, "the one seed to run, telling everything; 0 for many")
 	plant = flag.String("plant", "", "with -seed: the planted fault of the zoo")
 	first = flag.Uint64("first", 1, "the first of many seeds")
@@ -32,6 +32,10 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	flag.Parse() // lane.Count reads -short
+	if *seeds == 0 {
+		*seeds = lane.Count(20, 300)
+	}
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(800) // a run keeps a few megabytes and makes much garbage: by default the collector hardly rests
 	}
