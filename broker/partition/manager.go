@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -176,12 +177,10 @@ func (m *Manager) retryLater(p *Partition) {
 
 func (m *Manager) retryISRs() {
 	m.retries.Lock()
-	due := m.retries.due
-	if len(due) > 0 {
-		m.retries.due = map[*Partition]bool{}
-	}
+	due := slices.Collect(maps.Keys(m.retries.due))
+	clear(m.retries.due)
 	m.retries.Unlock()
-	for p := range due {
+	for _, p := range due {
 		p.retryISR()
 	}
 }
