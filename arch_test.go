@@ -67,7 +67,7 @@ var mayImport = map[string][]string{
 
 	"tools":             {"tools/internal/...", "tools/spelling", "admin/plan", "zkstate"},
 	"tools/native":      {"tools", "tools/spelling", "tools/znode", "tools/logdir", "tools/dumplog", "admin", "admin/cluster", "admin/health", "admin/plan", "broker/acl", "broker/commitlog", "broker/record", "zkstate", "textfile"},
-	"tools/console":     {"tools/native", "admin", "broker/acl", "admin/cluster", "admin/health", "admin/plan", "textfile"}, // serves the native tools' documents
+	"tools/console":     {"tools/native", "admin", "broker/acl", "admin/cluster", "admin/health", "admin/plan", "textfile", "broker/vfs", "zkstate", "tools/znode"}, // serves the native tools' documents
 	"tools/znode":       {"zkstate"},
 	"tools/logdir":      {"broker/vfs", "broker/commitlog"},
 	"tools/spelling":    {},
@@ -86,7 +86,7 @@ var mayImport = map[string][]string{
 	"internal/cli":          {"internal/node", "internal/watchdog", "internal/webconsole", "internal/memlimit", "config", "tools", "tools/console", "tools/dumplog", "tools/native", "tools/zkshell", "zkstate/embedded"},
 	"internal/node":         {"internal/webconsole", "broker", "broker/metrics", "broker/peer", "config", "controller", "tools/console", "tools/zkaccess", "zkstate"},
 	"internal/watchdog":     {"internal/node", "config", "zkstate"},
-	"internal/webconsole":   {"admin/cluster", "tools/console"},
+	"internal/webconsole":   {"admin/cluster", "tools/console", "tools/zkaccess", "zkstate", "textfile"},
 	"internal/memlimit":     {},
 	"internal/examples/...": {},
 	"integration/...":       {"..."},

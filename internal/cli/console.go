@@ -20,22 +20,33 @@ func consoleCommand() *cli.Command {
 			&cli.StringFlag{Name: "command-config", EnvVars: []string{"BARNABAS_COMMAND_CONFIG"}, Usage: "properties `FILE` with client configs, such as security.protocol"},
 			&cli.StringFlag{Name: "listen", Value: "127.0.0.1:8092", Usage: "`HOST:PORT` to listen on; without --users the console is read-only, except on a loopback address"},
 			&cli.StringFlag{Name: "users", Usage: "`FILE` with one user per line: name:viewer:password or name:operator:password"},
+			&cli.StringFlag{Name: "name", Usage: "`NAME` of the cluster on the console's pages (default: the bootstrap servers)"},
+			&cli.StringFlag{Name: "data-dir", Usage: "`DIR` for history and reassignment plans, with one subdirectory per cluster (default: $XDG_STATE_HOME/barnabas/console or ~/.local/state/barnabas/console)"},
+			&cli.StringFlag{Name: "zookeeper", Usage: "the cluster's ZooKeeper, as `HOST:PORT[,HOST:PORT...][/CHROOT]`, for the ZooKeeper page and groups with offsets in ZooKeeper"},
+			&cli.StringFlag{Name: "zk-tls-config-file", Usage: "properties `FILE` with the zookeeper.ssl.* configs"},
+			&cli.StringFlag{Name: "schema-registry", Usage: "`URL` of a schema registry, for decoding records"},
 		},
 		Action: func(c *cli.Context) error {
 			users, err := console.ReadUsers(c.String("users"))
 			if err != nil {
 				return fmt.Errorf("--users: %w", err)
 			}
+			log := newLog(logrus.WarnLevel)
+			cfg := console.Config{
+				Listener: c.String("listen"), Bootstrap: c.String("bootstrap-server"),
+				CommandConfig: c.String("command-config"), Users: users, Version: c.App.Version, Log: log,
+				Name: c.String("name"), SchemaRegistry: console.SchemaRegistry{URL: c.String("schema-registry")},
+			}
+			webconsole.SetDataDir(&cfg, c.String("data-dir"))
+			if cfg.ZooKeeper, err = webconsole.ZooKeeper(c.String("zookeeper"), c.String("zk-tls-config-file")); err != nil {
+				return err
+			}
 			client, err := tools.Connect(c.String("bootstrap-server"), c.String("command-config"), webconsole.ClientID, webconsole.ClientOptions()...)
 			if err != nil {
 				return err
 			}
-			log := newLog(logrus.WarnLevel)
 			runAsServer(log)
-			served, err := webconsole.Serve(console.Config{
-				Listener: c.String("listen"), Bootstrap: c.String("bootstrap-server"),
-				CommandConfig: c.String("command-config"), Users: users, Version: c.App.Version, Log: log,
-			}, client)
+			served, err := webconsole.Serve(cfg, client)
 			if err != nil {
 				return fmt.Errorf("--listen %s: %w", c.String("listen"), err)
 			}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -39,6 +40,19 @@ func (n *Node) serveConsole(v *config.Values, users console.Users) error {
 	if err != nil {
 		return err
 	}
+	cfg := console.Config{
+		Listener: listener, Bootstrap: server, Users: users, Ready: n.ready,
+		Version: n.opts.Version, Log: n.log.WithField("part", "console"),
+		Name: v.String("barnabas.console.cluster.name"),
+	}
+	if cfg.DataDir, cfg.DataDirOptional, err = consoleDataDir(v.String("barnabas.console.data.dir"), v.LogDirs()); err != nil {
+		return err
+	}
+	zooKeeper, err := ZooKeeperConfig(v, cfg.Log)
+	if err != nil {
+		return err
+	}
+	cfg.ZooKeeper = &zooKeeper
 	client, err := kgo.NewClient(slices.Concat(
 		[]kgo.Opt{kgo.ClientID(webconsole.ClientID), kgo.SeedBrokers(server)},
 		webconsole.ClientOptions(),
@@ -47,14 +61,40 @@ func (n *Node) serveConsole(v *config.Values, users console.Users) error {
 	if err != nil {
 		return err
 	}
-	n.console, err = webconsole.Serve(console.Config{
-		Listener: listener, Bootstrap: server, Users: users, Ready: n.ready,
-		Version: n.opts.Version, Log: n.log.WithField("part", "console"),
-	}, client)
+	n.console, err = webconsole.Serve(cfg, client)
 	if err != nil {
 		return fmt.Errorf("barnabas.console.listener %s: %w", listener, err)
 	}
 	return nil
+}
+
+// consoleDataDir returns the console's data directory, and whether it is the default. It is never
+// inside a log directory, where Kafka refuses to start on a directory that is not a partition.
+func consoleDataDir(configured string, logDirs []string) (dir string, isDefault bool, err error) {
+	if configured == "" {
+		first, err := filepath.Abs(logDirs[0])
+		return first + "-console", true, err
+	}
+	for _, logDir := range logDirs {
+		if rel, err := filepath.Rel(resolved(logDir), resolved(configured)); err == nil && filepath.IsLocal(rel) {
+			return "", false, fmt.Errorf("barnabas.console.data.dir %s is inside the log directory %s; choose a directory outside it", configured, logDir)
+		}
+	}
+	return configured, false, nil
+}
+
+// resolved makes a path absolute, and follows the symbolic links of the part that exists.
+func resolved(path string) string {
+	if abs, err := filepath.Abs(path); err == nil {
+		path = abs
+	}
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		return target
+	}
+	if parent := filepath.Dir(path); parent != path {
+		return filepath.Join(resolved(parent), filepath.Base(path))
+	}
+	return path
 }
 
 // securityOptions converts inter-broker TLS and SASL configs to client options.

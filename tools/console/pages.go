@@ -72,6 +72,11 @@ type frame struct {
 	Version string
 	Data    any
 	Taken   time.Time
+
+	Cluster   string   // its name
+	Clusters  []string // the names of all
+	Prefix    string   // for scripts; templates do not need it
+	DataFault error    // why history and plans are not stored
 }
 
 type entry struct {
@@ -81,6 +86,10 @@ type entry struct {
 
 func (c *Console) frame(p page, q question, data any) frame {
 	f := frame{Page: p.file, Title: p.title, Path: q.path, Under: p.under, Search: q.get("q"), Who: q.who, Access: c.guard.String(), Live: p.pace > 0, Version: c.Version, Data: data, Taken: time.Now()}
+	f.Cluster, f.Prefix, f.DataFault = c.Name, c.prefix, c.data.fault
+	for _, other := range c.clusters {
+		f.Clusters = append(f.Clusters, other.Name)
+	}
 	for _, other := range c.order {
 		if other.entry && (other.needs == nil || other.needs(q.who)) {
 			f.Entries = append(f.Entries, entry{other.path, other.title, other.path == p.under})
@@ -151,7 +160,7 @@ func (c *Console) write(w http.ResponseWriter, code int, file, name string, data
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(code)
-	_, _ = io.WriteString(w, printable(out.String())) // who has gone needs no answer
+	_, _ = io.WriteString(w, c.finished(out.String())) // fails only if the client has disconnected
 }
 
 // printable shows the control characters that are left in a page as signs: names may hold them, and pages are looked at in terminals too.
@@ -180,7 +189,7 @@ func (c *Console) regions(ctx context.Context, p page, q question) (map[string]s
 		if err := c.templates[p.file].ExecuteTemplate(&out, name, f); err != nil {
 			return nil, err
 		}
-		regions[name] = printable(out.String())
+		regions[name] = c.finished(out.String())
 	}
 	return regions, nil
 }
@@ -199,7 +208,7 @@ func (c *Console) serveFault(w http.ResponseWriter, q question, code int, err er
 type templates map[string]*template.Template
 
 func parseTemplates(pages []page) (templates, error) {
-	base, err := template.New("").Funcs(functions).ParseFS(files, "templates/layout.html", "templates/parts.html")
+	base, err := template.New("").Funcs(functions).ParseFS(files, "templates/layout.html", "templates/parts*.html")
 	if err != nil {
 		return nil, err
 	}

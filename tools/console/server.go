@@ -1,38 +1,60 @@
 package console
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"crypto/tls"
 	"embed"
 	"errors"
 	"fmt"
+	"log"
 	"net"
 	"net/http"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/sirupsen/logrus"
 	"golang.org/x/net/netutil"
+
+	"barnabas/zkstate"
 )
 
-// Config is what a console is made of.
+// Config configures the console of one cluster.
 type Config struct {
 	Listener  string       // host:port
-	Cluster   Cluster      // stays its maker's
-	Bootstrap string       // brokers' addresses as they stand in the command lines that are shown
-	Users     Users        // none: whoever is on this machine may act, and from elsewhere nobody
-	Ready     func() error // why whoever runs the console is not ready; nil: it always is
+	Cluster   Cluster      // the caller closes it
+	Bootstrap string       // the brokers' addresses in the commands that are shown
+	Users     Users        // nil: full access from this machine, read-only from others
+	Ready     func() error // why the process is not ready; nil: always ready
 	Version   string
 	Log       *logrus.Entry
 
-	CommandConfig string // the client's property file, for the command lines that are shown; "": none
+	CommandConfig string // the client properties file in the commands that are shown, or ""
+
+	Name            string          // shown on every page; default Bootstrap
+	DataDir         string          // for this cluster's history and plans; "": nothing is stored
+	DataDirOptional bool            // an unusable DataDir is a warning, not an error
+	ZooKeeper       *zkstate.Config // nil: no access to ZooKeeper
+	SchemaRegistry  SchemaRegistry
+	TLS             *tls.Config // nil: plain HTTP
 }
 
-// Server serves a console. One goroutine accepts, one serves each connection, one runs each view that is watched and one the keeper; Close ends them.
+// SchemaRegistry is the address and the credentials of a schema registry.
+type SchemaRegistry struct {
+	URL            string      // "": none
+	User, Password string      // for Basic authentication; User "": none
+	TLS            *tls.Config // nil: the system's certificate authorities
+}
+
+// Server serves the consoles of one or more clusters until Close.
 type Server struct {
-	console *Console
-	http    http.Server
-	socket  net.Listener
-	ended   chan struct{}
+	consoles []*Console
+	http     http.Server
+	socket   net.Listener
+	ended    chan struct{}
 }
 
 const (
@@ -50,38 +72,109 @@ const (
 	scansAtOnce = 2   // each holds up to scanBytes
 )
 
-// Serve listens and answers until Close.
-func Serve(cfg Config) (*Server, error) {
-	c, err := newConsole(cfg)
+// Serve serves the console of one cluster until Close.
+func Serve(cfg Config) (*Server, error) { return ServeClusters(cfg) }
+
+// ServeClusters serves first at the root and each of more under /c/NAME. Listener, TLS, Users and
+// Version are those of first. It does not wait for any cluster.
+func ServeClusters(first Config, more ...Config) (*Server, error) {
+	socket, err := net.Listen("tcp", first.Listener)
 	if err != nil {
 		return nil, err
 	}
-	socket, err := net.Listen("tcp", cfg.Listener)
+	consoles, err := newConsoles(first, more, isLoopback(socket.Addr()))
 	if err != nil {
-		c.close()
-		return nil, err
+		return nil, errors.Join(err, socket.Close())
 	}
-	c.guard.local = isLoopback(socket.Addr())
-	s := &Server{console: c, socket: socket, ended: make(chan struct{})}
-	s.http = http.Server{Handler: c.handler(), ReadHeaderTimeout: headerTime, ReadTimeout: bodyTime, WriteTimeout: answerTime, IdleTimeout: idleTime, MaxHeaderBytes: maxHeader}
+	s := &Server{consoles: consoles, socket: socket, ended: make(chan struct{})}
+	s.http = http.Server{
+		Handler: mount(consoles), MaxHeaderBytes: maxHeader, ErrorLog: log.New(debugWriter{first.Log}, "", 0),
+		ReadHeaderTimeout: headerTime, ReadTimeout: bodyTime, WriteTimeout: answerTime, IdleTimeout: idleTime,
+	}
 	go func() {
 		defer close(s.ended)
-		if err := s.http.Serve(netutil.LimitListener(socket, connections)); !errors.Is(err, http.ErrServerClosed) {
-			cfg.Log.WithError(err).Error("the console has stopped")
+		var err error
+		if limited := netutil.LimitListener(socket, connections); first.TLS == nil {
+			err = s.http.Serve(limited)
+		} else {
+			s.http.TLSConfig = first.TLS.Clone()
+			err = s.http.ServeTLS(limited, "", "")
+		}
+		if !errors.Is(err, http.ErrServerClosed) {
+			first.Log.WithError(err).Error("the console has stopped")
 		}
 	}()
 	return s, nil
 }
 
-// Addr is what the server is bound to.
+// debugWriter logs net/http's messages. Any port scan causes a failed handshake, so those are
+// logged at debug level.
+type debugWriter struct{ log *logrus.Entry }
+
+func (w debugWriter) Write(line []byte) (int, error) {
+	level := logrus.ErrorLevel
+	if bytes.Contains(line, []byte("TLS handshake error")) {
+		level = logrus.DebugLevel
+	}
+	w.log.Logf(level, "console: %s", bytes.TrimSpace(line))
+	return len(line), nil
+}
+
+// newConsoles creates one console per cluster. They share the limit on failed sign-ins.
+func newConsoles(first Config, more []Config, local bool) ([]*Console, error) {
+	configs := append([]Config{first}, more...)
+	var consoles []*Console
+	for i, cfg := range configs {
+		cfg.Users, cfg.Version = first.Users, first.Version
+		var err error
+		if len(more) > 0 {
+			err = CheckName(cfg.Name)
+		}
+		if slices.ContainsFunc(configs[:i], func(other Config) bool { return other.Name == cfg.Name }) {
+			err = fmt.Errorf("two clusters are named %s", cfg.Name)
+		}
+		var c *Console
+		if err == nil {
+			c, err = newConsole(cfg)
+		}
+		if err != nil {
+			for _, c := range consoles {
+				c.close()
+			}
+			return nil, err
+		}
+		c.guard.local = local
+		if i > 0 {
+			c.prefix, c.guard.tries = prefixOf(c.Name), consoles[0].guard.tries
+			c.rewriter = addressRewriter(c.prefix)
+		}
+		consoles = append(consoles, c)
+	}
+	for _, c := range consoles {
+		c.clusters = consoles
+	}
+	return consoles, nil
+}
+
+// Addr is the address that the server is bound to.
 func (s *Server) Addr() net.Addr { return s.socket.Addr() }
 
-// Access says who may do what here, for the log and the banner.
-func (s *Server) Access() string { return s.console.guard.String() }
+// URL is the address of the first cluster's overview.
+func (s *Server) URL() string {
+	if s.consoles[0].TLS != nil {
+		return "https://" + s.Addr().String() + "/"
+	}
+	return "http://" + s.Addr().String() + "/"
+}
 
-// Close ends streams, lets requests under way end for a second, and closes all connections.
+// Access describes the access rules, for the log and the banner.
+func (s *Server) Access() string { return s.consoles[0].guard.String() }
+
+// Close ends streams, gives running requests a second to finish, and closes all connections.
 func (s *Server) Close() error {
-	s.console.stop()
+	for _, c := range s.consoles {
+		c.stop()
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), closeTime)
 	defer cancel()
 	err := s.http.Shutdown(ctx)
@@ -89,16 +182,24 @@ func (s *Server) Close() error {
 		err = s.http.Close()
 	}
 	<-s.ended
-	s.console.close()
+	for _, c := range s.consoles {
+		c.close()
+	}
 	return err
 }
 
 //go:embed templates static
 var files embed.FS
 
-// Console is what the handlers share.
+// Console is the state that one cluster's handlers share.
 type Console struct {
 	Config
+	prefix   string     // of this cluster's addresses; "" for the first cluster
+	clusters []*Console // all of this server, this one included
+	rewriter *strings.Replacer
+	data     dataDir
+	session  zooKeeperSession
+
 	guard     guard
 	templates templates
 	order     []page            // all pages, in the order of the navigation
@@ -141,6 +242,7 @@ func (c *crew) dismiss() {
 }
 
 func newConsole(cfg Config) (*Console, error) {
+	cfg.Name = cmp.Or(cfg.Name, cfg.Bootstrap)
 	c := &Console{Config: cfg, order: allPages(), pages: map[string]page{}, actions: map[string]action{}, places: make(chan struct{}, asksAtOnce), scans: make(chan struct{}, scansAtOnce)}
 	c.running, c.stop = context.WithCancel(context.Background())
 	for _, p := range c.order {
@@ -153,6 +255,10 @@ func newConsole(cfg Config) (*Console, error) {
 	if c.templates, err = parseTemplates(c.order); err != nil {
 		return nil, fmt.Errorf("the console's templates: %w", err)
 	}
+	if c.data, err = openDataDir(cfg); err != nil {
+		return nil, err
+	}
+	c.clusters = []*Console{c}
 	c.guard = newGuard(cfg)
 	c.views.init()
 	c.keeper.init()
@@ -162,6 +268,8 @@ func newConsole(cfg Config) (*Console, error) {
 func (c *Console) close() {
 	c.stop()
 	c.crew.dismiss()
+	c.session.close()
+	c.data.close() // last: it releases the directory to the next console
 }
 
 // handler is everything that is served. What has no path of its own is not found, and no path is a prefix.
@@ -183,6 +291,7 @@ func (c *Console) handler() http.Handler {
 	for path, answer := range apiPaths {
 		paths.Handle("GET "+path, c.guard.reading(c.limited(c.serveAPI(answer))))
 	}
+	paths.Handle("GET /switch", c.guard.reading(c.serveSwitch))
 	paths.Handle("GET /events", c.guard.reading(c.serveEvents))
 	paths.Handle("GET /static/", http.FileServerFS(files))
 	return protected(paths)

@@ -1,5 +1,9 @@
 // Live rows, the age of what is shown, and a few keys. Every page can be read without this.
 "use strict";
+
+// barnabas.url("/topics") is an address in the cluster that this page shows.
+window.barnabas = { url: (path) => document.body.dataset.prefix + path };
+
 (() => {
   const age = document.getElementById("age");
   const live = "live" in document.body.dataset;
@@ -88,7 +92,8 @@
   }
 
   function listen() {
-    const stream = new EventSource("/events?view=" + encodeURIComponent(location.pathname + location.search));
+    const view = location.pathname.slice(document.body.dataset.prefix.length) + location.search;
+    const stream = new EventSource(barnabas.url("/events?view=" + encodeURIComponent(view)));
     stream.addEventListener("region", (e) => {
       const { region: name, html } = JSON.parse(e.data);
       const here = region(name);
@@ -131,7 +136,7 @@
       }
       return;
     }
-    if (going && places[e.key]) location.href = places[e.key];
+    if (going && places[e.key]) location.href = barnabas.url(places[e.key]);
     going = e.key === "g" && !going;
   });
 

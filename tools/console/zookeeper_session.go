@@ -1,0 +1,59 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/sirupsen/logrus"
+
+	"barnabas/zkstate"
+)
+
+var errNoZooKeeper = errors.New("this console has no ZooKeeper address for the cluster")
+
+const (
+	zooKeeperConnectTimeout = 3 * time.Second
+	zooKeeperRetryInterval  = 10 * time.Second
+)
+
+// zooKeeperSession is the console's own session, opened on first use. In a broker it is not the
+// broker's session, which a very large response could disconnect.
+type zooKeeperSession struct {
+	attempt shared[*zkstate.Client]
+	client  atomic.Pointer[zkstate.Client] // reconnects by itself
+}
+
+// zooKeeper returns a client for reading, or errNoZooKeeper. The caller does not close it.
+func (c *Console) zooKeeper(ctx context.Context) (*zkstate.Client, error) {
+	if c.ZooKeeper == nil {
+		return nil, errNoZooKeeper
+	}
+	if client := c.session.client.Load(); client != nil {
+		return client, nil
+	}
+	return c.session.attempt.get(ctx, c, zooKeeperRetryInterval, func(context.Context) (*zkstate.Client, error) {
+		if client := c.session.client.Load(); client != nil {
+			return client, nil
+		}
+		quiet := logrus.New() // in a broker's log its lines would be taken for the broker's
+		quiet.SetOutput(io.Discard)
+		cfg := *c.ZooKeeper
+		cfg.Reads, cfg.ConnectTimeout, cfg.Log = true, zooKeeperConnectTimeout, logrus.NewEntry(quiet)
+		client, err := zkstate.Connect(cfg)
+		if err != nil {
+			return nil, fmt.Errorf("cannot connect to ZooKeeper at %s: %w", cfg.Servers, err)
+		}
+		c.session.client.Store(client)
+		return client, nil
+	})
+}
+
+func (s *zooKeeperSession) close() {
+	if client := s.client.Swap(nil); client != nil {
+		client.Close()
+	}
+}
