@@ -64,7 +64,6 @@ type frame struct {
 	Title   string
 	Path    string
 	Under   string
-	Search  string // what is searched for, where the page can be searched
 	Entries []entry
 	Who     user
 	Access  string
@@ -85,7 +84,7 @@ type entry struct {
 }
 
 func (c *Console) frame(p page, q question, data any) frame {
-	f := frame{Page: p.file, Title: p.title, Path: q.path, Under: p.under, Search: q.get("q"), Who: q.who, Access: c.guard.String(), Live: p.pace > 0, Version: c.Version, Data: data, Taken: time.Now()}
+	f := frame{Page: p.file, Title: p.title, Path: q.path, Under: p.under, Who: q.who, Access: c.guard.String(), Live: p.pace > 0, Version: c.Version, Data: data, Taken: time.Now()}
 	f.Cluster, f.Prefix, f.DataFault = c.Name, c.prefix, c.data.fault
 	for _, other := range c.clusters {
 		f.Clusters = append(f.Clusters, other.Name)

@@ -1,4 +1,4 @@
-// Live rows, the age of what is shown, and a few keys. Every page can be read without this.
+// Live regions, the age of the data, and keyboard shortcuts. Every page is readable without this.
 "use strict";
 
 // barnabas.url("/topics") is an address in the cluster that this page shows.
@@ -12,7 +12,7 @@ window.barnabas = { url: (path) => document.body.dataset.prefix + path };
   let polling = 0;
   const staleAfter = 10000;
 
-  // An element of the page takes the place of its successor only where they differ, so that what is selected or has the focus stays.
+  // Only rows that differ are replaced, which keeps the selection and the focus.
   function swap(region, html) {
     const fresh = document.createElement("template");
     fresh.innerHTML = html; // from this server's templates, which escape
@@ -24,6 +24,7 @@ window.barnabas = { url: (path) => document.body.dataset.prefix + path };
       region.replaceChildren(fresh.content);
       for (const row of region.querySelectorAll("tr[id]")) if (old.has(row.id) && old.get(row.id) !== row.outerHTML) mark(row);
       region.dataset.whole = outside(region);
+      addCopyButtons(region);
       return;
     }
     for (const row of before) {
@@ -124,7 +125,7 @@ window.barnabas = { url: (path) => document.body.dataset.prefix + path };
 
   // Keys: / searches, g and then a letter goes to a page.
   let going = false;
-  const places = { o: "/", b: "/brokers", t: "/topics", g: "/groups", d: "/doctor", m: "/moves" };
+  const places = { o: "/", b: "/brokers", t: "/topics", g: "/groups", d: "/doctor", m: "/moves", z: "/zookeeper" };
   addEventListener("keydown", (e) => {
     if (e.ctrlKey || e.metaKey || e.altKey || /^(INPUT|TEXTAREA|SELECT)$/.test(e.target.tagName)) return;
     if (e.key === "/") {
@@ -140,12 +141,27 @@ window.barnabas = { url: (path) => document.body.dataset.prefix + path };
     going = e.key === "g" && !going;
   });
 
-  // A command can be copied with one press.
-  for (const command of document.querySelectorAll("pre.command")) {
-    const button = document.createElement("button");
-    button.type = "button";
-    button.textContent = "copy";
-    button.addEventListener("click", () => navigator.clipboard && navigator.clipboard.writeText(command.textContent));
-    command.after(button);
+  // Browsers offer the clipboard only on localhost and over TLS; elsewhere the command is selected.
+  function addCopyButtons(root) {
+    for (const command of root.querySelectorAll(":not(.copyable) > pre.command")) {
+      const box = Object.assign(document.createElement("div"), { className: "copyable" });
+      const button = Object.assign(document.createElement("button"), { type: "button", textContent: navigator.clipboard ? "Copy" : "Select" });
+      button.addEventListener("click", async () => {
+        getSelection().selectAllChildren(command);
+        if (!navigator.clipboard) return;
+        await navigator.clipboard.writeText(command.textContent);
+        button.textContent = "Copied";
+        setTimeout(() => (button.textContent = "Copy"), 1500);
+      });
+      command.replaceWith(box);
+      box.append(command, button);
+    }
+  }
+  addCopyButtons(document);
+
+  const switcher = document.querySelector("details.switcher");
+  if (switcher) {
+    addEventListener("click", (e) => switcher.contains(e.target) || (switcher.open = false));
+    addEventListener("keydown", (e) => e.key === "Escape" && (switcher.open = false));
   }
 })();
