@@ -66,8 +66,8 @@ var mayImport = map[string][]string{
 	"controller": {"zkstate", "config", "admin", "broker/wire", "broker/peer"},
 
 	"tools":             {"tools/internal/...", "tools/spelling", "admin/plan", "zkstate"},
-	"tools/native":      {"tools", "tools/spelling", "tools/znode", "tools/logdir", "tools/dumplog", "admin", "admin/cluster", "admin/health", "admin/plan", "broker/acl", "broker/commitlog", "broker/record", "zkstate", "textfile"},
-	"tools/console":     {"tools/native", "admin", "broker/acl", "admin/cluster", "admin/health", "admin/plan", "textfile", "broker/vfs", "zkstate", "tools/znode"}, // serves the native tools' documents
+	"tools/native":      {"internal/clusterfile", "tools", "tools/spelling", "tools/znode", "tools/logdir", "tools/dumplog", "admin", "admin/cluster", "admin/health", "admin/plan", "broker/acl", "broker/commitlog", "broker/record", "zkstate", "textfile"},
+	"tools/console":     {"tools/native", "admin", "broker/acl", "admin/cluster", "admin/health", "admin/plan", "textfile", "broker/vfs", "zkstate", "tools/znode", "config", "internal/clusterfile"}, // serves the native tools' documents
 	"tools/znode":       {"zkstate"},
 	"tools/logdir":      {"broker/vfs", "broker/commitlog"},
 	"tools/spelling":    {},
@@ -83,10 +83,11 @@ var mayImport = map[string][]string{
 	"tools/internal/cli":       {"config", "admin/plan", "admin/cluster", "tools/options", "textfile"},
 	"tools/internal/tooltest":  {"tools/options"},
 
-	"internal/cli":          {"internal/node", "internal/watchdog", "internal/webconsole", "internal/memlimit", "config", "tools", "tools/console", "tools/dumplog", "tools/native", "tools/zkshell", "zkstate/embedded"},
+	"internal/cli":          {"internal/clusterfile", "internal/node", "internal/watchdog", "internal/webconsole", "internal/memlimit", "config", "tools", "tools/console", "tools/dumplog", "tools/native", "tools/zkshell", "zkstate/embedded"},
 	"internal/node":         {"internal/webconsole", "broker", "broker/metrics", "broker/peer", "config", "controller", "tools/console", "tools/zkaccess", "zkstate"},
 	"internal/watchdog":     {"internal/node", "config", "zkstate"},
-	"internal/webconsole":   {"admin/cluster", "tools/console", "tools/zkaccess", "zkstate", "textfile"},
+	"internal/webconsole":   {"admin/cluster", "tools/console", "tools", "tools/zkaccess", "zkstate", "textfile", "internal/clusterfile"},
+	"internal/clusterfile":  {"textfile", "tools/spelling"},
 	"internal/memlimit":     {},
 	"internal/examples/...": {},
 	"integration/...":       {"..."},

@@ -48,6 +48,13 @@ func (n *Node) serveConsole(v *config.Values, users console.Users) error {
 	if cfg.DataDir, cfg.DataDirOptional, err = consoleDataDir(v.String("barnabas.console.data.dir"), v.LogDirs()); err != nil {
 		return err
 	}
+	if cert, key := v.String("barnabas.console.tls.cert"), v.String("barnabas.console.tls.key"); (cert == "") != (key == "") {
+		return errors.New("set both barnabas.console.tls.cert and barnabas.console.tls.key, or neither")
+	} else if cert != "" {
+		if cfg.TLS, err = webconsole.ServerTLS(cert, key, cfg.Log); err != nil {
+			return fmt.Errorf("barnabas.console.tls.cert: %w", err)
+		}
+	}
 	zooKeeper, err := ZooKeeperConfig(v, cfg.Log)
 	if err != nil {
 		return err

@@ -3,19 +3,24 @@ package webconsole
 import (
 	"cmp"
 	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 
+	"barnabas/internal/clusterfile"
+	"barnabas/textfile"
 	"barnabas/tools/console"
 	"barnabas/tools/zkaccess"
 	"barnabas/zkstate"
 )
 
-// SetDataDir gives a cluster its subdirectory of root. If root is "", it is the user's state
+// setDataDir gives a cluster its subdirectory of root. If root is "", it is the user's state
 // directory, and the console also starts if that is unusable.
-func SetDataDir(cfg *console.Config, root string) {
+func setDataDir(cfg *console.Config, root string) {
 	if root == "" {
 		state := os.Getenv("XDG_STATE_HOME")
 		if !filepath.IsAbs(state) {
@@ -35,22 +40,64 @@ var notInFileName = regexp.MustCompile(`[^A-Za-z0-9.-]+`)
 
 // directoryName is a valid name itself. Other names get a hash, which keeps them distinct.
 func directoryName(name string) string {
-	if console.CheckName(name) == nil {
+	if clusterfile.CheckName(name) == nil {
 		return name
 	}
 	sum := sha256.Sum256([]byte(name))
 	return fmt.Sprintf("%.50s-%x", notInFileName.ReplaceAllString(name, "_"), sum[:4])
 }
 
-// ZooKeeper returns the config of the console's session, or nil if servers is "". tlsFile is as for
-// --zk-tls-config-file, and the SASL login comes from KAFKA_OPTS.
-func ZooKeeper(servers, tlsFile string) (*zkstate.Config, error) {
-	if servers == "" {
-		return nil, nil
+// configure returns base with the name, addresses and credentials of one cluster.
+func configure(base console.Config, c clusterfile.Cluster, dataRoot string) (cfg console.Config, err error) {
+	cfg = base
+	cfg.Name, cfg.Bootstrap, cfg.CommandConfig = c.Name, c.Bootstrap, c.CommandConfig
+	if c.Name != "" {
+		cfg.Log = base.Log.WithField("cluster", c.Name)
 	}
-	access, err := zkaccess.Read(tlsFile, "", zkaccess.JavaOptions())
-	if err != nil {
-		return nil, err
+	setDataDir(&cfg, dataRoot)
+	if c.ZooKeeper != "" {
+		access, err := zkaccess.Read(c.ZooKeeperTLS, "", c.JavaOptions(zkaccess.JavaOptions()))
+		if err != nil {
+			return cfg, err
+		}
+		cfg.ZooKeeper = &zkstate.Config{Servers: c.ZooKeeper, TLS: access.TLS, SASL: access.Account, MaxPacketBytes: access.MaxPacketBytes}
 	}
-	return &zkstate.Config{Servers: servers, TLS: access.TLS, SASL: access.Account, MaxPacketBytes: access.MaxPacketBytes}, nil
+	if cfg.SchemaRegistry, err = schemaRegistry(c.SchemaRegistry); err != nil {
+		return cfg, fmt.Errorf("schema-registry: %w", err)
+	}
+	return cfg, nil
+}
+
+// schemaRegistry reads the files that r names.
+func schemaRegistry(r clusterfile.SchemaRegistry) (console.SchemaRegistry, error) {
+	out := console.SchemaRegistry{URL: r.URL, User: r.User, Password: r.Password}
+	if r.PasswordFile != "" {
+		text, err := textfile.Secret.Read(r.PasswordFile)
+		if err != nil {
+			return out, err
+		}
+		if out.Password = strings.TrimRight(string(text), "\n"); out.Password == "" {
+			return out, fmt.Errorf("%s is empty", r.PasswordFile)
+		}
+	}
+	if r.CAFile != "" || r.CertFile != "" {
+		out.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
+	}
+	if r.CAFile != "" {
+		text, err := textfile.Secret.Read(r.CAFile)
+		if err != nil {
+			return out, err
+		}
+		if out.TLS.RootCAs = x509.NewCertPool(); !out.TLS.RootCAs.AppendCertsFromPEM(text) {
+			return out, fmt.Errorf("%s contains no PEM certificate", r.CAFile)
+		}
+	}
+	if r.CertFile != "" {
+		pair, err := readKeyPair(r.CertFile, r.KeyFile)
+		if err != nil {
+			return out, err
+		}
+		out.TLS.Certificates = []tls.Certificate{*pair}
+	}
+	return out, nil
 }

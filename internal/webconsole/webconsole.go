@@ -2,11 +2,14 @@
 package webconsole
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/clusterfile"
+	"barnabas/tools"
 	"barnabas/tools/console"
 )
 
@@ -18,10 +21,10 @@ const (
 	retryTimeout           = 15 * time.Second
 )
 
-// Server is a running console and its client.
+// Server is a running console and its clients.
 type Server struct {
 	*console.Server
-	client *kgo.Client
+	clients []*kgo.Client
 }
 
 // ClientOptions are the timeouts of the console's client.
@@ -36,17 +39,51 @@ func ClientOptions() []kgo.Opt {
 // Serve starts a console for the cluster of client. It owns client, also when it fails.
 func Serve(cfg console.Config, client *kgo.Client) (*Server, error) {
 	cfg.Cluster = cluster.New(client)
-	server, err := console.Serve(cfg)
-	if err != nil {
-		client.Close()
-		return nil, err
-	}
-	cfg.Log.Infof("Serving the web console at http://%s/, %s", server.Addr(), server.Access())
-	return &Server{server, client}, nil
+	s := &Server{clients: []*kgo.Client{client}}
+	return s.serve([]console.Config{cfg})
 }
 
-// Close stops the console and closes its client.
+// ServeClusters starts a console for clusters without connecting to any. base has the configs that
+// they share, and dataRoot holds their data directories; "" is the user's state directory.
+func ServeClusters(base console.Config, clusters []clusterfile.Cluster, dataRoot string) (*Server, error) {
+	s := &Server{}
+	var configs []console.Config
+	for _, c := range clusters {
+		cfg, err := configure(base, c, dataRoot)
+		var client *kgo.Client
+		if err == nil {
+			client, err = tools.Connect(c.Bootstrap, c.CommandConfig, ClientID, ClientOptions()...)
+		}
+		if err != nil {
+			s.closeClients()
+			if c.Name != "" {
+				err = fmt.Errorf("cluster %s: %w", c.Name, err)
+			}
+			return nil, err
+		}
+		cfg.Cluster = cluster.New(client)
+		s.clients, configs = append(s.clients, client), append(configs, cfg)
+	}
+	return s.serve(configs)
+}
+
+func (s *Server) serve(configs []console.Config) (_ *Server, err error) {
+	if s.Server, err = console.ServeClusters(configs[0], configs[1:]...); err != nil {
+		s.closeClients()
+		return nil, err
+	}
+	configs[0].Log.Infof("Serving the web console at %s, %s", s.URL(), s.Access())
+	return s, nil
+}
+
+func (s *Server) closeClients() {
+	for _, client := range s.clients {
+		client.Close()
+	}
+}
+
+// Close stops the console and closes its clients.
 func (s *Server) Close() error {
-	defer s.client.Close()
+	defer s.closeClients()
 	return s.Server.Close()
 }

@@ -4,23 +4,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
+
+	"barnabas/internal/clusterfile"
 )
 
 // Every cluster has its own Console. The first is served at the root, the others under /c/NAME.
 // Handlers and templates write addresses as if their cluster were at the root; this file adds the
 // prefix to pages, live regions and redirects.
-
-var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
-
-// CheckName returns an error if name cannot name a cluster. Names appear in URLs and file names.
-func CheckName(name string) error {
-	if !validName.MatchString(name) {
-		return fmt.Errorf("%.80q is not a valid cluster name: use up to 63 letters, digits, '.', '_' and '-', starting with a letter or digit", name)
-	}
-	return nil
-}
 
 func prefixOf(name string) string { return "/c/" + name }
 
@@ -30,7 +21,7 @@ func mount(consoles []*Console) http.Handler {
 	first := consoles[0]
 	paths := http.NewServeMux()
 	paths.Handle("/", first.handler())
-	if CheckName(first.Name) == nil {
+	if clusterfile.CheckName(first.Name) == nil {
 		prefix := prefixOf(first.Name)
 		paths.Handle("GET "+prefix+"/", protected(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			target := url.URL{Path: "/" + strings.TrimLeft(strings.TrimPrefix(r.URL.Path, prefix), "/"), RawQuery: r.URL.RawQuery}

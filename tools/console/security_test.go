@@ -1,7 +1,6 @@
 package console
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -199,7 +198,9 @@ func TestAfterAWrongPasswordARightOneIsNotLookedAtForAWhile(t *testing.T) {
 }
 
 func TestWhoGuessesIsToldToComeLater(t *testing.T) {
-	s := serve(t, newFake(), Users{"olga": {password: sha256.Sum256([]byte("do-it")), operator: true}})
+	users, err := readUsersText(t, "olga:operator:do-it")
+	require.NoError(t, err)
+	s := serve(t, newFake(), users)
 	s.console.guard.tries.until[placeOf("127.0.0.1:1")] = time.Now().Add(time.Hour)
 	a := s.ask(http.MethodGet, "/", nil, func(r *http.Request) { r.SetBasicAuth("olga", "do-it") })
 	assert.Equal(t, http.StatusTooManyRequests, a.code)

@@ -19,6 +19,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"golang.org/x/net/netutil"
 
+	"barnabas/internal/clusterfile"
 	"barnabas/zkstate"
 )
 
@@ -128,7 +129,7 @@ func newConsoles(first Config, more []Config, local bool) ([]*Console, error) {
 		cfg.Users, cfg.Version = first.Users, first.Version
 		var err error
 		if len(more) > 0 {
-			err = CheckName(cfg.Name)
+			err = clusterfile.CheckName(cfg.Name)
 		}
 		if slices.ContainsFunc(configs[:i], func(other Config) bool { return other.Name == cfg.Name }) {
 			err = fmt.Errorf("two clusters are named %s", cfg.Name)

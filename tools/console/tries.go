@@ -1,49 +1,62 @@
 package console
 
 import (
+	"hash/maphash"
+	"maps"
 	"net/netip"
 	"sync"
 	"time"
 )
 
-// tries holds back who guesses passwords: after a wrong one nothing that comes from the same place is looked at for a while, right or wrong. To let the guesser wait for an answer would not do: he
-// knows a right password by its quick one, and need not wait for others. Who signs in from there too is told to come again in a second.
+// tries limits password guessing: after a wrong password, no password from the same address is
+// checked for a while. Delaying only the failures would not help, because a quick response would
+// reveal the right password.
 type tries struct {
 	mu    sync.Mutex
-	until map[netip.Prefix]time.Time // when passwords are looked at again
+	until map[netip.Prefix]time.Time // when passwords are checked again
+
+	// One address is checked one request at a time. Other addresses rarely wait for its slow hash.
+	checking [256]sync.Mutex
 }
 
 const (
 	afterWrong  = 300 * time.Millisecond
-	mostGuesser = 1024 // places that are held back at a time
+	mostGuesser = 1024 // addresses that are blocked at a time
 )
 
-// look has a password checked, unless its place is held back.
+var addressSeed = maphash.MakeSeed()
+
+// look checks a password, unless its address is blocked.
 func (t *tries) look(from netip.Prefix, now time.Time, check func() bool) (right, looked bool) {
+	lock := &t.checking[maphash.Comparable(addressSeed, from)%uint64(len(t.checking))]
+	lock.Lock()
+	defer lock.Unlock()
+	if t.blocked(from, now) {
+		return false, false
+	}
+	if check() {
+		return true, true
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.until[from] = now.Add(afterWrong)
+	return false, true
+}
+
+func (t *tries) blocked(from netip.Prefix, now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if now.Before(t.until[from]) {
-		return false, false
+		return true
 	}
 	delete(t.until, from)
 	if len(t.until) >= mostGuesser {
-		for place, until := range t.until {
-			if !now.Before(until) {
-				delete(t.until, place)
-			}
-		}
-		if len(t.until) >= mostGuesser {
-			return false, false
-		}
+		maps.DeleteFunc(t.until, func(_ netip.Prefix, until time.Time) bool { return !now.Before(until) })
 	}
-	if !check() {
-		t.until[from] = now.Add(afterWrong)
-		return false, true
-	}
-	return true, true
+	return len(t.until) >= mostGuesser
 }
 
-// placeOf is whose guesses count together: an address, of IPv6 the network that one customer is given.
+// placeOf is the range whose attempts count together: an IPv4 address or an IPv6 /64.
 func placeOf(remote string) netip.Prefix {
 	at, err := netip.ParseAddrPort(remote)
 	if err != nil {

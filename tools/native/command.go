@@ -34,7 +34,7 @@ func Commands() []*cli.Command {
 		planCommand(), reassignCommand(), consumeCommand(), produceCommand(), configCommand(), electCommand(),
 		aclCommand(), quotaCommand(), userCommand(),
 		disk(), topCommand(), healthCommand(), doctorCommand(),
-		zkCommand(), logCommand(), completionCommand(),
+		zkCommand(), logCommand(), contextCommand(), completionCommand(),
 	}
 }
 
@@ -154,7 +154,7 @@ func (d command) build() *cli.Command {
 	}
 	flags := slices.Concat(d.flags, []cli.Flag{
 		&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "table", Usage: "output format: " + strings.Join(formats, ", ")},
-	}, d.asks.flags())
+	}, d.asks.flags(), d.asks.contextFlags())
 	flags = append(flags, timeoutFlag(d.lasts), yesFlag(d.risky))
 	if d.watched {
 		flags = append(flags, &cli.DurationFlag{Name: "watch", DefaultText: "once", Usage: "repeat every `INTERVAL` until interrupted (2s if no interval follows)"})
@@ -185,6 +185,9 @@ func (d command) wanted() string {
 
 // perform runs a command once, or with --watch until it is interrupted; then the last run's exit code counts.
 func (d command) perform(ctx *cli.Context, format string) error {
+	if err := d.asks.applyContext(ctx); err != nil {
+		return d.end(ctx, format, err)
+	}
 	c := &call{Context: ctx}
 	leave, err := d.asks.reach(c)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/clusterfile"
 	"barnabas/tools"
 )
 
@@ -215,7 +216,15 @@ func namesOf(ctx context.Context, w wish) []string {
 	if w.names == "" || w.before != "" && !strings.HasPrefix(w.prefix, w.before) && !strings.HasPrefix(w.before, w.prefix) {
 		return nil
 	}
-	client, err := tools.Connect(cmp.Or(w.options["bootstrap-server"], os.Getenv("BARNABAS_BOOTSTRAP"), defaultServer), cmp.Or(w.options["command-config"], os.Getenv("BARNABAS_COMMAND_CONFIG")), "barnabas", kgo.RequestTimeoutOverhead(completeTime), kgo.RetryTimeout(completeTime))
+	server, file := cmp.Or(os.Getenv("BARNABAS_BOOTSTRAP"), defaultServer), os.Getenv("BARNABAS_COMMAND_CONFIG")
+	if name := cmp.Or(w.options["context"], os.Getenv("BARNABAS_CONTEXT")); name != "" && w.options["bootstrap-server"] == "" {
+		c, err := clusterfile.Find(cmp.Or(w.options["clusters-file"], os.Getenv("BARNABAS_CLUSTERS_FILE")), name)
+		if err != nil {
+			return nil
+		}
+		server, file = c.Bootstrap, c.CommandConfig
+	}
+	client, err := tools.Connect(cmp.Or(w.options["bootstrap-server"], server), cmp.Or(w.options["command-config"], file), "barnabas", kgo.RequestTimeoutOverhead(completeTime), kgo.RetryTimeout(completeTime))
 	if err != nil {
 		return nil
 	}

@@ -6,8 +6,14 @@ import (
 	"os/signal"
 	"syscall"
 
+	"github.com/urfave/cli/v2"
 	"golang.org/x/term"
 )
+
+// ReadPassword prompts twice for a user's password, or reads the first line of standard input.
+func ReadPassword(ctx *cli.Context, user string) (string, error) {
+	return (&call{Context: ctx}).password(user)
+}
 
 // promptPassword reads a line from a terminal without echo. On a signal it restores the echo,
 // which term.ReadPassword would leave off.

@@ -16,6 +16,9 @@ func (c *call) sure(what, word string) error {
 	if c.Bool("yes") || c.Bool("dry-run") {
 		return nil
 	}
+	if name := c.String("context"); name != "" {
+		what += " on cluster " + name
+	}
 	if !isTerminal(c.App.Reader) || !isTerminal(c.App.ErrWriter) {
 		return wrongUsage("%s cannot be undone: use --yes to confirm, or --dry-run to preview", what)
 	}
