@@ -194,9 +194,19 @@ func (s *Snapshot) Disagreements() []Disagreement {
 		return fmt.Sprint(ids)
 	})
 	all := plan.Assignment{}
-	for _, v := range s.Views {
-		for p := range v.Leaders {
-			all[p] = nil
+	ids := s.Answering()
+	for i := 1; i < len(ids); i++ {
+		first, v := s.Views[ids[0]].Leaders, s.Views[ids[i]]
+		// Only partitions that differ are sorted and formatted: there may be 100,000.
+		if maps.Equal(first, v.Leaders) {
+			continue
+		}
+		for _, pair := range [][2]map[plan.Partition]Leadership{{first, v.Leaders}, {v.Leaders, first}} {
+			for p, one := range pair[0] {
+				if other, known := pair[1][p]; !known || one != other {
+					all[p] = nil
+				}
+			}
 		}
 	}
 	for _, p := range all.Partitions() {

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"barnabas/admin/cluster"
+	"barnabas/admin/plan"
 )
 
 func brokerPage() page {
 	return page{path: "/broker", title: "Broker", file: "broker.html", under: "/brokers", pace: 2 * time.Second, live: []string{"facts", "dirs", "partitions"}, data: broker}
 }
 
-// brokerData is one broker: what it holds, what would become of its partitions if it stopped, and its settings.
+// brokerData is one broker: its partitions, whether it is safe to stop, and its configs.
 type brokerData struct {
 	Row         brokerRow
 	Dirs        []dirRow
@@ -55,16 +56,7 @@ func broker(ctx context.Context, c *Console, q question) (any, error) {
 		return nil, &cluster.NotFoundError{Kind: "broker", Name: q.get("id")}
 	}
 	d := &brokerData{Row: rows[at], Dirs: dirRows(s.Dirs[int32(id)]), StopFault: stopFault(s, int32(id)), StopUnknown: stopUnknown(s)}
-	var here []partitionRow
-	sizes := sizesOf(s)
-	for _, t := range s.Topics {
-		for _, p := range t.Partitions {
-			if slices.Contains(p.Replicas, int32(id)) {
-				here = append(here, partitionRowOf(t, p, sizes))
-			}
-		}
-	}
-	d.Partitions = paged(here, q)
+	d.Partitions = partitionsOn(s, int32(id), q)
 	if d.Row.Down {
 		d.Fault = "the broker is down"
 		return d, nil
@@ -82,6 +74,33 @@ func broker(ctx context.Context, c *Console, q question) (any, error) {
 	}
 	d.Settings = slices.DeleteFunc(settings, cluster.DescribedSetting.IsDefault)
 	return d, nil
+}
+
+// partitionsOn builds rows only for the requested page: a broker may have tens of thousands.
+func partitionsOn(s *cluster.Snapshot, id int32, q question) pageOf[partitionRow] {
+	type held struct {
+		topic     *cluster.Topic
+		partition *cluster.Partition
+	}
+	var all []held
+	for i := range s.Topics {
+		for j := range s.Topics[i].Partitions {
+			if p := &s.Topics[i].Partitions[j]; slices.Contains(p.Replicas, id) {
+				all = append(all, held{&s.Topics[i], p})
+			}
+		}
+	}
+	shown := paged(all, q)
+	wanted := map[plan.Partition]bool{}
+	for _, h := range shown.Rows {
+		wanted[plan.Partition{Topic: h.topic.Name, ID: h.partition.ID}] = true
+	}
+	sizes := sizesOf(s, func(p plan.Partition) bool { return wanted[p] })
+	out := pageOf[partitionRow]{Pages: shown.Pages, From: shown.From, To: shown.To, Total: shown.Total, Previous: shown.Previous, Next: shown.Next}
+	for _, h := range shown.Rows {
+		out.Rows = append(out.Rows, partitionRowOf(*h.topic, *h.partition, sizes))
+	}
+	return out
 }
 
 func dirRows(dirs []cluster.Dir) []dirRow {
@@ -112,7 +131,7 @@ func stopUnknown(s *cluster.Snapshot) string {
 	return ""
 }
 
-// stopFault tells what would be lost to clients if a broker stopped now: partitions that nobody else could lead, and those that would refuse acks=all.
+// stopFault counts the partitions that would have no leader, or refuse acks=all, if a broker stopped.
 func stopFault(s *cluster.Snapshot, id int32) string {
 	alone, below := 0, 0
 	for _, t := range s.Topics {

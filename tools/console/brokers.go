@@ -13,12 +13,16 @@ func brokersPage() page {
 
 // brokersData is the list of brokers, each against the mean.
 type brokersData struct {
-	Brokers   []brokerRow
-	Stale     string // see staleness
-	Offline   int    // partitions without a leader
-	Disagree  []cluster.Disagreement
-	NotJudged []string
+	Brokers      []brokerRow
+	Racks        []rack
+	Stale        string // see staleness
+	Offline      int    // partitions without a leader
+	Disagree     []cluster.Disagreement
+	MoreDisagree int // left out of Disagree
+	NotJudged    []string
 }
+
+const disagreementsShown = 3
 
 func brokers(ctx context.Context, c *Console, _ question) (any, error) {
 	s, err := c.snapshot(ctx, 2*time.Second)
@@ -26,6 +30,8 @@ func brokers(ctx context.Context, c *Console, _ question) (any, error) {
 		return nil, err
 	}
 	d := &brokersData{Brokers: brokerRows(s), Stale: staleness(s), Disagree: s.Disagreements(), NotJudged: s.Unread}
+	d.Racks, d.MoreDisagree = racksOf(d.Brokers), max(0, len(d.Disagree)-disagreementsShown)
+	d.Disagree = d.Disagree[:len(d.Disagree)-d.MoreDisagree]
 	for _, b := range d.Brokers {
 		d.Offline += b.Preferred - b.Leaders
 	}
@@ -40,7 +46,7 @@ type brokerRow struct {
 	Controller    bool
 	Down          bool // has replicas, and is not registered
 	NoZooKeeper   bool
-	Fault         string // why it does not answer
+	Fault         string // why it does not respond
 	Leaders       int
 	Preferred     int // partitions that it should lead
 	Replicas      int
@@ -48,6 +54,8 @@ type brokerRow struct {
 	Bytes         int64 // -1: not known
 	Total, Usable int64 // of its volumes; -1: not known
 	FailedDirs    int
+
+	LeaderShare, ReplicaShare, ByteShare share
 }
 
 // Used is what is taken of the volumes, -1 where that is not known.
@@ -74,6 +82,7 @@ func brokerRows(s *cluster.Snapshot) []brokerRow {
 		row.addDirs(s.Dirs[b.ID])
 		rows = append(rows, row)
 	}
+	addShares(rows)
 	return rows
 }
 

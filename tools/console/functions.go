@@ -13,7 +13,7 @@ import (
 	"barnabas/admin/cluster"
 )
 
-// functions are what templates can say beside the language's own.
+// functions are available in all templates.
 var functions = template.FuncMap{
 	"bytes": func(n int64) string {
 		if n < 0 {
@@ -26,7 +26,7 @@ var functions = template.FuncMap{
 		if n < 0 {
 			return "unknown"
 		}
-		return strconv.Itoa(n)
+		return number(int64(n))
 	},
 	"count": func(n int, one string) string {
 		if n != 1 {
@@ -48,8 +48,9 @@ var functions = template.FuncMap{
 		}
 		return part * 100 / whole
 	},
-	"source": source,
-	"list":   func(items ...any) []any { return items },
+	"source":      source,
+	"configValue": configValueOf,
+	"list":        func(items ...any) []any { return items },
 }
 
 const clockFormat = time.TimeOnly + " MST"
@@ -93,7 +94,7 @@ func link(path string, values ...any) string {
 	return path + "?" + q.Encode()
 }
 
-// source says where a setting comes from.
+// source says where a config's value comes from.
 func source(s kmsg.ConfigSource) string {
 	switch s {
 	case kmsg.ConfigSourceDynamicTopicConfig:

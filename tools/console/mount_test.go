@@ -54,7 +54,7 @@ func (s *served) crawl(start string, visit func(address string, a answer)) {
 	for queue := []string{start}; len(queue) > 0; queue = queue[1:] {
 		a := s.get(queue[0])
 		visit(queue[0], a)
-		if !strings.HasPrefix(a.header.Get("Content-Type"), "text/html") {
+		if a.header.Get("Location") != "" || !strings.HasPrefix(a.header.Get("Content-Type"), "text/html") {
 			continue
 		}
 		for _, found := range anyAddress.FindAllStringSubmatch(a.body, -1) {

@@ -25,7 +25,7 @@ type overviewData struct {
 	Controller    int32
 	Counts        health.Counts
 	AtMinISR      int // -1: not known
-	Brokers       []brokerRow
+	Racks         []rack
 	Worst         []groupRow
 	GroupFault    string
 	MissingGroups error
@@ -44,18 +44,9 @@ func overview(ctx context.Context, c *Console, _ question) (any, error) {
 	}
 	findings, counts := health.Examine(s)
 	events := c.keeper.recent(eventsShown)
-	d := &overviewData{Status: health.StatusOf(findings), ZooKeeper: s.ZooKeeper.State, Findings: findings, NotJudged: s.Optional, Controller: s.Controller, Counts: counts.Known(s), Brokers: brokerRows(s), Events: events}
+	d := &overviewData{Status: health.StatusOf(findings), ZooKeeper: s.ZooKeeper.State, Findings: findings, NotJudged: s.Optional, Controller: s.Controller, Counts: counts.Known(s), Racks: racksOf(brokerRows(s)), Events: events}
 	d.Sentence = sentence(s, findings, counts, events)
-	for _, t := range s.Topics {
-		for _, p := range t.Partitions {
-			if t.MinISR > 1 && p.AtMinISR(t.MinISR) {
-				d.AtMinISR++
-			}
-		}
-	}
-	if d.AtMinISR == 0 && d.Counts.UnderMinISR < 0 {
-		d.AtMinISR = -1
-	}
+	d.AtMinISR = atMinISR(s)
 	if s.ControllerInactive {
 		d.Controller = -1
 	}
@@ -75,7 +66,22 @@ func overview(ctx context.Context, c *Console, _ question) (any, error) {
 	return d, nil
 }
 
-// sentence is what a tired operator should read first.
+// atMinISR counts as kafka-topics --at-min-isr-partitions does; -1 if a topic's min ISR is unknown.
+func atMinISR(s *cluster.Snapshot) (n int) {
+	for _, t := range s.Topics {
+		if t.MinISR == 0 {
+			return -1
+		}
+		for _, p := range t.Partitions {
+			if p.AtMinISR(t.MinISR) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// sentence summarises the cluster's health.
 func sentence(s *cluster.Snapshot, findings []health.Finding, counts health.Counts, events []event) string {
 	var critical []string
 	for _, f := range findings {

@@ -38,6 +38,7 @@ func allPages() []page {
 		groupsPage(), groupPage(),
 		movesPage(),
 		accessPage(),
+		zooKeeperPage(), znodePage(), clustersPage(),
 		doctorPage(),
 	}
 }

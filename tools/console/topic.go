@@ -11,7 +11,7 @@ import (
 )
 
 func topicPage() page {
-	return page{path: "/topic", title: "Topic", file: "topic.html", under: "/topics", pace: 2 * time.Second, live: []string{"state", "partitions"}, data: topic}
+	return page{path: "/topic", title: "Topic", file: "topic.html", under: "/topics", pace: 2 * time.Second, live: []string{"state", "partitions", "balance"}, data: topic}
 }
 
 // topicHead is what all tabs of a topic begin with.
@@ -31,6 +31,8 @@ type topicData struct {
 	MinISR     int
 	Records    int64 // between first offsets and ends; -1: not known of all partitions
 	Partitions pageOf[partitionRow]
+	Brokers    []topicBroker
+	SizeSkew   share  // of the largest partition
 	Fault      string // why offsets are not known
 }
 
@@ -78,13 +80,15 @@ func topic(ctx context.Context, c *Console, q question) (any, error) {
 	d := &topicData{topicHead: topicHead{t.Name, t.Internal, "partitions"}, Row: topicRows(&one)[0], ID: t.ID, MinISR: t.MinISR}
 	var rows []partitionRow
 	var led []plan.Partition
-	sizes := sizesOf(s)
+	sizes := sizesOf(s, func(p plan.Partition) bool { return p.Topic == t.Name })
 	for _, p := range t.Partitions {
 		rows = append(rows, partitionRowOf(t, p, sizes))
 		if !p.Unavailable() && s.Silent[p.Leader] == nil {
 			led = append(led, plan.Partition{Topic: t.Name, ID: p.ID})
 		}
 	}
+	d.Brokers, d.SizeSkew = topicBrokers(s, t), largestShare(rows)
+	d.Row.topicBalance = balanceOf(holdings(t), len(d.Brokers))
 	starts, ends, err := c.ends(ctx, led)
 	if err != nil {
 		d.Fault = err.Error()
@@ -104,6 +108,53 @@ func topic(ctx context.Context, c *Console, q question) (any, error) {
 	}
 	d.Partitions = paged(rows, q)
 	return d, nil
+}
+
+// topicBroker is what one broker has of a topic.
+type topicBroker struct {
+	holding
+	Rack  string
+	Down  bool
+	Bytes share
+}
+
+// topicBrokers lists all brokers, also those without a replica of t.
+func topicBrokers(s *cluster.Snapshot, t cluster.Topic) []topicBroker {
+	held := holdings(t)
+	var rows []topicBroker
+	var sizes []int64
+	for _, b := range s.BrokerStatuses() {
+		row := topicBroker{holding: holding{ID: b.ID}, Rack: b.Rack, Down: b.State == cluster.BrokerDown}
+		if at := slices.IndexFunc(held, func(h holding) bool { return h.ID == b.ID }); at >= 0 {
+			row.holding = held[at]
+		}
+		size := int64(-1)
+		for _, dir := range s.Dirs[b.ID] {
+			for _, r := range dir.Replicas {
+				if r.Partition.Topic == t.Name {
+					size = max(size, 0) + r.Size
+				}
+			}
+		}
+		rows, sizes = append(rows, row), append(sizes, size)
+	}
+	for i, bytes := range shares(sizes, unevenBytes) {
+		rows[i].Bytes = bytes
+	}
+	return rows
+}
+
+func largestShare(rows []partitionRow) (largest share) {
+	sizes := make([]int64, len(rows))
+	for i, r := range rows {
+		sizes[i] = r.Size
+	}
+	for _, one := range shares(sizes, unevenBytes) {
+		if one.Value == one.Largest {
+			largest = one
+		}
+	}
+	return largest
 }
 
 // ends are the first offsets and the ends of partitions.

@@ -20,8 +20,7 @@ type topicsData struct {
 	Search string
 	Chips  []chip[topicRow]
 	Topics pageOf[topicRow]
-	Sort   string
-	Sorts  []order
+	Sorts  map[string]order // by name
 }
 
 // topicRow is a topic in a list.
@@ -30,20 +29,24 @@ type topicRow struct {
 	Internal                              bool
 	Partitions, Factor                    int
 	UnderReplicated, Offline, UnderMinISR int
+	AtMinISR                              int
 	Size                                  int64  // of all replicas; -1: not known
 	SizePartial                           bool   // Size leaves out replicas
 	Unknown                               string // why it may be in trouble although the counts are 0
 	Overrides                             int    // -1: not known
 	Cleanup, Retention                    string
+	topicBalance
 }
 
 var topicChips = []chip[topicRow]{
-	{Name: "under-replicated", Title: "under-replicated", is: func(t topicRow) bool { return t.UnderReplicated > 0 }},
-	{Name: "unavailable", Title: "unavailable", is: func(t topicRow) bool { return t.Offline > 0 }},
-	{Name: "under-min-isr", Title: "under min ISR", is: func(t topicRow) bool { return t.UnderMinISR > 0 }},
-	{Name: "overrides", Title: "with overrides", is: func(t topicRow) bool { return t.Overrides > 0 }},
-	{Name: "internal", Title: "internal", is: func(t topicRow) bool { return t.Internal }},
-	{Name: "empty", Title: "nothing stored", is: func(t topicRow) bool { return t.Size == 0 }},
+	{Name: "under-replicated", Title: "Under-replicated", is: func(t topicRow) bool { return t.UnderReplicated > 0 }},
+	{Name: "unavailable", Title: "Unavailable", is: func(t topicRow) bool { return t.Offline > 0 }},
+	{Name: "under-min-isr", Title: "Under min ISR", is: func(t topicRow) bool { return t.UnderMinISR > 0 }},
+	{Name: "at-min-isr", Title: "At min ISR", is: func(t topicRow) bool { return t.AtMinISR > 0 }},
+	{Name: "skewed", Title: "Skewed", is: func(t topicRow) bool { return t.ReplicaSkew > 0 || t.LeaderSkew > 0 }},
+	{Name: "overrides", Title: "With overrides", is: func(t topicRow) bool { return t.Overrides > 0 }},
+	{Name: "internal", Title: "Internal", is: func(t topicRow) bool { return t.Internal }},
+	{Name: "empty", Title: "Empty", is: func(t topicRow) bool { return t.Size == 0 }},
 }
 
 // order is a way to sort.
@@ -54,9 +57,12 @@ type order struct {
 }
 
 var topicOrders = []order{
-	{Name: "name", Title: "name", compare: func(a, b topicRow) int { return cmp.Compare(a.Name, b.Name) }},
-	{Name: "size", Title: "size", compare: func(a, b topicRow) int { return cmp.Compare(b.Size, a.Size) }},
-	{Name: "partitions", Title: "partitions", compare: func(a, b topicRow) int { return cmp.Compare(b.Partitions, a.Partitions) }},
+	{Name: "name", Title: "Topic", compare: func(a, b topicRow) int { return cmp.Compare(a.Name, b.Name) }},
+	{Name: "size", Title: "Size", compare: func(a, b topicRow) int { return cmp.Compare(b.Size, a.Size) }},
+	{Name: "partitions", Title: "Partitions", compare: func(a, b topicRow) int { return cmp.Compare(b.Partitions, a.Partitions) }},
+	{Name: "spread", Title: "Spread", compare: func(a, b topicRow) int { return cmp.Compare(a.Spread, b.Spread) }},
+	{Name: "skew", Title: "Replica skew", compare: func(a, b topicRow) int { return cmp.Compare(b.ReplicaSkew, a.ReplicaSkew) }},
+	{Name: "leaders", Title: "Leader skew", compare: func(a, b topicRow) int { return cmp.Compare(b.LeaderSkew, a.LeaderSkew) }},
 }
 
 func topics(ctx context.Context, c *Console, q question) (any, error) {
@@ -64,17 +70,17 @@ func topics(ctx context.Context, c *Console, q question) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &topicsData{Search: q.get("q"), Sort: cmp.Or(q.get("sort"), topicOrders[0].Name)}
+	d := &topicsData{Search: q.get("q"), Sorts: map[string]order{}}
 	var keep func(topicRow) bool
 	d.Chips, keep = chosen(topicChips, q)
 	named := matching(d.Search)
 	rows := slices.DeleteFunc(topicRows(s), func(t topicRow) bool { return !keep(t) || !named(t.Name) })
 	for _, one := range topicOrders {
-		if one.On = d.Sort == one.Name; one.On {
+		if one.On = cmp.Or(q.get("sort"), topicOrders[0].Name) == one.Name; one.On {
 			slices.SortStableFunc(rows, one.compare)
 		}
 		one.Address = q.address("sort", one.Name)
-		d.Sorts = append(d.Sorts, one)
+		d.Sorts[one.Name] = one
 	}
 	d.Topics = paged(rows, q)
 	return d, nil
@@ -82,13 +88,18 @@ func topics(ctx context.Context, c *Console, q question) (any, error) {
 
 func topicRows(s *cluster.Snapshot) []topicRow {
 	sizes := map[string]int64{}
-	for p, size := range sizesOf(s) {
-		sizes[p.Topic] += size.all
+	for _, dirs := range s.Dirs {
+		for _, d := range dirs {
+			for _, r := range d.Replicas {
+				sizes[r.Partition.Topic] += r.Size
+			}
+		}
 	}
+	brokers := len(s.BrokerStatuses())
 	rows := make([]topicRow, 0, len(s.Topics))
 	for _, t := range s.Topics {
 		row := topicRow{Name: t.Name, Internal: t.Internal, Partitions: len(t.Partitions), Factor: t.ReplicationFactor, Size: -1, Overrides: len(t.Overrides),
-			Cleanup: t.Settings["cleanup.policy"], Retention: retention(t.Settings["retention.ms"])}
+			Cleanup: t.Settings["cleanup.policy"], Retention: retention(t.Settings), topicBalance: balanceOf(holdings(t), brokers)}
 		if size, known := sizes[t.Name]; known {
 			row.Size = size
 		}
@@ -112,6 +123,9 @@ func topicRows(s *cluster.Snapshot) []topicRow {
 			if p.UnderMinISR(t.MinISR) {
 				row.UnderMinISR++
 			}
+			if t.MinISR > 0 && p.AtMinISR(t.MinISR) {
+				row.AtMinISR++
+			}
 		}
 		if row.SizePartial && row.Size == 0 {
 			row.Size = -1
@@ -121,48 +135,32 @@ func topicRows(s *cluster.Snapshot) []topicRow {
 	return rows
 }
 
-// storedSize is what a partition takes.
+// storedSize is what the log directories report about a partition.
 type storedSize struct {
-	largest, all int64            // of one replica, and of all
-	lag          map[int32]int64  // of the replicas, in records behind the high watermark
-	at           map[int32]string // the replicas' directories
+	largest int64           // of its replicas
+	lag     map[int32]int64 // by replica, in records behind the high watermark
 }
 
-// sizesOf are the sizes of all partitions of which any directory tells.
-func sizesOf(s *cluster.Snapshot) map[plan.Partition]*storedSize {
+// sizesOf returns the sizes of the wanted partitions, where a log directory reports them.
+func sizesOf(s *cluster.Snapshot, wanted func(plan.Partition) bool) map[plan.Partition]*storedSize {
 	sizes := map[plan.Partition]*storedSize{}
 	for id, dirs := range s.Dirs {
 		for _, d := range dirs {
 			for _, r := range d.Replicas {
+				if !wanted(r.Partition) {
+					continue
+				}
 				of := sizes[r.Partition]
 				if of == nil {
-					of = &storedSize{lag: map[int32]int64{}, at: map[int32]string{}}
+					of = &storedSize{lag: map[int32]int64{}}
 					sizes[r.Partition] = of
 				}
-				of.all += r.Size
 				of.largest = max(of.largest, r.Size)
 				if !r.Future {
-					of.lag[id], of.at[id] = r.OffsetLag, d.Path
+					of.lag[id] = r.OffsetLag
 				}
 			}
 		}
 	}
 	return sizes
-}
-
-// retention is retention.ms for people.
-func retention(ms string) string {
-	if ms == "" {
-		return "–"
-	}
-	d, err := time.ParseDuration(ms + "ms")
-	switch {
-	case ms == "-1":
-		return "unlimited"
-	case err != nil:
-		return ms + " ms"
-	case d%(24*time.Hour) == 0 && d > 0:
-		return plural(int(d/(24*time.Hour)), "day")
-	}
-	return cluster.FormatDuration(d)
 }

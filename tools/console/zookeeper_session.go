@@ -17,14 +17,16 @@ var errNoZooKeeper = errors.New("this console has no ZooKeeper address for the c
 
 const (
 	zooKeeperConnectTimeout = 3 * time.Second
+	zooKeeperReadTimeout    = 5 * time.Second
 	zooKeeperRetryInterval  = 10 * time.Second
 )
 
 // zooKeeperSession is the console's own session, opened on first use. In a broker it is not the
 // broker's session, which a very large response could disconnect.
 type zooKeeperSession struct {
-	attempt shared[*zkstate.Client]
-	client  atomic.Pointer[zkstate.Client] // reconnects by itself
+	ensemble shared[[]ensembleServer]
+	attempt  shared[*zkstate.Client]
+	client   atomic.Pointer[zkstate.Client] // reconnects by itself
 }
 
 // zooKeeper returns a client for reading, or errNoZooKeeper. The caller does not close it.
@@ -50,6 +52,21 @@ func (c *Console) zooKeeper(ctx context.Context) (*zkstate.Client, error) {
 		c.session.client.Store(client)
 		return client, nil
 	})
+}
+
+// readZnodes does reads through the console's session. It does not wait long for a reconnection.
+func (c *Console) readZnodes(ctx context.Context, ops ...zkstate.Op) ([]zkstate.Result, error) {
+	client, err := c.zooKeeper(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, zooKeeperReadTimeout)
+	defer cancel()
+	results, err := client.Do(ctx, ops)
+	if err != nil {
+		return nil, fmt.Errorf("no response from ZooKeeper at %s: %w", c.ZooKeeper.Servers, err)
+	}
+	return results, nil
 }
 
 func (s *zooKeeperSession) close() {
