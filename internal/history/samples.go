@@ -1,0 +1,171 @@
+package history
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	bolt "go.etcd.io/bbolt"
+)
+
+// A frame is all series for one period: a header and blocks of rows, keyed by the period's end. A
+// sample is thus appended in one place, whatever the number of series. Old frames are merged and
+// moved to the next tier, so the tiers do not overlap in time.
+
+type tier struct {
+	bucket []byte
+	step   int64 // seconds per frame; 0: as recorded
+	keep   int64 // seconds until a frame moves to the next tier
+}
+
+const (
+	hour = 3600
+	day  = 24 * hour
+)
+
+var tiers = [...]tier{
+	{[]byte("recorded"), 0, 6 * hour},
+	{[]byte("5m"), 300, 2 * day},
+	{[]byte("30m"), 1800, 0},
+}
+
+// Sample is the values of all series for the period (From, To], in Unix seconds.
+type Sample struct {
+	From, To int64
+	Series   map[Key]Values
+}
+
+// Append stores a sample, and applies thinning, retention and the size limit. Every step is one
+// transaction, so a crash loses at most this sample.
+func (s *Store) Append(sample Sample) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	changed := map[Key]series{}
+	err := s.update(func(tx *bolt.Tx) error {
+		last := lastFrame(tx)
+		if sample.To == last { // a restart within the second
+			return nil
+		}
+		if sample.To <= max(last, sample.From) {
+			return fmt.Errorf("the clock went back: the history already reaches %s", time.Unix(max(last, sample.From), 0).UTC().Format(time.RFC3339))
+		}
+		rows, err := s.rows(tx.Bucket(seriesBucket), sample, changed)
+		if err != nil {
+			return err
+		}
+		return putFrame(tx.Bucket(tiers[0].bucket), max(sample.From, last), sample.To, rows)
+	})
+	if err != nil {
+		return err
+	}
+	maps.Copy(s.series, changed)
+	return s.maintain(sample.To)
+}
+
+// rows assigns ids to new series, and adds the entries that it writes to changed.
+func (s *Store) rows(b *bolt.Bucket, sample Sample, changed map[Key]series) ([]row, error) {
+	rows := make([]row, 0, len(sample.Series))
+	type entry struct{ key, value []byte }
+	var entries []entry
+	for key, values := range sample.Series {
+		if values == None || len(key.Name)+len(key.Topic) > bolt.MaxKeySize-8 {
+			continue
+		}
+		known, exists := s.series[key]
+		if !exists {
+			var err error
+			if known.id, err = b.NextSequence(); err != nil {
+				return nil, err
+			}
+		}
+		if !exists || known.day != sample.To/day {
+			known.day = sample.To / day
+			changed[key] = known
+			entries = append(entries, entry{key.encode(), pair(known.id, uint64(known.day))})
+		}
+		rows = append(rows, row{known.id, key.Kind, values})
+	}
+	slices.SortFunc(entries, func(a, b entry) int { return bytes.Compare(a.key, b.key) }) // bbolt inserts in order much faster
+	for _, e := range entries {
+		if err := b.Put(e.key, seal(e.key, e.value)); err != nil {
+			return nil, err
+		}
+	}
+	return rows, nil
+}
+
+func lastFrame(tx *bolt.Tx) (to int64) {
+	for _, t := range tiers {
+		if k, _ := tx.Bucket(t.bucket).Cursor().Last(); k != nil {
+			to = max(to, timeOf(k))
+		}
+	}
+	return to
+}
+
+func timeOf(key []byte) int64 { return int64(binary.BigEndian.Uint64(key)) }
+
+func headerKey(to int64) []byte { return pair(uint64(max(to, 0)), 0) }
+
+func blockKey(to int64, id uint64) []byte { return pair(uint64(to), id/blockSeries+1) }
+
+func putFrame(b *bolt.Bucket, from, to int64, rows []row) error {
+	b.FillPercent = 1 // keys only grow
+	key := headerKey(to)
+	if err := b.Put(key, seal(key, binary.BigEndian.AppendUint64(nil, uint64(from)))); err != nil {
+		return err
+	}
+	slices.SortFunc(rows, func(a, b row) int { return cmp.Compare(a.id, b.id) })
+	for len(rows) > 0 {
+		first, block := rows[0].id, make([]byte, 0, 640)
+		for len(rows) > 0 && rows[0].id/blockSeries == first/blockSeries {
+			block, rows = appendRow(block, rows[0]), rows[1:]
+		}
+		key := blockKey(to, first)
+		if err := b.Put(key, seal(key, block)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Read returns the points of a series that overlap the period (from, to], oldest first.
+func (s *Store) Read(key Key, from, to int64) (points []Point, err error) {
+	err = s.view(func(tx *bolt.Tx) error {
+		entry := tx.Bucket(seriesBucket).Get(key.encode())
+		if entry == nil {
+			return nil
+		}
+		id, _ := unpair(entry)
+		for _, t := range slices.Backward(tiers[:]) {
+			c := tx.Bucket(t.bucket).Cursor()
+			for k, v := c.Seek(headerKey(from + 1)); k != nil && timeOf(v) < to; {
+				p := Point{From: timeOf(v), To: timeOf(k), Values: None}
+				want := blockKey(p.To, id)
+				if k, v = c.Seek(want); bytes.Equal(k, want) {
+					block, err := unseal(k, v)
+					if err == nil {
+						err = eachRow(id/blockSeries, block, func(r row) {
+							if r.id == id {
+								p.Values = r.values
+							}
+						})
+					}
+					if err != nil {
+						return damaged(err)
+					}
+				}
+				if p.Values != None {
+					points = append(points, p)
+				}
+				k, v = c.Seek(headerKey(p.To + 1))
+			}
+		}
+		return nil
+	})
+	return points, err
+}
