@@ -31,7 +31,7 @@ var mayImport = map[string][]string{
 	"admin":            {"zkstate", "config", "config/secret", "broker/acl"},
 	"admin/plan":       {},
 	"admin/cluster":    {"admin", "admin/plan", "broker/acl"},
-	"admin/health":     {"admin/cluster", "admin/plan"},
+	"admin/health":     {"admin/cluster", "admin/plan", "internal/lag"},
 
 	"broker/acl":         {},
 	"broker/token":       {"broker/acl"},
@@ -66,8 +66,8 @@ var mayImport = map[string][]string{
 	"controller": {"zkstate", "config", "admin", "broker/wire", "broker/peer"},
 
 	"tools":             {"tools/internal/...", "tools/spelling", "admin/plan", "zkstate"},
-	"tools/native":      {"tools", "tools/spelling", "tools/znode", "tools/logdir", "tools/dumplog", "admin", "admin/cluster", "admin/health", "admin/plan", "broker/acl", "broker/commitlog", "broker/record", "zkstate", "textfile"},
-	"tools/console":     {"tools/native", "admin", "broker/acl", "admin/cluster", "admin/health", "admin/plan", "textfile", "broker/vfs", "zkstate", "tools/znode"}, // serves the native tools' documents
+	"tools/native":      {"internal/lag", "internal/zkgroups", "tools", "tools/spelling", "tools/znode", "tools/logdir", "tools/dumplog", "admin", "admin/cluster", "admin/health", "admin/plan", "broker/acl", "broker/commitlog", "broker/record", "zkstate", "textfile"},
+	"tools/console":     {"internal/history", "internal/lag", "internal/zkgroups", "tools/native", "admin", "broker/acl", "admin/cluster", "admin/health", "admin/plan", "textfile", "broker/vfs", "zkstate", "tools/znode"}, // serves the native tools' documents
 	"tools/znode":       {"zkstate"},
 	"tools/logdir":      {"broker/vfs", "broker/commitlog"},
 	"tools/spelling":    {},
@@ -87,6 +87,9 @@ var mayImport = map[string][]string{
 	"internal/node":         {"internal/webconsole", "broker", "broker/metrics", "broker/peer", "config", "controller", "tools/console", "tools/zkaccess", "zkstate"},
 	"internal/watchdog":     {"internal/node", "config", "zkstate"},
 	"internal/webconsole":   {"admin/cluster", "tools/console", "tools/zkaccess", "zkstate", "textfile"},
+	"internal/history":      {},
+	"internal/lag":          {"admin/cluster", "admin/plan"},
+	"internal/zkgroups":     {"admin/cluster", "admin/plan", "zkstate"},
 	"internal/memlimit":     {},
 	"internal/examples/...": {},
 	"integration/...":       {"..."},
@@ -103,7 +106,7 @@ var oneDoor = map[string]struct {
 	"github.com/jcmturner/gokrb5/v8/messages":        {[]string{"kerberos"}, "what strangers may have made reaches the library only through guarded"},
 	"github.com/jcmturner/gokrb5/v8/client":          {[]string{"kerberos"}, "tickets are kept in one place"},
 	"go.etcd.io/raft/v3":                             {[]string{"zkstate/embedded/quorum"}, "only an ensemble replicates by Raft"},
-	"go.etcd.io/bbolt":                               {[]string{"zkstate/embedded"}, "only the embedded ZooKeeper keeps a database"},
+	"go.etcd.io/bbolt":                               {[]string{"zkstate/embedded", "internal/history"}, "only the embedded ZooKeeper and the console's history keep a database"},
 	"net/http":                                       {[]string{"broker/metrics", "tools/console", "oauth"}, "the broker speaks Kafka's protocol; what it counts, the pages for people, and who issues bearer tokens are asked over HTTP"},
 }
 

@@ -221,6 +221,10 @@ type GroupPartition struct {
 	Empty    bool // without a commit, and without records
 	Progress CommitProgress
 	Idle     time.Duration // for how long the group was seen with a backlog and this commit
+
+	// The offsets of an earlier reading, Window ago. Window is 0 if there is none.
+	Window                   time.Duration
+	CurrentBefore, EndBefore int64
 }
 
 // Lag is how far the group is behind, where that is known. It is not negative: the end was read before the commit came where it is the smaller one, or the records behind it are lost.
@@ -262,7 +266,6 @@ func (c *Cluster) GroupPartitions(ctx context.Context, name string, d kadm.Descr
 // GroupsPartitions does the same for many groups, and asks for the ends of all of them at once, after the last commit was read. Groups about which nothing can be told have an error.
 func (c *Cluster) GroupsPartitions(ctx context.Context, described kadm.DescribedGroups) (map[string][]GroupPartition, map[string]error, error) {
 	of, failures := map[string][]GroupPartition{}, map[string]error{}
-	asked := plan.Assignment{}
 	for _, d := range described.Sorted() {
 		if Gone(d) {
 			failures[d.Group] = &NotFoundError{"group", d.Group}
@@ -274,22 +277,34 @@ func (c *Cluster) GroupsPartitions(ctx context.Context, described kadm.Described
 			continue
 		}
 		of[d.Group] = join(committed, d.Members)
-		for _, p := range of[d.Group] {
+	}
+	if err := c.MeasureLag(ctx, of); err != nil {
+		return nil, nil, err
+	}
+	return of, failures, nil
+}
+
+// MeasureLag completes, in place, partitions that have their committed offset: it sets the log end
+// offset, and the progress since earlier calls with the same group names.
+func (c *Cluster) MeasureLag(ctx context.Context, groups map[string][]GroupPartition) error {
+	asked := plan.Assignment{}
+	for _, list := range groups {
+		for _, p := range list {
 			asked[p.Partition] = nil
 		}
 	}
 	ends, failed, err := c.currentOffsets(ctx, asked.Partitions(), Latest)
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
-	for name := range of {
-		of[name] = withEnds(of[name], ends, failed)
+	for _, list := range groups {
+		withEnds(list, ends, failed)
 	}
-	if err := c.markEmpty(ctx, of); err != nil {
-		return nil, nil, err
+	if err := c.markEmpty(ctx, groups); err != nil {
+		return err
 	}
-	c.commits.observe(of, time.Now(), c.StallTime)
-	return of, failures, nil
+	c.commits.observe(groups, time.Now(), c.StallTime)
+	return nil
 }
 
 // join brings together what a group has committed and what its members have.

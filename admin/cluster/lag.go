@@ -166,9 +166,33 @@ type commitSeen struct {
 	progress CommitProgress
 	since    time.Time // first reading with this offset and a backlog
 	last     time.Time
+
+	older, newer offsetsAt // the window starts at older
 }
 
-// observe sets Progress and Idle of the groups' partitions from the readings before.
+type offsetsAt struct {
+	current, end int64
+	at           time.Time
+}
+
+const (
+	windowStep = 90 * time.Second // a window spans one to two steps
+	maxWindow  = 15 * time.Minute
+)
+
+// advanceWindow restarts the window after a reset, a truncation or a long time without readings.
+func (is *commitSeen) advanceWindow(was commitSeen, now offsetsAt) {
+	switch {
+	case was.offset < 0 || now.current < was.offset || now.end < was.newer.end || now.at.Sub(was.newer.at) > maxWindow:
+		is.older, is.newer = now, now
+	case now.at.Sub(was.newer.at) >= windowStep:
+		is.older, is.newer = was.newer, now
+	default:
+		is.older, is.newer = was.older, was.newer
+	}
+}
+
+// observe sets Progress, Idle and the window of the groups' partitions from the readings before.
 func (c *commits) observe(groups map[string][]GroupPartition, now time.Time, stallTime time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -197,6 +221,10 @@ func (c *commits) observe(groups map[string][]GroupPartition, now time.Time, sta
 				}
 			case recent:
 				is.progress = Advancing
+			}
+			is.advanceWindow(was, offsetsAt{g.Current, g.End, now})
+			if window := now.Sub(is.older.at); window > 0 {
+				list[i].Window, list[i].CurrentBefore, list[i].EndBefore = window, is.older.current, is.older.end
 			}
 			c.seen[key] = is
 			list[i].Progress, list[i].Idle = is.progress, now.Sub(is.since)

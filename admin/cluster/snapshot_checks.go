@@ -297,7 +297,9 @@ func (s *Snapshot) Stored() []StoredReplica {
 func (s *Snapshot) undecidedGroups() (names []string) {
 	for name, list := range s.Groups {
 		if slices.ContainsFunc(list, func(g GroupPartition) bool {
-			return g.backlog() && g.Progress == ProgressUnknown && (g.Member != nil || Rebalancing(s.GroupStates[name]))
+			// A group that commits may still fall behind, until it reaches an earlier log end offset.
+			mayGrow := g.Progress == Advancing && g.Window > 0 && g.Window < DefaultStallTime && g.EndBefore-g.Current > 1
+			return g.backlog() && (g.Progress == ProgressUnknown || mayGrow) && (g.Member != nil || Rebalancing(s.GroupStates[name]))
 		}) {
 			names = append(names, name)
 		}

@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/lag"
 )
 
 func (d doctor) groupNames() []string { return slices.Sorted(maps.Keys(d.s.Groups)) }
@@ -24,41 +24,58 @@ func (d doctor) stalledGroups() []Finding {
 	var found []Finding
 	for _, name := range d.groupNames() {
 		rebalancing := cluster.Rebalancing(d.s.GroupStates[name])
-		stalled := slices.DeleteFunc(slices.Clone(d.s.Groups[name]), func(p cluster.GroupPartition) bool {
-			return p.Progress != cluster.Stalled || p.Member == nil && !rebalancing
-		})
+		stalled := lag.StalledPartitions(d.group(name))
 		if len(stalled) == 0 {
 			continue
 		}
 		f := Finding{Rule: "group_stalled", Severity: Warning, Inspect: d.describeGroup(name),
 			Advice: "check the consumer's log and threads, and restart it if it is stuck; ignore this if it commits less often or stores its offsets elsewhere"}
-		members, idle := map[string]bool{}, stalled[0].Idle
+		members := map[string]bool{}
 		for _, p := range stalled {
-			f.Subjects, idle = append(f.Subjects, name+" "+p.Partition.String()), min(idle, p.Idle)
+			f.Subjects = append(f.Subjects, name+" "+p.Partition.String())
 			if p.Member != nil {
 				members[fmt.Sprintf("%s at %s", p.Member.ClientID, strings.TrimPrefix(p.Member.ClientHost, "/"))] = true
 			}
 		}
 		backlog := "records and no committed offset"
-		if lag, known := cluster.TotalLag(stalled); known {
-			backlog = "lag " + lagText(lag, stalled)
+		if total, known := cluster.TotalLag(stalled); known {
+			backlog = "lag " + lagText(total, stalled)
 		}
 		clients := slices.Sorted(maps.Keys(members))
 		state := "its members heartbeat: " + strings.Join(clients[:min(len(clients), 3)], ", ")
 		if rebalancing {
 			state = "it is rebalancing"
 		}
-		f.Summary = fmt.Sprintf("group %s has not committed for at least %v on %s with %s; %s", name, cluster.FormatDuration(idle.Truncate(time.Second)), partitions(len(stalled)), backlog, state)
+		verdict := lag.Judge(lag.Group{State: d.s.GroupStates[name], Partitions: stalled})
+		f.Summary = fmt.Sprintf("group %s is %s, with %s; %s", name, verdict.Reason, backlog, state)
 		found = append(found, f)
 	}
 	return found
 }
 
-func lagText(lag int64, list []cluster.GroupPartition) string {
-	if cluster.UnknownLags(list) > 0 {
-		return fmt.Sprint("at least ", lag)
+func (d doctor) group(name string) lag.Group {
+	return lag.Group{State: d.s.GroupStates[name], Partitions: d.s.Groups[name]}
+}
+
+// growingGroups finds groups that commit, but consume less than is produced.
+func (d doctor) growingGroups() []Finding {
+	var found []Finding
+	for _, name := range d.groupNames() {
+		if verdict := lag.Judge(d.group(name)); verdict.Status == lag.Growing {
+			total, _ := cluster.TotalLag(d.s.Groups[name])
+			found = append(found, Finding{Rule: "group_lag_growing", Severity: Warning, Subjects: []string{name}, Inspect: d.describeGroup(name),
+				Summary: fmt.Sprintf("the lag of group %s is %d and %s", name, total, verdict.Reason),
+				Advice:  "add consumers, up to one per partition, or make them faster; ignore this during a short burst"})
+		}
 	}
-	return fmt.Sprint(lag)
+	return found
+}
+
+func lagText(total int64, list []cluster.GroupPartition) string {
+	if cluster.UnknownLags(list) > 0 {
+		return fmt.Sprint("at least ", total)
+	}
+	return fmt.Sprint(total)
 }
 
 // unattendedGroups finds lag that no member consumes, and lag that is not known.
@@ -70,8 +87,8 @@ func (d doctor) unattendedGroups() []Finding {
 		Advice: "bring the partitions' leaders back, or use a principal with Describe on the topics", Inspect: []string{d.command("group list")}}
 	for _, name := range d.groupNames() {
 		list := d.s.Groups[name]
-		if lag, _ := cluster.TotalLag(list); lag > 0 && d.s.GroupStates[name] == "Empty" {
-			empty.Subjects = append(empty.Subjects, fmt.Sprintf("%s (lag %s)", name, lagText(lag, list)))
+		if total, _ := cluster.TotalLag(list); lag.Unattended(d.group(name)) {
+			empty.Subjects = append(empty.Subjects, fmt.Sprintf("%s (lag %s)", name, lagText(total, list)))
 		}
 		for _, p := range list {
 			if p.End < 0 && p.Current >= 0 && p.Unknown() != "no_such_partition" {

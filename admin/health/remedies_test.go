@@ -134,3 +134,13 @@ func TestAStalledGroupIsNamedWithItsMember(t *testing.T) {
 	require.Equal(t, []string{"warning group_stalled"}, rules(found))
 	assert.Contains(t, found[0].Summary, "with lag 700; its members heartbeat: till at 10.0.0.7")
 }
+
+func TestAGroupThatFallsBehindIsReported(t *testing.T) {
+	s := whole()
+	p := &s.Groups["g"][0]
+	p.CurrentBefore, p.EndBefore, p.Current, p.End = 0, 500, 100, 900
+	p.Window, p.Progress, p.Member = cluster.DefaultStallTime, cluster.Advancing, &kadm.DescribedGroupMember{}
+	found, _ := Doctor(s, "h:1")
+	require.Equal(t, []string{"warning group_lag_growing"}, rules(found))
+	assert.Equal(t, "the lag of group g is 800 and growing, 40 records/s produced and 10 consumed", found[0].Summary)
+}

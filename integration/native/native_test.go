@@ -102,6 +102,8 @@ var varying = []struct {
 	{regexp.MustCompile(`("?port"?): \d+`), "$1: PORT"},
 	{regexp.MustCompile(`("?topic_id"?): "?[A-Za-z0-9_-]{22}"?`), "$1: TOPIC-ID"},
 	{regexp.MustCompile(`  id [A-Za-z0-9_-]{22}  `), "  id TOPIC-ID  "},
+	{regexp.MustCompile(`("?lag_seconds"?): \d+`), "$1: SECONDS"},
+	{regexp.MustCompile(`lag in time: \d.*`), "lag in time: DURATION"},
 	// How full this machine's disk is.
 	{regexp.MustCompile(`\[warning\] disk_nearly_full: .*\n(?:    .*\n)+\n`), ""},
 	{regexp.MustCompile(`    \{\n      "rule": "disk_nearly_full",\n(?:      .*\n)+    \},\n`), ""},

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/sirupsen/logrus"
 	"github.com/urfave/cli/v2"
@@ -22,6 +23,9 @@ func consoleCommand() *cli.Command {
 			&cli.StringFlag{Name: "users", Usage: "`FILE` with one user per line: name:viewer:password or name:operator:password"},
 			&cli.StringFlag{Name: "name", Usage: "`NAME` of the cluster on the console's pages (default: the bootstrap servers)"},
 			&cli.StringFlag{Name: "data-dir", Usage: "`DIR` for history and reassignment plans, with one subdirectory per cluster (default: $XDG_STATE_HOME/barnabas/console or ~/.local/state/barnabas/console)"},
+			&cli.DurationFlag{Name: "history-interval", Value: 30 * time.Second, Usage: "`DURATION` between samples of lag and rates, from 1s to 5m"},
+			&cli.StringFlag{Name: "history-retention", Value: "14d", Usage: "`DURATION` for which samples and events are kept"},
+			&cli.Int64Flag{Name: "history-max-bytes", Value: 500_000_000, Usage: "size limit of each cluster's history file, in `BYTES`; the oldest data is deleted first"},
 			&cli.StringFlag{Name: "zookeeper", Usage: "the cluster's ZooKeeper, as `HOST:PORT[,HOST:PORT...][/CHROOT]`, for the ZooKeeper page and groups with offsets in ZooKeeper"},
 			&cli.StringFlag{Name: "zk-tls-config-file", Usage: "properties `FILE` with the zookeeper.ssl.* configs"},
 			&cli.StringFlag{Name: "schema-registry", Usage: "`URL` of a schema registry, for decoding records"},
@@ -36,6 +40,9 @@ func consoleCommand() *cli.Command {
 				Listener: c.String("listen"), Bootstrap: c.String("bootstrap-server"),
 				CommandConfig: c.String("command-config"), Users: users, Version: c.App.Version, Log: log,
 				Name: c.String("name"), SchemaRegistry: console.SchemaRegistry{URL: c.String("schema-registry")},
+			}
+			if cfg.History, err = historyConfig(c); err != nil {
+				return err
 			}
 			webconsole.SetDataDir(&cfg, c.String("data-dir"))
 			if cfg.ZooKeeper, err = webconsole.ZooKeeper(c.String("zookeeper"), c.String("zk-tls-config-file")); err != nil {

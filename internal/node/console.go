@@ -45,6 +45,10 @@ func (n *Node) serveConsole(v *config.Values, users console.Users) error {
 		Version: n.opts.Version, Log: n.log.WithField("part", "console"),
 		Name: v.String("barnabas.console.cluster.name"),
 	}
+	cfg.History = console.HistoryConfig{
+		Interval: v.Millis("barnabas.console.history.interval.ms"), Retention: v.Millis("barnabas.console.history.retention.ms"),
+		MaxBytes: v.Int("barnabas.console.history.max.bytes"),
+	}
 	if cfg.DataDir, cfg.DataDirOptional, err = consoleDataDir(v.String("barnabas.console.data.dir"), v.LogDirs()); err != nil {
 		return err
 	}

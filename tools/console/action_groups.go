@@ -117,6 +117,9 @@ func resetCommand(in url.Values, scope []string, own bool) []string {
 			if d, err := time.ParseDuration(value); err == nil && !own && in.Get("way") == "by-duration" {
 				value = "PT" + strconv.FormatFloat(d.Seconds(), 'f', -1, 64) + "S" // Kafka takes only ISO 8601
 			}
+			if at, err := parseTime(value); err == nil && in.Get("way") == "to-datetime" {
+				value = at.UTC().Format("2006-01-02T15:04:05.000Z") // both tools require the milliseconds
+			}
 			words = append(words, value)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/zkgroups"
 )
 
 func toTopic(in url.Values) string { return link("/topic", "name", in.Get("topic")) }
@@ -234,13 +235,14 @@ func deleteTopicAction() action {
 			if t.Internal {
 				p.Warnings = append(p.Warnings, "This is an internal topic: deleting it loses all committed offsets or all transaction state.")
 			}
+			p.Warnings = append(p.Warnings, c.zooKeeperReaderWarnings(ctx, t.Name)...)
 			groups, err := c.allGroups(ctx, time.Second)
 			if err != nil {
 				p.Warnings = append(p.Warnings, "Could not list its consumer groups: "+err.Error())
 				return p, nil
 			}
 			for _, g := range groups.listed {
-				if slices.ContainsFunc(groups.partitions[g.Name], func(p cluster.GroupPartition) bool { return p.Partition.Topic == t.Name }) {
+				if g.Type != zkgroups.Type && slices.ContainsFunc(groups.partitions[g.Name], func(p cluster.GroupPartition) bool { return p.Partition.Topic == t.Name }) {
 					p.Warnings = append(p.Warnings, fmt.Sprintf("Group %s (%s) consumes it.", g.Name, groups.stateOf(g)))
 				}
 			}

@@ -1,80 +1,246 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"html/template"
+	"maps"
 	"math"
+	"net/url"
 	"strings"
 	"time"
+
+	"barnabas/admin/cluster"
+	"barnabas/internal/history"
+	"barnabas/internal/lag"
 )
 
-// The chart of a lag is made here, as SVG: it can be read without script, and compared as text. Nothing in it comes from outside but numbers.
+// The server draws every chart as SVG, which needs no script. static/chart.js replaces it with a
+// uPlot chart of the same points, for hover and zoom.
 
-const (
-	chartWidth, chartHeight = 1200, 170
-	plotLeft, plotRight     = 70, 1190
-	plotTop, plotBottom     = 10, 145
-	gapSeconds              = 3 * int64(keepPace/time.Second) // longer than that nobody looked
-)
-
-// lagChart draws the last hour before now. Where nobody looked the line is broken.
-func lagChart(list []sample, now time.Time) template.HTML {
-	end := now.Unix()
-	from := end - int64(time.Hour.Seconds())
-	most := int64(0)
-	for _, s := range list {
-		most = max(most, s.lag)
-	}
-	top := niceTop(most)
-	x := func(at int64) float64 {
-		return plotLeft + float64(at-from)/float64(end-from)*(plotRight-plotLeft)
-	}
-	y := func(lag int64) float64 {
-		return plotBottom - float64(lag)/float64(top)*(plotBottom-plotTop)
-	}
-	var out strings.Builder
-	fmt.Fprintf(&out, `<svg class="chart" viewBox="0 0 %d %d" role="img" aria-label="lag over the last hour, at most %d records" data-testid="lag-chart">`, chartWidth, chartHeight, most)
-	for i := range 3 {
-		value := top * int64(i) / 2
-		fmt.Fprintf(&out, `<line class="grid" x1="%d" x2="%d" y1="%.1f" y2="%.1f"/><text x="%d" y="%.1f" text-anchor="end">%s</text>`, plotLeft, plotRight, y(value), y(value), plotLeft-8, y(value)+4, number(value))
-	}
-	for minutes := int64(60); minutes >= 0; minutes -= 15 {
-		label, anchor := fmt.Sprintf("%d min ago", minutes), "middle"
-		if minutes == 0 {
-			label, anchor = "now", "end"
-		}
-		fmt.Fprintf(&out, `<text x="%.1f" y="%d" text-anchor="%s">%s</text>`, x(end-minutes*60), plotBottom+18, anchor, label)
-	}
-	for _, run := range runs(list, from) {
-		var points strings.Builder
-		for i, s := range run {
-			if i > 0 {
-				points.WriteByte(' ')
-			}
-			fmt.Fprintf(&points, "%.1f,%.1f", x(s.at), y(s.lag))
-		}
-		first, last := x(run[0].at), x(run[len(run)-1].at)
-		fmt.Fprintf(&out, `<polygon class="area" points="%.1f,%d %s %.1f,%d"/><polyline class="line" points="%s"/>`, first, plotBottom, points.String(), last, plotBottom, points.String())
-		fmt.Fprintf(&out, `<circle cx="%.1f" cy="%.1f" r="2.2" fill="currentColor"/>`, last, y(run[len(run)-1].lag))
-	}
-	out.WriteString("</svg>")
-	return template.HTML(out.String()) //nolint:gosec // numbers only
+// charts is the data of the template "charts": the range selector and all charts of one series.
+type charts struct {
+	Period  period
+	Ranges  []rangeLink
+	Path    string
+	Hidden  map[string]string // the page's other parameters, for the form
+	URL     string            // of the points as JSON
+	Refresh int               // seconds between reloads of the points; 0 for a fixed period
+	Figures []chartFigure
+	Fault   error
 }
 
-// runs are the pieces of a series between which nobody looked.
-func runs(list []sample, from int64) [][]sample {
-	var all [][]sample
-	for _, s := range list {
-		if s.at < from {
-			continue
-		}
-		if n := len(all); n > 0 && s.at-all[n-1][len(all[n-1])-1].at <= gapSeconds {
-			all[n-1] = append(all[n-1], s)
-			continue
-		}
-		all = append(all, []sample{s})
+type rangeLink struct {
+	Title, Address string
+	Current        bool
+}
+
+// chartSpec describes one chart.
+type chartSpec struct {
+	ID, Title string
+	Unit      string // count, rate, bytes, byte-rate, seconds or offset
+	Lines     []chartLine
+}
+
+type chartLine struct {
+	Field, Label string // Field is the name in JSON
+	index        int    // in history.Values
+}
+
+type chartFigure struct {
+	chartSpec
+	Summary string
+	SVG     template.HTML
+}
+
+var (
+	trafficCharts = []chartSpec{
+		{"messages", "Messages in", "rate", []chartLine{{"messages_per_second", "Messages", history.MessageRate}}},
+		{"bytes", "Bytes in", "byte-rate", []chartLine{{"bytes_per_second", "Bytes", history.ByteRate}}},
+		{"size", "Size on disk", "bytes", []chartLine{{"size_bytes", "Size", history.Size}}},
 	}
-	return all
+	groupCharts = []chartSpec{
+		{"lag", "Lag in records", "count", []chartLine{{"lag", "Lag", history.Lag}}},
+		{"lag-time", "Lag in time", "seconds", []chartLine{{"lag_seconds", "Lag", history.LagSeconds}}},
+		{"offsets", "Offsets", "offset", []chartLine{{"committed_offset", "Committed", history.Committed}, {"log_end_offset", "Log end", history.LogEnd}}},
+	}
+)
+
+func chartsOf(kind history.Kind) []chartSpec {
+	if kind == history.Group || kind == history.ZooKeeperGroup {
+		return groupCharts
+	}
+	return trafficCharts
+}
+
+// value is a line's value at a point, or negative if it is unknown.
+func (s chartSpec) value(line chartLine, p history.Point) float64 {
+	if s.Unit == "rate" {
+		return float64(p.Values[line.index]) / 1000
+	}
+	return float64(p.Values[line.index])
+}
+
+// period is the time range that a page shows, from the parameter range, or from and to.
+type period struct {
+	From, To time.Time
+	Range    string // "" for a fixed period
+}
+
+var ranges = []struct {
+	name   string
+	length time.Duration
+}{{"1h", time.Hour}, {"6h", 6 * time.Hour}, {"24h", 24 * time.Hour}, {"7d", 7 * 24 * time.Hour}, {"14d", 14 * 24 * time.Hour}}
+
+const formTime = "2006-01-02T15:04:05"
+
+// FromText is the value of the form's field.
+func (p period) FromText() string { return p.From.Format(formTime) }
+
+// ToText is the value of the form's field.
+func (p period) ToText() string { return p.To.Format(formTime) }
+
+func periodOf(q question, now time.Time) (p period, err error) {
+	p.To = now.UTC().Truncate(time.Second)
+	if q.get("from")+q.get("to") == "" {
+		p.Range = cmp.Or(q.get("range"), ranges[0].name)
+		for _, r := range ranges {
+			if r.name == p.Range {
+				p.From = p.To.Add(-r.length)
+				return p, nil
+			}
+		}
+		return p, bad("%.40q is not a range: use 1h, 6h, 24h, 7d or 14d", p.Range)
+	}
+	if p.From, err = parseTime(q.get("from")); err == nil && q.get("to") != "" {
+		p.To, err = parseTime(q.get("to"))
+	}
+	if p.From, p.To = p.From.UTC(), p.To.UTC(); err == nil && p.From.Unix() >= p.To.Unix() {
+		err = bad("the period must end after it starts")
+	}
+	return p, err
+}
+
+const chartPoints = 720
+
+// points reads a series, thinned to what a chart can show.
+func (c *Console) points(key history.Key, p period) ([]history.Point, error) {
+	if c.keeper.store == nil {
+		return nil, c.keeper.historyFault()
+	}
+	points, err := c.keeper.store.Read(key, p.From.Unix(), p.To.Unix())
+	return history.Thin(key.Kind, points, (p.To.Unix()-p.From.Unix())/chartPoints), err
+}
+
+// charts draws a series for the period that q asks for. The error is that of a bad period. Charts
+// are not part of live regions, so a refresh of those gets nil.
+func (c *Console) charts(q question, key history.Key) (*charts, error) {
+	p, err := periodOf(q, time.Now())
+	if err != nil || q.again {
+		return nil, err
+	}
+	d := &charts{Period: p, Path: q.path, Hidden: map[string]string{}}
+	others := url.Values{}
+	for name := range q.values {
+		if name != "range" && name != "from" && name != "to" {
+			others.Set(name, q.get(name))
+			d.Hidden[name] = q.get(name)
+		}
+	}
+	for _, r := range ranges {
+		values := maps.Clone(others)
+		values.Set("range", r.name)
+		d.Ranges = append(d.Ranges, rangeLink{r.name, q.path + "?" + values.Encode() + "#charts", r.name == p.Range})
+	}
+	address := []any{"kind", seriesKinds[key.Kind], "name", key.Name, "topic", key.Topic, "format", "json"}
+	if p.Range == "" {
+		d.URL = link("/history", append(address, "from", p.FromText(), "to", p.ToText())...)
+	} else {
+		d.URL, d.Refresh = link("/history", append(address, "range", p.Range)...), int(c.History.interval().Seconds())
+	}
+	points, err := c.points(key, p)
+	d.Fault = cmp.Or(err, c.keeper.historyFault())
+	for _, spec := range chartsOf(key.Kind) {
+		d.Figures = append(d.Figures, spec.draw(points, p))
+	}
+	return d, nil
+}
+
+const (
+	chartWidth, chartHeight = 440, 190
+	plotLeft, plotRight     = 66, 432
+	plotTop, plotBottom     = 10, 165
+)
+
+// draw puts only numbers and constants into the SVG.
+func (s chartSpec) draw(points []history.Point, p period) chartFigure {
+	low, peak, peakAt := math.Inf(1), -1.0, int64(0)
+	for _, point := range points {
+		for _, line := range s.Lines {
+			if v := s.value(line, point); v >= 0 {
+				if low = min(low, v); v > peak {
+					peak, peakAt = v, point.To
+				}
+			}
+		}
+	}
+	f := chartFigure{chartSpec: s, Summary: "no data in this period"}
+	switch {
+	case peak < 0:
+		low = 0
+	case s.Unit == "offset":
+		f.Summary = "summed over partitions"
+	default:
+		low, f.Summary = 0, fmt.Sprintf("peak %s at %s", s.format(peak), time.Unix(peakAt, 0).UTC().Format("Jan 2 15:04"))
+	}
+	from, to, span := p.From.Unix(), p.To.Unix(), float64(niceTop(int64(math.Ceil(peak-low))))
+	x := func(at int64) float64 {
+		return plotLeft + float64(min(max(at, from), to)-from)/float64(to-from)*(plotRight-plotLeft)
+	}
+	y := func(v float64) float64 { return plotBottom - (v-low)/span*(plotBottom-plotTop) }
+	var out strings.Builder
+	fmt.Fprintf(&out, `<svg viewBox="0 0 %d %d" role="img" aria-label="%s: %s">`, chartWidth, chartHeight, s.Title, f.Summary)
+	for i, anchor := range []string{"start", "middle", "end"} {
+		v, at := low+span*float64(i)/2, from+(to-from)*int64(i)/2
+		fmt.Fprintf(&out, `<line x1="%d" x2="%d" y1="%.1f" y2="%.1f"/><text x="%d" y="%.1f" text-anchor="end">%s</text>`, plotLeft, plotRight, y(v), y(v), plotLeft-6, y(v)+4, s.format(v))
+		fmt.Fprintf(&out, `<text x="%.1f" y="%d" text-anchor="%s">%s</text>`, x(at), plotBottom+18, anchor, time.Unix(at, 0).UTC().Format("Jan 2 15:04"))
+	}
+	for i, line := range s.Lines {
+		var path strings.Builder
+		last := int64(-1)
+		for _, point := range points {
+			v := s.value(line, point)
+			if v < 0 {
+				continue
+			}
+			if point.From != last { // a gap
+				fmt.Fprintf(&path, "M%.1f,%.1f", x(point.From), y(v))
+			}
+			fmt.Fprintf(&path, "L%.1f,%.1f", x(point.To), y(v))
+			last = point.To
+		}
+		fmt.Fprintf(&out, `<path class="line-%d" d="%s"/>`, i+1, path.String())
+	}
+	f.SVG = template.HTML(out.String() + "</svg>") //nolint:gosec // see above
+	return f
+}
+
+func (s chartSpec) format(v float64) string {
+	switch s.Unit {
+	case "rate":
+		return rate{Messages: cluster.Rate{PerSecond: v, Known: true}}.MessagesText()
+	case "byte-rate":
+		return cluster.ByteCount(int64(v)) + "/s"
+	case "bytes":
+		return cluster.ByteCount(int64(v))
+	case "seconds":
+		return lag.FormatDuration(time.Duration(v) * time.Second)
+	case "offset":
+		if v >= 1e7 {
+			return fmt.Sprintf("%.5g M", v/1e6)
+		}
+	}
+	return number(int64(v))
 }
 
 // niceTop is the end of the scale: 2, 4, 6, 8 or 10 times a power of ten, so that half of it is a whole number too.

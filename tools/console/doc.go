@@ -4,8 +4,8 @@
 // here and can be read without script; the script swaps rows in. A page is one file, with its data and its template beside it in templates/, and one line in the table of pages.go; an action
 // likewise, in the table of actions.go.
 //
-// Nothing is asked while nobody looks: what pages need is read when it is needed and shared for a moment (shared.go), streams of the same view share one loop (live.go), and the keeper of
-// lag and events (keeper.go) rests when nobody has looked for an hour.
+// What pages need is read on demand and shared for a moment (shared.go), and streams of the same view
+// share one loop (live.go). The recorder (recorder.go) samples lag and rates into internal/history.
 //
 // Names, settings and records come from strangers. They reach pages through html/template alone, and are never run, matched as expressions or taken for HTML; see security.go for who may ask
 // and act.

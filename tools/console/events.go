@@ -5,20 +5,14 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/history"
 )
 
-// event is something that happened to the cluster, as far as it was looked at, or that somebody did here.
-type event struct {
-	At   time.Time
-	Kind string // what it is about: zookeeper, broker, controller, isr, leader, topic, move, action
-	Text string
-	Bad  bool
-	Who  string // who did it; "" of what was seen
-}
+// event is a change that was observed in the cluster, or an action of a user.
+type event = history.Event
 
 const mostEvents = 500
 

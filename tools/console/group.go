@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"html/template"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -12,10 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/zkgroups"
 )
 
 func groupPage() page {
-	return page{path: "/group", title: "Group", file: "group.html", under: "/groups", pace: 2 * time.Second, live: []string{"state", "chart", "partitions", "members"}, data: group}
+	return page{path: "/group", title: "Group", file: "group.html", under: "/groups", pace: 2 * time.Second, live: []string{"state", "partitions", "members"}, data: group}
 }
 
 // groupData is one group with all that it reads.
@@ -25,9 +26,8 @@ type groupData struct {
 	Strategy    string
 	Partitions  pageOf[groupPartitionRow]
 	Members     []memberRow
-	Chart       template.HTML // of chart.go
-	Topics      []string
-	Topic       string // whose lag the chart shows; "" is all
+	Charts      *charts
+	TopicLinks  []rangeLink
 }
 
 func (d *groupData) title() string { return d.Row.Name }
@@ -56,7 +56,9 @@ func group(ctx context.Context, c *Console, q question) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	at := slices.IndexFunc(g.listed, func(one cluster.ListedGroup) bool { return one.Name == name })
+	at := slices.IndexFunc(g.listed, func(one cluster.ListedGroup) bool {
+		return groupName(one) == name && (one.Type == zkgroups.Type) == (q.get("storage") == zkgroups.Type)
+	})
 	if at < 0 {
 		if err := c.missingGroups(ctx); err != nil {
 			return nil, fmt.Errorf("the state of group %s is unknown: %w", name, err)
@@ -65,23 +67,38 @@ func group(ctx context.Context, c *Console, q question) (any, error) {
 	}
 	only := *g
 	only.listed = g.listed[at : at+1]
-	told := g.described[name]
-	d := &groupData{Row: groupRows(&only, &c.keeper)[0], Coordinator: told.Coordinator.NodeID, Strategy: told.Protocol, Topic: q.get("topic")}
+	key := g.listed[at].Name
+	told := g.described[key]
+	d := &groupData{Row: groupRows(&only, &c.keeper)[0], Coordinator: told.Coordinator.NodeID, Strategy: told.Protocol}
 	var rows []groupPartitionRow
-	for _, p := range g.partitions[name] {
+	topics := []string{""}
+	for _, p := range g.partitions[key] {
 		rows = append(rows, groupPartitionRowOf(p))
-		if n := len(d.Topics); n == 0 || d.Topics[n-1] != p.Partition.Topic {
-			d.Topics = append(d.Topics, p.Partition.Topic)
+		if topics[len(topics)-1] != p.Partition.Topic {
+			topics = append(topics, p.Partition.Topic)
 		}
 	}
-	d.Partitions = paged(rows, q)
-	d.Members = memberRows(told.Members)
-	topic := d.Topic
-	if len(d.Topics) < 2 {
-		topic = "" // its lag is the group's
+	d.Partitions, d.Members = paged(rows, q), memberRows(told.Members)
+	if d.Row.InZooKeeper() {
+		for i, m := range d.Members {
+			d.Members[i].Partitions = zkgroups.Owned(m.ID, g.partitions[key])
+		}
 	}
-	d.Chart = lagChart(c.keeper.lagOf(name, topic), time.Now())
-	return d, nil
+	if len(topics) > 2 {
+		d.TopicLinks = topicLinks(q, topics)
+	}
+	d.Charts, err = c.charts(q, groupSeries(g.listed[at], q.get("topic")))
+	return d, err
+}
+
+// topicLinks select the topic that the charts show, and keep the period.
+func topicLinks(q question, topics []string) (links []rangeLink) {
+	for _, topic := range topics {
+		values := maps.Clone(q.values)
+		values.Set("topic", topic)
+		links = append(links, rangeLink{cmp.Or(topic, "All topics"), q.path + "?" + values.Encode(), topic == q.get("topic")})
+	}
+	return links
 }
 
 func groupPartitionRowOf(p cluster.GroupPartition) groupPartitionRow {

@@ -3,11 +3,12 @@ package console
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/lag"
+	"barnabas/internal/zkgroups"
 )
 
 func groupsPage() page {
@@ -28,6 +29,7 @@ var groupChips = []chip[groupRow]{
 	{Name: "behind", Title: "behind", is: func(g groupRow) bool { return g.Lag > 0 }},
 	{Name: "empty", Title: "without members", is: func(g groupRow) bool { return g.Members == 0 }},
 	{Name: "unknown", Title: "lag unknown", is: func(g groupRow) bool { return !g.Known || g.Unknown > 0 }},
+	{Name: "zookeeper", Title: "offsets in ZooKeeper", is: groupRow.InZooKeeper},
 }
 
 func groups(ctx context.Context, c *Console, q question) (any, error) {
@@ -64,6 +66,39 @@ type groupRow struct {
 	Bad               bool
 	Undecided         bool // neither shown to be fine nor Bad
 	Fault             string
+	Age, CatchUp      time.Duration // lag in time, and time to catch up; negative: unknown
+}
+
+// InZooKeeper tells whether the group keeps its offsets there.
+func (g groupRow) InZooKeeper() bool { return g.Type == zkgroups.Type }
+
+// ID is unique although a group in ZooKeeper may have the name of another.
+func (g groupRow) ID() string {
+	if g.InZooKeeper() {
+		return "zookeeper-group-" + g.Name
+	}
+	return "group-" + g.Name
+}
+
+// Address is that of the group's page.
+func (g groupRow) Address() string {
+	if g.InZooKeeper() {
+		return link("/group", "name", g.Name, "storage", zkgroups.Type)
+	}
+	return link("/group", "name", g.Name)
+}
+
+// AgeText is the lag in time.
+func (g groupRow) AgeText() string { return durationText(g.Age) }
+
+// CatchUpText is the time to catch up.
+func (g groupRow) CatchUpText() string { return durationText(g.CatchUp) }
+
+func durationText(d time.Duration) string {
+	if d < 0 {
+		return "–"
+	}
+	return lag.FormatDuration(d)
 }
 
 // LagText marks a sum that leaves out partitions.
@@ -82,22 +117,28 @@ func (g groupRow) LagText() string {
 // groupRows are all groups, those that need attention first, then by lag.
 func groupRows(g *groupsPicture, k *keeper) []groupRow {
 	var rows []groupRow
+	ages := k.current().ages
 	for _, one := range g.listed {
-		partitions := g.partitions[one.Name]
-		row := groupRow{Name: one.Name, State: g.stateOf(one), Type: one.Type, Members: len(g.described[one.Name].Members)}
-		topics := map[string]bool{}
-		for _, p := range partitions {
-			topics[p.Partition.Topic] = true
+		partitions, v := g.partitions[one.Name], g.verdict(one)
+		row := groupRow{
+			Name: groupName(one), State: g.stateOf(one), Type: one.Type, Members: len(g.described[one.Name].Members),
+			Unknown: cluster.UnknownLags(partitions), Trend: v.Trend, Verdict: v.Reason, Bad: v.Bad, Undecided: v.Undecided(), CatchUp: v.CatchUp, Age: -1,
 		}
-		row.Topics = len(topics)
 		row.Lag, row.Known = cluster.TotalLag(partitions)
-		if row.Unknown = cluster.UnknownLags(partitions); unknownEnds(partitions) == 0 {
-			row.Trend = trend(k.lagOf(one.Name, ""))
+		topics := lag.ByTopic(partitions)
+		row.Topics = len(topics)
+		topic := ""
+		if len(topics) == 1 { // also on a topic's page, which leaves out the others
+			topic = partitions[0].Partition.Topic
+		}
+		if age, measured := ages[one.Name][topic]; v.Status == lag.CaughtUp {
+			row.Age = 0
+		} else if measured && age != 0 { // 0 is from before this lag
+			row.Age = age
 		}
 		if err := g.failures[one.Name]; err != nil {
 			row.Fault = err.Error()
 		}
-		row.judge(partitions)
 		rows = append(rows, row)
 	}
 	slices.SortStableFunc(rows, func(a, b groupRow) int {
@@ -109,77 +150,6 @@ func groupRows(g *groupsPicture, k *keeper) []groupRow {
 	return rows
 }
 
-// trend compares the end of a series with where it was some minutes before: a change of a tenth counts.
-func trend(list []sample) int {
-	const minutes = 3
-	if len(list) < 2 {
-		return 0
-	}
-	last := list[len(list)-1]
-	first := list[0]
-	for _, s := range list {
-		if last.at-s.at >= minutes*60 {
-			first = s
-		}
-	}
-	switch change := last.lag - first.lag; {
-	case change > first.lag/10:
-		return 1
-	case -change > first.lag/10:
-		return -1
-	}
-	return 0
-}
-
-// unknownEnds counts the partitions that exist and whose log end offset is not known.
-func unknownEnds(partitions []cluster.GroupPartition) (n int) {
-	for _, p := range partitions {
-		if p.End < 0 && p.Unknown() != "no_such_partition" {
-			n++
-		}
-	}
-	return n
-}
-
-// judge sets the verdict. A group is fine only if it has no lag or was seen to make progress.
-func (g *groupRow) judge(partitions []cluster.GroupPartition) {
-	stalled, idle, committing, waiting := 0, time.Duration(0), false, false
-	for _, p := range partitions {
-		lag, _ := p.Lag()
-		switch {
-		case p.Progress == cluster.Stalled && (p.Member != nil || cluster.Rebalancing(g.State)):
-			stalled, idle = stalled+1, max(idle, p.Idle)
-		case lag <= 1:
-		case p.Progress == cluster.Advancing:
-			committing = true
-		default:
-			waiting = true
-		}
-	}
-	switch {
-	case g.Fault != "":
-		g.Verdict, g.Bad = "unknown: "+g.Fault, true
-	case unknownEnds(partitions) > 0:
-		g.Verdict, g.Bad = "log end offset unknown for "+plural(unknownEnds(partitions), "partition"), true
-	case stalled > 0:
-		g.Verdict, g.Bad = fmt.Sprintf("stalled, no commit on %s for %s s", plural(stalled, "partition"), number(int64(idle.Seconds()))), true
-	case cluster.Rebalancing(g.State):
-		g.Verdict, g.Undecided = "rebalancing", true
-	case g.Members == 0 && g.Lag > 0:
-		g.Verdict, g.Bad = "no members", true
-	case g.Unknown > 0:
-		g.Verdict, g.Undecided = "no committed offset for "+plural(g.Unknown, "partition")+" with records", true
-	case !g.Known:
-		g.Verdict, g.Undecided = "no committed offsets", true
-	case g.Lag == 0:
-		g.Verdict = "caught up"
-	case g.Trend > 0:
-		g.Verdict, g.Bad = "increasing", true
-	case waiting || !committing:
-		g.Verdict, g.Undecided = "no commit seen yet", true
-	case g.Trend < 0:
-		g.Verdict = "decreasing"
-	default:
-		g.Verdict = "steady, and committing"
-	}
+func (g *groupsPicture) verdict(one cluster.ListedGroup) lag.Verdict {
+	return lag.Judge(lag.Group{State: g.stateOf(one), Partitions: g.partitions[one.Name], Err: g.failures[one.Name]})
 }

@@ -1,96 +1,107 @@
 package console
 
 import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
+	"barnabas/internal/history"
 )
 
-// history is the lag of groups over the last hour: a ring of samples for each group, and for each of its topics. It is bounded in groups and topics by maxSeries; groups that are gone are
-// forgotten when their last sample has left the ring.
-type history struct{ series map[seriesKey]*ring }
-
-type seriesKey struct{ group, topic string } // topic "" is the whole group
-
-const (
-	samplePace = keepPace
-	samples    = int(time.Hour / samplePace)
-	maxSeries  = 4000 // of 6 kB each
-)
-
-// sample is a lag at a time.
-type sample struct {
-	at  int64 // Unix seconds
-	lag int64
+func historyPage() page {
+	return page{path: "/history", title: "History", file: "history.html", under: "/history", entry: true, data: historyOf, download: historyJSON}
 }
 
-// ring has the samples in order from next on.
-type ring struct {
-	list [samples]sample
-	next int
+// historyData is one series, by default the cluster's, and the events of a period. It needs no
+// broker, so it also shows deleted groups and topics, and a cluster that is down.
+type historyData struct {
+	Subject    string // "" for the cluster
+	Now        rate
+	Charts     *charts
+	Events     []event
+	MoreEvents bool
+	Search     string
+
+	document *seriesDocument
 }
 
-func (h *history) init() { h.series = map[seriesKey]*ring{} }
+// seriesKinds are the values of the parameter kind.
+var seriesKinds = []string{history.Topic: "topic", history.Broker: "broker", history.Cluster: "cluster", history.Group: "group", history.ZooKeeperGroup: "zookeeper-group"}
 
-// note adds a sample of each group, unless one was taken just now.
-func (h *history) note(g *groupsPicture) {
-	at := g.taken.Unix()
-	h.forget(at)
-	for name, partitions := range g.partitions {
-		if lag, known := cluster.TotalLag(partitions); known && unknownEnds(partitions) == 0 { // a partial sum would look like progress
-			h.add(seriesKey{name, ""}, sample{at, lag})
+// seriesDocument is a series as JSON. A point covers the period (from, to], in Unix seconds.
+type seriesDocument struct {
+	Version int              `json:"version"`
+	From    int64            `json:"from"`
+	To      int64            `json:"to"`
+	Points  []map[string]any `json:"points"`
+}
+
+const eventsPerPage = 300
+
+func historyOf(_ context.Context, c *Console, q question) (any, error) {
+	key := history.Key{Kind: history.Cluster}
+	if kind := q.get("kind"); kind != "" {
+		i := slices.Index(seriesKinds, kind)
+		if i < 0 {
+			return nil, bad("%.40q is not a kind of series: use %s", kind, strings.Join(seriesKinds[1:], ", "))
 		}
-		byTopic := map[string][]cluster.GroupPartition{}
-		for _, p := range partitions {
-			byTopic[p.Partition.Topic] = append(byTopic[p.Partition.Topic], p)
-		}
-		if len(byTopic) < 2 {
-			continue // it is the group's
-		}
-		for topic, some := range byTopic {
-			if lag, known := cluster.TotalLag(some); known && unknownEnds(some) == 0 {
-				h.add(seriesKey{name, topic}, sample{at, lag})
+		key = history.Key{Kind: history.Kind(i), Name: q.get("name"), Topic: q.get("topic")}
+	}
+	p, err := periodOf(q, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	d := &historyData{Now: c.rates().Total, Search: q.get("event")}
+	if q.get("format") == "json" {
+		points, err := c.points(key, p)
+		d.document = documentOf(key.Kind, points, p)
+		return d, err
+	}
+	if key.Kind != history.Cluster {
+		d.Subject = strings.TrimSpace(seriesKinds[key.Kind] + " " + key.Name + " " + key.Topic)
+	}
+	if d.Charts, err = c.charts(q, key); err != nil {
+		return nil, err
+	}
+	contains := matching(d.Search)
+	match := func(e event) bool { return contains(e.Kind + " " + e.Text + " " + e.Who) }
+	if c.keeper.store == nil {
+		d.Events = slices.DeleteFunc(c.keeper.recent(mostEvents), func(e event) bool {
+			return !match(e) || e.At.Before(p.From) || e.At.Unix() > p.To.Unix()
+		})
+	} else if d.Events, err = c.keeper.store.Events(p.From.Unix(), p.To.Unix(), eventsPerPage+1, match); err != nil {
+		d.Charts.Fault = err
+	}
+	d.MoreEvents, d.Events = len(d.Events) > eventsPerPage, d.Events[:min(len(d.Events), eventsPerPage)]
+	return d, nil
+}
+
+func documentOf(kind history.Kind, points []history.Point, p period) *seriesDocument {
+	d := &seriesDocument{Version: 1, From: p.From.Unix(), To: p.To.Unix(), Points: []map[string]any{}}
+	for _, point := range points {
+		fields := map[string]any{"from": point.From, "to": point.To}
+		for _, spec := range chartsOf(kind) {
+			for _, line := range spec.Lines {
+				fields[line.Field] = nil
+				if v := spec.value(line, point); v >= 0 {
+					fields[line.Field] = v
+				}
 			}
 		}
+		d.Points = append(d.Points, fields)
 	}
+	return d
 }
 
-func (h *history) add(key seriesKey, s sample) {
-	r := h.series[key]
-	if r == nil {
-		if len(h.series) >= maxSeries {
-			return
-		}
-		r = &ring{}
-		h.series[key] = r
+func historyJSON(_ *Console, w http.ResponseWriter, _ question, data any) bool {
+	document := data.(*historyData).document
+	if document == nil {
+		return false
 	}
-	if s.at-r.list[(r.next+samples-1)%samples].at < int64(samplePace.Seconds())-1 {
-		return
-	}
-	r.list[r.next] = s
-	r.next = (r.next + 1) % samples
-}
-
-func (h *history) forget(now int64) {
-	for key, r := range h.series {
-		if now-r.list[(r.next+samples-1)%samples].at > int64(time.Hour.Seconds()) {
-			delete(h.series, key)
-		}
-	}
-}
-
-// of is a series in order, without what is older than an hour before its end.
-func (h *history) of(group, topic string) []sample {
-	r := h.series[seriesKey{group, topic}]
-	if r == nil {
-		return nil
-	}
-	var list []sample
-	newest := r.list[(r.next+samples-1)%samples].at
-	for i := range samples {
-		if s := r.list[(r.next+i)%samples]; s.at > 0 && newest-s.at <= int64(time.Hour.Seconds()) {
-			list = append(list, s)
-		}
-	}
-	return list
+	w.Header().Set("Content-Type", "application/json; charset=utf-8")
+	_ = json.NewEncoder(w).Encode(document) // fails only if the client has disconnected
+	return true
 }

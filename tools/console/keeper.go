@@ -1,57 +1,54 @@
 package console
 
 import (
-	"context"
+	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/history"
 )
 
-// keeper keeps what one look does not tell: what has changed (events.go) and how lag went (history.go). It looks every ten seconds while somebody has been here within the hour, and what pages
-// read anyway counts too; the rest of the time nothing is asked, and history has a gap.
+// keeper holds what a single snapshot does not tell: events, rates, lag in time, and the history.
 type keeper struct {
-	mu      sync.Mutex
-	last    time.Time // when somebody was here
-	running bool
-	seen    *cluster.Snapshot
-	events  events
-	lags    history
-	pace    cluster.Pace // of the moves under way
+	store *history.Store // nil if it could not be opened; set before the first request
+
+	mu             sync.Mutex
+	fault          error // why nothing is being stored
+	zooKeeperFault error // why the groups in ZooKeeper could not be read
+	seen           *cluster.Snapshot
+	events         events
+	pace           cluster.Pace // of the running reassignments
+	latest         measurement
 }
 
-const (
-	keepPace  = 10 * time.Second
-	keepAfter = time.Hour
-)
-
-func (k *keeper) init() { k.lags.init() }
-
-func (k *keeper) visited() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.last = time.Now()
+// measurement is the recorder's latest result. Its maps are never changed.
+type measurement struct {
+	expires time.Time
+	rates   rates
+	ages    map[string]map[string]time.Duration // lag in time, by group and topic
 }
 
-// saw compares a snapshot with the one before it.
+// saw compares a snapshot with the previous one.
 func (k *keeper) saw(s *cluster.Snapshot) {
 	k.mu.Lock()
-	defer k.mu.Unlock()
+	var found []event
 	if k.seen != nil {
-		for _, e := range changes(k.seen, s) {
-			k.events.add(e)
-		}
+		found = changes(k.seen, s)
 	}
 	k.seen = s
 	if len(s.Moves) == 0 {
 		k.pace = cluster.Pace{}
-		return
+	} else {
+		left := int64(0)
+		for _, bytes := range cluster.BytesLeft(s.Stored(), s.Moves) {
+			left += bytes
+		}
+		k.pace.See(s.Taken, left)
 	}
-	left := int64(0)
-	for _, bytes := range cluster.BytesLeft(s.Stored(), s.Moves) {
-		left += bytes
-	}
-	k.pace.See(s.Taken, left)
+	k.mu.Unlock()
+	k.did(found...)
 }
 
 // progress is how fast moves go, by bytes a second, and how long they will take; 0 and "" where that cannot be said.
@@ -64,18 +61,18 @@ func (k *keeper) progress() (rate int64, remaining string, stalled bool) {
 	return int64(k.pace.Rate()), remaining, k.pace.Stalled()
 }
 
-// measured notes the lags of all groups.
-func (k *keeper) measured(g *groupsPicture) {
+// did records events. They are on disk when it returns, unless the history has a fault.
+func (k *keeper) did(list ...event) {
 	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.lags.note(g)
-}
-
-// did notes what somebody did here.
-func (k *keeper) did(e event) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.events.add(e)
+	for _, e := range list {
+		k.events.add(e)
+	}
+	k.mu.Unlock()
+	if k.store != nil && len(list) > 0 {
+		if err := k.store.AddEvents(list...); err != nil {
+			k.setFault(fmt.Errorf("cannot store events: %w", err))
+		}
+	}
 }
 
 // recent are the last events, the newest first.
@@ -85,45 +82,52 @@ func (k *keeper) recent(most int) []event {
 	return k.events.recent(most)
 }
 
-// lagOf is how the lag of a group went, and of one of its topics; "" is all of them.
-func (k *keeper) lagOf(group, topic string) []sample {
+// open takes over a store, and loads its latest events.
+func (k *keeper) open(store *history.Store) error {
+	stored, err := store.Events(0, time.Now().Unix(), mostEvents, nil)
+	slices.Reverse(stored)
+	for i := range stored {
+		stored[i].At = stored[i].At.Local()
+	}
+	k.store, k.events.list = store, stored
+	return err
+}
+
+func (k *keeper) close() {
+	if k.store != nil {
+		_ = k.store.Close() // every transaction is already on disk
+	}
+}
+
+// setFault tells whether the history was working until now.
+func (k *keeper) setFault(err error) (first bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.lags.of(group, topic)
+	first, k.fault = k.fault == nil, err
+	return first
 }
 
-// startKeeper begins to look regularly, unless that goes on already.
-func (c *Console) startKeeper() {
-	c.keeper.mu.Lock()
-	defer c.keeper.mu.Unlock()
-	if !c.keeper.running {
-		c.keeper.running = c.crew.start(c.keep)
-	}
-}
-
-// rests tells whether nobody has been here for long, and then lets another keeper begin.
-func (k *keeper) rests() bool {
+func (k *keeper) historyFault() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if time.Since(k.last) > keepAfter {
-		k.running = false
-	}
-	return !k.running
+	return k.fault
 }
 
-func (c *Console) keep() {
-	pace := time.NewTicker(keepPace)
-	defer pace.Stop()
-	for !c.keeper.rests() {
-		ctx, cancel := context.WithTimeout(c.running, readTime)
-		// What fails shows on the pages that are looked at.
-		_, _ = c.snapshot(ctx, keepPace)
-		_, _ = c.allGroups(ctx, keepPace)
-		cancel()
-		select {
-		case <-pace.C:
-		case <-c.running.Done():
-			return
-		}
-	}
+func (k *keeper) measured(m measurement) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.latest = m
 }
+
+// current is the latest measurement, or an empty one if the recorder has missed its samples.
+func (k *keeper) current() measurement {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if time.Now().After(k.latest.expires) {
+		return measurement{}
+	}
+	return k.latest
+}
+
+// rates returns the current rates. A topic or broker that is missing has the unknown zero value.
+func (c *Console) rates() rates { return c.keeper.current().rates }

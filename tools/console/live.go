@@ -173,8 +173,6 @@ func (c *Console) runView(ctx context.Context, v *view, p page, q question) {
 	pace := time.NewTicker(p.pace)
 	defer pace.Stop()
 	for {
-		c.keeper.visited()
-		c.startKeeper()
 		c.lookOnce(ctx, v, p, q, sums)
 		select {
 		case <-pace.C:

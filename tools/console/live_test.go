@@ -152,13 +152,3 @@ func TestAFailureIsNotKeptForLong(t *testing.T) {
 	slow.err = nil
 	assert.Equal(t, longestRest, slow.good(time.Second))
 }
-
-func TestTheKeeperRestsWhenNobodyWasHereForLong(t *testing.T) {
-	var k keeper
-	k.running = true
-	k.last = time.Now().Add(-keepAfter / 2)
-	assert.False(t, k.rests())
-	k.last = time.Now().Add(-2 * keepAfter)
-	assert.True(t, k.rests())
-	assert.False(t, k.running, "so that the next who comes starts another")
-}

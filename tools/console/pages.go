@@ -35,7 +35,7 @@ func allPages() []page {
 		overviewPage(),
 		brokersPage(), brokerPage(),
 		topicsPage(), topicPage(), topicConfigPage(), topicGroupsPage(), topicMessagesPage(),
-		groupsPage(), groupPage(),
+		groupsPage(), groupPage(), historyPage(),
 		movesPage(),
 		accessPage(),
 		doctorPage(),
@@ -117,7 +117,7 @@ func (c *Console) servePage(w http.ResponseWriter, r *http.Request, who user) {
 		c.serveFault(w, q, http.StatusForbidden, errors.New("this page requires signing in: "+c.guard.String()))
 		return
 	}
-	data, err := p.data(r.Context(), c, q)
+	data, err := p.data(withoutWaiting(r.Context(), p.pace > 0), c, q)
 	if err != nil {
 		c.serveFault(w, q, statusOf(err), err)
 		return

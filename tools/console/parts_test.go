@@ -53,53 +53,6 @@ func TestEventsAreBounded(t *testing.T) {
 	assert.Len(t, e.recent(10*mostEvents), mostEvents)
 }
 
-func lagAt(at time.Time, lag int64) *groupsPicture {
-	return &groupsPicture{taken: at, partitions: map[string][]cluster.GroupPartition{"g": {{Partition: plan.Partition{Topic: "t"}, Current: 0, End: lag}}}}
-}
-
-func TestLagOfAnHourIsKept(t *testing.T) {
-	var h history
-	h.init()
-	begin := time.Unix(1_800_000_000, 0)
-	for i := range 2 * samples {
-		h.note(lagAt(begin.Add(time.Duration(i)*samplePace), int64(i)))
-		h.note(lagAt(begin.Add(time.Duration(i)*samplePace+time.Second), -1)) // a page looked too
-	}
-	list := h.of("g", "")
-	require.Len(t, list, samples)
-	assert.Equal(t, int64(samples), list[0].lag)
-	assert.Equal(t, int64(2*samples-1), list[samples-1].lag)
-	h.forget(begin.Add(10 * time.Hour).Unix())
-	assert.Empty(t, h.series, "a group that is gone is forgotten")
-}
-
-func TestATrendIsAChangeOfATenthInMinutes(t *testing.T) {
-	assert.Equal(t, 0, trend(nil))
-	assert.Equal(t, 1, trend([]sample{{0, 100}, {180, 120}}))
-	assert.Equal(t, -1, trend([]sample{{0, 100}, {180, 80}}))
-	assert.Equal(t, 0, trend([]sample{{0, 100}, {180, 105}}))
-	assert.Equal(t, 0, trend([]sample{{0, 1}, {1000, 100}, {1180, 101}}), "what was longer ago does not count")
-}
-
-func TestTheNumberOfSeriesIsBounded(t *testing.T) {
-	var h history
-	h.init()
-	for i := range maxSeries + 10 {
-		h.add(seriesKey{group: fmt.Sprint(i)}, sample{at: 100})
-	}
-	assert.Len(t, h.series, maxSeries)
-}
-
-func TestTheChartBreaksWhereNobodyLooked(t *testing.T) {
-	now := time.Unix(1_800_003_600, 0)
-	list := []sample{{now.Unix() - 3600, 0}, {now.Unix() - 3590, 50}, {now.Unix() - 600, 100}, {now.Unix() - 590, 120}}
-	svg := string(lagChart(list, now))
-	assert.Equal(t, 2, strings.Count(svg, "<polyline"))
-	assert.Contains(t, svg, `<polyline class="line" points="70.0,145.0 73.1,111.2"/>`)
-	assert.Contains(t, svg, ">200</text>")
-	assert.NotContains(t, string(lagChart(nil, now)), "polyline")
-}
-
 func TestTheScaleEndsAtARoundNumber(t *testing.T) {
 	for most, top := range map[int64]int64{0: 2, 1: 2, 3: 4, 9: 10, 11: 20, 79: 80, 81: 100, 999: 1000, 1_000_001: 2_000_000} {
 		assert.Equal(t, top, niceTop(most), most)

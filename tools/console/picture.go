@@ -48,23 +48,28 @@ func (c *Console) thoroughSnapshot(ctx context.Context, oldest time.Duration) (*
 func (c *Console) allGroups(ctx context.Context, oldest time.Duration) (*groupsPicture, error) {
 	return c.picture.groups.get(ctx, c, oldest, func(ctx context.Context) (*groupsPicture, error) {
 		g := &groupsPicture{taken: time.Now()}
-		var err error
-		if g.listed, err = c.Cluster.Groups(ctx); err != nil || len(g.listed) == 0 {
-			return g, err
-		}
-		var names []string
-		for _, one := range g.listed {
-			names = append(names, one.Name)
-		}
-		if g.described, err = c.Cluster.DescribeGroups(ctx, names); err != nil {
-			return g, err
-		}
-		g.partitions, g.failures, err = c.Cluster.GroupsPartitions(ctx, g.described)
+		err := g.read(ctx, c.Cluster)
 		if err == nil {
-			c.keeper.measured(g)
+			c.addZooKeeperGroups(ctx, g)
 		}
 		return g, err
 	})
+}
+
+// read reads the groups that brokers coordinate.
+func (g *groupsPicture) read(ctx context.Context, from Cluster) (err error) {
+	if g.listed, err = from.Groups(ctx); err != nil || len(g.listed) == 0 {
+		return err
+	}
+	var names []string
+	for _, one := range g.listed {
+		names = append(names, one.Name)
+	}
+	if g.described, err = from.DescribeGroups(ctx, names); err != nil {
+		return err
+	}
+	g.partitions, g.failures, err = from.GroupsPartitions(ctx, g.described)
+	return err
 }
 
 // missingGroups is why allGroups may lack groups, or nil.
@@ -78,7 +83,7 @@ func (c *Console) missingGroups(ctx context.Context) error {
 	case s.OfflineCoordinators() > 0:
 		return cluster.ErrGroupsMissing
 	}
-	return nil
+	return c.keeper.missingZooKeeperGroups()
 }
 
 // staleness is why the leaders and ISRs in a snapshot may be out of date, or "".

@@ -38,6 +38,7 @@ type Config struct {
 	DataDir         string          // for this cluster's history and plans; "": nothing is stored
 	DataDirOptional bool            // an unusable DataDir is a warning, not an error
 	ZooKeeper       *zkstate.Config // nil: no access to ZooKeeper
+	History         HistoryConfig   // that of the first cluster applies to all
 	SchemaRegistry  SchemaRegistry
 	TLS             *tls.Config // nil: plain HTTP
 }
@@ -122,6 +123,9 @@ func (w debugWriter) Write(line []byte) (int, error) {
 
 // newConsoles creates one console per cluster. They share the limit on failed sign-ins.
 func newConsoles(first Config, more []Config, local bool) ([]*Console, error) {
+	if err := first.History.Check(); err != nil {
+		return nil, err
+	}
 	configs := append([]Config{first}, more...)
 	var consoles []*Console
 	for i, cfg := range configs {
@@ -151,7 +155,8 @@ func newConsoles(first Config, more []Config, local bool) ([]*Console, error) {
 		consoles = append(consoles, c)
 	}
 	for _, c := range consoles {
-		c.clusters = consoles
+		c.clusters, c.History = consoles, first.History
+		c.startRecorder()
 	}
 	return consoles, nil
 }
@@ -261,13 +266,13 @@ func newConsole(cfg Config) (*Console, error) {
 	c.clusters = []*Console{c}
 	c.guard = newGuard(cfg)
 	c.views.init()
-	c.keeper.init()
 	return c, nil
 }
 
 func (c *Console) close() {
 	c.stop()
 	c.crew.dismiss()
+	c.keeper.close()
 	c.session.close()
 	c.data.close() // last: it releases the directory to the next console
 }
@@ -310,8 +315,6 @@ func (c *Console) limited(serve handlerFunc) handlerFunc {
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), askTime)
 		defer cancel()
-		c.keeper.visited()
-		c.startKeeper()
 		serve(w, r.WithContext(ctx), who)
 	}
 }

@@ -23,6 +23,22 @@ const (
 	readTime         = 30 * time.Second
 )
 
+// A live page of a large cluster is first rendered from the previous reading, which the recorder
+// keeps recent. Its stream then sends the new one.
+const (
+	slowReading  = 100 * time.Millisecond
+	maxStaleness = defaultHistoryInterval + 10*time.Second
+)
+
+type noWaitKey struct{}
+
+func withoutWaiting(ctx context.Context, live bool) context.Context {
+	if !live {
+		return ctx
+	}
+	return context.WithValue(ctx, noWaitKey{}, true)
+}
+
 // get returns what is at most so old. load runs on a goroutine of its own, with a context that ends with running rather than with whoever happened to ask first.
 func (s *shared[T]) get(ctx context.Context, c *Console, oldest time.Duration, load func(ctx context.Context) (T, error)) (T, error) {
 	s.mu.Lock()
@@ -37,6 +53,10 @@ func (s *shared[T]) get(ctx context.Context, c *Console, oldest time.Duration, l
 			return s.value, context.Canceled
 		}
 		s.reading = reading
+	}
+	if ctx.Value(noWaitKey{}) != nil && s.err == nil && s.took > slowReading && time.Since(s.read) < maxStaleness {
+		defer s.mu.Unlock()
+		return s.value, nil
 	}
 	done := s.reading
 	s.mu.Unlock()

@@ -10,11 +10,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/lag"
+	"barnabas/internal/zkgroups"
 )
 
 type groupsDocument struct {
@@ -30,6 +33,7 @@ type groupLine struct {
 	Members *int64 `json:"members"`
 	Topics  *int64 `json:"topics"`
 	lagSum
+	groupStatus
 	Error *string `json:"error"`
 }
 
@@ -41,8 +45,8 @@ type lagSum struct {
 
 func lagSumOf(partitions []cluster.GroupPartition) lagSum {
 	sum := lagSum{Unknown: new(int64(cluster.UnknownLags(partitions)))}
-	if lag, ok := cluster.TotalLag(partitions); ok {
-		sum.Lag = &lag
+	if total, ok := cluster.TotalLag(partitions); ok {
+		sum.Lag = &total
 	}
 	return sum
 }
@@ -67,13 +71,13 @@ func (s lagSum) rank() int64 {
 }
 
 func (d *groupsDocument) show(w io.Writer) {
-	rows := [][]string{{"GROUP", "STATE", "TYPE", "MEMBERS", "TOPICS", "LAG"}}
+	rows := [][]string{{"GROUP", "STATE", "TYPE", "MEMBERS", "TOPICS", "LAG", "STATUS"}}
 	for _, g := range d.Groups {
-		lag := g.text()
+		total, status := g.text(), g.Reason
 		if g.Error != nil {
-			lag = "unknown: " + *g.Error
+			total, status = "unknown: "+*g.Error, "unknown"
 		}
-		rows = append(rows, []string{g.Group, orDash(g.State), orDash(g.Type), maybe(g.Members), maybe(g.Topics), lag})
+		rows = append(rows, []string{g.Group, orDash(g.State), orDash(g.Type), maybe(g.Members), maybe(g.Topics), total, status})
 	}
 	columns(w, rows)
 	showIncomplete(w, d.Incomplete)
@@ -100,14 +104,16 @@ func groupList() *cli.Command {
 
 The command fails when a broker does not respond, since its groups would be missing. When partitions of __consumer_offsets are offline it lists the other groups and exits with 6.
 
-Fields: groups (group, state, type, members, topics, lag, lag_unknown_partitions, error), incomplete.
+The status is the console's verdict: caught_up, steady, catching_up, growing, stalled, no_members, rebalancing or unknown. Progress takes two readings: use --observe or --watch. With --zookeeper, groups with offsets in ZooKeeper are listed too, with the type zookeeper.
+
+Fields: groups (group, state, type, members, topics, lag, lag_unknown_partitions, status, reason, catch_up_seconds, error), incomplete.
 
     barnabas group list --sort lag --top 10`,
-		flags: []cli.Flag{
+		flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "state", Usage: "only groups in one of these `STATES`, separated by commas"},
 			&cli.StringFlag{Name: "sort", Value: "name", Usage: "sort by name or lag (largest first)"},
 			topFlag(),
-		},
+		}, lagFlags()...),
 		run: listGroups,
 	}.build()
 }
@@ -121,9 +127,9 @@ func listGroups(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.IsSet("state") {
-		states := strings.Split(strings.ToLower(c.String("state")), ",")
-		groups = slices.DeleteFunc(groups, func(g cluster.ListedGroup) bool { return !slices.Contains(states, strings.ToLower(g.State)) })
+	states := strings.Split(strings.ToLower(c.String("state")), ",")
+	unwanted := func(g cluster.ListedGroup) bool {
+		return c.IsSet("state") && !slices.Contains(states, strings.ToLower(g.State))
 	}
 	d := &groupsDocument{Version: documentVersion, Groups: []groupLine{}}
 	offline, err := c.cluster.OfflineCoordinators(c.ctx)
@@ -133,23 +139,12 @@ func listGroups(c *call) (document, error) {
 	if offline > 0 {
 		d.Incomplete = words("%v", cluster.ErrGroupsMissing)
 	}
-	if len(groups) == 0 {
-		return d, exitIncomplete(d.Incomplete)
-	}
-	var names []string
-	for _, g := range groups {
-		names = append(names, g.Name)
-	}
-	told, err := c.cluster.AwaitGroups(c.ctx, names)
+	all, err := c.readGroups(slices.DeleteFunc(groups, unwanted))
 	if err != nil {
 		return nil, err
 	}
-	partitions, failures, err := c.cluster.GroupsPartitions(c.ctx, told)
-	if err != nil {
-		return nil, err
-	}
-	for _, g := range groups {
-		d.Groups = append(d.Groups, lineOf(g, told[g.Name], partitions[g.Name], failures[g.Name]))
+	for _, g := range slices.DeleteFunc(all.Listed, unwanted) {
+		d.Groups = append(d.Groups, lineOf(g, all.Described[g.Name], all.Partitions[g.Name], all.Failures[g.Name]))
 	}
 	if order == "lag" {
 		slices.SortStableFunc(d.Groups, func(a, b groupLine) int { return cmp.Compare(b.rank(), a.rank()) })
@@ -159,7 +154,8 @@ func listGroups(c *call) (document, error) {
 }
 
 func lineOf(g cluster.ListedGroup, told kadm.DescribedGroup, partitions []cluster.GroupPartition, failure error) groupLine {
-	line := groupLine{Group: g.Name, State: cmp.Or(told.State, g.State), Type: g.Type}
+	line := groupLine{Group: zkgroups.Name(g), State: cmp.Or(told.State, g.State), Type: g.Type}
+	line.groupStatus = statusOf(lag.Group{State: line.State, Partitions: partitions, Err: failure})
 	if told.Err == nil && told.State != "" {
 		line.Members = new(int64(len(told.Members)))
 	}
@@ -185,7 +181,10 @@ type describedGroup struct {
 	State       string       `json:"state"`
 	Strategy    string       `json:"assignment_strategy"`
 	Coordinator *coordinator `json:"coordinator"`
+	Storage     string       `json:"offset_storage"` // kafka or zookeeper
 	lagSum
+	LagSeconds *int64 `json:"lag_seconds"`
+	groupStatus
 	Members    []member         `json:"members"`
 	Partitions []groupPartition `json:"partitions"`
 	Error      *string          `json:"error"`
@@ -226,7 +225,7 @@ func (d *describedGroups) show(w io.Writer) {
 			fmt.Fprintf(w, "Group %s: %s\n", g.Group, *g.Error)
 			continue
 		}
-		fmt.Fprintf(w, "Group %s  %s  members %d  lag %s  strategy %s  coordinator %s (%d)\n", g.Group, g.State, len(g.Members), g.text(), orDash(g.Strategy), net.JoinHostPort(g.Coordinator.Host, strconv.Itoa(int(g.Coordinator.Port))), g.Coordinator.ID)
+		g.showHead(w)
 		if len(g.Members) > 0 {
 			rows := [][]string{{"MEMBER", "INSTANCE", "CLIENT", "HOST", "PARTITIONS"}}
 			for _, m := range g.Members {
@@ -238,11 +237,11 @@ func (d *describedGroups) show(w io.Writer) {
 		if len(g.Partitions) > 0 {
 			rows := [][]string{{"TOPIC", "PARTITION", "CURRENT", "END", "LAG", "MEMBER"}}
 			for _, p := range g.Partitions {
-				lag := maybe(p.Lag)
+				behind := maybe(p.Lag)
 				if p.Unknown != nil {
-					lag = "- (" + *p.Unknown + ")"
+					behind = "- (" + *p.Unknown + ")"
 				}
-				rows = append(rows, []string{p.Topic, strconv.Itoa(int(p.Partition)), maybe(p.Current), maybe(p.End), lag, text(p.Member)})
+				rows = append(rows, []string{p.Topic, strconv.Itoa(int(p.Partition)), maybe(p.Current), maybe(p.End), behind, text(p.Member)})
 			}
 			fmt.Fprintln(w)
 			columns(w, rows)
@@ -250,38 +249,70 @@ func (d *describedGroups) show(w io.Writer) {
 	}
 }
 
+func (g describedGroup) showHead(w io.Writer) {
+	fmt.Fprintf(w, "Group %s  %s  members %d  lag %s  ", g.Group, g.State, len(g.Members), g.text())
+	if g.Coordinator == nil {
+		fmt.Fprintln(w, "offsets in ZooKeeper")
+	} else {
+		fmt.Fprintf(w, "strategy %s  coordinator %s (%d)\n", orDash(g.Strategy), net.JoinHostPort(g.Coordinator.Host, strconv.Itoa(int(g.Coordinator.Port))), g.Coordinator.ID)
+	}
+	fmt.Fprintf(w, "Status: %s; lag in time: %s\n", g.Reason, lag.FormatDuration(time.Duration(orNone(g.LagSeconds))*time.Second))
+}
+
 func groupDescribe() *cli.Command {
 	return command{
 		name: "describe", usage: "show members, offsets and lag of groups", arguments: "GROUP...", least: 1, most: -1, watched: true,
 		help: `Shows groups, also those without members. The committed offset is read before the log end offset, so that no lag is negative. A lag that is not known is null, and lag_unknown says why: no_commit, no_such_partition, no_leader, leader_unreachable or not_authorized. The group's lag is then a lower bound, or null instead of 0.
 
-Fields of a group: group, state, assignment_strategy, coordinator (id, host, port), lag, lag_unknown_partitions, members, partitions, error.
+The status is as in group list. lag_seconds is the age of the oldest unconsumed record, and needs Read on the topics. With --zookeeper, a group of that name with offsets in ZooKeeper is shown too.
+
+Fields of a group: group, state, assignment_strategy, coordinator (id, host, port), offset_storage, lag, lag_unknown_partitions, lag_seconds, status, reason, catch_up_seconds, members, partitions, error.
 Fields of a member: member_id, group_instance_id, client_id, host, partitions.
 Fields of a partition: topic, partition, current_offset, log_end_offset, lag, lag_unknown, member_id, client_id, host.
 
     barnabas group describe billing --watch 5s`,
-		run: func(c *call) (document, error) {
-			names := slices.Compact(slices.Sorted(slices.Values(c.Args().Slice())))
-			told, err := c.cluster.AwaitGroups(c.ctx, names)
-			if err != nil {
-				return nil, err
-			}
-			partitions, failures, err := c.cluster.GroupsPartitions(c.ctx, told)
-			if err != nil {
-				return nil, err
-			}
-			d := &describedGroups{documentVersion, []describedGroup{}}
-			var failed []error
-			for _, name := range names {
-				d.Groups, failed = append(d.Groups, describedOf(name, told[name], partitions[name], failures[name])), append(failed, failures[name])
-			}
-			return d, exitOfFirst(failed)
-		},
+		flags: lagFlags(),
+		run:   describeGroups,
 	}.build()
 }
 
+func describeGroups(c *call) (document, error) {
+	names := slices.Compact(slices.Sorted(slices.Values(c.Args().Slice())))
+	var listed []cluster.ListedGroup
+	for _, name := range names {
+		listed = append(listed, cluster.ListedGroup{Name: name})
+	}
+	all, err := c.readGroups(listed)
+	if err != nil {
+		return nil, err
+	}
+	shown := slices.DeleteFunc(all.Listed, func(g cluster.ListedGroup) bool {
+		_, inZooKeeper := all.Described[zkgroups.Key(g.Name)]
+		return !slices.Contains(names, zkgroups.Name(g)) || inZooKeeper && cluster.Gone(all.Described[g.Name])
+	})
+	partitions := map[string][]cluster.GroupPartition{}
+	for _, g := range shown {
+		partitions[g.Name] = all.Partitions[g.Name]
+	}
+	ages := c.lagInTime(partitions)
+	d := &describedGroups{documentVersion, []describedGroup{}}
+	var failed []error
+	for _, g := range shown {
+		one := describedOf(zkgroups.Name(g), all.Described[g.Name], partitions[g.Name], all.Failures[g.Name])
+		if one.LagSeconds = knownSeconds(ages[g.Name]); g.Type == zkgroups.Type {
+			one.Storage, one.Coordinator = zkgroups.Type, nil
+			for i, m := range one.Members {
+				one.Members[i].Partitions = zkgroups.Owned(m.ID, partitions[g.Name])
+			}
+		}
+		d.Groups, failed = append(d.Groups, one), append(failed, all.Failures[g.Name])
+	}
+	return d, exitOfFirst(failed)
+}
+
 func describedOf(name string, told kadm.DescribedGroup, partitions []cluster.GroupPartition, failure error) describedGroup {
-	d := describedGroup{Group: name, Members: []member{}, Partitions: []groupPartition{}}
+	d := describedGroup{Group: name, Storage: "kafka", Members: []member{}, Partitions: []groupPartition{}}
+	d.groupStatus = statusOf(lag.Group{State: told.State, Partitions: partitions, Err: failure})
 	if failure != nil {
 		d.Error = words("%v", failure)
 		return d
@@ -293,8 +324,8 @@ func describedOf(name string, told kadm.DescribedGroup, partitions []cluster.Gro
 	slices.SortFunc(d.Members, func(a, b member) int { return cmp.Compare(a.ID, b.ID) })
 	for _, p := range partitions {
 		line := groupPartition{Topic: p.Partition.Topic, Partition: p.Partition.ID, Current: known(p.Current), End: known(p.End)}
-		if lag, ok := p.Lag(); ok {
-			line.Lag = &lag
+		if n, ok := p.Lag(); ok {
+			line.Lag = &n
 		} else {
 			line.Unknown = words("%s", p.Unknown())
 		}

@@ -172,7 +172,7 @@ ZooKeeper is checked through the brokers, so it need not be reachable from here.
 func doctorCommand() *cli.Command {
 	c := command{
 		name: "doctor", usage: "find current and likely problems, and the commands that fix them",
-		help: `Reports what health reports, and also: consumers that do not commit, groups with lag and no members, offsets out of range, stalled reassignments, leftover throttles, hanging transactions, replication factor 1, a min.insync.replicas that tolerates no failure, replicas in one rack or listed twice, uneven leaders, nearly full disks, retention that does not work as it seems, and unclean leader election. It changes nothing.
+		help: `Reports what health reports, and also: consumers that do not commit or fall behind, groups with lag and no members, offsets out of range, stalled reassignments, leftover throttles, hanging transactions, replication factor 1, a min.insync.replicas that tolerates no failure, replicas in one rack or listed twice, uneven leaders, nearly full disks, retention that does not work as it seems, and unclean leader election. It changes nothing.
 
 Each finding has advice. It has commands only if they can fix it now; they carry this call's connection flags and are written for a POSIX shell. While a group with lag or a reassignment has shown no progress, doctor observes it for up to --stall-time.
 

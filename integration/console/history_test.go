@@ -1,0 +1,200 @@
+package console
+
+import (
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"barnabas/integration/cluster"
+	"barnabas/internal/history"
+	"barnabas/zkstate"
+)
+
+// hourlyTopic creates a topic of one partition with ten records: the first is ten hours old, the
+// last one hour. It returns the time that the ages count from.
+func hourlyTopic(t *testing.T, c *cluster.Cluster, name string) time.Time {
+	t.Helper()
+	client, admin := connect(t, c)
+	_, err := admin.CreateTopic(t.Context(), 1, 3, nil, name)
+	require.NoError(t, err)
+	c.WaitWhole(t, name, 1, 3)
+	now := time.Now()
+	for age := 10; age > 0; age-- {
+		record := &kgo.Record{Topic: name, Timestamp: now.Add(-time.Duration(age) * time.Hour)}
+		require.NoError(t, client.ProduceSync(t.Context(), record).FirstErr())
+	}
+	return now
+}
+
+func commitOffset(t *testing.T, admin *kadm.Client, group, topic string, offset int64) {
+	t.Helper()
+	var offsets kadm.Offsets
+	offsets.AddOffset(topic, 0, offset, -1)
+	require.Eventually(t, func() bool { return admin.CommitAllOffsets(t.Context(), group, offsets) == nil }, patience, pollInterval)
+}
+
+func historyFile(p *consoleProcess) string {
+	return filepath.Join(p.DataDir, "test", "history", "history.db")
+}
+
+func responseBody(url string) string {
+	resp, err := http.Get(url)
+	if err != nil {
+		return err.Error()
+	}
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(resp.Body)
+	return string(body)
+}
+
+func runBarnabas(t *testing.T, args ...string) string {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), cluster.Binary(t), args...).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	return string(out)
+}
+
+func TestFindTheLaggingGroup(t *testing.T) {
+	c := sharedCluster(t)
+	hourlyTopic(t, c, "invoices")
+	_, admin := connect(t, c)
+	const lagging = "billing<img src=x>"
+	commitOffset(t, admin, "archiver", "invoices", 10)
+	commitOffset(t, admin, lagging, "invoices", 7)
+	zk, err := zkstate.Connect(zkstate.Config{Servers: c.ZooKeeper, Reads: true})
+	require.NoError(t, err)
+	defer zk.Close()
+	for _, path := range []string{"", "/offsets", "/offsets/invoices", "/offsets/invoices/0"} { // the name of another group
+		results, err := zk.Do(t.Context(), []zkstate.Op{zkstate.Create("/consumers/archiver"+path, []byte("8"))})
+		require.NoError(t, err)
+		require.NoError(t, results[0].Err)
+	}
+
+	p, b := startConsole(t, c, "--history-interval", "1s"), newTab(t)
+	b.open(p.URL + "/groups")
+	b.waitText(`tr.bad[id^="group-billing"]`, "3 h ")
+	b.waitText("tr#group-archiver", "caught up")
+	b.waitText("tr.bad#zookeeper-group-archiver", "ZooKeeper")
+	b.screenshot("groups")
+	b.follow(id("group-" + lagging))
+	b.waitText(id("verdict"), "Lag 3: no members")
+	b.waitText(id("lag-chart"), "peak 3 at")
+	assert.False(t, eval[bool](b, `!!document.querySelector("main img")`))
+	b.open(p.URL + "/group?name=archiver&storage=zookeeper")
+	b.waitText(id("verdict"), "Lag 2: no members")
+	b.waitText(id("lag-in-time"), "2 h ")
+	assert.False(t, eval[bool](b, fmt.Sprintf("!!document.querySelector(%q)", id("reset-offsets"))))
+	b.open(p.URL + "/do/delete-topic?topic=invoices")
+	b.follow(id("preview-button"))
+	b.waitText("main", "Group archiver (offsets in ZooKeeper) consumes it.")
+
+	at := []string{"--bootstrap-server", c.Bootstrap(), "--zookeeper", c.ZooKeeper}
+	assert.Regexp(t, `archiver +Empty +classic +0 +1 +0 +caught up\narchiver +Empty +zookeeper +0 +1 +2 +no members`, runBarnabas(t, append([]string{"group", "list", "--observe", "10ms"}, at...)...))
+	assert.Contains(t, runBarnabas(t, append([]string{"group", "describe", "archiver"}, at...)...), "lag 2  offsets in ZooKeeper\nStatus: no members; lag in time: 2 h ")
+}
+
+// writeLastNight stores 20 hours that end an hour ago, with a peak of lag and, later, a gap.
+func writeLastNight(t *testing.T, path, group string) (peak time.Time) {
+	store, err := history.Open(path, history.Options{NoSync: true})
+	require.NoError(t, err)
+	defer store.Close()
+	end := time.Now().Add(-time.Hour).Truncate(5 * time.Minute)
+	peak = end.Add(-9 * time.Hour)
+	for at := end.Add(-20 * time.Hour); at.Before(end); at = at.Add(5 * time.Minute) {
+		hours := at.Sub(peak).Hours()
+		if hours > 4 && hours < 6 {
+			continue
+		}
+		lag, logEnd := 2000+int64(418_000*math.Exp(-hours*hours)), int64(3e6+hours*2e5)
+		require.NoError(t, store.Append(history.Sample{From: at.Unix() - 300, To: at.Unix(), Series: map[history.Key]history.Values{
+			{Kind: history.Group, Name: group}: {lag, lag / 55, logEnd - lag, logEnd},
+			{Kind: history.Cluster}:            {55_000 + int64(9000*math.Sin(hours)), 61_000 + int64(9000*math.Sin(hours)), logEnd * 1100, history.Unknown},
+		}}))
+	}
+	require.NoError(t, store.AddEvents(history.Event{At: peak, Kind: "group", Text: "stalled: " + group, Bad: true}))
+	return peak
+}
+
+func TestReadLastNightsLagAfterARestart(t *testing.T) {
+	c := sharedCluster(t)
+	hourlyTopic(t, c, "shipments")
+	_, admin := connect(t, c)
+	commitOffset(t, admin, "warehouse", "shipments", 4)
+	p := startConsole(t, c, "--history-interval", "1s")
+	p.kill()
+	require.NoError(t, os.Remove(historyFile(p)))
+	peak := writeLastNight(t, historyFile(p), "warehouse")
+	p.start(t)
+	series := p.URL + "/history?kind=group&name=warehouse&format=json" // asks no broker
+	require.Eventually(t, func() bool { return strings.Contains(responseBody(series), `"lag":6,`) }, patience, pollInterval, "recorded without a visitor")
+	p.kill()
+	commitOffset(t, admin, "warehouse", "shipments", 10)
+	p.start(t)
+	assert.Contains(t, responseBody(series), `"lag":6,`)
+
+	b := newTab(t)
+	b.open(p.URL + "/group?name=warehouse")
+	b.follow(id("range-24h"))
+	b.waitFor(`"ready" in charts.dataset && document.querySelectorAll("#charts canvas").length === 3`)
+	b.waitText(id("lag-chart"), "peak 420\u202f000 at "+peak.UTC().Format("Jan 2 15:04"))
+	b.screenshot("group")
+	// mouse sends an event at a part of the chart's width.
+	mouse := func(kind string, part float64) {
+		b.with(id("lag-chart")+" .u-over", fmt.Sprintf(`e.dispatchEvent(new MouseEvent("mouseenter")); const r = e.getBoundingClientRect();
+			e.dispatchEvent(new MouseEvent(%q, {bubbles: true, movementX: 1, clientX: r.left + r.width * %f, clientY: r.top + 20}))`, kind, part))
+	}
+	mouse("mousemove", 0.25)
+	b.waitText(id("lag-chart")+" .lines", "Lag 2\u202f000")
+	mouse("mousedown", 0.25)
+	mouse("mousemove", 0.35)
+	mouse("mouseup", 0.35)
+	b.waitFor(`location.search.includes("from=") && "ready" in charts.dataset`)
+	b.waitText(id("lag-chart"), "peak 2\u202f000 at")
+	b.open(p.URL + "/history?range=24h")
+	b.waitText(id("events"), "stalled: warehouse")
+	b.waitFor(`"ready" in charts.dataset`)
+	b.screenshot("history")
+}
+
+func TestResetAGroupToATime(t *testing.T) {
+	c := sharedCluster(t)
+	now := hourlyTopic(t, c, "refunds")
+	_, admin := connect(t, c)
+	requireOffset := func(want int64, after string) {
+		offsets, err := admin.FetchOffsets(t.Context(), "ledger")
+		require.NoError(t, err)
+		require.Equal(t, want, offsets["refunds"][0].At, after)
+	}
+	commitOffset(t, admin, "ledger", "refunds", 10)
+	p, b := startConsole(t, c), newTab(t)
+	b.open(p.URL + "/group?name=ledger")
+	b.follow(id("reset-offsets"))
+	b.fill(id("field-way"), "to-datetime")
+	b.fill(id("field-value"), now.Add(-210*time.Minute).UTC().Format("2006-01-02T15:04"))
+	b.follow(id("preview-button"))
+	assert.Contains(t, b.text(id("preview")), "3 offsets are consumed again")
+	commands := eval[[]string](b, `[...document.querySelectorAll("pre.command")].map(e => e.textContent)`)
+	b.follow(id("do"))
+	requireOffset(7, "the console")
+	b.open(p.URL + "/history")
+	b.waitText(id("events"), "reset the offsets of group ledger")
+
+	require.Len(t, commands, 2)
+	for _, command := range commands {
+		commitOffset(t, admin, "ledger", "refunds", 10)
+		runBarnabas(t, strings.Fields(strings.Replace(strings.TrimPrefix(command, "barnabas "), ".sh", "", 1))...)
+		requireOffset(7, command)
+	}
+}

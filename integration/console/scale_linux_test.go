@@ -1,0 +1,157 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"barnabas/integration/cluster"
+	"barnabas/internal/history"
+	"barnabas/zkstate/zktest"
+)
+
+const (
+	partitionsPerTopic = 10
+	topicsPerGroup     = 5
+	sampleInterval     = 30 * time.Second // the default
+)
+
+func scaleTopic(n int) string { return fmt.Sprintf("topic-%05d", n) }
+
+func scaleGroup(topic int) string { return fmt.Sprintf("group-%04d", topic/topicsPerGroup) }
+
+// TestScale measures the history's size, the recorder's CPU time and page times on one real broker.
+// BARNABAS_CONSOLE_TOPICS=5000 gives 50,000 partitions and 1,000 groups. Times are only logged.
+func TestScale(t *testing.T) {
+	topics, err := strconv.Atoi(cmp.Or(os.Getenv("BARNABAS_CONSOLE_TOPICS"), "10"))
+	require.NoError(t, err)
+	samples, interval := 4, sampleInterval
+	if topics <= 10 {
+		interval = time.Second
+	}
+	c := cluster.Start(t, zktest.Embedded(t).Addr(), 1, map[string]string{"offsets.topic.num.partitions": "3", "zookeeper.session.timeout.ms": "40000"})
+	fillCluster(t, c, topics)
+	p := startConsole(t, c, "--history-interval", interval.String())
+	p.kill()
+	require.NoError(t, os.Remove(historyFile(p)))
+	fillHistory(t, historyFile(p), topics)
+	started := time.Now()
+	p.start(t)
+
+	awaitSamples := func(n int) {
+		url := p.URL + "/history?format=json&from=" + started.UTC().Format("2006-01-02T15:04:05")
+		require.Eventually(t, func() bool { return strings.Count(responseBody(url), `"size_bytes"`) >= n }, patience+time.Duration(n)*interval, time.Second)
+	}
+	awaitSamples(2)
+	console, broker := cpuTime(t, p.cmd.Process.Pid), cpuTime(t, c.Brokers[0].PID())
+	awaitSamples(2 + samples)
+	console, broker = (cpuTime(t, p.cmd.Process.Pid)-console)/time.Duration(samples), (cpuTime(t, c.Brokers[0].PID())-broker)/time.Duration(samples)
+	t.Logf("CPU per sample: console %v (%.1f %% of a core at the default interval; target 3 %%), broker %v including its idle work", console, 100*console.Seconds()/sampleInterval.Seconds(), broker)
+
+	info, err := os.Stat(historyFile(p))
+	require.NoError(t, err)
+	t.Logf("14 days on disk: %.1f MB (target 500 MB)", float64(info.Size())/1e6)
+	assert.LessOrEqual(t, info.Size(), int64(history.DefaultMaxBytes))
+
+	group := scaleGroup(0)
+	for _, path := range []string{
+		"/", "/brokers", "/topics", "/topic?name=" + scaleTopic(0), "/groups", "/group?range=14d&name=" + group,
+		"/history?range=14d", "/history?range=14d&format=json&kind=group&name=" + group,
+	} {
+		var times []time.Duration
+		for range 5 {
+			began := time.Now()
+			body := responseBody(p.URL + path)
+			times = append(times, time.Since(began).Round(time.Millisecond))
+			require.True(t, strings.Contains(body, "</html>") || strings.Contains(body, `"lag"`), "%s: %.200s", path, body)
+			require.NotContains(t, body, `data-testid="fault"`, path)
+			time.Sleep(interval / 60)
+		}
+		slices.Sort(times)
+		t.Logf("%-62s median %v, slowest %v (target 300ms)", path, times[2], times[4])
+	}
+}
+
+// fillCluster gives every partition two records, and every group lag on its five topics.
+func fillCluster(t *testing.T, c *cluster.Cluster, topics int) {
+	client, admin := connect(t, c, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite())
+	admin.SetTimeoutMillis(int32(patience.Milliseconds()))
+	for first := 0; first < topics; first += 100 {
+		var names []string
+		var records []*kgo.Record
+		offsets := map[string]kadm.Offsets{}
+		for n := first; n < min(first+100, topics); n++ {
+			names = append(names, scaleTopic(n))
+			of := offsets[scaleGroup(n)]
+			for id := range int32(partitionsPerTopic) {
+				records = append(records, &kgo.Record{Topic: scaleTopic(n), Partition: id}, &kgo.Record{Topic: scaleTopic(n), Partition: id})
+				of.AddOffset(scaleTopic(n), id, 1, -1)
+			}
+			offsets[scaleGroup(n)] = of
+		}
+		created, err := admin.CreateTopics(t.Context(), partitionsPerTopic, 1, nil, names...)
+		require.NoError(t, cmp.Or(err, created.Error()))
+		require.NoError(t, client.ProduceSync(t.Context(), records...).FirstErr())
+		client.PurgeTopicsFromClient(names...)
+		for group, of := range offsets {
+			require.Eventually(t, func() bool { return admin.CommitAllOffsets(t.Context(), group, of) == nil }, patience, time.Millisecond)
+		}
+	}
+}
+
+// fillHistory stores 14 days in which every topic and group is busy. Old samples are generated at
+// the step to which they are thinned.
+func fillHistory(t *testing.T, path string, topics int) {
+	store, err := history.Open(path, history.Options{NoSync: true})
+	require.NoError(t, err)
+	defer store.Close()
+	random, series := rand.New(rand.NewPCG(1, 2)), map[history.Key]history.Values{}
+	groupValues := func() history.Values {
+		lag, end := random.Int64N(1e6), 1e9+random.Int64N(1e10)
+		return history.Values{lag, random.Int64N(3600), end - lag, end}
+	}
+	now := time.Now().Unix() - 1
+	first := (now - 14*24*3600 + 2*1800) / 1800 * 1800
+	for at := first; at < now; {
+		step := int64(sampleInterval.Seconds())
+		if age := now - at; age > 48*3600+1800 {
+			step = 1800
+		} else if age > 6*3600+300 {
+			step = 300
+		}
+		for n := range topics {
+			topic, group := scaleTopic(n), scaleGroup(n)
+			series[history.Key{Kind: history.Topic, Name: topic}] = history.Values{random.Int64N(1e6), random.Int64N(1e6), random.Int64N(3e10), history.Unknown}
+			series[history.Key{Kind: history.Group, Name: group, Topic: topic}] = groupValues()
+			series[history.Key{Kind: history.Group, Name: group}] = groupValues()
+		}
+		require.NoError(t, store.Append(history.Sample{From: at, To: min(at+step, now), Series: series}))
+		at += step
+	}
+	points, err := store.Read(history.Key{Kind: history.Group, Name: scaleGroup(0)}, 0, now)
+	require.NoError(t, err)
+	require.Equal(t, first, points[0].From, "the size limit deleted nothing")
+}
+
+// cpuTime is a process's user and system time, from /proc.
+func cpuTime(t *testing.T, pid int) (total time.Duration) {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	require.NoError(t, err)
+	for _, field := range strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))[11:13] {
+		ticks, err := strconv.Atoi(field)
+		require.NoError(t, err)
+		total += time.Duration(ticks) * 10 * time.Millisecond
+	}
+	return total
+}

@@ -1,0 +1,96 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"barnabas/admin/cluster"
+	"barnabas/internal/history"
+	"barnabas/internal/zkgroups"
+)
+
+// Groups with offsets in ZooKeeper are part of groupsPicture, under zkgroups.Key. groupName gives
+// the name to show.
+
+const zooKeeperGroupsTimeout = 5 * time.Second
+
+func groupName(g cluster.ListedGroup) string { return zkgroups.Name(g) }
+
+func groupSeries(g cluster.ListedGroup, topic string) history.Key {
+	if g.Type == zkgroups.Type {
+		return history.Key{Kind: history.ZooKeeperGroup, Name: groupName(g), Topic: topic}
+	}
+	return history.Key{Kind: history.Group, Name: g.Name, Topic: topic}
+}
+
+// addZooKeeperGroups adds them if the console has access to ZooKeeper. A failure does not hide the
+// other groups; missingGroups reports it.
+func (c *Console) addZooKeeperGroups(ctx context.Context, g *groupsPicture) {
+	brokers, measures := c.Cluster.(zkgroups.Brokers)
+	if c.ZooKeeper == nil || !measures {
+		return
+	}
+	groups, err := c.readZooKeeperGroups(ctx, brokers)
+	if err == nil {
+		all := zkgroups.Groups{Listed: g.listed, Described: g.described, Partitions: g.partitions, Failures: g.failures}.With(groups)
+		g.listed, g.described, g.partitions, g.failures = all.Listed, all.Described, all.Partitions, all.Failures
+	} else {
+		err = fmt.Errorf("groups with offsets in ZooKeeper are not listed: %w", err)
+	}
+	c.keeper.mu.Lock()
+	defer c.keeper.mu.Unlock()
+	c.keeper.zooKeeperFault = err
+}
+
+func (c *Console) readZooKeeperGroups(ctx context.Context, brokers zkgroups.Brokers) ([]zkgroups.Group, error) {
+	c.keeper.mu.Lock()
+	seen := c.keeper.seen
+	c.keeper.mu.Unlock()
+	if seen != nil && seen.ZooKeeper.State == cluster.ZooKeeperUnavailable { // do not wait for the timeout
+		return nil, errors.New("ZooKeeper is unavailable")
+	}
+	zk, err := c.zooKeeper(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return zkgroups.Read(ctx, zk, brokers, zooKeeperGroupsTimeout)
+}
+
+func (k *keeper) missingZooKeeperGroups() error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.zooKeeperFault
+}
+
+// zooKeeperReaders names the groups that have an offset or an owner of a topic in ZooKeeper. The
+// error is errNoZooKeeper if the console has no access.
+func (c *Console) zooKeeperReaders(ctx context.Context, topic string) (names []string, err error) {
+	zk, err := c.zooKeeper(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, zooKeeperGroupsTimeout)
+	defer cancel()
+	groups, err := zkgroups.Offsets(ctx, zk)
+	for _, g := range groups {
+		if slices.ContainsFunc(g.Partitions, func(p cluster.GroupPartition) bool { return p.Partition.Topic == topic }) {
+			names = append(names, g.Name)
+		}
+	}
+	return names, err
+}
+
+// zooKeeperReaderWarnings are for the preview of a topic's deletion.
+func (c *Console) zooKeeperReaderWarnings(ctx context.Context, topic string) (warnings []string) {
+	names, err := c.zooKeeperReaders(ctx, topic)
+	if err != nil {
+		return []string{"Could not check for groups with offsets in ZooKeeper: " + err.Error() + "."}
+	}
+	for _, name := range names {
+		warnings = append(warnings, fmt.Sprintf("Group %s (offsets in ZooKeeper) consumes it.", name))
+	}
+	return warnings
+}

@@ -1,0 +1,210 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"barnabas/admin/cluster"
+	"barnabas/admin/plan"
+	"barnabas/internal/history"
+	"barnabas/internal/lag"
+)
+
+// HistoryConfig configures the recording of lag, rates and events. A zero value is the default.
+type HistoryConfig struct {
+	Interval  time.Duration // between samples; default 30 s
+	Retention time.Duration // default 14 days
+	MaxBytes  int64         // of one cluster's file; default 500 MB
+}
+
+const (
+	defaultHistoryInterval = 30 * time.Second
+	maxHistoryInterval     = 5 * time.Minute // the step of the first thinning
+	fetchesPerSample       = 200             // for lag in time
+)
+
+// Check returns an error if a value is out of range.
+func (h HistoryConfig) Check() error {
+	switch {
+	case h.Interval != 0 && (h.Interval < time.Second || h.Interval > maxHistoryInterval):
+		return fmt.Errorf("the history interval must be between 1s and 5m, not %v", h.Interval)
+	case h.Retention != 0 && h.Retention < time.Hour:
+		return fmt.Errorf("the history retention must be at least 1h, not %v", h.Retention)
+	case h.MaxBytes != 0 && h.MaxBytes < history.MinBytes:
+		return fmt.Errorf("the history size limit must be at least %d bytes, not %d", history.MinBytes, h.MaxBytes)
+	}
+	return nil
+}
+
+func (h HistoryConfig) interval() time.Duration { return cmp.Or(h.Interval, defaultHistoryInterval) }
+
+// openHistory does not fail: an unusable history file must not stop a broker. The pages say why
+// there is no history.
+func (c *Console) openHistory() {
+	options := history.Options{Retention: c.History.Retention, MaxBytes: c.History.MaxBytes}
+	var store *history.Store
+	var err error
+	if c.data.path == "" {
+		store, err = history.OpenTemporary(options)
+	} else {
+		store, err = history.Open(filepath.Join(c.data.path, "history", "history.db"), options)
+	}
+	if err == nil {
+		err = c.keeper.open(store)
+	}
+	if err != nil {
+		c.Log.Errorf("The console records no history: %v", err)
+		c.keeper.setFault(err)
+	}
+}
+
+// startRecorder samples the cluster until the console is closed, whether or not a page is open.
+func (c *Console) startRecorder() {
+	c.openHistory()
+	c.crew.start(func() {
+		r := recorder{console: c}
+		tick := time.NewTicker(c.History.interval())
+		defer tick.Stop()
+		for {
+			ctx, cancel := context.WithTimeout(c.running, 2*readTime)
+			r.record(ctx, time.Now)
+			cancel()
+			select {
+			case <-tick.C:
+			case <-c.running.Done():
+				return
+			}
+		}
+	})
+}
+
+// recorder is the state between samples.
+type recorder struct {
+	console  *Console
+	last     time.Time // of the previous sample
+	meter    rateMeter
+	ages     lag.Ages
+	statuses map[string]lag.Status // of the groups that were reported in an event
+}
+
+// record stores one sample. What cannot be read is left out, and shows as a gap.
+func (r *recorder) record(ctx context.Context, clock func() time.Time) {
+	c, interval := r.console, r.console.History.interval()
+	s, err := c.snapshot(ctx, 0)
+	if err != nil {
+		return
+	}
+	ends := r.logEndOffsets(ctx, s)
+	now := clock()
+	maxAge := interval*3/2 + 2*patienceOfRecorder
+	sample := history.Sample{From: r.last.Unix(), To: now.Unix(), Series: map[history.Key]history.Values{}}
+	if since := now.Sub(r.last); since > maxAge || since < 0 {
+		sample.From, r.meter = now.Add(-interval).Unix(), rateMeter{}
+	}
+	r.last = now
+	m := measurement{rates: r.meter.read(s, ends, now, sample.Series)}
+	if len(s.Silent) == 0 { // ListGroups would wait for that broker
+		if g, err := c.allGroups(ctx, 0); err == nil {
+			m.ages = r.readGroups(ctx, s, g, sample.Series)
+		}
+	}
+	m.expires = time.Now().Add(maxAge)
+	c.keeper.measured(m)
+	if c.keeper.store == nil || ctx.Err() != nil || sample.From >= sample.To {
+		return
+	}
+	if err = c.keeper.store.Append(sample); err != nil {
+		err = fmt.Errorf("cannot store samples: %w", err)
+	}
+	if c.keeper.setFault(err) && err != nil {
+		c.Log.Errorf("The console records no history: %v", err)
+	}
+}
+
+// patienceOfRecorder limits each optional step, so that one broker does not delay the sample.
+const patienceOfRecorder = 5 * time.Second
+
+func (r *recorder) logEndOffsets(ctx context.Context, s *cluster.Snapshot) map[plan.Partition]int64 {
+	var online []plan.Partition
+	for _, t := range s.Topics {
+		for _, p := range t.Partitions {
+			if !p.Unavailable() && s.Silent[p.Leader] == nil {
+				online = append(online, plan.Partition{Topic: t.Name, ID: p.ID})
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, patienceOfRecorder)
+	defer cancel()
+	ends, _, _ := r.console.Cluster.Offsets(ctx, online, cluster.Latest) // a missing offset is unknown
+	return ends
+}
+
+// readGroups adds the groups' series, records their events, and returns their lag in time.
+func (r *recorder) readGroups(ctx context.Context, s *cluster.Snapshot, g *groupsPicture, series map[history.Key]history.Values) map[string]map[string]time.Duration {
+	ctx, cancel := context.WithTimeout(ctx, patienceOfRecorder)
+	defer cancel()
+	r.ages.Begin(r.console.Cluster, s.Topics, fetchesPerSample)
+	ages := make(map[string]map[string]time.Duration, len(g.listed))
+	for _, one := range g.listed {
+		partitions := g.partitions[one.Name]
+		ages[one.Name] = r.ages.Of(ctx, partitions, g.taken)
+		series[groupSeries(one, "")] = groupValues(partitions, ages[one.Name][""])
+		for topic, some := range lag.ByTopic(partitions) {
+			series[groupSeries(one, topic)] = groupValues(some, ages[one.Name][topic])
+		}
+	}
+	r.console.keeper.did(r.groupEvents(g)...)
+	return ages
+}
+
+// groupValues leaves out a sum that lacks a log end offset, since it would look like progress.
+func groupValues(partitions []cluster.GroupPartition, age time.Duration) history.Values {
+	v := history.None
+	total, known := cluster.TotalLag(partitions)
+	if !known || lag.UnknownEnds(partitions) > 0 {
+		return v
+	}
+	v[history.Lag], v[history.Committed], v[history.LogEnd] = total, 0, 0
+	for _, p := range partitions {
+		if _, known := p.Lag(); known {
+			v[history.Committed] += p.Current
+			v[history.LogEnd] += p.End
+		}
+	}
+	if age >= 0 {
+		v[history.LagSeconds] = int64(age.Seconds())
+	}
+	return v
+}
+
+// groupEvents reports groups that stalled, fell behind or lost their members, and their recovery.
+// The first sample reports nothing, since it does not know when that happened.
+func (r *recorder) groupEvents(g *groupsPicture) (found []event) {
+	statuses, changed := map[string]lag.Status{}, map[lag.Status][]string{}
+	for _, one := range g.listed {
+		was, v := r.statuses[one.Name], g.verdict(one)
+		switch {
+		case v.Status == lag.Unknown || v.Status == lag.Rebalancing:
+			statuses[one.Name] = was
+		case v.Bad:
+			if statuses[one.Name] = v.Status; was != v.Status && r.statuses != nil {
+				changed[v.Status] = append(changed[v.Status], groupName(one))
+			}
+		case was != "":
+			changed[lag.Steady] = append(changed[lag.Steady], groupName(one))
+		}
+	}
+	r.statuses = statuses
+	for _, kind := range []struct {
+		status lag.Status
+		text   string
+	}{{lag.Stalled, "stalled: "}, {lag.Growing, "lag is growing: "}, {lag.NoMembers, "lag and no members: "}, {lag.Steady, "recovered: "}} {
+		if names := changed[kind.status]; len(names) > 0 {
+			found = append(found, event{At: g.taken, Kind: "group", Text: kind.text + few(names), Bad: kind.status != lag.Steady})
+		}
+	}
+	return found
+}

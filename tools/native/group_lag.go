@@ -1,0 +1,110 @@
+package native
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"barnabas/admin/cluster"
+	"barnabas/internal/lag"
+	"barnabas/internal/zkgroups"
+)
+
+// groupStatus is a group's verdict, as in the console and doctor.
+type groupStatus struct {
+	Status  lag.Status `json:"status"`
+	Reason  string     `json:"reason"`
+	CatchUp *int64     `json:"catch_up_seconds"`
+}
+
+func statusOf(g lag.Group) groupStatus {
+	v := lag.Judge(g)
+	return groupStatus{v.Status, v.Reason, knownSeconds(v.CatchUp)}
+}
+
+// knownSeconds is nil for a negative duration, which is unknown.
+func knownSeconds(d time.Duration) *int64 {
+	if d < 0 {
+		return nil
+	}
+	return new(int64(d.Seconds()))
+}
+
+func lagFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.DurationFlag{Name: "observe", Usage: "read the groups twice, `DURATION` apart, to tell stalled, growing and catching up; needs at least 10s"},
+		&cli.StringFlag{Name: "zookeeper", Usage: "include the groups with offsets in this ZooKeeper, as `HOST:PORT[,HOST:PORT...][/CHROOT]`"},
+		&cli.StringFlag{Name: "zk-tls-config-file", Usage: "property `FILE` with zookeeper.ssl.* for TLS to ZooKeeper"},
+	}
+}
+
+// readGroups reads the listed groups and, with --zookeeper, all of those in ZooKeeper.
+func (c *call) readGroups(listed []cluster.ListedGroup) (all zkgroups.Groups, err error) {
+	observe := c.Duration("observe")
+	if deadline, limited := c.ctx.Deadline(); observe < 0 || limited && observe >= time.Until(deadline) {
+		return all, wrongUsage("--observe %v must be positive and shorter than --timeout", observe)
+	}
+	tree := &zkTree{servers: c.String("zookeeper"), tlsFile: c.String("zk-tls-config-file"), within: longestConnect}
+	defer tree.close()
+	if all, err = c.readGroupsOnce(listed, tree); err != nil || observe == 0 {
+		return all, err
+	}
+	select {
+	case <-time.After(observe):
+		return c.readGroupsOnce(listed, tree)
+	case <-c.ctx.Done():
+		return all, c.ctx.Err()
+	}
+}
+
+func (c *call) readGroupsOnce(listed []cluster.ListedGroup, tree *zkTree) (all zkgroups.Groups, err error) {
+	if all.Listed = listed; len(listed) > 0 {
+		var names []string
+		for _, g := range listed {
+			names = append(names, g.Name)
+		}
+		if all.Described, err = c.cluster.AwaitGroups(c.ctx, names); err != nil {
+			return all, err
+		}
+		if all.Partitions, all.Failures, err = c.cluster.GroupsPartitions(c.ctx, all.Described); err != nil {
+			return all, err
+		}
+	}
+	if tree.servers == "" {
+		return all, nil
+	}
+	groups, err := zkgroups.Read(c.ctx, zkgroups.DoFunc(tree.do), c.cluster, 3*longestConnect)
+	if err != nil { // not wrapped, or it would be reported as a broker that does not respond
+		return all, fmt.Errorf("ZooKeeper at %s: %v", tree.servers, err)
+	}
+	return all.With(groups), nil
+}
+
+// fetchesForLagInTime limits the Fetch requests of one describe.
+const fetchesForLagInTime = 1000
+
+// lagInTime returns the age of each group's oldest unconsumed record; negative if unknown.
+func (c *call) lagInTime(groups map[string][]cluster.GroupPartition) map[string]time.Duration {
+	lagging := map[string]bool{}
+	for _, partitions := range groups {
+		for _, p := range partitions {
+			if n, known := p.Lag(); known && n > 0 {
+				lagging[p.Partition.Topic] = true
+			}
+		}
+	}
+	var topics []cluster.Topic
+	if len(lagging) > 0 {
+		topics, _ = c.cluster.Topics(c.ctx, slices.Collect(maps.Keys(lagging))) // without leaders the ages are unknown
+	}
+	var ages lag.Ages
+	ages.Begin(c.cluster, topics, fetchesForLagInTime)
+	result := map[string]time.Duration{}
+	for name, partitions := range groups {
+		result[name] = ages.Of(c.ctx, partitions, time.Now())[""]
+	}
+	return result
+}
