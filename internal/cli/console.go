@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/sirupsen/logrus"
 	"github.com/urfave/cli/v2"
@@ -32,6 +33,9 @@ func consoleCommand() *cli.Command {
 			&cli.StringFlag{Name: "clusters-file", Usage: "YAML `FILE` with the clusters to serve, instead of the options for one cluster"},
 			&cli.StringFlag{Name: "name", Usage: "`NAME` of the cluster on the console's pages (default: the bootstrap servers)"},
 			&cli.StringFlag{Name: "data-dir", Usage: "`DIR` for history and reassignment plans, with one subdirectory per cluster (default: $XDG_STATE_HOME/barnabas/console or ~/.local/state/barnabas/console)"},
+			&cli.DurationFlag{Name: "history-interval", Value: 30 * time.Second, Usage: "`DURATION` between samples of lag and rates, from 1s to 5m"},
+			&cli.StringFlag{Name: "history-retention", Value: "14d", Usage: "`DURATION` for which samples and events are kept"},
+			&cli.Int64Flag{Name: "history-max-bytes", Value: 500_000_000, Usage: "size limit of each cluster's history file, in `BYTES`; the oldest data is deleted first"},
 			&cli.StringFlag{Name: "zookeeper", Usage: "the cluster's ZooKeeper, as `HOST:PORT[,HOST:PORT...][/CHROOT]`, for the ZooKeeper page and groups with offsets in ZooKeeper"},
 			&cli.StringFlag{Name: "zk-tls-config-file", Usage: "properties `FILE` with the zookeeper.ssl.* configs"},
 			&cli.StringFlag{Name: "schema-registry", Usage: "`URL` of a schema registry, for decoding records"},
@@ -51,6 +55,9 @@ func serveConsole(c *cli.Context) error {
 	}
 	log := newLog(logrus.WarnLevel)
 	base := console.Config{Listener: c.String("listen"), Users: users, Version: c.App.Version, Log: log}
+	if base.History, err = historyConfig(c); err != nil {
+		return err
+	}
 	if cert, key := c.String("tls-cert"), c.String("tls-key"); (cert == "") != (key == "") {
 		return errors.New("set both --tls-cert and --tls-key, or neither")
 	} else if cert != "" {
