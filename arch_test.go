@@ -67,7 +67,7 @@ var mayImport = map[string][]string{
 
 	"tools":             {"tools/internal/...", "tools/spelling", "admin/plan", "zkstate"},
 	"tools/native":      {"tools", "tools/spelling", "tools/znode", "tools/logdir", "tools/dumplog", "admin", "admin/cluster", "admin/health", "admin/plan", "broker/acl", "broker/commitlog", "broker/record", "zkstate", "textfile"},
-	"tools/console":     {"tools/native", "admin", "broker/acl", "admin/cluster", "admin/health", "admin/plan", "textfile", "broker/vfs", "zkstate", "tools/znode"}, // serves the native tools' documents
+	"tools/console":     {"tools/console/internal/...", "tools/native", "admin", "broker/acl", "admin/cluster", "admin/health", "admin/plan", "textfile", "broker/vfs", "zkstate", "tools/znode"}, // serves the native tools' documents
 	"tools/znode":       {"zkstate"},
 	"tools/logdir":      {"broker/vfs", "broker/commitlog"},
 	"tools/spelling":    {},
@@ -76,6 +76,8 @@ var mayImport = map[string][]string{
 	"tools/dumplog":     {"broker/vfs", "broker/record", "broker/commitlog", "tools/options"},
 	"tools/zkaccess":    {"config", "ssl", "kerberos", "zkstate/sasl"},
 	"tools/zkshell":     {"tools/options", "tools/zkaccess", "zkstate/embedded/client", "zkstate/embedded/proto", "textfile"}, // a shell needs what the common library leaves out
+
+	"tools/console/internal/runner": {"admin/plan"},
 
 	"tools/internal/...":       {"broker/wire", "broker/acl", "broker/record", "zkstate", "config", "config/secret", "admin", "admin/plan", "admin/cluster", "tools/internal/cli", "tools/internal/connect", "tools/options", "tools/subcommands", "tools/spelling", "tools/zkaccess", "textfile"},
 	"tools/internal/elections": {"zkstate", "admin/plan", "admin/cluster", "tools/internal/cli", "tools/internal/connect", "tools/internal/reassign", "tools/options", "textfile"},

@@ -25,6 +25,8 @@ type movesData struct {
 	Throttles []throttleRow
 	Moves     pageOf[moveRow]
 	Events    []event
+	Plans     []planSummary
+	Damaged   error
 }
 
 type throttleRow struct {
@@ -46,7 +48,10 @@ func moves(ctx context.Context, c *Console, q question) (any, error) {
 	}
 	stored := s.Stored()
 	left := cluster.BytesLeft(stored, s.Moves)
-	d := &movesData{Known: s.Moves != nil}
+	d := &movesData{Known: s.Moves != nil, Damaged: c.plans.damaged}
+	for _, p := range c.plans.all() {
+		d.Plans = append(d.Plans, summarizePlan(p))
+	}
 	full := map[plan.Partition]int64{}
 	for _, r := range stored {
 		if !r.Future && !slices.Contains(s.Moves[r.Partition].Adding, r.Broker) {

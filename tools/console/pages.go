@@ -36,7 +36,7 @@ func allPages() []page {
 		brokersPage(), brokerPage(),
 		topicsPage(), topicPage(), topicConfigPage(), topicGroupsPage(), topicMessagesPage(),
 		groupsPage(), groupPage(),
-		movesPage(),
+		movesPage(), newPlanPage(), planPreviewPage(), planPage(),
 		accessPage(),
 		doctorPage(),
 	}

@@ -152,6 +152,7 @@ func newConsoles(first Config, more []Config, local bool) ([]*Console, error) {
 	}
 	for _, c := range consoles {
 		c.clusters = consoles
+		c.resumePlans()
 	}
 	return consoles, nil
 }
@@ -210,6 +211,7 @@ type Console struct {
 	views     views
 	picture   picture
 	keeper    keeper
+	plans     planBook
 
 	running context.Context // ends with Close
 	stop    context.CancelFunc
@@ -288,6 +290,7 @@ func (c *Console) handler() http.Handler {
 		paths.Handle("GET "+path, c.guard.acting(c.limited(c.serveForm)))
 		paths.Handle("POST "+path, c.guard.acting(c.limited(c.serveAction)))
 	}
+	c.planRoutes(paths)
 	for path, answer := range apiPaths {
 		paths.Handle("GET "+path, c.guard.reading(c.limited(c.serveAPI(answer))))
 	}

@@ -1,0 +1,271 @@
+package runner
+
+import (
+	"encoding/json"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"barnabas/admin/plan"
+	"barnabas/integration/lane"
+	"barnabas/integration/purecore"
+)
+
+var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// model is a cluster whose metadata and configs are sometimes one view behind.
+type model struct {
+	t                       *testing.T
+	random                  *rand.Rand
+	replicas, moving, stale plan.Assignment
+	configs, staleConfigs   map[Key]string
+	alive                   []int32
+	elected                 map[plan.Partition]bool
+	frozen                  bool // no reassignment completes
+}
+
+// process is a console. It is killed before its operation number killAt, and restarts from disk.
+type process struct {
+	disk        []byte
+	ops, killAt int
+}
+
+func newProcess(p *Plan) *process {
+	c := &process{killAt: -1}
+	c.save(p)
+	return c
+}
+
+func (c *process) save(p *Plan) { c.disk, _ = json.Marshal(p) }
+
+func (c *process) load() *Plan {
+	p := &Plan{}
+	_ = json.Unmarshal(c.disk, p)
+	return p
+}
+
+func (c *process) killed() bool { c.ops++; return c.ops-1 == c.killAt }
+
+func newModel(t *testing.T, seed uint64) (*model, *Plan) {
+	r := rand.New(rand.NewPCG(seed, 1))
+	m := &model{t: t, random: r, replicas: plan.Assignment{}, moving: plan.Assignment{}, configs: map[Key]string{}, alive: []int32{0, 1, 2, 3}, elected: map[plan.Partition]bool{}}
+	p := &Plan{ID: 1, State: Running, Rate: 1000, Batch: 1 + r.IntN(3)}
+	pick := func() []int32 { o := r.Perm(4); return []int32{int32(o[0]), int32(o[1])} }
+	for i := range 4 {
+		move := Move{Topic: []string{"a", "b"}[i%2], ID: int32(i / 2), From: pick(), To: pick(), State: Pending}
+		for slices.Equal(move.From, move.To) {
+			move.To = pick()
+		}
+		m.replicas[move.Partition()], p.Moves = move.From, append(p.Moves, move)
+	}
+	if seed%2 == 0 {
+		m.configs[Key{Broker: 1, Name: leaderRate}] = "777"
+		m.configs[Key{Topic: "a", Name: leaderReplicas}] = "9:1"
+		m.configs[Key{Topic: "b", Name: followerReplicas}] = "*"
+	}
+	m.stale, m.staleConfigs = maps.Clone(m.replicas), maps.Clone(m.configs)
+	return m, p
+}
+
+func (m *model) view(p *Plan) View {
+	for _, at := range m.moving.Partitions() {
+		if !m.frozen && m.random.IntN(3) == 0 {
+			m.replicas[at] = m.moving[at]
+			delete(m.moving, at)
+		}
+	}
+	replicas, configs := m.replicas, m.configs
+	if m.random.IntN(4) == 0 {
+		replicas, configs = m.stale, m.staleConfigs
+	}
+	m.stale, m.staleConfigs = maps.Clone(m.replicas), maps.Clone(m.configs)
+	v := View{Moving: m.moving, Replicas: plan.Assignment{}, Alive: m.alive, Configs: map[Key]string{}}
+	topics, keys := p.Needs()
+	for at, list := range replicas {
+		if slices.Contains(topics, at.Topic) {
+			v.Replicas[at] = list
+		}
+	}
+	for _, k := range keys {
+		if k.Topic != "" || slices.Contains(m.alive, k.Broker) {
+			v.Configs[k] = configs[k]
+		}
+	}
+	return v
+}
+
+// step does what the console's loop does once.
+func (m *model) step(c *process) {
+	p := c.load()
+	e := p.Step(m.view(p), epoch)
+	if c.killed() {
+		return
+	}
+	c.save(p)
+	for _, w := range e.Writes {
+		if c.killed() {
+			return
+		}
+		if m.configs[w.Key] = w.Value; w.Value == "" {
+			delete(m.configs, w.Key)
+		}
+	}
+	if c.killed() {
+		return
+	}
+	for _, at := range e.Cancel {
+		delete(m.moving, at)
+	}
+	for at, to := range e.Submit {
+		for _, id := range plan.Without(to, m.replicas[at]) {
+			require.NotEmpty(m.t, m.configs[Key{Broker: id, Name: followerRate}], "submitted without a rate")
+			require.NotEmpty(m.t, m.configs[Key{Topic: at.Topic, Name: followerReplicas}], "submitted without throttled replicas")
+		}
+		if !slices.Equal(m.replicas[at], to) {
+			m.moving[at] = to
+		}
+	}
+	for _, at := range e.Elect {
+		m.elected[at] = true
+	}
+	if c.killed() {
+		return
+	}
+	p.Submitted(e.Submit, nil)
+	p.Elected(e.Elect, nil)
+	c.save(p)
+}
+
+func (m *model) until(c *process, reached func(*Plan) bool) *Plan {
+	for range 1000 {
+		if p := c.load(); reached(p) {
+			return p
+		}
+		m.step(c)
+	}
+	require.FailNow(m.t, "the plan does not advance", "%s", c.disk)
+	return nil
+}
+
+func closed(p *Plan) bool  { return !p.Open() }
+func copying(p *Plan) bool { return p.Count(Copying) > 0 }
+
+func TestAKillAtEveryOperationLosesNothing(t *testing.T) {
+	for seed := range uint64(lane.Count(4, 24)) {
+		for killAt := 0; ; killAt++ {
+			m, p := newModel(t, seed)
+			before, c := maps.Clone(m.configs), newProcess(p)
+			c.killAt = killAt
+			cancelAt, steps := -1, 0
+			if seed%4 >= 2 {
+				cancelAt = 2 + m.random.IntN(10)
+			}
+			p = m.until(c, func(p *Plan) bool {
+				require.LessOrEqual(t, len(m.moving), p.Batch)
+				if steps++; steps == 4 {
+					require.NoError(t, p.Throttle(2000, "2000", "", epoch))
+				}
+				if steps == cancelAt {
+					require.NoError(t, p.Request(Cancelling, "", epoch))
+				}
+				c.save(p)
+				return closed(p)
+			})
+			require.Equal(t, before, m.configs, "seed %d, kill %d", seed, killAt)
+			require.Empty(t, m.moving)
+			for _, move := range p.Moves {
+				if cancelAt >= 0 && move.State == Cancelled {
+					require.Equal(t, move.From, m.replicas[move.Partition()])
+					continue
+				}
+				require.Equal(t, Done, move.State, "seed %d, kill %d", seed, killAt)
+				require.Equal(t, move.To, m.replicas[move.Partition()])
+				require.Equal(t, move.To[0] != move.From[0], m.elected[move.Partition()])
+			}
+			if killAt >= c.ops {
+				break
+			}
+		}
+	}
+}
+
+func TestASecondConsoleTakesOverWhileTheFirstIsDown(t *testing.T) {
+	for seed := range uint64(40) {
+		m, p := newModel(t, seed)
+		before, q := maps.Clone(m.configs), p.Clone()
+		p.Moves, q.Moves, q.Rate = p.Moves[:2], q.Moves[2:], 5000
+		first, second := newProcess(p), newProcess(q)
+		m.until(first, copying)
+		m.until(second, copying)
+		m.until(first, func(p *Plan) bool { m.step(second); return closed(p) && closed(second.load()) })
+		assert.Equal(t, Done, first.load().State)
+		assert.Equal(t, Done, second.load().State)
+		assert.Equal(t, before, m.configs, "seed %d", seed)
+	}
+}
+
+func TestAnotherClientsChangesAreNotOverwritten(t *testing.T) {
+	m, p := newModel(t, 1)
+	p.Batch, m.frozen = 1, true
+	c, changed := newProcess(p), p.Moves[1].Partition()
+	m.until(c, copying)
+	clear(m.moving)
+	m.replicas[changed] = []int32{3}
+	p = m.until(c, func(p *Plan) bool { return p.State == Paused && len(p.Claims) == 0 })
+	assert.Contains(t, p.Moves[0].Reason, "another client cancelled")
+	assert.Empty(t, m.configs, "a paused plan holds no throttle")
+	require.NoError(t, p.Request(Running, "", epoch))
+	c.save(p)
+	m.frozen = false
+	p = m.until(c, closed)
+	assert.Equal(t, Incomplete, p.State)
+	assert.Equal(t, 2, p.Count(Done))
+	assert.Equal(t, []int32{3}, m.replicas[changed])
+}
+
+func TestTheThrottleOfADeadBrokerIsRemovedWhenItReturns(t *testing.T) {
+	m, p := newModel(t, 1)
+	p.Moves = p.Moves[:1]
+	p.Moves[0].From, p.Moves[0].To = []int32{0}, []int32{1}
+	m.replicas[p.Moves[0].Partition()] = []int32{0}
+	c := newProcess(p)
+	m.until(c, copying)
+	m.alive = []int32{1, 2, 3}
+	assert.True(t, m.until(c, (*Plan).Over).Open())
+	m.alive = []int32{0, 1, 2, 3}
+	m.until(c, closed)
+	assert.Empty(t, m.configs)
+}
+
+func TestDurationIsThatOfEachBatchsBusiestBroker(t *testing.T) {
+	p := Plan{Rate: 100, Batch: 2, Moves: []Move{
+		{From: []int32{1}, To: []int32{1, 2, 3}, Bytes: 2000, State: Pending},
+		{From: []int32{2}, To: []int32{3}, Bytes: 500, State: Pending},
+		{From: []int32{2}, To: []int32{3}, Bytes: 300, State: Pending},
+	}}
+	assert.Equal(t, 23*time.Second, p.Duration())
+}
+
+func TestTheStoreNamesFilesThatItCannotRead(t *testing.T) {
+	s := Store(t.TempDir() + "/plans")
+	_, p := newModel(t, 1)
+	require.NoError(t, s.Save(p))
+	require.NoError(t, os.WriteFile(s.path(2), []byte(`{"version":2,"id":"x"}`), 0o600))
+	require.NoError(t, os.WriteFile(s.path(3), []byte(`{"vers`), 0o600))
+	require.NoError(t, os.WriteFile(s.path(1)+".tmp", []byte(`{`), 0o600))
+	plans, err := s.Load()
+	assert.Equal(t, []*Plan{p}, plans)
+	assert.ErrorContains(t, err, "000002.json: format version 2 is not supported")
+	assert.ErrorContains(t, err, "000003.json")
+	assert.Equal(t, 4, s.NextID())
+}
+
+func TestTheStateMachineHasNoIO(t *testing.T) {
+	purecore.Check(t, ".", "plan.go", "step.go", "throttle.go")
+}

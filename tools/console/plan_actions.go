@@ -1,0 +1,273 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"barnabas/admin/cluster"
+	"barnabas/admin/plan"
+	"barnabas/tools/console/internal/runner"
+)
+
+const (
+	defaultRate  = 50 << 20
+	defaultBatch = 20
+)
+
+func (b *planBook) keep(d draft) string {
+	d.id = rand.Text()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.drafts = append(slices.Delete(b.drafts, 0, max(0, len(b.drafts)+1-keptDrafts)), &d)
+	return d.id
+}
+
+func (b *planBook) draft(id string) (*draft, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, d := range b.drafts {
+		if d.id == id {
+			return d, nil
+		}
+	}
+	return nil, bad("this preview has expired: plan the reassignment again")
+}
+
+// planRoutes are the planner's POST handlers. Each returns the page to go to.
+func (c *Console) planRoutes(paths *http.ServeMux) {
+	for path, do := range map[string]func(context.Context, url.Values, user) (string, error){
+		"/do/plan": c.draftPlan, "/do/run-plan": c.runDraft, "/do/control-plan": c.controlPlan,
+	} {
+		paths.Handle("POST "+path, c.guard.acting(c.limited(func(w http.ResponseWriter, r *http.Request, who user) {
+			next, err := do(r.Context(), r.PostForm, who)
+			if err == nil {
+				http.Redirect(w, r, next, http.StatusSeeOther)
+				return
+			}
+			q := question{path: path, values: r.PostForm, who: who}
+			if form, unknown := c.planForm(r.Context(), q); unknown == nil && q.get("goal") != "" {
+				p := newPlanPage()
+				form.Fault = err.Error()
+				c.write(w, http.StatusUnprocessableEntity, p.file, "layout", c.frame(p, q, form))
+				return
+			}
+			c.serveFault(w, q, http.StatusUnprocessableEntity, err)
+		})))
+	}
+}
+
+func newPlanPage() page {
+	return page{path: "/moves/new", title: "Plan a reassignment", file: "plan_new.html", under: "/moves", needs: func(who user) bool { return who.acts },
+		data: func(ctx context.Context, c *Console, q question) (any, error) { return c.planForm(ctx, q) }}
+}
+
+type planFormData struct {
+	Goals        []planGoal
+	Goal         planGoal
+	Fields       []field
+	Brokers      []cluster.Broker
+	Token, Fault string
+}
+
+func (c *Console) planForm(ctx context.Context, q question) (*planFormData, error) {
+	g, err := goalNamed(cmp.Or(q.get("goal"), "drain"))
+	if err != nil {
+		return nil, err
+	}
+	d := &planFormData{Goals: planGoals(), Goal: g, Token: c.guard.token(q.who)}
+	for _, f := range g.fields {
+		f.Value = q.get(f.Name)
+		d.Fields = append(d.Fields, f)
+	}
+	if s, err := c.snapshot(ctx, 2*time.Second); err == nil { // only a hint
+		d.Brokers = s.Brokers
+	}
+	return d, nil
+}
+
+func (c *Console) world(ctx context.Context) (*cluster.World, error) {
+	r, err := clusterAs[reassigner](c)
+	if err != nil {
+		return nil, err
+	}
+	return r.World(ctx)
+}
+
+func (c *Console) draftPlan(ctx context.Context, in url.Values, _ user) (string, error) {
+	g, err := goalNamed(in.Get("goal"))
+	if err != nil {
+		return "", err
+	}
+	w, err := c.world(ctx)
+	if err != nil {
+		return "", err
+	}
+	if err := limitScope(w, in); err != nil {
+		return "", err
+	}
+	to, err := g.solve(w, in)
+	if err != nil {
+		return "", err
+	}
+	return c.previewDraft(draft{goal: g.describe(in), world: w, targets: to, rate: defaultRate, batch: defaultBatch}, "")
+}
+
+func (c *Console) previewDraft(d draft, page string) (string, error) {
+	if err := checkTargets(d.world, d.targets); err != nil {
+		return "", err
+	}
+	if page != "" {
+		return link("/moves/preview", "draft", c.plans.keep(d), "page", page), nil
+	}
+	return link("/moves/preview", "draft", c.plans.keep(d)), nil
+}
+
+// runDraft starts a previewed plan. Replicas that were edited get a new preview first.
+func (c *Console) runDraft(ctx context.Context, in url.Values, who user) (string, error) {
+	shown, err := c.plans.draft(in.Get("draft"))
+	if err != nil {
+		return "", err
+	}
+	d, edited := *shown, false
+	if d.rate, err = parseRate(in.Get("throttle")); err != nil {
+		return "", err
+	}
+	batch, err := strconv.ParseInt(strings.TrimSpace(in.Get("batch")), 10, 30)
+	if d.batch = int(batch); err != nil || batch < 1 {
+		return "", fmt.Errorf("%.80q is not a number of partitions per batch", in.Get("batch"))
+	}
+	d.targets = maps.Clone(d.targets)
+	for at, was := range shown.targets {
+		if name := "replicas-" + at.String(); in.Has(name) {
+			if d.targets[at], err = parseBrokerIDs(in.Get(name)); err != nil {
+				return "", fmt.Errorf("partition %v: %w", at, err)
+			}
+			edited = edited || !slices.Equal(was, d.targets[at])
+		}
+	}
+	if edited {
+		d.goal = strings.TrimSuffix(d.goal, " (edited)") + " (edited)"
+	}
+	if edited || in.Get("step") != "do" {
+		return c.previewDraft(d, in.Get("page"))
+	}
+	p := d.plan()
+	w, err := c.world(ctx)
+	if err != nil {
+		return "", err
+	}
+	if err := checkStart(p, d.preview().Shares, w); err != nil {
+		return "", err
+	}
+	p.User, p.Started = who.name, time.Now()
+	p.Log = []runner.Entry{{At: p.Started, User: who.name, Text: fmt.Sprintf("Started with throttle %s, in batches of %d", rateText(p.Rate), p.Batch)}}
+	if err := c.plans.add(p); err != nil {
+		return "", err
+	}
+	c.noteAction(who, false, fmt.Sprintf("started plan %d (%s): %s", p.ID, p.Goal, plural(len(p.Moves), "partition")))
+	c.crew.start(func() { c.runPlan(p.ID) })
+	return link("/moves/plan", "id", p.ID), nil
+}
+
+// checkStart refuses a plan that no longer fits the cluster.
+func checkStart(p *runner.Plan, shares []plan.Share, w *cluster.World) error {
+	if len(p.Moves) == 0 {
+		return errors.New("the plan changes no partition")
+	}
+	now, to := replicasIn(w), plan.Assignment{}
+	for _, m := range p.Moves {
+		at := m.Partition()
+		if _, moving := w.Moving[at]; moving {
+			return fmt.Errorf("partition %v is being reassigned: plan again when that has ended", at)
+		}
+		if to[at] = m.To; !slices.Equal(now[at], m.From) {
+			return fmt.Errorf("partition %v changed after the preview, from replicas %s to %s: plan again", at, joinIDs(m.From), joinIDs(now[at]))
+		}
+	}
+	for _, s := range shares {
+		if free, known := w.Free[s.ID]; known && s.In > free {
+			return fmt.Errorf("broker %d would receive %s but has only %s free", s.ID, cluster.ByteCount(s.In), cluster.ByteCount(free))
+		}
+	}
+	return checkTargets(w, to)
+}
+
+func (c *Console) controlPlan(ctx context.Context, in url.Values, who user) (string, error) {
+	id, err := strconv.Atoi(in.Get("id"))
+	if err != nil {
+		return "", fmt.Errorf("%.80q is not a plan number", in.Get("id"))
+	}
+	step := in.Get("step")
+	change := func(p *runner.Plan) error {
+		return p.Request(map[string]runner.State{"pause": runner.Paused, "resume": runner.Running, "cancel": runner.Cancelling}[step], who.name, time.Now())
+	}
+	switch step {
+	case "rollback":
+		return c.draftRollback(ctx, id)
+	case "throttle":
+		rate, err := parseRate(in.Get("throttle"))
+		if err != nil {
+			return "", err
+		}
+		step += " " + rateText(rate)
+		change = func(p *runner.Plan) error { return p.Throttle(rate, rateText(rate), who.name, time.Now()) }
+	}
+	if err := c.plans.update(id, change); err != nil {
+		return "", err
+	}
+	c.noteAction(who, false, fmt.Sprintf("plan %d: %s", id, step))
+	return link("/moves/plan", "id", id), nil
+}
+
+func (c *Console) draftRollback(ctx context.Context, id int) (string, error) {
+	p, _, err := c.plans.get(id)
+	if err != nil {
+		return "", err
+	}
+	if !p.Over() {
+		return "", fmt.Errorf("plan %d is still %s: cancel it first", id, p.State)
+	}
+	w, err := c.world(ctx)
+	if err != nil {
+		return "", err
+	}
+	to, notes := rollbackOf(p, w)
+	return c.previewDraft(draft{goal: fmt.Sprintf("Roll back plan %d", id), world: w, targets: to, notes: notes, rate: p.Rate, batch: p.Batch}, "")
+}
+
+// parseRate reads MiB per second; empty is no throttle.
+func parseRate(text string) (int64, error) {
+	if text = strings.TrimSpace(text); text == "" {
+		return 0, nil
+	}
+	n, err := strconv.ParseFloat(text, 64)
+	if valid := n >= 0.001 && n <= 1e6; err != nil || !valid {
+		return 0, fmt.Errorf("the throttle %.80q is not a number of MiB/s from 0.001 to 1000000; leave it empty for no throttle", text)
+	}
+	return int64(math.Round(n * (1 << 20))), nil
+}
+
+func rateField(rate int64) string {
+	if rate == 0 {
+		return ""
+	}
+	return strconv.FormatFloat(math.Round(float64(rate)/(1<<20)*1e5)/1e5, 'f', -1, 64)
+}
+
+func rateText(rate int64) string {
+	if rate == 0 {
+		return "none"
+	}
+	return cluster.ByteCount(rate) + "/s"
+}
