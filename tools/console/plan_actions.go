@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	defaultRate  = 50 << 20
+	defaultRate  = 50_000_000
 	defaultBatch = 20
 )
 
@@ -246,23 +246,23 @@ func (c *Console) draftRollback(ctx context.Context, id int) (string, error) {
 	return c.previewDraft(draft{goal: fmt.Sprintf("Roll back plan %d", id), world: w, targets: to, notes: notes, rate: p.Rate, batch: p.Batch}, "")
 }
 
-// parseRate reads MiB per second; empty is no throttle.
+// parseRate reads MB per second; empty is no throttle.
 func parseRate(text string) (int64, error) {
 	if text = strings.TrimSpace(text); text == "" {
 		return 0, nil
 	}
 	n, err := strconv.ParseFloat(text, 64)
 	if valid := n >= 0.001 && n <= 1e6; err != nil || !valid {
-		return 0, fmt.Errorf("the throttle %.80q is not a number of MiB/s from 0.001 to 1000000; leave it empty for no throttle", text)
+		return 0, fmt.Errorf("the throttle %.80q is not a number of MB/s from 0.001 to 1000000; leave it empty for no throttle", text)
 	}
-	return int64(math.Round(n * (1 << 20))), nil
+	return int64(math.Round(n * 1e6)), nil
 }
 
 func rateField(rate int64) string {
 	if rate == 0 {
 		return ""
 	}
-	return strconv.FormatFloat(math.Round(float64(rate)/(1<<20)*1e5)/1e5, 'f', -1, 64)
+	return strconv.FormatFloat(float64(rate)/1e6, 'f', -1, 64)
 }
 
 func rateText(rate int64) string {
