@@ -19,6 +19,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"golang.org/x/net/netutil"
 
+	"barnabas/internal/clusterfile"
 	"barnabas/zkstate"
 )
 
@@ -38,6 +39,7 @@ type Config struct {
 	DataDir         string          // for this cluster's history and plans; "": nothing is stored
 	DataDirOptional bool            // an unusable DataDir is a warning, not an error
 	ZooKeeper       *zkstate.Config // nil: no access to ZooKeeper
+	History         HistoryConfig   // that of the first cluster applies to all
 	SchemaRegistry  SchemaRegistry
 	TLS             *tls.Config // nil: plain HTTP
 }
@@ -122,13 +124,16 @@ func (w debugWriter) Write(line []byte) (int, error) {
 
 // newConsoles creates one console per cluster. They share the limit on failed sign-ins.
 func newConsoles(first Config, more []Config, local bool) ([]*Console, error) {
+	if err := first.History.Check(); err != nil {
+		return nil, err
+	}
 	configs := append([]Config{first}, more...)
 	var consoles []*Console
 	for i, cfg := range configs {
 		cfg.Users, cfg.Version = first.Users, first.Version
 		var err error
 		if len(more) > 0 {
-			err = CheckName(cfg.Name)
+			err = clusterfile.CheckName(cfg.Name)
 		}
 		if slices.ContainsFunc(configs[:i], func(other Config) bool { return other.Name == cfg.Name }) {
 			err = fmt.Errorf("two clusters are named %s", cfg.Name)
@@ -151,7 +156,8 @@ func newConsoles(first Config, more []Config, local bool) ([]*Console, error) {
 		consoles = append(consoles, c)
 	}
 	for _, c := range consoles {
-		c.clusters = consoles
+		c.clusters, c.History = consoles, first.History
+		c.startRecorder()
 		c.resumePlans()
 	}
 	return consoles, nil
@@ -263,13 +269,13 @@ func newConsole(cfg Config) (*Console, error) {
 	c.clusters = []*Console{c}
 	c.guard = newGuard(cfg)
 	c.views.init()
-	c.keeper.init()
 	return c, nil
 }
 
 func (c *Console) close() {
 	c.stop()
 	c.crew.dismiss()
+	c.keeper.close()
 	c.session.close()
 	c.data.close() // last: it releases the directory to the next console
 }
@@ -313,8 +319,6 @@ func (c *Console) limited(serve handlerFunc) handlerFunc {
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), askTime)
 		defer cancel()
-		c.keeper.visited()
-		c.startKeeper()
 		serve(w, r.WithContext(ctx), who)
 	}
 }
