@@ -19,6 +19,7 @@ func brokerPage() page {
 // brokerData is one broker: its partitions, whether it is safe to stop, and its configs.
 type brokerData struct {
 	Row         brokerRow
+	Charts      *charts
 	Dirs        []dirRow
 	StopFault   string // why it should not be stopped now; "" when it can be
 	StopUnknown string // why that cannot be told
@@ -56,6 +57,10 @@ func broker(ctx context.Context, c *Console, q question) (any, error) {
 		return nil, &cluster.NotFoundError{Kind: "broker", Name: q.get("id")}
 	}
 	d := &brokerData{Row: rows[at], Dirs: dirRows(s.Dirs[int32(id)]), StopFault: stopFault(s, int32(id)), StopUnknown: stopUnknown(s)}
+	d.Row.Rate = c.rates().Brokers[d.Row.ID]
+	if d.Charts, err = c.charts(q, brokerSeries(d.Row.ID)); err != nil {
+		return nil, err
+	}
 	d.Partitions = partitionsOn(s, int32(id), q)
 	if d.Row.Down {
 		d.Fault = "the broker is down"

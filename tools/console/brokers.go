@@ -30,6 +30,10 @@ func brokers(ctx context.Context, c *Console, _ question) (any, error) {
 		return nil, err
 	}
 	d := &brokersData{Brokers: brokerRows(s), Stale: staleness(s), Disagree: s.Disagreements(), NotJudged: s.Unread}
+	rates := c.rates()
+	for i := range d.Brokers {
+		d.Brokers[i].Rate = rates.Brokers[d.Brokers[i].ID]
+	}
 	d.Racks, d.MoreDisagree = racksOf(d.Brokers), max(0, len(d.Disagree)-disagreementsShown)
 	d.Disagree = d.Disagree[:len(d.Disagree)-d.MoreDisagree]
 	for _, b := range d.Brokers {
@@ -55,6 +59,7 @@ type brokerRow struct {
 	Total, Usable int64 // of its volumes; -1: not known
 	FailedDirs    int
 
+	Rate                                 rate // of the partitions that it leads
 	LeaderShare, ReplicaShare, ByteShare share
 }
 

@@ -37,6 +37,7 @@ var functions = template.FuncMap{
 	"ids":     func(list []int32) string { return joinIDs(list) },
 	"time":    func(t time.Time) string { return t.Format(time.DateTime + " MST") },
 	"clock":   func(t time.Time) string { return t.Format(clockFormat) },
+	"when":    when,
 	"instant": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 	"millis":  func(t time.Time) int64 { return t.UnixMilli() },
 	"link":    link,
@@ -54,6 +55,14 @@ var functions = template.FuncMap{
 }
 
 const clockFormat = time.TimeOnly + " MST"
+
+// when is a time of day, with the date unless it is today.
+func when(t time.Time) string {
+	if t.Format(time.DateOnly) == time.Now().In(t.Location()).Format(time.DateOnly) {
+		return t.Format(clockFormat)
+	}
+	return t.Format("Jan 2 " + clockFormat)
+}
 
 // number shows a number in groups of three digits; a negative one is not known.
 func number(n int64) string {

@@ -9,6 +9,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/health"
+	"barnabas/internal/history"
 )
 
 func overviewPage() page {
@@ -30,14 +31,16 @@ type overviewData struct {
 	GroupFault    string
 	MissingGroups error
 	Events        []event
+	Rate          rate
+	Charts        *charts
 }
 
 const (
 	worstShown  = 5
-	eventsShown = 12
+	eventsShown = 8
 )
 
-func overview(ctx context.Context, c *Console, _ question) (any, error) {
+func overview(ctx context.Context, c *Console, q question) (any, error) {
 	s, err := c.snapshot(ctx, time.Second)
 	if err != nil {
 		return nil, err
@@ -46,6 +49,10 @@ func overview(ctx context.Context, c *Console, _ question) (any, error) {
 	events := c.keeper.recent(eventsShown)
 	d := &overviewData{Status: health.StatusOf(findings), ZooKeeper: s.ZooKeeper.State, Findings: findings, NotJudged: s.Optional, Controller: s.Controller, Counts: counts.Known(s), Racks: racksOf(brokerRows(s)), Events: events}
 	d.Sentence = sentence(s, findings, counts, events)
+	d.Rate = c.rates().Total
+	if d.Charts, err = c.charts(q, history.Key{Kind: history.Cluster}); err != nil {
+		return nil, err
+	}
 	d.AtMinISR = atMinISR(s)
 	if s.ControllerInactive {
 		d.Controller = -1
@@ -103,8 +110,8 @@ func sentence(s *cluster.Snapshot, findings []health.Finding, counts health.Coun
 		text += fmt.Sprintf(" (and %s)", plural(n, "more finding"))
 	}
 	at := slices.IndexFunc(events, func(e event) bool { return e.Kind == "broker" && e.Bad })
-	if at >= 0 {
-		text += fmt.Sprintf(". At %s: %s", events[at].At.Format(clockFormat), events[at].Text)
+	if at >= 0 && slices.ContainsFunc(s.BrokerStatuses(), func(b cluster.BrokerStatus) bool { return b.State != cluster.BrokerUp }) {
+		text += fmt.Sprintf(". At %s: %s", when(events[at].At), events[at].Text)
 	}
 	return text + "."
 }

@@ -8,6 +8,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/history"
 )
 
 func topicPage() page {
@@ -29,6 +30,7 @@ type topicData struct {
 	Row        topicRow
 	ID         string
 	MinISR     int
+	Charts     *charts
 	Records    int64 // between first offsets and ends; -1: not known of all partitions
 	Partitions pageOf[partitionRow]
 	Brokers    []topicBroker
@@ -78,6 +80,10 @@ func topic(ctx context.Context, c *Console, q question) (any, error) {
 	one := *s
 	one.Topics = []cluster.Topic{t}
 	d := &topicData{topicHead: topicHead{t.Name, t.Internal, "partitions"}, Row: topicRows(&one)[0], ID: t.ID, MinISR: t.MinISR}
+	d.Row.Rate = c.rates().Topics[t.Name]
+	if d.Charts, err = c.charts(q, history.Key{Kind: history.Topic, Name: t.Name}); err != nil {
+		return nil, err
+	}
 	var rows []partitionRow
 	var led []plan.Partition
 	sizes := sizesOf(s, func(p plan.Partition) bool { return p.Topic == t.Name })

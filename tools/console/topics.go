@@ -35,6 +35,7 @@ type topicRow struct {
 	Unknown                               string // why it may be in trouble although the counts are 0
 	Overrides                             int    // -1: not known
 	Cleanup, Retention                    string
+	Rate                                  rate
 	topicBalance
 }
 
@@ -60,6 +61,8 @@ var topicOrders = []order{
 	{Name: "name", Title: "Topic", compare: func(a, b topicRow) int { return cmp.Compare(a.Name, b.Name) }},
 	{Name: "size", Title: "Size", compare: func(a, b topicRow) int { return cmp.Compare(b.Size, a.Size) }},
 	{Name: "partitions", Title: "Partitions", compare: func(a, b topicRow) int { return cmp.Compare(b.Partitions, a.Partitions) }},
+	{Name: "messages", Title: "Messages in", compare: func(a, b topicRow) int { return cmp.Compare(b.Rate.Messages.PerSecond, a.Rate.Messages.PerSecond) }},
+	{Name: "bytes", Title: "Bytes in", compare: func(a, b topicRow) int { return cmp.Compare(b.Rate.Bytes.PerSecond, a.Rate.Bytes.PerSecond) }},
 	{Name: "spread", Title: "Spread", compare: func(a, b topicRow) int { return cmp.Compare(a.Spread, b.Spread) }},
 	{Name: "skew", Title: "Replica skew", compare: func(a, b topicRow) int { return cmp.Compare(b.ReplicaSkew, a.ReplicaSkew) }},
 	{Name: "leaders", Title: "Leader skew", compare: func(a, b topicRow) int { return cmp.Compare(b.LeaderSkew, a.LeaderSkew) }},
@@ -75,6 +78,10 @@ func topics(ctx context.Context, c *Console, q question) (any, error) {
 	d.Chips, keep = chosen(topicChips, q)
 	named := matching(d.Search)
 	rows := slices.DeleteFunc(topicRows(s), func(t topicRow) bool { return !keep(t) || !named(t.Name) })
+	rates := c.rates()
+	for i := range rows {
+		rows[i].Rate = rates.Topics[rows[i].Name]
+	}
 	for _, one := range topicOrders {
 		if one.On = cmp.Or(q.get("sort"), topicOrders[0].Name) == one.Name; one.On {
 			slices.SortStableFunc(rows, one.compare)

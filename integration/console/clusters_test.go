@@ -1,0 +1,72 @@
+package console
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"barnabas/integration/cluster"
+	"barnabas/integration/lane"
+	"barnabas/zkstate/zktest"
+)
+
+func TestSwitchBetweenBarnabasAndApacheKafka(t *testing.T) {
+	lane.KafkaJars(t, "3.9.1")
+	own := sharedCluster(t)
+	kafka := cluster.StartProgram(t, cluster.Kafka("3.9.1"), zktest.Embedded(t).Addr(), 1, nil, func(int) map[string]string { return nil })
+	_, ownAdmin := connect(t, own)
+	_, kafkaAdmin := connect(t, kafka)
+	_, err := ownAdmin.CreateTopic(t.Context(), 1, 3, nil, "in-both-clusters")
+	require.NoError(t, err)
+	_, err = kafkaAdmin.CreateTopics(t.Context(), 1, 1, nil, "in-both-clusters", "only-in-kafka")
+	require.NoError(t, err)
+	file := filepath.Join(t.TempDir(), "clusters.yaml")
+	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, `clusters:
+  - {name: production, bootstrap-server: %q, zookeeper: %q}
+  - {name: stopped, bootstrap-server: "127.0.0.1:%d", zookeeper: "127.0.0.1:%[3]d"}
+  - {name: apache, bootstrap-server: %[4]q, zookeeper: %[5]q}
+`, own.Bootstrap(), own.ZooKeeper, lane.Port(t), kafka.Bootstrap(), kafka.ZooKeeper), 0o600))
+	p := startConsoleWith(t, "--clusters-file", file)
+
+	b := newTab(t)
+	b.open(p.URL + "/topics")
+	b.waitText("main table", "in-both-clusters")
+	assert.NotContains(t, b.text("main table"), "only-in-kafka")
+	b.click(id("switcher"))
+	b.follow(id("switch-apache"))
+	assert.Equal(t, "/c/apache/topics", eval[string](b, "location.pathname"))
+	assert.Equal(t, "apache", b.text(id("cluster")))
+	b.waitText("main table", "only-in-kafka")
+	b.waitFor(`document.body.dataset.live === "ready"`)
+
+	b.follow(id("topic-in-both-clusters"))
+	b.follow(id("delete-topic"))
+	b.follow(id("preview-button"))
+	assert.Contains(t, b.text("main"), "apache", "the confirmation names its cluster")
+	b.fill(id("typed"), "in-both-clusters")
+	b.follow(id("do"))
+	assert.Equal(t, "apache", b.text(id("cluster")))
+	topics := func(context string) string {
+		out, _ := exec.Command(cluster.Binary(t), "topic", "list", "--clusters-file", file, "--context", context).CombinedOutput()
+		return string(out)
+	}
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		list := topics("apache")
+		assert.Contains(t, list, "only-in-kafka")
+		assert.NotContains(t, list, "in-both-clusters")
+	}, patience, 5*pollInterval)
+	assert.Contains(t, topics("production"), "in-both-clusters")
+
+	b.follow(id("nav-ZooKeeper"))
+	b.waitText(id("controller-epoch"), "1")
+	b.follow(id("all-clusters"))
+	b.waitText(id("cluster-apache"), "✓ healthy")
+	b.waitText(id("cluster-stopped"), "✕ unreachable")
+	b.click(id("switcher"))
+	b.screenshot("clusters")
+}
