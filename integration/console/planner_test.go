@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,13 +15,14 @@ import (
 	admin "barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/integration/cluster"
+	"barnabas/zkstate/zktest"
 )
 
 // crawl is a throttle, in MB/s, at which a filled topic's reassignment does not end during a test.
 const crawl = "0.001"
 
-// filledTopic creates a topic with three partitions of 4 MB. That is several fetches, so a
-// throttle takes effect before a new replica has caught up.
+// filledTopic creates a topic with three partitions of 12 MB. A throttled replica still gets a
+// fetch of 1 MB per quota window, so it needs minutes to catch up.
 func filledTopic(t *testing.T, c *cluster.Cluster, topic string, factor int16) (*kgo.Client, *admin.Cluster) {
 	t.Helper()
 	client, _ := connect(t, c, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.UnknownTopicRetries(-1))
@@ -28,7 +30,7 @@ func filledTopic(t *testing.T, c *cluster.Cluster, topic string, factor int16) (
 	require.NoError(t, a.CreateTopic(t.Context(), admin.TopicSpec{Name: topic, Partitions: 3, ReplicationFactor: factor}, false))
 	c.WaitWhole(t, topic, 3, int(factor))
 	var records []*kgo.Record
-	for i := range 120 {
+	for i := range 360 {
 		records = append(records, &kgo.Record{Topic: topic, Partition: int32(i % 3), Value: make([]byte, 100_000)})
 	}
 	require.NoError(t, client.ProduceSync(t.Context(), records...).FirstErr())
@@ -105,13 +107,14 @@ func TestDrainABrokerUnderLoadAndRollItBack(t *testing.T) {
 	b.fill(id("field-batch"), "1")
 	b.follow(id("update"))
 	assert.Equal(t, "2", b.text(id("copies")))
-	assert.Contains(t, b.text(id("time")), "about 2h1", "8 MB at 1 kB/s")
+	assert.Contains(t, b.text(id("time")), "about 6h4", "24 MB at 1 kB/s")
 	b.screenshot("plan-preview")
 	b.follow(id("do"))
 	b.waitText("main table", "copying")
 	assert.Contains(t, throttlesOf(t, a, "drained"), "3 "+admin.LeaderThrottleRate+"=1000")
 	b.screenshot("plan-running")
-	b.with(id("field-throttle"), `e.value = "500"; e.form.querySelector("[value=throttle]").click()`)
+	b.fill(id("field-throttle"), "500")
+	b.follow(id("set-throttle"))
 	b.waitText(id("verdict"), "Done: 2 of 2 partitions reassigned. No throttle of this plan remains.")
 	eventually(t, func(t *assert.CollectT) {
 		for at, replicas := range replicasOf(t, a, "drained") {
@@ -120,13 +123,14 @@ func TestDrainABrokerUnderLoadAndRollItBack(t *testing.T) {
 	})
 	assert.Empty(t, throttlesOf(t, a, "drained"))
 
+	b.screenshot("plan-done")
 	b.follow(id("rollback"))
 	b.follow(id("do"))
 	b.waitText(id("verdict"), "Done: 2 of 2")
 	eventually(t, func(t *assert.CollectT) { assert.Equal(t, before, replicasOf(t, a, "drained")) })
 	assert.Empty(t, throttlesOf(t, a, "drained"))
 	close(stop)
-	want := 120 + <-acked
+	want := 360 + <-acked
 	eventually(t, func(t *assert.CollectT) {
 		ends, _, err := a.Offsets(context.Background(), before.Partitions(), -1)
 		require.NoError(t, err)
@@ -210,4 +214,70 @@ func TestAPlanSurvivesAKilledConsole(t *testing.T) {
 	p.start(t)
 	c.WaitWhole(t, "survivor", 3, 3)
 	eventually(t, func(t *assert.CollectT) { assert.Equal(t, earlier, throttlesOf(t, a, "survivor")) })
+}
+
+func TestAPlanRunsOnApacheKafka(t *testing.T) {
+	c := cluster.StartProgram(t, cluster.Kafka("3.9.1"), zktest.Embedded(t).Addr(), 1, nil, func(int) map[string]string { return nil })
+	second := cluster.Prepare(t, c.ZooKeeper, 2, nil, func(int) map[string]string { return nil }).Brokers[1] // Kafka stays the controller
+	_, a := filledTopic(t, c, "on-kafka", 1)
+	second.Start(t)
+	second.WaitReady(t)
+	c.Brokers = append(c.Brokers, second)
+	c.WaitTogether(t)
+	b := newTab(t)
+	planIn(b, startConsole(t, c).URL, "drain", "brokers", "1")
+	b.fill(id("field-throttle"), crawl)
+	b.follow(id("do"))
+	b.waitText("main table", "copying")
+	assert.Contains(t, throttlesOf(t, a, "on-kafka"), "1 "+admin.LeaderThrottleRate+"=1000")
+	b.follow(id("cancel-plan"))
+	b.waitText(id("verdict"), "Cancelled: 0 of 3")
+	assert.Empty(t, throttlesOf(t, a, "on-kafka"))
+	planIn(b, eval[string](b, "location.origin"), "drain", "brokers", "1")
+	b.follow(id("do"))
+	b.waitText(id("verdict"), "Done: 3 of 3")
+	eventually(t, func(t *assert.CollectT) {
+		for at, replicas := range replicasOf(t, a, "on-kafka") {
+			assert.Equal(t, []int32{2}, replicas, at)
+		}
+	})
+	assert.Empty(t, throttlesOf(t, a, "on-kafka"))
+}
+
+func TestEditAccessInTheBrowser(t *testing.T) {
+	c := cluster.Start(t, zktest.Embedded(t).Addr(), 1, map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS"})
+	b, url := newTab(t), startConsole(t, c).URL
+	const name = "<img src=x>"
+	for _, form := range []struct {
+		link   string
+		fields []string
+	}{
+		{"add-acl", []string{"principal", "User:" + name, "name", "orders", "operations", "producer"}},
+		{"set-quotas", []string{"user", name, "producer_byte_rate", "1000000"}},
+		{"add-user", []string{"user", name}},
+	} {
+		b.open(url + "/access")
+		b.follow(id(form.link))
+		for pair := range slices.Chunk(form.fields, 2) {
+			b.fill(id("field-"+pair[0]), pair[1])
+		}
+		b.follow(id("preview-button"))
+		b.screenshot(form.link)
+		if form.link == "add-user" {
+			b.fill(id("secret"), testPassword)
+			b.fill(id("repeated"), testPassword)
+		}
+		b.follow(id("do"))
+	}
+	require.Eventually(t, func() bool {
+		b.open(url + "/access")
+		return strings.Count(b.text("main"), name) == 5 // three ACLs, a quota and a user
+	}, patience, pollInterval)
+	b.screenshot("access")
+	for link, want := range map[string]string{"remove-acl": "1 ACL would be removed", "delete-user": "credential of " + name} {
+		b.open(url + "/access")
+		b.follow(id(link))
+		b.follow(id("preview-button"))
+		assert.Contains(t, b.text(id("preview")), want)
+	}
 }

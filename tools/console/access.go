@@ -35,6 +35,7 @@ type accessRow struct{ Resource, Name, Pattern, Principal, Host, Permission, Ope
 
 type quotaRow struct {
 	Who    string
+	Edit   string // the address of its form, or ""
 	Values []string
 }
 
@@ -59,7 +60,7 @@ func access(ctx context.Context, c *Console, q question) (any, error) {
 	quotas, err := c.Cluster.Quotas(ctx, false)
 	d.QuotaFault = fault(err)
 	for _, of := range quotas {
-		row := quotaRow{Who: quotaWho(of.Entity)}
+		row := quotaRow{Who: quotaWho(of.Entity), Edit: quotaLink(of)}
 		for _, v := range of.Values {
 			row.Values = append(row.Values, v.Key+"="+strconv.FormatFloat(v.Value, 'f', -1, 64))
 		}

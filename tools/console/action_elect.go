@@ -3,9 +3,11 @@ package console
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -46,7 +48,10 @@ func (c *Console) electable(ctx context.Context, topic string) (all, ready []pla
 			key := plan.Partition{Topic: t.Name, ID: p.ID}
 			all = append(all, key)
 			will := "unchanged: the preferred replica is not in the ISR"
-			if slices.Contains(p.ISR, p.Preferred()) && !p.Unavailable() { // an offline partition keeps a dead replica in its ISR
+			registered := slices.ContainsFunc(s.Brokers, func(b cluster.Broker) bool { return b.ID == p.Preferred() })
+			if !registered || s.Silent[p.Preferred()] != nil || slices.Contains(p.Offline, p.Preferred()) {
+				will = "unchanged: the preferred replica is offline"
+			} else if slices.Contains(p.ISR, p.Preferred()) && !p.Unavailable() { // an offline partition keeps a dead replica in its ISR
 				ready, will = append(ready, key), "broker "+strconv.Itoa(int(p.Preferred()))
 			}
 			rows = append(rows, []string{key.String(), leaderName(p), will})
@@ -70,7 +75,7 @@ func previewElection(ctx context.Context, c *Console, in url.Values) (*preview, 
 	}
 	if len(ready) == 0 {
 		if len(all) > 0 {
-			return nil, errors.New("no election is possible: the preferred replicas are not in the ISR")
+			return nil, errors.New("no election is possible: the preferred replicas are not in the ISR or are offline")
 		}
 		return nil, errors.New("every partition is already led by its preferred replica")
 	}
@@ -80,11 +85,16 @@ func previewElection(ctx context.Context, c *Console, in url.Values) (*preview, 
 		elect = append(elect, "--admin.config", file)
 	}
 	p.Commands = []string{command(slices.Concat(elect, []string{"--all-topic-partitions"})...)}
+	own := "--all"
 	if topic != "" {
-		p.Commands = nil
-		for _, one := range ready[:min(len(ready), 5)] {
-			p.Commands = append(p.Commands, command(slices.Concat(elect, []string{"--topic", topic, "--partition", strconv.Itoa(int(one.ID))})...))
+		var entries []string
+		for _, one := range ready {
+			entries = append(entries, fmt.Sprintf(`{"topic":%q,"partition":%d}`, one.Topic, one.ID))
 		}
+		own, p.Commands[0] = topic, command("echo", `{"partitions":[`+strings.Join(entries, ",")+"]}")+" > election.json && "+command(slices.Concat(elect, []string{"--path-to-json-file", "election.json"})...)
+	}
+	if topic == "" || topic[0] != '-' {
+		p.Commands = append(c.commands([]string{"elect", own}, nil), p.Commands...)
 	}
 	return p, nil
 }

@@ -48,6 +48,9 @@ func createTopicAction() action {
 			for _, s := range spec.Settings {
 				option("--config", s.String())
 				p.Rows = append(p.Rows, []string{s.Name, s.Value})
+				if n, err := strconv.ParseInt(s.Value, 10, 64); s.Name == "min.insync.replicas" || s.Name == "retention.ms" && err == nil && n < time.Hour.Milliseconds() {
+					p.Warnings = append(p.Warnings, configWarnings(s.Name, "", s.Value, c.factorOf(ctx, spec))...)
+				}
 			}
 			if spec.ReplicationFactor == 1 {
 				p.Warnings = append(p.Warnings, "With one replica the topic is offline while its broker is down, and is lost if its disk fails.")
@@ -69,6 +72,25 @@ func createTopicAction() action {
 			return "/topics"
 		},
 	}
+}
+
+// factorOf is the replication factor that a new topic gets, or 0 if it is unknown.
+func (c *Console) factorOf(ctx context.Context, spec cluster.TopicSpec) int {
+	if spec.ReplicationFactor > 0 {
+		return int(spec.ReplicationFactor)
+	}
+	s, err := c.snapshot(ctx, time.Second)
+	if err != nil || s.Controller < 0 {
+		return 0
+	}
+	settings, _ := c.Cluster.BrokerConfig(ctx, s.Controller)
+	for _, one := range settings {
+		if one.Name == "default.replication.factor" && one.Value != nil {
+			n, _ := strconv.Atoi(*one.Value)
+			return n
+		}
+	}
+	return 0
 }
 
 func topicSpec(in url.Values) (cluster.TopicSpec, error) {
@@ -134,6 +156,10 @@ func topicConfigAction() action {
 			if err := c.Cluster.AlterTopicConfig(ctx, in.Get("topic"), set, remove, true); err != nil {
 				return nil, err
 			}
+			_, t, err := topicOf(ctx, c, question{values: url.Values{"name": {in.Get("topic")}}}, time.Second)
+			if err != nil {
+				return nil, err
+			}
 			from := "not set"
 			if now.Value != nil {
 				from = *now.Value
@@ -144,7 +170,8 @@ func topicConfigAction() action {
 				change, kafka = []string{"--delete-config", in.Get("setting")}, []string{"--delete-config", in.Get("setting")}
 			}
 			return &preview{Sentence: "The brokers validated the change. It takes effect immediately.", Heading: []string{"Config", "Current", "Source", "Then"},
-				Rows: [][]string{{in.Get("setting"), from, source(now.Source), to}},
+				Rows:     [][]string{{in.Get("setting"), from, source(now.Source), to}},
+				Warnings: topicConfigWarnings(t, now, in.Get("value"), remove != nil),
 				Commands: c.commands(append([]string{"topic", "alter", in.Get("topic")}, change...),
 					append([]string{"kafka-configs.sh", "--alter", "--entity-type", "topics", "--entity-name", in.Get("topic")}, kafka...))}, nil
 		},
@@ -193,9 +220,13 @@ func addPartitionsAction() action {
 				return nil, err
 			}
 			count := in.Get("count")
-			return &preview{Sentence: "The controller would add partitions.", Heading: []string{"Topic", "Current partitions", "Then"}, Rows: [][]string{{e.Topic, strconv.Itoa(len(t.Partitions)), count}},
+			p := &preview{Sentence: "The controller would add partitions.", Heading: []string{"Topic", "Current partitions", "Then"}, Rows: [][]string{{e.Topic, strconv.Itoa(len(t.Partitions)), count}},
 				Warnings: []string{"Keyed records will go to different partitions. This affects consumers that rely on per-key order or keep state by partition.", "Partitions cannot be removed later."},
-				Commands: c.commands([]string{"topic", "alter", e.Topic, "--partitions", count}, []string{"kafka-topics.sh", "--alter", "--topic", e.Topic, "--partitions", count})}, nil
+				Commands: c.commands([]string{"topic", "alter", e.Topic, "--partitions", count}, []string{"kafka-topics.sh", "--alter", "--topic", e.Topic, "--partitions", count})}
+			if text := growthWarning(e.Topic); text != "" {
+				p.Warnings[0], p.Type = text, e.Topic
+			}
+			return p, nil
 		},
 		do: func(ctx context.Context, c *Console, in url.Values) (string, error) {
 			e, err := enlargement(in)

@@ -2,8 +2,10 @@ package console
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 )
@@ -27,13 +29,15 @@ func allActions() []action {
 		electAction(),
 		createTopicAction(), topicConfigAction(), addPartitionsAction(), deleteTopicAction(),
 		resetOffsetsAction(), deleteGroupAction(),
+		aclAction("/do/add-acl", "Add ACLs", true), aclAction("/do/remove-acl", "Remove ACLs", false),
+		quotaAction(), setUserAction(), deleteUserAction(), brokerConfigAction(),
 	}
 }
 
 // field is one input of a form.
 type field struct {
 	Name, Label, Help, Value string
-	Kind                     string   // text, number, lines, choice or fixed
+	Kind                     string   // text, number, lines, choice, fixed or hidden
 	Choices                  []string // of a choice
 }
 
@@ -46,6 +50,21 @@ type preview struct {
 	Commands []string          // that would do the same
 	Carry    map[string]string // what the deed needs beside the form's fields
 	Type     string            // what has to be typed before it is done; "" is nothing
+	Secret   string            // the label of a password that is entered only in the last step
+}
+
+// secretVariable stands for a password in a command; it is shown as "$PASSWORD".
+const secretVariable = "\x00password\x00"
+
+// unconfirmed is why the last step's entries do not confirm the preview, or "".
+func (p *preview) unconfirmed(in url.Values) string {
+	switch {
+	case p.Type != "" && in.Get("typed") != p.Type:
+		return "the confirmation does not match " + p.Type
+	case p.Secret != "" && (in.Get("secret") == "" || in.Get("secret") != in.Get("repeated")):
+		return "the two entries are empty or differ"
+	}
+	return ""
 }
 
 const mostPreviewRows = 1000
@@ -88,10 +107,10 @@ func (c *Console) serveAction(w http.ResponseWriter, r *http.Request, who user) 
 		refuse(err)
 		return
 	}
-	if in.Get("step") != "do" || p.Type != "" && in.Get("typed") != p.Type {
+	if in.Get("step") != "do" || p.unconfirmed(in) != "" {
 		d := actionData{Preview: p, Hidden: hidden(in, p.Carry)}
 		if in.Get("step") == "do" {
-			d.Fault = "the confirmation does not match " + p.Type
+			d.Fault = p.unconfirmed(in)
 		}
 		d.More = max(0, len(p.Rows)-mostPreviewRows)
 		p.Rows = p.Rows[:min(len(p.Rows), mostPreviewRows)]
@@ -99,6 +118,9 @@ func (c *Console) serveAction(w http.ResponseWriter, r *http.Request, who user) 
 		return
 	}
 	done, err := a.do(r.Context(), c, in)
+	if secret := in.Get("secret"); err != nil && secret != "" { // a broker may quote an invalid value
+		err = errors.New(strings.ReplaceAll(err.Error(), secret, "[hidden]"))
+	}
 	if err != nil {
 		c.noteAction(who, true, a.title+" failed: "+done+" "+err.Error())
 		refuse(err)
@@ -124,7 +146,7 @@ func hidden(in url.Values, carry map[string]string) map[string]string {
 	all := map[string]string{}
 	for name := range in {
 		switch name {
-		case "token", "step", "typed":
+		case "token", "step", "typed", "secret", "repeated":
 		default:
 			all[name] = in.Get(name)
 		}
@@ -150,7 +172,7 @@ func command(words ...string) string {
 			words[i] = "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
 		}
 	}
-	return strings.Join(words, " ")
+	return strings.ReplaceAll(strings.Join(words, " "), secretVariable, `'"$PASSWORD"'`)
 }
 
 // commands are the line of our own tool and that of Kafka's, each with where the brokers are.
@@ -159,7 +181,11 @@ func (c *Console) commands(own, kafka []string) []string {
 	if file := c.connection().CommandConfig; file != "" {
 		at = append(at, "--command-config", file)
 	}
-	lines := []string{command(append(append([]string{"barnabas"}, own...), at...)...)}
+	words := slices.Concat([]string{"barnabas"}, own, at)
+	if len(own) > 2 && strings.HasPrefix(own[2], "-") { // a name that would be read as an option
+		words = slices.Concat([]string{"barnabas"}, own[:2], own[3:], at, []string{"--", own[2]})
+	}
+	lines := []string{command(words...)}
 	if kafka != nil {
 		lines = append(lines, command(append(append([]string{kafka[0]}, at...), kafka[1:]...)...))
 	}

@@ -65,7 +65,7 @@ func goalNamed(name string) (planGoal, error) {
 // describe names a plan in the history.
 func (g planGoal) describe(in url.Values) string {
 	text := g.Title
-	for _, part := range [][2]string{{"brokers", ": "}, {"factor", " "}, {"to", " to "}, {"topics", " for "}, {"match", " for topics matching "}} {
+	for _, part := range [][2]string{{"brokers", " "}, {"factor", " "}, {"to", " → "}, {"topics", " · topics "}, {"match", " · topics matching "}} {
 		if value := strings.TrimSpace(in.Get(part[0])); value != "" {
 			text += part[1] + textfile.Excerpt(value)
 		}
