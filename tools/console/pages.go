@@ -38,6 +38,7 @@ func allPages() []page {
 		groupsPage(), groupPage(), historyPage(),
 		movesPage(), newPlanPage(), planPreviewPage(), planPage(),
 		accessPage(),
+		zooKeeperPage(), znodePage(), clustersPage(),
 		doctorPage(),
 	}
 }
