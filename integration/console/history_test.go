@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sirupsen/logrus"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -73,7 +74,7 @@ func TestFindTheLaggingGroup(t *testing.T) {
 	const lagging = "billing<img src=x>"
 	commitOffset(t, admin, "archiver", "invoices", 10)
 	commitOffset(t, admin, lagging, "invoices", 7)
-	zk, err := zkstate.Connect(zkstate.Config{Servers: c.ZooKeeper, Reads: true})
+	zk, err := zkstate.Connect(zkstate.Config{Servers: c.ZooKeeper, Reads: true, Log: logrus.NewEntry(logrus.New())})
 	require.NoError(t, err)
 	defer zk.Close()
 	for _, path := range []string{"", "/offsets", "/offsets/invoices", "/offsets/invoices/0"} { // the name of another group
@@ -103,6 +104,12 @@ func TestFindTheLaggingGroup(t *testing.T) {
 	at := []string{"--bootstrap-server", c.Bootstrap(), "--zookeeper", c.ZooKeeper}
 	assert.Regexp(t, `archiver +Empty +classic +0 +1 +0 +caught up\narchiver +Empty +zookeeper +0 +1 +2 +no members`, runBarnabas(t, append([]string{"group", "list", "--observe", "10ms"}, at...)...))
 	assert.Contains(t, runBarnabas(t, append([]string{"group", "describe", "archiver"}, at...)...), "lag 2  offsets in ZooKeeper\nStatus: no members; lag in time: 2 h ")
+
+	closed := fmt.Sprint("127.0.0.1:", cluster.Port(t))
+	list := exec.CommandContext(t.Context(), cluster.Binary(t), "group", "list", "--bootstrap-server", c.Bootstrap(), "--zookeeper", closed)
+	out, _ := list.CombinedOutput()
+	assert.Equal(t, 6, list.ProcessState.ExitCode())
+	assert.Regexp(t, `(?s)caught up.*Incomplete: groups with offsets in ZooKeeper at `+closed, string(out))
 }
 
 // writeLastNight stores 20 hours that end an hour ago, with a peak of lag and, later, a gap.

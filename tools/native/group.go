@@ -104,7 +104,7 @@ func groupList() *cli.Command {
 
 The command fails when a broker does not respond, since its groups would be missing. When partitions of __consumer_offsets are offline it lists the other groups and exits with 6.
 
-The status is the console's verdict: caught_up, steady, catching_up, growing, stalled, no_members, rebalancing or unknown. Progress takes two readings: use --observe or --watch. With --zookeeper, groups with offsets in ZooKeeper are listed too, with the type zookeeper.
+The status is the console's verdict: caught_up, steady, catching_up, growing, stalled, no_members, rebalancing or unknown. Progress takes two readings: use --observe or --watch. With --zookeeper, groups with offsets in ZooKeeper are listed too, with the type zookeeper; if ZooKeeper is unavailable, the exit code is 6.
 
 Fields: groups (group, state, type, members, topics, lag, lag_unknown_partitions, status, reason, catch_up_seconds, error), incomplete.
 
@@ -143,6 +143,7 @@ func listGroups(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
+	d.Incomplete = cmp.Or(d.Incomplete, all.incomplete)
 	for _, g := range slices.DeleteFunc(all.Listed, unwanted) {
 		d.Groups = append(d.Groups, lineOf(g, all.Described[g.Name], all.Partitions[g.Name], all.Failures[g.Name]))
 	}
@@ -307,7 +308,10 @@ func describeGroups(c *call) (document, error) {
 		}
 		d.Groups, failed = append(d.Groups, one), append(failed, all.Failures[g.Name])
 	}
-	return d, exitOfFirst(failed)
+	if all.incomplete != nil {
+		c.note("Incomplete: %s.", *all.incomplete)
+	}
+	return d, cmp.Or(exitOfFirst(failed), exitIncomplete(all.incomplete))
 }
 
 func describedOf(name string, told kadm.DescribedGroup, partitions []cluster.GroupPartition, failure error) describedGroup {

@@ -1,7 +1,6 @@
 package native
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -41,8 +40,14 @@ func lagFlags() []cli.Flag {
 	}
 }
 
+// groupsRead has the brokers' groups even if ZooKeeper is unavailable.
+type groupsRead struct {
+	zkgroups.Groups
+	incomplete *string // why the groups in ZooKeeper are missing
+}
+
 // readGroups reads the listed groups and, with --zookeeper, all of those in ZooKeeper.
-func (c *call) readGroups(listed []cluster.ListedGroup) (all zkgroups.Groups, err error) {
+func (c *call) readGroups(listed []cluster.ListedGroup) (all groupsRead, err error) {
 	observe := c.Duration("observe")
 	if deadline, limited := c.ctx.Deadline(); observe < 0 || limited && observe >= time.Until(deadline) {
 		return all, wrongUsage("--observe %v must be positive and shorter than --timeout", observe)
@@ -60,7 +65,7 @@ func (c *call) readGroups(listed []cluster.ListedGroup) (all zkgroups.Groups, er
 	}
 }
 
-func (c *call) readGroupsOnce(listed []cluster.ListedGroup, tree *zkTree) (all zkgroups.Groups, err error) {
+func (c *call) readGroupsOnce(listed []cluster.ListedGroup, tree *zkTree) (all groupsRead, err error) {
 	if all.Listed = listed; len(listed) > 0 {
 		var names []string
 		for _, g := range listed {
@@ -76,11 +81,13 @@ func (c *call) readGroupsOnce(listed []cluster.ListedGroup, tree *zkTree) (all z
 	if tree.servers == "" {
 		return all, nil
 	}
-	groups, err := zkgroups.Read(c.ctx, zkgroups.DoFunc(tree.do), c.cluster, 3*longestConnect)
-	if err != nil { // not wrapped, or it would be reported as a broker that does not respond
-		return all, fmt.Errorf("ZooKeeper at %s: %v", tree.servers, err)
+	groups, err := zkgroups.Read(c.ctx, zkgroups.DoFunc(tree.do), c.cluster, longestConnect)
+	if err != nil {
+		all.incomplete = words("groups with offsets in ZooKeeper at %s are not listed: %v", tree.servers, err)
+		return all, nil
 	}
-	return all.With(groups), nil
+	all.Groups = all.With(groups)
+	return all, nil
 }
 
 // fetchesForLagInTime limits the Fetch requests of one describe.
