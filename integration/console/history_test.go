@@ -124,9 +124,9 @@ func writeLastNight(t *testing.T, path, group string) (peak time.Time) {
 		if hours > 4 && hours < 6 {
 			continue
 		}
-		lag, logEnd := 2000+int64(418_000*math.Exp(-hours*hours)), int64(3e6+hours*2e5)
+		lag, logEnd := 2000+int64(418_000*math.Exp(-hours*hours)), int64(6e6+hours*4e5)
 		require.NoError(t, store.Append(history.Sample{From: at.Unix() - 300, To: at.Unix(), Series: map[history.Key]history.Values{
-			{Kind: history.Group, Name: group}: {lag, lag / 55, logEnd - lag, logEnd},
+			{Kind: history.Group, Name: group}: {lag, lag / 110, logEnd - lag, logEnd},
 			{Kind: history.Cluster}:            {55_000 + int64(9000*math.Sin(hours)), 61_000 + int64(9000*math.Sin(hours)), logEnd * 1100, history.Unknown},
 		}}))
 	}

@@ -25,11 +25,11 @@ type groupsData struct {
 }
 
 var groupChips = []chip[groupRow]{
-	{Name: "attention", Title: "need attention", is: func(g groupRow) bool { return g.Bad }},
-	{Name: "behind", Title: "behind", is: func(g groupRow) bool { return g.Lag > 0 }},
-	{Name: "empty", Title: "without members", is: func(g groupRow) bool { return g.Members == 0 }},
-	{Name: "unknown", Title: "lag unknown", is: func(g groupRow) bool { return !g.Known || g.Unknown > 0 }},
-	{Name: "zookeeper", Title: "offsets in ZooKeeper", is: groupRow.InZooKeeper},
+	{Name: "attention", Title: "Need attention", is: func(g groupRow) bool { return g.Bad }},
+	{Name: "behind", Title: "Behind", is: func(g groupRow) bool { return g.Lag > 0 }},
+	{Name: "empty", Title: "Without members", is: func(g groupRow) bool { return g.Members == 0 }},
+	{Name: "unknown", Title: "Lag unknown", is: func(g groupRow) bool { return !g.Known || g.Unknown > 0 }},
+	{Name: "zookeeper", Title: "Offsets in ZooKeeper", is: groupRow.InZooKeeper},
 }
 
 func groups(ctx context.Context, c *Console, q question) (any, error) {

@@ -55,6 +55,27 @@
     return data;
   }
 
+  // paths ends the line at a gap. uPlot's own draws across it and clips, which hides short runs.
+  function paths(u, index) {
+    const stroke = new Path2D();
+    const fill = new Path2D();
+    const bottom = u.bbox.top + u.bbox.height;
+    const values = u.data[index];
+    values.forEach((value, i) => {
+      if (value === null) return;
+      const x = u.valToPos(u.data[0][i], "x", true);
+      const y = u.valToPos(value, "y", true);
+      if (values[i - 1] == null) {
+        stroke.moveTo(x, y);
+        fill.moveTo(x, bottom);
+      }
+      stroke.lineTo(x, y);
+      fill.lineTo(x, y);
+      if (values[i + 1] == null) fill.lineTo(x, bottom);
+    });
+    return { stroke, fill, flags: 1 };
+  }
+
   // Zooming loads the page for that period, so that it gets finer points and Back undoes it.
   function zoom(u) {
     if (u.select.width < 5) return;
@@ -107,7 +128,7 @@
         { ...axis, gap: 4, space: 34, incrs: unit.steps, values: (u, ticks) => ticks.map((v) => unit.axis(v)), size: (u, labels) => 12 + 6.4 * Math.max(3, ...(labels || []).map((l) => l.length)) },
       ],
       series: [{}, ...fields.map((_, i) => ({
-        stroke: () => color(i ? "--second" : "--first"), width: 1.6, cap: "round", dash: i ? [5, 4] : undefined, points: { show: false },
+        stroke: () => color(i ? "--second" : "--first"), width: 1.8, cap: "round", paths, dash: i ? [5, 4] : undefined, points: { show: false },
         fill: isOffset ? undefined : () => `color-mix(in srgb, ${color("--first")} 14%, transparent)`,
       }))],
       hooks: { setSelect: [zoom], setCursor: [legend], setData: [legend] },
