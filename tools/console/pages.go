@@ -36,8 +36,9 @@ func allPages() []page {
 		brokersPage(), brokerPage(),
 		topicsPage(), topicPage(), topicConfigPage(), topicGroupsPage(), topicMessagesPage(),
 		groupsPage(), groupPage(), historyPage(),
-		movesPage(),
+		movesPage(), newPlanPage(), planPreviewPage(), planPage(),
 		accessPage(),
+		zooKeeperPage(), znodePage(), clustersPage(),
 		doctorPage(),
 	}
 }

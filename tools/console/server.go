@@ -158,6 +158,7 @@ func newConsoles(first Config, more []Config, local bool) ([]*Console, error) {
 	for _, c := range consoles {
 		c.clusters, c.History = consoles, first.History
 		c.startRecorder()
+		c.resumePlans()
 	}
 	return consoles, nil
 }
@@ -216,6 +217,7 @@ type Console struct {
 	views     views
 	picture   picture
 	keeper    keeper
+	plans     planBook
 
 	running context.Context // ends with Close
 	stop    context.CancelFunc
@@ -294,6 +296,7 @@ func (c *Console) handler() http.Handler {
 		paths.Handle("GET "+path, c.guard.acting(c.limited(c.serveForm)))
 		paths.Handle("POST "+path, c.guard.acting(c.limited(c.serveAction)))
 	}
+	c.planRoutes(paths)
 	for path, answer := range apiPaths {
 		paths.Handle("GET "+path, c.guard.reading(c.limited(c.serveAPI(answer))))
 	}
