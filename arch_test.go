@@ -77,7 +77,8 @@ var mayImport = map[string][]string{
 	"tools/zkaccess":    {"config", "ssl", "kerberos", "zkstate/sasl"},
 	"tools/zkshell":     {"tools/options", "tools/zkaccess", "zkstate/embedded/client", "zkstate/embedded/proto", "textfile"}, // a shell needs what the common library leaves out
 
-	"tools/console/internal/runner": {"admin/plan"},
+	"tools/console/internal/runner":  {"admin/plan"},
+	"tools/console/internal/schemas": {},
 
 	"tools/internal/...":       {"broker/wire", "broker/acl", "broker/record", "zkstate", "config", "config/secret", "admin", "admin/plan", "admin/cluster", "tools/internal/cli", "tools/internal/connect", "tools/options", "tools/subcommands", "tools/spelling", "tools/zkaccess", "textfile"},
 	"tools/internal/elections": {"zkstate", "admin/plan", "admin/cluster", "tools/internal/cli", "tools/internal/connect", "tools/internal/reassign", "tools/options", "textfile"},
@@ -110,7 +111,7 @@ var oneDoor = map[string]struct {
 	"github.com/jcmturner/gokrb5/v8/client":          {[]string{"kerberos"}, "tickets are kept in one place"},
 	"go.etcd.io/raft/v3":                             {[]string{"zkstate/embedded/quorum"}, "only an ensemble replicates by Raft"},
 	"go.etcd.io/bbolt":                               {[]string{"zkstate/embedded", "internal/history"}, "only the embedded ZooKeeper and the console's history keep a database"},
-	"net/http":                                       {[]string{"broker/metrics", "tools/console", "oauth"}, "the broker speaks Kafka's protocol; what it counts, the pages for people, and who issues bearer tokens are asked over HTTP"},
+	"net/http":                                       {[]string{"broker/metrics", "tools/console", "tools/console/internal/schemas", "oauth"}, "the broker speaks Kafka's protocol; what it counts, the pages for people, and who issues bearer tokens are asked over HTTP"},
 }
 
 type listed struct {
