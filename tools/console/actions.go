@@ -28,6 +28,7 @@ func allActions() []action {
 	return []action{
 		electAction(),
 		createTopicAction(), topicConfigAction(), addPartitionsAction(), deleteTopicAction(),
+		produceAction(),
 		resetOffsetsAction(), deleteGroupAction(),
 		aclAction("/do/add-acl", "Add ACLs", true), aclAction("/do/remove-acl", "Remove ACLs", false),
 		quotaAction(), setUserAction(), deleteUserAction(), brokerConfigAction(),

@@ -34,7 +34,7 @@ func allPages() []page {
 	return []page{
 		overviewPage(),
 		brokersPage(), brokerPage(),
-		topicsPage(), topicPage(), topicConfigPage(), topicGroupsPage(), topicMessagesPage(),
+		topicsPage(), topicPage(), topicConfigPage(), topicGroupsPage(), topicMessagesPage(), topicMessagePage(),
 		groupsPage(), groupPage(), historyPage(),
 		movesPage(), newPlanPage(), planPreviewPage(), planPage(),
 		accessPage(),

@@ -91,9 +91,9 @@ func TestAScanReadsFromWhereItWasAsked(t *testing.T) {
 		{"from an offset", scan{only: 1, from: "offset", offset: 48, most: 9}, []string{"v97", "v99"}},
 		{"from an offset beyond the end", scan{only: 1, from: "offset", offset: 480, most: 9}, nil},
 		{"from a time", scan{only: -1, from: "time", at: 1097, most: 9}, []string{"v97", "v98", "v99"}},
-		{"that hold a text", scan{only: -1, from: "newest", text: "v1", in: "value", most: 4}, []string{"v19", "v18", "v17", "v16"}},
-		{"in a header", scan{only: -1, from: "oldest", text: "42", in: "header", most: 9}, []string{"v42"}},
-		{"not in the key", scan{only: -1, from: "oldest", text: "42", in: "key", most: 9}, nil},
+		{"that hold a text", scan{only: -1, from: "newest", filter: contains("v1", "value"), most: 4}, []string{"v19", "v18", "v17", "v16"}},
+		{"in a header", scan{only: -1, from: "oldest", filter: contains("42", "header"), most: 9}, []string{"v42"}},
+		{"not in the key", scan{only: -1, from: "oldest", filter: contains("42", "key"), most: 9}, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.scan.topic, c.scan.records = topic, scanRecords
@@ -109,14 +109,14 @@ func TestAScanSaysHowFarItCameAndWhereToGoOn(t *testing.T) {
 	f, topic := stored(100)
 	got, err := scan{topic: topic, only: 0, from: "oldest", most: 10, records: scanRecords}.run(context.Background(), f)
 	require.NoError(t, err)
-	assert.Equal(t, int64(10), got.Next)
+	assert.Equal(t, int64(10), got.nextPage().readers[0].low)
 	assert.Equal(t, int64(50), got.Of)
 	assert.Equal(t, "the result limit was reached", got.Stopped)
-	got, err = scan{topic: topic, only: 0, from: "oldest", text: "nowhere", in: "any", most: 10, records: 20}.run(context.Background(), f)
+	got, err = scan{topic: topic, only: 0, from: "oldest", filter: contains("nowhere", "any"), most: 10, records: 20}.run(context.Background(), f)
 	require.NoError(t, err)
 	assert.Equal(t, "the scan's record limit was reached", got.Stopped)
-	assert.Equal(t, int64(20), got.Scanned)
-	assert.Equal(t, int64(20), got.Next)
+	assert.Equal(t, int64(21), got.Scanned, "the budget is checked between fetches")
+	assert.Equal(t, int64(21), got.covered())
 }
 
 func TestOnlyAFewScanAtOnce(t *testing.T) {

@@ -71,7 +71,7 @@ const (
 	maxURL      = 8 << 10
 	connections = 256 // at a time; whoever comes then waits. The broker's own connections and files need descriptors, too
 	asksAtOnce  = 64  // requests under way, besides streams
-	scansAtOnce = 2   // each holds up to scanBytes
+	scansAtOnce = 2   // each holds up to resultBytes
 )
 
 // Serve serves the console of one cluster until Close.
@@ -214,6 +214,7 @@ type Console struct {
 	actions   map[string]action // by path
 	places    chan struct{}     // one for each request under way, besides streams
 	scans     chan struct{}     // one for each scan under way
+	searches  searchBook
 	views     views
 	picture   picture
 	keeper    keeper
@@ -269,6 +270,7 @@ func newConsole(cfg Config) (*Console, error) {
 	c.clusters = []*Console{c}
 	c.guard = newGuard(cfg)
 	c.views.init()
+	c.searches.init(cfg.SchemaRegistry)
 	return c, nil
 }
 
@@ -277,6 +279,7 @@ func (c *Console) close() {
 	c.crew.dismiss()
 	c.keeper.close()
 	c.session.close()
+	c.searches.close()
 	c.data.close() // last: it releases the directory to the next console
 }
 
@@ -302,6 +305,7 @@ func (c *Console) handler() http.Handler {
 	}
 	paths.Handle("GET /switch", c.guard.reading(c.serveSwitch))
 	paths.Handle("GET /events", c.guard.reading(c.serveEvents))
+	paths.Handle("GET "+tailPath, c.guard.reading(c.serveTail))
 	paths.Handle("GET /static/", http.FileServerFS(files))
 	return protected(paths)
 }

@@ -1,0 +1,97 @@
+// The messages tab: continues a paused search, and runs the live tail. Searching works without it.
+"use strict";
+
+(() => {
+  const { from, offset, time } = document.querySelector("form.search").elements;
+  const results = document.getElementById("results");
+  const tailRows = 500;
+  const find = (selector) => results.querySelector(selector);
+
+  function showFault(text) {
+    Object.assign(find("#records-fault"), { textContent: "▲ " + text, hidden: !text });
+  }
+
+  // Only one start position applies, and the form shows which.
+  function startFrom(name) {
+    from.value = name;
+    for (const field of [offset, time]) if (field.name !== name) field.value = "";
+  }
+  from.addEventListener("change", () => startFrom(from.value));
+  for (const field of [offset, time]) {
+    field.addEventListener("input", () => {
+      if (field.value) startFrom(field.name);
+      else if (from.value === field.name) from.value = "newest";
+    });
+  }
+
+  async function continueSearch() {
+    for (let link; (link = find("[data-paused]")); ) {
+      const request = new AbortController();
+      const stop = Object.assign(document.createElement("button"), { type: "button", textContent: "Stop search", onclick: () => request.abort() });
+      link.replaceWith(stop);
+      try {
+        const response = await fetch(link.href, { signal: request.signal });
+        if (!response.ok) throw new Error("the console responded with HTTP " + response.status);
+        const page = new DOMParser().parseFromString(await response.text(), "text/html");
+        results.replaceChildren(...page.getElementById("results").childNodes);
+      } catch (error) {
+        stop.replaceWith(link);
+        if (!request.signal.aborted) showFault("The search was interrupted: " + error.message);
+        return;
+      }
+    }
+  }
+
+  function offerTail() {
+    const button = find("button[data-url]");
+    if (!button) return;
+    const status = find('[role="status"]');
+    const url = new URL(button.dataset.url, location.href);
+    let stream, records, skipped;
+
+    function describe(state) {
+      status.textContent = `${state} · ${records} new record${records === 1 ? "" : "s"}` + (skipped ? ` · ${skipped} offsets skipped to keep up` : "");
+    }
+
+    function stop() {
+      stream.close();
+      stream = null;
+      button.textContent = "Live tail";
+      url.searchParams.delete("scan"); // the next tail starts at the end offsets
+      describe("Tail stopped");
+    }
+
+    function receive(e) {
+      const round = JSON.parse(e.data);
+      records += round.records;
+      skipped += round.skipped;
+      describe("Live");
+      showFault((round.faults || []).join("; "));
+      if (!round.html) return;
+      const body = find("tbody");
+      body.insertAdjacentHTML("afterbegin", round.html); // from this server's templates, which escape
+      while (body.rows.length > tailRows) body.deleteRow(-1);
+      find(".wide").hidden = false;
+      find(".empty")?.remove();
+    }
+
+    button.hidden = false;
+    button.addEventListener("click", () => {
+      if (stream) return stop();
+      if (!url.searchParams.has("scan")) find("tbody").replaceChildren(); // no unmarked gap
+      for (const link of results.querySelectorAll("[data-static]")) link.remove();
+      records = skipped = 0;
+      button.textContent = "Stop tail";
+      describe("Connecting");
+      stream = new EventSource(url);
+      stream.onmessage = receive;
+      stream.onerror = () => {
+        stop(); // reconnecting would repeat or miss records
+        showFault("The connection was lost, or too many live tails are open.");
+      };
+    });
+    addEventListener("pagehide", () => stream && stop());
+  }
+
+  continueSearch().then(offerTail);
+})();
