@@ -45,9 +45,15 @@ func versionCommand() *cli.Command {
 	}
 }
 
+// releaseCommit is set at link time in a release, which has no record of the commit by Go.
+var releaseCommit string
+
 // describeBuild completes the version that was set at link time from what Go records in a binary.
 // info may be nil.
 func describeBuild(release string, info *debug.BuildInfo) string {
+	if releaseCommit != "" {
+		return fmt.Sprintf("%s (commit %s)", release, releaseCommit)
+	}
 	commit, modified := "unknown", ""
 	if info != nil {
 		if release == "dev" && info.Main.Version != "" && info.Main.Version != "(devel)" {
@@ -107,7 +113,7 @@ func checkBrokerArguments(c *cli.Context) error {
 // byLinkName makes a call through a link named like one of Kafka's scripts a call of that tool.
 func byLinkName(args []string, commands []*cli.Command) []string {
 	name := strings.TrimSuffix(filepath.Base(args[0]), ".sh")
-	isTool := slices.ContainsFunc(commands, func(c *cli.Command) bool { return c.Category == kafkaCategory && c.Name == name })
+	isTool := slices.ContainsFunc(commands, func(c *cli.Command) bool { return IsKafkaTool(c) && c.Name == name })
 	if !isTool || len(args) == 2 && args[1] == watchdog.Command { // a broker starts its session watchdog by its own path
 		return args
 	}

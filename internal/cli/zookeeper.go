@@ -45,6 +45,7 @@ func zookeeperCommand() *cli.Command {
 			}
 			cfg.Log = log
 			runAsServer(log)
+			log.Infof("Starting the embedded ZooKeeper of Barnabas %s", c.App.Version)
 			ctx, restore := stopContext()
 			defer restore()
 			return embedded.Serve(ctx, cfg)
