@@ -89,6 +89,7 @@ var mayImport = map[string][]string{
 	"internal/webconsole":   {"admin/cluster", "tools/console"},
 	"internal/memlimit":     {},
 	"internal/examples/...": {},
+	"packaging":             {"internal/cli"},
 	"integration/...":       {"..."},
 	".":                     {"internal/cli"},
 }
