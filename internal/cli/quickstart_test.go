@@ -98,7 +98,7 @@ func TestQuickstartKeepsEverythingBetweenRuns(t *testing.T) {
 	args := []string{"--data", filepath.Join(t.TempDir(), "data"), "--port", strconv.Itoa(port), "--zookeeper-port", strconv.Itoa(zk)}
 	s := startQuickstart(t, args...)
 	s.until(t, "Ctrl-C")
-	for _, command := range []string{"kafka-topics.sh", "kafka-console-producer.sh", "kafka-console-consumer.sh"} {
+	for _, command := range []string{"barnabas kafka-topics --bootstrap-server", "barnabas kafka-console-producer --bootstrap-server", "barnabas kafka-console-consumer --bootstrap-server"} {
 		assert.Contains(t, s.output.String(), command)
 	}
 	server := loopback(port)
