@@ -52,7 +52,7 @@ var mayImport = map[string][]string{
 	"broker/group":       {"broker/coordinator", "broker/record"},
 	"broker/txn":         {"broker/coordinator", "broker/record"},
 	"broker/fetcher":     {"broker/wire", "broker/record", "broker/peer", "broker/partition", "broker/commitlog", "broker/vfs"},
-	"broker/api":         {"broker/wire", "broker/acl", "broker/token", "broker/quota", "broker/group", "broker/txn", "broker/record", "broker/metadata", "broker/partition", "broker/commitlog", "broker/vfs", "admin"},
+	"broker/api":         {"broker/wire", "broker/metrics", "broker/acl", "broker/token", "broker/quota", "broker/group", "broker/txn", "broker/record", "broker/metadata", "broker/partition", "broker/commitlog", "broker/vfs", "admin"},
 	"broker":             {"broker/...", "zkstate", "config", "config/secret", "admin", "ssl", "kerberos", "oauth", "internal/memlimit"},
 
 	"broker/internal/brokertest": {"zkstate", "zkstate/zktest"},
@@ -84,7 +84,7 @@ var mayImport = map[string][]string{
 	"tools/internal/tooltest":  {"tools/options"},
 
 	"internal/cli":          {"internal/node", "internal/watchdog", "internal/webconsole", "internal/memlimit", "config", "tools", "tools/console", "tools/dumplog", "tools/native", "tools/zkshell", "zkstate/embedded"},
-	"internal/node":         {"internal/webconsole", "broker", "broker/metrics", "broker/peer", "config", "controller", "tools/console", "tools/zkaccess", "zkstate"},
+	"internal/node":         {"internal/webconsole", "broker", "broker/metrics", "broker/peer", "config", "controller", "tools/console", "tools/zkaccess", "textfile", "zkstate"},
 	"internal/watchdog":     {"internal/node", "config", "zkstate"},
 	"internal/webconsole":   {"admin/cluster", "tools/console"},
 	"internal/memlimit":     {},

@@ -72,6 +72,8 @@ type Broker struct {
 	tokens        *security.Tokens     // nil: there are no delegation tokens here
 	dispatcher    *api.Dispatcher
 	requests      *metrics.Requests // nil: nobody asks for metrics
+	meters        *meters           // nil with requests
+	lagPeers      *peers            // a scrape must not delay ISR changes or markers
 
 	followerThrottle partition.Throttle
 	moveThrottle     partition.Throttle
@@ -239,6 +241,7 @@ func (b *Broker) join() error {
 		return newPeers(b.cluster, listener, b.brokerID, v.Millis("request.timeout.ms"), secured, b.log.WithField("part", "peer"))
 	}
 	b.peers, b.markers = by(v.InterBrokerListener(), b.security.InterBroker()), by(v.InterBrokerListener(), b.security.InterBroker())
+	b.lagPeers = by(v.InterBrokerListener(), b.security.InterBroker())
 	b.control = b.peers
 	if name := v.ControlListener(); name != v.InterBrokerListener() {
 		b.control = by(name, b.security.ControlPlane())
@@ -375,6 +378,7 @@ func (b *Broker) Stop(ctx context.Context) error {
 	b.isr.Close()
 	b.peers.close()
 	b.markers.close()
+	b.lagPeers.close()
 	b.control.close()
 	b.following.Wait()
 	return errors.Join(err, b.logs.Close())

@@ -1,10 +1,12 @@
 package broker
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"barnabas/broker/commitlog"
 	"barnabas/broker/group"
 	"barnabas/broker/metrics"
 	"barnabas/broker/partition"
@@ -24,23 +26,42 @@ const (
 const groupsWait = time.Second
 
 // Measure adds what this broker counts to a scrape, once it serves. It looks at every partition and changes nothing.
-// Requests are counted only where barnabas.metrics.listener is set.
+// Requests are counted only with barnabas.metrics.listener or EnableMetrics.
 func (b *Broker) Measure(s *metrics.Scrape) {
 	s.Set(&metrics.BrokerState, float64(b.state.Load()))
-	s.Set(&metrics.Connections, float64(b.server.Connections()))
 	s.Set(&metrics.ZKDisconnects, float64(b.zk.Announced(zkstate.Disconnected)))
 	s.Set(&metrics.ZKConnects, float64(b.zk.Announced(zkstate.SessionStarted)+b.zk.Announced(zkstate.Connected)))
 	s.Set(&metrics.ZKExpires, float64(b.zk.Announced(zkstate.SessionExpired)))
 	s.Set(&metrics.ZKAuthFailures, float64(b.zk.Announced(zkstate.AuthFailed)))
-	measureArrivals(s, b.arrivals.Rates(time.Now()))
+	rates := b.arrivals.Rates(time.Now())
+	measureArrivals(s, rates)
+	b.measureConnections(s, rates)
+	measureDiskBytes(s)
 	if b.requests != nil {
-		b.requests.Collect(s, time.Now())
+		b.measureTimes(s)
 	}
 	b.measureReplicas(s)
 	b.measureTraffic(s)
 	b.measureDirectories(s)
 	b.measureGroups(s)
 	b.measureQuotas(s)
+}
+
+// measureConnections gives Kafka's series either one total or the label listener: with both, a
+// sum over it would count each connection twice.
+func (b *Broker) measureConnections(s *metrics.Scrape, rates quota.ArrivalRates) {
+	family := &metrics.Connections
+	if s.Spelling() == metrics.JMXExporter {
+		s.Set(family, float64(b.server.Connections()))
+		family = &metrics.ListenerConnections
+	}
+	open := b.server.ListenerConnections()
+	for listener := range rates.Listeners {
+		open[listener] += 0 // a listener without connections has a series too
+	}
+	for listener, n := range open {
+		s.With(metrics.Label{Name: "listener", Value: listener}).Set(family, float64(n))
+	}
 }
 
 func (b *Broker) measureReplicas(s *metrics.Scrape) {
@@ -65,9 +86,34 @@ func (b *Broker) measureReplicas(s *metrics.Scrape) {
 	sessions, partitions := b.dispatcher.FetchSessions()
 	s.Set(&metrics.FetchSessions, float64(sessions))
 	s.Set(&metrics.SessionPartitions, float64(partitions))
+	late, lateBefore := 0, time.Now().Add(-b.values.Millis("transaction.max.timeout.ms")-lateTransactionPadding)
 	for _, p := range b.replicas.All() {
 		measurePartition(s, p)
+		if hasLateTransaction(p, lateBefore) {
+			late++
+		}
 	}
+	s.Set(&metrics.LateTransactions, float64(late))
+	for _, lag := range b.fetchers.Lags() {
+		s.With(
+			metrics.Label{Name: "clientId", Value: "ReplicaFetcherThread-" + strconv.Itoa(lag.Fetcher) + "-" + strconv.Itoa(int(lag.Leader))},
+			metrics.Label{Name: "partition", Value: strconv.Itoa(int(lag.Partition))}, metrics.Label{Name: "topic", Value: lag.Topic},
+		).Set(&metrics.FetcherLag, float64(lag.Records))
+	}
+}
+
+// lateTransactionPadding is the time that Kafka gives a coordinator to abort a transaction that
+// has timed out.
+const lateTransactionPadding = 5 * time.Minute
+
+func hasLateTransaction(p *partition.Partition, before time.Time) bool {
+	log := p.Log()
+	if log == nil || log.LastStableOffset() >= log.HighWatermark() || !p.Status().IsLeader {
+		return false
+	}
+	return slices.ContainsFunc(log.ProducerStates(), func(producer commitlog.ProducerState) bool {
+		return producer.TxnStartOffset >= 0 && producer.LastTimestamp > 0 && producer.LastTimestamp < before.UnixMilli()
+	})
 }
 
 func measurePartition(s *metrics.Scrape, p *partition.Partition) {
@@ -104,6 +150,13 @@ func one(is bool) float64 {
 func (b *Broker) measureTraffic(s *metrics.Scrape) {
 	all, topics := b.replicas.Traffic()
 	measureTraffic(s.With(), all)
+	records := b.dispatcher.RecordCounts()
+	s.Set(&metrics.NoKeyRecords, float64(records.NoKey))
+	s.Set(&metrics.InvalidCRC, float64(records.InvalidCRC))
+	s.Set(&metrics.InvalidMagic, float64(records.InvalidMagic))
+	s.Set(&metrics.InvalidOffsets, float64(records.InvalidOffsets))
+	s.Set(&metrics.FetchConversions, float64(records.Converted))
+	s.Set(&metrics.ProduceConversions, float64(b.logs.ConvertedRecords()))
 	for topic, t := range topics {
 		measureTraffic(s.With(metrics.Label{Name: "topic", Value: topic}), t)
 	}
@@ -123,10 +176,11 @@ func measureTraffic(at metrics.Labelled, t partition.Traffic) {
 }
 
 func (b *Broker) measureDirectories(s *metrics.Scrape) {
-	uncleanable := map[string]int{}
+	uncleanable, uncleanableBytes := map[string]int{}, map[string]int64{}
 	for _, l := range b.logs.All() {
 		if l.CleanerError() != nil {
 			uncleanable[l.ParentDir()]++
+			uncleanableBytes[l.ParentDir()] += l.DirtyBytes()
 		}
 	}
 	offline := 0
@@ -134,6 +188,7 @@ func (b *Broker) measureDirectories(s *metrics.Scrape) {
 		at := s.With(metrics.Label{Name: "logDirectory", Value: d.Path})
 		at.Set(&metrics.DirectoryOffline, one(d.Err != nil))
 		at.Set(&metrics.UncleanablePartition, float64(uncleanable[d.Path]))
+		at.Set(&metrics.UncleanableBytes, float64(uncleanableBytes[d.Path]))
 		if d.Err != nil {
 			offline++
 		}
@@ -143,6 +198,11 @@ func (b *Broker) measureDirectories(s *metrics.Scrape) {
 	s.Set(&metrics.Cleanings, float64(cleaner.Cleanings))
 	s.Set(&metrics.CleanerBytesRead, float64(cleaner.BytesRead))
 	s.Set(&metrics.CleanerBytesWritten, float64(cleaner.BytesWritten))
+	if health, ran := b.logs.CleanerHealth(); ran {
+		s.Set(&metrics.CleanerSinceLastRun, float64(health.SinceLastRun.Milliseconds()))
+		s.Set(&metrics.CleanerMaxDirty, float64(health.MaxDirtyPercent))
+		s.Set(&metrics.CleanerCleanTime, health.LastCleanTime.Seconds())
+	}
 }
 
 // measureGroups counts the groups of the partitions that answer in time; those of a coordinator that is stuck are
@@ -164,6 +224,9 @@ func (b *Broker) measureGroups(s *metrics.Scrape) {
 		s.Set(&metrics.GroupsCompletes, float64(n[group.CompletingRebalance]))
 		s.Set(&metrics.GroupsStable, float64(n[group.Stable]))
 		s.Set(&metrics.GroupsDead, float64(n[group.Dead]))
+		if b.values.Bool("barnabas.metrics.consumer.lag.enable") {
+			b.measureLag(s, all)
+		}
 	case <-late.C:
 	}
 }

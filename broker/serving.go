@@ -5,7 +5,6 @@ import (
 
 	"barnabas/admin"
 	"barnabas/broker/api"
-	"barnabas/broker/metrics"
 	"barnabas/config"
 	"barnabas/zkstate"
 )
@@ -55,7 +54,9 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 	}
 	var meter api.Meter
 	if v.String("barnabas.metrics.listener") != "" {
-		b.requests = metrics.NewRequests(measuredAPIs())
+		b.EnableMetrics()
+	}
+	if b.requests != nil {
 		meter = b.requests
 	}
 	return api.New(api.Config{

@@ -104,6 +104,17 @@ func JavaProperty(javaOptions, name string) (value string) {
 	return strings.Trim(systemProperties(javaOptions)[name], `"'`)
 }
 
+// JavaAgents returns the JAR[=ARGUMENT] of each -javaagent option.
+func JavaAgents(javaOptions string) []string {
+	var agents []string
+	for _, option := range splitOptions(javaOptions) {
+		if agent, ok := strings.CutPrefix(option, "-javaagent:"); ok {
+			agents = append(agents, agent)
+		}
+	}
+	return agents
+}
+
 // Java is the part of a JVM's setup that concerns security.
 type Java struct {
 	System   map[string]string // the -D options

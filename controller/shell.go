@@ -57,6 +57,8 @@ type Controller struct {
 	status  atomic.Pointer[StatusChanged]
 	stats   atomic.Pointer[Stats]
 
+	onBrokerChange atomic.Pointer[func(time.Duration)]
+
 	// Owned by the loop.
 	lanes     map[int32]*lane
 	timers    map[TimerID]*time.Timer
@@ -64,6 +66,9 @@ type Controller struct {
 	busySince time.Time
 	busy      time.Duration
 	changed   bool // since the counts were taken
+
+	brokerChange      *procedure // the running one, if it handles a change of the live brokers
+	brokerChangeBegan time.Time
 
 	mu struct {
 		sync.Mutex
@@ -284,6 +289,27 @@ func (c *Controller) step(it item) {
 		c.busy += time.Since(c.busySince)
 	}
 	c.changed = true
+	c.timeBrokerChange(now)
+}
+
+// OnBrokerChange has observe called with the time that each change of the live brokers took to
+// handle. Kafka reports that as the leader election time.
+func (c *Controller) OnBrokerChange(observe func(time.Duration)) { c.onBrokerChange.Store(&observe) }
+
+// timeBrokerChange is called after each step. A broker change reads from ZooKeeper, so it is
+// running after at least one.
+func (c *Controller) timeBrokerChange(stepBegan time.Time) {
+	running := c.core.running
+	if running == c.brokerChange {
+		return
+	}
+	if observe := c.onBrokerChange.Load(); observe != nil && c.brokerChange != nil {
+		(*observe)(time.Since(c.brokerChangeBegan))
+	}
+	c.brokerChange = nil
+	if running != nil && running.event == (NodeChanged{Path: zkstate.BrokerIDsPath}) {
+		c.brokerChange, c.brokerChangeBegan = running, stepBegan
+	}
 }
 
 // statsEvery is how often the counts are taken, which looks at every partition.

@@ -75,6 +75,7 @@ type Client struct {
 	bulk bulk
 
 	announced [AuthFailed + 1]atomic.Int64 // events about the session, by kind
+	onRequest atomic.Pointer[func(time.Duration)]
 
 	mu struct {
 		sync.Mutex

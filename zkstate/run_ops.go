@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/go-zookeeper/zk"
 )
@@ -54,6 +55,9 @@ func (c *Client) One(ctx context.Context, op Op) (Result, error) {
 	}
 	return rs[0], rs[0].Err
 }
+
+// OnRequest has observe called with the latency of each request, bulk reads excepted.
+func (c *Client) OnRequest(observe func(time.Duration)) { c.onRequest.Store(&observe) }
 
 // unit is what goes to the server as one request.
 type unit struct {
@@ -203,7 +207,11 @@ func (c *Client) attempt(ctx context.Context, g *generation, u unit, started *at
 			return u.failed(err)
 		}
 		started.Store(true)
+		sent := time.Now()
 		o := c.send(g, u)
+		if observe := c.onRequest.Load(); observe != nil {
+			(*observe)(time.Since(sent))
+		}
 		switch {
 		case errors.Is(o.err, zk.ErrNoServer), errors.Is(o.err, zk.ErrSessionExpired), errors.Is(o.err, zk.ErrSessionMoved),
 			errors.Is(o.err, errThrottled):

@@ -245,6 +245,7 @@ func (op *produceCall) done(results []partition.ProduceResult) {
 			r.ErrorMessage = told.Message
 		}
 	}
+	op.countProduceErrors(results)
 	throttleMs := op.countProduced()
 	if op.acks == 0 {
 		op.finishUnanswered(results)

@@ -106,6 +106,7 @@ func (c *call) refuseFetch(req *kmsg.FetchRequest, err error) {
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
+	c.countFetchErrors(&resp)
 	c.Reply(wire.EncodeFetch(c.header, &resp))
 }
 
@@ -339,6 +340,7 @@ func (op *fetchCall) tell(results []partition.FetchResult) {
 	if op.version >= 16 {
 		resp.Brokers = op.currentLeaders(&resp)
 	}
+	op.countFetchErrors(&resp)
 	op.Reply(wire.EncodeFetch(op.header, &resp))
 }
 
@@ -366,6 +368,7 @@ func (op *fetchCall) hideZstd(told []partition.FetchResult) {
 
 func (op *fetchCall) replyError(err error, session, throttleMs int32) {
 	errorCode, _ := code(err)
+	op.countFetchErrors(&wire.FetchResponse{ErrorCode: errorCode})
 	op.Reply(wire.EncodeFetch(op.header, &wire.FetchResponse{ThrottleMs: throttleMs, ErrorCode: errorCode, SessionID: session}))
 }
 

@@ -3,6 +3,7 @@ package api
 import (
 	"time"
 
+	"barnabas/broker/metrics"
 	"barnabas/broker/wire"
 )
 
@@ -18,6 +19,9 @@ const fetchKey = 1
 // Reply is wire.Request's, counted.
 func (c *call) Reply(r wire.Response) {
 	c.measure()
+	if c.stages != nil {
+		r = timedResponse(r, c.stages)
+	}
 	c.Request.Reply(r)
 }
 
@@ -35,5 +39,29 @@ func (c *call) measure() {
 	c.meter.Answered(c.header.Key, c.header.Version, took)
 	if c.header.Key == fetchKey {
 		c.meter.Fetched(c.follower, took)
+		if c.requests != nil {
+			c.requests.FetchedVersion(c.follower, c.header.Version)
+		}
 	}
+	if c.stages != nil {
+		c.stages.Answered(c.follower, c.throttled)
+	}
+}
+
+// beginStages tells whether the stages of this request are timed.
+func (c *call) beginStages() bool {
+	if c.requests, _ = c.meter.(*metrics.Requests); c.requests != nil {
+		c.stages = c.requests.Begin(c.header.Key, c.Received)
+	}
+	return c.stages != nil
+}
+
+func timedResponse(r wire.Response, stages *metrics.Stages) wire.Response {
+	timed := r
+	timed.OnWrite = stages.Writing
+	timed.OnSent = func() {
+		stages.Sent()
+		r.Sent()
+	}
+	return timed
 }

@@ -13,6 +13,7 @@ import (
 
 	"barnabas/broker/acl"
 	"barnabas/broker/metadata"
+	"barnabas/broker/metrics"
 	"barnabas/broker/quota"
 	"barnabas/broker/wire"
 )
@@ -104,6 +105,7 @@ type Dispatcher struct {
 	turns    *produceTurns
 	resumed  sync.WaitGroup // what goes on after a coordinator's word
 	hints    hints
+	records  recordCounts
 	alive    sync.Mutex // held while the replicas are told of live brokers, so that the last told is the newest
 }
 
@@ -156,6 +158,10 @@ type call struct {
 	who      *acl.Subject // whom it acts for; nil without an authorizer, which alone asks
 	meter    Meter        // nil: nobody measures
 	follower bool         // of a fetch
+
+	requests  *metrics.Requests // the meter, if it also counts errors and times stages
+	stages    *metrics.Stages   // nil unless this request is sampled
+	throttled time.Duration
 
 	quotas            *quota.Quotas // nil: nobody has a limit
 	handling, working span          // while somebody has a limit of time
@@ -269,6 +275,9 @@ func (d *Dispatcher) Disconnected(c *wire.Conn) { c.Fetches.Trim(0) }
 func (d *Dispatcher) Handle(r *wire.Request) {
 	h, body, err := wire.ParseHeader(r.Frame)
 	c := &call{Request: r, header: h, meter: d.deps.Meter, quotas: d.deps.Quotas}
+	if c.beginStages() {
+		defer c.stages.Handled()
+	}
 	if c.timed() {
 		c.handling.begin(time.Now())
 		defer func() { c.handling.end(time.Now()) }()

@@ -62,6 +62,7 @@ func (op *fetchCall) downgradeOne(r *partition.FetchResult, from int64, to int8)
 	}
 	for at := from; r.Records.Length > 0; {
 		source := newDowngraded(r.Records, record.Downgrade{To: to, From: from, Limits: log.Limits()})
+		source.counts = &op.d.records
 		source.asItIs = log.Config().Format.Magic() <= to
 		if err := source.begin(); err != nil {
 			source.done()
@@ -136,6 +137,7 @@ type downgraded struct {
 	// asItIs: the log's format is the reader's, so that the cut end of what was read is of use: readers of versions below 3
 	// see from it that a message is too large for what they ask.
 	asItIs bool
+	counts *recordCounts // may be nil
 }
 
 // downgradeWindow is how much of a log is read at once, unless an entry is larger.
@@ -228,6 +230,9 @@ func (d *downgraded) convert() error {
 		<-downgrades
 		if err != nil {
 			return err
+		}
+		if d.counts != nil {
+			d.counts.countConverted(entry, d.to.To)
 		}
 	}
 	return nil

@@ -41,6 +41,7 @@ func (c *call) mute(now time.Time, owed toll) (throttleMs int32) {
 	if owed.pause <= 0 {
 		return 0
 	}
+	c.throttled = owed.pause
 	c.Conn.Mute(now.Add(owed.pause))
 	c.quotas.Paused(owed.kind, c.quotaClient(), owed.pause, now)
 	return int32(owed.pause.Milliseconds())
@@ -151,6 +152,7 @@ func (op *fetchCall) withheld(results []partition.FetchResult) bool {
 	id, err := op.d.sessions.passOver(&op.turn)
 	resp.SessionID = id
 	resp.ErrorCode, _ = code(err)
+	op.countFetchErrors(&resp)
 	op.Reply(wire.EncodeFetch(op.header, &resp))
 	return true
 }

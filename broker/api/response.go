@@ -21,5 +21,6 @@ func (c *call) answerFor(resp kmsg.Response, owed toll) {
 			told.SetThrottle(ms)
 		}
 	}
+	c.countErrors(resp)
 	c.Reply(wire.Encode(c.header, resp))
 }

@@ -86,7 +86,11 @@ func (l *Log) AppendAsLeader(records []byte, leaderEpoch int32, o AppendOptions)
 	}
 	c := l.Config()
 	if magic, ok := record.PeekMagic(records); c.Format != FormatV2 || !o.RequireV2 && (!ok || magic != 2) {
-		return l.appendOld(records, leaderEpoch, c, o, info)
+		info, err := l.appendOld(records, leaderEpoch, c, o, info)
+		if err == nil && magic != c.Format.Magic() {
+			l.env.activity.converted.Add(int64(info.Count))
+		}
+		return info, err
 	}
 	b, err := l.oneBatch(records, c)
 	if err != nil {

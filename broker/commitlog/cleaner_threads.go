@@ -188,6 +188,7 @@ func (c *cleaner) choose(nowMs int64) (*Log, cleanScope) {
 	defer c.mu.Unlock()
 	var best *Log
 	var scope cleanScope
+	dirtiest := 0.0
 	logs := c.m.All()
 	slices.SortFunc(logs, func(a, b *Log) int { return a.tp.Compare(b.tp) })
 	for _, l := range logs {
@@ -202,10 +203,14 @@ func (c *cleaner) choose(nowMs int64) (*Log, cleanScope) {
 			}
 			continue
 		}
-		if s := facts.scope(); s.ready && (best == nil || s.ratio > scope.ratio) {
+		s := facts.scope()
+		dirtiest = max(dirtiest, s.ratio)
+		if s.ready && (best == nil || s.ratio > scope.ratio) {
 			best, scope = l, s
 		}
 	}
+	c.m.env.activity.cleanerRan.Store(nowMs)
+	c.m.env.activity.dirtiest.Store(int64(100 * dirtiest))
 	if best != nil {
 		best.cleaning.busy = true
 	}
@@ -295,6 +300,7 @@ func (c *cleaner) clean(l *Log, scope cleanScope, nowMs int64, r *cleanerRun) er
 	}
 	l.marks.Unlock()
 	c.count(p.stats)
+	l.env.activity.cleanTime.Store(int64(time.Since(began)))
 	l.env.log.WithField("partition", l.tp.String()).Infof(
 		"Log cleaner compacted up to offset %d in %v: kept %d of %d records, %d of %d bytes", p.upTo, time.Since(began).Round(time.Millisecond),
 		p.stats.recordsWritten, p.stats.recordsRead, p.stats.bytesWritten, p.stats.bytesRead)

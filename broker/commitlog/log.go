@@ -86,6 +86,8 @@ type environment struct {
 	flushed      func(l *Log) error                             // bring the recovery point to disk now
 	enlist       func(l *Log) error                             // see to it that some recovery point of the log is on disk
 	lowered      func(l *Log) error                             // points fell: bring them to disk before anything is appended
+
+	activity activity
 }
 
 func (e *environment) nowMs() int64 { return e.now().UnixMilli() }

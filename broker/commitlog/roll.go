@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"math"
 	"os"
+	"time"
 
 	"barnabas/broker/record"
 )
@@ -176,6 +177,7 @@ func (l *Log) flushTo(bound func() int64, active func(*segment) error) error {
 	if end <= l.RecoveryPoint() && !l.newNames.Load() {
 		return nil
 	}
+	defer l.env.activity.flushedSince(time.Now())
 	list := l.list()
 	// One offset before: the recovery point may have come to a segment's end before the segment was rolled.
 	for i := floor(list, l.RecoveryPoint()-1); i < len(list) && list[i].base < end; i++ {

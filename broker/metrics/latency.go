@@ -23,11 +23,13 @@ type latency struct {
 	buckets [buckets]atomic.Int64
 }
 
-func (l *latency) add(took time.Duration) {
+func (l *latency) add(took time.Duration) { l.addTimes(took, 1) }
+
+func (l *latency) addTimes(took time.Duration, n int64) {
 	micros := max(0, took.Microseconds())
-	l.count.Add(1)
-	l.micros.Add(micros)
-	l.buckets[bucketOf(uint64(micros))].Add(1)
+	l.count.Add(n)
+	l.micros.Add(micros * n)
+	l.buckets[bucketOf(uint64(micros))].Add(n)
 }
 
 func (l *latency) load() (c counts) {

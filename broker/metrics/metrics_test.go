@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"strconv"
@@ -104,7 +105,7 @@ func families(t *testing.T) (names []string) {
 		name, err := strconv.Unquote(call.Args[0].(*ast.BasicLit).Value)
 		require.NoError(t, err)
 		names = append(names, name)
-		counts := strings.HasSuffix(name, "_total") || strings.HasSuffix(name, "_count") && strings.Contains(name, "totaltimems") || strings.HasSuffix(name, "_sum")
+		counts := strings.HasSuffix(name, "_total") || strings.HasSuffix(name, "_count") && strings.HasSuffix(name, "ms_count") || strings.HasSuffix(name, "ms_sum")
 		assert.Equal(t, counts, kind == "counter", "%s: what only grows is named so", name)
 		return true
 	})
@@ -123,12 +124,13 @@ func TestNamesAreThoseThatTheJMXExporterGivesKafkas(t *testing.T) {
 	// A sum makes averages possible, which the exporter leaves out; of the connections and of exempt time there is no rule in
 	// that file; that Kafka had no quotas, for which there is one.
 	ours := []string{RequestTimeSum.Name, Connections.Name, ExemptRequestTime.Name, AcceptRate.Name, BrokerAcceptRate.Name, AcceptThrottle.Name, AcceptThrottleOfIP.Name,
-		QuotaByteRate.Name, QuotaRequestTime.Name, QuotaMutationRate.Name, QuotaTokens.Name, QuotaThrottleTime.Name}
+		QuotaByteRate.Name, QuotaRequestTime.Name, QuotaMutationRate.Name, QuotaTokens.Name, QuotaThrottleTime.Name,
+		FetcherLag.Name} // that Kafka followed no leader
 	names := families(t)
 	require.Greater(t, len(names), 50)
 	for _, name := range names {
 		assert.True(t, model.LegacyValidation.IsValidMetricName(name), name)
-		if !strings.HasPrefix(name, "barnabas_") && !slices.Contains(ours, name) {
+		if !strings.HasPrefix(name, "barnabas_") && !strings.HasPrefix(name, "kafka_consumergroup_") && !slices.Contains(ours, name) {
 			assert.True(t, kafkas[name], "%s is not among Kafka's", name)
 		}
 	}
@@ -240,13 +242,11 @@ func BenchmarkScrapeOfTenThousandPartitions(b *testing.B) {
 			}
 		}
 	})
+	h := newScrapeHandler(r, quiet())
+	req := httptest.NewRequest(http.MethodGet, "/metrics", nil)
+	req.Header.Set("Accept-Encoding", "gzip") // as Prometheus does
 	b.ReportAllocs()
 	for b.Loop() {
-		families, err := r.Gather()
-		require.NoError(b, err)
-		enc := expfmt.NewEncoder(io.Discard, expfmt.NewFormat(expfmt.TypeTextPlain))
-		for _, f := range families {
-			require.NoError(b, enc.Encode(f))
-		}
+		h.ServeHTTP(httptest.NewRecorder(), req)
 	}
 }

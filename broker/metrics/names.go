@@ -20,6 +20,16 @@ var (
 	FailedFetches   = counter("kafka_server_brokertopicmetrics_failedfetchrequests_total", "Failed fetch requests, counted per partition, excluding routine errors such as a leader change.")
 )
 
+// Rejected and converted records. Totals of this broker, without a topic label.
+var (
+	NoKeyRecords       = counter("kafka_server_brokertopicmetrics_nokeycompactedtopicrecords_total", "Records rejected because they have no key and the topic is compacted; at most 1,000 per batch.")
+	InvalidCRC         = counter("kafka_server_brokertopicmetrics_invalidmessagecrcrecords_total", "Batches rejected as corrupt, such as for a wrong checksum.")
+	InvalidMagic       = counter("kafka_server_brokertopicmetrics_invalidmagicnumberrecords_total", "Batches and records rejected because their message format version differs from that of the others in their set.")
+	InvalidOffsets     = counter("kafka_server_brokertopicmetrics_invalidoffsetorsequencerecords_total", "Batches rejected for an invalid offset range, record count or sequence number, or as control batches.")
+	ProduceConversions = counter("kafka_server_brokertopicmetrics_producemessageconversions_total", "Produced records that were converted to the message format of their log.")
+	FetchConversions   = counter("kafka_server_brokertopicmetrics_fetchmessageconversions_total", "Records that were down-converted for old consumers.")
+)
+
 // Replication.
 var (
 	LeaderCount       = gauge("kafka_server_replicamanager_leadercount", "Partitions that this broker leads.")
@@ -33,6 +43,8 @@ var (
 	ISRExpands        = counter("kafka_server_replicamanager_isrexpands_total", "ISR expansions.")
 	FailedISRUpdates  = counter("kafka_server_replicamanager_failedisrupdates_total", "ISR updates that were rejected or whose outcome is unknown.")
 	MaxLag            = gauge("kafka_server_replicafetchermanager_maxlag", "Maximum lag of this broker's follower replicas behind the leader's high watermark, in records.")
+	FetcherLag        = gauge("kafka_server_fetcherlagmetrics_consumerlag", "Lag of a follower replica behind the leader's high watermark, in records. Labels: clientId, topic and partition.")
+	LateTransactions  = gauge("kafka_server_replicamanager_partitionswithlatetransactionscount", "Partitions led by this broker with an open transaction that has not been written to for transaction.max.timeout.ms plus five minutes.")
 	FailedPartitions  = gauge("kafka_server_replicafetchermanager_failedpartitionscount", "Partitions that stopped replicating after an error, until the next LeaderAndIsr request.")
 	PurgatorySize     = gauge("kafka_server_delayedoperationpurgatory_purgatorysize", "Delayed requests: fetches that wait for records, and produces that wait for replication.")
 	FetchSessions     = gauge("kafka_server_fetchsessioncache_numincrementalfetchsessions", "Cached incremental fetch sessions (KIP-227).")
@@ -58,6 +70,14 @@ var (
 	OfflineDirectories   = gauge("kafka_log_logmanager_offlinelogdirectorycount", "Offline log directories.")
 	DirectoryOffline     = gauge("kafka_log_logmanager_logdirectoryoffline", "1 if the log directory is offline.")
 	UncleanablePartition = gauge("kafka_log_logcleanermanager_uncleanable_partitions_count", "Partitions whose compaction failed.")
+	UncleanableBytes     = gauge("kafka_log_logcleanermanager_uncleanable_bytes", "Bytes not yet compacted in partitions whose compaction failed.")
+	CleanerSinceLastRun  = gauge("kafka_log_logcleanermanager_time_since_last_run_ms", "Milliseconds since the log cleaner last looked for a log to compact.")
+	CleanerMaxDirty      = gauge("kafka_log_logcleanermanager_max_dirty_percent", "Largest percentage of dirty bytes in a compacted log at the cleaner's last run.")
+	CleanerCleanTime     = gauge("kafka_log_logcleaner_max_clean_time_secs", "Seconds that the last compaction took.")
+	FlushTime            = gauge("kafka_log_logflushstats_logflushrateandtimems", "Milliseconds per flush of a log, by quantile.")
+	FlushTimeCount       = counter("kafka_log_logflushstats_logflushrateandtimems_count", "Flushes of logs.")
+	DiskReadBytes        = gauge("kafka_server_kafkaserver_linux_disk_read_bytes", "Bytes that the process has read from disks. Linux only.")
+	DiskWriteBytes       = gauge("kafka_server_kafkaserver_linux_disk_write_bytes", "Bytes that the process has written to disks. Linux only.")
 	Cleanings            = counter("barnabas_log_cleaner_cleanings_total", "Completed log compactions.")
 	CleanerBytesRead     = counter("barnabas_log_cleaner_read_bytes_total", "Bytes read by the log cleaner.")
 	CleanerBytesWritten  = counter("barnabas_log_cleaner_written_bytes_total", "Bytes written by the log cleaner.")
@@ -65,11 +85,32 @@ var (
 
 // Requests. Labels: request and version.
 var (
-	RequestsTotal    = counter("kafka_network_requestmetrics_requests_total", "Completed requests.")
-	RequestTime      = gauge("kafka_network_requestmetrics_totaltimems", "Milliseconds from receiving a request to handing its response to the connection, over about the last five minutes.")
-	RequestTimeCount = counter("kafka_network_requestmetrics_totaltimems_count", "Number of timed requests.")
-	RequestTimeSum   = counter("kafka_network_requestmetrics_totaltimems_sum", "Total time of the timed requests, in milliseconds.")
-	Connections      = gauge("kafka_server_socket_server_metrics_connection_count", "Open connections of clients and brokers.")
+	RequestsTotal       = counter("kafka_network_requestmetrics_requests_total", "Completed requests.")
+	RequestErrors       = counter("kafka_network_requestmetrics_errors_total", "Error codes in responses, one per topic or partition where the response has them, NONE included. Labels: request and error.")
+	RequestTime         = gauge("kafka_network_requestmetrics_totaltimems", "Milliseconds from receiving a request to handing its response to the connection, over about the last five minutes.")
+	RequestTimeCount    = counter("kafka_network_requestmetrics_totaltimems_count", "Number of timed requests.")
+	RequestTimeSum      = counter("kafka_network_requestmetrics_totaltimems_sum", "Total time of the timed requests, in milliseconds.")
+	Connections         = gauge("kafka_server_socket_server_metrics_connection_count", "Open connections of clients and brokers.")
+	ListenerConnections = gauge("barnabas_listener_connections", "Open connections, with the label listener.")
+	HandlerIdle         = gauge("kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent", "Share of the last minute, from 0 to 1, that num.io.threads threads would have been idle, given the time spent in request handlers.")
+	NetworkIdle         = gauge("kafka_network_socketserver_networkprocessoravgidlepercent", "Share of the last minute, from 0 to 1, that the process left its processors (GOMAXPROCS) unused.")
+)
+
+// Stages of requests. Labels: request and quantile. Quantiles cover about the last five minutes.
+// After each scrape the first 256 requests of an API are timed, and then one in 31.
+var (
+	RequestQueueTime       = gauge("kafka_network_requestmetrics_requestqueuetimems", "Milliseconds from reading a request to the start of its handler.")
+	RequestQueueTimeCount  = counter("kafka_network_requestmetrics_requestqueuetimems_count", "Completed requests.")
+	LocalTime              = gauge("kafka_network_requestmetrics_localtimems", "Milliseconds in the handler.")
+	LocalTimeCount         = counter("kafka_network_requestmetrics_localtimems_count", "Completed requests.")
+	RemoteTime             = gauge("kafka_network_requestmetrics_remotetimems", "Milliseconds that a request waited for replicas, records, a coordinator or ZooKeeper.")
+	RemoteTimeCount        = counter("kafka_network_requestmetrics_remotetimems_count", "Completed requests.")
+	ThrottleTime           = gauge("kafka_network_requestmetrics_throttletimems", "Milliseconds that the client was throttled by a quota.")
+	ThrottleTimeCount      = counter("kafka_network_requestmetrics_throttletimems_count", "Completed requests.")
+	ResponseQueueTime      = gauge("kafka_network_requestmetrics_responsequeuetimems", "Milliseconds that a response waited for earlier ones on its connection.")
+	ResponseQueueTimeCount = counter("kafka_network_requestmetrics_responsequeuetimems_count", "Completed requests.")
+	ResponseSendTime       = gauge("kafka_network_requestmetrics_responsesendtimems", "Milliseconds to write a response.")
+	ResponseSendTimeCount  = counter("kafka_network_requestmetrics_responsesendtimems_count", "Completed requests.")
 )
 
 // New connections. Measured over the quota windows, with the label listener. The accept rate also
@@ -99,6 +140,8 @@ var (
 	ZKConnects      = counter("kafka_server_sessionexpirelistener_zookeepersyncconnects_total", "Connections established to ZooKeeper.")
 	ZKExpires       = counter("kafka_server_sessionexpirelistener_zookeeperexpires_total", "Expired ZooKeeper sessions.")
 	ZKAuthFailures  = counter("kafka_server_sessionexpirelistener_zookeeperauthfailures_total", "Failed authentications with ZooKeeper.")
+	ZKLatency       = gauge("kafka_server_zookeeperclientmetrics_zookeeperrequestlatencyms", "Milliseconds per ZooKeeper request, by quantile.")
+	ZKLatencyCount  = counter("kafka_server_zookeeperclientmetrics_zookeeperrequestlatencyms_count", "Timed ZooKeeper requests.")
 	Groups          = gauge("kafka_coordinator_group_groupmetadatamanager_numgroups", "Consumer groups that this broker coordinates.")
 	GroupsEmpty     = gauge("kafka_coordinator_group_groupmetadatamanager_numgroupsempty", "Groups in state Empty: no members.")
 	GroupsPreparing = gauge("kafka_coordinator_group_groupmetadatamanager_numgroupspreparingrebalance", "Groups in state PreparingRebalance: waiting for members to join.")
@@ -120,6 +163,18 @@ var (
 	ReplicasToDelete    = gauge("kafka_controller_kafkacontroller_replicastodeletecount", "Replicas pending deletion.")
 	ReplicasHalted      = gauge("kafka_controller_kafkacontroller_replicasineligibletodeletecount", "Replicas pending deletion that cannot be deleted yet.")
 	UncleanElections    = counter("kafka_controller_controllerstats_uncleanleaderelections_total", "Unclean leader elections by this broker as controller. Each may have lost committed records.")
+	ElectionTime        = gauge("kafka_controller_controllerstats_leaderelectionrateandtimems", "Milliseconds that the controller took to handle a change of the live brokers, leader elections included, by quantile.")
+	ElectionTimeCount   = counter("kafka_controller_controllerstats_leaderelectionrateandtimems_count", "Changes of the live brokers that this broker handled as controller.")
 	ControllerQueue     = gauge("kafka_controller_controllereventmanager_eventqueuesize", "Events in the controller's queue.")
 	ControllerBusyTotal = counter("barnabas_controller_busy_seconds_total", "Seconds that the controller spent processing events.")
+)
+
+// Consumer group lag. The names are kafka_exporter's. A group's coordinator reports it, with the
+// labels consumergroup, topic and partition.
+var (
+	GroupLag       = gauge("kafka_consumergroup_lag", "Records between the committed offset and the high watermark. Absent if either is unknown.")
+	GroupLagSum    = gauge("kafka_consumergroup_lag_sum", "Lag of a group on a topic. Absent if the high watermark of a partition with a committed offset is unknown.")
+	GroupOffset    = gauge("kafka_consumergroup_current_offset", "Committed offset.")
+	GroupOffsetSum = gauge("kafka_consumergroup_current_offset_sum", "Sum of a group's committed offsets on a topic.")
+	GroupMembers   = gauge("kafka_consumergroup_members", "Members of a group.")
 )

@@ -2,29 +2,36 @@ package metrics
 
 import (
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 )
+
+const fetchKey = 1
+
+// errorCodes has room for Kafka's error codes, from -1 on.
+const errorCodes = 160
 
 // Requests counts and times the requests of each API. Its memory is bounded by the table of APIs.
 type Requests struct {
 	apis     []*apiRequests // by key; nil where there is none
 	consumer timed          // of fetches
 	follower timed
-
-	windows sync.Mutex // over the windows of all timed
+	busy     atomic.Int64 // nanoseconds in handlers
 }
 
 type apiRequests struct {
 	timed
-	versions []atomic.Int64
+	sinceScrape atomic.Int64
+	errors      [errorCodes]atomic.Int64 // by code + 1
 }
 
 type timed struct {
-	name string
-	latency
-	window window
+	name     string
+	versions []atomic.Int64
+	total    Timer
+	stages   [stageCount]Timer
 }
 
 // API is one row of the table of APIs.
@@ -40,68 +47,110 @@ func NewRequests(table []API) *Requests {
 		for int(api.Key) >= len(r.apis) {
 			r.apis = append(r.apis, nil)
 		}
-		r.apis[api.Key] = &apiRequests{timed: timed{name: api.Name}, versions: make([]atomic.Int64, api.MaxVersion+1)}
+		versions := func() []atomic.Int64 { return make([]atomic.Int64, api.MaxVersion+1) }
+		r.apis[api.Key] = &apiRequests{timed: timed{name: api.Name, versions: versions()}}
+		if api.Key == fetchKey {
+			r.consumer.versions, r.follower.versions = versions(), versions()
+		}
 	}
 	return r
+}
+
+func (r *Requests) api(key int16) *apiRequests {
+	if key < 0 || int(key) >= len(r.apis) {
+		return nil
+	}
+	return r.apis[key]
+}
+
+func (r *Requests) fetches(follower bool) *timed {
+	if follower {
+		return &r.follower
+	}
+	return &r.consumer
 }
 
 // Answered counts one request, from its arrival to when its answer was given to the connection. Of a key or version
 // that is not in the table nothing is counted.
 func (r *Requests) Answered(key, version int16, took time.Duration) {
-	if key < 0 || int(key) >= len(r.apis) || r.apis[key] == nil {
-		return
-	}
-	a := r.apis[key]
-	if version >= 0 && int(version) < len(a.versions) {
-		a.versions[version].Add(1)
-		a.add(took)
+	if a := r.api(key); a != nil && a.countVersion(version) {
+		a.total.Add(took)
 	}
 }
 
 // Fetched is called beside Answered for a fetch, which Kafka also counts by who fetches.
-func (r *Requests) Fetched(follower bool, took time.Duration) {
-	if follower {
-		r.follower.add(took)
-	} else {
-		r.consumer.add(took)
+func (r *Requests) Fetched(follower bool, took time.Duration) { r.fetches(follower).total.Add(took) }
+
+// FetchedVersion is called beside Fetched with the version of the request.
+func (r *Requests) FetchedVersion(follower bool, version int16) {
+	r.fetches(follower).countVersion(version)
+}
+
+func (t *timed) countVersion(version int16) bool {
+	if version < 0 || int(version) >= len(t.versions) {
+		return false
+	}
+	t.versions[version].Add(1)
+	return true
+}
+
+// CountErrors counts n occurrences of an error code in a response. As in Kafka, 0 is counted too.
+func (r *Requests) CountErrors(key, code int16, n int) {
+	if a := r.api(key); a != nil && code >= -1 && code < errorCodes-1 {
+		a.errors[code+1].Add(int64(n))
+	}
+}
+
+func errorName(code int16) string {
+	switch e := kerr.TypedErrorForCode(code); {
+	case e == nil:
+		return "NONE"
+	case e == kerr.NotLeaderForPartition:
+		return "NOT_LEADER_OR_FOLLOWER"
+	case e.Code != code:
+		return strconv.Itoa(int(code))
+	default:
+		return e.Message
 	}
 }
 
 // Collect is the Source. now is taken as the time of the scrape.
 func (r *Requests) Collect(s *Scrape, now time.Time) {
-	r.windows.Lock()
-	defer r.windows.Unlock()
 	for _, a := range r.apis {
-		if a == nil || a.count.Load() == 0 {
+		if a == nil {
 			continue
 		}
-		for version := range a.versions {
-			if n := a.versions[version].Load(); n > 0 {
-				s.With(Label{"request", a.name}, Label{"version", strconv.Itoa(version)}).Set(&RequestsTotal, float64(n))
+		a.sinceScrape.Store(0)
+		a.collect(s, now)
+		for i := range a.errors {
+			if n := a.errors[i].Load(); n > 0 {
+				s.With(Label{"request", a.name}, Label{"error", errorName(int16(i - 1))}).Set(&RequestErrors, float64(n))
 			}
 		}
-		a.collect(s, now)
 	}
-	for _, t := range []*timed{&r.consumer, &r.follower} {
-		if t.count.Load() > 0 {
-			t.collect(s, now)
-		}
-	}
+	r.consumer.collect(s, now)
+	r.follower.collect(s, now)
 }
 
-// quantiles as the JMX exporter writes them: the digits of the percentile behind a point.
-var quantiles = []struct {
-	label string
-	share float64
-}{{"0.50", 0.50}, {"0.75", 0.75}, {"0.95", 0.95}, {"0.98", 0.98}, {"0.99", 0.99}, {"0.999", 0.999}}
-
 func (t *timed) collect(s *Scrape, now time.Time) {
+	count := float64(t.total.latency.count.Load())
+	if count == 0 {
+		return
+	}
 	request := Label{"request", t.name}
+	for version := range t.versions {
+		if n := t.versions[version].Load(); n > 0 {
+			s.With(request, Label{"version", strconv.Itoa(version)}).Set(&RequestsTotal, float64(n))
+		}
+	}
 	at := s.With(request)
-	at.Set(&RequestTimeCount, float64(t.count.Load()))
-	at.Set(&RequestTimeSum, float64(t.micros.Load())/1000)
-	recent := t.window.since(now, t.load())
-	for _, q := range quantiles {
-		s.With(request, Label{"quantile", q.label}).Set(&RequestTime, recent.quantile(q.share))
+	t.total.collectQuantiles(s, now, &RequestTime, request)
+	at.Set(&RequestTimeCount, count)
+	at.Set(&RequestTimeSum, float64(t.total.latency.micros.Load())/1000)
+	for i, family := range stageFamilies {
+		if stage := &t.stages[i]; stage.latency.count.Load() > 0 {
+			stage.collectQuantiles(s, now, family.times, request)
+			at.Set(family.count, count)
+		}
 	}
 }

@@ -1,13 +1,20 @@
 package metrics
 
 import (
+	"bytes"
 	"cmp"
+	"io"
+	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
 )
 
 // Kind is what may be done with the values of a family.
@@ -29,17 +36,23 @@ type Source func(*Scrape)
 
 // Registry is where everything measured comes together. The zero value is not ready: use New.
 type Registry struct {
-	runtime *prometheus.Registry // of the Go process
+	runtime  *prometheus.Registry // of the Go process
+	spelling Spelling
 
 	mu struct {
 		sync.Mutex // held during a scrape: sources run one at a time
 		sources    []Source
+		sizes      map[string]int // of each family's text in the previous scrape
 	}
 }
 
 // New returns a Registry that shows the process and its runtime.
-func New() *Registry {
-	r := &Registry{runtime: prometheus.NewRegistry()}
+func New() *Registry { return NewSpelled(JMXExporter) }
+
+// NewSpelled is New with the spelling of the scrapes that ask for none.
+func NewSpelled(spelling Spelling) *Registry {
+	r := &Registry{runtime: prometheus.NewRegistry(), spelling: spelling}
+	r.mu.sizes = map[string]int{}
 	r.runtime.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return r
 }
@@ -52,41 +65,95 @@ func (r *Registry) Add(s Source) {
 }
 
 // Gather implements prometheus.Gatherer: all families, in the order of their names.
-//
-// The families are made without the library's own metrics in between: it would hash, compare and sort each of the
-// hundred thousand values that a broker of ten thousand partitions has.
 func (r *Registry) Gather() ([]*dto.MetricFamily, error) {
-	own := r.scrape()
-	all, err := r.runtime.Gather()
-	for _, f := range own.families {
-		all = append(all, f)
+	var text bytes.Buffer
+	if err := r.write(&text, r.spelling); err != nil {
+		return nil, err
 	}
-	slices.SortFunc(all, func(a, b *dto.MetricFamily) int { return cmp.Compare(a.GetName(), b.GetName()) })
-	return all, err
+	parser := expfmt.NewTextParser(model.LegacyValidation)
+	families, err := parser.TextToMetricFamilies(&text)
+	return slices.SortedFunc(maps.Values(families), func(a, b *dto.MetricFamily) int { return cmp.Compare(a.GetName(), b.GetName()) }), err
 }
 
-func (r *Registry) scrape() *Scrape {
+// write writes a scrape in the text format. The broker's families bypass the library, which would
+// allocate, hash and sort each of the 100,000 values of a broker with 10,000 partitions.
+func (r *Registry) write(w io.Writer, spelling Spelling) error {
+	s := r.scrape(spelling)
+	for _, name := range slices.Sorted(maps.Keys(s.byName)) {
+		if _, err := w.Write(s.byName[name].text); err != nil {
+			return err
+		}
+	}
+	process, err := r.runtime.Gather()
+	for _, f := range process {
+		if _, err := expfmt.MetricFamilyToText(w, f); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+func (r *Registry) scrape(spelling Spelling) *Scrape {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s := &Scrape{families: map[*Family]*dto.MetricFamily{}}
+	s := &Scrape{spelling: spelling, sizes: r.mu.sizes, byFamily: map[*Family]*familyText{}, byName: map[string]*familyText{}}
 	for _, source := range r.mu.sources {
 		source(s)
+	}
+	for name, f := range s.byName {
+		r.mu.sizes[name] = len(f.text)
 	}
 	return s
 }
 
 // Scrape is one reading of everything.
 type Scrape struct {
-	families map[*Family]*dto.MetricFamily
+	spelling Spelling
+	sizes    map[string]int
+	byFamily map[*Family]*familyText
+	byName   map[string]*familyText // a spelling may give two families one name
 }
+
+type familyText struct {
+	name string
+	text []byte
+}
+
+// Spelling is the spelling of this scrape.
+func (s *Scrape) Spelling() Spelling { return s.spelling }
 
 // Set gives a family without labels its value.
 func (s *Scrape) Set(f *Family, value float64) { Labelled{scrape: s}.Set(f, value) }
 
+func (s *Scrape) textOf(f *Family, resource string) *familyText {
+	if t := s.byFamily[f]; t != nil && resource == "" {
+		return t
+	}
+	name := s.spelling.name(f, resource)
+	t := s.byName[name]
+	if t == nil {
+		kind := "gauge"
+		if f.Kind == Counter {
+			kind = "counter"
+		}
+		t = &familyText{name: name, text: make([]byte, 0, s.sizes[name]+s.sizes[name]/16)}
+		t.text = append(t.text, "# HELP "+name+" "+helpEscapes.Replace(f.Help)+"\n# TYPE "+name+" "+kind+"\n"...)
+		s.byName[name] = t
+	}
+	s.byFamily[f] = t
+	return t
+}
+
+var (
+	helpEscapes  = strings.NewReplacer(`\`, `\\`, "\n", `\n`)
+	labelEscapes = strings.NewReplacer(`\`, `\\`, "\n", `\n`, `"`, `\"`)
+)
+
 // Labelled is a place in a scrape: what is set there has the same labels.
 type Labelled struct {
-	scrape *Scrape
-	labels []*dto.LabelPair
+	scrape   *Scrape
+	labels   []byte // as they are written, with the braces
+	resource string // of a client quota, in a spelling that makes it part of the name
 }
 
 // Label is a name and a value.
@@ -94,36 +161,35 @@ type Label struct{ Name, Value string }
 
 // With returns the place of some labels. The values of several families may be set there: they share the labels.
 func (s *Scrape) With(labels ...Label) Labelled {
-	slices.SortFunc(labels, func(a, b Label) int { return cmp.Compare(a.Name, b.Name) })
-	pairs := make([]dto.LabelPair, len(labels))
-	shared := make([]*dto.LabelPair, len(labels))
-	texts := slices.Clone(labels) // one piece of memory that all the pointers point into
-	for i := range texts {
-		pairs[i].Name, pairs[i].Value = &texts[i].Name, &texts[i].Value
-		shared[i] = &pairs[i]
+	at := Labelled{scrape: s}
+	if s.spelling == Confluent {
+		if i := slices.IndexFunc(labels, func(l Label) bool { return l.Name == "resource" }); i >= 0 {
+			at.resource, labels = labels[i].Value, slices.Concat(labels[:i], labels[i+1:])
+		}
 	}
-	return Labelled{scrape: s, labels: shared}
+	if len(labels) == 0 {
+		return at
+	}
+	slices.SortFunc(labels, func(a, b Label) int { return cmp.Compare(a.Name, b.Name) })
+	text := append(make([]byte, 0, 64), '{')
+	for _, l := range labels {
+		text = append(append(text, s.spelling.label(l.Name, at.resource != "")...), `="`...)
+		// Clients choose group ids and client ids, and one invalid byte fails the whole scrape.
+		text = append(append(text, labelEscapes.Replace(strings.ToValidUTF8(l.Value, "?"))...), `",`...)
+	}
+	text[len(text)-1] = '}'
+	at.labels = text
+	return at
 }
 
 // Set gives a family its value at this place.
 func (l Labelled) Set(f *Family, value float64) {
-	family := l.scrape.families[f]
-	if family == nil {
-		family = &dto.MetricFamily{Name: &f.Name, Help: &f.Help, Type: f.Kind.dto()}
-		l.scrape.families[f] = family
-	}
-	m := &dto.Metric{Label: l.labels}
-	if f.Kind == Counter {
-		m.Counter = &dto.Counter{Value: &value}
+	t := l.scrape.textOf(f, l.resource)
+	text := append(append(append(t.text, t.name...), l.labels...), ' ')
+	if whole := int64(value); float64(whole) == value {
+		text = strconv.AppendInt(text, whole, 10)
 	} else {
-		m.Gauge = &dto.Gauge{Value: &value}
+		text = strconv.AppendFloat(text, value, 'g', -1, 64)
 	}
-	family.Metric = append(family.Metric, m)
-}
-
-func (k Kind) dto() *dto.MetricType {
-	if k == Counter {
-		return dto.MetricType_COUNTER.Enum()
-	}
-	return dto.MetricType_GAUGE.Enum()
+	t.text = append(text, '\n')
 }

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/sirupsen/logrus"
 	"golang.org/x/net/netutil"
 )
@@ -36,7 +35,9 @@ func Serve(address string, r *Registry, log *logrus.Entry) (*Server, error) {
 		return nil, err
 	}
 	paths := http.NewServeMux()
-	paths.Handle("GET /metrics", promhttp.HandlerFor(r, promhttp.HandlerOpts{ErrorLog: log, MaxRequestsInFlight: scrapesAtOnce}))
+	scrapes := newScrapeHandler(r, log)
+	paths.Handle("GET /metrics", scrapes)
+	paths.Handle("GET /{$}", scrapes) // as the JMX exporter before 1.0
 	s := &Server{socket: socket, ended: make(chan struct{})}
 	s.http = http.Server{Handler: paths, ReadHeaderTimeout: headerTime, ReadTimeout: headerTime, WriteTimeout: answerTime, IdleTimeout: idleTime, MaxHeaderBytes: maxHeader}
 	go func() {

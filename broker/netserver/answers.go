@@ -150,6 +150,9 @@ func (c *conn) popReady() (ready *exchange, end error) {
 		x.next = nil
 		c.mu.unanswered--
 		c.mu.unsent -= x.size
+		if x.answer.OnWrite != nil {
+			x.answer.OnWrite()
+		}
 		if last == nil {
 			ready = x
 		} else {

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -175,6 +176,13 @@ func (s *Server) Connections() int {
 	s.conns.Lock()
 	defer s.conns.Unlock()
 	return len(s.conns.open)
+}
+
+// ListenerConnections is the number of open connections of each listener that has had any.
+func (s *Server) ListenerConnections() map[string]int {
+	s.guests.mu.Lock()
+	defer s.guests.mu.Unlock()
+	return maps.Clone(s.guests.onListener)
 }
 
 // Serve starts to accept connections and returns at once. It is called once.

@@ -147,6 +147,8 @@ type Response struct {
 	// OnSent is called once, when the parts are not needed any more: sent, or given up. May be nil. It releases
 	// what the parts hold; whoever writes a Response calls Sent and touches neither Bytes nor Range afterwards.
 	OnSent func()
+	// OnWrite is called before the first part is written. It may be nil, and must not block.
+	OnWrite func()
 }
 
 // Part is a piece of an answer: bytes, or a piece of a file when Range has a length.

@@ -2,23 +2,30 @@ package node
 
 import (
 	"fmt"
+	"time"
 
 	"barnabas/broker/metrics"
 )
 
-// serveMetrics serves the broker's and the controller's metrics, unless address is empty.
-func (n *Node) serveMetrics(address string) error {
+// serveMetrics serves the broker's and the controller's metrics, unless the endpoint has no address.
+func (n *Node) serveMetrics(endpoint metricsEndpoint) error {
+	address := endpoint.address
 	if address == "" {
 		return nil
 	}
-	r := metrics.New()
+	r := metrics.NewSpelled(endpoint.spelling)
 	r.Add(n.broker.Measure)
 	r.Add(n.collectControllerMetrics)
+	elections := new(metrics.Timer)
+	n.controller.OnBrokerChange(elections.Add)
+	r.Add(func(s *metrics.Scrape) {
+		elections.Collect(s, time.Now(), &metrics.ElectionTime, &metrics.ElectionTimeCount)
+	})
 	var err error
 	if n.metrics, err = metrics.Serve(address, r, n.log.WithField("part", "metrics")); err != nil {
-		return fmt.Errorf("barnabas.metrics.listener %s: %w", address, err)
+		return fmt.Errorf("%s %s: %w", endpoint.origin, address, err)
 	}
-	n.log.Infof("Serving metrics at http://%s/metrics", n.metrics.Addr())
+	n.log.Infof("Serving metrics at http://%s/metrics with the names of %s", n.metrics.Addr(), endpoint.spelling)
 	return nil
 }
 

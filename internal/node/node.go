@@ -104,8 +104,12 @@ func (n *Node) start(v *config.Values, users console.Users) error {
 	}, n.zk, n.sender)
 	if err == nil {
 		n.controller.Start()
+		endpoint := findMetricsEndpoint(v, config.ServerJavaOptions(), n.log)
+		if endpoint.address != "" {
+			n.broker.EnableMetrics()
+		}
 		n.broker.Serve(n.controller)
-		err = n.serveMetrics(v.String("barnabas.metrics.listener"))
+		err = n.serveMetrics(endpoint)
 	}
 	if err == nil {
 		err = n.serveConsole(v, users)

@@ -1,0 +1,149 @@
+package api
+
+import (
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/partition"
+	"barnabas/broker/record"
+	"barnabas/broker/wire"
+)
+
+// countErrors counts every error code in a response, at any depth.
+func (c *call) countErrors(resp kmsg.Response) {
+	if c.requests != nil {
+		eachErrorCode(reflect.ValueOf(resp).Elem(), func(code int16) { c.requests.CountErrors(c.header.Key, code, 1) })
+	}
+}
+
+// errorFields are the fields of a response type that are an error code or may contain some.
+var errorFields sync.Map // reflect.Type to []int
+
+func errorFieldsOf(t reflect.Type) []int {
+	if known, ok := errorFields.Load(t); ok {
+		return known.([]int)
+	}
+	var fields []int
+	for i := range t.NumField() {
+		f := t.Field(i)
+		nested := f.Type.Kind() == reflect.Slice && f.Type.Elem().Kind() == reflect.Struct && len(errorFieldsOf(f.Type.Elem())) > 0
+		if nested || f.Name == "ErrorCode" && f.Type.Kind() == reflect.Int16 {
+			fields = append(fields, i)
+		}
+	}
+	errorFields.Store(t, fields)
+	return fields
+}
+
+func eachErrorCode(v reflect.Value, count func(int16)) {
+	for _, i := range errorFieldsOf(v.Type()) {
+		field := v.Field(i)
+		if field.Kind() == reflect.Int16 {
+			count(int16(field.Int()))
+			continue
+		}
+		for j := range field.Len() {
+			eachErrorCode(field.Index(j), count)
+		}
+	}
+}
+
+// countFetchErrors is countErrors for a fetch.
+func (c *call) countFetchErrors(resp *wire.FetchResponse) {
+	if c.requests == nil {
+		return
+	}
+	c.requests.CountErrors(fetchKey, resp.ErrorCode, 1)
+	none := 0
+	for i := range resp.Topics {
+		for j := range resp.Topics[i].Partitions {
+			if code := resp.Topics[i].Partitions[j].ErrorCode; code != 0 {
+				c.requests.CountErrors(fetchKey, code, 1)
+			} else {
+				none++
+			}
+		}
+	}
+	c.requests.CountErrors(fetchKey, 0, none)
+}
+
+// countProduceErrors is countErrors for a produce request.
+func (op *produceCall) countProduceErrors(results []partition.ProduceResult) {
+	if op.requests == nil {
+		return
+	}
+	none := 0
+	for i := range results {
+		if err := results[i].Err; err != nil {
+			errorCode, _ := code(err)
+			op.requests.CountErrors(produceKey, errorCode, 1)
+			op.d.records.countRejected(err)
+		} else {
+			none++
+		}
+	}
+	op.requests.CountErrors(produceKey, 0, none)
+}
+
+// RecordCounts are the rejected and the down-converted records since the start, for metrics.
+type RecordCounts struct {
+	NoKey                                    int64 // records
+	InvalidCRC, InvalidMagic, InvalidOffsets int64 // batches
+	Converted                                int64 // records
+}
+
+type recordCounts struct {
+	noKey, invalidCRC, invalidMagic, invalidOffsets, converted atomic.Int64
+}
+
+// RecordCounts returns the counts.
+func (d *Dispatcher) RecordCounts() RecordCounts {
+	n := &d.records
+	return RecordCounts{n.noKey.Load(), n.invalidCRC.Load(), n.invalidMagic.Load(), n.invalidOffsets.Load(), n.converted.Load()}
+}
+
+// countRejected tells Kafka's kinds of invalid records apart by their messages, which are Kafka's too.
+func (n *recordCounts) countRejected(err error) {
+	invalid, ok := errors.AsType[*record.Invalid](err)
+	if !ok {
+		if errors.Is(err, kerr.CorruptMessage) {
+			n.invalidCRC.Add(1)
+		}
+		return
+	}
+	for _, r := range invalid.Records {
+		if strings.HasPrefix(r.Message, "Compacted topic cannot accept") {
+			n.noKey.Add(1)
+		} else if strings.Contains(r.Message, "does not match outer magic") {
+			n.invalidMagic.Add(1)
+		}
+	}
+	begins := func(phrase string) bool { return strings.HasPrefix(invalid.Message, phrase) }
+	switch {
+	case begins("Batch magic"):
+		n.invalidMagic.Add(1)
+	case slices.ContainsFunc(invalidOffsetMessages, begins):
+		n.invalidOffsets.Add(1)
+	}
+}
+
+var invalidOffsetMessages = []string{
+	"Batch has an invalid offset range", "Inconsistent batch offset range", "Offset deltas", "Invalid reported count",
+	"Invalid sequence number", "Clients are not allowed to write control records",
+}
+
+// countConverted counts the records of an entry that was rewritten in the older format to.
+func (n *recordCounts) countConverted(e record.Entry, to int8) {
+	if b, ok := e.Batch(); ok && !b.IsControl() {
+		n.converted.Add(int64(b.Count()))
+	} else if !ok && record.Message(e).Magic() > to {
+		n.converted.Add(1)
+	}
+}

@@ -1,0 +1,171 @@
+package broker
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/group"
+	"barnabas/broker/metadata"
+	"barnabas/broker/metrics"
+	"barnabas/broker/partition"
+)
+
+// lagWait is how long a scrape waits for the committed offsets, and then for the end offsets.
+const lagWait = 2 * time.Second
+
+const lagListOffsetsVersion = 5
+
+// groupOffsets is a group as its coordinator knows it.
+type groupOffsets struct {
+	name    string
+	members int
+	offsets []group.FetchedOffset
+}
+
+// measureLag adds kafka_exporter's series of the groups that this broker coordinates. The end
+// offsets are read after the commits, so a commit in between cannot hide lag.
+func (b *Broker) measureLag(s *metrics.Scrape, listed []group.Listed) {
+	groups := b.committedOffsets(listed)
+	ends := b.endOffsets(groups)
+	for _, g := range groups {
+		setGroupLag(s, g, ends)
+	}
+}
+
+// setGroupLag leaves out the lag of a partition without an end offset, and the sum of its topic.
+func setGroupLag(s *metrics.Scrape, g groupOffsets, ends map[group.TopicPartition]int64) {
+	type sums struct {
+		offsets, lag int64
+		incomplete   bool
+	}
+	name := metrics.Label{Name: "consumergroup", Value: g.name}
+	s.With(name).Set(&metrics.GroupMembers, float64(g.members))
+	topics := map[string]sums{}
+	for _, o := range g.offsets {
+		if o.Err != nil || o.Offset < 0 {
+			continue
+		}
+		at := s.With(name, metrics.Label{Name: "topic", Value: o.Topic}, metrics.Label{Name: "partition", Value: strconv.Itoa(int(o.Partition))})
+		at.Set(&metrics.GroupOffset, float64(o.Offset))
+		sum := topics[o.Topic]
+		sum.offsets += o.Offset
+		if end, known := ends[o.TopicPartition]; known {
+			at.Set(&metrics.GroupLag, float64(max(0, end-o.Offset)))
+			sum.lag += max(0, end-o.Offset)
+		} else {
+			sum.incomplete = true
+		}
+		topics[o.Topic] = sum
+	}
+	for topic, sum := range topics {
+		at := s.With(name, metrics.Label{Name: "topic", Value: topic})
+		at.Set(&metrics.GroupOffsetSum, float64(sum.offsets))
+		if !sum.incomplete {
+			at.Set(&metrics.GroupLagSum, float64(sum.lag))
+		}
+	}
+}
+
+// committedOffsets leaves out the groups that have moved, or whose coordinator does not respond in time.
+func (b *Broker) committedOffsets(listed []group.Listed) []groupOffsets {
+	descriptions := make([]chan group.Description, len(listed))
+	offsets := make([]chan group.FetchOffsetsResult, len(listed))
+	for i, g := range listed {
+		descriptions[i], offsets[i] = make(chan group.Description, 1), make(chan group.FetchOffsetsResult, 1)
+		b.groups.Describe(g.Group, func(d group.Description) { descriptions[i] <- d })
+		b.groups.FetchOffsets(&group.FetchOffsetsRequest{Group: g.Group, All: true}, func(r group.FetchOffsetsResult) { offsets[i] <- r })
+	}
+	ctx, cancel := context.WithTimeout(b.life, lagWait)
+	defer cancel()
+	var groups []groupOffsets
+	seen := map[string]bool{} // ids that differ only in invalid bytes have one label value
+	for i, g := range listed {
+		d, described := receive(ctx, descriptions[i])
+		r, fetched := receive(ctx, offsets[i])
+		if name := strings.ToValidUTF8(g.Group, "?"); described && fetched && d.Err == nil && r.Err == nil && !seen[name] {
+			seen[name] = true
+			groups = append(groups, groupOffsets{name, len(d.Members), r.Offsets})
+		}
+	}
+	return groups
+}
+
+// receive returns a value that is ready even when ctx is done.
+func receive[T any](ctx context.Context, from <-chan T) (value T, ok bool) {
+	select {
+	case value = <-from:
+		return value, true
+	case <-ctx.Done():
+	}
+	select {
+	case value = <-from:
+		return value, true
+	default:
+		return value, false
+	}
+}
+
+// endOffsets gets the high watermarks of the groups' partitions, with one request to each leader.
+func (b *Broker) endOffsets(groups []groupOffsets) map[group.TopicPartition]int64 {
+	snapshot := b.cluster.Load()
+	ends, asked := map[group.TopicPartition]int64{}, map[group.TopicPartition]bool{}
+	byLeader := map[int32]map[string][]int32{}
+	for _, g := range groups {
+		for _, o := range g.offsets {
+			p := snapshot.Partition(o.Topic, o.Partition)
+			if p == nil || p.Leader == metadata.NoLeader || asked[o.TopicPartition] {
+				continue
+			}
+			asked[o.TopicPartition] = true
+			if p.Leader == b.brokerID {
+				if _, end, _, err := b.replicas.ListOffset(o.Topic, o.Partition, -1, false, partition.None, partition.None, lagListOffsetsVersion); err == nil && end >= 0 {
+					ends[o.TopicPartition] = end
+				}
+				continue
+			}
+			if byLeader[p.Leader] == nil {
+				byLeader[p.Leader] = map[string][]int32{}
+			}
+			byLeader[p.Leader][o.Topic] = append(byLeader[p.Leader][o.Topic], o.Partition)
+		}
+	}
+	ctx, cancel := context.WithTimeout(b.life, lagWait)
+	defer cancel()
+	responses := make(chan []kmsg.ListOffsetsResponseTopic, len(byLeader))
+	for leader, topics := range byLeader {
+		go func() { responses <- b.listEndOffsets(ctx, leader, topics) }()
+	}
+	for range byLeader {
+		topics, _ := receive(ctx, responses)
+		for _, t := range topics {
+			for _, p := range t.Partitions {
+				if p.ErrorCode == 0 && p.Offset >= 0 {
+					ends[group.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.Offset
+				}
+			}
+		}
+	}
+	return ends
+}
+
+func (b *Broker) listEndOffsets(ctx context.Context, leader int32, topics map[string][]int32) []kmsg.ListOffsetsResponseTopic {
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.ReplicaID = partition.None
+	for topic, partitions := range topics {
+		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
+		for _, id := range partitions {
+			t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: id, CurrentLeaderEpoch: partition.None, Timestamp: -1})
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := transactionPeers{b}.ask(ctx, b.lagPeers, leader, req, lagListOffsetsVersion)
+	if err != nil {
+		b.log.WithError(err).Debugf("Could not get end offsets from broker %d for the consumer lag metrics", leader)
+		return nil
+	}
+	return resp.(*kmsg.ListOffsetsResponse).Topics
+}

@@ -1,0 +1,46 @@
+package metrics
+
+import "strings"
+
+// Spelling is the set of names that one of the JMX exporter's common rule files gives Kafka's
+// MBeans. A scrape has one spelling, so no value is served twice.
+type Spelling string
+
+// The rule files.
+const (
+	JMXExporter Spelling = "jmx-exporter" // kafka-2_0_0.yml, and the names in names.go
+	Strimzi     Spelling = "strimzi"      // kafka-metrics.yaml
+	Confluent   Spelling = "confluent"    // kafka_broker.yml of jmx-monitoring-stacks
+)
+
+func (s Spelling) known() bool { return s == JMXExporter || s == Strimzi || s == Confluent }
+
+// name spells a family. resource is the kind of quota, for the families that have one.
+func (s Spelling) name(f *Family, resource string) string {
+	switch {
+	case s == Strimzi && f == &NetworkIdle:
+		return strings.TrimSuffix(f.Name, "percent") + "_percent"
+	case s != Confluent || !strings.HasPrefix(f.Name, "kafka_"):
+		return f.Name
+	case f == &HandlerIdle:
+		return strings.TrimSuffix(f.Name, "_percent") + "percent_oneminuterate"
+	case resource != "":
+		return strings.Replace(f.Name, "quota", strings.ToLower(resource), 1)
+	case f.Kind == Counter && strings.HasSuffix(f.Name, "_total"):
+		return strings.TrimSuffix(f.Name, "_total") + "persec"
+	case f.Kind == Counter: // a histogram's count is its series without a quantile
+		return strings.TrimSuffix(f.Name, "_count")
+	}
+	return strings.Replace(f.Name, "socket_server_metrics", "socketservermetrics", 1)
+}
+
+// label spells the name of a label; ofQuota tells whether the series is that of a client quota.
+func (s Spelling) label(name string, ofQuota bool) string {
+	switch {
+	case s != Confluent:
+		return name
+	case ofQuota && name == "clientId":
+		return "client_id"
+	}
+	return strings.ToLower(name)
+}

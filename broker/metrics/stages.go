@@ -1,0 +1,107 @@
+package metrics
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// Reading the clock at each stage of each request would slow small produce requests down. So after
+// a scrape the first sampleAll requests of an API are timed by stage, and then one in sampleEvery,
+// which counts that many times. sampleEvery is a prime, so that it does not lock onto a client's
+// rotation over its partitions.
+const (
+	sampleAll   = 256
+	sampleEvery = 31
+)
+
+const (
+	requestQueue = iota
+	local
+	remote
+	throttle
+	responseQueue
+	responseSend
+	stageCount
+)
+
+var stageFamilies = [stageCount]struct{ times, count *Family }{
+	requestQueue:  {&RequestQueueTime, &RequestQueueTimeCount},
+	local:         {&LocalTime, &LocalTimeCount},
+	remote:        {&RemoteTime, &RemoteTimeCount},
+	throttle:      {&ThrottleTime, &ThrottleTimeCount},
+	responseQueue: {&ResponseQueueTime, &ResponseQueueTimeCount},
+	responseSend:  {&ResponseSendTime, &ResponseSendTimeCount},
+}
+
+// Stages times one request from stage to stage. Handled may race with the other methods, which are
+// called in the order in which they are declared.
+type Stages struct {
+	requests *Requests
+	api      *apiRequests
+	fetch    *timed // nil unless the request is a fetch
+	weight   int64
+
+	received time.Time // the other times are offsets from it
+	began    time.Duration
+	handled  atomic.Int64
+	answered time.Duration
+	writing  time.Duration
+}
+
+// Begin is called when a request's handler starts. It returns nil for a request that is not sampled.
+func (r *Requests) Begin(key int16, received time.Time) *Stages {
+	a := r.api(key)
+	if a == nil {
+		return nil
+	}
+	weight := int64(1)
+	if n := a.sinceScrape.Add(1); n > sampleAll {
+		if n%sampleEvery != 0 {
+			return nil
+		}
+		weight = sampleEvery
+	}
+	return &Stages{requests: r, api: a, weight: weight, received: received, began: time.Since(received)}
+}
+
+// Handled is called when the handler returns. If there is no response yet, the request waits for
+// replicas, records or a coordinator from here on.
+func (s *Stages) Handled() { s.handled.Store(int64(time.Since(s.received))) }
+
+// Answered is called when the response is handed to the connection.
+func (s *Stages) Answered(follower bool, throttled time.Duration) {
+	if s.api == s.requests.api(fetchKey) {
+		s.fetch = s.requests.fetches(follower)
+	}
+	s.answered = time.Since(s.received)
+	handled := time.Duration(s.handled.Load())
+	if handled == 0 || handled > s.answered {
+		handled = s.answered
+	}
+	s.add(requestQueue, s.began)
+	s.add(local, handled-s.began)
+	s.add(remote, s.answered-handled)
+	s.add(throttle, throttled)
+	s.requests.busy.Add(int64(handled-s.began) * s.weight)
+}
+
+// Writing is called when the connection begins to write the response.
+func (s *Stages) Writing() { s.writing = time.Since(s.received) }
+
+// Sent is called when the response is written, or dropped with its connection.
+func (s *Stages) Sent() {
+	if s.writing != 0 {
+		s.add(responseQueue, s.writing-s.answered)
+		s.add(responseSend, time.Since(s.received)-s.writing)
+	}
+}
+
+func (s *Stages) add(stage int, took time.Duration) {
+	s.api.stages[stage].latency.addTimes(took, s.weight)
+	if s.fetch != nil {
+		s.fetch.stages[stage].latency.addTimes(took, s.weight)
+	}
+}
+
+// Busy estimates the time that all handlers have run since the start.
+func (r *Requests) Busy() time.Duration { return time.Duration(r.busy.Load()) }
