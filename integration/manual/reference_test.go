@@ -108,7 +108,8 @@ func defaultOf(k config.Key) string {
 }
 
 const metricsIntro = "A broker with `barnabas.metrics.listener=HOST:PORT` serves these at `/metrics`, in the Prometheus text\n" +
-	"format and without authentication. The `kafka_` names are those of the Prometheus JMX exporter. There is no JMX.\n"
+	"format and without authentication. The `kafka_` names are those of the Prometheus JMX exporter. There is no JMX.\n" +
+	"[Monitoring](../monitoring.md) has the other spellings, and what is missing.\n"
 
 // The metrics are variables, so their table is the source file: a section for each var block, with
 // the first sentence of the block's comment as its title.

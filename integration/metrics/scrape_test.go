@@ -30,7 +30,7 @@ type exposed struct {
 	url string
 }
 
-func start(t *testing.T, brokers int, settings map[string]string) (*cluster.Cluster, []exposed) {
+func start(t testing.TB, brokers int, settings map[string]string) (*cluster.Cluster, []exposed) {
 	t.Helper()
 	urls := map[int]string{}
 	c := cluster.StartEach(t, zktest.Embedded(t).Addr(), brokers, settings, func(id int) map[string]string {
@@ -86,13 +86,13 @@ func (s scrape) find(name, labels string) (float64, bool) {
 	return 0, false
 }
 
-func call(t *testing.T) context.Context {
+func call(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-func dial(t *testing.T, c *cluster.Cluster, more ...kgo.Opt) *kgo.Client {
+func dial(t testing.TB, c *cluster.Cluster, more ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Seeds()...), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(10 * time.Millisecond)}, more...)...)
 	require.NoError(t, err)

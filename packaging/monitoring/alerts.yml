@@ -1,0 +1,101 @@
+# Prometheus alert rules for the default metric names. Each cluster is one scrape job.
+groups:
+  - name: barnabas
+    rules:
+      - alert: KafkaBrokerDown
+        expr: up == 0 and on (job, instance) last_over_time(kafka_server_kafkaserver_brokerstate[1d])
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Broker {{ $labels.instance }} cannot be scraped."
+      - alert: KafkaControllerCount
+        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) != 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Cluster {{ $labels.job }} does not have exactly one active controller."
+      - alert: KafkaOfflinePartitions
+        expr: sum by (job) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Cluster {{ $labels.job }} has partitions without a leader."
+      - alert: KafkaUnderMinISR
+        expr: kafka_server_replicamanager_underminisrpartitioncount > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Broker {{ $labels.instance }} leads partitions that reject acks=all."
+      - alert: KafkaOfflineLogDirectory
+        expr: kafka_log_logmanager_offlinelogdirectorycount > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Broker {{ $labels.instance }} has an offline log directory."
+      - alert: KafkaUncleanLeaderElection
+        expr: sum by (job) (increase(kafka_controller_controllerstats_uncleanleaderelections_total[30m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Cluster {{ $labels.job }} elected a leader outside the ISR; records may be lost."
+      - alert: KafkaUnderReplicatedPartitions
+        expr: kafka_server_replicamanager_underreplicatedpartitions > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} leads under-replicated partitions."
+      - alert: KafkaReplicationStopped
+        expr: kafka_server_replicafetchermanager_failedpartitionscount > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} has stopped replicating partitions after an error."
+      - alert: KafkaZooKeeperSessionExpired
+        expr: increase(kafka_server_sessionexpirelistener_zookeeperexpires_total[30m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} lost its ZooKeeper session."
+      - alert: KafkaZooKeeperSlow
+        expr: max by (job, instance) (kafka_server_zookeeperclientmetrics_zookeeperrequestlatencyms{quantile="0.99"}) > 1000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} waits more than a second for ZooKeeper."
+      - alert: KafkaUncleanablePartitions
+        expr: sum by (job, instance) (kafka_log_logcleanermanager_uncleanable_partitions_count) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} has partitions that are no longer compacted."
+      - alert: KafkaLogCleanerStalled
+        expr: kafka_log_logcleanermanager_time_since_last_run_ms > 3600 * 1000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} has not run its log cleaner for an hour."
+      - alert: KafkaHangingTransaction
+        expr: kafka_server_replicamanager_partitionswithlatetransactionscount > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} has a hanging transaction; run kafka-transactions find-hanging."
+      - alert: KafkaRequestHandlersBusy
+        expr: kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent < 0.2
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} has request handlers that are less than 20 % idle."
+      - alert: KafkaTooManyOpenFiles
+        expr: process_open_fds / process_max_fds > 0.9 and on (job, instance) kafka_server_kafkaserver_brokerstate
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} uses more than 90 % of its file descriptors."
+      - alert: KafkaConsumerGroupStalled
+        expr: |
+          max without (instance) (kafka_consumergroup_lag) > 0
+            and max without (instance) (kafka_consumergroup_current_offset)
+              == max without (instance) (kafka_consumergroup_current_offset offset 5m)
+            and on (job, consumergroup) kafka_consumergroup_members > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.consumergroup }} has members and lag on {{ $labels.topic }}-{{ $labels.partition }}, but commits nothing."

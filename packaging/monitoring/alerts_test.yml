@@ -1,0 +1,210 @@
+# promtool test rules alerts_test.yml
+# Each cluster is healthy for 30 minutes, and then has the fault.
+rule_files: [alerts.yml]
+tests:
+  - name: KafkaBrokerDown
+    interval: 1m
+    input_series:
+      - series: 'up{job="kafka",instance="b1"}'
+        values: 1x29 0x40
+      - series: 'kafka_server_kafkaserver_brokerstate{job="kafka",instance="b1"}'
+        values: 3x29 stale
+      - series: 'up{job="kafka",instance="not-a-broker"}'
+        values: 0x29 0x40
+    alert_rule_test:
+      - {eval_time: 31m, alertname: KafkaBrokerDown}
+      - eval_time: 50m
+        alertname: KafkaBrokerDown
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "critical"}
+            exp_annotations: {summary: "Broker b1 cannot be scraped."}
+  - name: KafkaControllerCount
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="kafka",instance="b1"}'
+        values: 1x29 0x40
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="kafka",instance="b2"}'
+        values: 0x29 0x40
+    alert_rule_test:
+      - {eval_time: 30m, alertname: KafkaControllerCount}
+      - eval_time: 50m
+        alertname: KafkaControllerCount
+        exp_alerts:
+          - exp_labels: {job: "kafka", severity: "critical"}
+            exp_annotations: {summary: "Cluster kafka does not have exactly one active controller."}
+  - name: KafkaOfflinePartitions
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_kafkacontroller_offlinepartitionscount{job="kafka",instance="b1"}'
+        values: 0x29 2x40
+    alert_rule_test:
+      - {eval_time: 30m, alertname: KafkaOfflinePartitions}
+      - eval_time: 50m
+        alertname: KafkaOfflinePartitions
+        exp_alerts:
+          - exp_labels: {job: "kafka", severity: "critical"}
+            exp_annotations: {summary: "Cluster kafka has partitions without a leader."}
+  - name: KafkaUnderMinISR
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_replicamanager_underminisrpartitioncount{job="kafka",instance="b1"}'
+        values: 0x29 1x40
+    alert_rule_test:
+      - {eval_time: 30m, alertname: KafkaUnderMinISR}
+      - eval_time: 50m
+        alertname: KafkaUnderMinISR
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "critical"}
+            exp_annotations: {summary: "Broker b1 leads partitions that reject acks=all."}
+  - name: KafkaOfflineLogDirectory
+    interval: 1m
+    input_series:
+      - series: 'kafka_log_logmanager_offlinelogdirectorycount{job="kafka",instance="b1"}'
+        values: 0x29 1x40
+    alert_rule_test:
+      - {eval_time: 29m, alertname: KafkaOfflineLogDirectory}
+      - eval_time: 50m
+        alertname: KafkaOfflineLogDirectory
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "critical"}
+            exp_annotations: {summary: "Broker b1 has an offline log directory."}
+  - name: KafkaUncleanLeaderElection
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_controllerstats_uncleanleaderelections_total{job="kafka",instance="b1"}'
+        values: 4x29 5x40
+    alert_rule_test:
+      - {eval_time: 29m, alertname: KafkaUncleanLeaderElection}
+      - eval_time: 50m
+        alertname: KafkaUncleanLeaderElection
+        exp_alerts:
+          - exp_labels: {job: "kafka", severity: "critical"}
+            exp_annotations: {summary: "Cluster kafka elected a leader outside the ISR; records may be lost."}
+  - name: KafkaUnderReplicatedPartitions
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_replicamanager_underreplicatedpartitions{job="kafka",instance="b1"}'
+        values: 0x19 3x4 0x4 3x40
+    alert_rule_test:
+      - {eval_time: 39m, alertname: KafkaUnderReplicatedPartitions}
+      - eval_time: 50m
+        alertname: KafkaUnderReplicatedPartitions
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "warning"}
+            exp_annotations: {summary: "Broker b1 leads under-replicated partitions."}
+  - name: KafkaReplicationStopped
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_replicafetchermanager_failedpartitionscount{job="kafka",instance="b1"}'
+        values: 0x29 1x40
+    alert_rule_test:
+      - {eval_time: 34m, alertname: KafkaReplicationStopped}
+      - eval_time: 50m
+        alertname: KafkaReplicationStopped
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "warning"}
+            exp_annotations: {summary: "Broker b1 has stopped replicating partitions after an error."}
+  - name: KafkaZooKeeperSessionExpired
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_sessionexpirelistener_zookeeperexpires_total{job="kafka",instance="b1"}'
+        values: 1x29 2x40
+    alert_rule_test:
+      - {eval_time: 29m, alertname: KafkaZooKeeperSessionExpired}
+      - eval_time: 50m
+        alertname: KafkaZooKeeperSessionExpired
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "warning"}
+            exp_annotations: {summary: "Broker b1 lost its ZooKeeper session."}
+  - name: KafkaZooKeeperSlow
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_zookeeperclientmetrics_zookeeperrequestlatencyms{job="kafka",instance="b1",quantile="0.99"}'
+        values: 8x29 2000x40
+    alert_rule_test:
+      - {eval_time: 39m, alertname: KafkaZooKeeperSlow}
+      - eval_time: 50m
+        alertname: KafkaZooKeeperSlow
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "warning"}
+            exp_annotations: {summary: "Broker b1 waits more than a second for ZooKeeper."}
+  - name: KafkaUncleanablePartitions
+    interval: 1m
+    input_series:
+      - series: 'kafka_log_logcleanermanager_uncleanable_partitions_count{job="kafka",instance="b1",logDirectory="/data"}'
+        values: 0x29 1x40
+    alert_rule_test:
+      - {eval_time: 34m, alertname: KafkaUncleanablePartitions}
+      - eval_time: 50m
+        alertname: KafkaUncleanablePartitions
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "warning"}
+            exp_annotations: {summary: "Broker b1 has partitions that are no longer compacted."}
+  - name: KafkaLogCleanerStalled
+    interval: 1m
+    input_series:
+      - series: 'kafka_log_logcleanermanager_time_since_last_run_ms{job="kafka",instance="b1"}'
+        values: 9000x29 4000000x40
+    alert_rule_test:
+      - {eval_time: 34m, alertname: KafkaLogCleanerStalled}
+      - eval_time: 50m
+        alertname: KafkaLogCleanerStalled
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "warning"}
+            exp_annotations: {summary: "Broker b1 has not run its log cleaner for an hour."}
+  - name: KafkaHangingTransaction
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_replicamanager_partitionswithlatetransactionscount{job="kafka",instance="b1"}'
+        values: 0x29 1x40
+    alert_rule_test:
+      - {eval_time: 34m, alertname: KafkaHangingTransaction}
+      - eval_time: 50m
+        alertname: KafkaHangingTransaction
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "warning"}
+            exp_annotations: {summary: "Broker b1 has a hanging transaction; run kafka-transactions find-hanging."}
+  - name: KafkaRequestHandlersBusy
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent{job="kafka",instance="b1"}'
+        values: 0.9x29 0.1x40
+    alert_rule_test:
+      - {eval_time: 39m, alertname: KafkaRequestHandlersBusy}
+      - eval_time: 50m
+        alertname: KafkaRequestHandlersBusy
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "warning"}
+            exp_annotations: {summary: "Broker b1 has request handlers that are less than 20 % idle."}
+  - name: KafkaTooManyOpenFiles
+    interval: 1m
+    input_series:
+      - series: 'process_open_fds{job="kafka",instance="b1"}'
+        values: 100x29 950x40
+      - series: 'process_max_fds{job="kafka",instance="b1"}'
+        values: 1000x29 1000x40
+      - series: 'kafka_server_kafkaserver_brokerstate{job="kafka",instance="b1"}'
+        values: 3x29 3x40
+    alert_rule_test:
+      - {eval_time: 34m, alertname: KafkaTooManyOpenFiles}
+      - eval_time: 50m
+        alertname: KafkaTooManyOpenFiles
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "warning"}
+            exp_annotations: {summary: "Broker b1 uses more than 90 % of its file descriptors."}
+  - name: KafkaConsumerGroupStalled
+    interval: 1m
+    input_series:
+      - series: 'kafka_consumergroup_lag{job="kafka",instance="b1",consumergroup="billing",topic="orders",partition="0"}'
+        values: 50x29 50x40
+      - series: 'kafka_consumergroup_current_offset{job="kafka",instance="b1",consumergroup="billing",topic="orders",partition="0"}'
+        values: 0+10x29 290x40
+      - series: 'kafka_consumergroup_members{job="kafka",instance="b1",consumergroup="billing"}'
+        values: 1x29 1x40
+    alert_rule_test:
+      - {eval_time: 39m, alertname: KafkaConsumerGroupStalled}
+      - eval_time: 50m
+        alertname: KafkaConsumerGroupStalled
+        exp_alerts:
+          - exp_labels: {job: "kafka", consumergroup: "billing", topic: "orders", partition: "0", severity: "warning"}
+            exp_annotations: {summary: "Group billing has members and lag on orders-0, but commits nothing."}
