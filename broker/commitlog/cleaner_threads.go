@@ -186,9 +186,9 @@ func (l *Log) setAside(err error) {
 func (c *cleaner) choose(nowMs int64) (*Log, cleanScope) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	dirtiest := 0.0
 	var best *Log
 	var scope cleanScope
-	dirtiest := 0.0
 	logs := c.m.All()
 	slices.SortFunc(logs, func(a, b *Log) int { return a.tp.Compare(b.tp) })
 	for _, l := range logs {

@@ -13,6 +13,9 @@ func (n *Node) serveMetrics(endpoint metricsEndpoint) error {
 	if address == "" {
 		return nil
 	}
+	if endpoint.spelling != metrics.JMXExporter {
+		n.log.Infof("Metric names have the spelling %s", endpoint.spelling)
+	}
 	r := metrics.NewSpelled(endpoint.spelling)
 	r.Add(n.broker.Measure)
 	r.Add(n.collectControllerMetrics)
@@ -25,7 +28,7 @@ func (n *Node) serveMetrics(endpoint metricsEndpoint) error {
 	if n.metrics, err = metrics.Serve(address, r, n.log.WithField("part", "metrics")); err != nil {
 		return fmt.Errorf("%s %s: %w", endpoint.origin, address, err)
 	}
-	n.log.Infof("Serving metrics at http://%s/metrics with the names of %s", n.metrics.Addr(), endpoint.spelling)
+	n.log.Infof("Serving metrics at http://%s/metrics", n.metrics.Addr())
 	return nil
 }
 
