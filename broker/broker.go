@@ -89,6 +89,8 @@ type Broker struct {
 	epoch atomic.Int64 // broker epoch, noBrokerEpoch while not registered
 	state atomic.Int32 // for metrics
 
+	inSyncEpoch atomic.Int64 // the last broker epoch in which Ready found the broker in all its ISRs
+
 	life          context.Context // until Stop
 	stopFollowing context.CancelFunc
 	following     sync.WaitGroup

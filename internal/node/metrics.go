@@ -18,6 +18,7 @@ func (n *Node) serveMetrics(address string) error {
 	if n.metrics, err = metrics.Serve(address, r, n.log.WithField("part", "metrics")); err != nil {
 		return fmt.Errorf("barnabas.metrics.listener %s: %w", address, err)
 	}
+	n.serveProbes()
 	n.log.Infof("Serving metrics at http://%s/metrics", n.metrics.Addr())
 	return nil
 }
