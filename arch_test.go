@@ -83,7 +83,9 @@ var mayImport = map[string][]string{
 	"tools/internal/cli":       {"config", "admin/plan", "admin/cluster", "tools/options", "textfile"},
 	"tools/internal/tooltest":  {"tools/options"},
 
-	"internal/cli":          {"internal/node", "internal/watchdog", "internal/webconsole", "internal/memlimit", "config", "tools", "tools/console", "tools/dumplog", "tools/native", "tools/zkshell", "zkstate/embedded"},
+	"internal/container":    {"internal/environment", "admin", "config", "textfile", "zkstate"},
+	"internal/environment":  {"config", "textfile"},
+	"internal/cli":          {"internal/container", "internal/environment", "zkstate", "internal/node", "internal/watchdog", "internal/webconsole", "internal/memlimit", "config", "tools", "tools/console", "tools/dumplog", "tools/native", "tools/zkshell", "zkstate/embedded"},
 	"internal/node":         {"internal/webconsole", "broker", "broker/metrics", "broker/peer", "config", "controller", "tools/console", "tools/zkaccess", "zkstate"},
 	"internal/watchdog":     {"internal/node", "config", "zkstate"},
 	"internal/webconsole":   {"admin/cluster", "tools/console"},

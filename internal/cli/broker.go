@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/config"
+	"barnabas/internal/container"
 	"barnabas/internal/node"
 	"barnabas/internal/watchdog"
 	"barnabas/tools/native"
@@ -45,13 +46,14 @@ func brokerCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			return runBroker(values, c.App.Version)
+			return runBroker(values, c.App.Version, nil)
 		},
 	}
 }
 
 // runBroker runs a broker until it gets a signal or all its log directories are offline.
-func runBroker(values *config.Values, version string) error {
+// onStarted, if set, runs before the broker is reported as started.
+func runBroker(values *config.Values, version string, onStarted func(context.Context, *node.Node, *logrus.Entry)) error {
 	log := newLog(logrus.InfoLevel)
 	runAsServer(log)
 	log.Infof("Starting Barnabas %s as process %d; log directories: %s; ZooKeeper: %s",
@@ -64,6 +66,10 @@ func runBroker(values *config.Values, version string) error {
 		return err
 	}
 	stopped, restore := stopContext(n.LogDirsOffline())
+	if onStarted != nil {
+		onStarted(stopped, n, log)
+	}
+	defer container.ServeProbe(n.Ready, log)()
 	n.LogStarted()
 	<-stopped.Done()
 	restore()

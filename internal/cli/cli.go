@@ -17,7 +17,7 @@ import (
 )
 
 func newApp(version string) *cli.App {
-	own := []*cli.Command{quickstartCommand(), brokerCommand(), zookeeperCommand(), consoleCommand(), helpCommand(), versionCommand()}
+	own := []*cli.Command{quickstartCommand(), brokerCommand(), zookeeperCommand(), consoleCommand(), containerCommand(), helpCommand(), versionCommand()}
 	for _, c := range own {
 		checkUsage(c)
 	}
