@@ -165,10 +165,11 @@ func (r *reader) runCommands() {
 	fill("KAFKA_BROKER_ID", "BROKER_ID_COMMAND")
 	fill("KAFKA_BROKER_RACK", "RACK_COMMAND")
 	for _, command := range []string{"HOSTNAME_COMMAND", "PORT_COMMAND"} {
-		given, value, placeholder := r.Vars[command] != "", output(command), "_{"+command+"}"
+		value, placeholder := output(command), "_{"+command+"}"
+		given := value != ""
 		for _, name := range r.names("KAFKA_") {
 			if !given && strings.Contains(r.Vars[name], placeholder) {
-				r.fail("%s contains %s, but %s is not set", name, placeholder, command)
+				r.fail("%s contains %s, but %s gives no value", name, placeholder, command)
 			}
 			r.Vars[name] = strings.ReplaceAll(r.Vars[name], placeholder, value)
 		}
