@@ -1,17 +1,36 @@
-# A static image: the binary, the authorities by which an issuer of bearer tokens is trusted, and no root.
-FROM golang:1.26 AS build
-WORKDIR /src
-COPY go.mod go.sum ./
-RUN go mod download
-COPY . .
-RUN scripts/build-static.sh /barnabas && mkdir -p /data && chown 65532:65532 /data
+# Two images; see docs/containers.md.
+#   docker build -t barnabas .                                  minimal: the binary and CA certificates
+#   docker build -t barnabas:compatible --target compatible .   in place of cp-kafka, Bitnami or wurstmeister
+# With --build-arg BINARY=FILE, a static binary in the context is used instead of compiling one.
+ARG BUILD_IMAGE=golang:1.26
+ARG BASE_IMAGE=debian:bookworm-slim
 
-FROM scratch
+FROM ${BUILD_IMAGE} AS build
+ARG BINARY
+WORKDIR /src
+COPY . .
+RUN if [ -n "$BINARY" ]; then install "$BINARY" /barnabas; else scripts/build-static.sh /barnabas; fi && mkdir /data
+
+FROM ${BASE_IMAGE} AS compatible
+COPY --from=build /barnabas /usr/bin/barnabas
+COPY image/install /tmp/install
+RUN /tmp/install && rm /tmp/install
+ENV KAFKA_HOME=/opt/kafka BARNABAS_PROBE_SOCKET=/dev/shm/barnabas-probe
+WORKDIR /home/appuser
+# Compose passes an anonymous volume on to a new image only if that declares the same path.
+VOLUME /var/lib/kafka/data /kafka /var/lib/zookeeper/data /data
+EXPOSE 9092
+HEALTHCHECK --interval=5s --start-period=5m CMD ["barnabas", "container", "probe"]
+CMD ["/etc/confluent/docker/run"]
+
+FROM scratch AS minimal
 COPY --from=build /barnabas /barnabas
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build --chown=65532:65532 /data /var/lib/barnabas
+ENV BARNABAS_PROBE_SOCKET=/dev/shm/barnabas-probe
 USER 65532:65532
 VOLUME /var/lib/barnabas
 EXPOSE 9092
+HEALTHCHECK --interval=5s --start-period=5m CMD ["/barnabas", "container", "probe"]
 ENTRYPOINT ["/barnabas"]
-CMD ["broker", "--override", "log.dirs=/var/lib/barnabas/logs"]
+CMD ["container", "start"]

@@ -1,94 +1,41 @@
-# A cluster of three brokers on a real ZooKeeper.
-#
-# From this machine the brokers are at localhost:9092, localhost:9093 and localhost:9094; from other containers of this network
-# at broker1:29092, broker2:29092 and broker3:29092.
-#
-# Each broker shows the web console of the cluster: http://localhost:8092/, 8093 and 8094. It is read-only and shows no records until barnabas.console.users names a file of who may come.
-
+# Three brokers on Apache ZooKeeper: localhost:9092 to 9094 from this machine, broker1:29092 and so on from containers.
+# Each serves the read-only web console: http://localhost:8092/, 8093 and 8094.
 x-broker: &broker
   build: .
   image: barnabas
-  depends_on:
-    - zookeeper
+  depends_on: {zookeeper: {condition: service_healthy}}
   restart: unless-stopped
-  stop_grace_period: 1m # a broker hands its partitions over before it goes
+  stop_grace_period: 1m # for the controlled shutdown
+x-configs: &configs
+  KAFKA_ZOOKEEPER_CONNECT: zookeeper:2181
+  KAFKA_LISTENERS: OUTSIDE://:9092,INSIDE://:29092
+  KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: OUTSIDE:PLAINTEXT,INSIDE:PLAINTEXT
+  KAFKA_INTER_BROKER_LISTENER_NAME: INSIDE
+  KAFKA_DEFAULT_REPLICATION_FACTOR: 3
+  KAFKA_MIN_INSYNC_REPLICAS: 2
+  KAFKA_BARNABAS_CONSOLE_LISTENER: 0.0.0.0:8092
 
 services:
   zookeeper:
     image: zookeeper:3.8
     restart: unless-stopped
-    environment:
-      ZOO_4LW_COMMANDS_WHITELIST: ruok,stat,srvr,mntr
-    volumes:
-      - zookeeper-data:/data
-      - zookeeper-log:/datalog
-
+    environment: {ZOO_4LW_COMMANDS_WHITELIST: "ruok,stat,srvr,mntr"}
+    healthcheck: {test: "echo srvr | nc -w 2 localhost 2181 | grep Mode", interval: 2s, start_period: 2m}
+    volumes: ["zookeeper-data:/data", "zookeeper-log:/datalog"]
   broker1:
     <<: *broker
-    ports:
-      - "9092:9092"
-      - "127.0.0.1:8092:8092" # the web console
-    volumes:
-      - broker1:/var/lib/barnabas
-    command:
-      - broker
-      - --override=broker.id=1
-      - --override=broker.rack=a
-      - --override=listeners=OUTSIDE://:9092,INSIDE://:29092
-      - --override=advertised.listeners=OUTSIDE://localhost:9092,INSIDE://broker1:29092
-      - --override=listener.security.protocol.map=OUTSIDE:PLAINTEXT,INSIDE:PLAINTEXT
-      - --override=inter.broker.listener.name=INSIDE
-      - --override=zookeeper.connect=zookeeper:2181
-      - --override=log.dirs=/var/lib/barnabas/logs
-      - --override=default.replication.factor=3
-      - --override=min.insync.replicas=2
-      - --override=barnabas.console.listener=0.0.0.0:8092
-
+    ports: ["9092:9092", "127.0.0.1:8092:8092"]
+    volumes: ["broker1:/var/lib/barnabas"]
+    environment: {<<: *configs, KAFKA_BROKER_ID: 1, KAFKA_BROKER_RACK: a, KAFKA_ADVERTISED_LISTENERS: "OUTSIDE://localhost:9092,INSIDE://broker1:29092"}
   broker2:
     <<: *broker
-    ports:
-      - "9093:9093"
-      - "127.0.0.1:8093:8092" # the web console
-    volumes:
-      - broker2:/var/lib/barnabas
-    command:
-      - broker
-      - --override=broker.id=2
-      - --override=broker.rack=b
-      - --override=listeners=OUTSIDE://:9093,INSIDE://:29092
-      - --override=advertised.listeners=OUTSIDE://localhost:9093,INSIDE://broker2:29092
-      - --override=listener.security.protocol.map=OUTSIDE:PLAINTEXT,INSIDE:PLAINTEXT
-      - --override=inter.broker.listener.name=INSIDE
-      - --override=zookeeper.connect=zookeeper:2181
-      - --override=log.dirs=/var/lib/barnabas/logs
-      - --override=default.replication.factor=3
-      - --override=min.insync.replicas=2
-      - --override=barnabas.console.listener=0.0.0.0:8092
-
+    ports: ["9093:9092", "127.0.0.1:8093:8092"]
+    volumes: ["broker2:/var/lib/barnabas"]
+    environment: {<<: *configs, KAFKA_BROKER_ID: 2, KAFKA_BROKER_RACK: b, KAFKA_ADVERTISED_LISTENERS: "OUTSIDE://localhost:9093,INSIDE://broker2:29092"}
   broker3:
     <<: *broker
-    ports:
-      - "9094:9094"
-      - "127.0.0.1:8094:8092" # the web console
-    volumes:
-      - broker3:/var/lib/barnabas
-    command:
-      - broker
-      - --override=broker.id=3
-      - --override=broker.rack=c
-      - --override=listeners=OUTSIDE://:9094,INSIDE://:29092
-      - --override=advertised.listeners=OUTSIDE://localhost:9094,INSIDE://broker3:29092
-      - --override=listener.security.protocol.map=OUTSIDE:PLAINTEXT,INSIDE:PLAINTEXT
-      - --override=inter.broker.listener.name=INSIDE
-      - --override=zookeeper.connect=zookeeper:2181
-      - --override=log.dirs=/var/lib/barnabas/logs
-      - --override=default.replication.factor=3
-      - --override=min.insync.replicas=2
-      - --override=barnabas.console.listener=0.0.0.0:8092
+    ports: ["9094:9092", "127.0.0.1:8094:8092"]
+    volumes: ["broker3:/var/lib/barnabas"]
+    environment: {<<: *configs, KAFKA_BROKER_ID: 3, KAFKA_BROKER_RACK: c, KAFKA_ADVERTISED_LISTENERS: "OUTSIDE://localhost:9094,INSIDE://broker3:29092"}
 
-volumes:
-  zookeeper-data:
-  zookeeper-log:
-  broker1:
-  broker2:
-  broker3:
+volumes: {zookeeper-data: {}, zookeeper-log: {}, broker1: {}, broker2: {}, broker3: {}}

@@ -1,0 +1,38 @@
+package broker
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/metadata"
+)
+
+func TestReadyWaitsForTheISROncePerRegistration(t *testing.T) {
+	b := &Broker{brokerID: 1, cluster: metadata.NewCache()}
+	update := func(isr ...int32) {
+		_, err := b.cluster.Apply(&kmsg.UpdateMetadataRequest{
+			Version: 6, ControllerID: 2, ControllerEpoch: 1, LiveBrokers: []kmsg.UpdateMetadataRequestLiveBroker{{ID: 1}, {ID: 2}},
+			TopicStates: []kmsg.UpdateMetadataRequestTopicState{{Topic: "t", PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{
+				{Leader: 2, Replicas: []int32{1, 2}, ISR: isr},
+			}}},
+		})
+		require.NoError(t, err)
+	}
+	b.epoch.Store(noBrokerEpoch)
+	require.ErrorContains(t, b.Ready(false), "not registered")
+	b.epoch.Store(7)
+	require.ErrorContains(t, b.Ready(false), "no metadata")
+	update(2)
+	require.NoError(t, b.Ready(false))
+	require.ErrorContains(t, b.Ready(true), "t-0")
+	update(2, 1)
+	require.NoError(t, b.Ready(true))
+	update(2)
+	require.NoError(t, b.Ready(true))
+	b.epoch.Store(8)
+	require.ErrorContains(t, b.Ready(true), "t-0")
+	b.state.Store(stateControlledShutdown)
+	require.ErrorContains(t, b.Ready(false), "shutting down")
+}
