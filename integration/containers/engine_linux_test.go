@@ -121,6 +121,7 @@ func startEngine(t *testing.T) *engine {
 	if out, err := e.try("docker", "run", "--rm", "base", "true"); err != nil {
 		t.Skipf("not run: the Docker engine starts no container on this machine: %s", out)
 	}
+	t.Setenv("CGO_ENABLED", "0") // the minimal image has no C library
 	source := filepath.Join(dir, "context")
 	e.run(t, "install", "-D", cluster.Binary(t), source+"/prebuilt")
 	e.run(t, "cp", "-r", "../../Dockerfile", "../../image", source)
