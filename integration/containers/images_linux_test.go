@@ -24,6 +24,7 @@ func TestImages(t *testing.T) {
 	t.Run("cp-kafka with two listeners", e.confluent)
 	t.Run("cp-kafka with TLS", e.confluentTLS)
 	t.Run("Bitnami with SASL", e.bitnamiSASL)
+	t.Run("Bitnami with TLS", e.bitnamiTLS)
 	t.Run("Bitnami with three brokers", e.bitnamiCluster)
 	t.Run("wurstmeister with topics", e.wurstmeister)
 	t.Run("wurstmeister with Kafka's data", e.takeover)
@@ -81,6 +82,21 @@ sasl.jaas.config=org.apache.kafka.common.security.%sLoginModule required usernam
 	logs := e.run(t, "docker", "logs", "sasl_kafka_1")
 	assert.Contains(t, logs, "Running as user 1001:0")
 	assert.NotContains(t, logs, "-secret")
+}
+
+func (e *engine) bitnamiTLS(t *testing.T) {
+	root := pki.Root(t, "root")
+	e.run(t, "sh", "-ec", `mkdir "$FILES/certs"; cd "$FILES/certs"; cp "$0" client.pem
+		sed -n '/BEGIN PRIVATE/,/END PRIVATE/p' "$0" >kafka.keystore.key
+		sed '/BEGIN PRIVATE/,/END PRIVATE/d' "$0" >kafka.keystore.pem
+		sed '/BEGIN PRIVATE/,/END PRIVATE/d' "$1" >kafka.truststore.pem
+		chown 1001 *; chmod 600 *`, root.Issue(t, "kafka", pki.Loopback).KeyStore(t), root.KeyStore(t))
+	e.up(t, "pem", "testdata/bitnami-tls.yml", "kafka")
+	e.shell(t, "pem_kafka_1", `cd /bitnami/kafka/config/certs
+		printf '%s\n' security.protocol=SSL ssl.truststore.type=PEM ssl.truststore.location=$PWD/kafka.truststore.pem >/tmp/anonymous
+		printf '%s\n' ssl.keystore.type=PEM ssl.keystore.location=$PWD/client.pem | cat /tmp/anonymous - >/tmp/client`)
+	e.roundTrip(t, "pem_kafka_1", "127.0.0.1:9093", "/tmp/client")
+	e.shell(t, "pem_kafka_1", "! cub kafka-ready -b 127.0.0.1:9093 -c /tmp/anonymous 1 2")
 }
 
 func (e *engine) bitnamiCluster(t *testing.T) {

@@ -55,7 +55,7 @@ var notConfigs = []string{
 func ReadBroker(h Host) (Broker, error) {
 	r := newReader(h)
 	r.readFileVariables("KAFKA_")
-	b := Broker{Style: r.style(), JavaOptions: r.Vars["KAFKA_OPTS"], InitScript: r.take("CUSTOM_INIT_SCRIPT")}
+	b := Broker{Style: r.style(), JavaOptions: r.Vars["KAFKA_OPTS"], InitScript: r.initScript()}
 	b.ZooKeeperWait, b.TopicsWait = r.seconds("KAFKA_CUB_ZK_TIMEOUT", 40), r.seconds("START_TIMEOUT", 600)
 	b.Topics = r.topics()
 	r.runCommands()
@@ -73,7 +73,7 @@ func ReadBroker(h Host) (Broker, error) {
 		r.bitnamiSecurity(&b, own)
 	}
 	if b.Configs["log.dirs"] == "" {
-		b.Configs["log.dirs"] = r.logDir(cmp.Or(b.Configs["broker.id"], b.Configs["node.id"]))
+		b.Configs["log.dirs"] = r.logDir(b.Style, cmp.Or(b.Configs["broker.id"], b.Configs["node.id"]))
 	}
 	if names := r.names("LOG4J_"); len(names) > 0 {
 		r.warn("%s: no effect; set KAFKA_LOG4J_ROOT_LOGLEVEL or KAFKA_LOG4J_LOGGERS", strings.Join(names, ", "))
@@ -107,6 +107,20 @@ func (r *reader) style() string {
 		return wurstmeister
 	}
 	return undecided
+}
+
+// initScript returns wurstmeister's script. It runs in a process of its own after the configs are
+// read, so one that would change them is refused.
+func (r *reader) initScript() string {
+	script := r.take("CUSTOM_INIT_SCRIPT")
+	if strings.Contains(script, "server.properties") || strings.Contains(script, "export ") {
+		r.fail("CUSTOM_INIT_SCRIPT cannot change server.properties or export variables; set them as variables of the container")
+	}
+	const bitnamiScripts = "/docker-entrypoint-initdb.d"
+	if r.firstFile(bitnamiScripts) != "" && r.firstFile("/bitnami/kafka/.user_scripts_initialized") == "" {
+		r.warn("The scripts in %s are not run; call them in the container's command, before /run.sh", bitnamiScripts)
+	}
+	return script
 }
 
 func (r *reader) seconds(name string, otherwise int) time.Duration {
@@ -192,6 +206,9 @@ func (r *reader) confluentSecrets() {
 	}
 }
 
+// confluentConfig is the file that commands append to between cp-kafka's configure and launch.
+const confluentConfig = "/etc/kafka/kafka.properties"
+
 var keySpelling = strings.NewReplacer("___", "-", "__", "_", "_", ".")
 
 func keyOf(suffix string) string {
@@ -228,7 +245,7 @@ func (r *reader) configs(style string) map[string]string {
 		}
 	}
 	path := r.firstFile(bitnamiConfigs+"/server.properties", "/opt/bitnami/kafka/conf/server.properties",
-		bitnamiHomeConfigs+"/server.properties", "/opt/kafka/config/server.properties")
+		bitnamiHomeConfigs+"/server.properties", "/opt/kafka/config/server.properties", confluentConfig)
 	if path == "" {
 		return set
 	}
@@ -240,7 +257,7 @@ func (r *reader) configs(style string) map[string]string {
 	for key, value := range file {
 		file[key] = strings.TrimSpace(value)
 	}
-	if style == bitnami && !strings.HasPrefix(path, bitnamiHomeConfigs) {
+	if path == confluentConfig || style == bitnami && !strings.HasPrefix(path, bitnamiHomeConfigs) {
 		r.warn("The configs in %s take precedence over the variables", path)
 		set, file = file, set
 	}

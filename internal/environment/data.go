@@ -1,6 +1,7 @@
 package environment
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"path"
@@ -50,7 +51,7 @@ func (r *reader) entries(dir string) (names []string) {
 var brokerFile = regexp.MustCompile(`^meta\.properties$|-\d+$`)
 
 // logDir chooses the log directory where no config names one: the one with data, if there is one.
-func (r *reader) logDir(brokerID string) string {
+func (r *reader) logDir(style, brokerID string) string {
 	mine := wurstmeisterData + "/kafka-logs-" + r.Name
 	candidates := []string{confluentData, bitnamiData, ownData}
 	for _, name := range r.entries(wurstmeisterData) {
@@ -60,7 +61,9 @@ func (r *reader) logDir(brokerID string) string {
 	}
 	used := slices.DeleteFunc(candidates, func(dir string) bool { return !slices.ContainsFunc(r.entries(dir), brokerFile.MatchString) })
 	if len(used) == 0 {
-		return r.emptyDir(confluentData, ownData, bitnamiData, mine)
+		// Each image's directory belongs to its user, which can read the secrets mounted for it.
+		usual := cmp.Or(map[string]string{bitnami: bitnamiData, wurstmeister: mine}[style], confluentData)
+		return r.emptyDir(usual, confluentData, ownData, bitnamiData, mine)
 	}
 	matching := slices.DeleteFunc(slices.Clone(used), func(dir string) bool {
 		meta, _ := r.Properties(dir + "/meta.properties") // the broker reports a damaged one
