@@ -85,7 +85,10 @@ func (r *reader) readFileVariables(prefixes ...string) {
 			continue
 		}
 		if path := r.take(name); path != "" {
-			r.Vars[base] = r.content(name, path)
+			failures := len(r.errs)
+			if r.Vars[base] = r.content(name, path); r.Vars[base] == "" && len(r.errs) == failures {
+				r.fail("%s: %s is empty", name, path) // a default password would apply
+			}
 		}
 	}
 }

@@ -91,6 +91,7 @@ func TestWhatCannotBeHonouredIsRefusedByName(t *testing.T) {
 		`KAFKA_CREATE_TOPICS has the entry "a:1"`: {vars: zk + "KAFKA_CREATE_TOPICS=b:1:1,a:1"},
 		"BROKER_ID_COMMAND failed":                {vars: zk + "BROKER_ID_COMMAND=false"},
 		"CUSTOM_INIT_SCRIPT cannot":               {vars: zk + "CUSTOM_INIT_SCRIPT=edit<server.properties"},
+		"/p is empty":                             {sasl + "KAFKA_CLIENT_PASSWORDS_FILE=/p", "/p="},
 		"several directories":                     {zk, "/kafka/kafka-logs-a/meta.properties= /kafka/kafka-logs-b/meta.properties="},
 		"is not of broker 2":                      {zk + "KAFKA_BROKER_ID=2", "/kafka/kafka-logs-a/meta.properties=broker.id=1"},
 	} {
