@@ -83,8 +83,10 @@ var mayImport = map[string][]string{
 	"tools/internal/cli":       {"config", "admin/plan", "admin/cluster", "tools/options", "textfile"},
 	"tools/internal/tooltest":  {"tools/options"},
 
-	"internal/cli":          {"internal/node", "internal/watchdog", "internal/webconsole", "internal/memlimit", "config", "tools", "tools/console", "tools/dumplog", "tools/native", "tools/zkshell", "zkstate/embedded"},
+	"internal/cli":          {"internal/node", "internal/watchdog", "internal/webconsole", "internal/memlimit", "config", "tools", "tools/console", "tools/dumplog", "tools/native", "tools/zkshell", "zkstate/embedded", "internal/container", "internal/environment", "zkstate"},
 	"internal/node":         {"internal/webconsole", "broker", "broker/metrics", "broker/peer", "config", "controller", "tools/console", "tools/zkaccess", "textfile", "zkstate"},
+	"internal/container":    {"internal/environment", "admin", "config", "textfile", "zkstate"},
+	"internal/environment":  {"config", "textfile"},
 	"internal/watchdog":     {"internal/node", "config", "zkstate"},
 	"internal/webconsole":   {"admin/cluster", "tools/console"},
 	"internal/memlimit":     {},

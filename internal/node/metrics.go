@@ -28,6 +28,7 @@ func (n *Node) serveMetrics(endpoint metricsEndpoint) error {
 	if n.metrics, err = metrics.Serve(address, r, n.log.WithField("part", "metrics")); err != nil {
 		return fmt.Errorf("%s %s: %w", endpoint.origin, address, err)
 	}
+	n.serveProbes()
 	n.log.Infof("Serving metrics at http://%s/metrics", n.metrics.Addr())
 	return nil
 }
