@@ -48,7 +48,7 @@ func (c *core) answerFetch(now time.Time, req *fetchRequest, resp *kmsg.FetchRes
 		t := &resp.Topics[i]
 		topic := t.Topic
 		if resp.Version >= 13 {
-			topic = c.topicNames()[t.TopicID]
+			topic = c.topics[t.TopicID].name
 		}
 		for j := range t.Partitions {
 			o, tr := c.answerPartition(now, commitlog.TopicPartition{Topic: topic, Partition: t.Partitions[j].Partition}, &t.Partitions[j])
@@ -65,7 +65,7 @@ func (c *core) answerFetch(now time.Time, req *fetchRequest, resp *kmsg.FetchRes
 
 func (c *core) delayAll(now time.Time, err error) []trouble {
 	var bad []trouble
-	for _, p := range c.inTurn((*part).ready) {
+	for _, p := range inTurn(c.parts, (*part).ready) {
 		c.delay(now, p)
 		bad = append(bad, trouble{p.tp, err})
 	}
@@ -166,7 +166,7 @@ func (c *core) answerEpochs(now time.Time, req *kmsg.OffsetForLeaderEpochRequest
 		}
 		err = errNoAnswer
 	}
-	for _, p := range c.inTurn(current) {
+	for _, p := range inTurn(c.unready, current) {
 		if !answered[p.tp] {
 			bad = append(bad, *c.refused(now, p, err))
 		}
@@ -267,7 +267,7 @@ func (c *core) answerOffsets(now time.Time, req *kmsg.ListOffsetsRequest, ends b
 		}
 		err = errNoAnswer
 	}
-	for _, p := range c.inTurn(current) {
+	for _, p := range inTurn(c.unready, current) {
 		if !answered[p.tp] {
 			bad = append(bad, *c.refused(now, p, err))
 		}

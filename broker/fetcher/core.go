@@ -41,8 +41,16 @@ type core struct {
 	limits  limits
 
 	// What spares each request a walk over all partitions.
-	allReady bool                         // when last looked, and none that is not was touched since
-	topics   map[commitlog.TopicID]string // of parts; nil: to be made anew
+	unready partSet                             // not ready when last touched
+	behind  partSet                             // with a lag when last touched
+	topics  map[commitlog.TopicID]followedTopic // the zero id stands for all topics without one
+}
+
+type partSet = map[commitlog.TopicPartition]*part
+
+type followedTopic struct {
+	name  string
+	parts int
 }
 
 // limits are the sizes and times of a fetch request.
@@ -85,7 +93,8 @@ type part struct {
 func (p *part) ready() bool { return p.state == fetching && p.delayed.IsZero() && !p.resync }
 
 func newCore(v versions, self int32, backoff time.Duration, l limits) *core {
-	return &core{versions: v, self: self, backoff: backoff, limits: l, parts: map[commitlog.TopicPartition]*part{}, session: newSession()}
+	return &core{versions: v, self: self, backoff: backoff, limits: l, session: newSession(),
+		parts: partSet{}, unready: partSet{}, behind: partSet{}, topics: map[commitlog.TopicID]followedTopic{}}
 }
 
 // add begins to follow, or goes on in a new leader epoch. Within the same epoch
@@ -94,18 +103,20 @@ func newCore(v versions, self int32, backoff time.Duration, l limits) *core {
 // The truncation step follows from the epoch alone, not from who leads: a
 // follower that missed an epoch of the same leader has to cut as well (H03).
 func (c *core) add(handle *partition.Partition, tp commitlog.TopicPartition, id commitlog.TopicID, epoch int32, s partition.FollowerState) {
-	c.topics = nil
-	p := c.parts[tp]
-	if p != nil && p.leaderEpoch == epoch {
-		p.id = id
-		c.touch(p)
-		return
-	}
-	if p == nil {
+	p, known := c.parts[tp]
+	if known {
+		c.countTopic(p, -1)
+	} else {
 		p = &part{tp: tp}
 		c.parts[tp] = p
 	}
-	p.handle, p.id, p.leaderEpoch = handle, id, epoch
+	p.id = id
+	c.countTopic(p, 1)
+	if known && p.leaderEpoch == epoch {
+		c.touch(p)
+		return
+	}
+	p.handle, p.leaderEpoch = handle, epoch
 	p.delayed, p.failures, p.rests = time.Time{}, 0, 0
 	c.start(p, s)
 	c.toEnd(p)
@@ -131,27 +142,36 @@ func (c *core) start(p *part, s partition.FollowerState) {
 func (c *core) remove(tp commitlog.TopicPartition) {
 	if p := c.parts[tp]; p != nil {
 		delete(c.parts, tp)
-		c.topics = nil
+		delete(c.unready, tp)
+		delete(c.behind, tp)
+		c.countTopic(p, -1)
 		c.session.forget(p)
 	}
 }
 
-// touch notes that the session may have to be told something about a partition. It follows every change by which one stops
-// being ready.
+// touch notes that the session may have to be told something about a partition. It follows every
+// change of whether one is ready or behind.
 func (c *core) touch(p *part) {
-	c.allReady = c.allReady && p.ready()
+	keepIf(c.unready, p, !p.ready())
+	keepIf(c.behind, p, p.lag > 0)
 	c.session.touch(p)
 }
 
-// topicNames are the names of the followed topics by id; the zero id is among them if one has none.
-func (c *core) topicNames() map[commitlog.TopicID]string {
-	if c.topics == nil {
-		c.topics = map[commitlog.TopicID]string{}
-		for _, p := range c.parts {
-			c.topics[p.id] = p.tp.Topic
-		}
+func keepIf(set partSet, p *part, member bool) {
+	if member {
+		set[p.tp] = p
+	} else {
+		delete(set, p.tp)
 	}
-	return c.topics
+}
+
+// countTopic adds n to the followed partitions of p's topic id.
+func (c *core) countTopic(p *part, n int) {
+	if parts := c.topics[p.id].parts + n; parts > 0 {
+		c.topics[p.id] = followedTopic{p.tp.Topic, parts}
+	} else {
+		delete(c.topics, p.id)
+	}
 }
 
 func (c *core) toEnd(p *part) {
@@ -185,8 +205,8 @@ func (c *core) keepOut(now time.Time, p *part, wait time.Duration) {
 // hold keeps partitions that are behind out of requests until a throttle allows
 // them again. It is no failure, and one that has caught up is not held.
 func (c *core) hold(until time.Time, named func(*part) bool) {
-	for _, p := range c.parts {
-		if p.lag > 0 && p.ready() && named(p) {
+	for _, p := range c.behind {
+		if p.ready() && named(p) {
 			p.delayed, p.held = until, true
 			c.touch(p)
 		}
@@ -196,7 +216,7 @@ func (c *core) hold(until time.Time, named func(*part) bool) {
 // shortenHolds ends the throttle's holds at until, and at once for partitions that are no longer
 // throttled. It tells whether any partition is still held.
 func (c *core) shortenHolds(now, until time.Time, named func(*part) bool) (holding bool) {
-	for _, p := range c.parts {
+	for _, p := range c.unready {
 		switch {
 		case !p.held || !p.delayed.After(now):
 		case !named(p):
@@ -210,10 +230,10 @@ func (c *core) shortenHolds(now, until time.Time, named func(*part) bool) (holdi
 	return holding
 }
 
-// inTurn returns the partitions for which want holds, ordered by turn.
-func (c *core) inTurn(want func(*part) bool) []*part {
+// inTurn returns the partitions of a set for which want holds, ordered by turn.
+func inTurn(set partSet, want func(*part) bool) []*part {
 	var ps []*part
-	for _, p := range c.parts {
+	for _, p := range set {
 		if want(p) {
 			ps = append(ps, p)
 		}
@@ -236,11 +256,8 @@ type action struct {
 // next says what to do at now.
 func (c *core) next(now time.Time) action {
 	var soonest time.Time
-	if c.allReady {
-		return c.fetchOrSleep(now, soonest)
-	}
 	var resync, cut, ask, ends, starts bool
-	for _, p := range c.parts {
+	for _, p := range c.unready {
 		if !p.delayed.IsZero() {
 			if now.Before(p.delayed) {
 				if soonest.IsZero() || p.delayed.Before(soonest) {
@@ -269,23 +286,22 @@ func (c *core) next(now time.Time) action {
 	}
 	switch {
 	case resync:
-		return action{resync: c.inTurn(func(p *part) bool { return p.resync && p.delayed.IsZero() })}
+		return action{resync: inTurn(c.unready, func(p *part) bool { return p.resync && p.delayed.IsZero() })}
 	case cut:
 		var ops []op
-		for _, p := range c.inTurn(is(truncating)) {
+		for _, p := range inTurn(c.unready, is(truncating)) {
 			if !c.epochLookup || p.lastEpoch < 0 {
 				ops = append(ops, op{part: p, epoch: p.leaderEpoch, kind: cutAt, offset: p.offset, finished: true})
 			}
 		}
 		return action{cut: ops}
 	case ask:
-		return action{epochs: c.inTurn(is(truncating))}
+		return action{epochs: inTurn(c.unready, is(truncating))}
 	case ends:
-		return action{locate: c.inTurn(is(locatingEnd)), latest: true}
+		return action{locate: inTurn(c.unready, is(locatingEnd)), latest: true}
 	case starts:
-		return action{locate: c.inTurn(is(locatingStart))}
+		return action{locate: inTurn(c.unready, is(locatingStart))}
 	}
-	c.allReady = soonest.IsZero()
 	return c.fetchOrSleep(now, soonest)
 }
 

@@ -116,7 +116,7 @@ func (c *core) buildFetch() *fetchRequest {
 	if full {
 		clear(s.sent)
 		s.gone = nil
-		ask = c.inTurn((*part).ready)
+		ask = inTurn(c.parts, (*part).ready)
 	} else {
 		for _, p := range s.changed {
 			if c.parts[p.tp] != p {
@@ -174,7 +174,7 @@ func (c *core) buildFetch() *fetchRequest {
 
 // allHaveIDs tells whether the request can name topics by id.
 func (c *core) allHaveIDs() bool {
-	_, without := c.topicNames()[commitlog.TopicID{}]
+	_, without := c.topics[commitlog.TopicID{}]
 	return !without
 }
 

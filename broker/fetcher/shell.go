@@ -88,7 +88,7 @@ func (l *loop) remove(tps []commitlog.TopicPartition) int {
 func (l *loop) maxLag() (lag int64, partitions int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, p := range l.mu.core.parts {
+	for _, p := range l.mu.core.behind {
 		lag = max(lag, p.lag)
 	}
 	return lag, len(l.mu.core.parts)

@@ -6,14 +6,20 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 )
+
+func (f *fixture) fallBehind(tp commitlog.TopicPartition) {
+	f.c.parts[tp].lag = 10
+	f.c.touch(f.c.parts[tp])
+}
 
 func TestAThrottledPartitionIsLeftOutWhileItIsBehind(t *testing.T) {
 	f := newFixture(t, "3.9")
 	f.add(tp0, 5, partition.FollowerState{LatestEpoch: 4})
 	f.add(tp1, 5, partition.FollowerState{LatestEpoch: 4})
-	f.c.parts[tp0].lag = 10
+	f.fallBehind(tp0)
 	all := func(*part) bool { return true }
 	f.c.hold(f.now.Add(time.Second), all)
 	req := f.fetchNow().req
@@ -22,7 +28,7 @@ func TestAThrottledPartitionIsLeftOutWhileItIsBehind(t *testing.T) {
 	f.now = f.now.Add(time.Second)
 	require.Len(t, f.fetchNow().req.Topics[0].Partitions, 2)
 
-	f.c.parts[tp0].lag = 10
+	f.fallBehind(tp0)
 	f.c.hold(f.now.Add(time.Second), func(*part) bool { return false })
 	require.Len(t, f.fetchNow().req.Topics[0].Partitions, 2, "not named, not held")
 }
@@ -31,7 +37,8 @@ func TestAHoldEndsWhenTheThrottleIsRaisedOrRemoved(t *testing.T) {
 	f := newFixture(t, "3.9")
 	f.add(tp0, 5, partition.FollowerState{LatestEpoch: 4})
 	f.add(tp1, 5, partition.FollowerState{LatestEpoch: 4})
-	f.c.parts[tp0].lag, f.c.parts[tp1].lag = 10, 10
+	f.fallBehind(tp0)
+	f.fallBehind(tp1)
 	f.c.hold(f.now.Add(24*time.Hour), func(*part) bool { return true })
 	require.True(t, f.c.shortenHolds(f.now, f.now.Add(time.Second), func(p *part) bool { return p.tp == tp0 }))
 	require.Len(t, f.fetchNow().req.Topics[0].Partitions, 1, "tp1 is no longer throttled")
