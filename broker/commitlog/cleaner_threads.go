@@ -188,7 +188,7 @@ func (c *cleaner) choose(nowMs int64) (*Log, cleanScope) {
 	defer c.mu.Unlock()
 	var best *Log
 	var scope cleanScope
-	logs := c.m.All()
+	logs := slices.DeleteFunc(c.m.All(), func(l *Log) bool { return !l.Config().CleanupCompact })
 	slices.SortFunc(logs, func(a, b *Log) int { return a.tp.Compare(b.tp) })
 	for _, l := range logs {
 		cfg := l.Config()

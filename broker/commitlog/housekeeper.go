@@ -153,6 +153,9 @@ func (m *Manager) flushOverdue(now time.Time) {
 // flushEpochs leaves out logs that nothing was ever written to: their epochs describe nothing.
 func (m *Manager) flushEpochs() {
 	m.eachLog(func(l *Log) {
+		if !l.epochs.dirty.Load() || l.unsettled.Load() {
+			return
+		}
 		l.flushing.Lock()
 		defer l.flushing.Unlock()
 		if !l.unsettled.Load() && l.Err() == nil {
@@ -312,9 +315,13 @@ func (m *Manager) writeOffsets(d *managedDir, name string, value func(*Log) (int
 	if err := life.err(); err != nil {
 		return err
 	}
-	offsets := map[TopicPartition]int64{}
+	logs := m.every(life)
+	if d.upToDate(name, logs, value) {
+		return nil
+	}
+	offsets := make(map[TopicPartition]int64, len(d.written[name]))
 	var known map[TopicPartition]int64
-	for _, l := range m.every(life) {
+	for _, l := range logs {
 		if l.corrupt.Load() != nil {
 			if known == nil {
 				known, _ = readOffsetCheckpoint(m.cfg.FS, d.path, name)

@@ -169,5 +169,6 @@ func (m *Manager) adopt(l *Log) error {
 
 func (m *Manager) adoptLocked(l *Log) {
 	m.logs(l.IsFuture())[l.tp] = l
+	m.logsChangedLocked()
 	l.parent.logs++
 }

@@ -32,6 +32,24 @@ func (d *managedDir) unchanged(name string, offsets map[TopicPartition]int64) bo
 	return ok && maps.Equal(last, offsets)
 }
 
+// upToDate is unchanged without building the offsets, which for idle logs would be most of the work.
+func (d *managedDir) upToDate(name string, logs []*Log, value func(*Log) (int64, bool)) bool {
+	last, ok := d.written[name]
+	listed := 0
+	for _, l := range logs {
+		if l.corrupt.Load() != nil {
+			return false
+		}
+		if offset, named := value(l); named {
+			if written, has := last[l.tp]; !has || written != offset {
+				return false
+			}
+			listed++
+		}
+	}
+	return ok && listed == len(last)
+}
+
 // DirInfo describes one log directory.
 type DirInfo struct {
 	Path string

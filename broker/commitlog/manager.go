@@ -28,6 +28,7 @@ type Manager struct {
 		sync.Mutex
 		current  map[TopicPartition]*Log
 		future   map[TopicPartition]*Log
+		ordered  map[*logDir][]*Log        // what every has sorted since they last changed
 		prefer   map[TopicPartition]string // where the next log of a partition goes
 		replaced []*Log                    // found when the directories were opened beside what replaced them
 		closed   bool
@@ -101,6 +102,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 	m.mu.making = map[TopicPartition]*Config{}
 	m.mu.current = map[TopicPartition]*Log{}
 	m.mu.future = map[TopicPartition]*Log{}
+	m.logsChangedLocked()
 	m.mu.prefer = map[TopicPartition]string{}
 	m.env = &environment{
 		fs: cfg.FS, now: cfg.Now, log: cfg.Log, files: files,
@@ -247,6 +249,7 @@ func (m *Manager) use(l *Log) error {
 		l.SetConfig(*c)
 	}
 	m.logs(l.IsFuture())[l.tp] = l
+	m.logsChangedLocked()
 	delete(m.mu.prefer, l.tp)
 	return nil
 }
@@ -286,6 +289,12 @@ func (m *Manager) list(future bool) []*Log {
 // a simulation can repeat.
 func (m *Manager) every(d *logDir) []*Log {
 	m.mu.Lock()
+	logs, known := m.mu.ordered[d]
+	if known {
+		m.mu.Unlock()
+		return slices.Clone(logs)
+	}
+	ordered := m.mu.ordered
 	current, future := slices.Collect(maps.Values(m.mu.current)), slices.Collect(maps.Values(m.mu.future))
 	m.mu.Unlock()
 	inOrder := func(logs []*Log) []*Log {
@@ -293,8 +302,15 @@ func (m *Manager) every(d *logDir) []*Log {
 		slices.SortFunc(logs, func(a, b *Log) int { return a.tp.Compare(b.tp) })
 		return logs
 	}
-	return append(inOrder(current), inOrder(future)...)
+	logs = append(inOrder(current), inOrder(future)...)
+	m.mu.Lock()
+	ordered[d] = logs // into a map that is no longer used, if the logs changed meanwhile
+	m.mu.Unlock()
+	return slices.Clone(logs)
 }
+
+// logsChangedLocked must follow every change of the current and future logs.
+func (m *Manager) logsChangedLocked() { m.mu.ordered = map[*logDir][]*Log{} }
 
 // UpdateTopicConfigs gives every log of some topics new settings, in one walk over all logs.
 func (m *Manager) UpdateTopicConfigs(byTopic map[string]Config) {

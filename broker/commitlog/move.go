@@ -167,6 +167,7 @@ func (m *Manager) PromoteFuture(tp TopicPartition) (*Log, error) {
 	m.mu.Lock()
 	delete(m.mu.future, tp)
 	m.mu.current[tp] = next
+	m.logsChangedLocked()
 	old.parent.logs--
 	m.mu.Unlock()
 	if err := m.putAway(old, deletedDir); err != nil {

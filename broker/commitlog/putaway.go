@@ -38,6 +38,7 @@ func (m *Manager) forgetLocked(tp TopicPartition, isFuture bool) *Log {
 		return nil
 	}
 	delete(logs, tp)
+	m.logsChangedLocked()
 	l.parent.logs--
 	return l
 }

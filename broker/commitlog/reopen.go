@@ -183,6 +183,7 @@ func (m *Manager) endLife(life *logDir) error {
 	for _, l := range logs {
 		if of := m.logs(l.IsFuture()); of[l.tp] == l {
 			delete(of, l.tp)
+			m.logsChangedLocked()
 			life.logs--
 		}
 	}
