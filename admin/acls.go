@@ -25,6 +25,7 @@ type ACLs struct {
 	zk     *zkstate.Client
 	policy acl.Policy
 	table  atomic.Pointer[acl.Table]
+	tables atomic.Uint64 // counts them, after each is stored
 
 	mu struct { // held over a change, so that what is read and what was changed here come in an order
 		sync.Mutex
@@ -32,6 +33,9 @@ type ACLs struct {
 		learnt   map[acl.Pattern][]acl.Entry // for the next table: making one copies all patterns, so it is done once for many
 	}
 }
+
+// Generation changes after every change of the ACLs, so that decisions can be cached until then.
+func (a *ACLs) Generation() uint64 { return a.tables.Load() }
 
 // NewACLs makes an empty ACLs; Load fills it.
 func NewACLs(zk *zkstate.Client, policy acl.Policy) *ACLs {
@@ -80,6 +84,7 @@ func (a *ACLs) Load(ctx context.Context) error {
 		return fmt.Errorf("reading ACLs: %w", err)
 	}
 	a.table.Store(table)
+	a.tables.Add(1)
 	a.mu.versions = versions
 	return errors.Join(unreadable...)
 }
@@ -113,6 +118,7 @@ func (a *ACLs) Reread(ctx context.Context, resources ...zkstate.Resource) error 
 func (a *ACLs) publishLocked() {
 	table, _ := a.table.Load().With(a.mu.learnt) // learnLocked has checked the principals
 	a.table.Store(table)
+	a.tables.Add(1)
 	clear(a.mu.learnt)
 }
 

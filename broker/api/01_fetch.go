@@ -42,21 +42,14 @@ func (d *Dispatcher) fetch(c *call, req *kmsg.FetchRequest) {
 	snapshot := d.deps.Metadata.Load()
 	c.follower = replica.ID >= 0
 	op := &fetchCall{call: c, d: d, version: req.Version}
-	names := op.namer(snapshot)
-	op.turn = d.sessions.begin(time.Now(), sessionRequest{
-		id:        req.SessionID,
-		epoch:     sessionEpoch(req),
-		usesIDs:   req.Version >= 13,
-		follower:  op.follower,
-		asks:      fetchPartitions(req, names),
-		forgotten: forgottenPartitions(req),
-	}, names)
+	names, rights := op.namer(snapshot), op.rights()
+	op.turn = d.sessions.begin(time.Now(), sessionRequestOf(req, names, op.view(req, snapshot, &rights)), names)
 	if op.turn.err != nil {
 		op.replyError(op.turn.err, noSession, op.payForTime())
 		return
 	}
-	readable := op.setUnreadableAside(snapshot)
-	if readable == 0 {
+	readable := op.setUnreadableAside(snapshot, &rights)
+	if readable+op.turn.reads.Idle() == 0 {
 		op.done(nil)
 		return
 	}
@@ -76,6 +69,7 @@ func (d *Dispatcher) fetch(c *call, req *kmsg.FetchRequest) {
 		RackID:        req.Rack,
 		Partitions:    op.turn.asks[:readable],
 		Waiting:       &c.Conn.Fetches,
+		Session:       op.turn.reads,
 	}
 	if req.Rack != "" && c.Conn.Remote != nil { // it is for the choice of a replica near the rack
 		op.request.ClientID, op.request.ClientAddr = c.clientID(), c.Conn.Remote.String()
@@ -114,6 +108,13 @@ func fetchReplica(req *kmsg.FetchRequest) kmsg.FetchRequestReplicaState {
 		return req.ReplicaState
 	}
 	return kmsg.FetchRequestReplicaState{ID: req.ReplicaID, Epoch: -1}
+}
+
+func sessionRequestOf(req *kmsg.FetchRequest, names namer, view sessionView) sessionRequest {
+	return sessionRequest{
+		id: req.SessionID, epoch: sessionEpoch(req), usesIDs: req.Version >= 13, follower: view.replicaID >= 0, view: view,
+		asks: fetchPartitions(req, names), forgotten: forgottenPartitions(req),
+	}
 }
 
 func sessionEpoch(req *kmsg.FetchRequest) int32 {
@@ -234,65 +235,6 @@ func (op *fetchCall) namer(snapshot *metadata.Snapshot) namer {
 	}
 }
 
-// setUnreadableAside moves the partitions that no replica needs to be asked for
-// behind the others, with their errors, and returns how many remain.
-func (op *fetchCall) setUnreadableAside(snapshot *metadata.Snapshot) int {
-	asks, cached := op.turn.asks, op.turn.cached
-	rights := op.rights()
-	readable := 0
-	var asideAsks []partition.FetchPartition
-	var asideCached []*sessionPartition
-	for i := range asks {
-		if err := op.unreadable(&asks[i], snapshot, &rights); err != nil {
-			op.failed = append(op.failed, failedFetch(&asks[i], err))
-			asideAsks = append(asideAsks, asks[i])
-			if cached != nil {
-				asideCached = append(asideCached, cached[i])
-			}
-			continue
-		}
-		asks[readable] = asks[i]
-		if cached != nil {
-			cached[readable] = cached[i]
-		}
-		readable++
-	}
-	copy(asks[readable:], asideAsks)
-	if cached != nil {
-		copy(cached[readable:], asideCached)
-	}
-	return readable
-}
-
-// rights are those that the reader needs: a client's on each topic, a follower's on
-// the cluster, whose denial counts for every topic.
-func (op *fetchCall) rights() topicRights {
-	rights := op.d.topicRights(op.call, kmsg.ACLOperationRead)
-	if op.follower {
-		rights.everyTopic(op.d.mayCluster(op.call, kmsg.ACLOperationClusterAction))
-	}
-	return rights
-}
-
-func (op *fetchCall) unreadable(ask *partition.FetchPartition, snapshot *metadata.Snapshot, rights *topicRights) error {
-	if op.follower && !rights.allow(ask.Topic) {
-		return kerr.TopicAuthorizationFailed
-	}
-	if ask.Topic == "" && op.version >= 13 {
-		return kerr.UnknownTopicID
-	}
-	if !rights.allow(ask.Topic) {
-		return kerr.TopicAuthorizationFailed
-	}
-	if snapshot.Partition(ask.Topic, ask.Partition) != nil {
-		return nil
-	}
-	if op.follower && op.d.deps.Replicas.Partition(ask.Topic, ask.Partition) != nil {
-		return nil
-	}
-	return kerr.UnknownTopicOrPartition
-}
-
 func failedFetch(ask *partition.FetchPartition, err error) partition.FetchResult {
 	return partition.FetchResult{
 		Topic: ask.Topic, TopicID: ask.TopicID, Partition: ask.Partition, Err: err,
@@ -303,7 +245,7 @@ func failedFetch(ask *partition.FetchPartition, err error) partition.FetchResult
 	}
 }
 
-// done makes the answer. results are in line with the readable asks.
+// done makes the answer. results begin with those of the readable asks.
 func (op *fetchCall) done(results []partition.FetchResult) {
 	if op.withheld(results) {
 		return

@@ -1,13 +1,16 @@
 package api
 
 import (
-	"barnabas/broker/metadata"
-	"barnabas/broker/partition"
 	"container/list"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/broker/acl"
+	"barnabas/broker/commitlog"
+	"barnabas/broker/metadata"
+	"barnabas/broker/partition"
 )
 
 // One session; its invariants stand in fetch_sessions.go.
@@ -31,14 +34,26 @@ type sessionKey struct {
 	index int32
 }
 
-// sessionPartition is one partition of a session, linked in the order in which
-// it is fetched next.
+// sessionPartition is what the client was last told of one partition.
 type sessionPartition struct {
-	ask           partition.FetchPartition // what is asked; Topic is empty while the id is not known
-	highWatermark int64                    // as last told; -1 forces it to be told again
+	member        *partition.SessionPartition
+	highWatermark int64 // -1 forces it to be told again
 	logStart      int64
+}
 
-	prev, next *sessionPartition
+// sessionView is what a partition's result depends on besides its replica and what is asked of it.
+// A request with another view than the one before reads the idle partitions too.
+type sessionView struct {
+	replicaID    int32
+	replicaEpoch int64
+	version      int16
+	isolation    int8
+	rack         string
+	removals     uint64 // of the metadata
+
+	who        acl.Subject
+	acls       uint64 // their generation
+	mayCluster bool   // of a follower
 }
 
 // hasNews tells whether an answer has to contain this partition, and remembers
@@ -65,11 +80,13 @@ type fetchSession struct {
 	usesIDs    bool // made by a request of version 13 or later
 	created    time.Time
 
+	parts partition.Session // what is asked, and which partitions a request has to read
+
 	mu struct {
 		sync.Mutex
 		epoch int32
 		index map[sessionKey]*sessionPartition
-		ring  sessionPartition // head of the list: next is first, prev is last
+		view  sessionView // of the last request
 	}
 
 	// Guarded by the table's lock.
@@ -86,7 +103,6 @@ func newFetchSession(privileged, usesIDs bool, now time.Time, size int) *fetchSe
 	s := &fetchSession{privileged: privileged, usesIDs: usesIDs, created: now}
 	s.mu.epoch = nextFetchEpoch(initialFetchEpoch)
 	s.mu.index = make(map[sessionKey]*sessionPartition, size)
-	s.mu.ring.prev, s.mu.ring.next = &s.mu.ring, &s.mu.ring
 	return s
 }
 
@@ -101,48 +117,21 @@ func (s *fetchSession) key(topic string, id metadata.TopicID, index int32) sessi
 func (s *fetchSession) putLocked(ask partition.FetchPartition) *sessionPartition {
 	key := s.key(ask.Topic, metadata.TopicID(ask.TopicID), ask.Partition)
 	p := s.mu.index[key]
-	if p == nil {
-		p = &sessionPartition{highWatermark: -1, logStart: -1}
-		s.mu.index[key] = p
-		s.linkLocked(p)
-	} else if ask.Topic == "" {
-		ask.Topic = p.ask.Topic
+	if p != nil {
+		s.parts.Update(p.member, ask)
+		return p
 	}
-	p.ask = ask
+	p = &sessionPartition{member: s.parts.Add(ask), highWatermark: -1, logStart: -1}
+	s.mu.index[key] = p
 	return p
 }
 
 func (s *fetchSession) forgetLocked(topic string, id metadata.TopicID, index int32) {
 	key := s.key(topic, id, index)
 	if p := s.mu.index[key]; p != nil {
-		p.unlink()
+		s.parts.Forget(p.member)
 		delete(s.mu.index, key)
 	}
-}
-
-func (s *fetchSession) linkLocked(p *sessionPartition) {
-	last := s.mu.ring.prev
-	p.prev, p.next = last, &s.mu.ring
-	last.next, s.mu.ring.prev = p, p
-}
-
-func (p *sessionPartition) unlink() {
-	p.prev.next, p.next.prev = p.next, p.prev
-}
-
-// listLocked copies what is to be fetched, in order. Ids that had no name when
-// they were asked for are looked up again.
-func (s *fetchSession) listLocked(names namer) ([]partition.FetchPartition, []*sessionPartition) {
-	asks := make([]partition.FetchPartition, 0, len(s.mu.index))
-	cached := make([]*sessionPartition, 0, len(s.mu.index))
-	for p := s.mu.ring.next; p != &s.mu.ring; p = p.next {
-		if p.ask.Topic == "" {
-			p.ask.Topic = names(metadata.TopicID(p.ask.TopicID))
-		}
-		asks = append(asks, p.ask)
-		cached = append(cached, p)
-	}
-	return asks, cached
 }
 
 // namer tells the name of a topic id, empty if it is not known.
@@ -153,6 +142,7 @@ type sessionRequest struct {
 	id, epoch int32
 	usesIDs   bool
 	follower  bool
+	view      sessionView
 	asks      []partition.FetchPartition
 	forgotten []forgottenPartition
 }
@@ -168,10 +158,10 @@ type forgottenPartition struct {
 type fetchTurn struct {
 	err     error // the answer is this error alone
 	asks    []partition.FetchPartition
-	create  bool                // a session may be made of it
-	session *fetchSession       // the session it belongs to
-	epoch   int32               // of that session, as long as no other request came
-	cached  []*sessionPartition // in line with asks, if session is set
+	create  bool                     // a session may be made of it
+	session *fetchSession            // the session it belongs to
+	epoch   int32                    // of that session, as long as no other request came
+	reads   partition.SessionRequest // if session is set; asks leaves out its idle partitions
 	request sessionRequest
 }
 
@@ -197,12 +187,12 @@ func (s *fetchSession) accept(req sessionRequest, names namer) (turn fetchTurn, 
 	}
 	s.mu.epoch = nextFetchEpoch(s.mu.epoch)
 	turn = fetchTurn{session: s, epoch: s.mu.epoch, request: req}
-	turn.asks, turn.cached = s.listLocked(names)
+	turn.reads, turn.asks = s.parts.Begin(req.view != s.mu.view, func(id commitlog.TopicID) string { return names(metadata.TopicID(id)) })
+	s.mu.view = req.view
 	return turn, len(s.mu.index)
 }
 
-// prune keeps the results that have news. A partition that gave records goes to
-// the end of the list, so that it is not served first for ever.
+// prune keeps the results that have news.
 func (s *fetchSession) prune(turn *fetchTurn, results []partition.FetchResult) ([]partition.FetchResult, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -211,15 +201,16 @@ func (s *fetchSession) prune(turn *fetchTurn, results []partition.FetchResult) (
 	}
 	told := results[:0]
 	for i := range results {
-		p := turn.cached[i]
-		if !p.hasNews(&results[i]) {
+		r := &results[i]
+		p := s.mu.index[s.key(r.Topic, metadata.TopicID(r.TopicID), r.Partition)]
+		if p == nil { // forgotten by a request that ended the session
+			r.Records.Release()
 			continue
 		}
-		if results[i].Records.Length > 0 {
-			p.unlink()
-			s.linkLocked(p)
+		s.parts.Settle(p.member, r)
+		if p.hasNews(r) {
+			told = append(told, *r)
 		}
-		told = append(told, results[i])
 	}
 	return told, nil
 }

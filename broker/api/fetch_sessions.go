@@ -56,8 +56,9 @@ type fetchSessions struct {
 	mu struct {
 		sync.Mutex
 		byID       map[int32]*fetchSession
-		recency    *list.List // least recently used first
-		partitions int        // of all sessions
+		recency    *list.List      // least recently used first
+		partitions int             // of all sessions
+		removed    []*fetchSession // to be closed by unlock
 	}
 }
 
@@ -91,7 +92,7 @@ func (t *fetchSessions) begin(now time.Time, req sessionRequest, names namer) fe
 	return turn
 }
 
-// finish decides what of the results, which are in line with turn.asks, goes
+// finish decides what of the results (for a new session, in line with turn.asks) goes
 // into the answer: the session id to tell, and the results in place. Results
 // that are left out carry no records.
 func (t *fetchSessions) finish(now time.Time, turn *fetchTurn, results []partition.FetchResult) (id int32, told []partition.FetchResult, err error) {
@@ -132,7 +133,7 @@ func (t *fetchSessions) create(now time.Time, turn *fetchTurn, results []partiti
 		p.highWatermark, p.logStart = results[i].HighWatermark, results[i].LogStartOffset
 	}
 	t.mu.Lock()
-	defer t.mu.Unlock()
+	defer t.unlock()
 	if !t.makeRoomLocked(now, req.follower, len(results)) {
 		return noSession
 	}
@@ -147,7 +148,7 @@ func (t *fetchSessions) create(now time.Time, turn *fetchTurn, results []partiti
 // mayCreate looks before the work of filling a session is done.
 func (t *fetchSessions) mayCreate(now time.Time, privileged bool, size int) bool {
 	t.mu.Lock()
-	defer t.mu.Unlock()
+	defer t.unlock()
 	return t.roomLocked(now, size) && (len(t.mu.byID) < t.slots || t.victimLocked(now, privileged, size) != nil)
 }
 
@@ -222,7 +223,7 @@ func (s *fetchSession) worthLess(o *fetchSession) bool {
 
 func (t *fetchSessions) get(id int32) *fetchSession {
 	t.mu.Lock()
-	defer t.mu.Unlock()
+	defer t.unlock()
 	return t.mu.byID[id]
 }
 
@@ -230,7 +231,7 @@ func (t *fetchSessions) get(id int32) *fetchSession {
 // room for, and is dropped.
 func (t *fetchSessions) touch(s *fetchSession, now time.Time, size int) bool {
 	t.mu.Lock()
-	defer t.mu.Unlock()
+	defer t.unlock()
 	if t.mu.byID[s.id] != s {
 		return true // it gave way meanwhile, which its next request is told
 	}
@@ -253,7 +254,7 @@ func (t *fetchSessions) touchLocked(s *fetchSession, now time.Time, size int) {
 
 func (t *fetchSessions) removeID(id int32) {
 	t.mu.Lock()
-	defer t.mu.Unlock()
+	defer t.unlock()
 	if s := t.mu.byID[id]; s != nil {
 		t.removeLocked(s)
 	}
@@ -261,7 +262,7 @@ func (t *fetchSessions) removeID(id int32) {
 
 func (t *fetchSessions) remove(s *fetchSession) {
 	t.mu.Lock()
-	defer t.mu.Unlock()
+	defer t.unlock()
 	if t.mu.byID[s.id] == s {
 		t.removeLocked(s)
 	}
@@ -271,11 +272,22 @@ func (t *fetchSessions) removeLocked(s *fetchSession) {
 	delete(t.mu.byID, s.id)
 	t.mu.recency.Remove(s.cached.recency)
 	t.mu.partitions -= s.cached.size
+	t.mu.removed = append(t.mu.removed, s)
+}
+
+// unlock closes the removed sessions outside the lock, since that completes their waiting requests.
+func (t *fetchSessions) unlock() {
+	removed := t.mu.removed
+	t.mu.removed = nil
+	t.mu.Unlock()
+	for _, s := range removed {
+		s.parts.Close()
+	}
 }
 
 // counts is how many sessions there are, and partitions in all of them.
 func (t *fetchSessions) counts() (sessions, partitions int) {
 	t.mu.Lock()
-	defer t.mu.Unlock()
+	defer t.unlock()
 	return len(t.mu.byID), t.mu.partitions
 }

@@ -440,7 +440,7 @@ func (l *Log) restoreStartLocked(start int64) {
 	l.marks.Lock()
 	defer l.marks.Unlock()
 	if l.start.Load() < start {
-		l.start.Store(start)
+		l.setStart(start)
 		l.setHighLocked(*l.high.Load())
 		l.updateUnstableLocked()
 	}

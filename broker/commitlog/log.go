@@ -43,6 +43,8 @@ type Log struct {
 	epochs   epochCache
 	txnCheck txnCheck
 
+	onStartMoved atomic.Pointer[func()]
+
 	recovered Recovery
 	// owed is what Recovery knows to have been committed, more than came back, until a leader or its follower goes on with
 	// what there is. It stays in the checkpoint: another restart must not make it forgotten.
@@ -196,6 +198,16 @@ func (l *Log) Recovery() Recovery { return l.recovered }
 
 // StartOffset is the first offset that may be read.
 func (l *Log) StartOffset() int64 { return l.start.Load() }
+
+// OnStartMoved has f called after each change of StartOffset. f runs under the log's locks.
+func (l *Log) OnStartMoved(f func()) { l.onStartMoved.Store(&f) }
+
+func (l *Log) setStart(offset int64) {
+	l.start.Store(offset)
+	if f := l.onStartMoved.Load(); f != nil {
+		(*f)()
+	}
+}
 
 // EndOffset is the offset that the next record will get.
 func (l *Log) EndOffset() int64 { return l.end.Load().Offset }

@@ -179,7 +179,7 @@ func (l *Log) shrink(end Position) {
 	l.marks.Lock()
 	defer l.marks.Unlock()
 	if l.start.Load() > end.Offset {
-		l.start.Store(end.Offset)
+		l.setStart(end.Offset)
 	}
 	if l.high.Load().Offset >= end.Offset {
 		l.high.Store(&end)
@@ -263,7 +263,7 @@ func (l *Log) restartLocked(offset, start int64) error {
 	l.segments.Store(&list)
 	l.txnCheck.trustFrom(0)
 	l.end.Store(&end)
-	l.start.Store(start)
+	l.setStart(start)
 	l.high.Store(&end)
 	l.cursor.Store(nil)
 	l.recoveryPoint.Store(min(l.RecoveryPoint(), offset))
@@ -322,7 +322,7 @@ func (l *Log) advanceStartLocked(offset int64) (bool, error) {
 		l.marks.Unlock()
 		return false, nil
 	}
-	l.start.Store(offset)
+	l.setStart(offset)
 	// The recovery point stays where it is, unlike Kafka's. Its checkpoint may reach the disk before that of the start, and
 	// then the records before this offset would be believed and served though they were never synced.
 	l.marks.Unlock()

@@ -89,6 +89,10 @@ func (c *Cache) Apply(req *kmsg.UpdateMetadataRequest) ([]TopicPartition, error)
 		}
 	}
 	next, deleted := u.finish()
+	next.removals = old.removals
+	if u.removed || begin != old {
+		next.removals++
+	}
 	c.current.Store(next)
 	return deleted, nil
 }
@@ -103,6 +107,7 @@ type update struct {
 	ownedTopics  map[string]*Topic
 	deleted      []TopicPartition
 	deletedIndex map[TopicPartition]int
+	removed      bool // a known partition is gone
 }
 
 func newUpdate(old *Snapshot) *update {
@@ -174,7 +179,7 @@ func (u *update) identify(name string, id TopicID) {
 	t := u.topic(name)
 	u.forgetID(t)
 	if t.ID != (TopicID{}) && id != (TopicID{}) {
-		t.Partitions = nil
+		t.Partitions, u.removed = nil, true
 	}
 	t.ID = id
 	if id != (TopicID{}) {
@@ -247,7 +252,7 @@ func (u *update) remove(tp TopicPartition) {
 	}
 	i, found := t.search(tp.Partition)
 	if found {
-		t.Partitions = slices.Delete(t.Partitions, i, i+1)
+		t.Partitions, u.removed = slices.Delete(t.Partitions, i, i+1), true
 	}
 	if len(t.Partitions) == 0 {
 		u.forgetID(t)

@@ -126,6 +126,7 @@ type Snapshot struct {
 	byName    topicsByName
 	byID      topicsByID
 	topics    int
+	removals  uint64
 
 	// sorted is filled by the first reader that asks; most snapshots are
 	// replaced before anyone lists all topics.
@@ -153,6 +154,9 @@ func (s *Snapshot) Partition(topic string, id int32) *Partition {
 	}
 	return t.Partition(id)
 }
+
+// Removals changes with every update that may have removed a partition.
+func (s *Snapshot) Removals() uint64 { return s.removals }
 
 // TopicCount is the number of topics.
 func (s *Snapshot) TopicCount() int { return s.topics }

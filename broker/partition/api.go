@@ -231,6 +231,7 @@ type FetchRequest struct {
 	ClientAddr    string
 	Partitions    []FetchPartition
 	Waiting       *purgatory.List // if not nil, the fetch stands in it while it waits, so that the caller can end the wait (Trim)
+	Session       SessionRequest  // if set, Partitions are some or all of those that Session.Begin listed
 }
 
 // FetchPartition is where to read one partition.
@@ -244,6 +245,8 @@ type FetchPartition struct {
 	CurrentLeaderEpoch int32 // -1: not fenced
 	LastFetchedEpoch   int32 // -1: no divergence check
 	Err                error // preset by the caller (unknown topic id, authorisation): reported as it is
+
+	member *SessionPartition // nil without a session
 }
 
 // FetchResult answers one FetchPartition; results are in request order. The

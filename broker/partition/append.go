@@ -142,7 +142,7 @@ func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *Pro
 		}
 		return pendingAppend{}
 	}
-	p.followers.Wake()
+	p.wakeFollowers()
 	p.finish(s)
 	if s.broken != nil {
 		out.Err = kerr.KafkaStorageError

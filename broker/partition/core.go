@@ -75,6 +75,10 @@ type remote struct {
 	leaderEndThen int64 // leader's log end at lastFetch
 	heard         bool  // it has fetched in this leader epoch
 
+	// idleIn, if not nil, is a session whose every request is a fetch at the leader's end
+	// (idle.go). caughtUpAt and lastFetchAt include those.
+	idleIn *fetchTime
+
 	// rebooted: its registration changed and no fetch under the new one has
 	// reached the high watermark. What it held before may be gone (KIP-903).
 	rebooted bool
@@ -91,6 +95,8 @@ var unknown = commitlog.Position{Offset: None, SegmentBase: -1}
 type step struct {
 	highWatermark bool       // it moved: set it in the log, wake who waits for it
 	lowWatermark  bool       // it may have moved
+	followerMoved bool       // a follower's log end changed
+	idleEnded     bool       // a follower fetched outside the session in which it was idle
 	change        *ISRChange // ask for this
 	flush         bool       // what was appended has to reach the disk before it can be committed
 	broken        error      // an invariant does not hold: the replica goes offline
@@ -133,6 +139,7 @@ func (c *core) lead(now time.Time, o *LeaderAndISRPartition, end, hw commitlog.P
 	c.hw = hw
 	c.durable = commitlog.Position{Offset: durable, SegmentBase: -1}
 
+	c.endIdle()
 	old := c.remotes
 	c.remotes = make([]remote, 0, len(o.Replicas))
 	for _, id := range o.Replicas {
@@ -191,7 +198,8 @@ func (c *core) fetched(now time.Time, id int32, at commitlog.Position, logStart,
 		return step{}
 	}
 	r := &c.remotes[i]
-	lowBefore := r.logStart
+	lowBefore, wasIdle := r.logStart, r.idleIn != nil
+	r.endIdle()
 	switch {
 	case at.Offset >= end.Offset:
 		r.caughtUp = later(r.caughtUp, now)
@@ -211,7 +219,7 @@ func (c *core) fetched(now time.Time, id int32, at commitlog.Position, logStart,
 	}
 	r.brokerEpoch = brokerEpoch
 
-	s := step{lowWatermark: logStart != lowBefore}
+	s := step{lowWatermark: logStart != lowBefore, followerMoved: moved, idleEnded: wasIdle}
 	if r.rebooted {
 		if at.Offset >= c.hw.Offset {
 			r.rebooted = false
@@ -263,6 +271,7 @@ func (c *core) liveEpoch(id int32) int64 {
 // so the leader forgets its position until it fetches again (H17). Kafka does
 // this in KRaft mode only.
 func (c *core) setBrokers(brokers map[int32]BrokerInfo) {
+	c.endIdle()
 	for i := range c.remotes {
 		r := &c.remotes[i]
 		now, alive := brokers[r.id]

@@ -1,6 +1,10 @@
 package partition
 
-import "barnabas/broker/commitlog"
+import (
+	"math"
+
+	"barnabas/broker/commitlog"
+)
 
 // Driven is a Manager that does nothing by itself: whoever owns it says when ISRs are reviewed and logs are flushed, so
 // that one thread can run many brokers in an order of its own. Requests that wait have deadlines of the real clock all
@@ -11,15 +15,14 @@ type Driven struct{ *Manager }
 func NewDriven(cfg Config, logs *commitlog.Manager, isr ISRChanger, fetchers Fetchers) Driven {
 	m := newManager(cfg, logs, isr, fetchers)
 	m.transitions = 1
+	m.expected.wait = math.MaxInt64
 	close(m.stopped) // there is no housekeeper to wait for
 	return Driven{m}
 }
 
 // ReviewISRs asks for those to leave who lag, and repeats changes whose answer was uncertain.
 func (d Driven) ReviewISRs() {
-	for _, p := range d.All() {
-		p.shrinkISR()
-	}
+	d.shrinkISRs()
 	d.retries.Lock()
 	due := d.retries.due
 	d.retries.due = map[*Partition]bool{}

@@ -24,6 +24,7 @@ const (
 // expectations are the leader epochs that have just begun.
 type expectations struct {
 	begun   atomic.Pointer[[]begunEpoch] // oldest first; replaced whole, under Manager.orders
+	wait    time.Duration                // expectedWait, unless the owner of a Driven keeps the deadlines
 	fetches purgatory.List               // of followers that were not expected when they began to wait
 }
 

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,8 +25,8 @@ import (
 // batch however large; after it nobody exceeds its own MaxBytes nor what is left
 // of the request's.
 //
-// A request in a fetch session may list no partition that changed; the caller
-// lists those it wants watched.
+// A request in a session also waits for the session's idle partitions. The results
+// of those that changed meanwhile follow the results of the listed ones.
 //
 // done is called exactly once, maybe before Fetch returns, with the results in
 // request order; the caller releases their Records.
@@ -36,34 +37,46 @@ import (
 // partitions in which something has happened, which of a thousand is often one.
 func (m *Manager) Fetch(req *FetchRequest, done func([]FetchResult)) {
 	w := &fetchWait{
-		m: m, req: req, reader: readerOf(req), done: done,
+		m: m, req: req, asks: slices.Clip(req.Partitions), reader: readerOf(req), done: done,
 		starts: make([]fetchStart, len(req.Partitions)), results: make([]FetchResult, len(req.Partitions)),
 	}
 	now := m.cfg.Now()
+	session := req.Session.session
+	if session != nil {
+		req.Session.arrived(now, sessionReader{w.reader, req.ReplicaID, req.ReplicaEpoch, req.RackID})
+	}
 	bytes, urgent := w.readAll(now, true)
-	if urgent || req.MaxWait <= 0 || len(req.Partitions) == 0 || bytes >= int64(req.MinBytes) {
+	if urgent || req.MaxWait <= 0 || len(req.Partitions)+req.Session.idle == 0 || bytes >= int64(req.MinBytes) {
 		w.answer()
 		return
 	}
-	lists := make([]*purgatory.List, len(w.results), len(w.results)+2)
+	lists := make([]*purgatory.List, 0, 3)
 	for i := range w.results {
 		out := &w.results[i]
 		out.Records.Release()
 		out.Records = vfs.FileRange{}
-		lists[i] = &out.replica.consumers
-		if w.reader.follower {
-			lists[i] = &out.replica.followers
+		switch {
+		case session != nil:
+		case w.reader.follower:
+			lists = append(lists, &out.replica.followers)
+		default:
+			lists = append(lists, &out.replica.consumers)
 		}
 	}
+	if session != nil {
+		req.Session.subscribe(w)
+		lists = append(lists, &session.waiting)
+	}
+	w.places = len(lists)
 	wait := req.MaxWait
 	switch {
 	case !w.reader.follower:
 	case m.expected.include(now, req.ReplicaID):
-		wait = min(wait, expectedWait)
+		wait = min(wait, m.expected.wait)
 	default:
 		lists = append(lists, &m.expected.fetches)
+		w.mayExpect = true
 	}
-	w.places = len(lists)
 	if req.Waiting != nil {
 		lists = append(lists, req.Waiting)
 	}
@@ -73,14 +86,16 @@ func (m *Manager) Fetch(req *FetchRequest, done func([]FetchResult)) {
 // fetchWait is a fetch, which may have to wait for its MinBytes.
 type fetchWait struct {
 	purgatory.Wait
-	m       *Manager
-	req     *FetchRequest
-	reader  reader
-	results []FetchResult // in line with the request's partitions; without records while it waits
-	starts  []fetchStart  // likewise
-	sum     int64         // of starts[].bytes
-	places  int           // lists that wake it: one for each partition, then maybe that of Manager.expected
-	done    func([]FetchResult)
+	m         *Manager
+	req       *FetchRequest
+	reader    reader
+	asks      []FetchPartition // the request's, then the idle ones of its session that changed
+	results   []FetchResult    // in line with asks; without records while it waits
+	starts    []fetchStart     // likewise
+	sum       int64            // of starts[].bytes
+	places    int              // lists that wake it: one for each partition, or its session's
+	mayExpect bool             // the list of Manager.expected follows those
+	done      func([]FetchResult)
 }
 
 // fetchStart is one partition of a waiting fetch.
@@ -95,8 +110,8 @@ type fetchStart struct {
 func (w *fetchWait) readAll(now time.Time, first bool) (bytes int64, urgent bool) {
 	left := w.req.MaxBytes
 	oneBatch := w.req.Version > 2
-	for i := range w.req.Partitions {
-		in, out := &w.req.Partitions[i], &w.results[i]
+	for i := range w.asks {
+		in, out := &w.asks[i], &w.results[i]
 		if !first && out.replica.unchanged(w.reader, in, out) {
 			continue
 		}
@@ -127,18 +142,41 @@ func (w *fetchWait) answer() {
 
 // TryComplete implements purgatory.Operation.
 func (w *fetchWait) TryComplete(place int) bool {
-	switch place {
-	case purgatory.Everywhere:
-		for each := range w.places {
-			if w.TryComplete(each) {
+	switch {
+	case place == purgatory.Everywhere:
+		for slot := range w.asks {
+			if w.lookAt(slot) {
 				return true
 			}
 		}
-		return false
-	case len(w.starts):
+		return w.req.Session.session != nil && w.lookAtChanged() || w.mayExpect && w.TryComplete(w.places)
+	case place == w.places:
 		return w.m.expected.include(w.m.cfg.Now(), w.req.ReplicaID)
+	case w.req.Session.session != nil:
+		return w.lookAtChanged()
 	}
-	return w.look(w.results[place].replica, &w.req.Partitions[place], &w.starts[place])
+	return w.lookAt(place)
+}
+
+func (w *fetchWait) lookAt(slot int) bool {
+	return w.look(w.results[slot].replica, &w.asks[slot], &w.starts[slot])
+}
+
+func (w *fetchWait) lookAtChanged() bool {
+	slots, ok := w.req.Session.changed(w, make([]int, 0, 8))
+	return !ok || slices.ContainsFunc(slots, w.lookAt)
+}
+
+// add makes an idle partition of the session part of the fetch, and returns its index.
+func (w *fetchWait) add(p *SessionPartition) int {
+	at := p.at
+	if p.replica.Log() != p.log {
+		at.SegmentBase = -1 // it moved to another log directory
+	}
+	w.asks = append(w.asks, p.ask)
+	w.starts = append(w.starts, fetchStart{at: at})
+	w.results = append(w.results, FetchResult{replica: p.replica, HighWatermark: None})
+	return len(w.asks) - 1
 }
 
 // look counts what one partition could give now; true when the fetch is to be
@@ -182,7 +220,7 @@ func (w *fetchWait) look(p *Partition, in *FetchPartition, s *fetchStart) bool {
 // Complete implements purgatory.Operation.
 func (w *fetchWait) Complete(expired bool) {
 	// The caller is the purgatory's only timer, or has appended to just one of the partitions.
-	if detach := w.m.cfg.Detach; detach != nil && (expired || len(w.results) > 1) {
+	if detach := w.m.cfg.Detach; detach != nil && (expired || max(len(w.results), w.req.Session.size) > 1) {
 		detach(w.complete)
 		return
 	}
@@ -190,6 +228,9 @@ func (w *fetchWait) Complete(expired bool) {
 }
 
 func (w *fetchWait) complete() {
+	if w.req.Session.session != nil {
+		w.req.Session.changed(w, make([]int, 0, 8))
+	}
 	w.readAll(w.m.cfg.Now(), false)
 	w.answer()
 }

@@ -85,7 +85,7 @@ func (p *Partition) AppendFetched(f Fetched) (FollowerState, error) {
 	s, moved, err := p.appendFetched(f)
 	p.role.RUnlock()
 	if moved {
-		p.consumers.Wake()
+		p.wakeConsumers()
 	}
 	return s, p.report(err)
 }
@@ -193,6 +193,7 @@ func (p *Partition) cut(epoch int32, do func(*commitlog.Log) error) (FollowerSta
 		p.role.cutting.Lock()
 		err = do(log)
 		p.role.cutting.Unlock()
+		p.reportChange()
 		s = stateOf(log)
 		p.reportTruncation(p.state.leader, epoch, before, s)
 		if err == nil {

@@ -147,6 +147,7 @@ func (c *core) changed(now time.Time, serial int64, got ISRChanged, err error, e
 			c.retry(now, firstRetry)
 			return step{}
 		}
+		c.endIdle()
 		c.isr = slices.Clone(got.ISR)
 		c.partitionEpoch = got.PartitionEpoch
 		c.recovering = got.Recovering

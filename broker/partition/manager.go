@@ -66,6 +66,11 @@ type Manager struct {
 		due map[*Partition]bool // with an ISR change that is to be sent again
 	}
 
+	review struct {
+		sync.Mutex
+		due []*Partition // leaders that were not at rest since the last lag check
+	}
+
 	expected expectations // followers of leader epochs that have just begun
 
 	flusher flusher // of thin ISRs
@@ -108,6 +113,7 @@ func newManager(cfg Config, logs *commitlog.Manager, isr ISRChanger, fetchers Fe
 	m.retries.due = map[*Partition]bool{}
 	m.dirs.tell = make(chan struct{}, 1)
 	m.brokerEpoch.Store(None)
+	m.expected.wait = expectedWait
 	m.mu.partitions = map[commitlog.TopicPartition]*Partition{}
 	m.mu.offline = map[commitlog.TopicPartition]offline{}
 	m.mu.brokers = map[int32]BrokerInfo{}
@@ -162,8 +168,19 @@ func (m *Manager) housekeep() {
 	}
 }
 
+func (m *Manager) reviewLater(p *Partition) {
+	m.review.Lock()
+	m.review.due = append(m.review.due, p)
+	m.review.Unlock()
+}
+
 func (m *Manager) shrinkISRs() {
-	for _, p := range m.All() {
+	m.review.Lock()
+	due := m.review.due
+	m.review.due = nil
+	m.review.Unlock()
+	slices.SortStableFunc(due, func(a, b *Partition) int { return a.tp.Compare(b.tp) })
+	for _, p := range due {
 		p.shrinkISR()
 	}
 }
@@ -301,8 +318,12 @@ func (m *Manager) SetBrokerEpoch(epoch int64) { m.brokerEpoch.Store(epoch) }
 // what they knew of its replicas (KIP-903, H17).
 func (m *Manager) SetAliveBrokers(alive map[int32]BrokerInfo) {
 	m.mu.Lock()
+	same := maps.Equal(m.mu.brokers, alive)
 	m.mu.brokers = alive
 	m.mu.Unlock()
+	if same {
+		return // as after most UpdateMetadata requests
+	}
 	for _, p := range m.All() {
 		p.setBrokers(alive)
 	}

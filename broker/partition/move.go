@@ -267,6 +267,7 @@ func (p *Partition) swapStanding(maxBytes int) (copied int, done bool, err error
 		return copied, false, err
 	}
 	p.role.log, p.role.future = promoted, nil
+	promoted.OnStartMoved(p.reportChange)
 	p.state.Lock()
 	defer p.state.Unlock()
 	p.state.relocated(promoted.RecoveryPoint())

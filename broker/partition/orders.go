@@ -347,6 +347,7 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (step, error) {
 	p.state.Lock()
 	defer p.state.Unlock()
 	p.state.lead(now, o, end, log.HighWatermarkPosition(), log.RecoveryPoint())
+	p.reportChange()
 	s := step{highWatermark: p.state.advance(now, end, log.Config().MinInsync)}
 	p.settle(log, &s)
 	p.m.cfg.Log.WithField("partition", p.tp.String()).Debugf("Leader in leader epoch %d from offset %d, partition epoch %d, high watermark %d, ISR %s, replicas %s",
@@ -366,6 +367,7 @@ func (p *Partition) becomeFollower(o *LeaderAndISRPartition) error {
 	}
 	p.state.Lock()
 	p.state.follow(o)
+	p.reportChange()
 	p.state.Unlock()
 	p.m.cfg.Log.WithField("partition", p.tp.String()).Debugf("Follower of broker %d in leader epoch %d, log end offset %d, high watermark %d",
 		o.Leader, o.LeaderEpoch, p.role.log.EndOffset(), p.role.log.HighWatermark())
@@ -399,6 +401,7 @@ func (p *Partition) makeLogLocked(o *LeaderAndISRPartition) error {
 			return fmt.Errorf("open log: %w", err)
 		}
 		p.role.log = log
+		log.OnStartMoved(p.reportChange)
 		p.resumeMoveLocked()
 	}
 	if err := p.role.log.Err(); err != nil {

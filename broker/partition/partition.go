@@ -40,6 +40,7 @@ type Partition struct {
 	state struct {
 		sync.Mutex
 		core
+		toReview bool // it is in Manager.review
 	}
 
 	broken atomic.Bool            // an invariant failed; the partition is going offline
@@ -57,6 +58,8 @@ type Partition struct {
 	followers purgatory.List // fetches bounded by the log end
 	producers purgatory.List // acks=all appends
 	deletes   purgatory.List // DeleteRecords
+
+	sessions struct{ consumers, followers subscribers } // instead of the first two lists, for fetch sessions
 }
 
 // newPartition makes a replica that knows nothing yet. Under Manager.mu.
@@ -174,6 +177,14 @@ func (p *Partition) settle(log *commitlog.Log, s *step) {
 	if s.highWatermark {
 		log.SetHighWatermarkPosition(p.state.hw)
 	}
+	// A selector's choice depends on the followers' offsets.
+	if s.highWatermark || s.idleEnded || p.m.cfg.Selector != nil && (s.followerMoved || s.lowWatermark) {
+		p.reportChange()
+	}
+	if !p.state.toReview && !p.state.atRest(log.EndOffset()) {
+		p.state.toReview = true
+		p.m.reviewLater(p)
+	}
 	if s.broken = p.state.check(); s.broken == nil {
 		s.broken = checkOffsets(log)
 	}
@@ -200,7 +211,7 @@ func (p *Partition) finish(s step) {
 		return
 	}
 	if s.highWatermark {
-		p.consumers.Wake()
+		p.wakeConsumers()
 		p.producers.Wake()
 	}
 	if s.lowWatermark {
@@ -220,8 +231,8 @@ func (p *Partition) finish(s step) {
 
 // wakeAll makes every waiting request look again: the role changed.
 func (p *Partition) wakeAll() {
-	p.consumers.Wake()
-	p.followers.Wake()
+	p.wakeConsumers()
+	p.wakeFollowers()
 	p.producers.Wake()
 	p.deletes.Wake()
 }
@@ -255,6 +266,7 @@ func (p *Partition) changed(serial int64, got ISRChanged, err error) {
 	before := p.state.isr
 	s := p.state.changed(p.m.cfg.Now(), serial, got, err, log.EndPosition(), minISR)
 	p.settle(log, &s)
+	p.reportChange()
 	isr, epoch, retry := p.state.isr, p.state.partitionEpoch, p.state.inFlight != nil
 	p.state.Unlock()
 	p.role.RUnlock()
@@ -291,6 +303,9 @@ func (p *Partition) advanced(log *commitlog.Log) step {
 
 // shrinkISR asks for who lags to leave.
 func (p *Partition) shrinkISR() {
+	p.state.Lock()
+	p.state.toReview = false
+	p.state.Unlock()
 	p.asLeader(func(log *commitlog.Log) step {
 		s := p.advanced(log)
 		s.change = p.state.maybeShrink(p.m.cfg.Now(), log.EndOffset())
@@ -330,6 +345,7 @@ func (p *Partition) asLeader(decide func(*commitlog.Log) step) {
 func (p *Partition) setBrokers(brokers map[int32]BrokerInfo) {
 	p.state.Lock()
 	p.state.setBrokers(brokers)
+	p.reportChange()
 	p.state.Unlock()
 	p.asLeader(p.advanced) // a follower that is gone is not waited for
 	p.deletes.Wake()       // a dead follower is not waited for

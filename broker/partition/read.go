@@ -141,7 +141,12 @@ func (p *Partition) unchanged(r reader, in *FetchPartition, out *FetchResult) bo
 	p.role.RLock()
 	defer p.role.RUnlock()
 	log, err := p.local(in.CurrentLeaderEpoch, r.leaderOnly)
-	return err == nil && p.state.leaderEpoch == out.readIn && log.Err() == nil && log.EndOffset() == in.FetchOffset &&
+	return err == nil && log.EndOffset() == in.FetchOffset && p.sameOffsets(log, out)
+}
+
+// sameOffsets tells that the leader epoch and the offsets of a result are still current. Under role.
+func (p *Partition) sameOffsets(log *commitlog.Log, out *FetchResult) bool {
+	return p.state.leaderEpoch == out.readIn && log.Err() == nil &&
 		log.HighWatermark() == out.HighWatermark && log.StartOffset() == out.LogStartOffset && log.LastStableOffset() == out.LastStableOffset
 }
 
@@ -226,7 +231,7 @@ func (p *Partition) preferredReplica(req *FetchRequest, r reader, in *FetchParti
 		if !alive || !c.counts(f.id) || f.end.Offset < in.FetchOffset || f.logStart > in.FetchOffset {
 			continue
 		}
-		views = append(views, ReplicaView{ID: f.id, Rack: b.Rack, LogEndOffset: f.end.Offset, CaughtUpAgoMs: now.Sub(f.caughtUp).Milliseconds()})
+		views = append(views, ReplicaView{ID: f.id, Rack: b.Rack, LogEndOffset: f.end.Offset, CaughtUpAgoMs: now.Sub(f.caughtUpAt()).Milliseconds()})
 	}
 	self := c.self
 	p.state.Unlock()

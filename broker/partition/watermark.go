@@ -91,7 +91,8 @@ func (c *core) inSync(r *remote, end int64, now time.Time) bool {
 	if r.end.Offset == end {
 		return true
 	}
-	return !r.caughtUp.IsZero() && now.Sub(r.caughtUp) <= c.maxLag
+	caughtUp := r.caughtUpAt()
+	return !caughtUp.IsZero() && now.Sub(caughtUp) <= c.maxLag
 }
 
 // followed is the high watermark of a follower after a fetch: what the leader

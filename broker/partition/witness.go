@@ -12,7 +12,7 @@ func (c *core) seen(since time.Time) bool {
 		return false
 	}
 	for i := range c.remotes {
-		if r := &c.remotes[i]; c.counts(r.id) && !r.lastFetch.After(since) {
+		if r := &c.remotes[i]; c.counts(r.id) && !r.lastFetchAt().After(since) {
 			return false
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/broker/api"
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/controller"
@@ -32,12 +33,14 @@ type broker struct {
 	logs         *commitlog.Driven
 	replicas     partition.Driven
 	follows      map[int32]*following // by leader
+	sessions     *api.DrivenSessions  // see fetchSessions
 	coordinators *coordinators
 	isr          *isrChanges
 	disputed     []*commitlog.Log            // for which an order was refused, as it named another topic id
 	inspected    map[*commitlog.Log][2]int64 // start and end when each was last looked into
 	readings     map[*commitlog.Log]*reading
 	flushing     bool
+	dead         bool
 	failed       bool // the directory failed: the process ends, or there is no room
 }
 
@@ -81,6 +84,7 @@ func newBroker(n *node) *broker {
 
 // die ends the incarnation. The logs are dropped as a crash drops them.
 func (b *broker) die() {
+	b.dead = true
 	if b.replicas.Manager != nil {
 		b.replicas.Close()
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/commitlog"
@@ -13,20 +12,17 @@ import (
 	"barnabas/broker/partition"
 )
 
-// following is a fetcher of the product with the network between it and its leader. Fetch sessions are refused by the
-// leader's side here, so every fetch is a full one.
+// following is a fetcher of the product with the network between it and its leader.
 type following struct {
 	n      *node
 	leader int32
 	f      *fetcher.Driven
 	out    bool
 	turn   int
+	asked  fetchPositions
 }
 
-const (
-	fetchTimeout = 700 * time.Millisecond
-	fetchPause   = 60 * time.Millisecond // a fetch that found nothing waits at the leader
-)
+const fetchTimeout = 700 * time.Millisecond
 
 var errNoAnswer = errors.New("no answer")
 
@@ -51,7 +47,7 @@ func (fs *followings) Add(from []partition.FetchFrom) {
 			if err != nil {
 				panic(err)
 			}
-			fo = &following{n: b.n, leader: f.Leader.ID, f: d}
+			fo = &following{n: b.n, leader: f.Leader.ID, f: d, asked: fetchPositions{}}
 			b.follows[f.Leader.ID] = fo
 		}
 		b.n.s.plants.follows(f)
@@ -95,14 +91,20 @@ func (f *following) next() {
 		return
 	}
 	f.out = true
+	if fetch, ok := req.(*kmsg.FetchRequest); ok {
+		f.asked.apply(fetch)
+	}
 	life := f.n.life
 	call(f.n, f.n.s.nodes[f.leader-1], fetchTimeout, func(target *node, answer func(kmsg.Response)) {
 		if fetch, ok := req.(*kmsg.FetchRequest); ok && fetch.Version < 15 && f.n.life != life {
 			return // the connection died with its process; only from version 15 on does a fetch itself say who sent it
 		}
-		if resp := target.broker.serve(req); resp != nil {
-			answer(resp)
-		}
+		leader := target.broker
+		leader.serve(req, func() {
+			if f.turn == mine {
+				f.asked.checkWaiting(leader)
+			}
+		}, answer)
 	}, func(resp kmsg.Response) {
 		f.out = false
 		f.n.s.plants.answer(f, req, resp)
@@ -112,89 +114,24 @@ func (f *following) next() {
 			f.f.Answer(resp, nil)
 		}
 		f.n.broker.afterwards()
-		if r, ok := resp.(*kmsg.FetchResponse); ok && len(r.Topics) > 0 && !anyNews(r) {
-			f.n.later(fetchPause, f.next)
-			return
-		}
 		f.n.later(time.Millisecond, f.next)
 	})
 }
 
-func anyNews(r *kmsg.FetchResponse) bool {
-	for i := range r.Topics {
-		for j := range r.Topics[i].Partitions {
-			p := &r.Topics[i].Partitions[j]
-			if len(p.RecordBatches) > 0 || p.ErrorCode != 0 || p.DivergingEpoch.EndOffset >= 0 {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// serve answers what followers ask; nil: not registered yet.
-func (b *broker) serve(req kmsg.Request) kmsg.Response {
+// serve responds to a follower, unless the broker is not registered yet. See serveFetch for expiring.
+func (b *broker) serve(req kmsg.Request, expiring func(), reply func(kmsg.Response)) {
 	if b.epoch == 0 || b.logs == nil || b.failed {
-		return nil
+		return
 	}
 	defer b.afterwards()
 	switch req := req.(type) {
 	case *kmsg.FetchRequest:
-		return b.serveFetch(req)
+		b.serveFetch(req, expiring, reply)
 	case *kmsg.OffsetForLeaderEpochRequest:
-		return b.serveEpochs(req)
+		reply(b.serveEpochs(req))
 	case *kmsg.ListOffsetsRequest:
-		return b.serveOffsets(req)
+		reply(b.serveOffsets(req))
 	}
-	return nil
-}
-
-func (b *broker) serveFetch(req *kmsg.FetchRequest) kmsg.Response {
-	q := partition.FetchRequest{ReplicaID: req.ReplicaID, ReplicaEpoch: -1, Version: req.Version, MinBytes: 0, MaxBytes: req.MaxBytes}
-	if req.Version >= 15 {
-		q.ReplicaID, q.ReplicaEpoch = req.ReplicaState.ID, req.ReplicaState.Epoch
-	}
-	count := 0
-	for i := range req.Topics {
-		count += len(req.Topics[i].Partitions)
-	}
-	q.Partitions = make([]partition.FetchPartition, 0, count)
-	for _, t := range req.Topics {
-		name, known := t.Topic, true
-		if req.Version >= 13 {
-			name, known = b.names[t.TopicID]
-		}
-		for _, p := range t.Partitions {
-			ask := partition.FetchPartition{Topic: name, TopicID: t.TopicID, Partition: p.Partition, FetchOffset: p.FetchOffset, LogStartOffset: p.LogStartOffset,
-				MaxBytes: p.PartitionMaxBytes, CurrentLeaderEpoch: p.CurrentLeaderEpoch, LastFetchedEpoch: p.LastFetchedEpoch}
-			if !known {
-				ask.Err = kerr.UnknownTopicID
-			}
-			q.Partitions = append(q.Partitions, ask)
-		}
-	}
-	b.n.s.plants.fetch(&q)
-	resp := req.ResponseKind().(*kmsg.FetchResponse)
-	b.replicas.Fetch(&q, func(results []partition.FetchResult) {
-		resp.Topics = slices.Grow(resp.Topics, len(results))
-		for i := range results {
-			r := &results[i]
-			records, err := r.Records.ReadAll()
-			if err != nil {
-				r.Err = kerr.KafkaStorageError
-			}
-			r.Records.Release()
-			t := kmsg.NewFetchResponseTopic()
-			t.Topic, t.TopicID = r.Topic, r.TopicID
-			p := kmsg.NewFetchResponseTopicPartition()
-			p.Partition, p.ErrorCode, p.HighWatermark, p.LastStableOffset, p.LogStartOffset = r.Partition, codeOf(r.Err), r.HighWatermark, r.LastStableOffset, r.LogStartOffset
-			p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = r.DivergingEpoch, r.DivergingEndOffset
-			p.RecordBatches = records
-			t.Partitions = append(t.Partitions, p)
-			resp.Topics = append(resp.Topics, t)
-		}
-	})
-	return resp
 }
 
 func (b *broker) serveEpochs(req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {

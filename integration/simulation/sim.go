@@ -15,6 +15,8 @@ import (
 
 // Sim is one run.
 type Sim struct {
+	lastFetchSession int32 // the id
+
 	w     *world
 	zk    *ensemble
 	nodes []*node

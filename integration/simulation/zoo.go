@@ -81,14 +81,23 @@ func (p plants) sent(n *node, e controller.Send) {
 }
 
 // fetch alters what a follower asks of its leader.
-func (p plants) fetch(q *partition.FetchRequest) {
-	for i := range q.Partitions {
-		switch p.name {
-		case "fetches are not fenced":
-			q.Partitions[i].CurrentLeaderEpoch = -1
-		case "followers do not truncate":
-			q.Partitions[i].LastFetchedEpoch = -1
+func (p plants) fetch(req *kmsg.FetchRequest) {
+	for _, t := range req.Topics {
+		for i := range t.Partitions {
+			switch p.name {
+			case "fetches are not fenced":
+				t.Partitions[i].CurrentLeaderEpoch = -1
+			case "followers do not truncate":
+				t.Partitions[i].LastFetchedEpoch = -1
+			}
 		}
+	}
+}
+
+// wait has a fetch wait for the partitions that it lists, and not for the idle ones of its session.
+func (p plants) wait(q *partition.FetchRequest) {
+	if p.name == "idle partitions do not wake a fetch" && q.Session.Idle() > 0 && len(q.Partitions) > 0 {
+		q.Session = partition.SessionRequest{}
 	}
 }
 

@@ -60,6 +60,7 @@ var zoo = []struct{ hazard, plant string }{
 	{"H56", "generations of commits are not compared"},
 	{"H56", "offsets of a transaction without their generation"},
 	{"H56", "instance ids are not compared"},
+	{"H57", "idle partitions do not wake a fetch"},
 }
 
 // quickZoo are the hazards of the quick run: the first few seeds find their planted faults.

@@ -1,0 +1,46 @@
+package api
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/metadata"
+	"barnabas/broker/partition"
+)
+
+// DrivenSessions is a broker's fetch sessions without connections, ACLs, quotas and clock, so that
+// one thread can run many brokers in an order of its own.
+type DrivenSessions struct {
+	table *fetchSessions
+	now   func() time.Time
+	names namer
+}
+
+// NewDrivenSessions returns an empty cache of sessions. names gives the name of a topic id, or "".
+func NewDrivenSessions(slots int, newID func() int32, now func() time.Time, names func(metadata.TopicID) string) *DrivenSessions {
+	return &DrivenSessions{table: newFetchSessions(slots, newID), now: now, names: names}
+}
+
+// Fetch applies req to its session and has read do the fetch; read sets how long that may wait.
+// reply gets the session id and the results that go into the response, or the request's error.
+func (d *DrivenSessions) Fetch(req *kmsg.FetchRequest, read func(*partition.FetchRequest, func([]partition.FetchResult)), reply func(int32, []partition.FetchResult, error)) {
+	turn := d.table.begin(d.now(), sessionRequestOf(req, d.names, readerView(req)), d.names)
+	if turn.err != nil {
+		reply(noSession, nil, turn.err)
+		return
+	}
+	replica := fetchReplica(req)
+	read(&partition.FetchRequest{
+		ReplicaID: replica.ID, ReplicaEpoch: replica.Epoch, Version: req.Version, MaxBytes: req.MaxBytes,
+		ReadCommitted: req.IsolationLevel == 1, RackID: req.Rack, Partitions: turn.asks, Session: turn.reads,
+	}, func(results []partition.FetchResult) {
+		id, told, err := d.table.finish(d.now(), &turn, results)
+		if err != nil {
+			for i := range results {
+				results[i].Records.Release()
+			}
+		}
+		reply(id, told, err)
+	})
+}

@@ -1,0 +1,251 @@
+package api
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/acl"
+	"barnabas/broker/commitlog"
+	"barnabas/broker/metadata"
+	"barnabas/broker/partition"
+	"barnabas/broker/record"
+	"barnabas/integration/lane"
+)
+
+// topicDenials denies reading some topics.
+type topicDenials struct {
+	fickle
+	denied     map[string]bool
+	generation uint64
+}
+
+func (a *topicDenials) Generation() uint64 { return a.generation }
+
+func (a *topicDenials) Allows(_ acl.Subject, op kmsg.ACLOperation, _ kmsg.ACLResourceType, name string) bool {
+	return op != kmsg.ACLOperationRead || !a.denied[name]
+}
+
+// readCounter counts the partitions that fetches list.
+type readCounter struct {
+	Replicas
+	listed int
+}
+
+func (r *readCounter) Fetch(req *partition.FetchRequest, done func([]partition.FetchResult)) {
+	r.listed += len(req.Partitions)
+	r.Replicas.Fetch(req, done)
+}
+
+// twins are two brokers with the same history. Readers have sessions at the first, and read all
+// their partitions from the second.
+type twins struct {
+	t       *testing.T
+	rnd     *rand.Rand
+	brokers [2]*world
+	reads   [2]*readCounter
+	acls    *topicDenials
+	topics  []string
+	epochs  map[string]int32
+	open    map[string]bool // a transaction
+	nextPID int64
+	pids    map[string]int64
+}
+
+func newTwins(t *testing.T, seed uint64) *twins {
+	w := &twins{t: t, rnd: rand.New(rand.NewPCG(seed, 1)), acls: &topicDenials{denied: map[string]bool{}},
+		epochs: map[string]int32{}, open: map[string]bool{}, pids: map[string]int64{}}
+	for i := range w.brokers {
+		b := openWorld(t, 1, "cluster", func(string) commitlog.Config { return commitlog.DefaultConfig() })
+		w.brokers[i], w.reads[i] = b, &readCounter{Replicas: b.d.deps.Replicas}
+		b.d.deps.Authorizer, b.d.deps.Replicas = w.acls, w.reads[i]
+	}
+	for i := range 6 {
+		w.topics = append(w.topics, fmt.Sprint("t", i))
+		w.elect(w.topics[i], 1)
+	}
+	return w
+}
+
+func (w *twins) updateMetadata(topic string, leader int32) {
+	for _, b := range w.brokers {
+		update := kmsg.NewPtrUpdateMetadataRequest()
+		update.Version, update.ControllerEpoch = 7, 1
+		update.TopicStates = append(update.TopicStates, topicState(topic, [16]byte{}, [][]int32{{1, 2}}))
+		update.TopicStates[0].PartitionStates[0].Leader = leader
+		_, err := b.d.deps.Metadata.Apply(update)
+		require.NoError(w.t, err)
+	}
+}
+
+func (w *twins) elect(topic string, leader int32) {
+	w.epochs[topic]++
+	for _, b := range w.brokers {
+		all, each := b.d.deps.Replicas.ApplyLeaderAndISR(partition.LeaderAndISR{
+			ControllerEpoch: 1, BrokerEpoch: -1, LiveLeaders: map[int32]partition.Endpoint{2: {ID: 2}},
+			Partitions: []partition.LeaderAndISRPartition{{
+				Topic: topic, Leader: leader, LeaderEpoch: w.epochs[topic], ISR: []int32{1, 2}, Replicas: []int32{1, 2}, IsNew: true,
+			}},
+		})
+		require.NoError(w.t, all)
+		require.NoError(w.t, each[0].Err)
+	}
+	w.updateMetadata(topic, leader)
+}
+
+func (w *twins) append(topic string, origin commitlog.Origin, records []byte) (err error) {
+	for _, b := range w.brokers {
+		b.d.deps.Replicas.Produce(&partition.ProduceRequest{
+			Acks: 1, Version: 9, Origin: origin, Partitions: []partition.ProducePartition{{Topic: topic, Records: slices.Clone(records)}},
+		}, func(r []partition.ProduceResult) { err = r[0].Err })
+	}
+	return err
+}
+
+// change does one thing to one topic of both brokers.
+func (w *twins) change() {
+	topic := w.topics[w.rnd.IntN(len(w.topics))]
+	switch n := w.rnd.IntN(40); {
+	case n < 16:
+		_ = w.append(topic, commitlog.Client, oneBatch(w.t, "0123456789")) // refused where it does not lead
+	case n < 22:
+		w.transact(topic)
+	case n < 25:
+		for _, b := range w.brokers { // as retention does, without the replica's knowledge
+			if p := b.d.deps.Replicas.Partition(topic, 0); p != nil {
+				_, err := p.Log().AdvanceStartOffset(p.Log().HighWatermark(), "test")
+				require.NoError(w.t, err)
+			}
+		}
+	case n < 33:
+		w.elect(topic, 1)
+	case n < 34:
+		w.elect(topic, 2)
+	case n < 35:
+		w.updateMetadata(topic, metadata.LeaderDuringDelete)
+	case n < 36:
+		for _, b := range w.brokers {
+			all, _ := b.d.deps.Replicas.StopReplicas(partition.StopReplicas{ControllerEpoch: 1, BrokerEpoch: -1,
+				Partitions: []partition.StopReplica{{Topic: topic, LeaderEpoch: partition.EpochDuringDelete, Delete: true}}})
+			require.NoError(w.t, all)
+		}
+		w.open[topic] = false
+	default:
+		w.acls.denied[topic] = w.rnd.IntN(3) == 0
+		w.acls.generation++
+	}
+}
+
+// transact begins a transaction, or commits the open one.
+func (w *twins) transact(topic string) {
+	if w.open[topic] {
+		w.open[topic] = w.append(topic, commitlog.Coordinator, record.NewEndTxnBatch(record.EndTxnMarker{Type: record.Commit}, w.pids[topic], 0, 1)) != nil
+		return
+	}
+	w.nextPID++
+	w.pids[topic] = w.nextPID
+	b := record.NewBuilder(record.BuilderOptions{Producer: &record.Producer{ID: w.nextPID, Transactional: true}})
+	b.Append(1, nil, []byte("value"))
+	batch, err := b.Build()
+	require.NoError(w.t, err)
+	w.open[topic] = w.append(topic, commitlog.Client, batch) == nil
+}
+
+// twinReader is a client with a session, and a model of that session which reads everything.
+type twinReader struct {
+	fetchAsk
+	order []fetchAskTopic     // as the session has to serve them
+	told  map[string][2]int64 // high watermark and log start offset
+}
+
+func (r *twinReader) find(topic string) int {
+	return slices.IndexFunc(r.order, func(a fetchAskTopic) bool { return a.name == topic })
+}
+
+func (r *twinReader) put(ask fetchAskTopic) {
+	r.topics = append(slices.DeleteFunc(r.topics, func(a fetchAskTopic) bool { return a.name == ask.name }), ask)
+	if i := r.find(ask.name); i >= 0 {
+		r.order[i] = ask
+		return
+	}
+	r.order, r.told[ask.name] = append(r.order, ask), [2]int64{-1, -1}
+}
+
+func (w *twins) fetch(r *twinReader) {
+	topic := w.topics[w.rnd.IntN(len(w.topics))]
+	switch i := r.find(topic); {
+	case i < 0:
+		r.put(fetchAskTopic{name: topic, leader: w.epochs[topic], fetched: -1})
+	case len(r.order) > 1 && r.epoch > 0 && w.rnd.IntN(20) == 0:
+		r.forget = append(r.forget, r.order[i])
+		r.order = slices.Delete(r.order, i, i+1)
+	case r.replica < 0 && w.rnd.IntN(30) == 0:
+		r.isolation ^= 1
+	}
+	r.maxBytes = []int32{1, 200, 1 << 20}[w.rnd.IntN(3)]
+	full := fetchAsk{epoch: -1, topics: r.order, maxBytes: r.maxBytes, isolation: r.isolation, replica: r.replica}
+	got := w.brokers[0].ask(r.request(12)).(*kmsg.FetchResponse)
+	all := w.brokers[1].ask(full.request(12)).(*kmsg.FetchResponse)
+	require.Zero(w.t, got.ErrorCode)
+	first := r.epoch == 0
+	r.session, r.epoch, r.topics, r.forget = got.SessionID, r.epoch+1, nil, nil
+
+	var want []kmsg.FetchResponseTopic
+	for _, t := range all.Topics {
+		p := t.Partitions[0]
+		offsets := [2]int64{p.HighWatermark, p.LogStartOffset}
+		if first || p.ErrorCode != 0 || len(p.RecordBatches) > 0 || offsets != r.told[t.Topic] {
+			want = append(want, t)
+		}
+		r.told[t.Topic] = offsets
+		i := r.find(t.Topic)
+		ask := r.order[i]
+		if len(p.RecordBatches) > 0 && !first {
+			r.order = append(slices.Delete(r.order, i, i+1), ask)
+		}
+		if next := w.advanced(ask, &p); next != ask && w.rnd.IntN(10) > 0 {
+			r.put(next)
+		}
+	}
+	require.Equal(w.t, want, got.Topics, "replica %d, session epoch %d", r.replica, r.epoch)
+}
+
+// advanced is what a reader asks for after a response.
+func (w *twins) advanced(ask fetchAskTopic, p *kmsg.FetchResponseTopicPartition) fetchAskTopic {
+	if replica := w.brokers[1].d.deps.Replicas.Partition(ask.name, 0); p.ErrorCode != 0 && replica != nil {
+		ask.leader, ask.offset = w.epochs[ask.name], replica.Log().HighWatermark()
+	}
+	for rest := p.RecordBatches; len(rest) > 0; {
+		entry, more, err := record.NextEntry(rest)
+		if err != nil {
+			break // cut off by the size limit
+		}
+		batch, _ := entry.Batch()
+		ask.offset, rest = batch.LastOffset()+1, more
+	}
+	return ask
+}
+
+func TestASessionRespondsAsIfItReadAllItsPartitions(t *testing.T) {
+	for seed := range uint64(lane.Count(3, 30)) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			w := newTwins(t, seed)
+			var readers []*twinReader
+			for _, ask := range []fetchAsk{{replica: 2}, {replica: -1}, {replica: -1, isolation: 1}} {
+				readers = append(readers, &twinReader{fetchAsk: ask, told: map[string][2]int64{}})
+			}
+			for range 1500 {
+				if w.rnd.IntN(6) == 0 {
+					w.change()
+				} else {
+					w.fetch(readers[w.rnd.IntN(len(readers))])
+				}
+			}
+			require.Less(t, w.reads[0].listed, w.reads[1].listed*3/4, "idle partitions are not read")
+		})
+	}
+}

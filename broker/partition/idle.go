@@ -1,0 +1,196 @@
+package partition
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// A replica's side of fetch sessions (session.go): it reports changes, and counts a session's
+// requests as fetches of an idle follower.
+
+// subscribers are the session partitions to which a replica reports its changes.
+type subscribers struct {
+	count atomic.Int32 // read without the lock
+	mu    sync.Mutex
+	parts []*SessionPartition
+}
+
+func (l *subscribers) add(p *SessionPartition) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if p.listAt == 0 {
+		l.parts = append(l.parts, p)
+		p.listAt = len(l.parts)
+		l.count.Add(1)
+	}
+}
+
+func (l *subscribers) remove(p *SessionPartition) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if p.listAt == 0 {
+		return
+	}
+	end := len(l.parts) - 1
+	last := l.parts[end]
+	l.parts[p.listAt-1], last.listAt = last, p.listAt
+	l.parts[end], p.listAt = nil, 0
+	l.parts = l.parts[:end]
+	l.count.Add(-1)
+}
+
+// report is for a change that the next response must have, but that ends no wait. It may be called
+// under any lock.
+func (l *subscribers) report() {
+	if l.count.Load() == 0 {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, p := range l.parts {
+		p.session.report(p)
+	}
+}
+
+// wake is for a change that may end a wait. It ends the subscriptions, so that an abandoned session
+// costs one append and not all. It must be called outside all partition locks.
+func (l *subscribers) wake() {
+	if l.count.Load() == 0 {
+		return
+	}
+	sessions := make([]*Session, 0, 8)
+	l.mu.Lock()
+	for _, p := range l.parts {
+		p.listAt = 0
+		p.session.report(p)
+		sessions = append(sessions, p.session)
+	}
+	clear(l.parts)
+	l.parts = l.parts[:0]
+	l.count.Store(0)
+	l.mu.Unlock()
+	for _, s := range sessions {
+		s.waiting.Wake()
+	}
+}
+
+func (p *Partition) wakeConsumers() {
+	p.sessions.consumers.wake()
+	p.consumers.Wake()
+}
+
+func (p *Partition) wakeFollowers() {
+	p.sessions.followers.wake()
+	p.followers.Wake()
+}
+
+// reportChange has all sessions read the partition again.
+func (p *Partition) reportChange() {
+	p.sessions.consumers.report()
+	p.sessions.followers.report()
+}
+
+// goIdle tells whether another read would repeat out and change nothing at the leader but the times
+// of a follower. If so, those times follow the session's from now on.
+func (p *Partition) goIdle(member *SessionPartition, r sessionReader, out *FetchResult) bool {
+	in := &member.ask
+	p.role.RLock()
+	defer p.role.RUnlock()
+	log, err := p.local(in.CurrentLeaderEpoch, r.leaderOnly)
+	if err != nil || !p.sameOffsets(log, out) || !in.TopicID.IsZero() && in.TopicID != log.TopicID() {
+		return false
+	}
+	at := r.bound.position(log)
+	if at.Offset != in.FetchOffset {
+		return false
+	}
+	if r.follower {
+		p.state.Lock()
+		defer p.state.Unlock()
+		if !p.state.goIdle(r.replicaID, r.replicaEpoch, at.Offset, in.LogStartOffset, &member.session.fetched) {
+			return false
+		}
+	} else if p.m.cfg.Selector != nil {
+		// RackAware decides by what replicas report; another selector may decide by the time.
+		if _, byRack := p.m.cfg.Selector.(RackAware); !byRack {
+			return false
+		}
+		if _, elsewhere := p.preferredReplica(&FetchRequest{RackID: r.rack}, r.reader, in, log, time.Time{}); elsewhere {
+			return false
+		}
+	}
+	member.log, member.at = log, at
+	return true
+}
+
+func (p *Partition) endIdle(session *fetchTime) {
+	p.state.Lock()
+	defer p.state.Unlock()
+	for i := range p.state.remotes {
+		if r := &p.state.remotes[i]; r.idleIn == session {
+			r.endIdle()
+		}
+	}
+}
+
+// goIdle lets a session's requests count as fetches of a follower at the log end, if fetched would
+// do nothing for them but record the time.
+func (c *core) goIdle(id int32, brokerEpoch, end, logStart int64, session *fetchTime) bool {
+	i := findRemote(c.remotes, id)
+	if c.role != roleLeader || i < 0 || !slices.Contains(c.isr, id) || c.stale(id, brokerEpoch) {
+		return false
+	}
+	if brokerEpoch < 0 {
+		brokerEpoch = c.liveEpoch(id)
+	}
+	r := &c.remotes[i]
+	if !r.heard || r.rebooted || r.turnedAway || r.idleIn != nil ||
+		r.end.Offset != end || r.leaderEndThen != end || r.logStart != logStart || r.brokerEpoch != brokerEpoch {
+		return false
+	}
+	r.idleIn = session
+	return true
+}
+
+// endIdle is for a change after which the next fetch of each follower may matter. The caller
+// reports the change to the sessions.
+func (c *core) endIdle() {
+	for i := range c.remotes {
+		c.remotes[i].endIdle()
+	}
+}
+
+func (r *remote) endIdle() {
+	r.caughtUp, r.lastFetch, r.idleIn = r.caughtUpAt(), r.lastFetchAt(), nil
+}
+
+func (r *remote) caughtUpAt() time.Time  { return later(r.caughtUp, r.idleFetch()) }
+func (r *remote) lastFetchAt() time.Time { return later(r.lastFetch, r.idleFetch()) }
+
+// idleFetch is the time of the last request of the session in which the follower is idle, or zero.
+func (r *remote) idleFetch() time.Time {
+	if r.idleIn != nil {
+		if at := r.idleIn.Load(); at != nil {
+			return *at
+		}
+	}
+	return time.Time{}
+}
+
+// atRest tells that time alone can neither shrink the ISR nor move the high watermark.
+func (c *core) atRest(end int64) bool {
+	if c.role != roleLeader {
+		return true
+	}
+	if c.inFlight != nil || c.hw.Offset != end || c.foreign() {
+		return false
+	}
+	for i := range c.remotes {
+		if r := &c.remotes[i]; r.end.Offset != end && c.counts(r.id) {
+			return false
+		}
+	}
+	return true
+}

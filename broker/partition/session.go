@@ -1,0 +1,295 @@
+package partition
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"barnabas/broker/commitlog"
+	"barnabas/broker/purgatory"
+)
+
+// Session decides which partitions of a fetch session (KIP-227) a request reads. An active
+// partition is read by every request. An idle one is not read until its replica reports a change.
+// It does no I/O and reads no clock. The zero value is an empty session.
+//
+// Invariants:
+//
+//   - A partition becomes idle only in Settle, which first subscribes it to its replica and then
+//     finds that another read would return nothing new. So a change is either seen or reported.
+//   - A partition with an error, or with records left out for a size limit or a throttle, is active.
+//   - A follower's request counts as a fetch of exactly the idle partitions. A partition stops
+//     counting when it becomes active or is forgotten, before the request's time is recorded.
+//   - Only the newest request takes reports, so an overtaken one cannot hide a change from it.
+type Session struct {
+	// mu is taken before a partition's locks, and is never held while waiters are woken.
+	mu struct {
+		sync.Mutex
+		request int64 // counts requests
+		closed  bool
+		places  int64 // counts places in the order of service
+		active  []*SessionPartition
+		all     []*SessionPartition
+		reader  sessionReader // of the newest request
+	}
+
+	// reported is taken last, under any other lock.
+	reported struct {
+		sync.Mutex
+		parts []*SessionPartition
+	}
+
+	fetched fetchTime
+	waiting purgatory.List
+}
+
+type sessionReader struct {
+	reader
+	replicaID    int32
+	replicaEpoch int64
+	rack         string
+}
+
+// fetchTime is when a follower last fetched in a session.
+type fetchTime struct{ atomic.Pointer[time.Time] }
+
+// SessionPartition is one partition of a Session. Session.mu guards it, except where noted.
+type SessionPartition struct {
+	session *Session
+	ask     FetchPartition
+	place   int64 // lower places are served first
+	index   int   // in Session.mu.all
+
+	idle, forgotten bool
+	listed          bool // in Session.mu.active
+	reported        bool // guarded by Session.reported
+
+	replica *Partition         // that it last subscribed to
+	list    *subscribers       // of that replica
+	listAt  int                // index in list plus one, 0 if not in it; guarded by list.mu
+	log     *commitlog.Log     // while idle
+	at      commitlog.Position // of the fetch offset in log
+
+	request int64 // the last request that waited for it
+	slot    int   // its index in that request
+}
+
+// SessionRequest ties a FetchRequest to its Session. The zero value is a fetch without one.
+type SessionRequest struct {
+	session    *Session
+	number     int64
+	size, idle int // partitions
+}
+
+// Idle is the number of partitions that the request covers without listing them.
+func (r SessionRequest) Idle() int { return r.idle }
+
+// Add adds an active partition, to be served last.
+func (s *Session) Add(ask FetchPartition) *SessionPartition {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.places++
+	p := &SessionPartition{session: s, ask: ask, place: s.mu.places, index: len(s.mu.all)}
+	s.mu.all = append(s.mu.all, p)
+	s.activateLocked(p)
+	return p
+}
+
+// Update replaces what is asked of a partition. A known topic name is kept if ask has none.
+func (s *Session) Update(p *SessionPartition, ask FetchPartition) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ask.Topic = cmp.Or(ask.Topic, p.ask.Topic)
+	p.ask = ask
+	s.activateLocked(p)
+}
+
+// Forget removes a partition.
+func (s *Session) Forget(p *SessionPartition) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p.release()
+	p.forgotten = true
+	end := len(s.mu.all) - 1
+	last := s.mu.all[end]
+	s.mu.all[p.index], last.index = last, p.index
+	s.mu.all[end] = nil
+	s.mu.all = s.mu.all[:end]
+}
+
+// Close ends all subscriptions and completes a waiting request. The caller holds no lock that the
+// completion takes.
+func (s *Session) Close() {
+	s.mu.Lock()
+	s.mu.closed = true
+	for _, p := range s.mu.all {
+		p.release()
+	}
+	s.mu.Unlock()
+	s.waiting.Wake()
+}
+
+// Begin starts a request and lists the partitions to read, in the order of service. With all, that
+// is every partition: something changed that replicas do not report, such as an ACL. name is asked
+// for the topic ids that have no name yet.
+func (s *Session) Begin(all bool, name func(commitlog.TopicID) string) (SessionRequest, []FetchPartition) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.request++
+	changed := s.takeReported()
+	if all || s.mu.closed {
+		changed = s.mu.all
+	}
+	for _, p := range changed {
+		s.activateLocked(p)
+	}
+	s.mu.active = slices.DeleteFunc(s.mu.active, func(p *SessionPartition) bool {
+		p.listed = !p.idle && !p.forgotten
+		return !p.listed
+	})
+	slices.SortFunc(s.mu.active, func(a, b *SessionPartition) int { return cmp.Compare(a.place, b.place) })
+	asks := make([]FetchPartition, len(s.mu.active))
+	for i, p := range s.mu.active {
+		if p.ask.Topic == "" {
+			p.ask.Topic = name(p.ask.TopicID)
+		}
+		asks[i] = p.ask
+		asks[i].member = p
+	}
+	return SessionRequest{session: s, number: s.mu.request, size: len(s.mu.all), idle: len(s.mu.all) - len(asks)}, asks
+}
+
+// Settle takes a partition's result once the reader is certain to be sent what is new in it. A
+// partition with records is served last from now on; one with nothing more to send becomes idle.
+func (s *Session) Settle(p *SessionPartition, r *FetchResult) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case r.Records.Length > 0:
+		s.mu.places++
+		p.place = s.mu.places
+	case s.mu.closed, r.replica == nil, r.Err != nil, r.DivergingEpoch >= 0, r.PreferredReadReplica >= 0:
+	default:
+		p.subscribe(r.replica, s.mu.reader.follower)
+		p.idle = r.replica.goIdle(p, s.mu.reader, r)
+	}
+}
+
+func (s *Session) activateLocked(p *SessionPartition) {
+	if p.forgotten {
+		return
+	}
+	p.endIdle()
+	if !p.listed {
+		p.listed = true
+		s.mu.active = append(s.mu.active, p)
+	}
+}
+
+func (p *SessionPartition) endIdle() {
+	if p.idle {
+		p.idle, p.log = false, nil
+		p.replica.endIdle(&p.session.fetched)
+	}
+}
+
+func (p *SessionPartition) release() {
+	p.endIdle()
+	if p.list != nil {
+		p.list.remove(p)
+	}
+	p.replica, p.list = nil, nil
+}
+
+// subscribe has the replica report its next change.
+func (p *SessionPartition) subscribe(replica *Partition, follower bool) {
+	list := &replica.sessions.consumers
+	if follower {
+		list = &replica.sessions.followers
+	}
+	if p.list != list {
+		p.release()
+		p.replica, p.list = replica, list
+	}
+	list.add(p)
+}
+
+func (s *Session) report(p *SessionPartition) {
+	s.reported.Lock()
+	defer s.reported.Unlock()
+	if !p.reported {
+		p.reported = true
+		s.reported.parts = append(s.reported.parts, p)
+	}
+}
+
+func (s *Session) takeReported() []*SessionPartition {
+	s.reported.Lock()
+	defer s.reported.Unlock()
+	parts := s.reported.parts
+	s.reported.parts = nil
+	for _, p := range parts {
+		p.reported = false
+	}
+	return parts
+}
+
+func (r SessionRequest) newestLocked() bool {
+	return r.session.mu.request == r.number && !r.session.mu.closed
+}
+
+// arrived records the request's reader, and a follower's fetch of all idle partitions.
+func (r SessionRequest) arrived(now time.Time, by sessionReader) {
+	s := r.session
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !r.newestLocked() {
+		return
+	}
+	s.mu.reader = by
+	if by.follower {
+		at := now
+		s.fetched.Store(&at)
+	}
+}
+
+// subscribe subscribes the partitions that a fetch has read, before it waits.
+func (r SessionRequest) subscribe(w *fetchWait) {
+	r.session.mu.Lock()
+	defer r.session.mu.Unlock()
+	if !r.newestLocked() {
+		return
+	}
+	for i := range w.asks {
+		if p := w.asks[i].member; !p.forgotten {
+			p.request, p.slot = r.number, i
+			p.subscribe(w.results[i].replica, w.reader.follower)
+		}
+	}
+}
+
+// changed appends to slots the partitions of a waiting fetch that reported a change, and subscribes
+// them again. Idle ones are first added to the fetch. ok is false if the request was overtaken or
+// its session is closed.
+func (r SessionRequest) changed(w *fetchWait, slots []int) (_ []int, ok bool) {
+	s := r.session
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !r.newestLocked() {
+		return slots, false
+	}
+	for _, p := range s.takeReported() {
+		if p.idle {
+			p.request, p.slot = r.number, w.add(p)
+			s.activateLocked(p)
+		}
+		// An active partition that the fetch does not list was refused by the caller.
+		if p.request == r.number && !p.forgotten {
+			p.list.add(p)
+			slots = append(slots, p.slot)
+		}
+	}
+	return slots, true
+}

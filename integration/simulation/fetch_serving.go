@@ -1,0 +1,132 @@
+package simulation
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/api"
+	"barnabas/broker/commitlog"
+	"barnabas/broker/metadata"
+	"barnabas/broker/partition"
+	"barnabas/broker/purgatory"
+)
+
+// The leader's side of a follower's fetch: the product's fetch sessions and its wait, with the
+// simulation's deadline.
+
+// fetchSessions returns the broker's session cache. Some have no slots, or too few.
+func (b *broker) fetchSessions() *api.DrivenSessions {
+	if b.sessions == nil {
+		s := b.n.s
+		slots := 100
+		if s.w.chance(0.2) {
+			slots = s.w.rand.IntN(2)
+		}
+		newID := func() int32 {
+			s.lastFetchSession++
+			return s.lastFetchSession
+		}
+		b.sessions = api.NewDrivenSessions(slots, newID, s.wallClock, func(id metadata.TopicID) string { return b.names[commitlog.TopicID(id)] })
+	}
+	return b.sessions
+}
+
+// serveFetch calls expiring if the fetch is still waiting at its deadline.
+func (b *broker) serveFetch(req *kmsg.FetchRequest, expiring func(), reply func(kmsg.Response)) {
+	b.n.s.plants.fetch(req)
+	b.fetchSessions().Fetch(req, func(q *partition.FetchRequest, done func([]partition.FetchResult)) {
+		for i := range q.Partitions {
+			if q.Partitions[i].Topic == "" {
+				q.Partitions[i].Err = kerr.UnknownTopicID
+			}
+		}
+		q.MinBytes, q.MaxWait, q.Waiting = 1, farAway, new(purgatory.List)
+		b.n.s.plants.wait(q)
+		b.replicas.Fetch(q, done)
+		if q.Waiting.Len() == 0 {
+			return
+		}
+		b.n.later(fetchWait, func() {
+			if q.Waiting.Len() > 0 {
+				expiring()
+				q.Waiting.Trim(0)
+				b.afterwards()
+			}
+		})
+	}, func(session int32, results []partition.FetchResult, err error) {
+		if b.dead {
+			for i := range results {
+				results[i].Records.Release()
+			}
+			return
+		}
+		resp := req.ResponseKind().(*kmsg.FetchResponse)
+		resp.SessionID, resp.ErrorCode = session, codeOf(err)
+		for i := range results {
+			resp.Topics = append(resp.Topics, fetchedTopic(&results[i]))
+		}
+		reply(resp)
+	})
+}
+
+// fetchWait is replica.fetch.wait.max.ms.
+const fetchWait = 60 * time.Millisecond
+
+func fetchedTopic(r *partition.FetchResult) kmsg.FetchResponseTopic {
+	records, err := r.Records.ReadAll()
+	if err != nil {
+		r.Err = kerr.KafkaStorageError
+	}
+	r.Records.Release()
+	t := kmsg.NewFetchResponseTopic()
+	t.Topic, t.TopicID = r.Topic, r.TopicID
+	p := kmsg.NewFetchResponseTopicPartition()
+	p.Partition, p.ErrorCode, p.HighWatermark, p.LastStableOffset, p.LogStartOffset = r.Partition, codeOf(r.Err), r.HighWatermark, r.LastStableOffset, r.LogStartOffset
+	p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = r.DivergingEpoch, r.DivergingEndOffset
+	p.RecordBatches = records
+	t.Partitions = append(t.Partitions, p)
+	return t
+}
+
+// fetchPositions is what a follower's session asks for, as its requests have said.
+type fetchPositions map[commitlog.TopicPartition]kmsg.FetchRequestTopicPartition
+
+func (ps fetchPositions) apply(req *kmsg.FetchRequest) {
+	if req.SessionEpoch <= 0 {
+		clear(ps)
+	}
+	for _, t := range req.ForgottenTopics {
+		for _, p := range t.Partitions {
+			delete(ps, commitlog.TopicPartition{Topic: t.Topic, Partition: p})
+		}
+	}
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			ps[commitlog.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p
+		}
+	}
+}
+
+// checkWaiting is for a fetch that has waited until its deadline. Wake-ups are immediate, so none of
+// its partitions may have records for it or another leader epoch.
+func (ps fetchPositions) checkWaiting(leader *broker) {
+	if leader.failed {
+		return
+	}
+	for _, tp := range slices.SortedFunc(maps.Keys(ps), commitlog.TopicPartition.Compare) {
+		asked, p := ps[tp], leader.replicas.Partition(tp.Topic, tp.Partition)
+		if p == nil || p.Log() == nil {
+			leader.n.s.check(false, "missed wake-up: a fetch waits at node %d for %s, which has no replica there", leader.n.id, tp)
+			continue
+		}
+		epoch, end := p.Status().LeaderEpoch, p.Log().EndOffset()
+		if end > asked.FetchOffset || asked.CurrentLeaderEpoch >= 0 && epoch > asked.CurrentLeaderEpoch {
+			leader.n.s.check(false, "missed wake-up: a fetch waits at node %d for %s at offset %d in leader epoch %d; the log ends at %d in epoch %d",
+				leader.n.id, tp, asked.FetchOffset, asked.CurrentLeaderEpoch, end, epoch)
+		}
+	}
+}
