@@ -2,9 +2,11 @@
 """report.py FILE...: the tables of BENCHMARKS.md, from the JSON lines of bench.py --compare --out FILE.
 
 Figures are medians; a ratio is the median of the ratios of pairs that ran one right after the other."""
-import json, statistics, sys
+import itertools, json, statistics, sys
 
-LABELS = dict(records_s="records/s", mb_s="MB/s", cpu_s_per_gb="CPU s/GB", p50="p50 ms", p99="p99 ms", rss_mb="RSS MB", requests_s="requests/s", cpu_us_per_op="CPU µs each",
+PEERS = dict(kafka="Kafka 3.9.1", kafka4="Kafka 4.4.0")
+LABELS = dict(idle_cores="cores without traffic", kb_per_replica="KB per replica",
+              records_s="records/s", mb_s="MB/s", cpu_s_per_gb="CPU s/GB", p50="p50 ms", p99="p99 ms", rss_mb="RSS MB", requests_s="requests/s", cpu_us_per_op="CPU µs each",
               connect_s="connecting, s", ready_s="ready, s", restart_clean_s="clean restart, s", restart_kill9_s="restart after kill -9, s", fds="open files", gap_ms="longest gap in acks, ms",
               failover_s="failover, s", seconds="s", broker_cpu_s="CPU s", commits_s="commits/s", transactions_s="transactions/s", join_s="all joined, s",
               leave_s="stable after one left, s", load_s="loading, s", cpu_s_per_gb_without_jit="CPU s/GB without JIT", **{"p99.9": "p99.9 ms"})
@@ -19,6 +21,10 @@ TABLES = {
     "The cluster": {
         "produce-rf3": "mb_s≥1.5 cpu_s_per_gb_without_jit≤0.5 rss_mb", "e2e-rf3/1000": "p50≤0.5 p99≤0.4 p99.9 broker_cpu_s", "e2e-rf3/5000": "p50 p99 p99.9 broker_cpu_s",
         "wide": "p50 p99 broker_cpu_s", "failover": "gap_ms≤1", "controller-2000": "failover_s", "controller-10000": "failover_s≤0.3 rss_mb", "reassign": "seconds cpu_s_per_gb_without_jit≤0.4"},
+    "Idle partitions and backlogs": {
+        **{f"{w}/{row}": figures for w in ("wide-10", "wide-4000", "wide-30000", "idle-consumer-10", "idle-consumer-10000")
+           for row, figures in (("create", "ready_s"), ("idle", "idle_cores rss_mb" + ("" if w.endswith("-10") else " kb_per_replica")), ("e2e", "p50 p99 broker_cpu_s"))},
+        "backlog/alone": "p50 p99", "backlog/cold": "p50 p99 mb_s"},
     "Groups and transactions": {
         "group": "join_s≤0.6 leave_s≤1 broker_cpu_s", "commits": "commits_s≥1.5 cpu_us_per_op≤0.5", "transactions": "transactions_s≥1.5 cpu_us_per_op", "load-offsets": "load_s≤0.2 broker_cpu_s rss_mb"},
     "The log": {"recover": "restart_kill9_s≤0.2", "clean": "mb_s≥1.5 cpu_s_per_gb", "convert": CODEC}}
@@ -46,11 +52,12 @@ def row(pairs, shown):
 
 def main():
     runs = [json.loads(line) for name in sys.argv[1:] for line in open(name)]
-    for title, table in TABLES.items():
-        print(f"## {title}\n\n| workload (pairs) | figure | Kafka 3.9.1 | Barnabas | ratio | range | aim |\n|---|---|--:|--:|--:|--:|---|")
+    peers = [peer for peer in PEERS if any(r["target"] == peer for r in runs)]
+    for (title, table), peer in itertools.product(TABLES.items(), peers):
+        print(f"## {title}{'' if peer == 'kafka' else ', beside ' + PEERS[peer]}\n\n| workload (pairs) | figure | {PEERS[peer]} | Barnabas | ratio | range | aim |\n|---|---|--:|--:|--:|--:|---|")
         for family, figures in table.items():
             for w in dict.fromkeys(r["workload"] for r in runs if family in (r["workload"], r["workload"].partition("/")[0])):
-                pairs = list(zip(*([r for r in runs if (r["workload"], r["target"]) == (w, target)] for target in ("kafka", "barnabas"))))
+                pairs = list(zip(*([r for r in runs if (r["workload"], r["target"]) == (w, target)] for target in (peer, "barnabas"))))
                 for i, shown in enumerate(figures.split() if pairs else []):
                     print(f"| {'' if i else f'{w} ({len(pairs)})'} | {row(pairs, shown)} |")
         print()

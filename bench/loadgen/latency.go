@@ -47,28 +47,33 @@ func pace(f func(i int)) {
 
 func e2e() {
 	cl := producer(kgo.ProducerLinger(0))
-	co := client(kgo.ConsumeTopics(*topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), kgo.MetadataMinAge(50*time.Millisecond))
 	var mu sync.Mutex
 	var lat []time.Duration
 	ready := make(chan bool, 1)
-	go func() {
-		for {
-			f := co.PollFetches(context.Background())
-			now := time.Since(start)
-			mu.Lock()
-			f.EachRecord(func(r *kgo.Record) {
-				if ts := int64(binary.BigEndian.Uint64(r.Value)); ts > 0 {
-					lat = append(lat, now-time.Duration(ts))
-				} else {
-					select {
-					case ready <- true:
-					default:
-					}
-				}
-			})
-			mu.Unlock()
+	seen := func(value []byte, now time.Duration) {
+		mu.Lock()
+		defer mu.Unlock()
+		if ts := int64(binary.BigEndian.Uint64(value)); ts > 0 {
+			lat = append(lat, now-time.Duration(ts))
+			return
 		}
-	}()
+		select {
+		case ready <- true:
+		default:
+		}
+	}
+	if *idle != "" {
+		sessionConsumer(func(value []byte) { seen(value, time.Since(start)) })
+	} else {
+		co := client(kgo.ConsumeTopics(*topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), kgo.MetadataMinAge(50*time.Millisecond))
+		go func() {
+			for {
+				f := co.PollFetches(context.Background())
+				now := time.Since(start)
+				f.EachRecord(func(r *kgo.Record) { seen(r.Value, now) })
+			}
+		}()
+	}
 	buf := make([]byte, *size)
 	for ok := false; !ok; { // the consumer is in place once it sees a marker
 		check(cl.ProduceSync(context.Background(), &kgo.Record{Value: buf}).FirstErr())
