@@ -94,7 +94,7 @@ type naming struct {
 }
 
 // named reads the lists once for each change of the settings. A reassignment puts every partition that it moves into them,
-// and each fetch asks for every partition: read each time, they would cost a fetch the square of its partitions.
+// and a fetch may ask for every partition: read each time, they would cost a fetch the square of its partitions.
 func (p *Partition) named(log *commitlog.Log) *naming {
 	c, n := log.Config(), p.naming.Load()
 	if n == nil || n.in != c {
