@@ -1,22 +1,28 @@
 package admin
 
 import (
+	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/logging"
 )
 
-// The levels of loggers (KIP-412). There is one logger, root. Its level changes while the broker runs and is what the start said again after the next start: nothing is kept, as with Kafka.
-
-const rootLogger = "root"
-
-var levelNames = map[logrus.Level]string{logrus.PanicLevel: "FATAL", logrus.FatalLevel: "FATAL", logrus.ErrorLevel: "ERROR",
-	logrus.WarnLevel: "WARN", logrus.InfoLevel: "INFO", logrus.DebugLevel: "DEBUG", logrus.TraceLevel: "TRACE"}
+// The levels of loggers (KIP-412). As in Kafka, a change lasts until the broker restarts.
 
 var levels = map[string]logrus.Level{"FATAL": logrus.FatalLevel, "ERROR": logrus.ErrorLevel, "WARN": logrus.WarnLevel, "INFO": logrus.InfoLevel, "DEBUG": logrus.DebugLevel, "TRACE": logrus.TraceLevel}
 
-// describeLoggers tells the level of the one logger there is.
+// loggerLevels returns each logger's effective level. A log without named loggers has the root only.
+func (a *Admin) loggerLevels() map[string]logrus.Level {
+	if tree := logging.Of(a.cfg.Log); tree != nil {
+		return tree.Levels()
+	}
+	return map[string]logrus.Level{logging.Root: a.cfg.Log.Logger.GetLevel()}
+}
+
 func (a *Admin) describeLoggers(r Resource) ([]ConfigDescription, error) {
 	if r.Name == "" {
 		return nil, failed(kerr.InvalidRequest, "Broker id must not be empty")
@@ -24,8 +30,12 @@ func (a *Admin) describeLoggers(r Resource) ([]ConfigDescription, error) {
 	if _, err := a.brokerEntity(r.Name, "Broker id must be an integer, but it is: %s", "Unexpected broker id, expected %d but received %s"); err != nil {
 		return nil, err
 	}
-	level := levelNames[a.cfg.Log.Logger.GetLevel()]
-	return []ConfigDescription{{Name: rootLogger, Value: &level, Source: SourceBrokerLogger}}, nil
+	var described []ConfigDescription
+	loggers := a.loggerLevels()
+	for _, name := range slices.Sorted(maps.Keys(loggers)) {
+		described = append(described, ConfigDescription{Name: name, Value: new(logging.LevelName(loggers[name])), Source: SourceBrokerLogger})
+	}
+	return described, nil
 }
 
 // alterLoggers sets levels, or only says whether it would. Nothing is set unless all is legal. The broker's id is told twice in one message: so does Kafka.
@@ -37,31 +47,45 @@ func (a *Admin) alterLoggers(spec IncrementalSpec, validateOnly bool) error {
 	case int32(id) != a.cfg.BrokerID:
 		return failed(kerr.InvalidRequest, "Unexpected node id. Expected %d, but received %d", a.cfg.BrokerID, a.cfg.BrokerID)
 	}
+	loggers := a.loggerLevels()
 	for _, op := range spec.Ops {
-		if err := checkLevel(op); err != nil {
+		if err := checkLevel(op, loggers); err != nil {
 			return err
 		}
 	}
 	if validateOnly {
 		return nil
 	}
+	tree := logging.Of(a.cfg.Log)
 	for _, op := range spec.Ops {
-		a.cfg.Log.Warnf("Log level set to %s until the broker restarts", *op.Value)
-		a.cfg.Log.Logger.SetLevel(levels[*op.Value])
+		if op.Op == OpDelete { // not the root, so there is a tree
+			a.cfg.Log.Warnf("Logger %s inherits its level until the broker restarts", op.Name)
+			tree.Unset(op.Name)
+			continue
+		}
+		a.cfg.Log.Warnf("Log level of %s set to %s until the broker restarts", op.Name, *op.Value)
+		if tree != nil {
+			tree.Set(map[string]logrus.Level{op.Name: levels[*op.Value]})
+		} else {
+			a.cfg.Log.Logger.SetLevel(levels[*op.Value])
+		}
 	}
 	return nil
 }
 
-func checkLevel(op ConfigOp) error {
+func checkLevel(op ConfigOp, loggers map[string]logrus.Level) error {
+	_, exists := loggers[op.Name]
 	switch {
 	case op.Op == OpAppend:
 		return failed(kerr.InvalidRequest, "APPEND operation is not allowed for the BROKER_LOGGER resource")
 	case op.Op == OpSubtract:
 		return failed(kerr.InvalidRequest, "SUBTRACT operation is not allowed for the BROKER_LOGGER resource")
-	case op.Name != rootLogger:
+	case !exists:
 		return failed(kerr.InvalidConfig, "Logger %s does not exist!", op.Name)
-	case op.Op == OpDelete:
+	case op.Op == OpDelete && op.Name == logging.Root:
 		return failed(kerr.InvalidRequest, "Removing the log level of the root logger is not allowed")
+	case op.Op == OpDelete:
+		return nil
 	case op.Op != OpSet:
 		return failed(kerr.InvalidRequest, "Unknown operations type %d", op.Op)
 	case op.Value == nil:

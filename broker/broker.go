@@ -31,6 +31,7 @@ import (
 	"barnabas/broker/txn"
 	"barnabas/broker/vfs"
 	"barnabas/config"
+	"barnabas/internal/logging"
 	"barnabas/zkstate"
 )
 
@@ -104,8 +105,8 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 	if err := refuseKRaft(ctx, zk, log); err != nil {
 		return nil, err
 	}
-	credentials := security.NewCredentials(zk, log.WithField("part", "security"))
-	tokens := security.NewTokens(zk, v, log.WithField("part", "security"))
+	credentials := security.NewCredentials(zk, logging.Part(log, "security"))
+	tokens := security.NewTokens(zk, v, logging.Part(log, "security"))
 	var id identity.Identity
 	err := zk.ThroughSessions(ctx, "determining the broker id and cluster id", func() (err error) {
 		id, err = identity.Establish(ctx, zk, v, vfs.OS)
@@ -118,16 +119,16 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 	if err := b.loadConfigs(ctx); err != nil {
 		return nil, err
 	}
-	if b.security, err = security.New(ctx, b.configs.Values(), credentials, tokens, b.log.WithField("part", "security")); err != nil {
+	if b.security, err = security.New(ctx, b.configs.Values(), credentials, tokens, logging.Part(b.log, "security")); err != nil {
 		return nil, err
 	}
 	b.tokens = tokens
-	b.sessionFiles = identity.NewSessionFiles(zk, vfs.OS, id, b.log.WithField("part", "zookeeper"))
+	b.sessionFiles = identity.NewSessionFiles(zk, vfs.OS, id, logging.Part(b.log, "zookeeper"))
 	b.gate, b.allDirsFailed = newStartupGate(), newSignal()
 	b.life, b.stopFollowing = context.WithCancel(context.Background())
 	b.epoch.Store(noBrokerEpoch)
 	b.state.Store(stateStarting)
-	if b.authorizer, err = security.NewAuthorizer(ctx, zk, v, b.log.WithField("part", "authorizer")); err != nil {
+	if b.authorizer, err = security.NewAuthorizer(ctx, zk, v, logging.Part(b.log, "authorizer")); err != nil {
 		return nil, err
 	}
 	if err := b.openLogs(ctx); err != nil {
@@ -172,7 +173,7 @@ func (b *Broker) writeMeta() error {
 
 // loadConfigs reads the dynamic configs. It comes first: they may hold a key store's password.
 func (b *Broker) loadConfigs(ctx context.Context) error {
-	b.configs = dynconfig.New(b.zk, b.values, strconv.Itoa(int(b.brokerID)), b.log.WithField("part", "configuration"))
+	b.configs = dynconfig.New(b.zk, b.values, strconv.Itoa(int(b.brokerID)), logging.Part(b.log, "configuration"))
 	b.arrivals = b.configs.ConnectionQuotas()
 	err := b.zk.ThroughSessions(ctx, "loading dynamic configs", func() error {
 		if err := b.configs.Reencrypt(ctx); err != nil {
@@ -212,7 +213,7 @@ func (b *Broker) openLogs(ctx context.Context) error {
 		Cleaner:                       cleanerConfig(b.configs.Values()),
 		BrokerEpoch:                   b.BrokerEpoch,
 		Now:                           time.Now,
-		Log:                           b.log.WithField("part", "log"),
+		Log:                           logging.Part(b.log, "log"),
 		OnDirFailure:                  b.dirFailed,
 		OnLocked:                      func(dirs []commitlog.DirInfo) { b.sessionFiles.ClosePreviousSession(ctx, dirs) },
 	})
@@ -240,7 +241,7 @@ func (b *Broker) join() error {
 	v := b.values
 	ibp := v.ProtocolVersion("inter.broker.protocol.version")
 	by := func(listener string, secured peer.Security) *peers {
-		return newPeers(b.cluster, listener, b.brokerID, v.Millis("request.timeout.ms"), secured, b.log.WithField("part", "peer"))
+		return newPeers(b.cluster, listener, b.brokerID, v.Millis("request.timeout.ms"), secured, logging.Part(b.log, "peer"))
 	}
 	b.peers, b.markers = by(v.InterBrokerListener(), b.security.InterBroker()), by(v.InterBrokerListener(), b.security.InterBroker())
 	b.lagPeers = by(v.InterBrokerListener(), b.security.InterBroker())
@@ -249,9 +250,9 @@ func (b *Broker) join() error {
 		b.control = by(name, b.security.ControlPlane())
 	}
 	if ibp >= config.V2_7IV2 {
-		b.isr = isr.NewAlterPartition(b.control.askController, b.brokerID, b.BrokerEpoch, ibp >= config.V2_8IV0, b.log.WithField("part", "isr"))
+		b.isr = isr.NewAlterPartition(b.control.askController, b.brokerID, b.BrokerEpoch, ibp >= config.V2_8IV0, logging.Part(b.log, "isr"))
 	} else {
-		b.isr = isr.NewZooKeeper(b.zk, b.log.WithField("part", "isr"))
+		b.isr = isr.NewZooKeeper(b.zk, logging.Part(b.log, "isr"))
 	}
 	var err error
 	b.fetchers, err = fetcher.New(fetcher.Config{
@@ -266,7 +267,7 @@ func (b *Broker) join() error {
 		Backoff:      v.Millis("replica.fetch.backoff.ms"),
 		Throttle:     &b.followerThrottle,
 		Dial:         b.dialLeader,
-		Log:          b.log.WithField("part", "fetcher"),
+		Log:          logging.Part(b.log, "fetcher"),
 		Now:          time.Now,
 	})
 	if err != nil {
@@ -277,7 +278,7 @@ func (b *Broker) join() error {
 		MaxBytes: int32(v.Int("replica.fetch.max.bytes")),
 		Backoff:  v.Millis("replica.fetch.backoff.ms"),
 		Throttle: &b.moveThrottle,
-		Log:      b.log.WithField("part", "mover"),
+		Log:      logging.Part(b.log, "mover"),
 		Now:      time.Now,
 	})
 	var selector partition.Selector
@@ -296,7 +297,7 @@ func (b *Broker) join() error {
 		AppendBytes:       queuedMaxBytes(v) / 2,
 		Detach:            b.detach(),
 		FS:                b.disks,
-		Log:               b.log.WithField("part", "partition"),
+		Log:               logging.Part(b.log, "partition"),
 		Now:               time.Now,
 	}, b.logs, b.isr, b.fetchers)
 	b.groups = b.newGroups()
@@ -331,7 +332,7 @@ func (b *Broker) dialLeader(leader partition.Endpoint, _ int) fetcher.Transport 
 		Timeout:       b.values.Millis("replica.socket.timeout.ms"),
 		ReceiveBuffer: sockbuf.Receive(int(b.values.Int("replica.socket.receive.buffer.bytes"))),
 		Security:      b.security.InterBroker(),
-		Log:           b.log.WithField("part", "fetcher"),
+		Log:           logging.Part(b.log, "fetcher"),
 	})
 }
 

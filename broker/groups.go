@@ -7,6 +7,7 @@ import (
 	"barnabas/broker/internal/statetopic"
 	"barnabas/broker/partition"
 	"barnabas/broker/record"
+	"barnabas/internal/logging"
 )
 
 // newGroups makes the group coordinator over the partitions of the offsets topic.
@@ -37,7 +38,7 @@ func (b *Broker) newGroups() *group.Coordinator {
 		Limits:              record.Limits{MaxDecompressed: maxDecompressed(v)},
 		Partitions:          b.offsetsPartitions,
 		Now:                 time.Now,
-		Log:                 b.log.WithField("part", "groups"),
+		Log:                 logging.Part(b.log, "groups"),
 	}, topic)
 }
 

@@ -9,6 +9,7 @@ import (
 	"barnabas/broker/netserver"
 	"barnabas/broker/sockbuf"
 	"barnabas/config"
+	"barnabas/internal/logging"
 	"barnabas/zkstate"
 )
 
@@ -29,7 +30,7 @@ func (b *Broker) bind() error {
 		IdleTimeout:     b.values.Millis("connections.max.idle.ms"),
 		SendBuffer:      sockbuf.Send(int(b.values.Int("socket.send.buffer.bytes"))),
 		ReceiveBuffer:   sockbuf.Receive(int(b.values.Int("socket.receive.buffer.bytes"))),
-		Log:             b.log.WithField("part", "network"),
+		Log:             logging.Part(b.log, "network"),
 	}
 	for _, e := range listeners {
 		cfg.Listeners = append(cfg.Listeners, e.Listener)

@@ -6,6 +6,7 @@ import (
 	"barnabas/admin"
 	"barnabas/broker/api"
 	"barnabas/config"
+	"barnabas/internal/logging"
 	"barnabas/zkstate"
 )
 
@@ -42,7 +43,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		Passwords:                b.configs.Passwords(),
 		Judge:                    b.validateConfigs,
 		InForce:                  b.configs.InEffect,
-		Log:                      b.log.WithField("part", "admin"),
+		Log:                      logging.Part(b.log, "admin"),
 	}, b.zk)
 	var gate api.Authorizer
 	if b.authorizer != nil {
@@ -72,7 +73,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		MarkerTimeout:          v.Millis("request.timeout.ms"),
 		AutoTopic:              b.autoTopic,
 		FeaturesEpoch:          b.features.version.Load,
-		Log:                    b.log.WithField("part", "api"),
+		Log:                    logging.Part(b.log, "api"),
 	}, api.Dependencies{
 		Replicas: b.replicas, Metadata: b.cluster, Admin: adm, Controller: controller, ProducerIDs: b.producerIDs, BrokerEpoch: b, Registrations: b.registrations,
 		Groups: b.groups, Transactions: b.transactions, LegacyOffsets: legacyOffsets{b.zk},

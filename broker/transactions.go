@@ -6,6 +6,7 @@ import (
 	"barnabas/broker/internal/statetopic"
 	"barnabas/broker/record"
 	"barnabas/broker/txn"
+	"barnabas/internal/logging"
 )
 
 // newTransactions makes the transaction coordinator over the partitions of the transaction topic.
@@ -30,7 +31,7 @@ func (b *Broker) newTransactions() *txn.Coordinator {
 		Partitions:  b.transactionPartitions,
 		Limits:      record.Limits{MaxDecompressed: maxDecompressed(v)},
 		Now:         time.Now,
-		Log:         b.log.WithField("part", "transactions"),
+		Log:         logging.Part(b.log, "transactions"),
 	}, topic, b.producerIDs, transactionPeers{b})
 }
 

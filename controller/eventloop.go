@@ -291,6 +291,11 @@ func (c *Core) setStatus(s StatusChanged) {
 	}
 }
 
+// stateChangef logs a change, or a failed change, of the state of partitions or replicas.
+func (c *Core) stateChangef(level LogLevel, format string, args ...any) {
+	c.emit(Log{Level: level, Message: fmt.Sprintf(format, args...), stateChange: true})
+}
+
 func (c *Core) logf(level LogLevel, format string, args ...any) {
 	c.emit(Log{Level: level, Message: fmt.Sprintf(format, args...)})
 }

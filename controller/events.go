@@ -131,6 +131,8 @@ type StatusChanged struct {
 type Log struct {
 	Level   LogLevel
 	Message string
+
+	stateChange bool // the line belongs in state-change.log
 }
 
 // LogLevel says how loud a line is.

@@ -43,9 +43,9 @@ func (c *Core) mayMove(tps []TopicPartition, to partitionState) []TopicPartition
 		p := c.cluster.partition(tp)
 		switch {
 		case p == nil:
-			c.logf(LogWarn, "Cannot change unknown partition %s to state %s", tp, to)
+			c.stateChangef(LogWarn, "Cannot change unknown partition %s to state %s", tp, to)
 		case !slices.Contains(partitionTransitions[to], p.state):
-			c.logf(LogError, "Invalid state change of partition %s from %s to %s", tp, p.state, to)
+			c.stateChangef(LogError, "Invalid state change of partition %s from %s to %s", tp, p.state, to)
 		default:
 			legal = append(legal, tp)
 		}
@@ -103,7 +103,7 @@ func (c *Core) bringOnline(tps []TopicPartition, s strategy) (map[TopicPartition
 			continue
 		}
 		p := c.cluster.partition(tp)
-		c.logf(LogDebug, "Partition %s changed from %s to Online: %s", tp, p.state, p.leadership)
+		c.stateChangef(LogDebug, "Partition %s changed from %s to Online: %s", tp, p.state, p.leadership)
 		p.state = onlinePartition
 	}
 	c.outbox.flush(c)

@@ -42,9 +42,9 @@ func (c *Core) moveReplicas(replicas []replica, to replicaState) error {
 	byBroker := map[int32][]replica{}
 	for _, r := range replicas {
 		if p := c.cluster.partition(r.TopicPartition); p == nil {
-			c.logf(LogWarn, "Cannot change replica %d of unknown partition %s to state %s", r.broker, r.TopicPartition, to)
+			c.stateChangef(LogWarn, "Cannot change replica %d of unknown partition %s to state %s", r.broker, r.TopicPartition, to)
 		} else if from := p.replicas[r.broker]; !slices.Contains(replicaTransitions[to], from) {
-			c.logf(LogError, "Invalid state change of replica %d of partition %s from %s to %s", r.broker, r.TopicPartition, from, to)
+			c.stateChangef(LogError, "Invalid state change of replica %d of partition %s from %s to %s", r.broker, r.TopicPartition, from, to)
 		} else {
 			byBroker[r.broker] = append(byBroker[r.broker], r)
 		}
@@ -70,7 +70,7 @@ func (c *Core) moveReplica(r replica, to replicaState) {
 	case newReplica:
 		if p.leadership != nil {
 			if p.leadership.leader == r.broker {
-				c.logf(LogError, "Replica %d of partition %s is the leader and cannot change to state New", r.broker, r.TopicPartition)
+				c.stateChangef(LogError, "Replica %d of partition %s is the leader and cannot change to state New", r.broker, r.TopicPartition)
 				return
 			}
 			c.outbox.leaderAndISR(c, []int32{r.broker}, r.TopicPartition, true)
@@ -160,7 +160,7 @@ func (c *Core) removeFromISR(id int32, tps []TopicPartition) (again []TopicParti
 	}
 	for _, tp := range sortedPartitions(failed) {
 		if !c.cluster.queuedForDeletion(tp.Topic) {
-			c.logf(LogError, "Cannot take replica %d of partition %s offline: %v", id, tp, failed[tp])
+			c.stateChangef(LogError, "Cannot take replica %d of partition %s offline: %v", id, tp, failed[tp])
 		} else if errors.Is(failed[tp], zkstate.ErrNoNode) {
 			c.cluster.partition(tp).replicas[id] = offlineReplica
 		}

@@ -57,7 +57,7 @@ func (c *Core) reportElections(elected []TopicPartition, before map[TopicPartiti
 		}
 	}
 	if len(clean) > 0 {
-		c.logf(LogInfo, "Elected leaders for %s (%s): %s", countPartitions(len(clean)), s, listSome(clean))
+		c.stateChangef(LogInfo, "Elected leaders for %s (%s): %s", countPartitions(len(clean)), s, listSome(clean))
 	}
 }
 
@@ -133,7 +133,7 @@ func (c *Core) reportFailedElections(outcomes map[TopicPartition]error, s strate
 		if more := len(tps) - len(shown); more > 0 {
 			shown = append(shown, fmt.Sprintf("and %d more", more))
 		}
-		c.logf(LogWarn, "No leader elected for %s (%s): %s: %s", countPartitions(len(tps)), s, cause, strings.Join(shown, ", "))
+		c.stateChangef(LogWarn, "No leader elected for %s (%s): %s: %s", countPartitions(len(tps)), s, cause, strings.Join(shown, ", "))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/logging"
 	"barnabas/zkstate"
 )
 
@@ -362,15 +363,19 @@ func (c *Controller) carryOut(e Effect) {
 }
 
 func (c *Controller) write(l Log) {
+	log := c.log
+	if l.stateChange {
+		log = logging.Named(log, logging.StateChange)
+	}
 	switch l.Level {
 	case LogDebug:
-		c.log.Debug(l.Message)
+		log.Debug(l.Message)
 	case LogInfo:
-		c.log.Info(l.Message)
+		log.Info(l.Message)
 	case LogWarn:
-		c.log.Warn(l.Message)
+		log.Warn(l.Message)
 	default:
-		c.log.Error(l.Message)
+		log.Error(l.Message)
 	}
 }
 

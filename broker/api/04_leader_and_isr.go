@@ -6,6 +6,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/internal/logging"
 )
 
 // LeaderAndISR, key 4, versions 0 to 7, from the controller.
@@ -53,7 +54,7 @@ func (d *Dispatcher) leaderAndISR(c *call, req *kmsg.LeaderAndISRRequest) {
 	d.ordered.add(req, d.deps.Metadata.Load())
 	all, each := d.deps.Replicas.ApplyLeaderAndISR(order)
 	if all != nil {
-		d.log.WithError(all).WithField("controller", req.ControllerID).Info("Rejected a LeaderAndIsr request")
+		logging.Named(d.log, logging.StateChange).WithError(all).WithField("controller", req.ControllerID).Info("Rejected a LeaderAndIsr request")
 		c.answer(refusedLeaderAndISR(req.Version, order.Partitions, all))
 		return
 	}

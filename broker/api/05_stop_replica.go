@@ -6,6 +6,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/internal/logging"
 )
 
 // StopReplica, key 5, versions 0 to 4, from the controller.
@@ -41,7 +42,7 @@ func (d *Dispatcher) stopReplica(c *call, req *kmsg.StopReplicaRequest) {
 	}
 	all, each := d.deps.Replicas.StopReplicas(order)
 	if all != nil {
-		d.log.WithError(all).WithField("controller", req.ControllerID).Info("Rejected a StopReplica request")
+		logging.Named(d.log, logging.StateChange).WithError(all).WithField("controller", req.ControllerID).Info("Rejected a StopReplica request")
 		each = nil
 	}
 	resp.ErrorCode, _ = code(all)

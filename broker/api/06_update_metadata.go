@@ -8,6 +8,7 @@ import (
 	"barnabas/broker/group"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
+	"barnabas/internal/logging"
 )
 
 // UpdateMetadata, key 6, versions 0 to 8, from the controller.
@@ -29,7 +30,7 @@ func (d *Dispatcher) updateMetadata(c *call, req *kmsg.UpdateMetadataRequest) {
 		err = d.applyMetadata(req)
 	}
 	if err != nil {
-		d.log.WithError(err).WithField("controller", req.ControllerID).Info("Rejected an UpdateMetadata request")
+		logging.Named(d.log, logging.StateChange).WithError(err).WithField("controller", req.ControllerID).Info("Rejected an UpdateMetadata request")
 	}
 	resp.ErrorCode, _ = code(err)
 	c.answer(resp)

@@ -19,6 +19,9 @@ const fetchKey = 1
 // Reply is wire.Request's, counted.
 func (c *call) Reply(r wire.Response) {
 	c.measure()
+	if c.logged != nil {
+		c.endRequestLog(r.Size())
+	}
 	if c.stages != nil {
 		r = timedResponse(r, c.stages)
 	}
@@ -28,6 +31,9 @@ func (c *call) Reply(r wire.Response) {
 // NoReply is wire.Request's, counted.
 func (c *call) NoReply() {
 	c.measure()
+	if c.logged != nil {
+		c.endRequestLog(0)
+	}
 	c.Request.NoReply()
 }
 

@@ -16,6 +16,7 @@ import (
 	"barnabas/broker/metrics"
 	"barnabas/broker/quota"
 	"barnabas/broker/wire"
+	"barnabas/internal/logging"
 )
 
 // Config is what the handlers need to know of their broker.
@@ -97,6 +98,7 @@ type Dispatcher struct {
 	deps     Dependencies
 	log      *logrus.Entry
 	audit    *logrus.Entry // who was allowed or denied what
+	requests *logrus.Entry // the request log
 	sessions *fetchSessions
 	waits    *topicWaits
 	creating *autoCreations
@@ -129,7 +131,8 @@ func New(cfg Config, deps Dependencies) *Dispatcher {
 		cfg:      cfg,
 		deps:     deps,
 		log:      cfg.Log.WithField("broker", cfg.BrokerID),
-		audit:    cfg.Log.WithField("part", "authorizer"),
+		audit:    logging.Part(cfg.Log, "authorizer"),
+		requests: logging.Named(cfg.Log, logging.Requests),
 		sessions: newFetchSessions(cfg.FetchSessionSlots, func() int32 { return 1 + rand.Int32N(1<<31-1) }),
 		waits:    newTopicWaits(deps.Metadata),
 		creating: newAutoCreations(),
@@ -162,6 +165,7 @@ type call struct {
 	requests  *metrics.Requests // the meter, if it also counts errors and times stages
 	stages    *metrics.Stages   // nil unless this request is sampled
 	throttled time.Duration
+	logged    *loggedRequest // nil unless the request log is on
 
 	quotas            *quota.Quotas // nil: nobody has a limit
 	handling, working span          // while somebody has a limit of time
@@ -301,6 +305,9 @@ func (d *Dispatcher) Handle(r *wire.Request) {
 	if repetitive(req) {
 		r.Close(errRepeats)
 		return
+	}
+	if d.requests.Logger.IsLevelEnabled(logrus.DebugLevel) {
+		c.beginRequestLog(d.requests, req)
 	}
 	if h.Key != produceKey {
 		r.FreeFrame() // all but records was copied

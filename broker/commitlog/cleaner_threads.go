@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"barnabas/internal/logging"
 )
 
 // CleanerConfig is how compaction works. The zero value has no threads: nothing is compacted.
@@ -179,7 +181,7 @@ func (c *cleaner) cleanDirtiest(r *cleanerRun) bool {
 // setAside ends the compaction of a log that fails: to try it again and again would cost the others.
 func (l *Log) setAside(err error) {
 	l.cleaning.failed.Store(&err)
-	l.env.log.WithField("partition", l.tp.String()).Errorf("Marked the partition as uncleanable; it is no longer compacted: %v", err)
+	logging.Named(l.env.log, logging.Cleaner).WithField("partition", l.tp.String()).Errorf("Marked the partition as uncleanable; it is no longer compacted: %v", err)
 }
 
 // choose picks the log with the largest share of dirty bytes, of those worth it, and marks it busy.
@@ -301,7 +303,7 @@ func (c *cleaner) clean(l *Log, scope cleanScope, nowMs int64, r *cleanerRun) er
 	l.marks.Unlock()
 	c.count(p.stats)
 	l.env.activity.cleanTime.Store(int64(time.Since(began)))
-	l.env.log.WithField("partition", l.tp.String()).Infof(
+	logging.Named(l.env.log, logging.Cleaner).WithField("partition", l.tp.String()).Infof(
 		"Log cleaner compacted up to offset %d in %v: kept %d of %d records, %d of %d bytes", p.upTo, time.Since(began).Round(time.Millisecond),
 		p.stats.recordsWritten, p.stats.recordsRead, p.stats.bytesWritten, p.stats.bytesRead)
 	return c.m.writeCleanedOffsets(d)

@@ -7,10 +7,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/purgatory"
+	"barnabas/internal/logging"
 )
 
 // defaultMaxWaiting bounds the parked requests of each kind.
@@ -29,6 +31,8 @@ type Manager struct {
 	logs     *commitlog.Manager
 	isr      ISRChanger
 	fetchers Fetchers
+
+	stateChanges *logrus.Entry // for state-change.log
 
 	LeaderThrottle Throttle // leader.replication.throttled.rate
 
@@ -110,6 +114,7 @@ func newManager(cfg Config, logs *commitlog.Manager, isr ISRChanger, fetchers Fe
 		cfg.Movers = noMovers{}
 	}
 	m := &Manager{cfg: cfg, logs: logs, isr: isr, fetchers: fetchers, stop: make(chan struct{}), stopped: make(chan struct{})}
+	m.stateChanges = logging.Named(cfg.Log, logging.StateChange)
 	m.retries.due = map[*Partition]bool{}
 	m.dirs.tell = make(chan struct{}, 1)
 	m.brokerEpoch.Store(None)

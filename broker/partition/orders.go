@@ -135,7 +135,7 @@ func (m *Manager) classify(o *LeaderAndISRPartition, tp commitlog.TopicPartition
 		return nil, kerr.KafkaStorageError
 	}
 	if !slices.Contains(o.Replicas, m.cfg.BrokerID) {
-		m.cfg.Log.WithField("partition", tp.String()).Warnf("Ignoring LeaderAndIsr: this broker is not among the assigned replicas %s", joinIDs(o.Replicas))
+		m.stateChanges.WithField("partition", tp.String()).Warnf("Ignoring LeaderAndIsr: this broker is not among the assigned replicas %s", joinIDs(o.Replicas))
 		return nil, kerr.UnknownTopicOrPartition
 	}
 
@@ -350,7 +350,7 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (step, error) {
 	p.reportChange()
 	s := step{highWatermark: p.state.advance(now, end, log.Config().MinInsync)}
 	p.settle(log, &s)
-	p.m.cfg.Log.WithField("partition", p.tp.String()).Debugf("Leader in leader epoch %d from offset %d, partition epoch %d, high watermark %d, ISR %s, replicas %s",
+	p.m.stateChanges.WithField("partition", p.tp.String()).Debugf("Leader in leader epoch %d from offset %d, partition epoch %d, high watermark %d, ISR %s, replicas %s",
 		o.LeaderEpoch, end.Offset, o.PartitionEpoch, p.state.hw.Offset, joinIDs(o.ISR), joinIDs(o.Replicas))
 	return s, nil
 }
@@ -369,7 +369,7 @@ func (p *Partition) becomeFollower(o *LeaderAndISRPartition) error {
 	p.state.follow(o)
 	p.reportChange()
 	p.state.Unlock()
-	p.m.cfg.Log.WithField("partition", p.tp.String()).Debugf("Follower of broker %d in leader epoch %d, log end offset %d, high watermark %d",
+	p.m.stateChanges.WithField("partition", p.tp.String()).Debugf("Follower of broker %d in leader epoch %d, log end offset %d, high watermark %d",
 		o.Leader, o.LeaderEpoch, p.role.log.EndOffset(), p.role.log.HighWatermark())
 	return nil
 }

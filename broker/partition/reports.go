@@ -51,10 +51,10 @@ func (m *Manager) reportRoles(leaders, followers []transition) {
 		}
 	}
 	if len(led) > 0 {
-		m.cfg.Log.Infof("Leader of %s: %s", countPartitions(len(led)), listSome(led))
+		m.stateChanges.Infof("Leader of %s: %s", countPartitions(len(led)), listSome(led))
 	}
 	if len(followed) > 0 {
-		m.cfg.Log.Infof("Follower of %s: %s", countPartitions(len(followed)), listSome(followed))
+		m.stateChanges.Infof("Follower of %s: %s", countPartitions(len(followed)), listSome(followed))
 	}
 }
 
@@ -109,7 +109,7 @@ func (m *Manager) reportIdle(ts []transition) {
 	for _, leader := range slices.Sorted(maps.Keys(byLeader)) {
 		names := byLeader[leader]
 		shown := listSome(names)
-		entry := m.cfg.Log.WithField("partitions", len(names))
+		entry := m.stateChanges.WithField("partitions", len(names))
 		if leader == None {
 			// A new controller sends this before it elects; it warns of the partitions that stay offline.
 			entry.Infof("Waiting for a leader election: %s", shown)

@@ -89,7 +89,7 @@ func (m *Manager) mayStop(tp commitlog.TopicPartition, r StopReplica) error {
 	if r.LeaderEpoch == EpochDuringDelete || r.LeaderEpoch == EpochNotGiven || r.LeaderEpoch >= epoch {
 		return nil
 	}
-	m.cfg.Log.WithField("partition", tp.String()).Warnf("Ignoring StopReplica (delete: %t): its leader epoch %d is older than %d", r.Delete, r.LeaderEpoch, epoch)
+	m.stateChanges.WithField("partition", tp.String()).Warnf("Ignoring StopReplica (delete: %t): its leader epoch %d is older than %d", r.Delete, r.LeaderEpoch, epoch)
 	return kerr.FencedLeaderEpoch
 }
 

@@ -43,10 +43,10 @@ func brokerCommand() *cli.Command {
 				return errors.New("no config file given; use --config FILE, such as config/server.properties")
 			}
 			values, err := config.Load(path, overrides)
-			if err != nil {
-				return err
+			if err == nil {
+				err = runBroker(values, c.App.Version, nil)
 			}
-			return runBroker(values, c.App.Version, nil)
+			return logFailure(newServerLog(brokerKind), err)
 		},
 	}
 }
@@ -54,7 +54,7 @@ func brokerCommand() *cli.Command {
 // runBroker runs a broker until it gets a signal or all its log directories are offline.
 // onStarted, if set, runs before the broker is reported as started.
 func runBroker(values *config.Values, version string, onStarted func(context.Context, *node.Node, *logrus.Entry)) error {
-	log := newLog(logrus.InfoLevel)
+	log := newServerLog(brokerKind)
 	runAsServer(log)
 	log.Infof("Starting Barnabas %s as process %d; log directories: %s; ZooKeeper: %s",
 		version, os.Getpid(), strings.Join(values.LogDirs(), ","), values.String("zookeeper.connect"))

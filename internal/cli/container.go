@@ -16,6 +16,7 @@ import (
 	"barnabas/config"
 	"barnabas/internal/container"
 	"barnabas/internal/environment"
+	"barnabas/internal/logging"
 	"barnabas/internal/node"
 	"barnabas/tools/native"
 	"barnabas/zkstate/embedded"
@@ -82,7 +83,10 @@ func runContainerBroker(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	log := newLog(logrus.InfoLevel)
+	log, err := newContainerLog("KAFKA")
+	if err != nil {
+		return err
+	}
 	log.Infof("Configuring the broker from the environment, with the defaults of %s", b.Style)
 	for _, warning := range b.Warnings {
 		log.Warn(warning)
@@ -122,7 +126,11 @@ func runContainerZooKeeper(*cli.Context) error {
 	if err != nil {
 		return err
 	}
-	log := newLog(logrus.InfoLevel).WithField("part", "zookeeper")
+	log, err := newContainerLog("ZOOKEEPER")
+	if err != nil {
+		return err
+	}
+	log = logging.Part(log, "zookeeper")
 	for _, warning := range warnings {
 		log.Warn(warning)
 	}
@@ -148,7 +156,7 @@ func runContainerZooKeeper(*cli.Context) error {
 		return err
 	}
 	cfg.Log = log
-	runAsServer(log)
+	runAsServer(newServerLog(zooKeeperKind))
 	ctx, restore := stopContext()
 	defer restore()
 	defer container.ServeProbe(func(bool) error { return checkZooKeeper(z) }, log)()

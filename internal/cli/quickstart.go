@@ -11,6 +11,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/logging"
 	"barnabas/internal/node"
 	"barnabas/zkstate/embedded"
 )
@@ -59,7 +60,7 @@ type quickstart struct {
 
 // startZooKeeper honours the -D options of the environment, as the brokers do.
 func (q quickstart) startZooKeeper() (*embedded.Server, error) {
-	log := q.log.WithField("part", "zookeeper")
+	log := logging.Part(q.log, "zookeeper")
 	cfg, err := embedded.ParseKeys(map[string]string{
 		"dataDir": q.zooKeeperDir(), "clientPortAddress": "127.0.0.1", "clientPort": strconv.Itoa(q.zkPort),
 		"tickTime": "2000", "maxClientCnxns": "0",

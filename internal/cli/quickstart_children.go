@@ -42,6 +42,7 @@ func (q quickstart) startChild(id int) (*child, error) {
 	}
 	defer out.Close()
 	c.cmd.Stdout, c.cmd.Stderr = out, out
+	c.cmd.Env = append(os.Environ(), "LOG_DIR=") // each broker has its own file
 	// Ctrl-C must reach only this process, which stops the brokers before ZooKeeper.
 	c.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := c.cmd.Start(); err != nil {

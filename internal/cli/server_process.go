@@ -2,50 +2,67 @@ package cli
 
 import (
 	"context"
-	"errors"
-	"io"
 	"os"
 	"os/signal"
+	"sync"
 	"syscall"
 
 	"github.com/sirupsen/logrus"
 
+	"barnabas/config"
+	"barnabas/internal/logging"
 	"barnabas/internal/memlimit"
 )
 
-// logTimeFormat ends in the zone: Z, or an offset such as +01:00.
-const logTimeFormat = "2006-01-02 15:04:05.000Z07:00"
+// processLoggers are made once, so that all logs of a process share levels and files.
+var processLoggers struct {
+	sync.Once
+	*logging.Tree
+}
 
-// newLog logs to standard output, at BARNABAS_LOG_LEVEL or else at level.
+// newLog logs to standard output, at BARNABAS_LOG_LEVEL or else at the level of the first call.
 func newLog(level logrus.Level) *logrus.Entry {
-	log := logrus.New()
-	log.SetOutput(os.Stdout)
-	log.SetFormatter(&logrus.TextFormatter{FullTimestamp: true, TimestampFormat: logTimeFormat, DisableColors: true})
-	if name := os.Getenv("BARNABAS_LOG_LEVEL"); name == "" {
-		log.SetLevel(level)
-	} else if configured, err := logrus.ParseLevel(name); err == nil {
-		log.SetLevel(configured)
+	processLoggers.Do(func() {
+		processLoggers.Tree = logging.New(os.Stdout, level)
+		processLoggers.Configure(os.Getenv)
+	})
+	return processLoggers.Entry()
+}
+
+// newServerLog is newLog for a broker or ZooKeeper, which also writes the files of LOG_DIR.
+func newServerLog(kind serverKind) *logrus.Entry {
+	log := newLog(logrus.InfoLevel)
+	serverFiles.Do(func() {
+		processLoggers.OpenFiles(os.Getenv, kind == brokerKind)
+		if file := config.JavaProperty(config.ServerJavaOptions(), "log4j.configuration"); file != "" {
+			log.Warnf("The log4j config %s is not read; set LOG_DIR for log files and BARNABAS_LOG_LEVEL for levels", file)
+		}
+	})
+	return log
+}
+
+var serverFiles sync.Once
+
+// newContainerLog is newLog with the levels of the images' variables. The files of LOG_DIR are
+// opened later, when the process has become the owner of its data.
+func newContainerLog(prefix string) (*logrus.Entry, error) {
+	log := newLog(logrus.InfoLevel)
+	return log, processLoggers.SetImageLevels(prefix, os.Getenv)
+}
+
+// logFailure puts the error that ends a server into server.log: its stderr may be discarded.
+func logFailure(log *logrus.Entry, err error) error {
+	if err != nil && os.Getenv("LOG_DIR") != "" {
+		log.Errorf("Exiting after an error: %v", err)
 	}
-	return logrus.NewEntry(log)
+	return err
 }
 
 // runAsServer prepares the process of a server: it outlives the reader of its output, and stays
 // within its cgroup's memory. Tools do not call it, so that they end quietly in a pipe.
 func runAsServer(log *logrus.Entry) {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // child processes would inherit Ignore
-	log.Logger.SetOutput(dropWhenClosed{log.Logger.Out})
 	memlimit.Follow(log)
-}
-
-// dropWhenClosed discards writes to a closed pipe; logrus would report each one on stderr.
-type dropWhenClosed struct{ io.Writer }
-
-func (w dropWhenClosed) Write(p []byte) (int, error) {
-	n, err := w.Writer.Write(p)
-	if errors.Is(err, syscall.EPIPE) {
-		return len(p), nil
-	}
-	return n, err
 }
 
 // stopContext returns a context that ends on SIGINT, SIGTERM or SIGHUP (except under nohup), or when

@@ -129,7 +129,7 @@ func (l launch) background(self string, argv []string) error {
 		return err
 	}
 	signal.Ignore(syscall.SIGHUP) // inherited, as under nohup
-	cmd := &exec.Cmd{Path: self, Args: argv, Stdout: out, Stderr: out}
+	cmd := &exec.Cmd{Path: self, Args: argv, Stdout: out, Stderr: out, Env: append(os.Environ(), "LOG_DIR="+scriptLogDir())}
 	if err = cmd.Start(); err == nil {
 		_, err = fmt.Fprintln(pids, cmd.Process.Pid)
 	}

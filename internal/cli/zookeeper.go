@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/config"
+	"barnabas/internal/logging"
 	"barnabas/tools/native"
 	"barnabas/zkstate/embedded"
 )
@@ -34,21 +35,21 @@ func zookeeperCommand() *cli.Command {
 			if _, err := strconv.ParseUint(args[0], 10, 16); len(args) > 1 && (err != nil || len(args) > len(zooKeeperArguments)) {
 				return native.Refuse(c, fmt.Errorf("unexpected argument %.100q: expected one config file", args[1]), true)
 			}
-			log := newLog(logrus.InfoLevel).WithField("part", "zookeeper")
+			log := logging.Part(newServerLog(zooKeeperKind), "zookeeper")
 			options := zooKeeperOptions(log)
 			if c.Bool("alone") {
 				options = append(options, embedded.Alone())
 			}
 			cfg, err := zooKeeperConfig(args, options)
 			if err != nil {
-				return err
+				return logFailure(log, err)
 			}
 			cfg.Log = log
 			runAsServer(log)
 			log.Infof("Starting the embedded ZooKeeper of Barnabas %s", c.App.Version)
 			ctx, restore := stopContext()
 			defer restore()
-			return embedded.Serve(ctx, cfg)
+			return logFailure(log, embedded.Serve(ctx, cfg))
 		},
 	}
 }

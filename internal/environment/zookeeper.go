@@ -57,6 +57,7 @@ func ReadZooKeeper(h Host) (ZooKeeper, []string, error) {
 		key := cmp.Or(known[plain], zooKeeperAliases[plain])
 		isOff := value == "" || value == "no" || value == "false"
 		switch {
+		case strings.HasPrefix(name, "ZOOKEEPER_LOG4J_"): // read by package logging
 		case key != "" && strings.HasSuffix(name, "ENABLED"):
 			z.Keys[key] = strconv.FormatBool(isYes(value))
 		case key != "":

@@ -56,15 +56,16 @@ func parseLevels(list string) (map[string]logrus.Level, error) {
 	return levels, nil
 }
 
-// SetImageLevels applies KAFKA_LOG4J_ROOT_LOGLEVEL and KAFKA_LOG4J_LOGGERS.
-func (t *Tree) SetImageLevels(root, loggers string) error {
-	levels, err := parseLevels(root)
+// SetImageLevels applies PREFIX_LOG4J_ROOT_LOGLEVEL and PREFIX_LOG4J_LOGGERS.
+func (t *Tree) SetImageLevels(prefix string, getenv func(string) string) error {
+	root, loggers := prefix+"_LOG4J_ROOT_LOGLEVEL", prefix+"_LOG4J_LOGGERS"
+	levels, err := parseLevels(getenv(root))
 	if err != nil {
-		return fmt.Errorf("KAFKA_LOG4J_ROOT_LOGLEVEL: %w", err)
+		return fmt.Errorf("%s: %w", root, err)
 	}
-	named, err := parseLevels(loggers)
+	named, err := parseLevels(getenv(loggers))
 	if err != nil {
-		return fmt.Errorf("KAFKA_LOG4J_LOGGERS: %w", err)
+		return fmt.Errorf("%s: %w", loggers, err)
 	}
 	// Containers are awaited by the line "started", which a quiet root does not hide in cp-kafka.
 	_, kafkaSet := named["kafka"]
@@ -73,7 +74,7 @@ func (t *Tree) SetImageLevels(root, loggers string) error {
 		levels[Server] = logrus.InfoLevel
 	}
 	maps.Copy(levels, named)
-	t.setKnown("KAFKA_LOG4J_LOGGERS", levels)
+	t.setKnown(loggers, levels)
 	return nil
 }
 

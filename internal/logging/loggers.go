@@ -95,6 +95,9 @@ func (t *Tree) Entry() *logrus.Entry { return logrus.NewEntry(t.loggers[Server])
 
 // Of returns the Tree that log belongs to, or nil.
 func Of(log *logrus.Entry) *Tree {
+	if log == nil {
+		return nil
+	}
 	if s, ok := log.Logger.Formatter.(*sink); ok {
 		return s.tree
 	}

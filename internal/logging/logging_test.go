@@ -87,13 +87,13 @@ func TestImageLevels(t *testing.T) {
 		{"", `"kafka.controller=WARN,state.change.logger=INFO"`, logrus.InfoLevel, logrus.WarnLevel},
 	} {
 		tree := New(io.Discard, logrus.InfoLevel)
-		require.NoError(t, tree.SetImageLevels(c.root, c.loggers))
+		require.NoError(t, tree.SetImageLevels("KAFKA", env("KAFKA_LOG4J_ROOT_LOGLEVEL", c.root, "KAFKA_LOG4J_LOGGERS", c.loggers)))
 		assert.Equal(t, c.server, tree.Levels()[Server], c)
 		assert.Equal(t, c.controller, tree.Levels()[Controller], c)
 	}
 	tree := New(io.Discard, logrus.InfoLevel)
-	assert.ErrorContains(t, tree.SetImageLevels("LOUD", ""), `KAFKA_LOG4J_ROOT_LOGLEVEL: "LOUD" is not a log level`)
-	assert.ErrorContains(t, tree.SetImageLevels("", "kafka.controller"), "KAFKA_LOG4J_LOGGERS")
+	assert.ErrorContains(t, tree.SetImageLevels("KAFKA", env("KAFKA_LOG4J_ROOT_LOGLEVEL", "LOUD")), `KAFKA_LOG4J_ROOT_LOGLEVEL: "LOUD" is not a log level`)
+	assert.ErrorContains(t, tree.SetImageLevels("KAFKA", env("KAFKA_LOG4J_LOGGERS", "kafka.controller")), "KAFKA_LOG4J_LOGGERS")
 }
 
 func TestFormats(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"barnabas/broker/peer"
 	"barnabas/config"
+	"barnabas/internal/logging"
 	"barnabas/internal/webconsole"
 	"barnabas/tools/console"
 )
@@ -49,7 +50,7 @@ func (n *Node) serveConsole(v *config.Values, users console.Users) error {
 	}
 	n.console, err = webconsole.Serve(console.Config{
 		Listener: listener, Bootstrap: server, Users: users, Ready: n.ready,
-		Version: n.opts.Version, Log: n.log.WithField("part", "console"),
+		Version: n.opts.Version, Log: logging.Part(n.log, "console"),
 	}, client)
 	if err != nil {
 		return fmt.Errorf("barnabas.console.listener %s: %w", listener, err)

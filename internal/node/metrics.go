@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"barnabas/broker/metrics"
+	"barnabas/internal/logging"
 )
 
 // serveMetrics serves the broker's and the controller's metrics, unless the endpoint has no address.
@@ -25,7 +26,7 @@ func (n *Node) serveMetrics(endpoint metricsEndpoint) error {
 		elections.Collect(s, time.Now(), &metrics.ElectionTime, &metrics.ElectionTimeCount)
 	})
 	var err error
-	if n.metrics, err = metrics.Serve(address, r, n.log.WithField("part", "metrics")); err != nil {
+	if n.metrics, err = metrics.Serve(address, r, logging.Part(n.log, "metrics")); err != nil {
 		return fmt.Errorf("%s %s: %w", endpoint.origin, address, err)
 	}
 	n.serveProbes()

@@ -15,6 +15,7 @@ import (
 	"barnabas/broker/metrics"
 	"barnabas/config"
 	"barnabas/controller"
+	"barnabas/internal/logging"
 	"barnabas/internal/webconsole"
 	"barnabas/tools/console"
 	"barnabas/zkstate"
@@ -89,7 +90,7 @@ func (n *Node) start(v *config.Values, users console.Users) error {
 		events.Close()
 		return err
 	}
-	n.sender = newControllerSender(n.broker.ID(), v.Millis("controller.socket.timeout.ms"), n.broker.ControlPlane(), n.log.WithField("part", "controller"))
+	n.sender = newControllerSender(n.broker.ID(), v.Millis("controller.socket.timeout.ms"), n.broker.ControlPlane(), logging.Part(n.log, "controller"))
 	n.controller, err = controller.New(controller.Config{
 		BrokerID:          n.broker.ID(),
 		IBP:               v.ProtocolVersion("inter.broker.protocol.version").String(),
@@ -100,7 +101,7 @@ func (n *Node) start(v *config.Values, users console.Users) error {
 		AutoRebalance:     v.Bool("auto.leader.rebalance.enable"),
 		RebalanceInterval: time.Duration(v.Int("leader.imbalance.check.interval.seconds")) * time.Second,
 		RebalancePercent:  int(v.Int("leader.imbalance.per.broker.percentage")),
-		Log:               n.log.WithField("part", "controller"),
+		Log:               logging.Part(n.log, "controller"),
 	}, n.zk, n.sender)
 	if err == nil {
 		n.controller.Start()

@@ -6,6 +6,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/config"
+	"barnabas/internal/logging"
 	"barnabas/tools/zkaccess"
 	"barnabas/zkstate"
 )
@@ -40,6 +41,6 @@ func ZooKeeperConfig(v *config.Values, log *logrus.Entry) (zkstate.Config, error
 		MaxInFlight:    int(v.Int("zookeeper.max.in.flight.requests")),
 		MaxPacketBytes: maxPacket,
 		SecureACLs:     v.Bool("zookeeper.set.acl"),
-		Log:            log.WithField("part", "zookeeper"),
+		Log:            logging.Part(log, "zookeeper"),
 	}, nil
 }
