@@ -19,9 +19,9 @@ import (
 
 var parameterValue = regexp.MustCompile(`=[^&#]*|#.*`)
 
-// crawl opens the start pages and, of all that they lead to, one per path and set of parameter
+// visitPages opens the start pages and, of all that they lead to, one per path and set of parameter
 // names, up to two. It checks the downloads that it finds.
-func crawl(b *tab, base string, start []string, visit func(address string)) {
+func visitPages(b *tab, base string, start []string, visit func(address string)) {
 	seen := map[string]bool{}
 	for _, address := range start {
 		seen[parameterValue.ReplaceAllString(address, "")] = true
@@ -100,7 +100,7 @@ func TestMarkupAndFormulasStayText(t *testing.T) {
 		"/", "/topic?name=marked", "/group?name=" + url.QueryEscape(markup("group")),
 		"/topics?q=" + url.QueryEscape(markup("search")), "/switch?cluster=" + url.QueryEscape(markup("missing")),
 	}
-	crawl(b, p.URL, start, func(address string) {
+	visitPages(b, p.URL, start, func(address string) {
 		assert.Zero(t, eval[int](b, `document.querySelectorAll("[data-injected]").length`), address)
 		text.WriteString(eval[string](b, "document.body.textContent"))
 	})

@@ -65,7 +65,7 @@ func TestEveryPageFitsAPhone(t *testing.T) {
 	b.open(p.URL)
 	b.waitFor(`/^[1-9].*\/s$/.test(document.querySelector('[data-testid="message-rate"]').innerText)`)
 	start := []string{"/topic?name=shop.orders", "/group?name=shop.invoicing", "/zookeeper/tree", "/zookeeper/tree?path=/brokers/topics/shop.orders", "/"}
-	crawl(b, p.URL, start, func(address string) {
+	visitPages(b, p.URL, start, func(address string) {
 		b.screenshot("page" + strings.NewReplacer("?", "-", "&", "-").Replace(parameterValue.ReplaceAllString(address, "")))
 	})
 }

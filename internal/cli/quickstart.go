@@ -132,6 +132,7 @@ func (q quickstart) brokerConfig(id int) map[string]string {
 	}
 	if id == 1 && q.consolePort != 0 {
 		configs["barnabas.console.listener"] = loopback(q.consolePort)
+		configs["barnabas.console.cluster.name"] = "quickstart"
 	}
 	return configs
 }

@@ -15,7 +15,7 @@ import (
 	"barnabas/admin/cluster"
 )
 
-// page is one page: where it is, what is asked for it, and which parts of it are alive.
+// page is one page: its path, its template, its data and its live regions.
 type page struct {
 	path     string
 	title    string
@@ -23,9 +23,9 @@ type page struct {
 	under    string        // the path of the entry in the navigation that it belongs to; its own where it has one
 	entry    bool          // has an entry in the navigation
 	live     []string      // regions that are sent when they change
-	pace     time.Duration // how often a watched page is looked at again; 0: it stands still
+	pace     time.Duration // how often the live regions are updated; 0: never
 	data     func(ctx context.Context, c *Console, q question) (any, error)
-	needs    func(who user) bool // who may see it; nil: everybody
+	needs    func(who user) bool // the access that it requires; nil: none
 	download func(c *Console, w http.ResponseWriter, q question, data any) bool
 }
 
@@ -43,7 +43,7 @@ func allPages() []page {
 	}
 }
 
-// question is what a page is asked for.
+// question is a request for a page.
 type question struct {
 	path   string
 	values url.Values
@@ -51,7 +51,7 @@ type question struct {
 	again  bool // for the live regions of a page that is shown already
 }
 
-// key is the same for those who would see the same.
+// key is equal for requests that get the same page.
 func (q question) key() string {
 	return fmt.Sprint(q.path, "?", q.values.Encode(), " ", q.who.acts, q.who.records)
 }
@@ -107,7 +107,7 @@ func (f frame) MayAct() bool { return f.Who.acts }
 // MayReadRecords tells whether links to records make sense.
 func (f frame) MayReadRecords() bool { return f.Who.records }
 
-// UserName is who signed in.
+// UserName is the name of the signed-in user.
 func (f frame) UserName() string { return f.Who.name }
 
 func (c *Console) servePage(w http.ResponseWriter, r *http.Request, who user) {
@@ -143,7 +143,7 @@ func statusOf(err error) int {
 	return http.StatusBadGateway
 }
 
-// badQuestion is an address that makes no sense.
+// badQuestion is an invalid request parameter.
 type badQuestion struct{ reason string }
 
 func (e *badQuestion) Error() string { return e.reason }
@@ -194,7 +194,7 @@ func (c *Console) regions(ctx context.Context, p page, q question) (map[string]s
 	return regions, nil
 }
 
-// serveFault is a page that says why there is none.
+// serveFault serves an error page.
 func (c *Console) serveFault(w http.ResponseWriter, q question, code int, err error) {
 	p := page{file: "fault.html", title: http.StatusText(code)}
 	c.write(w, code, p.file, "layout", c.frame(p, q, struct {

@@ -16,27 +16,28 @@ import (
 	"github.com/sirupsen/logrus"
 )
 
-// Who may do what:
+// Access rules:
 //
-//   - With users, everybody says who he is (Basic authentication): viewers read, operators act too.
-//   - Without users, and bound to a loopback address, whoever is on this machine may act. Requests have to name it by a loopback name, or any page of the web could have its own name resolved to
-//     127.0.0.1 and read along.
-//     A request that came through a proxy is from another machine, and has the rights below.
-//   - Without users and bound to anything else, nobody may act and nobody reads records; the rest can be read.
+//   - With users, every request needs Basic authentication. Viewers read, and operators also act.
+//   - Without users, on a loopback address, local requests have full access. Their Host must be a
+//     loopback name, or a web page could resolve its own name to 127.0.0.1 and read the console.
+//     A request that came through a proxy is not local.
+//   - All other requests are read-only and see no records.
 //
-// A request that changes something comes from a page of this console: browsers say where from (Sec-Fetch-Site, Origin), and it has to carry the token of its user, which only those pages hold.
+// A request that changes something must come from a page of this console (Sec-Fetch-Site, Origin),
+// and carry the token that those pages hold for its user and cluster.
 
-// user is who asks.
+// user is the sender of a request.
 type user struct {
-	name    string // "" where nobody is asked
+	name    string // "" without authentication
 	acts    bool
-	records bool // may read what records say
+	records bool // may read records, ACLs and znodes
 }
 
-// handlerFunc answers somebody who may ask.
+// handlerFunc serves an admitted request.
 type handlerFunc func(w http.ResponseWriter, r *http.Request, who user)
 
-// guard decides who asks, and what he may.
+// guard authenticates requests and applies the access rules.
 type guard struct {
 	users  Users
 	local  bool // bound to a loopback address
@@ -56,7 +57,7 @@ func isLoopback(addr net.Addr) bool {
 	return ok && tcp.IP.IsLoopback()
 }
 
-// String says who may do what.
+// String describes the access rules in force.
 func (g guard) String() string {
 	switch {
 	case g.users != nil:
@@ -67,7 +68,7 @@ func (g guard) String() string {
 	return "read-only and hides records, because it is reachable from other hosts and has no users (barnabas.console.users)"
 }
 
-// who tells who asks; it answers the request itself when he may not.
+// who authenticates a request, and responds itself if it refuses it.
 func (g guard) who(w http.ResponseWriter, r *http.Request) (user, bool) {
 	if g.users == nil {
 		if g.local && !namesLoopback(r.Host) {
@@ -126,7 +127,7 @@ func namesLoopback(host string) bool {
 	return err == nil && addr.IsLoopback() || strings.EqualFold(host, "localhost")
 }
 
-// reading lets in who may read.
+// reading requires read access.
 func (g *guard) reading(serve handlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if who, ok := g.who(w, r); ok {
@@ -135,7 +136,7 @@ func (g *guard) reading(serve handlerFunc) http.Handler {
 	})
 }
 
-// acting lets in who may act, from a page of this console where it is to change something.
+// acting requires write access and, for a POST, a form of this console.
 func (g *guard) acting(serve handlerFunc) http.Handler {
 	return g.reading(func(w http.ResponseWriter, r *http.Request, who user) {
 		if !who.acts {
@@ -173,7 +174,7 @@ func (g *guard) token(who user) string {
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
 }
 
-// protected puts limits and headers around all answers: nothing but what this server itself sends is loaded, run or framed.
+// protected adds limits and security headers: pages load only this server's files and cannot be framed.
 func protected(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()

@@ -60,17 +60,17 @@ type Server struct {
 }
 
 const (
-	headerTime  = 5 * time.Second  // to send a request's header in
-	bodyTime    = 30 * time.Second // to send the whole request in; longer than askTime, since what is being answered ends with it
-	answerTime  = time.Minute      // to take an answer in; streams set their own
-	askTime     = 20 * time.Second // that a page may ask brokers for
+	headerTime  = 5 * time.Second  // to read a request's header
+	bodyTime    = 30 * time.Second // to read a whole request; longer than askTime, since it also ends the handler
+	answerTime  = time.Minute      // to write a response; streams set their own
+	askTime     = 20 * time.Second // for a page's requests to brokers
 	idleTime    = 2 * time.Minute
 	closeTime   = time.Second
 	maxHeader   = 32 << 10
 	maxBody     = 1 << 20
 	maxURL      = 8 << 10
-	connections = 256 // at a time; whoever comes then waits. The broker's own connections and files need descriptors, too
-	asksAtOnce  = 64  // requests under way, besides streams
+	connections = 256 // further ones wait: a broker shares its file descriptors with its console
+	asksAtOnce  = 64  // concurrent requests per cluster, besides streams
 	scansAtOnce = 2   // each holds up to scanBytes
 )
 
@@ -280,7 +280,7 @@ func (c *Console) close() {
 	c.data.close() // last: it releases the directory to the next console
 }
 
-// handler is everything that is served. What has no path of its own is not found, and no path is a prefix.
+// handler serves one cluster. Only /static/ is a prefix; other unknown paths are not found.
 func (c *Console) handler() http.Handler {
 	paths := http.NewServeMux()
 	paths.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { plain(w, http.StatusOK, "ok") })
@@ -306,7 +306,7 @@ func (c *Console) handler() http.Handler {
 	return protected(paths)
 }
 
-// limited gives a request its time and its place among those under way.
+// limited applies the timeout and the limit on concurrent requests.
 func (c *Console) limited(serve handlerFunc) handlerFunc {
 	return func(w http.ResponseWriter, r *http.Request, who user) {
 		select {
