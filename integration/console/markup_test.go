@@ -17,14 +17,17 @@ import (
 	"barnabas/zkstate/zktest"
 )
 
-var parameterValue = regexp.MustCompile(`=[^&#]*|#.*`)
+var (
+	parameterValue = regexp.MustCompile(`=[^&#]*|#.*`)
+	sameTemplate   = regexp.MustCompile(`[?&](range|sort|chip|page|kind|partition|setting|cluster)=`)
+)
 
 // visitPages opens the start pages and, of all that they lead to, one per path and set of parameter
-// names, up to two. It checks the downloads that it finds.
+// names. Sorted and filtered variants are left out. It checks the downloads that it finds.
 func visitPages(b *tab, base string, start []string, visit func(address string)) {
-	seen := map[string]bool{}
+	seen, seenPaths := map[string]bool{}, map[string]bool{}
 	for _, address := range start {
-		seen[parameterValue.ReplaceAllString(address, "")] = true
+		seen[parameterValue.ReplaceAllString(address, "")], seenPaths[strings.Split(address, "?")[0]] = true, true
 	}
 	for queue := start; len(queue) > 0; queue = queue[1:] {
 		if !isPage(b.t, base+queue[0]) {
@@ -32,11 +35,14 @@ func visitPages(b *tab, base string, start []string, visit func(address string))
 		}
 		b.open(base + queue[0])
 		b.waitFor(`document.body.dataset.live !== "waiting"`)
+		b.t.Log(queue[0])
 		visit(queue[0])
 		for _, address := range eval[[]string](b, `[...document.querySelectorAll('a[href^="/"]')].map(a => a.getAttribute("href"))`) {
 			kind := parameterValue.ReplaceAllString(address, "")
-			if !seen[kind] && (strings.Count(kind, "&") < 2 || strings.Contains(address, "csv")) {
-				seen[kind] = true
+			path, _, _ := strings.Cut(kind, "?")
+			isVariant := seenPaths[path] && sameTemplate.MatchString(address) && !strings.Contains(address, "csv")
+			if !seen[kind] && !isVariant {
+				seen[kind], seenPaths[path] = true, true
 				queue = append(queue, address)
 			}
 		}
