@@ -49,7 +49,7 @@ func (c *Console) summary(ctx context.Context) clusterRow {
 	}
 	if err != nil {
 		if row.Sentence = err.Error(); cluster.IsUnreachable(err) {
-			row.Status = "unreachable"
+			row.Status, row.Sentence = "unreachable", "No broker responded: "+row.Sentence+"."
 		}
 		return row
 	}

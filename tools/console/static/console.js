@@ -20,9 +20,9 @@ window.barnabas = { url: (path) => document.body.dataset.prefix + path };
     const after = new Map([...fresh.content.querySelectorAll("tr[id]")].map((row) => [row.id, row]));
     const sameRows = before.length > 0 && before.length === after.size && [...before].every((row, i) => row.id === [...after.keys()][i]);
     if (!sameRows || region.dataset.whole !== outside(fresh.content)) {
-      const old = new Map([...before].map((row) => [row.id, row.outerHTML]));
+      const old = new Map([...before].map((row) => [row.id, state(row)]));
       region.replaceChildren(fresh.content);
-      for (const row of region.querySelectorAll("tr[id]")) if (old.has(row.id) && old.get(row.id) !== row.outerHTML) mark(row);
+      for (const row of region.querySelectorAll("tr[id]")) if (old.has(row.id) && old.get(row.id) !== state(row)) mark(row);
       region.dataset.whole = outside(region);
       addCopyButtons(region);
       return;
@@ -31,7 +31,7 @@ window.barnabas = { url: (path) => document.body.dataset.prefix + path };
       const next = after.get(row.id);
       if (!row.isEqualNode(next)) {
         row.replaceWith(next);
-        mark(next);
+        if (state(row) !== state(next)) mark(next);
       }
     }
   }
@@ -43,6 +43,11 @@ window.barnabas = { url: (path) => document.body.dataset.prefix + path };
     const box = document.createElement("div");
     box.append(...copy.childNodes);
     return box.innerHTML.replace(/\s+/g, " ");
+  }
+
+  // A row is highlighted when its state changes, not its figures, which change all the time.
+  function state(row) {
+    return [...row.querySelectorAll(".tag, .replica, .bad, .warn")].map((part) => part.className).join();
   }
 
   function mark(row) {
