@@ -326,6 +326,12 @@ func userCommands(p *previewer, listener, name string) {
 }
 
 func brokerCommands(p *previewer) {
+	for name, warned := range map[string]bool{"log.retention.ms": false, "log.retension.ms": true} {
+		form := hiddenInputs(p.request("/do/create-topic", nil))
+		form.Set("setting", name)
+		form.Set("value", "-1")
+		assert.Equal(p, warned, strings.Contains(p.request("/do/broker-config", form), "do not list this config"), name)
+	}
 	for _, change := range []struct {
 		broker, name, value, want string
 		source                    kmsg.ConfigSource

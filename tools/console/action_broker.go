@@ -156,8 +156,22 @@ func previewBrokerConfig(ctx context.Context, c *Console, in url.Values) (*previ
 	if p.Warnings = brokerConfigWarnings(b, value); listenerConfig.MatchString(b.name) {
 		p.Warnings = append(p.Warnings, "A wrong value can lock out clients, the other brokers and this console. It also applies after a restart, and may then have to be removed with kafka-configs.sh --zookeeper.")
 		p.Type = c.Name
+	} else if b.now.Name == "" && !c.knowsConfig(ctx, b) {
+		p.Warnings = append(p.Warnings, "The brokers do not list this config. They store a misspelt name and ignore it.")
 	}
 	return p, nil
+}
+
+// knowsConfig asks one broker, since the cluster-wide defaults list only what is set.
+func (c *Console) knowsConfig(ctx context.Context, b brokerChange) bool {
+	if strings.Contains(b.name, ".replication.throttled.rate") || b.name == cluster.LogDirThrottleRate { // listed only when set
+		return true
+	}
+	if len(b.snapshot.Brokers) == 0 {
+		return false
+	}
+	settings, _ := c.Cluster.BrokerConfig(ctx, b.snapshot.Brokers[0].ID)
+	return slices.ContainsFunc(settings, func(s cluster.DescribedSetting) bool { return s.Name == b.name })
 }
 
 // brokerConfigWarnings judges a broker config as the default of the topics' config.
