@@ -95,6 +95,7 @@ var mayImport = map[string][]string{
 	"internal/zkgroups":     {"admin/cluster", "admin/plan", "zkstate"},
 	"internal/memlimit":     {},
 	"internal/examples/...": {},
+	"packaging":             {"internal/cli"},
 	"integration/...":       {"..."},
 	".":                     {"internal/cli"},
 }
