@@ -156,6 +156,7 @@ func TestReadLastNightsLagAfterARestart(t *testing.T) {
 	b.follow(id("range-24h"))
 	b.waitFor(`"ready" in charts.dataset && document.querySelectorAll("#charts canvas").length === 3`)
 	b.waitText(id("lag-chart"), "peak 420\u202f000 at "+peak.UTC().Format("Jan 2 15:04"))
+	b.with("main", "scrollTo(0, 0)")
 	b.screenshot("group")
 	// mouse sends an event at a part of the chart's width.
 	mouse := func(kind string, part float64) {

@@ -7,8 +7,13 @@ groups:
       id: 1
       host: 127.0.0.1
       port: PORT
+    offset_storage: kafka
     lag: 3
     lag_unknown_partitions: 0
+    lag_seconds: SECONDS
+    status: no_members
+    reason: no members
+    catch_up_seconds: null
     members: []
     partitions:
       - topic: orders
@@ -25,8 +30,13 @@ groups:
     state: ""
     assignment_strategy: ""
     coordinator: null
+    offset_storage: kafka
     lag: null
     lag_unknown_partitions: null
+    lag_seconds: null
+    status: unknown
+    reason: 'unknown: group nope does not exist'
+    catch_up_seconds: null
     members: []
     partitions: []
     error: group nope does not exist

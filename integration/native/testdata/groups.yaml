@@ -7,5 +7,8 @@ groups:
     topics: 1
     lag: 3
     lag_unknown_partitions: 0
+    status: no_members
+    reason: no members
+    catch_up_seconds: null
     error: null
 incomplete: null
