@@ -18,8 +18,8 @@ import (
 	"barnabas/zkstate/zktest"
 )
 
-// crawl is a throttle, in MB/s, at which a filled topic's reassignment does not end during a test.
-const crawl = "0.001"
+// slowRate is a throttle, in MB/s, at which a filled topic's reassignment does not end during a test.
+const slowRate = "0.001"
 
 // filledTopic creates a topic with three partitions of 12 MB. A throttled replica still gets a
 // fetch of 1 MB per quota window, so it needs minutes to catch up.
@@ -103,7 +103,7 @@ func TestDrainABrokerUnderLoadAndRollItBack(t *testing.T) {
 	b.follow(id("new-plan"))
 	b.screenshot("planner")
 	planIn(b, url, "drain", "brokers", "3", "topics", "drained")
-	b.fill(id("field-throttle"), crawl)
+	b.fill(id("field-throttle"), slowRate)
 	b.fill(id("field-batch"), "1")
 	b.follow(id("update"))
 	assert.Equal(t, "2", b.text(id("copies")))
@@ -187,7 +187,7 @@ func TestAPlanSurvivesAKilledConsole(t *testing.T) {
 	b, p := newTab(t), startConsole(t, c)
 	start := func() {
 		planIn(b, p.URL, "rf", "factor", "3", "topics", "survivor")
-		b.fill(id("field-throttle"), crawl)
+		b.fill(id("field-throttle"), slowRate)
 		b.fill(id("field-batch"), "2")
 		b.follow(id("do"))
 		b.waitText("main table", "copying")
@@ -226,7 +226,7 @@ func TestAPlanRunsOnApacheKafka(t *testing.T) {
 	c.WaitTogether(t)
 	b := newTab(t)
 	planIn(b, startConsole(t, c).URL, "drain", "brokers", "1")
-	b.fill(id("field-throttle"), crawl)
+	b.fill(id("field-throttle"), slowRate)
 	b.follow(id("do"))
 	b.waitText("main table", "copying")
 	assert.Contains(t, throttlesOf(t, a, "on-kafka"), "1 "+admin.LeaderThrottleRate+"=1000")

@@ -207,9 +207,12 @@ func previewACLs(ctx context.Context, c *Console, in url.Values, adding bool) (*
 	if len(change.bindings) == 0 {
 		return nil, errors.New(nothing)
 	}
-	p := &preview{Sentence: plural(len(change.bindings), "ACL") + " would be " + verb + ".", Heading: []string{"Resource", "Pattern", "Principal", "Host", "Permission", "Operation"}, Commands: change.commands(c, adding)}
+	p := &preview{Sentence: plural(len(change.bindings), "ACL") + " would be " + verb + ".", Heading: []string{"Operation", "Principal", "Resource", "Host"}, Commands: change.commands(c, adding)}
 	for _, b := range change.bindings {
-		p.Rows = append(p.Rows, []string{change.resource.word + " " + b.Name, strings.ToLower(b.Type.String()), b.Principal, b.Host, acl.Word(b.Permission.String()), acl.Word(b.Operation.String())})
+		p.Rows = append(p.Rows, []string{
+			acl.Word(b.Permission.String()) + " " + acl.Word(b.Operation.String()), b.Principal,
+			change.resource.word + " " + b.Name + " (" + strings.ToLower(b.Type.String()) + ")", b.Host,
+		})
 	}
 	var lockOut bool
 	if p.Warnings, lockOut = change.warnings(existing, adding); lockOut {
