@@ -127,7 +127,7 @@ func toolPath(t *testing.T) string {
 	if os.Getenv("BARNABAS_JAVA_TOOLS") == "1" {
 		for name, class := range map[string]string{
 			"topics": "org.apache.kafka.tools.TopicCommand", "configs": "kafka.admin.ConfigCommand", "acls": "kafka.admin.AclCommand",
-			"leader-election": "org.apache.kafka.tools.LeaderElectionCommand", "consumer-groups": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
+			"leader-election": "org.apache.kafka.tools.LeaderElectionCommand", "consumer-groups": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand --timeout 60000",
 			"reassign-partitions": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
 		} {
 			script := fmt.Sprintf("#!/bin/sh\nexec %s -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp '%s/*' %s \"$@\"\n", lane.Java(t), lane.KafkaJars(t, "3.9.1"), class)
