@@ -127,7 +127,7 @@ func toolPath(t *testing.T) string {
 	if os.Getenv("BARNABAS_JAVA_TOOLS") == "1" {
 		for name, class := range map[string]string{
 			"topics": "org.apache.kafka.tools.TopicCommand", "configs": "kafka.admin.ConfigCommand", "acls": "kafka.admin.AclCommand",
-			"leader-election": "org.apache.kafka.tools.LeaderElectionCommand", "consumer-groups": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
+			"leader-election": "org.apache.kafka.tools.LeaderElectionCommand", "consumer-groups": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand --timeout 60000",
 			"reassign-partitions": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
 		} {
 			script := fmt.Sprintf("#!/bin/sh\nexec %s -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp '%s/*' %s \"$@\"\n", lane.Java(t), lane.KafkaJars(t, "3.9.1"), class)
@@ -326,6 +326,12 @@ func userCommands(p *previewer, listener, name string) {
 }
 
 func brokerCommands(p *previewer) {
+	for name, warned := range map[string]bool{"log.retention.ms": false, "log.retension.ms": true} {
+		form := hiddenInputs(p.request("/do/create-topic", nil))
+		form.Set("setting", name)
+		form.Set("value", "-1")
+		assert.Equal(p, warned, strings.Contains(p.request("/do/broker-config", form), "do not list this config"), name)
+	}
 	for _, change := range []struct {
 		broker, name, value, want string
 		source                    kmsg.ConfigSource
