@@ -31,7 +31,7 @@ var mayImport = map[string][]string{
 	"admin":            {"zkstate", "config", "config/secret", "broker/acl", "internal/logging"},
 	"admin/plan":       {},
 	"admin/cluster":    {"admin", "admin/plan", "broker/acl"},
-	"admin/health":     {"admin/cluster", "admin/plan"},
+	"admin/health":     {"admin/cluster", "admin/plan", "internal/lag"},
 
 	"broker/acl":         {},
 	"broker/token":       {"broker/acl"},
@@ -66,8 +66,8 @@ var mayImport = map[string][]string{
 	"controller": {"zkstate", "config", "admin", "broker/wire", "broker/peer", "internal/logging"},
 
 	"tools":             {"tools/internal/...", "tools/spelling", "admin/plan", "zkstate"},
-	"tools/native":      {"tools", "tools/spelling", "tools/znode", "tools/logdir", "tools/dumplog", "admin", "admin/cluster", "admin/health", "admin/plan", "broker/acl", "broker/commitlog", "broker/record", "zkstate", "textfile"},
-	"tools/console":     {"tools/native", "admin", "broker/acl", "admin/cluster", "admin/health", "admin/plan", "textfile"}, // serves the native tools' documents
+	"tools/native":      {"internal/lag", "internal/zkgroups", "internal/clusterfile", "tools", "tools/spelling", "tools/znode", "tools/logdir", "tools/dumplog", "admin", "admin/cluster", "admin/health", "admin/plan", "broker/acl", "broker/commitlog", "broker/record", "zkstate", "textfile"},
+	"tools/console":     {"tools/console/internal/...", "internal/history", "internal/lag", "internal/zkgroups", "tools/native", "admin", "broker/acl", "admin/cluster", "admin/health", "admin/plan", "textfile", "broker/vfs", "zkstate", "tools/znode", "config", "internal/clusterfile"}, // serves the native tools' documents
 	"tools/znode":       {"zkstate"},
 	"tools/logdir":      {"broker/vfs", "broker/commitlog"},
 	"tools/spelling":    {},
@@ -77,19 +77,25 @@ var mayImport = map[string][]string{
 	"tools/zkaccess":    {"config", "ssl", "kerberos", "zkstate/sasl"},
 	"tools/zkshell":     {"tools/options", "tools/zkaccess", "zkstate/embedded/client", "zkstate/embedded/proto", "textfile"}, // a shell needs what the common library leaves out
 
+	"tools/console/internal/runner": {"admin/plan"},
+
 	"tools/internal/...":       {"broker/wire", "broker/acl", "broker/record", "zkstate", "config", "config/secret", "admin", "admin/plan", "admin/cluster", "tools/internal/cli", "tools/internal/connect", "tools/options", "tools/subcommands", "tools/spelling", "tools/zkaccess", "textfile"},
 	"tools/internal/elections": {"zkstate", "admin/plan", "admin/cluster", "tools/internal/cli", "tools/internal/connect", "tools/internal/reassign", "tools/options", "textfile"},
 	"tools/internal/connect":   {"broker/auth", "ssl", "kerberos", "oauth", "zkstate", "config", "config/secret", "textfile", "admin", "tools/internal/cli", "tools/subcommands", "tools/zkaccess"},
 	"tools/internal/cli":       {"config", "admin/plan", "admin/cluster", "tools/options", "textfile"},
 	"tools/internal/tooltest":  {"tools/options"},
 
-	"internal/cli":          {"internal/node", "internal/watchdog", "internal/webconsole", "internal/memlimit", "config", "tools", "tools/console", "tools/dumplog", "tools/native", "tools/zkshell", "zkstate/embedded", "internal/container", "internal/environment", "zkstate", "internal/logging"},
+	"internal/cli":          {"internal/node", "internal/watchdog", "internal/webconsole", "internal/memlimit", "config", "tools", "tools/console", "tools/dumplog", "tools/native", "tools/zkshell", "zkstate/embedded", "internal/container", "internal/environment", "zkstate", "internal/logging", "internal/clusterfile"},
 	"internal/node":         {"internal/webconsole", "broker", "broker/metrics", "broker/peer", "config", "controller", "tools/console", "tools/zkaccess", "textfile", "zkstate", "internal/logging"},
 	"internal/container":    {"internal/environment", "admin", "config", "textfile", "zkstate"},
 	"internal/environment":  {"config", "textfile"},
 	"internal/watchdog":     {"internal/node", "config", "zkstate"},
-	"internal/webconsole":   {"admin/cluster", "tools/console"},
+	"internal/webconsole":   {"admin/cluster", "tools/console", "tools", "tools/zkaccess", "zkstate", "textfile", "internal/clusterfile"},
 	"internal/logging":      {},
+	"internal/clusterfile":  {"textfile", "tools/spelling"},
+	"internal/history":      {},
+	"internal/lag":          {"admin/cluster", "admin/plan"},
+	"internal/zkgroups":     {"admin/cluster", "admin/plan", "zkstate"},
 	"internal/memlimit":     {},
 	"internal/examples/...": {},
 	"packaging":             {"internal/cli"},
@@ -107,7 +113,7 @@ var oneDoor = map[string]struct {
 	"github.com/jcmturner/gokrb5/v8/messages":        {[]string{"kerberos"}, "what strangers may have made reaches the library only through guarded"},
 	"github.com/jcmturner/gokrb5/v8/client":          {[]string{"kerberos"}, "tickets are kept in one place"},
 	"go.etcd.io/raft/v3":                             {[]string{"zkstate/embedded/quorum"}, "only an ensemble replicates by Raft"},
-	"go.etcd.io/bbolt":                               {[]string{"zkstate/embedded"}, "only the embedded ZooKeeper keeps a database"},
+	"go.etcd.io/bbolt":                               {[]string{"zkstate/embedded", "internal/history"}, "only the embedded ZooKeeper and the console's history keep a database"},
 	"net/http":                                       {[]string{"broker/metrics", "tools/console", "oauth"}, "the broker speaks Kafka's protocol; what it counts, the pages for people, and who issues bearer tokens are asked over HTTP"},
 }
 

@@ -15,7 +15,7 @@ import (
 	"barnabas/admin/cluster"
 )
 
-// page is one page: where it is, what is asked for it, and which parts of it are alive.
+// page is one page: its path, its template, its data and its live regions.
 type page struct {
 	path     string
 	title    string
@@ -23,9 +23,9 @@ type page struct {
 	under    string        // the path of the entry in the navigation that it belongs to; its own where it has one
 	entry    bool          // has an entry in the navigation
 	live     []string      // regions that are sent when they change
-	pace     time.Duration // how often a watched page is looked at again; 0: it stands still
+	pace     time.Duration // how often the live regions are updated; 0: never
 	data     func(ctx context.Context, c *Console, q question) (any, error)
-	needs    func(who user) bool // who may see it; nil: everybody
+	needs    func(who user) bool // the access that it requires; nil: none
 	download func(c *Console, w http.ResponseWriter, q question, data any) bool
 }
 
@@ -35,14 +35,15 @@ func allPages() []page {
 		overviewPage(),
 		brokersPage(), brokerPage(),
 		topicsPage(), topicPage(), topicConfigPage(), topicGroupsPage(), topicMessagesPage(),
-		groupsPage(), groupPage(),
-		movesPage(),
+		groupsPage(), groupPage(), historyPage(),
+		movesPage(), newPlanPage(), planPreviewPage(), planPage(),
 		accessPage(),
+		zooKeeperPage(), znodePage(), clustersPage(),
 		doctorPage(),
 	}
 }
 
-// question is what a page is asked for.
+// question is a request for a page.
 type question struct {
 	path   string
 	values url.Values
@@ -50,7 +51,7 @@ type question struct {
 	again  bool // for the live regions of a page that is shown already
 }
 
-// key is the same for those who would see the same.
+// key is equal for requests that get the same page.
 func (q question) key() string {
 	return fmt.Sprint(q.path, "?", q.values.Encode(), " ", q.who.acts, q.who.records)
 }
@@ -64,7 +65,6 @@ type frame struct {
 	Title   string
 	Path    string
 	Under   string
-	Search  string // what is searched for, where the page can be searched
 	Entries []entry
 	Who     user
 	Access  string
@@ -72,6 +72,11 @@ type frame struct {
 	Version string
 	Data    any
 	Taken   time.Time
+
+	Cluster   string   // its name
+	Clusters  []string // the names of all
+	Prefix    string   // for scripts; templates do not need it
+	DataFault error    // why history and plans are not stored
 }
 
 type entry struct {
@@ -80,7 +85,11 @@ type entry struct {
 }
 
 func (c *Console) frame(p page, q question, data any) frame {
-	f := frame{Page: p.file, Title: p.title, Path: q.path, Under: p.under, Search: q.get("q"), Who: q.who, Access: c.guard.String(), Live: p.pace > 0, Version: c.Version, Data: data, Taken: time.Now()}
+	f := frame{Page: p.file, Title: p.title, Path: q.path, Under: p.under, Who: q.who, Access: c.guard.String(), Live: p.pace > 0, Version: c.Version, Data: data, Taken: time.Now()}
+	f.Cluster, f.Prefix, f.DataFault = c.Name, c.prefix, c.data.fault
+	for _, other := range c.clusters {
+		f.Clusters = append(f.Clusters, other.Name)
+	}
 	for _, other := range c.order {
 		if other.entry && (other.needs == nil || other.needs(q.who)) {
 			f.Entries = append(f.Entries, entry{other.path, other.title, other.path == p.under})
@@ -98,7 +107,7 @@ func (f frame) MayAct() bool { return f.Who.acts }
 // MayReadRecords tells whether links to records make sense.
 func (f frame) MayReadRecords() bool { return f.Who.records }
 
-// UserName is who signed in.
+// UserName is the name of the signed-in user.
 func (f frame) UserName() string { return f.Who.name }
 
 func (c *Console) servePage(w http.ResponseWriter, r *http.Request, who user) {
@@ -108,7 +117,7 @@ func (c *Console) servePage(w http.ResponseWriter, r *http.Request, who user) {
 		c.serveFault(w, q, http.StatusForbidden, errors.New("this page requires signing in: "+c.guard.String()))
 		return
 	}
-	data, err := p.data(r.Context(), c, q)
+	data, err := p.data(withoutWaiting(r.Context(), p.pace > 0), c, q)
 	if err != nil {
 		c.serveFault(w, q, statusOf(err), err)
 		return
@@ -134,7 +143,7 @@ func statusOf(err error) int {
 	return http.StatusBadGateway
 }
 
-// badQuestion is an address that makes no sense.
+// badQuestion is an invalid request parameter.
 type badQuestion struct{ reason string }
 
 func (e *badQuestion) Error() string { return e.reason }
@@ -151,7 +160,7 @@ func (c *Console) write(w http.ResponseWriter, code int, file, name string, data
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(code)
-	_, _ = io.WriteString(w, printable(out.String())) // who has gone needs no answer
+	_, _ = io.WriteString(w, c.finished(out.String())) // fails only if the client has disconnected
 }
 
 // printable shows the control characters that are left in a page as signs: names may hold them, and pages are looked at in terminals too.
@@ -180,12 +189,12 @@ func (c *Console) regions(ctx context.Context, p page, q question) (map[string]s
 		if err := c.templates[p.file].ExecuteTemplate(&out, name, f); err != nil {
 			return nil, err
 		}
-		regions[name] = printable(out.String())
+		regions[name] = c.finished(out.String())
 	}
 	return regions, nil
 }
 
-// serveFault is a page that says why there is none.
+// serveFault serves an error page.
 func (c *Console) serveFault(w http.ResponseWriter, q question, code int, err error) {
 	p := page{file: "fault.html", title: http.StatusText(code)}
 	c.write(w, code, p.file, "layout", c.frame(p, q, struct {
@@ -199,7 +208,7 @@ func (c *Console) serveFault(w http.ResponseWriter, q question, code int, err er
 type templates map[string]*template.Template
 
 func parseTemplates(pages []page) (templates, error) {
-	base, err := template.New("").Funcs(functions).ParseFS(files, "templates/layout.html", "templates/parts.html")
+	base, err := template.New("").Funcs(functions).ParseFS(files, "templates/layout.html", "templates/parts*.html")
 	if err != nil {
 		return nil, err
 	}
