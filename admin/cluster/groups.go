@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -293,7 +294,7 @@ func (c *Cluster) MeasureLag(ctx context.Context, groups map[string][]GroupParti
 			asked[p.Partition] = nil
 		}
 	}
-	ends, failed, err := c.currentOffsets(ctx, asked.Partitions(), Latest)
+	ends, failed, err := c.currentOffsets(ctx, slices.Collect(maps.Keys(asked)), Latest)
 	if err != nil {
 		return err
 	}

@@ -119,3 +119,19 @@ func TestHistoryConfigRanges(t *testing.T) {
 	assert.ErrorContains(t, HistoryConfig{Retention: -time.Hour}.Check(), "retention")
 	assert.ErrorContains(t, HistoryConfig{MaxBytes: 500}.Check(), "size limit")
 }
+
+func TestPagesDoNotShowTheRecordersOlderSnapshot(t *testing.T) {
+	large := func() *cluster.Snapshot {
+		s := threeBrokers()
+		s.Topics = append(s.Topics, cluster.Topic{Name: "wide", Partitions: make([]cluster.Partition, largeCluster)})
+		return s
+	}
+	for _, snapshot := range []func() *cluster.Snapshot{threeBrokers, large} {
+		f, later := newFake(), snapshot()
+		f.snapshot, later.Topics[0].Name = snapshot(), "new"
+		s := serve(t, f, nil)
+		(&recorder{console: s.console}).record(t.Context(), time.Now)
+		f.set(later, nil)
+		assert.Equal(t, http.StatusOK, s.get("/topic?name=new").code)
+	}
+}

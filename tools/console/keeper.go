@@ -51,6 +51,18 @@ func (k *keeper) saw(s *cluster.Snapshot) {
 	k.did(found...)
 }
 
+// partitions counts those of the latest snapshot.
+func (k *keeper) partitions() (n int) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.seen != nil {
+		for _, t := range k.seen.Topics {
+			n += len(t.Partitions)
+		}
+	}
+	return n
+}
+
 // progress is how fast moves go, by bytes a second, and how long they will take; 0 and "" where that cannot be said.
 func (k *keeper) progress() (rate int64, remaining string, stalled bool) {
 	k.mu.Lock()

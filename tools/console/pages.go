@@ -117,7 +117,7 @@ func (c *Console) servePage(w http.ResponseWriter, r *http.Request, who user) {
 		c.serveFault(w, q, http.StatusForbidden, errors.New("this page requires signing in: "+c.guard.String()))
 		return
 	}
-	data, err := p.data(withoutWaiting(r.Context(), p.pace > 0), c, q)
+	data, err := c.firstData(r.Context(), p, q)
 	if err != nil {
 		c.serveFault(w, q, statusOf(err), err)
 		return

@@ -65,6 +65,13 @@ func (c *Console) openHistory() {
 func (c *Console) startRecorder() {
 	c.openHistory()
 	c.crew.start(func() {
+		for c.Ready != nil && c.Ready() != nil { // a starting broker has no metadata yet
+			select {
+			case <-time.After(time.Second):
+			case <-c.running.Done():
+				return
+			}
+		}
 		r := recorder{console: c}
 		tick := time.NewTicker(c.History.interval())
 		defer tick.Stop()
@@ -93,6 +100,7 @@ type recorder struct {
 // record stores one sample. What cannot be read is left out, and shows as a gap.
 func (r *recorder) record(ctx context.Context, clock func() time.Time) {
 	c, interval := r.console, r.console.History.interval()
+	ctx = withUrgency(ctx, background)
 	s, err := c.snapshot(ctx, 0)
 	if err != nil {
 		return
@@ -207,4 +215,19 @@ func (r *recorder) groupEvents(g *groupsPicture) (found []event) {
 		}
 	}
 	return found
+}
+
+// largeCluster is the number of partitions from which reading a cluster delays a page noticeably.
+const largeCluster = 5000
+
+// firstData renders a live page of a large cluster from the previous reading, which the recorder
+// keeps recent; the page's stream then sends the new one. What that reading lacks may be new, so
+// an error is checked against a fresh one.
+func (c *Console) firstData(ctx context.Context, p page, q question) (any, error) {
+	if p.pace > 0 && c.keeper.partitions() >= largeCluster {
+		if data, err := p.data(withUrgency(ctx, immediate), c, q); err == nil {
+			return data, nil
+		}
+	}
+	return p.data(ctx, c, q)
 }

@@ -15,6 +15,8 @@ type shared[T any] struct {
 	read    time.Time // when the value had come
 	took    time.Duration
 	reading chan struct{} // closed when the reading under way has ended; nil: none is
+
+	background bool // the recorder started the latest reading
 }
 
 const (
@@ -23,26 +25,33 @@ const (
 	readTime         = 30 * time.Second
 )
 
-// A live page of a large cluster is first rendered from the previous reading, which the recorder
-// keeps recent. Its stream then sends the new one.
+// urgency, in a context, changes how old a value may be.
+type urgency int8
+
 const (
-	slowReading  = 100 * time.Millisecond
-	maxStaleness = defaultHistoryInterval + 10*time.Second
+	// background readings are the recorder's. Pages do not reuse them, so that a first visit shows
+	// the present state.
+	background urgency = iota + 1
+	// immediate takes the previous reading, also the recorder's, while a new one is under way.
+	immediate
 )
 
-type noWaitKey struct{}
+type urgencyKey struct{}
 
-func withoutWaiting(ctx context.Context, live bool) context.Context {
-	if !live {
-		return ctx
-	}
-	return context.WithValue(ctx, noWaitKey{}, true)
+func withUrgency(ctx context.Context, u urgency) context.Context {
+	return context.WithValue(ctx, urgencyKey{}, u)
 }
+
+const (
+	maxStaleness = defaultHistoryInterval + 10*time.Second // of an immediate value
+	slowReading  = 5 * time.Second                         // not worth repeating for a page
+)
 
 // get returns what is at most so old. load runs on a goroutine of its own, with a context that ends with running rather than with whoever happened to ask first.
 func (s *shared[T]) get(ctx context.Context, c *Console, oldest time.Duration, load func(ctx context.Context) (T, error)) (T, error) {
+	u, _ := ctx.Value(urgencyKey{}).(urgency)
 	s.mu.Lock()
-	if s.reading == nil && !s.read.IsZero() && time.Since(s.read) < s.good(oldest) {
+	if s.reading == nil && !s.read.IsZero() && !s.background && time.Since(s.read) < s.good(oldest) {
 		defer s.mu.Unlock()
 		return s.value, s.err
 	}
@@ -52,13 +61,13 @@ func (s *shared[T]) get(ctx context.Context, c *Console, oldest time.Duration, l
 			defer s.mu.Unlock()
 			return s.value, context.Canceled
 		}
-		s.reading = reading
+		s.reading, s.background = reading, u == background
 	}
-	if ctx.Value(noWaitKey{}) != nil && s.err == nil && s.took > slowReading && time.Since(s.read) < maxStaleness {
+	if u == immediate && s.err == nil && time.Since(s.read) < maxStaleness {
 		defer s.mu.Unlock()
 		return s.value, nil
 	}
-	done := s.reading
+	done, joined := s.reading, s.background && u != background
 	s.mu.Unlock()
 	select {
 	case <-done:
@@ -67,8 +76,12 @@ func (s *shared[T]) get(ctx context.Context, c *Console, oldest time.Duration, l
 		return none, ctx.Err()
 	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.value, s.err
+	value, err, took := s.value, s.err, s.took
+	s.mu.Unlock()
+	if joined && err == nil && took < slowReading {
+		return s.get(ctx, c, oldest, load)
+	}
+	return value, err
 }
 
 // good is for how long what was read will do. A failure may have taken long, and is tried again as soon as somebody wants to know.
