@@ -137,6 +137,10 @@ func (w *fetchWait) readAll(now time.Time, first bool) (bytes int64, urgent bool
 func (w *fetchWait) answer() {
 	w.m.charge(w.reader, w.results)
 	w.m.countFetches(w.reader, w.results)
+	if s := w.req.Session; s.session != nil {
+		s.session.responses.Add(1)
+		w.m.traffic.fetches.Add(int64(s.idle - (len(w.asks) - len(w.req.Partitions))))
+	}
 	w.done(w.results)
 }
 

@@ -41,8 +41,9 @@ type Session struct {
 		parts []*SessionPartition
 	}
 
-	fetched fetchTime
-	waiting purgatory.List
+	responses atomic.Int64 // see idleFetches
+	fetched   fetchTime
+	waiting   purgatory.List
 }
 
 type sessionReader struct {
@@ -173,7 +174,9 @@ func (s *Session) Settle(p *SessionPartition, r *FetchResult) {
 	case s.mu.closed, r.replica == nil, r.Err != nil, r.DivergingEpoch >= 0, r.PreferredReadReplica >= 0:
 	default:
 		p.subscribe(r.replica, s.mu.reader.follower)
-		p.idle = r.replica.goIdle(p, s.mu.reader, r)
+		if p.idle = r.replica.goIdle(p, s.mu.reader, r); p.idle {
+			p.replica.traffic.idle.add(s, 1)
+		}
 	}
 }
 
@@ -192,6 +195,7 @@ func (p *SessionPartition) endIdle() {
 	if p.idle {
 		p.idle, p.log = false, nil
 		p.replica.endIdle(&p.session.fetched)
+		p.replica.traffic.idle.add(p.session, -1)
 	}
 }
 

@@ -172,3 +172,15 @@ func TestTheLagCheckSkipsPartitionsAtRest(t *testing.T) {
 	w.m.shrinkISRs()
 	require.Empty(t, w.m.review.due)
 }
+
+func TestFetchesOfAnIdlePartitionAreCounted(t *testing.T) {
+	w := newIdleWorld(t, 2) // two requests
+	w.fetchFor(5 * time.Second)
+	response := w.next(1)
+	w.produced(1, batch(1, 10))
+	<-response
+	w.fetchFor(time.Second)
+	all, topics := w.m.Traffic()
+	require.EqualValues(t, 9, all.Fetches)
+	require.EqualValues(t, 9, topics["a"].Fetches)
+}

@@ -3,6 +3,7 @@ package partition
 import (
 	"errors"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,6 +34,39 @@ type traffic struct {
 	bytesRejected               atomic.Int64
 	produces, failedProduces    atomic.Int64
 	fetches, failedFetches      atomic.Int64
+
+	idle idleFetches // of a topic only
+}
+
+// idleFetches counts the fetches of a topic's idle partitions from their sessions' response counts,
+// so that a fetch does no work for them.
+type idleFetches struct {
+	mu       sync.Mutex
+	sessions map[*Session]int64 // idle partitions
+	base     int64              // the total is this, plus partitions times responses of each session
+}
+
+// add notes that n more of the topic's partitions are idle in a session. The total stays the same.
+func (f *idleFetches) add(s *Session, n int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.sessions == nil {
+		f.sessions = map[*Session]int64{}
+	}
+	f.base -= n * s.responses.Load()
+	if f.sessions[s] += n; f.sessions[s] == 0 {
+		delete(f.sessions, s)
+	}
+}
+
+func (f *idleFetches) total() int64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	total := f.base
+	for s, partitions := range f.sessions {
+		total += partitions * s.responses.Load()
+	}
+	return total
 }
 
 func (t *traffic) now() Traffic {
@@ -40,7 +74,7 @@ func (t *traffic) now() Traffic {
 		Messages: t.messages.Load(), BytesIn: t.bytesIn.Load(), BytesOut: t.bytesOut.Load(),
 		FollowersIn: t.followersIn.Load(), FollowersOut: t.followersOut.Load(), BytesRejected: t.bytesRejected.Load(),
 		Produces: t.produces.Load(), FailedProduces: t.failedProduces.Load(),
-		Fetches: t.fetches.Load(), FailedFetches: t.failedFetches.Load(),
+		Fetches: t.fetches.Load() + t.idle.total(), FailedFetches: t.failedFetches.Load(),
 	}
 }
 
