@@ -169,6 +169,9 @@ func (r *twinReader) find(topic string) int {
 func (r *twinReader) put(ask fetchAskTopic) {
 	r.topics = append(slices.DeleteFunc(r.topics, func(a fetchAskTopic) bool { return a.name == ask.name }), ask)
 	if i := r.find(ask.name); i >= 0 {
+		if was := r.order[i]; r.replica >= 0 && (ask.offset <= was.offset || ask.leader != was.leader) {
+			r.told[ask.name] = [2]int64{-1, -1}
+		}
 		r.order[i] = ask
 		return
 	}

@@ -118,7 +118,11 @@ func (s *fetchSession) putLocked(ask partition.FetchPartition) *sessionPartition
 	key := s.key(ask.Topic, metadata.TopicID(ask.TopicID), ask.Partition)
 	p := s.mu.index[key]
 	if p != nil {
-		s.parts.Update(p.member, ask)
+		// A follower ignores the high watermark beside a diverging epoch, and in a response that
+		// arrives after a change of its replica. Without records it would never be sent again.
+		if was := s.parts.Update(p.member, ask); s.privileged && (ask.FetchOffset <= was.FetchOffset || ask.CurrentLeaderEpoch != was.CurrentLeaderEpoch) {
+			p.highWatermark = -1
+		}
 		return p
 	}
 	p = &sessionPartition{member: s.parts.Add(ask), highWatermark: -1, logStart: -1}

@@ -377,3 +377,20 @@ func TestManySessionsStayWithinTheirSlots(t *testing.T) {
 		require.LessOrEqual(t, count, len(sessions))
 	}
 }
+
+func TestAFollowerThatTruncatedIsSentTheHighWatermarkAgain(t *testing.T) {
+	w := newSessionWorld(t, 10)
+	id := w.open(true, "a")
+	asks := asksFor("a")
+	asks[0].FetchOffset = 12
+	diverged := result("a", 11, 0)
+	diverged.DivergingEpoch = 1
+	turn := w.next(id, 1, asks)
+	_, _, err := w.table.finish(w.now, &turn, []partition.FetchResult{diverged})
+	require.NoError(t, err)
+	asks[0].FetchOffset = 11
+	turn = w.next(id, 2, asks)
+	_, news, err := w.table.finish(w.now, &turn, []partition.FetchResult{result("a", 11, 0)})
+	require.NoError(t, err)
+	require.Len(t, news, 1)
+}

@@ -98,13 +98,15 @@ func (s *Session) Add(ask FetchPartition) *SessionPartition {
 	return p
 }
 
-// Update replaces what is asked of a partition. A known topic name is kept if ask has none.
-func (s *Session) Update(p *SessionPartition, ask FetchPartition) {
+// Update replaces what is asked of a partition, and returns what was. A known topic name is kept if
+// ask has none.
+func (s *Session) Update(p *SessionPartition, ask FetchPartition) (was FetchPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	ask.Topic = cmp.Or(ask.Topic, p.ask.Topic)
-	p.ask = ask
+	was, p.ask = p.ask, ask
 	s.activateLocked(p)
+	return was
 }
 
 // Forget removes a partition.
