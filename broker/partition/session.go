@@ -41,8 +41,9 @@ type Session struct {
 		parts []*SessionPartition
 	}
 
-	fetched fetchTime
-	waiting purgatory.List
+	responses atomic.Int64 // see idleFetches
+	fetched   fetchTime
+	waiting   purgatory.List
 }
 
 type sessionReader struct {
@@ -97,13 +98,15 @@ func (s *Session) Add(ask FetchPartition) *SessionPartition {
 	return p
 }
 
-// Update replaces what is asked of a partition. A known topic name is kept if ask has none.
-func (s *Session) Update(p *SessionPartition, ask FetchPartition) {
+// Update replaces what is asked of a partition, and returns what was. A known topic name is kept if
+// ask has none.
+func (s *Session) Update(p *SessionPartition, ask FetchPartition) (was FetchPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	ask.Topic = cmp.Or(ask.Topic, p.ask.Topic)
-	p.ask = ask
+	was, p.ask = p.ask, ask
 	s.activateLocked(p)
+	return was
 }
 
 // Forget removes a partition.
@@ -173,7 +176,9 @@ func (s *Session) Settle(p *SessionPartition, r *FetchResult) {
 	case s.mu.closed, r.replica == nil, r.Err != nil, r.DivergingEpoch >= 0, r.PreferredReadReplica >= 0:
 	default:
 		p.subscribe(r.replica, s.mu.reader.follower)
-		p.idle = r.replica.goIdle(p, s.mu.reader, r)
+		if p.idle = r.replica.goIdle(p, s.mu.reader, r); p.idle {
+			p.replica.traffic.idle.add(s, 1)
+		}
 	}
 }
 
@@ -192,6 +197,7 @@ func (p *SessionPartition) endIdle() {
 	if p.idle {
 		p.idle, p.log = false, nil
 		p.replica.endIdle(&p.session.fetched)
+		p.replica.traffic.idle.add(p.session, -1)
 	}
 }
 
