@@ -156,6 +156,8 @@ func (r *release) build(target string, shared []file) error {
 	}
 	shared = append(slices.Clone(shared),
 		file{path: "share/doc/barnabas/THIRD-PARTY-NOTICES", text: notices},
+		file{path: "share/barnabas/dashboard.json", source: "packaging/monitoring/dashboard.json"},
+		file{path: "share/barnabas/alerts.yml", source: "packaging/monitoring/alerts.yml"},
 		file{path: "share/doc/barnabas/LICENSE", source: "LICENSE"},
 		file{path: "share/doc/barnabas/Apache-2.0", source: r.apacheText})
 	if err = r.writeTarball(target, shared); err != nil {

@@ -32,7 +32,7 @@ func (r *release) writePackages(arch string, shared []file) error {
 		{path: "share/doc/barnabas/copyright", source: "LICENSE"},
 	})
 	var contents []object
-	for _, dir := range []string{"/etc/barnabas", "/usr/lib/barnabas", "/usr/lib/barnabas/bin", "/usr/share/doc/barnabas"} {
+	for _, dir := range []string{"/etc/barnabas", "/usr/lib/barnabas", "/usr/lib/barnabas/bin", "/usr/share/barnabas", "/usr/share/doc/barnabas"} {
 		contents = append(contents, object{"dst": dir, "type": "dir", "file_info": object{"mode": 0o755}})
 	}
 	for _, f := range files {
