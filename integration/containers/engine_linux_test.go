@@ -65,22 +65,28 @@ func (e *engine) await(t *testing.T, text string, args ...string) {
 }
 
 // Dial connects from the daemon's network, where the published ports are.
-func (e *engine) Dial(network, address string) (conn net.Conn, err error) {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		runtime.LockOSThread() // never unlocked, so the thread ends with the goroutine
-		var ns *os.File
-		if ns, err = os.Open(fmt.Sprintf("/proc/%d/ns/net", e.pid)); err != nil {
-			return
-		}
-		defer ns.Close()
-		if err = unix.Setns(int(ns.Fd()), unix.CLONE_NEWNET); err == nil {
-			conn, err = net.DialTimeout(network, strings.Replace(address, "localhost", "127.0.0.1", 1), 10*time.Second)
+func (e *engine) Dial(network, address string) (net.Conn, error) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread() // the thread must live on: if it started the daemon, its end would stop that
+	own, err := os.Open("/proc/thread-self/ns/net")
+	if err != nil {
+		return nil, err
+	}
+	defer own.Close()
+	daemon, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", e.pid))
+	if err != nil {
+		return nil, err
+	}
+	defer daemon.Close()
+	if err := unix.Setns(int(daemon.Fd()), unix.CLONE_NEWNET); err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err := unix.Setns(int(own.Fd()), unix.CLONE_NEWNET); err != nil {
+			panic(err)
 		}
 	}()
-	<-done
-	return conn, err
+	return net.DialTimeout(network, strings.Replace(address, "localhost", "127.0.0.1", 1), 10*time.Second)
 }
 
 // startEngine starts the daemon and builds the images. It skips t where no container starts.
@@ -142,7 +148,7 @@ func (e *engine) up(t *testing.T, name, file string, services ...string) {
 			logs, _ := e.try(append(compose, "logs", "--tail=40")...)
 			t.Log(logs)
 		}
-		_, _ = e.try("sh", "-c", "docker rm -fv $(docker ps -aq)")
+		_, _ = e.try("sh", "-c", "docker rm -fv $(docker ps -aq -f label=com.docker.compose.project=$0)", name)
 	})
 	e.run(t, append(append(compose, "up", "-d", "--no-build"), services...)...)
 	for _, service := range services {

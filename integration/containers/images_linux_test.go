@@ -21,15 +21,22 @@ import (
 
 func TestImages(t *testing.T) {
 	e := startEngine(t)
-	t.Run("cp-kafka with two listeners", e.confluent)
-	t.Run("cp-kafka with TLS", e.confluentTLS)
-	t.Run("Bitnami with SASL", e.bitnamiSASL)
-	t.Run("Bitnami with TLS", e.bitnamiTLS)
-	t.Run("Bitnami with three brokers", e.bitnamiCluster)
-	t.Run("wurstmeister with topics", e.wurstmeister)
-	t.Run("wurstmeister with Kafka's data", e.takeover)
-	t.Run("Testcontainers", e.testcontainers)
-	t.Run("the project's compose file", e.project)
+	for name, test := range map[string]func(*testing.T){
+		"the project's compose file":     e.project,
+		"cp-kafka with two listeners":    e.confluent,
+		"cp-kafka with TLS":              e.confluentTLS,
+		"Bitnami with SASL":              e.bitnamiSASL,
+		"Bitnami with TLS":               e.bitnamiTLS,
+		"Bitnami with three brokers":     e.bitnamiCluster,
+		"wurstmeister with topics":       e.wurstmeister,
+		"wurstmeister with Kafka's data": e.takeover,
+		"Testcontainers":                 e.testcontainers,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t)
+		})
+	}
 }
 
 // roundTrip produces a record and consumes it in a group.

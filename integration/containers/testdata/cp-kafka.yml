@@ -6,7 +6,7 @@ services:
   kafka:
     image: barnabas:compatible
     depends_on: {zookeeper: {condition: service_healthy}}
-    ports: ["9092:9092"]
+    ports: ["19092:9092"]
     environment:
       KAFKA_BROKER_ID: 1
       KAFKA_ZOOKEEPER_CONNECT: zookeeper:2181
