@@ -34,7 +34,7 @@ func knownSeconds(d time.Duration) *int64 {
 
 func lagFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.DurationFlag{Name: "observe", Usage: "read the groups twice, `DURATION` apart, to tell stalled, growing and catching up; needs at least 10s"},
+		&cli.DurationFlag{Name: "observe", DefaultText: "one reading", Usage: "read the groups twice, `DURATION` apart, to tell stalled, growing and catching up; needs at least 10s"},
 		&cli.StringFlag{Name: "zookeeper", Usage: "include the groups with offsets in this ZooKeeper, as `HOST:PORT[,HOST:PORT...][/CHROOT]`"},
 		&cli.StringFlag{Name: "zk-tls-config-file", Usage: "property `FILE` with zookeeper.ssl.* for TLS to ZooKeeper"},
 	}
