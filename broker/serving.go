@@ -5,8 +5,8 @@ import (
 
 	"barnabas/admin"
 	"barnabas/broker/api"
-	"barnabas/broker/metrics"
 	"barnabas/config"
+	"barnabas/internal/logging"
 	"barnabas/zkstate"
 )
 
@@ -43,7 +43,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		Passwords:                b.configs.Passwords(),
 		Judge:                    b.validateConfigs,
 		InForce:                  b.configs.InEffect,
-		Log:                      b.log.WithField("part", "admin"),
+		Log:                      logging.Part(b.log, "admin"),
 	}, b.zk)
 	var gate api.Authorizer
 	if b.authorizer != nil {
@@ -55,7 +55,9 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 	}
 	var meter api.Meter
 	if v.String("barnabas.metrics.listener") != "" {
-		b.requests = metrics.NewRequests(measuredAPIs())
+		b.EnableMetrics()
+	}
+	if b.requests != nil {
 		meter = b.requests
 	}
 	return api.New(api.Config{
@@ -71,7 +73,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		MarkerTimeout:          v.Millis("request.timeout.ms"),
 		AutoTopic:              b.autoTopic,
 		FeaturesEpoch:          b.features.version.Load,
-		Log:                    b.log.WithField("part", "api"),
+		Log:                    logging.Part(b.log, "api"),
 	}, api.Dependencies{
 		Replicas: b.replicas, Metadata: b.cluster, Admin: adm, Controller: controller, ProducerIDs: b.producerIDs, BrokerEpoch: b, Registrations: b.registrations,
 		Groups: b.groups, Transactions: b.transactions, LegacyOffsets: legacyOffsets{b.zk},

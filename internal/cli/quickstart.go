@@ -11,6 +11,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/logging"
 	"barnabas/internal/node"
 	"barnabas/zkstate/embedded"
 )
@@ -59,7 +60,7 @@ type quickstart struct {
 
 // startZooKeeper honours the -D options of the environment, as the brokers do.
 func (q quickstart) startZooKeeper() (*embedded.Server, error) {
-	log := q.log.WithField("part", "zookeeper")
+	log := logging.Part(q.log, "zookeeper")
 	cfg, err := embedded.ParseKeys(map[string]string{
 		"dataDir": q.zooKeeperDir(), "clientPortAddress": "127.0.0.1", "clientPort": strconv.Itoa(q.zkPort),
 		"tickTime": "2000", "maxClientCnxns": "0",
@@ -132,6 +133,7 @@ func (q quickstart) brokerConfig(id int) map[string]string {
 	}
 	if id == 1 && q.consolePort != 0 {
 		configs["barnabas.console.listener"] = loopback(q.consolePort)
+		configs["barnabas.console.cluster.name"] = "quickstart"
 	}
 	return configs
 }
@@ -146,9 +148,9 @@ func (q quickstart) banner() string {
 		fmt.Fprintf(&b, "  web console           http://%s/\n", loopback(q.consolePort))
 	}
 	fmt.Fprintf(&b, "\nTopic defaults: replication factor %s, min.insync.replicas %s. Try next:\n\n", q.brokerConfig(1)["default.replication.factor"], q.brokerConfig(1)["min.insync.replicas"])
-	server := loopback(q.port)
-	fmt.Fprintf(&b, "  scripts/kafka-topics.sh --bootstrap-server %s --create --topic hello\n", server)
-	fmt.Fprintf(&b, "  echo world | scripts/kafka-console-producer.sh --bootstrap-server %s --topic hello\n", server)
-	fmt.Fprintf(&b, "  scripts/kafka-console-consumer.sh --bootstrap-server %s --topic hello --partition 0 --offset earliest\n\nCtrl-C stops it; the data is kept.\n", server)
+	program, server := programInHints(), loopback(q.port)
+	fmt.Fprintf(&b, "  %s kafka-topics --bootstrap-server %s --create --topic hello\n", program, server)
+	fmt.Fprintf(&b, "  echo world | %s kafka-console-producer --bootstrap-server %s --topic hello\n", program, server)
+	fmt.Fprintf(&b, "  %s kafka-console-consumer --bootstrap-server %s --topic hello --partition 0 --offset earliest\n\nCtrl-C stops it; the data is kept.\n", program, server)
 	return b.String()
 }

@@ -14,6 +14,7 @@ import (
 
 	"barnabas/broker/peer"
 	"barnabas/config"
+	"barnabas/internal/logging"
 	"barnabas/internal/webconsole"
 	"barnabas/tools/console"
 )
@@ -42,7 +43,7 @@ func (n *Node) serveConsole(v *config.Values, users console.Users) error {
 	}
 	cfg := console.Config{
 		Listener: listener, Bootstrap: server, Users: users, Ready: n.ready,
-		Version: n.opts.Version, Log: n.log.WithField("part", "console"),
+		Version: n.opts.Version, Log: logging.Part(n.log, "console"),
 		Name: v.String("barnabas.console.cluster.name"),
 	}
 	cfg.History = console.HistoryConfig{
