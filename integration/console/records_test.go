@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -67,6 +68,8 @@ func TestFindARecordByKey(t *testing.T) {
 	b.waitText(id("scanned"), "5 records")
 	b.waitText(".records", `{"city":"Oslo"}`)
 	b.screenshot("records")
+	run(b, chromedp.EmulateViewport(390, 900))
+	b.waitFor(`innerWidth === 390 && document.querySelector('[data-label="Value"]').offsetWidth > 300`)
 
 	search := func(in, match, text, want string) {
 		b.fill(id("in"), in)
@@ -105,6 +108,43 @@ func TestFindARecordByKey(t *testing.T) {
 	b.click(id("tail"))
 	assert.Equal(t, "Tail stopped · 1 new record", b.text(id("scanned")))
 	assert.False(t, eval[bool](b, `!!document.getElementById("injected")`))
+}
+
+// A registry that never responds uses up the time of the search's first step.
+func TestSearchContinuesByItself(t *testing.T) {
+	client := recordsTopic(t, "haystack", 1)
+	records := []*kgo.Record{kgo.KeyStringRecord("needle", "v")}
+	for range 1000 {
+		records = append(records, kgo.KeyStringRecord("hay", "\x00\x00\x00\x00\x07?"))
+	}
+	require.NoError(t, client.ProduceSync(t.Context(), records...).FirstErr())
+	registry := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	t.Cleanup(registry.Close)
+	p, b := startConsole(t, sharedCluster(t), "--schema-registry", registry.URL), newTab(t)
+	b.open(p.URL + "/topic/messages?name=haystack&text=needle")
+	b.waitText(id("scanned"), "searched to the oldest record")
+	b.waitText(".records", "needle")
+	b.waitText("#results", "the schema registry is unreachable")
+	b.waitFor(`performance.getEntriesByType("resource").some(e => e.name.includes("scan="))`)
+}
+
+func TestProduceShowsTheBrokersError(t *testing.T) {
+	c := sharedCluster(t)
+	_, admin := connect(t, c)
+	configs := map[string]string{"max.message.bytes": "MESSAGE_TOO_LARGE", "min.insync.replicas": "NOT_ENOUGH_REPLICAS"}
+	for config := range configs {
+		_, err := admin.CreateTopic(t.Context(), 1, 1, map[string]*string{config: new("2")}, config)
+		require.NoError(t, err)
+		c.WaitWhole(t, config, 1, 1)
+	}
+	p := &previewer{T: t, url: startConsole(t, c).URL}
+	for config, want := range configs {
+		form := hiddenInputs(p.request("/do/produce?topic="+config, nil))
+		form.Set("step", "do")
+		page := p.request("/do/produce", form)
+		assert.Contains(t, page, want)
+		assert.NotContains(t, page, "may have been written")
+	}
 }
 
 func TestProduceButtonAndCommandWriteTheSameRecord(t *testing.T) {

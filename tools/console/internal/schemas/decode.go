@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/bufbuild/protocompile"
@@ -105,7 +106,7 @@ func protobufDecoder(ctx context.Context, text string, references []source) (dec
 		if !ok {
 			return protocompile.SearchResult{}, fmt.Errorf("the import %.80q is not among the schema's references", name)
 		}
-		return protocompile.SearchResult{Source: strings.NewReader(text)}, nil
+		return protocompile.SearchResult{Source: strings.NewReader(explicitMapEntry.ReplaceAllString(text, ""))}, nil
 	})
 	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(resolver), MaxParallelism: 1}
 	files, err := compiler.Compile(ctx, root)
@@ -132,6 +133,10 @@ func protobufDecoder(ctx context.Context, text string, references []source) (dec
 		return decodeJSON(text) // protojson varies its whitespace
 	}, nil
 }
+
+// explicitMapEntry is in schemas that were generated from descriptors. The compiler refuses the
+// option; without it, the map is decoded as a list of keys and values.
+var explicitMapEntry = regexp.MustCompile(`\boption\s+map_entry\s*=\s*true\s*;`)
 
 // builtInImports are files that registries know without a reference, reduced to their fields.
 var builtInImports = map[string]string{

@@ -45,7 +45,9 @@ var responses = map[string]object{
 	"/subjects/cycle/versions/2": {"schema": `"long"`, "references": refTo("x", "cycle")},
 	"/schemas/ids/11":            {"schema": `"bytes"`},
 	"/schemas/ids/12":            {"schema": `"int"`, "references": refTo("x", "..")},
-	"/schemas/ids/13":            {},
+	"/schemas/ids/14": {"schemaType": "PROTOBUF", "schema": `syntax = "proto3"; message M { repeated TagsEntry tags = 1;
+		message TagsEntry { option map_entry = true; string key = 1; string value = 2; } message Inner { bool ok = 1; } }`},
+	"/schemas/ids/13": {},
 }
 
 func standIn(t *testing.T, handler http.HandlerFunc) (*Registry, *atomic.Int32) {
@@ -95,6 +97,8 @@ func TestDecode(t *testing.T) {
 		{2, "\x02\x02\x0a\x06\x0a\x01a\x12\x01b", `{"labels":{"a":"b"}}`},
 		{2, "\x04\x02\x00\x0a\x02\x08\x63\x12\x02\x08\x3c", `{"price":{"cents":99},"at":"1970-01-01T00:01:00Z"}`},
 		{3, `{ "big": 9007199254740993 }`, `{"big":9007199254740993}`},
+		{14, "\x00\x0a\x06\x0a\x01a\x12\x01b", `{"tags":[{"key":"a","value":"b"}]}`},
+		{14, "\x04\x00\x02\x08\x01", `{"ok":true}`},
 		{10, "\x02", "1"},
 		{11, "raw", `"raw"`},
 	} {
