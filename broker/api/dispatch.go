@@ -13,8 +13,10 @@ import (
 
 	"barnabas/broker/acl"
 	"barnabas/broker/metadata"
+	"barnabas/broker/metrics"
 	"barnabas/broker/quota"
 	"barnabas/broker/wire"
+	"barnabas/internal/logging"
 )
 
 // Config is what the handlers need to know of their broker.
@@ -96,6 +98,7 @@ type Dispatcher struct {
 	deps     Dependencies
 	log      *logrus.Entry
 	audit    *logrus.Entry // who was allowed or denied what
+	requests *logrus.Entry // the request log
 	sessions *fetchSessions
 	waits    *topicWaits
 	creating *autoCreations
@@ -104,6 +107,7 @@ type Dispatcher struct {
 	turns    *produceTurns
 	resumed  sync.WaitGroup // what goes on after a coordinator's word
 	hints    hints
+	records  recordCounts
 	alive    sync.Mutex // held while the replicas are told of live brokers, so that the last told is the newest
 }
 
@@ -127,7 +131,8 @@ func New(cfg Config, deps Dependencies) *Dispatcher {
 		cfg:      cfg,
 		deps:     deps,
 		log:      cfg.Log.WithField("broker", cfg.BrokerID),
-		audit:    cfg.Log.WithField("part", "authorizer"),
+		audit:    logging.Part(cfg.Log, "authorizer"),
+		requests: logging.Named(cfg.Log, logging.Requests),
 		sessions: newFetchSessions(cfg.FetchSessionSlots, func() int32 { return 1 + rand.Int32N(1<<31-1) }),
 		waits:    newTopicWaits(deps.Metadata),
 		creating: newAutoCreations(),
@@ -156,6 +161,11 @@ type call struct {
 	who      *acl.Subject // whom it acts for; nil without an authorizer, which alone asks
 	meter    Meter        // nil: nobody measures
 	follower bool         // of a fetch
+
+	requests  *metrics.Requests // the meter, if it also counts errors and times stages
+	stages    *metrics.Stages   // nil unless this request is sampled
+	throttled time.Duration
+	logged    *loggedRequest // nil unless the request log is on
 
 	quotas            *quota.Quotas // nil: nobody has a limit
 	handling, working span          // while somebody has a limit of time
@@ -269,6 +279,9 @@ func (d *Dispatcher) Disconnected(c *wire.Conn) { c.Fetches.Trim(0) }
 func (d *Dispatcher) Handle(r *wire.Request) {
 	h, body, err := wire.ParseHeader(r.Frame)
 	c := &call{Request: r, header: h, meter: d.deps.Meter, quotas: d.deps.Quotas}
+	if c.beginStages() {
+		defer c.stages.Handled()
+	}
 	if c.timed() {
 		c.handling.begin(time.Now())
 		defer func() { c.handling.end(time.Now()) }()
@@ -292,6 +305,9 @@ func (d *Dispatcher) Handle(r *wire.Request) {
 	if repetitive(req) {
 		r.Close(errRepeats)
 		return
+	}
+	if d.requests.Logger.IsLevelEnabled(logrus.DebugLevel) {
+		c.beginRequestLog(d.requests, req)
 	}
 	if h.Key != produceKey {
 		r.FreeFrame() // all but records was copied

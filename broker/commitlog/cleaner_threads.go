@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"barnabas/internal/logging"
 )
 
 // CleanerConfig is how compaction works. The zero value has no threads: nothing is compacted.
@@ -179,16 +181,17 @@ func (c *cleaner) cleanDirtiest(r *cleanerRun) bool {
 // setAside ends the compaction of a log that fails: to try it again and again would cost the others.
 func (l *Log) setAside(err error) {
 	l.cleaning.failed.Store(&err)
-	l.env.log.WithField("partition", l.tp.String()).Errorf("Marked the partition as uncleanable; it is no longer compacted: %v", err)
+	logging.Named(l.env.log, logging.Cleaner).WithField("partition", l.tp.String()).Errorf("Marked the partition as uncleanable; it is no longer compacted: %v", err)
 }
 
 // choose picks the log with the largest share of dirty bytes, of those worth it, and marks it busy.
 func (c *cleaner) choose(nowMs int64) (*Log, cleanScope) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	dirtiest := 0.0
 	var best *Log
 	var scope cleanScope
-	logs := c.m.All()
+	logs := slices.DeleteFunc(c.m.All(), func(l *Log) bool { return !l.Config().CleanupCompact })
 	slices.SortFunc(logs, func(a, b *Log) int { return a.tp.Compare(b.tp) })
 	for _, l := range logs {
 		cfg := l.Config()
@@ -202,10 +205,14 @@ func (c *cleaner) choose(nowMs int64) (*Log, cleanScope) {
 			}
 			continue
 		}
-		if s := facts.scope(); s.ready && (best == nil || s.ratio > scope.ratio) {
+		s := facts.scope()
+		dirtiest = max(dirtiest, s.ratio)
+		if s.ready && (best == nil || s.ratio > scope.ratio) {
 			best, scope = l, s
 		}
 	}
+	c.m.env.activity.cleanerRan.Store(nowMs)
+	c.m.env.activity.dirtiest.Store(int64(100 * dirtiest))
 	if best != nil {
 		best.cleaning.busy = true
 	}
@@ -295,7 +302,8 @@ func (c *cleaner) clean(l *Log, scope cleanScope, nowMs int64, r *cleanerRun) er
 	}
 	l.marks.Unlock()
 	c.count(p.stats)
-	l.env.log.WithField("partition", l.tp.String()).Infof(
+	l.env.activity.cleanTime.Store(int64(time.Since(began)))
+	logging.Named(l.env.log, logging.Cleaner).WithField("partition", l.tp.String()).Infof(
 		"Log cleaner compacted up to offset %d in %v: kept %d of %d records, %d of %d bytes", p.upTo, time.Since(began).Round(time.Millisecond),
 		p.stats.recordsWritten, p.stats.recordsRead, p.stats.bytesWritten, p.stats.bytesRead)
 	return c.m.writeCleanedOffsets(d)
