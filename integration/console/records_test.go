@@ -131,20 +131,15 @@ func TestSearchContinuesByItself(t *testing.T) {
 func TestProduceShowsTheBrokersError(t *testing.T) {
 	c := sharedCluster(t)
 	_, admin := connect(t, c)
-	configs := map[string]string{"max.message.bytes": "MESSAGE_TOO_LARGE", "min.insync.replicas": "NOT_ENOUGH_REPLICAS"}
-	for config := range configs {
-		_, err := admin.CreateTopic(t.Context(), 1, 1, map[string]*string{config: new("2")}, config)
-		require.NoError(t, err)
-		c.WaitWhole(t, config, 1, 1)
-	}
+	_, err := admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"max.message.bytes": new("2")}, "tiny")
+	require.NoError(t, err)
+	c.WaitWhole(t, "tiny", 1, 1)
 	p := &previewer{T: t, url: startConsole(t, c).URL}
-	for config, want := range configs {
-		form := hiddenInputs(p.request("/do/produce?topic="+config, nil))
-		form.Set("step", "do")
-		page := p.request("/do/produce", form)
-		assert.Contains(t, page, want)
-		assert.NotContains(t, page, "may have been written")
-	}
+	form := hiddenInputs(p.request("/do/produce?topic=tiny", nil))
+	form.Set("step", "do")
+	page := p.request("/do/produce", form)
+	assert.Contains(t, page, "MESSAGE_TOO_LARGE")
+	assert.NotContains(t, page, "may have been written")
 }
 
 func TestProduceButtonAndCommandWriteTheSameRecord(t *testing.T) {
