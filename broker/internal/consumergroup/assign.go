@@ -1,0 +1,262 @@
+package consumergroup
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"unique"
+)
+
+// The names of the assignors.
+const (
+	Uniform = "uniform"
+	Range   = "range"
+)
+
+// assignor is the configured assignor that most members prefer.
+func (g *Group) assignor() string {
+	best, most := g.cfg.Assignors[0], 0
+	for _, name := range g.cfg.Assignors {
+		votes := 0
+		for _, m := range g.order {
+			if m.assignor != nil && *m.assignor == name {
+				votes++
+			}
+		}
+		if votes > most {
+			best, most = name, votes
+		}
+	}
+	return best
+}
+
+// topicPlan is a subscribed topic during an assignment. Members are indexes into Group.order.
+type topicPlan struct {
+	id          [16]byte
+	owner       []int // by partition
+	subscribers []int // ascending; not filled if every member subscribes to every topic
+}
+
+const unowned = -1
+
+type plan struct {
+	members []*member
+	topics  []*topicPlan // by id
+	byID    map[[16]byte]*topicPlan
+	load    []int
+	same    bool // all members have the same subscription
+}
+
+func (g *Group) newPlan(md Metadata) *plan {
+	p := &plan{members: g.order, byID: map[[16]byte]*topicPlan{}, load: make([]int, len(g.order))}
+	p.same = !slices.ContainsFunc(g.order, func(m *member) bool { return m.subscription != g.order[0].subscription })
+	resolved := map[unique.Handle[string]][]*topicPlan{}
+	for i, m := range g.order {
+		topics, found := resolved[m.subscription]
+		if !found {
+			for _, name := range g.topicsOf(m) {
+				if id, count := md.Topic(name); count > 0 {
+					if p.byID[id] == nil {
+						p.byID[id] = &topicPlan{id: id, owner: slices.Repeat([]int{unowned}, int(count))}
+						p.topics = append(p.topics, p.byID[id])
+					}
+					topics = append(topics, p.byID[id])
+				}
+			}
+			resolved[m.subscription] = topics
+		}
+		if p.same {
+			break
+		}
+		for _, t := range topics {
+			t.subscribers = append(t.subscribers, i)
+		}
+	}
+	slices.SortFunc(p.topics, func(a, b *topicPlan) int { return slices.Compare(a.id[:], b.id[:]) })
+	return p
+}
+
+// assign computes the target assignment of the group epoch.
+func (g *Group) assign(nowMs int64, md Metadata) {
+	p := g.newPlan(md)
+	switch {
+	case g.assignor() == Range:
+		p.ranges()
+	case p.same:
+		p.keep()
+		p.fillQuotas()
+	default:
+		p.keep()
+		p.balance()
+	}
+	// Most targets stay, so they are compared before any is built.
+	matched := make([]int, len(g.order))
+	p.each(func(i int, at Partition) {
+		if old := g.order[i].Target; matched[i] < len(old) && old[matched[i]] == at {
+			matched[i]++
+		}
+	})
+	changed := make([]bool, len(g.order))
+	for i, m := range g.order {
+		if changed[i] = matched[i] != p.load[i] || len(m.Target) != p.load[i]; changed[i] {
+			m.Target = make([]Partition, 0, p.load[i])
+			g.dirty[Key{targetRecord, m.ID}] = true
+		}
+	}
+	p.each(func(i int, at Partition) {
+		if changed[i] {
+			g.order[i].Target = append(g.order[i].Target, at)
+		}
+	})
+	g.targetEpoch, g.targetMs = g.epoch, nowMs
+	g.dirty[Key{Kind: targetEpochRecord}] = true
+}
+
+// each visits all partitions in sorted order.
+func (p *plan) each(visit func(member int, at Partition)) {
+	for _, t := range p.topics {
+		for index, i := range t.owner {
+			visit(i, Partition{t.id, int32(index)})
+		}
+	}
+}
+
+func (p *plan) give(t *topicPlan, index, to int) {
+	if from := t.owner[index]; from != unowned {
+		p.load[from]--
+	}
+	t.owner[index] = to
+	p.load[to]++
+}
+
+func (p *plan) everyMember() []int {
+	all := make([]int, len(p.members))
+	for i := range all {
+		all[i] = i
+	}
+	return all
+}
+
+// keep starts from the previous target, without what no longer exists or is not subscribed to.
+func (p *plan) keep() {
+	var t *topicPlan
+	for i, m := range p.members {
+		for _, at := range m.Target {
+			if t == nil || t.id != at.Topic {
+				t = p.byID[at.Topic]
+			}
+			if t == nil || at.Index < 0 || int(at.Index) >= len(t.owner) {
+				continue
+			}
+			if _, subscribed := slices.BinarySearch(t.subscribers, i); subscribed || p.same {
+				p.give(t, int(at.Index), i)
+			}
+		}
+	}
+}
+
+// fillQuotas balances equal subscriptions with the fewest moves: the remainder of the division
+// goes first to members that already have more than the quotient.
+func (p *plan) fillQuotas() {
+	total := 0
+	for _, t := range p.topics {
+		total += len(t.owner)
+	}
+	base, extra := total/len(p.members), total%len(p.members)
+	quota := slices.Repeat([]int{base}, len(p.members))
+	for _, hasMore := range []bool{true, false} {
+		for i := range quota {
+			if extra > 0 && p.load[i] > base == hasMore {
+				quota[i]++
+				extra--
+			}
+		}
+	}
+	// Receivers take turns, which spreads each topic over the members.
+	receivers := slices.DeleteFunc(p.everyMember(), func(i int) bool { return p.load[i] >= quota[i] })
+	for _, t := range p.topics {
+		for index, from := range t.owner {
+			if from == unowned || p.load[from] > quota[from] {
+				to := receivers[0]
+				p.give(t, index, to)
+				if receivers = receivers[1:]; p.load[to] < quota[to] {
+					receivers = append(receivers, to)
+				}
+			}
+		}
+	}
+}
+
+// balance handles differing subscriptions. It ends when no partition can move to a subscriber with
+// at least two fewer than its owner; each such move lowers the sum of the squared loads.
+func (p *plan) balance() {
+	topics := slices.Clone(p.topics)
+	slices.SortStableFunc(topics, func(a, b *topicPlan) int { return cmp.Compare(len(a.subscribers), len(b.subscribers)) })
+	lightest := func(t *topicPlan) int {
+		return slices.MinFunc(t.subscribers, func(a, b int) int { return p.load[a] - p.load[b] })
+	}
+	for _, t := range topics {
+		for index, from := range t.owner {
+			if from == unowned {
+				p.give(t, index, lightest(t))
+			}
+		}
+	}
+	// The most loaded members give first, so that few partitions are taken from one that then
+	// needs another back.
+	for moved := true; moved; {
+		moved = false
+		for floor := slices.Max(p.load); floor > 1; {
+			next := 0
+			for _, t := range topics {
+				to := lightest(t)
+				for index, from := range t.owner {
+					if p.load[from] >= floor && p.load[from] > p.load[to]+1 {
+						p.give(t, index, to)
+						to, moved = lightest(t), true
+					}
+					if p.load[from] > p.load[to]+1 {
+						next = max(next, p.load[from])
+					}
+				}
+			}
+			floor = min(next, floor-1)
+		}
+	}
+}
+
+// ranges gives each subscriber a contiguous range of each topic, so topics with equal partition
+// counts and subscribers are co-partitioned. Static members are ordered by instance id, which keeps
+// their ranges over restarts.
+func (p *plan) ranges() {
+	order := func(a, b int) int {
+		x, y := p.members[a].InstanceID, p.members[b].InstanceID
+		switch {
+		case x != nil && y != nil:
+			return strings.Compare(*x, *y)
+		case x != nil:
+			return -1
+		case y != nil:
+			return 1
+		}
+		return a - b
+	}
+	all := slices.SortedFunc(slices.Values(p.everyMember()), order)
+	for _, t := range p.topics {
+		subscribers := all
+		if !p.same {
+			subscribers = slices.SortedFunc(slices.Values(t.subscribers), order)
+		}
+		index := 0
+		for rank, i := range subscribers[:min(len(subscribers), len(t.owner))] {
+			count := len(t.owner) / len(subscribers)
+			if rank < len(t.owner)%len(subscribers) {
+				count++
+			}
+			for range count {
+				p.give(t, index, i)
+				index++
+			}
+		}
+	}
+}

@@ -1,0 +1,278 @@
+package consumergroup
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"iter"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"unique"
+)
+
+// Config is the group.consumer.* configs.
+type Config struct {
+	SessionTimeoutMs    int32
+	HeartbeatIntervalMs int32
+	MaxSize             int
+	Assignors           []string // the first is the default
+}
+
+// Metadata is the cluster's topics at one moment. Equal values describe equal topics.
+type Metadata interface {
+	// Topic returns no partitions for a topic that does not exist.
+	Topic(name string) (id [16]byte, partitions int32)
+	Name(id [16]byte) string
+	Names() iter.Seq[string]
+}
+
+// Partition is a partition of one incarnation of a topic.
+type Partition struct {
+	Topic [16]byte
+	Index int32
+}
+
+func comparePartitions(a, b Partition) int {
+	if a.Topic == b.Topic {
+		return cmp.Compare(a.Index, b.Index)
+	}
+	return bytes.Compare(a.Topic[:], b.Topic[:])
+}
+
+func contains(sorted []Partition, p Partition) bool {
+	_, found := slices.BinarySearchFunc(sorted, p, comparePartitions)
+	return found
+}
+
+// ByTopic splits sorted partitions into topic ids and partition numbers.
+func ByTopic(sorted []Partition) iter.Seq2[[16]byte, []int32] {
+	return func(yield func([16]byte, []int32) bool) {
+		for rest := sorted; len(rest) > 0; {
+			id := rest[0].Topic
+			var indexes []int32
+			for ; len(rest) > 0 && rest[0].Topic == id; rest = rest[1:] {
+				indexes = append(indexes, rest[0].Index)
+			}
+			if !yield(id, indexes) {
+				return
+			}
+		}
+	}
+}
+
+// memberState has the values of Kafka's records.
+type memberState int8
+
+const (
+	stable     memberState = iota
+	unrevoked              // the member has partitions to revoke
+	unreleased             // the member waits for partitions that others have to revoke
+)
+
+// Member is the visible state of a member. Its slices are sorted, and replaced instead of changed.
+type Member struct {
+	ID, ClientID, ClientHost string
+	InstanceID, RackID       *string
+	Topics                   []string
+	Regex                    string
+	Epoch                    int32
+	Assigned, Target         []Partition
+}
+
+type member struct {
+	Member
+	assignor           *string
+	rebalanceTimeoutMs int32
+	previousEpoch      int32
+	state              memberState
+	revoking           []Partition
+	since              map[Partition]int32   // the epoch in which each owned partition was assigned
+	subscription       unique.Handle[string] // equal for members with equal subscriptions
+
+	sessionEndMs, revokeEndMs int64
+}
+
+func (m *member) internSubscription() {
+	m.subscription = unique.Make(fmt.Sprintf("%q %q", m.Topics, m.Regex))
+}
+
+// firstEpoch is the epoch of a group that has never had a member.
+const firstEpoch = 1
+
+const never = math.MaxInt64
+
+// Group is one consumer group.
+type Group struct {
+	name string
+	cfg  *Config
+
+	epoch, targetEpoch int32
+	targetMs           int64
+	hash               int64 // of the subscribed topics' ids and partition counts
+	members            map[string]*member
+	order              []*member // by id
+	static             map[string]*member
+	owners             map[Partition]*member
+	regexes            map[string]*resolvedRegex
+	seen               Metadata // from which hash was computed
+	nextMs             int64    // no deadline is earlier
+
+	stored    map[Key][]byte // the committed records
+	dirty     map[Key]bool
+	uncertain map[Key]bool // keys of failed writes, which may be in the log
+	remarks   []string
+}
+
+// New returns an empty group without records.
+func New(name string, cfg *Config) *Group {
+	return &Group{
+		name: name, cfg: cfg, epoch: firstEpoch, targetEpoch: firstEpoch, nextMs: never,
+		members: map[string]*member{}, static: map[string]*member{}, owners: map[Partition]*member{},
+		regexes: map[string]*resolvedRegex{},
+		stored:  map[Key][]byte{}, dirty: map[Key]bool{}, uncertain: map[Key]bool{},
+	}
+}
+
+// Size is the number of members.
+func (g *Group) Size() int { return len(g.members) }
+
+// State is the group's state by Kafka's name.
+func (g *Group) State() string {
+	switch {
+	case len(g.members) == 0:
+		return "Empty"
+	case g.epoch > g.targetEpoch:
+		return "Assigning"
+	case slices.ContainsFunc(g.order, func(m *member) bool { return m.state != stable || m.Epoch != g.targetEpoch }):
+		return "Reconciling"
+	}
+	return "Stable"
+}
+
+// Description is a group as ConsumerGroupDescribe shows it.
+type Description struct {
+	State, Assignor    string
+	Epoch, TargetEpoch int32
+	Members            []Member
+}
+
+// Describe returns a description that later changes do not affect.
+func (g *Group) Describe() Description {
+	d := Description{State: g.State(), Assignor: g.assignor(), Epoch: g.epoch, TargetEpoch: g.targetEpoch}
+	for _, m := range g.order {
+		d.Members = append(d.Members, m.Member)
+	}
+	return d
+}
+
+// Remarks returns the log lines since the last call.
+func (g *Group) Remarks() []string {
+	out := g.remarks
+	g.remarks = nil
+	return out
+}
+
+func (g *Group) remark(format string, args ...any) {
+	g.remarks = append(g.remarks, fmt.Sprintf("Consumer group %q: ", g.name)+fmt.Sprintf(format, args...))
+}
+
+func (g *Group) position(id string) int {
+	i, _ := slices.BinarySearchFunc(g.order, id, func(m *member, id string) int { return strings.Compare(m.ID, id) })
+	return i
+}
+
+func (g *Group) add(m *member) {
+	g.members[m.ID] = m
+	g.order = slices.Insert(g.order, g.position(m.ID), m)
+	if m.InstanceID != nil {
+		g.static[*m.InstanceID] = m
+	}
+	g.claim(m)
+	g.touchMember(m.ID)
+}
+
+func (g *Group) remove(m *member) {
+	delete(g.members, m.ID)
+	i := g.position(m.ID)
+	g.order = slices.Delete(g.order, i, i+1)
+	if m.InstanceID != nil {
+		delete(g.static, *m.InstanceID)
+	}
+	g.release(m)
+	g.touchMember(m.ID)
+}
+
+func (g *Group) touchMember(id string) {
+	for _, kind := range []int16{memberRecord, targetRecord, currentRecord} {
+		g.dirty[Key{kind, id}] = true
+	}
+}
+
+func (g *Group) claim(m *member) {
+	for _, p := range slices.Concat(m.Assigned, m.revoking) {
+		g.owners[p] = m
+	}
+}
+
+func (g *Group) release(m *member) {
+	for _, p := range slices.Concat(m.Assigned, m.revoking) {
+		delete(g.owners, p)
+	}
+}
+
+// fence removes a member. The next heartbeat of another member reassigns its partitions.
+func (g *Group) fence(m *member, md Metadata, why string) {
+	g.remark("removed member %q: %s", m.ID, why)
+	g.remove(m)
+	g.dropUnusedRegex(m.Regex)
+	g.refresh(md, true)
+}
+
+// Next is when Tick wants to be called.
+func (g *Group) Next() (atMs int64, ok bool) { return g.nextMs, g.nextMs != never }
+
+// Tick removes the members whose session or rebalance timeout has passed.
+func (g *Group) Tick(nowMs int64, md Metadata) {
+	g.nextMs = never
+	for _, m := range slices.Clone(g.order) {
+		switch {
+		case m.sessionEndMs <= nowMs:
+			g.fence(m, md, "no heartbeat within the session timeout")
+		case m.revokeEndMs <= nowMs:
+			g.fence(m, md, "partitions not revoked within the rebalance timeout")
+		default:
+			g.nextMs = min(g.nextMs, m.sessionEndMs, m.revokeEndMs)
+		}
+	}
+}
+
+// Shift moves all deadlines after the clock was set.
+func (g *Group) Shift(byMs int64) {
+	shift := func(atMs *int64) {
+		if *atMs != never {
+			*atMs += byMs
+		}
+	}
+	shift(&g.nextMs)
+	for _, m := range g.order {
+		shift(&m.sessionEndMs)
+		shift(&m.revokeEndMs)
+	}
+}
+
+func (g *Group) extendSession(m *member, nowMs int64) {
+	m.sessionEndMs = nowMs + int64(g.cfg.SessionTimeoutMs)
+	g.nextMs = min(g.nextMs, m.sessionEndMs, m.revokeEndMs)
+}
+
+func sortedNames[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+
+// Environment is what a coordinator needs to serve consumer groups.
+type Environment struct {
+	Config
+	Metadata func() Metadata
+	// MayWrite returns why no record of a consumer group may be written, or nil.
+	MayWrite func() error
+}

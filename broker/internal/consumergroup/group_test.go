@@ -1,0 +1,309 @@
+package consumergroup
+
+import (
+	"fmt"
+	"iter"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/integration/lane"
+	"barnabas/integration/purecore"
+)
+
+func TestTheCoreIsPure(t *testing.T) { purecore.Check(t, ".") }
+
+// topics maps a name to its id (Topic) and partition count (Index).
+type topics struct{ byName map[string]Partition }
+
+func (t *topics) Topic(name string) ([16]byte, int32) {
+	return t.byName[name].Topic, t.byName[name].Index
+}
+func (t *topics) Name([16]byte) string    { return "" }
+func (t *topics) Names() iter.Seq[string] { return slices.Values(sortedNames(t.byName)) }
+
+func testConfig() *Config {
+	return &Config{SessionTimeoutMs: 45_000, HeartbeatIntervalMs: 5000, MaxSize: 1000, Assignors: []string{Uniform, Range}}
+}
+
+// client owns what it was told until it revokes it, leaves, or is removed from the group.
+type client struct {
+	Request
+	told []Partition
+}
+
+func newClient(id string, names ...string) *client {
+	return &client{Request: Request{
+		Group: "g", MemberID: id, RebalanceTimeoutMs: 30_000, Topics: names, Owned: []Partition{},
+		MayDescribe: func(string) bool { return true },
+	}}
+}
+
+func (c *client) apply(r Response) {
+	if c.Epoch = r.Epoch; r.Err != nil {
+		c.told, c.Owned = nil, []Partition{}
+	}
+	if r.HasAssignment {
+		c.told = r.Assignment
+		c.Owned = append(c.Owned, slices.DeleteFunc(slices.Clone(c.told), func(p Partition) bool { return slices.Contains(c.Owned, p) })...)
+	}
+}
+
+func (c *client) revoke() { c.Owned = append([]Partition{}, c.told...) }
+
+type world struct {
+	rng     *rand.Rand
+	g       *Group
+	md      *topics
+	log     map[Key][]byte
+	clients []*client
+	nowMs   int64
+	fault   func(*Group)
+}
+
+// write stores the changes, or fails before or after they reach the log.
+func (w *world) write(mayFail bool) bool {
+	changes := w.g.Changes()
+	fails := mayFail && len(changes) > 0 && w.rng.IntN(10) == 0
+	if !fails || w.rng.IntN(2) == 0 {
+		for _, c := range changes {
+			if w.log[c.Key] = c.Value; c.Value == nil {
+				delete(w.log, c.Key)
+			}
+		}
+	}
+	if fails {
+		w.g.Rollback(w.nowMs, changes)
+	} else {
+		w.g.Commit(changes)
+	}
+	return !fails
+}
+
+func (w *world) beat(c *client, mayFail bool) {
+	r := w.g.Heartbeat(w.nowMs, &c.Request, w.md)
+	if w.write(mayFail) && (!mayFail || w.rng.IntN(10) > 0) {
+		c.apply(r)
+	}
+}
+
+func (w *world) subscribe(c *client) {
+	c.Topics = []string{"t0", "t1", "t2", "t3"}[w.rng.IntN(2):][:1+w.rng.IntN(3)]
+	c.Regex = new([]string{"", "", "t[12]", "t.*"}[w.rng.IntN(4)])
+}
+
+func (w *world) step(n int) {
+	i := w.rng.IntN(len(w.clients))
+	switch c, roll := w.clients[i], w.rng.IntN(100); {
+	case roll < 55:
+		w.beat(c, true)
+	case roll < 75:
+		c.revoke()
+	case roll < 79:
+		w.subscribe(c)
+	case roll < 85: // a restart, with or without leaving
+		if c.Epoch = -int32(1 + i%2); w.rng.IntN(3) > 0 {
+			w.beat(c, true)
+		}
+		c.MemberID = fmt.Sprint("m", n)
+		c.apply(Response{Err: kerr.UnknownMemberID})
+	case roll < 90:
+		name := fmt.Sprint("t", w.rng.IntN(4))
+		w.md = &topics{maps.Clone(w.md.byName)}
+		if t, found := w.md.byName[name]; !found {
+			w.md.byName[name] = Partition{[16]byte{byte(n), byte(n >> 8), 1}, 1 + w.rng.Int32N(8)}
+		} else if w.md.byName[name] = (Partition{t.Topic, t.Index + 2}); w.rng.IntN(3) == 0 {
+			delete(w.md.byName, name)
+		}
+	case roll < 93:
+		w.g, _ = Restore(w.nowMs, "g", w.g.cfg, maps.Clone(w.log))
+	default:
+		w.pass(w.rng.Int64N(15_000))
+	}
+}
+
+func (w *world) pass(ms int64) {
+	w.nowMs += ms
+	if at, ok := w.g.Next(); ok && at <= w.nowMs {
+		w.g.Tick(w.nowMs, w.md)
+		w.write(false)
+	}
+	for _, c := range w.clients {
+		if w.g.members[c.MemberID] == nil {
+			c.apply(Response{Err: kerr.UnknownMemberID})
+		}
+	}
+}
+
+func (w *world) check() error {
+	owners := map[Partition]string{}
+	for _, c := range w.clients {
+		for _, p := range c.Owned {
+			if other, taken := owners[p]; taken {
+				return fmt.Errorf("two owners of %v: %s and %s", p, other, c.MemberID)
+			}
+			owners[p] = c.MemberID
+		}
+	}
+	if len(w.g.uncertain) > 0 {
+		return nil
+	}
+	loaded, err := Restore(w.nowMs, "g", w.g.cfg, w.log)
+	if state(loaded) != state(w.g) {
+		return fmt.Errorf("reload differs:\n%s\n%s", state(loaded), state(w.g))
+	}
+	return err
+}
+
+func state(g *Group) string {
+	s := fmt.Sprintln(g.epoch, g.targetEpoch, g.hash, len(g.owners), len(g.static), len(g.regexes), g.assignor())
+	for _, m := range g.order {
+		s += fmt.Sprintln(m.ID, m.Epoch, m.previousEpoch, m.state, g.topicsOf(m), m.Assigned, m.revoking, m.Target)
+		for _, p := range m.Assigned {
+			s += fmt.Sprint(m.since[p], " ")
+		}
+	}
+	return s
+}
+
+func (w *world) converge() error {
+	for range 16 {
+		w.pass(5000)
+		for _, c := range w.clients {
+			c.revoke()
+			w.beat(c, false)
+		}
+	}
+	want, got := 0, 0
+	for name := range w.g.Subscribed() {
+		want += int(w.md.byName[name].Index)
+	}
+	for _, c := range w.clients {
+		got += len(c.Owned)
+	}
+	if w.g.State() != "Stable" || w.g.Size() != len(w.clients) || got != want {
+		return fmt.Errorf("no convergence: %d of %d partitions owned\n%s", got, want, state(w.g))
+	}
+	for _, m := range w.g.order {
+		for _, other := range w.g.order {
+			for _, name := range w.g.topicsOf(other) {
+				holds := slices.ContainsFunc(m.Assigned, func(p Partition) bool { return p.Topic == w.md.byName[name].Topic })
+				if holds && w.g.assignor() == Uniform && len(m.Assigned) > len(other.Assigned)+1 {
+					return fmt.Errorf("unbalanced:\n%s", state(w.g))
+				}
+			}
+		}
+	}
+	return w.check()
+}
+
+func simulate(seed uint64, fault func(*Group)) error {
+	w := &world{rng: rand.New(rand.NewPCG(seed, 0)), g: New("g", testConfig()), md: &topics{map[string]Partition{}}, log: map[Key][]byte{}, fault: fault}
+	for i := range 2 + w.rng.IntN(4) {
+		c := newClient(fmt.Sprint("first", i), "t0", "t1")
+		if i%2 == 1 {
+			c.InstanceID = new(fmt.Sprint("instance", i))
+		}
+		if seed%3 == 0 {
+			c.Assignor = new(Range)
+		}
+		w.clients = append(w.clients, c)
+	}
+	for n := range 300 {
+		w.step(n)
+		if err := w.check(); err != nil {
+			return err
+		}
+		w.fault(w.g)
+	}
+	return w.converge()
+}
+
+func TestRandomHistories(t *testing.T) {
+	for seed := range uint64(lane.Count(20, 200)) {
+		require.NoError(t, simulate(seed, func(*Group) {}), "seed %d", seed)
+	}
+}
+
+func TestPlantedFaultsAreFound(t *testing.T) {
+	for want, fault := range map[string]func(*Group){
+		"two owners": func(g *Group) { // revocation is not awaited
+			for _, m := range g.order {
+				g.release(m)
+				m.revoking = nil
+				g.claim(m)
+				g.touchMember(m.ID)
+			}
+		},
+		"reload differs": func(g *Group) { g.epoch++ },
+		"no convergence": func(g *Group) { g.cfg.SessionTimeoutMs = 1 << 30 },
+	} {
+		var err error
+		for seed := uint64(0); seed < 50 && err == nil; seed++ {
+			err = simulate(seed, func(g *Group) {
+				if fault(g); want == "two owners" {
+					g.uncertain[Key{Kind: groupRecord}] = true // leaves the ownership check alone to find it
+				}
+			})
+		}
+		require.ErrorContains(t, err, want)
+	}
+}
+
+// stableGroup has members that share 100 topics with 10 partitions per member in all.
+func stableGroup(t testing.TB, members int) *world {
+	w := &world{g: New("g", testConfig()), md: &topics{map[string]Partition{}}, log: map[Key][]byte{}}
+	w.g.cfg.MaxSize++
+	for i := range 100 {
+		w.md.byName[fmt.Sprint("t", i)] = Partition{[16]byte{byte(i), 1}, int32(members / 10)}
+	}
+	for i := range members {
+		w.clients = append(w.clients, newClient(fmt.Sprint("m", i), sortedNames(w.md.byName)...))
+	}
+	for range 3 {
+		for _, c := range w.clients {
+			c.revoke()
+			w.beat(c, false)
+		}
+	}
+	require.Equal(t, "Stable", w.g.State())
+	return w
+}
+
+func TestAJoinMovesOnlyTheNewMembersPartitions(t *testing.T) {
+	w := stableGroup(t, lane.Count(100, 1000))
+	w.beat(newClient("new", sortedNames(w.md.byName)...), false)
+	moved := 0
+	for _, c := range w.clients {
+		w.beat(c, false)
+		require.Subset(t, c.Owned, c.told)
+		moved += 10 - len(c.told)
+	}
+	require.Equal(t, 9, moved)
+}
+
+func BenchmarkThousandMembersBecomeStable(b *testing.B) {
+	for b.Loop() {
+		stableGroup(b, 1000)
+	}
+}
+
+func TestCommitsWithAnOlderEpoch(t *testing.T) {
+	w := stableGroup(t, 10)
+	c := w.clients[0]
+	old := c.Epoch
+	w.clients[1].Epoch = leaveEpoch
+	w.beat(w.clients[1], false)
+	before := c.told
+	w.beat(c, false)
+	require.Greater(t, len(c.told), len(before))
+	for _, p := range c.told {
+		require.NoError(t, w.g.CheckCommit(c.MemberID, c.Epoch, p))
+		require.Equal(t, contains(before, p), w.g.CheckCommit(c.MemberID, old, p) == nil)
+		require.ErrorIs(t, w.g.CheckCommit(c.MemberID, c.Epoch+1, p), kerr.StaleMemberEpoch)
+	}
+}

@@ -1,0 +1,293 @@
+package consumergroup
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Member epochs with a meaning of their own.
+const (
+	JoinEpoch        = 0
+	leaveEpoch       = -1
+	staticLeaveEpoch = -2 // the member keeps its partitions until its session ends
+)
+
+// Request is a ConsumerGroupHeartbeat request. A nil field, or a timeout of -1, is unchanged.
+type Request struct {
+	Group, MemberID      string
+	Epoch                int32
+	InstanceID, RackID   *string
+	RebalanceTimeoutMs   int32
+	Topics               []string
+	Regex, Assignor      *string
+	Owned                []Partition
+	ClientID, ClientHost string
+	MayDescribe          func(topic string) bool
+}
+
+// Response is the response to a heartbeat.
+type Response struct {
+	Err           error
+	MemberID      string
+	Epoch         int32
+	IntervalMs    int32
+	HasAssignment bool
+	Assignment    []Partition
+}
+
+// Error is a Kafka error code with a message for the client.
+type Error struct {
+	Code    *kerr.Error
+	Message string
+}
+
+func (e *Error) Error() string { return e.Message }
+func (e *Error) Unwrap() error { return e.Code }
+
+// Errorf returns an *Error.
+func Errorf(code *kerr.Error, format string, args ...any) error {
+	return &Error{code, fmt.Sprintf(format, args...)}
+}
+
+// Validate checks what does not depend on the group's state.
+func (r *Request) Validate(cfg *Config) error {
+	blank := func(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
+	tooLong := func(s *string) bool { return s != nil && len(*s) > math.MaxInt16 }
+	var problem string
+	switch join := r.Epoch == JoinEpoch; {
+	case blank(&r.MemberID):
+		problem = "MemberId is empty"
+	case blank(&r.Group):
+		problem = "GroupId is empty"
+	case blank(r.InstanceID):
+		problem = "InstanceId is empty"
+	case blank(r.RackID):
+		problem = "RackId is empty"
+	case tooLong(&r.Group) || tooLong(&r.MemberID) || tooLong(r.Regex):
+		problem = "GroupId, MemberId and SubscribedTopicRegex are limited to 32767 bytes"
+	case join && r.RebalanceTimeoutMs == -1:
+		problem = "a joining member must send RebalanceTimeoutMs"
+	case join && (r.Owned == nil || len(r.Owned) > 0):
+		problem = "a joining member must send an empty list of TopicPartitions"
+	case join && r.Topics == nil && r.Regex == nil:
+		problem = "a joining member must send SubscribedTopicNames or SubscribedTopicRegex"
+	case r.Epoch == staticLeaveEpoch && r.InstanceID == nil:
+		problem = "member epoch -2 requires an InstanceId"
+	case r.Epoch < staticLeaveEpoch:
+		problem = fmt.Sprintf("member epoch %d is invalid", r.Epoch)
+	}
+	if problem != "" {
+		return &Error{kerr.InvalidRequest, problem}
+	}
+	if r.Assignor != nil && !slices.Contains(cfg.Assignors, *r.Assignor) {
+		return Errorf(kerr.UnsupportedAssignor, "assignor %q is not supported; use one of: %s", *r.Assignor, strings.Join(cfg.Assignors, ", "))
+	}
+	if r.Regex != nil {
+		if _, err := compileRegex(*r.Regex); err != nil {
+			return Errorf(kerr.InvalidRegularExpression, "SubscribedTopicRegex %q is not a valid RE2 expression: %v", *r.Regex, err)
+		}
+	}
+	return nil
+}
+
+// Heartbeat handles a validated request. The response may be sent once Changes are committed.
+func (g *Group) Heartbeat(nowMs int64, req *Request, md Metadata) Response {
+	if req.Epoch < 0 {
+		return g.leave(req, md)
+	}
+	m, isNew, err := g.admit(req)
+	if err != nil {
+		return Response{Err: err}
+	}
+	changed := g.update(m, req)
+	changed = g.resolveRegex(nowMs, m.Regex, md, req.MayDescribe) || changed
+	g.refresh(md, changed || isNew)
+	if g.epoch > g.targetEpoch {
+		g.assign(nowMs, md)
+	}
+	before := m.Assigned
+	g.reconcile(nowMs, m, req.Owned)
+	g.extendSession(m, nowMs)
+
+	resp := Response{MemberID: m.ID, Epoch: m.Epoch, IntervalMs: g.cfg.HeartbeatIntervalMs}
+	// A client sends every field after an error, when it may have missed a response.
+	full := req.RebalanceTimeoutMs != -1 && (req.Topics != nil || req.Regex != nil) && req.Owned != nil
+	if full || !slices.Equal(before, m.Assigned) {
+		resp.HasAssignment, resp.Assignment = true, m.Assigned
+	}
+	return resp
+}
+
+// find returns the member that a request comes from.
+func (g *Group) find(req *Request) (*member, error) {
+	if req.InstanceID == nil {
+		if m := g.members[req.MemberID]; m != nil {
+			return m, nil
+		}
+		return nil, Errorf(kerr.UnknownMemberID, "member %s is not in group %s", req.MemberID, g.name)
+	}
+	switch m := g.static[*req.InstanceID]; {
+	case m == nil:
+		return nil, Errorf(kerr.UnknownMemberID, "instance id %s is not in group %s", *req.InstanceID, g.name)
+	case m.ID != req.MemberID:
+		return nil, Errorf(kerr.FencedInstanceID, "instance id %s belongs to member %s", *req.InstanceID, m.ID)
+	default:
+		return m, nil
+	}
+}
+
+// admit finds or adds the member. It changes nothing if it returns an error.
+func (g *Group) admit(req *Request) (m *member, isNew bool, err error) {
+	if req.Epoch == JoinEpoch {
+		return g.join(req)
+	}
+	if m, err = g.find(req); err != nil || req.Epoch == m.Epoch {
+		return m, false, err
+	}
+	// The previous epoch is accepted because the response with the new one may have been lost.
+	foreign := func(p Partition) bool { return !contains(m.Assigned, p) }
+	if req.Epoch > m.Epoch || req.Epoch != m.previousEpoch || req.Owned == nil || slices.ContainsFunc(req.Owned, foreign) {
+		return nil, false, Errorf(kerr.FencedMemberEpoch, "member epoch %d is not the current epoch %d; give up all partitions and rejoin", req.Epoch, m.Epoch)
+	}
+	return m, false, nil
+}
+
+func (g *Group) join(req *Request) (m *member, isNew bool, err error) {
+	m = g.members[req.MemberID]
+	var holder *member
+	if req.InstanceID != nil {
+		holder = g.static[*req.InstanceID]
+	}
+	switch {
+	case m != nil && req.InstanceID != nil && holder != m:
+		return nil, false, Errorf(kerr.InvalidRequest, "member %s joined with another instance id", m.ID)
+	case holder != nil && holder != m && holder.Epoch != staticLeaveEpoch:
+		return nil, false, Errorf(kerr.UnreleasedInstanceID, "instance id %s is in use by member %s", *req.InstanceID, holder.ID)
+	case m != nil && m.Epoch != staticLeaveEpoch:
+		return m, false, nil
+	case m != nil || holder != nil:
+		if m == nil {
+			m = holder
+		}
+		g.remark("static member %q rejoined with member id %q", *m.InstanceID, req.MemberID)
+		g.remove(m)
+		m.ID, m.Epoch, m.previousEpoch = req.MemberID, JoinEpoch, JoinEpoch
+	case len(g.members) >= g.cfg.MaxSize:
+		return nil, false, Errorf(kerr.GroupMaxSizeReached, "group %s has reached group.consumer.max.size of %d members", g.name, g.cfg.MaxSize)
+	default:
+		g.remark("member %q joined", req.MemberID)
+		m, isNew = &member{Member: Member{ID: req.MemberID, InstanceID: req.InstanceID}, revokeEndMs: never}, true
+		m.internSubscription()
+	}
+	g.add(m)
+	return m, isNew, nil
+}
+
+func equalStrings(a, b *string) bool { return a == b || a != nil && b != nil && *a == *b }
+
+// update stores what a request says of its member, and reports whether the target may change.
+func (g *Group) update(m *member, req *Request) (changed bool) {
+	was := *m
+	m.ClientID, m.ClientHost = req.ClientID, req.ClientHost
+	if req.RackID != nil {
+		m.RackID = req.RackID
+	}
+	if req.RebalanceTimeoutMs != -1 {
+		m.rebalanceTimeoutMs = req.RebalanceTimeoutMs
+	}
+	if req.Assignor != nil {
+		m.assignor = req.Assignor
+	}
+	if req.Topics != nil {
+		m.Topics = slices.Compact(slices.Sorted(slices.Values(req.Topics)))
+	}
+	if req.Regex != nil {
+		m.Regex = *req.Regex
+	}
+	if m.Regex != was.Regex || req.Topics != nil && !slices.Equal(m.Topics, was.Topics) {
+		m.internSubscription()
+		g.dropUnusedRegex(was.Regex)
+	}
+	changed = m.subscription != was.subscription || !equalStrings(m.assignor, was.assignor)
+	if changed || m.ClientID != was.ClientID || m.ClientHost != was.ClientHost ||
+		!equalStrings(m.RackID, was.RackID) || m.rebalanceTimeoutMs != was.rebalanceTimeoutMs {
+		g.dirty[Key{memberRecord, m.ID}] = true
+	}
+	return changed
+}
+
+func (g *Group) leave(req *Request, md Metadata) Response {
+	m, err := g.find(req)
+	if err != nil {
+		return Response{Err: err}
+	}
+	if req.Epoch == leaveEpoch {
+		g.fence(m, md, "it left the group")
+		return Response{MemberID: m.ID, Epoch: leaveEpoch}
+	}
+	g.remark("static member %q left temporarily", *m.InstanceID)
+	g.release(m)
+	m.Epoch, m.revoking, m.revokeEndMs = staticLeaveEpoch, nil, never
+	m.since = nil // epoch 0: the next incarnation owns them from its start
+	g.claim(m)
+	g.dirty[Key{currentRecord, m.ID}] = true
+	return Response{MemberID: m.ID, Epoch: staticLeaveEpoch}
+}
+
+// ownsAny reports whether a member may own one of the sorted partitions; nil is not known.
+func ownsAny(owned, sorted []Partition) bool {
+	return len(sorted) > 0 && (owned == nil || slices.ContainsFunc(owned, func(p Partition) bool { return contains(sorted, p) }))
+}
+
+// reconcile moves a member one step towards its target.
+func (g *Group) reconcile(nowMs int64, m *member, owned []Partition) {
+	if m.state == stable && m.Epoch == g.targetEpoch || m.state == unrevoked && ownsAny(owned, m.revoking) {
+		return
+	}
+	lost := slices.DeleteFunc(slices.Clone(m.Assigned), func(p Partition) bool { return contains(m.Target, p) })
+	g.release(m)
+	m.previousEpoch = m.Epoch
+	if ownsAny(owned, lost) {
+		m.Assigned = slices.DeleteFunc(slices.Clone(m.Assigned), func(p Partition) bool { return contains(lost, p) })
+		m.state, m.revoking, m.revokeEndMs = unrevoked, lost, nowMs+int64(m.rebalanceTimeoutMs)
+	} else {
+		free := slices.DeleteFunc(slices.Clone(m.Target), func(p Partition) bool { return g.owners[p] != nil })
+		since := make(map[Partition]int32, len(free))
+		for _, p := range free {
+			if since[p] = g.targetEpoch; contains(m.Assigned, p) {
+				since[p] = m.since[p]
+			}
+		}
+		m.Epoch, m.Assigned, m.since = g.targetEpoch, free, since
+		m.state, m.revoking, m.revokeEndMs = stable, nil, never
+		if len(free) < len(m.Target) {
+			m.state = unreleased
+		}
+	}
+	g.claim(m)
+	g.dirty[Key{currentRecord, m.ID}] = true
+}
+
+// CheckFetch checks the member of an OffsetFetch request.
+func (g *Group) CheckFetch(memberID string, epoch int32) error {
+	switch m := g.members[memberID]; {
+	case m == nil:
+		return kerr.UnknownMemberID
+	case m.Epoch != epoch:
+		return kerr.StaleMemberEpoch
+	}
+	return nil
+}
+
+// CheckCommit checks that a member may commit an offset for a partition. An older epoch is
+// accepted if the member has owned the partition since then (KIP-1251).
+func (g *Group) CheckCommit(memberID string, epoch int32, p Partition) error {
+	if m := g.members[memberID]; m != nil && epoch < m.Epoch && g.owners[p] == m && epoch >= m.since[p] {
+		return nil
+	}
+	return g.CheckFetch(memberID, epoch)
+}
