@@ -49,10 +49,10 @@ var mayImport = map[string][]string{
 	"broker/commitlog":   {"broker/record", "broker/vfs"},
 	"broker/partition":   {"broker/record", "broker/commitlog", "broker/purgatory", "broker/vfs"},
 	"broker/coordinator": {"broker/record", "broker/commitlog"},
-	"broker/group":       {"broker/coordinator", "broker/record"},
+	"broker/group":       {"broker/coordinator", "broker/internal/consumergroup", "broker/record"},
 	"broker/txn":         {"broker/coordinator", "broker/record"},
 	"broker/fetcher":     {"broker/wire", "broker/record", "broker/peer", "broker/partition", "broker/commitlog", "broker/vfs"},
-	"broker/api":         {"broker/wire", "broker/acl", "broker/token", "broker/quota", "broker/group", "broker/txn", "broker/record", "broker/metadata", "broker/partition", "broker/commitlog", "broker/vfs", "admin"},
+	"broker/api":         {"broker/wire", "broker/acl", "broker/token", "broker/quota", "broker/group", "broker/internal/consumergroup", "broker/txn", "broker/record", "broker/metadata", "broker/partition", "broker/commitlog", "broker/vfs", "admin"},
 	"broker":             {"broker/...", "zkstate", "config", "config/secret", "admin", "ssl", "kerberos", "oauth", "internal/memlimit"},
 
 	"broker/internal/brokertest": {"zkstate", "zkstate/zktest"},
@@ -62,6 +62,8 @@ var mayImport = map[string][]string{
 	"broker/internal/dynconfig":  {"broker/internal/notify", "broker/commitlog", "broker/record", "broker/quota", "admin", "config", "config/secret", "zkstate"},
 	"broker/internal/security":   {"broker/internal/notify", "broker/acl", "broker/api", "broker/auth", "broker/netserver", "broker/peer", "broker/token", "broker/wire", "admin", "config", "kerberos", "oauth", "ssl", "zkstate"},
 	"broker/internal/statetopic": {"broker/commitlog", "broker/coordinator", "broker/partition", "broker/record"},
+
+	"broker/internal/consumergroup": {},
 
 	"controller": {"zkstate", "config", "admin", "broker/wire", "broker/peer"},
 

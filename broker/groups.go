@@ -29,6 +29,7 @@ func (b *Broker) newGroups() *group.Coordinator {
 			OffsetMetadataMaxBytes:  int(v.Int("offset.metadata.max.bytes")),
 			OffsetsRetentionMs:      v.Int("offsets.retention.minutes") * time.Minute.Milliseconds(),
 			Format:                  group.FormatSince23,
+			Consumer:                b.consumerEnvironment(),
 		},
 		MinSessionTimeoutMs: int32(v.Int("group.min.session.timeout.ms")),
 		MaxSessionTimeoutMs: int32(v.Int("group.max.session.timeout.ms")),

@@ -41,6 +41,9 @@ func (b *Broker) registrationNow() (zkstate.Broker, error) {
 	if b.values.ProtocolVersion("inter.broker.protocol.version") < config.V2_7IV0 {
 		reg.Version = 4
 	}
+	if b.values.ConsumerProtocol() {
+		reg.Features = map[string]zkstate.FeatureRange{zkstate.ConsumerProtocolFeature: {Min: 1, Max: 1}}
+	}
 	if rack := b.values.String("broker.rack"); rack != "" {
 		reg.Rack = &rack
 	}

@@ -74,7 +74,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		Log:                    b.log.WithField("part", "api"),
 	}, api.Dependencies{
 		Replicas: b.replicas, Metadata: b.cluster, Admin: adm, Controller: controller, ProducerIDs: b.producerIDs, BrokerEpoch: b, Registrations: b.registrations,
-		Groups: b.groups, Transactions: b.transactions, LegacyOffsets: legacyOffsets{b.zk},
+		Groups: b.groups, ConsumerGroups: b.consumerGroups(), Transactions: b.transactions, LegacyOffsets: legacyOffsets{b.zk},
 		Authorizer: gate, Tokens: delegated, Meter: meter, Quotas: b.configs.ClientQuotas(),
 	})
 }

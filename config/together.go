@@ -53,6 +53,9 @@ func (v *Values) checkTogether() error {
 	if err := v.checkUnsupported(); err != nil {
 		return err
 	}
+	if err := v.checkConsumerProtocol(); err != nil {
+		return err
+	}
 	if err := v.checkAuthorizer(); err != nil {
 		return err
 	}

@@ -47,6 +47,9 @@ type Broker struct {
 	TimestampMs int64
 }
 
+// ConsumerProtocolFeature is in the Features of a broker that serves the consumer protocol (KIP-848).
+const ConsumerProtocolFeature = "barnabas.consumer.protocol"
+
 // legacy is the host and port for clients that know no endpoints: those of the first plaintext listener, if any.
 func (b Broker) legacy() (host *string, port int32) {
 	for i := range b.Endpoints {

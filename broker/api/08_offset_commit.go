@@ -26,7 +26,7 @@ import (
 func (d *Dispatcher) offsetCommit(c *call, req *kmsg.OffsetCommitRequest) {
 	resp := kmsg.NewPtrOffsetCommitResponse()
 	rows := &offsetCommitRows{resp: resp}
-	ask := &group.CommitRequest{Group: req.Group, Generation: req.Generation, MemberID: req.MemberID, InstanceID: req.InstanceID}
+	ask := &group.CommitRequest{Group: req.Group, Generation: req.Generation, MemberID: req.MemberID, InstanceID: req.InstanceID, BeforeV9: req.Version < 9}
 	snapshot := d.deps.Metadata.Load()
 	mayGroup := d.mayGroup(c, kmsg.ACLOperationRead, req.Group)
 	rights := d.topicRights(c, kmsg.ACLOperationRead)

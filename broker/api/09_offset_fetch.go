@@ -54,6 +54,7 @@ func (d *Dispatcher) offsetFetchGroups(c *call, req *kmsg.OffsetFetchRequest) {
 	for i := range req.Groups {
 		from, to := &req.Groups[i], &resp.Groups[i]
 		ask := &group.FetchOffsetsRequest{Group: from.Group, All: from.Topics == nil, RequireStable: req.RequireStable}
+		ask.MemberID, ask.MemberEpoch = from.MemberID, from.MemberEpoch
 		for j := range from.Topics {
 			ask.Partitions = withPartitions(ask.Partitions, from.Topics[j].Topic, from.Topics[j].Partitions)
 		}

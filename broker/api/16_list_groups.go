@@ -13,28 +13,30 @@ import (
 //
 //	3  flexible
 //	4  filter by state; states in the answer (KIP-518)
-//	5  filter by type; types in the answer (KIP-848). All are "classic" here.
+//	5  filter by type; types in the answer (KIP-848).
 func (d *Dispatcher) listGroups(c *call, req *kmsg.ListGroupsRequest) {
 	mayAll := d.seesCluster(c, kmsg.ACLOperationDescribe)
 	d.deps.Groups.List(func(list []group.Listed, err error) {
 		resp := kmsg.NewPtrListGroupsResponse()
 		resp.ErrorCode, _ = code(err)
 		for _, g := range list {
-			if !passes(req.StatesFilter, g.State.String()) || !passes(req.TypesFilter, classicGroup) {
+			groupType := "classic"
+			if g.Consumer {
+				groupType = "consumer"
+			}
+			if !passes(req.StatesFilter, g.State.String()) || !passes(req.TypesFilter, groupType) {
 				continue
 			}
 			if !mayAll && !d.sees(c, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, g.Group) {
 				continue
 			}
 			row := kmsg.NewListGroupsResponseGroup()
-			row.Group, row.ProtocolType, row.GroupState, row.GroupType = g.Group, g.ProtocolType, g.State.String(), classicGroup
+			row.Group, row.ProtocolType, row.GroupState, row.GroupType = g.Group, g.ProtocolType, g.State.String(), groupType
 			resp.Groups = append(resp.Groups, row)
 		}
 		c.answer(resp)
 	})
 }
-
-const classicGroup = "classic"
 
 // passes tells whether a filter lets a name through. An empty one lets all.
 func passes(filter []string, name string) bool {

@@ -30,6 +30,11 @@ func (d *Dispatcher) apiVersions(c *call, req *kmsg.ApiVersionsRequest) {
 		c.Conn.ClientSoftwareVersion = req.ClientSoftwareVersion
 	}
 	resp := wire.APIVersions(req.Version)
+	for i := range resp.ApiKeys {
+		if d.deps.ConsumerGroups != nil && wire.IsConsumerProtocol(resp.ApiKeys[i].ApiKey) {
+			resp.ApiKeys[i].MaxVersion = wire.ConsumerProtocolVersion
+		}
+	}
 	if d.cfg.FeaturesEpoch != nil {
 		resp.FinalizedFeaturesEpoch = d.cfg.FeaturesEpoch()
 	}

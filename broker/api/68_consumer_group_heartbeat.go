@@ -1,15 +1,74 @@
 package api
 
 import (
+	"slices"
+
+	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/internal/consumergroup"
 )
 
-// ConsumerGroupHeartbeat, key 68, version 0 (KIP-848): the new consumer protocol.
-// Kafka's ZooKeeper mode advertises it and answers UNSUPPORTED_VERSION, which
-// tells a client to use the classic protocol.
-func (d *Dispatcher) consumerGroupHeartbeat(c *call, _ *kmsg.ConsumerGroupHeartbeatRequest) {
+// ConsumerGroups is the coordinator of the consumer protocol; *group.Coordinator is one.
+type ConsumerGroups interface {
+	ConsumerHeartbeat(req *consumergroup.Request, reply func(consumergroup.Response))
+	ConsumerDescribe(name string, reply func(consumergroup.Description, error))
+}
+
+// ConsumerGroupHeartbeat, key 68, versions 0 and 1 (KIP-848).
+//
+//	1  regular expressions; the client chooses its member id (KIP-1082)
+//
+// With the protocol disabled, version 0 is advertised and gets UNSUPPORTED_VERSION, as in Kafka's
+// ZooKeeper mode.
+func (d *Dispatcher) consumerGroupHeartbeat(c *call, req *kmsg.ConsumerGroupHeartbeatRequest) {
+	reply := func(r consumergroup.Response) { c.answer(consumerHeartbeatResponse(r)) }
+	rights := d.topicRights(c, kmsg.ACLOperationDescribe)
+	switch {
+	case d.deps.ConsumerGroups == nil:
+		reply(consumergroup.Response{Err: kerr.UnsupportedVersion})
+	case !d.mayGroup(c, kmsg.ACLOperationRead, req.Group):
+		reply(consumergroup.Response{Err: kerr.GroupAuthorizationFailed})
+	case slices.ContainsFunc(req.SubscribedTopicNames, func(topic string) bool { return !rights.allow(topic) }):
+		reply(consumergroup.Response{Err: kerr.TopicAuthorizationFailed})
+	default:
+		d.deps.ConsumerGroups.ConsumerHeartbeat(d.consumerHeartbeatRequest(c, req), reply)
+	}
+}
+
+func (d *Dispatcher) consumerHeartbeatRequest(c *call, req *kmsg.ConsumerGroupHeartbeatRequest) *consumergroup.Request {
+	to := &consumergroup.Request{
+		Group: req.Group, MemberID: req.MemberID, Epoch: req.MemberEpoch, InstanceID: req.InstanceID, RackID: req.RackID,
+		RebalanceTimeoutMs: req.RebalanceTimeoutMillis, Topics: req.SubscribedTopicNames, Regex: req.SubscribedTopicRegex,
+		Assignor: req.ServerAssignor, ClientID: c.clientID(), ClientHost: javaAddress(c.Conn.Remote),
+		MayDescribe: func(topic string) bool { return d.sees(c, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic) },
+	}
+	if req.Version == 0 && req.MemberID == "" && req.MemberEpoch == consumergroup.JoinEpoch {
+		to.MemberID = uuid.NewString()
+	}
+	if req.Topics != nil {
+		to.Owned = []consumergroup.Partition{}
+	}
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			to.Owned = append(to.Owned, consumergroup.Partition{Topic: t.TopicID, Index: p})
+		}
+	}
+	return to
+}
+
+func consumerHeartbeatResponse(r consumergroup.Response) *kmsg.ConsumerGroupHeartbeatResponse {
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
-	resp.ErrorCode = kerr.UnsupportedVersion.Code
-	c.answer(resp)
+	if resp.ErrorCode, resp.ErrorMessage = code(r.Err); r.Err != nil {
+		return resp
+	}
+	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = &r.MemberID, r.Epoch, r.IntervalMs
+	if r.HasAssignment {
+		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
+		for id, partitions := range consumergroup.ByTopic(r.Assignment) {
+			resp.Assignment.Topics = append(resp.Assignment.Topics, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: id, Partitions: partitions})
+		}
+	}
+	return resp
 }

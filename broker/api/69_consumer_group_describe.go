@@ -1,18 +1,80 @@
 package api
 
 import (
+	"sync/atomic"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/internal/consumergroup"
 )
 
-// ConsumerGroupDescribe, key 69, version 0 (KIP-848): see ConsumerGroupHeartbeat.
-// The admin client describes the group by DescribeGroups then.
+// ConsumerGroupDescribe, key 69, versions 0 and 1 (KIP-848).
+//
+//	1  member types (KIP-1099)
+//
+// After UNSUPPORTED_VERSION (the protocol is disabled) or GROUP_ID_NOT_FOUND (a classic group), the
+// admin client uses DescribeGroups.
 func (d *Dispatcher) consumerGroupDescribe(c *call, req *kmsg.ConsumerGroupDescribeRequest) {
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
-	for _, name := range req.Groups {
-		g := kmsg.NewConsumerGroupDescribeResponseGroup()
-		g.Group, g.ErrorCode = name, kerr.UnsupportedVersion.Code
-		resp.Groups = append(resp.Groups, g)
+	resp.Groups = make([]kmsg.ConsumerGroupDescribeResponseGroup, len(req.Groups))
+	if len(req.Groups) == 0 {
+		c.answer(resp)
+		return
 	}
-	c.answer(resp)
+	var left atomic.Int32
+	left.Store(int32(len(req.Groups)))
+	for i, name := range req.Groups {
+		reply := func(from consumergroup.Description, err error) {
+			g := kmsg.NewConsumerGroupDescribeResponseGroup()
+			if err == nil {
+				g, err = d.describedConsumerGroup(c, &from)
+			}
+			if err == nil && req.IncludeAuthorizedOperations {
+				g.AuthorizedOperations = d.authorizedOperations(c, kmsg.ACLResourceTypeGroup, name)
+			}
+			g.Group = name
+			g.ErrorCode, g.ErrorMessage = code(err)
+			if resp.Groups[i] = g; left.Add(-1) == 0 {
+				c.answer(resp)
+			}
+		}
+		switch {
+		case d.deps.ConsumerGroups == nil:
+			reply(consumergroup.Description{}, kerr.UnsupportedVersion)
+		case !d.mayGroup(c, kmsg.ACLOperationDescribe, name):
+			reply(consumergroup.Description{}, kerr.GroupAuthorizationFailed)
+		default:
+			d.deps.ConsumerGroups.ConsumerDescribe(name, reply)
+		}
+	}
+}
+
+const consumerMemberType = 1
+
+// describedConsumerGroup hides the whole group if the client may not describe an assigned topic.
+func (d *Dispatcher) describedConsumerGroup(c *call, from *consumergroup.Description) (kmsg.ConsumerGroupDescribeResponseGroup, error) {
+	snapshot, rights, hidden := d.deps.Metadata.Load(), d.topicRights(c, kmsg.ACLOperationDescribe), false
+	assignment := func(sorted []consumergroup.Partition) (a kmsg.Assignment) {
+		for id, partitions := range consumergroup.ByTopic(sorted) {
+			if t := snapshot.TopicByID(id); t != nil {
+				hidden = hidden || !rights.allow(t.Name)
+				a.TopicPartitions = append(a.TopicPartitions, kmsg.AssignmentTopicPartition{TopicID: id, Topic: t.Name, Partitions: partitions})
+			}
+		}
+		return a
+	}
+	g := kmsg.NewConsumerGroupDescribeResponseGroup()
+	g.State, g.Epoch, g.AssignmentEpoch, g.AssignorName = from.State, from.Epoch, from.TargetEpoch, from.Assignor
+	for _, m := range from.Members {
+		g.Members = append(g.Members, kmsg.ConsumerGroupDescribeResponseGroupMember{
+			MemberID: m.ID, InstanceID: m.InstanceID, RackID: m.RackID, MemberEpoch: m.Epoch, ClientID: m.ClientID, ClientHost: m.ClientHost,
+			SubscribedTopics: m.Topics, SubscribedTopicRegex: &m.Regex, MemberType: consumerMemberType,
+			Assignment: assignment(m.Assigned), TargetAssignment: assignment(m.Target),
+		})
+	}
+	if hidden {
+		return kmsg.NewConsumerGroupDescribeResponseGroup(), consumergroup.Errorf(kerr.TopicAuthorizationFailed, "the group is assigned topics that the client may not describe")
+	}
+	return g, nil
 }

@@ -77,6 +77,8 @@ type Dependencies struct {
 	Transactions  Transactions
 	LegacyOffsets LegacyOffsets
 
+	ConsumerGroups ConsumerGroups // nil: the consumer protocol is disabled
+
 	Authorizer Authorizer    // nil: everybody may do everything
 	Tokens     Tokens        // nil: there are no delegation tokens here
 	Meter      Meter         // nil: nobody measures
@@ -277,14 +279,15 @@ func (d *Dispatcher) Handle(r *wire.Request) {
 		c.apiVersionsUnsupported()
 		return
 	}
-	if err != nil {
-		r.Close(err)
-		return
+	var req kmsg.Request
+	switch {
+	case d.deps.ConsumerGroups != nil && wire.IsConsumerProtocol(h.Key) && h.Version == wire.ConsumerProtocolVersion:
+		req, err = wire.DecodeConsumerProtocol(&c.header, r.Frame)
+	case err == nil && outlived[h.Key]:
+		req, err = wire.DecodeRequest(h, bytes.Clone(body))
+	case err == nil:
+		req, err = wire.DecodeRequest(h, body)
 	}
-	if outlived[h.Key] {
-		body = bytes.Clone(body)
-	}
-	req, err := wire.DecodeRequest(h, body)
 	if err != nil {
 		r.Close(err)
 		return

@@ -22,6 +22,9 @@ func (c *Core) List() []Listed {
 		if g.protocolType != nil {
 			l.ProtocolType = *g.protocolType
 		}
+		if g.consumer != nil {
+			l.ProtocolType, l.State, l.Consumer = consumerProtocolType, g.consumer.state(), true
+		}
 		list = append(list, l)
 	}
 	return list
@@ -30,6 +33,9 @@ func (c *Core) List() []Listed {
 // Describe shows one group; one that does not exist is Dead.
 func (c *Core) Describe(name string) Description {
 	if g := c.groups[name]; g != nil {
+		if g.consumer != nil {
+			return c.describeAsClassic(g)
+		}
 		return g.describe()
 	}
 	return Description{Group: name, State: Dead.String()}
@@ -41,7 +47,7 @@ func (c *Core) DeleteGroup(nowMs int64, name string) error {
 	switch {
 	case g == nil:
 		return kerr.GroupIDNotFound
-	case g.state != Empty:
+	case g.state != Empty || g.consumer.inUse():
 		return kerr.NonEmptyGroup
 	}
 	c.forget(g, nowMs, g.sorted(every), true)
@@ -60,8 +66,12 @@ func (c *Core) DeleteOffsets(nowMs int64, name string, partitions []TopicPartiti
 	}
 	r := DeleteOffsetsResult{Errs: make([]error, len(partitions))}
 	var free []TopicPartition
+	var consumed map[string]bool
+	if g.consumer != nil {
+		consumed = g.consumer.Subscribed()
+	}
 	for i, tp := range partitions {
-		if g.state != Empty && (g.subscribed == nil || g.subscribed[tp.Topic]) {
+		if consumed[tp.Topic] || g.state != Empty && (g.subscribed == nil || g.subscribed[tp.Topic]) {
 			r.Errs[i] = kerr.GroupSubscribedToTopic
 			continue
 		}
@@ -116,13 +126,14 @@ func (c *Core) forget(g *group, nowMs int64, partitions []TopicPartition, whole 
 			records = append(records, coordinator.KeyValue{Key: offsetKey(g.name, tp)})
 		}
 	}
-	if whole || g.state == Empty && !g.has() && len(g.pending) == 0 {
+	if whole || g.state == Empty && !g.has() && len(g.pending) == 0 && !g.consumer.inUse() {
 		c.discard(g, nowMs)
+		if g.consumer != nil {
+			records = append(records, consumerTombstones(g.name, g.consumer.Group)...)
+		}
 		if g.generation > 0 {
 			records = append(records, coordinator.KeyValue{Key: groupKey(g.name)})
 		}
 	}
-	for chunk := range slices.Chunk(records, tombstonesAtOnce) {
-		c.out.Appends = append(c.out.Appends, &coordinator.Append{Records: chunk})
-	}
+	c.appendUnawaited(records)
 }

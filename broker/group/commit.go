@@ -35,6 +35,9 @@ func (c *Core) Commit(nowMs int64, req *CommitRequest, reply func(CommitResult))
 		return
 	}
 	m, err := g.mayCommit(req)
+	if g.consumer != nil {
+		err = c.mayCommitAsConsumer(g.consumer, req)
+	}
 	switch {
 	case err != nil:
 		fail(err)
@@ -156,6 +159,12 @@ func (c *Core) beginOpen(g *group, producer int64, tp TopicPartition, v *offset)
 // FetchOffsets answers with committed offsets, whatever the group is doing.
 func (c *Core) FetchOffsets(req *FetchOffsetsRequest, reply func(FetchOffsetsResult)) {
 	g := c.groups[req.Group]
+	if g != nil && g.consumer != nil && req.MemberID != nil {
+		if err := g.consumer.CheckFetch(*req.MemberID, req.MemberEpoch); err != nil {
+			c.answer(func() { reply(FetchOffsetsResult{Err: err}) })
+			return
+		}
+	}
 	partitions := req.Partitions
 	if req.All {
 		partitions = nil

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
+	"barnabas/broker/internal/consumergroup"
 )
 
 // CoreConfig is what a Core needs to know.
@@ -21,6 +22,9 @@ type CoreConfig struct {
 
 	// NewID gives the part of a member id that makes it unique.
 	NewID func() string
+
+	// Consumer is nil if the consumer protocol (KIP-848) is disabled.
+	Consumer *consumergroup.Environment
 }
 
 // newMemberJoinTimeoutMs ends the join of a member that does not know its id yet
@@ -71,6 +75,9 @@ func (c *Core) Shift(byMs int64) {
 	//purecore:anyorder each group for itself
 	for _, g := range c.groups {
 		g.initial.endMs += byMs
+		if g.consumer != nil {
+			g.consumer.Shift(byMs)
+		}
 	}
 }
 
@@ -115,6 +122,9 @@ func (c *Core) discard(g *group, nowMs int64) {
 	//purecore:anyorder each is cancelled by itself
 	for _, t := range g.pending {
 		c.timers.cancel(t)
+	}
+	if g.consumer != nil {
+		c.timers.cancel(g.consumer.timer)
 	}
 	g.enter(Dead, nowMs)
 	delete(c.groups, g.name)

@@ -1,6 +1,6 @@
 // Package group is the group coordinator: members of consumer groups, their
 // rebalances, and the offsets that groups commit (the classic protocol, as
-// Kafka's ZooKeeper mode has it).
+// Kafka's ZooKeeper mode has it). consumer.go adds the groups of package consumergroup.
 //
 // A group belongs to one partition of __consumer_offsets, by the hash of its
 // name, and the leader of that partition is its coordinator. Core is everything

@@ -42,6 +42,8 @@ type group struct {
 
 	subscribed map[string]bool // topics of a consumer group's members; nil: not known
 
+	consumer *consumer // nil: a classic group
+
 	offsets
 }
 

@@ -19,7 +19,14 @@ func (c *Core) Join(nowMs int64, req *JoinRequest, reply func(JoinResult)) {
 		g = newGroup(req.Group, nowMs)
 		c.groups[g.name] = g
 	}
+	if g.consumer != nil && !g.consumer.inUse() && req.MemberID == "" {
+		c.toClassic(nowMs, g, g.consumer.Group)
+	}
 	switch {
+	case g.consumer.inUse():
+		c.refuseJoin(reply, req.MemberID, kerr.InconsistentGroupProtocol)
+	case g.consumer != nil:
+		c.refuseJoin(reply, req.MemberID, kerr.UnknownMemberID)
 	case !c.hasRoom(g, req.MemberID):
 		c.drop(g, req.MemberID)
 		c.refuseJoin(reply, "", kerr.GroupMaxSizeReached)

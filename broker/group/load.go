@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/broker/internal/consumergroup"
 	"barnabas/broker/record"
 )
 
@@ -18,6 +19,7 @@ type Loader struct {
 	groups    map[string]*group // nil: removed
 	committed map[string]map[TopicPartition]offset
 	open      map[int64]map[string]map[TopicPartition]*offset
+	consumers map[string]*loadedConsumer
 	names     map[string]string // one copy of each name of a group or topic
 
 	// Bad counts records that could not be read and are left out; First says of
@@ -33,6 +35,7 @@ func NewLoader(l record.Limits) *Loader {
 	return &Loader{
 		limits: l, groups: map[string]*group{}, committed: map[string]map[TopicPartition]offset{},
 		open: map[int64]map[string]map[TopicPartition]*offset{}, names: map[string]string{},
+		consumers: map[string]*loadedConsumer{},
 	}
 }
 
@@ -92,6 +95,10 @@ func (l *Loader) put(group string, tp TopicPartition, v offset) {
 }
 
 func (l *Loader) record(producer int64, r *record.Record) error {
+	if name, k, ok := consumergroup.DecodeKey(r.Key); ok {
+		l.consumer(name, k, r)
+		return nil
+	}
 	k, err := readKey(r.Key)
 	if err != nil {
 		return err
@@ -145,7 +152,24 @@ func (l *Loader) group(name string, r *record.Record) error {
 		return err
 	}
 	l.groups[name] = g
+	if older := l.consumers[name]; older != nil {
+		older.superseded = true
+	}
 	return nil
+}
+
+func (l *Loader) consumer(name string, k consumergroup.Key, r *record.Record) {
+	to := l.consumers[name]
+	if to == nil {
+		to = &loadedConsumer{records: map[consumergroup.Key][]byte{}}
+		l.consumers[name] = to
+	}
+	if r.Value != nil {
+		to.records[k], to.lastMs, to.superseded = bytes.Clone(r.Value), r.Timestamp, false
+		delete(l.groups, name)
+	} else if delete(to.records, k); len(to.records) == 0 {
+		delete(l.consumers, name)
+	}
 }
 
 func (l *Loader) once(s string) string {
@@ -200,6 +224,7 @@ func (c *Core) Loaded(nowMs int64, l *Loader) {
 			c.prepareRebalance(g, nowMs, "the group has more members than group.max.size")
 		}
 	}
+	c.loadConsumers(nowMs, l.consumers)
 	if l.Bad > 0 {
 		c.remark("Skipped %d unreadable records in __consumer_offsets; the first is at %v", l.Bad, l.First)
 	}

@@ -121,6 +121,7 @@ type CommitRequest struct {
 	InstanceID *string
 	Offsets    []Commit
 	Producer   *Producer // not nil: part of its transaction
+	BeforeV9   bool      // an OffsetCommit version that members of the consumer protocol may not use
 }
 
 // Producer is the transactional producer of a commit.
@@ -145,6 +146,10 @@ type FetchOffsetsRequest struct {
 	All           bool // of every partition that has one
 	Partitions    []TopicPartition
 	RequireStable bool // not those that a transaction may still change (KIP-447)
+
+	// The member that fetches, in the consumer protocol; nil for other clients.
+	MemberID    *string
+	MemberEpoch int32
 }
 
 // FetchOffsetsResult answers it.
@@ -188,6 +193,7 @@ type Listed struct {
 	Group        string
 	ProtocolType string
 	State        State
+	Consumer     bool // the group uses the consumer protocol
 }
 
 // DeleteOffsetsResult answers a removal of offsets. Err is for all, and then

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
+	"barnabas/broker/internal/consumergroup"
 )
 
 // Join is [Core.Join] on the group's shard. INVALID_GROUP_ID, INVALID_SESSION_TIMEOUT and the errors
@@ -137,4 +138,34 @@ func (c *Coordinator) List(reply func([]Listed, error)) {
 		slices.SortFunc(all, func(a, b Listed) int { return strings.Compare(a.Group, b.Group) })
 		reply(all, err)
 	})
+}
+
+// ConsumerHeartbeat handles a heartbeat of the consumer protocol, which has to be enabled.
+func (c *Coordinator) ConsumerHeartbeat(req *consumergroup.Request, reply func(consumergroup.Response)) {
+	refuse := func(err error) { reply(consumergroup.Response{Err: err}) }
+	if err := req.Validate(&c.cfg.Core.Consumer.Config); err != nil {
+		refuse(err)
+		return
+	}
+	c.Do(req.Group, func(core *Core, nowMs int64) { core.consumerHeartbeat(nowMs, req, reply) }, refuse)
+}
+
+// ConsumerDescribe describes a group of the consumer protocol; any other is GROUP_ID_NOT_FOUND.
+func (c *Coordinator) ConsumerDescribe(name string, reply func(consumergroup.Description, error)) {
+	refuse := func(err error) { reply(consumergroup.Description{}, err) }
+	if name == "" {
+		refuse(kerr.InvalidGroupID)
+		return
+	}
+	c.Do(name, func(core *Core, _ int64) {
+		switch g := core.groups[name]; {
+		case g == nil:
+			refuse(consumergroup.Errorf(kerr.GroupIDNotFound, "Group %s not found.", name))
+		case g.consumer == nil:
+			refuse(consumergroup.Errorf(kerr.GroupIDNotFound, "Group %s is not a consumer group.", name))
+		default:
+			d := g.consumer.Describe()
+			core.answer(func() { reply(d, nil) })
+		}
+	}, refuse)
 }

@@ -12,9 +12,11 @@ const (
 	CompletingRebalance
 	Stable
 	Dead
+	Assigning   // consumer protocol: the target assignment is out of date
+	Reconciling // consumer protocol: members are converging to the target assignment
 )
 
-var stateNames = [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"}
+var stateNames = [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Assigning", "Reconciling"}
 
 // String is the state's name as ListGroups and DescribeGroups give it.
 func (s State) String() string {

@@ -1,0 +1,283 @@
+package group
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/coordinator"
+	"barnabas/broker/internal/consumergroup"
+)
+
+// consumer is the membership of a group that uses the consumer protocol (KIP-848). The classic
+// part of such a group stays Empty and holds the offsets.
+//
+// One write is in flight at a time, and events wait for it. So each write builds on committed
+// state, and a failed one is undone by returning to that state.
+type consumer struct {
+	*consumergroup.Group
+	writing bool
+	waiting []consumerEvent
+	timer   *timer
+	ticking bool // a tick is waiting
+}
+
+// consumerEvent changes a group in run. done is called when the change is committed, or has failed.
+type consumerEvent struct {
+	run  func(nowMs int64)
+	done func(err error)
+}
+
+const (
+	// eventsPerWrite keeps the records of many joining members below the batch size limit.
+	eventsPerWrite = 32
+	// tickRetryMs is the wait after the removal of expired members could not be written.
+	tickRetryMs = 1000
+)
+
+func (k *consumer) inUse() bool { return k != nil && (k.Size() > 0 || k.writing) }
+
+func (c *Core) attach(g *group, members *consumergroup.Group) {
+	k := &consumer{Group: members}
+	k.timer = newTimer(func(nowMs int64) {
+		k.ticking = true
+		c.submit(nowMs, g, consumerEvent{
+			run:  func(nowMs int64) { k.Tick(nowMs, c.cfg.Consumer.Metadata()) },
+			done: func(error) { k.ticking = false },
+		})
+	})
+	g.consumer = k
+}
+
+func (c *Core) consumerHeartbeat(nowMs int64, req *consumergroup.Request, reply func(consumergroup.Response)) {
+	g, env := c.groups[req.Group], c.cfg.Consumer
+	var resp consumergroup.Response
+	done := func(err error) {
+		if err != nil {
+			resp = consumergroup.Response{Err: err}
+		}
+		c.answer(func() { reply(resp) })
+	}
+	if req.Epoch == consumergroup.JoinEpoch {
+		if err := env.MayWrite(); err != nil && (g == nil || g.consumer == nil) {
+			c.remark("Consumer group %q: refused member %q: %v", req.Group, req.MemberID, err)
+			done(err)
+			return
+		}
+		if g == nil {
+			g = newGroup(req.Group, nowMs)
+			c.groups[g.name] = g
+		}
+		if g.consumer == nil && g.state == Empty {
+			c.attach(g, consumergroup.New(g.name, &env.Config))
+		}
+	}
+	switch {
+	case g == nil:
+		done(consumergroup.Errorf(kerr.GroupIDNotFound, "consumer group %s does not exist", req.Group))
+	case g.consumer == nil:
+		done(consumergroup.Errorf(kerr.GroupIDNotFound, "group %s uses the classic protocol; stop its members before starting one with group.protocol=consumer", req.Group))
+	default:
+		k := g.consumer
+		c.submit(nowMs, g, consumerEvent{run: func(nowMs int64) { resp = k.Heartbeat(nowMs, req, env.Metadata()) }, done: done})
+	}
+}
+
+func (c *Core) submit(nowMs int64, g *group, e consumerEvent) {
+	g.consumer.waiting = append(g.consumer.waiting, e)
+	c.runWaiting(nowMs, g, 0)
+}
+
+// runWaiting runs events until one needs a write, and sets the timer no earlier than notBeforeMs.
+func (c *Core) runWaiting(nowMs int64, g *group, notBeforeMs int64) {
+	k := g.consumer
+	for !k.writing && len(k.waiting) > 0 {
+		events := k.waiting[:min(len(k.waiting), eventsPerWrite)]
+		k.waiting = k.waiting[len(events):]
+		for _, e := range events {
+			e.run(nowMs)
+		}
+		changes := k.Changes()
+		if len(changes) == 0 {
+			finish(events, nil)
+		} else if err := c.cfg.Consumer.MayWrite(); err != nil {
+			c.remark("Consumer group %q cannot change: %v", g.name, err)
+			k.Rollback(nowMs, nil)
+			finish(events, consumergroup.Errorf(kerr.CoordinatorNotAvailable, "%v", err))
+			notBeforeMs = nowMs + tickRetryMs
+		} else {
+			c.writeConsumer(g, changes, events)
+		}
+	}
+	switch atMs, ok := k.Next(); {
+	case !k.writing && !k.Stored():
+		c.timers.cancel(k.timer)
+		g.consumer = nil // its first member was refused
+	case ok && !k.ticking:
+		c.timers.set(k.timer, max(atMs, notBeforeMs))
+	}
+}
+
+func finish(events []consumerEvent, err error) {
+	for _, e := range events {
+		e.done(err)
+	}
+}
+
+func (c *Core) writeConsumer(g *group, changes []consumergroup.Change, events []consumerEvent) {
+	k := g.consumer
+	var records []coordinator.KeyValue
+	if g.generation > 0 {
+		records = append(records, coordinator.KeyValue{Key: groupKey(g.name)})
+	}
+	for _, change := range changes {
+		records = append(records, coordinator.KeyValue{Key: change.Key.Encode(g.name), Value: change.Value})
+	}
+	k.writing = true
+	c.out.Appends = append(c.out.Appends, &coordinator.Append{Records: records, Alone: true, Done: func(nowMs, _ int64, err error) {
+		k.writing = false
+		switch {
+		case g.state == Dead:
+			finish(append(slices.Clone(events), k.waiting...), kerr.NotCoordinator)
+		case err == nil:
+			k.Commit(changes)
+			g.generation, g.protocolType, g.stateMs = 0, new(consumerProtocolType), nowMs
+			c.out.Remarks = append(c.out.Remarks, k.Remarks()...)
+			finish(events, nil)
+			c.runWaiting(nowMs, g, 0)
+		default:
+			c.remark("Consumer group %q: cannot write its records: %v", g.name, err)
+			if isAny(err, kerr.MessageTooLarge, kerr.RecordListTooLarge) {
+				changes = nil // certainly not in the log
+			}
+			if k.Rollback(nowMs, changes); isAny(err, kerr.RequestTimedOut) {
+				err = kerr.CoordinatorNotAvailable
+			}
+			finish(events, storeError(err))
+			c.runWaiting(nowMs, g, nowMs+tickRetryMs)
+		}
+	}})
+}
+
+const consumerProtocolType = "consumer"
+
+func consumerTombstones(name string, members *consumergroup.Group) (records []coordinator.KeyValue) {
+	for _, key := range members.Tombstones() {
+		records = append(records, coordinator.KeyValue{Key: key.Encode(name)})
+	}
+	return records
+}
+
+func (c *Core) appendUnawaited(records []coordinator.KeyValue) {
+	for chunk := range slices.Chunk(records, tombstonesAtOnce) {
+		c.out.Appends = append(c.out.Appends, &coordinator.Append{Records: chunk})
+	}
+}
+
+// toClassic replaces a consumer group by an empty classic group. Without that group's record, the
+// offsets would expire by their commit times instead of from now.
+func (c *Core) toClassic(nowMs int64, g *group, members *consumergroup.Group) {
+	if g.consumer != nil {
+		c.timers.cancel(g.consumer.timer)
+	}
+	g.consumer, g.generation, g.protocolType, g.stateMs = nil, max(g.generation, 1), new(consumerProtocolType), nowMs
+	classic := coordinator.KeyValue{Key: groupKey(g.name), Value: c.cfg.Format.groupValue(g, nil)}
+	c.appendUnawaited(append(consumerTombstones(g.name, members), classic))
+}
+
+// loadedConsumer is the live records of one consumer group.
+type loadedConsumer struct {
+	records    map[consumergroup.Key][]byte
+	lastMs     int64
+	superseded bool // a classic group's record follows them
+}
+
+// loadConsumers restores consumer groups, or removes their records if the protocol is disabled.
+func (c *Core) loadConsumers(nowMs int64, loaded map[string]*loadedConsumer) {
+	for _, name := range slices.Sorted(maps.Keys(loaded)) {
+		from, cfg := loaded[name], &consumergroup.Config{}
+		if c.cfg.Consumer != nil {
+			cfg = &c.cfg.Consumer.Config
+		}
+		members, err := consumergroup.Restore(nowMs, name, cfg, from.records)
+		if err != nil {
+			c.remark("Consumer group %q: skipped an unreadable %v", name, err)
+		}
+		if from.superseded {
+			c.appendUnawaited(consumerTombstones(name, members))
+			continue
+		}
+		g := c.groups[name]
+		if g == nil {
+			g = newGroup(name, nowMs)
+			c.groups[name] = g
+		}
+		if c.cfg.Consumer == nil {
+			c.remark("Consumer group %q becomes an empty classic group with the same offsets, because group.coordinator.rebalance.protocols does not include consumer", name)
+			c.toClassic(nowMs, g, members)
+			continue
+		}
+		g.protocolType, g.stateMs = new(consumerProtocolType), from.lastMs
+		c.attach(g, members)
+		c.runWaiting(nowMs, g, 0)
+	}
+}
+
+// mayCommitAsConsumer checks a commit to a consumer group. As in classic groups, a transaction may
+// commit without naming a member.
+func (c *Core) mayCommitAsConsumer(k *consumer, req *CommitRequest) error {
+	anonymous := req.Producer != nil && req.MemberID == "" && req.InstanceID == nil
+	if req.Generation < 0 && (k.Size() == 0 || anonymous) {
+		return nil
+	}
+	md := c.cfg.Consumer.Metadata()
+	for i := range req.Offsets {
+		id, _ := md.Topic(req.Offsets[i].Topic)
+		switch err := k.CheckCommit(req.MemberID, req.Generation, consumergroup.Partition{Topic: id, Index: req.Offsets[i].Partition}); {
+		case isAny(err, kerr.UnknownMemberID):
+			return err
+		case req.BeforeV9:
+			return kerr.UnsupportedVersion
+		case err != nil && req.Producer != nil:
+			return kerr.IllegalGeneration // producers do not know STALE_MEMBER_EPOCH
+		case err != nil:
+			return err
+		}
+	}
+	return nil
+}
+
+func (k *consumer) state() State { return State(slices.Index(stateNames[:], k.State())) }
+
+// describeAsClassic shows a consumer group to clients that know only DescribeGroups. Kafka reports
+// such a group as dead, which would make older tools treat it as unused.
+func (c *Core) describeAsClassic(g *group) Description {
+	from, md := g.consumer.Describe(), c.cfg.Consumer.Metadata()
+	d := Description{Group: g.name, State: Stable.String(), ProtocolType: consumerProtocolType, Protocol: from.Assignor}
+	switch g.consumer.state() {
+	case Empty:
+		d.State, d.Protocol = Empty.String(), ""
+	case Assigning:
+		d.State = PreparingRebalance.String()
+	case Reconciling:
+		d.State = CompletingRebalance.String()
+	}
+	for _, m := range from.Members {
+		subscription, assignment := kmsg.ConsumerMemberMetadata{Topics: m.Topics}, kmsg.ConsumerMemberAssignment{}
+		for id, partitions := range consumergroup.ByTopic(m.Assigned) {
+			if name := md.Name(id); name != "" {
+				assignment.Topics = append(assignment.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: name, Partitions: partitions})
+				if !slices.Contains(m.Topics, name) {
+					subscription.Topics = append(slices.Clip(subscription.Topics), name)
+				}
+			}
+		}
+		d.Members = append(d.Members, DescribedMember{
+			MemberID: m.ID, InstanceID: m.InstanceID, ClientID: m.ClientID, ClientHost: m.ClientHost,
+			Metadata: subscription.AppendTo(nil), Assignment: assignment.AppendTo(nil),
+		})
+	}
+	return d
+}
