@@ -47,8 +47,9 @@ type Snapshot struct {
 	Starts  map[plan.Partition]int64 // log start offsets of what groups read
 	Hanging []OpenTransaction
 
-	GroupStates  map[string]string
-	StalledMoves []plan.Partition // reassignments that copied nothing for the stall time
+	GroupStates            map[string]string
+	ConsumerProtocolGroups []string         // the groups of KIP-848
+	StalledMoves           []plan.Partition // reassignments that copied nothing for the stall time
 }
 
 // settingsRead are the topic settings that a snapshot has.

@@ -189,6 +189,9 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 	var names []string
 	for _, g := range listed {
 		names = append(names, g.Name)
+		if g.Type == "consumer" {
+			s.ConsumerProtocolGroups = append(s.ConsumerProtocolGroups, g.Name)
+		}
 	}
 	s.Groups, s.GroupStates = map[string][]GroupPartition{}, map[string]string{}
 	if !c.updateGroups(ctx, s, names) {

@@ -61,6 +61,14 @@ func lagText(lag int64, list []cluster.GroupPartition) string {
 	return fmt.Sprint(lag)
 }
 
+// consumerProtocolGroups finds the groups whose records are in the way of going back to Kafka.
+func (d doctor) consumerProtocolGroups() []Finding {
+	return one(Finding{Rule: "consumer_protocol_groups", Severity: Note, Subjects: d.s.ConsumerProtocolGroups,
+		Summary: "groups that use the consumer protocol (KIP-848), which Apache Kafka on ZooKeeper cannot serve",
+		Advice:  "nothing, unless you go back to Apache Kafka: then run 'barnabas group prepare-handback' first",
+		Inspect: []string{d.command("group prepare-handback", "--dry-run")}})
+}
+
 // unattendedGroups finds lag that no member consumes, and lag that is not known.
 func (d doctor) unattendedGroups() []Finding {
 	empty := Finding{Rule: "group_without_members", Severity: Note, Summary: "groups with lag and no members",

@@ -30,7 +30,7 @@ const (
 func Commands() []*cli.Command {
 	return []*cli.Command{
 		parent("topic", "list, describe, create, alter and delete topics", topicList(), topicDescribe(), topicCreate(), topicAlter(), topicFactor(), topicDelete()),
-		parent("group", "list, describe, reset and delete consumer groups", groupList(), groupDescribe(), groupReset(), groupDelete()),
+		parent("group", "list, describe, reset and delete consumer groups", groupList(), groupDescribe(), groupReset(), groupDelete(), groupHandback()),
 		planCommand(), reassignCommand(), consumeCommand(), produceCommand(), configCommand(), electCommand(),
 		aclCommand(), quotaCommand(), userCommand(),
 		disk(), topCommand(), healthCommand(), doctorCommand(),

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/admin/cluster"
 	"barnabas/broker/commitlog"
 	"barnabas/broker/record"
 	"barnabas/tools/dumplog"
@@ -248,6 +249,9 @@ type verifiedLog struct {
 	Bytes     int64        `json:"size_bytes"`
 	Problems  []logProblem `json:"problems"`
 	Start     *startOfLog  `json:"start"` // what a start would make of it; null: not asked for
+
+	// Null for other topics than __consumer_offsets, and if it could not be read.
+	ConsumerRecords *bool `json:"consumer_protocol_records"`
 }
 
 type logProblem struct {
@@ -288,6 +292,9 @@ func (d *verifiedLogs) show(w io.Writer) {
 		for _, p := range l.Problems {
 			fmt.Fprintf(w, "%s at %s: %s\n", p.File, maybe(p.Position), p.Cause)
 		}
+		if l.ConsumerRecords != nil && *l.ConsumerRecords {
+			fmt.Fprintf(w, "%s has records of the consumer protocol: run 'barnabas group prepare-handback' before going back to Apache Kafka.\n", filepath.Base(l.Dir))
+		}
 	}
 }
 
@@ -313,7 +320,7 @@ func logVerify() *cli.Command {
 
 After an unclean shutdown the last segment may end in an incomplete batch and have short indexes. These are reported as problems that recovery fixes. A directory that a broker is using is reported as in use, and may show the same problems.
 
-Fields: sound, in_use, logs (dir, topic, partition, future, segments, size_bytes, problems (file, position, cause), start (clean_stop, recovers, cut_bytes, log_start_offset, log_end_offset, lost_up_to, out_of_use)).
+Fields: sound, in_use, logs (dir, topic, partition, future, segments, size_bytes, consumer_protocol_records, problems (file, position, cause), start (clean_stop, recovers, cut_bytes, log_start_offset, log_end_offset, lost_up_to, out_of_use)).
 
     barnabas log verify /var/lib/kafka
     barnabas log verify /var/lib/kafka/orders-0 --no-start -o json`,
@@ -364,6 +371,9 @@ func (c *call) verify(d *verifiedLogs, path string) error {
 			return err
 		}
 		line.Segments, line.Bytes = len(files), bytes
+		if line.Topic == cluster.GroupOffsetsTopic {
+			line.ConsumerRecords = hasConsumerRecords(files)
+		}
 		problems, err := l.Problems()
 		if err != nil {
 			return err

@@ -64,10 +64,11 @@ func (g *Group) Rollback(nowMs int64, maybeWritten []Change) {
 	}
 	maps.Copy(g.dirty, g.uncertain)
 	for _, m := range g.order {
+		m.sessionEndMs = nowMs // its removal was undone, and is due again
 		if old := was.members[m.ID]; old != nil {
 			m.sessionEndMs = old.sessionEndMs
-			g.nextMs = min(g.nextMs, m.sessionEndMs)
 		}
+		g.nextMs = min(g.nextMs, m.sessionEndMs)
 	}
 }
 

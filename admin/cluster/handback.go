@@ -1,0 +1,207 @@
+package cluster
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/admin/plan"
+)
+
+// GroupOffsetsTopic holds the groups and their committed offsets.
+const GroupOffsetsTopic = "__consumer_offsets"
+
+// IsConsumerProtocolKey reports whether a key of GroupOffsetsTopic is of a type that Kafka's
+// ZooKeeper mode never writes: 0 and 1 are offsets, and 2 is a classic group.
+func IsConsumerProtocolKey(key []byte) bool { return len(key) >= 2 && binary.BigEndian.Uint16(key) > 2 }
+
+// ConsumerProtocolBrokers returns the live brokers that have the consumer protocol (KIP-848) enabled.
+func (c *Cluster) ConsumerProtocolBrokers(ctx context.Context) ([]int32, error) {
+	told, err := c.admin.ApiVersions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var ids []int32
+	for _, b := range told.Sorted() {
+		if b.Err != nil {
+			return nil, fmt.Errorf("broker %d: %w", b.NodeID, b.Err)
+		}
+		if version, _ := b.KeyMaxVersion(int16(kmsg.ConsumerGroupHeartbeat)); version >= 1 {
+			ids = append(ids, b.NodeID)
+		}
+	}
+	return ids, nil
+}
+
+func (c *Cluster) offsetsPartitions(ctx context.Context) ([]kadm.PartitionDetail, error) {
+	m, err := c.admin.Metadata(ctx, GroupOffsetsTopic)
+	if err != nil {
+		return nil, err
+	}
+	t := m.Topics[GroupOffsetsTopic]
+	if errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
+		return nil, nil
+	}
+	return t.Partitions.Sorted(), t.Err
+}
+
+// ConsumerProtocolPartitions reads every replica of GroupOffsetsTopic, and returns the partitions
+// that have records of the consumer protocol, tombstones included. All replicas have to be in sync.
+func (c *Cluster) ConsumerProtocolPartitions(ctx context.Context) ([]int32, error) {
+	partitions, err := c.offsetsPartitions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return c.withConsumerRecords(ctx, partitions)
+}
+
+func (c *Cluster) withConsumerRecords(ctx context.Context, partitions []kadm.PartitionDetail) ([]int32, error) {
+	found := []int32{}
+	if len(partitions) == 0 {
+		return found, nil
+	}
+	starts, err := c.admin.ListStartOffsets(ctx, GroupOffsetsTopic)
+	if err = errors.Join(err, starts.Error()); err != nil {
+		return nil, err
+	}
+	ends, err := c.admin.ListEndOffsets(ctx, GroupOffsetsTopic)
+	if err = errors.Join(err, ends.Error()); err != nil {
+		return nil, err
+	}
+	for _, p := range partitions {
+		if len(p.ISR) < len(p.Replicas) {
+			return nil, fmt.Errorf("%s-%d has replicas %v but ISR %v; all replicas must be in sync to be checked", GroupOffsetsTopic, p.Partition, p.Replicas, p.ISR)
+		}
+		from, to := starts[GroupOffsetsTopic][p.Partition].Offset, ends[GroupOffsetsTopic][p.Partition].Offset
+		for _, replica := range p.Replicas {
+			has, err := c.hasConsumerRecords(ctx, replica, p.Partition, from, to)
+			if err != nil {
+				return nil, fmt.Errorf("reading %s-%d on broker %d: %w", GroupOffsetsTopic, p.Partition, replica, err)
+			}
+			if has {
+				found = append(found, p.Partition)
+				break
+			}
+		}
+	}
+	return found, nil
+}
+
+func (c *Cluster) hasConsumerRecords(ctx context.Context, broker, partition int32, from, to int64) (bool, error) {
+	const fetchBytes, maxEmptyFetches = 4 << 20, 60
+	for empty := 0; from < to; {
+		piece, err := c.Read(ctx, broker, plan.Partition{Topic: GroupOffsetsTopic, ID: partition}, from, fetchBytes)
+		if errors.Is(err, kerr.OffsetNotAvailable) { // a follower's high watermark lags
+			time.Sleep(fetchWaitMs * time.Millisecond)
+		} else if err != nil {
+			return false, err
+		}
+		for _, r := range piece.Records {
+			if !r.Attrs.IsControl() && IsConsumerProtocolKey(r.Key) {
+				return true, nil
+			}
+		}
+		if piece.Next > from {
+			from, empty = piece.Next, 0
+		} else if empty++; empty == maxEmptyFetches {
+			return false, fmt.Errorf("no records arrive from offset %d on, though the log ends at %d", from, to)
+		}
+	}
+	return false, nil
+}
+
+// eagerCompaction has unusual values, by which a later run recognizes what a killed run left.
+var eagerCompaction = []Setting{
+	{Name: "segment.ms", Value: "1001"},
+	{Name: "delete.retention.ms", Value: "5001"},
+	{Name: "min.compaction.lag.ms", Value: "1"},
+	{Name: "min.cleanable.dirty.ratio", Value: "0.0"},
+}
+
+// CompactConsumerRecords has the log cleaner remove the tombstones that coordinators write when the
+// consumer protocol is disabled. It overrides configs of GroupOffsetsTopic until it returns, and
+// calls progress with the partitions that are left.
+func (c *Cluster) CompactConsumerRecords(ctx context.Context, left []int32, progress func(left []int32)) (err error) {
+	configs, err := c.admin.DescribeTopicConfigs(ctx, GroupOffsetsTopic)
+	if err != nil {
+		return err
+	}
+	topic, err := configs.On(GroupOffsetsTopic, nil)
+	if err = errors.Join(err, topic.Err); err != nil {
+		return err
+	}
+	var restore []Setting
+	var remove []string
+	for _, s := range eagerCompaction {
+		i := slices.IndexFunc(topic.Configs, func(was kadm.Config) bool {
+			return was.Key == s.Name && was.Source == kmsg.ConfigSourceDynamicTopicConfig && was.MaybeValue() != s.Value
+		})
+		if i < 0 {
+			remove = append(remove, s.Name)
+		} else {
+			restore = append(restore, Setting{Name: s.Name, Value: topic.Configs[i].MaybeValue()})
+		}
+	}
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+		defer cancel()
+		if failed := c.AlterTopicConfig(ctx, GroupOffsetsTopic, restore, remove, false); failed != nil {
+			err = errors.Join(err, fmt.Errorf("restoring the configs of %s: %w", GroupOffsetsTopic, failed))
+		}
+	}()
+	if err := c.AlterTopicConfig(ctx, GroupOffsetsTopic, eagerCompaction, nil, false); err != nil {
+		return err
+	}
+	for len(left) > 0 {
+		progress(left)
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(2 * time.Second):
+		}
+		partitions, err := c.offsetsPartitions(ctx)
+		if err != nil {
+			return err
+		}
+		for _, p := range left {
+			if err := c.rollOffsetsSegment(ctx, p, int32(len(partitions))); err != nil {
+				return fmt.Errorf("appending to %s-%d: %w", GroupOffsetsTopic, p, err)
+			}
+		}
+		partitions = slices.DeleteFunc(partitions, func(p kadm.PartitionDetail) bool { return !slices.Contains(left, p.Partition) })
+		if left, err = c.withConsumerRecords(ctx, partitions); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rollOffsetsSegment commits an offset for a temporary group and deletes the group. Only an append
+// rolls a segment, and the cleaner skips the active one.
+func (c *Cluster) rollOffsetsSegment(ctx context.Context, partition, partitions int32) error {
+	var name string
+	for n := 0; ; n++ {
+		name = "barnabas-handback-" + strconv.Itoa(n)
+		var hash int32 // Java's String.hashCode
+		for _, r := range name {
+			hash = 31*hash + r
+		}
+		if max(hash, -hash, 0)%partitions == partition {
+			break
+		}
+	}
+	var offsets kadm.Offsets
+	offsets.AddOffset(GroupOffsetsTopic, 0, 0, -1)
+	if err := c.admin.CommitAllOffsets(ctx, name, offsets); err != nil {
+		return err
+	}
+	return c.DeleteGroup(ctx, name)
+}

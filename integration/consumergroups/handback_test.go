@@ -1,0 +1,96 @@
+package consumergroups
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/integration/cluster"
+)
+
+func restart(t *testing.T, c *cluster.Cluster, b *cluster.Broker) {
+	b.Stop(t)
+	b.Start(t)
+	b.WaitReady(t)
+	c.WaitWhole(t, "__consumer_offsets", 2, len(c.Brokers))
+}
+
+func TestHandback(t *testing.T) {
+	c := start(t, 2)
+	cl := connect(t, c, member("g")...)
+	consumeAll(t, cl)
+	cl.Close()
+	prepare := func(flags ...string) (string, int) {
+		return run(t, cluster.Binary(t), append([]string{"group", "prepare-handback", "--bootstrap-server", c.Bootstrap()}, flags...)...)
+	}
+	verify := func(b *cluster.Broker) string {
+		out, _ := run(t, cluster.Binary(t), "log", "verify", "--no-start", b.Dir)
+		return out
+	}
+	c.WaitWhole(t, "__consumer_offsets", 2, 2)
+	out, _ := run(t, cluster.Binary(t), "doctor", "--bootstrap-server", c.Bootstrap())
+	require.Contains(t, out, "consumer_protocol_groups")
+	out, code := prepare()
+	require.Equal(t, 5, code, out)
+	require.Contains(t, out, "enabled on brokers [1 2]")
+
+	c.Brokers[1].Set(protocols, "classic")
+	restart(t, c, c.Brokers[1])
+	join := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	join.Group, join.MemberID, join.RebalanceTimeoutMillis = "new", "m", 1000
+	join.SubscribedTopicNames, join.Topics = []string{"in"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	first, ctx := connect(t, c).Broker(1), limited(t)
+	eventually(t, func(t *assert.CollectT) {
+		resp, err := join.RequestWith(ctx, first)
+		require.NoError(t, err)
+		require.Equal(t, kerr.InvalidRequest.Code, resp.ErrorCode)
+		require.Contains(t, *resp.ErrorMessage, "brokers [2] do not have it")
+	})
+
+	c.Brokers[0].Set(protocols, "classic")
+	restart(t, c, c.Brokers[0])
+	awaitCommitted(t, c, "g")
+	out, code = prepare("--dry-run")
+	require.Equal(t, 5, code, out)
+	require.Contains(t, verify(c.Brokers[0]), "prepare-handback")
+	out, code = prepare()
+	require.Zero(t, code, out)
+	for _, b := range c.Brokers {
+		b.Stop(t)
+		require.NotContains(t, verify(b), "prepare-handback")
+	}
+
+	c.Brokers = c.Brokers[1:] // the last one to stop has all the data
+	c.Brokers[0].Become(cluster.Kafka("2.8.2"))
+	c.Brokers[0].Start(t)
+	awaitCommitted(t, c, "g")
+}
+
+// The reason for the handback. Kafka 2.4.1 is left out: it cannot run with topic ids.
+func TestKafkaLoadsConsumerRecordsWithoutAHandback(t *testing.T) {
+	for version, want := range map[string]string{"2.8.2": "Error loading offsets from __consumer_offsets", "3.9.1": "Unknown message key with version"} {
+		t.Run(version, func(t *testing.T) {
+			if os.Getenv("BARNABAS_UNPREPARED_HANDBACK") == "" {
+				t.Skip("set BARNABAS_UNPREPARED_HANDBACK=1")
+			}
+			c := start(t, 1)
+			cl := connect(t, c, member("g")...)
+			consumeAll(t, cl)
+			cl.Close()
+			b := c.Brokers[0]
+			b.Stop(t)
+			b.Set(protocols, "classic")
+			b.Become(cluster.Kafka(version))
+			b.Start(t)
+			eventually(t, func(t *assert.CollectT) { require.True(t, strings.Contains(b.LogTail(1<<20), want)) })
+			if version == "3.9.1" {
+				awaitCommitted(t, c, "g")
+			}
+		})
+	}
+}

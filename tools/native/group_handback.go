@@ -1,0 +1,96 @@
+package native
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/urfave/cli/v2"
+
+	"barnabas/admin/cluster"
+	"barnabas/broker/record"
+	"barnabas/tools/dumplog"
+)
+
+type handbackDocument struct {
+	Version    int     `json:"version"`
+	DryRun     bool    `json:"dry_run"`
+	Ready      bool    `json:"ready"`
+	Brokers    []int32 `json:"enabled_on_brokers"`
+	Partitions []int32 `json:"partitions"`
+}
+
+func (d *handbackDocument) show(w io.Writer) {
+	if len(d.Brokers) > 0 {
+		fmt.Fprintf(w, "The consumer protocol is enabled on brokers %v. Move the consumers to group.protocol=classic, remove consumer from group.coordinator.rebalance.protocols, and restart the brokers one at a time.\n", d.Brokers)
+	}
+	if len(d.Partitions) > 0 {
+		fmt.Fprintf(w, "Partitions %v of %s have records of the consumer protocol.\n", d.Partitions, cluster.GroupOffsetsTopic)
+	}
+	if d.Ready {
+		fmt.Fprintf(w, "No replica of %s has records of the consumer protocol. The cluster can be handed back to Apache Kafka.\n", cluster.GroupOffsetsTopic)
+	}
+}
+
+func groupHandback() *cli.Command {
+	return command{
+		name: "prepare-handback", usage: "remove the records of the consumer protocol before going back to Apache Kafka", alters: true, lasts: true,
+		help: `Removes all records of the consumer rebalance protocol (KIP-848) from every replica of __consumer_offsets, and keeps the committed offsets. The protocol must be disabled on every broker first. Until the log cleaner has removed the records, the command overrides segment.ms, delete.retention.ms, min.compaction.lag.ms and min.cleanable.dirty.ratio of that topic. --dry-run only checks. Exits with 5 if the cluster is not ready.
+
+Fields: dry_run, ready, enabled_on_brokers, partitions (that still have such records).
+
+    barnabas group prepare-handback --dry-run`,
+		run: func(c *call) (document, error) {
+			brokers, err := c.cluster.ConsumerProtocolBrokers(c.ctx)
+			if err != nil {
+				return nil, err
+			}
+			d := &handbackDocument{Version: documentVersion, DryRun: c.Bool("dry-run"), Brokers: append([]int32{}, brokers...)}
+			if d.Partitions, err = c.cluster.ConsumerProtocolPartitions(c.ctx); err != nil {
+				return nil, err
+			}
+			if len(d.Brokers) > 0 || d.DryRun && len(d.Partitions) > 0 {
+				return d, Unhealthy
+			}
+			if len(d.Partitions) > 0 {
+				var told []int32
+				err = c.cluster.CompactConsumerRecords(c.ctx, d.Partitions, func(left []int32) {
+					if !slices.Equal(told, left) {
+						fmt.Fprintf(c.App.ErrWriter, "Waiting for the log cleaner (log.cleaner.enable must be true) on partitions %v of %s\n", left, cluster.GroupOffsetsTopic)
+					}
+					told = left
+				})
+				if err != nil {
+					return nil, err
+				}
+			}
+			d.Ready, d.Partitions = true, []int32{}
+			return d, nil
+		},
+	}.build()
+}
+
+// hasConsumerRecords reports whether segments of the offsets topic have records of the consumer
+// protocol. It returns nil if it found none but could not read everything.
+func hasConsumerRecords(segments []string) *bool {
+	found, complete := false, true
+	for _, file := range segments {
+		_, err := dumplog.Batches(file, func(b dumplog.Batch) error {
+			if b.Control {
+				return nil
+			}
+			return b.Records(func(r record.Record) error {
+				found = found || cluster.IsConsumerProtocolKey(r.Key)
+				return nil
+			})
+		})
+		if found {
+			return &found
+		}
+		complete = complete && err == nil
+	}
+	if !complete {
+		return nil
+	}
+	return &found
+}
