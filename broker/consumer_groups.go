@@ -2,6 +2,7 @@ package broker
 
 import (
 	"iter"
+	"strings"
 
 	"barnabas/broker/api"
 	"barnabas/broker/internal/consumergroup"
@@ -14,6 +15,7 @@ func (b *Broker) consumerEnvironment() *consumergroup.Environment {
 	if !v.ConsumerProtocol() {
 		return nil
 	}
+	policy := strings.ToLower(v.String("group.consumer.migration.policy"))
 	return &consumergroup.Environment{
 		Config: consumergroup.Config{
 			SessionTimeoutMs:    int32(v.Int("group.consumer.session.timeout.ms")),
@@ -21,8 +23,10 @@ func (b *Broker) consumerEnvironment() *consumergroup.Environment {
 			MaxSize:             int(v.Int("group.consumer.max.size")),
 			Assignors:           v.ConsumerAssignors(),
 		},
-		Metadata: func() consumergroup.Metadata { return topicMetadata{b.cluster.Load()} },
-		MayWrite: b.registrations.allServeConsumerGroups,
+		Upgrade:   policy == "upgrade" || policy == "bidirectional",
+		Downgrade: policy == "downgrade" || policy == "bidirectional",
+		Metadata:  func() consumergroup.Metadata { return topicMetadata{b.cluster.Load()} },
+		MayWrite:  b.registrations.allServeConsumerGroups,
 	}
 }
 

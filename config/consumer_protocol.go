@@ -54,8 +54,6 @@ func (v *Values) checkConsumerProtocol() error {
 		return invalid("group.consumer.heartbeat.interval.ms", "must be between group.consumer.min.heartbeat.interval.ms and group.consumer.max.heartbeat.interval.ms")
 	case v.Int("group.consumer.heartbeat.interval.ms") >= v.Int("group.consumer.session.timeout.ms"):
 		return invalid("group.consumer.heartbeat.interval.ms", "must be less than group.consumer.session.timeout.ms")
-	case !strings.EqualFold(v.String("group.consumer.migration.policy"), "disabled"):
-		return invalid("group.consumer.migration.policy", "only empty groups can change their protocol; remove this config")
 	}
 	return nil
 }

@@ -50,8 +50,6 @@ func (d *Dispatcher) consumerGroupDescribe(c *call, req *kmsg.ConsumerGroupDescr
 	}
 }
 
-const consumerMemberType = 1
-
 // describedConsumerGroup hides the whole group if the client may not describe an assigned topic.
 func (d *Dispatcher) describedConsumerGroup(c *call, from *consumergroup.Description) (kmsg.ConsumerGroupDescribeResponseGroup, error) {
 	snapshot, rights, hidden := d.deps.Metadata.Load(), d.topicRights(c, kmsg.ACLOperationDescribe), false
@@ -67,9 +65,13 @@ func (d *Dispatcher) describedConsumerGroup(c *call, from *consumergroup.Descrip
 	g := kmsg.NewConsumerGroupDescribeResponseGroup()
 	g.State, g.Epoch, g.AssignmentEpoch, g.AssignorName = from.State, from.Epoch, from.TargetEpoch, from.Assignor
 	for _, m := range from.Members {
+		memberType := int8(1)
+		if m.Classic != nil {
+			memberType = 0
+		}
 		g.Members = append(g.Members, kmsg.ConsumerGroupDescribeResponseGroupMember{
 			MemberID: m.ID, InstanceID: m.InstanceID, RackID: m.RackID, MemberEpoch: m.Epoch, ClientID: m.ClientID, ClientHost: m.ClientHost,
-			SubscribedTopics: m.Topics, SubscribedTopicRegex: &m.Regex, MemberType: consumerMemberType,
+			SubscribedTopics: m.Topics, SubscribedTopicRegex: &m.Regex, MemberType: memberType,
 			Assignment: assignment(m.Assigned), TargetAssignment: assignment(m.Target),
 		})
 	}

@@ -73,12 +73,18 @@ func (c *Core) consumerHeartbeat(nowMs int64, req *consumergroup.Request, reply 
 		if g.consumer == nil && g.state == Empty {
 			c.attach(g, consumergroup.New(g.name, &env.Config))
 		}
+		if g.consumer == nil {
+			if err := c.upgrade(nowMs, g); err != nil {
+				done(err)
+				return
+			}
+		}
 	}
 	switch {
 	case g == nil:
 		done(consumergroup.Errorf(kerr.GroupIDNotFound, "consumer group %s does not exist", req.Group))
 	case g.consumer == nil:
-		done(consumergroup.Errorf(kerr.GroupIDNotFound, "group %s uses the classic protocol; stop its members before starting one with group.protocol=consumer", req.Group))
+		done(consumergroup.Errorf(kerr.GroupIDNotFound, "group %s uses the classic protocol", req.Group))
 	default:
 		k := g.consumer
 		c.submit(nowMs, g, consumerEvent{run: func(nowMs int64) { resp = k.Heartbeat(nowMs, req, env.Metadata()) }, done: done})
@@ -115,6 +121,8 @@ func (c *Core) runWaiting(nowMs int64, g *group, notBeforeMs int64) {
 	case !k.writing && !k.Stored():
 		c.timers.cancel(k.timer)
 		g.consumer = nil // its first member was refused
+	case !k.writing && c.cfg.Consumer.Downgrade && k.Downgradable() && g.generation == 0:
+		c.downgrade(nowMs, g)
 	case ok && !k.ticking:
 		c.timers.set(k.timer, max(atMs, notBeforeMs))
 	}
@@ -233,15 +241,16 @@ func (c *Core) mayCommitAsConsumer(k *consumer, req *CommitRequest) error {
 		return nil
 	}
 	md := c.cfg.Consumer.Metadata()
+	_, classic := k.Has(req.MemberID)
 	for i := range req.Offsets {
 		id, _ := md.Topic(req.Offsets[i].Topic)
 		switch err := k.CheckCommit(req.MemberID, req.Generation, consumergroup.Partition{Topic: id, Index: req.Offsets[i].Partition}); {
 		case isAny(err, kerr.UnknownMemberID):
 			return err
-		case req.BeforeV9:
+		case req.BeforeV9 && !classic:
 			return kerr.UnsupportedVersion
-		case err != nil && req.Producer != nil:
-			return kerr.IllegalGeneration // producers do not know STALE_MEMBER_EPOCH
+		case err != nil && (classic || req.Producer != nil):
+			return kerr.IllegalGeneration // these clients do not know STALE_MEMBER_EPOCH
 		case err != nil:
 			return err
 		}
@@ -265,18 +274,15 @@ func (c *Core) describeAsClassic(g *group) Description {
 		d.State = CompletingRebalance.String()
 	}
 	for _, m := range from.Members {
-		subscription, assignment := kmsg.ConsumerMemberMetadata{Topics: m.Topics}, kmsg.ConsumerMemberAssignment{}
-		for id, partitions := range consumergroup.ByTopic(m.Assigned) {
-			if name := md.Name(id); name != "" {
-				assignment.Topics = append(assignment.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: name, Partitions: partitions})
-				if !slices.Contains(m.Topics, name) {
-					subscription.Topics = append(slices.Clip(subscription.Topics), name)
-				}
+		subscription := kmsg.ConsumerMemberMetadata{Topics: slices.Clip(m.Topics)}
+		for id := range consumergroup.ByTopic(m.Assigned) {
+			if name := md.Name(id); name != "" && !slices.Contains(m.Topics, name) {
+				subscription.Topics = append(subscription.Topics, name) // matched by its regular expression
 			}
 		}
 		d.Members = append(d.Members, DescribedMember{
 			MemberID: m.ID, InstanceID: m.InstanceID, ClientID: m.ClientID, ClientHost: m.ClientHost,
-			Metadata: subscription.AppendTo(nil), Assignment: assignment.AppendTo(nil),
+			Metadata: subscription.AppendTo(nil), Assignment: consumergroup.ClassicAssignment(m.Assigned, md),
 		})
 	}
 	return d

@@ -6,6 +6,10 @@ import (
 
 // Heartbeat prolongs a member's session. REBALANCE_IN_PROGRESS calls it to join.
 func (c *Core) Heartbeat(nowMs int64, req *HeartbeatRequest, reply func(error)) {
+	if g := c.groups[req.Group]; g != nil && g.consumer != nil {
+		c.heartbeatConsumerGroup(nowMs, g, req, reply)
+		return
+	}
 	err := c.heartbeat(nowMs, req)
 	c.answer(func() { reply(err) })
 }
@@ -33,6 +37,10 @@ func (c *Core) heartbeat(nowMs int64, req *HeartbeatRequest) error {
 func (c *Core) Leave(nowMs int64, req *LeaveRequest, reply func(LeaveResult)) {
 	r := LeaveResult{Members: make([]error, len(req.Members))}
 	g := c.groups[req.Group]
+	if g != nil && g.consumer != nil {
+		c.leaveConsumerGroup(nowMs, g, req, reply)
+		return
+	}
 	for i := range req.Members {
 		if g == nil {
 			r.Members[i] = kerr.UnknownMemberID

@@ -24,7 +24,7 @@ func (c *Core) Join(nowMs int64, req *JoinRequest, reply func(JoinResult)) {
 	}
 	switch {
 	case g.consumer.inUse():
-		c.refuseJoin(reply, req.MemberID, kerr.InconsistentGroupProtocol)
+		c.joinConsumerGroup(nowMs, g, req, reply)
 	case g.consumer != nil:
 		c.refuseJoin(reply, req.MemberID, kerr.UnknownMemberID)
 	case !c.hasRoom(g, req.MemberID):

@@ -8,6 +8,10 @@ import (
 // the leader's sync has brought it and it is in the log.
 func (c *Core) Sync(nowMs int64, req *SyncRequest, reply func(SyncResult)) {
 	g := c.groups[req.Group]
+	if g != nil && g.consumer != nil {
+		c.syncConsumerGroup(nowMs, g, req, reply)
+		return
+	}
 	m, err := c.maySync(g, req)
 	switch {
 	case err != nil:

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 )
 
@@ -36,6 +37,20 @@ func TestClientsCopyInTransactions(t *testing.T) {
 		require.NoError(t, err)
 		require.Contains(t, groups, "franz")
 	})
+	t.Run("kafka-console-consumer and kafka-consumer-groups", func(t *testing.T) {
+		out, code := run(t, cluster.Binary(t), "kafka-console-consumer", "--bootstrap-server", c.Bootstrap(), "--topic", "in", "--group", "console",
+			"--from-beginning", "--max-messages", strconv.Itoa(records), "--consumer-property", "group.protocol=consumer")
+		require.Zero(t, code, out)
+		awaitCommitted(t, c, "console")
+		groups, err := kadm.NewClient(connect(t, c)).ListGroupsByType(t.Context(), []string{"consumer"})
+		require.NoError(t, err)
+		require.Contains(t, groups, "console")
+
+		consumeAll(t, connect(t, c, append(member("live"), kgo.ClientID("reader"))...))
+		out, code = run(t, cluster.Binary(t), "kafka-consumer-groups", "--bootstrap-server", c.Bootstrap(), "--describe", "--group", "live")
+		require.Zero(t, code, out)
+		require.Regexp(t, `live +in +3 +10 +10 +0 .* reader`, out)
+	})
 	t.Run("librdkafka", func(t *testing.T) {
 		python := filepath.Join(os.Getenv("BARNABAS_PYTHON"), "bin", "python")
 		lane.Need(t, os.Getenv("BARNABAS_PYTHON") != "", "a Python environment with confluent-kafka in BARNABAS_PYTHON")
@@ -43,22 +58,12 @@ func TestClientsCopyInTransactions(t *testing.T) {
 		require.Zero(t, code, out)
 		awaitCommitted(t, c, "python")
 	})
-	java := func(t *testing.T, args ...string) string {
-		jvm := []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m", "-cp", lane.KafkaJars(t, "4.4.0") + "/*"}
-		out, code := run(t, lane.Java(t), append(jvm, args...)...)
-		require.Zero(t, code, out)
-		return out
-	}
 	t.Run("Java", func(t *testing.T) {
 		require.Contains(t, java(t, "testdata/Copy.java", c.Bootstrap(), strconv.Itoa(records)), "type=Consumer partitions=4")
 		awaitCommitted(t, c, "java")
 	})
 	t.Run("Kafka's dump tool decodes the records", func(t *testing.T) {
-		files, err := filepath.Glob(filepath.Join(c.Brokers[0].Dir, "__consumer_offsets-*", "*.log"))
-		require.NoError(t, err)
-		require.Len(t, files, 2)
-		out := java(t, "org.apache.kafka.tools.DumpLogSegments", "--offsets-decoder", "--files", files[0]+","+files[1])
-		require.NotContains(t, out, "Error at offset")
+		out := dumpOffsets(t, c)
 		for _, field := range []string{`"metadataHash":`, `"subscribedTopicNames":["in"]`, `"assignmentEpoch":2`, `"assignmentEpochs":[2,2,2,2]`, `"topics":["in"]`} {
 			assert.Contains(t, out, field)
 		}

@@ -71,9 +71,9 @@ func TestHandback(t *testing.T) {
 	awaitCommitted(t, c, "g")
 }
 
-// The reason for the handback. Kafka 2.4.1 is left out: it cannot run with topic ids.
+// The reason for the handback.
 func TestKafkaLoadsConsumerRecordsWithoutAHandback(t *testing.T) {
-	for version, want := range map[string]string{"2.8.2": "Error loading offsets from __consumer_offsets", "3.9.1": "Unknown message key with version"} {
+	for version, want := range map[string]string{"2.4.1": "Error loading offsets from __consumer_offsets", "2.8.2": "Error loading offsets from __consumer_offsets", "3.9.1": "Unknown message key with version"} {
 		t.Run(version, func(t *testing.T) {
 			if os.Getenv("BARNABAS_UNPREPARED_HANDBACK") == "" {
 				t.Skip("set BARNABAS_UNPREPARED_HANDBACK=1")
@@ -85,6 +85,7 @@ func TestKafkaLoadsConsumerRecordsWithoutAHandback(t *testing.T) {
 			b := c.Brokers[0]
 			b.Stop(t)
 			b.Set(protocols, "classic")
+			b.Set("inter.broker.protocol.version", version[:3])
 			b.Become(cluster.Kafka(version))
 			b.Start(t)
 			eventually(t, func(t *assert.CollectT) { require.True(t, strings.Contains(b.LogTail(1<<20), want)) })

@@ -3,6 +3,8 @@ package consumergroups
 import (
 	"context"
 	"os/exec"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/integration/cluster"
+	"barnabas/integration/lane"
 	"barnabas/zkstate/zktest"
 )
 
@@ -26,6 +29,7 @@ func start(t *testing.T, brokers int) *cluster.Cluster {
 	c := cluster.Start(t, zktest.Embedded(t).Addr(), brokers, map[string]string{
 		protocols: "classic,consumer", "inter.broker.protocol.version": "2.8", "zookeeper.session.timeout.ms": "18000",
 		"group.consumer.heartbeat.interval.ms": "200", "group.consumer.min.heartbeat.interval.ms": "200",
+		"group.consumer.migration.policy":  "bidirectional",
 		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "2", "log.cleaner.backoff.ms": "500",
 		"transaction.state.log.num.partitions": "1", "transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1",
 	})
@@ -90,4 +94,23 @@ func run(t *testing.T, program string, args ...string) (output string, exitCode 
 	out, err := cmd.CombinedOutput()
 	require.NotNil(t, cmd.ProcessState, "%v", err)
 	return string(out), cmd.ProcessState.ExitCode()
+}
+
+func jvm(t *testing.T, jars string) []string {
+	return []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m", "-Djava.io.tmpdir=" + t.TempDir(), "-cp", lane.KafkaJars(t, jars) + "/*"}
+}
+
+func java(t *testing.T, args ...string) string {
+	out, code := run(t, lane.Java(t), append(jvm(t, "4.4.0"), args...)...)
+	require.Zero(t, code, out)
+	return out
+}
+
+// dumpOffsets returns what Kafka's dump tool makes of the offsets topic.
+func dumpOffsets(t *testing.T, c *cluster.Cluster) string {
+	files, err := filepath.Glob(filepath.Join(c.Brokers[0].Dir, "__consumer_offsets-*", "*.log"))
+	require.NoError(t, err)
+	out := java(t, "org.apache.kafka.tools.DumpLogSegments", "--offsets-decoder", "--files", strings.Join(files, ","))
+	require.NotContains(t, out, "Error at offset")
+	return out
 }

@@ -128,6 +128,8 @@ func (q quickstart) brokerConfig(id int) map[string]string {
 		"transaction.state.log.replication.factor": strconv.Itoa(factor),
 		"transaction.state.log.min.isr":            strconv.Itoa(minISR),
 		"group.initial.rebalance.delay.ms":         "0",
+		"group.coordinator.rebalance.protocols":    "classic,consumer",
+		"group.consumer.migration.policy":          "bidirectional",
 		"controlled.shutdown.retry.backoff.ms":     "200", // all stop at once, so the last cannot move leadership
 	}
 	if id == 1 && q.consolePort != 0 {

@@ -78,18 +78,19 @@ type Member struct {
 	Topics                   []string
 	Regex                    string
 	Epoch                    int32
+	RebalanceTimeoutMs       int32
+	Classic                  *Classic // nil: it uses the consumer protocol
 	Assigned, Target         []Partition
 }
 
 type member struct {
 	Member
-	assignor           *string
-	rebalanceTimeoutMs int32
-	previousEpoch      int32
-	state              memberState
-	revoking           []Partition
-	since              map[Partition]int32   // the epoch in which each owned partition was assigned
-	subscription       unique.Handle[string] // equal for members with equal subscriptions
+	assignor      *string
+	previousEpoch int32
+	state         memberState
+	revoking      []Partition
+	since         map[Partition]int32   // the epoch in which each owned partition was assigned
+	subscription  unique.Handle[string] // equal for members with equal subscriptions
 
 	sessionEndMs, revokeEndMs int64
 }
@@ -241,7 +242,7 @@ func (g *Group) Tick(nowMs int64, md Metadata) {
 		case m.sessionEndMs <= nowMs:
 			g.fence(m, md, "no heartbeat within the session timeout")
 		case m.revokeEndMs <= nowMs:
-			g.fence(m, md, "partitions not revoked within the rebalance timeout")
+			g.fence(m, md, "it did not revoke its partitions or rejoin within the rebalance timeout")
 		default:
 			g.nextMs = min(g.nextMs, m.sessionEndMs, m.revokeEndMs)
 		}
@@ -264,6 +265,9 @@ func (g *Group) Shift(byMs int64) {
 
 func (g *Group) extendSession(m *member, nowMs int64) {
 	m.sessionEndMs = nowMs + int64(g.cfg.SessionTimeoutMs)
+	if m.Classic != nil {
+		m.sessionEndMs = nowMs + int64(m.Classic.SessionTimeoutMs)
+	}
 	g.nextMs = min(g.nextMs, m.sessionEndMs, m.revokeEndMs)
 }
 
@@ -272,7 +276,8 @@ func sortedNames[V any](m map[string]V) []string { return slices.Sorted(maps.Key
 // Environment is what a coordinator needs to serve consumer groups.
 type Environment struct {
 	Config
-	Metadata func() Metadata
+	Upgrade, Downgrade bool // group.consumer.migration.policy
+	Metadata           func() Metadata
 	// MayWrite returns why no record of a consumer group may be written, or nil.
 	MayWrite func() error
 }

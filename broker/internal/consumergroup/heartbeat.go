@@ -26,6 +26,7 @@ type Request struct {
 	Regex, Assignor      *string
 	Owned                []Partition
 	ClientID, ClientHost string
+	Classic              *Classic // of a JoinGroup request
 	MayDescribe          func(topic string) bool
 }
 
@@ -165,7 +166,7 @@ func (g *Group) join(req *Request) (m *member, isNew bool, err error) {
 	switch {
 	case m != nil && req.InstanceID != nil && holder != m:
 		return nil, false, Errorf(kerr.InvalidRequest, "member %s joined with another instance id", m.ID)
-	case holder != nil && holder != m && holder.Epoch != staticLeaveEpoch:
+	case holder != nil && holder != m && holder.Epoch != staticLeaveEpoch && holder.Classic == nil && req.Classic == nil:
 		return nil, false, Errorf(kerr.UnreleasedInstanceID, "instance id %s is in use by member %s", *req.InstanceID, holder.ID)
 	case m != nil && m.Epoch != staticLeaveEpoch:
 		return m, false, nil
@@ -192,12 +193,12 @@ func equalStrings(a, b *string) bool { return a == b || a != nil && b != nil && 
 // update stores what a request says of its member, and reports whether the target may change.
 func (g *Group) update(m *member, req *Request) (changed bool) {
 	was := *m
-	m.ClientID, m.ClientHost = req.ClientID, req.ClientHost
+	m.ClientID, m.ClientHost, m.Classic = req.ClientID, req.ClientHost, req.Classic
 	if req.RackID != nil {
 		m.RackID = req.RackID
 	}
 	if req.RebalanceTimeoutMs != -1 {
-		m.rebalanceTimeoutMs = req.RebalanceTimeoutMs
+		m.RebalanceTimeoutMs = req.RebalanceTimeoutMs
 	}
 	if req.Assignor != nil {
 		m.assignor = req.Assignor
@@ -213,8 +214,8 @@ func (g *Group) update(m *member, req *Request) (changed bool) {
 		g.dropUnusedRegex(was.Regex)
 	}
 	changed = m.subscription != was.subscription || !equalStrings(m.assignor, was.assignor)
-	if changed || m.ClientID != was.ClientID || m.ClientHost != was.ClientHost ||
-		!equalStrings(m.RackID, was.RackID) || m.rebalanceTimeoutMs != was.rebalanceTimeoutMs {
+	if changed || m.Classic != was.Classic || m.ClientID != was.ClientID || m.ClientHost != was.ClientHost ||
+		!equalStrings(m.RackID, was.RackID) || m.RebalanceTimeoutMs != was.RebalanceTimeoutMs {
 		g.dirty[Key{memberRecord, m.ID}] = true
 	}
 	return changed
@@ -253,7 +254,7 @@ func (g *Group) reconcile(nowMs int64, m *member, owned []Partition) {
 	m.previousEpoch = m.Epoch
 	if ownsAny(owned, lost) {
 		m.Assigned = slices.DeleteFunc(slices.Clone(m.Assigned), func(p Partition) bool { return contains(lost, p) })
-		m.state, m.revoking, m.revokeEndMs = unrevoked, lost, nowMs+int64(m.rebalanceTimeoutMs)
+		m.state, m.revoking, m.revokeEndMs = unrevoked, lost, nowMs+int64(m.RebalanceTimeoutMs)
 	} else {
 		free := slices.DeleteFunc(slices.Clone(m.Target), func(p Partition) bool { return g.owners[p] != nil })
 		since := make(map[Partition]int32, len(free))

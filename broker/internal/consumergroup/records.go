@@ -70,7 +70,10 @@ func (g *Group) value(k Key) []byte {
 		b = kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(b, m.InstanceID), m.RackID)
 		b = kbin.AppendCompactString(kbin.AppendCompactString(b, m.ClientID), m.ClientHost)
 		b = kbin.AppendCompactString(appendStrings(b, m.Topics), m.Regex)
-		b = kbin.AppendCompactNullableString(kbin.AppendInt32(b, m.rebalanceTimeoutMs), m.assignor)
+		b = kbin.AppendCompactNullableString(kbin.AppendInt32(b, m.RebalanceTimeoutMs), m.assignor)
+		if m.Classic != nil {
+			return appendTagZero(b, encodeClassic(m.Classic))
+		}
 	case k.Kind == targetRecord:
 		b = appendPartitions(b, m.Target, nil)
 	case k.Kind == currentRecord:
@@ -79,6 +82,30 @@ func (g *Group) value(k Key) []byte {
 		b = appendPartitions(appendPartitions(b, m.Assigned, since), m.revoking, since)
 	}
 	return append(b, 0) // no tagged fields
+}
+
+func encodeClassic(c *Classic) []byte {
+	b := []byte{1} // not null
+	b = kbin.AppendCompactArrayLen(kbin.AppendInt32(b, c.SessionTimeoutMs), len(c.Protocols))
+	for _, p := range c.Protocols {
+		b = append(kbin.AppendCompactBytes(kbin.AppendCompactString(b, p.Name), p.Metadata), 0)
+	}
+	return append(b, 0)
+}
+
+func readClassic(r *kbin.Reader) *Classic {
+	if r.Int8() != 1 {
+		return nil
+	}
+	c := &Classic{SessionTimeoutMs: r.Int32()}
+	for range r.CompactArrayLen() {
+		c.Protocols = append(c.Protocols, Protocol{r.CompactString(), r.CompactBytes()})
+		readTagZero(r)
+	}
+	if !r.Ok() || len(c.Protocols) == 0 {
+		return nil
+	}
+	return c
 }
 
 func appendTagZero(b, field []byte) []byte {
@@ -147,7 +174,8 @@ func (g *Group) read(k Key, value []byte) error {
 		if regex := r.CompactNullableString(); regex != nil {
 			m.Regex = *regex
 		}
-		m.rebalanceTimeoutMs, m.assignor = r.Int32(), r.CompactNullableString()
+		m.RebalanceTimeoutMs, m.assignor = r.Int32(), r.CompactNullableString()
+		m.Classic = readClassic(&kbin.Reader{Src: readTagZero(r)})
 		if m.internSubscription(); r.Ok() {
 			g.add(m)
 		}

@@ -98,7 +98,7 @@ func Restore(nowMs int64, name string, cfg *Config, records map[Key][]byte) (g *
 	}
 	for _, m := range g.order {
 		if m.state == unrevoked && m.Epoch != staticLeaveEpoch {
-			m.revokeEndMs = nowMs + int64(m.rebalanceTimeoutMs)
+			m.revokeEndMs = nowMs + int64(m.RebalanceTimeoutMs)
 		}
 		g.extendSession(m, nowMs)
 	}

@@ -1,0 +1,47 @@
+package group
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestOnlineMigrationAndBack(t *testing.T) {
+	d := newConsumerDesk(t)
+	d.core.cfg.Consumer.Upgrade, d.core.cfg.Consumer.Downgrade = true, true
+	assigned := func(partitions ...int32) []byte {
+		return (&kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "t", Partitions: partitions}}}).AppendTo(nil)
+	}
+	j := d.join(joinRequest("g", "", "t"))
+	require.ErrorIs(t, d.consumerBeat("new", 0).value.Err, kerr.CoordinatorLoadInProgress)
+	d.pass(3000)
+	old, generation := j.value.MemberID, j.value.Generation
+	d.sync("g", generation, old, Assignment{old, assigned(0, 1)})
+
+	d.fail = kerr.NotEnoughReplicas
+	require.ErrorIs(t, d.consumerBeat("new", 0).value.Err, kerr.CoordinatorNotAvailable)
+	d.fail = nil
+	joined := d.consumerBeat("new", 0).value
+	require.NoError(t, joined.Err)
+	require.Empty(t, joined.Assignment, "the classic member owns both partitions")
+	d.restart()
+	require.ErrorIs(t, d.heartbeat("g", generation, old), kerr.RebalanceInProgress)
+	commit := commitOne("g", generation, old, "t", 7)
+	commit.BeforeV9 = true
+	require.NoError(t, d.commit(commit).value.Errs[0])
+	generation = d.join(joinRequest("g", old, "t")).value.Generation
+	require.Equal(t, assigned(1), d.sync("g", generation, old).value.Assignment)
+	require.Len(t, d.consumerBeat("new", joined.Epoch).value.Assignment, 1)
+	require.NoError(t, d.heartbeat("g", generation, old))
+
+	require.NoError(t, d.consumerBeat("new", -1).value.Err)
+	require.ErrorIs(t, d.heartbeat("g", generation, old), kerr.RebalanceInProgress)
+	generation = d.join(joinRequest("g", old, "t")).value.Generation
+	require.Equal(t, []Listed{{Group: "g", ProtocolType: "consumer", State: PreparingRebalance}}, d.core.List())
+	d.restart()
+	require.Equal(t, assigned(0, 1), d.sync("g", generation, old).value.Assignment)
+	require.False(t, d.core.List()[0].Consumer)
+	require.EqualValues(t, 7, d.fetch("g", "t", false).Offset)
+}

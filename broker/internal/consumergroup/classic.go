@@ -1,0 +1,178 @@
+package consumergroup
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Classic is what a member has that uses JoinGroup, SyncGroup and Heartbeat in a consumer group.
+// Its generation is its member epoch, and it takes a step of reconciliation with each JoinGroup.
+type Classic struct {
+	SessionTimeoutMs int32
+	Protocols        []Protocol // at least one
+}
+
+// Protocol is an assignor of a classic member, with its subscription.
+type Protocol struct {
+	Name     string
+	Metadata []byte
+}
+
+// Subscribe fills in a classic member's topics, rack and owned partitions from its first protocol.
+func (r *Request) Subscribe(md Metadata) error {
+	var s kmsg.ConsumerMemberMetadata
+	if len(r.Classic.Protocols) == 0 || s.ReadFrom(r.Classic.Protocols[0].Metadata) != nil {
+		return Errorf(kerr.InconsistentGroupProtocol, "the subscription of member %s cannot be read", r.MemberID)
+	}
+	r.Topics, r.Regex, r.RackID, r.Owned = append([]string{}, s.Topics...), new(""), s.Rack, []Partition{}
+	for _, t := range s.OwnedPartitions {
+		r.Owned = appendNamed(r.Owned, md, t.Topic, t.Partitions)
+	}
+	return nil
+}
+
+func appendNamed(to []Partition, md Metadata, topic string, indexes []int32) []Partition {
+	if id, count := md.Topic(topic); count > 0 {
+		for _, index := range indexes {
+			to = append(to, Partition{id, index})
+		}
+	}
+	return to
+}
+
+// ClassicAssignment encodes partitions as SyncGroup and DescribeGroups carry them.
+func ClassicAssignment(sorted []Partition, md Metadata) []byte {
+	var a kmsg.ConsumerMemberAssignment
+	for id, partitions := range ByTopic(sorted) {
+		if name := md.Name(id); name != "" {
+			a.Topics = append(a.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: name, Partitions: partitions})
+		}
+	}
+	return a.AppendTo(nil)
+}
+
+// Upgrade converts a stable classic group, given as its members' joins and assignments. The result
+// is equivalent to the classic group's record, so a failed write can return to it.
+func Upgrade(nowMs int64, name string, cfg *Config, generation int32, joins []*Request, assignments [][]byte, md Metadata) (*Group, error) {
+	g := New(name, cfg)
+	g.epoch, g.targetEpoch = generation, generation
+	g.dirty[Key{Kind: groupRecord}], g.dirty[Key{Kind: targetEpochRecord}] = true, true
+	for i, req := range joins {
+		var a kmsg.ConsumerMemberAssignment
+		if req.Subscribe(md) != nil || len(assignments[i]) > 0 && a.ReadFrom(assignments[i]) != nil || len(a.UserData) > 0 {
+			return nil, Errorf(kerr.GroupIDNotFound, "classic group %s cannot be upgraded: member %s uses a custom assignor", name, req.MemberID)
+		}
+		m := &member{Member: Member{ID: req.MemberID, InstanceID: req.InstanceID, Epoch: generation}, previousEpoch: generation, revokeEndMs: never}
+		for _, t := range a.Topics {
+			m.Assigned = appendNamed(m.Assigned, md, t.Topic, t.Partitions)
+		}
+		slices.SortFunc(m.Assigned, comparePartitions)
+		m.Assigned, m.since = slices.Compact(m.Assigned), map[Partition]int32{}
+		for _, p := range m.Assigned {
+			if m.since[p] = generation; g.owners[p] != nil {
+				return nil, Errorf(kerr.GroupIDNotFound, "classic group %s cannot be upgraded: a partition is assigned to several members", name)
+			}
+		}
+		m.Target = m.Assigned
+		m.internSubscription()
+		g.add(m)
+		g.update(m, req)
+		g.extendSession(m, nowMs)
+	}
+	changes := g.Changes()
+	g.Commit(changes)
+	for _, c := range changes {
+		g.uncertain[c.Key], g.dirty[c.Key] = true, true
+	}
+	return g, nil
+}
+
+// Downgradable reports whether the group is stable and has only classic members.
+func (g *Group) Downgradable() bool {
+	return !slices.ContainsFunc(g.order, func(m *member) bool { return m.Classic == nil }) && g.State() == "Stable"
+}
+
+// Has reports whether a member is in the group, and whether it is a classic one.
+func (g *Group) Has(memberID string) (found, classic bool) {
+	m := g.members[memberID]
+	return m != nil, m != nil && m.Classic != nil
+}
+
+// sharesProtocol reports whether all other classic members support one of the protocols, which a
+// downgrade needs.
+func (g *Group) sharesProtocol(req *Request) bool {
+	return slices.ContainsFunc(req.Classic.Protocols, func(p Protocol) bool {
+		return !slices.ContainsFunc(g.order, func(m *member) bool {
+			return m.ID != req.MemberID && m.Classic != nil &&
+				!slices.ContainsFunc(m.Classic.Protocols, func(q Protocol) bool { return q.Name == p.Name })
+		})
+	})
+}
+
+// ClassicJoin handles a JoinGroup request. hadID is whether the client sent the member id.
+func (g *Group) ClassicJoin(nowMs int64, req *Request, hadID bool, md Metadata) Response {
+	err := req.Subscribe(md)
+	switch found, classic := g.Has(req.MemberID); {
+	case err != nil:
+	case found && !classic:
+		err = kerr.UnknownMemberID
+	case !g.sharesProtocol(req):
+		err = kerr.InconsistentGroupProtocol
+	case hadID && req.InstanceID != nil:
+		_, err = g.find(req)
+	}
+	if err != nil {
+		return Response{Err: err}
+	}
+	return g.Heartbeat(nowMs, req, md)
+}
+
+func (g *Group) findClassic(req *Request) (*member, error) {
+	m, err := g.find(req)
+	switch {
+	case err != nil:
+		return nil, err
+	case m.Classic == nil:
+		return nil, kerr.UnknownMemberID
+	case m.Epoch != req.Epoch:
+		return nil, kerr.IllegalGeneration
+	}
+	return m, nil
+}
+
+// ClassicSync returns the assignment and protocol of a classic member.
+func (g *Group) ClassicSync(nowMs int64, req *Request, md Metadata) (assignment []byte, protocol string, err error) {
+	m, err := g.findClassic(req)
+	if err != nil {
+		return nil, "", err
+	}
+	g.extendSession(m, nowMs)
+	return ClassicAssignment(m.Assigned, md), m.Classic.Protocols[0].Name, nil
+}
+
+// ClassicHeartbeat returns REBALANCE_IN_PROGRESS if a JoinGroup would move the member forward. The
+// member then has its rebalance timeout to send one.
+func (g *Group) ClassicHeartbeat(nowMs int64, req *Request, md Metadata) error {
+	m, err := g.findClassic(req)
+	if err != nil {
+		return err
+	}
+	g.refresh(md, false)
+	heldByOther := func(p Partition) bool { return g.owners[p] != nil && g.owners[p] != m }
+	if m.Epoch < g.epoch || m.state == unrevoked || m.state == unreleased && !slices.ContainsFunc(m.Target, heldByOther) {
+		m.revokeEndMs, err = min(m.revokeEndMs, nowMs+int64(m.RebalanceTimeoutMs)), kerr.RebalanceInProgress
+	}
+	g.extendSession(m, nowMs)
+	return err
+}
+
+// Remove handles one member of a LeaveGroup request, by which an administrator can also remove a
+// static member of either protocol.
+func (g *Group) Remove(memberID string, instanceID *string, md Metadata) error {
+	if instanceID != nil && memberID == "" && g.static[*instanceID] != nil {
+		memberID = g.static[*instanceID].ID
+	}
+	return g.leave(&Request{MemberID: memberID, InstanceID: instanceID, Epoch: leaveEpoch}, md).Err
+}
