@@ -10,6 +10,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/logging"
 	"barnabas/zkstate"
 )
 
@@ -57,6 +58,8 @@ type Controller struct {
 	status  atomic.Pointer[StatusChanged]
 	stats   atomic.Pointer[Stats]
 
+	onBrokerChange atomic.Pointer[func(time.Duration)]
+
 	// Owned by the loop.
 	lanes     map[int32]*lane
 	timers    map[TimerID]*time.Timer
@@ -64,6 +67,9 @@ type Controller struct {
 	busySince time.Time
 	busy      time.Duration
 	changed   bool // since the counts were taken
+
+	brokerChange      *procedure // the running one, if it handles a change of the live brokers
+	brokerChangeBegan time.Time
 
 	mu struct {
 		sync.Mutex
@@ -284,6 +290,27 @@ func (c *Controller) step(it item) {
 		c.busy += time.Since(c.busySince)
 	}
 	c.changed = true
+	c.timeBrokerChange(now)
+}
+
+// OnBrokerChange has observe called with the time that each change of the live brokers took to
+// handle. Kafka reports that as the leader election time.
+func (c *Controller) OnBrokerChange(observe func(time.Duration)) { c.onBrokerChange.Store(&observe) }
+
+// timeBrokerChange is called after each step. A broker change reads from ZooKeeper, so it is
+// running after at least one.
+func (c *Controller) timeBrokerChange(stepBegan time.Time) {
+	running := c.core.running
+	if running == c.brokerChange {
+		return
+	}
+	if observe := c.onBrokerChange.Load(); observe != nil && c.brokerChange != nil {
+		(*observe)(time.Since(c.brokerChangeBegan))
+	}
+	c.brokerChange = nil
+	if running != nil && running.event == (NodeChanged{Path: zkstate.BrokerIDsPath}) {
+		c.brokerChange, c.brokerChangeBegan = running, stepBegan
+	}
 }
 
 // statsEvery is how often the counts are taken, which looks at every partition.
@@ -336,15 +363,19 @@ func (c *Controller) carryOut(e Effect) {
 }
 
 func (c *Controller) write(l Log) {
+	log := c.log
+	if l.stateChange {
+		log = logging.Named(log, logging.StateChange)
+	}
 	switch l.Level {
 	case LogDebug:
-		c.log.Debug(l.Message)
+		log.Debug(l.Message)
 	case LogInfo:
-		c.log.Info(l.Message)
+		log.Info(l.Message)
 	case LogWarn:
-		c.log.Warn(l.Message)
+		log.Warn(l.Message)
 	default:
-		c.log.Error(l.Message)
+		log.Error(l.Message)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/config"
+	"barnabas/internal/container"
 	"barnabas/internal/node"
 	"barnabas/internal/watchdog"
 	"barnabas/tools/native"
@@ -42,17 +43,18 @@ func brokerCommand() *cli.Command {
 				return errors.New("no config file given; use --config FILE, such as config/server.properties")
 			}
 			values, err := config.Load(path, overrides)
-			if err != nil {
-				return err
+			if err == nil {
+				err = runBroker(values, c.App.Version, nil)
 			}
-			return runBroker(values, c.App.Version)
+			return logFailure(newServerLog(brokerKind), err)
 		},
 	}
 }
 
 // runBroker runs a broker until it gets a signal or all its log directories are offline.
-func runBroker(values *config.Values, version string) error {
-	log := newLog(logrus.InfoLevel)
+// onStarted, if set, runs before the broker is reported as started.
+func runBroker(values *config.Values, version string, onStarted func(context.Context, *node.Node, *logrus.Entry)) error {
+	log := newServerLog(brokerKind)
 	runAsServer(log)
 	log.Infof("Starting Barnabas %s as process %d; log directories: %s; ZooKeeper: %s",
 		version, os.Getpid(), strings.Join(values.LogDirs(), ","), values.String("zookeeper.connect"))
@@ -64,6 +66,10 @@ func runBroker(values *config.Values, version string) error {
 		return err
 	}
 	stopped, restore := stopContext(n.LogDirsOffline())
+	if onStarted != nil {
+		onStarted(stopped, n, log)
+	}
+	defer container.ServeProbe(n.Ready, log)()
 	n.LogStarted()
 	<-stopped.Done()
 	restore()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 	"barnabas/broker/peer"
 	"barnabas/config"
+	"barnabas/internal/logging"
 	"barnabas/internal/webconsole"
 	"barnabas/tools/console"
 )
@@ -39,6 +41,30 @@ func (n *Node) serveConsole(v *config.Values, users console.Users) error {
 	if err != nil {
 		return err
 	}
+	cfg := console.Config{
+		Listener: listener, Bootstrap: server, Users: users, Ready: n.ready,
+		Version: n.opts.Version, Log: logging.Part(n.log, "console"),
+		Name: v.String("barnabas.console.cluster.name"),
+	}
+	cfg.History = console.HistoryConfig{
+		Interval: v.Millis("barnabas.console.history.interval.ms"), Retention: v.Millis("barnabas.console.history.retention.ms"),
+		MaxBytes: v.Int("barnabas.console.history.max.bytes"),
+	}
+	if cfg.DataDir, cfg.DataDirOptional, err = consoleDataDir(v.String("barnabas.console.data.dir"), v.LogDirs()); err != nil {
+		return err
+	}
+	if cert, key := v.String("barnabas.console.tls.cert"), v.String("barnabas.console.tls.key"); (cert == "") != (key == "") {
+		return errors.New("set both barnabas.console.tls.cert and barnabas.console.tls.key, or neither")
+	} else if cert != "" {
+		if cfg.TLS, err = webconsole.ServerTLS(cert, key, cfg.Log); err != nil {
+			return fmt.Errorf("barnabas.console.tls.cert: %w", err)
+		}
+	}
+	zooKeeper, err := ZooKeeperConfig(v, cfg.Log)
+	if err != nil {
+		return err
+	}
+	cfg.ZooKeeper = &zooKeeper
 	client, err := kgo.NewClient(slices.Concat(
 		[]kgo.Opt{kgo.ClientID(webconsole.ClientID), kgo.SeedBrokers(server)},
 		webconsole.ClientOptions(),
@@ -47,14 +73,40 @@ func (n *Node) serveConsole(v *config.Values, users console.Users) error {
 	if err != nil {
 		return err
 	}
-	n.console, err = webconsole.Serve(console.Config{
-		Listener: listener, Bootstrap: server, Users: users, Ready: n.ready,
-		Version: n.opts.Version, Log: n.log.WithField("part", "console"),
-	}, client)
+	n.console, err = webconsole.Serve(cfg, client)
 	if err != nil {
 		return fmt.Errorf("barnabas.console.listener %s: %w", listener, err)
 	}
 	return nil
+}
+
+// consoleDataDir returns the console's data directory, and whether it is the default. It is never
+// inside a log directory, where Kafka refuses to start on a directory that is not a partition.
+func consoleDataDir(configured string, logDirs []string) (dir string, isDefault bool, err error) {
+	if configured == "" {
+		first, err := filepath.Abs(logDirs[0])
+		return first + "-console", true, err
+	}
+	for _, logDir := range logDirs {
+		if rel, err := filepath.Rel(resolved(logDir), resolved(configured)); err == nil && filepath.IsLocal(rel) {
+			return "", false, fmt.Errorf("barnabas.console.data.dir %s is inside the log directory %s; choose a directory outside it", configured, logDir)
+		}
+	}
+	return configured, false, nil
+}
+
+// resolved makes a path absolute, and follows the symbolic links of the part that exists.
+func resolved(path string) string {
+	if abs, err := filepath.Abs(path); err == nil {
+		path = abs
+	}
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		return target
+	}
+	if parent := filepath.Dir(path); parent != path {
+		return filepath.Join(resolved(parent), filepath.Base(path))
+	}
+	return path
 }
 
 // securityOptions converts inter-broker TLS and SASL configs to client options.

@@ -13,7 +13,7 @@ import (
 	"barnabas/admin/cluster"
 )
 
-// functions are what templates can say beside the language's own.
+// functions are available in all templates.
 var functions = template.FuncMap{
 	"bytes": func(n int64) string {
 		if n < 0 {
@@ -26,7 +26,7 @@ var functions = template.FuncMap{
 		if n < 0 {
 			return "unknown"
 		}
-		return strconv.Itoa(n)
+		return number(int64(n))
 	},
 	"count": func(n int, one string) string {
 		if n != 1 {
@@ -37,6 +37,7 @@ var functions = template.FuncMap{
 	"ids":     func(list []int32) string { return joinIDs(list) },
 	"time":    func(t time.Time) string { return t.Format(time.DateTime + " MST") },
 	"clock":   func(t time.Time) string { return t.Format(clockFormat) },
+	"when":    when,
 	"instant": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 	"millis":  func(t time.Time) int64 { return t.UnixMilli() },
 	"link":    link,
@@ -48,11 +49,20 @@ var functions = template.FuncMap{
 		}
 		return part * 100 / whole
 	},
-	"source": source,
-	"list":   func(items ...any) []any { return items },
+	"source":      source,
+	"configValue": configValueOf,
+	"list":        func(items ...any) []any { return items },
 }
 
 const clockFormat = time.TimeOnly + " MST"
+
+// when is a time of day, with the date unless it is today.
+func when(t time.Time) string {
+	if t.Format(time.DateOnly) == time.Now().In(t.Location()).Format(time.DateOnly) {
+		return t.Format(clockFormat)
+	}
+	return t.Format("Jan 2 " + clockFormat)
+}
 
 // number shows a number in groups of three digits; a negative one is not known.
 func number(n int64) string {
@@ -93,7 +103,7 @@ func link(path string, values ...any) string {
 	return path + "?" + q.Encode()
 }
 
-// source says where a setting comes from.
+// source says where a config's value comes from.
 func source(s kmsg.ConfigSource) string {
 	switch s {
 	case kmsg.ConfigSourceDynamicTopicConfig:

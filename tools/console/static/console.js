@@ -1,5 +1,9 @@
-// Live rows, the age of what is shown, and a few keys. Every page can be read without this.
+// Live regions, the age of the data, and keyboard shortcuts. Every page is readable without this.
 "use strict";
+
+// barnabas.url("/topics") is an address in the cluster that this page shows.
+window.barnabas = { url: (path) => document.body.dataset.prefix + path };
+
 (() => {
   const age = document.getElementById("age");
   const live = "live" in document.body.dataset;
@@ -8,7 +12,7 @@
   let polling = 0;
   const staleAfter = 10000;
 
-  // An element of the page takes the place of its successor only where they differ, so that what is selected or has the focus stays.
+  // Only rows that differ are replaced, which keeps the selection and the focus.
   function swap(region, html) {
     const fresh = document.createElement("template");
     fresh.innerHTML = html; // from this server's templates, which escape
@@ -16,17 +20,18 @@
     const after = new Map([...fresh.content.querySelectorAll("tr[id]")].map((row) => [row.id, row]));
     const sameRows = before.length > 0 && before.length === after.size && [...before].every((row, i) => row.id === [...after.keys()][i]);
     if (!sameRows || region.dataset.whole !== outside(fresh.content)) {
-      const old = new Map([...before].map((row) => [row.id, row.outerHTML]));
+      const old = new Map([...before].map((row) => [row.id, state(row)]));
       region.replaceChildren(fresh.content);
-      for (const row of region.querySelectorAll("tr[id]")) if (old.has(row.id) && old.get(row.id) !== row.outerHTML) mark(row);
+      for (const row of region.querySelectorAll("tr[id]")) if (old.has(row.id) && old.get(row.id) !== state(row)) mark(row);
       region.dataset.whole = outside(region);
+      addCopyButtons(region);
       return;
     }
     for (const row of before) {
       const next = after.get(row.id);
       if (!row.isEqualNode(next)) {
         row.replaceWith(next);
-        mark(next);
+        if (state(row) !== state(next)) mark(next);
       }
     }
   }
@@ -38,6 +43,11 @@
     const box = document.createElement("div");
     box.append(...copy.childNodes);
     return box.innerHTML.replace(/\s+/g, " ");
+  }
+
+  // A row is highlighted when its state changes, not its figures, which change all the time.
+  function state(row) {
+    return [...row.querySelectorAll(".tag, .replica, .bad, .warn")].map((part) => part.className).join();
   }
 
   function mark(row) {
@@ -88,7 +98,8 @@
   }
 
   function listen() {
-    const stream = new EventSource("/events?view=" + encodeURIComponent(location.pathname + location.search));
+    const view = location.pathname.slice(document.body.dataset.prefix.length) + location.search;
+    const stream = new EventSource(barnabas.url("/events?view=" + encodeURIComponent(view)));
     stream.addEventListener("region", (e) => {
       const { region: name, html } = JSON.parse(e.data);
       const here = region(name);
@@ -119,7 +130,7 @@
 
   // Keys: / searches, g and then a letter goes to a page.
   let going = false;
-  const places = { o: "/", b: "/brokers", t: "/topics", g: "/groups", d: "/doctor", m: "/moves" };
+  const places = { o: "/", b: "/brokers", t: "/topics", g: "/groups", d: "/doctor", m: "/moves", z: "/zookeeper" };
   addEventListener("keydown", (e) => {
     if (e.ctrlKey || e.metaKey || e.altKey || /^(INPUT|TEXTAREA|SELECT)$/.test(e.target.tagName)) return;
     if (e.key === "/") {
@@ -131,16 +142,31 @@
       }
       return;
     }
-    if (going && places[e.key]) location.href = places[e.key];
+    if (going && places[e.key]) location.href = barnabas.url(places[e.key]);
     going = e.key === "g" && !going;
   });
 
-  // A command can be copied with one press.
-  for (const command of document.querySelectorAll("pre.command")) {
-    const button = document.createElement("button");
-    button.type = "button";
-    button.textContent = "copy";
-    button.addEventListener("click", () => navigator.clipboard && navigator.clipboard.writeText(command.textContent));
-    command.after(button);
+  // Browsers offer the clipboard only on localhost and over TLS; elsewhere the command is selected.
+  function addCopyButtons(root) {
+    for (const command of root.querySelectorAll(":not(.copyable) > pre.command")) {
+      const box = Object.assign(document.createElement("div"), { className: "copyable" });
+      const button = Object.assign(document.createElement("button"), { type: "button", textContent: navigator.clipboard ? "Copy" : "Select" });
+      button.addEventListener("click", async () => {
+        getSelection().selectAllChildren(command);
+        if (!navigator.clipboard) return;
+        await navigator.clipboard.writeText(command.textContent);
+        button.textContent = "Copied";
+        setTimeout(() => (button.textContent = "Copy"), 1500);
+      });
+      command.replaceWith(box);
+      box.append(command, button);
+    }
+  }
+  addCopyButtons(document);
+
+  const switcher = document.querySelector("details.switcher");
+  if (switcher) {
+    addEventListener("click", (e) => switcher.contains(e.target) || (switcher.open = false));
+    addEventListener("keydown", (e) => e.key === "Escape" && (switcher.open = false));
   }
 })();
