@@ -9,10 +9,11 @@ FROM ${BUILD_IMAGE} AS build
 ARG BINARY
 WORKDIR /src
 COPY . .
-RUN if [ -n "$BINARY" ]; then install "$BINARY" /barnabas; else scripts/build-static.sh /barnabas; fi && mkdir /data
+RUN mkdir /data && if [ -n "$BINARY" ]; then install "$BINARY" /barnabas && ln /barnabas /barnabas-full; \
+    else scripts/build-static.sh /barnabas && CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o /barnabas-full .; fi
 
 FROM ${BASE_IMAGE} AS compatible
-COPY --from=build /barnabas /usr/bin/barnabas
+COPY --from=build /barnabas-full /usr/bin/barnabas
 COPY image/install /tmp/install
 RUN /tmp/install && rm /tmp/install
 ENV KAFKA_HOME=/opt/kafka BARNABAS_PROBE_SOCKET=/dev/shm/barnabas-probe

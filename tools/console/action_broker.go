@@ -207,6 +207,8 @@ func brokerConfigAction() action {
 			value, shown := in.Get("value"), in.Get("value")
 			if b.secret {
 				value, shown = in.Get("secret"), "changed"
+			} else if b.now.Name == "" && !c.knowsConfig(ctx, b) { // may be a plugin's secret
+				shown = "changed"
 			}
 			if b.remove {
 				shown = "removed"

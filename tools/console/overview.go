@@ -46,7 +46,7 @@ func overview(ctx context.Context, c *Console, q question) (any, error) {
 		return nil, err
 	}
 	findings, counts := health.Examine(s)
-	events := c.keeper.recent(eventsShown)
+	events := slices.DeleteFunc(c.keeper.recent(eventsShown), func(e event) bool { return !q.who.sees(e) })
 	d := &overviewData{Status: health.StatusOf(findings), ZooKeeper: s.ZooKeeper.State, Findings: findings, NotJudged: s.Optional, Controller: s.Controller, Counts: counts.Known(s), Racks: racksOf(brokerRows(s)), Events: events}
 	d.Sentence = sentence(s, findings, counts, events)
 	d.Rate = c.rates().Total

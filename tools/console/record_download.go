@@ -49,6 +49,9 @@ func downloadMessages(c *Console, w http.ResponseWriter, q question, data any) b
 	}
 	w.Header().Set("Content-Type", kind[0])
 	w.Header().Set("Content-Disposition", `attachment; filename="`+d.Name+"."+kind[1]+`"`) // topic names need no quoting
+	if n := len(d.Found.Faults); n > 0 {
+		w.Header().Set("Barnabas-Unread-Partitions", strconv.Itoa(n))
+	}
 	if d.Found.Paused {
 		w.Header().Set("Link", "<"+c.prefix+d.Onward+`>; rel="next"`)
 	}

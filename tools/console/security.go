@@ -34,6 +34,9 @@ type user struct {
 	records bool // may read records, ACLs and znodes
 }
 
+// sees hides actions from users that may not read ACLs, since their texts quote ACLs and users.
+func (u user) sees(e event) bool { return u.records || e.Kind != "action" }
+
 // handlerFunc serves an admitted request.
 type handlerFunc func(w http.ResponseWriter, r *http.Request, who user)
 

@@ -224,3 +224,15 @@ func TestTooMuchIsRefused(t *testing.T) {
 	assert.Equal(t, http.StatusRequestURITooLong, s.get("/topics?q="+strings.Repeat("x", maxURL)).code)
 	assert.Equal(t, http.StatusForbidden, s.ask(http.MethodPost, "/do/create-topic", url.Values{"topic": {strings.Repeat("x", maxBody)}}, nil).code)
 }
+
+func TestRemoteReadersSeeNoActions(t *testing.T) {
+	s := serve(t, newFake(), nil)
+	s.console.noteAction(user{}, false, "added ACLs for User:alice")
+	proxy := func(r *http.Request) { r.Header.Set("Via", "proxy") }
+	for _, path := range []string{"/", "/history"} {
+		assert.Contains(t, s.page(path), "User:alice", path)
+		remote := s.ask(http.MethodGet, path, nil, proxy)
+		assert.Equal(t, http.StatusOK, remote.code, path)
+		assert.NotContains(t, remote.body, "User:alice", path)
+	}
+}

@@ -23,8 +23,8 @@ var verifiableConsumerCommand = subcommands.Command{
 	OneOf: [][]string{{"bootstrap-server", "broker-list"}},
 	Arguments: []subcommands.Argument{
 		{Name: "topic", Value: "TOPIC", Required: true, Doc: "the topic"},
-		{Name: "group-protocol", Value: "GROUP_PROTOCOL", Default: "classic", Doc: "classic; the consumer protocol needs a KRaft cluster"},
-		{Name: "group-remote-assignor", Value: "GROUP_REMOTE_ASSIGNOR", Doc: "has no effect; only for the consumer group protocol of KRaft clusters"},
+		{Name: "group-protocol", Value: "GROUP_PROTOCOL", Default: "classic", Doc: "classic; this tool does not support the consumer protocol"},
+		{Name: "group-remote-assignor", Value: "GROUP_REMOTE_ASSIGNOR", Doc: "has no effect"},
 		{Name: "group-id", Value: "GROUP_ID", Required: true, Doc: "the group"},
 		{Name: "group-instance-id", Value: "GROUP_INSTANCE_ID", Doc: "makes this a static member"},
 		{Name: "max-messages", Value: "MAX-MESSAGES", Number: subcommands.Integer, Default: "-1", Doc: "how many messages to consume; -1 is until the process is ended"},

@@ -1,10 +1,10 @@
+//go:build !noschemas
+
 package schemas
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
@@ -21,47 +21,22 @@ import (
 )
 
 const (
-	headerBytes     = 5 // a zero byte and the schema ID
-	maxPayloadBytes = 2 << 20
 	maxMessageDepth = 100
+	maxAnyCopyBytes = 256 << 20
 )
 
-// Schema is a compiled schema. It is safe for concurrent use.
-type Schema struct {
-	ID     uint32
-	Type   string // Avro, Protobuf or JSON Schema
-	Text   string
-	decode decoder
+// anyBudget limits the Any values in a record. The library copies the rest of the record for each
+// nested one, and its recursion limit does not apply across them.
+type anyBudget struct {
+	*dynamicpb.Types
+	left int
 }
 
-// decoder turns a payload into JSON.
-type decoder func(payload []byte) ([]byte, error)
-
-// ID returns the schema ID of a key or value, if it starts as the registry's wire format does.
-func ID(data []byte) (uint32, bool) {
-	if len(data) < headerBytes || data[0] != 0 {
-		return 0, false
+func (b *anyBudget) FindMessageByURL(url string) (protoreflect.MessageType, error) {
+	if b.left--; b.left < 0 {
+		return nil, errors.New("too many Any values for a record of this size")
 	}
-	id := binary.BigEndian.Uint32(data[1:])
-	return id, int32(id) > 0
-}
-
-// Decode returns compact JSON for a key or value in the wire format.
-func (s *Schema) Decode(data []byte) ([]byte, error) {
-	if len(data) < headerBytes || len(data) > maxPayloadBytes {
-		return nil, fmt.Errorf("only %d bytes to %d MiB are decoded", headerBytes, maxPayloadBytes>>20)
-	}
-	text, err := s.decode(data[headerBytes:])
-	if err != nil {
-		return nil, fmt.Errorf("does not match schema %d (%s): %.300s", s.ID, s.Type, err)
-	}
-	return text, nil
-}
-
-func decodeJSON(payload []byte) ([]byte, error) {
-	var out bytes.Buffer
-	err := json.Compact(&out, payload)
-	return out.Bytes(), err
+	return b.Types.FindMessageByURL(url)
 }
 
 func avroDecoder(text string, references []source) (decoder, error) {
@@ -126,7 +101,7 @@ func protobufDecoder(ctx context.Context, text string, references []source) (dec
 		if err := (proto.UnmarshalOptions{Resolver: types, RecursionLimit: maxMessageDepth}).Unmarshal(payload, message); err != nil {
 			return nil, err
 		}
-		text, err := protojson.MarshalOptions{Resolver: types, UseProtoNames: true, EmitDefaultValues: true}.Marshal(message)
+		text, err := protojson.MarshalOptions{Resolver: &anyBudget{types, maxAnyCopyBytes / (len(payload) + 1)}, UseProtoNames: true, EmitDefaultValues: true}.Marshal(message)
 		if err != nil {
 			return nil, err
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/encoding/protowire"
 )
 
 type object = map[string]any
@@ -48,6 +49,7 @@ var responses = map[string]object{
 	"/schemas/ids/14": {"schemaType": "PROTOBUF", "schema": `syntax = "proto3"; message M { repeated TagsEntry tags = 1;
 		message TagsEntry { option map_entry = true; string key = 1; string value = 2; } message Inner { bool ok = 1; } }`},
 	"/schemas/ids/13": {},
+	"/schemas/ids/15": {"schemaType": "PROTOBUF", "schema": `syntax = "proto3"; import "google/protobuf/any.proto"; message M { google.protobuf.Any any = 1; }`},
 }
 
 func standIn(t *testing.T, handler http.HandlerFunc) (*Registry, *atomic.Int32) {
@@ -138,6 +140,25 @@ func TestBadSchemasAndPayloadsNameTheCause(t *testing.T) {
 	r.cfg.Password = "wrong"
 	_, err := r.Schema(t.Context(), 11)
 	assert.EqualError(t, err, "schema 11: the schema registry responded with HTTP 401 Unauthorized")
+}
+
+func TestNestedAnyValuesAreLimited(t *testing.T) {
+	field := func(number protowire.Number, value []byte) []byte {
+		return protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), value)
+	}
+	nested := func(levels, padding int) string {
+		message := field(15, make([]byte, padding))
+		for range levels {
+			message = field(1, append(field(1, []byte("x/M")), field(2, message)...))
+		}
+		return "\x00" + string(message)
+	}
+	r, _ := standIn(t, documented)
+	text, err := decoded(t.Context(), r, 15, nested(2, 0))
+	require.NoError(t, err)
+	assert.JSONEq(t, `{"any":{"@type":"x/M","any":{"@type":"x/M"}}}`, text)
+	_, err = decoded(t.Context(), r, 15, nested(300, 1<<20))
+	assert.ErrorContains(t, err, "too many Any values")
 }
 
 func TestSchemasAreCachedAndFailuresExpire(t *testing.T) {

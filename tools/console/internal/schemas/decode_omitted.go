@@ -1,0 +1,15 @@
+//go:build noschemas
+
+package schemas
+
+import (
+	"context"
+	"errors"
+)
+
+// The minimal image leaves out the Avro and Protobuf libraries to stay below 30 MB.
+var errOmitted = errors.New("the minimal image cannot decode Avro or Protobuf; run the console from the compatible image or a package")
+
+func avroDecoder(string, []source) (decoder, error) { return nil, errOmitted }
+
+func protobufDecoder(context.Context, string, []source) (decoder, error) { return nil, errOmitted }
