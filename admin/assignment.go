@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/sorting"
 )
 
 // Where the replicas of new partitions go. The rules are those of Kafka, so that a cluster of both kinds of brokers
@@ -111,7 +113,7 @@ func alternate(brokers []BrokerRack) (round []BrokerRack, racks int) {
 	}
 	slices.Sort(names)
 	for _, of := range byRack {
-		slices.SortFunc(of, func(a, b BrokerRack) int { return int(a.ID) - int(b.ID) })
+		sorting.SortFunc(of, func(a, b BrokerRack) int { return int(a.ID) - int(b.ID) })
 	}
 	for i := 0; len(round) < len(brokers); i++ {
 		for _, name := range names {

@@ -2,7 +2,7 @@
 # build-static.sh FILE, in the project's root: builds the minimal image's binary, which must stay below 30 MB.
 # The tags drop manual pages and HTTP/2, which nothing uses, and the console's Avro and Protobuf decoders.
 # Packages outside the broker's produce and fetch paths are built without inlining, and functions are
-# aligned to 16 bytes instead of 32.
+# aligned to 4 bytes instead of 32.
 out=${1:?the file to write is needed}
 set --
 for cold in barnabas/admin barnabas/tools barnabas/config barnabas/internal barnabas/ssl barnabas/kerberos barnabas/oauth barnabas/textfile \
@@ -11,7 +11,7 @@ for cold in barnabas/admin barnabas/tools barnabas/config barnabas/internal barn
 	github.com/go-jose github.com/jcmturner github.com/urfave github.com/xdg-go google.golang.org/protobuf gopkg.in software.sslmate.com \
 	golang.org/x/text vendor/golang.org/x/text vendor/golang.org/x/net html net/http text mime log regexp compress \
 	crypto/x509 encoding/json encoding/gob encoding/asn1 encoding/csv encoding/xml \
-	crypto/tls math/big reflect fmt os github.com/sirupsen barnabas/broker/metrics barnabas/broker/coordinator github.com/twmb/franz-go/pkg/kmsg; do
+	math/big reflect fmt crypto/tls github.com/sirupsen barnabas/broker/metrics barnabas/broker/coordinator; do
 	set -- "$@" "-gcflags=$cold/...=-l"
 done
 CGO_ENABLED=0 exec go build -trimpath -tags urfave_cli_no_docs,nethttpomithttp2,noschemas "$@" -ldflags '-s -w -funcalign=4' -o "$out" .

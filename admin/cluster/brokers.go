@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/sorting"
 )
 
 // Broker is a registered broker.
@@ -39,7 +40,7 @@ func brokersOf(resp *kmsg.MetadataResponse) []Broker {
 		}
 		list = append(list, alive)
 	}
-	slices.SortFunc(list, func(a, b Broker) int { return cmp.Compare(a.ID, b.ID) })
+	sorting.SortFunc(list, func(a, b Broker) int { return cmp.Compare(a.ID, b.ID) })
 	return list
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/sorting"
 )
 
 // Dir is a log directory of a broker, with what lies in it, by partition.
@@ -53,7 +54,7 @@ func (c *Cluster) Dirs(ctx context.Context, broker int32, partitions map[string]
 				dir.Replicas = append(dir.Replicas, DirReplica{plan.Partition{Topic: t.Topic, ID: p.Partition}, p.Size, p.OffsetLag, p.IsFuture})
 			}
 		}
-		slices.SortFunc(dir.Replicas, func(a, b DirReplica) int { return a.Partition.Compare(b.Partition) })
+		sorting.SortFunc(dir.Replicas, func(a, b DirReplica) int { return a.Partition.Compare(b.Partition) })
 		dirs = append(dirs, dir)
 	}
 	return dirs, nil

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/sorting"
 )
 
 // A group's lag is the end of a partition less what the group committed. The commit is read first and the end second, since a commit that comes in between would make the lag negative; what is
@@ -42,7 +43,7 @@ func (c *Cluster) Groups(ctx context.Context) ([]ListedGroup, error) {
 			}
 		}
 	}
-	slices.SortFunc(list, func(a, b ListedGroup) int { return cmp.Compare(a.Name, b.Name) })
+	sorting.SortFunc(list, func(a, b ListedGroup) int { return cmp.Compare(a.Name, b.Name) })
 	return list, nil
 }
 
@@ -144,7 +145,7 @@ func Assigned(m kadm.DescribedGroupMember) []plan.Partition {
 			list = append(list, plan.Partition{Topic: t.Topic, ID: p})
 		}
 	}
-	slices.SortFunc(list, plan.Partition.Compare)
+	sorting.SortFunc(list, plan.Partition.Compare)
 	return list
 }
 

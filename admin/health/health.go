@@ -12,6 +12,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/sorting"
 )
 
 // Severity is how much a finding matters.
@@ -187,7 +188,7 @@ func Examine(s *cluster.Snapshot) ([]Finding, Counts) {
 	add("check_skipped", Unknown, skipped, "%s skipped: the data could not be fetched", count(len(skipped), "check"))
 	add("leaders_not_preferred", Warning, e.notPreferred, notPreferredSummary, partitions(len(e.notPreferred)))
 	var moving []string
-	for _, p := range slices.SortedFunc(maps.Keys(s.Moves), plan.Partition.Compare) {
+	for _, p := range sorting.SortedFunc(maps.Keys(s.Moves), plan.Partition.Compare) {
 		moving = append(moving, p.String())
 	}
 	add("reassignments", Note, moving, "%s being reassigned", partitions(len(moving)))
@@ -252,7 +253,7 @@ func says(d cluster.Disagreement) string {
 // bySeverity puts the most severe first and leaves the order within a severity.
 func bySeverity(found []Finding) {
 	rank := map[Severity]int{Critical: 0, Unknown: 1, Warning: 2, Note: 3}
-	slices.SortStableFunc(found, func(a, b Finding) int { return cmp.Compare(rank[a.Severity], rank[b.Severity]) })
+	sorting.SortStableFunc(found, func(a, b Finding) int { return cmp.Compare(rank[a.Severity], rank[b.Severity]) })
 }
 
 func broker(id int32) string { return "broker " + strconv.Itoa(int(id)) }

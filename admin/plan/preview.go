@@ -3,7 +3,8 @@ package plan
 import (
 	"cmp"
 	"maps"
-	"slices"
+
+	"barnabas/internal/sorting"
 )
 
 // Change is what a plan does to one partition.
@@ -90,8 +91,8 @@ func PreviewOf(w World, to Assignment, inSync map[Partition]int) Preview {
 		}
 	}
 	preview.Summary = Summarize(changed, to)
-	slices.SortFunc(preview.Changes, func(a, b Change) int { return a.Compare(b.Partition) })
-	for _, id := range slices.SortedFunc(maps.Keys(shares), cmp.Compare) {
+	sorting.SortFunc(preview.Changes, func(a, b Change) int { return a.Compare(b.Partition) })
+	for _, id := range sorting.SortedFunc(maps.Keys(shares), cmp.Compare) {
 		preview.Shares = append(preview.Shares, *shares[id])
 	}
 	return preview

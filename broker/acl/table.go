@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/sorting"
 )
 
 // Table holds the entries of patterns. It never changes; With makes another, which shares what did not change. A nil
@@ -113,7 +115,7 @@ func (t *Table) Patterns(filters ...Filter) []Pattern {
 			}
 		}
 	}
-	slices.SortFunc(all, Pattern.Compare)
+	sorting.SortFunc(all, Pattern.Compare)
 	return all
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/internal/sorting"
 )
 
 // DescribeLogDirs, key 35, versions 0 to 4.
@@ -61,7 +62,7 @@ func logDir(from *partition.LogDirDescription, wanted func(commitlog.TopicPartit
 		to.TotalBytes, to.UsableBytes = -1, -1
 		return to
 	}
-	parts := slices.SortedFunc(slices.Values(from.Partitions), func(a, b partition.LogDirPartition) int {
+	parts := sorting.SortedFunc(slices.Values(from.Partitions), func(a, b partition.LogDirPartition) int {
 		return cmp.Or(cmp.Compare(a.TP.Topic, b.TP.Topic), cmp.Compare(a.TP.Partition, b.TP.Partition))
 	})
 	for _, p := range parts {

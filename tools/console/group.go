@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/sorting"
 	"barnabas/internal/zkgroups"
 )
 
@@ -121,6 +122,6 @@ func memberRows(members []kadm.DescribedGroupMember) []memberRow {
 		}
 		rows = append(rows, row)
 	}
-	slices.SortFunc(rows, func(a, b memberRow) int { return cmp.Compare(a.ID, b.ID) })
+	sorting.SortFunc(rows, func(a, b memberRow) int { return cmp.Compare(a.ID, b.ID) })
 	return rows[:min(len(rows), membersShown)]
 }

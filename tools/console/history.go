@@ -67,7 +67,7 @@ func historyOf(_ context.Context, c *Console, q question) (any, error) {
 		return nil, err
 	}
 	contains := matching(d.Search)
-	match := func(e event) bool { return q.who.sees(e) && contains(e.Kind + " " + e.Text + " " + e.Who) }
+	match := func(e event) bool { return q.who.sees(e) && contains(e.Kind+" "+e.Text+" "+e.Who) }
 	if c.keeper.store == nil {
 		d.Events = slices.DeleteFunc(c.keeper.recent(mostEvents), func(e event) bool {
 			return !match(e) || e.At.Before(p.From) || e.At.Unix() > p.To.Unix()

@@ -16,6 +16,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/config"
+	"barnabas/internal/sorting"
 	"barnabas/tools/znode"
 	"barnabas/zkstate"
 )
@@ -105,7 +106,7 @@ func znodeAt(ctx context.Context, c *Console, q question) (any, error) {
 }
 
 func (d *znodeData) readChildren(ctx context.Context, c *Console, q question, names []string) error {
-	slices.SortFunc(names, compareZnodeNames)
+	sorting.SortFunc(names, compareZnodeNames)
 	rows := make([]znodeRow, len(names))
 	for i, name := range names {
 		rows[i] = znodeRow{Name: name, Path: path.Join(d.Path, name)}

@@ -11,6 +11,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/broker/acl"
+	"barnabas/internal/sorting"
 )
 
 func aclCommand() *cli.Command {
@@ -70,7 +71,7 @@ func aclsOf(bindings []acl.Binding) *aclsDocument {
 // inOrder sorts entries, each once.
 func inOrder(bindings []acl.Binding) []acl.Binding {
 	list := slices.Clone(bindings)
-	slices.SortFunc(list, acl.Binding.Compare)
+	sorting.SortFunc(list, acl.Binding.Compare)
 	return slices.Compact(list)
 }
 

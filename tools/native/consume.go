@@ -18,6 +18,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/sorting"
 )
 
 func consumeCommand() *cli.Command {
@@ -407,7 +408,7 @@ func (k *consumption) tail(n int) error {
 		}
 		last = append(last, found...)
 	}
-	slices.SortStableFunc(last, func(a, b *kgo.Record) int { return a.Timestamp.Compare(b.Timestamp) })
+	sorting.SortStableFunc(last, func(a, b *kgo.Record) int { return a.Timestamp.Compare(b.Timestamp) })
 	for _, r := range last[max(0, len(last)-n):] {
 		if err := k.print(r); err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/sorting"
 )
 
 type diskDocument struct {
@@ -143,7 +144,7 @@ Fields: by, total_bytes, rows (broker, log_dir, topic, partition, replicas, size
 			d := diskOf(dirs, by, c.String("topic"))
 			d.Down = listed(down)
 			if order == "size" {
-				slices.SortStableFunc(d.Rows, func(a, b diskLine) int { return cmp.Compare(orNone(b.Size), orNone(a.Size)) })
+				sorting.SortStableFunc(d.Rows, func(a, b diskLine) int { return cmp.Compare(orNone(b.Size), orNone(a.Size)) })
 			}
 			d.Rows = topRows(c, d.Rows)
 			return d, nil
@@ -200,7 +201,7 @@ func diskOf(dirs map[int32][]cluster.Dir, by, topic string) *diskDocument {
 			d.Rows = append(d.Rows, *topics[name])
 		}
 	case "partition":
-		slices.SortStableFunc(d.Rows, func(a, b diskLine) int {
+		sorting.SortStableFunc(d.Rows, func(a, b diskLine) int {
 			return cmp.Or(cmp.Compare(*a.Topic, *b.Topic), cmp.Compare(*a.Partition, *b.Partition))
 		})
 	}

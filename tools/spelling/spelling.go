@@ -3,8 +3,9 @@ package spelling
 
 import (
 	"cmp"
-	"slices"
 	"strings"
+
+	"barnabas/internal/sorting"
 )
 
 const (
@@ -34,7 +35,7 @@ func Closest(word string, known []string) []string {
 		}
 		guesses = append(guesses, guess{k, d})
 	}
-	slices.SortFunc(guesses, func(a, b guess) int {
+	sorting.SortFunc(guesses, func(a, b guess) int {
 		return cmp.Or(cmp.Compare(a.distance, b.distance), cmp.Compare(a.word, b.word))
 	})
 	var words []string

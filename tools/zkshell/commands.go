@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/internal/sorting"
 	"barnabas/zkstate/embedded/proto"
 )
 
@@ -61,7 +62,7 @@ func usageLines() []string {
 		}
 		lines = append(lines, name+" "+c.usage)
 	}
-	slices.SortFunc(lines, func(a, b string) int {
+	sorting.SortFunc(lines, func(a, b string) int {
 		nameA, _, _ := strings.Cut(a, " ")
 		nameB, _, _ := strings.Cut(b, " ")
 		return strings.Compare(nameA, nameB)

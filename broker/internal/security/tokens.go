@@ -20,6 +20,7 @@ import (
 	"barnabas/broker/internal/notify"
 	"barnabas/broker/token"
 	"barnabas/config"
+	"barnabas/internal/sorting"
 	"barnabas/zkstate"
 )
 
@@ -185,7 +186,7 @@ func (t *Tokens) All() []token.Token {
 	for _, cached := range t.mu.byID {
 		all = append(all, cached.Token)
 	}
-	slices.SortFunc(all, func(a, b token.Token) int { return strings.Compare(a.ID, b.ID) })
+	sorting.SortFunc(all, func(a, b token.Token) int { return strings.Compare(a.ID, b.ID) })
 	return all
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/sorting"
 	"barnabas/tools/internal/cli"
 	"barnabas/tools/internal/connect"
 	"barnabas/tools/options"
@@ -309,7 +310,7 @@ func (g groupTool) deleteOffsets() error {
 		return err
 	}
 	partitions = append(partitions, found.Partitions()...)
-	slices.SortFunc(partitions, plan.Partition.Compare)
+	sorting.SortFunc(partitions, plan.Partition.Compare)
 	results, err := g.cluster.ForgetOffsets(g.ctx, group, partitions)
 	failures := 0
 	switch {

@@ -12,6 +12,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/sorting"
 	"barnabas/tools/internal/cli"
 )
 
@@ -176,6 +177,6 @@ func (t transactionTool) searched(broker *int32) ([]plan.Partition, error) {
 			}
 		}
 	}
-	slices.SortFunc(list, plan.Partition.Compare)
+	sorting.SortFunc(list, plan.Partition.Compare)
 	return list, nil
 }
