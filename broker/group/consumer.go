@@ -164,6 +164,11 @@ func (c *Core) writeConsumer(g *group, changes []consumergroup.Change, events []
 				err = kerr.CoordinatorNotAvailable
 			}
 			finish(events, storeError(err))
+			if changes == nil && g.generation > 0 && k.Downgradable() { // the upgrade does not fit
+				finish(k.waiting, kerr.CoordinatorNotAvailable)
+				c.downgrade(nowMs, g)
+				return
+			}
 			c.runWaiting(nowMs, g, nowMs+tickRetryMs)
 		}
 	}})

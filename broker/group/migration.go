@@ -71,6 +71,7 @@ func (c *Core) downgrade(nowMs int64, g *group) {
 		for _, p := range was.Classic.Protocols {
 			m.protocols = append(m.protocols, Protocol(p))
 		}
+		c.drop(g, m.id) // it may still be pending from before the upgrade
 		g.add(m, consumerProtocolType)
 		c.watch(g, m)
 		c.heard(m, nowMs)

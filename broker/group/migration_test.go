@@ -45,3 +45,49 @@ func TestOnlineMigrationAndBack(t *testing.T) {
 	require.False(t, d.core.List()[0].Consumer)
 	require.EqualValues(t, 7, d.fetch("g", "t", false).Offset)
 }
+
+func newMigratingDesk(t *testing.T) *desk {
+	d := newConsumerDesk(t)
+	d.core.cfg.Consumer.Upgrade, d.core.cfg.Consumer.Downgrade = true, true
+	return d
+}
+
+func TestAMemberThatWasPendingBeforeTheUpgradeIsDowngradedOnce(t *testing.T) {
+	d := newMigratingDesk(t)
+	first := joinRequest("g", "", "t")
+	first.RequireMemberID = true
+	id := d.join(first).value.MemberID
+	require.NoError(t, d.consumerBeat("new", 0).value.Err)
+	require.NoError(t, d.join(joinRequest("g", id, "t")).value.Err)
+	require.NoError(t, d.consumerBeat("new", -1).value.Err)
+	require.NoError(t, d.join(joinRequest("g", id, "t")).value.Err)
+	require.False(t, d.core.List()[0].Consumer)
+
+	joined := d.join(joinRequest("g", id, "t"))
+	d.pass(3000)
+	require.NoError(t, joined.value.Err)
+	require.Len(t, d.core.Describe("g").Members, 1)
+}
+
+func TestAnUpgradeThatIsTooLargeLeavesAClassicGroup(t *testing.T) {
+	d := newMigratingDesk(t)
+	j := d.join(joinRequest("g", "", "t"))
+	d.pass(3000)
+	old, generation := j.value.MemberID, j.value.Generation
+	all := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "t", Partitions: []int32{0, 1}}}}
+	d.sync("g", generation, old, Assignment{old, all.AppendTo(nil)})
+
+	d.fail = kerr.MessageTooLarge
+	require.Error(t, d.consumerBeat("new", 0).value.Err)
+	require.False(t, d.core.List()[0].Consumer)
+	require.ErrorIs(t, d.heartbeat("g", generation, old), kerr.RebalanceInProgress)
+}
+
+func TestOffsetsDoNotExpireWhileTheLastMemberLeaves(t *testing.T) {
+	d := newConsumerDesk(t)
+	epoch := d.consumerBeat("a", 0).value.Epoch
+	require.NoError(t, d.commit(commitOne("g", epoch, "a", "t", 7)).value.Errs[0])
+	d.hold = true
+	d.consumerBeat("a", -1)
+	require.Empty(t, d.core.groups["g"].expired(d.nowMs+2000, 1000))
+}

@@ -191,6 +191,8 @@ func (g *group) expired(nowMs, retentionMs int64) []TopicPartition {
 	wanted := map[string]bool(nil)
 	byCommit := func(v *offset) int64 { return v.commitMs }
 	switch {
+	case g.consumer != nil && g.consumer.writing:
+		return nil // its subscriptions are not committed
 	case g.consumer.inUse():
 		since, wanted = byCommit, g.consumer.Subscribed()
 	case g.protocolType == nil, g.state == Empty && g.stateMs == NoTime:

@@ -180,3 +180,16 @@ func TestPrometheusFindsTheSeriesOfDashboardsAndAlerts(t *testing.T) {
 		has(try, `count(kafka_controller_controllerstats_leaderelectionrateandtimems{job="strimzi",quantile="0.99"} > 0)`, "1")
 	}, 2*patience, time.Second)
 }
+
+func TestBrokersThatShareTheExportersPortStart(t *testing.T) {
+	option := fmt.Sprintf("KAFKA_OPTS=-javaagent:jmx_prometheus_javaagent.jar=127.0.0.1:%d:missing.yml", lane.Port(t))
+	c := cluster.StartProgram(t, func(t testing.TB, properties string) *exec.Cmd {
+		cmd := cluster.Barnabas(t, properties)
+		cmd.Env = append(cmd.Environ(), option)
+		return cmd
+	}, zktest.Embedded(t).Addr(), 2, nil, func(int) map[string]string { return nil })
+	require.Eventually(t, func() bool {
+		return strings.Contains(c.Brokers[0].LogTail(1000)+c.Brokers[1].LogTail(1000), "Metrics are not served at")
+	}, time.Minute, 50*time.Millisecond)
+	require.True(t, c.Brokers[0].Running() && c.Brokers[1].Running())
+}

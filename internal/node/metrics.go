@@ -27,6 +27,10 @@ func (n *Node) serveMetrics(endpoint metricsEndpoint) error {
 	})
 	var err error
 	if n.metrics, err = metrics.Serve(address, r, logging.Part(n.log, "metrics")); err != nil {
+		if endpoint.origin != metricsListenerKey { // brokers that share one environment inherit the option
+			n.log.Errorf("Metrics are not served at %s %s: %v", endpoint.origin, address, err)
+			return nil
+		}
 		return fmt.Errorf("%s %s: %w", endpoint.origin, address, err)
 	}
 	n.serveProbes()

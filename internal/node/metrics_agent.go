@@ -18,6 +18,8 @@ import (
 	"barnabas/textfile"
 )
 
+const metricsListenerKey = "barnabas.metrics.listener"
+
 // metricsEndpoint is where and in which spelling metrics are served.
 type metricsEndpoint struct {
 	address  string // empty: nowhere
@@ -33,7 +35,7 @@ var (
 // findMetricsEndpoint takes barnabas.metrics.listener, or else the address of the JMX exporter's
 // -javaagent option, so that the scrape target of a Kafka broker stays.
 func findMetricsEndpoint(v *config.Values, javaOptions string, log *logrus.Entry) metricsEndpoint {
-	e := metricsEndpoint{address: v.String("barnabas.metrics.listener"), origin: "barnabas.metrics.listener", spelling: metrics.JMXExporter}
+	e := metricsEndpoint{address: v.String(metricsListenerKey), origin: metricsListenerKey, spelling: metrics.JMXExporter}
 	names := v.String("barnabas.metrics.names")
 	for _, agent := range config.JavaAgents(javaOptions) {
 		jar, args, _ := strings.Cut(agent, "=")
