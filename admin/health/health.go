@@ -188,7 +188,7 @@ func Examine(s *cluster.Snapshot) ([]Finding, Counts) {
 	add("check_skipped", Unknown, skipped, "%s skipped: the data could not be fetched", count(len(skipped), "check"))
 	add("leaders_not_preferred", Warning, e.notPreferred, notPreferredSummary, partitions(len(e.notPreferred)))
 	var moving []string
-	for _, p := range sorting.SortedFunc(maps.Keys(s.Moves), plan.Partition.Compare) {
+	for _, p := range slices.SortedFunc(maps.Keys(s.Moves), plan.Partition.Compare) {
 		moving = append(moving, p.String())
 	}
 	add("reassignments", Note, moving, "%s being reassigned", partitions(len(moving)))
