@@ -11,10 +11,32 @@ import (
 	"time"
 
 	"barnabas/admin/cluster"
+	"barnabas/admin/plan"
 	"barnabas/internal/zkgroups"
 )
 
 func toTopic(in url.Values) string { return link("/topic", "name", in.Get("topic")) }
+
+// awaitTopic waits until the brokers that respond know a new topic, or else its page could report
+// that it does not exist. The controller responds before they do.
+func (c *Console) awaitTopic(ctx context.Context, name string) {
+	ctx, cancel := context.WithTimeout(ctx, askTime/2)
+	defer cancel()
+	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
+		s, err := c.Cluster.Snapshot(ctx, time.Now(), false)
+		if err != nil {
+			return
+		}
+		known := true
+		for _, view := range s.Views {
+			_, has := view.Leaders[plan.Partition{Topic: name}]
+			known = known && has
+		}
+		if known {
+			return
+		}
+	}
+}
 
 func createTopicAction() action {
 	return action{path: "/do/create-topic", title: "Create a topic",
@@ -63,7 +85,10 @@ func createTopicAction() action {
 			if err != nil {
 				return "", err
 			}
-			return "created topic " + spec.Name, c.Cluster.CreateTopic(ctx, spec, false)
+			if err = c.Cluster.CreateTopic(ctx, spec, false); err == nil {
+				c.awaitTopic(ctx, spec.Name)
+			}
+			return "created topic " + spec.Name, err
 		},
 		back: func(in url.Values) string {
 			if in.Get("step") == "do" {

@@ -43,6 +43,8 @@ type fake struct {
 	users     []admin.ScramDescription
 	did       []string
 	refuses   error
+	created   string // a topic that the brokers know from snapshot number learnsAt on
+	learnsAt  int
 }
 
 func (f *fake) tell(format string, args ...any) error {
@@ -71,6 +73,15 @@ func (f *fake) Snapshot(context.Context, time.Time, bool) (*cluster.Snapshot, er
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.looked++
+	if f.created != "" && f.looked >= f.learnsAt {
+		s := *f.snapshot
+		s.Views = map[int32]cluster.View{}
+		for id, view := range f.snapshot.Views {
+			view.Leaders = map[plan.Partition]cluster.Leadership{{Topic: f.created}: {}}
+			s.Views[id] = view
+		}
+		f.snapshot, f.created = &s, ""
+	}
 	return f.snapshot, f.err
 }
 
@@ -152,6 +163,9 @@ func (f *fake) CreateTopic(_ context.Context, spec cluster.TopicSpec, validateOn
 	if validateOnly {
 		return f.refuses
 	}
+	f.mu.Lock()
+	f.created, f.learnsAt = spec.Name, f.looked+3
+	f.mu.Unlock()
 	return f.tell("create %s %d %d %v", spec.Name, spec.Partitions, spec.ReplicationFactor, spec.Settings)
 }
 

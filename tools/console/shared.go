@@ -17,6 +17,7 @@ type shared[T any] struct {
 	reading chan struct{} // closed when the reading under way has ended; nil: none is
 
 	background bool // the recorder started the latest reading
+	outdated   bool // the reading began before a change
 }
 
 const (
@@ -61,13 +62,13 @@ func (s *shared[T]) get(ctx context.Context, c *Console, oldest time.Duration, l
 			defer s.mu.Unlock()
 			return s.value, context.Canceled
 		}
-		s.reading, s.background = reading, u == background
+		s.reading, s.background, s.outdated = reading, u == background, false
 	}
 	if u == immediate && s.err == nil && time.Since(s.read) < maxStaleness {
 		defer s.mu.Unlock()
 		return s.value, nil
 	}
-	done, joined := s.reading, s.background && u != background
+	done, joined, outdated := s.reading, s.background && u != background, s.outdated
 	s.mu.Unlock()
 	select {
 	case <-done:
@@ -78,7 +79,7 @@ func (s *shared[T]) get(ctx context.Context, c *Console, oldest time.Duration, l
 	s.mu.Lock()
 	value, err, took := s.value, s.err, s.took
 	s.mu.Unlock()
-	if joined && err == nil && took < slowReading {
+	if outdated || joined && err == nil && took < slowReading {
 		return s.get(ctx, c, oldest, load)
 	}
 	return value, err
@@ -100,13 +101,16 @@ func (s *shared[T]) load(running context.Context, reading chan struct{}, load fu
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.value, s.err, s.read, s.took = value, err, time.Now(), time.Since(began)
+	if s.outdated {
+		s.read = time.Time{}
+	}
 	close(reading)
 	s.reading = nil
 }
 
-// forget makes the next who asks read anew, such as after a change.
+// forget discards the value after a change, and also that of a reading in progress.
 func (s *shared[T]) forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.read = time.Time{}
+	s.read, s.outdated = time.Time{}, s.reading != nil
 }
