@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -121,7 +122,8 @@ func (s *scene) oldFormat(t *testing.T) {
 func (s *scene) allOrNothing(t *testing.T) {
 	require.Zero(t, s.call(t, "topic create orders2 --partitions 8").code)
 	state := func() string {
-		return s.call(t, "kafka-topics --describe --zookeeper "+s.c.ZooKeeper).stdout + s.call(t, "group describe billing").stdout + s.call(t, "acl list").stdout
+		group := regexp.MustCompile(`lag in time: .*`).ReplaceAllString(s.call(t, "group describe billing").stdout, "") // it grows with the clock
+		return s.call(t, "kafka-topics --describe --zookeeper "+s.c.ZooKeeper).stdout + group + s.call(t, "acl list").stdout
 	}
 	before := state()
 	require.Contains(t, before, "PartitionCount: 8")

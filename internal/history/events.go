@@ -51,8 +51,8 @@ func (s *Store) AddEvents(events ...Event) error {
 func (s *Store) Events(from, to int64, limit int, match func(Event) bool) (events []Event, err error) {
 	err = s.view(func(tx *bolt.Tx) error {
 		c := tx.Bucket(eventsBucket).Cursor()
-		k, v := c.Seek(headerKey(to + 1))
-		if k == nil {
+		var k, v []byte
+		if after, _ := c.Seek(headerKey(to + 1)); after == nil {
 			k, v = c.Last()
 		} else {
 			k, v = c.Prev()
