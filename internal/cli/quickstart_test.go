@@ -98,8 +98,8 @@ func TestQuickstartKeepsEverythingBetweenRuns(t *testing.T) {
 	args := []string{"--data", filepath.Join(t.TempDir(), "data"), "--port", strconv.Itoa(port), "--zookeeper-port", strconv.Itoa(zk)}
 	s := startQuickstart(t, args...)
 	s.until(t, "Ctrl-C")
-	for _, command := range []string{"barnabas kafka-topics --bootstrap-server", "barnabas kafka-console-producer --bootstrap-server", "barnabas kafka-console-consumer --bootstrap-server"} {
-		assert.Contains(t, s.output.String(), command)
+	for _, tool := range []string{"kafka-topics", "kafka-console-producer", "kafka-console-consumer"} {
+		assert.Contains(t, s.output.String(), filepath.Base(cluster.Binary(t))+" "+tool+" --bootstrap-server")
 	}
 	server := loopback(port)
 	assert.Equal(t, "Created topic hello.\n", tool(t, "", "kafka-topics", "--bootstrap-server", server, "--create", "--topic", "hello"))
