@@ -149,14 +149,16 @@ func consumerPerf(cmd cli.Command, set *options.Set) (complete bool, err error) 
 	if a.header {
 		fmt.Fprintln(cmd.Stdout, consumerPerfHeader(a.detailed))
 	}
-	joins := &joinTimes{began: time.Now()}
+	// One start for both times: the fetch time is their difference, and must not be negative.
+	began := time.Now()
+	joins := &joinTimes{began: began}
 	opts = append(opts, kgo.ConsumeTopics(a.topic), kgo.OnPartitionsAssigned(joins.assigned), kgo.OnPartitionsRevoked(joins.revoked))
 	client, err := connect.WithWarnings(cmd, a.props, opts...)
 	if err != nil {
 		return false, err
 	}
 	defer client.Close()
-	m := consumerMeasurement{cmd: cmd, asked: a, joins: joins, began: time.Now()}
+	m := consumerMeasurement{cmd: cmd, asked: a, joins: joins, began: began}
 	if err := m.consume(client, perPoll); err != nil {
 		return false, err
 	}
@@ -247,7 +249,7 @@ func (m *consumerMeasurement) consume(client *kgo.Client, perPoll int) error {
 func (m *consumerMeasurement) line(from, to time.Time, joining time.Duration) string {
 	part := consumed{m.all.messages - m.reported.messages, m.all.bytes - m.reported.bytes}
 	elapsed := perMillis(to.Sub(from).Milliseconds())
-	fetching := to.Sub(from).Milliseconds() - joining.Milliseconds()
+	fetching := max(to.Sub(from).Milliseconds()-joining.Milliseconds(), 0) // a join may span two lines
 	var megabytes, messages float64
 	if fetching > 0 {
 		megabytes, messages = part.megabytes()*perMillis(fetching), float64(part.messages)*perMillis(fetching)
@@ -259,7 +261,7 @@ func (m *consumerMeasurement) line(from, to time.Time, joining time.Duration) st
 // totalLine is the line at the end.
 func (m *consumerMeasurement) totalLine(ended time.Time) string {
 	elapsed, joining := ended.Sub(m.began).Milliseconds(), m.joins.total().Milliseconds()
-	fetching := elapsed - joining
+	fetching := max(elapsed-joining, 0) // a join may complete after the last poll
 	return fmt.Sprintf("%s, %s, %.4f, %.4f, %d, %.4f, %d, %d, %.4f, %.4f", m.asked.clock(m.began), m.asked.clock(ended), m.all.megabytes(), m.all.megabytes()*perMillis(elapsed), m.all.messages,
 		float64(m.all.messages)*perMillis(elapsed), joining, fetching, m.all.megabytes()*perMillis(fetching), float64(m.all.messages)*perMillis(fetching))
 }

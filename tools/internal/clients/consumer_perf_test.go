@@ -54,6 +54,10 @@ func TestConsumerPerfLinesAddUp(t *testing.T) {
 	assert.Equal(t, "00:01:44, 0, 3.0000, 1.0000, 3000, 1000.0000, 1000, 1000, 2.0000, 2000.0000", m.line(began.Add(2*time.Second), began.Add(4*time.Second), time.Second))
 	assert.Equal(t, "00:01:44, 0, 3.0000, 1.0000, 3000, 1000.0000, 2000, 0, 0.0000, 0.0000", m.line(began.Add(2*time.Second), began.Add(4*time.Second), 2*time.Second), "no time to fetch is no rate")
 	assert.Equal(t, "00:01:40, 00:01:44, 3.0000, 0.7500, 3000, 750.0000, 1000, 3000, 1.0000, 1000.0000", m.totalLine(began.Add(4*time.Second)))
+
+	fetchTime := func(line string) string { return strings.Split(line, ", ")[7] }
+	assert.Equal(t, "0", fetchTime(m.totalLine(began.Add(999*time.Millisecond))))
+	assert.Equal(t, "0", fetchTime(m.line(began, began.Add(time.Second), 2*time.Second)))
 }
 
 func TestTimesAreWrittenAsJavaWritesThem(t *testing.T) {
