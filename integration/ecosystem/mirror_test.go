@@ -135,25 +135,20 @@ func newSide(t *testing.T, name string, c *cluster.Cluster) *side {
 
 // open makes the clients that send here and read there.
 func (s *side) open(t *testing.T) {
-	s.seller = client(t, s.cluster, kgo.TransactionalID("seller"), kgo.DefaultProduceTopic("orders"))
+	s.seller = s.newSeller(t)
 	s.reader = client(t, s.other.cluster, kgo.ConsumeTopics(s.name+".orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+}
+
+func (s *side) newSeller(t *testing.T) *kgo.Client {
+	return client(t, s.cluster, kgo.TransactionalID("seller"), kgo.DefaultProduceTopic("orders"))
 }
 
 // send sends a round of records, and others in a transaction that is aborted: offsets here and there are not the same.
 func (s *side) send(t *testing.T) {
 	t.Helper()
 	for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
-		var round []*kgo.Record
-		for i := range perRound {
-			round = append(round, &kgo.Record{
-				Key: fmt.Appendf(nil, "%d", i), Value: fmt.Appendf(nil, "round %d of %s, committed: %t", s.rounds, s.name, end),
-				Timestamp: time.UnixMilli(time.Now().UnixMilli() - int64(perRound-i)), Headers: []kgo.RecordHeader{{Key: "number", Value: fmt.Append(nil, i)}},
-			})
-		}
-		ctx := lane.Patience(t)
-		require.NoError(t, s.seller.BeginTransaction())
-		require.NoError(t, s.seller.ProduceSync(ctx, round...).FirstErr())
-		require.NoError(t, s.seller.EndTransaction(ctx, end))
+		round := s.produce(t, end)
+		require.NoError(t, s.seller.EndTransaction(lane.Patience(t), end))
 		if end == kgo.TryCommit {
 			slices.SortFunc(round, func(a, b *kgo.Record) int { return int(a.Offset - b.Offset) })
 			for _, r := range round {
@@ -162,6 +157,28 @@ func (s *side) send(t *testing.T) {
 		}
 	}
 	s.rounds++
+}
+
+// produce begins a transaction and produces a round in it. franz-go fails a producer if its
+// coordinator leaves the metadata during AddPartitionsToTxn; a new producer then aborts the
+// transaction and repeats it, as an application would.
+func (s *side) produce(t *testing.T, end kgo.TransactionEndTry) []*kgo.Record {
+	t.Helper()
+	for ctx := lane.Patience(t); ; s.seller = s.newSeller(t) {
+		var round []*kgo.Record
+		for i := range perRound {
+			round = append(round, &kgo.Record{
+				Key: fmt.Appendf(nil, "%d", i), Value: fmt.Appendf(nil, "round %d of %s, committed: %t", s.rounds, s.name, end),
+				Timestamp: time.UnixMilli(time.Now().UnixMilli() - int64(perRound-i)), Headers: []kgo.RecordHeader{{Key: "number", Value: fmt.Append(nil, i)}},
+			})
+		}
+		require.NoError(t, s.seller.BeginTransaction())
+		err := s.seller.ProduceSync(ctx, round...).FirstErr()
+		if err == nil {
+			return round
+		}
+		require.ErrorContains(t, err, "unknown broker") // the client does not export this error
+	}
 }
 
 // plain is what of a record has to be the same after copying.
