@@ -30,6 +30,7 @@ type Cluster struct {
 	ensemble  *ensemble
 	commits   *commits
 	addresses *addresses
+	scan      *handbackScan
 }
 
 // New makes a Cluster of a client.
@@ -37,6 +38,7 @@ func New(client *kgo.Client) *Cluster {
 	return &Cluster{
 		client: client, admin: kadm.NewClient(client), StallTime: DefaultStallTime,
 		probes: &probes{}, ensemble: &ensemble{}, commits: &commits{}, addresses: &addresses{},
+		scan: &handbackScan{clean: map[Replica]int64{}},
 	}
 }
 

@@ -56,7 +56,7 @@ func TestTopicsWithoutANameOrWithAnErrorAreNotTold(t *testing.T) {
 
 func TestAGroupWithoutMembersKeepsItsLag(t *testing.T) {
 	p, q := plan.Partition{Topic: "t", ID: 0}, plan.Partition{Topic: "t", ID: 1}
-	list := withEnds(join(map[plan.Partition]int64{q: 9, p: 4}, nil), map[plan.Partition]int64{p: 10, q: 7}, nil)
+	list := withEnds(Descriptions{}.join("g", map[plan.Partition]int64{q: 9, p: 4}), map[plan.Partition]int64{p: 10, q: 7}, nil)
 	require.Len(t, list, 2)
 	lag, known := list[0].Lag()
 	assert.Equal(t, []any{p, int64(6), true}, []any{list[0].Partition, lag, known})
@@ -85,7 +85,7 @@ func TestALagThatIsNotKnownSaysWhy(t *testing.T) {
 
 func TestAMemberWithoutAConsumersAssignmentHasNothing(t *testing.T) {
 	p := plan.Partition{Topic: "t", ID: 0}
-	list := join(map[plan.Partition]int64{p: 3}, []kadm.DescribedGroupMember{{MemberID: "m"}})
+	list := Descriptions{Groups: kadm.DescribedGroups{"g": {Members: []kadm.DescribedGroupMember{{MemberID: "m"}}}}}.join("g", map[plan.Partition]int64{p: 3})
 	assert.Equal(t, []GroupPartition{{Partition: p, Current: 3, End: -1}}, list)
 }
 

@@ -50,19 +50,15 @@ func (c *Cluster) Groups(ctx context.Context) ([]ListedGroup, error) {
 // groupType is the protocol that a group speaks; brokers from before there were two do not say.
 func groupType(told string) string {
 	if told == "" {
-		return "classic"
+		return ClassicType
 	}
 	return strings.ToLower(told)
 }
 
 // DescribeGroups asks the coordinators of groups. What is wrong with one of them stands in its answer.
 func (c *Cluster) DescribeGroups(ctx context.Context, names []string) (kadm.DescribedGroups, error) {
-	told, err := c.admin.DescribeGroups(ctx, names...)
-	var failed *kadm.ShardErrors
-	if errors.As(err, &failed) && len(failed.Errs) > 0 {
-		err = failed.Errs[0].Err // in the protocol's words rather than the library's
-	}
-	return told, err
+	d, err := c.Describe(ctx, Named(names))
+	return d.Groups, err
 }
 
 const (
@@ -253,11 +249,16 @@ func (g GroupPartition) Unknown() string {
 
 // GroupPartitions are the partitions of a described group, in order.
 func (c *Cluster) GroupPartitions(ctx context.Context, name string, d kadm.DescribedGroup) ([]GroupPartition, error) {
+	return c.PartitionsOfGroup(ctx, name, Descriptions{Groups: kadm.DescribedGroups{name: d}})
+}
+
+// PartitionsOfGroup is GroupPartitions for a group of either type.
+func (c *Cluster) PartitionsOfGroup(ctx context.Context, name string, all Descriptions) ([]GroupPartition, error) {
 	committed, err := c.Committed(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	of := join(committed, d.Members)
+	of := all.join(name, committed)
 	ends, failed, err := c.Offsets(ctx, partitionsIn(of), Latest)
 	if err != nil {
 		return nil, err
@@ -267,8 +268,13 @@ func (c *Cluster) GroupPartitions(ctx context.Context, name string, d kadm.Descr
 
 // GroupsPartitions does the same for many groups, and asks for the ends of all of them at once, after the last commit was read. Groups about which nothing can be told have an error.
 func (c *Cluster) GroupsPartitions(ctx context.Context, described kadm.DescribedGroups) (map[string][]GroupPartition, map[string]error, error) {
+	return c.PartitionsOfGroups(ctx, Descriptions{Groups: described})
+}
+
+// PartitionsOfGroups is GroupsPartitions for groups of either type.
+func (c *Cluster) PartitionsOfGroups(ctx context.Context, all Descriptions) (map[string][]GroupPartition, map[string]error, error) {
 	of, failures := map[string][]GroupPartition{}, map[string]error{}
-	for _, d := range described.Sorted() {
+	for _, d := range all.Groups.Sorted() {
 		if Gone(d) {
 			failures[d.Group] = &NotFoundError{"group", d.Group}
 			continue
@@ -278,7 +284,7 @@ func (c *Cluster) GroupsPartitions(ctx context.Context, described kadm.Described
 			failures[d.Group] = err
 			continue
 		}
-		of[d.Group] = join(committed, d.Members)
+		of[d.Group] = all.join(d.Group, committed)
 	}
 	if err := c.MeasureLag(ctx, of); err != nil {
 		return nil, nil, err
@@ -310,10 +316,11 @@ func (c *Cluster) MeasureLag(ctx context.Context, groups map[string][]GroupParti
 }
 
 // join brings together what a group has committed and what its members have.
-func join(committed map[plan.Partition]int64, members []kadm.DescribedGroupMember) []GroupPartition {
+func (d Descriptions) join(group string, committed map[plan.Partition]int64) []GroupPartition {
+	members := d.Groups[group].Members
 	owners, all := map[plan.Partition]*kadm.DescribedGroupMember{}, plan.Assignment{}
 	for i := range members {
-		for _, p := range Assigned(members[i]) {
+		for _, p := range d.Assigned(group, members[i]) {
 			owners[p], all[p] = &members[i], nil
 		}
 	}

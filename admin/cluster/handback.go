@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -82,11 +83,11 @@ func (c *Cluster) withConsumerRecords(ctx context.Context, partitions []kadm.Par
 		}
 		from, to := starts[GroupOffsetsTopic][p.Partition].Offset, ends[GroupOffsetsTopic][p.Partition].Offset
 		for _, replica := range p.Replicas {
-			has, err := c.hasConsumerRecords(ctx, replica, p.Partition, from, to)
+			next, err := c.nextConsumerRecord(ctx, Replica{plan.Partition{Topic: GroupOffsetsTopic, ID: p.Partition}, replica}, from, to, new(int64(math.MaxInt64)))
 			if err != nil {
 				return nil, fmt.Errorf("reading %s-%d on broker %d: %w", GroupOffsetsTopic, p.Partition, replica, err)
 			}
-			if has {
+			if next < to {
 				found = append(found, p.Partition)
 				break
 			}
@@ -95,27 +96,34 @@ func (c *Cluster) withConsumerRecords(ctx context.Context, partitions []kadm.Par
 	return found, nil
 }
 
-func (c *Cluster) hasConsumerRecords(ctx context.Context, broker, partition int32, from, to int64) (bool, error) {
+// nextConsumerRecord returns the offset of the first record of the consumer protocol, or to if there
+// is none before it. After an error it returns how far it has read. It subtracts what it reads from
+// budget, and fails when that is used up.
+func (c *Cluster) nextConsumerRecord(ctx context.Context, at Replica, from, to int64, budget *int64) (int64, error) {
 	const fetchBytes, maxEmptyFetches = 4 << 20, 60
 	for empty := 0; from < to; {
-		piece, err := c.Read(ctx, broker, plan.Partition{Topic: GroupOffsetsTopic, ID: partition}, from, fetchBytes)
+		if *budget <= 0 {
+			return from, errScanLimit
+		}
+		piece, err := c.Read(ctx, at.Broker, at.Partition, from, fetchBytes)
 		if errors.Is(err, kerr.OffsetNotAvailable) { // a follower's high watermark lags
 			time.Sleep(fetchWaitMs * time.Millisecond)
 		} else if err != nil {
-			return false, err
+			return from, err
 		}
 		for _, r := range piece.Records {
 			if !r.Attrs.IsControl() && IsConsumerProtocolKey(r.Key) {
-				return true, nil
+				return min(r.Offset, to-1), nil // also one that was appended meanwhile counts
 			}
+			*budget -= int64(len(r.Key) + len(r.Value))
 		}
 		if piece.Next > from {
 			from, empty = piece.Next, 0
 		} else if empty++; empty == maxEmptyFetches {
-			return false, fmt.Errorf("no records arrive from offset %d on, though the log ends at %d", from, to)
+			return from, fmt.Errorf("no records arrive from offset %d on, though the log ends at %d", from, to)
 		}
 	}
-	return false, nil
+	return to, nil
 }
 
 // eagerCompaction has unusual values, by which a later run recognizes what a killed run left.

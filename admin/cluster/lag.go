@@ -237,7 +237,8 @@ func (c *commits) observe(groups map[string][]GroupPartition, now time.Time, sta
 	}
 }
 
-// Rebalancing tells whether a group in this state has members whose assignment is not reported.
+// Rebalancing tells whether a group in this state has members that may own more partitions than are
+// reported, or wait for them.
 func Rebalancing(state string) bool {
-	return state == "PreparingRebalance" || state == "CompletingRebalance" || state == "AwaitingSync"
+	return state == "PreparingRebalance" || state == "CompletingRebalance" || state == "AwaitingSync" || state == "Assigning" || state == "Reconciling"
 }

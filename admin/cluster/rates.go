@@ -100,20 +100,18 @@ func (c *Cluster) readCommits(ctx context.Context, r *Reading) error {
 	if err != nil || len(groups) == 0 {
 		return err
 	}
-	var names []string
 	for _, g := range groups {
-		names = append(names, g.Name)
 		if r.Committed[g.Name], err = c.Committed(ctx, g.Name); IsUnreachable(err) {
 			return err
 		}
 	}
-	described, err := c.DescribeGroups(ctx, names)
+	described, err := c.Describe(ctx, groups)
 	if IsUnreachable(err) {
 		return err
 	}
 	r.Uncommitted = map[string][]plan.Partition{}
-	for name, d := range described {
-		for _, g := range join(r.Committed[name], d.Members) {
+	for name := range described.Groups {
+		for _, g := range described.join(name, r.Committed[name]) {
 			if g.Current < 0 {
 				r.Uncommitted[name] = append(r.Uncommitted[name], g.Partition)
 			}

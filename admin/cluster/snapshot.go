@@ -48,7 +48,8 @@ type Snapshot struct {
 	Hanging []OpenTransaction
 
 	GroupStates            map[string]string
-	ConsumerProtocolGroups []string         // the groups of KIP-848
+	ConsumerProtocolGroups []string         // the groups of KIP-848, unless the cluster uses KRaft
+	ConsumerRecords        []plan.Partition // with records of such groups; read only if there is no such group
 	StalledMoves           []plan.Partition // reassignments that copied nothing for the stall time
 }
 
@@ -93,6 +94,7 @@ func (c *Cluster) Snapshot(ctx context.Context, now time.Time, thorough bool) (*
 	c.readThrottles(ctx, s, !thorough)
 	if thorough {
 		c.readGroups(ctx, s)
+		c.readConsumerRecords(ctx, s, static.kraft)
 		c.readHanging(ctx, s, static.longestTxn)
 		c.observe(ctx, s, sized)
 	}

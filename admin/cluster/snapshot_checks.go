@@ -186,15 +186,13 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 		s.unread(what, err)
 		return
 	}
-	var names []string
 	for _, g := range listed {
-		names = append(names, g.Name)
-		if g.Type == "consumer" {
+		if g.Type == ConsumerType {
 			s.ConsumerProtocolGroups = append(s.ConsumerProtocolGroups, g.Name)
 		}
 	}
 	s.Groups, s.GroupStates = map[string][]GroupPartition{}, map[string]string{}
-	if !c.updateGroups(ctx, s, names) {
+	if !c.updateGroups(ctx, s, listed) {
 		return
 	}
 	all := plan.Assignment{}
@@ -208,22 +206,23 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 }
 
 // updateGroups reads some groups into the snapshot, and tells whether all could be read.
-func (c *Cluster) updateGroups(ctx context.Context, s *Snapshot, names []string) bool {
+func (c *Cluster) updateGroups(ctx context.Context, s *Snapshot, listed []ListedGroup) bool {
 	var groups map[string][]GroupPartition
 	var failures map[string]error
-	described, err := c.DescribeGroups(ctx, names)
+	described, err := c.Describe(ctx, listed)
 	if err == nil {
-		groups, failures, err = c.GroupsPartitions(ctx, described)
+		groups, failures, err = c.PartitionsOfGroups(ctx, described)
 	}
 	s.unread("consumer groups", err)
-	for _, name := range names {
+	for _, g := range listed {
+		name := g.Name
 		var deleted *NotFoundError
 		if !errors.As(failures[name], &deleted) {
 			s.unread("group "+name, failures[name])
 		}
 		delete(s.Groups, name)
 		if list, read := groups[name]; read {
-			s.Groups[name], s.GroupStates[name] = list, described[name].State
+			s.Groups[name], s.GroupStates[name] = list, described.Groups[name].State
 		}
 	}
 	return err == nil
@@ -247,7 +246,7 @@ func (c *Cluster) observe(ctx context.Context, s *Snapshot, sized time.Time) {
 		}
 		if len(groups) > 0 {
 			limited, cancel := context.WithTimeout(ctx, groupsTime)
-			c.updateGroups(limited, s, groups)
+			c.updateGroups(limited, s, Named(groups))
 			cancel()
 		}
 		if len(left) == 0 {

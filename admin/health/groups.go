@@ -78,12 +78,18 @@ func lagText(total int64, list []cluster.GroupPartition) string {
 	return fmt.Sprint(total)
 }
 
-// consumerProtocolGroups finds the groups whose records are in the way of going back to Kafka.
+// consumerProtocolGroups finds the groups and records that are in the way of going back to Kafka.
 func (d doctor) consumerProtocolGroups() []Finding {
-	return one(Finding{Rule: "consumer_protocol_groups", Severity: Note, Subjects: d.s.ConsumerProtocolGroups,
-		Summary: "groups that use the consumer protocol (KIP-848), which Apache Kafka on ZooKeeper cannot serve",
-		Advice:  "nothing, unless you go back to Apache Kafka: then run 'barnabas group prepare-handback' first",
-		Inspect: []string{d.command("group prepare-handback", "--dry-run")}})
+	const advice = "nothing, unless you go back to Apache Kafka: then run 'barnabas group prepare-handback' first"
+	inspect := []string{d.command("group prepare-handback", "--dry-run")}
+	groups := Finding{Rule: "consumer_protocol_groups", Severity: Note, Subjects: d.s.ConsumerProtocolGroups, Advice: advice, Inspect: inspect,
+		Summary: "groups that use the consumer protocol (KIP-848), which Apache Kafka on ZooKeeper cannot serve"}
+	records := Finding{Rule: "consumer_protocol_records", Severity: Note, Advice: advice, Inspect: inspect,
+		Summary: "partitions with records of former consumer protocol groups (KIP-848), which Apache Kafka 2.x cannot load"}
+	for _, p := range d.s.ConsumerRecords {
+		records.Subjects = append(records.Subjects, p.String())
+	}
+	return slices.Concat(one(groups), one(records))
 }
 
 // unattendedGroups finds lag that no member consumes, and lag that is not known.

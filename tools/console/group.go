@@ -27,6 +27,7 @@ type groupData struct {
 	Strategy    string
 	Partitions  pageOf[groupPartitionRow]
 	Members     []memberRow
+	Consumer    *cluster.ConsumerGroup // nil unless the group uses the consumer protocol
 	Charts      *charts
 	TopicLinks  []rangeLink
 }
@@ -47,6 +48,7 @@ type groupPartitionRow struct {
 type memberRow struct {
 	ID, Instance, Client, Host string
 	Partitions                 int
+	Consumer                   *consumerMemberRow
 }
 
 const membersShown = 200
@@ -80,6 +82,9 @@ func group(ctx context.Context, c *Console, q question) (any, error) {
 		}
 	}
 	d.Partitions, d.Members = paged(rows, q), memberRows(told.Members)
+	if d.Consumer = g.consumer[key]; d.Consumer != nil {
+		addConsumerMembers(d.Members, d.Consumer)
+	}
 	if d.Row.InZooKeeper() {
 		for i, m := range d.Members {
 			d.Members[i].Partitions = zkgroups.Owned(m.ID, g.partitions[key])

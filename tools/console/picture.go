@@ -22,6 +22,7 @@ type groupsPicture struct {
 	taken      time.Time
 	listed     []cluster.ListedGroup
 	described  kadm.DescribedGroups
+	consumer   map[string]*cluster.ConsumerGroup
 	partitions map[string][]cluster.GroupPartition
 	failures   map[string]error
 }
@@ -59,6 +60,15 @@ func (c *Console) allGroups(ctx context.Context, oldest time.Duration) (*groupsP
 // read reads the groups that brokers coordinate.
 func (g *groupsPicture) read(ctx context.Context, from Cluster) (err error) {
 	if g.listed, err = from.Groups(ctx); err != nil || len(g.listed) == 0 {
+		return err
+	}
+	if both, ok := from.(consumerGroups); ok {
+		all, err := both.Describe(ctx, g.listed)
+		if err != nil {
+			return err
+		}
+		g.described, g.consumer = all.Groups, all.Consumer
+		g.partitions, g.failures, err = both.PartitionsOfGroups(ctx, all)
 		return err
 	}
 	var names []string

@@ -184,6 +184,7 @@ type describedGroup struct {
 	Strategy    string       `json:"assignment_strategy"`
 	Coordinator *coordinator `json:"coordinator"`
 	Storage     string       `json:"offset_storage"` // kafka or zookeeper
+	groupProtocol
 	lagSum
 	LagSeconds *int64 `json:"lag_seconds"`
 	groupStatus
@@ -204,6 +205,7 @@ type member struct {
 	Client     string  `json:"client_id"`
 	Host       string  `json:"host"`
 	Partitions int     `json:"partitions"`
+	memberProtocol
 }
 
 type groupPartition struct {
@@ -230,8 +232,11 @@ func (d *describedGroups) show(w io.Writer) {
 		g.showHead(w)
 		if len(g.Members) > 0 {
 			rows := [][]string{{"MEMBER", "INSTANCE", "CLIENT", "HOST", "PARTITIONS"}}
+			if g.Epoch != nil {
+				rows[0] = append(rows[0], "TYPE", "EPOCH", "ASSIGNMENT", "TARGET")
+			}
 			for _, m := range g.Members {
-				rows = append(rows, []string{m.ID, text(m.Instance), m.Client, m.Host, strconv.Itoa(m.Partitions)})
+				rows = append(rows, append([]string{m.ID, text(m.Instance), m.Client, m.Host, strconv.Itoa(m.Partitions)}, m.cells()...))
 			}
 			fmt.Fprintln(w)
 			columns(w, rows)
@@ -258,6 +263,9 @@ func (g describedGroup) showHead(w io.Writer) {
 	} else {
 		fmt.Fprintf(w, "strategy %s  coordinator %s (%d)\n", orDash(g.Strategy), net.JoinHostPort(g.Coordinator.Host, strconv.Itoa(int(g.Coordinator.Port))), g.Coordinator.ID)
 	}
+	if g.Epoch != nil {
+		fmt.Fprintf(w, "Type consumer  group epoch %d  target assignment epoch %d\n", *g.Epoch, *g.TargetEpoch)
+	}
 	fmt.Fprintf(w, "Status: %s; lag in time: %s\n", g.Reason, lag.FormatDuration(time.Duration(orNone(g.LagSeconds))*time.Second))
 }
 
@@ -268,8 +276,10 @@ func groupDescribe() *cli.Command {
 
 The status is as in group list. lag_seconds is the age of the oldest unconsumed record, and needs Read on the topics. With --zookeeper, a group of that name with offsets in ZooKeeper is shown too.
 
-Fields of a group: group, state, assignment_strategy, coordinator (id, host, port), offset_storage, lag, lag_unknown_partitions, lag_seconds, status, reason, catch_up_seconds, members, partitions, error.
-Fields of a member: member_id, group_instance_id, client_id, host, partitions.
+Only groups of type consumer (KIP-848) have epochs, member types, assignment and target_assignment; otherwise these are null.
+
+Fields of a group: group, state, assignment_strategy, coordinator (id, host, port), offset_storage, type, group_epoch, target_assignment_epoch, lag, lag_unknown_partitions, lag_seconds, status, reason, catch_up_seconds, members, partitions, error.
+Fields of a member: member_id, group_instance_id, client_id, host, partitions, type, member_epoch, assignment and target_assignment (partitions by topic).
 Fields of a partition: topic, partition, current_offset, log_end_offset, lag, lag_unknown, member_id, client_id, host.
 
     barnabas group describe billing --watch 5s`,
@@ -280,11 +290,7 @@ Fields of a partition: topic, partition, current_offset, log_end_offset, lag, la
 
 func describeGroups(c *call) (document, error) {
 	names := slices.Compact(slices.Sorted(slices.Values(c.Args().Slice())))
-	var listed []cluster.ListedGroup
-	for _, name := range names {
-		listed = append(listed, cluster.ListedGroup{Name: name})
-	}
-	all, err := c.readGroups(listed)
+	all, err := c.readGroups(cluster.Named(names))
 	if err != nil {
 		return nil, err
 	}
@@ -301,6 +307,7 @@ func describeGroups(c *call) (document, error) {
 	var failed []error
 	for _, g := range shown {
 		one := describedOf(zkgroups.Name(g), all.Described[g.Name], partitions[g.Name], all.Failures[g.Name])
+		one.setProtocol(g, all.consumer[g.Name])
 		if one.LagSeconds = knownSeconds(ages[g.Name]); g.Type == zkgroups.Type {
 			one.Storage, one.Coordinator = zkgroups.Type, nil
 			for i, m := range one.Members {
@@ -324,7 +331,7 @@ func describedOf(name string, told kadm.DescribedGroup, partitions []cluster.Gro
 	}
 	d.State, d.Strategy, d.Coordinator = told.State, told.Protocol, &coordinator{told.Coordinator.NodeID, told.Coordinator.Host, told.Coordinator.Port}
 	for _, m := range told.Members {
-		d.Members = append(d.Members, member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, len(cluster.Assigned(m))})
+		d.Members = append(d.Members, member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, len(cluster.Assigned(m)), memberProtocol{}})
 	}
 	sorting.SortFunc(d.Members, func(a, b member) int { return cmp.Compare(a.ID, b.ID) })
 	for _, p := range partitions {

@@ -43,6 +43,7 @@ func lagFlags() []cli.Flag {
 // groupsRead has the brokers' groups even if ZooKeeper is unavailable.
 type groupsRead struct {
 	zkgroups.Groups
+	consumer   map[string]*cluster.ConsumerGroup
 	incomplete *string // why the groups in ZooKeeper are missing
 }
 
@@ -67,14 +68,12 @@ func (c *call) readGroups(listed []cluster.ListedGroup) (all groupsRead, err err
 
 func (c *call) readGroupsOnce(listed []cluster.ListedGroup, tree *zkTree) (all groupsRead, err error) {
 	if all.Listed = listed; len(listed) > 0 {
-		var names []string
-		for _, g := range listed {
-			names = append(names, g.Name)
-		}
-		if all.Described, err = c.cluster.AwaitGroups(c.ctx, names); err != nil {
+		described, err := c.cluster.Await(c.ctx, listed)
+		if err != nil {
 			return all, err
 		}
-		if all.Partitions, all.Failures, err = c.cluster.GroupsPartitions(c.ctx, all.Described); err != nil {
+		all.Described, all.consumer = described.Groups, described.Consumer
+		if all.Partitions, all.Failures, err = c.cluster.PartitionsOfGroups(c.ctx, described); err != nil {
 			return all, err
 		}
 	}

@@ -51,8 +51,8 @@ var consumerGroupsOptions = []options.Option{
 	{Name: "to-latest", Doc: "Reset to the latest offsets."},
 	{Name: "to-offset", Arity: options.One, Value: "Long: offset", Doc: "Reset to one offset."},
 	{Name: "topic", Arity: options.Many, Value: "String: topic", Doc: "The topic whose offsets are reset or deleted, with partitions as topic1:0,1,2; may be given more than once."},
-	{Name: "type", Arity: options.Maybe, Value: "String", Doc: "With --list: show types, and only groups of the given types."},
-	{Name: "verbose", Doc: "With --describe: show assignments too."},
+	{Name: "type", Arity: options.Maybe, Value: "String", Doc: "With --list: show types, and only groups of the given types: classic, consumer."},
+	{Name: "verbose", Doc: "With --describe: show assignments too; for groups of the consumer protocol also epochs and target assignments."},
 	{Name: "version", Doc: "Print the version."},
 }
 
@@ -217,8 +217,13 @@ func (g groupTool) list() error {
 			}
 		}
 	}
+	for _, kind := range wanted["type"] {
+		if kind != cluster.ClassicType && kind != cluster.ConsumerType {
+			return &cli.ArgumentError{Reason: fmt.Sprintf("Invalid types list '%s'. Valid types are: Consumer, Classic", strings.Join(g.set.Values("type"), ","))}
+		}
+	}
 	for _, state := range wanted["state"] {
-		if !slices.ContainsFunc(groupStates(), func(known string) bool { return strings.EqualFold(known, state) }) {
+		if !slices.ContainsFunc(append(groupStates(), "Assigning", "Reconciling"), func(known string) bool { return strings.EqualFold(known, state) }) {
 			return &cli.ArgumentError{Reason: fmt.Sprintf("Invalid state list '%s'. Valid states are: %s", strings.Join(g.set.Values("state"), ","), strings.Join(groupStates(), ", "))}
 		}
 	}
@@ -258,8 +263,9 @@ func (g groupTool) list() error {
 		}
 		return nil
 	}
+	consumer := slices.ContainsFunc(listed, func(l cluster.ListedGroup) bool { return l.Type == cluster.ConsumerType })
 	for _, row := range rows {
-		if cli.Compat39() || len(row) > 2 {
+		if cli.Compat39() || len(row) > 2 || consumer {
 			const wider = 10 // than the longest name
 			fmt.Fprintf(g.cmd.Stdout, "%-*s", width+wider, row[0])
 			for _, cell := range row[1:] {

@@ -19,7 +19,7 @@ func (g groupTool) describe() error {
 	if err != nil || len(groups) == 0 {
 		return err
 	}
-	described, err := g.cluster.AwaitGroups(g.ctx, groups)
+	described, err := g.cluster.Await(g.ctx, cluster.Named(groups))
 	if err != nil {
 		return err
 	}
@@ -28,7 +28,7 @@ func (g groupTool) describe() error {
 	}
 	missing := false
 	for _, name := range groups {
-		d := described[name]
+		d := described.Groups[name]
 		switch {
 		case cluster.Gone(d):
 			missing = true
@@ -38,6 +38,10 @@ func (g groupTool) describe() error {
 			return d.Err
 		}
 		switch {
+		case described.Consumer[name] != nil:
+			if err := g.describeConsumerGroup(name, described); err != nil {
+				return err
+			}
 		case g.set.Has("members"):
 			g.describeMembers(name, d)
 		case g.set.Has("state"):

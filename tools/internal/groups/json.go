@@ -31,6 +31,10 @@ type (
 		Lag         *int64           `json:"lag,omitempty"` // of all partitions whose lag is known
 		Members     []memberJSON     `json:"members,omitempty"`
 		Offsets     []offsetJSON     `json:"offsets,omitempty"`
+
+		// Only with the consumer protocol.
+		Epoch       *int32 `json:"groupEpoch,omitempty"`
+		TargetEpoch *int32 `json:"targetAssignmentEpoch,omitempty"`
 	}
 	partitionJSON struct {
 		Topic     string `json:"topic"`
@@ -47,6 +51,11 @@ type (
 		Host       string          `json:"host"`
 		Client     string          `json:"clientId"`
 		Assignment []partitionJSON `json:"assignment"`
+
+		// Only with the consumer protocol.
+		Type   string          `json:"type,omitempty"`
+		Epoch  *int32          `json:"memberEpoch,omitempty"`
+		Target []partitionJSON `json:"targetAssignment,omitzero"`
 	}
 	offsetJSON struct {
 		partitionJSON
@@ -70,24 +79,28 @@ func listedGroupsJSON(listed []cluster.ListedGroup) []groupJSON {
 }
 
 // describeJSON describes groups, each with its own error if it has one.
-func (g groupTool) describeJSON(groups []string, described kadm.DescribedGroups) error {
+func (g groupTool) describeJSON(groups []string, described cluster.Descriptions) error {
 	var failed error
 	list := make([]groupJSON, 0, len(groups))
 	for _, name := range groups {
-		d := described[name]
+		d := described.Groups[name]
 		var rows []cluster.GroupPartition
 		err := d.Err
 		switch {
 		case cluster.Gone(d):
 			err = fmt.Errorf("Consumer group '%s' does not exist.", name)
 		case err == nil:
-			rows, err = g.cluster.GroupPartitions(g.ctx, name, d)
+			rows, err = g.cluster.PartitionsOfGroup(g.ctx, name, described)
 		}
 		if err != nil {
 			list, failed = append(list, groupJSON{Group: name, Error: err.Error()}), cli.ErrFailed
 			continue
 		}
-		list = append(list, describedGroupJSON(name, d, rows))
+		j := describedGroupJSON(name, d, rows)
+		if details := described.Consumer[name]; details != nil {
+			j.addConsumerGroup(details)
+		}
+		list = append(list, j)
 	}
 	g.printJSON(list)
 	return failed
@@ -96,7 +109,7 @@ func (g groupTool) describeJSON(groups []string, described kadm.DescribedGroups)
 func describedGroupJSON(name string, d kadm.DescribedGroup, rows []cluster.GroupPartition) groupJSON {
 	j := groupJSON{Group: name, State: d.State, Protocol: d.Protocol, Coordinator: &coordinatorJSON{d.Coordinator.NodeID, d.Coordinator.Host, d.Coordinator.Port}}
 	for _, m := range d.Members {
-		j.Members = append(j.Members, memberJSON{m.MemberID, m.InstanceID, m.ClientHost, m.ClientID, inJSON(cluster.Assigned(m))})
+		j.Members = append(j.Members, memberJSON{Consumer: m.MemberID, Instance: m.InstanceID, Host: m.ClientHost, Client: m.ClientID, Assignment: inJSON(cluster.Assigned(m))})
 	}
 	if lag, ok := cluster.TotalLag(rows); ok {
 		j.Lag = &lag
@@ -112,6 +125,14 @@ func describedGroupJSON(name string, d kadm.DescribedGroup, rows []cluster.Group
 		j.Offsets = append(j.Offsets, o)
 	}
 	return j
+}
+
+func (j *groupJSON) addConsumerGroup(details *cluster.ConsumerGroup) {
+	j.Type, j.Epoch, j.TargetEpoch = cluster.ConsumerType, &details.Epoch, &details.TargetEpoch
+	for i := range j.Members {
+		to, from := &j.Members[i], details.Members[j.Members[i].Consumer]
+		to.Type, to.Epoch, to.Assignment, to.Target = from.Type, &from.Epoch, inJSON(from.Assigned), inJSON(from.Target)
+	}
 }
 
 func inJSON(partitions []plan.Partition) []partitionJSON {

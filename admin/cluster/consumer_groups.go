@@ -1,0 +1,174 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/admin/plan"
+	"barnabas/internal/sorting"
+)
+
+// The values of ListedGroup.Type.
+const (
+	ClassicType  = "classic"
+	ConsumerType = "consumer" // KIP-848
+)
+
+// Descriptions are groups of both types.
+type Descriptions struct {
+	Groups kadm.DescribedGroups
+	// Consumer has the assignments and epochs of the groups of ConsumerType. Their members in Groups
+	// may lack an assignment, since kadm takes one only from DescribeGroups.
+	Consumer map[string]*ConsumerGroup
+}
+
+// ConsumerGroup is what only ConsumerGroupDescribe reports of a group.
+type ConsumerGroup struct {
+	Epoch, TargetEpoch int32
+	Members            map[string]ConsumerMember // by member id
+}
+
+// ConsumerMember is a member of a ConsumerGroup.
+type ConsumerMember struct {
+	Epoch            int32
+	Type             string           // its protocol, which differs during a migration; "" if not reported
+	Assigned, Target []plan.Partition // sorted
+}
+
+// Type returns ClassicType or ConsumerType.
+func (d Descriptions) Type(group string) string {
+	if d.Consumer[group] != nil {
+		return ConsumerType
+	}
+	return ClassicType
+}
+
+// Assigned returns a member's current assignment, sorted.
+func (d Descriptions) Assigned(group string, m kadm.DescribedGroupMember) []plan.Partition {
+	if g := d.Consumer[group]; g != nil {
+		return g.Members[m.MemberID].Assigned
+	}
+	return Assigned(m)
+}
+
+// Named returns groups whose type is not known.
+func Named(names []string) []ListedGroup {
+	groups := make([]ListedGroup, len(names))
+	for i, name := range names {
+		groups[i].Name = name
+	}
+	return groups
+}
+
+// Describe describes groups of both types. The error of a single group is in its description.
+func (c *Cluster) Describe(ctx context.Context, groups []ListedGroup) (Descriptions, error) {
+	names := make([]string, len(groups))
+	for i, g := range groups {
+		names[i] = g.Name
+	}
+	described, err := c.admin.DescribeGroups(ctx, names...)
+	d := Descriptions{Groups: described, Consumer: map[string]*ConsumerGroup{}}
+	var failed *kadm.ShardErrors
+	if errors.As(err, &failed) && len(failed.Errs) > 0 {
+		err = failed.Errs[0].Err // in the protocol's words rather than the library's
+	}
+	if err != nil {
+		return d, err
+	}
+	req := kmsg.NewPtrConsumerGroupDescribeRequest()
+	for _, g := range groups {
+		// Kafka's DescribeGroups reports a consumer group as not found, and Barnabas's as a classic one.
+		if classic := described[g.Name]; Gone(classic) || g.Type != ClassicType && classic.ProtocolType == "consumer" {
+			req.Groups = append(req.Groups, g.Name)
+		}
+	}
+	if len(req.Groups) == 0 {
+		return d, nil
+	}
+	for _, shard := range c.client.RequestSharded(ctx, req) {
+		switch {
+		case isUnsupported(shard.Err):
+		case shard.Err != nil:
+			return d, shard.Err
+		default:
+			for _, g := range shard.Resp.(*kmsg.ConsumerGroupDescribeResponse).Groups {
+				d.add(g)
+			}
+		}
+	}
+	return d, nil
+}
+
+// add replaces what DescribeGroups reported, unless the group is not of ConsumerType.
+func (d Descriptions) add(from kmsg.ConsumerGroupDescribeResponseGroup) {
+	g := d.Groups[from.Group]
+	switch err := Answered(from.ErrorCode, from.ErrorMessage); {
+	case errors.Is(err, kerr.GroupIDNotFound), errors.Is(err, kerr.UnsupportedVersion), errors.Is(err, kerr.InvalidGroupID):
+		return
+	case err != nil:
+		d.Groups[from.Group] = kadm.DescribedGroup{Group: from.Group, Coordinator: g.Coordinator, Err: err}
+		return
+	}
+	classic := map[string]kadm.DescribedGroupMember{}
+	for _, m := range g.Members {
+		classic[m.MemberID] = m
+	}
+	g.State, g.ProtocolType, g.Protocol, g.Members, g.Err, g.ErrMessage = from.State, "consumer", from.AssignorName, nil, nil, ""
+	details := &ConsumerGroup{Epoch: from.Epoch, TargetEpoch: from.AssignmentEpoch, Members: map[string]ConsumerMember{}}
+	for _, m := range from.Members {
+		member := classic[m.MemberID]
+		member.MemberID, member.InstanceID, member.ClientID, member.ClientHost = m.MemberID, m.InstanceID, m.ClientID, m.ClientHost
+		g.Members = append(g.Members, member)
+		protocol := map[int8]string{0: ClassicType, 1: ConsumerType}[m.MemberType]
+		details.Members[m.MemberID] = ConsumerMember{m.MemberEpoch, protocol, partitionsOfAssignment(m.Assignment), partitionsOfAssignment(m.TargetAssignment)}
+	}
+	sorting.SortFunc(g.Members, func(a, b kadm.DescribedGroupMember) int { return cmp.Compare(a.MemberID, b.MemberID) })
+	d.Groups[from.Group], d.Consumer[from.Group] = g, details
+}
+
+func partitionsOfAssignment(a kmsg.Assignment) (list []plan.Partition) {
+	for _, t := range a.TopicPartitions {
+		for _, id := range t.Partitions {
+			list = append(list, plan.Partition{Topic: t.Topic, ID: id})
+		}
+	}
+	sorting.SortFunc(list, plan.Partition.Compare)
+	return list
+}
+
+// Await is Describe for commands: it retries while a group has no coordinator.
+func (c *Cluster) Await(ctx context.Context, groups []ListedGroup) (d Descriptions, err error) {
+	_, err = awaitCoordinator(ctx, coordinatorTime, coordinatorPause, func() (kadm.DescribedGroups, error) {
+		d, err = c.Describe(ctx, groups)
+		return d.Groups, err
+	})
+	return d, err
+}
+
+// Reconciled reports whether the member has its target assignment at the target epoch.
+func (g *ConsumerGroup) Reconciled(memberID string) bool {
+	m := g.Members[memberID]
+	return m.Epoch == g.TargetEpoch && slices.Equal(m.Assigned, m.Target)
+}
+
+// AssignmentText formats sorted partitions as Kafka 4's tools do: orders:0,1;payments:2.
+func AssignmentText(list []plan.Partition) string {
+	var topics []string
+	for i, p := range list {
+		if id := strconv.Itoa(int(p.ID)); i > 0 && list[i-1].Topic == p.Topic {
+			topics[len(topics)-1] += "," + id
+		} else {
+			topics = append(topics, p.Topic+":"+id)
+		}
+	}
+	slices.Sort(topics) // as text, where a-b:0 precedes a:0
+	return cmp.Or(strings.Join(topics, ";"), "-")
+}

@@ -1,0 +1,89 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"barnabas/admin/plan"
+	"barnabas/internal/sorting"
+)
+
+// handbackScan remembers how far each leader's log of GroupOffsetsTopic has no record of the
+// consumer protocol, so that the next snapshot reads only what is new.
+type handbackScan struct {
+	mu    sync.Mutex
+	clean map[Replica]int64
+}
+
+// handbackScanBytes limits what one snapshot reads: the offsets topic can hold gigabytes.
+const handbackScanBytes = 64 << 20
+
+var errScanLimit = errors.New("the topic is too large to read here; run 'barnabas group prepare-handback --dry-run'")
+
+// readConsumerRecords looks for records that consumer groups have left. Live groups have records
+// in any case, and a KRaft cluster needs no handback.
+func (c *Cluster) readConsumerRecords(ctx context.Context, s *Snapshot, kraft bool) {
+	if kraft {
+		s.ConsumerProtocolGroups = nil
+		return
+	}
+	if len(s.ConsumerProtocolGroups) > 0 {
+		return
+	}
+	leaders := map[plan.Partition]int32{}
+	for _, t := range s.Topics {
+		for _, p := range t.Partitions {
+			// The check of the groups reports the other partitions as skipped.
+			if _, responds := s.Views[p.Leader]; t.Name == GroupOffsetsTopic && responds {
+				leaders[plan.Partition{Topic: t.Name, ID: p.ID}] = p.Leader
+			}
+		}
+	}
+	if len(leaders) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, groupsTime)
+	defer cancel()
+	var err error
+	if s.ConsumerRecords, err = c.scanLeaders(ctx, leaders); len(s.ConsumerRecords) == 0 {
+		s.skip("records of the consumer protocol in "+GroupOffsetsTopic, err, true)
+	}
+}
+
+// scanLeaders returns the partitions in which it found such records, also after an error.
+func (c *Cluster) scanLeaders(ctx context.Context, leaders map[plan.Partition]int32) (found []plan.Partition, err error) {
+	partitions := slices.Collect(maps.Keys(leaders))
+	sorting.SortFunc(partitions, plan.Partition.Compare)
+	ends, failed, err := c.Offsets(ctx, partitions, Latest)
+	if err != nil {
+		return nil, err
+	}
+	starts, failedStarts, err := c.Offsets(ctx, partitions, Earliest)
+	if err != nil {
+		return nil, err
+	}
+	c.scan.mu.Lock()
+	defer c.scan.mu.Unlock()
+	budget := int64(handbackScanBytes)
+	for _, p := range partitions {
+		if err := errors.Join(failed[p], failedStarts[p]); err != nil {
+			return found, fmt.Errorf("%v: %w", p, err)
+		}
+		at := Replica{p, leaders[p]}
+		if c.scan.clean[at] > ends[p] { // truncated
+			delete(c.scan.clean, at)
+		}
+		clean, err := c.nextConsumerRecord(ctx, at, max(starts[p], c.scan.clean[at]), ends[p], &budget)
+		if c.scan.clean[at] = clean; err != nil {
+			return found, err
+		}
+		if clean < ends[p] {
+			found = append(found, p)
+		}
+	}
+	return found, nil
+}
