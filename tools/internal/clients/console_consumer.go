@@ -20,6 +20,8 @@ import (
 
 var consoleConsumerOptions = []options.Option{
 	{Name: "bootstrap-server", Arity: options.One, Value: "String: server to connect to", Doc: "Brokers to connect to, as host:port, separated by commas. Required."},
+	{Name: "command-config", Arity: options.One, Value: "String: config file", Doc: "Kafka 4's name of --consumer.config."},
+	{Name: "command-property", Arity: options.Many, Value: "String: consumer_prop", Doc: "Kafka 4's name of --consumer-property."},
 	{Name: "consumer-property", Arity: options.Many, Value: "String: consumer_prop", Doc: "A consumer config, as name=value."},
 	{Name: "consumer.config", Arity: options.One, Value: "String: config file", Doc: "Properties file with consumer configs."},
 	{Name: "enable-systest-events", Doc: "Also log lifecycle events; accepted for old scripts."},
@@ -82,6 +84,11 @@ func checkConsumerArgs(set *options.Set) string {
 	if !set.Has("bootstrap-server") {
 		return cli.MissingOption("bootstrap-server")
 	}
+	for _, names := range [][]string{{"consumer.config", "command-config"}, {"consumer-property", "command-property"}} {
+		if reason := cli.AtMostOne(set, names); reason != "" {
+			return reason
+		}
+	}
 	if set.Has("partition") && !set.Has("topic") {
 		return "The topic is required when partition is specified."
 	}
@@ -104,7 +111,14 @@ func checkConsumerArgs(set *options.Set) string {
 
 func consumerClient(cmd cli.Command, set *options.Set) (*kgo.Client, error) {
 	text := func(name string) string { v, _ := set.Value(name); return v }
-	props, err := connect.Options{Servers: []string{"bootstrap-server"}, File: "consumer.config", Single: "consumer-property"}.Properties(set)
+	from := connect.Options{Servers: []string{"bootstrap-server"}, File: "consumer.config", Single: "consumer-property"}
+	if set.Has("command-config") {
+		from.File = "command-config"
+	}
+	if set.Has("command-property") {
+		from.Single = "command-property"
+	}
+	props, err := from.Properties(set)
 	if err != nil {
 		return nil, err
 	}
@@ -127,6 +141,9 @@ func consumerClient(cmd cli.Command, set *options.Set) (*kgo.Client, error) {
 	opts, err := consumerOptions(props)
 	if err != nil {
 		return nil, err
+	}
+	if usesConsumerProtocol(props) {
+		opts = append(opts, kgo.WithHooks(&fallbackWarning{cmd: cmd}))
 	}
 	topic := text("topic")
 	switch {

@@ -80,15 +80,7 @@ func groupOptions(s *clientConfig) []kgo.Opt {
 		kgo.RebalanceTimeout(s.millis("max.poll.interval.ms", 300_000)),
 		kgo.Balancers(balancers(s)...),
 	}
-	if strings.EqualFold(s.of["group.protocol"], "consumer") {
-		// The first balancer names the coordinator's assignor. The client falls back to the classic
-		// protocol if the broker lacks this one.
-		offered := []kgo.GroupBalancer{kgo.CooperativeStickyBalancer(), kgo.RangeBalancer()}
-		if choice(s, "group.remote.assignor", "uniform", []named[bool]{{"uniform", false}, {"range", true}}) {
-			offered[0], offered[1] = offered[1], offered[0]
-		}
-		opts = append(opts, kgo.ServerSideBalancer(), kgo.Balancers(offered...))
-	}
+	opts = append(opts, protocolOptions(s)...)
 	if id := s.of["group.instance.id"]; id != "" {
 		opts = append(opts, kgo.InstanceID(id))
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,16 +22,16 @@ var verifiableConsumerCommand = subcommands.Command{
 	OneOf: [][]string{{"bootstrap-server", "broker-list"}},
 	Arguments: []subcommands.Argument{
 		{Name: "topic", Value: "TOPIC", Required: true, Doc: "the topic"},
-		{Name: "group-protocol", Value: "GROUP_PROTOCOL", Default: "classic", Doc: "classic; this tool does not support the consumer protocol"},
-		{Name: "group-remote-assignor", Value: "GROUP_REMOTE_ASSIGNOR", Doc: "has no effect"},
+		{Name: "group-protocol", Value: "GROUP_PROTOCOL", Default: "classic", Doc: "classic or consumer"},
+		{Name: "group-remote-assignor", Value: "GROUP_REMOTE_ASSIGNOR", Doc: "uniform (the default) or range; only with the consumer protocol"},
 		{Name: "group-id", Value: "GROUP_ID", Required: true, Doc: "the group"},
 		{Name: "group-instance-id", Value: "GROUP_INSTANCE_ID", Doc: "makes this a static member"},
 		{Name: "max-messages", Value: "MAX-MESSAGES", Number: subcommands.Integer, Default: "-1", Doc: "how many messages to consume; -1 is until the process is ended"},
-		{Name: "session-timeout", Value: "TIMEOUT_MS", Number: subcommands.Integer, Default: "30000", Doc: "session timeout of the member in milliseconds"},
+		{Name: "session-timeout", Value: "TIMEOUT_MS", Number: subcommands.Integer, Default: "30000", Doc: "session timeout of the member in milliseconds; only with the classic protocol"},
 		{Name: "verbose", Doc: "print an event for every record"},
 		{Name: "enable-autocommit", Doc: "commit offsets every few seconds, not after each poll"},
 		{Name: "reset-policy", Value: "RESETPOLICY", Default: "earliest", Doc: "where to begin without a committed offset: earliest, latest or none, which is an error"},
-		{Name: "assignment-strategy", Value: "ASSIGNMENTSTRATEGY", Default: "org.apache.kafka.clients.consumer.RangeAssignor", Doc: "partition assignment strategy: RangeAssignor, RoundRobinAssignor, StickyAssignor or CooperativeStickyAssignor"},
+		{Name: "assignment-strategy", Value: "ASSIGNMENTSTRATEGY", Default: "org.apache.kafka.clients.consumer.RangeAssignor", Doc: "partition assignment strategy: RangeAssignor, RoundRobinAssignor, StickyAssignor or CooperativeStickyAssignor; only with the classic protocol"},
 		{Name: "consumer.config", Value: "CONFIG_FILE", Doc: "properties file with consumer configs; options override them"},
 		{Name: "bootstrap-server", Value: "HOST1:PORT1[,HOST2:PORT2[...]]", Doc: "brokers to connect to"},
 		{Name: "broker-list", Value: "HOST1:PORT1[,HOST2:PORT2[...]]", Doc: "old name of --bootstrap-server"},
@@ -60,7 +59,11 @@ func VerifiableConsumer(args []string, _ io.Reader, stdout, stderr io.Writer) in
 	ctx, restore := cli.UntilStopped()
 	defer restore()
 	if err := v.run(ctx); err != nil {
-		fmt.Fprintf(stderr, "%sError during processing, terminating consumer process:  (%s)\n%s: %s\n", cmd.LogLine("ERROR"), cmd.Class, cli.ExceptionClass(err), cli.ErrorDescription(err))
+		description := cli.ErrorDescription(err)
+		if v.consumerProtocol {
+			description = err.Error() // with the coordinator's reason
+		}
+		fmt.Fprintf(stderr, "%sError during processing, terminating consumer process:  (%s)\n%s: %s\n", cmd.LogLine("ERROR"), cmd.Class, cli.ExceptionClass(err), description)
 		if cli.Strict() {
 			return 1
 		}
@@ -72,12 +75,13 @@ func VerifiableConsumer(args []string, _ io.Reader, stdout, stderr io.Writer) in
 // processed, so that no record of a partition is printed after its revocation.
 type verifiableConsumer struct {
 	eventLog
-	client     *kgo.Client
-	protocol   string
-	left       int64 // messages that are still wanted; negative: any number
-	verbose    bool
-	autoCommit bool
-	perPoll    int
+	client           *kgo.Client
+	topic            string
+	consumerProtocol bool
+	left             int64 // messages that are still wanted; negative: any number
+	verbose          bool
+	autoCommit       bool
+	perPoll          int
 }
 
 type (
@@ -120,17 +124,18 @@ type (
 )
 
 func newVerifiableConsumer(cmd cli.Command, call *subcommands.Call) (*verifiableConsumer, error) {
-	v := &verifiableConsumer{eventLog: eventLog{out: cmd.Stdout}, protocol: call.Value("group-protocol"), left: call.Int("max-messages"), verbose: call.Has("verbose"), autoCommit: call.Has("enable-autocommit")}
+	v := &verifiableConsumer{eventLog: eventLog{out: cmd.Stdout}, topic: call.Value("topic"), left: call.Int("max-messages"), verbose: call.Has("verbose"), autoCommit: call.Has("enable-autocommit")}
 	props, err := connect.Options{Servers: []string{"bootstrap-server", "broker-list"}, File: "consumer.config", Single: ""}.Properties(connect.CallArguments{Call: call})
 	if err != nil {
 		return nil, err
 	}
 	for name, argument := range map[string]string{"group.id": "group-id", "group.instance.id": "group-instance-id", "session.timeout.ms": "session-timeout", "auto.offset.reset": "reset-policy",
-		"partition.assignment.strategy": "assignment-strategy"} {
+		"partition.assignment.strategy": "assignment-strategy", "group.protocol": "group-protocol", "group.remote.assignor": "group-remote-assignor"} {
 		if call.Has(argument) {
 			props[name] = call.Value(argument)
 		}
 	}
+	v.consumerProtocol = usesConsumerProtocol(props)
 	props["enable.auto.commit"] = fmt.Sprint(v.autoCommit)
 	connect.DefaultClientID(props, "consumer-"+props["group.id"]+"-1")
 	opts, err := consumerOptions(props)
@@ -146,7 +151,10 @@ func newVerifiableConsumer(cmd cli.Command, call *subcommands.Call) (*verifiable
 		}
 		v.emitPartitions("partitions_revoked", partitions)
 	}
-	opts = append(opts, kgo.ConsumeTopics(call.Value("topic")), kgo.BlockRebalanceOnPoll(),
+	if !v.consumerProtocol { // otherwise run subscribes, once it knows that the broker has the protocol
+		opts = append(opts, kgo.ConsumeTopics(v.topic))
+	}
+	opts = append(opts, kgo.BlockRebalanceOnPoll(),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
 			v.emitPartitions("partitions_assigned", partitions)
 		}),
@@ -177,8 +185,11 @@ func (v *verifiableConsumer) run(ctx context.Context) error {
 		v.client.CloseAllowingRebalance()
 		v.emit(now("shutdown_complete"))
 	}()
-	if strings.EqualFold(v.protocol, "consumer") {
-		return kerr.UnsupportedVersion
+	if v.consumerProtocol {
+		if err := requireConsumerProtocol(ctx, v.client); err != nil {
+			return err
+		}
+		v.client.AddConsumeTopics(v.topic)
 	}
 	for v.left != 0 && ctx.Err() == nil {
 		fetches := v.client.PollRecords(ctx, v.perPoll)
@@ -283,7 +294,7 @@ func fatalPollError(fetches kgo.Fetches) error {
 		switch {
 		case errors.As(e.Err, &group):
 			if errors.As(e.Err, &code) && slices.Contains(fatalGroupErrors, code) {
-				return code
+				return group.Err
 			}
 		case errors.As(e.Err, &code):
 			if !code.Retriable {
@@ -299,4 +310,4 @@ func fatalPollError(fetches kgo.Fetches) error {
 
 // fatalGroupErrors are the errors after which rejoining cannot succeed.
 var fatalGroupErrors = []*kerr.Error{kerr.GroupAuthorizationFailed, kerr.TopicAuthorizationFailed, kerr.FencedInstanceID, kerr.InvalidGroupID, kerr.InvalidSessionTimeout, kerr.InconsistentGroupProtocol,
-	kerr.GroupMaxSizeReached, kerr.UnsupportedVersion}
+	kerr.GroupMaxSizeReached, kerr.UnsupportedVersion, kerr.UnsupportedAssignor, kerr.UnreleasedInstanceID, kerr.GroupIDNotFound, kerr.InvalidRequest}

@@ -37,11 +37,15 @@ func TestVerifiableConsumerCallsThatMakeNoSense(t *testing.T) {
 	assert.Contains(t, got.Stdout, "usage: verifiable-consumer [-h] --topic TOPIC")
 }
 
-func TestTheNewGroupProtocolEndsAtOnce(t *testing.T) {
-	got := runVerifiableConsumer(strings.Fields("--topic t --group-id g --bootstrap-server 127.0.0.1:1 --group-protocol CONSUMER")...)
-	assert.Zero(t, got.Code)
-	assert.Regexp(t, `^\{"timestamp":\d+,"name":"startup_complete"\}\n\{"timestamp":\d+,"name":"shutdown_complete"\}\n$`, got.Stdout)
-	assert.Contains(t, got.Stderr, "UnsupportedVersionException: The version of API is not supported.")
+func TestAnUnknownProtocolOrAssignorIsRefused(t *testing.T) {
+	for args, want := range map[string]string{
+		"--group-protocol share":                                   "Invalid value share for configuration group.protocol",
+		"--group-protocol CONSUMER --group-remote-assignor sticky": "Invalid value sticky for configuration group.remote.assignor",
+	} {
+		got := runVerifiableConsumer(strings.Fields("--topic t --group-id g --bootstrap-server 127.0.0.1:1 " + args)...)
+		assert.Equal(t, 1, got.Code)
+		assert.Contains(t, got.Stderr, want)
+	}
 }
 
 func TestEventsHaveTheirFieldsInOrder(t *testing.T) {
