@@ -22,6 +22,7 @@ type Config struct {
 	DefaultReplicationFactor int16 // default.replication.factor
 	TopicIDs                 bool  // inter.broker.protocol.version 2.8 or later: new topics get an id
 	DeleteTopics             bool  // delete.topic.enable
+	GroupConfigs             bool  // the consumer protocol is enabled, so groups have configs
 	Table                    ConfigTable
 	// Passwords encrypts the passwords among dynamic settings; nil: there is no secret, and none can be set.
 	Passwords *secret.Encoder

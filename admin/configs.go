@@ -129,7 +129,9 @@ func (a *Admin) listOf(r Resource, op ConfigOp, configs map[string]string) ([]st
 	var kind ConfigType
 	var def *string
 	var known bool
-	if r.Type == ResourceTopic {
+	if a.isGroup(r) {
+		kind, known = TypeInt, true
+	} else if r.Type == ResourceTopic {
 		var k TopicKey
 		k, known = a.cfg.Table.TopicKey(op.Name)
 		kind, def = k.Type, k.Default
@@ -189,6 +191,9 @@ func counted(names []string) map[string]int {
 
 // alter applies one change to one resource. change gets the configuration that is there and answers the new one.
 func (a *Admin) alter(ctx context.Context, r Resource, change func(map[string]string) (map[string]string, []string, error), validateOnly bool) error {
+	if a.isGroup(r) {
+		return a.alterGroup(ctx, r.Name, change, validateOnly)
+	}
 	entityType, name, missing := a.entityOf(ctx, r)
 	if missing != nil && r.Type != ResourceTopic {
 		return missing

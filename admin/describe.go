@@ -37,7 +37,7 @@ func (a *Admin) DescribeConfigs(ctx context.Context, specs []DescribeSpec, o Des
 			results[i].Err = unavailable(err)
 			continue
 		}
-		all, err := a.describe(spec.Resource, topics, broker, o)
+		all, err := a.describe(ctx, spec.Resource, topics, broker, o)
 		if err != nil {
 			results[i].Err = unavailable(err)
 			continue
@@ -101,7 +101,10 @@ func (a *Admin) topicValues(ctx context.Context, specs []DescribeSpec) map[strin
 	return topics
 }
 
-func (a *Admin) describe(r Resource, topics map[string]topicValues, broker brokerValues, o DescribeOptions) ([]ConfigDescription, error) {
+func (a *Admin) describe(ctx context.Context, r Resource, topics map[string]topicValues, broker brokerValues, o DescribeOptions) ([]ConfigDescription, error) {
+	if a.isGroup(r) {
+		return a.describeGroup(ctx, r.Name, broker, o)
+	}
 	switch r.Type {
 	case ResourceTopic:
 		topic := topics[r.Name]

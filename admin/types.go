@@ -73,6 +73,7 @@ const (
 	ResourceBroker        ResourceType = 4
 	ResourceBrokerLogger  ResourceType = 8
 	ResourceClientMetrics ResourceType = 16 // what clients push metrics for (KIP-714): only clusters without ZooKeeper have such
+	ResourceGroup         ResourceType = 32 // only with Config.GroupConfigs
 )
 
 // Resource is a topic, a broker (its id as text), or all brokers (ResourceBroker with the empty name).
@@ -145,6 +146,7 @@ const (
 	SourceStaticBroker         ConfigSource = 4
 	SourceDefault              ConfigSource = 5
 	SourceBrokerLogger         ConfigSource = 6
+	SourceGroup                ConfigSource = 8
 )
 
 // ConfigDescription is one key of DescribeConfigs, versions 0 to 4.

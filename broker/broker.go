@@ -69,6 +69,8 @@ type Broker struct {
 	features      *features
 	security      *security.Manager
 	registrations *registrations
+	groupConfigs  *dynconfig.Groups // nil if the consumer protocol is disabled
+	rebalances    rebalanceCounts
 	authorizer    *security.Authorizer // nil: everybody may do everything
 	tokens        *security.Tokens     // nil: there are no delegation tokens here
 	dispatcher    *api.Dispatcher
@@ -174,10 +176,18 @@ func (b *Broker) writeMeta() error {
 // loadConfigs reads the dynamic configs. It comes first: they may hold a key store's password.
 func (b *Broker) loadConfigs(ctx context.Context) error {
 	b.configs = dynconfig.New(b.zk, b.values, strconv.Itoa(int(b.brokerID)), logging.Part(b.log, "configuration"))
+	if b.values.ConsumerProtocol() {
+		b.groupConfigs = dynconfig.NewGroups(b.zk, b.values, logging.Part(b.log, "configuration"))
+	}
 	b.arrivals = b.configs.ConnectionQuotas()
 	err := b.zk.ThroughSessions(ctx, "loading dynamic configs", func() error {
 		if err := b.configs.Reencrypt(ctx); err != nil {
 			return err
+		}
+		if b.groupConfigs != nil {
+			if err := b.groupConfigs.Load(ctx); err != nil {
+				return err
+			}
 		}
 		return b.configs.Load(ctx)
 	})

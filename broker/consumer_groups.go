@@ -22,6 +22,8 @@ func (b *Broker) consumerEnvironment() *consumergroup.Environment {
 			HeartbeatIntervalMs: int32(v.Int("group.consumer.heartbeat.interval.ms")),
 			MaxSize:             int(v.Int("group.consumer.max.size")),
 			Assignors:           v.ConsumerAssignors(),
+			Timeouts:            b.groupConfigs.Timeouts,
+			OnRebalance:         func() { b.rebalances.consumer.Add(1) },
 		},
 		Upgrade:   policy == "upgrade" || policy == "bidirectional",
 		Downgrade: policy == "downgrade" || policy == "bidirectional",

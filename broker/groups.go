@@ -31,6 +31,7 @@ func (b *Broker) newGroups() *group.Coordinator {
 			OffsetsRetentionMs:      v.Int("offsets.retention.minutes") * time.Minute.Milliseconds(),
 			Format:                  group.FormatSince23,
 			Consumer:                b.consumerEnvironment(),
+			OnRebalance:             func() { b.rebalances.classic.Add(1) },
 		},
 		MinSessionTimeoutMs: int32(v.Int("group.min.session.timeout.ms")),
 		MaxSessionTimeoutMs: int32(v.Int("group.max.session.timeout.ms")),

@@ -208,6 +208,7 @@ func (b *Broker) measureDirectories(s *metrics.Scrape) {
 // measureGroups counts the groups of the partitions that answer in time; those of a coordinator that is stuck are
 // left out of one scrape.
 func (b *Broker) measureGroups(s *metrics.Scrape) {
+	b.rebalances.measure(s)
 	answer := make(chan []group.Listed, 1)
 	b.groups.List(func(all []group.Listed, _ error) { answer <- all })
 	late := time.NewTimer(groupsWait)
@@ -224,6 +225,7 @@ func (b *Broker) measureGroups(s *metrics.Scrape) {
 		s.Set(&metrics.GroupsCompletes, float64(n[group.CompletingRebalance]))
 		s.Set(&metrics.GroupsStable, float64(n[group.Stable]))
 		s.Set(&metrics.GroupsDead, float64(n[group.Dead]))
+		measureGroupTypes(s, all)
 		if b.values.Bool("barnabas.metrics.consumer.lag.enable") {
 			b.measureLag(s, all)
 		}

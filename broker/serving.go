@@ -39,6 +39,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		DefaultReplicationFactor: int16(v.Int("default.replication.factor")),
 		TopicIDs:                 ibp >= config.V2_8IV0,
 		DeleteTopics:             v.Bool("delete.topic.enable"),
+		GroupConfigs:             v.ConsumerProtocol(),
 		Table:                    admin.NewConfigTable(v),
 		Passwords:                b.configs.Passwords(),
 		Judge:                    b.validateConfigs,
@@ -94,6 +95,9 @@ func (b *Broker) followTree(controller Controller) {
 		b.configs.Follow(ctx, events, b.configSubscribers(controller))
 	})
 	follow(b.features.follow)
+	if b.groupConfigs != nil {
+		follow(b.groupConfigs.Follow)
+	}
 	if b.authorizer != nil {
 		follow(b.authorizer.Follow)
 	}

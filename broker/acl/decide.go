@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -216,3 +217,10 @@ var operations = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
 
 // Operations are those that make sense for a type of resource; an ACL may also name ALL.
 func Operations(resource kmsg.ACLResourceType) []kmsg.ACLOperation { return operations[resource] }
+
+// Grantable reports whether tools may create an ACL for an operation on a type of resource. Besides
+// Operations and ALL these are Kafka 4's operations on the configs of a group.
+func Grantable(resource kmsg.ACLResourceType, op kmsg.ACLOperation) bool {
+	onConfigs := op == kmsg.ACLOperationDescribeConfigs || op == kmsg.ACLOperationAlterConfigs
+	return op == kmsg.ACLOperationAll || slices.Contains(operations[resource], op) || onConfigs && resource == kmsg.ACLResourceTypeGroup
+}

@@ -20,7 +20,7 @@ import (
 // configuration makes the whole request invalid.
 func (d *Dispatcher) describeConfigs(c *call, req *kmsg.DescribeConfigsRequest) {
 	for i := range req.Resources {
-		if !configurable(req.Resources[i].ResourceType) {
+		if kind := req.Resources[i].ResourceType; !configurable(kind) && !d.isGroupConfig(kind) {
 			c.answer(describeConfigsRefused(req))
 			return
 		}
@@ -60,6 +60,7 @@ func (d *Dispatcher) describeConfigs(c *call, req *kmsg.DescribeConfigsRequest) 
 // refusedConfigs is what Kafka says beside a refusal to describe settings.
 var refusedConfigs = map[*kerr.Error]string{
 	kerr.TopicAuthorizationFailed:   "Topic authorization failed.",
+	kerr.GroupAuthorizationFailed:   "Group authorization failed.",
 	kerr.ClusterAuthorizationFailed: "Cluster authorization failed.",
 }
 
@@ -67,12 +68,21 @@ var refusedConfigs = map[*kerr.Error]string{
 // may. Those of brokers are the cluster's.
 func (d *Dispatcher) mayConfigure(c *call, op kmsg.ACLOperation, kind kmsg.ConfigResourceType, name string) *kerr.Error {
 	switch {
+	case d.isGroupConfig(kind):
+		if !d.mayGroup(c, op, name) {
+			return kerr.GroupAuthorizationFailed
+		}
 	case kind == kmsg.ConfigResourceTypeTopic && !d.mayTopic(c, op, name):
 		return kerr.TopicAuthorizationFailed
 	case kind != kmsg.ConfigResourceTypeTopic && !d.mayCluster(c, op):
 		return kerr.ClusterAuthorizationFailed
 	}
 	return nil
+}
+
+// isGroupConfig reports whether kind is Kafka 4's GROUP, which only the consumer protocol has.
+func (d *Dispatcher) isGroupConfig(kind kmsg.ConfigResourceType) bool {
+	return kind == kmsg.ConfigResourceTypeGroupConfig && d.deps.ConsumerGroups != nil
 }
 
 // configurable tells the types that Kafka 3.9 knows: topics, brokers, loggers,

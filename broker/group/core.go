@@ -23,6 +23,9 @@ type CoreConfig struct {
 	// NewID gives the part of a member id that makes it unique.
 	NewID func() string
 
+	// OnRebalance, if set, is called when a classic group has completed a rebalance.
+	OnRebalance func()
+
 	// Consumer is nil if the consumer protocol (KIP-848) is disabled.
 	Consumer *consumergroup.Environment
 }

@@ -76,6 +76,9 @@ func (c *Core) assign(g *group, list []Assignment) {
 		}
 		c.spread(g, nowMs, assignments, nil)
 		g.enter(Stable, nowMs)
+		if c.cfg.OnRebalance != nil {
+			c.cfg.OnRebalance()
+		}
 	})
 }
 

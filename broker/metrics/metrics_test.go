@@ -126,6 +126,8 @@ func TestNamesAreThoseThatTheJMXExporterGivesKafkas(t *testing.T) {
 	ours := []string{RequestTimeSum.Name, Connections.Name, ExemptRequestTime.Name, AcceptRate.Name, BrokerAcceptRate.Name, AcceptThrottle.Name, AcceptThrottleOfIP.Name,
 		QuotaByteRate.Name, QuotaRequestTime.Name, QuotaMutationRate.Name, QuotaTokens.Name, QuotaThrottleTime.Name,
 		FetcherLag.Name} // that Kafka followed no leader
+	// Kafka 4's group-coordinator-metrics, for which that file has no rule either.
+	ours = append(ours, GroupsByProtocol.Name, ClassicGroups.Name, ConsumerGroups.Name, ClassicRebalances.Name, ConsumerRebalances.Name)
 	names := families(t)
 	require.Greater(t, len(names), 50)
 	for _, name := range names {

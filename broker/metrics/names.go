@@ -169,6 +169,15 @@ var (
 	ControllerBusyTotal = counter("barnabas_controller_busy_seconds_total", "Seconds that the controller spent processing events.")
 )
 
+// Groups by protocol. The names are those of Kafka 4's group-coordinator-metrics.
+var (
+	GroupsByProtocol   = gauge("kafka_server_group_coordinator_metrics_group_count", "Groups that this broker coordinates, with the label protocol: classic or consumer.")
+	ClassicGroups      = gauge("kafka_server_group_coordinator_metrics_classic_group_count", "Classic groups, with the label state: Empty, PreparingRebalance, CompletingRebalance, Stable or Dead.")
+	ConsumerGroups     = gauge("kafka_server_group_coordinator_metrics_consumer_group_count", "Groups of the consumer protocol, with the label state: Empty, Assigning, Reconciling, Stable or Dead.")
+	ClassicRebalances  = gauge("kafka_server_group_coordinator_metrics_group_completed_rebalance_count", "Rebalances that classic groups have completed since the broker started.")
+	ConsumerRebalances = gauge("kafka_server_group_coordinator_metrics_consumer_group_rebalance_count", "Increments of the epochs of groups of the consumer protocol since the broker started.")
+)
+
 // Consumer group lag. The names are kafka_exporter's. A group's coordinator reports it, with the
 // labels consumergroup, topic and partition.
 var (

@@ -107,7 +107,7 @@ func readOperations(text string, r aclResource, adding bool) (list []kmsg.ACLOpe
 			continue
 		}
 		op, err := kmsg.ParseACLOperation(word)
-		if err != nil || op == kmsg.ACLOperationAny || adding && !slices.Contains(valid, op) {
+		if err != nil || op == kmsg.ACLOperationAny || adding && !acl.Grantable(r.code, op) {
 			var names []string
 			for _, op := range valid {
 				names = append(names, acl.Word(op.String()))

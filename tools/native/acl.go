@@ -134,7 +134,7 @@ func readOperation(word string) (kmsg.ACLOperation, error) {
 // suits refuses an operation that a resource does not have.
 func suits(op kmsg.ACLOperation, resource kmsg.ACLResourceType) error {
 	valid := append([]kmsg.ACLOperation{kmsg.ACLOperationAll}, acl.Operations(resource)...)
-	if slices.Contains(valid, op) {
+	if acl.Grantable(resource, op) {
 		return nil
 	}
 	var words []string

@@ -18,6 +18,18 @@ type Config struct {
 	HeartbeatIntervalMs int32
 	MaxSize             int
 	Assignors           []string // the first is the default
+
+	// Timeouts, if set, replaces the two values above by those of a group's configs.
+	Timeouts func(group string) (sessionMs, heartbeatMs int32)
+	// OnRebalance, if set, is called when a group's epoch is raised.
+	OnRebalance func()
+}
+
+func (c *Config) timeouts(group string) (sessionMs, heartbeatMs int32) {
+	if c.Timeouts != nil {
+		return c.Timeouts(group)
+	}
+	return c.SessionTimeoutMs, c.HeartbeatIntervalMs
 }
 
 // Metadata is the cluster's topics at one moment. Equal values describe equal topics.
@@ -264,7 +276,8 @@ func (g *Group) Shift(byMs int64) {
 }
 
 func (g *Group) extendSession(m *member, nowMs int64) {
-	m.sessionEndMs = nowMs + int64(g.cfg.SessionTimeoutMs)
+	sessionMs, _ := g.cfg.timeouts(g.name)
+	m.sessionEndMs = nowMs + int64(sessionMs)
 	if m.Classic != nil {
 		m.sessionEndMs = nowMs + int64(m.Classic.SessionTimeoutMs)
 	}

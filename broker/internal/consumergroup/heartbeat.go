@@ -114,7 +114,8 @@ func (g *Group) Heartbeat(nowMs int64, req *Request, md Metadata) Response {
 	g.reconcile(nowMs, m, req.Owned)
 	g.extendSession(m, nowMs)
 
-	resp := Response{MemberID: m.ID, Epoch: m.Epoch, IntervalMs: g.cfg.HeartbeatIntervalMs}
+	_, intervalMs := g.cfg.timeouts(g.name)
+	resp := Response{MemberID: m.ID, Epoch: m.Epoch, IntervalMs: intervalMs}
 	// A client sends every field after an error, when it may have missed a response.
 	full := req.RebalanceTimeoutMs != -1 && (req.Topics != nil || req.Regex != nil) && req.Owned != nil
 	if full || !slices.Equal(before, m.Assigned) {

@@ -101,6 +101,9 @@ func (g *Group) refresh(md Metadata, membersChanged bool) {
 	}
 	if membersChanged || hash != g.hash {
 		g.epoch++
+		if g.cfg.OnRebalance != nil {
+			g.cfg.OnRebalance()
+		}
 		g.hash = hash
 		g.dirty[Key{Kind: groupRecord}] = true
 	}

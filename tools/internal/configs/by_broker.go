@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -32,6 +33,8 @@ func configResource(entityType, name string) (kmsg.ConfigResourceType, kmsg.Conf
 		return kmsg.ConfigResourceTypeTopic, kmsg.ConfigSourceDynamicTopicConfig
 	case entityType == loggersType:
 		return kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigSourceUnknown
+	case entityType == groupsType:
+		return kmsg.ConfigResourceTypeGroupConfig, kmsg.ConfigSourceGroupConfig
 	case name == "":
 		return kmsg.ConfigResourceTypeBroker, kmsg.ConfigSourceDynamicDefaultBrokerConfig
 	}
@@ -74,7 +77,11 @@ func (s *byBroker) describe(a configsArgs) error {
 func configLine(e kmsg.DescribeConfigsResponseResourceConfig) string {
 	synonyms := make([]string, len(e.ConfigSynonyms))
 	for i, synonym := range e.ConfigSynonyms {
-		synonyms[i] = fmt.Sprintf("%s:%s=%s", synonym.Source, synonym.Name, orNull(synonym.Value))
+		source := synonym.Source.String()
+		if synonym.Source == kmsg.ConfigSourceGroupConfig {
+			source = "DYNAMIC_GROUP_CONFIG" // Java's name
+		}
+		synonyms[i] = fmt.Sprintf("%s:%s=%s", source, synonym.Name, orNull(synonym.Value))
 	}
 	return fmt.Sprintf("  %s=%s sensitive=%t synonyms={%s}", e.Name, orNull(e.Value), e.IsSensitive, strings.Join(synonyms, ", "))
 }
@@ -86,8 +93,11 @@ func orNull(text *string) string {
 	return *text
 }
 
-// allOf names all topics, or all brokers and their defaults.
+// allOf names all topics, all groups, or all brokers and their defaults.
 func (s *byBroker) allOf(entityType string) ([]string, error) {
+	if entityType == groupsType {
+		return s.allGroups()
+	}
 	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(context.Background(), s.client)
 	if err != nil {
 		return nil, err
@@ -120,6 +130,9 @@ func (s *byBroker) describeConfigs(entityType, name string, all bool) ([]kmsg.De
 	}
 	var entries []kmsg.DescribeConfigsResponseResourceConfig
 	for _, r := range resp.Resources {
+		if entityType == groupsType && name != "" && r.ErrorCode == kerr.InvalidRequest.Code {
+			return nil, &cli.ArgumentError{Reason: "The broker does not support group configs: they need consumer in group.coordinator.rebalance.protocols"}
+		}
 		if err := cli.CheckResponse(r.ErrorCode, r.ErrorMessage); err != nil {
 			return nil, err
 		}
@@ -135,7 +148,7 @@ func (s *byBroker) describeConfigs(entityType, name string, all bool) ([]kmsg.De
 
 func (s *byBroker) alter(a configsArgs) error {
 	var err error
-	if a.types[0] == topicsType || a.types[0] == brokersType || a.types[0] == loggersType {
+	if a.types[0] == topicsType || a.types[0] == brokersType || a.types[0] == loggersType || a.types[0] == groupsType {
 		err = s.alterConfigs(a)
 	} else {
 		err = s.alterQuotas(a)

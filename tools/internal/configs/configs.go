@@ -18,7 +18,7 @@ import (
 
 var configsOptions = []options.Option{
 	{Name: "add-config", Arity: options.One, Value: "String", Doc: "Configs to add: k1=v1,k2=[v1,v2,v2],k3=v3, with brackets around values that contain commas. For topics: " + cli.TopicKeyList() +
-		". For users and clients: " + strings.Join(clientQuotaKeys, ", ") + "; for users also SCRAM-SHA-256 and SCRAM-SHA-512, as [iterations=4096,password=...]. For ips: connection_creation_rate."},
+		". For users and clients: " + strings.Join(clientQuotaKeys, ", ") + "; for users also SCRAM-SHA-256 and SCRAM-SHA-512, as [iterations=4096,password=...]. For ips: connection_creation_rate. For groups: consumer.heartbeat.interval.ms, consumer.session.timeout.ms."},
 	{Name: "add-config-file", Arity: options.One, Value: "String", Doc: "Properties file with configs to add."},
 	{Name: "all", Doc: "With --describe: all configs of a topic or broker, not only its overrides."},
 	{Name: "alter", Doc: "Alter the entity's configs."},
@@ -33,9 +33,10 @@ var configsOptions = []options.Option{
 	{Name: "delete-config", Arity: options.Many, Value: "String", Doc: "Configs to delete: k1,k2."},
 	{Name: "describe", Doc: "Describe the entity's configs."},
 	{Name: "entity-default", Doc: "Instead of --entity-name: the default entity of the type (clients, users, brokers, ips)."},
-	{Name: "entity-name", Arity: options.Many, Value: "String", Doc: "The name of the entity: a topic, client id, user, broker id or IP address."},
-	{Name: "entity-type", Arity: options.Many, Value: "String", Doc: "topics, clients, users, brokers, broker-loggers or ips; users together with clients are the clients of a user."},
+	{Name: "entity-name", Arity: options.Many, Value: "String", Doc: "The name of the entity: a topic, client id, user, broker id, IP address or group id."},
+	{Name: "entity-type", Arity: options.Many, Value: "String", Doc: "topics, clients, users, brokers, broker-loggers, ips or groups; users together with clients are the clients of a user."},
 	{Name: "force", Doc: "Do not ask for confirmation."},
+	{Name: "group", Arity: options.One, Value: "String", Doc: "The id of a group of the consumer protocol."},
 	{Name: "help", Doc: "Print this text."},
 	{Name: "ip", Arity: options.One, Value: "String", Doc: "An IP address."},
 	{Name: "ip-defaults", Doc: "The default config for all IPs."},
@@ -55,6 +56,7 @@ const (
 	brokersType = "brokers"
 	loggersType = "broker-loggers"
 	ipsType     = "ips"
+	groupsType  = "groups"
 )
 
 var (
@@ -162,7 +164,7 @@ func openConfigs(cmd cli.Command, set *options.Set) (configsService, error) {
 // entityFlags are the short forms of a type with a name, in the order in which they count, and the
 // defaults' after them.
 var (
-	entityFlags        = [][2]string{{"topic", topicsType}, {"client", clientsType}, {"user", usersType}, {"broker", brokersType}, {"broker-logger", loggersType}, {"ip", ipsType}}
+	entityFlags        = [][2]string{{"topic", topicsType}, {"client", clientsType}, {"user", usersType}, {"broker", brokersType}, {"broker-logger", loggersType}, {"ip", ipsType}, {"group", groupsType}}
 	entityDefaultFlags = [][2]string{{"client-defaults", clientsType}, {"user-defaults", usersType}, {"broker-defaults", brokersType}, {"ip-defaults", ipsType}}
 )
 
@@ -244,7 +246,7 @@ func checkEntityTypes(set *options.Set, types []string) string {
 		allowed, svc = []string{topicsType, clientsType, usersType, brokersType, ipsType, loggersType}, "--bootstrap-server argument"
 	}
 	for _, t := range types {
-		if slices.Contains(allowed, t) {
+		if slices.Contains(allowed, t) || t == groupsType && set.Has("bootstrap-server") {
 			continue
 		}
 		if cli.Compat39() {
@@ -290,7 +292,7 @@ func checkEntityNames(a configsArgs) string {
 
 func checkAlter(set *options.Set, a configsArgs) error {
 	hasName := slices.ContainsFunc(a.names, func(n string) bool { return n != "" })
-	if a.types[0] == topicsType || a.types[0] == loggersType {
+	if a.types[0] == topicsType || a.types[0] == loggersType || a.types[0] == groupsType {
 		if !hasName {
 			return &cli.ArgumentError{Reason: "an entity name must be specified with --alter of " + strings.Join(a.types, ",")}
 		}

@@ -269,7 +269,7 @@ func operationNames(ops []kmsg.ACLOperation) []string {
 func checkOperations(on aclsOn) error {
 	valid := append(slices.Clone(acl.Operations(on.filter.Resource)), kmsg.ACLOperationAll)
 	for _, e := range on.entries {
-		if !slices.Contains(valid, e.Operation) {
+		if !acl.Grantable(on.filter.Resource, e.Operation) {
 			return &cli.ArgumentError{Reason: fmt.Sprintf("ResourceType %s only supports operations %s", on.filter.Resource, strings.Join(operationNames(valid), ", "))}
 		}
 	}
