@@ -43,14 +43,6 @@ type ConsumerMember struct {
 	Assigned, Target []plan.Partition // sorted
 }
 
-// Type returns ClassicType or ConsumerType.
-func (d Descriptions) Type(group string) string {
-	if d.Consumer[group] != nil {
-		return ConsumerType
-	}
-	return ClassicType
-}
-
 // Assigned returns a member's current assignment, sorted.
 func (d Descriptions) Assigned(group string, m kadm.DescribedGroupMember) []plan.Partition {
 	if g := d.Consumer[group]; g != nil {

@@ -8,6 +8,9 @@ groups:
       host: 127.0.0.1
       port: PORT
     offset_storage: kafka
+    type: classic
+    group_epoch: null
+    target_assignment_epoch: null
     lag: 3
     lag_unknown_partitions: 0
     lag_seconds: SECONDS
@@ -31,6 +34,9 @@ groups:
     assignment_strategy: ""
     coordinator: null
     offset_storage: kafka
+    type: null
+    group_epoch: null
+    target_assignment_epoch: null
     lag: null
     lag_unknown_partitions: null
     lag_seconds: null

@@ -8,6 +8,9 @@ groups:
       host: 127.0.0.1
       port: PORT
     offset_storage: kafka
+    type: classic
+    group_epoch: null
+    target_assignment_epoch: null
     lag: 3
     lag_unknown_partitions: 0
     lag_seconds: SECONDS
