@@ -77,7 +77,7 @@ func BenchmarkClean(b *testing.B) {
 func BenchmarkKafkasCleaner(b *testing.B) {
 	const total = 128 << 20
 	java, jars := lane.Java(b), lane.KafkaJars(b, "3.9.1")
-	classes := compileJudge(b, java, jars)
+	classes := compileJudge(b, jars)
 	for _, size := range []int{100, 1000} {
 		for _, codec := range []record.Codec{record.None, record.LZ4, record.Zstd} {
 			b.Run(fmt.Sprintf("%d-%s", size, codec), func(b *testing.B) {
@@ -99,14 +99,11 @@ func BenchmarkKafkasCleaner(b *testing.B) {
 }
 
 // compileJudge compiles Clean.java.
-func compileJudge(t testing.TB, java, jars string) (classes string) {
+func compileJudge(t testing.TB, jars string) (classes string) {
 	source, err := filepath.Abs("testdata/judge/Clean.java")
 	require.NoError(t, err)
 	classes = t.TempDir()
-	compiler := filepath.Join(filepath.Dir(java), "javac")
-	_, err = os.Stat(compiler)
-	lane.Need(t, err == nil, "javac")
-	out, err := exec.Command(compiler, "-proc:none", "-d", classes, "-cp", filepath.Join(jars, "*"), source).CombinedOutput()
+	out, err := exec.Command(lane.Program(t, "javac"), "-proc:none", "-d", classes, "-cp", filepath.Join(jars, "*"), source).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	return classes
 }

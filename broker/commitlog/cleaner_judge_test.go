@@ -116,7 +116,7 @@ func described(t *testing.T, l *Log) []string {
 
 func TestKafkaCleansALogToTheSameRecords(t *testing.T) {
 	java, jars := lane.Java(t), lane.KafkaJars(t, "3.9.1")
-	classes := compileJudge(t, java, jars)
+	classes := compileJudge(t, jars)
 	ours, theirs := filepath.Join(t.TempDir(), "ours"), filepath.Join(t.TempDir(), "theirs")
 	clk := &clock{at: time.Now()}
 	c := compacted()
