@@ -154,8 +154,8 @@ func checkTools(t *testing.T, at toolsAt, onZooKeeper bool) {
 	assert.Equal(t, []any{"Reconciling", "consumer", 3, "rebalancing"}, []any{g.State, g.Type, g.Epoch, g.Status})
 	require.Len(t, g.Members, 2)
 	a, b := g.Members[0], g.Members[1]
-	assert.Equal(t, []int{2, 2, 3, 0}, []int{a.Epoch, a.Partitions, b.Epoch, b.Partitions})
-	assert.Equal(t, a.Target, a.Assignment)
+	assert.Equal(t, []int{2, 4, 3, 0}, []int{a.Epoch, a.Partitions, b.Epoch, b.Partitions})
+	assert.Len(t, a.Target["in"], 2)
 	assert.ElementsMatch(t, []int{0, 1, 2, 3}, slices.Concat(a.Target["in"], b.Target["in"]))
 	var owned []int
 	for _, p := range g.Partitions {

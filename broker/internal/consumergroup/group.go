@@ -175,7 +175,12 @@ type Description struct {
 func (g *Group) Describe() Description {
 	d := Description{State: g.State(), Assignor: g.assignor(), Epoch: g.epoch, TargetEpoch: g.targetEpoch}
 	for _, m := range g.order {
-		d.Members = append(d.Members, m.Member)
+		shown := m.Member
+		if len(m.revoking) > 0 { // it owns them until it confirms their revocation
+			shown.Assigned = slices.Concat(m.Assigned, m.revoking)
+			slices.SortFunc(shown.Assigned, comparePartitions)
+		}
+		d.Members = append(d.Members, shown)
 	}
 	return d
 }
