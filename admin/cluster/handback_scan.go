@@ -31,13 +31,13 @@ func (c *Cluster) readConsumerRecords(ctx context.Context, s *Snapshot, kraft bo
 		s.ConsumerProtocolGroups = nil
 		return
 	}
-	if len(s.ConsumerProtocolGroups) > 0 {
+	if len(s.ConsumerProtocolGroups) > 0 || len(s.Silent) > 0 { // the latter is reported as a skipped check of the groups
 		return
 	}
 	leaders := map[plan.Partition]int32{}
 	for _, t := range s.Topics {
 		for _, p := range t.Partitions {
-			// The check of the groups reports the other partitions as skipped.
+			// The check of the groups reports offline partitions.
 			if _, responds := s.Views[p.Leader]; t.Name == GroupOffsetsTopic && responds {
 				leaders[plan.Partition{Topic: t.Name, ID: p.ID}] = p.Leader
 			}

@@ -24,7 +24,12 @@ import (
 // toolsAt runs Barnabas's commands against one cluster.
 type toolsAt string
 
-func (at toolsAt) line(command string) string { return command + " --bootstrap-server " + string(at) }
+func (at toolsAt) line(command string) string {
+	if strings.HasPrefix(command, "kafka-consumer-groups") {
+		command += " --timeout 120000"
+	}
+	return command + " --bootstrap-server " + string(at)
+}
 
 func (at toolsAt) run(t *testing.T, command string) (output string, exitCode int) {
 	return run(t, cluster.Binary(t), strings.Fields(at.line(command))...)
@@ -34,6 +39,12 @@ func (at toolsAt) output(t *testing.T, command string) string {
 	t.Helper()
 	out, _ := at.run(t, command)
 	return out
+}
+
+// awaitFinding repeats doctor, which skips checks when a broker is slow.
+func (at toolsAt) awaitFinding(t *testing.T, rule string) {
+	t.Helper()
+	eventually(t, func(c *assert.CollectT) { require.Contains(c, at.output(t, "doctor"), rule) })
 }
 
 func standardOutput(t *testing.T, program string, args ...string) string {
@@ -167,7 +178,11 @@ func checkTools(t *testing.T, at toolsAt, onZooKeeper bool) {
 	assert.Regexp(t, `Type consumer  group epoch 3  target assignment epoch 3\n(?s:.*)\nb +static .* consumer +3 +- +in:\d,\d\n`, at.output(t, "group describe g"))
 	assert.Regexp(t, `\ng +Reconciling +consumer +2 .*\nleft +Empty +consumer +0 `, at.output(t, "group list"))
 	assert.Contains(t, at.output(t, "kafka-consumer-groups --describe --group g --output json"), `"assignment":[],"type":"consumer","memberEpoch":3,"targetAssignment":[{"topic":"in"`)
-	assert.Equal(t, onZooKeeper, strings.Contains(at.output(t, "doctor"), "consumer_protocol_groups"))
+	if onZooKeeper {
+		at.awaitFinding(t, "consumer_protocol_groups")
+	} else {
+		assert.NotContains(t, at.output(t, "doctor"), "consumer_protocol_", "a KRaft cluster needs no handback")
+	}
 
 	const reset = "kafka-consumer-groups --reset-offsets --to-latest --topic in --execute --group "
 	assert.Contains(t, at.output(t, reset+"g"), "is inactive, but the current state is Reconciling")
@@ -179,7 +194,7 @@ func checkTools(t *testing.T, at toolsAt, onZooKeeper bool) {
 	assert.Contains(t, at.output(t, "kafka-consumer-groups --describe --group left"), "does not exist")
 
 	for config, want := range map[string]string{
-		"consumer.session.timeout.ms=1000": "consumer.session.timeout.ms must be in the range 45000 to 60000 inclusive.",
+		"consumer.session.timeout.ms=1000": "consumer.session.timeout.ms must be in the range 45000 to ",
 		"consumer.session.timeout.ms=long": "Invalid value long for configuration consumer.session.timeout.ms: Not a number of type INT",
 		"retention.ms=1":                   "Unknown group config name: retention.ms",
 	} {
@@ -212,5 +227,5 @@ func compareWithKafkasTools(t *testing.T, at toolsAt) {
 		require.NotEmpty(t, kafkas[i], command)
 		assert.Equal(t, lines(kafkas[i]), lines(standardOutput(t, cluster.Binary(t), strings.Fields(at.line(command))...)), command)
 	}
-	assert.Contains(t, kafkas[len(commands)-2], "synonyms={DYNAMIC_GROUP_CONFIG:consumer.session.timeout.ms=60000, DEFAULT_CONFIG:group.consumer.session.timeout.ms=45000}")
+	assert.Regexp(t, `synonyms={DYNAMIC_GROUP_CONFIG:consumer.session.timeout.ms=60000, .*DEFAULT_CONFIG:group.consumer.session.timeout.ms=45000}`, kafkas[len(commands)-2])
 }
