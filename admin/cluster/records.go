@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"sort"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -29,30 +31,79 @@ func (namedFetch) MaxVersion() int16 { return 12 }
 
 // Read asks a partition's leader for records from an offset on; at most so many bytes, but at least one batch. It waits briefly where there is none.
 func (c *Cluster) Read(ctx context.Context, leader int32, p plan.Partition, from int64, maxBytes int32) (Piece, error) {
+	req := fetchRequest(p, from, maxBytes)
+	req.MaxWaitMillis, req.MinBytes = fetchWaitMs, 1
+	got, err := c.fetch(ctx, leader, req)
+	if err != nil {
+		return Piece{}, err
+	}
+	read, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: from, Topic: p.Topic, Partition: p.ID}, got, decompressor, nil)
+	return Piece{read.Records, next, got.HighWatermark}, read.Err
+}
+
+// Aborted tells, for the ascending offsets of transactional records, whether the transaction was
+// aborted. An offset is missing from the result if it is not below the last stable offset, or if
+// its record is gone. On an error, the result has the offsets before it.
+func (c *Cluster) Aborted(ctx context.Context, leader int32, p plan.Partition, offsets []int64) (map[int64]bool, error) {
+	const near, nearBytes = 1000, 1 << 20
+	aborted := map[int64]bool{}
+	for len(offsets) > 0 {
+		maxBytes := int32(1) // brokers return one whole batch
+		if len(offsets) > 1 && offsets[1]-offsets[0] < near {
+			maxBytes = nearBytes
+		}
+		req := fetchRequest(p, offsets[0], maxBytes)
+		req.IsolationLevel = 1 // only read_committed gets the list of aborted transactions
+		got, err := c.fetch(ctx, leader, req)
+		if err != nil {
+			return aborted, err
+		}
+		opts := kgo.ProcessFetchPartitionOpts{Offset: offsets[0], Topic: p.Topic, Partition: p.ID}
+		all, next := kgo.ProcessFetchPartition(opts, got, decompressor, nil)
+		opts.IsolationLevel = kgo.ReadCommitted()
+		committed, _ := kgo.ProcessFetchPartition(opts, got, decompressor, nil)
+		if err := cmp.Or(all.Err, committed.Err); err != nil || next <= offsets[0] {
+			return aborted, err
+		}
+		for ; len(offsets) > 0 && offsets[0] < next; offsets = offsets[1:] {
+			if hasOffset(all.Records, offsets[0]) {
+				aborted[offsets[0]] = !hasOffset(committed.Records, offsets[0])
+			}
+		}
+	}
+	return aborted, nil
+}
+
+func hasOffset(records []*kgo.Record, offset int64) bool {
+	i := sort.Search(len(records), func(i int) bool { return records[i].Offset >= offset })
+	return i < len(records) && records[i].Offset == offset
+}
+
+// fetchRequest is for one partition, and does not wait.
+func fetchRequest(p plan.Partition, from int64, maxBytes int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = -1, fetchWaitMs, 1, maxBytes
-	req.SessionEpoch = -1
+	req.ReplicaID, req.MaxBytes, req.SessionEpoch = -1, maxBytes, -1
 	t := kmsg.NewFetchRequestTopic()
 	t.Topic = p.Topic
 	asked := kmsg.NewFetchRequestTopicPartition()
 	asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes, asked.CurrentLeaderEpoch = p.ID, from, maxBytes, -1
 	t.Partitions = append(t.Partitions, asked)
 	req.Topics = append(req.Topics, t)
+	return req
+}
+
+func (c *Cluster) fetch(ctx context.Context, leader int32, req *kmsg.FetchRequest) (*kmsg.FetchResponseTopicPartition, error) {
 	answer, err := c.client.Broker(int(leader)).RetriableRequest(ctx, namedFetch{req})
 	if err != nil {
-		return Piece{}, err
+		return nil, err
 	}
 	resp := answer.(*kmsg.FetchResponse)
 	if err := Answered(resp.ErrorCode, nil); err != nil {
-		return Piece{}, err
+		return nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return Piece{}, kerr.UnknownTopicOrPartition
+		return nil, kerr.UnknownTopicOrPartition
 	}
 	got := &resp.Topics[0].Partitions[0]
-	if err := Answered(got.ErrorCode, nil); err != nil {
-		return Piece{}, err
-	}
-	read, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: from, Topic: p.Topic, Partition: p.ID}, got, decompressor, nil)
-	return Piece{read.Records, next, got.HighWatermark}, read.Err
+	return got, Answered(got.ErrorCode, nil)
 }

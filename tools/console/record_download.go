@@ -27,8 +27,9 @@ type downloadedRecord struct {
 	Marker    string             `json:"marker,omitempty"` // commit or abort
 
 	// Only with format=decoded, because `barnabas produce` refuses unknown fields.
-	KeyDecoded   any `json:"key_decoded,omitempty"`
-	ValueDecoded any `json:"value_decoded,omitempty"`
+	KeyDecoded   any  `json:"key_decoded,omitempty"`
+	ValueDecoded any  `json:"value_decoded,omitempty"`
+	Aborted      bool `json:"aborted,omitempty"`
 }
 
 type downloadedHeader struct {
@@ -66,6 +67,7 @@ func downloadMessages(c *Console, w http.ResponseWriter, q question, data any) b
 	for _, r := range d.Found.records {
 		row := downloadedRecordOf(r)
 		if format == "decoded" && row.Marker == "" {
+			row.Aborted = d.outcomes[r] == outcomeAborted
 			row.KeyDecoded, row.ValueDecoded = d.Decoder.decode(ctx, r.Key, d.Decoder.KeyAs).jsonValue(), d.Decoder.decode(ctx, r.Value, d.Decoder.ValueAs).jsonValue()
 		}
 		if rows.Encode(row) != nil {

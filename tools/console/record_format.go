@@ -158,6 +158,7 @@ type recordRow struct {
 	Time       time.Time
 	Kind       string // of what is not an ordinary record
 	Marker     bool
+	Aborted    bool
 	Key, Value shownBytes
 	Headers    []shownHeader
 	Producer   string
@@ -183,7 +184,7 @@ type shownBytes struct {
 // Size64 is for templates.
 func (s shownBytes) Size64() int64 { return int64(s.Size) }
 
-func (d *recordDecoder) row(ctx context.Context, r *kgo.Record) recordRow {
+func (d *recordDecoder) row(ctx context.Context, r *kgo.Record, o outcome) recordRow {
 	row := recordRow{Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC(), Marker: r.Attrs.IsControl(), Address: d.address(r.Topic, r.Partition, r.Offset)}
 	if r.ProducerID >= 0 {
 		row.Producer = fmt.Sprintf("producer %d, epoch %d", r.ProducerID, r.ProducerEpoch)
@@ -192,10 +193,12 @@ func (d *recordDecoder) row(ctx context.Context, r *kgo.Record) recordRow {
 	case row.Marker:
 		row.Kind = markerType(r.Key) + " marker"
 		return row
+	case r.Attrs.IsTransactional():
+		if row.Kind, row.Aborted = o.String(), o == outcomeAborted; r.Value == nil {
+			row.Kind = "tombstone, " + row.Kind
+		}
 	case r.Value == nil:
 		row.Kind = "tombstone"
-	case r.Attrs.IsTransactional():
-		row.Kind = "in a transaction"
 	}
 	row.Key, row.Value = d.decode(ctx, r.Key, d.KeyAs).short(r.Key), d.decode(ctx, r.Value, d.ValueAs).short(r.Value)
 	for i, h := range r.Headers {

@@ -52,7 +52,7 @@ func topicMessage(ctx context.Context, c *Console, q question) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d.record, d.Row = r, d.Decoder.row(ctx, r)
+	d.record, d.Row = r, d.Decoder.row(ctx, r, c.readOutcomes(ctx, t, []*kgo.Record{r})[r])
 	d.TimestampType = map[int8]string{0: "CreateTime", 1: "LogAppendTime", -1: "no timestamp"}[r.Attrs.TimestampType()]
 	d.Compression = map[uint8]string{0: "none", 1: "gzip", 2: "snappy", 3: "lz4", 4: "zstd"}[r.Attrs.CompressionType()]
 	if d.Row.Marker {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"barnabas/admin/cluster"
 )
 
@@ -28,6 +30,7 @@ type messagesData struct {
 	Covered    int64 // offsets
 	Undecoded  string
 	Rows       []recordRow
+	outcomes   map[*kgo.Record]outcome
 
 	// Addresses. Onward continues a paused search, or is the next page.
 	Onward, Tail, JSON, Decoded, CSV string
@@ -60,9 +63,12 @@ func topicMessages(ctx context.Context, c *Console, q question) (any, error) {
 		f.step(ctx, c.Cluster, d.Decoder)
 	}
 	d.Found, d.Covered, d.Undecoded = *f, f.covered(), f.filter.undecoded()
+	if !download || q.get("format") == "decoded" {
+		d.outcomes = c.readOutcomes(ctx, s.topic, f.records)
+	}
 	if !download {
 		for _, r := range f.records {
-			d.Rows = append(d.Rows, d.Decoder.row(ctx, r))
+			d.Rows = append(d.Rows, d.Decoder.row(ctx, r, d.outcomes[r]))
 		}
 	}
 	d.link(q, search)
@@ -102,7 +108,7 @@ func (d *messagesData) link(q question, search *savedSearch) {
 	this.values.Set("shown", "1") // download the rows of this page, without another step
 	d.JSON, d.CSV = this.address("format", "json"), this.address("format", "csv")
 	for _, row := range d.Rows {
-		if row.Key.Format != "" || row.Value.Format != "" {
+		if row.Key.Format != "" || row.Value.Format != "" || row.Aborted {
 			d.Decoded = this.address("format", "decoded")
 			break
 		}

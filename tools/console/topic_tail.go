@@ -141,8 +141,9 @@ func (c *Console) tailRound(ctx context.Context, t *tail, q question) (*tail, ta
 		}
 	}
 	var html strings.Builder
+	outcomes := c.readOutcomes(ctx, s.topic, f.records)
 	for _, r := range f.records {
-		if err := c.templates["topic_messages.html"].ExecuteTemplate(&html, "record-row", d.Decoder.row(ctx, r)); err != nil {
+		if err := c.templates["topic_messages.html"].ExecuteTemplate(&html, "record-row", d.Decoder.row(ctx, r, outcomes[r])); err != nil {
 			return t, event, err
 		}
 	}
