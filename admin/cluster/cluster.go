@@ -61,10 +61,10 @@ func (e *AnswerError) Unwrap() error { return e.Code }
 
 // Answered turns an error code and message of an answer into an error; nil for code 0.
 func Answered(code int16, message *string) error {
-	err := kerr.ErrorForCode(code)
-	if err == nil {
+	if code == 0 {
 		return nil
 	}
+	err := kerr.ErrorForCode(code)
 	var known *kerr.Error
 	if !errors.As(err, &known) {
 		return err

@@ -49,6 +49,11 @@ func (c *Cluster) Dirs(ctx context.Context, broker int32, partitions map[string]
 		if resp.Version >= 4 {
 			dir.Total, dir.Usable = d.TotalBytes, d.UsableBytes
 		}
+		replicas := 0
+		for _, t := range d.Topics {
+			replicas += len(t.Partitions)
+		}
+		dir.Replicas = slices.Grow(dir.Replicas, replicas)
 		for _, t := range d.Topics {
 			for _, p := range t.Partitions {
 				dir.Replicas = append(dir.Replicas, DirReplica{plan.Partition{Topic: t.Topic, ID: p.Partition}, p.Size, p.OffsetLag, p.IsFuture})

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -268,12 +267,17 @@ func (c *Cluster) GroupPartitions(ctx context.Context, name string, d kadm.Descr
 // GroupsPartitions does the same for many groups, and asks for the ends of all of them at once, after the last commit was read. Groups about which nothing can be told have an error.
 func (c *Cluster) GroupsPartitions(ctx context.Context, described kadm.DescribedGroups) (map[string][]GroupPartition, map[string]error, error) {
 	of, failures := map[string][]GroupPartition{}, map[string]error{}
+	fetched := c.bulkCommitted(ctx, described)
 	for _, d := range described.Sorted() {
 		if Gone(d) {
 			failures[d.Group] = &NotFoundError{"group", d.Group}
 			continue
 		}
-		committed, err := c.Committed(ctx, d.Group)
+		var err error
+		committed, have := fetched[d.Group]
+		if !have {
+			committed, err = c.Committed(ctx, d.Group)
+		}
 		if err = cmp.Or(d.Err, err); err != nil {
 			failures[d.Group] = err
 			continue
@@ -289,13 +293,19 @@ func (c *Cluster) GroupsPartitions(ctx context.Context, described kadm.Described
 // MeasureLag completes, in place, partitions that have their committed offset: it sets the log end
 // offset, and the progress since earlier calls with the same group names.
 func (c *Cluster) MeasureLag(ctx context.Context, groups map[string][]GroupPartition) error {
-	asked := plan.Assignment{}
+	total := 0
+	for _, list := range groups {
+		total += len(list)
+	}
+	seen, asked := make(map[plan.Partition]struct{}, total), make([]plan.Partition, 0, total)
 	for _, list := range groups {
 		for _, p := range list {
-			asked[p.Partition] = nil
+			if seen[p.Partition] = struct{}{}; len(seen) > len(asked) {
+				asked = append(asked, p.Partition)
+			}
 		}
 	}
-	ends, failed, err := c.currentOffsets(ctx, slices.Collect(maps.Keys(asked)), Latest)
+	ends, failed, err := c.currentOffsets(ctx, asked, Latest)
 	if err != nil {
 		return err
 	}

@@ -26,57 +26,51 @@ func UnknownLags(list []GroupPartition) (n int) {
 // currentOffsets is Offsets for reports: a partition that is offline, or whose leader does not
 // respond, is in failed and does not hold up or fail the rest.
 func (c *Cluster) currentOffsets(ctx context.Context, partitions []plan.Partition, at int64) (found map[plan.Partition]int64, failed map[plan.Partition]error, err error) {
-	offline, err := c.offline(ctx, topicsIn(assignmentOf(partitions)))
+	if len(partitions) == 0 {
+		return nil, nil, ctx.Err()
+	}
+	topics, err := c.partitionsByTopic(ctx, partitions)
 	if err != nil {
 		return nil, nil, err
 	}
-	var online []plan.Partition
+	byLeader := map[int32][]plan.Partition{}
+	var offline []plan.Partition
 	for _, p := range partitions {
-		if !offline[p] {
-			online = append(online, p)
+		switch list := topics[p.Topic]; {
+		case p.ID < 0 || int(p.ID) >= len(list) || list[p.ID].ID != p.ID:
+			byLeader[-1] = append(byLeader[-1], p)
+		case list[p.ID].Unavailable():
+			offline = append(offline, p)
+		default:
+			byLeader[list[p.ID].Leader] = append(byLeader[list[p.ID].Leader], p)
 		}
 	}
 	limited, cancel := context.WithTimeout(ctx, patience+settle)
 	defer cancel()
-	found, failed, _ = c.Offsets(limited, online, at) // its error is that of limited, and is in failed
-	for _, p := range partitions {
-		if offline[p] {
-			failed[p] = kerr.LeaderNotAvailable
-		}
+	found, failed = c.offsetsByLeader(limited, byLeader, at)
+	for _, p := range offline {
+		failed[p] = kerr.LeaderNotAvailable
 	}
 	return found, failed, ctx.Err()
 }
 
-func assignmentOf(partitions []plan.Partition) plan.Assignment {
-	set := plan.Assignment{}
-	for _, p := range partitions {
-		set[p] = nil
+// partitionsByTopic describes the topics of partitions. One with an error has no partitions.
+func (c *Cluster) partitionsByTopic(ctx context.Context, partitions []plan.Partition) (map[string][]Partition, error) {
+	topics := map[string][]Partition{}
+	var asked []kmsg.MetadataRequestTopic
+	for i, p := range partitions {
+		if _, seen := topics[p.Topic]; !seen {
+			topics[p.Topic], asked = nil, append(asked, kmsg.MetadataRequestTopic{Topic: &partitions[i].Topic})
+		}
 	}
-	return set
-}
-
-// offline is the set of the topics' partitions that have no leader.
-func (c *Cluster) offline(ctx context.Context, topics []string) (map[plan.Partition]bool, error) {
-	if len(topics) == 0 {
-		return nil, nil
-	}
-	asked := make([]kmsg.MetadataRequestTopic, len(topics))
-	for i := range topics {
-		asked[i].Topic = &topics[i]
-	}
-	resp, err := c.metadata(ctx, asked)
+	resp, _, err := c.bulkMetadata(ctx, asked)
 	if err != nil {
 		return nil, err
 	}
-	offline := map[plan.Partition]bool{}
 	for _, t := range topicsOf(resp) {
-		for _, p := range t.Partitions {
-			if p.Unavailable() {
-				offline[plan.Partition{Topic: t.Name, ID: p.ID}] = true
-			}
-		}
+		topics[t.Name] = t.Partitions
 	}
-	return offline, nil
+	return topics, nil
 }
 
 const offsetsTopic = "__consumer_offsets"
@@ -151,7 +145,7 @@ func (g GroupPartition) backlog() bool {
 // commits remembers committed offsets between readings.
 type commits struct {
 	mu   sync.Mutex
-	seen map[commitKey]commitSeen
+	seen map[commitKey]*commitSeen
 }
 
 type commitKey struct {
@@ -197,7 +191,7 @@ func (c *commits) observe(groups map[string][]GroupPartition, now time.Time, sta
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.seen == nil {
-		c.seen = map[commitKey]commitSeen{}
+		c.seen = map[commitKey]*commitSeen{}
 	}
 	for name, list := range groups {
 		for i, g := range list {
@@ -206,7 +200,12 @@ func (c *commits) observe(groups map[string][]GroupPartition, now time.Time, sta
 				delete(c.seen, key)
 				continue
 			}
-			was := c.seen[key]
+			seen := c.seen[key]
+			if seen == nil {
+				seen = &commitSeen{}
+				c.seen[key] = seen
+			}
+			was := *seen
 			is := commitSeen{offset: g.Current, backlog: g.backlog(), assigned: g.Member != nil, since: now, last: now}
 			switch recent := now.Sub(was.last) < 3*max(stallTime, DefaultStallTime); {
 			case !is.backlog:
@@ -226,7 +225,7 @@ func (c *commits) observe(groups map[string][]GroupPartition, now time.Time, sta
 			if window := now.Sub(is.older.at); window > 0 {
 				list[i].Window, list[i].CurrentBefore, list[i].EndBefore = window, is.older.current, is.older.end
 			}
-			c.seen[key] = is
+			*seen = is
 			list[i].Progress, list[i].Idle = is.progress, now.Sub(is.since)
 		}
 	}

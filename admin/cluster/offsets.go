@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -20,21 +21,7 @@ func (c *Cluster) Offsets(ctx context.Context, partitions []plan.Partition, at i
 	if len(partitions) == 0 {
 		return found, failed, nil
 	}
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = -1
-	byTopic := map[string]int{}
-	for _, p := range partitions {
-		if _, known := byTopic[p.Topic]; !known {
-			byTopic[p.Topic] = len(req.Topics)
-			t := kmsg.NewListOffsetsRequestTopic()
-			t.Topic = p.Topic
-			req.Topics = append(req.Topics, t)
-		}
-		r := kmsg.NewListOffsetsRequestTopicPartition()
-		r.Partition, r.Timestamp = p.ID, at
-		req.Topics[byTopic[p.Topic]].Partitions = append(req.Topics[byTopic[p.Topic]].Partitions, r)
-	}
-	for _, shard := range c.client.RequestSharded(ctx, req) {
+	for _, shard := range c.client.RequestSharded(ctx, listOffsetsRequest(partitions, at)) {
 		if shard.Err != nil { // such as of partitions without a leader
 			for _, t := range shard.Req.(*kmsg.ListOffsetsRequest).Topics {
 				for _, p := range t.Partitions {
@@ -43,16 +30,47 @@ func (c *Cluster) Offsets(ctx context.Context, partitions []plan.Partition, at i
 			}
 			continue
 		}
-		for _, t := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
-			for _, p := range t.Partitions {
-				key := plan.Partition{Topic: t.Topic, ID: p.Partition}
-				if err := Answered(p.ErrorCode, nil); err != nil {
-					failed[key] = err
-				} else if p.Offset >= 0 {
-					found[key] = p.Offset
-				}
+		addOffsets(shard.Resp.(*kmsg.ListOffsetsResponse), found, failed)
+	}
+	return found, failed, ctx.Err()
+}
+
+func listOffsetsRequest(partitions []plan.Partition, at int64) *kmsg.ListOffsetsRequest {
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.ReplicaID = -1
+	byTopic := map[string]int{}
+	for len(partitions) > 0 {
+		name, n := partitions[0].Topic, 1
+		for n < len(partitions) && partitions[n].Topic == name {
+			n++
+		}
+		if _, known := byTopic[name]; !known {
+			byTopic[name] = len(req.Topics)
+			t := kmsg.NewListOffsetsRequestTopic()
+			t.Topic = name
+			req.Topics = append(req.Topics, t)
+		}
+		t := &req.Topics[byTopic[name]]
+		t.Partitions = slices.Grow(t.Partitions, n)
+		for _, p := range partitions[:n] {
+			r := kmsg.NewListOffsetsRequestTopicPartition()
+			r.Partition, r.Timestamp = p.ID, at
+			t.Partitions = append(t.Partitions, r)
+		}
+		partitions = partitions[n:]
+	}
+	return req
+}
+
+func addOffsets(resp *kmsg.ListOffsetsResponse, found map[plan.Partition]int64, failed map[plan.Partition]error) {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			key := plan.Partition{Topic: t.Topic, ID: p.Partition}
+			if err := Answered(p.ErrorCode, nil); err != nil {
+				failed[key] = err
+			} else if p.Offset >= 0 {
+				found[key] = p.Offset
 			}
 		}
 	}
-	return found, failed, ctx.Err()
 }

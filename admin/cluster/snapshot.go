@@ -65,23 +65,19 @@ const (
 
 // Snapshot asks all brokers; thorough asks for groups and transactions too. A broker that does not answer is part of the picture, not an error.
 func (c *Cluster) Snapshot(ctx context.Context, now time.Time, thorough bool) (*Snapshot, error) {
-	first, err := c.metadata(ctx, nil)
-	if err != nil {
+	s := &Snapshot{Taken: now}
+	if err := c.readMetadata(ctx, s); err != nil {
 		return nil, err
 	}
-	s := &Snapshot{Taken: now, Controller: first.ControllerID, Brokers: brokersOf(first), Topics: topicsOf(first)}
-	s.Views, s.Silent = c.views(ctx, s.Brokers)
 	if len(s.Disagreements()) > 0 { // a change may be on its way
 		select {
 		case <-time.After(settle):
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-		if first, err = c.metadata(ctx, nil); err != nil {
+		if err := c.readMetadata(ctx, s); err != nil {
 			return nil, err
 		}
-		s.Controller, s.Brokers, s.Topics = first.ControllerID, brokersOf(first), topicsOf(first)
-		s.Views, s.Silent = c.views(ctx, s.Brokers)
 	}
 	s.Addresses = c.addresses.update(s.Brokers)
 	static := c.readStaticConfig(ctx, s)
@@ -122,12 +118,21 @@ func each[T any](ctx context.Context, brokers []int32, ask func(ctx context.Cont
 	return answers, failures
 }
 
-func (c *Cluster) views(ctx context.Context, brokers []Broker) (map[int32]View, map[int32]error) {
+// readMetadata sets the brokers and topics as any broker reports them, and the view of each broker.
+func (c *Cluster) readMetadata(ctx context.Context, s *Snapshot) error {
+	first, from, err := c.bulkMetadata(ctx, nil)
+	if err != nil {
+		return err
+	}
+	s.Controller, s.Brokers, s.Topics = first.ControllerID, brokersOf(first), topicsOf(first)
 	var ids []int32
-	for _, b := range brokers {
+	for _, b := range s.Brokers {
 		ids = append(ids, b.ID)
 	}
-	return each(ctx, ids, func(ctx context.Context, id int32) (View, error) {
+	s.Views, s.Silent = each(ctx, ids, func(ctx context.Context, id int32) (View, error) {
+		if id == from {
+			return viewOf(first), nil
+		}
 		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, retrying{c.client.Broker(int(id))})
 		if isTimeout(err) {
 			return View{}, fmt.Errorf("request timed out: %w", err)
@@ -135,17 +140,26 @@ func (c *Cluster) views(ctx context.Context, brokers []Broker) (map[int32]View, 
 		if err != nil {
 			return View{}, err
 		}
-		v := View{resp.ControllerID, brokersOf(resp), map[plan.Partition]Leadership{}}
-		for _, t := range resp.Topics {
-			if t.Topic == nil {
-				continue
-			}
-			for _, p := range t.Partitions {
-				v.Leaders[plan.Partition{Topic: *t.Topic, ID: p.Partition}] = Leadership{p.Leader, p.LeaderEpoch}
-			}
-		}
-		return v, nil
+		return viewOf(resp), nil
 	})
+	return nil
+}
+
+func viewOf(resp *kmsg.MetadataResponse) View {
+	partitions := 0
+	for _, t := range resp.Topics {
+		partitions += len(t.Partitions)
+	}
+	v := View{resp.ControllerID, brokersOf(resp), make(map[plan.Partition]Leadership, partitions)}
+	for _, t := range resp.Topics {
+		if t.Topic == nil {
+			continue
+		}
+		for _, p := range t.Partitions {
+			v.Leaders[plan.Partition{Topic: *t.Topic, ID: p.Partition}] = Leadership{p.Leader, p.LeaderEpoch}
+		}
+	}
+	return v
 }
 
 // Answering are the brokers that answered, by id.

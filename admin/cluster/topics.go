@@ -155,7 +155,7 @@ func topicsOf(resp *kmsg.MetadataResponse) []Topic {
 	for _, b := range resp.Brokers {
 		alive[b.NodeID] = true
 	}
-	var topics []Topic
+	topics := slices.Grow([]Topic(nil), len(resp.Topics))
 	for _, t := range resp.Topics {
 		if t.Topic == nil || t.ErrorCode != 0 {
 			continue
@@ -164,6 +164,7 @@ func topicsOf(resp *kmsg.MetadataResponse) []Topic {
 		if t.TopicID != ([16]byte{}) {
 			d.ID = base64.RawURLEncoding.EncodeToString(t.TopicID[:])
 		}
+		d.Partitions = slices.Grow(d.Partitions, len(t.Partitions))
 		for _, p := range t.Partitions {
 			d.Partitions = append(d.Partitions, Partition{ID: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, LeaderAlive: alive[p.Leader], Replicas: p.Replicas, ISR: p.ISR, Offline: p.OfflineReplicas})
 		}

@@ -19,7 +19,7 @@ type Fetcher interface {
 // value is ready for Begin. It is not safe for concurrent use.
 type Ages struct {
 	fetcher          Fetcher
-	leaders          map[plan.Partition]int32
+	topics           map[string][]cluster.Partition
 	fetches          int
 	cached, previous map[position]time.Time
 }
@@ -32,15 +32,20 @@ type position struct {
 // Begin starts a round of measurements that sends at most so many Fetch requests. Timestamps of
 // the round before are reused, so a group that does not move costs no request.
 func (a *Ages) Begin(f Fetcher, topics []cluster.Topic, fetches int) {
-	a.fetcher, a.fetches, a.leaders = f, fetches, map[plan.Partition]int32{}
+	a.fetcher, a.fetches, a.topics = f, fetches, make(map[string][]cluster.Partition, len(topics))
 	a.previous, a.cached = a.cached, map[position]time.Time{}
 	for _, t := range topics {
-		for _, p := range t.Partitions {
-			if !p.Unavailable() {
-				a.leaders[plan.Partition{Topic: t.Name, ID: p.ID}] = p.Leader
-			}
+		a.topics[t.Name] = t.Partitions
+	}
+}
+
+func (a *Ages) leader(of plan.Partition) (id int32, online bool) {
+	for _, p := range a.topics[of.Topic] {
+		if p.ID == of.ID {
+			return p.Leader, !p.Unavailable()
 		}
 	}
+	return -1, false
 }
 
 // Of returns the age by topic, and under "" the highest. A negative age is unknown.
@@ -115,7 +120,7 @@ func (a *Ages) timestamp(ctx context.Context, at position) (time.Time, bool) {
 			return written, true
 		}
 	}
-	leader, online := a.leaders[at.partition]
+	leader, online := a.leader(at.partition)
 	for offset := at.offset; online && a.fetches > 0; {
 		a.fetches--
 		piece, err := a.fetcher.Read(ctx, leader, at.partition, offset, 1) // brokers return one whole batch

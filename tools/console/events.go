@@ -125,6 +125,9 @@ func (d *difference) brokers() {
 }
 
 func (d *difference) topics() {
+	if slices.EqualFunc(d.before.Topics, d.after.Topics, func(a, b cluster.Topic) bool { return a.Name == b.Name }) {
+		return
+	}
 	names := func(s *cluster.Snapshot) map[string]bool {
 		all := map[string]bool{}
 		for _, t := range s.Topics {
@@ -150,22 +153,23 @@ func (d *difference) topics() {
 
 // partitions tells who left or joined in-sync sets, and whose leader is another.
 func (d *difference) partitions() {
-	before := map[plan.Partition]cluster.Partition{}
+	before := make(map[string][]cluster.Partition, len(d.before.Topics))
 	for _, t := range d.before.Topics {
-		for _, p := range t.Partitions {
-			before[plan.Partition{Topic: t.Name, ID: p.ID}] = p
-		}
+		before[t.Name] = t.Partitions
 	}
 	left, joined := map[int32][]string{}, map[int32][]string{}
 	led := map[int32][]string{}
 	var offline []string
 	for _, t := range d.after.Topics {
+		earlier := before[t.Name] // both lists are sorted by id
 		for _, p := range t.Partitions {
-			key := plan.Partition{Topic: t.Name, ID: p.ID}
-			was, there := before[key]
-			if !there {
+			for len(earlier) > 0 && earlier[0].ID < p.ID {
+				earlier = earlier[1:]
+			}
+			if len(earlier) == 0 || earlier[0].ID != p.ID {
 				continue
 			}
+			key, was := plan.Partition{Topic: t.Name, ID: p.ID}, earlier[0]
 			for _, id := range was.ISR {
 				if !slices.Contains(p.ISR, id) {
 					left[id] = append(left[id], key.String())

@@ -92,6 +92,7 @@ func (c *Console) startRecorder() {
 type recorder struct {
 	console  *Console
 	last     time.Time // of the previous sample
+	series   int       // in the previous sample
 	meter    rateMeter
 	ages     lag.Ages
 	statuses map[string]lag.Status // of the groups that were reported in an event
@@ -108,7 +109,7 @@ func (r *recorder) record(ctx context.Context, clock func() time.Time) {
 	ends := r.logEndOffsets(ctx, s)
 	now := clock()
 	maxAge := interval*3/2 + 2*patienceOfRecorder
-	sample := history.Sample{From: r.last.Unix(), To: now.Unix(), Series: map[history.Key]history.Values{}}
+	sample := history.Sample{From: r.last.Unix(), To: now.Unix(), Series: make(map[history.Key]history.Values, r.series)}
 	if since := now.Sub(r.last); since > maxAge || since < 0 {
 		sample.From, r.meter = now.Add(-interval).Unix(), rateMeter{}
 	}
@@ -119,6 +120,7 @@ func (r *recorder) record(ctx context.Context, clock func() time.Time) {
 			m.ages = r.readGroups(ctx, s, g, sample.Series)
 		}
 	}
+	r.series = len(sample.Series)
 	m.expires = time.Now().Add(maxAge)
 	c.keeper.measured(m)
 	if c.keeper.store == nil || ctx.Err() != nil || sample.From >= sample.To {
@@ -135,7 +137,17 @@ func (r *recorder) record(ctx context.Context, clock func() time.Time) {
 // patienceOfRecorder limits each optional step, so that one broker does not delay the sample.
 const patienceOfRecorder = 5 * time.Second
 
+// logEndReader is cheaper than Cluster.Offsets, since it takes the leaders from the snapshot.
+type logEndReader interface {
+	LogEndOffsets(ctx context.Context, s *cluster.Snapshot) map[plan.Partition]int64
+}
+
 func (r *recorder) logEndOffsets(ctx context.Context, s *cluster.Snapshot) map[plan.Partition]int64 {
+	ctx, cancel := context.WithTimeout(ctx, patienceOfRecorder)
+	defer cancel()
+	if direct, ok := r.console.Cluster.(logEndReader); ok {
+		return direct.LogEndOffsets(ctx, s)
+	}
 	var online []plan.Partition
 	for _, t := range s.Topics {
 		for _, p := range t.Partitions {
@@ -144,8 +156,6 @@ func (r *recorder) logEndOffsets(ctx context.Context, s *cluster.Snapshot) map[p
 			}
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, patienceOfRecorder)
-	defer cancel()
 	ends, _, _ := r.console.Cluster.Offsets(ctx, online, cluster.Latest) // a missing offset is unknown
 	return ends
 }

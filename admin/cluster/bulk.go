@@ -1,0 +1,164 @@
+package cluster
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/admin/plan"
+)
+
+// The requests in this file are about a whole cluster, and go straight to the broker that serves
+// them. kgo's routing sends a Metadata request with each ListOffsets and OffsetFetch request and
+// copies every response into its cache, which costs more than the request itself. What fails here
+// is repeated through kgo, which retries and determines the error.
+
+// bulkMetadata is metadata, with the id of the broker that responded. That is negative if unknown.
+func (c *Cluster) bulkMetadata(ctx context.Context, topics []kmsg.MetadataRequestTopic) (*kmsg.MetadataResponse, int32, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{} // updates the client's addresses, and finds a broker
+	probe := c.client.RequestSharded(ctx, req)[0]
+	if probe.Err != nil {
+		return nil, -1, probe.Err
+	}
+	if resp := probe.Resp.(*kmsg.MetadataResponse); resp.Version == 0 && topics == nil { // it has all topics
+		return resp, probe.Meta.NodeID, nil
+	}
+	req = kmsg.NewPtrMetadataRequest()
+	req.Topics = topics
+	if resp, err := req.RequestWith(ctx, c.client.Broker(int(probe.Meta.NodeID))); err == nil && resp.ErrorCode == 0 {
+		return resp, probe.Meta.NodeID, nil
+	}
+	resp, err := c.metadata(ctx, topics)
+	return resp, -1, err
+}
+
+// LogEndOffsets lists those of a snapshot's partitions whose leader responds. An offset that is
+// missing is unknown.
+func (c *Cluster) LogEndOffsets(ctx context.Context, s *Snapshot) map[plan.Partition]int64 {
+	byLeader := map[int32][]plan.Partition{}
+	for _, t := range s.Topics {
+		for _, p := range t.Partitions {
+			if !p.Unavailable() && s.Silent[p.Leader] == nil {
+				byLeader[p.Leader] = append(byLeader[p.Leader], plan.Partition{Topic: t.Name, ID: p.ID})
+			}
+		}
+	}
+	found, _ := c.offsetsByLeader(ctx, byLeader, Latest)
+	return found
+}
+
+// offsetsByLeader is Offsets for partitions whose leader is known; -1 is for the others.
+func (c *Cluster) offsetsByLeader(ctx context.Context, byLeader map[int32][]plan.Partition, at int64) (found map[plan.Partition]int64, failed map[plan.Partition]error) {
+	total := 0
+	for _, partitions := range byLeader {
+		total += len(partitions)
+	}
+	found, failed = make(map[plan.Partition]int64, total), map[plan.Partition]error{}
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for leader, partitions := range byLeader {
+		all.Go(func() {
+			// An unknown id fails without a request.
+			if resp, err := listOffsetsRequest(partitions, at).RequestWith(ctx, c.client.Broker(int(leader))); err == nil {
+				refused := map[plan.Partition]error{}
+				mu.Lock()
+				addOffsets(resp, found, refused)
+				mu.Unlock()
+				partitions = slices.Collect(maps.Keys(refused))
+			}
+			more, why, _ := c.Offsets(ctx, partitions, at) // its error is that of ctx, and is in why
+			mu.Lock()
+			defer mu.Unlock()
+			maps.Copy(found, more)
+			maps.Copy(failed, why)
+		})
+	}
+	all.Wait()
+	return found, failed
+}
+
+// namedOffsetFetch is an OffsetFetch below version 10, from which on topics have ids instead of names.
+type namedOffsetFetch struct{ *kmsg.OffsetFetchRequest }
+
+func (namedOffsetFetch) MaxVersion() int16 { return 9 }
+
+const groupsAtOnce = 100
+
+// bulkCommitted is Committed for many groups. A group that is missing from the result had an error.
+func (c *Cluster) bulkCommitted(ctx context.Context, described kadm.DescribedGroups) map[string]map[plan.Partition]int64 {
+	byCoordinator := map[int32][]string{}
+	for _, d := range described {
+		if d.Err == nil && !Gone(d) && d.Coordinator.Host != "" {
+			byCoordinator[d.Coordinator.NodeID] = append(byCoordinator[d.Coordinator.NodeID], d.Group)
+		}
+	}
+	committed := make(map[string]map[plan.Partition]int64, len(described))
+	for id, groups := range byCoordinator {
+		fetchCommitted(ctx, c.client.Broker(int(id)), groups, committed)
+	}
+	return committed
+}
+
+// fetchCommitted adds the offsets of one coordinator's groups to committed.
+func fetchCommitted(ctx context.Context, coordinator kmsg.Requestor, groups []string, committed map[string]map[plan.Partition]int64) {
+	for batch := groupsAtOnce; len(groups) > 0; groups = groups[batch:] {
+		batch = min(batch, len(groups))
+		req := kmsg.NewPtrOffsetFetchRequest()
+		req.Group = groups[0]
+		for _, name := range groups[:batch] {
+			g := kmsg.NewOffsetFetchRequestGroup()
+			g.Group = name
+			req.Groups = append(req.Groups, g)
+		}
+		untyped, err := coordinator.Request(ctx, namedOffsetFetch{req})
+		if err != nil || untyped.GetVersion() < 2 { // those cannot request all topics
+			return
+		}
+		resp := untyped.(*kmsg.OffsetFetchResponse)
+		if resp.Version < 8 { // one group per request
+			batch, resp.Groups = 1, []kmsg.OffsetFetchResponseGroup{singleGroup(req.Group, resp)}
+		}
+		for _, g := range resp.Groups {
+			if offsets, ok := committedIn(g); ok {
+				committed[g.Group] = offsets
+			}
+		}
+	}
+}
+
+// singleGroup converts a response below version 8.
+func singleGroup(name string, resp *kmsg.OffsetFetchResponse) kmsg.OffsetFetchResponseGroup {
+	g := kmsg.OffsetFetchResponseGroup{Group: name, ErrorCode: resp.ErrorCode}
+	for _, t := range resp.Topics {
+		topic := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition(p))
+		}
+		g.Topics = append(g.Topics, topic)
+	}
+	return g
+}
+
+func committedIn(g kmsg.OffsetFetchResponseGroup) (offsets map[plan.Partition]int64, ok bool) {
+	n := 0
+	for _, t := range g.Topics {
+		n += len(t.Partitions)
+	}
+	offsets = make(map[plan.Partition]int64, n)
+	for _, t := range g.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode != 0 {
+				return nil, false
+			}
+			if p.Offset >= 0 {
+				offsets[plan.Partition{Topic: t.Topic, ID: p.Partition}] = p.Offset
+			}
+		}
+	}
+	return offsets, g.ErrorCode == 0
+}

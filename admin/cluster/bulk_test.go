@@ -1,0 +1,63 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/admin/plan"
+)
+
+// coordinator gives each group the length of its name as an offset, except for two with errors.
+type coordinator struct {
+	version  int16
+	requests int
+}
+
+func (c *coordinator) Request(_ context.Context, sent kmsg.Request) (kmsg.Response, error) {
+	c.requests++
+	sent.SetVersion(min(c.version, sent.MaxVersion()))
+	req := kmsg.OffsetFetchRequest{Version: sent.GetVersion()}
+	if err := req.ReadFrom(sent.AppendTo(nil)); err != nil {
+		return nil, err
+	}
+	of := func(name string) (code int16, p kmsg.OffsetFetchResponseTopicPartition) {
+		p.Offset = int64(len(name))
+		switch name {
+		case "moved":
+			code = kerr.NotCoordinator.Code
+		case "denied":
+			p.ErrorCode = kerr.TopicAuthorizationFailed.Code
+		}
+		return code, p
+	}
+	resp := &kmsg.OffsetFetchResponse{Version: req.Version}
+	if req.Version < 8 {
+		code, p := of(req.Group)
+		resp.ErrorCode, resp.Topics = code, []kmsg.OffsetFetchResponseTopic{{Topic: "t", Partitions: []kmsg.OffsetFetchResponseTopicPartition{p}}}
+	}
+	for _, g := range req.Groups {
+		code, p := of(g.Group)
+		partitions := []kmsg.OffsetFetchResponseGroupTopicPartition{kmsg.OffsetFetchResponseGroupTopicPartition(p), {Partition: 1, Offset: -1}}
+		resp.Groups = append(resp.Groups, kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: code, Topics: []kmsg.OffsetFetchResponseGroupTopic{{Topic: "t", Partitions: partitions}}})
+	}
+	return resp, nil
+}
+
+func TestCommittedOffsetsAreFetchedInBatchesWhereTheVersionAllows(t *testing.T) {
+	groups, want := []string{"moved", "denied"}, map[string]map[plan.Partition]int64{}
+	for i := range 248 {
+		name := fmt.Sprint("g", i)
+		groups, want[name] = append(groups, name), map[plan.Partition]int64{{Topic: "t"}: int64(len(name))}
+	}
+	for version, requests := range map[int16]int{2: 250, 7: 250, 8: 3, 10: 3} {
+		c, got := &coordinator{version: version}, map[string]map[plan.Partition]int64{}
+		fetchCommitted(t.Context(), c, groups, got)
+		assert.Equal(t, want, got, "version %d", version)
+		assert.Equal(t, requests, c.requests, "version %d", version)
+	}
+}
