@@ -12,13 +12,11 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/zkstate/zktest"
 )
 
 func TestSwitchBetweenBarnabasAndApacheKafka(t *testing.T) {
-	lane.KafkaJars(t, "3.9.1")
+	kafka, _ := sharedKafka(t)
 	own := sharedCluster(t)
-	kafka := cluster.StartProgram(t, cluster.Kafka("3.9.1"), zktest.Embedded(t).Addr(), 1, nil, func(int) map[string]string { return nil })
 	_, ownAdmin := connect(t, own)
 	_, kafkaAdmin := connect(t, kafka)
 	_, err := ownAdmin.CreateTopic(t.Context(), 1, 3, nil, "in-both-clusters")

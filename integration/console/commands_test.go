@@ -142,7 +142,7 @@ func toolPath(t *testing.T) string {
 func TestEquivalentCommandsHaveThePreviewedEffect(t *testing.T) {
 	sasl := map[int]string{1: fmt.Sprint("127.0.0.1:", lane.Port(t))}
 	c := cluster.Prepare(t, zktest.Embedded(t).Addr(), 2, map[string]string{
-		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS", "auto.leader.rebalance.enable": "false",
+		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS", "auto.leader.rebalance.enable": "false", sessionTimeout: longSession,
 		"offsets.topic.num.partitions": "1", "offsets.topic.replication.factor": "1", "password.encoder.secret": "encoder", "sasl.enabled.mechanisms": "SCRAM-SHA-256",
 		"listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config": "org.apache.kafka.common.security.scram.ScramLoginModule required;",
 	}, func(int) map[string]string { return nil })
@@ -173,7 +173,7 @@ func TestEquivalentCommandsHaveThePreviewedEffect(t *testing.T) {
 			aclCommands(p, odd)
 			quotaCommands(p, odd)
 			userCommands(p, sasl[1], "<img src=x>'"+name)
-			brokerCommands(p)
+			brokerCommands(p, 2)
 			if way == 2 {
 				assert.Contains(t, p.request("/history", nil), "password of user")
 			}
@@ -325,7 +325,7 @@ func userCommands(p *previewer, listener, name string) {
 	})
 }
 
-func brokerCommands(p *previewer) {
+func brokerCommands(p *previewer, id int32) {
 	for name, warned := range map[string]bool{"log.retention.ms": false, "log.retension.ms": true} {
 		form := hiddenInputs(p.request("/do/create-topic", nil))
 		form.Set("setting", name)
@@ -336,12 +336,12 @@ func brokerCommands(p *previewer) {
 		broker, name, value, want string
 		source                    kmsg.ConfigSource
 	}{
-		{"2", "log.cleanup.policy", "delete,compact", "delete,compact", kmsg.ConfigSourceDynamicBrokerConfig},
+		{fmt.Sprint(id), "log.cleanup.policy", "delete,compact", "delete,compact", kmsg.ConfigSourceDynamicBrokerConfig},
 		{"all brokers", "log.retention.ms", "86400000", "86400000", kmsg.ConfigSourceDynamicDefaultBrokerConfig},
-		{"2", "listener.name.plaintext.ssl.key.password", testPassword, "hidden", kmsg.ConfigSourceDynamicBrokerConfig},
+		{fmt.Sprint(id), "listener.name.plaintext.ssl.key.password", testPassword, "hidden", kmsg.ConfigSourceDynamicBrokerConfig},
 	} {
 		value := func(ctx context.Context) (string, error) {
-			settings, err := p.admin.BrokerConfig(ctx, 2)
+			settings, err := p.admin.BrokerConfig(ctx, id)
 			return valueIn(settings, change.name, change.source), err
 		}
 		p.do("/do/broker-config", "broker", change.broker, "setting", change.name, "value", change.value)

@@ -25,6 +25,9 @@ import (
 const (
 	patience     = 2 * time.Minute
 	pollInterval = 100 * time.Millisecond
+
+	// No test waits for a session to expire, and on a loaded machine a short one does.
+	sessionTimeout, longSession = "zookeeper.session.timeout.ms", "40000"
 )
 
 // suite holds what the tests share. They do not run in parallel.
@@ -32,6 +35,9 @@ var suite struct {
 	cleanups []func()
 	cluster  *cluster.Cluster
 	browser  context.Context
+
+	kafka     *cluster.Cluster
+	kafkaSASL string
 }
 
 func TestMain(m *testing.M) {
@@ -61,7 +67,7 @@ func (t suiteT) TempDir() string {
 func sharedCluster(t *testing.T) *cluster.Cluster {
 	t.Helper()
 	if suite.cluster == nil {
-		settings := map[string]string{"offsets.topic.num.partitions": "3", "group.initial.rebalance.delay.ms": "0"}
+		settings := map[string]string{"offsets.topic.num.partitions": "3", "group.initial.rebalance.delay.ms": "0", sessionTimeout: longSession}
 		suite.cluster = cluster.StartEach(suiteT{t}, zktest.Embedded(suiteT{t}).Addr(), 3, settings, func(id int) map[string]string {
 			return map[string]string{"broker.rack": string(rune('a' + id - 1))}
 		})
@@ -75,7 +81,9 @@ func connect(t *testing.T, c *cluster.Cluster, opts ...kgo.Opt) (*kgo.Client, *k
 	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(c.Seeds()...), kgo.MetadataMinAge(50*time.Millisecond))...)
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
-	return client, kadm.NewClient(client)
+	admin := kadm.NewClient(client)
+	admin.SetTimeoutMillis(int32(patience.Milliseconds()))
+	return client, admin
 }
 
 // consoleProcess is a `barnabas console` with its own port and data directory.

@@ -28,9 +28,9 @@ import (
 func hourlyTopic(t *testing.T, c *cluster.Cluster, name string) time.Time {
 	t.Helper()
 	client, admin := connect(t, c)
-	_, err := admin.CreateTopic(t.Context(), 1, 3, nil, name)
+	_, err := admin.CreateTopic(t.Context(), 1, int16(len(c.Brokers)), nil, name)
 	require.NoError(t, err)
-	c.WaitWhole(t, name, 1, 3)
+	c.WaitWhole(t, name, 1, len(c.Brokers))
 	now := time.Now()
 	for age := 10; age > 0; age-- {
 		record := &kgo.Record{Topic: name, Timestamp: now.Add(-time.Duration(age) * time.Hour)}

@@ -73,12 +73,13 @@ func markup(kind string) string { return `=1+1'"><u data-injected>{{.}}` + kind 
 func TestMarkupAndFormulasStayText(t *testing.T) {
 	c := cluster.Start(t, zktest.Embedded(t).Addr(), 1, map[string]string{
 		"broker.rack": markup("rack"), "offsets.topic.num.partitions": "1", "group.initial.rebalance.delay.ms": "0",
-		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS",
+		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS", sessionTimeout: longSession,
 	})
 	ctx := t.Context()
 	producer, admin := connect(t, c)
 	_, err := admin.CreateTopic(ctx, 1, 1, nil, "marked")
 	require.NoError(t, err)
+	c.WaitWhole(t, "marked", 1, 1)
 	require.NoError(t, producer.ProduceSync(ctx, &kgo.Record{
 		Topic: "marked", Key: []byte(markup("key")), Value: []byte(markup("value")), Headers: []kgo.RecordHeader{{Key: markup("header"), Value: []byte(markup("text"))}},
 	}).FirstErr())

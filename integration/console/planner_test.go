@@ -217,8 +217,9 @@ func TestAPlanSurvivesAKilledConsole(t *testing.T) {
 }
 
 func TestAPlanRunsOnApacheKafka(t *testing.T) {
-	c := cluster.StartProgram(t, cluster.Kafka("3.9.1"), zktest.Embedded(t).Addr(), 1, nil, func(int) map[string]string { return nil })
-	second := cluster.Prepare(t, c.ZooKeeper, 2, nil, func(int) map[string]string { return nil }).Brokers[1] // Kafka stays the controller
+	settings := map[string]string{sessionTimeout: longSession}
+	c := cluster.StartProgram(t, cluster.Kafka("3.9.1"), zktest.Embedded(t).Addr(), 1, settings, func(int) map[string]string { return nil })
+	second := cluster.Prepare(t, c.ZooKeeper, 2, settings, func(int) map[string]string { return nil }).Brokers[1] // Kafka stays the controller
 	_, a := filledTopic(t, c, "on-kafka", 1)
 	second.Start(t)
 	second.WaitReady(t)
@@ -226,6 +227,7 @@ func TestAPlanRunsOnApacheKafka(t *testing.T) {
 	c.WaitTogether(t)
 	b := newTab(t)
 	planIn(b, startConsole(t, c).URL, "drain", "brokers", "1")
+	assert.Regexp(t, `(?i)Data to copy\s+36(\.\d+)? MB`, b.text(id("preview")))
 	b.fill(id("field-throttle"), slowRate)
 	b.follow(id("do"))
 	b.waitText("main table", "copying")
@@ -245,7 +247,7 @@ func TestAPlanRunsOnApacheKafka(t *testing.T) {
 }
 
 func TestEditAccessInTheBrowser(t *testing.T) {
-	c := cluster.Start(t, zktest.Embedded(t).Addr(), 1, map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS"})
+	c := cluster.Start(t, zktest.Embedded(t).Addr(), 1, map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS", sessionTimeout: longSession})
 	b, url := newTab(t), startConsole(t, c).URL
 	const name = "<img src=x>"
 	for _, form := range []struct {

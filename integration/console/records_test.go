@@ -18,12 +18,17 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 )
 
 func recordsTopic(t *testing.T, topic string, partitions int32) *kgo.Client {
 	t.Helper()
-	c := sharedCluster(t)
+	return recordsTopicOn(t, sharedCluster(t), topic, partitions)
+}
+
+func recordsTopicOn(t *testing.T, c *cluster.Cluster, topic string, partitions int32) *kgo.Client {
+	t.Helper()
 	client, admin := connect(t, c, kgo.DefaultProduceTopic(topic), kgo.UnknownTopicRetries(-1))
 	_, err := admin.CreateTopic(t.Context(), partitions, 1, nil, topic)
 	require.NoError(t, err)
@@ -64,9 +69,9 @@ func TestFindARecordByKey(t *testing.T) {
 	eventually(t, func(t *assert.CollectT) {
 		b.open(p.URL + "/topic/messages?name=parcels&most=5")
 		assert.Contains(t, b.text("main"), "commit marker")
+		assert.Contains(t, b.text(".records"), `{"city":"Oslo"}`) // a schema that loaded too slowly is retried
 	})
 	b.waitText(id("scanned"), "5 records")
-	b.waitText(".records", `{"city":"Oslo"}`)
 	b.screenshot("records")
 	run(b, chromedp.EmulateViewport(390, 900))
 	b.waitFor(`innerWidth === 390 && document.querySelector('[data-label="Value"]').offsetWidth > 300`)

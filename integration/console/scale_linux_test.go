@@ -40,7 +40,7 @@ func TestScale(t *testing.T) {
 	if topics <= 10 {
 		interval = time.Second
 	}
-	c := cluster.Start(t, zktest.Embedded(t).Addr(), 1, map[string]string{"offsets.topic.num.partitions": "3", "zookeeper.session.timeout.ms": "40000"})
+	c := cluster.Start(t, zktest.Embedded(t).Addr(), 1, map[string]string{"offsets.topic.num.partitions": "3", sessionTimeout: longSession})
 	fillCluster(t, c, topics)
 	p := startConsole(t, c, "--history-interval", interval.String())
 	p.kill()
@@ -86,7 +86,6 @@ func TestScale(t *testing.T) {
 // fillCluster gives every partition two records, and every group lag on its five topics.
 func fillCluster(t *testing.T, c *cluster.Cluster, topics int) {
 	client, admin := connect(t, c, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite())
-	admin.SetTimeoutMillis(int32(patience.Milliseconds()))
 	for first := 0; first < topics; first += 100 {
 		var names []string
 		var records []*kgo.Record
