@@ -115,11 +115,11 @@ func (p *cleanPass) each(s *segment, from int64, take func(e entry, whole []byte
 		}
 		// A batch that is written anew gets a new checksum: damage must not be made good by it.
 		if err := checkEntry(whole); err != nil {
-			return corruptAt(s.place.path(s.logName), pos, "%v", err)
+			return corruptAt(s.place.path(fileName(s.base, logSuffix)), pos, "%v", err)
 		}
 		more, err := take(e, whole)
 		if err != nil {
-			return fmt.Errorf("%s at byte %d: %w", s.place.path(s.logName), pos, err)
+			return fmt.Errorf("%s at byte %d: %w", s.place.path(fileName(s.base, logSuffix)), pos, err)
 		}
 		if !more {
 			return nil

@@ -98,7 +98,10 @@ func (l *Log) close() error {
 		return err
 	}
 	if l.unsettled.Load() && l.EndOffset() == 0 {
-		err := l.epochs.leave(l.env.fs, l.Dir())
+		var err error
+		if !l.active().unmade.Load() {
+			err = l.epochs.leave(l.env.fs, l.Dir())
+		}
 		l.retire() // it was never used: nothing of it needs to be there again
 		return l.parent.fail(err)
 	}

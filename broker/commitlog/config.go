@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"math"
+	"sync"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -44,6 +45,27 @@ type Config struct {
 	MinInsync        int32 // min.insync.replicas, passed through
 	LeaderThrottle   string
 	FollowerThrottle string
+}
+
+// sharedConfigs gives logs with equal configs one copy. Logs are created and loaded topic by topic,
+// so the last few configs are enough.
+type sharedConfigs struct {
+	mu     sync.Mutex
+	recent [16]*Config
+	next   int
+}
+
+func (s *sharedConfigs) share(c Config) *Config {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, known := range s.recent {
+		if known != nil && *known == c {
+			return known
+		}
+	}
+	shared := new(c)
+	s.recent[s.next], s.next = shared, (s.next+1)%len(s.recent)
+	return shared
 }
 
 // Format is the format in which a log keeps what is appended to it: the version of batches, or of messages before them.

@@ -7,25 +7,32 @@ import (
 	"os"
 )
 
-// newLog makes a log whose files are not looked at yet.
+// newLog makes an empty log whose files are not looked at yet.
 func newLog(env *environment, parent *logDir, tp TopicPartition, dir string, c Config) *Log {
 	l := &Log{tp: tp, env: env, parent: parent}
 	l.place.fs, l.place.files = env.fs, env.files
 	l.place.dir.Store(&dir)
-	l.config.Store(&c)
-	list := []*segment{newSegment(&l.place, 0, 0, env.nowMs())}
-	l.segments.Store(&list)
-	l.end.Store(&Position{})
-	l.high.Store(&Position{})
+	l.config.Store(env.configs.share(c))
+	s := emptySegment(&l.place, 0, env.nowMs())
+	s.jitter = jitter(tp, 0, &c)
+	l.segments.Store(&[]*segment{s})
+	l.end.Store(&zeroPosition)
+	l.high.Store(&zeroPosition)
 	l.lastFlush.Store(env.nowMs())
 	l.cleaned.Store(noOffset)
 	return l
 }
 
+// zeroPosition is the end of all logs that were never written to.
+var zeroPosition Position
+
 // create makes the files of a new log that begins at offset 0; its folder is there. Nothing is synced before the first
 // append (settled): a broker that becomes replica of thousands of new partitions would wait for tens of thousands of fsyncs,
 // and what a power cut takes away of an empty log is made again.
-func (l *Log) create(id TopicID) error {
+//
+// The segment's files wait for that append too, unless the folder was there before and may hold
+// files of those names. Like Kafka, load takes a folder without segments for an empty log.
+func (l *Log) create(id TopicID, oldFolder bool) error {
 	if !id.IsZero() {
 		f, err := l.env.fs.OpenFile(l.place.path(partitionMetadataFile), openCreate|os.O_TRUNC, 0o644)
 		if err != nil {
@@ -36,14 +43,11 @@ func (l *Log) create(id TopicID) error {
 		}
 		l.topicID.Store(&id)
 	}
-	s, err := createSegment(&l.place, 0, l.env.nowMs())
-	if err != nil {
+	if !oldFolder {
+		l.active().unmade.Store(true)
+	} else if err := l.active().makeFiles(); err != nil {
 		return err
 	}
-	c := l.Config()
-	s.jitter = jitter(l.tp, 0, c)
-	list := []*segment{s}
-	l.segments.Store(&list)
 	l.unsettled.Store(true)
 	l.newNames.Store(true)
 	return nil
@@ -64,6 +68,14 @@ func (l *Log) settled() error {
 func (l *Log) settleLocked() error {
 	if !l.unsettled.Load() {
 		return nil
+	}
+	if s := l.list()[0]; s.unmade.Load() {
+		if err := l.Err(); err != nil {
+			return err // a closed log's folder may have another owner
+		}
+		if err := s.makeFiles(); err != nil {
+			return l.parent.fail(err)
+		}
 	}
 	if !l.TopicID().IsZero() {
 		f, err := l.env.fs.OpenFile(l.place.path(partitionMetadataFile), os.O_RDWR, 0)

@@ -27,23 +27,24 @@ func (p *place) path(name string) string { return filepath.Join(*p.dir.Load(), n
 type handle struct {
 	mu     sync.Mutex
 	f      vfs.File
-	refs   int
 	used   int64 // the tick of openFiles in which it was last acquired
-	doomed bool  // close when nobody uses it any more
-	pinned bool  // holds bytes that were not synced: closing would let an error of the disk go unnoticed
+	refs   int32
+	doomed bool // close when nobody uses it any more
+	pinned bool // holds bytes that were not synced: closing would let an error of the disk go unnoticed
 }
 
 // acquire opens name if need be; every call is paired with one of release.
 func (h *handle) acquire(p *place, name string) (vfs.File, error) {
-	return h.get(p, name, os.O_RDWR)
+	return h.get(p, func() string { return name }, os.O_RDWR)
 }
 
 // create acquires name and makes it when it does not exist.
 func (h *handle) create(p *place, name string) (vfs.File, error) {
-	return h.get(p, name, openCreate)
+	return h.get(p, func() string { return name }, openCreate)
 }
 
-func (h *handle) get(p *place, name string, flag int) (vfs.File, error) {
+// get asks for the name only if the file is not open.
+func (h *handle) get(p *place, name func() string, flag int) (vfs.File, error) {
 	f, opened, err := h.use(p, name, flag)
 	if opened {
 		p.files.add(h)
@@ -51,15 +52,15 @@ func (h *handle) get(p *place, name string, flag int) (vfs.File, error) {
 	return f, err
 }
 
-func (h *handle) use(p *place, name string, flag int) (f vfs.File, opened bool, err error) {
+func (h *handle) use(p *place, name func() string, flag int) (f vfs.File, opened bool, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.f == nil && h.doomed {
 		// Another segment may have got the name meanwhile.
-		return nil, false, &fs.PathError{Op: "open", Path: p.path(name), Err: fs.ErrNotExist}
+		return nil, false, &fs.PathError{Op: "open", Path: p.path(name()), Err: fs.ErrNotExist}
 	}
 	if h.f == nil {
-		f, err := p.fs.OpenFile(p.path(name), flag, 0o644)
+		f, err := p.fs.OpenFile(p.path(name()), flag, 0o644)
 		if err != nil {
 			return nil, false, err
 		}

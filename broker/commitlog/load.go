@@ -26,6 +26,9 @@ func (l *Log) load(c checkpoints) error {
 	if err != nil {
 		return err
 	}
+	if len(plan.segments)+len(plan.snapshots) == 0 && max(c.recoveryPoint, c.start, c.highWatermark, c.cleaned) <= 0 {
+		return l.loadUnused(c)
+	}
 	if err := l.openSegments(plan); err != nil {
 		return err
 	}
@@ -56,6 +59,14 @@ func (l *Log) load(c checkpoints) error {
 		return err
 	}
 	return l.alignToEnd(c, metProducers)
+}
+
+// loadUnused opens a log that was never written to. Its leader epochs would describe nothing.
+func (l *Log) loadUnused(c checkpoints) error {
+	l.active().unmade.Store(true)
+	l.unsettled.Store(true)
+	l.recovered.Ran = !c.clean
+	return l.loadTopicID()
 }
 
 // loadTopicID reads partition.metadata. A broken one beside an empty log comes from a crash right after its creation.

@@ -122,7 +122,7 @@ func (l *Log) openSegments(plan filePlan) error {
 		s.indexSynced.Store(true) // of those that recovery looks at it is taken back
 		s.jitter = jitter(l.tp, base, c)
 		if !plan.indexed[base].aborted {
-			s.aborted.Store(new([]abortedTx))
+			s.aborted.Store(&noAborted)
 		}
 		list = append(list, s)
 	}

@@ -89,6 +89,7 @@ type environment struct {
 	enlist       func(l *Log) error                             // see to it that some recovery point of the log is on disk
 	lowered      func(l *Log) error                             // points fell: bring them to disk before anything is appended
 
+	configs  sharedConfigs
 	activity activity
 }
 
@@ -178,7 +179,9 @@ func (l *Log) Config() *Config { return l.config.Load() }
 func (l *Log) Limits() record.Limits { return l.env.stored }
 
 // SetConfig puts new settings in force.
-func (l *Log) SetConfig(c Config) { l.config.Store(&c) }
+func (l *Log) SetConfig(c Config) { l.setConfig(l.env.configs.share(c)) }
+
+func (l *Log) setConfig(c *Config) { l.config.Store(c) }
 
 // Err returns why the log cannot be used: KAFKA_STORAGE_ERROR after its directory failed or when recovery found
 // corruption; nil while it works.

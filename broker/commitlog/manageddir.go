@@ -148,6 +148,16 @@ func (m *Manager) Dirs() []DirInfo {
 	return infos
 }
 
+// OfflineDir returns a log directory that is offline, or "". Unlike Dirs it visits no log.
+func (m *Manager) OfflineDir() string {
+	for _, d := range m.dirs {
+		if d.err() != nil {
+			return d.path
+		}
+	}
+	return ""
+}
+
 func (m *Manager) lockOf(d *managedDir) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -1,7 +1,9 @@
 package commitlog
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -181,6 +183,8 @@ func (m *Manager) GetOrCreate(tp TopicPartition, id TopicID, isFuture bool) (*Lo
 		}
 		l := newLog(m.env, d, tp, filepath.Join(d.path, name), c)
 		l.future.Store(isFuture)
+		_, err = m.cfg.FS.Stat(l.Dir())
+		oldFolder := !errors.Is(err, fs.ErrNotExist)
 		err = m.cfg.FS.MkdirAll(l.Dir(), 0o755)
 		if err != nil && !isFuture {
 			_ = d.fail(err)
@@ -188,7 +192,7 @@ func (m *Manager) GetOrCreate(tp TopicPartition, id TopicID, isFuture bool) (*Lo
 			continue
 		}
 		if err == nil {
-			err = m.create(l, id)
+			err = m.create(l, id, oldFolder)
 		}
 		if err != nil {
 			m.leavePlace(d)
@@ -224,13 +228,13 @@ func (m *Manager) making(tp TopicPartition) (over func()) {
 }
 
 // create makes the files of a log that was planned.
-func (m *Manager) create(l *Log, id TopicID) error {
+func (m *Manager) create(l *Log, id TopicID, oldFolder bool) error {
 	// The checkpoints may still speak of an earlier log of that name. After a crash it would be believed of this one,
 	// which would lose its beginning (H36).
 	if err := m.pointsLowered(l); err != nil {
 		return err
 	}
-	return l.create(id)
+	return l.create(id, oldFolder)
 }
 
 // use puts a new log into the maps. Its place has been taken.
@@ -324,10 +328,14 @@ func (m *Manager) UpdateTopicConfigs(byTopic map[string]Config) {
 			m.mu.making[tp] = &c
 		}
 	}
+	shared := make(map[string]*Config, len(byTopic))
+	for topic, c := range byTopic {
+		shared[topic] = m.env.configs.share(c)
+	}
 	for _, logs := range []map[TopicPartition]*Log{m.mu.current, m.mu.future} {
 		for tp, l := range logs {
-			if c, ok := byTopic[tp.Topic]; ok {
-				l.SetConfig(c)
+			if c := shared[tp.Topic]; c != nil {
+				l.setConfig(c)
 			}
 		}
 	}

@@ -21,10 +21,9 @@ import (
 //   - mu guards the indexes against two writers (the appender, and a reader who finds an index that lies) and what is
 //     learned from the files when it is first needed. It is held across reads of the disk, never across an fsync.
 type segment struct {
-	place   *place
-	base    int64
-	logName string // of the file of batches
-	size    atomic.Int64
+	place *place
+	base  int64
+	size  atomic.Int64
 
 	file    handle // the .log
 	offsets index
@@ -35,6 +34,7 @@ type segment struct {
 
 	unsyncedAborted atomic.Bool // .txnindex was written and not synced
 	indexSynced     atomic.Bool // both indexes on disk are complete and synced
+	unmade          atomic.Bool // the first segment of a log that was never written to; its files may not exist
 
 	created  int64 // ms; when this segment was made or loaded
 	modified int64 // ms; last change of the file, for retention of records without timestamps
@@ -61,7 +61,7 @@ const noRollTime = math.MinInt64
 const rebuildAbove = 64 << 10
 
 func newSegment(p *place, base, size, nowMs int64) *segment {
-	s := &segment{place: p, base: base, logName: fileName(base, logSuffix), created: nowMs, modified: nowMs, rollTime: noRollTime}
+	s := &segment{place: p, base: base, created: nowMs, modified: nowMs, rollTime: noRollTime}
 	s.size.Store(size)
 	s.offsets.suffix, s.offsets.width = indexSuffix, offsetEntryBytes
 	s.times.suffix, s.times.width = timeSuffix, timeEntryBytes
@@ -70,30 +70,52 @@ func newSegment(p *place, base, size, nowMs int64) *segment {
 
 // createSegment makes the files of a new, empty segment; leftovers of the same name are emptied.
 func createSegment(p *place, base, nowMs int64) (*segment, error) {
+	s := emptySegment(p, base, nowMs)
+	return s, s.makeFiles()
+}
+
+func (s *segment) makeFiles() error {
 	for _, suffix := range []string{logSuffix, indexSuffix, timeSuffix} {
-		f, err := p.fs.OpenFile(p.path(fileName(base, suffix)), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+		f, err := s.place.fs.OpenFile(s.place.path(fileName(s.base, suffix)), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if err := f.Close(); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	if err := p.fs.Remove(p.path(fileName(base, txnSuffix))); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
+	if err := s.place.fs.Remove(s.place.path(fileName(s.base, txnSuffix))); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
+	s.unmade.Store(false)
+	return nil
+}
+
+// These are replaced and never changed, so all empty segments share them.
+var (
+	noEntries indexView
+	noAborted []abortedTx
+)
+
+func emptySegment(p *place, base, nowMs int64) *segment {
 	s := newSegment(p, base, 0, nowMs)
-	s.offsets.view.Store(&indexView{})
-	s.times.view.Store(&indexView{})
+	s.offsets.view.Store(&noEntries)
+	s.times.view.Store(&noEntries)
 	s.mu.timesChecked = true
 	s.mu.lastOffset, s.mu.lastTime = base-1, record.NoTimestamp
 	s.newest.Store(&timeOffset{record.NoTimestamp, base})
-	s.aborted.Store(new([]abortedTx))
-	return s, nil
+	s.aborted.Store(&noAborted)
+	return s
 }
 
 // open acquires the file of batches.
-func (s *segment) open() (vfs.File, error) { return s.file.acquire(s.place, s.logName) }
+func (s *segment) open() (vfs.File, error) {
+	flag := os.O_RDWR
+	if s.unmade.Load() {
+		flag = openCreate
+	}
+	return s.file.get(s.place, func() string { return fileName(s.base, logSuffix) }, flag)
+}
 
 // append writes whole batches at the end of the file and indexes them. It does not move size: the log does, together
 // with its end offset. Nothing changed when it returns an error.

@@ -237,6 +237,9 @@ func (l *Log) scanMax(list []*segment, end Position, start int64) (timeHit, erro
 }
 
 func (l *Log) scanSegmentMax(s *segment, end Position, start int64, best *timeHit) error {
+	if l.limitOf(s, end) == 0 {
+		return nil
+	}
 	f, err := s.open()
 	if err != nil {
 		return err

@@ -117,10 +117,8 @@ func (p *Partition) beginMove(dir string) (begun bool, err error) {
 	if err != nil || log.IsIn(dir) || p.role.future != nil {
 		return false, err
 	}
-	for _, d := range p.m.logs.Dirs() {
-		if d.Err != nil {
-			return false, fmt.Errorf("log directory %s is offline and may hold an earlier future log: %w", d.Path, kerr.KafkaStorageError)
-		}
+	if offline := p.m.logs.OfflineDir(); offline != "" {
+		return false, fmt.Errorf("log directory %s is offline and may hold an earlier future log: %w", offline, kerr.KafkaStorageError)
 	}
 	p.role.flushed = 0
 	if p.role.future, err = p.m.logs.GetOrCreate(p.tp, log.TopicID(), true); err != nil {

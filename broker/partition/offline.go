@@ -111,7 +111,7 @@ func (m *Manager) tellGone(gone []*Partition) {
 // bringBack lets the replicas of a directory that came back be made anew. Also those that have no log at all, once there
 // is no directory left that may hold one.
 func (m *Manager) bringBack(dir string) {
-	all := !slices.ContainsFunc(m.logs.Dirs(), func(d commitlog.DirInfo) bool { return d.Err != nil })
+	all := m.logs.OfflineDir() == ""
 	back := 0
 	m.mu.Lock()
 	for tp, o := range m.mu.offline {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -225,18 +226,15 @@ func (p *Partition) controllerEpoch() int32 {
 // together runs do for each transition, some at a time, and notes the outcomes.
 func (m *Manager) together(ts []transition, do func(*transition) error) {
 	var wg sync.WaitGroup
-	slots := make(chan struct{}, m.transitions)
-	for i := range ts {
-		t := &ts[i]
-		slots <- struct{}{}
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
-			defer func() { <-slots }()
-			if err := do(t); err != nil {
-				t.out.Err = err
+	var taken atomic.Int64
+	for range min(m.transitions, len(ts)) {
+		wg.Go(func() {
+			for i := taken.Add(1); i <= int64(len(ts)); i = taken.Add(1) {
+				if err := do(&ts[i-1]); err != nil {
+					ts[i-1].out.Err = err
+				}
 			}
-		}()
+		})
 	}
 	wg.Wait()
 	for i := range ts {
@@ -390,10 +388,8 @@ func (p *Partition) makeLogLocked(o *LeaderAndISRPartition) error {
 	m := p.m
 	if p.role.log == nil {
 		if m.logs.Get(p.tp) == nil && !o.IsNew {
-			for _, d := range m.logs.Dirs() {
-				if d.Err != nil {
-					return fmt.Errorf("log directory %s is offline and may hold the log: %w", d.Path, kerr.KafkaStorageError)
-				}
+			if dir := m.logs.OfflineDir(); dir != "" {
+				return fmt.Errorf("log directory %s is offline and may hold the log: %w", dir, kerr.KafkaStorageError)
 			}
 		}
 		log, err := m.logs.GetOrCreate(p.tp, o.TopicID, false)

@@ -16,9 +16,12 @@ func (osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	if flag&^openFlags != 0 {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: ErrFlag}
 	}
-	f, err := os.OpenFile(name, flag, perm)
+	f, err := openPlain(name, flag, perm)
 	if err != nil {
 		return nil, err
+	}
+	if flag&os.O_TRUNC != 0 && flag&(os.O_WRONLY|os.O_RDWR) != 0 {
+		return &osFile{f: f}, nil // empty, and a directory cannot be opened for writing
 	}
 	st, err := f.Stat()
 	if err != nil {
@@ -35,10 +38,16 @@ func (osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 func (osFS) Rename(from, to string) error                      { return os.Rename(from, to) }
 func (osFS) Remove(name string) error                          { return os.Remove(name) }
 func (osFS) RemoveAll(name string) error                       { return os.RemoveAll(name) }
-func (osFS) MkdirAll(name string, perm fs.FileMode) error      { return os.MkdirAll(name, perm) }
 func (osFS) Stat(name string) (fs.FileInfo, error)             { return os.Stat(name) }
 func (osFS) SetModified(name string, at time.Time) error       { return os.Chtimes(name, at, at) }
 func (osFS) Space(dir string) (total, usable int64, err error) { return diskSpace(dir) }
+
+func (osFS) MkdirAll(name string, perm fs.FileMode) error {
+	if os.Mkdir(name, perm) == nil { // one system call instead of three
+		return nil
+	}
+	return os.MkdirAll(name, perm)
+}
 
 func (osFS) ReadDir(name string) ([]fs.DirEntry, error) {
 	entries, err := os.ReadDir(name)
@@ -54,7 +63,7 @@ func (osFS) ReadDir(name string) ([]fs.DirEntry, error) {
 }
 
 func (osFS) SyncDir(dir string) error {
-	d, err := os.Open(dir)
+	d, err := openPlain(dir, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}

@@ -1,8 +1,10 @@
 package dynconfig
 
 import (
+	"maps"
 	"strconv"
 	"strings"
+	"sync"
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/record"
@@ -70,6 +72,23 @@ func logConfig(broker *config.Values, topic map[string]string) commitlog.Config 
 	}
 	c.TimestampBefore, c.TimestampAfter = limit("message.timestamp.before.max.ms"), limit("message.timestamp.after.max.ms")
 	return c
+}
+
+// logConfigCache keeps the last result of logConfig, which all partitions of a topic ask for.
+type logConfigCache struct {
+	mu     sync.Mutex
+	broker *config.Values
+	topic  map[string]string
+	config commitlog.Config
+}
+
+func (c *logConfigCache) of(broker *config.Values, topic map[string]string) commitlog.Config {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.broker != broker || !maps.Equal(c.topic, topic) {
+		c.broker, c.topic, c.config = broker, maps.Clone(topic), logConfig(broker, topic)
+	}
+	return c.config
 }
 
 // checkCleanup finds an invalid value among a topic's retention and compaction overrides. The

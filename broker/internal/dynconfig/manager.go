@@ -33,6 +33,7 @@ type Manager struct {
 	notifications *notify.Reader  // used only by Follow
 	passwords     *secret.Encoder // nil without password.encoder.secret
 	invalid       invalidConfigs
+	lastLogConfig logConfigCache
 
 	loaded struct { // when Load last began; written at startup, then only by Follow
 		at      time.Time

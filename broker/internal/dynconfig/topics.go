@@ -75,7 +75,7 @@ func (m *Manager) LogConfig(topic string) commitlog.Config {
 	current, values, reads := m.mu.current[topic], m.mu.values, m.mu.reads
 	m.mu.Unlock()
 	if current {
-		return logConfig(values, overrides)
+		return m.lastLogConfig.of(values, overrides)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()
@@ -96,7 +96,7 @@ func (m *Manager) LogConfig(topic string) commitlog.Config {
 	if overtaken {
 		m.markStale(topic)
 	}
-	return logConfig(values, c)
+	return m.lastLogConfig.of(values, c)
 }
 
 // markStale makes Follow read a topic's overrides again, as if a notification had named it.

@@ -1,0 +1,82 @@
+package commitlog
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"barnabas/broker/vfs"
+)
+
+func filesOf(t *testing.T, l *Log) []string {
+	t.Helper()
+	names, err := l.fileNames()
+	require.NoError(t, err)
+	return names
+}
+
+func TestALogHasNoSegmentFilesBeforeItsFirstAppend(t *testing.T) {
+	dir, clk, id := t.TempDir(), newClock(), TopicID{1}
+	m := openManager(t, vfs.OS, smallConfig(), clk, dir)
+	l, err := m.GetOrCreate(tp0, id, false)
+	require.NoError(t, err)
+	for _, clean := range []bool{true, false} {
+		require.NoError(t, l.AssignEpochStart(3, 0))
+		require.NoError(t, l.TruncateTo(0))
+		r, err := l.Read(0, ReadOptions{MaxBytes: 100})
+		require.NoError(t, err)
+		require.Zero(t, r.Bytes)
+		m.applyRetention(clk.now().AddDate(1, 0, 0))
+		require.NoError(t, m.Close())
+		require.Equal(t, []string{partitionMetadataFile}, filesOf(t, l))
+		problems, err := Verify(vfs.OS, l.Dir())
+		require.NoError(t, err)
+		require.Empty(t, problems)
+
+		if !clean {
+			require.NoError(t, os.Remove(dir+"/.kafka_cleanshutdown"))
+		}
+		m = openManager(t, vfs.OS, smallConfig(), clk, dir)
+		l = m.Get(tp0)
+		require.Equal(t, id, l.TopicID())
+		require.Equal(t, Recovery{Ran: !clean}, l.Recovery(), "a leader must learn that it crashed")
+	}
+	produce(t, l, batchSpec{count: 2, ts: 1})
+	require.Equal(t, []string{fileName(0, indexSuffix), fileName(0, logSuffix), fileName(0, timeSuffix), partitionMetadataFile}, filesOf(t, l))
+	require.Len(t, readAll(t, l, 0, 2), 2)
+}
+
+func TestALogThatLostAllItsSegmentsIsNotTakenForUnused(t *testing.T) {
+	dir, clk := t.TempDir(), newClock()
+	m := openManager(t, vfs.OS, smallConfig(), clk, dir)
+	l := m.log()
+	produce(t, l, batchSpec{count: 2, ts: 1})
+	l.SetHighWatermark(2)
+	require.NoError(t, m.Close())
+	for _, name := range filesOf(t, l) {
+		require.NoError(t, os.Remove(l.place.path(name)))
+	}
+	require.True(t, openManager(t, vfs.OS, smallConfig(), clk, dir).Get(tp0).LacksCommitted())
+}
+
+func TestANewLogDoesNotAdoptASegmentThatWasInItsFolder(t *testing.T) {
+	dir, clk := t.TempDir(), newClock()
+	m := openManager(t, vfs.OS, smallConfig(), clk, dir)
+	require.NoError(t, os.Mkdir(dir+"/topic-0", 0o755))
+	require.NoError(t, os.WriteFile(dir+"/topic-0/"+fileName(0, logSuffix), batchSpec{count: 2, ts: 1}.build(t), 0o644))
+	m.log()
+	require.NoError(t, m.Close())
+	require.Zero(t, openManager(t, vfs.OS, smallConfig(), clk, dir).Get(tp0).EndOffset())
+}
+
+func TestLogsWithEqualConfigsShareOneCopy(t *testing.T) {
+	m := openManager(t, vfs.OS, smallConfig(), newClock(), t.TempDir())
+	a := m.log()
+	b, err := m.GetOrCreate(TopicPartition{"other", 0}, TopicID{}, false)
+	require.NoError(t, err)
+	require.Same(t, a.Config(), b.Config())
+	m.UpdateTopicConfigs(map[string]Config{"other": DefaultConfig()})
+	require.Equal(t, smallConfig(), *a.Config())
+	require.Equal(t, DefaultConfig(), *b.Config())
+}
