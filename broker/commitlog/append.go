@@ -239,7 +239,7 @@ func (l *Log) appendBatch(b record.Batch, res record.Result, leaderEpoch int32, 
 	if err := l.writeLocked(b, []written{writtenBatch(b, 0)}, c, o.Origin); err != nil {
 		return false, err
 	}
-	l.epochs.set(l.epochs.load().assign(leaderEpoch, b.BaseOffset()))
+	l.setEpochs(l.epochs.load().assign(leaderEpoch, b.BaseOffset()))
 
 	info.FirstOffset, info.LastOffset = b.BaseOffset(), b.LastOffset()
 	info.LogAppendTime, info.LogStartOffset = appendTime, l.StartOffset()
@@ -342,7 +342,7 @@ func (l *Log) appendFetched(data []byte, entries []written, c *Config, info *App
 	if err := l.writeLocked(data, entries, c, Replication); err != nil {
 		return false, err
 	}
-	l.epochs.set(epochs, changed)
+	l.setEpochs(epochs, changed)
 	l.restoreStartLocked(start)
 
 	info.FirstOffset, info.LastOffset = first.base, entries[len(entries)-1].last
@@ -415,6 +415,7 @@ func (l *Log) writeLocked(data []byte, entries []written, c *Config, origin Orig
 	s.modified = l.env.nowMs()
 	s.size.Store(end.SegmentPos)
 	l.end.Store(&end)
+	l.changed()
 	l.warnOfFuture(entries, c)
 	return nil
 }

@@ -182,7 +182,7 @@ func (l *Log) appendMessages(list recordList, res record.Result, codec Compressi
 	if err := l.writeLocked(data, entries, c, Client); err != nil {
 		return false, err
 	}
-	l.epochs.set(nil, len(l.epochs.load()) > 0)
+	l.setEpochs(nil, len(l.epochs.load()) > 0)
 
 	info.FirstOffset, info.LastOffset = first, first+int64(len(list))-1
 	info.LogAppendTime, info.LogStartOffset = appendTime, l.StartOffset()

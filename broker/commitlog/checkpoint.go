@@ -10,10 +10,8 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -80,18 +78,7 @@ func shortRead(err error) error {
 	return err
 }
 
-// appendOffsetCheckpoint encodes a checkpoint of offsets: the version, the number of entries, then "topic partition offset"
-// lines. Kafka writes them in no order; we sort, so that equal states are equal files.
-func appendOffsetCheckpoint(dst []byte, offsets map[TopicPartition]int64) []byte {
-	tps := slices.SortedFunc(maps.Keys(offsets), TopicPartition.Compare)
-	dst = fmt.Appendf(dst, "%d\n%d\n", checkpointVersion, len(tps))
-	for _, tp := range tps {
-		dst = fmt.Appendf(dst, "%s %d %d\n", tp.Topic, tp.Partition, offsets[tp])
-	}
-	return dst
-}
-
-// parseOffsetCheckpoint reads what appendOffsetCheckpoint and Kafka write.
+// parseOffsetCheckpoint reads what offsetLines.encode and Kafka write.
 func parseOffsetCheckpoint(data []byte) (map[TopicPartition]int64, error) {
 	offsets := map[TopicPartition]int64{}
 	err := parseCheckpoint(data, func(fields []string) error {

@@ -107,6 +107,20 @@ func (f *cleanFacts) scope() cleanScope {
 	return sc
 }
 
+// due is the next time at which a dirty segment passes one of the two compaction lags.
+func (f *cleanFacts) due() int64 {
+	due := never
+	for _, s := range f.sealed[f.holder(f.dirty):] {
+		if at := msAfter(s.newest, f.lagMs); f.lagMs > 0 && at > f.nowMs {
+			due = min(due, at)
+		}
+		if at := msAfter(s.oldest, f.maxLagMs); s.oldest > 0 && at >= f.nowMs {
+			due = min(due, at)
+		}
+	}
+	return due
+}
+
 // groupFact is what decides whether a segment is merged with others.
 type groupFact struct {
 	base, size     int64

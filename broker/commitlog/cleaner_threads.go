@@ -3,6 +3,7 @@ package commitlog
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -65,7 +66,9 @@ type CleanerStats struct {
 // cleaner compacts the logs of a manager on some threads, each time the one with the largest share of dirty bytes.
 type cleaner struct {
 	m        *Manager
-	mu       sync.Mutex // held while a log is chosen
+	mu       sync.Mutex       // held while a log is chosen
+	dirty    map[*Log]float64 // under mu: the dirty ratios above 0, as last computed
+	pruned   int64            // under mu: the logsVersion at which deleted logs were removed from dirty
 	throttle throttle
 	stats    struct {
 		sync.Mutex
@@ -188,35 +191,58 @@ func (l *Log) setAside(err error) {
 func (c *cleaner) choose(nowMs int64) (*Log, cleanScope) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	dirtiest := 0.0
+	if version := c.m.logsVersion.Load(); version != c.pruned {
+		c.pruned = version
+		maps.DeleteFunc(c.dirty, func(l *Log, _ float64) bool { return c.m.Get(l.tp) != l })
+	}
 	var best *Log
 	var scope cleanScope
-	logs := slices.DeleteFunc(c.m.All(), func(l *Log) bool { return !l.Config().CleanupCompact })
-	slices.SortFunc(logs, func(a, b *Log) int { return a.tp.Compare(b.tp) })
-	for _, l := range logs {
-		cfg := l.Config()
-		if !cfg.CleanupCompact || l.cleaning.busy || l.cleaning.notAgain > nowMs || l.CleanerError() != nil || l.Err() != nil {
-			continue
+	c.m.runTask(cleanerTask, nowMs, func(l *Log) int64 {
+		delete(c.dirty, l)
+		s, due := l.assess(nowMs)
+		if s.ratio > 0 {
+			c.dirty[l] = s.ratio
 		}
-		facts, err := l.cleanFacts(cfg, nowMs)
-		if err != nil {
-			if l.Err() == nil && !errors.Is(err, errOvertaken) && !lacksDescriptors(err) {
-				l.setAside(err)
-			}
-			continue
-		}
-		s := facts.scope()
-		dirtiest = max(dirtiest, s.ratio)
-		if s.ready && (best == nil || s.ratio > scope.ratio) {
+		if s.ready && (best == nil || s.ratio > scope.ratio || s.ratio == scope.ratio && compareLogs(l, best) < 0) {
 			best, scope = l, s
 		}
-	}
+		return due
+	})
 	c.m.env.activity.cleanerRan.Store(nowMs)
+	dirtiest := 0.0
+	for l, ratio := range c.dirty {
+		if ratio > dirtiest && l.Err() == nil {
+			dirtiest = ratio
+		}
+	}
 	c.m.env.activity.dirtiest.Store(int64(100 * dirtiest))
 	if best != nil {
 		best.cleaning.busy = true
 	}
 	return best, scope
+}
+
+// assess tells what can be cleaned, and when to look again if the log does not change. The caller
+// holds cleaner.mu.
+func (l *Log) assess(nowMs int64) (scope cleanScope, dueMs int64) {
+	cfg := l.Config()
+	if !cfg.CleanupCompact || l.IsFuture() || l.CleanerError() != nil {
+		return cleanScope{}, never
+	}
+	if l.cleaning.busy || l.cleaning.notAgain > nowMs {
+		return cleanScope{}, nextRun
+	}
+	facts, err := l.cleanFacts(cfg, nowMs)
+	if err != nil {
+		if l.Err() == nil && !errors.Is(err, errOvertaken) && !lacksDescriptors(err) {
+			l.setAside(err)
+		}
+		return cleanScope{}, nextRun
+	}
+	if scope = facts.scope(); scope.ready {
+		return scope, nextRun
+	}
+	return scope, facts.due()
 }
 
 // cleanFacts gathers what decides about the cleaning of the log.
@@ -299,6 +325,7 @@ func (c *cleaner) clean(l *Log, scope cleanScope, nowMs int64, r *cleanerRun) er
 	l.marks.Lock()
 	if l.truncations.Load() == p.truncations {
 		l.cleaned.Store(p.upTo)
+		l.changed()
 	}
 	l.marks.Unlock()
 	c.count(p.stats)
@@ -306,7 +333,7 @@ func (c *cleaner) clean(l *Log, scope cleanScope, nowMs int64, r *cleanerRun) er
 	logging.Named(l.env.log, logging.Cleaner).WithField("partition", l.tp.String()).Infof(
 		"Log cleaner compacted up to offset %d in %v: kept %d of %d records, %d of %d bytes", p.upTo, time.Since(began).Round(time.Millisecond),
 		p.stats.recordsWritten, p.stats.recordsRead, p.stats.bytesWritten, p.stats.bytesRead)
-	return c.m.writeCleanedOffsets(d)
+	return c.m.writeOffsets(d, cleanedOffsets)
 }
 
 func (c *cleaner) count(s cleanStats) {
@@ -326,11 +353,8 @@ func (m *Manager) dirOf(l *Log) *managedDir {
 
 // recoveryPointWritten brings to disk that everything of a log below offset is durable.
 func (m *Manager) recoveryPointWritten(d *managedDir, l *Log, offset int64) error {
-	d.checkpoint.Lock()
-	known := d.written[recoveryPointFile][l.tp]
-	d.checkpoint.Unlock()
-	if known >= offset {
+	if known, _, _ := d.writtenOffset(recoveryPointFile, l.tp); known >= offset {
 		return nil
 	}
-	return m.writeCheckpoint(d, recoveryPointFile, (*Log).checkpointPoint)
+	return m.writeOffsets(d, recoveryPoints)
 }

@@ -129,6 +129,8 @@ func (l *Log) close() error {
 // retire takes the log out of use.
 func (l *Log) retire() {
 	l.closed.Store(true)
+	l.changed()
+	l.parent.changes.anyClosed.Store(true)
 	for _, s := range l.list() {
 		s.doom()
 	}

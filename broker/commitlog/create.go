@@ -10,6 +10,7 @@ import (
 // newLog makes an empty log whose files are not looked at yet.
 func newLog(env *environment, parent *logDir, tp TopicPartition, dir string, c Config) *Log {
 	l := &Log{tp: tp, env: env, parent: parent}
+	l.listed.Store(uint32(allTasks)) // see startTasks
 	l.place.fs, l.place.files = env.fs, env.files
 	l.place.dir.Store(&dir)
 	l.config.Store(env.configs.share(c))
@@ -90,5 +91,6 @@ func (l *Log) settleLocked() error {
 		return l.parent.fail(err)
 	}
 	l.unsettled.Store(false)
+	l.changed()
 	return nil
 }

@@ -36,7 +36,7 @@ func FuzzOffsetCheckpoint(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := parseOffsetCheckpoint(appendOffsetCheckpoint(nil, offsets))
+		again, err := parseOffsetCheckpoint(linesOf(offsets).encode())
 		require.NoError(t, err)
 		require.Equal(t, offsets, again)
 	})

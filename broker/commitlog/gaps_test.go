@@ -87,7 +87,7 @@ func TestOnlyACompactedLogOfKafkasKeepsGapsBehindTheRecoveryPoint(t *testing.T) 
 }
 
 func writeRecoveryPoint(t testing.TB, disk vfs.FS, point int64) {
-	require.NoError(t, replaceFile(disk, "/data", recoveryPointFile, appendOffsetCheckpoint(nil, map[TopicPartition]int64{tp0: point})))
+	require.NoError(t, replaceFile(disk, "/data", recoveryPointFile, linesOf(map[TopicPartition]int64{tp0: point}).encode()))
 }
 
 // Operators move and copy replicas without their lines in the checkpoints, and delete those files.

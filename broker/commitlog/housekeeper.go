@@ -9,8 +9,9 @@ import (
 
 // deletions are files and directories that are to go at a time.
 type deletions struct {
-	mu      sync.Mutex
-	waiting []deletion
+	mu       sync.Mutex
+	waiting  []deletion
+	earliest int64 // ms; none is due before
 }
 
 type deletion struct {
@@ -22,21 +23,29 @@ type deletion struct {
 func (m *Manager) removeLater(d *logDir, delayMs int64, paths []string) {
 	m.deletions.mu.Lock()
 	defer m.deletions.mu.Unlock()
+	due := msAfter(m.env.nowMs(), delayMs)
 	for _, p := range paths {
-		m.deletions.waiting = append(m.deletions.waiting, deletion{msAfter(m.env.nowMs(), delayMs), d, p})
+		m.deletions.waiting = append(m.deletions.waiting, deletion{due, d, p})
 	}
+	m.deletions.earliest = min(m.deletions.earliest, due)
 }
 
 // removeDue deletes what is due. A file that cannot be deleted is reported and left: it is no reason to take a
 // directory offline (H45), and the next start tries again.
 func (m *Manager) removeDue(now time.Time) {
 	m.deletions.mu.Lock()
+	if now.UnixMilli() < m.deletions.earliest {
+		m.deletions.mu.Unlock()
+		return
+	}
+	m.deletions.earliest = never
 	var due, later []deletion
 	for _, d := range m.deletions.waiting {
 		if d.dueMs <= now.UnixMilli() {
 			due = append(due, d)
 		} else {
 			later = append(later, d)
+			m.deletions.earliest = min(m.deletions.earliest, d.dueMs)
 		}
 	}
 	m.deletions.waiting = later
@@ -135,63 +144,68 @@ func (m *Manager) eachLog(do func(l *Log)) {
 }
 
 func (m *Manager) applyRetention(now time.Time) {
-	m.eachLog(func(l *Log) {
+	m.runTask(retentionTask, now.UnixMilli(), func(l *Log) int64 {
 		if err := l.applyRetention(now.UnixMilli()); err != nil {
 			m.log.WithField("partition", l.tp.String()).Errorf("Cannot apply retention: %v", err)
+			return nextRun
 		}
+		return l.retentionDue()
 	})
 }
 
 func (m *Manager) flushOverdue(now time.Time) {
-	m.eachLog(func(l *Log) {
-		if l.flushDue(now) {
+	m.runTask(flushTask, now.UnixMilli(), func(l *Log) int64 {
+		due := l.flushDue()
+		if due <= now.UnixMilli() {
 			_ = l.Flush() // an error has taken the directory offline
 		}
+		return due
 	})
 }
 
 // flushEpochs leaves out logs that nothing was ever written to: their epochs describe nothing.
 func (m *Manager) flushEpochs() {
-	m.eachLog(func(l *Log) {
+	m.runTask(epochTask, 0, func(l *Log) int64 {
 		if !l.epochs.dirty.Load() || l.unsettled.Load() {
-			return
+			return never
 		}
 		l.flushing.Lock()
 		defer l.flushing.Unlock()
 		if !l.unsettled.Load() && l.Err() == nil {
 			_ = l.flushEpochs()
 		}
+		return never
 	})
 }
 
 func (m *Manager) expireProducers(now time.Time) {
-	m.eachLog(func(l *Log) { l.expireProducers(now.UnixMilli()) })
+	m.runTask(producerTask, now.UnixMilli(), func(l *Log) int64 { return l.expireProducers(now.UnixMilli()) })
 }
 
 // sweep closes files that nobody uses, and brings waiting index entries of idle logs to disk.
 func (m *Manager) sweep() {
-	idleSince := m.env.nowMs() - sweepFiles.Milliseconds()
-	m.eachLog(func(l *Log) {
-		if err := l.spillIfIdle(idleSince); err != nil {
-			_ = l.parent.fail(err)
-		}
-	})
+	now := m.env.nowMs()
+	m.runTask(spillTask, now, func(l *Log) int64 { return l.spillIfIdle(now) })
+	for _, d := range m.dirs {
+		d.life.Load().changes.dropClosed()
+	}
 	m.env.files.sweep()
 }
 
-// spillIfIdle writes the index entries that wait in memory if nothing was appended since.
-func (l *Log) spillIfIdle(sinceMs int64) error {
+// spillIfIdle writes the index entries that wait in memory if nothing was appended for a while.
+func (l *Log) spillIfIdle(nowMs int64) (dueMs int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.active()
-	if s.modified > sinceMs || l.closed.Load() {
-		return nil
-	}
 	offsets, times := s.offsets.view.Load(), s.times.view.Load()
-	if offsets == nil || times == nil || len(offsets.tail)+len(times.tail) == 0 {
-		return nil
+	if l.closed.Load() || offsets == nil || times == nil || len(offsets.tail)+len(times.tail) == 0 {
+		return never
 	}
-	return s.spill()
+	if due := s.modified + sweepFiles.Milliseconds(); due > nowMs {
+		return due
+	}
+	_ = l.parent.fail(s.spill())
+	return never
 }
 
 // pointsLowered brings to disk a recovery point, high watermark or start that fell below what is on disk.
@@ -201,48 +215,27 @@ func (m *Manager) pointsLowered(l *Log) error {
 			continue
 		}
 		if d.writtenAbove(recoveryPointFile, l.tp, l.checkpointPoint()) {
-			if err := m.writeCheckpoint(d, recoveryPointFile, (*Log).checkpointPoint); err != nil {
+			if err := m.writeOffsets(d, recoveryPoints); err != nil {
 				return err
 			}
 		}
-		l.owed.Store(0)
+		l.forgetOwed()
 		if d.writtenAbove(highWatermarkFile, l.tp, l.HighWatermark()) {
 			// Recovery takes it for what was committed.
-			if err := m.writeCheckpoint(d, highWatermarkFile, (*Log).checkpointHigh); err != nil {
+			if err := m.writeOffsets(d, highWatermarks); err != nil {
 				return err
 			}
 		}
 		if d.writtenAbove(startOffsetFile, l.tp, l.StartOffset()) {
-			if err := m.writeStartOffsets(d); err != nil {
+			if err := m.writeOffsets(d, startOffsets); err != nil {
 				return err
 			}
 		}
 		if d.writtenAbove(cleanerOffsetFile, l.tp, max(l.cleaned.Load(), 0)) {
-			return m.writeCleanedOffsets(d)
+			return m.writeOffsets(d, cleanedOffsets)
 		}
 	}
 	return nil
-}
-
-// writtenAbove tells that a checkpoint on disk may have more than offset for the partition.
-func (d *managedDir) writtenAbove(name string, tp TopicPartition, offset int64) bool {
-	d.checkpoint.Lock()
-	defer d.checkpoint.Unlock()
-	known, ok := d.written[name]
-	return !ok || known[tp] > offset
-}
-
-// CheckpointHighWatermarks writes the high watermarks of all logs now.
-func (m *Manager) CheckpointHighWatermarks() {
-	for _, d := range m.dirs {
-		_ = m.writeCheckpoint(d, highWatermarkFile, (*Log).checkpointHigh)
-	}
-}
-
-func (m *Manager) checkpointRecoveryPoints() {
-	for _, d := range m.dirs {
-		_ = m.writeCheckpoint(d, recoveryPointFile, (*Log).checkpointPoint)
-	}
 }
 
 func (m *Manager) checkpointFlushed(l *Log) error {
@@ -252,95 +245,8 @@ func (m *Manager) checkpointFlushed(l *Log) error {
 // enlist writes the recovery points if the log is younger than their checkpoint (gaps.go).
 func (m *Manager) enlist(l *Log) error {
 	d := m.dirOf(l)
-	d.checkpoint.Lock()
-	_, listed := d.written[recoveryPointFile][l.tp]
-	d.checkpoint.Unlock()
-	if listed {
+	if _, listed, _ := d.writtenOffset(recoveryPointFile, l.tp); listed {
 		return nil
 	}
-	return m.writeCheckpoint(d, recoveryPointFile, (*Log).checkpointPoint)
-}
-
-func (m *Manager) checkpointStartOffsets() {
-	for _, d := range m.dirs {
-		_ = m.writeStartOffsets(d)
-	}
-}
-
-func (m *Manager) checkpointMovedStarts() {
-	for _, d := range m.dirs {
-		if d.life.Load().startMoved.Swap(false) {
-			_ = m.writeStartOffsets(d)
-		}
-	}
-}
-
-// checkpointDir writes all checkpoints of a directory.
-func (m *Manager) checkpointDir(d *managedDir) error {
-	return errors.Join(
-		m.writeCheckpoint(d, recoveryPointFile, (*Log).checkpointPoint),
-		m.writeStartOffsets(d),
-		m.writeCheckpoint(d, highWatermarkFile, (*Log).checkpointHigh),
-	)
-}
-
-func (m *Manager) writeCheckpoint(d *managedDir, name string, value func(*Log) int64) error {
-	return m.writeOffsets(d, name, func(l *Log) (int64, bool) { return value(l), true })
-}
-
-// writeStartOffsets names, as Kafka does, only the logs that do not start where their first segment does; but while a log
-// is in use also those that do: the names of the segments before it may not be gone for good yet, and a power cut would
-// bring back what was deleted.
-func (m *Manager) writeStartOffsets(d *managedDir) error {
-	return m.writeOffsets(d, startOffsetFile, func(l *Log) (int64, bool) {
-		start := l.StartOffset()
-		return start, start > l.list()[0].base || start > 0 && !l.closed.Load()
-	})
-}
-
-// writeCleanedOffsets names the logs that were compacted, as Kafka does.
-func (m *Manager) writeCleanedOffsets(d *managedDir) error {
-	return m.writeOffsets(d, cleanerOffsetFile, func(l *Log) (int64, bool) {
-		cleaned := l.cleaned.Load()
-		return cleaned, cleaned >= 0
-	})
-}
-
-// writeOffsets writes a checkpoint of a directory, of future logs too, as Kafka does: a directory holds one log of a
-// partition at most. What the file on disk says of a log that is out of use is kept.
-func (m *Manager) writeOffsets(d *managedDir, name string, value func(*Log) (int64, bool)) error {
-	d.checkpoint.Lock()
-	defer d.checkpoint.Unlock()
-	life := d.life.Load()
-	if err := life.err(); err != nil {
-		return err
-	}
-	logs := m.every(life)
-	if d.upToDate(name, logs, value) {
-		return nil
-	}
-	offsets := make(map[TopicPartition]int64, len(d.written[name]))
-	var known map[TopicPartition]int64
-	for _, l := range logs {
-		if l.corrupt.Load() != nil {
-			if known == nil {
-				known, _ = readOffsetCheckpoint(m.cfg.FS, d.path, name)
-			}
-			if o, ok := known[l.tp]; ok {
-				offsets[l.tp] = o
-			}
-			continue
-		}
-		if o, ok := value(l); ok {
-			offsets[l.tp] = o
-		}
-	}
-	if d.unchanged(name, offsets) {
-		return nil
-	}
-	if err := replaceFile(m.cfg.FS, d.path, name, appendOffsetCheckpoint(nil, offsets)); err != nil {
-		return life.fail(err)
-	}
-	d.written[name] = offsets
-	return nil
+	return m.writeOffsets(d, recoveryPoints)
 }

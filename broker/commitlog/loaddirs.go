@@ -87,9 +87,10 @@ func (m *Manager) examine(d *managedDir, life *logDir) (foundDir, error) {
 	if err != nil {
 		return found, err
 	}
-	d.written[recoveryPointFile], d.written[startOffsetFile], d.written[highWatermarkFile] =
-		found.recoveryPoints, found.starts, found.highMarks
-	d.written[cleanerOffsetFile] = found.cleaned
+	d.written[recoveryPointFile] = writtenFile{lines: linesOf(found.recoveryPoints)}
+	d.written[startOffsetFile] = writtenFile{lines: linesOf(found.starts)}
+	d.written[highWatermarkFile] = writtenFile{lines: linesOf(found.highMarks)}
+	d.written[cleanerOffsetFile] = writtenFile{lines: linesOf(found.cleaned)}
 	entries, err := m.cfg.FS.ReadDir(d.path)
 	if err != nil {
 		return found, err
@@ -170,5 +171,6 @@ func (m *Manager) adopt(l *Log) error {
 func (m *Manager) adoptLocked(l *Log) {
 	m.logs(l.IsFuture())[l.tp] = l
 	m.logsChangedLocked()
+	l.startTasks()
 	l.parent.logs++
 }

@@ -33,6 +33,7 @@ type Log struct {
 	config  atomic.Pointer[Config]
 	corrupt atomic.Pointer[CorruptionError] // recovery found that committed data is damaged
 	closed  atomic.Bool
+	listed  atomic.Uint32 // a bit for each task that is going to visit the log (changes.go)
 
 	segments atomic.Pointer[[]*segment] // never empty; replaced as a whole; the last one is appended to
 	start    atomic.Int64
@@ -181,7 +182,11 @@ func (l *Log) Limits() record.Limits { return l.env.stored }
 // SetConfig puts new settings in force.
 func (l *Log) SetConfig(c Config) { l.setConfig(l.env.configs.share(c)) }
 
-func (l *Log) setConfig(c *Config) { l.config.Store(c) }
+func (l *Log) setConfig(c *Config) {
+	if l.config.Swap(c) != c {
+		l.changed()
+	}
+}
 
 // Err returns why the log cannot be used: KAFKA_STORAGE_ERROR after its directory failed or when recovery found
 // corruption; nil while it works.
@@ -209,6 +214,7 @@ func (l *Log) OnStartMoved(f func()) { l.onStartMoved.Store(&f) }
 
 func (l *Log) setStart(offset int64) {
 	l.start.Store(offset)
+	l.changed()
 	if f := l.onStartMoved.Load(); f != nil {
 		(*f)()
 	}
@@ -241,9 +247,7 @@ func (l *Log) SetHighWatermark(offset int64) int64 {
 
 // SetHighWatermarkPosition is SetHighWatermark with a place that is already known, so that nobody has to look it up.
 func (l *Log) SetHighWatermarkPosition(p Position) int64 {
-	if l.owed.Load() != 0 {
-		l.owed.Store(0)
-	}
+	l.forgetOwed()
 	l.marks.Lock()
 	l.setHighLocked(p)
 	high := l.high.Load().Offset
@@ -256,6 +260,13 @@ func (l *Log) SetHighWatermarkPosition(p Position) int64 {
 	return high
 }
 
+func (l *Log) forgetOwed() {
+	if l.owed.Load() != 0 {
+		l.owed.Store(0)
+		l.changed()
+	}
+}
+
 func (l *Log) setHighLocked(p Position) {
 	if end := l.end.Load(); p.Offset >= end.Offset {
 		p = *end
@@ -264,6 +275,7 @@ func (l *Log) setHighLocked(p Position) {
 	}
 	if old := l.high.Load(); old == nil || *old != p && (old.Offset != p.Offset || p.SegmentBase >= 0) {
 		l.high.Store(&p)
+		l.changed()
 	}
 }
 
@@ -304,6 +316,7 @@ func (l *Log) placeOf(p *atomic.Pointer[Position]) Position {
 
 // updateUnstableLocked brings the first unstable offset up to date with the producers and the high watermark.
 func (l *Log) updateUnstableLocked() {
+	defer l.changed()
 	p := &l.mu.producers
 	p.committed(l.HighWatermark())
 	l.decided.Store(len(p.unreplicated) > 0)
@@ -390,7 +403,7 @@ func (l *Log) AssignEpochStart(epoch int32, offset int64) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.epochs.set(l.epochs.load().assign(epoch, offset))
+	l.setEpochs(l.epochs.load().assign(epoch, offset))
 	return nil
 }
 
@@ -429,14 +442,15 @@ func (l *Log) ProducerStates() []ProducerState {
 func (l *Log) VerifyTransaction(producerID int64, sequence int32, epoch int16) *VerificationGuard {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	defer l.changed()
 	return l.mu.producers.verify(producerID, sequence, epoch, l.env.nowMs())
 }
 
-// expireProducers forgets producers that have been idle for too long.
-func (l *Log) expireProducers(nowMs int64) {
+// expireProducers forgets producers that have been idle for too long, and returns when the next is.
+func (l *Log) expireProducers(nowMs int64) (dueMs int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.producers.expire(nowMs, l.env.expirationMs.Load())
+	return l.mu.producers.expire(nowMs, l.env.expirationMs.Load())
 }
 
 func (l *Log) segmentPath(base int64, suffix string) string {

@@ -23,6 +23,8 @@ type logDir struct {
 
 	logs int // current and future ones; guarded by Manager.mu
 
+	changes changes
+
 	startMoved atomic.Bool // a log's start moved into a segment since the checkpoint of starts was written
 }
 

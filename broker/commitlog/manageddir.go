@@ -3,7 +3,6 @@ package commitlog
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -18,37 +17,13 @@ type managedDir struct {
 	lock       vfs.Lock               // written under Manager.mu, by one caller at a time; held from then on until Close, also while the directory is offline
 	flusher    flusher
 	checkpoint sync.Mutex // held while checkpoints are written
-	written    map[string]map[TopicPartition]int64
+	written    map[string]writtenFile
 }
 
 // err is why the directory is offline, nil while it works.
 func (d *managedDir) err() error { return d.life.Load().err() }
 
 func (d *managedDir) fail(cause error) error { return d.life.Load().fail(cause) }
-
-// unchanged tells that a checkpoint was last written with the same offsets.
-func (d *managedDir) unchanged(name string, offsets map[TopicPartition]int64) bool {
-	last, ok := d.written[name]
-	return ok && maps.Equal(last, offsets)
-}
-
-// upToDate is unchanged without building the offsets, which for idle logs would be most of the work.
-func (d *managedDir) upToDate(name string, logs []*Log, value func(*Log) (int64, bool)) bool {
-	last, ok := d.written[name]
-	listed := 0
-	for _, l := range logs {
-		if l.corrupt.Load() != nil {
-			return false
-		}
-		if offset, named := value(l); named {
-			if written, has := last[l.tp]; !has || written != offset {
-				return false
-			}
-			listed++
-		}
-	}
-	return ok && listed == len(last)
-}
 
 // DirInfo describes one log directory.
 type DirInfo struct {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -37,6 +38,8 @@ type Manager struct {
 		making   map[TopicPartition]*Config // logs that are being made, with the settings that have come meanwhile or nil
 		missed   map[string]Config          // by topic, settings that have come while a directory is reopened; else nil
 	}
+
+	logsVersion atomic.Int64 // counts the changes of current and future; never 0
 
 	creating  [32]sync.Mutex // by hash: who holds one makes a log
 	reopening sync.Mutex     // held while a directory is given another life
@@ -91,7 +94,9 @@ func Open(cfg ManagerConfig) (*Manager, error) {
 
 // ExpireProducerIDs changes how long an idle producer is remembered (producer.id.expiration.ms).
 func (m *Manager) ExpireProducerIDs(after time.Duration) {
-	m.env.expirationMs.Store(after.Milliseconds())
+	if m.env.expirationMs.Swap(after.Milliseconds()) != after.Milliseconds() {
+		m.eachLog((*Log).changed)
+	}
 }
 
 // load is Open without the background work.
@@ -100,7 +105,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 	files := &openFiles{}
 	cfg.FS = thriftyFS{cfg.FS, files}
 	m := &Manager{cfg: cfg, log: cfg.Log, stop: make(chan struct{})}
-	m.cleaner.m = m
+	m.cleaner.m, m.cleaner.dirty = m, map[*Log]float64{}
 	m.mu.making = map[TopicPartition]*Config{}
 	m.mu.current = map[TopicPartition]*Log{}
 	m.mu.future = map[TopicPartition]*Log{}
@@ -120,7 +125,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 			return nil, fmt.Errorf("log directory %s is listed twice", path)
 		}
 		seen[path] = true
-		d := &managedDir{written: map[string]map[TopicPartition]int64{}}
+		d := &managedDir{written: map[string]writtenFile{}}
 		d.path = path
 		d.life.Store(&logDir{path: path, onFail: m.dirFailed})
 		d.flusher.init()
@@ -254,6 +259,7 @@ func (m *Manager) use(l *Log) error {
 	}
 	m.logs(l.IsFuture())[l.tp] = l
 	m.logsChangedLocked()
+	l.startTasks()
 	delete(m.mu.prefer, l.tp)
 	return nil
 }
@@ -303,7 +309,7 @@ func (m *Manager) every(d *logDir) []*Log {
 	m.mu.Unlock()
 	inOrder := func(logs []*Log) []*Log {
 		logs = slices.DeleteFunc(logs, func(l *Log) bool { return l.parent != d })
-		slices.SortFunc(logs, func(a, b *Log) int { return a.tp.Compare(b.tp) })
+		slices.SortFunc(logs, compareLogs)
 		return logs
 	}
 	logs = append(inOrder(current), inOrder(future)...)
@@ -314,7 +320,10 @@ func (m *Manager) every(d *logDir) []*Log {
 }
 
 // logsChangedLocked must follow every change of the current and future logs.
-func (m *Manager) logsChangedLocked() { m.mu.ordered = map[*logDir][]*Log{} }
+func (m *Manager) logsChangedLocked() {
+	m.mu.ordered = map[*logDir][]*Log{}
+	m.logsVersion.Add(1)
+}
 
 // UpdateTopicConfigs gives every log of some topics new settings, in one walk over all logs.
 func (m *Manager) UpdateTopicConfigs(byTopic map[string]Config) {

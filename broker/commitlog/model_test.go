@@ -437,7 +437,7 @@ func TestRandomOperationsAgreeWithAPlainList(t *testing.T) {
 				t.Parallel()
 				m := newModel(t, seed)
 				for range modelSteps {
-					m.step()
+					requireChangesListed(t, m.log, m.step)
 				}
 				m.settled("the end")
 				require.NoError(t, m.m.Close())

@@ -122,7 +122,7 @@ func (l *Log) adoptEpochs(current *Log) {
 	defer l.mu.Unlock()
 	epochs, _ := current.epochs.load().cutEnd(l.EndOffset())
 	epochs, _ = epochs.cutStart(l.StartOffset())
-	l.epochs.set(epochs, !slices.Equal(epochs, l.epochs.load()))
+	l.setEpochs(epochs, !slices.Equal(epochs, l.epochs.load()))
 }
 
 // skipTo moves the end of the log over offsets that nothing is left of.
@@ -168,6 +168,7 @@ func (m *Manager) PromoteFuture(tp TopicPartition) (*Log, error) {
 	delete(m.mu.future, tp)
 	m.mu.current[tp] = next
 	m.logsChangedLocked()
+	next.changed()
 	old.parent.logs--
 	m.mu.Unlock()
 	if err := m.putAway(old, deletedDir); err != nil {
@@ -190,7 +191,7 @@ func (l *Log) takeOver(old *Log) error {
 	}
 	l.mu.Lock()
 	epochs, _ := old.epochs.load().cutStart(l.StartOffset())
-	l.epochs.set(epochs, true)
+	l.setEpochs(epochs, true)
 	l.mu.Unlock()
 	if err := l.settled(); err != nil {
 		return err

@@ -390,17 +390,23 @@ func (s *producers) committed(highWatermark int64) {
 }
 
 // expire forgets producers that have been idle for expiration ms and have no transaction open.
-func (s *producers) expire(nowMs, expirationMs int64) {
+func (s *producers) expire(nowMs, expirationMs int64) (nextMs int64) {
+	nextMs = never
 	for id, p := range s.byID {
 		if p.txnStart == noOffset && nowMs-p.lastTimestamp >= expirationMs {
 			delete(s.byID, id)
+		} else if p.txnStart == noOffset {
+			nextMs = min(nextMs, msAfter(p.lastTimestamp, expirationMs))
 		}
 	}
 	for id, v := range s.verifications {
 		if nowMs-v.timestamp >= expirationMs {
 			delete(s.verifications, id)
+		} else {
+			nextMs = min(nextMs, msAfter(v.timestamp, expirationMs))
 		}
 	}
+	return nextMs
 }
 
 // sorted lists the producers by id.

@@ -47,7 +47,7 @@ func (m *Manager) forgetLocked(tp TopicPartition, isFuture bool) *Log {
 func (m *Manager) putAway(l *Log, state dirState) error {
 	if l.cleaned.Load() >= 0 {
 		// A topic of the same name that is created anew has nothing that is clean.
-		if err := m.writeCleanedOffsets(m.dirOf(l)); err != nil {
+		if err := m.writeOffsets(m.dirOf(l), cleanedOffsets); err != nil {
 			return err
 		}
 	}

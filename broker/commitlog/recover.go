@@ -221,7 +221,7 @@ func (l *Log) LacksCommitted() bool {
 // record that.
 func (l *Log) ForgetLoss() {
 	l.lossAccepted.Store(true)
-	l.owed.Store(0)
+	l.forgetOwed()
 }
 
 // AcceptLoss is ForgetLoss with the checkpoints lowered at once, so that recovery after another

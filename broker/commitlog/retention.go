@@ -1,8 +1,6 @@
 package commitlog
 
 import (
-	"time"
-
 	"barnabas/broker/record"
 )
 
@@ -85,6 +83,21 @@ func (l *Log) applyRetention(nowMs int64) error {
 	return l.deleteOldestLocked(n, reason)
 }
 
+// retentionDue is when retention.ms reaches the oldest segment; no other can go before it.
+func (l *Log) retentionDue() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c, list := l.Config(), l.list()
+	if !c.CleanupDelete || c.RetentionMs < 0 || l.IsFuture() || len(list) == 1 && list[0].size.Load() == 0 {
+		return never
+	}
+	t, err := list[0].retentionTime()
+	if err != nil {
+		return nextRun
+	}
+	return msAfter(t, c.RetentionMs)
+}
+
 // retentionTime is how old the segment is by its newest record, or by its file when records have no timestamps.
 func (s *segment) retentionTime() (int64, error) {
 	newest, err := s.largest()
@@ -109,7 +122,7 @@ func (l *Log) deleteOldestLocked(n int, reason string) error {
 		return err
 	}
 	rest = rest[:len(rest):len(rest)]
-	l.segments.Store(&rest)
+	l.setSegments(rest)
 	l.env.log.WithField("partition", l.tp.String()).
 		Infof("Deleting segments with offsets %d to %d (%s); segments deleted: %d", gone[0].base, rest[0].base-1, reason, n)
 	return l.parent.fail(l.discardLocked(gone))
@@ -153,8 +166,10 @@ func (l *Log) discardLocked(gone []*segment) error {
 	return nil
 }
 
-// flushDue tells that flush.ms has passed since the last flush and something is waiting for one.
-func (l *Log) flushDue(now time.Time) bool {
-	c := l.Config()
-	return l.EndOffset() > l.RecoveryPoint() && now.UnixMilli()-l.lastFlush.Load() >= c.FlushMs
+// flushDue is when flush.ms asks for a flush of what is waiting for one.
+func (l *Log) flushDue() int64 {
+	if l.EndOffset() <= l.RecoveryPoint() {
+		return never
+	}
+	return msAfter(l.lastFlush.Load(), l.Config().FlushMs)
 }

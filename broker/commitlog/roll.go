@@ -105,7 +105,7 @@ func (l *Log) rollLocked(base int64) error {
 		return l.parent.fail(err)
 	}
 	list := append(l.list()[:len(l.list()):len(l.list())], s)
-	l.segments.Store(&list)
+	l.setSegments(list)
 	if base > l.EndOffset() {
 		l.newGaps.Store(true)
 	}
@@ -123,6 +123,7 @@ func (l *Log) moveEndLocked(end Position) {
 	if l.high.Load().Offset >= end.Offset {
 		l.high.Store(&end)
 	}
+	l.changed()
 }
 
 // takeSnapshotLocked writes the producer state to a snapshot at its end offset, unless there is one already. It is not
@@ -177,6 +178,7 @@ func (l *Log) flushTo(bound func() int64, active func(*segment) error) error {
 	if end <= l.RecoveryPoint() && !l.newNames.Load() {
 		return nil
 	}
+	defer l.changed()
 	defer l.env.activity.flushedSince(time.Now())
 	list := l.list()
 	// One offset before: the recovery point may have come to a segment's end before the segment was rolled.

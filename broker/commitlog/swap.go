@@ -159,7 +159,7 @@ func (sw *swap) publishLocked() {
 	list := l.list()
 	i := indexOfRun(list, sw.old)
 	next := slices.Concat(list[:i], sw.out.done, list[i+len(sw.old):])
-	l.segments.Store(&next)
+	l.setSegments(next)
 	l.marks.Lock()
 	if h := l.high.Load(); sw.replaces(h) {
 		l.high.CompareAndSwap(h, &Position{h.Offset, noOffset, 0})

@@ -108,15 +108,17 @@ func (l *Log) lowerRecoveryPoint(offset int64) error {
 	l.marks.Lock()
 	l.recoveryPoint.Store(min(l.RecoveryPoint(), offset))
 	l.marks.Unlock()
+	l.changed()
 	return l.env.lowered(l)
 }
 
 func (l *Log) truncateLocked(offset int64) error {
 	if offset >= l.EndOffset() {
 		// There may be an entry at the end by a leader that has written nothing, which contradicts the next leader (H06).
-		l.epochs.set(l.epochs.load().cutEnd(l.EndOffset()))
+		l.setEpochs(l.epochs.load().cutEnd(l.EndOffset()))
 		return nil
 	}
+	defer l.changed()
 	list := l.list()
 	if offset < list[0].base {
 		return l.restartLocked(offset, offset)
@@ -150,7 +152,7 @@ func (l *Log) truncateLocked(offset int64) error {
 	if len(keep) < len(list) {
 		rest := list[len(keep):]
 		shorter := keep[:len(keep):len(keep)]
-		l.segments.Store(&shorter)
+		l.setSegments(shorter)
 		if err := l.discardLocked(backwards(rest)); err != nil {
 			return err
 		}
@@ -158,7 +160,7 @@ func (l *Log) truncateLocked(offset int64) error {
 	if err := last.truncate(end, pos, l.env.nowMs()); err != nil {
 		return err
 	}
-	l.epochs.set(l.epochs.load().cutEnd(end))
+	l.setEpochs(l.epochs.load().cutEnd(end))
 	if err := l.reloadProducersLocked(end); err != nil {
 		return err
 	}
@@ -238,6 +240,7 @@ func (l *Log) TruncateFullyAndStartAt(newOffset int64, logStart int64) error {
 	if damaged != nil {
 		l.corrupt.CompareAndSwap(damaged, nil)
 	}
+	l.changed()
 	return l.syncTruncation()
 }
 
@@ -260,7 +263,7 @@ func (l *Log) restartLocked(offset, start int64) error {
 	list := []*segment{s}
 	end := Position{offset, offset, 0}
 	l.marks.Lock()
-	l.segments.Store(&list)
+	l.setSegments(list)
 	l.txnCheck.trustFrom(0)
 	l.end.Store(&end)
 	l.setStart(start)
@@ -269,7 +272,7 @@ func (l *Log) restartLocked(offset, start int64) error {
 	l.recoveryPoint.Store(min(l.RecoveryPoint(), offset))
 	l.cleaned.Store(noOffset)
 	l.marks.Unlock()
-	l.epochs.set(nil, true)
+	l.setEpochs(nil, true)
 	l.mu.producers = producers{end: offset}
 	l.mu.snapshots, l.mu.unsynced = nil, nil
 	l.updateUnstableLocked()
@@ -326,7 +329,7 @@ func (l *Log) advanceStartLocked(offset int64) (bool, error) {
 	// The recovery point stays where it is, unlike Kafka's. Its checkpoint may reach the disk before that of the start, and
 	// then the records before this offset would be believed and served though they were never synced.
 	l.marks.Unlock()
-	l.epochs.set(l.epochs.load().cutStart(offset))
+	l.setEpochs(l.epochs.load().cutStart(offset))
 	l.updateUnstableLocked()
 	l.parent.startMoved.Store(true)
 	return true, nil

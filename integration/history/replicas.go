@@ -2,7 +2,6 @@ package history
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -47,9 +46,12 @@ func Verify(dir, partition string) []string {
 
 // wholeLog is the segments of a partition, one after the other.
 func wholeLog(dir string) ([]byte, error) {
-	segments, err := filepath.Glob(filepath.Join(dir, "*.log"))
-	if err != nil || len(segments) == 0 {
-		return nil, errors.Join(err, fmt.Errorf("%s has %d segments", dir, len(segments)))
+	if _, err := os.Stat(dir); err != nil {
+		return nil, err
+	}
+	segments, err := filepath.Glob(filepath.Join(dir, "*.log")) // none before the first append
+	if err != nil {
+		return nil, err
 	}
 	slices.Sort(segments) // names are offsets with leading zeros
 	var all []byte

@@ -51,7 +51,7 @@ func TestReplicasThatDifferAreFound(t *testing.T) {
 		{"another record", map[string][]byte{"00000000000000000000.log": logOf(t, 1, "x", "Y", "z")}, "offsets 1 to 1"},
 		{"another leader epoch", map[string][]byte{"00000000000000000000.log": append(append([]byte(nil), whole[:2*one]...), logOf(t, 2, "x", "y", "z")[2*one:]...)}, "offsets 2 to 2 of epoch 1, and 2 to 2 of epoch 2"},
 		{"half a batch at the end", map[string][]byte{"00000000000000000000.log": append(append([]byte(nil), whole...), 0, 0)}, "what follows the last whole batch"},
-		{"no segment", nil, "0 segments"},
+		{"no segment", nil, "the second ends where the first has offset 0"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			faults := CompareReplicas([]string{reference, replica(t, c.segments)}, "a-0")

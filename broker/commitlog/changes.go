@@ -1,0 +1,157 @@
+package commitlog
+
+// Periodic tasks visit only the logs that changed since their last visit, or whose timer is due.
+//
+//   - Log.changed follows every change of something that a task reads. A task takes a log off its
+//     list before it reads it, so a change is either seen or listed again.
+//   - A visit returns when time alone could give the task work in that log. Too early is harmless.
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+type task uint8
+
+const (
+	highWatermarkTask task = iota
+	recoveryPointTask
+	startOffsetTask
+	epochTask
+	spillTask
+	flushTask
+	producerTask
+	retentionTask
+	cleanerTask
+	taskCount
+)
+
+const allTasks = 1<<taskCount - 1
+
+// What a visit returns in place of a time.
+const (
+	never   int64 = math.MaxInt64
+	nextRun int64 = math.MinInt64
+)
+
+// changes is the pending periodic work of a log directory. Its lock is taken last, under any other.
+type changes struct {
+	anyClosed atomic.Bool // a log was closed since dropClosed
+
+	mu    sync.Mutex
+	tasks [taskCount]struct {
+		changed  []*Log
+		timers   map[*Log]int64 // ms
+		earliest int64          // no timer is due before
+	}
+}
+
+// changed lists the log for all tasks.
+func (l *Log) changed() {
+	if l.listed.Load() != uint32(allTasks) {
+		l.parent.changes.add(l)
+	}
+}
+
+func (c *changes) add(l *Log) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	listed := l.listed.Swap(uint32(allTasks))
+	for t := range taskCount {
+		if listed&(1<<t) == 0 {
+			c.tasks[t].changed = append(c.tasks[t].changed, l)
+		}
+	}
+}
+
+// startTasks is for a log that enters the manager's maps. Until then it counts as listed, so that
+// no task visits it.
+func (l *Log) startTasks() {
+	l.listed.Store(0)
+	l.changed()
+}
+
+// take returns the logs that a task has to visit, in an order that a simulation can repeat.
+func (c *changes) take(t task, nowMs int64) []*Log {
+	c.mu.Lock()
+	w := &c.tasks[t]
+	logs := w.changed
+	w.changed = nil
+	for _, l := range logs {
+		l.listed.And(^uint32(1 << t))
+		delete(w.timers, l)
+	}
+	if w.earliest <= nowMs {
+		w.earliest = never
+		for l, due := range w.timers {
+			if due <= nowMs {
+				logs = append(logs, l)
+				delete(w.timers, l)
+			} else {
+				w.earliest = min(w.earliest, due)
+			}
+		}
+	}
+	if len(w.timers) == 0 {
+		w.timers = nil // a map never shrinks
+	}
+	c.mu.Unlock()
+	slices.SortFunc(logs, compareLogs)
+	return logs
+}
+
+// dropClosed frees deleted logs. Some tasks never run, such as the cleaner's when it is disabled.
+func (c *changes) dropClosed() {
+	if !c.anyClosed.Swap(false) {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for t := range c.tasks {
+		w := &c.tasks[t]
+		w.changed = slices.DeleteFunc(w.changed, func(l *Log) bool { return l.closed.Load() }) // they still count as listed
+		maps.DeleteFunc(w.timers, func(l *Log, _ int64) bool { return l.closed.Load() })
+	}
+}
+
+func compareLogs(a, b *Log) int { return a.tp.Compare(b.tp) }
+
+func (c *changes) setTimer(t task, l *Log, dueMs int64) {
+	if dueMs == never {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	w := &c.tasks[t]
+	if w.timers == nil {
+		w.timers = map[*Log]int64{}
+	}
+	w.timers[l], w.earliest = dueMs, min(w.earliest, dueMs)
+}
+
+// runTask visits the logs that may have work for a task.
+func (m *Manager) runTask(t task, nowMs int64, visit func(*Log) (dueMs int64)) {
+	for _, d := range m.dirs {
+		life := d.life.Load()
+		for _, l := range life.changes.take(t, nowMs) {
+			if l.Err() == nil {
+				life.changes.setTimer(t, l, visit(l))
+			}
+		}
+	}
+}
+
+func (l *Log) setSegments(list []*segment) {
+	l.segments.Store(&list)
+	l.changed()
+}
+
+func (l *Log) setEpochs(list epochList, changed bool) {
+	if changed {
+		l.epochs.set(list, true)
+		l.changed()
+	}
+}

@@ -1,0 +1,283 @@
+package commitlog
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"barnabas/broker/vfs"
+)
+
+// requireChangesListed fails if step changes what a task reads and does not list the log.
+func requireChangesListed(t *testing.T, l *Log, step func()) {
+	read := func() [14]any {
+		return [...]any{
+			l.StartOffset(), l.EndOffset(), l.HighWatermark(), l.LastStableOffset(), l.RecoveryPoint(), l.checkpointHigh(), l.checkpointPoint(),
+			l.cleaned.Load(), l.Config(), l.segments.Load(), l.epochs.list.Load(), l.unsettled.Load(), l.closed.Load(), l.Size(),
+		}
+	}
+	l.parent.changes.take(retentionTask, 0)
+	before := read()
+	step()
+	if after := read(); after != before {
+		require.NotZero(t, l.listed.Load()&(1<<retentionTask), "changed from %v to %v", before, after)
+	}
+}
+
+// idleRig runs all periodic work by hand, on a clock of its own.
+type idleRig struct {
+	*Driven
+	t     *testing.T
+	disk  *vfs.CrashFS
+	clock *clock
+}
+
+func newIdleRig(t *testing.T, c Config) *idleRig {
+	r := &idleRig{t: t, disk: vfs.NewCrashFS(), clock: newClock()}
+	var err error
+	r.Driven, err = OpenDriven(ManagerConfig{Dirs: []string{"/data"}, FS: r.disk, Default: c, Now: r.clock.now, Log: quiet()}, r.clock.now())
+	require.NoError(t, err)
+	return r
+}
+
+// pass runs every job a few times, so that a log is visited again only for a reason.
+func (r *idleRig) pass(d time.Duration) {
+	r.clock.advance(d)
+	for range 3 {
+		r.dirs[0].flusher.work(false)
+		for _, j := range r.jobs {
+			j.run(r.clock.now())
+		}
+	}
+}
+
+// filled returns a log with one committed batch in each of some sealed segments.
+func (r *idleRig) filled(partition int32, segments int) *Log {
+	l, err := r.GetOrCreate(TopicPartition{"topic", partition}, TopicID{}, false)
+	require.NoError(r.t, err)
+	for range segments {
+		produce(r.t, l, batchSpec{count: 2, size: 10, keys: true, ts: r.env.nowMs()})
+		require.NoError(r.t, roll(l))
+	}
+	l.SetHighWatermark(l.EndOffset())
+	r.pass(0)
+	return l
+}
+
+func (r *idleRig) alter(change func(*Config)) {
+	c := *r.Get(tp0).Config()
+	change(&c)
+	r.UpdateTopicConfigs(map[string]Config{"topic": c})
+}
+
+func (r *idleRig) chosen() *Log {
+	l, _ := r.cleaner.choose(r.env.nowMs())
+	if l != nil {
+		l.cleaning.busy = false
+	}
+	return l
+}
+
+func TestIdleLogsAreNeitherVisitedNorWritten(t *testing.T) {
+	c := smallConfig()
+	c.CleanupCompact, c.MinCleanableDirtyRatio = true, 1
+	r := newIdleRig(t, c)
+	for p := range int32(20) {
+		r.filled(p, int(p%3))
+	}
+	require.Nil(t, r.chosen())
+	r.pass(time.Hour)
+	calls := len(r.disk.History(0))
+	r.pass(time.Hour)
+	require.Len(t, r.disk.History(0), calls)
+
+	busy := r.Get(tp0)
+	produce(t, busy, batchSpec{keys: true, ts: r.env.nowMs()})
+	for task := range taskCount {
+		require.Equal(t, []*Log{busy}, busy.parent.changes.take(task, r.env.nowMs()), "task %d", task)
+	}
+}
+
+func TestRetentionReachesAnIdleLog(t *testing.T) {
+	week := 7 * 24 * time.Hour
+	for name, event := range map[string]func(*idleRig){
+		"time":            func(r *idleRig) { r.clock.advance(time.Millisecond) },
+		"retention.ms":    func(r *idleRig) { r.alter(func(c *Config) { c.RetentionMs = 1000 }) },
+		"retention.bytes": func(r *idleRig) { r.alter(func(c *Config) { c.RetentionBytes = 0 }) },
+		"DeleteRecords": func(r *idleRig) {
+			_, err := r.Get(tp0).AdvanceStartOffset(4, "test")
+			require.NoError(r.t, err)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newIdleRig(t, smallConfig())
+			l := r.filled(0, 2)
+			r.pass(week)
+			require.Equal(t, 3, l.Segments())
+			event(r)
+			r.pass(0)
+			require.Equal(t, 1, l.Segments())
+			r.pass(time.Second)
+			require.NotContains(t, filesOf(t, l), fileName(0, logSuffix)+deletedSuffix)
+		})
+	}
+}
+
+func TestRetentionRollsAnIdleLogOnceItsRecordsAreCommitted(t *testing.T) {
+	r := newIdleRig(t, smallConfig())
+	l := r.filled(0, 0)
+	produce(t, l, batchSpec{ts: r.env.nowMs()})
+	r.pass(30 * 24 * time.Hour)
+	require.Zero(t, l.StartOffset())
+	l.SetHighWatermark(1)
+	r.pass(0)
+	require.EqualValues(t, 1, l.active().base)
+	require.EqualValues(t, 1, l.StartOffset())
+}
+
+func TestFlushMsAndTheIndexSpillReachAnIdleLog(t *testing.T) {
+	c := smallConfig()
+	c.IndexInterval = 1
+	r := newIdleRig(t, c)
+	l := r.filled(0, 0)
+	for range 3 {
+		produce(t, l, batchSpec{ts: r.env.nowMs()})
+	}
+	r.pass(sweepFiles - time.Millisecond)
+	require.Zero(t, l.active().offsets.view.Load().onDisk)
+	r.pass(time.Millisecond)
+	require.Equal(t, 2, l.active().offsets.view.Load().onDisk)
+
+	r.alter(func(c *Config) { c.FlushMs = 60_000 })
+	r.pass(30*time.Second - time.Millisecond)
+	require.Zero(t, l.RecoveryPoint())
+	r.pass(time.Millisecond)
+	require.EqualValues(t, 3, l.RecoveryPoint())
+}
+
+func TestProducersOfAnIdleLogExpire(t *testing.T) {
+	r := newIdleRig(t, smallConfig())
+	l := r.filled(0, 0)
+	for pid := range int64(3) {
+		produce(t, l, batchSpec{pid: pid + 1, ts: r.env.nowMs()})
+		r.pass(time.Hour)
+	}
+	r.pass(21*time.Hour - time.Millisecond)
+	require.Len(t, l.ProducerStates(), 3)
+	r.pass(time.Millisecond)
+	require.Len(t, l.ProducerStates(), 2)
+	r.pass(time.Hour)
+	require.Len(t, l.ProducerStates(), 1)
+	r.ExpireProducerIDs(time.Minute)
+	r.pass(0)
+	require.Empty(t, l.ProducerStates())
+
+	require.NotNil(t, l.VerifyTransaction(9, 0, 0))
+	r.pass(0)
+	r.pass(time.Minute)
+	require.Empty(t, l.mu.producers.verifications)
+}
+
+func TestTheCleanerReachesAnIdleLog(t *testing.T) {
+	type change = func(*Config)
+	for name, c := range map[string]struct {
+		before, after change // after nil: a millisecond passes
+	}{
+		"min.compaction.lag.ms":     {before: func(c *Config) { c.MinCompactionLagMs = 1001 }},
+		"max.compaction.lag.ms":     {before: func(c *Config) { c.MinCleanableDirtyRatio, c.MaxCompactionLagMs = 1, 1000 }},
+		"cleanup.policy":            {func(c *Config) { c.CleanupCompact = false }, func(c *Config) { c.CleanupCompact = true }},
+		"min.cleanable.dirty.ratio": {func(c *Config) { c.MinCleanableDirtyRatio = 1 }, func(c *Config) { c.MinCleanableDirtyRatio = 0.5 }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg := smallConfig()
+			cfg.CleanupCompact = true
+			c.before(&cfg)
+			r := newIdleRig(t, cfg)
+			l := r.filled(0, 2)
+			require.Nil(t, r.chosen())
+			r.clock.advance(time.Second)
+			require.Nil(t, r.chosen())
+			if c.after != nil {
+				r.alter(c.after)
+			} else {
+				r.clock.advance(time.Millisecond)
+			}
+			require.Same(t, l, r.chosen())
+			require.Same(t, l, r.chosen(), "it stays due until it is cleaned")
+		})
+	}
+}
+
+func TestTheDirtyRatioOfAnIdleLogIsReportedUntilItIsDeleted(t *testing.T) {
+	c := smallConfig()
+	c.CleanupCompact, c.MinCleanableDirtyRatio = true, 1
+	r := newIdleRig(t, c)
+	r.filled(0, 2)
+	percent := func() int64 {
+		require.Nil(t, r.chosen())
+		health, _ := r.CleanerHealth()
+		return health.MaxDirtyPercent
+	}
+	require.EqualValues(t, 100, percent())
+	require.EqualValues(t, 100, percent())
+	require.NoError(t, r.Delete(tp0))
+	require.Zero(t, percent())
+	require.Empty(t, r.cleaner.dirty)
+}
+
+func TestTasksThatNeverRunKeepNoDeletedLog(t *testing.T) {
+	r := newIdleRig(t, smallConfig())
+	changes := &r.filled(0, 2).parent.changes
+	require.NotEmpty(t, changes.tasks[retentionTask].timers)
+	require.NoError(t, r.Delete(tp0))
+	r.sweep()
+	for task, w := range changes.tasks {
+		require.Empty(t, w.changed, "task %d", task)
+		require.Empty(t, w.timers, "task %d", task)
+	}
+}
+
+func TestPeriodicCheckpointsEqualTheLogs(t *testing.T) {
+	r, rng := newIdleRig(t, smallConfig()), rand.New(rand.NewPCG(1, 1))
+	for step := range 600 {
+		l, err := r.GetOrCreate(TopicPartition{"topic", rng.Int32N(5)}, TopicID{}, false)
+		require.NoError(t, err)
+		switch within := l.StartOffset() + rng.Int64N(l.EndOffset()-l.StartOffset()+1); rng.IntN(14) {
+		case 0:
+			err = r.Delete(l.tp)
+		case 1:
+			err = l.TruncateTo(within)
+		case 2:
+			err = l.TruncateFullyAndStartAt(within, noOffset)
+		case 3:
+			_, err = l.AdvanceStartOffset(min(within, l.HighWatermark()), "test")
+		case 4:
+			err = roll(l)
+		case 5, 6:
+			err = l.Flush()
+		case 7, 8, 9:
+			l.SetHighWatermark(within)
+		default:
+			produce(t, l, batchSpec{ts: r.env.nowMs()})
+		}
+		require.NoError(t, err)
+		if rng.IntN(2) == 0 {
+			continue
+		}
+		for _, f := range []offsetFile{highWatermarks, recoveryPoints, startOffsets} {
+			r.updateAllOffsets(f)
+			want := map[TopicPartition]int64{}
+			for _, l := range r.All() {
+				if offset, listed := f.value(l); listed {
+					want[l.tp] = offset
+				}
+			}
+			got, err := readOffsetCheckpoint(r.disk, "/data", f.name)
+			require.NoError(t, err)
+			require.Equal(t, want, got, "%s after step %d", f.name, step)
+		}
+		r.pass(0)
+	}
+}

@@ -1,0 +1,210 @@
+package commitlog
+
+// The offset checkpoints of a log directory. Kafka's format has no way to change one line, so a file
+// is written whole, from the lines that it was last written with.
+
+import (
+	"errors"
+	"slices"
+	"sort"
+	"strconv"
+)
+
+// offsetFile is one kind of checkpoint.
+type offsetFile struct {
+	name  string
+	task  task                     // of those that are written periodically
+	value func(*Log) (int64, bool) // false: the log has no line
+}
+
+var (
+	highWatermarks = offsetFile{highWatermarkFile, highWatermarkTask, func(l *Log) (int64, bool) { return l.checkpointHigh(), true }}
+	recoveryPoints = offsetFile{recoveryPointFile, recoveryPointTask, func(l *Log) (int64, bool) { return l.checkpointPoint(), true }}
+
+	// Kafka lists only the logs that do not start where their first segment does. A log in use is
+	// listed anyway: a power cut may bring back the segments before it.
+	startOffsets = offsetFile{startOffsetFile, startOffsetTask, func(l *Log) (int64, bool) {
+		start := l.StartOffset()
+		return start, start > l.list()[0].base || start > 0 && !l.closed.Load()
+	}}
+
+	cleanedOffsets = offsetFile{name: cleanerOffsetFile, value: func(l *Log) (int64, bool) {
+		cleaned := l.cleaned.Load()
+		return cleaned, cleaned >= 0
+	}}
+)
+
+type offsetLine struct {
+	tp     TopicPartition
+	offset int64
+}
+
+// offsetLines are sorted by partition. Kafka writes them in no order; sorted, equal states are
+// equal files.
+type offsetLines []offsetLine
+
+func linesOf(offsets map[TopicPartition]int64) offsetLines {
+	tps := make([]TopicPartition, 0, len(offsets))
+	for tp := range offsets {
+		tps = append(tps, tp)
+	}
+	slices.SortFunc(tps, TopicPartition.Compare)
+	lines := make(offsetLines, len(tps))
+	for i, tp := range tps {
+		lines[i] = offsetLine{tp, offsets[tp]}
+	}
+	return lines
+}
+
+func (s offsetLines) find(tp TopicPartition) *offsetLine {
+	i := sort.Search(len(s), func(i int) bool { return s[i].tp.Compare(tp) >= 0 })
+	if i == len(s) || s[i].tp != tp {
+		return nil
+	}
+	return &s[i]
+}
+
+// encode gives the version, the number of lines, then "topic partition offset" for each.
+func (s offsetLines) encode() []byte {
+	size := 16
+	for i := range s {
+		size += len(s[i].tp.Topic) + 12
+	}
+	out := append(strconv.AppendInt(make([]byte, 0, size), checkpointVersion, 10), '\n')
+	out = append(strconv.AppendInt(out, int64(len(s)), 10), '\n')
+	for i := range s {
+		out = append(append(out, s[i].tp.Topic...), ' ')
+		out = append(strconv.AppendInt(out, int64(s[i].tp.Partition), 10), ' ')
+		out = append(strconv.AppendInt(out, s[i].offset, 10), '\n')
+	}
+	return out
+}
+
+// writtenFile is what a checkpoint holds on disk.
+type writtenFile struct {
+	lines   offsetLines
+	version int64 // Manager.logsVersion of the logs that the lines were built from; 0 if they were read
+}
+
+// writtenOffset returns a partition's line in a checkpoint on disk. read is false if the content of
+// the file is not known.
+func (d *managedDir) writtenOffset(name string, tp TopicPartition) (offset int64, listed, read bool) {
+	d.checkpoint.Lock()
+	defer d.checkpoint.Unlock()
+	file, read := d.written[name]
+	if line := file.lines.find(tp); line != nil {
+		return line.offset, true, true
+	}
+	return 0, false, read
+}
+
+// writtenAbove tells that a checkpoint on disk may have more than offset for the partition.
+func (d *managedDir) writtenAbove(name string, tp TopicPartition, offset int64) bool {
+	written, _, read := d.writtenOffset(name, tp)
+	return !read || written > offset
+}
+
+// checkpointDir writes all checkpoints of a directory.
+func (m *Manager) checkpointDir(d *managedDir) error {
+	return errors.Join(m.writeOffsets(d, recoveryPoints), m.writeOffsets(d, startOffsets), m.writeOffsets(d, highWatermarks))
+}
+
+// writeOffsets reads all logs of a directory and writes a checkpoint if it differs. Future logs are
+// listed too, as in Kafka: a directory holds one log of a partition at most.
+func (m *Manager) writeOffsets(d *managedDir, f offsetFile) error {
+	d.checkpoint.Lock()
+	defer d.checkpoint.Unlock()
+	life := d.life.Load()
+	if err := life.err(); err != nil {
+		return err
+	}
+	return m.rebuildLocked(d, life, f, false)
+}
+
+// rebuildLocked keeps the line of a log that is out of use. unsaved means that the lines in memory
+// are ahead of the file.
+func (m *Manager) rebuildLocked(d *managedDir, life *logDir, f offsetFile, unsaved bool) error {
+	last, read := d.written[f.name]
+	next := writtenFile{version: m.logsVersion.Load(), lines: make(offsetLines, 0, len(last.lines))}
+	logs := m.every(life)
+	slices.SortFunc(logs, compareLogs) // the future logs come last
+	for i, l := range logs {
+		if i > 0 && logs[i-1].tp == l.tp {
+			continue
+		}
+		if l.corrupt.Load() == nil {
+			if offset, listed := f.value(l); listed {
+				next.lines = append(next.lines, offsetLine{l.tp, offset})
+			}
+		} else if line := last.lines.find(l.tp); line != nil {
+			next.lines = append(next.lines, *line)
+		}
+	}
+	if cap(next.lines) > len(next.lines)+len(next.lines)/8 {
+		next.lines = slices.Clone(next.lines)
+	}
+	if unsaved || !read || !slices.Equal(last.lines, next.lines) {
+		if err := replaceFile(m.cfg.FS, d.path, f.name, next.lines.encode()); err != nil {
+			return life.fail(err)
+		}
+	}
+	d.written[f.name] = next
+	return nil
+}
+
+// updateOffsets is writeOffsets for periodic checkpoints. It reads only the logs that changed,
+// unless a line has to be added or removed. An error has taken the directory offline.
+func (m *Manager) updateOffsets(d *managedDir, f offsetFile) {
+	d.checkpoint.Lock()
+	defer d.checkpoint.Unlock()
+	life := d.life.Load()
+	changed := life.changes.take(f.task, 0)
+	if life.err() != nil {
+		return
+	}
+	file := d.written[f.name]
+	rebuild, unsaved := file.version != m.logsVersion.Load(), false
+	for _, l := range changed {
+		if rebuild {
+			break
+		}
+		if l.corrupt.Load() != nil || m.lookup(l.tp, l.IsFuture()) != l {
+			continue // the line of a deleted log's name may be another log's
+		}
+		offset, listed := f.value(l)
+		if line := file.lines.find(l.tp); listed != (line != nil) {
+			rebuild = true
+		} else if listed && line.offset != offset {
+			line.offset, unsaved = offset, true
+		}
+	}
+	if rebuild {
+		_ = m.rebuildLocked(d, life, f, unsaved)
+	} else if unsaved {
+		_ = life.fail(replaceFile(m.cfg.FS, d.path, f.name, file.lines.encode()))
+	}
+	if life.err() != nil {
+		delete(d.written, f.name) // the lines may be ahead of the file
+	}
+}
+
+func (m *Manager) updateAllOffsets(f offsetFile) {
+	for _, d := range m.dirs {
+		m.updateOffsets(d, f)
+	}
+}
+
+// CheckpointHighWatermarks writes the high watermarks of all logs now.
+func (m *Manager) CheckpointHighWatermarks() { m.updateAllOffsets(highWatermarks) }
+
+func (m *Manager) checkpointRecoveryPoints() { m.updateAllOffsets(recoveryPoints) }
+
+func (m *Manager) checkpointStartOffsets() { m.updateAllOffsets(startOffsets) }
+
+func (m *Manager) checkpointMovedStarts() {
+	for _, d := range m.dirs {
+		if d.life.Load().startMoved.Swap(false) {
+			m.updateOffsets(d, startOffsets)
+		}
+	}
+}
