@@ -203,3 +203,11 @@ func TestAPartitionsDirectoryMayBeALink(t *testing.T) {
 	_, err = Rehearse(dir, logs)
 	assert.ErrorContains(t, err, "orders-0 is a broken symbolic link")
 }
+
+func TestALogWithoutSegmentsIsFoundByItsOwnDirectory(t *testing.T) {
+	dir := filepath.Join(written(t, true), "unused-0")
+	require.NoError(t, os.Mkdir(dir, 0o755))
+	r, logs := rehearsed(t, dir)
+	require.Equal(t, []Log{{Dir: dir, Partition: commitlog.TopicPartition{Topic: "unused"}}}, logs)
+	require.Equal(t, map[string]Outcome{dir: {}}, r.Logs)
+}
