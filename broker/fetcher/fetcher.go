@@ -67,8 +67,10 @@ type Manager struct {
 
 // fetched is a partition that is to be fetched: by which loop, and as it was ordered.
 type fetched struct {
-	by   *loop
-	from partition.FetchFrom
+	by          *loop // its key has the leader
+	replica     *partition.Partition
+	id          commitlog.TopicID
+	leaderEpoch int32
 }
 
 // New returns a Manager without goroutines; each starts with the first partition
@@ -117,7 +119,7 @@ func (m *Manager) Resize(fetchers int) {
 	all := make([]partition.FetchFrom, 0, len(m.mu.of))
 	for tp, f := range m.mu.of {
 		if f.by.key.number != int(fetcherNumber(tp, fetchers)) {
-			all = append(all, f.from)
+			all = append(all, partition.FetchFrom{Partition: f.replica, TopicID: f.id, Leader: f.by.key.leader, LeaderEpoch: f.leaderEpoch})
 		}
 	}
 	m.addLocked(all)
@@ -137,7 +139,7 @@ func (m *Manager) addLocked(from []partition.FetchFrom) {
 		if before := m.mu.of[tp].by; before != nil && before != l {
 			before.remove([]commitlog.TopicPartition{tp})
 		}
-		m.mu.of[tp] = fetched{by: l, from: f}
+		m.mu.of[tp] = fetched{by: l, replica: f.Partition, id: f.TopicID, leaderEpoch: f.LeaderEpoch}
 		if perLoop[l] == nil {
 			order = append(order, l)
 		}

@@ -63,6 +63,7 @@ func logFailure(log *logrus.Entry, err error) error {
 func runAsServer(log *logrus.Entry) {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // child processes would inherit Ignore
 	memlimit.Follow(log)
+	memlimit.ReleaseWhenQuiet()
 }
 
 // stopContext returns a context that ends on SIGINT, SIGTERM or SIGHUP (except under nohup), or when

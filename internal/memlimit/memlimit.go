@@ -1,5 +1,6 @@
 // Package memlimit keeps Go's soft memory limit below the cgroup's, so that a server collects
-// garbage before the kernel kills it, and fits default buffer sizes to that limit.
+// garbage before the kernel kills it, and fits default buffer sizes to that limit. It also returns
+// garbage to the system when the server is quiet.
 package memlimit
 
 import (

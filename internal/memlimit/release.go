@@ -1,0 +1,49 @@
+package memlimit
+
+import (
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
+)
+
+// Go lets the heap grow to twice its live size, and an idle process takes many minutes to return the
+// garbage of a burst such as the creation of a large topic. It is returned sooner when the process
+// has gone quiet. A busy process is left alone, since it would need the pages again at once.
+const (
+	quietPeriod  = 10 * time.Second
+	quietBytes   = 2 << 20  // allocated in a period, at most
+	releaseBytes = 32 << 20 // allocated since the last release, at least
+	releasePause = 12       // periods between releases, at least; Go collects as often by itself
+)
+
+// ReleaseWhenQuiet returns unused memory to the system after bursts, for the life of the process.
+func ReleaseWhenQuiet() {
+	go func() {
+		var r releaser
+		allocated := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+		for range time.Tick(quietPeriod) {
+			metrics.Read(allocated)
+			if r.due(allocated[0].Value.Uint64()) {
+				runtime.GC() // a sync.Pool keeps its buffers for one collection
+				debug.FreeOSMemory()
+			}
+		}
+	}()
+}
+
+type releaser struct {
+	last, released uint64 // bytes allocated at the last period's end and at the last release
+	pause          int
+}
+
+// due is called once a period with the bytes allocated so far.
+func (r *releaser) due(allocated uint64) bool {
+	quiet := allocated-r.last <= quietBytes
+	r.last, r.pause = allocated, max(r.pause-1, 0)
+	if !quiet || r.pause > 0 || allocated-r.released < releaseBytes {
+		return false
+	}
+	r.released, r.pause = allocated, releasePause
+	return true
+}
