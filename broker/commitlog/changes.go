@@ -74,9 +74,10 @@ func (l *Log) startTasks() {
 	l.changed()
 }
 
-// take returns the logs that a task has to visit, in an order that a simulation can repeat.
+// take returns the logs that a task has to visit.
 func (c *changes) take(t task, nowMs int64) []*Log {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	w := &c.tasks[t]
 	logs := w.changed
 	w.changed = nil
@@ -98,8 +99,6 @@ func (c *changes) take(t task, nowMs int64) []*Log {
 	if len(w.timers) == 0 {
 		w.timers = nil // a map never shrinks
 	}
-	c.mu.Unlock()
-	slices.SortFunc(logs, compareLogs)
 	return logs
 }
 
@@ -136,7 +135,9 @@ func (c *changes) setTimer(t task, l *Log, dueMs int64) {
 func (m *Manager) runTask(t task, nowMs int64, visit func(*Log) (dueMs int64)) {
 	for _, d := range m.dirs {
 		life := d.life.Load()
-		for _, l := range life.changes.take(t, nowMs) {
+		logs := life.changes.take(t, nowMs)
+		slices.SortFunc(logs, compareLogs) // a simulation must be able to repeat the order
+		for _, l := range logs {
 			if l.Err() == nil {
 				life.changes.setTimer(t, l, visit(l))
 			}
