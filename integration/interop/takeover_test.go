@@ -10,6 +10,8 @@ import (
 	"github.com/IBM/sarama"
 	"github.com/sirupsen/logrus"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
@@ -52,6 +54,8 @@ func TestABrokerChangesHandsWithItsDataDirectory(t *testing.T) {
 			}{{kafka, false}, {cluster.Barnabas, false}, {kafka, true}, {cluster.Barnabas, true}, {cluster.Barnabas, true}} {
 				write("step" + string(rune('0'+step)))
 				read()
+				unused := "unused" + string(rune('0'+step)) // Barnabas gives it no segment
+				createUnused(t, c.Bootstrap(), unused)
 				if next.kill {
 					b.Kill(t)
 					waitUnregistered(t, zk.Addr(), b.ID) // Apache Kafka does not wait for its own old registration to go
@@ -62,10 +66,27 @@ func TestABrokerChangesHandsWithItsDataDirectory(t *testing.T) {
 				b.Start(t)
 				b.WaitReady(t)
 				read()
+				franzProduce(t, c.Bootstrap(), unused, "none", 10)
+				franzConsume(t, c.Bootstrap(), unused, 10)
 			}
 			require.Len(t, written, 5*len(codecs))
 		})
 	}
+}
+
+// createUnused creates a topic and waits until its leader has a log for it.
+func createUnused(t *testing.T, bootstrap, topic string) {
+	t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(bootstrap), kgo.MetadataMinAge(20*time.Millisecond))
+	require.NoError(t, err)
+	defer cl.Close()
+	admin := kadm.NewClient(cl)
+	require.Eventually(t, func() bool {
+		_, _ = admin.CreateTopic(lane.Patience(t), 1, 1, nil, topic)
+		ends, err := admin.ListEndOffsets(lane.Patience(t), topic)
+		end, listed := ends.Lookup(topic, 0)
+		return err == nil && listed && end.Err == nil
+	}, patience, 50*time.Millisecond)
 }
 
 func waitUnregistered(t *testing.T, zookeeper string, id int) {
