@@ -66,6 +66,10 @@ func (l *Log) loadUnused(c checkpoints) error {
 	l.active().unmade.Store(true)
 	l.unsettled.Store(true)
 	l.recovered.Ran = !c.clean
+	// Kept, they would be read at a later start, and be applied to other records.
+	if err := removeIfThere(l.env.fs, l.place.path(epochFile)); err != nil {
+		return err
+	}
 	return l.loadTopicID()
 }
 

@@ -60,6 +60,13 @@ func TestALogThatLostAllItsSegmentsIsNotTakenForUnused(t *testing.T) {
 	require.True(t, openManager(t, vfs.OS, smallConfig(), clk, dir).Get(tp0).LacksCommitted())
 }
 
+func TestALogWithoutSegmentsDropsOldLeaderEpochs(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.Mkdir(dir+"/topic-0", 0o755))
+	require.NoError(t, os.WriteFile(dir+"/topic-0/"+epochFile, []byte("0\n1\n7 40\n"), 0o644))
+	require.Empty(t, filesOf(t, openManager(t, vfs.OS, smallConfig(), newClock(), dir).Get(tp0)))
+}
+
 func TestANewLogDoesNotAdoptASegmentThatWasInItsFolder(t *testing.T) {
 	dir, clk := t.TempDir(), newClock()
 	m := openManager(t, vfs.OS, smallConfig(), clk, dir)

@@ -39,7 +39,8 @@ func Find(path string) ([]Log, error) {
 	holdsSegments := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), logSuffix) && !e.IsDir() })
 	// A log has no segment before its first append.
 	_, err = vfs.OS.Stat(filepath.Join(filepath.Dir(path), lockName))
-	unused := err == nil && !slices.ContainsFunc(entries, fs.DirEntry.IsDir)
+	hasID := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == "partition.metadata" })
+	unused := (err == nil || hasID) && !slices.ContainsFunc(entries, fs.DirEntry.IsDir)
 	if tp, future, ok := commitlog.PartitionOfDir(filepath.Base(path)); ok && (holdsSegments || unused) {
 		return []Log{{path, tp, future}}, nil
 	}

@@ -211,3 +211,12 @@ func TestALogWithoutSegmentsIsFoundByItsOwnDirectory(t *testing.T) {
 	require.Equal(t, []Log{{Dir: dir, Partition: commitlog.TopicPartition{Topic: "unused"}}}, logs)
 	require.Equal(t, map[string]Outcome{dir: {}}, r.Logs)
 }
+
+func TestALogWithoutSegmentsIsFoundOutsideALogDirectory(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "unused-0")
+	require.NoError(t, os.Mkdir(dir, 0o755))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "partition.metadata"), nil, 0o644))
+	logs, err := Find(dir)
+	require.NoError(t, err)
+	require.Equal(t, []Log{{Dir: dir, Partition: commitlog.TopicPartition{Topic: "unused"}}}, logs)
+}
