@@ -289,8 +289,8 @@ func measuredAPIs() []metrics.API {
 	apis := make([]metrics.API, len(wire.APIs))
 	for i, a := range wire.APIs {
 		apis[i] = metrics.API{Key: a.Key, MaxVersion: a.Max, Name: kafkas.Replace(a.Name)}
-		if wire.IsConsumerProtocol(a.Key) {
-			apis[i].MaxVersion = wire.ConsumerProtocolVersion
+		if version, ok := wire.ConsumerProtocolVersion(a.Key); ok {
+			apis[i].MaxVersion = version
 		}
 	}
 	return apis

@@ -10,7 +10,7 @@ import (
 	"barnabas/broker/metadata"
 )
 
-// OffsetCommit, key 8, versions 0 to 9.
+// OffsetCommit, key 8, versions 0 to 9, and 10 with the consumer protocol enabled.
 //
 //	0  offsets are kept in ZooKeeper, under /consumers
 //	1  kept by the coordinator; membership; a timestamp for each offset
@@ -19,25 +19,37 @@ import (
 //	7  group instance id (KIP-345)
 //	8  flexible
 //	9  GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH, which the new protocol has
+//	10 topic ids instead of names
 //
 // Partitions that do not exist are told UNKNOWN_TOPIC_OR_PARTITION, the others
 // are stored all the same. A request that has none of those is not shown to the
 // coordinator, so that it is no sign of life.
 func (d *Dispatcher) offsetCommit(c *call, req *kmsg.OffsetCommitRequest) {
 	resp := kmsg.NewPtrOffsetCommitResponse()
-	rows := &offsetCommitRows{resp: resp}
 	ask := &group.CommitRequest{Group: req.Group, Generation: req.Generation, MemberID: req.MemberID, InstanceID: req.InstanceID, BeforeV9: req.Version < 9}
 	snapshot := d.deps.Metadata.Load()
+	rows := &offsetCommitRows{resp: resp}
+	if req.Version >= offsetsByTopicID {
+		rows.ids = snapshot
+	}
 	mayGroup := d.mayGroup(c, kmsg.ACLOperationRead, req.Group)
 	rights := d.topicRights(c, kmsg.ACLOperationRead)
 	for i := range req.Topics {
-		t := &req.Topics[i]
-		if topicRefused(mayGroup, &rights, snapshot, t.Topic) {
-			rows.topic(t.Topic) // also if nothing of it is asked
+		t, name := &req.Topics[i], req.Topics[i].Topic
+		if req.Version >= offsetsByTopicID {
+			known := snapshot.TopicByID(t.TopicID)
+			if known == nil {
+				rows.addUnknownID(t, mayGroup)
+				continue
+			}
+			name = known.Name
+		}
+		if topicRefused(mayGroup, &rights, snapshot, name) {
+			rows.topic(name) // also if nothing of it is asked
 		}
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			tp := group.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+			tp := group.TopicPartition{Topic: name, Partition: p.Partition}
 			if err := commitRefused(mayGroup, &rights, snapshot, tp); err != nil {
 				rows.add(tp, err)
 				continue
@@ -70,6 +82,10 @@ func (d *Dispatcher) offsetCommit(c *call, req *kmsg.OffsetCommitRequest) {
 		})
 	}
 }
+
+// offsetsByTopicID is the first version of OffsetCommit and OffsetFetch with topic ids. Offsets are
+// stored by name, and removed with their topic.
+const offsetsByTopicID = 10
 
 // lastOfEach leaves of several commits of a partition the last one, which alone is stored and told of.
 func lastOfEach(commits []group.Commit) []group.Commit {
@@ -119,7 +135,8 @@ func (d *Dispatcher) commitLegacy(ctx context.Context, name string, o *group.Com
 // offsetCommitRows adds rows to an answer, those of a topic together.
 type offsetCommitRows struct {
 	resp *kmsg.OffsetCommitResponse
-	at   map[string]int // of the rows behind the first: most commits are of one topic
+	at   map[string]int     // of the rows behind the first: most commits are of one topic
+	ids  *metadata.Snapshot // nil: the response has topic names
 }
 
 // topic is the index of a topic's row.
@@ -131,7 +148,7 @@ func (r *offsetCommitRows) topic(name string) int {
 	if i, known := r.at[name]; known {
 		return i
 	}
-	if n == 1 {
+	if n > 0 && r.at == nil {
 		r.at = map[string]int{}
 	}
 	if n > 0 {
@@ -139,8 +156,23 @@ func (r *offsetCommitRows) topic(name string) int {
 	}
 	t := kmsg.NewOffsetCommitResponseTopic()
 	t.Topic = name
+	if r.ids != nil {
+		t.TopicID = r.ids.Topic(name).ID
+	}
 	r.resp.Topics = append(r.resp.Topics, t)
 	return n
+}
+
+// addUnknownID refuses the partitions of a topic id that the broker does not know.
+func (r *offsetCommitRows) addUnknownID(from *kmsg.OffsetCommitRequestTopic, mayGroup bool) {
+	t, err := kmsg.OffsetCommitResponseTopic{TopicID: from.TopicID}, kerr.UnknownTopicID
+	if !mayGroup {
+		err = kerr.GroupAuthorizationFailed
+	}
+	for _, p := range from.Partitions {
+		t.Partitions = append(t.Partitions, kmsg.OffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: err.Code})
+	}
+	r.resp.Topics = append(r.resp.Topics, t)
 }
 
 func (r *offsetCommitRows) add(tp group.TopicPartition, err error) {

@@ -9,9 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/group"
+	"barnabas/broker/metadata"
 )
 
-// OffsetFetch, key 9, versions 0 to 9.
+// OffsetFetch, key 9, versions 0 to 9, and 10 with the consumer protocol enabled.
 //
 //	0  offsets from ZooKeeper, under /consumers
 //	1  from the coordinator
@@ -22,6 +23,7 @@ import (
 //	   an offset (KIP-447)
 //	8  several groups
 //	9  member id and epoch, which only the new protocol minds
+//	10 topic ids instead of names
 //
 // Version 1 has no error for all: it is told for each partition asked. (Kafka 3.9
 // leaves them out, and the client without an answer.)
@@ -49,23 +51,58 @@ func (d *Dispatcher) offsetFetchGroups(c *call, req *kmsg.OffsetFetchRequest) {
 		c.answer(resp)
 		return
 	}
+	snapshot := d.deps.Metadata.Load()
 	var left atomic.Int32
 	left.Store(int32(len(req.Groups)))
 	for i := range req.Groups {
 		from, to := &req.Groups[i], &resp.Groups[i]
 		ask := &group.FetchOffsetsRequest{Group: from.Group, All: from.Topics == nil, RequireStable: req.RequireStable}
 		ask.MemberID, ask.MemberEpoch = from.MemberID, from.MemberEpoch
-		for j := range from.Topics {
-			ask.Partitions = withPartitions(ask.Partitions, from.Topics[j].Topic, from.Topics[j].Partitions)
+		var unknown []kmsg.OffsetFetchResponseGroupTopic
+		for _, t := range from.Topics {
+			if req.Version >= offsetsByTopicID {
+				known := snapshot.TopicByID(t.TopicID)
+				if known == nil {
+					unknown = append(unknown, fetchedUnknownID(&t))
+					continue
+				}
+				t.Topic = known.Name
+			}
+			ask.Partitions = withPartitions(ask.Partitions, t.Topic, t.Partitions)
 		}
 		ask.Partitions = once(ask.Partitions)
 		d.fetchOffsets(c, ask, func(r group.FetchOffsetsResult) {
 			*to = offsetFetchGroup(ask.Group, r)
+			if req.Version >= offsetsByTopicID && r.Err == nil {
+				to.Topics = append(withTopicIDs(to.Topics, snapshot), unknown...)
+			}
 			if left.Add(-1) == 0 {
 				c.answer(resp)
 			}
 		})
 	}
+}
+
+func fetchedUnknownID(from *kmsg.OffsetFetchRequestGroupTopic) kmsg.OffsetFetchResponseGroupTopic {
+	t := kmsg.OffsetFetchResponseGroupTopic{TopicID: from.TopicID}
+	for _, p := range from.Partitions {
+		t.Partitions = append(t.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{
+			Partition: p, Offset: group.NoOffset, LeaderEpoch: -1, Metadata: new(""), ErrorCode: kerr.UnknownTopicID.Code,
+		})
+	}
+	return t
+}
+
+// withTopicIDs fills in the topics' ids. A topic without one, which is being deleted, is left out.
+func withTopicIDs(topics []kmsg.OffsetFetchResponseGroupTopic, snapshot *metadata.Snapshot) []kmsg.OffsetFetchResponseGroupTopic {
+	kept := topics[:0]
+	for _, t := range topics {
+		if known := snapshot.Topic(t.Topic); known != nil && known.ID != (metadata.TopicID{}) {
+			t.TopicID = known.ID
+			kept = append(kept, t)
+		}
+	}
+	return kept
 }
 
 func withPartitions(to []group.TopicPartition, topic string, partitions []int32) []group.TopicPartition {

@@ -7,15 +7,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/group"
+	"barnabas/broker/internal/consumergroup"
 )
 
-// DescribeGroups, key 15, versions 0 to 5.
+// DescribeGroups, key 15, versions 0 to 5, and 6 with the consumer protocol enabled.
 //
 //	3  authorized operations
 //	4  group instance ids
 //	5  flexible
+//	6  GROUP_ID_NOT_FOUND, with a message (KIP-1043)
 //
-// A group that does not exist is Dead, without an error. What members say and
+// A group that does not exist is Dead, before version 6 without an error. What members say and
 // have to do is shown while the group is stable.
 func (d *Dispatcher) describeGroups(c *call, req *kmsg.DescribeGroupsRequest) {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
@@ -28,6 +30,9 @@ func (d *Dispatcher) describeGroups(c *call, req *kmsg.DescribeGroupsRequest) {
 	left.Store(int32(len(req.Groups)))
 	for i, name := range req.Groups {
 		d.describeGroup(c, name, func(g group.Description) {
+			if req.Version >= 6 && g.Err == nil && g.State == group.Dead.String() {
+				g.Err = consumergroup.Errorf(kerr.GroupIDNotFound, "Group %s not found.", name)
+			}
 			resp.Groups[i] = describedGroup(&g)
 			if req.IncludeAuthorizedOperations && g.Err == nil {
 				resp.Groups[i].AuthorizedOperations = d.authorizedOperations(c, kmsg.ACLResourceTypeGroup, name)
@@ -50,7 +55,7 @@ func (d *Dispatcher) describeGroup(c *call, name string, reply func(group.Descri
 func describedGroup(g *group.Description) kmsg.DescribeGroupsResponseGroup {
 	to := kmsg.NewDescribeGroupsResponseGroup()
 	to.Group, to.State, to.ProtocolType, to.Protocol = g.Group, g.State, g.ProtocolType, g.Protocol
-	to.ErrorCode, _ = code(g.Err)
+	to.ErrorCode, to.ErrorMessage = code(g.Err)
 	to.Members = make([]kmsg.DescribeGroupsResponseGroupMember, len(g.Members))
 	for i := range g.Members {
 		from, m := &g.Members[i], &to.Members[i]

@@ -31,8 +31,8 @@ func (d *Dispatcher) apiVersions(c *call, req *kmsg.ApiVersionsRequest) {
 	}
 	resp := wire.APIVersions(req.Version)
 	for i := range resp.ApiKeys {
-		if d.deps.ConsumerGroups != nil && wire.IsConsumerProtocol(resp.ApiKeys[i].ApiKey) {
-			resp.ApiKeys[i].MaxVersion = wire.ConsumerProtocolVersion
+		if version, ok := wire.ConsumerProtocolVersion(resp.ApiKeys[i].ApiKey); ok && d.deps.ConsumerGroups != nil {
+			resp.ApiKeys[i].MaxVersion = version
 		}
 	}
 	if d.cfg.FeaturesEpoch != nil {

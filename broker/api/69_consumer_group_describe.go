@@ -16,6 +16,10 @@ import (
 // After UNSUPPORTED_VERSION (the protocol is disabled) or GROUP_ID_NOT_FOUND (a classic group), the
 // admin client uses DescribeGroups.
 func (d *Dispatcher) consumerGroupDescribe(c *call, req *kmsg.ConsumerGroupDescribeRequest) {
+	if d.deps.ConsumerGroups != nil && tooOften(req.Groups, itself) {
+		c.Close(errRepeats)
+		return
+	}
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 	resp.Groups = make([]kmsg.ConsumerGroupDescribeResponseGroup, len(req.Groups))
 	if len(req.Groups) == 0 {

@@ -113,7 +113,11 @@ func (c *call) clusterRefusal() error {
 // authorizedOperations are the operations that the client may do on a resource, as
 // bits by their numbers.
 func (d *Dispatcher) authorizedOperations(c *call, resource kmsg.ACLResourceType, name string) (bits int32) {
-	for _, op := range acl.Operations(resource) {
+	operations := acl.Operations(resource)
+	if resource == kmsg.ACLResourceTypeGroup && d.deps.ConsumerGroups != nil { // groups have configs
+		operations = append([]kmsg.ACLOperation{kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs}, operations...)
+	}
+	for _, op := range operations {
 		if d.sees(c, op, resource, name) {
 			bits |= 1 << op
 		}

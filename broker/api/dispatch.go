@@ -294,7 +294,7 @@ func (d *Dispatcher) Handle(r *wire.Request) {
 	}
 	var req kmsg.Request
 	switch {
-	case d.deps.ConsumerGroups != nil && wire.IsConsumerProtocol(h.Key) && h.Version == wire.ConsumerProtocolVersion:
+	case d.deps.ConsumerGroups != nil && wire.IsConsumerProtocol(h):
 		req, err = wire.DecodeConsumerProtocol(&c.header, r.Frame)
 	case err == nil && outlived[h.Key]:
 		req, err = wire.DecodeRequest(h, bytes.Clone(body))

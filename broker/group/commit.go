@@ -30,6 +30,10 @@ func (c *Core) Commit(nowMs int64, req *CommitRequest, reply func(CommitResult))
 		}
 		c.answer(func() { reply(CommitResult{errs}) })
 	}
+	if g == nil && c.cfg.Consumer != nil && !req.BeforeV9 {
+		fail(kerr.GroupIDNotFound)
+		return
+	}
 	if g == nil {
 		fail(kerr.IllegalGeneration)
 		return

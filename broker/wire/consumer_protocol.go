@@ -6,13 +6,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ConsumerProtocolVersion is the highest version of ConsumerGroupHeartbeat and
-// ConsumerGroupDescribe on a broker with the consumer protocol enabled. APIs lists version 0 alone,
-// as Kafka 3.9 does.
-const ConsumerProtocolVersion = 1
+// ConsumerProtocolVersion returns the version that an API gains, above its Max, on a broker with the
+// consumer protocol (KIP-848) enabled. All are flexible.
+//
+// TxnOffsetCommit stays at 4: clients take 5 and later as a promise of transaction version 2.
+func ConsumerProtocolVersion(key int16) (version int16, ok bool) {
+	switch kmsg.Key(key) {
+	case kmsg.OffsetCommit, kmsg.OffsetFetch:
+		return 10, true
+	case kmsg.DescribeGroups:
+		return 6, true
+	case kmsg.ConsumerGroupHeartbeat, kmsg.ConsumerGroupDescribe:
+		return 1, true
+	}
+	return 0, false
+}
 
-// IsConsumerProtocol reports whether key is one of those two APIs.
-func IsConsumerProtocol(key int16) bool { return key == 68 || key == 69 }
+// IsConsumerProtocol reports whether a request has its API's ConsumerProtocolVersion.
+func IsConsumerProtocol(h Header) bool {
+	version, ok := ConsumerProtocolVersion(h.Key)
+	return ok && h.Version == version
+}
 
 // DecodeConsumerProtocol decodes a frame of ConsumerProtocolVersion, for which ParseHeader has
 // returned h with an *UnsupportedError. It completes h.

@@ -163,7 +163,12 @@ type Description struct {
 func (g *Group) Describe() Description {
 	d := Description{State: g.State(), Assignor: g.assignor(), Epoch: g.epoch, TargetEpoch: g.targetEpoch}
 	for _, m := range g.order {
-		d.Members = append(d.Members, m.Member)
+		shown := m.Member
+		if len(m.revoking) > 0 { // it owns them until it confirms their revocation
+			shown.Assigned = slices.Concat(m.Assigned, m.revoking)
+			slices.SortFunc(shown.Assigned, comparePartitions)
+		}
+		d.Members = append(d.Members, shown)
 	}
 	return d
 }
@@ -229,6 +234,10 @@ func (g *Group) fence(m *member, md Metadata, why string) {
 	g.remove(m)
 	g.dropUnusedRegex(m.Regex)
 	g.refresh(md, true)
+	if len(g.members) == 0 { // the empty assignment needs no assignor
+		g.targetEpoch = g.epoch
+		g.dirty[Key{Kind: targetEpochRecord}] = true
+	}
 }
 
 // Next is when Tick wants to be called.
