@@ -49,7 +49,7 @@ type plan struct {
 
 func (g *Group) newPlan(md Metadata) *plan {
 	p := &plan{members: g.order, byID: map[[16]byte]*topicPlan{}, load: make([]int, len(g.order))}
-	p.same = !slices.ContainsFunc(g.order, func(m *member) bool { return m.subscription != g.order[0].subscription })
+	p.same = g.sameSubscription()
 	resolved := map[unique.Handle[string]][]*topicPlan{}
 	for i, m := range g.order {
 		topics, found := resolved[m.subscription]
@@ -76,40 +76,75 @@ func (g *Group) newPlan(md Metadata) *plan {
 	return p
 }
 
+// coverage is what the targets hold together: a number of partitions of the topics with that hash.
+type coverage struct {
+	hash       int64
+	partitions int
+}
+
+func (g *Group) coverage() coverage {
+	c := coverage{hash: g.hash}
+	for _, m := range g.order {
+		c.partitions += len(m.Target)
+	}
+	return c
+}
+
+func (g *Group) sameSubscription() bool {
+	return !slices.ContainsFunc(g.order, func(m *member) bool { return m.subscription != g.order[0].subscription })
+}
+
 // assign computes the target assignment of the group epoch.
 func (g *Group) assign(nowMs int64, md Metadata) {
-	p := g.newPlan(md)
 	switch {
 	case g.assignor() == Range:
+		p := g.newPlan(md)
 		p.ranges()
-	case p.same:
-		p.keep()
-		p.fillQuotas()
-	default:
+		g.adopt(p)
+	case !g.sameSubscription():
+		p := g.newPlan(md)
 		p.keep()
 		p.balance()
+		g.adopt(p)
+	case g.coverage() == g.covered && g.covered.partitions > 0:
+		g.evenShares(nil) // members have only joined, so the targets are valid and complete
+	default:
+		p := g.newPlan(md)
+		p.keep()
+		g.evenShares(g.adopt(p))
 	}
+	g.targetEpoch, g.targetMs, g.covered = g.epoch, nowMs, g.coverage()
+	g.dirty[Key{Kind: targetEpochRecord}] = true
+}
+
+func (g *Group) setTarget(m *member, target []Partition) {
+	m.Target = target
+	g.dirty[Key{targetRecord, m.ID}] = true
+}
+
+// adopt makes a plan the members' targets, and returns the partitions without an owner.
+func (g *Group) adopt(p *plan) (free []Partition) {
 	// Most targets stay, so they are compared before any is built.
 	matched := make([]int, len(g.order))
 	p.each(func(i int, at Partition) {
-		if old := g.order[i].Target; matched[i] < len(old) && old[matched[i]] == at {
+		if i == unowned {
+			free = append(free, at)
+		} else if old := g.order[i].Target; matched[i] < len(old) && old[matched[i]] == at {
 			matched[i]++
 		}
 	})
 	changed := make([]bool, len(g.order))
 	for i, m := range g.order {
 		if changed[i] = matched[i] != p.load[i] || len(m.Target) != p.load[i]; changed[i] {
-			m.Target = make([]Partition, 0, p.load[i])
-			g.dirty[Key{targetRecord, m.ID}] = true
+			g.setTarget(m, make([]Partition, 0, p.load[i]))
 		}
 	}
 	p.each(func(i int, at Partition) {
-		if changed[i] {
+		if i != unowned && changed[i] {
 			g.order[i].Target = append(g.order[i].Target, at)
 		}
 	})
-	g.targetEpoch, g.targetMs = g.epoch, nowMs
-	g.dirty[Key{Kind: targetEpochRecord}] = true
+	return free
 }
 
 // each visits all partitions in sorted order.
@@ -155,34 +190,47 @@ func (p *plan) keep() {
 	}
 }
 
-// fillQuotas balances equal subscriptions with the fewest moves: the remainder of the division
-// goes first to members that already have more than the quotient.
-func (p *plan) fillQuotas() {
-	total := 0
-	for _, t := range p.topics {
-		total += len(t.owner)
-	}
-	base, extra := total/len(p.members), total%len(p.members)
-	quota := slices.Repeat([]int{base}, len(p.members))
+// evenShares balances equal subscriptions with the fewest moves: the remainder of the division
+// goes first to members that already have more than the quotient. It adds the free partitions to
+// the targets, and reads only the targets that change.
+func (g *Group) evenShares(free []Partition) {
+	total := len(free) + g.coverage().partitions
+	base, extra := total/len(g.order), total%len(g.order)
+	quota := slices.Repeat([]int{base}, len(g.order))
 	for _, hasMore := range []bool{true, false} {
-		for i := range quota {
-			if extra > 0 && p.load[i] > base == hasMore {
+		for i, m := range g.order {
+			if extra > 0 && len(m.Target) > base == hasMore {
 				quota[i]++
 				extra--
 			}
 		}
 	}
-	// Receivers take turns, which spreads each topic over the members.
-	receivers := slices.DeleteFunc(p.everyMember(), func(i int) bool { return p.load[i] >= quota[i] })
-	for _, t := range p.topics {
-		for index, from := range t.owner {
-			if from == unowned || p.load[from] > quota[from] {
-				to := receivers[0]
-				p.give(t, index, to)
-				if receivers = receivers[1:]; p.load[to] < quota[to] {
-					receivers = append(receivers, to)
-				}
+	var receivers []int
+	for i, m := range g.order {
+		surplus := len(m.Target) - quota[i]
+		if surplus == 0 {
+			continue
+		}
+		kept := make([]Partition, 0, quota[i])
+		for k, at := range m.Target {
+			// Members give at even distances and receive in turns, which spreads each topic.
+			if surplus > 0 && int64(i+k)*int64(surplus)%int64(len(m.Target)) < int64(surplus) {
+				free = append(free, at)
+			} else {
+				kept = append(kept, at)
 			}
+		}
+		if g.setTarget(m, kept); surplus < 0 {
+			receivers = append(receivers, i)
+		}
+	}
+	for _, at := range free {
+		to := receivers[0]
+		m := g.order[to]
+		if m.Target, receivers = append(m.Target, at), receivers[1:]; len(m.Target) < quota[to] {
+			receivers = append(receivers, to)
+		} else {
+			slices.SortFunc(m.Target, comparePartitions)
 		}
 	}
 }
@@ -207,7 +255,7 @@ func (p *plan) balance() {
 	for moved := true; moved; {
 		moved = false
 		for floor := slices.Max(p.load); floor > 1; {
-			next := 0
+			next, gap := 0, 0
 			for _, t := range topics {
 				to := lightest(t)
 				for index, from := range t.owner {
@@ -216,11 +264,13 @@ func (p *plan) balance() {
 						to, moved = lightest(t), true
 					}
 					if p.load[from] > p.load[to]+1 {
-						next = max(next, p.load[from])
+						next, gap = max(next, p.load[from]), max(gap, p.load[from]-p.load[to])
 					}
 				}
 			}
-			floor = min(next, floor-1)
+			// Each pass reads all partitions, so a wide gap is closed in larger steps. All members
+			// together give at most half of it.
+			floor = min(next, floor-1) - gap/(2*len(p.members))
 		}
 	}
 }

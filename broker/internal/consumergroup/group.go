@@ -111,7 +111,8 @@ type Group struct {
 
 	epoch, targetEpoch int32
 	targetMs           int64
-	hash               int64 // of the subscribed topics' ids and partition counts
+	hash               int64    // of the subscribed topics' ids and partition counts
+	covered            coverage // after the last assignment; zero if that is not known
 	members            map[string]*member
 	order              []*member // by id
 	static             map[string]*member

@@ -1,0 +1,88 @@
+package consumergroup
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func tenTopics(partitionsEach int32) *topics {
+	md := &topics{map[string]Partition{}}
+	for i := range 10 {
+		md.byName[fmt.Sprint("t", i)] = Partition{[16]byte{byte(i), 1}, partitionsEach}
+	}
+	return md
+}
+
+// joinAll lets members join one at a time. With mixed, every second one leaves out a topic.
+func joinAll(md *topics, members int, mixed bool) *Group {
+	g, names := New("g", testConfig()), sortedNames(md.byName)
+	for i := range members {
+		c := newClient(fmt.Sprint("m", i), names...)
+		if mixed && i%2 == 1 {
+			c.Topics = names[1:]
+		}
+		g.Heartbeat(0, &c.Request, md)
+	}
+	return g
+}
+
+func TestEqualSubscriptionsAreBalancedWithTheFewestMoves(t *testing.T) {
+	rng, md := rand.New(rand.NewPCG(1, 0)), tenTopics(7)
+	g := joinAll(md, 1, false)
+	for step := range 500 {
+		before := map[*member][]Partition{}
+		for _, m := range g.order {
+			before[m] = m.Target
+		}
+		// A member may leave and another join before the next assignment.
+		for len(g.order) > 0 && rng.IntN(100) < len(g.order) {
+			g.Heartbeat(0, &Request{MemberID: g.order[rng.IntN(len(g.order))].ID, Epoch: leaveEpoch}, md)
+		}
+		g.Heartbeat(0, &newClient(fmt.Sprint("n", step), sortedNames(md.byName)...).Request, md)
+
+		base, extra, moved, needed, owned := 70/len(g.order), 70%len(g.order), 0, 0, map[Partition]bool{}
+		for _, m := range g.order {
+			require.Contains(t, []int{base, base + 1}, len(m.Target))
+			require.True(t, slices.IsSortedFunc(m.Target, comparePartitions))
+			for _, p := range m.Target {
+				require.False(t, owned[p])
+				owned[p] = true
+			}
+			moved += len(slices.DeleteFunc(slices.Clone(before[m]), func(p Partition) bool { return contains(m.Target, p) }))
+			if needed += max(0, len(before[m])-base); len(before[m]) > base && extra > 0 {
+				needed, extra = needed-1, extra-1
+			}
+		}
+		require.Len(t, owned, 70)
+		require.Equal(t, needed, moved, "step %d", step)
+	}
+}
+
+func TestMixedSubscriptionsCloseAWideGapWithoutExtraMoves(t *testing.T) {
+	md := tenTopics(600)
+	g := joinAll(md, 5, true)
+	before := g.Describe().Members
+	g.Heartbeat(0, &newClient("new", sortedNames(md.byName)...).Request, md)
+	for _, m := range g.order {
+		require.Len(t, m.Target, 1000)
+	}
+	for _, old := range before {
+		for _, p := range g.members[old.ID].Target {
+			require.True(t, contains(old.Target, p), "%s received a partition", old.ID)
+		}
+	}
+}
+
+func BenchmarkThousandJoins(b *testing.B) {
+	for _, mixed := range []bool{false, true} {
+		b.Run(fmt.Sprint("mixed=", mixed), func(b *testing.B) {
+			for b.Loop() {
+				joinAll(tenTopics(1000), 1000, mixed)
+			}
+		})
+	}
+}
