@@ -42,7 +42,7 @@ def workload(cluster: Callable[..., Any], command: list[str], scale: float) -> C
                     members.kill()
             c.gen("create", "-probe", topic="warm", parts=6, rf=1, dur="60s")
             c.warm(lambda: c.gen("e2e", topic="warm", size=8, rate=5000, dur="3s"), most=12)
-            yield "consuming", c.measure(lambda: c.gen("pause", *args, n=10, rate=1000))
+            yield "consuming", c.measure(lambda: c.gen("pause", *args, n=10, rate=500))
         finally:
             c.down()
     return run

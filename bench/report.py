@@ -5,7 +5,8 @@ Figures are medians; a ratio is the median of the ratios of pairs that ran one r
 import itertools, json, statistics, sys
 
 PEERS = dict(kafka="Kafka 3.9.1", kafka4="Kafka 4.4.0")
-LABELS = dict(idle_cores="cores without traffic", kb_per_replica="KB per replica",
+LABELS = dict(stable_s="stable, s", moved="partitions moved", kept_max_ms="longest latency on kept partitions, ms",
+              idle_cores="cores without traffic", kb_per_replica="KB per replica",
               records_s="records/s", mb_s="MB/s", cpu_s_per_gb="CPU s/GB", p50="p50 ms", p99="p99 ms", rss_mb="RSS MB", requests_s="requests/s", cpu_us_per_op="CPU µs each",
               connect_s="connecting, s", ready_s="ready, s", restart_clean_s="clean restart, s", restart_kill9_s="restart after kill -9, s", fds="open files", gap_ms="longest gap in acks, ms",
               failover_s="failover, s", seconds="s", broker_cpu_s="CPU s", commits_s="commits/s", transactions_s="transactions/s", join_s="all joined, s",
@@ -26,7 +27,8 @@ TABLES = {
            for row, figures in (("create", "ready_s"), ("idle", "idle_cores rss_mb" + ("" if w.endswith("-10") else " kb_per_replica")), ("e2e", "p50 p99 broker_cpu_s"))},
         "backlog/alone": "p50 p99", "backlog/cold": "p50 p99 mb_s"},
     "Groups and transactions": {
-        "group": "join_s≤0.6 leave_s≤1 broker_cpu_s", "commits": "commits_s≥1.5 cpu_us_per_op≤0.5", "transactions": "transactions_s≥1.5 cpu_us_per_op", "load-offsets": "load_s≤0.2 broker_cpu_s rss_mb"},
+        "group": "join_s≤0.6 leave_s≤1 broker_cpu_s", "commits": "commits_s≥1.5 cpu_us_per_op≤0.5", "transactions": "transactions_s≥1.5 cpu_us_per_op", "load-offsets": "load_s≤0.2 broker_cpu_s rss_mb",
+        "consumer-protocol/all-join": "stable_s≤1 broker_cpu_s≤0.5 rss_mb", "consumer-protocol/one-joins": "stable_s moved broker_cpu_s", "consumer-protocol/consuming": "p99 kept_max_ms"},
     "The log": {"recover": "restart_kill9_s≤0.2", "clean": "mb_s≥1.5 cpu_s_per_gb", "convert": CODEC}}
 
 

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -9,6 +10,7 @@ import (
 
 	"barnabas/broker/acl"
 	"barnabas/broker/internal/consumergroup"
+	"barnabas/broker/wire"
 )
 
 // allowedNames allows every operation on the resources that it names.
@@ -34,6 +36,52 @@ func (o *oneConsumer) ConsumerHeartbeat(req *consumergroup.Request, reply func(c
 
 func (o *oneConsumer) ConsumerDescribe(_ string, reply func(consumergroup.Description, error)) {
 	reply(consumergroup.Description{Members: []consumergroup.Member{{Target: []consumergroup.Partition{{Topic: o.topic}}}}}, nil)
+}
+
+func TestNewerVersionsAreServedOnlyWithTheConsumerProtocol(t *testing.T) {
+	w := newACLWorld(t, aclPlays["enforced"])
+	newer := map[kmsg.Key]int16{
+		kmsg.OffsetCommit: 10, kmsg.OffsetFetch: 10, kmsg.DescribeGroups: 6, kmsg.ConsumerGroupHeartbeat: 1, kmsg.ConsumerGroupDescribe: 1,
+	}
+	for _, enabled := range []bool{false, true} {
+		if enabled {
+			w.d.deps.ConsumerGroups = &oneConsumer{}
+		}
+		for _, row := range w.askAs("root", &kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys {
+			api, _ := wire.Lookup(row.ApiKey)
+			version, gains := newer[kmsg.Key(row.ApiKey)]
+			if gains && enabled {
+				api.Max = version
+			}
+			require.Equal(t, api.Max, row.MaxVersion, api.Name)
+			if gains {
+				req := kmsg.RequestForKey(row.ApiKey)
+				req.SetVersion(version)
+				require.Equal(t, enabled, w.askAs("root", req) != nil, api.Name)
+			}
+		}
+	}
+	repeated := &kmsg.ConsumerGroupDescribeRequest{Version: 1, Groups: slices.Repeat([]string{"g"}, maxRepeats+1)}
+	require.Nil(t, w.askAs("root", repeated))
+}
+
+func TestACommitByTopicIDHasARowForEachTopic(t *testing.T) {
+	w := newACLWorld(t, aclPlays["enforced"])
+	w.d.deps.ConsumerGroups, w.d.deps.Authorizer = &oneConsumer{}, allowedNames{names: map[string]bool{"g": true, "one": true}}
+	one, two := w.d.deps.Metadata.Load().Topic("one").ID, w.d.deps.Metadata.Load().Topic("two").ID
+	want := map[[16]byte]int16{
+		{1}: kerr.UnknownTopicID.Code, {}: kerr.UnknownTopicID.Code, one: kerr.UnknownTopicOrPartition.Code, two: kerr.TopicAuthorizationFailed.Code,
+	}
+	req := &kmsg.OffsetCommitRequest{Version: 10, Group: "g"}
+	for _, id := range [][16]byte{{1}, {}, one, two} {
+		req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{TopicID: id, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: 99}}})
+	}
+	got := map[[16]byte]int16{}
+	for _, row := range w.askAs("alice", req).(*kmsg.OffsetCommitResponse).Topics {
+		require.Len(t, row.Partitions, 1)
+		got[row.TopicID] = row.Partitions[0].ErrorCode
+	}
+	require.Equal(t, want, got)
 }
 
 func TestACLsOfTheConsumerProtocol(t *testing.T) {

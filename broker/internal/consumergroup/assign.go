@@ -268,9 +268,9 @@ func (p *plan) balance() {
 					}
 				}
 			}
-			// Each pass reads all partitions, so a wide gap is closed in larger steps. All members
-			// together give at most half of it.
-			floor = min(next, floor-1) - gap/(2*len(p.members))
+			// Each pass reads all partitions, so a wide gap is closed in larger steps. They are small
+			// enough that no member gives too much, although gap dates from the start of the pass.
+			floor = min(next, floor-1) - gap/(4*len(p.members))
 		}
 	}
 }

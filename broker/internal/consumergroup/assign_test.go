@@ -77,6 +77,22 @@ func TestMixedSubscriptionsCloseAWideGapWithoutExtraMoves(t *testing.T) {
 	}
 }
 
+func TestDescribeShowsPartitionsUntilTheyAreRevoked(t *testing.T) {
+	md := tenTopics(1)
+	g := joinAll(md, 2, false)
+	first := &Request{MemberID: "m0", Epoch: g.members["m0"].Epoch, RebalanceTimeoutMs: -1}
+	first.Owned = g.Heartbeat(0, first, md).Assignment
+	require.Len(t, first.Owned, 5)
+	require.Len(t, g.Describe().Members[0].Assigned, 10)
+	g.Heartbeat(0, first, md)
+	require.Equal(t, first.Owned, g.Describe().Members[0].Assigned)
+
+	for _, id := range []string{"m0", "m1"} {
+		g.Heartbeat(0, &Request{MemberID: id, Epoch: leaveEpoch}, md)
+	}
+	require.Equal(t, g.Describe().Epoch, g.Describe().TargetEpoch)
+}
+
 func BenchmarkThousandJoins(b *testing.B) {
 	for _, mixed := range []bool{false, true} {
 		b.Run(fmt.Sprint("mixed=", mixed), func(b *testing.B) {
