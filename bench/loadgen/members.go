@@ -109,6 +109,7 @@ func (g *lightGroup) run(ctx context.Context, member int, c *rc) {
 		case <-time.After(interval):
 		case <-ctx.Done():
 			q = request(-1)
+			g.apply(member, -1, &kmsg.ConsumerGroupHeartbeatResponseAssignment{})
 		}
 	}
 }
