@@ -17,7 +17,7 @@ import (
 func TestResponsesAreThoseOfKafka(t *testing.T) {
 	seeds, err := strconv.ParseUint(cmp.Or(os.Getenv("BARNABAS_GROUP_SEEDS"), "4"), 10, 64)
 	require.NoError(t, err, "BARNABAS_GROUP_SEEDS")
-	addr, c := startKRaft(t), startBarnabasPeer(t)
+	addr, c := startKafkaPeer(t), startBarnabasPeer(t)
 	kafka, barnabas := newPeer(t, addr), newPeer(t, c.Bootstrap())
 	compare := func(name string, play func(*script)) {
 		t.Run(name, func(t *testing.T) { both(t, kafka, barnabas, play) })

@@ -27,7 +27,7 @@ import (
 // ACLs are restricted, and TxnOffsetCommit needs no transaction coordinator.
 func peerConfigs() map[string]string {
 	return map[string]string{
-		"offsets.topic.num.partitions": "1", "offsets.topic.replication.factor": "1", "auto.create.topics.enable": "false",
+		"offsets.topic.num.partitions": "1", "auto.create.topics.enable": "false",
 		"group.consumer.session.timeout.ms": "1800000", "group.consumer.max.session.timeout.ms": "1800000",
 		"allow.everyone.if.no.acl.found": "true", "transaction.partition.verification.enable": "false",
 	}
@@ -40,8 +40,16 @@ func startBarnabasPeer(t *testing.T) *cluster.Cluster {
 	return cluster.Start(t, zktest.Embedded(t).Addr(), 1, configs)
 }
 
+func startKafkaPeer(t *testing.T) string {
+	lines := []string{"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
+	for name, value := range peerConfigs() {
+		lines = append(lines, name+"="+value)
+	}
+	return startKRaft(t, lines...)
+}
+
 // startKRaft starts one Kafka 4.4.0 node that assigns in the heartbeat, and returns its address.
-func startKRaft(t *testing.T) string {
+func startKRaft(t *testing.T, moreConfigs ...string) string {
 	dir, addr, controller := t.TempDir(), fmt.Sprint("127.0.0.1:", lane.Port(t)), fmt.Sprint("127.0.0.1:", lane.Port(t))
 	text := fmt.Appendf(nil, `process.roles=broker,controller
 node.id=1
@@ -52,15 +60,14 @@ log.dirs=%[3]s/logs
 log.cleaner.enable=false
 broker.session.timeout.ms=120000
 initial.broker.registration.timeout.ms=240000
-authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+offsets.topic.replication.factor=1
+offsets.topic.num.partitions=1
 offsets.commit.timeout.ms=120000
 group.coordinator.append.linger.ms=0
 group.consumer.assignment.interval.ms=0
 group.consumer.assignor.offload.enable=false
 `, addr, controller, dir)
-	for name, value := range peerConfigs() {
-		text = fmt.Appendf(text, "%s=%s\n", name, value)
-	}
+	text = append(text, strings.Join(moreConfigs, "\n")...)
 	properties := filepath.Join(dir, "server.properties")
 	require.NoError(t, os.WriteFile(properties, text, 0o600))
 	out, code := run(t, lane.Java(t), append(jvm(t, "broker-4.4.0"), "kafka.tools.StorageTool", "format", "-t", "AAAAAAAAAAAAAAAAAAAAZw", "-c", properties)...)
