@@ -143,7 +143,7 @@ func TestTheSuiteOfFranzGo(t *testing.T) {
 	suite{
 		module: "github.com/twmb/franz-go", list: "franz-go.txt", pass: 545, pkg: "./pkg/kgo",
 		skip: "^Test(GroupETL|TxnEtl)$/^cooperative", // slow, and not about KIP-848
-		env: []string{"KGO_SEEDS=" + addr, "KGO_TEST_RF=1", "KGO_TEST_RECORDS=20000"},
+		env:  []string{"KGO_SEEDS=" + addr, "KGO_TEST_RF=1", "KGO_TEST_RECORDS=20000"},
 	}.run(t)
 }
 
