@@ -141,9 +141,8 @@ func ending(text string) string { return text[max(0, len(text)-3000):] }
 func TestTheSuiteOfFranzGo(t *testing.T) {
 	addr := quickstart(t)
 	suite{
-		module: "github.com/twmb/franz-go", list: "franz-go.txt", pass: 545, pkg: "./pkg/kgo",
-		skip: "^Test(GroupETL|TxnEtl)$/^cooperative", // slow, and not about KIP-848
-		env:  []string{"KGO_SEEDS=" + addr, "KGO_TEST_RF=1", "KGO_TEST_RECORDS=20000"},
+		module: "github.com/twmb/franz-go", list: "franz-go.txt", pass: 549, pkg: "./pkg/kgo",
+		env: []string{"KGO_SEEDS=" + addr, "KGO_TEST_RF=1", "KGO_TEST_RECORDS=20000"},
 	}.run(t)
 }
 
