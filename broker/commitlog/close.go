@@ -98,7 +98,10 @@ func (l *Log) close() error {
 		return err
 	}
 	if l.unsettled.Load() && l.EndOffset() == 0 {
-		err := l.epochs.leave(l.env.fs, l.Dir())
+		var err error
+		if !l.active().unmade.Load() {
+			err = l.epochs.leave(l.env.fs, l.Dir())
+		}
 		l.retire() // it was never used: nothing of it needs to be there again
 		return l.parent.fail(err)
 	}
@@ -126,6 +129,8 @@ func (l *Log) close() error {
 // retire takes the log out of use.
 func (l *Log) retire() {
 	l.closed.Store(true)
+	l.changed()
+	l.parent.changes.anyClosed.Store(true)
 	for _, s := range l.list() {
 		s.doom()
 	}
