@@ -1,11 +1,14 @@
 package commitlog
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -35,6 +38,8 @@ type Manager struct {
 		making   map[TopicPartition]*Config // logs that are being made, with the settings that have come meanwhile or nil
 		missed   map[string]Config          // by topic, settings that have come while a directory is reopened; else nil
 	}
+
+	logsVersion atomic.Int64 // counts the changes of current and future; never 0
 
 	creating  [32]sync.Mutex // by hash: who holds one makes a log
 	reopening sync.Mutex     // held while a directory is given another life
@@ -89,7 +94,9 @@ func Open(cfg ManagerConfig) (*Manager, error) {
 
 // ExpireProducerIDs changes how long an idle producer is remembered (producer.id.expiration.ms).
 func (m *Manager) ExpireProducerIDs(after time.Duration) {
-	m.env.expirationMs.Store(after.Milliseconds())
+	if m.env.expirationMs.Swap(after.Milliseconds()) != after.Milliseconds() {
+		m.eachLog((*Log).changed)
+	}
 }
 
 // load is Open without the background work.
@@ -98,7 +105,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 	files := &openFiles{}
 	cfg.FS = thriftyFS{cfg.FS, files}
 	m := &Manager{cfg: cfg, log: cfg.Log, stop: make(chan struct{})}
-	m.cleaner.m = m
+	m.cleaner.m, m.cleaner.dirty = m, map[*Log]float64{}
 	m.mu.making = map[TopicPartition]*Config{}
 	m.mu.current = map[TopicPartition]*Log{}
 	m.mu.future = map[TopicPartition]*Log{}
@@ -118,7 +125,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 			return nil, fmt.Errorf("log directory %s is listed twice", path)
 		}
 		seen[path] = true
-		d := &managedDir{written: map[string]map[TopicPartition]int64{}}
+		d := &managedDir{written: map[string]writtenFile{}}
 		d.path = path
 		d.life.Store(&logDir{path: path, onFail: m.dirFailed})
 		d.flusher.init()
@@ -181,6 +188,8 @@ func (m *Manager) GetOrCreate(tp TopicPartition, id TopicID, isFuture bool) (*Lo
 		}
 		l := newLog(m.env, d, tp, filepath.Join(d.path, name), c)
 		l.future.Store(isFuture)
+		_, err = m.cfg.FS.Stat(l.Dir())
+		oldFolder := !errors.Is(err, fs.ErrNotExist)
 		err = m.cfg.FS.MkdirAll(l.Dir(), 0o755)
 		if err != nil && !isFuture {
 			_ = d.fail(err)
@@ -188,7 +197,7 @@ func (m *Manager) GetOrCreate(tp TopicPartition, id TopicID, isFuture bool) (*Lo
 			continue
 		}
 		if err == nil {
-			err = m.create(l, id)
+			err = m.create(l, id, oldFolder)
 		}
 		if err != nil {
 			m.leavePlace(d)
@@ -224,13 +233,13 @@ func (m *Manager) making(tp TopicPartition) (over func()) {
 }
 
 // create makes the files of a log that was planned.
-func (m *Manager) create(l *Log, id TopicID) error {
+func (m *Manager) create(l *Log, id TopicID, oldFolder bool) error {
 	// The checkpoints may still speak of an earlier log of that name. After a crash it would be believed of this one,
 	// which would lose its beginning (H36).
 	if err := m.pointsLowered(l); err != nil {
 		return err
 	}
-	return l.create(id)
+	return l.create(id, oldFolder)
 }
 
 // use puts a new log into the maps. Its place has been taken.
@@ -250,6 +259,7 @@ func (m *Manager) use(l *Log) error {
 	}
 	m.logs(l.IsFuture())[l.tp] = l
 	m.logsChangedLocked()
+	l.startTasks()
 	delete(m.mu.prefer, l.tp)
 	return nil
 }
@@ -299,7 +309,7 @@ func (m *Manager) every(d *logDir) []*Log {
 	m.mu.Unlock()
 	inOrder := func(logs []*Log) []*Log {
 		logs = slices.DeleteFunc(logs, func(l *Log) bool { return l.parent != d })
-		slices.SortFunc(logs, func(a, b *Log) int { return a.tp.Compare(b.tp) })
+		slices.SortFunc(logs, compareLogs)
 		return logs
 	}
 	logs = append(inOrder(current), inOrder(future)...)
@@ -310,7 +320,10 @@ func (m *Manager) every(d *logDir) []*Log {
 }
 
 // logsChangedLocked must follow every change of the current and future logs.
-func (m *Manager) logsChangedLocked() { m.mu.ordered = map[*logDir][]*Log{} }
+func (m *Manager) logsChangedLocked() {
+	m.mu.ordered = map[*logDir][]*Log{}
+	m.logsVersion.Add(1)
+}
 
 // UpdateTopicConfigs gives every log of some topics new settings, in one walk over all logs.
 func (m *Manager) UpdateTopicConfigs(byTopic map[string]Config) {
@@ -324,10 +337,14 @@ func (m *Manager) UpdateTopicConfigs(byTopic map[string]Config) {
 			m.mu.making[tp] = &c
 		}
 	}
+	shared := make(map[string]*Config, len(byTopic))
+	for topic, c := range byTopic {
+		shared[topic] = m.env.configs.share(c)
+	}
 	for _, logs := range []map[TopicPartition]*Log{m.mu.current, m.mu.future} {
 		for tp, l := range logs {
-			if c, ok := byTopic[tp.Topic]; ok {
-				l.SetConfig(c)
+			if c := shared[tp.Topic]; c != nil {
+				l.setConfig(c)
 			}
 		}
 	}

@@ -37,7 +37,11 @@ func Find(path string) ([]Log, error) {
 		return nil, err
 	}
 	holdsSegments := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), logSuffix) && !e.IsDir() })
-	if tp, future, ok := commitlog.PartitionOfDir(filepath.Base(path)); ok && holdsSegments {
+	// A log has no segment before its first append.
+	_, err = vfs.OS.Stat(filepath.Join(filepath.Dir(path), lockName))
+	hasID := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == "partition.metadata" })
+	unused := (err == nil || hasID) && !slices.ContainsFunc(entries, fs.DirEntry.IsDir)
+	if tp, future, ok := commitlog.PartitionOfDir(filepath.Base(path)); ok && (holdsSegments || unused) {
 		return []Log{{path, tp, future}}, nil
 	}
 	var logs []Log

@@ -123,7 +123,8 @@ type Group struct {
 
 	epoch, targetEpoch int32
 	targetMs           int64
-	hash               int64 // of the subscribed topics' ids and partition counts
+	hash               int64    // of the subscribed topics' ids and partition counts
+	covered            coverage // after the last assignment; zero if that is not known
 	members            map[string]*member
 	order              []*member // by id
 	static             map[string]*member
@@ -246,6 +247,10 @@ func (g *Group) fence(m *member, md Metadata, why string) {
 	g.remove(m)
 	g.dropUnusedRegex(m.Regex)
 	g.refresh(md, true)
+	if len(g.members) == 0 { // the empty assignment needs no assignor
+		g.targetEpoch = g.epoch
+		g.dirty[Key{Kind: targetEpochRecord}] = true
+	}
 }
 
 // Next is when Tick wants to be called.
