@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -60,4 +62,15 @@ func TestCommittedOffsetsAreFetchedInBatchesWhereTheVersionAllows(t *testing.T) 
 		assert.Equal(t, want, got, "version %d", version)
 		assert.Equal(t, requests, c.requests, "version %d", version)
 	}
+}
+
+func TestAnOffsetOfAnUnresolvedTopicIsAnError(t *testing.T) {
+	fetched := kadm.OffsetResponses{"orders": {0: {Offset: kadm.Offset{At: 7}}}}
+	offsets, err := committedOffsets(fetched)
+	require.NoError(t, err)
+	require.Equal(t, map[plan.Partition]int64{{Topic: "orders"}: 7}, offsets)
+
+	fetched[""] = map[int32]kadm.OffsetResponse{0: {Err: kerr.UnknownTopicID}}
+	_, err = committedOffsets(fetched)
+	require.ErrorIs(t, err, kerr.UnknownTopicID)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -154,9 +155,17 @@ func (c *Cluster) Committed(ctx context.Context, group string) (map[plan.Partiti
 	if err != nil {
 		return nil, err
 	}
+	return committedOffsets(fetched)
+}
+
+func committedOffsets(fetched kadm.OffsetResponses) (map[plan.Partition]int64, error) {
 	offsets := map[plan.Partition]int64{}
 	for topic, of := range fetched {
 		for id, o := range of {
+			// From OffsetFetch v10 on, the client looks up the topics' names, which may fail.
+			if errors.Is(o.Err, kerr.UnknownTopicID) {
+				return nil, fmt.Errorf("looking up the topic of a committed offset: %w", o.Err)
+			}
 			if o.Err == nil && o.At >= 0 {
 				offsets[plan.Partition{Topic: topic, ID: id}] = o.At
 			}

@@ -74,7 +74,7 @@ func (d *Dispatcher) offsetFetchGroups(c *call, req *kmsg.OffsetFetchRequest) {
 		d.fetchOffsets(c, ask, func(r group.FetchOffsetsResult) {
 			*to = offsetFetchGroup(ask.Group, r)
 			if req.Version >= offsetsByTopicID && r.Err == nil {
-				to.Topics = append(withTopicIDs(to.Topics, snapshot), unknown...)
+				to.Topics = append(withTopicIDs(to, snapshot), unknown...)
 			}
 			if left.Add(-1) == 0 {
 				c.answer(resp)
@@ -93,14 +93,22 @@ func fetchedUnknownID(from *kmsg.OffsetFetchRequestGroupTopic) kmsg.OffsetFetchR
 	return t
 }
 
-// withTopicIDs fills in the topics' ids. A topic without one, which is being deleted, is left out.
-func withTopicIDs(topics []kmsg.OffsetFetchResponseGroupTopic, snapshot *metadata.Snapshot) []kmsg.OffsetFetchResponseGroupTopic {
-	kept := topics[:0]
-	for _, t := range topics {
-		if known := snapshot.Topic(t.Topic); known != nil && known.ID != (metadata.TopicID{}) {
-			t.TopicID = known.ID
-			kept = append(kept, t)
+// withTopicIDs returns a group's topics with their ids, and without those that are deleted. Topics
+// have no ids under a controller below inter.broker.protocol.version 2.8. The group then gets a
+// retriable error, since a client would take a missing topic for one without offsets.
+func withTopicIDs(g *kmsg.OffsetFetchResponseGroup, snapshot *metadata.Snapshot) []kmsg.OffsetFetchResponseGroupTopic {
+	kept := g.Topics[:0]
+	for _, t := range g.Topics {
+		known := snapshot.Topic(t.Topic)
+		if known == nil {
+			continue
 		}
+		if known.ID == (metadata.TopicID{}) {
+			g.ErrorCode = kerr.CoordinatorLoadInProgress.Code
+			return nil
+		}
+		t.TopicID = known.ID
+		kept = append(kept, t)
 	}
 	return kept
 }

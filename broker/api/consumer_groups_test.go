@@ -10,6 +10,7 @@ import (
 
 	"barnabas/broker/acl"
 	"barnabas/broker/internal/consumergroup"
+	"barnabas/broker/metadata"
 	"barnabas/broker/wire"
 )
 
@@ -82,6 +83,21 @@ func TestACommitByTopicIDHasARowForEachTopic(t *testing.T) {
 		got[row.TopicID] = row.Partitions[0].ErrorCode
 	}
 	require.Equal(t, want, got)
+}
+
+func TestOffsetsOfATopicWithoutAnIDAreNotLeftOut(t *testing.T) {
+	cache, partition := metadata.NewCache(), []kmsg.UpdateMetadataRequestTopicPartition{{Replicas: []int32{1}}}
+	_, err := cache.Apply(&kmsg.UpdateMetadataRequest{Version: 7, TopicStates: []kmsg.UpdateMetadataRequestTopicState{
+		{Topic: "new", TopicID: [16]byte{1}, PartitionStates: partition}, {Topic: "old", PartitionStates: partition},
+	}})
+	require.NoError(t, err)
+	g := &kmsg.OffsetFetchResponseGroup{Topics: []kmsg.OffsetFetchResponseGroupTopic{{Topic: "deleted"}, {Topic: "new"}}}
+	require.Equal(t, []kmsg.OffsetFetchResponseGroupTopic{{Topic: "new", TopicID: [16]byte{1}}}, withTopicIDs(g, cache.Load()))
+	require.Zero(t, g.ErrorCode)
+
+	g.Topics = []kmsg.OffsetFetchResponseGroupTopic{{Topic: "new"}, {Topic: "old"}}
+	require.Empty(t, withTopicIDs(g, cache.Load()))
+	require.Equal(t, kerr.CoordinatorLoadInProgress.Code, g.ErrorCode)
 }
 
 func TestACLsOfTheConsumerProtocol(t *testing.T) {
