@@ -15,6 +15,8 @@ func (b *Broker) consumerEnvironment() *consumergroup.Environment {
 	if !v.ConsumerProtocol() {
 		return nil
 	}
+	guard := &consumerGuard{zk: b.zk, log: b.log}
+	b.registrations.guard = guard
 	policy := strings.ToLower(v.String("group.consumer.migration.policy"))
 	return &consumergroup.Environment{
 		Config: consumergroup.Config{
@@ -26,7 +28,7 @@ func (b *Broker) consumerEnvironment() *consumergroup.Environment {
 		Upgrade:   policy == "upgrade" || policy == "bidirectional",
 		Downgrade: policy == "downgrade" || policy == "bidirectional",
 		Metadata:  func() consumergroup.Metadata { return topicMetadata{b.cluster.Load()} },
-		MayWrite:  b.registrations.allServeConsumerGroups,
+		MayWrite:  func() error { return guard.mayWrite(b.cluster.Load()) },
 	}
 }
 

@@ -7,9 +7,6 @@ import (
 	"strconv"
 	"sync/atomic"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
-	"barnabas/broker/internal/consumergroup"
 	"barnabas/broker/internal/notify"
 	"barnabas/zkstate"
 )
@@ -21,7 +18,7 @@ type registrations struct {
 	changed func() // called after each look
 	epochs  atomic.Pointer[map[int32]int64]
 
-	classicOnly atomic.Pointer[[]int32] // brokers without the consumer protocol; nil: not known
+	guard *consumerGuard // nil: the consumer protocol is disabled
 }
 
 func newRegistrations(zk *zkstate.Client) *registrations {
@@ -38,19 +35,6 @@ func (r *registrations) EpochOf(id int32) int64 {
 	return noBrokerEpoch
 }
 
-// allServeConsumerGroups returns an error unless every registered broker could coordinate a consumer
-// group. Kafka 2.x fails to load a partition of __consumer_offsets that has such a group's records.
-// The code is INVALID_REQUEST because Java replaces the message of UNSUPPORTED_VERSION with its own.
-func (r *registrations) allServeConsumerGroups() error {
-	switch ids := r.classicOnly.Load(); {
-	case ids == nil:
-		return consumergroup.Errorf(kerr.CoordinatorNotAvailable, "the broker registrations could not be read from ZooKeeper")
-	case len(*ids) > 0:
-		return consumergroup.Errorf(kerr.InvalidRequest, "the consumer protocol needs group.coordinator.rebalance.protocols=classic,consumer on every broker, and brokers %v do not have it", *ids)
-	}
-	return nil
-}
-
 // follow looks now and at each change until ctx ends.
 func (r *registrations) follow(ctx context.Context, events <-chan zkstate.Event) {
 	notify.Follow(ctx, events, zkstate.BrokerIDsPath, r.look)
@@ -59,19 +43,30 @@ func (r *registrations) follow(ctx context.Context, events <-chan zkstate.Event)
 // look reads all registrations and leaves a watch for the next change. A broker that registers anew is a change of the list, twice: its node goes and another
 // one comes. When a read fails, nothing is known until the next session: an epoch of the past would keep a follower out of the ISR for good.
 func (r *registrations) look(ctx context.Context) {
-	epochs, classicOnly := r.read(ctx)
+	var live liveBrokers
+	if r.guard != nil {
+		live = r.guard.refresh(ctx, r.read)
+	} else {
+		live, _ = r.read(ctx)
+	}
 	if ctx.Err() != nil {
 		return
 	}
-	r.epochs.Store(&epochs)
-	r.classicOnly.Store(classicOnly)
+	r.epochs.Store(&live.epochs)
 	r.changed()
 }
 
-func (r *registrations) read(ctx context.Context) (epochs map[int32]int64, classicOnly *[]int32) {
+// liveBrokers is the content of /brokers/ids.
+type liveBrokers struct {
+	parent      zkstate.Stat
+	epochs      map[int32]int64
+	classicOnly []int32 // without the consumer protocol, ascending
+}
+
+func (r *registrations) read(ctx context.Context) (liveBrokers, error) {
 	list, err := r.zk.One(ctx, zkstate.Children(zkstate.BrokerIDsPath).Watched())
 	if err != nil {
-		return nil, nil
+		return liveBrokers{}, err
 	}
 	var ids []int32
 	var reads []zkstate.Op
@@ -82,18 +77,18 @@ func (r *registrations) read(ctx context.Context) (epochs map[int32]int64, class
 	}
 	results, err := r.zk.Do(ctx, reads)
 	if err != nil {
-		return nil, nil
+		return liveBrokers{}, err
 	}
-	epochs, classicOnly = make(map[int32]int64, len(ids)), new([]int32)
+	live := liveBrokers{parent: list.Stat, epochs: make(map[int32]int64, len(ids))}
 	for i, result := range results {
 		if result.Err == nil {
-			epochs[ids[i]] = result.Stat.Czxid
+			live.epochs[ids[i]] = result.Stat.Czxid
 		}
 		reg, _ := zkstate.DecodeBroker(ids[i], result.Data) // an unreadable one has no features
 		if _, serves := reg.Features[zkstate.ConsumerProtocolFeature]; !serves && !errors.Is(result.Err, zkstate.ErrNoNode) {
-			*classicOnly = append(*classicOnly, ids[i])
+			live.classicOnly = append(live.classicOnly, ids[i])
 		}
 	}
-	slices.Sort(*classicOnly)
-	return epochs, classicOnly
+	slices.Sort(live.classicOnly)
+	return live, nil
 }

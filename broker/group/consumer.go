@@ -21,7 +21,8 @@ type consumer struct {
 	writing bool
 	waiting []consumerEvent
 	timer   *timer
-	ticking bool // a tick is waiting
+	ticking bool   // a tick is waiting
+	refusal string // the last logged reason why it may not write
 }
 
 // consumerEvent changes a group in run. done is called when the change is committed, or has failed.
@@ -109,11 +110,15 @@ func (c *Core) runWaiting(nowMs int64, g *group, notBeforeMs int64) {
 		if len(changes) == 0 {
 			finish(events, nil)
 		} else if err := c.cfg.Consumer.MayWrite(); err != nil {
-			c.remark("Consumer group %q cannot change: %v", g.name, err)
+			if k.refusal != err.Error() {
+				k.refusal = err.Error()
+				c.remark("Consumer group %q cannot change: %v", g.name, err)
+			}
 			k.Rollback(nowMs, nil)
 			finish(events, consumergroup.Errorf(kerr.CoordinatorNotAvailable, "%v", err))
 			notBeforeMs = nowMs + tickRetryMs
 		} else {
+			k.refusal = ""
 			c.writeConsumer(g, changes, events)
 		}
 	}

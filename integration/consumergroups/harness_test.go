@@ -29,7 +29,6 @@ func start(t *testing.T, brokers int) *cluster.Cluster {
 	c := cluster.Start(t, zktest.Embedded(t).Addr(), brokers, map[string]string{
 		protocols: "classic,consumer", "inter.broker.protocol.version": "2.8", "zookeeper.session.timeout.ms": "18000",
 		"group.consumer.heartbeat.interval.ms": "200", "group.consumer.min.heartbeat.interval.ms": "200",
-		"group.consumer.migration.policy":  "bidirectional",
 		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "2", "log.cleaner.backoff.ms": "500",
 		"transaction.state.log.num.partitions": "1", "transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1",
 	})

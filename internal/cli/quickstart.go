@@ -130,7 +130,6 @@ func (q quickstart) brokerConfig(id int) map[string]string {
 		"transaction.state.log.min.isr":            strconv.Itoa(minISR),
 		"group.initial.rebalance.delay.ms":         "0",
 		"group.coordinator.rebalance.protocols":    "classic,consumer",
-		"group.consumer.migration.policy":          "bidirectional",
 		"controlled.shutdown.retry.backoff.ms":     "200", // all stop at once, so the last cannot move leadership
 	}
 	if id == 1 && q.consolePort != 0 {

@@ -1,0 +1,64 @@
+package zkstate
+
+import "slices"
+
+// ConsumerProtocolPath is the node of ConsumerProtocolBrokers. Kafka does not read it, and only
+// brokers with the consumer protocol (KIP-848) write it.
+const ConsumerProtocolPath = "/cluster/barnabas_consumer_protocol"
+
+// ConsumerProtocolBrokers lists the brokers, live or not, whose latest registration had
+// ConsumerProtocolFeature.
+type ConsumerProtocolBrokers struct {
+	IDs           []int32 // ascending
+	Registrations int32   // how many children of BrokerIDsPath had ever been created
+	Zxid          int64   // the pzxid of BrokerIDsPath at that moment
+}
+
+// Advance returns the list for the present registrations; parent is the Stat of BrokerIDsPath.
+// epochs has the czxid of each registration, and without has those that lack the feature.
+//
+// A registration may have come and gone while no broker kept the list. It could have been Kafka
+// with any id, so missed is true and only live brokers are listed.
+func (b ConsumerProtocolBrokers) Advance(parent Stat, epochs map[int32]int64, without []int32) (next ConsumerProtocolBrokers, missed bool) {
+	// The cversion counts creations and deletions.
+	next = ConsumerProtocolBrokers{Registrations: (parent.Cversion + parent.NumChildren) / 2, Zxid: parent.Pzxid}
+	seen := b.Registrations
+	for id, czxid := range epochs {
+		next.IDs = append(next.IDs, id)
+		if czxid > b.Zxid && czxid <= parent.Pzxid {
+			seen++
+		}
+	}
+	if missed = seen != next.Registrations; !missed {
+		next.IDs = append(next.IDs, b.IDs...)
+	}
+	slices.Sort(next.IDs)
+	next.IDs = slices.DeleteFunc(slices.Compact(next.IDs), func(id int32) bool { return slices.Contains(without, id) })
+	return next, missed
+}
+
+// Encode writes the node.
+func (b ConsumerProtocolBrokers) Encode() []byte {
+	var w jsonWriter
+	w.open('{')
+	w.key("version")
+	w.int(1)
+	w.key("brokers")
+	w.ints(b.IDs)
+	w.key("registrations")
+	w.int(int64(b.Registrations))
+	w.key("zxid")
+	w.int(b.Zxid)
+	w.close('}')
+	return w.buf
+}
+
+// DecodeConsumerProtocolBrokers reads the node. With an error, it returns an empty list.
+func DecodeConsumerProtocolBrokers(data []byte) (ConsumerProtocolBrokers, error) {
+	o := parseObject("brokers with the consumer protocol", data)
+	b := ConsumerProtocolBrokers{IDs: o.int32s("brokers"), Registrations: o.int32("registrations"), Zxid: o.number("zxid")}
+	if err := o.wrapped(); err != nil {
+		return ConsumerProtocolBrokers{}, err
+	}
+	return b, nil
+}
