@@ -92,7 +92,8 @@ func (l *listener) assigned(req *kmsg.SyncGroupRequest, resp kmsg.Response, span
 }
 
 // refusals are answers to a commit that say that nothing was stored. Others come after an append, too, and leave open what became of it.
-var refusals = []int16{kerr.IllegalGeneration.Code, kerr.UnknownMemberID.Code, kerr.FencedInstanceID.Code, kerr.RebalanceInProgress.Code, kerr.CoordinatorLoadInProgress.Code}
+var refusals = []int16{kerr.IllegalGeneration.Code, kerr.UnknownMemberID.Code, kerr.FencedInstanceID.Code, kerr.RebalanceInProgress.Code, kerr.CoordinatorLoadInProgress.Code,
+	kerr.StaleMemberEpoch.Code}
 
 func (l *listener) committed(req *kmsg.OffsetCommitRequest, resp kmsg.Response, span history.Span) {
 	fates := map[history.Place]history.Fate{}
