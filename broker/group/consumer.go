@@ -49,7 +49,8 @@ func (c *Core) attach(g *group, members *consumergroup.Group) {
 			done: func(error) { k.ticking = false },
 		})
 	})
-	g.consumer = k
+	k.Overwrite(g.leftover)
+	g.consumer, g.leftover = k, nil
 }
 
 func (c *Core) consumerHeartbeat(nowMs int64, req *consumergroup.Request, reply func(consumergroup.Response)) {
@@ -201,6 +202,7 @@ func (c *Core) toClassic(nowMs int64, g *group, members *consumergroup.Group) {
 		c.timers.cancel(g.consumer.timer)
 	}
 	g.consumer, g.generation, g.protocolType, g.stateMs = nil, max(g.generation, 1), new(consumerProtocolType), nowMs
+	g.leftover = members.Tombstones()
 	classic := coordinator.KeyValue{Key: groupKey(g.name), Value: c.cfg.Format.groupValue(g, nil)}
 	c.appendUnawaited(append(consumerTombstones(g.name, members), classic))
 }
@@ -223,11 +225,14 @@ func (c *Core) loadConsumers(nowMs int64, loaded map[string]*loadedConsumer) {
 		if err != nil {
 			c.remark("Consumer group %q: skipped an unreadable %v", name, err)
 		}
+		g := c.groups[name]
 		if from.superseded {
+			if g != nil {
+				g.leftover = members.Tombstones()
+			}
 			c.appendUnawaited(consumerTombstones(name, members))
 			continue
 		}
-		g := c.groups[name]
 		if g == nil {
 			g = newGroup(name, nowMs)
 			c.groups[name] = g

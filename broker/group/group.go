@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/broker/internal/consumergroup"
 )
 
 // group is one group. Members keep the order in which they came: the leader is
@@ -43,6 +45,9 @@ type group struct {
 	subscribed map[string]bool // topics of a consumer group's members; nil: not known
 
 	consumer *consumer // nil: a classic group
+	// leftover is the keys of its last consumer group. Their tombstones are not awaited and may
+	// have failed, so the next consumer group overwrites them.
+	leftover []consumergroup.Key
 
 	offsets
 }

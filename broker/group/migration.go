@@ -62,6 +62,7 @@ func (c *Core) downgrade(nowMs int64, g *group) {
 	from := k.Describe()
 	c.timers.cancel(k.timer)
 	g.consumer, g.generation, g.state, g.stateMs = nil, from.Epoch, Stable, nowMs
+	g.leftover = k.Tombstones()
 	for _, was := range from.Members {
 		m := &member{
 			id: was.ID, instanceID: was.InstanceID, clientID: was.ClientID, clientHost: was.ClientHost,

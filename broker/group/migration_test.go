@@ -91,3 +91,21 @@ func TestOffsetsDoNotExpireWhileTheLastMemberLeaves(t *testing.T) {
 	d.consumerBeat("a", -1)
 	require.Empty(t, d.core.groups["g"].expired(d.nowMs+2000, 1000))
 }
+
+func TestAnUpgradeRemovesTheRecordsThatAFailedDowngradeLeft(t *testing.T) {
+	d := newMigratingDesk(t)
+	require.NoError(t, d.consumerBeat("first", 0).value.Err)
+	old := d.join(joinRequest("g", "", "t")).value.MemberID
+	require.NoError(t, d.consumerBeat("first", -1).value.Err)
+	d.hold = true
+	d.join(joinRequest("g", old, "t"))
+	d.release(nil)
+	require.False(t, d.core.List()[0].Consumer)
+	d.hold = false
+	d.release(kerr.KafkaStorageError)
+	require.NoError(t, d.leave("g", old))
+
+	require.Len(t, d.consumerBeat("second", 0).value.Assignment, 2)
+	d.restart()
+	require.Len(t, d.core.Describe("g").Members, 1)
+}

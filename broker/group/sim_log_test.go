@@ -27,7 +27,7 @@ type simLog struct {
 	committed []simRecord
 	tail      []*simBatch
 	next      int64
-	unsure    bool // it may have records that the core has rolled back
+	unsure    bool // it may have records that the core has rolled back or removed
 }
 
 // settle carries out the core's effects, as the shell does.
@@ -56,9 +56,12 @@ func (s *sim) onCore(delayMs int64, event func()) {
 }
 
 func (s *sim) append(a *coordinator.Append) {
-	if a.Done != nil && s.chance(3) {
+	if s.chance(3) || a.Done == nil && s.chance(25) { // those without Done are few
 		s.count("rejected append")
-		s.onCore(1, func() { a.Ended(s.nowMs, 0, kerr.NotEnoughReplicas) })
+		s.note("an append of %d records is rejected", len(a.Records))
+		err := []error{kerr.NotEnoughReplicas, kerr.KafkaStorageError}[s.rng.IntN(2)]
+		s.log.unsure = true
+		s.onCore(1, func() { a.Ended(s.nowMs, 0, err) })
 		return
 	}
 	b := &simBatch{waiting: a}

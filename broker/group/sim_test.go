@@ -23,7 +23,7 @@ const (
 	simIntervalMs       = 1500
 	simRequestTimeoutMs = 4000
 	simFaultsMs         = 120_000
-	simRecoveryMs       = 6 * simTimeoutMs
+	simRecoveryMs       = 8 * simTimeoutMs
 )
 
 var simTopicNames = []string{"t0", "t1", "t2", "t3"}
@@ -219,7 +219,7 @@ func (s *sim) subscribe(c *simClient) {
 }
 
 // start replaces the client at an index. Every third one is a static member.
-func (s *sim) start(i int) {
+func (s *sim) start(i int, delayMs int64) {
 	s.serial++
 	c := &simClient{s: s, name: fmt.Sprint("c", i, ".", s.serial), classic: s.rng.IntN(100) < s.classic, eager: s.rng.IntN(2) == 0}
 	if i%3 == 1 {
@@ -236,7 +236,7 @@ func (s *sim) start(i int) {
 	}
 	s.note("%s starts: classic %v, eager %v, static %v, topics %v %q", c.name, c.classic, c.eager, c.instance != nil, c.topics, c.regex)
 	s.clients[i] = c
-	s.after(s.between(100, 1500), c.step)
+	s.after(delayMs+s.between(100, 1500), c.step)
 }
 
 // changeTopic creates, enlarges or deletes a topic. Classic members know topics only by name, so a
@@ -268,8 +268,13 @@ func (s *sim) changeTopic() {
 
 func (s *sim) disturb() {
 	switch i, roll := s.rng.IntN(len(s.clients)), s.rng.IntN(100); {
+	case roll < 3: // the group becomes empty
+		delayMs := s.between(0, 2*simTimeoutMs)
+		for i := range s.clients {
+			s.start(i, delayMs)
+		}
 	case roll < 35:
-		s.start(i)
+		s.start(i, 0)
 	case roll < 43:
 		s.subscribe(s.clients[i])
 	case roll < 51:
@@ -297,8 +302,11 @@ func (s *sim) disturb() {
 func (s *sim) run() error {
 	s.load()
 	s.classic, s.clients = 50*s.rng.IntN(3), make([]*simClient, 2+s.rng.IntN(4))
+	if s.rng.IntN(4) == 0 {
+		s.cfg.Consumer.MaxSize = len(s.clients)
+	}
 	for i := range s.clients {
-		s.start(i)
+		s.start(i, 0)
 	}
 	for pace := s.between(1000, 6000); s.err == nil && s.nowMs < startMs+simFaultsMs; s.disturb() {
 		s.pass(s.between(0, pace))

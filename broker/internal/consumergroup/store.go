@@ -72,6 +72,13 @@ func (g *Group) Rollback(nowMs int64, maybeWritten []Change) {
 	}
 }
 
+// Overwrite has the next write replace or remove records that may be in the log.
+func (g *Group) Overwrite(keys []Key) {
+	for _, k := range keys {
+		g.uncertain[k], g.dirty[k] = true, true
+	}
+}
+
 // Stored reports whether the group has, or may have, records in the log.
 func (g *Group) Stored() bool { return len(g.stored)+len(g.uncertain) > 0 }
 
