@@ -39,18 +39,42 @@ func TestHandback(t *testing.T) {
 	require.Equal(t, 5, code, out)
 	require.Contains(t, out, "enabled on brokers [1 2]")
 
-	c.Brokers[1].Set(protocols, "classic")
-	restart(t, c, c.Brokers[1])
-	join := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	join.Group, join.MemberID, join.RebalanceTimeoutMillis = "new", "m", 1000
-	join.SubscribedTopicNames, join.Topics = []string{"in"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-	first, ctx := connect(t, c).Broker(1), limited(t)
-	eventually(t, func(t *assert.CollectT) {
-		resp, err := join.RequestWith(ctx, first)
-		require.NoError(t, err)
-		require.Equal(t, kerr.InvalidRequest.Code, resp.ErrorCode)
-		require.Contains(t, *resp.ErrorMessage, "brokers [2] do not have it")
-	})
+	first, second, ctx := c.Brokers[0], c.Brokers[1], limited(t)
+	join := func(group string, code int16, message string) {
+		req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+		req.Group, req.MemberID, req.RebalanceTimeoutMillis = group, "m", 1000
+		req.SubscribedTopicNames, req.Topics = []string{"in"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		coordinator := connect(t, c).Broker(first.ID)
+		eventually(t, func(t *assert.CollectT) {
+			resp, err := req.RequestWith(ctx, coordinator)
+			require.NoError(t, err)
+			require.Equal(t, code, resp.ErrorCode)
+			if code != 0 {
+				require.Contains(t, *resp.ErrorMessage, message)
+				require.True(t, strings.Contains(first.LogTail(1<<20), message), "the log has the reason")
+			}
+		})
+	}
+	restartFirst := func() {
+		first.Stop(t)
+		first.Start(t)
+		first.WaitReady(t)
+	}
+	second.Stop(t)
+	restartFirst()
+	join("while a capable broker is down", 0, "")
+
+	second.Set(protocols, "classic")
+	second.Start(t)
+	c.WaitTogether(t)
+	c.WaitWhole(t, "__consumer_offsets", 2, 2)
+	join("new", kerr.InvalidRequest.Code, "brokers [2] do not have it")
+	second.Stop(t)
+	restartFirst()
+	join("new", kerr.InvalidRequest.Code, "brokers [2] are down, have replicas of __consumer_offsets")
+	second.Start(t)
+	c.WaitTogether(t)
+	c.WaitWhole(t, "__consumer_offsets", 2, 2)
 
 	c.Brokers[0].Set(protocols, "classic")
 	restart(t, c, c.Brokers[0])
@@ -60,15 +84,11 @@ func TestHandback(t *testing.T) {
 	require.Contains(t, verify(c.Brokers[0]), "prepare-handback")
 	out, code = prepare()
 	require.Zero(t, code, out)
+	awaitCommitted(t, c, "g")
 	for _, b := range c.Brokers {
 		b.Stop(t)
 		require.NotContains(t, verify(b), "prepare-handback")
 	}
-
-	c.Brokers = c.Brokers[1:] // the last one to stop has all the data
-	c.Brokers[0].Become(cluster.Kafka("2.8.2"))
-	c.Brokers[0].Start(t)
-	awaitCommitted(t, c, "g")
 }
 
 // The reason for the handback.

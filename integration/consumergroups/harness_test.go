@@ -30,6 +30,7 @@ func start(t *testing.T, brokers int) *cluster.Cluster {
 		protocols: "classic,consumer", "inter.broker.protocol.version": "2.8", "zookeeper.session.timeout.ms": "18000",
 		"group.consumer.heartbeat.interval.ms": "200", "group.consumer.min.heartbeat.interval.ms": "200",
 		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "2", "log.cleaner.backoff.ms": "500",
+		"controlled.shutdown.retry.backoff.ms": "100",
 		"transaction.state.log.num.partitions": "1", "transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1",
 	})
 	cl := connect(t, c, kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -78,9 +79,12 @@ func eventually(t *testing.T, check func(t *assert.CollectT)) {
 
 func awaitCommitted(t *testing.T, c *cluster.Cluster, group string) {
 	t.Helper()
-	adm, ctx := kadm.NewClient(connect(t, c)), limited(t)
+	ctx := limited(t)
 	eventually(t, func(t *assert.CollectT) {
-		offsets, err := adm.FetchOffsets(ctx, group)
+		cl, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...)) // an older one may keep a coordinator that has stopped
+		require.NoError(t, err)
+		defer cl.Close()
+		offsets, err := kadm.NewClient(cl).FetchOffsets(ctx, group)
 		require.NoError(t, err)
 		for p := range int32(partitions) {
 			require.EqualValues(t, records/partitions, offsets["in"][p].At)

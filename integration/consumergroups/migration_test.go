@@ -2,6 +2,8 @@ package consumergroups
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"sync"
 	"testing"
 	"time"
@@ -10,77 +12,239 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"barnabas/integration/cluster"
+	"barnabas/integration/history"
 )
 
-// ownership follows the rebalance callbacks of all members.
-type ownership struct {
-	sync.Mutex
-	owners map[int32]string
+const (
+	loadTopic, loadGroup = "out", "under-load"
+	loadMembers          = 2
+)
+
+// loadedGroup is a producer, and a group whose members commit after each poll. It fails the test
+// if a partition has two owners, a record is skipped, or one below a committed offset is read again.
+type loadedGroup struct {
+	t       *testing.T
+	c       *cluster.Cluster
+	load    *history.Load
+	stop    [loadMembers]func()
+	started int
+
+	mu        sync.Mutex
+	owners    map[int32]string
+	next      map[int32]int64 // after the highest offset consumed
+	committed map[int32]int64 // acknowledged
+	commits   int
 }
 
-func (o *ownership) track(t *testing.T, name string) []kgo.Opt {
+func startLoadedGroup(t *testing.T, c *cluster.Cluster) *loadedGroup {
+	c.WaitWhole(t, loadTopic, partitions, len(c.Brokers))
+	g := &loadedGroup{t: t, c: c, owners: map[int32]string{}, next: map[int32]int64{}, committed: map[int32]int64{}}
+	g.load = history.Start(t, history.Config{
+		Seeds: c.Seeds(), Topic: loadTopic, Producers: 1, PerSecond: 100, MaxValue: 100, Options: []kgo.Opt{kgo.RecordPartitioner(kgo.RoundRobinPartitioner())},
+	})
+	for i := range g.stop {
+		g.startMember(i, "classic")
+	}
+	t.Cleanup(func() {
+		for _, stop := range g.stop {
+			stop()
+		}
+	})
+	g.await("classic")
+	return g
+}
+
+func (g *loadedGroup) trackOwner(name string) []kgo.Opt {
 	release := func(_ context.Context, _ *kgo.Client, topics map[string][]int32) {
-		o.Lock()
-		defer o.Unlock()
-		for _, p := range topics["in"] {
-			if o.owners[p] == name {
-				delete(o.owners, p)
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		for _, p := range topics[loadTopic] {
+			if g.owners[p] == name {
+				delete(g.owners, p)
 			}
 		}
 	}
 	return []kgo.Opt{kgo.OnPartitionsRevoked(release), kgo.OnPartitionsLost(release),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, topics map[string][]int32) {
-			o.Lock()
-			defer o.Unlock()
-			for _, p := range topics["in"] {
-				assert.Contains(t, []string{"", name}, o.owners[p], "partition %d has two owners", p)
-				o.owners[p] = name
+			g.mu.Lock()
+			defer g.mu.Unlock()
+			for _, p := range topics[loadTopic] {
+				assert.Contains(g.t, []string{"", name}, g.owners[p], "partition %d has two owners", p)
+				g.owners[p] = name
 			}
 		})}
 }
 
-func TestRollingMigrationAndBack(t *testing.T) {
-	c := start(t, 1)
-	first := connect(t, c, member("g")...)
-	consumeAll(t, first)
-	first.Close()
-	o, adm, ctx := &ownership{owners: map[int32]string{}}, kadm.NewClient(connect(t, c)), limited(t)
-	members := map[string]*kgo.Client{}
-	replace := func(old, name string, consumer bool) {
-		if old != "" {
-			members[old].Close()
-		}
-		opts := []kgo.Opt{kgo.ConsumerGroup("g"), kgo.ConsumeTopics("in"), kgo.HeartbeatInterval(200 * time.Millisecond)}
-		if consumer {
-			opts = member("g")
-		}
-		members[name] = connect(t, c, append(opts, o.track(t, name)...)...)
+func (g *loadedGroup) startMember(i int, protocol string) {
+	g.started++
+	opts := append(g.trackOwner(fmt.Sprint("member ", g.started)), kgo.ConsumerGroup(loadGroup), kgo.ConsumeTopics(loadTopic), kgo.DisableAutoCommit(),
+		kgo.BlockRebalanceOnPoll(), kgo.HeartbeatInterval(200*time.Millisecond), kgo.FetchMaxWait(500*time.Millisecond), kgo.AlwaysRetryEOF())
+	if protocol == "consumer" {
+		opts = append(opts, kgo.ServerSideBalancer())
 	}
-	await := func(groupType, a, b string) {
-		eventually(t, func(t *assert.CollectT) {
+	cl := connect(g.t, g.c, opts...)
+	ctx, cancel := context.WithCancel(context.Background())
+	var working sync.WaitGroup
+	working.Go(func() {
+		for ctx.Err() == nil {
+			g.consume(cl, cl.PollFetches(ctx).Records())
+			cl.AllowRebalance()
+		}
+	})
+	g.stop[i] = sync.OnceFunc(func() {
+		cancel()
+		working.Wait()
+		cl.Close()
+	})
+}
+
+func (g *loadedGroup) consume(cl *kgo.Client, polled []*kgo.Record) {
+	if len(polled) == 0 {
+		return
+	}
+	g.mu.Lock()
+	for _, r := range polled {
+		if r.Offset < g.committed[r.Partition] || r.Offset > g.next[r.Partition] {
+			g.t.Errorf("partition %d: read offset %d; %d is committed, and %d is the first unread one", r.Partition, r.Offset, g.committed[r.Partition], g.next[r.Partition])
+			break
+		}
+		g.next[r.Partition] = max(g.next[r.Partition], r.Offset+1)
+	}
+	g.mu.Unlock()
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+	if cl.CommitRecords(ctx, polled...) != nil {
+		return // a rebalance or a move of the coordinator; a later commit covers them
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.commits++
+	for _, r := range polled {
+		g.committed[r.Partition] = max(g.committed[r.Partition], r.Offset+1)
+	}
+}
+
+func (g *loadedGroup) acknowledged() map[int32]int64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return maps.Clone(g.committed)
+}
+
+// await waits until the group is stable and commits on every partition. An empty groupType is for
+// Kafka, which does not report types.
+func (g *loadedGroup) await(groupType string) {
+	g.t.Helper()
+	cl := connect(g.t, g.c)
+	defer cl.Close()
+	adm, ctx, before := kadm.NewClient(cl), limited(g.t), g.acknowledged()
+	eventually(g.t, func(t *assert.CollectT) {
+		if groupType != "" {
 			groups, err := adm.ListGroupsByType(ctx, []string{groupType}, "Stable")
 			require.NoError(t, err)
-			require.Contains(t, groups, "g")
-			o.Lock()
-			defer o.Unlock()
-			counts := map[string]int{}
-			for _, name := range o.owners {
-				counts[name]++
-			}
-			require.Equal(t, map[string]int{a: 2, b: 2}, counts)
-		})
+			require.Contains(t, groups, loadGroup)
+		}
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		counts := map[string]int{}
+		for p := range int32(partitions) {
+			require.Greater(t, g.committed[p], before[p], "partition %d", p)
+			require.Contains(t, g.owners, p)
+			counts[g.owners[p]]++
+		}
+		require.Len(t, counts, loadMembers)
+	})
+}
+
+// restartMembers restarts them one at a time. The group has the type during until the last restart.
+func (g *loadedGroup) restartMembers(protocol, during, after string) {
+	g.t.Helper()
+	for i := range g.stop {
+		g.stop[i]()
+		g.startMember(i, protocol)
+		if i == loadMembers-1 {
+			during = after
+		}
+		g.await(during)
 	}
-	replace("", "a", false)
-	replace("", "b", false)
-	await("classic", "a", "b")
-	replace("a", "c", true)
-	await("consumer", "b", "c")
-	replace("b", "d", true)
-	await("consumer", "c", "d")
-	replace("c", "e", false)
-	await("consumer", "d", "e")
-	replace("d", "f", false)
-	await("classic", "e", "f")
-	awaitCommitted(t, c, "g")
+}
+
+// handTo runs another program as one of two brokers, and makes it the only coordinator for a while.
+func (g *loadedGroup) handTo(program cluster.Program, index int) {
+	t, b, other := g.t, g.c.Brokers[index], g.c.Brokers[1-index]
+	whole := func() {
+		g.c.WaitWhole(t, "__consumer_offsets", 2, 2)
+		g.c.WaitWhole(t, loadTopic, partitions, 2)
+	}
+	whole()
+	b.Become(program)
+	restart(t, g.c, b)
+	whole()
+	other.Stop(t)
+	awaitCommitted(t, g.c, "idle")
+	g.restartMembers("classic", "", "") // each new member starts from the offsets that it fetches
+	require.NotRegexp(t, "Error loading offsets|Unknown message key|unreadable record", b.LogTail(1<<24))
+
+	other.Start(t)
+	other.WaitReady(t)
+	whole()
+	b.Become(cluster.Barnabas)
+	restart(t, g.c, b)
+}
+
+// migrateAndPrepare takes a group under load to the consumer protocol and back, and prepares the
+// handback. The group "idle" is a consumer group to the end, and its offsets are not committed again.
+func migrateAndPrepare(t *testing.T) *loadedGroup {
+	c := start(t, 2)
+	idle := connect(t, c, member("idle")...)
+	consumeAll(t, idle)
+	idle.Close()
+	g := startLoadedGroup(t, c)
+	g.restartMembers("consumer", "consumer", "consumer")
+	g.restartMembers("classic", "consumer", "classic")
 	require.Contains(t, dumpOffsets(t, c), `"supportedProtocols":[{"name":"cooperative-sticky"`)
+
+	for _, b := range c.Brokers {
+		c.WaitWhole(t, loadTopic, partitions, 2)
+		b.Set(protocols, "classic")
+		restart(t, c, b)
+	}
+	g.await("classic")
+	c.WaitWhole(t, "__consumer_offsets", 2, 2)
+	out, code := run(t, cluster.Binary(t), "group", "prepare-handback", "--bootstrap-server", c.Bootstrap())
+	require.Zero(t, code, out)
+	return g
+}
+
+// finish stops the producer, and waits until the group has read every record.
+func (g *loadedGroup) finish() {
+	t := g.t
+	g.await("classic")
+	assert.Empty(t, g.load.Finish(t, history.Promise{Idempotent: true}))
+	assert.Empty(t, g.load.Refused())
+	adm, ctx := kadm.NewClient(connect(t, g.c)), limited(t)
+	ends := history.Offsets(t, adm.ListEndOffsets, loadTopic)
+	eventually(t, func(t *assert.CollectT) {
+		acked := g.acknowledged()
+		stored, err := adm.FetchOffsets(ctx, loadGroup)
+		require.NoError(t, err)
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		for p := range int32(partitions) {
+			require.Equal(t, ends[loadTopic][p].Offset, g.next[p])
+			require.GreaterOrEqual(t, stored[loadTopic][p].At, acked[p])
+		}
+	})
+	awaitCommitted(t, g.c, "idle")
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	t.Logf("%d records, %d commits, %d members started", g.load.Acked(), g.commits, g.started)
+}
+
+func TestMigrationAndHandbackUnderLoad(t *testing.T) {
+	g := migrateAndPrepare(t)
+	g.handTo(cluster.Kafka("2.8.2"), 0)
+	g.handTo(cluster.Kafka("3.9.1"), 1)
+	g.finish()
 }
