@@ -109,3 +109,24 @@ func TestAnUpgradeRemovesTheRecordsThatAFailedDowngradeLeft(t *testing.T) {
 	d.restart()
 	require.Len(t, d.core.Describe("g").Members, 1)
 }
+
+func TestAnUpgradeWaitsForACooperativeRevocation(t *testing.T) {
+	d := newMigratingDesk(t)
+	rebalance := func(member string, owned ...int32) string {
+		req := joinRequest("g", member)
+		req.Protocols[0].Metadata = (&kmsg.ConsumerMemberMetadata{
+			Version: 1, Topics: []string{"t"}, OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: "t", Partitions: owned}},
+		}).AppendTo(nil)
+		j := d.join(req)
+		d.pass(3000)
+		first := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "t", Partitions: []int32{0}}}}
+		require.NoError(t, d.sync("g", j.value.Generation, j.value.MemberID, Assignment{j.value.MemberID, first.AppendTo(nil)}).value.Err)
+		return j.value.MemberID
+	}
+	old := rebalance("", 0, 1)
+	require.ErrorIs(t, d.consumerBeat("new", 0).value.Err, kerr.CoordinatorLoadInProgress)
+	d.restart()
+	require.ErrorIs(t, d.consumerBeat("new", 0).value.Err, kerr.CoordinatorLoadInProgress)
+	rebalance(old, 0)
+	require.NoError(t, d.consumerBeat("new", 0).value.Err)
+}

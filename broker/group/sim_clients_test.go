@@ -31,7 +31,7 @@ type simClient struct {
 	epoch              int32
 	owned              []simPartition
 	leaseEndMs         int64
-	assigned, reported []simPartition // consumer protocol: what it was last told, and last sent
+	assigned, reported []simPartition // what it was last told; what it last sent as owned
 	full               bool           // consumer protocol: the next heartbeat has every field
 	rejoin             bool           // classic protocol
 }
@@ -110,6 +110,8 @@ func (c *simClient) reset() {
 	c.owned, c.assigned, c.epoch, c.full, c.rejoin = nil, nil, 0, true, true
 }
 
+func (c *simClient) finishRevoking() { c.owned = without(c.owned, without(c.owned, c.assigned)) }
+
 func (c *simClient) retry() {
 	c.full = true
 	c.next(c.s.between(50, 300))
@@ -135,7 +137,7 @@ func (c *simClient) commit() {
 func (c *simClient) heartbeat() {
 	s, sentMs := c.s, c.s.nowMs
 	if s.rng.IntN(3) > 0 {
-		c.owned = without(c.owned, without(c.owned, c.assigned)) // the revocation is complete
+		c.finishRevoking()
 	}
 	owned, full := append([]simPartition{}, c.owned...), c.full
 	req := consumergroup.Request{Group: simGroup, MemberID: c.id, Epoch: c.epoch, InstanceID: c.instance, RebalanceTimeoutMs: -1, MayDescribe: func(string) bool { return true }}
@@ -204,7 +206,7 @@ func (c *simClient) classicHeartbeat() {
 
 func (c *simClient) join() {
 	s := c.s
-	if c.eager {
+	if c.finishRevoking(); c.eager {
 		c.owned = nil
 	}
 	// The user data makes a rebalance start also if this member is not the leader.
@@ -245,11 +247,12 @@ func (c *simClient) sync(assignments []Assignment, owned []simPartition, seen *s
 			c.classicFailed(r.Err)
 			return
 		}
-		c.owned = nil
+		c.assigned = nil
 		for _, t := range a.Topics {
-			c.owned = append(c.owned, s.topics.partitions(t.Topic, t.Partitions)...)
+			c.assigned = append(c.assigned, s.topics.partitions(t.Topic, t.Partitions)...)
 		}
-		revoked := len(without(owned, c.owned)) > 0
+		c.owned = append(c.owned, without(c.assigned, c.owned)...)
+		revoked := len(without(owned, c.assigned)) > 0
 		if !revoked {
 			c.leaseEndMs = sentMs + simTimeoutMs
 		}

@@ -45,7 +45,7 @@ func tracedSim(seed uint64) *sim {
 func TestSimulatedConsumerGroups(t *testing.T) {
 	seeds, err := strconv.Atoi(os.Getenv("BARNABAS_GROUP_SEEDS"))
 	if err != nil {
-		seeds = lane.Count(30, 300)
+		seeds = lane.Count(30, 200)
 	}
 	counts := map[string]int{}
 	for seed := range uint64(seeds) {

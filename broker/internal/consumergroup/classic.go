@@ -81,6 +81,13 @@ func Upgrade(nowMs int64, name string, cfg *Config, generation int32, joins []*R
 		g.update(m, req)
 		g.extendSession(m, nowMs)
 	}
+	// Between the two rebalances of the cooperative protocol, a partition that moves is in no
+	// assignment, and its owner has it until it rejoins.
+	for _, req := range joins {
+		if slices.ContainsFunc(req.Owned, func(p Partition) bool { return g.owners[p] == nil }) {
+			return nil, Errorf(kerr.CoordinatorLoadInProgress, "classic group %s is rebalancing: member %s is revoking partitions", name, req.MemberID)
+		}
+	}
 	changes := g.Changes()
 	g.Commit(changes)
 	for _, c := range changes {
