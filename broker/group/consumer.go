@@ -21,7 +21,8 @@ type consumer struct {
 	writing bool
 	waiting []consumerEvent
 	timer   *timer
-	ticking bool // a tick is waiting
+	ticking bool   // a tick is waiting
+	refusal string // the last logged reason why it may not write
 }
 
 // consumerEvent changes a group in run. done is called when the change is committed, or has failed.
@@ -48,7 +49,8 @@ func (c *Core) attach(g *group, members *consumergroup.Group) {
 			done: func(error) { k.ticking = false },
 		})
 	})
-	g.consumer = k
+	k.Overwrite(g.leftover)
+	g.consumer, g.leftover = k, nil
 }
 
 func (c *Core) consumerHeartbeat(nowMs int64, req *consumergroup.Request, reply func(consumergroup.Response)) {
@@ -109,11 +111,15 @@ func (c *Core) runWaiting(nowMs int64, g *group, notBeforeMs int64) {
 		if len(changes) == 0 {
 			finish(events, nil)
 		} else if err := c.cfg.Consumer.MayWrite(); err != nil {
-			c.remark("Consumer group %q cannot change: %v", g.name, err)
+			if k.refusal != err.Error() {
+				k.refusal = err.Error()
+				c.remark("Consumer group %q cannot change: %v", g.name, err)
+			}
 			k.Rollback(nowMs, nil)
 			finish(events, consumergroup.Errorf(kerr.CoordinatorNotAvailable, "%v", err))
 			notBeforeMs = nowMs + tickRetryMs
 		} else {
+			k.refusal = ""
 			c.writeConsumer(g, changes, events)
 		}
 	}
@@ -196,6 +202,7 @@ func (c *Core) toClassic(nowMs int64, g *group, members *consumergroup.Group) {
 		c.timers.cancel(g.consumer.timer)
 	}
 	g.consumer, g.generation, g.protocolType, g.stateMs = nil, max(g.generation, 1), new(consumerProtocolType), nowMs
+	g.leftover = members.Tombstones()
 	classic := coordinator.KeyValue{Key: groupKey(g.name), Value: c.cfg.Format.groupValue(g, nil)}
 	c.appendUnawaited(append(consumerTombstones(g.name, members), classic))
 }
@@ -218,11 +225,14 @@ func (c *Core) loadConsumers(nowMs int64, loaded map[string]*loadedConsumer) {
 		if err != nil {
 			c.remark("Consumer group %q: skipped an unreadable %v", name, err)
 		}
+		g := c.groups[name]
 		if from.superseded {
+			if g != nil {
+				g.leftover = members.Tombstones()
+			}
 			c.appendUnawaited(consumerTombstones(name, members))
 			continue
 		}
-		g := c.groups[name]
 		if g == nil {
 			g = newGroup(name, nowMs)
 			c.groups[name] = g
