@@ -96,7 +96,7 @@ type reading struct {
 // since returns what was counted in about the last windowLength before now, and keeps the reading.
 func (w *window) since(now time.Time, c counts) counts {
 	for len(w.kept) > 1 && now.Sub(w.kept[1].at) >= windowLength {
-		w.kept = w.kept[1:]
+		w.kept = append(w.kept[:0], w.kept[1:]...) // in place, or the array would double
 	}
 	recent := c
 	if len(w.kept) > 0 && now.Sub(w.kept[0].at) >= windowLength {

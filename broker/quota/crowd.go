@@ -7,6 +7,7 @@ import "time"
 type crowd[K comparable] struct {
 	accounts map[K]*account
 	sweepAt  int // so many accounts that the idle ones are looked for
+	swept    time.Time
 }
 
 const fewAccounts = 1000
@@ -27,13 +28,13 @@ func (m *crowd[K]) account(w Windows, c K, now time.Time) *account {
 	if a := m.accounts[c]; a != nil {
 		return a
 	}
-	if len(m.accounts) >= m.sweepAt {
+	if len(m.accounts) >= m.sweepAt || now.Sub(m.swept) >= w.whole() {
 		for name, a := range m.accounts {
 			if a.idle(w, now) {
 				delete(m.accounts, name)
 			}
 		}
-		m.sweepAt = max(fewAccounts, 2*len(m.accounts))
+		m.sweepAt, m.swept = max(fewAccounts, 2*len(m.accounts)), now
 	}
 	a := &account{}
 	m.accounts[c] = a

@@ -220,6 +220,15 @@ func TestClientsThatInventNamesDoNotFillTheMemory(t *testing.T) {
 	assert.LessOrEqual(t, len(q.kinds[Produce].mu.clients.accounts), 2*fewAccounts)
 }
 
+func TestIdleAccountsAreDroppedAlsoWhenThereAreFew(t *testing.T) {
+	q := New(kafkas, kafkas)
+	q.Set(Produce, Limits{{Client: Anybody}: 1000})
+	for i := range 100 {
+		q.Took(Produce, Client{"", fmt.Sprint("client-", i)}, 1, time.UnixMilli(0).Add(time.Duration(i)*time.Minute))
+	}
+	assert.Len(t, q.kinds[Produce].mu.clients.accounts, 1)
+}
+
 func TestThePauseFitsIntoItsField(t *testing.T) {
 	q := New(kafkas, kafkas)
 	q.Set(Produce, Limits{{Client: Anybody}: 1})
