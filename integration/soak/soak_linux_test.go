@@ -33,7 +33,7 @@ var allowances = []struct {
 // A run has four quarters. The first is the warm-up, and the last is compared with the second.
 const (
 	samplesPerQuarter = 6
-	cyclesPerSample   = 4 // of a counted run
+	cyclesPerSample   = 3 // of a counted run
 
 	cycleInterval = time.Second // of a timed run
 	// The warm-up of a timed run has to outlast the five minutes of readings that the metrics keep.
