@@ -202,6 +202,16 @@ func TestBrokenFramesAreTheClientsFault(t *testing.T) {
 	require.ErrorIs(t, err, kerr.UnsupportedCompressionType)
 }
 
+func TestAWrongZstdChecksumIsRefused(t *testing.T) {
+	z, err := zstd.NewWriter(nil, zstd.WithEncoderCRC(true), zstd.WithEncoderConcurrency(1))
+	require.NoError(t, err)
+	for _, size := range []int{5000, wholeSize + 1} {
+		frame := z.EncodeAll(sample(size), nil)
+		_, err := Decompress(Zstd, flip(frame, len(frame)-1), Limits{})
+		require.ErrorIs(t, err, kerr.InvalidRecord, "%d bytes", size)
+	}
+}
+
 func flip(p []byte, at int) []byte {
 	out := bytes.Clone(p)
 	out[at] ^= 0x55
