@@ -35,6 +35,9 @@ type FileRange struct {
 
 // NewRange makes a range; release (may be nil) is called by Release.
 func NewRange(f Source, off, n int64, release func()) FileRange {
+	if file, ok := f.(*osFile); ok {
+		file.tail.want(off, file.Size())
+	}
 	return FileRange{File: f, Offset: off, Length: n, release: release}
 }
 

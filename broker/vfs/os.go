@@ -97,8 +97,9 @@ func (l osLock) Identity() string { return l.identity }
 // osFile tracks the end of the file itself: the handle is the file's only writer, and a size known without a system
 // call is read on every fetch.
 type osFile struct {
-	f   *os.File
-	end atomic.Int64
+	f    *os.File
+	end  atomic.Int64
+	tail tail
 
 	io, syncs *Permits // nil unless a Bounded opened the file
 }
@@ -110,6 +111,7 @@ func (f *osFile) Size() int64  { return f.end.Load() }
 // another. Without a free permit the file is closed later, and an error is lost; Sync reports the
 // errors that matter.
 func (f *osFile) Close() error {
+	f.tail.drop()
 	if f.io.tryAcquire() {
 		defer f.io.Release()
 		return f.f.Close()
@@ -135,12 +137,16 @@ func (f *osFile) Reserve(size int64) {
 }
 
 func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
+	if f.tail.read(p, off) {
+		return len(p), nil
+	}
 	f.io.Acquire()
 	defer f.io.Release()
 	return f.f.ReadAt(p, off)
 }
 
 func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
+	f.tail.drop()
 	f.io.Acquire()
 	defer f.io.Release()
 	n, err := f.f.WriteAt(p, off)
@@ -151,6 +157,7 @@ func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
 }
 
 func (f *osFile) Truncate(size int64) error {
+	f.tail.drop()
 	f.io.Acquire()
 	defer f.io.Release()
 	if err := f.f.Truncate(size); err != nil {
@@ -169,6 +176,11 @@ func (f *osFile) Append(p ...[]byte) error {
 	end := f.end.Load()
 	n, err := writeVector(f.f, p, end)
 	if err == nil {
+		at := end
+		for _, piece := range p {
+			f.tail.appended(piece, at)
+			at += int64(len(piece))
+		}
 		f.end.Store(end + n)
 		return nil
 	}

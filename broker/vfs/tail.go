@@ -1,0 +1,97 @@
+package vfs
+
+import (
+	"sync"
+	"sync/atomic"
+)
+
+// The last small appends to a file are kept in memory while ranges are made of its end. Each follower
+// and each consumer at the log end would otherwise make two system calls for each of them. Such a
+// file must be written through one handle only, as a segment is.
+
+const (
+	tailBytes = 8 << 10
+	// The slots are shared by all files, so their memory does not grow with the partitions. A file
+	// whose slot was taken by another is read from the page cache.
+	tailSlots = 128
+)
+
+var (
+	tails    [tailSlots]tailSlot
+	nextTail atomic.Uint64
+)
+
+type tailSlot struct {
+	mu     sync.Mutex
+	owner  *tail
+	offset int64 // of data in the file
+	data   []byte
+}
+
+// tail is one open file's use of a slot. Its methods may be called at the same time, but appended
+// and drop by the file's one writer only.
+type tail struct {
+	slot   atomic.Pointer[tailSlot] // nil until want
+	wanted atomic.Int64             // appends are kept while they end below this offset
+}
+
+// want has the next appends kept, for a reader of a range that starts at off. end is the file's size.
+func (t *tail) want(off, end int64) {
+	if off < end-tailBytes {
+		return
+	}
+	if t.slot.Load() == nil {
+		t.slot.CompareAndSwap(nil, &tails[nextTail.Add(1)%tailSlots])
+	}
+	t.wanted.Store(end + tailBytes)
+}
+
+// read fills p from off if all of that is kept.
+func (t *tail) read(p []byte, off int64) bool {
+	s := t.slot.Load()
+	if s == nil || len(p) == 0 || len(p) > tailBytes {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	from := off - s.offset
+	if s.owner != t || from < 0 || from > int64(len(s.data)-len(p)) {
+		return false
+	}
+	copy(p, s.data[from:])
+	return true
+}
+
+// appended keeps p, which has been written at off, if it is wanted.
+func (t *tail) appended(p []byte, off int64) {
+	if len(p) > tailBytes/2 || off+int64(len(p)) >= t.wanted.Load() {
+		return
+	}
+	s := t.slot.Load()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.data == nil {
+		s.data = make([]byte, 0, tailBytes)
+	}
+	if s.owner != t || s.offset+int64(len(s.data)) != off {
+		s.owner, s.offset, s.data = t, off, s.data[:0]
+	}
+	if len(s.data)+len(p) > tailBytes {
+		older := len(s.data) - tailBytes/2
+		s.offset, s.data = s.offset+int64(older), append(s.data[:0], s.data[older:]...)
+	}
+	s.data = append(s.data, p...)
+}
+
+// drop forgets what is kept, before the file is overwritten, truncated or closed.
+func (t *tail) drop() {
+	s := t.slot.Load()
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.owner == t {
+		s.owner = nil
+	}
+}
