@@ -2,6 +2,8 @@ package wire
 
 import (
 	"encoding/binary"
+	"slices"
+	"sync"
 
 	"barnabas/broker/vfs"
 )
@@ -63,13 +65,14 @@ func NewFetchPartition(partition int32) FetchPartition {
 // their files. The ranges of resp belong to the result, whose OnSent releases them.
 func EncodeFetch(h Header, resp *FetchResponse) Response {
 	size, partitions := fetchSizeHint(resp)
+	m := getFetchMemory()
 	e := fetchEncoder{
 		version: h.Version, flexible: h.Version >= fetchFlexible,
-		dst: GetBuffer(size), ranges: make([]placedRange, 0, partitions),
+		dst: GetBuffer(size), ranges: slices.Grow(m.ranges, partitions),
 	}
 	e.dst = appendResponseHeader(e.dst, h, e.flexible)
 	e.response(resp)
-	return e.finish()
+	return e.finish(m)
 }
 
 // Fetch versions at which its response changes.
@@ -236,11 +239,11 @@ func (e *fetchEncoder) tagged(number byte, content func(*fetchEncoder)) {
 }
 
 // finish cuts the buffer at the ranges.
-func (e *fetchEncoder) finish() Response {
-	buf, ranges := e.dst, e.ranges
-	parts := make([]Part, 0, 2*len(ranges)+1)
+func (e *fetchEncoder) finish(m *fetchMemory) Response {
+	buf := e.dst
+	parts := slices.Grow(m.parts, 2*len(e.ranges)+1)
 	size, from := int64(len(buf)), 0
-	for _, placed := range ranges {
+	for _, placed := range e.ranges {
 		if placed.records.Length <= 0 {
 			continue
 		}
@@ -248,14 +251,43 @@ func (e *fetchEncoder) finish() Response {
 		from = placed.at
 		size += placed.records.Length
 	}
-	parts = append(parts, Part{Bytes: buf[from:]})
 	binary.BigEndian.PutUint32(buf, uint32(size-4))
-	return Response{Parts: parts, OnSent: func() {
-		PutBuffer(buf)
-		for _, placed := range ranges {
-			placed.records.Release()
-		}
-	}}
+	m.buf, m.ranges, m.parts = buf, e.ranges, append(parts, Part{Bytes: buf[from:]})
+	return Response{Parts: m.parts, OnSent: m.onSent}
+}
+
+// fetchMemory is what an encoded response holds until it is sent. That of small ones is reused.
+type fetchMemory struct {
+	buf    []byte
+	ranges []placedRange
+	parts  []Part
+	onSent func() // release
+}
+
+const maxReusedPartitions = 64
+
+var fetchMemories sync.Pool
+
+func getFetchMemory() *fetchMemory {
+	m, _ := fetchMemories.Get().(*fetchMemory)
+	if m == nil {
+		m = new(fetchMemory)
+		m.onSent = m.release
+	}
+	return m
+}
+
+func (m *fetchMemory) release() {
+	PutBuffer(m.buf)
+	for _, placed := range m.ranges {
+		placed.records.Release()
+	}
+	if len(m.ranges) <= maxReusedPartitions {
+		clear(m.ranges)
+		clear(m.parts)
+		m.buf, m.ranges, m.parts = nil, m.ranges[:0], m.parts[:0]
+		fetchMemories.Put(m)
+	}
 }
 
 func (e *fetchEncoder) byte(v byte)   { e.dst = append(e.dst, v) }
