@@ -51,7 +51,7 @@ func (d *Dispatcher) produce(c *call, req *kmsg.ProduceRequest) {
 		op.done(op.refused())
 		return
 	}
-	if !d.turns.queue(c.Conn, op.inTurn) {
+	if d.turns.none() || !d.turns.queue(c.Conn, op.inTurn) {
 		op.inTurn()
 	}
 }

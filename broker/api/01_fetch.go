@@ -44,6 +44,9 @@ func (d *Dispatcher) fetch(c *call, req *kmsg.FetchRequest) {
 	op := &fetchCall{call: c, d: d, version: req.Version}
 	names, rights := op.namer(snapshot), op.rights()
 	op.turn = d.sessions.begin(time.Now(), sessionRequestOf(req, names, op.view(req, snapshot, &rights)), names)
+	if len(op.turn.asks) > briefFetchPartitions || req.Version < batchesSince {
+		c.Conn.SetBrief(false)
+	}
 	if op.turn.err != nil {
 		op.replyError(op.turn.err, noSession, op.payForTime())
 		return
@@ -77,6 +80,12 @@ func (d *Dispatcher) fetch(c *call, req *kmsg.FetchRequest) {
 	c.Conn.Fetches.Trim(maxWaitingFetches - 1)
 	d.deps.Replicas.Fetch(&op.request, op.done)
 }
+
+// A fetch within these limits is brief (wire.Conn.Brief): its frame, and the partitions that it reads.
+const (
+	briefFetchBytes      = 2 << 10
+	briefFetchPartitions = 32
+)
 
 // maxWaitingFetches bounds what one connection holds of the purgatory: the next
 // fetch ends the wait of the oldest. Clients have one under way.

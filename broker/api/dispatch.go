@@ -279,7 +279,8 @@ func (d *Dispatcher) Disconnected(c *wire.Conn) { c.Fetches.Trim(0) }
 // Handle answers one request. What cannot be read closes the connection, as
 // does an API or version that is not served, ApiVersions excepted.
 func (d *Dispatcher) Handle(r *wire.Request) {
-	h, body, err := wire.ParseHeader(r.Frame)
+	h, body, err := r.Conn.ParseHeader(r.Frame)
+	r.Conn.SetBrief(h.Key == fetchKey && len(r.Frame) <= briefFetchBytes)
 	c := &call{Request: r, header: h, meter: d.deps.Meter, quotas: d.deps.Quotas}
 	if c.beginStages() {
 		defer c.stages.Handled()

@@ -25,11 +25,11 @@ func newProduceTurns() *produceTurns {
 	return t
 }
 
+// none tells that no connection waits, which saves making a function for queue.
+func (t *produceTurns) none() bool { return t.held.Load() == 0 }
+
 // queue lets f wait for its turn; false: it is its turn.
 func (t *produceTurns) queue(conn *wire.Conn, f func() bool) bool {
-	if t.held.Load() == 0 {
-		return false
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	waiting, held := t.mu.waiting[conn]

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"sync/atomic"
 	"time"
@@ -37,8 +38,9 @@ const (
 type frameReader struct {
 	conn       *conn
 	buf        []byte
-	start, end int // what is buffered and not consumed
-	trust      int // largest frame that has come in whole, at most maxTrust
+	start, end int       // what is buffered and not consumed
+	trust      int       // largest frame that has come in whole, at most maxTrust
+	raw        io.Reader // of the socket, for brief requests; made when first needed
 
 	// Of the frame being read, for the caretaker: when its count began (Unix ns; 0: none is, or it waits for memory), and
 	// how many bytes have come since.
@@ -178,7 +180,14 @@ func (r *frameReader) growBuffer(size int) {
 
 // read reads once from the socket.
 func (r *frameReader) read(p []byte) (int, error) {
-	n, err := r.conn.socket.Read(p)
+	var from io.Reader = r.conn.socket
+	if r.conn.wire.Brief() && len(p) <= largestBuffer {
+		if r.raw == nil {
+			r.raw = newRawReader(r.conn.socket)
+		}
+		from = r.raw
+	}
+	n, err := from.Read(p)
 	if n > 0 {
 		return n, nil
 	}

@@ -2,8 +2,13 @@
 
 package netserver
 
-import "net"
+import (
+	"io"
+	"net"
+)
 
 func newSender(socket net.Conn, touch func()) sender {
 	return &copySender{socket: socket, touch: touch}
 }
+
+func newRawReader(socket net.Conn) io.Reader { return socket }

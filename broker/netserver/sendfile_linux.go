@@ -261,6 +261,9 @@ func (s *socketSender) sendmsg(fd uintptr) bool {
 
 // sendPieces makes one system call. The plain one needs no array of pieces to be built.
 func (s *socketSender) sendPieces(fd int) (int, error) {
+	if maySendRaw(s.pieces) {
+		return sendRaw(uintptr(fd), s.pieces, s.flags)
+	}
 	if len(s.pieces) == 1 && s.flags == 0 {
 		return unix.Write(fd, s.pieces[0])
 	}

@@ -18,7 +18,7 @@ func IsConsumerProtocol(key int16) bool { return key == 68 || key == 69 }
 // returned h with an *UnsupportedError. It completes h.
 func DecodeConsumerProtocol(h *Header, frame []byte) (req kmsg.Request, err error) {
 	var body []byte
-	if h.ClientID, body, err = readClientID(frame[8:]); err != nil {
+	if h.ClientID, body, err = readClientID(frame[8:], h.ClientID); err != nil {
 		return nil, err
 	}
 	if body, err = skipTags(body, maxHeaderTags); err != nil {

@@ -4,6 +4,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -38,6 +39,23 @@ type Conn struct {
 
 	lastUse    atomic.Int64
 	mutedUntil atomic.Int64
+
+	brief    bool    // same rule as Attachment
+	clientID *string // of the last request; likewise
+}
+
+// Brief tells that the next request is expected to take only microseconds. The server then reads it
+// without waking the Go runtime's monitor thread.
+func (c *Conn) Brief() bool { return c.brief }
+
+// SetBrief is called in Handle, before any long work, and says whether this request is brief. If it
+// is not but was expected to be, the monitor is woken: only it preempts a long request and polls the
+// other connections meanwhile.
+func (c *Conn) SetBrief(brief bool) {
+	if c.brief && !brief {
+		_, _ = syscall.Read(-1, nil) // any call that might block wakes it
+	}
+	c.brief = brief
 }
 
 // LastUse is when the last request arrived, or when the connection was accepted.

@@ -21,7 +21,17 @@ const maxHeaderTags = 16
 // ParseHeader splits a frame (without its length) into header and body; body aliases frame. The header of an API
 // or version that is not served is read as far as every version agrees, so that the answer can carry its
 // correlation id, and comes with an *UnsupportedError. Other errors wrap ErrMalformed.
-func ParseHeader(frame []byte) (h Header, body []byte, err error) {
+func ParseHeader(frame []byte) (h Header, body []byte, err error) { return parseHeader(frame, nil) }
+
+// ParseHeader is the function of that name for a request of this connection, in Handle. Requests
+// with the same client id share one copy of it.
+func (c *Conn) ParseHeader(frame []byte) (h Header, body []byte, err error) {
+	h, body, err = parseHeader(frame, c.clientID)
+	c.clientID = h.ClientID
+	return h, body, err
+}
+
+func parseHeader(frame []byte, knownClientID *string) (h Header, body []byte, err error) {
 	if len(frame) < 8 {
 		return h, nil, fmt.Errorf("%w: %d bytes are too few for a header", ErrMalformed, len(frame))
 	}
@@ -36,7 +46,7 @@ func ParseHeader(frame []byte) (h Header, body []byte, err error) {
 	if !served || !api.Serves(h.Version) {
 		return h, nil, &UnsupportedError{Key: h.Key, Version: h.Version}
 	}
-	if h.ClientID, body, err = readClientID(body); err != nil {
+	if h.ClientID, body, err = readClientID(body, knownClientID); err != nil {
 		return h, nil, err
 	}
 	if api.Flexible(h.Version) {
@@ -46,7 +56,7 @@ func ParseHeader(frame []byte) (h Header, body []byte, err error) {
 }
 
 // readClientID reads a nullable string with a length of two bytes, which flexible headers keep too.
-func readClientID(src []byte) (*string, []byte, error) {
+func readClientID(src []byte, known *string) (*string, []byte, error) {
 	if len(src) < 2 {
 		return nil, nil, fmt.Errorf("%w: header ends before the client id", ErrMalformed)
 	}
@@ -57,6 +67,9 @@ func readClientID(src []byte) (*string, []byte, error) {
 	}
 	if n < 0 || n > len(src) {
 		return nil, nil, fmt.Errorf("%w: client id of %d bytes, %d are left", ErrMalformed, n, len(src))
+	}
+	if known != nil && *known == string(src[:n]) {
+		return known, src[n:], nil
 	}
 	id := string(src[:n])
 	return &id, src[n:], nil

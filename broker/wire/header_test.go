@@ -115,3 +115,19 @@ func FuzzParseHeader(f *testing.F) {
 		}
 	})
 }
+
+func TestAConnectionSharesOnlyEqualClientIDs(t *testing.T) {
+	var c Conn
+	parse := func(id *string) *string {
+		h, _, err := c.ParseHeader(appendHeader(nil, 3, 1, 7, id, false))
+		require.NoError(t, err)
+		require.Equal(t, id, h.ClientID)
+		return h.ClientID
+	}
+	first := parse(new("one"))
+	require.Same(t, first, parse(new("one")))
+	for _, other := range []*string{new("two"), nil, new(""), nil} {
+		parse(other)
+	}
+	require.Equal(t, "one", *first)
+}

@@ -1,0 +1,37 @@
+package api
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/wire"
+)
+
+func TestOnlySmallFetchesAreBrief(t *testing.T) {
+	w := newPlayedWorld(t)
+	briefAfter := func(req kmsg.Request) bool {
+		conn := w.conns["PLAINTEXT"]
+		w.d.Handle(wire.NewRequest(conn, frame(req), time.Time{}, discard{}))
+		return conn.Brief()
+	}
+	fetchOf := func(partitions int32, topic string, version int16) kmsg.Request {
+		ask := fetchAsk{epoch: -1, replica: -1}
+		for p := range partitions {
+			ask.topics = append(ask.topics, fetchAskTopic{name: topic, part: p, leader: -1, fetched: -1})
+		}
+		return ask.request(version)
+	}
+	for _, long := range []kmsg.Request{
+		kmsg.NewPtrApiVersionsRequest(),
+		fetchOf(briefFetchPartitions+1, "x", 11),
+		fetchOf(1, strings.Repeat("x", briefFetchBytes), 11),
+		fetchOf(1, "x", 3), // its records are converted
+	} {
+		require.True(t, briefAfter(fetchOf(1, "x", 11)))
+		require.False(t, briefAfter(long))
+	}
+}

@@ -1,0 +1,42 @@
+package netserver
+
+import (
+	"bytes"
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"barnabas/broker/wire"
+)
+
+func briefEcho(r *wire.Request) {
+	r.Conn.SetBrief(true)
+	echo(r)
+}
+
+func TestABriefConnectionReadsFramesOfAnySizeAndSeesTheClientClose(t *testing.T) {
+	gone := make(chan struct{})
+	c := dial(t, start(t, testConfig(), handler{handle: briefEcho, disconnected: func(*wire.Conn) { close(gone) }}))
+	for i, size := range []int{1, 100, smallestBuffer, 5000, largestBuffer, 20_000, 1 << 20, 3} {
+		body := bytes.Repeat([]byte{byte(i), 'a', 'b'}, size)[:size]
+		c.send(body)
+		require.Equal(t, body, c.receive())
+	}
+	require.NoError(t, c.Close())
+	<-gone
+}
+
+func TestABriefConnectionEndsWithTheServer(t *testing.T) {
+	s := start(t, testConfig(), handler{handle: briefEcho})
+	c := dial(t, s)
+	c.send([]byte("request"))
+	c.receive()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	closed := make(chan error, 1)
+	go func() { closed <- s.Close(ctx) }()
+	c.requireClosed()
+	require.NoError(t, c.Close())
+	require.NoError(t, <-closed)
+}
