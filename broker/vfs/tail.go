@@ -19,7 +19,15 @@ const (
 var (
 	tails    [tailSlots]tailSlot
 	nextTail atomic.Uint64
+
+	tailMemory [tailSlots][tailBytes]byte // outside the heap; resident once it is used
 )
+
+func init() {
+	for i := range tails {
+		tails[i].data = tailMemory[i][:0]
+	}
+}
 
 type tailSlot struct {
 	mu     sync.Mutex
@@ -70,9 +78,6 @@ func (t *tail) appended(p []byte, off int64) {
 	s := t.slot.Load()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.data == nil {
-		s.data = make([]byte, 0, tailBytes)
-	}
 	if s.owner != t || s.offset+int64(len(s.data)) != off {
 		s.owner, s.offset, s.data = t, off, s.data[:0]
 	}
