@@ -48,13 +48,13 @@ func (c *Core) nobodyYet(tp TopicPartition) error {
 }
 
 // awaitedAnswered takes in whom a broker's answer makes a candidate, and elects where only that was missing.
-func (c *Core) awaitedAnswered(id int32, req *kmsg.LeaderAndISRRequest, resp *kmsg.LeaderAndISRResponse) error {
+func (c *Core) awaitedAnswered(id int32, req *kmsg.LeaderAndISRRequest, codes []partitionCode) error {
 	if req.ControllerEpoch != c.cluster.epoch {
 		return nil
 	}
 	var told map[TopicPartition]int32
 	var due []TopicPartition
-	for _, answered := range leaderAndISRErrors(c, resp) {
+	for _, answered := range codes {
 		p := c.cluster.partition(answered.tp)
 		if p == nil || answered.code != 0 && answered.code != kerr.StaleControllerEpoch.Code {
 			continue

@@ -100,9 +100,9 @@ func (c *Core) brokersArrived(found map[int32]*broker, ids []int32) error {
 		delete(c.cluster.offlineDirs, id)
 		c.connect(id)
 	}
-	c.outbox.updateMetadata(c, before)
+	c.outbox.updateMetadata(before)
 	c.outbox.flush(c)
-	c.outbox.updateMetadata(c, ids, c.cluster.partitionsWhere(func(_ TopicPartition, t *topic, p *partition) bool {
+	c.outbox.updateMetadata(ids, c.cluster.partitionsWhere(func(_ TopicPartition, t *topic, p *partition) bool {
 		return p.leadership != nil && !t.dying
 	})...)
 	c.outbox.flush(c)
@@ -120,20 +120,16 @@ func (c *Core) replicasBack(back []replica) error {
 	}
 	brokersOf := map[TopicPartition][]int32{}
 	for _, r := range back {
-		brokersOf[r.TopicPartition] = append(brokersOf[r.TopicPartition], r.broker)
+		if p := c.cluster.partition(r.TopicPartition); p != nil && p.reassigning {
+			brokersOf[r.TopicPartition] = append(brokersOf[r.TopicPartition], r.broker)
+		}
 	}
 	if err := c.resumeReassignmentsWhere(func(tp TopicPartition, p *partition) bool {
 		return slices.ContainsFunc(p.assignment.target(), func(id int32) bool { return slices.Contains(brokersOf[tp], id) })
 	}); err != nil {
 		return err
 	}
-	var deleting []string
-	for _, r := range back {
-		if c.cluster.queuedForDeletion(r.Topic) && !slices.Contains(deleting, r.Topic) {
-			deleting = append(deleting, r.Topic)
-		}
-	}
-	return c.resumeDeletionOf(deleting)
+	return c.resumeDeletionOf(topicsOf(back))
 }
 
 // brokersLost takes brokers out: their partitions get other leaders, and they leave the ISRs.
@@ -237,7 +233,8 @@ func (c *Core) leaderAndISRAnswered(id int32, req *kmsg.LeaderAndISRRequest, res
 		now[tp] = true
 	}
 	var newlyLost, back []replica
-	for _, p := range leaderAndISRErrors(c, resp) {
+	codes := leaderAndISRErrors(c, resp)
+	for _, p := range codes {
 		switch p.code {
 		case 0:
 			if known[p.tp] && c.cluster.partition(p.tp) != nil {
@@ -255,13 +252,15 @@ func (c *Core) leaderAndISRAnswered(id int32, req *kmsg.LeaderAndISRRequest, res
 			now[p.tp] = true
 		case kerr.StaleControllerEpoch.Code:
 			// It knows this leader epoch already: the same state is often sent for two reasons.
-			c.logf(LogDebug, "Broker %d already has the current leader epoch of partition %s", id, p.tp)
+			if c.debugging() {
+				c.logf(LogDebug, "Broker %d already has the current leader epoch of partition %s", id, p.tp)
+			}
 		default:
 			c.logf(LogWarn, "Broker %d rejected LeaderAndIsr for partition %s: %v", id, p.tp, kerr.ErrorForCode(p.code))
 		}
 	}
 	c.cluster.offlineDirs[id] = now
-	if err := c.awaitedAnswered(id, req, resp); err != nil {
+	if err := c.awaitedAnswered(id, req, codes); err != nil {
 		return err
 	}
 	if len(newlyLost) > 0 {
@@ -276,7 +275,7 @@ func (c *Core) leaderAndISRAnswered(id int32, req *kmsg.LeaderAndISRRequest, res
 	c.logf(LogInfo, "A log directory of broker %d is online again; replicas back online: %d", id, len(back))
 	told := leaderEpochsTold(req)
 	for _, r := range back {
-		c.outbox.updateMetadata(c, c.cluster.registered(), r.TopicPartition)
+		c.outbox.updateAllBrokers(r.TopicPartition)
 		if l := c.cluster.partition(r.TopicPartition).leadership; l != nil && l.leaderEpoch != told[r.TopicPartition] {
 			// Whoever was elected since was made known to the replicas that were online then.
 			c.outbox.leaderAndISR(c, []int32{id}, r.TopicPartition, false)

@@ -41,6 +41,8 @@ type topic struct {
 	name       string
 	id         TopicID
 	partitions map[int32]*partition
+	// sorted caches inOrder's result; nil after a partition was added.
+	sorted []numberedPartition
 	// read is the topic's znode as it was last read with a watch.
 	read struct{ czxid, mzxid int64 }
 	// version is the latest version of the znode that has no partition unknown to the controller.
@@ -70,6 +72,8 @@ type cluster struct {
 
 	topics     map[string]*topic
 	topicNames map[TopicID]string
+	// sorted caches inOrder's result; nil after a topic was added or removed.
+	sorted []*topic
 	// unreadable are the topics whose node is there and makes no sense. They are left alone until it changes.
 	unreadable map[string]bool
 	// deleted are the names of the last deletedKept topics that this controller has deleted.
@@ -95,7 +99,7 @@ func (c *cluster) partition(tp TopicPartition) *partition {
 
 func (c *cluster) addTopic(name string, id TopicID) *topic {
 	t := &topic{name: name, id: id, partitions: map[int32]*partition{}}
-	c.topics[name] = t
+	c.topics[name], c.sorted = t, nil
 	if id != (TopicID{}) {
 		c.topicNames[id] = name
 	}
@@ -108,18 +112,47 @@ func (c *cluster) removeTopic(name string) {
 		return
 	}
 	delete(c.topics, name)
+	c.sorted = nil
 	if c.topicNames[t.id] == name {
 		delete(c.topicNames, t.id)
 	}
 	for _, id := range sortedKeys(c.offlineDirs) {
-		for _, p := range sortedKeys(t.partitions) {
-			delete(c.offlineDirs[id], TopicPartition{name, p})
+		for _, p := range t.inOrder() {
+			delete(c.offlineDirs[id], TopicPartition{name, p.id})
 		}
 	}
 }
 
 func (t *topic) addPartition(id int32, a assignment) {
 	t.partitions[id] = &partition{assignment: a, state: nonExistentPartition, replicas: map[int32]replicaState{}}
+	t.sorted = nil
+}
+
+type numberedPartition struct {
+	id int32
+	*partition
+}
+
+// inOrder lists the partitions by number. The caller must not change the list.
+func (t *topic) inOrder() []numberedPartition {
+	if t.sorted == nil {
+		t.sorted = make([]numberedPartition, 0, len(t.partitions))
+		for _, id := range sortedKeys(t.partitions) {
+			t.sorted = append(t.sorted, numberedPartition{id, t.partitions[id]})
+		}
+	}
+	return t.sorted
+}
+
+// inOrder lists the topics by name. The caller must not change the list.
+func (c *cluster) inOrder() []*topic {
+	if c.sorted == nil {
+		c.sorted = make([]*topic, 0, len(c.topics))
+		for _, name := range sortedKeys(c.topics) {
+			c.sorted = append(c.sorted, c.topics[name])
+		}
+	}
+	return c.sorted
 }
 
 // dying tells whether a topic is on its way out: from then on nobody leads it. While the request only waits, for a
@@ -147,15 +180,25 @@ func (c *cluster) onlineReplicas(tp TopicPartition, ids []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return !c.online(id, tp) })
 }
 
+// offlineReplicas is nil if all are online.
+func (c *cluster) offlineReplicas(tp TopicPartition, ids []int32) []int32 {
+	var offline []int32
+	for _, id := range ids {
+		if !c.online(id, tp) {
+			offline = append(offline, id)
+		}
+	}
+	return offline
+}
+
 // registered gives the brokers that can be reached, those that are shutting down among them.
 func (c *cluster) registered() []int32 { return sortedKeys(c.brokers) }
 
 // each calls f for every partition, in order.
 func (c *cluster) each(f func(TopicPartition, *topic, *partition)) {
-	for _, name := range sortedKeys(c.topics) {
-		t := c.topics[name]
-		for _, id := range sortedKeys(t.partitions) {
-			f(TopicPartition{name, id}, t, t.partitions[id])
+	for _, t := range c.inOrder() {
+		for _, p := range t.inOrder() {
+			f(TopicPartition{t.name, p.id}, t, p.partition)
 		}
 	}
 }
@@ -174,8 +217,8 @@ func (c *cluster) partitionsOf(names ...string) []TopicPartition {
 	var found []TopicPartition
 	for _, name := range names {
 		if t := c.topics[name]; t != nil {
-			for _, id := range sortedKeys(t.partitions) {
-				found = append(found, TopicPartition{name, id})
+			for _, p := range t.inOrder() {
+				found = append(found, TopicPartition{name, p.id})
 			}
 		}
 	}
@@ -184,15 +227,18 @@ func (c *cluster) partitionsOf(names ...string) []TopicPartition {
 
 // replicasOn gives the replicas assigned to these brokers, grouped by broker.
 func (c *cluster) replicasOn(ids []int32) []replica {
-	var found []replica
-	for _, id := range ids {
-		c.each(func(tp TopicPartition, _ *topic, p *partition) {
-			if slices.Contains(p.assignment.replicas, id) {
-				found = append(found, replica{tp, id})
-			}
-		})
+	if len(ids) == 0 {
+		return nil
 	}
-	return found
+	found := make([][]replica, len(ids))
+	c.each(func(tp TopicPartition, _ *topic, p *partition) {
+		for _, id := range p.assignment.replicas {
+			if i := slices.Index(ids, id); i >= 0 {
+				found[i] = append(found[i], replica{tp, id})
+			}
+		}
+	})
+	return slices.Concat(found...)
 }
 
 func (c *cluster) replicasOf(partitions []TopicPartition) []replica {

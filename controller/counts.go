@@ -20,8 +20,8 @@ func (c *Core) Counts() Counts {
 		return n
 	}
 	n.Brokers, n.Topics = len(c.cluster.brokers), len(c.cluster.topics)
-	for _, name := range sortedKeys(c.cluster.topics) {
-		if t := c.cluster.topics[name]; t.queuedForDeletion {
+	for _, t := range c.cluster.inOrder() {
+		if t.queuedForDeletion {
 			n.TopicsToDelete++
 			if t.deletionIneligible {
 				n.TopicsHalted++

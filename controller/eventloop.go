@@ -68,6 +68,8 @@ type Core struct {
 	cluster *cluster // nil unless this broker is the controller
 	outbox  outbox
 	reports reports
+	// wantsDebug tells whether debug lines are written anywhere; nil means that they are.
+	wantsDebug func() bool
 
 	queue []Event
 	// waiting are the hints in the queue.
@@ -290,6 +292,9 @@ func (c *Core) setStatus(s StatusChanged) {
 		c.emit(s)
 	}
 }
+
+// debugging guards debug lines that are formatted once per partition.
+func (c *Core) debugging() bool { return c.wantsDebug == nil || c.wantsDebug() }
 
 // stateChangef logs a change, or a failed change, of the state of partitions or replicas.
 func (c *Core) stateChangef(level LogLevel, format string, args ...any) {

@@ -79,6 +79,7 @@ func (c *Core) lookAround() (surroundings, error) {
 		if *names, err = listed(results[i+1]); err != nil {
 			return surroundings{}, err
 		}
+		*names = sortedStrings(*names)
 		if r := results[i+1]; r.Err != nil {
 			c.enqueue(look{r.Path}) // a missing directory has no watch yet
 		}
@@ -88,6 +89,11 @@ func (c *Core) lookAround() (surroundings, error) {
 
 // children lists a node's children, leaving a watch; on a missing node, one for its creation.
 func (c *Core) children(path string) ([]string, error) {
+	names, err := c.unsortedChildren(path)
+	return sortedStrings(names), err
+}
+
+func (c *Core) unsortedChildren(path string) ([]string, error) {
 	results, err := c.read(zkstate.Children(path).Watched())
 	if err != nil {
 		return nil, err
@@ -104,7 +110,7 @@ func (c *Core) children(path string) ([]string, error) {
 	return listed(results[0])
 }
 
-// listed are the names that a list of children answers, in order; a missing node has none.
+// listed are the names that a list of children answers; a missing node has none.
 func listed(r zkstate.Result) ([]string, error) {
 	switch {
 	case errors.Is(r.Err, zkstate.ErrNoNode):
@@ -112,7 +118,7 @@ func listed(r zkstate.Result) ([]string, error) {
 	case r.Err != nil:
 		return nil, fmt.Errorf("reading %s: %w", r.Path, r.Err)
 	}
-	return sortedStrings(r.Children), nil
+	return r.Children, nil
 }
 
 // deleteNodes removes children by name; what is gone already is fine.
@@ -179,10 +185,11 @@ func (c *cluster) cameUnseen(changed map[TopicPartition]int64) map[int32]*broker
 		}
 		var stayed bool
 		var came []*broker
+		written := changed[tp]
 		for _, id := range p.leadership.isr {
 			switch b := c.brokers[id]; {
 			case b == nil:
-			case b.epoch > changed[tp]:
+			case b.epoch > written:
 				came = append(came, b)
 			default:
 				stayed = true
@@ -207,7 +214,7 @@ func (c *Core) refreshStates(tps []TopicPartition) (changed map[TopicPartition]i
 	if err != nil {
 		return nil, err
 	}
-	changed = map[TopicPartition]int64{}
+	changed = make(map[TopicPartition]int64, len(tps))
 	for i, tp := range tps {
 		if errors.Is(results[i].Err, zkstate.ErrNoNode) {
 			continue
@@ -252,7 +259,7 @@ func (c *Core) startStates() error {
 	// The first metadata that names partitions names all of them, those without a living replica too: a broker that has just started knows nothing else, and a client that is told of a part
 	// of a topic gives up what it has for the rest. Apache Kafka tells of the others in a second round, after it has written their states.
 	if all := c.cluster.partitionsWhere(func(_ TopicPartition, t *topic, p *partition) bool { return p.leadership != nil && !t.dying }); len(all) > 0 {
-		c.outbox.updateMetadata(c, c.cluster.registered(), all...)
+		c.outbox.updateAllBrokers(all...)
 	}
 	if err := c.moveReplicas(online, onlineReplica); err != nil {
 		return err

@@ -179,7 +179,7 @@ func (c *Core) electAgain(tps []TopicPartition) error {
 			}
 			c.outbox.leaderAndISR(c, replicas, tp, false)
 		} else {
-			c.outbox.updateMetadata(c, c.cluster.registered(), tp)
+			c.outbox.updateAllBrokers(tp)
 		}
 	}
 	c.outbox.flush(c)

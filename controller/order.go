@@ -2,6 +2,7 @@ package controller
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 )
 
@@ -16,12 +17,74 @@ func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
 }
 
 func sortedPartitions[V any](m map[TopicPartition]V) []TopicPartition {
-	keys := make([]TopicPartition, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
+	var set partitionSet
+	//purecore:anyorder fills a set
+	for tp := range m {
+		set.add(tp, false)
 	}
-	slices.SortFunc(keys, comparePartitions)
+	keys := make([]TopicPartition, 0, len(m))
+	for _, name := range set.topics() {
+		for id := range set.of(name) {
+			keys = append(keys, TopicPartition{name, id})
+		}
+	}
 	return keys
+}
+
+// partitionSet is a set of partitions with a flag each, which is read in order. It sorts names per
+// topic and numbers per partition, which is several times faster than sorting pairs.
+type partitionSet struct {
+	// entries are partition<<1 | flag, as they were added.
+	entries map[string]*[]int64
+}
+
+// add never clears a flag that an earlier call has set.
+func (s *partitionSet) add(tp TopicPartition, flag bool) {
+	entries := s.entries[tp.Topic]
+	if entries == nil {
+		if s.entries == nil {
+			s.entries = map[string]*[]int64{}
+		}
+		entries = new([]int64)
+		s.entries[tp.Topic] = entries
+	}
+	entry := int64(tp.Partition) << 1
+	if flag {
+		entry |= 1
+	}
+	*entries = append(*entries, entry)
+}
+
+func (s *partitionSet) topics() []string { return sortedKeys(s.entries) }
+
+// atMost is an upper bound of the number of a topic's partitions in the set.
+func (s *partitionSet) atMost(topic string) int { return len(*s.entries[topic]) }
+
+// of yields the partitions of one of the set's topics, with their flags.
+func (s *partitionSet) of(topic string) iter.Seq2[int32, bool] {
+	entries := *s.entries[topic]
+	slices.Sort(entries)
+	return func(yield func(int32, bool) bool) {
+		for i, e := range entries {
+			last := i+1 == len(entries) || entries[i+1]>>1 != e>>1 // a set flag sorts last
+			if last && !yield(int32(e>>1), e&1 == 1) {
+				return
+			}
+		}
+	}
+}
+
+// topicsOf names the topics of these replicas, each once, in the order of their first replicas.
+func topicsOf(replicas []replica) []string {
+	var names []string
+	seen := map[string]bool{}
+	for _, r := range replicas {
+		if !seen[r.Topic] {
+			seen[r.Topic] = true
+			names = append(names, r.Topic)
+		}
+	}
+	return names
 }
 
 func sortedStrings(names []string) []string {

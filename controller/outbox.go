@@ -10,10 +10,24 @@ import (
 // kind to each broker: first who leads (LeaderAndIsr), then the metadata of the same partitions to everybody
 // (UpdateMetadata), then what to stop (StopReplica).
 type outbox struct {
-	leaders map[int32]map[TopicPartition]bool // broker → partition → is new there
-	stops   map[int32]map[TopicPartition]bool // broker → partition → delete
-	readers map[int32]bool
-	states  map[TopicPartition]bool
+	leaders map[int32]*partitionSet // by broker; flagged: the replica is new there
+	stops   map[int32]*partitionSet // by broker; flagged: delete it
+	// states go to readers, or to every registered broker if toAll is set.
+	states  partitionSet
+	readers []int32
+	toAll   bool
+}
+
+func setOf(sets *map[int32]*partitionSet, broker int32) *partitionSet {
+	set := (*sets)[broker]
+	if set == nil {
+		if *sets == nil {
+			*sets = map[int32]*partitionSet{}
+		}
+		set = &partitionSet{}
+		(*sets)[broker] = set
+	}
+	return set
 }
 
 func (o *outbox) clear() { *o = outbox{} }
@@ -23,46 +37,31 @@ func (o *outbox) clear() { *o = outbox{} }
 // added is new until it has joined, whatever the reason of the request.
 func (o *outbox) leaderAndISR(c *Core, to []int32, tp TopicPartition, isNew bool) {
 	for _, id := range to {
-		if c.cluster.brokers[id] == nil {
-			continue
+		if c.cluster.brokers[id] != nil {
+			setOf(&o.leaders, id).add(tp, isNew || c.cluster.partition(tp).joining(id))
 		}
-		if o.leaders == nil {
-			o.leaders = map[int32]map[TopicPartition]bool{}
-		}
-		if o.leaders[id] == nil {
-			o.leaders[id] = map[TopicPartition]bool{}
-		}
-		o.leaders[id][tp] = isNew || o.leaders[id][tp] || c.cluster.partition(tp).joining(id)
 	}
-	o.updateMetadata(c, c.cluster.registered(), tp)
+	o.updateAllBrokers(tp)
 }
 
 func (o *outbox) stopReplica(c *Core, to int32, tp TopicPartition, deleteIt bool) {
-	if c.cluster.brokers[to] == nil {
-		return
+	if c.cluster.brokers[to] != nil {
+		setOf(&o.stops, to).add(tp, deleteIt)
 	}
-	if o.stops == nil {
-		o.stops = map[int32]map[TopicPartition]bool{}
-	}
-	if o.stops[to] == nil {
-		o.stops[to] = map[TopicPartition]bool{}
-	}
-	o.stops[to][tp] = deleteIt || o.stops[to][tp]
 }
 
 // updateMetadata tells brokers who is alive, and the state of the given partitions.
-func (o *outbox) updateMetadata(c *Core, to []int32, tps ...TopicPartition) {
-	if o.readers == nil {
-		o.readers, o.states = map[int32]bool{}, map[TopicPartition]bool{}
-	}
-	for _, id := range to {
-		if c.cluster.brokers[id] != nil {
-			o.readers[id] = true
-		}
-	}
+func (o *outbox) updateMetadata(to []int32, tps ...TopicPartition) {
+	o.readers = append(o.readers, to...)
 	for _, tp := range tps {
-		o.states[tp] = true
+		o.states.add(tp, false)
 	}
+}
+
+// updateAllBrokers is updateMetadata for every registered broker.
+func (o *outbox) updateAllBrokers(tps ...TopicPartition) {
+	o.toAll = true
+	o.updateMetadata(nil, tps...)
 }
 
 // flush sends what was collected.
@@ -80,18 +79,25 @@ func (o *outbox) flushLeaders(c *Core) {
 			Version: version, ControllerID: c.cfg.BrokerID, ControllerEpoch: c.cluster.epoch, BrokerEpoch: c.cluster.brokers[id].epoch,
 		}
 		var leaderIDs []int32
-		for _, tp := range sortedPartitions(o.leaders[id]) {
-			p := c.cluster.partition(tp)
-			if p == nil || p.leadership == nil {
+		set := o.leaders[id]
+		for _, name := range set.topics() {
+			t := c.cluster.topics[name]
+			if t == nil {
 				continue
 			}
-			if n := len(req.TopicStates); n == 0 || req.TopicStates[n-1].Topic != tp.Topic {
-				req.TopicStates = append(req.TopicStates, kmsg.LeaderAndISRRequestTopicState{Topic: tp.Topic, TopicID: c.cluster.topics[tp.Topic].id})
+			states := make([]kmsg.LeaderAndISRRequestTopicPartition, 0, set.atMost(name))
+			for number, isNew := range set.of(name) {
+				p := t.partitions[number]
+				if p == nil || p.leadership == nil {
+					continue
+				}
+				states = append(states, leaderAndISRState(TopicPartition{name, number}, p, isNew))
+				if !slices.Contains(leaderIDs, p.leadership.leader) {
+					leaderIDs = append(leaderIDs, p.leadership.leader)
+				}
 			}
-			t := &req.TopicStates[len(req.TopicStates)-1]
-			t.PartitionStates = append(t.PartitionStates, leaderAndISRState(tp, p, o.leaders[id][tp]))
-			if !slices.Contains(leaderIDs, p.leadership.leader) {
-				leaderIDs = append(leaderIDs, p.leadership.leader)
+			if len(states) > 0 {
+				req.TopicStates = append(req.TopicStates, kmsg.LeaderAndISRRequestTopicState{Topic: name, TopicID: t.id, PartitionStates: states})
 			}
 		}
 		slices.Sort(leaderIDs)
@@ -117,24 +123,31 @@ func leaderAndISRState(tp TopicPartition, p *partition, isNew bool) kmsg.LeaderA
 }
 
 func (o *outbox) flushMetadata(c *Core) {
-	if len(o.readers) == 0 {
+	if !o.toAll && len(o.readers) == 0 {
 		return
 	}
 	// The states are the same for every broker, so they are built once and shared.
 	var topics []kmsg.UpdateMetadataRequestTopicState
-	for _, tp := range sortedPartitions(o.states) {
-		p := c.cluster.partition(tp)
-		if p == nil || p.leadership == nil && !c.cluster.dying(tp.Topic) {
+	for _, name := range o.states.topics() {
+		t := c.cluster.topics[name]
+		if t == nil {
 			continue
 		}
-		if n := len(topics); n == 0 || topics[n-1].Topic != tp.Topic {
-			topics = append(topics, kmsg.UpdateMetadataRequestTopicState{Topic: tp.Topic, TopicID: c.cluster.topics[tp.Topic].id})
+		states := make([]kmsg.UpdateMetadataRequestTopicPartition, 0, min(o.states.atMost(name), len(t.partitions)))
+		for number := range o.states.of(name) {
+			if p := t.partitions[number]; p != nil && (p.leadership != nil || t.dying) {
+				states = append(states, c.metadataState(TopicPartition{name, number}, t, p))
+			}
 		}
-		t := &topics[len(topics)-1]
-		t.PartitionStates = append(t.PartitionStates, c.metadataState(tp, p))
+		if len(states) > 0 {
+			topics = append(topics, kmsg.UpdateMetadataRequestTopicState{Topic: name, TopicID: t.id, PartitionStates: states})
+		}
 	}
 	brokers := c.liveBrokers()
-	for _, id := range sortedKeys(o.readers) {
+	for _, id := range c.cluster.registered() {
+		if !o.toAll && !slices.Contains(o.readers, id) {
+			continue
+		}
 		c.send(id, &kmsg.UpdateMetadataRequest{
 			Version: c.cfg.IBP.speaks(updateMetadataVersions), ControllerID: c.cfg.BrokerID, ControllerEpoch: c.cluster.epoch,
 			BrokerEpoch: c.cluster.brokers[id].epoch, TopicStates: topics, LiveBrokers: brokers,
@@ -142,19 +155,19 @@ func (o *outbox) flushMetadata(c *Core) {
 	}
 }
 
-func (c *Core) metadataState(tp TopicPartition, p *partition) kmsg.UpdateMetadataRequestTopicPartition {
+func (c *Core) metadataState(tp TopicPartition, t *topic, p *partition) kmsg.UpdateMetadataRequestTopicPartition {
 	l := leadership{controllerEpoch: c.cluster.epoch}
 	if p.leadership != nil {
 		l = *p.leadership
 	}
-	if c.cluster.dying(tp.Topic) {
+	if t.dying {
 		// To its readers a topic in deletion has a leader of this value, and no past.
 		l.leader, l.leaderEpoch, l.version = leaderInDeletion, initialLeaderTerm, 0
 	}
 	return kmsg.UpdateMetadataRequestTopicPartition{
 		Topic: tp.Topic, Partition: tp.Partition, ControllerEpoch: l.controllerEpoch,
 		Leader: l.leader, LeaderEpoch: l.leaderEpoch, ISR: l.isr, ZKVersion: l.version, Replicas: p.assignment.replicas,
-		OfflineReplicas: without(p.assignment.replicas, c.cluster.onlineReplicas(tp, p.assignment.replicas)),
+		OfflineReplicas: c.cluster.offlineReplicas(tp, p.assignment.replicas),
 	}
 }
 
@@ -201,19 +214,19 @@ func (o *outbox) flushStops(c *Core) {
 
 func (o *outbox) stopTopics(c *Core, id int32, want func(deleteIt bool) bool) []kmsg.StopReplicaRequestTopic {
 	var topics []kmsg.StopReplicaRequestTopic
-	for _, tp := range sortedPartitions(o.stops[id]) {
-		deleteIt := o.stops[id][tp]
-		if !want(deleteIt) {
-			continue
+	for _, name := range o.stops[id].topics() {
+		t := kmsg.StopReplicaRequestTopic{Topic: name}
+		for number, deleteIt := range o.stops[id].of(name) {
+			if want(deleteIt) {
+				t.Partitions = append(t.Partitions, number)
+				t.PartitionStates = append(t.PartitionStates, kmsg.StopReplicaRequestTopicPartitionState{
+					Partition: number, LeaderEpoch: c.cluster.leaderEpochForStop(TopicPartition{name, number}), Delete: deleteIt,
+				})
+			}
 		}
-		if n := len(topics); n == 0 || topics[n-1].Topic != tp.Topic {
-			topics = append(topics, kmsg.StopReplicaRequestTopic{Topic: tp.Topic})
+		if len(t.Partitions) > 0 {
+			topics = append(topics, t)
 		}
-		t := &topics[len(topics)-1]
-		t.Partitions = append(t.Partitions, tp.Partition)
-		t.PartitionStates = append(t.PartitionStates, kmsg.StopReplicaRequestTopicPartitionState{
-			Partition: tp.Partition, LeaderEpoch: c.cluster.leaderEpochForStop(tp), Delete: deleteIt,
-		})
 	}
 	return topics
 }
@@ -251,6 +264,6 @@ func (c *Core) connect(id int32) {
 
 // tellEverybody sends every broker the list of live brokers and the state of these partitions.
 func (c *Core) tellEverybody(tps ...TopicPartition) {
-	c.outbox.updateMetadata(c, c.cluster.registered(), tps...)
+	c.outbox.updateAllBrokers(tps...)
 	c.outbox.flush(c)
 }

@@ -78,7 +78,7 @@ var errNoLeader = errors.New("no replica is eligible as leader")
 // bringOnline gives each partition a leader: new ones their first, others the one that the strategy elects. It tells
 // for each partition what came of it, and returns an error only if the controllership is over.
 func (c *Core) bringOnline(tps []TopicPartition, s strategy) (map[TopicPartition]error, error) {
-	outcomes := map[TopicPartition]error{}
+	outcomes := make(map[TopicPartition]error, len(tps))
 	var fresh, electing []TopicPartition
 	for _, tp := range c.mayMove(tps, onlinePartition) {
 		if c.cluster.partition(tp).state == newPartition {
@@ -103,7 +103,9 @@ func (c *Core) bringOnline(tps []TopicPartition, s strategy) (map[TopicPartition
 			continue
 		}
 		p := c.cluster.partition(tp)
-		c.stateChangef(LogDebug, "Partition %s changed from %s to Online: %s", tp, p.state, p.leadership)
+		if c.debugging() {
+			c.stateChangef(LogDebug, "Partition %s changed from %s to Online: %s", tp, p.state, p.leadership)
+		}
 		p.state = onlinePartition
 	}
 	c.outbox.flush(c)
@@ -115,7 +117,7 @@ func (c *Core) bringOnline(tps []TopicPartition, s strategy) (map[TopicPartition
 func (c *Core) initialize(tps []TopicPartition, outcomes map[TopicPartition]error) (alreadyLed []TopicPartition, err error) {
 	var ready []TopicPartition
 	var parents, nodes, states []zkstate.Op
-	first := map[TopicPartition]leadership{}
+	var first []leadership
 	for _, tp := range tps {
 		online := c.cluster.onlineReplicas(tp, c.cluster.partition(tp).assignment.replicas)
 		if len(online) == 0 {
@@ -123,7 +125,7 @@ func (c *Core) initialize(tps []TopicPartition, outcomes map[TopicPartition]erro
 			continue
 		}
 		l := leadership{leader: online[0], leaderEpoch: initialLeaderTerm, isr: online, controllerEpoch: c.cluster.epoch}
-		first[tp] = l
+		first = append(first, l)
 		if len(ready) == 0 || ready[len(ready)-1].Topic != tp.Topic {
 			parents = append(parents, zkstate.Create(zkstate.TopicPartitionsPath(tp.Topic), nil))
 		}
@@ -144,7 +146,7 @@ func (c *Core) initialize(tps []TopicPartition, outcomes map[TopicPartition]erro
 		p := c.cluster.partition(tp)
 		switch {
 		case results[i].Err == nil:
-			l := first[tp]
+			l := first[i]
 			p.leadership = &l
 			outcomes[tp] = nil
 			c.outbox.leaderAndISR(c, l.isr, tp, true)
@@ -171,7 +173,7 @@ func (c *Core) elect(tps []TopicPartition, s strategy, outcomes map[TopicPartiti
 	}
 	var winners []TopicPartition
 	var ops []zkstate.Op
-	won := map[TopicPartition]leadership{}
+	var won []leadership
 	for _, tp := range sortedPartitions(current) {
 		l, ok := c.choose(tp, current[tp], s, unclean[tp.Topic])
 		if !ok {
@@ -181,7 +183,7 @@ func (c *Core) elect(tps []TopicPartition, s strategy, outcomes map[TopicPartiti
 			}
 			continue
 		}
-		won[tp] = l
+		won = append(won, l)
 		winners = append(winners, tp)
 		ops = append(ops, zkstate.Set(zkstate.PartitionStatePath(tp.Topic, tp.Partition), encodeState(l), current[tp].version))
 	}
@@ -193,7 +195,7 @@ func (c *Core) elect(tps []TopicPartition, s strategy, outcomes map[TopicPartiti
 	for i, tp := range winners {
 		switch {
 		case results[i].Err == nil:
-			l := won[tp]
+			l := won[i]
 			l.version = results[i].Stat.Version
 			p := c.cluster.partition(tp)
 			p.leadership, p.electionDue = &l, false
@@ -221,7 +223,7 @@ func (c *Core) readStates(tps []TopicPartition, outcomes map[TopicPartition]erro
 	if err != nil {
 		return nil, err
 	}
-	states := map[TopicPartition]leadership{}
+	states := make(map[TopicPartition]leadership, len(tps))
 	for i, tp := range tps {
 		if results[i].Err != nil {
 			outcomes[tp] = fmt.Errorf("reading the partition state: %w", results[i].Err)
@@ -250,7 +252,7 @@ func (c *Core) uncleanAllowed(current map[TopicPartition]leadership, s strategy)
 	var names []string
 	var ops []zkstate.Op
 	for _, tp := range sortedPartitions(current) {
-		if len(c.cluster.onlineReplicas(tp, current[tp].isr)) > 0 || slices.Contains(names, tp.Topic) {
+		if len(names) > 0 && names[len(names)-1] == tp.Topic || len(c.cluster.onlineReplicas(tp, current[tp].isr)) > 0 {
 			continue
 		}
 		names = append(names, tp.Topic)

@@ -35,9 +35,11 @@ func (c *Core) preferredElectionNodeChanged() error {
 		c.logf(LogError, "Removing %s, which is invalid: %v", zkstate.PreferredReplicaElectionPath, err)
 	}
 	var tps []TopicPartition
+	seen := map[TopicPartition]bool{}
 	for _, tp := range asked {
 		known := TopicPartition(tp)
-		if c.electable(known) == nil && !c.preferredLeads(known) && !slices.Contains(tps, known) {
+		if c.electable(known) == nil && !c.preferredLeads(known) && !seen[known] {
+			seen[known] = true
 			tps = append(tps, known)
 		}
 	}

@@ -39,11 +39,11 @@ var replicaTransitions = map[replicaState][]replicaState{
 // moveReplicas takes replicas to a state, with what that means for their brokers and the ISR, and sends the requests
 // that follow from it. It returns an error only if the controllership is over.
 func (c *Core) moveReplicas(replicas []replica, to replicaState) error {
-	byBroker := map[int32][]replica{}
+	byBroker, legal := map[int32][]replica{}, replicaTransitions[to]
 	for _, r := range replicas {
 		if p := c.cluster.partition(r.TopicPartition); p == nil {
 			c.stateChangef(LogWarn, "Cannot change replica %d of unknown partition %s to state %s", r.broker, r.TopicPartition, to)
-		} else if from := p.replicas[r.broker]; !slices.Contains(replicaTransitions[to], from) {
+		} else if from := p.replicas[r.broker]; !slices.Contains(legal, from) {
 			c.stateChangef(LogError, "Invalid state change of replica %d of partition %s from %s to %s", r.broker, r.TopicPartition, from, to)
 		} else {
 			byBroker[r.broker] = append(byBroker[r.broker], r)
@@ -99,7 +99,7 @@ func (c *Core) takeOffline(id int32, replicas []replica) error {
 			led = append(led, r.TopicPartition)
 			continue
 		}
-		c.outbox.updateMetadata(c, c.cluster.registered(), r.TopicPartition)
+		c.outbox.updateAllBrokers(r.TopicPartition)
 		c.cluster.partition(r.TopicPartition).replicas[id] = offlineReplica
 	}
 	for len(led) > 0 {

@@ -35,9 +35,12 @@ func countPartitions(n int) string {
 }
 
 // listSome joins the first names and counts the rest.
-func listSome(names []string) string {
+func listSome(names []string) string { return listSomeOf(names, len(names)) }
+
+// listSomeOf is listSome for a list of which only the first names are at hand.
+func listSomeOf(names []string, total int) string {
 	shown := strings.Join(names[:min(len(names), partitionsShown)], ", ")
-	if more := len(names) - partitionsShown; more > 0 {
+	if more := total - partitionsShown; more > 0 {
 		shown += fmt.Sprintf(", and %d more", more)
 	}
 	return shown
@@ -46,18 +49,23 @@ func listSome(names []string) string {
 // reportElections logs the leaders that were elected from the ISR. before has the states that they
 // replaced.
 func (c *Core) reportElections(elected []TopicPartition, before map[TopicPartition]leadership, s strategy) {
-	var clean []string
+	var shown []string
+	clean := 0
 	for _, tp := range elected {
-		if l := c.cluster.partition(tp).leadership; slices.Contains(before[tp].isr, l.leader) {
+		l := c.cluster.partition(tp).leadership
+		if !slices.Contains(before[tp].isr, l.leader) {
+			continue
+		}
+		if clean++; clean <= partitionsShown {
 			was := "none"
 			if before[tp].leader >= 0 {
 				was = fmt.Sprint(before[tp].leader)
 			}
-			clean = append(clean, fmt.Sprintf("%s (leader %d, was %s; ISR %s)", tp, l.leader, was, joinIDs(l.isr)))
+			shown = append(shown, fmt.Sprintf("%s (leader %d, was %s; ISR %s)", tp, l.leader, was, joinIDs(l.isr)))
 		}
 	}
-	if len(clean) > 0 {
-		c.stateChangef(LogInfo, "Elected leaders for %s (%s): %s", countPartitions(len(clean)), s, listSome(clean))
+	if clean > 0 {
+		c.stateChangef(LogInfo, "Elected leaders for %s (%s): %s", countPartitions(clean), s, listSomeOf(shown, clean))
 	}
 }
 

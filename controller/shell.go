@@ -116,6 +116,10 @@ func New(cfg Config, zk *zkstate.Client, sender Sender) (*Controller, error) {
 		UncleanElection: c.unclean.Load, AutoRebalance: cfg.AutoRebalance, RebalanceInterval: cfg.RebalanceInterval,
 		RebalancePercent: cfg.RebalancePercent, Random: rand.Reader,
 	})
+	stateChange := logging.Named(c.log, logging.StateChange)
+	c.core.wantsDebug = func() bool {
+		return c.log.Logger.IsLevelEnabled(logrus.DebugLevel) || stateChange.Logger.IsLevelEnabled(logrus.DebugLevel)
+	}
 	return c, nil
 }
 

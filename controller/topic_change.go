@@ -128,7 +128,7 @@ func (c *Core) newTopicID() (TopicID, error) {
 
 // topicsChanged takes up topics that were created and forgets those whose nodes are gone.
 func (c *Core) topicsChanged() error {
-	names, err := c.children(zkstate.TopicsPath)
+	names, err := c.unsortedChildren(zkstate.TopicsPath)
 	if err != nil {
 		return err
 	}
@@ -138,10 +138,14 @@ func (c *Core) topicsChanged() error {
 			created = append(created, name)
 		}
 	}
-	for _, name := range sortedKeys(c.cluster.topics) {
-		if _, there := slices.BinarySearch(names, name); !there {
-			c.logf(LogInfo, "Topic %s was removed from ZooKeeper", name)
-			c.cluster.removeTopic(name)
+	slices.Sort(created)
+	if len(names)-len(created) < len(c.cluster.topics) {
+		names = sortedStrings(names)
+		for _, t := range c.cluster.inOrder() {
+			if _, there := slices.BinarySearch(names, t.name); !there {
+				c.logf(LogInfo, "Topic %s was removed from ZooKeeper", t.name)
+				c.cluster.removeTopic(t.name)
+			}
 		}
 	}
 	partitions, err := c.readTopics(created)

@@ -114,7 +114,7 @@ func (c *Core) missingTopics(unknown []string) ([]string, error) {
 }
 
 func (c *Core) anyReassigning(t *topic) bool {
-	return slices.ContainsFunc(sortedKeys(t.partitions), func(id int32) bool { return t.partitions[id].reassigning })
+	return slices.ContainsFunc(t.inOrder(), func(p numberedPartition) bool { return p.reassigning })
 }
 
 func (c *Core) anyOffline(t *topic) bool {
@@ -153,11 +153,11 @@ func (c *Core) resumeDeletionOf(names []string) error {
 func (c *Core) resumeDeletions() error {
 	var begin []string
 	var retry []replica
-	for _, name := range sortedKeys(c.cluster.topics) {
-		t := c.cluster.topics[name]
+	for _, t := range c.cluster.inOrder() {
 		if !t.queuedForDeletion {
 			continue
 		}
+		name := t.name
 		all := c.cluster.replicasOf(c.cluster.partitionsOf(name))
 		switch started := c.replicasInState(name, deletionStarted); {
 		case len(c.replicasInState(name, deletionSuccessful)) == len(all):
@@ -203,7 +203,6 @@ func (c *Core) beginDeletion(names []string) error {
 	}
 	c.tellEverybody(c.cluster.partitionsOf(names...)...)
 	var dead, alive []replica
-	var halted []string
 	for _, r := range c.cluster.replicasOf(c.cluster.partitionsOf(names...)) {
 		switch {
 		case c.cluster.partition(r.TopicPartition).replicas[r.broker] == deletionSuccessful:
@@ -211,12 +210,9 @@ func (c *Core) beginDeletion(names []string) error {
 			alive = append(alive, r)
 		default:
 			dead = append(dead, r)
-			if !slices.Contains(halted, r.Topic) {
-				halted = append(halted, r.Topic)
-			}
 		}
 	}
-	c.haltDeletion(halted, "replicas are offline")
+	c.haltDeletion(topicsOf(dead), "replicas are offline")
 	for _, step := range []struct {
 		replicas []replica
 		to       replicaState
@@ -248,9 +244,9 @@ func (c *Core) deletionHeard(id int32, req *kmsg.UpdateMetadataRequest) error {
 
 // forgetUntold stops waiting for brokers that are gone.
 func (c *Core) forgetUntold(ids []int32) {
-	for _, name := range sortedKeys(c.cluster.topics) {
+	for _, t := range c.cluster.inOrder() {
 		for _, id := range ids {
-			delete(c.cluster.topics[name].untold, id)
+			delete(t.untold, id)
 		}
 	}
 }
@@ -260,8 +256,13 @@ func (c *Core) stopReplicaAnswered(id int32, req *kmsg.StopReplicaRequest, resp 
 	asked := map[TopicPartition]bool{}
 	for _, t := range req.Topics {
 		for _, p := range t.PartitionStates {
-			asked[TopicPartition{t.Topic, p.Partition}] = p.Delete && (req.Version >= 3 || req.DeletePartitions)
+			if p.Delete && (req.Version >= 3 || req.DeletePartitions) {
+				asked[TopicPartition{t.Topic, p.Partition}] = true
+			}
 		}
+	}
+	if len(asked) == 0 {
+		return nil
 	}
 	codes := map[TopicPartition]int16{}
 	for _, p := range resp.Partitions {
@@ -270,7 +271,7 @@ func (c *Core) stopReplicaAnswered(id int32, req *kmsg.StopReplicaRequest, resp 
 	var deleted, failed []replica
 	for _, tp := range sortedPartitions(asked) {
 		p := c.cluster.partition(tp)
-		if !asked[tp] || p == nil || !c.cluster.queuedForDeletion(tp.Topic) || p.replicas[id] != deletionStarted {
+		if p == nil || !c.cluster.queuedForDeletion(tp.Topic) || p.replicas[id] != deletionStarted {
 			continue
 		}
 		code, answered := codes[tp]
@@ -305,16 +306,13 @@ func (c *Core) stopReplicaAnswered(id int32, req *kmsg.StopReplicaRequest, resp 
 // failDeletion notes replicas that cannot be deleted now and halts their topics.
 func (c *Core) failDeletion(replicas []replica) error {
 	var queued []replica
-	var names []string
+	names := slices.DeleteFunc(topicsOf(replicas), func(name string) bool { return !c.cluster.queuedForDeletion(name) })
 	for _, r := range replicas {
 		if !c.cluster.queuedForDeletion(r.Topic) {
 			continue
 		}
 		if s := c.cluster.partition(r.TopicPartition).replicas[r.broker]; s == offlineReplica || s == deletionStarted {
 			queued = append(queued, r)
-		}
-		if !slices.Contains(names, r.Topic) {
-			names = append(names, r.Topic)
 		}
 	}
 	if len(names) == 0 {
@@ -330,9 +328,9 @@ func (c *Core) failDeletion(replicas []replica) error {
 // retryDeletions lifts the halt of topics of which every broker is there.
 func (c *Core) retryDeletions() error {
 	var names []string
-	for _, name := range sortedKeys(c.cluster.topics) {
-		if t := c.cluster.topics[name]; t.queuedForDeletion && !c.anyOffline(t) {
-			names = append(names, name)
+	for _, t := range c.cluster.inOrder() {
+		if t.queuedForDeletion && !c.anyOffline(t) {
+			names = append(names, t.name)
 		}
 	}
 	return c.resumeDeletionOf(names)
