@@ -1,6 +1,9 @@
 package zkstate
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Do runs operations at the same time, so it must keep apart those whose order matters: two that touch the same
 // node, or a node and one above it (create a parent, then its child; delete a child, then its parent), unless both
@@ -16,6 +19,9 @@ type touched struct {
 }
 
 func order(ops []Op) [][]int {
+	if !slices.ContainsFunc(ops, func(op Op) bool { return op.Kind.Writes() }) {
+		return make([][]int, len(ops))
+	}
 	nodes := make(map[string]*touched, len(ops))
 	at := func(path string) *touched {
 		n := nodes[path]

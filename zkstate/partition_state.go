@@ -12,7 +12,7 @@ type PartitionState struct {
 
 // Encode writes the node. Kafka writes version 1 since 0.8; the recovery state stands there only while it is set.
 func (s PartitionState) Encode() []byte {
-	var w jsonWriter
+	w := jsonWriter{buf: make([]byte, 0, 96)}
 	w.open('{')
 	w.key("controller_epoch")
 	w.int(int64(s.ControllerEpoch))
@@ -34,6 +34,9 @@ func (s PartitionState) Encode() []byte {
 
 // DecodePartitionState reads the node.
 func DecodePartitionState(data []byte) (PartitionState, error) {
+	if s, ok := decodeUsualPartitionState(data); ok {
+		return s, nil
+	}
 	o := parseObject("partition state", data)
 	s := PartitionState{ControllerEpoch: o.int32("controller_epoch"), Leader: o.int32("leader"),
 		LeaderEpoch: o.int32("leader_epoch"), ISR: o.int32s("isr"), Recovering: o.int32Or("leader_recovery_state", 0) == 1}

@@ -123,6 +123,9 @@ func (t TopicAssignment) Encode() []byte {
 
 // DecodeTopicAssignment reads any version of the node.
 func DecodeTopicAssignment(data []byte) (TopicAssignment, error) {
+	if t, ok := decodeUsualTopic(data); ok {
+		return t, nil
+	}
 	o := parseObject("topic", data)
 	t := TopicAssignment{Version: 1, Partitions: map[int32]ReplicaAssignment{}}
 	_ = json.Unmarshal(o.fields["version"], &t.Version) // Kafka never reads it, so anything may stand there
