@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -33,6 +35,11 @@ func (d *Dispatcher) leaderAndISR(c *call, req *kmsg.LeaderAndISRRequest) {
 		Version:         req.Version,
 		LiveLeaders:     liveLeaders(req),
 	}
+	count := len(req.PartitionStates)
+	for i := range req.TopicStates {
+		count += len(req.TopicStates[i].PartitionStates)
+	}
+	order.Partitions = slices.Grow(order.Partitions, count)
 	for i := range req.PartitionStates { // versions 0 and 1
 		p := &req.PartitionStates[i]
 		order.Partitions = append(order.Partitions, leaderAndISRPartition(p.Topic, commitlog.TopicID{}, p))

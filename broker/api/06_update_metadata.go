@@ -62,7 +62,11 @@ func (d *Dispatcher) applyMetadata(req *kmsg.UpdateMetadataRequest) error {
 
 // assigned is who has which partition, as an update tells.
 func assigned(req *kmsg.UpdateMetadataRequest) []partition.Assigned {
-	var told []partition.Assigned
+	count := len(req.PartitionStates)
+	for i := range req.TopicStates {
+		count += len(req.TopicStates[i].PartitionStates)
+	}
+	told := make([]partition.Assigned, 0, count)
 	add := func(topic string, p *kmsg.UpdateMetadataRequestTopicPartition) {
 		told = append(told, partition.Assigned{TP: commitlog.TopicPartition{Topic: topic, Partition: p.Partition}, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, Leader: p.Leader})
 	}

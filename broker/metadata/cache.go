@@ -107,7 +107,9 @@ type update struct {
 	ownedTopics  map[string]*Topic
 	deleted      []TopicPartition
 	deletedIndex map[TopicPartition]int
-	removed      bool // a known partition is gone
+	// going are known partitions that finish removes, all of a topic in one pass.
+	going   map[*Topic]map[int32]bool
+	removed bool // a known partition is gone
 }
 
 func newUpdate(old *Snapshot) *update {
@@ -119,6 +121,7 @@ func newUpdate(old *Snapshot) *update {
 		},
 		ownedTopics:  make(map[string]*Topic),
 		deletedIndex: make(map[TopicPartition]int),
+		going:        make(map[*Topic]map[int32]bool),
 	}
 }
 
@@ -180,6 +183,7 @@ func (u *update) identify(name string, id TopicID) {
 	u.forgetID(t)
 	if t.ID != (TopicID{}) && id != (TopicID{}) {
 		t.Partitions, u.removed = nil, true
+		delete(u.going, t)
 	}
 	t.ID = id
 	if id != (TopicID{}) {
@@ -211,17 +215,24 @@ func (u *update) set(name string, id TopicID, p *kmsg.UpdateMetadataRequestTopic
 		t = u.adopt(&Topic{Name: name, ID: id})
 		u.next.topics++
 	}
+	delete(u.going[t], p.Partition)
 	state := &Partition{
 		ID:              p.Partition,
 		Leader:          p.Leader,
 		LeaderEpoch:     p.LeaderEpoch,
 		ControllerEpoch: p.ControllerEpoch,
 		PartitionEpoch:  p.ZKVersion,
-		ISR:             slices.Clone(p.ISR),
-		Replicas:        slices.Clone(p.Replicas),
 		OfflineReplicas: slices.Clone(p.OfflineReplicas),
 	}
 	i, found := t.search(p.Partition)
+	if found && slices.Equal(t.Partitions[i].Replicas, p.Replicas) {
+		state.Replicas = t.Partitions[i].Replicas
+	} else {
+		state.Replicas = slices.Clip(slices.Clone(p.Replicas))
+	}
+	if state.ISR = state.Replicas; !slices.Equal(p.ISR, p.Replicas) {
+		state.ISR = slices.Clone(p.ISR)
+	}
 	if found {
 		t.Partitions[i] = state
 		return
@@ -250,19 +261,25 @@ func (u *update) remove(tp TopicPartition) {
 	if t == nil {
 		return
 	}
-	i, found := t.search(tp.Partition)
-	if found {
-		t.Partitions, u.removed = slices.Delete(t.Partitions, i, i+1), true
+	if t.Partition(tp.Partition) != nil {
+		if u.going[t] == nil {
+			u.going[t] = map[int32]bool{}
+		}
+		u.going[t][tp.Partition], u.removed = true, true
 	}
-	if len(t.Partitions) == 0 {
+	if len(u.going[t]) == len(t.Partitions) {
 		u.forgetID(t)
 		delete(u.names(tp.Topic), tp.Topic)
 		delete(u.ownedTopics, tp.Topic)
+		delete(u.going, t)
 		u.next.topics--
 	}
 }
 
 func (u *update) finish() (*Snapshot, []TopicPartition) {
+	for t, ids := range u.going {
+		t.Partitions = slices.DeleteFunc(t.Partitions, func(p *Partition) bool { return ids[p.ID] })
+	}
 	deleted := slices.DeleteFunc(u.deleted, func(tp TopicPartition) bool { return tp.Partition < 0 })
 	return u.next, deleted
 }

@@ -365,3 +365,16 @@ func BenchmarkApplyOneOfTenThousand(b *testing.B) {
 		}
 	}
 }
+
+func TestSomePartitionsAreDeletedAndOneReturnsInOneUpdate(t *testing.T) {
+	c := NewCache()
+	apply(t, c, request(1, topic("a", 1, part(0, 1, 0), part(1, 1, 0), part(2, 1, 0), part(3, 1, 0))))
+	before := c.Load()
+	deleted := apply(t, c, request(1, topic("a", 1,
+		part(0, LeaderDuringDelete, 0), part(2, LeaderDuringDelete, 0), part(2, LeaderDuringDelete, 0), part(3, LeaderDuringDelete, 0), part(3, 2, 1))))
+	require.Equal(t, []TopicPartition{{"a", 0}, {"a", 2}}, deleted)
+	left := c.Load().Topic("a").Partitions
+	require.Len(t, left, 2)
+	require.Equal(t, []int32{1, 3, 2}, []int32{left[0].ID, left[1].ID, left[1].Leader})
+	require.Len(t, before.Topic("a").Partitions, 4)
+}

@@ -81,9 +81,6 @@ type Topic struct {
 
 // Partition returns the partition with that number, or nil.
 func (t *Topic) Partition(id int32) *Partition {
-	if id >= 0 && int(id) < len(t.Partitions) && t.Partitions[id].ID == id {
-		return t.Partitions[id] // no gap below it: the usual case
-	}
 	if i, found := t.search(id); found {
 		return t.Partitions[i]
 	}
@@ -91,6 +88,9 @@ func (t *Topic) Partition(id int32) *Partition {
 }
 
 func (t *Topic) search(id int32) (int, bool) {
+	if id >= 0 && int(id) < len(t.Partitions) && t.Partitions[id].ID == id {
+		return int(id), true // no gap below it: the usual case
+	}
 	return slices.BinarySearchFunc(t.Partitions, id, func(p *Partition, id int32) int {
 		return int(int64(p.ID) - int64(id))
 	})
