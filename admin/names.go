@@ -37,6 +37,26 @@ func legalInTopic(r rune) bool {
 // mayCollide tells whether a name has a character that can make it collide with another.
 func mayCollide(name string) bool { return strings.ContainsAny(name, "._") }
 
+// spellings lists name and all that collide with it, or nil if those are more than limit.
+func spellings(name string, limit int) []string {
+	names := []string{name}
+	for i := range len(name) {
+		other := "."
+		if name[i] == '.' {
+			other = "_"
+		} else if name[i] != '_' {
+			continue
+		}
+		if 2*len(names) > limit {
+			return nil
+		}
+		for _, n := range names {
+			names = append(names, n[:i]+other+n[i+1:])
+		}
+	}
+	return names
+}
+
 // collide tells whether two names differ at most in '.' and '_'.
 func collide(a, b string) bool {
 	return strings.ReplaceAll(a, ".", "_") == strings.ReplaceAll(b, ".", "_")

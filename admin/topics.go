@@ -136,12 +136,12 @@ func (a *Admin) refuseCollision(ctx context.Context, name string) error {
 	if !mayCollide(name) {
 		return nil
 	}
-	r, err := a.zk.One(ctx, zkstate.Children(zkstate.TopicsPath))
-	if err != nil && !errors.Is(err, zkstate.ErrNoNode) {
+	others, err := a.collisionCandidates(ctx, name)
+	if err != nil {
 		return err
 	}
 	var colliding []string
-	for _, other := range r.Children {
+	for _, other := range others {
 		if other == name {
 			return existsAlready(name)
 		}
@@ -154,6 +154,38 @@ func (a *Admin) refuseCollision(ctx context.Context, name string) error {
 		return failed(kerr.InvalidTopicException, "Topic '%s' collides with existing topics: %s", name, strings.Join(colliding, ", "))
 	}
 	return nil
+}
+
+// namesPerRead is about how many names of a list cost ZooKeeper and its client as much as one read.
+const namesPerRead = 100
+
+// collisionCandidates lists topics, among them all that collide with name. In a cluster of many
+// topics it looks up the name's spellings, so that a creation does not cost a list of all topics.
+func (a *Admin) collisionCandidates(ctx context.Context, name string) ([]string, error) {
+	r, err := a.zk.One(ctx, zkstate.Exists(zkstate.TopicsPath))
+	if err != nil && !errors.Is(err, zkstate.ErrNoNode) {
+		return nil, err
+	}
+	names := spellings(name, int(r.Stat.NumChildren)/namesPerRead)
+	if names == nil {
+		if r, err = a.zk.One(ctx, zkstate.Children(zkstate.TopicsPath)); errors.Is(err, zkstate.ErrNoNode) {
+			return nil, nil
+		}
+		return r.Children, err
+	}
+	reads := make([]zkstate.Op, len(names))
+	for i, other := range names {
+		reads[i] = zkstate.Exists(zkstate.TopicPath(other))
+	}
+	var found []string
+	for i, r := range a.readAll(ctx, reads) {
+		if r.Err == nil {
+			found = append(found, names[i])
+		} else if !errors.Is(r.Err, zkstate.ErrNoNode) {
+			return nil, r.Err
+		}
+	}
+	return found, nil
 }
 
 // validateAssignment judges the shape of a whole topic's assignment.

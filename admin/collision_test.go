@@ -1,0 +1,32 @@
+package admin_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	. "barnabas/admin"
+	"barnabas/zkstate"
+	"barnabas/zkstate/zktest"
+)
+
+// Among 400 topics, a name with up to two separators is checked by its spellings, others by the list.
+func TestCollisionsAreFoundAmongManyTopics(t *testing.T) {
+	a, zk := newAdmin(t, zktest.Embedded(t).Addr(), nil)
+	var ops []zkstate.Op
+	for i := range 400 {
+		ops = append(ops, zkstate.Create(zkstate.TopicPath(fmt.Sprint("filler-", i)), nil))
+	}
+	_, err := zk.Multi(t.Context(), ops)
+	require.NoError(t, err)
+	create := func(name string) error { return one(a.CreateTopics(t.Context(), []TopicSpec{manual(name, 1)}, false)) }
+	for existing, colliding := range map[string]string{"a.b": "a_b", "c_d.e": "c.d_e", "f_g_h_i": "f.g_h.i"} {
+		require.NoError(t, create(existing))
+		err := create(colliding)
+		require.ErrorIs(t, err, kerr.InvalidTopicException)
+		require.ErrorContains(t, err, "collides with existing topics: "+existing)
+		require.NoError(t, create(colliding+"x"))
+	}
+}
