@@ -92,7 +92,7 @@ func newCluster(epoch, epochVersion int32) *cluster {
 
 func (c *cluster) partition(tp TopicPartition) *partition {
 	if t := c.topics[tp.Topic]; t != nil {
-		return t.partitions[tp.Partition]
+		return t.partition(tp.Partition)
 	}
 	return nil
 }
@@ -131,6 +131,14 @@ func (t *topic) addPartition(id int32, a assignment) {
 type numberedPartition struct {
 	id int32
 	*partition
+}
+
+// partition is t.partitions[id], with fewer cache misses where the numbers have no gap.
+func (t *topic) partition(id int32) *partition {
+	if id >= 0 && int(id) < len(t.sorted) && t.sorted[id].id == id {
+		return t.sorted[id].partition
+	}
+	return t.partitions[id]
 }
 
 // inOrder lists the partitions by number. The caller must not change the list.

@@ -87,7 +87,7 @@ func (o *outbox) flushLeaders(c *Core) {
 			}
 			states := make([]kmsg.LeaderAndISRRequestTopicPartition, 0, set.atMost(name))
 			for number, isNew := range set.of(name) {
-				p := t.partitions[number]
+				p := t.partition(number)
 				if p == nil || p.leadership == nil {
 					continue
 				}
@@ -135,7 +135,7 @@ func (o *outbox) flushMetadata(c *Core) {
 		}
 		states := make([]kmsg.UpdateMetadataRequestTopicPartition, 0, min(o.states.atMost(name), len(t.partitions)))
 		for number := range o.states.of(name) {
-			if p := t.partitions[number]; p != nil && (p.leadership != nil || t.dying) {
+			if p := t.partition(number); p != nil && (p.leadership != nil || t.dying) {
 				states = append(states, c.metadataState(TopicPartition{name, number}, t, p))
 			}
 		}

@@ -45,19 +45,15 @@ func (c *Core) moveReplicas(replicas []replica, to replicaState) error {
 			c.stateChangef(LogWarn, "Cannot change replica %d of unknown partition %s to state %s", r.broker, r.TopicPartition, to)
 		} else if from := p.replicas[r.broker]; !slices.Contains(legal, from) {
 			c.stateChangef(LogError, "Invalid state change of replica %d of partition %s from %s to %s", r.broker, r.TopicPartition, from, to)
-		} else {
+		} else if to == offlineReplica {
 			byBroker[r.broker] = append(byBroker[r.broker], r)
+		} else {
+			c.moveReplica(r, to)
 		}
 	}
 	for _, id := range sortedKeys(byBroker) {
-		if to == offlineReplica {
-			if err := c.takeOffline(id, byBroker[id]); err != nil {
-				return err
-			}
-			continue
-		}
-		for _, r := range byBroker[id] {
-			c.moveReplica(r, to)
+		if err := c.takeOffline(id, byBroker[id]); err != nil {
+			return err
 		}
 	}
 	c.outbox.flush(c)

@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"regexp"
@@ -388,22 +389,24 @@ func describeTopics(cmd cli.Command, service topicService, a topicArgs, names []
 	if err != nil {
 		return err
 	}
+	out := bufio.NewWriter(cmd.Stdout)
 	for _, t := range described {
 		if a.overridesOnly && len(t.configs) == 0 {
 			continue
 		}
 		if a.filter == "" {
-			printTopic(cmd.Stdout, t)
+			printTopic(out, t)
 		}
 		if a.overridesOnly {
 			continue
 		}
 		for _, p := range t.Partitions {
 			if shown(p, t, a.filter) {
-				printPartition(cmd.Stdout, t, p)
+				printPartition(out, t, p)
 			}
 		}
 	}
+	_ = out.Flush() // like the tool's other writes
 	return nil
 }
 
