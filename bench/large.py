@@ -48,9 +48,6 @@ class Steps:
         yield "create-one", self.measure(lambda: self.gen("create-topics", "-per-request", 1, topic="one", n=100, parts=1, rf=FACTOR) | dict(ops=100))
         c.warm(self.metadata, most=20)
         yield "metadata", self.measure(self.metadata)
-        yield "describe", self.measure(self.describe)
-        if c.target == "barnabas":
-            yield "health", self.measure(lambda: self.tool([self.binary(), "health"])[0])
         if c.zk:
             for k in range(3 if c.target == "kafka" else 1):  # the first two warm a JVM's code
                 r = self.measure(lambda: self.failover(f"after-failover-{k}"))
@@ -62,6 +59,10 @@ class Steps:
         yield "restart", self.measure(lambda: self.restart(first, controller))
         yield "kill9", self.measure(lambda: self.stop(second, signal.SIGKILL, controller))
         yield "restart-kill9", self.measure(lambda: self.restart(second, controller))
+        # Last, since a tool's failure ends the workload.
+        yield "describe", self.measure(self.describe)
+        if c.target == "barnabas":
+            yield "health", self.measure(lambda: self.tool([self.binary(), "health"])[0])
 
     def gen(self, command: str, *args: object, **flags: object) -> dict:
         return self.c.gen(command, *args, dur=f"{LIMIT}s", limit=LIMIT + 60, **flags)
