@@ -24,6 +24,9 @@ type Cluster struct {
 	// StallTime is how long a group or a reassignment may make no progress before it is reported as
 	// stalled. Set it before the first call.
 	StallTime time.Duration
+	// SkipReplicaSizes leaves the replicas out of a snapshot's log directories. Their list is the
+	// largest response of a large broker.
+	SkipReplicaSizes bool
 
 	// Pointers keep Cluster comparable, which is part of its released API.
 	probes    *probes

@@ -36,6 +36,10 @@ func (c *Cluster) Dirs(ctx context.Context, broker int32, partitions map[string]
 		t.Topic, t.Partitions = topic, ids
 		req.Topics = append(req.Topics, t)
 	}
+	return c.describeDirs(ctx, broker, req)
+}
+
+func (c *Cluster) describeDirs(ctx context.Context, broker int32, req *kmsg.DescribeLogDirsRequest) ([]Dir, error) {
 	resp, err := req.RequestWith(ctx, retrying{c.client.Broker(int(broker))})
 	if err != nil {
 		return nil, err

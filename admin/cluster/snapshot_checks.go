@@ -113,7 +113,11 @@ func sleep(ctx context.Context, d time.Duration) error {
 
 func (c *Cluster) readDirs(ctx context.Context, s *Snapshot) {
 	dirs, failures := each(ctx, s.Answering(), func(ctx context.Context, id int32) ([]Dir, error) {
-		dirs, err := c.Dirs(ctx, id, nil)
+		req := kmsg.NewPtrDescribeLogDirsRequest()
+		if c.SkipReplicaSizes {
+			req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // null would mean all
+		}
+		dirs, err := c.describeDirs(ctx, id, req)
 		if err == nil && len(dirs) == 0 { // how brokers before 3.2 refuse
 			err = kerr.ClusterAuthorizationFailed
 		}

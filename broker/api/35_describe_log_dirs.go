@@ -62,13 +62,11 @@ func logDir(from *partition.LogDirDescription, wanted func(commitlog.TopicPartit
 		to.TotalBytes, to.UsableBytes = -1, -1
 		return to
 	}
-	parts := sorting.SortedFunc(slices.Values(from.Partitions), func(a, b partition.LogDirPartition) int {
+	parts := slices.DeleteFunc(slices.Clone(from.Partitions), func(p partition.LogDirPartition) bool { return !wanted(p.TP) })
+	sorting.SortFunc(parts, func(a, b partition.LogDirPartition) int {
 		return cmp.Or(cmp.Compare(a.TP.Topic, b.TP.Topic), cmp.Compare(a.TP.Partition, b.TP.Partition))
 	})
 	for _, p := range parts {
-		if !wanted(p.TP) {
-			continue
-		}
 		if n := len(to.Topics); n == 0 || to.Topics[n-1].Topic != p.TP.Topic {
 			t := kmsg.NewDescribeLogDirsResponseDirTopic()
 			t.Topic = p.TP.Topic

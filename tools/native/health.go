@@ -156,6 +156,7 @@ ZooKeeper is checked through the brokers, so it need not be reachable from here.
     barnabas health --watch 10s
     barnabas health -o json | jq -r '.findings[].rule'`,
 		run: func(c *call) (document, error) {
+			c.cluster.SkipReplicaSizes = true
 			s, err := c.cluster.Snapshot(c.ctx, time.Now(), false)
 			if err != nil {
 				return nil, err
