@@ -71,7 +71,8 @@ type isrWish struct {
 type isrVerdict struct {
 	state   leadership
 	err     *kerr.Error
-	unaware bool // the leader may not know what holds, and is elected again
+	why     string // of a rejection, for the log
+	unaware bool   // the leader may not know what holds, and is elected again
 }
 
 // alterPartition is AlterPartition (api 56, KIP-497): a leader asks for another ISR of partitions that it leads.
@@ -88,9 +89,15 @@ func (c *Core) alterPartition(id uint64, req *kmsg.AlterPartitionRequest) error 
 	var granted []isrWish
 	var unaware []TopicPartition
 	var ops []zkstate.Op
+	rejected := 0
 	for _, w := range wishes {
 		if v, settled := c.judge(req, w); settled {
 			verdicts[w.tp] = v
+			if v.err != nil {
+				if rejected++; rejected <= partitionsShown {
+					c.logf(LogInfo, "Rejected AlterPartition from broker %d for partition %s (%s): %s", req.BrokerID, w.tp, w.want, v.why)
+				}
+			}
 			if v.unaware {
 				unaware = append(unaware, w.tp)
 			}
@@ -99,6 +106,9 @@ func (c *Core) alterPartition(id uint64, req *kmsg.AlterPartitionRequest) error 
 		w.want.controllerEpoch = c.cluster.epoch
 		granted = append(granted, w)
 		ops = append(ops, zkstate.Set(zkstate.PartitionStatePath(w.tp.Topic, w.tp.Partition), encodeState(w.want), w.want.version))
+	}
+	if more := rejected - partitionsShown; more > 0 {
+		c.logf(LogInfo, "Rejected AlterPartition from broker %d for %d more of its request's partitions", req.BrokerID, more)
 	}
 	results, err := c.write(ops...)
 	if err != nil {
@@ -223,8 +233,7 @@ func (c *Core) wishesOf(req *kmsg.AlterPartitionRequest) (wishes []isrWish, unkn
 // part of the protocol: the error tells the leader what to do next.
 func (c *Core) judge(req *kmsg.AlterPartitionRequest, w isrWish) (isrVerdict, bool) {
 	refuse := func(e *kerr.Error, why string) (isrVerdict, bool) {
-		c.logf(LogInfo, "Rejected AlterPartition from broker %d for partition %s (%s): %s", req.BrokerID, w.tp, w.want, why)
-		return isrVerdict{err: e}, true
+		return isrVerdict{err: e, why: why}, true
 	}
 	p := c.cluster.partition(w.tp)
 	if p == nil || p.leadership == nil {

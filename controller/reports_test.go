@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func TestEveryUncleanElectionIsNamedAndCounted(t *testing.T) {
@@ -27,4 +28,17 @@ func TestEveryUncleanElectionIsNamedAndCounted(t *testing.T) {
 
 	c.cluster = nil
 	assert.Equal(t, Counts{UncleanElections: partitions}, c.Counts(), "the counter outlives a resignation")
+}
+
+func TestRejectedISRChangesOfOneRequestAreCounted(t *testing.T) {
+	c := NewCore(CoreConfig{})
+	c.cluster = newCluster(1, 1)
+	c.cluster.brokers[1] = &broker{id: 1}
+	unknown := kmsg.AlterPartitionRequestTopic{Topic: "orders"}
+	for id := range int32(partitionsShown + 5) {
+		unknown.Partitions = append(unknown.Partitions, kmsg.AlterPartitionRequestTopicPartition{Partition: id})
+	}
+	require.NoError(t, c.alterPartition(1, &kmsg.AlterPartitionRequest{BrokerID: 1, Topics: []kmsg.AlterPartitionRequestTopic{unknown}}))
+	require.Len(t, c.out, partitionsShown+1)
+	require.Equal(t, "Rejected AlterPartition from broker 1 for 5 more of its request's partitions", c.out[partitionsShown].(Log).Message)
 }
