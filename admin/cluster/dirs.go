@@ -53,6 +53,11 @@ func (c *Cluster) describeDirs(ctx context.Context, broker int32, req *kmsg.Desc
 		if resp.Version >= 4 {
 			dir.Total, dir.Usable = d.TotalBytes, d.UsableBytes
 		}
+		replicas := 0
+		for _, t := range d.Topics {
+			replicas += len(t.Partitions)
+		}
+		dir.Replicas = slices.Grow(dir.Replicas, replicas)
 		for _, t := range d.Topics {
 			for _, p := range t.Partitions {
 				dir.Replicas = append(dir.Replicas, DirReplica{plan.Partition{Topic: t.Topic, ID: p.Partition}, p.Size, p.OffsetLag, p.IsFuture})
