@@ -128,7 +128,7 @@ func toolPath(t *testing.T) string {
 		for name, class := range map[string]string{
 			"topics": "org.apache.kafka.tools.TopicCommand", "configs": "kafka.admin.ConfigCommand", "acls": "kafka.admin.AclCommand",
 			"leader-election": "org.apache.kafka.tools.LeaderElectionCommand", "consumer-groups": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand --timeout 60000",
-			"reassign-partitions": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
+			"reassign-partitions": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand", "console-producer": "kafka.tools.ConsoleProducer",
 		} {
 			script := fmt.Sprintf("#!/bin/sh\nexec %s -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp '%s/*' %s \"$@\"\n", lane.Java(t), lane.KafkaJars(t, "3.9.1"), class)
 			require.NoError(t, os.WriteFile(filepath.Join(dir, "kafka-"+name+".sh"), []byte(script), 0o700))
@@ -165,6 +165,7 @@ func TestEquivalentCommandsHaveThePreviewedEffect(t *testing.T) {
 			odd := "-=1+1 <img src=x>'" + name // an option, a formula, markup and a quote
 			topicCommands(p, c, name)
 			groupCommands(p, client, name, odd)
+			produceCommands(p, c, name, odd)
 			p.do("/do/delete-topic", "topic", name)
 			becomes(p, false, func(ctx context.Context) (bool, error) {
 				names, err := p.admin.TopicNames(ctx)
@@ -257,6 +258,34 @@ func groupCommands(p *previewer, client *kgo.Client, topic, group string) {
 		groups, err := p.admin.Groups(ctx)
 		return len(groups), err
 	})
+}
+
+func produceCommands(p *previewer, c *cluster.Cluster, topic, odd string) {
+	topic += "-records"
+	require.NoError(p, p.admin.CreateTopic(p.Context(), admin.TopicSpec{Name: topic, Partitions: 5, ReplicationFactor: 1}, false))
+	c.WaitWhole(p, topic, 5, 1)
+	consumer, _ := connect(p.T, c, kgo.ConsumeTopics(topic))
+	for _, one := range []struct {
+		fields []string
+		want   kgo.Record
+	}{
+		{[]string{"key", odd, "value", "a\tü %s\\n", "headers", "a:b=1,2=3\nempty="},
+			kgo.Record{Key: []byte(odd), Value: []byte("a\tü %s\\n"), Headers: []kgo.RecordHeader{{Key: "a:b", Value: []byte("1,2=3")}, {Key: "empty", Value: []byte{}}}}},
+		{[]string{"key", "NULL", "value_format", "null"}, kgo.Record{Key: []byte("NULL")}},
+		{nil, kgo.Record{Value: []byte{}}},
+	} {
+		p.do("/do/produce", append(one.fields, "topic", topic)...)
+		fetches := consumer.PollFetches(lane.Patience(p))
+		require.NoError(p, fetches.Err())
+		require.Len(p, fetches.Records(), 1)
+		got := fetches.Records()[0]
+		assert.Equal(p, one.want.Key, got.Key)
+		assert.Equal(p, one.want.Value, got.Value)
+		assert.Equal(p, fmt.Sprintf("%q", one.want.Headers), fmt.Sprintf("%q", got.Headers))
+		if got.Key != nil {
+			assert.EqualValues(p, kgo.StickyKeyPartitioner(nil).ForTopic(topic).Partition(got, 5), got.Partition)
+		}
+	}
 }
 
 func aclCommands(p *previewer, name string) {

@@ -187,5 +187,16 @@ func previewProduce(ctx context.Context, c *Console, in url.Values) (*preview, e
 	}
 	line, err := json.Marshal(row)
 	p.Commands = []string{command("printf", `%s\n`, string(line)) + " | " + c.commands([]string{"produce", "--input=json-rows", t.Name, "--partition", partition}, nil)[0]}
+	switch script, unable := c.producerScript(r); {
+	case unable != nil:
+		p.Note = "kafka-console-producer.sh cannot write this record: it " + unable.Error() + "."
+	case r.Key != nil && keyPartition(r, t) != r.Partition, r.Key == nil && len(t.Partitions) > 1 && strings.TrimSpace(in.Get("partition")) != "":
+		p.Note = "kafka-console-producer.sh cannot write this record: it has no option for the partition."
+	default:
+		p.Commands = append(p.Commands, script)
+		if r.Key == nil && len(t.Partitions) > 1 {
+			p.Note = "Without a key, kafka-console-producer.sh may choose another partition."
+		}
+	}
 	return p, err
 }

@@ -49,6 +49,7 @@ type preview struct {
 	Rows     [][]string
 	Warnings []string
 	Commands []string          // that would do the same
+	Note     string            // about the commands
 	Carry    map[string]string // what the deed needs beside the form's fields
 	Type     string            // what has to be typed before it is done; "" is nothing
 	Secret   string            // the label of a password that is entered only in the last step

@@ -307,3 +307,24 @@ func TestProduce(t *testing.T) {
 	assert.Equal(t, http.StatusSeeOther, s.post("/do/produce", form).code)
 	assert.Equal(t, []string{`produce orders-2 "\x00\x00\x00*" "a\nb" [{"h" "1=2"}]`}, s.fake.deeds())
 }
+
+func TestProduceShowsKafkasScriptOnlyIfItCanWriteTheRecord(t *testing.T) {
+	s := serve(t, newFake(), nil)
+	form := question{values: url.Values{"topic": {"orders"}, "value": {"v"}}}
+	for _, c := range []struct {
+		field, value, want string
+		script             bool
+	}{
+		{"key", "k", "parse.key=true", true},
+		{"key", "", "may choose another partition", true},
+		{"key", "a\tb", "ends keys and headers at a tab", false},
+		{"value", "a\r\nb", "one line of text", false},
+		{"value", "\ufeffa", "one line of text", false},
+		{"headers", "h=,;#~@", "needs a separator", false},
+		{"partition", "1", "no option for the partition", false},
+	} {
+		body := s.post("/do/produce", form.with(c.field, c.value)).body
+		assert.Contains(t, body, c.want)
+		assert.Equal(t, c.script, strings.Contains(body, "| kafka-console-producer.sh"), c)
+	}
+}
