@@ -4,7 +4,6 @@ import (
 	"encoding/csv"
 	"encoding/json"
 	"fmt"
-	"html"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -166,7 +165,7 @@ func TestProduceButtonAndCommandWriteTheSameRecord(t *testing.T) {
 		if i == 0 {
 			b.screenshot("produce")
 		}
-		cmd := exec.CommandContext(lane.Patience(t), "sh", "-c", html.UnescapeString(eval[string](b, `document.querySelector("pre.command").innerHTML`)))
+		cmd := exec.CommandContext(lane.Patience(t), "sh", "-c", eval[string](b, `document.querySelector("pre.command").textContent`))
 		cmd.Env = append(os.Environ(), "PATH="+toolPath(t)+":"+os.Getenv("PATH"))
 		out, err := cmd.CombinedOutput()
 		require.NoError(t, err, "%s\n%s", cmd, out)

@@ -107,7 +107,7 @@ func brokerConfigFields(ctx context.Context, c *Console, in url.Values) ([]field
 		{Name: "broker", Label: "Broker", Value: in.Get("broker"), Kind: "choice", Choices: choices},
 		{Name: "setting", Label: "Config", Value: b.name, Kind: "text", Help: cmp.Or(b.now.Doc, "a dynamic broker config, such as log.retention.ms")},
 		{Name: "value", Label: "Value", Value: value, Kind: "text", Help: "leave it empty for a password: you enter that after the preview"},
-		{Name: "take", Label: "Or", Value: in.Get("take"), Kind: "choice", Choices: []string{"", "remove the dynamic config"}},
+		{Name: "take", Label: "Remove the dynamic config instead", Value: in.Get("take"), Kind: "check"},
 	}, nil
 }
 
@@ -122,7 +122,7 @@ func previewBrokerConfig(ctx context.Context, c *Console, in url.Values) (*previ
 		return nil, fmt.Errorf("%s is not set dynamically for %s", b.name, b.target())
 	}
 	value := in.Get("value")
-	p := &preview{Sentence: "The change for " + b.target() + " is valid. It takes effect immediately.", Heading: []string{"Config", "Current", "Source", "Then"}}
+	p := &preview{Sentence: "The change for " + b.target() + " is valid. It takes effect immediately.", Heading: []string{"Config", "Current", "Source", "New"}}
 	from, origin, to := "not set", "–", value
 	if b.now.Name != "" {
 		origin = source(b.now.Source)

@@ -79,7 +79,7 @@ func previewElection(ctx context.Context, c *Console, in url.Values) (*preview, 
 		}
 		return nil, errors.New("every partition is already led by its preferred replica")
 	}
-	p := &preview{Sentence: "The preferred replicas of " + plural(len(ready), "partition") + " become leaders. Clients follow within moments; no data is copied.", Heading: []string{"Partition", "Current leader", "Then"}, Rows: rows}
+	p := &preview{Sentence: "The preferred replicas of " + plural(len(ready), "partition") + " become leaders. Clients follow within moments; no data is copied.", Heading: []string{"Partition", "Current leader", "New leader"}, Rows: rows}
 	elect := []string{"kafka-leader-election.sh", "--bootstrap-server", c.Bootstrap, "--election-type", "preferred"}
 	if file := c.connection().CommandConfig; file != "" {
 		elect = append(elect, "--admin.config", file)

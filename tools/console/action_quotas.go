@@ -133,7 +133,7 @@ func previewQuotas(ctx context.Context, c *Console, in url.Values) (*preview, er
 	if err := q.editor.AlterQuotas(ctx, q.entity, q.ops, true); err != nil {
 		return nil, err
 	}
-	p := &preview{Sentence: "The quotas of " + quotaWho(q.entity) + " would change.", Heading: []string{"Quota", "Current", "Then"}}
+	p := &preview{Sentence: "The quotas of " + quotaWho(q.entity) + " would change.", Heading: []string{"Quota", "Current", "New"}}
 	var set, remove, own []string
 	for _, op := range q.ops {
 		from, to := "none", "none"

@@ -58,8 +58,8 @@ func createTopicAction() action {
 			}
 			own, kafka := []string{"topic", "create", spec.Name}, []string{"kafka-topics.sh", "--create", "--topic", spec.Name}
 			option := func(words ...string) { own, kafka = append(own, words...), append(kafka, words...) }
-			p := &preview{Sentence: "The controller would create " + spec.Name + ".", Heading: []string{"", ""}}
-			for _, one := range []struct{ name, label, value string }{{"--partitions", "partitions", in.Get("partitions")}, {"--replication-factor", "replication factor", in.Get("factor")}} {
+			p := &preview{Sentence: "The controller would create " + spec.Name + "."}
+			for _, one := range []struct{ name, label, value string }{{"--partitions", "Partitions", in.Get("partitions")}, {"--replication-factor", "Replication factor", in.Get("factor")}} {
 				if one.value == "" {
 					p.Rows = append(p.Rows, []string{one.label, "the cluster's default"})
 					continue
@@ -152,7 +152,7 @@ func topicSpec(in url.Values) (cluster.TopicSpec, error) {
 }
 
 func topicConfigAction() action {
-	return action{path: "/do/topic-config", title: "Change a config",
+	return action{path: "/do/topic-config", title: "Change a topic config",
 		fields: func(ctx context.Context, c *Console, in url.Values) ([]field, error) {
 			now, err := c.settingNow(ctx, in)
 			if err != nil {
@@ -166,7 +166,7 @@ func topicConfigAction() action {
 				fixed("topic", "Topic", in.Get("topic")),
 				fixed("setting", "Config", in.Get("setting")),
 				{Name: "value", Label: "Value", Value: value, Kind: "text", Help: now.Doc},
-				{Name: "take", Label: "Or", Value: in.Get("take"), Kind: "choice", Choices: []string{"", "remove the topic's override"}},
+				{Name: "take", Label: "Remove the override instead", Value: in.Get("take"), Kind: "check"},
 			}, nil
 		},
 		preview: func(ctx context.Context, c *Console, in url.Values) (*preview, error) {
@@ -194,7 +194,7 @@ func topicConfigAction() action {
 			if remove != nil {
 				change, kafka = []string{"--delete-config", in.Get("setting")}, []string{"--delete-config", in.Get("setting")}
 			}
-			return &preview{Sentence: "The brokers validated the change. It takes effect immediately.", Heading: []string{"Config", "Current", "Source", "Then"},
+			return &preview{Sentence: "The brokers validated the change. It takes effect immediately.", Heading: []string{"Config", "Current", "Source", "New"},
 				Rows:     [][]string{{in.Get("setting"), from, source(now.Source), to}},
 				Warnings: topicConfigWarnings(t, now, in.Get("value"), remove != nil),
 				Commands: c.commands(append([]string{"topic", "alter", in.Get("topic")}, change...),
@@ -245,7 +245,7 @@ func addPartitionsAction() action {
 				return nil, err
 			}
 			count := in.Get("count")
-			p := &preview{Sentence: "The controller would add partitions.", Heading: []string{"Topic", "Current partitions", "Then"}, Rows: [][]string{{e.Topic, strconv.Itoa(len(t.Partitions)), count}},
+			p := &preview{Sentence: "The controller would add partitions.", Heading: []string{"Topic", "Partitions", "New total"}, Rows: [][]string{{e.Topic, strconv.Itoa(len(t.Partitions)), count}},
 				Warnings: []string{"Keyed records will go to different partitions. This affects consumers that rely on per-key order or keep state by partition.", "Partitions cannot be removed later."},
 				Commands: c.commands([]string{"topic", "alter", e.Topic, "--partitions", count}, []string{"kafka-topics.sh", "--alter", "--topic", e.Topic, "--partitions", count})}
 			if text := growthWarning(e.Topic); text != "" {
@@ -285,8 +285,8 @@ func deleteTopicAction() action {
 			one := *s
 			one.Topics = []cluster.Topic{t}
 			row := topicRows(&one)[0]
-			p := &preview{Sentence: fmt.Sprintf("%s would be deleted with all its records, on all brokers. That cannot be undone.", t.Name), Type: t.Name, Heading: []string{"", ""},
-				Rows:     [][]string{{"partitions", strconv.Itoa(row.Partitions)}, {"size, all replicas", sizeText(row.Size)}},
+			p := &preview{Sentence: fmt.Sprintf("Topic %s would be deleted with all its records, on all brokers. That cannot be undone.", t.Name), Type: t.Name,
+				Rows:     [][]string{{"Partitions", strconv.Itoa(row.Partitions)}, {"Size, all replicas", sizeText(row.Size)}},
 				Commands: c.commands([]string{"topic", "delete", t.Name}, []string{"kafka-topics.sh", "--delete", "--topic", t.Name})}
 			if t.Internal {
 				p.Warnings = append(p.Warnings, "This is an internal topic: deleting it loses all committed offsets or all transaction state.")

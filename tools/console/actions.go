@@ -38,7 +38,7 @@ func allActions() []action {
 // field is one input of a form.
 type field struct {
 	Name, Label, Help, Value string
-	Kind                     string   // text, number, lines, choice, fixed or hidden
+	Kind                     string   // text, number, lines, choice, check, fixed or hidden
 	Choices                  []string // of a choice
 }
 
@@ -74,6 +74,7 @@ const mostPreviewRows = 1000
 // actionData is what the template of all steps is given.
 type actionData struct {
 	Action  string
+	Button  string // the title, for the last step
 	Danger  bool
 	Fields  []field
 	Hidden  map[string]string
@@ -161,7 +162,9 @@ func hidden(in url.Values, carry map[string]string) map[string]string {
 
 func (c *Console) writeAction(w http.ResponseWriter, code int, a action, q question, d actionData) {
 	d.Action, d.Danger, d.Token, d.Back = a.path, a.danger, c.guard.token(q.who), a.back(q.values)
-	p := page{file: "action.html", title: a.title, under: ""}
+	d.Button = strings.Replace(a.title, " a ", " the ", 1)
+	back, _, _ := strings.Cut(d.Back, "?")
+	p := page{file: "action.html", title: a.title, under: c.pages[back].under}
 	c.write(w, code, p.file, "layout", c.frame(p, q, d))
 }
 

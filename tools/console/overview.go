@@ -103,7 +103,7 @@ func sentence(s *cluster.Snapshot, findings []health.Finding, counts health.Coun
 		if len(findings) > 0 {
 			return "Working: " + findings[0].Summary + "."
 		}
-		return fmt.Sprintf("Healthy: %s, and every replica in sync.", strings.Join([]string{plural(len(s.Views), "broker") + " answering", plural(counts.Topics, "topic"), plural(counts.Partitions, "partition")}, ", "))
+		return fmt.Sprintf("Healthy: %s, and every replica in sync.", strings.Join([]string{plural(len(s.Views), "broker") + " responding", plural(counts.Topics, "topic"), plural(counts.Partitions, "partition")}, ", "))
 	}
 	text := "Degraded: " + critical[0]
 	if n := len(critical) - 1; n > 0 {

@@ -196,7 +196,10 @@ func (c *Console) regions(ctx context.Context, p page, q question) (map[string]s
 
 // serveFault serves an error page.
 func (c *Console) serveFault(w http.ResponseWriter, q question, code int, err error) {
-	p := page{file: "fault.html", title: http.StatusText(code)}
+	p := page{file: "fault.html", title: http.StatusText(code), under: c.pages[q.path].under}
+	if cluster.IsUnreachable(err) {
+		p.title = "Cluster unreachable"
+	}
 	c.write(w, code, p.file, "layout", c.frame(p, q, struct {
 		Status string
 		Reason string

@@ -17,7 +17,7 @@ import (
 
 func TestAHealthyClusterIsSaidToBeHealthy(t *testing.T) {
 	body := serve(t, newFake(), nil).page("/")
-	assert.Contains(t, body, "Healthy: 3 brokers answering, 1 topic, 3 partitions, and every replica in sync.")
+	assert.Contains(t, body, "Healthy: 3 brokers responding, 1 topic, 3 partitions, and every replica in sync.")
 	assert.Contains(t, body, `class="verdict good"`)
 	assert.Contains(t, body, `<span class="tag">controller</span>`)
 	assert.Contains(t, body, "no members")
@@ -34,7 +34,7 @@ func TestABrokerThatLeftIsTheFirstSentence(t *testing.T) {
 	assert.Contains(t, body, "broker 3 left the ISR of orders-0, orders-1, orders-2")
 	assert.Contains(t, body, "broker 3 is down: it is no longer registered")
 	assert.Contains(t, s.page("/topic?name=orders"), `<span class="replica offline" title="broker 3 or its log directory is offline">3<i>✕</i></span>`)
-	assert.Contains(t, s.page("/brokers"), "Broker 3 has replicas and is not registered.")
+	assert.Contains(t, s.page("/brokers"), "Broker 3 is down: it has replicas and is not registered.")
 	assert.Contains(t, s.page("/broker?id=1"), "Do not stop it now: 3 partitions would refuse acks=all.")
 }
 

@@ -64,8 +64,14 @@ func goalNamed(name string) (planGoal, error) {
 
 // describe names a plan in the history.
 func (g planGoal) describe(in url.Values) string {
-	text := g.Title
-	for _, part := range [][2]string{{"brokers", " "}, {"factor", " "}, {"to", " → "}, {"topics", " · topics "}, {"match", " · topics matching "}} {
+	text, topics := g.Title, " · topics: "
+	if g.Name == "drain" && len(listItems(in.Get("brokers"))) == 1 {
+		text = "Drain broker"
+	}
+	if len(listItems(in.Get("topics"))) == 1 {
+		topics = " · topic: "
+	}
+	for _, part := range [][2]string{{"brokers", " "}, {"factor", " "}, {"to", " → "}, {"topics", topics}, {"match", " · topics matching "}} {
 		if value := strings.TrimSpace(in.Get(part[0])); value != "" {
 			text += part[1] + textfile.Excerpt(value)
 		}

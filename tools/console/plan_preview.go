@@ -13,6 +13,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/lag"
 	"barnabas/internal/sorting"
 	"barnabas/textfile"
 	"barnabas/tools/console/internal/runner"
@@ -156,7 +157,7 @@ func timeToCopy(p *runner.Plan, bytes int64) string {
 	case d >= 10*time.Minute:
 		d = d.Round(time.Minute)
 	}
-	return "about " + cluster.FormatDuration(max(time.Second, d.Round(time.Second)))
+	return "about " + lag.FormatDuration(max(time.Second, d.Round(time.Second)))
 }
 
 func shareRows(w *cluster.World, shares []plan.Share) (rows []shareRow) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/lag"
 	"barnabas/internal/sorting"
 	"barnabas/tools/console/internal/runner"
 )
@@ -38,7 +39,7 @@ func summarizePlan(p *runner.Plan) planSummary {
 		s.Bytes += m.Bytes
 	}
 	if p.Over() {
-		s.Took = cluster.FormatDuration(p.Ended.Sub(p.Started).Round(time.Second))
+		s.Took = lag.FormatDuration(p.Ended.Sub(p.Started).Round(time.Second))
 	}
 	return s
 }

@@ -11,7 +11,7 @@ func topicConfigPage() page {
 	return page{path: "/topic/config", title: "Topic", file: "topic_config.html", under: "/topics", data: topicConfig}
 }
 
-// topicConfigData is every setting that holds for a topic.
+// topicConfigData is every config of a topic, its overrides first.
 type topicConfigData struct {
 	topicHead
 	Settings []cluster.DescribedSetting
@@ -26,5 +26,13 @@ func topicConfig(ctx context.Context, c *Console, q question) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &topicConfigData{topicHead{t.Name, t.Internal, "config"}, settings}, nil
+	var overrides, others []cluster.DescribedSetting
+	for _, s := range settings {
+		if s.Own() {
+			overrides = append(overrides, s)
+		} else {
+			others = append(others, s)
+		}
+	}
+	return &topicConfigData{topicHead{t.Name, t.Internal, "config"}, append(overrides, others...)}, nil
 }

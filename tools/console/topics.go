@@ -172,3 +172,13 @@ func sizesOf(s *cluster.Snapshot, wanted func(plan.Partition) bool) map[plan.Par
 	}
 	return sizes
 }
+
+// Filtered tells whether a search or a chip may hide topics.
+func (d *topicsData) Filtered() bool {
+	for _, c := range d.Chips {
+		if c.On {
+			return true
+		}
+	}
+	return d.Search != ""
+}

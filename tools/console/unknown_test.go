@@ -53,7 +53,7 @@ func TestABrokerThatIsDownStaysListed(t *testing.T) {
 	assert.Contains(t, s.page("/broker?id=3"), "Down: it has replicas and is not registered")
 	body := s.page("/brokers")
 	assert.Contains(t, body, `<tr id="broker-3" class="bad">`)
-	assert.Contains(t, body, `2 <span class="dim">(1 preferred)</span>`)
+	assert.Contains(t, body, `<small class="below">1 preferred</small>`)
 	assert.Contains(t, s.get("/api/v1/cluster").body, `"state": "down"`)
 	assert.Contains(t, s.page("/topics"), "≥ 6.0 kB")
 }

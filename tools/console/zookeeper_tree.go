@@ -38,7 +38,12 @@ type znodeData struct {
 	Children  pageOf[znodeRow]
 }
 
-func (d *znodeData) title() string { return cmp.Or(d.Path, "ZooKeeper") }
+func (d *znodeData) title() string {
+	if len(d.Path) <= 1 {
+		return "Znodes"
+	}
+	return d.Path
+}
 
 type znodeRow struct {
 	Name, Path string

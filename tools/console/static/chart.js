@@ -2,7 +2,7 @@
 "use strict";
 (() => {
   const section = document.getElementById("charts");
-  const height = 190;
+  const height = () => (innerWidth > 760 ? 190 : 140);
   const color = (name) => getComputedStyle(section).getPropertyValue(name).trim();
   const grouped = (v) => String(Math.round(v)).replace(/\B(?=(\d{3})+$)/g, "\u202f");
   const count = (v) => (v < 10 ? String(Number(v.toPrecision(2))) : grouped(v));
@@ -61,17 +61,21 @@
     const fill = new Path2D();
     const bottom = u.bbox.top + u.bbox.height;
     const values = u.data[index];
+    let start;
     values.forEach((value, i) => {
       if (value === null) return;
       const x = u.valToPos(u.data[0][i], "x", true);
       const y = u.valToPos(value, "y", true);
       if (values[i - 1] == null) {
+        start = x;
         stroke.moveTo(x, y);
         fill.moveTo(x, bottom);
       }
       stroke.lineTo(x, y);
       fill.lineTo(x, y);
-      if (values[i + 1] == null) fill.lineTo(x, bottom);
+      if (values[i + 1] != null) return;
+      fill.lineTo(x, bottom);
+      if (x - start < 4 * uPlot.pxRatio) stroke.arc(x, y, 1.2 * uPlot.pxRatio, 0, 7); // too short to be seen as a line
     });
     return { stroke, fill, flags: 1 };
   }
@@ -97,7 +101,7 @@
     const fields = lines.map((line) => line.dataset.field);
     const unit = units[figure.dataset.unit];
     const isOffset = figure.dataset.unit === "offset";
-    const axis = { stroke: () => color("--dim"), font: "11px system-ui, sans-serif", ticks: { show: false }, grid: { stroke: () => color("--line"), width: 1 } };
+    const axis = { stroke: () => color("--dim"), font: "11px " + color("font-family"), ticks: { show: false }, grid: { stroke: () => color("--line"), width: 1 } };
 
     // The legend shows the point under the cursor, or else the last one.
     function legend(u) {
@@ -116,7 +120,7 @@
 
     box.replaceChildren();
     const plot = new uPlot({
-      width: box.clientWidth, height, padding: [12, 16, 0, 0], legend: { show: false },
+      width: box.clientWidth, height: height(), padding: [12, 16, 0, 0], legend: { show: false },
       tzDate: (seconds) => uPlot.tzDate(new Date(seconds * 1000), "Etc/UTC"),
       cursor: { y: false, sync: { key: "charts", filters: { pub: (type) => type === "mousemove" || type === "mouseleave" } }, drag: { setScale: false } },
       scales: {
@@ -124,8 +128,8 @@
         y: { range: (u, low, high) => (isOffset && high > low ? [low, high + (high - low) * 0.05] : [0, Math.max(high * 1.05, 1) || 1]) },
       },
       axes: [
-        { ...axis, size: 26, space: 62, grid: { show: false }, values: (u, ticks, _, __, step) => ticks.map((t) => (t % 86400 === 0 ? day(t) : clock(t, step < 60))) },
-        { ...axis, gap: 4, space: 34, incrs: unit.steps, values: (u, ticks) => ticks.map((v) => unit.axis(v)), size: (u, labels) => 12 + 6.4 * Math.max(3, ...(labels || []).map((l) => l.length)) },
+        { ...axis, size: 26, gap: 8, space: 62, grid: { show: false }, values: (u, ticks, _, __, step) => ticks.map((t) => (t % 86400 === 0 ? day(t) : clock(t, step < 60))) },
+        { ...axis, gap: 4, space: 28, incrs: unit.steps, values: (u, ticks) => ticks.map((v) => unit.axis(v)), size: (u, labels) => 12 + 6.4 * Math.max(3, ...(labels || []).map((l) => l.length)) },
       ],
       series: [{}, ...fields.map((_, i) => ({
         stroke: () => color(i ? "--second" : "--first"), width: 1.8, cap: "round", paths, dash: i ? [5, 4] : undefined, points: { show: false },
@@ -133,7 +137,7 @@
       }))],
       hooks: { setSelect: [zoom], setCursor: [legend], setData: [legend] },
     }, columns(series.points, fields), box);
-    new ResizeObserver(() => plot.setSize({ width: box.clientWidth, height })).observe(box);
+    new ResizeObserver(() => plot.setSize({ width: box.clientWidth, height: height() })).observe(box);
     matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => plot.redraw(false));
     return () => {
       plot.setData(columns(series.points, fields));

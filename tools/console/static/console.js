@@ -159,7 +159,10 @@ window.barnabas = { url: (path) => document.body.dataset.prefix + path };
         setTimeout(() => (button.textContent = "Copy"), 1500);
       });
       command.replaceWith(box);
-      box.append(command, button);
+      box.append(button, command);
+      // Browsers break lines after a hyphen, which would split an option from its dashes.
+      const words = command.textContent.split(/(?<= )(--[\w.-]{1,28})(?= |$)/);
+      command.replaceChildren(...words.map((word, i) => (i % 2 ? Object.assign(document.createElement("span"), { textContent: word }) : word)));
     }
   }
   addCopyButtons(document);
