@@ -8,6 +8,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/history"
+	"barnabas/internal/lag"
 )
 
 // keeper holds what a single snapshot does not tell: events, rates, lag in time, and the history.
@@ -68,7 +69,7 @@ func (k *keeper) progress() (rate int64, remaining string, stalled bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if left, known := k.pace.Remaining(); known {
-		remaining = cluster.FormatDuration(left)
+		remaining = lag.FormatDuration(left)
 	}
 	return int64(k.pace.Rate()), remaining, k.pace.Stalled()
 }
