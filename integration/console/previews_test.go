@@ -84,8 +84,9 @@ func TestPreviewsAndOutagesFitAPhone(t *testing.T) {
 	shoot("missing", "/topic?name=missing")
 
 	c.Brokers[2].Stop(t)
-	b.open(base + "/topic?name=orders")
-	b.waitText("main", "under-replicated")
+	eventually(t, func(t *assert.CollectT) {
+		assert.Contains(t, responseBody(base+"/topic?name=orders"), "under-replicated")
+	})
 	shoot("degraded", "/", "/brokers", "/broker?id=3", "/topics", "/topic?name=orders", "/doctor")
 	c.Brokers[0].Kill(t)
 	c.Brokers[1].Kill(t)
