@@ -92,7 +92,11 @@ func previewReset(ctx context.Context, c *Console, in url.Values) (*preview, err
 	for _, one := range clamped {
 		p.Warnings = append(p.Warnings, one.String()+".")
 	}
-	p.Sentence = fmt.Sprintf("%s of group %s would be reset: %s offsets are consumed again, %s are skipped.", plural(len(to), "partition"), name, number(again), number(skipped))
+	repeated := number(again) + " offsets are"
+	if again == 1 {
+		repeated = "1 offset is"
+	}
+	p.Sentence = fmt.Sprintf("%s of group %s would be reset: %s consumed again, and %s skipped.", plural(len(to), "partition"), name, repeated, number(skipped))
 	p.Carry = map[string]string{"settle": settle.String()}
 	return p, nil
 }

@@ -161,7 +161,7 @@ window.barnabas = { url: (path) => document.body.dataset.prefix + path };
       command.replaceWith(box);
       box.append(button, command);
       // Browsers break lines after a hyphen, which would split an option from its dashes.
-      const words = command.textContent.split(/(?<= )(--[\w.-]{1,28})(?= |$)/);
+      const words = command.textContent.split(/(\B--[\w.=-]{1,28})/);
       command.replaceChildren(...words.map((word, i) => (i % 2 ? Object.assign(document.createElement("span"), { textContent: word }) : word)));
     }
   }
