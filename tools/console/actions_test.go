@@ -59,7 +59,7 @@ func TestAResetSetsWhatItsPreviewShowed(t *testing.T) {
 	form := url.Values{"group": {"billing"}, "way": {"shift-by"}, "value": {"-4"}, "step": {"preview"}}
 	a := s.post("/do/reset-offsets", form)
 	require.Equal(t, http.StatusOK, a.code, a.body)
-	assert.Contains(t, a.body, "3 partitions of group billing would be reset: 12 offsets are consumed again, 0 are skipped.")
+	assert.Contains(t, a.body, "3 partitions of group billing would be reset: 12 offsets are consumed again, and 0 skipped.")
 	assert.Contains(t, a.body, "barnabas group reset billing --all-topics --shift-by -4 --bootstrap-server kafka:9091")
 	settled := regexp.MustCompile(`name="settle" value="([^"]*)"`).FindStringSubmatch(a.body)
 	require.NotNil(t, settled)
