@@ -60,7 +60,7 @@ func setUserAction() action {
 	return action{path: "/do/set-user", title: "Set a SCRAM password", back: toAccess,
 		fields: func(_ context.Context, _ *Console, in url.Values) ([]field, error) {
 			return []field{
-				{Name: "user", Label: "User", Value: in.Get("user"), Kind: "text", Help: "without User:; you enter the password after the preview"},
+				{Name: "user", Label: "User", Value: in.Get("user"), Kind: "text", Help: "the name alone, such as alice; you enter the password after the preview"},
 				{Name: "mechanism", Label: "Mechanism", Value: in.Get("mechanism"), Kind: "choice", Choices: []string{"SCRAM-SHA-512", "SCRAM-SHA-256"}},
 				{Name: "iterations", Label: "Iterations", Value: cmp.Or(in.Get("iterations"), "4096"), Kind: "number", Help: "4096 to 16384"},
 			}, nil
