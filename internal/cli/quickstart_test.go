@@ -280,7 +280,7 @@ func TestQuickstartServesTheConsole(t *testing.T) {
 		return resp.StatusCode, string(body)
 	}
 	for path, want := range map[string]string{
-		"/": "Healthy: 1 broker answering", "/brokers": "127.0.0.1:" + strconv.Itoa(port), "/topics": `id="topic-orders"`, "/topic?name=orders": "Every replica is in sync.",
+		"/": "Healthy: 1 broker responding", "/brokers": "127.0.0.1:" + strconv.Itoa(port), "/topics": `id="topic-orders"`, "/topic?name=orders": "Every replica is in sync.",
 		"/topic/config?name=orders": "retention.ms", "/topic/messages?name=orders": "&lt;script&gt;alert(1)&lt;/script&gt;", "/groups": "There are no groups.", "/moves": "No reassignment is running.", "/doctor": "Nothing is wrong",
 		"/readyz": "ready", "/api/v1/health": `"healthy": true`,
 	} {
