@@ -49,7 +49,14 @@ func (c *Cluster) readConsumerRecords(ctx context.Context, s *Snapshot, kraft bo
 	ctx, cancel := context.WithTimeout(ctx, groupsTime)
 	defer cancel()
 	var err error
-	if s.ConsumerRecords, err = c.scanLeaders(ctx, leaders); len(s.ConsumerRecords) == 0 {
+	s.ConsumerRecords, err = c.scanLeaders(ctx, leaders)
+	if errors.Is(err, errScanLimit) {
+		// Most clusters never had the protocol, and would report a skipped check forever.
+		if brokers, unknown := c.ConsumerProtocolBrokers(ctx); unknown == nil && len(brokers) == 0 {
+			return
+		}
+	}
+	if len(s.ConsumerRecords) == 0 {
 		s.skip("records of the consumer protocol in "+GroupOffsetsTopic, err, true)
 	}
 }
