@@ -218,7 +218,8 @@ func (g groupTool) list() error {
 		}
 	}
 	for _, kind := range wanted["type"] {
-		if kind != cluster.ClassicType && kind != cluster.ConsumerType {
+		// A Kafka 4 cluster may also have share and Streams groups.
+		if !slices.Contains([]string{cluster.ClassicType, cluster.ConsumerType, "share", "streams"}, kind) {
 			return &cli.ArgumentError{Reason: fmt.Sprintf("Invalid types list '%s'. Valid types are: Consumer, Classic", strings.Join(g.set.Values("type"), ","))}
 		}
 	}
