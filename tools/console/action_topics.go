@@ -265,6 +265,9 @@ func addPartitionsAction() action {
 }
 
 func enlargement(in url.Values) (cluster.Enlargement, error) {
+	if in.Get("count") == "" {
+		return cluster.Enlargement{}, errors.New("the number of partitions is required")
+	}
 	n, err := strconv.ParseInt(in.Get("count"), 10, 32)
 	if err != nil || n < 1 {
 		return cluster.Enlargement{}, fmt.Errorf("%q is not a number of partitions", in.Get("count"))
