@@ -18,6 +18,18 @@ type Config struct {
 	HeartbeatIntervalMs int32
 	MaxSize             int
 	Assignors           []string // the first is the default
+
+	// Timeouts, if set, replaces the two values above by those of a group's configs.
+	Timeouts func(group string) (sessionMs, heartbeatMs int32)
+	// OnRebalance, if set, is called when a group's epoch is raised.
+	OnRebalance func()
+}
+
+func (c *Config) timeouts(group string) (sessionMs, heartbeatMs int32) {
+	if c.Timeouts != nil {
+		return c.Timeouts(group)
+	}
+	return c.SessionTimeoutMs, c.HeartbeatIntervalMs
 }
 
 // Metadata is the cluster's topics at one moment. Equal values describe equal topics.
@@ -111,7 +123,8 @@ type Group struct {
 
 	epoch, targetEpoch int32
 	targetMs           int64
-	hash               int64 // of the subscribed topics' ids and partition counts
+	hash               int64    // of the subscribed topics' ids and partition counts
+	covered            coverage // after the last assignment; zero if that is not known
 	members            map[string]*member
 	order              []*member // by id
 	static             map[string]*member
@@ -163,7 +176,12 @@ type Description struct {
 func (g *Group) Describe() Description {
 	d := Description{State: g.State(), Assignor: g.assignor(), Epoch: g.epoch, TargetEpoch: g.targetEpoch}
 	for _, m := range g.order {
-		d.Members = append(d.Members, m.Member)
+		shown := m.Member
+		if len(m.revoking) > 0 { // it owns them until it confirms their revocation
+			shown.Assigned = slices.Concat(m.Assigned, m.revoking)
+			slices.SortFunc(shown.Assigned, comparePartitions)
+		}
+		d.Members = append(d.Members, shown)
 	}
 	return d
 }
@@ -229,6 +247,10 @@ func (g *Group) fence(m *member, md Metadata, why string) {
 	g.remove(m)
 	g.dropUnusedRegex(m.Regex)
 	g.refresh(md, true)
+	if len(g.members) == 0 { // the empty assignment needs no assignor
+		g.targetEpoch = g.epoch
+		g.dirty[Key{Kind: targetEpochRecord}] = true
+	}
 }
 
 // Next is when Tick wants to be called.
@@ -264,7 +286,8 @@ func (g *Group) Shift(byMs int64) {
 }
 
 func (g *Group) extendSession(m *member, nowMs int64) {
-	m.sessionEndMs = nowMs + int64(g.cfg.SessionTimeoutMs)
+	sessionMs, _ := g.cfg.timeouts(g.name)
+	m.sessionEndMs = nowMs + int64(sessionMs)
 	if m.Classic != nil {
 		m.sessionEndMs = nowMs + int64(m.Classic.SessionTimeoutMs)
 	}
