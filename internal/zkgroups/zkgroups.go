@@ -16,6 +16,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/sorting"
 	"barnabas/zkstate"
 )
 
@@ -95,7 +96,7 @@ func (all Groups) With(groups []Group) Groups {
 			sum.Failures[key] = g.Err
 		}
 	}
-	slices.SortStableFunc(sum.Listed, func(a, b cluster.ListedGroup) int { return cmp.Compare(Name(a), Name(b)) })
+	sorting.SortStableFunc(sum.Listed, func(a, b cluster.ListedGroup) int { return cmp.Compare(Name(a), Name(b)) })
 	return sum
 }
 
@@ -203,7 +204,7 @@ func readPartitions(ctx context.Context, zk ZooKeeper, leaves []node) error {
 	})
 	for g, partitions := range found {
 		if g.Err == nil {
-			g.Partitions = slices.SortedFunc(maps.Values(partitions), func(a, b cluster.GroupPartition) int { return a.Partition.Compare(b.Partition) })
+			g.Partitions = sorting.SortedFunc(maps.Values(partitions), func(a, b cluster.GroupPartition) int { return a.Partition.Compare(b.Partition) })
 		}
 	}
 	return err

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/sorting"
 )
 
 // share is one broker's or partition's amount of something, compared with the others'.
@@ -138,7 +139,9 @@ type rack struct {
 func racksOf(rows []brokerRow) []rack {
 	byName := map[string]*rack{}
 	var racks []*rack
-	for _, b := range slices.SortedStableFunc(slices.Values(rows), compareRacks) {
+	rows = slices.Clone(rows)
+	sorting.SortStableFunc(rows, compareRacks)
+	for _, b := range rows {
 		title := "Rack " + b.Rack
 		switch {
 		case b.Rack != "":
