@@ -25,8 +25,9 @@ type consumerGuard struct {
 
 // protocolSupport has ascending broker ids.
 type protocolSupport struct {
-	capable     []int32 // live or not
-	classicOnly []int32 // live
+	capable     []int32         // live or not
+	classicOnly []int32         // live
+	registered  map[int32]int64 // the epochs of all live brokers
 }
 
 // mayWrite returns why no record of a consumer group may be written, or nil. The code is
@@ -42,6 +43,13 @@ func (g *consumerGuard) mayWrite(cluster *metadata.Snapshot) error {
 	case topic == nil:
 		return consumergroup.Errorf(kerr.CoordinatorNotAvailable, "the replicas of %s are not known yet", offsetsTopic)
 	}
+	// The controller and ZooKeeper's watch report a registration at different times, and a broker
+	// that was capable may have come back without the protocol.
+	for _, id := range cluster.BrokerIDs() {
+		if _, read := known.registered[id]; !read {
+			return consumergroup.Errorf(kerr.CoordinatorNotAvailable, "the registration of broker %d is not known yet", id)
+		}
+	}
 	var unknown []int32
 	for _, p := range topic.Partitions {
 		for _, id := range p.Replicas {
@@ -54,10 +62,6 @@ func (g *consumerGuard) mayWrite(cluster *metadata.Snapshot) error {
 		return nil
 	}
 	slices.Sort(unknown)
-	if slices.ContainsFunc(unknown, func(id int32) bool { return slices.Contains(cluster.BrokerIDs(), id) }) {
-		// The controller and ZooKeeper's watch report a registration at different times.
-		return consumergroup.Errorf(kerr.CoordinatorNotAvailable, "the registrations of brokers %v are not known yet", unknown)
-	}
 	return consumergroup.Errorf(kerr.InvalidRequest, needs+"; brokers %v are down, have replicas of %s, and are not known to have it: start them with it, or reassign those replicas", unknown, offsetsTopic)
 }
 
@@ -91,7 +95,7 @@ func (g *consumerGuard) refresh(ctx context.Context, read func(context.Context) 
 		case missed && slices.ContainsFunc(stored.IDs, func(id int32) bool { return !slices.Contains(next.IDs, id) }):
 			g.log.Warnf("A broker registered and stopped while no broker with the consumer protocol was running; of brokers %v, only %v are still known to have that protocol", stored.IDs, next.IDs)
 		}
-		g.known.Store(&protocolSupport{capable: next.IDs, classicOnly: live.classicOnly})
+		g.known.Store(&protocolSupport{capable: next.IDs, classicOnly: live.classicOnly, registered: live.epochs})
 		return live
 	}
 }

@@ -73,3 +73,19 @@ func TestTheGuardKnowsBrokersThatAreDown(t *testing.T) {
 		require.NoError(t, check(1, 2), "the node was replaced")
 	})
 }
+
+func TestTheGuardWaitsForTheRegistrationOfABrokerInTheMetadata(t *testing.T) {
+	cache := metadata.NewCache()
+	_, err := cache.Apply(&kmsg.UpdateMetadataRequest{
+		Version: 5, LiveBrokers: []kmsg.UpdateMetadataRequestLiveBroker{{ID: 1}, {ID: 2}},
+		TopicStates: []kmsg.UpdateMetadataRequestTopicState{{
+			Topic: offsetsTopic, PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{{Leader: 1, Replicas: []int32{1, 2}}},
+		}},
+	})
+	require.NoError(t, err)
+	var g consumerGuard
+	g.known.Store(&protocolSupport{capable: []int32{1, 2}, registered: map[int32]int64{1: 10}})
+	require.ErrorIs(t, g.mayWrite(cache.Load()), kerr.CoordinatorNotAvailable, "it may have come back without the protocol")
+	g.known.Store(&protocolSupport{capable: []int32{1, 2}, registered: map[int32]int64{1: 10, 2: 11}})
+	require.NoError(t, g.mayWrite(cache.Load()))
+}
