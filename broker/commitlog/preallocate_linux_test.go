@@ -45,12 +45,11 @@ func TestPreallocateKeepsRoomForASegment(t *testing.T) {
 	require.NoError(t, err)
 	l, err := m.GetOrCreate(tp0, TopicID{}, false)
 	require.NoError(t, err)
-	size, kept := onDisk(t, first)
-	require.Zero(t, size+kept, "nothing is kept for a log that nobody writes to")
+	require.NoFileExists(t, first, "a log that was never written to takes no disk space")
 	for range 2 {
 		produce(t, l, batchSpec{size: 1000, ts: 1})
 	}
-	size, kept = onDisk(t, first)
+	size, kept := onDisk(t, first)
 	require.Equal(t, l.Size(), size)
 	require.GreaterOrEqual(t, kept, int64(segmentBytes))
 	require.NoError(t, roll(l))
