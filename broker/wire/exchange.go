@@ -40,22 +40,24 @@ type Conn struct {
 	lastUse    atomic.Int64
 	mutedUntil atomic.Int64
 
-	brief    bool    // same rule as Attachment
-	clientID *string // of the last request; likewise
+	brief    atomic.Bool
+	clientID atomic.Pointer[string] // of the last request
 }
 
 // Brief tells that the next request is expected to take only microseconds. The server then reads it
 // without waking the Go runtime's monitor thread.
-func (c *Conn) Brief() bool { return c.brief }
+func (c *Conn) Brief() bool { return c.brief.Load() }
 
 // SetBrief is called in Handle, before any long work, and says whether this request is brief. If it
 // is not but was expected to be, the monitor is woken: only it preempts a long request and polls the
 // other connections meanwhile.
 func (c *Conn) SetBrief(brief bool) {
-	if c.brief && !brief {
+	if c.brief.Load() == brief {
+		return
+	}
+	if c.brief.Store(brief); !brief {
 		_, _ = syscall.Read(-1, nil) // any call that might block wakes it
 	}
-	c.brief = brief
 }
 
 // LastUse is when the last request arrived, or when the connection was accepted.

@@ -26,8 +26,10 @@ func ParseHeader(frame []byte) (h Header, body []byte, err error) { return parse
 // ParseHeader is the function of that name for a request of this connection, in Handle. Requests
 // with the same client id share one copy of it.
 func (c *Conn) ParseHeader(frame []byte) (h Header, body []byte, err error) {
-	h, body, err = parseHeader(frame, c.clientID)
-	c.clientID = h.ClientID
+	last := c.clientID.Load()
+	if h, body, err = parseHeader(frame, last); h.ClientID != last {
+		c.clientID.Store(h.ClientID)
+	}
 	return h, body, err
 }
 
