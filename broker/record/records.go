@@ -192,7 +192,7 @@ func (s *scanned) record(b []byte, h []Header) Record {
 func (b Batch) Records(l Limits) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		count := b.Count()
-		if count == 0 && len(b.Payload()) == 0 {
+		if count == 0 && len(b.Payload()) == 0 && b.Codec() <= Zstd {
 			return
 		}
 		if count < 0 {

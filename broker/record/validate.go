@@ -60,7 +60,7 @@ func Validate(b Batch, r Rules) (Result, error) {
 		v.baseTime = b.MaxTimestamp()
 	}
 	var err error
-	if b.Codec() == None {
+	if b.Codec() == None || b.Count() == 0 && len(b.Payload()) == 0 { // as in Records
 		err = v.plain(b.Payload(), b.Count())
 	} else {
 		err = v.compressed(b.Payload(), b.Count())
