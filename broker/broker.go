@@ -373,6 +373,7 @@ func (b *Broker) rolesChanged(roles []partition.Role) {
 func (b *Broker) Stop(ctx context.Context) error {
 	b.state.Store(stateControlledShutdown)
 	if b.values.Bool("controlled.shutdown.enable") && b.epoch.Load() != noBrokerEpoch {
+		b.replicas.BeginShutdown()
 		b.controlledShutdown(ctx)
 	}
 	b.groups.Close() // while appends are still answered; members that wait would hold the connections open

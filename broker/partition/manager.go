@@ -37,6 +37,7 @@ type Manager struct {
 	LeaderThrottle Throttle // leader.replication.throttled.rate
 
 	brokerEpoch atomic.Int64 // of this broker's own registration; -1: not registered yet
+	stopping    atomic.Bool  // in a controlled shutdown
 
 	// orders is held while a controller's order is carried out: one at a time.
 	orders struct {
@@ -129,6 +130,10 @@ func newManager(cfg Config, logs *commitlog.Manager, isr ISRChanger, fetchers Fe
 	m.flusher.init()
 	return m
 }
+
+// BeginShutdown stops starting fetchers for replicas outside the ISR. Their leaders would request
+// an ISR expansion for each, which the controller rejects during a controlled shutdown.
+func (m *Manager) BeginShutdown() { m.stopping.Store(true) }
 
 // Close answers what waits and ends the goroutines. Fetchers are the caller's to
 // close before, logs after.

@@ -285,6 +285,9 @@ func (m *Manager) makeFollowers(ts []transition, endpoint func(int32) (Endpoint,
 	from := make([]FetchFrom, 0, len(follow))
 	for _, t := range follow {
 		t.p.wakeAll()
+		if m.stopping.Load() && !slices.Contains(t.order.ISR, m.cfg.BrokerID) {
+			continue
+		}
 		leader, _ := endpoint(t.order.Leader)
 		leader.ID = t.order.Leader
 		from = append(from, FetchFrom{Partition: t.p, TopicID: t.order.TopicID, Leader: leader, LeaderEpoch: t.order.LeaderEpoch})

@@ -75,6 +75,20 @@ func TestFollowerIsHandedToTheFetchers(t *testing.T) {
 	require.Contains(t, w.fetchers.removed, topicA)
 }
 
+func TestControlledShutdownFetchesOnlyInsideTheISR(t *testing.T) {
+	w := newWorld(t)
+	w.lead([]int32{1, 2}, []int32{1, 2})
+	w.m.BeginShutdown()
+
+	require.NoError(t, w.apply(w.order(2, []int32{1, 2}, []int32{2}))[0].Err)
+	require.Empty(t, w.fetchers.added)
+	require.ErrorIs(t, w.produced(1, batch(1, 1)).Err, kerr.NotLeaderForPartition)
+
+	// acks=all waits for every member of the ISR.
+	w.follow([]int32{1, 2})
+	require.Len(t, w.fetchers.added, 1)
+}
+
 func TestH06_LeaderNotesItsEpochAlsoWithoutWriting(t *testing.T) {
 	w := newWorld(t)
 	w.lead([]int32{1}, []int32{1})

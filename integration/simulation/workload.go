@@ -294,6 +294,7 @@ func shutDown(s *Sim) {
 	req.Version, req.BrokerID, req.BrokerEpoch = 3, n.id, n.broker.epoch
 	life := n.life
 	s.w.tell("node %d: asks for its shutdown", n.id)
+	n.broker.replicas.BeginShutdown()
 	s.net(n, c, func() { c.ask(overTheWire(req), func(kmsg.Response) {}) })
 	left := s.w.between(50*time.Millisecond, time.Second)
 	n.stopsAt = s.w.now + left
