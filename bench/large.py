@@ -20,7 +20,7 @@ def workloads(bench: ModuleType, requested: list[str]) -> dict[str, Callable[[st
 
 def run(bench: ModuleType, target: str, partitions: int) -> Rows:
     files = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
-    if target != "barnabas" and partitions * FACTOR / 3 > files:
+    if target not in bench.COMMANDS and partitions * FACTOR / 3 > files:
         print(f"# large-{partitions} does not fit {target}: it keeps a file open per replica, and the limit is {files}", file=sys.stderr)
         return
     cluster = bench.Cluster(target, 3, CONFIG).up()
@@ -61,7 +61,7 @@ class Steps:
         yield "restart-kill9", self.measure(lambda: self.restart(second, controller))
         # Last, since a tool's failure ends the workload.
         yield "describe", self.measure(self.describe)
-        if c.target == "barnabas":
+        if c.target in self.bench.COMMANDS:
             yield "health", self.measure(lambda: self.tool([self.binary(), "health"])[0])
 
     def gen(self, command: str, *args: object, **flags: object) -> dict:
@@ -78,7 +78,7 @@ class Steps:
         return r
 
     def binary(self) -> str:
-        return shlex.split(self.bench.BARNABAS)[0]
+        return shlex.split(self.bench.COMMANDS[self.c.target])[0]
 
     def tool(self, command: list[str]) -> tuple[dict, str]:
         before, t0 = resource.getrusage(resource.RUSAGE_CHILDREN), time.time()
@@ -90,7 +90,7 @@ class Steps:
 
     def describe(self) -> dict:
         """Each target is described by its own tool."""
-        if self.c.target == "barnabas":
+        if self.c.target in self.bench.COMMANDS:
             command = [self.binary(), "kafka-topics"]
         else:
             command = ["java", "-cp", (self.bench.LIB if self.c.zk else self.bench.LIB4) + "/*", "org.apache.kafka.tools.TopicCommand"]
