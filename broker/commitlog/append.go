@@ -79,54 +79,56 @@ func (l *Log) nothingAppended() AppendInfo {
 // AppendAsLeader validates the records, stamps offsets, leader epoch and (where the topic says so) time into them in
 // place, and writes them. Errors wrap the error code for the client; RecordErrors and ErrorMessage of AppendInfo are
 // set beside an error where Kafka sends them.
-func (l *Log) AppendAsLeader(records []byte, leaderEpoch int32, o AppendOptions) (AppendInfo, error) {
-	info := l.nothingAppended()
-	if err := l.Err(); err != nil {
+func (l *Log) AppendAsLeader(records []byte, leaderEpoch int32, o AppendOptions) (info AppendInfo, err error) {
+	info = l.nothingAppended()
+	if err = l.Err(); err != nil {
 		return info, err
 	}
 	c := l.Config()
 	if magic, ok := record.PeekMagic(records); c.Format != FormatV2 || !o.RequireV2 && (!ok || magic != 2) {
-		info, err := l.appendOld(records, leaderEpoch, c, o, info)
+		err = l.appendOld(records, leaderEpoch, c, o, &info)
 		if err == nil && magic != c.Format.Magic() {
 			l.env.activity.converted.Add(int64(info.Count))
 		}
 		return info, err
 	}
+	var res record.Result
 	b, err := l.oneBatch(records, c)
-	if err != nil {
-		return info.refuse(err)
+	if err == nil {
+		b, res, err = l.validate(b, c, o.Origin)
 	}
-	b, res, err := l.validate(b, c, o.Origin)
 	if err != nil {
-		return info.refuse(err)
+		err = info.refuse(err)
+		return info, err
 	}
-	return l.appendOne(b, res, leaderEpoch, c, o, info)
+	err = l.appendOne(b, res, leaderEpoch, c, o, &info)
+	return info, err
 }
 
 // appendOne appends a validated batch.
-func (l *Log) appendOne(b record.Batch, res record.Result, leaderEpoch int32, c *Config, o AppendOptions, info AppendInfo) (AppendInfo, error) {
+func (l *Log) appendOne(b record.Batch, res record.Result, leaderEpoch int32, c *Config, o AppendOptions, info *AppendInfo) error {
 	if err := l.settled(); err != nil {
-		return info, err
+		return err
 	}
-	flush, err := l.appendBatch(b, res, leaderEpoch, c, o, &info)
+	flush, err := l.appendBatch(b, res, leaderEpoch, c, o, info)
 	if err != nil {
 		return info.refuse(err)
 	}
 	if flush {
-		err = l.Flush()
+		return l.Flush()
 	}
-	return info, err
+	return nil
 }
 
-// refuse puts what Kafka tells the client beside the error into the info.
-func (info AppendInfo) refuse(err error) (AppendInfo, error) {
+// refuse adds the details that Kafka sends with err to the info, and returns err.
+func (info *AppendInfo) refuse(err error) error {
 	if inv := (*record.Invalid)(nil); errors.As(err, &inv) && len(inv.Records) > 0 {
 		info.ErrorMessage = inv.Message
 		for _, r := range inv.Records {
 			info.RecordErrors = append(info.RecordErrors, RecordError{r.Index, r.Message})
 		}
 	}
-	return info, err
+	return err
 }
 
 // oneBatch takes the single batch out of what a client sent and checks its size and CRC.

@@ -22,7 +22,7 @@ import (
 )
 
 // appendOld is AppendAsLeader where the client's records or the log are of an old format.
-func (l *Log) appendOld(records []byte, leaderEpoch int32, c *Config, o AppendOptions, info AppendInfo) (AppendInfo, error) {
+func (l *Log) appendOld(records []byte, leaderEpoch int32, c *Config, o AppendOptions, info *AppendInfo) error {
 	if magic, ok := record.PeekMagic(records); ok && magic == 2 {
 		return l.appendDowngraded(records, leaderEpoch, c, o, info)
 	}
@@ -35,7 +35,7 @@ func (l *Log) appendOld(records []byte, leaderEpoch int32, c *Config, o AppendOp
 		_, err := l.oneBatch(records, c)
 		return info.refuse(err)
 	case len(set) == 0:
-		return info, nil // nothing was sent, and that is no error in those versions
+		return nil // nothing was sent, and that is no error in those versions
 	case c.Format == FormatV2:
 		return l.appendUpgraded(set, leaderEpoch, c, o, info)
 	}
@@ -81,7 +81,7 @@ func (c *Config) targetCodec(came record.Codec) Compression {
 var upgradeRooms = sync.Pool{New: func() any { return new(record.Room) }}
 
 // appendUpgraded makes one batch of messages.
-func (l *Log) appendUpgraded(set []record.Message, leaderEpoch int32, c *Config, o AppendOptions, info AppendInfo) (AppendInfo, error) {
+func (l *Log) appendUpgraded(set []record.Message, leaderEpoch int32, c *Config, o AppendOptions, info *AppendInfo) error {
 	target := c.targetCodec(set[0].Codec())
 	room := upgradeRooms.Get().(*record.Room)
 	defer upgradeRooms.Put(room)
@@ -101,13 +101,13 @@ func (l *Log) appendUpgraded(set []record.Message, leaderEpoch int32, c *Config,
 }
 
 // appendDowngraded makes messages of a batch.
-func (l *Log) appendDowngraded(records []byte, leaderEpoch int32, c *Config, o AppendOptions, info AppendInfo) (AppendInfo, error) {
+func (l *Log) appendDowngraded(records []byte, leaderEpoch int32, c *Config, o AppendOptions, info *AppendInfo) error {
 	b, err := l.oneBatch(records, c)
 	if err != nil {
 		return info.refuse(err)
 	}
 	if b.IsTransactional() || b.HasProducerID() || b.IsControl() {
-		return info, fmt.Errorf("%w: idempotent and transactional records cannot be used with magic version %d", kerr.UnsupportedForMessageFormat, c.Format.Magic())
+		return fmt.Errorf("%w: idempotent and transactional records cannot be used with magic version %d", kerr.UnsupportedForMessageFormat, c.Format.Magic())
 	}
 	res, err := record.Validate(b, l.rules(c, o.Origin))
 	if err != nil {
@@ -134,22 +134,22 @@ func (l *recordList) add(r *record.Record) {
 }
 
 // appendList writes records to a log of an old format.
-func (l *Log) appendList(list recordList, res record.Result, codec Compression, leaderEpoch int32, c *Config, info AppendInfo) (AppendInfo, error) {
+func (l *Log) appendList(list recordList, res record.Result, codec Compression, leaderEpoch int32, c *Config, info *AppendInfo) error {
 	if codec.Codec >= record.Zstd {
 		return info.refuse(&record.Invalid{Err: kerr.UnsupportedCompressionType,
 			Message: fmt.Sprintf("%s compression is not supported for magic %d", codec.Codec, c.Format.Magic())})
 	}
 	if err := l.settled(); err != nil {
-		return info, err
+		return err
 	}
-	flush, err := l.appendMessages(list, res, codec, leaderEpoch, c, &info)
+	flush, err := l.appendMessages(list, res, codec, leaderEpoch, c, info)
 	if err != nil {
 		return info.refuse(err)
 	}
 	if flush {
 		err = l.Flush()
 	}
-	return info, err
+	return err
 }
 
 // appendMessages is step 2 for a leader whose log has an old format.

@@ -9,11 +9,12 @@ import (
 	"barnabas/broker/purgatory"
 )
 
-// appended is what an append leaves behind for an acks=all answer.
+// appended is the result of an append. It is passed by pointer: copies in each frame would grow
+// the stack of every producer's connection from 8 to 16 KiB.
 type appended struct {
-	info     commitlog.AppendInfo
-	required int64 // the high watermark that commits it
-	term     int64 // the leadership it was made in
+	info commitlog.AppendInfo
+	term int64 // the leadership it was made in
+	step step
 }
 
 // append writes a client's (or coordinator's) records as the leader.
@@ -25,33 +26,34 @@ type appended struct {
 // the write. The high watermark is advanced before the lock goes, so with a
 // single replica the records are committed when append returns and nothing ever
 // waits.
-func (p *Partition) append(records []byte, req *ProduceRequest, v *commitlog.VerificationGuard) (appended, step, error) {
+func (p *Partition) append(records []byte, req *ProduceRequest, v *commitlog.VerificationGuard, a *appended) error {
 	p.role.RLock()
 	defer p.role.RUnlock()
 	log, err := p.local(None, true)
 	if err != nil {
-		return appended{}, step{}, err
+		return err
 	}
 	minISR := log.Config().MinInsync
 	p.state.Lock()
 	short := req.Acks == -1 && p.state.underMin(minISR)
 	p.state.Unlock()
 	if short {
-		return appended{}, step{}, kerr.NotEnoughReplicas
+		return kerr.NotEnoughReplicas
 	}
 
-	info, err := log.AppendAsLeader(records, p.state.leaderEpoch, commitlog.AppendOptions{
+	a.info, err = log.AppendAsLeader(records, p.state.leaderEpoch, commitlog.AppendOptions{
 		Origin: req.Origin, RequireV2: req.Version >= 3,
 		Verification: v, RequireVerification: req.RequireVerification,
 	})
 	if err != nil {
-		return appended{info: info}, step{}, err
+		return err
 	}
 	p.state.Lock()
-	s := step{highWatermark: p.state.advance(p.m.cfg.Now(), log.EndPosition(), minISR)}
-	p.settle(log, &s)
+	a.step.highWatermark = p.state.advance(p.m.cfg.Now(), log.EndPosition(), minISR)
+	p.settle(log, &a.step)
 	p.state.Unlock()
-	return appended{info: info, required: info.LastOffset + 1, term: p.role.term}, s, nil
+	a.term = p.role.term
+	return nil
 }
 
 // produceWait is an acks=all request whose records wait to be committed.
@@ -65,8 +67,8 @@ type produceWait struct {
 
 type pendingAppend struct {
 	p        *Partition
-	result   int // index in results
-	required int64
+	result   int   // index in results
+	required int64 // the high watermark that commits the append
 	term     int64
 	answered bool
 }
@@ -129,7 +131,8 @@ func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *Pro
 		out.Err = err
 		return pendingAppend{}
 	}
-	a, s, err := m.appendWithinBudget(p, req, in, requestBytes)
+	var a appended
+	err = m.appendWithinBudget(p, req, in, requestBytes, &a)
 	p.countAppend(len(in.Records), a.info.Count, err)
 	if err != nil {
 		out.Err = err
@@ -143,15 +146,15 @@ func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *Pro
 		return pendingAppend{}
 	}
 	p.wakeFollowers()
-	p.finish(s)
-	if s.broken != nil {
+	p.finish(a.step)
+	if a.step.broken != nil {
 		out.Err = kerr.KafkaStorageError
 		return pendingAppend{}
 	}
 	out.BaseOffset = a.info.FirstOffset
 	out.LogAppendTime = a.info.LogAppendTime
 	out.LogStartOffset = a.info.LogStartOffset
-	return pendingAppend{p: p, required: a.required, term: a.term}
+	return pendingAppend{p: p, required: a.info.LastOffset + 1, term: a.term}
 }
 
 // tellsNoStart lists the errors beside which Kafka answers -1 for the log start.

@@ -65,14 +65,14 @@ func (m *Manager) flusherOf(p *Partition) *flusher {
 
 // appendWithinBudget is Partition.append. A client's is charged with all records of its request,
 // which stay in memory while it waits for the disk.
-func (m *Manager) appendWithinBudget(p *Partition, req *ProduceRequest, in *ProducePartition, requestBytes int64) (appended, step, error) {
+func (m *Manager) appendWithinBudget(p *Partition, req *ProduceRequest, in *ProducePartition, requestBytes int64, a *appended) error {
 	if d := m.dirOf(p); d != nil && d.appends.limit > 0 && req.Origin == commitlog.Client {
 		if err := d.appends.acquire(requestBytes); err != nil {
-			return appended{}, step{}, err
+			return err
 		}
 		defer d.appends.release(requestBytes)
 	}
-	return p.append(in.Records, req, in.Verification)
+	return p.append(in.Records, req, in.Verification, a)
 }
 
 func (r *ProduceRequest) recordBytes() (n int64) {

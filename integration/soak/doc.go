@@ -1,5 +1,6 @@
 // Package soak checks that brokers do not leak memory, goroutines or file descriptors while topics,
-// groups, producers and connections come and go under new names.
+// groups, producers and connections come and go under new names. It also bounds the stack that a
+// producer's connection needs.
 //
 // By default it runs a counted number of cycles. BARNABAS_SOAK sets a duration instead:
 //
