@@ -87,7 +87,10 @@ func checkHistory(p *previewer, c *cluster.Cluster) {
 		assert.True(t, recorded("kind=group&name=behind&topic=recorded", `"lag":3,"lag_seconds":1[01]\d\d\d,`), "the oldest unread record is 3 hours old")
 		assert.True(t, recorded("kind=group&name=caught-up", `"lag":0,`))
 	})
-	p.shows("/history", "created: recorded")
+	// One event names all topics that were created between two samples.
+	eventually(p.T, func(t *assert.CollectT) {
+		assert.Regexp(t, `created: (__consumer_offsets, )?recorded`, responseBody(p.url+"/history"))
+	})
 	for _, series := range []string{"kind=topic&name=recorded", "kind=broker&name=1", "kind=cluster"} {
 		eventually(p.T, func(t *assert.CollectT) {
 			require.NoError(t, client.ProduceSync(context.Background(), &kgo.Record{Topic: "recorded", Value: []byte("v")}).FirstErr())
