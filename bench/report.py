@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """report.py FILE...: the tables of BENCHMARKS.md, from the JSON lines of bench.py --out FILE.
 
-Figures are medians. A ratio is the median of the ratios of pairs: the nth runs of two targets, or
-of two sizes of a workload, which the files must have in alternating order."""
+Figures are medians. A ratio is the median of the ratios of pairs: runs of two targets, or of two
+sizes of a workload, in the same round. A run whose partner failed is in no pair."""
 import json, statistics, sys
+from collections import Counter
 from collections.abc import Iterator
 
 LABELS = dict(stable_s="stable, s", moved="partitions moved", kept_max_ms="longest latency on kept partitions, ms",
@@ -37,7 +38,7 @@ SIZES = [
     ("wide", 10, 30000, dict(e2e=FLAT)), ("idle-consumer", 10, 10000, dict(e2e=FLAT)), ("large", 10, 200000, dict(e2e="p50 p99≤2 broker_cpu_s")),
     ("large", 20000, 200000, {"create": "ready_s", "create-one": "ready_s", "failover": "failover_s≤12", "shutdown": "seconds≤12", "restart": "seconds≤12",
                               "kill9": "seconds", "restart-kill9": "seconds≤12", "metadata": "seconds", "describe": "seconds", "health": "seconds"})]
-Runs = list[dict]
+Runs = dict[tuple[int, int], dict]  # by round, and by invocation of bench.py
 
 
 def figure(run: dict, key: str) -> float:
@@ -51,15 +52,18 @@ def number(v: float) -> str:
 
 
 def median(runs: Runs, key: str) -> str:
-    return number(statistics.median(figure(run, key) for run in runs)) if runs else ""
+    return number(statistics.median(figure(run, key) for run in runs.values())) if runs else ""
 
 
 def ratios(base: Runs, runs: Runs, key: str) -> list[float]:
-    return [figure(run, key) / figure(other, key) for other, run in zip(base, runs)]
+    return [figure(runs[k], key) / figure(base[k], key) for k in runs if k in base]
 
 
 def with_range(values: list[float]) -> str:
-    return f"{statistics.median(values):.3g} ({min(values):.2g} – {max(values):.3g})" if values else ""
+    if not values:
+        return ""
+    few = f", {len(values)} of 3 pairs" if len(values) < 3 else ""
+    return f"{statistics.median(values):.3g} ({min(values):.3g} – {max(values):.3g}{few})"
 
 
 def cells(base: Runs, runs: Runs, shown: str, release: Runs | None = None) -> list[str]:
@@ -74,21 +78,24 @@ def cells(base: Runs, runs: Runs, shown: str, release: Runs | None = None) -> li
     return row if release is None else [*row, with_range(ratios(release, runs, key))]
 
 
-def select(runs: Runs, workload: str, target: str) -> Runs:
-    return [r for r in runs if (r["workload"], r["target"]) == (workload, target)]
+def select(runs: list[dict], workload: str, target: str) -> Runs:
+    selected, seen = {}, Counter()
+    for r in runs:
+        if (r["workload"], r["target"]) == (workload, target):
+            selected[r["round"], seen[r["round"]]] = r
+            seen[r["round"]] += 1
+    return selected
 
 
-def beside(runs: Runs, table: dict[str, str], peer: str, with_release: bool) -> Iterator[list[str]]:
+def beside(runs: list[dict], table: dict[str, str], peer: str, with_release: bool) -> Iterator[list[str]]:
     for family, figures in table.items():
         for w in dict.fromkeys(r["workload"] for r in runs if family in (r["workload"], r["workload"].partition("/")[0])):
             theirs, ours, release = select(runs, w, peer), select(runs, w, "barnabas"), select(runs, w, "release") if with_release else None
-            if {len(side) for side in (theirs, release) if side} - {len(ours)}:
-                sys.exit(f"{w}: the targets differ in their number of runs, so they are not pairs")
             for i, shown in enumerate(figures.split() if theirs or release else []):
                 yield ["" if i else w, *cells(theirs, ours, shown, release)]
 
 
-def by_size(runs: Runs) -> Iterator[list[str]]:
+def by_size(runs: list[dict]) -> Iterator[list[str]]:
     for workload, small, large, rows in SIZES:
         for row, figures in rows.items():
             base, ours = (select(runs, f"{workload}-{n}/{row}", "barnabas") for n in (small, large))
