@@ -51,7 +51,11 @@ func (c *core) answerFetch(now time.Time, req *fetchRequest, resp *kmsg.FetchRes
 			topic = c.topics[t.TopicID].name
 		}
 		for j := range t.Partitions {
-			o, tr := c.answerPartition(now, commitlog.TopicPartition{Topic: topic, Partition: t.Partitions[j].Partition}, &t.Partitions[j])
+			tp := commitlog.TopicPartition{Topic: topic, Partition: t.Partitions[j].Partition}
+			if resp.Version >= 13 && s.sent[tp].id != t.TopicID {
+				continue // of another topic with that name
+			}
+			o, tr := c.answerPartition(now, tp, &t.Partitions[j])
 			if o != nil {
 				ops = append(ops, *o)
 			}

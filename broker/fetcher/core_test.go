@@ -125,6 +125,28 @@ func TestAPartitionWithANewIDIsForgottenOnlyWhereIDsAreSent(t *testing.T) {
 	}
 }
 
+// A broker that missed the deletion of t-0 also follows t-1 of a new topic with that name.
+func TestTopicsOfOneNameAreFetchedByTheirOwnIDs(t *testing.T) {
+	f, deleted := newFixture(t, "3.9"), commitlog.TopicID{99}
+	f.c.add(nil, tp0, deleted, 7, partition.FollowerState{End: 10, LatestEpoch: 5})
+	f.add(tp1, 7, partition.FollowerState{End: 20, LatestEpoch: 5})
+	req := f.fetchNow()
+	asked := map[int32]commitlog.TopicID{}
+	for _, topic := range req.req.Topics {
+		for _, p := range topic.Partitions {
+			asked[p.Partition] = topic.TopicID
+		}
+	}
+	require.Equal(t, map[int32]commitlog.TopicID{0: deleted, 1: idT}, asked)
+
+	records := func(index int32) kmsg.FetchResponseTopicPartition {
+		return part0(func(p *kmsg.FetchResponseTopicPartition) { p.Partition, p.RecordBatches = index, []byte{1} })
+	}
+	ops, _ := f.c.answerFetch(f.now, req, answer(req, 44, records(0), records(1)), nil)
+	require.Len(t, ops, 1, "records of the new topic are not appended to the log of the deleted one")
+	require.Equal(t, tp1, ops[0].part.tp)
+}
+
 func TestLostSessionBeginsAnew(t *testing.T) {
 	f := newFixture(t, "3.9")
 	f.add(tp0, 7, partition.FollowerState{End: 10, LatestEpoch: 5})

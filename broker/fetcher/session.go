@@ -178,11 +178,11 @@ func (c *core) allHaveIDs() bool {
 	return !without
 }
 
-// addTo adds a partition to the request, beside the last one if it is of the same
-// topic.
+// addTo adds a partition to the request, beside the last one if it is of the same topic. Names do
+// not decide that alone: a broker that missed a deletion follows two topics of one name.
 func (c *core) addTo(req *kmsg.FetchRequest, a asked) {
 	n := len(req.Topics)
-	if n == 0 || req.Topics[n-1].Topic != a.tp.Topic {
+	if n == 0 || req.Topics[n-1].Topic != a.tp.Topic || req.Topics[n-1].TopicID != a.id {
 		t := kmsg.NewFetchRequestTopic()
 		t.Topic, t.TopicID = a.tp.Topic, a.id
 		req.Topics = append(req.Topics, t)
