@@ -43,6 +43,7 @@ type cluster struct {
 	partitionEpoch int32
 	isr            []int32
 	replicas       []int32
+	adding         []int32
 	minISR         int32
 }
 
@@ -196,7 +197,7 @@ func (c *cluster) order() {
 	}
 	o := partition.LeaderAndISRPartition{
 		Topic: "t", TopicID: idT, ControllerEpoch: 1, Leader: c.leader, LeaderEpoch: c.leaderEpoch,
-		ISR: slices.Clone(c.isr), PartitionEpoch: c.partitionEpoch, Replicas: c.replicas,
+		ISR: slices.Clone(c.isr), PartitionEpoch: c.partitionEpoch, Replicas: c.replicas, Adding: c.adding,
 	}
 	var living []*node
 	for _, id := range c.replicas {

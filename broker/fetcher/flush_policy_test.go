@@ -3,6 +3,7 @@ package fetcher
 import (
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"strings"
 	"testing"
@@ -125,6 +126,45 @@ func TestH20_AReplicaThatCameBackShortDoesNotLeadAlone(t *testing.T) {
 			}
 			c.revive(2, second)
 			require.Equal(t, len(acked), c.lost(acked), "both gave away what both had acknowledged")
+		})
+	}
+}
+
+// Cancelling a reassignment deletes the replica that it was adding. The only other ISR member has
+// just lost its power, which the controller does not know yet.
+func TestH20_ACancelledReassignmentLeavesAReplicaThatLostItsPower(t *testing.T) {
+	for _, row := range []struct {
+		name   string
+		flush  partition.FlushPolicy
+		leader int32
+		later  int // records written while the ISR is 1,2
+		loses  bool
+	}{
+		{"kafka", partition.FlushAsKafka, 1, 10, true},
+		{"the leader remains", partition.FlushThinISR, 1, 10, false},
+		{"a follower remains", partition.FlushThinISR, 2, 10, false},
+		{"an idle leader remains", partition.FlushThinISR, 1, 0, false},
+		{"an idle follower remains", partition.FlushThinISR, 2, 0, false},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			c := newCluster(t, "3.9", row.flush, 1, 1, 2, 3)
+			acked := c.acknowledged(10)
+			c.adding = []int32{2}
+			c.move(row.leader)
+			third := c.die(3, vfs.Everything, 1)
+			maps.Copy(acked, c.acknowledged(row.later))
+			if row.later == 0 {
+				log := c.nodes[1].logs.Get(tp0)
+				require.Eventually(t, func() bool { return log.RecoveryPoint() == 10 }, time.Minute, time.Millisecond)
+			}
+
+			first := c.nodes[1].disk.Image(c.nodes[1].disk.Ops(), vfs.Synced, 1)
+			c.die(2, vfs.Everything, 1)
+			c.die(1, vfs.Everything, 1)
+			c.replicas, c.adding = []int32{1, 3}, nil
+			c.revive(1, first)
+			c.revive(3, third)
+			require.Equal(t, row.loses, c.lost(acked) > 0, "lost %d of %d", c.lost(acked), len(acked))
 		})
 	}
 }

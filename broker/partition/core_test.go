@@ -510,3 +510,27 @@ func TestH20_ALeaderThatAsksToStandAloneCommitsWhatIsOnItsDisk(t *testing.T) {
 	require.True(t, w.c.advance(w.now, at(w.end), w.min))
 	require.EqualValues(t, 15, w.c.hw.Offset)
 }
+
+func TestH20_ALeaderDoesNotRelyOnReplicasThatAreBeingAdded(t *testing.T) {
+	w := leading(t, []int32{1, 2, 3}, 0, 0)
+	w.c.flush, w.c.adding = FlushThinISR, []int32{2}
+	w.append(10)
+	w.fetch(2, 10)
+	require.True(t, w.fetch(3, 10).highWatermark, "1 and 3 remain if the reassignment is cancelled")
+
+	w.now = w.now.Add(maxLag + 1)
+	w.append(5)
+	w.fetch(2, 15)
+	shrink := w.c.maybeShrink(w.now, w.end)
+	require.Equal(t, []int32{1, 2}, ids(shrink))
+	require.True(t, shrink.alone, "flush before asking")
+	require.False(t, w.fetch(3, 15).highWatermark, "the shrink may have been written")
+	require.False(t, w.commit(shrink).highWatermark)
+	w.c.flushed(at(15))
+	require.True(t, w.c.advance(w.now, at(w.end), w.min))
+
+	expansion := w.fetch(3, 15).change
+	require.False(t, expansion.alone)
+	w.commit(expansion)
+	require.False(t, w.c.wantsFlush(w.end+1))
+}

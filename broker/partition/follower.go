@@ -41,8 +41,8 @@ func (p *Partition) following(epoch int32) (*commitlog.Log, error) {
 	return log, nil
 }
 
-// FollowerState returns where the log of a follower stands. The leader takes the offset that is fetched next for what this
-// replica has, so with FlushAlways that is on the disk, also what a crash or a former leadership left behind.
+// FollowerState returns where the log of a follower stands. The next fetch reports that offset, so a
+// follower that must flush does it here, also for what an earlier leader epoch or a crash left.
 func (p *Partition) FollowerState(epoch int32) (FollowerState, error) {
 	p.role.RLock()
 	defer p.role.RUnlock()
@@ -51,7 +51,7 @@ func (p *Partition) FollowerState(epoch int32) (FollowerState, error) {
 		return FollowerState{}, err
 	}
 	s := stateOf(log)
-	if p.m.cfg.Flush == FlushAlways && log.RecoveryPoint() < s.End {
+	if p.state.flushesAsFollower() && log.RecoveryPoint() < s.End {
 		err = log.Flush()
 	}
 	return s, err
@@ -109,7 +109,7 @@ func (p *Partition) appendFetched(f Fetched) (FollowerState, bool, error) {
 			return stateOf(log), false, err
 		}
 		p.countFollowed(len(f.Records))
-		if p.m.cfg.Flush == FlushAlways { // the next fetch says that this replica has it
+		if p.state.flushesAsFollower() { // the next fetch says that this replica has it
 			if err := log.Flush(); err != nil {
 				return stateOf(log), false, err
 			}

@@ -111,7 +111,7 @@ func (c *core) request() *ISRChange {
 		ISR:             slices.Clone(c.inFlight.want),
 		Recovering:      c.recovering,
 		serial:          c.inFlight.serial,
-		alone:           c.flush != FlushAsKafka && len(c.inFlight.want) == 1 && len(c.remotes) > 0,
+		alone:           c.flush != FlushAsKafka && c.asksToBeAlone() && len(c.remotes) > 0,
 	}
 }
 

@@ -26,6 +26,10 @@ import (
 //     all that was appended before it: acks=all answers and consumers wait for
 //     their flush, acks=1 does not
 //
+// Replicas that a reassignment is adding do not count as other members: cancelling it deletes them
+// at once, even if the power cut of the remaining member has not been noticed yet. For the same
+// reason followers flush as under FlushAlways while their leader is such a replica.
+//
 // A topic with a single replica is not degraded and not flushed: it is as durable
 // as its owner asked. Nothing of this is visible on the wire, on disk or in
 // ZooKeeper.
@@ -44,10 +48,27 @@ func (c *core) byDisk() bool {
 	return c.flush == FlushAlways || (c.flush == FlushThinISR && len(c.remotes) > 0 && c.mayBeAlone())
 }
 
-// mayBeAlone tells that this leader is the only member of the ISR, or asked to be: whether that was written it learns
-// later than those who elect leaders.
+// mayBeAlone tells that this leader cannot rely on another member of the ISR, or of the ISR it has
+// asked for: the controller knows before the leader whether that was written.
 func (c *core) mayBeAlone() bool {
-	return len(c.isr) == 1 || c.inFlight != nil && len(c.inFlight.want) == 1
+	return !slices.ContainsFunc(c.isr, c.reliable) || c.asksToBeAlone()
+}
+
+// asksToBeAlone tells that a shrink is in flight that leaves no reliable follower.
+func (c *core) asksToBeAlone() bool {
+	f := c.inFlight
+	return f != nil && f.adds == None && !slices.ContainsFunc(f.want, func(m ISRMember) bool { return c.reliable(m.ID) })
+}
+
+// reliable tells that id is another replica, and one that a cancelled reassignment would keep.
+func (c *core) reliable(id int32) bool {
+	return id != c.self && !slices.Contains(c.adding, id)
+}
+
+// flushesAsFollower tells that a follower reports only what is on its disk. It is not told of ISR
+// changes, so it assumes that it is the leader's last follower.
+func (c *core) flushesAsFollower() bool {
+	return c.flush == FlushAlways || c.flush == FlushThinISR && slices.Contains(c.adding, c.leader)
 }
 
 // wantsFlush tells that there is something on the way to be committed that is not

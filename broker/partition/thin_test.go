@@ -69,7 +69,7 @@ func TestAFollowerThatAlwaysFlushesHasOnItsDiskWhatItFetchesBehind(t *testing.T)
 	require.NoError(t, w.produced(1, batch(3, 10)).Err)
 	p := w.m.Partition("a", 0)
 	require.Zero(t, p.Log().RecoveryPoint())
-	w.m.cfg.Flush = FlushAlways
+	p.state.flush = FlushAlways
 	w.follow([]int32{1, 2})
 	s, err := p.FollowerState(w.epoch)
 	require.NoError(t, err)
