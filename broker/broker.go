@@ -302,6 +302,7 @@ func (b *Broker) join() error {
 		Flush:             flushPolicies[v.String("barnabas.flush.policy")],
 		InMetadata:        b.inMetadata,
 		OnRoles:           b.rolesChanged,
+		BeforeLog:         b.configs.NoteTopicID,
 		OnReturn:          b.requestLeaderAndISR,
 		Movers:            b.movers,
 		AppendBytes:       queuedMaxBytes(v) / 2,

@@ -67,15 +67,18 @@ func assigned(req *kmsg.UpdateMetadataRequest) []partition.Assigned {
 		count += len(req.TopicStates[i].PartitionStates)
 	}
 	told := make([]partition.Assigned, 0, count)
-	add := func(topic string, p *kmsg.UpdateMetadataRequestTopicPartition) {
-		told = append(told, partition.Assigned{TP: commitlog.TopicPartition{Topic: topic, Partition: p.Partition}, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, Leader: p.Leader})
+	add := func(topic string, id commitlog.TopicID, p *kmsg.UpdateMetadataRequestTopicPartition) {
+		told = append(told, partition.Assigned{
+			TP: commitlog.TopicPartition{Topic: topic, Partition: p.Partition}, TopicID: id,
+			LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, Leader: p.Leader,
+		})
 	}
 	for i := range req.PartitionStates { // before version 5: not grouped
-		add(req.PartitionStates[i].Topic, &req.PartitionStates[i])
+		add(req.PartitionStates[i].Topic, commitlog.TopicID{}, &req.PartitionStates[i])
 	}
 	for i := range req.TopicStates {
 		for j := range req.TopicStates[i].PartitionStates {
-			add(req.TopicStates[i].Topic, &req.TopicStates[i].PartitionStates[j])
+			add(req.TopicStates[i].Topic, req.TopicStates[i].TopicID, &req.TopicStates[i].PartitionStates[j])
 		}
 	}
 	return told

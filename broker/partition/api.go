@@ -28,8 +28,8 @@ const (
 	// FlushAsKafka trusts replication alone; the system writes out what it likes when it
 	// likes.
 	FlushAsKafka FlushPolicy = iota
-	// FlushThinISR flushes what a leader commits while it is the only member of an ISR
-	// that could be larger.
+	// FlushThinISR flushes before a commit while one replica may be all that is left of an ISR
+	// that could be larger (thin.go).
 	FlushThinISR
 	// FlushAlways flushes before anything is committed: a leader counts itself, and a
 	// follower asks for more, only by what is on the disk.
@@ -65,6 +65,9 @@ type Config struct {
 	// broker now leads or follows. Coordinators load and unload by it. It must
 	// not block, nor give an order itself: the next order waits for it.
 	OnRoles func([]Role)
+
+	// BeforeLog, if set, is called before a replica's log is opened or created. It must not block.
+	BeforeLog func(topic string, id commitlog.TopicID)
 
 	// OnReturn, if set, is told when replicas that were offline can be put into
 	// service again: the controller has to be asked for orders. It must not block.
@@ -108,7 +111,7 @@ type ISRChange struct {
 	Recovering      bool // leader recovery state (KIP-704)
 
 	serial int64 // which flight of its core this is
-	alone  bool  // nobody but the leader is left: flush before asking
+	alone  bool  // no reliable follower is left: flush before asking
 }
 
 // ISRMember is a replica with the broker epoch under which it fetched; -1 if

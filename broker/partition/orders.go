@@ -395,6 +395,9 @@ func (p *Partition) makeLogLocked(o *LeaderAndISRPartition) error {
 				return fmt.Errorf("log directory %s is offline and may hold the log: %w", dir, kerr.KafkaStorageError)
 			}
 		}
+		if m.cfg.BeforeLog != nil {
+			m.cfg.BeforeLog(p.tp.Topic, o.TopicID)
+		}
 		log, err := m.logs.GetOrCreate(p.tp, o.TopicID, false)
 		if err != nil {
 			return fmt.Errorf("open log: %w", err)

@@ -9,14 +9,15 @@ import (
 // Assigned is who has a partition, as a controller's metadata tells.
 type Assigned struct {
 	TP          commitlog.TopicPartition
+	TopicID     commitlog.TopicID // zero: not known
 	LeaderEpoch int32
 	Replicas    []int32
 	Leader      int32 // -1: none; -2: the topic is being deleted
 }
 
-// TakenAway ends the replicas that this broker has and metadata of a later leader epoch does not give to it (H34). Nobody
-// else tells it so: a broker whose session was over while its replica was moved away gets no StopReplica for that, and
-// would lead on for whoever still asks here. The log is kept, as that of a broker which has just started.
+// TakenAway stops the replicas that metadata of a later leader epoch, or of a recreated topic, do not
+// assign to this broker (H34). A broker without a session gets no StopReplica for a reassignment, and
+// would go on leading for clients with old metadata. The log is kept, as after a restart.
 //
 // Metadata are also all that an offline replica hears of its partition: see releaseByMetadata.
 func (m *Manager) TakenAway(told []Assigned) {
@@ -30,17 +31,29 @@ func (m *Manager) TakenAway(told []Assigned) {
 		if p == nil || slices.Contains(a.Replicas, m.cfg.BrokerID) {
 			continue
 		}
-		if _, epoch := p.leaderHint(); epoch >= a.LeaderEpoch {
+		entry := m.cfg.Log.WithField("partition", a.TP.String())
+		_, epoch := p.leaderHint()
+		switch {
+		case p.ofAnotherTopic(a.TopicID):
+			entry.Infof("The replica belongs to a deleted topic: the replicas of the new topic with its name are %s", joinIDs(a.Replicas))
+		case epoch < a.LeaderEpoch:
+			entry.Infof("The replica was reassigned to another broker: the replicas in leader epoch %d are %s", a.LeaderEpoch, joinIDs(a.Replicas))
+		default:
 			continue
 		}
-		m.cfg.Log.WithField("partition", a.TP.String()).Infof("The replica was reassigned to another broker: the replicas in leader epoch %d are %s", a.LeaderEpoch, joinIDs(a.Replicas))
 		m.fetchers.Remove([]commitlog.TopicPartition{a.TP})
 		if err := m.remove(a.TP, func(commitlog.TopicPartition) error { return nil }); err != nil {
-			m.cfg.Log.WithField("partition", a.TP.String()).WithError(err).Error("Cannot cancel the move to another log directory")
+			entry.WithError(err).Error("Cannot cancel the move to another log directory")
 		}
-		roles = append(roles, Role{TP: a.TP, LeaderEpoch: a.LeaderEpoch, Stopped: true})
+		roles = append(roles, Role{TP: a.TP, LeaderEpoch: max(epoch, a.LeaderEpoch), Stopped: true})
 	}
 	if m.cfg.OnRoles != nil && len(roles) > 0 {
 		m.cfg.OnRoles(roles)
 	}
+}
+
+// ofAnotherTopic tells that id and the id of the replica's log are both known, and differ.
+func (p *Partition) ofAnotherTopic(id commitlog.TopicID) bool {
+	log := p.Log()
+	return log != nil && !id.IsZero() && !log.TopicID().IsZero() && log.TopicID() != id
 }

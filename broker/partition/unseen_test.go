@@ -110,6 +110,35 @@ func TestH34_WhoseReplicaWasMovedAwayUnheardLeadsNoMore(t *testing.T) {
 	require.NoError(t, w.produced(1, batch(1, 1)).Err)
 }
 
+func TestH34_AReplicaOfADeletedTopicStopsWhenTheNameIsReused(t *testing.T) {
+	w := newWorld(t)
+	w.lead([]int32{1, 2}, []int32{1, 2})
+	metadata := func(id byte, replicas ...int32) {
+		w.m.TakenAway([]Assigned{{TP: topicA, TopicID: commitlog.TopicID{id}, Replicas: replicas}})
+	}
+	metadata(0, 2, 3)
+	metadata(1, 2, 3)
+	require.NotNil(t, w.m.Partition("a", 0), "an earlier leader epoch of the same topic")
+	metadata(2, 1, 2)
+	require.NotNil(t, w.m.Partition("a", 0), "LeaderAndIsr decides for an assigned replica")
+
+	metadata(2, 2, 3)
+	require.Nil(t, w.m.Partition("a", 0))
+	require.NotNil(t, w.logs.Get(topicA), "the log is kept")
+}
+
+func TestTheTopicIDIsReportedBeforeItsLogIsCreated(t *testing.T) {
+	w := newWorld(t)
+	reported := map[string]commitlog.TopicID{}
+	w.m.cfg.BeforeLog = func(topic string, id commitlog.TopicID) {
+		if w.logs.Get(topicA) == nil {
+			reported[topic] = id
+		}
+	}
+	w.lead([]int32{1, 2}, []int32{1, 2})
+	require.Equal(t, map[string]commitlog.TopicID{"a": {1}}, reported)
+}
+
 func TestWhoCrashedLeadsATopicThatIsMadeAgainOverItsLog(t *testing.T) {
 	w := newWorld(t)
 	w.lead([]int32{1, 2}, []int32{1, 2})

@@ -323,7 +323,10 @@ func (b *broker) updateMetadata(req *kmsg.UpdateMetadataRequest) kmsg.Response {
 	for _, t := range req.TopicStates {
 		b.names[commitlog.TopicID(t.TopicID)] = t.Topic
 		for _, p := range t.PartitionStates {
-			told = append(told, partition.Assigned{TP: commitlog.TopicPartition{Topic: t.Topic, Partition: p.Partition}, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, Leader: p.Leader})
+			told = append(told, partition.Assigned{
+				TP: commitlog.TopicPartition{Topic: t.Topic, Partition: p.Partition}, TopicID: t.TopicID,
+				LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, Leader: p.Leader,
+			})
 			tp := controller.TopicPartition{Topic: t.Topic, Partition: p.Partition}
 			if p.Leader == -2 {
 				delete(b.metadata, tp)

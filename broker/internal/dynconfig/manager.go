@@ -47,6 +47,7 @@ type Manager struct {
 		clusterWide, perBroker zkstate.EntityConfig // as last read, with passwords decrypted
 		applied                layers               // the layers that values was built from
 		topics                 map[string]zkstate.EntityConfig
+		topicIDs               map[string]commitlog.TopicID
 		current                map[string]bool // topics whose new logs need no read from ZooKeeper
 		opened                 bool            // the logs found at startup are open
 		reads                  int             // counts the updates of topics by Load and Follow
@@ -62,6 +63,7 @@ func New(zk *zkstate.Client, static *config.Values, brokerID string, log *logrus
 	m.ips = newIPQuotas(zk, quota.NewArrivals(quotaWindows(static, "")), log)
 	m.staleSignal, m.mu.stale = make(chan struct{}, 1), map[string]bool{}
 	m.mu.static, m.mu.values = static, static
+	m.mu.topicIDs = map[string]commitlog.TopicID{}
 	m.mu.topics, m.mu.current = map[string]zkstate.EntityConfig{}, map[string]bool{}
 	return m
 }

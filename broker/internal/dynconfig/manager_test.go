@@ -45,6 +45,21 @@ func TestRecreatedTopicDoesNotInheritOverrides(t *testing.T) {
 	require.EqualValues(t, 3, m.LogConfig("a").RetentionMs)
 }
 
+func TestRecreatedTopicDoesNotInheritOverridesAfterAMissedDeletion(t *testing.T) {
+	m, create := loadedManager(t)
+	m.LogsOpened()
+	retention := func(id byte) int64 {
+		m.NoteTopicID("a", commitlog.TopicID{id})
+		return m.LogConfig("a").RetentionMs
+	}
+	require.EqualValues(t, 1, retention(1))
+	create("2")
+	require.EqualValues(t, 1, retention(1), "ZooKeeper is not asked for each partition")
+	require.EqualValues(t, 2, retention(2))
+	m.LogDeleted("a", true)
+	require.Empty(t, m.mu.topicIDs)
+}
+
 func TestLogsFoundAtStartupUseTheLoadedOverrides(t *testing.T) {
 	m, create := loadedManager(t)
 	create("2")

@@ -99,6 +99,17 @@ func (m *Manager) LogConfig(topic string) commitlog.Config {
 	return m.lastLogConfig.of(values, c)
 }
 
+// NoteTopicID says which topic the next logs of that name belong to. A broker that missed a deletion
+// keeps logs of the earlier topic, so LogDeleted alone would leave its overrides in use.
+func (m *Manager) NoteTopicID(topic string, id commitlog.TopicID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.mu.topicIDs[topic] != id {
+		m.mu.topicIDs[topic] = id
+		delete(m.mu.current, topic)
+	}
+}
+
 // markStale makes Follow read a topic's overrides again, as if a notification had named it.
 func (m *Manager) markStale(topic string) {
 	m.mu.Lock()
@@ -129,6 +140,7 @@ func (m *Manager) LogDeleted(topic string, last bool) {
 	delete(m.mu.current, topic)
 	if last {
 		delete(m.mu.topics, topic)
+		delete(m.mu.topicIDs, topic)
 	}
 }
 
