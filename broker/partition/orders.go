@@ -275,7 +275,12 @@ func (m *Manager) makeFollowers(ts []transition, endpoint func(int32) (Endpoint,
 			t.idle = true
 			return t.p.makeLog(t.order)
 		}
-		return t.p.becomeFollower(t.order)
+		if err := t.p.becomeFollower(t.order); err != nil {
+			return err
+		}
+		// Flushes here, several logs at a time, what the fetchers would flush one by one.
+		_, err := t.p.FollowerState(t.order.LeaderEpoch)
+		return err
 	})
 	m.reportIdle(ts)
 	follow := slices.DeleteFunc(slices.Clone(ts), func(t transition) bool {

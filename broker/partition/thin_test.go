@@ -76,3 +76,17 @@ func TestAFollowerThatAlwaysFlushesHasOnItsDiskWhatItFetchesBehind(t *testing.T)
 	require.EqualValues(t, 3, s.End)
 	require.EqualValues(t, 3, p.Log().RecoveryPoint())
 }
+
+func TestH20_AFollowerOfAReplicaThatIsBeingAddedFlushesWithTheLeaderAndISR(t *testing.T) {
+	w := newThinWorld(t)
+	w.lead([]int32{1, 2}, []int32{1, 2})
+	require.NoError(t, w.produced(1, batch(3, 10)).Err)
+	log := w.m.Partition("a", 0).Log()
+	w.apply(w.order(2, []int32{1, 2}, []int32{1, 2}))
+	require.Zero(t, log.RecoveryPoint())
+
+	o := w.order(3, []int32{3, 1, 2}, []int32{1, 2, 3})
+	o.Adding = []int32{3}
+	w.apply(o)
+	require.EqualValues(t, 3, log.RecoveryPoint())
+}
