@@ -23,6 +23,8 @@ func FuzzARowBringsTheSameRecordBack(f *testing.F) {
 	f.Add("k", false, "v", false, "h", "x", false, int64(1_700_000_000_000))
 	f.Add("", false, "", true, "", "", true, int64(0))
 	f.Add("\xff\x00", false, "\u2028<&>\"\\", false, "\xc3\x28", "\x80", false, int64(1))
+	f.Add("k", false, "v", false, "h", "x", false, int64(latestTimestamp))
+	f.Add("k", false, "v", false, "h", "x", false, int64(latestTimestamp+1))
 	f.Fuzz(func(t *testing.T, key string, keyNull bool, value string, valueNull bool, header, headerValue string, headerNull bool, ms int64) {
 		ms &= 1<<50 - 1 // a time that a record can have
 		before := &kgo.Record{Topic: "t", Partition: 3, Offset: 1 << 60, Timestamp: time.UnixMilli(ms), Key: asBytes(key, keyNull), Value: asBytes(value, valueNull),
@@ -31,6 +33,10 @@ func FuzzARowBringsTheSameRecordBack(f *testing.F) {
 		require.NoError(t, err)
 		require.Equal(t, 1, strings.Count(string(line), "\n"), "one line")
 		parsed, err := parseRow(line)
+		if ms > latestTimestamp {
+			require.ErrorContains(t, err, "between 1970 and 2262")
+			return
+		}
 		require.NoError(t, err, "%s", line)
 		require.Equal(t, before.Offset, parsed.Offset)
 		after, err := parsed.record()
