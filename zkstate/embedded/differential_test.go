@@ -226,7 +226,7 @@ func (s script) request() (proto.Op, proto.Request) {
 	case n < 15:
 		return pick(s, proto.OpSync, proto.OpGetACL, proto.OpGetEphemerals), &proto.PathRequest{Path: pick(s, "/", "/a", "/d", "/zookeeper/config", "/nope")}
 	case n < 16:
-		return proto.OpGetAllChildrenNum, &proto.PathRequest{Path: pick(s, "/", "/a", "/d", "/nope")}
+		return proto.OpGetAllChildrenNum, &proto.PathRequest{Path: pick(s, "", "/", "/a", "/d", "/nope")}
 	}
 	r := &proto.ReadRequest{Path: s.path()}
 	if s.IntN(3) == 0 {

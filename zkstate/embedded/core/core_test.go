@@ -1,6 +1,7 @@
 package core
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -337,6 +338,33 @@ func TestPathsAreJudgedAsZooKeeperDoes(t *testing.T) {
 }
 
 // FuzzRequests feeds decoded junk to a machine: it must keep its invariants, and give the same bytes for the same events.
+func TestEveryRequestWithAnInvalidPathLeavesTheTreeUsable(t *testing.T) {
+	paths := []string{"", "/", "//", "a", "a/", "/a/", "/a//b", "/.", "/a/..", "/a\x00", " ", "\xff"}
+	// What follows the path: zeros, -1, or a true, a 1 and an open ACL where those fit.
+	tails := [][]byte{
+		make([]byte, 32), bytes.Repeat([]byte{0xff}, 32), {1}, {0, 0, 0, 1},
+		append(proto.AppendACLs(proto.AppendBuffer(nil, nil), world), 0, 0, 0, 2),
+		append(proto.AppendACLs(nil, world), 0xff, 0xff, 0xff, 0xff),
+	}
+	for op := proto.OpCreate; op <= proto.OpAddWatch; op++ {
+		for _, path := range paths {
+			for _, tail := range tails {
+				req, err := proto.DecodeRequest(op, append(proto.AppendString(nil, path), tail...))
+				if err != nil {
+					continue
+				}
+				b := newBench(t, State{})
+				b.connect(1, proto.ConnectRequest{TimeoutMs: 5000})
+				b.connect(2, proto.ConnectRequest{TimeoutMs: 5000})
+				require.Equal(t, proto.OK, b.create(2, "/a", 0))
+				b.m.Request(b.now, 1, proto.Header{Xid: 1, Op: op}, req)
+				b.collect()
+				require.Equal(t, proto.OK, b.create(2, "/a/new", 0), "after op %d on %q", op, path)
+			}
+		}
+	}
+}
+
 func FuzzRequests(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 1})
 	seed := func(op proto.Op, req proto.Request) {
@@ -346,6 +374,7 @@ func FuzzRequests(f *testing.F) {
 	seed(proto.OpCreate, &proto.CreateRequest{Op: proto.OpCreate, Path: "/a", ACL: world, Flags: 1, TTL: -1})
 	seed(proto.OpMulti, &proto.MultiRequest{Ops: []proto.MultiOp{{Op: proto.OpDelete, Body: &proto.DeleteRequest{Path: "/a"}}}})
 	seed(proto.OpAddWatch, &proto.WatchRequest{Path: "/", Mode: 1})
+	seed(proto.OpGetAllChildrenNum, &proto.PathRequest{})
 	f.Fuzz(func(t *testing.T, script []byte) {
 		a, b := newBench(t, State{}), newBench(t, State{})
 		for _, x := range []*bench{a, b} {

@@ -123,8 +123,11 @@ func (m *Machine) ephemeralsOf(c *conn, prefix string) []string {
 }
 
 func (m *Machine) descendants(path string) int32 {
-	if path == rootPath {
+	switch path {
+	case rootPath:
 		return int32(len(m.tree.nodes) - 1)
+	case "": // also names the root, which ZooKeeper then counts too
+		return int32(len(m.tree.nodes))
 	}
 	var total int32
 	var walk func(path string, n *node)
