@@ -233,6 +233,9 @@ func (c *Core) deletionHeard(id int32, req *kmsg.UpdateMetadataRequest) error {
 		if known == nil || len(known.untold) == 0 || len(t.PartitionStates) == 0 || t.PartitionStates[0].Leader != leaderInDeletion {
 			continue
 		}
+		if len(t.PartitionStates) < len(c.cluster.partitionsOf(t.Topic)) {
+			continue // an earlier request, about a state change of some of its partitions
+		}
 		delete(known.untold, id)
 		heard = heard || len(known.untold) == 0
 	}
