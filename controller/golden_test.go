@@ -437,6 +437,12 @@ func (s *stage) command(words []string) {
 				}
 			}
 		}
+	case "respond": // respond 2: a silent broker responds to its oldest request
+		i := slices.IndexFunc(s.held, func(e Send) bool { return e.BrokerID == s.number(arg(1)) })
+		e := s.held[i]
+		s.held = slices.Delete(s.held, i, i+1)
+		s.printf("from %d: response to %s", e.BrokerID, describe(e.Request))
+		s.step(s.answered(e))
 	case "faulty": // faulty 2 t-0 56
 		s.faulty[arg(1)+" "+arg(2)] = int16(s.number(arg(3)))
 	case "lose":
