@@ -46,8 +46,13 @@ func pace(f func(i int)) {
 	}
 }
 
+// e2e measures the time from a record's Produce call until a consumer has it.
 func e2e() {
-	cl := producer(kgo.ProducerLinger(0))
+	options := []kgo.Opt{kgo.ProducerLinger(0)}
+	if *spread {
+		options = append(options, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	}
+	cl := producer(options...)
 	var mu sync.Mutex
 	var lat []time.Duration
 	ready := make(chan bool, 1)
@@ -84,10 +89,15 @@ func e2e() {
 		}
 	}
 	var ackl []time.Duration
-	sent := 0
+	sent, measureFrom := 0, time.Since(start)+*leadIn
+	*dur += *leadIn
 	pace(func(i int) {
 		v := make([]byte, *size)
 		ts := time.Since(start)
+		if ts < measureFrom {
+			cl.Produce(context.Background(), &kgo.Record{Value: v}, nil)
+			return
+		}
 		binary.BigEndian.PutUint64(v, uint64(ts))
 		sent++
 		cl.Produce(context.Background(), &kgo.Record{Value: v}, func(_ *kgo.Record, err error) {
@@ -98,9 +108,13 @@ func e2e() {
 		})
 	})
 	check(cl.Flush(context.Background()))
-	time.Sleep(time.Second)
 	mu.Lock()
+	for end := time.Now().Add(time.Second); len(lat) < sent && time.Now().Before(end); mu.Lock() {
+		mu.Unlock()
+		time.Sleep(10 * time.Millisecond)
+	}
 	m := dists(lat)
+	m["delivered_s"] = float64(len(lat)) / (*dur - *leadIn).Seconds()
 	m["sent"], m["ack"] = sent, dists(ackl)
 	out(m)
 }

@@ -1,0 +1,96 @@
+"""A cluster in service: three brokers, 100 partitions, factor 3, acks=all, 1 KB records at a fixed rate, and a consumer."""
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from functools import partial
+from types import ModuleType
+from typing import Any
+
+Rows = Iterator[tuple[str, dict]]
+P99_LIMIT_MS = 50
+LADDER = (1000, 2000, 4000, 8000, 16000, 32000, 64000, 128000, 256000, 512000)  # records/s
+SECURITY = """listeners=PLAINTEXT://127.0.0.1:{port},SASL_SSL://127.0.0.1:{secure_port}
+advertised.listeners=PLAINTEXT://127.0.0.1:{port},SASL_SSL://127.0.0.1:{secure_port}
+inter.broker.listener.name=SASL_SSL
+sasl.enabled.mechanisms=PLAIN
+sasl.mechanism.inter.broker.protocol=PLAIN
+listener.name.sasl_ssl.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="bench" password="bench" user_bench="bench";
+ssl.keystore.location=KEYS/broker.jks
+ssl.keystore.password=sesame1
+ssl.truststore.location=KEYS/trust.jks
+ssl.truststore.password=sesame1
+"""
+
+
+@dataclass(frozen=True)
+class Mode:
+    rate: int
+    secure: bool = False  # TLS and SASL for clients and between brokers
+    durable: bool = False  # every replica syncs before the acknowledgement
+    keyed: bool = False  # consecutive records go to different partitions
+
+
+MODES = {"service": Mode(20000), "keyed": Mode(10000, keyed=True), "secure": Mode(20000, secure=True), "durable": Mode(5000, durable=True)}
+
+
+class Service:
+    """A warm cluster with its topic. It is kept for all rounds, since a JVM needs minutes to warm up."""
+
+    def __init__(self, bench: ModuleType, target: str, mode: Mode) -> None:
+        self.bench, self.mode = bench, mode
+        config = "zookeeper.session.timeout.ms=18000\n"  # Kafka's default; a saturated JVM can miss 6 s
+        if mode.secure:
+            config += SECURITY.replace("KEYS", bench.HERE + "/../integration/access/security/testdata")
+        if mode.durable:
+            config += "barnabas.flush.policy=always" if target in bench.COMMANDS else "log.flush.interval.messages=1"
+        self.cluster: Any = bench.kept_cluster(target, 3, config, self.prepare)
+
+    def prepare(self, cluster: Any) -> None:
+        self.cluster = cluster
+        cluster.gen("create", topic="t", parts=100, rf=3, dur="60s")
+        cluster.warm(partial(self.load, self.mode.rate // 2, cluster.warm_step), most=240)
+
+    def load(self, rate: int, duration: str) -> dict:
+        flags = ["-tls", "-sasl"] * self.mode.secure + ["-spread"] * self.mode.keyed
+        port = self.cluster.base + self.bench.SECURE_PORTS * self.mode.secure
+        return self.cluster.gen("e2e", *flags, port=port, topic="t", size=1000, acks=-1, rate=rate, lead="0.5s", dur=duration)
+
+    def measure(self, rate: int, seconds: float) -> dict:
+        def beside_echo() -> dict:
+            with ThreadPoolExecutor(1) as pool:
+                echo = pool.submit(self.cluster.gen, "echo", size=1000, rate=200, dur=f"{seconds:g}s")
+                r = self.load(rate, f"{seconds:g}s")
+            return r | {f"echo_{p}": echo.result()[p] for p in ("p50", "p99", "p99.9")}
+
+        self.bench.evict(f"{self.cluster.dir}/b*/data/t-*/*.log")
+        self.bench.fault_in(int(rate * seconds * 3300))
+        return self.cluster.measure(beside_echo) | dict(rate=rate)
+
+
+def fixed_rate(bench: ModuleType, mode: Mode, target: str, _brokers: int) -> Rows:
+    yield "", Service(bench, target, mode).measure(mode.rate, 15 * bench.SCALE)
+
+
+def ladder(bench: ModuleType, mode: Mode, target: str, _brokers: int) -> Rows:
+    """Doubles the rate until two in a row miss the limit, then bisects twice above the highest that met it."""
+    service, best, misses = Service(bench, target, mode), 0, 0
+
+    def step(rate: int) -> Rows:
+        nonlocal best
+        r = service.measure(rate, 6 * bench.SCALE)
+        if r["p99"] < P99_LIMIT_MS and r["delivered_s"] > 0.98 * rate:
+            best = max(best, rate)
+        yield str(rate), r
+
+    for rate in LADDER:
+        yield from step(rate)
+        misses = 0 if best == rate else misses + 1
+        if misses == 2:
+            break
+    for factor in (2 ** 0.5, 2 ** 0.25) if best else ():
+        yield from step(int(round(best * factor, -2)))
+    yield "", dict(sustained_records_s=best)
+
+
+def workloads(bench: ModuleType) -> dict[str, Callable[[str, int], Rows]]:
+    return {name + suffix: partial(run, bench, mode) for name, mode in MODES.items() for suffix, run in (("", fixed_rate), ("-ladder", ladder))}
