@@ -46,7 +46,7 @@ type Log struct {
 	highWatermarkPos atomic.Pointer[Position]
 	// First unstable offset; nil if no transaction is open or has an unreplicated marker.
 	firstUnstable atomic.Pointer[Position]
-	readCursor    atomic.Pointer[Position] // where the last reader that caught up will read next
+	readCursors   readCursors
 	epochs        epochCache
 	txnCheck      txnCheck
 	recent        atomic.Pointer[recentAppends]

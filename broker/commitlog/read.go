@@ -226,8 +226,7 @@ func (l *Log) readSegment(list []*segment, i int, from int64, upTo, end Position
 		}
 	}
 	if n == limit-pos && s.base == upTo.SegmentBase {
-		next := upTo
-		l.readCursor.Store(&next)
+		l.readCursors.add(upTo)
 	}
 	if n == 0 {
 		s.file.Release()
@@ -240,7 +239,7 @@ func (l *Log) readSegment(list []*segment, i int, from int64, upTo, end Position
 
 // findFirst returns the position and size of the batch that contains offset from.
 func (l *Log) findFirst(s *segment, f vfs.File, from, limit int64) (pos, size int64, err error) {
-	if c := l.readCursor.Load(); c != nil && c.Offset == from && c.SegmentBase == s.base && c.SegmentPos < limit {
+	if c := l.readCursors.find(from); c != nil && c.SegmentBase == s.base && c.SegmentPos < limit {
 		// Check that the cached read position still holds the requested offset: the log may have
 		// been truncated and appended to since it was cached.
 		sc := pooledScanner(f, c.SegmentPos, limit, fileformat.PeekBytes)

@@ -191,7 +191,7 @@ func (sw *swap) publishLocked() {
 	if u := l.firstUnstable.Load(); u != nil && sw.replaces(u) {
 		l.firstUnstable.CompareAndSwap(u, &Position{u.Offset, noOffset, 0})
 	}
-	l.readCursor.Store(nil)
+	l.readCursors.clear()
 	for _, s := range sw.old {
 		s.closeWhenIdle()
 	}

@@ -236,7 +236,7 @@ func (l *Log) lowerEndOffset(end Position) {
 	l.remoteEnd.Store(min(l.RemoteEnd(), end.Offset))
 	l.txnCheck.trustFrom(end.Offset)
 	l.end.Store(&end)
-	l.readCursor.Store(nil)
+	l.readCursors.clear()
 	l.recent.Store(nil)
 	if l.RecoveryPoint() > end.Offset {
 		l.recoveryPoint.Store(end.Offset)
@@ -337,7 +337,7 @@ func (l *Log) truncateFullyLocked(offset, start int64) error {
 	l.end.Store(&end)
 	l.setStart(start)
 	l.highWatermarkPos.Store(&end)
-	l.readCursor.Store(nil)
+	l.readCursors.clear()
 	l.recoveryPoint.Store(min(l.RecoveryPoint(), offset))
 	l.cleanerCheckpoint.Store(noOffset)
 	l.offsetsMu.Unlock()

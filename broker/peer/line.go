@@ -33,13 +33,16 @@ type Line struct {
 	}
 }
 
+// lineBufferBytes lets one system call read the usual fetch response of a follower that is in sync.
+const lineBufferBytes = 32 << 10
+
 // NewLine creates a Line, which connects at its first request. It ignores cfg.MaxInFlight.
 func NewLine(cfg Config) *Line {
 	cfg = cfg.withDefaults()
 	l := &Line{
 		cfg:     cfg,
 		format:  kmsg.NewRequestFormatter(kmsg.FormatterClientID(cfg.ClientID)),
-		in:      bufio.NewReaderSize(nil, 4096),
+		in:      bufio.NewReaderSize(nil, lineBufferBytes),
 		backoff: backoff{minWait: cfg.BackoffMin, maxWait: cfg.BackoffMax},
 	}
 	l.ctx, l.stop = context.WithCancel(context.Background())

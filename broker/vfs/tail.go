@@ -5,102 +5,108 @@ import (
 	"sync/atomic"
 )
 
-// This file caches the last small appends to a file in memory, while readers create ranges at the
+// This file caches the last small appends to a file in memory, while readers create ranges near the
 // file's end. Without the cache, each follower and each consumer at the log end would make two
 // system calls for each append. A cached file must be written through one handle only, as a log
 // segment is.
 
 const (
-	tailBytes = 8 << 10
-	// The slots are shared by all files, so their memory does not grow with the partitions. A file
-	// whose slot was taken by another is read from the page cache.
-	tailSlots = 128
+	// The rings are shared by all files, so their memory does not grow with the partitions. Bytes
+	// that later appends have overwritten are read from the page cache.
+	tailRings     = 8
+	tailRingBytes = 128 << 10
+
+	// tailBytes is the largest cached append, and how far from the end a range may start to turn
+	// caching on. Above it, the system calls cost little beside the copy.
+	tailBytes = 32 << 10
+	// tailAppends is how many appends of one file are remembered. Consumers lag by a replication
+	// round, in which a producer may send five requests.
+	tailAppends = 16
 )
 
 var (
-	tails    [tailSlots]tailSlot
-	nextTail atomic.Uint64
-
-	// tailMemory is a static array, so it is outside the Go heap and takes physical memory only
-	// once it is used.
-	tailMemory [tailSlots][tailBytes]byte
+	// rings is a static array, so it is outside the Go heap and takes physical memory only once it
+	// is used.
+	rings    [tailRings]tailRing
+	nextRing atomic.Uint64
 )
 
-func init() {
-	for i := range tails {
-		tails[i].data = tailMemory[i][:0]
-	}
+type tailRing struct {
+	mu      sync.Mutex
+	written int64 // bytes ever written; data holds the last of them
+	data    [tailRingBytes]byte
 }
 
-type tailSlot struct {
-	mu     sync.Mutex
-	owner  *tailCache
-	offset int64 // the file offset at which data begins
-	data   []byte
+// tailIndex lists where a file's last appends are in its ring. The ring's lock guards it.
+type tailIndex struct {
+	ring    *tailRing
+	next    int // the oldest entry of appends, which is replaced next
+	appends [tailAppends]struct{ offset, length, inRing int64 }
 }
 
-// tailCache is one open file's use of a cache slot. Its methods may be called concurrently, but
-// only the file's single writer may call appended and drop.
+// tailCache is one open file's use of a ring. Its methods may be called concurrently, but only the
+// file's single writer may call appended and drop.
 type tailCache struct {
-	slot       atomic.Pointer[tailSlot] // nil until startCaching is called
-	cacheUntil atomic.Int64             // appends are cached only if they end below this offset
+	index      atomic.Pointer[tailIndex] // nil until an append is cached
+	cacheUntil atomic.Int64              // appends are cached only if they start below this offset
 }
 
 // startCaching is called when a reader creates a range that starts at off, in a file of size end.
 // If the range is near the end of the file, the next appends are cached.
 func (t *tailCache) startCaching(off, end int64) {
-	if off < end-tailBytes {
-		return
+	if off >= end-tailBytes {
+		t.cacheUntil.Store(end + tailBytes)
 	}
-	if t.slot.Load() == nil {
-		t.slot.CompareAndSwap(nil, &tails[nextTail.Add(1)%tailSlots])
-	}
-	t.cacheUntil.Store(end + tailBytes)
 }
 
 // read fills p from offset off and returns true if all those bytes are cached.
 func (t *tailCache) read(p []byte, off int64) bool {
-	s := t.slot.Load()
-	if s == nil || len(p) == 0 || len(p) > tailBytes {
+	x := t.index.Load()
+	if x == nil || len(p) == 0 || len(p) > 2*tailBytes {
 		return false
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	from := off - s.offset
-	if s.owner != t || from < 0 || from > int64(len(s.data)-len(p)) {
-		return false
+	r := x.ring
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i := 0; i < tailAppends && len(p) > 0; i++ {
+		a := &x.appends[(x.next+i)%tailAppends]
+		skip := off - a.offset
+		if skip < 0 || skip >= a.length || r.written-a.inRing > tailRingBytes {
+			continue
+		}
+		n := copy(p, r.data[a.inRing%tailRingBytes:][skip:a.length])
+		p, off = p[n:], off+int64(n)
 	}
-	copy(p, s.data[from:])
-	return true
+	return len(p) == 0
 }
 
 // appended caches p, which has been written at off, if a reader has called startCaching recently.
 func (t *tailCache) appended(p []byte, off int64) {
-	if len(p) > tailBytes/2 || off+int64(len(p)) >= t.cacheUntil.Load() {
+	if len(p) > tailBytes || off >= t.cacheUntil.Load() {
 		return
 	}
-	s := t.slot.Load()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.owner != t || s.offset+int64(len(s.data)) != off {
-		s.owner, s.offset, s.data = t, off, s.data[:0]
+	x := t.index.Load()
+	if x == nil {
+		x = &tailIndex{ring: &rings[nextRing.Add(1)%tailRings]}
+		t.index.Store(x)
 	}
-	if len(s.data)+len(p) > tailBytes {
-		older := len(s.data) - tailBytes/2
-		s.offset, s.data = s.offset+int64(older), append(s.data[:0], s.data[older:]...)
+	r, n := x.ring, int64(len(p))
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if left := tailRingBytes - r.written%tailRingBytes; n > left {
+		r.written += left // an append is kept in one piece
 	}
-	s.data = append(s.data, p...)
+	a := &x.appends[x.next]
+	a.offset, a.length, a.inRing = off, n, r.written
+	x.next = (x.next + 1) % tailAppends
+	r.written += int64(copy(r.data[r.written%tailRingBytes:], p))
 }
 
 // drop discards the cached bytes. It is called before the file is overwritten, truncated or closed.
 func (t *tailCache) drop() {
-	s := t.slot.Load()
-	if s == nil {
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.owner == t {
-		s.owner = nil
+	if x := t.index.Load(); x != nil {
+		x.ring.mu.Lock()
+		defer x.ring.mu.Unlock()
+		clear(x.appends[:])
 	}
 }

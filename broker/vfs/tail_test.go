@@ -32,7 +32,7 @@ func TestReadsAtTheEndOfAFileComeFromMemory(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrClosed)
 }
 
-func TestFilesThatShareASlotReadWhatWasWritten(t *testing.T) {
+func TestFilesThatShareARingReadWhatWasWritten(t *testing.T) {
 	source := rand.NewChaCha8([32]byte{1})
 	rnd := rand.New(source)
 	random := func(most int) []byte {
@@ -42,7 +42,7 @@ func TestFilesThatShareASlotReadWhatWasWritten(t *testing.T) {
 	}
 	files := []File{open(t, OS, filepath.Join(t.TempDir(), "a")), open(t, OS, filepath.Join(t.TempDir(), "b"))}
 	for _, f := range files {
-		f.(*osFile).tail.slot.Store(&tails[0])
+		f.(*osFile).tail.index.Store(&tailIndex{ring: &rings[0]})
 	}
 	contents := make([][]byte, 2)
 	for i, step := 0, 0; step < 5000; step++ {
@@ -61,7 +61,7 @@ func TestFilesThatShareASlotReadWhatWasWritten(t *testing.T) {
 			require.NoError(t, err)
 			contents[i] = append(contents[i], p[copy(contents[i][off:], p):]...)
 		case choice < 5:
-			a, b := random(tailBytes), random(100)
+			a, b := random(tailBytes+tailBytes/4), random(100)
 			require.NoError(t, f.Append(a, b))
 			contents[i] = append(append(contents[i], a...), b...)
 		case choice < 50:
@@ -75,4 +75,25 @@ func TestFilesThatShareASlotReadWhatWasWritten(t *testing.T) {
 			require.Equal(t, string(contents[i][off:min(size, off+len(p))]), string(p[:n]), "step %d", step)
 		}
 	}
+}
+
+func TestAnOverwrittenAppendIsReadFromTheFile(t *testing.T) {
+	quiet, busy := open(t, OS, filepath.Join(t.TempDir(), "a")), open(t, OS, filepath.Join(t.TempDir(), "b"))
+	appendCached := func(f File, p []byte) {
+		NewRange(f, f.Size(), 0, nil).Release()
+		require.NoError(t, f.Append(p))
+	}
+	for _, f := range []File{quiet, busy} {
+		f.(*osFile).tail.index.Store(&tailIndex{ring: &rings[0]})
+	}
+	appendCached(quiet, []byte("one"))
+	p := make([]byte, 3)
+	require.True(t, quiet.(*osFile).tail.read(p, 0))
+	for written := 0; written <= tailRingBytes; written += 1000 {
+		appendCached(busy, make([]byte, 1000))
+		_, err := quiet.ReadAt(p, 0)
+		require.NoError(t, err)
+		require.Equal(t, "one", string(p))
+	}
+	require.False(t, quiet.(*osFile).tail.read(p, 0))
 }
