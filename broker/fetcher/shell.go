@@ -279,12 +279,18 @@ func (l *loop) applyOps(ops []op) {
 // applyOpsLocked performs log operations. An error in one log does not stop the others.
 func (l *loop) applyOpsLocked(ops []op) {
 	throttled := false
+	applied := l.appendAndFlushConcurrently(ops)
 	for i := range ops {
 		o := &ops[i]
-		if l.mu.core.parts[o.part.tp] != o.part || o.part.leaderEpoch != o.epoch {
+		if !l.isCurrent(o) {
 			continue
 		}
-		s, finished, err := l.applyLogOp(o)
+		r := applied[o]
+		if r == nil {
+			r = new(opResult)
+			r.state, r.finished, r.err = l.applyLogOp(o)
+		}
+		err := r.err
 		offline := errors.Is(err, kerr.KafkaStorageError) && !commitlog.IsDamage(err)
 		switch {
 		case errors.Is(err, partition.ErrStale), offline, errors.Is(err, kerr.NotLeaderForPartition):
@@ -293,7 +299,7 @@ func (l *loop) applyOpsLocked(ops []op) {
 		case err != nil:
 			l.logFor(o.part.tp).WithError(err).Errorf("Cannot append to or truncate the log at offset %d; retrying", o.offset)
 		}
-		l.mu.core.recordOpResult(l.cfg.Now(), o, s, finished, err)
+		l.mu.core.recordOpResult(l.cfg.Now(), o, r.state, r.finished, err)
 		if o.kind == appendRecords && l.cfg.Throttle != nil && len(o.fetched.Records) > 0 && o.part.handle.FollowerThrottled() {
 			l.cfg.Throttle.Take(l.cfg.Now(), int64(len(o.fetched.Records)))
 			throttled = true
@@ -302,6 +308,12 @@ func (l *loop) applyOpsLocked(ops []op) {
 	if throttled {
 		l.applyFollowerThrottle()
 	}
+}
+
+// isCurrent reports whether an op's partition is still followed in the op's leader epoch. The
+// caller holds l.mu.
+func (l *loop) isCurrent(o *op) bool {
+	return l.mu.core.parts[o.part.tp] == o.part && o.part.leaderEpoch == o.epoch
 }
 
 // applyFollowerThrottle delays lagging throttled partitions if the follower throttle is exceeded.

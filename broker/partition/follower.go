@@ -58,6 +58,13 @@ func (p *Partition) FollowerState(epoch int32) (FollowerState, error) {
 	return s, err
 }
 
+// FlushesAsFollower reports whether AppendFetched flushes the log.
+func (p *Partition) FlushesAsFollower() bool {
+	p.role.RLock()
+	defer p.role.RUnlock()
+	return p.state.flushesAsFollower()
+}
+
 func stateOf(log *commitlog.Log) FollowerState {
 	s := FollowerState{Start: log.StartOffset(), End: log.EndOffset(), HighWatermark: log.HighWatermark(), LatestEpoch: None}
 	// After a message format downgrade the leader clears its leader epochs, and rejects a fetch
