@@ -64,6 +64,9 @@ func runAsServer(log *logrus.Entry) {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // child processes would inherit Ignore
 	memlimit.Follow(log)
 	memlimit.ReleaseWhenQuiet()
+	if err := relaxTimers(); err != nil {
+		log.Debugf("Cannot set the timer slack: %v", err)
+	}
 }
 
 // stopContext returns a context that ends on SIGINT, SIGTERM or SIGHUP (except under nohup), or
