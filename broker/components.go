@@ -81,6 +81,7 @@ func (b *Broker) connectComponents() error {
 		OnAlone:           b.requestLogDirGeneration,
 		Movers:            b.logDirMovers,
 		AppendBytes:       queuedMaxBytes(v) / 2,
+		Coalesce:          v.Millis("barnabas.replica.fetch.coalesce.ms"),
 		Detach:            b.fetchDetachFunc(),
 		FS:                b.disks,
 		Log:               logging.Part(b.log, "partition"),

@@ -42,6 +42,7 @@ func (d *Dispatcher) produce(c *call, req *kmsg.ProduceRequest) {
 	op.request.TransactionalID = req.TransactionID
 	op.request.Version = req.Version
 	op.request.Origin = commitlog.Client
+	op.request.Pipelined = c.Pipelined
 	op.request.Partitions = producePartitions(req)
 	if err := op.check(); err != nil {
 		op.refuse(err)

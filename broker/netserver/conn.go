@@ -25,6 +25,13 @@ const (
 	maxUnsentBytes = 256 << 10
 )
 
+// Once a connection has pipelinedInFlight requests in flight, pipelinedRequests of them count as
+// pipelined: the first request after a burst of responses finds none in flight.
+const (
+	pipelinedInFlight = 3
+	pipelinedRequests = 8
+)
+
 // stackPadding is the size of an unused array that keeps a connection's stack from shrinking.
 // Handling a request needs 8 KiB of stack. The garbage collector halves a stack that is less than a
 // quarter used, as it would be between requests, and each request would grow it again. With
@@ -50,6 +57,9 @@ type conn struct {
 	in         frameReader
 	out        sender
 	killed     chan struct{} // closed by kill
+	// pipelinedFor is how many more requests count as pipelined. Only the connection's goroutine
+	// uses it.
+	pipelinedFor int
 
 	mu struct {
 		sync.Mutex
@@ -177,6 +187,11 @@ func (c *conn) enqueueRequest(x *exchange) {
 	c.mu.tail = x
 	c.mu.current = x
 	c.mu.inFlight++
+	c.pipelinedFor = max(c.pipelinedFor-1, 0)
+	if c.mu.inFlight >= pipelinedInFlight {
+		c.pipelinedFor = pipelinedRequests
+	}
+	x.Pipelined = c.pipelinedFor > 0
 	x.frameSize = int64(len(x.Frame))
 	c.mu.requestBytes += x.frameSize
 }

@@ -94,6 +94,9 @@ type Config struct {
 	// blocking the goroutines that complete fetches of the other directories.
 	Detach func(func())
 
+	// Coalesce is barnabas.replica.fetch.coalesce.ms. Zero turns coalescing off.
+	Coalesce time.Duration
+
 	// AppendBytes bounds the produce requests that wait for a disk; each of several log directories
 	// gets an equal share. Zero means no bound.
 	AppendBytes int64
@@ -205,6 +208,8 @@ type ProduceRequest struct {
 	// From identifies the client that sent the request. If the client may have given up on the
 	// request, each append fails with NOT_LEADER_OR_FOLLOWER. From may be nil.
 	From *senders.Request
+	// Pipelined is set if the client sends requests without waiting for earlier responses.
+	Pipelined bool
 }
 
 // ProducePartition holds the records for one partition. Offsets and leader
@@ -293,6 +298,8 @@ type FetchResult struct {
 	replica   *Partition // the replica that was read; nil if not hosted here
 	readEpoch int32      // leader epoch at the time of the read
 	remote    remoteState
+	// committedMore is set while consumers are yet to be woken for a follower's fetch.
+	committedMore bool
 }
 
 // DeleteRecordsResult is the low watermark that all live replicas reached, or an error.

@@ -72,6 +72,8 @@ type pendingAppend struct {
 	required  int64 // the append is committed once the high watermark reaches this offset
 	term      int64
 	completed bool
+	// committedMore is set if the append advanced the high watermark, as with a single replica.
+	committedMore bool
 }
 
 // Produce appends records and responds according to acks: 0 and 1 when the leader has them, -1 when
@@ -87,6 +89,7 @@ func (m *Manager) Produce(req *ProduceRequest, done func([]ProduceResult)) {
 	results := make([]ProduceResult, len(req.Partitions))
 	valid := req.Acks >= -1 && req.Acks <= 1
 	var wait *produceWait
+	appended := make([]pendingAppend, 0, 4)
 	requestBytes := req.recordBytes()
 	for i := range req.Partitions {
 		in, out := &req.Partitions[i], &results[i]
@@ -99,7 +102,11 @@ func (m *Manager) Produce(req *ProduceRequest, done func([]ProduceResult)) {
 		case !valid:
 			out.Err = kerr.InvalidRequiredAcks
 		default:
-			if w := m.produceOne(req, in, out, requestBytes); w.p != nil && req.Acks == -1 {
+			w := m.produceOne(req, in, out, requestBytes)
+			if w.p != nil {
+				appended = append(appended, w)
+			}
+			if w.p != nil && req.Acks == -1 {
 				if wait == nil {
 					wait = &produceWait{results: results, done: done}
 				}
@@ -108,11 +115,25 @@ func (m *Manager) Produce(req *ProduceRequest, done func([]ProduceResult)) {
 			}
 		}
 	}
+	if !req.Pipelined {
+		m.urgentAppends.Add(1)
+	}
+	// Fetches are woken after the last append, so that one response has all partitions.
+	for i := range appended {
+		a := &appended[i]
+		a.p.wakeFollowers()
+		if a.committedMore {
+			a.p.wakeConsumers()
+		}
+	}
 	if wait == nil {
 		done(results)
 		return
 	}
 	wait.left = len(wait.pending)
+	// A connection's responses are sent in order, so those completed before the oldest share its
+	// write. Coordinators keep the order of their appends.
+	wait.NewestFirst = req.Pipelined
 	if wait.TryComplete(purgatory.Everywhere) {
 		done(results)
 		return
@@ -146,8 +167,8 @@ func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *Pro
 		}
 		return pendingAppend{}
 	}
-	p.wakeFollowers()
-	p.performActions(a.step)
+	p.sessions.followers.markChanged()
+	p.performActionsExceptConsumers(a.step)
 	if a.step.broken != nil {
 		out.Err = kerr.KafkaStorageError
 		return pendingAppend{}
@@ -155,7 +176,7 @@ func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *Pro
 	out.BaseOffset = a.info.FirstOffset
 	out.LogAppendTime = a.info.LogAppendTime
 	out.LogStartOffset = a.info.LogStartOffset
-	return pendingAppend{p: p, required: a.info.LastOffset + 1, term: a.term}
+	return pendingAppend{p: p, required: a.info.LastOffset + 1, term: a.term, committedMore: a.step.highWatermark}
 }
 
 // omitsLogStart reports whether Kafka returns -1 as the log start offset with this error.

@@ -21,6 +21,7 @@ import (
 //     happens, or when MaxWait is over, whichever is first
 //   - sooner for a follower that has yet to fetch another partition in a new leader epoch
 //     (expected.go)
+//   - up to Config.Coalesce later for a follower of pipelined producers (coalesce.go)
 //   - as soon as records from remote storage are there. A fetch without any records waits at least
 //     remote.fetch.max.wait.ms for them; a download that takes longer serves a later fetch
 //
@@ -46,13 +47,19 @@ func (m *Manager) Fetch(req *FetchRequest, done func([]FetchResult)) {
 	if session != nil {
 		req.Session.recordFetch(now, sessionReader{w.reader, req.ReplicaID, req.ReplicaEpoch, req.RackID})
 	}
-	bytes, urgent := w.readAll(now, true)
 	wait := req.MaxWait
+	if w.coalesces() {
+		w.urgentAppends = m.urgentAppends.Load()
+		if hold := session.rounds.hold(now, m.cfg.Coalesce, w.urgentAppends); hold > 0 {
+			w.held, wait = true, min(wait, hold)
+		}
+	}
+	bytes, urgent := w.readAll(now, true)
 	if bytes == 0 && w.downloading {
 		wait = max(wait, m.cfg.Remote.MaxWait())
 	}
-	if urgent || wait <= 0 || len(req.Partitions)+req.Session.idle == 0 || bytes >= int64(req.MinBytes) {
-		w.respond()
+	if urgent || wait <= 0 || len(req.Partitions)+req.Session.idle == 0 || bytes >= w.minBytes() {
+		w.respond(now, bytes)
 		return
 	}
 	lists := make([]*purgatory.List, 0, 3)
@@ -102,7 +109,11 @@ type fetchWait struct {
 	// epoch can end the wait. That wait list comes last: its index equals the field places.
 	wakesOnNewEpoch bool
 	downloading     bool // a partition waits for remote storage
-	done            func([]FetchResult)
+	// held is set if the response is held for coalescing. That ends once Manager.urgentAppends
+	// differs from urgentAppends.
+	held          bool
+	urgentAppends uint64
+	done          func([]FetchResult)
 }
 
 // fetchStart is the read position and the readable bytes of one partition of a waiting fetch.
@@ -149,11 +160,20 @@ func (w *fetchWait) readAll(now time.Time, first bool) (bytes int64, urgent bool
 			left = int32(max(0, int64(left)-n))
 		}
 	}
+	for i := range w.results {
+		if out := &w.results[i]; out.committedMore {
+			out.committedMore = false
+			out.replica.wakeConsumers()
+		}
+	}
 	return bytes, urgent
 }
 
 // respond updates the throttle and the metrics, and passes the results to done.
-func (w *fetchWait) respond() {
+func (w *fetchWait) respond(now time.Time, bytes int64) {
+	if w.coalesces() {
+		w.req.Session.session.rounds.responded(now, w.m.cfg.Coalesce, bytes, w.urgentAppends)
+	}
 	w.m.chargeThrottle(w.reader, w.results)
 	w.m.countFetches(w.reader, w.results)
 	if s := w.req.Session; s.session != nil {
@@ -220,7 +240,7 @@ func (w *fetchWait) checkPartition(p *Partition, in *FetchPartition, s *fetchSta
 	if p.isThrottled(log, w.reader, w.req.ReplicaID) {
 		w.readableBytes -= s.bytes // a throttled partition does not count toward MinBytes; the others still do
 		s.bytes = 0
-		return w.readableBytes >= int64(w.req.MinBytes)
+		return w.readableBytes >= w.minBytes()
 	}
 	end := w.reader.bound.position(log)
 	switch {
@@ -241,7 +261,7 @@ func (w *fetchWait) checkPartition(p *Partition, in *FetchPartition, s *fetchSta
 			return true // the log was truncated and has grown in another epoch
 		}
 	}
-	return w.readableBytes >= int64(w.req.MinBytes)
+	return w.readableBytes >= w.minBytes()
 }
 
 // Complete implements purgatory.Operation.
@@ -260,6 +280,8 @@ func (w *fetchWait) complete() {
 	if w.req.Session.session != nil {
 		w.req.Session.collectChangedSlots(w, make([]int, 0, 8))
 	}
-	w.readAll(w.m.cfg.Now(), false)
-	w.respond()
+	now := w.m.cfg.Now()
+	w.urgentAppends = w.m.urgentAppends.Load()
+	bytes, _ := w.readAll(now, false)
+	w.respond(now, bytes)
 }

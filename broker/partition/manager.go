@@ -84,6 +84,8 @@ type Manager struct {
 
 	newEpochs newEpochTracker // followers of leader epochs that have just begun
 
+	urgentAppends atomic.Uint64 // produce requests that were not pipelined; see coalesce.go
+
 	flusher flusher // flushes logs before their records are committed; see thin.go
 
 	doubtState doubtState

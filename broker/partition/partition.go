@@ -233,12 +233,21 @@ func checkOffsets(log *commitlog.Log) error {
 
 // performActions performs the actions of a step. The caller holds no partition lock.
 func (p *Partition) performActions(s actions) {
+	if s.highWatermark && s.broken == nil {
+		p.wakeConsumers()
+	}
+	p.performActionsExceptConsumers(s)
+}
+
+// performActionsExceptConsumers is for a request with many partitions, which wakes the consumers
+// after the last one. Otherwise the first partition would complete a consumer's fetch, and the
+// others would need a second. The sessions already know of the change from applyStep.
+func (p *Partition) performActionsExceptConsumers(s actions) {
 	if s.broken != nil {
 		p.m.failInvariant(p, s.broken)
 		return
 	}
 	if s.highWatermark {
-		p.wakeConsumers()
 		p.producers.Wake()
 	}
 	if s.lowWatermark {

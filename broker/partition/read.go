@@ -139,7 +139,8 @@ func (p *Partition) read(
 		p.state.Unlock()
 	}
 	p.role.RUnlock()
-	p.performActions(s)
+	p.performActionsExceptConsumers(s)
+	out.committedMore = s.highWatermark
 	return found.StartPos
 }
 

@@ -46,6 +46,7 @@ type Session struct {
 
 	responses     atomic.Int64 // number of responses sent; see idleFetches
 	lastFetchTime fetchTime
+	rounds        followerRounds
 	waiting       purgatory.List
 }
 

@@ -15,6 +15,7 @@ package purgatory
 
 import (
 	"container/heap"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,6 +36,9 @@ const Everywhere = -1
 
 // Wait is the state of one request in a purgatory. The zero value is ready for one Park.
 type Wait struct {
+	// NewestFirst lets Wake reverse its order, if all requests in the list have it set.
+	NewestFirst bool
+
 	mu            sync.Mutex // serialises TryComplete; taken before list and heap locks
 	done          bool
 	op            Operation
@@ -70,19 +74,23 @@ func (l *List) Len() int { return int(l.count.Load()) }
 // append.
 var wakeBuffers = sync.Pool{New: func() any { return new([]*entry) }}
 
-// Wake rechecks every request in the list, oldest first. It must be called without locks that an
-// Operation takes.
+// Wake rechecks every request in the list, oldest first (but see Wait.NewestFirst). It must be
+// called without locks that an Operation takes.
 func (l *List) Wake() {
 	if l.count.Load() == 0 {
 		return
 	}
 	buf := wakeBuffers.Get().(*[]*entry)
 	waiting := (*buf)[:0]
+	reverse := true
 	l.mu.Lock()
 	for e := l.first; e != nil; e = e.next {
-		waiting = append(waiting, e)
+		waiting, reverse = append(waiting, e), reverse && e.wait.NewestFirst
 	}
 	l.mu.Unlock()
+	if reverse {
+		slices.Reverse(waiting)
+	}
 	for i, e := range waiting {
 		e.wait.tryComplete(e.entryIndex)
 		waiting[i] = nil

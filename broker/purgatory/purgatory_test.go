@@ -225,3 +225,29 @@ func BenchmarkParkAndWake(b *testing.B) {
 		l.Wake()
 	}
 }
+
+// ordered is a waiter that records its completion in a shared list.
+type ordered struct {
+	*waiter
+	id        int
+	completed *[]int
+}
+
+func (o ordered) Complete(bool) { *o.completed = append(*o.completed, o.id) }
+
+func TestWakeIsReversedOnlyIfAllRequestsAllowIt(t *testing.T) {
+	p := New(10)
+	defer p.Close()
+	for strict, want := range map[int][]int{-1: {2, 1, 0}, 1: {0, 1, 2}} {
+		var list List
+		var completed []int
+		waiters := []*waiter{newWaiter(), newWaiter(), newWaiter()}
+		for i, w := range waiters {
+			w.NewestFirst = i != strict
+			p.Park(ordered{w, i, &completed}, &w.Wait, time.Hour, &list)
+			w.ready.Store(true)
+		}
+		list.Wake()
+		require.Equal(t, want, completed)
+	}
+}

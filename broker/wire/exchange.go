@@ -135,6 +135,8 @@ type Request struct {
 	Conn     *Conn
 	Frame    []byte // the request's bytes, without the length prefix
 	Received time.Time
+	// Pipelined is set if the connection has lately had several requests in flight.
+	Pipelined bool
 
 	sink      Sink
 	completed atomic.Bool
