@@ -51,6 +51,7 @@ func Kafka(version string) Program {
 			"log4j.appender.out.layout=org.apache.log4j.PatternLayout\n"+
 			"log4j.appender.out.layout.ConversionPattern=[%d] %p %m (%c)%n\n"), 0o600))
 		return exec.Command(lane.Java(t), "-Xmx512m", "-Xms64m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto",
+			"-XX:-UsePerfData",       // writes to that mapped file can pause the JVM while the disk is busy
 			"-Djava.io.tmpdir="+home, // a killed JVM leaves its unpacked codec libraries there
 			"-Dlog4j.configuration=file:"+log4j, "-cp", lib+"/*", "kafka.Kafka", properties)
 	}
