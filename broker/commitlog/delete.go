@@ -66,6 +66,7 @@ func (m *Manager) closeAndRename(l *Log, state fileformat.DirState) error {
 	if err != nil {
 		return err
 	}
+	l.parent.logRemoved.Store(true)
 	if state == fileformat.DeletedDir {
 		m.removeLater(l.parent, l.Config().FileDeleteDelayMs, []string{path})
 	}

@@ -148,3 +148,19 @@ func TestAConfigChangeDuringCreationAppliesToTheLog(t *testing.T) {
 	require.EqualValues(t, -1, future.Config().RetentionMs)
 	require.Equal(t, 2, asked, "TopicConfig is not called for a future log")
 }
+
+func TestADeletedLogIsNotMissingAfterAKill(t *testing.T) {
+	disk, m, _ := openFilledLog(t)
+	l := m.log()
+	require.NoError(t, l.Flush())
+	l.SetHighWatermark(l.EndOffset())
+	m.checkpointRecoveryPoints()
+	m.CheckpointHighWatermarks()
+	require.NoError(t, m.Delete(l.tp))
+	missing := func() []TopicPartition {
+		return openManager(t, afterKill(disk), smallConfig(), m.clock, "/data").DirsAtStart()[0].Missing
+	}
+	require.Equal(t, []TopicPartition{l.tp}, missing())
+	m.checkpointAfterRemovals()
+	require.Empty(t, missing())
+}

@@ -21,6 +21,7 @@ type logDir struct {
 	taskQueues taskQueues
 
 	rolledSegmentFlushed atomic.Bool // a rolled segment was flushed since the last recovery point checkpoint
+	logRemoved           atomic.Bool // a log was deleted or marked as stray, and the checkpoints may list it
 	startMoved           atomic.Bool // a log start offset advanced since the last start offset checkpoint
 }
 

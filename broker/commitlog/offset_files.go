@@ -252,6 +252,18 @@ func (m *Manager) checkpointMovedStarts() {
 	}
 }
 
+// checkpointAfterRemovals drops removed logs from the checkpoints. After a crash, a line without a
+// directory counts as a lost replica, also of a new topic with the same name.
+func (m *Manager) checkpointAfterRemovals() {
+	for _, d := range m.dirs {
+		if d.instance.Load().logRemoved.Swap(false) {
+			m.flushEpochs()
+			m.updateOffsets(d, recoveryPoints)
+			m.updateOffsets(d, highWatermarks)
+		}
+	}
+}
+
 func (m *Manager) checkpointAfterRolls() {
 	for _, d := range m.dirs {
 		if d.instance.Load().rolledSegmentFlushed.Swap(false) {

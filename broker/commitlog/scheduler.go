@@ -87,6 +87,7 @@ const (
 func (m *Manager) jobs(now time.Time) []*job {
 	jobs := []*job{
 		{every: startCheckpointInterval, run: func(time.Time) { m.checkpointMovedStarts() }},
+		{every: startCheckpointInterval, run: func(time.Time) { m.checkpointAfterRemovals() }},
 		{every: fileRemovalInterval, run: m.removeDue},
 		// Checkpoint the recovery point soon after a roll: above the checkpointed one, recovery may
 		// mistake damage for a torn write.
