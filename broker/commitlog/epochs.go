@@ -37,9 +37,10 @@ func readEpochs(f vfs.FS, dir string) (leaderepoch.List, error) {
 type epochCache struct {
 	list atomic.Pointer[leaderepoch.List]
 	// The content of the checkpoint file, if this process has read or written it.
-	saved atomic.Pointer[leaderepoch.List]
-	dirty atomic.Bool
-	write sync.Mutex // held while the file is written
+	saved   atomic.Pointer[leaderepoch.List]
+	dirty   atomic.Bool
+	writing atomic.Bool // set before a flush clears dirty, until the file is durable
+	write   sync.Mutex  // held while the file is written
 }
 
 func (c *epochCache) load() leaderepoch.List {
@@ -79,13 +80,18 @@ func (c *epochCache) unsavedFrom() (offset int64, unsaved bool) {
 	return list[i].Start, true
 }
 
+// unsaved reports whether a change is not durable yet, including one that is being written.
+func (c *epochCache) unsaved() bool { return c.dirty.Load() || c.writing.Load() }
+
 // flush writes the file if the list changed since it was last written.
 func (c *epochCache) flush(f vfs.FS, dir string) error {
-	if !c.dirty.Load() {
+	if !c.unsaved() {
 		return nil
 	}
 	c.write.Lock()
 	defer c.write.Unlock()
+	c.writing.Store(true)
+	defer c.writing.Store(false)
 	if !c.dirty.Swap(false) {
 		return nil
 	}

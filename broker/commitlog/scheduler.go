@@ -185,9 +185,9 @@ func (m *Manager) flushEpochs() {
 }
 
 // flushChangedEpochs writes the leader epoch checkpoint, unless the log's directory is not durable
-// yet. An error takes the log directory offline.
+// yet. It waits for a write in progress. An error takes the log directory offline.
 func (l *Log) flushChangedEpochs() {
-	if !l.epochs.dirty.Load() || l.creationUnsynced.Load() {
+	if !l.epochs.unsaved() || l.creationUnsynced.Load() {
 		return
 	}
 	l.flushMu.Lock()

@@ -2,6 +2,8 @@ package commitlog
 
 import (
 	"io"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -441,6 +443,26 @@ func TestCheckpointingOneStartOffsetPutsNoOtherInDoubt(t *testing.T) {
 	l = openManager(t, afterKill(disk), tieredConfig(), m.clock, "/data").log()
 	require.Empty(t, l.damageList().Ranges)
 	requireOffsets(t, l, 5, 5, 40)
+}
+
+func TestLeaderEpochsAreUnsavedWhileTheyAreWritten(t *testing.T) {
+	disk, _, l := tieredLog(t, tieredConfig())
+	var writes, whileSaved atomic.Int32
+	disk.Inject(func(op vfs.Op) error {
+		if strings.Contains(op.Name, fileformat.EpochFile) {
+			writes.Add(1)
+			if !l.epochs.unsaved() {
+				whileSaved.Add(1)
+			}
+		}
+		return nil
+	})
+	_, err := l.AdvanceStartOffset(5, "a test")
+	require.NoError(t, err)
+	l.flushChangedEpochs()
+	require.Positive(t, writes.Load())
+	require.Zero(t, whileSaved.Load())
+	require.False(t, l.epochs.unsaved())
 }
 
 func TestAFutureLogOfATieredLogGetsItsRemoteState(t *testing.T) {
