@@ -48,7 +48,7 @@ class Service:
     def prepare(self, cluster: Any) -> None:
         self.cluster = cluster
         cluster.gen("create", topic="t", parts=100, rf=3, dur="60s")
-        cluster.warm(partial(self.load, self.mode.rate // 2, cluster.warm_step), most=240)
+        cluster.warm(*(partial(self.load, rate, cluster.warm_step) for rate in (LADDER[0], self.mode.rate)), most=240)
 
     def load(self, rate: int, duration: str) -> dict:
         flags = ["-tls", "-sasl"] * self.mode.secure + ["-spread"] * self.mode.keyed
@@ -72,20 +72,22 @@ def fixed_rate(bench: ModuleType, mode: Mode, target: str, _brokers: int) -> Row
 
 
 def ladder(bench: ModuleType, mode: Mode, target: str, _brokers: int) -> Rows:
-    """Doubles the rate until two in a row miss the limit, then bisects twice above the highest that met it."""
-    service, best, misses = Service(bench, target, mode), 0, 0
+    """Doubles the rate until the cluster is overloaded, then bisects twice above the highest that met the limit.
+
+    A high p99 alone does not end the ladder: one pause of the machine or the JVM causes that at any rate."""
+    service, best, overloaded = Service(bench, target, mode), 0, False
 
     def step(rate: int) -> Rows:
-        nonlocal best
+        nonlocal best, overloaded
         r = service.measure(rate, 6 * bench.SCALE)
-        if r["p99"] < P99_LIMIT_MS and r["delivered_s"] > 0.98 * rate:
+        overloaded = r["p50"] > 2 * P99_LIMIT_MS or r["delivered_s"] < 0.98 * rate
+        if r["p99"] < P99_LIMIT_MS and not overloaded:
             best = max(best, rate)
         yield str(rate), r
 
     for rate in LADDER:
         yield from step(rate)
-        misses = 0 if best == rate else misses + 1
-        if misses == 2:
+        if overloaded and best < rate // 2:
             break
     for factor in (2 ** 0.5, 2 ** 0.25) if best else ():
         yield from step(int(round(best * factor, -2)))

@@ -1,0 +1,40 @@
+"""The memory of a broker under produce load. Kafka's is mostly its heap, so it runs with several."""
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from functools import partial
+from types import ModuleType
+
+Rows = Iterator[tuple[str, dict]]
+HEAPS_MB = (1024, 384, 256, 192)  # the log cleaner alone takes 128 MB at the start
+
+
+def under_load(bench: ModuleType, target: str, heap_mb: int) -> dict:
+    cluster = bench.Cluster(target, 1, heap_mb=heap_mb).up()
+    try:
+        cluster.gen("create", topic="t", parts=6, rf=1, dur="60s")
+        load = partial(cluster.gen, "produce", topic="t", size=1000, acks=-1, limit=60)
+        cluster.warm(partial(load, bytes=bench.gb(1)))
+        bench.evict(f"{cluster.dir}/b0/data/t-*/*.log")
+        bench.fault_in(bench.gb(4))
+        return cluster.measure(partial(load, bytes=bench.gb(4)))
+    finally:
+        cluster.down()
+
+
+def memory(bench: ModuleType, target: str, _brokers: int) -> Rows:
+    if target in bench.COMMANDS:
+        yield "", under_load(bench, target, HEAPS_MB[0])
+        return
+    for heap_mb in HEAPS_MB:
+        try:
+            yield str(heap_mb), under_load(bench, target, heap_mb)
+        except (RuntimeError, subprocess.TimeoutExpired) as e:
+            if heap_mb == HEAPS_MB[0]:
+                raise
+            print(f"# {target} fails with a heap of {heap_mb} MB: {e}", file=sys.stderr)
+            return
+
+
+def workloads(bench: ModuleType) -> dict[str, Callable[[str, int], Rows]]:
+    return {"memory": partial(memory, bench)}
