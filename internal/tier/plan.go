@@ -131,6 +131,9 @@ func (s *Segments) afterDeletions(l Log) int64 {
 					until = max(until, epochEnd)
 				}
 			}
+			if _, usable := s.At(l.History, l.Start); !usable && s.uploadedFromStart(l.Epochs) {
+				until = max(until, l.Epochs[0].Start)
+			}
 		}
 		if until > e.Start {
 			deleted = min(until, end, l.LocalStart)
@@ -150,6 +153,18 @@ func (s *Segments) afterDeletions(l Log) int64 {
 		return deleted
 	}
 	return start
+}
+
+// uploadedFromStart reports whether the epochs of a finished segment begin inside it, with the first
+// of epochs. That offset was then the log start offset of the leader that uploaded the segment.
+func (s *Segments) uploadedFromStart(epochs Epochs) bool {
+	start := epochs[0].Start
+	for i := s.after(start-1) - 1; i >= 0 && s.list[i].reach > start; i-- {
+		if e := s.list[i]; e.finished > 0 && len(e.Epochs) > 0 && e.Epochs[0] == epochs[0] {
+			return true
+		}
+	}
+	return false
 }
 
 // Cleanup returns the jobs that delete the segments which the log does not need. They must run in

@@ -112,6 +112,21 @@ func TestTheStartPassesOnlyRecordedDeletions(t *testing.T) {
 	assert.EqualValues(t, 5, s.LostFrom(logOf(0, 5, 30, first)), "deleted offsets are not lost")
 }
 
+func TestALostStartOffsetIsTakenFromAnUpload(t *testing.T) {
+	trimmed := Epochs{{0, 12}}
+	l, upload := logOf(0, 20, 30, trimmed), segment(1, 10, 20, first)
+	assert.Zero(t, finished(upload).NextStart(l, 0), "the segment has epochs for earlier offsets")
+	upload.Epochs = trimmed
+	assert.EqualValues(t, 12, finished(upload).NextStart(l, 0))
+	assert.Zero(t, finished(upload).NextStart(logOf(0, 20, 30, Epochs{{1, 12}}), 0), "another history")
+	assert.Zero(t, finished(upload).NextStart(logOf(0, 0, 30, trimmed), 0), "local records stay")
+	assert.Zero(t, finished(segment(2, 0, 10, nil), upload).NextStart(l, 0), "messages without epochs stay")
+	assert.Zero(t, finished(segment(3, 12, 20, trimmed)).NextStart(l, 0), "the metadata of earlier segments may be lost")
+	unfinished := &Segments{}
+	unfinished.record(upload, CopyStarted)
+	assert.Zero(t, unfinished.NextStart(l, 0))
+}
+
 func TestAfterAnUncleanElection(t *testing.T) {
 	ours := Epochs{{0, 0}, {2, 15}}
 	s := finished(segment(1, 0, 10, first), segment(2, 10, 20, first), segment(3, 20, 30, Epochs{{1, 20}}), segment(4, 0, 5, Epochs{{6, 0}}))
