@@ -6,7 +6,7 @@ from functools import partial
 from types import ModuleType
 
 Rows = Iterator[tuple[str, dict]]
-HEAPS_MB = (1024, 384, 256, 192)  # the log cleaner alone takes 128 MB at the start
+HEAPS_MB = (1024, 768, 512)  # the default of its scripts first
 
 
 def under_load(bench: ModuleType, target: str, heap_mb: int) -> dict:
