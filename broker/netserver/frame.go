@@ -103,8 +103,13 @@ func guessWrongProtocol(start []byte) string {
 
 // readBody reads the size bytes of a frame. It returns its buffer after an error too.
 func (r *frameReader) readBody(c *memoryClaim, size int) ([]byte, error) {
+	room := size
+	if size > r.trustedSize {
+		// The first buffer is copied into the next, so it is no larger than the growth requires.
+		room = min(r.trustedSize, (size+growthFactor-1)/growthFactor)
+	}
 	// The buffer must at least hold the bytes that have already arrived.
-	room := min(size, max(initialFrameBuffer, r.trustedSize, r.end-r.start))
+	room = min(size, max(initialFrameBuffer, room, r.end-r.start))
 	if err := r.reserveMemory(c, room); err != nil {
 		return nil, err
 	}

@@ -71,6 +71,23 @@ func TestInvalidLengthErrorNamesTLSOrHTTP(t *testing.T) {
 	}
 }
 
+func TestMemoryForAFrameThatHasPartlyArrived(t *testing.T) {
+	for name, row := range map[string]struct{ trusted, size, arrived, want int }{
+		"new connection":        {size: 1 << 20, want: initialFrameBuffer},
+		"trusted size":          {trusted: 1 << 20, size: 1 << 20, want: 1 << 20},
+		"larger":                {trusted: maxTrustedSize, size: 6 << 20, want: 384 << 10},
+		"larger, after a copy":  {trusted: maxTrustedSize, size: 6<<20 + 1, arrived: 384<<10 + 1, want: 6<<20 + 1},
+		"far above the trusted": {trusted: 8 << 10, size: 6 << 20, want: 8 << 10},
+	} {
+		s := &Server{memory: newBudget(1 << 30)}
+		c := newConn(s, &scriptedConn{bytes: make([]byte, row.arrived)}, netip.Addr{}, Listener{})
+		c.in.trustedSize = row.trusted
+		_, err := c.in.readBody(new(memoryClaim), row.size)
+		require.ErrorIs(t, err, io.EOF, name)
+		require.EqualValues(t, row.want, s.memory.held(), name)
+	}
+}
+
 func FuzzFrames(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 3, 1, 2, 3, 0, 0, 0, 0, 0, 0, 0, 1, 9}, []byte{0})
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff}, []byte{})
