@@ -66,7 +66,8 @@ type Partition struct {
 
 	flush struct { // pending flush; see thin.go
 		sync.Mutex
-		queued bool
+		queued bool       // the partition is in a flusher's queue, or is being flushed
+		wanted bool       // a flush was requested after the last one began
 		after  *ISRChange // ISR change to submit after the flush
 	}
 

@@ -116,6 +116,24 @@ func TestAStalledDiskDoesNotTakeTheFlushersOfAnother(t *testing.T) {
 	require.NoError(t, responseOf(t, w.produceTo(0, -1)).Err)
 }
 
+func TestABusyPartitionTakesOneFlusher(t *testing.T) {
+	w := newTwoDisks(t, FlushAlways)
+	w.disk.stalled.Store("Sync")
+	first := w.produceTo(1, -1)
+	w.awaitBlocked(1)
+	w.disk.stalled.Store("")
+	for range flushersPerDir {
+		require.NoError(t, responseOf(t, w.produceTo(1, 1)).Err)
+		require.NoError(t, responseOf(t, w.produceTo(2, -1)).Err)
+	}
+	require.Empty(t, first)
+	w.resume()
+	require.NoError(t, responseOf(t, first).Err)
+	log := w.m.Partition("a", 1).Log()
+	require.Eventually(t, func() bool { return log.HighWatermark() == 1+flushersPerDir }, time.Minute, time.Millisecond,
+		"the appends during the first flush get another")
+}
+
 func TestAFetchFromBothDisksDoesNotBlockTheProducerThatCompletesIt(t *testing.T) {
 	w := newTwoDisks(t, FlushAsKafka)
 	require.NoError(t, responseOf(t, w.produceTo(1, 1)).Err)

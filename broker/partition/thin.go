@@ -89,21 +89,35 @@ func (p *Partition) flushThenSubmit(after *ISRChange) {
 		p.flush.after = after
 	}
 	queued := p.flush.queued
-	p.flush.queued = true
+	p.flush.queued, p.flush.wanted = true, true
 	p.flush.Unlock()
 	if !queued {
 		p.m.flusherOf(p).add(p)
 	}
 }
 
-// flushNow flushes the log, advances the high watermark and submits a waiting ISR change. No lock
-// of the partition is held over the flush.
+// flushNow performs the partition's queued flush. One that is requested meanwhile is queued only
+// afterwards: a log's flushes run one at a time, so a busy partition would occupy all flushers.
 func (p *Partition) flushNow() {
 	p.flush.Lock()
 	after := p.flush.after
-	p.flush.after, p.flush.queued = nil, false
+	p.flush.after, p.flush.wanted = nil, false
 	p.flush.Unlock()
 
+	p.flushAndCommit(after)
+
+	p.flush.Lock()
+	again := p.flush.wanted
+	p.flush.queued = again
+	p.flush.Unlock()
+	if again {
+		p.m.flusherOf(p).add(p)
+	}
+}
+
+// flushAndCommit flushes the log, advances the high watermark and submits the ISR change after, if
+// not nil. No lock of the partition is held over the flush.
+func (p *Partition) flushAndCommit(after *ISRChange) {
 	p.role.RLock()
 	log, err := p.localLog(None, true)
 	epoch := p.state.leaderEpoch
