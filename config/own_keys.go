@@ -87,8 +87,8 @@ var ownKeys = []Key{
 			"/debug/pprof/, without authentication. If empty, they are not served."},
 	{Name: "barnabas.replica.fetch.coalesce.ms", Type: Long, Default: new("2"), Valid: between(0, 100), Importance: Low, Acted: true,
 		Doc: "How long a leader may hold a response to a follower, to replicate more records per round and use less CPU. " +
-			"It does so only while it replicates 8 MB/s or more from producers with several requests in flight, and " +
-			"never for more than 64 KiB. 0 turns this off."},
+			"It does so only while it replicates 8 MB/s or more (2 MB/s with barnabas.flush.policy=always) from " +
+			"producers with several requests in flight, and never for more than 64 KiB. 0 turns this off."},
 	{Name: "barnabas.scrub.enable", Type: Boolean, Default: new("true"), Importance: Medium, Update: ClusterWide, Acted: true,
 		Doc: "Whether the broker reads and verifies all its replicas in the background. " +
 			"`barnabas log scrub` works without it."},

@@ -13,7 +13,7 @@ import (
 //
 //   - every append since the response before the last was pipelined. A producer that waits for each
 //     acknowledgement, or a coordinator, ends the wait at once
-//   - the last response was recent, and had data at coalesceMinRate or more. A producer that cannot
+//   - the last response was recent, and had data at minCoalescedRate or more. A producer that cannot
 //     enlarge its batches is limited to its requests in flight per round
 //
 // The follower's position is recorded when its fetch arrives, so acknowledgements of earlier
@@ -22,7 +22,17 @@ import (
 const (
 	coalesceMaxBytes = 64 << 10 // above this, a round costs little beside its bytes
 	coalesceMinRate  = 8 << 10  // bytes per millisecond
+	// With FlushAlways a round also costs a sync on each replica, so holding pays off sooner.
+	coalesceMinFlushedRate = 2 << 10
 )
+
+// minCoalescedRate returns the bytes per millisecond from which responses are held.
+func minCoalescedRate(flush FlushPolicy) int64 {
+	if flush == FlushAlways {
+		return coalesceMinFlushedRate
+	}
+	return coalesceMinRate
+}
 
 // followerRounds decides, for one follower's fetch session, whether a response is held. urgent is
 // always the broker's count of appends that were not pipelined. It reads no clock.
@@ -34,11 +44,11 @@ type followerRounds struct {
 }
 
 // responded records a response with the given bytes of records.
-func (r *followerRounds) responded(now time.Time, interval time.Duration, bytes int64, urgent uint64) {
+func (r *followerRounds) responded(now time.Time, interval time.Duration, minRate, bytes int64, urgent uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	took := min(now.Sub(r.last), interval)
-	r.busy = urgent == r.urgent && bytes > 0 && bytes*1000 >= coalesceMinRate*took.Microseconds()
+	r.busy = urgent == r.urgent && bytes > 0 && bytes*1000 >= minRate*took.Microseconds()
 	r.last, r.urgent = now, urgent
 }
 
@@ -56,6 +66,16 @@ func (r *followerRounds) hold(now time.Time, interval time.Duration, urgent uint
 // coalesces reports whether the fetch is one whose responses may be held.
 func (w *fetchWait) coalesces() bool {
 	return w.reader.follower && w.req.Session.session != nil && w.m.cfg.Coalesce > 0
+}
+
+// Extend implements purgatory.Extender. If no records arrived during the hold, the fetch waits on
+// like any other: an empty response would cost a round.
+func (w *fetchWait) Extend() time.Duration {
+	if !w.held || w.readableBytes >= int64(w.req.MinBytes) {
+		return 0
+	}
+	w.held = false
+	return w.afterHold
 }
 
 // minBytes is how many bytes complete the fetch before its deadline.

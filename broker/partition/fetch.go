@@ -47,12 +47,11 @@ func (m *Manager) Fetch(req *FetchRequest, done func([]FetchResult)) {
 	if session != nil {
 		req.Session.recordFetch(now, sessionReader{w.reader, req.ReplicaID, req.ReplicaEpoch, req.RackID})
 	}
-	wait := req.MaxWait
+	wait, hold := req.MaxWait, time.Duration(0)
 	if w.coalesces() {
 		w.urgentAppends = m.urgentAppends.Load()
-		if hold := session.rounds.hold(now, m.cfg.Coalesce, w.urgentAppends); hold > 0 {
-			w.held, wait = true, min(wait, hold)
-		}
+		hold = session.rounds.hold(now, m.cfg.Coalesce, w.urgentAppends)
+		w.held = hold > 0
 	}
 	bytes, urgent := w.readAll(now, true)
 	if bytes == 0 && w.downloading {
@@ -91,6 +90,9 @@ func (m *Manager) Fetch(req *FetchRequest, done func([]FetchResult)) {
 	if req.Waiting != nil {
 		lists = append(lists, req.Waiting)
 	}
+	if w.held {
+		wait, w.afterHold = min(wait, hold), wait-hold
+	}
 	m.waiting.fetches.Park(w, &w.Wait, wait, lists...)
 }
 
@@ -113,6 +115,7 @@ type fetchWait struct {
 	// differs from urgentAppends.
 	held          bool
 	urgentAppends uint64
+	afterHold     time.Duration // what is left of the fetch's wait when the hold ends
 	done          func([]FetchResult)
 }
 
@@ -172,7 +175,7 @@ func (w *fetchWait) readAll(now time.Time, first bool) (bytes int64, urgent bool
 // respond updates the throttle and the metrics, and passes the results to done.
 func (w *fetchWait) respond(now time.Time, bytes int64) {
 	if w.coalesces() {
-		w.req.Session.session.rounds.responded(now, w.m.cfg.Coalesce, bytes, w.urgentAppends)
+		w.req.Session.session.rounds.responded(now, w.m.cfg.Coalesce, minCoalescedRate(w.m.cfg.Flush), bytes, w.urgentAppends)
 	}
 	w.m.chargeThrottle(w.reader, w.results)
 	w.m.countFetches(w.reader, w.results)

@@ -31,6 +31,13 @@ type Operation interface {
 	Complete(expired bool)
 }
 
+// Extender is an Operation that may wait on after its timeout.
+type Extender interface {
+	// Extend returns how much longer the request waits; 0 or less lets it expire. It is called
+	// under the same rules as TryComplete.
+	Extend() time.Duration
+}
+
 // Everywhere is passed to TryComplete when anything may have changed.
 const Everywhere = -1
 
@@ -243,6 +250,22 @@ func (w *Wait) expire() {
 	}
 }
 
+// extend gives a request that has timed out a new deadline, if its Operation asks for one.
+func (w *Wait) extend() bool {
+	op, ok := w.op.(Extender)
+	if !ok {
+		return false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.done {
+		return false
+	}
+	more := op.Extend()
+	w.deadline = time.Now().Add(more)
+	return more > 0 && w.owner.schedule(w)
+}
+
 // removeWait removes a finished Wait from its lists and the heap.
 func (p *Purgatory) removeWait(w *Wait) {
 	for i := range w.listEntries {
@@ -303,7 +326,9 @@ func (p *Purgatory) expire() {
 		var sleep time.Duration
 		due, sleep, closed = p.popExpired(due[:0], time.Now())
 		for i, w := range due {
-			w.expire()
+			if !w.extend() {
+				w.expire()
+			}
 			due[i] = nil
 		}
 		if len(due) > 0 {

@@ -45,6 +45,33 @@ func (w *waiter) Complete(expired bool) {
 	w.done <- struct{}{}
 }
 
+// extender is a waiter that takes each extension from a channel.
+type extender struct {
+	*waiter
+	more chan time.Duration
+}
+
+func (e extender) Extend() time.Duration { return <-e.more }
+
+func TestAnExtendedWaitCompletesOnce(t *testing.T) {
+	for name, end := range map[string]func(*Purgatory, *List, extender){
+		"timeout": func(_ *Purgatory, _ *List, e extender) { e.more <- 0 },
+		"ready":   func(_ *Purgatory, l *List, e extender) { e.more <- time.Hour; e.ready.Store(true); l.Wake() },
+		"trim":    func(_ *Purgatory, l *List, e extender) { e.more <- time.Hour; l.Trim(0) },
+		"close":   func(p *Purgatory, _ *List, e extender) { e.more <- time.Hour; close(e.more); p.Close() },
+	} {
+		p, l, e := New(10), new(List), extender{newWaiter(), make(chan time.Duration)}
+		p.Park(e, &e.Wait, time.Nanosecond, l)
+		e.more <- time.Nanosecond
+		end(p, l, e)
+		<-e.done
+		p.Close()
+		require.EqualValues(t, 1, e.completed.Load(), name)
+		require.Equal(t, name != "ready", e.expired.Load(), name)
+		require.Zero(t, p.Len()+l.Len(), name)
+	}
+}
+
 func TestTrimEndsTheOldestWaits(t *testing.T) {
 	p := New(10)
 	defer p.Close()
