@@ -6,7 +6,8 @@ from functools import partial
 from types import ModuleType
 
 Rows = Iterator[tuple[str, dict]]
-HEAPS_MB = (1024, 768, 512)  # the default of its scripts first
+HEAPS_MB = (1024, 512, 384, 256)  # the default of its scripts first
+GIVE_UP_BELOW = 0.7  # of the throughput with the default heap
 
 
 def under_load(bench: ModuleType, target: str, heap_mb: int) -> dict:
@@ -26,13 +27,18 @@ def memory(bench: ModuleType, target: str, _brokers: int) -> Rows:
     if target in bench.COMMANDS:
         yield "", under_load(bench, target, HEAPS_MB[0])
         return
+    rates = []
     for heap_mb in HEAPS_MB:
         try:
-            yield str(heap_mb), under_load(bench, target, heap_mb)
+            result = under_load(bench, target, heap_mb)
         except (RuntimeError, subprocess.TimeoutExpired) as e:
             if heap_mb == HEAPS_MB[0]:
                 raise
             print(f"# {target} fails with a heap of {heap_mb} MB: {e}", file=sys.stderr)
+            return
+        yield str(heap_mb), result
+        rates.append(result["mb_s"])
+        if rates[-1] < GIVE_UP_BELOW * rates[0]:
             return
 
 
