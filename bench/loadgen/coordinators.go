@@ -155,7 +155,7 @@ func commits() {
 
 // transactions has -n producers write transactions of one record to one partition.
 func transactions() {
-	lead := leaders(*addr, *topic)
+	lead := readyLeaders(*addr, *topic)
 	clients("transactions", func(i int, over func() bool, done func(time.Duration)) {
 		id := fmt.Sprintf("t%d", i)
 		c, err := dial(coordinator(1, id))

@@ -152,7 +152,7 @@ func failover() {
 
 // many holds -n connections that each send small batches and wait for the ack.
 func many() {
-	lead := leaders(*addr, *topic)
+	lead := readyLeaders(*addr, *topic)
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var all []time.Duration

@@ -59,7 +59,7 @@ func rawBatches(partitions int) (per, rounds int) {
 
 // rawproduce sends prepared requests, one pipelined connection for each partition.
 func rawproduce() {
-	lead := leaders(*addr, *topic)
+	lead := readyLeaders(*addr, *topic)
 	per, rounds := rawBatches(len(lead))
 	var wg sync.WaitGroup
 	var wire atomic.Int64
