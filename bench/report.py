@@ -62,10 +62,6 @@ class Row:
         return runs.figures(self.workload, target, self.key)
 
 
-def latency(label: str, workload: str, key: str) -> Row:
-    return Row(label, workload, key, lambda runs: runs.figures(workload, "barnabas", "echo_" + key))
-
-
 def bulk(label: str, workload: str, key: str, test: str) -> Row:
     return Row(label, workload, key, lambda runs: runs.limit(test, key))
 
@@ -73,8 +69,8 @@ def bulk(label: str, workload: str, key: str, test: str) -> Row:
 SECTIONS = {
     "Three brokers in service": [
         *(Row(f"highest rate, {name}, records/s", workload, "sustained_records_s") for workload, name in LADDERS.items()),
-        latency("p50 at 2,000 records/s, ms", "service-ladder/2000", "p50"),
-        latency("p99 at 2,000 records/s, ms", "service-ladder/2000", "p99"),
+        Row("p50 at 2,000 records/s, ms", "service-ladder/2000", "p50"),
+        Row("p99 at 2,000 records/s, ms", "service-ladder/2000", "p99", lambda runs: runs.figures("service-ladder/2000", "barnabas", "echo_p99")),
         Row("CPU time of that run, s", "service-ladder/2000", "broker_cpu_s")],
     "One broker": [
         Row("produce, MB/s", "produce-1k/kgo", "mb_s"),
@@ -83,6 +79,7 @@ SECTIONS = {
         Row("consume, MB/s", "consume/1-kgo", "mb_s"),
         bulk("consume, prepared requests, MB/s", "consume/1-raw", "mb_s", "sendfile"),
         bulk("consume, prepared requests, CPU s/GB", "consume/1-raw", "cpu_s_per_gb", "sendfile"),
+        Row("consume from the disk, prepared requests, MB/s", "cold-read", "mb_s"),
         Row("2,000 connections, requests/s", "many/2000", "requests_s"),
         Row("2,000 connections, CPU µs a request", "many/2000", "cpu_us_per_op"),
         Row("memory under produce load, MB", "memory", "rss_mb"),
