@@ -33,6 +33,7 @@ type damageTarget struct {
 	name string
 	data []byte                     // the part of the file that may be damaged
 	logs []commitlog.TopicPartition // the logs that depend on the file
+	id   commitlog.TopicID          // the topic id in the file, if it is partition.metadata
 }
 
 // damageFile damages a file of a running broker.
@@ -101,6 +102,9 @@ func (s *Sim) pickTarget(n *node) (t damageTarget, found bool) {
 	t.data = readFile(n.disk, t.name)
 	if strings.HasSuffix(t.name, ".log") {
 		t.data = batchesBelow(t.data, s.offsetServedByOthers(n, log))
+	}
+	if path.Base(t.name) == "partition.metadata" {
+		t.id = log.TopicID()
 	}
 	return t, len(t.data) > 0
 }
@@ -178,5 +182,18 @@ func (s *Sim) applyDamage(n *node, t damageTarget) {
 	n.filesWereDamaged = true
 	for _, tp := range t.logs {
 		n.damaged[tp] = true
+		if !t.id.IsZero() {
+			n.idsBeforeDamage[tp] = t.id
+		}
 	}
+}
+
+// storedLog is logOf, but also finds a log that was loaded with a damaged topic id. The broker
+// restores that id only at the next LeaderAndIsr request.
+func (n *node) storedLog(tp controller.TopicPartition, id controller.TopicID) *commitlog.Log {
+	before, damaged := n.idsBeforeDamage[commitlog.TopicPartition(tp)]
+	if damaged && before == commitlog.TopicID(id) && n.broker.logs != nil {
+		return n.broker.logs.Get(commitlog.TopicPartition(tp))
+	}
+	return n.broker.logOf(tp, id)
 }

@@ -92,7 +92,7 @@ func (s *Sim) recordCommitted(in incarnation, epoch int32, offset int64, value, 
 		if !n.up || n.broker.failed || s.recoversFromPowerCut(n) || n.incompleteLogs[in] == lostFiles {
 			continue
 		}
-		log := n.broker.logOf(in.tp, a.ID)
+		log := n.storedLog(in.tp, a.ID)
 		if log == nil || log.EndOffset() <= offset {
 			s.check(false, "I6: %s offset %d is committed (%s) and in-sync replica %d does not have it: %s", in.tp, offset, how, id, logOffsets{log})
 		} else if written, known := log.EpochAt(offset); known && !n.awaitsRepair(log) {

@@ -58,7 +58,9 @@ type node struct {
 	olderDiskCopy              *diskCopy
 	incompleteLogs             map[incarnation]lossReason
 	damaged                    map[commitlog.TopicPartition]bool // logs that count as damaged until a scrub passes
-	// touched is set once any of the node's files were lost or damaged.
+	// idsBeforeDamage holds the topic id of each log whose partition.metadata was damaged.
+	idsBeforeDamage map[commitlog.TopicPartition]commitlog.TopicID
+	// filesWereDamaged is set once any of the node's files were lost or damaged.
 	filesWereDamaged bool
 	// lostGeneration is set if the log directory's generation was lost and no LeaderAndIsr request
 	// has arrived since.

@@ -110,7 +110,8 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 	}
 	for id := range int32(3 + s.w.rand.IntN(3)) {
 		s.nodes = append(s.nodes, &node{s: s, id: id + 1, core: controller.NewCore(controller.CoreConfig{}), broker: &broker{}, disk: vfs.NewCrashFS(),
-			incompleteLogs: map[incarnation]lossReason{}, damaged: map[commitlog.TopicPartition]bool{}})
+			incompleteLogs: map[incarnation]lossReason{}, damaged: map[commitlog.TopicPartition]bool{},
+			idsBeforeDamage: map[commitlog.TopicPartition]commitlog.TopicID{}})
 	}
 	s.createGroups()
 	for _, n := range s.nodes {
