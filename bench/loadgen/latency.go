@@ -72,6 +72,13 @@ func e2e() {
 		sessionConsumer(func(value []byte) { seen(value, time.Since(start)) })
 	} else {
 		co := client(kgo.ConsumeTopics(*topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), kgo.MetadataMinAge(50*time.Millisecond))
+		if *leadIn == 0 {
+			// Give the client time to list all offsets. Its first fetch may otherwise lack some
+			// partitions, whose records then wait for that fetch's timeout.
+			co.PauseFetchTopics(*topic)
+			time.Sleep(250 * time.Millisecond)
+			co.ResumeFetchTopics(*topic)
+		}
 		go func() {
 			for {
 				f := co.PollFetches(context.Background())
