@@ -301,9 +301,12 @@ func (l *Log) alignProducers(clean bool) error {
 		}
 		keep = append(keep, o)
 	}
+	builtByRecovery := l.mu.producers.End == end && end > l.active().base && len(keep) == len(l.mu.snapshots)
 	l.mu.snapshots = keep
-	if err := l.loadProducersLocked(end); err != nil {
-		return err
+	if !builtByRecovery {
+		if err := l.loadProducersLocked(end); err != nil {
+			return err
+		}
 	}
 	if err := l.restoreRecentBatches(); !l.scheduleDamageScan(err) {
 		return err

@@ -96,6 +96,12 @@ func (l *Log) recover(first int, c checkpoints, epochs leaderepoch.List, fresh b
 		p, epochs = w.producers, w.epochs
 		if w.bad != nil || i == len(list)-1 {
 			l.end.Store(&Position{w.order.next, s.base, s.size.Load()})
+			// Keep the producer state if alignProducers would replay the same batches. A newer
+			// snapshot takes precedence: it also covers batches that were compacted or lost.
+			newer := slices.ContainsFunc(l.mu.snapshots, func(o int64) bool { return o > list[first].base })
+			if w.bad == nil && !newer {
+				l.mu.producers = p
+			}
 			break
 		}
 		if list[i+1].base <= c.recoveryPoint {

@@ -124,6 +124,34 @@ func TestAStartDoesNotReadOldSegments(t *testing.T) {
 	}
 }
 
+// One pass over the active segment yields both its indexes and the producer state.
+func TestRecoveryReadsTheActiveSegmentOnce(t *testing.T) {
+	meter, clk, tp := &countingFS{FS: vfs.OS}, newClock(), TopicPartition{"topic", 0}
+	cfg := withoutPeriodicJobs(ManagerConfig{Dirs: []string{t.TempDir()}, FS: meter, Default: DefaultConfig()}, clk)
+	m, err := load(cfg)
+	require.NoError(t, err)
+	l, err := m.GetOrCreate(tp, TopicID{1}, false)
+	require.NoError(t, err)
+	now := clk.now().UnixMilli()
+	produce(t, l, batchSpec{ts: now, pid: 1, txn: true}) // recovery knows it only from the snapshot
+	require.NoError(t, roll(l))
+	produce(t, l, batchSpec{ts: now, pid: 2, txn: true})
+	for seq := range int32(500) {
+		produce(t, l, batchSpec{size: 4000, ts: now, pid: 3, seq: seq})
+	}
+	require.NoError(t, l.Flush())
+	require.NoError(t, m.checkpointDir(m.dirs[0]))
+	m.unlock() // as a kill would
+
+	meter.bytes.Store(0)
+	m, err = load(cfg)
+	require.NoError(t, err)
+	defer m.unlock()
+	require.InEpsilon(t, l.Size(), meter.bytes.Load(), 0.1)
+	require.Len(t, l.ProducerStates(), 3)
+	require.ElementsMatch(t, l.ProducerStates(), m.Get(tp).ProducerStates())
+}
+
 // oldSegmentCountingFS counts the operations on the files of segments that start below an offset.
 type oldSegmentCountingFS struct {
 	vfs.FS
