@@ -25,7 +25,7 @@ def workload(cluster: Callable[..., Any], command: list[str], scale: float) -> C
             return
         size = max(10, int(1000 * scale))  # members, and partitions per topic
         topics = [f"t{i}" for i in range(TOPICS)]
-        c = cluster(target, 1, HEARTBEAT + (ENABLE if target == "barnabas" else "")).up()
+        c = cluster(target, 1, HEARTBEAT + ("" if target == "kafka4" else ENABLE)).up()
         try:
             for t in topics:
                 c.gen("create", "-probe", topic=t, parts=size, rf=1, dur="180s")
