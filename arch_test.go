@@ -30,15 +30,15 @@ var mayImport = map[string][]string{
 	"oauth":            {"ssl", "textfile"},
 	"zkstate/embedded": {"zkstate/embedded/...", "zkstate/sasl", "config", "ssl", "textfile"},
 	"zkstate/zktest":   {"zkstate/embedded", "zkstate/embedded/...", "integration/lane"},
-	"admin":            {"zkstate", "config", "config/secret", "broker/acl", "internal/logging"},
+	"admin":            {"zkstate", "config", "config/secret", "broker/acl", "internal/base/logging"},
 	"admin/plan":       {},
 	"admin/cluster": {
-		"internal/clients", "admin", "admin/plan", "broker/acl", "internal/damage", "config", "internal/ibp",
-		"internal/units", "internal/verdict",
+		"internal/clients", "admin", "admin/plan", "broker/acl", "internal/damage", "config", "internal/base/ibp",
+		"internal/base/units", "internal/base/verdict",
 	},
 	"admin/health": {
 		"internal/clients", "admin/cluster", "admin/plan", "internal/lag", "internal/damage", "internal/liveness", "config",
-		"internal/ibp",
+		"internal/base/ibp",
 	},
 
 	"broker/acl":       {},
@@ -48,24 +48,24 @@ var mayImport = map[string][]string{
 	"broker/record":    {},
 	"broker/purgatory": {},
 	"broker/metadata":  {},
-	"broker/metrics":   {"internal/mbean"},
+	"broker/metrics":   {"internal/base/mbean"},
 	"broker/sockbuf":   {},
 	"broker/quota":     {},
 	// wire needs vfs.FileRange to send log data to the network, and purgatory for a connection's
 	// delayed fetches.
 	"broker/wire":      {"broker/vfs", "broker/purgatory"},
-	"broker/peer":      {"broker/wire", "internal/ibp"},
+	"broker/peer":      {"broker/wire", "internal/base/ibp"},
 	"broker/netserver": {"broker/wire", "broker/vfs", "broker/quota"},
 	"broker/commitlog": {
-		"broker/commitlog/internal/...", "broker/record", "broker/vfs", "internal/logging",
+		"broker/commitlog/internal/...", "broker/record", "broker/vfs", "internal/base/logging",
 	},
 	"broker/partition": {
-		"broker/record", "broker/commitlog", "broker/purgatory", "broker/vfs", "internal/logging", "internal/logreport",
-		"internal/senders", "internal/verdict",
+		"broker/record", "broker/commitlog", "broker/purgatory", "broker/vfs", "internal/base/logging", "internal/logreport",
+		"internal/senders", "internal/base/verdict",
 	},
 	"broker/coordinator": {"broker/record", "broker/commitlog"},
 	"broker/group": {
-		"broker/coordinator", "broker/internal/consumergroup", "broker/record", "internal/senders", "internal/verdict",
+		"broker/coordinator", "broker/internal/consumergroup", "broker/record", "internal/senders", "internal/base/verdict",
 	},
 	"broker/txn": {"broker/coordinator", "broker/record", "internal/senders"},
 	"broker/fetcher": {
@@ -74,13 +74,13 @@ var mayImport = map[string][]string{
 	"broker/api": {
 		"broker/internal/accounting", "broker/wire", "broker/metrics", "broker/acl", "broker/token", "broker/quota",
 		"broker/group", "broker/internal/consumergroup", "broker/txn", "broker/record", "broker/metadata", "broker/partition",
-		"broker/commitlog", "broker/vfs", "admin", "internal/logging", "internal/damage", "internal/logreport",
-		"internal/senders", "internal/verdict",
+		"broker/commitlog", "broker/vfs", "admin", "internal/base/logging", "internal/damage", "internal/logreport",
+		"internal/senders", "internal/base/verdict",
 	},
 	"broker": {
-		"broker/...", "zkstate", "config", "config/secret", "admin", "ssl", "kerberos", "oauth", "internal/memlimit",
-		"internal/logging", "internal/repair", "internal/damage", "internal/ibp", "internal/preflight", "internal/liveness",
-		"internal/verdict", "internal/tier", "internal/remoteread",
+		"broker/...", "zkstate", "config", "config/secret", "admin", "ssl", "kerberos", "oauth", "internal/base/memlimit",
+		"internal/base/logging", "internal/repair", "internal/damage", "internal/base/ibp", "internal/base/preflight", "internal/liveness",
+		"internal/base/verdict", "internal/tier", "internal/remoteread",
 	},
 
 	"broker/commitlog/internal/millis":      {},
@@ -133,7 +133,7 @@ var mayImport = map[string][]string{
 	"broker/internal/remotesegment": {"broker/internal/objectstore", "textfile"},
 
 	"controller": {
-		"zkstate", "config", "admin", "broker/wire", "broker/peer", "internal/logging", "internal/logreport",
+		"zkstate", "config", "admin", "broker/wire", "broker/peer", "internal/base/logging", "internal/logreport",
 		"internal/liveness",
 	},
 
@@ -142,7 +142,7 @@ var mayImport = map[string][]string{
 		"internal/clients", "internal/migrate", "broker/vfs", "internal/damage", "internal/lag",
 		"tools/internal/zkgroups", "internal/clusterfile", "tools", "tools/spelling", "tools/znode", "tools/logdir",
 		"tools/dumplog", "admin", "admin/cluster", "admin/health", "admin/plan", "broker/acl", "broker/commitlog",
-		"broker/record", "zkstate", "textfile", "internal/units", "internal/units/unitflags", "tools/internal/throttle",
+		"broker/record", "zkstate", "textfile", "internal/base/units", "internal/base/units/unitflags", "tools/internal/throttle",
 	},
 	"tools/console":     {"tools/console/internal/core", "tools/console/internal/site"},
 	"tools/znode":       {"zkstate"},
@@ -161,7 +161,7 @@ var mayImport = map[string][]string{
 	"tools/console/internal/core": {
 		"internal/clients", "tools/console/internal/history", "admin", "admin/cluster", "admin/plan", "broker/acl",
 		"admin/health", "broker/vfs", "internal/clusterfile", "internal/lag", "tools/internal/zkgroups", "textfile",
-		"tools/native", "zkstate", "internal/units",
+		"tools/native", "zkstate", "internal/base/units",
 	},
 	"tools/console/internal/pages": {
 		"internal/clients", "tools/console/internal/core", "tools/console/internal/history", "admin", "admin/cluster",
@@ -170,15 +170,15 @@ var mayImport = map[string][]string{
 	},
 	"tools/console/internal/actions": {
 		"tools/console/internal/core", "tools/console/internal/pages", "admin", "admin/cluster", "admin/plan", "broker/acl",
-		"tools/internal/zkgroups", "internal/units",
+		"tools/internal/zkgroups", "internal/base/units",
 	},
 	"tools/console/internal/records": {
 		"tools/console/internal/core", "tools/console/internal/pages", "tools/console/internal/schemas", "tools/dumplog",
-		"admin/cluster", "admin/plan", "internal/units",
+		"admin/cluster", "admin/plan", "internal/base/units",
 	},
 	"tools/console/internal/plans": {
 		"tools/console/internal/core", "tools/console/internal/runner", "admin/cluster", "admin/plan", "internal/lag",
-		"textfile", "internal/units", "tools/internal/throttle",
+		"textfile", "internal/base/units", "tools/internal/throttle",
 	},
 	"tools/console/internal/consoletest": {
 		"tools/console/internal/core", "admin", "admin/cluster", "admin/plan", "broker/acl",
@@ -204,33 +204,33 @@ var mayImport = map[string][]string{
 	"tools/internal/cli":      {"config", "admin/plan", "admin/cluster", "tools/options", "textfile"},
 	"tools/internal/tooltest": {"tools/options"},
 
-	"internal/ibp":       {"config"},
-	"internal/version":   {},
-	"internal/preflight": {},
+	"internal/base/ibp":       {"config"},
+	"internal/base/version":   {},
+	"internal/base/preflight": {},
 	"internal/migrate": {
-		"admin", "admin/cluster", "admin/health", "admin/plan", "broker/commitlog", "broker/vfs", "config", "internal/ibp",
-		"internal/preflight", "textfile", "tools/logdir", "zkstate",
+		"admin", "admin/cluster", "admin/health", "admin/plan", "broker/commitlog", "broker/vfs", "config", "internal/base/ibp",
+		"internal/base/preflight", "textfile", "tools/logdir", "zkstate",
 	},
 
-	"tools/internal/throttle":  {"admin/cluster", "admin/plan", "broker/vfs"},
-	"internal/units":           {"config"},
-	"internal/units/unitflags": {"internal/units"},
+	"tools/internal/throttle":       {"admin/cluster", "admin/plan", "broker/vfs"},
+	"internal/base/units":           {"config"},
+	"internal/base/units/unitflags": {"internal/base/units"},
 
-	"internal/mbean":             {},
-	"internal/app/jmx":           {"internal/mbean", "config", "ssl", "textfile"},
-	"internal/app/jolokia":       {"internal/mbean", "config", "textfile"},
-	"internal/app/cruisecontrol": {"internal/mbean", "config"},
+	"internal/base/mbean":        {},
+	"internal/app/jmx":           {"internal/base/mbean", "config", "ssl", "textfile"},
+	"internal/app/jolokia":       {"internal/base/mbean", "config", "textfile"},
+	"internal/app/cruisecontrol": {"internal/base/mbean", "config"},
 
 	"internal/app/cli": {
-		"internal/preflight", "textfile", "internal/app/node", "internal/app/watchdog", "internal/app/webconsole",
-		"internal/memlimit", "config", "tools", "tools/console", "tools/dumplog", "tools/native", "tools/zkshell",
-		"zkstate/embedded", "internal/app/container", "internal/app/environment", "zkstate", "internal/logging",
-		"internal/clusterfile", "internal/units", "internal/units/unitflags",
+		"internal/base/preflight", "textfile", "internal/app/node", "internal/app/watchdog", "internal/app/webconsole",
+		"internal/base/memlimit", "config", "tools", "tools/console", "tools/dumplog", "tools/native", "tools/zkshell",
+		"zkstate/embedded", "internal/app/container", "internal/app/environment", "zkstate", "internal/base/logging",
+		"internal/clusterfile", "internal/base/units", "internal/base/units/unitflags",
 	},
 	"internal/app/node": {
-		"internal/ibp", "internal/preflight", "internal/app/webconsole", "internal/mbean", "internal/app/jmx",
+		"internal/base/ibp", "internal/base/preflight", "internal/app/webconsole", "internal/base/mbean", "internal/app/jmx",
 		"internal/app/jolokia", "internal/app/cruisecontrol", "tools", "broker", "broker/metrics", "broker/peer", "config",
-		"controller", "tools/console", "tools/zkaccess", "textfile", "zkstate", "internal/logging", "internal/app/profiles",
+		"controller", "tools/console", "tools/zkaccess", "textfile", "zkstate", "internal/base/logging", "internal/app/profiles",
 	},
 	"internal/app/profiles": {},
 	"internal/app/container": {
@@ -242,24 +242,24 @@ var mayImport = map[string][]string{
 		"admin", "internal/damage", "admin/cluster", "admin/plan", "tools/console", "tools", "tools/zkaccess", "zkstate",
 		"textfile", "internal/clusterfile",
 	},
-	"internal/logging":        {},
+	"internal/base/logging":   {},
 	"internal/repair":         {"broker/commitlog", "broker/record"},
 	"internal/logreport":      {},
 	"internal/liveness":       {"zkstate"},
 	"internal/senders":        {},
 	"internal/clusterfile":    {"textfile", "tools/spelling"},
 	"internal/clients":        {"internal/damage"},
-	"internal/damage":         {"internal/liveness", "internal/verdict"},
-	"internal/lag":            {"admin/cluster", "admin/plan", "internal/verdict"},
+	"internal/damage":         {"internal/liveness", "internal/base/verdict"},
+	"internal/lag":            {"admin/cluster", "admin/plan", "internal/base/verdict"},
 	"internal/remoteread":     {"broker/commitlog", "broker/partition", "broker/record", "broker/vfs", "broker/wire"},
 	"internal/tier":           {},
-	"internal/verdict":        {},
+	"internal/base/verdict":   {},
 	"tools/internal/zkgroups": {"admin/cluster", "admin/plan", "zkstate"},
-	"internal/memlimit":       {},
+	"internal/base/memlimit":  {},
 	"internal/examples/...":   {},
-	"packaging":               {"internal/app/cli", "internal/version"},
+	"packaging":               {"internal/app/cli", "internal/base/version"},
 	"integration/...":         {"..."},
-	".":                       {"internal/app/cli", "internal/version"},
+	".":                       {"internal/app/cli", "internal/base/version"},
 }
 
 // restricted lists the libraries that only certain packages may import, and why.

@@ -6,7 +6,7 @@ import (
 	"os"
 
 	"barnabas/internal/app/cli"
-	release "barnabas/internal/version"
+	release "barnabas/internal/base/version"
 )
 
 // version can be replaced by -ldflags "-X main.version=...".

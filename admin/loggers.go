@@ -8,7 +8,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 )
 
 // The levels of loggers (KIP-412). As in Kafka, a change lasts until the broker restarts.

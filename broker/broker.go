@@ -30,7 +30,7 @@ import (
 	"barnabas/broker/txn"
 	"barnabas/broker/vfs"
 	"barnabas/config"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 	"barnabas/zkstate"
 )
 

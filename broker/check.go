@@ -18,7 +18,7 @@ import (
 	"barnabas/broker/internal/security"
 	"barnabas/broker/vfs"
 	"barnabas/config"
-	"barnabas/internal/preflight"
+	"barnabas/internal/base/preflight"
 	"barnabas/zkstate"
 )
 

@@ -14,7 +14,7 @@ import (
 	"barnabas/broker/peer"
 	"barnabas/broker/sockbuf"
 	"barnabas/config"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 )
 
 // connectComponents creates the components that depend on each other.

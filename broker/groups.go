@@ -7,7 +7,7 @@ import (
 	"barnabas/broker/internal/statetopic"
 	"barnabas/broker/partition"
 	"barnabas/broker/record"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 )
 
 // newGroups makes the group coordinator over the partitions of the offsets topic.

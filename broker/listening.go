@@ -10,7 +10,7 @@ import (
 	"barnabas/broker/sockbuf"
 	"barnabas/broker/wire"
 	"barnabas/config"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 	"barnabas/zkstate"
 )
 

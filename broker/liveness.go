@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/peer"
+	"barnabas/internal/base/logging"
 	"barnabas/internal/liveness"
-	"barnabas/internal/logging"
 	"barnabas/zkstate"
 )
 

@@ -12,7 +12,7 @@ import (
 	"barnabas/broker/metadata"
 	"barnabas/broker/metrics"
 	"barnabas/broker/partition"
-	"barnabas/internal/verdict"
+	"barnabas/internal/base/verdict"
 )
 
 // lagScrapeTimeout is how long a scrape waits for the committed offsets, and then for the end

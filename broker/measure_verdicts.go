@@ -13,8 +13,8 @@ import (
 	"barnabas/broker/metadata"
 	"barnabas/broker/metrics"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/verdict"
 	"barnabas/internal/damage"
-	"barnabas/internal/verdict"
 )
 
 const (

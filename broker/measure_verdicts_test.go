@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/internal/verdict"
+	"barnabas/internal/base/verdict"
 )
 
 func TestASlowLeaderResponseDoesNotClearAGroupsUnhealthyStatus(t *testing.T) {

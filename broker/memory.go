@@ -6,7 +6,7 @@ import (
 
 	"barnabas/broker/internal/remotesegment"
 	"barnabas/config"
-	"barnabas/internal/memlimit"
+	"barnabas/internal/base/memlimit"
 )
 
 // queuedMaxBytes bounds the memory of requests in progress. Kafka's default is unlimited; this

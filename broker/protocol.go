@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"barnabas/broker/peer"
-	"barnabas/internal/ibp"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/ibp"
+	"barnabas/internal/base/logging"
 	"barnabas/zkstate"
 )
 

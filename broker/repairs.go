@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/commitlog"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 	"barnabas/internal/repair"
 )
 

@@ -6,7 +6,7 @@ import (
 	"barnabas/admin"
 	"barnabas/broker/api"
 	"barnabas/config"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 	"barnabas/internal/tier"
 	"barnabas/zkstate"
 )

@@ -6,7 +6,7 @@ import (
 	"barnabas/broker/internal/statetopic"
 	"barnabas/broker/record"
 	"barnabas/broker/txn"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 )
 
 // newTransactions makes the transaction coordinator over the partitions of the transaction topic.

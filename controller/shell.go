@@ -10,7 +10,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 	"barnabas/zkstate"
 )
 

@@ -19,7 +19,7 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/internal/version"
+	"barnabas/internal/base/version"
 )
 
 const host = runtime.GOOS + "/" + runtime.GOARCH
@@ -135,7 +135,7 @@ func (r *release) identify() error {
 		return err
 	}
 	if tags := strings.Fields(listed); !chosen && len(tags) > 0 && !slices.Contains(tags, "v"+r.version) {
-		return fmt.Errorf("the commit is tagged %s, but internal/version says %s; correct one of them, or use -version", tags[0], r.version)
+		return fmt.Errorf("the commit is tagged %s, but internal/base/version says %s; correct one of them, or use -version", tags[0], r.version)
 	}
 	changes, err := output(nil, "git", "status", "--porcelain", "--untracked-files=no")
 	if changes != "" {

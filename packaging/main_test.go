@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/lane"
-	"barnabas/internal/version"
+	"barnabas/internal/base/version"
 )
 
 func TestASourceArchiveHasTheVersionOfTheSource(t *testing.T) {
@@ -33,7 +33,7 @@ func TestATagMustAgreeWithTheSource(t *testing.T) {
 	run("commit", "--allow-empty", "-m", "Empty")
 	require.NoError(t, new(release).identify())
 	run("tag", "v0.0.1")
-	require.ErrorContains(t, new(release).identify(), "tagged v0.0.1, but internal/version says "+version.Number)
+	require.ErrorContains(t, new(release).identify(), "tagged v0.0.1, but internal/base/version says "+version.Number)
 	require.NoError(t, (&release{version: "0.0.1"}).identify())
 	run("tag", "v"+version.Number)
 	require.NoError(t, new(release).identify())

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/internal/units"
+	"barnabas/internal/base/units"
 )
 
 // ParseDateTime reads YYYY-MM-DDTHH:mm:SS.sss, in UTC or with Z, +hh:mm, +hhmm or +hh after it.

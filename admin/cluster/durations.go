@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/internal/units"
+	"barnabas/internal/base/units"
 )
 
 // ParseAnyDuration parses a duration in any form that Barnabas's own commands accept: 1h30m, 2d 3h

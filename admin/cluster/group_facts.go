@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/base/verdict"
 	"barnabas/internal/damage"
-	"barnabas/internal/verdict"
 )
 
 // historyAndBacklogTimeout limits each round of requests in addHistoryAndBacklog. Data that has not

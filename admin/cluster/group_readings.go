@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/base/verdict"
 	"barnabas/internal/damage"
-	"barnabas/internal/verdict"
 )
 
 // groupReadingHistory keeps this client's earlier observations of groups, to estimate their history

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"barnabas/admin/plan"
-	"barnabas/internal/verdict"
+	"barnabas/internal/base/verdict"
 )
 
 // historyAndBacklog holds what JudgeGroup needs to know about a group's partition besides its

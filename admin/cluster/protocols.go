@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/config"
-	"barnabas/internal/ibp"
+	"barnabas/internal/base/ibp"
 )
 
 // Protocol describes a broker's inter-broker protocol: the version that it uses to send requests,

@@ -7,7 +7,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/config"
-	"barnabas/internal/ibp"
+	"barnabas/internal/base/ibp"
 )
 
 // tooOldPeer returns an error if some broker is too old for an inter.broker.protocol.version. The

@@ -10,7 +10,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/config"
-	"barnabas/internal/ibp"
+	"barnabas/internal/base/ibp"
 )
 
 func TestAProtocolVersionThatABrokerLacksIsNamedWithTheLowestRelease(t *testing.T) {

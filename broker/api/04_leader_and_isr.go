@@ -8,7 +8,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 	"barnabas/internal/logreport"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 )
 
 // StopReplica, key 5, versions 0 to 4, from the controller. Changes by version:

@@ -8,7 +8,7 @@ import (
 	"barnabas/broker/group"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 )
 
 // UpdateMetadata, key 6, versions 0 to 8, from the controller. Changes by version:

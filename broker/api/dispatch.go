@@ -18,8 +18,8 @@ import (
 	"barnabas/broker/metrics"
 	"barnabas/broker/quota"
 	"barnabas/broker/wire"
+	"barnabas/internal/base/logging"
 	"barnabas/internal/damage"
-	"barnabas/internal/logging"
 	"barnabas/internal/senders"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/group"
+	"barnabas/internal/base/verdict"
 	"barnabas/internal/damage"
-	"barnabas/internal/verdict"
 )
 
 // GroupHistories returns the commits and rebalances of groups; *group.Coordinator implements it.

@@ -13,7 +13,7 @@ import (
 	"barnabas/broker/commitlog/internal/compaction"
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 )
 
 // CleanerConfig configures the log cleaner. The zero value has no threads, so nothing is compacted.

@@ -3,7 +3,7 @@ package group
 import (
 	"strings"
 
-	"barnabas/internal/verdict"
+	"barnabas/internal/base/verdict"
 )
 
 // A group's activity is recorded only for health reports (package verdict). No decision of the

@@ -3,8 +3,8 @@ package group
 import (
 	"slices"
 
+	"barnabas/internal/base/verdict"
 	"barnabas/internal/senders"
-	"barnabas/internal/verdict"
 )
 
 // offset is a committed offset, with the fields of its record in the log.

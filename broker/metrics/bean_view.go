@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"barnabas/internal/mbean"
+	"barnabas/internal/base/mbean"
 )
 
 // A JMX client reads each bean with separate calls, so the table of all beans is cached. It is kept

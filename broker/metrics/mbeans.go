@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/internal/mbean"
+	"barnabas/internal/base/mbean"
 )
 
 // The classes of Kafka's MBeans. Each class has its own attributes.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"barnabas/internal/mbean"
+	"barnabas/internal/base/mbean"
 )
 
 var started = time.Now()

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"barnabas/broker/commitlog"
-	"barnabas/internal/verdict"
+	"barnabas/internal/base/verdict"
 )
 
 // offsetWriteTimes records when a replica's offsets were written, so that a consumer group's lag

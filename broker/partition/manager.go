@@ -12,7 +12,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/purgatory"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 )
 
 // defaultMaxWaiting is the default of Config.MaxWaiting.

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/ibp"
+	"barnabas/internal/base/ibp"
 )
 
 // APIs sends ApiVersions and returns the versions that the other broker supports.

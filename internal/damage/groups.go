@@ -3,7 +3,7 @@ package damage
 import (
 	"fmt"
 
-	"barnabas/internal/verdict"
+	"barnabas/internal/base/verdict"
 )
 
 // The same tagged field carries what verdicts on groups need. The requests name no groups or topics

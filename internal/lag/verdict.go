@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/verdict"
+	"barnabas/internal/base/verdict"
 )
 
 // Status is the kind of a Verdict.

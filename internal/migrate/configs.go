@@ -11,7 +11,7 @@ import (
 
 	"barnabas/admin"
 	"barnabas/config"
-	"barnabas/internal/ibp"
+	"barnabas/internal/base/ibp"
 )
 
 // static is the config file that Barnabas would get: the one that was given, or else what the

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/ibp"
+	"barnabas/internal/base/ibp"
 	"barnabas/zkstate"
 )
 

@@ -12,8 +12,8 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/broker/commitlog"
 	"barnabas/config"
-	"barnabas/internal/ibp"
-	"barnabas/internal/preflight"
+	"barnabas/internal/base/ibp"
+	"barnabas/internal/base/preflight"
 	"barnabas/zkstate"
 )
 

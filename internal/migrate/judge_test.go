@@ -13,8 +13,8 @@ import (
 	"barnabas/admin/health"
 	"barnabas/admin/plan"
 	"barnabas/config"
-	"barnabas/internal/ibp"
-	"barnabas/internal/preflight"
+	"barnabas/internal/base/ibp"
+	"barnabas/internal/base/preflight"
 	"barnabas/zkstate"
 )
 

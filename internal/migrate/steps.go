@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"barnabas/admin/health"
-	"barnabas/internal/ibp"
+	"barnabas/internal/base/ibp"
 )
 
 // Step is one thing to do. The commands are for a POSIX shell, which must stop at the first that

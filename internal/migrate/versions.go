@@ -9,7 +9,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/config"
-	"barnabas/internal/ibp"
+	"barnabas/internal/base/ibp"
 	"barnabas/zkstate"
 )
 

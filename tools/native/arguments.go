@@ -7,7 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/internal/units"
+	"barnabas/internal/base/units"
 )
 
 const watchPace = 2 * time.Second

@@ -16,7 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/units/unitflags"
+	"barnabas/internal/base/units/unitflags"
 	"barnabas/textfile"
 	"barnabas/tools"
 	"barnabas/tools/internal/throttle"

@@ -17,8 +17,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/base/units/unitflags"
 	"barnabas/internal/clusterfile"
-	"barnabas/internal/units/unitflags"
 	"barnabas/tools"
 )
 

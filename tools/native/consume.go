@@ -18,7 +18,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/internal/units"
+	"barnabas/internal/base/units"
 )
 
 func consumeCommand() *cli.Command {

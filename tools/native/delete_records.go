@@ -9,7 +9,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/internal/units"
+	"barnabas/internal/base/units"
 )
 
 func topicDeleteRecords() *cli.Command {

@@ -13,7 +13,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/internal/units"
+	"barnabas/internal/base/units"
 	"barnabas/textfile"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/base/units"
 	"barnabas/internal/damage"
-	"barnabas/internal/units"
 )
 
 func logSkip() *cli.Command {

@@ -12,7 +12,7 @@ import (
 
 	"barnabas/admin"
 	"barnabas/admin/cluster"
-	"barnabas/internal/units"
+	"barnabas/internal/base/units"
 )
 
 func quotaCommand() *cli.Command {

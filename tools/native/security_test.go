@@ -12,7 +12,7 @@ import (
 	"barnabas/admin"
 	"barnabas/admin/cluster"
 	"barnabas/broker/acl"
-	"barnabas/internal/units"
+	"barnabas/internal/base/units"
 	"barnabas/textfile"
 )
 

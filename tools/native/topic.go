@@ -15,7 +15,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/internal/units"
+	"barnabas/internal/base/units"
 )
 
 type topicsDocument struct {

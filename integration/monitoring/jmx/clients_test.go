@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"barnabas/integration/lane"
-	"barnabas/internal/mbean"
+	"barnabas/internal/base/mbean"
 )
 
 // readings are the metric values that a JMX client reads, keyed by that client's names for them.

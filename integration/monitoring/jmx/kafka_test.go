@@ -26,7 +26,7 @@ import (
 
 	"barnabas/integration/lane"
 	"barnabas/integration/pki"
-	"barnabas/internal/mbean"
+	"barnabas/internal/base/mbean"
 )
 
 // startBrokerWithTraffic starts a broker and sends it a fixed sequence of requests and logins.

@@ -9,7 +9,7 @@ import (
 
 	"barnabas/config"
 	"barnabas/internal/app/node"
-	"barnabas/internal/preflight"
+	"barnabas/internal/base/preflight"
 	"barnabas/textfile"
 )
 

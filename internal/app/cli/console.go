@@ -13,8 +13,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/internal/app/webconsole"
+	"barnabas/internal/base/units/unitflags"
 	"barnabas/internal/clusterfile"
-	"barnabas/internal/units/unitflags"
 	"barnabas/tools/console"
 	"barnabas/tools/native"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/internal/units"
+	"barnabas/internal/base/units"
 	"barnabas/tools/console"
 )
 

@@ -19,7 +19,7 @@ import (
 	"barnabas/internal/app/container"
 	"barnabas/internal/app/environment"
 	"barnabas/internal/app/node"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 	"barnabas/tools/native"
 	"barnabas/zkstate/embedded"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/internal/app/node"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 	"barnabas/zkstate/embedded"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/config"
-	"barnabas/internal/logging"
-	"barnabas/internal/memlimit"
+	"barnabas/internal/base/logging"
+	"barnabas/internal/base/memlimit"
 )
 
 // processLoggers are made once, so that all logs of a process share levels and files.

@@ -11,7 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/config"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 	"barnabas/tools/native"
 	"barnabas/zkstate/embedded"
 )

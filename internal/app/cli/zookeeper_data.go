@@ -8,7 +8,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/urfave/cli/v2"
 
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 	"barnabas/tools/native"
 	"barnabas/zkstate/embedded"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/internal/mbean"
+	"barnabas/internal/base/mbean"
 )
 
 const (

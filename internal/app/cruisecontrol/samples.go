@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/internal/mbean"
+	"barnabas/internal/base/mbean"
 )
 
 // The scopes of samples.

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/config"
-	"barnabas/internal/mbean"
+	"barnabas/internal/base/mbean"
 )
 
 // For each record of the Java reporter, a bean with that value must give the same key and bytes.

@@ -1,6 +1,6 @@
 package jmx
 
-import "barnabas/internal/mbean"
+import "barnabas/internal/base/mbean"
 
 // Types in the signatures of RMIConnection.
 const (

@@ -13,7 +13,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"barnabas/internal/mbean"
+	"barnabas/internal/base/mbean"
 )
 
 // The messages of RMI's stream protocol.

@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/internal/mbean"
+	"barnabas/internal/base/mbean"
 	"barnabas/textfile"
 )
 

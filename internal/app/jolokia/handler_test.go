@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/mbean"
+	"barnabas/internal/base/mbean"
 )
 
 // integration/monitoring/jmx compares the responses with those of Jolokia's agent in Kafka.

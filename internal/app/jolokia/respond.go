@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/internal/mbean"
+	"barnabas/internal/base/mbean"
 )
 
 // The release of Jolokia's agent whose responses these are, and that of its protocol.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"barnabas/internal/mbean"
+	"barnabas/internal/base/mbean"
 )
 
 // A response is a tree whose nodes are made while it is written, so that one about all beans of a

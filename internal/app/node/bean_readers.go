@@ -12,8 +12,8 @@ import (
 	"barnabas/internal/app/cruisecontrol"
 	"barnabas/internal/app/jmx"
 	"barnabas/internal/app/jolokia"
-	"barnabas/internal/logging"
-	"barnabas/internal/mbean"
+	"barnabas/internal/base/logging"
+	"barnabas/internal/base/mbean"
 	"barnabas/tools"
 )
 

@@ -15,7 +15,7 @@ import (
 	"barnabas/config"
 	"barnabas/internal/app/jmx"
 	"barnabas/internal/app/jolokia"
-	"barnabas/internal/preflight"
+	"barnabas/internal/base/preflight"
 	"barnabas/zkstate"
 )
 

@@ -17,7 +17,7 @@ import (
 	"barnabas/broker/peer"
 	"barnabas/config"
 	"barnabas/internal/app/webconsole"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 	"barnabas/tools/console"
 )
 

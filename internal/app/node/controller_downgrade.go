@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/peer"
-	"barnabas/internal/ibp"
+	"barnabas/internal/base/ibp"
 )
 
 // A broker that is too old for the controller's inter.broker.protocol.version may register after

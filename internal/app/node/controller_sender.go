@@ -14,7 +14,7 @@ import (
 
 	"barnabas/broker/peer"
 	"barnabas/controller"
-	"barnabas/internal/ibp"
+	"barnabas/internal/base/ibp"
 )
 
 // controllerSender sends controller requests to brokers, this one included, over one connection

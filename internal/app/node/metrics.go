@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"barnabas/broker/metrics"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 )
 
 // serveMetrics serves the broker's and the controller's metrics, unless the endpoint has no

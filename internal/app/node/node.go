@@ -16,7 +16,7 @@ import (
 	"barnabas/config"
 	"barnabas/controller"
 	"barnabas/internal/app/webconsole"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 	"barnabas/tools/console"
 	"barnabas/zkstate"
 )

@@ -8,7 +8,7 @@ import (
 	"barnabas/broker/metrics"
 	"barnabas/config"
 	"barnabas/internal/app/profiles"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 )
 
 const pprofListenerKey = "barnabas.pprof.listener"

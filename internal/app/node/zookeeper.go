@@ -7,7 +7,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/config"
-	"barnabas/internal/logging"
+	"barnabas/internal/base/logging"
 	"barnabas/tools/zkaccess"
 	"barnabas/zkstate"
 )

@@ -12,7 +12,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/internal/units"
+	"barnabas/internal/base/units"
 	"barnabas/tools/console/internal/core"
 )
 

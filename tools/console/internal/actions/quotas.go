@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"barnabas/admin"
-	"barnabas/internal/units"
+	"barnabas/internal/base/units"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/pages"
 )

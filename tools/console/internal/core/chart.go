@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/base/units"
 	"barnabas/internal/lag"
-	"barnabas/internal/units"
 	"barnabas/tools/console/internal/history"
 )
 

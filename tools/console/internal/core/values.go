@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/units"
+	"barnabas/internal/base/units"
 )
 
 // Config values in a readable form.

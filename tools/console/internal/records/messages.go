@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/units"
+	"barnabas/internal/base/units"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/pages"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/internal/units"
+	"barnabas/internal/base/units"
 )
 
 // WithUnits returns the flags with those grammars. An integer flag named *-bytes takes a size. Ids

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/base/units"
 	"barnabas/internal/lag"
-	"barnabas/internal/units"
 )
 
 const day = 24 * time.Hour
