@@ -80,7 +80,7 @@ var mayImport = map[string][]string{
 	"broker": {
 		"broker/...", "zkstate", "config", "config/secret", "admin", "ssl", "kerberos", "oauth", "internal/base/memlimit",
 		"internal/base/logging", "internal/repair", "internal/damage", "internal/base/ibp", "internal/base/preflight", "internal/liveness",
-		"internal/base/verdict", "internal/tier", "internal/remoteread",
+		"internal/base/verdict", "internal/engine/tiering/tier", "internal/engine/tiering/remoteread",
 	},
 
 	"broker/commitlog/internal/millis":      {},
@@ -119,8 +119,8 @@ var mayImport = map[string][]string{
 		"broker/internal/notify", "broker/acl", "broker/api", "broker/auth", "broker/netserver", "broker/peer",
 		"broker/token", "broker/wire", "admin", "config", "kerberos", "oauth", "ssl", "zkstate",
 	},
-	"broker/internal/tiering": {
-		"internal/tier", "internal/remoteread", "broker/internal/remotesegment", "broker/commitlog", "broker/metadata",
+	"internal/engine/tiering": {
+		"internal/engine/tiering/tier", "internal/engine/tiering/remoteread", "internal/engine/tiering/remotesegment", "broker/commitlog", "broker/metadata",
 		"broker/metrics", "broker/partition", "broker/record", "internal/damage",
 	},
 	"broker/internal/statetopic": {
@@ -129,8 +129,8 @@ var mayImport = map[string][]string{
 
 	"broker/internal/consumergroup": {},
 
-	"broker/internal/objectstore":   {},
-	"broker/internal/remotesegment": {"broker/internal/objectstore", "textfile"},
+	"internal/engine/tiering/objectstore":   {},
+	"internal/engine/tiering/remotesegment": {"internal/engine/tiering/objectstore", "textfile"},
 
 	"controller": {
 		"zkstate", "config", "admin", "broker/wire", "broker/peer", "internal/base/logging", "internal/logreport",
@@ -242,24 +242,24 @@ var mayImport = map[string][]string{
 		"admin", "internal/damage", "admin/cluster", "admin/plan", "tools/console", "tools", "tools/zkaccess", "zkstate",
 		"textfile", "internal/clusterfile",
 	},
-	"internal/base/logging":   {},
-	"internal/repair":         {"broker/commitlog", "broker/record"},
-	"internal/logreport":      {},
-	"internal/liveness":       {"zkstate"},
-	"internal/senders":        {},
-	"internal/clusterfile":    {"textfile", "tools/spelling"},
-	"internal/clients":        {"internal/damage"},
-	"internal/damage":         {"internal/liveness", "internal/base/verdict"},
-	"internal/lag":            {"admin/cluster", "admin/plan", "internal/base/verdict"},
-	"internal/remoteread":     {"broker/commitlog", "broker/partition", "broker/record", "broker/vfs", "broker/wire"},
-	"internal/tier":           {},
-	"internal/base/verdict":   {},
-	"tools/internal/zkgroups": {"admin/cluster", "admin/plan", "zkstate"},
-	"internal/base/memlimit":  {},
-	"internal/examples/...":   {},
-	"packaging":               {"internal/app/cli", "internal/base/version"},
-	"integration/...":         {"..."},
-	".":                       {"internal/app/cli", "internal/base/version"},
+	"internal/base/logging":              {},
+	"internal/repair":                    {"broker/commitlog", "broker/record"},
+	"internal/logreport":                 {},
+	"internal/liveness":                  {"zkstate"},
+	"internal/senders":                   {},
+	"internal/clusterfile":               {"textfile", "tools/spelling"},
+	"internal/clients":                   {"internal/damage"},
+	"internal/damage":                    {"internal/liveness", "internal/base/verdict"},
+	"internal/lag":                       {"admin/cluster", "admin/plan", "internal/base/verdict"},
+	"internal/engine/tiering/remoteread": {"broker/commitlog", "broker/partition", "broker/record", "broker/vfs", "broker/wire"},
+	"internal/engine/tiering/tier":       {},
+	"internal/base/verdict":              {},
+	"tools/internal/zkgroups":            {"admin/cluster", "admin/plan", "zkstate"},
+	"internal/base/memlimit":             {},
+	"internal/examples/...":              {},
+	"packaging":                          {"internal/app/cli", "internal/base/version"},
+	"integration/...":                    {"..."},
+	".":                                  {"internal/app/cli", "internal/base/version"},
 }
 
 // restricted lists the libraries that only certain packages may import, and why.
@@ -273,8 +273,8 @@ var restricted = map[string]struct {
 	"github.com/jcmturner/gokrb5/v8/client":          {[]string{"kerberos"}, "tickets are kept in one place"},
 	"go.etcd.io/raft/v3":                             {[]string{"zkstate/embedded/quorum"}, "only an ensemble replicates by Raft"},
 	"go.etcd.io/bbolt":                               {[]string{"zkstate/embedded", "tools/console/internal/history"}, "only the embedded ZooKeeper and the console's history keep a database"},
-	"net/http":                                       {[]string{"broker/metrics", "internal/app/jolokia", "internal/app/profiles", "tools/console/internal/...", "oauth", "broker/internal/objectstore"}, "only metrics, profiles, the console, OAuth and S3 use HTTP"},
-	"github.com/minio/minio-go/v7":                   {[]string{"broker/internal/objectstore"}, "other packages do not depend on the back end"},
+	"net/http":                                       {[]string{"broker/metrics", "internal/app/jolokia", "internal/app/profiles", "tools/console/internal/...", "oauth", "internal/engine/tiering/objectstore"}, "only metrics, profiles, the console, OAuth and S3 use HTTP"},
+	"github.com/minio/minio-go/v7":                   {[]string{"internal/engine/tiering/objectstore"}, "other packages do not depend on the back end"},
 }
 
 type listedPackage struct {

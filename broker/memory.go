@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"math"
 
-	"barnabas/broker/internal/remotesegment"
 	"barnabas/config"
 	"barnabas/internal/base/memlimit"
+	"barnabas/internal/engine/tiering/remotesegment"
 )
 
 // queuedMaxBytes bounds the memory of requests in progress. Kafka's default is unlimited; this

@@ -7,7 +7,7 @@ import (
 	"barnabas/broker/api"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/tier"
+	"barnabas/internal/engine/tiering/tier"
 	"barnabas/zkstate"
 )
 

@@ -15,16 +15,16 @@ import (
 
 	"barnabas/admin"
 	"barnabas/broker/api"
-	"barnabas/broker/internal/remotesegment"
-	"barnabas/broker/internal/tiering"
 	"barnabas/broker/metrics"
 	"barnabas/broker/partition"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/base/memlimit"
 	"barnabas/internal/damage"
-	"barnabas/internal/remoteread"
-	"barnabas/internal/tier"
+	"barnabas/internal/engine/tiering"
+	"barnabas/internal/engine/tiering/remoteread"
+	"barnabas/internal/engine/tiering/remotesegment"
+	"barnabas/internal/engine/tiering/tier"
 	"barnabas/zkstate"
 )
 

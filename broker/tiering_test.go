@@ -9,12 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/commitlog"
-	"barnabas/broker/internal/remotesegment"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/broker/vfs"
 	"barnabas/config"
-	"barnabas/internal/remoteread"
+	"barnabas/internal/engine/tiering/remoteread"
+	"barnabas/internal/engine/tiering/remotesegment"
 )
 
 func TestAStoreThatHangsDoesNotHoldUpTheShutdown(t *testing.T) {

@@ -18,9 +18,9 @@ import (
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
 	"barnabas/controller"
+	"barnabas/internal/engine/tiering/remoteread"
+	"barnabas/internal/engine/tiering/tier"
 	"barnabas/internal/logreport"
-	"barnabas/internal/remoteread"
-	"barnabas/internal/tier"
 )
 
 // bugInjector injects bugs between the product's components: it alters requests, responses and

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"barnabas/broker/commitlog"
-	"barnabas/internal/remoteread"
-	"barnabas/internal/tier"
+	"barnabas/internal/engine/tiering/remoteread"
+	"barnabas/internal/engine/tiering/tier"
 )
 
-// This file and tiered_tasks.go model broker/internal/tiering. The decisions (package tier), the
+// This file and tiered_tasks.go model internal/engine/tiering. The decisions (package tier), the
 // remote reads (package remoteread) and the follower's start from remote storage are the real code.
 
 // tierInterval is remote.log.manager.task.interval.ms.

@@ -8,7 +8,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/record"
 	"barnabas/controller"
-	"barnabas/internal/tier"
+	"barnabas/internal/engine/tiering/tier"
 )
 
 // The invariants of tiered storage (I21, I22). A replica's reading (reading.go) begins with its

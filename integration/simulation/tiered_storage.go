@@ -8,8 +8,8 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/record"
-	"barnabas/internal/remoteread"
-	"barnabas/internal/tier"
+	"barnabas/internal/engine/tiering/remoteread"
+	"barnabas/internal/engine/tiering/tier"
 )
 
 // This file models the object store and __remote_log_metadata. The model of the metadata topic

@@ -7,8 +7,8 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/internal/remoteread"
-	"barnabas/internal/tier"
+	"barnabas/internal/engine/tiering/remoteread"
+	"barnabas/internal/engine/tiering/tier"
 )
 
 // orphanRounds is the number of a leader's rounds between its searches for orphaned objects.
@@ -20,7 +20,7 @@ var (
 )
 
 // tierTask serves one tiered replica during one leader epoch. Its methods have the names and the
-// steps of those in broker/internal/tiering. A deposed leader's request in flight is not cancelled.
+// steps of those in internal/engine/tiering. A deposed leader's request in flight is not cancelled.
 type tierTask struct {
 	*tiering
 	replica *partition.Partition

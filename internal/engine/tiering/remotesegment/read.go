@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"barnabas/broker/internal/objectstore"
+	"barnabas/internal/engine/tiering/objectstore"
 )
 
 // Reader reads one remote segment. It holds the parsed manifest and no connection, so it needs no

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/broker/internal/objectstore"
+	"barnabas/internal/engine/tiering/objectstore"
 	"barnabas/textfile"
 )
 

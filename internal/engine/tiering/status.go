@@ -9,7 +9,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/metrics"
 	"barnabas/internal/damage"
-	"barnabas/internal/tier"
+	"barnabas/internal/engine/tiering/tier"
 )
 
 // report is what a task last saw, for tools and metrics.

@@ -7,9 +7,9 @@ import (
 	"io"
 
 	"barnabas/broker/commitlog"
-	"barnabas/broker/internal/remotesegment"
-	"barnabas/internal/remoteread"
-	"barnabas/internal/tier"
+	"barnabas/internal/engine/tiering/remoteread"
+	"barnabas/internal/engine/tiering/remotesegment"
+	"barnabas/internal/engine/tiering/tier"
 )
 
 // The Manager is the remoteread.Source of a broker.

@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/internal/remotesegment"
 	"barnabas/broker/metadata"
 	"barnabas/broker/record"
-	"barnabas/internal/tier"
+	"barnabas/internal/engine/tiering/remotesegment"
+	"barnabas/internal/engine/tiering/tier"
 )
 
 var orders = tier.Partition{Topic: "orders", TopicID: tier.ID{7}}

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/commitlog"
-	"barnabas/broker/internal/remotesegment"
-	"barnabas/internal/tier"
+	"barnabas/internal/engine/tiering/remotesegment"
+	"barnabas/internal/engine/tiering/tier"
 )
 
 // The sweeps run after these multiples of the task interval: by default two minutes and an hour.

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/internal/objectstore"
 	"barnabas/integration/s3"
+	"barnabas/internal/engine/tiering/objectstore"
 )
 
 func TestOneKeySelectsTheBackEnd(t *testing.T) {

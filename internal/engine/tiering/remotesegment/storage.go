@@ -18,7 +18,7 @@ import (
 	"strconv"
 	"strings"
 
-	"barnabas/broker/internal/objectstore"
+	"barnabas/internal/engine/tiering/objectstore"
 )
 
 var (

@@ -9,7 +9,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/internal/damage"
-	"barnabas/internal/tier"
+	"barnabas/internal/engine/tiering/tier"
 )
 
 // operation is a kind of request for one partition. One that succeeds does not end the failure of

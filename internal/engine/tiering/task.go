@@ -12,7 +12,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/internal/tier"
+	"barnabas/internal/engine/tiering/tier"
 )
 
 // task serves one tiered replica during one leader epoch. Its first goroutine follows the metadata

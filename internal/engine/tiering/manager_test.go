@@ -17,7 +17,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/broker/vfs"
-	"barnabas/internal/tier"
+	"barnabas/internal/engine/tiering/tier"
 )
 
 func TestAFileSystemThatHangsIsReportedAsFailing(t *testing.T) {

@@ -13,11 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/commitlog"
-	"barnabas/broker/internal/remotesegment"
 	"barnabas/broker/metadata"
 	"barnabas/broker/metrics"
 	"barnabas/broker/partition"
-	"barnabas/internal/tier"
+	"barnabas/internal/engine/tiering/remotesegment"
+	"barnabas/internal/engine/tiering/tier"
 )
 
 // Request sends a request to a broker, at the highest common version up to limit.

@@ -10,8 +10,8 @@ import (
 	"github.com/google/uuid"
 
 	"barnabas/broker/commitlog"
-	"barnabas/broker/internal/remotesegment"
-	"barnabas/internal/tier"
+	"barnabas/internal/engine/tiering/remotesegment"
+	"barnabas/internal/engine/tiering/tier"
 )
 
 // copy uploads sealed segments until none is left.

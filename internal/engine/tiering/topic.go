@@ -13,7 +13,7 @@ import (
 
 	"barnabas/broker/metadata"
 	"barnabas/broker/record"
-	"barnabas/internal/tier"
+	"barnabas/internal/engine/tiering/tier"
 )
 
 // errUnknown is the error for a partition whose metadata this broker has not yet read.
