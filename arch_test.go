@@ -37,7 +37,7 @@ var mayImport = map[string][]string{
 		"internal/base/units", "internal/base/verdict",
 	},
 	"admin/health": {
-		"internal/clients", "admin/cluster", "admin/plan", "internal/lag", "internal/damage", "internal/liveness", "config",
+		"internal/clients", "admin/cluster", "admin/plan", "internal/lag", "internal/damage", "internal/engine/liveness", "config",
 		"internal/base/ibp",
 	},
 
@@ -61,25 +61,25 @@ var mayImport = map[string][]string{
 	},
 	"broker/partition": {
 		"broker/record", "broker/commitlog", "broker/purgatory", "broker/vfs", "internal/base/logging", "internal/logreport",
-		"internal/senders", "internal/base/verdict",
+		"internal/engine/senders", "internal/base/verdict",
 	},
 	"broker/coordinator": {"broker/record", "broker/commitlog"},
 	"broker/group": {
-		"broker/coordinator", "broker/internal/consumergroup", "broker/record", "internal/senders", "internal/base/verdict",
+		"broker/coordinator", "broker/internal/consumergroup", "broker/record", "internal/engine/senders", "internal/base/verdict",
 	},
-	"broker/txn": {"broker/coordinator", "broker/record", "internal/senders"},
+	"broker/txn": {"broker/coordinator", "broker/record", "internal/engine/senders"},
 	"broker/fetcher": {
 		"broker/wire", "broker/record", "broker/peer", "broker/partition", "broker/commitlog", "broker/vfs",
 	},
 	"broker/api": {
-		"broker/internal/accounting", "broker/wire", "broker/metrics", "broker/acl", "broker/token", "broker/quota",
+		"internal/engine/accounting", "broker/wire", "broker/metrics", "broker/acl", "broker/token", "broker/quota",
 		"broker/group", "broker/internal/consumergroup", "broker/txn", "broker/record", "broker/metadata", "broker/partition",
 		"broker/commitlog", "broker/vfs", "admin", "internal/base/logging", "internal/damage", "internal/logreport",
-		"internal/senders", "internal/base/verdict",
+		"internal/engine/senders", "internal/base/verdict",
 	},
 	"broker": {
 		"broker/...", "zkstate", "config", "config/secret", "admin", "ssl", "kerberos", "oauth", "internal/base/memlimit",
-		"internal/base/logging", "internal/repair", "internal/damage", "internal/base/ibp", "internal/base/preflight", "internal/liveness",
+		"internal/base/logging", "internal/engine/repair", "internal/damage", "internal/base/ibp", "internal/base/preflight", "internal/engine/liveness",
 		"internal/base/verdict", "internal/engine/tiering/tier", "internal/engine/tiering/remoteread",
 	},
 
@@ -107,8 +107,8 @@ var mayImport = map[string][]string{
 	"broker/internal/brokertest": {"zkstate", "zkstate/zktest"},
 	"broker/internal/isr":        {"broker/commitlog", "broker/partition", "zkstate"},
 	"broker/internal/identity":   {"broker/commitlog", "broker/vfs", "config", "zkstate"},
-	"broker/internal/scrub":      {"broker/commitlog", "broker/vfs", "internal/damage"},
-	"broker/internal/accounting": {"internal/damage"},
+	"internal/engine/scrub":      {"broker/commitlog", "broker/vfs", "internal/damage"},
+	"internal/engine/accounting": {"internal/damage"},
 	"broker/internal/diskfill":   {"internal/damage"},
 	"broker/internal/notify":     {"zkstate"},
 	"broker/internal/dynconfig": {
@@ -134,7 +134,7 @@ var mayImport = map[string][]string{
 
 	"controller": {
 		"zkstate", "config", "admin", "broker/wire", "broker/peer", "internal/base/logging", "internal/logreport",
-		"internal/liveness",
+		"internal/engine/liveness",
 	},
 
 	"tools": {"tools/internal/...", "tools/spelling", "admin/plan", "zkstate"},
@@ -243,13 +243,13 @@ var mayImport = map[string][]string{
 		"textfile", "internal/clusterfile",
 	},
 	"internal/base/logging":              {},
-	"internal/repair":                    {"broker/commitlog", "broker/record"},
+	"internal/engine/repair":             {"broker/commitlog", "broker/record"},
 	"internal/logreport":                 {},
-	"internal/liveness":                  {"zkstate"},
-	"internal/senders":                   {},
+	"internal/engine/liveness":           {"zkstate"},
+	"internal/engine/senders":            {},
 	"internal/clusterfile":               {"textfile", "tools/spelling"},
 	"internal/clients":                   {"internal/damage"},
-	"internal/damage":                    {"internal/liveness", "internal/base/verdict"},
+	"internal/damage":                    {"internal/engine/liveness", "internal/base/verdict"},
 	"internal/lag":                       {"admin/cluster", "admin/plan", "internal/base/verdict"},
 	"internal/engine/tiering/remoteread": {"broker/commitlog", "broker/partition", "broker/record", "broker/vfs", "broker/wire"},
 	"internal/engine/tiering/tier":       {},

@@ -19,7 +19,6 @@ import (
 	"barnabas/broker/internal/dynconfig"
 	"barnabas/broker/internal/identity"
 	"barnabas/broker/internal/isr"
-	"barnabas/broker/internal/scrub"
 	"barnabas/broker/internal/security"
 	"barnabas/broker/metadata"
 	"barnabas/broker/metrics"
@@ -31,6 +30,7 @@ import (
 	"barnabas/broker/vfs"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/engine/scrub"
 	"barnabas/zkstate"
 )
 

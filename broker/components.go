@@ -9,12 +9,12 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/fetcher"
 	"barnabas/broker/internal/isr"
-	"barnabas/broker/internal/scrub"
 	"barnabas/broker/partition"
 	"barnabas/broker/peer"
 	"barnabas/broker/sockbuf"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/engine/scrub"
 )
 
 // connectComponents creates the components that depend on each other.

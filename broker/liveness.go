@@ -13,7 +13,7 @@ import (
 
 	"barnabas/broker/peer"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/liveness"
+	"barnabas/internal/engine/liveness"
 	"barnabas/zkstate"
 )
 

@@ -3,7 +3,7 @@ package broker
 import (
 	"barnabas/broker/metrics"
 	"barnabas/internal/damage"
-	"barnabas/internal/liveness"
+	"barnabas/internal/engine/liveness"
 )
 
 // livenessView returns the state of failure detection, for tools and metrics. It waits for no disk,

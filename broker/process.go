@@ -5,10 +5,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"barnabas/broker/internal/accounting"
 	"barnabas/broker/internal/diskfill"
 	"barnabas/broker/vfs"
 	"barnabas/internal/damage"
+	"barnabas/internal/engine/accounting"
 )
 
 // process holds the version, start time and disk usage that the broker reports to tools.

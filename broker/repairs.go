@@ -7,7 +7,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/repair"
+	"barnabas/internal/engine/repair"
 )
 
 // runRepairs repairs damaged logs until the broker stops. It has connections of its own, since a

@@ -9,7 +9,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/broker/wire"
-	"barnabas/internal/liveness"
+	"barnabas/internal/engine/liveness"
 	"barnabas/zkstate"
 )
 

@@ -1,8 +1,8 @@
 package broker
 
 import (
-	"barnabas/broker/internal/scrub"
 	"barnabas/config"
+	"barnabas/internal/engine/scrub"
 )
 
 func scrubConfig(v *config.Values) scrub.Config {

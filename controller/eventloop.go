@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/liveness"
+	"barnabas/internal/engine/liveness"
 	"barnabas/zkstate"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/internal/liveness"
+	"barnabas/internal/engine/liveness"
 	"barnabas/zkstate"
 )
 

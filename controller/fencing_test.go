@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/internal/liveness"
+	"barnabas/internal/engine/liveness"
 )
 
 // livenessVerdictAfter returns which of the brokers 1 to 4 are fenced, after change has edited

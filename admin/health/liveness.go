@@ -11,7 +11,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/damage"
-	"barnabas/internal/liveness"
+	"barnabas/internal/engine/liveness"
 )
 
 // livenessReports holds the failure detection reports of all brokers that responded.

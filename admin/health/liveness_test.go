@@ -11,7 +11,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/damage"
-	"barnabas/internal/liveness"
+	"barnabas/internal/engine/liveness"
 )
 
 type reports = map[int32]damage.Report

@@ -12,7 +12,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/record"
 	"barnabas/broker/txn"
-	"barnabas/internal/senders"
+	"barnabas/internal/engine/senders"
 )
 
 // WriteTxnMarkers, key 27, versions 0 to 1. Changes by version:

@@ -9,7 +9,7 @@ import (
 	"barnabas/broker/group"
 	"barnabas/broker/record"
 	"barnabas/broker/txn"
-	"barnabas/internal/senders"
+	"barnabas/internal/engine/senders"
 )
 
 // TxnOffsetCommit, key 28, versions 0 to 4. Changes by version:

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/internal/consumergroup"
-	"barnabas/internal/senders"
+	"barnabas/internal/engine/senders"
 )
 
 // ConsumerGroups is the coordinator of the consumer protocol; *group.Coordinator implements it.

@@ -8,12 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/internal/accounting"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/broker/quota"
 	"barnabas/broker/wire"
 	"barnabas/internal/damage"
+	"barnabas/internal/engine/accounting"
 )
 
 // This file counts requests per client, and serves the query with which tools read the counts.

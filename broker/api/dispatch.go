@@ -13,14 +13,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/acl"
-	"barnabas/broker/internal/accounting"
 	"barnabas/broker/metadata"
 	"barnabas/broker/metrics"
 	"barnabas/broker/quota"
 	"barnabas/broker/wire"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/damage"
-	"barnabas/internal/senders"
+	"barnabas/internal/engine/accounting"
+	"barnabas/internal/engine/senders"
 )
 
 // Config is what the handlers need to know of their broker.

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/txn"
-	"barnabas/internal/senders"
+	"barnabas/internal/engine/senders"
 )
 
 // lateRequestTableSize is the number of entries in the table that detects late requests. They take

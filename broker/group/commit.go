@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
-	"barnabas/internal/senders"
+	"barnabas/internal/engine/senders"
 )
 
 func sortPartitions(list []TopicPartition) {

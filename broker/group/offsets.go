@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"barnabas/internal/base/verdict"
-	"barnabas/internal/senders"
+	"barnabas/internal/engine/senders"
 )
 
 // offset is a committed offset, with the fields of its record in the log.

@@ -3,7 +3,7 @@ package group
 import (
 	"barnabas/broker/coordinator"
 
-	"barnabas/internal/senders"
+	"barnabas/internal/engine/senders"
 )
 
 // Requests and results of the coordinator, in the terms of Kafka's protocol.

@@ -9,8 +9,8 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/purgatory"
 	"barnabas/broker/vfs"
+	"barnabas/internal/engine/senders"
 	"barnabas/internal/logreport"
-	"barnabas/internal/senders"
 )
 
 // None stands for "no broker", "no epoch" and "no offset" wherever Kafka's

@@ -1,6 +1,6 @@
 package txn
 
-import "barnabas/internal/senders"
+import "barnabas/internal/engine/senders"
 
 // Requests and results of the coordinator. An error in a result is, or wraps, a
 // *kerr.Error; nil is success.

@@ -15,9 +15,9 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/controller"
+	"barnabas/internal/engine/repair"
+	"barnabas/internal/engine/senders"
 	"barnabas/internal/logreport"
-	"barnabas/internal/repair"
-	"barnabas/internal/senders"
 )
 
 // broker is one broker process: the product's partitions, logs and fetchers on the node's disk,

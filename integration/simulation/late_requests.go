@@ -7,7 +7,7 @@ import (
 
 	"barnabas/broker/txn"
 	"barnabas/controller"
-	"barnabas/internal/senders"
+	"barnabas/internal/engine/senders"
 )
 
 // lateRequestConfig holds the settings for late requests: transaction requests, markers and offset

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"barnabas/internal/liveness"
+	"barnabas/internal/engine/liveness"
 	"barnabas/zkstate"
 )
 

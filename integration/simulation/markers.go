@@ -14,7 +14,7 @@ import (
 	"barnabas/broker/record"
 	"barnabas/broker/txn"
 	"barnabas/controller"
-	"barnabas/internal/senders"
+	"barnabas/internal/engine/senders"
 )
 
 // This file models the requests between transaction coordinators and partition leaders.

@@ -10,7 +10,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/controller"
-	"barnabas/internal/repair"
+	"barnabas/internal/engine/repair"
 )
 
 // This file runs the real log repair code on the simulated network, and models the scrubber.

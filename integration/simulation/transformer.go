@@ -13,7 +13,7 @@ import (
 	"barnabas/broker/record"
 	"barnabas/broker/txn"
 	"barnabas/controller"
-	"barnabas/internal/senders"
+	"barnabas/internal/engine/senders"
 )
 
 // The topics that transformers read and write. Like the coordinators' topics, they must lose no

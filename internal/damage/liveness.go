@@ -3,7 +3,7 @@ package damage
 import (
 	"errors"
 
-	"barnabas/internal/liveness"
+	"barnabas/internal/engine/liveness"
 )
 
 // Liveness is the response to Query.Liveness: what a broker knows of silent peers, broken links and

@@ -21,7 +21,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/internal/liveness"
+	"barnabas/internal/engine/liveness"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )

@@ -13,7 +13,7 @@ import (
 	"barnabas/broker/vfs"
 )
 
-// The format of the progress file is described in ../../commitlog/FORMAT.md.
+// The format of the progress file is described in broker/commitlog/FORMAT.md.
 const (
 	progressFile    = ".scrub"
 	progressVersion = 1

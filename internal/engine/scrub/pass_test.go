@@ -102,7 +102,7 @@ func TestADamagedProgressFileStartsANewPass(t *testing.T) {
 }
 
 func TestProgressFileMatchesTheDocumentedExample(t *testing.T) {
-	page, err := os.ReadFile("../../commitlog/FORMAT.md")
+	page, err := os.ReadFile("../../../broker/commitlog/FORMAT.md")
 	require.NoError(t, err)
 	p := progress{1798300000000, 1798240000000, 0, &cursor{"orders", 3, 1200, 5000, 1052672, 9474048, 0}}
 	data := encodeProgress(p)
