@@ -33,11 +33,11 @@ var mayImport = map[string][]string{
 	"admin":            {"zkstate", "config", "config/secret", "broker/acl", "internal/base/logging"},
 	"admin/plan":       {},
 	"admin/cluster": {
-		"internal/clients", "admin", "admin/plan", "broker/acl", "internal/damage", "config", "internal/base/ibp",
+		"internal/diagnose/clients", "admin", "admin/plan", "broker/acl", "internal/damage", "config", "internal/base/ibp",
 		"internal/base/units", "internal/base/verdict",
 	},
 	"admin/health": {
-		"internal/clients", "admin/cluster", "admin/plan", "internal/lag", "internal/damage", "internal/engine/liveness", "config",
+		"internal/diagnose/clients", "admin/cluster", "admin/plan", "internal/diagnose/lag", "internal/damage", "internal/engine/liveness", "config",
 		"internal/base/ibp",
 	},
 
@@ -139,8 +139,8 @@ var mayImport = map[string][]string{
 
 	"tools": {"tools/internal/...", "tools/spelling", "admin/plan", "zkstate"},
 	"tools/native": {
-		"internal/clients", "internal/migrate", "broker/vfs", "internal/damage", "internal/lag",
-		"tools/internal/zkgroups", "internal/clusterfile", "tools", "tools/spelling", "tools/znode", "tools/logdir",
+		"internal/diagnose/clients", "internal/diagnose/migrate", "broker/vfs", "internal/damage", "internal/diagnose/lag",
+		"tools/internal/zkgroups", "internal/documents/clusterfile", "tools", "tools/spelling", "tools/znode", "tools/logdir",
 		"tools/dumplog", "admin", "admin/cluster", "admin/health", "admin/plan", "broker/acl", "broker/commitlog",
 		"broker/record", "zkstate", "textfile", "internal/base/units", "internal/base/units/unitflags", "tools/internal/throttle",
 	},
@@ -159,13 +159,13 @@ var mayImport = map[string][]string{
 
 	"tools/console/internal/site": {"tools/console/internal/..."},
 	"tools/console/internal/core": {
-		"internal/clients", "tools/console/internal/history", "admin", "admin/cluster", "admin/plan", "broker/acl",
-		"admin/health", "broker/vfs", "internal/clusterfile", "internal/lag", "tools/internal/zkgroups", "textfile",
+		"internal/diagnose/clients", "tools/console/internal/history", "admin", "admin/cluster", "admin/plan", "broker/acl",
+		"admin/health", "broker/vfs", "internal/documents/clusterfile", "internal/diagnose/lag", "tools/internal/zkgroups", "textfile",
 		"tools/native", "zkstate", "internal/base/units",
 	},
 	"tools/console/internal/pages": {
-		"internal/clients", "tools/console/internal/core", "tools/console/internal/history", "admin", "admin/cluster",
-		"admin/plan", "broker/acl", "admin/health", "config", "internal/lag", "tools/internal/zkgroups", "tools/native",
+		"internal/diagnose/clients", "tools/console/internal/core", "tools/console/internal/history", "admin", "admin/cluster",
+		"admin/plan", "broker/acl", "admin/health", "config", "internal/diagnose/lag", "tools/internal/zkgroups", "tools/native",
 		"tools/znode", "zkstate",
 	},
 	"tools/console/internal/actions": {
@@ -177,7 +177,7 @@ var mayImport = map[string][]string{
 		"admin/cluster", "admin/plan", "internal/base/units",
 	},
 	"tools/console/internal/plans": {
-		"tools/console/internal/core", "tools/console/internal/runner", "admin/cluster", "admin/plan", "internal/lag",
+		"tools/console/internal/core", "tools/console/internal/runner", "admin/cluster", "admin/plan", "internal/diagnose/lag",
 		"textfile", "internal/base/units", "tools/internal/throttle",
 	},
 	"tools/console/internal/consoletest": {
@@ -207,7 +207,7 @@ var mayImport = map[string][]string{
 	"internal/base/ibp":       {"config"},
 	"internal/base/version":   {},
 	"internal/base/preflight": {},
-	"internal/migrate": {
+	"internal/diagnose/migrate": {
 		"admin", "admin/cluster", "admin/health", "admin/plan", "broker/commitlog", "broker/vfs", "config", "internal/base/ibp",
 		"internal/base/preflight", "textfile", "tools/logdir", "zkstate",
 	},
@@ -225,7 +225,7 @@ var mayImport = map[string][]string{
 		"internal/base/preflight", "textfile", "internal/app/node", "internal/app/watchdog", "internal/app/webconsole",
 		"internal/base/memlimit", "config", "tools", "tools/console", "tools/dumplog", "tools/native", "tools/zkshell",
 		"zkstate/embedded", "internal/app/container", "internal/app/environment", "zkstate", "internal/base/logging",
-		"internal/clusterfile", "internal/base/units", "internal/base/units/unitflags",
+		"internal/documents/clusterfile", "internal/base/units", "internal/base/units/unitflags",
 	},
 	"internal/app/node": {
 		"internal/base/ibp", "internal/base/preflight", "internal/app/webconsole", "internal/base/mbean", "internal/app/jmx",
@@ -240,17 +240,17 @@ var mayImport = map[string][]string{
 	"internal/app/watchdog":    {"internal/app/node", "config", "zkstate"},
 	"internal/app/webconsole": {
 		"admin", "internal/damage", "admin/cluster", "admin/plan", "tools/console", "tools", "tools/zkaccess", "zkstate",
-		"textfile", "internal/clusterfile",
+		"textfile", "internal/documents/clusterfile",
 	},
 	"internal/base/logging":              {},
 	"internal/engine/repair":             {"broker/commitlog", "broker/record"},
 	"internal/logreport":                 {},
 	"internal/engine/liveness":           {"zkstate"},
 	"internal/engine/senders":            {},
-	"internal/clusterfile":               {"textfile", "tools/spelling"},
-	"internal/clients":                   {"internal/damage"},
+	"internal/documents/clusterfile":     {"textfile", "tools/spelling"},
+	"internal/diagnose/clients":          {"internal/damage"},
 	"internal/damage":                    {"internal/engine/liveness", "internal/base/verdict"},
-	"internal/lag":                       {"admin/cluster", "admin/plan", "internal/base/verdict"},
+	"internal/diagnose/lag":              {"admin/cluster", "admin/plan", "internal/base/verdict"},
 	"internal/engine/tiering/remoteread": {"broker/commitlog", "broker/partition", "broker/record", "broker/vfs", "broker/wire"},
 	"internal/engine/tiering/tier":       {},
 	"internal/base/verdict":              {},

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"barnabas/internal/clients"
 	"barnabas/internal/damage"
+	"barnabas/internal/diagnose/clients"
 )
 
 // FillState is the kind of forecast that a broker gives for when its disk will be full.

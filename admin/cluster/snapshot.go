@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
-	"barnabas/internal/clients"
 	"barnabas/internal/damage"
+	"barnabas/internal/diagnose/clients"
 )
 
 // Leadership is a partition's leader and leader epoch, as one broker reports them.

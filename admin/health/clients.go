@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"barnabas/internal/clients"
+	"barnabas/internal/diagnose/clients"
 )
 
 // Client is a client that a finding is about.

@@ -8,7 +8,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/internal/lag"
+	"barnabas/internal/diagnose/lag"
 )
 
 func (d doctor) groupNames() []string { return slices.Sorted(maps.Keys(d.s.Groups)) }

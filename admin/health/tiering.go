@@ -8,8 +8,8 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/internal/clients"
 	"barnabas/internal/damage"
+	"barnabas/internal/diagnose/clients"
 )
 
 const (

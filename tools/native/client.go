@@ -15,8 +15,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/clients"
 	"barnabas/internal/damage"
+	"barnabas/internal/diagnose/clients"
 )
 
 // clientCoverage says what a document about clients leaves out.

@@ -10,8 +10,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/clients"
 	"barnabas/internal/damage"
+	"barnabas/internal/diagnose/clients"
 )
 
 type describedClients struct {

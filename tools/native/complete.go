@@ -18,7 +18,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/base/units/unitflags"
-	"barnabas/internal/clusterfile"
+	"barnabas/internal/documents/clusterfile"
 	"barnabas/tools"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/internal/clusterfile"
+	"barnabas/internal/documents/clusterfile"
 )
 
 func clustersFileFlag() cli.Flag {

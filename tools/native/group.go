@@ -16,7 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/lag"
+	"barnabas/internal/diagnose/lag"
 	"barnabas/tools/internal/zkgroups"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/internal/migrate"
+	"barnabas/internal/diagnose/migrate"
 	"barnabas/tools"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/clients"
-	"barnabas/internal/lag"
+	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/diagnose/lag"
 )
 
 type topDocument struct {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/clients"
+	"barnabas/internal/diagnose/clients"
 )
 
 type topClientsDocument struct {

@@ -2,7 +2,7 @@ package native
 
 import (
 	"barnabas/admin/cluster"
-	"barnabas/internal/lag"
+	"barnabas/internal/diagnose/lag"
 )
 
 // groupsTop reads the groups for top --by group. Their rates come from the verdicts: two samples of

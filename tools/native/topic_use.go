@@ -13,7 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/clients"
+	"barnabas/internal/diagnose/clients"
 )
 
 // lastUse has null for a use that no broker has seen, which says nothing of the time before

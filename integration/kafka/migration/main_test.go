@@ -21,7 +21,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/internal/migrate"
+	"barnabas/internal/diagnose/migrate"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )

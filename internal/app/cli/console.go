@@ -14,7 +14,7 @@ import (
 
 	"barnabas/internal/app/webconsole"
 	"barnabas/internal/base/units/unitflags"
-	"barnabas/internal/clusterfile"
+	"barnabas/internal/documents/clusterfile"
 	"barnabas/tools/console"
 	"barnabas/tools/native"
 )

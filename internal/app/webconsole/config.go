@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"strings"
 
-	"barnabas/internal/clusterfile"
+	"barnabas/internal/documents/clusterfile"
 	"barnabas/textfile"
 	"barnabas/tools/console"
 	"barnabas/tools/zkaccess"

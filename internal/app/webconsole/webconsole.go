@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/internal/clusterfile"
 	"barnabas/internal/damage"
+	"barnabas/internal/documents/clusterfile"
 	"barnabas/tools"
 	"barnabas/tools/console"
 )

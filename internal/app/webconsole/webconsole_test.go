@@ -17,7 +17,7 @@ import (
 
 	"barnabas/integration/lane"
 	"barnabas/integration/pki"
-	"barnabas/internal/clusterfile"
+	"barnabas/internal/documents/clusterfile"
 	"barnabas/tools/console"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/base/units"
-	"barnabas/internal/lag"
+	"barnabas/internal/diagnose/lag"
 )
 
 const day = 24 * time.Hour

@@ -12,7 +12,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/base/units"
-	"barnabas/internal/lag"
+	"barnabas/internal/diagnose/lag"
 	"barnabas/tools/console/internal/history"
 )
 

@@ -11,7 +11,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/broker/acl"
-	"barnabas/internal/clients"
+	"barnabas/internal/diagnose/clients"
 )
 
 // Client is all that the console asks of a cluster. Cluster is public and cannot grow, so a new

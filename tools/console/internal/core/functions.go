@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/clients"
+	"barnabas/internal/diagnose/clients"
 )
 
 // functions are available in all templates.

@@ -3,7 +3,7 @@ package core
 import (
 	"time"
 
-	"barnabas/internal/lag"
+	"barnabas/internal/diagnose/lag"
 )
 
 // recoveryTime is for how long a group has to be fine to be reported as recovered. So one that

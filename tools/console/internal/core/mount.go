@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strings"
 
-	"barnabas/internal/clusterfile"
+	"barnabas/internal/documents/clusterfile"
 )
 
 // Every cluster has its own Console. The first is served at the root, the others under /c/NAME,

@@ -11,7 +11,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/health"
-	"barnabas/internal/lag"
+	"barnabas/internal/diagnose/lag"
 )
 
 // outages finds the events that two consecutive snapshots do not show: a failed reading has no

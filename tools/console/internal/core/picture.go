@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/lag"
+	"barnabas/internal/diagnose/lag"
 	"barnabas/tools/internal/zkgroups"
 )
 

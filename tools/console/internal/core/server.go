@@ -18,7 +18,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"golang.org/x/net/netutil"
 
-	"barnabas/internal/clusterfile"
+	"barnabas/internal/documents/clusterfile"
 	"barnabas/zkstate"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/internal/lag"
+	"barnabas/internal/diagnose/lag"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/internal/zkgroups"
 )

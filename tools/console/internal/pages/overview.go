@@ -7,7 +7,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/health"
-	"barnabas/internal/lag"
+	"barnabas/internal/diagnose/lag"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/history"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/clients"
+	"barnabas/internal/diagnose/clients"
 	"barnabas/tools/console/internal/core"
 )
 

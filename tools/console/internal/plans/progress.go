@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/lag"
+	"barnabas/internal/diagnose/lag"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/runner"
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/clients"
 	"barnabas/internal/damage"
+	"barnabas/internal/diagnose/clients"
 	"barnabas/tools/console/internal/consoletest"
 	"barnabas/tools/console/internal/core"
 )
