@@ -33,11 +33,11 @@ var mayImport = map[string][]string{
 	"admin":            {"zkstate", "config", "config/secret", "broker/acl", "internal/base/logging"},
 	"admin/plan":       {},
 	"admin/cluster": {
-		"internal/diagnose/clients", "admin", "admin/plan", "broker/acl", "internal/damage", "config", "internal/base/ibp",
+		"internal/diagnose/clients", "admin", "admin/plan", "broker/acl", "internal/extension", "config", "internal/base/ibp",
 		"internal/base/units", "internal/base/verdict",
 	},
 	"admin/health": {
-		"internal/diagnose/clients", "admin/cluster", "admin/plan", "internal/diagnose/lag", "internal/damage", "internal/engine/liveness", "config",
+		"internal/diagnose/clients", "admin/cluster", "admin/plan", "internal/diagnose/lag", "internal/extension", "internal/engine/liveness", "config",
 		"internal/base/ibp",
 	},
 
@@ -60,7 +60,7 @@ var mayImport = map[string][]string{
 		"broker/commitlog/internal/...", "broker/record", "broker/vfs", "internal/base/logging",
 	},
 	"broker/partition": {
-		"broker/record", "broker/commitlog", "broker/purgatory", "broker/vfs", "internal/base/logging", "internal/logreport",
+		"broker/record", "broker/commitlog", "broker/purgatory", "broker/vfs", "internal/base/logging", "internal/extension/logreport",
 		"internal/engine/senders", "internal/base/verdict",
 	},
 	"broker/coordinator": {"broker/record", "broker/commitlog"},
@@ -74,12 +74,12 @@ var mayImport = map[string][]string{
 	"broker/api": {
 		"internal/engine/accounting", "broker/wire", "broker/metrics", "broker/acl", "broker/token", "broker/quota",
 		"broker/group", "broker/internal/consumergroup", "broker/txn", "broker/record", "broker/metadata", "broker/partition",
-		"broker/commitlog", "broker/vfs", "admin", "internal/base/logging", "internal/damage", "internal/logreport",
+		"broker/commitlog", "broker/vfs", "admin", "internal/base/logging", "internal/extension", "internal/extension/logreport",
 		"internal/engine/senders", "internal/base/verdict",
 	},
 	"broker": {
 		"broker/...", "zkstate", "config", "config/secret", "admin", "ssl", "kerberos", "oauth", "internal/base/memlimit",
-		"internal/base/logging", "internal/engine/repair", "internal/damage", "internal/base/ibp", "internal/base/preflight", "internal/engine/liveness",
+		"internal/base/logging", "internal/engine/repair", "internal/extension", "internal/base/ibp", "internal/base/preflight", "internal/engine/liveness",
 		"internal/base/verdict", "internal/engine/tiering/tier", "internal/engine/tiering/remoteread",
 	},
 
@@ -107,9 +107,9 @@ var mayImport = map[string][]string{
 	"broker/internal/brokertest": {"zkstate", "zkstate/zktest"},
 	"broker/internal/isr":        {"broker/commitlog", "broker/partition", "zkstate"},
 	"broker/internal/identity":   {"broker/commitlog", "broker/vfs", "config", "zkstate"},
-	"internal/engine/scrub":      {"broker/commitlog", "broker/vfs", "internal/damage"},
-	"internal/engine/accounting": {"internal/damage"},
-	"broker/internal/diskfill":   {"internal/damage"},
+	"internal/engine/scrub":      {"broker/commitlog", "broker/vfs", "internal/extension"},
+	"internal/engine/accounting": {"internal/extension"},
+	"broker/internal/diskfill":   {"internal/extension"},
 	"broker/internal/notify":     {"zkstate"},
 	"broker/internal/dynconfig": {
 		"broker/internal/notify", "broker/commitlog", "broker/record", "broker/quota", "admin", "config", "config/secret",
@@ -121,7 +121,7 @@ var mayImport = map[string][]string{
 	},
 	"internal/engine/tiering": {
 		"internal/engine/tiering/tier", "internal/engine/tiering/remoteread", "internal/engine/tiering/remotesegment", "broker/commitlog", "broker/metadata",
-		"broker/metrics", "broker/partition", "broker/record", "internal/damage",
+		"broker/metrics", "broker/partition", "broker/record", "internal/extension",
 	},
 	"broker/internal/statetopic": {
 		"broker/commitlog", "broker/coordinator", "broker/partition", "broker/record",
@@ -133,13 +133,13 @@ var mayImport = map[string][]string{
 	"internal/engine/tiering/remotesegment": {"internal/engine/tiering/objectstore", "textfile"},
 
 	"controller": {
-		"zkstate", "config", "admin", "broker/wire", "broker/peer", "internal/base/logging", "internal/logreport",
+		"zkstate", "config", "admin", "broker/wire", "broker/peer", "internal/base/logging", "internal/extension/logreport",
 		"internal/engine/liveness",
 	},
 
 	"tools": {"tools/internal/...", "tools/spelling", "admin/plan", "zkstate"},
 	"tools/native": {
-		"internal/diagnose/clients", "internal/diagnose/migrate", "broker/vfs", "internal/damage", "internal/diagnose/lag",
+		"internal/diagnose/clients", "internal/diagnose/migrate", "broker/vfs", "internal/extension", "internal/diagnose/lag",
 		"tools/internal/zkgroups", "internal/documents/clusterfile", "tools", "tools/spelling", "tools/znode", "tools/logdir",
 		"tools/dumplog", "admin", "admin/cluster", "admin/health", "admin/plan", "broker/acl", "broker/commitlog",
 		"broker/record", "zkstate", "textfile", "internal/base/units", "internal/base/units/unitflags", "tools/internal/throttle",
@@ -239,17 +239,17 @@ var mayImport = map[string][]string{
 	"internal/app/environment": {"config", "textfile"},
 	"internal/app/watchdog":    {"internal/app/node", "config", "zkstate"},
 	"internal/app/webconsole": {
-		"admin", "internal/damage", "admin/cluster", "admin/plan", "tools/console", "tools", "tools/zkaccess", "zkstate",
+		"admin", "internal/extension", "admin/cluster", "admin/plan", "tools/console", "tools", "tools/zkaccess", "zkstate",
 		"textfile", "internal/documents/clusterfile",
 	},
 	"internal/base/logging":              {},
 	"internal/engine/repair":             {"broker/commitlog", "broker/record"},
-	"internal/logreport":                 {},
+	"internal/extension/logreport":       {},
 	"internal/engine/liveness":           {"zkstate"},
 	"internal/engine/senders":            {},
 	"internal/documents/clusterfile":     {"textfile", "tools/spelling"},
-	"internal/diagnose/clients":          {"internal/damage"},
-	"internal/damage":                    {"internal/engine/liveness", "internal/base/verdict"},
+	"internal/diagnose/clients":          {"internal/extension"},
+	"internal/extension":                 {"internal/engine/liveness", "internal/base/verdict"},
 	"internal/diagnose/lag":              {"admin/cluster", "admin/plan", "internal/base/verdict"},
 	"internal/engine/tiering/remoteread": {"broker/commitlog", "broker/partition", "broker/record", "broker/vfs", "broker/wire"},
 	"internal/engine/tiering/tier":       {},

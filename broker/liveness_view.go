@@ -2,14 +2,14 @@ package broker
 
 import (
 	"barnabas/broker/metrics"
-	"barnabas/internal/damage"
 	"barnabas/internal/engine/liveness"
+	"barnabas/internal/extension"
 )
 
 // livenessView returns the state of failure detection, for tools and metrics. It waits for no disk,
 // peer or ZooKeeper server.
-func (b *Broker) livenessView() *damage.Liveness {
-	w, view := b.detector, &damage.Liveness{Broker: new(b.brokerID)}
+func (b *Broker) livenessView() *extension.Liveness {
+	w, view := b.detector, &extension.Liveness{Broker: new(b.brokerID)}
 	if w == nil {
 		return view
 	}
@@ -24,14 +24,14 @@ func (b *Broker) livenessView() *damage.Liveness {
 		}
 		return ids
 	}
-	convert := func(r liveness.Report) damage.Report {
-		return damage.Report{Silent: ids(r.Silent), UnheardBy: ids(r.UnheardBy), Stalled: r.Stalled}
+	convert := func(r liveness.Report) extension.Report {
+		return extension.Report{Silent: ids(r.Silent), UnheardBy: ids(r.UnheardBy), Stalled: r.Stalled}
 	}
 	view.TimeoutMs, view.Outdated, view.Current = w.timeout.Milliseconds(), w.metadataOutdated(), convert(current)
 	if _, generation := b.zk.Session(); !b.zk.Alive(generation) {
 		return view // without a ZooKeeper session the reports may be stale, so omit them
 	}
-	view.Published = make(map[int32]damage.Report, len(reports))
+	view.Published = make(map[int32]extension.Report, len(reports))
 	for id, published := range reports {
 		view.Published[id] = convert(published.Report)
 	}

@@ -2,11 +2,11 @@ package broker
 
 import (
 	"barnabas/broker/metrics"
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 func (b *Broker) measureDamage(s *metrics.Scrape) {
-	status := b.scrubber.Status(damage.Query{})
+	status := b.scrubber.Status(extension.Query{})
 	s.Set(&metrics.DamageFound, float64(status.Found))
 	s.Set(&metrics.DamageRepaired, float64(status.Repaired))
 	s.Set(&metrics.FilesRebuilt, float64(status.Rebuilt))

@@ -14,7 +14,7 @@ import (
 	"barnabas/broker/metrics"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/verdict"
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 const (
@@ -141,9 +141,9 @@ func (b *Broker) addBacklogs(byLeader map[int32][]*verdict.Partition) {
 	}
 	responses := make(chan response, len(byLeader))
 	for leader, partitions := range byLeader {
-		positions := make([]damage.Position, len(partitions))
+		positions := make([]extension.Position, len(partitions))
 		for i, p := range partitions {
-			positions[i] = damage.PositionOf(p)
+			positions[i] = extension.PositionOf(p)
 		}
 		go func() { responses <- response{leader, b.backlogs(ctx, leader, positions)} }()
 	}
@@ -155,7 +155,7 @@ func (b *Broker) addBacklogs(byLeader map[int32][]*verdict.Partition) {
 	}
 }
 
-func (b *Broker) backlogs(ctx context.Context, leader int32, positions []damage.Position) (all []*verdict.Backlog) {
+func (b *Broker) backlogs(ctx context.Context, leader int32, positions []extension.Position) (all []*verdict.Backlog) {
 	if leader == b.brokerID {
 		all, _ = readReplicasWithTimeout(&b.readingReplicas, func() (own []*verdict.Backlog) {
 			began := time.Now()
@@ -166,16 +166,16 @@ func (b *Broker) backlogs(ctx context.Context, leader int32, positions []damage.
 		})
 		return all
 	}
-	for some := range slices.Chunk(positions, damage.MaxPositions) {
+	for some := range slices.Chunk(positions, extension.MaxPositions) {
 		req := kmsg.NewPtrListOffsetsRequest()
 		req.ReplicaID = partition.None
-		damage.Put(&req.UnknownTags, &damage.BacklogsQuery{Positions: some})
+		extension.Put(&req.UnknownTags, &extension.BacklogsQuery{Positions: some})
 		resp, err := transactionPeers{b}.request(ctx, b.lagPeers, leader, req, backlogsVersion)
 		if err != nil {
 			break
 		}
-		var found damage.Backlogs
-		if _, err := damage.Get(&resp.(*kmsg.ListOffsetsResponse).UnknownTags, &found); err != nil || len(found.Backlogs) != len(some) {
+		var found extension.Backlogs
+		if _, err := extension.Get(&resp.(*kmsg.ListOffsetsResponse).UnknownTags, &found); err != nil || len(found.Backlogs) != len(some) {
 			break
 		}
 		all = append(all, found.Backlogs...)

@@ -7,8 +7,8 @@ import (
 
 	"barnabas/broker/internal/diskfill"
 	"barnabas/broker/vfs"
-	"barnabas/internal/damage"
 	"barnabas/internal/engine/accounting"
+	"barnabas/internal/extension"
 )
 
 // process holds the version, start time and disk usage that the broker reports to tools.
@@ -70,9 +70,9 @@ func (d *sampledDisk) sample() {
 
 // livenessWithProcess returns livenessView with this process's details added. It is the response to
 // a tool's liveness query.
-func (b *Broker) livenessWithProcess() *damage.Liveness {
+func (b *Broker) livenessWithProcess() *extension.Liveness {
 	view, now := b.livenessView(), time.Now()
-	view.Process = &damage.Process{Version: b.process.version, UptimeMs: now.Sub(b.process.started).Milliseconds()}
+	view.Process = &extension.Process{Version: b.process.version, UptimeMs: now.Sub(b.process.started).Milliseconds()}
 	for _, d := range b.process.disks {
 		d.mu.Lock()
 		if disk, known := d.trend.Disk(now, d.path); known {

@@ -20,11 +20,11 @@ import (
 	"barnabas/config"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/base/memlimit"
-	"barnabas/internal/damage"
 	"barnabas/internal/engine/tiering"
 	"barnabas/internal/engine/tiering/remoteread"
 	"barnabas/internal/engine/tiering/remotesegment"
 	"barnabas/internal/engine/tiering/tier"
+	"barnabas/internal/extension"
 	"barnabas/zkstate"
 )
 
@@ -187,7 +187,7 @@ func (t *tieredStorage) configure(v *config.Values) {
 	}
 }
 
-func (t *tieredStorage) status(scope damage.Scope) *damage.Tiering {
+func (t *tieredStorage) status(scope extension.Scope) *extension.Tiering {
 	if t == nil {
 		return nil
 	}

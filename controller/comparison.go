@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"barnabas/internal/logreport"
+	"barnabas/internal/extension/logreport"
 )
 
 // This file elects a leader by comparing the replicas' logs, in pure functions. log_reports.go

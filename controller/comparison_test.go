@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/internal/logreport"
+	"barnabas/internal/extension/logreport"
 )
 
 // logOf returns a log that was written in one leader epoch.

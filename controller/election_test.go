@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/logreport"
+	"barnabas/internal/extension/logreport"
 )
 
 // electOfflineAfterTimeout runs electOffline as if the wait for log reports had timed out. Without

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/logreport"
+	"barnabas/internal/extension/logreport"
 	"barnabas/zkstate"
 )
 

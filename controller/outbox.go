@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/logreport"
+	"barnabas/internal/extension/logreport"
 )
 
 // outbox collects the controller requests of one step of a procedure, and sends at most one request

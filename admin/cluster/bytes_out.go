@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 // BytesOut counts the bytes that consumers have fetched from a broker since it started.
@@ -19,8 +19,8 @@ type BytesOut struct {
 // BytesOut reads the brokers' counters of bytes fetched by consumers. It leaves out brokers that do
 // not report them, such as Apache Kafka brokers.
 func (c *Cluster) BytesOut(ctx context.Context, brokers []int32) map[int32]BytesOut {
-	reports, _ := requestEachBroker(ctx, brokers, func(ctx context.Context, id int32) (*damage.Clients, error) {
-		return clientsOf(ctx, retryOnceRequestor{c.client.Broker(int(id))}, damage.ClientsQuery{BytesOut: true})
+	reports, _ := requestEachBroker(ctx, brokers, func(ctx context.Context, id int32) (*extension.Clients, error) {
+		return clientsOf(ctx, retryOnceRequestor{c.client.Broker(int(id))}, extension.ClientsQuery{BytesOut: true})
 	})
 	counters := map[int32]BytesOut{}
 	for id, r := range reports {

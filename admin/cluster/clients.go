@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
-	"barnabas/internal/damage"
 	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/extension"
 )
 
 // Topology is a snapshot with only the brokers and the topics, from one Metadata request.
@@ -43,7 +43,7 @@ func (c *Cluster) Clients(ctx context.Context, s *Snapshot, q clients.Query) *cl
 		}
 	}
 	taken := time.Now()
-	reports, failures := requestEachBroker(ctx, ids, func(ctx context.Context, id int32) (*damage.Clients, error) {
+	reports, failures := requestEachBroker(ctx, ids, func(ctx context.Context, id int32) (*extension.Clients, error) {
 		return clientsOf(ctx, retryOnceRequestor{c.client.Broker(int(id))}, q)
 	})
 	for id, err := range failures {
@@ -59,10 +59,10 @@ func (c *Cluster) Clients(ctx context.Context, s *Snapshot, q clients.Query) *cl
 	return clients.Merge(taken, reports, missing)
 }
 
-func clientsOf(ctx context.Context, via kmsg.Requestor, q clients.Query) (*damage.Clients, error) {
+func clientsOf(ctx context.Context, via kmsg.Requestor, q clients.Query) (*extension.Clients, error) {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // request no partitions; a nil list would request all
-	damage.Put(&req.UnknownTags, &damage.Query{Clients: &q})
+	extension.Put(&req.UnknownTags, &extension.Query{Clients: &q})
 	resp, err := req.RequestWith(ctx, via)
 	if err == nil {
 		err = ErrorOf(resp.ErrorCode, nil)
@@ -70,8 +70,8 @@ func clientsOf(ctx context.Context, via kmsg.Requestor, q clients.Query) (*damag
 	if err != nil {
 		return nil, err
 	}
-	report := &damage.Clients{}
-	if _, err := damage.Get(&resp.UnknownTags, report); err != nil || report.UptimeMs == nil {
+	report := &extension.Clients{}
+	if _, err := extension.Get(&resp.UnknownTags, report); err != nil || report.UptimeMs == nil {
 		return nil, cmp.Or(err, clients.ErrNotAvailable)
 	}
 	return report, nil

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 // ErrNoScrubber means that a broker has no scrubber, the background check for corrupt log segments,
@@ -17,7 +17,7 @@ var ErrNoScrubber = errors.New("not available: the broker is Apache Kafka or an 
 
 // damageOf returns the scrubber status that a Barnabas broker adds to a DescribeLogDirs response,
 // or ErrNoScrubber if there is none.
-func damageOf(resp *kmsg.DescribeLogDirsResponse) (*damage.Status, error) {
+func damageOf(resp *kmsg.DescribeLogDirsResponse) (*extension.Status, error) {
 	if err := ErrorOf(resp.ErrorCode, nil); err != nil {
 		return nil, err
 	}
@@ -26,8 +26,8 @@ func damageOf(resp *kmsg.DescribeLogDirsResponse) (*damage.Status, error) {
 	if len(resp.Dirs) == 0 {
 		return nil, kerr.ClusterAuthorizationFailed
 	}
-	status := &damage.Status{}
-	switch found, err := damage.Get(&resp.UnknownTags, status); {
+	status := &extension.Status{}
+	switch found, err := extension.Get(&resp.UnknownTags, status); {
 	case err != nil:
 		return nil, err
 	case !found:
@@ -38,12 +38,12 @@ func damageOf(resp *kmsg.DescribeLogDirsResponse) (*damage.Status, error) {
 
 // Damage asks brokers for the corrupt offset ranges in their logs, and for the state of their
 // scrubbers (the background checks that find such ranges).
-func (c *Cluster) Damage(ctx context.Context, brokers []int32, q damage.Query) (map[int32]*damage.Status, map[int32]error) {
-	return requestEachBroker(ctx, brokers, func(ctx context.Context, id int32) (*damage.Status, error) {
+func (c *Cluster) Damage(ctx context.Context, brokers []int32, q extension.Query) (map[int32]*extension.Status, map[int32]error) {
+	return requestEachBroker(ctx, brokers, func(ctx context.Context, id int32) (*extension.Status, error) {
 		req := kmsg.NewPtrDescribeLogDirsRequest()
 		// request no partitions; a nil list would request all
 		req.Topics = []kmsg.DescribeLogDirsRequestTopic{}
-		damage.Put(&req.UnknownTags, &q)
+		extension.Put(&req.UnknownTags, &q)
 		resp, err := req.RequestWith(ctx, retryOnceRequestor{c.client.Broker(int(id))})
 		if err != nil {
 			return nil, err
@@ -53,16 +53,16 @@ func (c *Cluster) Damage(ctx context.Context, brokers []int32, q damage.Query) (
 }
 
 // DamageCommand sends brokers a command for their scrubbers, and returns the failures.
-func (c *Cluster) DamageCommand(ctx context.Context, brokers []int32, command damage.Command) map[int32]error {
+func (c *Cluster) DamageCommand(ctx context.Context, brokers []int32, command extension.Command) map[int32]error {
 	_, failures := requestEachBroker(ctx, brokers, func(ctx context.Context, id int32) (none struct{}, err error) {
 		req := kmsg.NewPtrAlterReplicaLogDirsRequest()
-		damage.Put(&req.UnknownTags, &command)
+		extension.Put(&req.UnknownTags, &command)
 		resp, err := req.RequestWith(ctx, retryOnceRequestor{c.client.Broker(int(id))})
 		if err != nil {
 			return none, err
 		}
-		var result damage.Result
-		switch found, err := damage.Get(&resp.UnknownTags, &result); {
+		var result extension.Result
+		switch found, err := extension.Get(&resp.UnknownTags, &result); {
 		case err != nil:
 			return none, err
 		case !found:

@@ -13,7 +13,7 @@ import (
 
 	"barnabas/admin/plan"
 	"barnabas/internal/base/verdict"
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 // historyAndBacklogTimeout limits each round of requests in addHistoryAndBacklog. Data that has not
@@ -68,15 +68,15 @@ func (c *Cluster) groupReports(ctx context.Context, groups map[string][]GroupPar
 	ctx, cancel := context.WithTimeout(ctx, historyAndBacklogTimeout)
 	defer cancel()
 	all, _ := requestEachBroker(ctx, slices.Collect(maps.Keys(byCoordinator)), func(ctx context.Context, id int32) (list []*verdict.Report, _ error) {
-		for some := range slices.Chunk(byCoordinator[id], damage.MaxGroups) {
+		for some := range slices.Chunk(byCoordinator[id], extension.MaxGroups) {
 			req := kmsg.NewPtrDescribeGroupsRequest()
-			damage.Put(&req.UnknownTags, &damage.GroupsQuery{Groups: some})
+			extension.Put(&req.UnknownTags, &extension.GroupsQuery{Groups: some})
 			resp, err := req.RequestWith(ctx, retryOnceRequestor{c.client.Broker(int(id))})
 			if err != nil {
 				break
 			}
-			var found damage.Groups
-			if _, err := damage.Get(&resp.UnknownTags, &found); err != nil || len(found.Reports) != len(some) {
+			var found extension.Groups
+			if _, err := extension.Get(&resp.UnknownTags, &found); err != nil || len(found.Reports) != len(some) {
 				break
 			}
 			list = append(list, found.Reports...)
@@ -95,17 +95,17 @@ func (c *Cluster) groupReports(ctx context.Context, groups map[string][]GroupPar
 // requestBacklogs asks a leader for the backlog (the records left to consume) of each partition and
 // stores it. It returns the partitions for which the leader reported none.
 func (c *Cluster) requestBacklogs(ctx context.Context, leader int32, partitions []*GroupPartition) (rest []*GroupPartition) {
-	for some := range slices.Chunk(partitions, damage.MaxPositions) {
-		var q damage.BacklogsQuery
+	for some := range slices.Chunk(partitions, extension.MaxPositions) {
+		var q extension.BacklogsQuery
 		for _, g := range some {
-			q.Positions = append(q.Positions, damage.PositionOf(new(g.statusInput())))
+			q.Positions = append(q.Positions, extension.PositionOf(new(g.statusInput())))
 		}
 		req := listOffsetsRequest(nil, Latest)
-		damage.Put(&req.UnknownTags, &q)
+		extension.Put(&req.UnknownTags, &q)
 		resp, err := req.RequestWith(ctx, retryOnceRequestor{c.client.Broker(int(leader))})
-		var found damage.Backlogs
+		var found extension.Backlogs
 		if err == nil {
-			_, err = damage.Get(&resp.UnknownTags, &found)
+			_, err = extension.Get(&resp.UnknownTags, &found)
 		}
 		if err != nil || len(found.Backlogs) != len(some) {
 			break

@@ -17,7 +17,7 @@ import (
 
 	"barnabas/admin/plan"
 	"barnabas/internal/base/verdict"
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 // groupReadingHistory keeps this client's earlier observations of groups, to estimate their history
@@ -194,7 +194,7 @@ func (c *Cluster) probeBacklogs(ctx context.Context, leader int32, partitions []
 	budget := probesPerLeader
 	for _, g := range partitions {
 		p, stable := c.groupReadings.cachedProbe(g), int64(-1)
-		wanted := !p.found && p.next < g.End && damage.PositionOf(new(g.statusInput())).Scan
+		wanted := !p.found && p.next < g.End && extension.PositionOf(new(g.statusInput())).Scan
 		if wanted && budget > 0 {
 			p, stable = c.probeNextRecord(ctx, leader, g, p, &budget)
 		}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 // ErrOutdatedMetadata means that a broker refuses Metadata requests because its metadata may be
@@ -20,10 +20,10 @@ var errStalled = errors.New("a log directory is stalled")
 
 // livenessOf fetches a broker's failure detection report: the stalled disks and unresponsive
 // brokers that it has noticed. It returns nil for Apache Kafka and older Barnabas releases.
-func livenessOf(ctx context.Context, via kmsg.Requestor) (*damage.Liveness, error) {
+func livenessOf(ctx context.Context, via kmsg.Requestor) (*extension.Liveness, error) {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // request no partitions; a nil list would request all
-	damage.Put(&req.UnknownTags, &damage.Query{Liveness: true})
+	extension.Put(&req.UnknownTags, &extension.Query{Liveness: true})
 	resp, err := req.RequestWith(ctx, via)
 	if err == nil {
 		err = ErrorOf(resp.ErrorCode, nil)
@@ -31,8 +31,8 @@ func livenessOf(ctx context.Context, via kmsg.Requestor) (*damage.Liveness, erro
 	if err != nil {
 		return nil, err
 	}
-	l := &damage.Liveness{}
-	if _, err := damage.Get(&resp.UnknownTags, l); err != nil || l.Broker == nil {
+	l := &extension.Liveness{}
+	if _, err := extension.Get(&resp.UnknownTags, l); err != nil || l.Broker == nil {
 		return nil, err
 	}
 	return l, nil
@@ -47,7 +47,7 @@ func (c *Cluster) readLiveness(ctx context.Context, s *Snapshot) {
 			ids = append(ids, id)
 		}
 	}
-	all, failures := requestEachBroker(ctx, ids, func(ctx context.Context, id int32) (*damage.Liveness, error) {
+	all, failures := requestEachBroker(ctx, ids, func(ctx context.Context, id int32) (*extension.Liveness, error) {
 		return livenessOf(ctx, retryOnceRequestor{c.client.Broker(int(id))})
 	})
 	for id, l := range all {

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 // This file finds a broker that serves metadata while others do not respond or refuse Metadata
@@ -27,7 +27,7 @@ type metadataResult struct {
 	from int32 // the broker's id; negative if unknown
 	// refused is the failure detection report of the first broker that was asked, if that broker
 	// refused the request because its metadata is outdated.
-	refused *damage.Liveness
+	refused *extension.Liveness
 }
 
 // bulkMetadata is like Cluster.metadata, but bypasses kgo's metadata cache. If it returns

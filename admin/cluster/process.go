@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"barnabas/internal/damage"
 	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/extension"
 )
 
 // FillState is the kind of forecast that a broker gives for when its disk will be full.
@@ -43,12 +43,12 @@ func (s *Snapshot) Process(broker int32) BrokerProcess {
 		}
 		return BrokerProcess{Fill: FillUnknown}
 	}
-	p := BrokerProcess{Known: true, Version: l.Process.Version, Uptime: damage.Age(l.Process.UptimeMs).Duration(), Fill: FillUnknown}
+	p := BrokerProcess{Known: true, Version: l.Process.Version, Uptime: extension.Age(l.Process.UptimeMs).Duration(), Fill: FillUnknown}
 	const year = 365 * 24 * time.Hour
 	leastFree := 0.0
 	for _, d := range l.Process.Disks {
 		one := p
-		one.Fill, one.Dir, one.FullIn, one.Window = NotFilling, d.Path, 0, damage.Age(d.WindowMs).Duration()
+		one.Fill, one.Dir, one.FullIn, one.Window = NotFilling, d.Path, 0, extension.Age(d.WindowMs).Duration()
 		if d.WindowMs == 0 {
 			one.Fill = FillMeasuring
 		} else if d.Growth*year.Seconds() > float64(d.Usable) {

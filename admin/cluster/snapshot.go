@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
-	"barnabas/internal/damage"
 	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/extension"
 )
 
 // Leadership is a partition's leader and leader epoch, as one broker reports them.
@@ -50,11 +50,11 @@ type Snapshot struct {
 
 	// Damage holds, for each broker in Dirs, the status of its scrubber, the background check for
 	// corrupt log segments, and of tiered storage. The status is nil if the broker has no scrubber.
-	Damage map[int32]*damage.Status
+	Damage map[int32]*extension.Status
 
 	// Liveness holds the failure detection report of each broker that responded. Apache Kafka and
 	// older Barnabas releases have none.
-	Liveness map[int32]*damage.Liveness
+	Liveness map[int32]*extension.Liveness
 	Stuck    []StuckPartition
 
 	// The fields below are set only in a thorough snapshot, which adds groups and transactions.
@@ -155,7 +155,7 @@ func requestEachBroker[T any](ctx context.Context, brokers []int32, request func
 // readMetadata sets the brokers and topics as any broker reports them, and the view of each broker.
 func (c *Cluster) readMetadata(ctx context.Context, s *Snapshot) error {
 	found, err := c.bulkMetadata(ctx, nil)
-	if s.Liveness = map[int32]*damage.Liveness{}; found.refused != nil {
+	if s.Liveness = map[int32]*extension.Liveness{}; found.refused != nil {
 		s.Liveness[*found.refused.Broker] = found.refused
 	}
 	first, from, silent := found.resp, found.from, s.Silent

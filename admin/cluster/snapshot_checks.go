@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 var (
@@ -125,7 +125,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 func (c *Cluster) readDirs(ctx context.Context, s *Snapshot) {
 	type reported struct {
 		dirs   []Dir
-		damage *damage.Status
+		damage *extension.Status
 	}
 	all, failures := requestEachBroker(ctx, s.Answering(), func(ctx context.Context, id int32) (reported, error) {
 		// Do not request the replica sizes from a broker with a stalled disk: the request could
@@ -138,7 +138,7 @@ func (c *Cluster) readDirs(ctx context.Context, s *Snapshot) {
 			// request no partitions; a nil list would request all
 			req.Topics = []kmsg.DescribeLogDirsRequestTopic{}
 		}
-		damage.Put(&req.UnknownTags, &damage.Query{Tiering: true})
+		extension.Put(&req.UnknownTags, &extension.Query{Tiering: true})
 		resp, err := req.RequestWith(ctx, retryOnceRequestor{c.client.Broker(int(id))})
 		if err != nil {
 			return reported{}, err
@@ -149,7 +149,7 @@ func (c *Cluster) readDirs(ctx context.Context, s *Snapshot) {
 		}
 		return reported{dirsOf(resp), status}, nil
 	})
-	s.Dirs, s.Damage = map[int32][]Dir{}, map[int32]*damage.Status{}
+	s.Dirs, s.Damage = map[int32][]Dir{}, map[int32]*extension.Status{}
 	for id, r := range all {
 		s.Dirs[id], s.Damage[id] = r.dirs, r.damage
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
-	"barnabas/internal/damage"
 	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/extension"
 )
 
 // RemoteMetadataTopic records the remote segments of tiered topics. Brokers do not mark it as
@@ -92,7 +92,7 @@ func (all Tiers) ByTopic() map[string]Tier {
 
 // tiersOf merges the brokers' reports, and adds the partitions of tiered topics that no broker has
 // reported. A follower knows the remote size too, but only the leader knows the lag.
-func tiersOf(statuses map[int32]*damage.Status, topics []Topic) Tiers {
+func tiersOf(statuses map[int32]*extension.Status, topics []Topic) Tiers {
 	all := Tiers{}
 	for _, id := range slices.Sorted(maps.Keys(statuses)) {
 		if statuses[id] == nil || statuses[id].Tiering == nil {
@@ -141,7 +141,7 @@ func (s *Snapshot) Tiers() Tiers { return tiersOf(s.Damage, s.Topics) }
 // Tiers describes the tiered partitions of topics whose configs have been read. It sends no request
 // if there are none. What a broker refuses or fails to report stays unknown.
 func (c *Cluster) Tiers(ctx context.Context, topics []Topic) Tiers {
-	query, brokers := damage.Query{Tiering: true}, map[int32]bool{}
+	query, brokers := extension.Query{Tiering: true}, map[int32]bool{}
 	if len(topics) == 1 {
 		query.Topic = topics[0].Name
 	}
@@ -197,7 +197,7 @@ func (c *Cluster) tierOffsets(ctx context.Context, partitions []plan.Partition, 
 // storage is what brokers report of their log directories. The status of Apache Kafka is nil.
 type storage struct {
 	dirs     map[int32][]Dir
-	statuses map[int32]*damage.Status
+	statuses map[int32]*extension.Status
 }
 
 // readStorage describes all replicas of brokers, with one request to each.
@@ -208,14 +208,14 @@ func (c *Cluster) readStorage(ctx context.Context, brokers []Broker) (storage, m
 	}
 	responses, failures := requestEachBroker(ctx, ids, func(ctx context.Context, id int32) (*kmsg.DescribeLogDirsResponse, error) {
 		req := kmsg.NewPtrDescribeLogDirsRequest()
-		damage.Put(&req.UnknownTags, &damage.Query{Tiering: true})
+		extension.Put(&req.UnknownTags, &extension.Query{Tiering: true})
 		resp, err := req.RequestWith(ctx, retryOnceRequestor{c.client.Broker(int(id))})
 		if err != nil {
 			return nil, err
 		}
 		return resp, ErrorOf(resp.ErrorCode, nil)
 	})
-	s := storage{map[int32][]Dir{}, map[int32]*damage.Status{}}
+	s := storage{map[int32][]Dir{}, map[int32]*extension.Status{}}
 	for id, resp := range responses {
 		s.dirs[id] = dirsOf(resp)
 		s.statuses[id], _ = damageOf(resp) // without a status, the broker is treated like Apache Kafka

@@ -7,21 +7,21 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"barnabas/admin/plan"
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 func TestTiersTakeTheLagFromTheLeaderOnly(t *testing.T) {
-	status := func(replicas ...damage.TieredReplica) *damage.Status {
-		return &damage.Status{Tiering: &damage.Tiering{Replicas: replicas}}
+	status := func(replicas ...extension.TieredReplica) *extension.Status {
+		return &extension.Status{Tiering: &extension.Tiering{Replicas: replicas}}
 	}
-	follower := damage.TieredReplica{Topic: "t", Known: true, LocalStart: 3, RemoteEnd: 90, RemoteBytes: 900, RemoteSegments: 9, LagBytes: 1, LagSegments: 1}
-	leader := damage.TieredReplica{Topic: "t", Leader: true, Known: true, LocalStart: 50, RemoteEnd: 80, RemoteBytes: 800, RemoteSegments: 8,
+	follower := extension.TieredReplica{Topic: "t", Known: true, LocalStart: 3, RemoteEnd: 90, RemoteBytes: 900, RemoteSegments: 9, LagBytes: 1, LagSegments: 1}
+	leader := extension.TieredReplica{Topic: "t", Leader: true, Known: true, LocalStart: 50, RemoteEnd: 80, RemoteBytes: 800, RemoteSegments: 8,
 		LagBytes: 2000, LagSegments: 2, LagMs: 120_000}
 	ofKafka := follower
 	ofKafka.Partition = 1
 	s := &Snapshot{
-		Damage: map[int32]*damage.Status{1: status(follower, ofKafka), 3: status(follower), 4: nil, 5: {},
-			2: status(leader, damage.TieredReplica{Topic: "t", Partition: 2, Leader: true, LocalStart: 7})},
+		Damage: map[int32]*extension.Status{1: status(follower, ofKafka), 3: status(follower), 4: nil, 5: {},
+			2: status(leader, extension.TieredReplica{Topic: "t", Partition: 2, Leader: true, LocalStart: 7})},
 		Topics: []Topic{
 			{Name: "plain", Partitions: []Partition{{}}, Settings: map[string]string{tieredConfig: "false"}},
 			{Name: "t", Partitions: []Partition{{ID: 0}, {ID: 1}, {ID: 2}, {ID: 3}}, Settings: map[string]string{tieredConfig: "true"}},

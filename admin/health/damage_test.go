@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 const week = 7 * 24 * time.Hour
@@ -16,9 +16,9 @@ const week = 7 * 24 * time.Hour
 // snapshotWithScrubbers returns a snapshot of two new Barnabas brokers and one Kafka broker.
 func snapshotWithScrubbers() *cluster.Snapshot {
 	s := healthyCluster()
-	s.Taken, s.Damage = time.UnixMilli(1798300000000), map[int32]*damage.Status{3: nil}
+	s.Taken, s.Damage = time.UnixMilli(1798300000000), map[int32]*extension.Status{3: nil}
 	for _, id := range []int32{1, 2} {
-		s.Damage[id] = &damage.Status{Enabled: true, PeriodMs: week.Milliseconds(), MaxRate: 1000, Dirs: []damage.Dir{{Path: "/d", Bytes: 600e6}}}
+		s.Damage[id] = &extension.Status{Enabled: true, PeriodMs: week.Milliseconds(), MaxRate: 1000, Dirs: []extension.Dir{{Path: "/d", Bytes: 600e6}}}
 	}
 	return s
 }
@@ -30,9 +30,9 @@ func TestABrokerWithoutAScrubIsHealthy(t *testing.T) {
 
 func TestDamageIsCriticalUntilItIsRepaired(t *testing.T) {
 	s := snapshotWithScrubbers()
-	lost := damage.Range{Topic: "orders", Partition: 1, From: 100, To: 200, File: "/d/orders-1/0.log", Cause: "CRC mismatch", NoCopy: true}
-	s.Damage[1].Ranges, s.Damage[1].Unrepaired = []damage.Range{lost, {Topic: "orders", From: 5, To: 6, File: "f", Cause: "c"}}, 5
-	s.Damage[2].Ranges, s.Damage[2].Unrepaired = []damage.Range{lost}, 1
+	lost := extension.Range{Topic: "orders", Partition: 1, From: 100, To: 200, File: "/d/orders-1/0.log", Cause: "CRC mismatch", NoCopy: true}
+	s.Damage[1].Ranges, s.Damage[1].Unrepaired = []extension.Range{lost, {Topic: "orders", From: 5, To: 6, File: "f", Cause: "c"}}, 5
+	s.Damage[2].Ranges, s.Damage[2].Unrepaired = []extension.Range{lost}, 1
 	found, _ := Doctor(s, "h:9092")
 	require.Equal(t, []string{"critical damaged_records_no_copy", "critical damaged_records"}, rules(found))
 	assert.Equal(t, []string{"orders-1 offsets 100-199 on broker 1 (/d/orders-1/0.log: CRC mismatch)", "orders-1 offsets 100-199 on broker 2 (/d/orders-1/0.log: CRC mismatch)"}, found[0].Subjects)
@@ -41,13 +41,13 @@ func TestDamageIsCriticalUntilItIsRepaired(t *testing.T) {
 	assert.Empty(t, found[1].Commands)
 
 	s = snapshotWithScrubbers()
-	s.Damage[2].Counts = damage.Counts{Found: 2, Repaired: 2, Rebuilt: 1}
+	s.Damage[2].Counts = extension.Counts{Found: 2, Repaired: 2, Rebuilt: 1}
 	found, _ = Examine(s)
 	require.Equal(t, []string{"warning damage_repaired"}, rules(found))
 	assert.Equal(t, []string{"broker 2 (2 ranges found, 2 repaired, 1 file rebuilt)"}, found[0].Subjects)
 	assert.True(t, Healthy(found))
 
-	s.Damage[2].Counts = damage.Counts{Found: 1}
+	s.Damage[2].Counts = extension.Counts{Found: 1}
 	found, _ = Examine(s)
 	assert.Equal(t, []string{"warning damage_repaired"}, rules(found), "a skipped range")
 }
@@ -56,14 +56,14 @@ func TestTheDoctorReportsAScrubberThatDoesNotCoverItsDisk(t *testing.T) {
 	const set = "barnabas config set --bootstrap-server h:9092 broker 2 "
 	now := snapshotWithScrubbers().Taken
 	for _, c := range []struct {
-		change        func(*damage.Status)
+		change        func(*extension.Status)
 		rule, subject string
 		commands      []string
 	}{
-		{func(s *damage.Status) { s.Enabled = false }, "note scrub_disabled", "broker 2", []string{set + "barnabas.scrub.enable=true"}},
-		{func(s *damage.Status) { s.Dirs[0].Bytes = 2000 * 604800 }, "warning scrub_rate_too_low", "broker 2:/d (needs 2.0 kB/s, has 1.0 kB/s)", []string{set + "barnabas.scrub.max.bytes.per.second=3000"}},
-		{func(s *damage.Status) { s.Dirs[0].Unchecked = 2 }, "warning scrub_incomplete", "broker 2:/d (the last pass could not check 2 replicas)", nil},
-		{func(s *damage.Status) { s.Dirs[0].Started = now.Add(-2 * week).UnixMilli() }, "warning scrub_incomplete", "broker 2:/d (the pass started 336h ago)", nil},
+		{func(s *extension.Status) { s.Enabled = false }, "note scrub_disabled", "broker 2", []string{set + "barnabas.scrub.enable=true"}},
+		{func(s *extension.Status) { s.Dirs[0].Bytes = 2000 * 604800 }, "warning scrub_rate_too_low", "broker 2:/d (needs 2.0 kB/s, has 1.0 kB/s)", []string{set + "barnabas.scrub.max.bytes.per.second=3000"}},
+		{func(s *extension.Status) { s.Dirs[0].Unchecked = 2 }, "warning scrub_incomplete", "broker 2:/d (the last pass could not check 2 replicas)", nil},
+		{func(s *extension.Status) { s.Dirs[0].Started = now.Add(-2 * week).UnixMilli() }, "warning scrub_incomplete", "broker 2:/d (the pass started 336h ago)", nil},
 	} {
 		s := snapshotWithScrubbers()
 		c.change(s.Damage[2])

@@ -10,8 +10,8 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/internal/damage"
 	"barnabas/internal/engine/liveness"
+	"barnabas/internal/extension"
 )
 
 // livenessReports holds the failure detection reports of all brokers that responded.
@@ -19,15 +19,15 @@ type livenessReports struct {
 	s *cluster.Snapshot
 	// published has the reports that brokers wrote to ZooKeeper. It is empty if no broker that
 	// responded is connected to ZooKeeper.
-	published map[int32]damage.Report
+	published map[int32]extension.Report
 	// reports has each broker's latest report: the one in its response, or else the one in
 	// published.
-	reports map[int32]damage.Report
+	reports map[int32]extension.Report
 	fences  []liveness.Fence
 }
 
 func collectLiveness(s *cluster.Snapshot) livenessReports {
-	w := livenessReports{s: s, reports: map[int32]damage.Report{}}
+	w := livenessReports{s: s, reports: map[int32]extension.Report{}}
 	// Choose one broker's copy of the published reports and of the fenced brokers. Prefer the
 	// controller's, and use a broker with outdated metadata last: which brokers are fenced depends
 	// on which one is the controller, and such a broker may not know that.

@@ -10,19 +10,19 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/internal/damage"
 	"barnabas/internal/engine/liveness"
+	"barnabas/internal/extension"
 )
 
-type reports = map[int32]damage.Report
+type reports = map[int32]extension.Report
 
 // snapshotWithReports returns a snapshot in which every broker has the given failure detection
 // reports and fences.
 func snapshotWithReports(all reports, fences ...liveness.Fence) *cluster.Snapshot {
 	s := healthyCluster()
-	s.Liveness = map[int32]*damage.Liveness{}
+	s.Liveness = map[int32]*extension.Liveness{}
 	for id, r := range all {
-		s.Liveness[id] = &damage.Liveness{Broker: &id, TimeoutMs: 3000, Current: r, Published: all, Fences: fences}
+		s.Liveness[id] = &extension.Liveness{Broker: &id, TimeoutMs: 3000, Current: r, Published: all, Fences: fences}
 	}
 	return s
 }
@@ -42,8 +42,8 @@ func TestEmptyLivenessReportsAreHealthy(t *testing.T) {
 }
 
 func TestFailuresAreNamedByTheirCause(t *testing.T) {
-	stalled := damage.Report{Stalled: []string{"/d"}}
-	silent := func(ids ...int32) damage.Report { return damage.Report{Silent: ids} }
+	stalled := extension.Report{Stalled: []string{"/d"}}
+	silent := func(ids ...int32) extension.Report { return extension.Report{Silent: ids} }
 	disk := liveness.Fence{Broker: 3, Cause: liveness.Stalled, Dirs: []string{"/d"}}
 	dead := liveness.Fence{Broker: 3, Cause: liveness.Silent, Peers: []int32{1, 2}}
 	link := liveness.Fence{Broker: 3, Cause: liveness.BrokenLink, Peers: []int32{2}}
@@ -96,7 +96,7 @@ func TestFailuresAreNamedByTheirCause(t *testing.T) {
 }
 
 func TestAnIsolatedBootstrapBrokerSaysNothingOfTheController(t *testing.T) {
-	s := &cluster.Snapshot{Controller: -1, Liveness: map[int32]*damage.Liveness{3: {TimeoutMs: 3000, Outdated: true, Current: damage.Report{Silent: []int32{1, 2}}}}}
+	s := &cluster.Snapshot{Controller: -1, Liveness: map[int32]*extension.Liveness{3: {TimeoutMs: 3000, Outdated: true, Current: extension.Report{Silent: []int32{1, 2}}}}}
 	found, counts := Examine(s)
 	require.Equal(t, []string{"critical link_broken", "critical metadata_outdated"}, rules(found))
 	assert.Equal(t, []string{"link between brokers 1 and 3", "link between brokers 2 and 3"}, found[0].Subjects)

@@ -8,8 +8,8 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/internal/damage"
 	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/extension"
 )
 
 const (
@@ -24,8 +24,8 @@ const (
 )
 
 // eachTiering calls visit, in order of broker id, for each Barnabas broker with tiered storage.
-func eachTiering(s *cluster.Snapshot, visit func(id int32, t *damage.Tiering)) {
-	eachScrubber(s, func(id int32, status *damage.Status) {
+func eachTiering(s *cluster.Snapshot, visit func(id int32, t *extension.Tiering)) {
+	eachScrubber(s, func(id int32, status *extension.Status) {
 		if status.Tiering != nil {
 			visit(id, status.Tiering)
 		}
@@ -35,29 +35,29 @@ func eachTiering(s *cluster.Snapshot, visit func(id int32, t *damage.Tiering)) {
 // tieringFindings reports what keeps segments from being uploaded or read back.
 func tieringFindings(s *cluster.Snapshot) []Finding {
 	loading := Finding{Rule: "remote_metadata_loading", Severity: Unknown}
-	eachTiering(s, func(id int32, t *damage.Tiering) {
-		if t.MetadataFailure == nil && slices.ContainsFunc(t.Replicas, func(r damage.TieredReplica) bool { return !r.Known }) {
+	eachTiering(s, func(id int32, t *extension.Tiering) {
+		if t.MetadataFailure == nil && slices.ContainsFunc(t.Replicas, func(r extension.TieredReplica) bool { return !r.Known }) {
 			loading.Subjects = append(loading.Subjects, brokerText(id))
 		}
 	})
 	loading.Summary = "remote segments are unknown and cannot be read until " + cluster.RemoteMetadataTopic + " has been loaded by " +
 		firstNamesAndRestCount(loading.Subjects)
 	return slices.Concat(
-		failing(s, "remote_store_failing", func(t *damage.Tiering) (string, *damage.Failure) {
+		failing(s, "remote_store_failing", func(t *extension.Tiering) (string, *extension.Failure) {
 			return "the remote store " + t.Store, t.StoreFailure
 		}),
-		failing(s, "remote_metadata_failing", func(t *damage.Tiering) (string, *damage.Failure) {
+		failing(s, "remote_metadata_failing", func(t *extension.Tiering) (string, *extension.Failure) {
 			return "the topic " + cluster.RemoteMetadataTopic, t.MetadataFailure
 		}),
 		tieredReplicaFindings(s), findingIfAffected(loading))
 }
 
 // failing returns one finding for all brokers with a kind of failure. It quotes the oldest failure.
-func failing(s *cluster.Snapshot, rule string, of func(*damage.Tiering) (what string, f *damage.Failure)) []Finding {
+func failing(s *cluster.Snapshot, rule string, of func(*extension.Tiering) (what string, f *extension.Failure)) []Finding {
 	f := Finding{Rule: rule, Severity: Warning}
-	var oldest *damage.Failure
+	var oldest *extension.Failure
 	var name string
-	eachTiering(s, func(id int32, t *damage.Tiering) {
+	eachTiering(s, func(id int32, t *extension.Tiering) {
 		what, failure := of(t)
 		if failure == nil {
 			return
@@ -85,7 +85,7 @@ func tieredReplicaFindings(s *cluster.Snapshot) []Finding {
 		return nil
 	}
 	paused := map[plan.Partition]bool{}
-	eachTiering(s, func(_ int32, t *damage.Tiering) {
+	eachTiering(s, func(_ int32, t *extension.Tiering) {
 		for _, r := range t.Replicas {
 			if r.CopyDisabled {
 				paused[plan.Partition{Topic: r.Topic, ID: r.Partition}] = true
@@ -163,7 +163,7 @@ func (d doctor) tieringRisks() []Finding {
 	stray := Finding{Rule: "remote_objects_unreferenced", Severity: Warning,
 		Summary: "the remote store has objects that " + cluster.RemoteMetadataTopic + " does not name: metadata may have been lost",
 		Advice:  "check that consumers can read the oldest offsets before you delete these objects; the brokers' logs name the partitions"}
-	eachTiering(d.s, func(id int32, t *damage.Tiering) {
+	eachTiering(d.s, func(id int32, t *extension.Tiering) {
 		if t.Unreferenced > 0 {
 			stray.Subjects = append(stray.Subjects,
 				fmt.Sprintf("broker %d (%s, %s)", id, countWithNoun(int(t.Unreferenced), "object"), cluster.ByteCount(t.UnreferencedBytes)))

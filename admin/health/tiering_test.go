@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 // tieredCluster is healthyCluster with orders tiered. The first replica of each broker leads.
@@ -17,9 +17,9 @@ func tieredCluster() *cluster.Snapshot {
 	s.Damage[3] = new(*s.Damage[1])
 	s.Topics[1].Settings["remote.storage.enable"], s.Topics[1].Settings["local.retention.ms"] = "true", "3600000"
 	for id, status := range s.Damage {
-		status.Tiering = &damage.Tiering{Store: "s3://b/"}
+		status.Tiering = &extension.Tiering{Store: "s3://b/"}
 		for i := range int32(3) {
-			status.Tiering.Replicas = append(status.Tiering.Replicas, damage.TieredReplica{Topic: "orders", Partition: (id - 1 + i) % 3, Leader: i == 0, Known: true})
+			status.Tiering.Replicas = append(status.Tiering.Replicas, extension.TieredReplica{Topic: "orders", Partition: (id - 1 + i) % 3, Leader: i == 0, Known: true})
 		}
 	}
 	return s
@@ -27,7 +27,7 @@ func tieredCluster() *cluster.Snapshot {
 
 func TestTieringFindings(t *testing.T) {
 	const minute = 60_000
-	lag := func(s *cluster.Snapshot, replica int, ms int64) *damage.TieredReplica {
+	lag := func(s *cluster.Snapshot, replica int, ms int64) *extension.TieredReplica {
 		r := &s.Damage[2].Tiering.Replicas[replica]
 		r.LagBytes, r.LagSegments, r.LagMs = 5000, 5, ms
 		return r
@@ -44,19 +44,19 @@ func TestTieringFindings(t *testing.T) {
 			"warning upload_lagging", "orders-1 (5.0 kB for 11m: damage)"},
 		"a follower's disk fills": {func(s *cluster.Snapshot) {
 			lag(s, 0, 2*minute)
-			s.Liveness = map[int32]*damage.Liveness{1: {Process: &damage.Process{Disks: []damage.Disk{{Path: "/d", Total: 9000, Usable: 7200, Growth: 1, WindowMs: 1}}}}}
+			s.Liveness = map[int32]*extension.Liveness{1: {Process: &extension.Process{Disks: []extension.Disk{{Path: "/d", Total: 9000, Usable: 7200, Growth: 1, WindowMs: 1}}}}}
 		}, "critical upload_lagging", "a disk of broker 1 will be full in 2h"},
 		"one failed request": {func(s *cluster.Snapshot) {
-			s.Damage[1].Tiering.StoreFailure = &damage.Failure{Error: "503", Since: 900}
+			s.Damage[1].Tiering.StoreFailure = &extension.Failure{Error: "503", Since: 900}
 		},
 			"warning remote_store_failing", "503"},
 		"the store is down": {func(s *cluster.Snapshot) {
-			s.Damage[1].Tiering.StoreFailure = &damage.Failure{Error: "503", Since: 900}
-			s.Damage[3].Tiering.StoreFailure = &damage.Failure{Error: "refused", Since: 2 * minute}
+			s.Damage[1].Tiering.StoreFailure = &extension.Failure{Error: "503", Since: 900}
+			s.Damage[3].Tiering.StoreFailure = &extension.Failure{Error: "refused", Since: 2 * minute}
 		}, "critical remote_store_failing", "s3://b/ has been failing for 2m on broker 1, broker 3"},
 		"loading": {func(s *cluster.Snapshot) { s.Damage[1].Tiering.Replicas[1].Known = false }, "unknown remote_metadata_loading", "broker 1"},
 		"the metadata topic is offline": {func(s *cluster.Snapshot) {
-			s.Damage[1].Tiering.Replicas[1].Known, s.Damage[1].Tiering.MetadataFailure = false, &damage.Failure{Error: "no leader", Since: minute}
+			s.Damage[1].Tiering.Replicas[1].Known, s.Damage[1].Tiering.MetadataFailure = false, &extension.Failure{Error: "no leader", Since: minute}
 		}, "critical remote_metadata_failing", "no leader"},
 		"a broker without tiering": {func(s *cluster.Snapshot) { s.Damage[3].Tiering = nil }, "critical tiered_storage_off", "broker 3"},
 		"Kafka leads":              {func(s *cluster.Snapshot) { s.Damage[3] = nil }, "note upload_lag_not_reported", "orders-2"},

@@ -9,7 +9,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/logreport"
+	"barnabas/internal/extension/logreport"
 )
 
 // LeaderAndISR, key 4, versions 0 to 7, from the controller. Changes by version:

@@ -12,8 +12,8 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/quota"
 	"barnabas/broker/wire"
-	"barnabas/internal/damage"
 	"barnabas/internal/engine/accounting"
+	"barnabas/internal/extension"
 )
 
 // This file counts requests per client, and serves the query with which tools read the counts.
@@ -21,7 +21,7 @@ import (
 // clientStatsLink links a connection to its entry in the per-client statistics. It is kept in
 // wire.Conn.Account.
 type clientStatsLink struct {
-	origin damage.Origin
+	origin extension.Origin
 	id     string // the client id, exactly as the client sent it
 	client *accounting.Client
 }
@@ -37,12 +37,12 @@ func (d *Dispatcher) clientOf(conn *wire.Conn, id string, now time.Time) *accoun
 		return a.client
 	}
 	a.client.Leave()
-	a.id, a.client = id, d.deps.Clients.Connect(now, damage.ClientKey{Origin: a.origin, ID: id}, conn.Listener)
+	a.id, a.client = id, d.deps.Clients.Connect(now, extension.ClientKey{Origin: a.origin, ID: id}, conn.Listener)
 	a.client.Runs(conn.ClientSoftwareName, conn.ClientSoftwareVersion)
 	return a.client
 }
 
-func originOf(conn *wire.Conn) (o damage.Origin) {
+func originOf(conn *wire.Conn) (o extension.Origin) {
 	if !conn.Authenticating {
 		o.Principal = principalOf(conn).String()
 	}
@@ -221,8 +221,8 @@ func assignmentHash(t *metadata.Topic) uint64 {
 // reports whether it did. The caller has authorized the request. Like describeLiveness, it uses no
 // worker.
 func (d *Dispatcher) describeClients(c *call, req *kmsg.DescribeLogDirsRequest) bool {
-	var q damage.Query
-	if _, err := damage.Get(&req.UnknownTags, &q); err != nil || q.Clients == nil || d.deps.Clients == nil {
+	var q extension.Query
+	if _, err := extension.Get(&req.UnknownTags, &q); err != nil || q.Clients == nil || d.deps.Clients == nil {
 		return false
 	}
 	if q.Clients.Topics || q.Clients.Topic != "" {
@@ -233,7 +233,7 @@ func (d *Dispatcher) describeClients(c *call, req *kmsg.DescribeLogDirsRequest) 
 	if q.Clients.BytesOut && d.deps.Traffic != nil {
 		report.BytesOut = bytesOut(d.deps.Traffic.Traffic())
 	}
-	damage.Put(&resp.UnknownTags, report)
+	extension.Put(&resp.UnknownTags, report)
 	c.respond(resp)
 	return true
 }
@@ -243,8 +243,8 @@ type Traffic interface {
 	Traffic() (all partition.Traffic, topics map[string]partition.Traffic)
 }
 
-func bytesOut(all partition.Traffic, topics map[string]partition.Traffic) *damage.BytesOut {
-	out := &damage.BytesOut{Total: all.BytesOut, Topics: map[string]int64{}}
+func bytesOut(all partition.Traffic, topics map[string]partition.Traffic) *extension.BytesOut {
+	out := &extension.BytesOut{Total: all.BytesOut, Topics: map[string]int64{}}
 	for name, t := range topics {
 		if t.BytesOut > 0 {
 			out.Topics[name] = t.BytesOut

@@ -6,16 +6,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 // Scrubber serves the tagged field that Barnabas's tools add to DescribeLogDirs and
 // AlterReplicaLogDirs.
 type Scrubber interface {
-	Status(damage.Query) *damage.Status
-	Scrub(damage.Scrub) error
+	Status(extension.Query) *extension.Status
+	Scrub(extension.Scrub) error
 	Cancel(id string)
-	Skip(damage.Skip) error
+	Skip(extension.Skip) error
 }
 
 // addDamageStatus adds the scrubber's status to the response, if the request's tagged field asks
@@ -24,27 +24,27 @@ func (d *Dispatcher) addDamageStatus(req *kmsg.DescribeLogDirsRequest, resp *kms
 	if d.deps.Scrubber == nil {
 		return
 	}
-	var q damage.Query
-	if found, err := damage.Get(&req.UnknownTags, &q); err != nil {
+	var q extension.Query
+	if found, err := extension.Get(&req.UnknownTags, &q); err != nil {
 		resp.ErrorCode = kerr.InvalidRequest.Code
 	} else if found {
 		status := d.deps.Scrubber.Status(q)
 		if q.Tiering && d.cfg.Tiering != nil {
 			status.Tiering = d.cfg.Tiering(q.Scope)
 		}
-		damage.Put(&resp.UnknownTags, status)
+		extension.Put(&resp.UnknownTags, status)
 	}
 }
 
 // describeLiveness responds if the request's tagged field has a liveness query, and reports whether
 // it did. It uses no worker, since all workers may be waiting for a disk or for ZooKeeper.
 func (d *Dispatcher) describeLiveness(c *call, req *kmsg.DescribeLogDirsRequest) bool {
-	var q damage.Query
-	if _, err := damage.Get(&req.UnknownTags, &q); err != nil || !q.Liveness || d.cfg.Liveness == nil {
+	var q extension.Query
+	if _, err := extension.Get(&req.UnknownTags, &q); err != nil || !q.Liveness || d.cfg.Liveness == nil {
 		return false
 	}
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
-	damage.Put(&resp.UnknownTags, d.cfg.Liveness())
+	extension.Put(&resp.UnknownTags, d.cfg.Liveness())
 	c.respond(resp)
 	return true
 }
@@ -52,17 +52,17 @@ func (d *Dispatcher) describeLiveness(c *call, req *kmsg.DescribeLogDirsRequest)
 // handleScrubberCommand handles a request whose tagged field has a command for the scrubber. It
 // returns false for any other request.
 func (d *Dispatcher) handleScrubberCommand(c *call, req *kmsg.AlterReplicaLogDirsRequest) bool {
-	var command damage.Command
-	found, err := damage.Get(&req.UnknownTags, &command)
+	var command extension.Command
+	found, err := extension.Get(&req.UnknownTags, &command)
 	if !found || d.deps.Scrubber == nil || len(req.Dirs) > 0 {
 		return false
 	}
 	respond := func(code *kerr.Error, err error) {
-		resp, result := kmsg.NewPtrAlterReplicaLogDirsResponse(), &damage.Result{}
+		resp, result := kmsg.NewPtrAlterReplicaLogDirsResponse(), &extension.Result{}
 		if err != nil {
-			result.Code, result.Message = code.Code, damage.Clip(err.Error())
+			result.Code, result.Message = code.Code, extension.Clip(err.Error())
 		}
-		damage.Put(&resp.UnknownTags, result)
+		extension.Put(&resp.UnknownTags, result)
 		c.respond(resp)
 	}
 	switch {

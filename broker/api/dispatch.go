@@ -18,9 +18,9 @@ import (
 	"barnabas/broker/quota"
 	"barnabas/broker/wire"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/damage"
 	"barnabas/internal/engine/accounting"
 	"barnabas/internal/engine/senders"
+	"barnabas/internal/extension"
 )
 
 // Config is what the handlers need to know of their broker.
@@ -61,11 +61,11 @@ type Config struct {
 
 	// Liveness returns the state of failure detection, and must not block. If it is nil, failures
 	// are not reported to tools.
-	Liveness func() *damage.Liveness
+	Liveness func() *extension.Liveness
 
 	// Tiering returns the state of tiered storage without waiting for the store. If the function or
 	// its result is nil, tiered storage is off.
-	Tiering func(damage.Scope) *damage.Tiering
+	Tiering func(extension.Scope) *extension.Tiering
 
 	// Workers is the number of goroutines for requests that use ZooKeeper; 0 means 8. WorkerQueue
 	// is how many such requests may wait for one; 0 means 1,000.

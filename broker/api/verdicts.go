@@ -9,7 +9,7 @@ import (
 
 	"barnabas/broker/group"
 	"barnabas/internal/base/verdict"
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 // GroupHistories returns the commits and rebalances of groups; *group.Coordinator implements it.
@@ -30,12 +30,12 @@ const backlogScanTimeout = time.Second
 // groupHistories handles a DescribeGroups request that lists no groups. Tools send it with a query
 // for group histories in a tagged field. If the query is invalid, the response has no tagged field.
 func (d *Dispatcher) groupHistories(c *call, req *kmsg.DescribeGroupsRequest, resp *kmsg.DescribeGroupsResponse) {
-	var q damage.GroupsQuery
-	if _, err := damage.Get(&req.UnknownTags, &q); err != nil || len(q.Groups) == 0 || d.deps.GroupHistories == nil {
+	var q extension.GroupsQuery
+	if _, err := extension.Get(&req.UnknownTags, &q); err != nil || len(q.Groups) == 0 || d.deps.GroupHistories == nil {
 		c.respond(resp)
 		return
 	}
-	all := damage.Groups{Reports: make([]*verdict.Report, len(q.Groups))}
+	all := extension.Groups{Reports: make([]*verdict.Report, len(q.Groups))}
 	var left atomic.Int32
 	left.Store(int32(len(q.Groups)))
 	for i, name := range q.Groups {
@@ -49,7 +49,7 @@ func (d *Dispatcher) groupHistories(c *call, req *kmsg.DescribeGroupsRequest, re
 					r.Partitions = slices.DeleteFunc(r.Partitions, func(p verdict.Commits) bool { return !permissions.allow(p.Topic) })
 				}
 			}
-			damage.Put(&resp.UnknownTags, &all)
+			extension.Put(&resp.UnknownTags, &all)
 			c.respond(resp)
 		}
 		if slices.Index(q.Groups, name) == i && d.mayGroup(c, kmsg.ACLOperationDescribe, name) {
@@ -66,15 +66,15 @@ func (d *Dispatcher) addBacklogs(req *kmsg.ListOffsetsRequest, resp *kmsg.ListOf
 	if req.UnknownTags.Len() == 0 || d.deps.Backlogs == nil {
 		return
 	}
-	var q damage.BacklogsQuery
-	if found, err := damage.Get(&req.UnknownTags, &q); !found || err != nil {
+	var q extension.BacklogsQuery
+	if found, err := extension.Get(&req.UnknownTags, &q); !found || err != nil {
 		return
 	}
-	all, began := damage.Backlogs{Backlogs: make([]*verdict.Backlog, len(q.Positions))}, time.Now()
+	all, began := extension.Backlogs{Backlogs: make([]*verdict.Backlog, len(q.Positions))}, time.Now()
 	for i, p := range q.Positions {
 		if permissions.allow(p.Topic) {
 			all.Backlogs[i] = d.deps.Backlogs.Backlog(p.Topic, p.ID, p.Offset, p.Scan && time.Since(began) < backlogScanTimeout)
 		}
 	}
-	damage.Put(&resp.UnknownTags, &all)
+	extension.Put(&resp.UnknownTags, &all)
 }

@@ -10,7 +10,7 @@ import (
 	"barnabas/broker/purgatory"
 	"barnabas/broker/vfs"
 	"barnabas/internal/engine/senders"
-	"barnabas/internal/logreport"
+	"barnabas/internal/extension/logreport"
 )
 
 // None stands for "no broker", "no epoch" and "no offset" wherever Kafka's

@@ -13,7 +13,7 @@ import (
 	"slices"
 
 	"barnabas/broker/commitlog"
-	"barnabas/internal/logreport"
+	"barnabas/internal/extension/logreport"
 )
 
 // lossDoubts records which of this broker's replicas may lack committed records.

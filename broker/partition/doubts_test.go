@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/integration/purecore"
-	"barnabas/internal/logreport"
+	"barnabas/internal/extension/logreport"
 )
 
 func TestDoubtsAreDecidedWithoutIO(t *testing.T) { purecore.Check(t, ".", "doubts.go") }

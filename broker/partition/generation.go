@@ -17,7 +17,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/broker/commitlog"
-	"barnabas/internal/logreport"
+	"barnabas/internal/extension/logreport"
 )
 
 // doubtState holds the Manager's generation and doubts.

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog"
-	"barnabas/internal/logreport"
+	"barnabas/internal/extension/logreport"
 )
 
 // maxConcurrentTransitions bounds how many replicas change their role at the same time: each writes

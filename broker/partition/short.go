@@ -24,7 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog"
-	"barnabas/internal/logreport"
+	"barnabas/internal/extension/logreport"
 )
 
 var errIncompleteLog = errors.New("the replica may have lost committed records")

@@ -17,7 +17,7 @@ import (
 	"barnabas/controller"
 	"barnabas/internal/engine/repair"
 	"barnabas/internal/engine/senders"
-	"barnabas/internal/logreport"
+	"barnabas/internal/extension/logreport"
 )
 
 // broker is one broker process: the product's partitions, logs and fetchers on the node's disk,

@@ -15,8 +15,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/damage"
 	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/extension"
 )
 
 // clientCoverage says what a document about clients leaves out.
@@ -38,7 +38,7 @@ type droppedClients struct {
 }
 
 type droppedOrigin struct {
-	damage.Origin
+	extension.Origin
 	Entries int64 `json:"entries"`
 }
 
@@ -284,7 +284,7 @@ Fields: clients (` + clientFields + `), ` + coverageFields + `.
 			list := slices.DeleteFunc(slices.Clone(v.Clients), func(one *clients.Client) bool {
 				return !fromOrigin(one) || one.Broker && !c.Bool("all") || c.Bool("problems") && one.Problems == nil ||
 					c.IsSet("match") && !pattern.MatchString(one.ID) ||
-					topic != "" && !slices.ContainsFunc(one.Topics, func(t damage.ClientTopic) bool { return t.Topic == topic })
+					topic != "" && !slices.ContainsFunc(one.Topics, func(t extension.ClientTopic) bool { return t.Topic == topic })
 			})
 			slices.SortStableFunc(list, order)
 			d := clientsOf(v, topRows(c, list))

@@ -10,8 +10,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/damage"
 	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/extension"
 )
 
 type describedClients struct {
@@ -71,7 +71,7 @@ type clientEpisode struct {
 }
 
 func describedClientOf(v *clients.View, c *clients.Client) describedClient {
-	episode := func(e *damage.Episode) *clientEpisode {
+	episode := func(e *extension.Episode) *clientEpisode {
 		if e == nil {
 			return nil
 		}

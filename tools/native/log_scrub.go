@@ -15,7 +15,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 func logScrub() *cli.Command {
@@ -43,8 +43,8 @@ Fields: sound (null if unknown), brokers (id, replicas, bytes_read, found, repai
 }
 
 // partitionScope reads --topic and --partition.
-func (c *call) partitionScope() (damage.Scope, error) {
-	scope, n := damage.Scope{Topic: c.String("topic")}, c.Int64("partition")
+func (c *call) partitionScope() (extension.Scope, error) {
+	scope, n := extension.Scope{Topic: c.String("topic")}, c.Int64("partition")
 	switch {
 	case c.IsSet("topic") && scope.Topic == "":
 		return scope, wrongUsage("--topic is empty")
@@ -63,7 +63,7 @@ var errBrokerDown = errors.New("the broker is down")
 
 // brokersWith returns the brokers that have replicas in the scope: those that are registered, and
 // an error for each of the others. The scope of all partitions includes brokers without replicas.
-func (c *call) brokersWith(scope damage.Scope) (up []int32, down map[int32]error, err error) {
+func (c *call) brokersWith(scope extension.Scope) (up []int32, down map[int32]error, err error) {
 	registered, _, err := c.cluster.Brokers(c.ctx)
 	if err != nil {
 		return nil, nil, err
@@ -108,9 +108,9 @@ func (c *call) brokersWith(scope damage.Scope) (up []int32, down map[int32]error
 // scrubRun is one run of log scrub.
 type scrubRun struct {
 	*call
-	request damage.Scrub
+	request extension.Scrub
 	active  []int32 // brokers that have the job
-	status  map[int32]*damage.Status
+	status  map[int32]*extension.Status
 	failed  map[int32]error
 	heard   map[int32]time.Time
 }
@@ -120,7 +120,7 @@ func scrubLogs(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
-	refused := c.cluster.DamageCommand(c.ctx, r.active, damage.Command{Scrub: &r.request})
+	refused := c.cluster.DamageCommand(c.ctx, r.active, extension.Command{Scrub: &r.request})
 	defer r.cancel(slices.Clone(r.active))
 	for id, err := range refused {
 		if errors.Is(err, kerr.ClusterAuthorizationFailed) {
@@ -136,7 +136,7 @@ func scrubLogs(c *call) (document, error) {
 }
 
 func newScrubRun(c *call) (r *scrubRun, err error) {
-	r = &scrubRun{call: c, request: damage.Scrub{ID: rand.Text()}, status: map[int32]*damage.Status{}, heard: map[int32]time.Time{}}
+	r = &scrubRun{call: c, request: extension.Scrub{ID: rand.Text()}, status: map[int32]*extension.Status{}, heard: map[int32]time.Time{}}
 	if r.request.Scope, err = c.partitionScope(); err != nil {
 		return nil, err
 	}
@@ -179,13 +179,13 @@ func (r *scrubRun) drop(id int32, err error) {
 // cancel stops the jobs that are not known to be done.
 func (r *scrubRun) cancel(brokers []int32) {
 	brokers = slices.DeleteFunc(brokers, func(id int32) bool { return r.status[id] != nil && r.status[id].Job.Done })
-	r.cluster.DamageCommand(context.WithoutCancel(r.ctx), brokers, damage.Command{Cancel: r.request.ID})
+	r.cluster.DamageCommand(context.WithoutCancel(r.ctx), brokers, extension.Command{Cancel: r.request.ID})
 }
 
 // poll updates the status of the brokers, and reports whether all of them responded.
 func (r *scrubRun) poll() bool {
 	const silence = 30 * time.Second // after which a broker is given up
-	statuses, failures := r.cluster.Damage(r.ctx, r.active, damage.Query{Scope: r.request.Scope, Job: r.request.ID})
+	statuses, failures := r.cluster.Damage(r.ctx, r.active, extension.Query{Scope: r.request.Scope, Job: r.request.ID})
 	for id, status := range statuses {
 		if status.Job == nil {
 			r.drop(id, errors.New("the broker restarted during the scrub"))

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"barnabas/admin/plan"
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 type scrubDocument struct {
@@ -44,7 +44,7 @@ type damageLine struct {
 	NoCopy    bool   `json:"no_good_copy"`
 }
 
-func damageLines(statuses map[int32]*damage.Status) []damageLine {
+func damageLines(statuses map[int32]*extension.Status) []damageLine {
 	lines := []damageLine{}
 	for _, id := range slices.Sorted(maps.Keys(statuses)) {
 		for _, r := range statuses[id].Ranges {
@@ -54,7 +54,7 @@ func damageLines(statuses map[int32]*damage.Status) []damageLine {
 	return lines
 }
 
-func scrubDocumentOf(statuses map[int32]*damage.Status, failed map[int32]error) *scrubDocument {
+func scrubDocumentOf(statuses map[int32]*extension.Status, failed map[int32]error) *scrubDocument {
 	d := &scrubDocument{Version: documentVersion, Brokers: []scrubbedRow{}, Damage: damageLines(statuses)}
 	brokers := slices.Concat(slices.Collect(maps.Keys(statuses)), slices.Collect(maps.Keys(failed)))
 	slices.Sort(brokers)

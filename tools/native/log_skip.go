@@ -13,7 +13,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 func logSkip() *cli.Command {
@@ -61,7 +61,7 @@ func skipDamage(c *call) (document, error) {
 	if scope.Partition == nil || !c.IsSet("offsets") {
 		return nil, wrongUsage("--topic, --partition and --offsets are required")
 	}
-	skip := damage.Skip{Topic: scope.Topic, Partition: *scope.Partition, Force: c.Bool("force")}
+	skip := extension.Skip{Topic: scope.Topic, Partition: *scope.Partition, Force: c.Bool("force")}
 	if skip.From, skip.To, err = readOffsets(c.String("offsets")); err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func skipDamage(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
-	statuses, failures := c.cluster.Damage(c.ctx, up, damage.Query{Scope: scope})
+	statuses, failures := c.cluster.Damage(c.ctx, up, extension.Query{Scope: scope})
 	maps.Copy(unknown, failures)
 	brokers, err := skipTargets(skip, statuses, unknown)
 	if err != nil {
@@ -82,7 +82,7 @@ func skipDamage(c *call) (document, error) {
 	d := &changes{documentVersion, c.Bool("dry-run"), []change{}}
 	var results map[int32]error
 	if !d.DryRun {
-		results = c.cluster.DamageCommand(c.ctx, brokers, damage.Command{Skip: &skip})
+		results = c.cluster.DamageCommand(c.ctx, brokers, extension.Command{Skip: &skip})
 	}
 	var errs []error
 	for _, id := range brokers {
@@ -92,7 +92,7 @@ func skipDamage(c *call) (document, error) {
 }
 
 // skipTargets returns the brokers that report the range, or why it is not skipped.
-func skipTargets(skip damage.Skip, statuses map[int32]*damage.Status, unknown map[int32]error) (brokers []int32, err error) {
+func skipTargets(skip extension.Skip, statuses map[int32]*extension.Status, unknown map[int32]error) (brokers []int32, err error) {
 	what := fmt.Sprintf("%d-%d of %s", skip.From, skip.To-1, plan.Partition{Topic: skip.Topic, ID: skip.Partition})
 	var others, doubts []string
 	for _, l := range damageLines(statuses) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 // Interval is the time between samples that a Trend expects.
@@ -45,12 +45,12 @@ func (t *Trend) Add(now time.Time, total, usable int64) {
 }
 
 // Disk returns the disk's last sample and its growth rate, or false if there is no recent sample.
-func (t *Trend) Disk(now time.Time, path string) (damage.Disk, bool) {
+func (t *Trend) Disk(now time.Time, path string) (extension.Disk, bool) {
 	if len(t.samples) == 0 || now.Sub(t.samples[len(t.samples)-1].at) > maxAge {
-		return damage.Disk{}, false
+		return extension.Disk{}, false
 	}
 	last := t.samples[len(t.samples)-1]
-	d := damage.Disk{Path: path, Total: t.total, Usable: last.usable}
+	d := extension.Disk{Path: path, Total: t.total, Usable: last.usable}
 	if last.at.Sub(t.samples[0].at) < minWindow {
 		return d, true
 	}

@@ -7,14 +7,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/internal/damage"
 	"barnabas/internal/documents/clusterfile"
+	"barnabas/internal/extension"
 	"barnabas/tools"
 	"barnabas/tools/console"
 )
 
 // ClientID is the client.id of the console's requests.
-const ClientID = damage.ConsoleClientID
+const ClientID = extension.ConsoleClientID
 
 const (
 	requestTimeoutOverhead = 4 * time.Second // added to the timeout that a request carries

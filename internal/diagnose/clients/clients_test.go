@@ -15,13 +15,13 @@ import (
 
 	"barnabas/broker/wire"
 	"barnabas/integration/lane"
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 const minute, day = Age(60_000), Age(86_400_000)
 
-func report(list ...damage.Client) *damage.Clients {
-	return &damage.Clients{UptimeMs: new(int64(30 * day)), Clients: list}
+func report(list ...extension.Client) *extension.Clients {
+	return &extension.Clients{UptimeMs: new(int64(30 * day)), Clients: list}
 }
 
 func TestKafka4Versions(t *testing.T) {
@@ -47,30 +47,30 @@ func TestKafka4Versions(t *testing.T) {
 }
 
 func TestRules(t *testing.T) {
-	recent := func(id string, c damage.Counters) damage.Client {
-		return damage.Client{ClientKey: Key{ID: id}, Total: c, Recent: c, RecentMs: 50_000}
+	recent := func(id string, c extension.Counters) extension.Client {
+		return extension.Client{ClientKey: Key{ID: id}, Total: c, Recent: c, RecentMs: 50_000}
 	}
-	using := func(apis ...damage.APIUse) damage.Client { return damage.Client{APIs: apis} }
+	using := func(apis ...extension.APIUse) extension.Client { return extension.Client{APIs: apis} }
 	for name, c := range map[string]struct {
-		client damage.Client
+		client extension.Client
 		want   []Rule
 	}{
-		"a loop at Java's retry.backoff.ms": {recent("a", damage.Counters{Requests: 500, Metadata: 500}), []Rule{MetadataLoop}},
-		"a loop beside heavy traffic":       {recent("a", damage.Counters{Requests: 1e6, Metadata: 5000}), []Rule{MetadataLoop}},
-		"many instances that refresh":       {recent("a", damage.Counters{Requests: 1e6, Metadata: 500}), nil},
-		"the probes of broker 2":            {recent("2", damage.Counters{Requests: 500, Metadata: 500}), nil},
-		"a number that is no broker":        {recent("7", damage.Counters{Requests: 500, Metadata: 500}), []Rule{MetadataLoop}},
-		"a few closed on each broker":       {recent("a", damage.Counters{Closed: 100}), nil},
-		"churn":                             {recent("a", damage.Counters{Closed: 200}), []Rule{ConnectionChurn}},
-		"one typo":                          {damage.Client{FailedLogins: &damage.Episode{Count: 1}}, nil},
-		"failed logins":                     {damage.Client{FailedLogins: &damage.Episode{Count: 45}}, []Rule{FailedLogins}},
-		"failed logins that have ended":     {damage.Client{FailedLogins: &damage.Episode{Count: 45, First: 7 * minute, Last: 6 * minute}}, nil},
-		"a nightly job with Produce v2":     {using(damage.APIUse{Version: 2, Last: day}), []Rule{TooOld}},
-		"the same after its upgrade":        {using(damage.APIUse{Version: 2, Last: day}, damage.APIUse{Version: 9}), nil},
-		"an old and a new one with one id":  {using(damage.APIUse{Version: 2, Last: minute}, damage.APIUse{Version: 9}), []Rule{TooOld}},
+		"a loop at Java's retry.backoff.ms": {recent("a", extension.Counters{Requests: 500, Metadata: 500}), []Rule{MetadataLoop}},
+		"a loop beside heavy traffic":       {recent("a", extension.Counters{Requests: 1e6, Metadata: 5000}), []Rule{MetadataLoop}},
+		"many instances that refresh":       {recent("a", extension.Counters{Requests: 1e6, Metadata: 500}), nil},
+		"the probes of broker 2":            {recent("2", extension.Counters{Requests: 500, Metadata: 500}), nil},
+		"a number that is no broker":        {recent("7", extension.Counters{Requests: 500, Metadata: 500}), []Rule{MetadataLoop}},
+		"a few closed on each broker":       {recent("a", extension.Counters{Closed: 100}), nil},
+		"churn":                             {recent("a", extension.Counters{Closed: 200}), []Rule{ConnectionChurn}},
+		"one typo":                          {extension.Client{FailedLogins: &extension.Episode{Count: 1}}, nil},
+		"failed logins":                     {extension.Client{FailedLogins: &extension.Episode{Count: 45}}, []Rule{FailedLogins}},
+		"failed logins that have ended":     {extension.Client{FailedLogins: &extension.Episode{Count: 45, First: 7 * minute, Last: 6 * minute}}, nil},
+		"a nightly job with Produce v2":     {using(extension.APIUse{Version: 2, Last: day}), []Rule{TooOld}},
+		"the same after its upgrade":        {using(extension.APIUse{Version: 2, Last: day}, extension.APIUse{Version: 9}), nil},
+		"an old and a new one with one id":  {using(extension.APIUse{Version: 2, Last: minute}, extension.APIUse{Version: 9}), []Rule{TooOld}},
 	} {
 		var got []Rule
-		for _, p := range Merge(time.Time{}, map[int32]*damage.Clients{1: report(c.client), 2: report(c.client)}, nil).Clients[0].Problems {
+		for _, p := range Merge(time.Time{}, map[int32]*extension.Clients{1: report(c.client), 2: report(c.client)}, nil).Clients[0].Problems {
 			got = append(got, p.Rule)
 		}
 		assert.Equal(t, c.want, got, name)
@@ -80,33 +80,33 @@ func TestRules(t *testing.T) {
 func TestChurnWithANewIDEachTime(t *testing.T) {
 	r := report()
 	for i := range 200 {
-		r.Clients = append(r.Clients, damage.Client{ClientKey: Key{ID: fmt.Sprint("producer-", i)}, Last: Age(200 - i), Recent: damage.Counters{Closed: 1}})
+		r.Clients = append(r.Clients, extension.Client{ClientKey: Key{ID: fmt.Sprint("producer-", i)}, Last: Age(200 - i), Recent: extension.Counters{Closed: 1}})
 	}
-	r.Dropped = damage.Dropped{Clients: 5000, Origins: []damage.DroppedOrigin{{Clients: 5000}}}
-	newest := Merge(time.Time{}, map[int32]*damage.Clients{1: r}, nil).Find(Key{ID: "producer-199"})
+	r.Dropped = extension.Dropped{Clients: 5000, Origins: []extension.DroppedOrigin{{Clients: 5000}}}
+	newest := Merge(time.Time{}, map[int32]*extension.Clients{1: r}, nil).Find(Key{ID: "producer-199"})
 	require.Len(t, newest.Problems, 2)
 	assert.Equal(t, "and similar ids (200 in all) opened and closed 200 connections within the last minute", newest.Problems[0].Text)
 	assert.Equal(t, IDFlood, newest.Problems[1].Rule)
 }
 
 func TestATopicIsUnusedOnlyIfThatIsKnown(t *testing.T) {
-	const never = damage.Never
-	old := damage.TopicUse{Topic: "t", Written: 9 * day, Read: never, Observed: 30 * day}
+	const never = extension.Never
+	old := extension.TopicUse{Topic: "t", Written: 9 * day, Read: never, Observed: 30 * day}
 	for name, c := range map[string]struct {
-		second *damage.TopicUse
+		second *extension.TopicUse
 		err    error
 		want   State
 	}{
 		"both have observed it":    {&old, nil, Unused},
-		"one has seen a read":      {&damage.TopicUse{Topic: "t", Written: never, Read: day, Observed: 30 * day}, nil, Used},
-		"one has restarted":        {&damage.TopicUse{Topic: "t", Written: never, Read: never, Observed: 6 * day}, nil, UseUnknown},
-		"one has not heard of it":  {&damage.TopicUse{Topic: "other", Observed: 30 * day}, nil, UseUnknown},
+		"one has seen a read":      {&extension.TopicUse{Topic: "t", Written: never, Read: day, Observed: 30 * day}, nil, Used},
+		"one has restarted":        {&extension.TopicUse{Topic: "t", Written: never, Read: never, Observed: 6 * day}, nil, UseUnknown},
+		"one has not heard of it":  {&extension.TopicUse{Topic: "other", Observed: 30 * day}, nil, UseUnknown},
 		"one is down":              {nil, ErrDown, UseUnknown},
 		"one is an Apache Kafka's": {nil, ErrNotAvailable, UseUnknown},
 	} {
-		reports, missing := map[int32]*damage.Clients{1: report(), 2: report()}, map[int32]error{}
-		if reports[1].Topics = []damage.TopicUse{old}; c.second != nil {
-			reports[2].Topics = []damage.TopicUse{*c.second}
+		reports, missing := map[int32]*extension.Clients{1: report(), 2: report()}, map[int32]error{}
+		if reports[1].Topics = []extension.TopicUse{old}; c.second != nil {
+			reports[2].Topics = []extension.TopicUse{*c.second}
 		} else {
 			delete(reports, 2)
 			missing[2] = c.err
@@ -119,7 +119,7 @@ func TestATopicIsUnusedOnlyIfThatIsKnown(t *testing.T) {
 
 func TestRatesSince(t *testing.T) {
 	view := func(at int64, first Age, requests int64) *View {
-		return Merge(time.Unix(at, 0), map[int32]*damage.Clients{1: report(damage.Client{First: first, Total: damage.Counters{Requests: requests}})}, nil)
+		return Merge(time.Unix(at, 0), map[int32]*extension.Clients{1: report(extension.Client{First: first, Total: extension.Counters{Requests: requests}})}, nil)
 	}
 	before := view(0, day, 1000)
 	assert.Equal(t, Rates{Requests: 5}, view(2, day, 1010).RatesSince(before)[Key{}])
@@ -128,8 +128,8 @@ func TestRatesSince(t *testing.T) {
 
 func TestAMemberIsTheClientThatUsesItsGroup(t *testing.T) {
 	client := func(principal string, last Age, groups ...string) *Client {
-		key := Key{Origin: damage.Origin{Principal: principal, Host: "h"}, ID: "rdkafka"}
-		return &Client{Client: damage.Client{ClientKey: key, Last: last, Groups: groups}}
+		key := Key{Origin: extension.Origin{Principal: principal, Host: "h"}, ID: "rdkafka"}
+		return &Client{Client: extension.Client{ClientKey: key, Last: last, Groups: groups}}
 	}
 	v := &View{Clients: []*Client{client("", 0), client("User:a", 9, "g"), client("User:b", 5, "g"), client("User:c", 1)}}
 	assert.Equal(t, "User:b", v.FindMember("rdkafka", "h", "g").Principal)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 // Rule is a kind of problem. Its value is the rule of doctor's finding.
@@ -73,7 +73,7 @@ func (c *Client) Has(rule Rule) bool {
 }
 
 // isTool recognizes Barnabas's commands and console, which poll by design.
-func (c *Client) isTool() bool { return c.ID == "barnabas" || c.ID == damage.ConsoleClientID }
+func (c *Client) isTool() bool { return c.ID == "barnabas" || c.ID == extension.ConsoleClientID }
 
 // numbered matches the parts of an id that differ between instances: counters and UUIDs.
 var numbered = regexp.MustCompile(`[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}|[0-9a-fA-F]*[0-9][0-9a-fA-F]*`)
@@ -88,19 +88,19 @@ func (v *View) findProblems() {
 		c.findLoop()
 		c.findThrottling()
 		c.findOldVersions()
-		if c.Last.Within(damage.EpisodeGap) {
+		if c.Last.Within(extension.EpisodeGap) {
 			key := Key{Origin: c.Origin, ID: numbered.ReplaceAllLiteralString(c.ID, "#")}
 			families[key] = append(families[key], c)
 		}
 	}
 	for _, family := range families {
 		slices.SortStableFunc(family, func(a, b *Client) int { return cmp.Compare(a.Last, b.Last) })
-		findEpisode(family, FailedLogins, "failed to log in", func(c *Client) *damage.Episode { return c.FailedLogins })
-		findEpisode(family, Denied, "was denied", func(c *Client) *damage.Episode { return c.Denials })
+		findEpisode(family, FailedLogins, "failed to log in", func(c *Client) *extension.Episode { return c.FailedLogins })
+		findEpisode(family, Denied, "was denied", func(c *Client) *extension.Episode { return c.Denials })
 		findChurn(family)
 	}
 	for _, o := range v.Dropped.Origins {
-		if o.Clients >= floodClients && o.Last.Within(damage.EpisodeGap) {
+		if o.Clients >= floodClients && o.Last.Within(extension.EpisodeGap) {
 			v.reportFlood(o)
 		}
 	}
@@ -119,7 +119,7 @@ func (c *Client) findLoop() {
 }
 
 func (c *Client) findThrottling() {
-	if e := c.Throttling; e != nil && e.Last.Within(damage.EpisodeGap) && (e.Count >= episodeEvents || c.Recent.ThrottleMs >= throttleMs) {
+	if e := c.Throttling; e != nil && e.Last.Within(extension.EpisodeGap) && (e.Count >= episodeEvents || c.Recent.ThrottleMs >= throttleMs) {
 		c.report(Throttled, float64(c.Recent.ThrottleMs), "was throttled %s", EpisodeText(e))
 	}
 }
@@ -127,7 +127,7 @@ func (c *Client) findThrottling() {
 func (c *Client) findOldVersions() {
 	var old []string
 	for _, api := range c.APIs {
-		upgraded := slices.ContainsFunc(c.APIs, func(o damage.APIUse) bool {
+		upgraded := slices.ContainsFunc(c.APIs, func(o extension.APIUse) bool {
 			return o.Key == api.Key && !RemovedInKafka4(o.Key, o.Version) && (api.Last-o.Last).Duration() > upgradedAfter
 		})
 		if RemovedInKafka4(api.Key, api.Version) && api.Last.Within(oldWithin) && !upgraded {
@@ -140,11 +140,11 @@ func (c *Client) findOldVersions() {
 }
 
 // findEpisode reports the sum of a family's events on its most recent member that has some.
-func findEpisode(family []*Client, rule Rule, what string, of func(*Client) *damage.Episode) {
-	var sum *damage.Episode
+func findEpisode(family []*Client, rule Rule, what string, of func(*Client) *extension.Episode) {
+	var sum *extension.Episode
 	var members []*Client
 	for _, c := range family {
-		if e := of(c); e != nil && e.Last.Within(damage.EpisodeGap) {
+		if e := of(c); e != nil && e.Last.Within(extension.EpisodeGap) {
 			sum, members = joinEpisodes(sum, e), append(members, c)
 		}
 	}
@@ -182,7 +182,7 @@ func similar(members []*Client) string {
 }
 
 // reportFlood uses a client of the origin that is like the dropped ones: light, and recent.
-func (v *View) reportFlood(o damage.DroppedOrigin) {
+func (v *View) reportFlood(o extension.DroppedOrigin) {
 	var typical *Client
 	for _, c := range v.Clients {
 		if c.Origin == o.Origin && !c.Broker &&

@@ -9,11 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 // Text converts an id to the form in which brokers report it.
-func Text(id string) string { return damage.ClientText(id) }
+func Text(id string) string { return extension.ClientText(id) }
 
 // IDText is the client id for display.
 func (c *Client) IDText() string { return cmp.Or(c.ID, "(no id)") }
@@ -24,7 +24,7 @@ func (c *Client) PrincipalText() string { return principalText(c.Principal) }
 func principalText(principal string) string { return cmp.Or(principal, "unauthenticated") }
 
 // OriginText names a principal on a host.
-func OriginText(o damage.Origin) string { return principalText(o.Principal) + " from " + o.Host }
+func OriginText(o extension.Origin) string { return principalText(o.Principal) + " from " + o.Host }
 
 // Name names the client in a sentence.
 func (c *Client) Name() string { return c.IDText() + " (" + OriginText(c.Origin) + ")" }
@@ -39,18 +39,18 @@ func (c *Client) SoftwareText() string {
 
 // Writes lists the topics that the client has written.
 func (c *Client) Writes() []string {
-	return c.topicsWith(func(t damage.ClientTopic) Age { return t.Written })
+	return c.topicsWith(func(t extension.ClientTopic) Age { return t.Written })
 }
 
 // Reads lists the topics that the client has read.
 func (c *Client) Reads() []string {
-	return c.topicsWith(func(t damage.ClientTopic) Age { return t.Read })
+	return c.topicsWith(func(t extension.ClientTopic) Age { return t.Read })
 }
 
-func (c *Client) topicsWith(last func(damage.ClientTopic) Age) []string {
+func (c *Client) topicsWith(last func(extension.ClientTopic) Age) []string {
 	names := []string{}
 	for _, t := range c.Topics {
-		if last(t) != damage.Never {
+		if last(t) != extension.Never {
 			names = append(names, t.Topic)
 		}
 	}
@@ -97,7 +97,7 @@ func Ago(a Age) string {
 }
 
 // EpisodeText describes a series of failed logins, denials or throttled requests.
-func EpisodeText(e *damage.Episode) string {
+func EpisodeText(e *extension.Episode) string {
 	if e.Count == 1 {
 		return fmt.Sprintf("once, %s: %s", Ago(e.Last), e.Detail)
 	}

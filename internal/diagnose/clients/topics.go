@@ -6,19 +6,19 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 // Use is what is known of the last use of a topic. Replication is not use.
 type Use struct {
-	Written, Read Age           // damage.Never if no broker has seen any
+	Written, Read Age           // extension.Never if no broker has seen any
 	Observed      time.Duration // for how long all brokers with a replica would have seen a use
 	Unknown       string        // why some of those brokers have no report; Observed is 0 then
 }
 
 // Use needs a view of a query for this topic or for all topics, and the brokers with its replicas.
 func (v *View) Use(topic string, replicas []int32) Use {
-	u := Use{Written: damage.Never, Read: damage.Never}
+	u := Use{Written: extension.Never, Read: extension.Never}
 	for _, topics := range v.topics {
 		if t, known := topics[topic]; known {
 			u.Written, u.Read = u.Written.Newer(t.Written), u.Read.Newer(t.Read)
@@ -93,14 +93,14 @@ type User struct {
 // Users returns the writers and the readers of a topic, the most recent first.
 func (v *View) Users(topic string) (writers, readers []User) {
 	for _, c := range v.Clients {
-		at := slices.IndexFunc(c.Topics, func(t damage.ClientTopic) bool { return t.Topic == topic })
+		at := slices.IndexFunc(c.Topics, func(t extension.ClientTopic) bool { return t.Topic == topic })
 		if at < 0 {
 			continue
 		}
 		if t := c.Topics[at]; t.Written >= 0 {
 			writers = append(writers, User{c, t.BytesWritten, t.Written})
 		}
-		if t := c.Topics[at]; t.Read >= 0 && c.ID != damage.ConsoleClientID {
+		if t := c.Topics[at]; t.Read >= 0 && c.ID != extension.ConsoleClientID {
 			readers = append(readers, User{c, t.BytesRead, t.Read})
 		}
 	}

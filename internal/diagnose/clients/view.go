@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 // Reasons why a broker has no report.
@@ -25,9 +25,9 @@ var (
 
 // The brokers' types that users of a View need.
 type (
-	Key   = damage.ClientKey
-	Query = damage.ClientsQuery
-	Age   = damage.Age
+	Key   = extension.ClientKey
+	Query = extension.ClientsQuery
+	Age   = extension.Age
 )
 
 // View is the clients of a cluster. Its ages count back from Taken. Nothing in it changes later.
@@ -35,15 +35,15 @@ type View struct {
 	Taken   time.Time
 	Clients []*Client       // by id, principal and host
 	Missing map[int32]error // brokers without a report
-	Dropped damage.Dropped
+	Dropped extension.Dropped
 
 	uptimes map[int32]time.Duration // of the brokers with a report
-	topics  map[int32]map[string]damage.TopicUse
+	topics  map[int32]map[string]extension.TopicUse
 }
 
 // Client is the sum over the brokers. Its lists are sorted.
 type Client struct {
-	damage.Client
+	extension.Client
 	Rates    Rates
 	Brokers  []Share
 	Problems []Problem
@@ -54,7 +54,7 @@ type Share struct {
 	Broker        int32
 	Open          int
 	First, Last   Age
-	Total, Recent damage.Counters
+	Total, Recent extension.Counters
 	Window        time.Duration // of Recent
 }
 
@@ -72,7 +72,7 @@ type Rates struct {
 	Errors   float64 `json:"errors_per_second"` // responses with an error, and failed logins
 }
 
-func (r *Rates) add(c damage.Counters, over time.Duration) {
+func (r *Rates) add(c extension.Counters, over time.Duration) {
 	s := over.Seconds()
 	r.Add(Rates{float64(c.Requests) / s, float64(c.BytesIn) / s, float64(c.BytesOut) / s, float64(c.Errors+c.FailedLogins) / s})
 }
@@ -88,12 +88,12 @@ func (r Rates) Compare(o Rates) int {
 }
 
 // Merge sums the brokers' reports, and finds the clients' problems.
-func Merge(taken time.Time, reports map[int32]*damage.Clients, missing map[int32]error) *View {
-	v := &View{Taken: taken, Missing: missing, uptimes: map[int32]time.Duration{}, topics: map[int32]map[string]damage.TopicUse{}}
+func Merge(taken time.Time, reports map[int32]*extension.Clients, missing map[int32]error) *View {
+	v := &View{Taken: taken, Missing: missing, uptimes: map[int32]time.Duration{}, topics: map[int32]map[string]extension.TopicUse{}}
 	byKey := map[Key]*Client{}
 	for _, id := range slices.Sorted(maps.Keys(reports)) {
 		r := reports[id]
-		v.uptimes[id], v.topics[id] = Age(*r.UptimeMs).Duration(), map[string]damage.TopicUse{}
+		v.uptimes[id], v.topics[id] = Age(*r.UptimeMs).Duration(), map[string]extension.TopicUse{}
 		for _, t := range r.Topics {
 			v.topics[id][t.Topic] = t
 		}
@@ -103,17 +103,17 @@ func Merge(taken time.Time, reports map[int32]*damage.Clients, missing map[int32
 		for i := range r.Clients {
 			one := &r.Clients[i]
 			if byKey[one.ClientKey] == nil {
-				byKey[one.ClientKey] = &Client{Client: damage.Client{ClientKey: one.ClientKey, Last: damage.Never}}
+				byKey[one.ClientKey] = &Client{Client: extension.Client{ClientKey: one.ClientKey, Last: extension.Never}}
 			}
 			byKey[one.ClientKey].add(id, one)
 		}
 	}
 	v.Dropped.Origins = combine(v.Dropped.Origins,
-		func(a, b damage.DroppedOrigin) int { return compareOrigins(a.Origin, b.Origin) },
-		func(sum *damage.DroppedOrigin, o damage.DroppedOrigin) {
+		func(a, b extension.DroppedOrigin) int { return compareOrigins(a.Origin, b.Origin) },
+		func(sum *extension.DroppedOrigin, o extension.DroppedOrigin) {
 			sum.Clients, sum.Last = sum.Clients+o.Clients, sum.Last.Newer(o.Last)
 		})
-	slices.SortStableFunc(v.Dropped.Origins, func(a, b damage.DroppedOrigin) int { return cmp.Compare(b.Clients, a.Clients) })
+	slices.SortStableFunc(v.Dropped.Origins, func(a, b extension.DroppedOrigin) int { return cmp.Compare(b.Clients, a.Clients) })
 	v.Clients = slices.SortedFunc(maps.Values(byKey), func(a, b *Client) int {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), compareOrigins(a.Origin, b.Origin))
 	})
@@ -125,7 +125,7 @@ func Merge(taken time.Time, reports map[int32]*damage.Clients, missing map[int32
 	return v
 }
 
-func compareOrigins(a, b damage.Origin) int {
+func compareOrigins(a, b extension.Origin) int {
 	return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Host, b.Host))
 }
 
@@ -137,7 +137,7 @@ func (v *View) isProbe(c *Client) bool {
 		len(c.Topics)+len(c.Groups) == 0 && c.Total.FailedLogins+c.Total.Denials == 0
 }
 
-func (c *Client) add(broker int32, o *damage.Client) {
+func (c *Client) add(broker int32, o *extension.Client) {
 	newest := c.Last.Newer(o.Last) == o.Last
 	if o.Software != "" && (newest || c.Software == "") {
 		c.Software, c.Version = o.Software, o.Version
@@ -158,35 +158,35 @@ func (c *Client) add(broker int32, o *damage.Client) {
 }
 
 // joinEpisodes returns the later episode, with the other one if the pause between them is short.
-func joinEpisodes(a, b *damage.Episode) *damage.Episode {
+func joinEpisodes(a, b *extension.Episode) *extension.Episode {
 	if a == nil || b == nil {
 		return cmp.Or(a, b)
 	}
 	if b.Last < a.Last {
 		a, b = b, a
 	}
-	if (b.Last - a.First).Duration() > damage.EpisodeGap {
+	if (b.Last - a.First).Duration() > extension.EpisodeGap {
 		return a
 	}
-	return &damage.Episode{Count: a.Count + b.Count, First: max(a.First, b.First), Last: a.Last, Detail: a.Detail}
+	return &extension.Episode{Count: a.Count + b.Count, First: max(a.First, b.First), Last: a.Last, Detail: a.Detail}
 }
 
 func (c *Client) combineLists() {
 	c.APIs = combine(c.APIs,
-		func(a, b damage.APIUse) int {
+		func(a, b extension.APIUse) int {
 			return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Version, b.Version))
 		},
-		func(sum *damage.APIUse, o damage.APIUse) {
+		func(sum *extension.APIUse, o extension.APIUse) {
 			sum.Requests, sum.Last = sum.Requests+o.Requests, sum.Last.Newer(o.Last)
 		})
 	c.Errors = combine(c.Errors,
-		func(a, b damage.ErrorCount) int { return cmp.Compare(a.Code, b.Code) },
-		func(sum *damage.ErrorCount, o damage.ErrorCount) {
+		func(a, b extension.ErrorCount) int { return cmp.Compare(a.Code, b.Code) },
+		func(sum *extension.ErrorCount, o extension.ErrorCount) {
 			sum.Responses, sum.Last = sum.Responses+o.Responses, sum.Last.Newer(o.Last)
 		})
 	c.Topics = combine(c.Topics,
-		func(a, b damage.ClientTopic) int { return cmp.Compare(a.Topic, b.Topic) },
-		func(sum *damage.ClientTopic, o damage.ClientTopic) {
+		func(a, b extension.ClientTopic) int { return cmp.Compare(a.Topic, b.Topic) },
+		func(sum *extension.ClientTopic, o extension.ClientTopic) {
 			sum.BytesWritten, sum.BytesRead = sum.BytesWritten+o.BytesWritten, sum.BytesRead+o.BytesRead
 			sum.Written, sum.Read = sum.Written.Newer(o.Written), sum.Read.Newer(o.Read)
 		})
@@ -286,7 +286,7 @@ func (v *View) DroppedText() string {
 	return text
 }
 
-// Time converts an age. The time of damage.Never is zero.
+// Time converts an age. The time of extension.Never is zero.
 func (v *View) Time(a Age) time.Time {
 	if a < 0 {
 		return time.Time{}
@@ -300,7 +300,7 @@ func (v *View) RatesSince(before *View) map[Key]Rates {
 		Key
 		broker int32
 	}
-	over, earlier := max(v.Taken.Sub(before.Taken), time.Millisecond), map[place]damage.Counters{}
+	over, earlier := max(v.Taken.Sub(before.Taken), time.Millisecond), map[place]extension.Counters{}
 	for _, c := range before.Clients {
 		for _, s := range c.Brokers {
 			earlier[place{c.ClientKey, s.Broker}] = s.Total

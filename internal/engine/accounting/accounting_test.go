@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 var start = time.Unix(1_800_000_000, 0)
@@ -23,12 +23,12 @@ func newTable(budget int64) *Table {
 	return New(start, budget, func(topic string) bool { return topic != "missing" })
 }
 
-func key(id, host string) damage.ClientKey {
-	return damage.ClientKey{Origin: damage.Origin{Principal: "User:a", Host: host}, ID: id}
+func key(id, host string) extension.ClientKey {
+	return extension.ClientKey{Origin: extension.Origin{Principal: "User:a", Host: host}, ID: id}
 }
 
-func byID(r *damage.Clients) map[string]damage.Client {
-	all := map[string]damage.Client{}
+func byID(r *extension.Clients) map[string]extension.Client {
+	all := map[string]extension.Client{}
 	for _, c := range r.Clients {
 		all[c.ID] = c
 	}
@@ -93,7 +93,7 @@ func TestAMillionClientIDsStayWithinTheMemoryBudget(t *testing.T) {
 			assert.Greater(t, peak, int64(DefaultBudget/2), "the table was measured when it was full")
 			assert.Less(t, peak, int64(10e6))
 
-			r := table.Report(now, damage.ClientsQuery{})
+			r := table.Report(now, extension.ClientsQuery{})
 			assert.EqualValues(t, 1000, byID(r)["heavy, disconnected"].Total.Requests)
 			assert.False(t, idle.Dropped())
 			assert.EqualValues(t, flood.clients+2, int64(len(r.Clients))+r.Dropped.Clients)
@@ -113,8 +113,8 @@ func TestRecentCountersCoverTheLastTwoPeriods(t *testing.T) {
 		c.Count(start.Add(time.Duration(s)*time.Second), Request{BytesIn: 10})
 	}
 	for at, want := range []int64{40, 10, 0} {
-		got := table.Report(start.Add(time.Duration(100+30*at)*time.Second), damage.ClientsQuery{}).Clients[0]
-		assert.Equal(t, damage.Counters{Requests: want, BytesIn: 10 * want}, got.Recent)
+		got := table.Report(start.Add(time.Duration(100+30*at)*time.Second), extension.ClientsQuery{}).Clients[0]
+		assert.Equal(t, extension.Counters{Requests: want, BytesIn: 10 * want}, got.Recent)
 		assert.InDelta(t, 40_000, got.RecentMs, 1)
 		assert.EqualValues(t, 100, got.Total.Requests)
 	}
@@ -124,7 +124,7 @@ func TestACoordinatorReportsTheGroupOfAnotherBrokersReader(t *testing.T) {
 	table := newTable(DefaultBudget)
 	table.Connect(start, key("member", "h"), "L").InGroup("billing")
 	table.Connect(start, key("other", "h"), "L").Wrote(start, "clicks", 1)
-	got := table.Report(start, damage.ClientsQuery{Topic: "orders"}).Clients
+	got := table.Report(start, extension.ClientsQuery{Topic: "orders"}).Clients
 	require.Len(t, got, 1)
 	assert.Equal(t, []string{"billing"}, got[0].Groups)
 }
@@ -135,32 +135,32 @@ func TestAPauseStartsANewBurstOfFailedLogins(t *testing.T) {
 	for _, minute := range []time.Duration{0, 1, 10, 11, 12} {
 		c.FailedLogin(start.Add(minute*time.Minute), "no\n")
 	}
-	got := table.Report(start.Add(13*time.Minute), damage.ClientsQuery{}).Clients[0]
-	assert.Equal(t, &damage.Episode{Count: 3, First: 180_000, Last: 60_000, Detail: `no\x0a`}, got.FailedLogins)
+	got := table.Report(start.Add(13*time.Minute), extension.ClientsQuery{}).Clients[0]
+	assert.Equal(t, &extension.Episode{Count: 3, First: 180_000, Last: 60_000, Detail: `no\x0a`}, got.FailedLogins)
 	assert.EqualValues(t, 5, got.Total.FailedLogins)
 }
 
 func TestTheUseOfATopicOutlivesItsClient(t *testing.T) {
 	table := newTable(20 << 10)
-	use := func(at time.Duration) []damage.TopicUse {
-		return table.Report(start.Add(at), damage.ClientsQuery{Topics: true}).Topics
+	use := func(at time.Duration) []extension.TopicUse {
+		return table.Report(start.Add(at), extension.ClientsQuery{Topics: true}).Topics
 	}
 	table.Observe(start, maps.All(map[string]uint64{"orders": 1}))
 	c := table.Connect(start, key("once", "h"), "L")
 	c.Wrote(start, "orders", 1)
 	c.Wrote(start, "missing", 1)
 	c.Leave()
-	table.Connect(start, key(damage.ConsoleClientID, "h"), "L").Read(start, "orders", 1)
+	table.Connect(start, key(extension.ConsoleClientID, "h"), "L").Read(start, "orders", 1)
 	for i := range 100 {
 		table.Connect(start.Add(time.Second), key(fmt.Sprint(i), "h"), "L")
 	}
 	require.True(t, c.Dropped())
-	assert.Equal(t, []damage.TopicUse{{Topic: "orders", Written: 2000, Read: damage.Never, Observed: 2000}}, use(2*time.Second))
+	assert.Equal(t, []extension.TopicUse{{Topic: "orders", Written: 2000, Read: extension.Never, Observed: 2000}}, use(2*time.Second))
 
 	// A fetch that was already waiting completes after the table has dropped its client.
 	c.Read(start.Add(3*time.Second), "orders", 0)
 	table.Observe(start.Add(4*time.Second), maps.All(map[string]uint64{"orders": 2}))
-	assert.Equal(t, []damage.TopicUse{{Topic: "orders", Written: 5000, Read: 2000, Observed: 1000}}, use(5*time.Second))
+	assert.Equal(t, []extension.TopicUse{{Topic: "orders", Written: 5000, Read: 2000, Observed: 1000}}, use(5*time.Second))
 }
 
 func TestConcurrentUseKeepsTheBudgetExact(t *testing.T) {
@@ -177,7 +177,7 @@ func TestConcurrentUseKeepsTheBudgetExact(t *testing.T) {
 				c.Closed(start)
 				if i%50 == 0 {
 					table.Tidy(start)
-					assert.LessOrEqual(t, len(table.Report(start, damage.ClientsQuery{}).Dropped.Origins), maxDroppedOrigins)
+					assert.LessOrEqual(t, len(table.Report(start, extension.ClientsQuery{}).Dropped.Origins), maxDroppedOrigins)
 				}
 			}
 		})

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 // Estimated sizes in bytes, which count against the table's memory budget. They include the spare
@@ -18,7 +18,7 @@ const (
 	rowSize      = 48 // one list entry: an API version, an error code or a name
 	topicSize    = 128
 	topicMapSize = 256
-	episodeSize  = 48 + damage.MaxClientText
+	episodeSize  = 48 + extension.MaxClientText
 )
 
 func textSize(s string) int64 { return int64(len(s)+len(s)/8) + 8 }
@@ -41,16 +41,16 @@ const metadataKey = 3
 // on nil.
 type Client struct {
 	table    *Table
-	key      damage.ClientKey
+	key      extension.ClientKey
 	dropped  atomic.Bool
 	isBroker atomic.Bool
 
 	mu          sync.Mutex
 	first, last relativeMs
-	total       damage.Counters
+	total       extension.Counters
 	period      relativeMs
 	// periodStarts holds the values of total when the previous and the current period began.
-	periodStarts    [2]damage.Counters
+	periodStarts    [2]extension.Counters
 	openConnections int
 	size            int64
 	listener        string
@@ -236,7 +236,7 @@ func (c *Client) topic(name string) *clientTopic {
 // recordUseInTable records a topic's last write and read in the table when the client has no entry
 // for the topic, so that the topic never seems unused.
 func (c *Client) recordUseInTable(topic string, written, read relativeMs) {
-	if c.key.ID == damage.ConsoleClientID {
+	if c.key.ID == extension.ConsoleClientID {
 		read = 0
 	}
 	if c.table.exists(topic) {
@@ -271,7 +271,7 @@ func (c *Client) InTransaction(id string) {
 }
 
 func (c *Client) addName(list *[]string, name string) {
-	name = damage.ClientText(name)
+	name = extension.ClientText(name)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if slices.Contains(*list, name) {
@@ -291,7 +291,7 @@ func (c *Client) Runs(software, version string) {
 	if c == nil || software == "" {
 		return
 	}
-	software, version = damage.ClientText(software), damage.ClientText(version)
+	software, version = extension.ClientText(software), extension.ClientText(version)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.reserveEntryMemory(int64(len(software)+len(version)-len(c.software)-len(c.version)), true) {
@@ -328,7 +328,7 @@ func (c *Client) Throttled(now time.Time, quota string, pause time.Duration) {
 }
 
 func (c *Client) recordEvent(now time.Time, of **eventBurst, counter *int64, amount int64, detail string) {
-	at, detail := c.table.stamp(now), damage.ClientText(detail)
+	at, detail := c.table.stamp(now), extension.ClientText(detail)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.touch(at)
@@ -340,7 +340,7 @@ func (c *Client) recordEvent(now time.Time, of **eventBurst, counter *int64, amo
 		*of = &eventBurst{first: at, last: at}
 	}
 	e := *of
-	if !e.last.age(at).Within(damage.EpisodeGap) {
+	if !e.last.age(at).Within(extension.EpisodeGap) {
 		*e = eventBurst{first: at}
 	}
 	e.count, e.last, e.detail = e.count+1, max(e.last, at), detail

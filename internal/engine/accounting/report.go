@@ -4,13 +4,13 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 // Report returns the clients and topics that match a query. The lists in the result are unsorted.
-func (t *Table) Report(now time.Time, q damage.ClientsQuery) *damage.Clients {
+func (t *Table) Report(now time.Time, q extension.ClientsQuery) *extension.Clients {
 	at := t.stamp(now)
-	r := &damage.Clients{UptimeMs: new(int64(at - 1))}
+	r := &extension.Clients{UptimeMs: new(int64(at - 1))}
 	if q.BytesOut {
 		return r
 	}
@@ -29,7 +29,7 @@ func (t *Table) Report(now time.Time, q damage.ClientsQuery) *damage.Clients {
 	for name, one := range t.topics.byName {
 		if q.Topics || name == q.Topic {
 			use := uses[name]
-			r.Topics = append(r.Topics, damage.TopicUse{
+			r.Topics = append(r.Topics, extension.TopicUse{
 				Topic: name, Observed: one.observed.age(at),
 				Written: max(one.written, use.written).age(at), Read: max(one.read, use.read).age(at),
 			})
@@ -41,16 +41,16 @@ func (t *Table) Report(now time.Time, q damage.ClientsQuery) *damage.Clients {
 	defer t.mu.Unlock()
 	r.Dropped = t.mu.dropped
 	for from, o := range t.mu.origins {
-		r.Dropped.Origins = append(r.Dropped.Origins, damage.DroppedOrigin{Origin: from, Clients: o.clients, Last: o.last.age(at)})
+		r.Dropped.Origins = append(r.Dropped.Origins, extension.DroppedOrigin{Origin: from, Clients: o.clients, Last: o.last.age(at)})
 	}
 	return r
 }
 
-func (c *Client) addUses(uses map[string]topic, q damage.ClientsQuery) {
+func (c *Client) addUses(uses map[string]topic, q extension.ClientsQuery) {
 	add := func(row *clientTopic) {
 		use := uses[row.name]
 		use.written = max(use.written, row.written)
-		if c.key.ID != damage.ConsoleClientID {
+		if c.key.ID != extension.ConsoleClientID {
 			use.read = max(use.read, row.read)
 		}
 		uses[row.name] = use
@@ -67,7 +67,7 @@ func (c *Client) addUses(uses map[string]topic, q damage.ClientsQuery) {
 // matches reports whether the client belongs in the response to q. A query for a topic matches
 // every client that has a group: only the coordinator knows a consumer's group, and that broker may
 // lead no partition of the topic.
-func (c *Client) matches(now relativeMs, q damage.ClientsQuery) bool {
+func (c *Client) matches(now relativeMs, q extension.ClientsQuery) bool {
 	switch {
 	case q.Topics, c.dropped.Load(), q.Topic != "" && c.topics[q.Topic] == nil && len(c.groups) == 0:
 		return false
@@ -75,9 +75,9 @@ func (c *Client) matches(now relativeMs, q damage.ClientsQuery) bool {
 	return q.ActiveMs == 0 || c.openConnections > 0 || int64(now-c.last) <= q.ActiveMs
 }
 
-func (c *Client) report(now relativeMs, onlyTopic string) damage.Client {
+func (c *Client) report(now relativeMs, onlyTopic string) extension.Client {
 	c.rollPeriod(now)
-	r := damage.Client{
+	r := extension.Client{
 		ClientKey: c.key, Software: c.software, Version: c.version, Listener: c.listener, Broker: c.isBroker.Load(), Open: c.openConnections,
 		First: c.first.age(now), Last: c.last.age(now), Total: c.total, Recent: c.total,
 		RecentMs: int64(max((c.period-1)*periodMs, c.first).age(now)),
@@ -86,14 +86,14 @@ func (c *Client) report(now relativeMs, onlyTopic string) damage.Client {
 	}
 	r.Recent.Add(c.periodStarts[0], -1)
 	for _, api := range c.apis {
-		r.APIs = append(r.APIs, damage.APIUse{Key: api.key, Version: api.version, Requests: api.count, Last: api.last.age(now)})
+		r.APIs = append(r.APIs, extension.APIUse{Key: api.key, Version: api.version, Requests: api.count, Last: api.last.age(now)})
 	}
 	for _, e := range c.errors {
-		r.Errors = append(r.Errors, damage.ErrorCount{Code: e.key, Responses: e.count, Last: e.last.age(now)})
+		r.Errors = append(r.Errors, extension.ErrorCount{Code: e.key, Responses: e.count, Last: e.last.age(now)})
 	}
 	for name, row := range c.topics {
 		if (onlyTopic == "" || name == onlyTopic) && c.table.exists(name) {
-			r.Topics = append(r.Topics, damage.ClientTopic{
+			r.Topics = append(r.Topics, extension.ClientTopic{
 				Topic: name, BytesWritten: row.bytesWritten, BytesRead: row.bytesRead, Written: row.written.age(now), Read: row.read.age(now),
 			})
 		}
@@ -101,9 +101,9 @@ func (c *Client) report(now relativeMs, onlyTopic string) damage.Client {
 	return r
 }
 
-func (e *eventBurst) report(now relativeMs) *damage.Episode {
+func (e *eventBurst) report(now relativeMs) *extension.Episode {
 	if e == nil {
 		return nil
 	}
-	return &damage.Episode{Count: e.count, First: e.first.age(now), Last: e.last.age(now), Detail: e.detail}
+	return &extension.Episode{Count: e.count, First: e.first.age(now), Last: e.last.age(now), Detail: e.detail}
 }

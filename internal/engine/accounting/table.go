@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 // DefaultBudget is the default memory budget of a Table, in bytes. Garbage that is not yet
@@ -25,11 +25,11 @@ const maxDroppedOrigins = 16
 // "never".
 type relativeMs int64
 
-func (s relativeMs) age(now relativeMs) damage.Age {
+func (s relativeMs) age(now relativeMs) extension.Age {
 	if s == 0 {
-		return damage.Never
+		return extension.Never
 	}
-	return damage.Age(max(now-s, 0))
+	return extension.Age(max(now-s, 0))
 }
 
 // Table holds the clients of a broker. Locks are taken in the order mu, Client.mu, topics.
@@ -41,9 +41,9 @@ type Table struct {
 
 	mu struct {
 		sync.Mutex
-		clients map[damage.ClientKey]*Client
-		dropped damage.Dropped // its Origins field is unused; see origins
-		origins map[damage.Origin]*droppedOrigin
+		clients map[extension.ClientKey]*Client
+		dropped extension.Dropped // its Origins field is unused; see origins
+		origins map[extension.Origin]*droppedOrigin
 	}
 	topics topics
 }
@@ -56,7 +56,7 @@ type droppedOrigin struct {
 // New returns an empty table. Only topics that exist are recorded; exists must not block.
 func New(start time.Time, budget int64, exists func(topic string) bool) *Table {
 	t := &Table{start: start, budget: budget, exists: exists}
-	t.mu.clients, t.mu.origins = map[damage.ClientKey]*Client{}, map[damage.Origin]*droppedOrigin{}
+	t.mu.clients, t.mu.origins = map[extension.ClientKey]*Client{}, map[extension.Origin]*droppedOrigin{}
 	t.topics.byName = map[string]*topic{}
 	return t
 }
@@ -67,8 +67,8 @@ func (t *Table) stamp(now time.Time) relativeMs {
 
 // Connect returns the Client for a connection, and counts the connection as open until the caller
 // calls Client.Leave or Client.Closed. key holds the raw values that the client sent.
-func (t *Table) Connect(now time.Time, key damage.ClientKey, listener string) *Client {
-	key.Principal, key.ID = damage.ClientText(key.Principal), damage.ClientText(key.ID)
+func (t *Table) Connect(now time.Time, key extension.ClientKey, listener string) *Client {
+	key.Principal, key.ID = extension.ClientText(key.Principal), extension.ClientText(key.ID)
 	at := t.stamp(now)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -106,7 +106,7 @@ func (t *Table) shrinkLocked(now relativeMs) {
 	}
 	slices.SortFunc(all, func(a, b candidate) int { return cmp.Or(cmp.Compare(a.weight, b.weight), cmp.Compare(a.last, b.last)) })
 	// Copy the remaining clients to a new map, because a map with many deletions keeps growing.
-	kept := make(map[damage.ClientKey]*Client, len(all))
+	kept := make(map[extension.ClientKey]*Client, len(all))
 	for _, one := range all {
 		if t.used.Load() > t.budget*3/4 {
 			t.dropLocked(one.client)
@@ -134,12 +134,12 @@ func (t *Table) dropLocked(c *Client) {
 // countOriginLocked counts a dropped client under its origin (principal and host). Only the origins
 // with the most dropped clients are kept, by the Space-Saving algorithm: a new origin replaces the
 // one with the lowest rank, and inherits that rank.
-func (t *Table) countOriginLocked(from damage.Origin, last relativeMs) {
+func (t *Table) countOriginLocked(from extension.Origin, last relativeMs) {
 	o := t.mu.origins[from]
 	if o == nil {
 		o = &droppedOrigin{}
 		if len(t.mu.origins) >= maxDroppedOrigins {
-			var lowest damage.Origin
+			var lowest extension.Origin
 			for other, counted := range t.mu.origins {
 				if o.rank == 0 || counted.rank < o.rank {
 					lowest, o.rank = other, counted.rank

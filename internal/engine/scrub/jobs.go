@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 const (
@@ -23,15 +23,15 @@ const (
 type job struct {
 	id             string
 	cancel         context.CancelFunc
-	state          damage.Job
+	state          extension.Job
 	runningWorkers int // goroutines that are still working on the job
 	lastQueried    time.Time
 }
 
 func (j *job) fail(format string, args ...any) {
 	j.state.Failed++
-	if len(j.state.Failures) < damage.MaxFailures {
-		j.state.Failures = append(j.state.Failures, damage.Clip(fmt.Sprintf(format, args...)))
+	if len(j.state.Failures) < extension.MaxFailures {
+		j.state.Failures = append(j.state.Failures, extension.Clip(fmt.Sprintf(format, args...)))
 	}
 }
 
@@ -73,7 +73,7 @@ func (s *Scrubber) makeRoomForJobLocked(now time.Time) error {
 
 // Scrub starts a job that checks the selected logs, in addition to the background passes. Status
 // reports the job's progress.
-func (s *Scrubber) Scrub(req damage.Scrub) error {
+func (s *Scrubber) Scrub(req extension.Scrub) error {
 	dirs, before := s.logs.Dirs(), s.counts()
 	logs := filterAndSortLogs(s.logs.All(), func(l Log) bool { return req.Has(l.TP().Topic, l.TP().Partition) })
 	s.mu.Lock()
@@ -85,7 +85,7 @@ func (s *Scrubber) Scrub(req damage.Scrub) error {
 		return err
 	}
 	ctx, cancel := context.WithCancel(s.ctx)
-	j := &job{id: req.ID, cancel: cancel, lastQueried: time.Now(), state: damage.Job{Before: before}}
+	j := &job{id: req.ID, cancel: cancel, lastQueried: time.Now(), state: extension.Job{Before: before}}
 	s.jobs = append(s.jobs, j)
 	if req.Rate == 0 {
 		req.Rate = s.config.MaxRate

@@ -13,13 +13,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/purecore"
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
 func TestTheScheduleIsACore(t *testing.T) { purecore.Check(t, ".", "schedule.go") }
 
 func lastScrub(s *Scrubber, dir string) int64 {
-	ms, _ := s.Status(damage.Query{}).LastScrub(dir)
+	ms, _ := s.Status(extension.Query{}).LastScrub(dir)
 	return ms
 }
 
@@ -160,7 +160,7 @@ func TestAPassThatCouldNotCheckALogIsNotComplete(t *testing.T) {
 		time.Sleep(week)
 		assert.Equal(t, map[int]int{1: 4}, f.segmentsByCheckCount(logs[0], logs[2]))
 		assert.Zero(t, lastScrub(s, "/a"))
-		assert.Equal(t, 1, s.Status(damage.Query{}).Dirs[0].Unchecked)
+		assert.Equal(t, 1, s.Status(extension.Query{}).Dirs[0].Unchecked)
 		assert.Contains(t, f.logged(), "Could not scrub partition orders-1 in log directory /a")
 		assert.NotZero(t, lastScrub(s, "/b"), "a deleted log needs no check")
 	})
@@ -177,7 +177,7 @@ func TestAStalledDirectoryDelaysNeitherOthersNorTheShutdown(t *testing.T) {
 		others := f.add("/b", "orders", 2, 5, mib)
 		s := f.start(t, defaults)
 		time.Sleep(2 * week)
-		require.NoError(t, s.Scrub(damage.Scrub{ID: "j"}))
+		require.NoError(t, s.Scrub(extension.Scrub{ID: "j"}))
 		time.Sleep(time.Minute)
 		assert.Equal(t, map[int]int{3: 10}, f.segmentsByCheckCount(others...))
 		assert.False(t, jobOf(s, "j").Done)
@@ -200,7 +200,7 @@ func TestAnOfflineDirectoryIsLeftAloneUntilItIsBack(t *testing.T) {
 		s := f.start(t, defaults)
 		time.Sleep(week)
 		assert.Zero(t, s.BytesRead())
-		assert.Empty(t, s.Status(damage.Query{}).Dirs)
+		assert.Empty(t, s.Status(extension.Query{}).Dirs)
 		f.withLock(func() { f.dirs[0].Err = nil })
 		time.Sleep(week - time.Hour)
 		assert.Equal(t, map[int]int{1: 4}, f.segmentsByCheckCount())

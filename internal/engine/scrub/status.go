@@ -6,16 +6,16 @@ import (
 	"time"
 
 	"barnabas/broker/commitlog"
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 )
 
-func (s *Scrubber) counts() damage.Counts {
+func (s *Scrubber) counts() extension.Counts {
 	n := s.logs.DamageCounts()
-	return damage.Counts{Found: n.Found, Repaired: n.Repaired, Rebuilt: n.Rebuilt}
+	return extension.Counts{Found: n.Found, Repaired: n.Repaired, Rebuilt: n.Rebuilt}
 }
 
 // Status returns the damaged ranges in this broker's logs, and the state of the scrubber.
-func (s *Scrubber) Status(q damage.Query) *damage.Status {
+func (s *Scrubber) Status(q extension.Query) *extension.Status {
 	// Read the job first, then the damaged ranges, then the counters. With this order, a job
 	// reported as finished comes with all the damage that it found, and a range that is gone
 	// because it was repaired is already included in the repair counter.
@@ -27,10 +27,10 @@ func (s *Scrubber) Status(q damage.Query) *damage.Status {
 		}
 		for _, d := range ranges {
 			status.Unrepaired++
-			if len(status.Ranges) < damage.MaxRanges {
-				status.Ranges = append(status.Ranges, damage.Range{
+			if len(status.Ranges) < extension.MaxRanges {
+				status.Ranges = append(status.Ranges, extension.Range{
 					Topic: l.TP().Topic, Partition: l.TP().Partition, From: d.From, To: d.To,
-					File: damage.Clip(d.File), Cause: damage.Clip(d.Cause), Since: d.Since.UnixMilli(), NoCopy: d.NoCopy,
+					File: extension.Clip(d.File), Cause: extension.Clip(d.Cause), Since: d.Since.UnixMilli(), NoCopy: d.NoCopy,
 				})
 			}
 		}
@@ -39,14 +39,14 @@ func (s *Scrubber) Status(q damage.Query) *damage.Status {
 	return status
 }
 
-func (s *Scrubber) statusOfDirsAndJob(jobID string) *damage.Status {
+func (s *Scrubber) statusOfDirsAndJob(jobID string) *extension.Status {
 	dirs := s.logs.Dirs()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	status := &damage.Status{Enabled: s.config.Enabled, PeriodMs: s.config.Period.Milliseconds(), MaxRate: s.config.MaxRate}
+	status := &extension.Status{Enabled: s.config.Enabled, PeriodMs: s.config.Period.Milliseconds(), MaxRate: s.config.MaxRate}
 	for i, d := range s.dirs {
 		if p := d.progress; dirs[i].Err == nil {
-			status.Dirs = append(status.Dirs, damage.Dir{Path: d.path, Bytes: dirs[i].Size, Started: p.Started, Completed: p.Completed, Unchecked: p.Unchecked})
+			status.Dirs = append(status.Dirs, extension.Dir{Path: d.path, Bytes: dirs[i].Size, Started: p.Started, Completed: p.Completed, Unchecked: p.Unchecked})
 		}
 	}
 	if j := s.jobLocked(jobID); j != nil {
@@ -67,7 +67,7 @@ func (s *Scrubber) BytesRead() int64 {
 
 // Skip accepts the loss of the records in a damaged offset range. Unless req.Force is set, it
 // refuses a range that may still be repaired from another replica.
-func (s *Scrubber) Skip(req damage.Skip) error {
+func (s *Scrubber) Skip(req extension.Skip) error {
 	tp := commitlog.TopicPartition{Topic: req.Topic, Partition: req.Partition}
 	l := s.logs.Get(tp)
 	if l == nil {

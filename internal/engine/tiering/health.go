@@ -8,8 +8,8 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"barnabas/internal/damage"
 	"barnabas/internal/engine/tiering/tier"
+	"barnabas/internal/extension"
 )
 
 // operation is a kind of request for one partition. One that succeeds does not end the failure of
@@ -93,7 +93,7 @@ func (h *health) drop(p tier.Partition) {
 }
 
 // status returns the newest error and the age of the oldest failure, or nil.
-func (h *health) status() *damage.Failure {
+func (h *health) status() *extension.Failure {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	maps.DeleteFunc(h.failing, func(_ operation, f failure) bool { return time.Since(f.last) > h.forget })
@@ -107,5 +107,5 @@ func (h *health) status() *damage.Failure {
 	if newest.err == nil {
 		return nil
 	}
-	return &damage.Failure{Error: damage.Clip(newest.err.Error()), Since: damage.Age(age.Milliseconds())}
+	return &extension.Failure{Error: extension.Clip(newest.err.Error()), Since: extension.Age(age.Milliseconds())}
 }

@@ -8,8 +8,8 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/metrics"
-	"barnabas/internal/damage"
 	"barnabas/internal/engine/tiering/tier"
+	"barnabas/internal/extension"
 )
 
 // report is what a task last saw, for tools and metrics.
@@ -79,8 +79,8 @@ func (t *task) report() (r report) {
 }
 
 // Status returns the state of tiered storage from memory. Sizes may be one task interval old.
-func (m *Manager) Status(scope damage.Scope) *damage.Tiering {
-	status := &damage.Tiering{Store: m.cfg.Storage.String(), StoreFailure: m.storeHealth.status(), MetadataFailure: m.metadataHealth.status()}
+func (m *Manager) Status(scope extension.Scope) *extension.Tiering {
+	status := &extension.Tiering{Store: m.cfg.Storage.String(), StoreFailure: m.storeHealth.status(), MetadataFailure: m.metadataHealth.status()}
 	for _, t := range m.tasks() {
 		r := t.report()
 		status.Unreferenced += r.unreferenced
@@ -92,9 +92,9 @@ func (m *Manager) Status(scope damage.Scope) *damage.Tiering {
 			r.blocked = r.uploadError.Error()
 		}
 		c := r.coverage
-		replica := damage.TieredReplica{Topic: t.id.Topic, Partition: t.id.Index, Leader: t.leader, Start: t.log.StartOffset(),
+		replica := extension.TieredReplica{Topic: t.id.Topic, Partition: t.id.Index, Leader: t.leader, Start: t.log.StartOffset(),
 			LocalStart: t.log.LocalStartOffset(), Known: r.known, RemoteEnd: c.End, RemoteBytes: c.Bytes, RemoteSegments: c.Segments,
-			LagBytes: c.LagBytes, LagSegments: c.LagSegments, Blocked: damage.Clip(r.blocked)}
+			LagBytes: c.LagBytes, LagSegments: c.LagSegments, Blocked: extension.Clip(r.blocked)}
 		if r.known && len(r.sealedAt) > 0 {
 			replica.LagMs = time.Since(slices.MinFunc(slices.Collect(maps.Values(r.sealedAt)), time.Time.Compare)).Milliseconds()
 		}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/internal/damage"
+	"barnabas/internal/extension"
 	"barnabas/tools/console/internal/consoletest"
 )
 
@@ -15,9 +15,9 @@ func TestRemoteSizesAndTheUploadLagAreShown(t *testing.T) {
 	f := consoletest.NewFake()
 	configs := f.State.Topics[0].Settings
 	configs["remote.storage.enable"], configs["local.retention.ms"], configs["local.retention.bytes"] = "true", "-2", "5000"
-	f.State.Damage = map[int32]*damage.Status{2: nil, 3: nil, 1: {Enabled: true, PeriodMs: 1000, MaxRate: 1000, Tiering: &damage.Tiering{
-		Store: "s3://tier/", StoreFailure: &damage.Failure{Error: "connection refused", Since: 60_000},
-		Replicas: []damage.TieredReplica{{Topic: "orders", Leader: true, Known: true, LocalStart: 70, RemoteEnd: 80, RemoteBytes: 8000,
+	f.State.Damage = map[int32]*extension.Status{2: nil, 3: nil, 1: {Enabled: true, PeriodMs: 1000, MaxRate: 1000, Tiering: &extension.Tiering{
+		Store: "s3://tier/", StoreFailure: &extension.Failure{Error: "connection refused", Since: 60_000},
+		Replicas: []extension.TieredReplica{{Topic: "orders", Leader: true, Known: true, LocalStart: 70, RemoteEnd: 80, RemoteBytes: 8000,
 			RemoteSegments: 8, LagBytes: 2000, LagSegments: 2, LagMs: 120_000}},
 	}}}
 	s := consoletest.Serve(t, f, nil)

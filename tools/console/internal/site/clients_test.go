@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"barnabas/admin/cluster"
-	"barnabas/internal/damage"
 	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/extension"
 	"barnabas/tools/console/internal/consoletest"
 	"barnabas/tools/console/internal/core"
 )
@@ -18,14 +18,14 @@ import (
 // withClients has one client, whose id is HTML, and a broker that is Apache Kafka.
 type withClients struct{ *consoletest.Fake }
 
-var scriptClient = damage.ClientKey{Origin: damage.Origin{Principal: "User:alice", Host: "10.0.0.7"}, ID: `"><script>&x=1`}
+var scriptClient = extension.ClientKey{Origin: extension.Origin{Principal: "User:alice", Host: "10.0.0.7"}, ID: `"><script>&x=1`}
 
 func (withClients) Clients(context.Context, *cluster.Snapshot, clients.Query) *clients.View {
-	counters, episode := damage.Counters{Requests: 900, Metadata: 900, Errors: 3}, &damage.Episode{Count: 9, Detail: "<script>"}
-	return clients.Merge(time.Now(), map[int32]*damage.Clients{1: {UptimeMs: new(int64(1000)), Clients: []damage.Client{{
+	counters, episode := extension.Counters{Requests: 900, Metadata: 900, Errors: 3}, &extension.Episode{Count: 9, Detail: "<script>"}
+	return clients.Merge(time.Now(), map[int32]*extension.Clients{1: {UptimeMs: new(int64(1000)), Clients: []extension.Client{{
 		ClientKey: scriptClient, Software: "sarama", Total: counters, Recent: counters, RecentMs: 30_000, Groups: []string{"<script>"},
 		TransactionalIDs: []string{"<script>pay"},
-		APIs:             []damage.APIUse{{Version: 2}}, Errors: []damage.ErrorCount{{Code: 29}}, Topics: []damage.ClientTopic{{Topic: "orders"}},
+		APIs:             []extension.APIUse{{Version: 2}}, Errors: []extension.ErrorCount{{Code: 29}}, Topics: []extension.ClientTopic{{Topic: "orders"}},
 		Denials: episode, FailedLogins: episode, Throttling: episode,
 	}}}}, map[int32]error{2: clients.ErrNotAvailable})
 }

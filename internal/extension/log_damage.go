@@ -1,4 +1,4 @@
-// Package damage defines how tools ask a broker about damaged logs, its scrubber, failed peers,
+// Package extension defines how tools ask a broker about damaged logs, its scrubber, failed peers,
 // its clients and tiered storage.
 //
 // The messages are JSON in one tagged field, which Apache Kafka and older releases ignore:
@@ -9,7 +9,7 @@
 //
 // A response without the field means that the broker does not have the feature. Unknown JSON fields
 // are ignored, so fields can be added. Times are milliseconds since 1970, and 0 is never.
-package damage
+package extension
 
 import "fmt"
 
