@@ -35,7 +35,9 @@ func (b *Broker) livenessView() *extension.Liveness {
 	for id, published := range reports {
 		view.Published[id] = convert(published.Report)
 	}
-	view.Fences = liveness.Judge(reports, b.cluster.Load().ControllerID).Fences
+	for _, f := range liveness.Judge(reports, b.cluster.Load().ControllerID).Fences {
+		view.Fences = append(view.Fences, f.Wire())
+	}
 	return view
 }
 
@@ -52,7 +54,7 @@ func (b *Broker) measureLiveness(s *metrics.Scrape) {
 	if _, acts := view.Published[b.cluster.Load().ControllerID]; !acts {
 		return
 	}
-	fenced := map[liveness.Cause]int{liveness.Silent: 0, liveness.BrokenLink: 0, liveness.Stalled: 0}
+	fenced := map[extension.FenceCause]int{extension.FenceSilent: 0, extension.FenceBrokenLink: 0, extension.FenceStalled: 0}
 	for _, f := range view.Fences {
 		fenced[f.Cause]++
 	}

@@ -10,7 +10,6 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/internal/engine/liveness"
 	"barnabas/internal/extension"
 )
 
@@ -23,7 +22,7 @@ type livenessReports struct {
 	// reports has each broker's latest report: the one in its response, or else the one in
 	// published.
 	reports map[int32]extension.Report
-	fences  []liveness.Fence
+	fences  []extension.Fence
 }
 
 func collectLiveness(s *cluster.Snapshot) livenessReports {
@@ -77,7 +76,7 @@ func (w livenessReports) stalledDisks() (found []Finding) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(w.reports)) {
 		dirs := w.reports[id].Stalled
-		if f, fenced := w.fence(id); fenced && f.Cause == liveness.Stalled {
+		if f, fenced := w.fence(id); fenced && f.Cause == extension.FenceStalled {
 			dirs = f.Dirs
 		}
 		if len(dirs) == 0 {
@@ -131,7 +130,7 @@ func (w livenessReports) unreachableBrokerFindings() (found []Finding) {
 		found = append(found, w.unreachableBrokerFinding(id, witnesses, unreached))
 	}
 	for _, f := range w.fences {
-		if f.Cause != liveness.Stalled {
+		if f.Cause != extension.FenceStalled {
 			take(f.Broker, f.Peers)
 		}
 	}
@@ -178,8 +177,13 @@ func (w livenessReports) unreachableBrokerFinding(id int32, witnesses, unreached
 	return w.finding("link_broken", id, subjects, cause, w.fencingStatusText(id, reporters, ""), peers)
 }
 
-func (w livenessReports) fence(id int32) (liveness.Fence, bool) {
-	return liveness.Verdict{Fences: w.fences}.Of(id)
+func (w livenessReports) fence(id int32) (extension.Fence, bool) {
+	for _, f := range w.fences {
+		if f.Broker == id {
+			return f, true
+		}
+	}
+	return extension.Fence{}, false
 }
 
 // controllerIgnoresReports reports whether the controller ignores failure detection reports.

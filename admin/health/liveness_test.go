@@ -10,7 +10,6 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/internal/engine/liveness"
 	"barnabas/internal/extension"
 )
 
@@ -18,7 +17,7 @@ type reports = map[int32]extension.Report
 
 // snapshotWithReports returns a snapshot in which every broker has the given failure detection
 // reports and fences.
-func snapshotWithReports(all reports, fences ...liveness.Fence) *cluster.Snapshot {
+func snapshotWithReports(all reports, fences ...extension.Fence) *cluster.Snapshot {
 	s := healthyCluster()
 	s.Liveness = map[int32]*extension.Liveness{}
 	for id, r := range all {
@@ -44,9 +43,9 @@ func TestEmptyLivenessReportsAreHealthy(t *testing.T) {
 func TestFailuresAreNamedByTheirCause(t *testing.T) {
 	stalled := extension.Report{Stalled: []string{"/d"}}
 	silent := func(ids ...int32) extension.Report { return extension.Report{Silent: ids} }
-	disk := liveness.Fence{Broker: 3, Cause: liveness.Stalled, Dirs: []string{"/d"}}
-	dead := liveness.Fence{Broker: 3, Cause: liveness.Silent, Peers: []int32{1, 2}}
-	link := liveness.Fence{Broker: 3, Cause: liveness.BrokenLink, Peers: []int32{2}}
+	disk := extension.Fence{Broker: 3, Cause: extension.FenceStalled, Dirs: []string{"/d"}}
+	dead := extension.Fence{Broker: 3, Cause: extension.FenceSilent, Peers: []int32{1, 2}}
+	link := extension.Fence{Broker: 3, Cause: extension.FenceBrokenLink, Peers: []int32{2}}
 	noZooKeeper := snapshotWithReports(reports{1: {}, 2: {}, 3: stalled})
 	for _, l := range noZooKeeper.Liveness {
 		l.Published = nil

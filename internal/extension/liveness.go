@@ -2,8 +2,9 @@ package extension
 
 import (
 	"errors"
-
-	"barnabas/internal/engine/liveness"
+	"fmt"
+	"strconv"
+	"strings"
 )
 
 // Liveness is the response to Query.Liveness: what a broker knows of silent peers, broken links and
@@ -17,9 +18,46 @@ type Liveness struct {
 
 	// Published is empty while the broker is not connected to ZooKeeper. Fences follow from it.
 	Published map[int32]Report `json:"published,omitempty"`
-	Fences    []liveness.Fence `json:"fences,omitempty"`
+	Fences    []Fence          `json:"fences,omitempty"`
 
 	Process *Process `json:"process,omitempty"` // nil from an older release
+}
+
+// FenceCause is why a broker is fenced.
+type FenceCause string
+
+// The causes.
+const (
+	FenceSilent     FenceCause = "silent"       // most other brokers get no response from it
+	FenceBrokenLink FenceCause = "broken_link"  // it cannot reach some brokers, or they cannot reach it
+	FenceStalled    FenceCause = "stalled_disk" // the writes to a log directory hang, or take seconds
+)
+
+// Fence is a broker that the controller keeps from leading.
+type Fence struct {
+	Broker int32      `json:"broker"`
+	Cause  FenceCause `json:"cause"`
+	Peers  []int32    `json:"peers,omitempty"` // the witnesses, or the other ends of the links
+	Dirs   []string   `json:"dirs,omitempty"`
+}
+
+// Reason completes "broker N is fenced:".
+func (f Fence) Reason() string {
+	var ids []string
+	for _, id := range f.Peers {
+		ids = append(ids, strconv.Itoa(int(id)))
+	}
+	peers := "broker " + strings.Join(ids, ",")
+	if len(ids) > 1 {
+		peers = "brokers " + strings.Join(ids, ",")
+	}
+	switch f.Cause {
+	case FenceSilent:
+		return "it does not respond to " + peers
+	case FenceBrokenLink:
+		return "the network between it and " + peers + " is broken"
+	}
+	return fmt.Sprintf("writes to log directory %s hang or take seconds", strings.Join(f.Dirs, ", "))
 }
 
 // Process describes the running broker.

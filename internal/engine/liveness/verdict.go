@@ -1,16 +1,15 @@
 package liveness
 
 import (
-	"fmt"
 	"slices"
-	"strconv"
-	"strings"
+
+	"barnabas/internal/extension"
 )
 
 // Cause is the reason for fencing a broker.
 type Cause string
 
-// The causes.
+// The causes. Their text is also that of extension.FenceCause.
 const (
 	Silent     Cause = "silent"       // most other brokers get no response from it
 	BrokenLink Cause = "broken_link"  // it runs, but cannot reach some brokers, or they cannot reach it
@@ -19,30 +18,19 @@ const (
 
 // Fence is one fenced broker.
 type Fence struct {
-	Broker int32    `json:"broker"`
-	Cause  Cause    `json:"cause"`
-	Peers  []int32  `json:"peers,omitempty"` // the witnesses, or the other ends of the links
-	Dirs   []string `json:"dirs,omitempty"`
+	Broker int32
+	Cause  Cause
+	Peers  []int32 // the witnesses, or the other ends of the links
+	Dirs   []string
+}
+
+// Wire returns the fence as brokers report it to tools.
+func (f Fence) Wire() extension.Fence {
+	return extension.Fence{Broker: f.Broker, Cause: extension.FenceCause(f.Cause), Peers: f.Peers, Dirs: f.Dirs}
 }
 
 // Reason completes "broker N is fenced:".
-func (f Fence) Reason() string {
-	var ids []string
-	for _, id := range f.Peers {
-		ids = append(ids, strconv.Itoa(int(id)))
-	}
-	peers := "broker " + strings.Join(ids, ",")
-	if len(ids) > 1 {
-		peers = "brokers " + strings.Join(ids, ",")
-	}
-	switch f.Cause {
-	case Silent:
-		return "it does not respond to " + peers
-	case BrokenLink:
-		return "the network between it and " + peers + " is broken"
-	}
-	return fmt.Sprintf("writes to log directory %s hang or take seconds", strings.Join(f.Dirs, ", "))
-}
+func (f Fence) Reason() string { return f.Wire().Reason() }
 
 // Verdict says which brokers are fenced. The zero value fences none.
 type Verdict struct {
