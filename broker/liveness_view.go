@@ -24,14 +24,14 @@ func (b *Broker) livenessView() *extension.Liveness {
 		}
 		return ids
 	}
-	convert := func(r liveness.Report) extension.Report {
-		return extension.Report{Silent: ids(r.Silent), UnheardBy: ids(r.UnheardBy), Stalled: r.Stalled}
+	convert := func(r liveness.Report) extension.LivenessReport {
+		return extension.LivenessReport{Silent: ids(r.Silent), UnheardBy: ids(r.UnheardBy), Stalled: r.Stalled}
 	}
 	view.TimeoutMs, view.Outdated, view.Current = w.timeout.Milliseconds(), w.metadataOutdated(), convert(current)
 	if _, generation := b.zk.Session(); !b.zk.Alive(generation) {
 		return view // without a ZooKeeper session the reports may be stale, so omit them
 	}
-	view.Published = make(map[int32]extension.Report, len(reports))
+	view.Published = make(map[int32]extension.LivenessReport, len(reports))
 	for id, published := range reports {
 		view.Published[id] = convert(published.Report)
 	}

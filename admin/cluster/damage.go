@@ -61,7 +61,7 @@ func (c *Cluster) DamageCommand(ctx context.Context, brokers []int32, command ex
 		if err != nil {
 			return none, err
 		}
-		var result extension.Result
+		var result extension.CommandResult
 		switch found, err := extension.Get(&resp.UnknownTags, &result); {
 		case err != nil:
 			return none, err

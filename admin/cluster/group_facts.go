@@ -75,7 +75,7 @@ func (c *Cluster) groupReports(ctx context.Context, groups map[string][]GroupPar
 			if err != nil {
 				break
 			}
-			var found extension.Groups
+			var found extension.GroupReports
 			if _, err := extension.Get(&resp.UnknownTags, &found); err != nil || len(found.Reports) != len(some) {
 				break
 			}

@@ -18,7 +18,7 @@ func snapshotWithScrubbers() *cluster.Snapshot {
 	s := healthyCluster()
 	s.Taken, s.Damage = time.UnixMilli(1798300000000), map[int32]*extension.Status{3: nil}
 	for _, id := range []int32{1, 2} {
-		s.Damage[id] = &extension.Status{Enabled: true, PeriodMs: week.Milliseconds(), MaxRate: 1000, Dirs: []extension.Dir{{Path: "/d", Bytes: 600e6}}}
+		s.Damage[id] = &extension.Status{Enabled: true, PeriodMs: week.Milliseconds(), MaxRate: 1000, Dirs: []extension.ScrubDir{{Path: "/d", Bytes: 600e6}}}
 	}
 	return s
 }
@@ -30,9 +30,9 @@ func TestABrokerWithoutAScrubIsHealthy(t *testing.T) {
 
 func TestDamageIsCriticalUntilItIsRepaired(t *testing.T) {
 	s := snapshotWithScrubbers()
-	lost := extension.Range{Topic: "orders", Partition: 1, From: 100, To: 200, File: "/d/orders-1/0.log", Cause: "CRC mismatch", NoCopy: true}
-	s.Damage[1].Ranges, s.Damage[1].Unrepaired = []extension.Range{lost, {Topic: "orders", From: 5, To: 6, File: "f", Cause: "c"}}, 5
-	s.Damage[2].Ranges, s.Damage[2].Unrepaired = []extension.Range{lost}, 1
+	lost := extension.DamagedRange{Topic: "orders", Partition: 1, From: 100, To: 200, File: "/d/orders-1/0.log", Cause: "CRC mismatch", NoCopy: true}
+	s.Damage[1].Ranges, s.Damage[1].Unrepaired = []extension.DamagedRange{lost, {Topic: "orders", From: 5, To: 6, File: "f", Cause: "c"}}, 5
+	s.Damage[2].Ranges, s.Damage[2].Unrepaired = []extension.DamagedRange{lost}, 1
 	found, _ := Doctor(s, "h:9092")
 	require.Equal(t, []string{"critical damaged_records_no_copy", "critical damaged_records"}, rules(found))
 	assert.Equal(t, []string{"orders-1 offsets 100-199 on broker 1 (/d/orders-1/0.log: CRC mismatch)", "orders-1 offsets 100-199 on broker 2 (/d/orders-1/0.log: CRC mismatch)"}, found[0].Subjects)

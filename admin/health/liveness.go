@@ -18,15 +18,15 @@ type livenessReports struct {
 	s *cluster.Snapshot
 	// published has the reports that brokers wrote to ZooKeeper. It is empty if no broker that
 	// responded is connected to ZooKeeper.
-	published map[int32]extension.Report
+	published map[int32]extension.LivenessReport
 	// reports has each broker's latest report: the one in its response, or else the one in
 	// published.
-	reports map[int32]extension.Report
+	reports map[int32]extension.LivenessReport
 	fences  []extension.Fence
 }
 
 func collectLiveness(s *cluster.Snapshot) livenessReports {
-	w := livenessReports{s: s, reports: map[int32]extension.Report{}}
+	w := livenessReports{s: s, reports: map[int32]extension.LivenessReport{}}
 	// Choose one broker's copy of the published reports and of the fenced brokers. Prefer the
 	// controller's, and use a broker with outdated metadata last: which brokers are fenced depends
 	// on which one is the controller, and such a broker may not know that.

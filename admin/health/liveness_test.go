@@ -13,7 +13,7 @@ import (
 	"barnabas/internal/extension"
 )
 
-type reports = map[int32]extension.Report
+type reports = map[int32]extension.LivenessReport
 
 // snapshotWithReports returns a snapshot in which every broker has the given failure detection
 // reports and fences.
@@ -41,8 +41,8 @@ func TestEmptyLivenessReportsAreHealthy(t *testing.T) {
 }
 
 func TestFailuresAreNamedByTheirCause(t *testing.T) {
-	stalled := extension.Report{Stalled: []string{"/d"}}
-	silent := func(ids ...int32) extension.Report { return extension.Report{Silent: ids} }
+	stalled := extension.LivenessReport{Stalled: []string{"/d"}}
+	silent := func(ids ...int32) extension.LivenessReport { return extension.LivenessReport{Silent: ids} }
 	disk := extension.Fence{Broker: 3, Cause: extension.FenceStalled, Dirs: []string{"/d"}}
 	dead := extension.Fence{Broker: 3, Cause: extension.FenceSilent, Peers: []int32{1, 2}}
 	link := extension.Fence{Broker: 3, Cause: extension.FenceBrokenLink, Peers: []int32{2}}
@@ -95,7 +95,7 @@ func TestFailuresAreNamedByTheirCause(t *testing.T) {
 }
 
 func TestAnIsolatedBootstrapBrokerSaysNothingOfTheController(t *testing.T) {
-	s := &cluster.Snapshot{Controller: -1, Liveness: map[int32]*extension.Liveness{3: {TimeoutMs: 3000, Outdated: true, Current: extension.Report{Silent: []int32{1, 2}}}}}
+	s := &cluster.Snapshot{Controller: -1, Liveness: map[int32]*extension.Liveness{3: {TimeoutMs: 3000, Outdated: true, Current: extension.LivenessReport{Silent: []int32{1, 2}}}}}
 	found, counts := Examine(s)
 	require.Equal(t, []string{"critical link_broken", "critical metadata_outdated"}, rules(found))
 	assert.Equal(t, []string{"link between brokers 1 and 3", "link between brokers 2 and 3"}, found[0].Subjects)

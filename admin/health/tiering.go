@@ -43,19 +43,19 @@ func tieringFindings(s *cluster.Snapshot) []Finding {
 	loading.Summary = "remote segments are unknown and cannot be read until " + cluster.RemoteMetadataTopic + " has been loaded by " +
 		firstNamesAndRestCount(loading.Subjects)
 	return slices.Concat(
-		failing(s, "remote_store_failing", func(t *extension.Tiering) (string, *extension.Failure) {
+		failing(s, "remote_store_failing", func(t *extension.Tiering) (string, *extension.TieringFailure) {
 			return "the remote store " + t.Store, t.StoreFailure
 		}),
-		failing(s, "remote_metadata_failing", func(t *extension.Tiering) (string, *extension.Failure) {
+		failing(s, "remote_metadata_failing", func(t *extension.Tiering) (string, *extension.TieringFailure) {
 			return "the topic " + cluster.RemoteMetadataTopic, t.MetadataFailure
 		}),
 		tieredReplicaFindings(s), findingIfAffected(loading))
 }
 
 // failing returns one finding for all brokers with a kind of failure. It quotes the oldest failure.
-func failing(s *cluster.Snapshot, rule string, of func(*extension.Tiering) (what string, f *extension.Failure)) []Finding {
+func failing(s *cluster.Snapshot, rule string, of func(*extension.Tiering) (what string, f *extension.TieringFailure)) []Finding {
 	f := Finding{Rule: rule, Severity: Warning}
-	var oldest *extension.Failure
+	var oldest *extension.TieringFailure
 	var name string
 	eachTiering(s, func(id int32, t *extension.Tiering) {
 		what, failure := of(t)

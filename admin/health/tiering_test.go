@@ -47,16 +47,16 @@ func TestTieringFindings(t *testing.T) {
 			s.Liveness = map[int32]*extension.Liveness{1: {Process: &extension.Process{Disks: []extension.Disk{{Path: "/d", Total: 9000, Usable: 7200, Growth: 1, WindowMs: 1}}}}}
 		}, "critical upload_lagging", "a disk of broker 1 will be full in 2h"},
 		"one failed request": {func(s *cluster.Snapshot) {
-			s.Damage[1].Tiering.StoreFailure = &extension.Failure{Error: "503", Since: 900}
+			s.Damage[1].Tiering.StoreFailure = &extension.TieringFailure{Error: "503", Since: 900}
 		},
 			"warning remote_store_failing", "503"},
 		"the store is down": {func(s *cluster.Snapshot) {
-			s.Damage[1].Tiering.StoreFailure = &extension.Failure{Error: "503", Since: 900}
-			s.Damage[3].Tiering.StoreFailure = &extension.Failure{Error: "refused", Since: 2 * minute}
+			s.Damage[1].Tiering.StoreFailure = &extension.TieringFailure{Error: "503", Since: 900}
+			s.Damage[3].Tiering.StoreFailure = &extension.TieringFailure{Error: "refused", Since: 2 * minute}
 		}, "critical remote_store_failing", "s3://b/ has been failing for 2m on broker 1, broker 3"},
 		"loading": {func(s *cluster.Snapshot) { s.Damage[1].Tiering.Replicas[1].Known = false }, "unknown remote_metadata_loading", "broker 1"},
 		"the metadata topic is offline": {func(s *cluster.Snapshot) {
-			s.Damage[1].Tiering.Replicas[1].Known, s.Damage[1].Tiering.MetadataFailure = false, &extension.Failure{Error: "no leader", Since: minute}
+			s.Damage[1].Tiering.Replicas[1].Known, s.Damage[1].Tiering.MetadataFailure = false, &extension.TieringFailure{Error: "no leader", Since: minute}
 		}, "critical remote_metadata_failing", "no leader"},
 		"a broker without tiering": {func(s *cluster.Snapshot) { s.Damage[3].Tiering = nil }, "critical tiered_storage_off", "broker 3"},
 		"Kafka leads":              {func(s *cluster.Snapshot) { s.Damage[3] = nil }, "note upload_lag_not_reported", "orders-2"},

@@ -58,7 +58,7 @@ func (d *Dispatcher) handleScrubberCommand(c *call, req *kmsg.AlterReplicaLogDir
 		return false
 	}
 	respond := func(code *kerr.Error, err error) {
-		resp, result := kmsg.NewPtrAlterReplicaLogDirsResponse(), &extension.Result{}
+		resp, result := kmsg.NewPtrAlterReplicaLogDirsResponse(), &extension.CommandResult{}
 		if err != nil {
 			result.Code, result.Message = code.Code, extension.Clip(err.Error())
 		}

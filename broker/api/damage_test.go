@@ -76,7 +76,7 @@ func TestDamageIsDescribedOnlyOnRequestAndWithDescribe(t *testing.T) {
 func TestScrubberCommandsNeedAlter(t *testing.T) {
 	w, scrubber := newWorld(t, 1, readCluster(t)), &fakeScrubber{}
 	w.d.deps.Scrubber = scrubber
-	send := func(allowed kmsg.ACLOperation, command extension.Command) (result extension.Result) {
+	send := func(allowed kmsg.ACLOperation, command extension.Command) (result extension.CommandResult) {
 		w.d.deps.Authorizer = clusterOpAuthorizer{op: allowed}
 		req := kmsg.NewPtrAlterReplicaLogDirsRequest()
 		req.Version = 2
@@ -95,13 +95,13 @@ func TestScrubberCommandsNeedAlter(t *testing.T) {
 
 	assert.Zero(t, send(kmsg.ACLOperationAlter, extension.Command{Scrub: &scrub}))
 	assert.Zero(t, send(kmsg.ACLOperationAlter, extension.Command{Cancel: "j"}))
-	assert.Equal(t, extension.Result{Code: kerr.InvalidRequest.Code, Message: "no such range"}, send(kmsg.ACLOperationAlter, extension.Command{Skip: &skip}))
+	assert.Equal(t, extension.CommandResult{Code: kerr.InvalidRequest.Code, Message: "no such range"}, send(kmsg.ACLOperationAlter, extension.Command{Skip: &skip}))
 	assert.Equal(t, []any{scrub, "j", skip}, scrubber.calls)
 }
 
 func TestLivenessNeedsDescribeAndNoLogDirectory(t *testing.T) {
 	w, scrubber := newWorld(t, 1, readCluster(t)), &fakeScrubber{}
-	want := extension.Liveness{Broker: new(int32(1)), TimeoutMs: 3000, Current: extension.Report{Stalled: []string{"/d"}}}
+	want := extension.Liveness{Broker: new(int32(1)), TimeoutMs: 3000, Current: extension.LivenessReport{Stalled: []string{"/d"}}}
 	w.d.deps.Scrubber, w.d.cfg.Liveness = scrubber, func() *extension.Liveness { return &want }
 	for allowed, want := range map[kmsg.ACLOperation]extension.Liveness{kmsg.ACLOperationDescribe: want, kmsg.ACLOperationRead: {}} {
 		w.d.deps.Authorizer = clusterOpAuthorizer{op: allowed}

@@ -35,7 +35,7 @@ func (d *Dispatcher) groupHistories(c *call, req *kmsg.DescribeGroupsRequest, re
 		c.respond(resp)
 		return
 	}
-	all := extension.Groups{Reports: make([]*verdict.Report, len(q.Groups))}
+	all := extension.GroupReports{Reports: make([]*verdict.Report, len(q.Groups))}
 	var left atomic.Int32
 	left.Store(int32(len(q.Groups)))
 	for i, name := range q.Groups {

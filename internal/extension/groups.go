@@ -9,7 +9,7 @@ import (
 // The same tagged field carries what verdicts on groups need. The requests name no groups or topics
 // of their own, so other brokers respond with nothing:
 //
-//	DescribeGroups v5+  request: GroupsQuery    response: Groups    needs Describe on group and topics
+//	DescribeGroups v5+  request: GroupsQuery    response: GroupReports    needs Describe on group and topics
 //	ListOffsets v6+     request: BacklogsQuery  response: Backlogs  needs Describe on the topic
 
 // Limits of one request.
@@ -23,8 +23,8 @@ type GroupsQuery struct {
 	Groups []string `json:"groups"`
 }
 
-// Groups has the reports in the order of the query; nil where the broker has none or may not tell.
-type Groups struct {
+// GroupReports has the reports in the order of the query; nil where the broker has none or may not tell.
+type GroupReports struct {
 	Reports []*verdict.Report `json:"reports"`
 }
 
@@ -52,7 +52,7 @@ type Backlogs struct {
 }
 
 func (*GroupsQuery) limit() int   { return 4 << 20 }
-func (*Groups) limit() int        { return 4 * maxResponse }
+func (*GroupReports) limit() int  { return 4 * maxResponse }
 func (*BacklogsQuery) limit() int { return 1 << 20 }
 func (*Backlogs) limit() int      { return maxResponse }
 
@@ -64,6 +64,6 @@ func atMost(n, limit int, what string) error {
 }
 
 func (q *GroupsQuery) check() error   { return atMost(len(q.Groups), MaxGroups, "groups") }
-func (g *Groups) check() error        { return atMost(len(g.Reports), MaxGroups, "groups") }
+func (g *GroupReports) check() error  { return atMost(len(g.Reports), MaxGroups, "groups") }
 func (q *BacklogsQuery) check() error { return atMost(len(q.Positions), MaxPositions, "positions") }
 func (b *Backlogs) check() error      { return atMost(len(b.Backlogs), MaxPositions, "positions") }

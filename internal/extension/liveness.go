@@ -11,14 +11,14 @@ import (
 // stalled disks. The broker serves it from memory.
 type Liveness struct {
 	// Broker is nil if an older release has responded, with a Status.
-	Broker    *int32 `json:"broker"`
-	TimeoutMs int64  `json:"timeout_ms"` // 0: failure detection is off, and the other fields are empty
-	Outdated  bool   `json:"outdated"`   // it refuses Metadata requests for topics
-	Current   Report `json:"current"`    // its own report, which ZooKeeper may lack
+	Broker    *int32         `json:"broker"`
+	TimeoutMs int64          `json:"timeout_ms"` // 0: failure detection is off, and the other fields are empty
+	Outdated  bool           `json:"outdated"`   // it refuses Metadata requests for topics
+	Current   LivenessReport `json:"current"`    // its own report, which ZooKeeper may lack
 
 	// Published is empty while the broker is not connected to ZooKeeper. Fences follow from it.
-	Published map[int32]Report `json:"published,omitempty"`
-	Fences    []Fence          `json:"fences,omitempty"`
+	Published map[int32]LivenessReport `json:"published,omitempty"`
+	Fences    []Fence                  `json:"fences,omitempty"`
 
 	Process *Process `json:"process,omitempty"` // nil from an older release
 }
@@ -76,8 +76,8 @@ type Disk struct {
 	WindowMs int64   `json:"window_ms"` // over which Growth was measured; 0: it is not known yet
 }
 
-// Report is a liveness.Report with broker ids, and without entries about a peer's earlier session.
-type Report struct {
+// LivenessReport is a liveness.Report with broker ids, and without entries about a peer's earlier session.
+type LivenessReport struct {
 	Silent    []int32  `json:"silent,omitempty"`
 	UnheardBy []int32  `json:"unheard_by,omitempty"`
 	Stalled   []string `json:"stalled_dirs,omitempty"`

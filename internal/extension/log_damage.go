@@ -5,7 +5,7 @@
 //
 //	DescribeLogDirs v2+      request: Query     response: Status   needs Describe on the cluster
 //	                                                Liveness or Clients
-//	AlterReplicaLogDirs v2+  request: Command   response: Result   needs Alter on the cluster
+//	AlterReplicaLogDirs v2+  request: Command   response: CommandResult   needs Alter on the cluster
 //
 // A response without the field means that the broker does not have the feature. Unknown JSON fields
 // are ignored, so fields can be added. Times are milliseconds since 1970, and 0 is never.
@@ -40,20 +40,20 @@ type Query struct {
 
 // Status is a broker's damage and the state of its scrubber.
 type Status struct {
-	Counts             // since the broker started
-	Unrepaired int     `json:"unrepaired"`
-	Ranges     []Range `json:"ranges"` // the first MaxRanges of the unrepaired ones
+	Counts                    // since the broker started
+	Unrepaired int            `json:"unrepaired"`
+	Ranges     []DamagedRange `json:"ranges"` // the first MaxRanges of the unrepaired ones
 
 	// Suspect counts the replicas without such a range that have a finding which is not settled
 	// yet, such as a gap that another replica has to confirm.
 	Suspect int `json:"suspect"`
 
-	Enabled  bool  `json:"enabled"` // the background scrubber
-	PeriodMs int64 `json:"period_ms"`
-	MaxRate  int64 `json:"max_bytes_per_second"` // of each log directory
-	Dirs     []Dir `json:"dirs"`                 // those that are online
+	Enabled  bool       `json:"enabled"` // the background scrubber
+	PeriodMs int64      `json:"period_ms"`
+	MaxRate  int64      `json:"max_bytes_per_second"` // of each log directory
+	Dirs     []ScrubDir `json:"dirs"`                 // those that are online
 
-	Job *Job `json:"job,omitempty"` // nil if the broker does not know Query.Job
+	Job *ScrubJob `json:"job,omitempty"` // nil if the broker does not know Query.Job
 
 	Tiering *Tiering `json:"tiering,omitempty"` // nil if it was not asked for, or if tiered storage is off
 }
@@ -75,8 +75,8 @@ type Counts struct {
 	Rebuilt  int64 `json:"rebuilt"` // derived files, such as indexes and checkpoints
 }
 
-// Range is the offsets From to To-1 of a replica, which cannot be read.
-type Range struct {
+// DamagedRange is the offsets From to To-1 of a replica, which cannot be read.
+type DamagedRange struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	From      int64  `json:"from"`
@@ -88,10 +88,10 @@ type Range struct {
 }
 
 // Offsets is the first and the last offset, as `barnabas log skip` takes them.
-func (r Range) Offsets() string { return fmt.Sprintf("%d-%d", r.From, r.To-1) }
+func (r DamagedRange) Offsets() string { return fmt.Sprintf("%d-%d", r.From, r.To-1) }
 
-// Dir is the scrubber's state in one log directory.
-type Dir struct {
+// ScrubDir is the scrubber's state in one log directory.
+type ScrubDir struct {
 	Path      string `json:"path"`
 	Bytes     int64  `json:"bytes"`
 	Started   int64  `json:"started"`   // the current or last background pass
@@ -99,8 +99,8 @@ type Dir struct {
 	Unchecked int    `json:"unchecked"` // replicas that the last background pass could not check
 }
 
-// Job is the progress of a Scrub.
-type Job struct {
+// ScrubJob is the progress of a Scrub.
+type ScrubJob struct {
 	Done         bool     `json:"done"`
 	Replicas     int      `json:"replicas"`
 	ReplicasDone int      `json:"replicas_done"`
@@ -125,17 +125,17 @@ type Scrub struct {
 	Rate int64  `json:"rate,omitempty"` // bytes per second and log directory; 0 is Status.MaxRate
 }
 
-// Skip gives up one Range.
+// Skip gives up one DamagedRange.
 type Skip struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	From      int64  `json:"from"`
 	To        int64  `json:"to"`
-	Force     bool   `json:"force,omitempty"` // even without Range.NoCopy
+	Force     bool   `json:"force,omitempty"` // even without DamagedRange.NoCopy
 }
 
-// Result is the response to a Command.
-type Result struct {
+// CommandResult is the response to a Command.
+type CommandResult struct {
 	Code    int16  `json:"code"` // a Kafka error code
 	Message string `json:"message,omitempty"`
 }

@@ -24,7 +24,7 @@ const (
 	maxResponse = 16 << 20
 )
 
-// Message is a Query, Status, Liveness, Clients, Command or Result.
+// Message is a Query, Status, Liveness, Clients, Command or CommandResult.
 type Message interface {
 	limit() int
 	check() error
@@ -66,10 +66,10 @@ func Clip(text string) string {
 	return strings.ToValidUTF8(text[:maxText], "") + "..."
 }
 
-func (*Query) limit() int   { return maxRequest }
-func (*Command) limit() int { return maxRequest }
-func (*Status) limit() int  { return 4 * maxResponse }
-func (*Result) limit() int  { return maxResponse }
+func (*Query) limit() int         { return maxRequest }
+func (*Command) limit() int       { return maxRequest }
+func (*Status) limit() int        { return 4 * maxResponse }
+func (*CommandResult) limit() int { return maxResponse }
 
 func (s Scope) check() error {
 	switch {
@@ -120,4 +120,4 @@ func (s *Status) check() error {
 	return s.Tiering.check()
 }
 
-func (*Result) check() error { return nil }
+func (*CommandResult) check() error { return nil }

@@ -24,7 +24,7 @@ var samples = map[string]func() Message{
 	`{"scrub":{"topic":"t","id":"j","rate":5}}`: func() Message { return &Command{} },
 	`{"cancel":"j"}`: func() Message { return &Command{} },
 	`{"skip":{"topic":"t","partition":1,"from":2,"to":3,"force":true}}`: func() Message { return &Command{} },
-	`{"code":42,"message":"m"}`:                                         func() Message { return &Result{} },
+	`{"code":42,"message":"m"}`:                                         func() Message { return &CommandResult{} },
 	`{"found":3,"repaired":2,"rebuilt":1,"unrepaired":1,"ranges":[{"topic":"t","partition":1,"from":2,"to":3,"file":"f","cause":"c","since":4,"no_copy":true}],"suspect":1,` +
 		`"enabled":true,"period_ms":5,"max_bytes_per_second":6,"dirs":[{"path":"p","bytes":7,"started":8,"completed":9,"unchecked":1}],` +
 		`"job":{"done":true,"replicas":2,"replicas_done":1,"bytes":3,"bytes_read":4,"before":{"found":1,"repaired":1,"rebuilt":1},"failed":1,"failures":["x"]}}`: func() Message { return &Status{} },
@@ -68,9 +68,9 @@ func TestInvalidMessagesAreRefused(t *testing.T) {
 
 func TestTheLargestStatusFits(t *testing.T) {
 	worst := Clip(strings.Repeat("\x01", 2*maxText)) // six bytes each in JSON
-	r := Range{Topic: strings.Repeat("t", maxTopic), File: worst, Cause: worst}
+	r := DamagedRange{Topic: strings.Repeat("t", maxTopic), File: worst, Cause: worst}
 	var tags kmsg.Tags
-	Put(&tags, &Status{PeriodMs: 1, MaxRate: 1, Unrepaired: MaxRanges, Ranges: slices.Repeat([]Range{r}, MaxRanges), Job: &Job{Failures: slices.Repeat([]string{worst}, MaxFailures)}})
+	Put(&tags, &Status{PeriodMs: 1, MaxRate: 1, Unrepaired: MaxRanges, Ranges: slices.Repeat([]DamagedRange{r}, MaxRanges), Job: &ScrubJob{Failures: slices.Repeat([]string{worst}, MaxFailures)}})
 	_, err := Get(&tags, &Status{})
 	assert.NoError(t, err)
 }
@@ -81,7 +81,7 @@ func FuzzGet(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		for _, pair := range [][2]Message{{&Query{}, &Query{}}, {&Command{}, &Command{}}, {&Status{}, &Status{}}, {&Result{}, &Result{}}} {
+		for _, pair := range [][2]Message{{&Query{}, &Query{}}, {&Command{}, &Command{}}, {&Status{}, &Status{}}, {&CommandResult{}, &CommandResult{}}} {
 			if get(text, pair[0]) != nil {
 				continue
 			}

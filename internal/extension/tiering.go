@@ -11,8 +11,8 @@ type Tiering struct {
 	// /mnt/tier. It has no credentials.
 	Store string `json:"store"`
 
-	StoreFailure    *Failure `json:"store_failure,omitempty"`
-	MetadataFailure *Failure `json:"metadata_failure,omitempty"` // of the topic __remote_log_metadata
+	StoreFailure    *TieringFailure `json:"store_failure,omitempty"`
+	MetadataFailure *TieringFailure `json:"metadata_failure,omitempty"` // of the topic __remote_log_metadata
 
 	// Unreferenced counts the objects that no metadata names and that the broker does not delete,
 	// in the partitions that it leads.
@@ -24,8 +24,8 @@ type Tiering struct {
 	Replicas []TieredReplica `json:"replicas,omitempty"`
 }
 
-// Failure is a series of errors that no success has ended yet.
-type Failure struct {
+// TieringFailure is a series of errors that no success has ended yet.
+type TieringFailure struct {
 	Error string `json:"error"` // the last one, shortened by Clip
 	Since Age    `json:"since"` // the first one
 }

@@ -31,7 +31,7 @@ func TestWrongCallsOfScrubAndSkip(t *testing.T) {
 }
 
 func TestAScrubIsSoundOnlyIfEverythingWasChecked(t *testing.T) {
-	status := &extension.Status{Counts: extension.Counts{Found: 5, Repaired: 5}, Job: &extension.Job{Done: true, ReplicasDone: 3, BytesRead: 2000, Before: extension.Counts{Found: 4, Repaired: 4}}}
+	status := &extension.Status{Counts: extension.Counts{Found: 5, Repaired: 5}, Job: &extension.ScrubJob{Done: true, ReplicasDone: 3, BytesRead: 2000, Before: extension.Counts{Found: 4, Repaired: 4}}}
 	statuses := map[int32]*extension.Status{1: status}
 	assert.NoError(t, scrubDocumentOf(statuses, nil).exit())
 
@@ -55,13 +55,13 @@ Not checked on broker 2: not available: the broker is Apache Kafka or an older B
 	assert.Equal(t, Incomplete, d.exit())
 	assert.Equal(t, []string{"t-0: too many open files", "and 2 more"}, d.Brokers[0].Errors)
 
-	status.Unrepaired, status.Ranges = 1, []extension.Range{{Topic: "t", From: 5, To: 9}}
+	status.Unrepaired, status.Ranges = 1, []extension.DamagedRange{{Topic: "t", From: 5, To: 9}}
 	assert.Equal(t, Unhealthy, scrubDocumentOf(statuses, failed).exit())
 }
 
 func TestARangeIsSkippedOnlyWhenNoReplicaMayHaveIt(t *testing.T) {
 	with := func(to int64, noCopy bool) *extension.Status {
-		return &extension.Status{Ranges: []extension.Range{{Topic: "t", From: 5, To: to, NoCopy: noCopy}}}
+		return &extension.Status{Ranges: []extension.DamagedRange{{Topic: "t", From: 5, To: to, NoCopy: noCopy}}}
 	}
 	type statuses = map[int32]*extension.Status
 	skip, forced := extension.Skip{Topic: "t", From: 5, To: 9}, extension.Skip{Topic: "t", From: 5, To: 9, Force: true}
@@ -88,8 +88,8 @@ func TestARangeIsSkippedOnlyWhenNoReplicaMayHaveIt(t *testing.T) {
 func TestTheLastScrubOfABrokerIsThatOfItsOldestDirectory(t *testing.T) {
 	at := time.Date(2026, 3, 4, 5, 6, 0, 0, time.Local)
 	s := &cluster.Snapshot{Brokers: []cluster.Broker{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}, {ID: 5}}, Damage: map[int32]*extension.Status{
-		1: {Dirs: []extension.Dir{{Completed: at.Add(time.Hour).UnixMilli()}, {Completed: at.UnixMilli()}}},
-		2: {Dirs: []extension.Dir{{Completed: at.UnixMilli()}, {}}},
+		1: {Dirs: []extension.ScrubDir{{Completed: at.Add(time.Hour).UnixMilli()}, {Completed: at.UnixMilli()}}},
+		2: {Dirs: []extension.ScrubDir{{Completed: at.UnixMilli()}, {}}},
 		3: nil, 4: nil,
 	}}
 	assert.Equal(t, "2026-03-04 05:06 "+at.Format("MST")+" (broker 1), never (broker 2), not available (brokers 3,4), unknown (broker 5)", scrubSummary(scrubLines(s)))

@@ -23,7 +23,7 @@ const (
 type job struct {
 	id             string
 	cancel         context.CancelFunc
-	state          extension.Job
+	state          extension.ScrubJob
 	runningWorkers int // goroutines that are still working on the job
 	lastQueried    time.Time
 }
@@ -85,7 +85,7 @@ func (s *Scrubber) Scrub(req extension.Scrub) error {
 		return err
 	}
 	ctx, cancel := context.WithCancel(s.ctx)
-	j := &job{id: req.ID, cancel: cancel, lastQueried: time.Now(), state: extension.Job{Before: before}}
+	j := &job{id: req.ID, cancel: cancel, lastQueried: time.Now(), state: extension.ScrubJob{Before: before}}
 	s.jobs = append(s.jobs, j)
 	if req.Rate == 0 {
 		req.Rate = s.config.MaxRate

@@ -16,7 +16,7 @@ import (
 
 var disabled = Config{Period: week, MaxRate: 10 * mib}
 
-func jobOf(s *Scrubber, id string) *extension.Job { return s.Status(extension.Query{Job: id}).Job }
+func jobOf(s *Scrubber, id string) *extension.ScrubJob { return s.Status(extension.Query{Job: id}).Job }
 
 func TestARequestedScrubChecksItsScopeAtItsRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -32,7 +32,7 @@ func TestARequestedScrubChecksItsScopeAtItsRate(t *testing.T) {
 		assert.InDelta(t, 25*mib, jobOf(s, "one").BytesRead, mib)
 		assert.False(t, jobOf(s, "one").Done)
 		time.Sleep(26 * time.Second)
-		assert.Equal(t, &extension.Job{Done: true, Replicas: 1, ReplicasDone: 1, Bytes: 50 * mib, BytesRead: 50 * mib, Before: extension.Counts{Found: 3}}, jobOf(s, "one"))
+		assert.Equal(t, &extension.ScrubJob{Done: true, Replicas: 1, ReplicasDone: 1, Bytes: 50 * mib, BytesRead: 50 * mib, Before: extension.Counts{Found: 3}}, jobOf(s, "one"))
 		assert.Equal(t, map[int]int{1: 5}, f.segmentsByCheckCount(orders[1]))
 		assert.Equal(t, map[int]int{0: 15, 1: 5}, f.segmentsByCheckCount())
 		assert.Zero(t, lastScrub(s, "/a"), "a part is no complete scrub")
@@ -112,7 +112,7 @@ func TestTheStatusListsALimitedNumberOfRanges(t *testing.T) {
 	assert.Len(t, all.Ranges, extension.MaxRanges)
 	assert.Equal(t, extension.MaxRanges+5, all.Unrepaired)
 	last := s.Status(extension.Query{Scope: extension.Scope{Topic: "orders", Partition: new(int32(1004))}})
-	assert.Equal(t, []extension.Range{{Topic: "orders", Partition: 1004, From: 5, To: 9, File: "f", Cause: "c", Since: 7, NoCopy: true}}, last.Ranges)
+	assert.Equal(t, []extension.DamagedRange{{Topic: "orders", Partition: 1004, From: 5, To: 9, File: "f", Cause: "c", Since: 7, NoCopy: true}}, last.Ranges)
 }
 
 func TestSkippingADamagedRangeThatMayBeRepairedNeedsForce(t *testing.T) {

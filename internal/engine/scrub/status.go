@@ -28,7 +28,7 @@ func (s *Scrubber) Status(q extension.Query) *extension.Status {
 		for _, d := range ranges {
 			status.Unrepaired++
 			if len(status.Ranges) < extension.MaxRanges {
-				status.Ranges = append(status.Ranges, extension.Range{
+				status.Ranges = append(status.Ranges, extension.DamagedRange{
 					Topic: l.TP().Topic, Partition: l.TP().Partition, From: d.From, To: d.To,
 					File: extension.Clip(d.File), Cause: extension.Clip(d.Cause), Since: d.Since.UnixMilli(), NoCopy: d.NoCopy,
 				})
@@ -46,7 +46,7 @@ func (s *Scrubber) statusOfDirsAndJob(jobID string) *extension.Status {
 	status := &extension.Status{Enabled: s.config.Enabled, PeriodMs: s.config.Period.Milliseconds(), MaxRate: s.config.MaxRate}
 	for i, d := range s.dirs {
 		if p := d.progress; dirs[i].Err == nil {
-			status.Dirs = append(status.Dirs, extension.Dir{Path: d.path, Bytes: dirs[i].Size, Started: p.Started, Completed: p.Completed, Unchecked: p.Unchecked})
+			status.Dirs = append(status.Dirs, extension.ScrubDir{Path: d.path, Bytes: dirs[i].Size, Started: p.Started, Completed: p.Completed, Unchecked: p.Unchecked})
 		}
 	}
 	if j := s.jobLocked(jobID); j != nil {

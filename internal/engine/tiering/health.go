@@ -93,7 +93,7 @@ func (h *health) drop(p tier.Partition) {
 }
 
 // status returns the newest error and the age of the oldest failure, or nil.
-func (h *health) status() *extension.Failure {
+func (h *health) status() *extension.TieringFailure {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	maps.DeleteFunc(h.failing, func(_ operation, f failure) bool { return time.Since(f.last) > h.forget })
@@ -107,5 +107,5 @@ func (h *health) status() *extension.Failure {
 	if newest.err == nil {
 		return nil
 	}
-	return &extension.Failure{Error: extension.Clip(newest.err.Error()), Since: extension.Age(age.Milliseconds())}
+	return &extension.TieringFailure{Error: extension.Clip(newest.err.Error()), Since: extension.Age(age.Milliseconds())}
 }
