@@ -12,7 +12,7 @@ import (
 
 // The generation is a counter that the broker stores in its log directories and in ZooKeeper. The
 // next start compares the two, to recognize a directory that was restored from an older copy: see
-// partition/generation.go.
+// partition/logdir_generation.go.
 
 const (
 	// minimum interval, so that many ISR changes share one generation

@@ -32,7 +32,7 @@ const (
 	// FlushAsKafka relies on replication alone and leaves flushing to the operating system.
 	FlushAsKafka FlushPolicy = iota
 	// FlushThinISR flushes records before they are committed if the partition has followers but the
-	// leader may be the only ISR member (thin.go).
+	// leader may be the only ISR member (flush_policy.go).
 	FlushThinISR
 	// FlushAlways flushes before every commit. The leader counts only its flushed records, and a
 	// follower flushes before its next fetch.
@@ -48,7 +48,7 @@ type Config struct {
 	ReplicaLagTimeMax time.Duration
 
 	// Flush says when a log has to be on the disk before its records count as
-	// committed: see thin.go.
+	// committed: see flush_policy.go.
 	Flush FlushPolicy
 
 	// Selector chooses the replica a consumer should read from (KIP-392);

@@ -42,7 +42,7 @@ type core struct {
 	hw            commitlog.Position
 	recovering    bool
 
-	// flush and durable are used by a leader that commits only flushed records (thin.go).
+	// flush and durable are used by a leader that commits only flushed records (flush_policy.go).
 	flush   FlushPolicy
 	durable commitlog.Position // the log is known to be on disk up to here, in this leader epoch
 

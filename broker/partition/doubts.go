@@ -1,7 +1,7 @@
 package partition
 
 // A doubt marks a replica that may lack committed records at the end of its log. This file decides,
-// without I/O, which replicas are in doubt; short.go acts on the doubts, and generation.go stores
+// without I/O, which replicas are in doubt; incomplete_logs.go acts on the doubts, and logdir_generation.go stores
 // them.
 //
 // Doubts are raised at startup, from the state of the log directories. A doubt ends when the

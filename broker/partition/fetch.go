@@ -20,7 +20,7 @@ import (
 //   - else when MinBytes can be read up to the reader's bound, when one of those
 //     happens, or when MaxWait is over, whichever is first
 //   - sooner for a follower that has yet to fetch another partition in a new leader epoch
-//     (expected.go)
+//     (first_fetch.go)
 //   - up to Config.Coalesce later for a follower of pipelined producers (coalesce.go)
 //   - as soon as records from remote storage are there. A fetch without any records waits at least
 //     remote.fetch.max.wait.ms for them; a download that takes longer serves a later fetch

@@ -24,7 +24,7 @@ const retryCheckInterval = 100 * time.Millisecond
 // Manager manages all replicas of this broker.
 //
 // Goroutines, all started by NewManager and ended by Close: housekeep, which handles ISRs and
-// failed directories; one per purgatory, for timeouts; and the flushers (thin.go).
+// failed directories; one per purgatory, for timeouts; and the flushers (flush_policy.go).
 type Manager struct {
 	cfg      Config
 	logs     *commitlog.Manager
@@ -86,7 +86,7 @@ type Manager struct {
 
 	urgentAppends atomic.Uint64 // produce requests that were not pipelined; see coalesce.go
 
-	flusher flusher // flushes logs before their records are committed; see thin.go
+	flusher flusher // flushes logs before their records are committed; see flush_policy.go
 
 	doubtState doubtState
 

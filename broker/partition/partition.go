@@ -64,7 +64,7 @@ type Partition struct {
 	// guarded by Manager.requests.
 	backOnline bool
 
-	flush struct { // pending flush; see thin.go
+	flush struct { // pending flush; see flush_policy.go
 		sync.Mutex
 		queued bool       // the partition is in a flusher's queue, or is being flushed
 		wanted bool       // a flush was requested after the last one began

@@ -20,7 +20,7 @@ import (
 //     broker that shuts down is caught up, stops fetching, and would block acks=all requests. Nor
 //     does one that is fenced for its disk, which the controller would reject.
 //
-// A leader that is the only ISR member counts only its flushed records (thin.go).
+// A leader that is the only ISR member counts only its flushed records (flush_policy.go).
 //
 // The high watermark does not advance while the committed ISR has a member that is no longer an
 // assigned replica. That happens during a reassignment: the member's log end is unknown, and a new

@@ -13,7 +13,7 @@ import (
 )
 
 func TestTheCoreKeepsToItsRule(t *testing.T) {
-	purecore.Check(t, ".", "disk.go", "report.go", "verdict.go", "witness.go")
+	purecore.Check(t, ".", "disk.go", "fencing.go", "report.go", "witness.go")
 }
 
 func healthy(n int32) Reports {
