@@ -286,6 +286,6 @@ type leaseSessions struct {
 }
 
 // Alive implements statetopic.Sessions.
-func (s leaseSessions) Alive(generation int) bool {
-	return s.Client.Alive(generation) && (s.w == nil || !s.w.outdated.Load() && time.Now().Before(*s.w.leaseValidUntil.Load()))
+func (s leaseSessions) Alive(sessionNumber int) bool {
+	return s.Client.Alive(sessionNumber) && (s.w == nil || !s.w.outdated.Load() && time.Now().Before(*s.w.leaseValidUntil.Load()))
 }

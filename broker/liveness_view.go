@@ -28,7 +28,7 @@ func (b *Broker) livenessView() *extension.Liveness {
 		return extension.LivenessReport{Silent: ids(r.Silent), UnheardBy: ids(r.UnheardBy), Stalled: r.Stalled}
 	}
 	view.TimeoutMs, view.Outdated, view.Current = w.timeout.Milliseconds(), w.metadataOutdated(), convert(current)
-	if _, generation := b.zk.Session(); !b.zk.Alive(generation) {
+	if _, sessionNumber := b.zk.Session(); !b.zk.Alive(sessionNumber) {
 		return view // without a ZooKeeper session the reports may be stale, so omit them
 	}
 	view.Published = make(map[int32]extension.LivenessReport, len(reports))

@@ -39,7 +39,7 @@ func (b *Broker) replicasOf(tp commitlog.TopicPartition) []int32 {
 // to notify the controller. Otherwise the whole partition would be offline, rather than its damaged
 // offsets.
 func (b *Broker) resignDamagedLeader(log *commitlog.Log) {
-	if _, generation := b.zk.Session(); b.zk.Alive(generation) {
+	if _, sessionNumber := b.zk.Session(); b.zk.Alive(sessionNumber) {
 		b.replicas.HandOver(log)
 	}
 }

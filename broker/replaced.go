@@ -62,11 +62,11 @@ func (w *failureDetector) watchForReplacedLeaders() {
 		if r.unpublishedSince.IsZero() || reports[b.brokerID].Equal(report) {
 			r.unpublishedSince = now
 		}
-		_, generation := b.zk.Session()
-		hasSession := b.zk.Alive(generation)
-		verdict := liveness.Judge(reports, controller)
-		fenced := hasSession && verdict.Fenced(b.brokerID)
-		b.replicas.SetDown(slices.DeleteFunc(slices.Collect(maps.Keys(reports)), func(id int32) bool { return !verdict.Down(id) }))
+		_, sessionNumber := b.zk.Session()
+		hasSession := b.zk.Alive(sessionNumber)
+		fencing := liveness.Judge(reports, controller)
+		fenced := hasSession && fencing.Fenced(b.brokerID)
+		b.replicas.SetDown(slices.DeleteFunc(slices.Collect(maps.Keys(reports)), func(id int32) bool { return !fencing.Down(id) }))
 		unlisted = unlisted && (!hasSession || b.BrokerEpoch() == noBrokerEpoch)
 		// A broker that is cut off from both ZooKeeper and its peers cannot know whether it was
 		// replaced. A report that stays unpublished shows that ZooKeeper is unreachable.
@@ -74,7 +74,7 @@ func (w *failureDetector) watchForReplacedLeaders() {
 
 		marked := append(w.markPresumedReplaced(&r, unlisted, isolated), w.markReplacedPerZooKeeper(&r, fenced)...)
 		_, controllerFences := reports[controller]
-		uninformed := fenced && controllerFences && verdict.Uninformed(b.brokerID, controller)
+		uninformed := fenced && controllerFences && fencing.Uninformed(b.brokerID, controller)
 		outdated := unlisted || isolated || uninformed || w.metadataLags(&r)
 		was := w.outdated.Swap(outdated)
 		if len(marked) > 0 || isolated && !r.isolated {

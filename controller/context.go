@@ -86,7 +86,7 @@ type cluster struct {
 	offlineDirs map[int32]map[TopicPartition]bool
 	// fences says which brokers are fenced now: they are registered but cannot do their work.
 	// fenceRecords has the history of each broker that was fenced. See fencing.go.
-	fences       liveness.Verdict
+	fences       liveness.Fencing
 	fenceRecords map[int32]*fenceRecord
 
 	topics     map[string]*topic

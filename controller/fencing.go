@@ -52,12 +52,12 @@ func (c *Core) rereadLiveness() {
 // livenessChanged reads the liveness reports at path. It runs on every broker, so that any broker
 // can replace a fenced controller.
 func (c *Core) livenessChanged(path string) error {
-	before := c.livenessVerdict(c.status.ControllerID)
+	before := c.brokerFencing(c.status.ControllerID)
 	var err error
 	if c.liveness, err = c.liveness.Refresh(path, c.read); err != nil {
 		return err
 	}
-	if len(before.Fences)+len(c.livenessVerdict(c.status.ControllerID).Fences) > 0 {
+	if len(before.Fences)+len(c.brokerFencing(c.status.ControllerID).Fences) > 0 {
 		if err := c.checkControllerZnode(); err != nil {
 			return err
 		}
@@ -65,14 +65,14 @@ func (c *Core) livenessChanged(path string) error {
 	return c.applyFences()
 }
 
-func (c *Core) livenessVerdict(controller int32) liveness.Verdict {
+func (c *Core) brokerFencing(controller int32) liveness.Fencing {
 	return liveness.Judge(c.liveness, controller)
 }
 
 // deposeFencedController removes /controller if its owner is fenced, and tells whether it tried.
 // The next election raises the controller epoch, after which the old controller can write nothing.
 func (c *Core) deposeFencedController(o owner) (bool, error) {
-	if !c.livenessVerdict(o.broker).Fenced(o.broker) || c.livenessVerdict(o.broker).Fenced(c.cfg.BrokerID) {
+	if !c.brokerFencing(o.broker).Fenced(o.broker) || c.brokerFencing(o.broker).Fenced(c.cfg.BrokerID) {
 		return false, nil
 	}
 	// Reread the liveness reports: some may have been withdrawn before the owner was elected, and
@@ -81,7 +81,7 @@ func (c *Core) deposeFencedController(o owner) (bool, error) {
 	if c.liveness, err = c.liveness.Refresh(liveness.Dir, c.read); err != nil {
 		return false, err
 	}
-	f, fenced := c.livenessVerdict(o.broker).Of(o.broker)
+	f, fenced := c.brokerFencing(o.broker).Of(o.broker)
 	if !fenced {
 		return false, nil
 	}
@@ -93,11 +93,11 @@ func (c *Core) applyFences() error {
 	if c.cluster == nil {
 		return nil
 	}
-	v := c.livenessVerdict(c.cfg.BrokerID)
+	v := c.brokerFencing(c.cfg.BrokerID)
 	if v.Fenced(c.cfg.BrokerID) {
 		// This controller is fenced itself, and may be the broker that is cut off from the others.
 		// Fence no broker, and leave that to the next controller.
-		v = liveness.Verdict{}
+		v = liveness.Fencing{}
 	}
 	c.cluster.fences = v
 	if !c.recordFences() {
@@ -203,7 +203,7 @@ func (c *Core) readMinISRs(tps []TopicPartition) error {
 
 // electAroundFenced moves the leadership off a fenced broker, and removes the ISR members that
 // would block acks=all, as far as minISR allows. It returns false if nothing changes.
-func electAroundFenced(c candidate, v liveness.Verdict, controller int32, minISR int) (leadership, bool) {
+func electAroundFenced(c candidate, v liveness.Fencing, controller int32, minISR int) (leadership, bool) {
 	old := c.current.leader
 	leader, found := firstWhere(slices.Concat([]int32{old}, c.replicas), func(id int32) bool { return c.eligible(id) && !v.Fenced(id) })
 	if !found || !c.eligible(old) {

@@ -10,9 +10,9 @@ import (
 	"barnabas/internal/engine/liveness"
 )
 
-// livenessVerdictAfter returns which of the brokers 1 to 4 are fenced, after change has edited
+// fencingAfter returns which of the brokers 1 to 4 are fenced, after change has edited
 // their healthy liveness reports. Broker 4 is the controller.
-func livenessVerdictAfter(change func(map[int32]*liveness.Report)) liveness.Verdict {
+func fencingAfter(change func(map[int32]*liveness.Report)) liveness.Fencing {
 	byID := map[int32]*liveness.Report{1: {}, 2: {}, 3: {}, 4: {}}
 	change(byID)
 	reports := liveness.Reports{}
@@ -22,12 +22,12 @@ func livenessVerdictAfter(change func(map[int32]*liveness.Report)) liveness.Verd
 	return liveness.Judge(reports, 4)
 }
 
-func stalledDisk(id int32) liveness.Verdict {
-	return livenessVerdictAfter(func(r map[int32]*liveness.Report) { r[id].Stalled = []string{"/data"} })
+func stalledDisk(id int32) liveness.Fencing {
+	return fencingAfter(func(r map[int32]*liveness.Report) { r[id].Stalled = []string{"/data"} })
 }
 
-func brokenLink(a, b int32) liveness.Verdict {
-	return livenessVerdictAfter(func(r map[int32]*liveness.Report) {
+func brokenLink(a, b int32) liveness.Fencing {
+	return fencingAfter(func(r map[int32]*liveness.Report) {
 		r[a].Silent, r[a].UnheardBy = []liveness.Peer{{ID: b}}, []liveness.Peer{{ID: b}}
 		r[b].Silent, r[b].UnheardBy = []liveness.Peer{{ID: a}}, []liveness.Peer{{ID: a}}
 	})
@@ -36,7 +36,7 @@ func brokenLink(a, b int32) liveness.Verdict {
 func TestElectAroundFenced(t *testing.T) {
 	type ids = []int32
 	for name, c := range map[string]struct {
-		verdict     liveness.Verdict
+		fencing     liveness.Fencing
 		leader      int32
 		isr         ids
 		unconfirmed ids
@@ -58,7 +58,7 @@ func TestElectAroundFenced(t *testing.T) {
 	} {
 		all := ids{1, 2, 3}
 		in := candidate{current: leadership{leader: c.leader, leaderEpoch: 5, isr: c.isr}, replicas: all, online: all, unconfirmed: c.unconfirmed}
-		got, changed := electAroundFenced(in, c.verdict, 4, 2)
+		got, changed := electAroundFenced(in, c.fencing, 4, 2)
 		if assert.Equal(t, c.wantLeader != 0, changed, name) && changed {
 			assert.Equal(t, leadership{leader: c.wantLeader, leaderEpoch: 6, isr: c.wantISR}, got, name)
 		}
@@ -72,7 +72,7 @@ func TestProbationDoublesWhileABrokerKeepsFailing(t *testing.T) {
 	failAndRecover := func() (probation time.Duration) {
 		c.cluster.fences = stalledDisk(1)
 		assert.True(t, c.recordFences())
-		for c.cluster.fences = (liveness.Verdict{}); c.recordFences(); probation += time.Second {
+		for c.cluster.fences = (liveness.Fencing{}); c.recordFences(); probation += time.Second {
 			c.now = c.now.Add(time.Second)
 		}
 		return probation

@@ -46,8 +46,8 @@ type core struct {
 	flush   FlushPolicy
 	durable commitlog.Position // the log is known to be on disk up to here, in this leader epoch
 
-	brokers  map[int32]BrokerInfo // the live brokers; the map is replaced whole, never changed in place
-	isFenced func(id int32) bool  // reports whether a broker is fenced as silent or stalled; may be nil
+	brokers    map[int32]BrokerInfo // the live brokers; the map is replaced whole, never changed in place
+	brokerDown func(id int32) bool  // reports whether a broker is fenced as silent or stalled; may be nil
 }
 
 type role int8

@@ -404,7 +404,7 @@ func TestTheHighWatermarkWaitsForAFencedBrokerOnlyInTheISR(t *testing.T) {
 	var m Manager
 	m.SetDown([]int32{2, 3})
 	w := newLeaderWorld(t, []int32{1, 2}, 10, 10)
-	w.c.isFenced = m.isDown
+	w.c.brokerDown = m.isDown
 	w.respond(w.fetch(3, 10).change, kerr.IneligibleReplica)
 	w.append(5)
 	w.fetch(2, 15)

@@ -1,8 +1,8 @@
 package partition
 
 // A doubt marks a replica that may lack committed records at the end of its log. This file decides,
-// without I/O, which replicas are in doubt; incomplete_logs.go acts on the doubts, and logdir_generation.go stores
-// them.
+// without I/O, which replicas are in doubt; incomplete_logs.go acts on the doubts, and
+// logdir_generation.go stores them.
 //
 // Doubts are raised at startup, from the state of the log directories. A doubt ends when the
 // replica is seen outside the ISR, which it can rejoin only by catching up, or when the controller

@@ -20,15 +20,15 @@ import (
 	"barnabas/internal/extension/logreport"
 )
 
-// doubtState holds the Manager's generation and doubts.
+// doubtState holds the Manager's log directory generation and doubts.
 type doubtState struct {
 	// saving is held while the state is stored. A LeaderAndIsr request that changes no doubt does
 	// not take it, and so is not blocked by a stalled disk.
 	saving sync.Mutex
 
-	mu         sync.Mutex // locked after saving
-	generation int64
-	doubts     lossDoubts
+	mu               sync.Mutex // locked after saving
+	logDirGeneration int64
+	doubts           lossDoubts
 
 	onlyISRMember struct {
 		sync.Mutex
@@ -62,7 +62,7 @@ func (m *Manager) LoadDoubts(recorded Recorded) {
 	v := &m.doubtState
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.doubts, v.generation = checkDirs(m.logs, m.logs.DirsAtStart(), recorded, m.cfg.Log)
+	v.doubts, v.logDirGeneration = checkDirs(m.logs, m.logs.DirsAtStart(), recorded, m.cfg.Log)
 }
 
 func checkDirs(logs *commitlog.Manager, dirs []commitlog.DirAtStart, recorded Recorded, log *logrus.Entry) (d lossDoubts, generation int64) {
@@ -111,8 +111,8 @@ func (m *Manager) saveDoubts(step int64) (generation int64, ok bool) {
 	v.saving.Lock()
 	defer v.saving.Unlock()
 	v.mu.Lock()
-	v.generation += step
-	state := v.doubts.toReplicaState(v.generation)
+	v.logDirGeneration += step
+	state := v.doubts.toReplicaState(v.logDirGeneration)
 	v.mu.Unlock()
 	return state.Generation, m.logs.SaveReplicaState(state)
 }

@@ -86,7 +86,7 @@ func newPartition(m *Manager, tp commitlog.TopicPartition) *Partition {
 	m.attachTrafficLocked(p)
 	p.state.core = newCore(m.cfg.BrokerID, m.cfg.ReplicaLagTimeMax)
 	p.state.core.flush = m.cfg.Flush
-	p.state.core.isFenced = m.isDown
+	p.state.core.brokerDown = m.isDown
 	return p
 }
 

@@ -80,7 +80,7 @@ func (c *core) maximalISR() []int32 {
 }
 
 func (c *core) aboutToJoinISR(r *remoteReplica, end commitlog.Position, now time.Time) bool {
-	return !r.expansionRejected && c.inSync(r, end.Offset, now) && c.mayJoinISR(r) && (c.isFenced == nil || !c.isFenced(r.id))
+	return !r.expansionRejected && c.inSync(r, end.Offset, now) && c.mayJoinISR(r) && (c.brokerDown == nil || !c.brokerDown(r.id))
 }
 
 // inSync reports whether a follower is at the leader's log end, or was within the last

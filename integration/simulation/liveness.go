@@ -25,7 +25,7 @@ type failureDetector struct {
 	reports    liveness.Reports
 	readAt     int64 // the result of lastLivenessZxid when reports was last read
 	publishing bool
-	fenced     bool   // the cached verdict on this broker
+	fenced     bool   // whether the reports fence this broker
 	judged     *int32 // the controller for which fenced was computed; nil after the reports have changed
 }
 

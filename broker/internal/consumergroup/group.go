@@ -269,9 +269,9 @@ func (g *Group) releasePartitions(m *member) {
 	}
 }
 
-// fence removes a member from the group. Its partitions are reassigned at the next heartbeat of
-// another member.
-func (g *Group) fence(m *member, md Metadata, why string) {
+// fenceMember removes a member from the group. Its partitions are reassigned at the next heartbeat
+// of another member.
+func (g *Group) fenceMember(m *member, md Metadata, why string) {
 	g.queueLogMessage("removed member %q: %s", m.ID, why)
 	g.noteChange(m.ClientID, m.ClientHost, m.ID, "was removed: "+why, true)
 	g.remove(m)
@@ -295,9 +295,9 @@ func (g *Group) Tick(nowMs int64, md Metadata, batchBytes int) {
 		case dueMs > nowMs || !g.HasRoom(batchBytes):
 			g.nextMs = min(g.nextMs, dueMs)
 		case m.sessionEndMs <= nowMs:
-			g.fence(m, md, "no heartbeat within the session timeout")
+			g.fenceMember(m, md, "no heartbeat within the session timeout")
 		default:
-			g.fence(m, md, "it did not revoke its partitions or rejoin within the rebalance timeout")
+			g.fenceMember(m, md, "it did not revoke its partitions or rejoin within the rebalance timeout")
 		}
 	}
 }

@@ -246,7 +246,7 @@ func (g *Group) leave(req *Request, md Metadata) Response {
 		return Response{Err: err}
 	}
 	if req.Epoch == leaveEpoch {
-		g.fence(m, md, "it left the group")
+		g.fenceMember(m, md, "it left the group")
 		return Response{MemberID: m.ID, Epoch: leaveEpoch}
 	}
 	g.queueLogMessage("static member %q left temporarily", *m.InstanceID)

@@ -9,37 +9,37 @@ import "sync"
 type leaderLease struct {
 	sessions Sessions
 
-	mu                 sync.RWMutex
-	sessionGenerations map[int32]int // session generation, by partition
+	mu             sync.RWMutex
+	sessionNumbers map[int32]int // session number, by partition
 }
 
 // Sessions is the part of *zkstate.Client that leader leases need.
 type Sessions interface {
-	Session() (id int64, generation int)
-	Alive(generation int) bool
+	Session() (id int64, sessionNumber int)
+	Alive(sessionNumber int) bool
 }
 
 func newLeaderLease(s Sessions) *leaderLease {
-	return &leaderLease{sessions: s, sessionGenerations: map[int32]int{}}
+	return &leaderLease{sessions: s, sessionNumbers: map[int32]int{}}
 }
 
 func (l *leaderLease) began(p int32) {
-	_, generation := l.sessions.Session()
+	_, sessionNumber := l.sessions.Session()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.sessionGenerations[p] = generation
+	l.sessionNumbers[p] = sessionNumber
 }
 
 func (l *leaderLease) ended(p int32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	delete(l.sessionGenerations, p)
+	delete(l.sessionNumbers, p)
 }
 
 // valid reports whether no other leader can have been elected yet.
 func (l *leaderLease) valid(p int32) bool {
 	l.mu.RLock()
-	generation, leads := l.sessionGenerations[p]
+	sessionNumber, leads := l.sessionNumbers[p]
 	l.mu.RUnlock()
-	return leads && l.sessions.Alive(generation)
+	return leads && l.sessions.Alive(sessionNumber)
 }

@@ -8,15 +8,17 @@ import (
 
 // fakeSessions is a session that the test expires.
 type fakeSessions struct {
-	generation int
-	alive      bool
+	sessionNumber int
+	alive         bool
 }
 
-func (s *fakeSessions) Session() (int64, int)     { return 7, s.generation }
-func (s *fakeSessions) Alive(generation int) bool { return s.alive && generation == s.generation }
+func (s *fakeSessions) Session() (int64, int) { return 7, s.sessionNumber }
+func (s *fakeSessions) Alive(sessionNumber int) bool {
+	return s.alive && sessionNumber == s.sessionNumber
+}
 
 func TestLeaseIsValidOnlyInTheSessionItBeganIn(t *testing.T) {
-	s := &fakeSessions{generation: 1, alive: true}
+	s := &fakeSessions{sessionNumber: 1, alive: true}
 	lease := newLeaderLease(s)
 	require.False(t, lease.valid(3))
 	lease.began(3)
@@ -24,7 +26,7 @@ func TestLeaseIsValidOnlyInTheSessionItBeganIn(t *testing.T) {
 	require.False(t, lease.valid(4))
 	s.alive = false
 	require.False(t, lease.valid(3), "another leader may have been elected")
-	s.generation, s.alive = 2, true
+	s.sessionNumber, s.alive = 2, true
 	require.False(t, lease.valid(3), "the leadership may have ended with the previous session")
 	lease.began(3)
 	require.True(t, lease.valid(3), "the controller sent LeaderAndIsr again")

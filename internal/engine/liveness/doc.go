@@ -3,9 +3,9 @@
 //
 // Each broker's [Witness] probes the others and watches its own log directories. It publishes what
 // it sees as a [Report] in an ephemeral znode, which works while the controller is unreachable too.
-// [Judge] turns all reports into a [Verdict], the same on every broker. The controller fences the
+// [Judge] turns all reports into a [Fencing], the same on every broker. The controller fences the
 // brokers that it names.
 //
-// A verdict only decides when an election is held. Safety rests on leader and controller epochs, so
-// a wrong verdict costs an election and no record. Nothing here does I/O or reads a clock.
+// Fencing only decides when an election is held. Safety rests on leader and controller epochs, so
+// fencing a healthy broker costs an election and no record. Nothing here does I/O or reads a clock.
 package liveness

@@ -32,8 +32,8 @@ func (f Fence) Wire() extension.Fence {
 // Reason completes "broker N is fenced:".
 func (f Fence) Reason() string { return f.Wire().Reason() }
 
-// Verdict says which brokers are fenced. The zero value fences none.
-type Verdict struct {
+// Fencing says which brokers are fenced. The zero value fences none.
+type Fencing struct {
 	Fences  []Fence
 	reports Reports
 }
@@ -41,8 +41,8 @@ type Verdict struct {
 // Judge decides by all reports. controller is the active controller, or -1. It is spared where
 // another choice does as well, because replacing it takes longer. At least one broker stays
 // unfenced.
-func Judge(reports Reports, controller int32) Verdict {
-	v := Verdict{reports: reports}
+func Judge(reports Reports, controller int32) Fencing {
+	f := Fencing{reports: reports}
 	ids := reports.ids()
 	var stalled []int32
 	complaints := false
@@ -54,32 +54,32 @@ func Judge(reports Reports, controller int32) Verdict {
 	}
 	if complaints {
 		// A majority of the other brokers, so that a few that are cut off cannot fence the rest.
-		v.fenceWorst(ids, controller, Silent, max(2, (len(ids)+1)/2), reports.reportsSilent)
-		v.fenceWorst(ids, controller, BrokenLink, 1, func(a, b int32) bool { return v.Cut(a, b) || v.Cut(b, a) })
+		f.fenceWorst(ids, controller, Silent, max(2, (len(ids)+1)/2), reports.reportsSilent)
+		f.fenceWorst(ids, controller, BrokenLink, 1, func(a, b int32) bool { return f.Cut(a, b) || f.Cut(b, a) })
 	}
 	// When most disks stall together, their shared storage is at fault and elections would not
 	// help.
 	if 2*len(stalled) <= len(ids) {
 		for _, id := range stalled {
-			if !v.Fenced(id) && len(v.Fences)+1 < len(ids) {
-				v.Fences = append(v.Fences, Fence{Broker: id, Cause: Stalled, Dirs: reports[id].Stalled})
+			if !f.Fenced(id) && len(f.Fences)+1 < len(ids) {
+				f.Fences = append(f.Fences, Fence{Broker: id, Cause: Stalled, Dirs: reports[id].Stalled})
 			}
 		}
 	}
-	return v
+	return f
 }
 
 // fenceWorst repeatedly fences the broker that most unfenced brokers have a fault with, while those
 // are enough. Of equals it spares the controller, and prefers a broker that was fenced lately, then
 // one that the controller has the fault with, then the highest id.
-func (v *Verdict) fenceWorst(ids []int32, controller int32, cause Cause, enough int, fault func(other, id int32) bool) {
+func (f *Fencing) fenceWorst(ids []int32, controller int32, cause Cause, enough int, fault func(other, id int32) bool) {
 	for {
 		var worst Fence
 		var worstRank []int
-		left := slices.DeleteFunc(slices.Clone(ids), v.Fenced)
+		left := slices.DeleteFunc(slices.Clone(ids), f.Fenced)
 		for _, id := range left {
 			peers := slices.DeleteFunc(slices.Clone(left), func(other int32) bool { return !fault(other, id) })
-			rank := []int{len(peers), oneIf(id != controller), oneIf(v.reports[id].FencedLately), oneIf(slices.Contains(peers, controller))}
+			rank := []int{len(peers), oneIf(id != controller), oneIf(f.reports[id].FencedLately), oneIf(slices.Contains(peers, controller))}
 			if slices.Compare(rank, worstRank) >= 0 {
 				worst, worstRank = Fence{Broker: id, Cause: cause, Peers: peers}, rank
 			}
@@ -87,7 +87,7 @@ func (v *Verdict) fenceWorst(ids []int32, controller int32, cause Cause, enough 
 		if len(worst.Peers) < enough {
 			return
 		}
-		v.Fences = append(v.Fences, worst)
+		f.Fences = append(f.Fences, worst)
 	}
 }
 
@@ -99,37 +99,37 @@ func oneIf(b bool) int {
 }
 
 // Of returns the fence of a broker.
-func (v Verdict) Of(id int32) (Fence, bool) {
-	if i := slices.IndexFunc(v.Fences, func(f Fence) bool { return f.Broker == id }); i >= 0 {
-		return v.Fences[i], true
+func (f Fencing) Of(id int32) (Fence, bool) {
+	if i := slices.IndexFunc(f.Fences, func(fence Fence) bool { return fence.Broker == id }); i >= 0 {
+		return f.Fences[i], true
 	}
 	return Fence{}, false
 }
 
 // Fenced tells whether a broker is to lead nothing that another can lead.
-func (v Verdict) Fenced(id int32) bool {
-	_, fenced := v.Of(id)
+func (f Fencing) Fenced(id int32) bool {
+	_, fenced := f.Of(id)
 	return fenced
 }
 
 // Down tells whether a fenced broker is of no use as a follower either.
-func (v Verdict) Down(id int32) bool {
-	f, fenced := v.Of(id)
-	return fenced && (f.Cause != BrokenLink || len(v.reports[id].Stalled) > 0)
+func (f Fencing) Down(id int32) bool {
+	fence, fenced := f.Of(id)
+	return fenced && (fence.Cause != BrokenLink || len(f.reports[id].Stalled) > 0)
 }
 
 // Cut tells whether both brokers agree that the requests of one get no response from the other.
-func (v Verdict) Cut(from, to int32) bool {
-	return v.reports.reportsSilent(from, to) && slices.Contains(v.reports[to].UnheardBy, v.reports.peer(from))
+func (f Fencing) Cut(from, to int32) bool {
+	return f.reports.reportsSilent(from, to) && slices.Contains(f.reports[to].UnheardBy, f.reports.peer(from))
 }
 
 // CannotFollow tells whether a fenced broker is unable to fetch from a leader.
-func (v Verdict) CannotFollow(id, leader int32) bool {
-	return v.Down(id) || v.Fenced(id) && v.Cut(id, leader)
+func (f Fencing) CannotFollow(id, leader int32) bool {
+	return f.Down(id) || f.Fenced(id) && f.Cut(id, leader)
 }
 
 // Uninformed tells whether a fenced broker may be missing the controller's requests. With a stalled
 // disk, they wait behind a LeaderAndIsr request.
-func (v Verdict) Uninformed(id, controller int32) bool {
-	return v.Down(id) || v.Fenced(id) && v.Cut(controller, id)
+func (f Fencing) Uninformed(id, controller int32) bool {
+	return f.Down(id) || f.Fenced(id) && f.Cut(controller, id)
 }

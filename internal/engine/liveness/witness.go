@@ -115,7 +115,7 @@ func (w *Witness) Failed(to Peer) {
 	}
 }
 
-// Fenced notes that the verdict names this broker.
+// Fenced notes that this broker is fenced.
 func (w *Witness) Fenced() { w.fencedLately = fenceMemory * w.timeout }
 
 // Report is what the broker should publish now.

@@ -228,7 +228,7 @@ func TestTheSearchAsksLogarithmicallyOften(t *testing.T) {
 			require.Less(t, requests, 100)
 			replica, offset, done := s.next()
 			if done != nil {
-				require.Equal(t, verdict{upTo: firstGood}, *done)
+				require.Equal(t, missingRange{upTo: firstGood}, *done)
 				break
 			}
 			if replica == 2 && offset >= firstGood {

@@ -19,8 +19,8 @@ type search struct {
 	step      int64 // 0 once an offset was found
 }
 
-// verdict says that no replica has the wanted offsets below upTo.
-type verdict struct {
+// missingRange says that no replica has the wanted offsets below upTo.
+type missingRange struct {
 	upTo    int64
 	sameGap bool // all replicas have responded, and all serve past them
 }
@@ -30,8 +30,8 @@ func (s *search) want(from, to int64) {
 	*s = search{replicas: s.replicas, silent: s.silent, from: from, to: to, gapEnd: to}
 }
 
-// next returns the replica and the offset to ask for, or else the verdict.
-func (s *search) next() (replica int32, offset int64, done *verdict) {
+// next returns the replica and the offset to ask for, or else the range that none has.
+func (s *search) next() (replica int32, offset int64, done *missingRange) {
 	if s.asked >= len(s.replicas) {
 		if done = s.afterMiss(); done != nil {
 			return 0, 0, done
@@ -41,21 +41,21 @@ func (s *search) next() (replica int32, offset int64, done *verdict) {
 		return s.replicas[0], s.from, nil
 	}
 	if s.high-s.low <= 1 {
-		return 0, 0, &verdict{upTo: s.high}
+		return 0, 0, &missingRange{upTo: s.high}
 	}
 	return s.replicas[0], s.probe, nil
 }
 
 func (s *search) probing() bool { return s.probe > 0 }
 
-func (s *search) afterMiss() *verdict {
+func (s *search) afterMiss() *missingRange {
 	switch {
 	case len(s.replicas) == 0:
-		return &verdict{upTo: s.to}
+		return &missingRange{upTo: s.to}
 	case s.probing():
 		s.low, s.step = s.probe, 2*s.step
 	case s.gaps == len(s.replicas):
-		return &verdict{upTo: s.gapEnd, sameGap: s.silent == 0}
+		return &missingRange{upTo: s.gapEnd, sameGap: s.silent == 0}
 	default:
 		s.low, s.high, s.step = s.from, s.gapEnd, 1
 	}
