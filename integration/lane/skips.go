@@ -17,7 +17,7 @@ func LeftOut(t testing.TB, format string, args ...any) {
 	if !Required() {
 		return
 	}
-	if err := recordSkippedTest(t.Name(), reason); err != nil {
+	if err := appendLine(os.Getenv("BARNABAS_NOT_RUN"), t.Name(), reason); err != nil {
 		t.Fatalf("BARNABAS_REQUIRE=1 allows this only if it is recorded in the file $BARNABAS_NOT_RUN: %v", err)
 	}
 }
@@ -29,8 +29,8 @@ func Unsupported(t testing.TB, format string, args ...any) {
 	t.SkipNow()
 }
 
-func recordSkippedTest(test, reason string) error {
-	f, err := os.OpenFile(os.Getenv("BARNABAS_NOT_RUN"), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
+func appendLine(file, test, reason string) error {
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
 	}

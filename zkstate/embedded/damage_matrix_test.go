@@ -1,11 +1,8 @@
 package embedded_test
 
 import (
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -49,17 +46,8 @@ func (c damageCase) reasonNotLogged() string {
 	return ""
 }
 
-// caseRotation returns the number of git commits, which selects the cases to run, and whether all
-// cases are requested.
-func caseRotation() (turn int, everything bool) {
-	commits, _ := exec.Command("git", "rev-list", "--count", "HEAD").Output()
-	turn, _ = strconv.Atoi(strings.TrimSpace(string(commits))) // 0 outside a git repository
-	return turn, os.Getenv("BARNABAS_ENSEMBLE_DAMAGE") == "all"
-}
-
 // damageCases returns a few cases by default. The long suites get all standalone cases and a
-// seventh of the others, chosen by the number of git commits. BARNABAS_ENSEMBLE_DAMAGE=all selects
-// every case.
+// seventh of the others.
 func damageCases(t *testing.T) (chosen []damageCase) {
 	quick := []string{
 		"leader, while running, embedded-zookeeper.db, truncated",
@@ -69,7 +57,6 @@ func damageCases(t *testing.T) (chosen []damageCase) {
 		"standalone, while running, embedded-zookeeper.db, bit flip in value",
 		"standalone, after a clean stop, embedded-zookeeper.commit, deleted",
 	}
-	turn, everything := caseRotation()
 	total := 0
 	for _, kind := range damageKinds() {
 		for _, role := range []string{"leader", "follower", "standalone"} {
@@ -80,14 +67,13 @@ func damageCases(t *testing.T) (chosen []damageCase) {
 				}
 				c := damageCase{kind, role, when}
 				total++
-				if everything || slices.Contains(quick, c.String()) || lane.FullSize() && (role == "standalone" || (total+turn)%7 == 0) {
+				if lane.Include(t, slices.Contains(quick, c.String()) || lane.FullSize() && (role == "standalone" || lane.InTurn(total, 7))) {
 					chosen = append(chosen, c)
 				}
 			}
 		}
 	}
 	require.GreaterOrEqual(t, len(chosen), len(quick))
-	t.Logf("%d of %d cases", len(chosen), total)
 	return chosen
 }
 

@@ -183,11 +183,7 @@ func TestReleasesWithoutChecksums(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds a release")
 	}
-	releases := []string{"b54a865", "519b997"}
-	if turn, everything := caseRotation(); !everything {
-		releases = releases[turn%len(releases):][:1]
-	}
-	for _, commit := range releases {
+	for _, commit := range lane.Sample(t, []string{"b54a865", "519b997"}, 1) {
 		t.Run(commit, func(t *testing.T) {
 			release := buildRelease(t, commit)
 			t.Parallel()

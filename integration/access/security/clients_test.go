@@ -3,7 +3,6 @@ package security
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -29,10 +28,6 @@ func scramClientConfigs(mechanism string) map[string]string {
 func mutualTLSClientConfigs(t testing.TB, kind string) map[string]string {
 	return mergeConfigs(keyAndTrustStoreConfigs(t, "client", kind), map[string]string{"security.protocol": "SSL"})
 }
-
-// testsAllCombinations tells whether every client is tried with every listener, rather than a
-// sample.
-func testsAllCombinations() bool { return os.Getenv("BARNABAS_ALL_MIXES") == "1" }
 
 func TestEveryClientAuthenticates(t *testing.T) {
 	b := start(t, cluster.Barnabas)
@@ -62,7 +57,7 @@ func checkKafkaConsoleClients(t *testing.T, b broker) {
 		{"2.8.2", "SSL", mutualTLSClientConfigs(t, "JKS"), false}, {"3.9.1", "SSL", mutualTLSClientConfigs(t, "PKCS12"), false},
 		{"2.8.2", "SASL_SSL", mergeConfigs(scramClientConfigs("SCRAM-SHA-512"), trust), false}, {"3.9.1", "SASL_PLAINTEXT", plainClientConfigs("SASL_PLAINTEXT"), false},
 	} {
-		if !c.always && !testsAllCombinations() {
+		if !lane.Include(t, c.always) {
 			continue
 		}
 		t.Run(c.version+" "+c.listener+" "+c.settings["ssl.keystore.type"], func(t *testing.T) {
@@ -74,7 +69,7 @@ func checkKafkaConsoleClients(t *testing.T, b broker) {
 			}
 			out := java(t, c.version, "", consumer, "--bootstrap-server", b.addrs[c.listener], "--topic", topic, "--consumer.config", file, "--from-beginning", "--max-messages", "1", "--timeout-ms", "120000", "--group", topic)
 			assert.Contains(t, out, "hello")
-			if testsAllCombinations() {
+			if lane.All() {
 				assert.Contains(t, java(t, c.version, "", groups, "--bootstrap-server", b.addrs[c.listener], "--command-config", file, "--list"), topic)
 			}
 		})

@@ -87,7 +87,7 @@ func TestEveryClientAuthenticatesWithOAuth(t *testing.T) {
 			{"issued", "3.9.1", "SIGNED", issuedTokenConfigs(p, appSecret), true}, {"unsigned", "2.8.2", "UNSIGNED", unsignedTokenConfigs("alice"), true},
 			{"unsigned", "3.9.1", "UNSIGNED", unsignedTokenConfigs("alice"), false}, {"in a file", "3.9.1", "SIGNED", tokenFileConfigs(t), false},
 		} {
-			if !c.always && !testsAllCombinations() {
+			if !lane.Include(t, c.always) {
 				continue
 			}
 			t.Run("console "+c.version+" "+c.name, func(t *testing.T) {
@@ -103,7 +103,7 @@ func TestEveryClientAuthenticatesWithOAuth(t *testing.T) {
 		}
 		libraries := map[string]func(*testing.T, endpoint, string){"franz-go": roundTripWithFranz, "sarama": roundTripWithIBMSarama, "old sarama": roundTripWithOldSarama, "confluent-kafka": roundTripWithPython("confluent_kafka"), "kafka-python": roundTripWithPython("kafka")}
 		for name, round := range libraries {
-			if name == "kafka-python" && !testsAllCombinations() {
+			if !lane.Include(t, name != "kafka-python") {
 				continue
 			}
 			t.Run(name, func(t *testing.T) {

@@ -37,7 +37,7 @@ const recordsPerRound = 3
 
 // checkClientLibraries runs one round for each client library and endpoint. A round creates a
 // topic, produces, consumes in a group and lists the groups. Libraries that start slowly try all
-// endpoints only with BARNABAS_ALL_MIXES=1.
+// endpoints only with lane.All.
 func checkClientLibraries(t *testing.T, b broker) {
 	t.Parallel()
 	settings := mergeConfigs(mutualTLSClientConfigs(t, "PEM"), map[string]string{"ssl.endpoint.identification.algorithm": "https"})
@@ -61,7 +61,7 @@ func checkClientLibraries(t *testing.T, b broker) {
 				{"PEM", "", "", "", true}, {"SASL_SSL", "PLAIN", "alice", "alice-secret", false}, {"SASL_SSL", "SCRAM-SHA-256", "carol", "carol-secret", false},
 				{"SASL_SSL", "SCRAM-SHA-512", "carol", "carol-secret", true}, {"SASL_PLAINTEXT", "SCRAM-SHA-512", "carol", "carol-secret", false},
 			} {
-				if library.slow && !d.always && !testsAllCombinations() {
+				if !lane.Include(t, d.always || !library.slow) {
 					continue
 				}
 				t.Run(d.listener+" "+d.mechanism, func(t *testing.T) {

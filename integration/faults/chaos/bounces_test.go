@@ -11,6 +11,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/history"
+	"barnabas/integration/lane"
 	"barnabas/zkstate/zktest"
 )
 
@@ -33,14 +34,15 @@ func TestRapidBouncesLoseNoRecords(t *testing.T) {
 		// response arrives (KAFKA-12686). It then stays alone in the ISR until the next epoch.
 		// Below protocol version 2.7 it writes the ISR to ZooKeeper itself and is not affected.
 		manualOnly bool
+		sampled    bool
 	}{
-		{"Barnabas", "3.9", cluster.Barnabas, false},
-		{"2.8.2 at 2.6", "2.6", cluster.Kafka("2.8.2"), false},
-		{"2.8.2", "2.8", cluster.Kafka("2.8.2"), true},
-		{"2.4.1", "2.4", cluster.Kafka("2.4.1"), true},
-		{"3.9.1", "3.9", cluster.Kafka("3.9.1"), true},
+		{"Barnabas", "3.9", cluster.Barnabas, false, true},
+		{"2.8.2 at 2.6", "2.6", cluster.Kafka("2.8.2"), false, true},
+		{"2.8.2", "2.8", cluster.Kafka("2.8.2"), true, false},
+		{"2.4.1", "2.4", cluster.Kafka("2.4.1"), false, false},
+		{"3.9.1", "3.9", cluster.Kafka("3.9.1"), false, false},
 	} {
-		if first.manualOnly && os.Getenv("BARNABAS_CHAOS_BOUNCES") == "" {
+		if os.Getenv("BARNABAS_CHAOS_BOUNCES") == "" && (first.manualOnly || !lane.Include(t, first.sampled)) {
 			continue
 		}
 		t.Run(first.name, func(t *testing.T) {

@@ -1,9 +1,6 @@
 package damage
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
-	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -131,42 +128,30 @@ func allCases() []testCase {
 	return all
 }
 
-// By default only a subset of the cases runs, chosen by lane.Rotation. For each moment of damage,
-// the subset has this many cases for partitions and for whole log directories.
-const rotatingPartitions, rotatingDirectories = 40, 1
-
-// selectedCases returns the cases that BARNABAS_DAMAGE names, or else a subset chosen by
-// lane.Rotation.
-func selectedCases(t *testing.T) []testCase {
+// selectedCases returns the cases that BARNABAS_DAMAGE names, or else a sample for each moment.
+func selectedCases(t *testing.T) (selected []testCase) {
 	cases := slices.DeleteFunc(allCases(), func(c testCase) bool { return exceptionOf(c) == impossible })
-	switch pattern := os.Getenv("BARNABAS_DAMAGE"); pattern {
-	case "all":
-		return cases
-	case "":
-		return sampleCases(cases, []byte(lane.Rotation()))
-	default:
+	if pattern := os.Getenv("BARNABAS_DAMAGE"); pattern != "" {
 		match, err := regexp.Compile(pattern)
 		require.NoError(t, err, "BARNABAS_DAMAGE")
 		cases = slices.DeleteFunc(cases, func(c testCase) bool { return !match.MatchString(c.String()) })
 		require.NotEmpty(t, cases, "BARNABAS_DAMAGE matches no case")
 		return cases
 	}
-}
-
-func sampleCases(cases []testCase, seed []byte) []testCase {
-	ranks := map[testCase]int{}
-	for _, c := range cases {
-		sum := sha256.Sum256(fmt.Append(slices.Clone(seed), c))
-		ranks[c] = int(binary.BigEndian.Uint32(sum[:]) >> 1)
+	partitionCases, directoryCases := 40, 1
+	if lane.Changed(t, "broker/commitlog", "broker/partition", "broker/fetcher", "internal/engine/repair", "internal/engine/scrub") {
+		partitionCases, directoryCases = 80, 2
 	}
-	slices.SortStableFunc(cases, func(a, b testCase) int { return ranks[a] - ranks[b] })
-	partitions, directories := map[string]int{}, map[string]int{}
-	return slices.DeleteFunc(cases, func(c testCase) bool {
-		if c.isDirectoryCase() {
-			directories[c.moment]++
-			return directories[c.moment] > rotatingDirectories
+	for _, moment := range moments {
+		var partitions, directories []testCase
+		for _, c := range cases {
+			if c.moment == moment && c.isDirectoryCase() {
+				directories = append(directories, c)
+			} else if c.moment == moment {
+				partitions = append(partitions, c)
+			}
 		}
-		partitions[c.moment]++
-		return partitions[c.moment] > rotatingPartitions
-	})
+		selected = slices.Concat(selected, lane.Sample(t, partitions, partitionCases), lane.Sample(t, directories, directoryCases))
+	}
+	return selected
 }

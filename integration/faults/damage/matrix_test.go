@@ -20,7 +20,6 @@ import (
 func TestMatrix(t *testing.T) {
 	lane.Long(t)
 	selected := selectedCases(t)
-	t.Logf("%d of %d cases", len(selected), len(allCases()))
 	for _, moment := range moments {
 		for group, ofDirectory := range map[string]bool{"partitions": false, "directory": true} {
 			cases := slices.DeleteFunc(slices.Clone(selected), func(c testCase) bool { return c.moment != moment || c.isDirectoryCase() != ofDirectory })

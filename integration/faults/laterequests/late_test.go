@@ -73,21 +73,9 @@ func TestALateRequestChangesNothing(t *testing.T) {
 	run("franz-go", franzClient)
 	run("sarama", saramaClient)
 	run("librdkafka", librdkafka)
-	for _, version := range javaVersions() {
+	for _, version := range lane.Sample(t, []string{"2.8.2", "3.9.1", "4.4.0"}, 1) {
 		run("java-"+version, func(t *testing.T, bootstrap string) client { return javaClient(t, version, bootstrap) })
 	}
-}
-
-// javaVersions returns the Java client versions to test: one chosen by lane.Rotation, or all with
-// BARNABAS_ALL_MIXES=1.
-func javaVersions() (inTurn []string) {
-	all := []string{"2.8.2", "3.9.1", "4.4.0"}
-	for i, version := range all {
-		if lane.InTurn(i, len(all)) {
-			inTurn = append(inTurn, version)
-		}
-	}
-	return inTurn
 }
 
 // testCluster is two brokers behind the proxy. Broker 1 is the coordinator and broker 2 leads the

@@ -20,10 +20,14 @@ import (
 
 // The two long tests in this file cover conditions that must not be mistaken for a broker failure.
 
+// durationOf returns the variable's value. Without one, the test runs only with lane.All.
 func durationOf(t *testing.T, variable, example string) time.Duration {
 	t.Helper()
 	if os.Getenv(variable) == "" {
-		t.Skipf("set %s=%s to run it", variable, example)
+		if !lane.Include(t, false) {
+			t.Skipf("set %s=%s to run it", variable, example)
+		}
+		return 2 * time.Minute
 	}
 	d, err := time.ParseDuration(os.Getenv(variable))
 	require.NoError(t, err, variable)

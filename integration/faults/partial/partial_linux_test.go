@@ -1,8 +1,6 @@
 package partial
 
 import (
-	"bytes"
-	"crypto/sha256"
 	"fmt"
 	"os"
 	"os/exec"
@@ -20,10 +18,7 @@ import (
 	"barnabas/zkstate/zktest"
 )
 
-const (
-	sampledCaseCount = 4
-	casesAtOnce      = 12 // the cases mostly wait, so many can run at once
-)
+const casesAtOnce = 12 // the cases mostly wait, so many can run at once
 
 // testCase is a fault in one of three setups. "apache" and "embedded" use default configs, with
 // Apache ZooKeeper or the embedded one. "long-timeouts" shows that recovery does not depend on the
@@ -42,8 +37,7 @@ func (c testCase) zooKeeperKind() string {
 	return "embedded"
 }
 
-// selectedCases returns the cases that BARNABAS_PARTIAL names, or else a subset chosen by
-// lane.Rotation.
+// selectedCases returns the cases that BARNABAS_PARTIAL names, or else a sample.
 func selectedCases(t *testing.T) (cases []testCase) {
 	for _, setup := range []string{"embedded", "apache", "long-timeouts"} {
 		for _, f := range faults {
@@ -52,22 +46,19 @@ func selectedCases(t *testing.T) (cases []testCase) {
 			}
 		}
 	}
-	switch pattern := os.Getenv("BARNABAS_PARTIAL"); pattern {
-	case "all":
-		return cases
-	case "":
-		// Leave out the slow-disk cases, because their results depend on the machine's load.
-		cases = slices.DeleteFunc(cases, func(c testCase) bool { return c.slowsWrites })
-		rank := func(c testCase) []byte { return new(sha256.Sum256(fmt.Append(nil, lane.Rotation(), c)))[:] }
-		slices.SortFunc(cases, func(a, b testCase) int { return bytes.Compare(rank(a), rank(b)) })
-		return cases[:sampledCaseCount]
-	default:
+	if pattern := os.Getenv("BARNABAS_PARTIAL"); pattern != "" {
 		match, err := regexp.Compile(pattern)
 		require.NoError(t, err, "BARNABAS_PARTIAL")
 		cases = slices.DeleteFunc(cases, func(c testCase) bool { return !match.MatchString(c.String()) })
 		require.NotEmpty(t, cases, "BARNABAS_PARTIAL matches no case")
 		return cases
 	}
+	// The slow-disk cases need a quiet machine, which only .ci/run --all gives this suite.
+	cases = slices.DeleteFunc(cases, func(c testCase) bool { return c.slowsWrites && !lane.Include(t, false) })
+	if lane.Changed(t, "controller", "broker/partition", "broker/fetcher", "internal/engine/liveness") {
+		return lane.Sample(t, cases, 8)
+	}
+	return lane.Sample(t, cases, 4)
 }
 
 func TestWritesContinueDuringPartialBrokerFailures(t *testing.T) {

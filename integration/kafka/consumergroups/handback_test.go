@@ -1,7 +1,6 @@
 package consumergroups
 
 import (
-	"os"
 	"strings"
 	"testing"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/integration/cluster"
+	"barnabas/integration/lane"
 )
 
 func restart(t *testing.T, c *cluster.Cluster, b *cluster.Broker) {
@@ -95,10 +95,10 @@ func TestPrepareHandbackAllowsAReturnToKafka(t *testing.T) {
 // it checks how Kafka loads the consumer protocol's records without it.
 func TestKafkaLoadsConsumerRecordsWithoutAHandback(t *testing.T) {
 	for version, want := range map[string]string{"2.4.1": "Error loading offsets from __consumer_offsets", "2.8.2": "Error loading offsets from __consumer_offsets", "3.9.1": "Unknown message key with version"} {
+		if !lane.Include(t, false) {
+			continue
+		}
 		t.Run(version, func(t *testing.T) {
-			if os.Getenv("BARNABAS_UNPREPARED_HANDBACK") == "" {
-				t.Skip("set BARNABAS_UNPREPARED_HANDBACK=1")
-			}
 			c := start(t, 1)
 			cl := connect(t, c, memberOptions("g")...)
 			consumeAll(t, cl)

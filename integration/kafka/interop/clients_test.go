@@ -55,7 +55,7 @@ func TestEveryClientReadsBackWhatItSentInOrderWithEachCodec(t *testing.T) {
 			}
 			for i, codec := range codecs {
 				n := recordsPerClient() / len(codecs)
-				if !lane.InTurn(i+len(cl.name), len(codecs)) {
+				if !lane.All() && !lane.InTurn(i+len(cl.name), len(codecs)) {
 					n = min(n, 10_000) // limit the count: a million records take kafka-python minutes
 				}
 				topic := cl.name + "-" + codec

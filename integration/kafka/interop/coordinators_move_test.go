@@ -2,7 +2,6 @@ package interop
 
 import (
 	"context"
-	"os"
 	"strconv"
 	"testing"
 	"time"
@@ -147,12 +146,9 @@ func (r *coordinatorCluster) makeCoordinator(to *cluster.Broker, of int8, key st
 	}, patience, 100*time.Millisecond, "broker %d becomes coordinator", to.ID)
 }
 
-// allMixes reports whether the slow combinations should run too.
-func allMixes() bool { return os.Getenv("BARNABAS_ALL_MIXES") == "1" }
-
 // coordinatorMixes are clusters of two or three kinds of broker; the first broker is the
 // controller. No broker may stop in a cluster marked calm (see mixes). Some run only with
-// $BARNABAS_ALL_MIXES=1.
+// lane.All.
 var coordinatorMixes = []struct {
 	name     string
 	versions []string
@@ -186,7 +182,7 @@ var coordinatorMixes = []struct {
 func TestCoordinatorsMoveBetweenKafkaAndBarnabas(t *testing.T) {
 	t.Parallel()
 	for i, mix := range coordinatorMixes {
-		if mix.left && !allMixes() || !shouldRunMix(i, 0) {
+		if !lane.Include(t, !mix.left && mixInTurn(i, 0)) {
 			continue
 		}
 		t.Run(mix.name, func(t *testing.T) {

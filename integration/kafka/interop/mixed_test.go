@@ -40,10 +40,10 @@ var mixes = []struct {
 	{"2.4.1 leads barnabas", []string{"2.4.1"}, "2.4", []cluster.Program{cluster.Kafka("2.4.1"), cluster.Barnabas, cluster.Barnabas}, false},
 }
 
-// shouldRunMix reports whether the test with the given number runs mixes[i]. Even-numbered tests
+// mixInTurn reports whether the test with the given number runs mixes[i]. Even-numbered tests
 // run one half of the mixes, and odd-numbered tests the other half. Adjacent mixes, which differ
 // only in the controller, are in the same half.
-func shouldRunMix(i, test int) bool { return lane.InTurn(i/2+test, 2) }
+func mixInTurn(i, test int) bool { return lane.InTurn(i/2+test, 2) }
 
 // mixed is a running cluster of one of the mixes.
 type mixed struct {
@@ -94,7 +94,7 @@ func (m *mixed) create(t *testing.T, topic string, partitions int) {
 func TestMixedClustersKeepWhatTheyAcknowledge(t *testing.T) {
 	t.Parallel()
 	for i, mix := range mixes {
-		if mix.calm || !shouldRunMix(i, 0) {
+		if mix.calm || !lane.Include(t, mixInTurn(i, 0)) {
 			continue
 		}
 		t.Run(mix.name, func(t *testing.T) {

@@ -28,7 +28,7 @@ const patience = 3 * time.Minute
 func TestTopicsAreAdministeredInMixedClusters(t *testing.T) {
 	t.Parallel()
 	for i, mix := range mixes {
-		if !shouldRunMix(i, 1) {
+		if !lane.Include(t, mixInTurn(i, 1)) {
 			continue
 		}
 		t.Run(mix.name, func(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 func TestUncleanElectionInMixedClusters(t *testing.T) {
 	t.Parallel()
 	for i, mix := range mixes {
-		if !shouldRunMix(i, 1) {
+		if !lane.Include(t, mixInTurn(i, 1)) {
 			continue
 		}
 		t.Run(mix.name, func(t *testing.T) {

@@ -69,7 +69,7 @@ func TestCoordinatorReassignmentAndProtocolUpgradeUnderTransactions(t *testing.T
 		copies.awaitProgress(fmt.Sprint("by coordinators at ", to))
 	}
 	versions := []string{"3.9"}
-	if allMixes() {
+	if lane.Include(t, false) {
 		versions = []string{"2.8", "3.9"}
 	}
 	for _, version := range versions {

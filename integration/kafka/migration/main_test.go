@@ -2,12 +2,10 @@ package migration
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
@@ -34,20 +32,18 @@ const (
 	ibpKey   = "inter.broker.protocol.version"
 )
 
-// eachVersion runs a test on each Kafka version in BARNABAS_MIGRATION_VERSIONS (by default 2.8.2).
-// It skips the versions before oldest and after newest.
+// eachVersion runs a test on Kafka 2.8.2, or with lane.All on each version from oldest to newest.
 func eachVersion(t *testing.T, oldest, newest string, test func(t *testing.T, version string)) {
-	for version := range strings.SplitSeq(cmp.Or(os.Getenv("BARNABAS_MIGRATION_VERSIONS"), "2.8.2"), ",") {
-		if version >= oldest && version <= newest {
+	for _, version := range []string{"0.10.2.2", "1.1.1", "2.4.1", "2.8.2", "3.9.1"} {
+		if version >= oldest && version <= newest && lane.Include(t, version == "2.8.2") {
 			t.Run(version, func(t *testing.T) { test(t, version) })
 		}
 	}
 }
 
-// zooKeeper starts Apache ZooKeeper if BARNABAS_MIGRATION_VERSIONS is set, and otherwise the
-// cheaper embedded one.
+// zooKeeper starts Apache ZooKeeper with lane.All, and otherwise the cheaper embedded one.
 func zooKeeper(t *testing.T) string {
-	if os.Getenv("BARNABAS_MIGRATION_VERSIONS") != "" {
+	if lane.All() {
 		return zktest.Real(t).Addr()
 	}
 	return zktest.Embedded(t).Addr()

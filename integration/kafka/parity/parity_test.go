@@ -125,13 +125,13 @@ func tlsConfigPresenting(id pki.Identity, version uint16) *tls.Config {
 var (
 	everyCertificate = regexp.MustCompile("")
 	// sample selects the certificates to try on the additional listeners and protocols, where the
-	// rest would add little coverage. BARNABAS_PARITY_ALL=1 tries all of them everywhere.
+	// rest would add little coverage. With lane.All the test tries all of them everywhere.
 	sample = regexp.MustCompile(`^(no cert|ordinary|self-signed|subject: (T61|BMP|UTF8)|keyUsage|RSA|by the root|by a root signed)`)
 )
 
 func (r *runningBroker) tryCertificates(listener string, version uint16, which *regexp.Regexp) {
 	for _, c := range append([]pki.Client{{Name: "no certificate"}}, r.Clients...) {
-		if !which.MatchString(c.Name) && os.Getenv("BARNABAS_PARITY_ALL") != "1" {
+		if !lane.Include(r.t, which.MatchString(c.Name)) {
 			continue
 		}
 		r.outcomes[fmt.Sprintf("%s, %s: %s", listener, tls.VersionName(version), c.Name)] = connectOutcome(r.t, r.addrs[listener], tlsConfigPresenting(c.Identity, version), nil)

@@ -2,7 +2,6 @@ package zkdata
 
 import (
 	"fmt"
-	"os"
 	"path"
 	"reflect"
 	"strings"
@@ -32,7 +31,7 @@ type zooKeeperSwap struct {
 
 func TestAClusterMovesToTheEmbeddedServerAndBack(t *testing.T) {
 	programs := []cluster.Program{cluster.Barnabas, cluster.Barnabas, cluster.Barnabas}
-	if os.Getenv("BARNABAS_ALL_MIXES") == "1" {
+	if lane.Include(t, false) {
 		programs = []cluster.Program{cluster.Kafka("3.9.1"), cluster.Kafka("2.8.2"), cluster.Barnabas}
 	}
 	for _, n := range []int{1, 3} {
@@ -72,7 +71,7 @@ func TestAClusterMovesToTheEmbeddedServerAndBack(t *testing.T) {
 // Sessions that the embedded server created end with the export, and the brokers register again.
 func TestAClusterThatBeganOnTheEmbeddedServerMovesToApaches(t *testing.T) {
 	programs := []cluster.Program{cluster.Barnabas, cluster.Barnabas, cluster.Barnabas}
-	if os.Getenv("BARNABAS_ALL_MIXES") == "1" {
+	if lane.Include(t, false) {
 		programs[0] = cluster.Kafka("3.9.1")
 	}
 	m := &zooKeeperSwap{t: t, servers: newEnsemble(t, 1)}

@@ -48,7 +48,7 @@ func runAndCheckPhrases(t *testing.T, name string, program cluster.Program) []st
 }
 
 func TestApacheKafkaLogsTheSameWellKnownPhrases(t *testing.T) {
-	if !*onKafka {
+	if !lane.Include(t, *onKafka) {
 		t.Skip("runs with -kafka")
 	}
 	runAndCheckPhrases(t, "kafka", cluster.Kafka("3.9.1"))

@@ -128,7 +128,7 @@ func awaitValue[T any](p *previewer, want T, read func(ctx context.Context) (T, 
 func toolPath(t *testing.T) string {
 	dir := t.TempDir()
 	require.NoError(t, os.Symlink(cluster.Binary(t), filepath.Join(dir, "barnabas")))
-	if os.Getenv("BARNABAS_JAVA_TOOLS") == "1" {
+	if lane.Include(t, os.Getenv("BARNABAS_JAVA_TOOLS") == "1") {
 		for name, class := range map[string]string{
 			"topics": "org.apache.kafka.tools.TopicCommand", "configs": "kafka.admin.ConfigCommand", "acls": "kafka.admin.AclCommand",
 			"leader-election": "org.apache.kafka.tools.LeaderElectionCommand", "consumer-groups": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand --timeout 60000",

@@ -60,21 +60,16 @@ var incidents = []incident{
 		clicks: []click{{"/topic?name=clicks#p-0", "1 partition without a leader", "✕ none"}}},
 }
 
+func (in incident) String() string { return in.name }
+
 // chosenIncidents returns the incidents named in BARNABAS_INCIDENTS, or else one quick incident,
 // chosen in rotation.
 func chosenIncidents(t *testing.T) (chosen []incident) {
 	names := os.Getenv("BARNABAS_INCIDENTS")
-	quick := slices.DeleteFunc(slices.Clone(incidents), func(in incident) bool { return in.long })
-	switch names {
-	case "all":
-		return slices.Clone(incidents)
-	case "":
-		for i, in := range quick {
-			if lane.InTurn(i, len(quick)) {
-				chosen = append(chosen, in)
-			}
-		}
-		return chosen
+	if names == "" {
+		return lane.Sample(t, slices.DeleteFunc(slices.Clone(incidents), func(in incident) bool {
+			return in.long && !lane.Include(t, false)
+		}), 1)
 	}
 	named := strings.Split(names, ",")
 	chosen = slices.DeleteFunc(slices.Clone(incidents), func(in incident) bool { return !slices.Contains(named, in.name) })

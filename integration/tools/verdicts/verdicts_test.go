@@ -36,10 +36,12 @@ func TestEachGroupHasOneVerdictEverywhere(t *testing.T) {
 		var err error
 		duration, err = time.ParseDuration(text)
 		require.NoError(t, err)
+	} else if lane.All() {
+		duration = 10 * time.Minute
 	}
 	onKafka := os.Getenv("BARNABAS_VERDICTS_KAFKA") == "1"
 	list := slices.DeleteFunc(groupCases(), func(k groupCase) bool {
-		return k.long && duration == 0 || onKafka && strings.HasSuffix(k.name, "consumer-protocol")
+		return !lane.Include(t, !k.long || duration > 0) || onKafka && strings.HasSuffix(k.name, "consumer-protocol")
 	})
 	// A consumer that uses assign() shows that it is alive only by its commits. On Kafka, the tools
 	// cannot see repeated commits of the same offset, so its group appears to have no members.
