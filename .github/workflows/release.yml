@@ -1,4 +1,4 @@
-# Builds the packages and both images from a tag vX.Y.Z, and publishes them.
+# Builds the packages and both images from a tag vX.Y.Z, and publishes them once all tests have passed.
 name: release
 
 on:
@@ -6,21 +6,26 @@ on:
     tags: ["v[0-9]*"]
 
 permissions:
-  contents: write
-  packages: write
+  contents: read
 
 jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
+    with:
+      all: true
+
   release:
+    needs: ci
     runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+      packages: write
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
           cache: false
-
-      - name: Test
-        run: go test ./...
 
       # This fails if the tag is not the version in the source.
       - name: Build the packages

@@ -1,0 +1,44 @@
+# Runs .ci/run on pushes and pull requests. A release calls it with all cases.
+name: ci
+
+on:
+  push:
+    branches: ["**"]
+  pull_request:
+  workflow_call:
+    inputs:
+      all:
+        type: boolean
+        default: false
+
+permissions:
+  contents: read
+
+jobs:
+  ci:
+    runs-on: ubuntu-24.04
+    timeout-minutes: ${{ inputs.all && 360 || 90 }}
+    container:
+      image: debian:bookworm
+      # The tests make network namespaces, mount loop devices and start a Docker daemon, which cannot
+      # keep its data on the container's overlay file system. --init reaps the processes that they kill.
+      options: --privileged --init --volume /dev:/dev --volume /tmp --volume /var/tmp
+    steps:
+      - name: Install what the checkout and the setup need
+        run: |
+          apt-get update -qq
+          apt-get install -y -qq --no-install-recommends git ca-certificates curl bzip2 gcc libc6-dev procps
+          git config --global --add safe.directory '*'
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the compatibility suite builds the releases from history
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Test
+        run: .ci/run ${{ inputs.all && '--all' || '' }}
+        env:
+          BARNABAS_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
