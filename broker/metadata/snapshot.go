@@ -10,6 +10,8 @@ import (
 	"iter"
 	"slices"
 	"sync"
+
+	"barnabas/internal/base/topicref"
 )
 
 // NoLeader is the leader of a partition that has none.
@@ -27,10 +29,7 @@ const NoController int32 = -1
 type TopicID [16]byte
 
 // TopicPartition names a partition.
-type TopicPartition struct {
-	Topic     string
-	Partition int32
-}
+type TopicPartition = topicref.TopicPartition
 
 // Endpoint is one advertised listener of a broker.
 type Endpoint struct {

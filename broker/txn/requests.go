@@ -1,6 +1,9 @@
 package txn
 
-import "barnabas/internal/engine/senders"
+import (
+	"barnabas/internal/base/topicref"
+	"barnabas/internal/engine/senders"
+)
 
 // Requests and results of the coordinator. An error in a result is, or wraps, a
 // *kerr.Error; nil is success.
@@ -13,10 +16,7 @@ const (
 )
 
 // TopicPartition names a partition of a transaction.
-type TopicPartition struct {
-	Topic     string
-	Partition int32
-}
+type TopicPartition = topicref.TopicPartition
 
 // Producer is a producer id and its epoch.
 type Producer struct {
