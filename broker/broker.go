@@ -30,6 +30,7 @@ import (
 	"barnabas/broker/vfs"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/engine/peerclient"
 	"barnabas/internal/engine/scrub"
 	"barnabas/zkstate"
 )
@@ -62,13 +63,13 @@ type Broker struct {
 	producerIDs         *producerIDs
 	transactions        *txn.Coordinator
 	cluster             *metadata.Cache
-	peers               *peers
+	peers               *peerclient.Pool
 	// txnMarkerPeers sends transaction markers. It is separate from peers, because a marker waits
 	// for replication and blocks its connection meanwhile.
-	txnMarkerPeers *peers
+	txnMarkerPeers *peerclient.Pool
 	// controlPlanePeers connects over the control plane listener. If there is no such listener, it
 	// equals peers.
-	controlPlanePeers *peers
+	controlPlanePeers *peerclient.Pool
 	detector          *failureDetector // nil: failure detection is off
 	isr               isr.Changer
 	configs           *dynconfig.Manager
@@ -87,7 +88,7 @@ type Broker struct {
 	unhealthyGroups   lastUnhealthyVerdicts
 	// lagPeers sends the requests that measure consumer lag. It is separate, so that a metrics
 	// scrape does not delay ISR changes or transaction markers.
-	lagPeers *peers
+	lagPeers *peerclient.Pool
 
 	followerThrottle   partition.Throttle
 	logDirMoveThrottle partition.Throttle
@@ -341,10 +342,10 @@ func (b *Broker) Stop(ctx context.Context) error {
 	b.replicas.Close()
 	b.tiered.close(b.log, tieringStopTimeout)
 	b.isr.Close()
-	b.peers.close()
-	b.txnMarkerPeers.close()
-	b.lagPeers.close()
-	b.controlPlanePeers.close()
+	b.peers.Close()
+	b.txnMarkerPeers.Close()
+	b.lagPeers.Close()
+	b.controlPlanePeers.Close()
 	b.background.Wait()
 	b.beginShutdownDirGeneration(ctx)
 	return errors.Join(err, b.logs.Close())

@@ -14,6 +14,7 @@ import (
 	"barnabas/broker/sockbuf"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/engine/peerclient"
 	"barnabas/internal/engine/scrub"
 )
 
@@ -21,17 +22,13 @@ import (
 func (b *Broker) connectComponents() error {
 	v := b.values
 	ibp := v.ProtocolVersion("inter.broker.protocol.version")
-	by := func(listener string, secured peer.Security) *peers {
-		return newPeers(b.cluster, listener, b.brokerID, v.Millis("request.timeout.ms"), secured, logging.Part(b.log, "peer"))
-	}
-	b.peers, b.txnMarkerPeers = by(v.InterBrokerListener(), b.security.InterBroker()), by(v.InterBrokerListener(), b.security.InterBroker())
-	b.lagPeers = by(v.InterBrokerListener(), b.security.InterBroker())
+	b.peers, b.txnMarkerPeers, b.lagPeers = b.newInterBrokerPool(), b.newInterBrokerPool(), b.newInterBrokerPool()
 	b.controlPlanePeers = b.peers
 	if name := v.ControlListener(); name != v.InterBrokerListener() {
-		b.controlPlanePeers = by(name, b.security.ControlPlane())
+		b.controlPlanePeers = b.newPool(name, b.security.ControlPlane())
 	}
 	if ibp >= config.V2_7IV2 {
-		b.isr = isr.NewAlterPartition(b.controlPlanePeers.requestController, b.brokerID, b.BrokerEpoch, ibp >= config.V2_8IV0, logging.Part(b.log, "isr"))
+		b.isr = isr.NewAlterPartition(b.controlPlanePeers.RequestController, b.brokerID, b.BrokerEpoch, ibp >= config.V2_8IV0, logging.Part(b.log, "isr"))
 	} else {
 		b.isr = isr.NewZooKeeper(b.zk, logging.Part(b.log, "isr"))
 	}
@@ -66,7 +63,7 @@ func (b *Broker) connectComponents() error {
 	if v.String("replica.selector.class") == config.RackAwareSelector {
 		selector = partition.RackAware{}
 	}
-	remote := b.connectTiering(func() *peers { return by(v.InterBrokerListener(), b.security.InterBroker()) })
+	remote := b.connectTiering(b.newInterBrokerPool)
 	b.replicas = partition.NewManager(partition.Config{
 		BrokerID:          b.brokerID,
 		ReplicaLagTimeMax: v.Millis("replica.lag.time.max.ms"),
@@ -95,6 +92,17 @@ func (b *Broker) connectComponents() error {
 
 	b.configs.LogsOpened()
 	return nil
+}
+
+func (b *Broker) newPool(listener string, secured peer.Security) *peerclient.Pool {
+	return peerclient.NewPool(peerclient.Config{
+		BrokerID: b.brokerID, Cluster: b.cluster, Listener: listener,
+		Timeout: b.values.Millis("request.timeout.ms"), Security: secured, Log: logging.Part(b.log, "peer"),
+	})
+}
+
+func (b *Broker) newInterBrokerPool() *peerclient.Pool {
+	return b.newPool(b.values.InterBrokerListener(), b.security.InterBroker())
 }
 
 // moverThreads is how many replicas are moved between log directories at a time. The default is one

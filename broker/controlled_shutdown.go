@@ -53,7 +53,7 @@ func (b *Broker) requestShutdown(ctx context.Context) (remaining int, err error)
 	req.BrokerID, req.BrokerEpoch = b.brokerID, b.epoch.Load()
 	ctx, cancel := context.WithTimeout(ctx, b.values.Millis("controller.socket.timeout.ms"))
 	defer cancel()
-	reply, err := b.peers.requestController(ctx, req, 3)
+	reply, err := b.peers.RequestController(ctx, req, 3)
 	if err != nil {
 		return 0, err
 	}

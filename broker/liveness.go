@@ -14,6 +14,7 @@ import (
 	"barnabas/broker/peer"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/engine/liveness"
+	"barnabas/internal/engine/peerclient"
 	"barnabas/zkstate"
 )
 
@@ -31,7 +32,7 @@ const (
 type failureDetector struct {
 	b       *Broker
 	timeout time.Duration
-	probes  *peers
+	probes  *peerclient.Pool
 	log     *logrus.Entry
 
 	due             chan struct{} // signals that this broker's report must be published again
@@ -55,7 +56,10 @@ func (b *Broker) newFailureDetector() *failureDetector {
 		return nil
 	}
 	w := &failureDetector{b: b, timeout: timeout, log: logging.Part(b.log, "liveness"), due: make(chan struct{}, 1)}
-	w.probes = newPeers(b.cluster, b.values.InterBrokerListener(), b.brokerID, timeout, b.security.InterBroker(), w.log)
+	w.probes = peerclient.NewPool(peerclient.Config{
+		BrokerID: b.brokerID, Cluster: b.cluster, Listener: b.values.InterBrokerListener(),
+		Timeout: timeout, Security: b.security.InterBroker(), Log: w.log,
+	})
 	w.mu.Witness = liveness.NewWitness(b.brokerID, timeout)
 	w.leaseValidUntil.Store(new(time.Time))
 	return w
@@ -101,7 +105,7 @@ func (w *failureDetector) withdrawReport(ctx context.Context) {
 
 func (w *failureDetector) run() {
 	b := w.b
-	defer w.probes.close()
+	defer w.probes.Close()
 	tick := time.NewTicker(w.mu.TickEvery())
 	defer tick.Stop()
 	var logged liveness.Report
@@ -160,7 +164,7 @@ func (w *failureDetector) probe(to liveness.Peer) {
 	b := w.b
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{}
-	resp, err := w.probes.request(b.ctx, to.ID, req, probeVersion)
+	resp, err := w.probes.Request(b.ctx, to.ID, req, probeVersion)
 
 	w.mu.Lock()
 	if err == nil {
@@ -180,8 +184,8 @@ func (w *failureDetector) probe(to liveness.Peer) {
 // for request.timeout.ms.
 func (w *failureDetector) dropConnections(silent []liveness.Peer) {
 	for _, p := range silent {
-		for _, to := range []*peers{w.b.peers, w.b.controlPlanePeers, w.b.txnMarkerPeers, w.b.lagPeers} {
-			to.drop(p.ID)
+		for _, to := range []*peerclient.Pool{w.b.peers, w.b.controlPlanePeers, w.b.txnMarkerPeers, w.b.lagPeers} {
+			to.Drop(p.ID)
 		}
 	}
 }

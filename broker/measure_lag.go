@@ -1,7 +1,9 @@
 package broker
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,7 +14,9 @@ import (
 	"barnabas/broker/metadata"
 	"barnabas/broker/metrics"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/base/verdict"
+	"barnabas/internal/engine/peerclient"
 )
 
 // lagScrapeTimeout is how long a scrape waits for the committed offsets, and then for the end
@@ -48,7 +52,7 @@ func (b *Broker) measureLag(s *metrics.Scrape, listed []group.Listed) {
 
 // setGroupLag reports a group's lag. If a partition's end offset is unknown, it omits that
 // partition's lag and its topic's total.
-func setGroupLag(s *metrics.Scrape, g groupOffsets, ends map[group.TopicPartition]int64) {
+func setGroupLag(s *metrics.Scrape, g groupOffsets, ends map[topicref.TopicPartition]int64) {
 	type sums struct {
 		offsets, lag int64
 		incomplete   bool
@@ -122,13 +126,13 @@ func receive[T any](ctx context.Context, from <-chan T) (value T, ok bool) {
 }
 
 // endOffsets gets the high watermarks of the groups' partitions, with one request to each leader.
-func (b *Broker) endOffsets(snapshot *metadata.Snapshot, groups []verdict.Group) map[group.TopicPartition]int64 {
-	ends, requested := map[group.TopicPartition]int64{}, map[group.TopicPartition]bool{}
-	byLeader := map[int32]map[string][]int32{}
-	var local []group.TopicPartition
+func (b *Broker) endOffsets(snapshot *metadata.Snapshot, groups []verdict.Group) map[topicref.TopicPartition]int64 {
+	ends, requested := map[topicref.TopicPartition]int64{}, map[topicref.TopicPartition]bool{}
+	byLeader := map[int32][]peerclient.Target{}
+	var local []topicref.TopicPartition
 	for _, g := range groups {
 		for _, of := range g.Partitions {
-			o := group.TopicPartition{Topic: of.Topic, Partition: of.ID}
+			o := topicref.TopicPartition{Topic: of.Topic, Partition: of.ID}
 			p := snapshot.Partition(o.Topic, o.Partition)
 			if p == nil || p.Leader == metadata.NoLeader || requested[o] {
 				continue
@@ -138,27 +142,24 @@ func (b *Broker) endOffsets(snapshot *metadata.Snapshot, groups []verdict.Group)
 				local = append(local, o)
 				continue
 			}
-			if byLeader[p.Leader] == nil {
-				byLeader[p.Leader] = map[string][]int32{}
-			}
-			byLeader[p.Leader][o.Topic] = append(byLeader[p.Leader][o.Topic], o.Partition)
+			byLeader[p.Leader] = append(byLeader[p.Leader], peerclient.Target{TopicPartition: o, LeaderEpoch: peerclient.AnyEpoch})
 		}
 	}
-	if own, ok := readReplicasWithTimeout(&b.readingReplicas, func() map[group.TopicPartition]int64 { return b.localEndOffsets(local) }); ok {
+	if own, ok := readReplicasWithTimeout(&b.readingReplicas, func() map[topicref.TopicPartition]int64 { return b.localEndOffsets(local) }); ok {
 		ends = own
 	}
 	ctx, cancel := context.WithTimeout(b.ctx, lagScrapeTimeout)
 	defer cancel()
 	responses := make(chan []kmsg.ListOffsetsResponseTopic, len(byLeader))
-	for leader, topics := range byLeader {
-		go func() { responses <- b.listEndOffsets(ctx, leader, topics) }()
+	for leader, targets := range byLeader {
+		go func() { responses <- b.listEndOffsets(ctx, leader, targets) }()
 	}
 	for range byLeader {
 		topics, _ := receive(ctx, responses)
 		for _, t := range topics {
 			for _, p := range t.Partitions {
 				if p.ErrorCode == 0 && p.Offset >= 0 {
-					ends[group.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.Offset
+					ends[topicref.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.Offset
 				}
 			}
 		}
@@ -166,8 +167,8 @@ func (b *Broker) endOffsets(snapshot *metadata.Snapshot, groups []verdict.Group)
 	return ends
 }
 
-func (b *Broker) localEndOffsets(partitions []group.TopicPartition) map[group.TopicPartition]int64 {
-	ends := map[group.TopicPartition]int64{}
+func (b *Broker) localEndOffsets(partitions []topicref.TopicPartition) map[topicref.TopicPartition]int64 {
+	ends := map[topicref.TopicPartition]int64{}
 	for _, p := range partitions {
 		if _, end, _, err := b.replicas.ListOffset(p.Topic, p.Partition, -1, false, partition.None, partition.None, lagListOffsetsVersion); err == nil && end >= 0 {
 			ends[p] = end
@@ -176,17 +177,10 @@ func (b *Broker) localEndOffsets(partitions []group.TopicPartition) map[group.To
 	return ends
 }
 
-func (b *Broker) listEndOffsets(ctx context.Context, leader int32, topics map[string][]int32) []kmsg.ListOffsetsResponseTopic {
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = partition.None
-	for topic, partitions := range topics {
-		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
-		for _, id := range partitions {
-			t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: id, CurrentLeaderEpoch: partition.None, Timestamp: -1})
-		}
-		req.Topics = append(req.Topics, t)
-	}
-	resp, err := transactionPeers{b}.request(ctx, b.lagPeers, leader, req, lagListOffsetsVersion)
+func (b *Broker) listEndOffsets(ctx context.Context, leader int32, targets []peerclient.Target) []kmsg.ListOffsetsResponseTopic {
+	slices.SortStableFunc(targets, func(a, b peerclient.Target) int { return cmp.Compare(a.Topic, b.Topic) })
+	req := peerclient.ListOffsets(peerclient.Consumer, peerclient.Latest, targets...)
+	resp, err := b.lagPeers.Request(ctx, leader, req, lagListOffsetsVersion)
 	if err != nil {
 		b.log.WithError(err).Debugf("Could not get end offsets from broker %d for the consumer lag metrics", leader)
 		return nil

@@ -12,8 +12,9 @@ import (
 	"barnabas/broker/group"
 	"barnabas/broker/metadata"
 	"barnabas/broker/metrics"
-	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/base/verdict"
+	"barnabas/internal/engine/peerclient"
 	"barnabas/internal/extension"
 )
 
@@ -40,12 +41,12 @@ func (b *Broker) sampleEndOffsets() {
 // measureVerdicts adds each consumer group's health status (its verdict) to the scrape. The
 // command-line tools show the same status.
 func (b *Broker) measureVerdicts(s *metrics.Scrape, snapshot *metadata.Snapshot, groups []groupOffsets, groupFacts []verdict.Group,
-	ends map[group.TopicPartition]int64,
+	ends map[topicref.TopicPartition]int64,
 ) {
 	byLeader := map[int32][]*verdict.Partition{}
 	for i := range groupFacts {
 		for j, p := range groupFacts[i].Partitions {
-			if end, known := ends[group.TopicPartition{Topic: p.Topic, Partition: p.ID}]; known {
+			if end, known := ends[topicref.TopicPartition{Topic: p.Topic, Partition: p.ID}]; known {
 				groupFacts[i].Partitions[j].End = end
 			}
 		}
@@ -167,10 +168,9 @@ func (b *Broker) backlogs(ctx context.Context, leader int32, positions []extensi
 		return all
 	}
 	for some := range slices.Chunk(positions, extension.MaxPositions) {
-		req := kmsg.NewPtrListOffsetsRequest()
-		req.ReplicaID = partition.None
+		req := peerclient.ListOffsets(peerclient.Consumer, peerclient.Latest)
 		extension.Put(&req.UnknownTags, &extension.BacklogsQuery{Positions: some})
-		resp, err := transactionPeers{b}.request(ctx, b.lagPeers, leader, req, backlogsVersion)
+		resp, err := b.lagPeers.Request(ctx, leader, req, backlogsVersion)
 		if err != nil {
 			break
 		}

@@ -13,9 +13,8 @@ import (
 // runRepairs repairs damaged logs until the broker stops. It has connections of its own, since a
 // large response must not delay ISR changes or markers.
 func (b *Broker) runRepairs() {
-	v := b.values
-	others := newPeers(b.cluster, v.InterBrokerListener(), b.brokerID, v.Millis("request.timeout.ms"), b.security.InterBroker(), logging.Part(b.log, "peer"))
-	defer others.close()
+	others := b.newInterBrokerPool()
+	defer others.Close()
 	defer context.AfterFunc(b.ctx, b.logs.InterruptRepair)()
 	repair.New(repair.Config{
 		BrokerID: b.brokerID,
@@ -24,7 +23,7 @@ func (b *Broker) runRepairs() {
 		HandOver: b.resignDamagedLeader,
 		Log:      logging.Part(b.log, "log"),
 	}).Run(b.ctx, func(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error) {
-		return others.request(ctx, id, req, req.GetVersion())
+		return others.Request(ctx, id, req, req.GetVersion())
 	})
 }
 

@@ -20,6 +20,7 @@ import (
 	"barnabas/config"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/base/memlimit"
+	"barnabas/internal/engine/peerclient"
 	"barnabas/internal/engine/tiering"
 	"barnabas/internal/engine/tiering/remoteread"
 	"barnabas/internal/engine/tiering/remotesegment"
@@ -35,7 +36,7 @@ type tieredStorage struct {
 	reader  *remoteread.Reader
 	// A write to the metadata topic blocks its connection until it is replicated, so reads have
 	// their own.
-	reads, writes *peers
+	reads, writes *peerclient.Pool
 	budget        tieringBudget
 	running       sync.WaitGroup
 	downloads     metrics.Timer
@@ -79,7 +80,7 @@ func (b *Broker) openRemoteStorage(ctx context.Context) error {
 }
 
 // connectTiering returns the replicas' access to remote segments, or nil without tiered storage.
-func (b *Broker) connectTiering(newPeers func() *peers) partition.Remote {
+func (b *Broker) connectTiering(newPeers func() *peerclient.Pool) partition.Remote {
 	t, v := b.tiered, b.values
 	if t == nil {
 		return nil
@@ -90,8 +91,8 @@ func (b *Broker) connectTiering(newPeers func() *peers) partition.Remote {
 		Storage:        t.storage,
 		Cluster:        b.cluster,
 		Replicas:       func() []*partition.Partition { return b.replicas.All() },
-		Read:           t.reads.request,
-		Write:          t.writes.request,
+		Read:           t.reads.Request,
+		Write:          t.writes.Request,
 		LookupTopic:    b.lookupTopic,
 		CreateTopic:    b.createRemoteMetadataTopic,
 		Copiers:        t.budget.copiers,
@@ -216,8 +217,8 @@ func (t *tieredStorage) close(log *logrus.Entry, timeout time.Duration) {
 	if t == nil {
 		return
 	}
-	t.reads.close()
-	t.writes.close()
+	t.reads.Close()
+	t.writes.Close()
 	ended := make(chan struct{})
 	go func() {
 		t.reader.Close()

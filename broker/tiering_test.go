@@ -13,6 +13,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/vfs"
 	"barnabas/config"
+	"barnabas/internal/engine/peerclient"
 	"barnabas/internal/engine/tiering/remoteread"
 	"barnabas/internal/engine/tiering/remotesegment"
 )
@@ -20,7 +21,7 @@ import (
 func TestAStoreThatHangsDoesNotHoldUpTheShutdown(t *testing.T) {
 	c, err := remotesegment.ParseConfig(map[string]string{"storage.root": t.TempDir()}, "")
 	require.NoError(t, err)
-	tiered := &tieredStorage{storage: remotesegment.New(c), reader: remoteread.New(remoteread.Config{}), reads: &peers{}, writes: &peers{}}
+	tiered := &tieredStorage{storage: remotesegment.New(c), reader: remoteread.New(remoteread.Config{}), reads: &peerclient.Pool{}, writes: &peerclient.Pool{}}
 	hang := make(chan struct{})
 	defer close(hang)
 	tiered.running.Go(func() { <-hang })

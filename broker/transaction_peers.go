@@ -10,6 +10,7 @@ import (
 
 	"barnabas/broker/metadata"
 	"barnabas/broker/txn"
+	"barnabas/internal/engine/peerclient"
 	"barnabas/zkstate"
 )
 
@@ -179,8 +180,8 @@ func verifyResults(reqs []*txn.PartitionsRequest, of func(*txn.PartitionsRequest
 }
 
 // request sends a request to another broker at the highest version that both know.
-func (t transactionPeers) request(ctx context.Context, by *peers, broker int32, req kmsg.Request, limit int16) (kmsg.Response, error) {
-	to, err := by.peerFor(broker)
+func (t transactionPeers) request(ctx context.Context, by *peerclient.Pool, broker int32, req kmsg.Request, limit int16) (kmsg.Response, error) {
+	to, err := by.Peer(broker)
 	if err != nil {
 		return nil, err
 	}

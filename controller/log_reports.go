@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/engine/peerclient"
 	"barnabas/internal/extension/logreport"
 	"barnabas/zkstate"
 )
@@ -23,13 +24,9 @@ import (
 // cases where the election can also be decided without that report.
 const reportTimeout = 5 * time.Second
 
-// Fields of the ListOffsets request that reads a follower's log end offset. Every supported broker
-// has this version.
-const (
-	listOffsetsVersion = 5
-	debuggingReplicaID = -2
-	latestTimestamp    = -1
-)
+// listOffsetsVersion is the version of the request that reads a follower's log end offset. Every
+// supported broker has it.
+const listOffsetsVersion = 5
 
 // errAwaitingLogs means that a leader election waits for brokers to report on their logs. A
 // broker's response or TimerReports resumes the election, so this error is not logged.
@@ -305,16 +302,14 @@ func (p *partition) setLeadership(l leadership) {
 // reports, such as Apache Kafka, for their log end offsets.
 func (o *outbox) flushListOffsets(c *Core) {
 	for _, id := range sortedKeys(o.lengths) {
-		req := &kmsg.ListOffsetsRequest{Version: listOffsetsVersion, ReplicaID: debuggingReplicaID}
+		var targets []peerclient.Target
 		for _, name := range o.lengths[id].topics() {
-			t := kmsg.ListOffsetsRequestTopic{Topic: name}
 			for number := range o.lengths[id].of(name) {
-				t.Partitions = append(t.Partitions,
-					kmsg.ListOffsetsRequestTopicPartition{Partition: number, CurrentLeaderEpoch: noEpoch,
-						Timestamp: latestTimestamp})
+				targets = append(targets, peerclient.NewTarget(name, number, peerclient.AnyEpoch))
 			}
-			req.Topics = append(req.Topics, t)
 		}
+		req := peerclient.ListOffsets(peerclient.DebuggingConsumer, peerclient.Latest, targets...)
+		req.Version = listOffsetsVersion
 		c.send(id, req)
 	}
 	if o.startReportTimer {

@@ -9,6 +9,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/internal/engine/peerclient"
 )
 
 // partitionError is an error that the leader returned for one partition, to be logged.
@@ -184,35 +185,18 @@ func (c *core) handleEpochs(now time.Time, req *kmsg.OffsetForLeaderEpochRequest
 
 var errNoResponse = errors.New("the partition is missing from the leader's response")
 
-// The special timestamps with which ListOffsets asks for the log end and log start offsets.
-const (
-	latest   = int64(-1)
-	earliest = int64(-2)
-)
-
 // offsetsRequest builds the ListOffsets request for the leader's log end or log start offsets.
 func (c *core) offsetsRequest(ps []*followedPartition, ends bool) *kmsg.ListOffsetsRequest {
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version = c.listOffsets
-	req.ReplicaID = c.self
-	for _, p := range ps {
-		n := len(req.Topics)
-		if n == 0 || req.Topics[n-1].Topic != p.tp.Topic {
-			t := kmsg.NewListOffsetsRequestTopic()
-			t.Topic = p.tp.Topic
-			req.Topics = append(req.Topics, t)
-			n++
-		}
-		q := kmsg.NewListOffsetsRequestTopicPartition()
-		q.Partition = p.tp.Partition
-		q.CurrentLeaderEpoch = p.leaderEpoch
-		q.MaxNumOffsets = 1
-		q.Timestamp = earliest
-		if ends {
-			q.Timestamp = latest
-		}
-		req.Topics[n-1].Partitions = append(req.Topics[n-1].Partitions, q)
+	targets := make([]peerclient.Target, len(ps))
+	for i, p := range ps {
+		targets[i] = peerclient.NewTarget(p.tp.Topic, p.tp.Partition, p.leaderEpoch)
 	}
+	timestamp := peerclient.Earliest
+	if ends {
+		timestamp = peerclient.Latest
+	}
+	req := peerclient.ListOffsets(c.self, timestamp, targets...)
+	req.Version = c.listOffsets
 	return req
 }
 

@@ -8,12 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/commitlog"
+	"barnabas/internal/base/topicref"
+	"barnabas/internal/engine/peerclient"
 )
 
 const (
-	debuggingConsumer = -2
-	earliest          = -2
-	fetchBytes        = 4 << 20
+	fetchBytes = 4 << 20
 
 	listOffsetsVersion = 4
 	fetchByName        = 12
@@ -29,12 +29,13 @@ func (throttledError) Error() string {
 	return "a consumer quota throttles the repair; raise consumer_byte_rate for the brokers' principal"
 }
 
+func targetOf(log *commitlog.Log) peerclient.Target {
+	return peerclient.NewTarget(log.TP().Topic, log.TP().Partition, peerclient.AnyEpoch)
+}
+
 func startRequest(log *commitlog.Log) *kmsg.ListOffsetsRequest {
-	p := kmsg.NewListOffsetsRequestTopicPartition()
-	p.Partition, p.Timestamp = log.TP().Partition, earliest
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version, req.ReplicaID = listOffsetsVersion, debuggingConsumer
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: log.TP().Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
+	req := peerclient.ListOffsets(peerclient.DebuggingConsumer, peerclient.Earliest, targetOf(log))
+	req.Version = listOffsetsVersion
 	return req
 }
 
@@ -42,23 +43,19 @@ func startOf(resp kmsg.Response, err error) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	r, ok := resp.(*kmsg.ListOffsetsResponse)
-	if !ok || len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
+	p := peerclient.OnlyOffset(resp)
+	if p == nil {
 		return 0, errNoPartition
 	}
-	p := r.Topics[0].Partitions[0]
 	return p.Offset, kerr.ErrorForCode(p.ErrorCode)
 }
 
 func fetchRequest(log *commitlog.Log, offset int64, bytes int32) *kmsg.FetchRequest {
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = log.TP().Partition, offset, bytes
-	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.ReplicaID, req.MaxBytes, req.SessionEpoch = fetchByID, debuggingConsumer, bytes, -1
+	req := peerclient.Fetch(peerclient.DebuggingConsumer, targetOf(log), topicref.TopicID(log.TopicID()), offset, bytes)
+	req.Version, req.MaxBytes = fetchByID, bytes
 	if log.TopicID().IsZero() {
 		req.Version = fetchByName
 	}
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: log.TP().Topic, TopicID: log.TopicID(), Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	return req
 }
 
@@ -73,10 +70,10 @@ func fetchedOf(resp kmsg.Response, err error) (*kmsg.FetchResponseTopicPartition
 	if ok && r.ThrottleMillis > 0 && len(r.Topics) == 0 {
 		return nil, throttledError{time.Duration(r.ThrottleMillis) * time.Millisecond}
 	}
-	if !ok || len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
+	p := peerclient.OnlyFetched(resp)
+	if p == nil {
 		return nil, errNoPartition
 	}
-	p := &r.Topics[0].Partitions[0]
 	return p, kerr.ErrorForCode(p.ErrorCode)
 }
 

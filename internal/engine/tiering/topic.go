@@ -13,6 +13,8 @@ import (
 
 	"barnabas/broker/metadata"
 	"barnabas/broker/record"
+	"barnabas/internal/base/topicref"
+	"barnabas/internal/engine/peerclient"
 	"barnabas/internal/engine/tiering/tier"
 )
 
@@ -162,9 +164,9 @@ func (m *Manager) readToEnd(ctx context.Context, s *shard) error {
 	if err != nil {
 		return err
 	}
-	end, err := m.listOffset(ctx, leader, -1)
+	end, err := m.listOffset(ctx, leader, peerclient.Latest)
 	if err == nil && s.partitions == nil {
-		if s.next, err = m.listOffset(ctx, leader, -2); err == nil {
+		if s.next, err = m.listOffset(ctx, leader, peerclient.Earliest); err == nil {
 			s.update(func() { s.partitions = map[tier.Partition]*tier.Segments{} })
 			s.epoch, s.lastCRC = leader.LeaderEpoch, 0
 		}
@@ -203,19 +205,16 @@ func (m *Manager) leaderOf(s *shard) (*metadata.Partition, error) {
 var errMalformed = errors.New("the response lacks the partition")
 
 func (m *Manager) listOffset(ctx context.Context, leader *metadata.Partition, timestamp int64) (int64, error) {
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = -1
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: tier.MetadataTopic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
-		{Partition: leader.ID, CurrentLeaderEpoch: leader.LeaderEpoch, Timestamp: timestamp}}}}
+	req := peerclient.ListOffsets(peerclient.Consumer, timestamp, peerclient.NewTarget(tier.MetadataTopic, leader.ID, leader.LeaderEpoch))
 	resp, err := m.cfg.Read(ctx, leader.Leader, req, 5)
 	if err != nil {
 		return 0, err
 	}
-	topics := resp.(*kmsg.ListOffsetsResponse).Topics
-	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
+	p := peerclient.OnlyOffset(resp)
+	if p == nil {
 		return 0, errMalformed
 	}
-	return topics[0].Partitions[0].Offset, kerr.ErrorForCode(topics[0].Partitions[0].ErrorCode)
+	return p.Offset, kerr.ErrorForCode(p.ErrorCode)
 }
 
 // fetch applies the next records. After a leader change it reads the last known batch again, to
@@ -226,25 +225,24 @@ func (m *Manager) fetch(ctx context.Context, s *shard, leader *metadata.Partitio
 		s.epoch = leader.LeaderEpoch
 		return nil
 	}
-	req, from := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	from.Partition, from.CurrentLeaderEpoch, from.FetchOffset, from.PartitionMaxBytes = s.index, leader.LeaderEpoch, s.next, 1<<20
+	offset := s.next
 	if recheck {
-		from.FetchOffset--
+		offset--
 	}
-	req.ReplicaID, req.SessionEpoch = -1, -1
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: tier.MetadataTopic, Partitions: []kmsg.FetchRequestTopicPartition{from}}}
+	target := peerclient.NewTarget(tier.MetadataTopic, s.index, leader.LeaderEpoch)
+	req := peerclient.Fetch(peerclient.Consumer, target, topicref.TopicID(s.topicID), offset, 1<<20)
 	resp, err := m.cfg.Read(ctx, leader.Leader, req, 10) // Later versions may redirect to a follower.
 	if err != nil {
 		return err
 	}
-	topics := resp.(*kmsg.FetchResponse).Topics
-	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
+	fetched := peerclient.OnlyFetched(resp)
+	if fetched == nil {
 		return errMalformed
 	}
-	if err := kerr.ErrorForCode(topics[0].Partitions[0].ErrorCode); err != nil {
+	if err := kerr.ErrorForCode(fetched.ErrorCode); err != nil {
 		return err
 	}
-	for data, first := topics[0].Partitions[0].RecordBatches, true; ; first = false {
+	for data, first := fetched.RecordBatches, true; ; first = false {
 		var batch record.Batch
 		if batch, data, err = record.Next(data); !first && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) {
 			return nil
