@@ -16,12 +16,14 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/fetcher"
 	"barnabas/broker/group"
+	"barnabas/broker/internal/detector"
 	"barnabas/broker/internal/dynconfig"
 	"barnabas/broker/internal/identity"
 	"barnabas/broker/internal/isr"
+	"barnabas/broker/internal/measure"
+	"barnabas/broker/internal/process"
 	"barnabas/broker/internal/security"
 	"barnabas/broker/metadata"
-	"barnabas/broker/metrics"
 	"barnabas/broker/netserver"
 	"barnabas/broker/partition"
 	"barnabas/broker/peer"
@@ -70,22 +72,19 @@ type Broker struct {
 	// controlPlanePeers connects over the control plane listener. If there is no such listener, it
 	// equals peers.
 	controlPlanePeers *peerclient.Pool
-	detector          *failureDetector // nil: failure detection is off
+	detector          *detector.Detector
 	isr               isr.Changer
 	configs           *dynconfig.Manager
 	features          *features
 	security          *security.Manager
 	registrations     *registrations
 	groupConfigs      *dynconfig.Groups // nil if the consumer protocol is disabled
-	readingReplicas   atomic.Bool       // set while a scrape reads the replicas; see readReplicasWithTimeout
-	rebalances        rebalanceCounts
+	rebalances        measure.Rebalances
 	authorizer        *security.Authorizer // nil: everything is allowed
 	tokens            *security.Tokens     // nil: delegation tokens are disabled
 	dispatcher        *api.Dispatcher
-	jmxPort           int32             // 0 if no JMX port is announced
-	requests          *metrics.Requests // nil: metrics are disabled
-	meters            *meters           // nil if requests is nil
-	unhealthyGroups   lastUnhealthyVerdicts
+	jmxPort           int32 // 0 if no JMX port is announced
+	collector         *measure.Collector
 	// lagPeers sends the requests that measure consumer lag. It is separate, so that a metrics
 	// scrape does not delay ISR changes or transaction markers.
 	lagPeers *peerclient.Pool
@@ -100,7 +99,8 @@ type Broker struct {
 		endpoints []zkstate.Endpoint // as published in ZooKeeper
 	}
 	fullDirs fullDirBackoff
-	process  process
+	process  *process.Sampler
+	version  string // the release that the broker reports to tools
 
 	generationWanted chan struct{} // signals runLogDirGenerations to begin a new generation
 
@@ -319,11 +319,11 @@ func (b *Broker) rolesChanged(roles []partition.Role) {
 // logs cleanly.
 func (b *Broker) Stop(ctx context.Context) error {
 	b.state.Store(stateControlledShutdown)
-	if b.values.Bool("controlled.shutdown.enable") && b.epoch.Load() != noBrokerEpoch {
+	if b.values.Bool("controlled.shutdown.enable") && b.registered() {
 		b.replicas.BeginShutdown()
 		b.controlledShutdown(ctx)
 	}
-	b.detector.withdrawReport(ctx)
+	b.detector.WithdrawReport(ctx)
 	// Close the group coordinator now, while its appends can still complete. Members that wait for
 	// a rebalance would otherwise keep their connections open.
 	b.groups.Close()

@@ -8,6 +8,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/fetcher"
+	"barnabas/broker/internal/detector"
 	"barnabas/broker/internal/isr"
 	"barnabas/broker/partition"
 	"barnabas/broker/peer"
@@ -89,9 +90,31 @@ func (b *Broker) connectComponents() error {
 	b.groups = b.newGroups()
 	b.producerIDs = newProducerIDs(b.zk, b.brokerID)
 	b.transactions = b.newTransactions()
+	b.collector = b.newCollector()
 
 	b.configs.LogsOpened()
 	return nil
+}
+
+func (b *Broker) newFailureDetector() *detector.Detector {
+	v := b.values
+	return detector.New(detector.Config{
+		BrokerID:    b.brokerID,
+		Registered:  b.registered,
+		Timeout:     v.Millis("barnabas.broker.failure.timeout.ms"),
+		ZK:          b.zk,
+		Cluster:     b.cluster,
+		Replicas:    b.replicas,
+		Disks:       b.disks,
+		LogDirs:     absolutePaths(v.LogDirs()),
+		FlushAlways: v.String("barnabas.flush.policy") == "always",
+		Listener:    v.InterBrokerListener(),
+		Security:    b.security.InterBroker(),
+		Pools:       []*peerclient.Pool{b.peers, b.controlPlanePeers, b.txnMarkerPeers, b.lagPeers},
+		Disconnect:  b.server.Disconnect,
+		Go:          b.background.Go,
+		Log:         logging.Part(b.log, "liveness"),
+	})
 }
 
 func (b *Broker) newPool(listener string, secured peer.Security) *peerclient.Pool {

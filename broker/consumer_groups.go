@@ -25,7 +25,7 @@ func (b *Broker) consumerEnvironment() *consumergroup.Environment {
 			MaxSize:             int(v.Int("group.consumer.max.size")),
 			Assignors:           v.ConsumerAssignors(),
 			Timeouts:            b.groupConfigs.Timeouts,
-			OnRebalance:         func() { b.rebalances.consumer.Add(1) },
+			OnRebalance:         func() { b.rebalances.Consumer.Add(1) },
 		},
 		Upgrade:   policy == "upgrade" || policy == "bidirectional",
 		Downgrade: policy == "downgrade" || policy == "bidirectional",

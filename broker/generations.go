@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"barnabas/broker/internal/wait"
 	"barnabas/broker/partition"
 	"barnabas/zkstate"
 )
@@ -84,7 +85,7 @@ func (b *Broker) runLogDirGenerations() {
 			b.requestLogDirGeneration()
 			pause = reportAgainAfter
 		}
-		waitFor(b.ctx, pause)
+		wait.For(b.ctx, pause)
 	}
 }
 

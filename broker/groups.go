@@ -20,7 +20,7 @@ func (b *Broker) newGroups() *group.Coordinator {
 		Timeout:    v.Millis("offsets.commit.timeout.ms"),
 		LoadBuffer: v.Int("offsets.load.buffer.size"),
 		Verify:     b.txnVerificationEnabled,
-		Sessions:   leaseSessions{b.zk, b.detector},
+		Sessions:   b.detector,
 		ISRIsSafe:  true,
 	})
 	return group.New(group.Config{
@@ -31,7 +31,7 @@ func (b *Broker) newGroups() *group.Coordinator {
 			OffsetsRetentionMs:      v.Int("offsets.retention.minutes") * time.Minute.Milliseconds(),
 			Format:                  group.FormatSince23,
 			Consumer:                b.consumerEnvironment(),
-			OnRebalance:             func() { b.rebalances.classic.Add(1) },
+			OnRebalance:             func() { b.rebalances.Classic.Add(1) },
 		},
 		MinSessionTimeoutMs: int32(v.Int("group.min.session.timeout.ms")),
 		MaxSessionTimeoutMs: int32(v.Int("group.max.session.timeout.ms")),

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"barnabas/broker/commitlog"
+	"barnabas/broker/internal/wait"
 )
 
 // When a log directory fails, its replicas go offline and the controller is notified, as in Kafka
@@ -121,7 +122,7 @@ func (b *Broker) awaitDiskSpace(dir string) bool {
 	b.log.Warnf("Log directory %s is full; its replicas are offline until disk space is freed", dir)
 	lastLogged := now
 	for {
-		if !waitFor(b.ctx, pause) {
+		if !wait.For(b.ctx, pause) {
 			return true
 		}
 		pause = spaceCheckInterval
@@ -148,7 +149,7 @@ func (b *Broker) awaitDiskSpace(dir string) bool {
 		// it considers the replicas offline. Apache Kafka's controller does not tell offline
 		// replicas about the leaders that it elects meanwhile, and a controller that was deleting
 		// their topic left them out of the request.
-		if waitFor(b.ctx, reportAgainAfter) {
+		if wait.For(b.ctx, reportAgainAfter) {
 			b.notifyLogDirChange()
 		}
 	})
@@ -171,21 +172,9 @@ func (b *Broker) notifyLogDirChange() {
 			return
 		}
 		b.log.WithError(err).Warn("Could not notify the controller of a log directory change; retrying")
-		if !waitFor(b.ctx, reportBackoff) {
+		if !wait.For(b.ctx, reportBackoff) {
 			return
 		}
-	}
-}
-
-// waitFor sleeps for d. It returns false if ctx ends first.
-func waitFor(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

@@ -61,7 +61,7 @@ func (b *Broker) updateAdvertisedListeners(ctx context.Context) {
 	b.registration.Lock()
 	defer b.registration.Unlock()
 	reg, err := b.currentRegistration()
-	if b.epoch.Load() == noBrokerEpoch || err == nil && slices.Equal(reg.Endpoints, b.registration.endpoints) {
+	if !b.registered() || err == nil && slices.Equal(reg.Endpoints, b.registration.endpoints) {
 		return
 	}
 	if err == nil {
@@ -98,3 +98,5 @@ func (b *Broker) SessionClosed() { b.sessionFiles.Remove(b.logs.Dirs()) }
 
 // BrokerEpoch implements api.BrokerEpoch: the czxid of the registration.
 func (b *Broker) BrokerEpoch() int64 { return b.epoch.Load() }
+
+func (b *Broker) registered() bool { return b.epoch.Load() != noBrokerEpoch }

@@ -2,12 +2,17 @@ package broker
 
 import (
 	"context"
+	"time"
 
 	"barnabas/admin"
 	"barnabas/broker/api"
+	"barnabas/broker/internal/measure"
+	"barnabas/broker/internal/process"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/engine/accounting"
 	"barnabas/internal/engine/tiering/tier"
+	"barnabas/internal/extension"
 	"barnabas/zkstate"
 )
 
@@ -20,6 +25,9 @@ type Controller interface {
 	UncleanElectionEnabled(topic string)
 }
 
+// SetVersion sets the release that the broker reports to tools. Call it before Serve.
+func (b *Broker) SetVersion(version string) { b.version = version }
+
 // Serve starts accepting connections. Requests are handled once the broker has registered.
 func (b *Broker) Serve(controller Controller) {
 	b.security.StartRefresh(b.ctx, b.background.Go)
@@ -30,14 +38,14 @@ func (b *Broker) Serve(controller Controller) {
 	b.gate.Handler = b.security.Authenticate(b.dispatcher)
 	b.monitorFullDirs()
 	b.background.Go(b.runRepairs)
-	b.background.Go(b.runSampling)
-	b.background.Go(b.sampleEndOffsets)
+	b.background.Go(func() { b.process.Run(b.ctx, b.dispatcher.TidyClients) })
+	b.background.Go(func() { measure.SampleEndOffsets(b.ctx, b.replicas) })
 	b.scrubber.Start()
 	if b.tiered != nil {
 		b.tiered.running.Go(func() { b.tiered.manager.Run(b.ctx) })
 	}
 	b.background.Go(b.runLogDirGenerations)
-	b.detector.start()
+	b.detector.Start(b.ctx)
 	b.server.Serve(b.gate)
 }
 
@@ -73,9 +81,12 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 	if v.String("barnabas.metrics.listener") != "" {
 		b.EnableMetrics()
 	}
-	if b.requests != nil {
-		meter = b.requests
+	if requests := b.collector.Requests(); requests != nil {
+		meter = requests
 	}
+	started := time.Now()
+	b.process = process.NewSampler(started, b.logDirPaths())
+	clients := accounting.New(started, accounting.DefaultBudget, func(topic string) bool { return b.cluster.Load().Topic(topic) != nil })
 	return api.New(api.Config{
 		BrokerID:               b.brokerID,
 		ClusterID:              b.clusterID,
@@ -88,7 +99,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		VerifyTransactions:     b.txnVerificationEnabled,
 		MarkerTimeout:          v.Millis("request.timeout.ms"),
 		AutoTopic:              b.autoCreateTopicDefaults,
-		MetadataOutdated:       b.detector.metadataOutdated,
+		MetadataOutdated:       b.detector.MetadataOutdated,
 		Liveness:               b.livenessWithProcess,
 		Tiering:                b.tiered.status,
 		FeaturesEpoch:          b.features.version.Load,
@@ -98,8 +109,22 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		Groups: b.groups, ConsumerGroups: b.consumerGroups(), Transactions: b.transactions, LegacyOffsets: legacyOffsets{b.zk},
 		GroupHistories: b.groups, Backlogs: b.replicas,
 		Authorizer: gate, Tokens: delegated, Meter: meter, Quotas: b.configs.ClientQuotas(), Scrubber: b.scrubber,
-		Clients: b.newAccounting(), Traffic: b.replicas,
+		Clients: clients, Traffic: b.replicas,
 	})
+}
+
+func (b *Broker) logDirPaths() (paths []string) {
+	for _, d := range b.logs.Dirs() {
+		paths = append(paths, d.Path)
+	}
+	return paths
+}
+
+// livenessWithProcess is the response to a tool's liveness query.
+func (b *Broker) livenessWithProcess() *extension.Liveness {
+	view := b.detector.View()
+	view.Process = b.process.Report(b.version)
+	return view
 }
 
 // followZooKeeper starts the goroutines that watch ZooKeeper, and the expiry of delegation tokens.

@@ -18,7 +18,7 @@ func (b *Broker) newTransactions() *txn.Coordinator {
 		Acks:       -1,
 		Timeout:    v.Millis("request.timeout.ms"),
 		LoadBuffer: v.Int("transaction.state.log.load.buffer.size"),
-		Sessions:   leaseSessions{b.zk, b.detector},
+		Sessions:   b.detector,
 	})
 	return txn.New(txn.Config{
 		BrokerID: b.brokerID,

@@ -8,7 +8,7 @@ import (
 	"barnabas/zkstate"
 )
 
-// This file models broker/liveness.go and broker/replaced.go. The probing, the decision to fence
+// This file models package broker/internal/detector. The probing, the decision to fence
 // and the controller's fencing are the real code.
 
 const (

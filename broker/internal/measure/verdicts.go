@@ -1,4 +1,4 @@
-package broker
+package measure
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"barnabas/broker/group"
 	"barnabas/broker/metadata"
 	"barnabas/broker/metrics"
+	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/base/verdict"
 	"barnabas/internal/engine/peerclient"
@@ -23,16 +24,16 @@ const (
 	backlogsVersion         = 6 // the first ListOffsets version with tagged fields
 )
 
-// sampleEndOffsets periodically samples the logs' end offsets, from which leaders estimate consumer
-// lag in time.
-func (b *Broker) sampleEndOffsets() {
+// SampleEndOffsets periodically samples the logs' end offsets, from which leaders estimate consumer
+// lag in time. It returns when ctx ends.
+func SampleEndOffsets(ctx context.Context, replicas *partition.Manager) {
 	tick := time.NewTicker(endOffsetSampleInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-			b.replicas.SampleArrivals()
-		case <-b.ctx.Done():
+			replicas.SampleArrivals()
+		case <-ctx.Done():
 			return
 		}
 	}
@@ -40,8 +41,8 @@ func (b *Broker) sampleEndOffsets() {
 
 // measureVerdicts adds each consumer group's health status (its verdict) to the scrape. The
 // command-line tools show the same status.
-func (b *Broker) measureVerdicts(s *metrics.Scrape, snapshot *metadata.Snapshot, groups []groupOffsets, groupFacts []verdict.Group,
-	ends map[topicref.TopicPartition]int64,
+func (l *lagCollector) measureVerdicts(ctx context.Context, s *metrics.Scrape, snapshot *metadata.Snapshot, groups []groupOffsets,
+	groupFacts []verdict.Group, ends map[topicref.TopicPartition]int64,
 ) {
 	byLeader := map[int32][]*verdict.Partition{}
 	for i := range groupFacts {
@@ -55,12 +56,12 @@ func (b *Broker) measureVerdicts(s *metrics.Scrape, snapshot *metadata.Snapshot,
 			byLeader[leader] = append(byLeader[leader], p)
 		}
 	}
-	b.addBacklogs(byLeader)
+	l.addBacklogs(ctx, byLeader)
 	verdicts := make(map[string]verdict.Verdict, len(groupFacts))
 	for i, g := range groupFacts {
 		verdicts[groups[i].name] = groupVerdict(g)
 	}
-	b.unhealthyGroups.keepUnhealthy(verdicts, time.Now())
+	l.unhealthyGroups.keepUnhealthy(verdicts, time.Now())
 	for _, g := range groups {
 		setGroupVerdict(s, g.name, verdicts[g.name])
 	}
@@ -133,8 +134,8 @@ func (g groupOffsets) verdictInput(snapshot *metadata.Snapshot) verdict.Group {
 
 // addBacklogs requests each partition's backlog from its leader. It skips leaders that are Apache
 // Kafka or do not respond in time.
-func (b *Broker) addBacklogs(byLeader map[int32][]*verdict.Partition) {
-	ctx, cancel := context.WithTimeout(b.ctx, lagScrapeTimeout)
+func (l *lagCollector) addBacklogs(ctx context.Context, byLeader map[int32][]*verdict.Partition) {
+	ctx, cancel := context.WithTimeout(ctx, lagScrapeTimeout)
 	defer cancel()
 	type response struct {
 		leader   int32
@@ -146,7 +147,7 @@ func (b *Broker) addBacklogs(byLeader map[int32][]*verdict.Partition) {
 		for i, p := range partitions {
 			positions[i] = extension.PositionOf(p)
 		}
-		go func() { responses <- response{leader, b.backlogs(ctx, leader, positions)} }()
+		go func() { responses <- response{leader, l.backlogs(ctx, leader, positions)} }()
 	}
 	for range byLeader {
 		r, _ := receive(ctx, responses)
@@ -156,12 +157,12 @@ func (b *Broker) addBacklogs(byLeader map[int32][]*verdict.Partition) {
 	}
 }
 
-func (b *Broker) backlogs(ctx context.Context, leader int32, positions []extension.Position) (all []*verdict.Backlog) {
-	if leader == b.brokerID {
-		all, _ = readReplicasWithTimeout(&b.readingReplicas, func() (own []*verdict.Backlog) {
+func (l *lagCollector) backlogs(ctx context.Context, leader int32, positions []extension.Position) (all []*verdict.Backlog) {
+	if leader == l.brokerID {
+		all, _ = readReplicasWithTimeout(l.readingReplicas, func() (own []*verdict.Backlog) {
 			began := time.Now()
 			for _, p := range positions {
-				own = append(own, b.replicas.Backlog(p.Topic, p.ID, p.Offset, p.Scan && time.Since(began) < replicasScrapeTimeout/2))
+				own = append(own, l.replicas.Backlog(p.Topic, p.ID, p.Offset, p.Scan && time.Since(began) < replicasScrapeTimeout/2))
 			}
 			return own
 		})
@@ -170,7 +171,7 @@ func (b *Broker) backlogs(ctx context.Context, leader int32, positions []extensi
 	for some := range slices.Chunk(positions, extension.MaxPositions) {
 		req := peerclient.ListOffsets(peerclient.Consumer, peerclient.Latest)
 		extension.Put(&req.UnknownTags, &extension.BacklogsQuery{Positions: some})
-		resp, err := b.lagPeers.Request(ctx, leader, req, backlogsVersion)
+		resp, err := l.peers.Request(ctx, leader, req, backlogsVersion)
 		if err != nil {
 			break
 		}

@@ -1,4 +1,4 @@
-package broker
+package measure
 
 import (
 	"cmp"
@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/group"
@@ -25,6 +27,19 @@ const lagScrapeTimeout = 2 * time.Second
 
 const lagListOffsetsVersion = 5
 
+// lagCollector measures the lag and the verdicts of the groups that this broker coordinates.
+type lagCollector struct {
+	brokerID        int32
+	cluster         *metadata.Cache
+	groups          *group.Coordinator
+	replicas        *partition.Manager
+	readingReplicas *atomic.Bool // the Collector's
+	peers           *peerclient.Pool
+	log             *logrus.Entry
+
+	unhealthyGroups lastUnhealthyVerdicts
+}
+
 // groupOffsets holds a group's committed offsets and description, as its coordinator reports them.
 type groupOffsets struct {
 	name    string
@@ -35,19 +50,19 @@ type groupOffsets struct {
 	report      *verdict.Report
 }
 
-// measureLag adds kafka_exporter's series of the groups that this broker coordinates. The end
+// measure adds kafka_exporter's series of the groups that this broker coordinates. The end
 // offsets are read after the commits, so a commit in between cannot hide lag.
-func (b *Broker) measureLag(s *metrics.Scrape, listed []group.Listed) {
-	groups := b.committedOffsets(listed)
-	snapshot, facts := b.cluster.Load(), make([]verdict.Group, len(groups))
+func (l *lagCollector) measure(ctx context.Context, s *metrics.Scrape, listed []group.Listed) {
+	groups := l.committedOffsets(ctx, listed)
+	snapshot, facts := l.cluster.Load(), make([]verdict.Group, len(groups))
 	for i, g := range groups {
 		facts[i] = g.verdictInput(snapshot)
 	}
-	ends := b.endOffsets(snapshot, facts)
+	ends := l.endOffsets(ctx, snapshot, facts)
 	for _, g := range groups {
 		setGroupLag(s, g, ends)
 	}
-	b.measureVerdicts(s, snapshot, groups, facts, ends)
+	l.measureVerdicts(ctx, s, snapshot, groups, facts, ends)
 }
 
 // setGroupLag reports a group's lag. If a partition's end offset is unknown, it omits that
@@ -87,13 +102,13 @@ func setGroupLag(s *metrics.Scrape, g groupOffsets, ends map[topicref.TopicParti
 
 // committedOffsets returns the groups' committed offsets. It omits groups that have moved to
 // another coordinator, or whose coordinator does not respond in time.
-func (b *Broker) committedOffsets(listed []group.Listed) []groupOffsets {
+func (l *lagCollector) committedOffsets(ctx context.Context, listed []group.Listed) []groupOffsets {
 	histories := make([]chan group.History, len(listed))
 	for i, g := range listed {
 		histories[i] = make(chan group.History, 1)
-		b.groups.History(g.Group, func(h group.History) { histories[i] <- h })
+		l.groups.History(g.Group, func(h group.History) { histories[i] <- h })
 	}
-	ctx, cancel := context.WithTimeout(b.ctx, lagScrapeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lagScrapeTimeout)
 	defer cancel()
 	var groups []groupOffsets
 	// Group ids that differ only in invalid UTF-8 bytes get the same label value, so only the first
@@ -126,7 +141,7 @@ func receive[T any](ctx context.Context, from <-chan T) (value T, ok bool) {
 }
 
 // endOffsets gets the high watermarks of the groups' partitions, with one request to each leader.
-func (b *Broker) endOffsets(snapshot *metadata.Snapshot, groups []verdict.Group) map[topicref.TopicPartition]int64 {
+func (l *lagCollector) endOffsets(ctx context.Context, snapshot *metadata.Snapshot, groups []verdict.Group) map[topicref.TopicPartition]int64 {
 	ends, requested := map[topicref.TopicPartition]int64{}, map[topicref.TopicPartition]bool{}
 	byLeader := map[int32][]peerclient.Target{}
 	var local []topicref.TopicPartition
@@ -138,21 +153,21 @@ func (b *Broker) endOffsets(snapshot *metadata.Snapshot, groups []verdict.Group)
 				continue
 			}
 			requested[o] = true
-			if p.Leader == b.brokerID {
+			if p.Leader == l.brokerID {
 				local = append(local, o)
 				continue
 			}
 			byLeader[p.Leader] = append(byLeader[p.Leader], peerclient.Target{TopicPartition: o, LeaderEpoch: peerclient.AnyEpoch})
 		}
 	}
-	if own, ok := readReplicasWithTimeout(&b.readingReplicas, func() map[topicref.TopicPartition]int64 { return b.localEndOffsets(local) }); ok {
+	if own, ok := readReplicasWithTimeout(l.readingReplicas, func() map[topicref.TopicPartition]int64 { return l.localEndOffsets(local) }); ok {
 		ends = own
 	}
-	ctx, cancel := context.WithTimeout(b.ctx, lagScrapeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lagScrapeTimeout)
 	defer cancel()
 	responses := make(chan []kmsg.ListOffsetsResponseTopic, len(byLeader))
 	for leader, targets := range byLeader {
-		go func() { responses <- b.listEndOffsets(ctx, leader, targets) }()
+		go func() { responses <- l.listEndOffsets(ctx, leader, targets) }()
 	}
 	for range byLeader {
 		topics, _ := receive(ctx, responses)
@@ -167,22 +182,22 @@ func (b *Broker) endOffsets(snapshot *metadata.Snapshot, groups []verdict.Group)
 	return ends
 }
 
-func (b *Broker) localEndOffsets(partitions []topicref.TopicPartition) map[topicref.TopicPartition]int64 {
+func (l *lagCollector) localEndOffsets(partitions []topicref.TopicPartition) map[topicref.TopicPartition]int64 {
 	ends := map[topicref.TopicPartition]int64{}
 	for _, p := range partitions {
-		if _, end, _, err := b.replicas.ListOffset(p.Topic, p.Partition, -1, false, partition.None, partition.None, lagListOffsetsVersion); err == nil && end >= 0 {
+		if _, end, _, err := l.replicas.ListOffset(p.Topic, p.Partition, -1, false, partition.None, partition.None, lagListOffsetsVersion); err == nil && end >= 0 {
 			ends[p] = end
 		}
 	}
 	return ends
 }
 
-func (b *Broker) listEndOffsets(ctx context.Context, leader int32, targets []peerclient.Target) []kmsg.ListOffsetsResponseTopic {
+func (l *lagCollector) listEndOffsets(ctx context.Context, leader int32, targets []peerclient.Target) []kmsg.ListOffsetsResponseTopic {
 	slices.SortStableFunc(targets, func(a, b peerclient.Target) int { return cmp.Compare(a.Topic, b.Topic) })
 	req := peerclient.ListOffsets(peerclient.Consumer, peerclient.Latest, targets...)
-	resp, err := b.lagPeers.Request(ctx, leader, req, lagListOffsetsVersion)
+	resp, err := l.peers.Request(ctx, leader, req, lagListOffsetsVersion)
 	if err != nil {
-		b.log.WithError(err).Debugf("Could not get end offsets from broker %d for the consumer lag metrics", leader)
+		l.log.WithError(err).Debugf("Could not get end offsets from broker %d for the consumer lag metrics", leader)
 		return nil
 	}
 	return resp.(*kmsg.ListOffsetsResponse).Topics

@@ -1,4 +1,4 @@
-package broker
+package detector
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"barnabas/broker/internal/wait"
 	"barnabas/broker/partition"
 	"barnabas/broker/wire"
 	"barnabas/internal/engine/liveness"
@@ -43,47 +44,46 @@ type replacedLeaderCheckState struct {
 	fencedAt time.Time            // when this broker was last seen fenced
 }
 
-// metadataOutdated implements api.Config.MetadataOutdated.
-func (w *failureDetector) metadataOutdated() bool { return w != nil && w.outdated.Load() }
+// MetadataOutdated implements api.Config.MetadataOutdated.
+func (d *Detector) MetadataOutdated() bool { return d.outdated.Load() }
 
-func (w *failureDetector) watchForReplacedLeaders() {
-	b := w.b
+func (d *Detector) watchForReplacedLeaders(ctx context.Context) {
 	var r replacedLeaderCheckState
 	var dropped time.Time
-	for waitFor(b.ctx, w.timeout/12) {
-		now, controller := time.Now(), b.cluster.Load().ControllerID
-		w.mu.Lock()
-		reports, report, unlisted, isolated := w.mu.reports, w.mu.Report(), w.mu.Unlisted(), w.mu.Isolated()
-		w.mu.Unlock()
-		if now.Sub(dropped) >= w.timeout/6 {
+	for wait.For(ctx, d.cfg.Timeout/12) {
+		now, controller := time.Now(), d.cfg.Cluster.Load().ControllerID
+		d.mu.Lock()
+		reports, report, unlisted, isolated := d.mu.reports, d.mu.Report(), d.mu.Unlisted(), d.mu.Isolated()
+		d.mu.Unlock()
+		if now.Sub(dropped) >= d.cfg.Timeout/6 {
 			dropped = now
-			w.dropConnections(report.Silent)
+			d.dropConnections(report.Silent)
 		}
-		if r.unpublishedSince.IsZero() || reports[b.brokerID].Equal(report) {
+		if r.unpublishedSince.IsZero() || reports[d.cfg.BrokerID].Equal(report) {
 			r.unpublishedSince = now
 		}
-		_, sessionNumber := b.zk.Session()
-		hasSession := b.zk.Alive(sessionNumber)
+		_, sessionNumber := d.cfg.ZK.Session()
+		hasSession := d.cfg.ZK.Alive(sessionNumber)
 		fencing := liveness.Judge(reports, controller)
-		fenced := hasSession && fencing.Fenced(b.brokerID)
-		b.replicas.SetDown(slices.DeleteFunc(slices.Collect(maps.Keys(reports)), func(id int32) bool { return !fencing.Down(id) }))
-		unlisted = unlisted && (!hasSession || b.BrokerEpoch() == noBrokerEpoch)
+		fenced := hasSession && fencing.Fenced(d.cfg.BrokerID)
+		d.cfg.Replicas.SetDown(slices.DeleteFunc(slices.Collect(maps.Keys(reports)), func(id int32) bool { return !fencing.Down(id) }))
+		unlisted = unlisted && (!hasSession || !d.cfg.Registered())
 		// A broker that is cut off from both ZooKeeper and its peers cannot know whether it was
 		// replaced. A report that stays unpublished shows that ZooKeeper is unreachable.
-		isolated = isolated && now.Sub(r.unpublishedSince) >= w.timeout/3
+		isolated = isolated && now.Sub(r.unpublishedSince) >= d.cfg.Timeout/3
 
-		marked := append(w.markPresumedReplaced(&r, unlisted, isolated), w.markReplacedPerZooKeeper(&r, fenced)...)
+		marked := append(d.markPresumedReplaced(&r, unlisted, isolated), d.markReplacedPerZooKeeper(ctx, &r, fenced)...)
 		_, controllerFences := reports[controller]
-		uninformed := fenced && controllerFences && fencing.Uninformed(b.brokerID, controller)
-		outdated := unlisted || isolated || uninformed || w.metadataLags(&r)
-		was := w.outdated.Swap(outdated)
+		uninformed := fenced && controllerFences && fencing.Uninformed(d.cfg.BrokerID, controller)
+		outdated := unlisted || isolated || uninformed || d.metadataLags(&r)
+		was := d.outdated.Swap(outdated)
 		if len(marked) > 0 || isolated && !r.isolated {
-			b.server.Disconnect(errReplaced)
+			d.cfg.Disconnect(errReplaced)
 		}
 		r.isolated = isolated
 		if len(marked) > 0 || outdated != was {
-			b.background.Go(func() {
-				w.logReplaced(len(marked), was, outdated)
+			d.cfg.Go(func() {
+				d.logReplaced(len(marked), was, outdated)
 				for _, l := range marked {
 					l.Wake()
 				}
@@ -92,15 +92,15 @@ func (w *failureDetector) watchForReplacedLeaders() {
 	}
 }
 
-func (w *failureDetector) logReplaced(marked int, was, outdated bool) {
+func (d *Detector) logReplaced(marked int, was, outdated bool) {
 	if marked > 0 {
-		w.log.Warnf("This broker was replaced as a leader without a request from the controller; closed its connections so that clients move. Partitions: %d", marked)
+		d.cfg.Log.Warnf("This broker was replaced as a leader without a request from the controller; closed its connections so that clients move. Partitions: %d", marked)
 	}
 	switch {
 	case outdated && !was:
-		w.log.Warn("This broker's metadata may be outdated; it refuses Metadata and FindCoordinator requests so that clients ask another broker")
+		d.cfg.Log.Warn("This broker's metadata may be outdated; it refuses Metadata and FindCoordinator requests so that clients ask another broker")
 	case was && !outdated:
-		w.log.Info("This broker serves Metadata and FindCoordinator requests again")
+		d.cfg.Log.Info("This broker serves Metadata and FindCoordinator requests again")
 	}
 }
 
@@ -110,7 +110,7 @@ func (w *failureDetector) logReplaced(marked int, was, outdated bool) {
 //
 // Closing the connections once would not be enough: clients that request metadata before the
 // election reconnect to this broker, and consumers would then stay connected to it.
-func (w *failureDetector) markPresumedReplaced(r *replacedLeaderCheckState, unlisted, isolated bool) (marked []partition.Leadership) {
+func (d *Detector) markPresumedReplaced(r *replacedLeaderCheckState, unlisted, isolated bool) (marked []partition.Leadership) {
 	if !unlisted && !isolated {
 		for _, l := range r.presumedReplaced {
 			l.Unmark()
@@ -118,8 +118,8 @@ func (w *failureDetector) markPresumedReplaced(r *replacedLeaderCheckState, unli
 		r.presumedReplaced = nil
 		return nil
 	}
-	for _, l := range w.b.replicas.Leaderships() {
-		p := w.b.cluster.Load().Partition(l.TP.Topic, l.TP.Partition)
+	for _, l := range d.cfg.Replicas.Leaderships() {
+		p := d.cfg.Cluster.Load().Partition(l.TP.Topic, l.TP.Partition)
 		if (unlisted || p != nil && len(p.ISR) > 1) && l.MarkReplaced() {
 			marked = append(marked, l)
 		}
@@ -130,8 +130,8 @@ func (w *failureDetector) markPresumedReplaced(r *replacedLeaderCheckState, unli
 
 // markReplacedPerZooKeeper marks a fenced broker's leaderships as replaced where ZooKeeper shows a
 // new leader.
-func (w *failureDetector) markReplacedPerZooKeeper(r *replacedLeaderCheckState, fenced bool) (marked []partition.Leadership) {
-	b, now := w.b, time.Now()
+func (d *Detector) markReplacedPerZooKeeper(ctx context.Context, r *replacedLeaderCheckState, fenced bool) (marked []partition.Leadership) {
+	now := time.Now()
 	if !fenced {
 		r.pause, r.nextRead = 0, time.Time{}
 		return nil
@@ -142,17 +142,17 @@ func (w *failureDetector) markReplacedPerZooKeeper(r *replacedLeaderCheckState, 
 	}
 	r.pause = min(max(r.pause*3/2, minStatePollInterval), maxStatePollInterval)
 	r.nextRead = now.Add(r.pause)
-	led := b.replicas.Leaderships()
+	led := d.cfg.Replicas.Leaderships()
 	ops := make([]zkstate.Op, len(led))
 	for i, l := range led {
 		ops[i] = zkstate.Get(zkstate.PartitionStatePath(l.TP.Topic, l.TP.Partition))
 	}
-	ctx, cancel := context.WithTimeout(b.ctx, w.timeout)
+	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timeout)
 	defer cancel()
-	results, _ := b.zk.Do(ctx, ops) // a znode that could not be read is read at the next check
+	results, _ := d.cfg.ZK.Do(ctx, ops) // a znode that could not be read is read at the next check
 	for i, result := range results {
 		state, err := zkstate.DecodePartitionState(result.Data)
-		if err == nil && state.LeaderEpoch > led[i].Epoch && state.Leader != b.brokerID && led[i].MarkReplaced() {
+		if err == nil && state.LeaderEpoch > led[i].Epoch && state.Leader != d.cfg.BrokerID && led[i].MarkReplaced() {
 			r.last, marked = led[i], append(marked, led[i])
 		}
 	}
@@ -161,8 +161,8 @@ func (w *failureDetector) markReplacedPerZooKeeper(r *replacedLeaderCheckState, 
 
 // metadataLags reports whether the metadata still names this broker as leader of a partition that
 // it has lost.
-func (w *failureDetector) metadataLags(r *replacedLeaderCheckState) bool {
-	p := w.b.cluster.Load().Partition(r.last.TP.Topic, r.last.TP.Partition)
+func (d *Detector) metadataLags(r *replacedLeaderCheckState) bool {
+	p := d.cfg.Cluster.Load().Partition(r.last.TP.Topic, r.last.TP.Partition)
 	if p == nil || p.LeaderEpoch > r.last.Epoch || time.Since(r.fencedAt) > metadataTimeout {
 		r.last = partition.Leadership{}
 		return false

@@ -1,0 +1,28 @@
+package measure
+
+import (
+	"barnabas/broker/metrics"
+	"barnabas/internal/extension"
+)
+
+func (c *Collector) measureLiveness(s *metrics.Scrape) {
+	view := c.src.Liveness()
+	if view.TimeoutMs == 0 {
+		return
+	}
+	s.Set(&metrics.SilentPeers, float64(len(view.Current.Silent)))
+	s.Set(&metrics.StalledDirectories, float64(len(view.Current.Stalled)))
+	s.Set(&metrics.MetadataOutdated, boolValue(view.Outdated))
+	// Fenced brokers are counted only if the controller publishes a liveness report. A controller
+	// without one may be Apache Kafka's, which fences no broker.
+	if _, acts := view.Published[c.src.Cluster.Load().ControllerID]; !acts {
+		return
+	}
+	fenced := map[extension.FenceCause]int{extension.FenceSilent: 0, extension.FenceBrokenLink: 0, extension.FenceStalled: 0}
+	for _, f := range view.Fences {
+		fenced[f.Cause]++
+	}
+	for cause, n := range fenced {
+		s.With(metrics.Label{Name: "cause", Value: string(cause)}).Set(&metrics.FencedBrokers, float64(n))
+	}
+}

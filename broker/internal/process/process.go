@@ -1,0 +1,81 @@
+// Package process keeps what a broker reports to tools about its process: its version, its uptime,
+// and how full its disks are.
+package process
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"barnabas/broker/internal/diskfill"
+	"barnabas/broker/vfs"
+	"barnabas/internal/extension"
+)
+
+// Sampler samples the free space of the log directories.
+type Sampler struct {
+	started time.Time
+	disks   []*sampledDisk
+}
+
+type sampledDisk struct {
+	path     string
+	sampling atomic.Bool
+
+	mu    sync.Mutex
+	trend diskfill.Trend
+}
+
+// NewSampler returns the Sampler of a broker that began to serve at started.
+func NewSampler(started time.Time, logDirs []string) *Sampler {
+	s := &Sampler{started: started}
+	for _, dir := range logDirs {
+		s.disks = append(s.disks, &sampledDisk{path: dir})
+	}
+	return s
+}
+
+// Run samples the disks until ctx ends. It calls eachRound after it has started a round of samples.
+func (s *Sampler) Run(ctx context.Context, eachRound func()) {
+	tick := time.NewTicker(diskfill.Interval)
+	defer tick.Stop()
+	for {
+		for _, d := range s.disks {
+			// Each disk is sampled on its own goroutine, one sample at a time. So a stalled disk
+			// blocks only one goroutine, and a shutdown does not wait for that goroutine.
+			if d.sampling.CompareAndSwap(false, true) {
+				go d.sample()
+			}
+		}
+		eachRound()
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (d *sampledDisk) sample() {
+	defer d.sampling.Store(false)
+	if total, usable, err := vfs.OS.Space(d.path); err == nil {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.trend.Add(time.Now(), total, usable)
+	}
+}
+
+// Report describes the process. It omits disks without a recent sample.
+func (s *Sampler) Report(version string) *extension.Process {
+	now := time.Now()
+	report := &extension.Process{Version: version, UptimeMs: now.Sub(s.started).Milliseconds()}
+	for _, d := range s.disks {
+		d.mu.Lock()
+		if disk, known := d.trend.Disk(now, d.path); known {
+			report.Disks = append(report.Disks, disk)
+		}
+		d.mu.Unlock()
+	}
+	return report
+}

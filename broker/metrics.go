@@ -1,0 +1,52 @@
+package broker
+
+import (
+	"barnabas/broker/api"
+	"barnabas/broker/internal/measure"
+	"barnabas/broker/metrics"
+)
+
+// States of a broker as Kafka numbers them.
+const (
+	stateStarting           = 1
+	stateRunning            = 3
+	stateControlledShutdown = 6
+)
+
+// EnableMetrics makes the broker count and time its requests, as barnabas.metrics.listener does.
+// It is called before Serve.
+func (b *Broker) EnableMetrics() { b.collector.EnableTimers() }
+
+// Measure adds this broker's metrics to a scrape, once the broker is serving. It reads every
+// partition and changes nothing. Requests are counted only with barnabas.metrics.listener or
+// EnableMetrics.
+func (b *Broker) Measure(s *metrics.Scrape) {
+	s.Set(&metrics.BrokerState, float64(b.state.Load()))
+	b.collector.Measure(b.ctx, s)
+}
+
+func (b *Broker) newCollector() *measure.Collector {
+	return measure.New(measure.Sources{
+		BrokerID:              b.brokerID,
+		ClusterID:             b.clusterID,
+		ZK:                    b.zk,
+		Cluster:               b.cluster,
+		Server:                b.server,
+		Dispatcher:            func() *api.Dispatcher { return b.dispatcher },
+		ConnectionQuotas:      b.configs.ConnectionQuotas(),
+		ClientQuotas:          b.configs.ClientQuotas(),
+		IOThreads:             func() int { return int(b.configs.Values().Int("num.io.threads")) },
+		Logs:                  b.logs,
+		Scrubber:              b.scrubber,
+		Replicas:              b.replicas,
+		Fetchers:              b.fetchers,
+		Tiering:               b.tiered.measure,
+		Liveness:              b.detector.View,
+		Groups:                b.groups,
+		Rebalances:            &b.rebalances,
+		MaxTransactionTimeout: b.values.Millis("transaction.max.timeout.ms"),
+		ConsumerLag:           b.values.Bool("barnabas.metrics.consumer.lag.enable"),
+		LagPeers:              b.lagPeers,
+		Log:                   b.log,
+	})
+}
