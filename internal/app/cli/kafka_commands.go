@@ -56,9 +56,9 @@ func kafkaCommands() []*cli.Command {
 		{"kafka-features", "describe or update feature levels (ZooKeeper mode has none)", tools.Features},
 		{"kafka-mirror-maker", "mirror topics from one cluster to another", tools.MirrorMaker},
 		{"kafka-client-metrics", "manage client metrics subscriptions (KRaft clusters only)", tools.ClientMetrics},
-		{"kafka-metadata-quorum", "describe the metadata quorum (KRaft clusters only)", tools.MetadataQuorum},
+		{"kafka-metadata-quorum", "stub that always fails; for a KRaft cluster, use Kafka's tool", tools.MetadataQuorum},
 		{"kafka-storage", "show information about a broker's log directories", tools.Storage},
-		{"kafka-jmx", "point to the ways of reading metrics (this is no JMX client)", tools.JMX},
+		{"kafka-jmx", "stub that always fails; read /metrics, or use Kafka's kafka-jmx.sh", tools.JMX},
 		{"kafka-dump-log", "print the contents of log segments and indexes", func(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 			return dumplog.Run(args, stdout, stderr)
 		}},

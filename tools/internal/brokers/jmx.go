@@ -24,19 +24,24 @@ var jmxOptions = []options.Option{
 	{Name: "wait", Doc: "Wait until the JMX objects exist."},
 }
 
+const jmxNotice = "Barnabas has no JMX client. Kafka's own kafka-jmx.sh can read a broker that has JMX_PORT. " +
+	"Or set barnabas.metrics.listener (such as 127.0.0.1:9404) and read the metrics, " +
+	"named as the JMX exporter names them, from http://HOST:PORT/metrics."
+
+const jmxIntro = "This tool is a stub: it accepts Kafka's options, reads nothing and exits with 1. " + jmxNotice
+
 // JMX is kafka-jmx. Barnabas has no RMI client, so the tool points to other ways of reading
 // metrics.
 func JMX(args []string, _ io.Reader, stdout, stderr io.Writer) int {
-	cmd := cli.Command{Class: "kafka.tools.JmxTool", Intro: "Dump JMX values to standard output.", Options: jmxOptions, Stdout: stdout, Stderr: stderr}
+	cmd := cli.Command{Class: "kafka.tools.JmxTool", Intro: jmxIntro, Options: jmxOptions, Stdout: stdout, Stderr: stderr}
 	if set, err := options.Parse(cmd.Options, args); err == nil && set.Has("help") && !cli.Compat39() {
+		fmt.Fprintln(stdout, jmxIntro)
 		options.WriteHelp(stdout, cmd.Options)
 		return 0
 	}
 	if _, code, over := cmd.Parse(args); over {
 		return code
 	}
-	fmt.Fprintln(stderr, "Barnabas has no JMX client. Kafka's own kafka-jmx.sh can read a broker that has JMX_PORT. "+
-		"Or set barnabas.metrics.listener (such as 127.0.0.1:9404) and read the metrics, "+
-		"named as the JMX exporter names them, from http://HOST:PORT/metrics.")
+	fmt.Fprintln(stderr, jmxNotice)
 	return 1
 }

@@ -101,8 +101,10 @@ func TestJMXPointsToTheMetricsEndpoint(t *testing.T) {
 	assert.Equal(t, "bogus is not a recognized option", tooltest.FirstLine(tooltest.RunLine(jmxTool, "--bogus").Stderr))
 	assert.Zero(t, tooltest.RunLine(jmxTool, "--help").Code)
 	assert.Contains(t, tooltest.RunLine(jmxTool, "--help").Stdout, "--object-name")
+	assert.Contains(t, tooltest.RunLine(jmxTool, "--help").Stdout, "is a stub")
 	assert.Equal(t, 1, tooltest.RunLine(jmxTool, "").Code)
 	t.Setenv("BARNABAS_COMPAT", "3.9.1")
 	assert.Equal(t, 1, tooltest.RunLine(jmxTool, "--help").Code)
 	assert.Contains(t, tooltest.RunLine(jmxTool, "--help").Stderr, "--object-name")
+	assert.Contains(t, tooltest.RunLine(jmxTool, "--help").Stderr, "is a stub")
 }
