@@ -70,17 +70,21 @@ func (r *release) run(args []string) (err error) {
 	if err = os.MkdirAll(r.out, 0o777); err != nil {
 		return err
 	}
-	// The manual is the output of the binary, so this machine's is needed whatever the targets are.
+	pages, err := docs(os.DirFS("."))
+	if err != nil {
+		return err
+	}
+	// Man pages are the output of the binary, so this machine's is needed whatever the targets are.
 	if err = r.compile(host); err != nil {
 		return err
 	}
-	shared, err := r.manual()
+	help, err := r.manual()
 	if err != nil {
 		return err
 	}
 	for _, target := range r.targets {
 		fmt.Println("Building", r.version, "for", target)
-		if err = r.build(target, shared); err != nil {
+		if err = r.build(target, slices.Concat(pages, help)); err != nil {
 			return fmt.Errorf("%s: %w", target, err)
 		}
 	}
@@ -170,11 +174,10 @@ func (r *release) build(target string, shared []file) error {
 		return err
 	}
 	shared = append(slices.Clone(shared),
-		file{path: "share/doc/barnabas/THIRD-PARTY-NOTICES", text: notices},
+		file{path: docDir + "/THIRD-PARTY-NOTICES", text: notices},
 		file{path: "share/barnabas/dashboard.json", source: "packaging/monitoring/dashboard.json"},
 		file{path: "share/barnabas/alerts.yml", source: "packaging/monitoring/alerts.yml"},
-		file{path: "share/doc/barnabas/LICENSE", source: "LICENSE"},
-		file{path: "share/doc/barnabas/Apache-2.0", source: r.apacheText})
+		file{path: docDir + "/Apache-2.0", source: r.apacheText})
 	if err = r.writeTarball(target, shared); err != nil {
 		return err
 	}

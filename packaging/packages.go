@@ -29,10 +29,18 @@ func (r *release) writePackages(arch string, shared []file) error {
 		{path: "lib/barnabas/logs", link: "/var/log/barnabas"},
 		{path: "lib/systemd/system/barnabas.service", source: "packaging/files/barnabas.service"},
 		{path: "lib/systemd/system/barnabas-zookeeper.service", source: "packaging/files/barnabas-zookeeper.service"},
-		{path: "share/doc/barnabas/copyright", source: "LICENSE"},
+		{path: docDir + "/copyright", source: "LICENSE"},
 	})
+	// rpm removes only the directories that a package lists.
+	dirs := []string{"/etc/barnabas", "/usr/lib/barnabas", "/usr/lib/barnabas/bin", "/usr/share/barnabas"}
+	for _, f := range files {
+		for dir := path.Dir(f.path); strings.HasPrefix(dir, docDir); dir = path.Dir(dir) {
+			dirs = append(dirs, "/usr/"+dir)
+		}
+	}
+	slices.Sort(dirs)
 	var contents []object
-	for _, dir := range []string{"/etc/barnabas", "/usr/lib/barnabas", "/usr/lib/barnabas/bin", "/usr/share/barnabas", "/usr/share/doc/barnabas"} {
+	for _, dir := range slices.Compact(dirs) {
 		contents = append(contents, object{"dst": dir, "type": "dir", "file_info": object{"mode": 0o755}})
 	}
 	for _, f := range files {

@@ -68,6 +68,7 @@ func TestRelease(t *testing.T) {
 		s := newShell(t, s.env...)
 		s.run(`tar xzf "$OUT"/new/*.tar.gz --strip-components 1`)
 		checkContents(s, version)
+		checkManual(s, "share/doc/barnabas")
 		s.quickstart("bin/barnabas")
 		checkServerScripts(s, version)
 	})
@@ -78,8 +79,10 @@ func TestRelease(t *testing.T) {
 		s.run(`dpkg -i "$OUT"/old/*.deb`)
 		require.Empty(t, s.run("systemd-analyze verify --man=no /usr/lib/systemd/system/barnabas*.service 2>verify.txt; grep barnabas verify.txt || true"))
 		s.quickstart("barnabas")
-		checkUpgrade(s, `dpkg -i "$OUT"/new/*.deb`, version)
-		s.run("dpkg --remove barnabas; test ! -e /usr/bin/barnabas; test ! -e /usr/lib/barnabas; grep '# edited' /etc/barnabas/server.properties")
+		// Minimal systems configure dpkg to skip /usr/share/doc.
+		checkUpgrade(s, `dpkg --path-include '/usr/share/doc/*' -i "$OUT"/new/*.deb`, version)
+		checkManual(s, "/usr/share/doc/barnabas")
+		s.run("dpkg --remove barnabas; test ! -e /usr/bin/barnabas; test ! -e /usr/lib/barnabas; test ! -e /usr/share/doc/barnabas; grep '# edited' /etc/barnabas/server.properties")
 		s.run("dpkg --purge barnabas; test ! -e /etc/barnabas; test -s /var/lib/barnabas/kafka-logs/meta.properties; id barnabas")
 	})
 	t.Run("rpm", func(t *testing.T) {
@@ -88,7 +91,8 @@ func TestRelease(t *testing.T) {
 		const rpm = "rpm --dbpath /var/lib/barnabas-test-rpm --nodeps "
 		s.run(rpm + `--install "$OUT"/old/*.rpm`)
 		checkUpgrade(s, rpm+`--upgrade "$OUT"/new/*.rpm`, version)
-		s.run(rpm + "--erase barnabas; test ! -e /usr/bin/barnabas; test ! -e /usr/lib/barnabas")
+		checkManual(s, "/usr/share/doc/barnabas")
+		s.run(rpm + "--erase barnabas; test ! -e /usr/bin/barnabas; test ! -e /usr/lib/barnabas; test ! -e /usr/share/doc/barnabas")
 		s.run("grep '# edited' /etc/barnabas/server.properties.rpmsave; test -s /var/lib/barnabas/kafka-logs/meta.properties")
 	})
 }
@@ -116,6 +120,14 @@ func checkContents(s shell, version string) {
 	for module := range strings.SplitSeq(s.run(`go version -m bin/barnabas | awk '$1 == "dep" { print $2, $3 }'; echo Go`), "\n") {
 		require.Contains(s, notices, "==== "+module+": ")
 	}
+}
+
+// checkManual compares the installed manual with the checkout's: all of docs/, and one file of each
+// other kind that its pages link to.
+func checkManual(s shell, dir string) {
+	s.run(`for f in $(git -C "$ROOT" ls-files docs) README.md LICENSE zkstate/FORMAT.md packaging/monitoring/alerts.yml; do
+		cmp "$ROOT/$f" "` + dir + `/$f"
+	done`)
 }
 
 // checkServerScripts starts the servers from the tarball's configs, as Kafka's units and users do.

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -18,6 +19,7 @@ var (
 	link       = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	heading    = regexp.MustCompile(`(?m)^#+ (.*)$`)
 	notInSlugs = regexp.MustCompile(`[^\pL\pN _-]`)
+	citation   = regexp.MustCompile(`\b(docs/[\w/-]+\.md)(?:#([\w-]+))?`)
 	code       = regexp.MustCompile("(?s)```.*?```|`[^`\n]*`")
 )
 
@@ -68,4 +70,23 @@ func TestLinksResolveAndEveryPageIsLinked(t *testing.T) {
 			assert.True(t, linked[page], "no page links to %s", page)
 		}
 	}
+}
+
+// The tests of ./packaging check that a release holds every page in docs/.
+func TestThePagesThatTheProductCitesExist(t *testing.T) {
+	sources := []string{".go", ".html", ".js", ".json", ".yml", ".yaml", ".properties", ".service", ".sh"}
+	cited := 0
+	require.NoError(t, filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || !slices.Contains(sources, filepath.Ext(path)) || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "testdata") {
+			return err
+		}
+		for _, match := range citation.FindAllStringSubmatch(read(t, path), -1) {
+			cited++
+			if page := filepath.Join(root, match[1]); assert.FileExists(t, page, "cited in %s", path) && match[2] != "" {
+				assert.Contains(t, anchors(read(t, page)), match[2], "%s cites %s", path, match[0])
+			}
+		}
+		return nil
+	}))
+	require.NotZero(t, cited)
 }
