@@ -17,7 +17,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/lag"
-	"barnabas/tools/internal/zkgroups"
+	"barnabas/internal/diagnose/zkgroups"
 )
 
 type groupsDocument struct {

@@ -5,7 +5,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/tools/internal/zkgroups"
+	"barnabas/internal/diagnose/zkgroups"
 )
 
 // groupProtocol is a group's type, and its epochs if it uses the consumer protocol (KIP-848).

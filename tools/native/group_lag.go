@@ -9,7 +9,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/lag"
-	"barnabas/tools/internal/zkgroups"
+	"barnabas/internal/diagnose/zkgroups"
 )
 
 // groupStatus is a group's verdict, as in the console and doctor.

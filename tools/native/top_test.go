@@ -10,7 +10,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/tools/internal/zkgroups"
+	"barnabas/internal/diagnose/zkgroups"
 )
 
 func TestTopShowsTheMostFirstAndWhatIsNotKnownAsADash(t *testing.T) {

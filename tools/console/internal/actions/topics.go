@@ -13,9 +13,9 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
+	"barnabas/internal/diagnose/zkgroups"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/pages"
-	"barnabas/tools/internal/zkgroups"
 )
 
 func toTopic(in url.Values) string { return core.Link("/topic", "name", in.Get("topic")) }

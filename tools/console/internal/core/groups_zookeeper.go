@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/diagnose/zkgroups"
 	"barnabas/tools/console/internal/history"
-	"barnabas/tools/internal/zkgroups"
 )
 
 // Groups with offsets in ZooKeeper are part of groupsPicture, under zkgroups.Key. groupName gives

@@ -11,7 +11,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/lag"
-	"barnabas/tools/internal/zkgroups"
+	"barnabas/internal/diagnose/zkgroups"
 )
 
 // picture is what is known of the cluster, shared by all that look.

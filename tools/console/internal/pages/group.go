@@ -15,8 +15,8 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/lag"
+	"barnabas/internal/diagnose/zkgroups"
 	"barnabas/tools/console/internal/core"
-	"barnabas/tools/internal/zkgroups"
 )
 
 func GroupPage() core.Page {

@@ -8,8 +8,8 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/lag"
+	"barnabas/internal/diagnose/zkgroups"
 	"barnabas/tools/console/internal/core"
-	"barnabas/tools/internal/zkgroups"
 )
 
 func GroupsPage() core.Page {
