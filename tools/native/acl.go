@@ -11,6 +11,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/broker/acl"
+	"barnabas/internal/documents"
 )
 
 func aclCommand() *cli.Command {
@@ -60,7 +61,7 @@ func aclLineOf(b acl.Binding) aclLine {
 }
 
 func aclsOf(bindings []acl.Binding) *aclsDocument {
-	d := &aclsDocument{documentVersion, []aclLine{}}
+	d := &aclsDocument{documents.Version, []aclLine{}}
 	for _, b := range inOrder(bindings) {
 		d.ACLs = append(d.ACLs, aclLineOf(b))
 	}
@@ -386,7 +387,7 @@ func checkACL(c *call) (document, error) {
 // answerOf tells of a decision what it rests on. What is not known is told where it could change
 // the decision.
 func answerOf(policy cluster.ACLPolicy, who acl.Subject, decision acl.Decision) *aclAnswer {
-	d := &aclAnswer{Version: documentVersion, Principal: who.Principal.String(), Host: who.Host,
+	d := &aclAnswer{Version: documents.Version, Principal: who.Principal.String(), Host: who.Host,
 		Allowed: decision.Allowed, Reason: reasons[decision.Reason], NotKnown: []string{}}
 	if decision.Reason == acl.ByEntry {
 		line := aclLineOf(decision.By)

@@ -9,6 +9,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/broker/acl"
+	"barnabas/internal/documents"
 )
 
 func aclAdd() *cli.Command {
@@ -56,7 +57,7 @@ func addACLs(c *call) (document, error) {
 		there = append(there, found...)
 	}
 	missing := slices.DeleteFunc(slices.Clone(bindings), func(b acl.Binding) bool { return slices.Contains(there, b) })
-	d := &changes{documentVersion, c.Bool("dry-run"), []change{}}
+	d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
 	failed := make([]error, len(missing))
 	if !d.DryRun && len(missing) > 0 {
 		if failed, err = c.cluster.AddACLs(c.ctx, missing); err != nil {
@@ -220,7 +221,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			if len(found) == 0 {
 				return nil, &cluster.NotFoundError{Kind: "ACL", Name: "for " + args[0] + " on " + strings.Join(args[1:], ", ")}
 			}
-			d := &changes{documentVersion, c.Bool("dry-run"), []change{}}
+			d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
 			if !d.DryRun {
 				err = c.cluster.RemoveACLs(c.ctx, filters)
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/broker/acl"
+	"barnabas/internal/documents"
 )
 
 func aclExport() *cli.Command {
@@ -26,7 +27,7 @@ Fields: commands.
 			if err != nil {
 				return nil, err
 			}
-			return &commandsDocument{documentVersion, listed(aclCommands(c.String("bootstrap-server"), c.String("command-config"), found))}, nil
+			return &commandsDocument{documents.Version, documents.List(aclCommands(c.String("bootstrap-server"), c.String("command-config"), found))}, nil
 		},
 	}.build()
 }

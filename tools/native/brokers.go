@@ -9,42 +9,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/documents"
 )
 
-type brokersDocument struct {
-	Version    int                    `json:"version"`
-	Controller *int64                 `json:"controller"`
-	Brokers    []brokerLine           `json:"brokers"`
-	Partitions int                    `json:"partitions"`
-	Offline    int                    `json:"offline_partitions"` // with the brokers' leaders, these add up to Partitions
-	ZooKeeper  cluster.ZooKeeperState `json:"zookeeper"`
-}
-
-type brokerLine struct {
-	ID         int32               `json:"id"`
-	Host       *string             `json:"host"`
-	Port       *int32              `json:"port"`
-	Rack       *string             `json:"rack"`
-	Controller bool                `json:"controller"`
-	State      cluster.BrokerState `json:"state"`
-	Answering  bool                `json:"answering"`
-	Leaders    int                 `json:"leaders"`
-	Preferred  int                 `json:"preferred_leaders"` // partitions that it should lead
-	Replicas   int                 `json:"replicas"`
-	OutOfSync  int                 `json:"replicas_out_of_sync"`
-	Size       *int64              `json:"size_bytes"`
-	FailedDirs *int64              `json:"failed_log_dirs"` // which Size leaves out
-	Error      *string             `json:"error"`           // why it does not answer
-
-	Release *string           `json:"barnabas_version"`
-	Uptime  *int64            `json:"uptime_seconds"`
-	Fill    cluster.FillState `json:"disk_forecast"`
-	FullIn  *int64            `json:"disk_full_in_seconds"`
-	FillDir *string           `json:"disk_forecast_log_dir"`
-
-	process cluster.BrokerProcess
-	address string
-}
+type brokersDocument documents.Brokers
 
 func (d *brokersDocument) show(w io.Writer) {
 	rows := [][]string{{"BROKER", "ADDRESS", "RACK", "ROLE", "LEADERS", "PREFERRED",
@@ -62,9 +30,9 @@ func (d *brokersDocument) show(w io.Writer) {
 		case orNone(b.FailedDirs) > 0:
 			state += fmt.Sprintf("; log directories offline: %d", *b.FailedDirs)
 		}
-		rows = append(rows, []string{strconv.Itoa(int(b.ID)), orDash(b.address), text(b.Rack),
+		rows = append(rows, []string{strconv.Itoa(int(b.ID)), orDash(b.Address), text(b.Rack),
 			role, strconv.Itoa(b.Leaders), strconv.Itoa(b.Preferred), strconv.Itoa(b.Replicas),
-			strconv.Itoa(b.OutOfSync), size(b.Size), b.process.VersionText(), b.process.UptimeText(), b.process.FullText(), state})
+			strconv.Itoa(b.OutOfSync), size(b.Size), b.Process.VersionText(), b.Process.UptimeText(), b.Process.FullText(), state})
 	}
 	columns(w, rows)
 	if d.Offline > 0 {
@@ -92,64 +60,7 @@ Fields: controller, brokers (id, host, port, rack, controller, state, answering,
 			if err := s.MetadataError(); err != nil {
 				return nil, err
 			}
-			return brokersOf(s), nil
+			return (*brokersDocument)(documents.BrokersOf(s)), nil
 		},
 	}.build()
-}
-
-func brokersOf(s *cluster.Snapshot) *brokersDocument {
-	d := &brokersDocument{Version: documentVersion, Brokers: []brokerLine{}, ZooKeeper: zooKeeperState(s)}
-	if !s.ControllerInactive {
-		d.Controller = known(int64(s.Controller))
-	}
-	for _, b := range s.BrokerStatuses() {
-		line := brokerLine{ID: b.ID, Controller: int64(b.ID) == orNone(d.Controller) &&
-			b.State != cluster.BrokerDown, State: b.State, Answering: b.State == cluster.BrokerUp,
-			Leaders: b.Leaders, Preferred: b.Preferred, Replicas: b.Replicas, OutOfSync: b.OutOfSync, address: b.Address()}
-		if b.Host != "" {
-			line.Host, line.Port = &b.Host, &b.Port
-		}
-		if b.Rack != "" {
-			line.Rack = &b.Rack
-		}
-		switch b.State {
-		case cluster.BrokerDown:
-			line.Error = words("not registered in ZooKeeper")
-		case cluster.BrokerUnresponsive:
-			line.Error = words("%v", s.Silent[b.ID])
-		}
-		if dirs, reported := s.Dirs[b.ID]; reported {
-			line.addDirs(dirs)
-		}
-		line.addProcess(s.Process(b.ID))
-		d.Brokers = append(d.Brokers, line)
-		d.Partitions += b.Preferred
-		d.Offline += b.Preferred - b.Leaders
-	}
-	return d
-}
-
-func (b *brokerLine) addProcess(p cluster.BrokerProcess) {
-	b.process, b.Fill, b.Release, b.FillDir = p, p.Fill, unlessEmpty(p.Version), unlessEmpty(p.Dir)
-	if p.Known {
-		b.Uptime = new(int64(p.Uptime.Seconds()))
-	}
-	if p.Fill == cluster.Filling {
-		b.FullIn = new(int64(p.FullIn.Seconds()))
-	}
-}
-
-func (b *brokerLine) addDirs(dirs []cluster.Dir) {
-	var bytes, failed int64
-	for _, dir := range dirs {
-		if dir.Err != nil {
-			failed++
-		}
-		for _, r := range dir.Replicas {
-			bytes += r.Size
-		}
-	}
-	if b.FailedDirs = &failed; bytes > 0 || failed == 0 {
-		b.Size = &bytes
-	}
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"barnabas/internal/documents"
 )
 
 // changes is what a command that alters has done, or with --dry-run would do.
@@ -65,7 +67,7 @@ func (c *changes) result(one change, err error) error {
 // validated runs a command's changes as a dry run, and for real only if none of them fails there.
 // After a failed dry run the document marks the valid changes as not done.
 func (c *call) validated(apply func(d *changes) error) (document, error) {
-	d := &changes{documentVersion, true, []change{}}
+	d := &changes{documents.Version, true, []change{}}
 	err := apply(d)
 	if d.DryRun = c.Bool("dry-run"); err == nil && !d.DryRun {
 		d.Changes = []change{}

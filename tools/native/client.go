@@ -16,57 +16,15 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/documents"
 	"barnabas/internal/extension"
 )
 
-// clientCoverage says what a document about clients leaves out.
-type clientCoverage struct {
-	Counted    *int64          `json:"counted_seconds"` // the shortest uptime of a broker
-	Incomplete *string         `json:"incomplete"`      // the brokers whose clients are missing
-	Dropped    *droppedClients `json:"dropped"`
-
-	dropped string
-}
-
-type droppedClients struct {
-	Entries      int64           `json:"entries"`
-	Requests     int64           `json:"requests"`
-	BytesIn      int64           `json:"bytes_in"`
-	BytesOut     int64           `json:"bytes_out"`
-	FailedLogins int64           `json:"failed_logins"`
-	Origins      []droppedOrigin `json:"origins"`
-}
-
-type droppedOrigin struct {
-	extension.Origin
-	Entries int64 `json:"entries"`
-}
-
-func coverageOf(v *clients.View) clientCoverage {
-	c := clientCoverage{Incomplete: unlessEmpty(v.Incomplete()), dropped: v.DroppedText()}
-	if v.Available() {
-		d := v.Dropped
-		c.Counted = new(int64(v.Counted().Seconds()))
-		c.Dropped = &droppedClients{d.Clients, d.Total.Requests, d.Total.BytesIn, d.Total.BytesOut, d.Total.FailedLogins, []droppedOrigin{}}
-		for _, o := range d.Origins {
-			c.Dropped.Origins = append(c.Dropped.Origins, droppedOrigin{o.Origin, o.Clients})
-		}
-	}
-	return c
-}
-
-func (c clientCoverage) show(w io.Writer) {
-	if c.dropped != "" {
-		safeLine(w, "\nDropped: %s.", c.dropped)
+func showCoverage(w io.Writer, c documents.ClientCoverage) {
+	if c.DroppedText != "" {
+		safeLine(w, "\nDropped: %s.", c.DroppedText)
 	}
 	showIncomplete(w, c.Incomplete)
-}
-
-func unlessEmpty(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
 }
 
 // safeLine prints a line in which only the format can move the cursor.
@@ -76,63 +34,6 @@ func safeLine(w io.Writer, format string, args ...string) {
 		safe[i] = strings.Map(pictured, arg)
 	}
 	fmt.Fprintf(w, format+"\n", safe...)
-}
-
-// timeOf is an age as milliseconds since 1970, or null.
-func timeOf(v *clients.View, a clients.Age) *int64 {
-	if a < 0 {
-		return nil
-	}
-	return new(v.Time(a).UnixMilli())
-}
-
-type clientsDocument struct {
-	Version int          `json:"version"`
-	Clients []clientLine `json:"clients"` // null if no broker reports clients
-	clientCoverage
-}
-
-type clientLine struct {
-	ID               string  `json:"client_id"`
-	Principal        *string `json:"principal"` // null before authentication
-	Host             string  `json:"host"`
-	Software         *string `json:"software"`
-	SoftwareVersion  *string `json:"software_version"`
-	Listener         string  `json:"listener"`
-	Broker           bool    `json:"broker"`
-	Connections      int     `json:"connections"`
-	FirstSeen        *int64  `json:"first_seen"`
-	LastSeen         *int64  `json:"last_seen"`
-	Requests         int64   `json:"requests"`
-	MetadataRequests int64   `json:"metadata_requests"`
-	BytesIn          int64   `json:"bytes_in"`
-	BytesOut         int64   `json:"bytes_out"`
-	Errors           int64   `json:"errors"`
-	ThrottleMs       int64   `json:"throttle_time_ms"`
-	FailedLogins     int64   `json:"failed_logins"`
-	Denials          int64   `json:"denials"`
-	Closed           int64   `json:"connections_closed"`
-	clients.Rates
-	Writes           []string          `json:"writes"`
-	Reads            []string          `json:"reads"`
-	Groups           []string          `json:"groups"`
-	TransactionalIDs []string          `json:"transactional_ids"`
-	Truncated        bool              `json:"lists_truncated"`
-	Problems         []clients.Problem `json:"problems"`
-
-	of *clients.Client
-}
-
-func clientLineOf(v *clients.View, c *clients.Client) clientLine {
-	t := c.Total
-	return clientLine{
-		ID: c.ID, Principal: unlessEmpty(c.Principal), Host: c.Host, Software: unlessEmpty(c.Software), SoftwareVersion: unlessEmpty(c.Version),
-		Listener: c.Listener, Broker: c.Broker, Connections: c.Open, FirstSeen: timeOf(v, c.First), LastSeen: timeOf(v, c.Last),
-		Requests: t.Requests, MetadataRequests: t.Metadata, BytesIn: t.BytesIn, BytesOut: t.BytesOut, Errors: t.Errors,
-		ThrottleMs: t.ThrottleMs, FailedLogins: t.FailedLogins, Denials: t.Denials, Closed: t.Closed, Rates: c.Rates,
-		Writes: c.Writes(), Reads: c.Reads(), Groups: listed(c.Groups), TransactionalIDs: listed(c.TransactionalIDs),
-		Truncated: c.Truncated, Problems: listed(c.Problems), of: c,
-	}
 }
 
 // shortened keeps one long id from widening a whole table.
@@ -156,6 +57,8 @@ func problemTitles(c *clients.Client) string {
 	return strings.Join(titles, ", ")
 }
 
+type clientsDocument documents.Clients
+
 func (d *clientsDocument) show(w io.Writer) {
 	if d.Clients == nil {
 		fmt.Fprintf(w, "Clients are not available: %s.\n", text(d.Incomplete))
@@ -163,28 +66,14 @@ func (d *clientsDocument) show(w io.Writer) {
 	}
 	rows := [][]string{{"CLIENT", "PRINCIPAL", "HOST", "SOFTWARE", "CONNECTIONS", "REQUESTS/S", "IN", "OUT", "ERRORS/S", "LAST-SEEN", "PROBLEMS"}}
 	for _, l := range d.Clients {
-		c := l.of
+		c := l.Source
 		rows = append(rows, slices.Concat(
 			[]string{shortened(c.IDText()), shortened(c.PrincipalText()), c.Host, shortened(c.SoftwareText()), strconv.Itoa(c.Open)},
 			rateCells(c.Rates), []string{clients.Ago(c.Last), orDash(problemTitles(c))}))
 	}
 	columns(w, rows)
-	d.clientCoverage.show(w)
+	showCoverage(w, d.ClientCoverage)
 }
-
-func clientsOf(v *clients.View, list []*clients.Client) *clientsDocument {
-	d := &clientsDocument{Version: documentVersion, clientCoverage: coverageOf(v)}
-	if v.Available() {
-		d.Clients = []clientLine{}
-	}
-	for _, c := range list {
-		d.Clients = append(d.Clients, clientLineOf(v, c))
-	}
-	return d
-}
-
-// ClientsDocument is the document of `client list --all`.
-func ClientsDocument(v *clients.View) any { return clientsOf(v, v.Clients) }
 
 // clients fails if the principal may read no broker's report.
 func (c *call) clients(q clients.Query) (*cluster.Snapshot, *clients.View, error) {
@@ -287,7 +176,7 @@ Fields: clients (` + clientFields + `), ` + coverageFields + `.
 					topic != "" && !slices.ContainsFunc(one.Topics, func(t extension.ClientTopic) bool { return t.Topic == topic })
 			})
 			slices.SortStableFunc(list, order)
-			d := clientsOf(v, topRows(c, list))
+			d := (*clientsDocument)(documents.ClientsOf(v, topRows(c, list)))
 			return d, exitIncomplete(d.Incomplete)
 		},
 	}.build()

@@ -11,17 +11,18 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/documents"
 	"barnabas/internal/extension"
 )
 
 type describedClients struct {
 	Version int               `json:"version"`
 	Clients []describedClient `json:"clients"`
-	clientCoverage
+	documents.ClientCoverage
 }
 
 type describedClient struct {
-	clientLine
+	documents.Client
 	APIs       []clientAPI    `json:"apis"`
 	ErrorCodes []clientError  `json:"error_codes"`
 	Topics     []clientTopic  `json:"topics"`
@@ -75,20 +76,20 @@ func describedClientOf(v *clients.View, c *clients.Client) describedClient {
 		if e == nil {
 			return nil
 		}
-		return &clientEpisode{e.Count, timeOf(v, e.First), timeOf(v, e.Last), e.Detail}
+		return &clientEpisode{e.Count, documents.TimeOf(v, e.First), documents.TimeOf(v, e.Last), e.Detail}
 	}
 	d := describedClient{
-		clientLine: clientLineOf(v, c), APIs: []clientAPI{}, ErrorCodes: []clientError{}, Topics: []clientTopic{},
+		Client: documents.ClientOf(v, c), APIs: []clientAPI{}, ErrorCodes: []clientError{}, Topics: []clientTopic{},
 		LastFailedLogins: episode(c.FailedLogins), LastDenials: episode(c.Denials), LastThrottling: episode(c.Throttling),
 	}
 	for _, a := range c.APIs {
-		d.APIs = append(d.APIs, clientAPI{clients.APIName(a.Key), a.Key, a.Version, a.Requests, timeOf(v, a.Last), clients.RemovedInKafka4(a.Key, a.Version)})
+		d.APIs = append(d.APIs, clientAPI{clients.APIName(a.Key), a.Key, a.Version, a.Requests, documents.TimeOf(v, a.Last), clients.RemovedInKafka4(a.Key, a.Version)})
 	}
 	for _, e := range c.Errors {
-		d.ErrorCodes = append(d.ErrorCodes, clientError{clients.ErrorName(e.Code), e.Code, e.Responses, timeOf(v, e.Last)})
+		d.ErrorCodes = append(d.ErrorCodes, clientError{clients.ErrorName(e.Code), e.Code, e.Responses, documents.TimeOf(v, e.Last)})
 	}
 	for _, t := range c.Topics {
-		d.Topics = append(d.Topics, clientTopic{t.Topic, t.BytesWritten, t.BytesRead, timeOf(v, t.Written), timeOf(v, t.Read)})
+		d.Topics = append(d.Topics, clientTopic{t.Topic, t.BytesWritten, t.BytesRead, documents.TimeOf(v, t.Written), documents.TimeOf(v, t.Read)})
 	}
 	for _, s := range c.Brokers {
 		d.Brokers = append(d.Brokers, clientBroker{s.Broker, s.Open, s.Total.Requests, s.Rates()})
@@ -105,10 +106,10 @@ func (d *describedClients) show(w io.Writer) {
 		if i > 0 {
 			fmt.Fprintln(w)
 		}
-		showClient(w, one.of)
-		showClientTables(w, one.of)
+		showClient(w, one.Source)
+		showClientTables(w, one.Source)
 	}
-	d.clientCoverage.show(w)
+	showCoverage(w, d.ClientCoverage)
 }
 
 func showClient(w io.Writer, c *clients.Client) {
@@ -191,7 +192,7 @@ Fields: clients (` + clientFields + `, apis (api, key, version, requests, last, 
 			if err != nil {
 				return nil, err
 			}
-			d := &describedClients{Version: documentVersion, clientCoverage: coverageOf(v)}
+			d := &describedClients{Version: documents.Version, ClientCoverage: documents.CoverageOf(v)}
 			ids := c.Args().Slice()
 			for i, id := range ids {
 				before := len(d.Clients)

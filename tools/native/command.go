@@ -17,6 +17,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/base/units/unitflags"
+	"barnabas/internal/documents"
 	"barnabas/textfile"
 	"barnabas/tools"
 	"barnabas/tools/internal/throttle"
@@ -318,7 +319,7 @@ func (d command) end(ctx *cli.Context, format string, err error) error {
 	case format == "table":
 		fmt.Fprintf(ctx.App.ErrWriter, "barnabas: %s\n", d.sentence(ctx, err, code))
 	default:
-		_ = render(ctx.App.ErrWriter, format, failure{documentVersion, d.sentence(ctx, err, code), int(code)}, true)
+		_ = render(ctx.App.ErrWriter, format, failure{documents.Version, d.sentence(ctx, err, code), int(code)}, true)
 	}
 	return code
 }

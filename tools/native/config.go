@@ -14,6 +14,7 @@ import (
 
 	"barnabas/admin"
 	"barnabas/admin/cluster"
+	"barnabas/internal/documents"
 )
 
 // An entity has settings: a topic, a broker, all brokers together ("broker default"), a user or a
@@ -162,7 +163,7 @@ Fields: kind, name, settings (name, value, source, default, read_only, sensitive
 			if err != nil {
 				return nil, err
 			}
-			d := &configDocument{documentVersion, args[0], args[1], []settingLine{}}
+			d := &configDocument{documents.Version, args[0], args[1], []settingLine{}}
 			for _, line := range lines {
 				set := line.Source != "default" && (args[0] != "topic" || line.Source == "topic")
 				if wanted := args[2:]; len(wanted) > 0 && slices.Contains(wanted, line.Name) || len(wanted) == 0 && (set || c.Bool("all")) {
@@ -226,7 +227,7 @@ func (c *call) alter(kind, name string, set []cluster.Setting, remove []string) 
 			own[s.Name] = s.Value
 		}
 	}
-	d := &changes{documentVersion, c.Bool("dry-run"), []change{}}
+	d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
 	switch kind {
 	case "user", "client":
 		err = c.alterQuotas(kind, name, set, remove, d.DryRun)
@@ -324,7 +325,7 @@ Fields: kind, left, right, differences (name, left, right).
 				if err != nil {
 					return nil, err
 				}
-				return &diffDocument{documentVersion, kind, name, c.Args().Get(2), differing(left, right)}, nil
+				return &diffDocument{documents.Version, kind, name, c.Args().Get(2), differing(left, right)}, nil
 			}
 			var defaults []settingLine
 			left = slices.DeleteFunc(left, func(s settingLine) bool { return s.Source == "default" })
@@ -332,7 +333,7 @@ Fields: kind, left, right, differences (name, left, right).
 				s.Value = s.Default
 				defaults = append(defaults, s)
 			}
-			return &diffDocument{documentVersion, kind, name, everybody, differing(left, defaults)}, nil
+			return &diffDocument{documents.Version, kind, name, everybody, differing(left, defaults)}, nil
 		},
 	}.build()
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/documents"
 	"barnabas/internal/documents/clusterfile"
 )
 
@@ -119,7 +120,7 @@ Fields: file, contexts (name, current, bootstrap_server, zookeeper).
 			if err != nil {
 				return nil, err
 			}
-			d := &contextsDocument{Version: documentVersion, File: path}
+			d := &contextsDocument{Version: documents.Version, File: path}
 			for _, one := range clusters {
 				row := contextRow{Name: one.Name, Current: one.Name == os.Getenv("BARNABAS_CONTEXT"), Bootstrap: one.Bootstrap}
 				if one.ZooKeeper != "" {

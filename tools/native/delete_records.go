@@ -10,6 +10,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
+	"barnabas/internal/documents"
 )
 
 func topicDeleteRecords() *cli.Command {
@@ -72,7 +73,7 @@ func deleteRecords(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &changes{documentVersion, c.Bool("dry-run"), []change{}}
+	d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
 	var failed map[plan.Partition]error
 	if d.DryRun {
 		for _, warning := range c.cluster.DeletionWarnings(c.ctx, deletions) {
@@ -119,7 +120,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error). from
 			if err != nil {
 				return nil, err
 			}
-			d, partitions := &changes{documentVersion, c.Bool("dry-run"), []change{}}, cluster.PartitionsOf(committed)
+			d, partitions := &changes{documents.Version, c.Bool("dry-run"), []change{}}, cluster.PartitionsOf(committed)
 			var failed map[plan.Partition]error
 			if !d.DryRun {
 				if failed, err = c.cluster.ForgetOffsets(c.ctx, group, partitions); err != nil {

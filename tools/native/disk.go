@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/documents"
 )
 
 type diskDocument struct {
@@ -157,7 +158,7 @@ With tiered topics, the document and the rows of topics and partitions also have
 			}
 			d := diskOf(dirs, by, c.String("topic"))
 			d.addRemote(tiers, dirs, c.String("topic"))
-			d.Down = listed(down)
+			d.Down = documents.List(down)
 			if order == "size" {
 				slices.SortStableFunc(d.Rows, func(a, b diskLine) int { return cmp.Compare(orNone(b.Size), orNone(a.Size)) })
 			}
@@ -171,13 +172,13 @@ With tiered topics, the document and the rows of topics and partitions also have
 
 // diskOf adds up what lies in directories, of one topic or of all, by name.
 func diskOf(dirs map[int32][]cluster.Dir, by, topic string) *diskDocument {
-	d := &diskDocument{Version: documentVersion, By: by, Rows: []diskLine{}}
+	d := &diskDocument{Version: documents.Version, By: by, Rows: []diskLine{}}
 	topics := map[string]*diskLine{}
 	for _, id := range slices.Sorted(maps.Keys(dirs)) {
 		broker := int64(id)
 		whole := diskLine{Broker: &broker}
 		for _, dir := range dirs[id] {
-			row := diskLine{Broker: &broker, Dir: &dir.Path, Volume: known(dir.Total), Usable: known(dir.Usable)}
+			row := diskLine{Broker: &broker, Dir: &dir.Path, Volume: documents.Known(dir.Total), Usable: documents.Known(dir.Usable)}
 			if dir.Err != nil {
 				row.Error = words("%v", dir.Err)
 				d.FailedDirs++

@@ -18,10 +18,6 @@ import (
 // and which can show itself to people.
 type document interface{ show(w io.Writer) }
 
-// documentVersion is the version of all documents; it grows when a field changes its meaning or
-// goes.
-const documentVersion = 1
-
 var formats = []string{"table", "json", "yaml"}
 
 // render writes a document. compact puts JSON into one line, for a stream of documents.
@@ -146,20 +142,4 @@ func count(n int, noun string) string {
 		noun += "s"
 	}
 	return strconv.Itoa(n) + " " + noun
-}
-
-// known is a number that is not negative, or null.
-func known(n int64) *int64 {
-	if n < 0 {
-		return nil
-	}
-	return &n
-}
-
-// listed makes an empty list of none, which JSON would call null.
-func listed[T any](list []T) []T {
-	if list == nil {
-		return []T{}
-	}
-	return list
 }

@@ -12,6 +12,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/documents"
 )
 
 func electCommand() *cli.Command {
@@ -52,7 +53,7 @@ func elect(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &changes{documentVersion, dry, []change{}}
+	d := &changes{documents.Version, dry, []change{}}
 	results := map[plan.Partition]error{}
 	if !dry && len(due) > 0 {
 		var list []plan.Partition

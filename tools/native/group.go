@@ -18,40 +18,10 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/lag"
 	"barnabas/internal/diagnose/zkgroups"
+	"barnabas/internal/documents"
 )
 
-type groupsDocument struct {
-	Version    int         `json:"version"`
-	Groups     []groupLine `json:"groups"`
-	Incomplete *string     `json:"incomplete"` // why groups are missing
-}
-
-type groupLine struct {
-	Group   string `json:"group"`
-	State   string `json:"state"`
-	Type    string `json:"type"`
-	Members *int64 `json:"members"`
-	Topics  *int64 `json:"topics"`
-	lagSum
-	groupStatus
-	Error *string `json:"error"`
-}
-
-// lagSum is a group's lag over its partitions.
-type lagSum struct {
-	Lag     *int64 `json:"lag"`                    // a lower bound unless Unknown is 0
-	Unknown *int64 `json:"lag_unknown_partitions"` // which Lag leaves out
-}
-
-func lagSumOf(partitions []cluster.GroupPartition) lagSum {
-	sum := lagSum{Unknown: new(int64(cluster.UnknownLags(partitions)))}
-	if total, ok := cluster.TotalLag(partitions); ok {
-		sum.Lag = &total
-	}
-	return sum
-}
-
-func (s lagSum) text() string {
+func lagText(s documents.LagSum) string {
 	switch n := int(orNone(s.Unknown)); {
 	case n <= 0:
 		return maybe(s.Lag)
@@ -62,18 +32,20 @@ func (s lagSum) text() string {
 	}
 }
 
-// rank orders by lag. An unknown lag ranks highest, so that --top does not drop it.
-func (s lagSum) rank() int64 {
+// lagRank orders by lag. An unknown lag ranks highest, so that --top does not drop it.
+func lagRank(s documents.LagSum) int64 {
 	if s.Lag == nil && orNone(s.Unknown) != 0 {
 		return math.MaxInt64
 	}
 	return orNone(s.Lag)
 }
 
+type groupsDocument documents.Groups
+
 func (d *groupsDocument) show(w io.Writer) {
 	rows := [][]string{{"GROUP", "STATE", "TYPE", "MEMBERS", "TOPICS", "LAG", "STATUS"}}
 	for _, g := range d.Groups {
-		total, status := g.text(), g.Reason
+		total, status := lagText(g.LagSum), g.Reason
 		if g.Error != nil {
 			total, status = "unknown: "+*g.Error, "unknown"
 		}
@@ -131,45 +103,26 @@ func listGroups(c *call) (document, error) {
 	unwanted := func(g cluster.ListedGroup) bool {
 		return c.IsSet("state") && !slices.Contains(states, strings.ToLower(g.State))
 	}
-	d := &groupsDocument{Version: documentVersion, Groups: []groupLine{}}
 	offline, err := c.cluster.OfflineCoordinators(c.ctx)
 	if err != nil {
 		return nil, err
 	}
+	var missing error
 	if offline > 0 {
-		d.Incomplete = words("%v", cluster.ErrGroupsMissing)
+		missing = cluster.ErrGroupsMissing
 	}
 	all, err := c.readGroups(slices.DeleteFunc(groups, unwanted))
 	if err != nil {
 		return nil, err
 	}
+	all.Listed = slices.DeleteFunc(all.Listed, unwanted)
+	d := (*groupsDocument)(documents.GroupsOf(all.Groups, missing))
 	d.Incomplete = cmp.Or(d.Incomplete, all.incomplete)
-	for _, g := range slices.DeleteFunc(all.Listed, unwanted) {
-		d.Groups = append(d.Groups, lineOf(g, all.Described[g.Name], all.Partitions[g.Name], all.Failures[g.Name]))
-	}
 	if order == "lag" {
-		slices.SortStableFunc(d.Groups, func(a, b groupLine) int { return cmp.Compare(b.rank(), a.rank()) })
+		slices.SortStableFunc(d.Groups, func(a, b documents.Group) int { return cmp.Compare(lagRank(b.LagSum), lagRank(a.LagSum)) })
 	}
 	d.Groups = topRows(c, d.Groups)
 	return d, exitIncomplete(d.Incomplete)
-}
-
-func lineOf(g cluster.ListedGroup, told kadm.DescribedGroup, partitions []cluster.GroupPartition, failure error) groupLine {
-	line := groupLine{Group: zkgroups.Name(g), State: cmp.Or(told.State, g.State), Type: g.Type}
-	line.groupStatus = statusOf(lag.Group{State: line.State, Partitions: partitions, Err: failure})
-	if told.Err == nil && told.State != "" {
-		line.Members = new(int64(len(told.Members)))
-	}
-	if failure != nil {
-		line.Error = words("%v", failure)
-		return line
-	}
-	topics := map[string]bool{}
-	for _, p := range partitions {
-		topics[p.Partition.Topic] = true
-	}
-	line.Topics, line.lagSum = new(int64(len(topics))), lagSumOf(partitions)
-	return line
 }
 
 type describedGroups struct {
@@ -184,9 +137,9 @@ type describedGroup struct {
 	Coordinator *coordinator `json:"coordinator"`
 	Storage     string       `json:"offset_storage"` // kafka or zookeeper
 	groupProtocol
-	lagSum
+	documents.LagSum
 	LagSeconds *int64 `json:"lag_seconds"`
-	groupStatus
+	documents.GroupStatus
 	Members    []member         `json:"members"`
 	Partitions []groupPartition `json:"partitions"`
 	Error      *string          `json:"error"`
@@ -256,7 +209,7 @@ func (d *describedGroups) show(w io.Writer) {
 }
 
 func (g describedGroup) showHead(w io.Writer) {
-	fmt.Fprintf(w, "Group %s  %s  members %d  lag %s  ", g.Group, g.State, len(g.Members), g.text())
+	fmt.Fprintf(w, "Group %s  %s  members %d  lag %s  ", g.Group, g.State, len(g.Members), lagText(g.LagSum))
 	if g.Coordinator == nil {
 		fmt.Fprintln(w, "offsets in ZooKeeper")
 	} else {
@@ -303,12 +256,12 @@ func describeGroups(c *call) (document, error) {
 		partitions[g.Name] = all.Partitions[g.Name]
 	}
 	ages := c.lagInTime(partitions)
-	d := &describedGroups{documentVersion, []describedGroup{}}
+	d := &describedGroups{documents.Version, []describedGroup{}}
 	var failed []error
 	for _, g := range shown {
 		one := describedOf(zkgroups.Name(g), all.Described[g.Name], partitions[g.Name], all.Failures[g.Name])
 		one.setProtocol(g, all.consumer[g.Name])
-		if one.LagSeconds = knownSeconds(ages[g.Name]); g.Type == zkgroups.Type {
+		if one.LagSeconds = documents.KnownSeconds(ages[g.Name]); g.Type == zkgroups.Type {
 			one.Storage, one.Coordinator = zkgroups.Type, nil
 			for i, m := range one.Members {
 				one.Members[i].Partitions = zkgroups.Owned(m.ID, partitions[g.Name])
@@ -324,7 +277,7 @@ func describeGroups(c *call) (document, error) {
 
 func describedOf(name string, told kadm.DescribedGroup, partitions []cluster.GroupPartition, failure error) describedGroup {
 	d := describedGroup{Group: name, Storage: "kafka", Members: []member{}, Partitions: []groupPartition{}}
-	d.groupStatus = statusOf(lag.Group{State: told.State, Partitions: partitions, Err: failure})
+	d.GroupStatus = documents.GroupStatusOf(lag.Group{State: told.State, Partitions: partitions, Err: failure})
 	if failure != nil {
 		d.Error = words("%v", failure)
 		return d
@@ -335,7 +288,7 @@ func describedOf(name string, told kadm.DescribedGroup, partitions []cluster.Gro
 	}
 	slices.SortFunc(d.Members, func(a, b member) int { return cmp.Compare(a.ID, b.ID) })
 	for _, p := range partitions {
-		line := groupPartition{Topic: p.Partition.Topic, Partition: p.Partition.ID, Current: known(p.Current), End: known(p.End)}
+		line := groupPartition{Topic: p.Partition.Topic, Partition: p.Partition.ID, Current: documents.Known(p.Current), End: documents.Known(p.End)}
 		if n, ok := p.Lag(); ok {
 			line.Lag = &n
 		} else {
@@ -346,7 +299,7 @@ func describedOf(name string, told kadm.DescribedGroup, partitions []cluster.Gro
 		}
 		d.Partitions = append(d.Partitions, line)
 	}
-	d.lagSum = lagSumOf(partitions)
+	d.LagSum = documents.LagSumOf(partitions)
 	return d
 }
 

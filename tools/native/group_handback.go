@@ -9,6 +9,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/broker/record"
+	"barnabas/internal/documents"
 	"barnabas/tools/dumplog"
 )
 
@@ -46,7 +47,7 @@ Fields: dry_run, ready, enabled_on_brokers, partitions (that still have such rec
 			if err != nil {
 				return nil, err
 			}
-			d := &handbackDocument{Version: documentVersion, DryRun: c.Bool("dry-run"), Brokers: append([]int32{}, brokers...)}
+			d := &handbackDocument{Version: documents.Version, DryRun: c.Bool("dry-run"), Brokers: append([]int32{}, brokers...)}
 			if d.Partitions, err = c.cluster.ConsumerProtocolPartitions(c.ctx); err != nil {
 				return nil, err
 			}

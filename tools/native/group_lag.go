@@ -12,27 +12,6 @@ import (
 	"barnabas/internal/diagnose/zkgroups"
 )
 
-// groupStatus is a group's verdict, as in the console and doctor.
-type groupStatus struct {
-	Status  lag.Status `json:"status"`
-	Reason  string     `json:"reason"`
-	Bad     bool       `json:"needs_attention"`
-	CatchUp *int64     `json:"catch_up_seconds"`
-}
-
-func statusOf(g lag.Group) groupStatus {
-	v := lag.Judge(g)
-	return groupStatus{v.Status, v.Reason, v.Bad, knownSeconds(v.CatchUp)}
-}
-
-// knownSeconds is nil for a negative duration, which is unknown.
-func knownSeconds(d time.Duration) *int64 {
-	if d < 0 {
-		return nil
-	}
-	return new(int64(d.Seconds()))
-}
-
 func lagFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.DurationFlag{Name: "observe", DefaultText: "one reading", Usage: "read the groups for `DURATION`; " +

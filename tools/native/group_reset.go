@@ -14,6 +14,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
+	"barnabas/internal/documents"
 	"barnabas/textfile"
 )
 
@@ -129,7 +130,7 @@ func resetGroup(c *call) (document, error) {
 }
 
 func resetOf(name string, dry bool, to, committed map[plan.Partition]int64, clamped []cluster.Clamped) *resetDocument {
-	d := &resetDocument{documentVersion, name, dry, []resetLine{}}
+	d := &resetDocument{documents.Version, name, dry, []resetLine{}}
 	asked := map[plan.Partition]*int64{}
 	for _, c := range clamped {
 		asked[c.Partition] = &c.Asked

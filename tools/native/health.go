@@ -1,10 +1,8 @@
 package native
 
 import (
-	"cmp"
 	"fmt"
 	"io"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -12,78 +10,13 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/health"
+	"barnabas/internal/documents"
 )
 
-type verdict struct {
-	Version    int              `json:"version"`
-	Healthy    *bool            `json:"healthy"`
-	Status     health.Status    `json:"status"`
-	Controller *int64           `json:"controller"`
-	Registered []int32          `json:"brokers_registered"`
-	Answering  []int32          `json:"brokers_answering"`
-	Down       []int32          `json:"brokers_down"`
-	ZooKeeper  zooKeeperLine    `json:"zookeeper"`
-	Counts     verdictCounts    `json:"counts"`
-	Scrubs     []scrubLine      `json:"last_scrubs"`
-	Findings   []health.Finding `json:"findings"`
-	NotJudged  []string         `json:"not_judged"` // what could not be fetched
+type healthDocument documents.Health
 
-	ClientsIncomplete *string `json:"clients_incomplete,omitempty"` // the brokers whose clients doctor could not check
-
-	optional []string // the part of NotJudged that no finding lists
-}
-
-type zooKeeperLine struct {
-	State   cluster.ZooKeeperState    `json:"state"`
-	Servers []cluster.ZooKeeperServer `json:"servers"`
-}
-
-// verdictCounts is health.Counts with null for what could not be counted.
-type verdictCounts struct {
-	Topics              *int64 `json:"topics"`
-	Partitions          *int64 `json:"partitions"`
-	Offline             *int64 `json:"offline_partitions"`
-	UnderReplicated     *int64 `json:"under_replicated_partitions"`
-	UnderMinISR         *int64 `json:"under_min_isr_partitions"`
-	NotPreferred        *int64 `json:"leaders_not_preferred"`
-	Reassigning         *int64 `json:"reassigning_partitions"`
-	FailedDirs          *int64 `json:"failed_log_dirs"`
-	BrokersNotAnswering *int64 `json:"brokers_not_answering"`
-}
-
-func verdictOf(s *cluster.Snapshot, findings []health.Finding, counts health.Counts) *verdict {
-	c, n := counts.Known(s), func(count int) *int64 { return known(int64(count)) }
-	v := &verdict{Version: documentVersion, Status: health.StatusOf(findings), Controller: known(int64(s.Controller)),
-		Registered: []int32{}, Answering: listed(s.Answering()), Down: []int32{},
-		ZooKeeper: zooKeeperLine{zooKeeperState(s), listed(s.ZooKeeper.Servers)}, Findings: listed(findings),
-		NotJudged: listed(s.Unread), optional: s.Optional, Scrubs: scrubLines(s),
-		Counts: verdictCounts{n(c.Topics), n(c.Partitions), n(c.Offline), n(c.UnderReplicated),
-			n(c.UnderMinISR), n(c.NotPreferred), n(c.Reassigning), n(c.FailedDirs), n(c.BrokersNotAnswering)}}
-	if v.Status != health.StatusUnknown {
-		v.Healthy = new(v.Status == health.StatusHealthy)
-	}
-	if s.Clients != nil {
-		v.ClientsIncomplete = unlessEmpty(s.Clients.Incomplete())
-	}
-	if s.ControllerInactive {
-		v.Controller = nil
-	}
-	for _, b := range s.BrokerStatuses() {
-		if b.State == cluster.BrokerDown {
-			v.Down = append(v.Down, b.ID)
-		} else {
-			v.Registered = append(v.Registered, b.ID)
-		}
-	}
-	return v
-}
-
-func zooKeeperState(s *cluster.Snapshot) cluster.ZooKeeperState {
-	return cmp.Or(s.ZooKeeper.State, cluster.ZooKeeperUnknown)
-}
-
-// exit is the code that the verdict ends with.
-func (v *verdict) exit() error {
+// exit returns the exit code for the status, or nil if the cluster is healthy.
+func (v *healthDocument) exit() error {
 	switch v.Status {
 	case health.StatusUnhealthy:
 		return Unhealthy
@@ -93,7 +26,7 @@ func (v *verdict) exit() error {
 	return nil
 }
 
-func (v *verdict) show(w io.Writer) {
+func (v *healthDocument) show(w io.Writer) {
 	line := func(format string, args ...any) { // findings contain the names of groups and clients
 		fmt.Fprintln(w, strings.Map(pictured, fmt.Sprintf(format, args...)))
 	}
@@ -138,7 +71,7 @@ func (v *verdict) show(w io.Writer) {
 			line("    Details: %s", command)
 		}
 	}
-	for _, what := range v.optional {
+	for _, what := range v.Optional {
 		fmt.Fprintln(w)
 		line("Not checked: %s", what)
 	}
@@ -157,7 +90,7 @@ func some(list []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(list[:shown], ", "), len(list)-shown)
 }
 
-const verdictFields = `Fields: healthy (null if unknown), status (healthy, unhealthy or unknown), controller, brokers_registered, brokers_answering, brokers_down, zookeeper (state, servers), counts (topics, partitions, offline_partitions, under_replicated_partitions, under_min_isr_partitions, leaders_not_preferred, reassigning_partitions, failed_log_dirs, brokers_not_answering), last_scrubs (broker, state (complete, never, not_available or unknown), time (milliseconds)), findings (rule, severity, summary, subjects`
+const healthFields = `Fields: healthy (null if unknown), status (healthy, unhealthy or unknown), controller, brokers_registered, brokers_answering, brokers_down, zookeeper (state, servers), counts (topics, partitions, offline_partitions, under_replicated_partitions, under_min_isr_partitions, leaders_not_preferred, reassigning_partitions, failed_log_dirs, brokers_not_answering), last_scrubs (broker, state (complete, never, not_available or unknown), time (milliseconds)), findings (rule, severity, summary, subjects`
 
 func healthCommand() *cli.Command {
 	c := command{
@@ -170,7 +103,7 @@ Leaders that are not the preferred ones, single ZooKeeper servers that are down 
 
 ZooKeeper is checked through the brokers, so it need not be reachable from here.
 
-` + verdictFields + `), not_judged.
+` + healthFields + `), not_judged.
 
     barnabas health && echo fine
     barnabas health --watch 10s
@@ -182,7 +115,7 @@ ZooKeeper is checked through the brokers, so it need not be reachable from here.
 				return nil, err
 			}
 			findings, counts := health.Examine(s)
-			v := verdictOf(s, findings, counts)
+			v := (*healthDocument)(documents.HealthOf(s, findings, counts))
 			return v, v.exit()
 		},
 	}.build()
@@ -197,7 +130,7 @@ func doctorCommand() *cli.Command {
 
 Each finding has advice. It has commands only if they can fix it now; they carry this call's connection flags and are written for a POSIX shell. While a group cannot be judged or a reassignment has shown no progress, doctor observes it for up to --stall-time.
 
-` + verdictFields + `, advice, commands, inspect, clients), not_judged, clients_incomplete.
+` + healthFields + `, advice, commands, inspect, clients), not_judged, clients_incomplete.
 
     barnabas doctor
     barnabas doctor -o json | jq -r '.findings[].commands[]?'`,
@@ -216,19 +149,11 @@ Each finding has advice. It has commands only if they can fix it now; they carry
 			if err != nil {
 				return nil, err
 			}
-			findings, counts := health.Diagnose(s, Connection(c.String("bootstrap-server"), c.String("command-config")))
-			v := verdictOf(s, findings, counts)
+			findings, counts := health.Diagnose(s, documents.Connection(c.String("bootstrap-server"), c.String("command-config")))
+			v := (*healthDocument)(documents.HealthOf(s, findings, counts))
 			return v, v.exit()
 		},
 	}.build()
 	c.Category = category
 	return c
-}
-
-// Connection is how the commands in doctor's findings connect, from any working directory.
-func Connection(bootstrap, commandConfig string) health.Connection {
-	if absolute, err := filepath.Abs(commandConfig); commandConfig != "" && err == nil {
-		commandConfig = absolute
-	}
-	return health.Connection{Bootstrap: bootstrap, CommandConfig: commandConfig}
 }

@@ -5,31 +5,11 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
+	"barnabas/internal/documents"
 )
 
-// scrubLine is a broker's last complete scrub.
-type scrubLine struct {
-	Broker int32              `json:"broker"`
-	State  cluster.ScrubState `json:"state"`
-	Time   *int64             `json:"time"` // milliseconds
-}
-
-func scrubLines(s *cluster.Snapshot) []scrubLine {
-	lines := []scrubLine{}
-	for _, b := range s.Brokers {
-		state, at := s.LastScrub(b.ID, "")
-		line := scrubLine{Broker: b.ID, State: state}
-		if state == cluster.ScrubComplete {
-			line.Time = new(at.UnixMilli())
-		}
-		lines = append(lines, line)
-	}
-	return lines
-}
-
 // scrubSummary lists the brokers with the same text together.
-func scrubSummary(lines []scrubLine) string {
+func scrubSummary(lines []documents.Scrub) string {
 	var texts []string
 	brokers := map[string][]int32{}
 	for _, l := range lines {

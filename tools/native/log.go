@@ -19,6 +19,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
+	"barnabas/internal/documents"
 	"barnabas/tools/dumplog"
 	"barnabas/tools/logdir"
 )
@@ -50,12 +51,12 @@ type batchLine struct {
 }
 
 func batchLineOf(file string, b dumplog.Batch) *batchLine {
-	l := &batchLine{Version: documentVersion, File: file, Position: b.Position, Size: b.Size, BaseOffset: b.BaseOffset,
-		LastOffset: b.LastOffset, Magic: b.Magic, Codec: b.Codec, MaxTimestamp: known(b.MaxTimestamp), TimeType: "create",
-		LeaderEpoch: known(int64(b.LeaderEpoch)), ProducerID: known(b.ProducerID), ProducerEpoch: known(int64(b.ProducerEpoch)),
-		BaseSequence: known(int64(b.BaseSequence)), Transactional: b.Transactional, Valid: b.Valid}
+	l := &batchLine{Version: documents.Version, File: file, Position: b.Position, Size: b.Size, BaseOffset: b.BaseOffset,
+		LastOffset: b.LastOffset, Magic: b.Magic, Codec: b.Codec, MaxTimestamp: documents.Known(b.MaxTimestamp), TimeType: "create",
+		LeaderEpoch: documents.Known(int64(b.LeaderEpoch)), ProducerID: documents.Known(b.ProducerID), ProducerEpoch: documents.Known(int64(b.ProducerEpoch)),
+		BaseSequence: documents.Known(int64(b.BaseSequence)), Transactional: b.Transactional, Valid: b.Valid}
 	if b.Count > 0 {
-		l.Count = known(int64(b.Count))
+		l.Count = documents.Known(int64(b.Count))
 	}
 	switch {
 	case l.MaxTimestamp == nil:
@@ -336,7 +337,7 @@ Fields: sound, in_use, logs (dir, topic, partition, future, segments, size_bytes
     barnabas log verify /var/lib/kafka/orders-0 --no-start -o json`,
 		flags: []cli.Flag{&cli.BoolFlag{Name: "no-start", Usage: "do not simulate log recovery"}},
 		run: func(c *call) (document, error) {
-			d := &verifiedLogs{documentVersion, true, []string{}, []verifiedLog{}}
+			d := &verifiedLogs{documents.Version, true, []string{}, []verifiedLog{}}
 			for _, path := range c.Args().Slice() {
 				if err := c.verify(d, path); err != nil {
 					return nil, err
@@ -399,7 +400,7 @@ func (c *call) verify(d *verifiedLogs, path string) error {
 			problems = append(problems, checkpoints.Problems...)
 		}
 		for _, p := range problems {
-			line.Problems = append(line.Problems, logProblem{p.File, known(p.Position), p.Cause})
+			line.Problems = append(line.Problems, logProblem{p.File, documents.Known(p.Position), p.Cause})
 		}
 		if o, ok := starts.Logs[l.Dir]; ok {
 			line.Start = startOf(starts.Clean, o)
@@ -413,7 +414,7 @@ func (c *call) verify(d *verifiedLogs, path string) error {
 func startOf(clean bool, o logdir.Outcome) *startOfLog {
 	s := &startOfLog{Clean: clean, Recovers: o.Recovery.Ran, Cut: o.Recovery.Truncated, Start: o.Start, End: o.End}
 	if o.Recovery.LostCommitted() {
-		s.Committed = known(o.Recovery.KnownCommitted)
+		s.Committed = documents.Known(o.Recovery.KnownCommitted)
 	}
 	if o.OutOfUse != nil {
 		s.OutOfUse = words("%v", o.OutOfUse)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/documents"
 	"barnabas/internal/extension"
 )
 
@@ -55,7 +56,7 @@ func damageLines(statuses map[int32]*extension.Status) []damageLine {
 }
 
 func scrubDocumentOf(statuses map[int32]*extension.Status, failed map[int32]error) *scrubDocument {
-	d := &scrubDocument{Version: documentVersion, Brokers: []scrubbedRow{}, Damage: damageLines(statuses)}
+	d := &scrubDocument{Version: documents.Version, Brokers: []scrubbedRow{}, Damage: damageLines(statuses)}
 	brokers := slices.Concat(slices.Collect(maps.Keys(statuses)), slices.Collect(maps.Keys(failed)))
 	slices.Sort(brokers)
 	complete := true
@@ -63,8 +64,8 @@ func scrubDocumentOf(statuses map[int32]*extension.Status, failed map[int32]erro
 		row := scrubbedRow{ID: id, Errors: []string{}}
 		if s := statuses[id]; s != nil {
 			j := s.Job
-			row.Replicas, row.BytesRead, row.Unrepaired = known(int64(j.ReplicasDone)), known(j.BytesRead), known(int64(s.Unrepaired))
-			row.Found, row.Repaired, row.Rebuilt = known(s.Found-j.Before.Found), known(s.Repaired-j.Before.Repaired), known(s.Rebuilt-j.Before.Rebuilt)
+			row.Replicas, row.BytesRead, row.Unrepaired = documents.Known(int64(j.ReplicasDone)), documents.Known(j.BytesRead), documents.Known(int64(s.Unrepaired))
+			row.Found, row.Repaired, row.Rebuilt = documents.Known(s.Found-j.Before.Found), documents.Known(s.Repaired-j.Before.Repaired), documents.Known(s.Rebuilt-j.Before.Rebuilt)
 			if row.Errors = append(row.Errors, j.Failures...); j.Failed > len(j.Failures) {
 				row.Errors = append(row.Errors, fmt.Sprintf("and %d more", j.Failed-len(j.Failures)))
 			}

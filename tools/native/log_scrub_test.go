@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/documents"
 	"barnabas/internal/extension"
 )
 
@@ -92,5 +93,5 @@ func TestTheLastScrubOfABrokerIsThatOfItsOldestDirectory(t *testing.T) {
 		2: {Dirs: []extension.ScrubDir{{Completed: at.UnixMilli()}, {}}},
 		3: nil, 4: nil,
 	}}
-	assert.Equal(t, "2026-03-04 05:06 "+at.Format("MST")+" (broker 1), never (broker 2), not available (brokers 3,4), unknown (broker 5)", scrubSummary(scrubLines(s)))
+	assert.Equal(t, "2026-03-04 05:06 "+at.Format("MST")+" (broker 1), never (broker 2), not available (brokers 3,4), unknown (broker 5)", scrubSummary(documents.ScrubsOf(s)))
 }

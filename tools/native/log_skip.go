@@ -13,6 +13,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
+	"barnabas/internal/documents"
 	"barnabas/internal/extension"
 )
 
@@ -79,7 +80,7 @@ func skipDamage(c *call) (document, error) {
 	if err := c.sure(fmt.Sprintf("giving up %s of %s", offsets, name), name); err != nil {
 		return nil, err
 	}
-	d := &changes{documentVersion, c.Bool("dry-run"), []change{}}
+	d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
 	var results map[int32]error
 	if !d.DryRun {
 		results = c.cluster.DamageCommand(c.ctx, brokers, extension.Command{Skip: &skip})

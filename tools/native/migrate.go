@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/internal/diagnose/migrate"
+	"barnabas/internal/documents"
 	"barnabas/tools"
 )
 
@@ -79,9 +80,9 @@ func (c *call) checkMigration(check migrate.Preflight) (document, error) {
 		return nil, err
 	}
 	r := migrate.Judge(facts, migrate.Options{
-		Connection: Connection(c.String("bootstrap-server"), c.String("command-config")), AllowDowntime: c.Bool("allow-downtime"),
+		Connection: documents.Connection(c.String("bootstrap-server"), c.String("command-config")), AllowDowntime: c.Bool("allow-downtime"),
 	})
-	return &migration{documentVersion, r}, map[migrate.Verdict]error{migrate.NoGo: Unhealthy, migrate.Undecided: Incomplete}[r.Verdict]
+	return &migration{documents.Version, r}, map[migrate.Verdict]error{migrate.NoGo: Unhealthy, migrate.Undecided: Incomplete}[r.Verdict]
 }
 
 // readZnodes reads the ZooKeeper that was named. The brokers' own is only tried: from here, its

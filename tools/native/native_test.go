@@ -16,6 +16,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/documents"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -229,7 +230,7 @@ func helpOf(t *testing.T, call string) string {
 
 func TestTextsThatLookLikeSomethingElseStayTextsInYAML(t *testing.T) {
 	var out strings.Builder
-	d := &topicsDocument{documentVersion, []topicLine{{Topic: "123"}, {Topic: "true"}, {Topic: "null"}, {Topic: "a: b"}, {Topic: "1e3"}}}
+	d := &topicsDocument{Version: documents.Version, Topics: []documents.Topic{{Topic: "123"}, {Topic: "true"}, {Topic: "null"}, {Topic: "a: b"}, {Topic: "1e3"}}}
 	require.NoError(t, render(&out, "yaml", d, false))
 	for _, want := range []string{`topic: "123"`, `topic: "true"`, `topic: "null"`, `topic: 'a: b'`, `topic: "1e3"`} {
 		assert.Contains(t, out.String(), want)

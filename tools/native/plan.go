@@ -9,6 +9,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/documents"
 )
 
 // planDocument is a plan with what it does. It is a file for kafka-reassign-partitions too, which
@@ -55,18 +56,18 @@ type plannedShare struct {
 // planOf works out what an assignment does to a cluster.
 func planOf(goal string, w *cluster.World, to plan.Assignment) *planDocument {
 	preview := plan.PreviewOf(w.World, to, w.InSync)
-	d := &planDocument{Version: documentVersion, Goal: goal, Partitions: to.File().Partitions,
+	d := &planDocument{Version: documents.Version, Goal: goal, Partitions: to.File().Partitions,
 		Moves: []plannedMove{}, Brokers: []plannedShare{}, Moved: preview.Moved, MovedBytes: preview.MovedBytes,
 		Leaders: preview.LeadersChanged, Crowded: [2]int{preview.Crowded, preview.CrowdedAfter}, Notes: w.Notes}
 	notes, warnings := w.TieringRemarks(preview.Changes)
-	d.Notes, d.Warnings = listed(slices.Concat(d.Notes, notes)), listed(warnings)
+	d.Notes, d.Warnings = documents.List(slices.Concat(d.Notes, notes)), documents.List(warnings)
 	back := plan.Assignment{}
 	for _, c := range preview.Changes {
 		back[c.Partition] = c.From
 		d.Moves = append(d.Moves, plannedMove{c.Topic, c.ID, c.From, c.To, c.Bytes, c.From[0], c.To[0]})
 	}
 	d.Rollback = back.File()
-	if d.ISR = known(int64(preview.SmallestISR)); d.ISR != nil {
+	if d.ISR = documents.Known(int64(preview.SmallestISR)); d.ISR != nil {
 		d.ISRAt = words("%v", preview.SmallestISRAt)
 	}
 	for _, s := range preview.Shares {

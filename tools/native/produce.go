@@ -18,6 +18,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"barnabas/internal/documents"
 	"barnabas/textfile"
 	"barnabas/tools"
 )
@@ -88,7 +89,7 @@ func produce(c *call) (document, error) {
 	defer client.Close()
 	ctx, giveUp := context.WithCancelCause(c.ctx)
 	defer giveUp(nil)
-	s := newSending(&producedDocument{Version: documentVersion, Topic: topic,
+	s := newSending(&producedDocument{Version: documents.Version, Topic: topic,
 		DryRun: c.Bool("dry-run"), Partitions: map[string]int64{}}, func() { giveUp(errUntaken) })
 	defer s.idle.Stop()
 	input, rows := c.App.Reader, c.String("input") == "json-rows"

@@ -13,6 +13,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/documents"
 )
 
 // progressDocument is how far reassignments are.
@@ -45,11 +46,11 @@ type throttleLine struct {
 }
 
 func progressOf(left []cluster.Left, total int64, pace *cluster.Pace, throttles map[int32][]cluster.Setting) *progressDocument {
-	d := &progressDocument{Version: documentVersion, Moves: []progressLine{}, Left: known(total), Throttles: []throttleLine{}}
+	d := &progressDocument{Version: documents.Version, Moves: []progressLine{}, Left: documents.Known(total), Throttles: []throttleLine{}}
 	d.Rate, d.ETA = speed(pace)
 	for _, l := range left {
-		line := progressLine{Topic: l.Partition.Topic, Partition: l.Partition.ID, Replicas: listed(l.Replicas),
-			Adding: listed(l.Adding), Removing: listed(l.Removing), Left: known(l.Bytes), Stalled: l.Pace.Stalled()}
+		line := progressLine{Topic: l.Partition.Topic, Partition: l.Partition.ID, Replicas: documents.List(l.Replicas),
+			Adding: documents.List(l.Adding), Removing: documents.List(l.Removing), Left: documents.Known(l.Bytes), Stalled: l.Pace.Stalled()}
 		line.Rate, line.ETA = speed(l.Pace)
 		d.Stalled = d.Stalled || line.Stalled
 		d.Moves = append(d.Moves, line)
@@ -67,7 +68,7 @@ func speed(pace *cluster.Pace) (rate, eta *int64) {
 	if !can {
 		return nil, nil
 	}
-	return known(int64(pace.Rate())), known(int64(left / time.Second))
+	return documents.Known(int64(pace.Rate())), documents.Known(int64(left / time.Second))
 }
 
 func (d *progressDocument) show(w io.Writer) {

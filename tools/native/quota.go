@@ -13,6 +13,7 @@ import (
 	"barnabas/admin"
 	"barnabas/admin/cluster"
 	"barnabas/internal/base/units"
+	"barnabas/internal/documents"
 )
 
 func quotaCommand() *cli.Command {
@@ -92,7 +93,7 @@ var quotaWords = map[string]string{admin.UserPart: "user", admin.ClientIDPart: "
 var quotaParts = []string{admin.UserPart, admin.ClientIDPart, admin.IPPart}
 
 func quotasOf(found []admin.QuotaDescription) *quotasDocument {
-	d := &quotasDocument{documentVersion, []quotaEntry{}}
+	d := &quotasDocument{documents.Version, []quotaEntry{}}
 	for _, q := range found {
 		if len(q.Values) > 0 {
 			d.Quotas = append(d.Quotas, quotaEntryOf(q))
@@ -275,7 +276,7 @@ func (c *call) changeQuotas(ops []admin.QuotaOp) (document, error) {
 			return nil, &cluster.NotFoundError{Kind: "quota", Name: op.Key + " of " + whoText(entity)}
 		}
 	}
-	d := &changes{documentVersion, c.Bool("dry-run"), []change{}}
+	d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
 	if len(ops) > 0 {
 		err = c.cluster.AlterQuotas(c.ctx, entity, ops, d.DryRun)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/documents"
 	"barnabas/tools"
 )
 
@@ -68,7 +69,7 @@ func (c *call) carryOut(w *cluster.World, d *planDocument, targets plan.Assignme
 	if err != nil {
 		return nil, err
 	}
-	out := &changes{documentVersion, c.Bool("dry-run"), []change{}}
+	out := &changes{documents.Version, c.Bool("dry-run"), []change{}}
 	if len(d.Warnings) > 0 && !out.DryRun && !c.Bool("yes") {
 		return nil, fmt.Errorf("%s; use --yes to proceed anyway", d.Warnings[0])
 	}
@@ -256,7 +257,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 					list[p] = nil
 				}
 			}
-			d := &changes{documentVersion, c.Bool("dry-run"), []change{}}
+			d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
 			if !d.DryRun && len(list) > 0 {
 				err = c.cluster.CancelMoves(c.ctx, list.Partitions())
 			}

@@ -11,6 +11,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/documents"
 	"barnabas/tools/internal/throttle"
 )
 
@@ -123,7 +124,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 			if err != nil {
 				return nil, err
 			}
-			d := &changes{documentVersion, c.Bool("dry-run"), []change{}}
+			d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
 			if word == "off" {
 				return d, c.throttleOff(d, before, active)
 			}

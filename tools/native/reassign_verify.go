@@ -8,6 +8,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/documents"
 )
 
 type verifyDocument struct {
@@ -33,7 +34,7 @@ func (d *verifyDocument) show(w io.Writer) {
 }
 
 func verified(targets, now plan.Assignment, active cluster.Moves) *verifyDocument {
-	d := &verifyDocument{documentVersion, true, []verifyLine{}}
+	d := &verifyDocument{documents.Version, true, []verifyLine{}}
 	for _, p := range targets.Partitions() {
 		replicas, there := now[p]
 		_, moving := active[p]
@@ -47,7 +48,7 @@ func verified(targets, now plan.Assignment, active cluster.Moves) *verifyDocumen
 			state = "complete"
 		}
 		d.Complete = d.Complete && state == "complete"
-		d.Partitions = append(d.Partitions, verifyLine{p.Topic, p.ID, targets[p], listed(replicas), state})
+		d.Partitions = append(d.Partitions, verifyLine{p.Topic, p.ID, targets[p], documents.List(replicas), state})
 	}
 	return d
 }

@@ -7,6 +7,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/documents"
 )
 
 // remoteLine is the remote part of a tiered partition or topic. Unknown values are null.
@@ -32,9 +33,9 @@ func remoteOf[K comparable](tiers map[K]cluster.Tier, key K) *remoteLine {
 	if !tiered {
 		return nil
 	}
-	l := &remoteLine{LocalStart: known(t.LocalStart), LastTiered: known(t.LastTiered), Bytes: known(t.RemoteBytes),
-		Segments: known(t.Segments), LagBytes: known(t.LagBytes), LagSegments: known(t.LagSegments),
-		Blocked: unlessEmpty(t.Blocked), tier: t}
+	l := &remoteLine{LocalStart: documents.Known(t.LocalStart), LastTiered: documents.Known(t.LastTiered), Bytes: documents.Known(t.RemoteBytes),
+		Segments: documents.Known(t.Segments), LagBytes: documents.Known(t.LagBytes), LagSegments: documents.Known(t.LagSegments),
+		Blocked: documents.UnlessEmpty(t.Blocked), tier: t}
 	if t.LagAge >= 0 {
 		l.LagSeconds = new(int64(t.LagAge.Seconds()))
 	}

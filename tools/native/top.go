@@ -13,6 +13,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/clients"
 	"barnabas/internal/diagnose/lag"
+	"barnabas/internal/documents"
 )
 
 type topDocument struct {
@@ -105,22 +106,22 @@ func bytesOf(r cluster.Rate) *int64 {
 	if !r.Known {
 		return nil
 	}
-	return known(int64(r.PerSecond))
+	return documents.Known(int64(r.PerSecond))
 }
 
 func topOf(by string, before, after *cluster.Reading) *topDocument {
-	d := &topDocument{Version: documentVersion, By: by, Over: after.EndsAt.Sub(before.EndsAt).Round(time.Millisecond).Seconds(), Rows: []topLine{}}
+	d := &topDocument{Version: documents.Version, By: by, Over: after.EndsAt.Sub(before.EndsAt).Round(time.Millisecond).Seconds(), Rows: []topLine{}}
 	if by == "group" && after.GroupsMissing != nil {
 		d.Incomplete = words("%v", after.GroupsMissing)
 	}
 	brokers, topics, groups := cluster.Rates(before, after)
 	for _, t := range map[string][]cluster.Traffic{"broker": brokers, "topic": topics, "group": groups}[by] {
 		line := topLine{Messages: rateOf(t.Messages), BytesIn: bytesOf(t.BytesIn),
-			BytesOut: bytesOf(t.BytesOut), Size: known(t.Size), Lag: known(t.Lag), LagRate: rateOf(t.LagRate),
+			BytesOut: bytesOf(t.BytesOut), Size: documents.Known(t.Size), Lag: documents.Known(t.Lag), LagRate: rateOf(t.LagRate),
 			Unknown: t.Unknown, SizePartial: t.Unsized}
 		switch by {
 		case "broker":
-			line.Broker = known(int64(t.Broker))
+			line.Broker = documents.Known(int64(t.Broker))
 		case "topic":
 			line.Topic = words("%s", t.Name)
 		case "group":
@@ -135,7 +136,8 @@ func topOf(by string, before, after *cluster.Reading) *topDocument {
 func (d *topDocument) busiest() {
 	slices.SortStableFunc(d.Rows, func(a, b topLine) int {
 		if d.By == "group" {
-			return cmp.Compare(lagSum{b.Lag, new(int64(b.Unknown))}.rank(), lagSum{a.Lag, new(int64(a.Unknown))}.rank())
+			return cmp.Compare(lagRank(documents.LagSum{Lag: b.Lag, Unknown: new(int64(b.Unknown))}),
+				lagRank(documents.LagSum{Lag: a.Lag, Unknown: new(int64(a.Unknown))}))
 		}
 		return cmp.Compare(orNone(b.BytesIn), orNone(a.BytesIn))
 	})

@@ -10,6 +10,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/documents"
 )
 
 type topClientsDocument struct {
@@ -17,7 +18,7 @@ type topClientsDocument struct {
 	By      string          `json:"by"`
 	Over    float64         `json:"over_seconds"`
 	Rows    []topClientLine `json:"rows"` // null if no broker reports clients
-	clientCoverage
+	documents.ClientCoverage
 }
 
 type topClientLine struct {
@@ -40,7 +41,7 @@ func (d *topClientsDocument) show(w io.Writer) {
 			rateCells(l.Rates), []string{orDash(problemTitles(l.of))}))
 	}
 	columns(w, rows)
-	d.clientCoverage.show(w)
+	showCoverage(w, d.ClientCoverage)
 }
 
 // topClients compares with *last, the view of the previous run of --watch, and replaces it.
@@ -63,7 +64,7 @@ func (c *call) topClients(last **clients.View) (document, error) {
 	}
 	*last = after
 	d := &topClientsDocument{
-		Version: documentVersion, By: "client", Over: after.Taken.Sub(before.Taken).Round(time.Millisecond).Seconds(), clientCoverage: coverageOf(after),
+		Version: documents.Version, By: "client", Over: after.Taken.Sub(before.Taken).Round(time.Millisecond).Seconds(), ClientCoverage: documents.CoverageOf(after),
 	}
 	if after.Available() {
 		d.Rows = []topClientLine{}
@@ -71,7 +72,7 @@ func (c *call) topClients(last **clients.View) (document, error) {
 	rates := after.RatesSince(before)
 	for _, one := range after.Clients {
 		if r := rates[one.ClientKey]; !one.Broker && (one.Open > 0 || r != clients.Rates{}) {
-			d.Rows = append(d.Rows, topClientLine{one.ID, unlessEmpty(one.Principal), one.Host, r, one})
+			d.Rows = append(d.Rows, topClientLine{one.ID, documents.UnlessEmpty(one.Principal), one.Host, r, one})
 		}
 	}
 	if c.String("sort") == "rate" {
@@ -110,10 +111,10 @@ func (d *topPartitionsDocument) show(w io.Writer) {
 }
 
 func (c *call) topPartitions(before, after *cluster.Reading) document {
-	d := &topPartitionsDocument{documentVersion, "partition", after.EndsAt.Sub(before.EndsAt).Round(time.Millisecond).Seconds(), []topPartitionLine{}}
+	d := &topPartitionsDocument{documents.Version, "partition", after.EndsAt.Sub(before.EndsAt).Round(time.Millisecond).Seconds(), []topPartitionLine{}}
 	for _, t := range cluster.PartitionRates(before, after) {
 		d.Rows = append(d.Rows, topPartitionLine{
-			t.Name, t.Partition, known(int64(t.Broker)), rateOf(t.Messages), bytesOf(t.BytesIn), bytesOf(t.BytesOut), known(t.Size),
+			t.Name, t.Partition, documents.Known(int64(t.Broker)), rateOf(t.Messages), bytesOf(t.BytesIn), bytesOf(t.BytesOut), documents.Known(t.Size),
 		})
 	}
 	if c.String("sort") == "rate" {

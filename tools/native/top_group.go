@@ -3,6 +3,7 @@ package native
 import (
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/lag"
+	"barnabas/internal/documents"
 )
 
 // groupsTop reads the groups for top --by group. Their rates come from the verdicts: two samples of
@@ -22,7 +23,7 @@ func (d *topDocument) setVerdicts(all groupsRead, r *cluster.Reading) {
 		name, partitions := *l.Group, all.Partitions[*l.Group]
 		v := lag.Judge(lag.Group{State: all.Described[name].State, Partitions: partitions, Err: all.Failures[name]})
 		l.Status, l.Reason, l.Bad = &v.Status, &v.Reason, &v.Bad
-		l.Messages, l.BytesOut, l.LagRate, l.Clears = nil, nil, v.Growth, knownSeconds(v.CatchUp)
+		l.Messages, l.BytesOut, l.LagRate, l.Clears = nil, nil, v.Growth, documents.KnownSeconds(v.CatchUp)
 		if v.Consumed < 0 {
 			continue
 		}

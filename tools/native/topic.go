@@ -16,22 +16,10 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
+	"barnabas/internal/documents"
 )
 
-type topicsDocument struct {
-	Version int         `json:"version"`
-	Topics  []topicLine `json:"topics"`
-}
-
-type topicLine struct {
-	Topic             string `json:"topic"`
-	ID                string `json:"topic_id"` // "" where brokers know of none
-	Internal          bool   `json:"internal"`
-	Partitions        int    `json:"partitions"`
-	ReplicationFactor int    `json:"replication_factor"`
-	UnderReplicated   int    `json:"under_replicated_partitions"`
-	Offline           int    `json:"offline_partitions"`
-}
+type topicsDocument documents.Topics
 
 func (d *topicsDocument) show(w io.Writer) {
 	rows := [][]string{{"TOPIC", "PARTITIONS", "REPLICATION", "UNDER-REPLICATED", "OFFLINE", "INTERNAL"}}
@@ -67,29 +55,12 @@ Fields: topic, topic_id, internal, partitions, replication_factor, under_replica
 			if err != nil {
 				return nil, err
 			}
-			d := &topicsDocument{documentVersion, []topicLine{}}
-			for _, t := range topics {
-				if c.IsSet("match") && !pattern.MatchString(t.Name) || c.Bool("exclude-internal") && t.Internal {
-					continue
-				}
-				d.Topics = append(d.Topics, topicLineOf(t))
-			}
-			return d, nil
+			topics = slices.DeleteFunc(topics, func(t cluster.Topic) bool {
+				return c.IsSet("match") && !pattern.MatchString(t.Name) || c.Bool("exclude-internal") && t.Internal
+			})
+			return (*topicsDocument)(documents.TopicsOf(topics)), nil
 		},
 	}.build()
-}
-
-func topicLineOf(t cluster.Topic) topicLine {
-	line := topicLine{Topic: t.Name, ID: t.ID, Internal: t.Internal, Partitions: len(t.Partitions), ReplicationFactor: t.ReplicationFactor}
-	for _, p := range t.Partitions {
-		if p.UnderReplicated() {
-			line.UnderReplicated++
-		}
-		if p.Unavailable() {
-			line.Offline++
-		}
-	}
-	return line
 }
 
 type describedTopics struct {
@@ -178,7 +149,7 @@ A partition of a tiered topic also has ` + remoteFields + `. Apache Kafka report
 			if err != nil {
 				return nil, err
 			}
-			d, tiers := &describedTopics{documentVersion, []describedTopic{}}, c.cluster.Tiers(c.ctx, topics)
+			d, tiers := &describedTopics{documents.Version, []describedTopic{}}, c.cluster.Tiers(c.ctx, topics)
 			for _, t := range topics {
 				d.Topics = append(d.Topics, described(t, starts, ends, tiers))
 			}
@@ -194,11 +165,11 @@ func described(t cluster.Topic, starts, ends map[plan.Partition]int64, tiers clu
 		d.Configs[s.Name] = s.Value
 	}
 	for _, p := range t.Partitions {
-		line := partitionLine{Partition: p.ID, LeaderEpoch: known(int64(p.LeaderEpoch)), Preferred: known(int64(p.Preferred())),
-			Replicas: listed(p.Replicas), ISR: listed(p.ISR), Offline: listed(p.Offline),
-			Adding: listed(p.Adding), Removing: listed(p.Removing)}
+		line := partitionLine{Partition: p.ID, LeaderEpoch: documents.Known(int64(p.LeaderEpoch)), Preferred: documents.Known(int64(p.Preferred())),
+			Replicas: documents.List(p.Replicas), ISR: documents.List(p.ISR), Offline: documents.List(p.Offline),
+			Adding: documents.List(p.Adding), Removing: documents.List(p.Removing)}
 		if !p.Unavailable() {
-			line.Leader = known(int64(p.Leader))
+			line.Leader = documents.Known(int64(p.Leader))
 		}
 		key := plan.Partition{Topic: t.Name, ID: p.ID}
 		if at, ok := starts[key]; ok {
@@ -347,7 +318,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error). With
 			if c.Bool("dry-run") {
 				return c.previewDeletion(names)
 			}
-			d := &changes{documentVersion, false, []change{}}
+			d := &changes{documents.Version, false, []change{}}
 			var failures []error
 			for _, name := range names {
 				failures = append(failures, d.result(change{Kind: "topic", Name: name, Action: "delete"},

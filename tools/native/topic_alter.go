@@ -10,6 +10,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/documents"
 )
 
 func topicAlter() *cli.Command {
@@ -193,7 +194,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			if err != nil {
 				return nil, err
 			}
-			a := alteration{call: c, topic: topics[0], said: &changes{documentVersion, c.Bool("dry-run"), []change{}}}
+			a := alteration{call: c, topic: topics[0], said: &changes{documents.Version, c.Bool("dry-run"), []change{}}}
 			return a.said, exitOfFirst([]error{a.factor(int(n))})
 		},
 	}.build()

@@ -14,6 +14,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/documents"
 )
 
 // lastUse has null for a use that no broker has seen, which says nothing of the time before
@@ -25,7 +26,7 @@ type lastUse struct {
 }
 
 func lastUseOf(v *clients.View, u clients.Use) lastUse {
-	l := lastUse{LastWrite: timeOf(v, u.Written), LastRead: timeOf(v, u.Read)}
+	l := lastUse{LastWrite: documents.TimeOf(v, u.Written), LastRead: documents.TimeOf(v, u.Read)}
 	if u.Unknown == "" {
 		l.Observed = new(int64(u.Observed.Seconds()))
 	}
@@ -88,7 +89,7 @@ Fields: for_seconds, unused and unknown (topic, last_write, last_read (milliseco
 			if err != nil {
 				return nil, err
 			}
-			d := &unusedTopics{documentVersion, int64(period.Seconds()), []unusedTopic{}, []unusedTopic{}}
+			d := &unusedTopics{documents.Version, int64(period.Seconds()), []unusedTopic{}, []unusedTopic{}}
 			for _, t := range s.Topics {
 				use := v.Use(t.Name, t.ReplicaBrokers())
 				state, reason := use.State(period)
@@ -145,16 +146,16 @@ func topicUsageOf(topic string, groups []string, u *cluster.TopicUsage) topicUsa
 	users := func(list []clients.User) []topicUser {
 		out := []topicUser{}
 		for _, one := range list {
-			out = append(out, topicUser{one.ClientKey, one.Bytes, timeOf(u.View, one.LastUse), listed(one.Groups)})
+			out = append(out, topicUser{one.ClientKey, one.Bytes, documents.TimeOf(u.View, one.LastUse), documents.List(one.Groups)})
 		}
 		return out
 	}
 	d := topicUsage{
-		Topic: topic, Groups: listed(groups), lastUse: lastUseOf(u.View, u.Use), Writers: users(u.Writers), Readers: users(u.Readers),
-		ClientsIncomplete: unlessEmpty(cmp.Or(u.Unknown, u.View.DroppedText())), Transactions: []topicTransaction{}, of: u,
+		Topic: topic, Groups: documents.List(groups), lastUse: lastUseOf(u.View, u.Use), Writers: users(u.Writers), Readers: users(u.Readers),
+		ClientsIncomplete: documents.UnlessEmpty(cmp.Or(u.Unknown, u.View.DroppedText())), Transactions: []topicTransaction{}, of: u,
 	}
 	for _, t := range u.Transactions {
-		d.Transactions = append(d.Transactions, topicTransaction{unlessEmpty(t.ID), t.Producer, t.Partitions})
+		d.Transactions = append(d.Transactions, topicTransaction{documents.UnlessEmpty(t.ID), t.Producer, t.Partitions})
 	}
 	if u.TransactionsUnknown != nil {
 		d.TransactionsIncomplete = words("%v", u.TransactionsUnknown)
@@ -177,7 +178,7 @@ func (d *deletePreview) show(w io.Writer) {
 
 // previewDeletion shows what is known of the topics' size and use, also while a broker is down.
 func (c *call) previewDeletion(names []string) (document, error) {
-	d := &deletePreview{changes: &changes{documentVersion, true, []change{}}, Usage: []topicUsage{}}
+	d := &deletePreview{changes: &changes{documents.Version, true, []change{}}, Usage: []topicUsage{}}
 	if len(names) == 0 {
 		return d, nil
 	}

@@ -15,6 +15,7 @@ import (
 
 	"barnabas/admin"
 	"barnabas/admin/cluster"
+	"barnabas/internal/documents"
 	"barnabas/textfile"
 )
 
@@ -55,7 +56,7 @@ func (d *usersDocument) show(w io.Writer) {
 }
 
 func usersOf(found []admin.ScramDescription) (*usersDocument, error) {
-	d := &usersDocument{documentVersion, []userLine{}}
+	d := &usersDocument{documents.Version, []userLine{}}
 	var failed []error
 	for _, u := range found {
 		line := userLine{User: u.User, Credentials: []credentialLine{}}
@@ -139,7 +140,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			if err != nil {
 				return nil, err
 			}
-			d := &changes{documentVersion, c.Bool("dry-run"), []change{}}
+			d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
 			if !d.DryRun {
 				password := ""
 				if password, err = c.password(name); err != nil {
@@ -249,7 +250,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 					return nil, &cluster.NotFoundError{Kind: m.String() + " credential of", Name: name}
 				}
 			}
-			d := &changes{documentVersion, c.Bool("dry-run"), []change{}}
+			d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
 			if !d.DryRun {
 				err = c.cluster.AlterUser(c.ctx, name, nil, mechanisms)
 			}

@@ -15,6 +15,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/documents"
 	"barnabas/tools"
 	"barnabas/tools/znode"
 	"barnabas/zkstate"
@@ -116,7 +117,7 @@ func nodeStatOf(s zkstate.Stat) nodeStat {
 }
 
 func nodeOf(path string, data []byte, stat zkstate.Stat) *nodeDocument {
-	d := &nodeDocument{Version: documentVersion, Path: path, nodeStat: nodeStatOf(stat)}
+	d := &nodeDocument{Version: documents.Version, Path: path, nodeStat: nodeStatOf(stat)}
 	r := znode.Read(path, data, stat)
 	if r.Family != "" {
 		d.Family = &r.Family
@@ -278,7 +279,7 @@ Fields: path, children.
 				return nil, err
 			}
 			slices.SortFunc(r.Children, byNumber)
-			return &childrenDocument{documentVersion, at, listed(r.Children)}, nil
+			return &childrenDocument{documents.Version, at, documents.List(r.Children)}, nil
 		},
 	}.build()
 }
@@ -348,7 +349,7 @@ Fields: path, nodes (path, family, data_version, bytes, children, ephemeral), tr
 
 // walk reads level by level: the reads of a level are under way together.
 func (c *call) walk(from string, depth, most int) (document, error) {
-	d := &treeDocument{Version: documentVersion, Path: from}
+	d := &treeDocument{Version: documents.Version, Path: from}
 	children := map[string][]string{}
 	nodes := map[string]treeNode{}
 	level := []string{from}
@@ -426,7 +427,7 @@ Fields: path, family, ` + statFields + `.`,
 			if err != nil {
 				return nil, err
 			}
-			d := &statDocument{Version: documentVersion, Path: at, nodeStat: nodeStatOf(r.Stat)}
+			d := &statDocument{Version: documents.Version, Path: at, nodeStat: nodeStatOf(r.Stat)}
 			if f := znode.Family(at); f != "" {
 				d.Family = &f
 			}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"barnabas/admin/health"
-	"barnabas/tools/native"
+	"barnabas/internal/documents"
 )
 
 // An action has three steps, each a page of its own, so that all of them work without script: a
@@ -199,5 +199,5 @@ func Fixed(name, label, value string) Field {
 }
 
 func (c *Console) Connection() health.Connection {
-	return native.Connection(c.Bootstrap, c.CommandConfig)
+	return documents.Connection(c.Bootstrap, c.CommandConfig)
 }

@@ -6,8 +6,9 @@ import (
 	"time"
 
 	"barnabas/admin/health"
+	"barnabas/internal/diagnose/zkgroups"
+	"barnabas/internal/documents"
 	"barnabas/tools/console/internal/core"
-	"barnabas/tools/native"
 )
 
 // API answer with the documents of the native tools, so that what reads `barnabas ... -o json`
@@ -18,28 +19,29 @@ var API = map[string]func(ctx context.Context, c *core.Console) (document any, c
 		if err != nil {
 			return nil, 0, err
 		}
-		return native.BrokersDocument(s), http.StatusOK, nil
+		return documents.BrokersOf(s), http.StatusOK, nil
 	},
 	"/api/v1/topics": func(ctx context.Context, c *core.Console) (any, int, error) {
 		s, err := c.Snapshot(ctx, time.Second)
 		if err != nil {
 			return nil, 0, err
 		}
-		return native.TopicsDocument(s.Topics), http.StatusOK, nil
+		return documents.TopicsOf(s.Topics), http.StatusOK, nil
 	},
 	"/api/v1/groups": func(ctx context.Context, c *core.Console) (any, int, error) {
 		g, err := c.AllGroups(ctx, time.Second)
 		if err != nil {
 			return nil, 0, err
 		}
-		return native.PartialGroupsDocument(g.Listed, g.Described, g.Partitions, g.Failures, c.MissingGroups(ctx)), http.StatusOK, nil
+		all := zkgroups.Groups{Listed: g.Listed, Described: g.Described, Partitions: g.Partitions, Failures: g.Failures}
+		return documents.GroupsOf(all, c.MissingGroups(ctx)), http.StatusOK, nil
 	},
 	"/api/v1/clients": func(ctx context.Context, c *core.Console) (any, int, error) {
 		v, err := c.Clients(ctx, time.Second)
 		if err != nil {
 			return nil, 0, err
 		}
-		return native.ClientsDocument(v), http.StatusOK, nil
+		return documents.ClientsOf(v, v.Clients), http.StatusOK, nil
 	},
 	"/api/v1/health": func(ctx context.Context, c *core.Console) (any, int, error) {
 		s, err := c.Snapshot(ctx, time.Second)
@@ -51,6 +53,6 @@ var API = map[string]func(ctx context.Context, c *core.Console) (document any, c
 		if !health.Healthy(findings) {
 			code = http.StatusServiceUnavailable
 		}
-		return native.VerdictDocument(s, findings, counts), code, nil
+		return documents.HealthOf(s, findings, counts), code, nil
 	},
 }
