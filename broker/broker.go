@@ -22,7 +22,11 @@ import (
 	"barnabas/broker/internal/isr"
 	"barnabas/broker/internal/measure"
 	"barnabas/broker/internal/process"
+	"barnabas/broker/internal/producerids"
+	"barnabas/broker/internal/registrations"
 	"barnabas/broker/internal/security"
+	"barnabas/broker/internal/shutdown"
+	"barnabas/broker/internal/statetopic"
 	"barnabas/broker/metadata"
 	"barnabas/broker/netserver"
 	"barnabas/broker/partition"
@@ -38,10 +42,9 @@ import (
 )
 
 const (
-	zkReadTimeout             = 10 * time.Second
-	drainTimeout              = 5 * time.Second // how long Stop waits for responses in flight
-	noBrokerEpoch             = int64(-1)
-	registrationCheckInterval = 50 * time.Millisecond
+	zkReadTimeout = 10 * time.Second
+	drainTimeout  = 5 * time.Second // how long Stop waits for responses in flight
+	noBrokerEpoch = registrations.NoEpoch
 )
 
 // Broker is one running broker.
@@ -62,7 +65,7 @@ type Broker struct {
 	logDirMovers        *fetcher.Movers
 	replicas            *partition.Manager
 	groups              *group.Coordinator
-	producerIDs         *producerIDs
+	producerIDs         *producerids.Allocator
 	transactions        *txn.Coordinator
 	cluster             *metadata.Cache
 	peers               *peerclient.Pool
@@ -75,10 +78,11 @@ type Broker struct {
 	detector          *detector.Detector
 	isr               isr.Changer
 	configs           *dynconfig.Manager
-	features          *features
+	features          *registrations.Features
 	security          *security.Manager
-	registrations     *registrations
-	groupConfigs      *dynconfig.Groups // nil if the consumer protocol is disabled
+	registrations     *registrations.Watcher
+	consumerGuard     *registrations.ConsumerProtocolGuard // nil if the consumer protocol is disabled
+	groupConfigs      *dynconfig.Groups                    // nil if the consumer protocol is disabled
 	rebalances        measure.Rebalances
 	authorizer        *security.Authorizer // nil: everything is allowed
 	tokens            *security.Tokens     // nil: delegation tokens are disabled
@@ -104,7 +108,7 @@ type Broker struct {
 
 	generationWanted chan struct{} // signals runLogDirGenerations to begin a new generation
 
-	partitionsAtStart map[string]int32 // partition counts of the internal topics that existed at startup
+	internalPartitions *statetopic.PartitionCounts
 
 	epoch atomic.Int64 // broker epoch, noBrokerEpoch while not registered
 	state atomic.Int32 // Kafka's BrokerState number, for metrics
@@ -135,8 +139,11 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 		return nil, err
 	}
 	b := &Broker{brokerID: id.BrokerID, clusterID: id.ClusterID, values: v, zk: zk,
-		log: log.WithField("broker", id.BrokerID), cluster: metadata.NewCache(), features: newFeatures(zk),
-		registrations: newRegistrations(zk)}
+		log: log.WithField("broker", id.BrokerID), cluster: metadata.NewCache(), features: registrations.NewFeatures(zk)}
+	if v.ConsumerProtocol() {
+		b.consumerGuard = registrations.NewConsumerProtocolGuard(zk, b.log)
+	}
+	b.registrations = registrations.NewWatcher(zk, b.consumerGuard)
 	if err := b.loadConfigs(ctx); err != nil {
 		return nil, err
 	}
@@ -177,7 +184,11 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 	if err != nil {
 		return nil, errors.Join(err, b.logs.Close())
 	}
-	if err := zk.RetryOnSessionLoss(ctx, "reading the internal topics", func() error { return b.countInternalPartitions(ctx) }); err != nil {
+	err = zk.RetryOnSessionLoss(ctx, "reading the internal topics", func() (err error) {
+		b.internalPartitions, err = statetopic.ReadPartitionCounts(ctx, zk, v, b.cluster)
+		return err
+	})
+	if err != nil {
 		return nil, errors.Join(err, b.logs.Close())
 	}
 	if err := b.bind(); err != nil {
@@ -321,7 +332,15 @@ func (b *Broker) Stop(ctx context.Context) error {
 	b.state.Store(stateControlledShutdown)
 	if b.values.Bool("controlled.shutdown.enable") && b.registered() {
 		b.replicas.BeginShutdown()
-		b.controlledShutdown(ctx)
+		shutdown.Controlled{
+			BrokerID:    b.brokerID,
+			BrokerEpoch: b.BrokerEpoch,
+			Peers:       b.peers,
+			Attempts:    b.values.Int("controlled.shutdown.max.retries"),
+			Backoff:     b.values.Millis("controlled.shutdown.retry.backoff.ms"),
+			Timeout:     b.values.Millis("controller.socket.timeout.ms"),
+			Log:         b.log,
+		}.Run(ctx)
 	}
 	b.detector.WithdrawReport(ctx)
 	// Close the group coordinator now, while its appends can still complete. Members that wait for

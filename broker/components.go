@@ -10,6 +10,7 @@ import (
 	"barnabas/broker/fetcher"
 	"barnabas/broker/internal/detector"
 	"barnabas/broker/internal/isr"
+	"barnabas/broker/internal/producerids"
 	"barnabas/broker/partition"
 	"barnabas/broker/peer"
 	"barnabas/broker/sockbuf"
@@ -88,7 +89,7 @@ func (b *Broker) connectComponents() error {
 	b.scrubber = scrub.New(scrub.Of(b.logs), b.disks, scrubConfig(b.configs.Values()), logging.Part(b.log, "log"))
 	b.detector = b.newFailureDetector()
 	b.groups = b.newGroups()
-	b.producerIDs = newProducerIDs(b.zk, b.brokerID)
+	b.producerIDs = producerids.New(b.zk, b.brokerID)
 	b.transactions = b.newTransactions()
 	b.collector = b.newCollector()
 

@@ -15,8 +15,6 @@ func (b *Broker) consumerEnvironment() *consumergroup.Environment {
 	if !v.ConsumerProtocol() {
 		return nil
 	}
-	guard := &consumerProtocolGuard{zk: b.zk, log: b.log}
-	b.registrations.guard = guard
 	policy := strings.ToLower(v.String("group.consumer.migration.policy"))
 	return &consumergroup.Environment{
 		Config: consumergroup.Config{
@@ -30,7 +28,7 @@ func (b *Broker) consumerEnvironment() *consumergroup.Environment {
 		Upgrade:   policy == "upgrade" || policy == "bidirectional",
 		Downgrade: policy == "downgrade" || policy == "bidirectional",
 		Metadata:  func() consumergroup.Metadata { return topicMetadata{b.cluster.Load()} },
-		MayWrite:  func() error { return guard.mayWrite(b.cluster.Load()) },
+		MayWrite:  func() error { return b.consumerGuard.MayWrite(b.cluster.Load()) },
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/broker/internal/producerids"
 	"barnabas/config"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
@@ -39,7 +40,7 @@ func TestABrokerRefusesAKRaftControllerUntilTheMigrationIsReverted(t *testing.T)
 	require.ErrorContains(t, err, "KRaft controller 3000")
 	require.ErrorContains(t, err, "hand the brokers back to Apache Kafka 3.9, then migrate")
 	require.NoFileExists(t, v.LogDirs()[0]+"/meta.properties")
-	_, err = newProducerIDs(zk, 1).Next(ctx)
+	_, err = producerids.New(zk, 1).Next(ctx)
 	require.ErrorIs(t, err, zkstate.ErrKRaftController)
 	require.ErrorIs(t, err, kerr.CoordinatorLoadInProgress, "the producer tries another broker")
 

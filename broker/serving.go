@@ -6,8 +6,10 @@ import (
 
 	"barnabas/admin"
 	"barnabas/broker/api"
+	"barnabas/broker/internal/legacyoffsets"
 	"barnabas/broker/internal/measure"
 	"barnabas/broker/internal/process"
+	"barnabas/broker/internal/statetopic"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/engine/accounting"
@@ -102,11 +104,11 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		MetadataOutdated:       b.detector.MetadataOutdated,
 		Liveness:               b.livenessWithProcess,
 		Tiering:                b.tiered.status,
-		FeaturesEpoch:          b.features.version.Load,
+		FeaturesEpoch:          b.features.Epoch,
 		Log:                    logging.Part(b.log, "api"),
 	}, api.Dependencies{
 		Replicas: b.replicas, Metadata: b.cluster, Admin: b.newAdmin(), Controller: controller, ProducerIDs: b.producerIDs, BrokerEpoch: b, Registrations: b.registrations,
-		Groups: b.groups, ConsumerGroups: b.consumerGroups(), Transactions: b.transactions, LegacyOffsets: legacyOffsets{b.zk},
+		Groups: b.groups, ConsumerGroups: b.consumerGroups(), Transactions: b.transactions, LegacyOffsets: legacyoffsets.Store{ZK: b.zk},
 		GroupHistories: b.groups, Backlogs: b.replicas,
 		Authorizer: gate, Tokens: delegated, Meter: meter, Quotas: b.configs.ClientQuotas(), Scrubber: b.scrubber,
 		Clients: clients, Traffic: b.replicas,
@@ -139,7 +141,7 @@ func (b *Broker) followZooKeeper(controller Controller) {
 	follow(func(ctx context.Context, events <-chan zkstate.Event) {
 		b.configs.Follow(ctx, events, b.configSubscribers(controller))
 	})
-	follow(b.features.follow)
+	follow(b.features.Follow)
 	if b.groupConfigs != nil {
 		follow(b.groupConfigs.Follow)
 	}
@@ -152,8 +154,9 @@ func (b *Broker) followZooKeeper(controller Controller) {
 			b.tokens.RunExpiry(b.ctx, b.values.Millis("delegation.token.expiry.check.interval.ms"), controller.IsActive)
 		})
 	}
-	b.registrations.changed = b.dispatcher.RegistrationsChanged
-	follow(b.registrations.follow)
+	follow(func(ctx context.Context, events <-chan zkstate.Event) {
+		b.registrations.Follow(ctx, events, b.dispatcher.RegistrationsChanged)
+	})
 }
 
 // autoCreateTopicDefaults returns the partition count, replication factor and configs of an
@@ -161,11 +164,11 @@ func (b *Broker) followZooKeeper(controller Controller) {
 func (b *Broker) autoCreateTopicDefaults(name string) api.AutoTopic {
 	v := b.configs.Values()
 	switch name {
-	case offsetsTopic:
+	case statetopic.Offsets:
 		return api.AutoTopic{Partitions: int32(v.Int("offsets.topic.num.partitions")),
 			ReplicationFactor: int16(v.Int("offsets.topic.replication.factor")), Configs: map[string]string{
 				"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": v.String("offsets.topic.segment.bytes")}}
-	case transactionTopic:
+	case statetopic.Transactions:
 		return api.AutoTopic{Partitions: int32(v.Int("transaction.state.log.num.partitions")),
 			ReplicationFactor: int16(v.Int("transaction.state.log.replication.factor")), Configs: map[string]string{
 				"cleanup.policy": "compact", "compression.type": "uncompressed", "segment.bytes": v.String("transaction.state.log.segment.bytes"),

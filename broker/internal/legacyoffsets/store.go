@@ -1,4 +1,5 @@
-package broker
+// Package legacyoffsets keeps the offsets of clients from before Kafka 0.9 in ZooKeeper.
+package legacyoffsets
 
 import (
 	"context"
@@ -10,37 +11,36 @@ import (
 	"barnabas/zkstate"
 )
 
-// legacyOffsets keeps offsets of clients from before Kafka 0.9 in ZooKeeper. It implements
-// api.LegacyOffsets.
-type legacyOffsets struct{ zk *zkstate.Client }
+// Store implements api.LegacyOffsets.
+type Store struct{ ZK *zkstate.Client }
 
 // Commit writes an offset, and creates missing parent znodes.
-func (l legacyOffsets) Commit(ctx context.Context, name, topic string, partition int32, offset int64) error {
-	path, err := legacyPath(name, topic, partition)
+func (s Store) Commit(ctx context.Context, name, topic string, partition int32, offset int64) error {
+	path, err := offsetPath(name, topic, partition)
 	if err != nil {
 		return err
 	}
 	data := zkstate.EncodeConsumerOffset(offset)
 	set := func() error {
-		_, err := l.zk.One(ctx, zkstate.Set(path, data, -1))
+		_, err := s.ZK.One(ctx, zkstate.Set(path, data, -1))
 		return err
 	}
 	if err := set(); !errors.Is(err, zkstate.ErrNoNode) {
 		return err
 	}
-	if err := l.zk.CreateRecursive(ctx, path, data); err != nil {
+	if err := s.ZK.CreateRecursive(ctx, path, data); err != nil {
 		return err
 	}
 	return set() // a concurrent commit may have created it
 }
 
 // Fetch reads an offset. A value that is not a number counts as no offset.
-func (l legacyOffsets) Fetch(ctx context.Context, name, topic string, partition int32) (int64, bool, error) {
-	path, err := legacyPath(name, topic, partition)
+func (s Store) Fetch(ctx context.Context, name, topic string, partition int32) (int64, bool, error) {
+	path, err := offsetPath(name, topic, partition)
 	if err != nil {
 		return 0, false, err
 	}
-	r, err := l.zk.One(ctx, zkstate.Get(path))
+	r, err := s.ZK.One(ctx, zkstate.Get(path))
 	if errors.Is(err, zkstate.ErrNoNode) {
 		return 0, false, nil
 	}
@@ -51,8 +51,8 @@ func (l legacyOffsets) Fetch(ctx context.Context, name, topic string, partition 
 	return offset, err == nil, nil
 }
 
-// legacyPath returns an offset's znode path. It rejects group ids that are not one path element.
-func legacyPath(name, topic string, partition int32) (string, error) {
+// offsetPath returns an offset's znode path. It rejects group ids that are not one path element.
+func offsetPath(name, topic string, partition int32) (string, error) {
 	if name == "" || name == "." || name == ".." || strings.ContainsAny(name, "/\x00") {
 		return "", kerr.InvalidGroupID
 	}

@@ -1,4 +1,4 @@
-package broker
+package registrations
 
 import (
 	"context"
@@ -10,18 +10,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/internal/consumergroup"
+	"barnabas/broker/internal/statetopic"
 	"barnabas/broker/metadata"
 	"barnabas/zkstate"
 )
 
-// consumerProtocolGuard keeps the records of the consumer protocol (KIP-848) away from brokers that
+// ConsumerProtocolGuard keeps the records of the consumer protocol (KIP-848) away from brokers that
 // do not support it: Kafka 2.x fails to load a partition of __consumer_offsets that has such
 // records. A broker that is down must support the protocol too if it has a replica of that topic,
 // since it will fetch the records and may lead later.
-type consumerProtocolGuard struct {
+type ConsumerProtocolGuard struct {
 	zk    *zkstate.Client
 	log   *logrus.Entry
 	known atomic.Pointer[protocolSupport] // nil until the registrations have been read
+}
+
+// NewConsumerProtocolGuard returns a guard, which allows no write before a Watcher has refreshed it.
+func NewConsumerProtocolGuard(zk *zkstate.Client, log *logrus.Entry) *ConsumerProtocolGuard {
+	return &ConsumerProtocolGuard{zk: zk, log: log}
 }
 
 // protocolSupport records which brokers support the consumer protocol. Its broker ids are sorted.
@@ -31,19 +37,19 @@ type protocolSupport struct {
 	registered  map[int32]int64 // the epochs of all live brokers
 }
 
-// mayWrite returns an error if the records of the consumer protocol must not be written now, and
+// MayWrite returns an error if the records of the consumer protocol must not be written now, and
 // otherwise nil. The error code is INVALID_REQUEST, because the Java client would replace the
 // message of UNSUPPORTED_VERSION with its own.
-func (g *consumerProtocolGuard) mayWrite(cluster *metadata.Snapshot) error {
+func (g *ConsumerProtocolGuard) MayWrite(cluster *metadata.Snapshot) error {
 	const needs = "the consumer protocol needs group.coordinator.rebalance.protocols=classic,consumer on every broker"
-	known, topic := g.known.Load(), cluster.Topic(offsetsTopic)
+	known, topic := g.known.Load(), cluster.Topic(statetopic.Offsets)
 	switch {
 	case known == nil:
 		return consumergroup.Errorf(kerr.CoordinatorNotAvailable, "the broker registrations could not be read from ZooKeeper")
 	case len(known.classicOnly) > 0:
 		return consumergroup.Errorf(kerr.InvalidRequest, needs+", and brokers %v do not have it", known.classicOnly)
 	case topic == nil:
-		return consumergroup.Errorf(kerr.CoordinatorNotAvailable, "the replicas of %s are not known yet", offsetsTopic)
+		return consumergroup.Errorf(kerr.CoordinatorNotAvailable, "the replicas of %s are not known yet", statetopic.Offsets)
 	}
 	// The metadata may list a broker before its registration has been read from ZooKeeper. Wait for
 	// the registration: the broker may have restarted without the consumer protocol.
@@ -66,12 +72,12 @@ func (g *consumerProtocolGuard) mayWrite(cluster *metadata.Snapshot) error {
 	slices.Sort(unknown)
 	return consumergroup.Errorf(kerr.InvalidRequest,
 		needs+"; brokers %v are down, have replicas of %s, and are not known to have it: start them with it, or "+
-			"reassign those replicas", unknown, offsetsTopic)
+			"reassign those replicas", unknown, statetopic.Offsets)
 }
 
 // refresh reads the broker registrations, updates the znode at zkstate.ConsumerProtocolPath from
 // them, and returns the registrations.
-func (g *consumerProtocolGuard) refresh(ctx context.Context, read func(context.Context) (liveBrokers, error)) liveBrokers {
+func (g *ConsumerProtocolGuard) refresh(ctx context.Context, read func(context.Context) (liveBrokers, error)) liveBrokers {
 	for {
 		// The znode is read before the registrations, so that they are at least as recent as the
 		// znode.

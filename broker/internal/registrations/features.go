@@ -1,4 +1,4 @@
-package broker
+package registrations
 
 import (
 	"context"
@@ -9,27 +9,31 @@ import (
 	"barnabas/zkstate"
 )
 
-// features watches the znode of finalised features (KIP-584). A ZooKeeper cluster finalises no
+// Features watches the znode of finalised features (KIP-584). A ZooKeeper cluster finalises no
 // feature, but ApiVersions returns the znode's version as the features epoch.
-type features struct {
+type Features struct {
 	zk      *zkstate.Client
 	version atomic.Int64 // -1 if the znode does not exist
 }
 
-func newFeatures(zk *zkstate.Client) *features {
-	f := &features{zk: zk}
+// NewFeatures returns Features that know of no znode yet.
+func NewFeatures(zk *zkstate.Client) *Features {
+	f := &Features{zk: zk}
 	f.version.Store(-1)
 	return f
 }
 
-// follow reads the znode now and at each change until ctx ends. A failed read is repeated in the
+// Epoch returns the features epoch, or -1 if there is none.
+func (f *Features) Epoch() int64 { return f.version.Load() }
+
+// Follow reads the znode now and at each change until ctx ends. A failed read is repeated in the
 // next session.
-func (f *features) follow(ctx context.Context, events <-chan zkstate.Event) {
+func (f *Features) Follow(ctx context.Context, events <-chan zkstate.Event) {
 	notify.Follow(ctx, events, zkstate.FeaturePath, f.refresh)
 }
 
 // refresh reads the znode's version and sets a watch in one call, even if the znode does not exist.
-func (f *features) refresh(ctx context.Context) {
+func (f *Features) refresh(ctx context.Context) {
 	r, err := f.zk.One(ctx, zkstate.Exists(zkstate.FeaturePath).Watched())
 	switch {
 	case err == nil:

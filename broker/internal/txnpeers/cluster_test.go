@@ -1,4 +1,4 @@
-package broker
+package txnpeers
 
 import (
 	"testing"
@@ -14,7 +14,7 @@ import (
 
 func TestTransactionPeersAskZooKeeperWhetherAPartitionIsDeleted(t *testing.T) {
 	zk, ctx := brokertest.Connect(t, zktest.Embedded(t)), brokertest.Context(t, time.Minute)
-	deleted := func() bool { return transactionPeers{&Broker{zk: zk}}.Deleted(ctx, txn.TopicPartition{Topic: "a"}) }
+	deleted := func() bool { return Cluster{ZK: zk}.Deleted(ctx, txn.TopicPartition{Topic: "a"}) }
 	require.True(t, deleted())
 	require.NoError(t, zk.CreateRecursive(ctx, zkstate.PartitionStatePath("a", 0), nil))
 	require.False(t, deleted())

@@ -1,4 +1,4 @@
-package broker
+package registrations
 
 import (
 	"testing"
@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/internal/brokertest"
+	"barnabas/broker/internal/statetopic"
 	"barnabas/broker/metadata"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
@@ -30,16 +31,16 @@ func TestConsumerProtocolGuardAccountsForBrokersThatAreDown(t *testing.T) {
 			do(zkstate.CreateEphemeral(zkstate.BrokerIDPath(id), reg.Encode()))
 		}
 		stop := func(id int32) { do(zkstate.Delete(zkstate.BrokerIDPath(id), zkstate.AnyVersion)) }
-		// Each check creates a new consumerProtocolGuard, as a broker restart does.
+		// Each check creates a new ConsumerProtocolGuard, as a broker restart does.
 		check := func(replicas ...int32) error {
-			g, cache := &consumerProtocolGuard{zk: zk, log: brokertest.Log()}, metadata.NewCache()
+			g, cache := NewConsumerProtocolGuard(zk, brokertest.Log()), metadata.NewCache()
 			_, err := cache.Apply(&kmsg.UpdateMetadataRequest{Version: 5, TopicStates: []kmsg.UpdateMetadataRequestTopicState{{
-				Topic: offsetsTopic, PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{{Leader: 1, Replicas: replicas}},
+				Topic: statetopic.Offsets, PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{{Leader: 1, Replicas: replicas}},
 			}}})
 			require.NoError(t, err)
-			require.ErrorIs(t, g.mayWrite(cache.Load()), kerr.CoordinatorNotAvailable)
-			g.refresh(t.Context(), newRegistrations(zk).read)
-			return g.mayWrite(cache.Load())
+			require.ErrorIs(t, g.MayWrite(cache.Load()), kerr.CoordinatorNotAvailable)
+			g.refresh(t.Context(), NewWatcher(zk, g).read)
+			return g.MayWrite(cache.Load())
 		}
 
 		start(1, true)
@@ -79,13 +80,13 @@ func TestConsumerProtocolGuardWaitsForTheRegistrationOfABrokerInTheMetadata(t *t
 	_, err := cache.Apply(&kmsg.UpdateMetadataRequest{
 		Version: 5, LiveBrokers: []kmsg.UpdateMetadataRequestLiveBroker{{ID: 1}, {ID: 2}},
 		TopicStates: []kmsg.UpdateMetadataRequestTopicState{{
-			Topic: offsetsTopic, PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{{Leader: 1, Replicas: []int32{1, 2}}},
+			Topic: statetopic.Offsets, PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{{Leader: 1, Replicas: []int32{1, 2}}},
 		}},
 	})
 	require.NoError(t, err)
-	var g consumerProtocolGuard
+	var g ConsumerProtocolGuard
 	g.known.Store(&protocolSupport{capable: []int32{1, 2}, registered: map[int32]int64{1: 10}})
-	require.ErrorIs(t, g.mayWrite(cache.Load()), kerr.CoordinatorNotAvailable, "it may have come back without the protocol")
+	require.ErrorIs(t, g.MayWrite(cache.Load()), kerr.CoordinatorNotAvailable, "it may have come back without the protocol")
 	g.known.Store(&protocolSupport{capable: []int32{1, 2}, registered: map[int32]int64{1: 10, 2: 11}})
-	require.NoError(t, g.mayWrite(cache.Load()))
+	require.NoError(t, g.MayWrite(cache.Load()))
 }

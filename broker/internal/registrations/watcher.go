@@ -1,4 +1,6 @@
-package broker
+// Package registrations follows what the cluster's brokers are and support, as ZooKeeper has it:
+// their broker epochs, which of them have the consumer protocol, and the finalised features.
+package registrations
 
 import (
 	"context"
@@ -11,51 +13,55 @@ import (
 	"barnabas/zkstate"
 )
 
-// registrations watches /brokers/ids and tracks each broker's epoch, the czxid of its znode
+// NoEpoch is the broker epoch of a broker that is not registered.
+const NoEpoch = int64(-1)
+
+// Watcher watches /brokers/ids and tracks each broker's epoch, the czxid of its znode
 // (KIP-380). The epoch distinguishes a restarted follower from its previous process (KIP-903).
 // Below inter.broker.protocol.version 3.5, neither fetches nor controller requests carry it.
-type registrations struct {
-	zk      *zkstate.Client
-	changed func() // called after each refresh
-	epochs  atomic.Pointer[map[int32]int64]
+type Watcher struct {
+	zk     *zkstate.Client
+	epochs atomic.Pointer[map[int32]int64]
 
-	guard *consumerProtocolGuard // nil: the consumer protocol is disabled
+	guard *ConsumerProtocolGuard // nil: the consumer protocol is disabled
 }
 
-func newRegistrations(zk *zkstate.Client) *registrations {
-	r := &registrations{zk: zk}
-	r.epochs.Store(&map[int32]int64{})
-	return r
+// NewWatcher returns a Watcher that keeps guard current. guard may be nil.
+func NewWatcher(zk *zkstate.Client, guard *ConsumerProtocolGuard) *Watcher {
+	w := &Watcher{zk: zk, guard: guard}
+	w.epochs.Store(&map[int32]int64{})
+	return w
 }
 
 // EpochOf is the epoch of a broker's registration, -1 when it is not known.
-func (r *registrations) EpochOf(id int32) int64 {
-	if epoch, known := (*r.epochs.Load())[id]; known {
+func (w *Watcher) EpochOf(id int32) int64 {
+	if epoch, known := (*w.epochs.Load())[id]; known {
 		return epoch
 	}
-	return noBrokerEpoch
+	return NoEpoch
 }
 
-// follow reads the registrations now and at each change until ctx ends.
-func (r *registrations) follow(ctx context.Context, events <-chan zkstate.Event) {
-	notify.Follow(ctx, events, zkstate.BrokerIDsPath, r.refresh)
+// Follow reads the registrations now and at each change until ctx ends. It calls changed after each
+// read.
+func (w *Watcher) Follow(ctx context.Context, events <-chan zkstate.Event, changed func()) {
+	notify.Follow(ctx, events, zkstate.BrokerIDsPath, func(ctx context.Context) { w.refresh(ctx, changed) })
 }
 
 // refresh reads all registrations and sets the next watch. A broker that registers again changes
 // the list of children twice, so the watch sees it. After a failed read all epochs are unknown
 // until the next session: a stale epoch would keep a follower out of the ISR permanently.
-func (r *registrations) refresh(ctx context.Context) {
+func (w *Watcher) refresh(ctx context.Context, changed func()) {
 	var live liveBrokers
-	if r.guard != nil {
-		live = r.guard.refresh(ctx, r.read)
+	if w.guard != nil {
+		live = w.guard.refresh(ctx, w.read)
 	} else {
-		live, _ = r.read(ctx)
+		live, _ = w.read(ctx)
 	}
 	if ctx.Err() != nil {
 		return
 	}
-	r.epochs.Store(&live.epochs)
-	r.changed()
+	w.epochs.Store(&live.epochs)
+	changed()
 }
 
 // liveBrokers is the content of /brokers/ids.
@@ -65,8 +71,8 @@ type liveBrokers struct {
 	classicOnly []int32 // ids of the brokers without the consumer protocol, ascending
 }
 
-func (r *registrations) read(ctx context.Context) (liveBrokers, error) {
-	list, err := r.zk.One(ctx, zkstate.Children(zkstate.BrokerIDsPath).Watched())
+func (w *Watcher) read(ctx context.Context) (liveBrokers, error) {
+	list, err := w.zk.One(ctx, zkstate.Children(zkstate.BrokerIDsPath).Watched())
 	if err != nil {
 		return liveBrokers{}, err
 	}
@@ -77,7 +83,7 @@ func (r *registrations) read(ctx context.Context) (liveBrokers, error) {
 			ids, reads = append(ids, int32(id)), append(reads, zkstate.Get(zkstate.BrokerIDPath(int32(id))))
 		}
 	}
-	results, err := r.zk.Do(ctx, reads)
+	results, err := w.zk.Do(ctx, reads)
 	if err != nil {
 		return liveBrokers{}, err
 	}

@@ -1,4 +1,4 @@
-package broker
+package producerids
 
 import (
 	"context"
@@ -23,7 +23,7 @@ func TestProducerIDErrorIsRetriableDuringAZooKeeperOutage(t *testing.T) {
 	zk, err := zkstate.Connect(zkstate.Config{Servers: srv.Addr(), SessionTimeout: 5 * time.Second, Log: logrus.NewEntry(quiet)})
 	require.NoError(t, err)
 	defer zk.Close()
-	ids := newProducerIDs(zk, 1)
+	ids := New(zk, 1)
 	first, err := ids.Next(context.Background())
 	require.NoError(t, err)
 	for range zkstate.ProducerIDBlockSize - 1 {

@@ -1,4 +1,5 @@
-package broker
+// Package producerids allocates the ids of idempotent and transactional producers.
+package producerids
 
 import (
 	"context"
@@ -11,11 +12,11 @@ import (
 	"barnabas/zkstate"
 )
 
-// producerIDs allocates producer ids from blocks that it claims in ZooKeeper by compare-and-set.
+// Allocator allocates producer ids from blocks that it claims in ZooKeeper by compare-and-set.
 // From inter.broker.protocol.version 3.0 on, Kafka's brokers request blocks from the controller,
 // which claims them from the same znode in the same way. So both methods can coexist, and this one
 // needs no controller.
-type producerIDs struct {
+type Allocator struct {
 	zk       *zkstate.Client
 	brokerID int32
 
@@ -25,14 +26,15 @@ type producerIDs struct {
 	}
 }
 
-func newProducerIDs(zk *zkstate.Client, brokerID int32) *producerIDs {
-	p := &producerIDs{zk: zk, brokerID: brokerID}
+// New returns an Allocator, which claims its first block at the first request.
+func New(zk *zkstate.Client, brokerID int32) *Allocator {
+	p := &Allocator{zk: zk, brokerID: brokerID}
 	p.mu.next, p.mu.last = 0, -1
 	return p
 }
 
 // Next implements api.ProducerIDs.
-func (p *producerIDs) Next(ctx context.Context) (int64, error) {
+func (p *Allocator) Next(ctx context.Context) (int64, error) {
 	if id, ok := p.takeID(); ok {
 		return id, nil
 	}
@@ -59,7 +61,7 @@ func asRetriableError(err error) error {
 	return err
 }
 
-func (p *producerIDs) takeID() (int64, bool) {
+func (p *Allocator) takeID() (int64, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.mu.next > p.mu.last {

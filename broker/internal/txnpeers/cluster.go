@@ -1,4 +1,6 @@
-package broker
+// Package txnpeers connects the transaction coordinator to the cluster. It sends markers to
+// partition leaders, and verification requests to transaction coordinators.
+package txnpeers
 
 import (
 	"context"
@@ -8,15 +10,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/broker/internal/statetopic"
 	"barnabas/broker/metadata"
 	"barnabas/broker/txn"
 	"barnabas/internal/engine/peerclient"
 	"barnabas/zkstate"
 )
 
-// transactionPeers implements txn.Cluster. It sends markers to partition leaders, and verification
-// requests to transaction coordinators.
-type transactionPeers struct{ b *Broker }
+// Cluster implements txn.Cluster.
+type Cluster struct {
+	BrokerID int32
+	Metadata *metadata.Cache
+	ZK       *zkstate.Client
+
+	// A marker waits for replication and blocks its connection meanwhile, so markers have
+	// connections of their own.
+	MarkerPeers, VerifyPeers *peerclient.Pool
+	// WriteLocal writes the markers of partitions that this broker leads.
+	WriteLocal func(markers []*txn.Marker, done func([][]error))
+}
 
 // The highest request versions that are sent. Verification needs AddPartitionsToTxn version 4 or
 // later, which brokers before Kafka 3.5 lack.
@@ -27,8 +39,8 @@ const (
 )
 
 // Leader implements txn.Cluster.
-func (t transactionPeers) Leader(tp txn.TopicPartition) (int32, bool) {
-	snapshot := t.b.cluster.Load()
+func (c Cluster) Leader(tp txn.TopicPartition) (int32, bool) {
+	snapshot := c.Metadata.Load()
 	p := snapshot.Partition(tp.Topic, tp.Partition)
 	if p == nil {
 		return txn.NoBroker, false
@@ -44,18 +56,18 @@ func liveLeaderOf(s *metadata.Snapshot, p *metadata.Partition) int32 {
 }
 
 // Coordinator implements txn.Cluster.
-func (t transactionPeers) Coordinator(partition int32) int32 {
-	snapshot := t.b.cluster.Load()
-	if p := snapshot.Partition(transactionTopic, partition); p != nil {
+func (c Cluster) Coordinator(partition int32) int32 {
+	snapshot := c.Metadata.Load()
+	if p := snapshot.Partition(statetopic.Transactions, partition); p != nil {
 		return liveLeaderOf(snapshot, p)
 	}
 	return txn.NoBroker
 }
 
 // WriteMarkers implements txn.Cluster.
-func (t transactionPeers) WriteMarkers(ctx context.Context, broker int32, markers []*txn.Marker) [][]error {
-	if broker == t.b.brokerID {
-		return t.writeLocal(ctx, markers)
+func (c Cluster) WriteMarkers(ctx context.Context, broker int32, markers []*txn.Marker) [][]error {
+	if broker == c.BrokerID {
+		return c.writeLocal(ctx, markers)
 	}
 	req := kmsg.NewPtrWriteTxnMarkersRequest()
 	for _, m := range markers {
@@ -66,17 +78,16 @@ func (t transactionPeers) WriteMarkers(ctx context.Context, broker int32, marker
 		})
 		req.Markers = append(req.Markers, to)
 	}
-	reply, err := t.request(ctx, t.b.txnMarkerPeers, broker, req, markersVersion)
+	reply, err := c.MarkerPeers.Request(ctx, broker, req, markersVersion)
 	if err != nil {
 		return failedMarkers(markers, err)
 	}
 	return markerResults(markers, reply.(*kmsg.WriteTxnMarkersResponse))
 }
 
-// writeLocal writes the markers of partitions that this broker leads itself.
-func (t transactionPeers) writeLocal(ctx context.Context, markers []*txn.Marker) [][]error {
+func (c Cluster) writeLocal(ctx context.Context, markers []*txn.Marker) [][]error {
 	written := make(chan [][]error, 1)
-	t.b.dispatcher.WriteMarkers(markers, func(results [][]error) { written <- results })
+	c.WriteLocal(markers, func(results [][]error) { written <- results })
 	select {
 	case results := <-written:
 		return results
@@ -123,7 +134,7 @@ func markerResults(markers []*txn.Marker, resp *kmsg.WriteTxnMarkersResponse) []
 }
 
 // Verify implements txn.Cluster.
-func (t transactionPeers) Verify(ctx context.Context, broker int32, reqs []*txn.PartitionsRequest) [][]error {
+func (c Cluster) Verify(ctx context.Context, broker int32, reqs []*txn.PartitionsRequest) [][]error {
 	req := kmsg.NewPtrAddPartitionsToTxnRequest()
 	for _, r := range reqs {
 		to := kmsg.NewAddPartitionsToTxnRequestTransaction()
@@ -133,7 +144,7 @@ func (t transactionPeers) Verify(ctx context.Context, broker int32, reqs []*txn.
 		})
 		req.Transactions = append(req.Transactions, to)
 	}
-	reply, err := t.request(ctx, t.b.peers, broker, req, verifyVersion)
+	reply, err := c.sendVerification(ctx, broker, req)
 	switch {
 	case errors.Is(err, kerr.UnsupportedVersion):
 		return verifyResults(reqs, func(*txn.PartitionsRequest, txn.TopicPartition) error { return nil })
@@ -179,16 +190,16 @@ func verifyResults(reqs []*txn.PartitionsRequest, of func(*txn.PartitionsRequest
 	return results
 }
 
-// request sends a request to another broker at the highest version that both know.
-func (t transactionPeers) request(ctx context.Context, by *peerclient.Pool, broker int32, req kmsg.Request, limit int16) (kmsg.Response, error) {
-	to, err := by.Peer(broker)
+// sendVerification fails with UNSUPPORTED_VERSION if the coordinator cannot verify.
+func (c Cluster) sendVerification(ctx context.Context, broker int32, req *kmsg.AddPartitionsToTxnRequest) (kmsg.Response, error) {
+	to, err := c.VerifyPeers.Peer(broker)
 	if err != nil {
 		return nil, err
 	}
-	if err := to.Negotiate(ctx, req, limit); err != nil {
+	if err := to.Negotiate(ctx, req, verifyVersion); err != nil {
 		return nil, err
 	}
-	if req.Key() == int16(kmsg.AddPartitionsToTxn) && req.GetVersion() < firstVerifyVersion {
+	if req.Version < firstVerifyVersion {
 		return nil, kerr.UnsupportedVersion
 	}
 	return to.Do(ctx, req)
@@ -210,8 +221,8 @@ func eachTopic(list []txn.TopicPartition, f func(topic string, partitions []int3
 }
 
 // Deleted implements txn.Cluster.
-func (t transactionPeers) Deleted(ctx context.Context, tp txn.TopicPartition) bool {
-	found, err := t.b.zk.Do(ctx, []zkstate.Op{zkstate.Exists(zkstate.DeleteTopicPath(tp.Topic)),
+func (c Cluster) Deleted(ctx context.Context, tp txn.TopicPartition) bool {
+	found, err := c.ZK.Do(ctx, []zkstate.Op{zkstate.Exists(zkstate.DeleteTopicPath(tp.Topic)),
 		zkstate.Exists(zkstate.PartitionStatePath(tp.Topic, tp.Partition))})
 	return err == nil && (found[0].Err == nil || errors.Is(found[1].Err, zkstate.ErrNoNode))
 }

@@ -5,8 +5,10 @@ import (
 
 	"barnabas/broker/group"
 	"barnabas/broker/internal/statetopic"
+	"barnabas/broker/internal/txnpeers"
 	"barnabas/broker/partition"
 	"barnabas/broker/record"
+	"barnabas/broker/txn"
 	"barnabas/internal/base/logging"
 )
 
@@ -15,7 +17,7 @@ func (b *Broker) newGroups() *group.Coordinator {
 	v := b.values
 	topic := statetopic.New(statetopic.Config{
 		Replicas:   b.replicas,
-		Name:       offsetsTopic,
+		Name:       statetopic.Offsets,
 		Acks:       int16(v.Int("offsets.commit.required.acks")),
 		Timeout:    v.Millis("offsets.commit.timeout.ms"),
 		LoadBuffer: v.Int("offsets.load.buffer.size"),
@@ -38,14 +40,10 @@ func (b *Broker) newGroups() *group.Coordinator {
 		ExpiryCheck:         v.Millis("offsets.retention.check.interval.ms"),
 		Codec:               record.Codec(v.Int("offsets.topic.compression.codec")),
 		Limits:              record.Limits{MaxDecompressed: maxDecompressedBytes(v)},
-		Partitions:          b.offsetsPartitions,
+		Partitions:          b.internalPartitions.Offsets,
 		Now:                 time.Now,
 		Log:                 logging.Part(b.log, "groups"),
 	}, topic)
-}
-
-func (b *Broker) offsetsPartitions() (int32, bool) {
-	return b.internalPartitionCount(offsetsTopic, "offsets.topic.num.partitions")
 }
 
 // notifyCoordinators loads or unloads groups and transactions when this broker gains or loses
@@ -53,15 +51,54 @@ func (b *Broker) offsetsPartitions() (int32, bool) {
 func (b *Broker) notifyCoordinators(roles []partition.Role) {
 	for _, r := range roles {
 		switch {
-		case r.TP.Topic == transactionTopic && r.Leader:
+		case r.TP.Topic == statetopic.Transactions && r.Leader:
 			b.transactions.Lead(r.TP.Partition, r.LeaderEpoch)
-		case r.TP.Topic == transactionTopic:
+		case r.TP.Topic == statetopic.Transactions:
 			b.transactions.Resign(r.TP.Partition)
-		case r.TP.Topic != offsetsTopic:
+		case r.TP.Topic != statetopic.Offsets:
 		case r.Leader:
 			b.groups.Lead(r.TP.Partition, r.LeaderEpoch)
 		default:
 			b.groups.Resign(r.TP.Partition)
 		}
 	}
+}
+
+// newTransactions makes the transaction coordinator over the partitions of the transaction topic.
+func (b *Broker) newTransactions() *txn.Coordinator {
+	v := b.values
+	topic := statetopic.New(statetopic.Config{
+		Replicas:   b.replicas,
+		Name:       statetopic.Transactions,
+		Acks:       -1,
+		Timeout:    v.Millis("request.timeout.ms"),
+		LoadBuffer: v.Int("transaction.state.log.load.buffer.size"),
+		Sessions:   b.detector,
+	})
+	return txn.New(txn.Config{
+		BrokerID: b.brokerID,
+		Core: txn.CoreConfig{
+			MaxTimeoutMs:   int32(v.Int("transaction.max.timeout.ms")),
+			IDExpirationMs: v.Int("transactional.id.expiration.ms"),
+		},
+		AbortCheck:  v.Millis("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
+		ExpiryCheck: v.Millis("transaction.remove.expired.transaction.cleanup.interval.ms"),
+		Partitions:  b.internalPartitions.Transactions,
+		Limits:      record.Limits{MaxDecompressed: maxDecompressedBytes(v)},
+		Now:         time.Now,
+		Log:         logging.Part(b.log, "transactions"),
+	}, topic, b.producerIDs, txnpeers.Cluster{
+		BrokerID:    b.brokerID,
+		Metadata:    b.cluster,
+		ZK:          b.zk,
+		MarkerPeers: b.txnMarkerPeers,
+		VerifyPeers: b.peers,
+		WriteLocal:  func(markers []*txn.Marker, done func([][]error)) { b.dispatcher.WriteMarkers(markers, done) },
+	})
+}
+
+// txnVerificationEnabled reports whether a transaction's first write to a partition must be
+// verified with its coordinator.
+func (b *Broker) txnVerificationEnabled() bool {
+	return b.configs.Values().Bool("transaction.partition.verification.enable")
 }

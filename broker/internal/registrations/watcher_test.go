@@ -1,4 +1,4 @@
-package broker
+package registrations
 
 import (
 	"context"
@@ -28,12 +28,11 @@ func TestARestartedBrokerHasANewBrokerEpoch(t *testing.T) {
 	require.NoError(t, watcher.MakePersistentPaths(ctx))
 
 	looks := make(chan struct{}, 100)
-	r := newRegistrations(watcher)
-	r.changed = func() { looks <- struct{}{} }
+	r := NewWatcher(watcher, nil)
 	events := watcher.Subscribe()
 	defer events.Close()
 	var background sync.WaitGroup
-	background.Go(func() { r.follow(ctx, events.C()) })
+	background.Go(func() { r.Follow(ctx, events.C(), func() { looks <- struct{}{} }) })
 	defer background.Wait()
 	defer cancel()
 	until := func(holds func() bool) {
@@ -47,7 +46,7 @@ func TestARestartedBrokerHasANewBrokerEpoch(t *testing.T) {
 		}
 	}
 
-	require.Equal(t, noBrokerEpoch, r.EpochOf(7))
+	require.Equal(t, NoEpoch, r.EpochOf(7))
 	register := func() int64 {
 		result, err := other.One(ctx, zkstate.CreateEphemeral(zkstate.BrokerIDPath(7), nil))
 		require.NoError(t, err)
@@ -64,15 +63,15 @@ func TestARestartedBrokerHasANewBrokerEpoch(t *testing.T) {
 	until(func() bool { return r.EpochOf(7) == second })
 	_, err = other.One(ctx, zkstate.Delete(zkstate.BrokerIDPath(7), zkstate.AnyVersion))
 	require.NoError(t, err)
-	until(func() bool { return r.EpochOf(7) == noBrokerEpoch })
+	until(func() bool { return r.EpochOf(7) == NoEpoch })
 }
 
 func TestRegistrationsAndFeaturesAreRereadAfterAZooKeeperReconnect(t *testing.T) {
 	zk := brokertest.Connect(t, zktest.Embedded(t))
 	require.NoError(t, zk.MakePersistentPaths(t.Context()))
-	r, f := newRegistrations(zk), newFeatures(zk)
-	r.changed = func() {}
-	reconnects := []func(){brokertest.WithoutWatches(t, r.follow), brokertest.WithoutWatches(t, f.follow)}
+	r, f := NewWatcher(zk, nil), NewFeatures(zk)
+	follow := func(ctx context.Context, events <-chan zkstate.Event) { r.Follow(ctx, events, func() {}) }
+	reconnects := []func(){brokertest.WithoutWatches(t, follow), brokertest.WithoutWatches(t, f.Follow)}
 	stat, err := zk.RegisterEphemeral(t.Context(), zkstate.BrokerIDPath(2), nil)
 	require.NoError(t, err)
 	require.NoError(t, zk.CreateRecursive(t.Context(), zkstate.FeaturePath, nil))
@@ -80,5 +79,5 @@ func TestRegistrationsAndFeaturesAreRereadAfterAZooKeeperReconnect(t *testing.T)
 		reconnect()
 	}
 	require.Equal(t, stat.Czxid, r.EpochOf(2))
-	require.Zero(t, f.version.Load())
+	require.Zero(t, f.Epoch())
 }
