@@ -20,29 +20,31 @@ import (
 	"barnabas/broker/internal/dynconfig"
 	"barnabas/broker/internal/identity"
 	"barnabas/broker/internal/isr"
+	"barnabas/broker/internal/listeners"
+	"barnabas/broker/internal/logdirs"
 	"barnabas/broker/internal/measure"
 	"barnabas/broker/internal/process"
 	"barnabas/broker/internal/producerids"
 	"barnabas/broker/internal/registrations"
 	"barnabas/broker/internal/security"
 	"barnabas/broker/internal/shutdown"
+	"barnabas/broker/internal/startcheck"
 	"barnabas/broker/internal/statetopic"
 	"barnabas/broker/metadata"
-	"barnabas/broker/netserver"
 	"barnabas/broker/partition"
 	"barnabas/broker/peer"
-	"barnabas/broker/quota"
 	"barnabas/broker/txn"
 	"barnabas/broker/vfs"
+	"barnabas/broker/wire"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/engine/peerclient"
 	"barnabas/internal/engine/scrub"
+	"barnabas/internal/engine/tiering/tieredstorage"
 	"barnabas/zkstate"
 )
 
 const (
-	zkReadTimeout = 10 * time.Second
 	drainTimeout  = 5 * time.Second // how long Stop waits for responses in flight
 	noBrokerEpoch = registrations.NoEpoch
 )
@@ -51,65 +53,73 @@ const (
 type Broker struct {
 	brokerID  int32
 	clusterID string
+	version   string // the release that the broker reports to tools
+	jmxPort   int32  // 0 if no JMX port is announced
 	values    *config.Values
 	zk        *zkstate.Client
 	log       *logrus.Entry
 
-	server              *netserver.Server
-	connectionRateQuota *quota.Arrivals
-	disks               *vfs.Bounded
-	logs                *commitlog.Manager
-	scrubber            *scrub.Scrubber
-	tiered              *tieredStorage // nil: tiered storage is disabled
-	fetchers            *fetcher.Manager
-	logDirMovers        *fetcher.Movers
-	replicas            *partition.Manager
-	groups              *group.Coordinator
-	producerIDs         *producerids.Allocator
-	transactions        *txn.Coordinator
-	cluster             *metadata.Cache
-	peers               *peerclient.Pool
+	// What the broker knows of the cluster.
+	cluster            *metadata.Cache
+	configs            *dynconfig.Manager
+	groupConfigs       *dynconfig.Groups // nil if the consumer protocol is disabled
+	features           *registrations.Features
+	registrations      *registrations.Watcher
+	consumerGuard      *registrations.ConsumerProtocolGuard // nil if the consumer protocol is disabled
+	internalPartitions *statetopic.PartitionCounts
+
+	// Requests to this broker.
+	listeners  *listeners.Set
+	gate       *listeners.StartupGate
+	security   *security.Manager
+	authorizer *security.Authorizer // nil: everything is allowed
+	tokens     *security.Tokens     // nil: delegation tokens are disabled
+	dispatcher *api.Dispatcher
+
+	// Requests to other brokers.
+	peers *peerclient.Pool
 	// txnMarkerPeers sends transaction markers. It is separate from peers, because a marker waits
 	// for replication and blocks its connection meanwhile.
 	txnMarkerPeers *peerclient.Pool
-	// controlPlanePeers connects over the control plane listener. If there is no such listener, it
-	// equals peers.
-	controlPlanePeers *peerclient.Pool
-	detector          *detector.Detector
-	isr               isr.Changer
-	configs           *dynconfig.Manager
-	features          *registrations.Features
-	security          *security.Manager
-	registrations     *registrations.Watcher
-	consumerGuard     *registrations.ConsumerProtocolGuard // nil if the consumer protocol is disabled
-	groupConfigs      *dynconfig.Groups                    // nil if the consumer protocol is disabled
-	rebalances        measure.Rebalances
-	authorizer        *security.Authorizer // nil: everything is allowed
-	tokens            *security.Tokens     // nil: delegation tokens are disabled
-	dispatcher        *api.Dispatcher
-	jmxPort           int32 // 0 if no JMX port is announced
-	collector         *measure.Collector
 	// lagPeers sends the requests that measure consumer lag. It is separate, so that a metrics
 	// scrape does not delay ISR changes or transaction markers.
 	lagPeers *peerclient.Pool
+	// controlPlanePeers connects over the control plane listener. If there is no such listener, it
+	// equals peers.
+	controlPlanePeers *peerclient.Pool
 
+	// Storage.
+	disks          *vfs.Bounded
+	logs           *commitlog.Manager
+	dirMonitor     *logdirs.Monitor
+	dirGenerations *logdirs.Generations
+	sessionFiles   *identity.SessionFiles
+	scrubber       *scrub.Scrubber
+	tiered         *tieredstorage.Service // nil: tiered storage is disabled
+
+	// Replication.
+	replicas           *partition.Manager
+	isr                isr.Changer
+	fetchers           *fetcher.Manager
 	followerThrottle   partition.Throttle
+	logDirMovers       *fetcher.Movers
 	logDirMoveThrottle partition.Throttle
-	sessionFiles       *identity.SessionFiles
-	gate               *startupGate
-	allDirsFailed      signal
-	registration       struct {
+	detector           *detector.Detector
+
+	// Coordinators.
+	groups       *group.Coordinator
+	producerIDs  *producerids.Allocator
+	transactions *txn.Coordinator
+
+	// Monitoring.
+	collector  *measure.Collector
+	rebalances measure.Rebalances
+	process    *process.Sampler
+
+	registration struct {
 		sync.Mutex
 		endpoints []zkstate.Endpoint // as published in ZooKeeper
 	}
-	fullDirs fullDirBackoff
-	process  *process.Sampler
-	version  string // the release that the broker reports to tools
-
-	generationWanted chan struct{} // signals runLogDirGenerations to begin a new generation
-
-	internalPartitions *statetopic.PartitionCounts
-
 	epoch atomic.Int64 // broker epoch, noBrokerEpoch while not registered
 	state atomic.Int32 // Kafka's BrokerState number, for metrics
 
@@ -125,7 +135,7 @@ type Broker struct {
 // Open determines the broker's identity, opens its logs, and binds its listeners once no previous
 // process is registered. Nothing is served before Serve.
 func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus.Entry) (*Broker, error) {
-	if err := refuseKRaft(ctx, zk, log); err != nil {
+	if err := startcheck.RefuseKRaft(ctx, zk, log); err != nil {
 		return nil, err
 	}
 	credentials := security.NewCredentials(zk, logging.Part(log, "security"))
@@ -153,13 +163,17 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 	if b.security, err = security.New(ctx, b.configs.Values(), credentials, tokens, logging.Part(b.log, "security")); err != nil {
 		return nil, err
 	}
-	if err := b.refuseOlderPeers(ctx); err != nil {
+	if err := startcheck.RefuseOlderPeers(ctx, zk, v, b.brokerID, b.security.InterBroker(), logging.Part(b.log, "peer")); err != nil {
 		return nil, err
 	}
 	b.tokens = tokens
 	b.sessionFiles = identity.NewSessionFiles(zk, vfs.OS, id, logging.Part(b.log, "zookeeper"))
-	b.gate, b.allDirsFailed, b.generationWanted = newStartupGate(), newSignal(), make(chan struct{}, 1)
+	b.gate = listeners.NewStartupGate()
 	b.ctx, b.stopBackground = context.WithCancel(context.Background())
+	b.dirGenerations = logdirs.NewGenerations(zk, b.brokerID, b.log)
+	b.dirMonitor = logdirs.NewMonitor(b.ctx, logdirs.MonitorConfig{
+		BrokerID: b.brokerID, ZK: zk, WriteMeta: b.writeMetaProperties, Go: b.background.Go, Log: b.log,
+	})
 	b.epoch.Store(noBrokerEpoch)
 	b.state.Store(stateStarting)
 	if b.authorizer, err = security.NewAuthorizer(ctx, zk, v, logging.Part(b.log, "authorizer")); err != nil {
@@ -195,9 +209,9 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 		return nil, errors.Join(err, b.logs.Close())
 	}
 	if err := b.connectComponents(); err != nil {
-		return nil, errors.Join(err, b.logs.Close(), b.server.Close(ctx))
+		return nil, errors.Join(err, b.logs.Close(), b.listeners.Server.Close(ctx))
 	}
-	if err := b.beginStartupDirGeneration(ctx); err != nil {
+	if err := b.dirGenerations.BeginAtStartup(ctx, b.replicas); err != nil {
 		return nil, errors.Join(err, b.Stop(ctx))
 	}
 	return b, nil
@@ -209,11 +223,6 @@ func (b *Broker) ID() int32 { return b.brokerID }
 // ClusterID is the cluster's id.
 func (b *Broker) ClusterID() string { return b.clusterID }
 
-// writeMetaProperties stores this broker's identity in the log directories that lack it.
-func (b *Broker) writeMetaProperties() error {
-	return identity.WriteMeta(b.disks, b.logs.Dirs(), identity.Identity{BrokerID: b.brokerID, ClusterID: b.clusterID})
-}
-
 // loadConfigs reads the dynamic configs. It runs before the key stores are loaded, since the
 // configs may hold their passwords.
 func (b *Broker) loadConfigs(ctx context.Context) error {
@@ -221,7 +230,6 @@ func (b *Broker) loadConfigs(ctx context.Context) error {
 	if b.values.ConsumerProtocol() {
 		b.groupConfigs = dynconfig.NewGroups(b.zk, b.values, logging.Part(b.log, "configuration"))
 	}
-	b.connectionRateQuota = b.configs.ConnectionQuotas()
 	err := b.zk.RetryOnSessionLoss(ctx, "loading dynamic configs", func() error {
 		if err := b.configs.Reencrypt(ctx); err != nil {
 			return err
@@ -239,66 +247,23 @@ func (b *Broker) loadConfigs(ctx context.Context) error {
 	return nil
 }
 
-func (b *Broker) openLogs(ctx context.Context) error {
-	v := b.values
-	if err := prepareDirs(v.LogDirs()); err != nil {
-		return err
-	}
-	b.logMemoryBudgets()
-	b.disks = b.newDisks()
-	recorded, err := b.recordedLogDirGeneration(ctx)
-	if err != nil {
-		return err
-	}
-	b.logs, err = commitlog.Open(commitlog.ManagerConfig{
-		Dirs:                          absolutePaths(v.LogDirs()),
-		FS:                            b.disks,
-		Default:                       b.configs.DefaultLogConfig(),
-		TopicConfig:                   b.configs.LogConfig,
-		RecoveryThreadsPerDir:         int(b.configs.Values().Int("num.recovery.threads.per.data.dir")),
-		RetentionCheck:                v.Millis("log.retention.check.interval.ms"),
-		FlushCheck:                    v.Millis("log.flush.scheduler.interval.ms"),
-		CheckpointInterval:            v.Millis("log.flush.offset.checkpoint.interval.ms"),
-		StartOffsetCheckpointInterval: v.Millis("log.flush.start.offset.checkpoint.interval.ms"),
-		HighWatermarkInterval:         v.Millis("replica.high.watermark.checkpoint.interval.ms"),
-		ProducerIDExpiration:          b.configs.Values().Millis("producer.id.expiration.ms"),
-		ProducerIDCheck:               v.Millis("producer.id.expiration.check.interval.ms"),
-		MaxTransactionTimeout:         v.Millis("transaction.max.timeout.ms"),
-		MaxDecompressed:               maxDecompressedBytes(v),
-		Cleaner:                       cleanerConfig(b.configs.Values()),
-		BrokerEpoch:                   b.BrokerEpoch,
-		Now:                           time.Now,
-		Log:                           logging.Part(b.log, "log"),
-		OnScrub:                       b.repairMetaProperties,
-		OnDirFailure:                  b.dirFailed,
-		OnLocked:                      func(dirs []commitlog.DirInfo) { b.sessionFiles.ClosePreviousSession(ctx, dirs) },
+func (b *Broker) bind() (err error) {
+	b.listeners, err = listeners.Bind(b.ctx, listeners.Config{
+		Static:          b.values,
+		Effective:       b.configs.Values,
+		Security:        b.security,
+		Arrivals:        b.configs.ConnectionQuotas(),
+		ReadCredentials: b.readCredentials,
+		HandshakeFailed: func(c *wire.Conn, err error) { b.dispatcher.HandshakeFailed(c, err) },
+		Go:              b.background.Go,
+		Log:             b.log,
 	})
-	if err != nil {
-		return err
-	}
-	partition.SaveDoubts(b.logs, recorded, logging.Part(b.log, "partition"))
-	// An unreadable meta.properties fails the startup, because its directory may belong to another
-	// broker.
-	for _, dir := range b.logs.Dirs() {
-		if _, _, err := commitlog.ReadMeta(b.disks, dir.Path); dir.Err == nil && err != nil {
-			return errors.Join(err, b.logs.Close())
-		}
-	}
-	if err := errors.Join(b.repairMetaProperties(), b.writeMetaProperties()); err != nil {
-		return errors.Join(err, b.logs.Close())
-	}
-	return nil
+	return err
 }
 
 // readCredentials loads the SCRAM credentials and keeps them current from then on.
 func (b *Broker) readCredentials(ctx context.Context) error {
 	return b.configs.TrackCredentials(ctx, b.security.Credentials())
-}
-
-// maxDecompressedBytes bounds the decompressed size of one batch: well above the largest batch, and
-// small compared with the available memory.
-func maxDecompressedBytes(v *config.Values) int {
-	return int(min(max(64<<20, 20*v.Int("message.max.bytes")), 1<<30))
 }
 
 // BetweenBrokers returns the TLS and SASL configuration of inter-broker connections.
@@ -311,7 +276,7 @@ func (b *Broker) ControlPlane() peer.Security { return b.security.ControlPlane()
 // the cached configs of topics whose replicas were deleted from this broker.
 func (b *Broker) rolesChanged(roles []partition.Role) {
 	b.notifyCoordinators(roles)
-	b.tiered.replicasChanged()
+	b.tiered.ReplicasChanged()
 	if !slices.ContainsFunc(roles, func(r partition.Role) bool { return r.Deleted }) {
 		return
 	}
@@ -349,8 +314,8 @@ func (b *Broker) Stop(ctx context.Context) error {
 	b.transactions.Close()
 	drain, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	b.gate.close()
-	err := b.server.Close(drain)
+	b.gate.Close()
+	err := b.listeners.Server.Close(drain)
 	b.stopBackground()
 	if b.dispatcher != nil {
 		b.dispatcher.Close()
@@ -359,13 +324,15 @@ func (b *Broker) Stop(ctx context.Context) error {
 	b.fetchers.Close()
 	b.logDirMovers.Close()
 	b.replicas.Close()
-	b.tiered.close(b.log, tieringStopTimeout)
+	b.tiered.Close(tieringStopTimeout)
 	b.isr.Close()
 	b.peers.Close()
 	b.txnMarkerPeers.Close()
 	b.lagPeers.Close()
 	b.controlPlanePeers.Close()
 	b.background.Wait()
-	b.beginShutdownDirGeneration(ctx)
+	if b.registered() {
+		b.dirGenerations.BeginAtShutdown(ctx, b.replicas)
+	}
 	return errors.Join(err, b.logs.Close())
 }

@@ -8,8 +8,10 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/fetcher"
+	"barnabas/broker/internal/budget"
 	"barnabas/broker/internal/detector"
 	"barnabas/broker/internal/isr"
+	"barnabas/broker/internal/logdirs"
 	"barnabas/broker/internal/producerids"
 	"barnabas/broker/partition"
 	"barnabas/broker/peer"
@@ -65,7 +67,7 @@ func (b *Broker) connectComponents() error {
 	if v.String("replica.selector.class") == config.RackAwareSelector {
 		selector = partition.RackAware{}
 	}
-	remote := b.connectTiering(b.newInterBrokerPool)
+	remote := b.connectTiering()
 	b.replicas = partition.NewManager(partition.Config{
 		BrokerID:          b.brokerID,
 		ReplicaLagTimeMax: v.Millis("replica.lag.time.max.ms"),
@@ -76,16 +78,17 @@ func (b *Broker) connectComponents() error {
 		BeforeLog:         b.configs.NoteTopicID,
 		Tiered:            b.configs.Tiered,
 		Remote:            remote,
-		OnReturn:          b.requestLeaderAndISR,
-		OnAlone:           b.requestLogDirGeneration,
+		OnReturn:          b.dirMonitor.RequestLeaderAndISR,
+		OnAlone:           b.dirGenerations.Request,
 		Movers:            b.logDirMovers,
-		AppendBytes:       queuedMaxBytes(v) / 2,
+		AppendBytes:       budget.QueuedMaxBytes(v) / 2,
 		Coalesce:          v.Millis("barnabas.replica.fetch.coalesce.ms"),
 		Detach:            b.fetchDetachFunc(),
 		FS:                b.disks,
 		Log:               logging.Part(b.log, "partition"),
 		Now:               time.Now,
 	}, b.logs, b.isr, b.fetchers)
+	b.dirMonitor.Attach(b.logs, b.replicas)
 	b.scrubber = scrub.New(scrub.Of(b.logs), b.disks, scrubConfig(b.configs.Values()), logging.Part(b.log, "log"))
 	b.detector = b.newFailureDetector()
 	b.groups = b.newGroups()
@@ -107,12 +110,12 @@ func (b *Broker) newFailureDetector() *detector.Detector {
 		Cluster:     b.cluster,
 		Replicas:    b.replicas,
 		Disks:       b.disks,
-		LogDirs:     absolutePaths(v.LogDirs()),
+		LogDirs:     logdirs.Absolute(v.LogDirs()),
 		FlushAlways: v.String("barnabas.flush.policy") == "always",
 		Listener:    v.InterBrokerListener(),
 		Security:    b.security.InterBroker(),
 		Pools:       []*peerclient.Pool{b.peers, b.controlPlanePeers, b.txnMarkerPeers, b.lagPeers},
-		Disconnect:  b.server.Disconnect,
+		Disconnect:  b.listeners.Server.Disconnect,
 		Go:          b.background.Go,
 		Log:         logging.Part(b.log, "liveness"),
 	})

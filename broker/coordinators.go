@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"barnabas/broker/group"
+	"barnabas/broker/internal/budget"
 	"barnabas/broker/internal/statetopic"
 	"barnabas/broker/internal/txnpeers"
 	"barnabas/broker/partition"
@@ -39,7 +40,7 @@ func (b *Broker) newGroups() *group.Coordinator {
 		MaxSessionTimeoutMs: int32(v.Int("group.max.session.timeout.ms")),
 		ExpiryCheck:         v.Millis("offsets.retention.check.interval.ms"),
 		Codec:               record.Codec(v.Int("offsets.topic.compression.codec")),
-		Limits:              record.Limits{MaxDecompressed: maxDecompressedBytes(v)},
+		Limits:              record.Limits{MaxDecompressed: budget.MaxDecompressedBytes(v)},
 		Partitions:          b.internalPartitions.Offsets,
 		Now:                 time.Now,
 		Log:                 logging.Part(b.log, "groups"),
@@ -84,7 +85,7 @@ func (b *Broker) newTransactions() *txn.Coordinator {
 		AbortCheck:  v.Millis("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
 		ExpiryCheck: v.Millis("transaction.remove.expired.transaction.cleanup.interval.ms"),
 		Partitions:  b.internalPartitions.Transactions,
-		Limits:      record.Limits{MaxDecompressed: maxDecompressedBytes(v)},
+		Limits:      record.Limits{MaxDecompressed: budget.MaxDecompressedBytes(v)},
 		Now:         time.Now,
 		Log:         logging.Part(b.log, "transactions"),
 	}, topic, b.producerIDs, txnpeers.Cluster{

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/internal/producerids"
+	"barnabas/broker/internal/startcheck"
 	"barnabas/config"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
@@ -46,7 +47,7 @@ func TestABrokerRefusesAKRaftControllerUntilTheMigrationIsReverted(t *testing.T)
 
 	_, err = kraft.One(ctx, zkstate.Delete(zkstate.ControllerPath, zkstate.AnyVersion))
 	require.NoError(t, err)
-	require.NoError(t, refuseKRaft(ctx, zk, log))
+	require.NoError(t, startcheck.RefuseKRaft(ctx, zk, log))
 	warned := false
 	for _, e := range lines.AllEntries() {
 		warned = warned || e.Level == logrus.WarnLevel && strings.Contains(e.Message, "/migration")

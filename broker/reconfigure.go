@@ -5,6 +5,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/internal/dynconfig"
+	"barnabas/broker/internal/listeners"
 	"barnabas/config"
 )
 
@@ -14,7 +15,7 @@ func (b *Broker) configSubscribers(controller Controller) dynconfig.Subscribers 
 		Logs: func(byTopic map[string]commitlog.Config) {
 			b.logs.UpdateTopicConfigs(byTopic)
 			b.replicas.StopTiered(byTopic)
-			b.tiered.replicasChanged()
+			b.tiered.ReplicasChanged()
 		},
 		Topic: func(topic string, c commitlog.Config) {
 			if c.UncleanElection {
@@ -29,13 +30,13 @@ func (b *Broker) configSubscribers(controller Controller) dynconfig.Subscribers 
 func (b *Broker) reconfigure(controller Controller, v *config.Values) {
 	controller.SetUncleanElection(v.Bool("unclean.leader.election.enable"))
 	b.setThrottles()
-	b.changeListeners(v)
+	b.listeners.Change(b.ctx, v)
 	b.reloadKeyStores(v)
-	b.limitConnections(v)
+	b.listeners.Limit(b.ctx, v)
 	b.disks.Resize(int(v.Int("num.io.threads")))
 	b.logs.ConfigureCleaner(cleanerConfig(v))
 	b.scrubber.Configure(scrubConfig(v))
-	b.tiered.configure(v)
+	b.tiered.Configure(v)
 	b.logs.ExpireProducerIDs(v.Millis("producer.id.expiration.ms"))
 	b.fetchers.Resize(int(v.Int("num.replica.fetchers")))
 	b.updateAdvertisedListeners(b.ctx)
@@ -62,7 +63,7 @@ func (b *Broker) validateConfigs(defaults bool, set map[string]string) error {
 		err = dynconfig.CheckThreadCounts(b.configs.Values(), v)
 	}
 	if err == nil {
-		err = b.checkListeners(v)
+		err = listeners.CheckChange(b.ctx, b.security, b.values, v)
 	}
 	if err != nil {
 		return err
@@ -73,18 +74,9 @@ func (b *Broker) validateConfigs(defaults bool, set map[string]string) error {
 	return err
 }
 
-// cleanerConfig is the log cleaner's config; without log.cleaner.enable it has no threads.
-func cleanerConfig(v *config.Values) commitlog.CleanerConfig {
-	c := commitlog.CleanerConfig{
-		Threads:           int(v.Int("log.cleaner.threads")),
-		DedupeBytes:       dedupeBytes(v),
-		LoadFactor:        v.Float("log.cleaner.io.buffer.load.factor"),
-		BufferBytes:       v.Int("log.cleaner.io.buffer.size"),
-		MaxBytesPerSecond: v.Float("log.cleaner.io.max.bytes.per.second"),
-		Backoff:           v.Millis("log.cleaner.backoff.ms"),
+// reloadKeyStores loads the key stores named in the dynamic configs.
+func (b *Broker) reloadKeyStores(v *config.Values) {
+	if err := b.security.ReloadTLS(v); err != nil {
+		b.log.WithError(err).Error("Could not reload the key stores; the previous ones stay in use")
 	}
-	if !v.Bool("log.cleaner.enable") {
-		c.Threads = 0
-	}
-	return c
 }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"runtime/debug"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -10,6 +11,8 @@ import (
 	"barnabas/broker/internal/dynconfig"
 	"barnabas/broker/internal/security"
 	"barnabas/config"
+	"barnabas/zkstate"
+	"barnabas/zkstate/zktest"
 )
 
 func TestDynamicConfigsThatCannotBeAppliedAreRejected(t *testing.T) {
@@ -38,4 +41,27 @@ func TestDynamicConfigsThatCannotBeAppliedAreRejected(t *testing.T) {
 	require.NoError(t, err)
 	b.configs = dynconfig.New(nil, broken, "1", brokertest.Log())
 	assert.NoError(t, b.validateConfigs(false, map[string]string{outsidePassword: "no such word", "log.cleaner.threads": "2"}), "what is wrong already is no reason to refuse another change")
+}
+
+func TestCredentialsThatCouldNotBeReadAreReadForTheNextListener(t *testing.T) {
+	zk, ctx := brokertest.Connect(t, zktest.Embedded(t)), t.Context()
+	v, err := config.New(map[string]string{
+		"listeners": "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": config.ScramSHA256,
+	})
+	require.NoError(t, err)
+	s, err := security.New(ctx, v, security.NewCredentials(zk, brokertest.Log()), nil, brokertest.Log())
+	require.NoError(t, err)
+	b := &Broker{zk: zk, configs: dynconfig.New(zk, v, "1", brokertest.Log()), security: s}
+	require.ErrorIs(t, b.readCredentials(ctx), zkstate.ErrNoNode)
+	require.NoError(t, zk.SetEntityConfig(ctx, zkstate.UserEntity, "alice", zkstate.EntityConfig{config.ScramSHA256: "salt=YQ==,stored_key=YQ==,server_key=YQ==,iterations=4096"}))
+	require.NoError(t, b.readCredentials(ctx))
+	_, known := b.security.Credentials().Lookup(config.ScramSHA256)("alice")
+	assert.True(t, known)
+}
+
+func TestTheCleanerGetsTheBufferThatFitsTheMemoryLimit(t *testing.T) {
+	defaults, err := config.New(nil)
+	require.NoError(t, err)
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(200 << 20))
+	assert.EqualValues(t, 50<<20, cleanerConfig(defaults).DedupeBytes)
 }

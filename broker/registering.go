@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -29,7 +32,7 @@ func (b *Broker) Register(ctx context.Context) error {
 	b.epoch.Store(stat.Czxid)
 	b.replicas.SetBrokerEpoch(stat.Czxid)
 	b.state.CompareAndSwap(stateStarting, stateRunning)
-	b.gate.open()
+	b.gate.Open()
 	b.log.Infof("Registered broker %d at path %s with addresses %s, broker epoch %d, in cluster %s",
 		b.brokerID, zkstate.BrokerIDPath(b.brokerID), formatEndpoints(reg.Endpoints), stat.Czxid, b.clusterID)
 	b.sessionFiles.Save(b.logs.Dirs(), stat.EphemeralOwner)
@@ -41,7 +44,7 @@ func (b *Broker) AnnounceJMX(port int) { b.jmxPort = int32(port) }
 
 // currentRegistration builds this broker's registration from the current config.
 func (b *Broker) currentRegistration() (zkstate.Broker, error) {
-	endpoints, err := b.endpoints()
+	endpoints, err := b.listeners.Endpoints()
 	reg := zkstate.Broker{ID: b.brokerID, Version: 5, Endpoints: endpoints, JMXPort: cmp.Or(b.jmxPort, -1), TimestampMs: time.Now().UnixMilli()}
 	if b.values.ProtocolVersion("inter.broker.protocol.version") < config.V2_7IV0 {
 		reg.Version = 4
@@ -100,3 +103,21 @@ func (b *Broker) SessionClosed() { b.sessionFiles.Remove(b.logs.Dirs()) }
 func (b *Broker) BrokerEpoch() int64 { return b.epoch.Load() }
 
 func (b *Broker) registered() bool { return b.epoch.Load() != noBrokerEpoch }
+
+// AdvertisedBetweenBrokers returns the advertised host:port of the inter-broker listener.
+func (b *Broker) AdvertisedBetweenBrokers() (string, error) {
+	endpoints, err := b.listeners.Endpoints()
+	if err != nil {
+		return "", err
+	}
+	name := b.values.InterBrokerListener()
+	for _, e := range endpoints {
+		if e.Listener == name {
+			return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), nil
+		}
+	}
+	return "", fmt.Errorf("inter-broker listener %s is not in advertised.listeners", name)
+}
+
+// Addr is the address that a listener is bound to.
+func (b *Broker) Addr(listener string) net.Addr { return b.listeners.Server.Addr(listener) }

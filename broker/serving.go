@@ -38,17 +38,15 @@ func (b *Broker) Serve(controller Controller) {
 	b.dispatcher = b.newDispatcher(controller)
 	b.followZooKeeper(controller)
 	b.gate.Handler = b.security.Authenticate(b.dispatcher)
-	b.monitorFullDirs()
+	b.dirMonitor.Start()
 	b.background.Go(b.runRepairs)
 	b.background.Go(func() { b.process.Run(b.ctx, b.dispatcher.TidyClients) })
 	b.background.Go(func() { measure.SampleEndOffsets(b.ctx, b.replicas) })
 	b.scrubber.Start()
-	if b.tiered != nil {
-		b.tiered.running.Go(func() { b.tiered.manager.Run(b.ctx) })
-	}
-	b.background.Go(b.runLogDirGenerations)
+	b.tiered.Start(b.ctx)
+	b.background.Go(func() { b.dirGenerations.Run(b.ctx, b.replicas) })
 	b.detector.Start(b.ctx)
-	b.server.Serve(b.gate)
+	b.listeners.Server.Serve(b.gate)
 }
 
 func (b *Broker) newAdmin() *admin.Admin {
@@ -103,7 +101,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		AutoTopic:              b.autoCreateTopicDefaults,
 		MetadataOutdated:       b.detector.MetadataOutdated,
 		Liveness:               b.livenessWithProcess,
-		Tiering:                b.tiered.status,
+		Tiering:                b.tiered.Status,
 		FeaturesEpoch:          b.features.Epoch,
 		Log:                    logging.Part(b.log, "api"),
 	}, api.Dependencies{
@@ -113,13 +111,6 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		Authorizer: gate, Tokens: delegated, Meter: meter, Quotas: b.configs.ClientQuotas(), Scrubber: b.scrubber,
 		Clients: clients, Traffic: b.replicas,
 	})
-}
-
-func (b *Broker) logDirPaths() (paths []string) {
-	for _, d := range b.logs.Dirs() {
-		paths = append(paths, d.Path)
-	}
-	return paths
 }
 
 // livenessWithProcess is the response to a tool's liveness query.
@@ -179,11 +170,4 @@ func (b *Broker) autoCreateTopicDefaults(name string) api.AutoTopic {
 		}
 	}
 	return api.AutoTopic{Partitions: int32(v.Int("num.partitions")), ReplicationFactor: int16(v.Int("default.replication.factor"))}
-}
-
-// reloadKeyStores loads the key stores named in the dynamic configs.
-func (b *Broker) reloadKeyStores(v *config.Values) {
-	if err := b.security.ReloadTLS(v); err != nil {
-		b.log.WithError(err).Error("Could not reload the key stores; the previous ones stay in use")
-	}
 }

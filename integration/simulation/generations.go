@@ -7,7 +7,7 @@ import (
 	"barnabas/broker/partition"
 )
 
-// This file models broker/generations.go. A log directory's generation is a counter that is stored
+// This file models logdirs.Generations. A log directory's generation is a counter that is stored
 // on disk and in ZooKeeper, so that a broker can detect an older copy of its disk. The field
 // node.generationInZK takes the place of the znode.
 

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"github.com/sirupsen/logrus"
+
 	"barnabas/broker/commitlog"
 	"barnabas/broker/vfs"
 )
@@ -28,4 +30,25 @@ func RepairMeta(fs vfs.FS, dir string, id Identity) (fault, err error) {
 	}
 	meta.Version, meta.BrokerID, meta.HasBrokerID, meta.ClusterID = 0, id.BrokerID, true, id.ClusterID
 	return fault, commitlog.WriteMeta(fs, dir, meta)
+}
+
+// RepairUsedDirs repairs meta.properties in the online directories that have logs. Startup has
+// already refused any directory of another broker, so a bad file was damaged since then, and would
+// fail the next startup.
+func RepairUsedDirs(fs vfs.FS, logs *commitlog.Manager, id Identity, log *logrus.Entry) (errs error) {
+	used := map[string]bool{}
+	for _, l := range logs.All() {
+		used[l.ParentDir()] = true
+	}
+	for _, dir := range logs.Dirs() {
+		if dir.Err != nil || !used[dir.Path] {
+			continue
+		}
+		fault, err := RepairMeta(fs, dir.Path, id)
+		if fault != nil {
+			log.WithField("dir", dir.Path).Warnf("Rebuilding meta.properties: %v", fault)
+		}
+		errs = errors.Join(errs, err)
+	}
+	return errs
 }

@@ -1,4 +1,4 @@
-package broker
+package listeners
 
 import (
 	"context"
@@ -11,9 +11,9 @@ import (
 	"barnabas/config"
 )
 
-// connectionLimits returns the connection limits in v. max.connections is also the limit of each
+// ConnectionLimits returns the connection limits in v. max.connections is also the limit of each
 // listener that has no override.
-func connectionLimits(ctx context.Context, v *config.Values, listeners []*security.Listener) (netserver.Limits, error) {
+func ConnectionLimits(ctx context.Context, v *config.Values, listeners []*security.Listener) (netserver.Limits, error) {
 	limits := netserver.Limits{
 		Connections: int(v.Int("max.connections")),
 		OnListener:  map[string]int{},
@@ -47,13 +47,13 @@ func connectionRateLimits(v *config.Values, listeners []*security.Listener) quot
 	return limits
 }
 
-// limitConnections applies the connection limits in v.
-func (b *Broker) limitConnections(v *config.Values) {
-	b.connectionRateQuota.Limit(connectionRateLimits(v, b.security.Listeners()))
-	limits, err := connectionLimits(b.ctx, v, b.security.Listeners())
+// Limit applies the connection limits in v.
+func (s *Set) Limit(ctx context.Context, v *config.Values) {
+	s.cfg.Arrivals.Limit(connectionRateLimits(v, s.cfg.Security.Listeners()))
+	limits, err := ConnectionLimits(ctx, v, s.cfg.Security.Listeners())
 	if err != nil {
-		b.log.WithError(err).Error("Could not update the connection limits; the previous limits stay in effect")
+		s.cfg.Log.WithError(err).Error("Could not update the connection limits; the previous limits stay in effect")
 		return
 	}
-	b.server.Limit(limits)
+	s.Server.Limit(limits)
 }

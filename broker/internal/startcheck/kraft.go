@@ -1,4 +1,4 @@
-package broker
+package startcheck
 
 import (
 	"context"
@@ -9,9 +9,9 @@ import (
 	"barnabas/zkstate"
 )
 
-// refuseKRaft fails the startup, before anything is written, if a KRaft controller manages the
+// RefuseKRaft fails the startup, before anything is written, if a KRaft controller manages the
 // cluster. It also makes this session's ZooKeeper writes fail if one takes over later.
-func refuseKRaft(ctx context.Context, zk *zkstate.Client, log *logrus.Entry) error {
+func RefuseKRaft(ctx context.Context, zk *zkstate.Client, log *logrus.Entry) error {
 	zk.FenceKRaft()
 	return zk.RetryOnSessionLoss(ctx, "checking for a KRaft controller", func() error {
 		if err := zk.CheckNotKRaft(ctx); err != nil {

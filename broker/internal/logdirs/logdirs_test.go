@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"path/filepath"
@@ -32,5 +32,5 @@ func TestLogDirectoriesHaveAbsolutePaths(t *testing.T) {
 	t.Chdir(t.TempDir())
 	here, err := filepath.Abs(".")
 	require.NoError(t, err)
-	require.Equal(t, []string{filepath.Join(here, "data", "a"), "/b"}, absolutePaths([]string{"data/a/", "/b"}))
+	require.Equal(t, []string{filepath.Join(here, "data", "a"), "/b"}, Absolute([]string{"data/a/", "/b"}))
 }

@@ -1,4 +1,4 @@
-package broker
+package listeners
 
 import (
 	"errors"
@@ -7,7 +7,7 @@ import (
 	"barnabas/broker/wire"
 )
 
-// startupGate makes requests wait until the broker has registered for the first time, which it does
+// StartupGate makes requests wait until the broker has registered for the first time, which it does
 // right after it starts listening.
 //
 // A process that was killed and restarted can be reached by a controller that still sees the
@@ -19,41 +19,37 @@ import (
 //
 // If the ZooKeeper session is lost later, the gate stays open and the broker keeps serving (hazard
 // H29).
-type startupGate struct {
+type StartupGate struct {
 	wire.Handler
-	opened, shut signal
+	opened, shut       chan struct{}
+	openOnce, shutOnce sync.Once
 }
 
-func newStartupGate() *startupGate { return &startupGate{opened: newSignal(), shut: newSignal()} }
-
-func (g *startupGate) open()  { g.opened.close() }
-func (g *startupGate) close() { g.shut.close() }
-
-// signal is a channel that may be closed more than once.
-type signal struct {
-	done  chan struct{}
-	close func()
+// NewStartupGate returns a gate that makes requests wait. Set its Handler before it opens.
+func NewStartupGate() *StartupGate {
+	return &StartupGate{opened: make(chan struct{}), shut: make(chan struct{})}
 }
 
-func newSignal() signal {
-	done := make(chan struct{})
-	return signal{done, sync.OnceFunc(func() { close(done) })}
-}
+// Open passes the waiting requests, and all later ones, to the Handler.
+func (g *StartupGate) Open() { g.openOnce.Do(func() { close(g.opened) }) }
+
+// Close closes the connections whose requests wait.
+func (g *StartupGate) Close() { g.shutOnce.Do(func() { close(g.shut) }) }
 
 var errNotRegistered = errors.New("the broker shut down before it registered in ZooKeeper")
 
 // Handle implements wire.Handler.
-func (g *startupGate) Handle(r *wire.Request) {
+func (g *StartupGate) Handle(r *wire.Request) {
 	select {
-	case <-g.opened.done:
+	case <-g.opened:
 		g.Handler.Handle(r)
 		return
 	default:
 	}
 	select {
-	case <-g.opened.done:
+	case <-g.opened:
 		g.Handler.Handle(r)
-	case <-g.shut.done:
+	case <-g.shut:
 		r.Close(errNotRegistered)
 	}
 }

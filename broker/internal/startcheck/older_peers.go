@@ -1,4 +1,4 @@
-package broker
+package startcheck
 
 import (
 	"context"
@@ -8,9 +8,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sirupsen/logrus"
+
 	"barnabas/broker/peer"
+	"barnabas/config"
 	"barnabas/internal/base/ibp"
-	"barnabas/internal/base/logging"
 	"barnabas/zkstate"
 )
 
@@ -18,32 +20,32 @@ import (
 // because startup waits for it, and a dead broker may still be registered.
 const probeTimeout = 2 * time.Second
 
-// refuseOlderPeers fails the startup if a live broker does not support this broker's
+// RefuseOlderPeers fails the startup if a live broker does not support this broker's
 // inter.broker.protocol.version. This broker could not fetch from that one, and would stay out of
 // its ISRs. The check runs before the logs are opened, so Kafka can be started on them again. A
 // broker that does not respond is skipped; if it turns out to be too old, the errors that the
 // fetcher and the controller log name the config.
-func (b *Broker) refuseOlderPeers(ctx context.Context) error {
+func RefuseOlderPeers(ctx context.Context, zk *zkstate.Client, v *config.Values, brokerID int32, secured peer.Security, log *logrus.Entry) error {
 	var live []zkstate.Broker
-	err := b.zk.RetryOnSessionLoss(ctx, "reading the broker registrations", func() (err error) {
-		live, err = b.zk.LiveBrokers(ctx)
+	err := zk.RetryOnSessionLoss(ctx, "reading the broker registrations", func() (err error) {
+		live, err = zk.LiveBrokers(ctx)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	protocol := b.values.ProtocolVersion(ibp.Key)
+	protocol := v.ProtocolVersion(ibp.Key)
 	refusals := make([]error, len(live))
 	var probes sync.WaitGroup
 	for i, other := range live {
 		for _, e := range other.Endpoints {
-			if other.ID == b.brokerID || e.Listener != b.values.InterBrokerListener() {
+			if other.ID == brokerID || e.Listener != v.InterBrokerListener() {
 				continue
 			}
 			probes.Go(func() {
 				line := peer.NewLine(peer.Config{
-					ID: other.ID, Addr: net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), ClientID: strconv.Itoa(int(b.brokerID)),
-					Timeout: probeTimeout, Security: b.security.InterBroker(), Log: logging.Part(b.log, "peer"),
+					ID: other.ID, Addr: net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), ClientID: strconv.Itoa(int(brokerID)),
+					Timeout: probeTimeout, Security: secured, Log: log,
 				})
 				defer line.Close()
 				if apis, err := line.APIs(ctx); err == nil {
@@ -57,7 +59,7 @@ func (b *Broker) refuseOlderPeers(ctx context.Context) error {
 		if err == nil {
 			continue
 		}
-		if _, set := b.values.Lookup(ibp.Key); !set {
+		if _, set := v.Lookup(ibp.Key); !set {
 			return fmt.Errorf("%s is not set and defaults to %s, but %w", ibp.Key, ibp.Short(protocol), err)
 		}
 		return fmt.Errorf("%s is %s, but %w", ibp.Key, ibp.Short(protocol), err)

@@ -1,4 +1,4 @@
-package broker
+package tieredstorage
 
 import (
 	"testing"
@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/commitlog"
-	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/broker/vfs"
 	"barnabas/config"
@@ -21,12 +20,15 @@ import (
 func TestAStoreThatHangsDoesNotHoldUpTheShutdown(t *testing.T) {
 	c, err := remotesegment.ParseConfig(map[string]string{"storage.root": t.TempDir()}, "")
 	require.NoError(t, err)
-	tiered := &tieredStorage{storage: remotesegment.New(c), reader: remoteread.New(remoteread.Config{}), reads: &peerclient.Pool{}, writes: &peerclient.Pool{}}
+	logger, logged := test.NewNullLogger()
+	tiered := &Service{
+		log: logrus.NewEntry(logger), storage: remotesegment.New(c), reader: remoteread.New(remoteread.Config{}),
+		reads: &peerclient.Pool{}, writes: &peerclient.Pool{},
+	}
 	hang := make(chan struct{})
 	defer close(hang)
 	tiered.running.Go(func() { <-hang })
-	logger, logged := test.NewNullLogger()
-	tiered.close(logrus.NewEntry(logger), time.Millisecond)
+	tiered.Close(time.Millisecond)
 	require.Contains(t, logged.LastEntry().Message, "have not returned")
 }
 
@@ -47,10 +49,9 @@ func TestTheMetadataTopicIsReplicatedLikeATieredTopicWhileBrokersAreDown(t *test
 	defer replicas.Close()
 	values, err := config.New(nil)
 	require.NoError(t, err)
-	b := &Broker{values: values, cluster: metadata.NewCache(), replicas: replicas.Manager}
-	require.EqualValues(t, 1, b.remoteMetadataTopic().ReplicationFactor)
+	require.EqualValues(t, 1, MetadataTopic(values, 0, replicas.All()).ReplicationFactor)
 
 	replicas.ApplyLeaderAndISR(partition.LeaderAndISR{ControllerEpoch: 1, BrokerEpoch: -1, Version: 7,
 		Partitions: []partition.LeaderAndISRPartition{{Topic: "orders", Leader: 1, ISR: []int32{1}, Replicas: []int32{1, 2, 3, 4}, IsNew: true}}})
-	require.EqualValues(t, 3, b.remoteMetadataTopic().ReplicationFactor)
+	require.EqualValues(t, 3, MetadataTopic(values, 0, replicas.All()).ReplicationFactor)
 }

@@ -1,4 +1,4 @@
-package broker
+package listeners
 
 import (
 	"testing"
@@ -7,11 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/internal/brokertest"
-	"barnabas/broker/internal/dynconfig"
 	"barnabas/broker/internal/security"
 	"barnabas/config"
-	"barnabas/zkstate"
-	"barnabas/zkstate/zktest"
 )
 
 func TestDynamicListenerChangesAreValidated(t *testing.T) {
@@ -25,7 +22,6 @@ func TestDynamicListenerChangesAreValidated(t *testing.T) {
 	bound, file := with(inside+","+outside, plain, inside), with("INSIDE://127.0.0.1:9095", plain, "INSIDE://127.0.0.1:9095")
 	s, err := security.New(t.Context(), bound, security.NewCredentials(nil, brokertest.Log()), nil, brokertest.Log())
 	require.NoError(t, err)
-	b := &Broker{values: file, security: s, ctx: t.Context()}
 	for _, c := range []struct {
 		then    *config.Values
 		refusal string
@@ -38,7 +34,7 @@ func TestDynamicListenerChangesAreValidated(t *testing.T) {
 		{with(inside+",OUTSIDE://127.0.0.1:9094", plain, inside), "The address of listener OUTSIDE cannot be updated dynamically: add a listener with another name, or edit server.properties and restart the broker"},
 		{with(inside+",PROVEN://127.0.0.1:9094", more, inside), "listener PROVEN: GSSAPI has no login: listener.name.proven.gssapi.sasl.jaas.config, or the JAAS file in KAFKA_OPTS, needs a Krb5LoginModule entry"},
 	} {
-		err := b.checkListeners(c.then)
+		err := CheckChange(t.Context(), s, file, c.then)
 		if c.refusal == "" {
 			assert.NoError(t, err)
 		} else {
@@ -46,20 +42,4 @@ func TestDynamicListenerChangesAreValidated(t *testing.T) {
 		}
 	}
 	assert.Len(t, s.Listeners(), 2, "nothing is opened by asking")
-}
-
-func TestCredentialsThatCouldNotBeReadAreReadForTheNextListener(t *testing.T) {
-	zk, ctx := brokertest.Connect(t, zktest.Embedded(t)), t.Context()
-	v, err := config.New(map[string]string{
-		"listeners": "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": config.ScramSHA256,
-	})
-	require.NoError(t, err)
-	s, err := security.New(ctx, v, security.NewCredentials(zk, brokertest.Log()), nil, brokertest.Log())
-	require.NoError(t, err)
-	b := &Broker{zk: zk, configs: dynconfig.New(zk, v, "1", brokertest.Log()), security: s}
-	require.ErrorIs(t, b.readCredentials(ctx), zkstate.ErrNoNode)
-	require.NoError(t, zk.SetEntityConfig(ctx, zkstate.UserEntity, "alice", zkstate.EntityConfig{config.ScramSHA256: "salt=YQ==,stored_key=YQ==,server_key=YQ==,iterations=4096"}))
-	require.NoError(t, b.readCredentials(ctx))
-	_, known := b.security.Credentials().Lookup(config.ScramSHA256)("alice")
-	assert.True(t, known)
 }

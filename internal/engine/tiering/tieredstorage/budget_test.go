@@ -1,4 +1,4 @@
-package broker
+package tieredstorage
 
 import (
 	"math"
@@ -10,23 +10,6 @@ import (
 
 	"barnabas/config"
 )
-
-func TestDefaultBudgetsFitTheMemoryLimit(t *testing.T) {
-	defaults, err := config.New(nil)
-	require.NoError(t, err)
-	explicit, err := config.New(map[string]string{"queued.max.request.bytes": "209715200", "log.cleaner.dedupe.buffer.size": "134217728"})
-	require.NoError(t, err)
-
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
-	assert.EqualValues(t, 256<<20, queuedMaxBytes(defaults))
-	assert.EqualValues(t, 128<<20, cleanerConfig(defaults).DedupeBytes)
-
-	debug.SetMemoryLimit(200 << 20)
-	assert.EqualValues(t, 50<<20, queuedMaxBytes(defaults))
-	assert.EqualValues(t, 50<<20, cleanerConfig(defaults).DedupeBytes)
-	assert.EqualValues(t, 200<<20, queuedMaxBytes(explicit))
-	assert.EqualValues(t, 128<<20, cleanerConfig(explicit).DedupeBytes)
-}
 
 func TestTieredStorageFitsTheMemoryLimit(t *testing.T) {
 	budget := func(set map[string]string) tieringBudget {

@@ -1,4 +1,4 @@
-package broker
+package listeners
 
 import (
 	"testing"
@@ -22,11 +22,11 @@ func (respondingHandler) Handle(req *wire.Request) { req.NoReply() }
 func TestRequestsWaitForTheFirstRegistration(t *testing.T) {
 	for _, row := range []struct {
 		name string
-		end  func(*startupGate)
+		end  func(*StartupGate)
 		want error
-	}{{"registered", func(d *startupGate) { d.open(); d.open() }, nil}, {"stopped", func(d *startupGate) { d.close(); d.close() }, errNotRegistered}} {
+	}{{"registered", func(d *StartupGate) { d.Open(); d.Open() }, nil}, {"stopped", func(d *StartupGate) { d.Close(); d.Close() }, errNotRegistered}} {
 		t.Run(row.name, func(t *testing.T) {
-			d := newStartupGate()
+			d := NewStartupGate()
 			d.Handler = respondingHandler{}
 			seen := make(outcomes, 1)
 			requested := make(chan struct{})

@@ -1,4 +1,4 @@
-package broker
+package startcheck
 
 import (
 	"context"
@@ -12,16 +12,16 @@ import (
 	"barnabas/zkstate"
 )
 
-// refuseTieredReplicas fails the startup, before any file is changed, if a log directory has a
+// RefuseTieredReplicas fails the startup, before any file is changed, if a log directory has a
 // replica of a tiered topic. Loading that log would raise its start offset to the first local
 // segment.
-func (b *Broker) refuseTieredReplicas(ctx context.Context) error {
+func RefuseTieredReplicas(ctx context.Context, zk *zkstate.Client, brokerID int32, logDirs, tieredTopics []string) error {
 	var refused []string
-	stored := storedPartitions(b.values.LogDirs(), b.configs.TieredTopics())
-	err := b.zk.RetryOnSessionLoss(ctx, "checking for replicas of tiered topics", func() error {
+	stored := storedPartitions(logDirs, tieredTopics)
+	err := zk.RetryOnSessionLoss(ctx, "checking for replicas of tiered topics", func() error {
 		refused = nil
 		for topic, partitions := range stored {
-			assigned, err := b.isAssigned(ctx, topic, partitions)
+			assigned, err := isAssigned(ctx, zk, brokerID, topic, partitions)
 			if err != nil {
 				return err
 			}
@@ -61,11 +61,11 @@ func storedPartitions(dirs, topics []string) map[string][]int32 {
 
 // isAssigned reports whether one of the partitions is assigned to this broker. A topic that is
 // being deleted does not count, since its deletion waits for this broker.
-func (b *Broker) isAssigned(ctx context.Context, topic string, partitions []int32) (bool, error) {
-	if _, err := b.zk.One(ctx, zkstate.Exists(zkstate.DeleteTopicPath(topic))); !errors.Is(err, zkstate.ErrNoNode) {
+func isAssigned(ctx context.Context, zk *zkstate.Client, brokerID int32, topic string, partitions []int32) (bool, error) {
+	if _, err := zk.One(ctx, zkstate.Exists(zkstate.DeleteTopicPath(topic))); !errors.Is(err, zkstate.ErrNoNode) {
 		return false, err
 	}
-	node, err := b.zk.One(ctx, zkstate.Get(zkstate.TopicPath(topic)))
+	node, err := zk.One(ctx, zkstate.Get(zkstate.TopicPath(topic)))
 	if errors.Is(err, zkstate.ErrNoNode) {
 		return false, nil
 	}
@@ -77,6 +77,6 @@ func (b *Broker) isAssigned(ctx context.Context, topic string, partitions []int3
 		return false, fmt.Errorf("tiered topic %s: %w", topic, err)
 	}
 	return slices.ContainsFunc(partitions, func(p int32) bool {
-		return slices.Contains(assignment.Partitions[p].Replicas, b.brokerID)
+		return slices.Contains(assignment.Partitions[p].Replicas, brokerID)
 	}), nil
 }

@@ -1,4 +1,4 @@
-package broker
+package listeners
 
 import (
 	"context"
@@ -20,7 +20,7 @@ func TestLimitsOfConnectionsAreTakenFromTheConfiguration(t *testing.T) {
 	v, err := config.New(map[string]string{"max.connections": "100", "max.connections.per.ip": "10", "max.connections.per.ip.overrides": "::ffff:10.0.0.1:5,::1:7",
 		"listener.name.brokers.max.connections": "20", "max.connection.creation.rate": "50", "listener.name.clients.max.connection.creation.rate": "5"})
 	require.NoError(t, err)
-	limits, err := connectionLimits(t.Context(), v, twoListeners)
+	limits, err := ConnectionLimits(t.Context(), v, twoListeners)
 	require.NoError(t, err)
 	assert.Equal(t, netserver.Limits{Connections: 100, OnListener: map[string]int{"CLIENTS": 100, "BROKERS": 20}, PerIP: 10,
 		FromIP: map[netip.Addr]int{netip.MustParseAddr("10.0.0.1"): 5, netip.MustParseAddr("::1"): 7}}, limits)
@@ -28,7 +28,7 @@ func TestLimitsOfConnectionsAreTakenFromTheConfiguration(t *testing.T) {
 
 	v, err = config.New(nil)
 	require.NoError(t, err)
-	limits, err = connectionLimits(t.Context(), v, nil)
+	limits, err = ConnectionLimits(t.Context(), v, nil)
 	require.NoError(t, err)
 	assert.Equal(t, netserver.Unlimited, limits.Connections)
 	assert.Equal(t, netserver.Unlimited, limits.PerIP)
@@ -39,6 +39,6 @@ func TestALimitForAHostThatCannotBeFoundIsRefused(t *testing.T) {
 	require.NoError(t, err)
 	over, cancel := context.WithCancel(t.Context())
 	cancel() // so that no DNS query is sent
-	_, err = connectionLimits(over, v, twoListeners)
+	_, err = ConnectionLimits(over, v, twoListeners)
 	assert.ErrorContains(t, err, "no-such-host.invalid")
 }

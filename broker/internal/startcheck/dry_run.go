@@ -1,0 +1,116 @@
+package startcheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+
+	"barnabas/broker/commitlog"
+	"barnabas/broker/internal/dynconfig"
+	"barnabas/broker/internal/identity"
+	"barnabas/broker/internal/listeners"
+	"barnabas/broker/internal/logdirs"
+	"barnabas/broker/internal/security"
+	"barnabas/broker/vfs"
+	"barnabas/config"
+	"barnabas/internal/base/preflight"
+	"barnabas/internal/engine/tiering/tieredstorage"
+	"barnabas/zkstate"
+)
+
+// DryRun runs those validations of a start that bind no port and write no file. If zk is not nil, it
+// also compares the cluster id and applies the dynamic configs.
+func DryRun(ctx context.Context, v *config.Values, zk *zkstate.Client, r *preflight.Report) {
+	clusterID := ""
+	if zk != nil {
+		var err error
+		if clusterID, err = zk.ClusterID(ctx); err != nil {
+			r.Add(preflight.ZooKeeper, preflight.Unknown, fmt.Sprintf("cannot read the cluster id at %s: %v", v.String("zookeeper.connect"), err))
+		}
+	}
+	checkLogDirs(v.LogDirs(), r)
+	r.BrokerID = int32(v.Int("broker.id"))
+	if id, err := identity.Stored(v, vfs.OS, clusterID); err != nil {
+		r.Refuse(preflight.LogDirs, err)
+	} else {
+		r.BrokerID = id.BrokerID
+	}
+	if clusterID != "" && r.BrokerID >= 0 {
+		effective, err := dynconfig.Effective(ctx, zk, v, strconv.Itoa(int(r.BrokerID)), r.Log(preflight.Config))
+		if err != nil {
+			r.Refuse(preflight.ZooKeeper, fmt.Errorf("loading dynamic configs: %w", err))
+		}
+		v = effective
+	}
+	if _, err := v.Listeners(); err == nil { // an invalid listener is reported by the config check
+		log := r.Log(preflight.Security)
+		_, err = security.New(ctx, v, security.NewCredentials(zk, log), nil, log)
+		r.Refuse(preflight.Security, err)
+	}
+	r.Refuse(preflight.Config, tieredstorage.CheckConfig(v))
+	_, err := security.Policy(v)
+	r.Refuse(preflight.Security, err)
+	if _, err := v.MaxConnectionsOverrides(); err == nil {
+		_, err = listeners.ConnectionLimits(ctx, v, nil)
+		r.Refuse(preflight.Config, err)
+	}
+}
+
+// checkLogDirs reports which log directories would be offline at startup. The broker can start if
+// at least one is online.
+func checkLogDirs(dirs []string, r *preflight.Report) {
+	dirs = logdirs.Absolute(dirs)
+	var offline []error
+	for i, dir := range dirs {
+		if slices.Contains(dirs[:i], dir) {
+			r.Refuse(preflight.LogDirs, fmt.Errorf("log directory %s is listed twice", dir))
+		}
+		existing := dir
+		info, err := os.Stat(existing)
+		for ; errors.Is(err, fs.ErrNotExist); info, err = os.Stat(existing) {
+			existing = filepath.Dir(existing)
+		}
+		switch {
+		case err != nil:
+		case !info.IsDir():
+			err = fmt.Errorf("%s is not a directory", existing)
+		case existing == dir:
+			err = checkWritable(dir, filepath.Join(dir, ".lock"))
+		default:
+			err = checkWritable(existing)
+		}
+		if err != nil {
+			offline = append(offline, fmt.Errorf("log directory %s would be offline: %w", dir, err))
+			continue
+		}
+		if existing != dir {
+			r.Add(preflight.LogDirs, preflight.Info, fmt.Sprintf("log directory %s does not exist and would be created", dir))
+		}
+		_, _, err = commitlog.ReadMeta(vfs.OS, dir)
+		r.Refuse(preflight.LogDirs, err)
+	}
+	level := preflight.Warning
+	if len(offline) == len(dirs) {
+		level = preflight.Refused
+	}
+	for _, err := range offline {
+		r.Add(preflight.LogDirs, level, err.Error())
+	}
+}
+
+// checkWritable checks the permissions of those paths that exist.
+func checkWritable(paths ...string) error {
+	for _, path := range paths {
+		if err := unix.Access(path, unix.W_OK); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("user %d cannot write %s: %w", os.Getuid(), path, err)
+		}
+	}
+	return nil
+}

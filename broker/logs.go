@@ -1,0 +1,146 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"barnabas/broker/commitlog"
+	"barnabas/broker/internal/budget"
+	"barnabas/broker/internal/identity"
+	"barnabas/broker/internal/logdirs"
+	"barnabas/broker/partition"
+	"barnabas/broker/vfs"
+	"barnabas/config"
+	"barnabas/internal/base/logging"
+	"barnabas/internal/engine/scrub"
+)
+
+// ErrAllLogDirsOffline is why a broker stops after all its log directories have failed.
+var ErrAllLogDirsOffline = errors.New("all log directories have failed")
+
+// AllLogDirsOffline returns a channel that is closed when the last log directory has failed.
+func (b *Broker) AllLogDirsOffline() <-chan struct{} { return b.dirMonitor.AllFailed() }
+
+func (b *Broker) openLogs(ctx context.Context) error {
+	v := b.values
+	if err := logdirs.Prepare(v.LogDirs()); err != nil {
+		return err
+	}
+	b.log.Infof("Memory budgets: queued.max.request.bytes=%d, log.cleaner.dedupe.buffer.size=%d",
+		budget.QueuedMaxBytes(v), budget.DedupeBytes(b.configs.Values()))
+	b.disks = b.newDisks()
+	recorded, err := b.dirGenerations.Recorded(ctx)
+	if err != nil {
+		return err
+	}
+	b.logs, err = commitlog.Open(commitlog.ManagerConfig{
+		Dirs:                          logdirs.Absolute(v.LogDirs()),
+		FS:                            b.disks,
+		Default:                       b.configs.DefaultLogConfig(),
+		TopicConfig:                   b.configs.LogConfig,
+		RecoveryThreadsPerDir:         int(b.configs.Values().Int("num.recovery.threads.per.data.dir")),
+		RetentionCheck:                v.Millis("log.retention.check.interval.ms"),
+		FlushCheck:                    v.Millis("log.flush.scheduler.interval.ms"),
+		CheckpointInterval:            v.Millis("log.flush.offset.checkpoint.interval.ms"),
+		StartOffsetCheckpointInterval: v.Millis("log.flush.start.offset.checkpoint.interval.ms"),
+		HighWatermarkInterval:         v.Millis("replica.high.watermark.checkpoint.interval.ms"),
+		ProducerIDExpiration:          b.configs.Values().Millis("producer.id.expiration.ms"),
+		ProducerIDCheck:               v.Millis("producer.id.expiration.check.interval.ms"),
+		MaxTransactionTimeout:         v.Millis("transaction.max.timeout.ms"),
+		MaxDecompressed:               budget.MaxDecompressedBytes(v),
+		Cleaner:                       cleanerConfig(b.configs.Values()),
+		BrokerEpoch:                   b.BrokerEpoch,
+		Now:                           time.Now,
+		Log:                           logging.Part(b.log, "log"),
+		OnScrub:                       b.repairMetaProperties,
+		OnDirFailure:                  b.dirMonitor.DirFailed,
+		OnLocked:                      func(dirs []commitlog.DirInfo) { b.sessionFiles.ClosePreviousSession(ctx, dirs) },
+	})
+	if err != nil {
+		return err
+	}
+	partition.SaveDoubts(b.logs, recorded, logging.Part(b.log, "partition"))
+	// An unreadable meta.properties fails the startup, because its directory may belong to another
+	// broker.
+	for _, dir := range b.logs.Dirs() {
+		if _, _, err := commitlog.ReadMeta(b.disks, dir.Path); dir.Err == nil && err != nil {
+			return errors.Join(err, b.logs.Close())
+		}
+	}
+	if err := errors.Join(b.repairMetaProperties(), b.writeMetaProperties()); err != nil {
+		return errors.Join(err, b.logs.Close())
+	}
+	return nil
+}
+
+func (b *Broker) identity() identity.Identity {
+	return identity.Identity{BrokerID: b.brokerID, ClusterID: b.clusterID}
+}
+
+// writeMetaProperties stores this broker's identity in the log directories that lack it.
+func (b *Broker) writeMetaProperties() error {
+	return identity.WriteMeta(b.disks, b.logs.Dirs(), b.identity())
+}
+
+func (b *Broker) repairMetaProperties() error {
+	return identity.RepairUsedDirs(b.disks, b.logs, b.identity(), b.log)
+}
+
+func (b *Broker) logDirPaths() (paths []string) {
+	for _, d := range b.logs.Dirs() {
+		paths = append(paths, d.Path)
+	}
+	return paths
+}
+
+// newDisks returns a file system that limits how many threads can be blocked in each log directory.
+// The limit is large enough for log recovery at first; Serve then sets it to num.io.threads.
+func (b *Broker) newDisks() *vfs.Bounded {
+	v := b.configs.Values()
+	limit := max(v.Int("num.io.threads"), v.Int("num.recovery.threads.per.data.dir"))
+	return vfs.NewBounded(logdirs.Absolute(b.values.LogDirs()), int(limit), b.logStall)
+}
+
+func (b *Broker) logStall(dir string, waited time.Duration, over bool) {
+	if over {
+		b.log.Infof("Log directory %s responds again after %s", dir, waited.Round(time.Second))
+		return
+	}
+	b.log.Warnf("Log directory %s is stalled or overloaded: all of its I/O threads (num.io.threads=%d) are busy, and a request has waited %s",
+		dir, b.configs.Values().Int("num.io.threads"), waited)
+}
+
+// fetchDetachFunc returns the function for partition.Config.Detach, which completes a fetch on
+// another goroutine. It returns nil if there is only one log directory, because a stalled disk then
+// has no other directory to delay.
+func (b *Broker) fetchDetachFunc() func(func()) {
+	if len(b.values.LogDirs()) < 2 {
+		return nil
+	}
+	return b.background.Go
+}
+
+// cleanerConfig is the log cleaner's config; without log.cleaner.enable it has no threads.
+func cleanerConfig(v *config.Values) commitlog.CleanerConfig {
+	c := commitlog.CleanerConfig{
+		Threads:           int(v.Int("log.cleaner.threads")),
+		DedupeBytes:       budget.DedupeBytes(v),
+		LoadFactor:        v.Float("log.cleaner.io.buffer.load.factor"),
+		BufferBytes:       v.Int("log.cleaner.io.buffer.size"),
+		MaxBytesPerSecond: v.Float("log.cleaner.io.max.bytes.per.second"),
+		Backoff:           v.Millis("log.cleaner.backoff.ms"),
+	}
+	if !v.Bool("log.cleaner.enable") {
+		c.Threads = 0
+	}
+	return c
+}
+
+func scrubConfig(v *config.Values) scrub.Config {
+	return scrub.Config{
+		Enabled: v.Bool("barnabas.scrub.enable"),
+		Period:  v.Millis("barnabas.scrub.period.ms"),
+		MaxRate: v.Int("barnabas.scrub.max.bytes.per.second"),
+	}
+}

@@ -1,0 +1,64 @@
+package tieredstorage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"barnabas/broker/partition"
+	"barnabas/config"
+	"barnabas/internal/engine/tiering"
+	"barnabas/internal/engine/tiering/tier"
+	"barnabas/zkstate"
+)
+
+const lookupTimeout = 10 * time.Second
+
+// lookupTopic reads a topic from ZooKeeper, after a sync.
+func lookupTopic(ctx context.Context, zk *zkstate.Client, name string) (tiering.Topic, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	if _, err := zk.One(ctx, zkstate.Sync(zkstate.TopicPath(name))); err != nil {
+		return tiering.Topic{}, err
+	}
+	node, err := zk.One(ctx, zkstate.Get(zkstate.TopicPath(name)))
+	if errors.Is(err, zkstate.ErrNoNode) {
+		return tiering.Topic{}, nil
+	}
+	if err != nil {
+		return tiering.Topic{}, err
+	}
+	t, err := zkstate.DecodeTopicAssignment(node.Data)
+	if err == nil && len(t.Partitions) == 0 {
+		err = fmt.Errorf("the znode of topic %s has no partitions", name)
+	}
+	return tiering.Topic{ID: tier.ID(t.ID), Partitions: int32(len(t.Partitions)), Created: node.Stat.Ctime}, err
+}
+
+// TopicDefaults describes a topic that is about to be created.
+type TopicDefaults struct {
+	Partitions        int32
+	ReplicationFactor int16
+	Configs           map[string]string
+}
+
+// MetadataTopic describes a new __remote_log_metadata. Unlike Kafka, it overrides the broker's
+// defaults of retention.bytes and unclean elections, since either would lose metadata.
+func MetadataTopic(v *config.Values, liveBrokers int, replicas []*partition.Partition) TopicDefaults {
+	c, _ := v.RemoteMetadataTopic() // validated at startup
+	if c.ReplicationFactor == 0 {
+		// While brokers are down, the creation waits rather than make fewer replicas than the records have.
+		factor := max(1, liveBrokers)
+		for _, replica := range replicas {
+			if log := replica.Log(); log != nil && log.Config().Tiered {
+				factor = max(factor, len(replica.Status().Replicas))
+			}
+		}
+		c.ReplicationFactor = int16(min(3, factor))
+	}
+	return TopicDefaults{Partitions: c.Partitions, ReplicationFactor: c.ReplicationFactor, Configs: map[string]string{
+		"cleanup.policy": "delete", "remote.storage.enable": "false", "retention.ms": strconv.FormatInt(c.RetentionMs, 10),
+		"retention.bytes": "-1", "unclean.leader.election.enable": "false"}}
+}

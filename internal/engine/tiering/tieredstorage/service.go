@@ -1,0 +1,185 @@
+// Package tieredstorage assembles tiered storage from a broker's config: the store, the tasks of
+// package tiering and the reader of package remoteread. It starts, reconfigures and stops them.
+package tieredstorage
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/sirupsen/logrus"
+
+	"barnabas/broker/metadata"
+	"barnabas/broker/metrics"
+	"barnabas/broker/partition"
+	"barnabas/config"
+	"barnabas/internal/base/logging"
+	"barnabas/internal/base/memlimit"
+	"barnabas/internal/engine/peerclient"
+	"barnabas/internal/engine/tiering"
+	"barnabas/internal/engine/tiering/remoteread"
+	"barnabas/internal/engine/tiering/remotesegment"
+	"barnabas/internal/extension"
+	"barnabas/zkstate"
+)
+
+// Service holds the components of tiered storage. Its methods do nothing on nil, which stands for a
+// broker without tiered storage.
+type Service struct {
+	values *config.Values
+	log    *logrus.Entry
+
+	storage *remotesegment.Storage
+	manager *tiering.Manager
+	reader  *remoteread.Reader
+	// A write to the metadata topic blocks its connection until it is replicated, so reads have
+	// their own.
+	reads, writes *peerclient.Pool
+	budget        tieringBudget
+	running       sync.WaitGroup
+	downloads     metrics.Timer
+	throttles     metrics.Delays
+}
+
+// CheckConfig validates the rsm.config.* keys if tiered storage is enabled. It reads the files that
+// they name, and sends no request.
+func CheckConfig(v *config.Values) error {
+	if !v.Tiering() {
+		return nil
+	}
+	_, err := remoteStorageConfig(v)
+	return err
+}
+
+func remoteStorageConfig(v *config.Values) (*remotesegment.Config, error) {
+	properties := map[string]string{}
+	for _, name := range v.Names() {
+		properties[name], _ = v.Lookup(name)
+	}
+	return remotesegment.ParseConfig(properties, v.String("remote.log.storage.manager.impl.prefix"))
+}
+
+// Open prepares the object store. A store that is down does not fail the startup.
+func Open(v *config.Values, log *logrus.Entry) (*Service, error) {
+	c, err := remoteStorageConfig(v)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range c.Ignored {
+		log.Warnf("Config %s is accepted but has no effect in Barnabas", name)
+	}
+	t := &Service{values: v, log: log, storage: remotesegment.New(c), budget: fitTiering(v, c)}
+	log.Infof("Tiered storage is enabled, in %s; cache: %d bytes, concurrent uploads: %d, concurrent downloads: %d",
+		t.storage, t.budget.cacheBytes, t.budget.copiers, t.budget.readers)
+	return t, nil
+}
+
+// Cluster is what tiered storage needs of the rest of the broker.
+type Cluster struct {
+	BrokerID int32
+	ZK       *zkstate.Client
+	Metadata *metadata.Cache
+	Replicas func() []*partition.Partition
+	NewPool  func() *peerclient.Pool
+	// CreateTopic creates the metadata topic, unless it exists.
+	CreateTopic func(context.Context) error
+}
+
+// Connect returns the replicas' access to remote segments, or nil without tiered storage.
+func (t *Service) Connect(c Cluster) partition.Remote {
+	if t == nil {
+		return nil
+	}
+	v := t.values
+	t.reads, t.writes = c.NewPool(), c.NewPool()
+	t.manager = tiering.New(tiering.Config{
+		BrokerID:       c.BrokerID,
+		Storage:        t.storage,
+		Cluster:        c.Metadata,
+		Replicas:       c.Replicas,
+		Read:           t.reads.Request,
+		Write:          t.writes.Request,
+		LookupTopic:    func(ctx context.Context, name string) (tiering.Topic, error) { return lookupTopic(ctx, c.ZK, name) },
+		CreateTopic:    c.CreateTopic,
+		Copiers:        t.budget.copiers,
+		Deleters:       tieringWorkers(v, "remote.log.manager.expiration.thread.pool.size"),
+		Interval:       v.Millis("remote.log.manager.task.interval.ms"),
+		Backoff:        v.Millis("remote.log.manager.task.retry.backoff.ms"),
+		MaxBackoff:     v.Millis("remote.log.manager.task.retry.backoff.max.ms"),
+		Jitter:         v.Float("remote.log.manager.task.retry.jitter"),
+		MaxCustomBytes: int(v.Int("remote.log.metadata.custom.metadata.max.bytes")),
+		Log:            logging.Part(t.log, "log"),
+	})
+	t.reader = remoteread.New(remoteread.Config{Source: t.manager, CacheBytes: t.budget.cacheBytes, ChunkBytes: t.storage.Alignment(),
+		Workers: t.budget.readers, Freed: memlimit.Freed, Downloaded: t.downloads.Add,
+		Throttled: func(d time.Duration) { t.throttles.Add(time.Now(), d) },
+		Observe:   t.manager.Observe, Log: logging.Part(t.log, "log"), Now: time.Now})
+	return t.reader
+}
+
+// Start runs the uploads and deletions until ctx ends.
+func (t *Service) Start(ctx context.Context) {
+	if t != nil {
+		t.running.Go(func() { t.manager.Run(ctx) })
+	}
+}
+
+// ReplicasChanged makes the tasks follow the replicas' roles and configs.
+func (t *Service) ReplicasChanged() {
+	if t != nil {
+		t.manager.ReplicasChanged()
+	}
+}
+
+// Configure applies the dynamic configs in v.
+func (t *Service) Configure(v *config.Values) {
+	if t != nil {
+		t.manager.SetCopyRate(v.Int("remote.log.manager.copy.max.bytes.per.second"))
+		t.reader.SetRate(v.Int("remote.log.manager.fetch.max.bytes.per.second"))
+		t.reader.SetMaxWait(v.Millis("remote.fetch.max.wait.ms"))
+	}
+}
+
+// Status describes tiered storage for the tools.
+func (t *Service) Status(scope extension.Scope) *extension.Tiering {
+	if t == nil {
+		return nil
+	}
+	return t.manager.Status(scope)
+}
+
+// Measure adds the metrics of tiered storage to a scrape.
+func (t *Service) Measure(s *metrics.Scrape) {
+	if t == nil {
+		return
+	}
+	t.manager.Measure(s)
+	t.downloads.Collect(s, time.Now(), &metrics.RemoteReadTime, &metrics.RemoteReadTimeCount)
+	t.throttles.Collect(s, time.Now(), &metrics.RemoteFetchThrottleAvg, &metrics.RemoteFetchThrottleMax)
+	stats := t.reader.Stats()
+	s.Set(&metrics.RemoteReaderQueue, float64(stats.Queued))
+	s.Set(&metrics.RemoteReaderIdle, stats.Idle)
+	s.Set(&metrics.RemoteCacheBytes, float64(stats.CachedBytes))
+}
+
+// Close waits for the tasks, whose context must have ended. It leaves behind those that hang in a
+// network file system, so that the logs are still closed cleanly.
+func (t *Service) Close(timeout time.Duration) {
+	if t == nil {
+		return
+	}
+	t.reads.Close()
+	t.writes.Close()
+	ended := make(chan struct{})
+	go func() {
+		t.reader.Close()
+		t.running.Wait()
+		t.storage.Close()
+		close(ended)
+	}()
+	select {
+	case <-ended:
+	case <-time.After(timeout):
+		t.log.Warnf("Shutting down although requests to %s have not returned", t.storage)
+	}
+}
