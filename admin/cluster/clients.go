@@ -60,18 +60,8 @@ func (c *Cluster) Clients(ctx context.Context, s *Snapshot, q clients.Query) *cl
 }
 
 func clientsOf(ctx context.Context, via kmsg.Requestor, q clients.Query) (*extension.Clients, error) {
-	req := kmsg.NewPtrDescribeLogDirsRequest()
-	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // request no partitions; a nil list would request all
-	extension.Put(&req.UnknownTags, &extension.Query{Clients: &q})
-	resp, err := req.RequestWith(ctx, via)
-	if err == nil {
-		err = ErrorOf(resp.ErrorCode, nil)
-	}
-	if err != nil {
-		return nil, err
-	}
-	report := &extension.Clients{}
-	if _, err := extension.Get(&resp.UnknownTags, report); err != nil || report.UptimeMs == nil {
+	report, err := callLogDirs(ctx, via, extension.ClientsSubject, extension.Query{Clients: &q})
+	if report == nil {
 		return nil, cmp.Or(err, clients.ErrNotAvailable)
 	}
 	return report, nil

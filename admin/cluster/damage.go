@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -15,23 +16,30 @@ import (
 // and so reports no damage.
 var ErrNoScrubber = errors.New("not available: the broker is Apache Kafka or an older Barnabas release")
 
-// damageOf returns the scrubber status that a Barnabas broker adds to a DescribeLogDirs response,
-// or ErrNoScrubber if there is none.
-func damageOf(resp *kmsg.DescribeLogDirsResponse) (*extension.Status, error) {
-	if err := ErrorOf(resp.ErrorCode, nil); err != nil {
-		return nil, err
+// callLogDirs sends a subject that DescribeLogDirs carries. It returns the error code of the response
+// as an error.
+func callLogDirs[R any](ctx context.Context, via kmsg.Requestor, subject *extension.LogDirsSubject[R], q extension.Query) (*R, error) {
+	r, resp, err := subject.Call(ctx, via, q)
+	if resp != nil && resp.ErrorCode != 0 {
+		return nil, ErrorOf(resp.ErrorCode, nil)
 	}
-	// Brokers before 3.2 have no error code for a denied request, and return no directories
-	// instead.
-	if len(resp.Dirs) == 0 {
+	return r, err
+}
+
+// damageOf interprets the results of a call for the scrubber's status. It returns ErrNoScrubber if
+// the broker sent none.
+func damageOf(status *extension.Status, resp *kmsg.DescribeLogDirsResponse, err error) (*extension.Status, error) {
+	switch {
+	case resp == nil:
+		return nil, err
+	case resp.ErrorCode != 0:
+		return nil, ErrorOf(resp.ErrorCode, nil)
+	case len(resp.Dirs) == 0:
+		// Brokers before 3.2 have no error code for a denied request, and return no directories
+		// instead.
 		return nil, kerr.ClusterAuthorizationFailed
-	}
-	status := &extension.Status{}
-	switch found, err := extension.Get(&resp.UnknownTags, status); {
-	case err != nil:
-		return nil, err
-	case !found:
-		return nil, ErrNoScrubber
+	case status == nil:
+		return nil, cmp.Or(err, ErrNoScrubber)
 	}
 	return status, nil
 }
@@ -40,33 +48,16 @@ func damageOf(resp *kmsg.DescribeLogDirsResponse) (*extension.Status, error) {
 // scrubbers (the background checks that find such ranges).
 func (c *Cluster) Damage(ctx context.Context, brokers []int32, q extension.Query) (map[int32]*extension.Status, map[int32]error) {
 	return requestEachBroker(ctx, brokers, func(ctx context.Context, id int32) (*extension.Status, error) {
-		req := kmsg.NewPtrDescribeLogDirsRequest()
-		// request no partitions; a nil list would request all
-		req.Topics = []kmsg.DescribeLogDirsRequestTopic{}
-		extension.Put(&req.UnknownTags, &q)
-		resp, err := req.RequestWith(ctx, retryOnceRequestor{c.client.Broker(int(id))})
-		if err != nil {
-			return nil, err
-		}
-		return damageOf(resp)
+		return damageOf(extension.DamageSubject.Call(ctx, retryOnceRequestor{c.client.Broker(int(id))}, q))
 	})
 }
 
 // DamageCommand sends brokers a command for their scrubbers, and returns the failures.
 func (c *Cluster) DamageCommand(ctx context.Context, brokers []int32, command extension.Command) map[int32]error {
-	_, failures := requestEachBroker(ctx, brokers, func(ctx context.Context, id int32) (none struct{}, err error) {
-		req := kmsg.NewPtrAlterReplicaLogDirsRequest()
-		extension.Put(&req.UnknownTags, &command)
-		resp, err := req.RequestWith(ctx, retryOnceRequestor{c.client.Broker(int(id))})
-		if err != nil {
-			return none, err
-		}
-		var result extension.CommandResult
-		switch found, err := extension.Get(&resp.UnknownTags, &result); {
-		case err != nil:
-			return none, err
-		case !found:
-			return none, ErrNoScrubber
+	_, failures := requestEachBroker(ctx, brokers, func(ctx context.Context, id int32) (none struct{}, _ error) {
+		result, _, err := extension.CommandSubject.Call(ctx, retryOnceRequestor{c.client.Broker(int(id))}, command)
+		if result == nil {
+			return none, cmp.Or(err, ErrNoScrubber)
 		}
 		return none, ErrorOf(result.Code, &result.Message)
 	})

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
 	"barnabas/internal/base/verdict"
@@ -69,14 +68,8 @@ func (c *Cluster) groupReports(ctx context.Context, groups map[string][]GroupPar
 	defer cancel()
 	all, _ := requestEachBroker(ctx, slices.Collect(maps.Keys(byCoordinator)), func(ctx context.Context, id int32) (list []*verdict.Report, _ error) {
 		for some := range slices.Chunk(byCoordinator[id], extension.MaxGroups) {
-			req := kmsg.NewPtrDescribeGroupsRequest()
-			extension.Put(&req.UnknownTags, &extension.GroupsQuery{Groups: some})
-			resp, err := req.RequestWith(ctx, retryOnceRequestor{c.client.Broker(int(id))})
-			if err != nil {
-				break
-			}
-			var found extension.GroupReports
-			if _, err := extension.Get(&resp.UnknownTags, &found); err != nil || len(found.Reports) != len(some) {
+			found, _, _ := extension.GroupsSubject.Call(ctx, retryOnceRequestor{c.client.Broker(int(id))}, extension.GroupsQuery{Groups: some})
+			if found == nil {
 				break
 			}
 			list = append(list, found.Reports...)
@@ -100,14 +93,8 @@ func (c *Cluster) requestBacklogs(ctx context.Context, leader int32, partitions 
 		for _, g := range some {
 			q.Positions = append(q.Positions, extension.PositionOf(new(g.statusInput())))
 		}
-		req := listOffsetsRequest(nil, Latest)
-		extension.Put(&req.UnknownTags, &q)
-		resp, err := req.RequestWith(ctx, retryOnceRequestor{c.client.Broker(int(leader))})
-		var found extension.Backlogs
-		if err == nil {
-			_, err = extension.Get(&resp.UnknownTags, &found)
-		}
-		if err != nil || len(found.Backlogs) != len(some) {
+		found, _, _ := extension.BacklogsSubject.Call(ctx, retryOnceRequestor{c.client.Broker(int(leader))}, q)
+		if found == nil {
 			break
 		}
 		for i, g := range some {

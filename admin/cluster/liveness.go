@@ -21,21 +21,7 @@ var errStalled = errors.New("a log directory is stalled")
 // livenessOf fetches a broker's failure detection report: the stalled disks and unresponsive
 // brokers that it has noticed. It returns nil for Apache Kafka and older Barnabas releases.
 func livenessOf(ctx context.Context, via kmsg.Requestor) (*extension.Liveness, error) {
-	req := kmsg.NewPtrDescribeLogDirsRequest()
-	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // request no partitions; a nil list would request all
-	extension.Put(&req.UnknownTags, &extension.Query{Liveness: true})
-	resp, err := req.RequestWith(ctx, via)
-	if err == nil {
-		err = ErrorOf(resp.ErrorCode, nil)
-	}
-	if err != nil {
-		return nil, err
-	}
-	l := &extension.Liveness{}
-	if _, err := extension.Get(&resp.UnknownTags, l); err != nil || l.Broker == nil {
-		return nil, err
-	}
-	return l, nil
+	return callLogDirs(ctx, via, extension.LivenessSubject, extension.Query{Liveness: true})
 }
 
 // readLiveness fetches the brokers' failure detection reports. It includes brokers whose Metadata

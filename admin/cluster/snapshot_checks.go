@@ -138,12 +138,8 @@ func (c *Cluster) readDirs(ctx context.Context, s *Snapshot) {
 			// request no partitions; a nil list would request all
 			req.Topics = []kmsg.DescribeLogDirsRequestTopic{}
 		}
-		extension.Put(&req.UnknownTags, &extension.Query{Tiering: true})
-		resp, err := req.RequestWith(ctx, retryOnceRequestor{c.client.Broker(int(id))})
-		if err != nil {
-			return reported{}, err
-		}
-		status, err := damageOf(resp)
+		status, resp, err := extension.TieringSubject.CallWith(ctx, retryOnceRequestor{c.client.Broker(int(id))}, req, extension.Query{Tiering: true})
+		status, err = damageOf(status, resp, err)
 		if err != nil && !errors.Is(err, ErrNoScrubber) {
 			return reported{}, err
 		}

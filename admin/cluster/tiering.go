@@ -206,19 +206,22 @@ func (c *Cluster) readStorage(ctx context.Context, brokers []Broker) (storage, m
 	for _, b := range brokers {
 		ids = append(ids, b.ID)
 	}
-	responses, failures := requestEachBroker(ctx, ids, func(ctx context.Context, id int32) (*kmsg.DescribeLogDirsResponse, error) {
+	type reported struct {
+		dirs   []Dir
+		status *extension.Status
+	}
+	all, failures := requestEachBroker(ctx, ids, func(ctx context.Context, id int32) (reported, error) {
 		req := kmsg.NewPtrDescribeLogDirsRequest()
-		extension.Put(&req.UnknownTags, &extension.Query{Tiering: true})
-		resp, err := req.RequestWith(ctx, retryOnceRequestor{c.client.Broker(int(id))})
-		if err != nil {
-			return nil, err
+		status, resp, err := extension.TieringSubject.CallWith(ctx, retryOnceRequestor{c.client.Broker(int(id))}, req, extension.Query{Tiering: true})
+		if resp == nil {
+			return reported{}, err
 		}
-		return resp, ErrorOf(resp.ErrorCode, nil)
+		status, _ = damageOf(status, resp, err) // without a status, the broker is treated like Apache Kafka
+		return reported{dirsOf(resp), status}, ErrorOf(resp.ErrorCode, nil)
 	})
 	s := storage{map[int32][]Dir{}, map[int32]*extension.Status{}}
-	for id, resp := range responses {
-		s.dirs[id] = dirsOf(resp)
-		s.statuses[id], _ = damageOf(resp) // without a status, the broker is treated like Apache Kafka
+	for id, r := range all {
+		s.dirs[id], s.statuses[id] = r.dirs, r.status
 	}
 	return s, failures
 }

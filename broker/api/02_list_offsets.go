@@ -51,7 +51,7 @@ func (d *Dispatcher) listOffsets(c *call, req *kmsg.ListOffsetsRequest) {
 		}
 		resp.Topics = append(resp.Topics, to)
 	}
-	d.addBacklogs(req, resp, &permissions)
+	d.addBacklogs(c, req, resp, &permissions)
 	if len(remote) > 0 {
 		c.respondAfterLookups(req.Version, resp, remote)
 		return

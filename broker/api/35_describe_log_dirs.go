@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,6 +11,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/internal/extension"
 )
 
 // DescribeLogDirs, key 35, versions 0 to 4. Changes by version:
@@ -19,27 +21,39 @@ import (
 //	4  size of the volume, and what is left of it (KIP-827)
 //
 // A null list means all topics, and an empty list none. The handler runs on a worker, because
-// reading the size of a volume may block. With a tagged field, tools also request the damage found
-// in the logs: see damage.go.
+// reading the size of a volume may block.
+//
+// The request also carries subjects of internal/extension. Clients and liveness are served without a
+// worker, since all workers may be waiting for a disk or for ZooKeeper.
 func (d *Dispatcher) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) {
-	if !d.mayCluster(c, kmsg.ACLOperationDescribe) {
-		resp := kmsg.NewPtrDescribeLogDirsResponse()
+	resp := kmsg.NewPtrDescribeLogDirsResponse()
+	q, err := extension.DescribeLogDirs.Receive(req, d.extensionAuthorizer(c))
+	untagged := q == nil && err == nil
+	switch {
+	case errors.Is(err, extension.ErrDenied), untagged && !d.mayCluster(c, kmsg.ACLOperationDescribe):
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
-		c.respond(resp)
+	case extension.ClientsSubject.In(q) && d.deps.Clients != nil:
+		extension.ClientsSubject.Respond(resp, d.describeClients(*q.Clients))
+	case extension.LivenessSubject.In(q) && d.cfg.Liveness != nil:
+		extension.LivenessSubject.Respond(resp, d.cfg.Liveness())
+	default:
+		wanted := logDirFilter(req)
+		d.runOnWorker(c, func(context.Context) {
+			for _, dir := range d.deps.Replicas.LogDirs() {
+				resp.Dirs = append(resp.Dirs, logDir(&dir, wanted))
+			}
+			switch {
+			case d.deps.Scrubber == nil:
+			case err != nil:
+				resp.ErrorCode = kerr.InvalidRequest.Code
+			case extension.DamageSubject.In(q):
+				d.addDamageStatus(q, resp)
+			}
+			c.respond(resp)
+		})
 		return
 	}
-	if d.describeClients(c, req) || d.describeLiveness(c, req) {
-		return
-	}
-	wanted := logDirFilter(req)
-	d.runOnWorker(c, func(context.Context) {
-		resp := kmsg.NewPtrDescribeLogDirsResponse()
-		for _, dir := range d.deps.Replicas.LogDirs() {
-			resp.Dirs = append(resp.Dirs, logDir(&dir, wanted))
-		}
-		d.addDamageStatus(req, resp)
-		c.respond(resp)
-	})
+	c.respond(resp)
 }
 
 func logDirFilter(req *kmsg.DescribeLogDirsRequest) func(commitlog.TopicPartition) bool {

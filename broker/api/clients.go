@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
@@ -217,25 +216,16 @@ func assignmentHash(t *metadata.Topic) uint64 {
 	return h
 }
 
-// describeClients responds if the request's tagged field has a query for client statistics, and
-// reports whether it did. The caller has authorized the request. Like describeLiveness, it uses no
-// worker.
-func (d *Dispatcher) describeClients(c *call, req *kmsg.DescribeLogDirsRequest) bool {
-	var q extension.Query
-	if _, err := extension.Get(&req.UnknownTags, &q); err != nil || q.Clients == nil || d.deps.Clients == nil {
-		return false
-	}
-	if q.Clients.Topics || q.Clients.Topic != "" {
+// describeClients returns the statistics of clients. It does not block.
+func (d *Dispatcher) describeClients(q extension.ClientsQuery) *extension.Clients {
+	if q.Topics || q.Topic != "" {
 		d.observeTopics()
 	}
-	resp := kmsg.NewPtrDescribeLogDirsResponse()
-	report := d.deps.Clients.Report(time.Now(), *q.Clients)
-	if q.Clients.BytesOut && d.deps.Traffic != nil {
+	report := d.deps.Clients.Report(time.Now(), q)
+	if q.BytesOut && d.deps.Traffic != nil {
 		report.BytesOut = bytesOut(d.deps.Traffic.Traffic())
 	}
-	extension.Put(&resp.UnknownTags, report)
-	c.respond(resp)
-	return true
+	return report
 }
 
 // Traffic has the counters of a broker's replicas, in total and by topic.

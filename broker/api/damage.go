@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,43 +19,20 @@ type Scrubber interface {
 	Skip(extension.Skip) error
 }
 
-// addDamageStatus adds the scrubber's status to the response, if the request's tagged field asks
-// for it. The caller has authorized the request.
-func (d *Dispatcher) addDamageStatus(req *kmsg.DescribeLogDirsRequest, resp *kmsg.DescribeLogDirsResponse) {
-	if d.deps.Scrubber == nil {
-		return
+// addDamageStatus adds the scrubber's status to the response, and that of tiered storage if the query
+// asks for it.
+func (d *Dispatcher) addDamageStatus(q *extension.Query, resp *kmsg.DescribeLogDirsResponse) {
+	status := d.deps.Scrubber.Status(*q)
+	if extension.TieringSubject.In(q) && d.cfg.Tiering != nil {
+		status.Tiering = d.cfg.Tiering(q.Scope)
 	}
-	var q extension.Query
-	if found, err := extension.Get(&req.UnknownTags, &q); err != nil {
-		resp.ErrorCode = kerr.InvalidRequest.Code
-	} else if found {
-		status := d.deps.Scrubber.Status(q)
-		if q.Tiering && d.cfg.Tiering != nil {
-			status.Tiering = d.cfg.Tiering(q.Scope)
-		}
-		extension.Put(&resp.UnknownTags, status)
-	}
-}
-
-// describeLiveness responds if the request's tagged field has a liveness query, and reports whether
-// it did. It uses no worker, since all workers may be waiting for a disk or for ZooKeeper.
-func (d *Dispatcher) describeLiveness(c *call, req *kmsg.DescribeLogDirsRequest) bool {
-	var q extension.Query
-	if _, err := extension.Get(&req.UnknownTags, &q); err != nil || !q.Liveness || d.cfg.Liveness == nil {
-		return false
-	}
-	resp := kmsg.NewPtrDescribeLogDirsResponse()
-	extension.Put(&resp.UnknownTags, d.cfg.Liveness())
-	c.respond(resp)
-	return true
+	extension.DamageSubject.Respond(resp, status)
 }
 
 // handleScrubberCommand handles a request whose tagged field has a command for the scrubber. It
 // returns false for any other request.
 func (d *Dispatcher) handleScrubberCommand(c *call, req *kmsg.AlterReplicaLogDirsRequest) bool {
-	var command extension.Command
-	found, err := extension.Get(&req.UnknownTags, &command)
-	if !found || d.deps.Scrubber == nil || len(req.Dirs) > 0 {
+	if d.deps.Scrubber == nil || len(req.Dirs) > 0 {
 		return false
 	}
 	respond := func(code *kerr.Error, err error) {
@@ -62,14 +40,16 @@ func (d *Dispatcher) handleScrubberCommand(c *call, req *kmsg.AlterReplicaLogDir
 		if err != nil {
 			result.Code, result.Message = code.Code, extension.Clip(err.Error())
 		}
-		extension.Put(&resp.UnknownTags, result)
+		extension.CommandSubject.Respond(resp, result)
 		c.respond(resp)
 	}
-	switch {
-	case !d.mayCluster(c, kmsg.ACLOperationAlter):
+	switch command, err := extension.AlterReplicaLogDirs.Receive(req, d.extensionAuthorizer(c)); {
+	case errors.Is(err, extension.ErrDenied):
 		respond(kerr.ClusterAuthorizationFailed, kerr.ClusterAuthorizationFailed)
 	case err != nil:
 		respond(kerr.InvalidRequest, err)
+	case !extension.CommandSubject.In(command):
+		return false
 	case command.Scrub != nil:
 		d.runOnWorker(c, func(context.Context) { respond(kerr.InvalidRequest, d.deps.Scrubber.Scrub(*command.Scrub)) })
 	case command.Skip != nil:

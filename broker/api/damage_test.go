@@ -47,14 +47,13 @@ func TestDamageIsDescribedOnlyOnRequestAndWithDescribe(t *testing.T) {
 	w.d.deps.Scrubber = scrubber
 	describe := func(allowed kmsg.ACLOperation, q *extension.Query) (code int16, found bool) {
 		w.d.deps.Authorizer = clusterOpAuthorizer{op: allowed}
-		req := kmsg.NewPtrDescribeLogDirsRequest()
-		if req.Version = 4; q != nil {
-			extension.Put(&req.UnknownTags, q)
+		if q == nil {
+			resp := w.request(&kmsg.DescribeLogDirsRequest{Version: 4}).(*kmsg.DescribeLogDirsResponse)
+			return resp.ErrorCode, resp.UnknownTags.Len() > 0
 		}
-		resp := w.request(req).(*kmsg.DescribeLogDirsResponse)
-		found, err := extension.Get(&resp.UnknownTags, &extension.Status{})
+		status, resp, err := extension.DamageSubject.Call(t.Context(), atVersion{w, 4}, *q)
 		require.NoError(t, err)
-		return resp.ErrorCode, found
+		return resp.ErrorCode, status != nil
 	}
 	for _, c := range []struct {
 		allowed kmsg.ACLOperation
@@ -65,6 +64,7 @@ func TestDamageIsDescribedOnlyOnRequestAndWithDescribe(t *testing.T) {
 		{kmsg.ACLOperationDescribe, nil, 0, false},
 		{kmsg.ACLOperationDescribe, &extension.Query{Job: "j"}, 0, true},
 		{kmsg.ACLOperationDescribe, &extension.Query{Scope: extension.Scope{Partition: new(int32(1))}}, kerr.InvalidRequest.Code, false},
+		{kmsg.ACLOperationRead, nil, kerr.ClusterAuthorizationFailed.Code, false},
 		{kmsg.ACLOperationRead, &extension.Query{}, kerr.ClusterAuthorizationFailed.Code, false},
 	} {
 		code, found := describe(c.allowed, c.query)
@@ -76,15 +76,12 @@ func TestDamageIsDescribedOnlyOnRequestAndWithDescribe(t *testing.T) {
 func TestScrubberCommandsNeedAlter(t *testing.T) {
 	w, scrubber := newWorld(t, 1, readCluster(t)), &fakeScrubber{}
 	w.d.deps.Scrubber = scrubber
-	send := func(allowed kmsg.ACLOperation, command extension.Command) (result extension.CommandResult) {
+	send := func(allowed kmsg.ACLOperation, command extension.Command) extension.CommandResult {
 		w.d.deps.Authorizer = clusterOpAuthorizer{op: allowed}
-		req := kmsg.NewPtrAlterReplicaLogDirsRequest()
-		req.Version = 2
-		extension.Put(&req.UnknownTags, &command)
-		found, err := extension.Get(&w.request(req).(*kmsg.AlterReplicaLogDirsResponse).UnknownTags, &result)
+		result, _, err := extension.CommandSubject.Call(t.Context(), atVersion{w, 2}, command)
 		require.NoError(t, err)
-		require.True(t, found)
-		return result
+		require.NotNil(t, result)
+		return *result
 	}
 	scrub, skip := extension.Scrub{ID: "j"}, extension.Skip{Topic: "one", To: 1}
 	for _, command := range []extension.Command{{Scrub: &scrub}, {Cancel: "j"}, {Skip: &skip}} {
@@ -103,13 +100,9 @@ func TestLivenessNeedsDescribeAndNoLogDirectory(t *testing.T) {
 	w, scrubber := newWorld(t, 1, readCluster(t)), &fakeScrubber{}
 	want := extension.Liveness{Broker: new(int32(1)), TimeoutMs: 3000, Current: extension.LivenessReport{Stalled: []string{"/d"}}}
 	w.d.deps.Scrubber, w.d.cfg.Liveness = scrubber, func() *extension.Liveness { return &want }
-	for allowed, want := range map[kmsg.ACLOperation]extension.Liveness{kmsg.ACLOperationDescribe: want, kmsg.ACLOperationRead: {}} {
+	for allowed, want := range map[kmsg.ACLOperation]*extension.Liveness{kmsg.ACLOperationDescribe: &want, kmsg.ACLOperationRead: nil} {
 		w.d.deps.Authorizer = clusterOpAuthorizer{op: allowed}
-		req := &kmsg.DescribeLogDirsRequest{Version: 4}
-		extension.Put(&req.UnknownTags, &extension.Query{Liveness: true})
-		resp := w.request(req).(*kmsg.DescribeLogDirsResponse)
-		var got extension.Liveness
-		_, err := extension.Get(&resp.UnknownTags, &got)
+		got, resp, err := extension.LivenessSubject.Call(t.Context(), atVersion{w, 4}, extension.Query{Liveness: true})
 		require.NoError(t, err)
 		assert.Equal(t, want, got)
 		assert.Empty(t, resp.Dirs)

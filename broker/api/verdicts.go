@@ -28,10 +28,11 @@ type Backlogs interface {
 const backlogScanTimeout = time.Second
 
 // groupHistories handles a DescribeGroups request that lists no groups. Tools send it with a query
-// for group histories in a tagged field. If the query is invalid, the response has no tagged field.
+// for group histories in a tagged field. If the query is denied or invalid, the response has no
+// tagged field.
 func (d *Dispatcher) groupHistories(c *call, req *kmsg.DescribeGroupsRequest, resp *kmsg.DescribeGroupsResponse) {
-	var q extension.GroupsQuery
-	if _, err := extension.Get(&req.UnknownTags, &q); err != nil || len(q.Groups) == 0 || d.deps.GroupHistories == nil {
+	q, _ := extension.DescribeGroups.Receive(req, d.extensionAuthorizer(c))
+	if !extension.GroupsSubject.In(q) || d.deps.GroupHistories == nil {
 		c.respond(resp)
 		return
 	}
@@ -40,7 +41,8 @@ func (d *Dispatcher) groupHistories(c *call, req *kmsg.DescribeGroupsRequest, re
 	left.Store(int32(len(q.Groups)))
 	for i, name := range q.Groups {
 		reply := func(h group.History) {
-			if all.Reports[i] = h.Report; left.Add(-1) > 0 {
+			all.Reports[i] = h.Report
+			if left.Add(-1) > 0 {
 				return
 			}
 			permissions := d.topicPermissions(c, kmsg.ACLOperationDescribe)
@@ -49,7 +51,7 @@ func (d *Dispatcher) groupHistories(c *call, req *kmsg.DescribeGroupsRequest, re
 					r.Partitions = slices.DeleteFunc(r.Partitions, func(p verdict.Commits) bool { return !permissions.allow(p.Topic) })
 				}
 			}
-			extension.Put(&resp.UnknownTags, &all)
+			extension.GroupsSubject.Respond(resp, &all)
 			c.respond(resp)
 		}
 		if slices.Index(q.Groups, name) == i && d.mayGroup(c, kmsg.ACLOperationDescribe, name) {
@@ -61,13 +63,16 @@ func (d *Dispatcher) groupHistories(c *call, req *kmsg.DescribeGroupsRequest, re
 }
 
 // addBacklogs adds the partitions' unconsumed backlogs to a ListOffsets response, if the request's
-// tagged field asks for them.
-func (d *Dispatcher) addBacklogs(req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse, permissions *topicPermissions) {
+// tagged field asks for them. It ignores a query that is denied or invalid.
+func (d *Dispatcher) addBacklogs(c *call, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse, permissions *topicPermissions) {
 	if req.UnknownTags.Len() == 0 || d.deps.Backlogs == nil {
 		return
 	}
-	var q extension.BacklogsQuery
-	if found, err := extension.Get(&req.UnknownTags, &q); !found || err != nil {
+	authorize := d.extensionAuthorizer(c)
+	q, _ := extension.ListOffsets.Receive(req, func(needed extension.ACL) bool {
+		return permissions.every && permissions.allowed || authorize(needed) // see allowRepair
+	})
+	if !extension.BacklogsSubject.In(q) {
 		return
 	}
 	all, began := extension.Backlogs{Backlogs: make([]*verdict.Backlog, len(q.Positions))}, time.Now()
@@ -76,5 +81,5 @@ func (d *Dispatcher) addBacklogs(req *kmsg.ListOffsetsRequest, resp *kmsg.ListOf
 			all.Backlogs[i] = d.deps.Backlogs.Backlog(p.Topic, p.ID, p.Offset, p.Scan && time.Since(began) < backlogScanTimeout)
 		}
 	}
-	extension.Put(&resp.UnknownTags, &all)
+	extension.BacklogsSubject.Respond(resp, &all)
 }

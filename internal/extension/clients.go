@@ -10,27 +10,6 @@ import (
 // do not count as use of a topic.
 const ConsoleClientID = "barnabas-console"
 
-// Age is how many milliseconds ago something happened. Unlike a time, it does not depend on clocks
-// that agree.
-type Age int64
-
-// Never is the Age of what has not happened.
-const Never Age = -1
-
-// Duration is negative for Never.
-func (a Age) Duration() time.Duration { return time.Duration(a) * time.Millisecond }
-
-// Within reports whether it happened at most d ago.
-func (a Age) Within(d time.Duration) bool { return a >= 0 && a.Duration() <= d }
-
-// Newer returns the more recent of the two.
-func (a Age) Newer(b Age) Age {
-	if a < 0 || b >= 0 && b < a {
-		return b
-	}
-	return a
-}
-
 // ClientsQuery asks for Clients. The zero value selects all clients and no Clients.Topics.
 type ClientsQuery struct {
 	Topic    string `json:"topic,omitempty"`     // its TopicUse, and only its writers, its readers and clients with groups
@@ -178,10 +157,7 @@ type DroppedOrigin struct {
 	Last    Age   `json:"last"` // when the newest of them was last seen
 }
 
-// A full table in which JSON escapes every character is smaller than this.
-func (*Clients) limit() int { return 64 << 20 }
-
-func (c *Clients) check() error {
+func checkClients(_ *Query, c *Clients) error {
 	if c.UptimeMs != nil && *c.UptimeMs < 0 {
 		return errors.New("the uptime is negative")
 	}

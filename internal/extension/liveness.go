@@ -76,16 +76,14 @@ type Disk struct {
 	WindowMs int64   `json:"window_ms"` // over which Growth was measured; 0: it is not known yet
 }
 
-// LivenessReport is a liveness.Report with broker ids, and without entries about a peer's earlier session.
+// LivenessReport is what one broker has noticed, without entries about a peer's earlier session.
 type LivenessReport struct {
 	Silent    []int32  `json:"silent,omitempty"`
 	UnheardBy []int32  `json:"unheard_by,omitempty"`
 	Stalled   []string `json:"stalled_dirs,omitempty"`
 }
 
-func (*Liveness) limit() int { return maxResponse }
-
-func (l *Liveness) check() error {
+func checkLiveness(_ *Query, l *Liveness) error {
 	if l.TimeoutMs < 0 {
 		return errors.New("the failure timeout is negative")
 	}

@@ -8,6 +8,16 @@ import (
 	"unicode/utf8"
 )
 
+const maxText = 1024
+
+// Clip shortens a file name or an error's text to the limit of a message.
+func Clip(text string) string {
+	if len(text) <= maxText {
+		return text
+	}
+	return strings.ToValidUTF8(text[:maxText], "") + "..."
+}
+
 // MaxClientText is the most bytes that ClientText returns.
 const MaxClientText = 256
 

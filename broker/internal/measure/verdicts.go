@@ -15,14 +15,10 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/base/verdict"
-	"barnabas/internal/engine/peerclient"
 	"barnabas/internal/extension"
 )
 
-const (
-	endOffsetSampleInterval = verdict.SampleMs * time.Millisecond
-	backlogsVersion         = 6 // the first ListOffsets version with tagged fields
-)
+const endOffsetSampleInterval = verdict.SampleMs * time.Millisecond
 
 // SampleEndOffsets periodically samples the logs' end offsets, from which leaders estimate consumer
 // lag in time. It returns when ctx ends.
@@ -168,15 +164,12 @@ func (l *lagCollector) backlogs(ctx context.Context, leader int32, positions []e
 		})
 		return all
 	}
+	via := extension.RequestorFunc(func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+		return l.peers.Request(ctx, leader, req, extension.ListOffsets.MinVersion)
+	})
 	for some := range slices.Chunk(positions, extension.MaxPositions) {
-		req := peerclient.ListOffsets(peerclient.Consumer, peerclient.Latest)
-		extension.Put(&req.UnknownTags, &extension.BacklogsQuery{Positions: some})
-		resp, err := l.peers.Request(ctx, leader, req, backlogsVersion)
-		if err != nil {
-			break
-		}
-		var found extension.Backlogs
-		if _, err := extension.Get(&resp.(*kmsg.ListOffsetsResponse).UnknownTags, &found); err != nil || len(found.Backlogs) != len(some) {
+		found, _, _ := extension.BacklogsSubject.Call(ctx, via, extension.BacklogsQuery{Positions: some})
+		if found == nil {
 			break
 		}
 		all = append(all, found.Backlogs...)

@@ -1,5 +1,6 @@
 // Package logreport is what brokers tell the controller about their logs, so that it can compare
 // replicas before an election. It travels in a tagged field of LeaderAndIsr, which Kafka ignores.
+// ../FORMAT.md has the layout.
 package logreport
 
 import (

@@ -1,6 +1,12 @@
 package logreport
 
 import (
+	"encoding/hex"
+	"fmt"
+	"os"
+	"reflect"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -27,6 +33,31 @@ func TestTheFieldsCrossTheWireInFlexibleVersionsOnly(t *testing.T) {
 			assert.Nil(t, Attached(gotResp))
 		}
 	}
+}
+
+func TestTheFormatPage(t *testing.T) {
+	text, err := os.ReadFile("../FORMAT.md")
+	require.NoError(t, err)
+	assert.True(t, strings.Contains(string(text), fmt.Sprintf("`%#x` (%[1]d)", tag)), "the tag is missing")
+	_, section, _ := strings.Cut(string(text), "\n## Log reports\n")
+	for _, of := range []reflect.Type{reflect.TypeFor[Partition](), reflect.TypeFor[Log](), reflect.TypeFor[Epoch]()} {
+		for _, f := range reflect.VisibleFields(of) {
+			assert.Contains(t, section, "`"+f.Name+"`")
+		}
+	}
+
+	example := regexp.MustCompile("```logreport\n>(.*)\n<(.*)\n").FindStringSubmatch(strings.ReplaceAll(section, " ", ""))
+	require.NotNil(t, example)
+	p := Partition{"orders", 3}
+	log := Log{Doubt: Suspect, End: 9, HighWatermark: 7, Committed: 12, Epochs: []Epoch{{5, 8}, {2, 0}}}
+	req, resp := &kmsg.LeaderAndISRRequest{}, &kmsg.LeaderAndISRResponse{}
+	Ask(req, []Partition{p})
+	Attach(resp, []Report{{p, log}})
+	require.Equal(t, example[1], hex.EncodeToString(readerOf(&req.UnknownTags).Src))
+	require.Equal(t, example[2], hex.EncodeToString(readerOf(&resp.UnknownTags).Src))
+	compared, _ := Asked(req)
+	assert.Equal(t, map[Partition]bool{p: true}, compared)
+	assert.Equal(t, map[Partition]Log{p: log}, Attached(resp))
 }
 
 func TestAMalformedFieldCountsAsAbsent(t *testing.T) {

@@ -1,44 +1,18 @@
-// Package extension defines how tools ask a broker about damaged logs, its scrubber, failed peers,
-// its clients and tiered storage.
-//
-// The messages are JSON in one tagged field, which Apache Kafka and older releases ignore:
-//
-//	DescribeLogDirs v2+      request: Query     response: Status   needs Describe on the cluster
-//	                                                Liveness or Clients
-//	AlterReplicaLogDirs v2+  request: Command   response: CommandResult   needs Alter on the cluster
-//
-// A response without the field means that the broker does not have the feature. Unknown JSON fields
-// are ignored, so fields can be added. Times are milliseconds since 1970, and 0 is never.
 package extension
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
-// Scope selects partitions. The zero value selects all.
-type Scope struct {
-	Topic     string `json:"topic,omitempty"`
-	Partition *int32 `json:"partition,omitempty"` // needs Topic
-}
+// Limits of a Status.
+const (
+	MaxRanges   = 1000
+	MaxFailures = 20
+)
 
-// Has reports whether the scope selects a partition.
-func (s Scope) Has(topic string, partition int32) bool {
-	return s.Topic == "" || s.Topic == topic && (s.Partition == nil || *s.Partition == partition)
-}
-
-// Query asks for a Status.
-type Query struct {
-	Scope        // of Status.Ranges, Unrepaired and Suspect, and of Tiering.Replicas
-	Job   string `json:"job,omitempty"` // the id of a Scrub
-
-	// Tiering asks for Status.Tiering as well.
-	Tiering bool `json:"tiering,omitempty"`
-
-	// Liveness asks for a Liveness instead. The response then has no log directories.
-	Liveness bool `json:"liveness,omitempty"`
-	// Clients asks for Clients instead, also without log directories.
-	Clients *ClientsQuery `json:"clients,omitempty"`
-}
-
-// Status is a broker's damage and the state of its scrubber.
+// Status is a broker's damage and the state of its scrubber. Its times are milliseconds since 1970,
+// and 0 is never.
 type Status struct {
 	Counts                    // since the broker started
 	Unrepaired int            `json:"unrepaired"`
@@ -111,31 +85,12 @@ type ScrubJob struct {
 	Failures     []string `json:"failures"`
 }
 
-// Command has exactly one of its fields.
-type Command struct {
-	Scrub  *Scrub `json:"scrub,omitempty"`
-	Cancel string `json:"cancel,omitempty"` // the id of a Scrub
-	Skip   *Skip  `json:"skip,omitempty"`
-}
-
-// Scrub starts a scrub. The client chooses the id, so that a retry does not start a second one.
-type Scrub struct {
-	Scope
-	ID   string `json:"id"`
-	Rate int64  `json:"rate,omitempty"` // bytes per second and log directory; 0 is Status.MaxRate
-}
-
-// Skip gives up one DamagedRange.
-type Skip struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	From      int64  `json:"from"`
-	To        int64  `json:"to"`
-	Force     bool   `json:"force,omitempty"` // even without DamagedRange.NoCopy
-}
-
-// CommandResult is the response to a Command.
-type CommandResult struct {
-	Code    int16  `json:"code"` // a Kafka error code
-	Message string `json:"message,omitempty"`
+func checkStatus(_ *Query, s *Status) error {
+	switch {
+	case len(s.Ranges) > MaxRanges || len(s.Ranges) > s.Unrepaired:
+		return fmt.Errorf("%d of %d ranges are listed, and the limit is %d", len(s.Ranges), s.Unrepaired, MaxRanges)
+	case s.PeriodMs <= 0 || s.MaxRate <= 0:
+		return errors.New("the scrubber's period and rate must be positive")
+	}
+	return s.Tiering.check()
 }

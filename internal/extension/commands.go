@@ -1,0 +1,62 @@
+package extension
+
+import (
+	"errors"
+	"fmt"
+)
+
+const maxID = 64
+
+// Command is a request to a broker's scrubber. It has exactly one of its fields.
+type Command struct {
+	Scrub  *Scrub `json:"scrub,omitempty"`
+	Cancel string `json:"cancel,omitempty"` // the id of a Scrub
+	Skip   *Skip  `json:"skip,omitempty"`
+}
+
+// Scrub starts a scrub. The client chooses the id, so that a retry does not start a second one.
+type Scrub struct {
+	Scope
+	ID   string `json:"id"`
+	Rate int64  `json:"rate,omitempty"` // bytes per second and log directory; 0 is Status.MaxRate
+}
+
+// Skip gives up one DamagedRange.
+type Skip struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	From      int64  `json:"from"`
+	To        int64  `json:"to"`
+	Force     bool   `json:"force,omitempty"` // even without DamagedRange.NoCopy
+}
+
+// CommandResult is the response to a Command.
+type CommandResult struct {
+	Code    int16  `json:"code"` // a Kafka error code
+	Message string `json:"message,omitempty"`
+}
+
+func (c *Command) check() error {
+	switch {
+	case c.Scrub != nil && c.Cancel == "" && c.Skip == nil:
+		if c.Scrub.ID == "" || c.Scrub.Rate < 0 {
+			return errors.New("a scrub needs an id, and a rate that is not negative")
+		}
+		return errors.Join(c.Scrub.check(), checkID(c.Scrub.ID))
+	case c.Scrub == nil && c.Cancel != "" && c.Skip == nil:
+		return checkID(c.Cancel)
+	case c.Scrub == nil && c.Cancel == "" && c.Skip != nil:
+		if c.Skip.From < 0 || c.Skip.To <= c.Skip.From {
+			return fmt.Errorf("offsets %d up to %d are not a range", c.Skip.From, c.Skip.To)
+		}
+		return Scope{c.Skip.Topic, &c.Skip.Partition}.check()
+	}
+	return errors.New("exactly one of scrub, cancel and skip is required")
+}
+
+func checkID(id string) error {
+	if len(id) > maxID {
+		return fmt.Errorf("the scrub id has more than %d bytes", maxID)
+	}
+	return nil
+}

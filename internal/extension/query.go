@@ -1,0 +1,47 @@
+package extension
+
+import (
+	"errors"
+	"fmt"
+)
+
+const maxTopic = 249
+
+// Query is the request of all subjects that DescribeLogDirs carries. The zero value asks for a Status.
+type Query struct {
+	Scope        // of Status.Ranges, Unrepaired and Suspect, and of Tiering.Replicas
+	Job   string `json:"job,omitempty"` // the id of a Scrub
+
+	// Tiering asks for Status.Tiering as well.
+	Tiering bool `json:"tiering,omitempty"`
+
+	// Liveness asks for a Liveness instead. The response then has no log directories.
+	Liveness bool `json:"liveness,omitempty"`
+	// Clients asks for Clients instead, also without log directories.
+	Clients *ClientsQuery `json:"clients,omitempty"`
+}
+
+func (q *Query) check() error { return errors.Join(q.Scope.check(), checkID(q.Job), q.Clients.check()) }
+
+// Scope selects partitions. The zero value selects all.
+type Scope struct {
+	Topic     string `json:"topic,omitempty"`
+	Partition *int32 `json:"partition,omitempty"` // needs Topic
+}
+
+// Has reports whether the scope selects a partition.
+func (s Scope) Has(topic string, partition int32) bool {
+	return s.Topic == "" || s.Topic == topic && (s.Partition == nil || *s.Partition == partition)
+}
+
+func (s Scope) check() error {
+	switch {
+	case len(s.Topic) > maxTopic:
+		return fmt.Errorf("the topic name has more than %d bytes", maxTopic)
+	case s.Partition != nil && s.Topic == "":
+		return errors.New("a partition needs a topic")
+	case s.Partition != nil && *s.Partition < 0:
+		return fmt.Errorf("partition %d is negative", *s.Partition)
+	}
+	return nil
+}

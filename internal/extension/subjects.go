@@ -1,0 +1,78 @@
+package extension
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// The carriers.
+var (
+	DescribeLogDirs = &Carrier[*kmsg.DescribeLogDirsRequest, *kmsg.DescribeLogDirsResponse, Query]{
+		MinVersion: 2, acl: ACL{kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeCluster},
+		maxBytes: 4 << 10, check: (*Query).check,
+		empty: func() *kmsg.DescribeLogDirsRequest {
+			req := kmsg.NewPtrDescribeLogDirsRequest()
+			req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // a nil list would request all
+			return req
+		},
+		requestTags:  func(r *kmsg.DescribeLogDirsRequest) *kmsg.Tags { return &r.UnknownTags },
+		responseTags: func(r *kmsg.DescribeLogDirsResponse) *kmsg.Tags { return &r.UnknownTags },
+	}
+	AlterReplicaLogDirs = &Carrier[*kmsg.AlterReplicaLogDirsRequest, *kmsg.AlterReplicaLogDirsResponse, Command]{
+		MinVersion: 2, acl: ACL{kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster},
+		maxBytes: 4 << 10, check: (*Command).check,
+		empty:        kmsg.NewPtrAlterReplicaLogDirsRequest,
+		requestTags:  func(r *kmsg.AlterReplicaLogDirsRequest) *kmsg.Tags { return &r.UnknownTags },
+		responseTags: func(r *kmsg.AlterReplicaLogDirsResponse) *kmsg.Tags { return &r.UnknownTags },
+	}
+	DescribeGroups = &Carrier[*kmsg.DescribeGroupsRequest, *kmsg.DescribeGroupsResponse, GroupsQuery]{
+		MinVersion: 5, acl: ACL{kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup},
+		maxBytes: 4 << 20, check: (*GroupsQuery).check,
+		empty:        kmsg.NewPtrDescribeGroupsRequest,
+		requestTags:  func(r *kmsg.DescribeGroupsRequest) *kmsg.Tags { return &r.UnknownTags },
+		responseTags: func(r *kmsg.DescribeGroupsResponse) *kmsg.Tags { return &r.UnknownTags },
+	}
+	ListOffsets = &Carrier[*kmsg.ListOffsetsRequest, *kmsg.ListOffsetsResponse, BacklogsQuery]{
+		MinVersion: 6, acl: ACL{kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic},
+		maxBytes: 1 << 20, check: (*BacklogsQuery).check,
+		empty: func() *kmsg.ListOffsetsRequest {
+			req := kmsg.NewPtrListOffsetsRequest()
+			req.ReplicaID = -1 // a consumer
+			return req
+		},
+		requestTags:  func(r *kmsg.ListOffsetsRequest) *kmsg.Tags { return &r.UnknownTags },
+		responseTags: func(r *kmsg.ListOffsetsResponse) *kmsg.Tags { return &r.UnknownTags },
+	}
+)
+
+// LogDirsSubject is a subject that DescribeLogDirs carries.
+type LogDirsSubject[R any] = Subject[*kmsg.DescribeLogDirsRequest, *kmsg.DescribeLogDirsResponse, Query, R]
+
+// The subjects.
+var (
+	DamageSubject = &LogDirsSubject[Status]{
+		carrier: DescribeLogDirs, maxBytes: 64 << 20, check: checkStatus,
+	}
+	TieringSubject = &LogDirsSubject[Status]{
+		carrier: DescribeLogDirs, maxBytes: 64 << 20, check: checkStatus,
+		selects: func(q *Query) bool { return q.Tiering },
+	}
+	LivenessSubject = &LogDirsSubject[Liveness]{
+		carrier: DescribeLogDirs, maxBytes: 16 << 20, check: checkLiveness,
+		selects:   func(q *Query) bool { return q.Liveness },
+		supported: func(l *Liveness) bool { return l.Broker != nil },
+	}
+	// A full table of clients in which JSON escapes every character is within the limit.
+	ClientsSubject = &LogDirsSubject[Clients]{
+		carrier: DescribeLogDirs, maxBytes: 64 << 20, check: checkClients,
+		selects:   func(q *Query) bool { return q.Clients != nil },
+		supported: func(c *Clients) bool { return c.UptimeMs != nil },
+	}
+	CommandSubject = &Subject[*kmsg.AlterReplicaLogDirsRequest, *kmsg.AlterReplicaLogDirsResponse, Command, CommandResult]{
+		carrier: AlterReplicaLogDirs, maxBytes: 16 << 20,
+	}
+	GroupsSubject = &Subject[*kmsg.DescribeGroupsRequest, *kmsg.DescribeGroupsResponse, GroupsQuery, GroupReports]{
+		carrier: DescribeGroups, maxBytes: 64 << 20, check: checkGroupReports,
+		selects: func(q *GroupsQuery) bool { return len(q.Groups) > 0 },
+	}
+	BacklogsSubject = &Subject[*kmsg.ListOffsetsRequest, *kmsg.ListOffsetsResponse, BacklogsQuery, Backlogs]{
+		carrier: ListOffsets, maxBytes: 16 << 20, check: checkBacklogs,
+	}
+)
