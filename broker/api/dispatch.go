@@ -241,8 +241,9 @@ var decodedFromCopy = map[int16]bool{
 	39: true, 40: true, // RenewDelegationToken, ExpireDelegationToken: HMACs
 	51: true, // AlterUserScramCredentials: salts and salted passwords
 
-	// LeaderAndIsr, AlterReplicaLogDirs, DescribeLogDirs: Barnabas's tagged fields
-	4: true, 34: true, 35: true,
+	// ListOffsets, LeaderAndIsr, DescribeGroups, AlterReplicaLogDirs, DescribeLogDirs: the tagged
+	// fields of internal/extension
+	2: true, 4: true, 15: true, 34: true, 35: true,
 }
 
 // handlers maps API keys to handlers. wire.APIs has the supported versions; a test compares the two
@@ -347,7 +348,11 @@ func (d *Dispatcher) Handle(r *wire.Request) {
 	var req kmsg.Request
 	switch {
 	case d.deps.ConsumerGroups != nil && wire.IsConsumerProtocol(h):
-		req, err = wire.DecodeConsumerProtocol(&c.header, r.Frame)
+		frame := r.Frame
+		if decodedFromCopy[h.Key] {
+			frame = bytes.Clone(frame)
+		}
+		req, err = wire.DecodeConsumerProtocol(&c.header, frame)
 	case err == nil && decodedFromCopy[h.Key]:
 		req, err = wire.DecodeRequest(h, bytes.Clone(body))
 	case err == nil:

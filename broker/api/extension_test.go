@@ -17,6 +17,7 @@ import (
 	"barnabas/broker/acl"
 	"barnabas/broker/group"
 	"barnabas/broker/partition"
+	"barnabas/broker/wire"
 	"barnabas/internal/base/verdict"
 	"barnabas/internal/engine/accounting"
 	"barnabas/internal/extension"
@@ -198,4 +199,26 @@ func TestARepairingBrokerGetsBacklogsWithoutTopicACLs(t *testing.T) {
 	w.d.deps.Authorizer = authorizerOf(t, []kmsg.ACLResourceType{kmsg.ACLResourceTypeCluster}, "allow cluster_action "+acl.ClusterName)
 	req := &kmsg.ListOffsetsRequest{Version: 6, ReplicaID: partition.DebuggingConsumer}
 	assert.Contains(t, extensionResult(w.request(withTaggedField(req, `{"positions":[{}]}`))), `"backlogs":[{`)
+}
+
+// overwritingSink reuses a frame as soon as it is freed, as another connection may.
+type overwritingSink struct{ outcomeSink }
+
+func (*overwritingSink) Freed(r *wire.Request) { clear(r.Frame) }
+
+func TestATaggedFieldOutlivesItsFrame(t *testing.T) {
+	w := newExtensionWorld(t)
+	w.d.deps.ConsumerGroups = &singleMemberCoordinator{} // for DescribeGroups version 6
+	for req, text := range map[kmsg.Request][2]string{
+		&kmsg.DescribeLogDirsRequest{Version: 4}:            {`{}`, `"period_ms":1`},
+		&kmsg.AlterReplicaLogDirsRequest{Version: 2}:        {`{"cancel":"j"}`, `{"code":0}`},
+		&kmsg.DescribeGroupsRequest{Version: 5}:             {`{"groups":["g"]}`, `"reports":[{`},
+		&kmsg.DescribeGroupsRequest{Version: 6}:             {`{"groups":["g"]}`, `"reports":[{`},
+		&kmsg.ListOffsetsRequest{Version: 6, ReplicaID: -1}: {`{"positions":[{}]}`, `"backlogs":[{`},
+	} {
+		sink := &overwritingSink{outcomeSink{t: t, done: make(chan outcome, 1)}}
+		w.d.Handle(wire.NewRequest(w.conns["PLAINTEXT"], frame(withTaggedField(req, text[0])), time.Now(), sink))
+		resp := decodeResponse(t, req.Key(), req.GetVersion(), await(t, sink.done).response)
+		assert.Contains(t, extensionResult(resp), text[1], "%s version %d", kmsg.NameForKey(req.Key()), req.GetVersion())
+	}
 }
