@@ -209,7 +209,8 @@ func (c *Core) proposalsOf(req *kmsg.AlterPartitionRequest) (proposals []isrProp
 		name := t.Topic
 		if req.Version >= 2 {
 			var ok bool
-			if name, ok = c.cluster.topicNames[t.TopicID]; !ok {
+			name, ok = c.cluster.topicNames[t.TopicID]
+			if !ok {
 				out := kmsg.AlterPartitionResponseTopic{TopidID: t.TopicID}
 				for _, p := range t.Partitions {
 					out.Partitions = append(out.Partitions, kmsg.AlterPartitionResponseTopicPartition{

@@ -21,7 +21,8 @@ func parseConnect(s string) (servers []string, chroot string, err error) {
 	if strings.ContainsFunc(path, unicode.IsControl) {
 		return nil, "", fmt.Errorf("zookeeper.connect %.300q: the chroot has a control character", s)
 	}
-	if path = strings.Trim(path, "/"); path != "" {
+	path = strings.Trim(path, "/")
+	if path != "" {
 		chroot = "/" + path
 		if err := checkPath(chroot); err != nil {
 			return nil, "", fmt.Errorf("zookeeper.connect %q: chroot: %w", s, err)
@@ -88,7 +89,8 @@ func underChroot(chroot, path string) string {
 }
 
 func fromChroot(chroot, path string) string {
-	if path = strings.TrimPrefix(path, chroot); path == "" {
+	path = strings.TrimPrefix(path, chroot)
+	if path == "" {
 		return "/"
 	}
 	return path

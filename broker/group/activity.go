@@ -61,7 +61,8 @@ func (g *group) noteMembership(nowMs int64) {
 		if change.First {
 			g.activity.Joined(nowMs)
 		}
-		if g.activity.Rebalanced(nowMs, change.Cause); change.Removal {
+		g.activity.Rebalanced(nowMs, change.Cause)
+		if change.Removal {
 			g.activity.Removed(change.Cause)
 		}
 	}

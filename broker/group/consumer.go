@@ -195,7 +195,8 @@ func (c *Core) writeConsumer(g *group, changes []consumergroup.Change, events []
 			if tooLarge {
 				changes = nil // a rejected batch is certainly not in the log
 			}
-			if k.Rollback(nowMs, changes); isAny(err, kerr.RequestTimedOut) {
+			k.Rollback(nowMs, changes)
+			if isAny(err, kerr.RequestTimedOut) {
 				err = kerr.CoordinatorNotAvailable
 			}
 			k.fail(events, storeError(err))

@@ -172,7 +172,10 @@ func (l *Loader) consumer(name string, k consumergroup.Key, r *record.Record) {
 	if r.Value != nil {
 		to.records[k], to.lastMs, to.superseded = bytes.Clone(r.Value), r.Timestamp, false
 		delete(l.groups, name)
-	} else if delete(to.records, k); len(to.records) == 0 {
+		return
+	}
+	delete(to.records, k)
+	if len(to.records) == 0 {
 		delete(l.consumers, name)
 	}
 }

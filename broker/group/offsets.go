@@ -70,7 +70,8 @@ func (o *offsets) end(tp TopicPartition, v *offset, ok bool) {
 		o.put(tp, v)
 		from = 0 // the earlier commits are superseded
 	}
-	if o.inFlight[tp] = slices.Delete(list, from, i+1); len(o.inFlight[tp]) == 0 {
+	o.inFlight[tp] = slices.Delete(list, from, i+1)
+	if len(o.inFlight[tp]) == 0 {
 		delete(o.inFlight, tp)
 	}
 }
@@ -123,7 +124,8 @@ func (o *offsets) dropTxnOffset(producer int64, tp TopicPartition) {
 	if pending[tp] == nil {
 		return
 	}
-	if delete(pending, tp); len(pending) == 0 {
+	delete(pending, tp)
+	if len(pending) == 0 {
 		delete(o.pendingTxnOffsets, producer)
 	}
 	o.pendingTxnCount[tp]--

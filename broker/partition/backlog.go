@@ -84,7 +84,8 @@ func (m *Manager) Backlog(topic string, partition int32, offset int64, read bool
 	if b.First > b.Stable { // the group is past the last stable offset, so it reads uncommitted
 		upTo = b.End
 	}
-	if b.Scanned = b.First == upTo; read && !b.Scanned {
+	b.Scanned = b.First == upTo
+	if read && !b.Scanned {
 		s := a.findFirstConsumable(log, b.First, upTo)
 		b.First, b.Scanned = min(s.next, upTo), s.found || s.next >= upTo
 	}

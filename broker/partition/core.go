@@ -223,8 +223,11 @@ func (c *core) recordFollowerFetch(now time.Time, id int32, at commitlog.Positio
 	if r.restarted {
 		if at.Offset >= c.hw.Offset {
 			r.restarted = false
-		} else if s.change = c.removeRestarted(id); s.change != nil {
-			return s
+		} else {
+			s.change = c.removeRestarted(id)
+			if s.change != nil {
+				return s
+			}
 		}
 	}
 	if !now.Before(c.noExpandUntil) {

@@ -47,7 +47,8 @@ func (m *Manager) StopReplicas(req StopReplicas) (all error, each []PartitionErr
 		tp, del := each[i].TP, req.Partitions[i].Delete
 		if del {
 			hosted := m.logs.Get(tp) != nil
-			if each[i].Err = m.removeReplica(tp, m.logs.Delete); hosted && each[i].Err == nil {
+			each[i].Err = m.removeReplica(tp, m.logs.Delete)
+			if hosted && each[i].Err == nil {
 				deleted = append(deleted, tp.String())
 			}
 		} else if p := m.lookup(tp); p != nil && p.isStaleStop(req.Partitions[i].LeaderEpoch) {

@@ -79,7 +79,8 @@ func listsReplica(list string, partition, broker int32) bool {
 	}
 	replica := strconv.Itoa(int(partition)) + ":" + strconv.Itoa(int(broker))
 	for item := range strings.SplitSeq(list, ",") {
-		if item = strings.TrimSpace(item); item == "*" || item == replica {
+		item = strings.TrimSpace(item)
+		if item == "*" || item == replica {
 			return true
 		}
 	}

@@ -27,7 +27,8 @@ func (c *Coordinator) sendMarker(s *shard, m *Marker) {
 		case !exists:
 			part = unknown
 		case broker != NoBroker:
-			if part = parts[broker]; part == nil {
+			part = parts[broker]
+			if part == nil {
 				part = m.copyWithoutPartitions()
 				parts[broker] = part
 				brokers = append(brokers, broker)

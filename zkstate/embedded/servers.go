@@ -229,7 +229,8 @@ func parseServer(line string) (a Addresses, err error) {
 	host, rest := line, ""
 	if strings.HasPrefix(line, "[") {
 		var ok bool
-		if host, rest, ok = strings.Cut(line[1:], "]:"); !ok {
+		host, rest, ok = strings.Cut(line[1:], "]:")
+		if !ok {
 			return a, fmt.Errorf("not [address]:port:port")
 		}
 	} else {

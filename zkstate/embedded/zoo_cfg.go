@@ -93,7 +93,8 @@ func (s *zooCfg) value(key string) string {
 
 func (s *zooCfg) list(key string) (items []string) {
 	for item := range strings.SplitSeq(s.value(key), ",") {
-		if item = strings.TrimSpace(item); item != "" {
+		item = strings.TrimSpace(item)
+		if item != "" {
 			items = append(items, item)
 		}
 	}

@@ -142,7 +142,8 @@ func (g *Group) setTargetsFromPlan(p *plan) (free []Partition) {
 	})
 	changed := make([]bool, len(g.order))
 	for i, m := range g.order {
-		if changed[i] = matched[i] != p.load[i] || len(m.Target) != p.load[i]; changed[i] {
+		changed[i] = matched[i] != p.load[i] || len(m.Target) != p.load[i]
+		if changed[i] {
 			g.setTarget(m, make([]Partition, 0, p.load[i]))
 		}
 	}
@@ -213,7 +214,8 @@ func (g *Group) balanceUniformly(free []Partition) {
 		if extra > 0 && (len(m.Target) > base || len(g.order)-i <= extra) {
 			quota, extra = quota+1, extra-1
 		}
-		if missing[i] = quota - len(m.Target); missing[i] < 0 {
+		missing[i] = quota - len(m.Target)
+		if missing[i] < 0 {
 			free = append(free, m.Target[quota:]...)
 			g.setTarget(m, slices.Clone(m.Target[:quota]))
 		}

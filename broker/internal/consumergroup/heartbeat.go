@@ -156,7 +156,8 @@ func (g *Group) findOrAddMember(req *Request) (m *member, isNew bool, err error)
 	if req.Epoch == JoinEpoch {
 		return g.join(req)
 	}
-	if m, err = g.findMember(req); err != nil || req.Epoch == m.Epoch {
+	m, err = g.findMember(req)
+	if err != nil || req.Epoch == m.Epoch {
 		return m, false, err
 	}
 	// The previous epoch is accepted because the response with the new one may have been lost.
@@ -279,7 +280,8 @@ func (g *Group) reconcile(nowMs int64, m *member, owned []Partition) {
 		free := slices.DeleteFunc(slices.Clone(m.Target), func(p Partition) bool { return g.owners[p] != nil })
 		since := make(map[Partition]int32, len(free))
 		for _, p := range free {
-			if since[p] = g.targetEpoch; contains(m.Assigned, p) {
+			since[p] = g.targetEpoch
+			if contains(m.Assigned, p) {
 				since[p] = m.assignedInEpoch[p]
 			}
 		}

@@ -179,7 +179,8 @@ func (g *Group) applyRecord(k Key, value []byte) error {
 		}
 		m.RebalanceTimeoutMs, m.assignor = r.Int32(), r.CompactNullableString()
 		m.Classic = readClassic(&kbin.Reader{Src: readTagZero(r)})
-		if m.internSubscription(); r.Ok() {
+		m.internSubscription()
+		if r.Ok() {
 			g.add(m)
 		}
 	case targetAssignmentRecord:
@@ -235,7 +236,8 @@ func readPartitions(r *kbin.Reader, since map[Partition]int32, fallback int32) (
 		for i, index := range indexes {
 			p := Partition{id, index}
 			sorted = append(sorted, p)
-			if since[p] = fallback; i < len(epochs) {
+			since[p] = fallback
+			if i < len(epochs) {
 				since[p] = epochs[i]
 			}
 		}

@@ -62,7 +62,8 @@ func (g *Group) encodeDirty() {
 // HasRoom reports whether the next write is still within batchBytes, so that it can take another
 // step: a request, or the removal of a member. The records of one step are never divided.
 func (g *Group) HasRoom(batchBytes int) bool {
-	if g.encodeDirty(); g.batch.bytes > batchBytes {
+	g.encodeDirty()
+	if g.batch.bytes > batchBytes {
 		return false
 	}
 	g.batch.bytesBeforeLastStep = g.batch.bytes
@@ -99,7 +100,8 @@ func (g *Group) Commit(changes []Change) {
 	clear(g.uncertain)
 	clear(g.replacedSessionDeadlines)
 	for _, c := range changes {
-		if g.stored[c.Key] = c.Value; c.Value == nil {
+		g.stored[c.Key] = c.Value
+		if c.Value == nil {
 			delete(g.stored, c.Key)
 		}
 	}

@@ -191,7 +191,8 @@ func quotaEntity(change zkstate.ConfigChange) (e quota.Entity, err error) {
 		return e, err
 	}
 	user, client, both := strings.Cut(change.Name, "/"+string(zkstate.ClientEntity)+"/")
-	if e.User, err = parseQuotaEntityName(user); err != nil || !both {
+	e.User, err = parseQuotaEntityName(user)
+	if err != nil || !both {
 		return e, err
 	}
 	e.Client, err = parseQuotaEntityName(client)

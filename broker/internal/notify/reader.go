@@ -60,7 +60,8 @@ func (r *Reader) Next(ctx context.Context) ([][]byte, error) {
 	}
 	var payloads [][]byte
 	if !missed {
-		if payloads, err = r.read(ctx, names[at:]); errors.Is(err, ErrMissed) {
+		payloads, err = r.read(ctx, names[at:])
+		if errors.Is(err, ErrMissed) {
 			missed = true
 		} else if err != nil {
 			return nil, err

@@ -68,7 +68,8 @@ func (s *Manager) buildTLSConfigs(v *config.Values, e *Listener) (server *tls.Co
 	if err := ssl.CheckReplacement(of, current, server); err != nil || s.clientTLS[e.Name] == nil {
 		return server, nil, err
 	}
-	if client, err = s.sslRuntime(e.Name).Client(of); err != nil || e.Name != s.values.InterBrokerListener() {
+	client, err = s.sslRuntime(e.Name).Client(of)
+	if err != nil || e.Name != s.values.InterBrokerListener() {
 		return server, client, err
 	}
 	// Brokers are not updated at the same time, so the old and new key and trust stores must accept

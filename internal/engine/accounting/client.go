@@ -131,7 +131,8 @@ func (c *Client) rollPeriod(at relativeMs) {
 	if period <= c.period {
 		return
 	}
-	if c.periodStarts[0] = c.periodStarts[1]; period > c.period+1 {
+	c.periodStarts[0] = c.periodStarts[1]
+	if period > c.period+1 {
 		c.periodStarts[0] = c.total
 	}
 	c.periodStarts[1], c.period = c.total, period

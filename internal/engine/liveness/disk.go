@@ -64,10 +64,12 @@ func (d *disk) slow(now Writes, passed, timeout time.Duration) bool {
 		d.excess -= passed
 	}
 	finished := time.Duration(min(now.Finished-d.Finished, 100*mostPending))
-	if d.excess -= finished * allowance; d.excess <= 0 {
+	d.excess -= finished * allowance
+	if d.excess <= 0 {
 		d.excess, d.slowFor = 0, 0
 	}
-	if d.oldest += passed; now.Pending == 0 || now.Round != d.Round {
+	d.oldest += passed
+	if now.Pending == 0 || now.Round != d.Round {
 		d.oldest = 0
 	}
 	d.Writes = now

@@ -119,7 +119,8 @@ func list(read ReadFunc) ([]string, error) {
 	for {
 		results, err := read(zkstate.Children(Dir).Watched())
 		if err == nil && errors.Is(results[0].Err, zkstate.ErrNoNode) {
-			if results, err = read(zkstate.Exists(Dir).Watched()); err == nil && results[0].Err == nil {
+			results, err = read(zkstate.Exists(Dir).Watched())
+			if err == nil && results[0].Err == nil {
 				continue // created in between
 			}
 		}

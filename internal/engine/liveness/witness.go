@@ -72,12 +72,14 @@ func (w *Witness) SetReports(reports Reports) {
 // Failed. writes has the same entries each time. addressed tells whether a peer's address is known.
 func (w *Witness) Tick(now time.Time, writes []Writes, addressed func(int32) bool) (probe []Peer) {
 	passed := min(max(now.Sub(w.lastTick), 0), 2*w.TickEvery())
-	if w.unsteady -= passed; !w.lastTick.IsZero() && now.Sub(w.lastTick) > w.timeout/2 {
+	w.unsteady -= passed
+	if !w.lastTick.IsZero() && now.Sub(w.lastTick) > w.timeout/2 {
 		w.unsteady = w.timeout
 	}
 	w.lastTick = now
 	for _, p := range w.inOrder() {
-		if p.accusing += passed; !w.reports.reportsSilent(p.ID, w.self) {
+		p.accusing += passed
+		if !w.reports.reportsSilent(p.ID, w.self) {
 			p.accusing = 0
 		}
 		if !addressed(p.ID) {
@@ -85,7 +87,8 @@ func (w *Witness) Tick(now time.Time, writes []Writes, addressed func(int32) boo
 			continue
 		}
 		p.quiet += passed
-		if p.probed += passed; !p.probing && p.probed >= w.timeout/probesPerTimeout-w.TickEvery()/2 {
+		p.probed += passed
+		if !p.probing && p.probed >= w.timeout/probesPerTimeout-w.TickEvery()/2 {
 			p.probing, p.probed = true, 0
 			probe = append(probe, p.Peer)
 		}

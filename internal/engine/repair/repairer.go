@@ -91,11 +91,13 @@ func New(cfg Config) *Repairer {
 func (r *Repairer) Next(now time.Time) (broker int32, req kmsg.Request, sleep time.Duration) {
 	for {
 		if r.attempt == nil {
-			if sleep = r.begin(now); r.attempt == nil {
+			sleep = r.begin(now)
+			if r.attempt == nil {
 				return 0, nil, sleep
 			}
 		}
-		if sleep = r.attempt.resumeAt.Sub(now); sleep > 0 {
+		sleep = r.attempt.resumeAt.Sub(now)
+		if sleep > 0 {
 			r.contain(now) // the damage of other logs does not wait for the throttle
 			return 0, nil, sleep
 		}
@@ -179,7 +181,8 @@ func (r *Repairer) note(l *commitlog.Log, err error) {
 
 func (r *Repairer) end(now time.Time, err error) {
 	a := r.attempt
-	if r.attempt = nil; a.refill != nil {
+	r.attempt = nil
+	if a.refill != nil {
 		a.refill.Close()
 	}
 	r.note(a.log, err)
@@ -211,7 +214,8 @@ func (r *Repairer) step() (int32, kmsg.Request, error) {
 	for {
 		if a.refill == nil {
 			var err error
-			if a.refill, err = a.log.BeginRefill(a.next); a.refill == nil {
+			a.refill, err = a.log.BeginRefill(a.next)
+			if a.refill == nil {
 				return 0, nil, err
 			}
 			a.search.want(0, 0)
@@ -344,7 +348,8 @@ func (r *Repairer) Run(ctx context.Context, ask Ask) {
 		if req != nil {
 			request, cancel := context.WithTimeout(ctx, requestTimeout)
 			resp, err := ask(request, broker, req)
-			if cancel(); ctx.Err() == nil {
+			cancel()
+			if ctx.Err() == nil {
 				r.Respond(time.Now(), resp, err)
 			}
 			continue

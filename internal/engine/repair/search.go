@@ -33,7 +33,8 @@ func (s *search) want(from, to int64) {
 // next returns the replica and the offset to ask for, or else the range that none has.
 func (s *search) next() (replica int32, offset int64, done *missingRange) {
 	if s.asked >= len(s.replicas) {
-		if done = s.afterMiss(); done != nil {
+		done = s.afterMiss()
+		if done != nil {
 			return 0, 0, done
 		}
 	}
@@ -65,7 +66,8 @@ func (s *search) afterMiss() *missingRange {
 
 func (s *search) moveProbe() {
 	s.asked = 0
-	if s.probe = s.low + s.step; s.step == 0 || s.probe >= s.high {
+	s.probe = s.low + s.step
+	if s.step == 0 || s.probe >= s.high {
 		s.probe, s.step = s.low+(s.high-s.low+1)/2, 0
 	}
 }

@@ -153,7 +153,8 @@ func (s *Scrubber) scrubLogs(j *job, r *reader, logs []Log) bool {
 	for _, l := range logs {
 		var err error
 		for from, until, done := int64(0), l.EndOffset(), false; !done && err == nil; {
-			if from, _, done, err = r.scrubSegment(l, from, until); r.stopped {
+			from, _, done, err = r.scrubSegment(l, from, until)
+			if r.stopped {
 				return false
 			}
 		}

@@ -156,7 +156,8 @@ func (d *dirScrubber) scrubNextSegment(r *reader, l Log, at *cursor) bool {
 			d.s.log.WithError(err).Warnf("Could not scrub partition %s in log directory %s; the next pass tries again", tp, d.path)
 		}
 	}
-	if done = done || err != nil; done {
+	done = done || err != nil
+	if done {
 		at.Partition, at.Offset, at.Until, at.LogCost = tp.Partition+1, 0, 0, 0
 	}
 	return done

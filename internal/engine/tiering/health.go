@@ -55,7 +55,8 @@ func (h *health) note(ctx context.Context, op operation, err error) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err == nil {
-		if delete(h.failing, op); h.down && len(h.failing) == 0 {
+		delete(h.failing, op)
+		if h.down && len(h.failing) == 0 {
 			h.down = false
 			h.log.Infof("%s works again", h.what)
 		}
@@ -66,7 +67,8 @@ func (h *health) note(ctx context.Context, op operation, err error) error {
 	if !known {
 		f.first = now
 	}
-	if f.last, f.err = now, err; h.failing == nil {
+	f.last, f.err = now, err
+	if h.failing == nil {
 		h.failing = map[operation]failure{}
 	}
 	h.failing[op] = f
@@ -100,7 +102,8 @@ func (h *health) status() *extension.TieringFailure {
 	var newest failure
 	var age time.Duration
 	for _, f := range h.failing {
-		if age = max(age, time.Since(f.first)); f.last.After(newest.last) {
+		age = max(age, time.Since(f.first))
+		if f.last.After(newest.last) {
 			newest = f
 		}
 	}

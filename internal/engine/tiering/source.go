@@ -101,7 +101,8 @@ func (m *Manager) withReader(ctx context.Context, s remoteread.Segment, read fun
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if delete(m.mu.readers, s.ID); err == nil {
+	delete(m.mu.readers, s.ID)
+	if err == nil {
 		for id := range m.mu.readers { // The map's order picks a random manifest to evict.
 			if len(m.mu.readers) < cachedManifests {
 				break

@@ -35,7 +35,8 @@ func (t *task) observe() {
 	var start int64
 	began := time.Now()
 	err := t.m.view(t.id, func(s *tier.Segments) {
-		if c, segments = s.Coverage(l), s.Len(); c.MissingFrom < c.MissingUntil {
+		c, segments = s.Coverage(l), s.Len()
+		if c.MissingFrom < c.MissingUntil {
 			l.RetentionMs, l.RetentionBytes = -1, -1
 			start = s.NextStart(l, 0) // Offsets that a leader has deleted are not missing.
 		}
@@ -52,7 +53,8 @@ func (t *task) observe() {
 		if len(sealedAt) == 0 && t.leader && s.End > l.Stable && s.End <= t.log.HighWatermark() {
 			blocked = fmt.Sprintf("a transaction has been open since offset %d", l.Stable)
 		}
-		if sealedAt[s.End] = r.sealedAt[s.End]; sealedAt[s.End].IsZero() {
+		sealedAt[s.End] = r.sealedAt[s.End]
+		if sealedAt[s.End].IsZero() {
 			sealedAt[s.End] = began
 		}
 	}
@@ -131,7 +133,8 @@ func (m *Manager) count(topic string, activity int, bytes int64, err error) {
 		m.mu.topics[topic] = &counts{}
 	}
 	for _, c := range []*counts{&m.mu.all, m.mu.topics[topic]} {
-		if c[activity][0]++; err != nil {
+		c[activity][0]++
+		if err != nil {
 			c[activity][1]++
 		} else {
 			c[activity][2] += bytes

@@ -106,8 +106,10 @@ func (m *Manager) sweepDeletedTopics(ctx context.Context) {
 					warned[p] = true
 				} else if err != nil {
 					failed, failedNow[p] = err, true
-				} else if emptySweeps[p]++; found {
+				} else if found {
 					emptySweeps[p] = 0
+				} else {
+					emptySweeps[p]++
 				}
 			}
 		}

@@ -190,7 +190,8 @@ func (t *task) release(ctx context.Context) error {
 	})
 	for _, p := range pieces {
 		seen := false
-		if t.update(func() { seen = t.mu.seen[p.ID] > 0 }); seen {
+		t.update(func() { seen = t.mu.seen[p.ID] > 0 })
+		if seen {
 			continue
 		}
 		if err = holding(ctx, t.m.confirmers, func() error { return t.confirm(ctx, p.Segment) }); err != nil {
@@ -237,7 +238,8 @@ func (t *task) expire(ctx context.Context) error {
 	if err := t.deleteAll(ctx, jobs); err != nil {
 		return err
 	}
-	if t.sweepIn--; t.sweepIn <= 0 {
+	t.sweepIn--
+	if t.sweepIn <= 0 {
 		if err := holding(ctx, t.m.deleters, func() error { return t.sweepOrphans(ctx) }); err != nil {
 			return err
 		}

@@ -129,7 +129,8 @@ func (m *Manager) catchUp(ctx context.Context, p tier.Partition) error {
 		if _, err := m.openTopic(ctx, true); err != nil {
 			return m.metadataHealth.note(ctx, topicLookup, err)
 		}
-		if s = m.shardOf(p); s == nil {
+		s = m.shardOf(p)
+		if s == nil {
 			return m.metadataHealth.note(ctx, topicLookup, errUnknown)
 		}
 	}
@@ -244,7 +245,8 @@ func (m *Manager) fetch(ctx context.Context, s *shard, leader *metadata.Partitio
 	}
 	for data, first := fetched.RecordBatches, true; ; first = false {
 		var batch record.Batch
-		if batch, data, err = record.Next(data); !first && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) {
+		batch, data, err = record.Next(data)
+		if !first && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) {
 			return nil
 		} else if err != nil {
 			return fmt.Errorf("at offset %d: %w", s.next, err)

@@ -37,7 +37,8 @@ func (t *task) copy(ctx context.Context) error {
 			return errors.Join(err, ctx.Err())
 		}
 		t.m.count(t.id.Topic, copies, sealed.Size, err)
-		if t.noteUpload(err); err != nil {
+		t.noteUpload(err)
+		if err != nil {
 			return err
 		}
 		t.logger.Infof("Copied %020d.log to remote storage with segment-id: %s", next.Start, next.ID)
@@ -78,7 +79,8 @@ func (t *task) upload(ctx context.Context, sealed commitlog.SealedSegment, job t
 			u.Close()
 		}
 		t.update(func() {
-			if t.mu.running = (tier.ID{}); abandoned {
+			t.mu.running = tier.ID{}
+			if abandoned {
 				t.mu.givenUp[s.ID] = true
 			}
 		})

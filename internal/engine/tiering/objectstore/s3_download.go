@@ -82,7 +82,8 @@ func (d *download) Read(p []byte) (int, error) {
 		}
 		if err != nil && d.position < d.end {
 			err = d.release(err)
-			if d.failures++; d.ctx.Err() != nil {
+			d.failures++
+			if d.ctx.Err() != nil {
 				d.err = context.Cause(d.ctx)
 			} else if d.failures == attempts {
 				// The cause is not wrapped, because a caller must not take it for the end of the range.

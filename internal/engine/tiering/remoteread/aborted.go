@@ -29,7 +29,8 @@ func (r *Reader) aborted(s Segment, q *partition.RemoteRead, upTo int64) (found 
 		localStart := q.Log.LocalStartOffset()
 		end := min(s.UsableEnd, localStart)
 		more, complete := txns.aborted.Find(at, end, upTo)
-		if found, at = append(found, more...), end; complete || end == s.End && txns.decided >= upTo {
+		found, at = append(found, more...), end
+		if complete || end == s.End && txns.decided >= upTo {
 			return found, nil
 		}
 		if at >= localStart {

@@ -147,7 +147,8 @@ func (r *Reader) loadIndexLocked(s *segment, a *attempt, now time.Time, load fun
 		defer cancel()
 		store, err := load(ctx)
 		r.mu.Lock()
-		if *a = (attempt{err: err, failedAt: r.cfg.Now()}); err == nil {
+		*a = attempt{err: err, failedAt: r.cfg.Now()}
+		if err == nil {
 			store()
 		}
 		s.busy--
@@ -197,7 +198,8 @@ func (b *block) absent(now time.Time) bool { return b.buffer == nil && b.due(now
 // demandLocked queues the download of a block that a reader waits for, and returns the reader's
 // error.
 func (r *Reader) demandLocked(b *block, now time.Time) error {
-	if b.usedAt = now; b.absent(now) {
+	b.usedAt = now
+	if b.absent(now) {
 		if len(r.queue) >= maxQueued {
 			return errBusy
 		}
@@ -328,7 +330,8 @@ func (r *Reader) release(buffers []*buffer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, buf := range buffers {
-		if buf.refs--; buf.refs == 0 && buf.evicted {
+		buf.refs--
+		if buf.refs == 0 && buf.evicted {
 			r.stalled -= int64(cap(buf.data))
 			wire.PutBuffer(buf.data)
 		}
@@ -341,7 +344,8 @@ func (r *Reader) setTimerLocked(now time.Time, d time.Duration) {
 	if r.cfg.Go != nil || r.closed || !r.timerAt.IsZero() && r.timerAt.Sub(now) <= d {
 		return
 	}
-	if r.timerAt = now.Add(d); r.timer == nil {
+	r.timerAt = now.Add(d)
+	if r.timer == nil {
 		r.timer = time.AfterFunc(d, r.housekeep)
 	} else {
 		r.timer.Reset(d)
@@ -361,7 +365,8 @@ func (r *Reader) housekeep() {
 	if r.cfg.Freed != nil {
 		r.cfg.Freed(before - r.used)
 	}
-	if r.startQueuedLocked(now); len(r.queue) == 0 {
+	r.startQueuedLocked(now)
+	if len(r.queue) == 0 {
 		r.dropSegmentsLocked(now.Add(-idleTime), 0)
 	}
 	if len(r.segments) > 0 {

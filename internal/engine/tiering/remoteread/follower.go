@@ -68,11 +68,13 @@ func (r *Reader) producersAt(
 		}
 		replay, from = append(replay, span{s, s.Base, from}), s.Base
 		var known bool
-		if epoch, known = epochAt(from - 1); !known {
+		epoch, known = epochAt(from - 1)
+		if !known {
 			break
 		}
 		var err error
-		if s, err = r.cfg.Source.SegmentInEpoch(log, epoch, from-1); err != nil && from > start.Start {
+		s, err = r.cfg.Source.SegmentInEpoch(log, epoch, from-1)
+		if err != nil && from > start.Start {
 			return nil, err
 		} else if err != nil {
 			break // the earlier records are deleted, and their producers are forgotten

@@ -163,7 +163,8 @@ func (s *selection) add(data []byte, q *partition.RemoteRead, end int64) (err er
 			from = to
 			continue
 		}
-		if s.full = last >= end; s.full {
+		s.full = last >= end
+		if s.full {
 			if firstOffset(e) < end && end < q.UpTo {
 				err = fmt.Errorf("the remote batch at offset %d ends after offset %d, where its segment diverges from the log", last, end)
 			}

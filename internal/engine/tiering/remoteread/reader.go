@@ -215,7 +215,8 @@ func (r *Reader) submitLocked(w *workers, task func()) error {
 	case len(w.queue) >= maxQueued:
 		return errBusy
 	}
-	if w.queue = append(w.queue, task); w.running < r.cfg.Workers {
+	w.queue = append(w.queue, task)
+	if w.running < r.cfg.Workers {
 		w.running++
 		r.spawnLocked(func() { r.work(w) })
 	}

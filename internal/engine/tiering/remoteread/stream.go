@@ -189,7 +189,8 @@ func (r *Reader) scan(ctx context.Context, s Segment, from, to int64, visit func
 		for rest := data; len(rest) > 0 && more && err == nil; {
 			e := firstEntry(rest)
 			rest = rest[len(e):]
-			if more = firstOffset(e) < to; more && e.LastOffset() >= from {
+			more = firstOffset(e) < to
+			if more && e.LastOffset() >= from {
 				more, err = visit(e)
 			}
 		}

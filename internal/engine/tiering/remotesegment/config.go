@@ -144,7 +144,8 @@ func (p *parser) backEnd(c *Config) {
 		p.check("storage.s3.endpoint.url", err)
 		c.store = store
 	case DirectoryClass:
-		if c.Directory = p.text("storage.root"); c.Directory == "" {
+		c.Directory = p.text("storage.root")
+		if c.Directory == "" {
 			p.refuse("storage.root", "set it to a directory that all brokers share, or set %sstorage.s3.bucket.name", p.prefix)
 		} else if info, err := os.Stat(c.Directory); err != nil {
 			p.refuse("storage.root", "%v; create or mount the directory", err)
@@ -233,7 +234,8 @@ func (p *parser) credentials() (c objectstore.Credentials) {
 		p.check(fileName, err)
 	case class != "":
 		var known bool
-		if c.Source, known = providerClasses[class]; !known {
+		c.Source, known = providerClasses[class]
+		if !known {
 			p.refuse(className, "the provider %s is not supported", class)
 		}
 	}
@@ -288,7 +290,8 @@ func (p *parser) required(name string) string {
 
 func (p *parser) list(name string) (items []string) {
 	for item := range strings.SplitSeq(p.text(name), ",") {
-		if item = strings.TrimSpace(item); item != "" && !slices.Contains(items, item) {
+		item = strings.TrimSpace(item)
+		if item != "" && !slices.Contains(items, item) {
 			items = append(items, item)
 		}
 	}

@@ -99,7 +99,8 @@ func (r *Reader) Index(ctx context.Context, kind IndexType) (b []byte, err error
 // buffers of its chunk size per stream. The caller verifies the checksums of the batches.
 func (r *Reader) Records(ctx context.Context, from, to int64) (io.ReadCloser, error) {
 	l := r.base.with(logSuffix)
-	if to = min(to, r.Size()); from < 0 || from > to {
+	to = min(to, r.Size())
+	if from < 0 || from > to {
 		return nil, r.storage.failed("reading", l, fmt.Errorf("bytes %d to %d are not within its %d bytes", from, to, r.Size()))
 	}
 	if from == to {

@@ -173,7 +173,8 @@ func (s *Storage) List(ctx context.Context, p Partition) ([]Listed, error) {
 	prefix := dir.key()
 	err := s.store.List(ctx, prefix, func(o objectstore.Object) {
 		name, suffix, _ := strings.Cut(o.Key[len(prefix):], ".")
-		if suffix = "." + suffix; suffix != logSuffix && suffix != indexesSuffix && suffix != manifestSuffix {
+		suffix = "." + suffix
+		if suffix != logSuffix && suffix != indexesSuffix && suffix != manifestSuffix {
 			return
 		}
 		i, known := indexes[name]
@@ -185,7 +186,8 @@ func (s *Storage) List(ctx context.Context, p Partition) ([]Listed, error) {
 			i, all = len(all), append(all, Listed{Segment: segment})
 			indexes[name] = i
 		}
-		if all[i].Objects++; !o.Unfinished {
+		all[i].Objects++
+		if !o.Unfinished {
 			all[i].Bytes += o.Size
 		}
 	})

@@ -138,7 +138,8 @@ func (e *exactReader) Read(p []byte) (n int, _ error) {
 		return 0, e.err
 	}
 	n, e.err = e.r.Read(p)
-	if e.left -= int64(n); e.left < 0 || e.err == io.EOF && e.left > 0 {
+	e.left -= int64(n)
+	if e.left < 0 || e.err == io.EOF && e.left > 0 {
 		e.err = fmt.Errorf("the local segment differs from its expected size by %+d bytes", -e.left)
 	}
 	return n, e.err

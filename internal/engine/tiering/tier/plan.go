@@ -49,7 +49,8 @@ func (s *Segments) Coverage(l Log) Coverage {
 	c := Coverage{Copied: s.coveredUntil(l.History, localStart, l.End)}
 	next := l.Start
 	missing := func(until int64) {
-		if until = min(until, localStart); next < until && c.MissingFrom == c.MissingUntil {
+		until = min(until, localStart)
+		if next < until && c.MissingFrom == c.MissingUntil {
 			c.MissingFrom, c.MissingUntil = next, until
 		}
 	}
@@ -59,7 +60,8 @@ func (s *Segments) Coverage(l Log) Coverage {
 		c.End = next
 	}
 	missing(localStart)
-	if c.Bound = c.Copied; c.MissingFrom < c.MissingUntil {
+	c.Bound = c.Copied
+	if c.MissingFrom < c.MissingUntil {
 		c.Bound = c.MissingFrom
 	}
 	for _, local := range l.Sealed {

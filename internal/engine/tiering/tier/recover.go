@@ -115,7 +115,8 @@ func (s *Segments) InEpoch(epoch int32, offset int64) (Piece, bool) {
 	for i := s.after(offset) - 1; i >= 0 && s.list[i].reach > offset; i-- {
 		e := s.list[i]
 		at, end := e.Epochs.At(offset)
-		if end = min(end, e.End); e.State == CopyFinished && at == epoch && e.Epochs[0].Start <= offset && end > max(offset, best.Until) {
+		end = min(end, e.End)
+		if e.State == CopyFinished && at == epoch && e.Epochs[0].Start <= offset && end > max(offset, best.Until) {
 			best = Piece{e.Segment, offset, end}
 		}
 	}

@@ -92,7 +92,8 @@ func (s *Segments) remove(e *entry) {
 	delete(s.byID, e.ID)
 	s.deleted[e.ID] = struct{}{}
 	if e.finished > 0 {
-		if s.recent = append(s.recent, e.ID); len(s.recent) > recentDeletions {
+		s.recent = append(s.recent, e.ID)
+		if len(s.recent) > recentDeletions {
 			delete(s.deleted, s.recent[0])
 			s.recent = s.recent[1:]
 		}
@@ -156,7 +157,10 @@ func (s *Segments) Pieces(h History, from int64) iter.Seq[Piece] {
 			p, ok := s.At(h, offset)
 			if !ok {
 				offset = s.nextUsable(h, offset)
-			} else if offset = p.Until; !yield(p) {
+				continue
+			}
+			offset = p.Until
+			if !yield(p) {
 				return
 			}
 		}

@@ -98,7 +98,8 @@ func (f *File) repairCommitFile() error {
 	cause := checkNotReplaced(f.commitFile)
 	if cause == nil {
 		var at stamp
-		if at, cause = readStamp(f.commitFile); cause == nil && at != last {
+		at, cause = readStamp(f.commitFile)
+		if cause == nil && at != last {
 			cause = errors.New("the file was replaced by another copy")
 		}
 	}
