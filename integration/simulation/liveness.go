@@ -8,8 +8,8 @@ import (
 	"barnabas/zkstate"
 )
 
-// This file models package broker/internal/detector. The probing, the decision to fence
-// and the controller's fencing are the real code.
+// This file models package broker/internal/detector. The probing, the decision to fence and the
+// controller's fencing are the real code.
 
 const (
 	// failureTimeout is shorter than lagMax and the session timeout, as it is in the product's

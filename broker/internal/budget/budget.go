@@ -1,4 +1,4 @@
-// Package budget derives the limits on a broker's largest buffers from its config and the memory limit.
+// Package budget sizes a broker's largest buffers from its config and the memory limit.
 package budget
 
 import (

@@ -1,5 +1,5 @@
-// Package registrations follows what the cluster's brokers are and support, as ZooKeeper has it:
-// their broker epochs, which of them have the consumer protocol, and the finalised features.
+// Package registrations follows what ZooKeeper says about the brokers of the cluster: their broker
+// epochs, which of them have the consumer protocol, and the finalised features.
 package registrations
 
 import (
