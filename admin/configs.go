@@ -210,7 +210,8 @@ func (a *Admin) alterResourceConfig(ctx context.Context, r Resource, change func
 	stored, order := map[string]string{}, []string(nil)
 	if missing == nil {
 		var err error
-		if stored, order, err = a.readConfig(ctx, entityType, name); err != nil {
+		stored, order, err = a.readConfig(ctx, entityType, name)
+		if err != nil {
 			return err
 		}
 	}

@@ -144,7 +144,8 @@ type brokerValues struct{ dynamic, dynamicDefault, static map[string]string }
 func (a *Admin) brokerValues(ctx context.Context) (brokerValues, error) {
 	var err error
 	v := brokerValues{static: a.cfg.Table.Static()}
-	if v.dynamic, err = a.dynamicValues(ctx, strconv.Itoa(int(a.cfg.BrokerID))); err != nil {
+	v.dynamic, err = a.dynamicValues(ctx, strconv.Itoa(int(a.cfg.BrokerID)))
+	if err != nil {
 		return v, err
 	}
 	v.dynamicDefault, err = a.dynamicValues(ctx, zkstate.DefaultEntity)

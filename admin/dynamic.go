@@ -39,7 +39,8 @@ func stripListenerPrefix(name string) (base string, prefixed bool) {
 	if !ok {
 		return name, false
 	}
-	if _, base, ok = strings.Cut(rest, "."); !ok {
+	_, base, ok = strings.Cut(rest, ".")
+	if !ok {
 		return name, false
 	}
 	return base, true

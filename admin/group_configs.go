@@ -67,7 +67,8 @@ func (a *Admin) checkGroupConfigs(configs map[string]string) error {
 		value, least, most := a.groupLimits(name)
 		if text, set := configs[name]; set {
 			var err error
-			if value, err = parseGroupValue(text); err != nil {
+			value, err = parseGroupValue(text)
+			if err != nil {
 				return newError(kerr.InvalidConfig, "Invalid value %s for configuration %s: Not a number of type INT", text, name)
 			}
 			if value < least || value > most {

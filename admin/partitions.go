@@ -24,7 +24,8 @@ func (a *Admin) CreatePartitions(ctx context.Context, specs []PartitionsSpec, va
 		} else {
 			results[i].Err = err
 		}
-		if results[i].Err = asRetriableError(results[i].Err); results[i].Err == nil {
+		results[i].Err = asRetriableError(results[i].Err)
+		if results[i].Err == nil {
 			results[i].Count = spec.Count
 		}
 	}

@@ -172,7 +172,8 @@ func (a *Admin) quotaEntities(ctx context.Context, user *QuotaFilter) ([]storedE
 			}
 		}
 		if k.t == zkstate.UserEntity {
-			if found, err = a.withUserClientEntities(ctx, found); err != nil {
+			found, err = a.withUserClientEntities(ctx, found)
+			if err != nil {
 				return nil, err
 			}
 		}

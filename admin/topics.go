@@ -171,7 +171,8 @@ func (a *Admin) collisionCandidates(ctx context.Context, name string) ([]string,
 	}
 	names := collidingSpellings(name, int(r.Stat.NumChildren)/namesPerRead)
 	if names == nil {
-		if r, err = a.zk.One(ctx, zkstate.Children(zkstate.TopicsPath)); errors.Is(err, zkstate.ErrNoNode) {
+		r, err = a.zk.One(ctx, zkstate.Children(zkstate.TopicsPath))
+		if errors.Is(err, zkstate.ErrNoNode) {
 			return nil, nil
 		}
 		return r.Children, err

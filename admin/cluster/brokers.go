@@ -176,7 +176,8 @@ func (s *Snapshot) BrokerStatuses() []BrokerStatus {
 			}
 			for i, id := range p.Replicas {
 				b := byID[id]
-				if b.Replicas++; i == 0 {
+				b.Replicas++
+				if i == 0 {
 					b.Preferred++
 				}
 				// A replica on a broker that is down counts as out of sync even if it is in the

@@ -41,7 +41,8 @@ func (c *Cluster) AlterTopicConfig(ctx context.Context, topic string, set []Sett
 // Change returns the operation that sets a config, or deletes it if value is nil.
 func Change(name string, value *string) kmsg.IncrementalAlterConfigsRequestResourceConfig {
 	change := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-	if change.Name, change.Op = name, kmsg.IncrementalAlterConfigOpDelete; value != nil {
+	change.Name, change.Op = name, kmsg.IncrementalAlterConfigOpDelete
+	if value != nil {
 		change.Op, change.Value = kmsg.IncrementalAlterConfigOpSet, value
 	}
 	return change

@@ -62,7 +62,8 @@ func (c *Cluster) AlterUser(ctx context.Context, name string, set []NewPassword,
 		u := kmsg.NewAlterUserSCRAMCredentialsRequestUpsertion()
 		u.Name, u.Mechanism, u.Iterations, u.Salt = name, int8(one.Mechanism), one.Iterations, admin.NewSalt()
 		var err error
-		if u.SaltedPassword, err = admin.SaltPassword(one.Mechanism, one.Password, u.Salt, int(one.Iterations)); err != nil {
+		u.SaltedPassword, err = admin.SaltPassword(one.Mechanism, one.Password, u.Salt, int(one.Iterations))
+		if err != nil {
 			return err
 		}
 		req.Upsertions = append(req.Upsertions, u)

@@ -43,7 +43,8 @@ func (c *Cluster) PlanRecordDeletion(ctx context.Context, scope string, before R
 	var offsets [3]map[plan.Partition]int64
 	for i, at := range positions {
 		var failed map[plan.Partition]error
-		if offsets[i], failed, err = c.Offsets(ctx, partitions, at); err != nil {
+		offsets[i], failed, err = c.Offsets(ctx, partitions, at)
+		if err != nil {
 			return nil, err
 		}
 		for _, p := range partitions {

@@ -123,7 +123,8 @@ func (s *observedGroup) advanceWindows(list []GroupPartition, now time.Time) {
 		if w == nil || g.End < 0 {
 			w = &offsetRateWindow{}
 		}
-		if s.windows[g.Partition] = w; g.End >= 0 {
+		s.windows[g.Partition] = w
+		if g.End >= 0 {
 			w.advance(&list[i], now)
 		}
 	}
@@ -237,7 +238,8 @@ func (c *Cluster) probeNextRecord(ctx context.Context, leader int32, g *GroupPar
 		if err != nil {
 			break
 		}
-		if stable = -1; got.LastStableOffset >= 0 && got.LastStableOffset < got.HighWatermark {
+		stable = -1
+		if got.LastStableOffset >= 0 && got.LastStableOffset < got.HighWatermark {
 			stable = got.LastStableOffset
 		}
 		opts := kgo.ProcessFetchPartitionOpts{Offset: p.next, IsolationLevel: kgo.ReadCommitted()}
@@ -248,7 +250,8 @@ func (c *Cluster) probeNextRecord(ctx context.Context, leader int32, g *GroupPar
 		if read.Err != nil || next <= p.next {
 			break
 		}
-		if p.next = next; next >= g.End {
+		p.next = next
+		if next >= g.End {
 			break
 		}
 	}

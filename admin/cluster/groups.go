@@ -119,7 +119,8 @@ func (c *Cluster) RemoveMembers(ctx context.Context, group string, members []kad
 	req.Group = group
 	for _, m := range members {
 		leaves := kmsg.NewLeaveGroupRequestMember()
-		if leaves.InstanceID = m.InstanceID; leaves.InstanceID == nil {
+		leaves.InstanceID = m.InstanceID
+		if leaves.InstanceID == nil {
 			leaves.MemberID = m.MemberID
 		}
 		leaves.Reason = kmsg.StringPtr("member was removed by an administrator")
@@ -340,7 +341,8 @@ func (c *Cluster) measureLag(ctx context.Context, groups map[string][]GroupParti
 	seen, requested := make(map[plan.Partition]struct{}, total), make([]plan.Partition, 0, total)
 	for _, list := range groups {
 		for _, p := range list {
-			if seen[p.Partition] = struct{}{}; len(seen) > len(requested) {
+			seen[p.Partition] = struct{}{}
+			if len(seen) > len(requested) {
 				requested = append(requested, p.Partition)
 			}
 		}

@@ -127,7 +127,10 @@ func (c *Cluster) nextConsumerRecord(ctx context.Context, at Replica, from, to i
 		}
 		if piece.Next > from {
 			from, empty = piece.Next, 0
-		} else if empty++; empty == maxEmptyFetches {
+			continue
+		}
+		empty++
+		if empty == maxEmptyFetches {
 			return from, fmt.Errorf("no records arrive from offset %d on, though the log ends at %d", from, to)
 		}
 	}
@@ -195,7 +198,8 @@ func (c *Cluster) CompactConsumerRecords(ctx context.Context, left []int32, prog
 			}
 		}
 		partitions = slices.DeleteFunc(partitions, func(p kadm.PartitionDetail) bool { return !slices.Contains(left, p.Partition) })
-		if left, err = c.withConsumerRecords(ctx, partitions); err != nil {
+		left, err = c.withConsumerRecords(ctx, partitions)
+		if err != nil {
 			return err
 		}
 	}

@@ -90,7 +90,8 @@ func (c *Cluster) scanForConsumerRecords(ctx context.Context, leaders map[plan.P
 			delete(c.consumerRecordScan.recordFreeUpTo, at)
 		}
 		clean, err := c.nextConsumerRecord(ctx, at, max(starts[p], c.consumerRecordScan.recordFreeUpTo[at]), ends[p], &budget)
-		if c.consumerRecordScan.recordFreeUpTo[at] = clean; err != nil {
+		c.consumerRecordScan.recordFreeUpTo[at] = clean
+		if err != nil {
 			return found, err
 		}
 		if clean < ends[p] {

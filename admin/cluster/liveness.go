@@ -40,7 +40,8 @@ func (c *Cluster) readLiveness(ctx context.Context, s *Snapshot) {
 		if l == nil {
 			continue
 		}
-		if s.Liveness[id] = l; l.Outdated && s.Silent[id] != nil {
+		s.Liveness[id] = l
+		if l.Outdated && s.Silent[id] != nil {
 			s.Silent[id] = ErrOutdatedMetadata
 		}
 	}

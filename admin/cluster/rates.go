@@ -51,7 +51,8 @@ func (c *Cluster) Reading(ctx context.Context, now func() time.Time) (*Reading, 
 				all, r.Leaders[key] = append(all, key), p.Leader
 				continue
 			}
-			if r.Offline[key] = true; t.Name == offsetsTopic {
+			r.Offline[key] = true
+			if t.Name == offsetsTopic {
 				r.GroupsMissing = ErrGroupsMissing
 			}
 		}
@@ -61,10 +62,12 @@ func (c *Cluster) Reading(ctx context.Context, now func() time.Time) (*Reading, 
 		return nil, err
 	}
 	r.EndsAt = now()
-	if r.Ends, _, err = c.Offsets(ctx, all, Latest); err != nil {
+	r.Ends, _, err = c.Offsets(ctx, all, Latest)
+	if err != nil {
 		return nil, err
 	}
-	if r.Starts, _, err = c.Offsets(ctx, all, Earliest); err != nil {
+	r.Starts, _, err = c.Offsets(ctx, all, Earliest)
+	if err != nil {
 		return nil, err
 	}
 	var ids []int32
@@ -106,7 +109,8 @@ func (c *Cluster) readCommits(ctx context.Context, r *Reading) error {
 		return err
 	}
 	for _, g := range groups {
-		if r.Committed[g.Name], err = c.Committed(ctx, g.Name); IsUnreachable(err) {
+		r.Committed[g.Name], err = c.Committed(ctx, g.Name)
+		if IsUnreachable(err) {
 			return err
 		}
 	}

@@ -55,7 +55,8 @@ func (c *Cluster) StartMoves(ctx context.Context, targets plan.Assignment, rate 
 		return nil, err
 	}
 	if rate >= 0 {
-		if unreachable, err = c.applyThrottle(ctx, ThrottlingOf(active, targets, now), rate); err != nil {
+		unreachable, err = c.applyThrottle(ctx, ThrottlingOf(active, targets, now), rate)
+		if err != nil {
 			return unreachable, errors.Join(err, c.Unthrottle(ctx, topicsIn(targets)))
 		}
 	}
@@ -317,7 +318,8 @@ func (p *Progress) Look(ctx context.Context) (list []Left, total int64, pace *Pa
 		if p.each[at] == nil {
 			p.each[at] = &Pace{}
 		}
-		if one.Pace = p.each[at]; left != nil {
+		one.Pace = p.each[at]
+		if left != nil {
 			one.Bytes = left[at]
 			one.Pace.See(now, one.Bytes)
 			total += one.Bytes

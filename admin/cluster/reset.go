@@ -117,7 +117,8 @@ func (r Reset) requestedOffsets(partitions []plan.Partition, committed map[plan.
 func clampOffsets(asked, first, last map[plan.Partition]int64) (map[plan.Partition]int64, []Clamped) {
 	to, changed := map[plan.Partition]int64{}, []Clamped(nil)
 	for _, p := range PartitionsOf(asked) {
-		if to[p] = max(min(asked[p], last[p]), first[p]); to[p] != asked[p] {
+		to[p] = max(min(asked[p], last[p]), first[p])
+		if to[p] != asked[p] {
 			changed = append(changed, Clamped{p, asked[p], to[p]})
 		}
 	}

@@ -127,7 +127,8 @@ func (c *Cluster) CheckGiven(ctx context.Context, given GivenOffsets) error {
 		if exists || err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.InvalidTopicException) {
 			continue // other errors are reported when the offsets are looked up
 		}
-		if missing++; missing == 1 || line < given.lines[first] {
+		missing++
+		if missing == 1 || line < given.lines[first] {
 			first = p
 		}
 	}

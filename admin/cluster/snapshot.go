@@ -155,7 +155,8 @@ func requestEachBroker[T any](ctx context.Context, brokers []int32, request func
 // readMetadata sets the brokers and topics as any broker reports them, and the view of each broker.
 func (c *Cluster) readMetadata(ctx context.Context, s *Snapshot) error {
 	found, err := c.bulkMetadata(ctx, nil)
-	if s.Liveness = map[int32]*extension.Liveness{}; found.refused != nil {
+	s.Liveness = map[int32]*extension.Liveness{}
+	if found.refused != nil {
 		s.Liveness[*found.refused.Broker] = found.refused
 	}
 	first, from, silent := found.resp, found.from, s.Silent

@@ -48,7 +48,8 @@ func (s *Snapshot) recordSkippedCheck(what string, err error, optional bool) {
 	if isUnsupported(err) {
 		text = what + ": not supported by the broker's version"
 	}
-	if s.Unread = append(s.Unread, text); optional {
+	s.Unread = append(s.Unread, text)
+	if optional {
 		s.Optional = append(s.Optional, text)
 	}
 }

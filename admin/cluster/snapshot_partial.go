@@ -24,7 +24,8 @@ func (s *Snapshot) WithChecksOf(thorough *Snapshot) *Snapshot {
 		if slices.Contains(m.Unread, text) {
 			continue
 		}
-		if m.Unread = append(m.Unread, text); slices.Contains(thorough.Optional, text) {
+		m.Unread = append(m.Unread, text)
+		if slices.Contains(thorough.Optional, text) {
 			m.Optional = append(m.Optional, text)
 		}
 	}

@@ -86,7 +86,8 @@ func (c *Cluster) readStuckPartitions(ctx context.Context, s *Snapshot) {
 
 	c.watermarks.mu.Lock()
 	defer c.watermarks.mu.Unlock()
-	if c.watermarks.stuck = all; len(all)+len(failures) == 0 {
+	c.watermarks.stuck = all
+	if len(all)+len(failures) == 0 {
 		c.watermarks.noneStuckAt = time.Now()
 	}
 }
@@ -128,7 +129,8 @@ func watchWatermarks(ctx context.Context, partitions []plan.Partition, before ma
 			high, leads := highs[p]
 			w, seen := waiting[p]
 			if !seen {
-				if w = before[p]; w.since.IsZero() || w.offset != high || w.leader != leader(p) {
+				w = before[p]
+				if w.since.IsZero() || w.offset != high || w.leader != leader(p) {
 					w = watermark{high, leader(p), time.Now()}
 				}
 			}

@@ -53,7 +53,8 @@ func (t Tier) Plus(o Tier) Tier {
 	}
 	sum := UnknownTier()
 	sum.RemoteBytes, sum.Segments = add(t.RemoteBytes, o.RemoteBytes), add(t.Segments, o.Segments)
-	if sum.LagBytes, sum.LagSegments = add(t.LagBytes, o.LagBytes), add(t.LagSegments, o.LagSegments); sum.LagBytes >= 0 {
+	sum.LagBytes, sum.LagSegments = add(t.LagBytes, o.LagBytes), add(t.LagSegments, o.LagSegments)
+	if sum.LagBytes >= 0 {
 		sum.LagAge = max(t.LagAge, o.LagAge)
 	}
 	return sum
@@ -159,7 +160,8 @@ func (c *Cluster) Tiers(ctx context.Context, topics []Topic) Tiers {
 	reported, all := tiersOf(statuses, topics), Tiers{}
 	var others []plan.Partition
 	for _, p := range tieredPartitions(topics) {
-		if all[p] = reported[p]; all[p].LocalStart < 0 {
+		all[p] = reported[p]
+		if all[p].LocalStart < 0 {
 			others = append(others, p)
 		}
 	}

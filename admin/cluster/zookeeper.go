@@ -59,7 +59,8 @@ func (c *Cluster) readZooKeeper(ctx context.Context, s *Snapshot, static staticC
 	go func() { servers <- c.ensemble.check(ctx, static.zooKeeperServers, false) }()
 	z := ZooKeeper{Failed: map[int32]error{}}
 	skipped := c.probeBrokers(ctx, s, &z)
-	if z.Servers = <-servers; len(z.Failed) > 0 {
+	z.Servers = <-servers
+	if len(z.Failed) > 0 {
 		z.Servers = c.ensemble.check(ctx, static.zooKeeperServers, true)
 	}
 	switch {

@@ -74,7 +74,8 @@ func faultyReplicas(s *cluster.Snapshot, rule string, p cluster.Partition) (ids 
 	}
 	switch rule {
 	case "offline_partitions":
-		if ids = keep(p.ISR, offline); len(ids) == 0 {
+		ids = keep(p.ISR, offline)
+		if len(ids) == 0 {
 			ids = keep(p.Replicas, offline)
 		}
 		return ids, "the controller has elected no leader"
@@ -139,7 +140,8 @@ func brokerFindings(s *cluster.Snapshot) (found []Finding) {
 		}
 		f := Finding{Rule: "broker_not_answering", Severity: Critical, Subjects: []string{brokerText(b.ID)}}
 		f.Summary = fmt.Sprintf("broker %d is registered but does not respond at its advertised address %s: %s", b.ID, b.Address(), cluster.Explain(err))
-		if f.Partitions = partitionsWith(s, func(p cluster.Partition) bool { return p.Leader == b.ID }); len(f.Partitions) > 0 {
+		f.Partitions = partitionsWith(s, func(p cluster.Partition) bool { return p.Leader == b.ID })
+		if len(f.Partitions) > 0 {
 			f.Summary += ". It leads " + countAndNames(f.Partitions)
 		}
 		found = append(found, f)
@@ -169,7 +171,8 @@ func dirFindings(s *cluster.Snapshot) (found []Finding) {
 			case diskFull(d):
 				f.Rule = "disk_full"
 				f.Summary = fmt.Sprintf("the disk of log directory %s of broker %d is full: %s left", d.Path, id, cluster.ByteCount(d.Usable))
-				if f.Partitions = partitionsLargestFirst(d); len(f.Partitions) > 0 {
+				f.Partitions = partitionsLargestFirst(d)
+				if len(f.Partitions) > 0 {
 					f.Summary += ". Its largest partitions are " + firstNamesAndRestCount(f.Partitions)
 				}
 			default:
@@ -205,7 +208,8 @@ func skippedSummary(skipped []string) string {
 	var checks, reasons []string
 	for _, text := range skipped {
 		what, why, _ := strings.Cut(text, ": ")
-		if why = strings.TrimSuffix(cmp.Or(why, "the data could not be fetched"), "."); !slices.Contains(reasons, why) {
+		why = strings.TrimSuffix(cmp.Or(why, "the data could not be fetched"), ".")
+		if !slices.Contains(reasons, why) {
 			reasons = append(reasons, why)
 		}
 		checks = append(checks, what)

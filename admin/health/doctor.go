@@ -142,7 +142,8 @@ func (d doctor) fullDisks() []Finding {
 			}
 		}
 	}
-	if f.Summary = firstNamesAndRestCount(disks) + ": a full disk takes all its replicas offline"; len(f.Partitions) > 0 {
+	f.Summary = firstNamesAndRestCount(disks) + ": a full disk takes all its replicas offline"
+	if len(f.Partitions) > 0 {
 		f.Summary += ". The largest partitions are " + firstNamesAndRestCount(f.Partitions)
 	}
 	return findingIfAffected(f)

@@ -232,7 +232,8 @@ func disagreements(list []cluster.Disagreement) []Finding {
 	for _, d := range list {
 		text := disagreementText(d)
 		if name, ok := strings.CutPrefix(d.What, "leader of "); ok {
-			if leaders = append(leaders, name); example == "" {
+			leaders = append(leaders, name)
+			if example == "" {
 				example = text
 			}
 			continue

@@ -29,7 +29,8 @@ func snapshotWithReports(all reports, fences ...extension.Fence) *cluster.Snapsh
 func withSilentBroker(s *cluster.Snapshot, id int32, err error) *cluster.Snapshot {
 	s.Silent = map[int32]error{id: err}
 	delete(s.Views, id)
-	if s.Liveness[id].Outdated = true; err != cluster.ErrOutdatedMetadata {
+	s.Liveness[id].Outdated = true
+	if err != cluster.ErrOutdatedMetadata {
 		delete(s.Liveness, id)
 	}
 	return s

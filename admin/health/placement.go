@@ -63,7 +63,8 @@ func (d doctor) stalledReassignments() []Finding {
 		}
 	})
 	throttled.Commands = []string{d.command("reassign throttle", "off")}
-	if blocked.Commands = []string{d.command("reassign cancel", "--all")}; len(cancel) < len(d.s.Moves) {
+	blocked.Commands = []string{d.command("reassign cancel", "--all")}
+	if len(cancel) < len(d.s.Moves) {
 		blocked.Commands = []string{echoAssignmentPipe(cancel) + d.command("reassign cancel", "-")}
 	}
 	found := slices.Concat(findingIfAffected(blocked), findingIfAffected(leaderless), findingIfAffected(throttled), findingIfAffected(idle))

@@ -62,7 +62,8 @@ func failing(s *cluster.Snapshot, rule string, of func(*extension.Tiering) (what
 		if failure == nil {
 			return
 		}
-		if f.Subjects = append(f.Subjects, brokerText(id)); oldest == nil || failure.Since > oldest.Since {
+		f.Subjects = append(f.Subjects, brokerText(id))
+		if oldest == nil || failure.Since > oldest.Since {
 			oldest, name = failure, what
 		}
 	})
@@ -121,7 +122,8 @@ func tieredReplicaFindings(s *cluster.Snapshot) []Finding {
 		if tier.Blocked != "" {
 			subject = fmt.Sprintf("%v (%s: %s)", name, tier.LagText(), tier.Blocked)
 		}
-		if sum, lagging.Subjects = sum.Plus(tier), append(lagging.Subjects, subject); atRisk != "" {
+		sum, lagging.Subjects = sum.Plus(tier), append(lagging.Subjects, subject)
+		if atRisk != "" {
 			lagging.Severity, risk = Critical, ", and "+atRisk
 		}
 	})

@@ -30,7 +30,8 @@ func zooKeeperFindings(z cluster.ZooKeeper) []Finding {
 	var brokers []string
 	evidence := ""
 	for _, id := range slices.Sorted(maps.Keys(z.Failed)) {
-		if brokers = append(brokers, brokerText(id)); evidence == "" {
+		brokers = append(brokers, brokerText(id))
+		if evidence == "" {
 			evidence = fmt.Sprintf(" (broker %d: %s)", id, cluster.Explain(z.Failed[id]))
 		}
 	}

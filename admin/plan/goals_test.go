@@ -89,7 +89,8 @@ func TestVacatePlacesReplicasOptimally(t *testing.T) {
 		whole := func(to Assignment) Assignment {
 			out := Assignment{}
 			for _, p := range partitions {
-				if out[p.Partition] = p.Replicas; to[p.Partition] != nil {
+				out[p.Partition] = p.Replicas
+				if to[p.Partition] != nil {
 					out[p.Partition] = to[p.Partition]
 				}
 			}

@@ -62,7 +62,8 @@ func PreviewOf(w World, to Assignment, inSync map[Partition]int) Preview {
 			c.Bytes = p.Bytes * int64(len(c.Adds))
 			preview.Changes, changed = append(preview.Changes, c), append(changed, p)
 			if n, known := inSync[p.Partition]; known {
-				if n = min(n, len(target)); preview.SmallestISR < 0 || n < preview.SmallestISR {
+				n = min(n, len(target))
+				if preview.SmallestISR < 0 || n < preview.SmallestISR {
 					preview.SmallestISR, preview.SmallestISRAt = n, p.Partition
 				}
 			}

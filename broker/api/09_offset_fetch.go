@@ -227,7 +227,8 @@ func (d *Dispatcher) fetchLegacy(ctx context.Context, c *call, req *kmsg.OffsetF
 			o.Err = kerr.TopicAuthorizationFailed
 		case snapshot.Partition(tp.Topic, tp.Partition) != nil:
 			var at int64
-			if at, found, o.Err = d.deps.LegacyOffsets.Fetch(ctx, req.Group, tp.Topic, tp.Partition); found {
+			at, found, o.Err = d.deps.LegacyOffsets.Fetch(ctx, req.Group, tp.Topic, tp.Partition)
+			if found {
 				o.Offset = at
 			}
 		}

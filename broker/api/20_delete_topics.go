@@ -91,13 +91,17 @@ func (op *deleteCall) resolveTopicNames(topics []kmsg.DeleteTopicsRequestTopic, 
 		row.Topic, row.TopicID = topics[i].Topic, topics[i].TopicID
 		var t *metadata.Topic
 		if row.TopicID != ([16]byte{}) {
-			if t = snapshot.TopicByID(row.TopicID); t != nil {
+			t = snapshot.TopicByID(row.TopicID)
+			if t != nil {
 				row.Topic = &t.Name
 			} else {
 				row.ErrorCode = kerr.UnknownTopicID.Code
 			}
-		} else if t = snapshot.Topic(stringOrEmpty(row.Topic)); t == nil {
-			row.ErrorCode = kerr.UnknownTopicOrPartition.Code
+		} else {
+			t = snapshot.Topic(stringOrEmpty(row.Topic))
+			if t == nil {
+				row.ErrorCode = kerr.UnknownTopicOrPartition.Code
+			}
 		}
 		if op.refuseIfUnauthorized(&row) {
 			t = nil

@@ -42,7 +42,8 @@ func (d *Dispatcher) createACLs(c *call, req *kmsg.CreateACLsRequest) {
 		var at []int
 		var valid []acl.Binding
 		for i, b := range bindings {
-			if errs[i] = validateACL(b); errs[i] == nil {
+			errs[i] = validateACL(b)
+			if errs[i] == nil {
 				at, valid = append(at, i), append(valid, b)
 			}
 		}

@@ -39,7 +39,8 @@ func (d *Dispatcher) consumerGroupDescribe(c *call, req *kmsg.ConsumerGroupDescr
 			}
 			g.Group = name
 			g.ErrorCode, g.ErrorMessage = errorCodeAndMessage(err)
-			if resp.Groups[i] = g; left.Add(-1) == 0 {
+			resp.Groups[i] = g
+			if left.Add(-1) == 0 {
 				c.respond(resp)
 			}
 		}

@@ -43,11 +43,13 @@ func TestTokenRequestsDependOnTheAuthenticationMethod(t *testing.T) {
 			case *kmsg.DescribeDelegationTokenResponse:
 				got = resp.ErrorCode
 			case *kmsg.RenewDelegationTokenResponse:
-				if got = resp.ErrorCode; got == kerr.DelegationTokenNotFound.Code {
+				got = resp.ErrorCode
+				if got == kerr.DelegationTokenNotFound.Code {
 					got = 0 // the request passed the authentication check
 				}
 			case *kmsg.ExpireDelegationTokenResponse:
-				if got = resp.ErrorCode; got == kerr.DelegationTokenNotFound.Code {
+				got = resp.ErrorCode
+				if got == kerr.DelegationTokenNotFound.Code {
 					got = 0
 				}
 			}

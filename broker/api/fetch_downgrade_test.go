@@ -128,7 +128,8 @@ func TestAResponseIsNotPaddedForAPartialBatch(t *testing.T) {
 		require.NoError(t, err)
 		for {
 			var err error
-			if _, out, err = record.NextMessage(out); err != nil {
+			_, out, err = record.NextMessage(out)
+			if err != nil {
 				return d.length, messages
 			}
 			messages++

@@ -368,7 +368,8 @@ func TestManySessionsStayWithinTheirSlots(t *testing.T) {
 				for i := range fetchCtx.fetches {
 					require.True(t, k.parts[fetchCtx.fetches[i].Topic])
 				}
-				if k.epoch++; len(k.parts) == 0 {
+				k.epoch++
+				if len(k.parts) == 0 {
 					delete(sessions, id)
 				}
 				break

@@ -97,7 +97,8 @@ func (p *formatRun) noteEntries(data []byte) {
 			p.message(m)
 			rest = next
 		}
-		if data = rest; p.firstEntryOnly {
+		data = rest
+		if p.firstEntryOnly {
 			return
 		}
 	}

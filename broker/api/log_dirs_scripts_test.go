@@ -154,7 +154,8 @@ func (synchronousMover) Start(ps []*partition.Partition) {
 	for _, p := range ps {
 		for done := false; !done; {
 			var err error
-			if _, done, err = p.Move(1 << 20); err != nil {
+			_, done, err = p.Move(1 << 20)
+			if err != nil {
 				break
 			}
 		}

@@ -74,7 +74,8 @@ func (c *call) beginRequestLog(log *logrus.Entry, req kmsg.Request) {
 
 // textOf returns the text of a string or *string value, and "" for any other value.
 func textOf(v reflect.Value) string {
-	if v = reflect.Indirect(v); v.Kind() == reflect.String {
+	v = reflect.Indirect(v)
+	if v.Kind() == reflect.String {
 		return v.String()
 	}
 	return ""

@@ -177,7 +177,8 @@ func (f *fakeTokens) Expire(_ context.Context, who acl.Principal, hmac []byte, p
 		return 0, kerr.DelegationTokenNotFound
 	}
 	next, gone, err := kafkaRules.Expire(f.known[i], who, period, time.Now().UnixMilli())
-	if f.known[i] = next; gone {
+	f.known[i] = next
+	if gone {
 		f.known = slices.Delete(f.known, i, i+1)
 	}
 	return next.Expires, err

@@ -62,7 +62,8 @@ func configure(base console.Config, c clusterfile.Cluster, dataRoot string) (cfg
 		}
 		cfg.ZooKeeper = &zkstate.Config{Servers: c.ZooKeeper, TLS: access.TLS, SASL: access.Account, MaxPacketBytes: access.MaxPacketBytes}
 	}
-	if cfg.SchemaRegistry, err = schemaRegistry(c.SchemaRegistry); err != nil {
+	cfg.SchemaRegistry, err = schemaRegistry(c.SchemaRegistry)
+	if err != nil {
 		return cfg, fmt.Errorf("schema-registry: %w", err)
 	}
 	return cfg, nil
@@ -76,7 +77,8 @@ func schemaRegistry(r clusterfile.SchemaRegistry) (console.SchemaRegistry, error
 		if err != nil {
 			return out, err
 		}
-		if out.Password = strings.TrimRight(string(text), "\n"); out.Password == "" {
+		out.Password = strings.TrimRight(string(text), "\n")
+		if out.Password == "" {
 			return out, fmt.Errorf("%s is empty", r.PasswordFile)
 		}
 	}
@@ -88,7 +90,8 @@ func schemaRegistry(r clusterfile.SchemaRegistry) (console.SchemaRegistry, error
 		if err != nil {
 			return out, err
 		}
-		if out.TLS.RootCAs = x509.NewCertPool(); !out.TLS.RootCAs.AppendCertsFromPEM(text) {
+		out.TLS.RootCAs = x509.NewCertPool()
+		if !out.TLS.RootCAs.AppendCertsFromPEM(text) {
 			return out, fmt.Errorf("%s contains no PEM certificate", r.CAFile)
 		}
 	}

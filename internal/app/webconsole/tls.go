@@ -18,7 +18,8 @@ const certificateReloadInterval = time.Minute
 func ServerTLS(certFile, keyFile string, log *logrus.Entry) (*tls.Config, error) {
 	r := &reloader{certFile: certFile, keyFile: keyFile, log: log, read: time.Now()}
 	var err error
-	if r.current, err = readKeyPair(certFile, keyFile); err != nil {
+	r.current, err = readKeyPair(certFile, keyFile)
+	if err != nil {
 		return nil, err
 	}
 	return &tls.Config{

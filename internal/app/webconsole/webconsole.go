@@ -40,7 +40,8 @@ func ClientOptions() []kgo.Opt {
 func Serve(cfg console.Config, client *kgo.Client) (*Server, error) {
 	s := &Server{clients: []*kgo.Client{client}}
 	var err error
-	if cfg.Cluster, err = s.clusterOf(client); err != nil {
+	cfg.Cluster, err = s.clusterOf(client)
+	if err != nil {
 		s.closeClients()
 		return nil, err
 	}
@@ -75,7 +76,8 @@ func ServeClusters(base console.Config, clusters []clusterfile.Cluster, dataRoot
 }
 
 func (s *Server) serve(configs []console.Config) (_ *Server, err error) {
-	if s.Server, err = console.ServeClusters(configs[0], configs[1:]...); err != nil {
+	s.Server, err = console.ServeClusters(configs[0], configs[1:]...)
+	if err != nil {
 		s.closeClients()
 		return nil, err
 	}
