@@ -1,5 +1,6 @@
 // Package cluster runs Barnabas as processes for black-box tests: a ZooKeeper, and brokers that can
-// be killed, stopped and started again.
+// be killed, stopped and started again. It also has what the suites share: Eventually, CreateTopic,
+// Produce and Proxy.
 package cluster
 
 import (
@@ -32,6 +33,9 @@ const (
 
 // Port returns a free port on 127.0.0.1; see lane.Port.
 func Port(t testing.TB) int { return lane.Port(t) }
+
+// FreeAddr returns 127.0.0.1 with a free port.
+func FreeAddr(t testing.TB) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(Port(t))) }
 
 // Program makes the command that runs a broker with a server.properties file.
 type Program func(t testing.TB, properties string) *exec.Cmd
@@ -137,7 +141,7 @@ func Prepare(t testing.TB, zookeeper string, n int, settings map[string]string, 
 func (c *Cluster) add(t testing.TB, id, n int, settings, own map[string]string) *Broker {
 	t.Helper()
 	dir := t.TempDir()
-	b := &Broker{ID: id, Addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(Port(t))), Dir: filepath.Join(dir, "logs"),
+	b := &Broker{ID: id, Addr: FreeAddr(t), Dir: filepath.Join(dir, "logs"),
 		program: Barnabas, logFile: filepath.Join(dir, "broker.log")}
 	b.settings = map[string]string{
 		"broker.id": strconv.Itoa(id), "listeners": "PLAINTEXT://" + b.Addr, "log.dirs": b.Dir, "zookeeper.connect": c.ZooKeeper,
