@@ -30,6 +30,7 @@ type dialer struct {
 	ctx            context.Context
 	stop           context.CancelFunc
 	connectTimeout time.Duration
+	dialTCP        func(ctx context.Context, address string) (net.Conn, error)
 	tls            func(addr string) *tls.Config   // nil in plaintext
 	login          sasl.Login                      // nil: no SASL
 	onAuthFailure  func()                          // called when a server rejects the login
@@ -49,6 +50,9 @@ func newDialer(c *Client) *dialer {
 	return &dialer{
 		ctx: ctx, stop: cancel, connectTimeout: max(limit, time.Second), tls: c.cfg.TLS, login: c.cfg.SASL, onAuthFailure: func() {},
 		servers: c.servers, log: c.log,
+		dialTCP: func(ctx context.Context, address string) (net.Conn, error) {
+			return client.DialAny(ctx, net.DefaultResolver, address)
+		},
 	}
 }
 
@@ -90,7 +94,7 @@ func (d *dialer) connect(ctx context.Context, server string) (net.Conn, error) {
 // connectAt connects to one specific address of a server. The TLS certificate is still checked
 // against the server's host name.
 func (d *dialer) connectAt(ctx context.Context, server, address string) (net.Conn, error) {
-	conn, err := client.DialAny(ctx, net.DefaultResolver, address)
+	conn, err := d.dialTCP(ctx, address)
 	if err != nil || d.tls == nil {
 		return conn, err
 	}

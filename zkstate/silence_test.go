@@ -1,37 +1,28 @@
 package zkstate
 
 import (
+	"context"
 	"io"
 	"net"
-	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 )
 
-// srvrServer reads a four-letter command and responds; with a nil response it stays silent.
-func srvrServer(t *testing.T, response []byte) net.Listener {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	var running sync.WaitGroup
-	t.Cleanup(func() { _ = l.Close(); running.Wait() })
-	running.Go(func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			running.Go(func() {
-				defer conn.Close()
-				if response == nil {
-					_, _ = io.Copy(io.Discard, conn)
-				} else if _, err := io.ReadFull(conn, make([]byte, 4)); err == nil {
-					_, _ = conn.Write(response)
-				}
-			})
+// dialSrvr connects by a pipe to a server that reads a four-letter command and responds; with a nil
+// response it stays silent. In a synctest bubble, only a silent server lets a probe time out.
+func dialSrvr(response []byte) net.Conn {
+	near, conn := net.Pipe()
+	go func() {
+		defer conn.Close()
+		if response == nil {
+			_, _ = io.Copy(io.Discard, conn)
+		} else if _, err := io.ReadFull(conn, make([]byte, 4)); err == nil {
+			_, _ = conn.Write(response)
 		}
-	})
-	return l
+	}()
+	return near
 }
 
 func TestOnlyASilentServerIsReplacedAndOnlyByOneThatServes(t *testing.T) {
@@ -49,23 +40,21 @@ func TestOnlyASilentServerIsReplacedAndOnlyByOneThatServes(t *testing.T) {
 		"the other serves reads alone": {nil, []byte("Zxid: 0x1\nMode: read-only\n"), false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			own, other := srvrServer(t, c.own).Addr().String(), srvrServer(t, c.other).Addr().String()
-			conn, err := net.Dial("tcp", own)
-			require.NoError(t, err)
-			defer conn.Close()
-			h := &serverConn{Conn: conn, server: own, dialer: &dialer{servers: []string{own, other}}}
-			want := ""
-			if c.replaced {
-				want = other
-			}
-			// Retry, because a probe may time out on a busy machine. A real bug fails every
-			// attempt.
-			got := h.findReplacementServer(t.Context())
-			for try := 0; got != want && try < 20; try++ {
-				got = h.findReplacementServer(t.Context())
-			}
-			require.Equal(t, want, got)
+			synctest.Test(t, func(t *testing.T) {
+				conn := dialSrvr(c.own)
+				defer conn.Close()
+				own := conn.RemoteAddr().String()
+				responses := map[string][]byte{own: c.own, "other": c.other}
+				h := &serverConn{Conn: conn, server: own, dialer: &dialer{
+					servers: []string{own, "other"},
+					dialTCP: func(_ context.Context, address string) (net.Conn, error) { return dialSrvr(responses[address]), nil },
+				}}
+				want := ""
+				if c.replaced {
+					want = "other"
+				}
+				require.Equal(t, want, h.findReplacementServer(t.Context()))
+			})
 		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -321,34 +322,24 @@ func TestAClientThatReadsNoResponsesIsClosedAndTheyAreReleased(t *testing.T) {
 
 func TestASlowReaderIsNotIdle(t *testing.T) {
 	cfg := testConfig()
-	cfg.IdleTimeout = 400 * time.Millisecond
+	cfg.IdleTimeout = time.Hour
 	cfg.SendBuffer = 64 << 10
 	file, content := testFile(t, 8<<20)
 	s := start(t, cfg, handler{handle: func(r *wire.Request) {
 		r.Reply(wire.Response{Parts: []wire.Part{{Bytes: []byte{0, 0x80, 0, 0}}, {Range: vfs.NewRange(file, 0, 8<<20, nil)}}})
 	}})
-	// Reading takes a second in total, which is more than twice the idle timeout.
-	readSlowly := func() ([]byte, error) {
-		c := dial(t, s)
-		require.NoError(t, c.Conn.(*net.TCPConn).SetReadBuffer(64<<10))
-		c.send([]byte("x"))
-		got := make([]byte, 4+len(content))
-		for rest := got; len(rest) > 0; {
-			time.Sleep(30 * time.Millisecond) // simulates a slow reader
-			n, err := io.ReadFull(c, rest[:min(len(rest), 256<<10)])
-			if err != nil {
-				return nil, err
-			}
-			rest = rest[n:]
-		}
-		return got, nil
+	c := dial(t, s)
+	require.NoError(t, c.Conn.(*net.TCPConn).SetReadBuffer(64<<10))
+	c.send([]byte("x"))
+	got := make([]byte, 4+len(content))
+	for part := range slices.Chunk(got, 3<<20) {
+		began := time.Now()
+		_, err := io.ReadFull(c, part)
+		require.NoError(t, err)
+		// A part exceeds the socket buffers, so the server has written since began. If only the
+		// request counted as traffic, the connection would be idle by that time.
+		s.closeIdle(began.Add(cfg.IdleTimeout))
 	}
-	got, err := readSlowly()
-	// Retry, since on a busy machine the reader may stall long enough to count as idle.
-	for tries := 1; err != nil && tries < 10; tries++ {
-		got, err = readSlowly()
-	}
-	require.NoError(t, err)
 	require.Equal(t, string(content), string(got[4:]))
 }
 

@@ -8,6 +8,7 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -98,15 +99,12 @@ func TestALineThatLostItsConnectionMakesAnother(t *testing.T) {
 }
 
 func TestASilentBrokerIsATimeoutForALine(t *testing.T) {
-	b := startBroker(t, func(net.Conn, wire.Header, kmsg.Request) []byte { return nil })
-	l := newLine(t, b.addr(), func(c *Config) { c.Timeout = time.Second })
-	err := ErrNotSent
-	// connecting may take a second on a busy machine
-	for tries := 0; errors.Is(err, ErrNotSent) && tries < 10; tries++ {
-		_, err = l.Do(context.Background(), metadataRequest(9))
-	}
-	require.ErrorIs(t, err, kerr.RequestTimedOut)
-	require.NotErrorIs(t, err, ErrNotSent)
+	synctest.Test(t, func(t *testing.T) {
+		l := newLine(t, "pipe", inMemory(t, func(net.Conn, wire.Header, kmsg.Request) []byte { return nil }))
+		_, err := l.Do(context.Background(), metadataRequest(9))
+		require.ErrorIs(t, err, kerr.RequestTimedOut)
+		require.NotErrorIs(t, err, ErrNotSent)
+	})
 }
 
 func TestLineDoBacksOffBetweenConnectionAttempts(t *testing.T) {

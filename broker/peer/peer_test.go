@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -50,6 +51,19 @@ func startOn(t *testing.T, listener net.Listener, respond func(socket net.Conn, 
 	b.tasks.Go(b.accept)
 	t.Cleanup(b.stop)
 	return b
+}
+
+// inMemory returns a config change that connects to a fake broker by pipes. In a synctest bubble, a
+// timeout then expires only if the broker is silent, however busy the machine is.
+func inMemory(t *testing.T, respond func(socket net.Conn, h wire.Header, req kmsg.Request) []byte) func(*Config) {
+	b := &fakeBroker{t: t, respond: respond}
+	return func(c *Config) {
+		c.Dial = func(context.Context, string, string) (net.Conn, error) {
+			near, far := net.Pipe()
+			go b.serve(far)
+			return near, nil
+		}
+	}
 }
 
 func (b *fakeBroker) stop() {
@@ -199,28 +213,21 @@ func TestNoMoreThanTheLimitIsInFlight(t *testing.T) {
 }
 
 func TestASilentBrokerIsATimeoutAndThenANewConnection(t *testing.T) {
-	var silent atomic.Bool
-	silent.Store(true)
-	b := startBroker(t, func(socket net.Conn, h wire.Header, req kmsg.Request) []byte {
-		if silent.Load() {
-			return nil
-		}
-		return respondEmpty(socket, h, req)
-	})
-	p := newPeer(t, b.addr(), func(c *Config) { c.Timeout = time.Second })
-	err := ErrNotSent
-	// connecting may take a second on a busy machine
-	for tries := 0; errors.Is(err, ErrNotSent) && tries < 10; tries++ {
-		_, err = p.Do(context.Background(), metadataRequest(9))
-	}
-	require.ErrorIs(t, err, kerr.RequestTimedOut)
-	require.NotErrorIs(t, err, ErrNotSent)
-	silent.Store(false)
-	require.Eventually(t, func() bool {
+	synctest.Test(t, func(t *testing.T) {
+		var first atomic.Value // the broker never responds on its first connection
+		p := newPeer(t, "pipe", inMemory(t, func(socket net.Conn, h wire.Header, req kmsg.Request) []byte {
+			if first.CompareAndSwap(nil, socket); first.Load() == socket {
+				return nil
+			}
+			return respondEmpty(socket, h, req)
+		}))
 		_, err := p.Do(context.Background(), metadataRequest(9))
-		return err == nil
-	}, waitTimeout, time.Millisecond)
-	require.GreaterOrEqual(t, b.accepted.Load(), int32(2))
+		require.ErrorIs(t, err, kerr.RequestTimedOut)
+		require.NotErrorIs(t, err, ErrNotSent)
+		synctest.Wait() // the peer closes the connection
+		_, err = p.Do(context.Background(), metadataRequest(9))
+		require.NoError(t, err)
+	})
 }
 
 func TestALostConnectionFailsInFlightRequestsAndReconnects(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -136,7 +135,25 @@ func pause(d time.Duration) step {
 	}
 }
 
+// useShortSession authenticates as alice, and sends a Metadata request after a pause. The broker
+// must respond while the session lasts. If the machine stalls so long that the session may have
+// expired, closing the connection is right too.
+func useShortSession(after time.Duration) step {
+	return func(s rawClient) string {
+		began := time.Now()
+		login := authenticate(2, asAlice)(s)
+		pause(after)(s)
+		response := metadata(s)
+		if age := time.Since(began); response == "1 brokers" || response == "closed" && age >= reauthMs*time.Millisecond {
+			s.t.Logf("%s, at most %s into the session", response, age)
+			return login + servedWhileValid
+		}
+		return login + ", then " + response
+	}
+}
+
 const (
+	servedWhileValid     = ", then served while the session lasts"
 	asAlice              = "\x00alice\x00alice-secret"
 	asBob                = "\x00bob\x00bob-secret"
 	saslVersionsResponse = "versions 0 17:0-1 36:0-2"
@@ -171,10 +188,12 @@ var conversations = []struct {
 		[]string{"shaken 0, 3 mechanisms", `authenticated 0 "" for 0 ms`, saslVersionsResponse, "shaken 34, 0 mechanisms", `authenticated 34 "SaslAuthenticate request received after successful authentication" for 0 ms`, "1 brokers"}},
 	{"where nobody asks", "PLAINTEXT", []step{handshake(1, "PLAIN"), authenticate(2, asAlice), metadata},
 		[]string{"shaken 34, 0 mechanisms", `authenticated 34 "SaslAuthenticate request received after successful authentication" for 0 ms`, "1 brokers"}},
-	{"in time", "SHORT", []step{handshake(1, "PLAIN"), authenticate(2, asAlice), pause(reauthMs / 2 * time.Millisecond), handshake(1, "PLAIN"), authenticate(2, asAlice), pause(reauthMs * 3 / 4 * time.Millisecond), metadata},
-		[]string{"shaken 0, 2 mechanisms", shortSessionResponse, "later", "shaken 0, 2 mechanisms", shortSessionResponse, "later", "1 brokers"}},
-	{"too late", "SHORT", []step{handshake(1, "PLAIN"), authenticate(2, asAlice), metadata, pause(reauthMs * 5 / 4 * time.Millisecond), metadata},
-		[]string{"shaken 0, 2 mechanisms", shortSessionResponse, "1 brokers", "later", "closed"}},
+	{"in time", "SHORT", []step{handshake(1, "PLAIN"), authenticate(2, asAlice), pause(reauthMs / 2 * time.Millisecond), handshake(1, "PLAIN"), useShortSession(reauthMs * 3 / 4 * time.Millisecond)},
+		[]string{"shaken 0, 2 mechanisms", shortSessionResponse, "later", "shaken 0, 2 mechanisms", shortSessionResponse + servedWhileValid}},
+	{"too late", "SHORT", []step{handshake(1, "PLAIN"), useShortSession(0), pause(reauthMs * 5 / 4 * time.Millisecond), metadata},
+		[]string{"shaken 0, 2 mechanisms", shortSessionResponse + servedWhileValid, "later", "closed"}},
+	{"again after the session has expired", "SHORT", []step{handshake(1, "PLAIN"), authenticate(2, asAlice), pause(reauthMs * 5 / 4 * time.Millisecond), handshake(1, "PLAIN"), useShortSession(0)},
+		[]string{"shaken 0, 2 mechanisms", shortSessionResponse, "later", "shaken 0, 2 mechanisms", shortSessionResponse + servedWhileValid}},
 	{"as somebody else", "SHORT", []step{handshake(1, "PLAIN"), authenticate(2, asAlice), handshake(1, "PLAIN"), authenticate(2, asBob), metadata},
 		[]string{"shaken 0, 2 mechanisms", shortSessionResponse, "shaken 0, 2 mechanisms", `authenticated 58 "Cannot change principals during re-authentication from User.alice: User.bob" for 0 ms`, "closed"}},
 	{"by another mechanism", "SHORT", []step{handshake(1, "PLAIN"), authenticate(2, asAlice), handshake(1, "SCRAM-SHA-256"), authenticate(2, "n,,n=carol,r=x")},
@@ -192,16 +211,6 @@ func runSteps(t *testing.T, addr string, steps []step) (results []string) {
 	return results
 }
 
-// runStepsWithRetries is like converse, but tries up to five times to get the wanted results.
-// Sessions here are so short that a one-second stall of the machine changes the results.
-func runStepsWithRetries(t *testing.T, addr string, steps []step, want []string) []string {
-	got := runSteps(t, addr, steps)
-	for tries := 1; tries < 5 && !slices.Equal(want, got); tries++ {
-		got = runSteps(t, addr, steps)
-	}
-	return got
-}
-
 // Barnabas and Kafka get the same SASL requests, and must give the same responses.
 func TestRawSASLExchangesMatchKafka(t *testing.T) {
 	for name, program := range map[string]cluster.Program{"barnabas": cluster.Barnabas, "Apache Kafka": cluster.Kafka("3.9.1")} {
@@ -211,11 +220,7 @@ func TestRawSASLExchangesMatchKafka(t *testing.T) {
 			for _, c := range conversations {
 				t.Run(c.name, func(t *testing.T) {
 					t.Parallel()
-					if c.listener == "SHORT" {
-						assert.Equal(t, c.want, runStepsWithRetries(t, b.addrs[c.listener], c.steps, c.want))
-					} else {
-						assert.Equal(t, c.want, runSteps(t, b.addrs[c.listener], c.steps))
-					}
+					assert.Equal(t, c.want, runSteps(t, b.addrs[c.listener], c.steps))
 				})
 			}
 			t.Run("no secret in the log", func(t *testing.T) { assert.NotContains(t, b.Brokers[0].LogTail(1<<20), "-secret") })

@@ -379,7 +379,7 @@ func TestTokensAreValidatedAsByKafka(t *testing.T) {
 					return presentToken(bearerMessage(signingKeys()["p256"].sign(t, jose.ES256, claimsOf(who, nil))))
 				}
 				want := []string{oneMechanismOffered, shortSessionResponse, oneMechanismOffered, `authenticated 58 "Cannot change principals during re-authentication from User.alice: User.bob" for 0 ms`, "closed"}
-				assert.Equal(t, want, runStepsWithRetries(t, b.addrs["SHORT"], []step{handshake(1, "OAUTHBEARER"), as("alice"), handshake(1, "OAUTHBEARER"), as("bob"), metadata}, want))
+				assert.Equal(t, want, runSteps(t, b.addrs["SHORT"], []step{handshake(1, "OAUTHBEARER"), as("alice"), handshake(1, "OAUTHBEARER"), as("bob"), metadata}))
 			})
 		})
 	}

@@ -138,16 +138,22 @@ type member struct {
 	roles chan Role
 }
 
-func newMembers(t *testing.T, n int) (all []*member) {
-	servers := map[uint64]string{}
+func newMembers(t *testing.T, n int) []*member {
 	var listeners []net.Listener
-	for i := range n {
+	for range n {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
-		servers[uint64(i+1)] = l.Addr().String()
 		listeners = append(listeners, l)
 	}
-	for i := range n {
+	return newMembersOn(t, listeners)
+}
+
+func newMembersOn(t *testing.T, listeners []net.Listener) (all []*member) {
+	servers := map[uint64]string{}
+	for i, l := range listeners {
+		servers[uint64(i+1)] = l.Addr().String()
+	}
+	for i := range listeners {
 		m := &member{t: t, file: filepath.Join(t.TempDir(), "db"), roles: make(chan Role, 1000), cfg: Config{ID: uint64(i + 1), Servers: servers, State: wordSet{}, Keep: 20}}
 		log := logrus.New()
 		log.SetOutput(io.Discard)

@@ -141,9 +141,12 @@ func decodeHello(body []byte, h *hello) error {
 	return nil
 }
 
+// dialTimeout is a variable so that a test can run an ensemble on pipes, in virtual time.
+var dialTimeout = net.DialTimeout
+
 // exchangeHellos dials a member and exchanges hellos.
 func exchangeHellos(addr string, mine hello) (net.Conn, hello, error) {
-	nc, err := net.DialTimeout("tcp", addr, helloWait)
+	nc, err := dialTimeout("tcp", addr, helloWait)
 	if err != nil {
 		return nil, hello{}, err
 	}
