@@ -1,11 +1,13 @@
 package cluster
 
 import (
+	"context"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/integration/lane"
@@ -13,9 +15,9 @@ import (
 
 // CreateTopic creates a topic, with configs of the form NAME=VALUE. It returns when the controller
 // has responded. Other brokers may learn of the topic later; see WaitWhole.
-func CreateTopic(t testing.TB, client kmsg.Requestor, name string, partitions int32, replicationFactor int16, configs ...string) {
+func CreateTopic(t testing.TB, client kmsg.Requestor, name string, partitions, replicationFactor int, configs ...string) {
 	t.Helper()
-	create(t, client, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: partitions, ReplicationFactor: replicationFactor}, configs)
+	create(t, client, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: int32(partitions), ReplicationFactor: int16(replicationFactor)}, configs)
 }
 
 // CreateTopicOn is like CreateTopic, but takes the replicas of each partition.
@@ -27,6 +29,16 @@ func CreateTopicOn(t testing.TB, client kmsg.Requestor, name string, assignment 
 			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(partition), Replicas: replicas})
 	}
 	create(t, client, topic, configs)
+}
+
+// Request sends one request with a new client, so that a Cluster is itself a kmsg.Requestor.
+func (c *Cluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...))
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	return client.Request(ctx, req)
 }
 
 func create(t testing.TB, client kmsg.Requestor, topic kmsg.CreateTopicsRequestTopic, configs []string) {

@@ -54,7 +54,7 @@ func dial(t *testing.T, c *cluster.Cluster, id string, more ...kgo.Opt) (*kgo.Cl
 	return client, h
 }
 
-func produce(ctx context.Context, t *testing.T, client *kgo.Client) time.Duration {
+func timeProducing(ctx context.Context, t *testing.T, client *kgo.Client) time.Duration {
 	t.Helper()
 	began := time.Now()
 	for range totalBytes / batch {
@@ -112,7 +112,7 @@ func checkByteRateQuotas(ctx context.Context, t *testing.T, c *cluster.Cluster) 
 
 	producer, producerThrottles := dial(t, c, "limited")
 	require.NoError(t, producer.ProduceSync(ctx, &kgo.Record{Topic: "data", Value: []byte("warm")}).FirstErr())
-	took := produce(ctx, t, producer)
+	took := timeProducing(ctx, t, producer)
 	assert.GreaterOrEqual(t, took, minDuration, "producer")
 	assert.Less(t, took, maxDuration, "producer")
 	assert.Positive(t, producerThrottles.throttled.Load(), "the producer was told")
@@ -125,13 +125,13 @@ func checkByteRateQuotas(ctx context.Context, t *testing.T, c *cluster.Cluster) 
 	t.Logf("%d bytes at %d a second: sent in %s (%d pauses, at most %s), read in %s (%d, %s)", totalBytes, byteRateLimit,
 		took, producerThrottles.throttled.Load(), time.Duration(producerThrottles.longest.Load()), read, consumerThrottles.throttled.Load(), time.Duration(consumerThrottles.longest.Load()))
 
-	produce(ctx, t, free)
+	timeProducing(ctx, t, free)
 	assert.Zero(t, throttled.throttled.Load(), "a client without a quota is not throttled")
 
 	alter(true)
 	for deadline := time.Now().Add(maxDuration); ; { // brokers learn of the quota change from ZooKeeper
 		again, pauses := dial(t, c, "limited")
-		produce(ctx, t, again)
+		timeProducing(ctx, t, again)
 		if pauses.throttled.Load() == 0 {
 			break
 		}

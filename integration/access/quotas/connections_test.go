@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/integration/cluster"
 )
 
 // probeConn is a connection to the broker from a chosen local source address.
@@ -39,14 +41,6 @@ func (v probeConn) responds() bool {
 	}
 	_, err := v.Read(make([]byte, 1<<16))
 	return err == nil
-}
-
-// until polls until a condition holds. Brokers learn of a quota from ZooKeeper with a delay.
-func until(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(maxDuration); !condition(); {
-		require.True(t, time.Now().Before(deadline), what)
-	}
 }
 
 // checkConnectionLimits checks that the broker refuses an IP address that exceeds its connection
@@ -83,25 +77,25 @@ func checkConnectionLimits(ctx context.Context, t *testing.T, clients, brokers s
 	}
 
 	rate(false)
-	until(t, "an address without connections", func() bool {
+	cluster.Eventually(t, maxDuration, func() bool {
 		v := dialFrom(t, clients, "127.0.0.2")
 		if v.responds() {
 			return false
 		}
 		assert.GreaterOrEqual(t, time.Since(v.openedAt), 900*time.Millisecond, "it is held for a window before it is closed")
 		return true
-	})
+	}, "an address without connections")
 	assert.True(t, dialFrom(t, clients, "127.0.0.3").responds(), "another address")
 	rate(true)
-	until(t, "the limit was lifted", func() bool { return dialFrom(t, clients, "127.0.0.2").responds() })
+	cluster.Eventually(t, maxDuration, func() bool { return dialFrom(t, clients, "127.0.0.2").responds() }, "the limit was lifted")
 
 	alter(kadm.AlterConfig{Name: "max.connections.per.ip.overrides", Value: kadm.StringPtr("127.0.0.4:1")})
 	require.True(t, dialFrom(t, clients, "127.0.0.4").responds())
-	until(t, "an address with one connection", func() bool {
+	cluster.Eventually(t, maxDuration, func() bool {
 		v := dialFrom(t, clients, "127.0.0.4")
 		defer v.Close()
 		return !v.responds()
-	})
+	}, "an address with one connection")
 
 	idle := dialFrom(t, clients, "127.0.0.3")
 	require.True(t, idle.responds())
@@ -112,5 +106,5 @@ func checkConnectionLimits(ctx context.Context, t *testing.T, clients, brokers s
 		assert.True(t, dialFrom(t, brokers, "127.0.0.3").responds(), "the listener between brokers")
 	}
 	alter(kadm.AlterConfig{Op: kadm.DeleteConfig, Name: "max.connections"})
-	until(t, "the limit was lifted", func() bool { return dialFrom(t, clients, "127.0.0.3").responds() })
+	cluster.Eventually(t, maxDuration, func() bool { return dialFrom(t, clients, "127.0.0.3").responds() }, "the limit was lifted")
 }

@@ -162,7 +162,7 @@ func checkReauthentication(t *testing.T, b broker) {
 	require.NoError(t, err)
 	defer client.Close()
 	for until := time.Now().Add(reauthMs * 3 / 2 * time.Millisecond); time.Now().Before(until); {
-		require.NoError(t, client.ProduceSync(lane.Patience(t), kgo.StringRecord("x")).FirstErr())
+		cluster.Produce(t, client, kgo.StringRecord("x"))
 		time.Sleep(50 * time.Millisecond) // the client is idle most of the time
 	}
 }

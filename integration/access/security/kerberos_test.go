@@ -85,7 +85,7 @@ func TestClientsAuthenticateWithKerberos(t *testing.T) {
 		require.NoError(t, err)
 		defer client.Close()
 		for until := time.Now().Add(3 * time.Second); time.Now().Before(until); {
-			require.NoError(t, client.ProduceSync(lane.Patience(t), kgo.StringRecord("x")).FirstErr())
+			cluster.Produce(t, client, kgo.StringRecord("x"))
 			time.Sleep(50 * time.Millisecond) // the client is idle most of the time
 		}
 	})
@@ -213,7 +213,7 @@ func TestMixedBrokersAuthenticateWithKerberos(t *testing.T) {
 	produce := func() {
 		c.WaitWhole(t, "t", partitions, 3)
 		for p := range int32(partitions) {
-			require.NoError(t, client.ProduceSync(lane.Patience(t), &kgo.Record{Topic: "t", Partition: p, Value: []byte("x")}).FirstErr())
+			cluster.Produce(t, client, &kgo.Record{Topic: "t", Partition: p, Value: []byte("x")})
 		}
 	}
 	produce()

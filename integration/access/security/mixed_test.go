@@ -62,7 +62,7 @@ func (m *mixedCluster) write(t *testing.T) {
 		batch = append(batch, &kgo.Record{Topic: "t", Partition: p, Value: fmt.Append(nil, m.sent)})
 		m.sent++
 	}
-	require.NoError(t, m.client.ProduceSync(lane.Patience(t), batch...).FirstErr())
+	cluster.Produce(t, m.client, batch...)
 }
 
 // restartAs starts a stopped broker as the given program, and then produces to every partition.

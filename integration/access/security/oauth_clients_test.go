@@ -142,7 +142,7 @@ func checkNewTokenPerSession(t *testing.T, b broker) {
 		defer mu.Unlock()
 		return shown
 	}
-	require.NoError(t, client.ProduceSync(lane.Patience(t), kgo.StringRecord("x")).FirstErr())
+	cluster.Produce(t, client, kgo.StringRecord("x"))
 	first := tokens()
 	for ctx := lane.Patience(t); tokens() < first+2; {
 		require.NoError(t, client.ProduceSync(ctx, kgo.StringRecord("x")).FirstErr())

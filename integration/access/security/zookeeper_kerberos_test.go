@@ -56,7 +56,7 @@ func TestBrokersAndToolsLogInToZooKeeperWithKerberos(t *testing.T) {
 	// register.
 	ours.WaitReady(t)
 	c.WaitWhole(t, "t", 3, 2)
-	require.NoError(t, client.ProduceSync(lane.Patience(t), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr())
+	cluster.Produce(t, client, &kgo.Record{Topic: "t", Value: []byte("x")})
 	assert.Contains(t, run(t, "", cluster.Binary(t), "zookeeper-shell", zk, "getAcl", "/brokers/topics/t"), "'sasl,'kafka/localhost@"+kdc.Realm)
 
 	ours.Stop(t)

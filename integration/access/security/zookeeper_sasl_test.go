@@ -47,7 +47,7 @@ func TestBrokersAndToolsLogInToZooKeeperWithSASL(t *testing.T) {
 	// register.
 	ours.WaitReady(t)
 	c.WaitWhole(t, "t", 20, 2)
-	require.NoError(t, producer.ProduceSync(lane.Patience(t), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr())
+	cluster.Produce(t, producer, &kgo.Record{Topic: "t", Value: []byte("x")})
 
 	run := func(name string, args ...string) (string, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)

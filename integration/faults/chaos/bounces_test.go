@@ -57,7 +57,7 @@ func TestRapidBouncesLoseNoRecords(t *testing.T) {
 			c := cluster.StartMixed(t, zktest.Real(t).Addr(), []cluster.Program{first.program, cluster.Barnabas, cluster.Barnabas}, map[string]string{
 				"zookeeper.session.timeout.ms": "30000", "min.insync.replicas": "2", "inter.broker.protocol.version": first.ibp, "replica.lag.time.max.ms": lag,
 			})
-			createTopic(t, c.Seeds(), loadTopic, partitions, replicas)
+			cluster.CreateTopic(t, c, loadTopic, partitions, replicas)
 			load := history.Start(t, history.Config{Seeds: c.Seeds(), Topic: loadTopic, Producers: 2, PerSecond: 500, MaxValue: 120})
 			load.Progress(t, recordsPerRound, "at first")
 			bouncing := c.Brokers

@@ -44,7 +44,7 @@ func newConsumerProtocolCluster(t *testing.T, brokers int, timeout time.Duration
 		"group.consumer.session.timeout.ms": ms, "group.consumer.min.session.timeout.ms": ms, "group.consumer.max.session.timeout.ms": ms,
 		"offsets.topic.segment.bytes": "65536", "log.cleaner.backoff.ms": "1000", "replica.fetch.backoff.ms": "100",
 	})
-	createTopic(t, c.Seeds(), loadTopic, partitions, brokers)
+	cluster.CreateTopic(t, c, loadTopic, partitions, brokers)
 	c.WaitWhole(t, loadTopic, partitions, brokers)
 	w := &consumerProtocolCluster{testCluster: &testCluster{Cluster: c, t: t}, recorder: &recorder{}, timeout: timeout}
 	w.recorder.tap = wiretap.New(wiretap.Hooks{Sent: w.recorder.trigger.sent, Answered: func(x *wiretap.Exchange) {
@@ -152,11 +152,11 @@ func (w *consumerProtocolCluster) group(name string, static bool, opts ...kgo.Op
 
 func (w *consumerProtocolCluster) await(t *testing.T, check func(t *assert.CollectT, ctx context.Context)) {
 	t.Helper()
-	require.EventuallyWithT(t, func(c *assert.CollectT) {
+	cluster.Eventually(t, groupTimeout, func(c *assert.CollectT) {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
 		check(c, ctx)
-	}, groupTimeout, 100*time.Millisecond)
+	})
 }
 
 // awaitConvergence waits until each group is stable, with its partitions spread evenly over its

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/history"
 )
 
@@ -66,7 +67,7 @@ func startCopiers(t testing.TB, w *testCluster, l *recorder, of copierLibrary) *
 	name := of.topic
 	c := &copiers{name: name, library: of, targetCluster: w, requestRecorder: l, abandon: make(chan struct{}), sessionErrors: map[string]int{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	createTopic(t, w.Seeds(), name, w.partitions, replicas)
+	cluster.CreateTopic(t, w, name, w.partitions, replicas)
 	w.WaitWhole(t, name, w.partitions, replicas)
 	t.Cleanup(c.stop)
 	for i := range of.copiers {

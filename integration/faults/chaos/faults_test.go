@@ -181,7 +181,7 @@ func startTestCluster(t testing.TB, brokers, partitions int, seed uint64, g *sec
 	if g != nil {
 		g.grantAccess(t, w.Seeds())
 	}
-	createTopic(t, w.Seeds(), loadTopic, partitions, replicas)
+	cluster.CreateTopic(t, w, loadTopic, partitions, replicas)
 	w.WaitWhole(t, loadTopic, partitions, replicas)
 	return w
 }

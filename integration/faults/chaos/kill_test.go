@@ -28,7 +28,7 @@ func TestAcknowledgedRecordsSurviveTwentyKills(t *testing.T) {
 	const kills = 20
 	zk := zktest.Embedded(t)
 	c := cluster.Start(t, zk.Addr(), 1, map[string]string{"log.segment.bytes": "262144", "zookeeper.session.timeout.ms": "2000"})
-	createTopic(t, c.Seeds(), loadTopic, partitions, 1)
+	cluster.CreateTopic(t, c, loadTopic, partitions, 1)
 	// Producers cannot connect from a kill until the logs are checked, because a log that is being
 	// written looks torn.
 	var dialLock sync.RWMutex
@@ -93,7 +93,7 @@ func TestAcksAllSurvivesKillsOfAnyBroker(t *testing.T) {
 	c := cluster.Start(t, zk.Addr(), 3, map[string]string{"min.insync.replicas": "2", "log.segment.bytes": "4194304",
 		"zookeeper.session.timeout.ms": "2000", "replica.lag.time.max.ms": "2000",
 		"controlled.shutdown.retry.backoff.ms": "100"})
-	createTopic(t, c.Seeds(), loadTopic, partitions, 3)
+	cluster.CreateTopic(t, c, loadTopic, partitions, 3)
 	load := history.Start(t, history.Config{Seeds: c.Seeds(), Topic: loadTopic, Producers: 2, PerSecond: 5000, MaxValue: 200})
 	for round := range kills {
 		load.Progress(t, 1000, "after kill "+strconv.Itoa(round))

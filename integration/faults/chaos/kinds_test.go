@@ -190,12 +190,3 @@ func (w *testCluster) fillDisk() fault {
 		require.NoError(t, os.Remove(filler))
 	}}
 }
-
-func createTopic(t testing.TB, seeds []string, topic string, partitions, replicas int) {
-	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(seeds...))
-	require.NoError(t, err)
-	defer client.Close()
-	_, err = kadm.NewClient(client).CreateTopic(lane.Patience(t), int32(partitions), int16(replicas), nil, topic)
-	require.NoError(t, err)
-}

@@ -247,7 +247,7 @@ func TestIdempotentProducersOutliveTheirLeaders(t *testing.T) {
 	counters := []*sequenceProducer{{topic: "franz-go"}, {topic: "sarama"}, {topic: "java"}}
 	for _, producer := range counters {
 		producer.acked = map[int64]int64{}
-		createTopic(t, c.Seeds(), producer.topic, 1, 3)
+		cluster.CreateTopic(t, c, producer.topic, 1, 3)
 	}
 	produceNumbersWithFranz(t, c.Seeds(), counters[0])
 	produceNumbersWithSarama(t, c.Seeds(), counters[1])

@@ -65,7 +65,7 @@ func TestAKilledBrokerIsBackAtOnce(t *testing.T) {
 				"barnabas.last.will.enable":    "false",
 				"zookeeper.session.timeout.ms": slowSessionMs, "min.insync.replicas": "2", "inter.broker.protocol.version": setup.ibp,
 			})
-			createTopic(t, c.Seeds(), loadTopic, partitions, 3)
+			cluster.CreateTopic(t, c, loadTopic, partitions, 3)
 			registrations := cluster.OpenRegistry(t, zk.Addr())
 			load := history.Start(t, history.Config{Seeds: c.Seeds(), Topic: loadTopic, Producers: 2, PerSecond: 2000, MaxValue: 200})
 			for _, id := range setup.restarts {

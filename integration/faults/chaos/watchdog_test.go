@@ -64,7 +64,7 @@ func TestLeadershipMovesBeforeTheSessionTimeoutWhenABrokerIsKilled(t *testing.T)
 			zk := zktest.Embedded(t)
 			c := cluster.StartMixed(t, zk.Addr(), programs, map[string]string{"zookeeper.session.timeout.ms": slowSessionMs,
 				"min.insync.replicas": "2", "inter.broker.protocol.version": setup.ibp})
-			createTopic(t, c.Seeds(), loadTopic, partitions, 3)
+			cluster.CreateTopic(t, c, loadTopic, partitions, 3)
 			registrations := cluster.OpenRegistry(t, zk.Addr())
 			load := history.Start(t, history.Config{Seeds: c.Seeds(), Topic: loadTopic, Producers: 2, PerSecond: 2000, MaxValue: 200})
 			for _, id := range setup.killed {

@@ -158,7 +158,7 @@ func TestCoordinatorsRespondWhileZooKeeperIsDown(t *testing.T) {
 	commitTo(t, client, 10)
 	transact := func() {
 		require.NoError(t, client.BeginTransaction())
-		require.NoError(t, client.ProduceSync(lane.Patience(t), kgo.StringRecord("x")).FirstErr())
+		cluster.Produce(t, client, kgo.StringRecord("x"))
 		require.NoError(t, client.EndTransaction(lane.Patience(t), kgo.TryCommit))
 	}
 	transact()

@@ -162,7 +162,7 @@ func (s *testCluster) writeRounds(t *testing.T, n int) {
 
 // append writes one more batch to every partition.
 func (s *testCluster) append(t *testing.T) {
-	s.produce(t, &s.idempotent, false)
+	s.writeNextBatches(t, &s.idempotent, false)
 	s.writeToCoordinators(t)
 }
 
@@ -191,8 +191,8 @@ func (s *testCluster) transaction(t *testing.T, commit bool) {
 		}
 		return nil
 	})
-	s.produce(t, p, !commit)
-	s.produce(t, &s.idempotent, false)
+	s.writeNextBatches(t, p, !commit)
+	s.writeNextBatches(t, &s.idempotent, false)
 	s.retryAtCoordinator(t, "EndTxn", func(broker int32) error {
 		resp, err := request[*kmsg.EndTxnResponse](s, broker, &kmsg.EndTxnRequest{TransactionalID: s.transactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Commit: commit})
 		if err != nil {
@@ -211,9 +211,9 @@ func (s *testCluster) transaction(t *testing.T, commit bool) {
 	})
 }
 
-// produce writes the producer's next batch to each partition. In the topic "compacted", the last
-// record of each batch has the same key as that of the previous batch, and so replaces it.
-func (s *testCluster) produce(t *testing.T, by *producer, aborted bool) {
+// writeNextBatches writes the producer's next batch to each partition. In the topic "compacted",
+// the last record of each batch has the same key as that of the previous batch, and so replaces it.
+func (s *testCluster) writeNextBatches(t *testing.T, by *producer, aborted bool) {
 	by.last = map[*partition]*sentBatch{}
 	for _, p := range s.unfailedPartitions(plain, compacted) {
 		b := record.NewBuilder(record.BuilderOptions{Producer: &record.Producer{

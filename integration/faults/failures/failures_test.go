@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"barnabas/integration/cluster"
 )
 
 // failure is one induced failure and what the tools must report about it.
@@ -62,7 +64,7 @@ func (f failure) check(w *testCluster) {
 	user := cmp.Or(f.user, "admin")
 	f.induce(w)
 	var found finding
-	eventually(w.T, func() string {
+	cluster.Eventually(w.T, waitTimeout, func() string {
 		list, _, output := w.doctor(user, f.rule, f.mentions)
 		if len(list) != 1 || f.remedy != (len(list[0].Commands) > 0) {
 			return fmt.Sprintf("want one %s about %q, with commands: %v; got %s", f.rule, f.mentions, f.remedy, output)
@@ -72,7 +74,7 @@ func (f failure) check(w *testCluster) {
 	})
 	w.Logf("%s: %s %q", found.Rule, found.Summary, found.Commands)
 	require.NotEmpty(w, found.Advice)
-	eventually(w.T, func() string {
+	cluster.Eventually(w.T, waitTimeout, func() string {
 		if _, output, code := w.runAs(user, "health"); code != f.exit {
 			return fmt.Sprintf("health: exit code %d, want %d: %s", code, f.exit, output)
 		}
@@ -86,7 +88,7 @@ func (f failure) check(w *testCluster) {
 		require.Zero(w, code, "%s: %s", command, output)
 	}
 	if f.remedy {
-		eventually(w.T, func() string {
+		cluster.Eventually(w.T, waitTimeout, func() string {
 			if list, complete, output := w.doctor(user, f.rule, f.mentions); len(list) > 0 || !complete {
 				return fmt.Sprintf("%q did not clear the finding: %s", found.Commands, output)
 			}

@@ -28,23 +28,7 @@ import (
 
 func TestMain(m *testing.M) { lane.LongSuite(m) }
 
-const (
-	waitTimeout  = 2 * time.Minute
-	pollInterval = 700 * time.Millisecond
-)
-
-// eventually retries a check until it passes. The check returns "" for success, and otherwise a
-// description of what it saw.
-func eventually(t *testing.T, check func() string) {
-	t.Helper()
-	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(pollInterval) {
-		saw := check()
-		if saw == "" {
-			return
-		}
-		require.True(t, time.Now().Before(deadline), saw)
-	}
-}
+const waitTimeout = 2 * time.Minute
 
 func address(t *testing.T) string { return fmt.Sprintf("127.0.0.1:%d", lane.Port(t)) }
 
@@ -202,7 +186,7 @@ func (w *testCluster) runUntilSuccess(format string, args ...any) (stdout string
 func (w *testCluster) runUntil(exit int, ok func(stdout string) bool, format string, args ...any) {
 	w.Helper()
 	call := fmt.Sprintf(format, args...)
-	eventually(w.T, func() string {
+	cluster.Eventually(w.T, waitTimeout, func() string {
 		stdout, all, code := w.runAs("admin", call)
 		if code == exit && ok(stdout) {
 			return ""
@@ -268,11 +252,7 @@ func (w *testCluster) request(broker int, req kmsg.Request) kmsg.Response {
 
 func (w *testCluster) produce(topic string, partition int32, n, size int) {
 	client := w.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	var records []*kgo.Record
-	for range n {
-		records = append(records, &kgo.Record{Topic: topic, Partition: partition, Value: make([]byte, size)})
-	}
-	require.NoError(w, client.ProduceSync(lane.Patience(w), records...).FirstErr())
+	cluster.Produce(w, client, cluster.Records(topic, partition, n, make([]byte, size))...)
 }
 
 // awaitConsolePage waits until a GET of the path on broker 1's web console returns the given status
@@ -284,7 +264,7 @@ func (w *testCluster) awaitConsolePage(path string, status int, parts ...string)
 
 func (w *testCluster) awaitHTTPResponse(url string, status int, ok func(body string) bool) {
 	w.Helper()
-	eventually(w.T, func() string {
+	cluster.Eventually(w.T, waitTimeout, func() string {
 		req, err := http.NewRequestWithContext(lane.Patience(w), http.MethodGet, url, nil)
 		require.NoError(w, err)
 		resp, err := http.DefaultClient.Do(req)

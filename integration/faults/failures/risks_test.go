@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 	"barnabas/zkstate"
 )
@@ -30,7 +31,7 @@ var missingACLs = failure{
 			for _, acl := range step.acls {
 				w.runUntilSuccess("kafka-acls --add --allow-principal User:guest %s", acl)
 			}
-			eventually(w.T, func() string {
+			cluster.Eventually(w.T, waitTimeout, func() string {
 				if _, output, code := w.runAs("guest", step.command); code != 0 {
 					return step.command + ": " + output
 				}
@@ -101,7 +102,7 @@ func throttleFailures() []failure {
 			w.runUntilSuccess("kafka-configs --alter --entity-type brokers --entity-default --add-config follower.replication.throttled.rate=1000")
 		},
 		repair: func(w *testCluster) {
-			eventually(w.T, func() string {
+			cluster.Eventually(w.T, waitTimeout, func() string {
 				if found, complete, output := w.doctor("admin", "leftover_throttles", ""); len(found) > 0 || !complete {
 					return output
 				}

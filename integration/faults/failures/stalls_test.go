@@ -43,7 +43,7 @@ func fenceFailures() []failure {
 		extraCheck: func(w *testCluster) {
 			dir := w.broker(3).Dir
 			// The only bootstrap server is a broker that refuses Metadata requests.
-			eventually(w.T, func() string {
+			cluster.Eventually(w.T, waitTimeout, func() string {
 				_, output, code := w.exec(cluster.Binary(w), "health", "--bootstrap-server", w.broker(3).Addr)
 				if code == exitUnhealthy && contains("broker 3:"+dir, "metadata_outdated: broker 3", "1 topics")(output) {
 					return ""

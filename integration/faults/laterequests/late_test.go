@@ -60,7 +60,7 @@ func TestALateRequestChangesNothing(t *testing.T) {
 			for _, script := range scripts {
 				t.Run(script.name, func(t *testing.T) {
 					id := script.name + "-" + name
-					s.createTopic(t, id)
+					s.createOn(t, id, 2)
 					require.NoError(t, c("open", id))
 					s.runScript(t, c, id, script.steps)
 					s.awaitSettled(t, id)
@@ -78,10 +78,12 @@ func TestALateRequestChangesNothing(t *testing.T) {
 	}
 }
 
+const waitTimeout = 3 * time.Minute
+
 // testCluster is two brokers behind the proxy. Broker 1 is the coordinator and broker 2 leads the
 // topics, so markers pass the proxy too.
 type testCluster struct {
-	proxy
+	injector
 	cluster   *cluster.Cluster
 	bootstrap string
 	client    *kgo.Client
@@ -108,15 +110,8 @@ func start(t *testing.T) *testCluster {
 	return s
 }
 
-func (s *testCluster) createTopic(t *testing.T, name string) { s.createOn(t, name, 2) }
-
 func (s *testCluster) createOn(t *testing.T, name string, broker int32) {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: -1, ReplicationFactor: -1,
-		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{broker}}}}}
-	resp, err := req.RequestWith(lane.Patience(t), s.client)
-	require.NoError(t, err)
-	require.NoError(t, kerr.ErrorForCode(resp.Topics[0].ErrorCode))
+	cluster.CreateTopicOn(t, s.client, name, [][]int32{{broker}})
 	s.cluster.WaitWhole(t, name, 1, 1)
 }
 
@@ -149,14 +144,9 @@ func keyOf(t *testing.T, api string) kmsg.Key {
 	return 0
 }
 
-func eventually(t *testing.T, check func(t *assert.CollectT)) {
-	t.Helper()
-	require.EventuallyWithT(t, check, 3*time.Minute, 10*time.Millisecond)
-}
-
 func (s *testCluster) awaitSettled(t *testing.T, id string) {
 	ctx, state := lane.Patience(t), ""
-	eventually(t, func(t *assert.CollectT) {
+	cluster.Eventually(t, waitTimeout, func(t *assert.CollectT) {
 		resp, err := (&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}}).RequestWith(ctx, s.client)
 		require.NoError(t, err)
 		require.Contains(t, []int16{0, kerr.TransactionalIDNotFound.Code}, resp.TransactionStates[0].ErrorCode)
@@ -168,7 +158,7 @@ func (s *testCluster) awaitSettled(t *testing.T, id string) {
 
 func (s *testCluster) committedOffset(t *testing.T, id string) int64 {
 	ctx, offset := lane.Patience(t), int64(-1)
-	eventually(t, func(t *assert.CollectT) {
+	cluster.Eventually(t, waitTimeout, func(t *assert.CollectT) {
 		offsets, err := kadm.NewClient(s.client).FetchOffsets(ctx, id)
 		require.NoError(t, err)
 		if o, found := offsets.Lookup(id, 0); found {

@@ -1,21 +1,21 @@
 package laterequests
 
 import (
-	"encoding/binary"
-	"io"
+	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 
-	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 )
 
-// proxy forwards the connections of clients and brokers, and interferes with one request at a time.
-type proxy struct {
+// injector interferes with one request at a time, in the proxies in front of all brokers.
+type injector struct {
 	mu    sync.Mutex
 	fault *fault
 }
@@ -33,7 +33,7 @@ type fault struct {
 	release, handled chan struct{}
 }
 
-func (p *proxy) armFault(key kmsg.Key, overtake bool) *fault {
+func (p *injector) armFault(key kmsg.Key, overtake bool) *fault {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.fault = &fault{key: key, overtake: overtake, release: make(chan struct{}), handled: make(chan struct{})}
@@ -41,7 +41,7 @@ func (p *proxy) armFault(key kmsg.Key, overtake bool) *fault {
 }
 
 // seen returns how many times the request chosen for the fault has been sent, retries included.
-func (p *proxy) seen() int {
+func (p *injector) seen() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.fault.seen
@@ -58,7 +58,7 @@ func (f *fault) deliver(t *testing.T) {
 }
 
 // match returns the fault of a request, or nil.
-func (p *proxy) match(frame []byte) *fault {
+func (p *injector) match(frame []byte) *fault {
 	r := kbin.Reader{Src: frame[4:]}
 	key, _, _, clientID := r.Int16(), r.Int16(), r.Int32(), r.String()
 	p.mu.Lock()
@@ -74,102 +74,46 @@ func (p *proxy) match(frame []byte) *fault {
 	return f
 }
 
-// listen returns the address at which the proxy forwards to a broker.
-func (p *proxy) listen(t *testing.T, broker string) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	t.Cleanup(func() { l.Close() })
-	go func() {
-		for {
-			client, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go p.forward(t, client, broker)
-		}
-	}()
-	return l.Addr().String()
+// listen returns the address of a new proxy in front of a broker.
+func (p *injector) listen(t *testing.T, broker string) string {
+	return cluster.StartProxy(t, cluster.AnyPort, broker, func(c *cluster.ProxyConn) { p.forward(t.Context(), c) }).Addr
 }
 
-func (p *proxy) forward(t *testing.T, client net.Conn, broker string) {
-	defer client.Close()
-	upstream, err := net.Dial("tcp", broker)
-	if err != nil {
-		return
-	}
-	defer upstream.Close()
-	held := make(chan [4]byte, 1) // receives the correlation id of the held request
-	handled := make(chan struct{})
-	go func() {
-		defer close(handled)
-		defer client.Close()
-		forwardResponses(upstream, client, held)
-	}()
-	for {
-		frame, err := readFrame(client)
-		if err != nil {
-			return
-		}
-		switch f := p.match(frame); {
+func (p *injector) forward(ctx context.Context, c *cluster.ProxyConn) {
+	var held atomic.Pointer[cluster.Frame]
+	c.Forward(func(request cluster.Frame, send func() bool) bool {
+		switch f := p.match(request); {
 		case f == nil:
 		case f.overtake:
-			sendCopy(broker, frame)
+			sendCopy(ctx, c.Server.RemoteAddr().String(), request)
 		default:
-			held <- [4]byte(frame[8:12])
-			client.Close()
+			held.Store(&request)
+			c.Client.Close()
 			select {
 			case <-f.release:
-				_, _ = upstream.Write(frame)
-				<-handled
+				send()
+				<-c.ResponsesEnded // the broker has responded, or closed the connection
 				close(f.handled)
-			case <-t.Context().Done():
+			case <-ctx.Done():
 			}
-			return
+			return false
 		}
-		if _, err := upstream.Write(frame); err != nil {
-			return
-		}
-	}
+		return send()
+	}, func(response cluster.Frame, send func() bool) bool {
+		send() // fails once the sender is cut off, but the held request's response is still to come
+		request := held.Load()
+		return request == nil || request.RequestID() != response.ResponseID()
+	})
 }
 
-// forwardResponses returns when the broker closes the connection or responds to the held request.
-func forwardResponses(upstream, client net.Conn, held <-chan [4]byte) {
-	var last *[4]byte
-	for {
-		frame, err := readFrame(upstream)
-		if err != nil {
-			return
-		}
-		select {
-		case id := <-held:
-			last = &id
-		default:
-		}
-		if last != nil && *last == [4]byte(frame[4:8]) {
-			return
-		}
-		_, _ = client.Write(frame)
-	}
-}
-
-func sendCopy(broker string, frame []byte) {
+func sendCopy(ctx context.Context, broker string, request cluster.Frame) {
 	c, err := net.Dial("tcp", broker)
 	if err != nil {
 		return
 	}
 	defer c.Close()
-	if _, err := c.Write(frame); err == nil {
-		_, _ = readFrame(c)
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	if _, err := c.Write(request); err == nil {
+		_, _ = cluster.ReadFrame(c)
 	}
-}
-
-// readFrame returns a frame with its length.
-func readFrame(r io.Reader) ([]byte, error) {
-	frame := make([]byte, 4)
-	if _, err := io.ReadFull(r, frame); err != nil {
-		return nil, err
-	}
-	frame = append(frame, make([]byte, binary.BigEndian.Uint32(frame))...)
-	_, err := io.ReadFull(r, frame[4:])
-	return frame, err
 }

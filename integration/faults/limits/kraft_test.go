@@ -197,7 +197,7 @@ func (d *clusterData) append(t *testing.T, client *kgo.Client) {
 		records = append(records, &kgo.Record{Topic: "orders", Value: []byte(strconv.Itoa(d.records))})
 		d.records++
 	}
-	require.NoError(t, client.ProduceSync(lane.Patience(t), records...).FirstErr())
+	cluster.Produce(t, client, records...)
 	require.NotContains(t, d.producerIDs, records[0].ProducerID)
 	d.producerIDs = append(d.producerIDs, records[0].ProducerID)
 }

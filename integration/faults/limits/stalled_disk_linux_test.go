@@ -72,7 +72,7 @@ func TestAStalledDiskUnderATaskLimit(t *testing.T) {
 		resume := b.StallFile(t, b.segment, "pwrite64,pwritev")
 		const producers = 100
 		codes := make(chan int16, producers)
-		for _, conn := range b.sendAll(t, producers, b.produce("stalled")) {
+		for _, conn := range b.sendAll(t, producers, b.produceRequest("stalled")) {
 			go func() {
 				code := kerr.UnknownServerError.Code
 				if resp := (&kmsg.ProduceResponse{Version: 7}); receive(conn, resp) == nil {
@@ -120,7 +120,7 @@ func startUnderTaskLimit(t *testing.T) *stalledBroker {
 	for _, topic := range []string{"stalled", "healthy"} {
 		_, err := kadm.NewClient(b.client).CreateTopic(lane.Patience(t), 1, 1, nil, topic)
 		require.NoError(t, err)
-		require.NoError(t, b.client.ProduceSync(lane.Patience(t), &kgo.Record{Topic: topic, Value: make([]byte, valueBytes)}).FirstErr())
+		cluster.Produce(t, b.client, &kgo.Record{Topic: topic, Value: make([]byte, valueBytes)})
 	}
 	require.DirExists(t, b.Dir+"/b/healthy-0")
 	b.segment = b.Dir + "/a/stalled-0/00000000000000000000.log"
@@ -147,7 +147,7 @@ func (b *stalledBroker) awaitBlockedThreads(t *testing.T, syscall, want int) {
 func (b *stalledBroker) requireHealthyIsServed(t *testing.T) {
 	t.Helper()
 	produced := &kmsg.ProduceResponse{Version: 7}
-	require.NoError(t, receive(b.sendAll(t, 1, b.produce("healthy"))[0], produced))
+	require.NoError(t, receive(b.sendAll(t, 1, b.produceRequest("healthy"))[0], produced))
 	require.Zero(t, produced.Topics[0].Partitions[0].ErrorCode)
 	b.requireFetched(t, b.sendAll(t, 1, b.fetch("healthy")))
 	threads := len(b.ThreadFiles("status"))
@@ -172,7 +172,7 @@ func (b *stalledBroker) fetch(topic string) kmsg.Request {
 	}}
 }
 
-func (b *stalledBroker) produce(topic string) kmsg.Request {
+func (b *stalledBroker) produceRequest(topic string) kmsg.Request {
 	return &kmsg.ProduceRequest{Version: 7, Acks: -1, TimeoutMillis: int32(waitTimeout.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{
 		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.batch}}},
 	}}

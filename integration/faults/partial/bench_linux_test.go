@@ -93,7 +93,7 @@ func startBenchmarkedSystem(t *testing.T, name string) benchmarkedSystem {
 		l.program = kraftNode("broker-" + name)
 	}
 	s := startCluster(t, l)
-	startWriter(t, s, s.createTopic(t, s.nodes), 1).stop() // warms up the JVMs
+	startWriter(t, s, s.newTopic(t, s.nodes), 1).stop() // warms up the JVMs
 	return benchmarkedSystem{reusedCluster: s}
 }
 

@@ -50,8 +50,8 @@ func runOnBothZooKeepers(t *testing.T, running *sync.WaitGroup, name string, tes
 				s := startCluster(t, layout{program: cluster.Barnabas, zookeeper: startZooKeeper(t, kind), brokers: 3})
 				a, b, c := s.nodes[0], s.nodes[1], s.nodes[2]
 				calm := &lightLoadCluster{testCluster: s, zk: cluster.ConnectZooKeeper(t, s.ZooKeeper), writers: []*writer{
-					startWriter(t, s, s.createTopic(t, []*node{a, b, c}, []*node{b, c, a}), 2),
-					startWriter(t, s, s.createTopic(t, []*node{c, a, b}), 1),
+					startWriter(t, s, s.newTopic(t, []*node{a, b, c}, []*node{b, c, a}), 2),
+					startWriter(t, s, s.newTopic(t, []*node{c, a, b}), 1),
 				}}
 				calm.clients = startDefaultConfigClients(t, calm.writers[0], c)
 				test(t, calm)
@@ -118,13 +118,13 @@ func TestAnOutageOfZooKeeperFailsNoWrite(t *testing.T) {
 		time.Sleep(duration)
 		c.clients.awaitProgress(t, "at the end of the outage")
 		for i, w := range c.writers {
-			await(t, "writes are acknowledged at the end of the outage", w.ackedMore(5))
+			cluster.Eventually(t, waitTimeout, w.ackedMore(5), "writes are acknowledged at the end of the outage")
 			require.Equal(t, failed[i], w.failed(), "errors during the outage, retriable ones too")
 			t.Logf("%s: longest gap in acknowledgements during the outage: %v", w.topic, w.longestGap(began))
 		}
 		end()
 		time.Sleep(minFaultDuration) // Give the brokers time to reconnect, and any wrong reaction time to appear.
-		c.createTopic(t, c.nodes)
+		c.newTopic(t, c.nodes)
 		for _, w := range c.writers {
 			c.WaitWhole(t, w.topic, len(w.partitions), 3)
 			t.Logf("%s: longest gap overall: %v, with %d retries", w.topic, w.longestGap(began), len(w.failed()))

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/history"
 	"barnabas/integration/lane"
 )
@@ -61,12 +62,12 @@ func groupCoordinatedBy(t *testing.T, s *testCluster, coordinator *node, prefix 
 	require.NoError(t, err)
 	defer client.Close()
 	tried := 0
-	await(t, "a group has the coordinator", func() bool {
+	cluster.Eventually(t, waitTimeout, func() bool {
 		tried++
 		group = fmt.Sprint(prefix, tried)
 		found := kadm.NewClient(client).FindGroupCoordinators(t.Context(), group)[group]
 		return found.Err == nil && int(found.NodeID) == coordinator.ID
-	})
+	}, "a group has the coordinator")
 	return group
 }
 

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"barnabas/integration/cluster"
 )
 
 // controllerPlacement is where the controller is when the fault begins.
@@ -124,9 +126,9 @@ func newFaultRun(t *testing.T, at *testCluster, f fault) *faultRun {
 		roles = append(roles, controller)
 	}
 	s.leader, s.follower, s.other = roles[0], roles[1], roles[2]
-	s.topic = at.createTopic(t, []*node{s.leader, s.follower, s.other}, []*node{s.leader, s.other, s.follower})
+	s.topic = at.newTopic(t, []*node{s.leader, s.follower, s.other}, []*node{s.leader, s.other, s.follower})
 	s.writer = startWriter(t, at, s.topic, partitions)
-	await(t, "the preferred leader leads", s.leaderLeads)
+	cluster.Eventually(t, waitTimeout, s.leaderLeads, "the preferred leader leads")
 	t.Logf("leader %d, followers %d and %d, controller %d", s.leader.ID, s.follower.ID, s.other.ID, controller.ID)
 	return s
 }
@@ -164,7 +166,7 @@ func (s *faultRun) run(limit time.Duration) (began time.Time, resumed bool) {
 func (s *faultRun) heal() {
 	s.network.heal(s.t)
 	s.undo()
-	await(s.t, "writes are acknowledged after the fault", s.writer.ackedMore(5))
+	cluster.Eventually(s.t, waitTimeout, s.writer.ackedMore(5), "writes are acknowledged after the fault")
 	s.WaitTogether(s.t)
 	s.WaitWhole(s.t, s.topic, partitions, 3)
 }

@@ -119,15 +119,15 @@ func (c testCase) check(t *testing.T, zookeeper zktest.Server) {
 		// its leaderships only after leader.imbalance.check.interval.seconds.
 		repeat(t, time.Second, s.electPreferredLeaders)
 	}
-	await(t, "the leaderships return", s.leaderLeads)
+	cluster.Eventually(t, waitTimeout, s.leaderLeads, "the leaderships return")
 	t.Logf("the leaderships are back %v after the fault; longest gap overall: %v", time.Since(healed).Round(poll), s.writer.longestGap(began))
 	clients.awaitProgress(t, "after the fault")
 	s.WaitWhole(t, s.topic, partitions, 3)
 	clients.finish(t)
-	await(t, "health exits with 0 again", func() bool {
+	cluster.Eventually(t, waitTimeout, func() bool {
 		_, code := s.runTool("health")
 		return code == 0 || !sleep(t.Context(), time.Second)
-	})
+	}, "health exits with 0 again")
 }
 
 // victims returns the brokers of which one must leave the ISRs because of the fault.
@@ -144,12 +144,12 @@ func (s *faultRun) victims() []*node {
 // awaitFenced waits until a victim is fenced, and is the only broker missing from the ISRs.
 func (s *faultRun) awaitFenced(registry *cluster.Registry) {
 	for p := range int32(partitions) {
-		await(s.t, "the victim is fenced, and the others are in the ISR", func() bool {
+		cluster.Eventually(s.t, waitTimeout, func() bool {
 			isr := registry.ISR(s.t, s.topic, p)
 			return len(isr) == 2 && slices.ContainsFunc(s.victims(), func(n *node) bool {
 				return !slices.Contains(isr, int32(n.ID)) && s.logged(fmt.Sprintf("Fenced broker %d", n.ID))
 			})
-		})
+		}, "the victim is fenced, and the others are in the ISR")
 	}
 }
 

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -164,7 +163,7 @@ func (n *node) request(req kmsg.Request) (kmsg.Response, error) {
 // controller waits until all brokers name the same controller.
 func (s *testCluster) controller(t *testing.T) (found *node) {
 	t.Helper()
-	await(t, "all brokers name the same controller", func() bool {
+	cluster.Eventually(t, waitTimeout, func() bool {
 		id := s.controllerKnownTo(s.nodes[0])
 		for _, n := range s.nodes[1:] {
 			if id < 1 || s.controllerKnownTo(n) != id {
@@ -173,7 +172,7 @@ func (s *testCluster) controller(t *testing.T) (found *node) {
 		}
 		found = s.nodes[id-1]
 		return true
-	})
+	}, "all brokers name the same controller")
 	return found
 }
 
@@ -194,23 +193,23 @@ func (s *testCluster) controllerKnownTo(n *node) int32 {
 	return -1
 }
 
-// createTopic creates a topic with one partition for each list of replicas.
-func (s *testCluster) createTopic(t *testing.T, assignment ...[]*node) (name string) {
+// newTopic creates a topic with a new name and one partition for each list of replicas.
+func (s *testCluster) newTopic(t *testing.T, partitions ...[]*node) (name string) {
 	t.Helper()
 	s.topics++
-	topic := kmsg.CreateTopicsRequestTopic{Topic: fmt.Sprint("events-", s.topics), NumPartitions: -1, ReplicationFactor: -1}
-	for p, replicas := range assignment {
-		a := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(p)}
+	name = fmt.Sprint("events-", s.topics)
+	assignment := make([][]int32, len(partitions))
+	for p, replicas := range partitions {
 		for _, n := range replicas {
-			a.Replicas = append(a.Replicas, int32(n.ID))
+			assignment[p] = append(assignment[p], int32(n.ID))
 		}
-		topic.ReplicaAssignment = append(topic.ReplicaAssignment, a)
 	}
-	resp, err := s.controller(t).request(&kmsg.CreateTopicsRequest{TimeoutMillis: 60000, Topics: []kmsg.CreateTopicsRequestTopic{topic}})
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.controller(t).Addr))
 	require.NoError(t, err)
-	require.NoError(t, kerr.ErrorForCode(resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode))
-	s.WaitWhole(t, topic.Topic, len(assignment), 3)
-	return topic.Topic
+	defer client.Close()
+	cluster.CreateTopicOn(t, client.SeedBrokers()[0], name, assignment)
+	s.WaitWhole(t, name, len(assignment), 3)
+	return name
 }
 
 // logged tells whether any broker has logged text.
@@ -231,13 +230,6 @@ func within(limit time.Duration, done func() bool) bool {
 		}
 	}
 	return true
-}
-
-func await(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	if !within(waitTimeout, done) {
-		t.Fatalf("not true after %v: %s", waitTimeout, what)
-	}
 }
 
 // repeat calls do after each pause, until stop is called or the test ends.

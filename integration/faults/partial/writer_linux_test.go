@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/peer"
+	"barnabas/integration/cluster"
 	"barnabas/integration/history"
 )
 
@@ -51,11 +52,11 @@ type writtenPartition struct {
 func startWriter(t *testing.T, s *testCluster, topic string, partitions int) *writer {
 	t.Helper()
 	var producer *kmsg.InitProducerIDResponse
-	await(t, "a producer id is granted", func() bool {
+	cluster.Eventually(t, waitTimeout, func() bool {
 		resp, err := s.nodes[0].request(kmsg.NewPtrInitProducerIDRequest())
 		producer, _ = resp.(*kmsg.InitProducerIDResponse)
 		return err == nil && producer.ErrorCode == 0
-	})
+	}, "a producer id is granted")
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	w := &writer{testCluster: s, topic: topic, stop: func() {
@@ -74,7 +75,7 @@ func startWriter(t *testing.T, s *testCluster, topic string, partitions int) *wr
 	for p := range partitions {
 		running.Go(func() { w.write(ctx, p, producer) })
 	}
-	await(t, "the first writes are acknowledged", w.ackedMore(10))
+	cluster.Eventually(t, waitTimeout, w.ackedMore(10), "the first writes are acknowledged")
 	return w
 }
 
@@ -123,7 +124,7 @@ func (w *writer) write(ctx context.Context, partition int, producer *kmsg.InitPr
 		conn := connect(w.testCluster.nodes[leader-1], requestTimeout)
 		for ok := true; ok; ok = sleep(term, writeInterval) {
 			name := history.Name{Producer: uint32(firstWriterProducerNumber + partition), Number: uint64(sequence) + 1}
-			offset, err := w.produce(term, conn, int32(partition), batchOf(producer, sequence, name.AppendTo(nil)))
+			offset, err := w.sendBatch(term, conn, int32(partition), batchOf(producer, sequence, name.AppendTo(nil)))
 			w.mu.Lock()
 			if err == nil {
 				sequence++
@@ -138,7 +139,7 @@ func (w *writer) write(ctx context.Context, partition int, producer *kmsg.InitPr
 	}
 }
 
-func (w *writer) produce(ctx context.Context, conn *peer.Line, partition int32, batch []byte) (offset int64, err error) {
+func (w *writer) sendBatch(ctx context.Context, conn *peer.Line, partition int32, batch []byte) (offset int64, err error) {
 	resp, err := conn.Do(ctx, &kmsg.ProduceRequest{
 		Version: 8, Acks: -1, TimeoutMillis: int32(requestTimeout.Milliseconds()),
 		Topics: []kmsg.ProduceRequestTopic{{Topic: w.topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}}},

@@ -43,13 +43,15 @@ var settings = map[string]string{
 // neverFlushes makes Barnabas rely on replication alone, as Kafka does.
 var neverFlushes = map[string]string{"barnabas.flush.policy": "kafka"}
 
+const patience = 5 * time.Minute
+
 // testCluster is three brokers that reach each other through proxies, and the acknowledged records
 // of one partition. One broker is on a disk whose power can be cut.
 type testCluster struct {
 	*cluster.Cluster
 	t        *testing.T
 	registry *cluster.Registry
-	proxies  map[int]*proxy
+	proxies  map[int]*requestHolder
 	disk     *lane.Disk
 	victim   *cluster.Broker // the broker whose disk loses power
 	acked    []string
@@ -58,11 +60,12 @@ type testCluster struct {
 // newTestCluster starts the brokers, the first as the controller, and makes a topic of one
 // partition.
 func newTestCluster(t *testing.T, programs [3]cluster.Program, victim int, replicas []int32, more map[string]string) *testCluster {
-	s := &testCluster{t: t, proxies: map[int]*proxy{}, disk: lane.NewDisk(t, diskBytes)}
+	s := &testCluster{t: t, proxies: map[int]*requestHolder{}, disk: lane.NewDisk(t, diskBytes)}
 	s.Cluster = cluster.Prepare(t, zktest.Embedded(t).Addr(), 3, settings, func(id int) map[string]string {
-		inside := fmt.Sprintf("127.0.0.1:%d", cluster.Port(t))
-		s.proxies[id] = newProxy(t, inside)
-		own := map[string]string{"listeners": "PLAINTEXT://${addr},INSIDE://" + inside, "advertised.listeners": "PLAINTEXT://${addr},INSIDE://" + s.proxies[id].addr}
+		inside := cluster.FreeAddr(t)
+		s.proxies[id] = newRequestHolder()
+		proxy := cluster.StartProxy(t, cluster.AnyPort, inside, s.proxies[id].serve)
+		own := map[string]string{"listeners": "PLAINTEXT://${addr},INSIDE://" + inside, "advertised.listeners": "PLAINTEXT://${addr},INSIDE://" + proxy.Addr}
 		if id == victim {
 			own["log.dirs"] = filepath.Join(s.disk.Dir, "logs")
 		}
@@ -80,25 +83,11 @@ func newTestCluster(t *testing.T, programs [3]cluster.Program, victim int, repli
 		}
 	}
 	s.WaitTogether(t)
-	s.createTopic(replicas)
+	cluster.CreateTopicOn(t, s.Cluster, topic, [][]int32{replicas})
 	s.WaitWhole(t, topic, 1, len(replicas))
-	s.produce(1)
+	s.writeOrders(1)
 	s.disk.Sync() // make the partition's files durable, as those of an old partition are
 	return s
-}
-
-func (s *testCluster) createTopic(replicas []int32) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(s.Seeds()...))
-	require.NoError(s.t, err)
-	defer client.Close()
-	made := kmsg.NewCreateTopicsRequestTopic()
-	made.Topic, made.NumPartitions, made.ReplicationFactor = topic, -1, -1
-	made.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}}
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis, req.Topics = 60_000, append(req.Topics, made)
-	resp, err := req.RequestWith(lane.Patience(s.t), client)
-	require.NoError(s.t, err)
-	require.Zero(s.t, resp.Topics[0].ErrorCode)
 }
 
 func (s *testCluster) broker(id int) *cluster.Broker { return s.Brokers[id-1] }
@@ -106,13 +95,11 @@ func (s *testCluster) broker(id int) *cluster.Broker { return s.Brokers[id-1] }
 // awaitISR waits for an ISR in ZooKeeper, since the brokers' metadata may be stale.
 func (s *testCluster) awaitISR(isr ...int32) {
 	s.t.Helper()
-	for ctx := lane.Patience(s.t); !slices.Equal(s.registry.ISR(s.t, topic, 0), isr); time.Sleep(10 * time.Millisecond) {
-		require.NoError(s.t, ctx.Err(), "ISR %v", isr)
-	}
+	cluster.Eventually(s.t, patience, func() bool { return slices.Equal(s.registry.ISR(s.t, topic, 0), isr) }, "ISR %v", isr)
 }
 
-// produce writes n records with acks=all.
-func (s *testCluster) produce(n int) {
+// writeOrders writes n records with acks=all.
+func (s *testCluster) writeOrders(n int) {
 	s.t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(s.Seeds()...), kgo.DefaultProduceTopic(topic), kgo.RequiredAcks(kgo.AllISRAcks()))
 	require.NoError(s.t, err)
@@ -121,7 +108,7 @@ func (s *testCluster) produce(n int) {
 	for i := range n {
 		batch = append(batch, kgo.StringRecord(fmt.Sprintf("order %d", len(s.acked)+i)))
 	}
-	require.NoError(s.t, client.ProduceSync(lane.Patience(s.t), batch...).FirstErr())
+	cluster.Produce(s.t, client, batch...)
 	for _, r := range batch {
 		s.acked = append(s.acked, string(r.Value))
 	}
@@ -175,11 +162,11 @@ func TestPowerLossOfTheLastISRMember(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			s := newTestCluster(t, [3]cluster.Program{tc.program, tc.program, tc.program}, 1, []int32{1, 2, 3}, tc.more)
-			s.produce(recordsPerStep) // these records reach all three replicas
+			s.writeOrders(recordsPerStep) // these records reach all three replicas
 			s.broker(2).Stop(t)
 			s.broker(3).Stop(t)
 			s.awaitISR(1)
-			s.produce(recordsPerStep) // these records reach only the last in-sync replica
+			s.writeOrders(recordsPerStep) // these records reach only the last in-sync replica
 			s.cutPower()
 			for _, b := range s.Brokers {
 				b.Start(t)
@@ -215,7 +202,7 @@ func TestDelayedISRExpansionOfAFollowerThatLostPowerLosesNoRecords(t *testing.T)
 			leader, follower := s.broker(2), s.victim
 			follower.Stop(t)
 			s.awaitISR(2)
-			s.produce(recordsPerStep)
+			s.writeOrders(recordsPerStep)
 			s.proxies[1].hold(kmsg.AlterPartition)
 			follower.Start(t)
 			s.proxies[1].await(t, kmsg.AlterPartition)

@@ -2,138 +2,54 @@ package reconnect
 
 import (
 	"encoding/binary"
-	"io"
-	"net"
 	"sync"
-	"testing"
 
-	"github.com/stretchr/testify/require"
-
+	"barnabas/integration/cluster"
 	"barnabas/zkstate/embedded/proto"
 )
 
-// proxy passes ZooKeeper's protocol between brokers and the server, packet by packet.
-type proxy struct {
-	listener net.Listener
-	server   string
-	running  sync.WaitGroup
-
-	mu       sync.Mutex
-	conns    map[net.Conn]bool
-	down     bool
-	toCut    int // connections still to be cut before their second SetWatches request
-	cutAgain int // connections that were cut before their second SetWatches request
+// watchCutter serves the proxy in front of ZooKeeper. It cuts connections before their second
+// SetWatches request.
+type watchCutter struct {
+	mu        sync.Mutex
+	made, due int
 }
 
-func startProxy(t *testing.T, server string) *proxy {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	p := &proxy{listener: listener, server: server, conns: map[net.Conn]bool{}}
-	p.running.Go(p.accept)
-	t.Cleanup(func() {
-		_ = listener.Close()
-		p.cut()
-		p.running.Wait()
-	})
-	return p
+// cutNext makes it cut the next n connections that send two SetWatches requests.
+func (w *watchCutter) cutNext(n int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.due = n
 }
 
-func (p *proxy) addr() string { return p.listener.Addr().String() }
-
-// cut closes all connections and refuses new ones until restore.
-func (p *proxy) cut() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.down = true
-	for conn := range p.conns {
-		_ = conn.Close()
-	}
-	clear(p.conns)
+// counts returns the cuts that were made, and those still to come.
+func (w *watchCutter) counts() (made, due int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.made, w.due
 }
 
-// restore makes the proxy accept connections again. It cuts the next cutAgain connections between
-// two of their SetWatches requests.
-func (p *proxy) restore(cutAgain int) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.down, p.toCut = false, cutAgain
-}
-
-// cutCounts counts the cuts between SetWatches requests: those made, and those still to come.
-func (p *proxy) cutCounts() (made, due int) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.cutAgain, p.toCut
-}
-
-func (p *proxy) accept() {
-	for {
-		client, err := p.listener.Accept()
-		if err != nil {
-			return
-		}
-		p.running.Go(func() { p.serve(client) })
-	}
-}
-
-func (p *proxy) serve(client net.Conn) {
-	defer client.Close()
-	if !p.admit(client) {
-		return
-	}
-	server, err := net.Dial("tcp", p.server)
-	if err != nil {
-		return
-	}
-	defer server.Close()
-	p.running.Go(func() {
-		_, _ = io.Copy(client, server)
-		_ = client.Close()
-	})
-	for setWatches, first := 0, true; ; first = false {
-		packet, err := readPacket(client)
-		if err != nil {
-			return
-		}
-		if !first && proto.Op(binary.BigEndian.Uint32(packet[8:])) == proto.OpSetWatches {
+func (w *watchCutter) serve(c *cluster.ProxyConn) {
+	packets, setWatches := 0, 0
+	c.Forward(func(f cluster.Frame, send func() bool) bool {
+		packets++ // the first is the ConnectRequest, which has no op code
+		if packets > 1 && proto.Op(binary.BigEndian.Uint32(f[8:])) == proto.OpSetWatches {
 			setWatches++
-			if setWatches == 2 && p.takeCut() {
-				return
+			if setWatches == 2 && w.takeCut() {
+				return false
 			}
 		}
-		if _, err := server.Write(packet); err != nil {
-			return
-		}
-	}
+		return send()
+	}, nil)
 }
 
-func (p *proxy) admit(conn net.Conn) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !p.down {
-		p.conns[conn] = true
-	}
-	return !p.down
-}
-
-func (p *proxy) takeCut() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.toCut == 0 {
+func (w *watchCutter) takeCut() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.due == 0 {
 		return false
 	}
-	p.toCut--
-	p.cutAgain++
+	w.due--
+	w.made++
 	return true
-}
-
-// readPacket returns a packet with its length.
-func readPacket(r io.Reader) ([]byte, error) {
-	packet := make([]byte, 4)
-	if _, err := io.ReadFull(r, packet); err != nil {
-		return nil, err
-	}
-	packet = append(packet, make([]byte, binary.BigEndian.Uint32(packet))...)
-	_, err := io.ReadFull(r, packet[4:])
-	return packet, err
 }

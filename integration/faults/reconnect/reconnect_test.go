@@ -70,8 +70,9 @@ func TestNoChangeIsMissedOverReconnects(t *testing.T) {
 	server := zktest.Real(t)
 	c := newReconnectFixture(t, server.Addr())
 	c.createIdleTopics(topics)
-	p := startProxy(t, server.Addr())
-	brokers := cluster.Start(t, p.addr(), 2, map[string]string{
+	var cutter watchCutter
+	p := cluster.StartProxy(t, cluster.AnyPort, server.Addr(), cutter.serve)
+	brokers := cluster.Start(t, p.Addr, 2, map[string]string{
 		"zookeeper.session.timeout.ms": "60000", "auto.leader.rebalance.enable": "false",
 		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "allow.everyone.if.no.acl.found": "true",
 	})
@@ -82,15 +83,16 @@ func TestNoChangeIsMissedOverReconnects(t *testing.T) {
 
 	var took []time.Duration
 	for round := range rounds {
-		p.cut()
+		p.Cut()
 		checks := slices.Concat(c.changeACLs(round), c.changeConfig(round), c.changeTopics(round), c.changeBrokers(round))
 		if round%4 == 3 {
 			c.purgeNotifications()
 		}
 		restored := time.Now()
-		p.restore(round % 3)
+		cutter.cutNext(round % 3)
+		require.NoError(t, p.Restore())
 		c.await(round, check{"the cuts between SetWatches requests", func() bool {
-			_, due := p.cutCounts()
+			_, due := cutter.counts()
 			return due == 0
 		}})
 		c.await(round, checks...)
@@ -99,7 +101,7 @@ func TestNoChangeIsMissedOverReconnects(t *testing.T) {
 	}
 	require.Equal(t, before, c.failoverZxids(), "a reconnect elects no controller and no leader, and keeps the sessions")
 	slices.Sort(took)
-	made, _ := p.cutCounts()
+	made, _ := cutter.counts()
 	t.Logf("%d reconnects at %d topics, %d more cuts between SetWatches requests: none missed; converged after %v (median), %v (longest)",
 		rounds, topics, made, took[len(took)/2].Round(time.Millisecond), took[len(took)-1].Round(time.Millisecond))
 }
@@ -132,18 +134,14 @@ type check struct {
 }
 
 func (c *reconnectFixture) await(round int, checks ...check) {
-	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(50 * time.Millisecond) {
-		if checks = slices.DeleteFunc(checks, func(k check) bool { return k.seen() }); len(checks) == 0 {
-			return
+	cluster.Eventually(c.t, waitTimeout, func() string {
+		checks = slices.DeleteFunc(checks, func(k check) bool { return k.seen() })
+		var missed []string
+		for _, k := range checks {
+			missed = append(missed, "missed: "+k.what)
 		}
-		if time.Now().After(deadline) {
-			var missed []string
-			for _, k := range checks {
-				missed = append(missed, k.what)
-			}
-			c.t.Fatalf("round %d: missed: %s", round, strings.Join(missed, "; "))
-		}
-	}
+		return strings.Join(missed, "; ")
+	}, "round %d", round)
 }
 
 // onEachBroker returns a check for each broker that sends it a request and tests the response.

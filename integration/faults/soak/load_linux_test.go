@@ -45,7 +45,7 @@ func newLoad(t *testing.T, c *cluster.Cluster, metrics []string, timed bool) *lo
 	l.steady = l.connect(t, "steady", kgo.ConsumeTopics(steadyTopic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	t.Cleanup(l.steady.Close)
 	l.admin = kadm.NewClient(l.steady)
-	l.createTopic(t, steadyTopic, 3, map[string]*string{"retention.ms": new("5000"), "segment.ms": new("2000")})
+	l.ensureTopic(t, steadyTopic, 3, map[string]*string{"retention.ms": new("5000"), "segment.ms": new("2000")})
 
 	// With a default quota, the brokers keep a rate for each client id.
 	retry(t, "setting a quota", func(ctx context.Context) error {
@@ -94,7 +94,7 @@ func (l *load) cycle(t *testing.T) {
 	l.cycles++
 	name := fmt.Sprintf("cycle-%06d", l.cycles)
 	classic, consumer := name+"-classic", name+"-consumer"
-	l.createTopic(t, name, 2, map[string]*string{"cleanup.policy": new([]string{"delete", "compact"}[l.cycles%2])})
+	l.ensureTopic(t, name, 2, map[string]*string{"cleanup.policy": new([]string{"delete", "compact"}[l.cycles%2])})
 
 	producer := l.connect(t, name)
 	retry(t, "producing", func(ctx context.Context) error { return produce(ctx, producer, name) })
@@ -131,7 +131,7 @@ func (l *load) cycle(t *testing.T) {
 	})
 }
 
-func (l *load) createTopic(t *testing.T, name string, partitions int32, configs map[string]*string) {
+func (l *load) ensureTopic(t *testing.T, name string, partitions int32, configs map[string]*string) {
 	retry(t, "creating "+name, func(ctx context.Context) error {
 		_, err := l.admin.CreateTopic(ctx, partitions, 3, configs, name)
 		return ignoring(err, kerr.TopicAlreadyExists)

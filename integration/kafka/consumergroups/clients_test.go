@@ -76,7 +76,7 @@ func TestMembersKeepTheirPartitionsOverACoordinatorRestart(t *testing.T) {
 	consumeAll(t, first)
 	second, adm, ctx := connect(t, c, memberOptions("g")...), kadm.NewClient(connect(t, c)), testContext(t)
 	stable := func(members, each int) (g kadm.DescribedConsumerGroup) {
-		eventually(t, func(t *assert.CollectT) {
+		cluster.Eventually(t, patience, func(t *assert.CollectT) {
 			groups, err := adm.DescribeConsumerGroups(ctx, "g")
 			require.NoError(t, err)
 			g = groups["g"]

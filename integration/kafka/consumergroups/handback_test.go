@@ -45,7 +45,7 @@ func TestPrepareHandbackAllowsAReturnToKafka(t *testing.T) {
 		req.Group, req.MemberID, req.RebalanceTimeoutMillis = group, "m", 1000
 		req.SubscribedTopicNames, req.Topics = []string{"in"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 		coordinator := connect(t, c).Broker(first.ID)
-		eventually(t, func(t *assert.CollectT) {
+		cluster.Eventually(t, patience, func(t *assert.CollectT) {
 			resp, err := req.RequestWith(ctx, coordinator)
 			require.NoError(t, err)
 			require.Equal(t, code, resp.ErrorCode)
@@ -109,7 +109,7 @@ func TestKafkaLoadsConsumerRecordsWithoutAHandback(t *testing.T) {
 			b.Set("inter.broker.protocol.version", version[:3])
 			b.Become(cluster.Kafka(version))
 			b.Start(t)
-			eventually(t, func(t *assert.CollectT) { require.True(t, strings.Contains(b.LogTail(1<<20), want)) })
+			cluster.Eventually(t, patience, func(t *assert.CollectT) { require.True(t, strings.Contains(b.LogTail(1<<20), want)) })
 			if version == "3.9.1" {
 				awaitCommitted(t, c, "g")
 			}

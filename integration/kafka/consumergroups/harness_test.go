@@ -72,15 +72,10 @@ func consumeAll(t *testing.T, cl *kgo.Client) {
 	require.NoError(t, cl.CommitUncommittedOffsets(t.Context()))
 }
 
-func eventually(t *testing.T, check func(t *assert.CollectT)) {
-	t.Helper()
-	require.EventuallyWithT(t, check, patience, 200*time.Millisecond)
-}
-
 func awaitCommitted(t *testing.T, c *cluster.Cluster, group string) {
 	t.Helper()
 	ctx := testContext(t)
-	eventually(t, func(t *assert.CollectT) {
+	cluster.Eventually(t, patience, func(t *assert.CollectT) {
 		// Use a new client: an older one may have cached a coordinator that has stopped.
 		cl, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...))
 		require.NoError(t, err)

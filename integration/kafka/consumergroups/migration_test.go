@@ -140,7 +140,7 @@ func (g *loadedGroup) awaitStableAndCommitting(groupType string) {
 	cl := connect(g.t, g.c)
 	defer cl.Close()
 	adm, ctx, before := kadm.NewClient(cl), testContext(g.t), g.acknowledged()
-	eventually(g.t, func(t *assert.CollectT) {
+	cluster.Eventually(g.t, patience, func(t *assert.CollectT) {
 		if groupType != "" {
 			groups, err := adm.ListGroupsByType(ctx, []string{groupType}, "Stable")
 			require.NoError(t, err)
@@ -231,7 +231,7 @@ func (g *loadedGroup) finish() {
 	assert.Empty(t, g.load.Refused())
 	adm, ctx := kadm.NewClient(connect(t, g.c)), testContext(t)
 	ends := history.Offsets(t, adm.ListEndOffsets, loadTopic)
-	eventually(t, func(t *assert.CollectT) {
+	cluster.Eventually(t, patience, func(t *assert.CollectT) {
 		acked := g.acknowledged()
 		stored, err := adm.FetchOffsets(ctx, loadGroup)
 		require.NoError(t, err)

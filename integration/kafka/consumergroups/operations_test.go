@@ -23,7 +23,7 @@ func TestGroupConfigsApplyOnEveryCoordinator(t *testing.T) {
 	// coordinator in its cache.
 	expect := func(intervalMs int32) {
 		t.Helper()
-		eventually(t, func(t *assert.CollectT) {
+		cluster.Eventually(t, patience, func(t *assert.CollectT) {
 			got := map[string]int32{}
 			for i, b := range c.Brokers {
 				for _, name := range []string{group, "other"} {
@@ -84,9 +84,9 @@ func TestConsumingToolsMetricsAndTheHandbackCheck(t *testing.T) {
 
 	assert.Contains(t, at.output(t, "kafka-configs --alter --group brief --add-config consumer.session.timeout.ms=500,consumer.heartbeat.interval.ms=500"), "must be greater than")
 	assert.Contains(t, at.output(t, "kafka-configs --alter --group brief --add-config consumer.session.timeout.ms=500"), "Completed")
-	eventually(t, func(t *assert.CollectT) { require.Contains(t, b.LogTail(1<<20), "consumer.session.timeout.ms=500,") })
+	cluster.Eventually(t, patience, func(t *assert.CollectT) { require.Contains(t, b.LogTail(1<<20), "consumer.session.timeout.ms=500,") })
 	joinByHeartbeat(t, connect(t, c), "brief", "silent", nil)
-	eventually(t, func(t *assert.CollectT) {
+	cluster.Eventually(t, patience, func(t *assert.CollectT) {
 		resp, err := http.Get("http://" + metrics + "/metrics")
 		require.NoError(t, err)
 		defer resp.Body.Close()

@@ -113,7 +113,7 @@ func newPeer(t *testing.T, addr string) *peer {
 	}
 	p.adm.SetTimeoutMillis(int32(patience.Milliseconds()))
 	ctx := testContext(t)
-	eventually(t, func(t *assert.CollectT) {
+	cluster.Eventually(t, patience, func(t *assert.CollectT) {
 		_, err := p.adm.FetchOffsets(ctx, "any") // waits for the coordinator
 		require.NoError(t, err)
 		listed, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, p.brokers[10])
@@ -162,7 +162,7 @@ func (s *script) resizeTopics(sizes map[string]int32) {
 			require.NoError(s.t, err)
 		case t.partitions == 0:
 			// a deletion in ZooKeeper may still be in progress
-			eventually(s.t, func(c *assert.CollectT) {
+			cluster.Eventually(s.t, patience, func(c *assert.CollectT) {
 				created, err := s.adm.CreateTopic(ctx, partitions, 1, nil, name)
 				require.NoError(c, err)
 				t.id = created.ID

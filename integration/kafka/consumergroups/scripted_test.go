@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/integration/cluster"
 )
 
 // playRegex checks a regex subscription while topics are created and deleted. The regex must match
@@ -186,7 +188,7 @@ func (s *script) createACLs(acls []kmsg.CreateACLsRequestCreation) {
 		require.Equal(s.t, "NONE", errorName(r.ErrorCode))
 	}
 	last, ctx := acls[len(acls)-1], testContext(s.t)
-	eventually(s.t, func(t *assert.CollectT) {
+	cluster.Eventually(s.t, patience, func(t *assert.CollectT) {
 		resp, err := (&kmsg.DescribeACLsRequest{
 			ResourceType: last.ResourceType, ResourcePatternType: last.ResourcePatternType, Operation: last.Operation, PermissionType: last.PermissionType,
 		}).RequestWith(ctx, s.brokers[10])

@@ -45,7 +45,7 @@ func (at clusterTools) output(t *testing.T, command string) string {
 // because doctor skips checks when a broker is slow.
 func (at clusterTools) awaitFinding(t *testing.T, rule string) {
 	t.Helper()
-	eventually(t, func(c *assert.CollectT) { require.Contains(c, at.output(t, "doctor"), rule) })
+	cluster.Eventually(t, patience, func(c *assert.CollectT) { require.Contains(c, at.output(t, "doctor"), rule) })
 }
 
 func standardOutput(t *testing.T, program string, args ...string) string {
@@ -78,7 +78,7 @@ func joinByHeartbeat(t *testing.T, cl *kgo.Client, group, id string, instance *s
 	req, ctx := firstHeartbeat(group, id), testContext(t)
 	req.InstanceID = instance
 	next := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	eventually(t, func(t *assert.CollectT) {
+	cluster.Eventually(t, patience, func(t *assert.CollectT) {
 		resp, err := sendHeartbeat(ctx, cl, req)
 		require.NoError(t, err)
 		next.Group, next.MemberID, next.InstanceID, next.MemberEpoch = group, id, instance, resp.MemberEpoch
@@ -94,7 +94,7 @@ func createReconcilingGroup(t *testing.T, cl *kgo.Client) {
 	var offsets kadm.Offsets
 	offsets.AddOffset("in", 1, 0, 0)
 	for _, group := range []string{"g", "left"} {
-		eventually(t, func(t *assert.CollectT) {
+		cluster.Eventually(t, patience, func(t *assert.CollectT) {
 			require.NoError(t, kadm.NewClient(cl).CommitAllOffsets(ctx, group, offsets))
 		})
 	}
@@ -131,7 +131,7 @@ func TestToolsShowConsumerGroups(t *testing.T) {
 		require.NoError(t, err)
 		t.Cleanup(cl.Close)
 		adm, ctx := kadm.NewClient(cl), testContext(t)
-		eventually(t, func(t *assert.CollectT) {
+		cluster.Eventually(t, patience, func(t *assert.CollectT) {
 			// Ignore the error: CreateTopic fails until the broker is up, and again once the topic
 			// exists.
 			_, _ = adm.CreateTopic(ctx, partitions, 1, nil, "in")

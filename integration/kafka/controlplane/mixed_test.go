@@ -1,7 +1,6 @@
 package controlplane
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -14,9 +13,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
@@ -66,28 +63,12 @@ func startMixed(t *testing.T, ibp string, versions ...string) *mixedCluster {
 	return &mixedCluster{t: t, c: c, zk: client, admin: kadm.NewClient(kc), recordClient: kc}
 }
 
-// eventually waits until ok returns nil. After the timeout it fails with the last error.
-func (m *mixedCluster) eventually(what string, ok func() error) {
-	m.t.Helper()
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(timeout); ; <-tick.C {
-		err := ok()
-		if err == nil {
-			return
-		}
-		if time.Now().After(end) {
-			require.Fail(m.t, what+" did not happen in time", "%v", err)
-		}
-	}
-}
-
 func (m *mixedCluster) controller() int32 {
 	var id int32
-	m.eventually("a controller", func() (err error) {
+	cluster.Eventually(m.t, timeout, func() (err error) {
 		id, err = m.zk.ControllerID(lane.Patience(m.t))
 		return err
-	})
+	}, "a controller")
 	return id
 }
 
@@ -101,7 +82,7 @@ func (m *mixedCluster) state(topic string, p int32) (zkstate.PartitionState, err
 
 func (m *mixedCluster) waitISR(topic string, p int32, want ...int32) {
 	m.t.Helper()
-	m.eventually(fmt.Sprintf("ISR of %s-%d %v", topic, p, want), func() error {
+	cluster.Eventually(m.t, timeout, func() error {
 		s, err := m.state(topic, p)
 		if err != nil {
 			return err
@@ -110,16 +91,13 @@ func (m *mixedCluster) waitISR(topic string, p int32, want ...int32) {
 			return fmt.Errorf("%+v", s)
 		}
 		return nil
-	})
+	}, fmt.Sprintf("ISR of %s-%d %v", topic, p, want))
 }
 
 func (m *mixedCluster) write(topic string, p int32, n int) {
 	m.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
 	for i := range n {
-		r := m.recordClient.ProduceSync(ctx, &kgo.Record{Topic: topic, Partition: p, Value: fmt.Appendf(nil, "%d", i)})
-		require.NoError(m.t, r.FirstErr())
+		cluster.Produce(m.t, m.recordClient, &kgo.Record{Topic: topic, Partition: p, Value: fmt.Appendf(nil, "%d", i)})
 	}
 }
 
@@ -127,7 +105,7 @@ func (m *mixedCluster) write(topic string, p int32, n int) {
 // started may not know the topic yet, and the client caches that response for a while.
 func (m *mixedCluster) endOffset(topic string, p int32) (end int64) {
 	m.t.Helper()
-	m.eventually(fmt.Sprintf("the end of %s-%d", topic, p), func() error {
+	cluster.Eventually(m.t, timeout, func() error {
 		offsets, err := m.admin.ListEndOffsets(lane.Patience(m.t), topic)
 		if err != nil {
 			return err
@@ -138,7 +116,7 @@ func (m *mixedCluster) endOffset(topic string, p int32) (end int64) {
 		}
 		end = o.Offset
 		return o.Err
-	})
+	}, fmt.Sprintf("the end of %s-%d", topic, p))
 	return end
 }
 
@@ -151,26 +129,10 @@ func (m *mixedCluster) partitionDirs(broker int, topic string) []string {
 	})
 }
 
-func (m *mixedCluster) create(topic string, replicas [][]int32) error {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	ct := kmsg.NewCreateTopicsRequestTopic()
-	ct.Topic, ct.NumPartitions, ct.ReplicationFactor = topic, -1, -1
-	for p, ids := range replicas {
-		ct.ReplicaAssignment = append(ct.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(p), Replicas: ids})
-	}
-	req.Topics = append(req.Topics, ct)
-	resp, err := req.RequestWith(lane.Patience(m.t), m.recordClient)
-	if err != nil {
-		return err
-	}
-	return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
-}
-
 // runTopicLifecycle takes a topic from creation to deletion under the current controller.
 func (m *mixedCluster) runTopicLifecycle(topic string) {
 	t, ctx := m.t, lane.Patience(m.t)
-	err := m.create(topic, [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}})
-	require.NoError(t, err)
+	cluster.CreateTopicOn(t, m.recordClient, topic, [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}})
 	for p := range int32(3) {
 		m.waitISR(topic, p, 1, 2, 3)
 		m.write(topic, p, 20)
@@ -199,15 +161,15 @@ func (m *mixedCluster) runTopicLifecycle(topic string) {
 		require.Equal(t, int64(60), m.endOffset(topic, p))
 	}
 	// Elect the preferred leaders again.
-	_, err = m.admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, nil)
+	_, err := m.admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, nil)
 	require.NoError(t, err)
 	for p := range int32(3) {
-		m.eventually("preferred leader", func() error {
+		cluster.Eventually(m.t, timeout, func() error {
 			if s, err := m.state(topic, p); err != nil || s.Leader != p+1 {
 				return fmt.Errorf("%+v %w", s, err)
 			}
 			return nil
-		})
+		}, "preferred leader")
 	}
 	// Reassign a partition away and back.
 	for _, target := range [][]int32{{2, 3}, {3, 1}, {1, 2, 3}} {
@@ -217,21 +179,21 @@ func (m *mixedCluster) runTopicLifecycle(topic string) {
 		require.NoError(t, err)
 		require.NoError(t, responses.Error())
 		m.waitISR(topic, 0, slices.Sorted(slices.Values(target))...)
-		m.eventually("reassignment ends", func() error {
+		cluster.Eventually(m.t, timeout, func() error {
 			list, err := m.admin.ListPartitionReassignments(ctx, nil)
 			if err == nil && len(list) > 0 {
 				err = errors.New("still running")
 			}
 			return err
-		})
+		}, "reassignment ends")
 		for id := 1; id <= 3; id++ {
-			m.eventually("replicas on disk", func() error {
+			cluster.Eventually(m.t, timeout, func() error {
 				has := slices.ContainsFunc(m.partitionDirs(id, topic), func(dir string) bool { return strings.HasSuffix(dir, topic+"-0") })
 				if has != slices.Contains(target, int32(id)) {
 					return fmt.Errorf("broker %d hosts %v", id, m.partitionDirs(id, topic))
 				}
 				return nil
-			})
+			}, "replicas on disk")
 		}
 		m.write(topic, 0, 5)
 	}
@@ -239,19 +201,19 @@ func (m *mixedCluster) runTopicLifecycle(topic string) {
 	deleted, err := m.admin.DeleteTopics(ctx, topic)
 	require.NoError(t, err)
 	require.NoError(t, deleted.Error())
-	m.eventually("nodes go", func() error {
+	cluster.Eventually(m.t, timeout, func() error {
 		if _, err := m.zk.One(ctx, zkstate.Exists(zkstate.TopicPath(topic))); !errors.Is(err, zkstate.ErrNoNode) {
 			return fmt.Errorf("still there: %w", err)
 		}
 		return nil
-	})
+	}, "nodes go")
 	for id := 1; id <= 3; id++ {
-		m.eventually("directories go", func() error {
+		cluster.Eventually(m.t, timeout, func() error {
 			if left := m.partitionDirs(id, topic); len(left) > 0 {
 				return fmt.Errorf("broker %d: %v", id, left)
 			}
 			return nil
-		})
+		}, "directories go")
 	}
 }
 

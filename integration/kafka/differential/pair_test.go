@@ -49,7 +49,7 @@ func startPair(t *testing.T) *pair {
 // makeInternalTopics waits until the group and transaction coordinators are ready.
 func (s *side) makeInternalTopics(t *testing.T) {
 	t.Helper()
-	eventually(t, s.name+" has no coordinators", func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		group := kmsg.NewPtrDescribeGroupsRequest()
 		group.Groups = []string{"any"}
 		find := kmsg.NewPtrFindCoordinatorRequest()
@@ -60,7 +60,7 @@ func (s *side) makeInternalTopics(t *testing.T) {
 		begin := kmsg.NewPtrInitProducerIDRequest()
 		begin.TransactionalID, begin.TransactionTimeoutMillis = kmsg.StringPtr("any"), 1000
 		return do[*kmsg.DescribeGroupsResponse](t, s, group).Groups[0].ErrorCode == 0 && do[*kmsg.InitProducerIDResponse](t, s, begin).ErrorCode == 0
-	})
+	}, s.name+" has no coordinators")
 }
 
 // sendToBoth sends a request to both brokers concurrently.
@@ -133,17 +133,17 @@ func (p *pair) awaitBackgroundWork(req kmsg.Request) {
 	for _, s := range []*side{p.kafka, p.ours} {
 		switch req.(type) {
 		case *kmsg.MetadataRequest, *kmsg.CreateTopicsRequest, *kmsg.DeleteTopicsRequest, *kmsg.CreatePartitionsRequest:
-			eventually(p.t, s.name+" does not come to rest after "+what, func() bool { return s.topicsAreSettled(p.t) })
+			cluster.Eventually(p.t, patience, func() bool { return s.topicsAreSettled(p.t) }, s.name+" does not come to rest after "+what)
 		case *kmsg.AlterPartitionAssignmentsRequest:
-			eventually(p.t, s.name+" is not done with "+what, func() bool {
+			cluster.Eventually(p.t, patience, func() bool {
 				return len(do[*kmsg.ListPartitionReassignmentsResponse](p.t, s, kmsg.NewPtrListPartitionReassignmentsRequest()).Topics) == 0
-			})
+			}, s.name+" is not done with "+what)
 		case *kmsg.InitProducerIDRequest, *kmsg.EndTxnRequest:
-			eventually(p.t, s.name+" is not done with "+what, func() bool {
+			cluster.Eventually(p.t, patience, func() bool {
 				list := kmsg.NewPtrListTransactionsRequest()
 				list.StateFilters = []string{"PrepareCommit", "PrepareAbort", "PrepareEpochFence"}
 				return len(do[*kmsg.ListTransactionsResponse](p.t, s, list).TransactionStates) == 0
-			})
+			}, s.name+" is not done with "+what)
 		}
 	}
 }
@@ -199,15 +199,4 @@ func (s *side) topicsAreSettled(t *testing.T) bool {
 		}
 	}
 	return true
-}
-
-// eventually polls until the condition holds.
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	// polling interval
-	for until := time.Now().Add(patience); !holds(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(until) {
-			t.Fatal(what)
-		}
-	}
 }

@@ -85,9 +85,9 @@ func (s *stagedBroker) note(format string, args ...any) {
 	s.lines = append(s.lines, fmt.Sprintf(format, args...))
 }
 
-// produce tries to append five records, which succeeds only in states where the broker is the
+// noteProduce tries to append five records, which succeeds only in states where the broker is the
 // leader.
-func (s *stagedBroker) produce(state string) {
+func (s *stagedBroker) noteProduce(state string) {
 	b := record.NewBuilder(record.BuilderOptions{})
 	for range 5 {
 		b.Append(1000, nil, []byte("v"))
@@ -157,7 +157,7 @@ func (s *stagedBroker) probe(state string) {
 	s.note("%s: DeleteRecords: error %d", state, do[*kmsg.DeleteRecordsResponse](s.t, s.side, &kmsg.DeleteRecordsRequest{
 		Version: 2, Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: s.topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 1000}}}},
 	}).Topics[0].Partitions[0].ErrorCode)
-	s.produce(state)
+	s.noteProduce(state)
 }
 
 func playReplicaStates(t *testing.T, name string, program cluster.Program) []string {
@@ -169,9 +169,9 @@ func playReplicaStates(t *testing.T, name string, program cluster.Program) []str
 	defer s.Kill(t)
 	// Wait for the real controller's first UpdateMetadata. If it came later, it would replace the
 	// list of brokers that the test sends.
-	eventually(t, name+" has no controller", func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		return do[*kmsg.MetadataResponse](t, s.side, &kmsg.MetadataRequest{Version: 1}).ControllerID == 1
-	})
+	}, name+" has no controller")
 	s.probe("unknown")
 	s.updateMetadata(2, []int32{2}, []int32{2})
 	s.probe("no replica")
@@ -182,7 +182,7 @@ func playReplicaStates(t *testing.T, name string, program cluster.Program) []str
 	s.elect(1, 1)
 	s.probe("only ISR member")
 	s.elect(1, 1, 2)
-	s.produce("leader")
+	s.noteProduce("leader")
 	s.probe("leader with a lagging follower")
 	s.elect(2, 1, 2)
 	s.probe("follower")

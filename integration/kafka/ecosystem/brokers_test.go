@@ -42,18 +42,6 @@ func client(t *testing.T, c *cluster.Cluster, opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
-// create creates topics with the default replication factor.
-func create(t *testing.T, admin *kadm.Client, partitions int32, settings map[string]string, topics ...string) {
-	t.Helper()
-	configs := map[string]*string{}
-	for name, value := range settings {
-		configs[name] = &value
-	}
-	made, err := admin.CreateTopics(lane.Patience(t), partitions, -1, configs, topics...)
-	require.NoError(t, err)
-	require.NoError(t, made.Error())
-}
-
 // topicOverrides returns a topic's config overrides.
 func topicOverrides(t *testing.T, admin *kadm.Client, topic string) map[string]string {
 	t.Helper()

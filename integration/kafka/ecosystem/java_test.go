@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 )
 
@@ -157,12 +158,11 @@ func writeProperties(t *testing.T, settings map[string]string) string {
 // must keep running.
 func await(t *testing.T, check func() string, running ...*program) {
 	t.Helper()
-	deadline := time.Now().Add(patience)
-	for wrong := check(); wrong != ""; wrong = check() {
+	cluster.Eventually(t, patience, func() string {
+		wrong := check()
 		for _, p := range running {
-			require.True(t, p.running(), "%s has ended: %s", p.name, wrong)
+			require.True(t, wrong == "" || p.running(), "%s has ended: %s", p.name, wrong)
 		}
-		require.False(t, time.Now().After(deadline), "after %s: %s", patience, wrong)
-		time.Sleep(50 * time.Millisecond) // polling interval
-	}
+		return wrong
+	})
 }

@@ -51,7 +51,7 @@ func TestMirrorMakerCopiesBetweenKafkaAndBarnabasBothWays(t *testing.T) {
 	sides := []*side{kafka, barnabas}
 	kafka.other, barnabas.other = barnabas, kafka
 	for _, s := range sides {
-		create(t, s.admin, 3, map[string]string{"retention.ms": "86400000", "max.message.bytes": "2000000"}, "orders")
+		cluster.CreateTopic(t, s.cluster, "orders", 3, -1, "retention.ms=86400000", "max.message.bytes=2000000")
 		s.openClients(t)
 		s.commitOneAbortOne(t)
 	}
@@ -152,7 +152,7 @@ func (s *side) newProducer(t *testing.T) *kgo.Client {
 func (s *side) commitOneAbortOne(t *testing.T) {
 	t.Helper()
 	for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
-		round := s.produce(t, end)
+		round := s.beginRound(t, end)
 		require.NoError(t, s.producer.EndTransaction(lane.Patience(t), end))
 		if end == kgo.TryCommit {
 			slices.SortFunc(round, func(a, b *kgo.Record) int { return int(a.Offset - b.Offset) })
@@ -164,10 +164,10 @@ func (s *side) commitOneAbortOne(t *testing.T) {
 	s.rounds++
 }
 
-// produce begins a transaction and produces one round of records in it. franz-go fails a producer
-// if its coordinator leaves the metadata during AddPartitionsToTxn. A new producer then aborts the
-// transaction and repeats it, as an application would.
-func (s *side) produce(t *testing.T, end kgo.TransactionEndTry) []*kgo.Record {
+// beginRound begins a transaction and produces one round of records in it. franz-go fails a
+// producer if its coordinator leaves the metadata during AddPartitionsToTxn. A new producer then
+// aborts the transaction and repeats it, as an application would.
+func (s *side) beginRound(t *testing.T, end kgo.TransactionEndTry) []*kgo.Record {
 	t.Helper()
 	for ctx := lane.Patience(t); ; s.producer = s.newProducer(t) {
 		var round []*kgo.Record

@@ -97,8 +97,8 @@ func TestAStreamsApplicationCountsEachOrderOnceWhateverIsKilled(t *testing.T) {
 func startStreamsWorkload(t *testing.T) *streamsWorkload {
 	c := threeBrokers(t)
 	s := &streamsWorkload{t: t, cluster: c, client: client(t, c), stop: make(chan struct{}), opened: time.Now().Truncate(time.Minute), counts: map[string]int{}, minuteTotals: map[string]string{}, paid: map[string]string{}}
-	create(t, kadm.NewClient(s.client), 3, nil, "orders", "payments", "counts", "minutes", "paid")
 	for _, topic := range []string{"orders", "payments", "counts", "minutes", "paid"} {
+		cluster.CreateTopic(t, s.client, topic, 3, -1)
 		c.WaitWhole(t, topic, 3, 3)
 	}
 	s.results = client(t, c, kgo.ConsumeTopics("counts", "minutes", "paid"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))

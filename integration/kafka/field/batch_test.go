@@ -83,8 +83,8 @@ func (b batch) encode(t testing.TB) []byte {
 	return raw
 }
 
-// produce sends bytes to one partition and returns that partition's response.
-func produce(c *conn, version int16, topic string, partition int32, acks int16, records []byte) kmsg.ProduceResponseTopicPartition {
+// produceRaw sends bytes to one partition and returns that partition's response.
+func produceRaw(c *conn, version int16, topic string, partition int32, acks int16, records []byte) kmsg.ProduceResponseTopicPartition {
 	c.t.Helper()
 	resp := roundTrip[*kmsg.ProduceResponse](c, produceRequest(version, topic, partition, acks, records))
 	require.Len(c.t, resp.Topics, 1)
@@ -106,7 +106,7 @@ func produceRequest(version int16, topic string, partition int32, acks int16, re
 // mustProduce produces a batch that must be accepted, and returns the offset of its first record.
 func mustProduce(c *conn, topic string, partition int32, b batch) int64 {
 	c.t.Helper()
-	p := produce(c, 9, topic, partition, -1, b.encode(c.t))
+	p := produceRaw(c, 9, topic, partition, -1, b.encode(c.t))
 	require.Zero(c.t, p.ErrorCode, "%+v", p)
 	return p.BaseOffset
 }

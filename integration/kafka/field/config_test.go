@@ -50,7 +50,7 @@ func TestAlterConfigsReplacesAndIncrementalEdits(t *testing.T) {
 		topic := newTopic(t, addr, 1, "cleanup.policy", "compact", "retention.ms", "1000")
 		is := func(want map[string]string, what string) {
 			t.Helper()
-			eventually(t, func() bool { return assert.ObjectsAreEqual(want, overrides(c, topic)) }, "%s: %v", what, want)
+			cluster.Eventually(t, patience, func() bool { return assert.ObjectsAreEqual(want, overrides(c, topic)) }, "%s: %v", what, want)
 		}
 		is(map[string]string{"cleanup.policy": "compact", "retention.ms": "1000"}, "as created")
 
@@ -73,8 +73,8 @@ func TestAlterConfigsReplacesAndIncrementalEdits(t *testing.T) {
 			Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: "max.message.bytes", Value: kmsg.StringPtr("5000")}}}}
 		assert.Zero(t, roundTrip[*kmsg.AlterConfigsResponse](c, req).Resources[0].ErrorCode)
 		is(map[string]string{"max.message.bytes": "5000"}, "the old call leaves nothing else")
-		eventually(t, func() bool {
-			return produce(c, 9, topic, 0, -1, batch{records: recordsAt(1, strings.Repeat("x", 6000))}.encode(t)).ErrorCode == kerr.MessageTooLarge.Code
+		cluster.Eventually(t, patience, func() bool {
+			return produceRaw(c, 9, topic, 0, -1, batch{records: recordsAt(1, strings.Repeat("x", 6000))}.encode(t)).ErrorCode == kerr.MessageTooLarge.Code
 		}, "it takes effect")
 	})
 }

@@ -39,7 +39,7 @@ func TestAGroupDeletedBelowMinISRStaysDeleted(t *testing.T) {
 		b.WaitReady(t)
 		c, req := dial(t, b.Addr), withVersion(5, kmsg.NewPtrOffsetFetchRequest())
 		req.Group = "g"
-		eventually(t, func() bool { return roundTrip[*kmsg.OffsetFetchResponse](c, req).ErrorCode == 0 }, "the group is loaded")
+		cluster.Eventually(t, patience, func() bool { return roundTrip[*kmsg.OffsetFetchResponse](c, req).ErrorCode == 0 }, "the group is loaded")
 		return committedOffset(c, "g", topic, 0)
 	}
 	require.EqualValues(t, 2, afterRestart())
@@ -70,14 +70,14 @@ func TestAWaitingMarkerHoldsUpNoOtherTransaction(t *testing.T) {
 		require.NoError(t, err)
 		t.Cleanup(client.Close)
 		require.NoError(t, client.BeginTransaction())
-		require.NoError(t, client.ProduceSync(lane.Patience(t), &kgo.Record{Topic: topic}).FirstErr())
+		cluster.Produce(t, client, &kgo.Record{Topic: topic})
 		return client
 	}
 	slow := begin(atFirst, "slow")
 	admin := kadm.NewClient(slow)
 	c.Brokers[2].Kill(t)
 	require.NoError(t, slow.EndTransaction(lane.Patience(t), kgo.TryCommit))
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		described, err := admin.DescribeProducers(t.Context(), kadm.TopicsSet{"slow": {0: {}}})
 		producers := described.SortedProducers()
 		return err == nil && len(producers) == 1 && producers[0].CurrentTxnStartOffset < 0

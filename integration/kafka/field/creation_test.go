@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/integration/cluster"
 )
 
 // topicToCreate returns one topic of a CreateTopics request.
@@ -137,7 +139,7 @@ func TestATopicIsUsableAtOnce(t *testing.T) {
 			require.Zero(t, p.ErrorCode)
 			require.EqualValues(t, 1, p.Leader)
 		}
-		require.Zero(t, produce(c, 9, name, int32(i%3), -1, b).ErrorCode)
+		require.Zero(t, produceRaw(c, 9, name, int32(i%3), -1, b).ErrorCode)
 		require.EqualValues(t, 1, listOffset(c, 5, name, int32(i%3), latestTimestamp).Offset)
 		req := withVersion(3, kmsg.NewPtrDescribeConfigsRequest())
 		req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name}}
@@ -169,13 +171,13 @@ func TestMetadataAutoCreatesOnlyIfAllowed(t *testing.T) {
 		for _, version := range []int16{0, 1, 3, 4, 9, 12} {
 			name := topicName(t)
 			assert.Contains(t, []int16{0, kerr.LeaderNotAvailable.Code, kerr.UnknownTopicOrPartition.Code}, asked(version, true, name).ErrorCode)
-			eventually(t, func() bool {
+			cluster.Eventually(t, patience, func() bool {
 				got := asked(version, true, name)
 				return got.ErrorCode == 0 && got.Partitions[0].Leader == 1
 			}, "%s comes to be at version %d", name, version)
 		}
 		assert.Equal(t, kerr.InvalidTopicException.Code, asked(4, true, "not a name").ErrorCode)
-		assert.Equal(t, kerr.UnknownTopicOrPartition.Code, produce(c, 9, topicName(t), 0, -1, batch{records: recordsAt(1, "x")}.encode(t)).ErrorCode, "writing creates nothing")
+		assert.Equal(t, kerr.UnknownTopicOrPartition.Code, produceRaw(c, 9, topicName(t), 0, -1, batch{records: recordsAt(1, "x")}.encode(t)).ErrorCode, "writing creates nothing")
 	})
 }
 
@@ -185,7 +187,7 @@ func TestTheLongestTopicNameIsCreatedAndDeleted(t *testing.T) {
 		c := dial(t, addr)
 		name := strings.Repeat("a", 249)
 		for range 2 {
-			eventually(t, func() bool { return create(c, 5, false, topicToCreate(name, 12, 1))[name].ErrorCode == 0 }, "it is created")
+			cluster.Eventually(t, patience, func() bool { return create(c, 5, false, topicToCreate(name, 12, 1))[name].ErrorCode == 0 }, "it is created")
 			awaitLeaders(t, c, name, 12)
 			assert.Zero(t, mustProduce(c, name, 11, batch{records: recordsAt(1, "x")}))
 			require.Zero(t, deleteTopic(t, c, name))

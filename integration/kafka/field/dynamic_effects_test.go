@@ -44,7 +44,7 @@ func TestADynamicAdvertisedListenerAppliesAtOnceAndAfterARestart(t *testing.T) {
 			require.NoError(t, err)
 			awaitPublished := func(when string) {
 				c := dial(t, b.Addr)
-				eventually(t, func() bool {
+				cluster.Eventually(t, patience, func() bool {
 					known := describe(c).Brokers
 					// The list is empty if the broker has lost its ZooKeeper session meanwhile.
 					return len(known) == 1 && known[0].Host == "localhost"
@@ -76,7 +76,7 @@ func awaitAdvertised(t *testing.T, addr string, options ...kgo.Opt) {
 	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(addr), kgo.MetadataMinAge(50*time.Millisecond))...)
 	require.NoError(t, err)
 	defer client.Close()
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		known, err := kadm.NewClient(client).ListBrokers(lane.Patience(t))
 		return err == nil && len(known) == 1 && net.JoinHostPort(known[0].Host, fmt.Sprint(known[0].Port)) == addr
 	}, "%s is published", addr)
@@ -84,7 +84,7 @@ func awaitAdvertised(t *testing.T, addr string, options ...kgo.Opt) {
 
 // awaitRefused waits until connections to an address are refused.
 func awaitRefused(t *testing.T, addr string) {
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		socket, err := net.Dial("tcp", addr)
 		if err == nil {
 			_ = socket.Close()
@@ -137,11 +137,11 @@ func TestANewControllerUsesTheClusterDefaultForUncleanElection(t *testing.T) {
 	c := cluster.Start(t, zookeeper, 2, map[string]string{"controlled.shutdown.enable": "false", "zookeeper.session.timeout.ms": "3000"})
 	first, second := c.Brokers[0], c.Brokers[1]
 	alterBroker(t, first.Addr, "", configChange("unclean.leader.election.enable", kmsg.IncrementalAlterConfigOpSet, "true"))
-	createTopic(t, first.Addr, "unclean", 1, 2)
+	createWritableTopic(t, first.Addr, "unclean", 1, 2)
 	c.WaitWhole(t, "unclean", 1, 2)
 	second.Stop(t)
 	known := dial(t, first.Addr)
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		p := describe(known, "unclean").Topics[0].Partitions
 		return len(p) == 1 && p[0].Leader == 1 && len(p[0].ISR) == 1
 	}, "the first leads alone")
@@ -163,7 +163,7 @@ func TestDefaultsOfTopicsChangeWhileTheBrokerRuns(t *testing.T) {
 	now := time.Now().UnixMilli()
 	producesWith := func(code int16, records ...record) func(c *conn, topic string) bool {
 		return func(c *conn, topic string) bool {
-			return produce(c, 9, topic, 0, -1, batch{records: records}.encode(c.t)).ErrorCode == code
+			return produceRaw(c, 9, topic, 0, -1, batch{records: records}.encode(c.t)).ErrorCode == code
 		}
 	}
 	large := recordsAt(now, strings.Repeat("x", 6000))
@@ -175,7 +175,7 @@ func TestDefaultsOfTopicsChangeWhileTheBrokerRuns(t *testing.T) {
 		"log.message.timestamp.after.max.ms=3600000":      producesWith(kerr.InvalidTimestamp.Code, recordsAt(now+2*int64(time.Hour/time.Millisecond), "x")...),
 		"log.message.timestamp.difference.max.ms=3600000": producesWith(kerr.InvalidTimestamp.Code, recordsAt(now-2*int64(time.Hour/time.Millisecond), "x")...),
 		"log.message.timestamp.type=LogAppendTime": func(c *conn, topic string) bool {
-			return produce(c, 9, topic, 0, -1, batch{records: recordsAt(now, "x")}.encode(c.t)).LogAppendTime >= 0
+			return produceRaw(c, 9, topic, 0, -1, batch{records: recordsAt(now, "x")}.encode(c.t)).LogAppendTime >= 0
 		},
 		"compression.type=gzip": func(c *conn, topic string) bool {
 			at := mustProduce(c, topic, 0, batch{records: recordsAt(now, "x")})
@@ -195,9 +195,9 @@ func TestDefaultsOfTopicsChangeWhileTheBrokerRuns(t *testing.T) {
 				topic := newTopic(t, addr, 1)
 				require.False(t, effect(c, topic), setting)
 				alterBroker(t, addr, broker, configChange(name, kmsg.IncrementalAlterConfigOpSet, to))
-				eventually(t, func() bool { return effect(c, topic) }, "%s of broker %q", setting, broker)
+				cluster.Eventually(t, patience, func() bool { return effect(c, topic) }, "%s of broker %q", setting, broker)
 				alterBroker(t, addr, broker, configChange(name, kmsg.IncrementalAlterConfigOpDelete, ""))
-				eventually(t, func() bool { return !effect(c, topic) }, "%s of broker %q taken back", setting, broker)
+				cluster.Eventually(t, patience, func() bool { return !effect(c, topic) }, "%s of broker %q taken back", setting, broker)
 			}
 		}
 	})

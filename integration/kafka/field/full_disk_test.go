@@ -110,20 +110,20 @@ func (w *fullDisk) play() {
 	}
 
 	lane.Fill(t, w.filler)
-	eventually(t, func() bool {
-		refused := produce(direct, 9, "alone", alone, -1, w.batch(acked).encode(t))
+	cluster.Eventually(t, patience, func() bool {
+		refused := produceRaw(direct, 9, "alone", alone, -1, w.batch(acked).encode(t))
 		if refused.ErrorCode == 0 {
 			acked++ // this batch still fitted on the disk
 			return false
 		}
 		return assert.Equal(t, kerr.KafkaStorageError.Code, refused.ErrorCode)
 	}, "there is no room")
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		return w.leaders("shared") == strings.Repeat(" 2", w.sharedReplicasOnDisk())+strings.Repeat(" 1", sharedPartitions-w.sharedReplicasOnDisk())
 	}, "others lead what was on the disk")
-	eventually(t, func() bool { return strings.Contains(w.leaders("alone"), " -1") }, "the unreplicated partition has no leader")
+	cluster.Eventually(t, patience, func() bool { return strings.Contains(w.leaders("alone"), " -1") }, "the unreplicated partition has no leader")
 	load.Progress(t, 200, "without the disk")
-	require.Equal(t, kerr.KafkaStorageError.Code, produce(direct, 9, "alone", alone, -1, w.batch(acked).encode(t)).ErrorCode)
+	require.Equal(t, kerr.KafkaStorageError.Code, produceRaw(direct, 9, "alone", alone, -1, w.batch(acked).encode(t)).ErrorCode)
 	assert.NotEqual(t, int16(0), w.describeDir().ErrorCode)
 
 	require.NoError(t, os.Remove(w.filler))

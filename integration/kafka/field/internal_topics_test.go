@@ -82,15 +82,15 @@ func TestGroupsAndTransactionsWorkWhateverTheTopicDefaults(t *testing.T) {
 			maps.Copy(settings, defaults)
 			c := cluster.Start(t, zktest.Embedded(t).Addr(), 1, settings)
 			addr := c.Brokers[0].Addr
-			createTopic(t, addr, "grouped", 1, 1, "retention.ms", "600000", "segment.bytes", "1000000")
-			createTopic(t, addr, "transacted", 1, 1, "retention.ms", "600000", "segment.bytes", "1000000")
+			createWritableTopic(t, addr, "grouped", 1, 1, "retention.ms", "600000", "segment.bytes", "1000000")
+			createWritableTopic(t, addr, "transacted", 1, 1, "retention.ms", "600000", "segment.bytes", "1000000")
 			requireGroupWorks(t, addr, "grouped", "g")
 			requireTransactionWorks(t, addr, "transacted", "t")
 			b := c.Brokers[0]
 			b.Kill(t) // coordinator state survives a crash, whatever the retention
 			b.Start(t)
 			b.WaitReady(t)
-			eventually(t, func() bool { return committedOffset(dial(t, addr), "g", "grouped", 0) == 2 }, "the commits are there")
+			cluster.Eventually(t, patience, func() bool { return committedOffset(dial(t, addr), "g", "grouped", 0) == 2 }, "the commits are there")
 			requireGroupWorks(t, addr, "grouped", "g")
 			assert.EqualValues(t, 4, committedOffset(dial(t, addr), "g", "grouped", 0))
 		})
@@ -135,12 +135,12 @@ func TestInternalTopicsWaitForEnoughBrokers(t *testing.T) {
 	first, z := c.Brokers[0], openTree(t, zk.Addr())
 	first.Start(t)
 	first.WaitReady(t)
-	createTopic(t, first.Addr, "plain", 1, 1)
+	createWritableTopic(t, first.Addr, "plain", 1, 1)
 	for kind, hint := range []string{"offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1"} {
 		find := withVersion(2, kmsg.NewPtrFindCoordinatorRequest())
 		find.CoordinatorKey, find.CoordinatorType = "who", int8(kind)
 		asker := dial(t, first.Addr)
-		eventually(t, func() bool {
+		cluster.Eventually(t, patience, func() bool {
 			assert.Equal(t, kerr.CoordinatorNotAvailable.Code, roundTrip[*kmsg.FindCoordinatorResponse](asker, find).ErrorCode)
 			return strings.Contains(first.LogTail(1<<20), hint)
 		}, "the setting is named")
@@ -157,7 +157,7 @@ func TestInternalTopicsWaitForEnoughBrokers(t *testing.T) {
 		b.WaitReady(t)
 	}
 	requireGroupWorks(t, first.Addr, "plain", "g")
-	createTopic(t, first.Addr, "transacted", 1, 1)
+	createWritableTopic(t, first.Addr, "transacted", 1, 1)
 	requireTransactionWorks(t, first.Addr, "transacted", "t")
 	for _, topic := range describe(dial(t, first.Addr), "__consumer_offsets", "__transaction_state").Topics {
 		for _, p := range topic.Partitions {

@@ -132,7 +132,7 @@ func TestReadCommittedEndsWhereAnOpenTransactionBegins(t *testing.T) {
 		assert.Empty(t, woken.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches, "a fetch that waited")
 		requireHidden(t, addr, topic)
 		require.NoError(t, client.EndTransaction(t.Context(), kgo.TryAbort))
-		eventually(t, func() bool { return visibleOffset(dial(t, addr), topic, committed, latestTimestamp) == 9 }, "the marker is there")
+		cluster.Eventually(t, patience, func() bool { return visibleOffset(dial(t, addr), topic, committed, latestTimestamp) == 9 }, "the marker is there")
 		requireAborted(t, addr, topic)
 	})
 }
@@ -143,7 +143,7 @@ func TestAnOpenTransactionStaysHiddenOverRestartsAndLeaders(t *testing.T) {
 	settings := map[string]string{"transaction.state.log.replication.factor": "2", "transaction.state.log.min.isr": "1", "transaction.state.log.num.partitions": "1", "zookeeper.session.timeout.ms": "3000", "offsets.topic.num.partitions": "1", "auto.leader.rebalance.enable": "false"}
 	c := cluster.Start(t, zktest.Embedded(t).Addr(), 2, settings)
 	const topic = "held"
-	createTopic(t, c.Brokers[0].Addr, topic, 1, 2)
+	createWritableTopic(t, c.Brokers[0].Addr, topic, 1, 2)
 	client := openTransaction(t, leaderOf(t, c, topic).Addr, topic)
 	for _, end := range []func(*cluster.Broker){func(b *cluster.Broker) { b.Stop(t) }, func(b *cluster.Broker) { b.Kill(t) }} {
 		old := leaderOf(t, c, topic)
@@ -151,19 +151,19 @@ func TestAnOpenTransactionStaysHiddenOverRestartsAndLeaders(t *testing.T) {
 		end(old)
 		now := leaderOf(t, c, topic)
 		require.NotEqual(t, old.ID, now.ID)
-		eventually(t, func() bool { return visibleOffset(dial(t, now.Addr), topic, uncommitted, latestTimestamp) == 8 }, "the new leader knows what all have")
+		cluster.Eventually(t, patience, func() bool { return visibleOffset(dial(t, now.Addr), topic, uncommitted, latestTimestamp) == 8 }, "the new leader knows what all have")
 		requireHidden(t, now.Addr, topic)
 		old.Start(t)
 		old.WaitReady(t)
 		awaitISR(t, now.Addr, 2)
 	}
 	require.NoError(t, client.EndTransaction(t.Context(), kgo.TryAbort))
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		return visibleOffset(dial(t, leaderOf(t, c, topic).Addr), topic, committed, latestTimestamp) == 9
 	}, "the marker is there")
 	// Wait until the transaction is logged as complete. A coordinator that is killed before then
 	// would send the marker again.
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		described, err := kadm.NewClient(client).DescribeTransactions(t.Context(), topic)
 		return err == nil && described[topic].State == "CompleteAbort"
 	}, "the transaction is over")
@@ -177,7 +177,7 @@ func TestAnOpenTransactionStaysHiddenOverRestartsAndLeaders(t *testing.T) {
 		b.WaitReady(t)
 	}
 	leader := leaderOf(t, c, topic)
-	eventually(t, func() bool { return visibleOffset(dial(t, leader.Addr), topic, uncommitted, latestTimestamp) == 9 }, "the followers have it")
+	cluster.Eventually(t, patience, func() bool { return visibleOffset(dial(t, leader.Addr), topic, uncommitted, latestTimestamp) == 9 }, "the followers have it")
 	requireAborted(t, leader.Addr, topic)
 }
 
@@ -185,7 +185,7 @@ func TestAnOpenTransactionStaysHiddenOverRestartsAndLeaders(t *testing.T) {
 func leaderOf(t *testing.T, c *cluster.Cluster, topic string) *cluster.Broker {
 	t.Helper()
 	var leader *cluster.Broker
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		for _, b := range c.Brokers {
 			if !b.Running() {
 				continue

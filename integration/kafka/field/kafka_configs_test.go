@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/integration/cluster"
 )
 
 // valuesOf returns test values of every size and kind for a config's type.
@@ -140,7 +142,7 @@ func TestConfigSourcesAndSynonymsMatchKafka(t *testing.T) {
 						return s.Name == settings[0].Name && s.Source != settings[0].Source
 					})
 				}
-				eventually(t, set, "the settings of %s are told", what)
+				cluster.Eventually(t, patience, set, "the settings of %s are told", what)
 				alter(c, of.kind, resource, kmsg.IncrementalAlterConfigOpDelete, settings)
 				gone := func() bool {
 					after = dynamicConfigs(c, of.kind, describe)
@@ -148,7 +150,7 @@ func TestConfigSourcesAndSynonymsMatchKafka(t *testing.T) {
 						return s.Name == settings[0].Name && s.Source == settings[0].Source
 					})
 				}
-				eventually(t, gone, "the settings of %s are taken back", what)
+				cluster.Eventually(t, patience, gone, "the settings of %s are taken back", what)
 				return during, after
 			}
 			during, after := reported(ours().Brokers[0].Addr)

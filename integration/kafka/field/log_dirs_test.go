@@ -126,7 +126,7 @@ func TestAPartitionDirectoryThatIsDeletedUnderWritesIsRepaired(t *testing.T) {
 	folders, err := filepath.Glob(filepath.Join(w.bad, "spread-*"))
 	require.NoError(t, err)
 	require.NoError(t, os.Rename(folders[0], filepath.Join(t.TempDir(), "deleted")))
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		first, err := os.Stat(filepath.Join(folders[0], "00000000000000000000.log"))
 		return err == nil && first.Size() > 0
 	}, "the first segment is fetched again")
@@ -144,7 +144,7 @@ func (w *dirCluster) startLoad() (lost map[int32]bool, stop func()) {
 	_, err := w.admin.CreateTopic(lane.Patience(t), spreadPartitions, 2, nil, "spread")
 	require.NoError(t, err)
 	w.c.WaitWhole(t, "spread", spreadPartitions, 2)
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		return len(w.partitionsIn(w.bad, "spread"))+len(w.partitionsIn(w.good, "spread")) == spreadPartitions
 	}, "the replicas are made")
 	lost = w.partitionsIn(w.bad, "spread")
@@ -162,24 +162,24 @@ func (w *dirCluster) play() {
 	t, b, fault := w.t, w.c.Brokers[0], w.fault
 	lost, stop := w.startLoad()
 	fault.inject(t, w.bad)
-	eventually(t, func() bool { return w.isDirOffline(w.bad) }, "the directory is offline")
+	cluster.Eventually(t, patience, func() bool { return w.isDirOffline(w.bad) }, "the directory is offline")
 	assert.False(t, w.isDirOffline(w.good))
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		return w.isrs("spread", lost) == fmt.Sprint(len(lost), " without 1, ", spreadPartitions-len(lost), " with")
 	}, "its replicas are out, the others in")
-	eventually(t, func() bool { return len(w.z.children("/log_dir_event_notification")) == 0 }, "the controller was told")
+	cluster.Eventually(t, patience, func() bool { return len(w.z.children("/log_dir_event_notification")) == 0 }, "the controller was told")
 	_, err := w.admin.CreateTopic(lane.Patience(t), 4, 2, nil, "later")
 	require.NoError(t, err)
-	eventually(t, func() bool { return w.isrs("later", nil) == "0 without 1, 4 with" }, "what is new goes into the good directory")
+	cluster.Eventually(t, patience, func() bool { return w.isrs("later", nil) == "0 without 1, 4 with" }, "what is new goes into the good directory")
 	// A new replica is in the ISR before its directory exists, so wait for the directories too.
-	eventually(t, func() bool { return len(w.partitionsIn(w.good, "later")) == 4 }, "all of it")
+	cluster.Eventually(t, patience, func() bool { return len(w.partitionsIn(w.good, "later")) == 4 }, "all of it")
 	w.awaitProgress("without the directory")
 
 	if fault.unusableAtStartup {
 		b.Kill(t)
 		b.Start(t)
 		b.WaitReady(t)
-		eventually(t, func() bool {
+		cluster.Eventually(t, patience, func() bool {
 			return w.isrs("spread", lost) == fmt.Sprint(len(lost), " without 1, ", spreadPartitions-len(lost), " with")
 		}, "a start without it")
 		assert.True(t, w.isDirOffline(w.bad))
@@ -218,7 +218,7 @@ func (w *dirCluster) awaitProgress(when string) {
 	for p := range from {
 		from[p] = w.acked[p].Load()
 	}
-	eventually(w.t, func() bool {
+	cluster.Eventually(w.t, patience, func() bool {
 		for p := range from {
 			if w.acked[p].Load() < from[p]+20 {
 				return false

@@ -31,7 +31,7 @@ func TestADirectoryOfAnotherClusterOrBrokerIsRefused(t *testing.T) {
 	zk := zktest.Embedded(t)
 	c := cluster.Start(t, zk.Addr(), 1, map[string]string{"zookeeper.session.timeout.ms": "3000", "log.retention.ms": "-1"})
 	b := c.Brokers[0]
-	createTopic(t, b.Addr, "kept", 1, 1)
+	createWritableTopic(t, b.Addr, "kept", 1, 1)
 	mustProduce(dial(t, b.Addr), "kept", 0, batch{records: recordsAt(1, "x")})
 	b.Stop(t)
 	meta := filepath.Join(b.Dir, "meta.properties")
@@ -65,7 +65,7 @@ func TestADirectoryOfAnotherClusterOrBrokerIsRefused(t *testing.T) {
 func TestABrokerStopsWithoutZooKeeper(t *testing.T) {
 	zk := zktest.Embedded(t)
 	c := cluster.Start(t, zk.Addr(), 2, nil)
-	createTopic(t, c.Brokers[0].Addr, "closed", 2, 2)
+	createWritableTopic(t, c.Brokers[0].Addr, "closed", 2, 2)
 	zk.Stop()
 	for _, b := range c.Brokers {
 		began := time.Now()
@@ -95,10 +95,10 @@ func TestDisabledDeletionLeavesTheTopicUsable(t *testing.T) {
 	zk := zktest.Embedded(t)
 	c := cluster.Start(t, zk.Addr(), 1, map[string]string{"delete.topic.enable": "false", "zookeeper.session.timeout.ms": "3000", "log.retention.ms": "-1"})
 	b, z := c.Brokers[0], openTree(t, zk.Addr())
-	createTopic(t, b.Addr, "stays", 1, 1)
+	createWritableTopic(t, b.Addr, "stays", 1, 1)
 	assert.Equal(t, kerr.TopicDeletionDisabled.Code, deleteTopic(t, dial(t, b.Addr), "stays"))
 	z.write("/admin/delete_topics/stays", "")
-	eventually(t, func() bool { return !z.exists("/admin/delete_topics/stays") }, "the request is removed")
+	cluster.Eventually(t, patience, func() bool { return !z.exists("/admin/delete_topics/stays") }, "the request is removed")
 	assert.Zero(t, mustProduce(dial(t, b.Addr), "stays", 0, batch{records: recordsAt(1, "x")}))
 	b.Stop(t)
 	b.Set("delete.topic.enable", "true")

@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/integration/cluster"
 )
 
 // newProducer requests a producer id as an idempotent producer does.
@@ -15,7 +17,7 @@ func newProducer(c *conn) *producer {
 	c.t.Helper()
 	var p producer
 	// Retry, because Apache Kafka has no block of producer ids right after its start.
-	eventually(c.t, func() bool {
+	cluster.Eventually(c.t, patience, func() bool {
 		req := withVersion(3, kmsg.NewPtrInitProducerIDRequest())
 		req.TransactionTimeoutMillis, req.ProducerID, req.ProducerEpoch = -1, -1, -1
 		resp := roundTrip[*kmsg.InitProducerIDResponse](c, req)
@@ -33,7 +35,7 @@ func TestTheLastFiveBatchesOfAProducerMayBeRepeated(t *testing.T) {
 		topic := newTopic(t, addr, 1)
 		p := newProducer(c)
 		send := func(sequence int32, values ...string) kmsg.ProduceResponseTopicPartition {
-			return produce(c, 9, topic, 0, -1, batch{producer: p, sequence: sequence, records: recordsAt(1000, values...)}.encode(t))
+			return produceRaw(c, 9, topic, 0, -1, batch{producer: p, sequence: sequence, records: recordsAt(1000, values...)}.encode(t))
 		}
 		for seq := range int32(6) {
 			require.EqualValues(t, seq, send(seq, "x").BaseOffset)
@@ -58,7 +60,7 @@ func TestSequenceNumbersWrapAround(t *testing.T) {
 		topic := newTopic(t, addr, 1, "max.message.bytes", "2000")
 		p := newProducer(c)
 		send := func(sequence int32, values ...string) kmsg.ProduceResponseTopicPartition {
-			return produce(c, 9, topic, 0, -1, batch{producer: p, sequence: sequence, records: recordsAt(1000, values...)}.encode(t))
+			return produceRaw(c, 9, topic, 0, -1, batch{producer: p, sequence: sequence, records: recordsAt(1000, values...)}.encode(t))
 		}
 		require.Zero(t, send(2147483645, "a", "b", "c", "d", "e").ErrorCode)
 		assert.Equal(t, kerr.MessageTooLarge.Code, send(2, string(make([]byte, 3000))).ErrorCode, "which changes nothing")
@@ -76,7 +78,7 @@ func TestBatchesThatAClientMayNotSendAreRefused(t *testing.T) {
 	eachBroker(t, func(t *testing.T, addr string) {
 		c := dial(t, addr)
 		topic := newTopic(t, addr, 1)
-		refused := func(b batch) int16 { return produce(c, 9, topic, 0, -1, b.encode(t)).ErrorCode }
+		refused := func(b batch) int16 { return produceRaw(c, 9, topic, 0, -1, b.encode(t)).ErrorCode }
 		assert.Equal(t, kerr.InvalidRecord.Code, refused(batch{attributes: control, records: []record{{timestamp: 1, key: []byte{0, 0, 0, 1}, value: []byte{0, 0, 0, 0, 0, 0}}}}), "a control batch")
 		assert.Equal(t, kerr.InvalidRecord.Code, refused(batch{}), "a batch without records")
 
@@ -87,9 +89,9 @@ func TestBatchesThatAClientMayNotSendAreRefused(t *testing.T) {
 
 		broken := batch{records: recordsAt(1, "d")}.encode(t)
 		broken[len(broken)-2] ^= 1
-		assert.Equal(t, kerr.CorruptMessage.Code, produce(c, 9, topic, 0, -1, broken).ErrorCode)
+		assert.Equal(t, kerr.CorruptMessage.Code, produceRaw(c, 9, topic, 0, -1, broken).ErrorCode)
 		two := append(batch{records: recordsAt(1, "e")}.encode(t), batch{records: recordsAt(1, "f")}.encode(t)...)
-		assert.Equal(t, kerr.InvalidRecord.Code, produce(c, 9, topic, 0, -1, two).ErrorCode, "two batches")
+		assert.Equal(t, kerr.InvalidRecord.Code, produceRaw(c, 9, topic, 0, -1, two).ErrorCode, "two batches")
 		assert.EqualValues(t, 1, listOffset(c, 5, topic, 0, latestTimestamp).Offset, "one record in all was stored")
 		assert.EqualValues(t, 1, fetch(c, topic, 0, 1).LastStableOffset)
 	})
@@ -102,10 +104,10 @@ func TestAcksAndMinISR(t *testing.T) {
 		c := dial(t, addr)
 		topic := newTopic(t, addr, 1, "min.insync.replicas", "2")
 		b := batch{records: recordsAt(1000, "x")}.encode(t)
-		assert.Zero(t, produce(c, 9, topic, 0, 1, b).ErrorCode)
-		assert.Zero(t, produce(c, 9, topic, 0, -1, b).ErrorCode, "no more is asked than there are replicas")
+		assert.Zero(t, produceRaw(c, 9, topic, 0, 1, b).ErrorCode)
+		assert.Zero(t, produceRaw(c, 9, topic, 0, -1, b).ErrorCode, "no more is asked than there are replicas")
 		for _, acks := range []int16{2, -2} {
-			p := produce(c, 9, topic, 0, acks, b)
+			p := produceRaw(c, 9, topic, 0, acks, b)
 			assert.Equal(t, kerr.InvalidRequiredAcks.Code, p.ErrorCode, "acks %d", acks)
 			assert.EqualValues(t, -1, p.BaseOffset)
 		}
@@ -150,7 +152,7 @@ func TestTimestampsOutOfBoundsAreNamedRecordByRecord(t *testing.T) {
 		topic := newTopic(t, addr, 1, "message.timestamp.before.max.ms", "3600000", "message.timestamp.after.max.ms", "3600000")
 		now := time.Now().UnixMilli()
 		for _, bad := range []int64{now / 1000, now * 1000, 0, now - 3700_000, now + 3700_000} {
-			p := produce(c, 9, topic, 0, -1, batch{records: []record{{timestamp: now}, {timestamp: bad}, {timestamp: now}}}.encode(t))
+			p := produceRaw(c, 9, topic, 0, -1, batch{records: []record{{timestamp: now}, {timestamp: bad}, {timestamp: now}}}.encode(t))
 			assert.Equal(t, kerr.InvalidTimestamp.Code, p.ErrorCode, "%d", bad)
 			require.Len(t, p.ErrorRecords, 1, "%d", bad)
 			assert.EqualValues(t, 1, p.ErrorRecords[0].RelativeOffset)
@@ -166,7 +168,7 @@ func TestRecordsWithoutAKeyAreRefusedWhereTheLogIsCompacted(t *testing.T) {
 		c := dial(t, addr)
 		topic := newTopic(t, addr, 1, "cleanup.policy", "compact")
 		for codec := range codecNames {
-			p := produce(c, 9, topic, 0, -1, batch{codec: int16(codec), records: []record{{timestamp: 1, key: []byte("k")}, {timestamp: 1, value: []byte("no key")}}}.encode(t))
+			p := produceRaw(c, 9, topic, 0, -1, batch{codec: int16(codec), records: []record{{timestamp: 1, key: []byte("k")}, {timestamp: 1, value: []byte("no key")}}}.encode(t))
 			assert.Equal(t, kerr.InvalidRecord.Code, p.ErrorCode, codecNames[codec])
 			require.Len(t, p.ErrorRecords, 1)
 			assert.EqualValues(t, 1, p.ErrorRecords[0].RelativeOffset)

@@ -19,7 +19,7 @@ func TestAConsumerIsSentToTheFollowerInItsRack(t *testing.T) {
 		"replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector", "log.retention.ms": "-1",
 	}, func(id int) map[string]string { return map[string]string{"broker.rack": rackOf(id)} })
 	const topic = "near"
-	createTopic(t, c.Brokers[0].Addr, topic, 1, 2)
+	createWritableTopic(t, c.Brokers[0].Addr, topic, 1, 2)
 	c.WaitWhole(t, topic, 1, 2)
 	replicas := describe(dial(t, c.Brokers[0].Addr), topic).Topics[0].Partitions[0].Replicas
 	leader, follower := c.Brokers[replicas[0]-1], c.Brokers[replicas[1]-1]
@@ -34,7 +34,7 @@ func TestAConsumerIsSentToTheFollowerInItsRack(t *testing.T) {
 	sent := from(atLeader, rackOf(follower.ID))
 	assert.EqualValues(t, follower.ID, sent.PreferredReadReplica)
 	assert.Empty(t, sent.RecordBatches)
-	eventually(t, func() bool { return len(from(atFollower, rackOf(follower.ID)).RecordBatches) > 0 }, "the follower serves the record")
+	cluster.Eventually(t, patience, func() bool { return len(from(atFollower, rackOf(follower.ID)).RecordBatches) > 0 }, "the follower serves the record")
 	for _, rack := range []string{rackOf(leader.ID), "elsewhere", ""} {
 		served := from(atLeader, rack)
 		assert.EqualValues(t, -1, served.PreferredReadReplica, rack)

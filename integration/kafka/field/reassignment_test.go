@@ -132,7 +132,7 @@ func (m *reassigner) throttles() map[string]string {
 func TestCancelledOrReplacedReassignmentsLeaveNothingBehind(t *testing.T) {
 	m := newReassigner(t)
 	m.mustReassign([]int{2}, "--execute", "--throttle", "1000000")
-	eventually(t, func() bool { return m.partitionDirCount(2) == movedPartitions }, "the new replicas are there")
+	cluster.Eventually(t, patience, func() bool { return m.partitionDirCount(2) == movedPartitions }, "the new replicas are there")
 	want := map[string]string{
 		"topics/moved leader.replication.throttled.replicas":   "0:1,1:1,2:1,3:1",
 		"topics/moved follower.replication.throttled.replicas": "0:2,1:2,2:2,3:2",
@@ -148,10 +148,10 @@ func TestCancelledOrReplacedReassignmentsLeaveNothingBehind(t *testing.T) {
 	output, code := m.reassign([]int{3}, "--execute")
 	assert.NotZero(t, code, "a second plan needs --additional: %s", output)
 	m.mustReassign([]int{3}, "--execute", "--additional", "--throttle", "500000")
-	eventually(t, func() bool { return m.partitionDirCount(3) == movedPartitions && m.partitionDirCount(2) == 0 }, "the replicas of the plan before are gone")
+	cluster.Eventually(t, patience, func() bool { return m.partitionDirCount(3) == movedPartitions && m.partitionDirCount(2) == 0 }, "the replicas of the plan before are gone")
 
 	m.mustReassign([]int{3}, "--cancel")
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		return m.assignedTo(1) && m.partitionDirCount(1) == movedPartitions && m.partitionDirCount(2) == 0 && m.partitionDirCount(3) == 0
 	}, "all is as it was")
 	assert.Empty(t, m.throttles())
@@ -174,7 +174,7 @@ func TestAReplicationFactorChangeIsRefusedOnRequest(t *testing.T) {
 	assert.Empty(t, m.throttles())
 
 	m.mustReassign([]int{2}, "--execute", disallow)
-	eventually(t, func() bool { return m.assignedTo(2) }, "a move that keeps the factor ends")
+	cluster.Eventually(t, patience, func() bool { return m.assignedTo(2) }, "a move that keeps the factor ends")
 }
 
 // BR-056: losing the controller and a target broker during a reassignment only delays it. It need
@@ -182,7 +182,7 @@ func TestAReplicationFactorChangeIsRefusedOnRequest(t *testing.T) {
 func TestAReassignmentSurvivesLossOfControllerAndTarget(t *testing.T) {
 	m := newReassigner(t)
 	m.mustReassign([]int{2, 3}, "--execute", "--throttle", "6000000")
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		return m.partitionDirCount(2) == movedPartitions && m.partitionDirCount(3) == movedPartitions
 	}, "the new replicas are there")
 	for _, b := range m.c.Brokers[:2] {
@@ -192,15 +192,15 @@ func TestAReassignmentSurvivesLossOfControllerAndTarget(t *testing.T) {
 		b.Start(t)
 		b.WaitReady(t)
 	}
-	eventually(t, func() bool { return m.assignedTo(2, 3) && m.partitionDirCount(1) == 0 }, "the move ends")
+	cluster.Eventually(t, patience, func() bool { return m.assignedTo(2, 3) && m.partitionDirCount(1) == 0 }, "the move ends")
 	assert.Contains(t, m.mustReassign([]int{2, 3}, "--verify"), "is complete.")
 	assert.Empty(t, m.throttles())
 	awaitLeaders(t, dial(t, m.c.Brokers[2].Addr), m.topic, movedPartitions)
 
 	require.Zero(t, deleteTopic(t, dialController(t, m.c.Brokers[2].Addr), m.topic))
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		return m.partitionDirCount(2) == 0 && m.partitionDirCount(3) == 0 && !m.z.exists("/brokers/topics/"+m.topic)
 	}, "the topic goes")
-	createTopic(t, m.c.Brokers[0].Addr, m.topic, movedPartitions, 3)
+	createWritableTopic(t, m.c.Brokers[0].Addr, m.topic, movedPartitions, 3)
 	assert.Zero(t, visibleOffset(dial(t, leaderOf(t, m.c, m.topic).Addr), m.topic, uncommitted, latestTimestamp), "the new topic is empty")
 }

@@ -22,10 +22,10 @@ import (
 func TestProducerStateIsRestoredAfterAKill(t *testing.T) {
 	c := cluster.Start(t, zktest.Embedded(t).Addr(), 1, map[string]string{"zookeeper.session.timeout.ms": "3000"})
 	b := c.Brokers[0]
-	createTopic(t, b.Addr, "known", 1, 1)
+	createWritableTopic(t, b.Addr, "known", 1, 1)
 	p := newProducer(dial(t, b.Addr))
 	send := func(sequence int32, values ...string) kmsg.ProduceResponseTopicPartition {
-		return produce(dial(t, b.Addr), 9, "known", 0, -1, batch{producer: p, sequence: sequence, records: recordsAt(time.Now().UnixMilli(), values...)}.encode(t))
+		return produceRaw(dial(t, b.Addr), 9, "known", 0, -1, batch{producer: p, sequence: sequence, records: recordsAt(time.Now().UnixMilli(), values...)}.encode(t))
 	}
 	const last = 2147483647
 	for i, sequence := range []int32{last - 4, last - 3, last - 2, last - 1, last} {
@@ -50,11 +50,11 @@ func TestAnExpiredProducerContinues(t *testing.T) {
 	const expiration = time.Second
 	c := cluster.Start(t, zktest.Embedded(t).Addr(), 1, map[string]string{"producer.id.expiration.ms": fmt.Sprint(expiration.Milliseconds()), "producer.id.expiration.check.interval.ms": "200"})
 	b := c.Brokers[0]
-	createTopic(t, b.Addr, "quiet", 1, 1)
+	createWritableTopic(t, b.Addr, "quiet", 1, 1)
 	k := dial(t, b.Addr)
 	p := newProducer(k)
 	send := func(sequence int32) int16 {
-		return produce(k, 9, "quiet", 0, -1, batch{producer: p, sequence: sequence, records: recordsAt(time.Now().UnixMilli(), "x")}.encode(t)).ErrorCode
+		return produceRaw(k, 9, "quiet", 0, -1, batch{producer: p, sequence: sequence, records: recordsAt(time.Now().UnixMilli(), "x")}.encode(t)).ErrorCode
 	}
 	require.Zero(t, send(0))
 	began := time.Now()
@@ -62,7 +62,7 @@ func TestAnExpiredProducerContinues(t *testing.T) {
 	if refused := send(7); time.Since(began) < expiration {
 		assert.Equal(t, kerr.OutOfOrderSequenceNumber.Code, refused, "as long as it is known")
 	}
-	eventually(t, func() bool { return send(7) == 0 }, "any sequence is taken")
+	cluster.Eventually(t, patience, func() bool { return send(7) == 0 }, "any sequence is taken")
 	assert.Zero(t, send(8), "and the next")
 }
 
@@ -72,7 +72,7 @@ func TestDamagedIndexesAreRebuilt(t *testing.T) {
 	c := cluster.Start(t, zktest.Embedded(t).Addr(), 1, map[string]string{"zookeeper.session.timeout.ms": "3000", "log.segment.bytes": "16384", "log.index.interval.bytes": "512", "log.retention.ms": "-1"})
 	c.Brokers[0].ExpectDamage()
 	b := c.Brokers[0]
-	createTopic(t, b.Addr, "whole", 2, 1)
+	createWritableTopic(t, b.Addr, "whole", 2, 1)
 	const n = 400
 	for i := range n {
 		mustProduce(dial(t, b.Addr), "whole", 0, batch{records: recordsAt(int64(1000+i), fmt.Sprintf("value %d %s", i, strings.Repeat("x", 100)))})
@@ -150,7 +150,7 @@ func TestDamagedIndexesAreRebuilt(t *testing.T) {
 func TestAForeignFileInALogDirIsToleratedOrNamedInTheError(t *testing.T) {
 	c := cluster.Start(t, zktest.Embedded(t).Addr(), 1, map[string]string{"zookeeper.session.timeout.ms": "3000", "log.segment.delete.delay.ms": "500", "log.retention.ms": "-1"})
 	b := c.Brokers[0]
-	createTopic(t, b.Addr, "mine", 1, 1)
+	createWritableTopic(t, b.Addr, "mine", 1, 1)
 	mustProduce(dial(t, b.Addr), "mine", 0, batch{records: recordsAt(1, "x")})
 	b.Stop(t)
 	for _, name := range []string{".DS_Store", "x.log", "notes.txt"} {
@@ -167,7 +167,7 @@ func TestAForeignFileInALogDirIsToleratedOrNamedInTheError(t *testing.T) {
 	b.WaitReady(t)
 	awaitLeaders(t, dial(t, b.Addr), "mine", 1)
 	assert.Equal(t, []string{"x"}, readValues(t, dial(t, b.Addr), "mine", 0, 0))
-	eventually(t, func() bool { _, err := os.Stat(gone); return os.IsNotExist(err) }, "what was marked for deletion is deleted")
+	cluster.Eventually(t, patience, func() bool { _, err := os.Stat(gone); return os.IsNotExist(err) }, "what was marked for deletion is deleted")
 	kept, err := filepath.Glob(filepath.Join(b.Dir, "unheard-of-0*"))
 	require.NoError(t, err)
 	assert.Len(t, kept, 1, "the log of an unknown topic is kept")
@@ -206,7 +206,7 @@ func TestALogStartOffsetInsideABatchSurvivesRestartsAndReplication(t *testing.T)
 	// Wait for the checkpoint of the log start offset. As in Kafka, a crash before it may lose that
 	// offset.
 	for _, b := range c.Brokers {
-		eventually(t, func() bool {
+		cluster.Eventually(t, patience, func() bool {
 			text, _ := os.ReadFile(filepath.Join(b.Dir, "log-start-offset-checkpoint"))
 			return strings.Contains(string(text), "inside 0 150")
 		}, "broker %d has noted the start", b.ID)
@@ -224,8 +224,8 @@ func TestALogStartOffsetInsideABatchSurvivesRestartsAndReplication(t *testing.T)
 	for range 2 { // each of the two brokers is the leader once
 		now := leaderOf(t, c, "inside")
 		k := dial(t, now.Addr)
-		eventually(t, func() bool { return listOffset(k, 5, "inside", 0, earliestTimestamp).Offset == 150 }, "broker %d begins at 150", now.ID)
-		eventually(t, func() bool { return listOffset(k, 5, "inside", 0, latestTimestamp).Offset == 300 }, "broker %d knows again what is committed", now.ID)
+		cluster.Eventually(t, patience, func() bool { return listOffset(k, 5, "inside", 0, earliestTimestamp).Offset == 150 }, "broker %d begins at 150", now.ID)
+		cluster.Eventually(t, patience, func() bool { return listOffset(k, 5, "inside", 0, latestTimestamp).Offset == 300 }, "broker %d knows again what is committed", now.ID)
 		first := readValues(t, k, "inside", 0, 150)
 		require.Len(t, first, 150)
 		assert.Equal(t, "50", first[0])

@@ -28,7 +28,7 @@ func startWithTopic(t *testing.T) (*cluster.Broker, *zkstate.Client) {
 	})
 	b := c.Brokers[0]
 	for _, topic := range []string{"tiered", "plain"} {
-		createTopic(t, b.Addr, topic, 1, 1)
+		createWritableTopic(t, b.Addr, topic, 1, 1)
 		c.WaitWhole(t, topic, 1, 1)
 		mustProduce(dial(t, b.Addr), topic, 0, batch{records: recordsAt(1, "record")})
 	}
@@ -82,7 +82,7 @@ func TestAReplicaOfATieredTopicPreventsStartup(t *testing.T) {
 	require.NoError(t, err)
 	b.Start(t)
 	b.WaitReady(t)
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		node, _ := zk.One(lane.Patience(t), zkstate.Children(zkstate.TopicsPath))
 		return slices.Equal(node.Children, []string{"plain"}) && fetchError(t, b, "plain") == nil
 	}, "the tiered topic is deleted, and the other is served")
@@ -91,7 +91,7 @@ func TestAReplicaOfATieredTopicPreventsStartup(t *testing.T) {
 func TestAReplicaGoesOfflineWhenItsTopicBecomesTiered(t *testing.T) {
 	b, zk := startWithTopic(t)
 	setOverrides(t, zk, "tiered", zkstate.EntityConfig{"remote.storage.enable": "true", "retention.ms": "1"})
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		return describe(dial(t, b.Addr), "tiered").Topics[0].Partitions[0].Leader == -1
 	}, "the partition has no leader")
 	assert.ErrorIs(t, fetchError(t, b, "tiered"), kerr.KafkaStorageError)
@@ -99,7 +99,7 @@ func TestAReplicaGoesOfflineWhenItsTopicBecomesTiered(t *testing.T) {
 	// Once the topic "plain" loses its first segment, retention is known to have run.
 	const first = "00000000000000000000.log"
 	setOverrides(t, zk, "plain", zkstate.EntityConfig{"retention.ms": "1"})
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		_, err := os.Stat(filepath.Join(b.Dir, "plain-0", first))
 		return err != nil
 	}, "retention runs")
@@ -122,7 +122,7 @@ func TestANewReplicaOfATieredTopicStaysOffline(t *testing.T) {
 	setOverrides(t, zk, "later", zkstate.EntityConfig{"remote.storage.enable": "true"})
 	_, err := zk.One(lane.Patience(t), zkstate.Create(zkstate.TopicPath("later"), []byte(`{"version":1,"partitions":{"0":[1]}}`)))
 	require.NoError(t, err)
-	eventually(t, func() bool { return fetchError(t, b, "later") == kerr.KafkaStorageError }, "the replica is offline")
+	cluster.Eventually(t, patience, func() bool { return fetchError(t, b, "later") == kerr.KafkaStorageError }, "the replica is offline")
 	assert.NoError(t, fetchError(t, b, "plain"))
 	assert.NoDirExists(t, filepath.Join(b.Dir, "later-0"))
 
@@ -130,5 +130,5 @@ func TestANewReplicaOfATieredTopicStaysOffline(t *testing.T) {
 	assert.Contains(t, b.LogTail(1<<20), "the topic has remote.storage.enable=true")
 	b.Start(t)
 	b.WaitReady(t)
-	eventually(t, func() bool { return fetchError(t, b, "later") == kerr.KafkaStorageError }, "the replica is offline again")
+	cluster.Eventually(t, patience, func() bool { return fetchError(t, b, "later") == kerr.KafkaStorageError }, "the replica is offline again")
 }

@@ -6,11 +6,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/integration/cluster"
 )
 
 var topicNumber atomic.Int64
@@ -19,7 +20,7 @@ var topicNumber atomic.Int64
 func newTopic(t testing.TB, addr string, partitions int32, configs ...string) string {
 	t.Helper()
 	name := topicName(t)
-	createTopic(t, addr, name, partitions, 1, configs...)
+	createWritableTopic(t, addr, name, partitions, 1, configs...)
 	return name
 }
 
@@ -34,8 +35,9 @@ func topicName(t testing.TB) string {
 	return name[:min(len(name), 100)] + "-" + strconv.FormatInt(topicNumber.Add(1), 10)
 }
 
-// createTopic creates a topic; configs are name, value, name, value.
-func createTopic(t testing.TB, addr, name string, partitions int32, factor int16, configs ...string) {
+// createWritableTopic creates a topic with a hand-built request, and waits until each partition
+// accepts records. configs are name, value, name, value.
+func createWritableTopic(t testing.TB, addr, name string, partitions int32, factor int16, configs ...string) {
 	t.Helper()
 	c := dialController(t, addr)
 	req := withVersion(5, kmsg.NewPtrCreateTopicsRequest())
@@ -59,7 +61,7 @@ func dialController(t testing.TB, addr string) *conn {
 	t.Helper()
 	c := dial(t, addr)
 	controller := ""
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		known := describe(c)
 		for _, b := range known.Brokers {
 			if b.NodeID == known.ControllerID {
@@ -74,7 +76,7 @@ func dialController(t testing.TB, addr string) *conn {
 
 func awaitLeaders(t testing.TB, c *conn, name string, partitions int32) {
 	t.Helper()
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		led := int32(0)
 		for _, topic := range describe(c, name).Topics {
 			for _, p := range topic.Partitions {
@@ -106,20 +108,6 @@ func deleteTopic(t testing.TB, c *conn, name string) int16 {
 	req.TopicNames = []string{name}
 	req.TimeoutMillis = int32(patience.Milliseconds())
 	return roundTrip[*kmsg.DeleteTopicsResponse](c, req).Topics[0].ErrorCode
-}
-
-// eventually waits for a condition that the brokers reach asynchronously.
-func eventually(t testing.TB, condition func() bool, what string, args ...any) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for !condition() {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %s: "+what, append([]any{patience}, args...)...)
-		}
-		<-tick.C
-	}
 }
 
 func allTopics(c *conn) *kmsg.MetadataResponse {

@@ -49,7 +49,7 @@ func TestEveryAdvertisedVersionIsServed(t *testing.T) {
 	responses := map[string]map[string]string{"barnabas": {}, "apache": {}}
 	eachBroker(t, func(t *testing.T, addr string) {
 		topic := "versions"
-		createTopic(t, addr, topic, 1, 1)
+		createWritableTopic(t, addr, topic, 1, 1)
 		mustProduce(dial(t, addr), topic, 0, batch{records: recordsAt(1, "a")})
 		name := t.Name()[strings.LastIndex(t.Name(), "/")+1:]
 		for _, api := range roundTrip[*kmsg.ApiVersionsResponse](dial(t, addr), kmsg.NewPtrApiVersionsRequest()).ApiKeys {

@@ -82,20 +82,20 @@ func (z tree) registrationZxid(id int) int64 {
 func requireClusterWorks(t testing.TB, addr string, factor int16) {
 	t.Helper()
 	name := fmt.Sprintf("works-%d", topicNumber.Add(1))
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		code := create(dialController(t, addr), 5, false, topicToCreate(name, 3, factor))[name].ErrorCode
 		return code == 0 || code == kerr.TopicAlreadyExists.Code
 	}, "a topic can be created")
 	c := dial(t, addr)
 	awaitLeaders(t, c, name, 3)
 	for p := range 3 {
-		eventually(t, func() bool {
+		cluster.Eventually(t, patience, func() bool {
 			// Skip a partition that broker 1 no longer leads. Leaders may still change if brokers
 			// have lost their sessions.
 			if describe(c, name).Topics[0].Partitions[p].Leader != 1 {
 				return true
 			}
-			return produce(c, 9, name, int32(p), -1, batch{records: recordsAt(1, "x")}.encode(t)).ErrorCode == 0 && len(fetch(c, name, int32(p), 0).RecordBatches) > 0
+			return produceRaw(c, 9, name, int32(p), -1, batch{records: recordsAt(1, "x")}.encode(t)).ErrorCode == 0 && len(fetch(c, name, int32(p), 0).RecordBatches) > 0
 		}, "records are taken and given")
 	}
 }
@@ -110,11 +110,11 @@ func TestABrokerThatLostItsSessionComesBack(t *testing.T) {
 	before := z.registrationZxid(1)
 	for range 8 {
 		b.Pause(t)
-		eventually(t, func() bool { return z.registrationZxid(1) == 0 }, "the session ends")
+		cluster.Eventually(t, patience, func() bool { return z.registrationZxid(1) == 0 }, "the session ends")
 		b.Resume(t)
-		eventually(t, func() bool { at := z.registrationZxid(1); return at != 0 && at != before }, "the broker is registered again")
+		cluster.Eventually(t, patience, func() bool { at := z.registrationZxid(1); return at != 0 && at != before }, "the broker is registered again")
 		before = z.registrationZxid(1)
-		eventually(t, func() bool { return z.exists("/controller") }, "there is a controller")
+		cluster.Eventually(t, patience, func() bool { return z.exists("/controller") }, "there is a controller")
 		requireClusterWorks(t, b.Addr, 1)
 	}
 	began := time.Now()
@@ -149,7 +149,7 @@ func TestRestartsOfZooKeeperLeaveAControllerThatWorks(t *testing.T) {
 func awaitISR(t testing.TB, addr string, n int) {
 	t.Helper()
 	c := dial(t, addr)
-	eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		whole := true
 		for _, topic := range allTopics(c).Topics {
 			for _, p := range topic.Partitions {
@@ -175,11 +175,11 @@ func TestABrokerThatRestartsAtOnceLeadsAgain(t *testing.T) {
 		b := c.Brokers[1]
 		b.Stop(t) // a clean stop closes the broker's ZooKeeper session
 		b.Start(t)
-		eventually(t, func() bool { at := z.registrationZxid(2); return at != 0 && at != before }, "it is registered anew")
-		eventually(t, func() bool {
+		cluster.Eventually(t, patience, func() bool { at := z.registrationZxid(2); return at != 0 && at != before }, "it is registered anew")
+		cluster.Eventually(t, patience, func() bool {
 			second := dial(t, b.Addr)
 			for p := range int32(8) {
-				if produce(second, 9, "bounced", p, -1, batch{records: recordsAt(1, "x")}.encode(t)).ErrorCode != 0 {
+				if produceRaw(second, 9, "bounced", p, -1, batch{records: recordsAt(1, "x")}.encode(t)).ErrorCode != 0 {
 					return false
 				}
 			}
@@ -194,7 +194,7 @@ func TestTheControllerSurvivesMalformedZnodes(t *testing.T) {
 	c := cluster.Start(t, zk.Addr(), 2, map[string]string{"zookeeper.session.timeout.ms": "1000"})
 	z := openTree(t, zk.Addr())
 	addr := c.Brokers[0].Addr
-	createTopic(t, addr, "valid", 1, 1)
+	createWritableTopic(t, addr, "valid", 1, 1)
 	junk := []string{"", "{", "null", "[]", "42", `{"version":2,"partitions":[]}`, `{"version":1}`, `{"version":1,"partitions":{}}`, strings.Repeat("[", 100_000)}
 	for _, text := range append(junk,
 		`{"version":1,"partitions":[{"topic":"valid","partition":"0","replicas":[1]}]}`, `{"version":1,"partitions":[{"topic":"valid","partition":0,"replicas":["1"]}]}`,
@@ -204,7 +204,7 @@ func TestTheControllerSurvivesMalformedZnodes(t *testing.T) {
 	) {
 		for _, path := range []string{"/admin/reassign_partitions", "/admin/preferred_replica_election"} {
 			z.write(path, text)
-			eventually(t, func() bool { return !z.exists(path) }, "%s with %.60q is dealt with", path, text)
+			cluster.Eventually(t, patience, func() bool { return !z.exists(path) }, "%s with %.60q is dealt with", path, text)
 		}
 	}
 	for i, text := range junk {
@@ -253,9 +253,9 @@ func TestALeaderRecoversFromARewrittenStateZnode(t *testing.T) {
 	}
 	alone := fmt.Sprintf(`"isr":[%d]`, leader.ID)
 	follower.Pause(t) // the follower stays registered, but falls behind
-	assert.Zero(t, produce(first, 9, "stuck", 0, 1, batch{records: recordsAt(1, "x")}.encode(t)).ErrorCode)
-	eventually(t, func() bool { return strings.Contains(z.read(path), alone) }, "the ISR shrinks all the same")
-	assert.Zero(t, produce(first, 9, "stuck", 0, -1, batch{records: recordsAt(1, "y")}.encode(t)).ErrorCode)
+	assert.Zero(t, produceRaw(first, 9, "stuck", 0, 1, batch{records: recordsAt(1, "x")}.encode(t)).ErrorCode)
+	cluster.Eventually(t, patience, func() bool { return strings.Contains(z.read(path), alone) }, "the ISR shrinks all the same")
+	assert.Zero(t, produceRaw(first, 9, "stuck", 0, -1, batch{records: recordsAt(1, "y")}.encode(t)).ErrorCode)
 	follower.Resume(t)
-	eventually(t, func() bool { return !strings.Contains(z.read(path), alone) }, "and grows again")
+	cluster.Eventually(t, patience, func() bool { return !strings.Contains(z.read(path), alone) }, "and grows again")
 }

@@ -90,7 +90,7 @@ func logRebalances(t *testing.T, c *cluster.Cluster) {
 // memberIDs are the ids of the members, sorted.
 func (s *groupFixture) memberIDs() (ids []string) {
 	s.t.Helper()
-	s.eventually(func() string {
+	cluster.Eventually(s.t, patience, func() string {
 		g := s.describe()
 		if g.Err != nil {
 			return g.Err.Error() // retry, since the first broker tried may be down

@@ -120,7 +120,7 @@ func (s *groupFixture) produceAndAwaitConsumed(n int64) {
 	}
 	require.NoError(s.t, cl.ProduceSync(ctx, records...).FirstErr())
 	s.produced += n
-	s.eventually(func() string {
+	cluster.Eventually(s.t, patience, func() string {
 		if m := s.seen.missing(s.partitions, s.produced); m > 0 {
 			return fmt.Sprintf("%d records are not seen", m)
 		}
@@ -128,25 +128,11 @@ func (s *groupFixture) produceAndAwaitConsumed(n int64) {
 	})
 }
 
-// eventually polls a function that describes what is still wrong, until it returns "".
-func (s *groupFixture) eventually(wrong func() string) {
-	s.t.Helper()
-	deadline := time.Now().Add(patience)
-	for {
-		w := wrong()
-		if w == "" {
-			return
-		}
-		require.True(s.t, time.Now().Before(deadline), w)
-		time.Sleep(50 * time.Millisecond) // polling interval
-	}
-}
-
 // awaitStableMembers waits until the group is stable, and its n members each have at least one
 // partition and together have all.
 func (s *groupFixture) awaitStableMembers(n int) {
 	s.t.Helper()
-	s.eventually(func() string {
+	cluster.Eventually(s.t, patience, func() string {
 		g := s.describe()
 		owners := map[int32]string{}
 		var idle []string
@@ -176,7 +162,7 @@ func (s *groupFixture) awaitStableMembers(n int) {
 // committed.
 func (s *groupFixture) awaitEmptyAndCommitted() {
 	s.t.Helper()
-	s.eventually(func() string {
+	cluster.Eventually(s.t, patience, func() string {
 		if g := s.describe(); g.Err != nil || g.State != "Empty" {
 			return fmt.Sprintf("group %s is %s: %v", s.group, g.State, g.Err)
 		}

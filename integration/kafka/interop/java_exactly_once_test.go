@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 )
 
@@ -51,7 +52,7 @@ func TestJavasProgramsKeepExactlyOnceWhileBrokersAreKilled(t *testing.T) {
 			"--output-topic", "output", "--max-messages", fmt.Sprint(javaRecords), "--consumer-group", "java-copier", "--transaction-size", "50", "--transaction-timeout", "20000",
 			"--transactional-id", "java-copier", "--enable-random-aborts", "--use-group-metadata")
 	}
-	s.eventually(func() string {
+	cluster.Eventually(s.t, patience, func() string {
 		if missing := s.seen.missing(1, int64(n)); missing > 0 {
 			return fmt.Sprintf("%d records are not seen", missing)
 		}

@@ -72,7 +72,7 @@ func newDirFixture(t *testing.T, version string, program cluster.Program) *dirFi
 	require.NoError(t, err)
 	for p, records := range []int{300, 3, 0} {
 		for range records {
-			require.NoError(t, client.ProduceSync(lane.Patience(t), &kgo.Record{Topic: "moved", Partition: int32(p), Value: make([]byte, 10_000)}).FirstErr())
+			cluster.Produce(t, client, &kgo.Record{Topic: "moved", Partition: int32(p), Value: make([]byte, 10_000)})
 		}
 	}
 	return s

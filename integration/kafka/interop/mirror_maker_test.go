@@ -47,8 +47,8 @@ func startMirrors(t *testing.T, group string) *mirrors {
 	return &mirrors{t: t, source: newFranzClient(t, source), target: newFranzClient(t, target), files: []string{"--consumer.config", consumer, "--producer.config", producer}, group: group}
 }
 
-// produce writes records that vary in every field that mirroring must preserve.
-func (m *mirrors) produce(n int) {
+// writeVariedRecords writes records that vary in every field that mirroring must preserve.
+func (m *mirrors) writeVariedRecords(n int) {
 	m.t.Helper()
 	var records []*kgo.Record
 	for range n {
@@ -65,7 +65,7 @@ func (m *mirrors) produce(n int) {
 		records = append(records, r)
 		m.sent++
 	}
-	require.NoError(m.t, m.source.ProduceSync(lane.Patience(m.t), records...).FirstErr())
+	cluster.Produce(m.t, m.source, records...)
 }
 
 // run starts a mirror maker. It is ended with the test.
@@ -184,25 +184,25 @@ func TestAMirrorIsKeptByOurMirrorMakerAndByKafkasInTurn(t *testing.T) {
 	t.Parallel()
 	lane.Java(t)
 	m := startMirrors(t, "mirror")
-	for topic, partitions := range map[string]int32{"orders": 3, "clicks": 1, "other": 1} {
-		makeTopic(t, m.source, topic, partitions)
+	for topic, partitions := range map[string]int{"orders": 3, "clicks": 1, "other": 1} {
+		cluster.CreateTopic(t, m.source, topic, partitions, 1)
 	}
-	makeTopic(t, m.target, "orders", 5)
-	require.NoError(t, m.source.ProduceSync(lane.Patience(t), &kgo.Record{Topic: "other", Value: []byte("is not copied")}).FirstErr())
+	cluster.CreateTopic(t, m.target, "orders", 5, 1)
+	cluster.Produce(t, m.source, &kgo.Record{Topic: "other", Value: []byte("is not copied")})
 
-	m.produce(500)
+	m.writeVariedRecords(500)
 	ours := m.runOurMirrorMaker("--include", "orders,cl.*s", "--num.streams", "2", "--offset.commit.interval.ms", "300")
 	m.waitCopied(500, "orders", "clicks")
 	m.stop(ours)
 	assert.Zero(t, m.groupLag("orders", "clicks"), "a stop commits what was copied")
 
-	m.produce(500)
+	m.writeVariedRecords(500)
 	theirs := m.runKafkaMirrorMaker("--include", "orders,cl.*s")
 	m.waitCopied(1000, "orders", "clicks")
 	m.stop(theirs)
 	assert.Zero(t, m.groupLag("orders", "clicks"))
 
-	m.produce(2000)
+	m.writeVariedRecords(2000)
 	killed := m.runOurMirrorMaker("--whitelist", "orders|clicks")
 	m.waitCopied(1001, "orders", "clicks")
 	require.NoError(t, killed.Process.Kill())
@@ -220,12 +220,12 @@ func TestAMirrorIsKeptByOurMirrorMakerAndByKafkasInTurn(t *testing.T) {
 func TestAMirrorStopsAtARecordThatTheTargetDoesNotTake(t *testing.T) {
 	t.Parallel()
 	m := startMirrors(t, "strict")
-	makeTopic(t, m.source, "t", 1)
+	cluster.CreateTopic(t, m.source, "t", 1, 1)
 	small := "100"
 	_, err := kadm.NewClient(m.target).CreateTopic(lane.Patience(t), 1, 1, map[string]*string{"max.message.bytes": &small}, "t")
 	require.NoError(t, err)
 	for _, value := range []string{"small", strings.Repeat("large", 100), "small too"} {
-		require.NoError(t, m.source.ProduceSync(lane.Patience(t), &kgo.Record{Topic: "t", Value: []byte(value)}).FirstErr())
+		cluster.Produce(t, m.source, &kgo.Record{Topic: "t", Value: []byte(value)})
 	}
 	assert.Equal(t, 255, awaitExitCode(t, m.runOurMirrorMaker("--whitelist", "t", "--offset.commit.interval.ms", "100")))
 	assert.EqualValues(t, 3, m.groupLag("t"), "nothing is committed past a record that is not copied")

@@ -81,10 +81,10 @@ func startMix(t *testing.T, ibp string, programs []cluster.Program, versions []s
 func (m *mixed) create(t *testing.T, topic string, partitions int) {
 	t.Helper()
 	// Retry, because Kafka treats a deleted topic as existing until its metadata is updated.
-	m.eventually(t, topic+" is created", func() error {
+	cluster.Eventually(t, patience, func() error {
 		_, err := m.admin.CreateTopic(lane.Patience(t), int32(partitions), 3, nil, topic)
 		return err
-	})
+	}, topic+" is created")
 	m.WaitWhole(t, topic, partitions, 3)
 }
 

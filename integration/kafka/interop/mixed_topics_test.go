@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 	"barnabas/zkstate"
 )
@@ -51,11 +52,7 @@ func (m *mixed) write(t *testing.T, topic string, p int32, n int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	var records []*kgo.Record
-	for range n {
-		records = append(records, &kgo.Record{Topic: topic, Partition: p, Value: []byte("x")})
-	}
-	if err := m.client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+	if err := m.client.ProduceSync(ctx, cluster.Records(topic, p, n, []byte("x"))...).FirstErr(); err != nil {
 		r, zkErr := m.zk.One(lane.Patience(t), zkstate.Get(zkstate.PartitionStatePath(topic, p)))
 		require.NoError(t, err, "%s-%d, of which ZooKeeper has %s (%v)", topic, p, r.Data, zkErr)
 	}
@@ -65,7 +62,7 @@ func (m *mixed) write(t *testing.T, topic string, p int32, n int) {
 func (m *mixed) endOffset(t *testing.T, topic string, p int32) int64 {
 	t.Helper()
 	var end int64
-	m.eventually(t, "end offset", func() error {
+	cluster.Eventually(t, patience, func() error {
 		offsets, err := m.admin.ListEndOffsets(lane.Patience(t), topic)
 		if err != nil {
 			return err
@@ -76,27 +73,14 @@ func (m *mixed) endOffset(t *testing.T, topic string, p int32) int64 {
 		}
 		end = o.Offset
 		return o.Err
-	})
+	}, "end offset")
 	return end
-}
-
-func (m *mixed) eventually(t *testing.T, what string, done func() error) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	for {
-		err := done()
-		if err == nil {
-			return
-		}
-		require.False(t, time.Now().After(deadline), "%s: %v", what, err)
-		time.Sleep(50 * time.Millisecond) // polling interval
-	}
 }
 
 // waitReplicas waits until ZooKeeper has the replicas assigned and all in sync, led by one of them.
 func (m *mixed) waitReplicas(t *testing.T, topic string, p int32, want ...int32) {
 	t.Helper()
-	m.eventually(t, fmt.Sprintf("replicas %v of %s-%d", want, topic, p), func() error {
+	cluster.Eventually(t, patience, func() error {
 		results, err := m.zk.Do(lane.Patience(t), []zkstate.Op{zkstate.Get(zkstate.TopicPath(topic)), zkstate.Get(zkstate.PartitionStatePath(topic, p))})
 		if err != nil {
 			return err
@@ -119,13 +103,13 @@ func (m *mixed) waitReplicas(t *testing.T, topic string, p int32, want ...int32)
 			return fmt.Errorf("assigned %+v, state %+v", now, state)
 		}
 		return nil
-	})
+	}, fmt.Sprintf("replicas %v of %s-%d", want, topic, p))
 }
 
 // waitISR waits until ZooKeeper has the ISR, in any order.
 func (m *mixed) waitISR(t *testing.T, topic string, want ...int32) {
 	t.Helper()
-	m.eventually(t, fmt.Sprintf("ISR %v of %s-0", want, topic), func() error {
+	cluster.Eventually(t, patience, func() error {
 		r, err := m.zk.One(lane.Patience(t), zkstate.Get(zkstate.PartitionStatePath(topic, 0)))
 		if err != nil {
 			return err
@@ -135,7 +119,7 @@ func (m *mixed) waitISR(t *testing.T, topic string, want ...int32) {
 			err = fmt.Errorf("%+v", state)
 		}
 		return err
-	})
+	}, fmt.Sprintf("ISR %v of %s-0", want, topic))
 }
 
 func (m *mixed) reassignsByRequest(t *testing.T) {
@@ -187,7 +171,7 @@ func (m *mixed) reassignsThrottled(t *testing.T) {
 	// Wait until a broker has learned the throttle from ZooKeeper, or the reassignment would end at
 	// once. Kafka 2.4 does not describe the rates, but in every mix broker 1 or 2 does, and a
 	// throttle on either broker is enough.
-	m.eventually(t, "one of the first two knows its rates", func() error {
+	cluster.Eventually(t, patience, func() error {
 		found, err := m.admin.DescribeBrokerConfigs(ctx, 1, 2)
 		if err != nil {
 			return err
@@ -204,7 +188,7 @@ func (m *mixed) reassignsThrottled(t *testing.T) {
 			}
 		}
 		return errors.New("neither does")
-	})
+	}, "one of the first two knows its rates")
 	for _, target := range []int32{2, 1} {
 		var req kadm.AlterPartitionAssignmentsReq
 		req.Assign("heavy", 0, []int32{target})
@@ -221,18 +205,18 @@ func (m *mixed) reassignsThrottled(t *testing.T) {
 
 func (m *mixed) waitGone(t *testing.T, path string) {
 	t.Helper()
-	m.eventually(t, path+" goes", func() error {
+	cluster.Eventually(t, patience, func() error {
 		_, err := m.zk.One(lane.Patience(t), zkstate.Exists(path))
 		if errors.Is(err, zkstate.ErrNoNode) {
 			return nil
 		}
 		return fmt.Errorf("still there (%w)", err)
-	})
+	}, path+" goes")
 }
 
 func (m *mixed) waitLeader(t *testing.T, topic string, p, want int32) {
 	t.Helper()
-	m.eventually(t, fmt.Sprintf("%d leads %s-%d", want, topic, p), func() error {
+	cluster.Eventually(t, patience, func() error {
 		r, err := m.zk.One(lane.Patience(t), zkstate.Get(zkstate.PartitionStatePath(topic, p)))
 		if err != nil {
 			return err
@@ -242,7 +226,7 @@ func (m *mixed) waitLeader(t *testing.T, topic string, p, want int32) {
 			err = fmt.Errorf("%+v", state)
 		}
 		return err
-	})
+	}, fmt.Sprintf("%d leads %s-%d", want, topic, p))
 }
 
 // electsPreferred makes each broker in turn the preferred replica, which does not change the
@@ -299,12 +283,12 @@ func (m *mixed) checkTopicConfigChange(t *testing.T) {
 	}
 	set(kadm.SetConfig, kmsg.StringPtr("2000"))
 	for _, topic := range topics {
-		m.eventually(t, "the leader of "+topic+" refuses", func() error {
+		cluster.Eventually(t, patience, func() error {
 			if err := big(topic); !errors.Is(err, kerr.MessageTooLarge) {
 				return fmt.Errorf("the response has the error %w", err)
 			}
 			return nil
-		})
+		}, "the leader of "+topic+" refuses")
 	}
 	for _, b := range m.Brokers {
 		req := kmsg.NewPtrDescribeConfigsRequest()
@@ -319,7 +303,7 @@ func (m *mixed) checkTopicConfigChange(t *testing.T) {
 	}
 	set(kadm.DeleteConfig, nil)
 	for _, topic := range topics {
-		m.eventually(t, "the leader of "+topic+" takes it", func() error { return big(topic) })
+		cluster.Eventually(t, patience, func() error { return big(topic) }, "the leader of "+topic+" takes it")
 	}
 }
 
@@ -350,7 +334,7 @@ func (m *mixed) checkProducerIDsUnique(t *testing.T) {
 	owner := map[int64]int{}
 	for range 20 {
 		for _, b := range m.Brokers {
-			m.eventually(t, fmt.Sprintf("broker %d gives an id", b.ID), func() error {
+			cluster.Eventually(t, patience, func() error {
 				response, err := m.client.Broker(b.ID).RetriableRequest(ctx, kmsg.NewPtrInitProducerIDRequest())
 				if err != nil {
 					return err
@@ -364,7 +348,7 @@ func (m *mixed) checkProducerIDsUnique(t *testing.T) {
 				require.NotContains(t, owner, resp.ProducerID, "broker %d", b.ID)
 				owner[resp.ProducerID] = b.ID
 				return nil
-			})
+			}, fmt.Sprintf("broker %d gives an id", b.ID))
 		}
 	}
 }

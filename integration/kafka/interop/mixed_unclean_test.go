@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/history"
 	"barnabas/integration/lane"
 	"barnabas/zkstate"
@@ -39,13 +40,13 @@ func TestUncleanElectionInMixedClusters(t *testing.T) {
 
 			var which kadm.TopicsSet
 			which.Add("unclean", 0)
-			m.eventually(t, "unclean election", func() error {
+			cluster.Eventually(t, patience, func() error {
 				results, err := m.admin.ElectLeaders(ctx, kadm.ElectLiveReplica, which)
 				if err == nil {
 					err = results["unclean"][0].Err
 				}
 				return err
-			})
+			}, "unclean election")
 			m.waitLeader(t, "unclean", 0, 3)
 			require.EqualValues(t, 10, m.endOffset(t, "unclean", 0), "what only the other had is given up")
 			m.write(t, "unclean", 0, 5)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
@@ -37,19 +36,12 @@ func repairFromKafka(t *testing.T, kafka cluster.Program, protocol string) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.UnknownTopicRetries(-1), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	require.NoError(t, err)
 	defer client.Close()
-	create := kmsg.NewPtrCreateTopicsRequest()
-	create.Topics = []kmsg.CreateTopicsRequestTopic{{
-		Topic: "damaged", NumPartitions: -1, ReplicationFactor: -1,
-		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{2, 1}}},
-		Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "segment.bytes", Value: new("10000")}},
-	}}
-	_, err = create.RequestWith(lane.Patience(t), client)
-	require.NoError(t, err)
+	cluster.CreateTopicOn(t, client, "damaged", [][]int32{{2, 1}}, "segment.bytes=10000")
 	c.WaitWhole(t, "damaged", 1, 2)
 	const records = 40
 	value := func(i int) []byte { return fmt.Appendf(nil, "<%d>%s", i, strings.Repeat(".", 1000)) }
 	for i := range records {
-		require.NoError(t, client.ProduceSync(lane.Patience(t), &kgo.Record{Topic: "damaged", Value: value(i)}).FirstErr())
+		cluster.Produce(t, client, &kgo.Record{Topic: "damaged", Value: value(i)})
 	}
 	consume := func() {
 		consumer, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.ConsumeTopics("damaged"), kgo.MetadataMinAge(100*time.Millisecond))

@@ -53,13 +53,13 @@ func TestStreamsApplicationsAreResetAsByKafkasTool(t *testing.T) {
 	c := cluster.Start(t, zktest.Embedded(t).Addr(), 1, map[string]string{"log.retention.ms": "-1", "group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "1", "offsets.topic.replication.factor": "1"})
 	client := newFranzClient(t, c, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	admin := kadm.NewClient(client)
-	makeTopic(t, client, "readings", 2)
-	makeTopic(t, client, "middle", 1)
+	cluster.CreateTopic(t, client, "readings", 2, 1)
+	cluster.CreateTopic(t, client, "middle", 1, 1)
 	for i := range 10 {
 		at := time.UnixMilli(1_700_000_000_000 + int64(i)*1000)
 		for _, r := range []*kgo.Record{{Topic: "readings", Partition: 0, Timestamp: at}, {Topic: "readings", Partition: 1, Timestamp: at}, {Topic: "middle", Timestamp: at}} {
 			r.Value = []byte("v")
-			require.NoError(t, client.ProduceSync(lane.Patience(t), r).FirstErr())
+			cluster.Produce(t, client, r)
 		}
 	}
 	plan := filepath.Join(t.TempDir(), "plan.csv")
@@ -68,8 +68,8 @@ func TestStreamsApplicationsAreResetAsByKafkasTool(t *testing.T) {
 		t.Run(version, func(t *testing.T) {
 			ours, theirs := "ours"+version, "theirs"+version
 			for _, app := range []string{ours, theirs} {
-				makeTopic(t, client, app+"-store-changelog", 1)
-				makeTopic(t, client, app+"-output", 1)
+				cluster.CreateTopic(t, client, app+"-store-changelog", 1, 1)
+				cluster.CreateTopic(t, client, app+"-output", 1, 1)
 				addSilentMember(t, client, app)
 			}
 			kafka := startToolJVM(t, version)
@@ -116,13 +116,6 @@ func maskApplication(s toolResult, app string) toolResult {
 		*text = memberNames.ReplaceAllString(strings.ReplaceAll(*text, app, "APP"), "memberId=M,")
 	}
 	return s
-}
-
-func makeTopic(t *testing.T, client *kgo.Client, name string, partitions int32) {
-	t.Helper()
-	r, err := kadm.NewClient(client).CreateTopic(lane.Patience(t), partitions, 1, nil, name)
-	require.NoError(t, err)
-	require.NoError(t, r.Err)
 }
 
 // addSilentMember creates a group with a committed offset and a member that sends no heartbeats,

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
+	"barnabas/integration/cluster"
 )
 
 // toxiproxy implements the part of Toxiproxy's API that sarama's tests use. Connections to each
@@ -29,8 +29,7 @@ type proxied struct {
 	Enabled  bool    `json:"enabled"`
 	Toxics   []toxic `json:"toxics"`
 
-	listener net.Listener
-	conns    map[net.Conn]bool
+	proxy *cluster.Proxy
 }
 
 type toxic struct {
@@ -47,9 +46,14 @@ func startToxiproxy(t *testing.T, listen, upstream map[string]string) *toxiproxy
 	t.Helper()
 	x := &toxiproxy{proxies: map[string]*proxied{}}
 	for name, addr := range listen {
-		p := &proxied{Name: name, Listen: addr, Upstream: upstream[name], Toxics: []toxic{}, conns: map[net.Conn]bool{}}
+		p := &proxied{Name: name, Listen: addr, Upstream: upstream[name], Enabled: true, Toxics: []toxic{}}
 		x.proxies[name] = p
-		require.NoError(t, x.enable(p, true))
+		p.proxy = cluster.StartProxy(t, addr, p.Upstream, func(c *cluster.ProxyConn) {
+			var both sync.WaitGroup
+			both.Go(func() { x.forward(p, c.Server, c.Client, "upstream") })
+			both.Go(func() { x.forward(p, c.Client, c.Server, "downstream") })
+			both.Wait()
+		})
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /proxies/{name}", x.onProxy(func(*proxied, *http.Request) (any, error) { return nil, nil }))
@@ -58,7 +62,7 @@ func startToxiproxy(t *testing.T, listen, upstream map[string]string) *toxiproxy
 		if err := json.NewDecoder(r.Body).Decode(&want); err != nil {
 			return nil, err
 		}
-		return nil, x.enable(p, want.Enabled)
+		return nil, p.enable(want.Enabled)
 	}))
 	mux.HandleFunc("POST /proxies/{name}/toxics", x.onProxy(func(p *proxied, r *http.Request) (any, error) {
 		var add toxic
@@ -73,7 +77,7 @@ func startToxiproxy(t *testing.T, listen, upstream map[string]string) *toxiproxy
 		defer x.mu.Unlock()
 		for _, p := range x.proxies {
 			p.Toxics = []toxic{}
-			if err := x.enable(p, true); err != nil {
+			if err := p.enable(true); err != nil {
 				http.Error(w, err.Error(), http.StatusInternalServerError)
 				return
 			}
@@ -81,14 +85,7 @@ func startToxiproxy(t *testing.T, listen, upstream map[string]string) *toxiproxy
 		w.WriteHeader(http.StatusNoContent)
 	})
 	x.http = httptest.NewServer(mux)
-	t.Cleanup(func() {
-		x.http.Close()
-		x.mu.Lock()
-		defer x.mu.Unlock()
-		for _, p := range x.proxies {
-			_ = x.enable(p, false)
-		}
-	})
+	t.Cleanup(x.http.Close)
 	return x
 }
 
@@ -116,61 +113,18 @@ func (x *toxiproxy) onProxy(do func(*proxied, *http.Request) (any, error)) http.
 	}
 }
 
-// enable starts or stops listening. The caller holds mu, or the proxy is not shared yet.
-func (x *toxiproxy) enable(p *proxied, on bool) error {
-	if on == p.Enabled {
-		return nil
-	}
+// enable starts or stops listening. The caller holds the toxiproxy's mu.
+func (p *proxied) enable(on bool) error {
 	p.Enabled = on
-	if !on {
-		_ = p.listener.Close()
-		for c := range p.conns {
-			_ = c.Close()
-		}
-		clear(p.conns)
-		return nil
+	if on {
+		return p.proxy.Restore()
 	}
-	l, err := net.Listen("tcp", p.Listen)
-	if err != nil {
-		return err
-	}
-	p.listener = l
-	go func() {
-		for {
-			client, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go x.serve(p, client)
-		}
-	}()
+	p.proxy.Stop()
 	return nil
 }
 
-func (x *toxiproxy) serve(p *proxied, client net.Conn) {
-	broker, err := net.Dial("tcp", p.Upstream)
-	if err != nil {
-		_ = client.Close()
-		return
-	}
-	x.mu.Lock()
-	if p.Enabled {
-		p.conns[client], p.conns[broker] = true, true
-	} else {
-		_, _ = client.Close(), broker.Close()
-	}
-	x.mu.Unlock()
-	var both sync.WaitGroup
-	both.Go(func() { x.forward(p, broker, client, "upstream") })
-	both.Go(func() { x.forward(p, client, broker, "downstream") })
-	both.Wait()
-	x.mu.Lock()
-	delete(p.conns, client)
-	delete(p.conns, broker)
-	x.mu.Unlock()
-}
-
 // forward copies one direction of a connection, applying the current toxics (injected faults).
+// As in Toxiproxy, they apply to each read, not to each frame.
 func (x *toxiproxy) forward(p *proxied, to, from net.Conn, stream string) {
 	defer to.Close()
 	defer from.Close()

@@ -210,7 +210,7 @@ func (s *replay) step(name, step, file string) bool {
 	require.NoError(s.t, err)
 	if strings.Contains(step, "znodes") {
 		want := maskKnownZnodeDiffs(string(recorded))
-		s.eventually(name, func() []string { return treeDifferences(step, want, maskKnownZnodeDiffs(dumpZnodes(s.t, s.zk))) })
+		s.assertSettles(name, func() []string { return treeDifferences(step, want, maskKnownZnodeDiffs(dumpZnodes(s.t, s.zk))) })
 		return true
 	}
 	first, rest, _ := strings.Cut(string(recorded), "\n")
@@ -233,7 +233,7 @@ func (s *replay) step(name, step, file string) bool {
 	if modifiesCluster(words) {
 		assert.Empty(s.t, look(), name)
 	} else {
-		s.eventually(name, look)
+		s.assertSettles(name, look)
 	}
 	return true
 }
@@ -245,7 +245,8 @@ func modifiesCluster(words []string) bool {
 	})
 }
 
-func (s *replay) eventually(name string, look func() []string) {
+// assertSettles waits until look finds no difference. If one remains, the replay still goes on.
+func (s *replay) assertSettles(name string, look func() []string) {
 	var diff []string
 	for deadline := time.Now().Add(settle); time.Now().Before(deadline); {
 		if diff = look(); len(diff) == 0 {

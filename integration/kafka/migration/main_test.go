@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/integration/cluster"
@@ -76,13 +75,12 @@ func runMigrateCheck(t *testing.T, bootstrap string, more ...string) (r migrate.
 
 func awaitHealthy(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(pace) {
-		out, code := run(t, "health", "--bootstrap-server", c.Bootstrap())
-		if code == 0 {
-			return
+	cluster.Eventually(t, patience, func() error {
+		if out, code := run(t, "health", "--bootstrap-server", c.Bootstrap()); code != 0 {
+			return errors.New(out)
 		}
-		require.True(t, time.Now().Before(deadline), out)
-	}
+		return nil
+	})
 }
 
 func newClient(t *testing.T, c *cluster.Cluster, options ...kgo.Opt) *kgo.Client {
@@ -92,18 +90,6 @@ func newClient(t *testing.T, c *cluster.Cluster, options ...kgo.Opt) *kgo.Client
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
 	return client
-}
-
-// createTopic creates a topic. Each config has the form NAME=VALUE.
-func createTopic(t *testing.T, client *kgo.Client, name string, partitions int32, replicas int16, configs ...string) {
-	t.Helper()
-	set := map[string]*string{}
-	for _, c := range configs {
-		key, value, _ := strings.Cut(c, "=")
-		set[key] = &value
-	}
-	_, err := kadm.NewClient(client).CreateTopic(lane.Patience(t), partitions, replicas, set, name)
-	require.NoError(t, err)
 }
 
 // znodes maps every path to the zxids of its last changes.

@@ -73,14 +73,14 @@ func TestMigrateCheckReportsEachObstacle(t *testing.T) {
 			return own
 		})
 		client, zk, ctx := newClient(t, c, kgo.DisableIdempotentWrite()), cluster.ConnectZooKeeper(t, c.ZooKeeper), lane.Patience(t)
-		createTopic(t, client, "single", 2, 1)
-		createTopic(t, client, "tight", 1, 2, "min.insync.replicas=2")
-		createTopic(t, client, "rotten", 1, 2, "segment.bytes=1000")
+		cluster.CreateTopic(t, client, "single", 2, 1)
+		cluster.CreateTopic(t, client, "tight", 1, 2, "min.insync.replicas=2")
+		cluster.CreateTopic(t, client, "rotten", 1, 2, "segment.bytes=1000")
 		for range 5 {
 			require.NoError(t, client.ProduceSync(ctx, &kgo.Record{Topic: "rotten", Value: fmt.Appendf(nil, "%x", pki.Root(t, "noise").Chain[0].Raw)}).FirstErr())
 		}
 		for _, topic := range []string{"tiered", "vendor"} {
-			createTopic(t, client, topic, 1, 2)
+			cluster.CreateTopic(t, client, topic, 1, 2)
 		}
 		awaitHealthy(t, c)
 		// Kafka accepts these topic configs only if they are written directly to ZooKeeper, or with

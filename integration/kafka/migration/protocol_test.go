@@ -46,8 +46,8 @@ func TestAnUnsetInterBrokerProtocolVersionIsReportedAndDoesNoHarm(t *testing.T) 
 		assert.Regexp(t, "The controller's "+ibpKey+" is too high.*set "+remedy, ours.LogTail(1<<20))
 
 		client := newClient(t, c, kgo.DisableIdempotentWrite())
-		createTopic(t, client, "deleted", 2, 1)
-		createTopic(t, client, "shared", 2, 2)
+		cluster.CreateTopic(t, client, "deleted", 2, 1)
+		cluster.CreateTopic(t, client, "shared", 2, 2)
 		require.Eventually(t, func() bool {
 			return strings.Contains(ours.LogTail(1<<20), "this broker's "+ibpKey+" is too high")
 		}, patience, pace, "the fetcher names the config")

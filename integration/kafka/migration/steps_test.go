@@ -31,7 +31,7 @@ func TestACleanClusterPassesMigrateCheckAndMigratesWithoutLoss(t *testing.T) {
 		c := cluster.StartProgram(t, cluster.Kafka(version), zooKeeper(t), 3, configs, noOverrides)
 		client := newClient(t, c)
 		createVariedTopics(t, client, 3)
-		createTopic(t, client, "load", 6, 3)
+		cluster.CreateTopic(t, client, "load", 6, 3)
 		produceVariedBatches(t, c, version)
 		awaitHealthy(t, c)
 

@@ -37,9 +37,9 @@ var variedConfigs = map[string]string{
 	"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1",
 }
 
-func createVariedTopics(t *testing.T, client *kgo.Client, replicas int16) {
+func createVariedTopics(t *testing.T, client *kgo.Client, replicas int) {
 	for name, configs := range variedTopics {
-		createTopic(t, client, name, 2, replicas, append([]string{"segment.bytes=10000", "index.interval.bytes=200"}, configs...)...)
+		cluster.CreateTopic(t, client, name, 2, replicas, append([]string{"segment.bytes=10000", "index.interval.bytes=200"}, configs...)...)
 	}
 }
 
@@ -64,7 +64,7 @@ func produceVariedBatches(t *testing.T, c *cluster.Cluster, version string, opti
 					records = append(records, batch(topic)...)
 				}
 			}
-			require.NoError(t, client.ProduceSync(lane.Patience(t), records...).FirstErr())
+			cluster.Produce(t, client, records...)
 		}
 		client.Close()
 	}
@@ -75,7 +75,7 @@ func produceVariedBatches(t *testing.T, c *cluster.Cluster, version string, opti
 	defer client.Close()
 	for i := range 12 {
 		require.NoError(t, client.BeginTransaction())
-		require.NoError(t, client.ProduceSync(lane.Patience(t), append(batch("plain"), batch("compacted")...)...).FirstErr())
+		cluster.Produce(t, client, append(batch("plain"), batch("compacted")...)...)
 		require.NoError(t, client.EndTransaction(lane.Patience(t), i%3 != 0))
 	}
 	offsets := kadm.Offsets{}

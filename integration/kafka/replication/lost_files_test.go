@@ -72,21 +72,16 @@ func (c *threeBrokers) write(t *testing.T, n int) {
 	defer client.Close()
 	for range n {
 		value := fmt.Sprint("record ", len(c.written))
-		require.NoError(t, client.ProduceSync(lane.Patience(t), &kgo.Record{Topic: ordersTopic, Value: []byte(value)}).FirstErr())
+		cluster.Produce(t, client, &kgo.Record{Topic: ordersTopic, Value: []byte(value)})
 		c.written = append(c.written, value)
 	}
 }
 
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for ctx := lane.Patience(t); !holds(); time.Sleep(20 * time.Millisecond) {
-		require.NoError(t, ctx.Err(), what)
-	}
-}
+const patience = 5 * time.Minute
 
 func awaitLine(t *testing.T, b *cluster.Broker, text string) {
 	t.Helper()
-	eventually(t, text, func() bool { return strings.Contains(b.LogTail(wholeLog), text) })
+	cluster.Eventually(t, patience, func() bool { return strings.Contains(b.LogTail(wholeLog), text) }, text)
 }
 
 // stopInTurn stops brokers 3, 2 and 1 in that order, which leaves broker 1 as the last ISR member.
@@ -108,7 +103,7 @@ func (c *threeBrokers) killInTurn(t *testing.T) {
 	before := generation()
 	c.Brokers[2].Kill(t)
 	c.Brokers[1].Kill(t)
-	eventually(t, "broker 1 knows that it is the last ISR member", func() bool { return generation() > before })
+	cluster.Eventually(t, patience, func() bool { return generation() > before }, "broker 1 knows that it is the last ISR member")
 	c.Brokers[0].Kill(t)
 	c.registry.AwaitGone(t, c.Brokers[0])
 }
@@ -206,10 +201,10 @@ func TestTheWaitToCompareLogsSurvivesACleanRestartAndDoctorReportsIt(t *testing.
 	awaitLine(t, first, "elected as the controller, with controller epoch 3")
 	c.Brokers[1].Start(t)
 	awaitLine(t, first, "waiting for brokers 3 to compare logs")
-	eventually(t, "doctor's finding", func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		out, _ := exec.Command(cluster.Binary(t), "doctor", "--bootstrap-server", first.Addr).CombinedOutput()
 		return strings.Contains(strings.Join(strings.Fields(string(out)), " "), "waiting for broker 3:")
-	})
+	}, "doctor's finding")
 
 	// An unclean election is the operator's remedy if broker 3 is lost permanently.
 	c.electUnclean(t)
@@ -222,10 +217,10 @@ func (c *threeBrokers) electUnclean(t *testing.T) {
 	defer client.Close()
 	var which kadm.TopicsSet
 	which.Add(ordersTopic, 0)
-	eventually(t, "an unclean election", func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		results, err := kadm.NewClient(client).ElectLeaders(lane.Patience(t), kadm.ElectLiveReplica, which)
 		return err == nil && results[ordersTopic][0].Err == nil
-	})
+	}, "an unclean election")
 }
 
 func TestAnIntactLastISRMemberLeadsWhileTheOthersAreDown(t *testing.T) {

@@ -1,7 +1,6 @@
 package tiered
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -106,10 +105,10 @@ func TestKillsAndUncleanElectionsDuringUploadsAndDeletions(t *testing.T) {
 	for w := range c.producers {
 		c.deleteTopic(w.topic)
 	}
-	c.eventually("emptying the bucket", func(context.Context) error {
+	cluster.Eventually(c.t, patience, func() error {
 		left := append(store.keys(), store.server.Unfinished(t)...)
 		return unless(len(left) == 0, "left over: %v", left)
-	})
+	}, "emptying the bucket")
 	t.Logf("%d faults, %d uploads begun, %d faults of the store, %d records kept", faults, uploads, injected, len(c.kept.records))
 }
 
@@ -159,9 +158,9 @@ func (c *chaos) electUncleanly(op operation) {
 	cause := func() { w.write(c.producers[w], 3) }
 	if op == deletion {
 		cause()
-		c.eventually("tiering the shared records", func(context.Context) error {
+		cluster.Eventually(c.t, patience, func() error {
 			return unless(c.offset(w.topic, latestTiered) >= sharedEnd, "offset %d is not tiered", sharedEnd)
-		})
+		}, "tiering the shared records")
 		// DeleteRecords may end before or after the follower's log does.
 		c.deletedBelow = sharedEnd - 10 + c.random.Int64N(2*recordsPerSegment)
 		cause = func() { c.deleteRecords(w.topic, c.deletedBelow) }
@@ -193,10 +192,10 @@ func (c *chaos) check() {
 
 	// After an unclean election, the log start offset must move past what the old leader deleted.
 	if c.diverging.end() > 0 {
-		c.eventually("reading the start of diverging", func(context.Context) error {
+		cluster.Eventually(c.t, patience, func() error {
 			start := c.offset("diverging", earliest)
 			require.LessOrEqual(c.t, start, c.deletedBelow, "the log start offset")
 			return kerr.ErrorForCode(c.fetch(fetchRequest(start, "diverging")).ErrorCode)
-		})
+		}, "reading the start of diverging")
 	}
 }

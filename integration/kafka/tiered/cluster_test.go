@@ -96,20 +96,14 @@ func (c *tieredCluster) client(options ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-// eventually calls try until it returns nil, and fails the test with its last error otherwise.
-func (c *tieredCluster) eventually(what string, try func(context.Context) error) {
+// retryRequests calls try, with a minute for its requests, until it returns nil.
+func (c *tieredCluster) retryRequests(what string, try func(context.Context) error) {
 	c.t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+	cluster.Eventually(c.t, patience, func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		err := try(ctx)
-		cancel()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			require.NoError(c.t, err, what)
-		}
-	}
+		defer cancel()
+		return try(ctx)
+	}, what)
 }
 
 // unless returns an error with the formatted text unless ok holds.
@@ -146,7 +140,7 @@ func (c *tieredCluster) create(topic string, overrides configs, replicas ...int3
 
 func (c *tieredCluster) alter(topic, name, value string) {
 	c.t.Helper()
-	c.eventually("altering "+name, func(ctx context.Context) error {
+	c.retryRequests("altering "+name, func(ctx context.Context) error {
 		altered, err := c.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: name, Value: &value}}, topic)
 		if err != nil {
 			return err
@@ -157,7 +151,7 @@ func (c *tieredCluster) alter(topic, name, value string) {
 
 func (c *tieredCluster) deleteTopic(topic string) {
 	c.t.Helper()
-	c.eventually("deleting "+topic, func(ctx context.Context) error {
+	c.retryRequests("deleting "+topic, func(ctx context.Context) error {
 		if _, err := c.admin.DeleteTopic(ctx, topic); !errors.Is(err, kerr.UnknownTopicOrPartition) {
 			return err
 		}
@@ -177,10 +171,10 @@ func (c *tieredCluster) state(topic string) zkstate.PartitionState {
 
 func (c *tieredCluster) awaitISR(topic string, size int) {
 	c.t.Helper()
-	c.eventually("the ISR of "+topic, func(context.Context) error {
+	cluster.Eventually(c.t, patience, func() error {
 		state := c.state(topic)
 		return unless(state.Leader > 0 && len(state.ISR) == size, "the leader is %d and the ISR is %v", state.Leader, state.ISR)
-	})
+	}, "the ISR of "+topic)
 }
 
 // elect reorders the replicas, and makes the first one the leader by a preferred leader election.
@@ -189,7 +183,7 @@ func (c *tieredCluster) elect(topic string, replicas ...int32) {
 	c.awaitISR(topic, len(replicas))
 	var order kadm.AlterPartitionAssignmentsReq
 	order.Assign(topic, 0, replicas)
-	c.eventually("reordering the replicas", func(ctx context.Context) error {
+	c.retryRequests("reordering the replicas", func(ctx context.Context) error {
 		result, err := c.admin.AlterPartitionAssignments(ctx, order)
 		return errors.Join(err, result.Error())
 	})
@@ -199,7 +193,7 @@ func (c *tieredCluster) elect(topic string, replicas ...int32) {
 // requestElection requests elections until the given broker leads.
 func (c *tieredCluster) requestElection(topic string, how kadm.ElectLeadersHow, leader int32) {
 	c.t.Helper()
-	c.eventually("an election for "+topic, func(ctx context.Context) error {
+	c.retryRequests("an election for "+topic, func(ctx context.Context) error {
 		results, err := c.admin.ElectLeaders(ctx, how, kadm.TopicsSet{topic: {0: {}}})
 		now := c.state(topic).Leader
 		return unless(now == leader, "broker %d leads instead of %d: %v, %v", now, leader, err, results)

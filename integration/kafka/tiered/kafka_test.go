@@ -1,7 +1,6 @@
 package tiered
 
 import (
-	"context"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -69,9 +68,9 @@ func observe(c *tieredCluster, now int64) map[string]any {
 		c.produceBatch(topic, timestamp)
 	}
 	localStart := c.awaitTiered(topic, c.Brokers...)
-	c.eventually("the last tiered offset", func(context.Context) error {
+	cluster.Eventually(c.t, patience, func() error {
 		return unless(c.offset(topic, latestTiered) == localStart-1, "it is not %d", localStart-1)
-	})
+	}, "the last tiered offset")
 
 	look := func(when string, start int64) {
 		for _, timestamp := range []int64{latest, earliest, earliestLocal, latestTiered, 0, now + 1203, now + 1650, now + 5000, now + 20_000} {
@@ -104,10 +103,10 @@ func observe(c *tieredCluster, now int64) map[string]any {
 
 	const start = 72
 	c.deleteRecords(topic, start)
-	c.eventually("deleting remote segments", func(context.Context) error {
+	cluster.Eventually(c.t, patience, func() error {
 		first := live(c.segments(topic))[0]
 		return unless(first.End >= start, "a segment is left: %+v", *first)
-	})
+	}, "deleting remote segments")
 	look("after DeleteRecords", start)
 
 	described, err := c.admin.DescribeTopicConfigs(lane.Patience(c.t), metadataTopic)
@@ -148,11 +147,11 @@ func (c *tieredCluster) produceBatch(topic string, timestamp int64) {
 	req := &kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: int32(patience.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{
 		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: raw}}},
 	}}
-	c.eventually("producing a batch", func(context.Context) error {
+	cluster.Eventually(c.t, patience, func() error {
 		resp, err := request[*kmsg.ProduceResponse](c, topic, req)
 		require.NoError(c.t, err)
 		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
-	})
+	}, "producing a batch")
 }
 
 // Kafka starts on Barnabas's log directory and metadata topic, and reads the remote segments with
@@ -175,7 +174,7 @@ func TestKafkaContinuesALogThatBarnabasTiered(t *testing.T) {
 	c.deleteRecords(topic, start)
 	w.records = w.from(start, false)
 	var segments []*segment
-	c.eventually("deleting remote segments", func(context.Context) error {
+	cluster.Eventually(c.t, patience, func() error {
 		segments = live(c.segments(topic))
 		for _, s := range segments {
 			if s.End < start || s.state() != copyFinished {
@@ -183,7 +182,7 @@ func TestKafkaContinuesALogThatBarnabasTiered(t *testing.T) {
 			}
 		}
 		return nil
-	})
+	}, "deleting remote segments")
 	b.Stop(t)
 
 	for _, s := range segments {
@@ -198,9 +197,9 @@ func TestKafkaContinuesALogThatBarnabasTiered(t *testing.T) {
 	c.revive(b)
 	// Kafka responds with errors that are not retriable until it has loaded the metadata.
 	last := segments[len(segments)-1]
-	c.eventually("Kafka loads the metadata", func(context.Context) error {
+	cluster.Eventually(c.t, patience, func() error {
 		return unless(c.listOffsets(topic, 9, latestTiered).Offset == last.End, "its last tiered offset is not %d", last.End)
-	})
+	}, "Kafka loads the metadata")
 	assert.EqualValues(t, start, c.offset(topic, earliest))
 	w.verify(start)
 	w.verifyTimes()

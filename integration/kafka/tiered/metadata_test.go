@@ -1,7 +1,6 @@
 package tiered
 
 import (
-	"context"
 	"encoding/base64"
 	"fmt"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/history"
 	"barnabas/integration/lane"
 )
@@ -128,7 +128,7 @@ func live(all []*segment) []*segment {
 // and the bucket has their objects and no others of the topic. It returns these segments.
 func (c *tieredCluster) awaitObjects(b *bucket, topic string) (segments []*segment) {
 	c.t.Helper()
-	c.eventually("the objects of "+topic, func(context.Context) error {
+	cluster.Eventually(c.t, patience, func() error {
 		start := c.offset(topic, earliest)
 		segments = live(c.segments(topic))
 		var want []string
@@ -141,7 +141,7 @@ func (c *tieredCluster) awaitObjects(b *bucket, topic string) (segments []*segme
 		have := slices.DeleteFunc(b.keys(), func(key string) bool { return !strings.HasPrefix(key, keyPrefix+topic+"-") })
 		missing, extra := without(want, have), without(have, want)
 		return unless(len(missing)+len(extra) == 0, "missing: %v; left over: %v", missing, extra)
-	})
+	}, "the objects of "+topic)
 	return segments
 }
 

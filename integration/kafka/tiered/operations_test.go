@@ -48,10 +48,10 @@ func TestAReplacedBrokerStartsFromTheRemoteTier(t *testing.T) {
 	c.replace(replaced)
 	c.awaitISR(topic, 3)
 	assert.Equal(t, []int64{localStart}, localSegments(replaced, topic))
-	c.eventually("the leader epochs", func(context.Context) error {
+	cluster.Eventually(c.t, patience, func() error {
 		want, got := epochsWithRecords(c.Brokers[0], topic, w.end()), epochsWithRecords(replaced, topic, w.end())
 		return unless(len(want) == 3 && slices.Equal(want, got), "the leader has %q, and the new replica %q", want, got)
-	})
+	}, "the leader epochs")
 
 	c.elect(topic, 3, 1, 2)
 	assert.Equal(t, producers, c.producers(topic))
@@ -69,7 +69,7 @@ func TestAReplacedBrokerStartsFromTheRemoteTier(t *testing.T) {
 // producers returns the epoch and last sequence number of each producer that the leader knows.
 func (c *tieredCluster) producers(topic string) map[int64]string {
 	found := map[int64]string{}
-	c.eventually("DescribeProducers", func(ctx context.Context) error {
+	c.retryRequests("DescribeProducers", func(ctx context.Context) error {
 		described, err := c.admin.DescribeProducers(ctx, kadm.TopicsSet{topic: {0: {}}})
 		partition, ok := described[topic].Partitions[0]
 		for id, p := range partition.ActiveProducers {
@@ -128,7 +128,7 @@ func TestAnOutageOfTheStoreStopsOnlyRemoteReads(t *testing.T) {
 	c.kill(c.Brokers[0])
 	c.revive(c.Brokers[0])
 	serviceGoesOn()
-	c.eventually("health reports the outage", func(ctx context.Context) error {
+	c.retryRequests("health reports the outage", func(ctx context.Context) error {
 		out, err := c.health(ctx)
 		return unless(err != nil && strings.Contains(strings.ToLower(out), "remote"), "%v: %s", err, out)
 	})
@@ -138,7 +138,7 @@ func TestAnOutageOfTheStoreStopsOnlyRemoteReads(t *testing.T) {
 	assert.Greater(t, c.awaitTiered(topic, c.Brokers...), localStart)
 	c.awaitObjects(store, topic)
 	w.verify(0)
-	c.eventually("health reports no problem", func(ctx context.Context) error {
+	c.retryRequests("health reports no problem", func(ctx context.Context) error {
 		out, err := c.health(ctx)
 		return unless(err == nil, "%v: %s", err, out)
 	})
@@ -204,18 +204,18 @@ func TestDeletionsRemoveTheirObjectsAndNoOthers(t *testing.T) {
 	_, err = c.zk.One(lane.Patience(t), zkstate.Create(zkstate.DeleteTopicPath(doomed), nil))
 	require.NoError(t, err)
 	c.revive(c.Brokers[1])
-	c.eventually("the objects of the deleted topic", func(context.Context) error {
+	cluster.Eventually(c.t, patience, func() error {
 		left := without(store.keys(), foreign)
 		return unless(len(left) == 0, "left over: %v", left)
-	})
+	}, "the objects of the deleted topic")
 	assert.ElementsMatch(t, foreign, store.keys())
 }
 
 func (c *tieredCluster) awaitStart(topic string, want int64) {
 	c.t.Helper()
-	c.eventually("retention of "+topic, func(context.Context) error {
+	cluster.Eventually(c.t, patience, func() error {
 		start := c.offset(topic, earliest)
 		require.LessOrEqual(c.t, start, want, "the log start offset")
 		return unless(start == want, "the log starts at %d instead of %d", start, want)
-	})
+	}, "retention of "+topic)
 }

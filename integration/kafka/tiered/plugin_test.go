@@ -1,7 +1,6 @@
 package tiered
 
 import (
-	"context"
 	"os"
 	"testing"
 
@@ -85,16 +84,16 @@ func shareAndReturn(t *testing.T, plugin configs) {
 
 	// Kafka deletes segments that Barnabas uploaded.
 	c.deleteRecords(topic, w.end())
-	c.eventually("Kafka deletes the remote segments", func(context.Context) error {
+	cluster.Eventually(c.t, patience, func() error {
 		left := live(c.segments(topic))
 		return unless(len(left) == 0, "%d are left", len(left))
-	})
+	}, "Kafka deletes the remote segments")
 	c.awaitObjects(store, topic)
 }
 
 // awaitLoaded waits until the leader knows of remote segments.
 func (c *tieredCluster) awaitLoaded(topic string) {
-	c.eventually("loading the metadata of "+topic, func(context.Context) error {
+	cluster.Eventually(c.t, patience, func() error {
 		return unless(c.listOffsets(topic, 9, latestTiered).Offset > 0, "the leader knows no remote segment")
-	})
+	}, "loading the metadata of "+topic)
 }

@@ -68,7 +68,7 @@ func (c *tieredCluster) listOffsets(topic string, version int16, timestamp int64
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version = version
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}}}
-	c.eventually(fmt.Sprintf("ListOffsets %d of %s", timestamp, topic), func(context.Context) error {
+	cluster.Eventually(c.t, patience, func() error {
 		resp, err := request[*kmsg.ListOffsetsResponse](c, topic, req)
 		if err != nil {
 			return err
@@ -78,7 +78,7 @@ func (c *tieredCluster) listOffsets(topic string, version int16, timestamp int64
 			return err
 		}
 		return nil
-	})
+	}, fmt.Sprintf("ListOffsets %d of %s", timestamp, topic))
 	return p
 }
 
@@ -107,7 +107,7 @@ func fetchRequest(offset int64, topics ...string) *kmsg.FetchRequest {
 func (c *tieredCluster) fetch(req *kmsg.FetchRequest) (p kmsg.FetchResponseTopicPartition) {
 	c.t.Helper()
 	topic := req.Topics[0]
-	c.eventually(fmt.Sprintf("fetching offset %d of %s", topic.Partitions[0].FetchOffset, topic.Topic), func(context.Context) error {
+	cluster.Eventually(c.t, patience, func() error {
 		resp, err := request[*kmsg.FetchResponse](c, topic.Topic, req)
 		if err != nil {
 			return err
@@ -117,7 +117,7 @@ func (c *tieredCluster) fetch(req *kmsg.FetchRequest) (p kmsg.FetchResponseTopic
 			return err
 		}
 		return unless(p.ErrorCode != 0 || len(p.RecordBatches) > 0, "the response has no records")
-	})
+	}, fmt.Sprintf("fetching offset %d of %s", topic.Partitions[0].FetchOffset, topic.Topic))
 	return p
 }
 
@@ -125,7 +125,7 @@ func (c *tieredCluster) deleteRecords(topic string, below int64) {
 	c.t.Helper()
 	var offsets kadm.Offsets
 	offsets.AddOffset(topic, 0, below, -1)
-	c.eventually("DeleteRecords", func(ctx context.Context) error {
+	c.retryRequests("DeleteRecords", func(ctx context.Context) error {
 		result, err := c.admin.DeleteRecords(ctx, offsets)
 		return errors.Join(err, result.Error())
 	})
@@ -147,7 +147,7 @@ func localSegments(b *cluster.Broker, topic string) []int64 {
 // returns the leader's local log start offset, which must be above the log start offset.
 func (c *tieredCluster) awaitTiered(topic string, brokers ...*cluster.Broker) (localStart int64) {
 	c.t.Helper()
-	c.eventually("tiering the closed segments of "+topic, func(context.Context) error {
+	cluster.Eventually(c.t, patience, func() error {
 		for _, b := range brokers {
 			if bases := localSegments(b, topic); len(bases) != 1 {
 				return fmt.Errorf("broker %d has the segments %v", b.ID, bases)
@@ -155,6 +155,6 @@ func (c *tieredCluster) awaitTiered(topic string, brokers ...*cluster.Broker) (l
 		}
 		localStart = c.offset(topic, earliestLocal)
 		return unless(localStart > c.offset(topic, earliest), "the local log starts at the log start offset, %d", localStart)
-	})
+	}, "tiering the closed segments of "+topic)
 	return localStart
 }

@@ -102,13 +102,13 @@ func (m *zooKeeperSwap) startCluster(programs []cluster.Program) {
 	require.NoError(m.t, err)
 	m.t.Cleanup(client.Close)
 	m.admin = kadm.NewClient(client)
-	m.load = history.Start(m.t, history.Config{Seeds: m.brokers.Seeds(), Topic: m.createTopic(), Producers: 2, PerSecond: 300, MaxValue: 200})
+	m.load = history.Start(m.t, history.Config{Seeds: m.brokers.Seeds(), Topic: m.newTopic(), Producers: 2, PerSecond: 300, MaxValue: 200})
 	m.load.Progress(m.t, 300, "at first")
 }
 
-// createTopic creates a topic, which proves that the controller and all brokers have working
+// newTopic creates a topic, which proves that the controller and all brokers have working
 // sessions and watches.
-func (m *zooKeeperSwap) createTopic() string {
+func (m *zooKeeperSwap) newTopic() string {
 	m.topics++
 	name := fmt.Sprintf("topic-%d", m.topics)
 	require.Eventually(m.t, func() bool {
@@ -154,7 +154,7 @@ func (m *zooKeeperSwap) replaceServers(signal syscall.Signal, start func(*server
 	for _, s := range m.servers {
 		requireUnchanged(m.t, before, s.tree())
 	}
-	m.createTopic()
+	m.newTopic()
 	m.load.Progress(m.t, 300, "with the new ZooKeeper")
 }
 

@@ -44,9 +44,9 @@ func runScenario(t *testing.T, program cluster.Program) []string {
 	})
 	s := scenario{t, c, c.Brokers[0], c.Brokers[1], cluster.ConnectZooKeeper(t, zookeeper)}
 
-	s.create("orders", []int32{1, 2}, "unclean.leader.election.enable", "true")
-	s.create("clicks", []int32{1}, "segment.bytes", "1024")
-	s.create("__consumer_offsets", []int32{1}, "cleanup.policy", "compact")
+	s.create("orders", []int32{1, 2}, "unclean.leader.election.enable=true")
+	s.create("clicks", []int32{1}, "segment.bytes=1024")
+	s.create("__consumer_offsets", []int32{1}, "cleanup.policy=compact")
 	s.produce("orders", 1)
 	s.rollAndDeleteSegment()
 	s.rebalance()
@@ -61,17 +61,12 @@ func runScenario(t *testing.T, program cluster.Program) []string {
 
 func wholeLog(b *cluster.Broker) string { return b.LogTail(1 << 30) }
 
-func (s scenario) await(what string, holds func() bool) {
-	s.Helper()
-	for deadline := time.Now().Add(3 * time.Minute); !holds(); time.Sleep(50 * time.Millisecond) {
-		require.True(s, time.Now().Before(deadline), "waiting for %s", what)
-	}
-}
+const patience = 3 * time.Minute
 
 // awaitLine waits until the broker has logged one of the phrases: Barnabas's or Kafka's.
 func (s scenario) awaitLine(b *cluster.Broker, phrases ...string) {
 	s.Helper()
-	s.await(phrases[0], func() bool {
+	cluster.Eventually(s, patience, func() bool {
 		log := wholeLog(b)
 		for _, phrase := range phrases {
 			if strings.Contains(log, phrase) {
@@ -79,7 +74,7 @@ func (s scenario) awaitLine(b *cluster.Broker, phrases ...string) {
 			}
 		}
 		return false
-	})
+	}, phrases[0])
 }
 
 func (s scenario) client(b *cluster.Broker, opts ...kgo.Opt) *kgo.Client {
@@ -100,14 +95,10 @@ func (s scenario) request(b *cluster.Broker, req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-func (s scenario) create(name string, replicas []int32, key, value string) {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Topics = []kmsg.CreateTopicsRequestTopic{{
-		Topic: name, NumPartitions: -1, ReplicationFactor: -1,
-		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}},
-		Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: key, Value: &value}},
-	}}
-	require.NoError(s, kerr.ErrorForCode(s.request(s.one, req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode))
+func (s scenario) create(name string, replicas []int32, config string) {
+	client := s.client(s.one)
+	defer client.Close()
+	cluster.CreateTopicOn(s, client.SeedBrokers()[0], name, [][]int32{replicas}, config)
 	s.cluster.WaitWhole(s, name, 1, len(replicas))
 }
 
@@ -117,7 +108,7 @@ func (s scenario) produce(topic string, batches int) {
 	client := s.client(s.one, kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProduceRequestTimeout(time.Minute))
 	defer client.Close()
 	for range batches {
-		require.NoError(s, client.ProduceSync(lane.Patience(s), &kgo.Record{Topic: topic, Value: make([]byte, 600)}).FirstErr())
+		cluster.Produce(s, client, &kgo.Record{Topic: topic, Value: make([]byte, 600)})
 	}
 }
 
@@ -134,19 +125,19 @@ func (s scenario) rebalance() {
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Group, req.ProtocolType, req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = "billing", "example", 2000, 300000
 	req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
-	s.await("the coordinator", func() bool { return s.request(s.one, req).(*kmsg.JoinGroupResponse).ErrorCode == 0 })
+	cluster.Eventually(s, patience, func() bool { return s.request(s.one, req).(*kmsg.JoinGroupResponse).ErrorCode == 0 }, "the coordinator")
 	s.awaitLine(s.one, "is now empty")
 }
 
 func (s scenario) awaitLeaderAndISRSize(leader int32, inSync int) {
 	s.Helper()
-	s.await("the leader and ISR of orders-0", func() bool {
+	cluster.Eventually(s, patience, func() bool {
 		node, err := s.zk.One(lane.Patience(s), zkstate.Get(zkstate.PartitionStatePath("orders", 0)))
 		require.NoError(s, err)
 		state, err := zkstate.DecodePartitionState(node.Data)
 		require.NoError(s, err)
 		return state.Leader == leader && len(state.ISR) == inSync
-	})
+	}, "the leader and ISR of orders-0")
 }
 
 func (s scenario) shrinkAndExpandISR() {
@@ -187,9 +178,9 @@ func (s scenario) reassign() {
 	resp := s.request(s.two, req).(*kmsg.AlterPartitionAssignmentsResponse)
 	require.NoError(s, kerr.ErrorForCode(resp.ErrorCode))
 	require.NoError(s, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
-	s.await("the reassignment", func() bool {
+	cluster.Eventually(s, patience, func() bool {
 		resp := s.request(s.two, kmsg.NewPtrListPartitionReassignmentsRequest()).(*kmsg.ListPartitionReassignmentsResponse)
 		return resp.ErrorCode == 0 && len(resp.Topics) == 0
-	})
+	}, "the reassignment")
 	s.awaitLine(s.one, "Deleted the replica", "is scheduled for deletion")
 }

@@ -3,9 +3,9 @@ package metrics
 import (
 	"fmt"
 	"io"
-	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -138,7 +138,7 @@ func TestADeadBrokerIsNamedOnceAlsoWhenItWasTheController(t *testing.T) {
 func TestTheControllerWarnsOnceOfABrokerThatItCannotReach(t *testing.T) {
 	lane.Long(t)
 	t.Parallel()
-	advertised := fmt.Sprintf("127.0.0.1:%d", lane.Port(t))
+	advertised := cluster.FreeAddr(t)
 	b := cluster.Prepare(t, zktest.Embedded(t).Addr(), 1, map[string]string{
 		"advertised.listeners": "PLAINTEXT://" + advertised, "zookeeper.session.timeout.ms": "30000",
 	}, func(int) map[string]string { return nil }).Brokers[0]
@@ -148,35 +148,14 @@ func TestTheControllerWarnsOnceOfABrokerThatItCannotReach(t *testing.T) {
 	assert.Contains(t, line, "connection refused")
 
 	// The advertised address drops three connections, and then forwards to the broker.
-	proxy, err := net.Listen("tcp", advertised)
-	require.NoError(t, err)
-	defer proxy.Close()
-	go func() {
-		for n := 0; ; n++ {
-			in, err := proxy.Accept()
-			if err != nil {
-				return
-			}
-			if n < 3 {
-				_ = in.Close()
-				continue
-			}
-			go forward(in, b.Addr)
+	var connections atomic.Int32
+	cluster.StartProxy(t, advertised, b.Addr, func(c *cluster.ProxyConn) {
+		if connections.Add(1) > 3 {
+			c.Forward(nil, nil)
 		}
-	}()
+	})
 	awaitSingleLogLine(t, "info", "reaches broker 1 at "+advertised+" again", b)
 	assert.Len(t, logLinesContaining("cannot reach broker 1", b), 1)
-}
-
-func forward(in net.Conn, addr string) {
-	defer in.Close()
-	out, err := net.Dial("tcp", addr)
-	if err != nil {
-		return
-	}
-	defer out.Close()
-	go func() { _, _ = io.Copy(out, in) }()
-	_, _ = io.Copy(in, out)
 }
 
 func TestInvalidConfigsInZooKeeperAreLoggedAndNotDescribed(t *testing.T) {

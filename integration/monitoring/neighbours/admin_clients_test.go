@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 )
 
@@ -49,5 +50,5 @@ func playKafkaPython(s *scenario) {
 		out, code := s.try("", program, append([]string{"admin", "-b", s.Brokers[0].Addr, "--format", "json"}, strings.Fields(call)...)...)
 		s.note("kafka-python admin "+call, fmt.Sprintf("%s\nexit code %d", diskSpace.ReplaceAllString(canonicalJSON(s.mask(out)), `"$1":"SOME"`), code))
 	}
-	s.until("typed is gone", func() bool { return s.node("/brokers/topics/typed") == "none" })
+	cluster.Eventually(s, patience, func() bool { return s.node("/brokers/topics/typed") == "none" }, "typed is gone")
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 )
 
@@ -14,9 +15,9 @@ import (
 func playBrokerDown(s *scenario) {
 	lost := s.Brokers[2]
 	lost.Stop(s)
-	s.until("the remaining brokers know", func() bool {
+	cluster.Eventually(s, patience, func() bool {
 		return s.node("/brokers/ids/3") == "none" && s.knowsBrokerIsDown(3, 1) && s.knowsBrokerIsDown(3, 2)
-	})
+	}, "the remaining brokers know")
 
 	try := kafkaUtils(s)
 	for _, check := range []string{"min_isr", "offline", "replica_unavailability"} {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 )
 
@@ -90,7 +91,7 @@ func playBurrow(s *scenario) {
 	// Wait for the status STOP. Burrow reports STALL instead if it evaluates the group in the same
 	// millisecond as the group's only commit.
 	s.note("Burrow of an old group", groupStatus(s, ask(group+"old-hand/lag", allOf(`"current_lag":6`, `"status":"STOP"`))))
-	s.until("Burrow has its lock", func() bool { return len(s.children("/burrow")) > 0 })
+	cluster.Eventually(s, patience, func() bool { return len(s.children("/burrow")) > 0 }, "Burrow has its lock")
 	s.note("what Burrow keeps", strings.Join(s.children("/burrow"), " "))
 }
 

@@ -26,7 +26,7 @@ func playKafkaAssigner(s *scenario) {
 		s.note("kafka-assigner: "+what, sortedMatchingLines(out, `Partition moves required|Executing partition reassignment|Broker \d|leadership`))
 		s.awaitNoPendingAdminOps()
 	}
-	s.create(s.T, "assigned", [][]int32{{1, 2}, {2, 3}, {3, 1}}, map[string]string{"retention.ms": "7200000"})
+	s.create(s.T, "assigned", [][]int32{{1, 2}, {2, 3}, {3, 1}}, "retention.ms=7200000")
 	s.fill(s.T, "assigned", 3)
 	assign("three replicas", "set-replication-factor", "--topics", "assigned", "--replication-factor", "3")
 	s.noteTopicZnodes("assigned", 3, 3)

@@ -16,7 +16,7 @@ var kafkaConsoleCalls = []string{
 }
 
 func playKafkaConsole(s *scenario) {
-	s.create(s.T, "chat", [][]int32{{1, 2}}, nil)
+	s.create(s.T, "chat", [][]int32{{1, 2}})
 	run := func(call, stdin string) (string, int) {
 		return s.try(stdin, s.program("node/node_modules/.bin/kafka-console"), append([]string{"-b", s.Bootstrap(), "-t", "60000"}, strings.Fields(call)...)...)
 	}

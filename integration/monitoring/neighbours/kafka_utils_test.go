@@ -34,7 +34,7 @@ func playKafkaUtils(s *scenario) {
 	}
 	s.note("kafka-check of who is not the controller", run("kafka-check", "--broker-id", "2", "--controller-only", "min_isr"))
 
-	s.create(s.T, "managed", [][]int32{{1, 2}, {2, 3}, {3, 1}}, map[string]string{"min.insync.replicas": "2"})
+	s.create(s.T, "managed", [][]int32{{1, 2}, {2, 3}, {3, 1}}, "min.insync.replicas=2")
 	s.fill(s.T, "managed", 3)
 	run("kafka-cluster-manager", "--apply", "--no-confirm", "set_replication_factor", "--topic", "managed", "3")
 	s.noteTopicZnodes("managed", 3, 3)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -23,15 +24,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 	"barnabas/zkstate"
 )
 
-// patience limits every wait, with a margin for a busy machine; pace is the polling interval.
-const (
-	patience = 3 * time.Minute
-	pace     = 100 * time.Millisecond
-)
+// patience limits every wait, with a margin for a busy machine.
+const patience = 3 * time.Minute
 
 // line is one recorded output of a scenario.
 type line struct{ what, text string }
@@ -118,36 +117,28 @@ func (s *scenario) serve(program string, args ...string) {
 }
 
 // await polls a URL until the response satisfies the condition, and returns it.
-func (s *scenario) await(url string, is func(body string) bool) string {
+func (s *scenario) await(url string, is func(body string) bool) (last string) {
 	s.Helper()
 	client := &http.Client{Timeout: time.Minute}
-	last := ""
-	for deadline := time.Now().Add(patience); ; time.Sleep(pace) {
-		if resp, err := client.Get(url); err != nil {
-			last = err.Error()
-		} else {
-			body, err := io.ReadAll(resp.Body)
-			require.NoError(s, errors.Join(err, resp.Body.Close()))
-			if last = string(body); resp.StatusCode == http.StatusOK && is(last) {
-				return last
-			}
+	cluster.Eventually(s, patience, func() error {
+		resp, err := client.Get(url)
+		if err != nil {
+			return err
 		}
-		require.False(s, time.Now().After(deadline), "%s does not become what it should be:\n%s", url, last)
-	}
+		body, err := io.ReadAll(resp.Body)
+		require.NoError(s, errors.Join(err, resp.Body.Close()))
+		if last = string(body); resp.StatusCode != http.StatusOK || !is(last) {
+			return fmt.Errorf("%s: %s", resp.Status, last)
+		}
+		return nil
+	}, url)
+	return last
 }
 
 // allOf returns a condition for await: each pattern matches a line of the response.
 func allOf(patterns ...string) func(string) bool {
 	return func(body string) bool {
 		return !slices.ContainsFunc(patterns, func(p string) bool { return !regexp.MustCompile(`(?m)` + p).MatchString(body) })
-	}
-}
-
-// until waits for a condition on the cluster.
-func (s *scenario) until(what string, is func() bool) {
-	s.Helper()
-	for deadline := time.Now().Add(patience); !is(); time.Sleep(pace) {
-		require.False(s, time.Now().After(deadline), "waiting until %s", what)
 	}
 }
 
@@ -296,14 +287,14 @@ func (s *scenario) put(path, data string) {
 // awaitNoPendingAdminOps waits until the controller has no pending admin operation.
 func (s *scenario) awaitNoPendingAdminOps() {
 	s.Helper()
-	s.until("the controller has carried out what was asked of it", func() bool {
+	cluster.Eventually(s, patience, func() bool {
 		if s.node(zkstate.ReassignPartitionsPath) != "none" || s.node(zkstate.PreferredReplicaElectionPath) != "none" || len(s.children(zkstate.DeleteTopicsPath)) > 0 {
 			return false
 		}
 		moving, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(lane.Patience(s), s.client)
 		require.NoError(s, err)
 		return len(moving.Topics) == 0
-	})
+	}, "the controller has carried out what was asked of it")
 }
 
 // noteTopicZnodes records a topic's znodes, once no reassignment is running and all replicas are in
@@ -324,5 +315,5 @@ func (s *scenario) delete(topic string) {
 	s.Helper()
 	_, err := s.admin.DeleteTopics(lane.Patience(s), topic)
 	require.NoError(s, err)
-	s.until(topic+" is gone", func() bool { return s.node("/brokers/topics/"+topic) == "none" })
+	cluster.Eventually(s, patience, func() bool { return s.node("/brokers/topics/"+topic) == "none" }, topic+" is gone")
 }

@@ -11,9 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
@@ -77,9 +75,9 @@ func startSide(t *testing.T, name string, program cluster.Program, zk zktest.Ser
 	t.Cleanup(client.Close)
 	s := &side{name: name, Cluster: c, client: client, admin: kadm.NewClient(client), tree: tree}
 	s.places, s.ports = s.addressMasks(zk.Addr())
-	s.create(t, "__consumer_offsets", [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}, map[string]string{"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": "104857600"})
-	s.create(t, orders, [][]int32{{1, 2}, {2, 3}, {3, 1}, {1, 3}}, nil)
-	s.create(t, payments, [][]int32{{1, 2, 3}, {2, 3, 1}}, map[string]string{"min.insync.replicas": "2", "retention.ms": "86400000", "cleanup.policy": "compact"})
+	s.create(t, "__consumer_offsets", [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}, "cleanup.policy=compact", "compression.type=producer", "segment.bytes=104857600")
+	s.create(t, orders, [][]int32{{1, 2}, {2, 3}, {3, 1}, {1, 3}})
+	s.create(t, payments, [][]int32{{1, 2, 3}, {2, 3, 1}}, "min.insync.replicas=2", "retention.ms=86400000", "cleanup.policy=compact")
 	s.fill(t, orders, 4)
 	s.fill(t, payments, 2)
 	for range 3 { // lag evaluation needs several commits
@@ -103,26 +101,10 @@ func (s *side) addressMasks(zookeeper string) (places *strings.Replacer, ports m
 	return strings.NewReplacer(pairs...), ports
 }
 
-// create creates a topic with the given replica assignment.
-func (s *side) create(t *testing.T, topic string, replicas [][]int32, configs map[string]string) {
+// create creates a topic with the given replica assignment, and waits for its ISRs.
+func (s *side) create(t *testing.T, topic string, replicas [][]int32, configs ...string) {
 	t.Helper()
-	wanted := kmsg.NewCreateTopicsRequestTopic()
-	wanted.Topic, wanted.NumPartitions, wanted.ReplicationFactor = topic, -1, -1
-	for i, brokers := range replicas {
-		a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
-		a.Partition, a.Replicas = int32(i), brokers
-		wanted.ReplicaAssignment = append(wanted.ReplicaAssignment, a)
-	}
-	for name, value := range configs {
-		c := kmsg.NewCreateTopicsRequestTopicConfig()
-		c.Name, c.Value = name, kmsg.StringPtr(value)
-		wanted.Configs = append(wanted.Configs, c)
-	}
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis, req.Topics = 60_000, append(req.Topics, wanted)
-	resp, err := req.RequestWith(lane.Patience(t), s.client)
-	require.NoError(t, err)
-	require.NoError(t, kerr.ErrorForCode(resp.Topics[0].ErrorCode))
+	cluster.CreateTopicOn(t, s.client, topic, replicas, configs...)
 	s.WaitWhole(t, topic, len(replicas), len(replicas[0]))
 }
 
@@ -132,7 +114,7 @@ func (s *side) fill(t *testing.T, topic string, partitions int) {
 	for i := range recordsEach {
 		for p := range partitions {
 			r := &kgo.Record{Topic: topic, Partition: int32(p), Key: []byte("key-" + strconv.Itoa(i)), Value: []byte("value"), Timestamp: began.Add(time.Duration(i) * time.Second)}
-			require.NoError(t, s.client.ProduceSync(lane.Patience(t), r).FirstErr())
+			cluster.Produce(t, s.client, r)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 	"barnabas/zkstate"
 )
@@ -18,18 +19,18 @@ import (
 
 func playZnodes(s *scenario) {
 	const topic = "written"
-	s.create(s.T, topic, [][]int32{{1, 2}, {2, 3}}, nil)
+	s.create(s.T, topic, [][]int32{{1, 2}, {2, 3}})
 	s.fill(s.T, topic, 2)
 
 	s.writeEntityConfig("topics", topic, `{"config":{"retention.ms":"3600000","cleanup.policy":"compact,delete"},"version":1}`)
-	s.until("the topic's settings are known", func() bool { return s.configValue(0, topic, "retention.ms") == "3600000" })
+	cluster.Eventually(s, patience, func() bool { return s.configValue(0, topic, "retention.ms") == "3600000" }, "the topic's settings are known")
 	s.noteTopicZnodes(topic, 2, 2)
 
 	s.writeEntityConfig("brokers", "2", `{"config":{"leader.replication.throttled.rate":"50000000","follower.replication.throttled.rate":"50000000"},"version":1}`)
 	s.writeEntityConfig("topics", topic, `{"config":{"leader.replication.throttled.replicas":"0:1,0:2,1:2,1:3","follower.replication.throttled.replicas":"0:3,1:1"},"version":1}`)
-	s.until("the throttle is known", func() bool {
+	cluster.Eventually(s, patience, func() bool {
 		return s.configValue(2, "", "follower.replication.throttled.rate") == "50000000"
-	})
+	}, "the throttle is known")
 
 	s.rewrite("/brokers/topics/"+topic, func(node map[string]any) { node["partitions"].(map[string]any)["2"] = []int{3, 1} })
 	s.noteTopicZnodes(topic, 3, 2)
@@ -42,11 +43,11 @@ func playZnodes(s *scenario) {
 	s.noteTopicZnodes(topic, 3, 2)
 
 	s.writeEntityConfig("brokers", "2", `{"config":{},"version":1}`)
-	s.until("the throttle is gone", func() bool {
+	cluster.Eventually(s, patience, func() bool {
 		return s.configValue(2, "", "follower.replication.throttled.rate") != "50000000"
-	})
+	}, "the throttle is gone")
 	s.put("/admin/delete_topics/"+topic, "")
-	s.until("the topic is gone", func() bool { return s.node("/brokers/topics/"+topic) == "none" })
+	cluster.Eventually(s, patience, func() bool { return s.node("/brokers/topics/"+topic) == "none" }, "the topic is gone")
 	s.awaitNoPendingAdminOps()
 	s.note("its settings then", s.node("/config/topics/"+topic))
 }

@@ -82,7 +82,7 @@ func (p *previewer) previewAndApply(path string, fields ...string) {
 		form.Set(pair[0], pair[1])
 	}
 	var page string
-	eventually(p.T, func(t *assert.CollectT) { // the console may not have seen the previous step yet
+	cluster.Eventually(p.T, patience, func(t *assert.CollectT) { // the console may not have seen the previous step yet
 		page = p.request(path, form)
 		assert.Len(t, shownCommand.FindAllString(page, -1), 2, page)
 	})
@@ -116,7 +116,7 @@ func (p *previewer) previewAndApply(path string, fields ...string) {
 // awaitValue waits until read returns want.
 func awaitValue[T any](p *previewer, want T, read func(ctx context.Context) (T, error)) {
 	p.Helper()
-	eventually(p.T, func(t *assert.CollectT) {
+	cluster.Eventually(p.T, patience, func(t *assert.CollectT) {
 		got, err := read(context.Background())
 		require.NoError(t, err)
 		assert.Equal(t, want, got)
@@ -227,7 +227,7 @@ func checkTopicCommands(p *previewer, c *cluster.Cluster, topic string) {
 		_, err := p.admin.StartMoves(p.Context(), swapped, -1, true)
 		require.NoError(p, err)
 		awaitValue(p, swapped, func(ctx context.Context) (plan.Assignment, error) { return p.admin.AwaitReplicas(ctx, swapped) })
-		eventually(p.T, func(t *assert.CollectT) {
+		cluster.Eventually(p.T, patience, func(t *assert.CollectT) {
 			form := hiddenInputs(p.request("/do/create-topic", nil))
 			assert.Contains(t, p.request("/do/elect", form), "of 7 partitions")
 		})
@@ -249,7 +249,7 @@ func checkGroupCommands(p *previewer, client *kgo.Client, topic, group string) {
 	for range 10 {
 		require.NoError(p, client.ProduceSync(p.Context(), &kgo.Record{Topic: topic, Key: []byte("k")}).FirstErr())
 	}
-	eventually(p.T, func(t *assert.CollectT) {
+	cluster.Eventually(p.T, patience, func(t *assert.CollectT) {
 		assert.NoError(t, p.admin.Commit(context.Background(), group, map[plan.Partition]int64{at: 5}))
 	})
 	require.NoError(p, os.WriteFile(filepath.Join(p.dir, "OFFSETS.csv"), []byte(topic+",0,8\n"), 0o600))

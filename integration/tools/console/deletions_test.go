@@ -158,7 +158,7 @@ func checkInternalTopics(p *previewer, c *cluster.Cluster) {
 func checkBytesOut(p *previewer) {
 	positive := regexp.MustCompile(`"bytes_out_per_second":[1-9]`)
 	for _, series := range []string{"kind=topic&name=inside", "kind=broker&name=1", "kind=cluster"} {
-		eventually(p.T, func(t *assert.CollectT) {
+		cluster.Eventually(p.T, patience, func(t *assert.CollectT) {
 			_, err := p.admin.Read(p.Context(), 1, plan.Partition{Topic: "inside"}, 0, 1<<20)
 			assert.NoError(t, err)
 			assert.Regexp(t, positive, responseBody(p.url+"/history?format=json&"+series))
@@ -167,6 +167,6 @@ func checkBytesOut(p *previewer) {
 	unread := p.awaitPageTexts("/history?format=json&kind=topic&name=table", `"bytes_out_per_second":0,`)
 	assert.NotRegexp(p, positive, unread)
 	for _, page := range []string{"/", "/broker?id=1", "/topic?name=inside"} {
-		eventually(p.T, func(t *assert.CollectT) { assert.Regexp(t, `"bytes-out">[\d.]+ k?B/s<`, responseBody(p.url+page)) })
+		cluster.Eventually(p.T, patience, func(t *assert.CollectT) { assert.Regexp(t, `"bytes-out">[\d.]+ k?B/s<`, responseBody(p.url+page)) })
 	}
 }

@@ -22,7 +22,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
@@ -121,12 +120,7 @@ func TestPagesShowWhatIsKnownDuringFaults(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	client, admin := connect(t, c, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for name, assignment := range map[string][][]int32{"spread": {{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}, "single": {{1}, {3}, {3}}} {
-		topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
-		for id, replicas := range assignment {
-			topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(id), Replicas: replicas})
-		}
-		_, err := (&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: 60000}).RequestWith(ctx, client)
-		require.NoError(t, err)
+		cluster.CreateTopicOn(t, client, name, assignment)
 		c.WaitWhole(t, name, 3, len(assignment[0]))
 	}
 	for id := range int32(3) { // create one group with its coordinator on each broker

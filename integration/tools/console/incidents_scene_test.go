@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
@@ -64,10 +63,10 @@ func newIncidentCluster(t *testing.T, smallDisk string) *incidentCluster {
 	checkout := s.client("checkout")
 	s.admin = kadm.NewClient(checkout)
 	s.admin.SetTimeoutMillis(int32(patience.Milliseconds()))
-	s.createTopic(checkout, "clicks", []int32{3})
-	s.createTopic(checkout, "orders", []int32{1, 2, 3}, []int32{2, 3, 1}, []int32{3, 1, 2})
-	s.createTopic(checkout, "invoices", []int32{1, 2, 3})
-	s.createTopic(checkout, "payments", []int32{2, 3, 1})
+	s.seedTopic(checkout, "clicks", []int32{3})
+	s.seedTopic(checkout, "orders", []int32{1, 2, 3}, []int32{2, 3, 1}, []int32{3, 1, 2})
+	s.seedTopic(checkout, "invoices", []int32{1, 2, 3})
+	s.seedTopic(checkout, "payments", []int32{2, 3, 1})
 	order := 0
 	s.repeat(t.Context(), 500*time.Millisecond, func() {
 		order++
@@ -80,17 +79,9 @@ func newIncidentCluster(t *testing.T, smallDisk string) *incidentCluster {
 	return s
 }
 
-// createTopic creates a topic with the given replicas for each partition, and writes a first
-// record.
-func (s *incidentCluster) createTopic(client *kgo.Client, name string, assignment ...[]int32) {
-	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
-	for id, replicas := range assignment {
-		topic.ReplicaAssignment = append(topic.ReplicaAssignment,
-			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(id), Replicas: replicas})
-	}
-	resp, err := (&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: 60000}).RequestWith(s.ctx, client)
-	require.NoError(s, err)
-	require.NoError(s, kerr.ErrorForCode(resp.Topics[0].ErrorCode))
+// seedTopic creates a topic with the given replicas for each partition, and writes a first record.
+func (s *incidentCluster) seedTopic(client *kgo.Client, name string, assignment ...[]int32) {
+	cluster.CreateTopicOn(s, client, name, assignment)
 	s.cluster.WaitWhole(s, name, len(assignment), len(assignment[0]))
 	require.NoError(s, client.ProduceSync(s.ctx, &kgo.Record{Topic: name, Value: []byte("{}")}).FirstErr())
 }

@@ -66,7 +66,7 @@ func TestTheConsoleWorksOnApacheKafka(t *testing.T) {
 // awaitPageTexts waits until a page contains all of the texts, and returns it.
 func (p *previewer) awaitPageTexts(path string, texts ...string) (page string) {
 	p.Helper()
-	eventually(p.T, func(t *assert.CollectT) {
+	cluster.Eventually(p.T, patience, func(t *assert.CollectT) {
 		page = responseBody(p.url + path)
 		for _, text := range texts {
 			assert.Contains(t, page, text)
@@ -87,16 +87,16 @@ func checkHistory(p *previewer, c *cluster.Cluster) {
 	recorded := func(series, pattern string) bool {
 		return regexp.MustCompile(pattern).MatchString(responseBody(p.url + "/history?format=json&" + series))
 	}
-	eventually(p.T, func(t *assert.CollectT) {
+	cluster.Eventually(p.T, patience, func(t *assert.CollectT) {
 		assert.True(t, recorded("kind=group&name=behind&topic=recorded", `"lag":3,"lag_seconds":1[01]\d\d\d,`), "the oldest unread record is 3 hours old")
 		assert.True(t, recorded("kind=group&name=caught-up", `"lag":0,`))
 	})
 	// One event names all topics that were created between two samples.
-	eventually(p.T, func(t *assert.CollectT) {
+	cluster.Eventually(p.T, patience, func(t *assert.CollectT) {
 		assert.Regexp(t, `created: (__consumer_offsets, )?recorded`, responseBody(p.url+"/history"))
 	})
 	for _, series := range []string{"kind=topic&name=recorded", "kind=broker&name=1", "kind=cluster"} {
-		eventually(p.T, func(t *assert.CollectT) {
+		cluster.Eventually(p.T, patience, func(t *assert.CollectT) {
 			require.NoError(t, client.ProduceSync(context.Background(), &kgo.Record{Topic: "recorded", Value: []byte("v")}).FirstErr())
 			for _, field := range []string{"messages_per_second", "bytes_per_second", "size_bytes"} {
 				assert.True(t, recorded(series, `"`+field+`":[0.]*[1-9]`), "%s of %s", field, series)

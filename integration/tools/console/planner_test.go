@@ -45,11 +45,6 @@ func replicasOf(t require.TestingT, a *admin.Cluster, topic string) plan.Assignm
 	return found
 }
 
-func eventually(t *testing.T, check func(t *assert.CollectT)) {
-	t.Helper()
-	require.EventuallyWithT(t, check, patience, pollInterval)
-}
-
 // throttlesOf lists the throttle configs of all brokers and of a topic.
 func throttlesOf(t require.TestingT, a *admin.Cluster, topic string) (list []string) {
 	rates, err := a.Throttles(context.Background())
@@ -122,7 +117,7 @@ func TestDrainABrokerUnderLoadAndRollItBack(t *testing.T) {
 	b.fill(byTestID("field-throttle"), "500")
 	b.clickAndAwaitPage(byTestID("set-throttle"))
 	b.waitText(byTestID("verdict"), "Done: 2 of 2 partitions reassigned. No throttle of this plan remains.")
-	eventually(t, func(t *assert.CollectT) {
+	cluster.Eventually(t, patience, func(t *assert.CollectT) {
 		for at, replicas := range replicasOf(t, a, "drained") {
 			assert.ElementsMatch(t, []int32{1, 2}, replicas, at)
 		}
@@ -133,11 +128,11 @@ func TestDrainABrokerUnderLoadAndRollItBack(t *testing.T) {
 	b.clickAndAwaitPage(byTestID("rollback"))
 	b.clickAndAwaitPage(byTestID("do"))
 	b.waitText(byTestID("verdict"), "Done: 2 of 2")
-	eventually(t, func(t *assert.CollectT) { assert.Equal(t, before, replicasOf(t, a, "drained")) })
+	cluster.Eventually(t, patience, func(t *assert.CollectT) { assert.Equal(t, before, replicasOf(t, a, "drained")) })
 	assert.Empty(t, throttlesOf(t, a, "drained"))
 	close(stop)
 	want := 360 + <-acked
-	eventually(t, func(t *assert.CollectT) {
+	cluster.Eventually(t, patience, func(t *assert.CollectT) {
 		ends, _, err := a.Offsets(context.Background(), before.Partitions(), -1)
 		require.NoError(t, err)
 		var total int64
@@ -163,7 +158,7 @@ func TestRaiseAReplicationFactorFromOneToThree(t *testing.T) {
 	moved := plan.Assignment{first: {replicasOf(t, a, "raised")[first][0]%3 + 1}}
 	_, err := a.StartMoves(t.Context(), moved, -1, true)
 	require.NoError(t, err)
-	eventually(t, func(t *assert.CollectT) {
+	cluster.Eventually(t, patience, func(t *assert.CollectT) {
 		now, err := a.AwaitReplicas(context.Background(), moved)
 		require.NoError(t, err)
 		assert.Equal(t, moved[first], now[first])
@@ -189,7 +184,7 @@ func TestAPlanSurvivesAKilledConsole(t *testing.T) {
 	setRate("987654321")
 	t.Cleanup(func() { setRate("") })
 	earlier := []string{"2 " + admin.LeaderThrottleRate + "=987654321"}
-	eventually(t, func(t *assert.CollectT) { assert.Equal(t, earlier, throttlesOf(t, a, "survivor")) })
+	cluster.Eventually(t, patience, func(t *assert.CollectT) { assert.Equal(t, earlier, throttlesOf(t, a, "survivor")) })
 	b, p := newTab(t), startConsole(t, c)
 	start := func() {
 		previewPlan(b, p.URL, "rf", "factor", "3", "topics", "survivor")
@@ -206,7 +201,7 @@ func TestAPlanSurvivesAKilledConsole(t *testing.T) {
 	b.open(p.URL + "/moves/plan?id=1")
 	b.waitText(byTestID("verdict"), "Cancelled: 0 of 3")
 	assert.Equal(t, earlier, throttlesOf(t, a, "survivor"))
-	eventually(t, func(t *assert.CollectT) { assert.Equal(t, before, replicasOf(t, a, "survivor")) })
+	cluster.Eventually(t, patience, func(t *assert.CollectT) { assert.Equal(t, before, replicasOf(t, a, "survivor")) })
 
 	start()
 	p.kill()
@@ -219,7 +214,7 @@ func TestAPlanSurvivesAKilledConsole(t *testing.T) {
 	p.kill()
 	p.start(t)
 	c.WaitWhole(t, "survivor", 3, 3)
-	eventually(t, func(t *assert.CollectT) { assert.Equal(t, earlier, throttlesOf(t, a, "survivor")) })
+	cluster.Eventually(t, patience, func(t *assert.CollectT) { assert.Equal(t, earlier, throttlesOf(t, a, "survivor")) })
 }
 
 func TestAPlanRunsOnApacheKafka(t *testing.T) {
@@ -245,7 +240,7 @@ func TestAPlanRunsOnApacheKafka(t *testing.T) {
 	previewPlan(b, eval[string](b, "location.origin + document.body.dataset.prefix"), "drain", "brokers", "1")
 	b.clickAndAwaitPage(byTestID("do"))
 	b.waitText(byTestID("verdict"), "Done: 3 of 3")
-	eventually(t, func(t *assert.CollectT) {
+	cluster.Eventually(t, patience, func(t *assert.CollectT) {
 		for at, replicas := range replicasOf(t, a, "on-kafka") {
 			assert.Equal(t, []int32{2}, replicas, at)
 		}

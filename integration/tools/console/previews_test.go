@@ -55,7 +55,7 @@ func TestPreviewsAndOutagesFitAPhone(t *testing.T) {
 
 	for _, preview := range previews {
 		name := strings.Split(preview[0], "?")[0]
-		eventually(t, func(t *assert.CollectT) { // the console may not have seen the cluster's contents yet
+		cluster.Eventually(t, patience, func(t *assert.CollectT) { // the console may not have seen the cluster's contents yet
 			b.open(base + preview[0])
 			require.NotContains(t, b.text("main"), "✕")
 			for pair := range slices.Chunk(preview[1:], 2) {
@@ -85,7 +85,7 @@ func TestPreviewsAndOutagesFitAPhone(t *testing.T) {
 	shoot("missing", "/topic?name=missing")
 
 	c.Brokers[2].Stop(t)
-	eventually(t, func(t *assert.CollectT) {
+	cluster.Eventually(t, patience, func(t *assert.CollectT) {
 		assert.Contains(t, responseBody(base+"/topic?name=orders"), "under-replicated")
 	})
 	shoot("degraded", "/", "/brokers", "/broker?id=3", "/topics", "/topic?name=orders", "/doctor")
@@ -121,7 +121,7 @@ func fillForPreviews(t *testing.T, c *cluster.Cluster) {
 	}
 	_, err = a.StartMoves(ctx, swapped, -1, true)
 	require.NoError(t, err)
-	eventually(t, func(t *assert.CollectT) {
+	cluster.Eventually(t, patience, func(t *assert.CollectT) {
 		now, err := a.AwaitReplicas(context.Background(), swapped)
 		require.NoError(t, err)
 		assert.Equal(t, swapped, now)

@@ -65,7 +65,7 @@ func TestFindARecordByKey(t *testing.T) {
 	}))
 	defer registry.Close()
 	p, b := startConsole(t, sharedCluster(t), "--schema-registry", registry.URL), newTab(t)
-	eventually(t, func(t *assert.CollectT) {
+	cluster.Eventually(t, patience, func(t *assert.CollectT) {
 		b.open(p.URL + "/topic/messages?name=parcels&most=5")
 		assert.Contains(t, b.text("main"), "commit marker")
 		// If the schema loaded too slowly, the console retries it on the next page load.

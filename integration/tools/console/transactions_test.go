@@ -38,7 +38,7 @@ func checkTransactions(p *previewer, c *cluster.Cluster) {
 	}
 	labels := func(path string, want ...string) {
 		p.Helper()
-		eventually(p.T, func(t *assert.CollectT) {
+		cluster.Eventually(p.T, patience, func(t *assert.CollectT) {
 			var got []string
 			for _, label := range transactionLabel.FindAllStringSubmatch(responseBody(p.url+path), -1) {
 				got = append(got, label[1])

@@ -61,11 +61,6 @@ func newFranzClient(t *testing.T, server, id string, opts ...kgo.Opt) *kgo.Clien
 	return client
 }
 
-func produce(t *testing.T, client *kgo.Client, topic string, bytes int) {
-	t.Helper()
-	require.NoError(t, client.ProduceSync(lane.Patience(t), &kgo.Record{Topic: topic, Value: make([]byte, bytes)}).FirstErr())
-}
-
 func TestRealClientsAreCounted(t *testing.T) {
 	s := newFixture(t, cluster.Barnabas, "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
 		"transaction.state.log.num.partitions=1")
@@ -94,7 +89,7 @@ func TestRealClientsAreCounted(t *testing.T) {
 
 	payer := newFranzClient(t, s.server, "payer", kgo.TransactionalID("pay-1"), kgo.TransactionTimeout(10*time.Minute))
 	require.NoError(t, payer.BeginTransaction())
-	produce(t, payer, "orders", 1)
+	cluster.Produce(t, payer, &kgo.Record{Topic: "orders", Value: make([]byte, 1)})
 
 	for id, want := range map[string]string{
 		"java":       "apache-kafka-java [] [orders] [billing] []",
@@ -174,7 +169,7 @@ func TestDoctorNamesAbusiveClients(t *testing.T) {
 	loop, found := newFranzClient(t, s.server, "loop"), map[string]string{}
 	// The brokers' counts cover only the last minute, so keep generating load.
 	for deadline := time.Now().Add(settle); len(found) < len(want) && time.Now().Before(deadline); {
-		produce(t, newFranzClient(t, s.server, "greedy"), "orders", 300_000)
+		cluster.Produce(t, newFranzClient(t, s.server, "greedy"), &kgo.Record{Topic: "orders", Value: make([]byte, 300_000)})
 		for range 160 {
 			ask(loop, metadata())
 			ask(loop, metadata())

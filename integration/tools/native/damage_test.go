@@ -52,7 +52,7 @@ func fill(t *testing.T, c *cluster.Cluster, topic string, factor int) {
 	require.NoError(t, err)
 	defer client.Close()
 	for i := range 10 {
-		require.NoError(t, client.ProduceSync(lane.Patience(t), &kgo.Record{Topic: topic, Value: fmt.Append(nil, "value ", i)}).FirstErr())
+		cluster.Produce(t, client, &kgo.Record{Topic: topic, Value: fmt.Append(nil, "value ", i)})
 	}
 }
 

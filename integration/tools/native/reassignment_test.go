@@ -48,7 +48,7 @@ func newReassigner(t *testing.T, program cluster.Program, brokers int) *reassign
 	for i := range 40 {
 		records = append(records, &kgo.Record{Topic: "orders", Partition: int32(i % 4), Value: make([]byte, 50_000)})
 	}
-	require.NoError(t, client.ProduceSync(lane.Patience(t), records...).FirstErr())
+	cluster.Produce(t, client, records...)
 	return m
 }
 
@@ -78,16 +78,16 @@ func (m *reassigner) replicas() (list [][]int32, leaders []int32) {
 	return list, leaders
 }
 
-// eventually waits for the expected replicas: brokers learn that a reassignment has ended after the
-// controller does.
-func (m *reassigner) eventually(as func(replicas [][]int32, leaders []int32) bool, why string) {
+// awaitReplicas waits for the expected replicas: brokers learn that a reassignment has ended after
+// the controller does.
+func (m *reassigner) awaitReplicas(as func(replicas [][]int32, leaders []int32) bool, why string) {
 	m.t.Helper()
-	require.Eventually(m.t, func() bool { return as(m.replicas()) }, settle, pace, why)
+	cluster.Eventually(m.t, settle, func() bool { return as(m.replicas()) }, why)
 }
 
 func (m *reassigner) awaitAssignment(before [][]int32) {
 	m.t.Helper()
-	m.eventually(func(now [][]int32, _ []int32) bool { return reflect.DeepEqual(before, now) }, "as before")
+	m.awaitReplicas(func(now [][]int32, _ []int32) bool { return reflect.DeepEqual(before, now) }, "as before")
 }
 
 func sorted(lists [][]int32) (out [][]int32) {
@@ -135,7 +135,7 @@ func (m *reassigner) drainAndRollBack(brokers int) {
 
 	got := m.mustRun("broker drain " + last + " --throttle 50MB/s --rollback " + back)
 	assert.Contains(m.t, got.stderr, "Broker "+last+" has no replicas left: it can be stopped.")
-	m.eventually(forAllPartitions(func(replicas []int32, leader int32) bool {
+	m.awaitReplicas(forAllPartitions(func(replicas []int32, leader int32) bool {
 		return !slices.Contains(replicas, int32(brokers)) && len(replicas) == brokers-1 && leader == replicas[0]
 	}), "the broker is empty, and the preferred replicas lead although leader rebalancing is off")
 	assert.Zero(m.t, m.throttleConfigCount(), "the throttle does not outlive the move")
@@ -189,7 +189,7 @@ func (m *reassigner) speedUpAndCancel(brokers int) {
 	}
 	// Cancelling removes the added replicas. The others keep the reassignment's order, and so its
 	// preferred leader.
-	m.eventually(func(now [][]int32, _ []int32) bool { return reflect.DeepEqual(sorted(before), sorted(now)) }, "on the brokers of before")
+	m.awaitReplicas(func(now [][]int32, _ []int32) bool { return reflect.DeepEqual(sorted(before), sorted(now)) }, "on the brokers of before")
 	assert.Zero(m.t, m.throttleConfigCount())
 	m.mustRun("reassign watch")
 }
@@ -266,10 +266,10 @@ func TestABrokerIsDrainedAndFilledAgain(t *testing.T) {
 	file := filepath.Join(m.dir, "rf.json")
 	require.NoError(t, os.WriteFile(file, []byte(piped.stdout), 0o600))
 	m.mustRun("reassign run " + file + " --wait")
-	m.eventually(forAllPartitions(func(replicas []int32, _ int32) bool { return len(replicas) == 3 }), "three replicas")
+	m.awaitReplicas(forAllPartitions(func(replicas []int32, _ int32) bool { return len(replicas) == 3 }), "three replicas")
 	m.mustRun("topic rf orders 1")
 	m.mustRun("reassign watch -o json")
-	m.eventually(forAllPartitions(func(replicas []int32, leader int32) bool { return slices.Equal([]int32{leader}, replicas) }), "one replica")
+	m.awaitReplicas(forAllPartitions(func(replicas []int32, leader int32) bool { return slices.Equal([]int32{leader}, replicas) }), "one replica")
 	for _, goal := range []string{"spread", "leaders", "bytes", "racks", "fill 1", "replace 1 2"} {
 		m.mustRun("plan " + goal)
 	}
@@ -282,11 +282,11 @@ func TestABrokerIsDrainedAndFilledAgain(t *testing.T) {
 
 	m.mustRun("topic rf orders 2")
 	m.mustRun("reassign watch")
-	m.eventually(forAllPartitions(func(replicas []int32, _ int32) bool { return len(replicas) == 2 }), "two replicas")
+	m.awaitReplicas(forAllPartitions(func(replicas []int32, _ int32) bool { return len(replicas) == 2 }), "two replicas")
 	m.c.Brokers[brokers-1].Kill(t)
 	got := m.mustRun("broker drain 3 --wait")
 	assert.Contains(t, got.stderr, "Broker 3 has no replicas left")
-	m.eventually(forAllPartitions(func(replicas []int32, _ int32) bool { return len(replicas) == 2 && !slices.Contains(replicas, 3) }), "all are on the other two")
+	m.awaitReplicas(forAllPartitions(func(replicas []int32, _ int32) bool { return len(replicas) == 2 && !slices.Contains(replicas, 3) }), "all are on the other two")
 }
 
 func TestABrokerOfApacheKafkaIsDrained(t *testing.T) {

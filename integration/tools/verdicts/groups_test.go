@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"barnabas/integration/cluster"
 )
 
 // groupCase is one test case: a consumer group, the topic of the same name, and the expected
@@ -173,11 +175,7 @@ func (s *fixture) repeat(every time.Duration, f func()) {
 }
 
 func (s *fixture) produce(topic string, n int) {
-	records := make([]*kgo.Record, n)
-	for i := range records {
-		records[i] = &kgo.Record{Topic: topic, Value: []byte("v")}
-	}
-	require.NoError(s, s.writer.ProduceSync(s.ctx, records...).FirstErr())
+	require.NoError(s, s.writer.ProduceSync(s.ctx, cluster.Records(topic, 0, n, []byte("v"))...).FirstErr())
 }
 
 func offsets(topic string, at int64) (list kadm.Offsets) {

@@ -21,7 +21,6 @@ const (
 	topic      = "orders"
 	partitions = 3
 	waitLimit  = 2 * time.Minute
-	pollEvery  = 50 * time.Millisecond
 )
 
 // harness is a cluster of three brokers with one topic.
@@ -72,16 +71,11 @@ func (h *harness) load() *history.Load {
 	return load
 }
 
-func (h *harness) eventually(check func(c *assert.CollectT)) {
-	h.t.Helper()
-	require.EventuallyWithT(h.t, check, waitLimit, pollEvery)
-}
-
 // waitForState waits until a partition's state znode has this leader and ISR.
 func (h *harness) waitForState(partition, leader int32, isr ...int32) {
 	h.t.Helper()
 	ctx := lane.Patience(h.t)
-	h.eventually(func(c *assert.CollectT) {
+	cluster.Eventually(h.t, waitLimit, func(c *assert.CollectT) {
 		node, err := h.zk.One(ctx, zkstate.Get(zkstate.PartitionStatePath(topic, partition)))
 		require.NoError(c, err)
 		state, err := zkstate.DecodePartitionState(node.Data)
@@ -98,7 +92,7 @@ func (h *harness) waitForEqualReplicas(partition int32, brokers ...int32) {
 	for _, id := range brokers {
 		dirs = append(dirs, h.Brokers[id-1].Dir)
 	}
-	h.eventually(func(c *assert.CollectT) {
+	cluster.Eventually(h.t, waitLimit, func(c *assert.CollectT) {
 		assert.Empty(c, history.CompareReplicas(dirs, fmt.Sprintf("%s-%d", topic, partition)))
 	})
 }

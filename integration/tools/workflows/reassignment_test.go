@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/history"
 )
 
@@ -23,7 +24,7 @@ func TestReassignmentByJSONPlan(t *testing.T) {
 		{"topic": "orders", "partition": 2, "replicas": [3, 2]}]}`), 0o600))
 	out := h.tool("kafka-reassign-partitions", "--execute", "--reassignment-json-file", plan)
 	assert.Contains(t, out, "Successfully started partition reassignments for orders-0,orders-1,orders-2")
-	h.eventually(func(c *assert.CollectT) {
+	cluster.Eventually(h.t, waitLimit, func(c *assert.CollectT) {
 		out, err := h.tryTool("kafka-reassign-partitions", "--verify", "--reassignment-json-file", plan)
 		require.NoError(c, err, out)
 		assert.Equal(c, partitions, strings.Count(out, "is complete"), out)
@@ -37,7 +38,7 @@ func TestReassignmentByJSONPlan(t *testing.T) {
 	for p := range int32(partitions) {
 		h.waitForEqualReplicas(p, 2, 3)
 	}
-	h.eventually(func(c *assert.CollectT) {
+	cluster.Eventually(h.t, waitLimit, func(c *assert.CollectT) {
 		left, err := filepath.Glob(filepath.Join(h.Brokers[0].Dir, topic+"-?"))
 		require.NoError(c, err)
 		assert.Empty(c, left, "replicas on the drained broker")

@@ -13,6 +13,8 @@ import (
 	"github.com/IBM/sarama"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"barnabas/integration/cluster"
 )
 
 const group = "billing"
@@ -97,7 +99,7 @@ func (m *member) state() (assigned []int32, values map[string]int) {
 // waitForAssignment waits until every member has a partition and every partition one member.
 func (h *harness) waitForAssignment(members ...*member) {
 	h.t.Helper()
-	h.eventually(func(c *assert.CollectT) {
+	cluster.Eventually(h.t, waitLimit, func(c *assert.CollectT) {
 		var all []int32
 		for _, m := range members {
 			assigned, _ := m.state()
@@ -112,7 +114,7 @@ func (h *harness) waitForAssignment(members ...*member) {
 func (h *harness) waitForNoLag(offset int) {
 	h.t.Helper()
 	want := []string{strconv.Itoa(offset), strconv.Itoa(offset), "0"}
-	h.eventually(func(c *assert.CollectT) {
+	cluster.Eventually(h.t, waitLimit, func(c *assert.CollectT) {
 		out, err := h.tryTool("kafka-consumer-groups", "--describe", "--group", group)
 		require.NoError(c, err, out)
 		done := 0
