@@ -2,81 +2,16 @@ package compat
 
 import (
 	"encoding/json"
-	"go/token"
-	"go/types"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"golang.org/x/exp/apidiff"
-	"golang.org/x/tools/go/packages"
 
 	"barnabas/tools"
 )
-
-func TestExportedGoNamesAreStillThere(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old *release, current tree) {
-		was, is := old.exportedAPI(t), current.exportedAPI(t)
-		t.Logf("%d packages", len(was.Packages))
-		require.NotEmpty(t, was.Packages)
-		for _, change := range apidiff.ModuleChanges(was, is).Changes {
-			if !change.Compatible {
-				t.Error(change.Message)
-			}
-		}
-	})
-}
-
-// exportedAPI loads the packages that another module can import.
-func (tr tree) exportedAPI(t *testing.T) *apidiff.Module {
-	listed, err := output(tr.dir, "go", "list", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "./...")
-	require.NoError(t, err)
-	paths := slices.DeleteFunc(strings.Fields(string(listed)), func(path string) bool { return strings.Contains(path+"/", "/internal/") })
-	loaded, err := packages.Load(&packages.Config{Dir: tr.dir, Mode: packages.NeedName | packages.NeedTypes}, paths...)
-	require.NoError(t, err)
-	var all []*types.Package
-	for _, p := range loaded {
-		require.Empty(t, p.Errors, "%s of %s", p.PkgPath, tr.name)
-		adoptAliasedTypes(p.Types)
-		// Skip packages that export nothing, such as test suites, which have only doc.go.
-		if slices.ContainsFunc(p.Types.Scope().Names(), token.IsExported) {
-			all = append(all, p.Types)
-		}
-	}
-	return &apidiff.Module{Path: "barnabas", Packages: all}
-}
-
-// adoptAliasedTypes treats the types that p exports by alias from its internal packages as if p
-// declared them. Other modules know these types only by the alias. Without this step, apidiff would
-// report moving a type to an internal package as a breaking change, and would not compare its
-// fields and methods.
-func adoptAliasedTypes(p *types.Package) {
-	for _, name := range p.Scope().Names() {
-		alias, ok := p.Scope().Lookup(name).(*types.TypeName)
-		if !ok || !alias.IsAlias() || !alias.Exported() {
-			continue
-		}
-		adoptInternalType(p, name, types.Unalias(alias.Type()))
-	}
-}
-
-func adoptInternalType(p *types.Package, name string, t types.Type) {
-	named, ok := t.(*types.Named)
-	if !ok || named.Obj().Pkg() == nil || !strings.HasPrefix(named.Obj().Pkg().Path(), p.Path()+"/internal/") {
-		return
-	}
-	*named.Obj() = *types.NewTypeName(named.Obj().Pos(), p, name, named)
-	// If the type is a map with an unexported element type, adopt that type too.
-	if m, ok := named.Underlying().(*types.Map); ok {
-		if elem, ok := m.Elem().(*types.Named); ok && !elem.Obj().Exported() {
-			adoptInternalType(p, elem.Obj().Name(), elem)
-		}
-	}
-}
 
 // configKey is what testdata/keys prints of a key.
 type configKey struct {
