@@ -13,14 +13,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/integration/lane"
+	"barnabas/integration/cluster"
 )
 
 // Every command and flag in a release's help is still accepted by this tree. Only the release's
 // help is parsed. A flag counts as accepted if adding it to --help leaves the output unchanged; an
 // unknown flag changes the output.
 func TestCommandsAndFlagsAreStillThere(t *testing.T) {
-	nowhere, results := fmt.Sprintf("127.0.0.1:%d", lane.Port(t)), map[string]result{}
+	nowhere, results := cluster.FreeAddr(t), map[string]result{}
 	eachRelease(t, func(t *testing.T, old *release, current tree) {
 		w := commandChecker{old: old.tree, current: current, results: results, env: []string{"BARNABAS_BOOTSTRAP=" + nowhere, "BARNABAS_ZOOKEEPER=" + nowhere}}
 		w.checkCommandTree(t, nil)

@@ -21,22 +21,18 @@ import (
 // This tree's console opens the files of a release's console. The release's console is killed with
 // samples and events in its history, and a reassignment plan in progress.
 func TestTheConsoleFilesOfAReleaseOpen(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old *release, current tree) {
-		if !old.has("tools/console/internal/runner") {
-			return
-		}
+	eachReleaseWith(t, []string{"barnabas.console.data.dir"}, func(t *testing.T, old *release, current tree) {
 		c := cluster.StartProgram(t, old.brokerCommand, startZooKeeper(t, old.tree, 1).connectString(), 2,
 			map[string]string{"offsets.topic.num.partitions": "1", "zookeeper.session.timeout.ms": "120000"},
 			func(int) map[string]string { return nil })
 		client := newClient(t, c.Seeds(), kgo.DefaultProduceTopic("drained"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		adm := kadm.NewClient(client)
-		_, err := adm.CreateTopic(lane.Patience(t), 1, 1, nil, "drained")
-		require.NoError(t, err)
+		cluster.CreateTopic(t, client, "drained", 1, 1)
 		c.WaitWhole(t, "drained", 1, 1)
 		// Write enough data to keep the reassignment running: a throttled replica still fetches 1
 		// MB per quota window.
 		for range 40 {
-			require.NoError(t, client.ProduceSync(lane.Patience(t), kgo.SliceRecord(make([]byte, 600_000))).FirstErr())
+			cluster.Produce(t, client, kgo.SliceRecord(make([]byte, 600_000)))
 		}
 		replicas := func(t require.TestingT) []int32 {
 			topics, err := adm.ListTopics(client.Context(), "drained")
@@ -44,12 +40,12 @@ func TestTheConsoleFilesOfAReleaseOpen(t *testing.T) {
 			return topics["drained"].Partitions[0].Replicas
 		}
 		from := replicas(t)[0]
-		p := &consoleProcess{addr: fmt.Sprintf("127.0.0.1:%d", lane.Port(t)), dir: t.TempDir(), bootstrap: c.Bootstrap()}
+		p := &consoleProcess{addr: cluster.FreeAddr(t), dir: t.TempDir(), bootstrap: c.Bootstrap()}
 		const series = "/history?kind=group&name=billing&format=json"
 		recordLag := func(lag int64) {
 			var offsets kadm.Offsets
 			offsets.AddOffset("drained", 0, 40-lag, -1)
-			require.Eventually(t, func() bool { return adm.CommitAllOffsets(t.Context(), "billing", offsets) == nil }, patience, pace)
+			cluster.Eventually(t, patience, func() bool { return adm.CommitAllOffsets(t.Context(), "billing", offsets) == nil })
 			p.await(t, series, fmt.Sprintf(`"lag":%d,`, lag))
 		}
 
@@ -58,7 +54,7 @@ func TestTheConsoleFilesOfAReleaseOpen(t *testing.T) {
 		recordLag(17)
 		preview := p.post(t, "/do/plan", url.Values{"goal": {"drain"}, "brokers": {fmt.Sprint(from)}, "topics": {"drained"}})
 		p.post(t, "/do/run-plan", url.Values{"draft": preview["draft"], "throttle": {"0.001"}, "batch": {"1"}, "step": {"do"}})
-		require.EventuallyWithT(t, func(t *assert.CollectT) { assert.Len(t, replicas(t), 2) }, patience, pace)
+		cluster.Eventually(t, patience, func(t *assert.CollectT) { assert.Len(t, replicas(t), 2) })
 		p.await(t, "/", "started plan 1")
 
 		p.start(t, current)
@@ -66,7 +62,7 @@ func TestTheConsoleFilesOfAReleaseOpen(t *testing.T) {
 		p.await(t, "/", "started plan 1")
 		p.post(t, "/do/control-plan", url.Values{"id": {"1"}, "step": {"throttle"}, "throttle": {"500"}})
 		p.await(t, "/moves/plan?id=1", "Done: 1 of 1")
-		require.EventuallyWithT(t, func(t *assert.CollectT) { assert.Equal(t, []int32{3 - from}, replicas(t)) }, patience, pace)
+		cluster.Eventually(t, patience, func(t *assert.CollectT) { assert.Equal(t, []int32{3 - from}, replicas(t)) })
 		recordLag(5)
 		recordLag(0)
 
@@ -105,7 +101,7 @@ func (p *consoleProcess) start(t *testing.T, version tree) {
 // await returns a page once it contains a text.
 func (p *consoleProcess) await(t *testing.T, path, text string) (page string) {
 	t.Helper()
-	require.EventuallyWithT(t, func(t *assert.CollectT) {
+	cluster.Eventually(t, patience, func(t *assert.CollectT) {
 		resp, err := httpClient.Get("http://" + p.addr + path)
 		require.NoError(t, err)
 		defer resp.Body.Close()
@@ -113,7 +109,7 @@ func (p *consoleProcess) await(t *testing.T, path, text string) (page string) {
 		require.NoError(t, err)
 		page = string(body)
 		assert.Contains(t, page, text)
-	}, patience, 4*pace)
+	})
 	return page
 }
 

@@ -17,39 +17,31 @@ import (
 // The consumer protocol (KIP-848) stores three things: records in __consumer_offsets, group configs
 // below /config/groups, and a znode that lists the brokers that support the protocol.
 func TestConsumerGroupsOfAReleaseSurviveAnUpgrade(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old *release, current tree) {
-		if !old.has("broker/internal/consumergroup") {
-			return
-		}
+	eachReleaseWith(t, []string{"barnabas.consumer.protocol"}, func(t *testing.T, old *release, current tree) {
 		c := cluster.StartProgram(t, old.brokerCommand, startZooKeeper(t, old.tree, 1).connectString(), 2, map[string]string{
 			"group.coordinator.rebalance.protocols": "classic,consumer", "offsets.topic.num.partitions": "1",
 			"group.consumer.session.timeout.ms": "900000", "group.consumer.max.session.timeout.ms": "900000",
 			"zookeeper.session.timeout.ms": "30000",
 		}, func(int) map[string]string { return nil })
 		client := newClient(t, c.Seeds()[:1])
-		_, err := kadm.NewClient(client).CreateTopic(lane.Patience(t), 2, 2, nil, "orders")
-		require.NoError(t, err)
+		cluster.CreateTopic(t, client, "orders", 2, 2)
 		c.WaitWhole(t, "orders", 2, 2)
 		setHeartbeatInterval(t, client)
 		m := joinGroup(t, client, "billing")
 		m.commit(t, client, 7)
 
-		upgrades := []tree{current}
-		if old.rollback {
-			upgrades = append(upgrades, old.tree)
-		}
-		for i, version := range upgrades {
+		for i, s := range old.swaps(current) {
 			c.WaitWhole(t, "__consumer_offsets", 1, 2)
 			for _, b := range []*cluster.Broker{c.Brokers[1], c.Brokers[0]} {
 				b.Stop(t)
-				b.Become(version.brokerCommand)
+				b.Become(s.to.brokerCommand)
 			}
 			c.Brokers[0].Start(t)
 			c.Brokers[0].WaitReady(t)
 			client = newClient(t, c.Seeds()[:1])
 			m.verify(t, client, int64(7+i))
 			// Broker 2 is down, so a new member is accepted only if the znode lists that broker.
-			joinGroup(t, client, "new in "+version.name)
+			joinGroup(t, client, "new in "+s.to.name)
 			m.commit(t, client, int64(8+i))
 			c.Brokers[1].Start(t)
 		}
@@ -80,7 +72,7 @@ func joinGroup(t *testing.T, client *kgo.Client, group string) *member {
 		Group: group, MemberID: "AAAAAAAAAAAAAAAAAAAAAQ", InstanceID: new("instance"), RackID: new("rack"), RebalanceTimeoutMillis: 900000,
 		SubscribedTopicNames: []string{"orders"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 	}}
-	require.EventuallyWithT(t, func(c *assert.CollectT) {
+	cluster.Eventually(t, patience, func(c *assert.CollectT) {
 		resp, err := m.RequestWith(t.Context(), client)
 		require.NoError(c, err)
 		require.NoError(c, kerr.ErrorForCode(resp.ErrorCode))
@@ -89,7 +81,7 @@ func joinGroup(t *testing.T, client *kgo.Client, group string) *member {
 		require.Len(c, resp.Assignment.Topics, 1)
 		assigned := resp.Assignment.Topics[0]
 		m.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{{TopicID: assigned.TopicID, Partitions: assigned.Partitions}}
-	}, patience, pace)
+	})
 	require.Len(t, m.Topics[0].Partitions, 2)
 	return m
 }
@@ -108,7 +100,7 @@ func (m *member) commit(t *testing.T, client *kgo.Client, offset int64) {
 // has its config.
 func (m *member) verify(t *testing.T, client *kgo.Client, committed int64) {
 	adm := kadm.NewClient(client)
-	require.EventuallyWithT(t, func(c *assert.CollectT) {
+	cluster.Eventually(t, patience, func(c *assert.CollectT) {
 		groups, err := adm.DescribeConsumerGroups(t.Context(), m.Group)
 		require.NoError(c, err)
 		require.Len(c, groups[m.Group].Members, 1)
@@ -127,5 +119,5 @@ func (m *member) verify(t *testing.T, client *kgo.Client, committed int64) {
 		offsets, err := adm.FetchOffsets(t.Context(), m.Group)
 		require.NoError(c, err)
 		assert.Equal(c, committed, offsets["orders"][0].At)
-	}, patience, pace)
+	})
 }

@@ -2,9 +2,10 @@
 // releases.txt. The release is built from git history, and every list of names is taken from its
 // binary or its source.
 //
-// Stored data (stored_test.go, consumer_protocol_test.go, console_test.go, rolling_test.go):
-// everything a release stored can be read, and a cluster is upgraded and rolled back one process at
-// a time under load.
+// Stored data and messages: everything a release stored can be read (stored_test.go,
+// consumer_protocol_test.go, console_test.go, zookeeper_test.go, replica_state_test.go), and a
+// cluster is upgraded and rolled back one process at a time under load (rolling_test.go), also with
+// damage, fencing, tiered storage and the other version's tools (rolling_faults_test.go).
 //
 // Interfaces (the other tests): commands, flags, config keys, scripts, console routes, JSON fields,
 // metric names, exit codes and exported Go names are all still there. Help texts and messages may

@@ -19,7 +19,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/cluster"
-	"barnabas/integration/lane"
 )
 
 // calls are run in this order on a cluster of each version, and the release's results are the
@@ -88,8 +87,7 @@ type liveBroker struct {
 }
 
 func startLiveBroker(t *testing.T, version tree) *liveBroker {
-	addr := func() string { return fmt.Sprintf("127.0.0.1:%d", lane.Port(t)) }
-	s, zk := &liveBroker{tree: version, console: addr(), metrics: addr()}, startZooKeeper(t, version, 1).connectString()
+	s, zk := &liveBroker{tree: version, console: cluster.FreeAddr(t), metrics: cluster.FreeAddr(t)}, startZooKeeper(t, version, 1).connectString()
 	b := cluster.StartProgram(t, version.brokerCommand, zk, 1, map[string]string{
 		"barnabas.console.listener": s.console, "barnabas.metrics.listener": s.metrics,
 		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS",
@@ -97,7 +95,7 @@ func startLiveBroker(t *testing.T, version tree) *liveBroker {
 		"auto.create.topics.enable": "false", "zookeeper.session.timeout.ms": "120000",
 	}, func(int) map[string]string { return nil }).Brokers[0]
 	s.env = []string{"BARNABAS_BOOTSTRAP=" + b.Addr, "BARNABAS_ZOOKEEPER=" + zk}
-	s.placeholders = strings.NewReplacer("BROKER", b.Addr, "ZOOKEEPER", zk, "LOGS", b.Dir, "NOWHERE", addr())
+	s.placeholders = strings.NewReplacer("BROKER", b.Addr, "ZOOKEEPER", zk, "LOGS", b.Dir, "NOWHERE", cluster.FreeAddr(t))
 	return s
 }
 
@@ -115,11 +113,11 @@ func TestJSONFieldsRoutesAndMetricsOfAReleaseAreStillServed(t *testing.T) {
 		t.Run("exit codes and JSON", func(t *testing.T) { compareCalls(t, was, is) })
 		t.Run("console routes", func(t *testing.T) { compareRoutes(t, was, is) })
 		t.Run("metrics", func(t *testing.T) {
-			require.EventuallyWithT(t, func(t *assert.CollectT) {
+			cluster.Eventually(t, patience, func(t *assert.CollectT) {
 				before := was.scrape(t)
 				require.Contains(t, before, "kafka_log_log_size GAUGE {partition,topic}")
 				assert.Empty(t, missing(before, is.scrape(t)), "series that are gone")
-			}, patience, 10*pace)
+			})
 		})
 		t.Run("zookeeper-shell", func(t *testing.T) {
 			before := zkShellCommandsAndFlags(was.call(t, "zookeeper-shell ZOOKEEPER help"))
@@ -144,7 +142,7 @@ func compareCalls(t *testing.T, was, is *liveBroker) {
 			assert.Empty(c, missing(jsonShape(before.stderr), jsonShape(after.stderr)), "JSON error of barnabas %s: %s", line, after)
 		}
 		if reads {
-			require.EventuallyWithT(t, func(c *assert.CollectT) { compare(c) }, patience, pace)
+			cluster.Eventually(t, patience, func(c *assert.CollectT) { compare(c) })
 		} else {
 			compare(t)
 		}
@@ -227,13 +225,13 @@ func compareRoutes(t *testing.T, was, is *liveBroker) {
 				continue
 			}
 			routes++
-			require.EventuallyWithT(t, func(t *assert.CollectT) {
+			cluster.Eventually(t, patience, func(t *assert.CollectT) {
 				oldStatus, oldType, oldBody := was.request(t, method, path)
 				status, mediaType, body := is.request(t, method, path)
 				assert.Equal(t, oldStatus, status)
 				assert.Equal(t, oldType, mediaType)
 				assert.Empty(t, missing(jsonShape(oldBody), jsonShape(body)), "JSON fields that are gone")
-			}, patience, pace, "%s %s", method, path)
+			}, "%s %s", method, path)
 		}
 	}
 	t.Logf("%d routes", routes)

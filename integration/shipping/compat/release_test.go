@@ -20,7 +20,7 @@ import (
 	"barnabas/integration/lane"
 )
 
-// patience is the limit of every wait for a condition, and pace the pause between two checks.
+// patience is the limit of every wait for a condition, and pace the pause before a client retries.
 const (
 	patience = 2 * time.Minute
 	pace     = 50 * time.Millisecond
@@ -32,9 +32,13 @@ type tree struct{ name, dir, binary string }
 // release is a line of releases.txt.
 type release struct {
 	tree
-	rollback bool // the release stores the same format as this tree, so a rollback is possible
-	build    func() error
+	commit, version string
+	rollback        bool // the release stores the same format as this tree, so a rollback is possible
+	extract, build  func() error
 }
+
+// unnumbered is the version that builds before 1.0.0 print.
+const unnumbered = "dev"
 
 var releases []*release
 
@@ -59,8 +63,8 @@ func readReleases(work string) ([]*release, error) {
 	for line := range strings.Lines(string(text)) {
 		switch fields := strings.Fields(line); {
 		case len(fields) == 0 || strings.HasPrefix(line, "#"):
-		case len(fields) != 2:
-			return nil, fmt.Errorf("releases.txt: %q is not COMMIT FORMAT", line)
+		case len(fields) != 3:
+			return nil, fmt.Errorf("releases.txt: %q is not COMMIT VERSION FORMAT", line)
 		default:
 			lines = append(lines, fields)
 		}
@@ -71,15 +75,22 @@ func readReleases(work string) ([]*release, error) {
 	var all []*release
 	for _, fields := range lines {
 		dir := filepath.Join(work, fields[0])
-		r := &release{tree: tree{fields[0], dir, dir + ".bin"}, rollback: fields[1] == lines[len(lines)-1][1]}
-		r.build = sync.OnceValue(r.extractAndBuild)
+		r := &release{tree: tree{fields[1], dir, dir + ".bin"}, commit: fields[0], version: fields[1], rollback: fields[2] == lines[len(lines)-1][2]}
+		if r.version == unnumbered {
+			r.name = r.commit
+		}
+		r.extract = sync.OnceValue(r.extractSource)
+		r.build = sync.OnceValue(func() error {
+			_, err := output(r.dir, "go", "build", "-buildvcs=false", "-o", r.binary, ".")
+			return err
+		})
 		all = append(all, r)
 	}
 	return all, nil
 }
 
-func (r *release) extractAndBuild() error {
-	archive, err := output("../../..", "git", "archive", "--format=zip", "-0", r.name)
+func (r *release) extractSource() error {
+	archive, err := output("../../..", "git", "archive", "--format=zip", "-0", r.commit)
 	if err != nil {
 		return fmt.Errorf("release %s is not in the git history; in a shallow clone run `git fetch --unshallow`: %w", r.name, err)
 	}
@@ -87,17 +98,7 @@ func (r *release) extractAndBuild() error {
 	if err != nil {
 		return err
 	}
-	if err := os.CopyFS(r.dir, files); err != nil {
-		return err
-	}
-	_, err = output(r.dir, "go", "build", "-buildvcs=false", "-o", r.binary, ".")
-	return err
-}
-
-// has tells whether the release has a package, and so stores that package's files or records.
-func (r *release) has(pkg string) bool {
-	_, err := os.Stat(filepath.Join(r.dir, pkg))
-	return err == nil
+	return os.CopyFS(r.dir, files)
 }
 
 // output runs a program that is expected to succeed, and returns its standard output.
@@ -114,15 +115,48 @@ func output(dir, program string, args ...string) ([]byte, error) {
 
 // eachRelease runs a test for every release, in parallel with the other tests.
 func eachRelease(t *testing.T, test func(t *testing.T, old *release, current tree)) {
+	eachReleaseWith(t, nil, test)
+}
+
+// eachReleaseWith runs a test for the releases that have some features. A feature is given by a
+// config key or a stored name in its source, since packages move and these names do not change.
+func eachReleaseWith(t *testing.T, features []string, test func(t *testing.T, old *release, current tree)) {
 	t.Parallel()
 	root, err := filepath.Abs("../../..")
 	require.NoError(t, err)
-	for _, r := range releases {
+	for i, r := range releases {
 		t.Run(r.name, func(t *testing.T) {
+			require.NoError(t, r.extract())
+			if features != nil {
+				if lacks := missing(features, r.parse(t, ".").literals(`^[\w.-]+$`)); len(lacks) > 0 {
+					require.Less(t, i, len(releases)-1, "the newest release lacks %v", lacks)
+					t.Logf("the release lacks %v", lacks)
+					return
+				}
+			}
 			require.NoError(t, r.build())
 			test(t, r, tree{"this tree", root, cluster.Binary(t)})
 		})
 	}
+}
+
+func TestEachReleasePrintsItsListedVersion(t *testing.T) {
+	eachRelease(t, func(t *testing.T, old *release, _ tree) {
+		require.Contains(t, strings.Fields(old.run(t, nil, "", "--version").stdout), old.version)
+	})
+}
+
+// swap is an upgrade or a rollback.
+type swap struct{ from, to tree }
+
+func (s swap) String() string { return s.from.name + " to " + s.to.name }
+
+// swaps returns the upgrade from the release, and then the rollback if there is one.
+func (r *release) swaps(current tree) []swap {
+	if !r.rollback {
+		return []swap{{r.tree, current}}
+	}
+	return []swap{{r.tree, current}, {current, r.tree}}
 }
 
 // brokerCommand is a cluster.Program that runs this version's broker.

@@ -6,12 +6,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/history"
-	"barnabas/integration/lane"
 )
 
 // The controller is restarted too, so each version acts as the controller for brokers of the other
@@ -23,8 +20,7 @@ func TestRollingUpgradeAndRollbackUnderLoad(t *testing.T) {
 		c := cluster.StartProgram(t, old.brokerCommand, zk.connectString(), 3,
 			map[string]string{"min.insync.replicas": "2", "zookeeper.session.timeout.ms": "30000", "log.segment.bytes": "100000"},
 			func(int) map[string]string { return nil })
-		_, err := kadm.NewClient(newClient(t, c.Seeds())).CreateTopic(lane.Patience(t), partitions, 3, nil, topic)
-		require.NoError(t, err)
+		cluster.CreateTopic(t, newClient(t, c.Seeds()), topic, partitions, 3)
 		c.WaitWhole(t, topic, partitions, 3)
 		load := history.Start(t, history.Config{Seeds: c.Seeds(), Topic: topic, Producers: len(codecs), PerSecond: 150, MaxValue: 200, Codecs: codecs})
 

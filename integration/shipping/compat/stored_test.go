@@ -68,7 +68,7 @@ type storedDataCluster struct {
 }
 
 func startStore(t *testing.T, version tree, servers int) *storedDataCluster {
-	s := &storedDataCluster{zk: startZooKeeper(t, version, servers), saslAddr: fmt.Sprintf("127.0.0.1:%d", lane.Port(t))}
+	s := &storedDataCluster{zk: startZooKeeper(t, version, servers), saslAddr: cluster.FreeAddr(t)}
 	s.broker = cluster.StartProgram(t, version.brokerCommand, s.zk.connectString(), 1, map[string]string{
 		"listeners":               "PLAINTEXT://${addr},SASL_PLAINTEXT://" + s.saslAddr,
 		"sasl.enabled.mechanisms": "SCRAM-SHA-256,SCRAM-SHA-512",
@@ -106,30 +106,30 @@ func newClient(t *testing.T, seeds []string, opts ...kgo.Opt) *kgo.Client {
 func (s *storedDataCluster) seeds() []string { return []string{s.broker.Addr} }
 
 func (s *storedDataCluster) fill(t *testing.T) {
-	ctx, adm := lane.Patience(t), kadm.NewClient(newClient(t, s.seeds()))
+	client := newClient(t, s.seeds())
+	ctx, adm := lane.Patience(t), kadm.NewClient(client)
 	topic, err := adm.CreateTopic(ctx, 2, 1, map[string]*string{"segment.bytes": new("20000")}, "records")
 	require.NoError(t, err)
 	s.topicID = topic.ID
 	for _, name := range []string{"transactions", "trimmed"} {
-		_, err = adm.CreateTopic(ctx, 1, 1, nil, name)
-		require.NoError(t, err)
+		cluster.CreateTopic(t, client, name, 1, 1)
 	}
 	s.load = history.Start(t, history.Config{Seeds: s.seeds(), Topic: "records", Producers: len(codecs), PerSecond: 500, MaxValue: 400, Codecs: codecs})
 	s.load.Progress(t, 2000, "before the upgrade")
 	require.Empty(t, s.load.Finish(t, history.Promise{Idempotent: true}))
 
 	plain := newClient(t, s.seeds(), kgo.DefaultProduceTopic("trimmed"))
-	require.NoError(t, plain.ProduceSync(ctx, kgo.StringRecord("a"), kgo.StringRecord("b"), kgo.StringRecord("c")).FirstErr())
+	cluster.Produce(t, plain, kgo.StringRecord("a"), kgo.StringRecord("b"), kgo.StringRecord("c"))
 	var offsets kadm.Offsets
 	offsets.Add(kadm.Offset{Topic: "trimmed", At: 2, LeaderEpoch: -1, Metadata: "note"})
 	deleted, err := adm.DeleteRecords(ctx, offsets)
 	require.NoError(t, err)
 	require.NoError(t, deleted.Error())
 	// A log start offset is stored in the background, after the response.
-	require.Eventually(t, func() bool {
+	cluster.Eventually(t, patience, func() bool {
 		checkpoint, _ := os.ReadFile(filepath.Join(s.broker.Dir, "log-start-offset-checkpoint"))
 		return strings.Contains(string(checkpoint), "\ntrimmed 0 2\n")
-	}, patience, pace)
+	})
 	require.NoError(t, adm.CommitAllOffsets(ctx, "billing", offsets))
 
 	// Set the configs that store.verify checks after each restart.
@@ -160,7 +160,7 @@ func (s *storedDataCluster) fill(t *testing.T) {
 	s.openTransaction(t)
 	s.commitTransaction(t)
 	require.NoError(t, s.producer.BeginTransaction())
-	require.NoError(t, s.producer.ProduceSync(ctx, kgo.StringRecord("aborted")).FirstErr())
+	cluster.Produce(t, s.producer, kgo.StringRecord("aborted"))
 	require.NoError(t, s.producer.EndTransaction(ctx, kgo.TryAbort))
 	s.pending = ""
 }
@@ -168,14 +168,14 @@ func (s *storedDataCluster) fill(t *testing.T) {
 func (s *storedDataCluster) openTransaction(t *testing.T) {
 	s.pending = fmt.Sprint("transaction ", len(s.committed))
 	require.NoError(t, s.producer.BeginTransaction())
-	require.NoError(t, s.producer.ProduceSync(lane.Patience(t), kgo.StringRecord(s.pending)).FirstErr())
+	cluster.Produce(t, s.producer, kgo.StringRecord(s.pending))
 }
 
 // commitTransaction first adds a record, whose sequence number must follow the stored producer
 // state.
 func (s *storedDataCluster) commitTransaction(t *testing.T) {
 	ctx := lane.Patience(t)
-	require.NoError(t, s.producer.ProduceSync(ctx, kgo.StringRecord(s.pending+", continued")).FirstErr())
+	cluster.Produce(t, s.producer, kgo.StringRecord(s.pending+", continued"))
 	require.NoError(t, s.producer.EndTransaction(ctx, kgo.TryCommit))
 	s.committed, s.pending = append(s.committed, s.pending, s.pending+", continued"), ""
 	s.verifyTransactions(t)
@@ -219,7 +219,7 @@ func (s *storedDataCluster) verify(t *testing.T) {
 	assert.Equal(t, s.topicID, topics["records"].ID)
 
 	// Coordinators load their partitions, and configs and ACLs take effect, in the background.
-	require.EventuallyWithT(t, func(t *assert.CollectT) {
+	cluster.Eventually(t, patience, func(t *assert.CollectT) {
 		offsets, err := adm.FetchOffsets(ctx, "billing")
 		require.NoError(t, err)
 		assert.EqualValues(t, 2, offsets["trimmed"][0].At, "committed offset")
@@ -240,7 +240,7 @@ func (s *storedDataCluster) verify(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, quotas, 1)
 		assert.Equal(t, kadm.ClientQuotaValues{{Key: "producer_byte_rate", Value: 1e7}}, quotas[0].Values)
-	}, patience, pace)
+	})
 	s.verifyAccess(t)
 }
 
@@ -250,7 +250,7 @@ func (s *storedDataCluster) verifyTransactions(t *testing.T) {
 	if s.pending != "" {
 		open = 1
 	}
-	require.EventuallyWithT(t, func(c *assert.CollectT) {
+	cluster.Eventually(t, patience, func(c *assert.CollectT) {
 		described, err := adm.DescribeTransactions(t.Context(), "payments")
 		require.NoError(c, err)
 		state := described["payments"].State
@@ -259,7 +259,7 @@ func (s *storedDataCluster) verifyTransactions(t *testing.T) {
 		} else {
 			assert.True(c, strings.HasPrefix(state, "Complete"), "state %s", state)
 		}
-	}, patience, pace)
+	})
 	end := history.Offsets(t, adm.ListEndOffsets, "transactions")["transactions"][0].Offset
 	stable := history.Offsets(t, adm.ListCommittedOffsets, "transactions")["transactions"][0].Offset
 	assert.Equal(t, end-open, stable, "last stable offset")
@@ -282,10 +282,10 @@ func (s *storedDataCluster) verifyAccess(t *testing.T) {
 		}
 		return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 	}
-	require.EventuallyWithT(t, func(t *assert.CollectT) {
+	cluster.Eventually(t, patience, func(t *assert.CollectT) {
 		assert.NoError(t, describe(alice, "trimmed"))
 		assert.NoError(t, describe(bob, "transactions"))
 		assert.ErrorIs(t, describe(bob, "trimmed"), kerr.TopicAuthorizationFailed)
 		assert.ErrorIs(t, describe(alice, "records"), kerr.TopicAuthorizationFailed)
-	}, patience, pace)
+	})
 }

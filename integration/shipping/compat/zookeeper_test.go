@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"net"
@@ -12,10 +13,40 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 )
+
+// A version that took the other's files for those of a release without checksums would open them
+// too. Only a changed value shows that it verifies the checksums.
+func TestZooKeeperChecksumsOfOneVersionAreVerifiedByTheOther(t *testing.T) {
+	eachReleaseWith(t, []string{"embedded-zookeeper.accept"}, func(t *testing.T, old *release, current tree) {
+		zk := startZooKeeper(t, old.tree, 1)
+		server, database := zk[0], filepath.Join(zk[0].dir, "embedded-zookeeper.db")
+		for i, s := range old.swaps(current) {
+			path, value := fmt.Sprint("/node", i), fmt.Sprint("checksummed-", i)
+			created := s.from.run(t, nil, "", "zookeeper-shell", server.addr, "create", path, value)
+			require.Zero(t, created.code, created)
+			server.stop(t, syscall.SIGTERM)
+
+			intact, err := os.ReadFile(database)
+			require.NoError(t, err)
+			require.True(t, bytes.Contains(intact, []byte(value)))
+			require.NoError(t, os.WriteFile(database, bytes.ReplaceAll(intact, []byte(value), []byte(strings.ToUpper(value))), 0o600))
+			refused := s.to.run(t, nil, "", "zookeeper", "--config", filepath.Join(server.dir, "zoo.cfg"))
+			assert.NotZero(t, refused.code, s)
+			assert.Contains(t, refused.String(), "checksum mismatch", s)
+
+			require.NoError(t, os.WriteFile(database, intact, 0o600))
+			server.start(t, s.to)
+			zk.waitServing(t)
+			assert.Contains(t, s.to.run(t, nil, "", "zookeeper-shell", server.addr, "get", path).stdout, value, s)
+		}
+	})
+}
 
 // zkServer is one `barnabas zookeeper` process and its data directory.
 type zkServer struct {
@@ -42,7 +73,13 @@ func startZooKeeper(t *testing.T, version tree, size int) ensemble {
 		t.Cleanup(func() {
 			_ = s.cmd.Process.Kill()
 			_ = s.cmd.Wait()
-			if log, _ := os.ReadFile(filepath.Join(s.dir, "output")); t.Failed() {
+			log, _ := os.ReadFile(filepath.Join(s.dir, "output"))
+			// A member that cannot read another version's files would rebuild them from the others,
+			// and no client would notice.
+			if bytes.Contains(log, []byte("found a damaged file")) {
+				t.Errorf("ZooKeeper %s takes intact files for damaged", s.addr)
+			}
+			if t.Failed() {
 				t.Logf("end of the log of ZooKeeper %s:\n%s", s.addr, log[max(0, len(log)-2000):])
 			}
 		})
@@ -86,7 +123,7 @@ func (s *zkServer) serving() bool {
 func (e ensemble) waitServing(t *testing.T) {
 	t.Helper()
 	for _, s := range e {
-		require.Eventually(t, s.serving, patience, pace, "ZooKeeper %s serves", s.addr)
+		cluster.Eventually(t, patience, s.serving, "ZooKeeper %s serves", s.addr)
 	}
 }
 

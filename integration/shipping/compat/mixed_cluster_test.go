@@ -1,0 +1,111 @@
+package compat
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/integration/cluster"
+	"barnabas/integration/lane"
+)
+
+// mixedCluster is brokers whose versions change, and the means to use and observe them.
+type mixedCluster struct {
+	*cluster.Cluster
+	client *kgo.Client
+}
+
+func newMixedCluster(t *testing.T, c *cluster.Cluster) mixedCluster {
+	return mixedCluster{c, newClient(t, c.Seeds(), kgo.ProducerBatchCompression(kgo.NoCompression()))}
+}
+
+func startAs(t *testing.T, b *cluster.Broker, version tree) {
+	b.Become(version.brokerCommand)
+	b.Start(t)
+	b.WaitReady(t)
+}
+
+// createOn creates a topic of one partition on the given brokers, and waits for its full ISR.
+func (c mixedCluster) createOn(t *testing.T, topic string, configs []string, replicas ...*cluster.Broker) {
+	cluster.CreateTopicOn(t, c.client, topic, [][]int32{idsOf(replicas...)}, configs...)
+	c.WaitWhole(t, topic, 1, len(replicas))
+}
+
+func idsOf(brokers ...*cluster.Broker) (ids []int32) {
+	for _, b := range brokers {
+		ids = append(ids, int32(b.ID))
+	}
+	return ids
+}
+
+// valueAt is the value that produce writes at an offset. Two do not fit a segment of 1000 bytes.
+func valueAt(offset int) string { return fmt.Sprintf("value %d.%s", offset, strings.Repeat("-", 700)) }
+
+// produce writes the offsets from up to, but without, to, each in its own batch.
+func (c mixedCluster) produce(t *testing.T, topic string, from, to int) {
+	for offset := from; offset < to; offset++ {
+		cluster.Produce(t, c.client, &kgo.Record{Topic: topic, Value: []byte(valueAt(offset))})
+	}
+}
+
+// verifyRecords reads a topic from its start, and expects the offsets below end but the skipped.
+func (c mixedCluster) verifyRecords(t *testing.T, topic string, end int, skipped ...int) {
+	t.Helper()
+	consumer := newClient(t, c.Seeds(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(2*pace))
+	defer consumer.Close()
+	for offset := range end {
+		if slices.Contains(skipped, offset) {
+			continue
+		}
+		var fetches kgo.Fetches
+		for ctx := lane.Patience(t); fetches.Empty(); {
+			fetches = consumer.PollRecords(ctx, 1)
+			require.NoError(t, fetches.Err(), "offset %d of %s", offset, topic)
+		}
+		r := fetches.Records()[0]
+		require.EqualValues(t, offset, r.Offset, topic)
+		require.Equal(t, valueAt(offset), string(r.Value), topic)
+	}
+}
+
+// metadataOf is the view of one broker. Another may be paused, and would not respond.
+func metadataOf(t require.TestingT, of *cluster.Broker, topics ...string) *kmsg.MetadataResponse {
+	client, err := kgo.NewClient(kgo.SeedBrokers(of.Addr))
+	require.NoError(t, err)
+	defer client.Close()
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{}
+	for _, topic := range topics {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
+	}
+	resp, err := req.RequestWith(client.Context(), client.SeedBrokers()[0])
+	require.NoError(t, err)
+	return resp
+}
+
+// partitionAt is the first partition of a topic in a broker's metadata.
+func partitionAt(t require.TestingT, of *cluster.Broker, topic string) kmsg.MetadataResponseTopicPartition {
+	topics := metadataOf(t, of, topic).Topics
+	require.Len(t, topics, 1)
+	require.NotEmpty(t, topics[0].Partitions, topic)
+	return topics[0].Partitions[0]
+}
+
+func (c mixedCluster) admin() *kadm.Client { return kadm.NewClient(c.client) }
+
+// timesLogged counts a text in the log of all processes of a broker.
+func timesLogged(b *cluster.Broker, text string) int { return strings.Count(b.LogTail(1<<30), text) }
+
+// tool runs a native command, expects one of the exit codes, and decodes its JSON.
+func (tr tree) tool(t *testing.T, try require.TestingT, at *cluster.Broker, command string, into any, codes ...int) {
+	r := tr.run(t, []string{"BARNABAS_BOOTSTRAP=" + at.Addr}, "", strings.Fields(command+" -o json")...)
+	require.Contains(try, codes, r.code, "%s: barnabas %s: %s", tr.name, command, r)
+	require.NoError(try, json.Unmarshal([]byte(r.stdout), into), "%s: barnabas %s: %s", tr.name, command, r)
+}
