@@ -67,8 +67,7 @@ var commandsOfClasses = map[string]string{
 	"org.apache.zookeeper.ZooKeeperMain":                         "zookeeper-shell",
 }
 
-// CommandOfClass names the tool that a Java main class stands for, "" for a class that is not
-// known.
+// CommandOfClass returns the command for a Java main class, or "" if the class is unknown.
 func CommandOfClass(class string) string { return commandsOfClasses[class] }
 
 // ClassLike is the known main class that was probably meant, or "". Only the simple names are

@@ -11,7 +11,7 @@ type Topics struct {
 // Topic is a row of Topics.
 type Topic struct {
 	Topic             string `json:"topic"`
-	ID                string `json:"topic_id"` // "" where brokers know of none
+	ID                string `json:"topic_id"` // "" if the brokers have no topic ids
 	Internal          bool   `json:"internal"`
 	Partitions        int    `json:"partitions"`
 	ReplicationFactor int    `json:"replication_factor"`

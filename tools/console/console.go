@@ -17,7 +17,7 @@ type (
 	SchemaRegistry = core.SchemaRegistry
 	// Cluster is the client of the brokers; *cluster.Cluster is one, and enables every page.
 	Cluster = core.Cluster
-	// Users are those that may sign in with a password, by name.
+	// Users are the accounts that can sign in with a password, by name.
 	Users = core.Users
 	// Server serves the consoles of one or more clusters until Close.
 	Server = core.Server

@@ -7,11 +7,11 @@ import (
 	"barnabas/broker/record"
 )
 
-// Batch is what a log file says of one batch, or of one message of an older format.
+// Batch describes one batch of a log file, or one message of an older format.
 type Batch struct {
 	Position, Size         int64
 	BaseOffset, LastOffset int64
-	Count                  int32 // 0: not told, of a message that may hold others
+	Count                  int32 // 0: unknown, for a message that may wrap others
 	Magic                  int8
 	Codec                  string
 	MaxTimestamp           int64 // milliseconds; -1: none
@@ -21,13 +21,13 @@ type Batch struct {
 	ProducerEpoch          int16
 	BaseSequence           int32
 	Transactional, Control bool
-	Valid                  bool // the checksum fits
+	Valid                  bool // the checksum matches
 
 	entry *batch
 }
 
-// Batches reads a segment file batch by batch, until f wants no more. rest are the bytes behind the
-// last whole one; the error of a file that does not read on tells where.
+// Batches calls f for each batch of a segment file, until f returns an error. rest is the number of
+// bytes after the last complete batch. The error for a corrupt file names the position.
 func Batches(name string, f func(Batch) error) (rest int64, err error) {
 	s, err := openSegment(name)
 	if err != nil {
@@ -54,7 +54,7 @@ func Batches(name string, f func(Batch) error) (rest int64, err error) {
 	}
 }
 
-// plain is an error without the name that scripts look for.
+// plain removes the Java exception class from an error.
 func plain(err error) error {
 	var named *exception
 	if errors.As(err, &named) {
@@ -86,7 +86,7 @@ func (b *batch) told() (Batch, error) {
 	return t, nil
 }
 
-// Records calls f for the records of the batch. What a record points to is valid until f returns.
+// Records calls f for the records of the batch. A record's bytes are valid only until f returns.
 func (b Batch) Records(f func(record.Record) error) error {
 	return plain(b.entry.each(func(r logRecord) error { return f(r.Record) }))
 }

@@ -19,7 +19,7 @@ const (
 	txnFile   = "00000000000000000194.txnindex"
 )
 
-// What both originals say about damaged files; they were asked. <dir> stands for the folder.
+// The expected output was recorded from Kafka 2.8 and 3.9. <dir> stands for the directory.
 func TestDamageIsTold(t *testing.T) {
 	patch := func(name string, at int, with ...byte) func(t *testing.T) {
 		return func(t *testing.T) { edit(t, name, func(p []byte) []byte { copy(p[at:], with); return p }) }
@@ -49,7 +49,7 @@ func TestDamageIsTold(t *testing.T) {
 	cases := []struct {
 		name    string
 		damage  func(t *testing.T)
-		args    string // behind --files
+		args    string // after --files
 		code    int
 		outEnds string // last line of stdout
 		err28   string

@@ -9,10 +9,10 @@ import (
 	"barnabas/tools/options"
 )
 
-// parsed is what a decoder makes of a record; nil is not printed.
+// parsed is a record's decoded key and value; nil is not printed.
 type parsed struct{ key, value *string }
 
-// parser chooses the decoder that the arguments ask for; nil if contents are not to be printed.
+// parser returns the decoder that the arguments select, or nil if contents are not printed.
 func (d *dumper) parser(set *options.Set) (func(logRecord) (parsed, error), error) {
 	switch {
 	case set.Has("offsets-decoder"):
@@ -49,7 +49,7 @@ func (d *dumper) parser(set *options.Set) (func(logRecord) (parsed, error), erro
 	}, nil
 }
 
-// bytesDecoder finds the decoder that stands for a Java class.
+// bytesDecoder returns the decoder for a Java class name.
 func bytesDecoder(set *options.Set, option string) (func([]byte) (*string, error), error) {
 	class, err := set.Value(option)
 	if err != nil {

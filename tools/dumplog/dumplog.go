@@ -1,9 +1,8 @@
-// Package dumplog is kafka-dump-log: it prints what segment files hold, and says where an index
-// does not fit its log.
+// Package dumplog is kafka-dump-log: it prints the contents of segment files, and reports where an
+// index does not match its log.
 //
-// It reads files by itself and not through the log engine: a tool that is called because a log may
-// be broken must not mend, cache or believe anything, and it is a second opinion on what the engine
-// writes.
+// It reads the files itself, not through the log engine. A tool for logs that may be corrupt must
+// not repair, cache or trust anything, and it independently checks what the engine writes.
 package dumplog
 
 import (
@@ -62,8 +61,8 @@ type dumper struct {
 	faults faults
 }
 
-// Run prints files as the arguments say and returns the exit code: 0 also when indexes and log do
-// not fit (as Kafka has it), 1 for a wrong call or a file that cannot be read to its end.
+// Run dumps the files named in args and returns the exit code: 1 for a usage error or a file that
+// cannot be read to its end, and otherwise 0. As in Kafka, index mismatches do not change it.
 func Run(args []string, stdout, stderr io.Writer) int {
 	d := &dumper{out: bufio.NewWriter(stdout), err: stderr, newer: strings.HasPrefix(os.Getenv("BARNABAS_COMPAT"), "3.9")}
 	set, err := options.Parse(declared, args)
@@ -147,7 +146,7 @@ func (d *dumper) run() error {
 	return nil
 }
 
-// exception is an error with the name that scripts may look for.
+// exception is an error with a Java exception class, which scripts may match.
 type exception struct{ class, message string }
 
 func (e *exception) Error() string { return e.class + ": " + e.message }
@@ -177,7 +176,7 @@ func baseOffset(name string) (int64, error) {
 	return n, nil
 }
 
-// sibling is the name of the file of that kind beside name.
+// sibling returns the name of the same segment's file with another suffix.
 func sibling(name, suffix string) string {
 	stem, _, _ := strings.Cut(filepath.Base(name), ".")
 	return filepath.Join(filepath.Dir(name), stem+suffix)

@@ -15,8 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The data directories that Apache Kafka 2.8.2 and 3.9.1 wrote lie with the package that reads
-// their records.
+// The data directories that Apache Kafka 2.8.2 and 3.9.1 wrote are test data of package record.
 const dataDirs = "../../broker/record/testdata"
 
 // unpack extracts an archive below dir.
@@ -44,7 +43,7 @@ func unpack(t *testing.T, archive, dir string) {
 	}
 }
 
-// inDataDir makes a copy of a version's data directory, named clean, and works beside it.
+// inDataDir copies a version's data directory to "clean", and changes to its parent.
 func inDataDir(t *testing.T, version string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -64,7 +63,7 @@ func run(t *testing.T, compat string, args ...string) (stdout, stderr string, co
 	return out.String(), strings.ReplaceAll(errs.String(), dir+"/", ""), code
 }
 
-// files lists what lies below the data directory, by the end of the name.
+// files lists the files in the data directory that have one of the suffixes.
 func files(t *testing.T, suffixes ...string) []string {
 	t.Helper()
 	var out []string
@@ -111,8 +110,7 @@ func requireSameText(t *testing.T, want, got string) {
 	require.Len(t, g, len(w))
 }
 
-// inOrder sorts the paragraphs of what is said about files: the original says them in the order of
-// a hash.
+// inOrder sorts the per-file paragraphs, which Kafka's tool prints in hash order.
 func inOrder(text string) string {
 	paragraphs := strings.SplitAfter(strings.ReplaceAll(text, "\n  ", "\r"), "\n")
 	slices.Sort(paragraphs)
@@ -163,7 +161,7 @@ func TestEveryKindOfFileAndFlagIsAnsweredAsKafkaAnswers(t *testing.T) {
 						stem := filepath.Join(answers, tool+"-"+dir+"-"+c.name)
 						want, err := os.ReadFile(stem + ".out")
 						require.NoError(t, err)
-						wantErr, _ := os.ReadFile(stem + ".err") // not there if nothing was said
+						wantErr, _ := os.ReadFile(stem + ".err") // missing if stderr was empty
 						out, errs, code := run(t, tool, append([]string{"--files", strings.Join(names, ",")}, c.args...)...)
 						require.Zero(t, code)
 						requireSameText(t, string(want), out)

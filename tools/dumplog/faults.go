@@ -6,14 +6,14 @@ import (
 	"slices"
 )
 
-// faults are what does not fit together in the files that were read: two numbers each, by file.
-// They are told at the end, on stderr, and do not change the exit code.
+// faults are the mismatches found, by file, as pairs of numbers. They are printed to stderr at the
+// end, and do not change the exit code.
 type faults struct {
 	index          byFile // index offset, log offset
 	timestamps     byFile // index timestamp, log timestamp
-	timeOrder      byFile // index timestamp, the one before
+	timeOrder      byFile // index timestamp, previous one
 	offsetNotFound byFile // index offset, log offset
-	gaps           byFile // offset, the one behind
+	gaps           byFile // offset, next offset
 }
 
 type byFile struct {

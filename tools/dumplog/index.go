@@ -62,7 +62,7 @@ func (x *index) timeEntry(i int) (timestamp, offset int64) {
 	return int64(binary.BigEndian.Uint64(e)), x.base + int64(binary.BigEndian.Uint32(e[8:]))
 }
 
-// position is where to start looking for an offset.
+// position returns the file position at which the search for an offset starts.
 func (x *index) position(offset int64) int64 {
 	n := sort.Search(x.entries, func(i int) bool {
 		o, _ := x.offsetEntry(i)
@@ -120,8 +120,7 @@ func (d *dumper) offsetIndex(name string) error {
 	return nil
 }
 
-// sane makes the check that a broker makes when it starts. Its errors end the run, as in the
-// original.
+// sane is the check that a broker makes at startup. Its errors end the run, as in Kafka's tool.
 func (d *dumper) sane(x *index, last int64) error {
 	class, end := "kafka.log.CorruptIndexException", "."
 	if d.newer {
@@ -186,7 +185,7 @@ func (d *dumper) timeIndex(name string) error {
 	return nil
 }
 
-// checkTime looks for the batch that a time index entry speaks of.
+// checkTime looks for the batch that a time index entry refers to.
 func (d *dumper) checkTime(s *segment, position int64, name string, timestamp, offset, previous int64) error {
 	for {
 		b, err := s.at(position)

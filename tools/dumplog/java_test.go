@@ -14,9 +14,9 @@ import (
 	"barnabas/integration/lane"
 )
 
-// ourSegment is a log file with everything that we can write: batches of every codec, with and
-// without producer, headers, nulls and large values, markers, emptied batches, log append time,
-// delete horizons, and messages of both old formats.
+// ourSegment builds a log file with everything that Barnabas can write: batches of every codec,
+// with and without producer, headers, nulls and large values, markers, emptied batches, log append
+// time, delete horizons, and messages of both old formats.
 func ourSegment(t *testing.T, legacy bool) []byte {
 	t.Helper()
 	var out []byte
@@ -73,7 +73,7 @@ func ourSegment(t *testing.T, legacy bool) []byte {
 	return out
 }
 
-// The originals read what we write, and print of it what we print.
+// Kafka's tools read the files that Barnabas writes, and print the same text for them.
 func TestKafkaReadsWhatWeWrite(t *testing.T) {
 	java := lane.Java(t)
 	for _, tool := range []string{"2.8.2", "3.9.1"} {

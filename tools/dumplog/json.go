@@ -8,7 +8,7 @@ import (
 )
 
 // object writes a JSON object in one line whose fields keep the order they are added in, as Jackson
-// does in the original: encoding/json would sort them, or need a type for each version of each
+// does in Kafka's tool: encoding/json would sort them, or need a type for each version of each
 // record.
 type object struct{ strings.Builder }
 
@@ -48,7 +48,7 @@ func (o *object) end() string {
 	return o.Builder.String() + "}"
 }
 
-// array writes a JSON array of what item gives for each element.
+// array returns a JSON array with item's result for each element.
 func array[T any](list []T, item func(*T) string) string {
 	parts := make([]string, len(list))
 	for i := range list {

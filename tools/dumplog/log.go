@@ -10,7 +10,7 @@ import (
 	"barnabas/broker/record"
 )
 
-// log prints a log file: a line for each batch and, if asked for, one for each record.
+// log prints a log file: a line for each batch and, on request, one for each record.
 func (d *dumper) log(name string) error {
 	base, err := baseOffset(name)
 	if err != nil {
@@ -115,7 +115,7 @@ func (d *dumper) records(b *batch, file string, last *int64) error {
 	})
 }
 
-// metadata prints what is known of a record beside its contents.
+// metadata prints a record's fields other than its key and value.
 func (d *dumper) metadata(b *batch, first int64, r *logRecord) error {
 	w := d.out
 	crc, valid := "null", true
@@ -143,7 +143,7 @@ func (d *dumper) metadata(b *batch, first int64, r *logRecord) error {
 		}
 		fmt.Fprintf(w, " sequence: %d headerKeys: [%s]", r.sequence, strings.Join(names, ","))
 	case d.newer:
-		fmt.Fprintf(w, " isValid: %t crc: %s}", valid, crc) // the brace is in the original, too
+		fmt.Fprintf(w, " isValid: %t crc: %s}", valid, crc) // Kafka's tool prints this brace too
 	default:
 		fmt.Fprintf(w, " crc: %s isvalid: %t", crc, valid)
 	}

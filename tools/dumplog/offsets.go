@@ -116,7 +116,7 @@ func assignmentAsText(protocolType string, assignment []byte) string {
 	return out
 }
 
-// hex prints bytes as the original does: as one large number.
+// hex prints bytes as Kafka's tool does: as one large number.
 func hex(p []byte) string {
 	if len(p) == 0 {
 		return ""

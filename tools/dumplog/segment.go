@@ -13,7 +13,7 @@ import (
 type segment struct {
 	f    *os.File
 	name string
-	size int64 // bytes to read; what lies behind is not looked at
+	size int64 // bytes to read; the rest of the file is ignored
 }
 
 func openSegment(name string) (*segment, error) {
@@ -35,10 +35,10 @@ type batch struct {
 
 const (
 	headToMagic   = 17
-	smallestEntry = 14 // bytes behind the length field of the smallest message
+	smallestEntry = 14 // bytes after the length field of the smallest message
 )
 
-// at reads the batch at a position; io.EOF when no whole batch lies there.
+// at reads the batch at a position. It returns io.EOF if no complete batch is there.
 func (s *segment) at(position int64) (batch, error) {
 	var head [headToMagic]byte
 	if s.size-position < headToMagic {
@@ -66,7 +66,7 @@ func (s *segment) at(position int64) (batch, error) {
 	case len(buf) < record.HeaderSize:
 		err = fmt.Errorf("a batch of %d bytes", len(buf))
 	default:
-		b.v2 = record.Batch(buf) // whatever the number of its format is: the reader shall see it
+		b.v2 = record.Batch(buf) // even with an unknown magic byte, so that it is printed
 	}
 	if err != nil {
 		return batch{}, corrupt("%s at position %d in file %s", err, position, s.name)
@@ -132,7 +132,7 @@ func (b *batch) timestampType() string {
 	return "CreateTime"
 }
 
-// logRecord is a record with what its batch says about it.
+// logRecord is a record with the fields that it inherits from its batch.
 type logRecord struct {
 	record.Record
 	sequence int32

@@ -8,9 +8,9 @@ import (
 	"os"
 )
 
-// A producer snapshot: version (2 bytes, 1), CRC-32C of all behind it (4), count (4), then per
-// producer 8 id, 2 epoch, 4 last sequence, 8 last offset, 4 offset delta, 8 timestamp, 4
-// coordinator epoch, 8 first offset of the open transaction.
+// A producer snapshot: version (2 bytes, 1), CRC-32C of the rest (4), count (4), then per producer
+// 8 id, 2 epoch, 4 last sequence, 8 last offset, 4 offset delta, 8 timestamp, 4 coordinator epoch,
+// 8 first offset of the open transaction.
 const (
 	snapshotHead    = 10
 	snapshotEntry   = 46
@@ -24,7 +24,7 @@ func (d *dumper) snapshot(name string) error {
 	}
 	if reason := snapshotFault(data); reason != "" {
 		d.out.Flush()
-		fmt.Fprintln(d.err, reason) // and on to the next file, as the original does
+		fmt.Fprintln(d.err, reason) // continue with the next file, as Kafka's tool does
 		return nil
 	}
 	be := binary.BigEndian
@@ -70,7 +70,7 @@ var (
 		{"coordinator_epoch", 4}, {"current_txn_first_offset", 8}}
 )
 
-// missing names the first of the fields that n bytes do not hold, "" if they hold all.
+// missing returns the first field that does not fit into n bytes, or "".
 func missing(fields []field, n int) string {
 	for _, f := range fields {
 		if n -= f.size; n < 0 {
@@ -80,7 +80,7 @@ func missing(fields []field, n int) string {
 	return ""
 }
 
-// snapshotFault says why data is no snapshot; "" if it is one.
+// snapshotFault returns why data is not a valid snapshot, or "".
 func snapshotFault(data []byte) string {
 	const schema, underflow = "Snapshot failed schema validation: ", "Error reading field '%s': java.nio.BufferUnderflowException"
 	if name := missing(headFields, len(data)); name != "" {
@@ -106,11 +106,11 @@ func snapshotFault(data []byte) string {
 	return ""
 }
 
-// firstSequence counts back from the last sequence; sequences wrap behind 2^31-1.
+// firstSequence counts back from the last sequence; sequences wrap after 2^31-1.
 func firstSequence(last, delta int32) int32 { return (last - delta) & maxInt32 }
 
-// maxSmallFile bounds what is read into memory of files that hold a few numbers for each producer
-// or transaction.
+// maxSmallFile limits the size of producer snapshots and transaction indexes, which are read into
+// memory.
 const maxSmallFile = 1 << 30
 
 func readWhole(name string) ([]byte, error) {

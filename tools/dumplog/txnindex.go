@@ -15,7 +15,7 @@ func (d *dumper) abortedTransactions(name string) error {
 		return err
 	}
 	be := binary.BigEndian
-	for p := data; len(p) >= txnEntrySize; p = p[txnEntrySize:] { // half an entry at the end is passed over in silence, as in the original
+	for p := data; len(p) >= txnEntrySize; p = p[txnEntrySize:] { // a partial last entry is ignored, as by Kafka's tool
 		fmt.Fprintf(d.out, "version: %d producerId: %d firstOffset: %d lastOffset: %d lastStableOffset: %d\n", int16(be.Uint16(p)),
 			int64(be.Uint64(p[2:])), int64(be.Uint64(p[10:])), int64(be.Uint64(p[18:])), int64(be.Uint64(p[26:])))
 	}

@@ -1,6 +1,6 @@
-// Package logdir looks at log directories of brokers that do not run: what is wrong with the logs
-// in them, and what a start would do to them. It changes nothing: a start is rehearsed by the log
-// engine itself, on a file system that keeps in memory what is written.
+// Package logdir inspects the log directories of stopped brokers: it finds problems in their logs,
+// and predicts what recovery at startup would do. It changes nothing. The log engine itself runs
+// the recovery, on a file system that keeps writes in memory.
 package logdir
 
 import (
@@ -22,12 +22,13 @@ import (
 type Log struct {
 	Dir       string
 	Partition commitlog.TopicPartition
-	Future    bool // is to replace the current one
+	Future    bool // a future log, which will replace the current one
 }
 
 const logSuffix = ".log"
 
-// Find lists the logs in a log directory, or the one whose directory it is, by name.
+// Find lists the logs in a log directory, sorted by name. path may also be one partition's
+// directory.
 func Find(path string) ([]Log, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -48,7 +49,7 @@ func Find(path string) ([]Log, error) {
 	var logs []Log
 	for _, e := range entries {
 		tp, future, ok := commitlog.PartitionOfDir(e.Name())
-		if !ok || !e.IsDir() && e.Type() != fs.ModeSymlink { // a link to nowhere is an error below
+		if !ok || !e.IsDir() && e.Type() != fs.ModeSymlink { // a dangling link is an error below
 			continue
 		}
 		l := Log{filepath.Join(path, e.Name()), tp, future}
@@ -63,10 +64,10 @@ func Find(path string) ([]Log, error) {
 	return logs, nil
 }
 
-// isForeignDir tells that an entry is a folder that no partition's directory has.
+// isForeignDir reports whether an entry is a subdirectory that a partition's directory never has.
 func isForeignDir(e fs.DirEntry) bool { return e.IsDir() && e.Name() != commitlog.QuarantineDir }
 
-// Segments are the segment files of a log, in order, with the bytes of all.
+// Segments returns the log's segment files in order, and their total size.
 func (l Log) Segments() (files []string, bytes int64, err error) {
 	entries, err := vfs.OS.ReadDir(l.Dir)
 	if err != nil {
@@ -85,7 +86,7 @@ func (l Log) Segments() (files []string, bytes int64, err error) {
 	return files, bytes, nil // by name, and so by offset
 }
 
-// Problems are what is wrong with a log.
+// Problems verifies the log and returns its problems.
 func (l Log) Problems() ([]commitlog.Problem, error) { return commitlog.VerifyReplica(vfs.OS, l.Dir) }
 
 // Checkpoints are those of a log directory, read once for all its logs.
@@ -102,7 +103,7 @@ func (c Checkpoints) ProblemsOf(l Log) ([]commitlog.Problem, error) {
 	return c.VerifyReplica(vfs.OS, l.Dir)
 }
 
-// InUse tells whether a broker has the log directory that logs are in.
+// InUse reports whether a broker holds the lock of a log directory.
 func InUse(dir string) (bool, error) { return vfs.Held(filepath.Join(dir, lockName)) }
 
 const (
@@ -110,20 +111,20 @@ const (
 	cleanName = ".kafka_cleanshutdown"
 )
 
-// Outcome is what a start would make of a log.
+// Outcome is the state of a log after the simulated startup.
 type Outcome struct {
-	Start, End int64 // offsets from which and up to which it would have records
+	Start, End int64 // the log start and end offsets
 	Recovery   commitlog.Recovery
-	OutOfUse   error // why it would not be used; nil: it would be
+	OutOfUse   error // why the log would be offline, or nil
 }
 
-// Rehearsal is what a start would do.
+// Rehearsal is the result of a simulated startup.
 type Rehearsal struct {
-	Clean bool // the last stop was clean: nothing is recovered
+	Clean bool // the last shutdown was clean, so nothing is recovered
 	Logs  map[string]Outcome
 }
 
-// Rehearse tells what a start would do to logs, all of which are in one log directory.
+// Rehearse simulates a broker's startup for logs, which must all be in the log directory dir.
 func Rehearse(dir string, logs []Log) (Rehearsal, error) {
 	r := Rehearsal{Logs: map[string]Outcome{}}
 	scratch := vfs.NewScratch(vfs.OS, time.Now)
@@ -135,7 +136,7 @@ func Rehearse(dir string, logs []Log) (Rehearsal, error) {
 		path := filepath.Join(dir, e.Name())
 		r.Clean = r.Clean || e.Name() == cleanName
 		if e.IsDir() && !slices.ContainsFunc(logs, func(l Log) bool { return l.Dir == path }) {
-			if err := scratch.RemoveAll(path); err != nil { // nobody asked for it
+			if err := scratch.RemoveAll(path); err != nil { // this log was not requested
 				return r, err
 			}
 		}

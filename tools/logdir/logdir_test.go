@@ -22,7 +22,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// written makes a log directory with two logs of ten batches each; clean tells how it was left.
+// written creates a log directory with two logs of ten batches each, with or without a clean
+// shutdown.
 func written(t *testing.T, clean bool) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -51,7 +52,7 @@ func written(t *testing.T, clean bool) string {
 	return dir
 }
 
-// everything is the content of all files below a directory.
+// everything returns the contents of all files below a directory.
 func everything(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	all := map[string]string{}

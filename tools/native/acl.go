@@ -23,10 +23,10 @@ type aclsDocument struct {
 	ACLs    []aclLine `json:"acls"`
 }
 
-// aclLine is an entry of an access list. Words are those that the commands take.
+// aclLine is one ACL, with names as the commands take them.
 type aclLine struct {
 	ResourceType string `json:"resource_type"`
-	Resource     string `json:"resource"` // literal * is all of the type
+	Resource     string `json:"resource"` // a literal * matches every resource of the type
 	Pattern      string `json:"pattern"`  // literal, or prefixed
 	Principal    string `json:"principal"`
 	Host         string `json:"host"`
@@ -46,12 +46,12 @@ func (d *aclsDocument) show(w io.Writer) {
 
 func (a aclLine) resource() string { return a.ResourceType + ":" + a.Resource }
 
-// sentence says what an entry does.
+// sentence describes the ACL in one sentence.
 func (a aclLine) sentence() string {
 	return fmt.Sprintf("%s %s to %s from %s", a.Permission, a.Operation, a.Principal, a.Host)
 }
 
-// kebab is a name of the protocol as the native tools write it: alter-configs for ALTER_CONFIGS.
+// kebab converts a protocol name to the native commands' form: alter-configs for ALTER_CONFIGS.
 func kebab(code fmt.Stringer) string {
 	return strings.ReplaceAll(strings.ToLower(code.String()), "_", "-")
 }
@@ -68,7 +68,7 @@ func aclsOf(bindings []acl.Binding) *aclsDocument {
 	return d
 }
 
-// inOrder sorts entries, each once.
+// inOrder sorts ACLs and removes duplicates.
 func inOrder(bindings []acl.Binding) []acl.Binding {
 	list := slices.Clone(bindings)
 	slices.SortFunc(list, acl.Binding.Compare)
@@ -77,8 +77,7 @@ func inOrder(bindings []acl.Binding) []acl.Binding {
 
 const resourceWords = "topic:NAME, group:NAME, cluster, transactional-id:ID, delegation-token:ID or user:TYPE:NAME"
 
-// readResource reads a resource; the name is nil for all of a type, which counts only where bare is
-// true.
+// readResource parses a resource. If bare is set, a type alone is allowed, and gives a nil name.
 func readResource(text string, bare bool) (kmsg.ACLResourceType, *string, error) {
 	word, name, named := strings.Cut(text, ":")
 	kind, err := kmsg.ParseACLResourceType(word)
@@ -98,7 +97,7 @@ func readResource(text string, bare bool) (kmsg.ACLResourceType, *string, error)
 	return 0, nil, wrongUsage("resource %s needs a name, as in %s:NAME", text, word)
 }
 
-// readPrincipal reads a principal; nil is the word any.
+// readPrincipal parses a principal. It returns nil for "any".
 func readPrincipal(text string) (*string, error) {
 	if text == "any" {
 		return nil, nil
@@ -109,7 +108,7 @@ func readPrincipal(text string) (*string, error) {
 	return &text, nil
 }
 
-// operations reads --op, which may be given many times, also with commas.
+// operations reads --op, which may be repeated and may hold a comma-separated list.
 func (c *call) operations() ([]kmsg.ACLOperation, error) {
 	var ops []kmsg.ACLOperation
 	for _, text := range c.values("op") {
@@ -132,7 +131,7 @@ func readOperation(word string) (kmsg.ACLOperation, error) {
 	return op, nil
 }
 
-// suits refuses an operation that a resource does not have.
+// suits refuses an operation that the resource type does not support.
 func suits(op kmsg.ACLOperation, resource kmsg.ACLResourceType) error {
 	valid := append([]kmsg.ACLOperation{kmsg.ACLOperationAll}, acl.Operations(resource)...)
 	if acl.Grantable(resource, op) {
@@ -149,7 +148,7 @@ func prefixedFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "prefixed", Usage: "treat NAME as a prefix (pattern type prefixed)"}
 }
 
-// patternType is what --prefixed says.
+// patternType returns the pattern type that --prefixed selects.
 func (c *call) patternType() kmsg.ACLResourcePatternType {
 	if c.Bool("prefixed") {
 		return kmsg.ACLResourcePatternTypePrefixed
@@ -157,7 +156,7 @@ func (c *call) patternType() kmsg.ACLResourcePatternType {
 	return kmsg.ACLResourcePatternTypeLiteral
 }
 
-// entryFlags choose entries.
+// entryFlags filter ACLs by their entries.
 func entryFlags() []cli.Flag {
 	return []cli.Flag{
 		many("op", "only ACLs for `OPERATION`, such as read or alter-configs (repeatable, or comma-separated)"),
@@ -166,7 +165,7 @@ func entryFlags() []cli.Flag {
 	}
 }
 
-// narrowed gives each filter what the options say of entries.
+// narrowed adds the conditions of entryFlags to each filter.
 func (c *call) narrowed(filters []acl.Filter) ([]acl.Filter, error) {
 	ops, err := c.operations()
 	if err != nil {
@@ -193,7 +192,7 @@ func (c *call) narrowed(filters []acl.Filter) ([]acl.Filter, error) {
 	return out, nil
 }
 
-// chosen are the filters of resources and principals; none of either is any.
+// chosen builds the filters for resources and principals. An empty list matches any.
 func chosen(resources, principals []string, pattern kmsg.ACLResourcePatternType) ([]acl.Filter, error) {
 	filters := []acl.Filter{{Resource: kmsg.ACLResourceTypeAny, Type: kmsg.ACLResourcePatternTypeAny}}
 	if len(resources) > 0 {
@@ -226,7 +225,7 @@ func chosen(resources, principals []string, pattern kmsg.ACLResourcePatternType)
 	return out, nil
 }
 
-// found are the entries that filters choose.
+// found returns the ACLs that match the filters.
 func (c *call) found(filters []acl.Filter) ([]acl.Binding, error) {
 	var all []acl.Binding
 	for _, f := range filters {
@@ -239,7 +238,7 @@ func (c *call) found(filters []acl.Filter) ([]acl.Binding, error) {
 	return inOrder(all), nil
 }
 
-// listFlags choose what is listed and exported.
+// listFlags select the ACLs to list or export.
 func listFlags() []cli.Flag {
 	return append([]cli.Flag{
 		many("principal", "only ACLs for the principal `TYPE:NAME` (repeatable)"),
@@ -247,7 +246,7 @@ func listFlags() []cli.Flag {
 	}, entryFlags()...)
 }
 
-// listedACLs are the entries that list and export were asked for.
+// listedACLs returns the ACLs that listFlags select.
 func (c *call) listedACLs() ([]acl.Binding, error) {
 	pattern := kmsg.ACLResourcePatternTypeMatch
 	if c.Bool("exact") {
@@ -384,8 +383,7 @@ func checkACL(c *call) (document, error) {
 	return d, nil
 }
 
-// answerOf tells of a decision what it rests on. What is not known is told where it could change
-// the decision.
+// answerOf explains a decision. It mentions unknown facts only if they could change the decision.
 func answerOf(policy cluster.ACLPolicy, who acl.Subject, decision acl.Decision) *aclAnswer {
 	d := &aclAnswer{Version: documents.Version, Principal: who.Principal.String(), Host: who.Host,
 		Allowed: decision.Allowed, Reason: reasons[decision.Reason], NotKnown: []string{}}

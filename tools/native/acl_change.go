@@ -86,7 +86,7 @@ func aclChange(action string, b acl.Binding) change {
 	return change{Kind: "acl", Name: name, Action: action, What: line.sentence()}
 }
 
-// asked are the entries that a call of add means, in the order of its resources.
+// asked returns the ACLs that `acl add` would create, in the order of its resources.
 func (c *call) asked() ([]acl.Binding, error) {
 	args := c.Args().Slice()
 	principal, err := acl.ParsePrincipal(args[0])
@@ -135,7 +135,7 @@ func (c *call) asked() ([]acl.Binding, error) {
 	return all, nil
 }
 
-// needs are what the roles that were named need, or the operations that were spelled out.
+// needs returns the operations of the given roles, or those given explicitly.
 func (c *call) needs() ([]acl.Need, error) {
 	ops, err := c.operations()
 	producer, consumer := c.Bool("producer"), c.Bool("consumer")
@@ -164,8 +164,8 @@ func (c *call) needs() ([]acl.Need, error) {
 	return needs, nil
 }
 
-// operationsOn are those that are needed on a resource. One on which nothing is needed was not
-// meant.
+// operationsOn returns the operations needed on a resource. A resource that needs none is a usage
+// error.
 func operationsOn(resource kmsg.ACLResourceType, needs []acl.Need) ([]kmsg.ACLOperation, error) {
 	var ops []kmsg.ACLOperation
 	for _, n := range needs {

@@ -32,7 +32,7 @@ Fields: commands.
 	}.build()
 }
 
-// commandsDocument is what somebody may run.
+// commandsDocument is a list of shell commands.
 type commandsDocument struct {
 	Version  int      `json:"version"`
 	Commands []string `json:"commands"`
@@ -49,8 +49,8 @@ var resourceOptions = map[kmsg.ACLResourceType]string{
 	kmsg.ACLResourceTypeDelegationToken: "--delegation-token", kmsg.ACLResourceTypeUser: "--user-principal",
 }
 
-// aclCommands are the calls of kafka-acls that make entries: one for all operations of a principal
-// from a host on a pattern.
+// aclCommands returns the kafka-acls commands that create the ACLs: one per principal, host and
+// pattern, with all its operations.
 func aclCommands(server, config string, bindings []acl.Binding) []string {
 	type subject struct {
 		pattern         acl.Pattern
@@ -90,8 +90,7 @@ func aclCommands(server, config string, bindings []acl.Binding) []string {
 
 var plainWord = regexp.MustCompile(`^[A-Za-z0-9_@%+=:,./-]+$`)
 
-// shellWord is a word that a shell takes for what it is: names of principals and groups are what
-// strangers chose.
+// shellWord quotes a word for a shell, since names of principals and groups are untrusted.
 func shellWord(word string) string {
 	if plainWord.MatchString(word) {
 		return word

@@ -12,10 +12,10 @@ import (
 
 const watchPace = 2 * time.Second
 
-// Arrange puts the options of a command before its other arguments, so that `topic describe orders
-// -o json` means what it says: the library takes what follows the first argument for arguments.
-// --watch gets its pace, which may be left out. Commands that parse their arguments themselves get
-// them as they are; args begin with the program's name.
+// Arrange moves a command's flags before its other arguments, so that `topic describe orders -o
+// json` works: urfave/cli stops parsing flags at the first argument. It also gives --watch its
+// default interval. Commands that parse their own arguments get them unchanged. args begin with the
+// program's name.
 func Arrange(args []string, commands []*cli.Command) []string {
 	at, current, level := 1, (*cli.Command)(nil), commands
 	for at < len(args) {
@@ -119,7 +119,7 @@ func yesFlag(asks bool) cli.Flag {
 	return &cli.BoolFlag{Name: "yes", Usage: "do not ask for confirmation; required without a terminal"}
 }
 
-// byFlag is --by, which says what a row is about; kind reads it.
+// byFlag is --by, which selects the kind of rows; kind reads it.
 func byFlag(kinds []string, usual string) cli.Flag {
 	return &cli.StringFlag{Name: "by", Value: usual, Usage: "group rows by: " + strings.Join(kinds, ", ")}
 }
@@ -132,7 +132,7 @@ func (c *call) kind(kinds []string) (string, error) {
 	return by, nil
 }
 
-// topFlag is --top; topRows leaves as many rows as it says.
+// topFlag is --top, which topRows applies.
 func topFlag() cli.Flag {
 	return &cli.IntFlag{Name: "top", Usage: "show only the first `N` rows", DefaultText: "all"}
 }

@@ -43,7 +43,7 @@ func (d *brokersDocument) show(w io.Writer) {
 	}
 }
 
-// BrokerCommands are the sub-commands of what runs a broker.
+// BrokerCommands returns the native subcommands of `barnabas broker`.
 func BrokerCommands() []*cli.Command { return []*cli.Command{brokerList(), brokerDrain()} }
 
 func brokerList() *cli.Command {

@@ -8,7 +8,7 @@ import (
 	"barnabas/internal/documents"
 )
 
-// changes is what a command that alters has done, or with --dry-run would do.
+// changes lists what a command has changed, or with --dry-run would change.
 type changes struct {
 	Version int      `json:"version"`
 	DryRun  bool     `json:"dry_run"`
@@ -55,7 +55,7 @@ func words(format string, args ...any) *string {
 	return &s
 }
 
-// result notes what became of a change, and returns the error.
+// result records the outcome of a change, and returns err.
 func (c *changes) result(one change, err error) error {
 	if one.Done = err == nil && !c.DryRun; err != nil {
 		one.Error = words("%v", err)
@@ -79,8 +79,8 @@ func (c *call) validated(apply func(d *changes) error) (document, error) {
 	return d, err
 }
 
-// exitOfFirst is the exit code of the first of several results that failed. What is wrong with each
-// stands in the document.
+// exitOfFirst returns the exit code of the first error. The document already describes each
+// failure.
 func exitOfFirst(errs []error) error {
 	for _, err := range errs {
 		if err != nil {

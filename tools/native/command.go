@@ -29,8 +29,7 @@ const (
 	clockFormat = time.DateTime + " MST"
 )
 
-// Commands are the native commands of the program. What runs a broker has a sub-command of this
-// face too: see BrokerCommands.
+// Commands returns the native top-level commands. See also BrokerCommands.
 func Commands() []*cli.Command {
 	return []*cli.Command{
 		parent("topic", "list, describe, create, alter and delete topics", topicList(), topicDescribe(),
@@ -49,44 +48,44 @@ func Commands() []*cli.Command {
 // call is one run of a command.
 type call struct {
 	*cli.Context
-	ctx     context.Context  // ends when the command has taken too long, or, of one that lasts, when it is interrupted
-	cluster *cluster.Cluster // of a command that asks brokers
-	tree    *zkTree          // of one that asks ZooKeeper
+	ctx     context.Context  // ends at the timeout or, for a long-running command, on a signal
+	cluster *cluster.Cluster // set if the backend is the brokers
+	tree    *zkTree          // set if the backend is ZooKeeper
 
 	throttles *throttle.Record // see throttleRecord
 }
 
-// say gives a part of what a command that lasts has to say.
+// say prints one document of a long-running command's stream.
 func (c *call) say(d document) error { return render(c.App.Writer, c.String("output"), d, true) }
 
-// note tells people how things go, beside what the command has to say.
+// note prints a progress message to standard error.
 func (c *call) note(format string, args ...any) { fmt.Fprintf(c.App.ErrWriter, format+"\n", args...) }
 
 func (c *call) values(option string) []string { return *c.Generic(option).(*Repeated) }
 
-// command is what is particular to a leaf of the tree.
+// command declares a leaf command.
 type command struct {
 	name, usage string
 	arguments   string // as the help shows them
-	least, most int    // how many arguments; most -1 is any number
+	least, most int    // the number of arguments; -1 is no maximum
 	help        string
-	formats     []string // of -o; nil: those of a document
+	formats     []string // of -o; nil: table, json and yaml
 	flags       []cli.Flag
-	watched     bool // --watch makes sense
-	alters      bool // --dry-run makes sense
+	watched     bool // has --watch
+	alters      bool // has --dry-run
 	risky       bool // needs confirmation or --yes
 	lasts       bool // has no default timeout: runs until it is done or interrupted
 	asks        asks
 	run         func(c *call) (document, error)
 }
 
-// asks is whom a command asks.
+// asks is what a command reads from or changes.
 type asks int8
 
 const (
 	brokers   asks = iota
 	zooKeeper      // for znodes
-	nobody         // it looks at files
+	nobody         // no connection
 )
 
 func parent(name, usage string, children ...*cli.Command) *cli.Command {
@@ -113,7 +112,7 @@ const (
 	defaultZooKeeper = "127.0.0.1:2181"
 )
 
-// flags say where those are that a command asks.
+// flags returns the connection flags.
 func (a asks) flags() []cli.Flag {
 	switch a {
 	case zooKeeper:
@@ -133,8 +132,7 @@ func (a asks) flags() []cli.Flag {
 	}
 }
 
-// reach gives a call whom its command asks, until leave is called. Nobody is connected to before
-// the first question.
+// reach creates the call's client, which release closes. The client connects on its first request.
 func (a asks) reach(c *call) (leave func(), err error) {
 	switch a {
 	case zooKeeper:
@@ -143,7 +141,7 @@ func (a asks) reach(c *call) (leave func(), err error) {
 	case nobody:
 		return func() {}, nil
 	}
-	// A broker that hangs is asked twice before another is.
+	// The client tries a hung broker twice before it tries another.
 	const perRequest, perRetry = 4 * time.Second, 25 * time.Second
 	client, err := tools.Connect(c.String("bootstrap-server"), c.String("command-config"),
 		"barnabas", kgo.RequestTimeoutOverhead(perRequest), kgo.RetryTimeout(perRetry))
@@ -154,7 +152,7 @@ func (a asks) reach(c *call) (leave func(), err error) {
 	return client.Close, nil
 }
 
-// silent says that nobody answered.
+// silent is the error message for an unreachable backend.
 func (a asks) silent(ctx *cli.Context, err error) string {
 	if a == zooKeeper {
 		return fmt.Sprintf("no response from ZooKeeper at %s: %v", ctx.String("zookeeper"), err)
@@ -192,7 +190,7 @@ func (d command) build() *cli.Command {
 		}}
 }
 
-// wanted says which arguments a command takes.
+// wanted describes the arguments that a command takes.
 func (d command) wanted() string {
 	if d.most == 0 {
 		return "no arguments"
@@ -280,7 +278,7 @@ func runWithin(parent context.Context, limit time.Duration, run func(context.Con
 	return errors.New(message)
 }
 
-// exitOnly leaves of an error what the command found out; that it was interrupted is no failure.
+// exitOnly keeps only an error's Exit code, since being interrupted is not a failure.
 func exitOnly(err error) error {
 	var exit Exit
 	if errors.As(err, &exit) {
@@ -289,8 +287,8 @@ func exitOnly(err error) error {
 	return nil
 }
 
-// between separates what a watched command says: a terminal is wiped, a stream of tables or of YAML
-// gets a line.
+// between separates the runs of --watch: it clears a terminal, and otherwise prints a line before
+// each table or YAML document.
 func between(w io.Writer, format string) {
 	switch {
 	case format == "yaml":
@@ -303,8 +301,8 @@ func between(w io.Writer, format string) {
 	}
 }
 
-// end says why a command failed, where it has not said so itself: as text, or, to who reads JSON or
-// YAML, as a document on standard error.
+// end prints why a command failed to standard error, unless err is an Exit, and returns the exit
+// code. With JSON or YAML output the error is a document.
 func (d command) end(ctx *cli.Context, format string, err error) error {
 	if err == nil {
 		return nil
@@ -331,7 +329,7 @@ func (d command) sentence(ctx *cli.Context, err error, code Exit) string {
 	return textfile.Screenful(err.Error())
 }
 
-// failure is why a command failed.
+// failure is the document of an error.
 type failure struct {
 	Version  int    `json:"version"`
 	Error    string `json:"error"`

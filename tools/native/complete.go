@@ -22,15 +22,14 @@ import (
 	"barnabas/tools"
 )
 
-// Completion: a shell hands over the words of the line, and gets back what the last of them may
-// become. What that is follows from the tree of commands alone, except for names, which the cluster
-// is asked for. A shell that waits, or that prints what went wrong between what somebody types, is
-// worse than one that offers nothing.
+// For completion, a shell passes the words of the line and gets the candidates for the last one.
+// They follow from the command tree, except names, which are fetched from the cluster. Offering
+// nothing is better than blocking the shell or printing an error while the user types.
 
-// completeTime is how long a cluster may take to tell its names.
+// completeTime limits the request for names.
 const completeTime = 1500 * time.Millisecond
 
-// mostOffered bounds what is offered.
+// mostOffered limits the number of candidates.
 const mostOffered = 1000
 
 //go:embed completion
@@ -62,7 +61,7 @@ func completionCommand() *cli.Command {
 		}}
 }
 
-// CompleteCommand is what the shells' scripts call. It is in no list.
+// CompleteCommand is the hidden command that the completion scripts call.
 func CompleteCommand() *cli.Command {
 	return &cli.Command{Name: "__complete", Hidden: true, HideHelp: true, SkipFlagParsing: true, Action: func(ctx *cli.Context) error {
 		w := wishOf(ctx.App.Commands, ctx.Args().Slice())
@@ -73,18 +72,18 @@ func CompleteCommand() *cli.Command {
 	}}
 }
 
-// wish is what a word may become.
+// wish describes the candidates for a word.
 type wish struct {
-	prefix  string      // what has been typed of it
-	before  string      // what stands before each of the names, such as --topic=
-	words   []suggested // known without asking
-	names   string      // which names to ask for: topic, group, broker, user, or "" for none
+	prefix  string      // the part already typed
+	before  string      // precedes each name, such as --topic=
+	words   []suggested // known without a request
+	names   string      // the kind of names to fetch: topic, group, broker, user, or "" for none
 	options map[string]string
 }
 
 type suggested struct{ word, usage string }
 
-// wishOf tells what the last of a line's words may become.
+// wishOf returns the completion of a line's last word.
 func wishOf(commands []*cli.Command, line []string) wish {
 	w := wish{options: map[string]string{}}
 	if len(line) == 0 {
@@ -93,7 +92,7 @@ func wishOf(commands []*cli.Command, line []string) wish {
 	w.prefix = line[len(line)-1]
 	var current *cli.Command
 	var arguments []string
-	option := "" // that waits for its value
+	option := "" // the flag whose value comes next
 	level := commands
 	for _, word := range line[:len(line)-1] {
 		if option != "" {
@@ -151,14 +150,14 @@ func (w *wish) flags(c *cli.Command) {
 	}
 }
 
-// plain offers words.
+// plain adds fixed candidates.
 func (w *wish) plain(words ...string) {
 	for _, word := range words {
 		w.words = append(w.words, suggested{word: word})
 	}
 }
 
-// value is that of an option.
+// value completes the value of a flag.
 func (w *wish) value(option string) {
 	switch option {
 	case "topic", "group", "broker", "user":
@@ -170,7 +169,7 @@ func (w *wish) value(option string) {
 	}
 }
 
-// argument is one of a command's; usage is what the help calls them.
+// argument completes a command's argument. usage names the arguments as in the help.
 func (w *wish) argument(usage string, given []string) {
 	kinds := strings.Fields(usage)
 	if len(kinds) == 0 {
@@ -216,7 +215,7 @@ func (w *wish) argument(usage string, given []string) {
 	}
 }
 
-// namesOf asks the cluster; nothing when it does not answer in time.
+// namesOf fetches the names from the cluster. It returns none on a timeout.
 func namesOf(ctx context.Context, w wish) []string {
 	if w.names == "" || w.before != "" && !strings.HasPrefix(w.prefix, w.before) && !strings.HasPrefix(w.before, w.prefix) {
 		return nil
@@ -259,7 +258,7 @@ func namesOf(ctx context.Context, w wish) []string {
 	return names
 }
 
-// offer prints what the word may become, a line each: the word, and behind a tab what it is.
+// offer prints one candidate per line, followed by a tab and its description.
 func offer(out io.Writer, w wish, names []string) {
 	all := slices.Clone(w.words)
 	for _, name := range names {
@@ -276,6 +275,6 @@ func offer(out io.Writer, w wish, names []string) {
 	}
 }
 
-// unprintable are characters that no line of a shell should be given: names of groups are what
-// strangers chose.
+// unprintable reports characters that must not reach a command line, since group names are
+// untrusted.
 func unprintable(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }

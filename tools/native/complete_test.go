@@ -14,7 +14,7 @@ import (
 	"barnabas/integration/lane"
 )
 
-// offered is what a line's last word may become, with names as the cluster would tell them.
+// offered returns the candidates for a line's last word, as if the cluster had returned names.
 func offered(line string, names ...string) (list []string, kind string) {
 	w := wishOf(append(Commands(), CompleteCommand(), &cli.Command{Name: "broker", Subcommands: BrokerCommands()}), strings.Split(line, " "))
 	var out strings.Builder
@@ -96,7 +96,7 @@ func TestACompletionThatGetsNoAnswerIsSilent(t *testing.T) {
 	assert.Equal(t, []any{Exit(0), "", ""}, []any{code, stdout, stderr})
 }
 
-// A program of the same name stands for the real one.
+// A stub with the same name replaces the real program.
 func TestBashPutsInWhatIsOffered(t *testing.T) {
 	bash, err := exec.LookPath("bash")
 	lane.Need(t, err == nil, "bash")

@@ -17,8 +17,8 @@ import (
 	"barnabas/internal/documents"
 )
 
-// An entity has settings: a topic, a broker, all brokers together ("broker default"), a user or a
-// client, of which "default" is all that have none of their own.
+// Configs belong to an entity: a topic, a broker, all brokers ("broker default"), a user or a
+// client. The user or client "default" applies to all that have no overrides.
 
 const entities = "topic NAME, broker ID, broker default, user NAME, user default, client ID or client default"
 
@@ -35,9 +35,9 @@ type configDocument struct {
 
 type settingLine struct {
 	Name      string  `json:"name"`
-	Value     *string `json:"value"` // null: not told, such as a password
+	Value     *string `json:"value"` // null if hidden, as for a password
 	Source    string  `json:"source"`
-	Default   *string `json:"default"` // what it is when nobody has set it; null: not told
+	Default   *string `json:"default"` // null if not reported
 	ReadOnly  bool    `json:"read_only"`
 	Sensitive bool    `json:"sensitive"`
 }
@@ -61,7 +61,7 @@ func shownSetting(s settingLine) string {
 	return text(s.Value)
 }
 
-// sources are what the places of a setting are called.
+// sources are the display names of config sources.
 var sources = map[kmsg.ConfigSource]string{
 	kmsg.ConfigSourceDynamicTopicConfig: "topic", kmsg.ConfigSourceDynamicBrokerConfig: "broker", kmsg.ConfigSourceDynamicDefaultBrokerConfig: "all-brokers",
 	kmsg.ConfigSourceStaticBrokerConfig: "file", kmsg.ConfigSourceDefaultConfig: "default", kmsg.ConfigSourceDynamicBrokerLoggerConfig: "logger",
@@ -80,7 +80,7 @@ func settingOf(s cluster.DescribedSetting) settingLine {
 	return line
 }
 
-// described are the settings of an entity, by name.
+// described returns an entity's configs, sorted by name.
 func (c *call) described(kind, name string) ([]settingLine, error) {
 	var list []cluster.DescribedSetting
 	var err error
@@ -123,7 +123,7 @@ func (c *call) described(kind, name string) ([]settingLine, error) {
 
 const everybody = "default"
 
-// quotaEntity is a user or a client alone, or all that have no quotas of their own.
+// quotaEntity returns the entity of one user or client, or of their default.
 func quotaEntity(kind, name string) admin.QuotaEntity {
 	part := admin.EntityPart{Type: map[string]string{"user": admin.UserPart, "client": admin.ClientIDPart}[kind]}
 	if name != everybody {
@@ -132,7 +132,7 @@ func quotaEntity(kind, name string) admin.QuotaEntity {
 	return admin.QuotaEntity{part}
 }
 
-// registered reads the id of a broker that is there.
+// registered parses the id of a registered broker.
 func (c *call) registered(text string) (int32, error) {
 	id, err := brokerID(text)
 	if err != nil {
@@ -215,7 +215,7 @@ func configUnset() *cli.Command {
 	}.build()
 }
 
-// alter changes settings of an entity, all or none.
+// alter changes an entity's configs, all or none.
 func (c *call) alter(kind, name string, set []cluster.Setting, remove []string) (document, error) {
 	now, err := c.described(kind, name)
 	if err != nil {
@@ -262,7 +262,7 @@ type diffDocument struct {
 	Version     int        `json:"version"`
 	Kind        string     `json:"kind"`
 	Left        string     `json:"left"`
-	Right       string     `json:"right"` // "default": what holds when nobody has set it
+	Right       string     `json:"right"` // "default": the default values
 	Differences []diffLine `json:"differences"`
 }
 
@@ -284,8 +284,7 @@ func (d *diffDocument) show(w io.Writer) {
 	columns(w, rows)
 }
 
-// differing are the settings that two lists have with different values; what is told to nobody is
-// not compared.
+// differing returns the configs whose values differ. Hidden values are not compared.
 func differing(left, right []settingLine) []diffLine {
 	a, b, hidden := map[string]*string{}, map[string]*string{}, map[string]bool{}
 	for _, s := range left {

@@ -66,7 +66,7 @@ type consumption struct {
 	out    *bufio.Writer
 }
 
-// reading is a partition as far as it has been read.
+// reading is the position in one partition.
 type reading struct {
 	partition      plan.Partition
 	start, at, end int64
@@ -108,7 +108,7 @@ func consume(c *call) (document, error) {
 	return nil, err
 }
 
-// readFilter makes one question of what is asked for.
+// readFilter combines the filter flags into one predicate.
 func readFilter(c *call) (func(*kgo.Record) bool, error) {
 	var all []func(*kgo.Record) bool
 	for option, of := range map[string]func(*kgo.Record) []byte{"grep-key": func(r *kgo.Record) []byte { return r.Key },
@@ -146,7 +146,7 @@ func (k *consumption) printer() (func(*kgo.Record) error, error) {
 			return nil
 		}, err
 	}
-	format := strings.TrimSuffix(k.String("output"), "-rows") // JSON is by rows anyway
+	format := strings.TrimSuffix(k.String("output"), "-rows") // JSON is always one row per line
 	return func(r *kgo.Record) error {
 		if format == "yaml" {
 			fmt.Fprintln(k.out, "---")
@@ -155,7 +155,7 @@ func (k *consumption) printer() (func(*kgo.Record) error, error) {
 	}, nil
 }
 
-// locate finds where each partition is to be read from and to.
+// locate sets each partition's start and end offset.
 func (k *consumption) locate(now time.Time) error {
 	if err := k.needTopics([]string{k.topic}); err != nil {
 		return err
@@ -201,7 +201,7 @@ func (k *consumption) locate(now time.Time) error {
 	return nil
 }
 
-// offsets are those of a time, of every partition; where there is nothing as late it is missing.
+// offsets looks up a timestamp in all partitions. Those without a record that late are left out.
 func (k *consumption) offsets(all []plan.Partition, at int64) (map[plan.Partition]int64, error) {
 	found, failed, err := k.cluster.Offsets(k.ctx, all, at)
 	if err != nil {
@@ -225,7 +225,7 @@ func (k *consumption) bound(all []plan.Partition, text string, now time.Time, st
 	}
 	out := map[plan.Partition]int64{}
 	offset, err := units.Count(text)
-	// A record's timestamp is told from an offset by being beyond the end of every partition.
+	// A number is a timestamp, not an offset, if it is beyond the end of every partition.
 	timestamp := units.IsTimestamp(offset) && !slices.ContainsFunc(all, func(p plan.Partition) bool { return ends[p] >= offset })
 	if err == nil && offset >= 0 && !timestamp {
 		for _, p := range all {
@@ -254,13 +254,13 @@ func (k *consumption) bound(all []plan.Partition, text string, now time.Time, st
 const (
 	pieceBytes = 1 << 20
 	idlePause  = 300 * time.Millisecond
-	mostFaults = 20 // of a partition, one after the other
+	mostFaults = 20 // consecutive errors of one partition
 )
 
-// errEnough ends a reading that has brought what was asked for.
+// errEnough stops consuming once the requested number of records is printed.
 var errEnough = errors.New("enough")
 
-// readOn prints what there is up to the ends and, when it follows, what comes.
+// readOn prints the records up to the end offsets and, when following, those that arrive later.
 func (k *consumption) readOn() error {
 	for {
 		if err := k.readAll(k.parts, k.keep); err != nil || !k.Bool("follow") {
@@ -308,7 +308,7 @@ func (k *consumption) pause() error {
 	}
 }
 
-// readAll reads partitions to their ends, a piece of each in turn.
+// readAll reads partitions to their end offsets, with one fetch from each in turn.
 func (k *consumption) readAll(parts []*reading, keep func(*kgo.Record) error) error {
 	open := slices.Clone(parts)
 	for len(open) > 0 {
@@ -322,8 +322,8 @@ func (k *consumption) readAll(parts []*reading, keep func(*kgo.Record) error) er
 	return nil
 }
 
-// piece reads a piece of a partition. When its leader changes, the new one is asked; when records
-// were deleted meanwhile, it goes on with the first that is left.
+// piece fetches from a partition once. It follows leader changes, and continues at the log start
+// offset if records were deleted in the meantime.
 func (k *consumption) piece(p *reading, keep func(*kgo.Record) error) error {
 	got, err := k.cluster.Read(k.ctx, p.leader, p.partition, p.at, pieceBytes)
 	switch {
@@ -371,8 +371,8 @@ func (k *consumption) piece(p *reading, keep func(*kgo.Record) error) error {
 	return nil
 }
 
-// tail prints the last n records that are wanted, of all partitions together. It goes back from the
-// ends, farther each time, since compaction leaves gaps and not every record is wanted.
+// tail prints the last n matching records of all partitions together. It goes back from the end
+// offsets in growing steps, since compaction leaves gaps and the filter drops records.
 func (k *consumption) tail(n int) error {
 	var last []*kgo.Record
 	for _, p := range k.parts {

@@ -27,7 +27,7 @@ func (a asks) contextFlags() []cli.Flag {
 	}
 }
 
-// typed tells whether a flag was given on the command line, and not by its environment variable.
+// typed reports whether a flag was given on the command line, and not by its environment variable.
 func typed(ctx *cli.Context, flag, variable string) bool {
 	value, set := os.LookupEnv(variable)
 	return ctx.IsSet(flag) && (!set || value != ctx.String(flag))

@@ -17,7 +17,7 @@ import (
 type diskDocument struct {
 	Version int        `json:"version"`
 	By      string     `json:"by"`
-	Total   int64      `json:"total_bytes"` // of all replicas that were asked for
+	Total   int64      `json:"total_bytes"` // of all selected replicas
 	Rows    []diskLine `json:"rows"`
 
 	// What the sizes leave out.
@@ -27,7 +27,7 @@ type diskDocument struct {
 	Remote *remoteLine `json:"remote,omitempty"` // the sum of the tiered partitions
 }
 
-// diskLine has what its kind of row is about; the other places are null.
+// diskLine has null in the fields that do not apply to its kind of row.
 type diskLine struct {
 	Broker    *int64  `json:"broker"`
 	Dir       *string `json:"log_dir"`
@@ -35,11 +35,11 @@ type diskLine struct {
 	Partition *int64  `json:"partition"`
 	Replicas  *int64  `json:"replicas"`
 	Size      *int64  `json:"size_bytes"`
-	Volume    *int64  `json:"volume_bytes"` // of log directories: the whole disk, and what is left of it
+	Volume    *int64  `json:"volume_bytes"` // of a log directory: the volume's total and usable bytes
 	Usable    *int64  `json:"usable_bytes"`
 	OffsetLag *int64  `json:"offset_lag"` // of partitions
 	Future    bool    `json:"future"`     // a replica that is moving into this directory
-	Error     *string `json:"error"`      // why a directory is out of use
+	Error     *string `json:"error"`      // why a log directory is offline
 
 	Remote *remoteLine `json:"remote,omitempty"` // of a tiered topic or partition
 }
@@ -170,7 +170,7 @@ With tiered topics, the document and the rows of topics and partitions also have
 	return c
 }
 
-// diskOf adds up what lies in directories, of one topic or of all, by name.
+// diskOf sums the replica sizes of one topic or of all, sorted by name.
 func diskOf(dirs map[int32][]cluster.Dir, by, topic string) *diskDocument {
 	d := &diskDocument{Version: documents.Version, By: by, Rows: []diskLine{}}
 	topics := map[string]*diskLine{}

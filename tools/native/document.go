@@ -14,8 +14,7 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// A document is what a command has to say: plain data, whose JSON form is its machine-readable one,
-// and which can show itself to people.
+// A document is a command's output: plain data that encodes as JSON, and that show prints as text.
 type document interface{ show(w io.Writer) }
 
 var formats = []string{"table", "json", "yaml"}
@@ -48,7 +47,7 @@ func asJSON(d any, compact bool) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// asYAML goes by way of JSON, so that both have the same fields in the same order.
+// asYAML converts from JSON, so that both formats have the same fields in the same order.
 func asYAML(w io.Writer, d any) error {
 	text, err := asJSON(d, true)
 	if err != nil {
@@ -67,8 +66,8 @@ func asYAML(w io.Writer, d any) error {
 	return e.Close()
 }
 
-// unfold takes JSON's brackets and quotes off a node; the encoder puts quotes where a text would
-// read as something else.
+// unfold removes JSON's flow style and quotes from a node. The encoder adds quotes where they are
+// needed.
 func unfold(n *yaml.Node) {
 	n.Style = 0
 	for _, child := range n.Content {
@@ -76,8 +75,8 @@ func unfold(n *yaml.Node) {
 	}
 }
 
-// columns writes rows, of which the first is the heading. Names of groups and of clients are what
-// strangers chose: what would move a terminal's cursor, or end a column, is shown as its picture.
+// columns prints a table whose first row is the heading. Group and client names are untrusted, so
+// control characters, which could move the cursor or end a column, are replaced with symbols.
 func columns(w io.Writer, rows [][]string) {
 	const gap = 2
 	t := tabwriter.NewWriter(w, 0, 0, gap, ' ', 0)
@@ -90,10 +89,11 @@ func columns(w io.Writer, rows [][]string) {
 		}
 		fmt.Fprintln(t)
 	}
-	_ = t.Flush() // what the writer could not write it cannot say either
+	_ = t.Flush() // a write error could not be printed either
 }
 
-// pictured is the picture of a control character, and any other as it is.
+// pictured maps a control character to its visible Unicode symbol, and leaves other runes
+// unchanged.
 func pictured(r rune) rune {
 	const pictures, deleted = 0x2400, 0x2421
 	switch {
@@ -107,7 +107,7 @@ func pictured(r rune) rune {
 	return r
 }
 
-// maybe is a number that may not be known.
+// maybe formats a number, or a dash if it is unknown.
 func maybe(n *int64) string {
 	if n == nil {
 		return "-"
@@ -133,10 +133,10 @@ func ids(list []int32) string {
 	return strings.Join(parts, ",")
 }
 
-// instant is a time in milliseconds.
+// instant formats Unix milliseconds in UTC.
 func instant(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }
 
-// count is a number of things.
+// count formats a number with its noun, in the plural if needed.
 func count(n int, noun string) string {
 	if n != 1 {
 		noun += "s"

@@ -68,8 +68,8 @@ func drain(c *call) (document, error) {
 	return said, nil
 }
 
-// stepDown has others lead what a broker leads, before anything is copied. A partition that nobody
-// else can lead yet is led by it until its replica has moved.
+// stepDown moves leadership away from a broker before anything is copied. It stays the leader of a
+// partition that no other replica can lead yet, until the reassignment completes.
 func (c *call) stepDown(w *cluster.World, id int32, to plan.Assignment) error {
 	first := w.StepDown([]int32{id}, to)
 	alive := slices.ContainsFunc(w.Alive, func(b cluster.Broker) bool { return b.ID == id })

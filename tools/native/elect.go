@@ -68,7 +68,7 @@ func elect(c *call) (document, error) {
 	for _, e := range due {
 		err := results[e.partition]
 		if errors.Is(err, kerr.ElectionNotNeeded) {
-			err = nil // somebody was quicker
+			err = nil // elected in the meantime
 		}
 		one := change{Kind: "partition", Name: e.partition.String(), Action: "elect", What: "leader", From: e.from, To: e.to}
 		failures = append(failures, d.result(one, err))
@@ -76,14 +76,14 @@ func elect(c *call) (document, error) {
 	return d, exitOfFirst(failures)
 }
 
-// election is one that changes something: from and to are null where there is no leader, and where
-// the controller chooses.
+// election is a change of leader. from is null if there is no leader, and to if the controller
+// chooses.
 type election struct {
 	partition plan.Partition
 	from, to  *string
 }
 
-// electable are the partitions, of those that are named or of all, whose leader would change.
+// electable returns the partitions whose leader would change, among the named ones or all.
 func electable(topics []cluster.Topic, named []string, kind cluster.ElectionType) ([]election, error) {
 	found := map[string]bool{}
 	var due []election

@@ -10,7 +10,7 @@ import (
 	"barnabas/zkstate"
 )
 
-// Exit ends the process with a code of its own, after the command has said all there is to say.
+// Exit is an error that only sets the exit code: the command has already printed its result.
 type Exit int
 
 // The exit codes of all native commands.
@@ -31,14 +31,14 @@ func (e Exit) Error() string { return fmt.Sprintf("exit %d", int(e)) }
 // ExitCode is the code of the process.
 func (e Exit) ExitCode() int { return int(e) }
 
-// usageError is a call that makes no sense.
+// usageError reports invalid arguments or flags.
 type usageError struct{ reason string }
 
 func (e *usageError) Error() string { return e.reason }
 
 func wrongUsage(format string, args ...any) error { return &usageError{fmt.Sprintf(format, args...)} }
 
-// exitOf is the code that an error ends with. An Exit says nothing more; whoever returns it has.
+// exitOf returns the exit code for an error.
 func exitOf(err error) Exit {
 	var exit Exit
 	var usage *usageError

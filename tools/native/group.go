@@ -345,7 +345,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 	}.build()
 }
 
-// active says why a group cannot be touched: who is in it.
+// active returns the error for a group that has members, and lists them.
 func active(d kadm.DescribedGroup) error {
 	if d.Err != nil {
 		return d.Err

@@ -31,7 +31,7 @@ type resetLine struct {
 	Old        *int64 `json:"old_offset"`
 	New        int64  `json:"new_offset"`
 	Difference *int64 `json:"difference"`
-	Asked      *int64 `json:"asked_offset"` // where it was outside of what the partition has
+	Asked      *int64 `json:"asked_offset"` // set if it was out of range
 }
 
 func (d *resetDocument) show(w io.Writer) {
@@ -146,7 +146,7 @@ func resetOf(name string, dry bool, to, committed map[plan.Partition]int64, clam
 	return d
 }
 
-// readReset reads which way was asked for, and that what is to be reset was said once.
+// readReset reads the reset mode, and checks that the partitions are specified in only one way.
 func readReset(c *call, group string, now time.Time) (cluster.Reset, error) {
 	var ways []string
 	for _, way := range resetWays {

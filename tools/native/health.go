@@ -81,7 +81,7 @@ func (v *healthDocument) show(w io.Writer) {
 	}
 }
 
-// some is a list that may be long.
+// some lists the first ten items and counts the rest.
 func some(list []string) string {
 	const shown = 10
 	if len(list) <= shown {

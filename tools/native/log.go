@@ -129,7 +129,7 @@ type dump struct {
 }
 
 func dumpLogs(c *call) (document, error) {
-	d := &dump{c, c.Int64("from"), -1, strings.TrimSuffix(c.String("output"), "-rows"), bufio.NewWriter(c.App.Writer)} // JSON is by rows anyway
+	d := &dump{c, c.Int64("from"), -1, strings.TrimSuffix(c.String("output"), "-rows"), bufio.NewWriter(c.App.Writer)} // JSON is always one row per line
 	if n := c.Int64("max"); n > 0 {
 		d.left = n
 	}
@@ -207,7 +207,7 @@ func (d *dump) file(file string, of logdir.Log) error {
 	return err
 }
 
-// one says a document, as long as there are to be more.
+// one prints one document, unless the limit has been reached.
 func (d *dump) one(doc document) error {
 	if d.format == "yaml" {
 		fmt.Fprintln(d.out, "---")
@@ -243,7 +243,7 @@ func recordRow(tp commitlog.TopicPartition, b dumplog.Batch, r record.Record) *r
 type verifiedLogs struct {
 	Version int           `json:"version"`
 	Sound   bool          `json:"sound"`
-	InUse   []string      `json:"in_use"` // log directories that a broker has
+	InUse   []string      `json:"in_use"` // log directories that a broker has locked
 	Logs    []verifiedLog `json:"logs"`
 }
 
@@ -255,7 +255,7 @@ type verifiedLog struct {
 	Segments  int          `json:"segments"`
 	Bytes     int64        `json:"size_bytes"`
 	Problems  []logProblem `json:"problems"`
-	Start     *startOfLog  `json:"start"` // what a start would make of it; null: not asked for
+	Start     *startOfLog  `json:"start"` // the log after a simulated startup; null unless requested
 
 	// Null for other topics than __consumer_offsets, and if it could not be read.
 	ConsumerRecords *bool `json:"consumer_protocol_records"`
@@ -267,7 +267,7 @@ type logProblem struct {
 	Cause    string `json:"cause"`
 }
 
-// startOfLog is what a start would make of a log.
+// startOfLog is the state of a log after a simulated startup.
 type startOfLog struct {
 	Clean     bool    `json:"clean_stop"`
 	Recovers  bool    `json:"recovers"`
@@ -309,7 +309,7 @@ func (d *verifiedLogs) show(w io.Writer) {
 	}
 }
 
-// would says what a start would do.
+// would describes what a startup would do to the log.
 func (s *startOfLog) would() string {
 	switch {
 	case s.OutOfUse != nil:

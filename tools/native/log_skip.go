@@ -43,7 +43,7 @@ func readOffsets(text string) (from, to int64, err error) {
 	if !two {
 		last = first
 	}
-	if strings.Contains(text, ",") { // records are given up, so a list must not pass for one offset
+	if strings.Contains(text, ",") { // skipping loses records, so a list must not pass for one offset
 		return 0, 0, wrongUsage("--offsets %q is not a range such as 1200-1349: write it without commas", text)
 	}
 	from, err1 := units.Count(first)

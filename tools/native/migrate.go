@@ -85,8 +85,8 @@ func (c *call) checkMigration(check migrate.Preflight) (document, error) {
 	return &migration{documents.Version, r}, map[migrate.Verdict]error{migrate.NoGo: Unhealthy, migrate.Undecided: Incomplete}[r.Verdict]
 }
 
-// readZnodes reads the ZooKeeper that was named. The brokers' own is only tried: from here, its
-// address may be unreachable or another server's.
+// readZnodes reads the ZooKeeper that was named. The brokers' zookeeper.connect is optional: from
+// here, its address may be unreachable or another server's.
 func (c *call) readZnodes(ctx context.Context, facts *migrate.Facts) {
 	named := c.String("zookeeper")
 	servers := cmp.Or(named, facts.ZooKeeperConnect())

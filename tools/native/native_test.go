@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// run is the program with the native commands alone.
+// run runs a program that has only the native commands.
 func run(args ...string) (code Exit, stdout, stderr string) {
 	var out, errs bytes.Buffer
 	app := &cli.App{Name: "barnabas", HideHelpCommand: true, UseShortOptionHandling: true, Writer: &out, ErrWriter: &errs, ExitErrHandler: func(*cli.Context, error) {}}

@@ -12,8 +12,8 @@ import (
 	"barnabas/internal/documents"
 )
 
-// planDocument is a plan with what it does. It is a file for kafka-reassign-partitions too, which
-// passes over what it does not know.
+// planDocument is a plan with its effects. It is also valid input for kafka-reassign-partitions,
+// which ignores unknown fields.
 type planDocument struct {
 	Version    int                  `json:"version"`
 	Goal       string               `json:"goal"`
@@ -53,7 +53,7 @@ type plannedShare struct {
 	FreeThen *int64   `json:"free_bytes_after"`
 }
 
-// planOf works out what an assignment does to a cluster.
+// planOf computes the effects of an assignment on a cluster.
 func planOf(goal string, w *cluster.World, to plan.Assignment) *planDocument {
 	preview := plan.PreviewOf(w.World, to, w.InSync)
 	d := &planDocument{Version: documents.Version, Goal: goal, Partitions: to.File().Partitions,
@@ -139,8 +139,8 @@ func (d *planDocument) showWords(w io.Writer) {
 	}
 }
 
-// save writes a document into a new file. A file that is there may be the way back from another
-// plan.
+// save writes a document to a new file. An existing file is kept: it may be another plan's
+// rollback.
 func save(path string, d any) error {
 	if path == "" {
 		return nil
@@ -160,7 +160,7 @@ func save(path string, d any) error {
 	return err
 }
 
-// files writes what a plan's options ask for.
+// files writes the files that the plan's flags name.
 func (d *planDocument) files(c *call) error {
 	if err := save(c.String("save"), d); err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 	"barnabas/admin/plan"
 )
 
-// goal is what a plan is for: a sub-command of plan.
+// goal is the purpose of a plan, and a subcommand of plan.
 type goal struct {
 	name, usage, arguments string
 	least, most            int
@@ -78,7 +78,7 @@ const planFields = `Fields: goal, partitions (what kafka-reassign-partitions and
     barnabas plan drain 3 --save moves.json --rollback back.json
     barnabas plan spread -o json | barnabas reassign run - --throttle 50MB/s`
 
-// scope are the options that say which topics a plan may touch.
+// scope are the flags that limit a plan to some topics.
 func scope() []cli.Flag {
 	return []cli.Flag{
 		many("topic", "reassign only partitions of `TOPIC` (repeatable)"),
@@ -113,7 +113,7 @@ func planCommand() *cli.Command {
 	return parent("plan", "plan reassignments: drain, replace, fill, spread and more", commands...)
 }
 
-// plan works out a plan for the topics that were named.
+// plan computes a plan for the selected topics.
 func (c *call) plan(name string, of func(c *call, w *cluster.World) (plan.Assignment, error)) (*planDocument, *cluster.World, plan.Assignment, error) {
 	topics := c.values("topic")
 	pattern, err := regexp.Compile("^(?:" + c.String("match") + ")$")
@@ -151,7 +151,7 @@ func brokerID(text string) (int32, error) {
 	return int32(id), nil
 }
 
-// aliveIDs reads ids of brokers that have to be registered, since they are to get replicas.
+// aliveIDs parses the ids of brokers that will get replicas, and so must be registered.
 func aliveIDs(w *cluster.World, texts []string) ([]int32, error) {
 	var list []int32
 	for _, text := range texts {
@@ -167,8 +167,8 @@ func aliveIDs(w *cluster.World, texts []string) ([]int32, error) {
 	return list, nil
 }
 
-// drained plans for brokers to lose all that they have. A broker that neither is registered nor has
-// replicas is not found.
+// drained plans the removal of all replicas from brokers. A broker that is not registered and has
+// no replicas is reported as not found.
 func drained(c *call, w *cluster.World, texts []string) (plan.Assignment, error) {
 	var leaving, to []int32
 	for _, text := range texts {

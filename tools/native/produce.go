@@ -118,19 +118,19 @@ func produce(c *call) (document, error) {
 	return s.end(context.Cause(ctx), bad)
 }
 
-// untaken is for how long no broker may take a record before the rest is given up. The library's
-// own delivery timeout would begin at the record's time, which may be long ago.
+// untaken is how long produce waits without any acknowledgement before it gives up. The client's
+// own delivery timeout starts at the record's timestamp, which may be long ago.
 const untaken = time.Minute
 
 var errUntaken = fmt.Errorf("no broker has acknowledged a record for %.0f s", untaken.Seconds())
 
-// sending counts what became of records.
+// sending tracks the results of the records sent.
 type sending struct {
 	mu   sync.Mutex
 	said *producedDocument
 	err  error
-	open int         // sent and not answered for
-	idle *time.Timer // since a broker took a record, while some are open
+	open int         // sent, and without a response yet
+	idle *time.Timer // since the last acknowledgement, while records are in flight
 }
 
 func newSending(said *producedDocument, giveUp func()) *sending {
@@ -171,12 +171,12 @@ func (s *sending) failure() error {
 	return s.err
 }
 
-// end says what came of all: ended is why sending was given up, if it was, and bad what ended the
-// reading.
+// end returns the result. ended is why sending was abandoned, and bad why reading the input
+// stopped; both may be nil.
 func (s *sending) end(ended, bad error) (document, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	said := *s.said // answers may still come
+	said := *s.said // responses may still arrive
 	said.Partitions = maps.Clone(said.Partitions)
 	switch {
 	case ended != nil:
@@ -192,7 +192,7 @@ func (s *sending) end(ended, bad error) (document, error) {
 	return &said, bad
 }
 
-// readInput makes records of lines, as the options say.
+// readInput returns the function that converts a line to a record, as the flags specify.
 func readInput(c *call) (func([]byte) (*kgo.Record, error), error) {
 	headers, err := readHeaders(c.values("header"))
 	if err != nil {
@@ -241,7 +241,7 @@ func readInput(c *call) (func([]byte) (*kgo.Record, error), error) {
 	}, nil
 }
 
-// lineRecord makes a record of a line.
+// lineRecord converts a plain line to a record.
 func lineRecord(line []byte, separator string) (*kgo.Record, error) {
 	if separator == "" {
 		return &kgo.Record{Value: line}, nil
@@ -265,8 +265,8 @@ func readHeaders(given []string) ([]kgo.RecordHeader, error) {
 	return list, nil
 }
 
-// lines gives lines that are bounded, each with its number, until the context ends. What reads them
-// may then still wait for the next, which nothing but the end of the process ends.
+// lines calls each with every line and its number until the context ends. Lines are limited in
+// length. The reading goroutine may then stay blocked until the process exits.
 func lines(ctx context.Context, from io.Reader, each func(number int, line []byte) error) error {
 	read := make(chan []byte)
 	var ended error // set before read is closed

@@ -65,7 +65,7 @@ func TestLinesAreReadUntilThereIsNothingOrNobodyWantsThem(t *testing.T) {
 	bad := errors.New("no row")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	assert.Equal(t, bad, lines(ctx, strings.NewReader("a\nb\n"), func(int, []byte) error { return bad }))
-	cancel(nil) // lets go of what reads on
+	cancel(nil) // releases the reading goroutine
 
 	silent, end := io.Pipe()
 	defer end.Close()

@@ -16,14 +16,14 @@ import (
 	"barnabas/internal/documents"
 )
 
-// progressDocument is how far reassignments are.
+// progressDocument is the progress of reassignments.
 type progressDocument struct {
 	Version   int            `json:"version"`
 	Moves     []progressLine `json:"moves"`
 	Left      *int64         `json:"bytes_left"`
-	Rate      *int64         `json:"rate_bytes_per_second"` // null: not to be said yet
+	Rate      *int64         `json:"rate_bytes_per_second"` // null until it can be estimated
 	ETA       *int64         `json:"eta_seconds"`
-	Stalled   bool           `json:"stalled"` // of one of them, for a while nothing was copied
+	Stalled   bool           `json:"stalled"` // one of them has copied nothing for a while
 	Throttles []throttleLine `json:"throttles"`
 }
 
@@ -96,7 +96,7 @@ func (d *progressDocument) show(w io.Writer) {
 	}
 }
 
-// line says in one line how far all is.
+// line summarizes the progress in one line.
 func (d *progressDocument) line() string {
 	parts := []string{count(len(d.Moves), "partition") + " moving"}
 	if d.Left != nil {
@@ -135,17 +135,17 @@ func seconds(n *int64) string {
 }
 
 const (
-	progressPause = 500 * time.Millisecond // between two looks
+	progressPause = 500 * time.Millisecond // between polls
 	progressEvery = 2 * time.Second        // between two lines
 )
 
-// errInterrupted is an end that the user wanted before the cluster came to one.
+// errInterrupted means that the user stopped waiting before the cluster had finished.
 type errInterrupted struct{ what string }
 
 func (e *errInterrupted) Error() string { return "interrupted: " + e.what }
 
-// follow looks at reassignments of some partitions, or of all, until there are none, and tells of
-// it every now and then. It returns those that it has seen.
+// follow polls the reassignments of some partitions, or of all, until none is left, and reports the
+// progress periodically. It returns the partitions that it has seen.
 func (c *call) follow(only []plan.Partition, pace time.Duration, tell func(*progressDocument) error) (seen cluster.Moves, _ error) {
 	progress := c.cluster.Follow(only)
 	tick := time.NewTicker(progressPause)

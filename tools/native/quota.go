@@ -25,15 +25,15 @@ type quotasDocument struct {
 	Quotas  []quotaEntry `json:"quotas"`
 }
 
-// quotaEntry are the quotas of somebody. Of user, client and ip those are null that are no part of
-// whom the quotas are for. The word default stands for all that have none of their own; since
-// somebody may be called so, too, Defaults tells.
+// quotaEntry has the quotas of one entity. User, client and ip are null if they are not part of it.
+// A default entity has the name "default"; Defaults distinguishes it from a user or client of that
+// name.
 type quotaEntry struct {
 	User     *string            `json:"user"`
 	Client   *string            `json:"client"`
 	IP       *string            `json:"ip"`
 	Quotas   map[string]float64 `json:"quotas"`
-	Defaults []string           `json:"defaults"` // which of the three stand for all that have none of their own
+	Defaults []string           `json:"defaults"` // which of the three are default entities
 }
 
 func (d *quotasDocument) show(w io.Writer) {
@@ -48,7 +48,7 @@ func (d *quotasDocument) show(w io.Writer) {
 
 func quotaNumber(n float64) string { return strconv.FormatFloat(n, 'f', -1, 64) }
 
-// quotaUnit says what a number means, for who reads a table.
+// quotaUnit describes a quota's value with its unit, for tables.
 func quotaUnit(key string, n float64) string {
 	switch {
 	case strings.HasSuffix(key, "_byte_rate"):
@@ -86,10 +86,10 @@ func quotaEntryOf(q admin.QuotaDescription) quotaEntry {
 	return e
 }
 
-// quotaWords are what the native tools call the parts of whom quotas are for.
+// quotaWords are the native commands' names for the entity types.
 var quotaWords = map[string]string{admin.UserPart: "user", admin.ClientIDPart: "client", admin.IPPart: "ip"}
 
-// quotaParts in the order in which they are asked for.
+// quotaParts are the entity types in request order.
 var quotaParts = []string{admin.UserPart, admin.ClientIDPart, admin.IPPart}
 
 func quotasOf(found []admin.QuotaDescription) *quotasDocument {
@@ -105,7 +105,7 @@ func quotasOf(found []admin.QuotaDescription) *quotasDocument {
 	return d
 }
 
-// whoFlags name whom quotas are for.
+// whoFlags select a quota's entity.
 func whoFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "user", Usage: "the user `NAME`"},
@@ -117,7 +117,7 @@ func whoFlags() []cli.Flag {
 	}
 }
 
-// who is whom the options name.
+// who returns the entity that the flags select.
 func (c *call) who() (admin.QuotaEntity, error) {
 	var entity admin.QuotaEntity
 	for _, kind := range quotaParts {
@@ -141,7 +141,7 @@ func (c *call) who() (admin.QuotaEntity, error) {
 	return entity, nil
 }
 
-// whoText is how people read of whom quotas are.
+// whoText formats an entity for display.
 func whoText(entity admin.QuotaEntity) string {
 	var parts []string
 	for _, p := range entity {
@@ -253,7 +253,7 @@ func quotaUnset() *cli.Command {
 	}.build()
 }
 
-// changeQuotas does changes, or with none takes back all.
+// changeQuotas applies ops, or removes all of the entity's quotas if there are none.
 func (c *call) changeQuotas(ops []admin.QuotaOp) (document, error) {
 	entity, err := c.who()
 	if err != nil {

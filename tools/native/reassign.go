@@ -63,7 +63,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 	}.build()
 }
 
-// carryOut starts a plan's moves and, where it was asked for, sees them to their end.
+// carryOut starts a plan's reassignments and, on request, waits for them.
 func (c *call) carryOut(w *cluster.World, d *planDocument, targets plan.Assignment) (document, error) {
 	rate, err := c.rate()
 	if err != nil {
@@ -114,8 +114,8 @@ func moved(m plannedMove, action string) change {
 		Action: action, What: "replicas", From: words("%s", ids(m.From)), To: words("%s", ids(m.To))}
 }
 
-// awaitMoves waits for the end of moves, restores the throttle configs, whatever came of them, and
-// has the replicas lead that are to.
+// awaitMoves waits until the reassignments end, restores the throttle configs whatever the outcome,
+// and elects the new preferred leaders.
 func (c *call) awaitMoves(w *cluster.World, targets plan.Assignment, throttled bool) error {
 	_, err := c.follow(targets.Partitions(), progressEvery, func(d *progressDocument) error { c.note("%s", d.line()); return nil })
 	var interrupted *errInterrupted
@@ -141,7 +141,7 @@ func (c *call) awaitMoves(w *cluster.World, targets plan.Assignment, throttled b
 	return c.elect(led(w, targets))
 }
 
-// led are the partitions that get another preferred leader.
+// led returns the partitions whose preferred leader changes.
 func led(w *cluster.World, targets plan.Assignment) []plan.Partition {
 	var list []plan.Partition
 	for _, p := range w.Partitions {
@@ -152,8 +152,8 @@ func led(w *cluster.World, targets plan.Assignment) []plan.Partition {
 	return list
 }
 
-// elect makes preferred replicas lead. Those that cannot yet are named on standard error; brokers
-// that even leaders out by themselves do it later.
+// elect elects preferred leaders. Partitions where that is not yet possible are listed on standard
+// error; brokers with auto.leader.rebalance.enable elect them later.
 func (c *call) elect(partitions []plan.Partition) error {
 	if len(partitions) == 0 {
 		return nil

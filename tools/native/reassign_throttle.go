@@ -19,7 +19,7 @@ func throttleFlag() cli.Flag {
 	return &cli.StringFlag{Name: "throttle", Usage: "throttle the reassignment to `RATE`, such as 80MB/s; waits, then removes the throttle"}
 }
 
-// rate is what --throttle says; -1 without it.
+// rate returns the value of --throttle, or -1 if it is not set.
 func (c *call) rate() (int64, error) {
 	if !c.IsSet("throttle") {
 		return -1, nil
@@ -140,7 +140,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 	}.build()
 }
 
-// throttleOff takes all throttles back, those of what moves too.
+// throttleOff removes all throttles, including those of running reassignments.
 func (c *call) throttleOff(d *changes, before map[int32][]cluster.Setting, active cluster.Moves) error {
 	topics, err := c.cluster.ThrottledTopics(c.ctx)
 	if err != nil {

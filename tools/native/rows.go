@@ -13,9 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// row is a record as a line of JSON, from which the same record can be made again: bytes are text
-// where they are valid UTF-8 and base64 in a field of their own where they are not, and what is
-// null differs from what is empty.
+// row is a record as a line of JSON, from which the same record can be produced again. Bytes are
+// text if they are valid UTF-8, and otherwise base64 in a separate field. Null differs from empty.
 type row struct {
 	Topic     string      `json:"topic"`
 	Partition int32       `json:"partition"`
@@ -36,7 +35,7 @@ type rowHeader struct {
 	ValBytes *string `json:"value_base64,omitempty"`
 }
 
-// written are bytes as JSON holds them: as a text, or as base64 of what is none.
+// written returns bytes as text if they are valid UTF-8, and otherwise as base64.
 func written(bytes []byte) (text, coded *string) {
 	switch {
 	case bytes == nil:
@@ -48,7 +47,7 @@ func written(bytes []byte) (text, coded *string) {
 	return nil, &code
 }
 
-// read is the reverse of written.
+// read is the inverse of encodeBytes.
 func read(text, coded *string) ([]byte, error) {
 	switch {
 	case text != nil && coded != nil:
@@ -90,8 +89,7 @@ func newRow(topic string, partition int32, offset int64, key, value []byte, head
 	return out
 }
 
-// record is the record that a row was made of, without its topic and offset, which the cluster
-// gives it.
+// record converts a row back to a record, without topic and offset.
 func (r *row) record() (*kgo.Record, error) {
 	out := &kgo.Record{Partition: r.Partition}
 	if r.Timestamp >= 0 {
@@ -121,7 +119,7 @@ func (r *row) record() (*kgo.Record, error) {
 	return out, nil
 }
 
-// show is a line for people; bytes that are no text are escaped.
+// show prints the row as one line, with non-text bytes escaped.
 func (r *row) show(w io.Writer) {
 	at := "-"
 	if r.Timestamp >= 0 {
@@ -143,11 +141,11 @@ func shown(text, coded *string) string {
 	if err != nil || bytes == nil {
 		return "null"
 	}
-	quoted := strconv.Quote(string(bytes)) // no escape of a terminal's gets through
+	quoted := strconv.Quote(string(bytes)) // keeps terminal escape sequences out
 	return strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
 }
 
-// piece writes a part of a format.
+// piece writes one part of a format.
 type piece func(w io.Writer, r *kgo.Record)
 
 // readFormat reads a format: %t topic, %p partition, %o offset, %T milliseconds, %k key, %v value,

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// asBytes is nil where there is nothing, so that a fuzzer can say null too.
+// asBytes returns nil if null is set, so that the fuzzer can generate null.
 func asBytes(text string, null bool) []byte {
 	if null {
 		return nil
@@ -26,7 +26,7 @@ func FuzzARowBringsTheSameRecordBack(f *testing.F) {
 	f.Add("k", false, "v", false, "h", "x", false, int64(latestTimestamp))
 	f.Add("k", false, "v", false, "h", "x", false, int64(latestTimestamp+1))
 	f.Fuzz(func(t *testing.T, key string, keyNull bool, value string, valueNull bool, header, headerValue string, headerNull bool, ms int64) {
-		ms &= 1<<50 - 1 // a time that a record can have
+		ms &= 1<<50 - 1 // a valid record timestamp
 		before := &kgo.Record{Topic: "t", Partition: 3, Offset: 1 << 60, Timestamp: time.UnixMilli(ms), Key: asBytes(key, keyNull), Value: asBytes(value, valueNull),
 			Headers: []kgo.RecordHeader{{Key: header, Value: asBytes(headerValue, headerNull)}}}
 		line, err := asJSON(rowOf(before), true)

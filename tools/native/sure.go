@@ -11,8 +11,8 @@ import (
 	"golang.org/x/term"
 )
 
-// sure asks whether what cannot be taken back is meant: the word has to be typed. Where nobody can
-// be asked --yes has to have been given.
+// sure makes the user type word before an irreversible change. Without a terminal it requires
+// --yes.
 func (c *call) sure(what, word string) error {
 	if c.Bool("yes") || c.Bool("dry-run") {
 		return nil
@@ -31,7 +31,7 @@ func (c *call) sure(what, word string) error {
 	return nil
 }
 
-// isTerminal tells whether somebody may sit at a stream.
+// isTerminal reports whether a stream is a terminal.
 func isTerminal(stream any) bool {
 	file, isFile := stream.(*os.File)
 	return isFile && term.IsTerminal(int(file.Fd()))

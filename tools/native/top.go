@@ -25,7 +25,7 @@ type topDocument struct {
 	Incomplete *string `json:"incomplete"` // why rows are missing
 }
 
-// topLine has what its kind of row is about; what is not known is null.
+// topLine has null for unknown values, and in the fields that do not apply to its kind of row.
 type topLine struct {
 	Broker   *int64   `json:"broker"`
 	Topic    *string  `json:"topic"`
@@ -132,7 +132,7 @@ func topOf(by string, before, after *cluster.Reading) *topDocument {
 	return d
 }
 
-// busiest orders rows: brokers and topics by what comes in, groups by how far they are behind.
+// busiest sorts brokers and topics by incoming traffic, and groups by lag.
 func (d *topDocument) busiest() {
 	slices.SortStableFunc(d.Rows, func(a, b topLine) int {
 		if d.By == "group" {

@@ -74,7 +74,7 @@ type describedTopic struct {
 	Internal          bool              `json:"internal"`
 	ReplicationFactor int               `json:"replication_factor"`
 	MinISR            int               `json:"min_insync_replicas"`
-	Configs           map[string]string `json:"configs"` // the topic's own
+	Configs           map[string]string `json:"configs"` // overrides
 	Partitions        []partitionLine   `json:"partitions"`
 }
 
@@ -184,7 +184,7 @@ func described(t cluster.Topic, starts, ends map[plan.Partition]int64, tiers clu
 	return d
 }
 
-// needTopics fails with the names of the topics that are not there.
+// needTopics returns an error for the first topic that does not exist.
 func (c *call) needTopics(names []string) error {
 	there, err := c.cluster.TopicNames(c.ctx)
 	if err != nil {
@@ -329,7 +329,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error). With
 	}.build()
 }
 
-// notYetDeleted words that the controller has taken a deletion up and not ended it.
+// notYetDeleted explains a timeout: the controller has accepted the deletion but not completed it.
 func notYetDeleted(err error) error {
 	if errors.Is(err, kerr.RequestTimedOut) {
 		return fmt.Errorf("the topic is marked for deletion and will be deleted when all brokers with its replicas are up: %w", err)

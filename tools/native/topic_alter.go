@@ -78,7 +78,7 @@ func alterTopic(c *call) (document, error) {
 	})
 }
 
-// alteration is the changing of one topic.
+// alteration is one run of topic alter.
 type alteration struct {
 	*call
 	topic cluster.Topic
@@ -91,7 +91,7 @@ func (a alteration) result(action, what string, from, to *string, err error) err
 	return a.said.result(change{Kind: "topic", Name: a.topic.Name, Action: action, What: what, From: from, To: to}, err)
 }
 
-// configs changes settings, all or none.
+// configs changes the topic's configs, all or none.
 func (a alteration) configs(set []cluster.Setting, remove []string) error {
 	own := map[string]*string{}
 	for _, s := range a.topic.Overrides {
@@ -115,7 +115,7 @@ func (a *alteration) partitions(n int32) error {
 	return a.result("set", "partitions", words("%d", len(a.topic.Partitions)), words("%d", n), err)
 }
 
-// factor gives the topic's partitions another number of replicas.
+// factor changes the topic's replication factor.
 func (a alteration) factor(n int) error {
 	refused := func(err error) error {
 		return a.result("set", "replication factor", words("%d", a.topic.ReplicationFactor), words("%d", n), err)

@@ -14,7 +14,7 @@ import (
 // cli.OnUsageErrorFunc.
 func Refuse(ctx *cli.Context, err error, _ bool) error { return refuse(ctx, err, true) }
 
-// refuse says that a call makes no sense.
+// refuse prints a usage error.
 func refuse(ctx *cli.Context, err error, _ bool) error {
 	message := err.Error()
 	if flag, unknown := strings.CutPrefix(message, "flag provided but not defined: -"); unknown {

@@ -19,8 +19,8 @@ import (
 	"barnabas/textfile"
 )
 
-// Users that log in by SASL/SCRAM. A password comes from standard input or from somebody who types
-// it, never from an argument, which others on the machine could see and a shell would remember.
+// A SCRAM password is read from standard input or a prompt. It is never an argument, which other
+// users could see and the shell's history would keep.
 
 func userCommand() *cli.Command {
 	return parent("user", "list, add and remove SCRAM users", userList(), userAdd(), userRemove())
@@ -166,7 +166,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 
 func iterationsText(n int) *string { return words("%d iterations", n) }
 
-// credentials are those that a user has.
+// credentials returns a user's SCRAM mechanisms with their iterations.
 func (c *call) credentials(name string) (map[admin.ScramMechanism]int32, error) {
 	found, err := c.cluster.Users(c.ctx, name)
 	has := map[admin.ScramMechanism]int32{}
@@ -179,7 +179,7 @@ func (c *call) credentials(name string) (map[admin.ScramMechanism]int32, error) 
 	return has, err
 }
 
-// password reads one: the first line, or what somebody types twice.
+// password reads the first line of standard input, or prompts twice at a terminal.
 func (c *call) password(user string) (string, error) {
 	terminal, isFile := c.App.Reader.(*os.File)
 	if !isFile || !isTerminal(terminal) {
@@ -203,7 +203,7 @@ func (c *call) password(user string) (string, error) {
 	return first, err
 }
 
-// oneLine is the first line, which must not be empty. An end without a line break is one, too.
+// oneLine returns the first line, which must not be empty. It needs no line break.
 func oneLine(in *textfile.Lines) (string, error) {
 	data, err := in.Next()
 	if err != nil && !errors.Is(err, io.EOF) {

@@ -28,14 +28,14 @@ func zkCommand() *cli.Command {
 // zkTree is the cluster's tree in ZooKeeper, for reading.
 type zkTree struct {
 	servers, tlsFile string
-	within           time.Duration // for a first session
+	within           time.Duration // to open the first session
 	zk               *zkstate.Client
 }
 
-// longestConnect is how long ZooKeeper is tried at most.
+// longestConnect limits the wait for a ZooKeeper session.
 const longestConnect = 10 * time.Second
 
-// do reads, once there is a session.
+// do runs reads, and opens the session first if needed.
 func (t *zkTree) do(ctx context.Context, ops ...zkstate.Op) (results []zkstate.Result, err error) {
 	if t.zk == nil {
 		if t.zk, err = tools.ConnectZooKeeper(t.servers, t.tlsFile, t.within); err != nil {
@@ -59,7 +59,7 @@ func znodePath(text string) (string, error) {
 	return path.Clean(text), nil
 }
 
-// one does one read, in the words of this face.
+// one runs one read, and converts its error for the native commands.
 func (c *call) one(op zkstate.Op) (zkstate.Result, error) {
 	results, err := c.tree.do(c.ctx, op)
 	if err != nil {
@@ -78,19 +78,19 @@ func inWords(path string, err error) error {
 	return err
 }
 
-// nodeDocument is what a node says.
+// nodeDocument is a decoded znode.
 type nodeDocument struct {
 	Version int     `json:"version"`
 	Path    string  `json:"path"`
 	Family  *string `json:"family"` // null: not one of Kafka's
 	Content any     `json:"content"`
-	Text    *string `json:"text"` // of a node that is none of Kafka's, or whose data is not what it should be
+	Text    *string `json:"text"` // the raw data, if the znode is not Kafka's or cannot be decoded
 	Coded   *string `json:"text_base64,omitempty"`
 	Problem *string `json:"problem"`
 	nodeStat
 }
 
-// nodeStat is what ZooKeeper knows of a node.
+// nodeStat is a znode's metadata.
 type nodeStat struct {
 	DataVersion  int32   `json:"data_version"`
 	Children     int32   `json:"children"`
@@ -155,8 +155,7 @@ func (d *nodeDocument) show(w io.Writer) {
 	columns(w, rows)
 }
 
-// flattened are the fields of plain data as rows, in their order: what lies deeper has a name with
-// dots.
+// flattened returns the fields of plain data as rows, in order. Nested fields get dotted names.
 func flattened(content any) [][]string {
 	text, err := asJSON(content, true)
 	if err != nil {
@@ -246,7 +245,7 @@ func (d *childrenDocument) show(w io.Writer) {
 	}
 }
 
-// byNumber orders names, those that are numbers by their value.
+// byNumber compares names, numerically if they are numbers.
 func byNumber(a, b string) int {
 	n, errA := strconv.ParseInt(a, 10, 64)
 	m, errB := strconv.ParseInt(b, 10, 64)
@@ -288,7 +287,7 @@ type treeDocument struct {
 	Version   int        `json:"version"`
 	Path      string     `json:"path"`
 	Nodes     []treeNode `json:"nodes"`
-	Truncated bool       `json:"truncated"` // there are more than were asked for
+	Truncated bool       `json:"truncated"` // there are more znodes than the limit
 }
 
 type treeNode struct {
@@ -347,7 +346,7 @@ Fields: path, nodes (path, family, data_version, bytes, children, ephemeral), tr
 	}.build()
 }
 
-// walk reads level by level: the reads of a level are under way together.
+// walk reads the tree level by level, and pipelines the reads of each level.
 func (c *call) walk(from string, depth, most int) (document, error) {
 	d := &treeDocument{Version: documents.Version, Path: from}
 	children := map[string][]string{}
@@ -369,7 +368,7 @@ func (c *call) walk(from string, depth, most int) (document, error) {
 		for i, r := range results {
 			switch {
 			case errors.Is(r.Err, zkstate.ErrNoNode) && deep > 0:
-				continue // it went meanwhile
+				continue // deleted in the meantime
 			case r.Err != nil:
 				return nil, inWords(level[i], r.Err)
 			}

@@ -16,7 +16,8 @@ import (
 	"barnabas/zkstate/zktest"
 )
 
-// aTree is a ZooKeeper with some of Kafka's nodes below a chroot; ask runs a command on it.
+// aTree starts a ZooKeeper with some of Kafka's znodes below a chroot. It returns a function that
+// runs a command on it.
 func aTree(t *testing.T) (ask func(args ...string) (Exit, string, string), server string) {
 	t.Helper()
 	server = zktest.Embedded(t).Addr()

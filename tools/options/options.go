@@ -19,9 +19,9 @@ import (
 // Arity says how many values an option takes.
 type Arity int8
 
-// An option takes no value, one, one that may be missing, or one each time it is given. What
-// follows an option whose value may be missing is its value unless it looks like an option; if the
-// value is a number, only if it is one, and -1 is.
+// An option takes no value, one value, an optional value, or one value per occurrence. An optional
+// value is the next word unless that looks like an option. An optional number is the next word only
+// if that is a number, such as -1.
 const (
 	None Arity = iota
 	One
@@ -41,8 +41,8 @@ func (a Arity) takes(next string) bool {
 	return true
 }
 
-// Option declares one option. Value names its value in the help text, as in "String: topic".
-// Without a Required one the rest is not looked at, unless help or the version was asked for.
+// Option declares one option. Value names its value in the help text, as in "String: topic". A
+// missing Required option is an error, except with --help or --version.
 type Option struct {
 	Name     string
 	Arity    Arity
@@ -51,13 +51,13 @@ type Option struct {
 	Required bool
 }
 
-// Set holds what was given.
+// Set holds the parsed options.
 type Set struct {
 	values map[string][]string
 	order  []string
 }
 
-// UnknownError names what is not an option, and the options that may have been meant.
+// UnknownError reports an unknown option, with suggestions.
 type UnknownError struct {
 	Name  string
 	Meant []string
@@ -65,7 +65,7 @@ type UnknownError struct {
 
 func (e *UnknownError) Error() string { return e.Name + " is not a recognized option" }
 
-// Parse reads arguments. Its errors have the words that Kafka's tools print.
+// Parse parses arguments. Its errors are worded like those of Kafka's tools.
 func Parse(options []Option, args []string) (*Set, error) {
 	known := map[string]Option{}
 	for _, o := range options {
@@ -117,10 +117,10 @@ func unknown(name string, options []Option) error {
 
 func isOption(word string) bool { return len(word) > 1 && word[0] == '-' && word != "--" }
 
-// Has tells whether the option was given.
+// Has reports whether the option was given.
 func (s *Set) Has(name string) bool { _, ok := s.values[name]; return ok }
 
-// Order lists the options in the order in which they were given, one that was given twice twice.
+// Order lists the options in the order given, including repeats.
 func (s *Set) Order() []string { return s.order }
 
 // Names lists the options that were given, sorted.

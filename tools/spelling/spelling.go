@@ -1,4 +1,4 @@
-// Package spelling guesses which word was meant by one that is not known.
+// Package spelling suggests corrections for a mistyped word.
 package spelling
 
 import (
@@ -9,13 +9,12 @@ import (
 
 const (
 	mostGuesses  = 3
-	longestWord  = 100 // longer ones are no typing errors
+	longestWord  = 100 // longer words are not typos
 	shortestHead = 3
 )
 
-// Closest are the known words that somebody may have meant, the likeliest first: those that the
-// word begins, and those of which it differs by a letter in three at most. Letters that changed
-// places are one difference.
+// Closest returns the known words that were probably meant, the likeliest first: those with word as
+// a prefix, and those within one edit per three letters. Swapping two letters is one edit.
 func Closest(word string, known []string) []string {
 	type guess struct {
 		word     string
@@ -45,8 +44,7 @@ func Closest(word string, known []string) []string {
 	return words
 }
 
-// distance counts the letters that have to be put in, left out, replaced, or swapped with the next
-// to make one word of another.
+// distance counts the insertions, deletions, substitutions and adjacent swaps that turn a into b.
 func distance(a, b string) int {
 	rows := make([][]int, len(a)+1)
 	for i := range rows {

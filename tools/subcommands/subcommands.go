@@ -26,7 +26,7 @@ type Argument struct {
 	Number      Number
 	Required    bool
 	Many        bool // takes all words up to the next option
-	Alone       bool // a switch that asks for something else than the command: no more is read, and nothing is missing
+	Alone       bool // a switch that replaces the command: parsing stops, and nothing is required
 	Default     string
 	Doc         string
 }
@@ -39,7 +39,7 @@ func (a Argument) word() string {
 	return "--" + a.Name + " " + a.Value
 }
 
-// spelled is the argument as errors name it: in both forms where there are two.
+// spelled returns the argument as errors name it, with its short form if it has one.
 func (a Argument) spelled() string {
 	if a.Short == "" {
 		return "--" + a.Name
@@ -71,7 +71,7 @@ type Command struct {
 	OneOf     [][]string // groups of arguments of which exactly one has to be given
 }
 
-// Call is what was given.
+// Call holds the parsed arguments.
 type Call struct {
 	Command string // the sub-command
 	values  map[string][]string
@@ -91,14 +91,14 @@ func (c *Call) Values(name string) []string { return c.values[name] }
 
 // Int is the value of an argument that is a number, 0 where there is none.
 func (c *Call) Int(name string) int64 {
-	n, _ := strconv.ParseInt(c.Value(name), 10, 64) // it was read as a number before
+	n, _ := strconv.ParseInt(c.Value(name), 10, 64) // validated during parsing
 	return n
 }
 
-// Has tells whether an argument was given, or has a default.
+// Has reports whether an argument was given, or has a default.
 func (c *Call) Has(name string) bool { _, ok := c.values[name]; return ok }
 
-// UsageError is a wrong call. Meant are words that may have been meant by one that is not known.
+// UsageError reports invalid arguments. Meant has suggestions for an unknown word.
 type UsageError struct {
 	Usage, Program, Reason string
 	Meant                  []string
@@ -106,12 +106,12 @@ type UsageError struct {
 
 func (e *UsageError) Error() string { return e.Reason }
 
-// HelpError asks for the help text.
+// HelpError means that the help was requested.
 type HelpError struct{ Text string }
 
 func (e *HelpError) Error() string { return "help requested" }
 
-// Report prints why a call was not parsed, where the originals print it, and returns the exit code.
+// Report prints a parse error to the stream that Kafka's tools use, and returns the exit code.
 func Report(err error, stdout, stderr io.Writer) int {
 	var help *HelpError
 	var usage *UsageError
@@ -135,8 +135,8 @@ func (c Command) Parse(args []string) (*Call, error) {
 	return call, c.parse(c.Name, call, args)
 }
 
-// parse reads the arguments of a command and, from their name on, those of its sub-command: what is
-// wrong with these is found first.
+// parse parses a command's arguments and then those of its subcommand, whose errors take
+// precedence.
 func (c Command) parse(program string, call *Call, args []string) error {
 	for i := 0; i < len(args); i++ {
 		word := args[i]
@@ -182,7 +182,7 @@ func (c Command) wrong(program, reason string) error {
 	return &UsageError{Usage: c.usage(program), Program: strings.Fields(program)[0], Reason: reason}
 }
 
-// unknown reports a word that is not one of some.
+// unknown returns the error for a word that is not in known.
 func (c Command) unknown(program, reason, word string, known []string) error {
 	return &UsageError{c.usage(program), strings.Fields(program)[0], reason, spelling.Closest(word, known)}
 }
@@ -195,7 +195,7 @@ func (c Command) argumentNames() []string {
 	return names
 }
 
-// parseArgument reads the argument that a word begins and tells how many of the words after it were
+// parseArgument parses the argument at args[0], and returns how many of the following words were
 // its values.
 func (c Command) parseArgument(program string, call *Call, args []string) (taken int, alone bool, err error) {
 	a, value, inline, err := c.find(program, args[0])
@@ -234,7 +234,7 @@ func (c Command) parseArgument(program string, call *Call, args []string) (taken
 	return taken, false, nil
 }
 
-// isOption tells whether a word is one of the options, and not the value of one, such as -1.
+// isOption distinguishes an option from a value such as -1.
 func (c Command) isOption(word string) bool {
 	if !strings.HasPrefix(word, "-") || word == "-" {
 		return false
@@ -298,8 +298,8 @@ func (c Command) complete(program string, call *Call) error {
 	return nil
 }
 
-// alternatives shows arguments of which one has to be given, in pieces between which a line may
-// end.
+// alternatives formats a group of which one argument is required, as pieces between which a line
+// may break.
 func (c Command) alternatives(names []string) []string {
 	var words []string
 	for _, a := range c.Arguments {
@@ -312,7 +312,7 @@ func (c Command) alternatives(names []string) []string {
 	return words[:last+1]
 }
 
-// spelled lists arguments as they are written, in both forms where there are two.
+// spelled lists arguments with their long and short forms.
 func (c Command) spelled(names []string) string {
 	var words []string
 	for _, a := range c.Arguments {
@@ -332,7 +332,7 @@ func (c Command) word() string {
 	return "{" + c.choices("", ",") + "}"
 }
 
-// IsCommand tells whether a word is the name of one of the sub-commands.
+// IsCommand reports whether a word names a subcommand.
 func (c Command) IsCommand(word string) bool { return slices.Contains(c.commandNames(), word) }
 
 func (c Command) commandNames() []string {
@@ -414,7 +414,7 @@ func (c Command) help(program string) string {
 	return out.String()
 }
 
-// describe writes a name and, from the 25th column on, what it is.
+// describe writes a name, and its description from column 25 on.
 func describe(out *strings.Builder, name, doc string) {
 	const column = 25
 	line := "  " + name

@@ -1,6 +1,6 @@
-// Package zkaccess tells how a tool that works on ZooKeeper directly is to reach it: by TLS as the
-// file says that the option zk-tls-config-file names, which has what zookeeper.ssl.* are for a
-// broker (KIP-515), and as whom by the JAAS file that KAFKA_OPTS names.
+// Package zkaccess configures a tool's direct connection to ZooKeeper. TLS comes from the
+// zookeeper.ssl.* configs in the file of --zk-tls-config-file (KIP-515), and the SASL login from
+// the JAAS file that KAFKA_OPTS names.
 package zkaccess
 
 import (
@@ -16,25 +16,25 @@ import (
 	"barnabas/zkstate/sasl"
 )
 
-// Access is how to reach ZooKeeper.
+// Access is the configuration of a connection to ZooKeeper.
 type Access struct {
 	TLS         func(addr string) *tls.Config // for the server at host:port; nil: in plaintext
-	Certificate bool                          // TLS shows a certificate
-	Account     sasl.Login                    // nil: nobody
+	Certificate bool                          // TLS presents a client certificate
+	Account     sasl.Login                    // nil: no SASL login
 
 	MaxPacketBytes int // jute.maxbuffer; 0 if it is not set
 }
 
-// Known tells whether ZooKeeper learns who comes. What such a tool makes belongs to it, as in
+// Known reports whether the client authenticates. If so, it owns the znodes that it creates, as in
 // Kafka.
 func (a Access) Known() bool { return a.Account != nil || a.Certificate }
 
 // AccountAt is the account for a connection to the server at peer.
 func (a Access) AccountAt(peer net.Addr) sasl.Login { return sasl.At(a.Account, peer) }
 
-// Read reads the file, "" for none, and the options of a Java program. TLS is for a file that says
-// zookeeper.ssl.client.enable=true, or options that say the same. Settings behind prefix come
-// before those without; all others are passed over, so that a broker's own file will do.
+// Read builds an Access from a properties file ("" for none) and Java options. TLS is enabled if
+// either sets zookeeper.ssl.client.enable=true. Configs with the prefix take precedence over those
+// without. Unrelated configs are ignored, so a broker's config file can be used.
 func Read(file, prefix, javaOptions string) (a Access, err error) {
 	if a.Account, err = Login(javaOptions); err != nil {
 		return a, err
@@ -59,11 +59,11 @@ func Read(file, prefix, javaOptions string) (a Access, err error) {
 	return a, nil
 }
 
-// JavaOptions are the Java options that the environment holds for a tool.
+// JavaOptions returns a tool's Java options from the environment.
 func JavaOptions() string { return config.JavaOptions() }
 
-// TLS is how connections to ZooKeeper are encrypted, by the zookeeper.ssl.* configs and the options
-// of a Java program; nil: not at all. warn may be nil.
+// TLS returns the TLS config per server, from the zookeeper.ssl.* configs and the Java options, or
+// nil for plaintext. warn may be nil.
 func TLS(of ssl.Settings, javaOptions string, warn func(string)) (func(addr string) *tls.Config, error) {
 	java, err := config.ReadJava(javaOptions)
 	if err != nil {
@@ -72,8 +72,8 @@ func TLS(of ssl.Settings, javaOptions string, warn func(string)) (func(addr stri
 	return ssl.Runtime{System: java.System, Security: java.Security, Warn: warn}.ZooKeeper(of)
 }
 
-// Login is as whom ZooKeeper is to know this process, by the JAAS file that the options of a Java
-// program name; nil: as nobody.
+// Login returns the SASL login from the JAAS file that the Java options name, or nil if there is
+// none.
 func Login(javaOptions string) (sasl.Login, error) {
 	account, ticket, err := config.ZooKeeperLogin(javaOptions)
 	switch {

@@ -26,7 +26,7 @@ func permText(perms int32) string {
 	return b.String()
 }
 
-// parseACL reads scheme:id:perms, comma separated; what does not read is reported and left out.
+// parseACL parses comma-separated scheme:id:perms entries. Invalid ones are reported and skipped.
 func (s *shell) parseACL(text string) []proto.ACL {
 	var acl []proto.ACL
 	for entry := range strings.SplitSeq(text, ",") {
@@ -101,8 +101,8 @@ func (s *shell) setACL(p parsed) error {
 	return r.Err()
 }
 
-// emptyACLPath is what the original names when no entry was left: its newer client finds out before
-// it knows the path.
+// emptyACLPath is the path in the error for an empty ACL. ZooKeeper's newer client fails before it
+// knows the path.
 func (s *shell) emptyACLPath(path string) string {
 	if s.compat39 {
 		return "null"

@@ -8,8 +8,8 @@ import (
 	"barnabas/zkstate/embedded/proto"
 )
 
-// command is one that needs a session. minArgs is how many words must follow its name, options
-// apart.
+// command is a command that needs a session. minArgs counts the words after its name, without
+// options.
 type command struct {
 	usage   string
 	options string // see parse
@@ -71,7 +71,7 @@ func usageLines() []string {
 	return lines
 }
 
-// watchWord keeps the old form "ls path watch": a further word asks for a watch.
+// watchWord supports the old form "ls path watch", where an extra word sets a watch.
 func (s *shell) watchWord(p parsed, name, usage string) (watch bool) {
 	if len(p.args) > 2 {
 		fmt.Fprintf(s.stderr, "'%s path [watch]' has been deprecated. Please use '%s' instead.\n", name, usage)
@@ -80,7 +80,7 @@ func (s *shell) watchWord(p parsed, name, usage string) (watch bool) {
 	return p.has('w')
 }
 
-// at checks the path and sends a request about it; errors speak of the path as the user wrote it.
+// at validates the path and sends a request for it. Errors name the path as the user typed it.
 func (s *shell) at(op proto.Op, path string, req func(full string) proto.Request) (*proto.Reader, error) {
 	if err := validatePath(path); err != nil {
 		return nil, err
@@ -303,7 +303,7 @@ func (s *shell) closeSession(parsed) error {
 	return nil
 }
 
-// config shows the ensemble's own node, which no chroot hides.
+// config prints the ensemble's config znode, regardless of the chroot.
 func (s *shell) config(p parsed) error {
 	const path = "/zookeeper/config"
 	r, err := s.zk.call(proto.OpGetData, &proto.ReadRequest{Path: path, Watch: p.has('w')})

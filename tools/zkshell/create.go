@@ -7,7 +7,7 @@ import (
 	"barnabas/zkstate/embedded/proto"
 )
 
-// The flags of create, and the longest life that a TTL node can have.
+// The flags of create, and the maximum TTL.
 const (
 	flagEphemeral, flagSequential, flagContainer, flagTTL, flagTTLSequential = 1, 2, 4, 5, 6
 	maxTTL                                                                   = 0x00ffffffffff
@@ -21,7 +21,7 @@ func (s *shell) create(p parsed) error {
 	path := p.args[1]
 	checked := path
 	if p.has('s') {
-		checked += "1" // what is added makes "/a/" a path
+		checked += "1" // with the sequence number, "/a/" is a valid path
 	}
 	if err := validatePath(checked); err != nil {
 		return err
@@ -47,8 +47,8 @@ func (s *shell) create(p parsed) error {
 	return r.Err()
 }
 
-// badACL reports an ACL of which nothing was left. The original's client finds out before it asks,
-// and then names no path.
+// badACL reports an ACL without valid entries. ZooKeeper's client detects that before it sends the
+// request, and names no path.
 func (s *shell) badACL() error {
 	fmt.Fprintln(s.stderr, "KeeperErrorCode = InvalidACL")
 	return failf("Acl is not valid : null")

@@ -9,8 +9,8 @@ import (
 	"barnabas/zkstate/embedded/proto"
 )
 
-// known is what the original says of a code: the name in KeeperErrorCode, the exception's class,
-// and the friendlier sentence that most commands print instead.
+// known has ZooKeeper's texts for each error code: the name in KeeperErrorCode, the exception
+// class, and the sentence that most commands print instead.
 var known = map[proto.Code]struct{ name, class, sentence string }{
 	proto.RuntimeInconsistency:    {"RuntimeInconsistency", "RuntimeInconsistency", ""},
 	codeConnectionLoss:            {"ConnectionLoss", "ConnectionLoss", ""},
@@ -60,8 +60,8 @@ func explainRaw(err error, path string) error {
 	return failf("org.apache.zookeeper.KeeperException$%sException: %s", known[code.Code].class, keeperText(code.Code, path))
 }
 
-// validatePath refuses what no node can be called, with the original's words; positions count
-// UTF-16 units.
+// validatePath refuses an invalid znode path with ZooKeeper's messages. Positions count UTF-16
+// units.
 func validatePath(path string) error {
 	switch {
 	case path == "":

@@ -30,7 +30,7 @@ func (p parsed) version() (int32, error) {
 }
 
 // parse takes single-letter options from anywhere among the words. spec lists the letters, those
-// with a value followed by a colon. Letters may stand together ("-sw"), a value may be glued to its
+// with a value followed by a colon. Letters may be combined ("-sw"), a value may be attached to its
 // letter ("-v7"), "--" ends the options.
 func parse(words []string, spec string) (parsed, error) {
 	p := parsed{args: words[:1], values: map[byte]string{}}

@@ -15,14 +15,14 @@ import (
 	"barnabas/zkstate/embedded/proto"
 )
 
-// The codes that the client itself gives.
+// The error codes that the client generates itself.
 const (
 	codeConnectionLoss proto.Code = -4
 	codeSessionExpired            = proto.SessionExpired
 )
 
-// session keeps one ZooKeeper session over connections: it connects when it is first needed and
-// comes back after a loss.
+// session is one ZooKeeper session. It connects on first use, and reconnects after a connection
+// loss.
 type session struct {
 	server  string // as the user wrote it
 	hosts   []string
@@ -75,7 +75,7 @@ func (s *session) closed() bool {
 
 func (s *session) connectInBackground() { go func() { _, _ = s.connected() }() }
 
-// connected gives the live connection, or makes one: each server is tried once.
+// connected returns the open connection, or tries each server once to make one.
 func (s *session) connected() (*client.Conn, error) {
 	s.dial.Lock()
 	defer s.dial.Unlock()
@@ -116,7 +116,7 @@ func (s *session) connected() (*client.Conn, error) {
 	return nil, &client.Error{Code: codeConnectionLoss}
 }
 
-// open takes the session up at one server.
+// open opens or resumes the session on one server.
 func (s *session) open(host string, remembered client.Session) (*client.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), s.timeout)
 	defer cancel()
@@ -184,7 +184,7 @@ func (s *session) close() {
 	s.event("Closed", "None", "null")
 }
 
-// drop leaves without a word: the session lives on until its timeout, as after the original ends.
+// drop closes the connection but not the session, which then expires, as when Kafka's shell exits.
 func (s *session) drop() {
 	s.dial.Lock()
 	defer s.dial.Unlock()
@@ -197,7 +197,7 @@ func (s *session) drop() {
 	}
 }
 
-// full puts the chroot before a path, strip takes it off.
+// full adds the chroot to a path, and strip removes it.
 func (s *session) full(path string) string {
 	if s.chroot != "" && path == "/" {
 		return s.chroot

@@ -35,7 +35,7 @@ type shell struct {
 	compat39       bool
 }
 
-// failure is an error that a user caused or should see: its text goes to stderr as it is.
+// failure is an error whose text is printed to stderr unchanged.
 type failure struct {
 	message string
 	code    int
@@ -86,8 +86,7 @@ func Run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	return s.exitCode
 }
 
-// options reads what stands before the command; unknown options are passed over, as the original
-// does.
+// options parses the options before the command. Unknown ones are ignored, as by Kafka's shell.
 func (s *shell) options(args []string) ([]string, error) {
 	tlsFile := ""
 	for len(args) > 0 && strings.HasPrefix(args[0], "-") {
@@ -131,7 +130,7 @@ func (s *shell) connect(server string) error {
 	return nil
 }
 
-// event prints what the session or a watch saw.
+// event prints a session or watch event.
 func (s *shell) event(state, kind, path string) {
 	s.out.Lock()
 	defer s.out.Unlock()
@@ -140,7 +139,7 @@ func (s *shell) event(state, kind, path string) {
 	}
 }
 
-// print writes a result without an event falling into it.
+// print writes a result, so that no event is printed in the middle of it.
 func (s *shell) print(text string) {
 	s.out.Lock()
 	defer s.out.Unlock()
@@ -171,7 +170,7 @@ var (
 	quotedPattern = regexp.MustCompile(`^(".*"|'.*')$`)
 )
 
-// split breaks a line into words; quotes of either kind hold blanks together.
+// split breaks a line into words; quotes of either kind may enclose blanks.
 func split(line string) []string {
 	var words []string
 	for _, m := range wordPattern.FindAllStringSubmatch(line, -1) {
@@ -248,7 +247,7 @@ func (s *shell) dispatch(words []string) error {
 	return c.run(s, opts)
 }
 
-// number of the command that runs now.
+// number returns the history index of the current command.
 func (s *shell) number() int { return max(len(s.history)-1, 0) }
 
 func (s *shell) redo(words []string) error {

@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// answer is what a run printed and returned.
+// answer is the output and the exit code of a run.
 type answer struct {
 	stdout, stderr string
 	code           int
@@ -35,7 +35,7 @@ func run(t *testing.T, stdin string, args ...string) answer {
 
 const connected = "\nWATCHER::\n\nWatchedEvent state:SyncConnected type:None path:null\n"
 
-// The forms of the transcripts taken from the originals.
+// The expected output is from transcripts of Kafka's shells.
 func TestOneCommandFromTheCommandLine(t *testing.T) {
 	srv := zktest.Embedded(t)
 	head := "Connecting to " + srv.Addr() + "/tw\n" + connected
@@ -61,8 +61,8 @@ func TestHelpIsNoCommandAndNoServerIsNoCrash(t *testing.T) {
 	require.Contains(t, run(t, "", "127.0.0.1:1", "-client-configuration", "x", "ls", "/").stderr, "-zk-tls-config-file")
 }
 
-// script is one session of the shell. Each line's result is told by itself, or by what later lines
-// show.
+// script is one session of the shell. Each line's effect shows in its own output or in that of
+// later lines.
 var script = []string{
 	"ls", "ls /zookeeper", "ls -R /zookeeper", "ls noslash", "ls /a//b", "ls /a/", "ls -q /", "bogus",
 	"create /t a", "create /t a", "create /t/u 'two words'", `create /t/v "x y z"`, "create /nope/x y", "create -e /t/e d", "create /t/e/x d",
@@ -87,8 +87,8 @@ var (
 	event   = regexp.MustCompile(`\nWATCHER::\n\nWatchedEvent state:(\S+) type:(\S+) path:(\S+)\n`)
 )
 
-// plain takes out what cannot be equal: times, log lines of a missing logger, the list of commands,
-// and where events fall.
+// plain removes what differs between runs: times, warnings about a missing logger, the list of
+// commands, and the position of events.
 func plain(text, server string) (rest string, events []string) {
 	text = strings.ReplaceAll(text, server, "SERVER")
 	text = slf4j.ReplaceAllString(text, "")
@@ -107,8 +107,8 @@ func plain(text, server string) (rest string, events []string) {
 	return event.ReplaceAllString(text, ""), events
 }
 
-// The same lines go to this shell and to the original's, each with a server of its own; both
-// streams, the exit code and the events must be equal.
+// The same lines go to this shell and to Kafka's, each with a server of its own; both streams, the
+// exit code and the events must be equal.
 func TestTheShellSaysWhatTheOriginalSays(t *testing.T) {
 	for _, version := range []string{"3.9.1", "2.8.2"} {
 		t.Run(version, func(t *testing.T) { compare(t, version) })
@@ -121,7 +121,7 @@ func compare(t *testing.T, version string) {
 	lines := slices.DeleteFunc(slices.Clone(script), func(l string) bool {
 		name, _, _ := strings.Cut(l, " ")
 		return l == "set -v x /t/u b" || // there it ends the shell with a stack trace
-			version == "2.8.2" && slices.Contains([]string{"getAllChildrenNumber", "getEphemerals", "addWatch"}, name) // not there yet
+			version == "2.8.2" && slices.Contains([]string{"getAllChildrenNumber", "getEphemerals", "addWatch"}, name) // not in that release
 	})
 	if version == "2.8.2" {
 		lines = append([]string{"create /old x", "ls2 /old", "ls2 /nope", "rmr /nope", "rmr /old"}, lines...)

@@ -11,13 +11,13 @@ import (
 	"barnabas/zkstate"
 )
 
-// The families of which a node says something without data.
+// The families whose znodes are meaningful without data.
 const (
 	seqFamily    = "generated broker ids"
 	deleteFamily = "topic to be deleted"
 )
 
-// families are all kinds of nodes, the particular before the general.
+// families are all kinds of znodes, specific patterns before general ones.
 var families = []family{
 	{"/brokers/ids/*", "broker", broker},
 	{"/brokers/topics/*", "topic", topic},
@@ -93,7 +93,7 @@ var families = []family{
 
 func at(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }
 
-// plainName is a name without the escapes that a path needs, where it has good ones.
+// plainName unescapes a znode name, if its escapes are valid.
 func plainName(name string) string {
 	if plain, err := zkstate.DesanitizeName(name); err == nil {
 		return plain
@@ -220,7 +220,7 @@ func configuration(n node) (any, error) {
 
 const hidden = "(hidden)"
 
-// told is what may be told of a setting.
+// told returns a config's value with secrets hidden.
 func told(name, value string) string {
 	if !strings.HasPrefix(name, "SCRAM-SHA-") {
 		if strings.Contains(value, "encryptedPassword:") {

@@ -1,8 +1,7 @@
-// Package znode tells what the nodes of a Kafka cluster in ZooKeeper say: which family a path
-// belongs to, and what its data means by zkstate's decoders. It is pure: whoever reads the nodes
-// hands them in.
+// Package znode decodes the znodes of a Kafka cluster: it finds the family of a path, and decodes
+// the data with zkstate. It does no I/O.
 //
-// What is secret is not told: of SCRAM credentials only the iterations, of encrypted passwords
+// Secrets are hidden: SCRAM credentials show only their iterations, and encrypted passwords
 // nothing.
 package znode
 
@@ -13,11 +12,11 @@ import (
 	"barnabas/zkstate"
 )
 
-// Reading is what a node says.
+// Reading is a decoded znode.
 type Reading struct {
 	Family  string // such as "broker"; "" for a path that Kafka does not use
 	Content any    // plain data with JSON names; nil when there is none, or none that could be read
-	Problem error  // the data is not what its family has
+	Problem error  // why the data could not be decoded
 }
 
 // family is a kind of node.
@@ -29,12 +28,12 @@ type family struct {
 
 // node is a node of a family.
 type node struct {
-	names []string // what the stars stood for
+	names []string // the names that matched each *
 	data  []byte
 	stat  zkstate.Stat
 }
 
-// Read tells what a node says.
+// Read decodes a znode.
 func Read(path string, data []byte, stat zkstate.Stat) Reading {
 	f, names := find(path)
 	if f == nil {

@@ -15,7 +15,7 @@ import (
 
 var example = regexp.MustCompile("(?m)^```znode\n(.*)\n(.*)\n```$")
 
-// The examples are those of the page that describes the nodes.
+// The examples are those of the documentation of the znodes.
 func TestWhatKafkaKeepsIsTold(t *testing.T) {
 	page, err := os.ReadFile("../../zkstate/FORMAT.md")
 	require.NoError(t, err)

@@ -1,5 +1,5 @@
-// Package clients merges what the brokers have counted for their clients, and judges it: abusive
-// and outdated clients, and the last use of topics. It does no I/O.
+// Package clients merges what the brokers have counted for their clients, and finds abusive and
+// outdated clients, and the last use of topics. It does no I/O.
 package clients
 
 import (

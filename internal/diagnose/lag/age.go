@@ -29,8 +29,8 @@ type position struct {
 	offset    int64
 }
 
-// Begin starts a round of measurements that sends at most so many Fetch requests. Timestamps of
-// the round before are reused, so a group that does not move costs no request.
+// Begin starts a round of measurements that sends at most the given number of Fetch requests.
+// Timestamps of the round before are reused, so a group that does not move costs no request.
 func (a *Ages) Begin(f Fetcher, topics []cluster.Topic, fetches int) {
 	a.fetcher, a.fetches, a.topics = f, fetches, make(map[string][]cluster.Partition, len(topics))
 	a.previous, a.cached = a.cached, map[position]time.Time{}

@@ -48,7 +48,7 @@ func (j *judge) brokerConfigs() {
 func (j *judge) examine(id int32, c Configs) {
 	set := maps.Clone(j.static(id))
 	if j.Host == nil || j.Host.Report.BrokerID != id {
-		// These are judged by their values, which brokers hide.
+		// These are checked by their values, which brokers hide.
 		maps.DeleteFunc(set, func(name, _ string) bool {
 			return c.Hidden[name] && (config.LookupBroker(name) != nil || strings.HasPrefix(name, "config.providers") ||
 				strings.HasPrefix(name, "authorizer.") || isPluginConfig(c.Static, name))

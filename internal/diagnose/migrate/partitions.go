@@ -13,8 +13,8 @@ import (
 	"barnabas/config"
 )
 
-// health takes over what makes `barnabas health` fail, with doctor's remedies: the steps wait for
-// it.
+// health copies the findings that make `barnabas health` fail, with doctor's remedies, because the
+// steps wait for a healthy cluster.
 func (j *judge) health() {
 	examined, _ := health.Examine(j.Snapshot)
 	diagnosed, _ := health.Diagnose(j.Snapshot, j.Connection)
@@ -120,7 +120,7 @@ func (j *judge) topicConfigs() {
 	}
 }
 
-// hiddenTopics finds out that ACLs hide topics: Metadata leaves them out silently, DescribeLogDirs
+// hiddenTopics detects topics that ACLs hide: Metadata leaves them out silently, DescribeLogDirs
 // does not.
 func (j *judge) hiddenTopics() {
 	visible, hidden := map[string]bool{}, map[string]bool{}

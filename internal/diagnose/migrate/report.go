@@ -9,13 +9,13 @@ import (
 	"barnabas/admin/health"
 )
 
-// Severity is how a finding affects the verdict.
+// Severity is how a finding affects the decision.
 type Severity string
 
 // The severities, from the highest.
 const (
-	Blocker Severity = "blocker" // makes the verdict NoGo
-	Unknown Severity = "unknown" // a check that the verdict needs could not be made
+	Blocker Severity = "blocker" // makes the decision NoGo
+	Unknown Severity = "unknown" // a check that the decision needs could not be made
 	Warning Severity = "warning" // something stops working, or changes
 	Note    Severity = "note"
 )
@@ -23,7 +23,7 @@ const (
 // Verdict says whether brokers can be replaced now.
 type Verdict string
 
-// The verdicts.
+// The decisions.
 const (
 	Go        Verdict = "go"
 	NoGo      Verdict = "no_go"
@@ -57,7 +57,7 @@ type Report struct {
 	ClusterID  string    `json:"cluster_id"`
 	Brokers    []Broker  `json:"brokers"`
 	Findings   []Finding `json:"findings"`
-	NotChecked []string  `json:"not_checked"` // left to a later step; the verdict does not cover it
+	NotChecked []string  `json:"not_checked"` // left to a later step; the decision does not cover it
 	Steps      []Step    `json:"steps"`
 }
 
@@ -73,7 +73,7 @@ type judge struct {
 	report *Report
 }
 
-// Judge returns the verdict, the findings and the steps.
+// Judge returns the decision, the findings and the steps.
 func Judge(f *Facts, o Options) *Report {
 	r := &Report{ClusterID: f.Snapshot.ClusterID, Brokers: []Broker{}, Findings: []Finding{}, NotChecked: []string{}}
 	j := &judge{f, o, r}

@@ -33,7 +33,7 @@ func isPluginConfig(set map[string]string, name string) bool {
 }
 
 // tiering checks that Barnabas could read the remote segments of the tiered topics. The plug-in's
-// class and its configs are judged with the other broker configs.
+// class and its configs are checked with the other broker configs.
 func (j *judge) tiering() {
 	vendor := Finding{Rule: "tiered_topics", Severity: Blocker,
 		Cause:  "these topics use Confluent Server's tiered storage, whose objects Barnabas cannot read",
@@ -65,7 +65,7 @@ func (j *judge) tiering() {
 	}
 }
 
-// hiddenBackEnd judges the store of a broker whose file was not given. Only the names of its
+// hiddenBackEnd checks the store of a broker whose file was not given. Only the names of its
 // configs are visible.
 func (j *judge) hiddenBackEnd(id int32) {
 	named := func(parts ...string) []string {

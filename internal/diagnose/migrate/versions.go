@@ -22,8 +22,8 @@ func (j *judge) isKRaft() bool {
 	return len(j.Snapshot.Protocols) > 0 || j.Snapshot.ZooKeeper.State == cluster.ZooKeeperNotUsed
 }
 
-// isBarnabas tells a broker that was replaced already. Barnabas has the request versions of Kafka
-// 3.9, but not its Envelope API.
+// isBarnabas recognizes a broker that was replaced already. Barnabas has the request versions of
+// Kafka 3.9, but not its Envelope API.
 func (j *judge) isBarnabas(id int32) bool {
 	apis := j.Snapshot.Protocols[id].APIs
 	_, envelope := apis[kmsg.Envelope]
@@ -50,7 +50,7 @@ func (j *judge) listBrokers() {
 			line.Software = new("barnabas")
 		default:
 			line.Software = new("kafka")
-			// The default protocol version is that of the release, and tells 2.5 from 2.4.
+			// The default protocol version is that of the release, and distinguishes 2.5 from 2.4.
 			if release, _, _ := strings.Cut(j.Configs[b.ID].Defaults[ibp.Key], "-"); release != "" {
 				line.Release = &release
 			}

@@ -54,7 +54,7 @@ var quorumRequests = map[string]struct {
 	"remove-controller": {kmsg.RemoveRaftVoter.Int16(), "REMOVE_RAFT_VOTER"},
 }
 
-// MetadataQuorum is kafka-metadata-quorum, which came with 3.3: there is one text.
+// MetadataQuorum is kafka-metadata-quorum. It was added in 3.3, so BARNABAS_COMPAT has no effect.
 func MetadataQuorum(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	call, err := metadataQuorumCommand.Parse(args)
 	if err != nil {

@@ -20,7 +20,8 @@ var metadataVersions = []string{"3.0-IV1", "3.1-IV0", "3.2-IV0", "3.3-IV0", "3.3
 // firstToStart is the lowest level that a cluster can be started with.
 const firstToStart = 4
 
-// metadataLevel is the level of a name. That of a release alone, such as 3.3 or 3.3.2, is its last.
+// metadataLevel returns the level of a version name. A plain release, such as 3.3 or 3.3.2, means
+// its last level.
 func metadataLevel(name string) (int16, error) {
 	release, step, _ := strings.Cut(name, "-")
 	if parts := strings.SplitN(release, ".", 3); len(parts) == 3 && step == "" {

@@ -65,7 +65,7 @@ func Storage(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	return showStorage(stdout, slices.Compact(dirs))
 }
 
-// logDirectory is a log directory with what its meta.properties says, or what is wrong with it.
+// logDirectory is a log directory with its meta.properties, or its problem.
 type logDirectory struct {
 	path    string
 	found   bool
@@ -103,7 +103,7 @@ func inspectDirectory(path string) logDirectory {
 	return d
 }
 
-// showStorage shows directories and what is wrong with them, which makes the exit code 1.
+// showStorage prints the directories and their problems. Any problem makes the exit code 1.
 func showStorage(out io.Writer, paths []string) int {
 	var found, problems []string
 	var first map[string]string
@@ -142,7 +142,7 @@ func showStorage(out io.Writer, paths []string) int {
 	return 0
 }
 
-// listOf writes a heading, things, and an empty line; nothing when there are none.
+// listOf prints a heading, the items and an empty line, or nothing for an empty list.
 func listOf(out io.Writer, one, several string, list []string) {
 	switch len(list) {
 	case 0:

@@ -30,7 +30,7 @@ func JoinPartitions(list []plan.Partition, separator string) string {
 // JavaList is a list as Java prints it.
 func JavaList(list []string) string { return "[" + strings.Join(list, ", ") + "]" }
 
-// Plural is the ending of a noun that counts n things.
+// Plural returns the plural suffix for a count.
 func Plural(n int) string {
 	if n == 1 {
 		return ""
@@ -67,7 +67,7 @@ func ErrorDescription(err error) string {
 	return err.Error()
 }
 
-// Duplicates lists what is in a list more than once.
+// Duplicates returns the items that occur more than once.
 func Duplicates[T comparable](list []T) []T {
 	times := map[T]int{}
 	var twice []T

@@ -20,7 +20,7 @@ import (
 // JSON input files are read strictly: a value of the wrong type is refused with its path, since the
 // controller has to act on whatever a tool lets through. Unknown fields are ignored.
 
-// JSONValue is a value in such a file, and where it stands.
+// JSONValue is a value in such a file, with its path.
 type JSONValue struct {
 	place string // such as partitions[2].replicas; "" for the whole
 	value textfile.JSON
@@ -145,7 +145,7 @@ func (j JSONValue) Field(name string) (v JSONValue, there bool, err error) {
 	return v, there, nil
 }
 
-// Need is a field that has to be there.
+// Need returns a required field.
 func (j JSONValue) Need(name string) (JSONValue, error) {
 	v, there, err := j.Field(name)
 	if err == nil && !there {
@@ -188,7 +188,7 @@ func (j JSONValue) Integer(low, high int64) (int64, error) {
 	return i, nil
 }
 
-// ID is a partition's number or a broker's.
+// ID reads a partition or broker id.
 func (j JSONValue) ID() (int32, error) {
 	n, err := j.Integer(0, math.MaxInt32)
 	return int32(n), err
@@ -229,7 +229,7 @@ func ReadFileOption(set *options.Set, name string) (JSONValue, error) {
 	return ReadJSONFile(path)
 }
 
-// CheckVersion refuses files of a version that is not known; without one it is 1.
+// CheckVersion refuses a file with an unknown version. The default version is 1.
 func CheckVersion(file JSONValue) error {
 	v, there, err := file.Field("version")
 	if err != nil || !there {

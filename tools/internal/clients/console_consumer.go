@@ -131,7 +131,7 @@ func consumerClient(cmd cli.Command, set *options.Set) (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	// or an empty --group would commit for the application whose file was borrowed
+	// otherwise an empty --group would commit offsets for the group in the config file
 	if id, there := props["group.id"]; there && set.Has("group") && id != text("group") {
 		return nil, &cli.ArgumentError{Reason: fmt.Sprintf("The group ids provided in different places "+
 			"(directly using '--group', via '--consumer-property', or via '--consumer.config') do not match. "+

@@ -57,8 +57,8 @@ func TestALastLineNeedsNoEnd(t *testing.T) {
 	assert.EqualValues(t, 3, records.Load())
 }
 
-// signalling is an input that has the process stopped when it is read, and again whenever again
-// says; it ends with the test.
+// signalling is an input that signals the process when it is read, and again on each receive from
+// again. It ends with the test.
 type signalling struct {
 	t     *testing.T
 	again <-chan time.Time

@@ -275,7 +275,7 @@ func (m *consumerMeasurement) totalLine(ended time.Time) string {
 		float64(m.all.messages)*perMillis(elapsed), joining, fetching, m.all.megabytes()*perMillis(fetching), float64(m.all.messages)*perMillis(fetching))
 }
 
-// perMillis turns an amount in so many milliseconds into one a second.
+// perMillis returns the factor that converts an amount in ms milliseconds to a rate per second.
 func perMillis(ms int64) float64 { return 1000 / float64(max(ms, 1)) }
 
 // printMetrics prints this consumer's metrics under the Java consumer's names.

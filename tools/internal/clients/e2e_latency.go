@@ -186,7 +186,7 @@ func roundTrip(ctx context.Context, producer, consumer *kgo.Client, message []by
 	return took, nil
 }
 
-// latencyLines sum up. Percentiles are whole milliseconds, as Kafka's.
+// latencyLines formats the summary. Percentiles are whole milliseconds, as in Kafka's tool.
 func latencyLines(took []time.Duration) string {
 	var sum time.Duration
 	for _, one := range took {

@@ -107,7 +107,7 @@ type mirror struct {
 	abort    bool                        // at the first failed send
 	oneByOne bool                        // each record waits for the previous one's acknowledgement
 	patience time.Duration               // for the delivery of a record; 0 is unlimited
-	failed   atomic.Pointer[sendFailure] // nil while there is none, or none that counts
+	failed   atomic.Pointer[sendFailure] // nil unless a send failed fatally
 
 	// sending ends when unacknowledged records are abandoned.
 	sending context.Context
@@ -187,8 +187,8 @@ func (m *mirror) connectTarget(set *options.Set) error {
 	if err != nil {
 		return err
 	}
-	// The client counts a record's time from its timestamp, and these are as old as they are in the
-	// source. So the time is counted here.
+	// The client measures the delivery timeout from a record's timestamp, and mirrored records keep
+	// their old timestamps. So the timeout is applied here.
 	opts = append(opts, kgo.RecordDeliveryTimeout(0), kgo.UnknownTopicRetries(-1), kgo.ProducerBatchMaxBytesFn(m.limits.of))
 	m.target, err = connect.WithWarnings(m.cmd, props, opts...)
 	return err
@@ -240,7 +240,7 @@ func (m *mirror) run(stop context.Context) error {
 	defer m.close()
 	ctx, cancel := context.WithCancelCause(stop)
 	defer cancel(nil)
-	const farewell = 30 * time.Second // for what was read when the stop came
+	const farewell = 30 * time.Second // to deliver the records that were read before the stop
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(farewell, m.giveUp) })()
 	var streams sync.WaitGroup
 	faults := make([]error, len(m.streams))
@@ -306,7 +306,7 @@ func (m *mirror) send(ctx context.Context, r *kgo.Record, done func()) {
 		}
 	})
 	if m.oneByOne {
-		_ = m.target.Flush(m.sending) // what failed was noted
+		_ = m.target.Flush(m.sending) // the callbacks record failures
 	}
 }
 

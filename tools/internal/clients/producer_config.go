@@ -50,7 +50,7 @@ func producerOptions(props map[string]string, idempotent bool) ([]kgo.Opt, error
 }
 
 // batchLimit is how large a batch may become, in bytes. Kafka's tool sends a record that is larger
-// than its batch size in a batch of its own; ours has one limit for both.
+// than its batch size in a batch of its own; franz-go has one limit for both.
 func batchLimit(s *clientConfig) int32 {
 	const largest = 1 << 30
 	return int32(min(max(s.number("batch.size", 16384), s.number("max.request.size", 1<<20)), largest))

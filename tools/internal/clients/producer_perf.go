@@ -218,7 +218,7 @@ func commit(ctx context.Context, client *kgo.Client) error {
 
 const (
 	perfReportEvery = 5 * time.Second
-	perfSamples     = 500_000 // at most so many latencies are kept for percentiles
+	perfSamples     = 500_000 // the maximum number of latencies kept for percentiles
 )
 
 // perfStats counts what was acknowledged and when. Latencies are whole milliseconds, as Kafka's.
@@ -226,7 +226,7 @@ type perfStats struct {
 	cmd       cli.Command
 	mu        sync.Mutex
 	began     time.Time
-	every     int64 // one latency in so many is kept
+	every     int64 // the sampling interval of latencies
 	latencies []int64
 	all       perfWindow
 	window    perfWindow

@@ -11,7 +11,7 @@ type throttle struct {
 	perSecond int64
 }
 
-// wait returns when the n-th, from 0 on, is due; 0 a second is never.
+// wait returns when event n, counted from 0, is due. At a rate of 0 it never is.
 func (p throttle) wait(ctx context.Context, n int64) error {
 	const slack = 2 * time.Millisecond // shorter sleeps overshoot
 	if p.perSecond < 0 {

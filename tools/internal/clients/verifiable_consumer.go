@@ -85,7 +85,7 @@ type verifiableConsumer struct {
 	client           *kgo.Client
 	topic            string
 	consumerProtocol bool
-	left             int64 // messages that are still wanted; negative: any number
+	left             int64 // messages left to consume; negative: unlimited
 	verbose          bool
 	autoCommit       bool
 	perPoll          int

@@ -107,7 +107,7 @@ func entityOf(parts []zkPart) zkEntity {
 	return zkEntity{zkstate.UserEntity, zkstate.UserClientEntity(*parts[0].name, *parts[1].name), parts[0].shown() + ", " + parts[1].shown()}
 }
 
-// entities lists what the parts stand for.
+// entities lists the entities that match the parts.
 func (s *byZooKeeper) entities(parts []zkPart) ([]zkEntity, error) {
 	roots := []string{}
 	if parts[0].name != nil {

@@ -37,7 +37,7 @@ var clientMetricsOptions = []options.Option{
 	{Name: "version", Doc: "Print the version."},
 }
 
-// ClientMetrics is kafka-client-metrics, which came with 3.7: there is one text.
+// ClientMetrics is kafka-client-metrics. It was added in 3.7, so BARNABAS_COMPAT has no effect.
 func ClientMetrics(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	cmd := cli.Command{Class: "org.apache.kafka.tools.ClientMetricsCommand",
 		Intro: "This tool helps to show and change which metrics clients push to brokers.", Options: clientMetricsOptions,

@@ -170,8 +170,8 @@ func openConfigs(cmd cli.Command, set *options.Set) (configsService, error) {
 	return &byBroker{cmd, client}, nil
 }
 
-// entityFlags are the short forms of a type with a name, in the order in which they count, and the
-// defaults' after them.
+// entityFlags are the shorthands for an entity type with a name, and entityDefaultFlags those for
+// its default, in the order in which they are read.
 var (
 	entityFlags = [][2]string{{"topic", topicsType}, {"client", clientsType}, {"user", usersType},
 		{"broker", brokersType}, {"broker-logger", loggersType}, {"ip", ipsType}, {"group", groupsType}}

@@ -48,7 +48,7 @@ func parseBootstrap(list string) ([]string, error) {
 
 const defaultBrokerPort = "9092"
 
-// isBareIPv6 tells an address such as ::1 from a host with a port, such as ::1:9092.
+// isBareIPv6 distinguishes an address such as ::1 from a host with a port, such as ::1:9092.
 func isBareIPv6(url, host string) bool { return net.ParseIP(url) != nil && net.ParseIP(host) == nil }
 
 func invalidBootstrap(part, url, hint string) error {

@@ -38,8 +38,8 @@ func NewProducer(server, file, name string, more ...kgo.Opt) (*Producer, error) 
 	}), nil
 }
 
-// ! WrapProducer makes a Producer of a client. fallback creates the client without idempotence, or
-// ! is nil if idempotence is required.
+// WrapProducer makes a Producer of a client. fallback creates the client without idempotence, or
+// is nil if idempotence is required.
 func WrapProducer(client *kgo.Client, fallback func() (*kgo.Client, error)) *Producer {
 	return &Producer{Client: client, fallback: fallback}
 }
@@ -61,7 +61,7 @@ func (p *Producer) Produce(ctx context.Context, r *kgo.Record, promise func(*kgo
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if p.rejected = append(p.rejected, rejectedRecord{ctx, r, promise}); len(p.rejected) == 1 {
-			go func() { // the next record may be long in coming
+			go func() { // the next record may not come soon
 				p.sending.Lock()
 				defer p.sending.Unlock()
 				p.resend()

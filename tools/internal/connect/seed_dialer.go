@@ -89,7 +89,7 @@ func (c *seedConn) Read(p []byte) (int, error) {
 }
 
 // probeSilent sends a valid ApiVersions request with a line end as its correlation id: a slow
-// broker takes no offence, and an HTTP server responds with an error.
+// broker accepts it, and an HTTP server responds with an error.
 func (d *seedDialer) probeSilent(ctx context.Context, addr string) string {
 	const crlfTwice = 0x0d0a0d0a
 	response, err := d.exchange(ctx, addr, new(kmsg.RequestFormatter).AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), crlfTwice))

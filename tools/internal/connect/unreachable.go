@@ -37,14 +37,14 @@ var (
 	_ kgo.HookClientClosed  = (*unreachable)(nil)
 )
 
-// OnClientClosed is called when the client was closed.
+// OnClientClosed implements kgo.HookClientClosed.
 func (u *unreachable) OnClientClosed(*kgo.Client) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.over = true
 }
 
-// OnBrokerConnect is called for each attempt; each address is warned of once in a while.
+// OnBrokerConnect is called for each attempt. Warnings are rate-limited per address.
 func (u *unreachable) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
 	const pause = 10 * time.Second
 	u.mu.Lock()

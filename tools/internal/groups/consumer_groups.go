@@ -149,7 +149,7 @@ func checkGroupsArgs(cmd cli.Command, set *options.Set) string {
 	return cli.AtMostOne(set, resetModes)
 }
 
-// groupTool is what all actions on groups need.
+// groupTool holds the state that all actions on groups share.
 type groupTool struct {
 	cmd     cli.Command
 	set     *options.Set
@@ -192,7 +192,7 @@ func consumerGroups(cmd cli.Command, set *options.Set) error {
 	return g.reset()
 }
 
-// groups are those that were named, or all.
+// groups returns the named groups, or all groups.
 func (g groupTool) groups() ([]string, error) {
 	if !g.set.Has("all-groups") {
 		names := slices.Clone(g.set.Values("group"))

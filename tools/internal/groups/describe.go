@@ -144,7 +144,7 @@ func (g groupTool) describeState(name string, d kadm.DescribedGroup) {
 	fmt.Fprintf(g.cmd.Stdout, row, width, name, coordinator, d.Protocol, d.State, strconv.Itoa(len(d.Members)))
 }
 
-// offsetCells is one partition of a group. What is not known is a dash: never a number.
+// offsetCells formats one partition of a group. An unknown value is a dash, never a number.
 func offsetCells(group string, p cluster.GroupPartition) []string {
 	number := func(n int64, known bool) string {
 		if !known {

@@ -145,7 +145,7 @@ func inJSON(partitions []plan.Partition) []partitionJSON {
 	return list
 }
 
-// known is a number that is not negative, or null.
+// known returns nil for a negative number, which stands for unknown.
 func known(n int64) *int64 {
 	if n < 0 {
 		return nil

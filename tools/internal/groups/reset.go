@@ -50,7 +50,7 @@ func (g groupTool) reset() error {
 			return err
 		}
 	}
-	for _, group := range groups { // only when the offsets of all groups are worked out
+	for _, group := range groups { // only when the offsets of all groups have been computed
 		if g.set.Has("execute") && len(resets[group]) > 0 {
 			if err := g.cluster.Commit(g.ctx, group, resets[group]); err != nil {
 				return err

@@ -85,7 +85,7 @@ What is done cannot be undone: look at it with --dry-run first.
 	return 0
 }
 
-// streamsApplication is what is reset.
+// streamsApplication is the application to reset.
 type streamsApplication struct {
 	cmd                 cli.Command
 	set                 *options.Set
@@ -99,7 +99,7 @@ type streamsApplication struct {
 	reset               *cluster.Reset // of the input topics, once it has been read
 }
 
-// streamsReset resets an application; whole is false when topics that were named are not there.
+// streamsReset resets an application. complete is false if a named topic does not exist.
 func streamsReset(cmd cli.Command, set *options.Set) (whole bool, err error) {
 	const patience = 5 * time.Minute
 	props, err := connect.Options{Servers: []string{"bootstrap-server", "bootstrap-servers"}, File: "config-file", Single: ""}.Properties(set)
@@ -122,7 +122,7 @@ func streamsReset(cmd cli.Command, set *options.Set) (whole bool, err error) {
 	defer cancel()
 	a := streamsApplication{cmd: cmd, set: set, cluster: cluster.New(client), ctx: ctx, props: props, id: id, dryRun: set.Has("dry-run"),
 		input: listed(set, "input-topics"), intermediate: listed(set, "intermediate-topics")}
-	if set.Has("force") && a.input != nil { // a bad date or file must not cost the group its members
+	if set.Has("force") && a.input != nil { // validate first, so that a bad date or file does not remove the members
 		reset, err := a.readReset()
 		if err != nil {
 			return false, err
@@ -145,7 +145,7 @@ func streamsReset(cmd cli.Command, set *options.Set) (whole bool, err error) {
 	return whole, a.deleteInternalTopics()
 }
 
-// listed are the values of an option that takes several, separated by commas.
+// listed returns the comma-separated values of an option.
 func listed(set *options.Set, option string) (list []string) {
 	for _, value := range set.Values(option) {
 		list = append(list, strings.Split(value, ",")...)

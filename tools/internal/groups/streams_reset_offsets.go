@@ -12,7 +12,7 @@ import (
 	"barnabas/tools/internal/cli"
 )
 
-// there returns those of the topics that exist.
+// there splits topics into those that exist and those that do not.
 func (a streamsApplication) there(topics []string) (found, missing []string) {
 	for _, topic := range topics {
 		if slices.Contains(a.topics, topic) {
@@ -24,8 +24,8 @@ func (a streamsApplication) there(topics []string) (found, missing []string) {
 	return found, missing
 }
 
-// resetOffsets sets the offsets of input and intermediate topics; whole is false when some of them
-// are not there.
+// resetOffsets sets the offsets of input and intermediate topics. complete is false if one does not
+// exist.
 func (a streamsApplication) resetOffsets() (whole bool, err error) {
 	out := a.cmd.Stdout
 	if a.input == nil && a.intermediate == nil {
@@ -96,7 +96,7 @@ func (a streamsApplication) inputOffsets(topics []string) (map[plan.Partition]in
 	return to, nil
 }
 
-// readReset reads where the input topics' offsets go; without any option, to the first offsets.
+// readReset reads the reset scenario of the input topics. The default is the earliest offsets.
 func (a streamsApplication) readReset() (cluster.Reset, error) {
 	if a.reset != nil {
 		return *a.reset, nil
@@ -109,7 +109,7 @@ func (a streamsApplication) readReset() (cluster.Reset, error) {
 	return reset, err
 }
 
-// newOffsets works out where a reset of all partitions of the input topics goes.
+// newOffsets computes the new offsets of all partitions of the input topics.
 func (a streamsApplication) newOffsets(reset cluster.Reset, partitions []plan.Partition) (map[plan.Partition]int64, error) {
 	var committed map[plan.Partition]int64
 	switch reset.Mode {

@@ -192,7 +192,8 @@ type greatestLag struct {
 	records, offset int64
 }
 
-// round fetches and compares one range of each partition. whole reports that all brokers responded.
+// round fetches and compares one range of each partition. complete reports that all brokers
+// responded.
 func (v *replicaVerifier) round(ctx context.Context) (lag greatestLag, whole bool, err error) {
 	pieces, whole := v.fetchAll(ctx)
 	lag.records = -1

@@ -53,7 +53,7 @@ var transactionsCommand = subcommands.Command{
 	},
 }
 
-// Transactions is kafka-transactions, which came with 3.0: there is one text.
+// Transactions is kafka-transactions. It was added in 3.0, so BARNABAS_COMPAT has no effect.
 func Transactions(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	call, err := transactionsCommand.Parse(args)
 	if err != nil {
@@ -107,7 +107,7 @@ func transactions(out io.Writer, call *subcommands.Call) error {
 	return t.findHanging()
 }
 
-// transactionTool is what all sub-commands need.
+// transactionTool holds the state that all subcommands share.
 type transactionTool struct {
 	ctx    context.Context
 	client *kgo.Client

@@ -153,8 +153,8 @@ func (t transactionTool) findHanging() error {
 	return nil
 }
 
-// searched lists the partitions that are searched: one, those of a topic, or those of all topics;
-// of these, where a broker is named, the ones that it has a replica of.
+// searched returns the partitions to search: one, those of a topic, or all. If broker is set, only
+// those with a replica on it.
 func (t transactionTool) searched(broker *int32) ([]plan.Partition, error) {
 	if t.call.Has("partition") {
 		return []plan.Partition{t.partition()}, nil

@@ -34,11 +34,11 @@ func (d *ByZooKeeper) brokers() ([]plan.Broker, error) {
 	for _, name := range r.Children {
 		id, err := strconv.ParseInt(name, 10, 32)
 		if err != nil {
-			continue // not a broker's
+			continue // not a broker id
 		}
 		node, err := d.ZK.One(ctx, zkstate.Get(zkstate.BrokerIDPath(int32(id))))
 		if errors.Is(err, zkstate.ErrNoNode) {
-			continue // gone since
+			continue // deregistered in the meantime
 		}
 		if err != nil {
 			return nil, err

@@ -14,7 +14,7 @@ import (
 	"barnabas/tools/options"
 )
 
-// generate proposes where replicas should be.
+// generate proposes a new assignment.
 func (r reassigner) generate(set *options.Set) error {
 	file, err := cli.ReadFileOption(set, "topics-to-move-json-file")
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 type reassignmentFile struct {
 	partitions []plan.Partition
 	replicas   [][]int32
-	dirs       map[cluster.Replica]string // of those that are to be in a certain directory
+	dirs       map[cluster.Replica]string // for replicas with a target log directory
 }
 
 func (f reassignmentFile) targets() plan.Assignment {

@@ -66,7 +66,7 @@ func (r reassigner) wait(ctx context.Context, requested reassignmentFile) error 
 	}
 }
 
-// remaining is what is left to be done.
+// remaining is the work that is left.
 type remaining struct {
 	partitions, dirMoves int
 	bytes                int64 // -1: not known

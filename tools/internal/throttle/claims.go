@@ -17,7 +17,7 @@ import (
 )
 
 // Metadata and configs reach brokers after the controller has changed them, so a view can be
-// behind. These are the numbers of consecutive views after which it is believed.
+// behind. These are the numbers of consecutive views after which it is trusted.
 const (
 	SettleChecks  = 3  // that a change is undone
 	ForeignChecks = 10 // that another client changed something

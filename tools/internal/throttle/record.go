@@ -134,8 +134,8 @@ func (r *Record) noteRest(last Result) {
 	}
 }
 
-// catchUp refreshes the claims, and adopts another tool's throttle of moves. The configs that it
-// returns include the lists of the others' topics.
+// catchUp refreshes the claims, and adopts another tool's throttle of the reassignments. The
+// configs that it returns include the lists of the others' topics.
 func (r *Record) catchUp(ctx context.Context, moves, others cluster.Moves) (map[Key]string, error) {
 	brokers, _, err := r.Cluster.Brokers(ctx)
 	if err != nil {
@@ -172,7 +172,7 @@ func (r *Record) catchUp(ctx context.Context, moves, others cluster.Moves) (map[
 	return configs, unread
 }
 
-// read is Read. A broker that fails is not asked again, so that each step does not wait for it.
+// read is Read. A broker that fails is not queried again, so that each step does not wait for it.
 func (r *Record) read(ctx context.Context, keys []Key) (map[Key]string, map[string]bool, error) {
 	configs, deleted, err := Read(ctx, r.Cluster, keys, r.alive)
 	for _, k := range keys {

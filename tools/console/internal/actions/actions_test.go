@@ -81,7 +81,7 @@ func TestAResetSetsWhatItsPreviewShowed(t *testing.T) {
 	require.NotNil(t, settled)
 	assert.Equal(t, "orders,0,6\norders,1,6\norders,2,6\n", settled[1])
 	for at := range f.Commits {
-		f.Commits[at] = 14 // somebody has been here meanwhile
+		f.Commits[at] = 14 // a commit after the preview
 	}
 	form.Set("step", "do")
 	form.Set("settle", settled[1])
@@ -109,7 +109,7 @@ func TestALiveGroupIsNotTouched(t *testing.T) {
 
 func TestOnlyReplicasInSyncAreElected(t *testing.T) {
 	f := consoletest.NewFake()
-	f.Set(consoletest.WithoutBroker(3), nil) // led orders-2, and is not in sync
+	f.Set(consoletest.WithoutBroker(3), nil) // the leader of orders-2; it leaves the ISR
 	s := consoletest.Serve(t, f, nil)
 	assert.Equal(t, http.StatusUnprocessableEntity, s.Post("/do/elect", url.Values{"step": {"do"}}).Code)
 	back := consoletest.ThreeBrokers()

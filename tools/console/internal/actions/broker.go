@@ -155,7 +155,7 @@ func previewBrokerConfig(ctx context.Context, c *core.Console, in url.Values) (*
 	return p, nil
 }
 
-// knowsConfig asks one broker, since the cluster-wide defaults list only what is set.
+// knowsConfig queries one broker, since the cluster-wide defaults list only what is set.
 func knowsConfig(ctx context.Context, c *core.Console, b brokerChange) bool {
 	if strings.Contains(b.name, ".replication.throttled.rate") || b.name == cluster.LogDirThrottleRate { // listed only when set
 		return true
@@ -167,7 +167,7 @@ func knowsConfig(ctx context.Context, c *core.Console, b brokerChange) bool {
 	return slices.ContainsFunc(settings, func(s cluster.DescribedSetting) bool { return s.Name == b.name })
 }
 
-// brokerConfigWarnings judges a broker config as the default of the topics' config.
+// brokerConfigWarnings checks a broker config as the default of the topics' config.
 func brokerConfigWarnings(b brokerChange, value string) []string {
 	name := strings.TrimPrefix(b.name, "log.")
 	if b.name == "message.max.bytes" {

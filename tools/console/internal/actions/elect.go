@@ -32,8 +32,8 @@ func ElectAction() core.Action {
 	}
 }
 
-// electable are the partitions that another than the preferred replica leads, and of these the ones
-// whose preferred replica is in sync.
+// electable returns the partitions that are not led by their preferred replica, and those of them
+// whose preferred replica is in the ISR.
 func electable(ctx context.Context, c *core.Console, topic string) (all, ready []plan.Partition, rows [][]string, err error) {
 	s, err := c.Snapshot(ctx, time.Second)
 	if err != nil {
@@ -106,7 +106,7 @@ func electLeaders(ctx context.Context, c *core.Console, in url.Values) (string, 
 	if err != nil {
 		return "", err
 	}
-	if len(ready) == 0 { // somebody was quicker, and to name none would be to name all
+	if len(ready) == 0 { // elected in the meantime; an empty list would mean all partitions
 		return "no leader election was needed", nil
 	}
 	results, err := c.Cluster.Elect(ctx, cluster.ElectPreferred, ready)

@@ -19,7 +19,7 @@ import (
 
 func toGroup(in url.Values) string { return core.Link("/group", "name", in.Get("group")) }
 
-// The ways of a reset, as the tools call them.
+// resetModes are named like the tools' flags.
 var resetWays = []string{"to-earliest", "to-latest", "to-offset", "shift-by", "to-datetime", "by-duration", "from-file"}
 
 func ResetOffsetsAction() core.Action {
@@ -52,7 +52,7 @@ func ResetOffsetsAction() core.Action {
 	}
 }
 
-// previewReset works out the new offsets. The deed commits exactly these.
+// previewReset computes the new offsets. The action commits exactly these.
 func previewReset(ctx context.Context, c *core.Console, in url.Values) (*core.Preview, error) {
 	name, now := in.Get("group"), time.Now()
 	if err := needInactive(ctx, c, name); err != nil {
@@ -104,7 +104,7 @@ func previewReset(ctx context.Context, c *core.Console, in url.Values) (*core.Pr
 	return p, nil
 }
 
-// resetCommand is the command that resets likewise, of ours or of Kafka's.
+// resetCommand returns the equivalent native command if own is set, and otherwise Kafka's.
 func resetCommand(in url.Values, scope []string, own bool) []string {
 	words := []string{"kafka-consumer-groups.sh", "--group", in.Get("group"), "--reset-offsets"}
 	if own {
@@ -178,7 +178,7 @@ func givenOffsets(text, group string) (map[plan.Partition]int64, error) {
 	return plans[group], err
 }
 
-// needInactive fails with the members of a group that has any.
+// needInactive returns an error that lists the group's members, if it has any.
 func needInactive(ctx context.Context, c *core.Console, name string) error {
 	if name == "" {
 		return errors.New("a group name is required")

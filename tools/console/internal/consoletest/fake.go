@@ -18,7 +18,7 @@ import (
 	"barnabas/tools/console/internal/core"
 )
 
-// Fake is a cluster that is what a test says, and remembers what it was told to do.
+// Fake is a cluster whose state the test sets. It records the changes that it receives.
 type Fake struct {
 	core.Basic
 
@@ -207,7 +207,8 @@ func (f *Fake) DeleteGroup(_ context.Context, name string) error {
 
 func Replicas(ids ...int32) []int32 { return ids }
 
-// ThreeBrokers is a healthy cluster with a topic of three partitions that a group has read some of.
+// ThreeBrokers is a healthy cluster with one topic of three partitions, which a group has partly
+// consumed.
 func ThreeBrokers() *cluster.Snapshot {
 	s := &cluster.Snapshot{Taken: time.Unix(1_800_000_000, 0), Controller: 2, Views: map[int32]cluster.View{}, Silent: map[int32]error{}, Moves: cluster.Moves{}, Dirs: map[int32][]cluster.Dir{}}
 	orders := cluster.Topic{Name: "orders", ID: "AAAAAAAAQAGAAAAAAAAAAA", ReplicationFactor: 3, MinISR: 2, Settings: map[string]string{"cleanup.policy": "delete", "retention.ms": "604800000"}}
@@ -226,7 +227,7 @@ func ThreeBrokers() *cluster.Snapshot {
 	return s
 }
 
-// WithoutBroker is the cluster after a broker of it was killed and its session has ended.
+// WithoutBroker is the cluster after a broker was killed and its session has expired.
 func WithoutBroker(id int32) *cluster.Snapshot {
 	s := ThreeBrokers()
 	s.Brokers = s.Brokers[:0:0]

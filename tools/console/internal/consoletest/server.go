@@ -47,7 +47,7 @@ func Serve(t *testing.T, f *Fake, users core.Users) *Served {
 	return s
 }
 
-// Answer is what came back.
+// Answer is an HTTP response with its body read.
 type Answer struct {
 	Code   int
 	Header http.Header
@@ -66,7 +66,7 @@ func (s *Served) Ask(method, path string, form url.Values, change func(r *http.R
 	if change != nil {
 		change(r)
 	}
-	resp, err := http.DefaultTransport.RoundTrip(r) // follows nothing
+	resp, err := http.DefaultTransport.RoundTrip(r) // does not follow redirects
 	require.NoError(s.t, err)
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
@@ -79,7 +79,7 @@ func (s *Served) Get(path string) Answer {
 	return s.Ask(http.MethodGet, path, nil, nil)
 }
 
-// Page is a page that has to be there.
+// Page returns the body of a page, and requires status 200.
 func (s *Served) Page(path string) string {
 	s.t.Helper()
 	a := s.Get(path)
@@ -107,7 +107,7 @@ func Main(m *testing.M, site core.Site) {
 	goleak.VerifyTestMain(m)
 }
 
-// stream is a watcher.
+// stream is a client of /events.
 type stream struct {
 	t     *testing.T
 	lines *bufio.Scanner
@@ -129,7 +129,7 @@ func (s *Served) Watch(view string) *stream {
 	return &stream{s.t, lines, func() { cancel(); resp.Body.Close() }}
 }
 
-// Until reads to a line that holds a text.
+// Until returns the next line that contains text.
 func (s *stream) Until(text string) string {
 	s.t.Helper()
 	for s.lines.Scan() {

@@ -13,19 +13,19 @@ import (
 	"barnabas/internal/documents"
 )
 
-// An action has three steps, each a page of its own, so that all of them work without script: a
-// form, a preview of what would become of it with the equal command line, and the deed. What is
-// done is what was previewed: the preview's form carries it all, and the brokers check it once
-// more. Each deed is an event, with who did it.
+// An action has three steps, each with its own page so that none needs JavaScript: a form, a
+// preview with the equivalent command line, and the execution. The preview's form carries all
+// values, so exactly what was previewed is executed; the brokers validate it again. Each execution
+// is recorded as an event with its user.
 
-// Action is one thing that can be done.
+// Action is a change that a user can make to the cluster.
 type Action struct {
 	Path, Title string
 	Danger      bool
 	Fields      func(ctx context.Context, c *Console, in url.Values) ([]Field, error)
 	Preview     func(ctx context.Context, c *Console, in url.Values) (*Preview, error)
 	Do          func(ctx context.Context, c *Console, in url.Values) (done string, err error)
-	Back        func(in url.Values) string // where to go afterwards
+	Back        func(in url.Values) string // the page to show afterwards
 }
 
 // Field is one input of a form.
@@ -35,16 +35,16 @@ type Field struct {
 	Choices                  []string // of a choice
 }
 
-// Preview is what would be done.
+// Preview describes what an action would change.
 type Preview struct {
 	Sentence string
 	Heading  []string
 	Rows     [][]string
 	Warnings []string
-	Commands []string          // that would do the same
+	Commands []string          // equivalent command lines
 	Note     string            // about the commands
-	Carry    map[string]string // what the deed needs beside the form's fields
-	Type     string            // what has to be typed before it is done; "" is nothing
+	Carry    map[string]string // values that the execution needs besides the form's fields
+	Type     string            // the text to type as confirmation; "": none
 	Secret   string            // the label of a password that is entered only in the last step
 }
 
@@ -64,7 +64,7 @@ func (p *Preview) unconfirmed(in url.Values) string {
 
 const mostPreviewRows = 1000
 
-// actionData is what the template of all steps is given.
+// actionData is the template data of all steps.
 type actionData struct {
 	Action  string
 	Button  string // the title, for the last step
@@ -98,7 +98,7 @@ func (c *Console) serveAction(w http.ResponseWriter, r *http.Request, who User) 
 	in := r.PostForm
 	q := Question{Path: r.URL.Path, Values: in, Who: who}
 	refuse := func(err error) {
-		fields, _ := a.Fields(r.Context(), c, in) // without them the fault is still told
+		fields, _ := a.Fields(r.Context(), c, in) // the error is shown even without the fields
 		c.writeAction(w, http.StatusUnprocessableEntity, a, q, actionData{Fields: fields, Fault: err.Error()})
 	}
 	p, err := a.Preview(r.Context(), c, in)
@@ -130,7 +130,7 @@ func (c *Console) serveAction(w http.ResponseWriter, r *http.Request, who User) 
 	http.Redirect(w, r, a.Back(in), http.StatusSeeOther)
 }
 
-// NoteAction remembers what was done, and logs it.
+// NoteAction records an action as an event, and logs it.
 func (c *Console) NoteAction(who User, failed bool, text string) {
 	name := who.Name
 	if name == "" {
@@ -140,7 +140,7 @@ func (c *Console) NoteAction(who User, failed bool, text string) {
 	c.Keeper.did(Event{At: time.Now(), Kind: "action", Text: text, Bad: failed, Who: name})
 }
 
-// hidden is what a preview carries to the deed: all that was filled in, and what the preview adds.
+// hidden returns the hidden fields of a preview's form: the user's input and Preview.Carry.
 func hidden(in url.Values, carry map[string]string) map[string]string {
 	all := map[string]string{}
 	for name := range in {
@@ -164,7 +164,7 @@ func (c *Console) writeAction(w http.ResponseWriter, code int, a Action, q Quest
 	c.Write(w, code, p.File, "layout", c.Frame(p, q, d))
 }
 
-// Command puts a command line together; what a shell would take apart is quoted.
+// Command builds a command line, with words quoted for a shell where needed.
 func Command(words ...string) string {
 	for i, w := range words {
 		if w == "" || strings.ContainsFunc(w, func(r rune) bool {
@@ -176,7 +176,7 @@ func Command(words ...string) string {
 	return strings.ReplaceAll(strings.Join(words, " "), SecretVariable, `'"$PASSWORD"'`)
 }
 
-// Commands are the line of our own tool and that of Kafka's, each with where the brokers are.
+// Commands returns the command lines of the native tool and of Kafka's, with the connection flags.
 func (c *Console) Commands(own, kafka []string) []string {
 	at := []string{"--bootstrap-server", c.Bootstrap}
 	if file := c.Connection().CommandConfig; file != "" {

@@ -8,7 +8,7 @@ import (
 	"barnabas/admin/cluster"
 )
 
-// apiFault is why there is no document.
+// apiFault is the body of an error response.
 type apiFault struct {
 	Version     int    `json:"version"`
 	Error       string `json:"error"`
@@ -28,6 +28,6 @@ func (c *Console) serveAPI(answer func(ctx context.Context, c *Console) (any, in
 		}
 		w.Header().Set("Content-Type", "application/json; charset=utf-8")
 		w.WriteHeader(code)
-		_, _ = w.Write(append(text, '\n')) // who has gone needs no answer
+		_, _ = w.Write(append(text, '\n')) // fails only if the client has disconnected
 	}
 }

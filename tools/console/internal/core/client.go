@@ -14,8 +14,8 @@ import (
 	"barnabas/internal/diagnose/clients"
 )
 
-// Client is all that the console asks of a cluster. Cluster is public and cannot grow, so a new
-// method goes here and into Basic.
+// Client has all operations that the console needs from a cluster. Cluster is public and cannot
+// grow, so a new method goes here and into Basic.
 type Client interface {
 	Cluster
 

@@ -11,7 +11,7 @@ import (
 	"barnabas/tools/console/internal/history"
 )
 
-// Clients are the cluster's clients as they were at most so long ago.
+// Clients returns a view of the cluster's clients that is no older than maxAge.
 func (c *Console) Clients(ctx context.Context, oldest time.Duration) (*clients.View, error) {
 	return StateOf[Shared[*clients.View]](c).Get(ctx, c, oldest, func(ctx context.Context) (*clients.View, error) {
 		s, err := c.Snapshot(ctx, 5*time.Second)
@@ -60,7 +60,7 @@ var clientCharts = []chartSpec{
 	{"errors", "Errors and failed logins", "rate", []chartLine{{"errors_per_second", "Errors", history.ErrorRate}}},
 }
 
-// Clients choose their ids, so only the most active of those that last get a series.
+// Clients choose their ids, so only the most active long-lived ones get a series.
 const (
 	maxClientSeries   = 200
 	leastClientEvents = 20 // requests, failed logins and closed connections

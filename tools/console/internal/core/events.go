@@ -16,7 +16,7 @@ type Event = history.Event
 
 const MostEvents = 500
 
-// events are the last ones, in order.
+// events holds the latest events, oldest first.
 type events struct{ list []Event }
 
 func (e *events) add(one Event) {
@@ -26,7 +26,7 @@ func (e *events) add(one Event) {
 	}
 }
 
-// recent are the last ones, the newest first.
+// recent returns the latest events, newest first.
 func (e *events) recent(most int) []Event {
 	from := max(0, len(e.list)-min(most, MostEvents))
 	list := slices.Clone(e.list[from:])
@@ -34,8 +34,7 @@ func (e *events) recent(most int) []Event {
 	return list
 }
 
-// Changes tells what is different between two snapshots. What concerns many partitions is one
-// event.
+// Changes returns the differences between two snapshots. A change to many partitions is one event.
 func Changes(before, after *cluster.Snapshot) []Event {
 	d := difference{before: before, after: after}
 	d.brokers()
@@ -72,14 +71,14 @@ func (d *difference) add(kind string, bad bool, format string, args ...any) {
 	d.found = append(d.found, Event{At: d.after.Taken, Kind: kind, Bad: bad, Text: fmt.Sprintf(format, args...)})
 }
 
-// some adds an event about things, if there are any.
+// some adds one event for all subjects, if there are any.
 func (d *difference) some(kind string, bad bool, subjects []string, format string) {
 	if len(subjects) > 0 {
 		d.add(kind, bad, format, few(subjects))
 	}
 }
 
-// few names some things and counts the rest.
+// few lists the first few items and counts the rest.
 func few(list []string) string {
 	const named = 3
 	if len(list) <= named {
@@ -178,7 +177,7 @@ func (d *difference) topics() {
 	d.some("topic", false, gone, "deleted: %s")
 }
 
-// partitions tells who left or joined in-sync sets, and whose leader is another.
+// partitions reports changes of ISRs and leaders.
 func (d *difference) partitions() {
 	before := make(map[string][]cluster.Partition, len(d.before.Topics))
 	for _, t := range d.before.Topics {

@@ -74,7 +74,7 @@ func When(t time.Time) string {
 	return t.Format("Jan 2 " + clockFormat)
 }
 
-// Number shows a number in groups of three digits; a negative one is not known.
+// Number formats a number in groups of three digits. A negative number is unknown.
 func Number(n int64) string {
 	if n < 0 {
 		return "–"
@@ -101,7 +101,7 @@ func JoinIDs(list []int32) string {
 	return strings.Join(parts, ",")
 }
 
-// Link is an address of a path and its values, as name, value, name, value.
+// Link builds a URL from a path and alternating parameter names and values.
 func Link(path string, values ...any) string {
 	q := url.Values{}
 	for i := 0; i+1 < len(values); i += 2 {
@@ -130,7 +130,7 @@ func Source(s kmsg.ConfigSource) string {
 	return strings.ToLower(s.String())
 }
 
-// Fault words an error for a page; "" for nil.
+// Fault formats an error for a page; "" for nil.
 func Fault(err error) string { return cluster.Explain(err) }
 
 func Plural(n int, one string) string {
@@ -140,7 +140,7 @@ func Plural(n int, one string) string {
 	return Number(int64(n)) + " " + one + "s"
 }
 
-// Control is the picture of a control character, and any other as it is.
+// Control maps a control character to its visible Unicode symbol, and leaves other runes unchanged.
 func Control(r rune) rune {
 	const pictures, deleted = 0x2400, 0x2421
 	switch {

@@ -6,8 +6,8 @@ import (
 	"barnabas/internal/diagnose/lag"
 )
 
-// recoveryTime is for how long a group has to be fine to be reported as recovered. So one that
-// alternates makes one event.
+// recoveryTime is how long a group must be healthy before its recovery is reported, so that a
+// flapping group causes one event.
 const recoveryTime = 2 * time.Minute
 
 type reportedGroup struct {

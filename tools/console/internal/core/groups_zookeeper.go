@@ -12,8 +12,8 @@ import (
 	"barnabas/tools/console/internal/history"
 )
 
-// Groups with offsets in ZooKeeper are part of groupsPicture, under zkgroups.Key. groupName gives
-// the name to show.
+// Groups with offsets in ZooKeeper are part of GroupsSnapshot, under zkgroups.Key. GroupName
+// returns the name to show.
 
 const zooKeeperGroupsTimeout = 5 * time.Second
 
@@ -27,7 +27,7 @@ func GroupSeries(g cluster.ListedGroup, topic string) history.Key {
 }
 
 // addZooKeeperGroups adds them if the console has access to ZooKeeper. A failure does not hide the
-// other groups; missingGroups reports it.
+// other groups; MissingGroups reports it.
 func (c *Console) addZooKeeperGroups(ctx context.Context, g *GroupsPicture) {
 	if c.ZooKeeper == nil {
 		return

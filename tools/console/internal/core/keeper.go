@@ -11,7 +11,7 @@ import (
 	"barnabas/tools/console/internal/history"
 )
 
-// Keeper holds what a single snapshot does not tell: events, rates, lag in time, and the history.
+// Keeper holds what is derived from several snapshots: events, rates, lag in time, and the history.
 type Keeper struct {
 	Store *history.Store // nil if it could not be opened; set before the first request
 
@@ -65,8 +65,8 @@ func (k *Keeper) partitions() (n int) {
 	return n
 }
 
-// Progress is how fast moves go, by bytes a second, and how long they will take; 0 and "" where
-// that cannot be said.
+// Progress returns the rate of the running reassignments in bytes per second, and their remaining
+// time; 0 and "" if unknown.
 func (k *Keeper) Progress() (rate int64, remaining string, stalled bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -90,7 +90,7 @@ func (k *Keeper) did(list ...Event) {
 	}
 }
 
-// Recent are the last events, the newest first.
+// Recent returns the latest events, newest first.
 func (k *Keeper) Recent(most int) []Event {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -114,7 +114,7 @@ func (k *Keeper) close() {
 	}
 }
 
-// setFault tells whether the history was working until now.
+// setFault reports whether the history was working until now.
 func (k *Keeper) setFault(err error) (first bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

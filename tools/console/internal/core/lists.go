@@ -13,10 +13,10 @@ type PageOf[T any] struct {
 	Rows            []T
 	Pages           int
 	From, To, Total int64
-	Previous, Next  string // addresses of the neighbours; "" where there is none
+	Previous, Next  string // URLs of the adjacent pages; "" if there is none
 }
 
-// Paged takes the rows of the page that is asked for; a page that is not there is the last.
+// Paged returns the rows of the requested page, or of the last page if that number is too high.
 func Paged[T any](list []T, q Question) PageOf[T] {
 	p := PageOf[T]{Pages: (len(list) + RowsPerPage - 1) / RowsPerPage, Total: int64(len(list))}
 	n, err := strconv.Atoi(q.Get("page"))
@@ -36,7 +36,7 @@ func Paged[T any](list []T, q Question) PageOf[T] {
 	return p
 }
 
-// With is what the address asks for, with one value changed; "" takes it away.
+// With returns the request's parameters with one changed; "" removes it.
 func (q Question) With(name, value string) url.Values {
 	changed := url.Values{}
 	for other, values := range q.Values {
@@ -48,20 +48,20 @@ func (q Question) With(name, value string) url.Values {
 	return changed
 }
 
-// Address is this page, with one value changed. Templates get addresses whole: what they put behind
-// a ? they would escape once more.
+// Address returns this page's URL with one parameter changed. Templates need whole URLs, because
+// they would escape a query string a second time.
 func (q Question) Address(name, value string) string {
 	return q.Path + "?" + q.With(name, value).Encode()
 }
 
-// Chip is a filter of a list that can be switched on, and off again.
+// Chip is a list filter that can be toggled.
 type Chip[T any] struct {
 	Name, Title, Address string
 	On                   bool
 	Is                   func(row T) bool
 }
 
-// Chosen are the chips as links, and what the one that is on leaves.
+// Chosen returns the chips as links, and the filter of the selected one.
 func Chosen[T any](chips []Chip[T], q Question) (shown []Chip[T], keep func(row T) bool) {
 	keep = func(T) bool { return true }
 	for _, one := range chips {
@@ -75,7 +75,7 @@ func Chosen[T any](chips []Chip[T], q Question) (shown []Chip[T], keep func(row 
 	return shown, keep
 }
 
-// Matching tells whether names hold all words of a search, in small or capital letters.
+// Matching returns a test for names that contain all words of a search, ignoring case.
 func Matching(search string) func(name string) bool {
 	words := strings.Fields(strings.ToLower(search))
 	return func(name string) bool {

@@ -14,17 +14,15 @@ import (
 	"barnabas/admin/cluster"
 )
 
-// A view is a page as somebody watches it: its address with all that is in it, and what the watcher
-// may do. One loop makes its regions and sends those that have changed to all who watch it; it ends
-// when the last has left. A watcher who comes later, or came back, is first sent what the regions
-// are now, so that nothing has to be remembered for him.
-//
-// A watcher who does not take in what he is sent is dropped, and comes back by himself.
+// A view is a watched page, identified by its URL and the watcher's permissions. One loop per view
+// renders its regions and sends the changed ones to all watchers, until the last has left. A new or
+// reconnected watcher first gets the current regions, so there is no state per watcher. A watcher
+// that does not keep up is dropped and has to reconnect.
 
 const (
 	MaxWatchers  = 64
 	heartbeat    = 15 * time.Second
-	WriteTime    = 10 * time.Second // for a watcher to take in one message
+	WriteTime    = 10 * time.Second // to write one message to a watcher
 	watcherQueue = 32               // messages
 )
 
@@ -39,7 +37,7 @@ func (v *views) init() { v.ByKey, v.seed = map[string]*view{}, maphash.MakeSeed(
 
 // view is guarded by views.mu.
 type view struct {
-	latest   map[string]message // by region, for those who come later
+	latest   map[string]message // by region, for new watchers
 	watchers map[chan message]bool
 	stop     context.CancelFunc
 
@@ -75,7 +73,7 @@ func (c *Console) viewOf(w http.ResponseWriter, r *http.Request, who User) (Page
 }
 
 // serveEvents is GET /events?view=PATH, a stream of server-sent events: "region" with a part of the
-// page that has changed, "seen" whenever the cluster was looked at, "fault" when that failed.
+// page that has changed, "seen" after each reading of the cluster, "fault" when that failed.
 func (c *Console) serveEvents(w http.ResponseWriter, r *http.Request, who User) {
 	p, q, ok := c.viewOf(w, r, who)
 	if !ok {
@@ -99,7 +97,7 @@ func (c *Console) serveEvents(w http.ResponseWriter, r *http.Request, who User) 
 		_, err := fmt.Fprint(w, text)
 		return err == nil && out.Flush() == nil
 	}
-	if out.SetReadDeadline(time.Time{}) != nil || !send("retry: 2000\n\n") { // nothing more is read, and that must not end it
+	if out.SetReadDeadline(time.Time{}) != nil || !send("retry: 2000\n\n") { // or the server's read timeout would end the stream
 		return
 	}
 	beat := time.NewTicker(heartbeat)
@@ -128,8 +126,8 @@ func (c *Console) serveEvents(w http.ResponseWriter, r *http.Request, who User) 
 	}
 }
 
-// watch joins a view, and begins it for the first who comes. The channel is closed when the watcher
-// is dropped.
+// watch subscribes to a view, and starts it if needed. The channel is closed when the watcher is
+// dropped.
 func (c *Console) watch(p Page, q Question) (<-chan message, func(), bool) {
 	key := q.key()
 	c.Views.Mu.Lock()
@@ -177,7 +175,7 @@ func (c *Console) startView(p Page, q Question) *view {
 	return v
 }
 
-// tell sends a message to all who watch a view.
+// tell sends a message to all watchers of a view.
 func (c *Console) tell(v *view, region string, m message) {
 	c.Views.Mu.Lock()
 	defer c.Views.Mu.Unlock()
@@ -187,14 +185,14 @@ func (c *Console) tell(v *view, region string, m message) {
 	for w := range v.watchers {
 		select {
 		case w <- m:
-		default: // too slow: what was lost would leave his page wrong
+		default: // too slow: a lost message would leave its page stale
 			delete(v.watchers, w)
 			close(w)
 		}
 	}
 }
 
-// runView looks again and again until nobody watches any more.
+// runView renders a view periodically until it has no watchers.
 func (c *Console) runView(ctx context.Context, v *view, p Page, q Question) {
 	sums := map[string]uint64{}
 	pace := time.NewTicker(p.Pace)

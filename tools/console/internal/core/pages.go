@@ -23,7 +23,7 @@ type Page struct {
 	Path     string
 	Title    string
 	File     string        // its template in templates/, which defines "content" and the live regions
-	Under    string        // the path of the entry in the navigation that it belongs to; its own where it has one
+	Under    string        // the path of its navigation entry, which may be its own
 	Entry    bool          // has an entry in the navigation
 	Live     []string      // regions that are sent when they change
 	Pace     time.Duration // how often the live regions are updated; 0: never
@@ -48,10 +48,10 @@ func (q Question) key() string {
 	return fmt.Sprint(q.Path, "?", q.Values.Encode(), " ", q.Who.Acts, q.Who.Records)
 }
 
-// Get is a value of the address, "" where it is not there.
+// Get returns a query parameter, or "".
 func (q Question) Get(name string) string { return q.Values.Get(name) }
 
-// frame is what a page's template is given: the page's own data and what is around it.
+// frame is the data of a page's template: the page's own data and that of the layout.
 type frame struct {
 	Page    string
 	Title   string
@@ -103,7 +103,7 @@ func (c *Console) Frame(p Page, q Question, data any) frame {
 // MayAct and MayReadRecords are for templates.
 func (f frame) MayAct() bool { return f.Who.Acts }
 
-// MayReadRecords tells whether links to records make sense.
+// MayReadRecords reports whether to show links to records.
 func (f frame) MayReadRecords() bool { return f.Who.Records }
 
 // UserName is the name of the signed-in user.
@@ -159,7 +159,7 @@ func (e *badQuestion) Error() string { return e.reason }
 
 func Bad(format string, args ...any) error { return &badQuestion{fmt.Sprintf(format, args...)} }
 
-// Write renders into memory first, so that what fails half-way is not half a page.
+// Write renders into memory first, so that a template error does not send a partial page.
 func (c *Console) Write(w http.ResponseWriter, code int, file, name string, data any) {
 	var out bytes.Buffer
 	if err := c.Templates[file].ExecuteTemplate(&out, name, data); err != nil {
@@ -172,8 +172,8 @@ func (c *Console) Write(w http.ResponseWriter, code int, file, name string, data
 	_, _ = io.WriteString(w, c.Finished(out.String())) // fails only if the client has disconnected
 }
 
-// printable shows the control characters that are left in a page as signs: names may hold them, and
-// pages are looked at in terminals too.
+// printable replaces a page's remaining control characters with symbols. Names may contain them,
+// and pages are also viewed in terminals.
 func printable(page string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '\r' {
@@ -183,7 +183,7 @@ func printable(page string) string {
 	}, page)
 }
 
-// Regions makes the live parts of a page.
+// Regions renders the live regions of a page.
 func (c *Console) Regions(ctx context.Context, p Page, q Question) (map[string]string, error) {
 	if p.Needs != nil && !p.Needs(q.Who) {
 		return nil, errors.New("access denied")

@@ -14,14 +14,14 @@ import (
 	"barnabas/internal/diagnose/zkgroups"
 )
 
-// picture is what is known of the cluster, shared by all that look.
+// picture caches the readings of the cluster that all requests share.
 type picture struct {
 	Snapshot Shared[*cluster.Snapshot]
 	thorough Shared[*cluster.Snapshot]
 	groups   Shared[*GroupsPicture]
 }
 
-// GroupsPicture is all groups at one time.
+// GroupsPicture is the state of all groups at one time.
 type GroupsPicture struct {
 	taken      time.Time
 	unlisted   error // why Listed lacks the groups of a broker
@@ -32,7 +32,7 @@ type GroupsPicture struct {
 	Failures   map[string]error
 }
 
-// Snapshot is the cluster as it was at most so long ago.
+// Snapshot returns a snapshot of the cluster that is no older than maxAge.
 func (c *Console) Snapshot(ctx context.Context, oldest time.Duration) (*cluster.Snapshot, error) {
 	return c.Picture.Snapshot.Get(ctx, c, oldest, func(ctx context.Context) (*cluster.Snapshot, error) {
 		s, err := c.Cluster.Snapshot(ctx, time.Now(), false)
@@ -49,14 +49,14 @@ func (c *Console) Snapshot(ctx context.Context, oldest time.Duration) (*cluster.
 	})
 }
 
-// ThoroughSnapshot is one with groups and transactions, which cost more to ask for.
+// ThoroughSnapshot also has groups and transactions, which are more expensive to fetch.
 func (c *Console) ThoroughSnapshot(ctx context.Context, oldest time.Duration) (*cluster.Snapshot, error) {
 	return c.Picture.thorough.Get(ctx, c, oldest, func(ctx context.Context) (*cluster.Snapshot, error) {
 		return c.Cluster.Snapshot(ctx, time.Now(), true)
 	})
 }
 
-// AllGroups are the groups as they were at most so long ago.
+// AllGroups returns a snapshot of the groups that is no older than maxAge.
 func (c *Console) AllGroups(ctx context.Context, oldest time.Duration) (*GroupsPicture, error) {
 	g, err := c.Picture.groups.Get(ctx, c, oldest, func(ctx context.Context) (*GroupsPicture, error) {
 		g := &GroupsPicture{taken: time.Now()}
@@ -83,7 +83,7 @@ func (c *Console) AllGroups(ctx context.Context, oldest time.Duration) (*GroupsP
 	return g, err
 }
 
-// clusterDown tells whether no broker responded to the latest snapshot.
+// clusterDown reports whether no broker responded to the latest snapshot.
 func (c *Console) clusterDown() bool {
 	_, _, err := c.Picture.Snapshot.Previous(0)
 	return cluster.IsUnreachable(err)
@@ -127,7 +127,7 @@ func (g *GroupsPicture) keepUnlisted(previous *GroupsPicture) {
 
 var errNoCoordinator = errors.New("its coordinator does not respond")
 
-// MissingGroups is why allGroups may lack groups, or nil.
+// MissingGroups is why AllGroups may lack groups, or nil.
 func (c *Console) MissingGroups(ctx context.Context) error {
 	s, err := c.Snapshot(ctx, 2*time.Second)
 	switch {
@@ -155,7 +155,7 @@ func Staleness(s *cluster.Snapshot) string {
 	return ""
 }
 
-// Changed makes everybody look anew after an action.
+// Changed invalidates all cached readings after an action.
 func (c *Console) Changed() {
 	c.Picture.Snapshot.Forget()
 	c.Picture.thorough.Forget()
@@ -164,7 +164,7 @@ func (c *Console) Changed() {
 	StateOf[unfinished](c).forget()
 }
 
-// StateOf is the state of a group by its coordinator's word.
+// StateOf returns a group's state, preferably as its coordinator described it.
 func (g *GroupsPicture) StateOf(one cluster.ListedGroup) string {
 	return cmp.Or(g.Described[one.Name].State, one.State)
 }

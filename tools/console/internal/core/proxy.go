@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 )
 
-// proxy is a checked ProxyConfig. It decides what to believe of a request's headers.
+// proxy is a checked ProxyConfig. It decides which headers of a request to trust.
 type proxy struct {
 	trusted            []netip.Prefix
 	origins            []*url.URL

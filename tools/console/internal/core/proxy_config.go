@@ -14,7 +14,7 @@ import (
 // ProxyConfig describes the reverse proxies in front of a console. An item of a list may hold
 // several, separated by commas.
 type ProxyConfig struct {
-	Trusted []string // IP addresses and CIDR ranges whose X-Forwarded-For and user headers are believed
+	Trusted []string // IP addresses and CIDR ranges whose X-Forwarded-For and user headers are trusted
 	Origins []string // where browsers open the console, such as http://ops.example.com:8080
 
 	UserHeader   string   // names the signed-in user; "": no sign-in by proxy

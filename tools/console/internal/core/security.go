@@ -175,7 +175,7 @@ func (g *guard) checkAction(r *http.Request, who User) (int, error) {
 	}
 	r.Body = http.MaxBytesReader(nil, body, limit)
 	if err := r.ParseForm(); errors.As(err, new(*http.MaxBytesError)) {
-		_, _ = io.Copy(io.Discard, body) // a browser shows no response until it has sent all; bodyTime limits this
+		_, _ = io.Copy(io.Discard, body) // a browser shows no response until it has sent all; bodyTimeout limits this
 		return http.StatusRequestEntityTooLarge, fmt.Errorf("the form is larger than %d MiB: go back and send less, or use a barnabas command", limit>>20)
 	} else if err != nil {
 		return http.StatusBadRequest, fmt.Errorf("the form cannot be read: %w", err)
@@ -187,7 +187,7 @@ func (g *guard) checkAction(r *http.Request, who User) (int, error) {
 	return 0, nil
 }
 
-// Token is what a user's forms carry. It holds while the console runs.
+// Token returns the CSRF token of a user's forms. It is valid until the console stops.
 func (g *guard) Token(who User) string {
 	mac := hmac.New(sha256.New, g.secret)
 	mac.Write([]byte(who.Name))

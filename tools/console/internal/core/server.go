@@ -63,7 +63,7 @@ type Server struct {
 
 const (
 	headerTime  = 5 * time.Second  // to read a request's header
-	bodyTime    = 30 * time.Second // to read a whole request; longer than askTime, since it also ends the handler
+	bodyTime    = 30 * time.Second // to read a whole request; longer than RequestTimeout, since it also ends the handler
 	answerTime  = time.Minute      // to write a response; streams set their own
 	AskTime     = 20 * time.Second // for a page's requests to brokers
 	idleTime    = 2 * time.Minute
@@ -215,24 +215,24 @@ type Console struct {
 	Templates templates
 	Pages     map[string]Page   // by path
 	actions   map[string]Action // by path
-	Places    chan struct{}     // one for each request under way, besides streams
+	Places    chan struct{}     // one per request in flight, except streams
 	Views     views
 	Picture   picture
 	Keeper    Keeper
 
 	Running context.Context // ends with Close
 	Stop    context.CancelFunc
-	Crew    crew // what runs beside requests
+	Crew    crew // background goroutines
 }
 
-// crew are the goroutines of a console. None starts once it is dismissed.
+// crew tracks the background goroutines of a console. None starts after shutdown.
 type crew struct {
 	mu        sync.Mutex
 	dismissed bool
 	work      sync.WaitGroup
 }
 
-// Start runs work on a goroutine of its own, unless the console is being closed.
+// Start runs work in a goroutine, unless the console is closing.
 func (c *crew) Start(work func()) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -242,7 +242,7 @@ func (c *crew) Start(work func()) bool {
 	return !c.dismissed
 }
 
-// dismiss waits for all that run.
+// dismiss refuses new work and waits for the running goroutines.
 func (c *crew) dismiss() {
 	c.mu.Lock()
 	c.dismissed = true

@@ -6,17 +6,16 @@ import (
 	"time"
 )
 
-// Shared is something that many ask for at once and that is worth asking brokers for only now and
-// then: whoever comes while it is being read waits for that, and what was read is good for a while.
-// A cluster so large that reading takes long is read less often, so that the console never takes
-// more than a part of its brokers' time.
+// Shared caches a value that is expensive to read from the brokers. Concurrent callers wait for one
+// reading. The longer a reading takes, the longer its result is kept, which bounds the load that
+// the console puts on a large cluster.
 type Shared[T any] struct {
 	mu      sync.Mutex
 	value   T
 	err     error
-	read    time.Time // when the value had come
+	read    time.Time // when the value arrived
 	took    time.Duration
-	reading chan struct{} // closed when the reading under way has ended; nil: none is
+	reading chan struct{} // closed when the reading in progress ends; nil if there is none
 
 	began time.Time // of the latest reading
 
@@ -28,7 +27,7 @@ type Shared[T any] struct {
 }
 
 const (
-	restAfterReading = 4 // times what the reading took
+	restAfterReading = 4 // as a multiple of the reading's duration
 	restInTrouble    = 3 * time.Second
 	longestRest      = 15 * time.Second
 	ReadTime         = 30 * time.Second
@@ -58,9 +57,9 @@ const (
 	slowReading  = 5 * time.Second                         // not worth repeating for a page
 )
 
-// Get returns what is at most so old. load runs on a goroutine of its own, with a context that ends
-// with running rather than with whoever happened to ask first. For a page, it waits only briefly,
-// and then returns the previous result or ErrPending; see waiting.
+// Get returns a value that is no older than maxAge. load runs in its own goroutine with the
+// console's context, so that it does not end with the first caller's. For a page, Get waits only
+// briefly and then returns the previous result or ErrPending; see waiting.
 func (s *Shared[T]) Get(ctx context.Context, c *Console, oldest time.Duration, load func(ctx context.Context) (T, error)) (T, error) {
 	u, _ := ctx.Value(urgencyKey{}).(urgency)
 	s.mu.Lock()
@@ -108,7 +107,7 @@ func (s *Shared[T]) Get(ctx context.Context, c *Console, oldest time.Duration, l
 	return value, err
 }
 
-// instead is the result for a page that does not wait any longer.
+// instead is the result for a page that has stopped waiting.
 func (s *Shared[T]) instead(w *waiting) (none T, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -130,15 +129,15 @@ func (s *Shared[T]) lastGood() (T, time.Time) {
 	return s.previous, s.previousAt
 }
 
-// unsettled tells whether a reading is under way, or the last one failed.
+// unsettled reports whether a reading is in progress, or the last one failed.
 func (s *Shared[T]) unsettled() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.reading != nil || s.err != nil
 }
 
-// good is for how long what was read will do. A failure may have taken long, and is tried again as
-// soon as somebody wants to know.
+// good returns how long the last result may be reused. A failure may have taken long, and is
+// retried by the next caller regardless.
 func (s *Shared[T]) good(oldest time.Duration, trouble bool) time.Duration {
 	if s.err != nil {
 		return oldest
@@ -174,7 +173,7 @@ func (s *Shared[T]) Forget() {
 	s.read, s.outdated = time.Time{}, s.reading != nil
 }
 
-// Previous returns the last result without waiting, if it is at most so old.
+// Previous returns the last result without waiting, if it is no older than maxAge.
 func (s *Shared[T]) Previous(oldest time.Duration) (value T, ok bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"barnabas/broker/acl"
 )
 
-// Cluster is what the console asks brokers and tells them; *cluster.Cluster is one.
+// Cluster has the console's requests to brokers; *cluster.Cluster implements it.
 type Cluster interface {
 	Snapshot(ctx context.Context, now time.Time, thorough bool) (*cluster.Snapshot, error)
 	TopicConfig(ctx context.Context, topic string) ([]cluster.DescribedSetting, error)
@@ -26,7 +26,7 @@ type Cluster interface {
 	Users(ctx context.Context, names ...string) ([]admin.ScramDescription, error)
 	Offsets(ctx context.Context, partitions []plan.Partition, at int64) (map[plan.Partition]int64, map[plan.Partition]error, error)
 
-	// What actions do; validateOnly asks whether it would be done.
+	// The changes that actions make. With validateOnly the brokers only validate them.
 	Elect(ctx context.Context, kind cluster.ElectionType, partitions []plan.Partition) (map[plan.Partition]error, error)
 	CreateTopic(ctx context.Context, spec cluster.TopicSpec, validateOnly bool) error
 	AlterTopicConfig(ctx context.Context, topic string, set []cluster.Setting, remove []string, validateOnly bool) error

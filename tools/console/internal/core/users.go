@@ -120,7 +120,7 @@ func matchesHash(hash, password string) bool {
 	return bcrypt.CompareHashAndPassword([]byte(hash), []byte(password)) == nil
 }
 
-// check tells whether the password is the user's, and whether the user is an operator.
+// check reports whether the password is the user's, and whether the user is an operator.
 func (u Users) check(name, password string) (acts, ok bool) {
 	one, exists := u[name]
 	sum := sha256.Sum256([]byte(password))

@@ -50,8 +50,8 @@ func withWaiting(ctx context.Context, patience, limit time.Duration) (context.Co
 	return context.WithValue(ctx, waitingKey{}, w), w
 }
 
-// after is time.After that does not count the time for which this process was stalled: no broker is
-// to blame for that. It never fires once ctx has ended.
+// after is time.After that does not count the time for which this process was stalled: that time
+// says nothing about the brokers. It never fires once ctx has ended.
 func after(ctx context.Context, d time.Duration) <-chan struct{} {
 	over := make(chan struct{})
 	go func() {
@@ -69,7 +69,7 @@ func after(ctx context.Context, d time.Duration) <-chan struct{} {
 	return over
 }
 
-// missed notes that the reading of a time is shown, or with the zero time that none is.
+// missed records that the page shows the reading from asOf, or none if asOf is zero.
 func (w *waiting) missed(asOf time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -89,7 +89,7 @@ func (w *waiting) result() (asOf time.Time, pending bool) {
 	return w.asOf, w.pending
 }
 
-// Delayed tells whether the page has had to take a previous reading so far.
+// Delayed reports whether the page has fallen back to a previous reading.
 func Delayed(ctx context.Context) bool {
 	asOf, _ := waitingOf(ctx).result()
 	return !asOf.IsZero()
@@ -162,7 +162,7 @@ func (c *Console) collect(ctx context.Context, q Question, data func(ctx context
 		case <-ctx.Done():
 			r.cancel()
 			return nil, nil, ctx.Err()
-		case <-suspect: // a new snapshot tells a slow page from a failure that has just begun
+		case <-suspect: // a new snapshot distinguishes a slow page from a failure that has just begun
 			suspect = nil
 			ended, cancel := context.WithCancel(c.Running)
 			cancel()
@@ -184,7 +184,7 @@ func (c *Console) startRendering(ctx context.Context, data func(ctx context.Cont
 		defer close(r.done)
 		defer r.cancel()
 		defer context.AfterFunc(c.Running, r.cancel)()
-		defer func() { // as net/http does: a page must not end the broker
+		defer func() { // as net/http does: a panic must not crash the broker
 			if cause := recover(); cause != nil {
 				c.Log.Errorf("A page of the console failed: %v\n%s", cause, debug.Stack())
 				r.err = fmt.Errorf("internal error: %v", cause)

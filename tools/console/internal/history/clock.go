@@ -8,7 +8,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// A clock may be wrong by any amount in either direction, and nothing tells which of two readings
+// A clock may be wrong by any amount in either direction, and nothing shows which of two readings
 // was the right one. So no jump deletes data: ages count only the time that was recorded, and a
 // sample is stored wherever the history has none.
 
@@ -59,7 +59,7 @@ func (s *Store) findPauses(tx *bolt.Tx) (pauses []span) {
 	return pauses
 }
 
-// ago is the time from which so many seconds were recorded until now.
+// ago returns the time since which the given number of seconds was recorded.
 func (s *Store) ago(now, seconds int64) int64 {
 	at := now - seconds
 	for _, p := range slices.Backward(s.pauses) {

@@ -16,18 +16,16 @@ import (
 	"barnabas/tools/console/internal/core"
 )
 
-// The page of access stands still: nobody has to see access lists change, and each look asks the
-// brokers for all of them.
+// The access page is not live: ACLs rarely change, and each refresh would fetch all of them.
 
 func AccessPage() core.Page {
 	return core.Page{Path: "/access", Title: "Access", File: "access.html", Under: "/access", Entry: true, Data: access, Needs: func(who core.User) bool { return who.Records }}
 }
 
-// accessData is who may do what and how much, and who logs in by SCRAM. A fault is why one of them
-// cannot be told.
+// accessData has the ACLs, quotas and SCRAM users. Each Fault is why one of them could not be read.
 type accessData struct {
 	Search                           string
-	Open                             bool // no authorizer: everybody may do everything
+	Open                             bool // there is no authorizer, so everything is allowed
 	ACLs                             core.PageOf[accessRow]
 	Quotas                           []quotaRow
 	Users                            []admin.ScramDescription
@@ -85,7 +83,7 @@ func access(ctx context.Context, c *core.Console, q core.Question) (any, error) 
 	return d, nil
 }
 
-// QuotaWho says whom quotas are for.
+// QuotaWho describes the entity of a quota.
 func QuotaWho(entity admin.QuotaEntity) string {
 	var parts []string
 	for _, p := range entity {

@@ -11,8 +11,7 @@ import (
 	"barnabas/tools/console/internal/core"
 )
 
-// API answer with the documents of the native tools, so that what reads `barnabas ... -o json`
-// reads these.
+// API has the JSON routes. They return the same documents as `barnabas ... -o json`.
 var API = map[string]func(ctx context.Context, c *core.Console) (document any, code int, err error){
 	"/api/v1/cluster": func(ctx context.Context, c *core.Console) (any, int, error) {
 		s, err := c.Snapshot(ctx, time.Second)

@@ -13,7 +13,7 @@ import (
 type share struct {
 	Value, Largest int64
 	Skew           int  // percent above the mean; negative below it
-	Known          bool // whether Skew is
+	Known          bool // whether Skew is known
 	Uneven         bool // far enough from the mean to be marked
 }
 
@@ -78,7 +78,7 @@ type topicBalance struct {
 	LeaderSkew  int // of those lead more partitions than they would in an even assignment
 }
 
-// holding is what one broker has of a topic.
+// holding counts one broker's replicas and leaders of a topic.
 type holding struct {
 	ID                            int32
 	Replicas, Leaders             int
@@ -109,7 +109,8 @@ func holdings(t cluster.Topic) []holding {
 	return list
 }
 
-// balanceOf measures a topic in a cluster of so many brokers, including those that are down.
+// balanceOf measures a topic in a cluster with the given number of brokers, including those that
+// are down.
 func balanceOf(held []holding, brokers int) topicBalance {
 	if len(held) == 0 {
 		return topicBalance{}

@@ -25,10 +25,10 @@ type brokerData struct {
 	Dirs        []dirRow
 	Disks       []health.Finding // about its log directories
 	StopFault   string           // why it should not be stopped now; "" when it can be
-	StopUnknown string           // why that cannot be told
+	StopUnknown string           // why that is unknown
 	Partitions  core.PageOf[partitionRow]
 	Settings    []cluster.DescribedSetting // that are not defaults
-	Fault       string                     // why the settings are not known
+	Fault       string                     // why the configs are unknown
 	Tiering     *brokerTiering             // nil without tiered storage
 }
 
@@ -71,7 +71,7 @@ type dirRow struct {
 	Scrub         lastScrub
 }
 
-// Used is what is taken of the volume.
+// Used returns the used bytes of the volume.
 func (d dirRow) Used() int64 { return d.Total - d.Usable }
 
 func broker(ctx context.Context, c *core.Console, q core.Question) (any, error) {
@@ -108,7 +108,7 @@ func broker(ctx context.Context, c *core.Console, q core.Question) (any, error) 
 		return d, nil
 	}
 	if q.Again {
-		return d, nil // they are no live region
+		return d, nil // they are not in a live region
 	}
 	settings, err := core.ReadFromZooKeeper(ctx, c, fmt.Sprint("configs of broker ", id), func(ctx context.Context) ([]cluster.DescribedSetting, error) {
 		return c.Cluster.BrokerConfig(ctx, int32(id))

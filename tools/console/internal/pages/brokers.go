@@ -18,7 +18,7 @@ func BrokersPage() core.Page {
 type brokersData struct {
 	Brokers      []brokerRow
 	Racks        []rack
-	Stale        string // see staleness
+	Stale        string // see core.Staleness
 	Offline      int    // partitions without a leader
 	Disagree     []cluster.Disagreement
 	MoreDisagree int // left out of Disagree
@@ -70,7 +70,7 @@ type brokerRow struct {
 	LeaderShare, ReplicaShare, ByteShare share
 }
 
-// Used is what is taken of the fullest volume, -1 where that is not known.
+// Used returns the used bytes of the fullest volume, or -1 if unknown.
 func (b brokerRow) Used() int64 {
 	if b.Total < 0 {
 		return -1

@@ -164,7 +164,7 @@ type topicClientsData struct {
 	Missing error // why groups are missing
 }
 
-// UsageOf reads who uses a topic.
+// UsageOf reads the clients and groups that use a topic.
 func UsageOf(ctx context.Context, c *core.Console, s *cluster.Snapshot, t cluster.Topic) (*cluster.TopicUsage, error) {
 	return core.Read(ctx, c, "usage "+t.Name, func(ctx context.Context) (*cluster.TopicUsage, error) {
 		return c.Cluster.TopicUsage(ctx, s, t), nil

@@ -13,7 +13,7 @@ func DoctorPage() core.Page {
 	return core.Page{Path: "/doctor", Title: "Doctor", File: "doctor.html", Under: "/doctor", Entry: true, Pace: time.Second, Live: []string{"findings"}, Data: doctor}
 }
 
-// doctorData is what is wrong or going to be.
+// doctorData has the findings about current and likely problems.
 type doctorData struct {
 	verdict
 	Scrubs []lastScrub

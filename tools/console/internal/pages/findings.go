@@ -12,7 +12,7 @@ import (
 	"barnabas/tools/console/internal/core"
 )
 
-// verdict is the state of the cluster with its findings, as the overview and Doctor show it.
+// verdict is the cluster's health with its findings, as the overview and Doctor show it.
 type verdict struct {
 	Status    health.Status
 	Tone      string // good, warn, bad or unknown

@@ -23,7 +23,7 @@ func GroupPage() core.Page {
 	return core.Page{Path: "/group", Title: "Group", File: "group.html", Under: "/groups", Pace: 2 * time.Second, Live: []string{"state", "partitions", "members"}, Data: group}
 }
 
-// groupData is one group with all that it reads.
+// groupData is one group with its members and partitions.
 type groupData struct {
 	Row         groupRow
 	Coordinator int32
@@ -37,7 +37,7 @@ type groupData struct {
 
 func (d *groupData) PageTitle() string { return d.Row.Name }
 
-// ClientAddress is that of a member's client. Coordinators do not tell its principal.
+// ClientAddress is that of a member's client. Coordinators do not report its principal.
 func (d *groupData) ClientAddress(id, host string) string {
 	ip, err := netip.ParseAddr(host[strings.LastIndex(host, "/")+1:]) // as Java prints it: name/address
 	if err != nil || d.Row.InZooKeeper() {

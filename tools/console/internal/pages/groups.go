@@ -16,12 +16,12 @@ func GroupsPage() core.Page {
 	return core.Page{Path: "/groups", Title: "Groups", File: "groups.html", Under: "/groups", Entry: true, Pace: 2 * time.Second, Live: []string{"groups"}, Data: groups}
 }
 
-// groupsData is one page of the groups that were asked for.
+// groupsData is one page of the groups that match the request.
 type groupsData struct {
 	Search              string
 	Chips               []core.Chip[groupRow]
 	Groups              core.PageOf[groupRow]
-	All, Bad, Undecided int   // of those, before the page was cut
+	All, Bad, Undecided int   // counted over all pages
 	Missing             error // why groups are missing
 }
 
@@ -60,7 +60,7 @@ type groupRow struct {
 	Name, State, Type string
 	Members, Topics   int
 	Lag               int64
-	Known             bool // whether Lag is
+	Known             bool // whether Lag is known
 	Unknown           int  // partitions that Lag leaves out
 	Trend             int  // of the lag over the last minutes: 1 grows, -1 shrinks
 	Status            lag.Status
@@ -71,7 +71,7 @@ type groupRow struct {
 	Age, CatchUp      time.Duration // lag in time, and time to catch up; negative: unknown
 }
 
-// InZooKeeper tells whether the group keeps its offsets there.
+// InZooKeeper reports whether the group keeps its offsets in ZooKeeper.
 func (g groupRow) InZooKeeper() bool { return g.Type == zkgroups.Type }
 
 // ID is unique although a group in ZooKeeper may have the name of another.

@@ -16,7 +16,7 @@ func OverviewPage() core.Page {
 	return core.Page{Path: "/", Title: "Overview", File: "overview.html", Under: "/", Entry: true, Pace: time.Second, Live: []string{"verdict", "brokers", "figures", "worst", "happened"}, Data: overview}
 }
 
-// overviewData is one look at the whole cluster.
+// overviewData summarizes the whole cluster.
 type overviewData struct {
 	verdict
 	ZooKeeper     cluster.ZooKeeperState

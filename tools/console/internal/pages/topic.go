@@ -32,7 +32,7 @@ type topicData struct {
 	ID         string
 	MinISR     int
 	Charts     *core.Charts
-	Records    int64 // between first offsets and ends; -1: not known of all partitions
+	Records    int64 // between the log start and end offsets; -1 if unknown for any partition
 	Partitions core.PageOf[partitionRow]
 	Brokers    []topicBroker
 	SizeSkew   share  // of the largest partition

@@ -16,7 +16,7 @@ func TopicsPage() core.Page {
 	return core.Page{Path: "/topics", Title: "Topics", File: "topics.html", Under: "/topics", Entry: true, Pace: 5 * time.Second, Live: []string{"topics"}, Data: topics}
 }
 
-// topicsData is one page of the topics that were asked for.
+// topicsData is one page of the topics that match the request.
 type topicsData struct {
 	Search string
 	Chips  []core.Chip[topicRow]
@@ -178,7 +178,7 @@ func sizesOf(s *cluster.Snapshot, wanted func(plan.Partition) bool) map[plan.Par
 	return sizes
 }
 
-// Filtered tells whether a search or a chip may hide topics.
+// Filtered reports whether a search or a chip may hide topics.
 func (d *topicsData) Filtered() bool {
 	for _, c := range d.Chips {
 		if c.On {

@@ -48,7 +48,7 @@ func (d *znodeData) PageTitle() string {
 type znodeRow struct {
 	Name, Path string
 	Stat       zkstate.Stat
-	Known      bool // whether Stat is
+	Known      bool // whether Stat is known
 }
 
 // Kind is what Kafka uses the znode for, or "".

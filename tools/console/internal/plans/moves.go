@@ -15,11 +15,11 @@ func MovesPage() core.Page {
 	return core.Page{Path: "/moves", Title: "Reassignments", File: "moves.html", Under: "/moves", Entry: true, Pace: 2 * time.Second, Live: []string{"moves"}, Data: moves}
 }
 
-// movesData is the reassignments under way.
+// movesData has the reassignments in progress.
 type movesData struct {
 	Known     bool
-	Left      int64 // bytes that are still to be copied, as far as directories tell
-	Rate      int64 // bytes a second; 0: cannot be said
+	Left      int64 // bytes left to copy, according to the log directories' sizes
+	Rate      int64 // bytes per second; 0: unknown
 	Remaining string
 	Stalled   bool
 	Unsized   []int32 // target brokers that are down or reported no sizes
@@ -39,7 +39,7 @@ type moveRow struct {
 	Partition        plan.Partition
 	Replicas         []int32
 	Adding, Removing []int32
-	Done, Full       int64 // bytes that the replicas being added have, and will have; Full 0: not known
+	Done, Full       int64 // current and final bytes of the added replicas; Full 0: unknown
 }
 
 func moves(ctx context.Context, c *core.Console, q core.Question) (any, error) {

@@ -20,7 +20,7 @@ import (
 	"barnabas/tools/internal/throttle"
 )
 
-// This file is the shell of package runner: it reads views, saves plans and sends the requests.
+// This file does the I/O for package runner: it reads views, saves plans and sends the requests.
 
 const (
 	stepPause     = time.Second
@@ -202,7 +202,7 @@ func stepPlan(ctx context.Context, c *core.Console, p *runner.Plan) (sent bool, 
 	if len(e.Submit) > 0 {
 		refused, err := r.Reassign(ctx, e.Submit.Partitions(), e.Submit)
 		for at, why := range refused {
-			if kerr.IsRetriable(why) { // it may have started; the next view tells
+			if kerr.IsRetriable(why) { // it may have started; the next view shows that
 				delete(e.Submit, at)
 				err = fmt.Errorf("partition %v: %w", at, why)
 			}

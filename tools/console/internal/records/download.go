@@ -164,7 +164,7 @@ func writeCSV(ctx context.Context, w http.ResponseWriter, d *messagesData) {
 	rows.Flush()
 }
 
-// cell is a cell of a table: what a spreadsheet would take for a formula gets a quote before it.
+// cell formats a CSV cell. Text that a spreadsheet would run as a formula is prefixed with a quote.
 func cell(b []byte) string {
 	text := strings.ToValidUTF8(string(b), "\uFFFD")
 	if text != "" && strings.ContainsRune("=+-@\t\r", rune(text[0])) {

@@ -140,7 +140,7 @@ func (d *recordDecoder) decode(ctx context.Context, b []byte, format, subject st
 		return d.bySchema(ctx, b, subject)
 	}
 	integer := (len(b) == 4 || len(b) == 8) && !isPlainText(b)
-	// Too much binary data starts with a one to take that for a GUID's prefix unasked.
+	// Much binary data starts with a one, so that is not taken for a GUID's prefix by default.
 	if ref, _, framed := schemas.Split(b, subject); framed && ref.ID != 0 && d.registry != nil {
 		// A large 64-bit integer also starts with a zero byte.
 		out := d.bySchema(ctx, b, subject)
@@ -230,7 +230,7 @@ type shownHeader struct {
 	Value shownBytes
 }
 
-// shownBytes is a key or a value for people.
+// shownBytes is a key or a value formatted for display.
 type shownBytes struct {
 	Null    bool
 	Text    string
@@ -368,7 +368,7 @@ func shownAsText(b []byte) shownBytes {
 	return shownBytes{Null: b == nil, Text: harmless(text), Cut: len(b) > shownText, Size: len(b)}
 }
 
-// harmless shows control characters, and those that turn the direction of text, as signs.
+// harmless replaces control characters and bidirectional overrides with symbols.
 func harmless(text string) string {
 	return strings.Map(func(r rune) rune {
 		if schemas.Invisible(r) {

@@ -39,7 +39,7 @@ type messagesData struct {
 	Onward, Tail, JSON, Decoded, CSV string
 }
 
-// messagesQuestion is the form, as it was filled in.
+// messagesQuestion holds the fields of the search form.
 type messagesQuestion struct {
 	Partition, From, Offset, Time, Text, In, Match string
 	Most                                           int
@@ -153,7 +153,7 @@ func parseOffset(text string) (int64, error) {
 	return n, nil
 }
 
-// read makes a scan of the form.
+// read converts the form to a scan.
 func (d *messagesData) read(t cluster.Topic, q core.Question) (s scan, err error) {
 	d.Asked = messagesQuestion{
 		Partition: q.Get("partition"), From: cmp.Or(q.Get("from"), "newest"), Offset: strings.TrimSpace(q.Get("offset")), Time: q.Get("time"),

@@ -233,7 +233,7 @@ func (f *found) step(ctx context.Context, c core.Cluster, d *recordDecoder) {
 		}
 		if errors.Is(err, cluster.ErrThrottled) {
 			f.Stopped, f.Paused = "the time limit was reached while a consumer quota throttled the search", true
-		} else if err != nil && !errors.Is(ctx.Err(), context.Canceled) { // a closed page is no fault of the partition
+		} else if err != nil && !errors.Is(ctx.Err(), context.Canceled) { // a closed page is not an error of the partition
 			f.fault(r.partition, err)
 			r.failed, r.queue = true, nil
 		}

@@ -23,7 +23,7 @@ const (
 type searchBook struct {
 	registry *schemas.Registry
 	tails    chan struct{} // one for each live tail
-	scans    chan struct{} // one for each scan under way
+	scans    chan struct{} // one for each scan in progress
 
 	mu    sync.Mutex
 	saved []*savedSearch // least recently used first

@@ -67,10 +67,10 @@ type Move struct {
 	Withdrawn bool `json:"withdrawn,omitempty"`
 }
 
-// Partition names the move's partition.
+// Partition returns the reassigned partition.
 func (m Move) Partition() plan.Partition { return plan.Partition{Topic: m.Topic, ID: m.ID} }
 
-// Active reports whether the move is in the current batch.
+// Active reports whether the reassignment is in the current batch.
 func (m Move) Active() bool {
 	return m.State == Submitting || m.State == Copying || m.State == Electing
 }
@@ -140,9 +140,9 @@ func (p *Plan) Throttle(rate int64, shown, user string, now time.Time) error {
 	return nil
 }
 
-// Duration is a lower bound of the time to copy the pending and active moves at the plan's rate.
-// A throttle limits each broker's sending and receiving separately, and a batch lasts as long as
-// its busiest broker. It is 0 without a throttle.
+// Duration is a lower bound of the time to copy the pending and active reassignments at the plan's
+// rate. A throttle limits each broker's sending and receiving separately, and a batch lasts as long
+// as its busiest broker. It is 0 without a throttle.
 func (p *Plan) Duration() time.Duration {
 	if p.Rate <= 0 {
 		return 0

@@ -9,7 +9,7 @@ import (
 	"barnabas/tools/internal/throttle"
 )
 
-// View is the cluster as a step sees it. Moving is read before Replicas.
+// View is the cluster as a step sees it. Reassigning is read before Replicas.
 type View struct {
 	Moving   plan.Assignment // the targets of all running reassignments
 	Replicas plan.Assignment // of the topics in Needs; without deleted topics
@@ -86,7 +86,7 @@ func (p *Plan) Step(v View, now time.Time) Effects {
 	return e
 }
 
-// follow updates an active move, and reports whether it can be submitted.
+// follow updates an active reassignment, and reports whether it can be submitted.
 func (p *Plan) follow(m *Move, v View, e *Effects) (ready bool) {
 	at := m.Partition()
 	target, moving := v.Moving[at]
@@ -139,8 +139,8 @@ func (p *Plan) follow(m *Move, v View, e *Effects) (ready bool) {
 	return false
 }
 
-// grows reports whether the move only adds replicas. Metadata then lists the target from the start,
-// and a view that is behind still does after a cancellation.
+// grows reports whether the reassignment only adds replicas. Metadata then lists the target from
+// the start, and a view that is behind still does after a cancellation.
 func (m Move) grows() bool { return len(m.To) > len(m.From) && len(plan.Without(m.From, m.To)) == 0 }
 
 func (m Move) addedIn(isr []int32) bool {

@@ -23,8 +23,8 @@ type limitError string
 
 func (e limitError) Error() string { return string(e) }
 
-// output is JSON in the making. Every value adds to it, so its limit also bounds the time spent on
-// values that take no bytes in the payload, such as an array of 2^40 nulls.
+// output is the JSON being written. Every value adds to it, so its limit also bounds the time spent
+// on values that take no bytes in the payload, such as an array of 2^40 nulls.
 type output struct {
 	text, numeric []byte // see Decoded
 	warnings      []string

@@ -21,7 +21,7 @@ import (
 	"barnabas/tools/console/internal/core"
 )
 
-// names of topics are checked by brokers; all other names and all contents come from strangers.
+// Brokers validate topic names; all other names and all record contents are untrusted.
 func TestWhatStrangersWroteIsShownAndNotRun(t *testing.T) {
 	f := consoletest.NewFake()
 	member := kadm.DescribedGroupMember{MemberID: consoletest.Hostile, ClientID: consoletest.Hostile, ClientHost: consoletest.Hostile}
@@ -145,7 +145,7 @@ func TestViewersReadAndOperatorsAct(t *testing.T) {
 	require.NoError(t, err)
 	s := consoletest.Serve(t, consoletest.NewFake(), users)
 	as := func(name, password, path string) int {
-		clear(s.Console.Guard.Tries.Until) // as if the time were over
+		clear(s.Console.Guard.Tries.Until) // as if the block had expired
 		return s.Ask(http.MethodGet, path, nil, func(r *http.Request) { r.SetBasicAuth(name, password) }).Code
 	}
 	assert.Equal(t, http.StatusUnauthorized, s.Get("/").Code)

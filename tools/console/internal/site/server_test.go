@@ -18,7 +18,7 @@ import (
 	"barnabas/tools/console/internal/core"
 )
 
-// A broker shares its descriptors with its console: without room for a file its log directory would
+// A broker shares its file descriptors with its console. If they ran out, a log directory would
 // fail.
 func TestConnectionsAreBounded(t *testing.T) {
 	log := logrus.New()
