@@ -31,7 +31,7 @@ type Batch struct {
 func Batches(name string, f func(Batch) error) (rest int64, err error) {
 	s, err := openSegment(name)
 	if err != nil {
-		return 0, plain(err)
+		return 0, withoutClass(err)
 	}
 	defer s.close()
 	position := int64(0)
@@ -41,21 +41,21 @@ func Batches(name string, f func(Batch) error) (rest int64, err error) {
 			return s.size - position, nil
 		}
 		if err != nil {
-			return s.size - position, plain(err)
+			return s.size - position, withoutClass(err)
 		}
-		told, err := b.told()
+		exported, err := b.exported()
 		if err != nil {
-			return s.size - position, plain(err)
+			return s.size - position, withoutClass(err)
 		}
-		if err := f(told); err != nil {
+		if err := f(exported); err != nil {
 			return s.size - position, err
 		}
 		position += b.size()
 	}
 }
 
-// plain removes the Java exception class from an error.
-func plain(err error) error {
+// withoutClass removes the Java exception class from an error.
+func withoutClass(err error) error {
 	var named *exception
 	if errors.As(err, &named) {
 		return errors.New(named.message)
@@ -63,7 +63,7 @@ func plain(err error) error {
 	return err
 }
 
-func (b *batch) told() (Batch, error) {
+func (b *batch) exported() (Batch, error) {
 	t := Batch{Position: b.position, Size: b.size(), LastOffset: b.lastOffset(), Magic: b.magic(),
 		Codec: b.codec().String(), MaxTimestamp: -1, LogAppendTime: b.timestampType() == "LogAppendTime",
 		LeaderEpoch: record.NoLeaderEpoch, ProducerID: record.NoProducerID,
@@ -88,5 +88,5 @@ func (b *batch) told() (Batch, error) {
 
 // Records calls f for the records of the batch. A record's bytes are valid only until f returns.
 func (b Batch) Records(f func(record.Record) error) error {
-	return plain(b.entry.each(func(r logRecord) error { return f(r.Record) }))
+	return withoutClass(b.entry.each(func(r logRecord) error { return f(r.Record) }))
 }

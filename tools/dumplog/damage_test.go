@@ -20,11 +20,11 @@ const (
 )
 
 // The expected output was recorded from Kafka 2.8 and 3.9. <dir> stands for the directory.
-func TestDamageIsTold(t *testing.T) {
+func TestDamageIsReported(t *testing.T) {
 	patch := func(name string, at int, with ...byte) func(t *testing.T) {
 		return func(t *testing.T) { edit(t, name, func(p []byte) []byte { copy(p[at:], with); return p }) }
 	}
-	cut := func(name string, size int) func(t *testing.T) {
+	truncate := func(name string, size int) func(t *testing.T) {
 		return func(t *testing.T) {
 			edit(t, name, func(p []byte) []byte {
 				if size < 0 {
@@ -55,14 +55,14 @@ func TestDamageIsTold(t *testing.T) {
 		err28   string
 		err39   string // "": as err28
 	}{
-		{"log cut inside its first batch", cut(logFile, 1000), logFile, 0, "Found 1000 invalid bytes at the end of " + logFile, "", ""},
-		{"fewer zeros than the batch lacks", both(cut(logFile, 1000), grow(logFile, make([]byte, 500)...)), logFile, 0, "Found 1500 invalid bytes at the end of " + logFile, "", ""},
+		{"log cut inside its first batch", truncate(logFile, 1000), logFile, 0, "Found 1000 invalid bytes at the end of " + logFile, "", ""},
+		{"fewer zeros than the batch lacks", both(truncate(logFile, 1000), grow(logFile, make([]byte, 500)...)), logFile, 0, "Found 1500 invalid bytes at the end of " + logFile, "", ""},
 		{"zeros behind the last batch", grow(logFile, make([]byte, 500)...), logFile, 1, "",
 			"Exception in thread \"main\" org.apache.kafka.common.errors.CorruptRecordException: Found record size 0 smaller than minimum record overhead (14) in file " + logFile + ".", ""},
-		{"wrong crc", both(patch(logFile, 18, 0xff), cut(logFile, 1506)), logFile, 0, "crc: 3556759912 isvalid: false", "", ""},
-		{"unknown magic", both(patch(logFile, 16, 5), cut(logFile, 1506)), logFile, 0, "magic: 5 compresscodec: none crc: 3551320424 isvalid: true", "", ""},
-		{"index cut", cut(indexFile, -3), indexFile, 0, "offset: 224 position: 12104", "", ""},
-		{"index cut, checked", cut(indexFile, -3), indexFile + " --index-sanity-check", 1, "Dumping " + indexFile,
+		{"wrong crc", both(patch(logFile, 18, 0xff), truncate(logFile, 1506)), logFile, 0, "crc: 3556759912 isvalid: false", "", ""},
+		{"unknown magic", both(patch(logFile, 16, 5), truncate(logFile, 1506)), logFile, 0, "magic: 5 compresscodec: none crc: 3551320424 isvalid: true", "", ""},
+		{"index cut", truncate(indexFile, -3), indexFile, 0, "offset: 224 position: 12104", "", ""},
+		{"index cut, checked", truncate(indexFile, -3), indexFile + " --index-sanity-check", 1, "Dumping " + indexFile,
 			"Exception in thread \"main\" kafka.log.CorruptIndexException: Index file <dir>/" + indexFile + " is corrupt, found 69 bytes which is neither positive nor a multiple of 8.",
 			"Exception in thread \"main\" org.apache.kafka.storage.internals.log.CorruptIndexException: Index file <dir>/" + indexFile + " is corrupt, found 69 bytes which is neither positive nor a multiple of 8"},
 		{"index ends in zeros", grow(indexFile, make([]byte, 16)...), indexFile, 0, "offset: 249 position: 13609", "", ""},
@@ -74,27 +74,27 @@ func TestDamageIsTold(t *testing.T) {
 			"Found timestamp mismatch in :<dir>/" + timeFile + "\n  Index timestamp: 1700000048897, log timestamp: 1700000049000", ""},
 		{"time index offsets wrong", both(patch(timeFile, 10, 0, 3), grow(timeFile, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0x27, 0x0f)), timeFile, 0, "timestamp: 1 offset: 9999",
 			"The following indexed offsets are not found in the log.\nIndexed offset: 3, found log offset: 24\nIndexed offset: 9999, found log offset: -1", ""},
-		{"time index cut, checked", cut(timeFile, -5), timeFile + " --index-sanity-check", 1, "Dumping " + timeFile,
+		{"time index cut, checked", truncate(timeFile, -5), timeFile + " --index-sanity-check", 1, "Dumping " + timeFile,
 			"Exception in thread \"main\" kafka.log.CorruptIndexException: Time index file <dir>/" + timeFile + " is corrupt, found 103 bytes which is neither positive nor a multiple of 12.",
 			"Exception in thread \"main\" org.apache.kafka.storage.internals.log.CorruptIndexException: Time index file <dir>/" + timeFile + " is corrupt, found 103 bytes which is neither positive nor a multiple of 12"},
 		{"snapshot crc, and on to the next file", patch(snapFile, 12, 0xff), snapFile + "," + txnFile, 0, "version: 0 producerId: 1 firstOffset: 287 lastOffset: 327 lastStableOffset: 328",
 			"Snapshot is corrupt (CRC is no longer valid). Stored crc: 3921746743. Computed crc: 1151126530", ""},
 		{"snapshot version", patch(snapFile, 1, 7), snapFile, 0, "Dumping " + snapFile, "Snapshot contained an unknown file version 7", ""},
-		{"snapshot cut in an entry", cut(snapFile, 30), snapFile, 0, "Dumping " + snapFile,
+		{"snapshot cut in an entry", truncate(snapFile, 30), snapFile, 0, "Dumping " + snapFile,
 			"Snapshot failed schema validation: Error reading field 'producer_entries': Error reading field 'last_offset': java.nio.BufferUnderflowException", ""},
-		{"snapshot cut in its head", cut(snapFile, 5), snapFile, 0, "Dumping " + snapFile,
+		{"snapshot cut in its head", truncate(snapFile, 5), snapFile, 0, "Dumping " + snapFile,
 			"Snapshot failed schema validation: Error reading field 'crc': java.nio.BufferUnderflowException", ""},
-		{"transaction index cut", cut(txnFile, -4), txnFile, 0, "version: 0 producerId: 1 firstOffset: 164 lastOffset: 204 lastStableOffset: 205", "", ""},
+		{"transaction index cut", truncate(txnFile, -4), txnFile, 0, "version: 0 producerId: 1 firstOffset: 164 lastOffset: 204 lastStableOffset: 205", "", ""},
 		{"no such file", none, "no/" + logFile, 1, "tarting offset: 0", "Exception in thread \"main\" java.nio.file.NoSuchFileException: no/" + logFile, ""},
 		{"unknown kind of file", none, "x.txt", 0, "Dumping x.txt", "Ignoring unknown file x.txt", ""},
 		{"name without offset", func(t *testing.T) { require.NoError(t, os.Rename(logFile, "abc.log")) }, "abc.log", 1, "Dumping abc.log",
 			"Exception in thread \"main\" java.lang.NumberFormatException: For input string: \"abc\"", ""},
-		{"not the offsets topic", cut(logFile, 1600), logFile + " --offsets-decoder", 1, "headerKeys: [h,nul]",
+		{"not the offsets topic", truncate(logFile, 1600), logFile + " --offsets-decoder", 1, "headerKeys: [h,nul]",
 			"Exception in thread \"main\" org.apache.kafka.common.KafkaException: Failed to decode message using offset topic decoder (message had a missing key)",
 			"Exception in thread \"main\" java.lang.RuntimeException: Failed to decode message at offset 0 using offset topic decoder (message had a missing key)"},
-		{"not the transactions topic", cut(logFile, 1600), logFile + " --transaction-log-decoder", 1, "headerKeys: [h,nul]",
+		{"not the transactions topic", truncate(logFile, 1600), logFile + " --transaction-log-decoder", 1, "headerKeys: [h,nul]",
 			"Exception in thread \"main\" java.lang.NullPointerException: record at offset 0 has no key", ""},
-		{"values as numbers", cut(logFile, 1506), logFile + " --value-decoder-class kafka.serializer.LongDecoder --skip-record-metadata", 0, "| key: key-24 payload: 8530218420680863792", "", ""},
+		{"values as numbers", truncate(logFile, 1506), logFile + " --value-decoder-class kafka.serializer.LongDecoder --skip-record-metadata", 0, "| key: key-24 payload: 8530218420680863792", "", ""},
 	}
 	for _, c := range cases {
 		for _, tool := range []string{"2.8.2", "3.9.1"} {
@@ -133,10 +133,10 @@ func edit(t *testing.T, name string, f func([]byte) []byte) {
 	require.NoError(t, os.WriteFile(name, f(data), 0o644))
 }
 
-func TestWrongCalls(t *testing.T) {
+func TestUsageErrors(t *testing.T) {
 	cases := []struct {
-		args []string
-		says string
+		args    []string
+		message string
 	}{
 		{nil, intro},
 		{[]string{"--help"}, intro},
@@ -152,7 +152,7 @@ func TestWrongCalls(t *testing.T) {
 		require.Equal(t, 1, Run(c.args, &out, &errs))
 		require.Empty(t, out.String())
 		first, help, _ := strings.Cut(errs.String(), "\n")
-		require.Equal(t, c.says, first)
+		require.Equal(t, c.message, first)
 		require.Contains(t, help, "--index-sanity-check")
 	}
 	var out, errs bytes.Buffer
@@ -161,7 +161,7 @@ func TestWrongCalls(t *testing.T) {
 	require.NotEmpty(t, out.String())
 }
 
-func TestBytesThatAreNoTextArePrintedAsJavaPrintsThem(t *testing.T) {
+func TestInvalidUTF8IsPrintedAsJavaPrintsIt(t *testing.T) {
 	cases := map[string]string{
 		"plain": "plain", "é世😀": "é世😀",
 		"\xff": "\ufffd", "a\xe4\xb8": "a\ufffd", "\xe4\xb8z": "\ufffdz", "\xf0\x9f\x98": "\ufffd", "\xf0\x9f\x98\xf0": "\ufffd\ufffd",

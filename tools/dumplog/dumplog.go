@@ -58,7 +58,7 @@ type dumper struct {
 	maxMessageSize int64
 	maxBytes       int64
 
-	faults faults
+	mismatches mismatches
 }
 
 // Run dumps the files named in args and returns the exit code: 1 for a usage error or a file that
@@ -82,7 +82,7 @@ func Run(args []string, stdout, stderr io.Writer) int {
 	}
 	err = d.run()
 	d.out.Flush() // stdout first: what was printed came before the error
-	d.faults.print(stderr)
+	d.mismatches.print(stderr)
 	if err != nil {
 		fmt.Fprintf(stderr, "Exception in thread \"main\" %s\n", err)
 		return 1

@@ -80,12 +80,12 @@ func files(t *testing.T, suffixes ...string) []string {
 func TestEverySegmentIsPrintedAsKafkaPrintsIt(t *testing.T) {
 	for _, version := range []string{"2.8.2", "3.9.1"} {
 		t.Run(version, func(t *testing.T) {
-			answers := t.TempDir()
-			unpack(t, "testdata/"+version+"-dump.tar.gz", answers)
+			recorded := t.TempDir()
+			unpack(t, "testdata/"+version+"-dump.tar.gz", recorded)
 			inDataDir(t, version)
 			compared := 0
 			for _, name := range files(t, ".log") {
-				want, err := os.ReadFile(filepath.Join(answers, "dump", filepath.Base(filepath.Dir(name))+"-"+strings.TrimSuffix(filepath.Base(name), ".log")+".txt"))
+				want, err := os.ReadFile(filepath.Join(recorded, "dump", filepath.Base(filepath.Dir(name))+"-"+strings.TrimSuffix(filepath.Base(name), ".log")+".txt"))
 				require.NoError(t, err)
 				got, _, code := run(t, version, "--files", name, "--print-data-log")
 				require.Zero(t, code)
@@ -119,9 +119,9 @@ func inOrder(text string) string {
 
 // kafka-answers.tar.gz holds what the tools of 2.8.2 and 3.9.1 print about the data directories of
 // both: <tool>-<directory>-<case>.out and .err (without lines about logging).
-func TestEveryKindOfFileAndFlagIsAnsweredAsKafkaAnswers(t *testing.T) {
-	answers := t.TempDir()
-	unpack(t, "testdata/kafka-answers.tar.gz", answers)
+func TestEveryKindOfFileAndFlagGivesKafkasOutput(t *testing.T) {
+	recorded := t.TempDir()
+	unpack(t, "testdata/kafka-answers.tar.gz", recorded)
 	indexes := []string{".index", ".timeindex"}
 	cases := []struct {
 		name   string
@@ -158,7 +158,7 @@ func TestEveryKindOfFileAndFlagIsAnsweredAsKafkaAnswers(t *testing.T) {
 								names = append(names, name)
 							}
 						}
-						stem := filepath.Join(answers, tool+"-"+dir+"-"+c.name)
+						stem := filepath.Join(recorded, tool+"-"+dir+"-"+c.name)
 						want, err := os.ReadFile(stem + ".out")
 						require.NoError(t, err)
 						wantErr, _ := os.ReadFile(stem + ".err") // missing if stderr was empty

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// faults are the mismatches found, by file, as pairs of numbers. They are printed to stderr at the
-// end, and do not change the exit code.
-type faults struct {
+// mismatches are the mismatches found, by file, as pairs of numbers. They are printed to stderr at
+// the end, and do not change the exit code.
+type mismatches struct {
 	index          byFile // index offset, log offset
 	timestamps     byFile // index timestamp, log timestamp
 	timeOrder      byFile // index timestamp, previous one
@@ -44,7 +44,7 @@ func (f *byFile) print(w io.Writer, head, line string, backwards bool) {
 	}
 }
 
-func (f *faults) print(w io.Writer) {
+func (f *mismatches) print(w io.Writer) {
 	f.index.print(w, "Mismatches in :%s", "  Index offset: %d, log offset: %d", true)
 	f.timestamps.print(w, "Found timestamp mismatch in :%s", "  Index timestamp: %d, log timestamp: %d", false)
 	f.timeOrder.print(w, "Found out of order timestamp in :%s", "  Index timestamp: %d, Previously indexed timestamp: %d", false)

@@ -91,7 +91,7 @@ func (d *dumper) offsetIndex(name string) error {
 	}
 	if d.sanityOnly {
 		last, _ := x.offsetEntry(x.entries - 1)
-		return d.sane(x, last)
+		return d.sanityCheck(x, last)
 	}
 	for i := range x.entries {
 		offset, position := x.offsetEntry(i)
@@ -111,7 +111,7 @@ func (d *dumper) offsetIndex(name string) error {
 			return err
 		}
 		if b.lastOffset() != offset {
-			d.faults.index.add(absolute(name), offset, b.lastOffset())
+			d.mismatches.index.add(absolute(name), offset, b.lastOffset())
 		}
 		if !d.verifyOnly {
 			fmt.Fprintf(d.out, "offset: %d position: %d\n", offset, position)
@@ -120,8 +120,9 @@ func (d *dumper) offsetIndex(name string) error {
 	return nil
 }
 
-// sane is the check that a broker makes at startup. Its errors end the run, as in Kafka's tool.
-func (d *dumper) sane(x *index, last int64) error {
+// sanityCheck is the check that a broker makes at startup. Its errors end the run, as in Kafka's
+// tool.
+func (d *dumper) sanityCheck(x *index, last int64) error {
 	class, end := "kafka.log.CorruptIndexException", "."
 	if d.newer {
 		class, end = "org.apache.kafka.storage.internals.log.CorruptIndexException", ""
@@ -166,7 +167,7 @@ func (d *dumper) timeIndex(name string) error {
 		if x.entries > 0 {
 			_, last = x.timeEntry(x.entries - 1)
 		}
-		return d.sane(x, last)
+		return d.sanityCheck(x, last)
 	}
 	previous := record.NoTimestamp
 	for i := range x.entries {
@@ -190,7 +191,7 @@ func (d *dumper) checkTime(s *segment, position int64, name string, timestamp, o
 	for {
 		b, err := s.at(position)
 		if err == io.EOF {
-			d.faults.offsetNotFound.add(absolute(name), offset, -1)
+			d.mismatches.offsetNotFound.add(absolute(name), offset, -1)
 			return nil
 		}
 		if err != nil {
@@ -201,7 +202,7 @@ func (d *dumper) checkTime(s *segment, position int64, name string, timestamp, o
 			continue
 		}
 		if b.lastOffset() != offset {
-			d.faults.offsetNotFound.add(absolute(name), offset, b.lastOffset())
+			d.mismatches.offsetNotFound.add(absolute(name), offset, b.lastOffset())
 			return nil
 		}
 		largest := record.NoTimestamp
@@ -209,10 +210,10 @@ func (d *dumper) checkTime(s *segment, position int64, name string, timestamp, o
 			return err
 		}
 		if largest != timestamp {
-			d.faults.timestamps.add(absolute(name), timestamp, largest)
+			d.mismatches.timestamps.add(absolute(name), timestamp, largest)
 		}
 		if previous >= timestamp {
-			d.faults.timeOrder.add(absolute(name), timestamp, previous)
+			d.mismatches.timeOrder.add(absolute(name), timestamp, previous)
 		}
 		return nil
 	}

@@ -14,10 +14,10 @@ import (
 	"barnabas/integration/lane"
 )
 
-// ourSegment builds a log file with everything that Barnabas can write: batches of every codec,
-// with and without producer, headers, nulls and large values, markers, emptied batches, log append
-// time, delete horizons, and messages of both old formats.
-func ourSegment(t *testing.T, legacy bool) []byte {
+// barnabasSegment builds a log file with everything that Barnabas can write: batches of every
+// codec, with and without producer, headers, nulls and large values, markers, emptied batches, log
+// append time, delete horizons, and messages of both old formats.
+func barnabasSegment(t *testing.T, legacy bool) []byte {
 	t.Helper()
 	var out []byte
 	next := int64(0)
@@ -74,14 +74,14 @@ func ourSegment(t *testing.T, legacy bool) []byte {
 }
 
 // Kafka's tools read the files that Barnabas writes, and print the same text for them.
-func TestKafkaReadsWhatWeWrite(t *testing.T) {
+func TestKafkaReadsBarnabasSegments(t *testing.T) {
 	java := lane.Java(t)
 	for _, tool := range []string{"2.8.2", "3.9.1"} {
 		t.Run(tool, func(t *testing.T) {
 			jars := lane.KafkaJars(t, tool)
 			dir := t.TempDir()
 			name := filepath.Join(dir, "00000000000000000000.log")
-			require.NoError(t, os.WriteFile(name, ourSegment(t, true), 0o644))
+			require.NoError(t, os.WriteFile(name, barnabasSegment(t, true), 0o644))
 			cmd := exec.Command(java, "-Xshare:auto", "-XX:TieredStopAtLevel=1", "-Dfile.encoding=UTF-8", "-cp", filepath.Join(jars, "*"),
 				"kafka.tools.DumpLogSegments", "--files", name, "--print-data-log")
 			var stdout, stderr bytes.Buffer

@@ -88,7 +88,7 @@ func (d *dumper) records(b *batch, file string, last *int64) error {
 	}
 	return b.each(func(r logRecord) error {
 		if *last != -1 && r.Offset != *last+1 {
-			d.faults.gaps.add(file, *last, r.Offset)
+			d.mismatches.gaps.add(file, *last, r.Offset)
 		}
 		*last = r.Offset
 		prefix := "| "

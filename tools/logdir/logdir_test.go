@@ -22,9 +22,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// written creates a log directory with two logs of ten batches each, with or without a clean
+// writeLogDir creates a log directory with two logs of ten batches each, with or without a clean
 // shutdown.
-func written(t *testing.T, clean bool) string {
+func writeLogDir(t *testing.T, clean bool) string {
 	t.Helper()
 	dir := t.TempDir()
 	quiet := logrus.New()
@@ -52,8 +52,8 @@ func written(t *testing.T, clean bool) string {
 	return dir
 }
 
-// everything returns the contents of all files below a directory.
-func everything(t *testing.T, dir string) map[string]string {
+// readAllFiles returns the contents of all files below a directory.
+func readAllFiles(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	require.NoError(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -71,15 +71,15 @@ func rehearsed(t *testing.T, dir string) (Rehearsal, []Log) {
 	t.Helper()
 	logs, err := Find(dir)
 	require.NoError(t, err)
-	before := everything(t, dir)
+	before := readAllFiles(t, dir)
 	r, err := Rehearse(filepath.Dir(logs[0].Dir), logs)
 	require.NoError(t, err)
-	assert.Equal(t, before, everything(t, dir), "a rehearsal changes nothing")
+	assert.Equal(t, before, readAllFiles(t, dir), "a rehearsal changes nothing")
 	return r, logs
 }
 
-func TestAStartIsRehearsedWithoutChangingAnything(t *testing.T) {
-	dir := written(t, true)
+func TestRehearseChangesNothing(t *testing.T) {
+	dir := writeLogDir(t, true)
 	r, logs := rehearsed(t, dir)
 	require.Len(t, logs, 2)
 	assert.True(t, r.Clean)
@@ -89,8 +89,8 @@ func TestAStartIsRehearsedWithoutChangingAnything(t *testing.T) {
 	assert.NoError(t, orders.OutOfUse)
 }
 
-func TestATornTailIsCutInTheRehearsalAndOneLogAloneCanBeAskedFor(t *testing.T) {
-	dir := written(t, false)
+func TestRehearseTruncatesATornTailAndAcceptsASingleLog(t *testing.T) {
+	dir := writeLogDir(t, false)
 	segment := filepath.Join(dir, "orders-0", "00000000000000000000.log")
 	info, err := os.Stat(segment)
 	require.NoError(t, err)
@@ -142,7 +142,7 @@ func unpack(t *testing.T, name string) string {
 	return filepath.Join(dir, within[0].Name())
 }
 
-func TestWhatApacheKafkaWroteIsSoundAndWouldBeKept(t *testing.T) {
+func TestKafkasLogsAreValidAndWouldBeKept(t *testing.T) {
 	for _, version := range []string{"2.8.2", "3.9.1"} {
 		for _, stop := range []string{"clean", "crashed"} {
 			r, logs := rehearsed(t, unpack(t, version+"-"+stop))
@@ -173,7 +173,7 @@ func TestALogDirectoryWhoseNameLooksLikeAPartitionsIsNoLog(t *testing.T) {
 	assert.Equal(t, []Log{{Dir: filepath.Join(above, "broker-1", "orders-0"), Partition: commitlog.TopicPartition{Topic: "orders"}}}, logs)
 }
 
-func TestALogThatABrokerHasIsKnownToBeInUse(t *testing.T) {
+func TestALockedLogDirectoryIsInUse(t *testing.T) {
 	dir := t.TempDir()
 	lock, err := vfs.OS.Lock(filepath.Join(dir, lockName))
 	require.NoError(t, err)
@@ -187,7 +187,7 @@ func TestALogThatABrokerHasIsKnownToBeInUse(t *testing.T) {
 }
 
 func TestAPartitionsDirectoryMayBeALink(t *testing.T) {
-	dir := written(t, true)
+	dir := writeLogDir(t, true)
 	link, elsewhere := filepath.Join(dir, "orders-0"), filepath.Join(t.TempDir(), "moved")
 	require.NoError(t, os.Rename(link, elsewhere))
 	require.NoError(t, os.Symlink(elsewhere, link))
@@ -206,7 +206,7 @@ func TestAPartitionsDirectoryMayBeALink(t *testing.T) {
 }
 
 func TestALogWithoutSegmentsIsFoundByItsOwnDirectory(t *testing.T) {
-	dir := filepath.Join(written(t, true), "unused-0")
+	dir := filepath.Join(writeLogDir(t, true), "unused-0")
 	require.NoError(t, os.Mkdir(dir, 0o755))
 	r, logs := rehearsed(t, dir)
 	require.Equal(t, []Log{{Dir: dir, Partition: commitlog.TopicPartition{Topic: "unused"}}}, logs)

@@ -62,14 +62,14 @@ func aclLineOf(b acl.Binding) aclLine {
 
 func aclsOf(bindings []acl.Binding) *aclsDocument {
 	d := &aclsDocument{documents.Version, []aclLine{}}
-	for _, b := range inOrder(bindings) {
+	for _, b := range sortedACLs(bindings) {
 		d.ACLs = append(d.ACLs, aclLineOf(b))
 	}
 	return d
 }
 
-// inOrder sorts ACLs and removes duplicates.
-func inOrder(bindings []acl.Binding) []acl.Binding {
+// sortedACLs sorts ACLs and removes duplicates.
+func sortedACLs(bindings []acl.Binding) []acl.Binding {
 	list := slices.Clone(bindings)
 	slices.SortFunc(list, acl.Binding.Compare)
 	return slices.Compact(list)
@@ -131,8 +131,8 @@ func readOperation(word string) (kmsg.ACLOperation, error) {
 	return op, nil
 }
 
-// suits refuses an operation that the resource type does not support.
-func suits(op kmsg.ACLOperation, resource kmsg.ACLResourceType) error {
+// checkOperation refuses an operation that the resource type does not support.
+func checkOperation(op kmsg.ACLOperation, resource kmsg.ACLResourceType) error {
 	valid := append([]kmsg.ACLOperation{kmsg.ACLOperationAll}, acl.Operations(resource)...)
 	if acl.Grantable(resource, op) {
 		return nil
@@ -165,8 +165,8 @@ func entryFlags() []cli.Flag {
 	}
 }
 
-// narrowed adds the conditions of entryFlags to each filter.
-func (c *call) narrowed(filters []acl.Filter) ([]acl.Filter, error) {
+// withEntryFlags adds the conditions of entryFlags to each filter.
+func (c *call) withEntryFlags(filters []acl.Filter) ([]acl.Filter, error) {
 	ops, err := c.operations()
 	if err != nil {
 		return nil, err
@@ -192,8 +192,8 @@ func (c *call) narrowed(filters []acl.Filter) ([]acl.Filter, error) {
 	return out, nil
 }
 
-// chosen builds the filters for resources and principals. An empty list matches any.
-func chosen(resources, principals []string, pattern kmsg.ACLResourcePatternType) ([]acl.Filter, error) {
+// aclFilters builds the filters for resources and principals. An empty list matches any.
+func aclFilters(resources, principals []string, pattern kmsg.ACLResourcePatternType) ([]acl.Filter, error) {
 	filters := []acl.Filter{{Resource: kmsg.ACLResourceTypeAny, Type: kmsg.ACLResourcePatternTypeAny}}
 	if len(resources) > 0 {
 		filters = nil
@@ -225,8 +225,8 @@ func chosen(resources, principals []string, pattern kmsg.ACLResourcePatternType)
 	return out, nil
 }
 
-// found returns the ACLs that match the filters.
-func (c *call) found(filters []acl.Filter) ([]acl.Binding, error) {
+// findACLs returns the ACLs that match the filters.
+func (c *call) findACLs(filters []acl.Filter) ([]acl.Binding, error) {
 	var all []acl.Binding
 	for _, f := range filters {
 		some, err := c.cluster.ACLs(c.ctx, f)
@@ -235,7 +235,7 @@ func (c *call) found(filters []acl.Filter) ([]acl.Binding, error) {
 		}
 		all = append(all, some...)
 	}
-	return inOrder(all), nil
+	return sortedACLs(all), nil
 }
 
 // listFlags select the ACLs to list or export.
@@ -252,21 +252,21 @@ func (c *call) listedACLs() ([]acl.Binding, error) {
 	if c.Bool("exact") {
 		pattern = kmsg.ACLResourcePatternTypeAny
 	}
-	filters, err := chosen(c.Args().Slice(), c.values("principal"), pattern)
+	filters, err := aclFilters(c.Args().Slice(), c.values("principal"), pattern)
 	if err != nil {
 		return nil, err
 	}
-	if filters, err = c.narrowed(filters); err != nil {
+	if filters, err = c.withEntryFlags(filters); err != nil {
 		return nil, err
 	}
-	return c.found(filters)
+	return c.findACLs(filters)
 }
 
 const resourceArguments = `RESOURCE is ` + resourceWords
 
 func aclList() *cli.Command {
 	return command{
-		name: "list", usage: "list ACLs by resource or principal", arguments: "[RESOURCE...]", least: 0, most: -1, watched: true,
+		name: "list", usage: "list ACLs by resource or principal", arguments: "[RESOURCE...]", minArgs: 0, maxArgs: -1, watchable: true,
 		help: `Lists all ACLs, or those that apply to the given resources: literal, prefixed and wildcard. ` + resourceArguments + `; a type alone, as topic, selects all ACLs of that type.
 
 Fields: acls (` + aclFields + `).
@@ -287,7 +287,7 @@ Fields: acls (` + aclFields + `).
 func aclCheck() *cli.Command {
 	return command{
 		name: "check", usage: "check whether a principal is authorized, and by which ACL",
-		arguments: "PRINCIPAL OPERATION RESOURCE", least: 3, most: 3, watched: true,
+		arguments: "PRINCIPAL OPERATION RESOURCE", minArgs: 3, maxArgs: 3, watchable: true,
 		help: `Evaluates the current ACLs as a broker does: an operation is allowed if an ACL allows it and none denies it. Exits with 1 if it is denied. Without --host it checks a host that no ACL names.
 
 Brokers do not reveal the values of super.users and allow.everyone.if.no.acl.found. If one could change the result it is listed in not_known, and can be given as a flag.
@@ -306,7 +306,7 @@ Fields: principal, host, operation, resource_type, resource, allowed, reason (en
 	}.build()
 }
 
-type aclAnswer struct {
+type aclDecision struct {
 	Version      int      `json:"version"`
 	Principal    string   `json:"principal"`
 	Host         string   `json:"host"`
@@ -321,7 +321,7 @@ type aclAnswer struct {
 
 var reasons = map[acl.Reason]string{acl.ByEntry: "entry", acl.NoEntry: "no_entry", acl.SuperUser: "super_user", acl.Unlisted: "no_list"}
 
-func (d *aclAnswer) show(w io.Writer) {
+func (d *aclDecision) show(w io.Writer) {
 	word, may := "ALLOWED", "may"
 	if !d.Allowed {
 		word, may = "DENIED", "may not"
@@ -353,7 +353,7 @@ func checkACL(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := suits(op, kind); err != nil {
+	if err := checkOperation(op, kind); err != nil {
 		return nil, err
 	}
 	super, err := acl.ParseSuperUsers(strings.Join(c.values("super-user"), ";"))
@@ -370,12 +370,12 @@ func checkACL(c *call) (document, error) {
 	if c.IsSet("allow-unlisted") {
 		policy.AllowUnlisted, policy.UnlistedKnown = c.Bool("allow-unlisted"), true
 	}
-	who := acl.Subject{Principal: principal, Host: c.String("host")}
-	decision, err := c.cluster.DecideACL(c.ctx, policy.Policy, who, op, kind, *name)
+	subject := acl.Subject{Principal: principal, Host: c.String("host")}
+	decision, err := c.cluster.DecideACL(c.ctx, policy.Policy, subject, op, kind, *name)
 	if err != nil {
 		return nil, err
 	}
-	d := answerOf(policy, who, decision)
+	d := aclDecisionOf(policy, subject, decision)
 	d.Operation, d.ResourceType, d.Resource = kebab(op), kebab(kind), *name
 	if !d.Allowed {
 		return d, Failed
@@ -383,9 +383,10 @@ func checkACL(c *call) (document, error) {
 	return d, nil
 }
 
-// answerOf explains a decision. It mentions unknown facts only if they could change the decision.
-func answerOf(policy cluster.ACLPolicy, who acl.Subject, decision acl.Decision) *aclAnswer {
-	d := &aclAnswer{Version: documents.Version, Principal: who.Principal.String(), Host: who.Host,
+// aclDecisionOf explains a decision. It mentions unknown facts only if they could change the
+// decision.
+func aclDecisionOf(policy cluster.ACLPolicy, subject acl.Subject, decision acl.Decision) *aclDecision {
+	d := &aclDecision{Version: documents.Version, Principal: subject.Principal.String(), Host: subject.Host,
 		Allowed: decision.Allowed, Reason: reasons[decision.Reason], NotKnown: []string{}}
 	if decision.Reason == acl.ByEntry {
 		line := aclLineOf(decision.By)

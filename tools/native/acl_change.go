@@ -14,7 +14,7 @@ import (
 
 func aclAdd() *cli.Command {
 	return command{
-		name: "add", usage: "add allow or deny ACLs", arguments: "PRINCIPAL RESOURCE...", least: 2, most: -1, alters: true,
+		name: "add", usage: "add allow or deny ACLs", arguments: "PRINCIPAL RESOURCE...", minArgs: 2, maxArgs: -1, alters: true,
 		help: `Adds ACLs for a principal (TYPE:NAME; User:* is every user) to each resource, one per operation and host. ` + resourceArguments + `; a NAME of * matches every resource of the type. Existing ACLs are unchanged.
 
 --producer allows create, write and describe on topics, write and describe on transactional ids. --consumer allows read and describe on topics, read on groups.
@@ -38,7 +38,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 }
 
 func addACLs(c *call) (document, error) {
-	bindings, err := c.asked()
+	bindings, err := c.requestedACLs()
 	if err != nil {
 		return nil, err
 	}
@@ -86,8 +86,8 @@ func aclChange(action string, b acl.Binding) change {
 	return change{Kind: "acl", Name: name, Action: action, What: line.sentence()}
 }
 
-// asked returns the ACLs that `acl add` would create, in the order of its resources.
-func (c *call) asked() ([]acl.Binding, error) {
+// requestedACLs returns the ACLs that `acl add` would create, in the order of its resources.
+func (c *call) requestedACLs() ([]acl.Binding, error) {
 	args := c.Args().Slice()
 	principal, err := acl.ParsePrincipal(args[0])
 	if err != nil {
@@ -173,7 +173,7 @@ func operationsOn(resource kmsg.ACLResourceType, needs []acl.Need) ([]kmsg.ACLOp
 			continue
 		}
 		for _, op := range n.Operations {
-			if err := suits(op, resource); err != nil {
+			if err := checkOperation(op, resource); err != nil {
 				return nil, err
 			}
 			if !slices.Contains(ops, op) {
@@ -189,7 +189,7 @@ func operationsOn(resource kmsg.ACLResourceType, needs []acl.Need) ([]kmsg.ACLOp
 
 func aclRemove() *cli.Command {
 	return command{
-		name: "remove", usage: "remove ACLs", arguments: "PRINCIPAL RESOURCE...", least: 2, most: -1, alters: true, risky: true,
+		name: "remove", usage: "remove ACLs", arguments: "PRINCIPAL RESOURCE...", minArgs: 2, maxArgs: -1, alters: true, risky: true,
 		help: `Removes a principal's ACLs from the resources, all or those that match the flags, and lists each. The principal any matches every principal. Only literal ACLs with exactly that name are removed, or with --prefixed only prefixed ones. ` + resourceArguments + `. At a terminal the first resource must be typed to confirm; otherwise --yes is required.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
@@ -204,17 +204,17 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 					return nil, err
 				}
 			}
-			filters, err := chosen(args[1:], args[:1], c.patternType())
+			filters, err := aclFilters(args[1:], args[:1], c.patternType())
 			if err != nil {
 				return nil, err
 			}
-			if filters, err = c.narrowed(filters); err != nil {
+			if filters, err = c.withEntryFlags(filters); err != nil {
 				return nil, err
 			}
-			if err := c.sure("removing ACLs from "+strings.Join(args[1:], ", "), args[1]); err != nil {
+			if err := c.confirm("removing ACLs from "+strings.Join(args[1:], ", "), args[1]); err != nil {
 				return nil, err
 			}
-			found, err := c.found(filters)
+			found, err := c.findACLs(filters)
 			if err != nil {
 				return nil, err
 			}

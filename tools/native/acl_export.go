@@ -15,7 +15,7 @@ import (
 
 func aclExport() *cli.Command {
 	return command{
-		name: "export", usage: "print ACLs as kafka-acls commands", arguments: "[RESOURCE...]", least: 0, most: -1,
+		name: "export", usage: "print ACLs as kafka-acls commands", arguments: "[RESOURCE...]", minArgs: 0, maxArgs: -1,
 		help: `Prints the commands that recreate the ACLs on this or another cluster. It takes the same filters as 'barnabas acl list'.
 
 Fields: commands.

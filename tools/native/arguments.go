@@ -112,8 +112,8 @@ func timeoutFlag(longRunning bool) cli.Flag {
 }
 
 // yesFlag is --yes. Commands that never ask accept it too, so that scripts can always pass it.
-func yesFlag(asks bool) cli.Flag {
-	if !asks {
+func yesFlag(confirms bool) cli.Flag {
+	if !confirms {
 		return &cli.BoolFlag{Name: "yes", Usage: "no effect: this command never asks for confirmation"}
 	}
 	return &cli.BoolFlag{Name: "yes", Usage: "do not ask for confirmation; required without a terminal"}

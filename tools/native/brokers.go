@@ -30,7 +30,7 @@ func (d *brokersDocument) show(w io.Writer) {
 		case orNone(b.FailedDirs) > 0:
 			state += fmt.Sprintf("; log directories offline: %d", *b.FailedDirs)
 		}
-		rows = append(rows, []string{strconv.Itoa(int(b.ID)), orDash(b.Address), text(b.Rack),
+		rows = append(rows, []string{strconv.Itoa(int(b.ID)), orDash(b.Address), textOrDash(b.Rack),
 			role, strconv.Itoa(b.Leaders), strconv.Itoa(b.Preferred), strconv.Itoa(b.Replicas),
 			strconv.Itoa(b.OutOfSync), size(b.Size), b.Process.VersionText(), b.Process.UptimeText(), b.Process.FullText(), state})
 	}
@@ -48,7 +48,7 @@ func BrokerCommands() []*cli.Command { return []*cli.Command{brokerList(), broke
 
 func brokerList() *cli.Command {
 	return command{
-		name: "list", usage: "list brokers with their leader and replica counts", watched: true,
+		name: "list", usage: "list brokers with their leader and replica counts", watchable: true,
 		help: `Lists the registered brokers, and those that have replicas and are not registered. The state is up, unresponsive (registered, but does not respond) or down. The metadata has no address for a broker that is down. DISK-FULL is when the first of its disks will be full at the recent rate. Apache Kafka reports no version, uptime or forecast.
 
 Fields: controller, brokers (id, host, port, rack, controller, state, answering, leaders, preferred_leaders, replicas, replicas_out_of_sync, size_bytes, failed_log_dirs, error, barnabas_version, uptime_seconds, disk_forecast (filling, not_filling, measuring, not_available or unknown), disk_full_in_seconds, disk_forecast_log_dir), partitions, offline_partitions, zookeeper.`,

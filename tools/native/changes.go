@@ -38,19 +38,19 @@ func (c *changes) show(w io.Writer) {
 		case c.DryRun:
 			result = "would be done"
 		}
-		rows = append(rows, []string{one.Kind, one.Name, one.Action, orDash(one.What), text(one.From), text(one.To), result})
+		rows = append(rows, []string{one.Kind, one.Name, one.Action, orDash(one.What), textOrDash(one.From), textOrDash(one.To), result})
 	}
 	columns(w, rows)
 }
 
-func text(s *string) string {
+func textOrDash(s *string) string {
 	if s == nil {
 		return "-"
 	}
 	return *s
 }
 
-func words(format string, args ...any) *string {
+func newText(format string, args ...any) *string {
 	s := fmt.Sprintf(format, args...)
 	return &s
 }
@@ -58,7 +58,7 @@ func words(format string, args ...any) *string {
 // result records the outcome of a change, and returns err.
 func (c *changes) result(one change, err error) error {
 	if one.Done = err == nil && !c.DryRun; err != nil {
-		one.Error = words("%v", err)
+		one.Error = newText("%v", err)
 	}
 	c.Changes = append(c.Changes, one)
 	return err

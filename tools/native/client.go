@@ -31,7 +31,7 @@ func showCoverage(w io.Writer, c documents.ClientCoverage) {
 func safeLine(w io.Writer, format string, args ...string) {
 	safe := make([]any, len(args))
 	for i, arg := range args {
-		safe[i] = strings.Map(pictured, arg)
+		safe[i] = strings.Map(visible, arg)
 	}
 	fmt.Fprintf(w, format+"\n", safe...)
 }
@@ -61,7 +61,7 @@ type clientsDocument documents.Clients
 
 func (d *clientsDocument) show(w io.Writer) {
 	if d.Clients == nil {
-		fmt.Fprintf(w, "Clients are not available: %s.\n", text(d.Incomplete))
+		fmt.Fprintf(w, "Clients are not available: %s.\n", textOrDash(d.Incomplete))
 		return
 	}
 	rows := [][]string{{"CLIENT", "PRINCIPAL", "HOST", "SOFTWARE", "CONNECTIONS", "REQUESTS/S", "IN", "OUT", "ERRORS/S", "LAST-SEEN", "PROBLEMS"}}
@@ -129,7 +129,7 @@ var clientOrders = map[string]func(a, b *clients.Client) int{
 
 func clientList() *cli.Command {
 	return command{
-		name: "list", usage: "list clients with their software, traffic and problems", watched: true,
+		name: "list", usage: "list clients with their software, traffic and problems", watchable: true,
 		help: `Lists the clients that are connected or were seen in the last hour. A client is a principal, a client id and a host. Totals count from each broker's start, and rates cover the last 30 to 60 seconds. It needs Describe on the cluster.
 
 Apache Kafka's brokers do not report clients. If a broker is one, is down or does not respond, the list says so and the exit code is 6.

@@ -99,7 +99,7 @@ func describedClientOf(v *clients.View, c *clients.Client) describedClient {
 
 func (d *describedClients) show(w io.Writer) {
 	if d.Clients == nil {
-		fmt.Fprintf(w, "The client is not known: %s.\n", text(d.Incomplete))
+		fmt.Fprintf(w, "The client is not known: %s.\n", textOrDash(d.Incomplete))
 		return
 	}
 	for i, one := range d.Clients {
@@ -176,7 +176,7 @@ func showClientTables(w io.Writer, c *clients.Client) {
 
 func clientDescribe() *cli.Command {
 	return command{
-		name: "describe", usage: "show a client's topics, API versions, errors, throttling and denials", arguments: "ID...", least: 1, most: -1, watched: true,
+		name: "describe", usage: "show a client's topics, API versions, errors, throttling and denials", arguments: "ID...", minArgs: 1, maxArgs: -1, watchable: true,
 		help: `Describes every client with one of these ids, for each of its principals and hosts. Give an id as the client sends it or as list shows it in JSON; '' is a client without an id. It needs Describe on the cluster.
 
 Fields: clients (` + clientFields + `, apis (api, key, version, requests, last, removed_in_kafka_4), error_codes (error, code, responses, last), topics (topic, bytes_written, bytes_read, last_write, last_read), brokers, last_failed_logins, last_denials, last_throttling (count, first, last, detail)), ` + coverageFields + `.

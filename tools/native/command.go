@@ -55,8 +55,8 @@ type call struct {
 	throttles *throttle.Record // see throttleRecord
 }
 
-// say prints one document of a long-running command's stream.
-func (c *call) say(d document) error { return render(c.App.Writer, c.String("output"), d, true) }
+// emit prints one document of a long-running command's stream.
+func (c *call) emit(d document) error { return render(c.App.Writer, c.String("output"), d, true) }
 
 // note prints a progress message to standard error.
 func (c *call) note(format string, args ...any) { fmt.Fprintf(c.App.ErrWriter, format+"\n", args...) }
@@ -65,27 +65,27 @@ func (c *call) values(option string) []string { return *c.Generic(option).(*Repe
 
 // command declares a leaf command.
 type command struct {
-	name, usage string
-	arguments   string // as the help shows them
-	least, most int    // the number of arguments; -1 is no maximum
-	help        string
-	formats     []string // of -o; nil: table, json and yaml
-	flags       []cli.Flag
-	watched     bool // has --watch
-	alters      bool // has --dry-run
-	risky       bool // needs confirmation or --yes
-	lasts       bool // has no default timeout: runs until it is done or interrupted
-	asks        asks
-	run         func(c *call) (document, error)
+	name, usage      string
+	arguments        string // as the help shows them
+	minArgs, maxArgs int    // the number of arguments; -1 is no maximum
+	help             string
+	formats          []string // of -o; nil: table, json and yaml
+	flags            []cli.Flag
+	watchable        bool // has --watch
+	alters           bool // has --dry-run
+	risky            bool // needs confirmation or --yes
+	longRunning      bool // has no default timeout: runs until it is done or interrupted
+	backend          backend
+	run              func(c *call) (document, error)
 }
 
-// asks is what a command reads from or changes.
-type asks int8
+// backend is what a command reads from or changes.
+type backend int8
 
 const (
-	brokers   asks = iota
-	zooKeeper      // for znodes
-	nobody         // no connection
+	brokers    backend = iota
+	zooKeeper          // for znodes
+	localFiles         // no connection
 )
 
 func parent(name, usage string, children ...*cli.Command) *cli.Command {
@@ -113,7 +113,7 @@ const (
 )
 
 // flags returns the connection flags.
-func (a asks) flags() []cli.Flag {
+func (a backend) flags() []cli.Flag {
 	switch a {
 	case zooKeeper:
 		return []cli.Flag{
@@ -121,7 +121,7 @@ func (a asks) flags() []cli.Flag {
 				Usage: "ZooKeeper connect string, as `HOST:PORT[,HOST:PORT...][/CHROOT]`"},
 			&cli.StringFlag{Name: "zk-tls-config-file", Usage: "property `FILE` with zookeeper.ssl.* for TLS to ZooKeeper"},
 		}
-	case nobody:
+	case localFiles:
 		return nil
 	}
 	return []cli.Flag{
@@ -132,13 +132,14 @@ func (a asks) flags() []cli.Flag {
 	}
 }
 
-// reach creates the call's client, which release closes. The client connects on its first request.
-func (a asks) reach(c *call) (leave func(), err error) {
+// connect creates the call's client, which release closes. The client connects on its first
+// request.
+func (a backend) connect(c *call) (release func(), err error) {
 	switch a {
 	case zooKeeper:
-		c.tree = &zkTree{servers: c.String("zookeeper"), tlsFile: c.String("zk-tls-config-file"), within: min(c.Duration("timeout"), longestConnect)}
+		c.tree = &zkTree{servers: c.String("zookeeper"), tlsFile: c.String("zk-tls-config-file"), within: min(c.Duration("timeout"), maxConnectTime)}
 		return c.tree.close, nil
-	case nobody:
+	case localFiles:
 		return func() {}, nil
 	}
 	// The client tries a hung broker twice before it tries another.
@@ -152,8 +153,8 @@ func (a asks) reach(c *call) (leave func(), err error) {
 	return client.Close, nil
 }
 
-// silent is the error message for an unreachable backend.
-func (a asks) silent(ctx *cli.Context, err error) string {
+// noResponse is the error message for an unreachable backend.
+func (a backend) noResponse(ctx *cli.Context, err error) string {
 	if a == zooKeeper {
 		return fmt.Sprintf("no response from ZooKeeper at %s: %v", ctx.String("zookeeper"), err)
 	}
@@ -167,9 +168,9 @@ func (d command) build() *cli.Command {
 	}
 	flags := slices.Concat(d.flags, []cli.Flag{
 		&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "table", Usage: "output format: " + strings.Join(formats, ", ")},
-	}, d.asks.flags(), d.asks.contextFlags())
-	flags = append(flags, timeoutFlag(d.lasts), yesFlag(d.risky))
-	if d.watched {
+	}, d.backend.flags(), d.backend.contextFlags())
+	flags = append(flags, timeoutFlag(d.longRunning), yesFlag(d.risky))
+	if d.watchable {
 		flags = append(flags, &cli.DurationFlag{Name: "watch", DefaultText: "once",
 			Usage: "repeat every `INTERVAL` until interrupted (2s if no interval follows)"})
 	}
@@ -183,16 +184,16 @@ func (d command) build() *cli.Command {
 			switch n := ctx.NArg(); {
 			case !slices.Contains(formats, format):
 				return refuse(ctx, wrongUsage("-o %s is not one of %s", format, strings.Join(formats, ", ")), true)
-			case n < d.least, d.most >= 0 && n > d.most:
-				return refuse(ctx, wrongUsage("takes %s", d.wanted()), true)
+			case n < d.minArgs, d.maxArgs >= 0 && n > d.maxArgs:
+				return refuse(ctx, wrongUsage("takes %s", d.argumentsText()), true)
 			}
 			return d.perform(ctx, strings.TrimSuffix(format, "-rows"))
 		}}
 }
 
-// wanted describes the arguments that a command takes.
-func (d command) wanted() string {
-	if d.most == 0 {
+// argumentsText describes the arguments that a command takes.
+func (d command) argumentsText() string {
+	if d.maxArgs == 0 {
 		return "no arguments"
 	}
 	return "the arguments " + d.arguments
@@ -201,43 +202,43 @@ func (d command) wanted() string {
 // perform runs a command once, or with --watch until it is interrupted; then the last run's exit
 // code counts.
 func (d command) perform(ctx *cli.Context, format string) error {
-	if err := d.asks.applyContext(ctx); err != nil {
+	if err := d.backend.applyContext(ctx); err != nil {
 		return d.end(ctx, format, err)
 	}
 	c := &call{Context: ctx}
-	leave, err := d.asks.reach(c)
+	release, err := d.backend.connect(c)
 	if err != nil {
 		return d.end(ctx, format, err)
 	}
-	defer leave()
-	pace := ctx.Duration("watch")
+	defer release()
+	interval := ctx.Duration("watch")
 	once := func(parent context.Context) error {
-		if !d.lasts {
+		if !d.longRunning {
 			limited, cancel := context.WithTimeout(parent, ctx.Duration("timeout"))
 			defer cancel()
 			parent = limited
 		}
 		c.ctx = parent
-		said, err := d.run(c)
-		if said != nil {
-			if err := render(ctx.App.Writer, format, said, pace > 0); err != nil {
+		result, err := d.run(c)
+		if result != nil {
+			if err := render(ctx.App.Writer, format, result, interval > 0); err != nil {
 				return err
 			}
 		}
 		return err
 	}
-	if d.lasts {
+	if d.longRunning {
 		until, stop := signal.NotifyContext(ctx.Context, os.Interrupt, syscall.SIGTERM)
 		defer stop()
 		return d.end(ctx, format, runWithin(until, ctx.Duration("timeout"), once))
 	}
-	if pace <= 0 {
+	if interval <= 0 {
 		return d.end(ctx, format, once(ctx.Context))
 	}
 	watched, stop := signal.NotifyContext(ctx.Context, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	for {
-		between(ctx.App.Writer, format)
+		separateRuns(ctx.App.Writer, format)
 		err := once(watched)
 		if watched.Err() != nil {
 			return d.end(ctx, format, exitOnly(err))
@@ -247,7 +248,7 @@ func (d command) perform(ctx *cli.Context, format string) error {
 			return code
 		}
 		select {
-		case <-time.After(pace):
+		case <-time.After(interval):
 		case <-watched.Done():
 			return code
 		}
@@ -287,9 +288,9 @@ func exitOnly(err error) error {
 	return nil
 }
 
-// between separates the runs of --watch: it clears a terminal, and otherwise prints a line before
-// each table or YAML document.
-func between(w io.Writer, format string) {
+// separateRuns separates the runs of --watch: it clears a terminal, and otherwise prints a line
+// before each table or YAML document.
+func separateRuns(w io.Writer, format string) {
 	switch {
 	case format == "yaml":
 		fmt.Fprintln(w, "---")
@@ -315,16 +316,16 @@ func (d command) end(ctx *cli.Context, format string, err error) error {
 	case errors.As(err, &usage) && format == "table":
 		return refuse(ctx, err, true)
 	case format == "table":
-		fmt.Fprintf(ctx.App.ErrWriter, "barnabas: %s\n", d.sentence(ctx, err, code))
+		fmt.Fprintf(ctx.App.ErrWriter, "barnabas: %s\n", d.errorText(ctx, err, code))
 	default:
-		_ = render(ctx.App.ErrWriter, format, failure{documents.Version, d.sentence(ctx, err, code), int(code)}, true)
+		_ = render(ctx.App.ErrWriter, format, failure{documents.Version, d.errorText(ctx, err, code), int(code)}, true)
 	}
 	return code
 }
 
-func (d command) sentence(ctx *cli.Context, err error, code Exit) string {
+func (d command) errorText(ctx *cli.Context, err error, code Exit) string {
 	if code == Unreachable {
-		return d.asks.silent(ctx, err)
+		return d.backend.noResponse(ctx, err)
 	}
 	return textfile.Screenful(err.Error())
 }

@@ -26,11 +26,11 @@ import (
 // They follow from the command tree, except names, which are fetched from the cluster. Offering
 // nothing is better than blocking the shell or printing an error while the user types.
 
-// completeTime limits the request for names.
-const completeTime = 1500 * time.Millisecond
+// completionTimeout limits the request for names.
+const completionTimeout = 1500 * time.Millisecond
 
-// mostOffered limits the number of candidates.
-const mostOffered = 1000
+// maxCandidates limits the number of candidates.
+const maxCandidates = 1000
 
 //go:embed completion
 var completionScripts embed.FS
@@ -64,28 +64,28 @@ func completionCommand() *cli.Command {
 // CompleteCommand is the hidden command that the completion scripts call.
 func CompleteCommand() *cli.Command {
 	return &cli.Command{Name: "__complete", Hidden: true, HideHelp: true, SkipFlagParsing: true, Action: func(ctx *cli.Context) error {
-		w := wishOf(ctx.App.Commands, ctx.Args().Slice())
-		bounded, cancel := context.WithTimeout(ctx.Context, completeTime)
+		w := completionOf(ctx.App.Commands, ctx.Args().Slice())
+		bounded, cancel := context.WithTimeout(ctx.Context, completionTimeout)
 		defer cancel()
-		offer(ctx.App.Writer, w, namesOf(bounded, w))
+		printCandidates(ctx.App.Writer, w, fetchNames(bounded, w))
 		return nil
 	}}
 }
 
-// wish describes the candidates for a word.
-type wish struct {
+// completion describes the candidates for a word.
+type completion struct {
 	prefix  string      // the part already typed
 	before  string      // precedes each name, such as --topic=
-	words   []suggested // known without a request
+	words   []candidate // known without a request
 	names   string      // the kind of names to fetch: topic, group, broker, user, or "" for none
 	options map[string]string
 }
 
-type suggested struct{ word, usage string }
+type candidate struct{ word, usage string }
 
-// wishOf returns the completion of a line's last word.
-func wishOf(commands []*cli.Command, line []string) wish {
-	w := wish{options: map[string]string{}}
+// completionOf returns the completion of a line's last word.
+func completionOf(commands []*cli.Command, line []string) completion {
+	w := completion{options: map[string]string{}}
 	if len(line) == 0 {
 		line = []string{""}
 	}
@@ -127,7 +127,7 @@ func wishOf(commands []*cli.Command, line []string) wish {
 	case len(level) > 0 && len(arguments) == 0:
 		for _, c := range level {
 			if !c.Hidden {
-				w.words = append(w.words, suggested{c.Name, c.Usage})
+				w.words = append(w.words, candidate{c.Name, c.Usage})
 			}
 		}
 	case current != nil:
@@ -136,7 +136,7 @@ func wishOf(commands []*cli.Command, line []string) wish {
 	return w
 }
 
-func (w *wish) flags(c *cli.Command) {
+func (w *completion) flags(c *cli.Command) {
 	for _, f := range c.VisibleFlags() {
 		usage := ""
 		if d, ok := f.(cli.DocGenerationFlag); ok {
@@ -144,21 +144,21 @@ func (w *wish) flags(c *cli.Command) {
 		}
 		for _, name := range f.Names() {
 			if len(name) > 1 {
-				w.words = append(w.words, suggested{"--" + name, usage})
+				w.words = append(w.words, candidate{"--" + name, usage})
 			}
 		}
 	}
 }
 
 // plain adds fixed candidates.
-func (w *wish) plain(words ...string) {
+func (w *completion) plain(words ...string) {
 	for _, word := range words {
-		w.words = append(w.words, suggested{word: word})
+		w.words = append(w.words, candidate{word: word})
 	}
 }
 
 // value completes the value of a flag.
-func (w *wish) value(option string) {
+func (w *completion) value(option string) {
 	switch option {
 	case "topic", "group", "broker", "user":
 		w.names = option
@@ -170,7 +170,7 @@ func (w *wish) value(option string) {
 }
 
 // argument completes a command's argument. usage names the arguments as in the help.
-func (w *wish) argument(usage string, given []string) {
+func (w *completion) argument(usage string, given []string) {
 	kinds := strings.Fields(usage)
 	if len(kinds) == 0 {
 		return
@@ -215,8 +215,8 @@ func (w *wish) argument(usage string, given []string) {
 	}
 }
 
-// namesOf fetches the names from the cluster. It returns none on a timeout.
-func namesOf(ctx context.Context, w wish) []string {
+// fetchNames fetches the names from the cluster. It returns none on a timeout.
+func fetchNames(ctx context.Context, w completion) []string {
 	if w.names == "" || w.before != "" && !strings.HasPrefix(w.prefix, w.before) && !strings.HasPrefix(w.before, w.prefix) {
 		return nil
 	}
@@ -229,28 +229,28 @@ func namesOf(ctx context.Context, w wish) []string {
 		server, file = c.Bootstrap, c.CommandConfig
 	}
 	client, err := tools.Connect(cmp.Or(w.options["bootstrap-server"], server), cmp.Or(w.options["command-config"], file),
-		"barnabas", kgo.RequestTimeoutOverhead(completeTime), kgo.RetryTimeout(completeTime))
+		"barnabas", kgo.RequestTimeoutOverhead(completionTimeout), kgo.RetryTimeout(completionTimeout))
 	if err != nil {
 		return nil
 	}
 	defer client.Close()
-	asked := cluster.New(client)
+	admin := cluster.New(client)
 	var names []string
 	switch w.names {
 	case "topic":
-		names, _ = asked.TopicNames(ctx)
+		names, _ = admin.TopicNames(ctx)
 	case "group":
-		groups, _ := asked.Groups(ctx)
+		groups, _ := admin.Groups(ctx)
 		for _, g := range groups {
 			names = append(names, g.Name)
 		}
 	case "broker":
-		brokers, _, _ := asked.Brokers(ctx)
+		brokers, _, _ := admin.Brokers(ctx)
 		for _, b := range brokers {
 			names = append(names, strconv.Itoa(int(b.ID)))
 		}
 	case "user":
-		users, _ := asked.Users(ctx)
+		users, _ := admin.Users(ctx)
 		for _, u := range users {
 			names = append(names, u.User)
 		}
@@ -258,16 +258,16 @@ func namesOf(ctx context.Context, w wish) []string {
 	return names
 }
 
-// offer prints one candidate per line, followed by a tab and its description.
-func offer(out io.Writer, w wish, names []string) {
+// printCandidates prints one candidate per line, followed by a tab and its description.
+func printCandidates(out io.Writer, w completion, names []string) {
 	all := slices.Clone(w.words)
 	for _, name := range names {
 		if !strings.ContainsFunc(name, unprintable) {
-			all = append(all, suggested{word: name})
+			all = append(all, candidate{word: name})
 		}
 	}
-	all = slices.DeleteFunc(all, func(s suggested) bool { return !strings.HasPrefix(w.before+s.word, w.prefix) })
-	for _, s := range all[:min(len(all), mostOffered)] {
+	all = slices.DeleteFunc(all, func(s candidate) bool { return !strings.HasPrefix(w.before+s.word, w.prefix) })
+	for _, s := range all[:min(len(all), maxCandidates)] {
 		if s.usage != "" {
 			s.usage = "\t" + s.usage
 		}

@@ -14,11 +14,12 @@ import (
 	"barnabas/integration/lane"
 )
 
-// offered returns the candidates for a line's last word, as if the cluster had returned names.
-func offered(line string, names ...string) (list []string, kind string) {
-	w := wishOf(append(Commands(), CompleteCommand(), &cli.Command{Name: "broker", Subcommands: BrokerCommands()}), strings.Split(line, " "))
+// candidatesFor returns the candidates for a line's last word, as if the cluster had returned
+// names.
+func candidatesFor(line string, names ...string) (list []string, kind string) {
+	w := completionOf(append(Commands(), CompleteCommand(), &cli.Command{Name: "broker", Subcommands: BrokerCommands()}), strings.Split(line, " "))
 	var out strings.Builder
-	offer(&out, w, names)
+	printCandidates(&out, w, names)
 	for line := range strings.Lines(out.String()) {
 		word, _, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
 		list = append(list, word)
@@ -26,7 +27,7 @@ func offered(line string, names ...string) (list []string, kind string) {
 	return list, w.names
 }
 
-func TestAWordBecomesWhatItsPlaceWants(t *testing.T) {
+func TestCandidatesDependOnThePosition(t *testing.T) {
 	for line, want := range map[string][]string{
 		"qu":                              {"quota"},
 		"topic ":                          {"list", "describe", "create", "alter", "rf", "delete", "delete-records", "unused"},
@@ -48,15 +49,15 @@ func TestAWordBecomesWhatItsPlaceWants(t *testing.T) {
 		"__com":                           nil,
 		"disk ":                           nil,
 	} {
-		got, _ := offered(line)
+		got, _ := candidatesFor(line)
 		assert.Equal(t, want, got, line)
 	}
-	got, _ := offered("")
+	got, _ := candidatesFor("")
 	assert.Contains(t, got, "acl")
 	assert.NotContains(t, got, "__complete")
 }
 
-func TestNamesAreThoseOfTheKindThatIsWanted(t *testing.T) {
+func TestNamesOfTheRightKindAreCompleted(t *testing.T) {
 	for line, want := range map[string]struct {
 		kind string
 		list []string
@@ -80,29 +81,29 @@ func TestNamesAreThoseOfTheKindThatIsWanted(t *testing.T) {
 		"topic describe --bootstrap-server h:1 a": {"topic", []string{"a1"}},
 		"topic describe --watch ":                 {"topic", []string{"a1", "b2"}},
 	} {
-		got, kind := offered(line, "a1", "b2", "with space", "esc\x1b[2J")
+		got, kind := candidatesFor(line, "a1", "b2", "with space", "esc\x1b[2J")
 		assert.Equal(t, want.kind, kind, line)
 		if want.kind == "" {
 			got = nil
 		}
 		assert.Equal(t, want.list, got, line)
 	}
-	w := wishOf(Commands(), strings.Split("topic describe --bootstrap-server h:1 --command-config=f ", " "))
+	w := completionOf(Commands(), strings.Split("topic describe --bootstrap-server h:1 --command-config=f ", " "))
 	assert.Equal(t, map[string]string{"bootstrap-server": "h:1", "command-config": "f"}, w.options)
 }
 
-func TestACompletionThatGetsNoAnswerIsSilent(t *testing.T) {
+func TestCompletionIsSilentWithoutAResponse(t *testing.T) {
 	code, stdout, stderr := run("__complete", "topic", "describe", "--bootstrap-server", "127.0.0.1:1", "")
 	assert.Equal(t, []any{Exit(0), "", ""}, []any{code, stdout, stderr})
 }
 
 // A stub with the same name replaces the real program.
-func TestBashPutsInWhatIsOffered(t *testing.T) {
+func TestBashInsertsTheCandidates(t *testing.T) {
 	bash, err := exec.LookPath("bash")
 	lane.Need(t, err == nil, "bash")
 	code, script, _ := run("completion", "bash")
 	require.Zero(t, code)
-	ask := func(line string) string {
+	complete := func(line string) string {
 		out, err := exec.Command(bash, "-c", script+`
 compopt() { echo -n "($*)"; }
 fake() { for word in "$@"; do echo "[$word]" >&3; done; printf 'acl:x\tusage\nacl:y\n'; }
@@ -113,11 +114,11 @@ echo "${COMPREPLY[*]}"`, "-", line).CombinedOutput()
 		require.NoError(t, err, "%s", out)
 		return string(out)
 	}
-	assert.Equal(t, "[__complete]\n[acl]\n[list]\n[acl:]\nx y\n", ask("fake acl list acl:"))
-	assert.Equal(t, "[__complete]\n[acl]\n[]\nacl:x acl:y\n", ask("fake acl "))
+	assert.Equal(t, "[__complete]\n[acl]\n[list]\n[acl:]\nx y\n", complete("fake acl list acl:"))
+	assert.Equal(t, "[__complete]\n[acl]\n[]\nacl:x acl:y\n", complete("fake acl "))
 }
 
-func TestTheOtherShellsTakeTheirScripts(t *testing.T) {
+func TestTheOtherShellsAcceptTheirScripts(t *testing.T) {
 	for _, shell := range shells {
 		code, script, _ := run("completion", shell)
 		assert.Zero(t, code)

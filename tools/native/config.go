@@ -27,13 +27,13 @@ func configCommand() *cli.Command {
 }
 
 type configDocument struct {
-	Version  int           `json:"version"`
-	Kind     string        `json:"kind"`
-	Name     string        `json:"name"`
-	Settings []settingLine `json:"settings"`
+	Version int          `json:"version"`
+	Kind    string       `json:"kind"`
+	Name    string       `json:"name"`
+	Configs []configLine `json:"settings"`
 }
 
-type settingLine struct {
+type configLine struct {
 	Name      string  `json:"name"`
 	Value     *string `json:"value"` // null if hidden, as for a password
 	Source    string  `json:"source"`
@@ -44,21 +44,21 @@ type settingLine struct {
 
 func (d *configDocument) show(w io.Writer) {
 	rows := [][]string{{"CONFIG", "VALUE", "SOURCE", "DEFAULT"}}
-	for _, s := range d.Settings {
+	for _, s := range d.Configs {
 		source := s.Source
 		if s.ReadOnly {
 			source += ", read-only"
 		}
-		rows = append(rows, []string{s.Name, shownSetting(s), source, text(s.Default)})
+		rows = append(rows, []string{s.Name, configValueText(s), source, textOrDash(s.Default)})
 	}
 	columns(w, rows)
 }
 
-func shownSetting(s settingLine) string {
+func configValueText(s configLine) string {
 	if s.Value == nil && s.Sensitive {
 		return "(hidden)"
 	}
-	return text(s.Value)
+	return textOrDash(s.Value)
 }
 
 // sources are the display names of config sources.
@@ -67,8 +67,8 @@ var sources = map[kmsg.ConfigSource]string{
 	kmsg.ConfigSourceStaticBrokerConfig: "file", kmsg.ConfigSourceDefaultConfig: "default", kmsg.ConfigSourceDynamicBrokerLoggerConfig: "logger",
 }
 
-func settingOf(s cluster.DescribedSetting) settingLine {
-	line := settingLine{Name: s.Name, Value: s.Value, Source: cmp.Or(sources[s.Source], "unknown"), ReadOnly: s.ReadOnly, Sensitive: s.Sensitive}
+func configLineOf(s cluster.DescribedSetting) configLine {
+	line := configLine{Name: s.Name, Value: s.Value, Source: cmp.Or(sources[s.Source], "unknown"), ReadOnly: s.ReadOnly, Sensitive: s.Sensitive}
 	if s.IsDefault() {
 		line.Default = s.Value
 	}
@@ -80,23 +80,23 @@ func settingOf(s cluster.DescribedSetting) settingLine {
 	return line
 }
 
-// described returns an entity's configs, sorted by name.
-func (c *call) described(kind, name string) ([]settingLine, error) {
+// describeConfigs returns an entity's configs, sorted by name.
+func (c *call) describeConfigs(kind, name string) ([]configLine, error) {
 	var list []cluster.DescribedSetting
 	var err error
 	switch kind {
 	case "topic":
-		if err := c.needTopics([]string{name}); err != nil {
+		if err := c.requireTopics([]string{name}); err != nil {
 			return nil, err
 		}
 		list, err = c.cluster.TopicConfig(c.ctx, name)
 	case "broker":
-		if name == everybody {
+		if name == defaultEntity {
 			list, err = c.cluster.DefaultBrokerConfig(c.ctx)
 			break
 		}
 		var id int32
-		if id, err = c.registered(name); err == nil {
+		if id, err = c.registeredBroker(name); err == nil {
 			list, err = c.cluster.BrokerConfig(c.ctx, id)
 		}
 	case "user", "client":
@@ -109,31 +109,31 @@ func (c *call) described(kind, name string) ([]settingLine, error) {
 	default:
 		err = wrongUsage("%s is not one of %s", kind, entities)
 	}
-	lines := []settingLine{}
+	lines := []configLine{}
 	for _, s := range list {
-		line := settingOf(s)
+		line := configLineOf(s)
 		if kind == "user" || kind == "client" {
 			line.Source = kind
 		}
 		lines = append(lines, line)
 	}
-	slices.SortFunc(lines, func(a, b settingLine) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(lines, func(a, b configLine) int { return cmp.Compare(a.Name, b.Name) })
 	return lines, err
 }
 
-const everybody = "default"
+const defaultEntity = "default"
 
 // quotaEntity returns the entity of one user or client, or of their default.
 func quotaEntity(kind, name string) admin.QuotaEntity {
 	part := admin.EntityPart{Type: map[string]string{"user": admin.UserPart, "client": admin.ClientIDPart}[kind]}
-	if name != everybody {
+	if name != defaultEntity {
 		part.Name = &name
 	}
 	return admin.QuotaEntity{part}
 }
 
-// registered parses the id of a registered broker.
-func (c *call) registered(text string) (int32, error) {
+// registeredBroker parses the id of a registered broker.
+func (c *call) registeredBroker(text string) (int32, error) {
 	id, err := brokerID(text)
 	if err != nil {
 		return 0, err
@@ -147,7 +147,7 @@ func (c *call) registered(text string) (int32, error) {
 
 func configGet() *cli.Command {
 	return command{
-		name: "get", usage: "show configs and their sources", arguments: "KIND NAME [CONFIG...]", least: 2, most: -1,
+		name: "get", usage: "show configs and their sources", arguments: "KIND NAME [CONFIG...]", minArgs: 2, maxArgs: -1,
 		help: `KIND NAME is one of ` + entities + `. Without config names it shows the configs that are set explicitly, and with --all every config. The default is shown if the broker reports it. The configs of users and clients are quotas.
 
 The source is topic, broker, all-brokers, file (server.properties), default, user or client.
@@ -159,19 +159,19 @@ Fields: kind, name, settings (name, value, source, default, read_only, sensitive
 		flags: []cli.Flag{&cli.BoolFlag{Name: "all", Usage: "include configs that have their default value"}},
 		run: func(c *call) (document, error) {
 			args := c.Args().Slice()
-			lines, err := c.described(args[0], args[1])
+			lines, err := c.describeConfigs(args[0], args[1])
 			if err != nil {
 				return nil, err
 			}
-			d := &configDocument{documents.Version, args[0], args[1], []settingLine{}}
+			d := &configDocument{documents.Version, args[0], args[1], []configLine{}}
 			for _, line := range lines {
 				set := line.Source != "default" && (args[0] != "topic" || line.Source == "topic")
 				if wanted := args[2:]; len(wanted) > 0 && slices.Contains(wanted, line.Name) || len(wanted) == 0 && (set || c.Bool("all")) {
-					d.Settings = append(d.Settings, line)
+					d.Configs = append(d.Configs, line)
 				}
 			}
 			for _, name := range args[2:] {
-				if !slices.ContainsFunc(d.Settings, func(s settingLine) bool { return s.Name == name }) {
+				if !slices.ContainsFunc(d.Configs, func(s configLine) bool { return s.Name == name }) {
 					return nil, &cluster.NotFoundError{Kind: "config", Name: name}
 				}
 			}
@@ -184,7 +184,7 @@ const changeFields = `Fields: dry_run, changes (kind, name, action, what, from, 
 
 func configSet() *cli.Command {
 	return command{
-		name: "set", usage: "set configs; if one is invalid, none is set", arguments: "KIND NAME CONFIG=VALUE...", least: 3, most: -1, alters: true,
+		name: "set", usage: "set configs; if one is invalid, none is set", arguments: "KIND NAME CONFIG=VALUE...", minArgs: 3, maxArgs: -1, alters: true,
 		help: `KIND NAME is one of ` + entities + `. Durations, sizes and rates may have units, such as 7d, 1GiB or 10MB/s. With --dry-run the brokers only validate the change.
 
 ` + changeFields + `
@@ -193,7 +193,7 @@ func configSet() *cli.Command {
     barnabas config set client billing consumer_byte_rate=1048576`,
 		run: func(c *call) (document, error) {
 			args := c.Args().Slice()
-			set, err := settings(args[2:])
+			set, err := parseConfigs(args[2:])
 			if err != nil {
 				return nil, err
 			}
@@ -204,7 +204,7 @@ func configSet() *cli.Command {
 
 func configUnset() *cli.Command {
 	return command{
-		name: "unset", usage: "remove config overrides", arguments: "KIND NAME CONFIG...", least: 3, most: -1, alters: true,
+		name: "unset", usage: "remove config overrides", arguments: "KIND NAME CONFIG...", minArgs: 3, maxArgs: -1, alters: true,
 		help: `The configs revert to the broker's value or to the default that 'barnabas config get' shows. KIND NAME is one of ` + entities + `.
 
 ` + changeFields,
@@ -217,13 +217,13 @@ func configUnset() *cli.Command {
 
 // alter changes an entity's configs, all or none.
 func (c *call) alter(kind, name string, set []cluster.Setting, remove []string) (document, error) {
-	now, err := c.described(kind, name)
+	now, err := c.describeConfigs(kind, name)
 	if err != nil {
 		return nil, err
 	}
 	own := map[string]*string{}
 	for _, s := range now {
-		if s.Source == kind || name == everybody && s.Source == "all-brokers" {
+		if s.Source == kind || name == defaultEntity && s.Source == "all-brokers" {
 			own[s.Name] = s.Value
 		}
 	}
@@ -233,7 +233,7 @@ func (c *call) alter(kind, name string, set []cluster.Setting, remove []string) 
 		err = c.alterQuotas(kind, name, set, remove, d.DryRun)
 	default:
 		resource := name
-		if kind == "broker" && name == everybody {
+		if kind == "broker" && name == defaultEntity {
 			resource = ""
 		}
 		err = c.cluster.AlterEntity(c.ctx, kind == "topic", resource, set, remove, d.DryRun)
@@ -279,13 +279,13 @@ func (d *diffDocument) show(w io.Writer) {
 	}
 	rows := [][]string{{"CONFIG", strings.ToUpper(d.Kind) + " " + d.Left, d.Right}}
 	for _, l := range d.Differences {
-		rows = append(rows, []string{l.Name, text(l.Left), text(l.Right)})
+		rows = append(rows, []string{l.Name, textOrDash(l.Left), textOrDash(l.Right)})
 	}
 	columns(w, rows)
 }
 
 // differing returns the configs whose values differ. Hidden values are not compared.
-func differing(left, right []settingLine) []diffLine {
+func differing(left, right []configLine) []diffLine {
 	a, b, hidden := map[string]*string{}, map[string]*string{}, map[string]bool{}
 	for _, s := range left {
 		a[s.Name], hidden[s.Name] = s.Value, s.Sensitive
@@ -306,7 +306,7 @@ func differing(left, right []settingLine) []diffLine {
 
 func configDiff() *cli.Command {
 	return command{
-		name: "diff", usage: "compare the configs of two resources, or of one with the defaults", arguments: "KIND NAME [OTHER]", least: 2, most: 3,
+		name: "diff", usage: "compare the configs of two resources, or of one with the defaults", arguments: "KIND NAME [OTHER]", minArgs: 2, maxArgs: 3,
 		help: `Shows the effective configs that differ between two topics, brokers, users or clients. Without OTHER it compares with the defaults. Passwords are not compared.
 
 Fields: kind, left, right, differences (name, left, right).
@@ -315,24 +315,24 @@ Fields: kind, left, right, differences (name, left, right).
     barnabas config diff broker 1 2`,
 		run: func(c *call) (document, error) {
 			kind, name := c.Args().Get(0), c.Args().Get(1)
-			left, err := c.described(kind, name)
+			left, err := c.describeConfigs(kind, name)
 			if err != nil {
 				return nil, err
 			}
 			if c.NArg() == 3 {
-				right, err := c.described(kind, c.Args().Get(2))
+				right, err := c.describeConfigs(kind, c.Args().Get(2))
 				if err != nil {
 					return nil, err
 				}
 				return &diffDocument{documents.Version, kind, name, c.Args().Get(2), differing(left, right)}, nil
 			}
-			var defaults []settingLine
-			left = slices.DeleteFunc(left, func(s settingLine) bool { return s.Source == "default" })
+			var defaults []configLine
+			left = slices.DeleteFunc(left, func(s configLine) bool { return s.Source == "default" })
 			for _, s := range left {
 				s.Value = s.Default
 				defaults = append(defaults, s)
 			}
-			return &diffDocument{documents.Version, kind, name, everybody, differing(left, defaults)}, nil
+			return &diffDocument{documents.Version, kind, name, defaultEntity, differing(left, defaults)}, nil
 		},
 	}.build()
 }

@@ -23,8 +23,8 @@ import (
 
 func consumeCommand() *cli.Command {
 	c := command{
-		name: "consume", usage: "print the records of a topic", arguments: "TOPIC", least: 1,
-		most: 1, lasts: true, formats: []string{"table", "json", "json-rows", "yaml"},
+		name: "consume", usage: "print the records of a topic", arguments: "TOPIC", minArgs: 1,
+		maxArgs: 1, longRunning: true, formats: []string{"table", "json", "json-rows", "yaml"},
 		help: `Prints records up to the log end offsets at the time of the call, unless --follow is given. It joins no group and commits no offsets. Records of open and aborted transactions are included (read_uncommitted).
 
 -o json (or json-rows) prints one record per line, from which 'barnabas produce --input json-rows' recreates the record: data that is not valid UTF-8 is base64 in key_base64 or value_base64, and null is null. -f takes a format string: %t topic, %p partition, %o offset, %T milliseconds, %k key, %v value, %K and %V their lengths (-1 for null), %h headers, %%; \n, \t, \0.
@@ -59,15 +59,15 @@ Fields: topic, partition, offset, timestamp (milliseconds; -1 is none), timestam
 type consumption struct {
 	*call
 	topic  string
-	parts  []*reading // by partition
+	parts  []*partitionCursor // by partition
 	wanted func(*kgo.Record) bool
 	print  func(*kgo.Record) error
 	left   int // records that may still be printed; -1: any number
 	out    *bufio.Writer
 }
 
-// reading is the position in one partition.
-type reading struct {
+// partitionCursor is the position in one partition.
+type partitionCursor struct {
 	partition      plan.Partition
 	start, at, end int64
 	leader         int32
@@ -96,7 +96,7 @@ func consume(c *call) (document, error) {
 		if n := c.Int("tail"); n > 0 {
 			err = k.tail(n)
 		} else {
-			err = k.readOn()
+			err = k.readToEnd()
 		}
 	}
 	if flushed := k.out.Flush(); err == nil {
@@ -157,7 +157,7 @@ func (k *consumption) printer() (func(*kgo.Record) error, error) {
 
 // locate sets each partition's start and end offset.
 func (k *consumption) locate(now time.Time) error {
-	if err := k.needTopics([]string{k.topic}); err != nil {
+	if err := k.requireTopics([]string{k.topic}); err != nil {
 		return err
 	}
 	topics, err := k.cluster.Topics(k.ctx, []string{k.topic})
@@ -168,7 +168,7 @@ func (k *consumption) locate(now time.Time) error {
 	for _, p := range topics[0].Partitions {
 		if only := k.values("partition"); len(only) == 0 || slices.Contains(only, strconv.Itoa(int(p.ID))) {
 			all = append(all, plan.Partition{Topic: k.topic, ID: p.ID})
-			k.parts = append(k.parts, &reading{partition: plan.Partition{Topic: k.topic, ID: p.ID}, leader: p.Leader})
+			k.parts = append(k.parts, &partitionCursor{partition: plan.Partition{Topic: k.topic, ID: p.ID}, leader: p.Leader})
 		}
 	}
 	for _, text := range k.values("partition") {
@@ -252,16 +252,16 @@ func (k *consumption) bound(all []plan.Partition, text string, now time.Time, st
 }
 
 const (
-	pieceBytes = 1 << 20
-	idlePause  = 300 * time.Millisecond
-	mostFaults = 20 // consecutive errors of one partition
+	fetchBytes           = 1 << 20
+	idlePause            = 300 * time.Millisecond
+	maxConsecutiveErrors = 20 // consecutive errors of one partition
 )
 
 // errEnough stops consuming once the requested number of records is printed.
 var errEnough = errors.New("enough")
 
-// readOn prints the records up to the end offsets and, when following, those that arrive later.
-func (k *consumption) readOn() error {
+// readToEnd prints the records up to the end offsets and, when following, those that arrive later.
+func (k *consumption) readToEnd() error {
 	for {
 		if err := k.readAll(k.parts, k.keep); err != nil || !k.Bool("follow") {
 			return err
@@ -309,12 +309,12 @@ func (k *consumption) pause() error {
 }
 
 // readAll reads partitions to their end offsets, with one fetch from each in turn.
-func (k *consumption) readAll(parts []*reading, keep func(*kgo.Record) error) error {
+func (k *consumption) readAll(parts []*partitionCursor, keep func(*kgo.Record) error) error {
 	open := slices.Clone(parts)
 	for len(open) > 0 {
-		open = slices.DeleteFunc(open, func(p *reading) bool { return p.at >= p.end })
+		open = slices.DeleteFunc(open, func(p *partitionCursor) bool { return p.at >= p.end })
 		for _, p := range open {
-			if err := k.piece(p, keep); err != nil {
+			if err := k.fetch(p, keep); err != nil {
 				return err
 			}
 		}
@@ -322,10 +322,10 @@ func (k *consumption) readAll(parts []*reading, keep func(*kgo.Record) error) er
 	return nil
 }
 
-// piece fetches from a partition once. It follows leader changes, and continues at the log start
+// fetch fetches from a partition once. It follows leader changes, and continues at the log start
 // offset if records were deleted in the meantime.
-func (k *consumption) piece(p *reading, keep func(*kgo.Record) error) error {
-	got, err := k.cluster.Read(k.ctx, p.leader, p.partition, p.at, pieceBytes)
+func (k *consumption) fetch(p *partitionCursor, keep func(*kgo.Record) error) error {
+	got, err := k.cluster.Read(k.ctx, p.leader, p.partition, p.at, fetchBytes)
 	switch {
 	case err == nil:
 		p.failed = 0
@@ -340,7 +340,7 @@ func (k *consumption) piece(p *reading, keep func(*kgo.Record) error) error {
 		p.at = starts[p.partition]
 		return nil
 	case kerr.IsRetriable(err) || cluster.IsUnreachable(err):
-		if p.failed++; p.failed > mostFaults || k.ctx.Err() != nil {
+		if p.failed++; p.failed > maxConsecutiveErrors || k.ctx.Err() != nil {
 			return fmt.Errorf("partition %v: %w", p.partition, err)
 		}
 		if err := k.pause(); err != nil {
@@ -381,7 +381,7 @@ func (k *consumption) tail(n int) error {
 		for back := int64(n); ; back *= 4 {
 			p.at, found = max(first, end-back), nil
 			from := p.at
-			if err := k.readAll([]*reading{p}, func(r *kgo.Record) error {
+			if err := k.readAll([]*partitionCursor{p}, func(r *kgo.Record) error {
 				if k.wanted(r) {
 					if found = append(found, r); len(found) > n {
 						found = found[1:]

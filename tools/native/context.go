@@ -17,8 +17,8 @@ func clustersFileFlag() cli.Flag {
 }
 
 // contextFlags select a cluster by name, for the commands that connect to one.
-func (a asks) contextFlags() []cli.Flag {
-	if a == nobody {
+func (a backend) contextFlags() []cli.Flag {
+	if a == localFiles {
 		return nil
 	}
 	return []cli.Flag{
@@ -36,8 +36,8 @@ func typed(ctx *cli.Context, flag, variable string) bool {
 // applyContext sets the connection flags from --context. The command line takes precedence over
 // the environment. A context is never combined with another address, which would send its
 // credentials to another cluster.
-func (a asks) applyContext(ctx *cli.Context) error {
-	if a == nobody || ctx.String("context") == "" {
+func (a backend) applyContext(ctx *cli.Context) error {
+	if a == localFiles || ctx.String("context") == "" {
 		return nil
 	}
 	address, variable := "bootstrap-server", "BARNABAS_BOOTSTRAP"
@@ -98,14 +98,14 @@ func (d *contextsDocument) show(w io.Writer) {
 		if c.Current {
 			current = "yes"
 		}
-		rows = append(rows, []string{c.Name, current, c.Bootstrap, text(c.ZooKeeper)})
+		rows = append(rows, []string{c.Name, current, c.Bootstrap, textOrDash(c.ZooKeeper)})
 	}
 	columns(w, rows)
 }
 
 func contextCommand() *cli.Command {
 	return parent("context", "list the named clusters of the clusters file", command{
-		name: "list", usage: "list the names that --context accepts", asks: nobody, flags: []cli.Flag{clustersFileFlag()},
+		name: "list", usage: "list the names that --context accepts", backend: localFiles, flags: []cli.Flag{clustersFileFlag()},
 		help: `Checks the clusters file and lists its clusters. The current one is the one in BARNABAS_CONTEXT.
 
 Fields: file, contexts (name, current, bootstrap_server, zookeeper).

@@ -16,7 +16,7 @@ import (
 func topicDeleteRecords() *cli.Command {
 	return command{
 		name: "delete-records", usage: "delete the oldest records of a topic", arguments: "TOPIC[:PARTITION,...]",
-		least: 1, most: 1, alters: true, risky: true,
+		minArgs: 1, maxArgs: 1, alters: true, risky: true,
 		help: `Raises the log start offset of a topic's partitions, or of the given ones. With --dry-run it shows the offsets and names the groups that have not consumed them. Nothing is deleted if a partition is offline, if the offset is beyond a partition's end, or if cleanup.policy lacks delete. At a terminal the topic's name must be typed to confirm; otherwise --yes is required.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error). from and to are the old and the new log start offset.
@@ -63,10 +63,10 @@ func deleteRecords(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.sure("deleting records of "+scope, topic); err != nil {
+	if err := c.confirm("deleting records of "+scope, topic); err != nil {
 		return nil, err
 	}
-	if err := c.needTopics([]string{topic}); err != nil {
+	if err := c.requireTopics([]string{topic}); err != nil {
 		return nil, err
 	}
 	deletions, err := c.cluster.PlanRecordDeletion(c.ctx, scope, bound)
@@ -91,7 +91,7 @@ func deleteRecords(c *call) (document, error) {
 	var failures []error
 	for _, one := range deletions {
 		failures = append(failures, d.result(change{
-			Kind: "topic", Name: topic, Action: "delete-records", From: words("%d", one.Start), To: words("%d", one.Before),
+			Kind: "topic", Name: topic, Action: "delete-records", From: newText("%d", one.Start), To: newText("%d", one.Before),
 			What: fmt.Sprintf("partition %d: %d of %d offsets", one.Partition.ID, one.Before-one.Start, one.End-one.Start),
 		}, failed[one.Partition]))
 	}
@@ -101,7 +101,7 @@ func deleteRecords(c *call) (document, error) {
 func groupDeleteOffsets() *cli.Command {
 	return command{
 		name: "delete-offsets", usage: "delete a group's offsets for one topic", arguments: "GROUP",
-		least: 1, most: 1, alters: true, risky: true,
+		minArgs: 1, maxArgs: 1, alters: true, risky: true,
 		help: `Deletes the offsets that a group has committed for a topic, or for some of its partitions. The group may have members, but none that is subscribed to the topic. A consumer that subscribes later starts by its auto.offset.reset. At a terminal the group's name must be typed to confirm; otherwise --yes is required.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error). from is the committed offset.
@@ -113,7 +113,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error). from
 				return nil, wrongUsage("give one --topic")
 			}
 			group, scope := c.Args().First(), c.values("topic")[0]
-			if err := c.sure("deleting the offsets of "+group+" for "+scope, group); err != nil {
+			if err := c.confirm("deleting the offsets of "+group+" for "+scope, group); err != nil {
 				return nil, err
 			}
 			committed, err := c.cluster.OffsetsToDelete(c.ctx, group, scope)
@@ -129,7 +129,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error). from
 			}
 			var failures []error
 			for _, p := range partitions {
-				one := change{Kind: "group", Name: group, Action: "delete-offsets", What: p.String(), From: words("%d", committed[p])}
+				one := change{Kind: "group", Name: group, Action: "delete-offsets", What: p.String(), From: newText("%d", committed[p])}
 				failures = append(failures, d.result(one, failed[p]))
 			}
 			return d, exitOfFirst(failures)

@@ -58,9 +58,9 @@ func (d *diskDocument) show(w io.Writer) {
 	}
 	rows := [][]string{head}
 	for _, r := range d.Rows {
-		cells := map[string]string{"BROKER": maybe(r.Broker), "DIR": text(r.Dir), "TOPIC": text(r.Topic),
-			"PARTITION": maybe(r.Partition), "SIZE": size(r.Size), "REPLICAS": maybe(r.Replicas),
-			"VOLUME": size(r.Volume), "USABLE": size(r.Usable), "OFFSET-LAG": maybe(r.OffsetLag), "STATE": "online"}
+		cells := map[string]string{"BROKER": numberOrDash(r.Broker), "DIR": textOrDash(r.Dir), "TOPIC": textOrDash(r.Topic),
+			"PARTITION": numberOrDash(r.Partition), "SIZE": size(r.Size), "REPLICAS": numberOrDash(r.Replicas),
+			"VOLUME": size(r.Volume), "USABLE": size(r.Usable), "OFFSET-LAG": numberOrDash(r.OffsetLag), "STATE": "online"}
 		cells["REMOTE"], cells["UPLOAD-LAG"] = r.Remote.cells()
 		switch {
 		case r.Error != nil:
@@ -107,7 +107,7 @@ var diskKinds = []string{"broker", "dir", "topic", "partition"}
 
 func disk() *cli.Command {
 	c := command{
-		name: "disk", usage: "show disk usage by broker, log directory, topic or partition", watched: true,
+		name: "disk", usage: "show disk usage by broker, log directory, topic or partition", watchable: true,
 		help: `Sizes include all replicas. Brokers report volume sizes from Kafka 3.3 on.
 
 Fields: by, total_bytes, rows (broker, log_dir, topic, partition, replicas, size_bytes, volume_bytes, usable_bytes, offset_lag, future, error), brokers_down and failed_log_dirs (which the sizes leave out). Fields that do not apply to a row are null.
@@ -132,7 +132,7 @@ With tiered topics, the document and the rows of topics and partitions also have
 				return nil, wrongUsage("--sort %s is neither size nor name", order)
 			}
 			if c.IsSet("topic") {
-				if err := c.needTopics([]string{c.String("topic")}); err != nil {
+				if err := c.requireTopics([]string{c.String("topic")}); err != nil {
 					return nil, err
 				}
 			}
@@ -144,15 +144,15 @@ With tiered topics, the document and the rows of topics and partitions also have
 			if err != nil {
 				return nil, err
 			}
-			if asked := c.Int("broker"); c.IsSet("broker") {
-				id := int32(asked)
-				if int(id) == asked && slices.Contains(down, id) {
+			if requested := c.Int("broker"); c.IsSet("broker") {
+				id := int32(requested)
+				if int(id) == requested && slices.Contains(down, id) {
 					return nil, fmt.Errorf("broker %d is down, so its log directories are unknown: %w",
-						id, &cluster.NotFoundError{Kind: "live broker", Name: strconv.Itoa(asked)})
+						id, &cluster.NotFoundError{Kind: "live broker", Name: strconv.Itoa(requested)})
 				}
 				of, there := dirs[id]
-				if !there || int(id) != asked {
-					return nil, &cluster.NotFoundError{Kind: "broker", Name: strconv.Itoa(asked)}
+				if !there || int(id) != requested {
+					return nil, &cluster.NotFoundError{Kind: "broker", Name: strconv.Itoa(requested)}
 				}
 				dirs, down = map[int32][]cluster.Dir{id: of}, nil
 			}
@@ -180,7 +180,7 @@ func diskOf(dirs map[int32][]cluster.Dir, by, topic string) *diskDocument {
 		for _, dir := range dirs[id] {
 			row := diskLine{Broker: &broker, Dir: &dir.Path, Volume: documents.Known(dir.Total), Usable: documents.Known(dir.Usable)}
 			if dir.Err != nil {
-				row.Error = words("%v", dir.Err)
+				row.Error = newText("%v", dir.Err)
 				d.FailedDirs++
 			} else {
 				row.add(0, 0)

@@ -57,7 +57,7 @@ func asYAML(w io.Writer, d any) error {
 	if err := yaml.Unmarshal(text, &node); err != nil {
 		return err
 	}
-	unfold(&node)
+	blockStyle(&node)
 	e := yaml.NewEncoder(w)
 	e.SetIndent(2)
 	if err := e.Encode(&node); err != nil {
@@ -66,12 +66,12 @@ func asYAML(w io.Writer, d any) error {
 	return e.Close()
 }
 
-// unfold removes JSON's flow style and quotes from a node. The encoder adds quotes where they are
-// needed.
-func unfold(n *yaml.Node) {
+// blockStyle removes JSON's flow style and quotes from a node. The encoder adds quotes where they
+// are needed.
+func blockStyle(n *yaml.Node) {
 	n.Style = 0
 	for _, child := range n.Content {
-		unfold(child)
+		blockStyle(child)
 	}
 }
 
@@ -85,20 +85,20 @@ func columns(w io.Writer, rows [][]string) {
 			if i > 0 {
 				fmt.Fprint(t, "\t")
 			}
-			fmt.Fprint(t, strings.Map(pictured, cell))
+			fmt.Fprint(t, strings.Map(visible, cell))
 		}
 		fmt.Fprintln(t)
 	}
 	_ = t.Flush() // a write error could not be printed either
 }
 
-// pictured maps a control character to its visible Unicode symbol, and leaves other runes
+// visible maps a control character to its visible Unicode symbol, and leaves other runes
 // unchanged.
-func pictured(r rune) rune {
-	const pictures, deleted = 0x2400, 0x2421
+func visible(r rune) rune {
+	const symbols, deleted = 0x2400, 0x2421
 	switch {
 	case r < ' ':
-		return pictures + r
+		return symbols + r
 	case r == 0x7f:
 		return deleted
 	case r > 0x7f && r < 0xa0:
@@ -107,8 +107,8 @@ func pictured(r rune) rune {
 	return r
 }
 
-// maybe formats a number, or a dash if it is unknown.
-func maybe(n *int64) string {
+// numberOrDash formats a number, or a dash if it is unknown.
+func numberOrDash(n *int64) string {
 	if n == nil {
 		return "-"
 	}
@@ -133,8 +133,10 @@ func ids(list []int32) string {
 	return strings.Join(parts, ",")
 }
 
-// instant formats Unix milliseconds in UTC.
-func instant(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }
+// formatMillis formats Unix milliseconds in UTC.
+func formatMillis(ms int64) string {
+	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z")
+}
 
 // count formats a number with its noun, in the plural if needed.
 func count(n int, noun string) string {

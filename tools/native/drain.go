@@ -13,7 +13,7 @@ import (
 func brokerDrain() *cli.Command {
 	return command{
 		name: "drain", usage: "reassign all replicas off a broker, so that it can be stopped",
-		arguments: "BROKER", least: 1, most: 1, alters: true, risky: true, lasts: true,
+		arguments: "BROKER", minArgs: 1, maxArgs: 1, alters: true, risky: true, longRunning: true,
 		help: `Moves leadership off the broker, then reassigns its replicas to other brokers. No other replica moves. The broker may be down. With --wait or --throttle it prints progress on standard error until the reassignment completes, then reports whether the broker is empty. With --dry-run it shows the plan, as 'barnabas plan drain' does. If a target broker lacks disk space, --yes is required.
 
 Fields: with --dry-run those of 'barnabas plan', otherwise dry_run, changes (kind, name, action, what, from, to, done, error).
@@ -34,7 +34,7 @@ func drain(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, w, to, err := c.plan("drain "+c.Args().First(), func(c *call, w *cluster.World) (plan.Assignment, error) { return drained(c, w, c.Args().Slice()) })
+	d, w, to, err := c.plan("drain "+c.Args().First(), func(c *call, w *cluster.World) (plan.Assignment, error) { return planDrain(c, w, c.Args().Slice()) })
 	if err != nil {
 		return nil, err
 	}
@@ -52,20 +52,20 @@ func drain(c *call) (document, error) {
 			return nil, err
 		}
 	}
-	said, err := c.carryOut(w, d, to)
+	result, err := c.executePlan(w, d, to)
 	if err != nil || !c.Bool("wait") && !c.IsSet("throttle") {
-		return said, err
+		return result, err
 	}
 	left, err := c.cluster.ReplicasOn(c.ctx, id)
 	switch {
 	case err != nil:
-		return said, err
+		return result, err
 	case len(left) > 0:
 		c.note("Broker %d still has replicas of %s.", id, count(len(left), "partition"))
 	default:
 		c.note("Broker %d has no replicas left: it can be stopped.", id)
 	}
-	return said, nil
+	return result, nil
 }
 
 // stepDown moves leadership away from a broker before anything is copied. It stays the leader of a
@@ -79,8 +79,8 @@ func (c *call) stepDown(w *cluster.World, id int32, to plan.Assignment) error {
 	if _, err := c.cluster.StartMoves(c.ctx, first, -1, false); err != nil {
 		return err
 	}
-	const patience = 30 * time.Second
-	deadline := time.Now().Add(patience)
+	const timeout = 30 * time.Second
+	deadline := time.Now().Add(timeout)
 	for {
 		active, err := c.cluster.Moves(c.ctx)
 		if err != nil {

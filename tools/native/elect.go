@@ -17,7 +17,7 @@ import (
 
 func electCommand() *cli.Command {
 	c := command{
-		name: "elect", usage: "run a preferred or unclean leader election", arguments: "[TOPIC[-PARTITION]...]", most: -1, alters: true, risky: true,
+		name: "elect", usage: "run a preferred or unclean leader election", arguments: "[TOPIC[-PARTITION]...]", maxArgs: -1, alters: true, risky: true,
 		help: `Elects leaders for the given topics or partitions, or with --all for every partition. The preferred (first) replica becomes leader if it is in the ISR. With --unclean a replica outside the ISR is elected if no ISR member is alive, and the records that it lacks are lost; this needs confirmation or --yes. Partitions whose leader does not change are not shown.
 
 ` + changeFields + `
@@ -41,7 +41,7 @@ func elect(c *call) (document, error) {
 		return nil, wrongUsage("either topics or partitions, or --all, is required")
 	}
 	if kind == cluster.ElectUnclean {
-		if err := c.sure("an unclean leader election, which may lose records,", "unclean"); err != nil {
+		if err := c.confirm("an unclean leader election, which may lose records,", "unclean"); err != nil {
 			return nil, err
 		}
 	}
@@ -96,12 +96,12 @@ func electable(topics []cluster.Topic, named []string, kind cluster.ElectionType
 			found[t.Name], found[name.String()] = true, true
 			e := election{partition: name}
 			if !p.Unavailable() {
-				e.from = words("%d", p.Leader)
+				e.from = newText("%d", p.Leader)
 			}
 			switch {
 			case kind == cluster.ElectUnclean && p.Unavailable():
 			case kind == cluster.ElectPreferred && p.Leader != p.Preferred():
-				e.to = words("%d", p.Preferred())
+				e.to = newText("%d", p.Preferred())
 			default:
 				continue
 			}

@@ -24,7 +24,7 @@ import (
 func lagText(s documents.LagSum) string {
 	switch n := int(orNone(s.Unknown)); {
 	case n <= 0:
-		return maybe(s.Lag)
+		return numberOrDash(s.Lag)
 	case s.Lag == nil:
 		return fmt.Sprintf("unknown (%s)", count(n, "partition"))
 	default:
@@ -49,7 +49,7 @@ func (d *groupsDocument) show(w io.Writer) {
 		if g.Error != nil {
 			total, status = "unknown: "+*g.Error, "unknown"
 		}
-		rows = append(rows, []string{g.Group, orDash(g.State), orDash(g.Type), maybe(g.Members), maybe(g.Topics), total, status})
+		rows = append(rows, []string{g.Group, orDash(g.State), orDash(g.Type), numberOrDash(g.Members), numberOrDash(g.Topics), total, status})
 	}
 	columns(w, rows)
 	showIncomplete(w, d.Incomplete)
@@ -71,7 +71,7 @@ func exitIncomplete(why *string) error {
 
 func groupList() *cli.Command {
 	return command{
-		name: "list", usage: "list groups with their state and lag", watched: true,
+		name: "list", usage: "list groups with their state and lag", watchable: true,
 		help: `Lists all consumer groups, also those without members. The lag is the sum over the partitions whose lag is known. If that leaves partitions out (offline, or with records and no commit), it is shown as a lower bound, or as unknown (null) instead of 0.
 
 The command fails when a broker does not respond, since its groups would be missing. When partitions of __consumer_offsets are offline it lists the other groups and exits with 6.
@@ -188,7 +188,7 @@ func (d *describedGroups) show(w io.Writer) {
 				rows[0] = append(rows[0], "TYPE", "EPOCH", "ASSIGNMENT", "TARGET")
 			}
 			for _, m := range g.Members {
-				rows = append(rows, append([]string{m.ID, text(m.Instance), m.Client, m.Host, strconv.Itoa(m.Partitions)}, m.cells()...))
+				rows = append(rows, append([]string{m.ID, textOrDash(m.Instance), m.Client, m.Host, strconv.Itoa(m.Partitions)}, m.cells()...))
 			}
 			fmt.Fprintln(w)
 			columns(w, rows)
@@ -196,11 +196,11 @@ func (d *describedGroups) show(w io.Writer) {
 		if len(g.Partitions) > 0 {
 			rows := [][]string{{"TOPIC", "PARTITION", "CURRENT", "END", "LAG", "MEMBER"}}
 			for _, p := range g.Partitions {
-				behind := maybe(p.Lag)
+				behind := numberOrDash(p.Lag)
 				if p.Unknown != nil {
 					behind = "- (" + *p.Unknown + ")"
 				}
-				rows = append(rows, []string{p.Topic, strconv.Itoa(int(p.Partition)), maybe(p.Current), maybe(p.End), behind, text(p.Member)})
+				rows = append(rows, []string{p.Topic, strconv.Itoa(int(p.Partition)), numberOrDash(p.Current), numberOrDash(p.End), behind, textOrDash(p.Member)})
 			}
 			fmt.Fprintln(w)
 			columns(w, rows)
@@ -224,7 +224,7 @@ func (g describedGroup) showHead(w io.Writer) {
 
 func groupDescribe() *cli.Command {
 	return command{
-		name: "describe", usage: "show members, offsets and lag of groups", arguments: "GROUP...", least: 1, most: -1, watched: true,
+		name: "describe", usage: "show members, offsets and lag of groups", arguments: "GROUP...", minArgs: 1, maxArgs: -1, watchable: true,
 		help: `Shows groups, also those without members. The committed offset is read before the log end offset, so that no lag is negative. A lag that is not known is null, and lag_unknown says why: no_commit, no_such_partition, no_leader, leader_unreachable or not_authorized. The group's lag is then a lower bound, or null instead of 0.
 
 The status is as in group list. lag_seconds is the age of the oldest unconsumed record, and needs Read on the topics. With --zookeeper, a group of that name with offsets in ZooKeeper is shown too.
@@ -275,15 +275,15 @@ func describeGroups(c *call) (document, error) {
 	return d, cmp.Or(exitOfFirst(failed), exitIncomplete(all.incomplete))
 }
 
-func describedOf(name string, told kadm.DescribedGroup, partitions []cluster.GroupPartition, failure error) describedGroup {
+func describedOf(name string, described kadm.DescribedGroup, partitions []cluster.GroupPartition, failure error) describedGroup {
 	d := describedGroup{Group: name, Storage: "kafka", Members: []member{}, Partitions: []groupPartition{}}
-	d.GroupStatus = documents.GroupStatusOf(lag.Group{State: told.State, Partitions: partitions, Err: failure})
+	d.GroupStatus = documents.GroupStatusOf(lag.Group{State: described.State, Partitions: partitions, Err: failure})
 	if failure != nil {
-		d.Error = words("%v", failure)
+		d.Error = newText("%v", failure)
 		return d
 	}
-	d.State, d.Strategy, d.Coordinator = told.State, told.Protocol, &coordinator{told.Coordinator.NodeID, told.Coordinator.Host, told.Coordinator.Port}
-	for _, m := range told.Members {
+	d.State, d.Strategy, d.Coordinator = described.State, described.Protocol, &coordinator{described.Coordinator.NodeID, described.Coordinator.Host, described.Coordinator.Port}
+	for _, m := range described.Members {
 		d.Members = append(d.Members, member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, len(cluster.Assigned(m)), memberProtocol{}})
 	}
 	slices.SortFunc(d.Members, func(a, b member) int { return cmp.Compare(a.ID, b.ID) })
@@ -292,7 +292,7 @@ func describedOf(name string, told kadm.DescribedGroup, partitions []cluster.Gro
 		if n, ok := p.Lag(); ok {
 			line.Lag = &n
 		} else {
-			line.Unknown = words("%s", p.Unknown())
+			line.Unknown = newText("%s", p.Unknown())
 		}
 		if p.Member != nil {
 			line.Member, line.Client, line.Host = &p.Member.MemberID, &p.Member.ClientID, &p.Member.ClientHost
@@ -305,7 +305,7 @@ func describedOf(name string, told kadm.DescribedGroup, partitions []cluster.Gro
 
 func groupDelete() *cli.Command {
 	return command{
-		name: "delete", usage: "delete groups without members, with their offsets", arguments: "GROUP...", least: 1, most: -1, alters: true, risky: true,
+		name: "delete", usage: "delete groups without members, with their offsets", arguments: "GROUP...", minArgs: 1, maxArgs: -1, alters: true, risky: true,
 		help: `Deletes the given groups. If one has active members or does not exist, none is deleted, and the members are listed. At a terminal the first name must be typed to confirm; otherwise --yes is required.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
@@ -313,10 +313,10 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
     barnabas group delete billing --dry-run`,
 		run: func(c *call) (document, error) {
 			names := slices.Compact(slices.Sorted(slices.Values(c.Args().Slice())))
-			if err := c.sure("deleting "+strings.Join(names, ", "), c.Args().First()); err != nil {
+			if err := c.confirm("deleting "+strings.Join(names, ", "), c.Args().First()); err != nil {
 				return nil, err
 			}
-			told, err := c.cluster.AwaitGroups(c.ctx, names)
+			described, err := c.cluster.AwaitGroups(c.ctx, names)
 			if err != nil {
 				return nil, err
 			}
@@ -330,10 +330,10 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 					}
 					one.What = "offsets of " + count(len(committed), "partition")
 					switch {
-					case cluster.Gone(told[name]):
+					case cluster.Gone(described[name]):
 						err = &cluster.NotFoundError{Kind: "group", Name: name}
-					case !cluster.Inactive(told[name]):
-						err = active(told[name])
+					case !cluster.Inactive(described[name]):
+						err = notEmptyError(described[name])
 					case !d.DryRun:
 						err = c.cluster.DeleteGroup(c.ctx, name)
 					}
@@ -345,15 +345,15 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 	}.build()
 }
 
-// active returns the error for a group that has members, and lists them.
-func active(d kadm.DescribedGroup) error {
+// notEmptyError returns the error for a group that has members, and lists them.
+func notEmptyError(d kadm.DescribedGroup) error {
 	if d.Err != nil {
 		return d.Err
 	}
-	var who []string
+	var members []string
 	for _, m := range d.Members {
-		who = append(who, fmt.Sprintf("%s (%s, %s)", m.MemberID, m.ClientID, m.ClientHost))
+		members = append(members, fmt.Sprintf("%s (%s, %s)", m.MemberID, m.ClientID, m.ClientHost))
 	}
-	slices.Sort(who)
-	return errors.New("the group is " + d.State + "; stop its members first: " + strings.Join(who, ", "))
+	slices.Sort(members)
+	return errors.New("the group is " + d.State + "; stop its members first: " + strings.Join(members, ", "))
 }

@@ -49,7 +49,7 @@ func (m memberProtocol) cells() []string {
 	if m.Epoch == nil {
 		return nil
 	}
-	return []string{text(m.Type), strconv.Itoa(int(*m.Epoch)), cluster.AssignmentText(m.described.Assigned), cluster.AssignmentText(m.described.Target)}
+	return []string{textOrDash(m.Type), strconv.Itoa(int(*m.Epoch)), cluster.AssignmentText(m.described.Assigned), cluster.AssignmentText(m.described.Target)}
 }
 
 func partitionsByTopic(list []plan.Partition) map[string][]int32 {

@@ -36,7 +36,7 @@ func (d *handbackDocument) show(w io.Writer) {
 
 func groupHandback() *cli.Command {
 	return command{
-		name: "prepare-handback", usage: "remove the records of the consumer protocol before going back to Apache Kafka", alters: true, lasts: true,
+		name: "prepare-handback", usage: "remove the records of the consumer protocol before going back to Apache Kafka", alters: true, longRunning: true,
 		help: `Removes all records of the consumer rebalance protocol (KIP-848) from every replica of __consumer_offsets, and keeps the committed offsets. The protocol must be disabled on every broker first. Until the log cleaner has removed the records, the command overrides segment.ms, delete.retention.ms, min.compaction.lag.ms and min.cleanable.dirty.ratio of that topic. --dry-run only checks. Exits with 5 if the cluster is not ready.
 
 Fields: dry_run, ready, enabled_on_brokers, partitions (that still have such records).
@@ -55,14 +55,14 @@ Fields: dry_run, ready, enabled_on_brokers, partitions (that still have such rec
 				return d, Unhealthy
 			}
 			if len(d.Partitions) > 0 {
-				var told []int32
+				var reported []int32
 				err = c.cluster.CompactConsumerRecords(c.ctx, d.Partitions, func(left []int32) {
-					if !slices.Equal(told, left) {
+					if !slices.Equal(reported, left) {
 						fmt.Fprintf(c.App.ErrWriter,
 							"Waiting for the log cleaner (log.cleaner.enable must be true) on partitions %v of %s\n",
 							left, cluster.GroupOffsetsTopic)
 					}
-					told = left
+					reported = left
 				})
 				if err != nil {
 					return nil, err

@@ -41,7 +41,7 @@ func (c *call) readGroups(listed []cluster.ListedGroup) (all groupsRead, err err
 	if c.cluster.GroupStallTime = c.Duration("stall-time"); c.IsSet("stall-time") && c.cluster.GroupStallTime < time.Millisecond {
 		return all, wrongUsage("--stall-time %v must be at least 1ms", c.cluster.GroupStallTime)
 	}
-	tree := &zkTree{servers: c.String("zookeeper"), tlsFile: c.String("zk-tls-config-file"), within: longestConnect}
+	tree := &zkTree{servers: c.String("zookeeper"), tlsFile: c.String("zk-tls-config-file"), within: maxConnectTime}
 	defer tree.close()
 	all, err = c.readGroupsOnce(listed, tree)
 	for end := time.Now().Add(observe); err == nil && time.Until(end) > 0; {
@@ -69,9 +69,9 @@ func (c *call) readGroupsOnce(listed []cluster.ListedGroup, tree *zkTree) (all g
 	if tree.servers == "" {
 		return all, nil
 	}
-	groups, err := zkgroups.Read(c.ctx, zkgroups.DoFunc(tree.do), c.cluster, longestConnect)
+	groups, err := zkgroups.Read(c.ctx, zkgroups.DoFunc(tree.do), c.cluster, maxConnectTime)
 	if err != nil {
-		all.incomplete = words("groups with offsets in ZooKeeper at %s are not listed: %v", tree.servers, err)
+		all.incomplete = newText("groups with offsets in ZooKeeper at %s are not listed: %v", tree.servers, err)
 		return all, nil
 	}
 	all.Groups = all.With(groups)

@@ -31,7 +31,7 @@ type resetLine struct {
 	Old        *int64 `json:"old_offset"`
 	New        int64  `json:"new_offset"`
 	Difference *int64 `json:"difference"`
-	Asked      *int64 `json:"asked_offset"` // set if it was out of range
+	Requested  *int64 `json:"asked_offset"` // set if it was out of range
 }
 
 func (d *resetDocument) show(w io.Writer) {
@@ -41,10 +41,10 @@ func (d *resetDocument) show(w io.Writer) {
 		if o.Difference != nil {
 			difference = fmt.Sprintf("%+d", *o.Difference)
 		}
-		if o.Asked != nil {
-			note = fmt.Sprintf("offset %d is out of range", *o.Asked)
+		if o.Requested != nil {
+			note = fmt.Sprintf("offset %d is out of range", *o.Requested)
 		}
-		rows = append(rows, []string{o.Topic, strconv.Itoa(int(o.Partition)), maybe(o.Old), strconv.FormatInt(o.New, 10), difference, note})
+		rows = append(rows, []string{o.Topic, strconv.Itoa(int(o.Partition)), numberOrDash(o.Old), strconv.FormatInt(o.New, 10), difference, note})
 	}
 	columns(w, rows)
 	if d.DryRun {
@@ -52,11 +52,11 @@ func (d *resetDocument) show(w io.Writer) {
 	}
 }
 
-var resetWays = []string{"to-earliest", "to-latest", "to-offset", "shift-by", "to-datetime", "by-duration", "from-file"}
+var resetModes = []string{"to-earliest", "to-latest", "to-offset", "shift-by", "to-datetime", "by-duration", "from-file"}
 
 func groupReset() *cli.Command {
 	return command{
-		name: "reset", usage: "reset the offsets of a group without members", arguments: "GROUP", least: 1, most: 1, alters: true,
+		name: "reset", usage: "reset the offsets of a group without members", arguments: "GROUP", minArgs: 1, maxArgs: 1, alters: true,
 		help: `Resets a group's committed offsets, and shows the old and new offsets and their difference. --topic or --all-topics selects the partitions, and one of the other flags the new offsets. An offset out of range becomes the log start or log end offset. A group with active members is refused, and its members are listed. With --topic or --from-file, a group that does not exist is created.
 
 Unlike kafka-consumer-groups, this command applies the change unless --dry-run is given.
@@ -97,15 +97,15 @@ func resetGroup(c *call) (document, error) {
 		}
 		reset.Given = given.Offsets
 	}
-	told, err := c.cluster.AwaitGroups(c.ctx, []string{name})
+	described, err := c.cluster.AwaitGroups(c.ctx, []string{name})
 	if err != nil {
 		return nil, err
 	}
 	switch {
-	case cluster.Gone(told[name]) && c.Bool("all-topics"):
+	case cluster.Gone(described[name]) && c.Bool("all-topics"):
 		return nil, &cluster.NotFoundError{Kind: "group", Name: name}
-	case !cluster.Inactive(told[name]):
-		return nil, active(told[name])
+	case !cluster.Inactive(described[name]):
+		return nil, notEmptyError(described[name])
 	}
 	committed, err := c.cluster.Committed(c.ctx, name)
 	if err != nil {
@@ -131,12 +131,12 @@ func resetGroup(c *call) (document, error) {
 
 func resetOf(name string, dry bool, to, committed map[plan.Partition]int64, clamped []cluster.Clamped) *resetDocument {
 	d := &resetDocument{documents.Version, name, dry, []resetLine{}}
-	asked := map[plan.Partition]*int64{}
+	requested := map[plan.Partition]*int64{}
 	for _, c := range clamped {
-		asked[c.Partition] = &c.Asked
+		requested[c.Partition] = &c.Asked
 	}
 	for _, p := range cluster.PartitionsOf(to) {
-		line := resetLine{Topic: p.Topic, Partition: p.ID, New: to[p], Asked: asked[p]}
+		line := resetLine{Topic: p.Topic, Partition: p.ID, New: to[p], Requested: requested[p]}
 		if old, there := committed[p]; there {
 			difference := to[p] - old
 			line.Old, line.Difference = &old, &difference
@@ -148,10 +148,10 @@ func resetOf(name string, dry bool, to, committed map[plan.Partition]int64, clam
 
 // readReset reads the reset mode, and checks that the partitions are specified in only one way.
 func readReset(c *call, group string, now time.Time) (cluster.Reset, error) {
-	var ways []string
-	for _, way := range resetWays {
-		if c.IsSet(way) {
-			ways = append(ways, way)
+	var modes []string
+	for _, mode := range resetModes {
+		if c.IsSet(mode) {
+			modes = append(modes, mode)
 		}
 	}
 	scopes := 0
@@ -161,12 +161,12 @@ func readReset(c *call, group string, now time.Time) (cluster.Reset, error) {
 		}
 	}
 	switch {
-	case len(ways) != 1:
-		return cluster.Reset{}, wrongUsage("one of --%s is required", strings.Join(resetWays, ", --"))
+	case len(modes) != 1:
+		return cluster.Reset{}, wrongUsage("one of --%s is required", strings.Join(resetModes, ", --"))
 	case scopes != 1:
 		return cluster.Reset{}, wrongUsage("one of --topic, --all-topics and --from-file is required")
 	}
-	switch ways[0] {
+	switch modes[0] {
 	case "to-earliest":
 		return cluster.Reset{Mode: cluster.ToEarliest}, nil
 	case "to-latest":

@@ -28,7 +28,7 @@ func (v *healthDocument) exit() error {
 
 func (v *healthDocument) show(w io.Writer) {
 	line := func(format string, args ...any) { // findings contain the names of groups and clients
-		fmt.Fprintln(w, strings.Map(pictured, fmt.Sprintf(format, args...)))
+		fmt.Fprintln(w, strings.Map(visible, fmt.Sprintf(format, args...)))
 	}
 	commands := func(list []string) {
 		const shown = 5
@@ -47,10 +47,10 @@ func (v *healthDocument) show(w io.Writer) {
 		if count == nil {
 			return "unknown"
 		}
-		return maybe(count)
+		return numberOrDash(count)
 	}
 	line("%s: controller %s, brokers %s registered, %s answering%s, %s topics, %s partitions (%s offline, %s under-replicated, %s under min ISR), ZooKeeper %s",
-		strings.ToUpper(string(v.Status)), maybe(v.Controller), ids(v.Registered), ids(v.Answering), down,
+		strings.ToUpper(string(v.Status)), numberOrDash(v.Controller), ids(v.Registered), ids(v.Answering), down,
 		n(v.Counts.Topics), n(v.Counts.Partitions), n(v.Counts.Offline), n(v.Counts.UnderReplicated),
 		n(v.Counts.UnderMinISR), strings.ReplaceAll(string(v.ZooKeeper.State), "_", " "))
 	if len(v.Scrubs) > 0 {
@@ -59,9 +59,9 @@ func (v *healthDocument) show(w io.Writer) {
 	for _, f := range v.Findings {
 		fmt.Fprintln(w)
 		line("[%s] %s: %s", f.Severity, f.Rule, f.Summary)
-		line("    %s", some(f.Subjects))
+		line("    %s", firstFew(f.Subjects))
 		if len(f.Partitions) > 0 {
-			line("    partitions: %s", some(f.Partitions))
+			line("    partitions: %s", firstFew(f.Partitions))
 		}
 		if f.Advice != "" {
 			line("    What to do: %s.", f.Advice)
@@ -81,8 +81,8 @@ func (v *healthDocument) show(w io.Writer) {
 	}
 }
 
-// some lists the first ten items and counts the rest.
-func some(list []string) string {
+// firstFew lists the first ten items and counts the rest.
+func firstFew(list []string) string {
 	const shown = 10
 	if len(list) <= shown {
 		return strings.Join(list, ", ")
@@ -94,7 +94,7 @@ const healthFields = `Fields: healthy (null if unknown), status (healthy, unheal
 
 func healthCommand() *cli.Command {
 	c := command{
-		name: "health", usage: "check whether the cluster is healthy, and report why not", watched: true,
+		name: "health", usage: "check whether the cluster is healthy, and report why not", watchable: true,
 		help: `Checks ZooKeeper, the controller, every broker, the partitions and the log directories.
 
 UNHEALTHY (exit code 5): ZooKeeper is unavailable; there is no active controller; a broker is down or does not respond; a disk is stalled or a link between brokers is broken; a high watermark stays behind the log end for 5 seconds; brokers disagree on metadata for more than a second; partitions are offline, under-replicated or under min ISR; a log directory is offline or its disk is full; a replica has damaged records.

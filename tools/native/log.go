@@ -65,10 +65,10 @@ func batchLineOf(file string, b dumplog.Batch) *batchLine {
 		l.TimeType = "append"
 	}
 	if b.Control {
-		l.Marker = words("other")
+		l.Marker = newText("other")
 		_ = b.Records(func(r record.Record) error {
 			if m, ok, err := record.ParseEndTxnMarker(r); err == nil && ok {
-				l.Marker = words("%s", strings.ToLower(m.Type.String()))
+				l.Marker = newText("%s", strings.ToLower(m.Type.String()))
 			}
 			return nil
 		})
@@ -95,13 +95,13 @@ func (l *batchLine) show(w io.Writer) {
 	segment := filepath.Base(l.File)
 	fmt.Fprintf(w, batchColumns, segment[:len(segment)-len(filepath.Ext(segment))],
 		fmt.Sprint(l.BaseOffset), fmt.Sprint(l.LastOffset), fmt.Sprint(l.Position), fmt.Sprint(l.Size),
-		l.Codec, maybe(l.LeaderEpoch), maybe(l.ProducerID), maybe(l.BaseSequence), state)
+		l.Codec, numberOrDash(l.LeaderEpoch), numberOrDash(l.ProducerID), numberOrDash(l.BaseSequence), state)
 }
 
 func logDump() *cli.Command {
 	return command{
-		name: "dump", usage: "print the batches or records of log segments", arguments: "PATH...", least: 1,
-		most: -1, asks: nobody, lasts: true, formats: []string{"table", "json", "json-rows", "yaml"},
+		name: "dump", usage: "print the batches or records of log segments", arguments: "PATH...", minArgs: 1,
+		maxArgs: -1, backend: localFiles, longRunning: true, formats: []string{"table", "json", "json-rows", "yaml"},
 		help: `Reads segment files or a partition directory directly from disk, and prints one line per batch, or with --records per record. -o json (or json-rows) prints one document per line. Records have the format of 'barnabas consume', so that 'barnabas produce --input json-rows' can restore the readable part of a log.
 
 A CRC mismatch is reported and reading continues. Bytes that are not a batch end the command with exit code 1. 'barnabas log verify' shows what log recovery would do. kafka-dump-log shows indexes, snapshots and internal topics.
@@ -248,14 +248,14 @@ type verifiedLogs struct {
 }
 
 type verifiedLog struct {
-	Dir       string       `json:"dir"`
-	Topic     string       `json:"topic"`
-	Partition int32        `json:"partition"`
-	Future    bool         `json:"future"`
-	Segments  int          `json:"segments"`
-	Bytes     int64        `json:"size_bytes"`
-	Problems  []logProblem `json:"problems"`
-	Start     *startOfLog  `json:"start"` // the log after a simulated startup; null unless requested
+	Dir       string         `json:"dir"`
+	Topic     string         `json:"topic"`
+	Partition int32          `json:"partition"`
+	Future    bool           `json:"future"`
+	Segments  int            `json:"segments"`
+	Bytes     int64          `json:"size_bytes"`
+	Problems  []logProblem   `json:"problems"`
+	Start     *startupResult `json:"start"` // the log after a simulated startup; null unless requested
 
 	// Null for other topics than __consumer_offsets, and if it could not be read.
 	ConsumerRecords *bool `json:"consumer_protocol_records"`
@@ -267,8 +267,8 @@ type logProblem struct {
 	Cause    string `json:"cause"`
 }
 
-// startOfLog is the state of a log after a simulated startup.
-type startOfLog struct {
+// startupResult is the state of a log after a simulated startup.
+type startupResult struct {
 	Clean     bool    `json:"clean_stop"`
 	Recovers  bool    `json:"recovers"`
 	Cut       int64   `json:"cut_bytes"`
@@ -290,7 +290,7 @@ func (d *verifiedLogs) show(w io.Writer) {
 	for _, l := range d.Logs {
 		start, end, would := "-", "-", "-"
 		if s := l.Start; s != nil {
-			start, end, would = strconv.FormatInt(s.Start, 10), strconv.FormatInt(s.End, 10), s.would()
+			start, end, would = strconv.FormatInt(s.Start, 10), strconv.FormatInt(s.End, 10), s.startupText()
 		}
 		rows = append(rows, []string{filepath.Base(l.Dir), strconv.Itoa(l.Segments),
 			strconv.FormatInt(l.Bytes, 10), start, end, strconv.Itoa(len(l.Problems)), would})
@@ -298,7 +298,7 @@ func (d *verifiedLogs) show(w io.Writer) {
 	columns(w, rows)
 	for _, l := range d.Logs {
 		for _, p := range l.Problems {
-			fmt.Fprintf(w, "%s at %s: %s\n", p.File, maybe(p.Position), p.Cause)
+			fmt.Fprintf(w, "%s at %s: %s\n", p.File, numberOrDash(p.Position), p.Cause)
 		}
 		if l.ConsumerRecords != nil && *l.ConsumerRecords {
 			fmt.Fprintf(w, "%s has records of the consumer protocol: "+
@@ -309,8 +309,8 @@ func (d *verifiedLogs) show(w io.Writer) {
 	}
 }
 
-// would describes what a startup would do to the log.
-func (s *startOfLog) would() string {
+// startupText describes what a startup would do to the log.
+func (s *startupResult) startupText() string {
 	switch {
 	case s.OutOfUse != nil:
 		return "take it offline: " + *s.OutOfUse
@@ -326,7 +326,7 @@ func (s *startOfLog) would() string {
 
 func logVerify() *cli.Command {
 	return command{
-		name: "verify", usage: "verify logs, and show what log recovery would do", arguments: "DIR...", least: 1, most: -1, asks: nobody, lasts: true,
+		name: "verify", usage: "verify logs, and show what log recovery would do", arguments: "DIR...", minArgs: 1, maxArgs: -1, backend: localFiles, longRunning: true,
 		help: `Checks every batch, index, leader epoch and producer snapshot in the given log or partition directories, then simulates the broker's log recovery in memory. It changes nothing. Exits with 5 if a log has a problem.
 
 After an unclean shutdown the last segment may end in an incomplete batch and have short indexes. These are reported as problems that recovery fixes. A directory that a broker is using is reported as in use, and may show the same problems.
@@ -403,7 +403,7 @@ func (c *call) verify(d *verifiedLogs, path string) error {
 			line.Problems = append(line.Problems, logProblem{p.File, documents.Known(p.Position), p.Cause})
 		}
 		if o, ok := starts.Logs[l.Dir]; ok {
-			line.Start = startOf(starts.Clean, o)
+			line.Start = startupResultOf(starts.Clean, o)
 		}
 		d.Sound = d.Sound && line.sound()
 		d.Logs = append(d.Logs, line)
@@ -411,13 +411,13 @@ func (c *call) verify(d *verifiedLogs, path string) error {
 	return nil
 }
 
-func startOf(clean bool, o logdir.Outcome) *startOfLog {
-	s := &startOfLog{Clean: clean, Recovers: o.Recovery.Ran, Cut: o.Recovery.Truncated, Start: o.Start, End: o.End}
+func startupResultOf(clean bool, o logdir.Outcome) *startupResult {
+	s := &startupResult{Clean: clean, Recovers: o.Recovery.Ran, Cut: o.Recovery.Truncated, Start: o.Start, End: o.End}
 	if o.Recovery.LostCommitted() {
 		s.Committed = documents.Known(o.Recovery.KnownCommitted)
 	}
 	if o.OutOfUse != nil {
-		s.OutOfUse = words("%v", o.OutOfUse)
+		s.OutOfUse = newText("%v", o.OutOfUse)
 	}
 	return s
 }

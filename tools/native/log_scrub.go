@@ -20,7 +20,7 @@ import (
 
 func logScrub() *cli.Command {
 	return command{
-		name: "scrub", usage: "check the replicas of a running cluster for damage now", lasts: true,
+		name: "scrub", usage: "check the replicas of a running cluster for damage now", longRunning: true,
 		help: `Makes the brokers read and verify their replicas, as their background scrubbers do once per barnabas.scrub.period.ms. It prints progress on standard error, waits for repairs, and reports what was found, repaired and left. Interrupting it cancels the scrub. It needs Alter and Describe on the cluster.
 
 Exits with 5 if damage is left, and with 6 if a broker or a replica could not be checked. Apache Kafka's brokers have no scrubber. The counts cover the whole broker while the command ran.
@@ -108,11 +108,11 @@ func (c *call) brokersWith(scope extension.Scope) (up []int32, down map[int32]er
 // scrubRun is one run of log scrub.
 type scrubRun struct {
 	*call
-	request extension.Scrub
-	active  []int32 // brokers that have the job
-	status  map[int32]*extension.Status
-	failed  map[int32]error
-	heard   map[int32]time.Time
+	request      extension.Scrub
+	active       []int32 // brokers that have the job
+	status       map[int32]*extension.Status
+	failed       map[int32]error
+	lastResponse map[int32]time.Time
 }
 
 func scrubLogs(c *call) (document, error) {
@@ -136,7 +136,7 @@ func scrubLogs(c *call) (document, error) {
 }
 
 func newScrubRun(c *call) (r *scrubRun, err error) {
-	r = &scrubRun{call: c, request: extension.Scrub{ID: rand.Text()}, status: map[int32]*extension.Status{}, heard: map[int32]time.Time{}}
+	r = &scrubRun{call: c, request: extension.Scrub{ID: rand.Text()}, status: map[int32]*extension.Status{}, lastResponse: map[int32]time.Time{}}
 	if r.request.Scope, err = c.partitionScope(); err != nil {
 		return nil, err
 	}
@@ -166,7 +166,7 @@ func newScrubRun(c *call) (r *scrubRun, err error) {
 		}
 	}
 	for _, id := range r.active {
-		r.heard[id] = time.Now()
+		r.lastResponse[id] = time.Now()
 	}
 	return r, nil
 }
@@ -191,10 +191,10 @@ func (r *scrubRun) poll() bool {
 			r.drop(id, errors.New("the broker restarted during the scrub"))
 			continue
 		}
-		r.status[id], r.heard[id] = status, time.Now()
+		r.status[id], r.lastResponse[id] = status, time.Now()
 	}
 	for id, err := range failures {
-		if errors.Is(err, kerr.ClusterAuthorizationFailed) || time.Since(r.heard[id]) >= silence {
+		if errors.Is(err, kerr.ClusterAuthorizationFailed) || time.Since(r.lastResponse[id]) >= silence {
 			r.drop(id, err)
 		}
 	}
@@ -204,7 +204,7 @@ func (r *scrubRun) poll() bool {
 // scrubTotals is the sum over the brokers that have the job.
 type scrubTotals struct {
 	running, replicas, checked, repairing int
-	bytes, read, repaired                 int64
+	bytes, decodeBytes, repaired          int64
 }
 
 func (r *scrubRun) totals() (t scrubTotals) {
@@ -217,7 +217,7 @@ func (r *scrubRun) totals() (t scrubTotals) {
 			continue
 		}
 		t.replicas, t.checked = t.replicas+s.Job.Replicas, t.checked+s.Job.ReplicasDone
-		t.bytes, t.read, t.repaired = t.bytes+s.Job.Bytes, t.read+min(s.Job.BytesRead, s.Job.Bytes), t.repaired+s.Repaired
+		t.bytes, t.decodeBytes, t.repaired = t.bytes+s.Job.Bytes, t.decodeBytes+min(s.Job.BytesRead, s.Job.Bytes), t.repaired+s.Repaired
 		t.repairing += s.Suspect
 		for _, d := range s.Ranges {
 			if !d.NoCopy {
@@ -230,7 +230,7 @@ func (r *scrubRun) totals() (t scrubTotals) {
 
 // wait returns when the jobs are done, and repairs are done or make no progress.
 func (r *scrubRun) wait() error {
-	told, advanced, repaired := time.Now(), time.Now(), int64(0)
+	printed, advanced, repaired := time.Now(), time.Now(), int64(0)
 	for pause := progressPause / 16; ; pause = min(2*pause, progressPause) {
 		select {
 		case <-r.ctx.Done():
@@ -247,13 +247,13 @@ func (r *scrubRun) wait() error {
 		if current && t.running == 0 && (t.repairing == 0 || time.Since(advanced) >= r.Duration("repair-wait")) {
 			return nil
 		}
-		if time.Since(told) < progressEvery {
+		if time.Since(printed) < progressEvery {
 			continue
 		}
-		if told = time.Now(); t.running == 0 && t.repairing > 0 {
+		if printed = time.Now(); t.running == 0 && t.repairing > 0 {
 			r.note("Waiting for %s", count(t.repairing, "repair"))
 		} else {
-			r.note("Checked %d of %s, %s of %s", t.checked, count(t.replicas, "replica"), cluster.ByteCount(t.read), cluster.ByteCount(t.bytes))
+			r.note("Checked %d of %s, %s of %s", t.checked, count(t.replicas, "replica"), cluster.ByteCount(t.decodeBytes), cluster.ByteCount(t.bytes))
 		}
 	}
 }

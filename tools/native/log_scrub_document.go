@@ -98,13 +98,13 @@ func (d *scrubDocument) exit() error {
 func (d *scrubDocument) show(w io.Writer) {
 	rows := [][]string{{"BROKER", "REPLICAS", "READ", "FOUND", "REPAIRED", "REBUILT-FILES", "LEFT"}}
 	for _, b := range d.Brokers {
-		rows = append(rows, []string{fmt.Sprint(b.ID), maybe(b.Replicas), size(b.BytesRead),
-			maybe(b.Found), maybe(b.Repaired), maybe(b.Rebuilt), maybe(b.Unrepaired)})
+		rows = append(rows, []string{fmt.Sprint(b.ID), numberOrDash(b.Replicas), size(b.BytesRead),
+			numberOrDash(b.Found), numberOrDash(b.Repaired), numberOrDash(b.Rebuilt), numberOrDash(b.Unrepaired)})
 	}
 	columns(w, rows)
 	for _, b := range d.Brokers {
 		for _, err := range b.Errors {
-			fmt.Fprintf(w, "Not checked on broker %d: %s\n", b.ID, strings.Map(pictured, err))
+			fmt.Fprintf(w, "Not checked on broker %d: %s\n", b.ID, strings.Map(visible, err))
 		}
 	}
 	if len(d.Damage) == 0 {

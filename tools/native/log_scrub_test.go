@@ -13,7 +13,7 @@ import (
 	"barnabas/internal/extension"
 )
 
-func TestWrongCallsOfScrubAndSkip(t *testing.T) {
+func TestScrubAndSkipUsageErrors(t *testing.T) {
 	for call, want := range map[string]string{
 		"log scrub --partition 1":                         "--partition needs --topic",
 		"log scrub --topic=":                              "--topic is empty",

@@ -77,7 +77,7 @@ func skipDamage(c *call) (document, error) {
 		return nil, err
 	}
 	name, offsets := plan.Partition{Topic: skip.Topic, ID: skip.Partition}.String(), fmt.Sprintf("offsets %d-%d", skip.From, skip.To-1)
-	if err := c.sure(fmt.Sprintf("giving up %s of %s", offsets, name), name); err != nil {
+	if err := c.confirm(fmt.Sprintf("giving up %s of %s", offsets, name), name); err != nil {
 		return nil, err
 	}
 	d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
@@ -95,31 +95,31 @@ func skipDamage(c *call) (document, error) {
 // skipTargets returns the brokers that report the range, or why it is not skipped.
 func skipTargets(skip extension.Skip, statuses map[int32]*extension.Status, unknown map[int32]error) (brokers []int32, err error) {
 	what := fmt.Sprintf("%d-%d of %s", skip.From, skip.To-1, plan.Partition{Topic: skip.Topic, ID: skip.Partition})
-	var others, doubts []string
+	var others, obstacles []string
 	for _, l := range damageLines(statuses) {
 		if l.First != skip.From || l.Last != skip.To-1 {
 			others = append(others, fmt.Sprintf("%d-%d on broker %d", l.First, l.Last, l.Broker))
 			continue
 		}
 		if brokers = append(brokers, l.Broker); !l.NoCopy {
-			doubts = append(doubts, fmt.Sprintf("broker %d is still looking for a good copy", l.Broker))
+			obstacles = append(obstacles, fmt.Sprintf("broker %d is still looking for a good copy", l.Broker))
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(unknown)) {
 		// Kafka's brokers serve their copy to the repair, so NoCopy covers them.
 		if len(brokers) == 0 || !errors.Is(unknown[id], cluster.ErrNoScrubber) {
-			doubts = append(doubts, fmt.Sprintf("broker %d could not be asked: %v", id, unknown[id]))
+			obstacles = append(obstacles, fmt.Sprintf("broker %d could not be asked: %v", id, unknown[id]))
 		}
 	}
 	switch {
 	case len(brokers) == 0 && len(others) > 0:
-		return nil, fmt.Errorf("%w; the damaged ranges are %s", &cluster.NotFoundError{Kind: "damaged range", Name: what}, some(others))
-	case len(brokers) == 0 && len(doubts) > 0:
-		return nil, fmt.Errorf("no replica reports offsets %s as damaged, but %s", what, strings.Join(doubts, "; "))
+		return nil, fmt.Errorf("%w; the damaged ranges are %s", &cluster.NotFoundError{Kind: "damaged range", Name: what}, firstFew(others))
+	case len(brokers) == 0 && len(obstacles) > 0:
+		return nil, fmt.Errorf("no replica reports offsets %s as damaged, but %s", what, strings.Join(obstacles, "; "))
 	case len(brokers) == 0:
 		return nil, &cluster.NotFoundError{Kind: "damaged range", Name: what}
-	case len(doubts) > 0 && !skip.Force:
-		return nil, fmt.Errorf("offsets %s may still be repaired: %s. Nothing was changed; --force skips them anyway", what, strings.Join(doubts, "; "))
+	case len(obstacles) > 0 && !skip.Force:
+		return nil, fmt.Errorf("offsets %s may still be repaired: %s. Nothing was changed; --force skips them anyway", what, strings.Join(obstacles, "; "))
 	}
 	return brokers, nil
 }

@@ -18,9 +18,9 @@ import (
 	"barnabas/broker/vfs"
 )
 
-// aLog makes a log directory with one log, of three batches with two records each, and a clean
+// writeLog makes a log directory with one log, of three batches with two records each, and a clean
 // stop.
-func aLog(t *testing.T) (dir, segment string) {
+func writeLog(t *testing.T) (dir, segment string) {
 	t.Helper()
 	dir = t.TempDir()
 	quiet := logrus.New()
@@ -47,7 +47,7 @@ func aLog(t *testing.T) (dir, segment string) {
 }
 
 func TestBatchesAndRecordsOfALogArePrinted(t *testing.T) {
-	dir, segment := aLog(t)
+	dir, segment := writeLog(t)
 	code, out, _ := run("log", "dump", segment)
 	assert.Zero(t, code)
 	lines := strings.Split(out, "\n")
@@ -75,8 +75,8 @@ func TestBatchesAndRecordsOfALogArePrinted(t *testing.T) {
 	assert.Equal(t, Failed, code)
 }
 
-func TestDamageIsToldWhereItIs(t *testing.T) {
-	dir, segment := aLog(t)
+func TestDamageIsReportedWithItsPosition(t *testing.T) {
+	dir, segment := writeLog(t)
 	verify := func(args ...string) (Exit, verifiedLogs) {
 		t.Helper()
 		code, out, stderr := run(append([]string{"log", "verify", dir, "-o", "json"}, args...)...)
@@ -88,7 +88,7 @@ func TestDamageIsToldWhereItIs(t *testing.T) {
 	code, d := verify()
 	assert.Zero(t, code)
 	assert.True(t, d.Sound)
-	assert.Equal(t, &startOfLog{Clean: true, End: 6}, d.Logs[0].Start)
+	assert.Equal(t, &startupResult{Clean: true, End: 6}, d.Logs[0].Start)
 	assert.Equal(t, []any{"orders", int32(4), 1}, []any{d.Logs[0].Topic, d.Logs[0].Partition, d.Logs[0].Segments})
 	_, out, _ := run("log", "verify", dir)
 	assert.Regexp(t, `(?m)^orders-4 +1 +\d+ +0 +6 +0 +load it without recovery$`, out)
@@ -111,7 +111,7 @@ func TestDamageIsToldWhereItIs(t *testing.T) {
 	s := d.Logs[0].Start
 	assert.Equal(t, []any{false, true, int64(4)}, []any{s.Clean, s.Recovers, s.End})
 	assert.Positive(t, s.Cut)
-	assert.Equal(t, "truncate "+count(int(s.Cut), "byte")+" of incomplete data", s.would())
+	assert.Equal(t, "truncate "+count(int(s.Cut), "byte")+" of incomplete data", s.startupText())
 	after, err := os.ReadFile(segment)
 	require.NoError(t, err)
 	assert.Equal(t, data, after, "nothing was changed")

@@ -33,7 +33,7 @@ Fields: verdict (go, no_go or unknown), cluster_id, brokers (id, address, contro
 // in the validations of a broker's start.
 func MigrateCommand(check migrate.Preflight) *cli.Command {
 	return parent("migrate", "check whether a cluster of Apache Kafka can move to Barnabas", command{
-		name: "check", usage: "give go or no-go for replacing Kafka's brokers, and the steps", help: migrateHelp, lasts: true,
+		name: "check", usage: "give go or no-go for replacing Kafka's brokers, and the steps", help: migrateHelp, longRunning: true,
 		flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "a broker's server.properties `FILE`"},
 			many("override", "an override that the broker is started with, as `KEY=VALUE` (repeatable)"),
@@ -82,7 +82,7 @@ func (c *call) checkMigration(check migrate.Preflight) (document, error) {
 	r := migrate.Judge(facts, migrate.Options{
 		Connection: documents.Connection(c.String("bootstrap-server"), c.String("command-config")), AllowDowntime: c.Bool("allow-downtime"),
 	})
-	return &migration{documents.Version, r}, map[migrate.Verdict]error{migrate.NoGo: Unhealthy, migrate.Undecided: Incomplete}[r.Verdict]
+	return &migration{documents.Version, r}, map[migrate.Decision]error{migrate.NoGo: Unhealthy, migrate.Undecided: Incomplete}[r.Decision]
 }
 
 // readZnodes reads the ZooKeeper that was named. The brokers' zookeeper.connect is optional: from
@@ -93,7 +93,7 @@ func (c *call) readZnodes(ctx context.Context, facts *migrate.Facts) {
 	if servers == "" {
 		return
 	}
-	zk, err := tools.ConnectZooKeeper(servers, c.String("zk-tls-config-file"), longestConnect)
+	zk, err := tools.ConnectZooKeeper(servers, c.String("zk-tls-config-file"), maxConnectTime)
 	if facts.ZnodesErr = err; err == nil {
 		defer zk.Close()
 		facts.ReadZnodes(ctx, zk)
@@ -109,17 +109,17 @@ type migration struct {
 }
 
 func (d *migration) show(w io.Writer) {
-	line := func(format string, args ...any) { fmt.Fprintln(w, strings.Map(pictured, fmt.Sprintf(format, args...))) }
+	line := func(format string, args ...any) { fmt.Fprintln(w, strings.Map(visible, fmt.Sprintf(format, args...))) }
 	found := map[migrate.Severity]int{}
 	for _, f := range d.Findings {
 		found[f.Severity]++
 	}
-	line("%s: cluster %s; %s, %d unknown, %s, %s", strings.ToUpper(strings.ReplaceAll(string(d.Verdict), "_", "-")), orDash(d.ClusterID),
+	line("%s: cluster %s; %s, %d unknown, %s, %s", strings.ToUpper(strings.ReplaceAll(string(d.Decision), "_", "-")), orDash(d.ClusterID),
 		count(found[migrate.Blocker], "blocker"), found[migrate.Unknown], count(found[migrate.Warning], "warning"), count(found[migrate.Note], "note"))
 	line("")
 	rows := [][]string{{"BROKER", "ADDRESS", "SOFTWARE", "RELEASE", "PROTOCOL", "CONTROLLER"}}
 	for _, b := range d.Brokers {
-		rows = append(rows, []string{strconv.Itoa(int(b.ID)), b.Address, text(b.Software), text(b.Release), text(b.Protocol),
+		rows = append(rows, []string{strconv.Itoa(int(b.ID)), b.Address, textOrDash(b.Software), textOrDash(b.Release), textOrDash(b.Protocol),
 			map[bool]string{true: "yes", false: "-"}[b.Controller]})
 	}
 	columns(w, rows)
@@ -134,7 +134,7 @@ func (d *migration) show(w io.Writer) {
 		case f.Rule == "defaults_change" || strings.HasPrefix(f.Rule, "config_") && len(f.Subjects) > 1: // each needs a decision
 			line("    %s", strings.Join(f.Subjects, ", "))
 		case len(f.Subjects) > 1, len(f.Subjects) == 1 && !strings.Contains(f.Cause, f.Subjects[0]):
-			line("    %s", some(f.Subjects))
+			line("    %s", firstFew(f.Subjects))
 		}
 		line("    What to do: %s.", f.Remedy)
 		const shown = 10

@@ -58,7 +58,7 @@ func TestOptionsMayFollowArguments(t *testing.T) {
 	}
 }
 
-func TestWrongCallsEndWithTwoAndSayWhy(t *testing.T) {
+func TestUsageErrorsExitWithTwoAndSayWhy(t *testing.T) {
 	for call, want := range map[string]string{
 		"topic":                         "expected one of: list, describe, create, alter, rf, delete",
 		"topic lst":                     `"lst" is not one of list, describe, create, alter, rf, delete, delete-records, unused (did you mean list?)`,
@@ -150,20 +150,20 @@ func TestWrongCallsEndWithTwoAndSayWhy(t *testing.T) {
 	}
 }
 
-func TestWhoReadsJSONReadsOfWrongCallsToo(t *testing.T) {
+func TestUsageErrorsAreJSONWithJSONOutput(t *testing.T) {
 	code, stdout, stderr := run("topic", "create", "t", "--partitions", "0", "-o", "json")
 	assert.Equal(t, WrongUsage, code)
 	assert.Empty(t, stdout)
 	assert.JSONEq(t, `{"version":1,"error":"--partitions 0 is not between 1 and 2147483647","exit_code":2}`, stderr)
 }
 
-func TestNamesFromStrangersDoNotSteerATerminal(t *testing.T) {
+func TestUntrustedNamesCannotControlATerminal(t *testing.T) {
 	var out strings.Builder
 	columns(&out, [][]string{{"GROUP", "STATE"}, {"a\x1b[2Jb\tc\r\nd\x7f\u009b", "Empty"}, {"größe", "Dead"}})
 	assert.Equal(t, "GROUP          STATE\na␛[2Jb␉c␍␊d␡\uFFFD  Empty\ngröße          Dead\n", out.String())
 }
 
-func TestAnUnreachableClusterEndsWithFour(t *testing.T) {
+func TestAnUnreachableClusterExitsWithFour(t *testing.T) {
 	for _, call := range []string{"topic list", "topic describe t", "topic create t", "topic alter t --partitions 2", "topic delete t --yes", "topic delete-records t --all --yes", "group delete-offsets g --topic t --yes", "group list", "group describe g", "group reset g --topic t --to-latest", "group delete g --yes",
 		"disk", "health", "doctor", "broker list", "broker drain 1", "plan drain 1", "plan rf 2 --topic t", "reassign list", "reassign watch", "reassign throttle off", "topic rf t 2", "config get topic t", "config set topic t a=b", "config diff broker 1", "config get user u",
 		"elect --all", "consume t", "produce t", "acl list", "acl add User:a topic:t --op read", "acl remove any topic:t --yes", "acl check User:a read topic:t", "acl export", "quota list", "quota set x=1 --user a", "user list", "user add a --dry-run",
@@ -195,7 +195,7 @@ func TestEveryErrorHasItsExitCode(t *testing.T) {
 	}
 }
 
-func TestADeletionThatIsNotOverIsNotCalledDone(t *testing.T) {
+func TestAPendingDeletionIsNotReportedAsDone(t *testing.T) {
 	err := notYetDeleted(cluster.ErrorOf(kerr.RequestTimedOut.Code, nil))
 	assert.ErrorContains(t, err, "the topic is marked for deletion")
 	assert.Equal(t, Failed, exitOf(err))
@@ -228,7 +228,7 @@ func helpOf(t *testing.T, call string) string {
 	return stdout
 }
 
-func TestTextsThatLookLikeSomethingElseStayTextsInYAML(t *testing.T) {
+func TestAmbiguousStringsStayStringsInYAML(t *testing.T) {
 	var out strings.Builder
 	d := &topicsDocument{Version: documents.Version, Topics: []documents.Topic{{Topic: "123"}, {Topic: "true"}, {Topic: "null"}, {Topic: "a: b"}, {Topic: "1e3"}}}
 	require.NoError(t, render(&out, "yaml", d, false))
@@ -237,7 +237,7 @@ func TestTextsThatLookLikeSomethingElseStayTextsInYAML(t *testing.T) {
 	}
 }
 
-func TestDisksAreAddedUpByWhatWasAsked(t *testing.T) {
+func TestDiskSumsByTheRequestedKind(t *testing.T) {
 	replica := func(topic string, id int32, size int64) cluster.DirReplica {
 		return cluster.DirReplica{Partition: plan.Partition{Topic: topic, ID: id}, Size: size}
 	}

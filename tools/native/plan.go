@@ -15,23 +15,23 @@ import (
 // planDocument is a plan with its effects. It is also valid input for kafka-reassign-partitions,
 // which ignores unknown fields.
 type planDocument struct {
-	Version    int                  `json:"version"`
-	Goal       string               `json:"goal"`
-	Partitions []plan.FilePartition `json:"partitions"`
-	Moves      []plannedMove        `json:"moves"`
-	Brokers    []plannedShare       `json:"brokers"`
-	Moved      int                  `json:"replicas_moved"`
-	MovedBytes int64                `json:"bytes_moved"`
-	Leaders    int                  `json:"preferred_leaders_changed"`
-	Crowded    [2]int               `json:"partitions_crowded_in_racks"` // before and after
-	ISR        *int64               `json:"smallest_isr"`
-	ISRAt      *string              `json:"smallest_isr_partition"`
-	Warnings   []string             `json:"warnings"`
-	Notes      []string             `json:"notes"`
-	Rollback   plan.File            `json:"rollback"`
+	Version    int                   `json:"version"`
+	Goal       string                `json:"goal"`
+	Partitions []plan.FilePartition  `json:"partitions"`
+	Moves      []plannedReassignment `json:"moves"`
+	Brokers    []plannedShare        `json:"brokers"`
+	Moved      int                   `json:"replicas_moved"`
+	MovedBytes int64                 `json:"bytes_moved"`
+	Leaders    int                   `json:"preferred_leaders_changed"`
+	Crowded    [2]int                `json:"partitions_crowded_in_racks"` // before and after
+	ISR        *int64                `json:"smallest_isr"`
+	ISRAt      *string               `json:"smallest_isr_partition"`
+	Warnings   []string              `json:"warnings"`
+	Notes      []string              `json:"notes"`
+	Rollback   plan.File             `json:"rollback"`
 }
 
-type plannedMove struct {
+type plannedReassignment struct {
 	Topic      string  `json:"topic"`
 	Partition  int32   `json:"partition"`
 	From       []int32 `json:"from"`
@@ -57,18 +57,18 @@ type plannedShare struct {
 func planOf(goal string, w *cluster.World, to plan.Assignment) *planDocument {
 	preview := plan.PreviewOf(w.World, to, w.InSync)
 	d := &planDocument{Version: documents.Version, Goal: goal, Partitions: to.File().Partitions,
-		Moves: []plannedMove{}, Brokers: []plannedShare{}, Moved: preview.Moved, MovedBytes: preview.MovedBytes,
+		Moves: []plannedReassignment{}, Brokers: []plannedShare{}, Moved: preview.Moved, MovedBytes: preview.MovedBytes,
 		Leaders: preview.LeadersChanged, Crowded: [2]int{preview.Crowded, preview.CrowdedAfter}, Notes: w.Notes}
 	notes, warnings := w.TieringRemarks(preview.Changes)
 	d.Notes, d.Warnings = documents.List(slices.Concat(d.Notes, notes)), documents.List(warnings)
 	back := plan.Assignment{}
 	for _, c := range preview.Changes {
 		back[c.Partition] = c.From
-		d.Moves = append(d.Moves, plannedMove{c.Topic, c.ID, c.From, c.To, c.Bytes, c.From[0], c.To[0]})
+		d.Moves = append(d.Moves, plannedReassignment{c.Topic, c.ID, c.From, c.To, c.Bytes, c.From[0], c.To[0]})
 	}
 	d.Rollback = back.File()
 	if d.ISR = documents.Known(int64(preview.SmallestISR)); d.ISR != nil {
-		d.ISRAt = words("%v", preview.SmallestISRAt)
+		d.ISRAt = newText("%v", preview.SmallestISRAt)
 	}
 	for _, s := range preview.Shares {
 		line := plannedShare{Broker: s.ID, Replicas: [2]int{s.Replicas, s.ReplicasAfter},
@@ -76,7 +76,7 @@ func planOf(goal string, w *cluster.World, to plan.Assignment) *planDocument {
 		if s.Rack != "" {
 			line.Rack = &s.Rack
 		}
-		if free, told := w.Free[s.ID]; told {
+		if free, reported := w.Free[s.ID]; reported {
 			then := free - s.In + s.Out
 			line.Free, line.FreeThen = &free, &then
 			if s.In > free {
@@ -116,7 +116,7 @@ func (d *planDocument) show(w io.Writer) {
 		if b.FreeThen != nil && *b.FreeThen < 0 {
 			free = "-" + cluster.ByteCount(-*b.FreeThen)
 		}
-		rows = append(rows, []string{strconv.Itoa(int(b.Broker)), text(b.Rack), strconv.Itoa(b.Replicas[0]),
+		rows = append(rows, []string{strconv.Itoa(int(b.Broker)), textOrDash(b.Rack), strconv.Itoa(b.Replicas[0]),
 			strconv.Itoa(b.Replicas[1]), strconv.Itoa(b.Leaders[0]), strconv.Itoa(b.Leaders[1]),
 			cluster.ByteCount(b.In), cluster.ByteCount(b.Out), size(b.Free), free})
 	}

@@ -15,7 +15,7 @@ import (
 // goal is the purpose of a plan, and a subcommand of plan.
 type goal struct {
 	name, usage, arguments string
-	least, most            int
+	minArgs, maxArgs       int
 	help                   string
 	flags                  []cli.Flag
 	plan                   func(c *call, w *cluster.World) (plan.Assignment, error)
@@ -25,7 +25,7 @@ var goals = []goal{
 	{"drain", "reassign all replicas off brokers", "BROKER...", 1, -1,
 		"The brokers may be down. Their replicas go to the other brokers, or to those in --to. No other replica moves.",
 		[]cli.Flag{&cli.StringFlag{Name: "to", Usage: "target broker `IDS`, such as 4,5"}},
-		func(c *call, w *cluster.World) (plan.Assignment, error) { return drained(c, w, c.Args().Slice()) }},
+		func(c *call, w *cluster.World) (plan.Assignment, error) { return planDrain(c, w, c.Args().Slice()) }},
 	{"replace", "replace one broker with another", "OLD NEW", 2, 2,
 		"The old broker may be down. The new one takes its position in each replica list, and so its preferred leaderships.", nil,
 		func(c *call, w *cluster.World) (plan.Assignment, error) {
@@ -97,7 +97,7 @@ func planCommand() *cli.Command {
 	var commands []*cli.Command
 	for _, g := range goals {
 		commands = append(commands, command{
-			name: g.name, usage: g.usage, arguments: g.arguments, least: g.least, most: g.most,
+			name: g.name, usage: g.usage, arguments: g.arguments, minArgs: g.minArgs, maxArgs: g.maxArgs,
 			help: g.help + " Nothing is changed; 'barnabas reassign run' executes a plan. " +
 				"The same cluster state gives the same plan. Running reassignments count as complete.\n\n" + planFields,
 			flags: slices.Concat(g.flags, scope(), planFiles()),
@@ -121,7 +121,7 @@ func (c *call) plan(name string, of func(c *call, w *cluster.World) (plan.Assign
 		return nil, nil, nil, wrongUsage("--match: %v", err)
 	}
 	if len(topics) > 0 {
-		if err := c.needTopics(topics); err != nil {
+		if err := c.requireTopics(topics); err != nil {
 			return nil, nil, nil, err
 		}
 	}
@@ -167,9 +167,9 @@ func aliveIDs(w *cluster.World, texts []string) ([]int32, error) {
 	return list, nil
 }
 
-// drained plans the removal of all replicas from brokers. A broker that is not registered and has
+// planDrain plans the removal of all replicas from brokers. A broker that is not registered and has
 // no replicas is reported as not found.
-func drained(c *call, w *cluster.World, texts []string) (plan.Assignment, error) {
+func planDrain(c *call, w *cluster.World, texts []string) (plan.Assignment, error) {
 	var leaving, to []int32
 	for _, text := range texts {
 		id, err := brokerID(text)

@@ -26,7 +26,7 @@ func smallWorld() *cluster.World {
 	return w
 }
 
-func TestAPlanShowsWhatItCostsAndHowToTakeItBack(t *testing.T) {
+func TestAPlanShowsItsCostAndItsRollback(t *testing.T) {
 	w := smallWorld()
 	to, err := w.Vacate([]int32{1}, nil)
 	require.NoError(t, err)
@@ -50,7 +50,7 @@ Warning: broker 3 would receive 3.0 kB but has only 1.5 kB free.
 	assert.Equal(t, plan.Assignment{{Topic: "t", ID: 0}: {1, 2}, {Topic: "t", ID: 1}: {2, 1}}.File(), d.Rollback)
 }
 
-func TestAPlanIsAFileForKafkasCommandAndForOurOwn(t *testing.T) {
+func TestAPlanFileWorksWithKafkasToolAndTheNativeOne(t *testing.T) {
 	w := smallWorld()
 	to, err := w.Vacate([]int32{1}, nil)
 	require.NoError(t, err)
@@ -74,7 +74,7 @@ func TestRatesHaveUnits(t *testing.T) {
 	}
 }
 
-func TestProgressSaysWhatStandsStill(t *testing.T) {
+func TestProgressNamesStalledReassignments(t *testing.T) {
 	at := time.Unix(1000, 0)
 	var going, still, all cluster.Pace
 	for i := range 12 {
@@ -106,7 +106,7 @@ func TestAStalledReassignmentHasNoRateAndNoETA(t *testing.T) {
 	assert.Nil(t, d.Moves[0].ETA)
 }
 
-func TestAPlanIsComparedWithWhatIs(t *testing.T) {
+func TestAPlanIsComparedWithTheCurrentAssignment(t *testing.T) {
 	p := func(id int32) plan.Partition { return plan.Partition{Topic: "t", ID: id} }
 	d := verified(plan.Assignment{p(0): {1, 2}, p(1): {1, 2}, p(2): {1, 2}, p(3): {1}}, plan.Assignment{p(0): {1, 2}, p(1): {2, 1}, p(2): {1, 2, 3}}, cluster.Moves{p(2): {}})
 	var states []string

@@ -47,7 +47,7 @@ func (d *producedDocument) show(w io.Writer) {
 
 func produceCommand() *cli.Command {
 	c := command{
-		name: "produce", usage: "produce records from standard input", arguments: "TOPIC", least: 1, most: 1, alters: true, lasts: true,
+		name: "produce", usage: "produce records from standard input", arguments: "TOPIC", minArgs: 1, maxArgs: 1, alters: true, longRunning: true,
 		help: `Produces one record per line of standard input, with acks=all. An invalid line ends the command with exit code 1 and its line number; earlier lines have been sent. The topic must exist.
 
 With --input json-rows a line is a row as 'barnabas consume -o json-rows' prints it: key, value, headers and timestamp are sent as they are, null as null, to the topic that is named here. The partition is chosen by the key, or with --keep-partition is that of the row. A row with an unknown or repeated field, or with bytes that are not UTF-8, is refused. With --dry-run lines are read and nothing is sent.
@@ -75,7 +75,7 @@ func produce(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.needTopics([]string{topic}); err != nil {
+	if err := c.requireTopics([]string{topic}); err != nil {
 		return nil, err
 	}
 	opts := []kgo.Opt{kgo.DefaultProduceTopic(topic)}
@@ -87,10 +87,10 @@ func produce(c *call) (document, error) {
 		return nil, err
 	}
 	defer client.Close()
-	ctx, giveUp := context.WithCancelCause(c.ctx)
-	defer giveUp(nil)
+	ctx, abandon := context.WithCancelCause(c.ctx)
+	defer abandon(nil)
 	s := newSending(&producedDocument{Version: documents.Version, Topic: topic,
-		DryRun: c.Bool("dry-run"), Partitions: map[string]int64{}}, func() { giveUp(errUntaken) })
+		DryRun: c.Bool("dry-run"), Partitions: map[string]int64{}}, func() { abandon(errAckTimeout) })
 	defer s.idle.Stop()
 	input, rows := c.App.Reader, c.String("input") == "json-rows"
 	if rows { // JSON is text, which Windows may have saved; plain lines are bytes
@@ -104,8 +104,8 @@ func produce(c *call) (document, error) {
 		if err != nil {
 			return fmt.Errorf("line %d: %w", number, err)
 		}
-		if s.said.DryRun {
-			s.said.Records++
+		if s.result.DryRun {
+			s.result.Records++
 			return nil
 		}
 		s.send()
@@ -118,23 +118,23 @@ func produce(c *call) (document, error) {
 	return s.end(context.Cause(ctx), bad)
 }
 
-// untaken is how long produce waits without any acknowledgement before it gives up. The client's
+// ackTimeout is how long produce waits without any acknowledgement before it gives up. The client's
 // own delivery timeout starts at the record's timestamp, which may be long ago.
-const untaken = time.Minute
+const ackTimeout = time.Minute
 
-var errUntaken = fmt.Errorf("no broker has acknowledged a record for %.0f s", untaken.Seconds())
+var errAckTimeout = fmt.Errorf("no broker has acknowledged a record for %.0f s", ackTimeout.Seconds())
 
 // sending tracks the results of the records sent.
 type sending struct {
-	mu   sync.Mutex
-	said *producedDocument
-	err  error
-	open int         // sent, and without a response yet
-	idle *time.Timer // since the last acknowledgement, while records are in flight
+	mu       sync.Mutex
+	result   *producedDocument
+	err      error
+	inFlight int         // sent, and without a response yet
+	idle     *time.Timer // since the last acknowledgement, while records are in flight
 }
 
-func newSending(said *producedDocument, giveUp func()) *sending {
-	s := &sending{said: said, idle: time.AfterFunc(untaken, giveUp)}
+func newSending(result *producedDocument, abandon func()) *sending {
+	s := &sending{result: result, idle: time.AfterFunc(ackTimeout, abandon)}
 	s.idle.Stop()
 	return s
 }
@@ -142,26 +142,26 @@ func newSending(said *producedDocument, giveUp func()) *sending {
 func (s *sending) send() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.open++; s.open == 1 {
-		s.idle.Reset(untaken)
+	if s.inFlight++; s.inFlight == 1 {
+		s.idle.Reset(ackTimeout)
 	}
 }
 
 func (s *sending) done(r *kgo.Record, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.open--; s.open > 0 {
-		s.idle.Reset(untaken)
+	if s.inFlight--; s.inFlight > 0 {
+		s.idle.Reset(ackTimeout)
 	} else {
 		s.idle.Stop()
 	}
 	if err == nil {
-		s.said.Records++
-		s.said.Partitions[strconv.Itoa(int(r.Partition))]++
+		s.result.Records++
+		s.result.Partitions[strconv.Itoa(int(r.Partition))]++
 		return
 	}
-	if s.said.Failed++; s.err == nil {
-		s.err, s.said.Error = err, words("%v", err)
+	if s.result.Failed++; s.err == nil {
+		s.err, s.result.Error = err, newText("%v", err)
 	}
 }
 
@@ -176,20 +176,20 @@ func (s *sending) failure() error {
 func (s *sending) end(ended, bad error) (document, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	said := *s.said // responses may still arrive
-	said.Partitions = maps.Clone(said.Partitions)
+	result := *s.result // responses may still arrive
+	result.Partitions = maps.Clone(result.Partitions)
 	switch {
 	case ended != nil:
-		said.Failed += s.open
-		said.Error = words("%v", ended)
-		if errors.Is(ended, errUntaken) {
-			return &said, Unreachable
+		result.Failed += s.inFlight
+		result.Error = newText("%v", ended)
+		if errors.Is(ended, errAckTimeout) {
+			return &result, Unreachable
 		}
-		return &said, Failed
+		return &result, Failed
 	case s.err != nil && (bad == nil || errors.Is(bad, s.err)):
-		return &said, exitOf(s.err)
+		return &result, exitOf(s.err)
 	}
-	return &said, bad
+	return &result, bad
 }
 
 // readInput returns the function that converts a line to a record, as the flags specify.

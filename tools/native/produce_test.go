@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func TestWhatWasNotAcknowledgedIsNotCalledProduced(t *testing.T) {
+func TestUnacknowledgedRecordsAreNotCountedAsProduced(t *testing.T) {
 	begin := func() *sending {
 		s := newSending(&producedDocument{Topic: "t", Partitions: map[string]int64{}}, func() {})
 		s.send()
@@ -37,7 +37,7 @@ func TestWhatWasNotAcknowledgedIsNotCalledProduced(t *testing.T) {
 	for _, c := range []struct {
 		ended error
 		want  Exit
-	}{{errUntaken, Unreachable}, {context.Canceled, Failed}} {
+	}{{errAckTimeout, Unreachable}, {context.Canceled, Failed}} {
 		d, err := end(begin(), c.ended, c.ended)
 		assert.Equal(t, c.want, exitOf(err))
 		assert.Equal(t, []any{1, 1, c.ended.Error()}, []any{d.Records, d.Failed, *d.Error})
@@ -56,7 +56,7 @@ func TestWhatWasNotAcknowledgedIsNotCalledProduced(t *testing.T) {
 	assert.Equal(t, bad, err, "what cannot be read is told beside what was sent")
 }
 
-func TestLinesAreReadUntilThereIsNothingOrNobodyWantsThem(t *testing.T) {
+func TestLinesAreReadUntilEOFOrCancellation(t *testing.T) {
 	var got []string
 	keep := func(_ int, line []byte) error { got = append(got, string(line)); return nil }
 	require.NoError(t, lines(t.Context(), strings.NewReader("a\n\nb"), keep))
@@ -70,6 +70,6 @@ func TestLinesAreReadUntilThereIsNothingOrNobodyWantsThem(t *testing.T) {
 	silent, end := io.Pipe()
 	defer end.Close()
 	ctx, cancel = context.WithCancelCause(t.Context())
-	cancel(errUntaken)
-	assert.Equal(t, errUntaken, lines(ctx, silent, keep), "nobody waits for a line that does not come")
+	cancel(errAckTimeout)
+	assert.Equal(t, errAckTimeout, lines(ctx, silent, keep), "nobody waits for a line that does not come")
 }

@@ -45,9 +45,9 @@ type throttleLine struct {
 	Rate    string `json:"bytes_per_second"`
 }
 
-func progressOf(left []cluster.Left, total int64, pace *cluster.Pace, throttles map[int32][]cluster.Setting) *progressDocument {
+func progressOf(left []cluster.Left, total int64, interval *cluster.Pace, throttles map[int32][]cluster.Setting) *progressDocument {
 	d := &progressDocument{Version: documents.Version, Moves: []progressLine{}, Left: documents.Known(total), Throttles: []throttleLine{}}
-	d.Rate, d.ETA = speed(pace)
+	d.Rate, d.ETA = speed(interval)
 	for _, l := range left {
 		line := progressLine{Topic: l.Partition.Topic, Partition: l.Partition.ID, Replicas: documents.List(l.Replicas),
 			Adding: documents.List(l.Adding), Removing: documents.List(l.Removing), Left: documents.Known(l.Bytes), Stalled: l.Pace.Stalled()}
@@ -63,12 +63,12 @@ func progressOf(left []cluster.Left, total int64, pace *cluster.Pace, throttles 
 	return d
 }
 
-func speed(pace *cluster.Pace) (rate, eta *int64) {
-	left, can := pace.Remaining()
+func speed(interval *cluster.Pace) (rate, eta *int64) {
+	left, can := interval.Remaining()
 	if !can {
 		return nil, nil
 	}
-	return documents.Known(int64(pace.Rate())), documents.Known(int64(left / time.Second))
+	return documents.Known(int64(interval.Rate())), documents.Known(int64(left / time.Second))
 }
 
 func (d *progressDocument) show(w io.Writer) {
@@ -146,12 +146,12 @@ func (e *errInterrupted) Error() string { return "interrupted: " + e.what }
 
 // follow polls the reassignments of some partitions, or of all, until none is left, and reports the
 // progress periodically. It returns the partitions that it has seen.
-func (c *call) follow(only []plan.Partition, pace time.Duration, tell func(*progressDocument) error) (seen cluster.Moves, _ error) {
+func (c *call) follow(only []plan.Partition, interval time.Duration, report func(*progressDocument) error) (seen cluster.Moves, _ error) {
 	progress := c.cluster.Follow(only)
 	tick := time.NewTicker(progressPause)
 	defer tick.Stop()
 	interrupted := &errInterrupted{"the reassignment and its throttle remain active; 'barnabas reassign watch' waits for it and removes the throttle"}
-	var told time.Time
+	var printed time.Time
 	seen = cluster.Moves{}
 	for {
 		left, total, overall, err := progress.Look(c.ctx)
@@ -166,9 +166,9 @@ func (c *call) follow(only []plan.Partition, pace time.Duration, tell func(*prog
 		for _, l := range left {
 			seen[l.Partition] = l.Move
 		}
-		if now := time.Now(); now.Sub(told) >= pace {
-			told = now
-			if err := tell(progressOf(left, total, overall, nil)); err != nil {
+		if now := time.Now(); now.Sub(printed) >= interval {
+			printed = now
+			if err := report(progressOf(left, total, overall, nil)); err != nil {
 				return nil, err
 			}
 		}

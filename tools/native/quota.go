@@ -40,7 +40,7 @@ func (d *quotasDocument) show(w io.Writer) {
 	rows := [][]string{{"USER", "CLIENT", "IP", "QUOTA", "VALUE"}}
 	for _, e := range d.Quotas {
 		for _, key := range slices.Sorted(maps.Keys(e.Quotas)) {
-			rows = append(rows, []string{text(e.User), text(e.Client), text(e.IP), key, quotaNumber(e.Quotas[key]) + quotaUnit(key, e.Quotas[key])})
+			rows = append(rows, []string{textOrDash(e.User), textOrDash(e.Client), textOrDash(e.IP), key, quotaNumber(e.Quotas[key]) + quotaUnit(key, e.Quotas[key])})
 		}
 	}
 	columns(w, rows)
@@ -66,7 +66,7 @@ func quotaEntryOf(q admin.QuotaDescription) quotaEntry {
 	for _, p := range q.Entity {
 		name := p.Name
 		if name == nil {
-			name = words("%s", everybody)
+			name = newText("%s", defaultEntity)
 		}
 		switch p.Type {
 		case admin.UserPart:
@@ -100,13 +100,13 @@ func quotasOf(found []admin.QuotaDescription) *quotasDocument {
 		}
 	}
 	slices.SortFunc(d.Quotas, func(a, b quotaEntry) int {
-		return cmp.Or(cmp.Compare(text(a.User), text(b.User)), cmp.Compare(text(a.Client), text(b.Client)), cmp.Compare(text(a.IP), text(b.IP)))
+		return cmp.Or(cmp.Compare(textOrDash(a.User), textOrDash(b.User)), cmp.Compare(textOrDash(a.Client), textOrDash(b.Client)), cmp.Compare(textOrDash(a.IP), textOrDash(b.IP)))
 	})
 	return d
 }
 
-// whoFlags select a quota's entity.
-func whoFlags() []cli.Flag {
+// entityFlags select a quota's entity.
+func entityFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "user", Usage: "the user `NAME`"},
 		&cli.StringFlag{Name: "client", Usage: "the client `ID`; with --user, only for that user"},
@@ -117,8 +117,8 @@ func whoFlags() []cli.Flag {
 	}
 }
 
-// who returns the entity that the flags select.
-func (c *call) who() (admin.QuotaEntity, error) {
+// quotaEntityFromFlags returns the entity that the flags select.
+func (c *call) quotaEntityFromFlags() (admin.QuotaEntity, error) {
 	var entity admin.QuotaEntity
 	for _, kind := range quotaParts {
 		word := quotaWords[kind]
@@ -141,11 +141,11 @@ func (c *call) who() (admin.QuotaEntity, error) {
 	return entity, nil
 }
 
-// whoText formats an entity for display.
-func whoText(entity admin.QuotaEntity) string {
+// entityText formats an entity for display.
+func entityText(entity admin.QuotaEntity) string {
 	var parts []string
 	for _, p := range entity {
-		name := everybody
+		name := defaultEntity
 		if p.Name != nil {
 			name = strconv.Quote(*p.Name)
 		}
@@ -161,7 +161,7 @@ const quotaKeys = "producer_byte_rate, consumer_byte_rate (bytes per second per 
 
 func quotaList() *cli.Command {
 	return command{
-		name: "list", usage: "list quotas", watched: true,
+		name: "list", usage: "list quotas", watchable: true,
 		help: `Lists all quotas, or those of the entity in the flags. --user alice alone includes the quotas of alice's clients.
 
 Quotas are ` + quotaKeys + `.
@@ -170,9 +170,9 @@ Fields: quotas (user, client, ip, quotas, defaults). user, client and ip are nul
 
     barnabas quota list
     barnabas quota list --user alice -o json`,
-		flags: whoFlags(),
+		flags: entityFlags(),
 		run: func(c *call) (document, error) {
-			entity, err := c.who()
+			entity, err := c.quotaEntityFromFlags()
 			if err != nil {
 				return nil, err
 			}
@@ -195,7 +195,7 @@ Fields: quotas (user, client, ip, quotas, defaults). user, client and ip are nul
 
 func quotaSet() *cli.Command {
 	return command{
-		name: "set", usage: "set quotas of a user, a client, both, or an IP address", arguments: "QUOTA=VALUE...", least: 1, most: -1, alters: true,
+		name: "set", usage: "set quotas of a user, a client, both, or an IP address", arguments: "QUOTA=VALUE...", minArgs: 1, maxArgs: -1, alters: true,
 		help: `Sets quotas; if one is invalid, none is set. Quotas are ` + quotaKeys + `. Byte rates may be written as 10MB/s or 50MiB. With --dry-run the brokers only validate the change.
 
 ` + changeFields + `
@@ -203,9 +203,9 @@ func quotaSet() *cli.Command {
     barnabas quota set producer_byte_rate=10MB/s consumer_byte_rate=20MB/s --user alice
     barnabas quota set request_percentage=50 --user alice --client batch
     barnabas quota set connection_creation_rate=20 --ip-default --dry-run`,
-		flags: whoFlags(),
+		flags: entityFlags(),
 		run: func(c *call) (document, error) {
-			given, err := settings(c.Args().Slice())
+			given, err := parseConfigs(c.Args().Slice())
 			if err != nil {
 				return nil, err
 			}
@@ -232,14 +232,14 @@ func quotaOps(given []cluster.Setting) (ops []admin.QuotaOp, _ error) {
 
 func quotaUnset() *cli.Command {
 	return command{
-		name: "unset", usage: "remove quotas", arguments: "[QUOTA...]", least: 0, most: -1, alters: true,
+		name: "unset", usage: "remove quotas", arguments: "[QUOTA...]", minArgs: 0, maxArgs: -1, alters: true,
 		help: `Removes the named quotas, or with --all every quota of the entity. The default quotas then apply.
 
 ` + changeFields + `
 
     barnabas quota unset producer_byte_rate --user alice
     barnabas quota unset --all --user alice --client batch`,
-		flags: append(whoFlags(), &cli.BoolFlag{Name: "all", Usage: "remove all quotas of the entity"}),
+		flags: append(entityFlags(), &cli.BoolFlag{Name: "all", Usage: "remove all quotas of the entity"}),
 		run: func(c *call) (document, error) {
 			if c.Bool("all") == (c.NArg() > 0) {
 				return nil, wrongUsage("either quota names or --all is required")
@@ -255,7 +255,7 @@ func quotaUnset() *cli.Command {
 
 // changeQuotas applies ops, or removes all of the entity's quotas if there are none.
 func (c *call) changeQuotas(ops []admin.QuotaOp) (document, error) {
-	entity, err := c.who()
+	entity, err := c.quotaEntityFromFlags()
 	if err != nil {
 		return nil, err
 	}
@@ -273,7 +273,7 @@ func (c *call) changeQuotas(ops []admin.QuotaOp) (document, error) {
 	}
 	for _, op := range ops {
 		if _, set := now[op.Key]; op.Remove && !set {
-			return nil, &cluster.NotFoundError{Kind: "quota", Name: op.Key + " of " + whoText(entity)}
+			return nil, &cluster.NotFoundError{Kind: "quota", Name: op.Key + " of " + entityText(entity)}
 		}
 	}
 	d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
@@ -281,14 +281,14 @@ func (c *call) changeQuotas(ops []admin.QuotaOp) (document, error) {
 		err = c.cluster.AlterQuotas(c.ctx, entity, ops, d.DryRun)
 	}
 	for _, op := range ops {
-		one := change{Kind: "quota", Name: whoText(entity), Action: "set", What: op.Key}
+		one := change{Kind: "quota", Name: entityText(entity), Action: "set", What: op.Key}
 		if before, set := now[op.Key]; set {
-			one.From = words("%s", quotaNumber(before))
+			one.From = newText("%s", quotaNumber(before))
 		}
 		if op.Remove {
 			one.Action = "remove"
 		} else {
-			one.To = words("%s", quotaNumber(op.Value))
+			one.To = newText("%s", quotaNumber(op.Value))
 		}
 		_ = d.result(one, err)
 	}

@@ -30,7 +30,7 @@ func readPlan(path string) (plan.Assignment, error) {
 
 func reassignRun() *cli.Command {
 	return command{
-		name: "run", usage: "execute a reassignment plan", arguments: "FILE", least: 1, most: 1, alters: true, risky: true, lasts: true,
+		name: "run", usage: "execute a reassignment plan", arguments: "FILE", minArgs: 1, maxArgs: 1, alters: true, risky: true, longRunning: true,
 		help: `Executes a plan from 'barnabas plan' or a kafka-reassign-partitions file; FILE - is standard input. With --wait or --throttle it prints progress on standard error until the reassignment completes, then elects the preferred leaders and gives the throttle configs their earlier values. It also does that if nothing could be started. 'barnabas reassign throttle' changes the rate meanwhile. After an interrupt or timeout the reassignment and its throttle remain; 'barnabas reassign watch' resumes waiting.
 
 If a target broker lacks disk space, --yes is required. If other reassignments are running, --additional is required.
@@ -58,13 +58,13 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 			if err := save(c.String("rollback"), d.Rollback); err != nil {
 				return nil, err
 			}
-			return c.carryOut(w, d, targets)
+			return c.executePlan(w, d, targets)
 		},
 	}.build()
 }
 
-// carryOut starts a plan's reassignments and, on request, waits for them.
-func (c *call) carryOut(w *cluster.World, d *planDocument, targets plan.Assignment) (document, error) {
+// executePlan starts a plan's reassignments and, on request, waits for them.
+func (c *call) executePlan(w *cluster.World, d *planDocument, targets plan.Assignment) (document, error) {
 	rate, err := c.rate()
 	if err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func (c *call) carryOut(w *cluster.World, d *planDocument, targets plan.Assignme
 		action = "move"
 	}
 	if !out.DryRun && len(targets) > 0 {
-		unreachable, err := c.startMoves(targets, rate)
+		unreachable, err := c.startReassignments(targets, rate)
 		if len(unreachable) > 0 {
 			c.note("Brokers %s are not registered and cannot be throttled.", ids(unreachable))
 		}
@@ -92,31 +92,31 @@ func (c *call) carryOut(w *cluster.World, d *planDocument, targets plan.Assignme
 			maps.DeleteFunc(started, func(p plan.Partition, _ []int32) bool { return refused.Partitions[p] != nil })
 		}
 		if waits && len(started) > 0 {
-			if err := c.awaitMoves(w, started, rate >= 0); err != nil {
+			if err := c.awaitReassignments(w, started, rate >= 0); err != nil {
 				return nil, err
 			}
 		}
 		if refused != nil {
 			for _, m := range d.Moves {
-				_ = out.result(moved(m, action), refused.Partitions[plan.Partition{Topic: m.Topic, ID: m.Partition}])
+				_ = out.result(reassigned(m, action), refused.Partitions[plan.Partition{Topic: m.Topic, ID: m.Partition}])
 			}
 			return out, exitOf(refused)
 		}
 	}
 	for _, m := range d.Moves {
-		_ = out.result(moved(m, action), nil)
+		_ = out.result(reassigned(m, action), nil)
 	}
 	return out, nil
 }
 
-func moved(m plannedMove, action string) change {
+func reassigned(m plannedReassignment, action string) change {
 	return change{Kind: "partition", Name: plan.Partition{Topic: m.Topic, ID: m.Partition}.String(),
-		Action: action, What: "replicas", From: words("%s", ids(m.From)), To: words("%s", ids(m.To))}
+		Action: action, What: "replicas", From: newText("%s", ids(m.From)), To: newText("%s", ids(m.To))}
 }
 
-// awaitMoves waits until the reassignments end, restores the throttle configs whatever the outcome,
-// and elects the new preferred leaders.
-func (c *call) awaitMoves(w *cluster.World, targets plan.Assignment, throttled bool) error {
+// awaitReassignments waits until the reassignments end, restores the throttle configs whatever the
+// outcome, and elects the new preferred leaders.
+func (c *call) awaitReassignments(w *cluster.World, targets plan.Assignment, throttled bool) error {
 	_, err := c.follow(targets.Partitions(), progressEvery, func(d *progressDocument) error { c.note("%s", d.line()); return nil })
 	var interrupted *errInterrupted
 	if errors.As(err, &interrupted) {
@@ -138,11 +138,11 @@ func (c *call) awaitMoves(w *cluster.World, targets plan.Assignment, throttled b
 				p, ids(now[p]), ids(targets[p]))
 		}
 	}
-	return c.elect(led(w, targets))
+	return c.elect(newPreferredLeaders(w, targets))
 }
 
-// led returns the partitions whose preferred leader changes.
-func led(w *cluster.World, targets plan.Assignment) []plan.Partition {
+// newPreferredLeaders returns the partitions whose preferred leader changes.
+func newPreferredLeaders(w *cluster.World, targets plan.Assignment) []plan.Partition {
 	var list []plan.Partition
 	for _, p := range w.Partitions {
 		if to := targets[p.Partition]; len(to) > 0 && to[0] != p.Replicas[0] {
@@ -182,7 +182,7 @@ const progressFields = `Fields: moves (topic, partition, replicas, adding_replic
 
 func reassignList() *cli.Command {
 	return command{
-		name: "list", usage: "list running reassignments with remaining bytes and throttles", watched: true,
+		name: "list", usage: "list running reassignments with remaining bytes and throttles", watchable: true,
 		help: "Lists all running reassignments. For rates, use 'barnabas reassign watch'.\n\n" + progressFields,
 		run: func(c *call) (document, error) {
 			left, total, pace, err := c.cluster.Follow(nil).Look(c.ctx)
@@ -197,7 +197,7 @@ func reassignList() *cli.Command {
 
 func reassignWatch() *cli.Command {
 	return command{
-		name: "watch", usage: "wait for all reassignments to complete, then remove the throttles", lasts: true,
+		name: "watch", usage: "wait for all reassignments to complete, then remove the throttles", longRunning: true,
 		help: `Prints the remaining bytes, rate and estimated time until no reassignment is running; -o json prints one document per line. Then it removes the throttle of these reassignments and of earlier native commands, unless --keep-throttles is given. Throttles that were set before are restored. A reassignment is stalled if it has copied nothing for 10 s.
 
 ` + progressFields,
@@ -206,8 +206,8 @@ func reassignWatch() *cli.Command {
 		run: func(c *call) (document, error) {
 			format := c.String("output")
 			ended, err := c.follow(nil, c.Duration("interval"), func(d *progressDocument) error {
-				between(c.App.Writer, format)
-				return c.say(d)
+				separateRuns(c.App.Writer, format)
+				return c.emit(d)
 			})
 			var interrupted *errInterrupted
 			if errors.As(err, &interrupted) {
@@ -228,7 +228,7 @@ func reassignWatch() *cli.Command {
 
 func reassignCancel() *cli.Command {
 	return command{
-		name: "cancel", usage: "cancel running reassignments", arguments: "[FILE]", most: 1, alters: true,
+		name: "cancel", usage: "cancel running reassignments", arguments: "[FILE]", maxArgs: 1, alters: true,
 		help: `Cancels the reassignments of the partitions in FILE, or with --all every reassignment, and removes their throttles. Throttles that were set before are restored. Data already copied to new replicas is deleted.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
@@ -248,7 +248,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 					return nil, err
 				}
 				for p := range targets {
-					if _, moving := active[p]; moving {
+					if _, reassigning := active[p]; reassigning {
 						list[p] = nil
 					}
 				}
@@ -266,8 +266,8 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 				return nil, err
 			}
 			for _, p := range list.Partitions() {
-				one := change{Kind: "partition", Name: p.String(), Action: "cancel", What: "reassignment", From: words("%s",
-					ids(active[p].Replicas)), To: words("%s", ids(plan.Without(active[p].Replicas, active[p].Adding)))}
+				one := change{Kind: "partition", Name: p.String(), Action: "cancel", What: "reassignment", From: newText("%s",
+					ids(active[p].Replicas)), To: newText("%s", ids(plan.Without(active[p].Replicas, active[p].Adding)))}
 				if refused != nil {
 					_ = d.result(one, refused.Partitions[p])
 					continue

@@ -75,8 +75,9 @@ func (c *call) noteOtherThrottles() {
 	}
 }
 
-// startMoves starts reassignments. A rate that is not negative throttles them and the running ones.
-func (c *call) startMoves(targets plan.Assignment, rate int64) (unreachable []int32, err error) {
+// startReassignments starts reassignments. A rate that is not negative throttles them and the
+// running ones.
+func (c *call) startReassignments(targets plan.Assignment, rate int64) (unreachable []int32, err error) {
 	start := func() error {
 		_, err := c.cluster.StartMoves(c.ctx, targets, -1, c.Bool("additional"))
 		return err
@@ -110,7 +111,7 @@ func (c *call) startMoves(targets plan.Assignment, rate int64) (unreachable []in
 
 func reassignThrottle() *cli.Command {
 	return command{
-		name: "throttle", usage: "change or remove the reassignment throttle", arguments: "RATE|off", least: 1, most: 1, alters: true,
+		name: "throttle", usage: "change or remove the reassignment throttle", arguments: "RATE|off", minArgs: 1, maxArgs: 1, alters: true,
 		help: `Throttles all running reassignments to RATE, such as 80MB/s. 'off' removes every replication throttle from topics and brokers, also those that were set before the reassignment. A rate is refused if no reassignment is running, because nothing would remove it.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
@@ -182,10 +183,10 @@ func (c *call) throttleTo(d *changes, before map[int32][]cluster.Setting, active
 			continue
 		}
 		id := w.Broker
-		one := change{Kind: "broker", Name: strconv.Itoa(int(id)), Action: "set", What: "throttle", To: words("%s/s", cluster.ByteCount(rate))}
+		one := change{Kind: "broker", Name: strconv.Itoa(int(id)), Action: "set", What: "throttle", To: newText("%s/s", cluster.ByteCount(rate))}
 		for _, s := range before[id] {
 			if n, bad := strconv.ParseInt(s.Value, 10, 64); bad == nil && s.Name == cluster.FollowerThrottleRate {
-				one.From = words("%s/s", cluster.ByteCount(n))
+				one.From = newText("%s/s", cluster.ByteCount(n))
 			}
 		}
 		failure := err

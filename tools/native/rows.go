@@ -35,20 +35,20 @@ type rowHeader struct {
 	ValBytes *string `json:"value_base64,omitempty"`
 }
 
-// written returns bytes as text if they are valid UTF-8, and otherwise as base64.
-func written(bytes []byte) (text, coded *string) {
+// encodeBytes returns bytes as text if they are valid UTF-8, and otherwise as base64.
+func encodeBytes(bytes []byte) (text, coded *string) {
 	switch {
 	case bytes == nil:
 		return nil, nil
 	case utf8.Valid(bytes):
-		return words("%s", bytes), nil
+		return newText("%s", bytes), nil
 	}
 	code := base64.StdEncoding.EncodeToString(bytes)
 	return nil, &code
 }
 
-// read is the inverse of encodeBytes.
-func read(text, coded *string) ([]byte, error) {
+// decodeBytes is the inverse of encodeBytes.
+func decodeBytes(text, coded *string) ([]byte, error) {
 	switch {
 	case text != nil && coded != nil:
 		return nil, errors.New("both the text field and its base64 field are set")
@@ -78,12 +78,12 @@ func rowOf(r *kgo.Record) *row {
 // newRow is a row without a time.
 func newRow(topic string, partition int32, offset int64, key, value []byte, headers []kgo.RecordHeader) *row {
 	out := &row{Topic: topic, Partition: partition, Offset: offset, Timestamp: -1, TimeType: "none", Headers: []rowHeader{}}
-	out.Key, out.KeyBytes = written(key)
-	out.Value, out.ValBytes = written(value)
+	out.Key, out.KeyBytes = encodeBytes(key)
+	out.Value, out.ValBytes = encodeBytes(value)
 	for _, h := range headers {
 		var to rowHeader
-		to.Key, to.KeyBytes = written([]byte(h.Key))
-		to.Value, to.ValBytes = written(h.Value)
+		to.Key, to.KeyBytes = encodeBytes([]byte(h.Key))
+		to.Value, to.ValBytes = encodeBytes(h.Value)
 		out.Headers = append(out.Headers, to)
 	}
 	return out
@@ -96,21 +96,21 @@ func (r *row) record() (*kgo.Record, error) {
 		out.Timestamp = time.UnixMilli(r.Timestamp)
 	}
 	var err error
-	if out.Key, err = read(r.Key, r.KeyBytes); err != nil {
+	if out.Key, err = decodeBytes(r.Key, r.KeyBytes); err != nil {
 		return nil, fmt.Errorf("key: %w", err)
 	}
-	if out.Value, err = read(r.Value, r.ValBytes); err != nil {
+	if out.Value, err = decodeBytes(r.Value, r.ValBytes); err != nil {
 		return nil, fmt.Errorf("value: %w", err)
 	}
 	for i, h := range r.Headers {
-		key, err := read(h.Key, h.KeyBytes)
+		key, err := decodeBytes(h.Key, h.KeyBytes)
 		if err == nil && key == nil {
 			err = errors.New("the key is missing")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("header %d: %w", i, err)
 		}
-		value, err := read(h.Value, h.ValBytes)
+		value, err := decodeBytes(h.Value, h.ValBytes)
 		if err != nil {
 			return nil, fmt.Errorf("header %d: %w", i, err)
 		}
@@ -123,7 +123,7 @@ func (r *row) record() (*kgo.Record, error) {
 func (r *row) show(w io.Writer) {
 	at := "-"
 	if r.Timestamp >= 0 {
-		at = instant(r.Timestamp)
+		at = formatMillis(r.Timestamp)
 	}
 	var headers []string
 	for _, h := range r.Headers {
@@ -137,7 +137,7 @@ func (r *row) show(w io.Writer) {
 }
 
 func shown(text, coded *string) string {
-	bytes, err := read(text, coded)
+	bytes, err := decodeBytes(text, coded)
 	if err != nil || bytes == nil {
 		return "null"
 	}
@@ -145,13 +145,13 @@ func shown(text, coded *string) string {
 	return strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
 }
 
-// piece writes one part of a format.
-type piece func(w io.Writer, r *kgo.Record)
+// formatPart writes one part of a format.
+type formatPart func(w io.Writer, r *kgo.Record)
 
 // readFormat reads a format: %t topic, %p partition, %o offset, %T milliseconds, %k key, %v value,
 // %K and %V their lengths (-1 of null), %h headers, %% a percent sign; \n, \t, \0 and \\ as in C.
-func readFormat(format string) ([]piece, error) {
-	var pieces []piece
+func readFormat(format string) ([]formatPart, error) {
+	var pieces []formatPart
 	literal := func(text string) {
 		pieces = append(pieces, func(w io.Writer, _ *kgo.Record) { _, _ = io.WriteString(w, text) })
 	}

@@ -19,7 +19,7 @@ func asBytes(text string, null bool) []byte {
 	return []byte(text)
 }
 
-func FuzzARowBringsTheSameRecordBack(f *testing.F) {
+func FuzzRowRoundTrip(f *testing.F) {
 	f.Add("k", false, "v", false, "h", "x", false, int64(1_700_000_000_000))
 	f.Add("", false, "", true, "", "", true, int64(0))
 	f.Add("\xff\x00", false, "\u2028<&>\"\\", false, "\xc3\x28", "\x80", false, int64(1))
@@ -45,7 +45,7 @@ func FuzzARowBringsTheSameRecordBack(f *testing.F) {
 	})
 }
 
-func FuzzRowsOfOthersAreReadOrRefused(f *testing.F) {
+func FuzzArbitraryRowsAreReadOrRefused(f *testing.F) {
 	for _, seed := range []string{`{"value":"v"}`, `{"value":null,"key_base64":"AA=="}`, `{"value":"v","value_base64":"AA=="}`, `{"headers":[{}],"value":""}`, `[]`, `{"value":1}`, ``} {
 		f.Add([]byte(seed))
 	}
@@ -58,7 +58,7 @@ func FuzzRowsOfOthersAreReadOrRefused(f *testing.F) {
 	})
 }
 
-func TestRowsThatDoNotSayWhatTheyMeanAreRefused(t *testing.T) {
+func TestAmbiguousRowsAreRefused(t *testing.T) {
 	for line, want := range map[string]string{
 		`{"key":"k"}`:                                     `the row has neither value nor value_base64; a tombstone has "value":null`,
 		`{"value":"a","value_base64":"YQ=="}`:             "value: both the text field and its base64 field are set",
@@ -82,7 +82,7 @@ func TestRowsThatDoNotSayWhatTheyMeanAreRefused(t *testing.T) {
 	assert.True(t, r.Timestamp.IsZero(), "it gets the time of sending")
 }
 
-func TestALineForPeopleCannotTalkToTheTerminal(t *testing.T) {
+func TestATableRowCannotControlATerminal(t *testing.T) {
 	var out strings.Builder
 	rowOf(&kgo.Record{Partition: 1, Offset: 2, Timestamp: time.UnixMilli(1500), Key: []byte("\x1b[2J"), Value: []byte("\"é\"\n"), Headers: []kgo.RecordHeader{{Key: "h"}}}).show(&out)
 	assert.Equal(t, "1:2  1970-01-01T00:00:01.500Z  \\x1b[2J  \"é\"\\n  [h=null]\n", out.String())

@@ -27,7 +27,7 @@ var (
 	configs = binding(kmsg.ACLResourceTypeCluster, "kafka-cluster", kmsg.ACLResourcePatternTypeLiteral, "User:CN=a b", "*", kmsg.ACLOperationAlterConfigs, kmsg.ACLPermissionTypeAllow)
 )
 
-func TestAccessListsAreShownInOrderAndOnce(t *testing.T) {
+func TestACLsAreSortedAndDeduplicated(t *testing.T) {
 	d := aclsOf([]acl.Binding{configs, writes, denied, reads, writes})
 	var out strings.Builder
 	d.show(&out)
@@ -38,35 +38,35 @@ func TestAccessListsAreShownInOrderAndOnce(t *testing.T) {
 		"cluster:kafka-cluster  literal   User:CN=a b  *         allow       alter-configs\n", out.String())
 }
 
-func TestExportedAccessListsAreWhatAShellTakesForThem(t *testing.T) {
+func TestExportedACLsAreQuotedForAShell(t *testing.T) {
 	lines := aclCommands("h:1", "admin.properties", []acl.Binding{reads, writes, denied, configs})
 	assert.Equal(t, []string{
 		"kafka-acls.sh --bootstrap-server h:1 --command-config admin.properties --add --allow-principal User:alice --allow-host '*' --operation Read --operation Write --topic orders --resource-pattern-type literal",
 		`kafka-acls.sh --bootstrap-server h:1 --command-config admin.properties --add --deny-principal 'User:*' --deny-host 10.0.0.7 --operation All --group 'it'\''s' --resource-pattern-type prefixed`,
 		"kafka-acls.sh --bootstrap-server h:1 --command-config admin.properties --add --allow-principal 'User:CN=a b' --allow-host '*' --operation AlterConfigs --cluster",
 	}, lines)
-	said, err := exec.Command("sh", "-c", "printf '%s|' "+strings.Join(strings.Fields(lines[1])[9:], " ")).Output()
+	printed, err := exec.Command("sh", "-c", "printf '%s|' "+strings.Join(strings.Fields(lines[1])[9:], " ")).Output()
 	require.NoError(t, err)
-	assert.Equal(t, "10.0.0.7|--operation|All|--group|it's|--resource-pattern-type|prefixed|", string(said))
+	assert.Equal(t, "10.0.0.7|--operation|All|--group|it's|--resource-pattern-type|prefixed|", string(printed))
 }
 
-func TestADecisionSaysWhatItRestsOn(t *testing.T) {
-	who := acl.Subject{Principal: acl.Principal{Type: "User", Name: "alice"}, Host: "*"}
-	show := func(d *aclAnswer) string {
+func TestAnACLDecisionGivesItsReason(t *testing.T) {
+	subject := acl.Subject{Principal: acl.Principal{Type: "User", Name: "alice"}, Host: "*"}
+	show := func(d *aclDecision) string {
 		d.Operation, d.ResourceType, d.Resource = "read", "topic", "orders"
 		var out strings.Builder
 		d.show(&out)
 		return out.String()
 	}
 	assert.Equal(t, "ALLOWED: User:alice may read topic:orders from *\n    allow read to User:alice from *, on topic:orders (literal)\n",
-		show(answerOf(cluster.ACLPolicy{}, who, acl.Decision{Allowed: true, Reason: acl.ByEntry, By: reads})), "what is not known could not change it")
+		show(aclDecisionOf(cluster.ACLPolicy{}, subject, acl.Decision{Allowed: true, Reason: acl.ByEntry, By: reads})), "what is not known could not change it")
 	assert.Equal(t, "DENIED: User:alice may not read topic:orders from *\n    no ACL on the resource allows it\n    brokers do not reveal super.users\n",
-		show(answerOf(cluster.ACLPolicy{}, who, acl.Decision{Reason: acl.NoEntry})))
-	assert.Equal(t, []string{"super.users", "allow.everyone.if.no.acl.found"}, answerOf(cluster.ACLPolicy{}, who, acl.Decision{Reason: acl.Unlisted}).NotKnown)
-	assert.Empty(t, answerOf(cluster.ACLPolicy{SuperUsersKnown: true, UnlistedKnown: true}, who, acl.Decision{Reason: acl.Unlisted}).NotKnown)
+		show(aclDecisionOf(cluster.ACLPolicy{}, subject, acl.Decision{Reason: acl.NoEntry})))
+	assert.Equal(t, []string{"super.users", "allow.everyone.if.no.acl.found"}, aclDecisionOf(cluster.ACLPolicy{}, subject, acl.Decision{Reason: acl.Unlisted}).NotKnown)
+	assert.Empty(t, aclDecisionOf(cluster.ACLPolicy{SuperUsersKnown: true, UnlistedKnown: true}, subject, acl.Decision{Reason: acl.Unlisted}).NotKnown)
 }
 
-func TestQuotasNameWhomTheyAreFor(t *testing.T) {
+func TestQuotasNameTheirEntity(t *testing.T) {
 	alice, app := "alice", "app"
 	d := quotasOf([]admin.QuotaDescription{
 		{Entity: admin.QuotaEntity{{Type: admin.IPPart}}, Values: []admin.QuotaValue{{Key: "connection_creation_rate", Value: 20}}},

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/term"
 )
 
-// sure makes the user type word before an irreversible change. Without a terminal it requires
+// confirm makes the user type word before an irreversible change. Without a terminal it requires
 // --yes.
-func (c *call) sure(what, word string) error {
+func (c *call) confirm(what, word string) error {
 	if c.Bool("yes") || c.Bool("dry-run") {
 		return nil
 	}

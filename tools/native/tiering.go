@@ -59,8 +59,8 @@ func (t describedTopic) showRemote(w io.Writer) {
 			if r.Blocked != nil {
 				lag += ": " + *r.Blocked
 			}
-			rows = append(rows, []string{strconv.Itoa(int(p.Partition)), maybe(r.LocalStart), maybe(r.LastTiered),
-				remote, maybe(r.Segments), lag})
+			rows = append(rows, []string{strconv.Itoa(int(p.Partition)), numberOrDash(r.LocalStart), numberOrDash(r.LastTiered),
+				remote, numberOrDash(r.Segments), lag})
 		}
 	}
 	if len(rows) > 1 {

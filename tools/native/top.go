@@ -74,10 +74,10 @@ func (d *topDocument) show(w io.Writer) {
 	}
 	rows := [][]string{head}
 	for _, l := range d.Rows {
-		cells := map[string]string{"TOPIC": text(l.Topic), "BROKER": maybe(l.Broker), "GROUP": text(l.Group),
+		cells := map[string]string{"TOPIC": textOrDash(l.Topic), "BROKER": numberOrDash(l.Broker), "GROUP": textOrDash(l.Group),
 			"MESSAGES/S": decimal(l.Messages, "%.1f"), "READS/S": decimal(l.Messages, "%.1f"), "IN": perSecond(l.BytesIn),
-			"OUT (EST.)": perSecond(l.BytesOut), "SIZE": size(l.Size), "LAG": maybe(l.Lag), "LAG/S": decimal(l.LagRate, "%+.1f"), "CATCH-UP": seconds(l.Clears),
-			"STATUS": text(l.Reason), "NOTE": orDash(l.note())}
+			"OUT (EST.)": perSecond(l.BytesOut), "SIZE": size(l.Size), "LAG": numberOrDash(l.Lag), "LAG/S": decimal(l.LagRate, "%+.1f"), "CATCH-UP": seconds(l.Clears),
+			"STATUS": textOrDash(l.Reason), "NOTE": orDash(l.note())}
 		var row []string
 		for _, name := range head {
 			row = append(row, cells[name])
@@ -112,7 +112,7 @@ func bytesOf(r cluster.Rate) *int64 {
 func topOf(by string, before, after *cluster.Reading) *topDocument {
 	d := &topDocument{Version: documents.Version, By: by, Over: after.EndsAt.Sub(before.EndsAt).Round(time.Millisecond).Seconds(), Rows: []topLine{}}
 	if by == "group" && after.GroupsMissing != nil {
-		d.Incomplete = words("%v", after.GroupsMissing)
+		d.Incomplete = newText("%v", after.GroupsMissing)
 	}
 	brokers, topics, groups := cluster.Rates(before, after)
 	for _, t := range map[string][]cluster.Traffic{"broker": brokers, "topic": topics, "group": groups}[by] {
@@ -123,9 +123,9 @@ func topOf(by string, before, after *cluster.Reading) *topDocument {
 		case "broker":
 			line.Broker = documents.Known(int64(t.Broker))
 		case "topic":
-			line.Topic = words("%s", t.Name)
+			line.Topic = newText("%s", t.Name)
 		case "group":
-			line.Group = words("%s", t.Name)
+			line.Group = newText("%s", t.Name)
 		}
 		d.Rows = append(d.Rows, line)
 	}
@@ -154,7 +154,7 @@ func topCommand() *cli.Command {
 	var last *cluster.Reading // of the run before, with --watch
 	var lastClients *clients.View
 	c := command{
-		name: "top", usage: "show throughput by topic, broker, group, partition or client, highest first", watched: true,
+		name: "top", usage: "show throughput by topic, broker, group, partition or client, highest first", watchable: true,
 		help: `Samples offsets, log sizes and committed offsets twice; with --watch each sample is compared with the previous one. Message rates come from offsets, so they include compacted records and transaction markers. Bytes in is log growth, which for a broker includes its follower replicas. Bytes out is estimated from committed offsets and the record size on disk, so consumers that do not commit are not counted.
 
 A group's rates span up to 3 minutes and its status is as in group list. Its lag per second is 0 while the lag only rises and falls between commits. With Apache Kafka's brokers the rates are unknown until --watch has seen two commits at least 10s apart.

@@ -32,7 +32,7 @@ type topClientLine struct {
 
 func (d *topClientsDocument) show(w io.Writer) {
 	if d.Rows == nil {
-		fmt.Fprintf(w, "Clients are not available: %s.\n", text(d.Incomplete))
+		fmt.Fprintf(w, "Clients are not available: %s.\n", textOrDash(d.Incomplete))
 		return
 	}
 	rows := [][]string{{"CLIENT", "PRINCIPAL", "HOST", "REQUESTS/S", "IN", "OUT", "ERRORS/S", "PROBLEMS"}}
@@ -104,7 +104,7 @@ func (d *topPartitionsDocument) show(w io.Writer) {
 	rows := [][]string{{"TOPIC", "PARTITION", "LEADER", "MESSAGES/S", "IN", "OUT (EST.)", "SIZE"}}
 	for _, l := range d.Rows {
 		rows = append(rows, []string{
-			l.Topic, strconv.Itoa(int(l.Partition)), maybe(l.Leader), decimal(l.Messages, "%.1f"), perSecond(l.BytesIn), perSecond(l.BytesOut), size(l.Size),
+			l.Topic, strconv.Itoa(int(l.Partition)), numberOrDash(l.Leader), decimal(l.Messages, "%.1f"), perSecond(l.BytesIn), perSecond(l.BytesOut), size(l.Size),
 		})
 	}
 	columns(w, rows)

@@ -13,7 +13,7 @@ import (
 	"barnabas/internal/diagnose/zkgroups"
 )
 
-func TestTopShowsTheMostFirstAndWhatIsNotKnownAsADash(t *testing.T) {
+func TestTopSortsDescendingAndShowsUnknownAsADash(t *testing.T) {
 	p, q := plan.Partition{Topic: "quiet", ID: 0}, plan.Partition{Topic: "busy", ID: 0}
 	reading := func(second, end, size int64) *cluster.Reading {
 		at := time.Unix(second, 0)

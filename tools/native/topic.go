@@ -36,7 +36,7 @@ func (d *topicsDocument) show(w io.Writer) {
 
 func topicList() *cli.Command {
 	return command{
-		name: "list", usage: "list topics with the state of their partitions", watched: true,
+		name: "list", usage: "list topics with the state of their partitions", watchable: true,
 		help: `Lists all topics by name.
 
 Fields: topic, topic_id, internal, partitions, replication_factor, under_replicated_partitions, offline_partitions.
@@ -107,8 +107,8 @@ func (d *describedTopics) show(w io.Writer) {
 			t.Topic, orDash(t.ID), t.ReplicationFactor, t.MinISR, orDash(strings.Join(configs, " ")))
 		rows := [][]string{{"PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "ADDING", "REMOVING", "LOG-START", "LOG-END"}}
 		for _, p := range t.Partitions {
-			rows = append(rows, []string{strconv.Itoa(int(p.Partition)), maybe(p.Leader), maybe(p.LeaderEpoch),
-				ids(p.Replicas), ids(p.ISR), ids(p.Adding), ids(p.Removing), maybe(p.Start), maybe(p.End)})
+			rows = append(rows, []string{strconv.Itoa(int(p.Partition)), numberOrDash(p.Leader), numberOrDash(p.LeaderEpoch),
+				ids(p.Replicas), ids(p.ISR), ids(p.Adding), ids(p.Removing), numberOrDash(p.Start), numberOrDash(p.End)})
 		}
 		columns(w, rows)
 		t.showRemote(w)
@@ -117,7 +117,7 @@ func (d *describedTopics) show(w io.Writer) {
 
 func topicDescribe() *cli.Command {
 	return command{
-		name: "describe", usage: "show partitions, leaders, replicas, offsets and configs of topics", arguments: "TOPIC...", least: 1, most: -1, watched: true,
+		name: "describe", usage: "show partitions, leaders, replicas, offsets and configs of topics", arguments: "TOPIC...", minArgs: 1, maxArgs: -1, watchable: true,
 		help: `Describes the given topics.
 
 Fields of a topic: topic, topic_id, internal, replication_factor, min_insync_replicas, configs (overrides), partitions.
@@ -128,7 +128,7 @@ A partition of a tiered topic also has ` + remoteFields + `. Apache Kafka report
     barnabas topic describe orders -o json | jq '.topics[].partitions[] | select(.leader == null)'`,
 		run: func(c *call) (document, error) {
 			names := c.Args().Slice()
-			if err := c.needTopics(names); err != nil {
+			if err := c.requireTopics(names); err != nil {
 				return nil, err
 			}
 			topics, err := c.cluster.Topics(c.ctx, names)
@@ -184,8 +184,8 @@ func described(t cluster.Topic, starts, ends map[plan.Partition]int64, tiers clu
 	return d
 }
 
-// needTopics returns an error for the first topic that does not exist.
-func (c *call) needTopics(names []string) error {
+// requireTopics returns an error for the first topic that does not exist.
+func (c *call) requireTopics(names []string) error {
 	there, err := c.cluster.TopicNames(c.ctx)
 	if err != nil {
 		return err
@@ -198,8 +198,8 @@ func (c *call) needTopics(names []string) error {
 	return nil
 }
 
-// settings reads name=value arguments, and converts the units of configs.
-func settings(given []string) ([]cluster.Setting, error) {
+// parseConfigs reads name=value arguments, and converts the units of configs.
+func parseConfigs(given []string) ([]cluster.Setting, error) {
 	var list []cluster.Setting
 	for _, text := range given {
 		name, value, ok := strings.Cut(text, "=")
@@ -220,7 +220,7 @@ func settings(given []string) ([]cluster.Setting, error) {
 
 func topicCreate() *cli.Command {
 	return command{
-		name: "create", usage: "create topics", arguments: "TOPIC...", least: 1, most: -1, alters: true,
+		name: "create", usage: "create topics", arguments: "TOPIC...", minArgs: 1, maxArgs: -1, alters: true,
 		help: `Creates topics with the same options. Omitted options take the cluster's defaults. With --dry-run the controller only validates the request.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
@@ -233,7 +233,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			&cli.BoolFlag{Name: "if-not-exists", Usage: "skip topics that already exist"},
 		},
 		run: func(c *call) (document, error) {
-			own, err := settings(c.values("config"))
+			own, err := parseConfigs(c.values("config"))
 			if err != nil {
 				return nil, err
 			}
@@ -293,7 +293,7 @@ func layout(spec cluster.TopicSpec) string {
 
 func topicDelete() *cli.Command {
 	return command{
-		name: "delete", usage: "delete topics", arguments: "TOPIC...", least: 1, most: -1, alters: true, risky: true,
+		name: "delete", usage: "delete topics", arguments: "TOPIC...", minArgs: 1, maxArgs: -1, alters: true, risky: true,
 		help: `Deletes the given topics; patterns are not supported. With --dry-run it shows each topic's size, groups, writers, readers, open transactions and last use; if a coordinator is down, it says that the groups are incomplete and exits with 6. If a topic does not exist, nothing is deleted, unless --if-exists is given. At a terminal the first name must be typed to confirm; otherwise --yes is required.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error). With --dry-run also groups_incomplete and usage (topic, groups, last_write, last_read, observed_seconds, writers, readers, clients_incomplete, open_transactions, transactions_incomplete).
@@ -302,7 +302,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error). With
 		flags: []cli.Flag{&cli.BoolFlag{Name: "if-exists", Usage: "skip topics that do not exist"}},
 		run: func(c *call) (document, error) {
 			names := c.Args().Slice()
-			if err := c.sure("deleting "+strings.Join(names, ", "), names[0]); err != nil {
+			if err := c.confirm("deleting "+strings.Join(names, ", "), names[0]); err != nil {
 				return nil, err
 			}
 			there, err := c.cluster.TopicNames(c.ctx)
@@ -312,7 +312,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error). With
 			if c.Bool("if-exists") {
 				names = slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(there, name) })
 			}
-			if err := c.needTopics(names); err != nil {
+			if err := c.requireTopics(names); err != nil {
 				return nil, err
 			}
 			if c.Bool("dry-run") {

@@ -15,7 +15,7 @@ import (
 
 func topicAlter() *cli.Command {
 	return command{
-		name: "alter", usage: "change configs, partitions and the replication factor of a topic", arguments: "TOPIC", least: 1, most: 1, alters: true,
+		name: "alter", usage: "change configs, partitions and the replication factor of a topic", arguments: "TOPIC", minArgs: 1, maxArgs: 1, alters: true,
 		help: `Changes a topic, and shows the old and new values. All changes are validated first; if one is invalid, none is made. With --dry-run the brokers only validate the change.
 
 Adding partitions changes the partition of keyed records. A new replication factor starts a reassignment, which adds replicas in other racks and on the brokers with the fewest, or removes the last ones, and never changes the preferred leader; 'barnabas reassign watch' shows its progress.
@@ -36,7 +36,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 
 func alterTopic(c *call) (document, error) {
 	name := c.Args().First()
-	set, err := settings(c.values("config"))
+	set, err := parseConfigs(c.values("config"))
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func alterTopic(c *call) (document, error) {
 			return nil, err
 		}
 	}
-	if err := c.needTopics([]string{name}); err != nil {
+	if err := c.requireTopics([]string{name}); err != nil {
 		return nil, err
 	}
 	topics, err := c.cluster.Topics(c.ctx, []string{name})
@@ -63,7 +63,7 @@ func alterTopic(c *call) (document, error) {
 		return nil, err
 	}
 	return c.validated(func(d *changes) error {
-		a := alteration{call: c, topic: topics[0], said: d}
+		a := alteration{call: c, topic: topics[0], changes: d}
 		var failures []error
 		if len(set)+len(remove) > 0 {
 			failures = append(failures, a.configs(set, remove))
@@ -81,14 +81,14 @@ func alterTopic(c *call) (document, error) {
 // alteration is one run of topic alter.
 type alteration struct {
 	*call
-	topic cluster.Topic
-	said  *changes
+	topic   cluster.Topic
+	changes *changes
 
-	enlargedTo int // partitions, if this command has added some
+	partitionCount int // partitions, if this command has added some
 }
 
 func (a alteration) result(action, what string, from, to *string, err error) error {
-	return a.said.result(change{Kind: "topic", Name: a.topic.Name, Action: action, What: what, From: from, To: to}, err)
+	return a.changes.result(change{Kind: "topic", Name: a.topic.Name, Action: action, What: what, From: from, To: to}, err)
 }
 
 // configs changes the topic's configs, all or none.
@@ -97,7 +97,7 @@ func (a alteration) configs(set []cluster.Setting, remove []string) error {
 	for _, s := range a.topic.Overrides {
 		own[s.Name] = &s.Value
 	}
-	err := a.cluster.AlterTopicConfig(a.ctx, a.topic.Name, set, remove, a.said.DryRun)
+	err := a.cluster.AlterTopicConfig(a.ctx, a.topic.Name, set, remove, a.changes.DryRun)
 	for _, s := range set {
 		_ = a.result("set", s.Name, own[s.Name], &s.Value, err)
 	}
@@ -108,17 +108,17 @@ func (a alteration) configs(set []cluster.Setting, remove []string) error {
 }
 
 func (a *alteration) partitions(n int32) error {
-	err := a.cluster.Enlarge(a.ctx, []cluster.Enlargement{{Topic: a.topic.Name, Count: n}}, a.said.DryRun)
-	if err == nil && !a.said.DryRun {
-		a.enlargedTo = int(n)
+	err := a.cluster.Enlarge(a.ctx, []cluster.Enlargement{{Topic: a.topic.Name, Count: n}}, a.changes.DryRun)
+	if err == nil && !a.changes.DryRun {
+		a.partitionCount = int(n)
 	}
-	return a.result("set", "partitions", words("%d", len(a.topic.Partitions)), words("%d", n), err)
+	return a.result("set", "partitions", newText("%d", len(a.topic.Partitions)), newText("%d", n), err)
 }
 
 // factor changes the topic's replication factor.
 func (a alteration) factor(n int) error {
 	refused := func(err error) error {
-		return a.result("set", "replication factor", words("%d", a.topic.ReplicationFactor), words("%d", n), err)
+		return a.result("set", "replication factor", newText("%d", a.topic.ReplicationFactor), newText("%d", n), err)
 	}
 	w, now, err := a.world()
 	if err != nil {
@@ -132,7 +132,7 @@ func (a alteration) factor(n int) error {
 		return nil
 	}
 	partitions := targets.Partitions()
-	if a.said.DryRun {
+	if a.changes.DryRun {
 		partitions = nil // such a request only checks that this client may reassign
 	}
 	failed, err := a.cluster.Reassign(a.ctx, partitions, targets)
@@ -141,7 +141,7 @@ func (a alteration) factor(n int) error {
 	}
 	var first error
 	for _, p := range targets.Partitions() {
-		first = cmp.Or(first, a.result("set", "replicas of "+strconv.Itoa(int(p.ID)), words("%s", ids(now[p])), words("%s", ids(targets[p])), failed[p]))
+		first = cmp.Or(first, a.result("set", "replicas of "+strconv.Itoa(int(p.ID)), newText("%s", ids(now[p])), newText("%s", ids(targets[p])), failed[p]))
 	}
 	return first
 }
@@ -162,7 +162,7 @@ func (a alteration) world() (*cluster.World, plan.Assignment, error) {
 				now[p.Partition] = p.Replicas
 			}
 		}
-		if len(now) >= a.enlargedTo {
+		if len(now) >= a.partitionCount {
 			return w, now, nil
 		}
 		select {
@@ -175,7 +175,7 @@ func (a alteration) world() (*cluster.World, plan.Assignment, error) {
 
 func topicFactor() *cli.Command {
 	return command{
-		name: "rf", usage: "change the replication factor of a topic", arguments: "TOPIC N", least: 2, most: 2, alters: true,
+		name: "rf", usage: "change the replication factor of a topic", arguments: "TOPIC N", minArgs: 2, maxArgs: 2, alters: true,
 		help: `Starts the reassignment that 'barnabas plan rf' shows. Replicas are added in other racks and on the brokers with the fewest, or removed from the end of the replica list. The preferred leader does not change. 'barnabas reassign watch' shows the progress. Partitions that already have N replicas are skipped. It refuses partitions that are being reassigned, and removing replicas from under-replicated partitions.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
@@ -187,15 +187,15 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			if err != nil || n < 1 {
 				return nil, wrongUsage("the replication factor %q is not a number from 1 to 32767", c.Args().Get(1))
 			}
-			if err := c.needTopics([]string{name}); err != nil {
+			if err := c.requireTopics([]string{name}); err != nil {
 				return nil, err
 			}
 			topics, err := c.cluster.Topics(c.ctx, []string{name})
 			if err != nil {
 				return nil, err
 			}
-			a := alteration{call: c, topic: topics[0], said: &changes{documents.Version, c.Bool("dry-run"), []change{}}}
-			return a.said, exitOfFirst([]error{a.factor(int(n))})
+			a := alteration{call: c, topic: topics[0], changes: &changes{documents.Version, c.Bool("dry-run"), []change{}}}
+			return a.changes, exitOfFirst([]error{a.factor(int(n))})
 		},
 	}.build()
 }

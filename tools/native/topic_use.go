@@ -158,7 +158,7 @@ func topicUsageOf(topic string, groups []string, u *cluster.TopicUsage) topicUsa
 		d.Transactions = append(d.Transactions, topicTransaction{documents.UnlessEmpty(t.ID), t.Producer, t.Partitions})
 	}
 	if u.TransactionsUnknown != nil {
-		d.TransactionsIncomplete = words("%v", u.TransactionsUnknown)
+		d.TransactionsIncomplete = newText("%v", u.TransactionsUnknown)
 	}
 	return d
 }
@@ -209,11 +209,11 @@ func (c *call) previewDeletion(names []string) (document, error) {
 	}
 	all.Wait()
 	if groupsErr != nil {
-		d.GroupsIncomplete = words("%v", groupsErr)
+		d.GroupsIncomplete = newText("%v", groupsErr)
 	}
 	sizes, remote := cluster.SizesByTopic(dirs), tiers.ByTopic()
 	for i, t := range topics {
-		size, who := cluster.ByteCount(sizes[t.Name])+" on all brokers", "no consumer groups"
+		size, users := cluster.ByteCount(sizes[t.Name])+" on all brokers", "no consumer groups"
 		if sizesErr != nil {
 			size = "size unknown"
 		} else if slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool { return len(p.Offline) > 0 }) {
@@ -224,13 +224,13 @@ func (c *call) previewDeletion(names []string) (document, error) {
 		}
 		switch known := strings.Join(groups[t.Name], ", "); {
 		case known != "" && groupsErr != nil:
-			who = "consumed by " + known + " and maybe others"
+			users = "consumed by " + known + " and maybe others"
 		case known != "":
-			who = "consumed by " + known
+			users = "consumed by " + known
 		case groupsErr != nil:
-			who = "consumer groups unknown"
+			users = "consumer groups unknown"
 		}
-		what := fmt.Sprintf("%s, %s, %s", count(len(t.Partitions), "partition"), size, who)
+		what := fmt.Sprintf("%s, %s, %s", count(len(t.Partitions), "partition"), size, users)
 		_ = d.result(change{Kind: "topic", Name: t.Name, Action: "delete", What: what}, nil)
 		d.Usage = append(d.Usage, topicUsageOf(t.Name, groups[t.Name], usage[i]))
 	}

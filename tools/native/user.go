@@ -61,7 +61,7 @@ func usersOf(found []admin.ScramDescription) (*usersDocument, error) {
 	for _, u := range found {
 		line := userLine{User: u.User, Credentials: []credentialLine{}}
 		if failed = append(failed, u.Err); u.Err != nil {
-			line.Error = words("%v", u.Err)
+			line.Error = newText("%v", u.Err)
 		}
 		for _, c := range u.Credentials {
 			line.Credentials = append(line.Credentials, credentialLine{c.Mechanism.String(), c.Iterations})
@@ -73,7 +73,7 @@ func usersOf(found []admin.ScramDescription) (*usersDocument, error) {
 
 func userList() *cli.Command {
 	return command{
-		name: "list", usage: "list users with their mechanisms", arguments: "[USER...]", least: 0, most: -1, watched: true,
+		name: "list", usage: "list users with their mechanisms", arguments: "[USER...]", minArgs: 0, maxArgs: -1, watchable: true,
 		help: `Lists all users with SCRAM credentials, or the given ones. Passwords and their hashes cannot be retrieved. Users of other SASL mechanisms are in the brokers' config files and are not listed.
 
 Fields: users (user, credentials (mechanism, iterations), error).`,
@@ -111,7 +111,7 @@ func (c *call) mechanisms() ([]admin.ScramMechanism, error) {
 
 func userAdd() *cli.Command {
 	return command{
-		name: "add", usage: "create a SCRAM user or change its password", arguments: "USER", least: 1, most: 1, alters: true,
+		name: "add", usage: "create a SCRAM user or change its password", arguments: "USER", minArgs: 1, maxArgs: 1, alters: true,
 		help: `The password is the first line of standard input; at a terminal it is asked for twice and not shown. Only the salted hash is sent to the brokers. With --dry-run no password is asked for.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
@@ -164,7 +164,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 	}.build()
 }
 
-func iterationsText(n int) *string { return words("%d iterations", n) }
+func iterationsText(n int) *string { return newText("%d iterations", n) }
 
 // credentials returns a user's SCRAM mechanisms with their iterations.
 func (c *call) credentials(name string) (map[admin.ScramMechanism]int32, error) {
@@ -185,18 +185,18 @@ func (c *call) password(user string) (string, error) {
 	if !isFile || !isTerminal(terminal) {
 		return oneLine(textfile.Password.Lines(c.App.Reader))
 	}
-	ask := func(prompt string) (string, error) {
+	read := func(prompt string) (string, error) {
 		typed, err := c.promptPassword(terminal, prompt)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return "", err
 		}
 		return oneLine(textfile.Password.Lines(bytes.NewReader(typed)))
 	}
-	first, err := ask("Password for " + strconv.Quote(user) + ": ")
+	first, err := read("Password for " + strconv.Quote(user) + ": ")
 	if err != nil {
 		return "", err
 	}
-	again, err := ask("Repeat the password: ")
+	again, err := read("Repeat the password: ")
 	if err == nil && again != first {
 		err = errors.New("the passwords do not match; nothing was changed")
 	}
@@ -221,7 +221,7 @@ func oneLine(in *textfile.Lines) (string, error) {
 
 func userRemove() *cli.Command {
 	return command{
-		name: "remove", usage: "remove a user's SCRAM credentials", arguments: "USER", least: 1, most: 1, alters: true, risky: true,
+		name: "remove", usage: "remove a user's SCRAM credentials", arguments: "USER", minArgs: 1, maxArgs: 1, alters: true, risky: true,
 		help: `Removes all of a user's credentials, or those of the given mechanisms. Open connections stay until they re-authenticate. The user's ACLs and quotas are kept. At a terminal the name must be typed to confirm; otherwise --yes is required.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
@@ -232,7 +232,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 			if err != nil {
 				return nil, err
 			}
-			if err := c.sure("removing the credentials of "+name, name); err != nil {
+			if err := c.confirm("removing the credentials of "+name, name); err != nil {
 				return nil, err
 			}
 			has, err := c.credentials(name)

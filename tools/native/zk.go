@@ -32,8 +32,8 @@ type zkTree struct {
 	zk               *zkstate.Client
 }
 
-// longestConnect limits the wait for a ZooKeeper session.
-const longestConnect = 10 * time.Second
+// maxConnectTime limits the wait for a ZooKeeper session.
+const maxConnectTime = 10 * time.Second
 
 // do runs reads, and opens the session first if needed.
 func (t *zkTree) do(ctx context.Context, ops ...zkstate.Op) (results []zkstate.Result, err error) {
@@ -65,10 +65,10 @@ func (c *call) one(op zkstate.Op) (zkstate.Result, error) {
 	if err != nil {
 		return zkstate.Result{}, err
 	}
-	return results[0], inWords(op.Path, results[0].Err)
+	return results[0], explainZnodeError(op.Path, results[0].Err)
 }
 
-func inWords(path string, err error) error {
+func explainZnodeError(path string, err error) error {
 	switch {
 	case errors.Is(err, zkstate.ErrNoNode):
 		return &cluster.NotFoundError{Kind: "znode", Name: path}
@@ -109,9 +109,9 @@ const statFields = "data_version, children, children_version, acl_version, bytes
 	"session (of an ephemeral node), created_at, modified_at, created_zxid, modified_zxid, children_zxid"
 
 func nodeStatOf(s zkstate.Stat) nodeStat {
-	out := nodeStat{s.Version, s.NumChildren, s.Cversion, s.Aversion, s.DataLength, nil, instant(s.Ctime), instant(s.Mtime), s.Czxid, s.Mzxid, s.Pzxid}
+	out := nodeStat{s.Version, s.NumChildren, s.Cversion, s.Aversion, s.DataLength, nil, formatMillis(s.Ctime), formatMillis(s.Mtime), s.Czxid, s.Mzxid, s.Pzxid}
 	if s.EphemeralOwner != 0 {
-		out.Session = words("0x%x", uint64(s.EphemeralOwner))
+		out.Session = newText("0x%x", uint64(s.EphemeralOwner))
 	}
 	return out
 }
@@ -123,10 +123,10 @@ func nodeOf(path string, data []byte, stat zkstate.Stat) *nodeDocument {
 		d.Family = &r.Family
 	}
 	if d.Content = r.Content; r.Problem != nil {
-		d.Problem = words("%v", r.Problem)
+		d.Problem = newText("%v", r.Problem)
 	}
 	if d.Content == nil && len(data) > 0 {
-		d.Text, d.Coded = written(data)
+		d.Text, d.Coded = encodeBytes(data)
 	}
 	return d
 }
@@ -201,7 +201,7 @@ func flattened(content any) [][]string {
 
 func zkGet() *cli.Command {
 	return command{
-		name: "get", usage: "show a znode's data", arguments: "PATH", least: 1, most: 1, watched: true, asks: zooKeeper,
+		name: "get", usage: "show a znode's data", arguments: "PATH", minArgs: 1, maxArgs: 1, watchable: true, backend: zooKeeper,
 		help: `Shows a znode and decodes Kafka's data: broker registrations, topics, partition states, the controller, configs and quotas, ACLs, admin requests and notifications, producer ids, features and delegation tokens. Secrets are hidden. Exits with 1 if a Kafka znode has invalid data. --raw prints the bytes unchanged, including secrets.
 
 It is read-only; use zookeeper-shell for changes. Like Kafka's tools, it authenticates with the Client section of the JAAS file in KAFKA_OPTS.
@@ -262,7 +262,7 @@ func byNumber(a, b string) int {
 
 func zkList() *cli.Command {
 	return command{
-		name: "ls", usage: "list the children of a znode", arguments: "PATH", least: 1, most: 1, watched: true, asks: zooKeeper,
+		name: "ls", usage: "list the children of a znode", arguments: "PATH", minArgs: 1, maxArgs: 1, watchable: true, backend: zooKeeper,
 		help: `Lists the children of a znode; numeric names are sorted by value.
 
 Fields: path, children.
@@ -310,7 +310,7 @@ func (d *treeDocument) show(w io.Writer) {
 		if n.Ephemeral {
 			name += " (ephemeral)"
 		}
-		rows = append(rows, []string{name, strconv.Itoa(int(n.Version)), strconv.Itoa(int(n.Bytes)), text(n.Family)})
+		rows = append(rows, []string{name, strconv.Itoa(int(n.Version)), strconv.Itoa(int(n.Bytes)), textOrDash(n.Family)})
 	}
 	columns(w, rows)
 	if d.Truncated {
@@ -320,7 +320,7 @@ func (d *treeDocument) show(w io.Writer) {
 
 func zkTreeCommand() *cli.Command {
 	return command{
-		name: "tree", usage: "list a znode and its descendants", arguments: "[PATH]", least: 0, most: 1, asks: zooKeeper,
+		name: "tree", usage: "list a znode and its descendants", arguments: "[PATH]", minArgs: 0, maxArgs: 1, backend: zooKeeper,
 		help: `Lists a znode and its descendants level by level, up to --depth levels and --max znodes. Znodes created or deleted meanwhile may be missing.
 
 Fields: path, nodes (path, family, data_version, bytes, children, ephemeral), truncated.
@@ -370,7 +370,7 @@ func (c *call) walk(from string, depth, most int) (document, error) {
 			case errors.Is(r.Err, zkstate.ErrNoNode) && deep > 0:
 				continue // deleted in the meantime
 			case r.Err != nil:
-				return nil, inWords(level[i], r.Err)
+				return nil, explainZnodeError(level[i], r.Err)
 			}
 			n := treeNode{level[i], nil, r.Stat.Version, r.Stat.DataLength, r.Stat.NumChildren, r.Stat.EphemeralOwner != 0}
 			if f := znode.Family(n.Path); f != "" {
@@ -408,12 +408,12 @@ type statDocument struct {
 }
 
 func (d *statDocument) show(w io.Writer) {
-	columns(w, append([][]string{{"PATH", d.Path}, {"FAMILY", text(d.Family)}}, flattened(d.nodeStat)...))
+	columns(w, append([][]string{{"PATH", d.Path}, {"FAMILY", textOrDash(d.Family)}}, flattened(d.nodeStat)...))
 }
 
 func zkStat() *cli.Command {
 	return command{
-		name: "stat", usage: "show a znode's metadata", arguments: "PATH", least: 1, most: 1, watched: true, asks: zooKeeper,
+		name: "stat", usage: "show a znode's metadata", arguments: "PATH", minArgs: 1, maxArgs: 1, watchable: true, backend: zooKeeper,
 		help: `Shows a znode's versions, zxids, times and ephemeral owner. The created_zxid of a broker registration is the broker epoch. The data_version of a partition state is the partition epoch, and that of /controller_epoch fences the controller's writes.
 
 Fields: path, family, ` + statFields + `.`,

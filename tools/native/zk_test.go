@@ -16,9 +16,9 @@ import (
 	"barnabas/zkstate/zktest"
 )
 
-// aTree starts a ZooKeeper with some of Kafka's znodes below a chroot. It returns a function that
-// runs a command on it.
-func aTree(t *testing.T) (ask func(args ...string) (Exit, string, string), server string) {
+// startZooKeeper starts a ZooKeeper with some of Kafka's znodes below a chroot. It returns a
+// function that runs a command on it.
+func startZooKeeper(t *testing.T) (command func(args ...string) (Exit, string, string), server string) {
 	t.Helper()
 	server = zktest.Embedded(t).Addr()
 	addr := server + "/kafka"
@@ -46,35 +46,35 @@ func aTree(t *testing.T) (ask func(args ...string) (Exit, string, string), serve
 var times = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`)
 
 func TestANodeIsShownDecoded(t *testing.T) {
-	ask, _ := aTree(t)
-	code, out, _ := ask("get", "/brokers/topics/orders/")
+	zk, _ := startZooKeeper(t)
+	code, out, _ := zk("get", "/brokers/topics/orders/")
 	assert.Zero(t, code)
 	assert.Equal(t, "PATH                          /brokers/topics/orders\nFAMILY                        topic\nversion                       3\ntopic_id                      Q4HgZECPSKKPg-sEGu3Ojw\n"+
 		"partitions.0.partition        0\npartitions.0.replicas         3,2\npartitions.0.adding_replicas  2\n"+
 		"partitions.1.partition        9\npartitions.1.replicas         1\npartitions.2.partition        10\npartitions.2.replicas         2\n"+
 		"data_version                  0\nchildren                      1\nmodified_at                   TIME\n", times.ReplaceAllString(out, "TIME"))
-	code, out, _ = ask("get", "/config/users/alice", "-o", "json")
+	code, out, _ = zk("get", "/config/users/alice", "-o", "json")
 	assert.Zero(t, code)
 	assert.Contains(t, out, `"SCRAM-SHA-256": "iterations=4096 (hidden)"`)
 	assert.NotContains(t, out, "c2FsdA")
-	code, out, _ = ask("get", "/config/users/alice", "--raw")
+	code, out, _ = zk("get", "/config/users/alice", "--raw")
 	assert.Zero(t, code)
 	assert.Contains(t, out, "salt=c2FsdA==")
-	code, out, _ = ask("get", "/own", "-o", "yaml")
+	code, out, _ = zk("get", "/own", "-o", "yaml")
 	assert.Zero(t, code)
 	assert.Contains(t, out, "family: null\ncontent: null\ntext: null\ntext_base64: /wA=\n")
 }
 
 func TestANodeThatCannotBeReadOrIsMissingHasItsExitCode(t *testing.T) {
-	ask, _ := aTree(t)
-	code, out, _ := ask("get", "/brokers/topics/orders/partitions/9/state")
+	zk, _ := startZooKeeper(t)
+	code, out, _ := zk("get", "/brokers/topics/orders/partitions/9/state")
 	assert.Equal(t, Failed, code)
 	assert.Contains(t, out, "PROBLEM")
 	assert.Contains(t, out, "nonsense", "it is shown as it is")
-	code, _, stderr := ask("get", "/nope")
+	code, _, stderr := zk("get", "/nope")
 	assert.Equal(t, NotFound, code)
 	assert.Equal(t, "barnabas: znode /nope does not exist\n", stderr)
-	code, _, stderr = ask("stat", "nope")
+	code, _, stderr = zk("stat", "nope")
 	assert.Equal(t, WrongUsage, code)
 	assert.Contains(t, stderr, "the path nope does not begin with /")
 	code, _, stderr = run("zk", "ls", "/", "--zookeeper", "127.0.0.1:1", "--timeout", "300ms")
@@ -85,23 +85,23 @@ func TestANodeThatCannotBeReadOrIsMissingHasItsExitCode(t *testing.T) {
 	assert.Contains(t, stderr, "zk-tls-config-file: ")
 }
 
-func TestNamesAreListedByNumberAndAChrootIsNotMade(t *testing.T) {
-	ask, server := aTree(t)
-	code, out, _ := ask("ls", "/brokers/topics/orders/partitions")
+func TestNamesAreSortedByNumberAndAChrootIsNotCreated(t *testing.T) {
+	zk, server := startZooKeeper(t)
+	code, out, _ := zk("ls", "/brokers/topics/orders/partitions")
 	assert.Zero(t, code)
 	assert.Equal(t, "9\n10\n", out)
-	code, out, _ = ask("tree", "/brokers/topics")
+	code, out, _ = zk("tree", "/brokers/topics")
 	assert.Zero(t, code)
 	assert.Equal(t, "NODE             VERSION  BYTES  FAMILY\n/brokers/topics  0        0      -\n  orders         0        142    topic\n    partitions   0        0      -\n      9          0        0      -\n        state    0        8      partition state\n"+
 		"      10         0        0      -\n        state    0        72     partition state\n", out)
-	_, out, _ = ask("tree", "--max", "3")
+	_, out, _ = zk("tree", "--max", "3")
 	assert.Equal(t, 5, strings.Count(out, "\n"), "%s", out)
 	assert.Contains(t, out, "... truncated")
-	_, out, _ = ask("tree", "/", "--depth", "1", "-o", "json")
+	_, out, _ = zk("tree", "/", "--depth", "1", "-o", "json")
 	assert.Contains(t, out, `"path": "/own"`)
 	assert.NotContains(t, out, "orders")
 	assert.Contains(t, out, `"truncated": false`)
-	code, out, _ = ask("stat", "/own")
+	code, out, _ = zk("stat", "/own")
 	assert.Zero(t, code)
 	assert.Regexp(t, `(?m)^bytes +2$`, out)
 	code, _, _ = run("zk", "ls", "/", "--zookeeper", server+"/missing")

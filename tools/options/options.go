@@ -2,7 +2,7 @@
 //
 //   - --name value, --name=value and, with one dash, -name value are the same;
 //   - names are not abbreviated; what is not an option is ignored, except for the argument of an option that needs one, which is taken whatever it looks like;
-//   - an option that takes one value fails when it is given twice, but only where its value is asked for.
+//   - an option that takes one value fails when it is given twice, but only if it is read.
 package options
 
 import (

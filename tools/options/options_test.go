@@ -70,7 +70,7 @@ func TestHelpIsSortedAndWrapped(t *testing.T) {
 	assert.Regexp(t, `(?s)--config <String: name=value>.*--list +List\..*--topic <String: topic> +The topic, given at some length so that\s+the text is wrapped\.`, out.String())
 }
 
-func TestWhatIsRequiredIsMarked(t *testing.T) {
+func TestRequiredOptionsAreMarked(t *testing.T) {
 	known := append([]Option{{Name: "id", Arity: One, Value: "String", Required: true, Doc: "Which."}}, some...)
 	var out bytes.Buffer
 	WriteHelp(&out, known)

@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	mostGuesses  = 3
-	longestWord  = 100 // longer words are not typos
-	shortestHead = 3
+	maxSuggestions = 3
+	longestWord    = 100 // longer words are not typos
+	shortestHead   = 3
 )
 
 // Closest returns the known words that were probably meant, the likeliest first: those with word as
@@ -38,7 +38,7 @@ func Closest(word string, known []string) []string {
 		return cmp.Or(cmp.Compare(a.distance, b.distance), cmp.Compare(a.word, b.word))
 	})
 	var words []string
-	for _, g := range guesses[:min(len(guesses), mostGuesses)] {
+	for _, g := range guesses[:min(len(guesses), maxSuggestions)] {
 		words = append(words, g.word)
 	}
 	return words

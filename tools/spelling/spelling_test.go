@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-func TestTypingErrorsAreSeenThrough(t *testing.T) {
+func TestTyposGetSuggestions(t *testing.T) {
 	known := []string{"bootstrap-server", "topic", "topics-include", "partition", "partitions", "list", "describe", "describe-producers"}
 	for word, want := range map[string][]string{
 		"boostrap-server": {"bootstrap-server"}, "bootstrap-sevrer": {"bootstrap-server"}, "bootstrap": {"bootstrap-server"}, "topics": {"topic", "topics-include"}, "lst": {"list"},

@@ -31,7 +31,7 @@ func TestArgumentsAreRead(t *testing.T) {
 	assert.False(t, call.Has("file"))
 }
 
-func TestWrongCallsComeWithTheUsage(t *testing.T) {
+func TestErrorsComeWithTheUsage(t *testing.T) {
 	for _, c := range []struct {
 		args []string
 		want string
@@ -58,7 +58,7 @@ func TestWrongCallsComeWithTheUsage(t *testing.T) {
 	}
 }
 
-func TestWhatWasMeantIsSaid(t *testing.T) {
+func TestErrorsHaveSuggestions(t *testing.T) {
 	for _, c := range []struct {
 		args []string
 		want string
@@ -127,7 +127,7 @@ optional arguments:
 	assert.Contains(t, out.String(), "  --throughput N         how many a second (default: -1)\n")
 }
 
-func TestArgumentsOfWhichOneIsNeededStandTogether(t *testing.T) {
+func TestAlternativeArgumentsAreGrouped(t *testing.T) {
 	tool := Command{Name: "kafka-quorum", OneOf: [][]string{{"bootstrap-server", "bootstrap-controller"}},
 		Arguments: []Argument{{Name: "bootstrap-server", Value: "BOOTSTRAP_SERVER"}, {Name: "bootstrap-controller", Value: "BOOTSTRAP_CONTROLLER"}, {Name: "config", Value: "CONFIG"}},
 		Commands:  []Command{{Name: "describe"}, {Name: "add"}}}

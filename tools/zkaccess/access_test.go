@@ -11,7 +11,7 @@ import (
 	"barnabas/zkstate/sasl"
 )
 
-func TestTheFileSaysWhetherAndHow(t *testing.T) {
+func TestTheFileConfiguresTLS(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "tls.properties")
 	read := func(prefix, text string) (on bool, err error) {
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
@@ -43,7 +43,7 @@ func TestTheFileSaysWhetherAndHow(t *testing.T) {
 	assert.False(t, access.Known())
 }
 
-func TestTheJAASFileSaysWhoComes(t *testing.T) {
+func TestTheJAASFileConfiguresTheLogin(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "jaas.conf")
 	require.NoError(t, os.WriteFile(file, []byte(`Client { org.apache.zookeeper.server.auth.DigestLoginModule required username="kafka" password="x"; };`), 0o600))
 	access, err := Read("", "", "-Djava.security.auth.login.config="+file)

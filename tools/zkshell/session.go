@@ -62,7 +62,7 @@ func newSession(server string, timeout time.Duration, access zkaccess.Access, ev
 		s.hosts = append(s.hosts, h)
 	}
 	if len(s.hosts) == 0 {
-		return nil, fmt.Errorf("A HostProvider may not be empty!") //nolint:staticcheck // the original's text
+		return nil, fmt.Errorf("A HostProvider may not be empty!") //nolint:staticcheck // ZooKeeper's text
 	}
 	return s, nil
 }

@@ -95,7 +95,7 @@ func (s *shell) options(args []string) ([]string, error) {
 		switch opt {
 		case "-server", "-timeout", "-client-configuration", "-zk-tls-config-file":
 			if len(args) == 0 {
-				return nil, fmt.Errorf("Error: no argument found for option %s", opt) //nolint:staticcheck // the original's text
+				return nil, fmt.Errorf("Error: no argument found for option %s", opt) //nolint:staticcheck // ZooKeeper's text
 			}
 			value := args[0]
 			args = args[1:]

@@ -20,17 +20,17 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// answer is the output and the exit code of a run.
-type answer struct {
+// result is the output and the exit code of a run.
+type result struct {
 	stdout, stderr string
 	code           int
 }
 
-func run(t *testing.T, stdin string, args ...string) answer {
+func run(t *testing.T, stdin string, args ...string) result {
 	t.Helper()
 	var out, errs bytes.Buffer
 	code := Run(args, strings.NewReader(stdin), &out, &errs)
-	return answer{out.String(), errs.String(), code}
+	return result{out.String(), errs.String(), code}
 }
 
 const connected = "\nWATCHER::\n\nWatchedEvent state:SyncConnected type:None path:null\n"
@@ -39,24 +39,24 @@ const connected = "\nWATCHER::\n\nWatchedEvent state:SyncConnected type:None pat
 func TestOneCommandFromTheCommandLine(t *testing.T) {
 	srv := zktest.Embedded(t)
 	head := "Connecting to " + srv.Addr() + "/tw\n" + connected
-	zk := func(args ...string) answer { return run(t, "", append([]string{srv.Addr() + "/tw"}, args...)...) }
-	require.Equal(t, answer{"Connecting to " + srv.Addr() + "\n" + connected, "Created /tw\n", 0}, run(t, "", srv.Addr(), "create", "/tw"))
+	zk := func(args ...string) result { return run(t, "", append([]string{srv.Addr() + "/tw"}, args...)...) }
+	require.Equal(t, result{"Connecting to " + srv.Addr() + "\n" + connected, "Created /tw\n", 0}, run(t, "", srv.Addr(), "create", "/tw"))
 	for _, path := range []string{"/brokers", "/brokers/ids", "/brokers/ids/2", "/brokers/ids/1"} {
-		require.Equal(t, answer{head, "Created " + path + "\n", 0}, zk("create", path, `{"version":3}`))
+		require.Equal(t, result{head, "Created " + path + "\n", 0}, zk("create", path, `{"version":3}`))
 	}
-	require.Equal(t, answer{head + "[1, 2]\n", "", 0}, zk("ls", "/brokers/ids"))
-	require.Equal(t, answer{head + `{"version":3}` + "\n", "", 0}, zk("get", "/brokers/ids/1"))
-	require.Equal(t, answer{head, "org.apache.zookeeper.KeeperException$NoNodeException: KeeperErrorCode = NoNode for /nope\n", 1}, zk("get", "/nope"))
+	require.Equal(t, result{head + "[1, 2]\n", "", 0}, zk("ls", "/brokers/ids"))
+	require.Equal(t, result{head + `{"version":3}` + "\n", "", 0}, zk("get", "/brokers/ids/1"))
+	require.Equal(t, result{head, "org.apache.zookeeper.KeeperException$NoNodeException: KeeperErrorCode = NoNode for /nope\n", 1}, zk("get", "/nope"))
 	t.Setenv("BARNABAS_COMPAT", "3.9.1")
-	require.Equal(t, answer{head, "Node does not exist: /nope\n", 1}, zk("get", "/nope"))
+	require.Equal(t, result{head, "Node does not exist: /nope\n", 1}, zk("get", "/nope"))
 }
 
 func TestHelpIsNoCommandAndNoServerIsNoCrash(t *testing.T) {
-	require.Equal(t, answer{"Connecting to localhost:2181\nWelcome to ZooKeeper!\nJLine support is disabled\n", "", 0}, run(t, "", "--help"))
+	require.Equal(t, result{"Connecting to localhost:2181\nWelcome to ZooKeeper!\nJLine support is disabled\n", "", 0}, run(t, "", "--help"))
 	none := run(t, "")
 	require.Equal(t, 1, none.code)
 	require.Contains(t, none.stderr, "USAGE: ")
-	require.Equal(t, answer{"Connecting to 127.0.0.1:1\n", "KeeperErrorCode = ConnectionLoss for /\n", 1}, run(t, "", "127.0.0.1:1", "ls", "/"))
+	require.Equal(t, result{"Connecting to 127.0.0.1:1\n", "KeeperErrorCode = ConnectionLoss for /\n", 1}, run(t, "", "127.0.0.1:1", "ls", "/"))
 	require.Contains(t, run(t, "", "127.0.0.1:1", "-zk-tls-config-file", "/is/not/there", "ls", "/").stderr, "zk-tls-config-file: ")
 	require.Contains(t, run(t, "", "127.0.0.1:1", "-client-configuration", "x", "ls", "/").stderr, "-zk-tls-config-file")
 }
@@ -87,9 +87,9 @@ var (
 	event   = regexp.MustCompile(`\nWATCHER::\n\nWatchedEvent state:(\S+) type:(\S+) path:(\S+)\n`)
 )
 
-// plain removes what differs between runs: times, warnings about a missing logger, the list of
+// normalize removes what differs between runs: times, warnings about a missing logger, the list of
 // commands, and the position of events.
-func plain(text, server string) (rest string, events []string) {
+func normalize(text, server string) (rest string, events []string) {
 	text = strings.ReplaceAll(text, server, "SERVER")
 	text = slf4j.ReplaceAllString(text, "")
 	text = usage.ReplaceAllString(text, "")
@@ -109,7 +109,7 @@ func plain(text, server string) (rest string, events []string) {
 
 // The same lines go to this shell and to Kafka's, each with a server of its own; both streams, the
 // exit code and the events must be equal.
-func TestTheShellSaysWhatTheOriginalSays(t *testing.T) {
+func TestOutputEqualsThatOfKafkasShell(t *testing.T) {
 	for _, version := range []string{"3.9.1", "2.8.2"} {
 		t.Run(version, func(t *testing.T) { compare(t, version) })
 	}
@@ -138,11 +138,11 @@ func compare(t *testing.T, version string) {
 	_ = cmd.Run() // the exit code is compared below
 
 	got := run(t, stdin, ours.Addr())
-	gotOut, gotEvents := plain(got.stdout, ours.Addr())
-	wantOut, wantEvents := plain(out.String(), theirs.Addr())
+	gotOut, gotEvents := normalize(got.stdout, ours.Addr())
+	wantOut, wantEvents := normalize(out.String(), theirs.Addr())
 	require.Equal(t, wantOut, gotOut)
-	gotErr, _ := plain(got.stderr, ours.Addr())
-	wantErr, _ := plain(errs.String(), theirs.Addr())
+	gotErr, _ := normalize(got.stderr, ours.Addr())
+	wantErr, _ := normalize(errs.String(), theirs.Addr())
 	require.Equal(t, wantErr, gotErr)
 	require.Equal(t, wantEvents, gotEvents)
 	require.Equal(t, cmd.ProcessState.ExitCode(), got.code)
@@ -155,7 +155,7 @@ func TestTheExitCodeIsThatOfTheLastCommand(t *testing.T) {
 	}
 }
 
-func TestTheShellComesBackAfterARestartOfTheServer(t *testing.T) {
+func TestTheShellReconnectsAfterAServerRestart(t *testing.T) {
 	srv := zktest.Embedded(t)
 	s := &shell{stdout: &bytes.Buffer{}, stderr: &bytes.Buffer{}, timeout: defaultTimeout, printWatches: true}
 	require.NoError(t, s.connect(srv.Addr()))
@@ -169,7 +169,7 @@ func TestTheShellComesBackAfterARestartOfTheServer(t *testing.T) {
 	require.Contains(t, fmt.Sprint(s.stdout), "[/e]", "the same session")
 }
 
-func TestOptionsMayStandAnywhere(t *testing.T) {
+func TestOptionsMayBeAnywhere(t *testing.T) {
 	for line, want := range map[string]string{
 		"set -s /p d -v 3": "[set /p d] s= v=3", "set -sv3 /p d": "[set /p d] s= v=3", "set -v -1 /p d": "[set /p d] v=-1", "set -- -s /p": "[set -s /p] ",
 		"set - x": "[set - x] ", "set -x": "org.apache.commons.cli.UnrecognizedOptionException: Unrecognized option: -x",

@@ -81,8 +81,8 @@ var families = []family{
 		}{m.ControllerID, m.ControllerEpoch, m.MetadataOffset, m.MetadataEpoch}, err
 	}},
 	{"/delegation_token/tokens/*", "delegation token", token},
-	{"/kafka-acl/*/*", "access list", accessList("literal")},
-	{"/kafka-acl-extended/prefixed/*/*", "access list", accessList("prefixed")},
+	{"/kafka-acl/*/*", "access list", acls("literal")},
+	{"/kafka-acl-extended/prefixed/*/*", "access list", acls("prefixed")},
 	{"/kafka-acl-changes/*", "access list change", func(n node) (any, error) { return aclChange(zkstate.DecodeACLChange(n.data)) }},
 	{"/kafka-acl-extended-changes/*", "access list change", func(n node) (any, error) { return aclChange(zkstate.DecodeExtendedACLChange(n.data)) }},
 	{"/consumers/*/offsets/*/*", "offset of an old consumer", func(n node) (any, error) {
@@ -211,17 +211,17 @@ func controller(n node) (any, error) {
 
 func configuration(n node) (any, error) {
 	c, err := zkstate.DecodeEntityConfig(n.data)
-	settings := map[string]string{}
+	configs := map[string]string{}
 	for name, value := range c {
-		settings[name] = told(name, value)
+		configs[name] = redacted(name, value)
 	}
-	return map[string]any{"settings": settings}, err
+	return map[string]any{"settings": configs}, err
 }
 
 const hidden = "(hidden)"
 
-// told returns a config's value with secrets hidden.
-func told(name, value string) string {
+// redacted returns a config's value with secrets hidden.
+func redacted(name, value string) string {
 	if !strings.HasPrefix(name, "SCRAM-SHA-") {
 		if strings.Contains(value, "encryptedPassword:") {
 			return hidden
@@ -256,7 +256,7 @@ type entry struct {
 	Permission string `json:"permission"`
 }
 
-func accessList(pattern string) func(n node) (any, error) {
+func acls(pattern string) func(n node) (any, error) {
 	return func(n node) (any, error) {
 		list, err := zkstate.DecodeACL(n.data)
 		entries := []entry{}

@@ -16,10 +16,10 @@ import (
 var example = regexp.MustCompile("(?m)^```znode\n(.*)\n(.*)\n```$")
 
 // The examples are those of the documentation of the znodes.
-func TestWhatKafkaKeepsIsTold(t *testing.T) {
+func TestKafkasZnodesAreDecoded(t *testing.T) {
 	page, err := os.ReadFile("../../zkstate/FORMAT.md")
 	require.NoError(t, err)
-	told := map[string]bool{}
+	decoded := map[string]bool{}
 	for _, m := range example.FindAllStringSubmatch(string(page), -1) {
 		r := Read(m[1], []byte(m[2]), zkstate.Stat{Version: 7, Czxid: 5})
 		require.NoError(t, r.Problem, m[1])
@@ -27,9 +27,9 @@ func TestWhatKafkaKeepsIsTold(t *testing.T) {
 		text, err := json.Marshal(r.Content)
 		require.NoError(t, err)
 		assert.True(t, len(text) > 2 && json.Valid(text), "%s: %s", m[1], text)
-		told[r.Family] = true
+		decoded[r.Family] = true
 	}
-	assert.Greater(t, len(told), 15)
+	assert.Greater(t, len(decoded), 15)
 }
 
 func content(t *testing.T, path, data string) string {
@@ -41,7 +41,7 @@ func content(t *testing.T, path, data string) string {
 	return string(text)
 }
 
-func TestANodeSaysWhatItsFieldsMean(t *testing.T) {
+func TestDecodedFieldsAreNamed(t *testing.T) {
 	assert.JSONEq(t, `{"leader":2,"leader_epoch":4,"isr":[3,1,2],"partition_epoch":7,"controller_epoch":2,"recovering":false}`,
 		content(t, "/brokers/topics/orders/partitions/1/state", `{"controller_epoch":2,"leader":2,"version":1,"leader_epoch":4,"isr":[3,1,2]}`))
 	assert.JSONEq(t, `{"id":7,"version":4,"broker_epoch":5,"registered_at":"2026-12-01T09:35:11.557Z","rack":"r1","endpoints":[{"listener":"CLIENT","protocol":"SASL_SSL","host":"::1","port":9093}],"features":{}}`,
@@ -50,14 +50,14 @@ func TestANodeSaysWhatItsFieldsMean(t *testing.T) {
 	assert.JSONEq(t, `{"generated":7}`, content(t, "/brokers/seqid", ""))
 }
 
-func TestSecretsAreNotTold(t *testing.T) {
-	told := content(t, "/config/users/alice", `{"version":1,"config":{"SCRAM-SHA-256":"salt=c2FsdA==,stored_key=a2V5,server_key=a2V5,iterations=4096","producer_byte_rate":"10"}}`)
-	assert.JSONEq(t, `{"settings":{"SCRAM-SHA-256":"iterations=4096 (hidden)","producer_byte_rate":"10"}}`, told)
-	told = content(t, "/config/brokers/1", `{"version":1,"config":{"listener.name.client.ssl.key.password":"cipherAlgorithm:AES/CBC/PKCS5Padding,encryptedPassword:c2VjcmV0","log.cleaner.threads":"2"}}`)
-	assert.JSONEq(t, `{"settings":{"listener.name.client.ssl.key.password":"(hidden)","log.cleaner.threads":"2"}}`, told)
+func TestSecretsAreHidden(t *testing.T) {
+	decoded := content(t, "/config/users/alice", `{"version":1,"config":{"SCRAM-SHA-256":"salt=c2FsdA==,stored_key=a2V5,server_key=a2V5,iterations=4096","producer_byte_rate":"10"}}`)
+	assert.JSONEq(t, `{"settings":{"SCRAM-SHA-256":"iterations=4096 (hidden)","producer_byte_rate":"10"}}`, decoded)
+	decoded = content(t, "/config/brokers/1", `{"version":1,"config":{"listener.name.client.ssl.key.password":"cipherAlgorithm:AES/CBC/PKCS5Padding,encryptedPassword:c2VjcmV0","log.cleaner.threads":"2"}}`)
+	assert.JSONEq(t, `{"settings":{"listener.name.client.ssl.key.password":"(hidden)","log.cleaner.threads":"2"}}`, decoded)
 }
 
-func TestWhatIsNoneOfKafkasOrMalformedIsSaid(t *testing.T) {
+func TestForeignAndMalformedZnodesAreReported(t *testing.T) {
 	assert.Equal(t, Reading{}, Read("/zookeeper/quota", []byte("x"), zkstate.Stat{}))
 	for _, path := range []string{"/brokers/topics/t", "/controller", "/brokers/ids/x", "/config/topics/t", "/kafka-acl/Topic/t", "/controller_epoch", "/admin/reassign_partitions"} {
 		r := Read(path, []byte("nonsense"), zkstate.Stat{})

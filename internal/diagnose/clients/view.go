@@ -296,21 +296,21 @@ func (v *View) Time(a Age) time.Time {
 
 // RatesSince returns each client's rates between an earlier view and this one.
 func (v *View) RatesSince(before *View) map[Key]Rates {
-	type place struct {
+	type clientOnBroker struct {
 		Key
 		broker int32
 	}
-	over, earlier := max(v.Taken.Sub(before.Taken), time.Millisecond), map[place]extension.Counters{}
+	over, earlier := max(v.Taken.Sub(before.Taken), time.Millisecond), map[clientOnBroker]extension.Counters{}
 	for _, c := range before.Clients {
 		for _, s := range c.Brokers {
-			earlier[place{c.ClientKey, s.Broker}] = s.Total
+			earlier[clientOnBroker{c.ClientKey, s.Broker}] = s.Total
 		}
 	}
 	rates := map[Key]Rates{}
 	for _, c := range v.Clients {
 		var r Rates
 		for _, s := range c.Brokers {
-			switch was, known := earlier[place{c.ClientKey, s.Broker}]; {
+			switch was, known := earlier[clientOnBroker{c.ClientKey, s.Broker}]; {
 			case known && was.Requests <= s.Total.Requests && s.First.Duration() >= over:
 				s.Total.Add(was, -1)
 				r.add(s.Total, over)

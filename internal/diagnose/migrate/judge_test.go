@@ -45,7 +45,7 @@ func withHost(f *Facts, file map[string]string, problems ...preflight.Problem) {
 }
 
 // These are the cases that integration/kafka/migration cannot plant in a running cluster.
-func TestVerdicts(t *testing.T) {
+func TestDecisions(t *testing.T) {
 	single := func(f *Facts) {
 		f.Snapshot.Topics[0].MinISR, f.Snapshot.Topics[0].ReplicationFactor = 1, 1
 		f.Snapshot.Topics[0].Partitions[0].Replicas, f.Snapshot.Topics[0].Partitions[0].ISR = []int32{1}, []int32{1}
@@ -114,7 +114,7 @@ func TestVerdicts(t *testing.T) {
 			found = append(found, one.Severity, one.Rule)
 			assert.NotEmpty(t, one.Remedy, want)
 		}
-		assert.Equal(t, want, fmt.Sprint(r.Verdict, " ", found))
+		assert.Equal(t, want, fmt.Sprint(r.Decision, " ", found))
 	}
 }
 

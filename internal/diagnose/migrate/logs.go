@@ -55,7 +55,7 @@ func (l *Logs) verify(ctx context.Context) (err error) {
 		}
 		problems, err := checkpoints.ProblemsOf(log)
 		if l.InUse && (err != nil || len(problems) > 0) {
-			problems, err = lasting(log, problems)
+			problems, err = persistentProblems(log, problems)
 		}
 		if err != nil {
 			return err
@@ -65,9 +65,10 @@ func (l *Logs) verify(ctx context.Context) (err error) {
 	return nil
 }
 
-// lasting verifies a log of a running broker again, and keeps the problems that are found twice in
-// closed segments. Appends, retention and compaction change files while they are read.
-func lasting(log logdir.Log, first []commitlog.Problem) ([]commitlog.Problem, error) {
+// persistentProblems verifies a log of a running broker again, and keeps the problems that are
+// found twice in closed segments. Appends, retention and compaction change files while they are
+// read.
+func persistentProblems(log logdir.Log, first []commitlog.Problem) ([]commitlog.Problem, error) {
 	segments, _, err := log.Segments()
 	var second []commitlog.Problem
 	if err == nil {

@@ -20,14 +20,14 @@ const (
 	Note    Severity = "note"
 )
 
-// Verdict says whether brokers can be replaced now.
-type Verdict string
+// Decision says whether brokers can be replaced now.
+type Decision string
 
 // The decisions.
 const (
-	Go        Verdict = "go"
-	NoGo      Verdict = "no_go"
-	Undecided Verdict = "unknown"
+	Go        Decision = "go"
+	NoGo      Decision = "no_go"
+	Undecided Decision = "unknown"
 )
 
 // Finding is one obstacle, or one thing to know.
@@ -53,7 +53,7 @@ type Broker struct {
 
 // Report is the result of Judge.
 type Report struct {
-	Verdict    Verdict   `json:"verdict"`
+	Decision   Decision  `json:"verdict"`
 	ClusterID  string    `json:"cluster_id"`
 	Brokers    []Broker  `json:"brokers"`
 	Findings   []Finding `json:"findings"`
@@ -81,7 +81,7 @@ func Judge(f *Facts, o Options) *Report {
 	if j.isKRaft() {
 		j.add(Finding{Rule: "kraft_cluster", Severity: Blocker, Cause: "the cluster runs in KRaft mode, and Barnabas needs ZooKeeper",
 			Remedy: "brokers cannot be replaced one by one; copy the cluster, or revert a migration that is not finalized (docs/migration.md)"})
-		r.Verdict, r.Steps = NoGo, copySteps()
+		r.Decision, r.Steps = NoGo, copySteps()
 		return r
 	}
 	for _, rule := range []func(){
@@ -92,9 +92,9 @@ func Judge(f *Facts, o Options) *Report {
 	}
 	rank := map[Severity]int{Blocker: 0, Unknown: 1, Warning: 2, Note: 3}
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int { return cmp.Compare(rank[a.Severity], rank[b.Severity]) })
-	r.Verdict = Go
+	r.Decision = Go
 	if len(r.Findings) > 0 {
-		r.Verdict = cmp.Or(map[Severity]Verdict{Blocker: NoGo, Unknown: Undecided}[r.Findings[0].Severity], Go)
+		r.Decision = cmp.Or(map[Severity]Decision{Blocker: NoGo, Unknown: Undecided}[r.Findings[0].Severity], Go)
 	}
 	r.Steps = j.steps()
 	return r

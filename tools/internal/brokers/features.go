@@ -26,8 +26,8 @@ func Features(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	return featuresByFlags(args, stdout, stderr)
 }
 
-// featureTime is the timeout of requests about features.
-const featureTime = time.Minute
+// featureTimeout is the timeout of requests about features.
+const featureTimeout = time.Minute
 
 // featureLevels are the lowest and the highest level of a feature.
 type featureLevels struct{ low, high int16 }

@@ -58,7 +58,7 @@ func featuresCalled(out io.Writer, call *subcommands.Call) error {
 		return err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), featureTime)
+	ctx, cancel := context.WithTimeout(context.Background(), featureTimeout)
 	defer cancel()
 	if call.Command == "describe" {
 		return describeFeatureLevels(ctx, out, client)

@@ -63,7 +63,7 @@ func runFeatureFlags(cmd cli.Command, set *options.Set) error {
 		return err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), featureTime)
+	ctx, cancel := context.WithTimeout(context.Background(), featureTimeout)
 	defer cancel()
 	d, err := describeFeatures(ctx, client)
 	switch {
@@ -73,7 +73,7 @@ func runFeatureFlags(cmd cli.Command, set *options.Set) error {
 		printFeatures(cmd, d)
 		return nil
 	case set.Has("downgrade-all"):
-		return takeFeaturesAway(ctx, cmd, client, d, set.Has("dry-run"))
+		return deleteFeatures(ctx, cmd, client, d, set.Has("dry-run"))
 	}
 	return nil // no feature is known here that could be finalized or upgraded
 }
@@ -94,8 +94,8 @@ func printFeatures(cmd cli.Command, d describedFeatures) {
 	}
 }
 
-// takeFeaturesAway deletes all finalized features, since this tool knows none of them.
-func takeFeaturesAway(ctx context.Context, cmd cli.Command, client *kgo.Client, d describedFeatures, dryRun bool) error {
+// deleteFeatures deletes all finalized features, since this tool knows none of them.
+func deleteFeatures(ctx context.Context, cmd cli.Command, client *kgo.Client, d describedFeatures, dryRun bool) error {
 	updates := map[string]featureUpdate{}
 	for name := range d.finalized {
 		updates[name] = featureUpdate{0, featureDowngrade}

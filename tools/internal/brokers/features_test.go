@@ -17,7 +17,7 @@ func runFeatures(args ...string) tooltest.Result {
 	return tooltest.Run(func(args []string, out, errs *bytes.Buffer) int { return Features(args, nil, out, errs) }, args...)
 }
 
-func TestFeatureFlagsThatMakeNoSense(t *testing.T) {
+func TestFeatureFlagUsageErrors(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"", "This tool describes and updates finalized features."},
 		{"--bootstrap-server b", "Command must include exactly one action: --describe, --upgrade-all, --downgrade-all."},
@@ -33,7 +33,7 @@ func TestFeatureFlagsThatMakeNoSense(t *testing.T) {
 	}
 }
 
-func TestFeatureCommandsThatMakeNoSense(t *testing.T) {
+func TestFeatureCommandUsageErrors(t *testing.T) {
 	t.Setenv("BARNABAS_COMPAT", "3.9.1")
 	for _, c := range []struct{ args, want string }{
 		{"", "kafka-features: error: too few arguments\n"},
@@ -57,7 +57,7 @@ func TestFeatureCommandsThatMakeNoSense(t *testing.T) {
 	}
 }
 
-func TestASubCommandIsUnderstoodWithoutAskingForTheNewerTexts(t *testing.T) {
+func TestASubcommandWorksWithoutCompat39(t *testing.T) {
 	assert.Contains(t, runFeatures("describe").Stderr, "one of the arguments --bootstrap-server --bootstrap-controller is required")
 }
 

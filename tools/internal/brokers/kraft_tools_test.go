@@ -19,7 +19,7 @@ func metadataQuorumTool(args []string, out, errs *bytes.Buffer) int {
 func storageTool(args []string, out, errs *bytes.Buffer) int { return Storage(args, nil, out, errs) }
 func jmxTool(args []string, out, errs *bytes.Buffer) int     { return JMX(args, nil, out, errs) }
 
-func TestMetadataQuorumCallsThatMakeNoSense(t *testing.T) {
+func TestMetadataQuorumUsageErrors(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"", "kafka-metadata-quorum: error: too few arguments\n"},
 		{"describe --status", "kafka-metadata-quorum: error: one of the arguments --bootstrap-server --bootstrap-controller is required\n"},

@@ -84,7 +84,7 @@ func helpExitCode(err error, code int) int {
 }
 
 func metadataQuorum(call *subcommands.Call) error {
-	const patience = 30 * time.Second
+	const timeout = 30 * time.Second
 	if file := call.Value("command-config"); file != "" {
 		if _, err := os.Stat(file); err != nil {
 			return fmt.Errorf("Properties file %s does not exists!", file)
@@ -112,7 +112,7 @@ func metadataQuorum(call *subcommands.Call) error {
 		return err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	requested := quorumRequests[call.Command]
 	served, err := cluster.Serves(ctx, client, requested.key)

@@ -17,8 +17,8 @@ var metadataVersions = []string{"3.0-IV1", "3.1-IV0", "3.2-IV0", "3.3-IV0", "3.3
 	"3.3-IV3", "3.4-IV0", "3.5-IV0", "3.5-IV1", "3.5-IV2", "3.6-IV0", "3.6-IV1", "3.6-IV2",
 	"3.7-IV0", "3.7-IV1", "3.7-IV2", "3.7-IV3", "3.7-IV4", "3.8-IV0", "3.9-IV0"}
 
-// firstToStart is the lowest level that a cluster can be started with.
-const firstToStart = 4
+// minBootstrapLevel is the lowest level that a cluster can be started with.
+const minBootstrapLevel = 4
 
 // metadataLevel returns the level of a version name. A plain release, such as 3.3 or 3.3.2, means
 // its last level.
@@ -38,7 +38,7 @@ func metadataLevel(name string) (int16, error) {
 	}
 	if level == 0 {
 		return 0, &cli.ArgumentError{Reason: fmt.Sprintf("Unsupported metadata.version %s. Supported metadata.version are %s",
-			name, strings.Join(metadataVersions[firstToStart-1:], ", "))}
+			name, strings.Join(metadataVersions[minBootstrapLevel-1:], ", "))}
 	}
 	return level, nil
 }

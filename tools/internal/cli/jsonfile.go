@@ -22,7 +22,7 @@ import (
 
 // JSONValue is a value in such a file, with its path.
 type JSONValue struct {
-	place string // such as partitions[2].replicas; "" for the whole
+	path  string // such as partitions[2].replicas; "" for the whole
 	value textfile.JSON
 }
 
@@ -126,7 +126,7 @@ func shortened(text string) string {
 }
 
 func (j JSONValue) wrong(expected string) error {
-	return &AdminOperationError{fmt.Sprintf("Expected %s at %s, but it is %s", expected, j.place, kindOf(j.value))}
+	return &AdminOperationError{fmt.Sprintf("Expected %s at %s, but it is %s", expected, j.path, kindOf(j.value))}
 }
 
 // Field is a field of an object; there reports whether it exists.
@@ -139,17 +139,17 @@ func (j JSONValue) Field(name string) (v JSONValue, there bool, err error) {
 			v.value, there = value, true
 		}
 	}
-	if v.place = name; j.place != "" {
-		v.place = j.place + "." + name
+	if v.path = name; j.path != "" {
+		v.path = j.path + "." + name
 	}
 	return v, there, nil
 }
 
-// Need returns a required field.
-func (j JSONValue) Need(name string) (JSONValue, error) {
+// Required returns a required field.
+func (j JSONValue) Required(name string) (JSONValue, error) {
 	v, there, err := j.Field(name)
 	if err == nil && !there {
-		err = &AdminOperationError{fmt.Sprintf("No such field exists: `%s` at %s", name, j.place)}
+		err = &AdminOperationError{fmt.Sprintf("No such field exists: `%s` at %s", name, j.path)}
 	}
 	return v, err
 }
@@ -161,7 +161,7 @@ func (j JSONValue) List() (iter.Seq[JSONValue], error) {
 	return func(yield func(JSONValue) bool) {
 		i := 0
 		for item := range j.value.Items() {
-			if !yield(JSONValue{j.place + "[" + strconv.Itoa(i) + "]", item}) {
+			if !yield(JSONValue{j.path + "[" + strconv.Itoa(i) + "]", item}) {
 				return
 			}
 			i++
@@ -205,7 +205,7 @@ func PlainJSON(v any) []byte {
 
 // ReadPartition reads {"topic": ..., "partition": ...}.
 func ReadPartition(j JSONValue) (plan.Partition, error) {
-	topic, err := j.Need("topic")
+	topic, err := j.Required("topic")
 	if err != nil {
 		return plan.Partition{}, err
 	}
@@ -213,7 +213,7 @@ func ReadPartition(j JSONValue) (plan.Partition, error) {
 	if err != nil {
 		return plan.Partition{}, err
 	}
-	number, err := j.Need("partition")
+	number, err := j.Required("partition")
 	if err != nil {
 		return plan.Partition{}, err
 	}

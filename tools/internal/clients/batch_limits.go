@@ -14,13 +14,13 @@ import (
 // batchLimits holds each topic's max.message.bytes. The Java producer splits a batch that is too
 // large, but franz-go fails all its records, so batches are kept within the topic's limit.
 type batchLimits struct {
-	most    int32 // from the producer config
+	limit   int32 // from the producer config
 	mu      sync.Mutex
 	byTopic map[string]int32
 }
 
 func newBatchLimits(most int32) *batchLimits {
-	return &batchLimits{most: most, byTopic: map[string]int32{}}
+	return &batchLimits{limit: most, byTopic: map[string]int32{}}
 }
 
 // of returns a topic's limit in bytes. The client calls it when it first sees the topic.
@@ -30,23 +30,23 @@ func (l *batchLimits) of(topic string) int32 {
 	if limit, known := l.byTopic[topic]; known {
 		return limit
 	}
-	return l.most
+	return l.limit
 }
 
 // learn fetches a topic's limit before the first record is sent to it. If the topic does not exist
 // yet or its config cannot be read, the producer's limit applies.
 func (l *batchLimits) learn(ctx context.Context, client *kgo.Client, topic string) {
-	const patience = 10 * time.Second
+	const timeout = 10 * time.Second
 	l.mu.Lock()
 	_, known := l.byTopic[topic]
 	l.mu.Unlock()
 	if known {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	props, _ := cluster.New(client).TopicConfig(ctx, topic)
-	limit := l.most
+	limit := l.limit
 	for _, s := range props {
 		if s.Name != "max.message.bytes" || s.Value == nil {
 			continue

@@ -257,8 +257,8 @@ func consoleConsume(cmd cli.Command, set *options.Set) (int, error) {
 
 // commitPrinted commits the offsets of the records printed so far, if the client has a group.
 func commitPrinted(client *kgo.Client) {
-	const patience = 5 * time.Second
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	const timeout = 5 * time.Second
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	_ = client.CommitMarkedOffsets(ctx) // the group has rebalanced, or reads the records again
 }
@@ -277,9 +277,9 @@ func newFormatter(set *options.Set) (*formatter, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &formatter{timestamp: props.truth("print.timestamp", false), key: props.truth("print.key", false),
-		offset: props.truth("print.offset", false), partition: props.truth("print.partition", false),
-		headers: props.truth("print.headers", false), value: props.truth("print.value", true),
+	f := &formatter{timestamp: props.boolean("print.timestamp", false), key: props.boolean("print.key", false),
+		offset: props.boolean("print.offset", false), partition: props.boolean("print.partition", false),
+		headers: props.boolean("print.headers", false), value: props.boolean("print.value", true),
 		keySeparator: props.get("key.separator", "\t"), lineSeparator: props.get("line.separator", "\n"),
 		headersSeparator: props.get("headers.separator", ","), nullLiteral: props.get("null.literal", "null")}
 	class := func(option, property string) string {

@@ -186,7 +186,7 @@ func awaitTopic(client *kgo.Client, topic string) {
 	const asLongAsTheOriginal, pause = 60 * time.Second, 100 * time.Millisecond
 	ctx, cancel := context.WithTimeout(context.Background(), asLongAsTheOriginal)
 	defer cancel()
-	for isBeingMade(ctx, client, topic) {
+	for isBeingCreated(ctx, client, topic) {
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
@@ -194,9 +194,9 @@ func awaitTopic(client *kgo.Client, topic string) {
 	}
 }
 
-// isBeingMade checks with the first broker that responds. Other errors surface with the first
+// isBeingCreated checks with the first broker that responds. Other errors surface with the first
 // record.
-func isBeingMade(ctx context.Context, client *kgo.Client, topic string) bool {
+func isBeingCreated(ctx context.Context, client *kgo.Client, topic string) bool {
 	req := kmsg.NewPtrMetadataRequest()
 	req.AllowAutoTopicCreation = true
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
@@ -230,7 +230,7 @@ func (s *sendFailures) report(cmd cli.Command, r *kgo.Record, err error) {
 
 // consoleProducerConfigs are the configs that have their own options, which override the file.
 // Their defaults differ from the producer's.
-var consoleProducerConfigs = []struct{ option, setting, def string }{
+var consoleProducerConfigs = []struct{ option, config, def string }{
 	{"timeout", "linger.ms", "1000"},
 	{"batch-size", "batch.size", "16384"},
 	{"request-timeout-ms", "request.timeout.ms", "1500"},
@@ -250,9 +250,9 @@ func newConsoleProducer(cmd cli.Command, set *options.Set) (*connect.Producer, e
 		case err != nil:
 			return nil, err
 		case value != "":
-			props[s.setting] = value
-		case props[s.setting] == "":
-			props[s.setting] = s.def
+			props[s.config] = value
+		case props[s.config] == "":
+			props[s.config] = s.def
 		}
 	}
 	if set.Has("compression-codec") {
@@ -294,8 +294,8 @@ func newLineReader(set *options.Set) (*lineReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &lineReader{parseKey: props.truth("parse.key", false),
-		parseHeaders: props.truth("parse.headers", false), ignoreError: props.truth("ignore.error", false),
+	r := &lineReader{parseKey: props.boolean("parse.key", false),
+		parseHeaders: props.boolean("parse.headers", false), ignoreError: props.boolean("ignore.error", false),
 		keySeparator: props.get("key.separator", "\t"), nullMarker: props["null.marker"],
 		headersDelimiter: props.get("headers.delimiter", "\t"), headersSeparator: props.get("headers.separator",
 			","), headersKeyValue: props.get("headers.key.separator", ":")}

@@ -26,7 +26,7 @@ func (p consoleProperties) get(name, def string) string {
 	return def
 }
 
-func (p consoleProperties) truth(name string, def bool) bool {
+func (p consoleProperties) boolean(name string, def bool) bool {
 	if v, ok := p[name]; ok {
 		return strings.EqualFold(strings.TrimSpace(v), "true")
 	}

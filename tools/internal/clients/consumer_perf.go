@@ -164,7 +164,7 @@ func consumerPerf(cmd cli.Command, set *options.Set) (complete bool, err error) 
 		return false, err
 	}
 	defer client.Close()
-	m := consumerMeasurement{cmd: cmd, asked: a, joins: joins, began: began}
+	m := consumerMeasurement{cmd: cmd, args: a, joins: joins, began: began}
 	if err := m.consume(client, perPoll); err != nil {
 		return false, err
 	}
@@ -196,7 +196,7 @@ func consumerPerfHeader(detailed bool) string {
 // consumerMeasurement counts what was consumed, altogether and up to the last line.
 type consumerMeasurement struct {
 	cmd           cli.Command
-	asked         consumerPerfArgs
+	args          consumerPerfArgs
 	joins         *joinTimes
 	began         time.Time
 	all, reported consumed
@@ -210,8 +210,8 @@ func (c consumed) megabytes() float64 { return float64(c.bytes) / (1 << 20) }
 
 func (m *consumerMeasurement) consume(client *kgo.Client, perPoll int) error {
 	lastLine, lastMessage := m.began, m.began
-	for m.all.messages < m.asked.messages {
-		ctx, cancel := context.WithDeadline(context.Background(), lastMessage.Add(m.asked.timeout))
+	for m.all.messages < m.args.messages {
+		ctx, cancel := context.WithDeadline(context.Background(), lastMessage.Add(m.args.timeout))
 		fetches := client.PollRecords(ctx, perPoll)
 		late := ctx.Err() != nil
 		cancel()
@@ -239,11 +239,11 @@ func (m *consumerMeasurement) consume(client *kgo.Client, perPoll int) error {
 			r := records.Next()
 			m.all.messages++
 			m.all.bytes += int64(len(r.Key) + len(r.Value))
-			if now.Sub(lastLine) < m.asked.every {
+			if now.Sub(lastLine) < m.args.every {
 				continue
 			}
 			joining := m.joins.since()
-			if m.asked.detailed {
+			if m.args.detailed {
 				fmt.Fprintln(m.cmd.Stdout, m.line(lastLine, now, joining))
 			}
 			lastLine, m.reported = now, m.all
@@ -261,7 +261,7 @@ func (m *consumerMeasurement) line(from, to time.Time, joining time.Duration) st
 	if fetching > 0 {
 		megabytes, messages = part.megabytes()*perMillis(fetching), float64(part.messages)*perMillis(fetching)
 	}
-	return fmt.Sprintf("%s, %d, %.4f, %.4f, %d, %.4f, %d, %d, %.4f, %.4f", m.asked.clock(to), 0,
+	return fmt.Sprintf("%s, %d, %.4f, %.4f, %d, %.4f, %d, %d, %.4f, %.4f", m.args.clock(to), 0,
 		m.all.megabytes(), part.megabytes()*elapsed, m.all.messages, float64(part.messages)*elapsed,
 		joining.Milliseconds(), fetching, megabytes, messages)
 }
@@ -270,8 +270,8 @@ func (m *consumerMeasurement) line(from, to time.Time, joining time.Duration) st
 func (m *consumerMeasurement) totalLine(ended time.Time) string {
 	elapsed, joining := ended.Sub(m.began).Milliseconds(), m.joins.total().Milliseconds()
 	fetching := max(elapsed-joining, 0) // a join may complete after the last poll
-	return fmt.Sprintf("%s, %s, %.4f, %.4f, %d, %.4f, %d, %d, %.4f, %.4f", m.asked.clock(m.began),
-		m.asked.clock(ended), m.all.megabytes(), m.all.megabytes()*perMillis(elapsed), m.all.messages,
+	return fmt.Sprintf("%s, %s, %.4f, %.4f, %d, %.4f, %d, %d, %.4f, %.4f", m.args.clock(m.began),
+		m.args.clock(ended), m.all.megabytes(), m.all.megabytes()*perMillis(elapsed), m.all.messages,
 		float64(m.all.messages)*perMillis(elapsed), joining, fetching, m.all.megabytes()*perMillis(fetching), float64(m.all.messages)*perMillis(fetching))
 }
 
@@ -281,7 +281,7 @@ func perMillis(ms int64) float64 { return 1000 / float64(max(ms, 1)) }
 // printMetrics prints this consumer's metrics under the Java consumer's names.
 func (m *consumerMeasurement) printMetrics(ended time.Time) {
 	elapsed := perMillis(ended.Sub(m.began).Milliseconds())
-	printMetrics(m.cmd, m.asked.props["client.id"], []metric{
+	printMetrics(m.cmd, m.args.props["client.id"], []metric{
 		{"consumer-coordinator-metrics:rebalance-latency-total", float64(m.joins.total().Milliseconds())},
 		{"consumer-coordinator-metrics:rebalance-total", float64(m.joins.rounds())},
 		{"consumer-fetch-manager-metrics:bytes-consumed-rate", float64(m.all.bytes) * elapsed},

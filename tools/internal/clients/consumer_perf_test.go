@@ -16,7 +16,7 @@ func runConsumerPerf(args ...string) tooltest.Result {
 	return tooltest.Run(func(args []string, out, errs *bytes.Buffer) int { return ConsumerPerf(args, nil, out, errs) }, args...)
 }
 
-func TestConsumerPerfCallsThatMakeNoSense(t *testing.T) {
+func TestConsumerPerfUsageErrors(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"", "This tool helps in performance test for the full zookeeper consumer"},
 		{"--topic t", "Missing required option(s) [bootstrap-server]"},
@@ -50,7 +50,7 @@ func TestConsumerPerfGivesUp(t *testing.T) {
 func TestConsumerPerfLinesAddUp(t *testing.T) {
 	clock := func(t time.Time) string { return t.UTC().Format("15:04:05") }
 	began := time.Unix(100, 0)
-	m := consumerMeasurement{asked: consumerPerfArgs{clock: clock}, joins: &joinTimes{all: time.Second}, began: began, all: consumed{3000, 3 << 20}, reported: consumed{1000, 1 << 20}}
+	m := consumerMeasurement{args: consumerPerfArgs{clock: clock}, joins: &joinTimes{all: time.Second}, began: began, all: consumed{3000, 3 << 20}, reported: consumed{1000, 1 << 20}}
 	assert.Equal(t, "00:01:44, 0, 3.0000, 1.0000, 3000, 1000.0000, 1000, 1000, 2.0000, 2000.0000", m.line(began.Add(2*time.Second), began.Add(4*time.Second), time.Second))
 	assert.Equal(t, "00:01:44, 0, 3.0000, 1.0000, 3000, 1000.0000, 2000, 0, 0.0000, 0.0000", m.line(began.Add(2*time.Second), began.Add(4*time.Second), 2*time.Second), "no time to fetch is no rate")
 	assert.Equal(t, "00:01:40, 00:01:44, 3.0000, 0.7500, 3000, 750.0000, 1000, 3000, 1.0000, 1000.0000", m.totalLine(began.Add(4*time.Second)))

@@ -99,11 +99,11 @@ func (e endToEnd) run(ctx context.Context) error {
 		return err
 	}
 	defer consumer.Close()
-	chance := rand.New(rand.NewPCG(0, 0))
+	random := rand.New(rand.NewPCG(0, 0))
 	took := make([]time.Duration, 0, e.messages)
 	const reportEvery = 1000
 	for n := range e.messages {
-		one, err := roundTrip(ctx, producer, consumer, bytes.Repeat([]byte{byte('A' + chance.IntN(26))}, e.size))
+		one, err := roundTrip(ctx, producer, consumer, bytes.Repeat([]byte{byte('A' + random.IntN(26))}, e.size))
 		if err != nil {
 			return err
 		}
@@ -135,8 +135,8 @@ func (e endToEnd) prepareTopic(ctx context.Context, adm *kadm.Client) (map[strin
 // endsOf returns the end offsets once all partitions have leaders, which a new topic gets shortly
 // after creation.
 func endsOf(ctx context.Context, adm *kadm.Client, topic string) (map[string]map[int32]kgo.Offset, error) {
-	const patience, pause = 30 * time.Second, 100 * time.Millisecond
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	const timeout, pause = 30 * time.Second, 100 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
 		ends, err := adm.ListEndOffsets(ctx, topic)
@@ -163,8 +163,8 @@ func endsOf(ctx context.Context, adm *kadm.Client, topic string) (map[string]map
 
 // roundTrip sends a message and waits until it comes back.
 func roundTrip(ctx context.Context, producer, consumer *kgo.Client, message []byte) (time.Duration, error) {
-	const patience = 60 * time.Second
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	const timeout = 60 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	began := time.Now()
 	if err := producer.ProduceSync(ctx, &kgo.Record{Value: message}).FirstErr(); err != nil {
@@ -175,7 +175,7 @@ func roundTrip(ctx context.Context, producer, consumer *kgo.Client, message []by
 	records := fetches.Records()
 	switch {
 	case len(records) == 0 && ctx.Err() != nil:
-		return 0, fmt.Errorf("poll() timed out before finding a result (timeout:[%d])", patience.Milliseconds())
+		return 0, fmt.Errorf("poll() timed out before finding a result (timeout:[%d])", timeout.Milliseconds())
 	case len(records) == 0:
 		return 0, errors.Join(errors.New("nothing was read"), fetches.Err())
 	case !bytes.Equal(records[0].Value, message):

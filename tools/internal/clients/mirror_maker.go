@@ -99,19 +99,19 @@ func notStarted(cmd cli.Command, err error) {
 
 // mirror copies records.
 type mirror struct {
-	cmd      cli.Command
-	target   *kgo.Client
-	limits   *batchLimits
-	streams  []*mirrorStream
-	interval time.Duration               // between two commits
-	abort    bool                        // at the first failed send
-	oneByOne bool                        // each record waits for the previous one's acknowledgement
-	patience time.Duration               // for the delivery of a record; 0 is unlimited
-	failed   atomic.Pointer[sendFailure] // nil unless a send failed fatally
+	cmd             cli.Command
+	target          *kgo.Client
+	limits          *batchLimits
+	streams         []*mirrorStream
+	interval        time.Duration               // between two commits
+	abort           bool                        // at the first failed send
+	oneByOne        bool                        // each record waits for the previous one's acknowledgement
+	deliveryTimeout time.Duration               // for the delivery of a record; 0 is unlimited
+	failed          atomic.Pointer[sendFailure] // nil unless a send failed fatally
 
 	// sending ends when unacknowledged records are abandoned.
 	sending context.Context
-	giveUp  context.CancelFunc
+	abandon context.CancelFunc
 }
 
 // sendFailure is the first record that the target rejected.
@@ -124,7 +124,7 @@ func newMirror(cmd cli.Command, set *options.Set) (*mirror, error) {
 		}
 	}
 	m := &mirror{cmd: cmd, abort: true}
-	m.sending, m.giveUp = context.WithCancel(context.Background())
+	m.sending, m.abandon = context.WithCancel(context.Background())
 	streams, err := m.read(set)
 	if err == nil {
 		err = m.connectTarget(set)
@@ -176,8 +176,8 @@ func (m *mirror) connectTarget(set *options.Set) error {
 	}
 	s := &clientConfig{of: props}
 	m.limits = newBatchLimits(batchLimit(s))
-	if m.patience = s.millis("delivery.timeout.ms", 0); m.patience >= math.MaxInt32*time.Millisecond {
-		m.patience = 0
+	if m.deliveryTimeout = s.millis("delivery.timeout.ms", 0); m.deliveryTimeout >= math.MaxInt32*time.Millisecond {
+		m.deliveryTimeout = 0
 	}
 	if s.err != nil {
 		return s.err
@@ -240,8 +240,8 @@ func (m *mirror) run(stop context.Context) error {
 	defer m.close()
 	ctx, cancel := context.WithCancelCause(stop)
 	defer cancel(nil)
-	const farewell = 30 * time.Second // to deliver the records that were read before the stop
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(farewell, m.giveUp) })()
+	const shutdownTimeout = 30 * time.Second // to deliver the records that were read before the stop
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(shutdownTimeout, m.abandon) })()
 	var streams sync.WaitGroup
 	faults := make([]error, len(m.streams))
 	for i, s := range m.streams {
@@ -258,21 +258,21 @@ func (m *mirror) run(stop context.Context) error {
 // outcome returns the error that ended the streams, if any. Abandoned records are only a
 // consequence of that error or of a stop.
 func (m *mirror) outcome(faults []error) error {
-	givenUp := false
+	abandoned := false
 	for _, failure := range faults {
 		if failure != nil && !errors.Is(failure, errAbandoned) {
 			return failure
 		}
-		givenUp = givenUp || failure != nil
+		abandoned = abandoned || failure != nil
 	}
-	if givenUp {
+	if abandoned {
 		fmt.Fprintf(m.cmd.Stderr, "%s%s (%s)\n", m.cmd.LogLine("WARN"), errAbandoned, m.cmd.Class)
 	}
 	return nil
 }
 
 func (m *mirror) close() {
-	m.giveUp()
+	m.abandon()
 	for _, s := range m.streams {
 		s.source.CloseAllowingRebalance()
 	}
@@ -312,14 +312,14 @@ func (m *mirror) send(ctx context.Context, r *kgo.Record, done func()) {
 
 // limit returns the context for records sent now, which ends at their delivery timeout.
 func (m *mirror) limit() (context.Context, context.CancelFunc) {
-	if m.patience == 0 {
+	if m.deliveryTimeout == 0 {
 		return m.sending, func() {}
 	}
-	return context.WithTimeout(m.sending, m.patience)
+	return context.WithTimeout(m.sending, m.deliveryTimeout)
 }
 
-// taken waits until the target has acknowledged everything sent, and fails if a record failed.
-func (m *mirror) taken() error {
+// awaitAcks waits until the target has acknowledged everything sent, and fails if a record failed.
+func (m *mirror) awaitAcks() error {
 	const pace = time.Minute
 	for began := time.Now(); ; {
 		ctx, cancel := context.WithTimeout(m.sending, pace)

@@ -16,11 +16,11 @@ import (
 
 func mirrorTool(args []string, out, errs *bytes.Buffer) int { return MirrorMaker(args, nil, out, errs) }
 
-func TestMirrorsThatMakeNoSense(t *testing.T) {
+func TestMirrorMakerUsageErrors(t *testing.T) {
 	dir := t.TempDir()
-	source, target, nobody := filepath.Join(dir, "source"), filepath.Join(dir, "target"), filepath.Join(dir, "nobody")
+	source, target, noServers := filepath.Join(dir, "source"), filepath.Join(dir, "target"), filepath.Join(dir, "nobody")
 	require.NoError(t, os.WriteFile(source, []byte("bootstrap.servers=127.0.0.1:1\ngroup.id=g\npartition.assignment.strategy=org.apache.kafka.clients.consumer.RoundRobinAssignor\n"), 0o600))
-	require.NoError(t, os.WriteFile(nobody, []byte("bootstrap.servers=127.0.0.1:1\n"), 0o600))
+	require.NoError(t, os.WriteFile(noServers, []byte("bootstrap.servers=127.0.0.1:1\n"), 0o600))
 	require.NoError(t, os.WriteFile(target, []byte("bootstrap.servers=127.0.0.1:1\n"), 0o600))
 	files := "--consumer.config " + source + " --producer.config " + target
 	for _, c := range []struct{ args, want string }{
@@ -35,7 +35,7 @@ func TestMirrorsThatMakeNoSense(t *testing.T) {
 		{files + " --whitelist a --message.handler com.example.Handler", "--message.handler names a Java class that handles each record, and Java classes cannot be loaded.\n"},
 		{files + " --whitelist a --consumer.rebalance.listener com.example.Listener", "--consumer.rebalance.listener names a Java class"},
 		{"--consumer.config /nosuch --producer.config " + target + " --whitelist a", "/nosuch"},
-		{"--consumer.config " + nobody + " --producer.config " + target + " --whitelist a", "InvalidGroupIdException"},
+		{"--consumer.config " + noServers + " --producer.config " + target + " --whitelist a", "InvalidGroupIdException"},
 	} {
 		got := tooltest.RunLine(mirrorTool, c.args)
 		assert.Equal(t, 1, got.Code, c.args)
@@ -48,7 +48,7 @@ func TestMirrorsThatMakeNoSense(t *testing.T) {
 	assert.Contains(t, got.Stderr, "WARN This tool is deprecated")
 }
 
-func TestAStopOfAMirrorIsOneWhateverTheTargetDoes(t *testing.T) {
+func TestAMirrorStopsWhateverTheTargetDoes(t *testing.T) {
 	var errs bytes.Buffer
 	m := &mirror{cmd: cli.Command{Stderr: &errs}}
 	failure := errors.New("the group is gone")

@@ -105,7 +105,7 @@ func (s *mirrorStream) commit() error {
 	if len(s.read) == 0 {
 		return s.m.aborted()
 	}
-	if err := s.m.taken(); err != nil {
+	if err := s.m.awaitAcks(); err != nil {
 		return err
 	}
 	var failed error

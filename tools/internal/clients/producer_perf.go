@@ -113,8 +113,8 @@ func readProducerPerfArgs(stdout io.Writer, call *subcommands.Call) (producerPer
 		if err != nil {
 			return a, err
 		}
-		chance := rand.New(rand.NewPCG(0, 0)) // the same payloads in every run
-		a.payload = func(int64) []byte { return payloads[chance.IntN(len(payloads))] }
+		random := rand.New(rand.NewPCG(0, 0)) // the same payloads in every run
+		a.payload = func(int64) []byte { return payloads[random.IntN(len(payloads))] }
 	default:
 		size, err := number("record-size", 1)
 		if err != nil {
@@ -124,9 +124,9 @@ func readProducerPerfArgs(stdout io.Writer, call *subcommands.Call) (producerPer
 		if size > largest {
 			return a, &cli.ArgumentError{Reason: fmt.Sprintf("--record-size must be at most %d", largest)}
 		}
-		payload, chance := make([]byte, size), rand.New(rand.NewPCG(0, 0))
+		payload, random := make([]byte, size), rand.New(rand.NewPCG(0, 0))
 		for i := range payload {
-			payload[i] = byte('A' + chance.IntN(26))
+			payload[i] = byte('A' + random.IntN(26))
 		}
 		a.payload = func(int64) []byte { return payload }
 	}

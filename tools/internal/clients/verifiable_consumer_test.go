@@ -17,7 +17,7 @@ func runVerifiableConsumer(args ...string) tooltest.Result {
 	return tooltest.Run(func(args []string, out, errs *bytes.Buffer) int { return VerifiableConsumer(args, nil, out, errs) }, args...)
 }
 
-func TestVerifiableConsumerCallsThatMakeNoSense(t *testing.T) {
+func TestVerifiableConsumerUsageErrors(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"--topic t --bootstrap-server b", "argument --group-id is required"},
 		{"--topic t --group-id g", "one of the arguments --bootstrap-server --broker-list is required"},

@@ -173,7 +173,7 @@ func (s *byZooKeeper) read(e zkEntity) ([]configEntry, error) {
 func (s *byZooKeeper) describe(a configsArgs) error {
 	parts := zkParts(a)
 	if cli.Compat39() && a.types[0] == brokersType {
-		if err := s.needStopped(entityName(parts), "--bootstrap-server option must be specified to describe brokers"); err != nil {
+		if err := s.requireStopped(entityName(parts), "--bootstrap-server option must be specified to describe brokers"); err != nil {
 			return err
 		}
 	}
@@ -206,8 +206,8 @@ func entityName(parts []zkPart) string {
 	return *parts[0].name
 }
 
-// needStopped fails if an affected broker is running.
-func (s *byZooKeeper) needStopped(name, message string) error {
+// requireStopped fails if an affected broker is running.
+func (s *byZooKeeper) requireStopped(name, message string) error {
 	running, err := s.children(zkstate.BrokerIDsPath)
 	if err != nil {
 		return err
@@ -267,7 +267,7 @@ func (s *byZooKeeper) mayAlter(a configsArgs, e zkEntity) error {
 				". User configuration updates using ZooKeeper are only supported for SCRAM credential updates."}
 		}
 		if e.kind == zkstate.BrokerEntity {
-			return s.needStopped(e.name, message)
+			return s.requireStopped(e.name, message)
 		}
 		return nil
 	}

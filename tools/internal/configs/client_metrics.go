@@ -105,7 +105,7 @@ func checkMetricsArgs(set *options.Set) (reason string, err error) {
 }
 
 func clientMetrics(cmd cli.Command, set *options.Set) error {
-	const patience = 30 * time.Second
+	const timeout = 30 * time.Second
 	name, err := set.Value("name")
 	if err != nil {
 		return err
@@ -115,7 +115,7 @@ func clientMetrics(cmd cli.Command, set *options.Set) error {
 		return err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	c := cluster.New(client)
 	switch {

@@ -13,7 +13,7 @@ func clientMetricsTool(args []string, out, errs *bytes.Buffer) int {
 	return ClientMetrics(args, nil, out, errs)
 }
 
-func TestClientMetricsCallsThatMakeNoSense(t *testing.T) {
+func TestClientMetricsUsageErrors(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"--bootstrap-server b", "Command must include exactly one action: --alter, --delete, --describe or --list."},
 		{"--list", "--bootstrap-server must be specified."},

@@ -51,7 +51,7 @@ func TestNamesBelongToTypesInTheOrderGiven(t *testing.T) {
 	assert.Equal(t, []string{"app", ""}, a.names)
 }
 
-func TestConfigsRefusesCallsThatMakeNoSense(t *testing.T) {
+func TestConfigsUsageErrors(t *testing.T) {
 	for _, c := range []struct {
 		args []string
 		want string

@@ -24,8 +24,8 @@ var quotaPart = map[string]string{usersType: admin.UserPart, clientsType: admin.
 // shownParts are the parts' display names, in display order.
 var shownParts = [][2]string{{admin.UserPart, "user-principal"}, {admin.ClientIDPart, "client-id"}, {admin.IPPart, "ip"}}
 
-// needAPI fails with a remedy if the brokers do not serve an API.
-func (s *byBroker) needAPI(req kmsg.Request) error {
+// requireAPI fails with a remedy if the brokers do not serve an API.
+func (s *byBroker) requireAPI(req kmsg.Request) error {
 	ok, err := cluster.Serves(context.Background(), s.client, req.Key())
 	if err == nil && !ok {
 		return &cli.ArgumentError{Reason: fmt.Sprintf("The brokers do not serve %s; quotas and credentials can "+
@@ -36,7 +36,7 @@ func (s *byBroker) needAPI(req kmsg.Request) error {
 
 // quotasOf reads the quotas of exactly the requested entities.
 func (s *byBroker) quotasOf(a configsArgs) ([]admin.QuotaDescription, error) {
-	if err := s.needAPI(kmsg.NewPtrDescribeClientQuotasRequest()); err != nil {
+	if err := s.requireAPI(kmsg.NewPtrDescribeClientQuotasRequest()); err != nil {
 		return nil, err
 	}
 	var filters []admin.QuotaFilter
@@ -72,15 +72,15 @@ func (s *byBroker) describeQuotas(a configsArgs) error {
 }
 
 func quotaLine(e admin.QuotaDescription) string {
-	var who []string
+	var parts []string
 	for _, shown := range shownParts {
 		for _, part := range e.Entity {
 			switch {
 			case part.Type != shown[0]:
 			case part.Name == nil:
-				who = append(who, "the default "+shown[1])
+				parts = append(parts, "the default "+shown[1])
 			default:
-				who = append(who, fmt.Sprintf("%s '%s'", shown[1], *part.Name))
+				parts = append(parts, fmt.Sprintf("%s '%s'", shown[1], *part.Name))
 			}
 		}
 	}
@@ -89,11 +89,11 @@ func quotaLine(e admin.QuotaDescription) string {
 		values[i] = v.Key + "=" + config.FormatDouble(v.Value)
 	}
 	sort.Strings(values)
-	return fmt.Sprintf("Quota configs for %s are %s", strings.Join(who, ", "), strings.Join(values, ", "))
+	return fmt.Sprintf("Quota configs for %s are %s", strings.Join(parts, ", "), strings.Join(values, ", "))
 }
 
 func (s *byBroker) describeCredentials(users []string) error {
-	if err := s.needAPI(kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()); err != nil {
+	if err := s.requireAPI(kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()); err != nil {
 		return err
 	}
 	found, err := cluster.New(s.client).Users(context.Background(), users...)
@@ -215,7 +215,7 @@ func (s *byBroker) alterCredentials(a configsArgs) error {
 		set = append(set, cluster.NewPassword{ScramInfo: admin.ScramInfo{Mechanism: scramMechanism(add.key),
 			Iterations: int32(iterations)}, Password: password})
 	}
-	if err := s.needAPI(kmsg.NewPtrAlterUserSCRAMCredentialsRequest()); err != nil {
+	if err := s.requireAPI(kmsg.NewPtrAlterUserSCRAMCredentialsRequest()); err != nil {
 		return err
 	}
 	return cluster.New(s.client).AlterUser(context.Background(), a.names[0], set, remove)

@@ -114,14 +114,14 @@ func checkElectionArgs(set *options.Set) error {
 	if missing != nil {
 		return &cli.AdminCommandError{Reason: "Missing required option(s): " + strings.Join(missing, ", ")}
 	}
-	ways := 0
+	selectors := 0
 	for _, option := range []string{"topic", "all-topic-partitions", "path-to-json-file"} {
 		if set.Has(option) {
-			ways++
+			selectors++
 		}
 	}
 	switch {
-	case ways != 1:
+	case selectors != 1:
 		return &cli.AdminCommandError{Reason: "One and only one of the following options is required: topic, all-topic-partitions, path-to-json-file"}
 	case set.Has("topic") && !set.Has("partition"):
 		return &cli.AdminCommandError{Reason: "Missing required option(s): partition"}

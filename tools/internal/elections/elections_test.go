@@ -13,7 +13,7 @@ import (
 	"barnabas/tools/internal/tooltest"
 )
 
-func TestElectionCallsThatMakeNoSense(t *testing.T) {
+func TestElectionUsageErrors(t *testing.T) {
 	for _, c := range []struct {
 		args []string
 		want string

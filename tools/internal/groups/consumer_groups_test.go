@@ -20,7 +20,7 @@ func runGroups(args ...string) tooltest.Result {
 	return tooltest.Run(func(args []string, out, errs *bytes.Buffer) int { return ConsumerGroups(args, nil, out, errs) }, args...)
 }
 
-func TestGroupCallsThatMakeNoSense(t *testing.T) {
+func TestGroupUsageErrors(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"--list", `Missing required argument "[bootstrap-server]"`},
 		{"--bootstrap-server b", "Command must include exactly one action: --list, --describe, --delete, --reset-offsets, --delete-offsets"},
@@ -40,7 +40,7 @@ func TestGroupCallsThatMakeNoSense(t *testing.T) {
 	}
 }
 
-func TestALagIsNeverMadeUp(t *testing.T) {
+func TestAnUnknownLagIsNotANumber(t *testing.T) {
 	p := plan.Partition{Topic: "t", ID: 3}
 	m := &kadm.DescribedGroupMember{MemberID: "m", ClientHost: "/h", ClientID: "c"}
 	assert.Equal(t, []string{"g", "t", "3", "2", "5", "3", "m", "/h", "c"}, offsetCells("g", cluster.GroupPartition{Partition: p, Current: 2, End: 5, Member: m}))

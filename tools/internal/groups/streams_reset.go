@@ -72,14 +72,14 @@ What is done cannot be undone: look at it with --dry-run first.
 	if reason := cli.AtMostOne(set, streamsResetModes); reason != "" {
 		return cmd.Usage(reason)
 	}
-	whole, err := streamsReset(cmd, set)
+	complete, err := streamsReset(cmd, set)
 	if err != nil {
 		trace := cli.StackTrace(err)
 		first, _, _ := strings.Cut(trace, "\n")
 		fmt.Fprintf(stderr, "ERROR: %s\n%s", first, trace)
 		return 1
 	}
-	if !whole {
+	if !complete {
 		return 1
 	}
 	return 0
@@ -100,8 +100,8 @@ type streamsApplication struct {
 }
 
 // streamsReset resets an application. complete is false if a named topic does not exist.
-func streamsReset(cmd cli.Command, set *options.Set) (whole bool, err error) {
-	const patience = 5 * time.Minute
+func streamsReset(cmd cli.Command, set *options.Set) (complete bool, err error) {
+	const timeout = 5 * time.Minute
 	props, err := connect.Options{Servers: []string{"bootstrap-server", "bootstrap-servers"}, File: "config-file", Single: ""}.Properties(set)
 	if err != nil {
 		return false, err
@@ -118,7 +118,7 @@ func streamsReset(cmd cli.Command, set *options.Set) (whole bool, err error) {
 		return false, err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	a := streamsApplication{cmd: cmd, set: set, cluster: cluster.New(client), ctx: ctx, props: props, id: id, dryRun: set.Has("dry-run"),
 		input: listed(set, "input-topics"), intermediate: listed(set, "intermediate-topics")}
@@ -139,10 +139,10 @@ func streamsReset(cmd cli.Command, set *options.Set) (whole bool, err error) {
 	if a.dryRun {
 		fmt.Fprintln(cmd.Stdout, "----Dry run displays the actions which will be performed when running Streams Reset Tool----")
 	}
-	if whole, err = a.resetOffsets(); err != nil {
+	if complete, err = a.resetOffsets(); err != nil {
 		return false, err
 	}
-	return whole, a.deleteInternalTopics()
+	return complete, a.deleteInternalTopics()
 }
 
 // listed returns the comma-separated values of an option.

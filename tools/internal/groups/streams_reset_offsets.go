@@ -12,8 +12,8 @@ import (
 	"barnabas/tools/internal/cli"
 )
 
-// there splits topics into those that exist and those that do not.
-func (a streamsApplication) there(topics []string) (found, missing []string) {
+// existing splits topics into those that exist and those that do not.
+func (a streamsApplication) existing(topics []string) (found, missing []string) {
 	for _, topic := range topics {
 		if slices.Contains(a.topics, topic) {
 			found = append(found, topic)
@@ -26,7 +26,7 @@ func (a streamsApplication) there(topics []string) (found, missing []string) {
 
 // resetOffsets sets the offsets of input and intermediate topics. complete is false if one does not
 // exist.
-func (a streamsApplication) resetOffsets() (whole bool, err error) {
+func (a streamsApplication) resetOffsets() (complete bool, err error) {
 	out := a.cmd.Stdout
 	if a.input == nil && a.intermediate == nil {
 		fmt.Fprintln(out, "No input or intermediate topics specified. Skipping seek.")
@@ -38,8 +38,8 @@ func (a streamsApplication) resetOffsets() (whole bool, err error) {
 	if a.intermediate != nil {
 		fmt.Fprintf(out, "Seek-to-end for intermediate topics %s\n", cli.JavaList(a.intermediate))
 	}
-	input, missingInput := a.there(a.input)
-	intermediate, missingIntermediate := a.there(a.intermediate)
+	input, missingInput := a.existing(a.input)
+	intermediate, missingIntermediate := a.existing(a.intermediate)
 	intermediate = slices.DeleteFunc(intermediate, func(topic string) bool { return slices.Contains(input, topic) })
 	if missingInput != nil {
 		fmt.Fprintf(out, "Following input topics are not found, skipping them\nTopic: %s\n", strings.Join(missingInput, "\nTopic: "))
@@ -47,9 +47,9 @@ func (a streamsApplication) resetOffsets() (whole bool, err error) {
 	if missingIntermediate != nil {
 		fmt.Fprintf(out, "Following intermediate topics are not found, skipping them\nTopic:%s\n", strings.Join(missingIntermediate, "\nTopic:"))
 	}
-	whole = missingInput == nil && missingIntermediate == nil
+	complete = missingInput == nil && missingIntermediate == nil
 	if input == nil && intermediate == nil {
-		return whole, nil
+		return complete, nil
 	}
 	to, err := a.inputOffsets(input)
 	if err != nil {
@@ -66,7 +66,7 @@ func (a streamsApplication) resetOffsets() (whole bool, err error) {
 		}
 	}
 	fmt.Fprintln(out, "Done.")
-	return whole, nil
+	return complete, nil
 }
 
 // inputOffsets computes and prints the new offsets of the input topics.

@@ -17,7 +17,7 @@ func runStreamsReset(args ...string) tooltest.Result {
 	}, args...)
 }
 
-func TestResetsOfApplicationsThatMakeNoSense(t *testing.T) {
+func TestStreamsResetUsageErrors(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"", "Missing required option(s) [application-id]"},
 		{"--input-topics a", "Missing required option(s) [application-id]"},

@@ -95,7 +95,7 @@ func readOffsetsToDelete(file cli.JSONValue) (partitions []plan.Partition, befor
 		if err != nil {
 			return nil, nil, err
 		}
-		offset, err := item.Need("offset")
+		offset, err := item.Required("offset")
 		if err != nil {
 			return nil, nil, err
 		}

@@ -125,7 +125,7 @@ func (v *replicaVerifier) run(ctx context.Context) error {
 	reported := time.Now()
 	for ctx.Err() == nil {
 		began := time.Now()
-		lag, whole, err := v.round(ctx)
+		lag, complete, err := v.round(ctx)
 		if err != nil {
 			return err
 		}
@@ -133,7 +133,7 @@ func (v *replicaVerifier) run(ctx context.Context) error {
 			v.printLine("max lag is %d for partition %v at offset %d among %d partitions", lag.records, lag.partition, lag.offset, len(v.partitions))
 			reported = time.Now()
 		}
-		if !whole { // a broker is down: wait as long as a fetch would have
+		if !complete { // a broker is down: wait as long as a fetch would have
 			rest := time.NewTimer(time.Until(began.Add(v.wait)))
 			select {
 			case <-ctx.Done():
@@ -194,8 +194,8 @@ type greatestLag struct {
 
 // round fetches and compares one range of each partition. complete reports that all brokers
 // responded.
-func (v *replicaVerifier) round(ctx context.Context) (lag greatestLag, whole bool, err error) {
-	pieces, whole := v.fetchAll(ctx)
+func (v *replicaVerifier) round(ctx context.Context) (lag greatestLag, complete bool, err error) {
+	pieces, complete := v.fetchAll(ctx)
 	lag.records = -1
 	for _, p := range v.partitions.Partitions() {
 		replicas := v.partitions[p]
@@ -209,7 +209,7 @@ func (v *replicaVerifier) round(ctx context.Context) (lag greatestLag, whole boo
 			v.printLine("%s", d)
 		}
 		if fatal {
-			return lag, whole, cli.ErrIncomplete
+			return lag, complete, cli.ErrIncomplete
 		}
 		v.offsets[p] = next
 		var watermark int64
@@ -220,18 +220,18 @@ func (v *replicaVerifier) round(ctx context.Context) (lag greatestLag, whole boo
 			lag = greatestLag{p, left, next}
 		}
 	}
-	return lag, whole, nil
+	return lag, complete, nil
 }
 
 // fetchAll fetches from all brokers in parallel, starting at the verified offsets.
-func (v *replicaVerifier) fetchAll(ctx context.Context) (pieces map[cluster.Replica]replicaChunk, whole bool) {
+func (v *replicaVerifier) fetchAll(ctx context.Context) (pieces map[cluster.Replica]replicaChunk, complete bool) {
 	byBroker := map[int32][]plan.Partition{}
 	for _, p := range v.partitions.Partitions() {
 		for _, id := range v.partitions[p] {
 			byBroker[id] = append(byBroker[id], p)
 		}
 	}
-	pieces, whole = map[cluster.Replica]replicaChunk{}, true
+	pieces, complete = map[cluster.Replica]replicaChunk{}, true
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for id, partitions := range byBroker {
@@ -240,12 +240,12 @@ func (v *replicaVerifier) fetchAll(ctx context.Context) (pieces map[cluster.Repl
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				whole = false
+				complete = false
 				return
 			}
 			for _, t := range resp.Topics {
 				for _, p := range t.Partitions {
-					whole = whole && p.ErrorCode == 0
+					complete = complete && p.ErrorCode == 0
 					pieces[cluster.Replica{Partition: plan.Partition{Topic: t.Topic, ID: p.Partition},
 						Broker: id}] = replicaChunk{highWatermark: p.HighWatermark,
 						logStart: p.LogStartOffset, batches: p.RecordBatches}
@@ -254,7 +254,7 @@ func (v *replicaVerifier) fetchAll(ctx context.Context) (pieces map[cluster.Repl
 		})
 	}
 	all.Wait()
-	return pieces, whole
+	return pieces, complete
 }
 
 // fetchRequest builds a debugging consumer's request, which may read from followers.

@@ -34,8 +34,8 @@ func TestReadersWaitOutAThrottle(t *testing.T) {
 	require.Len(t, piece.Records, 1)
 
 	v := &replicaVerifier{client: client, partitions: plan.Assignment{p: {0}}, offsets: map[plan.Partition]int64{}}
-	lag, whole, err := v.round(t.Context())
+	lag, complete, err := v.round(t.Context())
 	require.NoError(t, err)
-	require.True(t, whole)
+	require.True(t, complete)
 	require.Equal(t, greatestLag{p, 2, 1}, lag)
 }

@@ -162,15 +162,15 @@ func (t transactionTool) describe() error {
 		}
 		return transactionsFailed(fmt.Sprintf("Failed to describe transaction state of transactional-id `%s`", id), err)
 	}
-	began, lasts := "None", "None"
+	began, duration := "None", "None"
 	if s.StartTimestamp >= 0 {
-		began, lasts = strconv.FormatInt(s.StartTimestamp, 10), strconv.FormatInt(time.Now().UnixMilli()-s.StartTimestamp, 10)
+		began, duration = strconv.FormatInt(s.StartTimestamp, 10), strconv.FormatInt(time.Now().UnixMilli()-s.StartTimestamp, 10)
 	}
 	t.table([][]string{
 		{"CoordinatorId", "TransactionalId", "ProducerId", "ProducerEpoch", "TransactionState",
 			"TransactionTimeoutMs", "CurrentTransactionStartTimeMs", "TransactionDurationMs", "TopicPartitions"},
 		{strconv.Itoa(int(coordinator)), id, strconv.FormatInt(s.ProducerID, 10),
-			strconv.Itoa(int(s.ProducerEpoch)), s.State, strconv.Itoa(int(s.TimeoutMillis)), began, lasts,
+			strconv.Itoa(int(s.ProducerEpoch)), s.State, strconv.Itoa(int(s.TimeoutMillis)), began, duration,
 			cli.JoinPartitions(cluster.PartitionsOfTransaction(s), ",")},
 	})
 	return nil

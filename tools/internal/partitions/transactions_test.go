@@ -16,7 +16,7 @@ func runTransactions(args ...string) tooltest.Result {
 	return tooltest.Run(func(args []string, out, errs *bytes.Buffer) int { return Transactions(args, nil, out, errs) }, args...)
 }
 
-func TestTransactionCallsThatMakeNoSense(t *testing.T) {
+func TestTransactionUsageErrors(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"", "kafka-transactions.sh: error: too few arguments"},
 		{"list", "kafka-transactions.sh: error: argument --bootstrap-server is required"},

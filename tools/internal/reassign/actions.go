@@ -253,7 +253,7 @@ func (r reassigner) alterLogDirs(dirs map[cluster.Replica]string, timeout int64)
 			return err
 		}
 		if len(taken) > 0 {
-			r.sayMoved(taken, pending)
+			r.printMoved(taken, pending)
 		}
 		for _, replica := range taken {
 			delete(pending, replica)
@@ -269,7 +269,7 @@ func (r reassigner) alterLogDirs(dirs map[cluster.Replica]string, timeout int64)
 	}
 }
 
-func (r reassigner) sayMoved(taken []cluster.Replica, dirs map[cluster.Replica]string) {
+func (r reassigner) printMoved(taken []cluster.Replica, dirs map[cluster.Replica]string) {
 	if !cli.Compat39() {
 		r.printLine("Successfully started log directory move%s for: %s", cli.Plural(len(taken)), joinReplicas(taken))
 		return

@@ -123,13 +123,13 @@ func (r reassigner) placed(now plan.Assignment) []plan.Placed {
 // assignLikeKafka is Kafka's algorithm: each topic is assigned like a new one, with the replication
 // factor of its first partition.
 func assignLikeKafka(now plan.Assignment, brokers []plan.Broker) (plan.Assignment, error) {
-	var dealt []admin.BrokerRack
+	var candidates []admin.BrokerRack
 	for _, b := range brokers {
 		br := admin.BrokerRack{ID: b.ID}
 		if b.Rack != "" {
 			br.Rack = &b.Rack
 		}
-		dealt = append(dealt, br)
+		candidates = append(candidates, br)
 	}
 	out := plan.Assignment{}
 	partitions := now.Partitions()
@@ -139,10 +139,10 @@ func assignLikeKafka(now plan.Assignment, brokers []plan.Broker) (plan.Assignmen
 			n++
 		}
 		start := admin.AssignmentStart{}
-		if len(dealt) > 0 {
-			start = admin.AssignmentStart{Index: rand.IntN(len(dealt)), Shift: rand.IntN(len(dealt))}
+		if len(candidates) > 0 {
+			start = admin.AssignmentStart{Index: rand.IntN(len(candidates)), Shift: rand.IntN(len(candidates))}
 		}
-		assigned, err := admin.AssignReplicas(dealt, n, len(now[partitions[0]]), 0, start)
+		assigned, err := admin.AssignReplicas(candidates, n, len(now[partitions[0]]), 0, start)
 		if err != nil {
 			return nil, err
 		}

@@ -71,7 +71,7 @@ func readReassignment(file cli.JSONValue) (reassignmentFile, error) {
 }
 
 func readReplicas(item cli.JSONValue, p plan.Partition) (replicas []int32, dirs []string, err error) {
-	field, err := item.Need("replicas")
+	field, err := item.Required("replicas")
 	if err != nil {
 		return nil, nil, err
 	}
@@ -167,7 +167,7 @@ func readTopicsToMove(file cli.JSONValue) ([]string, error) {
 	}
 	var topics []string
 	for item := range list {
-		v, err := item.Need("topic")
+		v, err := item.Required("topic")
 		if err != nil {
 			return nil, err
 		}

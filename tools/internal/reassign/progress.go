@@ -43,7 +43,7 @@ func (r reassigner) wait(ctx context.Context, requested reassignmentFile) error 
 	tick := time.NewTicker(progressPause)
 	defer tick.Stop()
 	var pace cluster.Pace
-	var told time.Time
+	var printed time.Time
 	for {
 		left, err := r.left(requested)
 		if err != nil {
@@ -54,8 +54,8 @@ func (r reassigner) wait(ctx context.Context, requested reassignmentFile) error 
 		if left.partitions == 0 && left.dirMoves == 0 {
 			return nil
 		}
-		if now.Sub(told) >= progressEvery {
-			told = now
+		if now.Sub(printed) >= progressEvery {
+			printed = now
 			fmt.Fprintln(r.cmd.Stderr, left.line(&pace))
 		}
 		select {

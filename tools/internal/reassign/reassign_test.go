@@ -24,7 +24,7 @@ func runReassign(args ...string) tooltest.Result {
 	return tooltest.Run(func(args []string, out, errs *bytes.Buffer) int { return Run(args, nil, out, errs) }, args...)
 }
 
-func TestReassignRefusesCallsThatMakeNoSense(t *testing.T) {
+func TestReassignUsageErrors(t *testing.T) {
 	for _, c := range []struct {
 		args []string
 		want string
@@ -150,13 +150,13 @@ func TestALogDirMoveIsReportedByItsState(t *testing.T) {
 
 // fakeCluster is an in-memory service.
 type fakeCluster struct {
-	alive     []plan.Broker
-	at        plan.Assignment
-	moves     cluster.Moves
-	refuse    map[plan.Partition]error
-	throttles map[string]cluster.ThrottledReplicas
-	rates     map[int32]map[string]string
-	steps     int // polls until the reassignment is done
+	alive         []plan.Broker
+	at            plan.Assignment
+	reassignments cluster.Moves
+	refuse        map[plan.Partition]error
+	throttles     map[string]cluster.ThrottledReplicas
+	rates         map[int32]map[string]string
+	steps         int // polls until the reassignment is done
 }
 
 func (c *fakeCluster) close()                          {}
@@ -166,20 +166,20 @@ func (c *fakeCluster) Replicas(topics []string) (plan.Assignment, map[string]err
 }
 func (c *fakeCluster) active() (cluster.Moves, error) {
 	if c.steps--; c.steps <= 0 {
-		for p, m := range c.moves {
+		for p, m := range c.reassignments {
 			c.at[p] = plan.Without(m.Replicas, m.Removing)
 		}
-		c.moves = nil
+		c.reassignments = nil
 	}
-	return c.moves, nil
+	return c.reassignments, nil
 }
 func (c *fakeCluster) start(targets plan.Assignment) (map[plan.Partition]error, error) {
 	if c.refuse != nil {
 		return c.refuse, nil
 	}
-	c.moves = cluster.Moves{}
+	c.reassignments = cluster.Moves{}
 	for p, to := range targets {
-		c.moves[p] = cluster.Move{Replicas: append(append([]int32{}, to...), plan.Without(c.at[p], to)...), Adding: plan.Without(to, c.at[p]), Removing: plan.Without(c.at[p], to)}
+		c.reassignments[p] = cluster.Move{Replicas: append(append([]int32{}, to...), plan.Without(c.at[p], to)...), Adding: plan.Without(to, c.at[p]), Removing: plan.Without(c.at[p], to)}
 	}
 	c.steps = 3
 	return nil, nil
@@ -247,10 +247,10 @@ func TestAThrottleDoesNotOutliveAReassignmentThatIsWaitedFor(t *testing.T) {
 	}
 }
 
-func TestThrottlesOfOthersAreLeftToThem(t *testing.T) {
+func TestThrottlesOfOtherReassignmentsAreKept(t *testing.T) {
 	svc := newFakeCluster()
 	other := plan.Partition{Topic: "u", ID: 0}
-	svc.moves, svc.steps = cluster.Moves{other: {Replicas: []int32{3, 2}, Adding: []int32{3}}}, 1000
+	svc.reassignments, svc.steps = cluster.Moves{other: {Replicas: []int32{3, 2}, Adding: []int32{3}}}, 1000
 	svc.throttles["t"], svc.throttles["u"] = cluster.ThrottledReplicas{Leaders: "0:1", Followers: "0:3"}, cluster.ThrottledReplicas{Leaders: "0:2", Followers: "0:3"}
 	for id := int32(1); id <= 3; id++ {
 		svc.rates[id] = map[string]string{leaderThrottleRate: "5"}
@@ -268,7 +268,7 @@ func TestASecondReassignmentNeedsAdditional(t *testing.T) {
 	moves := tooltest.TempFile(t, `{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[3,2]}]}`)
 	for _, additional := range []bool{false, true} {
 		svc := newFakeCluster()
-		svc.moves, svc.steps = cluster.Moves{{Topic: "u", ID: 0}: {Replicas: []int32{3, 2}, Adding: []int32{3}}}, 1000
+		svc.reassignments, svc.steps = cluster.Moves{{Topic: "u", ID: 0}: {Replicas: []int32{3, 2}, Adding: []int32{3}}}, 1000
 		args := []string{"--bootstrap-server", "b", "--execute", "--reassignment-json-file", moves}
 		if additional {
 			args = append(args, "--additional")
@@ -321,7 +321,7 @@ func TestByteCountsHaveUnits(t *testing.T) {
 	}
 }
 
-func TestAFileThatIsNotThereIsAnError(t *testing.T) {
+func TestAMissingFileIsAnError(t *testing.T) {
 	_, err := cli.ReadJSONFile(tooltest.TempFile(t, "") + ".nosuch")
 	assert.ErrorIs(t, err, os.ErrNotExist)
 }
@@ -347,7 +347,7 @@ func (cancelling) cancelReassignments([]plan.Partition) (map[plan.Partition]erro
 
 func TestActiveReassignmentsStayThrottledAfterARefusalOrACancel(t *testing.T) {
 	svc := newFakeCluster()
-	svc.moves, svc.steps = cluster.Moves{{Topic: "u"}: {Replicas: []int32{3, 2}, Adding: []int32{3}}}, 1000
+	svc.reassignments, svc.steps = cluster.Moves{{Topic: "u"}: {Replicas: []int32{3, 2}, Adding: []int32{3}}}, 1000
 	svc.refuse = map[plan.Partition]error{{Topic: "t"}: errors.New("no")}
 	r := reassigner{cli.Command{Stdout: io.Discard, Stderr: io.Discard}, cancelling{fakeCluster: svc}}
 	of := func(partitions string) string {

@@ -140,11 +140,11 @@ func addACLs(cmd cli.Command, service aclService, call aclArgs) error {
 func removeACLs(cmd cli.Command, service aclService, call aclArgs, force bool, stdin *bufio.Reader) error {
 	for _, on := range call.on {
 		resource := patternText(on.filter.Resource, *on.filter.Name, on.filter.Type)
-		question := fmt.Sprintf("Are you sure you want to remove ACLs: \n %s \n from resource filter `%s`? (y/n)", entryLines(on.entries), resource)
+		prompt := fmt.Sprintf("Are you sure you want to remove ACLs: \n %s \n from resource filter `%s`? (y/n)", entryLines(on.entries), resource)
 		if len(on.entries) == 0 {
-			question = fmt.Sprintf("Are you sure you want to delete all ACLs for resource filter `%s`? (y/n)", resource)
+			prompt = fmt.Sprintf("Are you sure you want to delete all ACLs for resource filter `%s`? (y/n)", resource)
 		}
-		if !force && !confirmed(cmd, question, stdin) {
+		if !force && !confirmed(cmd, prompt, stdin) {
 			continue
 		}
 		filters := []acl.Filter{on.filter}
@@ -163,8 +163,8 @@ func removeACLs(cmd cli.Command, service aclService, call aclArgs, force bool, s
 	return nil
 }
 
-func confirmed(cmd cli.Command, question string, stdin *bufio.Reader) bool {
-	fmt.Fprintln(cmd.Stdout, question)
+func confirmed(cmd cli.Command, prompt string, stdin *bufio.Reader) bool {
+	fmt.Fprintln(cmd.Stdout, prompt)
 	line, _ := stdin.ReadString('\n')
 	return strings.EqualFold(strings.TrimRight(line, "\r\n"), "y")
 }

@@ -18,7 +18,7 @@ func runACLTool(responses string, args ...string) tooltest.Result {
 	}, args...)
 }
 
-func TestACLCallsThatMakeNoSense(t *testing.T) {
+func TestACLUsageErrors(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"--list", `Missing required argument "[authorizer-properties]"`},
 		{"--bootstrap-server b --authorizer x --list", "Only one of --bootstrap-server or --authorizer must be specified"},
@@ -73,16 +73,16 @@ func TestACLsAreAddedListedAndRemovedInZooKeeper(t *testing.T) {
 	assert.Equal(t, "Current ACLs for "+pay, run("", "--list", "--topic", "payments", "--resource-pattern-type", "match"))
 	assert.Equal(t, "ACLs for principal `User:alice`\nCurrent ACLs for "+orders, run("", "--list", "--principal", "User:alice"))
 
-	question := "Are you sure you want to delete all ACLs for resource filter `ResourcePattern(resourceType=TOPIC, name=orders, patternType=LITERAL)`? (y/n)\n"
-	assert.Equal(t, question, run("n\n", "--remove", "--topic", "orders"))
+	prompt := "Are you sure you want to delete all ACLs for resource filter `ResourcePattern(resourceType=TOPIC, name=orders, patternType=LITERAL)`? (y/n)\n"
+	assert.Equal(t, prompt, run("n\n", "--remove", "--topic", "orders"))
 	assert.Contains(t, run("", "--list"), orders)
-	assert.Equal(t, question, run("Y\n", "--remove", "--topic", "orders"))
+	assert.Equal(t, prompt, run("Y\n", "--remove", "--topic", "orders"))
 	assert.Empty(t, run("", "--remove", "--topic", "pay", "--operation", "Read", "--allow-principal", "User:bob", "--resource-pattern-type", "prefixed", "--force"))
 	assert.Equal(t, strings.Replace("Current ACLs for "+pay, "\n\t(principal=User:bob, host=*, operation=READ, permissionType=ALLOW)", "", 1), run("", "--list", "--topic", "pay", "--resource-pattern-type", "any"))
 	assert.NotContains(t, run("", "--list"), orders)
 }
 
-func TestTheOlderReleaseShowsWhatIsThereAfterAChange(t *testing.T) {
+func TestTheOlderReleaseListsTheACLsAfterAChange(t *testing.T) {
 	zk := zktest.Embedded(t)
 	run := func(args ...string) string {
 		got := runACLTool("", append([]string{"--authorizer-properties", "zookeeper.connect=" + zk.Addr(), "--topic", "orders"}, args...)...)

@@ -196,7 +196,7 @@ func expireToken(cmd cli.Command, client *kgo.Client, set *options.Set) error {
 // changeTokenExpiry changes the expiry time of the token of --hmac.
 func changeTokenExpiry(
 	cmd cli.Command, set *options.Set, operation, option string,
-	ask func(hmac []byte, period int64) (expires int64, code int16, err error),
+	send func(hmac []byte, period int64) (expires int64, code int16, err error),
 ) error {
 	text, err := set.Value("hmac")
 	if err != nil {
@@ -215,7 +215,7 @@ func changeTokenExpiry(
 	if err != nil {
 		return &cli.ArgumentError{Reason: "--hmac is not base64: " + err.Error()}
 	}
-	expires, code, err := ask(hmac, period)
+	expires, code, err := send(hmac, period)
 	if err == nil {
 		err = cli.CheckResponse(code, nil)
 	}

@@ -13,7 +13,7 @@ import (
 	"barnabas/tools/internal/tooltest"
 )
 
-func TestTokenCallsThatMakeNoSense(t *testing.T) {
+func TestTokenUsageErrors(t *testing.T) {
 	const server = "--bootstrap-server b --command-config f "
 	for _, c := range []struct{ args, want string }{
 		{"--describe", `Missing required argument "[bootstrap-server]"`},

@@ -22,8 +22,8 @@ type Client interface {
 	AlterConfigs(ctx context.Context, validateOnly bool, resources ...kmsg.IncrementalAlterConfigsRequestResource) error
 }
 
-// brokerTime keeps a hung broker from using up the caller's time.
-const brokerTime = 5 * time.Second
+// brokerTimeout keeps a hung broker from using up the caller's time.
+const brokerTimeout = 5 * time.Second
 
 // Read returns the overrides of the keys, and the topics that do not exist. Keys of brokers that
 // are down, and those that err is about, are missing.
@@ -47,28 +47,28 @@ func Read(ctx context.Context, c Client, keys []Key, alive []int32) (configs map
 	}
 	var mu sync.Mutex
 	return configs, deleted, errors.Join(topicErr, eachBroker(ctx, brokers, "read", func(ctx context.Context, id int32) error {
-		settings, err := c.BrokerConfig(ctx, id)
+		described, err := c.BrokerConfig(ctx, id)
 		if err != nil {
 			return err
 		}
 		mu.Lock()
 		defer mu.Unlock()
 		for _, name := range []string{cluster.LeaderThrottleRate, cluster.FollowerThrottleRate} {
-			configs[Key{Broker: id, Name: name}] = override(settings, name)
+			configs[Key{Broker: id, Name: name}] = override(described, name)
 		}
 		return nil
 	}))
 }
 
-func override(settings []cluster.DescribedSetting, name string) string {
-	at := slices.IndexFunc(settings, func(s cluster.DescribedSetting) bool { return s.Name == name && s.Own() })
+func override(configs []cluster.DescribedSetting, name string) string {
+	at := slices.IndexFunc(configs, func(s cluster.DescribedSetting) bool { return s.Name == name && s.Own() })
 	switch {
 	case at < 0:
 		return ""
-	case settings[at].Value == nil:
+	case configs[at].Value == nil:
 		return Hidden
 	}
-	return *settings[at].Value
+	return *configs[at].Value
 }
 
 // Apply sends writes, and returns those that brokers accepted for their rates. The changes of a
@@ -119,7 +119,7 @@ func resource(kind kmsg.ConfigResourceType, name string, writes []Write) kmsg.In
 
 // eachBroker calls do for all brokers at once.
 func eachBroker[T any](ctx context.Context, brokers map[int32]T, verb string, do func(context.Context, int32) error) error {
-	ctx, cancel := context.WithTimeout(ctx, brokerTime)
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 	failures := make([]error, len(brokers))
 	var all sync.WaitGroup

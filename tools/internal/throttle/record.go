@@ -34,8 +34,8 @@ type Record struct {
 }
 
 const (
-	stepPause = 100 * time.Millisecond
-	longest   = 2 * time.Minute // of one call, including the wait for another command's lock
+	stepPause   = 100 * time.Millisecond
+	callTimeout = 2 * time.Minute // of one call, including the wait for another command's lock
 )
 
 // Skipped are the brokers that did not get the rate.
@@ -47,7 +47,7 @@ type Skipped struct {
 // Set throttles reassignments, waits until the brokers report that, and then calls start, if it is
 // not nil. No other command restores the configs in between. active are those already running.
 func (r *Record) Set(ctx context.Context, active, planned cluster.Moves, rate int64, start func() error) (skipped Skipped, err error) {
-	ctx, cancel := context.WithTimeout(ctx, longest)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	unlock, err := r.open(ctx, true)
 	if err != nil {
@@ -94,7 +94,7 @@ func (r *Record) Restore(ctx context.Context, ended cluster.Moves) error {
 	if len(ended) == 0 && len(r.claims) == 0 && !r.exists() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), longest)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
 	unlock, err := r.open(ctx, false)
 	if err != nil {

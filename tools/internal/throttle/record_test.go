@@ -109,36 +109,36 @@ func (f *fake) byKafka(moves cluster.Moves, rate int64) {
 func rateOf(id int32) Key { return Key{Broker: id, Name: cluster.LeaderThrottleRate} }
 
 var (
-	moveA = cluster.Moves{{Topic: "a"}: {Replicas: []int32{1, 2}, Adding: []int32{2}}}
-	moveB = cluster.Moves{{Topic: "b"}: {Replicas: []int32{2, 3}, Adding: []int32{3}}}
+	reassignA = cluster.Moves{{Topic: "a"}: {Replicas: []int32{1, 2}, Adding: []int32{2}}}
+	reassignB = cluster.Moves{{Topic: "b"}: {Replicas: []int32{2, 3}, Adding: []int32{3}}}
 )
 
 func TestTheOperatorsThrottleIsRestored(t *testing.T) {
 	for name, scenario := range map[string]func(t *testing.T, f *fake){
 		"by a later command": func(t *testing.T, f *fake) {
-			f.start(f.command(), moveA, 1000)
+			f.start(f.command(), reassignA, 1000)
 			assert.Equal(t, "1000", f.configs[rateOf(1)])
 			assert.Equal(t, "0:1,9:1", f.configs[leaders("a")])
 			f.start(f.command(), nil, 2000)
 			assert.Equal(t, "2000", f.configs[rateOf(1)])
-			f.end(f.command(), moveA)
+			f.end(f.command(), reassignA)
 		},
 		"after overlapping reassignments": func(t *testing.T, f *fake) {
-			f.start(f.command(), moveA, 1000)
-			f.start(f.command(), moveB, 2000)
-			f.end(f.command(), moveA)
+			f.start(f.command(), reassignA, 1000)
+			f.start(f.command(), reassignB, 2000)
+			f.end(f.command(), reassignA)
 			assert.Equal(t, []string{"777", "2000"}, []string{f.configs[rateOf(1)], f.configs[rateOf(2)]})
-			f.end(f.command(), moveB)
+			f.end(f.command(), reassignB)
 		},
 		"after Kafka's tool changed the rate": func(_ *testing.T, f *fake) {
-			f.start(f.command(), moveA, 1000)
-			f.byKafka(moveA, 5000)
-			f.end(f.command(), moveA)
+			f.start(f.command(), reassignA, 1000)
+			f.byKafka(reassignA, 5000)
+			f.end(f.command(), reassignA)
 		},
 		"when the broker returns": func(t *testing.T, f *fake) {
-			f.start(f.command(), moveA, 1000)
+			f.start(f.command(), reassignA, 1000)
 			f.alive = []int32{2, 3}
-			f.end(f.command(), moveA)
+			f.end(f.command(), reassignA)
 			assert.Contains(t, f.notes[0], "of broker 1 is restored when the broker responds")
 			f.alive = []int32{1, 2, 3}
 			f.end(f.command(), nil)
@@ -146,38 +146,38 @@ func TestTheOperatorsThrottleIsRestored(t *testing.T) {
 		"from memory without a state directory": func(t *testing.T, f *fake) {
 			f.path = filepath.Join(os.DevNull, "id.json")
 			r := f.command()
-			f.start(r, moveA, 1000)
+			f.start(r, reassignA, 1000)
 			assert.Contains(t, f.notes[0], "cannot be saved")
-			f.end(r, moveA)
+			f.end(r, reassignA)
 		},
 		"or left alone if it is hidden": func(t *testing.T, f *fake) {
 			f.hides = true
-			assert.Equal(t, []int32{1}, f.start(f.command(), moveA, 1000).Hidden)
+			assert.Equal(t, []int32{1}, f.start(f.command(), reassignA, 1000).Hidden)
 			f.start(f.command(), nil, 2000)
 			assert.Equal(t, []string{"777", "2000"}, []string{f.configs[rateOf(1)], f.configs[rateOf(2)]})
-			f.end(f.command(), moveA)
+			f.end(f.command(), reassignA)
 		},
 		"also if it lists the new replica": func(_ *testing.T, f *fake) {
 			f.configs[followers("a")] = "0:1,0:2"
-			f.start(f.command(), moveA, 1000)
-			f.byKafka(moveA, 5000)
-			f.end(f.command(), moveA)
-			f.end(f.command(), moveA)
+			f.start(f.command(), reassignA, 1000)
+			f.byKafka(reassignA, 5000)
+			f.end(f.command(), reassignA)
+			f.end(f.command(), reassignA)
 			assert.Equal(f.t, "0:1,0:2", f.configs[followers("a")])
 			f.configs[followers("a")] = "9:1"
 		},
 		"or left alone beside one of Kafka's tool": func(_ *testing.T, f *fake) {
-			f.byKafka(moveB, 1000)
-			f.end(f.command(), moveB)
+			f.byKafka(reassignB, 1000)
+			f.end(f.command(), reassignB)
 		},
 		"or left alone when Kafka's throttle is changed": func(_ *testing.T, f *fake) {
-			f.byKafka(moveB, 1000)
+			f.byKafka(reassignB, 1000)
 			f.start(f.command(), nil, 2000)
-			f.end(f.command(), moveB)
+			f.end(f.command(), reassignB)
 		},
 		"or left alone if the reassignment had none": func(_ *testing.T, f *fake) {
-			maps.Copy(f.moves, moveA)
-			f.end(f.command(), moveA)
+			maps.Copy(f.moves, reassignA)
+			f.end(f.command(), reassignA)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -202,12 +202,12 @@ func newFake(t *testing.T) *fake {
 func TestAnOldRecordDoesNotUndoALaterThrottle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
-		f.start(f.command(), moveA, 1000)
+		f.start(f.command(), reassignA, 1000)
 		clear(f.moves)
 		later := map[Key]string{rateOf(1): "555", leaders("a"): "*"}
 		f.configs = maps.Clone(later) // after kafka-reassign-partitions --verify
-		f.start(f.command(), moveA, 2000)
-		f.end(f.command(), moveA)
+		f.start(f.command(), reassignA, 2000)
+		f.end(f.command(), reassignA)
 		assert.Equal(t, later, f.configs)
 		assert.True(t, slices.ContainsFunc(f.notes, func(text string) bool { return strings.Contains(text, `changed to "555"`) }), f.notes)
 	})
@@ -217,8 +217,8 @@ func TestAnotherToolsRateStaysWhereOtherReplicasAreThrottled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
 		f.configs[leaders("a")] = "9:2"
-		f.byKafka(moveB, 1000)
-		f.end(f.command(), moveB)
+		f.byKafka(reassignB, 1000)
+		f.end(f.command(), reassignB)
 		assert.Equal(t, []string{"1000", "", ""}, []string{f.configs[rateOf(2)], f.configs[rateOf(3)], f.configs[leaders("b")]})
 	})
 }

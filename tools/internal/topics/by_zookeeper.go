@@ -119,7 +119,7 @@ func (s *byZooKeeper) alterTopic(out io.Writer, name string, a topicArgs, valida
 		return &cli.ArgumentError{Reason: fmt.Sprintf("The number of partitions for the internal topic %s cannot be changed.", name)}
 	}
 	fmt.Fprintln(out, "WARNING: If partitions are increased for a topic that has a key, the partition logic or ordering of the messages will be affected")
-	if err := s.enlarge(name, a, validateOnly); err != nil || validateOnly {
+	if err := s.addPartitions(name, a, validateOnly); err != nil || validateOnly {
 		return err
 	}
 	fmt.Fprintln(out, "Adding partitions succeeded!")
@@ -140,7 +140,7 @@ func (s *byZooKeeper) alterConfig(name string, a topicArgs, validateOnly bool) e
 		[]admin.IncrementalSpec{{Resource: admin.Resource{Type: admin.ResourceTopic, Name: name}, Ops: ops}}, validateOnly)[0].Err
 }
 
-func (s *byZooKeeper) enlarge(name string, a topicArgs, validateOnly bool) error {
+func (s *byZooKeeper) addPartitions(name string, a topicArgs, validateOnly bool) error {
 	current, err := s.read(name)
 	if err != nil {
 		return err

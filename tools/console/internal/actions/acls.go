@@ -18,8 +18,8 @@ import (
 
 // aclResource is a resource type with its names in the form and in the two tools.
 type aclResource struct {
-	code               kmsg.ACLResourceType
-	word, own, kafkaIs string
+	code                 kmsg.ACLResourceType
+	word, own, kafkaFlag string
 }
 
 var aclResources = []aclResource{
@@ -130,7 +130,7 @@ func (a aclChange) String() string {
 func (a aclChange) commands(c *core.Console, adding bool) []string {
 	b := a.bindings[0]
 	permission := strings.ToLower(b.Permission.String())
-	own, kafka := []string{"acl", "add", b.Principal, a.resource.own}, []string{"kafka-acls.sh", "--add", "--" + permission + "-principal", b.Principal, "--" + permission + "-host", b.Host, a.resource.kafkaIs}
+	own, kafka := []string{"acl", "add", b.Principal, a.resource.own}, []string{"kafka-acls.sh", "--add", "--" + permission + "-principal", b.Principal, "--" + permission + "-host", b.Host, a.resource.kafkaFlag}
 	if b.Resource != kmsg.ACLResourceTypeCluster {
 		own[3], kafka = own[3]+":"+b.Name, append(kafka, b.Name)
 	}
@@ -166,14 +166,14 @@ func (a aclChange) warnings(existing []acl.Binding, adding bool) (warnings []str
 		})
 	}
 	restricts := adding == (b.Permission == kmsg.ACLPermissionTypeDeny)
-	vital := b.Resource == kmsg.ACLResourceTypeCluster || b.Resource == kmsg.ACLResourceTypeTopic && b.Name == "*"
+	critical := b.Resource == kmsg.ACLResourceTypeCluster || b.Resource == kmsg.ACLResourceTypeTopic && b.Name == "*"
 	switch {
 	case !others && adding:
 		warnings = append(warnings, "This is the resource's first ACL. If allow.everyone.if.no.acl.found is true, all other principals except super users lose their access to it.")
 	case !others:
 		warnings = append(warnings, "This is the resource's last ACL. If allow.everyone.if.no.acl.found is true, every principal gets full access to it.")
 	}
-	if lockOut = vital && (restricts || adding && !others); lockOut {
+	if lockOut = critical && (restricts || adding && !others); lockOut {
 		warnings = append(warnings, "This can lock out the brokers and this console unless their principals are in super.users. Brokers need ClusterAction on the cluster to replicate; the console needs Alter on it to undo this change.")
 	}
 	if restricts && has(kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, kmsg.ACLOperationIdempotentWrite) && b.Resource != kmsg.ACLResourceTypeGroup {

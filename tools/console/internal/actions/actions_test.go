@@ -22,17 +22,17 @@ func TestAPreviewDoesNothingAndShowsTheCommandLine(t *testing.T) {
 	assert.Equal(t, http.StatusOK, a.Code)
 	assert.Contains(t, a.Body, "barnabas topic create fresh --partitions 4 --config retention.ms=1000 --config cleanup.policy=compact,delete --bootstrap-server kafka:9091")
 	assert.Contains(t, a.Body, "kafka-topics.sh --bootstrap-server kafka:9091 --create --topic fresh --partitions 4")
-	assert.Empty(t, f.Deeds())
+	assert.Empty(t, f.Calls())
 	a = s.Post("/do/create-topic", url.Values{"topic": {"fresh"}, "partitions": {"4"}, "step": {"do"}})
 	assert.Equal(t, http.StatusSeeOther, a.Code)
 	assert.Equal(t, "/topic?name=fresh", a.Header.Get("Location"))
-	assert.Equal(t, []string{"create fresh 4 -1 []"}, f.Deeds())
+	assert.Equal(t, []string{"create fresh 4 -1 []"}, f.Calls())
 	assert.Contains(t, s.Page("/"), "created topic fresh <span class=\"dim\">by this machine</span>")
 }
 
-func TestWhatBrokersRefuseIsToldBesideTheForm(t *testing.T) {
+func TestBrokerErrorsAreShownBesideTheForm(t *testing.T) {
 	f := consoletest.NewFake()
-	f.Refuses = errors.New("Invalid config value for resource")
+	f.RefuseWith = errors.New("Invalid config value for resource")
 	a := consoletest.Serve(t, f, nil).Post("/do/topic-config", url.Values{"topic": {"orders"}, "setting": {"retention.ms"}, "value": {"-5"}, "step": {"preview"}})
 	assert.Equal(t, http.StatusUnprocessableEntity, a.Code)
 	assert.Contains(t, a.Body, "Invalid config value for resource")
@@ -49,7 +49,7 @@ func TestConfigFormsTakeUnits(t *testing.T) {
 	assert.Contains(t, post("1.5 min"), "Records older than 1m30s are deleted")
 	assert.Contains(t, post("3 months"), "write a number of days")
 	s.Post("/do/create-topic", url.Values{"topic": {"fresh"}, "settings": {"retention.ms=7 days\nsegment.bytes=1 GiB"}, "step": {"do"}})
-	assert.Equal(t, []string{"create fresh -1 -1 [retention.ms=604800000 segment.bytes=1073741824]"}, f.Deeds())
+	assert.Equal(t, []string{"create fresh -1 -1 [retention.ms=604800000 segment.bytes=1073741824]"}, f.Calls())
 }
 
 func TestDeletingNeedsTheNameTyped(t *testing.T) {
@@ -62,14 +62,14 @@ func TestDeletingNeedsTheNameTyped(t *testing.T) {
 		assert.Equal(t, http.StatusOK, a.Code, path)
 		assert.Contains(t, a.Body, "the confirmation does not match")
 	}
-	assert.Empty(t, f.Deeds())
+	assert.Empty(t, f.Calls())
 	a := s.Post("/do/delete-topic", url.Values{"topic": {"orders"}, "step": {"preview"}})
 	assert.Contains(t, a.Body, "Group billing (Empty) consumes it.")
 	assert.Equal(t, http.StatusSeeOther, s.Post("/do/delete-group", url.Values{"group": {"billing"}, "step": {"do"}, "typed": {"billing"}}).Code)
-	assert.Equal(t, []string{"delete group billing"}, f.Deeds())
+	assert.Equal(t, []string{"delete group billing"}, f.Calls())
 }
 
-func TestAResetSetsWhatItsPreviewShowed(t *testing.T) {
+func TestAResetCommitsThePreviewedOffsets(t *testing.T) {
 	f := consoletest.NewFake()
 	s := consoletest.Serve(t, f, nil)
 	form := url.Values{"group": {"billing"}, "way": {"shift-by"}, "value": {"-4"}, "step": {"preview"}}
@@ -86,10 +86,10 @@ func TestAResetSetsWhatItsPreviewShowed(t *testing.T) {
 	form.Set("step", "do")
 	form.Set("settle", settled[1])
 	assert.Equal(t, http.StatusSeeOther, s.Post("/do/reset-offsets", form).Code)
-	assert.Equal(t, []string{"commit billing map[orders-0:6 orders-1:6 orders-2:6]"}, f.Deeds())
+	assert.Equal(t, []string{"commit billing map[orders-0:6 orders-1:6 orders-2:6]"}, f.Calls())
 }
 
-func TestALiveGroupIsNotTouched(t *testing.T) {
+func TestAnActiveGroupIsNotChanged(t *testing.T) {
 	f := consoletest.NewFake()
 	g := consoletest.Group3()
 	g.State, g.Members = "Stable", []kadm.DescribedGroupMember{{MemberID: "m", ClientID: "till", ClientHost: "/10.0.0.7"}}
@@ -104,10 +104,10 @@ func TestALiveGroupIsNotTouched(t *testing.T) {
 		assert.Equal(t, http.StatusUnprocessableEntity, a.Code, path)
 		assert.Contains(t, a.Body, "stop its members first: till (/10.0.0.7)")
 	}
-	assert.Empty(t, f.Deeds())
+	assert.Empty(t, f.Calls())
 }
 
-func TestOnlyReplicasInSyncAreElected(t *testing.T) {
+func TestOnlyReplicasInTheISRAreElected(t *testing.T) {
 	f := consoletest.NewFake()
 	f.Set(consoletest.WithoutBroker(3), nil) // the leader of orders-2; it leaves the ISR
 	s := consoletest.Serve(t, f, nil)
@@ -115,16 +115,16 @@ func TestOnlyReplicasInSyncAreElected(t *testing.T) {
 	back := consoletest.ThreeBrokers()
 	back.Topics[0].Partitions[2].Leader = 1
 	f.Set(back, nil)
-	s.Console.Changed()
+	s.Console.Invalidate()
 	assert.Equal(t, http.StatusSeeOther, s.Post("/do/elect", url.Values{"step": {"do"}}).Code)
-	assert.Equal(t, []string{"elect [orders-2]"}, f.Deeds())
+	assert.Equal(t, []string{"elect [orders-2]"}, f.Calls())
 }
 
-func TestAnElectionWithNothingLeftIsNotOneOfAll(t *testing.T) {
+func TestAnEmptyElectionDoesNotElectAllPartitions(t *testing.T) {
 	f := consoletest.NewFake()
 	_, err := electLeaders(t.Context(), consoletest.Serve(t, f, nil).Console, url.Values{"topic": {"orders"}})
 	require.NoError(t, err)
-	assert.Empty(t, f.Deeds())
+	assert.Empty(t, f.Calls())
 }
 
 func TestKafkasResetCommandGetsAnISODuration(t *testing.T) {

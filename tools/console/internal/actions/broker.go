@@ -45,19 +45,19 @@ func readBrokerChange(ctx context.Context, c *core.Console, in url.Values) (b br
 	if b.snapshot, err = c.Snapshot(ctx, time.Second); err != nil {
 		return b, err
 	}
-	var settings []cluster.DescribedSetting
+	var configs []cluster.DescribedSetting
 	if b.entity = cmp.Or(in.Get("broker"), allBrokers); b.entity == allBrokers {
 		b.entity = ""
-		settings, err = b.editor.DefaultBrokerConfig(ctx)
+		configs, err = b.editor.DefaultBrokerConfig(ctx)
 	} else {
 		at := slices.IndexFunc(b.snapshot.Brokers, func(one cluster.Broker) bool { return strconv.Itoa(int(one.ID)) == b.entity })
 		if at < 0 {
 			return b, &cluster.NotFoundError{Kind: "broker", Name: b.entity}
 		}
-		settings, err = c.Cluster.BrokerConfig(ctx, b.snapshot.Brokers[at].ID)
+		configs, err = c.Cluster.BrokerConfig(ctx, b.snapshot.Brokers[at].ID)
 	}
-	if at := slices.IndexFunc(settings, func(s cluster.DescribedSetting) bool { return s.Name == b.name }); at >= 0 {
-		b.now = settings[at]
+	if at := slices.IndexFunc(configs, func(s cluster.DescribedSetting) bool { return s.Name == b.name }); at >= 0 {
+		b.now = configs[at]
 		b.overridden = b.now.Own() || b.entity == "" && b.now.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig
 	}
 	if b.secret = b.secret || b.now.Sensitive; b.secret {
@@ -163,8 +163,8 @@ func knowsConfig(ctx context.Context, c *core.Console, b brokerChange) bool {
 	if len(b.snapshot.Brokers) == 0 {
 		return false
 	}
-	settings, _ := c.Cluster.BrokerConfig(ctx, b.snapshot.Brokers[0].ID)
-	return slices.ContainsFunc(settings, func(s cluster.DescribedSetting) bool { return s.Name == b.name })
+	configs, _ := c.Cluster.BrokerConfig(ctx, b.snapshot.Brokers[0].ID)
+	return slices.ContainsFunc(configs, func(s cluster.DescribedSetting) bool { return s.Name == b.name })
 }
 
 // brokerConfigWarnings checks a broker config as the default of the topics' config.

@@ -26,7 +26,7 @@ func (c configurable) AlterEntity(_ context.Context, _ bool, name string, set []
 	if validateOnly {
 		return nil
 	}
-	return c.Tell("alter %q %v", name, set)
+	return c.RecordCall("alter %q %v", name, set)
 }
 
 func TestAnUnlistedConfigsValueReachesNoEventOrLog(t *testing.T) {
@@ -39,9 +39,9 @@ func TestAnUnlistedConfigsValueReachesNoEventOrLog(t *testing.T) {
 			require.Equal(t, http.StatusSeeOther, a.Code, a.Body)
 		}
 	}
-	assert.Subset(t, s.Fake.Deeds(), []string{`alter "1" [plugin.api.token=hunter2]`, `alter "" [plugin.api.token=hunter2]`})
+	assert.Subset(t, s.Fake.Calls(), []string{`alter "1" [plugin.api.token=hunter2]`, `alter "" [plugin.api.token=hunter2]`})
 	var events []string
-	for _, e := range s.Console.Keeper.Recent(core.MostEvents) {
+	for _, e := range s.Console.Tracker.Recent(core.MaxEvents) {
 		events = append(events, e.Text)
 	}
 	assert.ElementsMatch(t, []string{

@@ -20,7 +20,7 @@ import (
 func toGroup(in url.Values) string { return core.Link("/group", "name", in.Get("group")) }
 
 // resetModes are named like the tools' flags.
-var resetWays = []string{"to-earliest", "to-latest", "to-offset", "shift-by", "to-datetime", "by-duration", "from-file"}
+var resetModes = []string{"to-earliest", "to-latest", "to-offset", "shift-by", "to-datetime", "by-duration", "from-file"}
 
 func ResetOffsetsAction() core.Action {
 	return core.Action{Path: "/do/reset-offsets", Title: "Reset a group's offsets", Danger: true,
@@ -28,7 +28,7 @@ func ResetOffsetsAction() core.Action {
 			return []core.Field{
 				core.Fixed("group", "Group", in.Get("group")),
 				{Name: "topics", Label: "Topics", Value: in.Get("topics"), Kind: "text", Help: "space-separated topics, or TOPIC:0,1 for some partitions; empty for all with committed offsets"},
-				{Name: "way", Label: "Reset to", Value: in.Get("way"), Kind: "choice", Choices: resetWays},
+				{Name: "way", Label: "Reset to", Value: in.Get("way"), Kind: "choice", Choices: resetModes},
 				{Name: "value", Label: "Value", Value: in.Get("value"), Kind: "text", Help: "to-offset: an offset; shift-by: a number, negative to go back; to-datetime: 2026-01-31T09:00 (UTC); by-duration: how long ago, such as 1h or P1D"},
 				{Name: "given", Label: "Offsets for from-file", Value: in.Get("given"), Kind: "lines", Help: "one topic,partition,offset per line"},
 			}, nil
@@ -36,7 +36,7 @@ func ResetOffsetsAction() core.Action {
 		Preview: previewReset,
 		Do: func(ctx context.Context, c *core.Console, in url.Values) (string, error) {
 			name := in.Get("group")
-			if err := needInactive(ctx, c, name); err != nil {
+			if err := requireInactive(ctx, c, name); err != nil {
 				return "", err
 			}
 			offsets, err := givenOffsets(in.Get("settle"), name)
@@ -55,7 +55,7 @@ func ResetOffsetsAction() core.Action {
 // previewReset computes the new offsets. The action commits exactly these.
 func previewReset(ctx context.Context, c *core.Console, in url.Values) (*core.Preview, error) {
 	name, now := in.Get("group"), time.Now()
-	if err := needInactive(ctx, c, name); err != nil {
+	if err := requireInactive(ctx, c, name); err != nil {
 		return nil, err
 	}
 	reset, err := readReset(in, now)
@@ -178,27 +178,27 @@ func givenOffsets(text, group string) (map[plan.Partition]int64, error) {
 	return plans[group], err
 }
 
-// needInactive returns an error that lists the group's members, if it has any.
-func needInactive(ctx context.Context, c *core.Console, name string) error {
+// requireInactive returns an error that lists the group's members, if it has any.
+func requireInactive(ctx context.Context, c *core.Console, name string) error {
 	if name == "" {
 		return errors.New("a group name is required")
 	}
-	told, err := c.Cluster.DescribeGroups(ctx, []string{name})
+	described, err := c.Cluster.DescribeGroups(ctx, []string{name})
 	if err != nil {
 		return err
 	}
-	d := told[name]
+	d := described[name]
 	if cluster.Inactive(d) {
 		return nil
 	}
 	if d.Err != nil {
 		return d.Err
 	}
-	var who []string
+	var members []string
 	for _, m := range pages.MemberRows(d.Members) {
-		who = append(who, fmt.Sprintf("%s (%s)", m.Client, m.Host))
+		members = append(members, fmt.Sprintf("%s (%s)", m.Client, m.Host))
 	}
-	return fmt.Errorf("the group is %s; stop its members first: %s", d.State, strings.Join(who, ", "))
+	return fmt.Errorf("the group is %s; stop its members first: %s", d.State, strings.Join(members, ", "))
 }
 
 func DeleteGroupAction() core.Action {
@@ -208,7 +208,7 @@ func DeleteGroupAction() core.Action {
 		},
 		Preview: func(ctx context.Context, c *core.Console, in url.Values) (*core.Preview, error) {
 			name := in.Get("group")
-			if err := needInactive(ctx, c, name); err != nil {
+			if err := requireInactive(ctx, c, name); err != nil {
 				return nil, err
 			}
 			committed, err := c.Cluster.Committed(ctx, name)

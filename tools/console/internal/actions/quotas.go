@@ -87,7 +87,7 @@ func previewQuotas(ctx context.Context, c *core.Console, in url.Values) (*core.P
 	if err := q.editor.AlterQuotas(ctx, q.entity, q.ops, true); err != nil {
 		return nil, err
 	}
-	p := &core.Preview{Sentence: "The quotas of " + pages.QuotaWho(q.entity) + " would change.", Heading: []string{"Quota", "Current", "New"}}
+	p := &core.Preview{Sentence: "The quotas of " + pages.QuotaEntityText(q.entity) + " would change.", Heading: []string{"Quota", "Current", "New"}}
 	var set, remove, own []string
 	for _, op := range q.ops {
 		from, to := "none", "none"
@@ -148,7 +148,7 @@ func QuotaAction() core.Action {
 				}
 				changes = append(changes, text)
 			}
-			return "quotas of " + pages.QuotaWho(q.entity) + ": " + strings.Join(changes, ", "), q.editor.AlterQuotas(ctx, q.entity, q.ops, false)
+			return "quotas of " + pages.QuotaEntityText(q.entity) + ": " + strings.Join(changes, ", "), q.editor.AlterQuotas(ctx, q.entity, q.ops, false)
 		},
 	}
 }

@@ -23,7 +23,7 @@ func toTopic(in url.Values) string { return core.Link("/topic", "name", in.Get("
 // awaitTopic waits until the brokers that respond know a new topic, or else its page could report
 // that it does not exist. The controller responds before they do.
 func awaitTopic(ctx context.Context, c *core.Console, name string) {
-	ctx, cancel := context.WithTimeout(ctx, core.AskTime/2)
+	ctx, cancel := context.WithTimeout(ctx, core.RequestTimeout/2)
 	defer cancel()
 	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
 		s, err := c.Cluster.Snapshot(ctx, time.Now(), false)
@@ -111,8 +111,8 @@ func factorOf(ctx context.Context, c *core.Console, spec cluster.TopicSpec) int 
 	if err != nil || s.Controller < 0 {
 		return 0
 	}
-	settings, _ := c.Cluster.BrokerConfig(ctx, s.Controller)
-	for _, one := range settings {
+	configs, _ := c.Cluster.BrokerConfig(ctx, s.Controller)
+	for _, one := range configs {
 		if one.Name == "default.replication.factor" && one.Value != nil {
 			n, _ := strconv.Atoi(*one.Value)
 			return n
@@ -161,7 +161,7 @@ func topicSpec(in url.Values) (cluster.TopicSpec, error) {
 func TopicConfigAction() core.Action {
 	return core.Action{Path: "/do/topic-config", Title: "Change a topic config",
 		Fields: func(ctx context.Context, c *core.Console, in url.Values) ([]core.Field, error) {
-			now, err := settingNow(ctx, c, in)
+			now, err := currentConfig(ctx, c, in)
 			if err != nil {
 				return nil, err
 			}
@@ -177,21 +177,21 @@ func TopicConfigAction() core.Action {
 			}, nil
 		},
 		Preview: func(ctx context.Context, c *core.Console, in url.Values) (*core.Preview, error) {
-			now, err := settingNow(ctx, c, in)
+			now, err := currentConfig(ctx, c, in)
 			if err != nil {
 				return nil, err
 			}
 			if err := convertValue(in); err != nil {
 				return nil, err
 			}
-			set, remove, to := settingChange(in)
+			set, remove, to := configChange(in)
 			if remove != nil && !now.Own() {
 				return nil, errors.New("the topic has no override for this config")
 			}
 			if err := c.Cluster.AlterTopicConfig(ctx, in.Get("topic"), set, remove, true); err != nil {
 				return nil, err
 			}
-			_, t, err := pages.TopicOf(ctx, c, core.Question{Values: url.Values{"name": {in.Get("topic")}}}, time.Second)
+			_, t, err := pages.TopicOf(ctx, c, core.Request{Values: url.Values{"name": {in.Get("topic")}}}, time.Second)
 			if err != nil {
 				return nil, err
 			}
@@ -214,7 +214,7 @@ func TopicConfigAction() core.Action {
 			if err := convertValue(in); err != nil {
 				return "", err
 			}
-			set, remove, to := settingChange(in)
+			set, remove, to := configChange(in)
 			return fmt.Sprintf("%s of topic %s: %s", in.Get("setting"), in.Get("topic"), to), c.Cluster.AlterTopicConfig(ctx, in.Get("topic"), set, remove, false)
 		},
 		Back: func(in url.Values) string { return core.Link("/topic/config", "name", in.Get("topic")) },
@@ -234,26 +234,26 @@ func convertValue(in url.Values) error {
 	return err
 }
 
-func settingChange(in url.Values) (set []cluster.Setting, remove []string, to string) {
+func configChange(in url.Values) (set []cluster.Setting, remove []string, to string) {
 	if in.Get("take") != "" {
 		return nil, []string{in.Get("setting")}, "the broker default"
 	}
 	return []cluster.Setting{{Name: in.Get("setting"), Value: in.Get("value")}}, nil, in.Get("value")
 }
 
-func settingNow(ctx context.Context, c *core.Console, in url.Values) (cluster.DescribedSetting, error) {
+func currentConfig(ctx context.Context, c *core.Console, in url.Values) (cluster.DescribedSetting, error) {
 	if err := c.NeedZooKeeper(ctx); err != nil {
 		return cluster.DescribedSetting{}, err
 	}
-	settings, err := c.Cluster.TopicConfig(ctx, in.Get("topic"))
+	configs, err := c.Cluster.TopicConfig(ctx, in.Get("topic"))
 	if err != nil {
 		return cluster.DescribedSetting{}, err
 	}
-	at := slices.IndexFunc(settings, func(s cluster.DescribedSetting) bool { return s.Name == in.Get("setting") })
+	at := slices.IndexFunc(configs, func(s cluster.DescribedSetting) bool { return s.Name == in.Get("setting") })
 	if at < 0 {
 		return cluster.DescribedSetting{}, &cluster.NotFoundError{Kind: "config", Name: in.Get("setting")}
 	}
-	return settings[at], nil
+	return configs[at], nil
 }
 
 func AddPartitionsAction() core.Action {
@@ -262,11 +262,11 @@ func AddPartitionsAction() core.Action {
 			return []core.Field{core.Fixed("topic", "Topic", in.Get("topic")), {Name: "count", Label: "Total partitions", Value: in.Get("count"), Kind: "number"}}, nil
 		},
 		Preview: func(ctx context.Context, c *core.Console, in url.Values) (*core.Preview, error) {
-			e, err := enlargement(in)
+			e, err := partitionIncrease(in)
 			if err != nil {
 				return nil, err
 			}
-			_, t, err := pages.TopicOf(ctx, c, core.Question{Values: url.Values{"name": {e.Topic}}}, time.Second)
+			_, t, err := pages.TopicOf(ctx, c, core.Request{Values: url.Values{"name": {e.Topic}}}, time.Second)
 			if err != nil {
 				return nil, err
 			}
@@ -283,7 +283,7 @@ func AddPartitionsAction() core.Action {
 			return p, nil
 		},
 		Do: func(ctx context.Context, c *core.Console, in url.Values) (string, error) {
-			e, err := enlargement(in)
+			e, err := partitionIncrease(in)
 			if err != nil {
 				return "", err
 			}
@@ -293,7 +293,7 @@ func AddPartitionsAction() core.Action {
 	}
 }
 
-func enlargement(in url.Values) (cluster.Enlargement, error) {
+func partitionIncrease(in url.Values) (cluster.Enlargement, error) {
 	if in.Get("count") == "" {
 		return cluster.Enlargement{}, errors.New("the number of partitions is required")
 	}
@@ -310,7 +310,7 @@ func DeleteTopicAction() core.Action {
 			return []core.Field{core.Fixed("topic", "Topic", in.Get("topic"))}, nil
 		},
 		Preview: func(ctx context.Context, c *core.Console, in url.Values) (*core.Preview, error) {
-			s, t, err := pages.TopicOf(ctx, c, core.Question{Values: url.Values{"name": {in.Get("topic")}}}, time.Second)
+			s, t, err := pages.TopicOf(ctx, c, core.Request{Values: url.Values{"name": {in.Get("topic")}}}, time.Second)
 			if err != nil {
 				return nil, err
 			}

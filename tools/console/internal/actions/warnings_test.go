@@ -43,10 +43,10 @@ func TestTopicPreviewsWarn(t *testing.T) {
 	assert.Contains(t, console.Post("/do/topic-config", url.Values{"topic": {"orders"}, "setting": {"retention.ms"}, "value": {"1"}}).Body, "Records older than 1ms are deleted")
 	assert.Contains(t, console.Post("/do/create-topic", url.Values{"topic": {"new"}, "factor": {"2"}, "settings": {"min.insync.replicas=3"}}).Body, "above the replication factor of 2")
 	assert.Contains(t, console.Post("/do/add-partitions", url.Values{"topic": {"__consumer_offsets"}, "count": {"60"}, "step": {"do"}}).Body, "lose their committed offsets")
-	assert.Empty(t, f.Deeds())
+	assert.Empty(t, f.Calls())
 }
 
-func TestTheElectionPreviewPromisesNoDeadBroker(t *testing.T) {
+func TestTheElectionPreviewListsNoDeadBroker(t *testing.T) {
 	f, s := consoletest.NewFake(), consoletest.ThreeBrokers()
 	s.Topics[0].Partitions[2].Leader = 1
 	s.Silent = map[int32]error{3: errors.New("connection refused")} // still registered, and in the ISR

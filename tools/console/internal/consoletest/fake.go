@@ -22,39 +22,39 @@ import (
 type Fake struct {
 	core.Basic
 
-	Mu           sync.Mutex
-	State        *cluster.Snapshot
-	err          error
-	Looked       int
-	GroupsByName map[string]kadm.DescribedGroup
-	GroupOffsets map[string][]cluster.GroupPartition
-	Commits      map[plan.Partition]int64
-	Settings     []cluster.DescribedSetting
-	Records      map[plan.Partition][]*kgo.Record
-	Acls         []acl.Binding
-	AclFault     error
-	QuotaList    []admin.QuotaDescription
-	UserList     []admin.ScramDescription
-	did          []string
-	Refuses      error
-	created      string // a topic that the brokers know from snapshot number learnsAt on
-	LearnsAt     int
+	Mu            sync.Mutex
+	State         *cluster.Snapshot
+	err           error
+	SnapshotCount int
+	GroupsByName  map[string]kadm.DescribedGroup
+	GroupOffsets  map[string][]cluster.GroupPartition
+	Commits       map[plan.Partition]int64
+	Configs       []cluster.DescribedSetting
+	Records       map[plan.Partition][]*kgo.Record
+	Acls          []acl.Binding
+	AclFault      error
+	QuotaList     []admin.QuotaDescription
+	UserList      []admin.ScramDescription
+	calls         []string
+	RefuseWith    error
+	created       string // a topic that the brokers know from snapshot number KnownFrom on
+	KnownFrom     int
 }
 
-func (f *Fake) Tell(format string, args ...any) error {
+func (f *Fake) RecordCall(format string, args ...any) error {
 	f.Mu.Lock()
 	defer f.Mu.Unlock()
-	if f.Refuses != nil {
-		return f.Refuses
+	if f.RefuseWith != nil {
+		return f.RefuseWith
 	}
-	f.did = append(f.did, fmt.Sprintf(format, args...))
+	f.calls = append(f.calls, fmt.Sprintf(format, args...))
 	return nil
 }
 
-func (f *Fake) Deeds() []string {
+func (f *Fake) Calls() []string {
 	f.Mu.Lock()
 	defer f.Mu.Unlock()
-	return append([]string(nil), f.did...)
+	return append([]string(nil), f.calls...)
 }
 
 func (f *Fake) Set(s *cluster.Snapshot, err error) {
@@ -66,8 +66,8 @@ func (f *Fake) Set(s *cluster.Snapshot, err error) {
 func (f *Fake) Snapshot(context.Context, time.Time, bool) (*cluster.Snapshot, error) {
 	f.Mu.Lock()
 	defer f.Mu.Unlock()
-	f.Looked++
-	if f.created != "" && f.Looked >= f.LearnsAt {
+	f.SnapshotCount++
+	if f.created != "" && f.SnapshotCount >= f.KnownFrom {
 		s := *f.State
 		s.Views = map[int32]cluster.View{}
 		for id, view := range f.State.Views {
@@ -80,11 +80,11 @@ func (f *Fake) Snapshot(context.Context, time.Time, bool) (*cluster.Snapshot, er
 }
 
 func (f *Fake) TopicConfig(context.Context, string) ([]cluster.DescribedSetting, error) {
-	return f.Settings, nil
+	return f.Configs, nil
 }
 
 func (f *Fake) BrokerConfig(context.Context, int32) ([]cluster.DescribedSetting, error) {
-	return f.Settings, nil
+	return f.Configs, nil
 }
 
 func (f *Fake) Groups(context.Context) ([]cluster.ListedGroup, error) {
@@ -150,35 +150,35 @@ func (f *Fake) Read(_ context.Context, _ int32, p plan.Partition, from int64, _ 
 }
 
 func (f *Fake) Elect(_ context.Context, _ cluster.ElectionType, partitions []plan.Partition) (map[plan.Partition]error, error) {
-	return nil, f.Tell("elect %v", partitions)
+	return nil, f.RecordCall("elect %v", partitions)
 }
 
 func (f *Fake) CreateTopic(_ context.Context, spec cluster.TopicSpec, validateOnly bool) error {
 	if validateOnly {
-		return f.Refuses
+		return f.RefuseWith
 	}
 	f.Mu.Lock()
-	f.created, f.LearnsAt = spec.Name, f.Looked+3
+	f.created, f.KnownFrom = spec.Name, f.SnapshotCount+3
 	f.Mu.Unlock()
-	return f.Tell("create %s %d %d %v", spec.Name, spec.Partitions, spec.ReplicationFactor, spec.Settings)
+	return f.RecordCall("create %s %d %d %v", spec.Name, spec.Partitions, spec.ReplicationFactor, spec.Settings)
 }
 
 func (f *Fake) AlterTopicConfig(_ context.Context, topic string, set []cluster.Setting, remove []string, validateOnly bool) error {
 	if validateOnly {
-		return f.Refuses
+		return f.RefuseWith
 	}
-	return f.Tell("alter %s %v %v", topic, set, remove)
+	return f.RecordCall("alter %s %v %v", topic, set, remove)
 }
 
 func (f *Fake) Enlarge(_ context.Context, list []cluster.Enlargement, validateOnly bool) error {
 	if validateOnly {
-		return f.Refuses
+		return f.RefuseWith
 	}
-	return f.Tell("enlarge %v", list)
+	return f.RecordCall("enlarge %v", list)
 }
 
 func (f *Fake) DeleteTopics(_ context.Context, names []string) error {
-	return f.Tell("delete %v", names)
+	return f.RecordCall("delete %v", names)
 }
 
 func (f *Fake) Committed(context.Context, string) (map[plan.Partition]int64, error) {
@@ -198,11 +198,11 @@ func (f *Fake) NewOffsets(_ context.Context, r cluster.Reset, partitions []plan.
 }
 
 func (f *Fake) Commit(_ context.Context, group string, offsets map[plan.Partition]int64) error {
-	return f.Tell("commit %s %v", group, offsets)
+	return f.RecordCall("commit %s %v", group, offsets)
 }
 
 func (f *Fake) DeleteGroup(_ context.Context, name string) error {
-	return f.Tell("delete group %s", name)
+	return f.RecordCall("delete group %s", name)
 }
 
 func Replicas(ids ...int32) []int32 { return ids }
@@ -270,7 +270,7 @@ func NewFake() *Fake {
 	}
 	f.GroupOffsets = map[string][]cluster.GroupPartition{"billing": read}
 	value := "604800000"
-	f.Settings = []cluster.DescribedSetting{{Name: "retention.ms", Value: &value, Source: kmsg.ConfigSourceDynamicTopicConfig, Type: "LONG", Doc: "for how long"}}
+	f.Configs = []cluster.DescribedSetting{{Name: "retention.ms", Value: &value, Source: kmsg.ConfigSourceDynamicTopicConfig, Type: "LONG", Doc: "for how long"}}
 	return f
 }
 
@@ -288,5 +288,5 @@ func (f *Fake) PutMarker(partition int32, offset int64) *kgo.Record {
 }
 
 func (f *Fake) Produce(_ context.Context, r *kgo.Record) error {
-	return f.Tell("produce %s-%d %q %q %q", r.Topic, r.Partition, r.Key, r.Value, r.Headers)
+	return f.RecordCall("produce %s-%d %q %q %q", r.Topic, r.Partition, r.Key, r.Value, r.Headers)
 }

@@ -47,14 +47,14 @@ func Serve(t *testing.T, f *Fake, users core.Users) *Served {
 	return s
 }
 
-// Answer is an HTTP response with its body read.
-type Answer struct {
+// Response is an HTTP response with its body read.
+type Response struct {
 	Code   int
 	Header http.Header
 	Body   string
 }
 
-func (s *Served) Ask(method, path string, form url.Values, change func(r *http.Request)) Answer {
+func (s *Served) Do(method, path string, form url.Values, change func(r *http.Request)) Response {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -71,12 +71,12 @@ func (s *Served) Ask(method, path string, form url.Values, change func(r *http.R
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
 	require.NoError(s.t, err)
-	return Answer{resp.StatusCode, resp.Header, string(body)}
+	return Response{resp.StatusCode, resp.Header, string(body)}
 }
 
-func (s *Served) Get(path string) Answer {
+func (s *Served) Get(path string) Response {
 	s.t.Helper()
-	return s.Ask(http.MethodGet, path, nil, nil)
+	return s.Do(http.MethodGet, path, nil, nil)
 }
 
 // Page returns the body of a page, and requires status 200.
@@ -90,12 +90,12 @@ func (s *Served) Page(path string) string {
 var TokenField = regexp.MustCompile(`name="token" value="([^"]+)"`)
 
 // Post fills in a form's token and sends it.
-func (s *Served) Post(path string, form url.Values) Answer {
+func (s *Served) Post(path string, form url.Values) Response {
 	s.t.Helper()
 	found := TokenField.FindStringSubmatch(s.Page("/do/create-topic"))
 	require.NotNil(s.t, found)
 	form.Set("token", found[1])
-	return s.Ask(http.MethodPost, path, form, nil)
+	return s.Do(http.MethodPost, path, form, nil)
 }
 
 // Site is set by Main, since package site imports the packages under test.
@@ -111,7 +111,7 @@ func Main(m *testing.M, site core.Site) {
 type stream struct {
 	t     *testing.T
 	lines *bufio.Scanner
-	Leave func()
+	Close func()
 }
 
 func (s *Served) Watch(view string) *stream {
@@ -178,7 +178,7 @@ var AnyAddress = regexp.MustCompile(`\s([\w-]+)=["'](/[^"']*)["']`)
 
 // Crawl calls visit for the pages that can be reached from start: for one address per path and set
 // of parameter names.
-func (s *Served) Crawl(start string, visit func(address string, a Answer)) {
+func (s *Served) Crawl(start string, visit func(address string, a Response)) {
 	seen := map[string]bool{}
 	for queue := []string{start}; len(queue) > 0; queue = queue[1:] {
 		a := s.Get(queue[0])

@@ -62,7 +62,7 @@ func (p *Preview) unconfirmed(in url.Values) string {
 	return ""
 }
 
-const mostPreviewRows = 1000
+const maxPreviewRows = 1000
 
 // actionData is the template data of all steps.
 type actionData struct {
@@ -78,28 +78,28 @@ type actionData struct {
 	More    int // rows that are not shown
 }
 
-func (c *Console) serveForm(w http.ResponseWriter, r *http.Request, who User) {
+func (c *Console) serveForm(w http.ResponseWriter, r *http.Request, user User) {
 	a := c.actions[r.URL.Path]
 	in := r.URL.Query()
-	q := Question{Path: r.URL.Path, Values: in, Who: who}
-	data, _, err := c.collect(r.Context(), q, func(ctx context.Context) (any, error) {
+	req := Request{Path: r.URL.Path, Values: in, User: user}
+	data, _, err := c.collect(r.Context(), req, func(ctx context.Context) (any, error) {
 		fields, err := a.Fields(ctx, c, in)
 		return actionData{Fields: fields}, err
 	})
 	if err != nil {
-		c.ServeFault(w, q, StatusOf(err), err)
+		c.ServeFault(w, req, StatusOf(err), err)
 		return
 	}
-	c.writeAction(w, http.StatusOK, a, q, data.(actionData))
+	c.writeAction(w, http.StatusOK, a, req, data.(actionData))
 }
 
-func (c *Console) serveAction(w http.ResponseWriter, r *http.Request, who User) {
+func (c *Console) serveAction(w http.ResponseWriter, r *http.Request, user User) {
 	a := c.actions[r.URL.Path]
 	in := r.PostForm
-	q := Question{Path: r.URL.Path, Values: in, Who: who}
+	req := Request{Path: r.URL.Path, Values: in, User: user}
 	refuse := func(err error) {
 		fields, _ := a.Fields(r.Context(), c, in) // the error is shown even without the fields
-		c.writeAction(w, http.StatusUnprocessableEntity, a, q, actionData{Fields: fields, Fault: err.Error()})
+		c.writeAction(w, http.StatusUnprocessableEntity, a, req, actionData{Fields: fields, Fault: err.Error()})
 	}
 	p, err := a.Preview(r.Context(), c, in)
 	if err != nil {
@@ -111,9 +111,9 @@ func (c *Console) serveAction(w http.ResponseWriter, r *http.Request, who User) 
 		if in.Get("step") == "do" {
 			d.Fault = p.unconfirmed(in)
 		}
-		d.More = max(0, len(p.Rows)-mostPreviewRows)
-		p.Rows = p.Rows[:min(len(p.Rows), mostPreviewRows)]
-		c.writeAction(w, http.StatusOK, a, q, d)
+		d.More = max(0, len(p.Rows)-maxPreviewRows)
+		p.Rows = p.Rows[:min(len(p.Rows), maxPreviewRows)]
+		c.writeAction(w, http.StatusOK, a, req, d)
 		return
 	}
 	done, err := a.Do(r.Context(), c, in)
@@ -121,23 +121,23 @@ func (c *Console) serveAction(w http.ResponseWriter, r *http.Request, who User) 
 		err = errors.New(strings.ReplaceAll(err.Error(), secret, "[hidden]"))
 	}
 	if err != nil {
-		c.NoteAction(who, true, a.Title+" failed: "+done+" "+err.Error())
+		c.NoteAction(user, true, a.Title+" failed: "+done+" "+err.Error())
 		refuse(err)
 		return
 	}
-	c.NoteAction(who, false, done)
-	c.Changed()
+	c.NoteAction(user, false, done)
+	c.Invalidate()
 	http.Redirect(w, r, a.Back(in), http.StatusSeeOther)
 }
 
 // NoteAction records an action as an event, and logs it.
-func (c *Console) NoteAction(who User, failed bool, text string) {
-	name := who.Name
+func (c *Console) NoteAction(user User, failed bool, text string) {
+	name := user.Name
 	if name == "" {
 		name = "this machine"
 	}
 	c.Log.Infof("console: %s: %q", name, text)
-	c.Keeper.did(Event{At: time.Now(), Kind: "action", Text: text, Bad: failed, Who: name})
+	c.Tracker.record(Event{At: time.Now(), Kind: "action", Text: text, Bad: failed, User: name})
 }
 
 // hidden returns the hidden fields of a preview's form: the user's input and Preview.Carry.
@@ -156,12 +156,12 @@ func hidden(in url.Values, carry map[string]string) map[string]string {
 	return all
 }
 
-func (c *Console) writeAction(w http.ResponseWriter, code int, a Action, q Question, d actionData) {
-	d.Action, d.Danger, d.Token, d.Back = a.Path, a.Danger, c.Guard.Token(q.Who), a.Back(q.Values)
+func (c *Console) writeAction(w http.ResponseWriter, code int, a Action, req Request, d actionData) {
+	d.Action, d.Danger, d.Token, d.Back = a.Path, a.Danger, c.Guard.Token(req.User), a.Back(req.Values)
 	d.Button = strings.Replace(a.Title, " a ", " the ", 1)
 	back, _, _ := strings.Cut(d.Back, "?")
 	p := Page{File: "action.html", Title: a.Title, Under: c.Pages[back].Under}
-	c.Write(w, code, p.File, "layout", c.Frame(p, q, d))
+	c.Write(w, code, p.File, "layout", c.Frame(p, req, d))
 }
 
 // Command builds a command line, with words quoted for a shell where needed.

@@ -15,9 +15,9 @@ type apiFault struct {
 	Unreachable bool   `json:"unreachable"`
 }
 
-func (c *Console) serveAPI(answer func(ctx context.Context, c *Console) (any, int, error)) handlerFunc {
+func (c *Console) serveAPI(serve func(ctx context.Context, c *Console) (any, int, error)) handlerFunc {
 	return func(w http.ResponseWriter, r *http.Request, _ User) {
-		document, code, err := answer(r.Context(), c)
+		document, code, err := serve(r.Context(), c)
 		if err != nil {
 			document, code = apiFault{1, err.Error(), cluster.IsUnreachable(err)}, StatusOf(err)
 		}

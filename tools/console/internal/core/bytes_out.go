@@ -81,7 +81,7 @@ func (r *Recorder) readBytesOut(ctx context.Context, s *cluster.Snapshot) map[in
 	if len(s.Liveness) == 0 { // no broker is Barnabas
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, patienceOfRecorder)
+	ctx, cancel := context.WithTimeout(ctx, recorderStepTimeout)
 	defer cancel()
 	return r.Console.Cluster.BytesOut(ctx, s.Answering())
 }

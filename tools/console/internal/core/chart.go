@@ -106,22 +106,22 @@ func (p Period) FromText() string { return p.From.Format(formTime) }
 // ToText is the value of the form's field.
 func (p Period) ToText() string { return p.To.Format(formTime) }
 
-func PeriodOf(q Question, now time.Time) (p Period, err error) {
+func PeriodOf(req Request, now time.Time) (p Period, err error) {
 	p.To = now.UTC().Truncate(time.Second)
-	if q.Get("from")+q.Get("to") == "" {
-		p.Range = cmp.Or(q.Get("range"), ranges[0].name)
+	if req.Get("from")+req.Get("to") == "" {
+		p.Range = cmp.Or(req.Get("range"), ranges[0].name)
 		length, err := units.Duration(p.Range)
 		if err != nil || length < time.Second {
-			return p, Bad("%.40q is not a range such as 1h, 36h or 7d", p.Range)
+			return p, BadRequest("%.40q is not a range such as 1h, 36h or 7d", p.Range)
 		}
 		p.From = p.To.Add(-length)
 		return p, nil
 	}
-	if p.From, err = ParseTime(q.Get("from")); err == nil && q.Get("to") != "" {
-		p.To, err = ParseTime(q.Get("to"))
+	if p.From, err = ParseTime(req.Get("from")); err == nil && req.Get("to") != "" {
+		p.To, err = ParseTime(req.Get("to"))
 	}
 	if p.From, p.To = p.From.UTC(), p.To.UTC(); err == nil && p.From.Unix() >= p.To.Unix() {
-		err = Bad("the period must end after it starts")
+		err = BadRequest("the period must end after it starts")
 	}
 	return p, err
 }
@@ -130,32 +130,32 @@ const chartPoints = 720
 
 // Points reads a series, thinned to what a chart can show.
 func (c *Console) Points(key history.Key, p Period) ([]history.Point, error) {
-	if c.Keeper.Store == nil {
-		return nil, c.Keeper.historyFault()
+	if c.Tracker.Store == nil {
+		return nil, c.Tracker.historyFault()
 	}
-	points, err := c.Keeper.Store.Read(key, p.From.Unix(), p.To.Unix())
+	points, err := c.Tracker.Store.Read(key, p.From.Unix(), p.To.Unix())
 	return history.Thin(key.Kind, points, (p.To.Unix()-p.From.Unix())/chartPoints), err
 }
 
-// Charts draws a series for the period that q asks for. The error is that of a bad period. Charts
+// Charts draws a series for the period that req selects. The error is that of a bad period. Charts
 // are not part of live regions, so a refresh of those gets nil.
-func (c *Console) Charts(q Question, key history.Key) (*Charts, error) {
-	p, err := PeriodOf(q, time.Now())
-	if err != nil || q.Again {
+func (c *Console) Charts(req Request, key history.Key) (*Charts, error) {
+	p, err := PeriodOf(req, time.Now())
+	if err != nil || req.Refresh {
 		return nil, err
 	}
-	d := &Charts{Period: p, Path: q.Path, Hidden: map[string]string{}}
+	d := &Charts{Period: p, Path: req.Path, Hidden: map[string]string{}}
 	others := url.Values{}
-	for name := range q.Values {
+	for name := range req.Values {
 		if name != "range" && name != "from" && name != "to" {
-			others.Set(name, q.Get(name))
-			d.Hidden[name] = q.Get(name)
+			others.Set(name, req.Get(name))
+			d.Hidden[name] = req.Get(name)
 		}
 	}
 	for _, r := range ranges {
 		values := maps.Clone(others)
 		values.Set("range", r.name)
-		d.Ranges = append(d.Ranges, RangeLink{r.name, q.Path + "?" + values.Encode() + "#charts", r.name == p.Range})
+		d.Ranges = append(d.Ranges, RangeLink{r.name, req.Path + "?" + values.Encode() + "#charts", r.name == p.Range})
 	}
 	address := []any{"kind", SeriesKinds[key.Kind], "name", key.Name, "topic", key.Topic, "format", "json"}
 	if p.Range == "" {
@@ -164,7 +164,7 @@ func (c *Console) Charts(q Question, key history.Key) (*Charts, error) {
 		d.URL, d.Refresh = Link("/history", append(address, "range", p.Range)...), int(c.History.interval().Seconds())
 	}
 	points, err := c.Points(key, p)
-	d.Fault = cmp.Or(err, c.Keeper.historyFault())
+	d.Fault = cmp.Or(err, c.Tracker.historyFault())
 	for _, spec := range ChartsOf(key.Kind) {
 		d.Figures = append(d.Figures, spec.draw(points, p))
 	}

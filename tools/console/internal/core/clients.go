@@ -12,8 +12,8 @@ import (
 )
 
 // Clients returns a view of the cluster's clients that is no older than maxAge.
-func (c *Console) Clients(ctx context.Context, oldest time.Duration) (*clients.View, error) {
-	return StateOf[Shared[*clients.View]](c).Get(ctx, c, oldest, func(ctx context.Context) (*clients.View, error) {
+func (c *Console) Clients(ctx context.Context, maxAge time.Duration) (*clients.View, error) {
+	return StateOf[Shared[*clients.View]](c).Get(ctx, c, maxAge, func(ctx context.Context) (*clients.View, error) {
 		s, err := c.Snapshot(ctx, 5*time.Second)
 		if err == nil {
 			err = s.MetadataError()
@@ -62,8 +62,8 @@ var clientCharts = []chartSpec{
 
 // Clients choose their ids, so only the most active long-lived ones get a series.
 const (
-	maxClientSeries   = 200
-	leastClientEvents = 20 // requests, failed logins and closed connections
+	maxClientSeries = 200
+	minClientEvents = 20 // requests, failed logins and closed connections
 )
 
 // recordClients adds the clients' series. The sum has a gap while a broker does not report.
@@ -71,27 +71,27 @@ func (r *Recorder) recordClients(ctx context.Context, s *cluster.Snapshot, serie
 	if len(s.Liveness) == 0 { // no broker is Barnabas
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, patienceOfRecorder)
+	ctx, cancel := context.WithTimeout(ctx, recorderStepTimeout)
 	defer cancel()
 	v := r.Console.Cluster.Clients(ctx, s, clients.Query{ActiveMs: (r.Console.History.interval() + 2*time.Minute).Milliseconds()})
 	var sum clients.Rates
-	var lasting []*clients.Client
+	var longLived []*clients.Client
 	for _, c := range v.Clients {
 		if c.Broker {
 			continue
 		}
 		sum.Add(c.Rates)
-		if c.Problems != nil || c.Total.Requests+c.Total.FailedLogins+c.Total.Closed >= leastClientEvents {
-			lasting = append(lasting, c)
+		if c.Problems != nil || c.Total.Requests+c.Total.FailedLogins+c.Total.Closed >= minClientEvents {
+			longLived = append(longLived, c)
 		}
 	}
 	if v.Available() && len(v.Missing) == 0 {
 		series[AllClientsSeries] = clientValues(sum)
 	}
-	slices.SortStableFunc(lasting, func(a, b *clients.Client) int {
+	slices.SortStableFunc(longLived, func(a, b *clients.Client) int {
 		return cmp.Or(cmp.Compare(min(len(b.Problems), 1), min(len(a.Problems), 1)), a.Rates.Compare(b.Rates))
 	})
-	for _, c := range lasting[:min(len(lasting), maxClientSeries)] {
+	for _, c := range longLived[:min(len(longLived), maxClientSeries)] {
 		series[ClientSeries(c.ClientKey)] = clientValues(c.Rates)
 	}
 }

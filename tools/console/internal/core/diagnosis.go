@@ -31,9 +31,9 @@ const (
 func (c *Console) Diagnose(ctx context.Context, s *cluster.Snapshot) Diagnosis {
 	delayed, interval := Delayed(ctx), checksInterval
 	if w := waitingOf(ctx); w != nil { // slow checks are normal, and do not mark the page as delayed
-		ctx = context.WithValue(ctx, waitingKey{}, &waiting{patience: pagePatience / 2, over: w.over})
+		ctx = context.WithValue(ctx, waitingKey{}, &waiting{perReading: pageWait / 2, over: w.over})
 	}
-	if c.Keeper.partitions() >= LargeCluster {
+	if c.Tracker.partitions() >= LargeCluster {
 		var cancel func()
 		ctx, cancel = context.WithTimeout(ctx, waitStep)
 		defer cancel()
@@ -64,7 +64,7 @@ func (c *Console) DiagnoseQuickly(s *cluster.Snapshot) Diagnosis {
 }
 
 func (c *Console) recentChecks() *cluster.Snapshot {
-	if s, at := c.Picture.thorough.lastGood(); time.Since(at) < checksValid {
+	if s, at := c.Snapshots.thorough.lastGood(); time.Since(at) < checksValid {
 		return s
 	}
 	return nil

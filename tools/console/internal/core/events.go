@@ -14,21 +14,21 @@ import (
 // Event is a change that was observed in the cluster, or an action of a user.
 type Event = history.Event
 
-const MostEvents = 500
+const MaxEvents = 500
 
 // events holds the latest events, oldest first.
 type events struct{ list []Event }
 
 func (e *events) add(one Event) {
 	e.list = append(e.list, one)
-	if len(e.list) > 2*MostEvents {
-		e.list = slices.Clone(e.list[len(e.list)-MostEvents:])
+	if len(e.list) > 2*MaxEvents {
+		e.list = slices.Clone(e.list[len(e.list)-MaxEvents:])
 	}
 }
 
 // recent returns the latest events, newest first.
 func (e *events) recent(most int) []Event {
-	from := max(0, len(e.list)-min(most, MostEvents))
+	from := max(0, len(e.list)-min(most, MaxEvents))
 	list := slices.Clone(e.list[from:])
 	slices.Reverse(list)
 	return list
@@ -56,8 +56,8 @@ func Changes(before, after *cluster.Snapshot) []Event {
 	d.partitions()
 	if before.Moves != nil && after.Moves != nil {
 		begun, ended := only(after.Moves, before.Moves), only(before.Moves, after.Moves)
-		d.some("move", false, begun, "reassignment of %s started")
-		d.some("move", false, ended, "reassignment of %s ended")
+		d.addSubjects("move", false, begun, "reassignment of %s started")
+		d.addSubjects("move", false, ended, "reassignment of %s ended")
 	}
 	return d.found
 }
@@ -71,8 +71,8 @@ func (d *difference) add(kind string, bad bool, format string, args ...any) {
 	d.found = append(d.found, Event{At: d.after.Taken, Kind: kind, Bad: bad, Text: fmt.Sprintf(format, args...)})
 }
 
-// some adds one event for all subjects, if there are any.
-func (d *difference) some(kind string, bad bool, subjects []string, format string) {
+// addSubjects adds one event for all subjects, if there are any.
+func (d *difference) addSubjects(kind string, bad bool, subjects []string, format string) {
 	if len(subjects) > 0 {
 		d.add(kind, bad, format, few(subjects))
 	}
@@ -173,8 +173,8 @@ func (d *difference) topics() {
 			gone = append(gone, name)
 		}
 	}
-	d.some("topic", false, made, "created: %s")
-	d.some("topic", false, gone, "deleted: %s")
+	d.addSubjects("topic", false, made, "created: %s")
+	d.addSubjects("topic", false, gone, "deleted: %s")
 }
 
 // partitions reports changes of ISRs and leaders.
@@ -237,5 +237,5 @@ func (d *difference) partitions() {
 	for _, id := range slices.Sorted(maps.Keys(led)) {
 		d.add("leader", false, "broker %d became the leader of %s", id, few(led[id]))
 	}
-	d.some("leader", true, offline, "without a leader: %s")
+	d.addSubjects("leader", true, offline, "without a leader: %s")
 }

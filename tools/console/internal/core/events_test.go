@@ -21,12 +21,12 @@ func TestDamageThatIsRepairedBetweenTwoSnapshotsIsAnEvent(t *testing.T) {
 
 func TestEventsAreBounded(t *testing.T) {
 	var e events
-	for i := range 5 * MostEvents {
+	for i := range 5 * MaxEvents {
 		e.add(Event{Text: fmt.Sprint(i)})
 	}
-	assert.LessOrEqual(t, len(e.list), 2*MostEvents)
-	assert.Equal(t, fmt.Sprint(5*MostEvents-1), e.recent(1)[0].Text)
-	assert.Len(t, e.recent(10*MostEvents), MostEvents)
+	assert.LessOrEqual(t, len(e.list), 2*MaxEvents)
+	assert.Equal(t, fmt.Sprint(5*MaxEvents-1), e.recent(1)[0].Text)
+	assert.Len(t, e.recent(10*MaxEvents), MaxEvents)
 }
 
 func TestTheScaleEndsAtARoundNumber(t *testing.T) {

@@ -26,7 +26,7 @@ var groupEventKinds = []struct {
 
 // groupEvents reports groups that come to need attention, and their recovery. The first sample
 // reports nothing, since it does not know when that happened.
-func (r *Recorder) groupEvents(g *GroupsPicture) (found []Event) {
+func (r *Recorder) groupEvents(g *GroupsSnapshot) (found []Event) {
 	reported, changed := map[string]reportedGroup{}, map[lag.Status][]string{}
 	for _, one := range g.Listed {
 		was, open := r.reported[one.Name]

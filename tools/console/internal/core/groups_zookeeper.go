@@ -28,7 +28,7 @@ func GroupSeries(g cluster.ListedGroup, topic string) history.Key {
 
 // addZooKeeperGroups adds them if the console has access to ZooKeeper. A failure does not hide the
 // other groups; MissingGroups reports it.
-func (c *Console) addZooKeeperGroups(ctx context.Context, g *GroupsPicture) {
+func (c *Console) addZooKeeperGroups(ctx context.Context, g *GroupsSnapshot) {
 	if c.ZooKeeper == nil {
 		return
 	}
@@ -42,15 +42,15 @@ func (c *Console) addZooKeeperGroups(ctx context.Context, g *GroupsPicture) {
 	} else {
 		err = fmt.Errorf("groups with offsets in ZooKeeper are not listed: %s", Fault(err))
 	}
-	c.Keeper.mu.Lock()
-	defer c.Keeper.mu.Unlock()
-	c.Keeper.zooKeeperFault = err
+	c.Tracker.mu.Lock()
+	defer c.Tracker.mu.Unlock()
+	c.Tracker.zooKeeperFault = err
 }
 
 func (c *Console) readZooKeeperGroups(ctx context.Context, brokers zkgroups.Brokers) ([]zkgroups.Group, error) {
-	c.Keeper.mu.Lock()
-	seen := c.Keeper.seen
-	c.Keeper.mu.Unlock()
+	c.Tracker.mu.Lock()
+	seen := c.Tracker.seen
+	c.Tracker.mu.Unlock()
 	if seen != nil && seen.ZooKeeper.State == cluster.ZooKeeperUnavailable { // do not wait for the timeout
 		return nil, errors.New("ZooKeeper is unavailable")
 	}
@@ -61,7 +61,7 @@ func (c *Console) readZooKeeperGroups(ctx context.Context, brokers zkgroups.Brok
 	return zkgroups.Read(ctx, zk, brokers, zooKeeperGroupsTimeout)
 }
 
-func (k *Keeper) missingZooKeeperGroups() error {
+func (k *Tracker) missingZooKeeperGroups() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.zooKeeperFault

@@ -14,7 +14,7 @@ func TestGroupsThatFallBehindAndRecoverBecomeEvents(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	at := func(end int64) []string {
 		now = now.Add(time.Minute)
-		return texts(r.groupEvents(&GroupsPicture{
+		return texts(r.groupEvents(&GroupsSnapshot{
 			taken:      now,
 			Listed:     []cluster.ListedGroup{{Name: "g", State: "Empty"}},
 			Partitions: map[string][]cluster.GroupPartition{"g": {{End: end}}},

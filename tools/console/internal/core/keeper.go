@@ -11,8 +11,9 @@ import (
 	"barnabas/tools/console/internal/history"
 )
 
-// Keeper holds what is derived from several snapshots: events, rates, lag in time, and the history.
-type Keeper struct {
+// Tracker holds what is derived from several snapshots: events, rates, lag in time, and the
+// history.
+type Tracker struct {
 	Store *history.Store // nil if it could not be opened; set before the first request
 
 	mu             sync.Mutex
@@ -32,10 +33,10 @@ type measurement struct {
 	Ages    map[string]map[string]time.Duration // lag in time, by group and topic
 }
 
-// saw compares a snapshot with the previous one.
-func (k *Keeper) saw(s *cluster.Snapshot) {
+// observe compares a snapshot with the previous one.
+func (k *Tracker) observe(s *cluster.Snapshot) {
 	k.mu.Lock()
-	found := k.outages.saw(s)
+	found := k.outages.observe(s)
 	if k.seen != nil {
 		found = append(found, Changes(k.seen, s)...)
 	}
@@ -50,11 +51,11 @@ func (k *Keeper) saw(s *cluster.Snapshot) {
 		k.pace.See(s.Taken, left)
 	}
 	k.mu.Unlock()
-	k.did(found...)
+	k.record(found...)
 }
 
 // partitions counts those of the latest snapshot.
-func (k *Keeper) partitions() (n int) {
+func (k *Tracker) partitions() (n int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.seen != nil {
@@ -67,7 +68,7 @@ func (k *Keeper) partitions() (n int) {
 
 // Progress returns the rate of the running reassignments in bytes per second, and their remaining
 // time; 0 and "" if unknown.
-func (k *Keeper) Progress() (rate int64, remaining string, stalled bool) {
+func (k *Tracker) Progress() (rate int64, remaining string, stalled bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if left, known := k.pace.Remaining(); known {
@@ -76,8 +77,8 @@ func (k *Keeper) Progress() (rate int64, remaining string, stalled bool) {
 	return int64(k.pace.Rate()), remaining, k.pace.Stalled()
 }
 
-// did records events. They are on disk when it returns, unless the history has a fault.
-func (k *Keeper) did(list ...Event) {
+// record records events. They are on disk when it returns, unless the history has a fault.
+func (k *Tracker) record(list ...Event) {
 	k.mu.Lock()
 	for _, e := range list {
 		k.events.add(e)
@@ -91,15 +92,15 @@ func (k *Keeper) did(list ...Event) {
 }
 
 // Recent returns the latest events, newest first.
-func (k *Keeper) Recent(most int) []Event {
+func (k *Tracker) Recent(most int) []Event {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.events.recent(most)
 }
 
 // open takes over a store, and loads its latest events.
-func (k *Keeper) open(store *history.Store) error {
-	stored, err := store.Events(0, time.Now().Unix(), MostEvents, nil)
+func (k *Tracker) open(store *history.Store) error {
+	stored, err := store.Events(0, time.Now().Unix(), MaxEvents, nil)
 	slices.Reverse(stored)
 	for i := range stored {
 		stored[i].At = stored[i].At.Local()
@@ -108,34 +109,34 @@ func (k *Keeper) open(store *history.Store) error {
 	return err
 }
 
-func (k *Keeper) close() {
+func (k *Tracker) close() {
 	if k.Store != nil {
 		_ = k.Store.Close() // every transaction is already on disk
 	}
 }
 
 // setFault reports whether the history was working until now.
-func (k *Keeper) setFault(err error) (first bool) {
+func (k *Tracker) setFault(err error) (first bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	first, k.fault = k.fault == nil, err
 	return first
 }
 
-func (k *Keeper) historyFault() error {
+func (k *Tracker) historyFault() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.fault
 }
 
-func (k *Keeper) measured(m measurement) {
+func (k *Tracker) measured(m measurement) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.latest = m
 }
 
 // Current is the latest measurement, or an empty one if the recorder has missed its samples.
-func (k *Keeper) Current() measurement {
+func (k *Tracker) Current() measurement {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if time.Now().After(k.latest.expires) {
@@ -145,4 +146,4 @@ func (k *Keeper) Current() measurement {
 }
 
 // Rates returns the current rates. A topic or broker that is missing has the unknown zero value.
-func (c *Console) Rates() Rates { return c.Keeper.Current().rates }
+func (c *Console) Rates() Rates { return c.Tracker.Current().rates }

@@ -17,9 +17,9 @@ type PageOf[T any] struct {
 }
 
 // Paged returns the rows of the requested page, or of the last page if that number is too high.
-func Paged[T any](list []T, q Question) PageOf[T] {
+func Paged[T any](list []T, req Request) PageOf[T] {
 	p := PageOf[T]{Pages: (len(list) + RowsPerPage - 1) / RowsPerPage, Total: int64(len(list))}
-	n, err := strconv.Atoi(q.Get("page"))
+	n, err := strconv.Atoi(req.Get("page"))
 	if err != nil || n < 1 {
 		n = 1
 	}
@@ -28,18 +28,18 @@ func Paged[T any](list []T, q Question) PageOf[T] {
 	to := min(from+RowsPerPage, len(list))
 	p.Rows, p.From, p.To = list[from:to], int64(from+1), int64(to)
 	if n > 1 {
-		p.Previous = q.Address("page", strconv.Itoa(n-1))
+		p.Previous = req.Address("page", strconv.Itoa(n-1))
 	}
 	if n < p.Pages {
-		p.Next = q.Address("page", strconv.Itoa(n+1))
+		p.Next = req.Address("page", strconv.Itoa(n+1))
 	}
 	return p
 }
 
 // With returns the request's parameters with one changed; "" removes it.
-func (q Question) With(name, value string) url.Values {
+func (req Request) With(name, value string) url.Values {
 	changed := url.Values{}
-	for other, values := range q.Values {
+	for other, values := range req.Values {
 		changed[other] = values
 	}
 	if changed.Set(name, value); value == "" {
@@ -50,8 +50,8 @@ func (q Question) With(name, value string) url.Values {
 
 // Address returns this page's URL with one parameter changed. Templates need whole URLs, because
 // they would escape a query string a second time.
-func (q Question) Address(name, value string) string {
-	return q.Path + "?" + q.With(name, value).Encode()
+func (req Request) Address(name, value string) string {
+	return req.Path + "?" + req.With(name, value).Encode()
 }
 
 // Chip is a list filter that can be toggled.
@@ -61,15 +61,15 @@ type Chip[T any] struct {
 	Is                   func(row T) bool
 }
 
-// Chosen returns the chips as links, and the filter of the selected one.
-func Chosen[T any](chips []Chip[T], q Question) (shown []Chip[T], keep func(row T) bool) {
+// SelectChips returns the chips as links, and the filter of the selected one.
+func SelectChips[T any](chips []Chip[T], req Request) (shown []Chip[T], keep func(row T) bool) {
 	keep = func(T) bool { return true }
 	for _, one := range chips {
 		other := one.Name
-		if one.On = q.Get("chip") == one.Name; one.On {
+		if one.On = req.Get("chip") == one.Name; one.On {
 			keep, other = one.Is, ""
 		}
-		one.Address = q.Address("chip", other)
+		one.Address = req.Address("chip", other)
 		shown = append(shown, one)
 	}
 	return shown, keep

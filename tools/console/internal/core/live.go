@@ -20,10 +20,10 @@ import (
 // that does not keep up is dropped and has to reconnect.
 
 const (
-	MaxWatchers  = 64
-	heartbeat    = 15 * time.Second
-	WriteTime    = 10 * time.Second // to write one message to a watcher
-	watcherQueue = 32               // messages
+	MaxWatchers        = 64
+	heartbeat          = 15 * time.Second
+	StreamWriteTimeout = 10 * time.Second // to write one message to a watcher
+	watcherQueue       = 32               // messages
 )
 
 type views struct {
@@ -58,28 +58,28 @@ type regionData struct {
 }
 
 // viewOf finds the page in the parameter view, or responds with an error.
-func (c *Console) viewOf(w http.ResponseWriter, r *http.Request, who User) (Page, Question, bool) {
+func (c *Console) viewOf(w http.ResponseWriter, r *http.Request, user User) (Page, Request, bool) {
 	target, err := url.Parse(r.URL.Query().Get("view"))
 	if err != nil {
 		Plain(w, http.StatusBadRequest, "view is not a valid URL")
-		return Page{}, Question{}, false
+		return Page{}, Request{}, false
 	}
 	p, known := c.Pages[target.Path]
 	if !known || p.Pace == 0 {
 		Plain(w, http.StatusNotFound, "there is no such view")
-		return Page{}, Question{}, false
+		return Page{}, Request{}, false
 	}
-	return p, Question{Path: target.Path, Values: target.Query(), Who: who, Again: true}, true
+	return p, Request{Path: target.Path, Values: target.Query(), User: user, Refresh: true}, true
 }
 
 // serveEvents is GET /events?view=PATH, a stream of server-sent events: "region" with a part of the
 // page that has changed, "seen" after each reading of the cluster, "fault" when that failed.
-func (c *Console) serveEvents(w http.ResponseWriter, r *http.Request, who User) {
-	p, q, ok := c.viewOf(w, r, who)
+func (c *Console) serveEvents(w http.ResponseWriter, r *http.Request, user User) {
+	p, req, ok := c.viewOf(w, r, user)
 	if !ok {
 		return
 	}
-	messages, leave, ok := c.watch(p, q)
+	messages, leave, ok := c.watch(p, req)
 	if !ok {
 		w.Header().Set("Retry-After", "10")
 		Plain(w, http.StatusServiceUnavailable, "too many live views are open; reload the page to update it")
@@ -91,7 +91,7 @@ func (c *Console) serveEvents(w http.ResponseWriter, r *http.Request, who User) 
 	h.Set("X-Accel-Buffering", "no")
 	out := http.NewResponseController(w)
 	send := func(text string) bool {
-		if out.SetWriteDeadline(time.Now().Add(WriteTime)) != nil {
+		if out.SetWriteDeadline(time.Now().Add(StreamWriteTimeout)) != nil {
 			return false
 		}
 		_, err := fmt.Fprint(w, text)
@@ -128,55 +128,55 @@ func (c *Console) serveEvents(w http.ResponseWriter, r *http.Request, who User) 
 
 // watch subscribes to a view, and starts it if needed. The channel is closed when the watcher is
 // dropped.
-func (c *Console) watch(p Page, q Question) (<-chan message, func(), bool) {
-	key := q.key()
+func (c *Console) watch(p Page, req Request) (<-chan message, func(), bool) {
+	key := req.key()
 	c.Views.Mu.Lock()
 	defer c.Views.Mu.Unlock()
 	if c.Views.Watchers >= MaxWatchers {
 		return nil, nil, false
 	}
-	v := c.startView(p, q)
+	v := c.startView(p, req)
 	if v == nil {
 		return nil, nil, false
 	}
-	mine := make(chan message, watcherQueue)
+	queue := make(chan message, watcherQueue)
 	for _, name := range p.regions() {
 		if m, there := v.latest[name]; there {
-			mine <- m
+			queue <- m
 		}
 	}
-	v.watchers[mine] = true
+	v.watchers[queue] = true
 	c.Views.Watchers++
-	return mine, func() { c.leave(key, v, mine) }, true
+	return queue, func() { c.leave(key, v, queue) }, true
 }
 
-func (c *Console) leave(key string, v *view, mine chan message) {
+func (c *Console) leave(key string, v *view, queue chan message) {
 	c.Views.Mu.Lock()
 	defer c.Views.Mu.Unlock()
 	c.Views.Watchers--
-	delete(v.watchers, mine)
+	delete(v.watchers, queue)
 	c.Views.endIfUnused(key, v)
 }
 
 // startView returns a view, and starts it if it is new; nil while the console stops. The caller
 // holds the lock.
-func (c *Console) startView(p Page, q Question) *view {
-	if v := c.Views.ByKey[q.key()]; v != nil {
+func (c *Console) startView(p Page, req Request) *view {
+	if v := c.Views.ByKey[req.key()]; v != nil {
 		return v
 	}
-	c.Views.makeRoom()
+	c.Views.evictIfFull()
 	ctx, stop := context.WithCancel(c.Running)
 	v := &view{latest: map[string]message{}, watchers: map[chan message]bool{}, stop: stop}
-	if !c.Crew.Start(func() { c.runView(ctx, v, p, q) }) {
+	if !c.Workers.Start(func() { c.runView(ctx, v, p, req) }) {
 		stop()
 		return nil
 	}
-	c.Views.ByKey[q.key()] = v
+	c.Views.ByKey[req.key()] = v
 	return v
 }
 
-// tell sends a message to all watchers of a view.
-func (c *Console) tell(v *view, region string, m message) {
+// broadcast sends a message to all watchers of a view.
+func (c *Console) broadcast(v *view, region string, m message) {
 	c.Views.Mu.Lock()
 	defer c.Views.Mu.Unlock()
 	if region != "" {
@@ -193,18 +193,18 @@ func (c *Console) tell(v *view, region string, m message) {
 }
 
 // runView renders a view periodically until it has no watchers.
-func (c *Console) runView(ctx context.Context, v *view, p Page, q Question) {
+func (c *Console) runView(ctx context.Context, v *view, p Page, req Request) {
 	sums := map[string]uint64{}
 	pace := time.NewTicker(p.Pace)
 	defer pace.Stop()
 	for {
-		c.lookOnce(ctx, v, p, q, sums)
+		c.renderOnce(ctx, v, p, req, sums)
 		select {
 		case <-pace.C:
 		case <-ctx.Done():
 		}
 		c.Views.Mu.Lock()
-		c.Views.endIfUnused(q.key(), v)
+		c.Views.endIfUnused(req.key(), v)
 		c.Views.Mu.Unlock()
 		if ctx.Err() != nil {
 			return
@@ -212,10 +212,10 @@ func (c *Console) runView(ctx context.Context, v *view, p Page, q Question) {
 	}
 }
 
-func (c *Console) lookOnce(ctx context.Context, v *view, p Page, q Question, sums map[string]uint64) {
-	ctx, cancel := context.WithTimeout(ctx, AskTime)
+func (c *Console) renderOnce(ctx context.Context, v *view, p Page, req Request, sums map[string]uint64) {
+	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
-	regions, err := c.Regions(ctx, p, q)
+	regions, err := c.Regions(ctx, p, req)
 	if errors.Is(err, ErrPending) {
 		return
 	}
@@ -231,15 +231,15 @@ func (c *Console) lookOnce(ctx context.Context, v *view, p Page, q Question, sum
 		}
 	}()
 	if err != nil {
-		c.tell(v, "", message{"fault", fault})
+		c.broadcast(v, "", message{"fault", fault})
 		return
 	}
 	for _, name := range p.regions() {
 		html := regions[name]
 		if sum := maphash.String(c.Views.seed, html); sums[name] != sum {
 			sums[name] = sum
-			c.tell(v, name, message{"region", regionData{name, html}})
+			c.broadcast(v, name, message{"region", regionData{name, html}})
 		}
 	}
-	c.tell(v, "", message{"seen", time.Now().UnixMilli()})
+	c.broadcast(v, "", message{"seen", time.Now().UnixMilli()})
 }

@@ -87,13 +87,13 @@ func (c *Console) Finished(html string) string {
 }
 
 // serveSwitch redirects to another cluster: to the same section of the navigation, if one is given.
-func (c *Console) serveSwitch(w http.ResponseWriter, r *http.Request, who User) {
-	q := Question{Path: r.URL.Path, Values: r.URL.Query(), Who: who}
+func (c *Console) serveSwitch(w http.ResponseWriter, r *http.Request, user User) {
+	req := Request{Path: r.URL.Path, Values: r.URL.Query(), User: user}
 	for _, other := range c.Clusters {
-		if other.Name != q.Get("cluster") {
+		if other.Name != req.Get("cluster") {
 			continue
 		}
-		path := q.Get("page")
+		path := req.Get("page")
 		if !other.Pages[path].Entry {
 			path = "/"
 		}
@@ -103,5 +103,5 @@ func (c *Console) serveSwitch(w http.ResponseWriter, r *http.Request, who User) 
 		http.Redirect(w, r, other.Prefix+path, http.StatusSeeOther)
 		return
 	}
-	c.ServeFault(w, q, http.StatusNotFound, fmt.Errorf("there is no cluster named %.80q", q.Get("cluster")))
+	c.ServeFault(w, req, http.StatusNotFound, fmt.Errorf("there is no cluster named %.80q", req.Get("cluster")))
 }

@@ -42,7 +42,7 @@ func (o *outages) failed(at time.Time, err error) []Event {
 	return []Event{{At: at, Kind: "cluster", Bad: true, Text: text + cluster.Explain(err)}}
 }
 
-func (o *outages) saw(s *cluster.Snapshot) []Event {
+func (o *outages) observe(s *cluster.Snapshot) []Event {
 	d := difference{after: s}
 	if !o.since.IsZero() {
 		d.add("cluster", false, "the cluster responds again after %s", lag.FormatDuration(max(s.Taken.Sub(o.since), time.Second)))
@@ -85,22 +85,22 @@ func (o *outages) saw(s *cluster.Snapshot) []Event {
 }
 
 // failed records that no snapshot could be read.
-func (k *Keeper) failed(at time.Time, err error) {
+func (k *Tracker) failed(at time.Time, err error) {
 	k.mu.Lock()
 	found := k.outages.failed(at, err)
 	k.mu.Unlock()
-	k.did(found...)
+	k.record(found...)
 }
 
-// troubledLately includes the time in which requests from before a recovery may still be retried.
-func (k *Keeper) troubledLately() bool {
+// recentlyTroubled includes the time in which requests from before a recovery may still be retried.
+func (k *Tracker) recentlyTroubled() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return time.Since(k.outages.troubled) < ReadTime
+	return time.Since(k.outages.troubled) < ReadTimeout
 }
 
 // trouble names what did not respond in the latest snapshot, or is "".
-func (k *Keeper) trouble() string {
+func (k *Tracker) trouble() string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.seen == nil {
@@ -128,7 +128,7 @@ func (c *Console) NeedZooKeeper(ctx context.Context) error {
 	down := func(s *cluster.Snapshot) bool {
 		return s != nil && s.ZooKeeper.State == cluster.ZooKeeperUnavailable && len(s.ZooKeeper.Reached) == 0
 	}
-	if s, _ := c.Picture.Snapshot.lastGood(); down(s) {
+	if s, _ := c.Snapshots.Cluster.lastGood(); down(s) {
 		if s, _ = c.Snapshot(ctx, 2*time.Second); down(s) {
 			return ErrZooKeeperUnavailable
 		}

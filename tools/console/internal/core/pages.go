@@ -27,29 +27,29 @@ type Page struct {
 	Entry    bool          // has an entry in the navigation
 	Live     []string      // regions that are sent when they change
 	Pace     time.Duration // how often the live regions are updated; 0: never
-	Data     func(ctx context.Context, c *Console, q Question) (any, error)
-	Needs    func(who User) bool // the access that it requires; nil: none
-	Download func(c *Console, w http.ResponseWriter, q Question, data any) bool
+	Data     func(ctx context.Context, c *Console, req Request) (any, error)
+	Needs    func(user User) bool // the access that it requires; nil: none
+	Download func(c *Console, w http.ResponseWriter, req Request, data any) bool
 }
 
 // regions are the page's live regions, and that of the layout.
 func (p Page) regions() []string { return append(slices.Clip(p.Live), "notice") }
 
-// Question is a request for a page.
-type Question struct {
-	Path   string
-	Values url.Values
-	Who    User
-	Again  bool // for the live regions of a page that is shown already
+// Request is a request for a page.
+type Request struct {
+	Path    string
+	Values  url.Values
+	User    User
+	Refresh bool // for the live regions of a page that is shown already
 }
 
 // key is equal for requests that get the same page.
-func (q Question) key() string {
-	return fmt.Sprint(q.Path, "?", q.Values.Encode(), " ", q.Who.Acts, q.Who.Records)
+func (req Request) key() string {
+	return fmt.Sprint(req.Path, "?", req.Values.Encode(), " ", req.User.Acts, req.User.Records)
 }
 
 // Get returns a query parameter, or "".
-func (q Question) Get(name string) string { return q.Values.Get(name) }
+func (req Request) Get(name string) string { return req.Values.Get(name) }
 
 // frame is the data of a page's template: the page's own data and that of the layout.
 type frame struct {
@@ -58,7 +58,7 @@ type frame struct {
 	Path    string
 	Under   string
 	Entries []entry
-	Who     User
+	User    User
 	Access  string
 	Live    bool
 	Version string
@@ -80,17 +80,17 @@ type entry struct {
 	Current     bool
 }
 
-func (c *Console) Frame(p Page, q Question, data any) frame {
-	f := frame{Page: p.File, Title: p.Title, Path: q.Path, Under: p.Under, Who: q.Who, Access: c.Guard.String(), Live: p.Pace > 0, Version: c.Version, Data: data, Taken: time.Now()}
+func (c *Console) Frame(p Page, req Request, data any) frame {
+	f := frame{Page: p.File, Title: p.Title, Path: req.Path, Under: p.Under, User: req.User, Access: c.Guard.String(), Live: p.Pace > 0, Version: c.Version, Data: data, Taken: time.Now()}
 	f.Cluster, f.Prefix, f.DataFault = c.Name, c.Prefix, c.Data.Fault
-	if q.Path != "/" && q.Path != "/doctor" { // their findings say more
-		f.Trouble = c.Keeper.trouble()
+	if req.Path != "/" && req.Path != "/doctor" { // their findings say more
+		f.Trouble = c.Tracker.trouble()
 	}
 	for _, other := range c.Clusters {
 		f.Clusters = append(f.Clusters, other.Name)
 	}
 	for _, other := range c.site.Pages {
-		if other.Entry && (other.Needs == nil || other.Needs(q.Who)) {
+		if other.Entry && (other.Needs == nil || other.Needs(req.User)) {
 			f.Entries = append(f.Entries, entry{other.Path, other.Title, other.Path == p.Under})
 		}
 	}
@@ -101,37 +101,37 @@ func (c *Console) Frame(p Page, q Question, data any) frame {
 }
 
 // MayAct and MayReadRecords are for templates.
-func (f frame) MayAct() bool { return f.Who.Acts }
+func (f frame) MayAct() bool { return f.User.Acts }
 
 // MayReadRecords reports whether to show links to records.
-func (f frame) MayReadRecords() bool { return f.Who.Records }
+func (f frame) MayReadRecords() bool { return f.User.Records }
 
 // UserName is the name of the signed-in user.
-func (f frame) UserName() string { return f.Who.Name }
+func (f frame) UserName() string { return f.User.Name }
 
-func (c *Console) servePage(w http.ResponseWriter, r *http.Request, who User) {
+func (c *Console) servePage(w http.ResponseWriter, r *http.Request, user User) {
 	p := c.Pages[r.URL.Path]
-	q := Question{Path: r.URL.Path, Values: r.URL.Query(), Who: who}
-	if p.Needs != nil && !p.Needs(who) {
-		c.ServeFault(w, q, http.StatusForbidden, errors.New("this page requires signing in: "+c.Guard.String()))
+	req := Request{Path: r.URL.Path, Values: r.URL.Query(), User: user}
+	if p.Needs != nil && !p.Needs(user) {
+		c.ServeFault(w, req, http.StatusForbidden, errors.New("this page requires signing in: "+c.Guard.String()))
 		return
 	}
 	var data any
 	var waited *waiting
 	var err error
-	if p.Download != nil && q.Get("format")+q.Get("scan") != "" { // a file, or a script's next step of a search
-		data, err = p.Data(r.Context(), c, q)
+	if p.Download != nil && req.Get("format")+req.Get("scan") != "" { // a file, or a script's next step of a search
+		data, err = p.Data(r.Context(), c, req)
 	} else {
-		data, waited, err = c.collect(r.Context(), q, func(ctx context.Context) (any, error) { return c.firstData(ctx, p, q) })
+		data, waited, err = c.collect(r.Context(), req, func(ctx context.Context) (any, error) { return c.firstData(ctx, p, req) })
 	}
 	if err != nil {
-		c.ServeFault(w, q, StatusOf(err), err)
+		c.ServeFault(w, req, StatusOf(err), err)
 		return
 	}
-	if p.Download != nil && p.Download(c, w, q, data) {
+	if p.Download != nil && p.Download(c, w, req, data) {
 		return
 	}
-	f := c.Frame(p, q, data)
+	f := c.Frame(p, req, data)
 	f.AsOf, f.Reload = waited.result()
 	f.Reload = f.Reload && !f.Live
 	c.Write(w, http.StatusOK, p.File, "layout", f)
@@ -140,7 +140,7 @@ func (c *Console) servePage(w http.ResponseWriter, r *http.Request, who User) {
 // StatusOf is the status of a page that cannot be shown.
 func StatusOf(err error) int {
 	var missing *cluster.NotFoundError
-	var bad *badQuestion
+	var bad *badRequest
 	switch {
 	case errors.As(err, &missing):
 		return http.StatusNotFound
@@ -152,12 +152,12 @@ func StatusOf(err error) int {
 	return http.StatusBadGateway
 }
 
-// badQuestion is an invalid request parameter.
-type badQuestion struct{ reason string }
+// badRequest is an invalid request parameter.
+type badRequest struct{ reason string }
 
-func (e *badQuestion) Error() string { return e.reason }
+func (e *badRequest) Error() string { return e.reason }
 
-func Bad(format string, args ...any) error { return &badQuestion{fmt.Sprintf(format, args...)} }
+func BadRequest(format string, args ...any) error { return &badRequest{fmt.Sprintf(format, args...)} }
 
 // Write renders into memory first, so that a template error does not send a partial page.
 func (c *Console) Write(w http.ResponseWriter, code int, file, name string, data any) {
@@ -179,23 +179,23 @@ func printable(page string) string {
 		if r == '\r' {
 			return r
 		}
-		return Control(r)
+		return VisibleControl(r)
 	}, page)
 }
 
 // Regions renders the live regions of a page.
-func (c *Console) Regions(ctx context.Context, p Page, q Question) (map[string]string, error) {
-	if p.Needs != nil && !p.Needs(q.Who) {
+func (c *Console) Regions(ctx context.Context, p Page, req Request) (map[string]string, error) {
+	if p.Needs != nil && !p.Needs(req.User) {
 		return nil, errors.New("access denied")
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	ctx, waited := withWaiting(ctx, viewPatience, viewPatience)
-	data, err := p.Data(ctx, c, q)
+	ctx, waited := withWaiting(ctx, viewWait, viewWait)
+	data, err := p.Data(ctx, c, req)
 	if err != nil {
 		return nil, err
 	}
-	f := c.Frame(p, q, data)
+	f := c.Frame(p, req, data)
 	f.AsOf, _ = waited.result()
 	regions := map[string]string{}
 	for _, name := range p.regions() {
@@ -209,22 +209,22 @@ func (c *Console) Regions(ctx context.Context, p Page, q Question) (map[string]s
 }
 
 // ServeFault serves an error page.
-func (c *Console) ServeFault(w http.ResponseWriter, q Question, code int, err error) {
-	p := Page{File: "fault.html", Title: http.StatusText(code), Under: c.Pages[q.Path].Under}
+func (c *Console) ServeFault(w http.ResponseWriter, req Request, code int, err error) {
+	p := Page{File: "fault.html", Title: http.StatusText(code), Under: c.Pages[req.Path].Under}
 	d := struct {
 		Reason        string
 		Down, Waiting bool
 	}{Reason: Fault(err), Waiting: errors.Is(err, ErrPending)}
 	switch {
 	case d.Waiting:
-		code, p.Title = http.StatusOK, cmp.Or(c.Pages[q.Path].Title, c.actions[q.Path].Title)
+		code, p.Title = http.StatusOK, cmp.Or(c.Pages[req.Path].Title, c.actions[req.Path].Title)
 	case cluster.IsUnreachable(err) && c.clusterDown():
 		d.Down, p.Title = true, "Cluster unreachable"
 	case cluster.IsUnreachable(err), errors.Is(err, ErrZooKeeperUnavailable):
 		code, p.Title = http.StatusServiceUnavailable, "No response"
 	}
-	f := c.Frame(p, q, d)
-	_, isPage := c.Pages[q.Path] // reloading the response to a form would send it again
+	f := c.Frame(p, req, d)
+	_, isPage := c.Pages[req.Path] // reloading the response to a form would send it again
 	f.Reload = d.Waiting || d.Down && isPage
 	c.Write(w, code, p.File, "layout", f)
 }

@@ -14,15 +14,15 @@ import (
 	"barnabas/internal/diagnose/zkgroups"
 )
 
-// picture caches the readings of the cluster that all requests share.
-type picture struct {
-	Snapshot Shared[*cluster.Snapshot]
+// snapshots caches the readings of the cluster that all requests share.
+type snapshots struct {
+	Cluster  Shared[*cluster.Snapshot]
 	thorough Shared[*cluster.Snapshot]
-	groups   Shared[*GroupsPicture]
+	groups   Shared[*GroupsSnapshot]
 }
 
-// GroupsPicture is the state of all groups at one time.
-type GroupsPicture struct {
+// GroupsSnapshot is the state of all groups at one time.
+type GroupsSnapshot struct {
 	taken      time.Time
 	unlisted   error // why Listed lacks the groups of a broker
 	Listed     []cluster.ListedGroup
@@ -33,34 +33,34 @@ type GroupsPicture struct {
 }
 
 // Snapshot returns a snapshot of the cluster that is no older than maxAge.
-func (c *Console) Snapshot(ctx context.Context, oldest time.Duration) (*cluster.Snapshot, error) {
-	return c.Picture.Snapshot.Get(ctx, c, oldest, func(ctx context.Context) (*cluster.Snapshot, error) {
+func (c *Console) Snapshot(ctx context.Context, maxAge time.Duration) (*cluster.Snapshot, error) {
+	return c.Snapshots.Cluster.Get(ctx, c, maxAge, func(ctx context.Context) (*cluster.Snapshot, error) {
 		s, err := c.Cluster.Snapshot(ctx, time.Now(), false)
 		switch {
 		case c.Running.Err() != nil:
 		case err != nil:
-			c.Keeper.failed(time.Now(), err)
+			c.Tracker.failed(time.Now(), err)
 		case s.MetadataError() != nil: // its empty lists are not changes
-			c.Keeper.failed(s.Taken, s.MetadataError())
+			c.Tracker.failed(s.Taken, s.MetadataError())
 		default:
-			c.Keeper.saw(s)
+			c.Tracker.observe(s)
 		}
 		return s, err
 	})
 }
 
 // ThoroughSnapshot also has groups and transactions, which are more expensive to fetch.
-func (c *Console) ThoroughSnapshot(ctx context.Context, oldest time.Duration) (*cluster.Snapshot, error) {
-	return c.Picture.thorough.Get(ctx, c, oldest, func(ctx context.Context) (*cluster.Snapshot, error) {
+func (c *Console) ThoroughSnapshot(ctx context.Context, maxAge time.Duration) (*cluster.Snapshot, error) {
+	return c.Snapshots.thorough.Get(ctx, c, maxAge, func(ctx context.Context) (*cluster.Snapshot, error) {
 		return c.Cluster.Snapshot(ctx, time.Now(), true)
 	})
 }
 
 // AllGroups returns a snapshot of the groups that is no older than maxAge.
-func (c *Console) AllGroups(ctx context.Context, oldest time.Duration) (*GroupsPicture, error) {
-	g, err := c.Picture.groups.Get(ctx, c, oldest, func(ctx context.Context) (*GroupsPicture, error) {
-		g := &GroupsPicture{taken: time.Now()}
-		s, recent, err := c.Picture.Snapshot.Previous(slowReading)
+func (c *Console) AllGroups(ctx context.Context, maxAge time.Duration) (*GroupsSnapshot, error) {
+	g, err := c.Snapshots.groups.Get(ctx, c, maxAge, func(ctx context.Context) (*GroupsSnapshot, error) {
+		g := &GroupsSnapshot{taken: time.Now()}
+		s, recent, err := c.Snapshots.Cluster.Previous(slowReading)
 		if !recent {
 			s, err = c.Snapshot(ctx, slowReading)
 		}
@@ -68,14 +68,14 @@ func (c *Console) AllGroups(ctx context.Context, oldest time.Duration) (*GroupsP
 			err = g.read(ctx, c.Cluster, s)
 		}
 		if err == nil {
-			previous, _ := c.Picture.groups.lastGood()
+			previous, _ := c.Snapshots.groups.lastGood()
 			g.keepUnlisted(previous)
 			c.addZooKeeperGroups(ctx, g)
 		}
 		return g, err
 	})
 	if w := waitingOf(ctx); w != nil && cluster.IsUnreachable(err) && !c.clusterDown() {
-		if previous, at := c.Picture.groups.lastGood(); previous != nil {
+		if previous, at := c.Snapshots.groups.lastGood(); previous != nil {
 			w.missed(at)
 			return previous, nil
 		}
@@ -85,12 +85,12 @@ func (c *Console) AllGroups(ctx context.Context, oldest time.Duration) (*GroupsP
 
 // clusterDown reports whether no broker responded to the latest snapshot.
 func (c *Console) clusterDown() bool {
-	_, _, err := c.Picture.Snapshot.Previous(0)
+	_, _, err := c.Snapshots.Cluster.Previous(0)
 	return cluster.IsUnreachable(err)
 }
 
 // read reads the groups that brokers coordinate.
-func (g *GroupsPicture) read(ctx context.Context, from Client, s *cluster.Snapshot) (err error) {
+func (g *GroupsSnapshot) read(ctx context.Context, from Client, s *cluster.Snapshot) (err error) {
 	if g.Listed, g.unlisted, err = from.ReachableGroups(ctx, s); err != nil || len(g.Listed) == 0 {
 		return err
 	}
@@ -105,7 +105,7 @@ func (g *GroupsPicture) read(ctx context.Context, from Client, s *cluster.Snapsh
 
 // keepUnlisted keeps, with an error in place of their offsets, the groups that are missing only
 // because a broker did not list its groups.
-func (g *GroupsPicture) keepUnlisted(previous *GroupsPicture) {
+func (g *GroupsSnapshot) keepUnlisted(previous *GroupsSnapshot) {
 	if g.unlisted == nil || previous == nil {
 		return
 	}
@@ -138,10 +138,10 @@ func (c *Console) MissingGroups(ctx context.Context) error {
 	case s.OfflineCoordinators() > 0:
 		return cluster.ErrGroupsMissing
 	}
-	if g, _ := c.Picture.groups.lastGood(); g != nil && g.unlisted != nil {
+	if g, _ := c.Snapshots.groups.lastGood(); g != nil && g.unlisted != nil {
 		return g.unlisted
 	}
-	return c.Keeper.missingZooKeeperGroups()
+	return c.Tracker.missingZooKeeperGroups()
 }
 
 // Staleness is why the leaders and ISRs in a snapshot may be out of date, or "".
@@ -155,20 +155,20 @@ func Staleness(s *cluster.Snapshot) string {
 	return ""
 }
 
-// Changed invalidates all cached readings after an action.
-func (c *Console) Changed() {
-	c.Picture.Snapshot.Forget()
-	c.Picture.thorough.Forget()
-	c.Picture.groups.Forget()
+// Invalidate invalidates all cached readings after an action.
+func (c *Console) Invalidate() {
+	c.Snapshots.Cluster.Forget()
+	c.Snapshots.thorough.Forget()
+	c.Snapshots.groups.Forget()
 	StateOf[readings](c).forget()
 	StateOf[unfinished](c).forget()
 }
 
 // StateOf returns a group's state, preferably as its coordinator described it.
-func (g *GroupsPicture) StateOf(one cluster.ListedGroup) string {
+func (g *GroupsSnapshot) StateOf(one cluster.ListedGroup) string {
 	return cmp.Or(g.Described[one.Name].State, one.State)
 }
 
-func (g *GroupsPicture) Verdict(one cluster.ListedGroup) lag.Verdict {
+func (g *GroupsSnapshot) Verdict(one cluster.ListedGroup) lag.Verdict {
 	return lag.Judge(lag.Group{State: g.StateOf(one), Partitions: g.Partitions[one.Name], Err: g.Failures[one.Name]})
 }

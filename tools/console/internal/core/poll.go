@@ -26,12 +26,12 @@ type update struct {
 }
 
 // servePoll is GET /live?view=PATH&version=VERSION.
-func (c *Console) servePoll(w http.ResponseWriter, r *http.Request, who User) {
-	p, q, ok := c.viewOf(w, r, who)
+func (c *Console) servePoll(w http.ResponseWriter, r *http.Request, user User) {
+	p, req, ok := c.viewOf(w, r, user)
 	if !ok {
 		return
 	}
-	u, ok := c.poll(p, q)
+	u, ok := c.poll(p, req)
 	if !ok {
 		Plain(w, http.StatusServiceUnavailable, "the console is stopping")
 		return
@@ -43,10 +43,10 @@ func (c *Console) servePoll(w http.ResponseWriter, r *http.Request, who User) {
 	_ = json.NewEncoder(w).Encode(u) // fails only if the client has disconnected
 }
 
-func (c *Console) poll(p Page, q Question) (update, bool) {
+func (c *Console) poll(p Page, req Request) (update, bool) {
 	c.Views.Mu.Lock()
 	defer c.Views.Mu.Unlock()
-	v := c.startView(p, q)
+	v := c.startView(p, req)
 	if v == nil {
 		return update{}, false
 	}
@@ -73,9 +73,9 @@ func (vs *views) endIfUnused(key string, v *view) {
 	}
 }
 
-// makeRoom ends the view that was polled longest ago, if there are too many. Its next poll starts
-// it again. The caller holds the lock.
-func (vs *views) makeRoom() {
+// evictIfFull ends the view that was polled longest ago, if there are too many. Its next poll
+// starts it again. The caller holds the lock.
+func (vs *views) evictIfFull() {
 	if len(vs.ByKey) < maxViews {
 		return
 	}

@@ -67,8 +67,8 @@ func TestAProxysUsersGetTheirRoles(t *testing.T) {
 		{requestFrom("127.0.0.1:1"), User{}, "came from 127.0.0.1"},
 	} {
 		response := httptest.NewRecorder()
-		who, admitted := g.Who(response, c.request)
-		assert.Equal(t, c.want, who, c.request.Header)
+		user, admitted := g.Authenticate(response, c.request)
+		assert.Equal(t, c.want, user, c.request.Header)
 		assert.Equal(t, c.refusal == "", admitted, c.request.Header)
 		assert.Contains(t, response.Body.String(), c.refusal)
 	}
@@ -80,15 +80,15 @@ func TestPasswordsWorkBesideAProxyAndAreLimitedPerClient(t *testing.T) {
 	g := guardWith(t, signInByProxy(), users)
 	signIn := func(password string, r *http.Request) User {
 		r.SetBasicAuth("vera", password)
-		who, _ := g.Who(httptest.NewRecorder(), r)
-		return who
+		user, _ := g.Authenticate(httptest.NewRecorder(), r)
+		return user
 	}
 	assert.Equal(t, User{"vera", false, true}, signIn("right", requestFrom("127.0.0.3:1", userHeader, "root")))
 	assert.Zero(t, signIn("wrong", requestFrom("127.0.0.2:1", "X-Forwarded-For", "127.0.0.7, 127.0.0.8, 127.0.4.1")))
-	assert.Len(t, g.Tries.Until, 1)
-	assert.Contains(t, g.Tries.Until, PlaceOf("127.0.0.8"))
+	assert.Len(t, g.Logins.BlockedUntil, 1)
+	assert.Contains(t, g.Logins.BlockedUntil, AddressRange("127.0.0.8"))
 	assert.Zero(t, signIn("wrong", requestFrom("127.0.0.9:1", "X-Forwarded-For", "127.0.0.7")))
-	assert.Contains(t, g.Tries.Until, PlaceOf("127.0.0.9"))
+	assert.Contains(t, g.Logins.BlockedUntil, AddressRange("127.0.0.9"))
 	assert.NotZero(t, signIn("right", requestFrom("127.0.0.2:1", "X-Forwarded-For", "127.0.0.7")))
 }
 
@@ -97,9 +97,9 @@ func TestAProxyWithoutSignInIsReadOnly(t *testing.T) {
 	for _, r := range []*http.Request{
 		requestFrom("127.0.0.2:1"), requestFrom("127.0.0.2:1", userHeader, "root"), requestFrom("127.0.0.1:1", "Host", "kafka.test"),
 	} {
-		who, admitted := g.Who(httptest.NewRecorder(), r)
+		user, admitted := g.Authenticate(httptest.NewRecorder(), r)
 		assert.True(t, admitted)
-		assert.Zero(t, who)
+		assert.Zero(t, user)
 	}
 }
 

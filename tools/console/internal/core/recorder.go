@@ -53,18 +53,18 @@ func (c *Console) OpenHistory() {
 		store, err = history.Open(filepath.Join(c.Data.Path, "history", "history.db"), options)
 	}
 	if err == nil {
-		err = c.Keeper.open(store)
+		err = c.Tracker.open(store)
 	}
 	if err != nil {
 		c.Log.Errorf("The console records no history: %v", err)
-		c.Keeper.setFault(err)
+		c.Tracker.setFault(err)
 	}
 }
 
 // startRecorder samples the cluster until the console is closed, whether or not a page is open.
 func (c *Console) startRecorder() {
 	c.OpenHistory()
-	c.Crew.Start(func() {
+	c.Workers.Start(func() {
 		for c.Ready != nil && c.Ready() != nil { // a starting broker has no metadata yet
 			select {
 			case <-time.After(time.Second):
@@ -76,7 +76,7 @@ func (c *Console) startRecorder() {
 		tick := time.NewTicker(c.History.interval())
 		defer tick.Stop()
 		for {
-			ctx, cancel := context.WithTimeout(c.Running, 2*ReadTime)
+			ctx, cancel := context.WithTimeout(c.Running, 2*ReadTimeout)
 			r.Record(ctx, time.Now)
 			cancel()
 			select {
@@ -109,7 +109,7 @@ func (r *Recorder) Record(ctx context.Context, clock func() time.Time) {
 	}
 	ends := r.logEndOffsets(ctx, s)
 	now := clock()
-	maxAge := interval*3/2 + 4*patienceOfRecorder
+	maxAge := interval*3/2 + 4*recorderStepTimeout
 	sample := history.Sample{From: r.last.Unix(), To: now.Unix(), Series: make(map[history.Key]history.Values, r.series)}
 	if since := now.Round(0).Sub(r.last); since > maxAge || since < 0 { // by the wall clock, which may jump
 		sample.From, r.meter, r.bytesOut = now.Add(-interval).Unix(), RateMeter{}, nil
@@ -119,7 +119,7 @@ func (r *Recorder) Record(ctx context.Context, clock func() time.Time) {
 	r.bytesOut.read(s, r.readBytesOut(ctx, s), &m.rates, sample.Series)
 	limited, cancel := ctx, func() {}
 	if len(s.Silent) > 0 { // the rates must not wait for a broker that does not respond
-		limited, cancel = context.WithTimeout(ctx, patienceOfRecorder)
+		limited, cancel = context.WithTimeout(ctx, recorderStepTimeout)
 	}
 	defer cancel()
 	if g, err := c.AllGroups(limited, 0); err == nil {
@@ -128,30 +128,30 @@ func (r *Recorder) Record(ctx context.Context, clock func() time.Time) {
 	r.recordClients(ctx, s, sample.Series)
 	r.series = len(sample.Series)
 	m.expires = time.Now().Add(maxAge)
-	c.Keeper.measured(m)
-	if c.Keeper.Store == nil || ctx.Err() != nil || sample.From >= sample.To {
+	c.Tracker.measured(m)
+	if c.Tracker.Store == nil || ctx.Err() != nil || sample.From >= sample.To {
 		return
 	}
-	if err = c.Keeper.Store.Append(sample); err != nil {
+	if err = c.Tracker.Store.Append(sample); err != nil {
 		err = fmt.Errorf("cannot store samples: %w", err)
 	}
-	if c.Keeper.setFault(err) && err != nil {
+	if c.Tracker.setFault(err) && err != nil {
 		c.Log.Errorf("The console records no history: %v", err)
 	}
 }
 
-// patienceOfRecorder limits each optional step, so that one broker does not delay the sample.
-const patienceOfRecorder = 5 * time.Second
+// recorderStepTimeout limits each optional step, so that one broker does not delay the sample.
+const recorderStepTimeout = 5 * time.Second
 
 func (r *Recorder) logEndOffsets(ctx context.Context, s *cluster.Snapshot) map[plan.Partition]int64 {
-	ctx, cancel := context.WithTimeout(ctx, patienceOfRecorder)
+	ctx, cancel := context.WithTimeout(ctx, recorderStepTimeout)
 	defer cancel()
 	return r.Console.Cluster.LogEndOffsets(ctx, s)
 }
 
 // readGroups adds the groups' series, records their events, and returns their lag in time.
-func (r *Recorder) readGroups(ctx context.Context, s *cluster.Snapshot, g *GroupsPicture, series map[history.Key]history.Values) map[string]map[string]time.Duration {
-	ctx, cancel := context.WithTimeout(ctx, patienceOfRecorder)
+func (r *Recorder) readGroups(ctx context.Context, s *cluster.Snapshot, g *GroupsSnapshot, series map[history.Key]history.Values) map[string]map[string]time.Duration {
+	ctx, cancel := context.WithTimeout(ctx, recorderStepTimeout)
 	defer cancel()
 	r.ages.Begin(r.Console.Cluster, s.Topics, fetchesPerSample)
 	ages := make(map[string]map[string]time.Duration, len(g.Listed))
@@ -163,7 +163,7 @@ func (r *Recorder) readGroups(ctx context.Context, s *cluster.Snapshot, g *Group
 			series[GroupSeries(one, topic)] = groupValues(some, ages[one.Name][topic])
 		}
 	}
-	r.Console.Keeper.did(r.groupEvents(g)...)
+	r.Console.Tracker.record(r.groupEvents(g)...)
 	return ages
 }
 
@@ -193,11 +193,11 @@ const LargeCluster = 5000
 // firstData renders a live page of a large cluster from the previous reading, which the recorder
 // keeps recent; the page's first update then has the new one. What that reading lacks may be new,
 // so an error is checked against a fresh one.
-func (c *Console) firstData(ctx context.Context, p Page, q Question) (any, error) {
-	if p.Pace > 0 && c.Keeper.partitions() >= LargeCluster {
-		if data, err := p.Data(withUrgency(ctx, immediate), c, q); err == nil {
+func (c *Console) firstData(ctx context.Context, p Page, req Request) (any, error) {
+	if p.Pace > 0 && c.Tracker.partitions() >= LargeCluster {
+		if data, err := p.Data(withUrgency(ctx, immediate), c, req); err == nil {
 			return data, nil
 		}
 	}
-	return p.Data(ctx, c, q)
+	return p.Data(ctx, c, req)
 }

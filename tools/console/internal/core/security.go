@@ -40,23 +40,23 @@ type User struct {
 func (u User) Sees(e Event) bool { return u.Records || e.Kind != "action" }
 
 // handlerFunc serves an admitted request.
-type handlerFunc func(w http.ResponseWriter, r *http.Request, who User)
+type handlerFunc func(w http.ResponseWriter, r *http.Request, user User)
 
 // guard authenticates requests and applies the access rules.
 type guard struct {
 	users  Users
 	proxy  *proxy
-	fault  func(w http.ResponseWriter, q Question, code int, err error) // serves an error page
-	Local  bool                                                         // bound to a loopback address
+	fault  func(w http.ResponseWriter, req Request, code int, err error) // serves an error page
+	Local  bool                                                          // bound to a loopback address
 	secret []byte
-	Tries  *tries
+	Logins *loginLimiter
 	log    *logrus.Entry
 }
 
 func newGuard(c *Console, p *proxy) guard {
 	secret := make([]byte, sha256.Size)
 	rand.Read(secret) //nolint:errcheck // never fails
-	return guard{users: c.Users, proxy: p, fault: c.ServeFault, secret: secret, Tries: &tries{Until: map[netip.Prefix]time.Time{}}, log: c.Log}
+	return guard{users: c.Users, proxy: p, fault: c.ServeFault, secret: secret, Logins: &loginLimiter{BlockedUntil: map[netip.Prefix]time.Time{}}, log: c.Log}
 }
 
 func isLoopback(addr net.Addr) bool {
@@ -75,13 +75,13 @@ func (g guard) String() string {
 	return "read-only and hides records, because it is reachable from other hosts and has no users (barnabas.console.users)"
 }
 
-// Who authenticates a request, and responds itself if it refuses it.
-func (g guard) Who(w http.ResponseWriter, r *http.Request) (User, bool) {
-	who, err := g.proxy.user(r)
+// Authenticate authenticates a request, and responds itself if it refuses it.
+func (g guard) Authenticate(w http.ResponseWriter, r *http.Request) (User, bool) {
+	user, err := g.proxy.user(r)
 	switch {
 	case err != nil:
-	case who.Name != "":
-		return who, true
+	case user.Name != "":
+		return user, true
 	case g.users != nil:
 		return g.byPassword(w, r)
 	case g.proxy.userHeader != "":
@@ -108,14 +108,14 @@ func (g guard) byPassword(w http.ResponseWriter, r *http.Request) (User, bool) {
 	if given {
 		var acts bool
 		from := g.proxy.client(r).String()
-		right, looked := g.Tries.look(PlaceOf(from), time.Now(), func() (ok bool) {
+		right, checked := g.Logins.attempt(AddressRange(from), time.Now(), func() (ok bool) {
 			acts, ok = g.users.check(name, password)
 			return ok
 		})
 		switch {
 		case right:
 			return User{Name: name, Acts: acts, Records: true}, true
-		case !looked:
+		case !checked:
 			w.Header().Set("Retry-After", "1")
 			Plain(w, http.StatusTooManyRequests, "too many failed sign-ins from this address: try again in a second")
 			return User{}, false
@@ -134,21 +134,21 @@ func namesLoopback(host string) bool {
 // Reading requires read access.
 func (g *guard) Reading(serve handlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if who, ok := g.Who(w, r); ok {
-			serve(w, r, who)
+		if user, ok := g.Authenticate(w, r); ok {
+			serve(w, r, user)
 		}
 	})
 }
 
 // Acting requires write access and, for a POST, a form of this console.
 func (g *guard) Acting(serve handlerFunc) http.Handler {
-	return g.Reading(func(w http.ResponseWriter, r *http.Request, who User) {
-		code, err := g.checkAction(r, who)
+	return g.Reading(func(w http.ResponseWriter, r *http.Request, user User) {
+		code, err := g.checkAction(r, user)
 		switch {
 		case err == nil:
-			serve(w, r, who)
+			serve(w, r, user)
 		case strings.Contains(r.Header.Get("Accept"), "text/html"):
-			g.fault(w, Question{Path: r.URL.Path, Who: who}, code, err)
+			g.fault(w, Request{Path: r.URL.Path, User: user}, code, err)
 		default:
 			Plain(w, code, err.Error())
 		}
@@ -156,11 +156,11 @@ func (g *guard) Acting(serve handlerFunc) http.Handler {
 }
 
 // checkAction reads the form of a POST. It returns the status and the cause of a refusal.
-func (g *guard) checkAction(r *http.Request, who User) (int, error) {
+func (g *guard) checkAction(r *http.Request, user User) (int, error) {
 	switch {
-	case !who.Acts && who.Name != "":
-		return http.StatusForbidden, fmt.Errorf("you have read-only access: %s is a viewer, and changes need the role operator", who.Name)
-	case !who.Acts:
+	case !user.Acts && user.Name != "":
+		return http.StatusForbidden, fmt.Errorf("you have read-only access: %s is a viewer, and changes need the role operator", user.Name)
+	case !user.Acts:
 		return http.StatusForbidden, fmt.Errorf("you have read-only access: changes from another host or through a proxy need sign-in, by %s or %s",
 			option("users"), option(userHeaderOption))
 	case r.Method != http.MethodPost:
@@ -180,7 +180,7 @@ func (g *guard) checkAction(r *http.Request, who User) (int, error) {
 	} else if err != nil {
 		return http.StatusBadRequest, fmt.Errorf("the form cannot be read: %w", err)
 	}
-	if !hmac.Equal([]byte(r.PostForm.Get("token")), []byte(g.Token(who))) {
+	if !hmac.Equal([]byte(r.PostForm.Get("token")), []byte(g.Token(user))) {
 		return http.StatusForbidden, errors.New("the form is from another site or user, or from before the console restarted: reload the page. " +
 			"A proxy in front of several consoles must keep each user on one")
 	}
@@ -188,9 +188,9 @@ func (g *guard) checkAction(r *http.Request, who User) (int, error) {
 }
 
 // Token returns the CSRF token of a user's forms. It is valid until the console stops.
-func (g *guard) Token(who User) string {
+func (g *guard) Token(user User) string {
 	mac := hmac.New(sha256.New, g.secret)
-	mac.Write([]byte(who.Name))
+	mac.Write([]byte(user.Name))
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
 }
 

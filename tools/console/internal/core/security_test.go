@@ -12,11 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAfterAWrongPasswordARightOneIsNotLookedAtForAWhile(t *testing.T) {
+func TestAWrongPasswordBlocksItsAddressForAWhile(t *testing.T) {
 	now := time.Unix(1000, 0)
-	guesses := tries{Until: map[netip.Prefix]time.Time{}}
+	guesses := loginLimiter{BlockedUntil: map[netip.Prefix]time.Time{}}
 	wrong, right := func() bool { return false }, func() bool { return true }
-	here, elsewhere := PlaceOf("192.0.2.1:1000"), PlaceOf("192.0.2.2:1000")
+	here, elsewhere := AddressRange("192.0.2.1:1000"), AddressRange("192.0.2.2:1000")
 	for _, step := range []struct {
 		from          netip.Prefix
 		at            time.Duration
@@ -25,26 +25,26 @@ func TestAfterAWrongPasswordARightOneIsNotLookedAtForAWhile(t *testing.T) {
 	}{
 		{here, 0, right, true, true},
 		{here, 0, wrong, false, true},
-		{here, afterWrong - 1, right, false, false},
-		{elsewhere, afterWrong - 1, right, true, true},
-		{here, afterWrong, wrong, false, true},
-		{here, 2 * afterWrong, right, true, true},
+		{here, blockAfterFailure - 1, right, false, false},
+		{elsewhere, blockAfterFailure - 1, right, true, true},
+		{here, blockAfterFailure, wrong, false, true},
+		{here, 2 * blockAfterFailure, right, true, true},
 	} {
-		isRight, looked := guesses.look(step.from, now.Add(step.at), step.check)
+		isRight, checked := guesses.attempt(step.from, now.Add(step.at), step.check)
 		assert.Equal(t, step.right, isRight, step)
-		assert.Equal(t, step.looked, looked, step)
+		assert.Equal(t, step.looked, checked, step)
 	}
-	assert.Equal(t, PlaceOf("192.0.2.1:1000"), PlaceOf("[::ffff:192.0.2.1]:2000"))
-	assert.Equal(t, PlaceOf("[2001:db8::1]:1000"), PlaceOf("[2001:db8::2]:1000"))
-	assert.NotEqual(t, PlaceOf("[2001:db8::1]:1000"), PlaceOf("[2001:db8:0:1::1]:1000"))
+	assert.Equal(t, AddressRange("192.0.2.1:1000"), AddressRange("[::ffff:192.0.2.1]:2000"))
+	assert.Equal(t, AddressRange("[2001:db8::1]:1000"), AddressRange("[2001:db8::2]:1000"))
+	assert.NotEqual(t, AddressRange("[2001:db8::1]:1000"), AddressRange("[2001:db8:0:1::1]:1000"))
 
-	for n := range 2 * mostGuesser {
-		guesses.look(PlaceOf(fmt.Sprintf("10.0.%d.%d:1", n/256, n%256)), now, wrong)
+	for n := range 2 * maxBlockedAddresses {
+		guesses.attempt(AddressRange(fmt.Sprintf("10.0.%d.%d:1", n/256, n%256)), now, wrong)
 	}
-	assert.Len(t, guesses.Until, mostGuesser)
-	_, looked := guesses.look(elsewhere, now, right)
-	assert.False(t, looked)
-	isRight, _ := guesses.look(elsewhere, now.Add(afterWrong), right)
+	assert.Len(t, guesses.BlockedUntil, maxBlockedAddresses)
+	_, checked := guesses.attempt(elsewhere, now, right)
+	assert.False(t, checked)
+	isRight, _ := guesses.attempt(elsewhere, now.Add(blockAfterFailure), right)
 	assert.True(t, isRight)
 }
 

@@ -62,17 +62,17 @@ type Server struct {
 }
 
 const (
-	headerTime  = 5 * time.Second  // to read a request's header
-	bodyTime    = 30 * time.Second // to read a whole request; longer than RequestTimeout, since it also ends the handler
-	answerTime  = time.Minute      // to write a response; streams set their own
-	AskTime     = 20 * time.Second // for a page's requests to brokers
-	idleTime    = 2 * time.Minute
-	closeTime   = time.Second
-	maxHeader   = 64 << 10 // a proxy adds its cookies and the user's groups
-	MaxBody     = 1 << 20
-	MaxURL      = 8 << 10
-	Connections = 256 // further ones wait: a broker shares its file descriptors with its console
-	AsksAtOnce  = 64  // concurrent requests per cluster, besides streams
+	headerTimeout         = 5 * time.Second  // to read a request's header
+	bodyTimeout           = 30 * time.Second // to read a whole request; longer than RequestTimeout, since it also ends the handler
+	writeTimeout          = time.Minute      // to write a response; streams set their own
+	RequestTimeout        = 20 * time.Second // for a page's requests to brokers
+	idleTimeout           = 2 * time.Minute
+	closeTimeout          = time.Second
+	maxHeader             = 64 << 10 // a proxy adds its cookies and the user's groups
+	MaxBody               = 1 << 20
+	MaxURL                = 8 << 10
+	MaxConnections        = 256 // further ones wait: a broker shares its file descriptors with its console
+	MaxConcurrentRequests = 64  // concurrent requests per cluster, besides streams
 )
 
 // ServeClusters serves first at the root and each of more under /c/NAME. Listener, TLS, Users,
@@ -89,12 +89,12 @@ func ServeClusters(site Site, first Config, more ...Config) (*Server, error) {
 	s := &Server{consoles: consoles, socket: socket, ended: make(chan struct{})}
 	s.http = http.Server{
 		Handler: Mount(consoles), MaxHeaderBytes: maxHeader, ErrorLog: log.New(debugWriter{first.Log}, "", 0),
-		ReadHeaderTimeout: headerTime, ReadTimeout: bodyTime, WriteTimeout: answerTime, IdleTimeout: idleTime,
+		ReadHeaderTimeout: headerTimeout, ReadTimeout: bodyTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
 	}
 	go func() {
 		defer close(s.ended)
 		var err error
-		if limited := netutil.LimitListener(socket, Connections); first.TLS == nil {
+		if limited := netutil.LimitListener(socket, MaxConnections); first.TLS == nil {
 			err = s.http.Serve(limited)
 		} else {
 			s.http.TLSConfig = first.TLS.Clone()
@@ -153,7 +153,7 @@ func NewConsoles(site Site, first Config, more []Config, local bool) ([]*Console
 		c.Guard.Local = local
 		c.Prefix = prefix
 		if i > 0 {
-			c.Prefix, c.Guard.Tries = c.Prefix+prefixOf(c.Name), consoles[0].Guard.Tries
+			c.Prefix, c.Guard.Logins = c.Prefix+prefixOf(c.Name), consoles[0].Guard.Logins
 		}
 		c.rewriter = addressRewriter(c.Prefix)
 		consoles = append(consoles, c)
@@ -185,7 +185,7 @@ func (s *Server) Close() error {
 	for _, c := range s.consoles {
 		c.Stop()
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), closeTime)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	err := s.http.Shutdown(ctx)
 	if err != nil {
@@ -211,41 +211,41 @@ type Console struct {
 	Data     dataDir
 	Session  zooKeeperSession
 
-	Guard     guard
-	Templates templates
-	Pages     map[string]Page   // by path
-	actions   map[string]Action // by path
-	Places    chan struct{}     // one per request in flight, except streams
-	Views     views
-	Picture   picture
-	Keeper    Keeper
+	Guard        guard
+	Templates    templates
+	Pages        map[string]Page   // by path
+	actions      map[string]Action // by path
+	RequestSlots chan struct{}     // one per request in flight, except streams
+	Views        views
+	Snapshots    snapshots
+	Tracker      Tracker
 
 	Running context.Context // ends with Close
 	Stop    context.CancelFunc
-	Crew    crew // background goroutines
+	Workers workers // background goroutines
 }
 
-// crew tracks the background goroutines of a console. None starts after shutdown.
-type crew struct {
-	mu        sync.Mutex
-	dismissed bool
-	work      sync.WaitGroup
+// workers tracks the background goroutines of a console. None starts after shutdown.
+type workers struct {
+	mu     sync.Mutex
+	closed bool
+	work   sync.WaitGroup
 }
 
 // Start runs work in a goroutine, unless the console is closing.
-func (c *crew) Start(work func()) bool {
+func (c *workers) Start(work func()) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.dismissed {
+	if !c.closed {
 		c.work.Go(work)
 	}
-	return !c.dismissed
+	return !c.closed
 }
 
-// dismiss refuses new work and waits for the running goroutines.
-func (c *crew) dismiss() {
+// shutdown refuses new work and waits for the running goroutines.
+func (c *workers) shutdown() {
 	c.mu.Lock()
-	c.dismissed = true
+	c.closed = true
 	c.mu.Unlock()
 	c.work.Wait()
 }
@@ -253,7 +253,7 @@ func (c *crew) dismiss() {
 func NewConsole(site Site, cfg Config) (*Console, error) {
 	cfg.Name = cmp.Or(cfg.Name, cfg.Bootstrap)
 	c := &Console{Config: cfg, Cluster: clientOf(cfg.Cluster), site: site,
-		Pages: map[string]Page{}, actions: map[string]Action{}, Places: make(chan struct{}, AsksAtOnce)}
+		Pages: map[string]Page{}, actions: map[string]Action{}, RequestSlots: make(chan struct{}, MaxConcurrentRequests)}
 	c.Running, c.Stop = context.WithCancel(context.Background())
 	for _, p := range c.site.Pages {
 		c.Pages[p.Path] = p
@@ -279,8 +279,8 @@ func NewConsole(site Site, cfg Config) (*Console, error) {
 
 func (c *Console) Close() {
 	c.Stop()
-	c.Crew.dismiss()
-	c.Keeper.close()
+	c.Workers.shutdown()
+	c.Tracker.close()
 	c.Session.close()
 	for _, e := range c.site.Extensions {
 		if e.Close != nil {
@@ -311,8 +311,8 @@ func (c *Console) Handler() http.Handler {
 			e.Routes(c, paths)
 		}
 	}
-	for path, answer := range c.site.API {
-		paths.Handle("GET "+path, c.Guard.Reading(c.Limited(c.serveAPI(answer))))
+	for path, serve := range c.site.API {
+		paths.Handle("GET "+path, c.Guard.Reading(c.Limited(c.serveAPI(serve))))
 	}
 	paths.Handle("GET /switch", c.Guard.Reading(c.serveSwitch))
 	paths.Handle("GET /live", c.Guard.Reading(c.servePoll))
@@ -323,18 +323,18 @@ func (c *Console) Handler() http.Handler {
 
 // Limited applies the timeout and the limit on concurrent requests.
 func (c *Console) Limited(serve handlerFunc) handlerFunc {
-	return func(w http.ResponseWriter, r *http.Request, who User) {
+	return func(w http.ResponseWriter, r *http.Request, user User) {
 		select {
-		case c.Places <- struct{}{}:
-			defer func() { <-c.Places }()
+		case c.RequestSlots <- struct{}{}:
+			defer func() { <-c.RequestSlots }()
 		default:
 			w.Header().Set("Retry-After", "1")
 			Plain(w, http.StatusServiceUnavailable, "too many concurrent requests")
 			return
 		}
-		ctx, cancel := context.WithTimeout(r.Context(), AskTime)
+		ctx, cancel := context.WithTimeout(r.Context(), RequestTimeout)
 		defer cancel()
-		serve(w, r.WithContext(ctx), who)
+		serve(w, r.WithContext(ctx), user)
 	}
 }
 

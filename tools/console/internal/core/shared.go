@@ -27,10 +27,10 @@ type Shared[T any] struct {
 }
 
 const (
-	restAfterReading = 4 // as a multiple of the reading's duration
-	restInTrouble    = 3 * time.Second
-	longestRest      = 15 * time.Second
-	ReadTime         = 30 * time.Second
+	reuseFactor    = 4 // as a multiple of the reading's duration
+	reuseInTrouble = 3 * time.Second
+	maxReuse       = 15 * time.Second
+	ReadTimeout    = 30 * time.Second
 )
 
 // urgency, in a context, changes how old a value may be.
@@ -40,7 +40,7 @@ const (
 	// background readings are the recorder's. Pages do not reuse them, so that a first visit shows
 	// the present state.
 	background urgency = iota + 1
-	// immediate takes the previous reading, also the recorder's, while a new one is under way.
+	// immediate takes the previous reading, also the recorder's, while a new one is in progress.
 	immediate
 	// probe starts a reading however recent the previous one is.
 	probe
@@ -60,16 +60,16 @@ const (
 // Get returns a value that is no older than maxAge. load runs in its own goroutine with the
 // console's context, so that it does not end with the first caller's. For a page, Get waits only
 // briefly and then returns the previous result or ErrPending; see waiting.
-func (s *Shared[T]) Get(ctx context.Context, c *Console, oldest time.Duration, load func(ctx context.Context) (T, error)) (T, error) {
+func (s *Shared[T]) Get(ctx context.Context, c *Console, maxAge time.Duration, load func(ctx context.Context) (T, error)) (T, error) {
 	u, _ := ctx.Value(urgencyKey{}).(urgency)
 	s.mu.Lock()
-	if s.reading == nil && !s.read.IsZero() && !s.background && u != probe && time.Since(s.read) < s.good(oldest, c.Keeper.trouble() != "") {
+	if s.reading == nil && !s.read.IsZero() && !s.background && u != probe && time.Since(s.read) < s.validFor(maxAge, c.Tracker.trouble() != "") {
 		defer s.mu.Unlock()
 		return s.value, s.err
 	}
 	if s.reading == nil {
 		reading := make(chan struct{})
-		if !c.Crew.Start(func() { s.load(c.Running, reading, load) }) {
+		if !c.Workers.Start(func() { s.load(c.Running, reading, load) }) {
 			defer s.mu.Unlock()
 			return s.value, context.Canceled
 		}
@@ -84,16 +84,16 @@ func (s *Shared[T]) Get(ctx context.Context, c *Console, oldest time.Duration, l
 	w := waitingOf(ctx)
 	if w != nil {
 		if over = w.over; !s.read.IsZero() {
-			overdue = after(ctx, w.patience-time.Since(s.began))
+			overdue = after(ctx, w.perReading-time.Since(s.began))
 		}
 	}
 	s.mu.Unlock()
 	select {
 	case <-done:
 	case <-overdue:
-		return s.instead(w)
+		return s.fallback(w)
 	case <-over:
-		return s.instead(w)
+		return s.fallback(w)
 	case <-ctx.Done():
 		var none T
 		return none, ctx.Err()
@@ -102,13 +102,13 @@ func (s *Shared[T]) Get(ctx context.Context, c *Console, oldest time.Duration, l
 	value, err, took := s.value, s.err, s.took
 	s.mu.Unlock()
 	if outdated || joined && err == nil && took < slowReading {
-		return s.Get(ctx, c, oldest, load)
+		return s.Get(ctx, c, maxAge, load)
 	}
 	return value, err
 }
 
-// instead is the result for a page that has stopped waiting.
-func (s *Shared[T]) instead(w *waiting) (none T, _ error) {
+// fallback is the result for a page that has stopped waiting.
+func (s *Shared[T]) fallback(w *waiting) (none T, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -136,20 +136,20 @@ func (s *Shared[T]) unsettled() bool {
 	return s.reading != nil || s.err != nil
 }
 
-// good returns how long the last result may be reused. A failure may have taken long, and is
+// validFor returns how long the last result may be reused. A failure may have taken long, and is
 // retried by the next caller regardless.
-func (s *Shared[T]) good(oldest time.Duration, trouble bool) time.Duration {
+func (s *Shared[T]) validFor(maxAge time.Duration, trouble bool) time.Duration {
 	if s.err != nil {
-		return oldest
+		return maxAge
 	}
 	if trouble { // the time went into waiting, and the state changes quickly
-		return max(oldest, min(s.took, restInTrouble))
+		return max(maxAge, min(s.took, reuseInTrouble))
 	}
-	return max(oldest, min(restAfterReading*s.took, longestRest))
+	return max(maxAge, min(reuseFactor*s.took, maxReuse))
 }
 
 func (s *Shared[T]) load(running context.Context, reading chan struct{}, load func(ctx context.Context) (T, error)) {
-	ctx, cancel := context.WithTimeout(running, ReadTime)
+	ctx, cancel := context.WithTimeout(running, ReadTimeout)
 	defer cancel()
 	began := time.Now()
 	value, err := load(ctx)
@@ -174,8 +174,8 @@ func (s *Shared[T]) Forget() {
 }
 
 // Previous returns the last result without waiting, if it is no older than maxAge.
-func (s *Shared[T]) Previous(oldest time.Duration) (value T, ok bool, err error) {
+func (s *Shared[T]) Previous(maxAge time.Duration) (value T, ok bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.value, time.Since(s.read) < oldest, s.err
+	return s.value, time.Since(s.read) < maxAge, s.err
 }

@@ -8,12 +8,12 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-func TestAWatcherWhoDoesNotTakeInIsDropped(t *testing.T) {
+func TestASlowWatcherIsDropped(t *testing.T) {
 	c := &Console{}
 	slow := make(chan message, 1)
 	v := &view{latest: map[string]message{}, watchers: map[chan message]bool{slow: true}}
-	c.tell(v, "verdict", message{"region", "one"})
-	c.tell(v, "verdict", message{"region", "two"})
+	c.broadcast(v, "verdict", message{"region", "one"})
+	c.broadcast(v, "verdict", message{"region", "two"})
 	assert.Empty(t, v.watchers)
 	assert.Equal(t, "one", (<-slow).data)
 	_, open := <-slow
@@ -23,7 +23,7 @@ func TestAWatcherWhoDoesNotTakeInIsDropped(t *testing.T) {
 
 func TestAFailureIsNotKeptForLong(t *testing.T) {
 	slow := Shared[int]{took: time.Minute, err: errors.New("unable to dial")}
-	assert.Equal(t, time.Second, slow.good(time.Second, false))
+	assert.Equal(t, time.Second, slow.validFor(time.Second, false))
 	slow.err = nil
-	assert.Equal(t, longestRest, slow.good(time.Second, false))
+	assert.Equal(t, maxReuse, slow.validFor(time.Second, false))
 }

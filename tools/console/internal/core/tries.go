@@ -8,26 +8,26 @@ import (
 	"time"
 )
 
-// tries limits password guessing: after a wrong password, no password from the same address is
-// checked for a while. Delaying only the failures would not help, because a quick response would
+// loginLimiter limits password guessing: after a wrong password, no password from the same address
+// is checked for a while. Delaying only the failures would not help, because a quick response would
 // reveal the right password.
-type tries struct {
-	mu    sync.Mutex
-	Until map[netip.Prefix]time.Time // when passwords are checked again
+type loginLimiter struct {
+	mu           sync.Mutex
+	BlockedUntil map[netip.Prefix]time.Time // when passwords are checked again
 
 	// One address is checked one request at a time. Other addresses rarely wait for its slow hash.
 	checking [256]sync.Mutex
 }
 
 const (
-	afterWrong  = 300 * time.Millisecond
-	mostGuesser = 1024 // addresses that are blocked at a time
+	blockAfterFailure   = 300 * time.Millisecond
+	maxBlockedAddresses = 1024 // addresses that are blocked at a time
 )
 
 var addressSeed = maphash.MakeSeed()
 
-// look checks a password, unless its address is blocked.
-func (t *tries) look(from netip.Prefix, now time.Time, check func() bool) (right, looked bool) {
+// attempt checks a password, unless its address is blocked.
+func (t *loginLimiter) attempt(from netip.Prefix, now time.Time, check func() bool) (right, checked bool) {
 	lock := &t.checking[maphash.Comparable(addressSeed, from)%uint64(len(t.checking))]
 	lock.Lock()
 	defer lock.Unlock()
@@ -39,30 +39,30 @@ func (t *tries) look(from netip.Prefix, now time.Time, check func() bool) (right
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.Until[from] = now.Add(afterWrong)
+	t.BlockedUntil[from] = now.Add(blockAfterFailure)
 	return false, true
 }
 
-func (t *tries) blocked(from netip.Prefix, now time.Time) bool {
+func (t *loginLimiter) blocked(from netip.Prefix, now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if now.Before(t.Until[from]) {
+	if now.Before(t.BlockedUntil[from]) {
 		return true
 	}
-	delete(t.Until, from)
-	if len(t.Until) >= mostGuesser {
-		maps.DeleteFunc(t.Until, func(_ netip.Prefix, until time.Time) bool { return !now.Before(until) })
+	delete(t.BlockedUntil, from)
+	if len(t.BlockedUntil) >= maxBlockedAddresses {
+		maps.DeleteFunc(t.BlockedUntil, func(_ netip.Prefix, until time.Time) bool { return !now.Before(until) })
 	}
-	return len(t.Until) >= mostGuesser
+	return len(t.BlockedUntil) >= maxBlockedAddresses
 }
 
-// PlaceOf is the range whose attempts count together: an IPv4 address or an IPv6 /64.
-func PlaceOf(remote string) netip.Prefix {
+// AddressRange is the range whose attempts count together: an IPv4 address or an IPv6 /64.
+func AddressRange(remote string) netip.Prefix {
 	addr := addressOf(remote)
 	bits := addr.BitLen()
 	if addr.Is6() {
 		bits = 64
 	}
-	place, _ := addr.Prefix(bits) // the bits fit
-	return place
+	prefix, _ := addr.Prefix(bits) // the bits fit
+	return prefix
 }

@@ -93,7 +93,7 @@ func ListItems(text string) []string { return strings.Fields(strings.ReplaceAll(
 func ParseTime(text string) (time.Time, error) {
 	at, err := units.Time(text, time.Now())
 	if err != nil {
-		return at, Bad("%v", err)
+		return at, BadRequest("%v", err)
 	}
 	return at, nil
 }

@@ -17,9 +17,9 @@ import (
 // continues in the background, for the page's next update.
 
 const (
-	pagePatience = 600 * time.Millisecond  // with one reading, if there is a previous one to show
+	pageWait     = 600 * time.Millisecond  // with one reading, if there is a previous one to show
 	pageLimit    = 1000 * time.Millisecond // with all readings of a page
-	viewPatience = 3 * time.Second         // both limits, for the update of a page that is shown already
+	viewWait     = 3 * time.Second         // both limits, for the update of a page that is shown already
 	troubleLimit = 1300 * time.Millisecond // with a page's other requests, if the cluster is in trouble
 	longestStep  = 500 * time.Millisecond  // a longer step is a stall of this process
 	waitStep     = 50 * time.Millisecond
@@ -30,8 +30,8 @@ var ErrPending = errors.New("still waiting for a response")
 
 // waiting is how long one rendering of a page waits, and what it did not get in time.
 type waiting struct {
-	patience time.Duration
-	over     <-chan struct{}
+	perReading time.Duration
+	over       <-chan struct{}
 
 	mu      sync.Mutex
 	asOf    time.Time // of the oldest previous reading that is shown
@@ -45,8 +45,8 @@ func waitingOf(ctx context.Context) *waiting {
 	return w
 }
 
-func withWaiting(ctx context.Context, patience, limit time.Duration) (context.Context, *waiting) {
-	w := &waiting{patience: patience, over: after(ctx, limit)}
+func withWaiting(ctx context.Context, perReading, limit time.Duration) (context.Context, *waiting) {
+	w := &waiting{perReading: perReading, over: after(ctx, limit)}
 	return context.WithValue(ctx, waitingKey{}, w), w
 }
 
@@ -146,8 +146,8 @@ const maxUnfinished = 16 // each may hold the results of a search
 
 // collect returns the data of a page. If that is slow while the cluster is in trouble, it returns
 // ErrPending, and the next request for the page gets the result.
-func (c *Console) collect(ctx context.Context, q Question, data func(ctx context.Context) (any, error)) (any, *waiting, error) {
-	key, kept := q.Who.Name+" "+q.key(), StateOf[unfinished](c)
+func (c *Console) collect(ctx context.Context, req Request, data func(ctx context.Context) (any, error)) (any, *waiting, error) {
+	key, kept := req.User.Name+" "+req.key(), StateOf[unfinished](c)
 	r := kept.take(key)
 	if r == nil {
 		r = c.startRendering(ctx, data)
@@ -168,7 +168,7 @@ func (c *Console) collect(ctx context.Context, q Question, data func(ctx context
 			cancel()
 			_, _ = c.Snapshot(withUrgency(ended, probe), 0) // only starts the reading
 		case <-limit:
-			if limit = nil; c.Keeper.troubledLately() || c.Picture.Snapshot.unsettled() {
+			if limit = nil; c.Tracker.recentlyTroubled() || c.Snapshots.Cluster.unsettled() {
 				kept.put(key, r)
 				return nil, nil, ErrPending
 			}
@@ -178,9 +178,9 @@ func (c *Console) collect(ctx context.Context, q Question, data func(ctx context
 
 func (c *Console) startRendering(ctx context.Context, data func(ctx context.Context) (any, error)) *rendering {
 	r := &rendering{done: make(chan struct{})}
-	ctx, r.cancel = context.WithTimeout(context.WithoutCancel(ctx), AskTime)
-	ctx, r.waiting = withWaiting(ctx, pagePatience, pageLimit)
-	started := c.Crew.Start(func() {
+	ctx, r.cancel = context.WithTimeout(context.WithoutCancel(ctx), RequestTimeout)
+	ctx, r.waiting = withWaiting(ctx, pageWait, pageLimit)
+	started := c.Workers.Start(func() {
 		defer close(r.done)
 		defer r.cancel()
 		defer context.AfterFunc(c.Running, r.cancel)()
@@ -192,7 +192,7 @@ func (c *Console) startRendering(ctx context.Context, data func(ctx context.Cont
 		}()
 		r.data, r.err = data(ctx)
 		var missing *cluster.NotFoundError
-		if errors.As(r.err, &missing) && Delayed(ctx) && c.Keeper.trouble() == "" { // it may be newer than the reading
+		if errors.As(r.err, &missing) && Delayed(ctx) && c.Tracker.trouble() == "" { // it may be newer than the reading
 			r.err = ErrPending
 		}
 	})
@@ -207,7 +207,7 @@ func (c *Console) startRendering(ctx context.Context, data func(ctx context.Cont
 func (u *unfinished) take(key string) *rendering {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	maps.DeleteFunc(u.byKey, func(_ string, r *rendering) bool { return time.Since(r.parked) > AskTime })
+	maps.DeleteFunc(u.byKey, func(_ string, r *rendering) bool { return time.Since(r.parked) > RequestTimeout })
 	r := u.byKey[key]
 	delete(u.byKey, key)
 	return r

@@ -14,7 +14,7 @@ type Event struct {
 	Kind string    `json:"kind"` // cluster, disk, zookeeper, broker, controller, isr, leader, topic, group, move, action
 	Text string    `json:"text"`
 	Bad  bool      `json:"bad,omitempty"`
-	Who  string    `json:"user,omitempty"` // "" for an observed change
+	User string    `json:"user,omitempty"` // "" for an observed change
 }
 
 const maxEventText = 4096

@@ -52,7 +52,7 @@ func TestSamplesAndEventsSurviveReopening(t *testing.T) {
 	s := open(t, path, Options{})
 	odd := Key{Group, "bill\x00ing", "orders"}
 	add(t, s, 0, 30, map[Key]Values{billing: {5, Unknown, 1 << 62, 0}, odd: {1, 2, 3, 4}, orders: None})
-	first := Event{At: time.Unix(start, 0).UTC(), Kind: "action", Text: "deleted topic a", Who: "ops"}
+	first := Event{At: time.Unix(start, 0).UTC(), Kind: "action", Text: "deleted topic a", User: "ops"}
 	second := Event{At: first.At, Kind: "broker", Text: "down", Bad: true}
 	require.NoError(t, s.AddEvents(first, second))
 	require.NoError(t, s.Close())

@@ -19,7 +19,7 @@ import (
 // The access page is not live: ACLs rarely change, and each refresh would fetch all of them.
 
 func AccessPage() core.Page {
-	return core.Page{Path: "/access", Title: "Access", File: "access.html", Under: "/access", Entry: true, Data: access, Needs: func(who core.User) bool { return who.Records }}
+	return core.Page{Path: "/access", Title: "Access", File: "access.html", Under: "/access", Entry: true, Data: access, Needs: func(user core.User) bool { return user.Records }}
 }
 
 // accessData has the ACLs, quotas and SCRAM users. Each Fault is why one of them could not be read.
@@ -35,13 +35,13 @@ type accessData struct {
 type accessRow struct{ Resource, Name, Pattern, Principal, Host, Permission, Operation string }
 
 type quotaRow struct {
-	Who    string
+	Entity string
 	Edit   string // the address of its form, or ""
 	Values []string
 }
 
-func access(ctx context.Context, c *core.Console, q core.Question) (any, error) {
-	d := &accessData{Search: q.Get("q")}
+func access(ctx context.Context, c *core.Console, req core.Request) (any, error) {
+	d := &accessData{Search: req.Get("q")}
 	named := core.Matching(d.Search)
 	found, err := core.Read(ctx, c, "ACLs", func(ctx context.Context) ([]acl.Binding, error) {
 		return c.Cluster.ACLs(ctx, acl.Filter{Resource: kmsg.ACLResourceTypeAny, Type: kmsg.ACLResourcePatternTypeAny,
@@ -60,21 +60,21 @@ func access(ctx context.Context, c *core.Console, q core.Question) (any, error) 
 	slices.SortFunc(rows, func(a, b accessRow) int {
 		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Permission, b.Permission), cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.Host, b.Host))
 	})
-	d.ACLs = core.Paged(rows, q)
+	d.ACLs = core.Paged(rows, req)
 	quotas, err := core.ReadFromZooKeeper(ctx, c, "quotas", func(ctx context.Context) ([]admin.QuotaDescription, error) {
 		return c.Cluster.Quotas(ctx, false)
 	})
 	d.QuotaFault = core.Fault(err)
 	for _, of := range quotas {
-		row := quotaRow{Who: QuotaWho(of.Entity), Edit: quotaLink(of)}
+		row := quotaRow{Entity: QuotaEntityText(of.Entity), Edit: quotaLink(of)}
 		for _, v := range of.Values {
 			row.Values = append(row.Values, v.Key+"="+strconv.FormatFloat(v.Value, 'f', -1, 64))
 		}
-		if len(row.Values) > 0 && named(row.Who) {
+		if len(row.Values) > 0 && named(row.Entity) {
 			d.Quotas = append(d.Quotas, row)
 		}
 	}
-	slices.SortFunc(d.Quotas, func(a, b quotaRow) int { return cmp.Compare(a.Who, b.Who) })
+	slices.SortFunc(d.Quotas, func(a, b quotaRow) int { return cmp.Compare(a.Entity, b.Entity) })
 	users, err := core.ReadFromZooKeeper(ctx, c, "SCRAM users", func(ctx context.Context) ([]admin.ScramDescription, error) {
 		return c.Cluster.Users(ctx)
 	})
@@ -83,8 +83,8 @@ func access(ctx context.Context, c *core.Console, q core.Question) (any, error) 
 	return d, nil
 }
 
-// QuotaWho describes the entity of a quota.
-func QuotaWho(entity admin.QuotaEntity) string {
+// QuotaEntityText describes the entity of a quota.
+func QuotaEntityText(entity admin.QuotaEntity) string {
 	var parts []string
 	for _, p := range entity {
 		part := "every other " + p.Type

@@ -13,7 +13,7 @@ import (
 	"barnabas/tools/console/internal/consoletest"
 )
 
-func TestAccessListsQuotasAndUsersAreShown(t *testing.T) {
+func TestACLsQuotasAndUsersAreShown(t *testing.T) {
 	f := consoletest.NewFake()
 	alice := "alice"
 	f.Acls = []acl.Binding{{Pattern: acl.Pattern{Resource: kmsg.ACLResourceTypeTopic, Name: "orders", Type: kmsg.ACLResourcePatternTypePrefixed}, Entry: acl.Entry{Principal: "User:alice", Host: "*", Operation: kmsg.ACLOperationAlterConfigs, Permission: kmsg.ACLPermissionTypeDeny}}}
@@ -31,7 +31,7 @@ func TestAccessListsQuotasAndUsersAreShown(t *testing.T) {
 	assert.Contains(t, s.Page("/access"), "The brokers have no authorizer: every operation is allowed.")
 }
 
-func TestAccessIsNotForWhoHasNotSignedIn(t *testing.T) {
+func TestTheAccessPageNeedsAuthentication(t *testing.T) {
 	s := consoletest.Serve(t, consoletest.NewFake(), nil)
 	s.Console.Guard.Local = false
 	assert.Equal(t, http.StatusForbidden, s.Get("/access").Code)

@@ -78,22 +78,22 @@ type topicBalance struct {
 	LeaderSkew  int // of those lead more partitions than they would in an even assignment
 }
 
-// holding counts one broker's replicas and leaders of a topic.
-type holding struct {
+// brokerCounts counts one broker's replicas and leaders of a topic.
+type brokerCounts struct {
 	ID                            int32
 	Replicas, Leaders             int
 	ReplicasSkewed, LeadersSkewed bool
 }
 
-// holdings lists the brokers that have replicas of t, in no particular order.
-func holdings(t cluster.Topic) []holding {
-	var list []holding
+// countsByBroker lists the brokers that have replicas of t, in no particular order.
+func countsByBroker(t cluster.Topic) []brokerCounts {
+	var list []brokerCounts
 	replicas := 0
 	for _, p := range t.Partitions {
 		for _, id := range p.Replicas {
-			at := slices.IndexFunc(list, func(h holding) bool { return h.ID == id })
+			at := slices.IndexFunc(list, func(h brokerCounts) bool { return h.ID == id })
 			if at < 0 {
-				at, list = len(list), append(list, holding{ID: id})
+				at, list = len(list), append(list, brokerCounts{ID: id})
 			}
 			replicas++
 			if list[at].Replicas++; id == p.Leader && !p.Unavailable() {
@@ -111,7 +111,7 @@ func holdings(t cluster.Topic) []holding {
 
 // balanceOf measures a topic in a cluster with the given number of brokers, including those that
 // are down.
-func balanceOf(held []holding, brokers int) topicBalance {
+func balanceOf(held []brokerCounts, brokers int) topicBalance {
 	if len(held) == 0 {
 		return topicBalance{}
 	}

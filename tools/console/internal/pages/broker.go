@@ -27,7 +27,7 @@ type brokerData struct {
 	StopFault   string           // why it should not be stopped now; "" when it can be
 	StopUnknown string           // why that is unknown
 	Partitions  core.PageOf[partitionRow]
-	Settings    []cluster.DescribedSetting // that are not defaults
+	Configs     []cluster.DescribedSetting // that are not defaults
 	Fault       string                     // why the configs are unknown
 	Tiering     *brokerTiering             // nil without tiered storage
 }
@@ -74,10 +74,10 @@ type dirRow struct {
 // Used returns the used bytes of the volume.
 func (d dirRow) Used() int64 { return d.Total - d.Usable }
 
-func broker(ctx context.Context, c *core.Console, q core.Question) (any, error) {
-	id, err := strconv.ParseInt(q.Get("id"), 10, 32)
+func broker(ctx context.Context, c *core.Console, req core.Request) (any, error) {
+	id, err := strconv.ParseInt(req.Get("id"), 10, 32)
 	if err != nil {
-		return nil, core.Bad("id must be a numeric broker id")
+		return nil, core.BadRequest("id must be a numeric broker id")
 	}
 	s, err := c.Snapshot(ctx, 2*time.Second)
 	if err != nil {
@@ -86,7 +86,7 @@ func broker(ctx context.Context, c *core.Console, q core.Question) (any, error) 
 	rows := brokerRows(s)
 	at := slices.IndexFunc(rows, func(b brokerRow) bool { return b.ID == int32(id) })
 	if at < 0 {
-		return nil, &cluster.NotFoundError{Kind: "broker", Name: q.Get("id")}
+		return nil, &cluster.NotFoundError{Kind: "broker", Name: req.Get("id")}
 	}
 	d := &brokerData{Row: rows[at], Dirs: dirRows(s.Dirs[int32(id)]), StopFault: stopFault(s, int32(id)), StopUnknown: stopUnknown(s)}
 	for i := range d.Dirs {
@@ -95,10 +95,10 @@ func broker(ctx context.Context, c *core.Console, q core.Question) (any, error) 
 	d.Tiering = tieringOf(s, d.Row.ID)
 	d.Disks = diskFindings(c.DiagnoseQuickly(s).Findings, d.Row.ID)
 	d.Row.Rate = c.Rates().Brokers[d.Row.ID]
-	if d.Charts, err = c.Charts(q, core.BrokerSeries(d.Row.ID)); err != nil {
+	if d.Charts, err = c.Charts(req, core.BrokerSeries(d.Row.ID)); err != nil {
 		return nil, err
 	}
-	d.Partitions = partitionsOn(s, int32(id), q)
+	d.Partitions = partitionsOn(s, int32(id), req)
 	if d.Row.Down {
 		d.Fault = "the broker is down"
 		return d, nil
@@ -107,13 +107,13 @@ func broker(ctx context.Context, c *core.Console, q core.Question) (any, error) 
 		d.Fault = "the broker does not respond"
 		return d, nil
 	}
-	if q.Again {
+	if req.Refresh {
 		return d, nil // they are not in a live region
 	}
-	settings, err := core.ReadFromZooKeeper(ctx, c, fmt.Sprint("configs of broker ", id), func(ctx context.Context) ([]cluster.DescribedSetting, error) {
+	configs, err := core.ReadFromZooKeeper(ctx, c, fmt.Sprint("configs of broker ", id), func(ctx context.Context) ([]cluster.DescribedSetting, error) {
 		return c.Cluster.BrokerConfig(ctx, int32(id))
 	})
-	d.Settings, d.Fault = slices.DeleteFunc(slices.Clone(settings), cluster.DescribedSetting.IsDefault), core.Fault(err)
+	d.Configs, d.Fault = slices.DeleteFunc(slices.Clone(configs), cluster.DescribedSetting.IsDefault), core.Fault(err)
 	return d, nil
 }
 
@@ -128,7 +128,7 @@ func diskFindings(all []health.Finding, id int32) (found []health.Finding) {
 }
 
 // partitionsOn builds rows only for the requested page: a broker may have tens of thousands.
-func partitionsOn(s *cluster.Snapshot, id int32, q core.Question) core.PageOf[partitionRow] {
+func partitionsOn(s *cluster.Snapshot, id int32, req core.Request) core.PageOf[partitionRow] {
 	type held struct {
 		topic     *cluster.Topic
 		partition *cluster.Partition
@@ -141,7 +141,7 @@ func partitionsOn(s *cluster.Snapshot, id int32, q core.Question) core.PageOf[pa
 			}
 		}
 	}
-	shown := core.Paged(all, q)
+	shown := core.Paged(all, req)
 	wanted := map[plan.Partition]bool{}
 	for _, h := range shown.Rows {
 		wanted[plan.Partition{Topic: h.topic.Name, ID: h.partition.ID}] = true

@@ -27,7 +27,7 @@ type brokersData struct {
 
 const disagreementsShown = 3
 
-func brokers(ctx context.Context, c *core.Console, _ core.Question) (any, error) {
+func brokers(ctx context.Context, c *core.Console, _ core.Request) (any, error) {
 	s, err := c.Snapshot(ctx, 2*time.Second)
 	if err != nil {
 		return nil, err

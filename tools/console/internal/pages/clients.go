@@ -29,13 +29,13 @@ func ClientPage() core.Page {
 }
 
 type clientsData struct {
-	View           *clients.View
-	Search         string
-	Chips          []core.Chip[*clients.Client]
-	Sorts          map[string]clientOrder
-	Clients        core.PageOf[*clients.Client]
-	Active, Unwell int
-	Charts         *core.Charts
+	View                 *clients.View
+	Search               string
+	Chips                []core.Chip[*clients.Client]
+	Sorts                map[string]clientOrder
+	Clients              core.PageOf[*clients.Client]
+	Active, WithProblems int
+	Charts               *core.Charts
 }
 
 // clientOrder is a column that sorts the list.
@@ -72,17 +72,17 @@ func clientWords(c *clients.Client) string {
 	return strings.Join([]string{c.ID, c.Principal, c.Host, c.Software, c.Version}, " ")
 }
 
-func clientList(ctx context.Context, c *core.Console, q core.Question) (any, error) {
+func clientList(ctx context.Context, c *core.Console, req core.Request) (any, error) {
 	v, err := c.Clients(ctx, 2*time.Second)
 	if err != nil {
 		return nil, err
 	}
-	d := &clientsData{View: v, Search: q.Get("q"), Sorts: map[string]clientOrder{}}
-	if d.Charts, err = c.Charts(q, core.AllClientsSeries); err != nil {
+	d := &clientsData{View: v, Search: req.Get("q"), Sorts: map[string]clientOrder{}}
+	if d.Charts, err = c.Charts(req, core.AllClientsSeries); err != nil {
 		return nil, err
 	}
 	var keep func(*clients.Client) bool
-	if d.Chips, keep = core.Chosen(clientChips, q); q.Get("chip")+d.Search == "" {
+	if d.Chips, keep = core.SelectChips(clientChips, req); req.Get("chip")+d.Search == "" {
 		keep = isActive
 	}
 	matches := core.Matching(d.Search)
@@ -92,22 +92,22 @@ func clientList(ctx context.Context, c *core.Console, q core.Question) (any, err
 			d.Active++
 		}
 		if one.Problems != nil {
-			d.Unwell++
+			d.WithProblems++
 		}
 		if keep(one) && matches(clientWords(one)) {
 			rows = append(rows, one)
 		}
 	}
 	for _, o := range clientOrders {
-		o.On, o.Address = cmp.Or(q.Get("sort"), "requests") == o.Name, q.Address("sort", o.Name)
+		o.On, o.Address = cmp.Or(req.Get("sort"), "requests") == o.Name, req.Address("sort", o.Name)
 		if d.Sorts[o.Name] = o; o.On && o.of != nil {
 			slices.SortStableFunc(rows, func(a, b *clients.Client) int { return cmp.Compare(o.of(b), o.of(a)) })
 		}
 	}
-	if q.Get("sort") == "" {
+	if req.Get("sort") == "" {
 		slices.SortStableFunc(rows, func(a, b *clients.Client) int { return min(len(b.Problems), 1) - min(len(a.Problems), 1) })
 	}
-	d.Clients = core.Paged(rows, q)
+	d.Clients = core.Paged(rows, req)
 	return d, nil
 }
 
@@ -122,31 +122,31 @@ type clientData struct {
 // PageTitle is the client id.
 func (d *clientData) PageTitle() string { return d.Client.IDText() }
 
-func clientOf(ctx context.Context, c *core.Console, q core.Question) (any, error) {
-	if q.Get("host") == "" {
-		return nil, core.Bad("a client is named by id, principal and host")
+func clientOf(ctx context.Context, c *core.Console, req core.Request) (any, error) {
+	if req.Get("host") == "" {
+		return nil, core.BadRequest("a client is named by id, principal and host")
 	}
 	var key clients.Key
-	key.ID, key.Principal, key.Host = clients.Text(q.Get("id")), clients.Text(q.Get("principal")), clients.Text(q.Get("host"))
+	key.ID, key.Principal, key.Host = clients.Text(req.Get("id")), clients.Text(req.Get("principal")), clients.Text(req.Get("host"))
 	find := func(v *clients.View) *clients.Client {
-		if q.Values.Has("principal") {
+		if req.Values.Has("principal") {
 			return v.Find(key)
 		}
-		return v.FindMember(key.ID, key.Host, clients.Text(q.Get("group")))
+		return v.FindMember(key.ID, key.Host, clients.Text(req.Get("group")))
 	}
 	v, err := c.Clients(ctx, 2*time.Second)
-	if err == nil && find(v) == nil && !q.Again { // a finding may be newer than the view
+	if err == nil && find(v) == nil && !req.Refresh { // a finding may be newer than the view
 		v, err = c.Clients(ctx, 0)
 	}
 	if err != nil {
 		return nil, err
 	}
-	d := &clientData{View: v, Client: find(v), Member: !q.Values.Has("principal")}
+	d := &clientData{View: v, Client: find(v), Member: !req.Values.Has("principal")}
 	if d.Known = d.Client != nil; !d.Known {
 		d.Client = &clients.Client{}
 		d.Client.ClientKey = key
 	}
-	d.Charts, err = c.Charts(q, core.ClientSeries(d.Client.ClientKey))
+	d.Charts, err = c.Charts(req, core.ClientSeries(d.Client.ClientKey))
 	return d, err
 }
 
@@ -171,8 +171,8 @@ func UsageOf(ctx context.Context, c *core.Console, s *cluster.Snapshot, t cluste
 	})
 }
 
-func topicClients(ctx context.Context, c *core.Console, q core.Question) (any, error) {
-	s, t, err := TopicOf(ctx, c, q, 5*time.Second)
+func topicClients(ctx context.Context, c *core.Console, req core.Request) (any, error) {
+	s, t, err := TopicOf(ctx, c, req, 5*time.Second)
 	if err != nil {
 		return nil, err
 	}
@@ -203,14 +203,14 @@ type unusedRow struct {
 
 var unusedPeriods = []time.Duration{time.Hour, 24 * time.Hour, 7 * 24 * time.Hour, 30 * 24 * time.Hour}
 
-func unusedTopics(ctx context.Context, c *core.Console, q core.Question) (any, error) {
-	d := &unusedData{Period: cmp.Or(q.Get("for"), "7d")}
+func unusedTopics(ctx context.Context, c *core.Console, req core.Request) (any, error) {
+	d := &unusedData{Period: cmp.Or(req.Get("for"), "7d")}
 	for _, p := range unusedPeriods {
 		d.Periods = append(d.Periods, clients.Span(p))
 	}
 	at := slices.Index(d.Periods, d.Period)
 	if at < 0 {
-		return nil, core.Bad("%.40q is not a period: use %s", d.Period, strings.Join(d.Periods, ", "))
+		return nil, core.BadRequest("%.40q is not a period: use %s", d.Period, strings.Join(d.Periods, ", "))
 	}
 	s, err := c.Snapshot(ctx, 5*time.Second)
 	if err == nil {
@@ -236,6 +236,6 @@ func unusedTopics(ctx context.Context, c *core.Console, q core.Question) (any, e
 			unknown = append(unknown, unusedRow{row, use, reason})
 		}
 	}
-	d.Unused, d.Unknown, d.Topics = len(unused), len(unknown), core.Paged(append(unused, unknown...), q)
+	d.Unused, d.Unknown, d.Topics = len(unused), len(unknown), core.Paged(append(unused, unknown...), req)
 	return d, nil
 }

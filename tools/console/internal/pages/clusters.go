@@ -27,7 +27,7 @@ type clusterRow struct {
 // result.
 const clusterListWait = 200 * time.Millisecond
 
-func clusterList(ctx context.Context, c *core.Console, _ core.Question) (any, error) {
+func clusterList(ctx context.Context, c *core.Console, _ core.Request) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, clusterListWait)
 	defer cancel()
 	rows := make([]clusterRow, len(c.Clusters))
@@ -44,7 +44,7 @@ func summary(ctx context.Context, c *core.Console) clusterRow {
 	s, err := c.Snapshot(ctx, 5*time.Second)
 	if err != nil && ctx.Err() != nil {
 		var ok bool
-		if s, ok, err = c.Picture.Snapshot.Previous(2 * core.ReadTime); !ok {
+		if s, ok, err = c.Snapshots.Cluster.Previous(2 * core.ReadTimeout); !ok {
 			row.Sentence = "Waiting for a response."
 			return row
 		}

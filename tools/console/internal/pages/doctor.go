@@ -15,7 +15,7 @@ func DoctorPage() core.Page {
 
 // doctorData has the findings about current and likely problems.
 type doctorData struct {
-	verdict
+	healthSummary
 	Scrubs []lastScrub
 }
 
@@ -31,13 +31,13 @@ func lastScrubOf(s *cluster.Snapshot, broker int32, dir string) lastScrub {
 	return lastScrub{broker, at, strings.ReplaceAll(string(state), "_", " ")}
 }
 
-func doctor(ctx context.Context, c *core.Console, _ core.Question) (any, error) {
+func doctor(ctx context.Context, c *core.Console, _ core.Request) (any, error) {
 	s, err := c.Snapshot(ctx, time.Second)
 	if err != nil {
 		return nil, err
 	}
 	const linksShown = 24 // per finding
-	d := &doctorData{verdict: verdictOf(c.Diagnose(ctx, s), nil, linksShown)}
+	d := &doctorData{healthSummary: healthSummaryOf(c.Diagnose(ctx, s), nil, linksShown)}
 	for _, b := range s.Brokers {
 		d.Scrubs = append(d.Scrubs, lastScrubOf(s, b.ID, ""))
 	}

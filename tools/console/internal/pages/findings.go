@@ -12,8 +12,8 @@ import (
 	"barnabas/tools/console/internal/core"
 )
 
-// verdict is the cluster's health with its findings, as the overview and Doctor show it.
-type verdict struct {
+// healthSummary is the cluster's health with its findings, as the overview and Doctor show it.
+type healthSummary struct {
 	Status    health.Status
 	Tone      string // good, warn, bad or unknown
 	Sentence  string
@@ -32,8 +32,8 @@ type findingRow struct {
 // subjectLink has no Address if the subject has no page.
 type subjectLink struct{ Text, Address string }
 
-func verdictOf(d core.Diagnosis, events []core.Event, linksShown int) verdict {
-	v := verdict{Status: d.Status, Tone: "good", Sentence: sentence(d, events), NotJudged: d.Snapshot.Optional}
+func healthSummaryOf(d core.Diagnosis, events []core.Event, linksShown int) healthSummary {
+	v := healthSummary{Status: d.Status, Tone: "good", Sentence: sentence(d, events), NotJudged: d.Snapshot.Optional}
 	switch {
 	case d.Status == health.StatusUnhealthy:
 		v.Tone = "bad"

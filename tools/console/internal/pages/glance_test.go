@@ -33,10 +33,10 @@ func TestTopicBalance(t *testing.T) {
 		}
 		return t
 	}
-	assert.Equal(t, topicBalance{Spread: 75}, balanceOf(holdings(topic(consoletest.Replicas(1, 2), consoletest.Replicas(2, 3), consoletest.Replicas(3, 1))), 4))
-	assert.Equal(t, topicBalance{Spread: 100, LeaderSkew: 50}, balanceOf(holdings(topic(consoletest.Replicas(1, 2), consoletest.Replicas(1, 2))), 2))
-	assert.Equal(t, topicBalance{Spread: 100, ReplicaSkew: 25}, balanceOf(holdings(topic(consoletest.Replicas(2, 1), consoletest.Replicas(3, 1), consoletest.Replicas(4, 1))), 4))
-	assert.Zero(t, balanceOf(holdings(topic()), 3))
+	assert.Equal(t, topicBalance{Spread: 75}, balanceOf(countsByBroker(topic(consoletest.Replicas(1, 2), consoletest.Replicas(2, 3), consoletest.Replicas(3, 1))), 4))
+	assert.Equal(t, topicBalance{Spread: 100, LeaderSkew: 50}, balanceOf(countsByBroker(topic(consoletest.Replicas(1, 2), consoletest.Replicas(1, 2))), 2))
+	assert.Equal(t, topicBalance{Spread: 100, ReplicaSkew: 25}, balanceOf(countsByBroker(topic(consoletest.Replicas(2, 1), consoletest.Replicas(3, 1), consoletest.Replicas(4, 1))), 4))
+	assert.Zero(t, balanceOf(countsByBroker(topic()), 3))
 }
 
 func TestADeadBrokerStaysInItsRack(t *testing.T) {
@@ -73,12 +73,12 @@ func TestAtMinISRCountsAsKafkaTopicsDoes(t *testing.T) {
 func TestNoPageShowsRawValues(t *testing.T) {
 	f := consoletest.NewFake()
 	largest := strconv.Itoa(math.MaxInt64)
-	f.Settings = append(f.Settings, cluster.DescribedSetting{Name: "flush.ms", Value: &largest})
+	f.Configs = append(f.Configs, cluster.DescribedSetting{Name: "flush.ms", Value: &largest})
 	f.State.Topics[0].Settings["retention.ms"] = "3600000"
 	f.GroupOffsets["billing"][0].Current = -1
 	s := consoletest.Serve(t, f, nil)
 	tags := regexp.MustCompile(`(?s)<textarea.*?</textarea>|<[^>]*>`)
-	s.Crawl("/", func(address string, a consoletest.Answer) {
+	s.Crawl("/", func(address string, a consoletest.Response) {
 		if strings.HasPrefix(a.Header.Get("Content-Type"), "text/html") {
 			assert.NotRegexp(t, `\d[hm]0[ms]|≤ –|no_commit|`+largest, tags.ReplaceAllString(a.Body, ""), address)
 		}
@@ -96,8 +96,8 @@ func (hanging) Snapshot(ctx context.Context, _ time.Time, _ bool) (*cluster.Snap
 
 func TestAClusterThatHangsDoesNotBlockAnother(t *testing.T) {
 	s := consoletest.ServeTwo(t, consoletest.NewFake(), hanging{consoletest.NewFake()})
-	for range core.AsksAtOnce { // as if that many requests were waiting for it
-		s.Console.Places <- struct{}{}
+	for range core.MaxConcurrentRequests { // as if that many requests were waiting for it
+		s.Console.RequestSlots <- struct{}{}
 	}
 	assert.Equal(t, http.StatusServiceUnavailable, s.Get("/c/second/topics").Code)
 	assert.Contains(t, s.Page("/topics"), "orders")

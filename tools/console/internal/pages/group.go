@@ -68,14 +68,14 @@ type memberRow struct {
 
 const membersShown = 200
 
-func group(ctx context.Context, c *core.Console, q core.Question) (any, error) {
-	name := q.Get("name")
+func group(ctx context.Context, c *core.Console, req core.Request) (any, error) {
+	name := req.Get("name")
 	g, err := c.AllGroups(ctx, 2*time.Second)
 	if err != nil {
 		return nil, err
 	}
 	at := slices.IndexFunc(g.Listed, func(one cluster.ListedGroup) bool {
-		return core.GroupName(one) == name && (one.Type == zkgroups.Type) == (q.Get("storage") == zkgroups.Type)
+		return core.GroupName(one) == name && (one.Type == zkgroups.Type) == (req.Get("storage") == zkgroups.Type)
 	})
 	if at < 0 {
 		if err := c.MissingGroups(ctx); err != nil {
@@ -86,8 +86,8 @@ func group(ctx context.Context, c *core.Console, q core.Question) (any, error) {
 	only := *g
 	only.Listed = g.Listed[at : at+1]
 	key := g.Listed[at].Name
-	told := g.Described[key]
-	d := &groupData{Row: groupRows(&only, &c.Keeper)[0], Coordinator: told.Coordinator.NodeID, Strategy: told.Protocol}
+	described := g.Described[key]
+	d := &groupData{Row: groupRows(&only, &c.Tracker)[0], Coordinator: described.Coordinator.NodeID, Strategy: described.Protocol}
 	v, named := g.Verdict(g.Listed[at]), map[plan.Partition]bool{}
 	for _, k := range v.Partitions {
 		named[plan.Partition{Topic: k.Topic, ID: k.ID}] = true
@@ -107,7 +107,7 @@ func group(ctx context.Context, c *core.Console, q core.Question) (any, error) {
 			topics = append(topics, p.Partition.Topic)
 		}
 	}
-	d.Partitions, d.Members = core.Paged(rows, q), MemberRows(told.Members)
+	d.Partitions, d.Members = core.Paged(rows, req), MemberRows(described.Members)
 	if d.Consumer = g.Consumer[key]; d.Consumer != nil {
 		addConsumerMembers(d.Members, d.Consumer)
 	}
@@ -117,19 +117,19 @@ func group(ctx context.Context, c *core.Console, q core.Question) (any, error) {
 		}
 	}
 	if len(topics) > 2 {
-		d.TopicLinks = topicLinks(q, topics)
+		d.TopicLinks = topicLinks(req, topics)
 	}
-	d.Charts, err = c.Charts(q, core.GroupSeries(g.Listed[at], q.Get("topic")))
+	d.Charts, err = c.Charts(req, core.GroupSeries(g.Listed[at], req.Get("topic")))
 	return d, err
 }
 
 // topicLinks select the topic that the charts show, and keep the period.
-func topicLinks(q core.Question, topics []string) (links []core.RangeLink) {
+func topicLinks(req core.Request, topics []string) (links []core.RangeLink) {
 	for _, topic := range topics {
-		values := maps.Clone(q.Values)
+		values := maps.Clone(req.Values)
 		values.Set("topic", topic)
-		address := q.Path + "?" + values.Encode()
-		links = append(links, core.RangeLink{Title: cmp.Or(topic, "All topics"), Address: address, Current: topic == q.Get("topic")})
+		address := req.Path + "?" + values.Encode()
+		links = append(links, core.RangeLink{Title: cmp.Or(topic, "All topics"), Address: address, Current: topic == req.Get("topic")})
 	}
 	return links
 }

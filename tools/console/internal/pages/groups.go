@@ -33,13 +33,13 @@ var groupChips = []core.Chip[groupRow]{
 	{Name: "zookeeper", Title: "Offsets in ZooKeeper", Is: groupRow.InZooKeeper},
 }
 
-func groups(ctx context.Context, c *core.Console, q core.Question) (any, error) {
+func groups(ctx context.Context, c *core.Console, req core.Request) (any, error) {
 	g, err := c.AllGroups(ctx, 2*time.Second)
 	if err != nil {
 		return nil, err
 	}
-	d := &groupsData{Search: q.Get("q"), All: len(g.Listed), Missing: c.MissingGroups(ctx)}
-	rows := groupRows(g, &c.Keeper)
+	d := &groupsData{Search: req.Get("q"), All: len(g.Listed), Missing: c.MissingGroups(ctx)}
+	rows := groupRows(g, &c.Tracker)
 	for _, row := range rows {
 		if row.Bad {
 			d.Bad++
@@ -49,9 +49,9 @@ func groups(ctx context.Context, c *core.Console, q core.Question) (any, error) 
 		}
 	}
 	var keep func(groupRow) bool
-	d.Chips, keep = core.Chosen(groupChips, q)
+	d.Chips, keep = core.SelectChips(groupChips, req)
 	named := core.Matching(d.Search)
-	d.Groups = core.Paged(slices.DeleteFunc(rows, func(row groupRow) bool { return !keep(row) || !named(row.Name) }), q)
+	d.Groups = core.Paged(slices.DeleteFunc(rows, func(row groupRow) bool { return !keep(row) || !named(row.Name) }), req)
 	return d, nil
 }
 
@@ -117,7 +117,7 @@ func (g groupRow) LagText() string {
 }
 
 // groupRows are all groups, those that need attention first, then by lag.
-func groupRows(g *core.GroupsPicture, k *core.Keeper) []groupRow {
+func groupRows(g *core.GroupsSnapshot, k *core.Tracker) []groupRow {
 	var rows []groupRow
 	ages := k.Current().Ages
 	for _, one := range g.Listed {

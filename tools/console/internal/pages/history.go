@@ -39,21 +39,21 @@ type seriesDocument struct {
 
 const eventsPerPage = 300
 
-func historyOf(_ context.Context, c *core.Console, q core.Question) (any, error) {
+func historyOf(_ context.Context, c *core.Console, req core.Request) (any, error) {
 	key := history.Key{Kind: history.Cluster}
-	if kind := q.Get("kind"); kind != "" {
+	if kind := req.Get("kind"); kind != "" {
 		i := slices.Index(core.SeriesKinds, kind)
 		if i < 0 {
-			return nil, core.Bad("%.40q is not a kind of series: use %s", kind, strings.Join(core.SeriesKinds[1:], ", "))
+			return nil, core.BadRequest("%.40q is not a kind of series: use %s", kind, strings.Join(core.SeriesKinds[1:], ", "))
 		}
-		key = history.Key{Kind: history.Kind(i), Name: q.Get("name"), Topic: q.Get("topic")}
+		key = history.Key{Kind: history.Kind(i), Name: req.Get("name"), Topic: req.Get("topic")}
 	}
-	p, err := core.PeriodOf(q, time.Now())
+	p, err := core.PeriodOf(req, time.Now())
 	if err != nil {
 		return nil, err
 	}
-	d := &historyData{Now: c.Rates().Total, Search: q.Get("event")}
-	if q.Get("format") == "json" {
+	d := &historyData{Now: c.Rates().Total, Search: req.Get("event")}
+	if req.Get("format") == "json" {
 		points, err := c.Points(key, p)
 		d.document = documentOf(key.Kind, points, p)
 		return d, err
@@ -61,16 +61,16 @@ func historyOf(_ context.Context, c *core.Console, q core.Question) (any, error)
 	if key.Kind != history.Cluster {
 		d.Subject = strings.TrimSpace(core.SeriesKinds[key.Kind] + " " + key.Name + " " + key.Topic)
 	}
-	if d.Charts, err = c.Charts(q, key); err != nil {
+	if d.Charts, err = c.Charts(req, key); err != nil {
 		return nil, err
 	}
 	contains := core.Matching(d.Search)
-	match := func(e core.Event) bool { return q.Who.Sees(e) && contains(e.Kind+" "+e.Text+" "+e.Who) }
-	if c.Keeper.Store == nil {
-		d.Events = slices.DeleteFunc(c.Keeper.Recent(core.MostEvents), func(e core.Event) bool {
+	match := func(e core.Event) bool { return req.User.Sees(e) && contains(e.Kind+" "+e.Text+" "+e.User) }
+	if c.Tracker.Store == nil {
+		d.Events = slices.DeleteFunc(c.Tracker.Recent(core.MaxEvents), func(e core.Event) bool {
 			return !match(e) || e.At.Before(p.From) || e.At.Unix() > p.To.Unix()
 		})
-	} else if d.Events, err = c.Keeper.Store.Events(p.From.Unix(), p.To.Unix(), eventsPerPage+1, match); err != nil {
+	} else if d.Events, err = c.Tracker.Store.Events(p.From.Unix(), p.To.Unix(), eventsPerPage+1, match); err != nil {
 		d.Charts.Fault = err
 	}
 	d.MoreEvents, d.Events = len(d.Events) > eventsPerPage, d.Events[:min(len(d.Events), eventsPerPage)]
@@ -94,7 +94,7 @@ func documentOf(kind history.Kind, points []history.Point, p core.Period) *serie
 	return d
 }
 
-func historyJSON(_ *core.Console, w http.ResponseWriter, _ core.Question, data any) bool {
+func historyJSON(_ *core.Console, w http.ResponseWriter, _ core.Request, data any) bool {
 	document := data.(*historyData).document
 	if document == nil {
 		return false

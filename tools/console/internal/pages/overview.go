@@ -18,7 +18,7 @@ func OverviewPage() core.Page {
 
 // overviewData summarizes the whole cluster.
 type overviewData struct {
-	verdict
+	healthSummary
 	ZooKeeper     cluster.ZooKeeperState
 	Controller    int32
 	Counts        health.Counts
@@ -38,18 +38,18 @@ const (
 	linksShown  = 4 // per finding
 )
 
-func overview(ctx context.Context, c *core.Console, q core.Question) (any, error) {
+func overview(ctx context.Context, c *core.Console, req core.Request) (any, error) {
 	s, err := c.Snapshot(ctx, time.Second)
 	if err != nil {
 		return nil, err
 	}
-	events := slices.DeleteFunc(c.Keeper.Recent(core.MostEvents), func(e core.Event) bool { return !q.Who.Sees(e) })
+	events := slices.DeleteFunc(c.Tracker.Recent(core.MaxEvents), func(e core.Event) bool { return !req.User.Sees(e) })
 	events = latestEvents(events, eventsShown)
 	d := &overviewData{ZooKeeper: s.ZooKeeper.State, Controller: s.Controller, Racks: racksOf(brokerRows(s)), Events: events}
 	diagnosis := c.Diagnose(ctx, s)
-	d.verdict, d.Counts = verdictOf(diagnosis, events, linksShown), diagnosis.Counts.Known(s)
+	d.healthSummary, d.Counts = healthSummaryOf(diagnosis, events, linksShown), diagnosis.Counts.Known(s)
 	d.Rate = c.Rates().Total
-	if d.Charts, err = c.Charts(q, history.Key{Kind: history.Cluster}); err != nil {
+	if d.Charts, err = c.Charts(req, history.Key{Kind: history.Cluster}); err != nil {
 		return nil, err
 	}
 	d.AtMinISR = atMinISR(s)
@@ -62,7 +62,7 @@ func overview(ctx context.Context, c *core.Console, q core.Question) (any, error
 		return d, nil
 	}
 	d.MissingGroups = c.MissingGroups(ctx)
-	d.Worst = groupRows(groups, &c.Keeper)
+	d.Worst = groupRows(groups, &c.Tracker)
 	d.Worst = slices.DeleteFunc(d.Worst, func(g groupRow) bool { return !g.Bad && g.Unknown == 0 && (g.Lag == 0 || g.Status == lag.CaughtUp) })
 	d.Worst = d.Worst[:min(worstShown, len(d.Worst))]
 	return d, nil

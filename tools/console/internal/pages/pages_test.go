@@ -17,7 +17,7 @@ import (
 	"barnabas/tools/console/internal/core"
 )
 
-func TestAHealthyClusterIsSaidToBeHealthy(t *testing.T) {
+func TestAHealthyClusterIsShownAsHealthy(t *testing.T) {
 	body := consoletest.Serve(t, consoletest.NewFake(), nil).Page("/")
 	assert.Contains(t, body, "Healthy: 3 brokers responding, 1 topic, 3 partitions, and every replica in sync.")
 	assert.Contains(t, body, `class="verdict good"`)
@@ -25,12 +25,12 @@ func TestAHealthyClusterIsSaidToBeHealthy(t *testing.T) {
 	assert.Contains(t, body, "no members")
 }
 
-func TestABrokerThatLeftIsTheFirstSentence(t *testing.T) {
+func TestABrokerThatIsDownIsTheHeadline(t *testing.T) {
 	f := consoletest.NewFake()
 	s := consoletest.Serve(t, f, nil)
 	s.Page("/")
 	f.Set(consoletest.WithoutBroker(3), nil)
-	s.Console.Changed()
+	s.Console.Invalidate()
 	body := s.Page("/")
 	assert.Contains(t, body, "Degraded: broker 3 is down: it is not registered and has replicas of 3 partitions")
 	assert.Contains(t, body, "broker 3 left the ISR of orders-0, orders-1, orders-2")
@@ -40,18 +40,18 @@ func TestABrokerThatLeftIsTheFirstSentence(t *testing.T) {
 	assert.Contains(t, s.Page("/broker?id=1"), "Do not stop it now: 3 partitions would refuse acks=all.")
 }
 
-func TestABrokerThatKeepsNothingBackIsSafeToStop(t *testing.T) {
+func TestABrokerThatNoPartitionDependsOnIsSafeToStop(t *testing.T) {
 	assert.Contains(t, consoletest.Serve(t, consoletest.NewFake(), nil).Page("/broker?id=2"), "Safe to stop")
 }
 
-func TestWhatIsNotThereIsNotFound(t *testing.T) {
+func TestMissingResourcesAreNotFound(t *testing.T) {
 	s := consoletest.Serve(t, consoletest.NewFake(), nil)
 	for path, code := range map[string]int{"/topic?name=nope": 404, "/group?name=nope": 404, "/broker?id=9": 404, "/broker?id=x": 400, "/nope": 404, "/topic/messages?name=orders&from=nowhere": 400, "/topic/messages?name=orders&partition=7": 400} {
 		assert.Equal(t, code, s.Get(path).Code, path)
 	}
 }
 
-func TestAClusterThatDoesNotAnswerIsAPageToo(t *testing.T) {
+func TestAnUnreachableClusterGetsAnErrorPage(t *testing.T) {
 	f := consoletest.NewFake()
 	f.Set(nil, errors.New("unable to dial: connection refused"))
 	a := consoletest.Serve(t, f, nil).Get("/")
@@ -59,7 +59,7 @@ func TestAClusterThatDoesNotAnswerIsAPageToo(t *testing.T) {
 	assert.Contains(t, a.Body, "No broker responded.")
 }
 
-func TestThousandsOfTopicsAreShortPages(t *testing.T) {
+func TestThousandsOfTopicsArePaginated(t *testing.T) {
 	f := consoletest.NewFake()
 	for i := range 5000 {
 		f.State.Topics = append(f.State.Topics, cluster.Topic{Name: fmt.Sprintf("topic-%04d", i), ReplicationFactor: 1, Partitions: []cluster.Partition{{Leader: 1, LeaderAlive: true, Replicas: consoletest.Replicas(1), ISR: consoletest.Replicas(1)}}})
@@ -79,7 +79,7 @@ func TestThousandsOfTopicsAreShortPages(t *testing.T) {
 	assert.Contains(t, s.Page("/topics?page=999"), "topic-4999", "a page beyond the end is the last")
 }
 
-func TestChipsLeaveWhatTheySay(t *testing.T) {
+func TestChipsFilterTheList(t *testing.T) {
 	f := consoletest.NewFake()
 	f.Set(consoletest.WithoutBroker(2), nil)
 	s := consoletest.Serve(t, f, nil)
@@ -98,7 +98,7 @@ func TestAGroupShowsItsLagAndWhyOneIsNotKnown(t *testing.T) {
 	assert.Contains(t, body, `data-testid="lag-chart"`)
 }
 
-func TestMovesShowWhatIsCopied(t *testing.T) {
+func TestReassignmentsShowTheirProgress(t *testing.T) {
 	f := consoletest.NewFake()
 	p := plan.Partition{Topic: "orders", ID: 0}
 	f.State.Moves = cluster.Moves{p: {Replicas: consoletest.Replicas(1, 2, 3), Adding: consoletest.Replicas(3), Removing: consoletest.Replicas(2)}}
@@ -108,7 +108,7 @@ func TestMovesShowWhatIsCopied(t *testing.T) {
 	assert.Contains(t, body, "25%")
 }
 
-func TestTheDoctorSaysWhatToDo(t *testing.T) {
+func TestDoctorShowsAdvice(t *testing.T) {
 	f := consoletest.NewFake()
 	f.State.Topics[0].MinISR = 3
 	body := consoletest.Serve(t, f, nil).Page("/doctor")
@@ -136,11 +136,11 @@ func TestTheJSONIsThatOfTheNativeTools(t *testing.T) {
 		}
 	}
 	f.Set(consoletest.WithoutBroker(1), nil)
-	s.Console.Changed()
+	s.Console.Invalidate()
 	assert.Equal(t, http.StatusServiceUnavailable, s.Get("/api/v1/health").Code, "for who looks at the status alone")
 }
 
-func TestHealthzNeedsNoClusterAndReadyzTellsWhatIsMissing(t *testing.T) {
+func TestHealthzNeedsNoClusterAndReadyzReportsTheCause(t *testing.T) {
 	f := consoletest.NewFake()
 	f.Set(nil, errors.New("unable to dial"))
 	s := consoletest.Serve(t, f, nil)
@@ -152,5 +152,5 @@ func TestHealthzNeedsNoClusterAndReadyzTellsWhatIsMissing(t *testing.T) {
 	assert.Equal(t, "not registered\n", a.Body)
 	f.Mu.Lock()
 	defer f.Mu.Unlock()
-	assert.Zero(t, f.Looked, "who only asks whether it lives costs the brokers nothing")
+	assert.Zero(t, f.SnapshotCount, "who only asks whether it lives costs the brokers nothing")
 }

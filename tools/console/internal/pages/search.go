@@ -36,8 +36,8 @@ type searchResult struct{ Name, Address, Detail string }
 
 const resultsShown = 20
 
-func search(ctx context.Context, c *core.Console, q core.Question) (any, error) {
-	d := &searchData{Search: strings.TrimSpace(q.Get("q"))}
+func search(ctx context.Context, c *core.Console, req core.Request) (any, error) {
+	d := &searchData{Search: strings.TrimSpace(req.Get("q"))}
 	if d.Search == "" {
 		return d, nil
 	}

@@ -63,8 +63,8 @@ type replicaBox struct {
 }
 
 // TopicOf finds a topic by the name in the address.
-func TopicOf(ctx context.Context, c *core.Console, q core.Question, oldest time.Duration) (*cluster.Snapshot, cluster.Topic, error) {
-	name := q.Get("name")
+func TopicOf(ctx context.Context, c *core.Console, req core.Request, oldest time.Duration) (*cluster.Snapshot, cluster.Topic, error) {
+	name := req.Get("name")
 	s, err := c.Snapshot(ctx, oldest)
 	if err != nil {
 		return nil, cluster.Topic{}, err
@@ -76,8 +76,8 @@ func TopicOf(ctx context.Context, c *core.Console, q core.Question, oldest time.
 	return s, s.Topics[at], nil
 }
 
-func topic(ctx context.Context, c *core.Console, q core.Question) (any, error) {
-	s, t, err := TopicOf(ctx, c, q, 2*time.Second)
+func topic(ctx context.Context, c *core.Console, req core.Request) (any, error) {
+	s, t, err := TopicOf(ctx, c, req, 2*time.Second)
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +85,7 @@ func topic(ctx context.Context, c *core.Console, q core.Question) (any, error) {
 	one.Topics = []cluster.Topic{t}
 	d := &topicData{TopicHead: TopicHead{t.Name, t.Internal, "partitions"}, Row: TopicRows(&one)[0], ID: t.ID, MinISR: t.MinISR}
 	d.Row.Rate = c.Rates().Topics[t.Name]
-	if d.Charts, err = c.Charts(q, history.Key{Kind: history.Topic, Name: t.Name}); err != nil {
+	if d.Charts, err = c.Charts(req, history.Key{Kind: history.Topic, Name: t.Name}); err != nil {
 		return nil, err
 	}
 	var rows []partitionRow
@@ -104,7 +104,7 @@ func topic(ctx context.Context, c *core.Console, q core.Question) (any, error) {
 		d.LocalRetention = core.LocalRetention(t.Settings)
 	}
 	d.Brokers, d.SizeSkew = topicBrokers(s, t), largestShare(rows)
-	d.Row.topicBalance = balanceOf(holdings(t), len(d.Brokers))
+	d.Row.topicBalance = balanceOf(countsByBroker(t), len(d.Brokers))
 	offsets, err := offsetsOf(ctx, c, &one)
 	d.Fault = core.Fault(err)
 	for i := range rows {
@@ -120,13 +120,13 @@ func topic(ctx context.Context, c *core.Console, q core.Question) (any, error) {
 			d.Records += max(0, end-start)
 		}
 	}
-	d.Partitions = core.Paged(rows, q)
+	d.Partitions = core.Paged(rows, req)
 	return d, nil
 }
 
 // topicBroker is what one broker has of a topic.
 type topicBroker struct {
-	holding
+	brokerCounts
 	Rack  string
 	Down  bool
 	Bytes share
@@ -134,13 +134,13 @@ type topicBroker struct {
 
 // topicBrokers lists all brokers, also those without a replica of t.
 func topicBrokers(s *cluster.Snapshot, t cluster.Topic) []topicBroker {
-	held := holdings(t)
+	held := countsByBroker(t)
 	var rows []topicBroker
 	var sizes []int64
 	for _, b := range s.BrokerStatuses() {
-		row := topicBroker{holding: holding{ID: b.ID}, Rack: b.Rack, Down: b.State == cluster.BrokerDown}
-		if at := slices.IndexFunc(held, func(h holding) bool { return h.ID == b.ID }); at >= 0 {
-			row.holding = held[at]
+		row := topicBroker{brokerCounts: brokerCounts{ID: b.ID}, Rack: b.Rack, Down: b.State == cluster.BrokerDown}
+		if at := slices.IndexFunc(held, func(h brokerCounts) bool { return h.ID == b.ID }); at >= 0 {
+			row.brokerCounts = held[at]
 		}
 		size := int64(-1)
 		for _, dir := range s.Dirs[b.ID] {
@@ -201,7 +201,7 @@ func boxOf(p cluster.Partition, id int32, stored *storedSize) replicaBox {
 	box := replicaBox{ID: id, State: "insync", Title: fmt.Sprintf("broker %d is in the ISR", id)}
 	behind := ""
 	if stored != nil {
-		if lag, told := stored.lag[id]; told && lag > 0 {
+		if lag, reported := stored.lag[id]; reported && lag > 0 {
 			behind = fmt.Sprintf(", %s behind", core.Plural(int(lag), "record"))
 		}
 	}

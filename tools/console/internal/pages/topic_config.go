@@ -16,23 +16,23 @@ func TopicConfigPage() core.Page {
 // topicConfigData is every config of a topic, its overrides first.
 type topicConfigData struct {
 	TopicHead
-	Settings []cluster.DescribedSetting
-	Fault    string // why they are unknown
+	Configs []cluster.DescribedSetting
+	Fault   string // why they are unknown
 }
 
-func topicConfig(ctx context.Context, c *core.Console, q core.Question) (any, error) {
-	_, t, err := TopicOf(ctx, c, q, 5*time.Second)
+func topicConfig(ctx context.Context, c *core.Console, req core.Request) (any, error) {
+	_, t, err := TopicOf(ctx, c, req, 5*time.Second)
 	if err != nil {
 		return nil, err
 	}
-	settings, err := core.ReadFromZooKeeper(ctx, c, "configs of topic "+t.Name, func(ctx context.Context) ([]cluster.DescribedSetting, error) {
+	configs, err := core.ReadFromZooKeeper(ctx, c, "configs of topic "+t.Name, func(ctx context.Context) ([]cluster.DescribedSetting, error) {
 		return c.Cluster.TopicConfig(ctx, t.Name)
 	})
 	if err != nil && !errors.Is(err, core.ErrPending) && !errors.Is(err, core.ErrZooKeeperUnavailable) && !cluster.IsUnreachable(err) {
 		return nil, err
 	}
 	var overrides, others []cluster.DescribedSetting
-	for _, s := range settings {
+	for _, s := range configs {
 		if s.Own() {
 			overrides = append(overrides, s)
 		} else {

@@ -20,8 +20,8 @@ type topicGroupsData struct {
 	Missing error // why groups are missing
 }
 
-func topicGroups(ctx context.Context, c *core.Console, q core.Question) (any, error) {
-	_, t, err := TopicOf(ctx, c, q, 5*time.Second)
+func topicGroups(ctx context.Context, c *core.Console, req core.Request) (any, error) {
+	_, t, err := TopicOf(ctx, c, req, 5*time.Second)
 	if err != nil {
 		return nil, err
 	}
@@ -42,6 +42,6 @@ func topicGroups(ctx context.Context, c *core.Console, q core.Question) (any, er
 			here.Listed = append(here.Listed, one)
 		}
 	}
-	rows := groupRows(&here, &c.Keeper)
+	rows := groupRows(&here, &c.Tracker)
 	return &topicGroupsData{TopicHead{t.Name, t.Internal, "groups"}, slices.Clip(rows), c.MissingGroups(ctx)}, nil
 }

@@ -71,14 +71,14 @@ var topicOrders = []order{
 	{Name: "leaders", Title: "Leader skew", compare: func(a, b topicRow) int { return cmp.Compare(b.LeaderSkew, a.LeaderSkew) }},
 }
 
-func topics(ctx context.Context, c *core.Console, q core.Question) (any, error) {
+func topics(ctx context.Context, c *core.Console, req core.Request) (any, error) {
 	s, err := c.Snapshot(ctx, 5*time.Second)
 	if err != nil {
 		return nil, err
 	}
-	d := &topicsData{Search: q.Get("q"), Sorts: map[string]order{}}
+	d := &topicsData{Search: req.Get("q"), Sorts: map[string]order{}}
 	var keep func(topicRow) bool
-	d.Chips, keep = core.Chosen(topicChips, q)
+	d.Chips, keep = core.SelectChips(topicChips, req)
 	named := core.Matching(d.Search)
 	rows := slices.DeleteFunc(TopicRows(s), func(t topicRow) bool { return !keep(t) || !named(t.Name) })
 	rates := c.Rates()
@@ -86,13 +86,13 @@ func topics(ctx context.Context, c *core.Console, q core.Question) (any, error) 
 		rows[i].Rate = rates.Topics[rows[i].Name]
 	}
 	for _, one := range topicOrders {
-		if one.On = cmp.Or(q.Get("sort"), topicOrders[0].Name) == one.Name; one.On {
+		if one.On = cmp.Or(req.Get("sort"), topicOrders[0].Name) == one.Name; one.On {
 			slices.SortStableFunc(rows, one.compare)
 		}
-		one.Address = q.Address("sort", one.Name)
+		one.Address = req.Address("sort", one.Name)
 		d.Sorts[one.Name] = one
 	}
-	d.Topics = core.Paged(rows, q)
+	d.Topics = core.Paged(rows, req)
 	return d, nil
 }
 
@@ -109,7 +109,7 @@ func TopicRows(s *cluster.Snapshot) []topicRow {
 	rows := make([]topicRow, 0, len(s.Topics))
 	for _, t := range s.Topics {
 		row := topicRow{Name: t.Name, Internal: t.Internal, Partitions: len(t.Partitions), Factor: t.ReplicationFactor, Size: -1, Overrides: len(t.Overrides),
-			Cleanup: t.Settings["cleanup.policy"], Retention: core.Retention(t.Settings), topicBalance: balanceOf(holdings(t), brokers)}
+			Cleanup: t.Settings["cleanup.policy"], Retention: core.Retention(t.Settings), topicBalance: balanceOf(countsByBroker(t), brokers)}
 		if size, known := sizes[t.Name]; known {
 			row.Size = size
 		}

@@ -51,7 +51,7 @@ const (
 )
 
 // zooKeeperStatus needs no broker if the console has ZooKeeper's address.
-func zooKeeperStatus(ctx context.Context, c *core.Console, _ core.Question) (any, error) {
+func zooKeeperStatus(ctx context.Context, c *core.Console, _ core.Request) (any, error) {
 	d := &zooKeeperData{NoAddress: c.ZooKeeper == nil, controllerZnodes: unknownController}
 	var addresses []string
 	var secure func(string) *tls.Config

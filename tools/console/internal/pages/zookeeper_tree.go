@@ -25,7 +25,7 @@ import (
 // program, or one that cannot be decoded, may hold secrets.
 
 func ZnodePage() core.Page {
-	return core.Page{Path: "/zookeeper/tree", Title: "ZooKeeper", File: "zookeeper_tree.html", Under: "/zookeeper", Data: znodeAt, Needs: func(who core.User) bool { return who.Records }}
+	return core.Page{Path: "/zookeeper/tree", Title: "ZooKeeper", File: "zookeeper_tree.html", Under: "/zookeeper", Data: znodeAt, Needs: func(user core.User) bool { return user.Records }}
 }
 
 // znodeData is one znode and a page of its children.
@@ -75,13 +75,13 @@ func (r znodeRow) Session() string {
 
 const maxZnodeText = 256 << 10
 
-func znodeAt(ctx context.Context, c *core.Console, q core.Question) (any, error) {
+func znodeAt(ctx context.Context, c *core.Console, req core.Request) (any, error) {
 	if c.ZooKeeper == nil {
 		return &znodeData{NoAddress: true}, nil
 	}
-	at := cmp.Or(q.Get("path"), "/")
+	at := cmp.Or(req.Get("path"), "/")
 	if !strings.HasPrefix(at, "/") {
-		return nil, core.Bad("the path must begin with /")
+		return nil, core.BadRequest("the path must begin with /")
 	}
 	at = path.Clean(at)
 	results, err := c.ReadZnodes(ctx, zkstate.Exists(at), zkstate.Get(at), zkstate.Children(at))
@@ -107,16 +107,16 @@ func znodeAt(ctx context.Context, c *core.Console, q core.Question) (any, error)
 		return d, nil
 	}
 	d.Content, d.Withheld = decodeZnode(at, results[1].Data, results[1].Stat)
-	return d, d.readChildren(ctx, c, q, results[2].Children)
+	return d, d.readChildren(ctx, c, req, results[2].Children)
 }
 
-func (d *znodeData) readChildren(ctx context.Context, c *core.Console, q core.Question, names []string) error {
+func (d *znodeData) readChildren(ctx context.Context, c *core.Console, req core.Request, names []string) error {
 	slices.SortFunc(names, compareZnodeNames)
 	rows := make([]znodeRow, len(names))
 	for i, name := range names {
 		rows[i] = znodeRow{Name: name, Path: path.Join(d.Path, name)}
 	}
-	if d.Children = core.Paged(rows, q); len(rows) == 0 {
+	if d.Children = core.Paged(rows, req); len(rows) == 0 {
 		return nil
 	}
 	var ops []zkstate.Op

@@ -26,7 +26,7 @@ const (
 	defaultBatch = 20
 )
 
-func (b *planBook) keep(d draft) string {
+func (b *planRegistry) keep(d draft) string {
 	d.id = rand.Text()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -34,7 +34,7 @@ func (b *planBook) keep(d draft) string {
 	return d.id
 }
 
-func (b *planBook) draft(id string) (*draft, error) {
+func (b *planRegistry) draft(id string) (*draft, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, d := range b.drafts {
@@ -42,7 +42,7 @@ func (b *planBook) draft(id string) (*draft, error) {
 			return d, nil
 		}
 	}
-	return nil, core.Bad("this preview has expired: plan the reassignment again")
+	return nil, core.BadRequest("this preview has expired: plan the reassignment again")
 }
 
 // planRoutes are the planner's POST handlers. Each returns the page to go to.
@@ -50,27 +50,29 @@ func planRoutes(c *core.Console, paths *http.ServeMux) {
 	for path, do := range map[string]func(context.Context, *core.Console, url.Values, core.User) (string, error){
 		"/do/plan": draftPlan, "/do/run-plan": runDraft, "/do/control-plan": controlPlan,
 	} {
-		paths.Handle("POST "+path, c.Guard.Acting(c.Limited(func(w http.ResponseWriter, r *http.Request, who core.User) {
-			next, err := do(r.Context(), c, r.PostForm, who)
+		paths.Handle("POST "+path, c.Guard.Acting(c.Limited(func(w http.ResponseWriter, r *http.Request, user core.User) {
+			next, err := do(r.Context(), c, r.PostForm, user)
 			if err == nil {
 				http.Redirect(w, r, next, http.StatusSeeOther)
 				return
 			}
-			q := core.Question{Path: path, Values: r.PostForm, Who: who}
-			if form, unknown := planForm(r.Context(), c, q); unknown == nil && q.Get("goal") != "" {
+			req := core.Request{Path: path, Values: r.PostForm, User: user}
+			if form, unknown := planForm(r.Context(), c, req); unknown == nil && req.Get("goal") != "" {
 				p := NewPlanPage()
 				form.Fault = err.Error()
-				c.Write(w, http.StatusUnprocessableEntity, p.File, "layout", c.Frame(p, q, form))
+				c.Write(w, http.StatusUnprocessableEntity, p.File, "layout", c.Frame(p, req, form))
 				return
 			}
-			c.ServeFault(w, q, http.StatusUnprocessableEntity, err)
+			c.ServeFault(w, req, http.StatusUnprocessableEntity, err)
 		})))
 	}
 }
 
 func NewPlanPage() core.Page {
-	return core.Page{Path: "/moves/new", Title: "Plan a reassignment", File: "plan_new.html", Under: "/moves", Needs: func(who core.User) bool { return who.Acts },
-		Data: func(ctx context.Context, c *core.Console, q core.Question) (any, error) { return planForm(ctx, c, q) }}
+	return core.Page{Path: "/moves/new", Title: "Plan a reassignment", File: "plan_new.html", Under: "/moves", Needs: func(user core.User) bool { return user.Acts },
+		Data: func(ctx context.Context, c *core.Console, req core.Request) (any, error) {
+			return planForm(ctx, c, req)
+		}}
 }
 
 type planFormData struct {
@@ -81,14 +83,14 @@ type planFormData struct {
 	Token, Fault string
 }
 
-func planForm(ctx context.Context, c *core.Console, q core.Question) (*planFormData, error) {
-	g, err := goalNamed(cmp.Or(q.Get("goal"), "drain"))
+func planForm(ctx context.Context, c *core.Console, req core.Request) (*planFormData, error) {
+	g, err := goalNamed(cmp.Or(req.Get("goal"), "drain"))
 	if err != nil {
 		return nil, err
 	}
-	d := &planFormData{Goals: planGoals(), Goal: g, Token: c.Guard.Token(q.Who)}
+	d := &planFormData{Goals: planGoals(), Goal: g, Token: c.Guard.Token(req.User)}
 	for _, f := range g.fields {
-		f.Value = q.Get(f.Name)
+		f.Value = req.Get(f.Name)
 		d.Fields = append(d.Fields, f)
 	}
 	if s, err := c.Snapshot(ctx, 2*time.Second); err == nil { // only a hint
@@ -125,14 +127,14 @@ func previewDraft(c *core.Console, d draft, page string) (string, error) {
 		return "", err
 	}
 	if page != "" {
-		return core.Link("/moves/preview", "draft", planBookOf(c).keep(d), "page", page), nil
+		return core.Link("/moves/preview", "draft", planRegistryOf(c).keep(d), "page", page), nil
 	}
-	return core.Link("/moves/preview", "draft", planBookOf(c).keep(d)), nil
+	return core.Link("/moves/preview", "draft", planRegistryOf(c).keep(d)), nil
 }
 
 // runDraft starts a previewed plan. Replicas that were edited get a new preview first.
-func runDraft(ctx context.Context, c *core.Console, in url.Values, who core.User) (string, error) {
-	shown, err := planBookOf(c).draft(in.Get("draft"))
+func runDraft(ctx context.Context, c *core.Console, in url.Values, user core.User) (string, error) {
+	shown, err := planRegistryOf(c).draft(in.Get("draft"))
 	if err != nil {
 		return "", err
 	}
@@ -167,25 +169,25 @@ func runDraft(ctx context.Context, c *core.Console, in url.Values, who core.User
 	if err := checkStart(p, d.preview().Shares, w); err != nil {
 		return "", err
 	}
-	p.User, p.Started = who.Name, time.Now()
-	p.Log = []runner.Entry{{At: p.Started, User: who.Name, Text: fmt.Sprintf("Started with throttle %s, in batches of %d", rateText(p.Rate), p.Batch)}}
-	if err := planBookOf(c).add(p); err != nil {
+	p.User, p.Started = user.Name, time.Now()
+	p.Log = []runner.Entry{{At: p.Started, User: user.Name, Text: fmt.Sprintf("Started with throttle %s, in batches of %d", rateText(p.Rate), p.Batch)}}
+	if err := planRegistryOf(c).add(p); err != nil {
 		return "", err
 	}
-	c.NoteAction(who, false, fmt.Sprintf("started plan %d (%s): %s", p.ID, p.Goal, core.Plural(len(p.Moves), "partition")))
-	c.Crew.Start(func() { runPlan(c, p.ID) })
+	c.NoteAction(user, false, fmt.Sprintf("started plan %d (%s): %s", p.ID, p.Goal, core.Plural(len(p.Reassignments), "partition")))
+	c.Workers.Start(func() { runPlan(c, p.ID) })
 	return core.Link("/moves/plan", "id", p.ID), nil
 }
 
 // checkStart refuses a plan that no longer fits the cluster.
 func checkStart(p *runner.Plan, shares []plan.Share, w *cluster.World) error {
-	if len(p.Moves) == 0 {
+	if len(p.Reassignments) == 0 {
 		return errors.New("the plan changes no partition")
 	}
 	now, to := replicasIn(w), plan.Assignment{}
-	for _, m := range p.Moves {
+	for _, m := range p.Reassignments {
 		at := m.Partition()
-		if _, moving := w.Moving[at]; moving {
+		if _, reassigning := w.Moving[at]; reassigning {
 			return fmt.Errorf("partition %v is being reassigned: plan again when that has ended", at)
 		}
 		if to[at] = m.To; !slices.Equal(now[at], m.From) {
@@ -200,14 +202,14 @@ func checkStart(p *runner.Plan, shares []plan.Share, w *cluster.World) error {
 	return checkTargets(w, to)
 }
 
-func controlPlan(ctx context.Context, c *core.Console, in url.Values, who core.User) (string, error) {
+func controlPlan(ctx context.Context, c *core.Console, in url.Values, user core.User) (string, error) {
 	id, err := strconv.Atoi(in.Get("id"))
 	if err != nil {
 		return "", fmt.Errorf("%.80q is not a plan number", in.Get("id"))
 	}
 	step := in.Get("step")
 	change := func(p *runner.Plan) error {
-		return p.Request(map[string]runner.State{"pause": runner.Paused, "resume": runner.Running, "cancel": runner.Cancelling}[step], who.Name, time.Now())
+		return p.Request(map[string]runner.State{"pause": runner.Paused, "resume": runner.Running, "cancel": runner.Cancelling}[step], user.Name, time.Now())
 	}
 	switch step {
 	case "rollback":
@@ -218,17 +220,17 @@ func controlPlan(ctx context.Context, c *core.Console, in url.Values, who core.U
 			return "", err
 		}
 		step += " " + rateText(rate)
-		change = func(p *runner.Plan) error { return p.Throttle(rate, rateText(rate), who.Name, time.Now()) }
+		change = func(p *runner.Plan) error { return p.Throttle(rate, rateText(rate), user.Name, time.Now()) }
 	}
-	if err := planBookOf(c).update(id, change); err != nil {
+	if err := planRegistryOf(c).update(id, change); err != nil {
 		return "", err
 	}
-	c.NoteAction(who, false, fmt.Sprintf("plan %d: %s", id, step))
+	c.NoteAction(user, false, fmt.Sprintf("plan %d: %s", id, step))
 	return core.Link("/moves/plan", "id", id), nil
 }
 
 func draftRollback(ctx context.Context, c *core.Console, id int) (string, error) {
-	p, _, err := planBookOf(c).get(id)
+	p, _, err := planRegistryOf(c).get(id)
 	if err != nil {
 		return "", err
 	}

@@ -62,7 +62,7 @@ func goalNamed(name string) (planGoal, error) {
 			return g, nil
 		}
 	}
-	return planGoal{}, core.Bad("%.80q is not a goal of the planner", name)
+	return planGoal{}, core.BadRequest("%.80q is not a goal of the planner", name)
 }
 
 // describe names a plan in the history.
@@ -251,7 +251,7 @@ func solveJSON(_ *cluster.World, in url.Values) (plan.Assignment, error) {
 func rollbackOf(p *runner.Plan, w *cluster.World) (to plan.Assignment, notes []string) {
 	now, to := replicasIn(w), plan.Assignment{}
 	var changed []string
-	for _, m := range p.Moves {
+	for _, m := range p.Reassignments {
 		replicas := now[m.Partition()]
 		reordered := m.State == runner.Cancelled && len(replicas) == len(m.From) && len(plan.Without(replicas, m.From)) == 0
 		switch {

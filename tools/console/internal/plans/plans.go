@@ -29,8 +29,8 @@ const (
 	keptDrafts    = 16
 )
 
-// planBook holds one cluster's plans. A plan in the list is never modified, only replaced.
-type planBook struct {
+// planRegistry holds one cluster's plans. A plan in the list is never modified, only replaced.
+type planRegistry struct {
 	mu      sync.Mutex
 	store   runner.Store // "": no data directory
 	list    []*runner.Plan
@@ -40,14 +40,14 @@ type planBook struct {
 	drafts  []*draft
 }
 
-func planBookOf(c *core.Console) *planBook { return core.StateOf[planBook](c) }
+func planRegistryOf(c *core.Console) *planRegistry { return core.StateOf[planRegistry](c) }
 
 // Extension has the planner's routes, and resumes the open plans.
 func Extension() core.Extension { return core.Extension{Routes: planRoutes, Start: resumePlans} }
 
 // resumePlans loads the stored plans and continues the open ones.
 func resumePlans(c *core.Console) {
-	b := planBookOf(c)
+	b := planRegistryOf(c)
 	if c.Data.Path == "" {
 		return
 	}
@@ -59,13 +59,13 @@ func resumePlans(c *core.Console) {
 	for _, p := range slices.Clone(b.list) {
 		if p.Open() {
 			c.Log.Infof("Resuming reassignment plan %d (%q)", p.ID, p.Goal)
-			c.Crew.Start(func() { runPlan(c, p.ID) })
+			c.Workers.Start(func() { runPlan(c, p.ID) })
 		}
 	}
 }
 
 // get returns a plan and the error of its last step.
-func (b *planBook) get(id int) (*runner.Plan, string, error) {
+func (b *planRegistry) get(id int) (*runner.Plan, string, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, p := range b.list {
@@ -77,7 +77,7 @@ func (b *planBook) get(id int) (*runner.Plan, string, error) {
 }
 
 // all returns the plans, newest first.
-func (b *planBook) all() []*runner.Plan {
+func (b *planRegistry) all() []*runner.Plan {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	list := slices.Clone(b.list)
@@ -86,7 +86,7 @@ func (b *planBook) all() []*runner.Plan {
 }
 
 // add stores a new plan, and removes the oldest closed ones beyond keptPlans.
-func (b *planBook) add(p *runner.Plan) error {
+func (b *planRegistry) add(p *runner.Plan) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.store == "" {
@@ -115,7 +115,7 @@ func (b *planBook) add(p *runner.Plan) error {
 }
 
 // update changes a plan. The change takes effect only if it is saved.
-func (b *planBook) update(id int, change func(*runner.Plan) error) error {
+func (b *planRegistry) update(id int, change func(*runner.Plan) error) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	at := slices.IndexFunc(b.list, func(p *runner.Plan) bool { return p.ID == id })
@@ -136,11 +136,11 @@ func (b *planBook) update(id int, change func(*runner.Plan) error) error {
 // runPlan steps a plan until it is closed or the console stops. Failed steps are repeated.
 func runPlan(c *core.Console, id int) {
 	for {
-		before, lastFault, err := planBookOf(c).get(id)
+		before, lastFault, err := planRegistryOf(c).get(id)
 		if err != nil || !before.Open() {
 			return
 		}
-		ctx, cancel := context.WithTimeout(c.Running, core.AskTime)
+		ctx, cancel := context.WithTimeout(c.Running, core.RequestTimeout)
 		sent, err := stepPlan(ctx, c, before)
 		cancel()
 		if c.Running.Err() != nil {
@@ -149,15 +149,15 @@ func runPlan(c *core.Console, id int) {
 		if err != nil && err.Error() != lastFault {
 			c.Log.Warnf("Reassignment plan %d: %v; retrying", id, err)
 		}
-		planBookOf(c).mu.Lock()
-		planBookOf(c).faults[id] = core.Fault(err)
-		planBookOf(c).mu.Unlock()
+		planRegistryOf(c).mu.Lock()
+		planRegistryOf(c).faults[id] = core.Fault(err)
+		planRegistryOf(c).mu.Unlock()
 		pause := stepPause
-		if after, _, missing := planBookOf(c).get(id); missing == nil {
+		if after, _, missing := planRegistryOf(c).get(id); missing == nil {
 			if after.Over() && !before.Over() {
 				c.NoteAction(core.User{Name: after.User}, after.State == runner.Incomplete, fmt.Sprintf("plan %d (%s) is %s: %d of %s reassigned",
-					id, after.Goal, after.State, after.Count(runner.Done), core.Plural(len(after.Moves), "partition")))
-				c.Changed()
+					id, after.Goal, after.State, after.Count(runner.Done), core.Plural(len(after.Reassignments), "partition")))
+				c.Invalidate()
 			}
 			if err == nil && (sent || after.Count(runner.Pending) != before.Count(runner.Pending)) {
 				pause = progressPause
@@ -179,13 +179,13 @@ func stepPlan(ctx context.Context, c *core.Console, p *runner.Plan) (sent bool, 
 		return false, err
 	}
 	var e runner.Effects
-	if err := planBookOf(c).update(p.ID, func(p *runner.Plan) error { e = p.Step(v, time.Now()); return nil }); err != nil {
+	if err := planRegistryOf(c).update(p.ID, func(p *runner.Plan) error { e = p.Step(v, time.Now()); return nil }); err != nil {
 		return false, err
 	}
 	accepted, err := throttle.Apply(ctx, r, e.Writes)
 	failures := []error{unread, err}
 	if len(accepted) > 0 {
-		failures = append(failures, planBookOf(c).update(p.ID, func(p *runner.Plan) error { p.Claims.Acknowledge(accepted); return nil }))
+		failures = append(failures, planRegistryOf(c).update(p.ID, func(p *runner.Plan) error { p.Claims.Acknowledge(accepted); return nil }))
 	}
 	if len(e.Cancel) > 0 {
 		refused, err := r.Reassign(ctx, e.Cancel, nil)
@@ -195,7 +195,7 @@ func stepPlan(ctx context.Context, c *core.Console, p *runner.Plan) (sent bool, 
 			}
 		}
 		if refused != nil {
-			err = errors.Join(err, planBookOf(c).update(p.ID, func(p *runner.Plan) error { p.Withdrawn(e.Cancel, refused); return nil }))
+			err = errors.Join(err, planRegistryOf(c).update(p.ID, func(p *runner.Plan) error { p.Withdrawn(e.Cancel, refused); return nil }))
 		}
 		failures = append(failures, err)
 	}
@@ -208,7 +208,7 @@ func stepPlan(ctx context.Context, c *core.Console, p *runner.Plan) (sent bool, 
 			}
 		}
 		if refused != nil {
-			err = errors.Join(err, planBookOf(c).update(p.ID, func(p *runner.Plan) error { p.Submitted(e.Submit, refused); return nil }))
+			err = errors.Join(err, planRegistryOf(c).update(p.ID, func(p *runner.Plan) error { p.Submitted(e.Submit, refused); return nil }))
 		}
 		failures = append(failures, err)
 	}
@@ -220,7 +220,7 @@ func stepPlan(ctx context.Context, c *core.Console, p *runner.Plan) (sent bool, 
 			}
 		}
 		if err == nil {
-			err = planBookOf(c).update(p.ID, func(p *runner.Plan) error { p.Elected(e.Elect, refused); return nil })
+			err = planRegistryOf(c).update(p.ID, func(p *runner.Plan) error { p.Elected(e.Elect, refused); return nil })
 		}
 		failures = append(failures, err)
 	}
@@ -229,13 +229,13 @@ func stepPlan(ctx context.Context, c *core.Console, p *runner.Plan) (sent bool, 
 
 // planView reads what the plan's next step needs. unread is why some configs are missing.
 func planView(ctx context.Context, r core.Client, p *runner.Plan) (v runner.View, unread, err error) {
-	moving, err := r.Moves(ctx)
+	running, err := r.Moves(ctx)
 	if err != nil {
 		return v, nil, err
 	}
-	v.Moving = plan.Assignment{}
-	for at, m := range moving {
-		v.Moving[at] = plan.Without(m.Replicas, m.Removing)
+	v.Reassigning = plan.Assignment{}
+	for at, m := range running {
+		v.Reassigning[at] = plan.Without(m.Replicas, m.Removing)
 	}
 	brokers, _, err := r.Brokers(ctx)
 	if err != nil {

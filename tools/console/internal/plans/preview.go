@@ -33,9 +33,9 @@ type draft struct {
 func (d *draft) plan() *runner.Plan {
 	p := &runner.Plan{Goal: d.goal, State: runner.Running, Rate: d.rate, Batch: d.batch}
 	for _, c := range d.preview().Changes {
-		p.Moves = append(p.Moves, runner.Move{Topic: c.Topic, ID: c.ID, From: c.From, To: c.To, Bytes: c.Bytes, State: runner.Pending})
+		p.Reassignments = append(p.Reassignments, runner.Reassignment{Topic: c.Topic, ID: c.ID, From: c.From, To: c.To, Bytes: c.Bytes, State: runner.Pending})
 	}
-	slices.SortStableFunc(p.Moves, func(a, b runner.Move) int {
+	slices.SortStableFunc(p.Reassignments, func(a, b runner.Reassignment) int {
 		return cmp.Or(cmp.Compare(d.world.InSync[a.Partition()], d.world.InSync[b.Partition()]), cmp.Compare(a.Bytes, b.Bytes))
 	})
 	return p
@@ -47,7 +47,7 @@ func (d *draft) preview() plan.Preview {
 
 func PlanPreviewPage() core.Page {
 	return core.Page{Path: "/moves/preview", Title: "Preview", File: "plan_preview.html", Under: "/moves", Data: planPreview, Download: downloadPlan,
-		Needs: func(who core.User) bool { return who.Acts }}
+		Needs: func(user core.User) bool { return user.Acts }}
 }
 
 type planPreviewData struct {
@@ -77,7 +77,7 @@ type shareBar struct {
 }
 
 type planRow struct {
-	runner.Move
+	runner.Reassignment
 	Before, After []replicaMark
 	Copied        int64 // percent; -1: unknown
 }
@@ -87,7 +87,7 @@ type replicaMark struct {
 	State, Title string
 }
 
-func rowOfMove(m runner.Move) planRow {
+func planRowOf(m runner.Reassignment) planRow {
 	marks := func(list, other []int32, state string) (out []replicaMark) {
 		for i, id := range list {
 			switch {
@@ -104,24 +104,24 @@ func rowOfMove(m runner.Move) planRow {
 	return planRow{m, marks(m.From, m.To, "removing"), marks(m.To, m.From, "adding"), -1}
 }
 
-func planPreview(ctx context.Context, c *core.Console, q core.Question) (any, error) {
-	d, err := planBookOf(c).draft(q.Get("draft"))
+func planPreview(ctx context.Context, c *core.Console, req core.Request) (any, error) {
+	d, err := planRegistryOf(c).draft(req.Get("draft"))
 	if err != nil {
 		return nil, err
 	}
 	p := d.plan()
-	out := &planPreviewData{Preview: d.preview(), planFiles: planFiles{p.Moves}, Draft: d.id, Goal: d.goal, Token: c.Guard.Token(q.Who), Page: q.Get("page"),
-		Rate: rateField(d.rate), Batch: d.batch, Batches: (len(p.Moves) + d.batch - 1) / d.batch, Sized: true}
+	out := &planPreviewData{Preview: d.preview(), planFiles: planFiles{p.Reassignments}, Draft: d.id, Goal: d.goal, Token: c.Guard.Token(req.User), Page: req.Get("page"),
+		Rate: rateField(d.rate), Batch: d.batch, Batches: (len(p.Reassignments) + d.batch - 1) / d.batch, Sized: true}
 	var rows []planRow
 	for _, at := range d.world.Partitions {
 		if to, listed := d.targets[at.Partition]; listed {
 			copies := int64(len(plan.Without(to, at.Replicas)))
-			rows = append(rows, rowOfMove(runner.Move{Topic: at.Topic, ID: at.ID, From: at.Replicas, To: to, Bytes: at.Bytes * copies}))
+			rows = append(rows, planRowOf(runner.Reassignment{Topic: at.Topic, ID: at.ID, From: at.Replicas, To: to, Bytes: at.Bytes * copies}))
 			out.Sized = out.Sized && (at.Bytes > 0 || copies == 0 || d.sizeKnown(at))
 		}
 	}
 	slices.SortFunc(rows, func(a, b planRow) int { return a.Partition().Compare(b.Partition()) })
-	out.Rows, out.Brokers = core.Paged(rows, q), shareRows(d.world, out.Shares)
+	out.Rows, out.Brokers = core.Paged(rows, req), shareRows(d.world, out.Shares)
 	if out.Time = timeToCopy(p, out.MovedBytes); !out.Sized {
 		out.Time = "unknown"
 	}
@@ -246,11 +246,11 @@ func planWarnings(d *draft, p plan.Preview, s *cluster.Snapshot) []string {
 }
 
 // planFiles makes a page's plan downloadable.
-type planFiles struct{ moves []runner.Move }
+type planFiles struct{ reassignments []runner.Reassignment }
 
 func (f planFiles) file(rollback bool) plan.File {
 	a := plan.Assignment{}
-	for _, m := range f.moves {
+	for _, m := range f.reassignments {
 		if a[m.Partition()] = m.To; rollback {
 			a[m.Partition()] = m.From
 		}
@@ -258,8 +258,8 @@ func (f planFiles) file(rollback bool) plan.File {
 	return a.File()
 }
 
-func downloadPlan(_ *core.Console, w http.ResponseWriter, q core.Question, data any) bool {
-	name := q.Get("download")
+func downloadPlan(_ *core.Console, w http.ResponseWriter, req core.Request, data any) bool {
+	name := req.Get("download")
 	files, ok := data.(interface{ file(rollback bool) plan.File })
 	if !ok || name != "plan" && name != "rollback" {
 		return false

@@ -19,8 +19,8 @@ func TestAPlanShowsUnknownSizesAsUnknown(t *testing.T) {
 	preview := func(alive int, notes ...string) *planPreviewData {
 		w := smallWorld()
 		w.Partitions[0].Bytes, w.Alive, w.Notes = 0, w.Alive[3-alive:], notes
-		id := planBookOf(s.Console).keep(draft{world: w, targets: plan.Assignment{{Topic: "orders"}: {3, 2}}, rate: 1000, batch: 1})
-		data, err := planPreview(t.Context(), s.Console, core.Question{Values: url.Values{"draft": {id}}})
+		id := planRegistryOf(s.Console).keep(draft{world: w, targets: plan.Assignment{{Topic: "orders"}: {3, 2}}, rate: 1000, batch: 1})
+		data, err := planPreview(t.Context(), s.Console, core.Request{Values: url.Values{"draft": {id}}})
 		require.NoError(t, err)
 		d := data.(*planPreviewData)
 		unknown := regexp.MustCompile(`Data to copy</dt>\s*<dd[^>]*>unknown`).MatchString(s.Page("/moves/preview?draft=" + id))

@@ -35,7 +35,7 @@ func summarizePlan(p *runner.Plan) planSummary {
 	case p.State == runner.Done && !p.Open(), p.State == runner.Running:
 		s.Class = "good"
 	}
-	for _, m := range p.Moves {
+	for _, m := range p.Reassignments {
 		s.Bytes += m.Bytes
 	}
 	if p.Over() {
@@ -55,16 +55,16 @@ type planProgressData struct {
 
 func (d *planProgressData) PageTitle() string { return "Plan " + strconv.Itoa(d.ID) }
 
-func planProgress(ctx context.Context, c *core.Console, q core.Question) (any, error) {
-	id, err := strconv.Atoi(q.Get("id"))
+func planProgress(ctx context.Context, c *core.Console, req core.Request) (any, error) {
+	id, err := strconv.Atoi(req.Get("id"))
 	if err != nil {
-		return nil, core.Bad("%.80q is not a plan number", q.Get("id"))
+		return nil, core.BadRequest("%.80q is not a plan number", req.Get("id"))
 	}
-	p, failure, err := planBookOf(c).get(id)
+	p, failure, err := planRegistryOf(c).get(id)
 	if err != nil {
 		return nil, err
 	}
-	d := &planProgressData{planSummary: summarizePlan(p), planFiles: planFiles{p.Moves}, Fault: failure, Token: c.Guard.Token(q.Who), RateText: rateText(p.Rate), RateField: rateField(p.Rate)}
+	d := &planProgressData{planSummary: summarizePlan(p), planFiles: planFiles{p.Reassignments}, Fault: failure, Token: c.Guard.Token(req.User), RateText: rateText(p.Rate), RateField: rateField(p.Rate)}
 	s := &cluster.Snapshot{}
 	if p.Count(runner.Copying) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // the controls must load while brokers hang
@@ -75,24 +75,24 @@ func planProgress(ctx context.Context, c *core.Console, q core.Question) (any, e
 	}
 	left, rest := cluster.BytesLeft(s.Stored(), s.Moves), p.Clone()
 	var rows []planRow
-	for i, m := range p.Moves {
-		row := rowOfMove(m)
+	for i, m := range p.Reassignments {
+		row := planRowOf(m)
 		bytes, listed := left[m.Partition()]
 		switch {
 		case m.State == runner.Done || m.State == runner.Electing:
-			rest.Moves[i].Bytes = 0
+			rest.Reassignments[i].Bytes = 0
 		case m.State == runner.Copying && listed && m.Bytes > 0 && !slices.ContainsFunc(m.To, func(id int32) bool { return s.Dirs[id] == nil }):
-			rest.Moves[i].Bytes = min(bytes, m.Bytes)
-			row.Copied = 100 - rest.Moves[i].Bytes*100/m.Bytes
+			rest.Reassignments[i].Bytes = min(bytes, m.Bytes)
+			row.Copied = 100 - rest.Reassignments[i].Bytes*100/m.Bytes
 		}
-		d.Copied += m.Bytes - rest.Moves[i].Bytes
+		d.Copied += m.Bytes - rest.Reassignments[i].Bytes
 		rows = append(rows, row)
 	}
 	rank := func(r planRow) int { // what needs attention comes first
 		return slices.Index([]runner.State{runner.Failed, runner.Electing, runner.Copying, runner.Submitting, runner.Pending, runner.Cancelled, runner.Done}, r.State)
 	}
 	slices.SortStableFunc(rows, func(a, b planRow) int { return rank(a) - rank(b) })
-	if d.Rows, d.Left = core.Paged(rows, q), timeToCopy(rest, d.Bytes-d.Copied); p.State != runner.Running || p.Waiting != "" || failure != "" || d.Bytes == 0 {
+	if d.Rows, d.Left = core.Paged(rows, req), timeToCopy(rest, d.Bytes-d.Copied); p.State != runner.Running || p.Waiting != "" || failure != "" || d.Bytes == 0 {
 		d.Left = "–"
 	}
 	return d, nil

@@ -47,8 +47,8 @@ const jsonLinesType = "application/x-ndjson; charset=utf-8"
 // recordDownloads are the content type and the file extension of each format.
 var recordDownloads = map[string][2]string{"json": {jsonLinesType, "json"}, "decoded": {jsonLinesType, "json"}, "csv": {"text/csv; charset=utf-8", "csv"}}
 
-func downloadMessages(c *core.Console, w http.ResponseWriter, q core.Question, data any) bool {
-	d, format := data.(*messagesData), q.Get("format")
+func downloadMessages(c *core.Console, w http.ResponseWriter, req core.Request, data any) bool {
+	d, format := data.(*messagesData), req.Get("format")
 	kind, known := recordDownloads[format]
 	if !known {
 		return false
@@ -61,7 +61,7 @@ func downloadMessages(c *core.Console, w http.ResponseWriter, q core.Question, d
 	if d.Found.Paused {
 		w.Header().Set("Link", "<"+c.Prefix+d.Onward+`>; rel="next"`)
 	}
-	ctx, cancel := context.WithTimeout(c.Running, core.AskTime)
+	ctx, cancel := context.WithTimeout(c.Running, core.RequestTimeout)
 	defer cancel()
 	if format == "csv" {
 		writeCSV(ctx, w, d)

@@ -42,11 +42,11 @@ type recordDecoder struct {
 	failed         map[schemas.Ref]error
 }
 
-func newRecordDecoder(c *core.Console, q core.Question) (*recordDecoder, error) {
-	d := &recordDecoder{searchBookOf(c).registry, cmp.Or(q.Get("key_as"), "auto"), cmp.Or(q.Get("value_as"), "auto"), map[schemas.Ref]error{}}
+func newRecordDecoder(c *core.Console, req core.Request) (*recordDecoder, error) {
+	d := &recordDecoder{searchCacheOf(c).registry, cmp.Or(req.Get("key_as"), "auto"), cmp.Or(req.Get("value_as"), "auto"), map[schemas.Ref]error{}}
 	for _, format := range []string{d.KeyAs, d.ValueAs} {
 		if !slices.Contains(recordFormats, format) {
-			return nil, core.Bad("the format must be one of %s, not %.40q", strings.Join(recordFormats, ", "), format)
+			return nil, core.BadRequest("the format must be one of %s, not %.40q", strings.Join(recordFormats, ", "), format)
 		}
 	}
 	return d, nil
@@ -157,7 +157,7 @@ func (d *recordDecoder) decode(ctx context.Context, b []byte, format, subject st
 
 // isPlainText reports whether b is UTF-8 without control characters other than tabs and line ends.
 func isPlainText(b []byte) bool {
-	return utf8.Valid(b) && !bytes.ContainsFunc(b, func(r rune) bool { return r != '\r' && core.Control(r) != r })
+	return utf8.Valid(b) && !bytes.ContainsFunc(b, func(r rune) bool { return r != '\r' && core.VisibleControl(r) != r })
 }
 
 func decodeInteger(b []byte) decoded {
@@ -288,10 +288,10 @@ func (v decoded) short(raw []byte) shownBytes {
 		s = shown(raw)
 	} else {
 		s = shownAsText(v.text)
-		s.Size, s.Format, s.Warning = len(raw), v.format, harmless(v.warning)
+		s.Size, s.Format, s.Warning = len(raw), v.format, sanitize(v.warning)
 	}
 	if v.err != nil {
-		s.Fault = harmless(v.err.Error())
+		s.Fault = sanitize(v.err.Error())
 	}
 	return s
 }
@@ -310,7 +310,7 @@ func (v decoded) full(raw []byte) shownBytes {
 			text, s.Format = pretty, cmp.Or(s.Format, "JSON")
 		}
 	}
-	s.Text, s.Cut = harmless(string(text)), false
+	s.Text, s.Cut = sanitize(string(text)), false
 	return s
 }
 
@@ -365,15 +365,15 @@ func shown(b []byte) shownBytes {
 
 func shownAsText(b []byte) shownBytes {
 	text := strings.ToValidUTF8(string(b[:min(len(b), shownText)]), "")
-	return shownBytes{Null: b == nil, Text: harmless(text), Cut: len(b) > shownText, Size: len(b)}
+	return shownBytes{Null: b == nil, Text: sanitize(text), Cut: len(b) > shownText, Size: len(b)}
 }
 
-// harmless replaces control characters and bidirectional overrides with symbols.
-func harmless(text string) string {
+// sanitize replaces control characters and bidirectional overrides with symbols.
+func sanitize(text string) string {
 	return strings.Map(func(r rune) rune {
 		if schemas.Invisible(r) {
 			return utf8.RuneError
 		}
-		return core.Control(r)
+		return core.VisibleControl(r)
 	}, text)
 }

@@ -36,21 +36,21 @@ type messagePart struct {
 	Name, Title, Schema, Download string
 }
 
-func topicMessage(ctx context.Context, c *core.Console, q core.Question) (any, error) {
-	_, t, err := pages.TopicOf(ctx, c, q, 2*time.Second)
+func topicMessage(ctx context.Context, c *core.Console, req core.Request) (any, error) {
+	_, t, err := pages.TopicOf(ctx, c, req, 2*time.Second)
 	if err != nil {
 		return nil, err
 	}
-	d := &messageData{TopicHead: pages.TopicHead{Name: t.Name, Internal: t.Internal, Tab: "messages"}, JSON: q.Address("format", "json")}
-	if d.Decoder, err = newRecordDecoder(c, q); err != nil {
+	d := &messageData{TopicHead: pages.TopicHead{Name: t.Name, Internal: t.Internal, Tab: "messages"}, JSON: req.Address("format", "json")}
+	if d.Decoder, err = newRecordDecoder(c, req); err != nil {
 		return nil, err
 	}
-	release, err := scanPlace(ctx, c)
+	release, err := acquireScanSlot(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	r, err := readRecord(ctx, c.Cluster, t, q)
+	r, err := readRecord(ctx, c.Cluster, t, req)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func topicMessage(ctx context.Context, c *core.Console, q core.Question) (any, e
 		return d, nil
 	}
 	part := func(name, title string, raw []byte, v decoded) messagePart {
-		p := messagePart{shownBytes: v.full(raw), Name: name, Title: title, Download: q.Address("format", name)}
+		p := messagePart{shownBytes: v.full(raw), Name: name, Title: title, Download: req.Address("format", name)}
 		if v.schema != nil {
 			p.Schema = decoded{}.full([]byte(v.schema.Text)).Text
 		}
@@ -70,17 +70,17 @@ func topicMessage(ctx context.Context, c *core.Console, q core.Question) (any, e
 	d.Parts = []messagePart{part("key", "Key", r.Key, d.Decoder.key(ctx, r)), part("value", "Value", r.Value, d.Decoder.value(ctx, r))}
 	d.Row.Headers = nil
 	for _, h := range r.Headers {
-		d.Row.Headers = append(d.Row.Headers, shownHeader{harmless(h.Key), d.Decoder.header(ctx, h).full(h.Value)})
+		d.Row.Headers = append(d.Row.Headers, shownHeader{sanitize(h.Key), d.Decoder.header(ctx, h).full(h.Value)})
 	}
 	return d, nil
 }
 
-func readRecord(ctx context.Context, c core.Cluster, t cluster.Topic, q core.Question) (*kgo.Record, error) {
-	p, err := partitionIn(t, q.Get("partition"))
+func readRecord(ctx context.Context, c core.Cluster, t cluster.Topic, req core.Request) (*kgo.Record, error) {
+	p, err := partitionIn(t, req.Get("partition"))
 	if err != nil {
 		return nil, err
 	}
-	offset, err := parseOffset(q.Get("offset"))
+	offset, err := parseOffset(req.Get("offset"))
 	if err != nil {
 		return nil, err
 	}
@@ -105,8 +105,8 @@ func readRecord(ctx context.Context, c core.Cluster, t cluster.Topic, q core.Que
 }
 
 // downloadMessage sends the bytes of the key or the value, or the record as JSON.
-func downloadMessage(_ *core.Console, w http.ResponseWriter, q core.Question, data any) bool {
-	r, format := data.(*messageData).record, q.Get("format")
+func downloadMessage(_ *core.Console, w http.ResponseWriter, req core.Request, data any) bool {
+	r, format := data.(*messageData).record, req.Get("format")
 	body, name := r.Value, format+".bin"
 	switch format {
 	case "value":

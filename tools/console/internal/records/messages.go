@@ -17,7 +17,7 @@ import (
 
 const defaultRows = 50
 
-func readsRecords(who core.User) bool { return who.Records }
+func readsRecords(user core.User) bool { return user.Records }
 
 func TopicMessagesPage() core.Page {
 	return core.Page{Path: "/topic/messages", Title: "Topic", File: "topic_messages.html", Under: "/topics", Data: topicMessages, Needs: readsRecords, Download: downloadMessages}
@@ -27,7 +27,7 @@ func TopicMessagesPage() core.Page {
 type messagesData struct {
 	pages.TopicHead
 	Partitions []int32
-	Asked      messagesQuestion
+	Form       messagesForm
 	Decoder    *recordDecoder
 	Found      found // a copy: another request may continue the search
 	Covered    int64 // offsets
@@ -39,34 +39,34 @@ type messagesData struct {
 	Onward, Tail, JSON, Decoded, CSV string
 }
 
-// messagesQuestion holds the fields of the search form.
-type messagesQuestion struct {
+// messagesForm holds the fields of the search form.
+type messagesForm struct {
 	Partition, From, Offset, Time, Text, In, Match string
 	Most                                           int
 }
 
-func topicMessages(ctx context.Context, c *core.Console, q core.Question) (any, error) {
-	d, s, err := readMessagesForm(ctx, c, q)
+func topicMessages(ctx context.Context, c *core.Console, req core.Request) (any, error) {
+	d, s, err := readMessagesForm(ctx, c, req)
 	if err != nil {
 		return nil, err
 	}
-	release, err := scanPlace(ctx, c)
+	release, err := acquireScanSlot(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	search, resumed, err := searchBookOf(c).open(ctx, c.Cluster, s, q)
+	search, resumed, err := searchCacheOf(c).open(ctx, c.Cluster, s, req)
 	if err != nil {
 		return nil, err
 	}
-	defer searchBookOf(c).release(search)
+	defer searchCacheOf(c).release(search)
 	f := search.found
-	_, download := recordDownloads[q.Get("format")]
-	if !resumed || q.Get("shown") == "" {
+	_, download := recordDownloads[req.Get("format")]
+	if !resumed || req.Get("shown") == "" {
 		f.step(ctx, c.Cluster, d.Decoder)
 	}
 	d.Found, d.Covered, d.Undecoded = *f, f.covered(), f.filter.undecoded()
-	if !download || q.Get("format") == "decoded" {
+	if !download || req.Get("format") == "decoded" {
 		d.outcomes = readOutcomes(ctx, c, s.topic, f.records)
 	}
 	if !download {
@@ -74,38 +74,38 @@ func topicMessages(ctx context.Context, c *core.Console, q core.Question) (any, 
 			d.Rows = append(d.Rows, d.Decoder.row(ctx, r, d.outcomes[r]))
 		}
 	}
-	d.link(q, search)
+	d.link(req, search)
 	return d, nil
 }
 
-// scanPlace waits until fewer than scansAtOnce requests are reading records.
-func scanPlace(ctx context.Context, c *core.Console) (release func(), err error) {
+// acquireScanSlot waits until fewer than maxConcurrentScans requests are reading records.
+func acquireScanSlot(ctx context.Context, c *core.Console) (release func(), err error) {
 	select {
-	case searchBookOf(c).scans <- struct{}{}:
-		return func() { <-searchBookOf(c).scans }, nil
+	case searchCacheOf(c).scans <- struct{}{}:
+		return func() { <-searchCacheOf(c).scans }, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
-func (d *messagesData) link(q core.Question, search *savedSearch) {
+func (d *messagesData) link(req core.Request, search *savedSearch) {
 	f := search.found
-	q.Values = q.With("shown", "")
-	this := core.Question{Path: q.Path, Values: q.With("scan", search.id)}
-	q.Values = q.With("scan", "")
+	req.Values = req.With("shown", "")
+	this := core.Request{Path: req.Path, Values: req.With("scan", search.id)}
+	req.Values = req.With("scan", "")
 	switch {
 	case f.Paused:
 		d.Onward = this.Address("scan", search.id)
 	case f.Stopped != "" && f.only >= 0 && !f.backward(): // an address that does not expire
 		low, _ := f.unshown(f.readers[0])
-		on := q.With("from", "offset")
+		on := req.With("from", "offset")
 		on.Set("offset", strconv.FormatInt(low, 10))
 		on.Del("time")
-		d.Onward = q.Path + "?" + on.Encode()
+		d.Onward = req.Path + "?" + on.Encode()
 	case f.Stopped != "":
-		d.Onward = q.Address("after", search.id)
+		d.Onward = req.Address("after", search.id)
 	}
-	if f.backward() && q.Get("after") == "" {
+	if f.backward() && req.Get("after") == "" {
 		d.Tail = tailPath + "?" + this.Values.Encode()
 	}
 	this.Values.Set("shown", "1") // download the rows of this page, without another step
@@ -118,8 +118,8 @@ func (d *messagesData) link(q core.Question, search *savedSearch) {
 	}
 }
 
-func readMessagesForm(ctx context.Context, c *core.Console, q core.Question) (*messagesData, scan, error) {
-	snapshot, t, err := pages.TopicOf(ctx, c, q, 2*time.Second)
+func readMessagesForm(ctx context.Context, c *core.Console, req core.Request) (*messagesData, scan, error) {
+	snapshot, t, err := pages.TopicOf(ctx, c, req, 2*time.Second)
 	if err != nil {
 		return nil, scan{}, err
 	}
@@ -127,11 +127,11 @@ func readMessagesForm(ctx context.Context, c *core.Console, q core.Question) (*m
 	for _, p := range t.Partitions {
 		d.Partitions = append(d.Partitions, p.ID)
 	}
-	if d.Decoder, err = newRecordDecoder(c, q); err != nil {
+	if d.Decoder, err = newRecordDecoder(c, req); err != nil {
 		return nil, scan{}, err
 	}
-	s, err := d.read(t, q)
-	s.silent = snapshot.Silent
+	s, err := d.read(t, req)
+	s.unresponsive = snapshot.Silent
 	return d, s, err
 }
 
@@ -142,35 +142,35 @@ func partitionIn(t cluster.Topic, text string) (cluster.Partition, error) {
 			return p, nil
 		}
 	}
-	return cluster.Partition{}, core.Bad("%s has no partition %.40s", t.Name, text)
+	return cluster.Partition{}, core.BadRequest("%s has no partition %.40s", t.Name, text)
 }
 
 func parseOffset(text string) (int64, error) {
 	n, err := units.Count(text)
 	if err != nil || n < 0 {
-		return 0, core.Bad("%.40q is not an offset", text)
+		return 0, core.BadRequest("%.40q is not an offset", text)
 	}
 	return n, nil
 }
 
 // read converts the form to a scan.
-func (d *messagesData) read(t cluster.Topic, q core.Question) (s scan, err error) {
-	d.Asked = messagesQuestion{
-		Partition: q.Get("partition"), From: cmp.Or(q.Get("from"), "newest"), Offset: strings.TrimSpace(q.Get("offset")), Time: q.Get("time"),
-		Text: q.Get("text"), In: cmp.Or(q.Get("in"), "any"), Match: cmp.Or(q.Get("match"), "contains"), Most: defaultRows,
+func (d *messagesData) read(t cluster.Topic, req core.Request) (s scan, err error) {
+	d.Form = messagesForm{
+		Partition: req.Get("partition"), From: cmp.Or(req.Get("from"), "newest"), Offset: strings.TrimSpace(req.Get("offset")), Time: req.Get("time"),
+		Text: req.Get("text"), In: cmp.Or(req.Get("in"), "any"), Match: cmp.Or(req.Get("match"), "contains"), Most: defaultRows,
 	}
-	a := &d.Asked
-	if text := q.Get("most"); text != "" {
+	a := &d.Form
+	if text := req.Get("most"); text != "" {
 		n, err := units.Count(text)
 		if err != nil || n < 1 {
-			return s, core.Bad("%q is not a number of records", text)
+			return s, core.BadRequest("%q is not a number of records", text)
 		}
-		a.Most = int(min(n, mostRows))
+		a.Most = int(min(n, maxRows))
 	}
 	if err := a.chooseStart(); err != nil {
 		return s, err
 	}
-	s = scan{topic: t, only: -1, from: a.From, most: a.Most, records: scanRecords}
+	s = scan{topic: t, only: -1, from: a.From, limit: a.Most, records: scanRecords}
 	if a.Partition != "" {
 		p, err := partitionIn(t, a.Partition)
 		if err != nil {
@@ -193,11 +193,11 @@ func (d *messagesData) read(t cluster.Topic, q core.Question) (s scan, err error
 }
 
 // chooseStart lets a filled-in offset or time take effect whatever From says.
-func (a *messagesQuestion) chooseStart() error {
+func (a *messagesForm) chooseStart() error {
 	switch a.From {
 	case "newest", "oldest", "offset", "time":
 	default:
-		return core.Bad("the start position must be newest, oldest, offset or time, not %q", a.From)
+		return core.BadRequest("the start position must be newest, oldest, offset or time, not %q", a.From)
 	}
 	switch {
 	case a.Offset != "" && (a.Time == "" || a.From == "offset"):
@@ -205,7 +205,7 @@ func (a *messagesQuestion) chooseStart() error {
 	case a.Time != "" && (a.Offset == "" || a.From == "time"):
 		a.From, a.Offset = "time", ""
 	case a.Offset != "":
-		return core.Bad("both an offset and a time are given: clear one, or choose one under From")
+		return core.BadRequest("both an offset and a time are given: clear one, or choose one under From")
 	}
 	return nil
 }

@@ -81,14 +81,14 @@ func encodeInput(text, format string) ([]byte, error) {
 	default:
 		return nil, fmt.Errorf("the format must be one of %s", strings.Join(inputFormats, ", "))
 	}
-	if !utf8.ValidString(text) || strings.Map(core.Control, text) != text { // the preview's form could not carry them
+	if !utf8.ValidString(text) || strings.Map(core.VisibleControl, text) != text { // the preview's form could not carry them
 		return nil, errors.New("contains control characters or invalid UTF-8: use the format hex or base64")
 	}
 	return []byte(text), nil
 }
 
 func readNewRecord(ctx context.Context, c *core.Console, in url.Values) (*kgo.Record, cluster.Topic, error) {
-	_, t, err := pages.TopicOf(ctx, c, core.Question{Values: url.Values{"name": {in.Get("topic")}}}, time.Second)
+	_, t, err := pages.TopicOf(ctx, c, core.Request{Values: url.Values{"name": {in.Get("topic")}}}, time.Second)
 	if err != nil {
 		return nil, t, err
 	}
@@ -112,7 +112,7 @@ func readNewRecord(ctx context.Context, c *core.Console, in url.Values) (*kgo.Re
 			continue
 		}
 		name, value, ok := strings.Cut(line, "=")
-		if !ok || name == "" || !utf8.ValidString(line) || harmless(line) != line {
+		if !ok || name == "" || !utf8.ValidString(line) || sanitize(line) != line {
 			return nil, t, fmt.Errorf("the header %.80q is not text of the form NAME=VALUE", line)
 		}
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
@@ -171,7 +171,7 @@ func previewProduce(ctx context.Context, c *core.Console, in url.Values) (*core.
 		switch text := string(b); {
 		case b == nil:
 			row[name] = nil
-		case utf8.Valid(b) && harmless(text) == text:
+		case utf8.Valid(b) && sanitize(text) == text:
 			row[name] = text
 		default:
 			row[name+"_base64"] = b

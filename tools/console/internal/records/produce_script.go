@@ -55,7 +55,7 @@ func producerScript(c *core.Console, r *kgo.Record) (string, error) {
 		property("null.marker=" + value)
 	}
 	columns = append(columns, value)
-	if line := strings.Join(columns, "\t"); !utf8.ValidString(line) || harmless(line) != line || strings.Contains(line, "\n") {
+	if line := strings.Join(columns, "\t"); !utf8.ValidString(line) || sanitize(line) != line || strings.Contains(line, "\n") {
 		return "", errors.New("reads one line of text per record")
 	}
 	format := strings.Repeat(`%s\t`, len(columns)-1) + `%s\n`

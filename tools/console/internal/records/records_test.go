@@ -57,7 +57,7 @@ func linkNamed(t *testing.T, page, name string) string {
 func TestPagesAndStepsYieldEveryMatchOnceAndInOrder(t *testing.T) {
 	for seed := range uint64(200) {
 		random, f := rand.New(rand.NewPCG(seed, 0)), consoletest.NewFake()
-		s := scan{topic: f.State.Topics[0], only: -1, from: []string{"newest", "oldest"}[seed%2], most: 1 + random.IntN(20), records: 1 + random.Int64N(30)}
+		s := scan{topic: f.State.Topics[0], only: -1, from: []string{"newest", "oldest"}[seed%2], limit: 1 + random.IntN(20), records: 1 + random.Int64N(30)}
 		text := []string{"", "7", "v1"}[seed%3]
 		s.filter = contains(text, "value")
 		var want, got []int64
@@ -92,7 +92,7 @@ func TestPagesAndStepsYieldEveryMatchOnceAndInOrder(t *testing.T) {
 				require.Equal(t, page.Of, page.covered())
 				break
 			}
-			require.Equal(t, s.most, page.Matches)
+			require.Equal(t, s.limit, page.Matches)
 			page = page.nextPage()
 			page.Paused = true
 		}
@@ -106,13 +106,13 @@ func TestPausedSearchSaysSoAndContinues(t *testing.T) {
 		f.Put(0, i, fmt.Sprint("key-", i), "v")
 	}
 	s := consoletest.Serve(t, f, nil)
-	q := core.Question{Values: url.Values{"name": {"orders"}, "text": {"key-0"}}}
-	_, wanted, err := readMessagesForm(t.Context(), s.Console, q)
+	req := core.Request{Values: url.Values{"name": {"orders"}, "text": {"key-0"}}}
+	_, wanted, err := readMessagesForm(t.Context(), s.Console, req)
 	require.NoError(t, err)
 	wanted.records = 200
-	search, _, err := searchBookOf(s.Console).open(t.Context(), f, wanted, q)
+	search, _, err := searchCacheOf(s.Console).open(t.Context(), f, wanted, req)
 	require.NoError(t, err)
-	searchBookOf(s.Console).release(search)
+	searchCacheOf(s.Console).release(search)
 
 	page := s.Page(ordersMessages + "text=key-0&scan=" + search.id)
 	assert.Regexp(t, `\d+% searched, \d+ of 1.000 offsets; not finished`, page)
@@ -216,7 +216,7 @@ func TestOneRecordInFull(t *testing.T) {
 		assert.Equal(t, code, s.Get(address+offset).Code, offset)
 	}
 	for _, path := range []string{address + "5", tailPath + "?name=orders", "/do/produce?topic=orders"} {
-		assert.Equal(t, http.StatusForbidden, s.Ask(http.MethodGet, path, nil, func(r *http.Request) { r.Header.Set("Via", "proxy") }).Code, path)
+		assert.Equal(t, http.StatusForbidden, s.Do(http.MethodGet, path, nil, func(r *http.Request) { r.Header.Set("Via", "proxy") }).Code, path)
 	}
 }
 
@@ -233,7 +233,7 @@ func TestSchemaRecordsAreDecodedAndSearched(t *testing.T) {
 	f.Put(0, 0, "\x00\x00\x01\x00\x00\x00\x00\x00", "\x00\x00\x00\x00\x07\x54")
 	f.Put(0, 1, "k", "\x00\x00\x00\x00\x08\x54")
 	s := consoletest.Serve(t, f, nil)
-	searchBookOf(s.Console).init(core.SchemaRegistry{URL: registry.URL})
+	searchCacheOf(s.Console).init(core.SchemaRegistry{URL: registry.URL})
 	page := s.Page(ordersMessages + "text=" + url.QueryEscape(`"n":42`))
 	assert.Equal(t, []string{"0-0"}, rowIDs(page))
 	assert.Contains(t, page, "Avro #7")
@@ -258,7 +258,7 @@ func TestWarningsHeadersAndTimesReachPagesAndDownloads(t *testing.T) {
 	f.Put(0, 0, "k", "\x00\x00\x00\x00\x07\x54x")
 	f.Put(0, 1, "k", "\x02").Headers = []kgo.RecordHeader{{Key: "__value_schema_id", Value: []byte("\x01" + strings.Repeat("\xab", 16))}}
 	s := consoletest.Serve(t, f, nil)
-	searchBookOf(s.Console).init(core.SchemaRegistry{URL: registry.URL})
+	searchCacheOf(s.Console).init(core.SchemaRegistry{URL: registry.URL})
 	page := s.Page(ordersMessages)
 	for _, want := range []string{"1970-02-12", "Not exact: the last 1 of 2 bytes are left over", "1970-01-02", "Avro #" + guid} {
 		assert.Contains(t, page, want)
@@ -277,7 +277,7 @@ func TestTailContinuesThePageAndReportsWhatItSkips(t *testing.T) {
 	f.Put(0, 0, "k", "old")
 	s := consoletest.Serve(t, f, nil)
 	address := linkNamed(t, s.Page(ordersMessages), "tail")
-	for i := range int64(mostRows + 30) {
+	for i := range int64(maxRows + 30) {
 		f.Put(0, i+1, "k", consoletest.Hostile)
 	}
 	resp, err := http.Get(s.Server.URL + address)
@@ -293,7 +293,7 @@ func TestTailContinuesThePageAndReportsWhatItSkips(t *testing.T) {
 		return event
 	}
 	event := next()
-	assert.Equal(t, mostRows, event.Records)
+	assert.Equal(t, maxRows, event.Records)
 	assert.EqualValues(t, 30, event.Skipped)
 	assert.Equal(t, "0-530", rowIDs(event.HTML)[0])
 	assert.NotContains(t, event.HTML, "<img")
@@ -306,23 +306,23 @@ func TestProduce(t *testing.T) {
 	assert.Contains(t, s.Post("/do/produce", form).Body, "barnabas produce")
 	form.Set("step", "do")
 	form.Set("token", "wrong")
-	assert.Equal(t, http.StatusForbidden, s.Ask(http.MethodPost, "/do/produce", form, nil).Code)
+	assert.Equal(t, http.StatusForbidden, s.Do(http.MethodPost, "/do/produce", form, nil).Code)
 	for _, c := range [][3]string{
 		{"key", "4294967296", "is not an int32"}, {"value_format", "json", "invalid JSON"}, {"value_format", "null", "must be empty"}, {"value_format", "base64", "illegal base64"},
 		{"value", "a\x00", "control characters"}, {"headers", "h", "NAME=VALUE"}, {"partition", "3", "no partition 3"}, {"topic", "nope", "nope"},
 	} {
-		a := s.Post("/do/produce", core.Question{Values: form}.With(c[0], c[1]))
+		a := s.Post("/do/produce", core.Request{Values: form}.With(c[0], c[1]))
 		assert.Equal(t, http.StatusUnprocessableEntity, a.Code, c)
 		assert.Contains(t, a.Body, c[2])
 	}
-	assert.Empty(t, s.Fake.Deeds())
+	assert.Empty(t, s.Fake.Calls())
 	assert.Equal(t, http.StatusSeeOther, s.Post("/do/produce", form).Code)
-	assert.Equal(t, []string{`produce orders-2 "\x00\x00\x00*" "a\nb" [{"h" "1=2"}]`}, s.Fake.Deeds())
+	assert.Equal(t, []string{`produce orders-2 "\x00\x00\x00*" "a\nb" [{"h" "1=2"}]`}, s.Fake.Calls())
 }
 
 func TestProduceShowsKafkasScriptOnlyIfItCanWriteTheRecord(t *testing.T) {
 	s := consoletest.Serve(t, consoletest.NewFake(), nil)
-	form := core.Question{Values: url.Values{"topic": {"orders"}, "value": {"v"}}}
+	form := core.Request{Values: url.Values{"topic": {"orders"}, "value": {"v"}}}
 	for _, c := range []struct {
 		field, value, want string
 		script             bool

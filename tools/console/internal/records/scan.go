@@ -25,23 +25,23 @@ const (
 	scanRecords = 2_000_000 // per step, as are scanBytes and scanTime
 	scanBytes   = 512 << 20
 	scanTime    = 4 * time.Second
-	pieceBytes  = 1 << 20
-	mostRows    = 500
+	fetchBytes  = 1 << 20
+	maxRows     = 500
 	heldBytes   = 8 << 20  // of matches that wait for their turn; others are fetched again
 	resultBytes = 64 << 20 // of one page
 )
 
 // scan is what to search for.
 type scan struct {
-	silent  map[int32]error // brokers that do not respond
-	topic   cluster.Topic
-	only    int32  // partition; -1: all
-	from    string // newest, oldest, offset or time
-	offset  int64
-	at      int64 // milliseconds
-	filter  filter
-	most    int   // records per page
-	records int64 // budget of a step
+	unresponsive map[int32]error // brokers that do not respond
+	topic        cluster.Topic
+	only         int32  // partition; -1: all
+	from         string // newest, oldest, offset or time
+	offset       int64
+	at           int64 // milliseconds
+	filter       filter
+	limit        int   // records per page
+	records      int64 // budget of a step
 }
 
 // found is the state of a search.
@@ -97,7 +97,7 @@ func (s scan) start(ctx context.Context, c core.Cluster) (*found, error) {
 		case s.only >= 0 && p.ID != s.only:
 		case p.Unavailable():
 			f.fault(key, errors.New("the partition has no leader"))
-		case s.silent[p.Leader] != nil:
+		case s.unresponsive[p.Leader] != nil:
 			f.fault(key, fmt.Errorf("its leader, broker %d, does not respond", p.Leader))
 		default:
 			readers, partitions = append(readers, reader{partition: key, leader: p.Leader}), append(partitions, key)
@@ -141,7 +141,7 @@ func (s scan) start(ctx context.Context, c core.Cluster) (*found, error) {
 // add adds the offsets from r.low to r.high to the search.
 func (f *found) add(r reader) {
 	low := min(r.low, r.high)
-	f.readers = append(f.readers, &reader{partition: r.partition, leader: r.leader, low: low, high: r.high, end: r.end, counted: r.high, span: int64(f.most)})
+	f.readers = append(f.readers, &reader{partition: r.partition, leader: r.leader, low: low, high: r.high, end: r.end, counted: r.high, span: int64(f.limit)})
 	f.Of += r.high - low
 }
 
@@ -214,7 +214,7 @@ func (f *found) step(ctx context.Context, c core.Cluster, d *recordDecoder) {
 		switch {
 		case r == nil:
 			return
-		case f.Matches >= f.most || len(f.records) >= 3*mostRows || f.size >= resultBytes:
+		case f.Matches >= f.limit || len(f.records) >= 3*maxRows || f.size >= resultBytes:
 			f.Stopped = "the result limit was reached"
 		case len(r.queue) > 0 && r.queue[0].record != nil:
 			err = f.emit(ctx, c, r)
@@ -264,7 +264,7 @@ func (f *found) emit(ctx context.Context, c core.Cluster, r *reader) error {
 }
 
 // queueLength has room for a page of records with a marker after each.
-func (f *found) queueLength() int { return 2 * f.most }
+func (f *found) queueLength() int { return 2 * f.limit }
 
 func (f *found) hold(record *kgo.Record) hit {
 	h := hit{offset: record.Offset, time: record.Timestamp}
@@ -283,7 +283,7 @@ func (f *found) count(record *kgo.Record) {
 
 // readRange fetches records from low up to at most high, and returns the offset to continue at.
 func readRange(ctx context.Context, c core.Cluster, r *reader, low, high int64) ([]*kgo.Record, int64, error) {
-	piece, err := c.Read(ctx, r.leader, r.partition, low, pieceBytes)
+	piece, err := c.Read(ctx, r.leader, r.partition, low, fetchBytes)
 	if err != nil {
 		return nil, low, err
 	}
@@ -364,9 +364,9 @@ func (f *found) closeWindow(r *reader) {
 	slices.Reverse(r.window)
 	r.queue, r.window, r.inWindow = r.window, nil, false
 	switch {
-	case r.windowBytes < 2*pieceBytes:
+	case r.windowBytes < 2*fetchBytes:
 		r.span = min(4*r.span, 1<<40)
-	case r.windowBytes > 16*pieceBytes:
+	case r.windowBytes > 16*fetchBytes:
 		r.span = max(r.span/4, 1)
 	}
 }

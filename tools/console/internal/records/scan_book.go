@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	savedSearches    = 64
-	savedSearchBytes = 64 << 20 // besides the latest search
-	tailsAtOnce      = 8
-	scansAtOnce      = 2 // each holds up to resultBytes
+	savedSearches      = 64
+	savedSearchBytes   = 64 << 20 // besides the latest search
+	maxConcurrentTails = 8
+	maxConcurrentScans = 2 // each holds up to resultBytes
 )
 
-// searchBook keeps the latest searches, because a position in thousands of partitions does not fit
+// searchCache keeps the latest searches, because a position in thousands of partitions does not fit
 // into a URL. The parameter scan=ID continues a search, and after=ID starts its next page.
-type searchBook struct {
+type searchCache struct {
 	registry *schemas.Registry
 	tails    chan struct{} // one for each live tail
 	scans    chan struct{} // one for each scan in progress
@@ -31,52 +31,52 @@ type searchBook struct {
 
 type savedSearch struct {
 	id, form string
-	size     int // guarded by searchBook.mu
+	size     int // guarded by searchCache.mu
 
 	mu    sync.Mutex
 	found *found
 }
 
-func searchBookOf(c *core.Console) *searchBook { return core.StateOf[searchBook](c) }
+func searchCacheOf(c *core.Console) *searchCache { return core.StateOf[searchCache](c) }
 
 // Extension has the live tail's route and the saved searches.
 func Extension() core.Extension {
 	return core.Extension{
 		Routes: func(c *core.Console, paths *http.ServeMux) {
-			paths.Handle("GET "+tailPath, c.Guard.Reading(func(w http.ResponseWriter, r *http.Request, who core.User) { serveTail(c, w, r, who) }))
+			paths.Handle("GET "+tailPath, c.Guard.Reading(func(w http.ResponseWriter, r *http.Request, user core.User) { serveTail(c, w, r, user) }))
 		},
-		Start: func(c *core.Console) { searchBookOf(c).init(c.SchemaRegistry) },
-		Close: func(c *core.Console) { searchBookOf(c).close() },
+		Start: func(c *core.Console) { searchCacheOf(c).init(c.SchemaRegistry) },
+		Close: func(c *core.Console) { searchCacheOf(c).close() },
 	}
 }
 
-func (b *searchBook) init(registry core.SchemaRegistry) {
-	b.tails, b.scans = make(chan struct{}, tailsAtOnce), make(chan struct{}, scansAtOnce)
+func (b *searchCache) init(registry core.SchemaRegistry) {
+	b.tails, b.scans = make(chan struct{}, maxConcurrentTails), make(chan struct{}, maxConcurrentScans)
 	if registry.URL != "" {
 		b.registry = schemas.New(schemas.Config(registry))
 	}
 }
 
-func (b *searchBook) close() {
+func (b *searchCache) close() {
 	if b.registry != nil {
 		b.registry.Close()
 	}
 }
 
 // searchForm identifies what is searched for, so that an ID continues only its own search.
-func searchForm(q core.Question) string {
+func searchForm(req core.Request) string {
 	for _, name := range []string{"scan", "after", "shown", "format"} {
-		q.Values = q.With(name, "")
+		req.Values = req.With(name, "")
 	}
-	return q.Values.Encode()
+	return req.Values.Encode()
 }
 
 // find returns the search whose ID is in a parameter, locked, or nil.
-func (b *searchBook) find(q core.Question, parameter string) *savedSearch {
+func (b *searchCache) find(req core.Request, parameter string) *savedSearch {
 	var s *savedSearch
-	form := searchForm(q)
+	form := searchForm(req)
 	b.mu.Lock()
-	if i := slices.IndexFunc(b.saved, func(s *savedSearch) bool { return s.id == q.Get(parameter) && s.form == form }); i >= 0 {
+	if i := slices.IndexFunc(b.saved, func(s *savedSearch) bool { return s.id == req.Get(parameter) && s.form == form }); i >= 0 {
 		s = b.saved[i]
 	}
 	b.mu.Unlock()
@@ -87,17 +87,17 @@ func (b *searchBook) find(q core.Question, parameter string) *savedSearch {
 }
 
 // open continues or starts a search. The caller must release it.
-func (b *searchBook) open(ctx context.Context, c core.Cluster, wanted scan, q core.Question) (s *savedSearch, resumed bool, err error) {
-	if s = b.find(q, "scan"); s != nil {
+func (b *searchCache) open(ctx context.Context, c core.Cluster, wanted scan, req core.Request) (s *savedSearch, resumed bool, err error) {
+	if s = b.find(req, "scan"); s != nil {
 		return s, true, nil
 	}
-	s = &savedSearch{id: rand.Text(), form: searchForm(q)}
-	if previous := b.find(q, "after"); previous != nil {
+	s = &savedSearch{id: rand.Text(), form: searchForm(req)}
+	if previous := b.find(req, "after"); previous != nil {
 		s.found = previous.found.nextPage()
 		s.found.filter = wanted.filter
 		previous.mu.Unlock()
-	} else if q.Get("after") != "" || q.Get("shown") != "" {
-		return nil, false, core.Bad("this search has expired: search again")
+	} else if req.Get("after") != "" || req.Get("shown") != "" {
+		return nil, false, core.BadRequest("this search has expired: search again")
 	} else if s.found, err = wanted.start(ctx, c); err != nil {
 		return nil, false, err
 	}
@@ -106,7 +106,7 @@ func (b *searchBook) open(ctx context.Context, c core.Cluster, wanted scan, q co
 }
 
 // release unlocks and saves a search, and drops the oldest ones beyond the limits.
-func (b *searchBook) release(s *savedSearch) {
+func (b *searchCache) release(s *savedSearch) {
 	const perReader = 256
 	size := s.found.size + s.found.held + perReader*len(s.found.readers)
 	s.mu.Unlock()

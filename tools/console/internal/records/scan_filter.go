@@ -29,9 +29,9 @@ func newFilter(text, in, match string) (filter, error) {
 	f, want := filter{in: in}, []byte(text)
 	switch {
 	case !slices.Contains([]string{"any", "key", "value", "header"}, in):
-		return f, core.Bad("the search field must be any, key, value or header, not %q", in)
+		return f, core.BadRequest("the search field must be any, key, value or header, not %q", in)
 	case !slices.Contains([]string{"contains", "equals", "regex"}, match):
-		return f, core.Bad("match must be contains, equals or regex, not %.40q", match)
+		return f, core.BadRequest("match must be contains, equals or regex, not %.40q", match)
 	case text == "":
 	case match == "contains":
 		f.test = func(b []byte) bool { return bytes.Contains(b, want) }
@@ -40,14 +40,14 @@ func newFilter(text, in, match string) (filter, error) {
 	default:
 		parsed, err := syntax.Parse(text, syntax.Perl)
 		if err != nil {
-			return f, core.Bad("%v", err)
+			return f, core.BadRequest("%v", err)
 		}
 		if program, err := syntax.Compile(parsed.Simplify()); err != nil || len(program.Inst) > maxPatternSize {
-			return f, core.Bad("the regular expression is too large: use smaller repeat counts")
+			return f, core.BadRequest("the regular expression is too large: use smaller repeat counts")
 		}
 		pattern, err := regexp.Compile(text)
 		if err != nil {
-			return f, core.Bad("%v", err)
+			return f, core.BadRequest("%v", err)
 		}
 		f.test = pattern.Match
 	}
@@ -77,5 +77,5 @@ func (f *filter) undecoded() string {
 	if f.failures == 0 {
 		return ""
 	}
-	return harmless(fmt.Sprintf("Keys or values that could not be decoded were searched as bytes (%s): %v", core.Plural(f.failures, "time"), f.lastError))
+	return sanitize(fmt.Sprintf("Keys or values that could not be decoded were searched as bytes (%s): %v", core.Plural(f.failures, "time"), f.lastError))
 }

@@ -39,21 +39,21 @@ func values(f *found) []string {
 	return out
 }
 
-func TestAScanReadsFromWhereItWasAsked(t *testing.T) {
+func TestAScanStartsAtTheRequestedPosition(t *testing.T) {
 	f, topic := stored(100)
 	for _, c := range []struct {
 		name string
 		scan scan
 		want []string
 	}{
-		{"newest first", scan{only: -1, from: "newest", most: 3}, []string{"v99", "v98", "v97"}},
-		{"oldest first", scan{only: -1, from: "oldest", most: 3}, []string{"v0", "v1", "v2"}},
-		{"from an offset", scan{only: 1, from: "offset", offset: 48, most: 9}, []string{"v97", "v99"}},
-		{"from an offset beyond the end", scan{only: 1, from: "offset", offset: 480, most: 9}, nil},
-		{"from a time", scan{only: -1, from: "time", at: 1097, most: 9}, []string{"v97", "v98", "v99"}},
-		{"that hold a text", scan{only: -1, from: "newest", filter: contains("v1", "value"), most: 4}, []string{"v19", "v18", "v17", "v16"}},
-		{"in a header", scan{only: -1, from: "oldest", filter: contains("42", "header"), most: 9}, []string{"v42"}},
-		{"not in the key", scan{only: -1, from: "oldest", filter: contains("42", "key"), most: 9}, nil},
+		{"newest first", scan{only: -1, from: "newest", limit: 3}, []string{"v99", "v98", "v97"}},
+		{"oldest first", scan{only: -1, from: "oldest", limit: 3}, []string{"v0", "v1", "v2"}},
+		{"from an offset", scan{only: 1, from: "offset", offset: 48, limit: 9}, []string{"v97", "v99"}},
+		{"from an offset beyond the end", scan{only: 1, from: "offset", offset: 480, limit: 9}, nil},
+		{"from a time", scan{only: -1, from: "time", at: 1097, limit: 9}, []string{"v97", "v98", "v99"}},
+		{"that hold a text", scan{only: -1, from: "newest", filter: contains("v1", "value"), limit: 4}, []string{"v19", "v18", "v17", "v16"}},
+		{"in a header", scan{only: -1, from: "oldest", filter: contains("42", "header"), limit: 9}, []string{"v42"}},
+		{"not in the key", scan{only: -1, from: "oldest", filter: contains("42", "key"), limit: 9}, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.scan.topic, c.scan.records = topic, scanRecords
@@ -65,40 +65,40 @@ func TestAScanReadsFromWhereItWasAsked(t *testing.T) {
 	}
 }
 
-func TestAScanSaysHowFarItCameAndWhereToGoOn(t *testing.T) {
+func TestAScanReportsItsProgressAndWhereToContinue(t *testing.T) {
 	f, topic := stored(100)
-	got, err := scan{topic: topic, only: 0, from: "oldest", most: 10, records: scanRecords}.run(context.Background(), f)
+	got, err := scan{topic: topic, only: 0, from: "oldest", limit: 10, records: scanRecords}.run(context.Background(), f)
 	require.NoError(t, err)
 	assert.Equal(t, int64(10), got.nextPage().readers[0].low)
 	assert.Equal(t, int64(50), got.Of)
 	assert.Equal(t, "the result limit was reached", got.Stopped)
-	got, err = scan{topic: topic, only: 0, from: "oldest", filter: contains("nowhere", "any"), most: 10, records: 20}.run(context.Background(), f)
+	got, err = scan{topic: topic, only: 0, from: "oldest", filter: contains("nowhere", "any"), limit: 10, records: 20}.run(context.Background(), f)
 	require.NoError(t, err)
 	assert.Equal(t, "the scan's record limit was reached", got.Stopped)
 	assert.Equal(t, int64(21), got.Scanned, "the budget is checked between fetches")
 	assert.Equal(t, int64(21), got.covered())
 }
 
-func TestOnlyAFewScanAtOnce(t *testing.T) {
+func TestConcurrentScansAreLimited(t *testing.T) {
 	s := consoletest.Serve(t, consoletest.NewFake(), nil)
-	for range scansAtOnce {
-		searchBookOf(s.Console).scans <- struct{}{}
+	for range maxConcurrentScans {
+		searchCacheOf(s.Console).scans <- struct{}{}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	q := core.Question{Values: url.Values{"name": {"orders"}}}
+	req := core.Request{Values: url.Values{"name": {"orders"}}}
 	_, err := s.Console.Snapshot(ctx, time.Minute)
 	require.NoError(t, err)
 	cancel()
-	_, err = topicMessages(ctx, s.Console, q)
+	_, err = topicMessages(ctx, s.Console, req)
 	require.ErrorIs(t, err, context.Canceled, "it waits for a place")
-	<-searchBookOf(s.Console).scans
+	<-searchCacheOf(s.Console).scans
 	ctx, cancel = context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	_, err = topicMessages(ctx, s.Console, q)
+	_, err = topicMessages(ctx, s.Console, req)
 	require.NoError(t, err)
 }
 
-func TestBytesAreShownForPeople(t *testing.T) {
+func TestBytesAreFormattedForDisplay(t *testing.T) {
 	assert.True(t, shown(nil).Null)
 	assert.Equal(t, shownBytes{Text: "", Size: 0}, shown([]byte{}))
 	assert.Equal(t, "a␛[31m␀\n", shown([]byte("a\x1b[31m\x00\n")).Text)
@@ -112,24 +112,24 @@ func TestBytesAreShownForPeople(t *testing.T) {
 	assert.Equal(t, 2*shownText, long.Size)
 }
 
-func TestASpreadsheetRunsNothing(t *testing.T) {
+func TestCSVCellsAreNotFormulas(t *testing.T) {
 	assert.Equal(t, "'=cmd()", cell([]byte("=cmd()")))
 	assert.Equal(t, "plain", cell([]byte("plain")))
 }
 
-// timeless is a cluster that cannot look up times.
-type timeless struct{ *consoletest.Fake }
+// noTimeLookup is a cluster that cannot look up times.
+type noTimeLookup struct{ *consoletest.Fake }
 
-func (c timeless) Offsets(ctx context.Context, partitions []plan.Partition, at int64) (map[plan.Partition]int64, map[plan.Partition]error, error) {
+func (c noTimeLookup) Offsets(ctx context.Context, partitions []plan.Partition, at int64) (map[plan.Partition]int64, map[plan.Partition]error, error) {
 	if at < 0 {
 		return c.Fake.Offsets(ctx, partitions, at)
 	}
 	return nil, map[plan.Partition]error{partitions[0]: errors.New("no index")}, nil
 }
 
-func TestAScanTellsOfATimeThatCouldNotBeLookedUp(t *testing.T) {
+func TestAScanReportsAFailedTimeLookup(t *testing.T) {
 	f, topic := stored(10)
-	got, err := scan{topic: topic, from: "time", at: 1000, most: 9, records: scanRecords}.run(t.Context(), timeless{f})
+	got, err := scan{topic: topic, from: "time", at: 1000, limit: 9, records: scanRecords}.run(t.Context(), noTimeLookup{f})
 	require.NoError(t, err)
 	assert.Equal(t, []string{topic.Name + "-0: no index"}, got.Faults)
 }

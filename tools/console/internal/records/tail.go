@@ -57,14 +57,14 @@ func (t *tail) round(all *found) *found {
 }
 
 // serveTail is a stream of server-sent events. It starts where the search scan=ID ended, or now.
-func serveTail(c *core.Console, w http.ResponseWriter, r *http.Request, who core.User) {
-	if !who.Records {
+func serveTail(c *core.Console, w http.ResponseWriter, r *http.Request, user core.User) {
+	if !user.Records {
 		core.Plain(w, http.StatusForbidden, "reading records requires signing in")
 		return
 	}
 	select {
-	case searchBookOf(c).tails <- struct{}{}:
-		defer func() { <-searchBookOf(c).tails }()
+	case searchCacheOf(c).tails <- struct{}{}:
+		defer func() { <-searchCacheOf(c).tails }()
 	default:
 		core.Plain(w, http.StatusServiceUnavailable, "too many live tails are open")
 		return
@@ -72,13 +72,13 @@ func serveTail(c *core.Console, w http.ResponseWriter, r *http.Request, who core
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(c.Running, cancel)()
-	q := core.Question{Path: r.URL.Path, Values: r.URL.Query(), Who: who}
+	req := core.Request{Path: r.URL.Path, Values: r.URL.Query(), User: user}
 	var t *tail
-	if search := searchBookOf(c).find(q, "scan"); search != nil {
+	if search := searchCacheOf(c).find(req, "scan"); search != nil {
 		t = tailAfter(search.found)
 		search.mu.Unlock()
 	}
-	t, event, err := tailRound(ctx, c, t, q)
+	t, event, err := tailRound(ctx, c, t, req)
 	if err != nil {
 		core.Plain(w, core.StatusOf(err), err.Error())
 		return
@@ -91,7 +91,7 @@ func serveTail(c *core.Console, w http.ResponseWriter, r *http.Request, who core
 	}
 	for {
 		data, _ := json.Marshal(event) // strings and numbers cannot fail
-		if out.SetWriteDeadline(time.Now().Add(core.WriteTime)) != nil {
+		if out.SetWriteDeadline(time.Now().Add(core.StreamWriteTimeout)) != nil {
 			return
 		}
 		if _, err := fmt.Fprintf(w, "data: %s\n\n", data); err != nil || out.Flush() != nil {
@@ -102,29 +102,29 @@ func serveTail(c *core.Console, w http.ResponseWriter, r *http.Request, who core
 			return
 		case <-time.After(tailInterval):
 		}
-		if t, event, err = tailRound(ctx, c, t, q); err != nil {
+		if t, event, err = tailRound(ctx, c, t, req); err != nil {
 			event = tailEvent{Faults: []string{err.Error()}}
 		}
 	}
 }
 
 // tailRound reads what is new since the last round of t. A nil t starts at the end offsets.
-func tailRound(ctx context.Context, c *core.Console, t *tail, q core.Question) (*tail, tailEvent, error) {
-	ctx, cancel := context.WithTimeout(ctx, core.AskTime)
+func tailRound(ctx context.Context, c *core.Console, t *tail, req core.Request) (*tail, tailEvent, error) {
+	ctx, cancel := context.WithTimeout(ctx, core.RequestTimeout)
 	defer cancel()
-	d, s, err := readMessagesForm(ctx, c, q) // again each time: leaders change
+	d, s, err := readMessagesForm(ctx, c, req) // again each time: leaders change
 	if err != nil {
 		return t, tailEvent{}, err
 	}
 	if s.from != "newest" {
-		return t, tailEvent{}, core.Bad("a live tail starts from the newest record")
+		return t, tailEvent{}, core.BadRequest("a live tail starts from the newest record")
 	}
-	release, err := scanPlace(ctx, c)
+	release, err := acquireScanSlot(ctx, c)
 	if err != nil {
 		return t, tailEvent{}, err
 	}
 	defer release()
-	s.most = mostRows
+	s.limit = maxRows
 	all, err := s.start(ctx, c.Cluster)
 	if err != nil {
 		return t, tailEvent{}, err

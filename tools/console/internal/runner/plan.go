@@ -36,25 +36,25 @@ const (
 
 // Plan is the stored state of one plan. docs/console-changes.md describes the format.
 type Plan struct {
-	Version int             `json:"version"`
-	ID      int             `json:"id"`
-	Goal    string          `json:"goal"`
-	User    string          `json:"user"`
-	Started time.Time       `json:"started"`
-	Ended   time.Time       `json:"ended,omitzero"`
-	State   State           `json:"state"`
-	Waiting string          `json:"waiting,omitempty"`
-	Rate    int64           `json:"throttle"` // bytes per second; 0: none
-	Batch   int             `json:"batch"`
-	Applied bool            `json:"throttle_applied"` // the brokers have reported this batch's throttle
-	Quiet   int             `json:"quiet,omitempty"`  // views to wait after another client's reassignments
-	Moves   []Move          `json:"partitions"`
-	Claims  throttle.Claims `json:"configs"`
-	Log     []Entry         `json:"log"`
+	Version       int             `json:"version"`
+	ID            int             `json:"id"`
+	Goal          string          `json:"goal"`
+	User          string          `json:"user"`
+	Started       time.Time       `json:"started"`
+	Ended         time.Time       `json:"ended,omitzero"`
+	State         State           `json:"state"`
+	Waiting       string          `json:"waiting,omitempty"`
+	Rate          int64           `json:"throttle"` // bytes per second; 0: none
+	Batch         int             `json:"batch"`
+	Applied       bool            `json:"throttle_applied"` // the brokers have reported this batch's throttle
+	Quiet         int             `json:"quiet,omitempty"`  // views to wait after another client's reassignments
+	Reassignments []Reassignment  `json:"partitions"`
+	Claims        throttle.Claims `json:"configs"`
+	Log           []Entry         `json:"log"`
 }
 
-// Move is the reassignment of one partition.
-type Move struct {
+// Reassignment is the reassignment of one partition.
+type Reassignment struct {
 	Topic  string  `json:"topic"`
 	ID     int32   `json:"partition"`
 	From   []int32 `json:"from"`
@@ -68,10 +68,10 @@ type Move struct {
 }
 
 // Partition returns the reassigned partition.
-func (m Move) Partition() plan.Partition { return plan.Partition{Topic: m.Topic, ID: m.ID} }
+func (m Reassignment) Partition() plan.Partition { return plan.Partition{Topic: m.Topic, ID: m.ID} }
 
 // Active reports whether the reassignment is in the current batch.
-func (m Move) Active() bool {
+func (m Reassignment) Active() bool {
 	return m.State == Submitting || m.State == Copying || m.State == Electing
 }
 
@@ -96,7 +96,7 @@ func (p *Plan) Open() bool { return !p.Over() || len(p.Claims) > 0 }
 
 // Count is the number of partitions in any of the states.
 func (p *Plan) Count(states ...State) (n int) {
-	for _, m := range p.Moves {
+	for _, m := range p.Reassignments {
 		if slices.Contains(states, m.State) {
 			n++
 		}
@@ -107,7 +107,7 @@ func (p *Plan) Count(states ...State) (n int) {
 // Clone returns a copy that can be changed without affecting p.
 func (p *Plan) Clone() *Plan {
 	q := *p
-	q.Moves, q.Claims, q.Log = slices.Clone(p.Moves), slices.Clone(p.Claims), slices.Clone(p.Log)
+	q.Reassignments, q.Claims, q.Log = slices.Clone(p.Reassignments), slices.Clone(p.Claims), slices.Clone(p.Log)
 	return &q
 }
 
@@ -147,7 +147,7 @@ func (p *Plan) Duration() time.Duration {
 	if p.Rate <= 0 {
 		return 0
 	}
-	left := slices.DeleteFunc(slices.Clone(p.Moves), func(m Move) bool { return m.State != Pending && !m.Active() })
+	left := slices.DeleteFunc(slices.Clone(p.Reassignments), func(m Reassignment) bool { return m.State != Pending && !m.Active() })
 	var total float64
 	for batch := range slices.Chunk(left, max(1, p.Batch)) {
 		in, out := map[int32]int64{}, map[int32]int64{}

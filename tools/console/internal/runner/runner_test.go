@@ -23,14 +23,14 @@ var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // model is a cluster whose metadata and configs are sometimes one view behind.
 type model struct {
-	t                       *testing.T
-	random                  *rand.Rand
-	replicas, moving, stale plan.Assignment
-	configs, staleConfigs   map[Key]string
-	alive                   []int32
-	elected                 map[plan.Partition]bool
-	frozen                  bool // no reassignment completes
-	hidden                  bool // rates are reported as null
+	t                            *testing.T
+	random                       *rand.Rand
+	replicas, reassigning, stale plan.Assignment
+	configs, staleConfigs        map[Key]string
+	alive                        []int32
+	elected                      map[plan.Partition]bool
+	frozen                       bool // no reassignment completes
+	hidden                       bool // rates are reported as null
 }
 
 // process is a console. It is killed before its operation number killAt, and restarts from disk.
@@ -57,15 +57,15 @@ func (c *process) killed() bool { c.ops++; return c.ops-1 == c.killAt }
 
 func newModel(t *testing.T, seed uint64) (*model, *Plan) {
 	r := rand.New(rand.NewPCG(seed, 1))
-	m := &model{t: t, random: r, replicas: plan.Assignment{}, moving: plan.Assignment{}, configs: map[Key]string{}, alive: []int32{0, 1, 2, 3}, elected: map[plan.Partition]bool{}}
+	m := &model{t: t, random: r, replicas: plan.Assignment{}, reassigning: plan.Assignment{}, configs: map[Key]string{}, alive: []int32{0, 1, 2, 3}, elected: map[plan.Partition]bool{}}
 	p := &Plan{ID: 1, State: Running, Rate: 1000, Batch: 1 + r.IntN(3)}
 	pick := func() []int32 { o := r.Perm(4); return []int32{int32(o[0]), int32(o[1])} }
 	for i := range 4 {
-		move := Move{Topic: []string{"a", "b"}[i%2], ID: int32(i / 2), From: pick(), To: pick(), State: Pending}
+		move := Reassignment{Topic: []string{"a", "b"}[i%2], ID: int32(i / 2), From: pick(), To: pick(), State: Pending}
 		for slices.Equal(move.From, move.To) {
 			move.To = pick()
 		}
-		m.replicas[move.Partition()], p.Moves = move.From, append(p.Moves, move)
+		m.replicas[move.Partition()], p.Reassignments = move.From, append(p.Reassignments, move)
 	}
 	if seed%2 == 0 {
 		m.configs[Key{Broker: 1, Name: cluster.LeaderThrottleRate}] = "777"
@@ -77,10 +77,10 @@ func newModel(t *testing.T, seed uint64) (*model, *Plan) {
 }
 
 func (m *model) view(p *Plan) View {
-	for _, at := range m.moving.Partitions() {
+	for _, at := range m.reassigning.Partitions() {
 		if !m.frozen && m.random.IntN(3) == 0 {
-			m.replicas[at] = m.moving[at]
-			delete(m.moving, at)
+			m.replicas[at] = m.reassigning[at]
+			delete(m.reassigning, at)
 		}
 	}
 	replicas, configs := m.replicas, m.configs
@@ -88,7 +88,7 @@ func (m *model) view(p *Plan) View {
 		replicas, configs = m.stale, m.staleConfigs
 	}
 	m.stale, m.staleConfigs = maps.Clone(m.replicas), maps.Clone(m.configs)
-	v := View{Moving: m.moving, Replicas: plan.Assignment{}, Alive: m.alive, Configs: map[Key]string{}}
+	v := View{Reassigning: m.reassigning, Replicas: plan.Assignment{}, Alive: m.alive, Configs: map[Key]string{}}
 	topics, keys := p.Needs()
 	for at, list := range replicas {
 		if slices.Contains(topics, at.Topic) {
@@ -125,7 +125,7 @@ func (m *model) step(c *process) {
 		return
 	}
 	for _, at := range e.Cancel {
-		delete(m.moving, at)
+		delete(m.reassigning, at)
 	}
 	for at, to := range e.Submit {
 		for _, id := range plan.Without(to, m.replicas[at]) {
@@ -133,7 +133,7 @@ func (m *model) step(c *process) {
 			require.NotEmpty(m.t, m.configs[Key{Topic: at.Topic, Name: cluster.FollowerThrottleReplicas}], "submitted without throttled replicas")
 		}
 		if !slices.Equal(m.replicas[at], to) {
-			m.moving[at] = to
+			m.reassigning[at] = to
 		}
 	}
 	for _, at := range e.Elect {
@@ -174,7 +174,7 @@ func TestAKillAtEveryOperationLosesNothing(t *testing.T) {
 				cancelAt = 2 + m.random.IntN(10)
 			}
 			p = m.until(c, func(p *Plan) bool {
-				require.LessOrEqual(t, len(m.moving), p.Batch)
+				require.LessOrEqual(t, len(m.reassigning), p.Batch)
 				if steps++; steps == 4 {
 					require.NoError(t, p.Throttle(2000, "2000", "", epoch))
 				}
@@ -185,8 +185,8 @@ func TestAKillAtEveryOperationLosesNothing(t *testing.T) {
 				return closed(p)
 			})
 			require.Equal(t, before, m.configs, "seed %d, kill %d", seed, killAt)
-			require.Empty(t, m.moving)
-			for _, move := range p.Moves {
+			require.Empty(t, m.reassigning)
+			for _, move := range p.Reassignments {
 				if cancelAt >= 0 && move.State == Cancelled {
 					require.Equal(t, move.From, m.replicas[move.Partition()])
 					continue
@@ -206,7 +206,7 @@ func TestASecondConsoleTakesOverWhileTheFirstIsDown(t *testing.T) {
 	for seed := range uint64(40) {
 		m, p := newModel(t, seed)
 		before, q := maps.Clone(m.configs), p.Clone()
-		p.Moves, q.Moves, q.Rate = p.Moves[:2], q.Moves[2:], 5000
+		p.Reassignments, q.Reassignments, q.Rate = p.Reassignments[:2], q.Reassignments[2:], 5000
 		first, second := newProcess(p), newProcess(q)
 		m.until(first, copying)
 		m.until(second, copying)
@@ -220,12 +220,12 @@ func TestASecondConsoleTakesOverWhileTheFirstIsDown(t *testing.T) {
 func TestAnotherClientsChangesAreNotOverwritten(t *testing.T) {
 	m, p := newModel(t, 1)
 	p.Batch, m.frozen = 1, true
-	c, changed := newProcess(p), p.Moves[1].Partition()
+	c, changed := newProcess(p), p.Reassignments[1].Partition()
 	m.until(c, copying)
-	clear(m.moving)
+	clear(m.reassigning)
 	m.replicas[changed] = []int32{3}
 	p = m.until(c, func(p *Plan) bool { return p.State == Paused && len(p.Claims) == 0 })
-	assert.Contains(t, p.Moves[0].Reason, "another client cancelled")
+	assert.Contains(t, p.Reassignments[0].Reason, "another client cancelled")
 	assert.Empty(t, m.configs, "a paused plan holds no throttle")
 	require.NoError(t, p.Request(Running, "", epoch))
 	c.save(p)
@@ -238,9 +238,9 @@ func TestAnotherClientsChangesAreNotOverwritten(t *testing.T) {
 
 func TestTheThrottleOfADeadBrokerIsRemovedWhenItReturns(t *testing.T) {
 	m, p := newModel(t, 1)
-	p.Moves = p.Moves[:1]
-	p.Moves[0].From, p.Moves[0].To = []int32{0}, []int32{1}
-	m.replicas[p.Moves[0].Partition()] = []int32{0}
+	p.Reassignments = p.Reassignments[:1]
+	p.Reassignments[0].From, p.Reassignments[0].To = []int32{0}, []int32{1}
+	m.replicas[p.Reassignments[0].Partition()] = []int32{0}
 	c := newProcess(p)
 	m.until(c, copying)
 	m.alive = []int32{1, 2, 3}
@@ -252,9 +252,9 @@ func TestTheThrottleOfADeadBrokerIsRemovedWhenItReturns(t *testing.T) {
 
 func TestHiddenRatesAreSetChangedAndRemoved(t *testing.T) {
 	m, p := newModel(t, 1)
-	p.Moves, m.hidden, m.frozen = p.Moves[:1], true, true
-	p.Moves[0].From, p.Moves[0].To = []int32{0}, []int32{1}
-	m.replicas[p.Moves[0].Partition()] = []int32{0}
+	p.Reassignments, m.hidden, m.frozen = p.Reassignments[:1], true, true
+	p.Reassignments[0].From, p.Reassignments[0].To = []int32{0}, []int32{1}
+	m.replicas[p.Reassignments[0].Partition()] = []int32{0}
 	operators, own := Key{Broker: 0, Name: cluster.LeaderThrottleRate}, Key{Broker: 1, Name: cluster.FollowerThrottleRate}
 	m.configs[operators], m.staleConfigs[operators] = "777", "777"
 	c := newProcess(p)
@@ -309,15 +309,15 @@ func TestACancelledIncreaseOfTheReplicationFactorIsNotDone(t *testing.T) {
 		"it completed first":            {true, false, 1, to, Done},
 		"it completed and left the ISR": {false, false, 100, from, Done},
 	} {
-		p := &Plan{State: Running, Batch: 1, Moves: []Move{{Topic: "a", From: from, To: to, State: Copying}}}
+		p := &Plan{State: Running, Batch: 1, Reassignments: []Reassignment{{Topic: "a", From: from, To: to, State: Copying}}}
 		if c.request {
 			require.NoError(t, p.Request(Cancelling, "", epoch))
 		}
-		v := View{Moving: plan.Assignment{at: to}, Replicas: plan.Assignment{at: to}, ISR: plan.Assignment{at: c.isr}, Alive: to}
+		v := View{Reassigning: plan.Assignment{at: to}, Replicas: plan.Assignment{at: to}, ISR: plan.Assignment{at: c.isr}, Alive: to}
 		if e := p.Step(v, epoch); c.confirmed {
 			p.Withdrawn(e.Cancel, nil)
 		}
-		v.Moving = nil
+		v.Reassigning = nil
 		for i := range 30 {
 			if i == c.behind {
 				v.Replicas[at] = from
@@ -329,7 +329,7 @@ func TestACancelledIncreaseOfTheReplicationFactorIsNotDone(t *testing.T) {
 }
 
 func TestDurationIsThatOfEachBatchsBusiestBroker(t *testing.T) {
-	p := Plan{Rate: 100, Batch: 2, Moves: []Move{
+	p := Plan{Rate: 100, Batch: 2, Reassignments: []Reassignment{
 		{From: []int32{1}, To: []int32{1, 2, 3}, Bytes: 2000, State: Pending},
 		{From: []int32{2}, To: []int32{3}, Bytes: 500, State: Pending},
 		{From: []int32{2}, To: []int32{3}, Bytes: 300, State: Pending},

@@ -11,11 +11,11 @@ import (
 
 // View is the cluster as a step sees it. Reassigning is read before Replicas.
 type View struct {
-	Moving   plan.Assignment // the targets of all running reassignments
-	Replicas plan.Assignment // of the topics in Needs; without deleted topics
-	ISR      plan.Assignment // of the topics in Growing
-	Alive    []int32
-	Configs  map[Key]string // the overrides in Needs that could be read; "" if there is none
+	Reassigning plan.Assignment // the targets of all running reassignments
+	Replicas    plan.Assignment // of the topics in Needs; without deleted topics
+	ISR         plan.Assignment // of the topics in Growing
+	Alive       []int32
+	Configs     map[Key]string // the overrides in Needs that could be read; "" if there is none
 }
 
 // Effects are the requests to send after the plan is saved.
@@ -28,7 +28,7 @@ type Effects struct {
 
 // Needs lists the topics whose replicas, and the configs whose values, the next view must have.
 func (p *Plan) Needs() (topics []string, keys []Key) {
-	for _, m := range p.Moves {
+	for _, m := range p.Reassignments {
 		if m.Active() {
 			topics = append(topics, m.Topic)
 		}
@@ -47,16 +47,16 @@ func (p *Plan) Step(v View, now time.Time) Effects {
 	e := Effects{Submit: plan.Assignment{}}
 	p.Waiting = ""
 	own := 0
-	var ready []Move
-	for i := range p.Moves {
-		m := &p.Moves[i]
+	var ready []Reassignment
+	for i := range p.Reassignments {
+		m := &p.Reassignments[i]
 		if m.State == Pending && p.State == Cancelling {
 			m.State = Cancelled
 		}
 		if !m.Active() {
 			continue
 		}
-		if slices.Equal(v.Moving[m.Partition()], m.To) {
+		if slices.Equal(v.Reassigning[m.Partition()], m.To) {
 			own++
 		}
 		if p.follow(m, v, &e) {
@@ -65,7 +65,7 @@ func (p *Plan) Step(v View, now time.Time) Effects {
 	}
 	// Another client shares the throttle configs. It gets time to start its next batch or to
 	// restore them before this plan touches them again.
-	if p.Quiet = max(0, p.Quiet-1); p.Claims.NoticeOverwrites(v.Configs) || len(v.Moving) > own {
+	if p.Quiet = max(0, p.Quiet-1); p.Claims.NoticeOverwrites(v.Configs) || len(v.Reassigning) > own {
 		p.Quiet = throttle.ForeignChecks
 	}
 	if p.Quiet > 0 && len(ready) > 0 {
@@ -87,22 +87,22 @@ func (p *Plan) Step(v View, now time.Time) Effects {
 }
 
 // follow updates an active reassignment, and reports whether it can be submitted.
-func (p *Plan) follow(m *Move, v View, e *Effects) (ready bool) {
+func (p *Plan) follow(m *Reassignment, v View, e *Effects) (ready bool) {
 	at := m.Partition()
-	target, moving := v.Moving[at]
+	target, reassigning := v.Reassigning[at]
 	replicas, exists := v.Replicas[at]
 	checks := m.Checks + 1
 	m.Checks = 0
 	switch {
 	case m.State == Electing:
 		e.Elect = append(e.Elect, at)
-	case moving && slices.Equal(target, m.To):
+	case reassigning && slices.Equal(target, m.To):
 		m.State, m.Withdrawn = Copying, false
 		p.needBrokers(*m, v)
 		if p.State == Cancelling {
 			e.Cancel = append(e.Cancel, at)
 		}
-	case moving:
+	case reassigning:
 		m.State, m.Reason = Failed, fmt.Sprintf("another client is reassigning it to %v", target)
 	case slices.Equal(replicas, m.To) && m.grows() && m.Withdrawn:
 		if m.Checks = checks; checks >= throttle.ForeignChecks {
@@ -141,15 +141,17 @@ func (p *Plan) follow(m *Move, v View, e *Effects) (ready bool) {
 
 // grows reports whether the reassignment only adds replicas. Metadata then lists the target from
 // the start, and a view that is behind still does after a cancellation.
-func (m Move) grows() bool { return len(m.To) > len(m.From) && len(plan.Without(m.From, m.To)) == 0 }
+func (m Reassignment) grows() bool {
+	return len(m.To) > len(m.From) && len(plan.Without(m.From, m.To)) == 0
+}
 
-func (m Move) addedIn(isr []int32) bool {
+func (m Reassignment) addedIn(isr []int32) bool {
 	return len(plan.Without(plan.Without(m.To, m.From), isr)) == 0
 }
 
 // Growing lists the topics whose ISRs the next view must have.
 func (p *Plan) Growing() (topics []string) {
-	for _, m := range p.Moves {
+	for _, m := range p.Reassignments {
 		if m.Active() && m.grows() && !slices.Contains(topics, m.Topic) {
 			topics = append(topics, m.Topic)
 		}
@@ -158,7 +160,7 @@ func (p *Plan) Growing() (topics []string) {
 }
 
 // needBrokers reports whether the brokers that get a new replica are alive.
-func (p *Plan) needBrokers(m Move, v View) bool {
+func (p *Plan) needBrokers(m Reassignment, v View) bool {
 	down := plan.Without(plan.Without(m.To, m.From), v.Alive)
 	if len(down) > 0 {
 		p.Waiting = fmt.Sprintf("target broker %d is down", down[0])
@@ -171,9 +173,9 @@ func sameSet(a, b []int32) bool { return len(a) == len(b) && len(plan.Without(a,
 func (p *Plan) nextBatch() {
 	p.Applied = false
 	n := 0
-	for i := range p.Moves {
-		if p.Moves[i].State == Pending && n < p.Batch {
-			p.Moves[i].State = Submitting
+	for i := range p.Reassignments {
+		if p.Reassignments[i].State == Pending && n < p.Batch {
+			p.Reassignments[i].State = Submitting
 			n++
 		}
 	}
@@ -189,7 +191,7 @@ func (p *Plan) end(v View, now time.Time) {
 	}
 	done := p.Count(Done)
 	switch {
-	case done == len(p.Moves):
+	case done == len(p.Reassignments):
 		p.State = Done
 	case p.State == Cancelling:
 		p.State = Cancelled
@@ -197,13 +199,13 @@ func (p *Plan) end(v View, now time.Time) {
 		p.State = Incomplete
 	}
 	p.Ended = now
-	p.note(now, "", "Plan %s: %d of %d partitions reassigned", p.State, done, len(p.Moves))
+	p.note(now, "", "Plan %s: %d of %d partitions reassigned", p.State, done, len(p.Reassignments))
 }
 
 // Submitted records the controller's response to Effects.Submit.
 func (p *Plan) Submitted(sent plan.Assignment, refused map[plan.Partition]error) {
-	for i := range p.Moves {
-		m := &p.Moves[i]
+	for i := range p.Reassignments {
+		m := &p.Reassignments[i]
 		if m.State != Submitting || sent[m.Partition()] == nil {
 			continue
 		}
@@ -216,8 +218,8 @@ func (p *Plan) Submitted(sent plan.Assignment, refused map[plan.Partition]error)
 
 // Withdrawn records the controller's response to Effects.Cancel.
 func (p *Plan) Withdrawn(sent []plan.Partition, refused map[plan.Partition]error) {
-	for i := range p.Moves {
-		if m := &p.Moves[i]; m.State == Copying && slices.Contains(sent, m.Partition()) && refused[m.Partition()] == nil {
+	for i := range p.Reassignments {
+		if m := &p.Reassignments[i]; m.State == Copying && slices.Contains(sent, m.Partition()) && refused[m.Partition()] == nil {
 			m.Withdrawn = true
 		}
 	}
@@ -225,8 +227,8 @@ func (p *Plan) Withdrawn(sent []plan.Partition, refused map[plan.Partition]error
 
 // Elected records the controller's response to Effects.Elect.
 func (p *Plan) Elected(sent []plan.Partition, refused map[plan.Partition]error) {
-	for i := range p.Moves {
-		m := &p.Moves[i]
+	for i := range p.Reassignments {
+		m := &p.Reassignments[i]
 		if m.State != Electing || !slices.Contains(sent, m.Partition()) {
 			continue
 		}

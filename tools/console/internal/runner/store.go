@@ -99,7 +99,7 @@ func (s Store) read(path string) (*Plan, error) {
 		return nil, err
 	case s.path(p.ID) != path:
 		return nil, fmt.Errorf("it holds plan %d", p.ID)
-	case p.State == "" || p.Batch < 1 || slices.ContainsFunc(p.Moves, func(m Move) bool { return len(m.From) == 0 || len(m.To) == 0 }):
+	case p.State == "" || p.Batch < 1 || slices.ContainsFunc(p.Reassignments, func(m Reassignment) bool { return len(m.From) == 0 || len(m.To) == 0 }):
 		return nil, errors.New("the state, the batch size or a replica list is missing")
 	}
 	return p, nil

@@ -12,7 +12,7 @@ import (
 // throttles are the configs that the current batch needs.
 func (p *Plan) throttles() []Write {
 	moves := cluster.Moves{}
-	for _, m := range p.Moves {
+	for _, m := range p.Reassignments {
 		if p.Rate > 0 && (m.State == Submitting || m.State == Copying) {
 			added := plan.Without(m.To, m.From)
 			moves[m.Partition()] = cluster.Move{Replicas: slices.Concat(m.From, added), Adding: added}

@@ -9,7 +9,7 @@ import (
 	"barnabas/tools/console/internal/core"
 )
 
-func TestChangesBetweenLooksBecomeEvents(t *testing.T) {
+func TestChangesBetweenSnapshotsBecomeEvents(t *testing.T) {
 	gone := consoletest.WithoutBroker(2)
 	gone.Controller = 1
 	assert.Equal(t, []string{

@@ -68,7 +68,7 @@ func TestAPageShowsThePreviousReadingWhileTheNextHangs(t *testing.T) {
 	eventuallyShows(t, s, "/", "Healthy: 3 brokers")
 	h.frozen.Store(true)
 	eventuallyShows(t, s, "/", "this page shows values from", "Unknown: the current check has not finished", `data-testid="node-3"`)
-	s.Console.Changed()
+	s.Console.Invalidate()
 	eventuallyShows(t, s, "/topic?name=new", `data-testid="waiting"`, "data-reload")
 	close(h.thawed)
 	eventuallyShows(t, s, "/topic?name=new", "topic new does not exist")
@@ -119,7 +119,7 @@ func TestOutagesAreRecordedOnceAndADrainIsNotBad(t *testing.T) {
 	next := func(snapshot *cluster.Snapshot, err error) (texts []string) {
 		f.Set(snapshot, err)
 		r.Record(t.Context(), time.Now)
-		all := s.Console.Keeper.Recent(100)
+		all := s.Console.Tracker.Recent(100)
 		for _, e := range slices.Backward(all[:len(all)-seen]) {
 			if e.Kind != "group" {
 				texts = append(texts, fmt.Sprint(e.Bad, " ", e.Text))

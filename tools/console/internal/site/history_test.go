@@ -43,7 +43,7 @@ func TestLagAndActionsAreReadAfterARestart(t *testing.T) {
 	assert.Equal(t, 3, strings.Count(s.Page("/history?kind=group&name=billing&topic=orders&format=json"), `"committed_offset":30,`))
 	assert.Contains(t, s.Page("/history?event=ops"), "deleted &lt;b&gt;old&lt;/b&gt;</td><td>ops</td>")
 	assert.NotContains(t, s.Page("/history?event=other"), "deleted &lt;")
-	assert.Len(t, s.Console.Keeper.Recent(9), 1)
+	assert.Len(t, s.Console.Tracker.Recent(9), 1)
 	for _, query := range []string{"range=1y", "kind=x", "from=yesterday", "from=2026-01-02T00:00&to=2026-01-01T00:00"} {
 		assert.Equal(t, http.StatusBadRequest, s.Get("/history?"+query).Code, query)
 	}

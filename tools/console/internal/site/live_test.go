@@ -18,7 +18,7 @@ func TestARowChangesWhenABrokerStops(t *testing.T) {
 	f := consoletest.NewFake()
 	s := consoletest.Serve(t, f, nil)
 	w := s.Watch("/brokers")
-	defer w.Leave()
+	defer w.Close()
 	w.Until("event: seen")
 	silent := consoletest.ThreeBrokers()
 	silent.Silent[3] = errors.New("connection refused")
@@ -28,11 +28,11 @@ func TestARowChangesWhenABrokerStops(t *testing.T) {
 	assert.Contains(t, w.Until("data:"), "does not respond")
 }
 
-func TestAFailureIsToldAndTheStreamGoesOn(t *testing.T) {
+func TestAFailureIsReportedAndTheStreamContinues(t *testing.T) {
 	f := consoletest.NewFake()
 	s := consoletest.Serve(t, f, nil)
 	w := s.Watch("/")
-	defer w.Leave()
+	defer w.Close()
 	w.Until("event: seen")
 	f.Set(nil, errors.New("unable to dial"))
 	w.Until("event: fault")
@@ -41,7 +41,7 @@ func TestAFailureIsToldAndTheStreamGoesOn(t *testing.T) {
 	w.Until("event: seen")
 }
 
-func TestOneLoopServesAllWhoWatchAViewAndEndsWithTheLast(t *testing.T) {
+func TestOneLoopServesAllWatchersOfAViewAndEndsWithTheLast(t *testing.T) {
 	s := consoletest.Serve(t, consoletest.NewFake(), nil)
 	one, two := s.Watch("/topics"), s.Watch("/topics")
 	one.Until("event: seen")
@@ -49,8 +49,8 @@ func TestOneLoopServesAllWhoWatchAViewAndEndsWithTheLast(t *testing.T) {
 	s.Console.Views.Mu.Lock()
 	assert.Len(t, s.Console.Views.ByKey, 1)
 	s.Console.Views.Mu.Unlock()
-	one.Leave()
-	two.Leave()
+	one.Close()
+	two.Close()
 	assert.Eventually(t, func() bool {
 		s.Console.Views.Mu.Lock()
 		defer s.Console.Views.Mu.Unlock()
@@ -58,7 +58,7 @@ func TestOneLoopServesAllWhoWatchAViewAndEndsWithTheLast(t *testing.T) {
 	}, time.Minute, 10*time.Millisecond)
 }
 
-func TestTooManyWatchersAreToldToComeAgain(t *testing.T) {
+func TestWatchersBeyondTheLimitAreRefused(t *testing.T) {
 	s := consoletest.Serve(t, consoletest.NewFake(), nil)
 	s.Console.Views.Mu.Lock()
 	s.Console.Views.Watchers = core.MaxWatchers
@@ -70,32 +70,32 @@ func TestTooManyWatchersAreToldToComeAgain(t *testing.T) {
 	assert.Equal(t, http.StatusNotFound, s.Get("/events?view=/nope").Code)
 }
 
-func TestManyWhoAskAtOnceCostOneLook(t *testing.T) {
+func TestConcurrentRequestsShareOneSnapshot(t *testing.T) {
 	s := consoletest.Serve(t, consoletest.NewFake(), nil)
 	var one core.Shared[int]
-	looks, proceed := make(chan struct{}, 10), make(chan struct{})
+	reads, proceed := make(chan struct{}, 10), make(chan struct{})
 	load := func(context.Context) (int, error) {
-		looks <- struct{}{}
+		reads <- struct{}{}
 		<-proceed
 		return 7, nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	answers := make(chan int, 10)
+	codes := make(chan int, 10)
 	for range 10 {
 		go func() {
 			n, _ := one.Get(ctx, s.Console, time.Minute, load)
-			answers <- n
+			codes <- n
 		}()
 	}
-	<-looks
+	<-reads
 	close(proceed)
 	for range 10 {
-		assert.Equal(t, 7, <-answers)
+		assert.Equal(t, 7, <-codes)
 	}
-	assert.Empty(t, looks)
+	assert.Empty(t, reads)
 	one.Forget()
 	_, err := one.Get(ctx, s.Console, time.Minute, load)
 	require.NoError(t, err)
-	assert.Len(t, looks, 1)
+	assert.Len(t, reads, 1)
 }

@@ -40,7 +40,7 @@ func TestStaticFilesHaveNoAbsoluteAddress(t *testing.T) {
 func checkLinks(t *testing.T, pathPrefix, prefix, name string) {
 	s := consoletest.ServeTwoUnder(t, pathPrefix, consoletest.NewFake(), consoletest.NewFake())
 	visited := map[string]bool{}
-	s.Crawl(prefix+"/", func(address string, a consoletest.Answer) {
+	s.Crawl(prefix+"/", func(address string, a consoletest.Response) {
 		path, _, _ := strings.Cut(strings.TrimPrefix(address, prefix), "?")
 		visited[path] = true
 		assert.NotContains(t, []int{http.StatusNotFound, http.StatusInternalServerError}, a.Code, address)
@@ -65,7 +65,7 @@ func checkLinks(t *testing.T, pathPrefix, prefix, name string) {
 	for _, path := range []string{"/topic/config", "/broker", "/group", "/do/delete-topic", "/static/console.js"} {
 		assert.True(t, visited[path], path)
 	}
-	regions, err := s.Console.Regions(t.Context(), s.Console.Pages["/topics"], core.Question{Path: "/topics"})
+	regions, err := s.Console.Regions(t.Context(), s.Console.Pages["/topics"], core.Request{Path: "/topics"})
 	require.NoError(t, err)
 	assert.Contains(t, regions["topics"], `href="`+pathPrefix+`/c/second/topic?name=orders"`)
 }
@@ -76,10 +76,10 @@ func TestActionsStayInTheirCluster(t *testing.T) {
 	form := url.Values{"topic": {"orders"}, "step": {"do"}, "typed": {"orders"}}
 	assert.Equal(t, http.StatusForbidden, s.Post("/c/second/do/delete-topic", form).Code, "with the first cluster's token")
 	form.Set("token", s.Console.Guard.Token(core.User{}))
-	a := s.Ask(http.MethodPost, "/c/second/do/delete-topic", form, nil)
+	a := s.Do(http.MethodPost, "/c/second/do/delete-topic", form, nil)
 	assert.True(t, strings.HasPrefix(a.Header.Get("Location"), "/c/second/"), a.Header.Get("Location"))
-	assert.Equal(t, []string{"delete [orders]"}, second.Deeds())
-	assert.Empty(t, first.Deeds())
+	assert.Equal(t, []string{"delete [orders]"}, second.Calls())
+	assert.Empty(t, first.Calls())
 }
 
 func TestRedirectsBetweenClusters(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 )
 
 // Brokers validate topic names; all other names and all record contents are untrusted.
-func TestWhatStrangersWroteIsShownAndNotRun(t *testing.T) {
+func TestUntrustedTextIsEscaped(t *testing.T) {
 	f := consoletest.NewFake()
 	member := kadm.DescribedGroupMember{MemberID: consoletest.Hostile, ClientID: consoletest.Hostile, ClientHost: consoletest.Hostile}
 	g := consoletest.Group3()
@@ -31,8 +31,8 @@ func TestWhatStrangersWroteIsShownAndNotRun(t *testing.T) {
 	at := plan.Partition{Topic: "orders", ID: 0}
 	f.GroupOffsets = map[string][]cluster.GroupPartition{consoletest.Hostile: {{Partition: at, Current: 1, End: 5, Member: &member}}}
 	value := consoletest.Hostile
-	f.Settings[0].Value = &value
-	f.Settings[0].Doc = consoletest.Hostile
+	f.Configs[0].Value = &value
+	f.Configs[0].Doc = consoletest.Hostile
 	f.Records[at] = []*kgo.Record{{Topic: "orders", Key: []byte(consoletest.Hostile), Value: []byte(consoletest.Hostile), Headers: []kgo.RecordHeader{{Key: consoletest.Hostile, Value: []byte(consoletest.Hostile)}}, Timestamp: time.Unix(1, 0)}}
 	f.State.Silent[3] = assert.AnError
 	f.State.Unread = []string{consoletest.Hostile}
@@ -53,7 +53,7 @@ func TestWhatStrangersWroteIsShownAndNotRun(t *testing.T) {
 	assert.NotContains(t, a.Body, "<script>")
 }
 
-func TestAnswersForbidWhatTheyDoNotNeed(t *testing.T) {
+func TestResponsesHaveSecurityHeaders(t *testing.T) {
 	s := consoletest.Serve(t, consoletest.NewFake(), nil)
 	for _, path := range []string{"/", "/api/v1/health", "/static/console.js", "/nope", "/topic/messages?name=orders&format=json"} {
 		h := s.Get(path).Header
@@ -69,7 +69,7 @@ func TestAnswersForbidWhatTheyDoNotNeed(t *testing.T) {
 	assert.NotRegexp(t, `(?:src|href)="(?:https?:)?//`, body, "nothing from elsewhere")
 }
 
-func TestAFormFromElsewhereDoesNothing(t *testing.T) {
+func TestACrossSiteFormIsRefused(t *testing.T) {
 	f := consoletest.NewFake()
 	s := consoletest.Serve(t, f, nil)
 	token := consoletest.TokenField.FindStringSubmatch(s.Page("/do/create-topic"))[1]
@@ -77,7 +77,7 @@ func TestAFormFromElsewhereDoesNothing(t *testing.T) {
 		return url.Values{"topic": {"orders"}, "typed": {"orders"}, "step": {"do"}, "token": {token}}
 	}
 	post := func(form url.Values, name, value string) int {
-		return s.Ask(http.MethodPost, "/do/delete-topic", form, func(r *http.Request) {
+		return s.Do(http.MethodPost, "/do/delete-topic", form, func(r *http.Request) {
 			if name != "" {
 				r.Header.Set(name, value)
 			}
@@ -88,20 +88,20 @@ func TestAFormFromElsewhereDoesNothing(t *testing.T) {
 	assert.Equal(t, http.StatusForbidden, post(form(token), "Origin", "http://evil.example"), "another origin")
 	assert.Equal(t, http.StatusForbidden, post(form(token), "Sec-Fetch-Site", "cross-site"), "another site")
 	assert.Equal(t, http.StatusForbidden, post(form(token), "Origin", "null"), "a sandbox")
-	assert.Empty(t, f.Deeds())
+	assert.Empty(t, f.Calls())
 	assert.Equal(t, http.StatusSeeOther, post(form(token), "Origin", s.Server.URL))
-	assert.Equal(t, []string{"delete [orders]"}, f.Deeds())
+	assert.Equal(t, []string{"delete [orders]"}, f.Calls())
 }
 
-func TestAPageOfTheWebCannotReadAlongByANameOfItsOwn(t *testing.T) {
+func TestDNSRebindingIsRefused(t *testing.T) {
 	s := consoletest.Serve(t, consoletest.NewFake(), nil)
 	for host, code := range map[string]int{"evil.example": 421, "evil.example:8092": 421, "localhost:8092": 200, "127.0.0.1": 200, "[::1]:8092": 200, "192.168.0.7": 421} {
-		a := s.Ask(http.MethodGet, "/", nil, func(r *http.Request) { r.Host = host })
+		a := s.Do(http.MethodGet, "/", nil, func(r *http.Request) { r.Host = host })
 		assert.Equal(t, code, a.Code, host)
 	}
 }
 
-func TestWithoutUsersStrangersReadOnlyAndNoRecords(t *testing.T) {
+func TestWithoutUsersRemoteClientsAreReadOnlyAndSeeNoRecords(t *testing.T) {
 	f := consoletest.NewFake()
 	s := consoletest.Serve(t, f, nil)
 	s.Console.Guard.Local = false
@@ -111,8 +111,8 @@ func TestWithoutUsersStrangersReadOnlyAndNoRecords(t *testing.T) {
 	assert.Contains(t, body, "read-only")
 	assert.Equal(t, http.StatusForbidden, s.Get("/topic/messages?name=orders").Code)
 	assert.Equal(t, http.StatusForbidden, s.Get("/do/delete-topic?topic=orders").Code)
-	assert.Equal(t, http.StatusForbidden, s.Ask(http.MethodPost, "/do/delete-topic", url.Values{"topic": {"orders"}, "step": {"do"}, "typed": {"orders"}}, nil).Code)
-	assert.Empty(t, f.Deeds())
+	assert.Equal(t, http.StatusForbidden, s.Do(http.MethodPost, "/do/delete-topic", url.Values{"topic": {"orders"}, "step": {"do"}, "typed": {"orders"}}, nil).Code)
+	assert.Empty(t, f.Calls())
 }
 
 func TestWithoutUsersAProxiedRequestIsRemote(t *testing.T) {
@@ -124,18 +124,18 @@ func TestWithoutUsersAProxiedRequestIsRemote(t *testing.T) {
 	}
 	form := url.Values{"topic": {"orders"}, "step": {"do"}, "typed": {"orders"}, "token": {s.Console.Guard.Token(core.User{})}}
 	for name, proxy := range proxies {
-		assert.Equal(t, http.StatusOK, s.Ask(http.MethodGet, "/", nil, proxy).Code, name)
-		assert.Equal(t, http.StatusForbidden, s.Ask(http.MethodGet, "/topic/messages?name=orders", nil, proxy).Code, name)
-		assert.Equal(t, http.StatusForbidden, s.Ask(http.MethodPost, "/do/delete-topic", form, proxy).Code, name)
+		assert.Equal(t, http.StatusOK, s.Do(http.MethodGet, "/", nil, proxy).Code, name)
+		assert.Equal(t, http.StatusForbidden, s.Do(http.MethodGet, "/topic/messages?name=orders", nil, proxy).Code, name)
+		assert.Equal(t, http.StatusForbidden, s.Do(http.MethodPost, "/do/delete-topic", form, proxy).Code, name)
 	}
 	nginx := httptest.NewRequest(http.MethodGet, "http://127.0.0.1/", nil)
 	nginx.Proto, nginx.ProtoMinor = "HTTP/1.0", 0
-	who, admitted := s.Console.Guard.Who(httptest.NewRecorder(), nginx)
+	user, admitted := s.Console.Guard.Authenticate(httptest.NewRecorder(), nginx)
 	assert.True(t, admitted)
-	assert.Equal(t, core.User{}, who)
-	assert.Empty(t, f.Deeds())
-	s.Ask(http.MethodPost, "/do/delete-topic", form, nil)
-	assert.Equal(t, []string{"delete [orders]"}, f.Deeds(), "the same form without a proxy")
+	assert.Equal(t, core.User{}, user)
+	assert.Empty(t, f.Calls())
+	s.Do(http.MethodPost, "/do/delete-topic", form, nil)
+	assert.Equal(t, []string{"delete [orders]"}, f.Calls(), "the same form without a proxy")
 }
 
 func TestViewersReadAndOperatorsAct(t *testing.T) {
@@ -145,8 +145,8 @@ func TestViewersReadAndOperatorsAct(t *testing.T) {
 	require.NoError(t, err)
 	s := consoletest.Serve(t, consoletest.NewFake(), users)
 	as := func(name, password, path string) int {
-		clear(s.Console.Guard.Tries.Until) // as if the block had expired
-		return s.Ask(http.MethodGet, path, nil, func(r *http.Request) { r.SetBasicAuth(name, password) }).Code
+		clear(s.Console.Guard.Logins.BlockedUntil) // as if the block had expired
+		return s.Do(http.MethodGet, path, nil, func(r *http.Request) { r.SetBasicAuth(name, password) }).Code
 	}
 	assert.Equal(t, http.StatusUnauthorized, s.Get("/").Code)
 	assert.Equal(t, http.StatusUnauthorized, s.Get("/events?view=/").Code)
@@ -159,27 +159,27 @@ func TestViewersReadAndOperatorsAct(t *testing.T) {
 	assert.NotEqual(t, s.Console.Guard.Token(core.User{Name: "vera"}), s.Console.Guard.Token(core.User{Name: "olga"}), "a viewer's token is no operator's")
 }
 
-func TestWhoGuessesIsToldToComeLater(t *testing.T) {
+func TestPasswordGuessingIsRateLimited(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users")
 	require.NoError(t, os.WriteFile(path, []byte("olga:operator:do-it"), 0o600))
 	users, err := core.ReadUsers(path)
 	require.NoError(t, err)
 	s := consoletest.Serve(t, consoletest.NewFake(), users)
-	s.Console.Guard.Tries.Until[core.PlaceOf("127.0.0.1:1")] = time.Now().Add(time.Hour)
-	a := s.Ask(http.MethodGet, "/", nil, func(r *http.Request) { r.SetBasicAuth("olga", "do-it") })
+	s.Console.Guard.Logins.BlockedUntil[core.AddressRange("127.0.0.1:1")] = time.Now().Add(time.Hour)
+	a := s.Do(http.MethodGet, "/", nil, func(r *http.Request) { r.SetBasicAuth("olga", "do-it") })
 	assert.Equal(t, http.StatusTooManyRequests, a.Code)
 	assert.Equal(t, "1", a.Header.Get("Retry-After"))
 }
 
-func TestTooMuchIsRefused(t *testing.T) {
+func TestOversizedRequestsAreRefused(t *testing.T) {
 	s := consoletest.Serve(t, consoletest.NewFake(), nil)
 	assert.Equal(t, http.StatusRequestURITooLong, s.Get("/topics?q="+strings.Repeat("x", core.MaxURL)).Code)
 	large := strings.Repeat("x", core.MaxBody)
-	refused := s.Ask(http.MethodPost, "/do/create-topic", url.Values{"topic": {large}}, nil)
+	refused := s.Do(http.MethodPost, "/do/create-topic", url.Values{"topic": {large}}, nil)
 	assert.Equal(t, http.StatusRequestEntityTooLarge, refused.Code)
 	assert.Contains(t, refused.Body, "larger than 1 MiB")
 	assert.Equal(t, http.StatusUnprocessableEntity, s.Post("/do/plan", url.Values{"goal": {"json"}, "json": {large}}).Code, "a plan is read")
-	a := s.Ask(http.MethodPost, "/do/create-topic", url.Values{"topic": {large}}, func(r *http.Request) {
+	a := s.Do(http.MethodPost, "/do/create-topic", url.Values{"topic": {large}}, func(r *http.Request) {
 		r.Header.Set("Accept", "text/html")
 	})
 	assert.Equal(t, http.StatusRequestEntityTooLarge, a.Code)
@@ -192,7 +192,7 @@ func TestRemoteReadersSeeNoActions(t *testing.T) {
 	proxy := func(r *http.Request) { r.Header.Set("Via", "proxy") }
 	for _, path := range []string{"/", "/history"} {
 		assert.Contains(t, s.Page(path), "User:alice", path)
-		remote := s.Ask(http.MethodGet, path, nil, proxy)
+		remote := s.Do(http.MethodGet, path, nil, proxy)
 		assert.Equal(t, http.StatusOK, remote.Code, path)
 		assert.NotContains(t, remote.Body, "User:alice", path)
 	}

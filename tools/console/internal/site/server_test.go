@@ -26,8 +26,8 @@ func TestConnectionsAreBounded(t *testing.T) {
 	s, err := core.ServeClusters(consoletest.Site, core.Config{Listener: "127.0.0.1:0", Cluster: consoletest.NewFake(), Log: logrus.NewEntry(log)})
 	require.NoError(t, err)
 	defer s.Close()
-	ask := func(conn net.Conn, patience time.Duration) error {
-		require.NoError(t, conn.SetReadDeadline(time.Now().Add(patience)))
+	get := func(conn net.Conn, timeout time.Duration) error {
+		require.NoError(t, conn.SetReadDeadline(time.Now().Add(timeout)))
 		_, err := io.WriteString(conn, "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
 		require.NoError(t, err)
 		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
@@ -44,12 +44,12 @@ func TestConnectionsAreBounded(t *testing.T) {
 		return conn
 	}
 	var held []net.Conn
-	for range core.Connections {
+	for range core.MaxConnections {
 		held = append(held, connect())
-		require.NoError(t, ask(held[len(held)-1], time.Minute))
+		require.NoError(t, get(held[len(held)-1], time.Minute))
 	}
 	late := connect()
-	require.ErrorIs(t, ask(late, 200*time.Millisecond), os.ErrDeadlineExceeded)
+	require.ErrorIs(t, get(late, 200*time.Millisecond), os.ErrDeadlineExceeded)
 	require.NoError(t, held[0].Close())
-	assert.NoError(t, ask(late, time.Minute), "there is room again")
+	assert.NoError(t, get(late, time.Minute), "there is room again")
 }

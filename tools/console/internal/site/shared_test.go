@@ -39,6 +39,6 @@ func TestAReadingFromBeforeAChangeIsNotReused(t *testing.T) {
 func TestCreatingATopicWaitsForTheBrokers(t *testing.T) {
 	f := consoletest.NewFake()
 	consoletest.Serve(t, f, nil).Post("/do/create-topic", url.Values{"topic": {"fresh"}, "step": {"do"}})
-	assert.Len(t, f.Deeds(), 1)
-	assert.GreaterOrEqual(t, f.Looked, f.LearnsAt)
+	assert.Len(t, f.Calls(), 1)
+	assert.GreaterOrEqual(t, f.SnapshotCount, f.KnownFrom)
 }

@@ -41,7 +41,7 @@ func allPages() []core.Page {
 		pages.TopicsPage(), pages.TopicPage(), pages.TopicConfigPage(), pages.TopicGroupsPage(),
 		pages.TopicClientsPage(), pages.UnusedTopicsPage(), records.TopicMessagesPage(), records.TopicMessagePage(),
 		pages.GroupsPage(), pages.GroupPage(), pages.ClientsPage(), pages.ClientPage(), pages.HistoryPage(),
-		plans.MovesPage(), plans.NewPlanPage(), plans.PlanPreviewPage(), plans.PlanPage(),
+		plans.ReassignmentsPage(), plans.NewPlanPage(), plans.PlanPreviewPage(), plans.PlanPage(),
 		pages.AccessPage(),
 		pages.ZooKeeperPage(), pages.ZnodePage(), pages.ClustersPage(),
 		pages.DoctorPage(), pages.SearchPage(),
