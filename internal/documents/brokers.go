@@ -97,7 +97,8 @@ func (b *Broker) addDirs(dirs []cluster.Dir) {
 			bytes += r.Size
 		}
 	}
-	if b.FailedDirs = &failed; bytes > 0 || failed == 0 {
+	b.FailedDirs = &failed
+	if bytes > 0 || failed == 0 {
 		b.Size = &bytes
 	}
 }

@@ -73,7 +73,8 @@ var (
 // missing returns the first field that does not fit into n bytes, or "".
 func missing(fields []field, n int) string {
 	for _, f := range fields {
-		if n -= f.size; n < 0 {
+		n -= f.size
+		if n < 0 {
 			return f.name
 		}
 	}

@@ -176,14 +176,16 @@ func (c *call) withEntryFlags(filters []acl.Filter) ([]acl.Filter, error) {
 	}
 	permission := kmsg.ACLPermissionTypeAny
 	if c.IsSet("permission") {
-		if permission, err = kmsg.ParseACLPermissionType(c.String("permission")); err != nil || permission == kmsg.ACLPermissionTypeAny {
+		permission, err = kmsg.ParseACLPermissionType(c.String("permission"))
+		if err != nil || permission == kmsg.ACLPermissionTypeAny {
 			return nil, wrongUsage("--permission %s is neither allow nor deny", c.String("permission"))
 		}
 	}
 	var out []acl.Filter
 	for _, f := range filters {
 		for _, op := range ops {
-			if f.Operation, f.Permission = op, permission; c.IsSet("host") {
+			f.Operation, f.Permission = op, permission
+			if c.IsSet("host") {
 				f.Host = kmsg.StringPtr(c.String("host"))
 			}
 			out = append(out, f)

@@ -57,7 +57,8 @@ func newText(format string, args ...any) *string {
 
 // result records the outcome of a change, and returns err.
 func (c *changes) result(one change, err error) error {
-	if one.Done = err == nil && !c.DryRun; err != nil {
+	one.Done = err == nil && !c.DryRun
+	if err != nil {
 		one.Error = newText("%v", err)
 	}
 	c.Changes = append(c.Changes, one)
@@ -69,7 +70,8 @@ func (c *changes) result(one change, err error) error {
 func (c *call) validated(apply func(d *changes) error) (document, error) {
 	d := &changes{documents.Version, true, []change{}}
 	err := apply(d)
-	if d.DryRun = c.Bool("dry-run"); err == nil && !d.DryRun {
+	d.DryRun = c.Bool("dry-run")
+	if err == nil && !d.DryRun {
 		d.Changes = []change{}
 		err = apply(d)
 	}

@@ -177,7 +177,8 @@ func (w *completion) argument(usage string, given []string) {
 	}
 	at := len(given)
 	if at >= len(kinds) {
-		if at = len(kinds) - 1; !strings.Contains(kinds[at], "...") {
+		at = len(kinds) - 1
+		if !strings.Contains(kinds[at], "...") {
 			return
 		}
 	}

@@ -293,7 +293,8 @@ func (k *consumption) keep(r *kgo.Record) error {
 	if err := k.print(r); err != nil {
 		return err
 	}
-	if k.left--; k.left == 0 {
+	k.left--
+	if k.left == 0 {
 		return errEnough
 	}
 	return nil
@@ -340,7 +341,8 @@ func (k *consumption) fetch(p *partitionCursor, keep func(*kgo.Record) error) er
 		p.at = starts[p.partition]
 		return nil
 	case kerr.IsRetriable(err) || cluster.IsUnreachable(err):
-		if p.failed++; p.failed > maxConsecutiveErrors || k.ctx.Err() != nil {
+		p.failed++
+		if p.failed > maxConsecutiveErrors || k.ctx.Err() != nil {
 			return fmt.Errorf("partition %v: %w", p.partition, err)
 		}
 		if err := k.pause(); err != nil {
@@ -383,7 +385,8 @@ func (k *consumption) tail(n int) error {
 			from := p.at
 			if err := k.readAll([]*partitionCursor{p}, func(r *kgo.Record) error {
 				if k.wanted(r) {
-					if found = append(found, r); len(found) > n {
+					found = append(found, r)
+					if len(found) > n {
 						found = found[1:]
 					}
 				}

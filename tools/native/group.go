@@ -261,7 +261,8 @@ func describeGroups(c *call) (document, error) {
 	for _, g := range shown {
 		one := describedOf(zkgroups.Name(g), all.Described[g.Name], partitions[g.Name], all.Failures[g.Name])
 		one.setProtocol(g, all.consumer[g.Name])
-		if one.LagSeconds = documents.KnownSeconds(ages[g.Name]); g.Type == zkgroups.Type {
+		one.LagSeconds = documents.KnownSeconds(ages[g.Name])
+		if g.Type == zkgroups.Type {
 			one.Storage, one.Coordinator = zkgroups.Type, nil
 			for i, m := range one.Members {
 				one.Members[i].Partitions = zkgroups.Owned(m.ID, partitions[g.Name])

@@ -38,7 +38,8 @@ func (c *call) readGroups(listed []cluster.ListedGroup) (all groupsRead, err err
 	if deadline, limited := c.ctx.Deadline(); observe < 0 || limited && observe >= time.Until(deadline) {
 		return all, wrongUsage("--observe %v must be positive and shorter than --timeout", observe)
 	}
-	if c.cluster.GroupStallTime = c.Duration("stall-time"); c.IsSet("stall-time") && c.cluster.GroupStallTime < time.Millisecond {
+	c.cluster.GroupStallTime = c.Duration("stall-time")
+	if c.IsSet("stall-time") && c.cluster.GroupStallTime < time.Millisecond {
 		return all, wrongUsage("--stall-time %v must be at least 1ms", c.cluster.GroupStallTime)
 	}
 	tree := &zkTree{servers: c.String("zookeeper"), tlsFile: c.String("zk-tls-config-file"), within: maxConnectTime}
@@ -56,7 +57,8 @@ func (c *call) readGroups(listed []cluster.ListedGroup) (all groupsRead, err err
 }
 
 func (c *call) readGroupsOnce(listed []cluster.ListedGroup, tree *zkTree) (all groupsRead, err error) {
-	if all.Listed = listed; len(listed) > 0 {
+	all.Listed = listed
+	if len(listed) > 0 {
 		described, err := c.cluster.Await(c.ctx, listed)
 		if err != nil {
 			return all, err

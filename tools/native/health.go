@@ -142,7 +142,8 @@ Each finding has advice. It has commands only if they can fix it now; they carry
 				return nil, wrongUsage("--stall-time %v must be positive and shorter than --timeout %v",
 					cluster.FormatDuration(stallTime), cluster.FormatDuration(c.Duration("timeout")))
 			}
-			if c.cluster.StallTime = stallTime; c.IsSet("stall-time") {
+			c.cluster.StallTime = stallTime
+			if c.IsSet("stall-time") {
 				c.cluster.GroupStallTime = stallTime
 			}
 			s, err := c.cluster.Snapshot(c.ctx, time.Now(), true)

@@ -216,7 +216,8 @@ func (d *dump) one(doc document) error {
 		return err
 	}
 	if d.left > 0 {
-		if d.left--; d.left == 0 {
+		d.left--
+		if d.left == 0 {
 			return errEnough
 		}
 	}

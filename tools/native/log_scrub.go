@@ -250,7 +250,8 @@ func (r *scrubRun) wait() error {
 		if time.Since(printed) < progressEvery {
 			continue
 		}
-		if printed = time.Now(); t.running == 0 && t.repairing > 0 {
+		printed = time.Now()
+		if t.running == 0 && t.repairing > 0 {
 			r.note("Waiting for %s", count(t.repairing, "repair"))
 		} else {
 			r.note("Checked %d of %s, %s of %s", t.checked, count(t.replicas, "replica"), cluster.ByteCount(t.decodeBytes), cluster.ByteCount(t.bytes))

@@ -66,7 +66,8 @@ func scrubDocumentOf(statuses map[int32]*extension.Status, failed map[int32]erro
 			j := s.Job
 			row.Replicas, row.BytesRead, row.Unrepaired = documents.Known(int64(j.ReplicasDone)), documents.Known(j.BytesRead), documents.Known(int64(s.Unrepaired))
 			row.Found, row.Repaired, row.Rebuilt = documents.Known(s.Found-j.Before.Found), documents.Known(s.Repaired-j.Before.Repaired), documents.Known(s.Rebuilt-j.Before.Rebuilt)
-			if row.Errors = append(row.Errors, j.Failures...); j.Failed > len(j.Failures) {
+			row.Errors = append(row.Errors, j.Failures...)
+			if j.Failed > len(j.Failures) {
 				row.Errors = append(row.Errors, fmt.Sprintf("and %d more", j.Failed-len(j.Failures)))
 			}
 			if s.Suspect > 0 {

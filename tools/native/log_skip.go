@@ -101,7 +101,8 @@ func skipTargets(skip extension.Skip, statuses map[int32]*extension.Status, unkn
 			others = append(others, fmt.Sprintf("%d-%d on broker %d", l.First, l.Last, l.Broker))
 			continue
 		}
-		if brokers = append(brokers, l.Broker); !l.NoCopy {
+		brokers = append(brokers, l.Broker)
+		if !l.NoCopy {
 			obstacles = append(obstacles, fmt.Sprintf("broker %d is still looking for a good copy", l.Broker))
 		}
 	}

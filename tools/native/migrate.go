@@ -94,7 +94,8 @@ func (c *call) readZnodes(ctx context.Context, facts *migrate.Facts) {
 		return
 	}
 	zk, err := tools.ConnectZooKeeper(servers, c.String("zk-tls-config-file"), maxConnectTime)
-	if facts.ZnodesErr = err; err == nil {
+	facts.ZnodesErr = err
+	if err == nil {
 		defer zk.Close()
 		facts.ReadZnodes(ctx, zk)
 	}

@@ -67,7 +67,8 @@ func planOf(goal string, w *cluster.World, to plan.Assignment) *planDocument {
 		d.Moves = append(d.Moves, plannedReassignment{c.Topic, c.ID, c.From, c.To, c.Bytes, c.From[0], c.To[0]})
 	}
 	d.Rollback = back.File()
-	if d.ISR = documents.Known(int64(preview.SmallestISR)); d.ISR != nil {
+	d.ISR = documents.Known(int64(preview.SmallestISR))
+	if d.ISR != nil {
 		d.ISRAt = newText("%v", preview.SmallestISRAt)
 	}
 	for _, s := range preview.Shares {

@@ -142,7 +142,8 @@ func newSending(result *producedDocument, abandon func()) *sending {
 func (s *sending) send() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.inFlight++; s.inFlight == 1 {
+	s.inFlight++
+	if s.inFlight == 1 {
 		s.idle.Reset(ackTimeout)
 	}
 }
@@ -150,7 +151,8 @@ func (s *sending) send() {
 func (s *sending) done(r *kgo.Record, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.inFlight--; s.inFlight > 0 {
+	s.inFlight--
+	if s.inFlight > 0 {
 		s.idle.Reset(ackTimeout)
 	} else {
 		s.idle.Stop()
@@ -160,7 +162,8 @@ func (s *sending) done(r *kgo.Record, err error) {
 		s.result.Partitions[strconv.Itoa(int(r.Partition))]++
 		return
 	}
-	if s.result.Failed++; s.err == nil {
+	s.result.Failed++
+	if s.err == nil {
 		s.err, s.result.Error = err, newText("%v", err)
 	}
 }
@@ -274,7 +277,8 @@ func lines(ctx context.Context, from io.Reader, each func(number int, line []byt
 		defer close(read)
 		for in := textfile.Record.Lines(from); ; {
 			var line []byte
-			if line, ended = in.Next(); ended != nil {
+			line, ended = in.Next()
+			if ended != nil {
 				return
 			}
 			select {

@@ -68,7 +68,8 @@ func rowOf(r *kgo.Record) *row {
 	out := newRow(r.Topic, r.Partition, r.Offset, r.Key, r.Value, r.Headers)
 	if kind := r.Attrs.TimestampType(); kind >= 0 {
 		out.Timestamp = r.Timestamp.UnixMilli()
-		if out.TimeType = "create"; kind == 1 {
+		out.TimeType = "create"
+		if kind == 1 {
 			out.TimeType = "append"
 		}
 	}
@@ -174,7 +175,8 @@ func readFormat(format string) ([]formatPart, error) {
 			literal(string(format[i : i+1]))
 			continue
 		}
-		if i++; i == len(format) {
+		i++
+		if i == len(format) {
 			return nil, wrongUsage("-f ends in the middle of %q", c)
 		}
 		if c == '\\' {

@@ -50,7 +50,8 @@ func (c *call) topClients(last **clients.View) (document, error) {
 	_, after, err := c.clients(q)
 	before := *last
 	if err == nil && before == nil {
-		if before = after; before.Available() {
+		before = after
+		if before.Available() {
 			select {
 			case <-time.After(c.Duration("over")):
 			case <-c.ctx.Done():

@@ -203,7 +203,8 @@ func parseConfigs(given []string) ([]cluster.Setting, error) {
 	var list []cluster.Setting
 	for _, text := range given {
 		name, value, ok := strings.Cut(text, "=")
-		if name = strings.TrimSpace(name); !ok || name == "" {
+		name = strings.TrimSpace(name)
+		if !ok || name == "" {
 			return nil, wrongUsage("%s is not of the form NAME=VALUE", text)
 		}
 		value, err := units.ConfigValue(name, strings.TrimSpace(value))

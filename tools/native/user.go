@@ -60,7 +60,8 @@ func usersOf(found []admin.ScramDescription) (*usersDocument, error) {
 	var failed []error
 	for _, u := range found {
 		line := userLine{User: u.User, Credentials: []credentialLine{}}
-		if failed = append(failed, u.Err); u.Err != nil {
+		failed = append(failed, u.Err)
+		if u.Err != nil {
 			line.Error = newText("%v", u.Err)
 		}
 		for _, c := range u.Credentials {

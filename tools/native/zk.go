@@ -122,7 +122,8 @@ func nodeOf(path string, data []byte, stat zkstate.Stat) *nodeDocument {
 	if r.Family != "" {
 		d.Family = &r.Family
 	}
-	if d.Content = r.Content; r.Problem != nil {
+	d.Content = r.Content
+	if r.Problem != nil {
 		d.Problem = newText("%v", r.Problem)
 	}
 	if d.Content == nil && len(data) > 0 {
@@ -353,7 +354,8 @@ func (c *call) walk(from string, depth, most int) (document, error) {
 	nodes := map[string]treeNode{}
 	level := []string{from}
 	for deep := 0; len(level) > 0; deep++ {
-		if d.Truncated = len(nodes)+len(level) > most; d.Truncated {
+		d.Truncated = len(nodes)+len(level) > most
+		if d.Truncated {
 			level = level[:most-len(nodes)]
 		}
 		ops := make([]zkstate.Op, len(level))
@@ -383,7 +385,8 @@ func (c *call) walk(from string, depth, most int) (document, error) {
 			}
 			next = append(next, children[n.Path]...)
 		}
-		if level = next; d.Truncated || deep == depth {
+		level = next
+		if d.Truncated || deep == depth {
 			break
 		}
 	}

@@ -32,7 +32,8 @@ func (s *shell) create(p parsed) error {
 	}
 	req.ACL = []proto.ACL{{Perms: proto.PermAll, Scheme: "world", ID: "anyone"}}
 	if len(p.args) > 3 {
-		if req.ACL = s.parseACL(p.args[3]); len(req.ACL) == 0 {
+		req.ACL = s.parseACL(p.args[3])
+		if len(req.ACL) == 0 {
 			return s.badACL()
 		}
 	}

@@ -41,7 +41,8 @@ func Read(path string, data []byte, stat zkstate.Stat) Reading {
 	}
 	r := Reading{Family: f.name}
 	if f.read != nil && (len(data) > 0 || f.name == seqFamily || f.name == deleteFamily) {
-		if r.Content, r.Problem = f.read(node{names, data, stat}); r.Problem != nil {
+		r.Content, r.Problem = f.read(node{names, data, stat})
+		if r.Problem != nil {
 			r.Content = nil
 		}
 	}

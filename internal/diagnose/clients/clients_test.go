@@ -105,7 +105,8 @@ func TestATopicIsUnusedOnlyIfThatIsKnown(t *testing.T) {
 		"one is an Apache Kafka's": {nil, ErrNotAvailable, UseUnknown},
 	} {
 		reports, missing := map[int32]*extension.Clients{1: report(), 2: report()}, map[int32]error{}
-		if reports[1].Topics = []extension.TopicUse{old}; c.second != nil {
+		reports[1].Topics = []extension.TopicUse{old}
+		if c.second != nil {
 			reports[2].Topics = []extension.TopicUse{*c.second}
 		} else {
 			delete(reports, 2)

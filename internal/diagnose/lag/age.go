@@ -55,7 +55,8 @@ func (a *Ages) Of(ctx context.Context, list []cluster.GroupPartition, now time.T
 		ages[topic] = a.ofTopic(ctx, some, now)
 	}
 	all := slices.Collect(maps.Values(ages))
-	if ages[""] = -1; len(all) > 0 && slices.Min(all) >= 0 {
+	ages[""] = -1
+	if len(all) > 0 && slices.Min(all) >= 0 {
 		ages[""] = slices.Max(all)
 	}
 	return ages
@@ -137,7 +138,8 @@ func (a *Ages) timestamp(ctx context.Context, at position) (time.Time, bool) {
 			a.cached[at] = r.Timestamp
 			return r.Timestamp, true
 		}
-		if offset = piece.Next; offset >= piece.End {
+		offset = piece.Next
+		if offset >= piece.End {
 			return time.Time{}, true
 		}
 	}

@@ -207,7 +207,8 @@ func (j *judge) changedDefaults(id int32, c Configs) {
 			continue
 		}
 		was, is := config.SplitList(c.Defaults[name]), config.SplitList(*k.Default)
-		if slices.Sort(was); !slices.Equal(was, slices.Sorted(slices.Values(is))) {
+		slices.Sort(was)
+		if !slices.Equal(was, slices.Sorted(slices.Values(is))) {
 			changes = append(changes, fmt.Sprintf("%s (%s, then %s)", name, cmp.Or(c.Defaults[name], "empty"), cmp.Or(*k.Default, "empty")))
 		}
 	}

@@ -52,7 +52,8 @@ var (
 // a simple shell script. These disagree on $NAME, so it is refused in Java options.
 func parseEnvironment(text string) (variables []string, err error) {
 	for rest := text; ; {
-		if rest = rest[len(ignoredLines.FindString(rest)):]; rest == "" {
+		rest = rest[len(ignoredLines.FindString(rest)):]
+		if rest == "" {
 			return variables, nil
 		}
 		line := 1 + strings.Count(text[:len(text)-len(rest)], "\n")

@@ -107,7 +107,8 @@ func (f *Facts) ReadZnodes(ctx context.Context, zk *zkstate.Client) {
 func readZnodes(ctx context.Context, zk *zkstate.Client) (*Znodes, error) {
 	z := &Znodes{JMXPorts: map[int32]int32{}}
 	var err error
-	if z.ClusterID, err = zk.ClusterID(ctx); errors.Is(err, zkstate.ErrNoNode) {
+	z.ClusterID, err = zk.ClusterID(ctx)
+	if errors.Is(err, zkstate.ErrNoNode) {
 		return z, nil // a wrong chroot
 	} else if err != nil {
 		return nil, err
@@ -121,11 +122,13 @@ func readZnodes(ctx context.Context, zk *zkstate.Client) (*Znodes, error) {
 			z.JMXPorts[b.ID] = b.JMXPort
 		}
 	}
-	if z.KRaft = zk.CheckNotKRaft(ctx); z.KRaft != nil && !errors.Is(z.KRaft, zkstate.ErrKRaftController) {
+	z.KRaft = zk.CheckNotKRaft(ctx)
+	if z.KRaft != nil && !errors.Is(z.KRaft, zkstate.ErrKRaftController) {
 		return nil, z.KRaft
 	}
 	_, err = zk.One(ctx, zkstate.Exists(zkstate.MigrationPath))
-	if z.Migration = err == nil; err != nil && !errors.Is(err, zkstate.ErrNoNode) {
+	z.Migration = err == nil
+	if err != nil && !errors.Is(err, zkstate.ErrNoNode) {
 		return nil, err
 	}
 	return z, nil

@@ -73,7 +73,8 @@ func (j *judge) availability() {
 		}
 	}
 	for _, f := range []Finding{offline, below} {
-		if slices.Sort(f.Brokers); len(f.Subjects) > 0 {
+		slices.Sort(f.Brokers)
+		if len(f.Subjects) > 0 {
 			j.add(f)
 		}
 	}

@@ -91,7 +91,8 @@ func (j *judge) replace(id int32) Step {
 	for _, dir := range j.Snapshot.Dirs[id] {
 		dirs = append(dirs, health.Quote(dir.Path))
 	}
-	if slices.Sort(dirs); len(dirs) > 0 {
+	slices.Sort(dirs)
+	if len(dirs) > 0 {
 		s.Commands = append(s.Commands, "barnabas log verify "+strings.Join(dirs, " "))
 	}
 	s.Commands = append(s.Commands, "barnabas kafka-server-start -daemon "+file, "until "+j.Command("health", nil)+"; do sleep 2; done")

@@ -54,7 +54,8 @@ func (j *judge) tiering() {
 		}
 	}
 	for _, f := range []Finding{vendor, off} {
-		if slices.Sort(f.Brokers); len(f.Subjects) > 0 {
+		slices.Sort(f.Brokers)
+		if len(f.Subjects) > 0 {
 			j.add(f)
 		}
 	}

@@ -92,7 +92,8 @@ func (all Groups) With(groups []Group) Groups {
 		key := Key(g.Name)
 		sum.Listed = append(sum.Listed, cluster.ListedGroup{Name: key, State: g.State(), Type: Type})
 		sum.Described[key] = kadm.DescribedGroup{Group: key, State: g.State(), Members: g.Members, Err: g.Err}
-		if sum.Partitions[key] = g.Partitions; g.Err != nil {
+		sum.Partitions[key] = g.Partitions
+		if g.Err != nil {
 			sum.Failures[key] = g.Err
 		}
 	}

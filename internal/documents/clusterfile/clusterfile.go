@@ -235,7 +235,8 @@ func followAlias(n *yaml.Node) *yaml.Node {
 
 func readMapping(n *yaml.Node, known keys) error {
 	names := slices.Sorted(maps.Keys(known))
-	if n = followAlias(n); n.Kind != yaml.MappingNode {
+	n = followAlias(n)
+	if n.Kind != yaml.MappingNode {
 		return errorAt(n, "expected `key: value` lines with the keys %s", strings.Join(names, ", "))
 	}
 	seen := map[string]int{}

@@ -72,7 +72,8 @@ func Duplicates[T comparable](list []T) []T {
 	times := map[T]int{}
 	var twice []T
 	for _, item := range list {
-		if times[item]++; times[item] == 2 {
+		times[item]++
+		if times[item] == 2 {
 			twice = append(twice, item)
 		}
 	}

@@ -139,7 +139,8 @@ func (j JSONValue) Field(name string) (v JSONValue, there bool, err error) {
 			v.value, there = value, true
 		}
 	}
-	if v.path = name; j.path != "" {
+	v.path = name
+	if j.path != "" {
 		v.path = j.path + "." + name
 	}
 	return v, there, nil

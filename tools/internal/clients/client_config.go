@@ -48,7 +48,8 @@ func choice[T any](s *clientConfig, name, def string, known []named[T]) (value T
 	}
 	names := make([]string, len(known))
 	for i, k := range known {
-		if names[i] = k.name; k.name == text {
+		names[i] = k.name
+		if k.name == text {
 			return k.value
 		}
 	}

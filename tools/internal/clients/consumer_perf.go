@@ -95,7 +95,8 @@ func readConsumerPerfArgs(set *options.Set) (a consumerPerfArgs, err error) {
 		def    int64
 	}{{"messages", &a.messages, 0}, {"timeout", &timeout, 10_000}, {"reporting-interval", &every, 5000},
 		{"fetch-size", &fetchSize, 1 << 20}, {"socket-buffer-size", new(int64), 0}} {
-		if *option.target = option.def; len(set.Values(option.name)) > 0 {
+		*option.target = option.def
+		if len(set.Values(option.name)) > 0 {
 			if *option.target, err = set.Int(option.name, option.def); err != nil {
 				return a, &cli.ArgumentError{Reason: err.Error()}
 			}

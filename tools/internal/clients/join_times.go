@@ -43,7 +43,8 @@ func (j *joinTimes) revoked(_ context.Context, client *kgo.Client, partitions ma
 	commitPrinted(client) // replaces the client's default callback
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.held -= count(partitions); j.held == 0 {
+	j.held -= count(partitions)
+	if j.held == 0 {
 		j.began = time.Now()
 	}
 }

@@ -176,7 +176,8 @@ func (m *mirror) connectTarget(set *options.Set) error {
 	}
 	s := &clientConfig{of: props}
 	m.limits = newBatchLimits(batchLimit(s))
-	if m.deliveryTimeout = s.millis("delivery.timeout.ms", 0); m.deliveryTimeout >= math.MaxInt32*time.Millisecond {
+	m.deliveryTimeout = s.millis("delivery.timeout.ms", 0)
+	if m.deliveryTimeout >= math.MaxInt32*time.Millisecond {
 		m.deliveryTimeout = 0
 	}
 	if s.err != nil {
@@ -246,7 +247,8 @@ func (m *mirror) run(stop context.Context) error {
 	faults := make([]error, len(m.streams))
 	for i, s := range m.streams {
 		streams.Go(func() {
-			if faults[i] = s.run(ctx); faults[i] != nil {
+			faults[i] = s.run(ctx)
+			if faults[i] != nil {
 				cancel(faults[i])
 			}
 		})

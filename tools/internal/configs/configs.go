@@ -413,10 +413,12 @@ func scramSecret(mechanism, text string) (iterations int, password string, err e
 	rest, given := strings.CutPrefix(text, "iterations=")
 	if given {
 		number, after, ok := strings.Cut(rest, ",")
-		if iterations, err = strconv.Atoi(number); err != nil || !ok {
+		iterations, err = strconv.Atoi(number)
+		if err != nil || !ok {
 			return 0, "", &cli.ArgumentError{Reason: fmt.Sprintf("Invalid credential property %s=%s", mechanism, text)}
 		}
-		if rest = after; iterations == -1 {
+		rest = after
+		if iterations == -1 {
 			iterations = defaultScramIterations
 		}
 	}

@@ -43,7 +43,8 @@ func (s *byBroker) quotasOf(a configsArgs) ([]admin.QuotaDescription, error) {
 	for i, t := range a.types {
 		f := admin.QuotaFilter{Type: quotaPart[t], Match: admin.MatchAny}
 		if i < len(a.names) {
-			if f.Match = admin.MatchDefault; a.names[i] != "" {
+			f.Match = admin.MatchDefault
+			if a.names[i] != "" {
 				f.Match, f.Name = admin.MatchExact, &a.names[i]
 			}
 		}

@@ -57,7 +57,8 @@ func TestBootstrapServersAreParsedAsRecordedOfKafka(t *testing.T) {
 			host, port, _ := strings.Cut(address, " ")
 			want = append(want, net.JoinHostPort(cmp.Or(host, "localhost"), port))
 		}
-		if compared++; several {
+		compared++
+		if several {
 			require.Subset(t, got, want, "%q", c.Input)
 		} else {
 			require.Equal(t, want, got, "%q", c.Input)

@@ -60,7 +60,8 @@ func (p *Producer) Produce(ctx context.Context, r *kgo.Record, promise func(*kgo
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if p.rejected = append(p.rejected, rejectedRecord{ctx, r, promise}); len(p.rejected) == 1 {
+		p.rejected = append(p.rejected, rejectedRecord{ctx, r, promise})
+		if len(p.rejected) == 1 {
 			go func() { // the next record may not come soon
 				p.sending.Lock()
 				defer p.sending.Unlock()
@@ -95,7 +96,8 @@ func (p *Producer) resend() {
 	// and then they fail with its error.
 	_ = p.Client.Flush(first[0].ctx)
 	client, err := p.fallback()
-	if p.fallback = nil; err == nil {
+	p.fallback = nil
+	if err == nil {
 		p.Client.Close()
 		p.Client = client
 	}

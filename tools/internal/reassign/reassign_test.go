@@ -165,7 +165,8 @@ func (c *fakeCluster) Replicas(topics []string) (plan.Assignment, map[string]err
 	return c.at, nil, nil
 }
 func (c *fakeCluster) active() (cluster.Moves, error) {
-	if c.steps--; c.steps <= 0 {
+	c.steps--
+	if c.steps <= 0 {
 		for p, m := range c.reassignments {
 			c.at[p] = plan.Without(m.Replicas, m.Removing)
 		}
@@ -186,7 +187,8 @@ func (c *fakeCluster) start(targets plan.Assignment) (map[plan.Partition]error, 
 }
 func (c *fakeCluster) setThrottledReplicas(throttles map[string]cluster.ThrottledReplicas) error {
 	for topic, t := range throttles {
-		if c.throttles[topic] = t; t == (cluster.ThrottledReplicas{}) {
+		c.throttles[topic] = t
+		if t == (cluster.ThrottledReplicas{}) {
 			delete(c.throttles, topic)
 		}
 	}
@@ -198,7 +200,8 @@ func (c *fakeCluster) setRates(brokers []int32, rates map[string]string) (unreac
 			c.rates[id] = map[string]string{}
 		}
 		for key, value := range rates {
-			if c.rates[id][key] = value; value == "" {
+			c.rates[id][key] = value
+			if value == "" {
 				delete(c.rates[id], key)
 			}
 		}

@@ -87,7 +87,8 @@ func readACLArgs(set *options.Set) (call aclArgs, err error) {
 		return call, err
 	}
 	call.filters = resourceFilters(set, pattern)
-	if call.principals, err = readPrincipals(set.Values("principal")); err != nil || set.Has("list") {
+	call.principals, err = readPrincipals(set.Values("principal"))
+	if err != nil || set.Has("list") {
 		return call, err
 	}
 	if set.Has("add") && pattern != kmsg.ACLResourcePatternTypeLiteral && pattern != kmsg.ACLResourcePatternTypePrefixed {

@@ -99,7 +99,8 @@ type Claim struct {
 
 // value is the config's value in a view. A hidden rate is the one that the broker last accepted.
 func (c *Claim) value(configs map[Key]string) (current string, read bool) {
-	if current, read = configs[c.Key]; current == Hidden && c.Acked != "" {
+	current, read = configs[c.Key]
+	if current == Hidden && c.Acked != "" {
 		current = c.Acked
 	}
 	return current, read
@@ -192,7 +193,8 @@ func (cs *Claims) Step(in Input) Result {
 }
 
 func (c *Claim) set(w Write, in Input, r *Result) {
-	if c.Checks = 0; w.Topic != "" {
+	c.Checks = 0
+	if w.Topic != "" {
 		w.Value = withEarlier(c.Before, w.Value)
 	}
 	if !slices.Contains(c.Wrote, w.Value) {

@@ -112,7 +112,8 @@ func (r *Record) Restore(ctx context.Context, ended cluster.Moves) error {
 	wanted := Configs(throttled(active, configs), 0)
 	for {
 		result, err := r.step(ctx, wanted, false)
-		if failure = errors.Join(failure, err); err != nil && len(result.Writes) > 0 {
+		failure = errors.Join(failure, err)
+		if err != nil && len(result.Writes) > 0 {
 			return failure
 		}
 		if !result.Restoring {

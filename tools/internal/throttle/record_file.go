@@ -59,7 +59,8 @@ func (r *Record) open(ctx context.Context, create bool) (unlock func(), err erro
 		}
 		lock, err = vfs.OS.Lock(r.Path + ".lock")
 	}
-	if r.unsaved = err; err == nil {
+	r.unsaved = err
+	if err == nil {
 		unlock = func() { _ = lock.Close() } // nothing was written to it
 	}
 	if err := r.load(); err != nil {
@@ -71,7 +72,8 @@ func (r *Record) open(ctx context.Context, create bool) (unlock func(), err erro
 }
 
 func (r *Record) load() error {
-	if r.claims = nil; !r.exists() {
+	r.claims = nil
+	if !r.exists() {
 		return nil
 	}
 	data, err := os.ReadFile(r.Path)
@@ -123,7 +125,8 @@ func (r *Record) remove() error {
 
 // Forget drops the claims, after all throttles were removed on purpose.
 func (r *Record) Forget() error {
-	if r.claims = nil; !r.exists() {
+	r.claims = nil
+	if !r.exists() {
 		return nil
 	}
 	return r.remove()

@@ -63,7 +63,8 @@ func (f *fake) AlterConfigs(_ context.Context, _ bool, resources ...kmsg.Increme
 			if id, err := strconv.Atoi(r.ResourceName); err == nil {
 				k = Key{Broker: int32(id), Name: c.Name}
 			}
-			if delete(f.configs, k); c.Value != nil {
+			delete(f.configs, k)
+			if c.Value != nil {
 				f.configs[k] = *c.Value
 			}
 		}

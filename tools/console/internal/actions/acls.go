@@ -173,7 +173,8 @@ func (a aclChange) warnings(existing []acl.Binding, adding bool) (warnings []str
 	case !others:
 		warnings = append(warnings, "This is the resource's last ACL. If allow.everyone.if.no.acl.found is true, every principal gets full access to it.")
 	}
-	if lockOut = critical && (restricts || adding && !others); lockOut {
+	lockOut = critical && (restricts || adding && !others)
+	if lockOut {
 		warnings = append(warnings, "This can lock out the brokers and this console unless their principals are in super.users. Brokers need ClusterAction on the cluster to replicate; the console needs Alter on it to undo this change.")
 	}
 	if restricts && has(kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, kmsg.ACLOperationIdempotentWrite) && b.Resource != kmsg.ACLResourceTypeGroup {
@@ -210,7 +211,8 @@ func previewACLs(ctx context.Context, c *core.Console, in url.Values, adding boo
 		})
 	}
 	var lockOut bool
-	if p.Warnings, lockOut = change.warnings(existing, adding); lockOut {
+	p.Warnings, lockOut = change.warnings(existing, adding)
+	if lockOut {
 		p.Type = c.Name
 	}
 	return p, nil

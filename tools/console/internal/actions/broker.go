@@ -38,7 +38,8 @@ type brokerChange struct {
 // readBrokerChange deletes a sensitive config's value from in, so that no page repeats it.
 func readBrokerChange(ctx context.Context, c *core.Console, in url.Values) (b brokerChange, err error) {
 	b.name, b.remove = strings.TrimSpace(in.Get("setting")), in.Get("take") != ""
-	if b.secret = secretConfig.MatchString(b.name); b.secret {
+	b.secret = secretConfig.MatchString(b.name)
+	if b.secret {
 		in.Del("value")
 	}
 	b.editor = c.Cluster
@@ -46,7 +47,8 @@ func readBrokerChange(ctx context.Context, c *core.Console, in url.Values) (b br
 		return b, err
 	}
 	var configs []cluster.DescribedSetting
-	if b.entity = cmp.Or(in.Get("broker"), allBrokers); b.entity == allBrokers {
+	b.entity = cmp.Or(in.Get("broker"), allBrokers)
+	if b.entity == allBrokers {
 		b.entity = ""
 		configs, err = b.editor.DefaultBrokerConfig(ctx)
 	} else {
@@ -60,7 +62,8 @@ func readBrokerChange(ctx context.Context, c *core.Console, in url.Values) (b br
 		b.now = configs[at]
 		b.overridden = b.now.Own() || b.entity == "" && b.now.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig
 	}
-	if b.secret = b.secret || b.now.Sensitive; b.secret {
+	b.secret = b.secret || b.now.Sensitive
+	if b.secret {
 		in.Del("value")
 	}
 	return b, cmp.Or(err, convertValue(in))
@@ -146,7 +149,8 @@ func previewBrokerConfig(ctx context.Context, c *core.Console, in url.Values) (*
 		p.Commands = c.Commands([]string{"config", "set", "broker", entity, b.name + "=" + value}, append(kafka, "--add-config", b.name+"=["+value+"]"))
 	}
 	p.Rows = [][]string{{b.name, from, origin, to}}
-	if p.Warnings = brokerConfigWarnings(b, value); listenerConfig.MatchString(b.name) {
+	p.Warnings = brokerConfigWarnings(b, value)
+	if listenerConfig.MatchString(b.name) {
 		p.Warnings = append(p.Warnings, "A wrong value can lock out clients, the other brokers and this console. It also applies after a restart, and may then have to be removed with kafka-configs.sh --zookeeper.")
 		p.Type = c.Name
 	} else if b.now.Name == "" && !knowsConfig(ctx, c, b) {

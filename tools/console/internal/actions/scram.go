@@ -24,11 +24,13 @@ func readCredential(ctx context.Context, c *core.Console, in url.Values) (info a
 		return info, false, errors.New("a user name is required")
 	}
 	var known bool
-	if info.Mechanism, known = admin.ParseScramMechanism(in.Get("mechanism")); !known {
+	info.Mechanism, known = admin.ParseScramMechanism(in.Get("mechanism"))
+	if !known {
 		return info, false, fmt.Errorf("%.80q is not a SCRAM mechanism", in.Get("mechanism"))
 	}
 	n, err := strconv.ParseInt(cmp.Or(strings.TrimSpace(in.Get("iterations")), "4096"), 10, 32)
-	if info.Iterations = int32(n); err != nil || n < 4096 || n > 16384 {
+	info.Iterations = int32(n)
+	if err != nil || n < 4096 || n > 16384 {
 		return info, false, fmt.Errorf("%.80q is not a number of iterations from 4096 to 16384", in.Get("iterations"))
 	}
 	users, err := c.Cluster.Users(ctx, name)

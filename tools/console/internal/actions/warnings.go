@@ -66,7 +66,8 @@ func inheritedValue(s cluster.DescribedSetting) (string, bool) {
 func topicConfigWarnings(t cluster.Topic, now cluster.DescribedSetting, value string, remove bool) []string {
 	if remove {
 		var known bool
-		if value, known = inheritedValue(now); !known && strings.HasPrefix(now.Name, "retention.") {
+		value, known = inheritedValue(now)
+		if !known && strings.HasPrefix(now.Name, "retention.") {
 			return []string{"If the brokers' retention is lower, the records beyond it are deleted."}
 		}
 	}

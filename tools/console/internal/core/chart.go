@@ -117,10 +117,12 @@ func PeriodOf(req Request, now time.Time) (p Period, err error) {
 		p.From = p.To.Add(-length)
 		return p, nil
 	}
-	if p.From, err = ParseTime(req.Get("from")); err == nil && req.Get("to") != "" {
+	p.From, err = ParseTime(req.Get("from"))
+	if err == nil && req.Get("to") != "" {
 		p.To, err = ParseTime(req.Get("to"))
 	}
-	if p.From, p.To = p.From.UTC(), p.To.UTC(); err == nil && p.From.Unix() >= p.To.Unix() {
+	p.From, p.To = p.From.UTC(), p.To.UTC()
+	if err == nil && p.From.Unix() >= p.To.Unix() {
 		err = BadRequest("the period must end after it starts")
 	}
 	return p, err
@@ -183,7 +185,8 @@ func (s chartSpec) draw(points []history.Point, p Period) chartFigure {
 	for _, point := range points {
 		for _, line := range s.Lines {
 			if v := s.Value(line, point); v >= 0 {
-				if low = min(low, v); v > peak {
+				low = min(low, v)
+				if v > peak {
 					peak, peakAt = v, point.To
 				}
 			}

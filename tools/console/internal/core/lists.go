@@ -42,7 +42,8 @@ func (req Request) With(name, value string) url.Values {
 	for other, values := range req.Values {
 		changed[other] = values
 	}
-	if changed.Set(name, value); value == "" {
+	changed.Set(name, value)
+	if value == "" {
 		changed.Del(name)
 	}
 	return changed
@@ -66,7 +67,8 @@ func SelectChips[T any](chips []Chip[T], req Request) (shown []Chip[T], keep fun
 	keep = func(T) bool { return true }
 	for _, one := range chips {
 		other := one.Name
-		if one.On = req.Get("chip") == one.Name; one.On {
+		one.On = req.Get("chip") == one.Name
+		if one.On {
 			keep, other = one.Is, ""
 		}
 		one.Address = req.Address("chip", other)

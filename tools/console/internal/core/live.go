@@ -226,7 +226,8 @@ func (c *Console) renderOnce(ctx context.Context, v *view, p Page, req Request, 
 	defer func() {
 		c.Views.Mu.Lock()
 		defer c.Views.Mu.Unlock()
-		if v.fault = fault; err == nil {
+		v.fault = fault
+		if err == nil {
 			v.rendered = time.Now()
 		}
 	}()

@@ -129,7 +129,8 @@ func (c *Console) NeedZooKeeper(ctx context.Context) error {
 		return s != nil && s.ZooKeeper.State == cluster.ZooKeeperUnavailable && len(s.ZooKeeper.Reached) == 0
 	}
 	if s, _ := c.Snapshots.Cluster.lastGood(); down(s) {
-		if s, _ = c.Snapshot(ctx, 2*time.Second); down(s) {
+		s, _ = c.Snapshot(ctx, 2*time.Second)
+		if down(s) {
 			return ErrZooKeeperUnavailable
 		}
 	}

@@ -59,7 +59,8 @@ func headerItems(r *http.Request, name string) []string {
 
 func commaSeparated(lines []string) (items []string) {
 	for item := range strings.SplitSeq(strings.Join(lines, ","), ",") {
-		if item = strings.TrimSpace(item); item != "" {
+		item = strings.TrimSpace(item)
+		if item != "" {
 			items = append(items, item)
 		}
 	}

@@ -205,7 +205,8 @@ func (m *RateMeter) sizeOf(s *cluster.Snapshot, t cluster.Topic, before map[topi
 		_, reported := s.Dirs[id]
 		if isOffline || !reported {
 			last, seen := before[key]
-			if delete(m.stored, key); seen {
+			delete(m.stored, key)
+			if seen {
 				m.stored[key] = last
 			}
 			known = known && seen && isOffline

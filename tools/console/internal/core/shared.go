@@ -83,7 +83,8 @@ func (s *Shared[T]) Get(ctx context.Context, c *Console, maxAge time.Duration, l
 	var overdue, over <-chan struct{}
 	w := waitingOf(ctx)
 	if w != nil {
-		if over = w.over; !s.read.IsZero() {
+		over = w.over
+		if !s.read.IsZero() {
 			overdue = after(ctx, w.perReading-time.Since(s.began))
 		}
 	}

@@ -91,7 +91,8 @@ func (c *Console) clusterDown() bool {
 
 // read reads the groups that brokers coordinate.
 func (g *GroupsSnapshot) read(ctx context.Context, from Client, s *cluster.Snapshot) (err error) {
-	if g.Listed, g.unlisted, err = from.ReachableGroups(ctx, s); err != nil || len(g.Listed) == 0 {
+	g.Listed, g.unlisted, err = from.ReachableGroups(ctx, s)
+	if err != nil || len(g.Listed) == 0 {
 		return err
 	}
 	all, err := from.Describe(ctx, g.Listed)

@@ -56,7 +56,8 @@ func Retention(configs map[string]string) string {
 func LocalRetention(configs map[string]string) string {
 	local := map[string]string{}
 	for _, name := range []string{"retention.ms", "retention.bytes"} {
-		if local[name] = configs["local."+name]; local[name] == "-2" {
+		local[name] = configs["local."+name]
+		if local[name] == "-2" {
 			local[name] = configs[name]
 		}
 	}

@@ -168,7 +168,8 @@ func (c *Console) collect(ctx context.Context, req Request, data func(ctx contex
 			cancel()
 			_, _ = c.Snapshot(withUrgency(ended, probe), 0) // only starts the reading
 		case <-limit:
-			if limit = nil; c.Tracker.recentlyTroubled() || c.Snapshots.Cluster.unsettled() {
+			limit = nil
+			if c.Tracker.recentlyTroubled() || c.Snapshots.Cluster.unsettled() {
 				kept.put(key, r)
 				return nil, nil, ErrPending
 			}

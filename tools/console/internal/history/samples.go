@@ -147,7 +147,8 @@ func (s *Store) Read(key Key, from, to int64) (points []Point, err error) {
 			for k, v := c.Seek(headerKey(from + 1)); k != nil && startOf(timeOf(v), timeOf(k)) < to; {
 				p := Point{From: startOf(timeOf(v), timeOf(k)), To: timeOf(k), Values: None}
 				want := blockKey(p.To, id)
-				if k, v = c.Seek(want); bytes.Equal(k, want) {
+				k, v = c.Seek(want)
+				if bytes.Equal(k, want) {
 					block, err := unseal(k, v)
 					if err == nil {
 						err = eachRow(id/blockSeries, block, func(r row) {

@@ -47,7 +47,8 @@ func access(ctx context.Context, c *core.Console, req core.Request) (any, error)
 		return c.Cluster.ACLs(ctx, acl.Filter{Resource: kmsg.ACLResourceTypeAny, Type: kmsg.ACLResourcePatternTypeAny,
 			Operation: kmsg.ACLOperationAny, Permission: kmsg.ACLPermissionTypeAny})
 	})
-	if d.Open = errors.Is(err, kerr.SecurityDisabled); !d.Open {
+	d.Open = errors.Is(err, kerr.SecurityDisabled)
+	if !d.Open {
 		d.ACLFault = core.Fault(err)
 	}
 	var rows []accessRow
@@ -125,7 +126,8 @@ func quotaLink(of admin.QuotaDescription) string {
 	for _, p := range of.Entity {
 		name := DefaultEntity
 		if p.Name != nil {
-			if name = *p.Name; name == "" || name == DefaultEntity {
+			name = *p.Name
+			if name == "" || name == DefaultEntity {
 				return ""
 			}
 		}

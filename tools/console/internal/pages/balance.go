@@ -48,7 +48,8 @@ func shares(values []int64, minimum int64) []share {
 	}
 	out := make([]share, len(values))
 	for i, v := range values {
-		if out[i] = (share{Value: v, Largest: largest}); v < 0 || sum == 0 || n < 2 {
+		out[i] = share{Value: v, Largest: largest}
+		if v < 0 || sum == 0 || n < 2 {
 			continue
 		}
 		mean := float64(sum) / float64(n)
@@ -96,7 +97,8 @@ func countsByBroker(t cluster.Topic) []brokerCounts {
 				at, list = len(list), append(list, brokerCounts{ID: id})
 			}
 			replicas++
-			if list[at].Replicas++; id == p.Leader && !p.Unavailable() {
+			list[at].Replicas++
+			if id == p.Leader && !p.Unavailable() {
 				list[at].Leaders++
 			}
 		}
@@ -155,7 +157,8 @@ func racksOf(rows []brokerRow) []rack {
 			r = &rack{Title: title}
 			byName[title], racks = r, append(racks, r)
 		}
-		if r.Brokers = append(r.Brokers, b); b.Down {
+		r.Brokers = append(r.Brokers, b)
+		if b.Down {
 			r.Down++
 		}
 	}

@@ -110,7 +110,8 @@ func (b *brokerRow) addDirs(dirs []cluster.Dir) {
 			b.FailedDirs++
 			continue
 		}
-		if b.Bytes = max(b.Bytes, 0); d.Total > 0 && (b.Total < 0 || float64(d.Usable)/float64(d.Total) < float64(b.Usable)/float64(b.Total)) {
+		b.Bytes = max(b.Bytes, 0)
+		if d.Total > 0 && (b.Total < 0 || float64(d.Usable)/float64(d.Total) < float64(b.Usable)/float64(b.Total)) {
 			b.Total, b.Usable = d.Total, d.Usable
 		}
 		for _, r := range d.Replicas {

@@ -82,7 +82,8 @@ func clientList(ctx context.Context, c *core.Console, req core.Request) (any, er
 		return nil, err
 	}
 	var keep func(*clients.Client) bool
-	if d.Chips, keep = core.SelectChips(clientChips, req); req.Get("chip")+d.Search == "" {
+	d.Chips, keep = core.SelectChips(clientChips, req)
+	if req.Get("chip")+d.Search == "" {
 		keep = isActive
 	}
 	matches := core.Matching(d.Search)
@@ -100,7 +101,8 @@ func clientList(ctx context.Context, c *core.Console, req core.Request) (any, er
 	}
 	for _, o := range clientOrders {
 		o.On, o.Address = cmp.Or(req.Get("sort"), "requests") == o.Name, req.Address("sort", o.Name)
-		if d.Sorts[o.Name] = o; o.On && o.of != nil {
+		d.Sorts[o.Name] = o
+		if o.On && o.of != nil {
 			slices.SortStableFunc(rows, func(a, b *clients.Client) int { return cmp.Compare(o.of(b), o.of(a)) })
 		}
 	}
@@ -142,7 +144,8 @@ func clientOf(ctx context.Context, c *core.Console, req core.Request) (any, erro
 		return nil, err
 	}
 	d := &clientData{View: v, Client: find(v), Member: !req.Values.Has("principal")}
-	if d.Known = d.Client != nil; !d.Known {
+	d.Known = d.Client != nil
+	if !d.Known {
 		d.Client = &clients.Client{}
 		d.Client.ClientKey = key
 	}

@@ -44,13 +44,15 @@ func summary(ctx context.Context, c *core.Console) clusterRow {
 	s, err := c.Snapshot(ctx, 5*time.Second)
 	if err != nil && ctx.Err() != nil {
 		var ok bool
-		if s, ok, err = c.Snapshots.Cluster.Previous(2 * core.ReadTimeout); !ok {
+		s, ok, err = c.Snapshots.Cluster.Previous(2 * core.ReadTimeout)
+		if !ok {
 			row.Sentence = "Waiting for a response."
 			return row
 		}
 	}
 	if err != nil {
-		if row.Sentence = core.Fault(err); cluster.IsUnreachable(err) {
+		row.Sentence = core.Fault(err)
+		if cluster.IsUnreachable(err) {
 			row.Status, row.Sentence = "unreachable", "No broker responded: "+row.Sentence+"."
 		}
 		return row

@@ -108,7 +108,8 @@ func group(ctx context.Context, c *core.Console, req core.Request) (any, error) 
 		}
 	}
 	d.Partitions, d.Members = core.Paged(rows, req), MemberRows(described.Members)
-	if d.Consumer = g.Consumer[key]; d.Consumer != nil {
+	d.Consumer = g.Consumer[key]
+	if d.Consumer != nil {
 		addConsumerMembers(d.Members, d.Consumer)
 	}
 	if d.Row.InZooKeeper() {
@@ -136,7 +137,8 @@ func topicLinks(req core.Request, topics []string) (links []core.RangeLink) {
 
 func groupPartitionRowOf(p cluster.GroupPartition) groupPartitionRow {
 	row := groupPartitionRow{Topic: p.Partition.Topic, ID: p.Partition.ID, Current: p.Current, End: p.End, Drained: p.Drained()}
-	if row.Lag, row.Known = p.Lag(); !row.Known {
+	row.Lag, row.Known = p.Lag()
+	if !row.Known {
 		row.Unknown = strings.ReplaceAll(p.Unknown(), "_", " ")
 	}
 	if p.Member != nil {

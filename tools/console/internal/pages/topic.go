@@ -97,7 +97,8 @@ func topic(ctx context.Context, c *core.Console, req core.Request) (any, error) 
 		tiers := one.Tiers()
 		for i, r := range rows {
 			var reported bool
-			if rows[i].Tier, reported = tiers[plan.Partition{Topic: t.Name, ID: r.ID}]; !reported {
+			rows[i].Tier, reported = tiers[plan.Partition{Topic: t.Name, ID: r.ID}]
+			if !reported {
 				rows[i].Tier = cluster.UnknownTier()
 			}
 		}
@@ -116,7 +117,8 @@ func topic(ctx context.Context, c *core.Console, req core.Request) (any, error) 
 			d.Records = -1
 			continue
 		}
-		if r.Start, r.End = start, end; d.Records >= 0 {
+		r.Start, r.End = start, end
+		if d.Records >= 0 {
 			d.Records += max(0, end-start)
 		}
 	}

@@ -86,7 +86,8 @@ func topics(ctx context.Context, c *core.Console, req core.Request) (any, error)
 		rows[i].Rate = rates.Topics[rows[i].Name]
 	}
 	for _, one := range topicOrders {
-		if one.On = cmp.Or(req.Get("sort"), topicOrders[0].Name) == one.Name; one.On {
+		one.On = cmp.Or(req.Get("sort"), topicOrders[0].Name) == one.Name
+		if one.On {
 			slices.SortStableFunc(rows, one.compare)
 		}
 		one.Address = req.Address("sort", one.Name)

@@ -73,7 +73,8 @@ func zooKeeperStatus(ctx context.Context, c *core.Console, _ core.Request) (any,
 				err := znodes.read(ctx, c)
 				return znodes, err
 			})
-			if d.Fault = core.Fault(err); err == nil {
+			d.Fault = core.Fault(err)
+			if err == nil {
 				d.controllerZnodes = znodes
 			}
 		})
@@ -140,7 +141,8 @@ func serverAddresses(connect string) []string {
 	hosts, _, _ := strings.Cut(connect, "/")
 	var addresses []string
 	for address := range strings.SplitSeq(hosts, ",") {
-		if address = strings.TrimSpace(address); address == "" {
+		address = strings.TrimSpace(address)
+		if address == "" {
 			continue
 		}
 		if _, _, err := net.SplitHostPort(address); err != nil {

@@ -116,7 +116,8 @@ func (d *znodeData) readChildren(ctx context.Context, c *core.Console, req core.
 	for i, name := range names {
 		rows[i] = znodeRow{Name: name, Path: path.Join(d.Path, name)}
 	}
-	if d.Children = core.Paged(rows, req); len(rows) == 0 {
+	d.Children = core.Paged(rows, req)
+	if len(rows) == 0 {
 		return nil
 	}
 	var ops []zkstate.Op

@@ -143,7 +143,8 @@ func runDraft(ctx context.Context, c *core.Console, in url.Values, user core.Use
 		return "", err
 	}
 	batch, err := units.Count(in.Get("batch"))
-	if d.batch = int(batch); err != nil || batch < 1 || batch >= 1<<29 {
+	d.batch = int(batch)
+	if err != nil || batch < 1 || batch >= 1<<29 {
 		return "", fmt.Errorf("%.80q is not a number of partitions per batch", in.Get("batch"))
 	}
 	d.targets = maps.Clone(d.targets)
@@ -190,7 +191,8 @@ func checkStart(p *runner.Plan, shares []plan.Share, w *cluster.World) error {
 		if _, reassigning := w.Moving[at]; reassigning {
 			return fmt.Errorf("partition %v is being reassigned: plan again when that has ended", at)
 		}
-		if to[at] = m.To; !slices.Equal(now[at], m.From) {
+		to[at] = m.To
+		if !slices.Equal(now[at], m.From) {
 			return fmt.Errorf("partition %v changed after the preview, from replicas %s to %s: plan again", at, core.JoinIDs(m.From), core.JoinIDs(now[at]))
 		}
 	}
@@ -247,7 +249,8 @@ func draftRollback(ctx context.Context, c *core.Console, id int) (string, error)
 
 // parseRate reads a rate, in MB/s unless it has a unit; empty is no throttle.
 func parseRate(text string) (int64, error) {
-	if text = strings.TrimSpace(text); text == "" {
+	text = strings.TrimSpace(text)
+	if text == "" {
 		return 0, nil
 	}
 	rate, err := units.RateIn(text, 1e6)

@@ -52,7 +52,8 @@ func resumePlans(c *core.Console) {
 		return
 	}
 	b.store, b.faults = runner.Store(filepath.Join(c.Data.Path, "plans")), map[int]string{}
-	if b.list, b.damaged = b.store.Load(); b.damaged != nil {
+	b.list, b.damaged = b.store.Load()
+	if b.damaged != nil {
 		c.Log.Errorf("Some reassignment plans cannot be read, and their throttles may still be set: %v", b.damaged)
 	}
 	b.nextID = b.store.NextID()

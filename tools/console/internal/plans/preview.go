@@ -122,11 +122,13 @@ func planPreview(ctx context.Context, c *core.Console, req core.Request) (any, e
 	}
 	slices.SortFunc(rows, func(a, b planRow) int { return a.Partition().Compare(b.Partition()) })
 	out.Rows, out.Brokers = core.Paged(rows, req), shareRows(d.world, out.Shares)
-	if out.Time = timeToCopy(p, out.MovedBytes); !out.Sized {
+	out.Time = timeToCopy(p, out.MovedBytes)
+	if !out.Sized {
 		out.Time = "unknown"
 	}
 	s, err := c.Snapshot(ctx, 2*time.Second)
-	if out.Warnings = planWarnings(d, out.Preview, s); err != nil {
+	out.Warnings = planWarnings(d, out.Preview, s)
+	if err != nil {
 		out.Warnings = append(out.Warnings, "min.insync.replicas and disk sizes were not checked: "+err.Error())
 	}
 	file := []string{"kafka-reassign-partitions.sh", "--reassignment-json-file", "plan.json"}
@@ -251,7 +253,8 @@ type planFiles struct{ reassignments []runner.Reassignment }
 func (f planFiles) file(rollback bool) plan.File {
 	a := plan.Assignment{}
 	for _, m := range f.reassignments {
-		if a[m.Partition()] = m.To; rollback {
+		a[m.Partition()] = m.To
+		if rollback {
 			a[m.Partition()] = m.From
 		}
 	}

@@ -92,7 +92,8 @@ func planProgress(ctx context.Context, c *core.Console, req core.Request) (any, 
 		return slices.Index([]runner.State{runner.Failed, runner.Electing, runner.Copying, runner.Submitting, runner.Pending, runner.Cancelled, runner.Done}, r.State)
 	}
 	slices.SortStableFunc(rows, func(a, b planRow) int { return rank(a) - rank(b) })
-	if d.Rows, d.Left = core.Paged(rows, req), timeToCopy(rest, d.Bytes-d.Copied); p.State != runner.Running || p.Waiting != "" || failure != "" || d.Bytes == 0 {
+	d.Rows, d.Left = core.Paged(rows, req), timeToCopy(rest, d.Bytes-d.Copied)
+	if p.State != runner.Running || p.Waiting != "" || failure != "" || d.Bytes == 0 {
 		d.Left = "–"
 	}
 	return d, nil

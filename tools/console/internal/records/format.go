@@ -255,7 +255,8 @@ func (d *recordDecoder) row(ctx context.Context, r *kgo.Record, o outcome) recor
 		row.Kind = markerType(r.Key) + " marker"
 		return row
 	case r.Attrs.IsTransactional():
-		if row.Kind, row.Aborted = o.String(), o == outcomeAborted; r.Value == nil {
+		row.Kind, row.Aborted = o.String(), o == outcomeAborted
+		if r.Value == nil {
 			row.Kind = "tombstone, " + row.Kind
 		}
 	case r.Value == nil:

@@ -75,7 +75,8 @@ func TestRecordsOfTransactionsAreLabelled(t *testing.T) {
 	f := consoletest.NewFake()
 	for offset := range int64(4) {
 		r := f.Put(0, offset, "k", "v")
-		if r.Attrs = kgo.NewRecordAttrs(kgo.RecordAttrsOpts{Transactional: true}); offset == 1 {
+		r.Attrs = kgo.NewRecordAttrs(kgo.RecordAttrsOpts{Transactional: true})
+		if offset == 1 {
 			r.Value = nil
 		}
 	}

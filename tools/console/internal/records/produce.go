@@ -108,7 +108,8 @@ func readNewRecord(ctx context.Context, c *core.Console, in url.Values) (*kgo.Re
 		return nil, t, fmt.Errorf("%s is compacted, so a record needs a key", t.Name)
 	}
 	for line := range strings.Lines(in.Get("headers")) {
-		if line = strings.TrimRight(line, "\r\n"); strings.TrimSpace(line) == "" {
+		line = strings.TrimRight(line, "\r\n")
+		if strings.TrimSpace(line) == "" {
 			continue
 		}
 		name, value, ok := strings.Cut(line, "=")

@@ -71,7 +71,8 @@ func TestPagesAndStepsYieldEveryMatchOnceAndInOrder(t *testing.T) {
 			} else {
 				r = f.Put(p, ends[p], "k", fmt.Sprint("v", i))
 			}
-			if r.Timestamp = time.UnixMilli(i); strings.Contains(string(r.Value), text) {
+			r.Timestamp = time.UnixMilli(i)
+			if strings.Contains(string(r.Value), text) {
 				want = append(want, i)
 			}
 		}

@@ -178,7 +178,8 @@ func (f *found) nextPage() *found {
 func (f *found) covered() int64 {
 	n := f.Of
 	for _, r := range f.readers {
-		if n -= r.high - r.low; r.inWindow {
+		n -= r.high - r.low
+		if r.inWindow {
 			n += r.windowAt - r.windowLow
 		}
 	}
@@ -254,7 +255,8 @@ func (f *found) emit(ctx context.Context, c core.Cluster, r *reader) error {
 			record = copyRecord(piece.Records[0])
 		}
 	}
-	if r.queue = slices.Delete(r.queue, 0, 1); record != nil {
+	r.queue = slices.Delete(r.queue, 0, 1)
+	if record != nil {
 		f.records, f.size = append(f.records, record), f.size+recordSize(record)
 		if !record.Attrs.IsControl() {
 			f.Matches++
@@ -306,7 +308,8 @@ func (f *found) readForward(ctx context.Context, c core.Cluster, d *recordDecode
 			break
 		}
 		f.count(record)
-		if r.reached = record.Timestamp; matches {
+		r.reached = record.Timestamp
+		if matches {
 			r.queue = append(r.queue, f.hold(record))
 		}
 	}
@@ -332,13 +335,15 @@ func (f *found) readBackward(ctx context.Context, c core.Cluster, d *recordDecod
 		if record.Offset < r.counted {
 			f.count(record)
 		}
-		if r.windowBytes += recordSize(record); r.windowTime.IsZero() {
+		r.windowBytes += recordSize(record)
+		if r.windowTime.IsZero() {
 			r.windowTime = record.Timestamp
 		}
 		if !matches {
 			continue
 		}
-		if r.window = append(r.window, f.hold(record)); len(r.window) > f.queueLength() {
+		r.window = append(r.window, f.hold(record))
+		if len(r.window) > f.queueLength() {
 			if dropped := r.window[0].record; dropped != nil {
 				f.held -= recordSize(dropped)
 			}
@@ -346,7 +351,8 @@ func (f *found) readBackward(ctx context.Context, c core.Cluster, d *recordDecod
 			r.window = r.window[1:]
 		}
 	}
-	if r.windowAt = next; next >= r.high {
+	r.windowAt = next
+	if next >= r.high {
 		f.closeWindow(r)
 	}
 	return nil

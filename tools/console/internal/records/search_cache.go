@@ -88,7 +88,8 @@ func (b *searchCache) find(req core.Request, parameter string) *savedSearch {
 
 // open continues or starts a search. The caller must release it.
 func (b *searchCache) open(ctx context.Context, c core.Cluster, wanted scan, req core.Request) (s *savedSearch, resumed bool, err error) {
-	if s = b.find(req, "scan"); s != nil {
+	s = b.find(req, "scan")
+	if s != nil {
 		return s, true, nil
 	}
 	s = &savedSearch{id: rand.Text(), form: searchForm(req)}
@@ -116,7 +117,8 @@ func (b *searchCache) release(s *savedSearch) {
 	b.saved = slices.DeleteFunc(b.saved, func(other *savedSearch) bool { return other == s })
 	total := 0
 	for i, other := range slices.Backward(b.saved) {
-		if total += other.size; total > savedSearchBytes || len(b.saved)-i >= savedSearches {
+		total += other.size
+		if total > savedSearchBytes || len(b.saved)-i >= savedSearches {
 			b.saved = slices.Delete(b.saved, 0, i+1)
 			break
 		}

@@ -97,7 +97,8 @@ func (m *model) view(p *Plan) View {
 	}
 	for _, k := range keys {
 		if k.Topic != "" || slices.Contains(m.alive, k.Broker) {
-			if v.Configs[k] = configs[k]; m.hidden && k.Topic == "" && configs[k] != "" {
+			v.Configs[k] = configs[k]
+			if m.hidden && k.Topic == "" && configs[k] != "" {
 				v.Configs[k] = throttle.Hidden
 			}
 		}
@@ -117,7 +118,8 @@ func (m *model) step(c *process) {
 		if c.killed() {
 			return
 		}
-		if m.configs[w.Key] = w.Value; w.Value == "" {
+		m.configs[w.Key] = w.Value
+		if w.Value == "" {
 			delete(m.configs, w.Key)
 		}
 	}
@@ -175,7 +177,8 @@ func TestAKillAtEveryOperationLosesNothing(t *testing.T) {
 			}
 			p = m.until(c, func(p *Plan) bool {
 				require.LessOrEqual(t, len(m.reassigning), p.Batch)
-				if steps++; steps == 4 {
+				steps++
+				if steps == 4 {
 					require.NoError(t, p.Throttle(2000, "2000", "", epoch))
 				}
 				if steps == cancelAt {

@@ -65,7 +65,8 @@ func (p *Plan) Step(v View, now time.Time) Effects {
 	}
 	// Another client shares the throttle configs. It gets time to start its next batch or to
 	// restore them before this plan touches them again.
-	if p.Quiet = max(0, p.Quiet-1); p.Claims.NoticeOverwrites(v.Configs) || len(v.Reassigning) > own {
+	p.Quiet = max(0, p.Quiet-1)
+	if p.Claims.NoticeOverwrites(v.Configs) || len(v.Reassigning) > own {
 		p.Quiet = throttle.ForeignChecks
 	}
 	if p.Quiet > 0 && len(ready) > 0 {
@@ -105,17 +106,20 @@ func (p *Plan) follow(m *Reassignment, v View, e *Effects) (ready bool) {
 	case reassigning:
 		m.State, m.Reason = Failed, fmt.Sprintf("another client is reassigning it to %v", target)
 	case slices.Equal(replicas, m.To) && m.grows() && m.Withdrawn:
-		if m.Checks = checks; checks >= throttle.ForeignChecks {
+		m.Checks = checks
+		if checks >= throttle.ForeignChecks {
 			m.State, m.Checks = Cancelled, 0
 		}
 	case slices.Equal(replicas, m.To) && m.grows() && !m.addedIn(v.ISR[at]) && checks < throttle.ForeignChecks:
 		m.Checks = checks // cancelled, or a new replica has left the ISR again
 	case slices.Equal(replicas, m.To):
-		if m.State = Done; m.To[0] != m.From[0] {
+		m.State = Done
+		if m.To[0] != m.From[0] {
 			m.State = Electing
 		}
 	case p.State == Cancelling && sameSet(replicas, m.From): // a cancellation can change the order
-		if m.Checks = checks; checks >= throttle.SettleChecks {
+		m.Checks = checks
+		if checks >= throttle.SettleChecks {
 			m.State, m.Checks = Cancelled, 0
 		}
 	case m.State == Submitting && slices.Equal(replicas, m.From):

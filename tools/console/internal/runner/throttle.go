@@ -34,7 +34,8 @@ func (p *Plan) throttle(v View, submitting bool, e *Effects, now time.Time) bool
 		}
 	}
 	r := p.Claims.Step(in)
-	if e.Writes = r.Writes; in.Enforce {
+	e.Writes = r.Writes
+	if in.Enforce {
 		p.Applied = r.Applied
 	}
 	if r.Waiting != "" {

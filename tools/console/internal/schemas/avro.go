@@ -122,13 +122,15 @@ func (r *avroReader) scalar(t *avroType) (err error) {
 	case "null":
 		r.raw("null")
 	case "boolean":
-		if b, err = r.take(1); err == nil && b[0] > 1 {
+		b, err = r.take(1)
+		if err == nil && b[0] > 1 {
 			err = fmt.Errorf("a boolean has the value %d", b[0])
 		} else if err == nil {
 			r.raw([]string{"false", "true"}[b[0]])
 		}
 	case "int", "long":
-		if n, err = r.long(); t.kind == "int" && n != int64(int32(n)) {
+		n, err = r.long()
+		if t.kind == "int" && n != int64(int32(n)) {
 			err = fmt.Errorf("an int has the value %d", n)
 		}
 		r.number(t, n)

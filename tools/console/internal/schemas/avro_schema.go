@@ -136,7 +136,8 @@ func (n avroNames) parseNamed(schema map[string]any, kind, namespace string) (*a
 	namespace = t.name[:max(0, strings.LastIndexByte(t.name, '.'))]
 	n[t.name] = t // before its fields, which may refer to it
 	if kind == "fixed" {
-		if t.size = avroCount(schema["size"]); t.size < 0 {
+		t.size = avroCount(schema["size"])
+		if t.size < 0 {
 			return nil, fmt.Errorf("the fixed %.80q has no valid size", t.name)
 		}
 		t.setLogical(schema)

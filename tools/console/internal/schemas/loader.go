@@ -168,7 +168,8 @@ func (l *loader) follow(ctx context.Context, parent document) error {
 		if l.seen[ref.Name] {
 			continue
 		}
-		if l.seen[ref.Name] = true; len(l.seen) > maxReferences {
+		l.seen[ref.Name] = true
+		if len(l.seen) > maxReferences {
 			return fmt.Errorf("more than %d references", maxReferences)
 		}
 		if strings.Trim(ref.Subject, ".") == "" {
@@ -213,7 +214,8 @@ func (l *loader) get(ctx context.Context, path string, into any) error {
 		defer resp.Body.Close()
 		body, err = io.ReadAll(io.LimitReader(resp.Body, int64(l.left)+1))
 	}
-	if l.unreachable = err != nil; l.unreachable {
+	l.unreachable = err != nil
+	if l.unreachable {
 		return fmt.Errorf("the schema registry is unreachable: %w", cmp.Or(errors.Unwrap(err), err))
 	}
 	switch code := resp.StatusCode; {

@@ -215,7 +215,8 @@ func (w *protobufWriter) any(m protoreflect.Message, depth int) error {
 		w.raw("{}")
 		return nil
 	}
-	if w.anyBytes += len(value); w.anyBytes > maxAnyCopyBytes {
+	w.anyBytes += len(value)
+	if w.anyBytes > maxAnyCopyBytes {
 		return limitError("too many Any values for a record of this size")
 	}
 	w.raw("{")

@@ -110,7 +110,8 @@ func (r *Registry) Schema(ctx context.Context, ref Ref) (*Schema, error) {
 		err = fmt.Errorf("schema %s: %w", ref, err)
 	}
 	size := maxSchemaBytes - l.left
-	if r.bytes += size; len(r.cache) >= maxCached || r.bytes > maxCachedBytes {
+	r.bytes += size
+	if len(r.cache) >= maxCached || r.bytes > maxCachedBytes {
 		clear(r.cache)
 		r.bytes = size
 	}

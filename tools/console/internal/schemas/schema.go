@@ -83,7 +83,8 @@ func (s *Schema) Decode(payload []byte) (Decoded, error) {
 		return Decoded{}, fmt.Errorf("does not match schema %s (%s): %.300s", s.Ref, s.Type, err)
 	}
 	d := Decoded{JSON: EscapeInvisible(out.text), LeftOver: out.leftOver, Warning: strings.Join(append(out.warnings, s.warnings...), "; ")}
-	if d.Numeric = d.JSON; out.numeric != nil {
+	d.Numeric = d.JSON
+	if out.numeric != nil {
 		d.Numeric = EscapeInvisible(out.numeric)
 	}
 	return d, nil
