@@ -77,7 +77,9 @@ func (d *Dispatcher) offsetCommit(c *call, req *kmsg.OffsetCommitRequest) {
 			c.respond(resp)
 		})
 	default:
-		request.From = d.groupLateCheckRequest(c, req.Group, senders.Member(req.Group, req.MemberID, c.clientID()), senders.Commits)
+		if req.Generation >= 0 { // clients outside the group cannot be told apart
+			request.From = d.lateCheckRequest(c, senders.Member(req.Group, req.MemberID), senders.Commits)
+		}
 		d.deps.Groups.Commit(request, func(r group.CommitResult) {
 			for i, err := range r.Errs {
 				rows.add(request.Offsets[i].TopicPartition, err)

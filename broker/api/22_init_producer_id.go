@@ -46,8 +46,9 @@ func (d *Dispatcher) initTransactional(c *call, req *kmsg.InitProducerIDRequest)
 	request := &txn.InitRequest{ID: *req.TransactionalID, TimeoutMs: req.TransactionTimeoutMillis}
 	if req.ProducerID != txn.NoProducerID {
 		request.Present = &txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
+		// Without a producer id, a retry cannot be told from a new producer or from fenceProducers.
+		request.From = d.txnLateCheckRequest(c, request.ID, *request.Present)
 	}
-	request.From = d.txnLateCheckRequest(c, request.ID, txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch})
 	d.deps.Transactions.Init(request, func(r txn.InitResult) {
 		if r.Err != nil {
 			d.logUnexpected("InitProducerID", r.Err)

@@ -33,7 +33,7 @@ func (d *Dispatcher) consumerGroupHeartbeat(c *call, req *kmsg.ConsumerGroupHear
 		reply(consumergroup.Response{Err: kerr.GroupAuthorizationFailed})
 	case slices.ContainsFunc(req.SubscribedTopicNames, func(topic string) bool { return !permissions.allow(topic) }):
 		reply(consumergroup.Response{Err: kerr.TopicAuthorizationFailed})
-	case req.MemberID != "" && d.groupLateCheckRequest(c, req.Group, senders.Member(req.Group, req.MemberID, c.clientID()), senders.Heartbeats).Late():
+	case req.MemberID != "" && d.groupLateCheckRequest(c, req.Group, senders.Member(req.Group, req.MemberID), senders.Heartbeats).Late():
 		reply(consumergroup.Response{Err: kerr.NotCoordinator})
 	default:
 		d.deps.ConsumerGroups.ConsumerHeartbeat(d.consumerHeartbeatRequest(c, req), reply)

@@ -20,15 +20,14 @@ func (d *Dispatcher) lateCheckRequest(c *call, sender senders.Sender, stream sen
 	return &senders.Request{Table: d.senders, Sender: sender, Stream: stream, Conn: c.Conn.ID, Accepted: c.Conn.Accepted, Refused: &c.refusedAsLate}
 }
 
-// txnLateCheckRequest is like d.from, for requests that change the state of a transactional
-// id.
+// txnLateCheckRequest is lateCheckRequest for a request to a transaction coordinator.
 func (d *Dispatcher) txnLateCheckRequest(c *call, id string, p txn.Producer) *senders.Request {
 	r := d.lateCheckRequest(c, senders.Producer(id, p.ID, p.Epoch), senders.Transaction)
 	r.LeaderSince = func() time.Time { return d.leaderSince(transactionsTopic, d.deps.Transactions.PartitionFor(id)) }
 	return r
 }
 
-// groupLateCheckRequest is like d.from, for requests to a group coordinator.
+// groupLateCheckRequest is lateCheckRequest for a request to a group coordinator.
 func (d *Dispatcher) groupLateCheckRequest(c *call, group string, sender senders.Sender, stream senders.Stream) *senders.Request {
 	r := d.lateCheckRequest(c, sender, stream)
 	r.LeaderSince = func() time.Time { return d.leaderSince(offsetsTopic, d.deps.Groups.PartitionFor(group)) }

@@ -123,3 +123,62 @@ func TestOnlyAnAuthorizedHeartbeatSupersedesOneOnAnOlderConnection(t *testing.T)
 	assert.Equal(t, kerr.NotCoordinator.Code, code)
 	assert.True(t, closed)
 }
+
+// commitOn commits an offset of group g, and reports whether the commit was applied. Otherwise it
+// must have been refused as late.
+func (w *world) commitOn(conn string, generation int32, member string, offset int64) bool {
+	resp, closed := requestOn[*kmsg.OffsetCommitResponse](w, conn, 8, commitOf("g", generation, member, nil, "one", offset))
+	want := int16(0)
+	if closed {
+		want = kerr.NotCoordinator.Code
+	}
+	require.Equal(w.t, want, resp.Topics[0].Partitions[0].ErrorCode)
+	return !closed
+}
+
+func TestCommitsFromOutsideTheGroupAreNeverLate(t *testing.T) {
+	// The coordinator does not check the member id of a commit without a generation.
+	for _, member := range []string{"", "any"} {
+		w := newWorld(t, 1, readCluster(t))
+		w.addOffsetsTopic()
+		older, newer := w.addNewestConnection("older"), w.addNewestConnection("newer")
+		require.True(t, w.commitOn(newer, -1, member, 10))
+		assert.True(t, w.commitOn(older, -1, member, 5), "a rewind")
+		require.True(t, w.commitOn(newer, -1, member, 2))
+		assert.True(t, w.commitOn(older, -1, member, 20), "after the other client's rewind")
+	}
+}
+
+func TestAMembersCommitIsLateIfItUndoesItsCommitOnANewerConnection(t *testing.T) {
+	w := newWorld(t, 1, readCluster(t))
+	w.addOffsetsTopic()
+	p := newGroupRun(t, inProcess{w}, 0)
+	member, generation := p.joinNewMember("a", "g", "one")
+	p.request("a", 5, syncOf("g", generation, member, nil, nil))
+	older, newer := w.addNewestConnection("older"), w.addNewestConnection("newer")
+	require.True(t, w.commitOn(newer, generation, member, 10))
+	assert.False(t, w.commitOn(older, generation, member, 5))
+	require.True(t, w.commitOn(newer, generation, member, 2))
+	assert.False(t, w.commitOn(older, generation, member, 20))
+}
+
+func TestInitProducerIDCanBeLateOnlyWithAProducerID(t *testing.T) {
+	w := newWorld(t, 1, readCluster(t))
+	w.becomeLeaderOf(transactionsTopic, 50)
+	older, newer := w.addNewestConnection("older"), w.addNewestConnection("newer")
+	initOn := func(conn string, present *txn.Producer) (*kmsg.InitProducerIDResponse, bool) {
+		return requestOn[*kmsg.InitProducerIDResponse](w, conn, 4, initProducerIDOf("id", 600_000, present))
+	}
+	first, _ := initOn(newer, nil)
+	require.Zero(t, first.ErrorCode)
+	fenced, closed := initOn(older, nil)
+	require.True(t, fenced.ErrorCode == 0 && !closed, "fenceProducers")
+	assert.Greater(t, fenced.ProducerEpoch, first.ProducerEpoch)
+
+	present := &txn.Producer{ID: fenced.ProducerID, Epoch: fenced.ProducerEpoch}
+	bumped, _ := initOn(newer, present)
+	require.Zero(t, bumped.ErrorCode)
+	late, closed := initOn(older, present)
+	assert.Equal(t, kerr.NotCoordinator.Code, late.ErrorCode)
+	assert.True(t, closed)
+}

@@ -349,9 +349,10 @@ func (m *member) commit(turn int, tp group.TopicPartition, next func()) {
 	a.member, a.sent = m.id, m.s.w.now
 	sendLateCheckedRequest(m, m.coordinator, false, func(b *broker, c *connection, reply func(error)) {
 		m.group.offsets.noteDelivered(a)
-		req.From = c.coordinatorRequestOrigin(senders.Member(req.Group, a.member, ""), senders.Commits, coordinatorPartition(offsetsTopic, req.Group))
+		req.From = c.requestOrigin(senders.Member(req.Group, a.member), senders.Commits)
 		m.s.bugInjector.alterStaleCommit(m.group, req)
 		b.coordinators.atGroupCoordinator(req.Group, func(core *group.Core, nowMs int64) {
+			a.coordinator = core
 			core.Commit(nowMs, req, func(r group.CommitResult) {
 				if r.Errs[0] == nil {
 					m.group.offsets.checkAcceptedCommit(a)

@@ -53,7 +53,7 @@ func (s *Sim) drawLateRequestConfig(seed uint64) {
 	default:
 		return
 	}
-	plain := l.ignoresLeaderChange || stream == senders.Commits
+	plain := stream == senders.Commits
 	s.late, s.faults, s.only.groups = l, faults{every: time.Second}, &groupKinds{plain: plain, transforms: !plain}
 }
 

@@ -30,6 +30,7 @@ type commitAttempt struct {
 	arrivalOrder int
 	member       string // the member id, for a commit outside a transaction
 	sent         time.Duration
+	coordinator  *group.Core // the one that handled it; each load makes a new one
 }
 
 type ownership struct {
@@ -103,10 +104,11 @@ func (b *offsetHistory) checkAcceptedCommit(a *commitAttempt) {
 }
 
 // checkLate checks that an accepted commit a is not a late one that overwrites higher offsets,
-// which its member committed after a had timed out (H59).
+// which its member committed after a had timed out (H59). A coordinator knows the senders only of
+// the commits that it handled itself.
 func (b *offsetHistory) checkLate(a *commitAttempt) {
 	f := b.oldestFetchable[a.tp]
-	if b.s.late == nil || f == nil || f.arrivalOrder > a.arrivalOrder || f.sent < a.sent {
+	if b.s.late == nil || f == nil || f.arrivalOrder > a.arrivalOrder || f.sent < a.sent || f.coordinator != a.coordinator {
 		return
 	}
 	for _, other := range b.attempts {

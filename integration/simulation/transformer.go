@@ -85,9 +85,8 @@ func (t *transformer) init(processID int, over func()) {
 		over()
 		return
 	}
-	sendLateCheckedRequest(t.m, s.leaderFor(coordinatorPartition(transactionTopic, t.id)), true, func(b *broker, c *connection, reply func(txn.InitResult)) {
+	sendLateCheckedRequest(t.m, s.leaderFor(coordinatorPartition(transactionTopic, t.id)), true, func(b *broker, _ *connection, reply func(txn.InitResult)) {
 		req := &txn.InitRequest{ID: t.id, TimeoutMs: int32(transactionTimeout.Milliseconds())}
-		req.From = c.txnRequestOrigin(t.id, txn.Producer{ID: txn.NoProducerID, Epoch: txn.NoProducerEpoch})
 		b.coordinators.atTxnCoordinator(t.id, func(core *txn.Core, nowMs int64) {
 			given := s.txns.onInit(t.id)
 			core.Init(nowMs, req, func(r txn.InitResult) {

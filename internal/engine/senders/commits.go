@@ -1,8 +1,8 @@
 package senders
 
-// Origin is the sender of a committed offset. It is kept with the offset rather than in the Table,
-// because consumers without a member id may share a client id and differ only in their partitions.
-// It is immutable, and nil for an offset that was loaded from the log.
+// Origin is the group member that committed an offset. It is kept with the offset rather than in the
+// Table, because each partition is judged on its own. It is immutable, and nil for an offset that was
+// loaded from the log or committed by a client outside the group.
 type Origin struct {
 	sender  Sender
 	newest  uint64 // the newest connection on which it committed the partition
@@ -12,18 +12,15 @@ type Origin struct {
 // LateCommit reports whether an OffsetCommit must be refused. The sign of change says whether it
 // lowers or raises the offset that current committed.
 //
-// Some clients commit over a pool of connections, and many do not retry a commit. So one on an
-// older connection is refused only if it would undo a newer one: it lowers the offset, or raises it
-// after the sender's own rewind.
+// Many clients do not retry a commit, and some send commits over a pool of connections. So one is
+// refused only if it would undo what the same member committed on a newer connection: it lowers the
+// offset, or raises it after a rewind. A connection from before the leadership is no sign: sarama
+// commits on the connection that it has long used to fetch.
 func (r *Request) LateCommit(current *Origin, change int) bool {
-	if r == nil || change == 0 {
+	if r == nil || current == nil || current.sender != r.Sender {
 		return false
 	}
-	own := current != nil && current.sender == r.Sender
-	late := own && r.Conn < current.rewound
-	if change < 0 {
-		late = own && r.Conn < current.newest || r.Accepted.Before(r.leaderSince())
-	}
+	late := change < 0 && r.Conn < current.newest || change > 0 && r.Conn < current.rewound
 	return late && r.refuse()
 }
 

@@ -8,6 +8,10 @@
 //
 // Both signs can be wrong. So a late request gets a retriable error and its connection is closed: a
 // client that is still there reconnects, and neither sign holds for its new connection.
+//
+// A sender is known only by the ids of its producer, coordinator or group member. A client id does
+// not identify one, since all clients of a library share its default. A request without such ids is
+// not checked.
 package senders
 
 import (
@@ -18,8 +22,7 @@ import (
 // Sender is a hash of the fields that identify a sender.
 type Sender uint64
 
-// Producer is a transactional producer in one epoch. Before its first InitProducerId response, the
-// producer id and the epoch are -1.
+// Producer is a transactional producer in one epoch.
 func Producer(transactionalID string, producerID int64, epoch int16) Sender {
 	return Sender(1).text(transactionalID).number(uint64(producerID)).number(uint64(epoch))
 }
@@ -29,11 +32,8 @@ func Coordinator(producerID int64, coordinatorEpoch int32) Sender {
 	return Sender(2).number(uint64(producerID)).number(uint64(coordinatorEpoch))
 }
 
-// Member is a client of a group. The client id separates those that have no member id, such as an
-// admin tool and a consumer that assigns its own partitions.
-func Member(group, memberID, clientID string) Sender {
-	return Sender(3).text(group).text(memberID).text(clientID)
-}
+// Member is a member of a group.
+func Member(group, memberID string) Sender { return Sender(3).text(group).text(memberID) }
 
 func (s Sender) text(text string) Sender {
 	s = s.number(uint64(len(text)))

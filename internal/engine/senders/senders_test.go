@@ -26,7 +26,7 @@ func TestOnlyTheSameSenderAndStreamMakeARequestLate(t *testing.T) {
 	for _, other := range []Sender{Producer("id", 7, 0), Producer("id", 8, 1), Producer("other", 7, 1), Coordinator(7, 1)} {
 		assert.False(t, on(table, other, Transaction, 4).Late())
 	}
-	assert.NotEqual(t, Member("ab", "c", ""), Member("a", "bc", ""))
+	assert.NotEqual(t, Member("ab", "c"), Member("a", "bc"))
 }
 
 func TestAConnectionThatOneStreamLeftIsLateForAll(t *testing.T) {
@@ -85,10 +85,10 @@ func TestACommitOnAnOlderConnectionIsLateIfItUndoesANewerOne(t *testing.T) {
 	assert.True(t, accepted(1, 5, 1))
 	assert.False(t, accepted(1, 4, 1), "from before the rewind")
 	assert.True(t, accepted(1, 4, 0))
-	assert.True(t, accepted(2, 3, -1), "another client")
+	assert.True(t, accepted(2, 3, -1), "another member")
 
 	origin, since = nil, time.Unix(7, 1)
-	assert.False(t, accepted(1, 7, -1), "the retry may have gone to the previous coordinator")
-	assert.True(t, accepted(1, 7, 1))
-	assert.True(t, accepted(1, 8, -1))
+	assert.True(t, accepted(1, 7, -1), "a connection from before the leadership")
+	assert.True(t, accepted(1, 8, 1))
+	assert.False(t, accepted(1, 7, -1))
 }
