@@ -30,12 +30,17 @@ import (
 //	init, begin, commit, abort
 //	send VALUE  produces a record
 //	offset N    commits an offset in the transaction
-//	store N     commits an offset outside a transaction
+//	join        joins the group, and waits for its partition
+//	store N     commits an offset outside a transaction, as a member if it has joined
 type client func(command, arg string) error
 
 func javaClient(t *testing.T, version, bootstrap string) client {
+	return javaProgram(t, version, "testdata/Client.java", bootstrap)
+}
+
+func javaProgram(t *testing.T, version, source, bootstrap string) client {
 	return subprocessClient(t, lane.Java(t), "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Djava.io.tmpdir="+t.TempDir(),
-		"-cp", lane.KafkaJars(t, version)+"/*", "testdata/Client.java", bootstrap)
+		"-cp", lane.KafkaJars(t, version)+"/*", source, bootstrap)
 }
 
 func librdkafka(t *testing.T, bootstrap string) client {
@@ -78,12 +83,16 @@ func subprocessClient(t *testing.T, program string, args ...string) client {
 }
 
 func franzClient(t *testing.T, bootstrap string) client {
-	var cl *kgo.Client
+	var cl, member *kgo.Client
 	var id string
 	shut := func() {
+		if member != nil {
+			member.Close()
+		}
 		if cl != nil {
 			cl.Close()
 		}
+		cl, member = nil, nil
 	}
 	t.Cleanup(shut)
 	return func(command, arg string) (err error) {
@@ -109,13 +118,44 @@ func franzClient(t *testing.T, bootstrap string) client {
 			err = cl.EndTransaction(ctx, command == "commit")
 		case "offset":
 			err = franzTxnOffset(ctx, cl, id, n)
+		case "join":
+			member, err = franzJoin(ctx, bootstrap, id)
 		case "store":
-			var offsets kadm.Offsets
-			offsets.AddOffset(id, 0, n, -1)
-			err = kadm.NewClient(cl).CommitAllOffsets(ctx, id, offsets)
+			if member != nil {
+				return franzMemberCommit(ctx, member, id, n)
+			}
+			err = franzAlterOffset(ctx, cl, id, n)
 		}
 		return err
 	}
+}
+
+func franzJoin(ctx context.Context, bootstrap, id string) (*kgo.Client, error) {
+	joined, assigned := context.WithCancel(ctx)
+	defer assigned()
+	member, err := kgo.NewClient(kgo.SeedBrokers(bootstrap), kgo.ConsumerGroup(id), kgo.ConsumeTopics(id), kgo.DisableAutoCommit(),
+		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { assigned() }))
+	if err != nil {
+		return nil, err
+	}
+	<-joined.Done()
+	return member, ctx.Err()
+}
+
+func franzMemberCommit(ctx context.Context, member *kgo.Client, id string, offset int64) (failure error) {
+	offsets := map[string]map[int32]kgo.EpochOffset{id: {0: {Epoch: -1, Offset: offset}}}
+	member.CommitOffsetsSync(ctx, offsets, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
+		if failure = err; err == nil {
+			failure = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+		}
+	})
+	return failure
+}
+
+func franzAlterOffset(ctx context.Context, cl *kgo.Client, id string, offset int64) error {
+	var offsets kadm.Offsets
+	offsets.AddOffset(id, 0, offset, -1)
+	return kadm.NewClient(cl).CommitAllOffsets(ctx, id, offsets)
 }
 
 // franzTxnOffset sends the two requests itself, since franz-go does so only for a group member. The
@@ -141,15 +181,19 @@ func franzTxnOffset(ctx context.Context, cl *kgo.Client, id string, offset int64
 func saramaClient(t *testing.T, bootstrap string) client {
 	var cl sarama.Client
 	var producer sarama.SyncProducer
+	var member *saramaMember
 	var id string
 	shut := func() {
+		if member != nil {
+			member.group.Close()
+		}
 		if producer != nil {
 			producer.Close()
 		}
 		if cl != nil {
 			cl.Close()
 		}
-		cl, producer = nil, nil
+		cl, producer, member = nil, nil, nil
 	}
 	t.Cleanup(shut)
 	return func(command, arg string) (err error) {
@@ -171,11 +215,51 @@ func saramaClient(t *testing.T, bootstrap string) client {
 			err = producer.AbortTxn()
 		case "offset":
 			err = producer.AddOffsetsToTxn(map[string][]*sarama.PartitionOffsetMetadata{id: {{Offset: n, LeaderEpoch: -1}}}, id)
+		case "join":
+			member, err = saramaJoin(t.Context(), cl, id)
 		case "store":
-			err = saramaCommitOffset(cl, id, n)
+			if member == nil {
+				return saramaCommitOffset(cl, id, n)
+			}
+			member.commit(id, n)
 		}
 		return err
 	}
+}
+
+// saramaMember is a group member that keeps its first session.
+type saramaMember struct {
+	group   sarama.ConsumerGroup
+	session sarama.ConsumerGroupSession
+	joined  chan error
+}
+
+func saramaJoin(ctx context.Context, cl sarama.Client, id string) (*saramaMember, error) {
+	group, err := sarama.NewConsumerGroupFromClient(id, cl)
+	if err != nil {
+		return nil, err
+	}
+	m := &saramaMember{group: group, joined: make(chan error, 2)}
+	go func() { m.joined <- fmt.Errorf("the session has ended: %v", group.Consume(ctx, []string{id}, m)) }()
+	return m, <-m.joined
+}
+
+func (*saramaMember) Setup(sarama.ConsumerGroupSession) error   { return nil }
+func (*saramaMember) Cleanup(sarama.ConsumerGroupSession) error { return nil }
+
+func (m *saramaMember) ConsumeClaim(session sarama.ConsumerGroupSession, _ sarama.ConsumerGroupClaim) error {
+	m.session = session
+	m.joined <- nil
+	<-session.Context().Done()
+	return nil
+}
+
+// commit calls Commit twice, as saramaCommitOffset does.
+func (m *saramaMember) commit(topic string, offset int64) {
+	m.session.MarkOffset(topic, 0, offset, "")
+	m.session.ResetOffset(topic, 0, offset, "")
+	m.session.Commit()
+	m.session.Commit()
 }
 
 func saramaConfig(id string) *sarama.Config {

@@ -35,16 +35,17 @@ var scripts = []struct {
 }{
 	{"commit", "init; begin; send a; hold EndTxn; commit; begin; send x; deliver; send y; abort", "a", -1},
 	{"abort", "init; begin; send x; hold EndTxn; abort; begin; send a; deliver; send b; commit", "a b", -1},
-	{"init", "hold InitProducerID; init; begin; send a; deliver; send b; commit", "a b", -1},
 	{"add", "init; hold AddPartitionsToTxn; begin; send a; commit; settled; deliver", "a", -1},
 	{"produce-within", "init; begin; hold Produce; send x; abort; begin; send a; deliver; send b; commit", "a b", -1},
 	{"produce-between", "init; begin; hold Produce; send a; commit; settled; deliver; begin; send b; commit", "a b", -1},
 	{"marker", "init; begin; send x; hold WriteTxnMarkers; abort; begin; send a; deliver; send b; commit", "a b", -1},
 	{"txn-offset", "init; begin; send a; hold TxnOffsetCommit; offset 1; commit; begin; send b; offset 2; deliver; commit", "a b", 2},
-	{"offset", "hold OffsetCommit; store 1; store 2; deliver", "", 2},
-	{"rewind", "store 4; hold OffsetCommit; store 5; store 2; deliver", "", 2},
+	{"offset", "join; hold OffsetCommit; store 1; store 2; deliver", "", 2},
+	{"rewind", "join; store 4; hold OffsetCommit; store 5; store 2; deliver", "", 2},
 
-	{"refused-init", "overtake InitProducerID; init; retried; begin; send a; commit", "a", -1},
+	// This request names no sender, so it is applied: it fences the producer and aborts its transaction.
+	{"init", "hold InitProducerID; init; begin; send x; deliver", "", -1},
+
 	{"refused-add", "init; overtake AddPartitionsToTxn; begin; send a; retried; commit", "a", -1},
 	{"refused-produce", "init; begin; overtake Produce; send a; retried; send b; commit", "a b", -1},
 	{"refused-txn-offset", "init; begin; send a; overtake TxnOffsetCommit; offset 1; commit; retried", "a", 1},
@@ -92,6 +93,7 @@ type testCluster struct {
 func start(t *testing.T) *testCluster {
 	s := &testCluster{cluster: cluster.Prepare(t, zktest.Embedded(t).Addr(), 2, map[string]string{
 		"zookeeper.session.timeout.ms": "18000", "auto.create.topics.enable": "false", "transaction.state.log.min.isr": "1",
+		"group.initial.rebalance.delay.ms": "0",
 	}, func(int) map[string]string { return nil })}
 	for _, b := range s.cluster.Brokers {
 		s.bootstrap = s.listen(t, b.Addr)

@@ -40,6 +40,7 @@ public class Client {
             case "commit" -> producer.commitTransaction();
             case "abort" -> producer.abortTransaction();
             case "offset" -> producer.sendOffsetsToTransaction(offsets(arg), consumer.groupMetadata());
+            case "join" -> join();
             case "store" -> consumer.commitSync(offsets(arg));
             default -> throw new IllegalArgumentException(command);
         }
@@ -58,6 +59,14 @@ public class Client {
             new HashMap<>(Map.of("bootstrap.servers", bootstrap, "group.id", id, "enable.auto.commit", "false")),
             new StringDeserializer(), new StringDeserializer());
         consumer.assign(List.of(new TopicPartition(id, 0)));
+    }
+
+    static void join() {
+        consumer.unsubscribe();
+        consumer.subscribe(List.of(id));
+        while (consumer.assignment().isEmpty()) {
+            consumer.poll(Duration.ofMillis(50));
+        }
     }
 
     static Map<TopicPartition, OffsetAndMetadata> offsets(String offset) {

@@ -1,7 +1,8 @@
-"""Runs the commands of clients_test.go, one for each line of the input."""
+"""Runs the commands of clients_test.go and admins_test.go, one for each line of the input."""
 import sys
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, OffsetSpec
 
 PATIENCE = 180
 
@@ -11,6 +12,7 @@ class Client:
         self.name = name
         self.producer = Producer({"bootstrap.servers": bootstrap, "transactional.id": name, "transaction.timeout.ms": 600000})
         self.consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": name, "enable.auto.commit": False})
+        self.admin = AdminClient({"bootstrap.servers": bootstrap})
 
     def run(self, command: str, arg: str) -> None:
         if command == "init":
@@ -26,8 +28,18 @@ class Client:
             self.producer.abort_transaction(PATIENCE)
         elif command == "offset":
             self.producer.send_offsets_to_transaction(self.offsets(arg), self.consumer.consumer_group_metadata(), PATIENCE)
+        elif command == "join":
+            self.consumer.subscribe([self.name])
+            while not self.consumer.assignment():
+                self.consumer.poll(0.05)
         elif command == "store":
             self.consumer.commit(offsets=self.offsets(arg), asynchronous=False)
+        elif command == "connect":
+            ends = {TopicPartition(topic, 0): OffsetSpec.latest() for topic in (self.name, "__consumer_offsets")}
+            for future in self.admin.list_offsets(ends).values():
+                future.result(PATIENCE)
+        elif command == "alter":
+            self.alter(arg)
         else:
             raise ValueError(command)
 
@@ -37,6 +49,11 @@ class Client:
         self.producer.flush(PATIENCE)
         if results != [None]:
             raise KafkaException(results)
+
+    def alter(self, offset: str) -> None:
+        futures = self.admin.alter_consumer_group_offsets([ConsumerGroupTopicPartitions(self.name, self.offsets(offset))])
+        if error := futures[self.name].result(PATIENCE).topic_partitions[0].error:
+            raise KafkaException(error)
 
     def offsets(self, offset: str) -> list[TopicPartition]:
         return [TopicPartition(self.name, 0, int(offset))]
