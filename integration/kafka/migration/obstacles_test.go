@@ -96,7 +96,7 @@ func TestMigrateCheckReportsEachObstacle(t *testing.T) {
 
 		tree := znodes(t, zk)
 		report, code := runMigrateCheck(t, c.Bootstrap())
-		assert.Equal(t, []any{5, migrate.NoGo}, []any{code, report.Verdict})
+		assert.Equal(t, []any{5, migrate.NoGo}, []any{code, report.Decision})
 		requireFindings(t, report, clusterObstacles(version)...)
 		checkTheHost(t, c)
 		checkWithoutACLs(t, c, report)
@@ -205,6 +205,6 @@ func checkWithoutACLs(t *testing.T, c *cluster.Cluster, full migrate.Report) {
 	client := pki.Write(t, "client.properties", []byte("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"+
 		`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="guest" password="guest";`+"\n"))
 	report, code := runMigrateCheck(t, fmt.Sprint("127.0.0.1:", live[0].Endpoints[1].Port), "--command-config", client)
-	assert.Equal(t, []any{6, migrate.Undecided, full.ClusterID}, []any{code, report.Verdict, report.ClusterID})
+	assert.Equal(t, []any{6, migrate.Undecided, full.ClusterID}, []any{code, report.Decision, report.ClusterID})
 	requireFindings(t, report, obstacle{migrate.Unknown, "broker_configs_not_read", "uthoriz"})
 }

@@ -41,7 +41,7 @@ func TestACleanClusterPassesMigrateCheckAndMigratesWithoutLoss(t *testing.T) {
 		withFiles, codeWithFiles := runMigrateCheck(t, c.Bootstrap(), "--config", configFile(first), "--log-dir", first.Dir)
 		text, _ := run(t, "migrate", "check", "--bootstrap-server", c.Bootstrap())
 		t.Log(text)
-		require.Equal(t, []any{0, migrate.Go, 0, migrate.Go}, []any{code, report.Verdict, codeWithFiles, withFiles.Verdict}, "%+v", withFiles.Findings)
+		require.Equal(t, []any{0, migrate.Go, 0, migrate.Go}, []any{code, report.Decision, codeWithFiles, withFiles.Decision}, "%+v", withFiles.Findings)
 		assert.Equal(t, tree, znodes(t, zk), "the check writes nothing")
 		assert.Equal(t, segments, fileSizesAndTimes(t, first.Dir, "load-0/00000000000000000000.log"))
 		for _, f := range withFiles.Findings {
