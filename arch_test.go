@@ -15,358 +15,173 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// mayImport lists, for each package, the packages of this module that it may import. A package
-// without an entry fails the test, so that the imports of a new package are a deliberate choice.
-var mayImport = map[string][]string{
-	"config":        {"config/secret", "textfile"},
-	"config/secret": {},
-	// zkstate uses these packages for SASL and for the operations that go-zookeeper lacks.
-	"zkstate":          {"zkstate/embedded/client", "zkstate/embedded/proto", "zkstate/sasl"},
-	"zkstate/sasl":     {"kerberos"},
-	"ssl":              {"javaregexp", "textfile"},
-	"kerberos":         {"javaregexp", "textfile"},
-	"javaregexp":       {},
-	"textfile":         {},
-	"oauth":            {"ssl", "textfile"},
-	"zkstate/embedded": {"zkstate/embedded/...", "zkstate/sasl", "config", "ssl", "textfile"},
-	"zkstate/zktest":   {"zkstate/embedded", "zkstate/embedded/...", "integration/lane"},
-	"admin":            {"zkstate", "config", "config/secret", "broker/acl", "internal/base/logging"},
-	"admin/plan":       {},
-	"admin/cluster": {
-		"internal/diagnose/clients", "admin", "admin/plan", "broker/acl", "internal/extension", "config", "internal/base/ibp",
-		"internal/base/units", "internal/base/verdict",
-	},
-	"admin/health": {
-		"internal/diagnose/clients", "admin/cluster", "admin/plan", "internal/diagnose/lag", "internal/extension", "internal/engine/liveness", "config",
-		"internal/base/ibp",
-	},
-
-	"broker/acl":       {},
-	"broker/token":     {"broker/acl"},
-	"broker/auth":      {"broker/wire", "kerberos", "oauth"},
-	"broker/vfs":       {},
-	"broker/record":    {},
-	"broker/purgatory": {},
-	"broker/metadata":  {},
-	"broker/metrics":   {"internal/base/mbean"},
-	"broker/sockbuf":   {},
-	"broker/quota":     {},
-	// wire needs vfs.FileRange to send log data to the network, and purgatory for a connection's
-	// delayed fetches.
-	"broker/wire":      {"broker/vfs", "broker/purgatory"},
-	"broker/peer":      {"broker/wire", "internal/base/ibp"},
-	"broker/netserver": {"broker/wire", "broker/vfs", "broker/quota"},
-	"broker/commitlog": {
-		"broker/commitlog/internal/...", "broker/record", "broker/vfs", "internal/base/logging",
-	},
-	"broker/partition": {
-		"broker/record", "broker/commitlog", "broker/purgatory", "broker/vfs", "internal/base/logging", "internal/extension/logreport",
-		"internal/engine/senders", "internal/base/verdict",
-	},
-	"broker/coordinator": {"broker/record", "broker/commitlog"},
-	"broker/group": {
-		"broker/coordinator", "broker/internal/consumergroup", "broker/record", "internal/engine/senders", "internal/base/verdict",
-	},
-	"broker/txn": {"broker/coordinator", "broker/record", "internal/engine/senders"},
-	"broker/fetcher": {
-		"broker/wire", "broker/record", "broker/peer", "broker/partition", "broker/commitlog", "broker/vfs",
-	},
-	"broker/api": {
-		"internal/engine/accounting", "broker/wire", "broker/metrics", "broker/acl", "broker/token", "broker/quota",
-		"broker/group", "broker/internal/consumergroup", "broker/txn", "broker/record", "broker/metadata", "broker/partition",
-		"broker/commitlog", "broker/vfs", "admin", "internal/base/logging", "internal/extension", "internal/extension/logreport",
-		"internal/engine/senders", "internal/base/verdict",
-	},
-	"broker": {
-		"broker/...", "zkstate", "config", "config/secret", "admin", "ssl", "kerberos", "oauth", "internal/base/memlimit",
-		"internal/base/logging", "internal/engine/repair", "internal/extension", "internal/base/ibp", "internal/base/preflight", "internal/engine/liveness",
-		"internal/base/verdict", "internal/engine/tiering/tier", "internal/engine/tiering/remoteread",
-	},
-
-	"broker/commitlog/internal/millis":      {},
-	"broker/commitlog/internal/fileformat":  {"broker/record"},
-	"broker/commitlog/internal/damagelist":  {"broker/commitlog/internal/fileformat"},
-	"broker/commitlog/internal/leaderepoch": {"broker/commitlog/internal/fileformat"},
-	"broker/commitlog/internal/producerstate": {
-		"broker/commitlog/internal/fileformat", "broker/commitlog/internal/millis", "broker/record",
-	},
-	"broker/commitlog/internal/compaction": {
-		"broker/commitlog/internal/fileformat", "broker/commitlog/internal/millis", "broker/record",
-	},
-	"broker/commitlog/internal/recovery": {
-		"broker/commitlog/internal/fileformat", "broker/commitlog/internal/damagelist",
-		"broker/commitlog/internal/leaderepoch",
-	},
-	"broker/commitlog/internal/logdir":    {"broker/commitlog/internal/fileformat", "broker/vfs"},
-	"broker/commitlog/internal/filecache": {"broker/commitlog/internal/logdir", "broker/vfs"},
-	"broker/commitlog/internal/segmentindex": {
-		"broker/commitlog/internal/fileformat", "broker/commitlog/internal/filecache", "broker/commitlog/internal/logdir",
-		"broker/record",
-	},
-
-	"broker/internal/brokertest": {"zkstate", "zkstate/zktest"},
-	"broker/internal/isr":        {"broker/commitlog", "broker/partition", "zkstate"},
-	"broker/internal/identity":   {"broker/commitlog", "broker/vfs", "config", "zkstate"},
-	"internal/engine/scrub":      {"broker/commitlog", "broker/vfs", "internal/extension"},
-	"internal/engine/accounting": {"internal/extension"},
-	"broker/internal/diskfill":   {"internal/extension"},
-	"broker/internal/notify":     {"zkstate"},
-	"broker/internal/dynconfig": {
-		"broker/internal/notify", "broker/commitlog", "broker/record", "broker/quota", "admin", "config", "config/secret",
-		"zkstate",
-	},
-	"broker/internal/security": {
-		"broker/internal/notify", "broker/acl", "broker/api", "broker/auth", "broker/netserver", "broker/peer",
-		"broker/token", "broker/wire", "admin", "config", "kerberos", "oauth", "ssl", "zkstate",
-	},
-	"internal/engine/tiering": {
-		"internal/engine/tiering/tier", "internal/engine/tiering/remoteread", "internal/engine/tiering/remotesegment", "broker/commitlog", "broker/metadata",
-		"broker/metrics", "broker/partition", "broker/record", "internal/extension",
-	},
-	"broker/internal/statetopic": {
-		"broker/commitlog", "broker/coordinator", "broker/partition", "broker/record",
-	},
-
-	"broker/internal/consumergroup": {},
-
-	"internal/engine/tiering/objectstore":   {},
-	"internal/engine/tiering/remotesegment": {"internal/engine/tiering/objectstore", "textfile"},
-
-	"controller": {
-		"zkstate", "config", "admin", "broker/wire", "broker/peer", "internal/base/logging", "internal/extension/logreport",
-		"internal/engine/liveness",
-	},
-
-	"tools": {"tools/internal/...", "tools/spelling", "admin/plan", "zkstate"},
-	"tools/native": {
-		"internal/diagnose/clients", "internal/diagnose/migrate", "broker/vfs", "internal/extension", "internal/diagnose/lag",
-		"tools/internal/zkgroups", "internal/documents/clusterfile", "tools", "tools/spelling", "tools/znode", "tools/logdir",
-		"tools/dumplog", "admin", "admin/cluster", "admin/health", "admin/plan", "broker/acl", "broker/commitlog",
-		"broker/record", "zkstate", "textfile", "internal/base/units", "internal/base/units/unitflags", "tools/internal/throttle",
-	},
-	"tools/console":     {"tools/console/internal/core", "tools/console/internal/site"},
-	"tools/znode":       {"zkstate"},
-	"tools/logdir":      {"broker/vfs", "broker/commitlog"},
-	"tools/spelling":    {},
-	"tools/options":     {"tools/spelling"},
-	"tools/subcommands": {"tools/spelling"},
-	"tools/dumplog":     {"broker/vfs", "broker/record", "broker/commitlog", "tools/options"},
-	"tools/zkaccess":    {"config", "ssl", "kerberos", "zkstate/sasl"},
-	// The shell needs operations that go-zookeeper lacks.
-	"tools/zkshell": {
-		"tools/options", "tools/zkaccess", "zkstate/embedded/client", "zkstate/embedded/proto", "textfile",
-	},
-
-	"tools/console/internal/site": {"tools/console/internal/..."},
-	"tools/console/internal/core": {
-		"internal/diagnose/clients", "tools/console/internal/history", "admin", "admin/cluster", "admin/plan", "broker/acl",
-		"admin/health", "broker/vfs", "internal/documents/clusterfile", "internal/diagnose/lag", "tools/internal/zkgroups", "textfile",
-		"tools/native", "zkstate", "internal/base/units",
-	},
-	"tools/console/internal/pages": {
-		"internal/diagnose/clients", "tools/console/internal/core", "tools/console/internal/history", "admin", "admin/cluster",
-		"admin/plan", "broker/acl", "admin/health", "config", "internal/diagnose/lag", "tools/internal/zkgroups", "tools/native",
-		"tools/znode", "zkstate",
-	},
-	"tools/console/internal/actions": {
-		"tools/console/internal/core", "tools/console/internal/pages", "admin", "admin/cluster", "admin/plan", "broker/acl",
-		"tools/internal/zkgroups", "internal/base/units",
-	},
-	"tools/console/internal/records": {
-		"tools/console/internal/core", "tools/console/internal/pages", "tools/console/internal/schemas", "tools/dumplog",
-		"admin/cluster", "admin/plan", "internal/base/units",
-	},
-	"tools/console/internal/plans": {
-		"tools/console/internal/core", "tools/console/internal/runner", "admin/cluster", "admin/plan", "internal/diagnose/lag",
-		"textfile", "internal/base/units", "tools/internal/throttle",
-	},
-	"tools/console/internal/consoletest": {
-		"tools/console/internal/core", "admin", "admin/cluster", "admin/plan", "broker/acl",
-	},
-	"tools/console/internal/history":      {},
-	"tools/console/internal/history/fill": {"tools/console/internal/history"},
-	"tools/console/internal/runner":       {"admin/plan", "admin/cluster", "tools/internal/throttle"},
-	"tools/console/internal/schemas":      {},
-
-	"tools/internal/...": {
-		"broker/wire", "broker/acl", "broker/record", "zkstate", "config", "config/secret", "admin", "admin/plan",
-		"admin/cluster", "tools/internal/cli", "tools/internal/connect", "tools/options", "tools/subcommands",
-		"tools/spelling", "tools/zkaccess", "textfile",
-	},
-	"tools/internal/elections": {
-		"zkstate", "admin/plan", "admin/cluster", "tools/internal/cli", "tools/internal/connect", "tools/internal/reassign",
-		"tools/options", "textfile",
-	},
-	"tools/internal/connect": {
-		"broker/auth", "ssl", "kerberos", "oauth", "zkstate", "config", "config/secret", "textfile", "admin",
-		"tools/internal/cli", "tools/subcommands", "tools/zkaccess",
-	},
-	"tools/internal/cli":      {"config", "admin/plan", "admin/cluster", "tools/options", "textfile"},
-	"tools/internal/tooltest": {"tools/options"},
-
-	"internal/base/ibp":       {"config"},
-	"internal/base/version":   {},
-	"internal/base/preflight": {},
-	"internal/diagnose/migrate": {
-		"admin", "admin/cluster", "admin/health", "admin/plan", "broker/commitlog", "broker/vfs", "config", "internal/base/ibp",
-		"internal/base/preflight", "textfile", "tools/logdir", "zkstate",
-	},
-
-	"tools/internal/throttle":       {"admin/cluster", "admin/plan", "broker/vfs"},
-	"internal/base/units":           {"config"},
-	"internal/base/units/unitflags": {"internal/base/units"},
-
-	"internal/base/mbean":        {},
-	"internal/app/jmx":           {"internal/base/mbean", "config", "ssl", "textfile"},
-	"internal/app/jolokia":       {"internal/base/mbean", "config", "textfile"},
-	"internal/app/cruisecontrol": {"internal/base/mbean", "config"},
-
-	"internal/app/cli": {
-		"internal/base/preflight", "textfile", "internal/app/node", "internal/app/watchdog", "internal/app/webconsole",
-		"internal/base/memlimit", "config", "tools", "tools/console", "tools/dumplog", "tools/native", "tools/zkshell",
-		"zkstate/embedded", "internal/app/container", "internal/app/environment", "zkstate", "internal/base/logging",
-		"internal/documents/clusterfile", "internal/base/units", "internal/base/units/unitflags",
-	},
-	"internal/app/node": {
-		"internal/base/ibp", "internal/base/preflight", "internal/app/webconsole", "internal/base/mbean", "internal/app/jmx",
-		"internal/app/jolokia", "internal/app/cruisecontrol", "tools", "broker", "broker/metrics", "broker/peer", "config",
-		"controller", "tools/console", "tools/zkaccess", "textfile", "zkstate", "internal/base/logging", "internal/app/profiles",
-	},
-	"internal/app/profiles": {},
-	"internal/app/container": {
-		"internal/app/environment", "admin", "config", "ssl", "textfile", "zkstate",
-	},
-	"internal/app/environment": {"config", "textfile"},
-	"internal/app/watchdog":    {"internal/app/node", "config", "zkstate"},
-	"internal/app/webconsole": {
-		"admin", "internal/extension", "admin/cluster", "admin/plan", "tools/console", "tools", "tools/zkaccess", "zkstate",
-		"textfile", "internal/documents/clusterfile",
-	},
-	"internal/base/logging":              {},
-	"internal/engine/repair":             {"broker/commitlog", "broker/record"},
-	"internal/extension/logreport":       {},
-	"internal/engine/liveness":           {"zkstate"},
-	"internal/engine/senders":            {},
-	"internal/documents/clusterfile":     {"textfile", "tools/spelling"},
-	"internal/diagnose/clients":          {"internal/extension"},
-	"internal/extension":                 {"internal/engine/liveness", "internal/base/verdict"},
-	"internal/diagnose/lag":              {"admin/cluster", "admin/plan", "internal/base/verdict"},
-	"internal/engine/tiering/remoteread": {"broker/commitlog", "broker/partition", "broker/record", "broker/vfs", "broker/wire"},
-	"internal/engine/tiering/tier":       {},
-	"internal/base/verdict":              {},
-	"tools/internal/zkgroups":            {"admin/cluster", "admin/plan", "zkstate"},
-	"internal/base/memlimit":             {},
-	"internal/examples/...":              {},
-	"packaging":                          {"internal/app/cli", "internal/base/version"},
-	"integration/...":                    {"..."},
-	".":                                  {"internal/app/cli", "internal/base/version"},
+// A layer imports only itself and the layers that it is built on.
+type layer struct {
+	name     string
+	packages []string // "a/..." is a and all below it; the longest pattern of all layers applies
+	on       []string
+	reason   string
 }
 
-// restricted lists the libraries that only certain packages may import, and why.
-var restricted = map[string]struct {
+var layers = []layer{
+	{
+		name:     "base",
+		packages: []string{"internal/base/...", "config/...", "textfile", "javaregexp", "ssl", "kerberos", "oauth"},
+		reason:   "every other layer uses it",
+	},
+	{
+		name: "formats",
+		packages: []string{
+			"zkstate/...", "admin", "internal/extension/...", "broker/wire", "broker/record", "broker/commitlog/...",
+			"broker/vfs", "broker/purgatory", "broker/acl", "broker/token", "broker/auth",
+		},
+		on:     []string{"base"},
+		reason: "brokers and tools both read and write znodes, requests and files",
+	},
+	{
+		name:     "engine",
+		packages: []string{"broker/...", "controller/...", "internal/engine/..."},
+		on:       []string{"base", "formats"},
+		reason:   "what a broker does must not depend on how it is shown",
+	},
+	{
+		name: "diagnosis",
+		packages: []string{
+			"admin/...", "internal/diagnose/...", "internal/documents/...", "tools/logdir", "tools/spelling", "tools/znode",
+		},
+		on:     []string{"base", "formats"},
+		reason: "it must work with Kafka's brokers too, and give the commands and the console the same results",
+	},
+	{
+		name:     "tools",
+		packages: []string{"tools/..."},
+		on:       []string{"base", "formats", "diagnosis"},
+		reason:   "tools are clients, and must work with Kafka's brokers too",
+	},
+	{
+		name:     "program",
+		packages: []string{".", "internal/app/...", "packaging/..."},
+		on:       []string{"base", "formats", "engine", "diagnosis", "tools"},
+		reason:   "the binary holds no test code",
+	},
+	{
+		name:     "tests",
+		packages: []string{"integration/...", "internal/examples/...", "zkstate/zktest", "broker/internal/brokertest"},
+		on:       []string{"base", "formats", "engine", "diagnosis", "tools", "program"},
+	},
+}
+
+// bans are the rules that the layers do not imply. They apply to indirect imports too.
+var bans = []struct {
+	from, to []string
+	reason   string
+}{
+	{[]string{"broker/..."}, []string{"controller/..."},
+		"a broker's controller may be Kafka's, so it is reached only by requests"},
+	{[]string{"controller/..."}, []string{"broker/partition", "broker/commitlog/...", "broker/api"},
+		"a controller's brokers may be Kafka's, so they are reached only by requests"},
+	{[]string{"broker/commitlog/...", "broker/record", "broker/vfs"}, []string{"broker/wire", "zkstate/...", "config/..."},
+		"a log directory is read without a cluster or a broker's config"},
+	{[]string{"broker/netserver", "broker/wire", "broker/peer"}, []string{"broker/api", "broker/partition", "broker/commitlog/..."},
+		"the network code knows no API"},
+	{[]string{"broker/partition", "broker/fetcher", "broker/group", "broker/txn", "broker/coordinator"},
+		[]string{"zkstate/...", "broker/api", "broker/netserver"},
+		"the simulation runs them, and supplies ZooKeeper and the network itself"},
+	{[]string{"broker/group", "broker/txn"}, []string{"broker/partition"},
+		"a coordinator reaches its topic only through the interface of broker/coordinator"},
+	{[]string{"broker/partition", "broker/commitlog/...", "broker/api"}, []string{"internal/engine/tiering/...", "internal/engine/repair", "internal/engine/scrub"},
+		"these act on logs from outside, and the data path must work without them"},
+	{[]string{"internal/engine/tiering/tier", "internal/engine/tiering/remoteread"}, []string{"internal/engine/tiering/objectstore"},
+		"the simulation runs them on a store of its own"},
+	{[]string{"broker/...", "controller/...", "admin/...", "tools/..."}, []string{"zkstate/embedded", "zkstate/embedded/core", "zkstate/embedded/quorum"},
+		"production uses Apache ZooKeeper, so nothing may depend on the embedded server"},
+	{[]string{"zkstate/embedded/..."}, []string{"zkstate"},
+		"the embedded server knows nothing of Kafka's znodes"},
+	{[]string{"tools/console/..."}, []string{"tools/native", "tools"},
+		"what the console shares with the commands is in internal/documents"},
+	{[]string{"tools", "tools/internal/..."}, []string{"tools/native"},
+		"the kafka-* tools print what Kafka's print"},
+}
+
+// restricted lists the libraries that only certain packages may import, apart from tests.
+var restricted = []struct {
+	library   string
 	importers []string
 	reason    string
 }{
-	"github.com/go-zookeeper/zk":                     {[]string{"zkstate", "tools/zkshell"}, "all access goes through zkstate; the shell shows raw znodes"},
-	"github.com/prometheus/client_golang/prometheus": {[]string{"broker/metrics"}, "other packages only count, and use no registry"},
-	"github.com/jcmturner/gokrb5/v8/messages":        {[]string{"kerberos"}, "untrusted input reaches the library only behind a panic guard"},
-	"github.com/jcmturner/gokrb5/v8/client":          {[]string{"kerberos"}, "tickets are kept in one place"},
-	"go.etcd.io/raft/v3":                             {[]string{"zkstate/embedded/quorum"}, "only an ensemble replicates by Raft"},
-	"go.etcd.io/bbolt":                               {[]string{"zkstate/embedded", "tools/console/internal/history"}, "only the embedded ZooKeeper and the console's history keep a database"},
-	"net/http":                                       {[]string{"broker/metrics", "internal/app/jolokia", "internal/app/profiles", "tools/console/internal/...", "oauth", "internal/engine/tiering/objectstore"}, "only metrics, profiles, the console, OAuth and S3 use HTTP"},
-	"github.com/minio/minio-go/v7":                   {[]string{"internal/engine/tiering/objectstore"}, "other packages do not depend on the back end"},
+	{"github.com/go-zookeeper/zk", []string{"zkstate", "tools/zkshell"},
+		"all access goes through zkstate; the shell shows raw znodes"},
+	{"github.com/prometheus/client_golang/prometheus", []string{"broker/metrics"},
+		"other packages only count, and use no registry"},
+	{"github.com/jcmturner/gokrb5/v8/messages", []string{"kerberos"},
+		"untrusted input reaches the library only behind a panic guard"},
+	{"github.com/jcmturner/gokrb5/v8/client", []string{"kerberos"}, "tickets are kept in one place"},
+	{"go.etcd.io/raft/v3", []string{"zkstate/embedded/quorum"}, "only an ensemble replicates by Raft"},
+	{"go.etcd.io/bbolt", []string{"zkstate/embedded/...", "tools/console/internal/history"},
+		"only the embedded ZooKeeper and the console's history keep a database"},
+	{"net/http", []string{
+		"broker/metrics", "internal/app/jolokia", "internal/app/profiles", "tools/console/internal/...", "oauth",
+		"internal/engine/tiering/objectstore",
+	}, "only metrics, profiles, the console, OAuth and S3 use HTTP"},
+	{"github.com/minio/minio-go/v7", []string{"internal/engine/tiering/objectstore"},
+		"other packages do not depend on the back end"},
 }
 
-type listedPackage struct {
-	ImportPath string
-	Imports    []string
-}
-
-func packages(t *testing.T) []listedPackage {
-	t.Helper()
-	out, err := exec.Command("go", "list", "-json=ImportPath,Imports", "./...").Output()
-	require.NoError(t, err)
-	var all []listedPackage
-	for dec := json.NewDecoder(strings.NewReader(string(out))); ; {
-		var p listedPackage
-		err := dec.Decode(&p)
-		if errors.Is(err, io.EOF) {
-			return all
-		}
-		require.NoError(t, err)
-		all = append(all, p)
-	}
-}
-
-const module = "barnabas"
-
-func packageDir(importPath string) (string, bool) {
-	if importPath == module {
-		return ".", true
-	}
-	return strings.CutPrefix(importPath, module+"/")
-}
-
-func matches(pattern, name string) bool {
-	if pattern == "..." {
-		return true
-	}
-	if prefix, ok := strings.CutSuffix(pattern, "/..."); ok {
-		return strings.HasPrefix(name, prefix+"/")
-	}
-	return pattern == name
-}
-
-// allowed returns what a package may import. The longest matching pattern applies.
-func allowed(name string) ([]string, bool) {
-	best, found := "", false
-	for pattern := range mayImport {
-		if matches(pattern, name) && len(pattern) >= len(best) {
-			best, found = pattern, true
-		}
-	}
-	return mayImport[best], found
-}
-
-// internal/app is the top of the program, so no other part of the product may be allowed to import
-// it.
-func TestOnlyTheProgramsImportApp(t *testing.T) {
-	for name, imports := range mayImport {
-		if name == "." || name == "packaging" || matches("internal/app/...", name) {
+func TestNoImportRunsAgainstTheLayers(t *testing.T) {
+	for _, p := range packages(t) {
+		from, ok := layerOf(p.dir)
+		if !assert.True(t, ok, "%s is in no layer", p.dir) {
 			continue
 		}
-		for _, target := range imports {
-			assert.False(t, matches("internal/app/...", target), "%s may import %s", name, target)
+		for _, imported := range ours(p.Imports) {
+			if to, ok := layerOf(imported); ok && to.name != from.name && !slices.Contains(from.on, to.name) {
+				t.Errorf("%s (%s) may not import %s (%s): %s", p.dir, from.name, imported, to.name, from.reason)
+			}
 		}
 	}
 }
 
-func TestImportsPointOneWay(t *testing.T) {
-	seen := 0
+func TestNoPackageDependsOnABannedOne(t *testing.T) {
 	for _, p := range packages(t) {
-		name, ok := packageDir(p.ImportPath)
-		require.True(t, ok, p.ImportPath)
-		seen++
-		permitted, known := allowed(name)
-		if !known {
-			if strings.HasPrefix(name, "zkstate/embedded/") {
-				permitted = []string{"zkstate/embedded/...", "zkstate/sasl"}
-			} else {
-				t.Errorf("package %s is missing from mayImport", name)
-				continue
-			}
-		}
-		for _, imported := range p.Imports {
-			target, ours := packageDir(imported)
-			if ours && !slices.ContainsFunc(permitted, func(a string) bool { return matches(a, target) }) {
-				t.Errorf("%s imports %s, which mayImport does not allow", name, target)
+		for _, ban := range bans {
+			for _, dependency := range ours(p.Deps) {
+				if !isForTests(p.dir) && matches(p.dir, ban.from...) && matches(dependency, ban.to...) {
+					t.Errorf("%s may not depend on %s: %s", p.dir, dependency, ban.reason)
+				}
 			}
 		}
 	}
-	assert.Greater(t, seen, 20)
 }
 
-// The package map in ARCHITECTURE.md must name every package, by the last element of its path.
+func TestRestrictedLibrariesHaveNoOtherImporter(t *testing.T) {
+	for _, p := range packages(t) {
+		for _, rule := range restricted {
+			if !isForTests(p.dir) && slices.Contains(p.Imports, rule.library) && !matches(p.dir, rule.importers...) {
+				t.Errorf("%s may not import %s: %s", p.dir, rule.library, rule.reason)
+			}
+		}
+	}
+}
+
+// A rule about a package that has moved would check nothing.
+func TestEveryRuleNamesExistingPackages(t *testing.T) {
+	var patterns []string
+	for _, l := range layers {
+		patterns = append(patterns, l.packages...)
+	}
+	for _, ban := range bans {
+		patterns = slices.Concat(patterns, ban.from, ban.to)
+	}
+	for _, rule := range restricted {
+		patterns = append(patterns, rule.importers...)
+	}
+	all := packages(t)
+	for _, pattern := range patterns {
+		assert.True(t, slices.ContainsFunc(all, func(p listedPackage) bool { return matches(p.dir, pattern) }), pattern)
+	}
+}
+
+// The map in ARCHITECTURE.md must name every package, by the last element of its path.
 func TestTheMapHasEveryPackage(t *testing.T) {
 	text, err := os.ReadFile("ARCHITECTURE.md")
 	require.NoError(t, err)
@@ -375,27 +190,65 @@ func TestTheMapHasEveryPackage(t *testing.T) {
 	folders, _, found := strings.Cut(rest, "\n## ")
 	require.True(t, found)
 	for _, p := range packages(t) {
-		name, _ := packageDir(p.ImportPath)
-		if name != "." {
-			assert.Contains(t, folders, path.Base(name)+"/", "%s is not on the map", name)
+		if p.dir != "." && !strings.Contains(folders, path.Base(p.dir)+"/") {
+			t.Errorf("%s is not on the map", p.dir)
 		}
 	}
 }
 
-func TestRestrictedLibrariesHaveNoOtherImporter(t *testing.T) {
-	for _, p := range packages(t) {
-		name, _ := packageDir(p.ImportPath)
-		if strings.HasPrefix(name, "integration/") || name == "zkstate/zktest" {
-			continue
+type listedPackage struct {
+	ImportPath    string
+	Imports, Deps []string
+	dir           string
+}
+
+func packages(t *testing.T) (all []listedPackage) {
+	t.Helper()
+	out, err := exec.Command("go", "list", "-json=ImportPath,Imports,Deps", "./...").Output()
+	require.NoError(t, err)
+	for dec := json.NewDecoder(strings.NewReader(string(out))); ; {
+		var p listedPackage
+		err := dec.Decode(&p)
+		if errors.Is(err, io.EOF) {
+			return all
 		}
-		for library, rule := range restricted {
-			if !slices.Contains(p.Imports, library) {
-				continue
-			}
-			permitted := slices.ContainsFunc(rule.importers, func(d string) bool {
-				return matches(d, name) || strings.HasPrefix(name, d+"/") && d == "zkstate/embedded"
-			})
-			assert.True(t, permitted, "%s imports %s: %s", name, library, rule.reason)
+		require.NoError(t, err)
+		p.dir = ours([]string{p.ImportPath})[0]
+		all = append(all, p)
+	}
+}
+
+// ours returns the directories of the import paths that are in this module.
+func ours(importPaths []string) (dirs []string) {
+	for _, importPath := range importPaths {
+		if dir, ok := strings.CutPrefix(importPath+"/", "barnabas/"); ok {
+			dirs = append(dirs, path.Clean(dir))
 		}
 	}
+	return dirs
+}
+
+func matches(dir string, patterns ...string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		root, below := strings.CutSuffix(pattern, "/...")
+		return dir == root || below && strings.HasPrefix(dir, root+"/")
+	})
+}
+
+func layerOf(dir string) (found layer, ok bool) {
+	best := 0
+	for _, l := range layers {
+		for _, pattern := range l.packages {
+			// "admin" is more specific than "admin/...".
+			if length := len(strings.ReplaceAll(pattern+"$", "/...$", "")); matches(dir, pattern) && length > best {
+				best, found = length, l
+			}
+		}
+	}
+	return found, best > 0
+}
+
+func isForTests(dir string) bool {
+	l, _ := layerOf(dir)
+	return l.name == "tests"
 }
