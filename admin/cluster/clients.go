@@ -60,7 +60,7 @@ func (c *Cluster) Clients(ctx context.Context, s *Snapshot, q clients.Query) *cl
 }
 
 func clientsOf(ctx context.Context, via kmsg.Requestor, q clients.Query) (*extension.Clients, error) {
-	report, err := callLogDirs(ctx, via, extension.ClientsSubject, extension.Query{Clients: &q})
+	report, err := callLogDirs(ctx, via, extension.ClientsSubject, extension.LogDirsQuery{Clients: &q})
 	if report == nil {
 		return nil, cmp.Or(err, clients.ErrNotAvailable)
 	}

@@ -18,7 +18,7 @@ var ErrNoScrubber = errors.New("not available: the broker is Apache Kafka or an 
 
 // callLogDirs sends a subject that DescribeLogDirs carries. It returns the error code of the response
 // as an error.
-func callLogDirs[R any](ctx context.Context, via kmsg.Requestor, subject *extension.LogDirsSubject[R], q extension.Query) (*R, error) {
+func callLogDirs[R any](ctx context.Context, via kmsg.Requestor, subject *extension.LogDirsSubject[R], q extension.LogDirsQuery) (*R, error) {
 	r, resp, err := subject.Call(ctx, via, q)
 	if resp != nil && resp.ErrorCode != 0 {
 		return nil, ErrorOf(resp.ErrorCode, nil)
@@ -28,7 +28,7 @@ func callLogDirs[R any](ctx context.Context, via kmsg.Requestor, subject *extens
 
 // damageOf interprets the results of a call for the scrubber's status. It returns ErrNoScrubber if
 // the broker sent none.
-func damageOf(status *extension.Status, resp *kmsg.DescribeLogDirsResponse, err error) (*extension.Status, error) {
+func damageOf(status *extension.StorageStatus, resp *kmsg.DescribeLogDirsResponse, err error) (*extension.StorageStatus, error) {
 	switch {
 	case resp == nil:
 		return nil, err
@@ -46,14 +46,14 @@ func damageOf(status *extension.Status, resp *kmsg.DescribeLogDirsResponse, err 
 
 // Damage asks brokers for the corrupt offset ranges in their logs, and for the state of their
 // scrubbers (the background checks that find such ranges).
-func (c *Cluster) Damage(ctx context.Context, brokers []int32, q extension.Query) (map[int32]*extension.Status, map[int32]error) {
-	return requestEachBroker(ctx, brokers, func(ctx context.Context, id int32) (*extension.Status, error) {
+func (c *Cluster) Damage(ctx context.Context, brokers []int32, q extension.LogDirsQuery) (map[int32]*extension.StorageStatus, map[int32]error) {
+	return requestEachBroker(ctx, brokers, func(ctx context.Context, id int32) (*extension.StorageStatus, error) {
 		return damageOf(extension.DamageSubject.Call(ctx, retryOnceRequestor{c.client.Broker(int(id))}, q))
 	})
 }
 
 // DamageCommand sends brokers a command for their scrubbers, and returns the failures.
-func (c *Cluster) DamageCommand(ctx context.Context, brokers []int32, command extension.Command) map[int32]error {
+func (c *Cluster) DamageCommand(ctx context.Context, brokers []int32, command extension.ScrubberCommand) map[int32]error {
 	_, failures := requestEachBroker(ctx, brokers, func(ctx context.Context, id int32) (none struct{}, _ error) {
 		result, _, err := extension.CommandSubject.Call(ctx, retryOnceRequestor{c.client.Broker(int(id))}, command)
 		if result == nil {

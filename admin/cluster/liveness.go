@@ -21,7 +21,7 @@ var errStalled = errors.New("a log directory is stalled")
 // livenessOf fetches a broker's failure detection report: the stalled disks and unresponsive
 // brokers that it has noticed. It returns nil for Apache Kafka and older Barnabas releases.
 func livenessOf(ctx context.Context, via kmsg.Requestor) (*extension.Liveness, error) {
-	return callLogDirs(ctx, via, extension.LivenessSubject, extension.Query{Liveness: true})
+	return callLogDirs(ctx, via, extension.LivenessSubject, extension.LogDirsQuery{Liveness: true})
 }
 
 // readLiveness fetches the brokers' failure detection reports. It includes brokers whose Metadata

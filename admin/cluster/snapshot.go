@@ -50,7 +50,7 @@ type Snapshot struct {
 
 	// Damage holds, for each broker in Dirs, the status of its scrubber, the background check for
 	// corrupt log segments, and of tiered storage. The status is nil if the broker has no scrubber.
-	Damage map[int32]*extension.Status
+	Damage map[int32]*extension.StorageStatus
 
 	// Liveness holds the failure detection report of each broker that responded. Apache Kafka and
 	// older Barnabas releases have none.

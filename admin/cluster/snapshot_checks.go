@@ -126,7 +126,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 func (c *Cluster) readDirs(ctx context.Context, s *Snapshot) {
 	type reported struct {
 		dirs   []Dir
-		damage *extension.Status
+		damage *extension.StorageStatus
 	}
 	all, failures := requestEachBroker(ctx, s.Answering(), func(ctx context.Context, id int32) (reported, error) {
 		// Do not request the replica sizes from a broker with a stalled disk: the request could
@@ -139,14 +139,14 @@ func (c *Cluster) readDirs(ctx context.Context, s *Snapshot) {
 			// request no partitions; a nil list would request all
 			req.Topics = []kmsg.DescribeLogDirsRequestTopic{}
 		}
-		status, resp, err := extension.TieringSubject.CallWith(ctx, retryOnceRequestor{c.client.Broker(int(id))}, req, extension.Query{Tiering: true})
+		status, resp, err := extension.TieringSubject.CallWith(ctx, retryOnceRequestor{c.client.Broker(int(id))}, req, extension.LogDirsQuery{Tiering: true})
 		status, err = damageOf(status, resp, err)
 		if err != nil && !errors.Is(err, ErrNoScrubber) {
 			return reported{}, err
 		}
 		return reported{dirsOf(resp), status}, nil
 	})
-	s.Dirs, s.Damage = map[int32][]Dir{}, map[int32]*extension.Status{}
+	s.Dirs, s.Damage = map[int32][]Dir{}, map[int32]*extension.StorageStatus{}
 	for id, r := range all {
 		s.Dirs[id], s.Damage[id] = r.dirs, r.damage
 	}

@@ -93,7 +93,7 @@ func (all Tiers) ByTopic() map[string]Tier {
 
 // tiersOf merges the brokers' reports, and adds the partitions of tiered topics that no broker has
 // reported. A follower knows the remote size too, but only the leader knows the lag.
-func tiersOf(statuses map[int32]*extension.Status, topics []Topic) Tiers {
+func tiersOf(statuses map[int32]*extension.StorageStatus, topics []Topic) Tiers {
 	all := Tiers{}
 	for _, id := range slices.Sorted(maps.Keys(statuses)) {
 		if statuses[id] == nil || statuses[id].Tiering == nil {
@@ -142,7 +142,7 @@ func (s *Snapshot) Tiers() Tiers { return tiersOf(s.Damage, s.Topics) }
 // Tiers describes the tiered partitions of topics whose configs have been read. It sends no request
 // if there are none. What a broker refuses or fails to report stays unknown.
 func (c *Cluster) Tiers(ctx context.Context, topics []Topic) Tiers {
-	query, brokers := extension.Query{Tiering: true}, map[int32]bool{}
+	query, brokers := extension.LogDirsQuery{Tiering: true}, map[int32]bool{}
 	if len(topics) == 1 {
 		query.Topic = topics[0].Name
 	}
@@ -199,7 +199,7 @@ func (c *Cluster) tierOffsets(ctx context.Context, partitions []plan.Partition, 
 // storage is what brokers report of their log directories. The status of Apache Kafka is nil.
 type storage struct {
 	dirs     map[int32][]Dir
-	statuses map[int32]*extension.Status
+	statuses map[int32]*extension.StorageStatus
 }
 
 // readStorage describes all replicas of brokers, with one request to each.
@@ -210,18 +210,18 @@ func (c *Cluster) readStorage(ctx context.Context, brokers []Broker) (storage, m
 	}
 	type reported struct {
 		dirs   []Dir
-		status *extension.Status
+		status *extension.StorageStatus
 	}
 	all, failures := requestEachBroker(ctx, ids, func(ctx context.Context, id int32) (reported, error) {
 		req := kmsg.NewPtrDescribeLogDirsRequest()
-		status, resp, err := extension.TieringSubject.CallWith(ctx, retryOnceRequestor{c.client.Broker(int(id))}, req, extension.Query{Tiering: true})
+		status, resp, err := extension.TieringSubject.CallWith(ctx, retryOnceRequestor{c.client.Broker(int(id))}, req, extension.LogDirsQuery{Tiering: true})
 		if resp == nil {
 			return reported{}, err
 		}
 		status, _ = damageOf(status, resp, err) // without a status, the broker is treated like Apache Kafka
 		return reported{dirsOf(resp), status}, ErrorOf(resp.ErrorCode, nil)
 	})
-	s := storage{map[int32][]Dir{}, map[int32]*extension.Status{}}
+	s := storage{map[int32][]Dir{}, map[int32]*extension.StorageStatus{}}
 	for id, r := range all {
 		s.dirs[id], s.statuses[id] = r.dirs, r.status
 	}

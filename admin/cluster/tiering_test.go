@@ -11,8 +11,8 @@ import (
 )
 
 func TestTiersTakeTheLagFromTheLeaderOnly(t *testing.T) {
-	status := func(replicas ...extension.TieredReplica) *extension.Status {
-		return &extension.Status{Tiering: &extension.Tiering{Replicas: replicas}}
+	status := func(replicas ...extension.TieredReplica) *extension.StorageStatus {
+		return &extension.StorageStatus{Tiering: &extension.Tiering{Replicas: replicas}}
 	}
 	follower := extension.TieredReplica{Topic: "t", Known: true, LocalStart: 3, RemoteEnd: 90, RemoteBytes: 900, RemoteSegments: 9, LagBytes: 1, LagSegments: 1}
 	leader := extension.TieredReplica{Topic: "t", Leader: true, Known: true, LocalStart: 50, RemoteEnd: 80, RemoteBytes: 800, RemoteSegments: 8,
@@ -20,7 +20,7 @@ func TestTiersTakeTheLagFromTheLeaderOnly(t *testing.T) {
 	ofKafka := follower
 	ofKafka.Partition = 1
 	s := &Snapshot{
-		Damage: map[int32]*extension.Status{1: status(follower, ofKafka), 3: status(follower), 4: nil, 5: {},
+		Damage: map[int32]*extension.StorageStatus{1: status(follower, ofKafka), 3: status(follower), 4: nil, 5: {},
 			2: status(leader, extension.TieredReplica{Topic: "t", Partition: 2, Leader: true, LocalStart: 7})},
 		Topics: []Topic{
 			{Name: "plain", Partitions: []Partition{{}}, Settings: map[string]string{tieredConfig: "false"}},

@@ -13,7 +13,7 @@ import (
 
 // eachScrubber calls visit, in order of broker id, for each broker that has a scrubber (the
 // background check for corrupt log segments).
-func eachScrubber(s *cluster.Snapshot, visit func(id int32, status *extension.Status)) {
+func eachScrubber(s *cluster.Snapshot, visit func(id int32, status *extension.StorageStatus)) {
 	for _, id := range slices.Sorted(maps.Keys(s.Damage)) {
 		if status := s.Damage[id]; status != nil {
 			visit(id, status)
@@ -27,7 +27,7 @@ func damageFindings(s *cluster.Snapshot) []Finding {
 	lost := Finding{Rule: "damaged_records_no_copy", Severity: Critical}
 	repaired := Finding{Rule: "damage_repaired", Severity: Warning}
 	unlisted := ""
-	eachScrubber(s, func(id int32, status *extension.Status) {
+	eachScrubber(s, func(id int32, status *extension.StorageStatus) {
 		for _, r := range status.Ranges {
 			f := &repairing
 			if r.NoCopy {
@@ -66,7 +66,7 @@ func (d doctor) damageRemedy(f *Finding) {
 			"and run 'barnabas log scrub' for the rest of their logs; the finding stays until the broker restarts"
 	case "damaged_records_no_copy":
 		f.Advice = "skip the offsets, so that consumers can continue after them; their records are lost. Then check the disk"
-		eachScrubber(d.s, func(_ int32, status *extension.Status) {
+		eachScrubber(d.s, func(_ int32, status *extension.StorageStatus) {
 			for _, r := range status.Ranges {
 				if !r.NoCopy {
 					continue
@@ -92,7 +92,7 @@ func (d doctor) scrubberFindings() []Finding {
 		Advice:  "raise the rate, or the period"}
 	late := Finding{Rule: "scrub_incomplete", Severity: Warning, Summary: "log directories that the scrubber has not covered: damage there may be unnoticed",
 		Advice: "run 'barnabas log scrub', which names what cannot be checked, and check the broker's log and disk"}
-	eachScrubber(d.s, func(id int32, status *extension.Status) {
+	eachScrubber(d.s, func(id int32, status *extension.StorageStatus) {
 		if !status.Enabled {
 			disabled.Subjects = append(disabled.Subjects, brokerText(id))
 			disabled.Commands = append(disabled.Commands, d.commandWithOperands("config set", nil, "broker", fmt.Sprint(id), "barnabas.scrub.enable=true"))

@@ -16,9 +16,9 @@ const week = 7 * 24 * time.Hour
 // snapshotWithScrubbers returns a snapshot of two new Barnabas brokers and one Kafka broker.
 func snapshotWithScrubbers() *cluster.Snapshot {
 	s := healthyCluster()
-	s.Taken, s.Damage = time.UnixMilli(1798300000000), map[int32]*extension.Status{3: nil}
+	s.Taken, s.Damage = time.UnixMilli(1798300000000), map[int32]*extension.StorageStatus{3: nil}
 	for _, id := range []int32{1, 2} {
-		s.Damage[id] = &extension.Status{Enabled: true, PeriodMs: week.Milliseconds(), MaxRate: 1000, Dirs: []extension.ScrubDir{{Path: "/d", Bytes: 600e6}}}
+		s.Damage[id] = &extension.StorageStatus{Enabled: true, PeriodMs: week.Milliseconds(), MaxRate: 1000, Dirs: []extension.ScrubDir{{Path: "/d", Bytes: 600e6}}}
 	}
 	return s
 }
@@ -56,14 +56,14 @@ func TestTheDoctorReportsAScrubberThatDoesNotCoverItsDisk(t *testing.T) {
 	const set = "barnabas config set --bootstrap-server h:9092 broker 2 "
 	now := snapshotWithScrubbers().Taken
 	for _, c := range []struct {
-		change        func(*extension.Status)
+		change        func(*extension.StorageStatus)
 		rule, subject string
 		commands      []string
 	}{
-		{func(s *extension.Status) { s.Enabled = false }, "note scrub_disabled", "broker 2", []string{set + "barnabas.scrub.enable=true"}},
-		{func(s *extension.Status) { s.Dirs[0].Bytes = 2000 * 604800 }, "warning scrub_rate_too_low", "broker 2:/d (needs 2.0 kB/s, has 1.0 kB/s)", []string{set + "barnabas.scrub.max.bytes.per.second=3000"}},
-		{func(s *extension.Status) { s.Dirs[0].Unchecked = 2 }, "warning scrub_incomplete", "broker 2:/d (the last pass could not check 2 replicas)", nil},
-		{func(s *extension.Status) { s.Dirs[0].Started = now.Add(-2 * week).UnixMilli() }, "warning scrub_incomplete", "broker 2:/d (the pass started 336h ago)", nil},
+		{func(s *extension.StorageStatus) { s.Enabled = false }, "note scrub_disabled", "broker 2", []string{set + "barnabas.scrub.enable=true"}},
+		{func(s *extension.StorageStatus) { s.Dirs[0].Bytes = 2000 * 604800 }, "warning scrub_rate_too_low", "broker 2:/d (needs 2.0 kB/s, has 1.0 kB/s)", []string{set + "barnabas.scrub.max.bytes.per.second=3000"}},
+		{func(s *extension.StorageStatus) { s.Dirs[0].Unchecked = 2 }, "warning scrub_incomplete", "broker 2:/d (the last pass could not check 2 replicas)", nil},
+		{func(s *extension.StorageStatus) { s.Dirs[0].Started = now.Add(-2 * week).UnixMilli() }, "warning scrub_incomplete", "broker 2:/d (the pass started 336h ago)", nil},
 	} {
 		s := snapshotWithScrubbers()
 		c.change(s.Damage[2])

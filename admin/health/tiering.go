@@ -25,7 +25,7 @@ const (
 
 // eachTiering calls visit, in order of broker id, for each Barnabas broker with tiered storage.
 func eachTiering(s *cluster.Snapshot, visit func(id int32, t *extension.Tiering)) {
-	eachScrubber(s, func(id int32, status *extension.Status) {
+	eachScrubber(s, func(id int32, status *extension.StorageStatus) {
 		if status.Tiering != nil {
 			visit(id, status.Tiering)
 		}

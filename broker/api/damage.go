@@ -13,7 +13,7 @@ import (
 // Scrubber serves the tagged field that Barnabas's tools add to DescribeLogDirs and
 // AlterReplicaLogDirs.
 type Scrubber interface {
-	Status(extension.Query) *extension.Status
+	Status(extension.LogDirsQuery) *extension.StorageStatus
 	Scrub(extension.Scrub) error
 	Cancel(id string)
 	Skip(extension.Skip) error
@@ -21,7 +21,7 @@ type Scrubber interface {
 
 // addDamageStatus adds the scrubber's status to the response, and that of tiered storage if the query
 // asks for it.
-func (d *Dispatcher) addDamageStatus(q *extension.Query, resp *kmsg.DescribeLogDirsResponse) {
+func (d *Dispatcher) addDamageStatus(q *extension.LogDirsQuery, resp *kmsg.DescribeLogDirsResponse) {
 	status := d.deps.Scrubber.Status(*q)
 	if extension.TieringSubject.In(q) && d.cfg.Tiering != nil {
 		status.Tiering = d.cfg.Tiering(q.Scope)

@@ -15,9 +15,9 @@ import (
 
 type fakeScrubber struct{ calls []any }
 
-func (p *fakeScrubber) Status(q extension.Query) *extension.Status {
+func (p *fakeScrubber) Status(q extension.LogDirsQuery) *extension.StorageStatus {
 	p.calls = append(p.calls, q)
-	return &extension.Status{PeriodMs: 1, MaxRate: 2}
+	return &extension.StorageStatus{PeriodMs: 1, MaxRate: 2}
 }
 
 func (p *fakeScrubber) Scrub(s extension.Scrub) error {
@@ -45,7 +45,7 @@ func (o clusterOpAuthorizer) Allows(_ acl.Subject, op kmsg.ACLOperation, resourc
 func TestDamageIsDescribedOnlyOnRequestAndWithDescribe(t *testing.T) {
 	w, scrubber := newWorld(t, 1, readCluster(t)), &fakeScrubber{}
 	w.d.deps.Scrubber = scrubber
-	describe := func(allowed kmsg.ACLOperation, q *extension.Query) (code int16, found bool) {
+	describe := func(allowed kmsg.ACLOperation, q *extension.LogDirsQuery) (code int16, found bool) {
 		w.d.deps.Authorizer = clusterOpAuthorizer{op: allowed}
 		if q == nil {
 			resp := w.request(&kmsg.DescribeLogDirsRequest{Version: 4}).(*kmsg.DescribeLogDirsResponse)
@@ -57,26 +57,26 @@ func TestDamageIsDescribedOnlyOnRequestAndWithDescribe(t *testing.T) {
 	}
 	for _, c := range []struct {
 		allowed kmsg.ACLOperation
-		query   *extension.Query
+		query   *extension.LogDirsQuery
 		code    int16
 		found   bool
 	}{
 		{kmsg.ACLOperationDescribe, nil, 0, false},
-		{kmsg.ACLOperationDescribe, &extension.Query{Job: "j"}, 0, true},
-		{kmsg.ACLOperationDescribe, &extension.Query{Scope: extension.Scope{Partition: new(int32(1))}}, kerr.InvalidRequest.Code, false},
+		{kmsg.ACLOperationDescribe, &extension.LogDirsQuery{Job: "j"}, 0, true},
+		{kmsg.ACLOperationDescribe, &extension.LogDirsQuery{Scope: extension.Scope{Partition: new(int32(1))}}, kerr.InvalidRequest.Code, false},
 		{kmsg.ACLOperationRead, nil, kerr.ClusterAuthorizationFailed.Code, false},
-		{kmsg.ACLOperationRead, &extension.Query{}, kerr.ClusterAuthorizationFailed.Code, false},
+		{kmsg.ACLOperationRead, &extension.LogDirsQuery{}, kerr.ClusterAuthorizationFailed.Code, false},
 	} {
 		code, found := describe(c.allowed, c.query)
 		assert.Equal(t, []any{c.code, c.found}, []any{code, found})
 	}
-	assert.Equal(t, []any{extension.Query{Job: "j"}}, scrubber.calls)
+	assert.Equal(t, []any{extension.LogDirsQuery{Job: "j"}}, scrubber.calls)
 }
 
 func TestScrubberCommandsNeedAlter(t *testing.T) {
 	w, scrubber := newWorld(t, 1, readCluster(t)), &fakeScrubber{}
 	w.d.deps.Scrubber = scrubber
-	send := func(allowed kmsg.ACLOperation, command extension.Command) extension.CommandResult {
+	send := func(allowed kmsg.ACLOperation, command extension.ScrubberCommand) extension.CommandResult {
 		w.d.deps.Authorizer = clusterOpAuthorizer{op: allowed}
 		result, _, err := extension.CommandSubject.Call(t.Context(), atVersion{w, 2}, command)
 		require.NoError(t, err)
@@ -84,15 +84,15 @@ func TestScrubberCommandsNeedAlter(t *testing.T) {
 		return *result
 	}
 	scrub, skip := extension.Scrub{ID: "j"}, extension.Skip{Topic: "one", To: 1}
-	for _, command := range []extension.Command{{Scrub: &scrub}, {Cancel: "j"}, {Skip: &skip}} {
+	for _, command := range []extension.ScrubberCommand{{Scrub: &scrub}, {Cancel: "j"}, {Skip: &skip}} {
 		assert.Equal(t, kerr.ClusterAuthorizationFailed.Code, send(kmsg.ACLOperationDescribe, command).Code)
 	}
-	assert.Contains(t, send(kmsg.ACLOperationAlter, extension.Command{}).Message, "exactly one of")
+	assert.Contains(t, send(kmsg.ACLOperationAlter, extension.ScrubberCommand{}).Message, "exactly one of")
 	assert.Empty(t, scrubber.calls)
 
-	assert.Zero(t, send(kmsg.ACLOperationAlter, extension.Command{Scrub: &scrub}))
-	assert.Zero(t, send(kmsg.ACLOperationAlter, extension.Command{Cancel: "j"}))
-	assert.Equal(t, extension.CommandResult{Code: kerr.InvalidRequest.Code, Message: "no such range"}, send(kmsg.ACLOperationAlter, extension.Command{Skip: &skip}))
+	assert.Zero(t, send(kmsg.ACLOperationAlter, extension.ScrubberCommand{Scrub: &scrub}))
+	assert.Zero(t, send(kmsg.ACLOperationAlter, extension.ScrubberCommand{Cancel: "j"}))
+	assert.Equal(t, extension.CommandResult{Code: kerr.InvalidRequest.Code, Message: "no such range"}, send(kmsg.ACLOperationAlter, extension.ScrubberCommand{Skip: &skip}))
 	assert.Equal(t, []any{scrub, "j", skip}, scrubber.calls)
 }
 
@@ -102,7 +102,7 @@ func TestLivenessNeedsDescribeAndNoLogDirectory(t *testing.T) {
 	w.d.deps.Scrubber, w.d.cfg.Liveness = scrubber, func() *extension.Liveness { return &want }
 	for allowed, want := range map[kmsg.ACLOperation]*extension.Liveness{kmsg.ACLOperationDescribe: &want, kmsg.ACLOperationRead: nil} {
 		w.d.deps.Authorizer = clusterOpAuthorizer{op: allowed}
-		got, resp, err := extension.LivenessSubject.Call(t.Context(), atVersion{w, 4}, extension.Query{Liveness: true})
+		got, resp, err := extension.LivenessSubject.Call(t.Context(), atVersion{w, 4}, extension.LogDirsQuery{Liveness: true})
 		require.NoError(t, err)
 		assert.Equal(t, want, got)
 		assert.Empty(t, resp.Dirs)

@@ -76,7 +76,7 @@ func TestAnOlderBrokerGivesNoResultAndNoError(t *testing.T) {
 
 func TestAFailedRequestHasNoResponse(t *testing.T) {
 	failing := RequestorFunc(func(_ context.Context, req kmsg.Request) (kmsg.Response, error) { return req.ResponseKind(), io.EOF })
-	status, resp, err := DamageSubject.Call(t.Context(), failing, Query{})
+	status, resp, err := DamageSubject.Call(t.Context(), failing, LogDirsQuery{})
 	assert.ErrorIs(t, err, io.EOF)
 	assert.Nil(t, status)
 	assert.Nil(t, resp)
@@ -122,12 +122,12 @@ func TestInvalidResponsesAreRefused(t *testing.T) {
 func TestTheLargestStatusFits(t *testing.T) {
 	worst := Clip(strings.Repeat("\x01", 2*maxText)) // six bytes each in JSON
 	r := DamagedRange{Topic: strings.Repeat("t", maxTopic), File: worst, Cause: worst}
-	largest, err := json.Marshal(Status{
+	largest, err := json.Marshal(StorageStatus{
 		PeriodMs: 1, MaxRate: 1, Unrepaired: MaxRanges, Ranges: slices.Repeat([]DamagedRange{r}, MaxRanges),
 		Job: &ScrubJob{Failures: slices.Repeat([]string{worst}, MaxFailures)},
 	})
 	require.NoError(t, err)
-	_, err = decode(largest, DamageSubject.maxBytes, func(s *Status) error { return checkStatus(nil, s) })
+	_, err = decode(largest, DamageSubject.maxBytes, func(s *StorageStatus) error { return checkStatus(nil, s) })
 	assert.NoError(t, err)
 }
 

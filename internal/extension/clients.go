@@ -18,7 +18,7 @@ type ClientsQuery struct {
 	BytesOut bool   `json:"bytes_out,omitempty"` // Clients.BytesOut, and no clients
 }
 
-// Clients is the response to Query.Clients.
+// Clients is the response to LogDirsQuery.Clients.
 type Clients struct {
 	UptimeMs *int64     `json:"clients_uptime_ms"` // nil if an older release has responded
 	Clients  []Client   `json:"clients"`
@@ -157,7 +157,7 @@ type DroppedOrigin struct {
 	Last    Age   `json:"last"` // when the newest of them was last seen
 }
 
-func checkClients(_ *Query, c *Clients) error {
+func checkClients(_ *LogDirsQuery, c *Clients) error {
 	if c.UptimeMs != nil && *c.UptimeMs < 0 {
 		return errors.New("the uptime is negative")
 	}

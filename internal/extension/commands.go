@@ -7,8 +7,8 @@ import (
 
 const maxID = 64
 
-// Command is a request to a broker's scrubber. It has exactly one of its fields.
-type Command struct {
+// ScrubberCommand is a request to a broker's scrubber. It has exactly one of its fields.
+type ScrubberCommand struct {
 	Scrub  *Scrub `json:"scrub,omitempty"`
 	Cancel string `json:"cancel,omitempty"` // the id of a Scrub
 	Skip   *Skip  `json:"skip,omitempty"`
@@ -18,7 +18,7 @@ type Command struct {
 type Scrub struct {
 	Scope
 	ID   string `json:"id"`
-	Rate int64  `json:"rate,omitempty"` // bytes per second and log directory; 0 is Status.MaxRate
+	Rate int64  `json:"rate,omitempty"` // bytes per second and log directory; 0 is StorageStatus.MaxRate
 }
 
 // Skip gives up one DamagedRange.
@@ -30,13 +30,13 @@ type Skip struct {
 	Force     bool   `json:"force,omitempty"` // even without DamagedRange.NoCopy
 }
 
-// CommandResult is the response to a Command.
+// CommandResult is the response to a ScrubberCommand.
 type CommandResult struct {
 	Code    int16  `json:"code"` // a Kafka error code
 	Message string `json:"message,omitempty"`
 }
 
-func (c *Command) check() error {
+func (c *ScrubberCommand) check() error {
 	switch {
 	case c.Scrub != nil && c.Cancel == "" && c.Skip == nil:
 		if c.Scrub.ID == "" || c.Scrub.Rate < 0 {

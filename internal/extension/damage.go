@@ -5,15 +5,15 @@ import (
 	"fmt"
 )
 
-// Limits of a Status.
+// Limits of a StorageStatus.
 const (
 	MaxRanges   = 1000
 	MaxFailures = 20
 )
 
-// Status is a broker's damage and the state of its scrubber. Its times are milliseconds since 1970,
-// and 0 is never.
-type Status struct {
+// StorageStatus is a broker's damage and the state of its scrubber. Its times are milliseconds
+// since 1970, and 0 is never.
+type StorageStatus struct {
 	Counts                    // since the broker started
 	Unrepaired int            `json:"unrepaired"`
 	Ranges     []DamagedRange `json:"ranges"` // the first MaxRanges of the unrepaired ones
@@ -27,13 +27,13 @@ type Status struct {
 	MaxRate  int64      `json:"max_bytes_per_second"` // of each log directory
 	Dirs     []ScrubDir `json:"dirs"`                 // those that are online
 
-	Job *ScrubJob `json:"job,omitempty"` // nil if the broker does not know Query.Job
+	Job *ScrubJob `json:"job,omitempty"` // nil if the broker does not know LogDirsQuery.Job
 
 	Tiering *Tiering `json:"tiering,omitempty"` // nil if it was not asked for, or if tiered storage is off
 }
 
 // LastScrub returns a log directory's last complete scrub, or with dir "" the oldest of all.
-func (s *Status) LastScrub(dir string) (oldest int64, online bool) {
+func (s *StorageStatus) LastScrub(dir string) (oldest int64, online bool) {
 	for _, d := range s.Dirs {
 		if (dir == "" || d.Path == dir) && (!online || d.Completed < oldest) {
 			oldest, online = d.Completed, true
@@ -80,12 +80,12 @@ type ScrubJob struct {
 	ReplicasDone int      `json:"replicas_done"`
 	Bytes        int64    `json:"bytes"` // the size of the replicas at the start
 	BytesRead    int64    `json:"bytes_read"`
-	Before       Counts   `json:"before"` // Status.Counts at the start
+	Before       Counts   `json:"before"` // StorageStatus.Counts at the start
 	Failed       int      `json:"failed"` // replicas and directories that could not be checked
 	Failures     []string `json:"failures"`
 }
 
-func checkStatus(_ *Query, s *Status) error {
+func checkStatus(_ *LogDirsQuery, s *StorageStatus) error {
 	switch {
 	case len(s.Ranges) > MaxRanges || len(s.Ranges) > s.Unrepaired:
 		return fmt.Errorf("%d of %d ranges are listed, and the limit is %d", len(s.Ranges), s.Unrepaired, MaxRanges)

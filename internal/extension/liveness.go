@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// Liveness is the response to Query.Liveness: what a broker knows of silent peers, broken links and
-// stalled disks. The broker serves it from memory.
+// Liveness is the response to LogDirsQuery.Liveness: what a broker knows of silent peers, broken
+// links and stalled disks. The broker serves it from memory.
 type Liveness struct {
-	// Broker is nil if an older release has responded, with a Status.
+	// Broker is nil if an older release has responded, with a StorageStatus.
 	Broker    *int32         `json:"broker"`
 	TimeoutMs int64          `json:"timeout_ms"` // 0: failure detection is off, and the other fields are empty
 	Outdated  bool           `json:"outdated"`   // it refuses Metadata requests for topics
@@ -83,7 +83,7 @@ type LivenessReport struct {
 	Stalled   []string `json:"stalled_dirs,omitempty"`
 }
 
-func checkLiveness(_ *Query, l *Liveness) error {
+func checkLiveness(_ *LogDirsQuery, l *Liveness) error {
 	if l.TimeoutMs < 0 {
 		return errors.New("the failure timeout is negative")
 	}

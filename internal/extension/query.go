@@ -7,12 +7,13 @@ import (
 
 const maxTopic = 249
 
-// Query is the request of all subjects that DescribeLogDirs carries. The zero value asks for a Status.
-type Query struct {
-	Scope        // of Status.Ranges, Unrepaired and Suspect, and of Tiering.Replicas
+// LogDirsQuery is the request of all subjects that DescribeLogDirs carries. The zero value asks
+// for a StorageStatus.
+type LogDirsQuery struct {
+	Scope        // of StorageStatus.Ranges, Unrepaired and Suspect, and of Tiering.Replicas
 	Job   string `json:"job,omitempty"` // the id of a Scrub
 
-	// Tiering asks for Status.Tiering as well.
+	// Tiering asks for StorageStatus.Tiering as well.
 	Tiering bool `json:"tiering,omitempty"`
 
 	// Liveness asks for a Liveness instead. The response then has no log directories.
@@ -21,7 +22,9 @@ type Query struct {
 	Clients *ClientsQuery `json:"clients,omitempty"`
 }
 
-func (q *Query) check() error { return errors.Join(q.Scope.check(), checkID(q.Job), q.Clients.check()) }
+func (q *LogDirsQuery) check() error {
+	return errors.Join(q.Scope.check(), checkID(q.Job), q.Clients.check())
+}
 
 // Scope selects partitions. The zero value selects all.
 type Scope struct {

@@ -4,9 +4,9 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 
 // The carriers.
 var (
-	DescribeLogDirs = &Carrier[*kmsg.DescribeLogDirsRequest, *kmsg.DescribeLogDirsResponse, Query]{
+	DescribeLogDirs = &Carrier[*kmsg.DescribeLogDirsRequest, *kmsg.DescribeLogDirsResponse, LogDirsQuery]{
 		MinVersion: 2, acl: ACL{kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeCluster},
-		maxBytes: 4 << 10, check: (*Query).check,
+		maxBytes: 4 << 10, check: (*LogDirsQuery).check,
 		empty: func() *kmsg.DescribeLogDirsRequest {
 			req := kmsg.NewPtrDescribeLogDirsRequest()
 			req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // a nil list would request all
@@ -15,9 +15,9 @@ var (
 		requestTags:  func(r *kmsg.DescribeLogDirsRequest) *kmsg.Tags { return &r.UnknownTags },
 		responseTags: func(r *kmsg.DescribeLogDirsResponse) *kmsg.Tags { return &r.UnknownTags },
 	}
-	AlterReplicaLogDirs = &Carrier[*kmsg.AlterReplicaLogDirsRequest, *kmsg.AlterReplicaLogDirsResponse, Command]{
+	AlterReplicaLogDirs = &Carrier[*kmsg.AlterReplicaLogDirsRequest, *kmsg.AlterReplicaLogDirsResponse, ScrubberCommand]{
 		MinVersion: 2, acl: ACL{kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster},
-		maxBytes: 4 << 10, check: (*Command).check,
+		maxBytes: 4 << 10, check: (*ScrubberCommand).check,
 		empty:        kmsg.NewPtrAlterReplicaLogDirsRequest,
 		requestTags:  func(r *kmsg.AlterReplicaLogDirsRequest) *kmsg.Tags { return &r.UnknownTags },
 		responseTags: func(r *kmsg.AlterReplicaLogDirsResponse) *kmsg.Tags { return &r.UnknownTags },
@@ -43,29 +43,29 @@ var (
 )
 
 // LogDirsSubject is a subject that DescribeLogDirs carries.
-type LogDirsSubject[R any] = Subject[*kmsg.DescribeLogDirsRequest, *kmsg.DescribeLogDirsResponse, Query, R]
+type LogDirsSubject[R any] = Subject[*kmsg.DescribeLogDirsRequest, *kmsg.DescribeLogDirsResponse, LogDirsQuery, R]
 
 // The subjects.
 var (
-	DamageSubject = &LogDirsSubject[Status]{
+	DamageSubject = &LogDirsSubject[StorageStatus]{
 		carrier: DescribeLogDirs, maxBytes: 64 << 20, check: checkStatus,
 	}
-	TieringSubject = &LogDirsSubject[Status]{
+	TieringSubject = &LogDirsSubject[StorageStatus]{
 		carrier: DescribeLogDirs, maxBytes: 64 << 20, check: checkStatus,
-		selects: func(q *Query) bool { return q.Tiering },
+		selects: func(q *LogDirsQuery) bool { return q.Tiering },
 	}
 	LivenessSubject = &LogDirsSubject[Liveness]{
 		carrier: DescribeLogDirs, maxBytes: 16 << 20, check: checkLiveness,
-		selects:   func(q *Query) bool { return q.Liveness },
+		selects:   func(q *LogDirsQuery) bool { return q.Liveness },
 		supported: func(l *Liveness) bool { return l.Broker != nil },
 	}
 	// A full table of clients in which JSON escapes every character is within the limit.
 	ClientsSubject = &LogDirsSubject[Clients]{
 		carrier: DescribeLogDirs, maxBytes: 64 << 20, check: checkClients,
-		selects:   func(q *Query) bool { return q.Clients != nil },
+		selects:   func(q *LogDirsQuery) bool { return q.Clients != nil },
 		supported: func(c *Clients) bool { return c.UptimeMs != nil },
 	}
-	CommandSubject = &Subject[*kmsg.AlterReplicaLogDirsRequest, *kmsg.AlterReplicaLogDirsResponse, Command, CommandResult]{
+	CommandSubject = &Subject[*kmsg.AlterReplicaLogDirsRequest, *kmsg.AlterReplicaLogDirsResponse, ScrubberCommand, CommandResult]{
 		carrier: AlterReplicaLogDirs, maxBytes: 16 << 20,
 	}
 	GroupsSubject = &Subject[*kmsg.DescribeGroupsRequest, *kmsg.DescribeGroupsResponse, GroupsQuery, GroupReports]{

@@ -19,8 +19,8 @@ type Tiering struct {
 	Unreferenced      int64 `json:"unreferenced,omitempty"`
 	UnreferencedBytes int64 `json:"unreferenced_bytes,omitempty"`
 
-	// Replicas are the broker's tiered replicas within Query.Scope, leaders and followers, in any
-	// order.
+	// Replicas are the broker's tiered replicas within LogDirsQuery.Scope, leaders and followers,
+	// in any order.
 	Replicas []TieredReplica `json:"replicas,omitempty"`
 }
 

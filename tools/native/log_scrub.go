@@ -110,7 +110,7 @@ type scrubRun struct {
 	*call
 	request      extension.Scrub
 	active       []int32 // brokers that have the job
-	status       map[int32]*extension.Status
+	status       map[int32]*extension.StorageStatus
 	failed       map[int32]error
 	lastResponse map[int32]time.Time
 }
@@ -120,7 +120,7 @@ func scrubLogs(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
-	refused := c.cluster.DamageCommand(c.ctx, r.active, extension.Command{Scrub: &r.request})
+	refused := c.cluster.DamageCommand(c.ctx, r.active, extension.ScrubberCommand{Scrub: &r.request})
 	defer r.cancel(slices.Clone(r.active))
 	for id, err := range refused {
 		if errors.Is(err, kerr.ClusterAuthorizationFailed) {
@@ -136,7 +136,7 @@ func scrubLogs(c *call) (document, error) {
 }
 
 func newScrubRun(c *call) (r *scrubRun, err error) {
-	r = &scrubRun{call: c, request: extension.Scrub{ID: rand.Text()}, status: map[int32]*extension.Status{}, lastResponse: map[int32]time.Time{}}
+	r = &scrubRun{call: c, request: extension.Scrub{ID: rand.Text()}, status: map[int32]*extension.StorageStatus{}, lastResponse: map[int32]time.Time{}}
 	if r.request.Scope, err = c.partitionScope(); err != nil {
 		return nil, err
 	}
@@ -179,13 +179,13 @@ func (r *scrubRun) drop(id int32, err error) {
 // cancel stops the jobs that are not known to be done.
 func (r *scrubRun) cancel(brokers []int32) {
 	brokers = slices.DeleteFunc(brokers, func(id int32) bool { return r.status[id] != nil && r.status[id].Job.Done })
-	r.cluster.DamageCommand(context.WithoutCancel(r.ctx), brokers, extension.Command{Cancel: r.request.ID})
+	r.cluster.DamageCommand(context.WithoutCancel(r.ctx), brokers, extension.ScrubberCommand{Cancel: r.request.ID})
 }
 
 // poll updates the status of the brokers, and reports whether all of them responded.
 func (r *scrubRun) poll() bool {
 	const silence = 30 * time.Second // after which a broker is given up
-	statuses, failures := r.cluster.Damage(r.ctx, r.active, extension.Query{Scope: r.request.Scope, Job: r.request.ID})
+	statuses, failures := r.cluster.Damage(r.ctx, r.active, extension.LogDirsQuery{Scope: r.request.Scope, Job: r.request.ID})
 	for id, status := range statuses {
 		if status.Job == nil {
 			r.drop(id, errors.New("the broker restarted during the scrub"))

@@ -45,7 +45,7 @@ type damageLine struct {
 	NoCopy    bool   `json:"no_good_copy"`
 }
 
-func damageLines(statuses map[int32]*extension.Status) []damageLine {
+func damageLines(statuses map[int32]*extension.StorageStatus) []damageLine {
 	lines := []damageLine{}
 	for _, id := range slices.Sorted(maps.Keys(statuses)) {
 		for _, r := range statuses[id].Ranges {
@@ -55,7 +55,7 @@ func damageLines(statuses map[int32]*extension.Status) []damageLine {
 	return lines
 }
 
-func scrubDocumentOf(statuses map[int32]*extension.Status, failed map[int32]error) *scrubDocument {
+func scrubDocumentOf(statuses map[int32]*extension.StorageStatus, failed map[int32]error) *scrubDocument {
 	d := &scrubDocument{Version: documents.Version, Brokers: []scrubbedRow{}, Damage: damageLines(statuses)}
 	brokers := slices.Concat(slices.Collect(maps.Keys(statuses)), slices.Collect(maps.Keys(failed)))
 	slices.Sort(brokers)

@@ -32,8 +32,8 @@ func TestScrubAndSkipUsageErrors(t *testing.T) {
 }
 
 func TestAScrubIsSoundOnlyIfEverythingWasChecked(t *testing.T) {
-	status := &extension.Status{Counts: extension.Counts{Found: 5, Repaired: 5}, Job: &extension.ScrubJob{Done: true, ReplicasDone: 3, BytesRead: 2000, Before: extension.Counts{Found: 4, Repaired: 4}}}
-	statuses := map[int32]*extension.Status{1: status}
+	status := &extension.StorageStatus{Counts: extension.Counts{Found: 5, Repaired: 5}, Job: &extension.ScrubJob{Done: true, ReplicasDone: 3, BytesRead: 2000, Before: extension.Counts{Found: 4, Repaired: 4}}}
+	statuses := map[int32]*extension.StorageStatus{1: status}
 	assert.NoError(t, scrubDocumentOf(statuses, nil).exit())
 
 	failed := map[int32]error{2: cluster.ErrNoScrubber}
@@ -61,10 +61,10 @@ Not checked on broker 2: not available: the broker is Apache Kafka or an older B
 }
 
 func TestARangeIsSkippedOnlyWhenNoReplicaMayHaveIt(t *testing.T) {
-	with := func(to int64, noCopy bool) *extension.Status {
-		return &extension.Status{Ranges: []extension.DamagedRange{{Topic: "t", From: 5, To: to, NoCopy: noCopy}}}
+	with := func(to int64, noCopy bool) *extension.StorageStatus {
+		return &extension.StorageStatus{Ranges: []extension.DamagedRange{{Topic: "t", From: 5, To: to, NoCopy: noCopy}}}
 	}
-	type statuses = map[int32]*extension.Status
+	type statuses = map[int32]*extension.StorageStatus
 	skip, forced := extension.Skip{Topic: "t", From: 5, To: 9}, extension.Skip{Topic: "t", From: 5, To: 9, Force: true}
 	kafka, down := map[int32]error{3: cluster.ErrNoScrubber}, map[int32]error{3: errBrokerDown}
 
@@ -88,7 +88,7 @@ func TestARangeIsSkippedOnlyWhenNoReplicaMayHaveIt(t *testing.T) {
 
 func TestTheLastScrubOfABrokerIsThatOfItsOldestDirectory(t *testing.T) {
 	at := time.Date(2026, 3, 4, 5, 6, 0, 0, time.Local)
-	s := &cluster.Snapshot{Brokers: []cluster.Broker{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}, {ID: 5}}, Damage: map[int32]*extension.Status{
+	s := &cluster.Snapshot{Brokers: []cluster.Broker{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}, {ID: 5}}, Damage: map[int32]*extension.StorageStatus{
 		1: {Dirs: []extension.ScrubDir{{Completed: at.Add(time.Hour).UnixMilli()}, {Completed: at.UnixMilli()}}},
 		2: {Dirs: []extension.ScrubDir{{Completed: at.UnixMilli()}, {}}},
 		3: nil, 4: nil,

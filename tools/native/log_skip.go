@@ -70,7 +70,7 @@ func skipDamage(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
-	statuses, failures := c.cluster.Damage(c.ctx, up, extension.Query{Scope: scope})
+	statuses, failures := c.cluster.Damage(c.ctx, up, extension.LogDirsQuery{Scope: scope})
 	maps.Copy(unknown, failures)
 	brokers, err := skipTargets(skip, statuses, unknown)
 	if err != nil {
@@ -83,7 +83,7 @@ func skipDamage(c *call) (document, error) {
 	d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
 	var results map[int32]error
 	if !d.DryRun {
-		results = c.cluster.DamageCommand(c.ctx, brokers, extension.Command{Skip: &skip})
+		results = c.cluster.DamageCommand(c.ctx, brokers, extension.ScrubberCommand{Skip: &skip})
 	}
 	var errs []error
 	for _, id := range brokers {
@@ -93,7 +93,7 @@ func skipDamage(c *call) (document, error) {
 }
 
 // skipTargets returns the brokers that report the range, or why it is not skipped.
-func skipTargets(skip extension.Skip, statuses map[int32]*extension.Status, unknown map[int32]error) (brokers []int32, err error) {
+func skipTargets(skip extension.Skip, statuses map[int32]*extension.StorageStatus, unknown map[int32]error) (brokers []int32, err error) {
 	what := fmt.Sprintf("%d-%d of %s", skip.From, skip.To-1, plan.Partition{Topic: skip.Topic, ID: skip.Partition})
 	var others, obstacles []string
 	for _, l := range damageLines(statuses) {

@@ -6,7 +6,7 @@ import (
 )
 
 func (c *Collector) measureDamage(s *metrics.Scrape) {
-	status := c.src.Scrubber.Status(extension.Query{})
+	status := c.src.Scrubber.Status(extension.LogDirsQuery{})
 	s.Set(&metrics.DamageFound, float64(status.Found))
 	s.Set(&metrics.DamageRepaired, float64(status.Repaired))
 	s.Set(&metrics.FilesRebuilt, float64(status.Rebuilt))

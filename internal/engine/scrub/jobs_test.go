@@ -16,7 +16,9 @@ import (
 
 var disabled = Config{Period: week, MaxRate: 10 * mib}
 
-func jobOf(s *Scrubber, id string) *extension.ScrubJob { return s.Status(extension.Query{Job: id}).Job }
+func jobOf(s *Scrubber, id string) *extension.ScrubJob {
+	return s.Status(extension.LogDirsQuery{Job: id}).Job
+}
 
 func TestARequestedScrubChecksItsScopeAtItsRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -107,11 +109,11 @@ func TestTheStatusListsALimitedNumberOfRanges(t *testing.T) {
 	}
 	f.add("/a", "unconfirmed", 1, 1, mib)[0].damage = []commitlog.Damage{}
 	s := f.start(t, disabled)
-	all := s.Status(extension.Query{})
+	all := s.Status(extension.LogDirsQuery{})
 	assert.Equal(t, 1, all.Suspect)
 	assert.Len(t, all.Ranges, extension.MaxRanges)
 	assert.Equal(t, extension.MaxRanges+5, all.Unrepaired)
-	last := s.Status(extension.Query{Scope: extension.Scope{Topic: "orders", Partition: new(int32(1004))}})
+	last := s.Status(extension.LogDirsQuery{Scope: extension.Scope{Topic: "orders", Partition: new(int32(1004))}})
 	assert.Equal(t, []extension.DamagedRange{{Topic: "orders", Partition: 1004, From: 5, To: 9, File: "f", Cause: "c", Since: 7, NoCopy: true}}, last.Ranges)
 }
 

@@ -19,7 +19,7 @@ import (
 func TestTheScheduleIsACore(t *testing.T) { purecore.Check(t, ".", "schedule.go") }
 
 func lastScrub(s *Scrubber, dir string) int64 {
-	ms, _ := s.Status(extension.Query{}).LastScrub(dir)
+	ms, _ := s.Status(extension.LogDirsQuery{}).LastScrub(dir)
 	return ms
 }
 
@@ -160,7 +160,7 @@ func TestAPassThatCouldNotCheckALogIsNotComplete(t *testing.T) {
 		time.Sleep(week)
 		assert.Equal(t, map[int]int{1: 4}, f.segmentsByCheckCount(logs[0], logs[2]))
 		assert.Zero(t, lastScrub(s, "/a"))
-		assert.Equal(t, 1, s.Status(extension.Query{}).Dirs[0].Unchecked)
+		assert.Equal(t, 1, s.Status(extension.LogDirsQuery{}).Dirs[0].Unchecked)
 		assert.Contains(t, f.logged(), "Could not scrub partition orders-1 in log directory /a")
 		assert.NotZero(t, lastScrub(s, "/b"), "a deleted log needs no check")
 	})
@@ -200,7 +200,7 @@ func TestAnOfflineDirectoryIsLeftAloneUntilItIsBack(t *testing.T) {
 		s := f.start(t, defaults)
 		time.Sleep(week)
 		assert.Zero(t, s.BytesRead())
-		assert.Empty(t, s.Status(extension.Query{}).Dirs)
+		assert.Empty(t, s.Status(extension.LogDirsQuery{}).Dirs)
 		f.withLock(func() { f.dirs[0].Err = nil })
 		time.Sleep(week - time.Hour)
 		assert.Equal(t, map[int]int{1: 4}, f.segmentsByCheckCount())

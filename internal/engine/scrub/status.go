@@ -15,7 +15,7 @@ func (s *Scrubber) counts() extension.Counts {
 }
 
 // Status returns the damaged ranges in this broker's logs, and the state of the scrubber.
-func (s *Scrubber) Status(q extension.Query) *extension.Status {
+func (s *Scrubber) Status(q extension.LogDirsQuery) *extension.StorageStatus {
 	// Read the job first, then the damaged ranges, then the counters. With this order, a job
 	// reported as finished comes with all the damage that it found, and a range that is gone
 	// because it was repaired is already included in the repair counter.
@@ -39,11 +39,11 @@ func (s *Scrubber) Status(q extension.Query) *extension.Status {
 	return status
 }
 
-func (s *Scrubber) statusOfDirsAndJob(jobID string) *extension.Status {
+func (s *Scrubber) statusOfDirsAndJob(jobID string) *extension.StorageStatus {
 	dirs := s.logs.Dirs()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	status := &extension.Status{Enabled: s.config.Enabled, PeriodMs: s.config.Period.Milliseconds(), MaxRate: s.config.MaxRate}
+	status := &extension.StorageStatus{Enabled: s.config.Enabled, PeriodMs: s.config.Period.Milliseconds(), MaxRate: s.config.MaxRate}
 	for i, d := range s.dirs {
 		if p := d.progress; dirs[i].Err == nil {
 			status.Dirs = append(status.Dirs, extension.ScrubDir{Path: d.path, Bytes: dirs[i].Size, Started: p.Started, Completed: p.Completed, Unchecked: p.Unchecked})

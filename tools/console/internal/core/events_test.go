@@ -12,8 +12,8 @@ import (
 )
 
 func TestDamageThatIsRepairedBetweenTwoSnapshotsIsAnEvent(t *testing.T) {
-	before := &cluster.Snapshot{Damage: map[int32]*extension.Status{1: {}, 2: {Counts: extension.Counts{Found: 4}}, 3: nil}}
-	after := &cluster.Snapshot{Damage: map[int32]*extension.Status{1: {Counts: extension.Counts{Found: 2, Repaired: 1}}, 2: {}, 3: nil}}
+	before := &cluster.Snapshot{Damage: map[int32]*extension.StorageStatus{1: {}, 2: {Counts: extension.Counts{Found: 4}}, 3: nil}}
+	after := &cluster.Snapshot{Damage: map[int32]*extension.StorageStatus{1: {Counts: extension.Counts{Found: 2, Repaired: 1}}, 2: {}, 3: nil}}
 	found := Changes(before, after)
 	require.Len(t, found, 2, "broker 2 has restarted")
 	assert.Equal(t, []string{"broker 1 found 2 damaged ranges", "broker 1 repaired 1 damaged range"}, []string{found[0].Text, found[1].Text})

@@ -13,10 +13,10 @@ import (
 func TestDamageAndTheLastScrubAreShown(t *testing.T) {
 	f := consoletest.NewFake()
 	at := time.Date(2026, 3, 4, 5, 6, 7, 0, time.Local)
-	status := func(id int32, completed int64) *extension.Status {
-		return &extension.Status{Enabled: true, PeriodMs: 1000, MaxRate: 1000, Dirs: []extension.ScrubDir{{Path: f.State.Dirs[id][0].Path, Completed: completed}}}
+	status := func(id int32, completed int64) *extension.StorageStatus {
+		return &extension.StorageStatus{Enabled: true, PeriodMs: 1000, MaxRate: 1000, Dirs: []extension.ScrubDir{{Path: f.State.Dirs[id][0].Path, Completed: completed}}}
 	}
-	f.State.Damage = map[int32]*extension.Status{1: status(1, at.UnixMilli()), 2: status(2, 0), 3: nil}
+	f.State.Damage = map[int32]*extension.StorageStatus{1: status(1, at.UnixMilli()), 2: status(2, 0), 3: nil}
 	f.State.Damage[1].Unrepaired = 1
 	f.State.Damage[1].Ranges = []extension.DamagedRange{{Topic: "orders", From: 5, To: 9, File: "0.log", Cause: "CRC mismatch", NoCopy: true}}
 	s := consoletest.Serve(t, f, nil)

@@ -15,7 +15,7 @@ func TestRemoteSizesAndTheUploadLagAreShown(t *testing.T) {
 	f := consoletest.NewFake()
 	configs := f.State.Topics[0].Settings
 	configs["remote.storage.enable"], configs["local.retention.ms"], configs["local.retention.bytes"] = "true", "-2", "5000"
-	f.State.Damage = map[int32]*extension.Status{2: nil, 3: nil, 1: {Enabled: true, PeriodMs: 1000, MaxRate: 1000, Tiering: &extension.Tiering{
+	f.State.Damage = map[int32]*extension.StorageStatus{2: nil, 3: nil, 1: {Enabled: true, PeriodMs: 1000, MaxRate: 1000, Tiering: &extension.Tiering{
 		Store: "s3://tier/", StoreFailure: &extension.TieringFailure{Error: "connection refused", Since: 60_000},
 		Replicas: []extension.TieredReplica{{Topic: "orders", Leader: true, Known: true, LocalStart: 70, RemoteEnd: 80, RemoteBytes: 8000,
 			RemoteSegments: 8, LagBytes: 2000, LagSegments: 2, LagMs: 120_000}},
