@@ -4,12 +4,12 @@ import (
 	"math"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 )
 
@@ -126,11 +126,11 @@ func (s *swappingCluster) swap(t *testing.T, topic string) {
 	require.NoError(t, err)
 	require.NoError(t, started.Error())
 	for name, leader := range leaders {
-		require.EventuallyWithT(t, func(t *assert.CollectT) {
+		cluster.Eventually(t, waitTimeout, func(t *assert.CollectT) {
 			topics, err := admin.ListTopicsWithInternal(ctx, name)
 			require.NoError(t, err)
 			require.Equal(t, []int32{leader}, topics[name].Partitions[0].Replicas)
-		}, 3*time.Minute, 10*time.Millisecond)
+		})
 		s.cluster.WaitWhole(t, name, 1, 1)
 	}
 	s.awaitSettled(t, "none")
