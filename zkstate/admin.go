@@ -51,7 +51,7 @@ func DecodeReassignments(data []byte) ([]Reassignment, error) {
 	var out []Reassignment
 	for _, raw := range o.array("partitions") {
 		p := parseObject("reassignment", raw)
-		r := Reassignment{TopicPartition{Topic: p.str("topic"), Partition: p.int32("partition")}, p.int32s("replicas")}
+		r := Reassignment{TopicPartition{p.str("topic"), p.int32("partition")}, p.int32s("replicas")}
 		if p.err == nil && r.Partition < 0 {
 			p.fail("partition", errors.New("negative"))
 		}

@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"strconv"
-
-	"barnabas/internal/base/topicref"
 )
 
 // Topics: /brokers/topics/NAME holds the replica assignment, and
@@ -32,11 +30,16 @@ func PartitionStatePath(topic string, partition int32) string {
 }
 
 // TopicPartition names one partition.
-type TopicPartition = topicref.TopicPartition
+type TopicPartition struct {
+	Topic     string
+	Partition int32
+}
 
 // TopicID is a topic's id (KIP-516). The zero value means no id. As in Kafka, its text form is
 // URL-safe base64 without padding.
-type TopicID = topicref.TopicID
+type TopicID [16]byte
+
+func (id TopicID) String() string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
 // ParseTopicID reads the text form.
 func ParseTopicID(s string) (TopicID, error) {

@@ -128,7 +128,7 @@ func (w *randomWorld) failOverCoordinator() {
 func (w *randomWorld) check() {
 	for p := range int32(randomPartitions) {
 		var l futureResponse[FetchOffsetsResult]
-		w.core.FetchOffsets(&FetchOffsetsRequest{Group: "g", Partitions: []TopicPartition{{Topic: "t", Partition: p}}}, l.take)
+		w.core.FetchOffsets(&FetchOffsetsRequest{Group: "g", Partitions: []TopicPartition{{"t", p}}}, l.take)
 		w.runEffects()
 		got := l.value.Offsets[0].Offset
 		// This check runs half a million times, so the message is built only on failure.
@@ -285,7 +285,7 @@ func (c *randomClient) commit() {
 	offset := c.w.tried[p] + 1
 	c.w.tried[p] = offset
 	req := &CommitRequest{Group: "g", Generation: c.generation, MemberID: c.id, InstanceID: c.instance, Offsets: []Commit{{
-		TopicPartition: TopicPartition{Topic: "t", Partition: p}, Offset: offset, LeaderEpoch: -1, TimeMs: NoTime, RetentionMs: NoTime}}}
+		TopicPartition: TopicPartition{"t", p}, Offset: offset, LeaderEpoch: -1, TimeMs: NoTime, RetentionMs: NoTime}}}
 	generation, latestSeen := c.generation, slices.Max(append(slices.Collect(maps.Keys(c.w.owners)), 0))
 	acked := guardedReply(c, func(r CommitResult) {
 		switch r.Errs[0] {

@@ -98,7 +98,7 @@ func readKey(b []byte) (key, error) {
 		if err := k.UnsafeReadFrom(b); err != nil {
 			return key{}, fmt.Errorf("offset commit key: %w", err)
 		}
-		return key{group: k.Group, isOffset: true, tp: TopicPartition{Topic: k.Topic, Partition: k.Partition}}, nil
+		return key{group: k.Group, isOffset: true, tp: TopicPartition{k.Topic, k.Partition}}, nil
 	case groupKeyVersion:
 		var k kmsg.GroupMetadataKey
 		if err := k.UnsafeReadFrom(b); err != nil {

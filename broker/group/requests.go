@@ -2,7 +2,7 @@ package group
 
 import (
 	"barnabas/broker/coordinator"
-	"barnabas/internal/base/topicref"
+
 	"barnabas/internal/engine/senders"
 )
 
@@ -16,7 +16,10 @@ const NoGeneration = int32(-1)
 const NoTime = int64(-1)
 
 // TopicPartition identifies the partition that an offset is committed for.
-type TopicPartition = topicref.TopicPartition
+type TopicPartition struct {
+	Topic     string
+	Partition int32
+}
 
 // Protocol is a protocol that a member supports, such as a consumer's assignor, with the member's
 // metadata for it.

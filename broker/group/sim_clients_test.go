@@ -120,7 +120,7 @@ func (c *simClient) retry() {
 
 func (c *simClient) commit() {
 	s, p := c.s, c.owned[c.s.rng.IntN(len(c.owned))]
-	tp := TopicPartition{Topic: s.topics.Name(p.Topic), Partition: p.Index}
+	tp := TopicPartition{s.topics.Name(p.Topic), p.Index}
 	req := &CommitRequest{Group: simGroup, MemberID: c.id, InstanceID: c.instance, Generation: c.epoch, BeforeV9: c.classic}
 	call(c, simRequestTimeoutMs, func(core *Core, reply func(CommitResult)) {
 		s.lastOffset++ // offsets rise in the order in which the coordinator handles them

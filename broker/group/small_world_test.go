@@ -47,7 +47,7 @@ const (
 	worldProducer = 7
 )
 
-var worldPartition = TopicPartition{Topic: "t", Partition: 0}
+var worldPartition = TopicPartition{"t", 0}
 
 // modelEntry is one record of the offsets partition.
 type modelEntry struct {

@@ -122,11 +122,11 @@ func TestAnUpdateCopiesOnlyWhatItTouches(t *testing.T) {
 func TestLastPartitionDeletedTakesTheTopicAndItsIDWithIt(t *testing.T) {
 	c := NewCache()
 	apply(t, c, request(1, topic("a", 1, partitionState(0, 1, 0), partitionState(1, 1, 0))))
-	require.Equal(t, []TopicPartition{{Topic: "a", Partition: 0}}, apply(t, c, request(1, topic("a", 1, partitionState(0, LeaderDuringDelete, 0)))))
+	require.Equal(t, []TopicPartition{{"a", 0}}, apply(t, c, request(1, topic("a", 1, partitionState(0, LeaderDuringDelete, 0)))))
 	require.NotNil(t, c.Load().Topic("a"))
 	require.Nil(t, c.Load().Partition("a", 0))
 	require.NotNil(t, c.Load().Partition("a", 1), "found although there is a gap below")
-	require.Equal(t, []TopicPartition{{Topic: "a", Partition: 1}}, apply(t, c, request(1, topic("a", 1, partitionState(1, LeaderDuringDelete, 0)))))
+	require.Equal(t, []TopicPartition{{"a", 1}}, apply(t, c, request(1, topic("a", 1, partitionState(1, LeaderDuringDelete, 0)))))
 	require.Nil(t, c.Load().Topic("a"))
 	require.Nil(t, c.Load().TopicByID(TopicID{1}))
 	require.Zero(t, c.Load().TopicCount())
@@ -134,7 +134,7 @@ func TestLastPartitionDeletedTakesTheTopicAndItsIDWithIt(t *testing.T) {
 
 func TestDeletionOfAnUnknownPartitionIsReported(t *testing.T) {
 	c := NewCache()
-	require.Equal(t, []TopicPartition{{Topic: "a", Partition: 3}}, apply(t, c, request(1, topic("a", 1, partitionState(3, LeaderDuringDelete, 0)))))
+	require.Equal(t, []TopicPartition{{"a", 3}}, apply(t, c, request(1, topic("a", 1, partitionState(3, LeaderDuringDelete, 0)))))
 	require.Nil(t, c.Load().Topic("a"))
 }
 
@@ -374,7 +374,7 @@ func TestSomePartitionsAreDeletedAndOneReturnsInOneUpdate(t *testing.T) {
 	before := c.Load()
 	deleted := apply(t, c, request(1, topic("a", 1,
 		partitionState(0, LeaderDuringDelete, 0), partitionState(2, LeaderDuringDelete, 0), partitionState(2, LeaderDuringDelete, 0), partitionState(3, LeaderDuringDelete, 0), partitionState(3, 2, 1))))
-	require.Equal(t, []TopicPartition{{Topic: "a", Partition: 0}, {Topic: "a", Partition: 2}}, deleted)
+	require.Equal(t, []TopicPartition{{"a", 0}, {"a", 2}}, deleted)
 	left := c.Load().Topic("a").Partitions
 	require.Len(t, left, 2)
 	require.Equal(t, []int32{1, 3, 2}, []int32{left[0].ID, left[1].ID, left[1].Leader})

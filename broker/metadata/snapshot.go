@@ -10,8 +10,6 @@ import (
 	"iter"
 	"slices"
 	"sync"
-
-	"barnabas/internal/base/topicref"
 )
 
 // NoLeader is the leader of a partition that has none.
@@ -29,7 +27,10 @@ const NoController int32 = -1
 type TopicID [16]byte
 
 // TopicPartition names a partition.
-type TopicPartition = topicref.TopicPartition
+type TopicPartition struct {
+	Topic     string
+	Partition int32
+}
 
 // Endpoint is one advertised listener of a broker.
 type Endpoint struct {

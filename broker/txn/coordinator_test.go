@@ -284,7 +284,7 @@ func TestCloseCompletesWhatIsUnderway(t *testing.T) {
 	leadAll(t, c, 0)
 	p := initProducer(t, c, "id", 60_000)
 	require.NoError(t, awaitResponse(t, func(reply func(error)) {
-		c.AddPartitions(&PartitionsRequest{ID: "id", Producer: p.Producer, Partitions: []TopicPartition{p0, {Topic: "deleted", Partition: 0}}}, reply)
+		c.AddPartitions(&PartitionsRequest{ID: "id", Producer: p.Producer, Partitions: []TopicPartition{p0, {"deleted", 0}}}, reply)
 	}))
 	require.NoError(t, awaitResponse(t, func(reply func(error)) { c.End(&EndRequest{ID: "id", Producer: p.Producer}, reply) }))
 	asked := make(chan []error, 1)

@@ -132,9 +132,9 @@ func (s *fixture) restart() {
 }
 
 var (
-	p0 = TopicPartition{Topic: "a", Partition: 0}
-	p1 = TopicPartition{Topic: "a", Partition: 1}
-	q0 = TopicPartition{Topic: "b", Partition: 0}
+	p0 = TopicPartition{"a", 0}
+	p1 = TopicPartition{"a", 1}
+	q0 = TopicPartition{"b", 0}
 )
 
 func TestATransactionIsCommittedWhenAllMarkersAreWritten(t *testing.T) {

@@ -74,7 +74,7 @@ func TestRecordsOfKafkaAreReadAndWrittenTheSame(t *testing.T) {
 }
 
 func FuzzRecordsOfTheTransactionTopic(f *testing.F) {
-	s := status{producer: Producer{1, 2}, state: Ongoing, partitions: []TopicPartition{{Topic: "a", Partition: 0}, {Topic: "a", Partition: 1}, {Topic: "b", Partition: 0}}}
+	s := status{producer: Producer{1, 2}, state: Ongoing, partitions: []TopicPartition{{"a", 0}, {"a", 1}, {"b", 0}}}
 	f.Add(recordKey("id"), recordValue(&s))
 	f.Add([]byte{0, 1}, []byte{0, 1, 0})
 	f.Fuzz(func(t *testing.T, key, value []byte) {

@@ -154,7 +154,7 @@ type pendingAppend struct {
 func newTestWorld(t *testing.T, seed uint64) *world {
 	w := &world{t: t, r: rand.New(rand.NewPCG(seed, 1)), nowMs: 1_000_000, fakePartitions: map[TopicPartition]*fakePartition{}, seen: map[TopicPartition][]write{}}
 	for i := range 4 {
-		tp := TopicPartition{Topic: "t", Partition: int32(i)}
+		tp := TopicPartition{"t", int32(i)}
 		w.parts = append(w.parts, tp)
 		w.fakePartitions[tp] = newFakePartition()
 	}

@@ -81,7 +81,7 @@ func readValue(b []byte) (status, error) {
 	var all []TopicPartition
 	for i := range v.Topics {
 		for _, p := range v.Topics[i].Partitions {
-			all = append(all, TopicPartition{Topic: v.Topics[i].Topic, Partition: p})
+			all = append(all, TopicPartition{v.Topics[i].Topic, p})
 		}
 	}
 	s.partitions = s.with(all)

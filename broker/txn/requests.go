@@ -1,9 +1,6 @@
 package txn
 
-import (
-	"barnabas/internal/base/topicref"
-	"barnabas/internal/engine/senders"
-)
+import "barnabas/internal/engine/senders"
 
 // Requests and results of the coordinator. An error in a result is, or wraps, a
 // *kerr.Error; nil is success.
@@ -16,7 +13,10 @@ const (
 )
 
 // TopicPartition names a partition of a transaction.
-type TopicPartition = topicref.TopicPartition
+type TopicPartition struct {
+	Topic     string
+	Partition int32
+}
 
 // Producer is a producer id and its epoch.
 type Producer struct {

@@ -45,7 +45,7 @@ const (
 	maxLostMarkers      = 2 // markers or marker responses that may be lost
 )
 
-var worldPartitions = []TopicPartition{{Topic: "t", Partition: 0}, {Topic: "t", Partition: 1}}
+var worldPartitions = []TopicPartition{{"t", 0}, {"t", 1}}
 
 // modelMarker is a marker on its way to one partition.
 type modelMarker struct {

@@ -83,7 +83,7 @@ func setGroupLag(s *metrics.Scrape, g groupOffsets, ends map[topicref.TopicParti
 		at.Set(&metrics.GroupOffset, float64(o.Offset))
 		sum := topics[o.Topic]
 		sum.offsets += o.Offset
-		if end, known := ends[o.TopicPartition]; known {
+		if end, known := ends[topicref.TopicPartition(o.TopicPartition)]; known {
 			at.Set(&metrics.GroupLag, float64(max(0, end-o.Offset)))
 			sum.lag += max(0, end-o.Offset)
 		} else {

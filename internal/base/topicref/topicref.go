@@ -1,13 +1,12 @@
-// Package topicref has the types by which packages refer to a partition and to a topic's id. New
-// code uses them instead of declaring its own. Released packages export them by alias, so their
-// names, fields and methods are part of the public API.
+// Package topicref has the types by which new code refers to a partition and to a topic's id.
+//
+// Released packages keep their own types, which convert to these. Aliases would make them one type,
+// and so change the released API.
 package topicref
 
 import "encoding/base64"
 
-// TopicPartition names one partition. It has no methods, because its aliases in released packages
-// have none, and a String method would change how they print. The types of commitlog and controller
-// have methods, and convert to it.
+// TopicPartition names one partition.
 type TopicPartition struct {
 	Topic     string
 	Partition int32

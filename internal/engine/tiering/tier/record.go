@@ -5,7 +5,6 @@ package tier
 
 import (
 	"cmp"
-	"encoding/base64"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -13,16 +12,15 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+
+	"barnabas/internal/base/topicref"
 )
 
 // MetadataTopic is the topic that records the remote segments of all partitions.
 const MetadataTopic = "__remote_log_metadata"
 
-// ID is the id of a topic or of a remote segment.
-type ID [16]byte
-
-// String returns the id as Kafka prints it.
-func (id ID) String() string { return base64.RawURLEncoding.EncodeToString(id[:]) }
+// ID is the id of a topic or of a remote segment. Both have the same form.
+type ID = topicref.TopicID
 
 // Partition names a partition of one incarnation of a topic.
 type Partition struct {
