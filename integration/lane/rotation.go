@@ -3,8 +3,8 @@ package lane
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"os/exec"
 	"slices"
@@ -43,7 +43,7 @@ func Include(t testing.TB, sampled bool) bool {
 func Sample[C any](t testing.TB, cases []C, n int) []C {
 	ranks := make([][]byte, len(cases))
 	for i, c := range cases {
-		ranks[i] = new(sha256.Sum256(fmt.Appendf(nil, "%d %v", rotation(), c)))[:]
+		ranks[i] = new(sha256.Sum256(fmt.Appendf(nil, "%s %v", Rotation(), c)))[:]
 	}
 	first := slices.SortedFunc(slices.Values(ranks), bytes.Compare)[:min(n, len(ranks))]
 	var sample []C
@@ -56,7 +56,7 @@ func Sample[C any](t testing.TB, cases []C, n int) []C {
 }
 
 // InTurn selects one of every n consecutive values of i. The commit decides which.
-func InTurn(i, n int) bool { return (rotation()+i)%n == 0 }
+func InTurn(i, n int) bool { return (int(crc32.ChecksumIEEE([]byte(Rotation()))>>2)+i)%n == 0 }
 
 // Changed reports whether one of the folders, given from the repository's root, differs from the
 // commit $BARNABAS_BASE. A matrix takes a larger sample if the code that it tests has changed.
@@ -79,9 +79,9 @@ func Changed(t testing.TB, folders ...string) bool {
 	return changed
 }
 
-// rotation is a hash of the product's committed files. So all machines take the same samples, and a
+// Rotation is a hash of the product's committed files. So all machines take the same samples, and a
 // change to a test or to the manual cannot move a failing case out of its sample.
-var rotation = sync.OnceValue(func() int {
+var Rotation = sync.OnceValue(func() string {
 	files, _ := exec.Command("git", "ls-tree", "-r", "--full-tree", "HEAD").Output() // empty outside a clone
 	sum := sha256.New()
 	for line := range strings.Lines(string(files)) {
@@ -89,7 +89,7 @@ var rotation = sync.OnceValue(func() int {
 			sum.Write([]byte(line))
 		}
 	}
-	return int(binary.BigEndian.Uint32(sum.Sum(nil)) >> 2)
+	return fmt.Sprintf("%x", sum.Sum(nil))
 })
 
 func isProduct(path string) bool {
