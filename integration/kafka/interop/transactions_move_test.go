@@ -100,6 +100,8 @@ func (m *movingProducer) transaction(commit bool, between func()) {
 			m.end(t, commit)
 			return
 		}
+		// Match the text, because franz-go does not export this error.
+		require.ErrorContains(m.t, err, "unknown broker")
 		require.Less(m.t, tries, 5, "%v", err)
 		m.t.Logf("a transaction cannot be written: %v", err)
 		t.Fate = history.Refused // no commit was requested
