@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"cmp"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -112,6 +113,26 @@ func nameOf(expr ast.Expr) string {
 	return ""
 }
 
+// packageOf is the directory that declares a type which the files in dir name, or "" if it is of
+// another module.
+func (src source) packageOf(dir string, typ ast.Expr) string {
+	switch e := typ.(type) {
+	case *ast.StarExpr:
+		return src.packageOf(dir, e.X)
+	case *ast.SelectorExpr:
+		for _, file := range src[dir] {
+			for _, spec := range file.Imports {
+				in, own := strings.CutPrefix(stringOf(spec.Path), "barnabas/")
+				if own && len(src[in]) > 0 && cmp.Or(spec.Name, src[in][0].Name).Name == nameOf(e.X) {
+					return in
+				}
+			}
+		}
+		return ""
+	}
+	return dir
+}
+
 // jsonObject is a struct with JSON tags. An anonymous one has no name.
 type jsonObject struct {
 	dir, name string
@@ -140,11 +161,9 @@ func (src source) jsonObjects() []jsonObject {
 			if name != "" || f.Names != nil || depth > 5 {
 				continue
 			}
-			_, imported := f.Type.(*ast.SelectorExpr)
-			for in, embedded := range byName[nameOf(f.Type)] {
-				if imported == (in != dir) {
-					fields = append(fields, fieldsOf(in, embedded, depth+1)...)
-				}
+			in := src.packageOf(dir, f.Type)
+			if embedded := byName[nameOf(f.Type)][in]; embedded != nil {
+				fields = append(fields, fieldsOf(in, embedded, depth+1)...)
 			}
 		}
 		return fields
