@@ -85,64 +85,70 @@ func (s *Sim) allocateProducerID() int64 {
 
 // planClientFault schedules faults of group members until the fault phase ends.
 func (s *Sim) planClientFault() {
-	clientFaults := []func(*Sim){leaveGroup, killMember, pauseMember, replaceWithZombie}
+	clientFaults := []faultKind{leaveGroup, killMember, pauseMember, replaceWithZombie}
 	if len(s.groups) == 0 {
 		return
 	}
 	s.w.schedule(s.w.between(500*time.Millisecond, 4*time.Second), func() {
 		if !s.faultsOver {
 			clientFault := pick(s.w, clientFaults)
-			s.runUnlessDropped(func() { clientFault(s) })
+			s.runUnlessDropped(func() { s.inject(clientFault, nil) })
 			s.planClientFault()
 		}
 	})
 }
 
-// someMember returns a random member from all groups, or nil if there is none.
-
+// someMember returns a random member from all groups.
 func (s *Sim) someMember() *member {
 	var all []*member
 	for _, c := range s.groups {
 		all = append(all, c.members...)
 	}
-	if len(all) == 0 {
-		return nil
-	}
 	return pick(s.w, all)
 }
 
 // leaveGroup makes a member leave and rejoin later.
-func leaveGroup(s *Sim) {
-	if m := s.someMember(); m != nil {
-		s.w.tracef("%s leaves %s", m, m.group.name)
-		m.end(true)
+func (s *Sim) leaveGroup(*node) restriction {
+	m := s.someMember()
+	if m.gone {
+		return noTarget
 	}
+	s.w.tracef("%s leaves %s", m, m.group.name)
+	m.end(true)
+	return permitted
 }
 
 // killMember kills a client process. A transactional client may leave its transaction open.
-func killMember(s *Sim) {
-	if m := s.someMember(); m != nil {
-		s.w.tracef("%s of %s dies", m, m.group.name)
-		m.end(false)
-		if m.t != nil {
-			m.t.forget()
-		}
+func (s *Sim) killMember(*node) restriction {
+	m := s.someMember()
+	wasGone := m.gone
+	m.end(false)
+	if m.t != nil {
+		m.t.forget()
 	}
+	if wasGone {
+		return noTarget
+	}
+	s.w.tracef("%s of %s dies", m, m.group.name)
+	s.tookEffectWhile(killMember, func() bool { return m.gone && !m.wasReplaced })
+	return permitted
 }
 
 // pauseMember pauses a client process, usually for longer than its session timeout.
-func pauseMember(s *Sim) {
-	if m := s.someMember(); m != nil && !m.gone {
-		m.sleep(s.w.between(500*time.Millisecond, 4*time.Second))
+func (s *Sim) pauseMember(*node) restriction {
+	m := s.someMember()
+	if m.gone || !m.sleep(s.w.between(500*time.Millisecond, 4*time.Second)) {
+		return noTarget
 	}
+	return permitted
 }
 
 // replaceWithZombie pauses a transactional client and starts a replacement. The old process resumes
 // later and continues its open transaction as a zombie.
-func replaceWithZombie(s *Sim) {
+func (s *Sim) replaceWithZombie(*node) restriction {
 	m := s.someMember()
-	if m == nil || m.gone || m.t == nil {
-		return
+	if m.gone || m.t == nil {
+		return noTarget
 	}
 	m.wasReplaced = true
 	m.sleep(s.w.between(200*time.Millisecond, 3*time.Second))
@@ -152,6 +158,7 @@ func replaceWithZombie(s *Sim) {
 	next.t = &transformer{m: next, id: m.t.id}
 	m.group.members[i] = next
 	next.begin()
+	return permitted
 }
 
 // clientsConverged returns an error if a group or a transaction has not converged.

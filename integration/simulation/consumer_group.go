@@ -115,10 +115,11 @@ func (m *member) schedule(after time.Duration, do func()) {
 }
 
 // sleep pauses the process. It then continues with its old generation and producer epoch (H56).
-func (m *member) sleep(long time.Duration) {
+func (m *member) sleep(long time.Duration) (wasAwake bool) {
 	if m.asleep {
-		return
+		return false
 	}
+	m.s.tookEffect(pauseMember, long)
 	m.s.w.tracef("%s of %s sleeps", m, m.group.name)
 	m.asleep = true
 	m.s.w.schedule(long, func() {
@@ -130,6 +131,7 @@ func (m *member) sleep(long time.Duration) {
 			m.runWhenAwake(do)
 		}
 	})
+	return true
 }
 
 // rejoin drops the member's assignment and joins the group again.

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"path"
@@ -37,28 +38,51 @@ type damageTarget struct {
 }
 
 // damageFile damages a file of a running broker.
-func damageFile(s *Sim, n *node) {
-	usable := func() bool { return n.up && !n.broker.failed && s.w.now > n.diskFailsUntil && !s.faultsSuspended() }
-	if !usable() {
-		return
+func (s *Sim) damageFile(n *node) restriction {
+	usable := func() restriction {
+		if n.broker.failed || s.w.now <= n.diskFailsUntil {
+			return diskFaultBesideDamage
+		}
+		return s.restrictionOnFailing(n)
 	}
-	t, found := s.pickTarget(n)
+	if r := usable(); r != permitted {
+		return r
+	}
+	t, r := s.pickTarget(n)
+	if r != permitted {
+		return r
+	}
 	processID := n.processID
 	s.duringFaults(unverifiedWindow, func() {
-		if !found || n.processID != processID || !usable() || !s.mayDamage(n, t.logs) {
+		r := cmp.Or(usable(), s.restrictionOnDamage(n, t.logs))
+		if r == permitted && (n.processID != processID || !n.stillHas(t)) {
+			r = damageAfterAppend
+		}
+		if r != permitted {
+			s.postpone(damageFile, n, r)
 			return
 		}
-		if _, err := n.disk.Stat(t.name); err == nil && bytes.HasPrefix(readFile(n.disk, t.name), t.data) {
-			s.applyDamage(n, t)
-		}
+		s.applyDamage(n, t)
 	})
+	return permitted
+}
+
+// stillHas reports whether the bytes chosen for damage are unchanged.
+func (n *node) stillHas(t damageTarget) bool {
+	_, err := n.disk.Stat(t.name)
+	return err == nil && bytes.HasPrefix(readFile(n.disk, t.name), t.data)
 }
 
 // damageStoppedBroker damages a file of a stopped broker.
-func (s *Sim) damageStoppedBroker(n *node, clean bool) bool {
-	t, found := s.pickTarget(n)
-	if !found || s.w.now < n.diskFailsUntil || s.faultsSuspended() || !s.mayDamage(n, t.logs) {
-		return false
+func (s *Sim) damageStoppedBroker(n *node, clean bool) restriction {
+	t, r := s.pickTarget(n)
+	switch r = cmp.Or(r, s.restrictionOnDamage(n, t.logs)); {
+	case r != permitted:
+		return r
+	case s.w.now < n.diskFailsUntil:
+		return diskFaultBesideDamage
+	case s.faultsSuspended():
+		return afterPowerLoss
 	}
 	var of []incarnation
 	for _, tp := range t.logs {
@@ -66,10 +90,9 @@ func (s *Sim) damageStoppedBroker(n *node, clean bool) bool {
 	}
 	if strings.HasSuffix(t.name, ".log") {
 		// Recovery may truncate the log at the damaged position.
-		if !s.canLoseReplicasSafely(n, of, clean) {
-			return false
+		if r := s.loseReplicas(n, of, clean, "may lose the end of a log", func() {}); r != permitted {
+			return r
 		}
-		s.recordLoss(n, of, "may lose the end of a log")
 	}
 	for _, in := range of {
 		n.incompleteLogs[in] = max(n.incompleteLogs[in], tornTail) // a damaged checkpoint can look like a torn tail
@@ -77,13 +100,13 @@ func (s *Sim) damageStoppedBroker(n *node, clean bool) bool {
 	}
 	n.lostGeneration = n.lostGeneration || strings.HasSuffix(t.name, "barnabas-replica-state")
 	s.applyDamage(n, t)
-	return true
+	return permitted
 }
 
-func (s *Sim) pickTarget(n *node) (t damageTarget, found bool) {
+func (s *Sim) pickTarget(n *node) (t damageTarget, _ restriction) {
 	logs := n.broker.sortedLogs()
 	if len(logs) == 0 {
-		return t, false
+		return t, noTarget
 	}
 	var names []string
 	log := pick(s.w, logs)
@@ -96,17 +119,23 @@ func (s *Sim) pickTarget(n *node) (t damageTarget, found bool) {
 		names, t.logs = filesOf(n.disk, log.Dir(), pick(s.w, partitionFiles)), []commitlog.TopicPartition{log.TP()}
 	}
 	if len(names) == 0 {
-		return t, false
+		return t, noTarget
 	}
 	t.name = pick(s.w, names)
 	t.data = readFile(n.disk, t.name)
+	if len(t.data) == 0 {
+		return t, noTarget
+	}
 	if strings.HasSuffix(t.name, ".log") {
 		t.data = batchesBelow(t.data, s.offsetServedByOthers(n, log))
 	}
 	if path.Base(t.name) == "partition.metadata" {
 		t.id = log.TopicID()
 	}
-	return t, len(t.data) > 0
+	if len(t.data) == 0 {
+		return t, lastGoodRecord
+	}
+	return t, permitted
 }
 
 // offsetServedByOthers is the offset below which another replica can serve a log's records.
@@ -136,14 +165,20 @@ func batchesBelow(segment []byte, bound int64) []byte {
 	}
 }
 
-// mayDamage reports whether all replicas of the partitions are intact.
-func (s *Sim) mayDamage(n *node, tps []commitlog.TopicPartition) bool {
-	return !slices.ContainsFunc(tps, func(tp commitlog.TopicPartition) bool {
+// restrictionOnDamage permits damage only while all replicas of the partitions are intact.
+func (s *Sim) restrictionOnDamage(n *node, tps []commitlog.TopicPartition) restriction {
+	for _, tp := range tps {
 		in := s.incarnation(controller.TopicPartition(tp))
-		return slices.ContainsFunc(s.nodes, func(o *node) bool {
-			return o.damaged[tp] || o.incompleteLogs[in] > unverified || o != n && s.w.now < o.diskFailsUntil
-		})
-	})
+		for _, o := range s.nodes {
+			if o.damaged[tp] || o.incompleteLogs[in] > unverified {
+				return oneDamagedReplica
+			}
+			if o != n && s.w.now < o.diskFailsUntil {
+				return diskFaultBesideDamage
+			}
+		}
+	}
+	return permitted
 }
 
 // filesAreDamaged reports whether some replica is not yet known to be repaired.
@@ -179,6 +214,7 @@ func (s *Sim) applyDamage(n *node, t damageTarget) {
 	must(n.disk.SyncDir(path.Dir(t.name)))
 	s.w.tracef("node %d: %s of %d bytes %s", n.id, t.name, f.Size(), what)
 	s.Done.FilesDamaged++
+	s.tookEffectWhile(damageFile, func() bool { return len(n.damaged) > 0 })
 	n.filesWereDamaged = true
 	for _, tp := range t.logs {
 		n.damaged[tp] = true

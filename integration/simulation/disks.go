@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -28,30 +29,53 @@ var errDisk = errors.New("input/output error")
 var powerCuts = slices.DeleteFunc(slices.Clone(vfs.Adversaries), func(a vfs.Adversary) bool { return a == vfs.Everything })
 
 // powerCut crashes a node and loses its unsynced data, but only if the run's flush policy
-// guarantees that committed records survive. With FlushAsKafka it does nothing. With FlushThinISR,
+// guarantees that committed records survive. With FlushAsKafka it never may. With FlushThinISR,
 // which flushes only while the leader may be the last ISR member, one node fails at a time: the
 // other ISR members stay up until the controller has seen the node return. With FlushAlways there
 // is no restriction.
-func powerCut(s *Sim, n *node) {
-	if !n.up || s.flush == partition.FlushAsKafka {
-		return
+func (s *Sim) powerCut(n *node) restriction {
+	if s.flush == partition.FlushAsKafka {
+		return kafkaFlushPolicy
+	}
+	if !n.up {
+		return noTarget
 	}
 	if s.flush == partition.FlushThinISR {
 		n = s.lastISRMember(n)
-		if !n.up || !s.othersHealthy(n) || s.unknowinglyLastInISR(n) {
-			return
-		}
+	}
+	if r := s.restrictionOnLosingWrites(n); r != permitted {
+		return r
 	}
 	s.Done.PowerCuts++
 	how := pick(s.w, powerCuts)
 	s.w.tracef("node %d: loses its power (%s)", n.id, how)
-	if s.flush == partition.FlushThinISR {
-		s.suspendedUntil = s.w.now + 12*time.Second
-		n.powerLost = s.w.now
-		s.allowSingleReplicaLoss(n)
-	}
+	s.suspendFailures(n, 12*time.Second)
+	s.tookEffectWhile(powerCut, n.untilRegistered())
 	n.crash(crashKind(how))
 	s.duringFaults(s.w.between(50*time.Millisecond, 4*time.Second), n.startAgain)
+	return permitted
+}
+
+// restrictionOnLosingWrites returns what forbids the node to lose unsynced writes now.
+func (s *Sim) restrictionOnLosingWrites(n *node) restriction {
+	if s.flush != partition.FlushThinISR {
+		return permitted
+	}
+	r := s.restrictionByOthers(n)
+	if r == permitted && s.unknowinglyLastInISR(n) {
+		return lastMemberUnaware
+	}
+	return r
+}
+
+// suspendFailures keeps other brokers from failing, under FlushThinISR, while a node that loses
+// unsynced writes recovers.
+func (s *Sim) suspendFailures(n *node, long time.Duration) {
+	if s.flush == partition.FlushThinISR {
+		s.suspendedUntil, n.powerLost = s.w.now+long, s.w.now
+		s.allowSingleReplicaLoss(n)
+		s.planYield()
+	}
 }
 
 // allowSingleReplicaLoss allows the node's partitions with replication factor 1 to lose records,
@@ -66,6 +90,7 @@ func (s *Sim) allowSingleReplicaLoss(n *node) {
 			if onlyReplica(a.Partitions[p], n.id) || slices.Equal(status.Replicas, []int32{n.id}) {
 				h := s.history(s.incarnation(tp))
 				h.lossAllowed, h.lossy = true, true
+				s.avoid(singleReplica)
 			}
 		}
 	}
@@ -106,17 +131,30 @@ func (s *Sim) unknowinglyLastInISR(n *node) bool {
 	return false
 }
 
+// restrictionByOthers returns the restriction for a failure that a power cut of n would overlap.
+func (s *Sim) restrictionByOthers(n *node) restriction {
+	switch {
+	case s.faultsSuspended():
+		return afterPowerLoss
+	case s.filesAreDamaged():
+		return diskFaultBesideDamage
+	case s.filesAreLost() || !s.othersHealthy(n):
+		return otherFailure
+	}
+	return permitted
+}
+
 // othersHealthy reports whether all other nodes are healthy and the controller has handled their
 // earlier failures.
 func (s *Sim) othersHealthy(n *node) bool {
 	c := s.activeController()
-	if s.w.now < s.suspendedUntil || c == nil || c.core.Busy() || s.filesAreLost() || s.filesAreDamaged() {
+	if c == nil || c.core.Busy() {
 		return false
 	}
 	for _, o := range s.nodes {
 		if o != n && (!o.up || o.stopsAt >= s.w.now || o.paused || o.cutFromZK || o.zk.session == nil ||
 			o.zk.session.expired || !o.zk.connected || o.broker.epoch == 0 || o.broker.failed ||
-			s.w.now-o.runningSince < 4*time.Second) {
+			s.w.now < o.diskFullUntil || s.w.now-o.runningSince < 4*time.Second) {
 			return false
 		}
 		if o != n && o.failureDetector != nil && o.failureDetector.fenced {
@@ -141,58 +179,75 @@ func (s *Sim) recoversFromPowerCut(n *node) bool {
 
 // breakDisk makes one of a node's next disk operations fail. The broker exits and restarts on a
 // copy of the disk.
-func breakDisk(s *Sim, n *node) {
-	if !n.up || n.broker.failed || s.filesAreDamaged() || s.flush == partition.FlushThinISR && (!s.othersHealthy(n) || s.unknowinglyLastInISR(n)) {
-		return
+func (s *Sim) breakDisk(n *node) restriction {
+	if r := cmp.Or(s.restrictionOnDiskFault(n), s.restrictionOnLosingWrites(n)); r != permitted {
+		return r
 	}
 	s.Done.DiskErrors++
 	s.w.tracef("node %d: its disk is about to fail", n.id)
 	n.diskFailsUntil = s.w.now + maxDiskFault + time.Millisecond
-	if s.flush == partition.FlushThinISR {
-		s.suspendedUntil = s.w.now + 16*time.Second
-		n.powerLost = s.w.now
-		s.allowSingleReplicaLoss(n)
-	}
+	s.suspendFailures(n, 16*time.Second)
 	left := s.w.rand.IntN(20)
 	kinds := pick(s.w, [][]vfs.OpKind{{vfs.OpSync}, {vfs.OpWrite}, {vfs.OpSync, vfs.OpWrite, vfs.OpCreate, vfs.OpRename, vfs.OpTruncate, vfs.OpSyncDir}})
 	if s.flush == partition.FlushAsKafka {
 		// Fail only writes, because a failed sync loses pages as a power cut does.
+		s.avoid(kafkaFlushPolicy)
 		kinds = []vfs.OpKind{vfs.OpWrite}
 	}
-	n.disk.Inject(func(o vfs.Op) error {
-		if slices.Contains(kinds, o.Kind) {
-			left--
-			if left < 0 {
-				return errDisk
-			}
-		}
-		return nil
-	})
-	disk := n.disk
-	s.duringFaults(maxDiskFault, func() { disk.Inject(nil) })
+	if !s.only.skips && slices.Equal(kinds, []vfs.OpKind{vfs.OpSync}) {
+		left /= 5 // syncs are rare, and the fault would often end before one fails
+	}
+	n.failDisk(breakDisk, kinds, left, errDisk, maxDiskFault)
+	return permitted
 }
 
 // fillDisk fills a node's disk for a while. The broker keeps running with its replicas offline
 // until there is space again.
-func fillDisk(s *Sim, n *node) {
-	if !n.up || n.broker.failed || s.filesAreDamaged() {
-		return
+func (s *Sim) fillDisk(n *node) restriction {
+	if r := cmp.Or(s.restrictionOnDiskFault(n), s.failureRestriction()); r != permitted {
+		return r
 	}
 	s.Done.DiskErrors++
-	n.diskFailsUntil = s.w.now + maxDiskFault + time.Millisecond
 	s.w.tracef("node %d: its disk is about to be full", n.id)
-	left := s.w.rand.IntN(20)
-	n.disk.Inject(func(o vfs.Op) error {
-		if o.Kind == vfs.OpWrite || o.Kind == vfs.OpCreate {
-			left--
-			if left < 0 {
-				return syscall.ENOSPC
-			}
+	left, long := s.w.rand.IntN(20), s.w.between(500*time.Millisecond, maxDiskFault)
+	n.diskFailsUntil, n.diskFullUntil = s.w.now+maxDiskFault+time.Millisecond, s.w.now+long
+	n.failDisk(fillDisk, []vfs.OpKind{vfs.OpWrite, vfs.OpCreate}, left, syscall.ENOSPC, long)
+	return permitted
+}
+
+func (s *Sim) restrictionOnDiskFault(n *node) restriction {
+	switch {
+	case !n.up || n.broker.failed:
+		return noTarget
+	case s.filesAreDamaged():
+		return diskFaultBesideDamage
+	}
+	return permitted
+}
+
+// failDisk lets the given number of operations of some kinds succeed, and fails the rest for a
+// while. If no operation has failed by then, the fault starts again.
+func (n *node) failDisk(fault faultKind, kinds []vfs.OpKind, succeed int, err error, long time.Duration) {
+	s, disk := n.s, n.disk
+	disk.Inject(func(o vfs.Op) error {
+		if !slices.Contains(kinds, o.Kind) {
+			return nil
 		}
-		return nil
+		succeed--
+		if succeed >= 0 {
+			return nil
+		}
+		if succeed == -1 {
+			s.tookEffectWhile(fault, func() bool { return n.broker.failed || n.broker.epoch == 0 })
+		}
+		return err
 	})
-	disk := n.disk
-	s.duringFaults(s.w.between(500*time.Millisecond, maxDiskFault), func() { disk.Inject(nil) })
+	s.duringFaults(long, func() {
+		disk.Inject(nil)
+		if succeed >= 0 {
+			s.postpone(fault, n, noTarget)
+		}
+	})
 }
 
 // planOperatorCheck models an operator who looks for replicas that are offline because flushed data
@@ -217,6 +272,11 @@ func (s *Sim) replaceDamaged(n *node) {
 			continue
 		}
 		s.Done.Damaged++
+		if damaged {
+			s.avoid(operatorRemovesOffline)
+		} else {
+			s.avoid(operatorRemovesOldTopic)
+		}
 		s.w.tracef("node %d: the operator removes the damaged replica of %s", n.id, log.TP())
 		dir := log.Dir()
 		n.incompleteLogs[s.incarnation(controller.TopicPartition(log.TP()))] = lostFiles
@@ -241,10 +301,16 @@ func (s *Sim) belongsToDeletedTopic(n *node, log *commitlog.Log) bool {
 }
 
 // jumpClock moves a node's clock. This affects timestamps, but not timeouts.
-func jumpClock(s *Sim, n *node) {
+func (s *Sim) jumpClock(n *node) restriction {
+	offset := pick(s.w, []time.Duration{0, -time.Hour, time.Hour, 365 * 24 * time.Hour})
+	if offset == n.clockOffset {
+		return noTarget
+	}
 	s.Done.ClockJumps++
-	n.clockOffset = pick(s.w, []time.Duration{0, -time.Hour, time.Hour, 365 * 24 * time.Hour})
+	n.clockOffset = offset
+	s.tookEffectWhile(jumpClock, func() bool { return n.clockOffset != 0 })
 	s.w.tracef("node %d: its clock is off by %v", n.id, n.clockOffset)
+	return permitted
 }
 
 func (n *node) clock() time.Time { return n.s.wallClock().Add(n.clockOffset) }

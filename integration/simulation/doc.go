@@ -14,11 +14,15 @@
 //     consumes, transforms and produces in transactions (transformer.go). Members leave, crash,
 //     pause past their session timeout, and are replaced by other processes.
 //
-// Each seed chooses the protocol versions, the flush policy, and the kinds and rates of faults:
-// crashes, power cuts, disk errors, pauses, expired sessions, network partitions, clock jumps and
-// deposed controllers. Odd seeds also run failure detection (liveness.go), with one-way partitions
-// and false reports of a stalled disk. Requests also arrive after their connection was closed
-// (late_requests.go). Every third seed has tiered topics, and some of those have unclean elections.
+// Each seed chooses the protocol versions, the flush policy, and the kinds (faultKind) and rates of
+// faults. Odd seeds also run failure detection (liveness.go). Every third seed has tiered topics,
+// and some of those have unclean elections. With -defaults, all seeds have the product's default
+// protocol version, flush policy and min.insync.replicas, failure detection and no unclean election.
+//
+// A fault that is not permitted when it is drawn waits until it is (generator.go). The table in
+// restrictions.go lists all that the simulation avoids, each with the documented limit that it
+// stands for. A run of 600 seeds or more fails if a kind of fault, or a pair of kinds, is rare
+// (coverage_test.go).
 //
 // A run has two phases. In the first, faults and admin operations occur while clients produce and
 // consume, and the invariants (I1 to I22 in docs/design/hazards.md) are checked after
@@ -43,15 +47,9 @@
 // (scenarios.go). A failing seed is shrunk by leaving out faults and admin operations, and saved in
 // testdata/seeds, which TestSavedSeedsGiveTheirExpectedResult replays.
 //
-// The flush policy decides which power cuts are injected (see powerCut): none with Kafka's policy,
-// one node at a time with a flush on a thin ISR, and any with a flush before every commit.
-//
 // TestZoo plants bugs, each of which disables the protection against one hazard, and every one must
 // be detected. The product has no hooks for them: the simulation alters the requests, responses and
 // disks that pass between components (planted_bugs.go). To trace one:
 //
 //	go test ./integration/simulation -run TestSeeds -seed 5 -plant "truncation to the high watermark" -v
-//
-// Not simulated: moves between log directories; compaction and expiry of the coordinators' topics;
-// and the loss of remote objects or of records of __remote_log_metadata.
 package simulation

@@ -3,140 +3,125 @@ package simulation
 import (
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"barnabas/zkstate"
 )
 
-// faults holds the kinds and rates of the faults in a run.
-type faults struct {
-	every               time.Duration
-	kinds               []func(*Sim, *node)
-	lose, delay, repeat float64 // probabilities for each message between nodes
-	// lateWrite is the probability that a transactional write arrives after its producer's timeout.
-	lateWrite float64
-}
+// This file has the faults of processes, sessions and links.
 
-func drawFaults(w *world) faults {
-	f := faults{every: pick(w, []time.Duration{300 * time.Millisecond, time.Second, 3 * time.Second})}
-	for _, kind := range []func(*Sim, *node){crash, powerCut, pause, breakConnection, cutFromZooKeeper, endSession, cutLink,
-		isolate, deposeController, breakDisk, jumpClock} {
-		if w.chance(0.6) {
-			f.kinds = append(f.kinds, kind)
-		}
+// restrictionOnFailing returns what forbids a failure of the node's process now.
+func (s *Sim) restrictionOnFailing(n *node) restriction {
+	if !n.up {
+		return noTarget
 	}
-	f.lose = pick(w, []float64{0, 0.01, 0.1})
-	f.delay = pick(w, []float64{0, 0.02, 0.2})
-	f.repeat = pick(w, []float64{0, 0.02, 0.1})
-	return f
-}
-
-// planFault schedules faults until the fault phase ends.
-func (s *Sim) planFault() {
-	s.w.schedule(s.w.between(s.faults.every/2, 2*s.faults.every), func() {
-		if s.faultsOver {
-			return
-		}
-		if len(s.faults.kinds) > 0 {
-			kind, n := pick(s.w, s.faults.kinds), pick(s.w, s.nodes)
-			s.runUnlessDropped(func() { kind(s, n) })
-		}
-		s.planFault()
-	})
-}
-
-// runUnlessDropped runs a fault or an admin operation, unless the shrinking of a failed run (see
-// shrink) has left it out. Every call gets the next number, even if it is left out, so that the
-// numbers stay the same between runs.
-func (s *Sim) runUnlessDropped(do func()) {
-	s.actionCount++
-	if s.drop[s.actionCount] {
-		return
-	}
-	s.executedActions = append(s.executedActions, s.actionCount)
-	do()
-}
-
-// duringFaults schedules the function do, which is skipped if the fault phase has ended by then.
-// That is safe for undoing a fault, because Sim.heal undoes all faults at the end of the phase.
-func (s *Sim) duringFaults(after time.Duration, do func()) {
-	s.w.schedule(after, func() {
-		if !s.faultsOver {
-			do()
-		}
-	})
+	return s.failureRestriction()
 }
 
 // crash kills a node and starts it again, often before ZooKeeper has noticed.
-func crash(s *Sim, n *node) {
-	if !n.up || s.faultsSuspended() {
-		return
+func (s *Sim) crash(n *node) restriction {
+	if r := s.restrictionOnFailing(n); r != permitted {
+		return r
 	}
 	s.Done.Crashes++
-	n.crash(processCrash)
+	s.kill(n)
 	s.duringFaults(s.w.between(50*time.Millisecond, 4*time.Second), n.startAgain)
+	return permitted
 }
 
-func pause(s *Sim, n *node) {
-	if s.faultsSuspended() {
-		return
+// kill ends a node's process, and records that as a crash.
+func (s *Sim) kill(n *node) {
+	if n.up {
+		s.tookEffectWhile(crash, n.untilRegistered())
+		n.crash(processCrash)
 	}
-	s.Done.Pauses++
-	n.pause()
+}
+
+func (s *Sim) pause(n *node) restriction {
+	if r := s.failureRestriction(); r != permitted {
+		return r
+	}
+	if n.up && !n.paused {
+		s.Done.Pauses++
+		s.tookEffectWhile(pause, func() bool { return n.up && n.paused })
+		n.pause()
+	} else if !s.only.skips { // saved seeds depend on the draw below
+		return noTarget
+	}
 	s.duringFaults(s.w.between(100*time.Millisecond, 5*time.Second), n.resume)
+	return permitted
 }
 
 // breakConnection makes a node reconnect to ZooKeeper. Its session survives.
-func breakConnection(s *Sim, n *node) {
-	if n.up {
-		s.Done.Cuts++
-		s.w.tracef("node %d: loses its connection to ZooKeeper", n.id)
-		n.zk.cut()
+func (s *Sim) breakConnection(n *node) restriction {
+	if !n.up || !n.zk.connected {
+		return noTarget
 	}
+	s.Done.Cuts++
+	s.w.tracef("node %d: loses its connection to ZooKeeper", n.id)
+	s.tookEffectWhile(breakConnection, func() bool { return n.up && !n.zk.connected })
+	n.zk.cut()
+	return permitted
 }
 
-func cutFromZooKeeper(s *Sim, n *node) {
-	if !n.up || s.faultsSuspended() {
-		return
+func (s *Sim) cutFromZooKeeper(n *node) restriction {
+	if r := s.restrictionOnFailing(n); r != permitted {
+		return r
 	}
 	s.Done.Cuts++
 	s.w.tracef("node %d: is cut from ZooKeeper", n.id)
+	s.tookEffectWhile(cutFromZooKeeper, func() bool { return n.cutFromZK })
 	n.cutFromZK = true
 	n.zk.cut()
 	s.duringFaults(s.w.between(time.Second, 5*time.Second), func() { n.cutFromZK = false })
+	return permitted
 }
 
 // endSession expires a node's ZooKeeper session at once, as when an operator closes it by its id.
-func endSession(s *Sim, n *node) {
-	if n.up && n.zk.session != nil && !n.zk.session.expired && !s.faultsSuspended() {
-		s.Done.Expiries++
-		s.zk.expire(n.zk.session)
-		if n.zk.connected {
-			n.zk.cut()
-		}
+func (s *Sim) endSession(n *node) restriction {
+	if r := s.restrictionOnFailing(n); r != permitted {
+		return r
 	}
+	if n.zk.session == nil || n.zk.session.expired {
+		return noTarget
+	}
+	s.Done.Expiries++
+	s.tookEffectWhile(endSession, n.untilRegistered())
+	s.zk.expire(n.zk.session)
+	n.zk.cut()
+	return permitted
 }
 
-func cutLink(s *Sim, n *node) { s.cutLink(n, pick(s.w, s.nodes), 500*time.Millisecond, 4*time.Second) }
+func (s *Sim) cutSomeLink(n *node) restriction {
+	return s.cutLink(n, pick(s.w, s.nodes), 500*time.Millisecond, 4*time.Second)
+}
 
 // cutLink disconnects two nodes from each other for some time.
-func (s *Sim) cutLink(n, other *node, atLeast, atMost time.Duration) {
+func (s *Sim) cutLink(n, other *node, atLeast, atMost time.Duration) restriction {
 	link := [2]int32{min(n.id, other.id), max(n.id, other.id)}
 	if n == other || s.cut[link] {
-		return
+		return noTarget
 	}
 	s.Done.Cuts++
 	s.w.tracef("nodes %d and %d: cannot reach each other", n.id, other.id)
 	s.cut[link] = true
-	s.duringFaults(s.w.between(atLeast, atMost), func() { delete(s.cut, link) })
+	long := s.w.between(atLeast, atMost)
+	s.tookEffect(cutLink, long)
+	s.duringFaults(long, func() { delete(s.cut, link) })
+	return permitted
 }
 
 // isolate disconnects a node from the other nodes, but not from ZooKeeper or clients, for long
 // enough that it may become the last ISR member. It may then cut the node's power (H20).
-func isolate(s *Sim, n *node) {
+func (s *Sim) isolate(n *node) restriction {
 	if c := s.activeController(); c != nil && s.w.chance(0.5) {
 		n = c // the controller can shrink its own ISRs without the network
 	}
-	if !n.up || n.paused || s.faultsSuspended() {
-		return
+	if n.paused {
+		return noTarget
+	}
+	if r := s.restrictionOnFailing(n); r != permitted {
+		return r
 	}
 	s.Done.Isolated++
 	s.w.tracef("node %d: cannot reach anybody", n.id)
@@ -148,27 +133,62 @@ func isolate(s *Sim, n *node) {
 			cut = append(cut, link)
 		}
 	}
-	reach := func() {
+	long := s.w.between(lagMax, 3*time.Second)
+	s.tookEffect(isolate, long)
+	cutsPower := s.w.chance(0.5) && (!s.only.skips || s.restrictionByOthers(n) == permitted)
+	s.duringFaults(long, func() {
 		for _, link := range cut {
 			delete(s.cut, link)
 		}
-	}
-	long := s.w.between(lagMax, 3*time.Second)
-	if s.w.chance(0.5) && s.othersHealthy(n) {
-		s.duringFaults(long, func() {
-			reach()
-			powerCut(s, n)
-		})
-		return
-	}
-	s.duringFaults(long, reach)
+		if cutsPower {
+			s.inject(powerCut, n)
+		}
+	})
+	return permitted
 }
 
 // deposeController removes /controller, as operators do to force an election. The controller learns
 // of it late.
-func deposeController(s *Sim, _ *node) {
-	if s.zk.leader.nodes[zkstate.ControllerPath] != nil {
-		s.w.tracef("an operator removes /controller")
-		_, _ = s.zk.commit(adminSessionID, []zkstate.Op{zkstate.Delete(zkstate.ControllerPath, zkstate.AnyVersion)})
+func (s *Sim) deposeController(*node) restriction {
+	if s.zk.leader.nodes[zkstate.ControllerPath] == nil {
+		return noTarget
 	}
+	s.w.tracef("an operator removes /controller")
+	elections := s.Done.Elections
+	s.tookEffectWhile(deposeController, func() bool {
+		c := s.activeController()
+		return s.Done.Elections == elections || c == nil || c.core.Busy()
+	})
+	_, _ = s.zk.commit(adminSessionID, []zkstate.Op{zkstate.Delete(zkstate.ControllerPath, zkstate.AnyVersion)})
+	return permitted
+}
+
+// controlledShutdown asks the controller for a controlled shutdown of a node, then stops it and
+// starts it again.
+func (s *Sim) controlledShutdown(n *node) restriction {
+	c := s.activeController()
+	if n.paused || n.broker.epoch == 0 || c == nil {
+		return noTarget
+	}
+	if r := s.restrictionOnFailing(n); r != permitted {
+		return r
+	}
+	req := kmsg.NewPtrControlledShutdownRequest()
+	req.Version, req.BrokerID, req.BrokerEpoch = 3, n.id, n.broker.epoch
+	processID := n.processID
+	s.w.tracef("node %d: asks for its shutdown", n.id)
+	s.tookEffectWhile(controlledShutdown, n.untilRegistered())
+	n.broker.replicas.BeginShutdown()
+	s.deliverBetweenNodes(n, c, func() { c.handleRequest(encodeAndDecode(req), func(kmsg.Response) {}) })
+	left := s.w.between(50*time.Millisecond, time.Second)
+	n.stopsAt = s.w.now + left
+	s.w.schedule(left, func() {
+		if n.processID != processID {
+			return
+		}
+		n.resume()
+		n.crash(processCrash)
+		n.startAgain()
+	})
+	return permitted
 }

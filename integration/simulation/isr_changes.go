@@ -97,6 +97,7 @@ func (c *isrChanges) send() {
 		// abandoned. The protocol cannot detect that, and Kafka's leaders also carry on after such
 		// a response.
 		if mine <= c.refused {
+			n.s.avoid(lateAlterPartition)
 			return
 		}
 		target.handleRequest(encodeAndDecode(req), respond)

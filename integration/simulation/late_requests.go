@@ -106,6 +106,7 @@ func (c *connection) maybeDelayPastTimeout(timeout time.Duration, deliver func()
 		switch {
 		case c.n.processID != c.processID:
 		case wait > 0:
+			s.tookEffect(lateRequest, wait)
 			c.n.later(wait, arrive)
 		default:
 			arrive()

@@ -155,19 +155,28 @@ func (w *failureDetector) markLostLeaderships() {
 
 // cutOneWay drops the messages from one node to another. Requests in the other direction arrive and
 // are carried out.
-func cutOneWay(s *Sim, n *node) {
+func (s *Sim) cutOneWay(n *node) restriction {
 	link := [2]int32{n.id, pick(s.w, s.nodes).id}
 	if link[0] == link[1] || s.oneWay[link] {
-		return
+		return noTarget
 	}
 	s.Done.Cuts++
 	s.w.tracef("node %d: what it sends to node %d is lost", link[0], link[1])
 	s.oneWay[link] = true
-	s.duringFaults(s.w.between(500*time.Millisecond, 4*time.Second), func() { delete(s.oneWay, link) })
+	long := s.w.between(500*time.Millisecond, 4*time.Second)
+	s.tookEffect(cutOneWay, long)
+	s.duringFaults(long, func() { delete(s.oneWay, link) })
+	return permitted
 }
 
 // reportStall makes a node falsely report a stalled disk while it keeps writing.
-func reportStall(s *Sim, n *node) {
+func (s *Sim) reportStall(n *node) restriction {
+	if n.up && !n.paused {
+		s.tookEffectWhile(reportStall, func() bool { return n.up && !s.faultsOver && s.w.now < n.stalledUntil })
+	} else if !s.only.skips { // saved seeds depend on the draw below
+		return noTarget
+	}
 	s.w.tracef("node %d: takes its disk for stalled", n.id)
 	n.stalledUntil = s.w.now + s.w.between(failureTimeout, 4*time.Second)
+	return permitted
 }

@@ -35,7 +35,7 @@ func TestH58_AHalfDeadBrokerStopsLeading(t *testing.T) {
 		for seed := uint64(1); seed <= 2; seed++ {
 			var led, stillLed []string
 			wasController := false
-			only := scenario{kinds: []func(*Sim, *node){}, adminOps: []func(*Sim){createTopic}, groups: &groupKinds{}, fencing: true}
+			only := scenario{kinds: []faultKind{}, adminOps: []func(*Sim){createTopic}, groups: &groupKinds{}, fencing: true}
 			only.prepare = func(s *Sim) {
 				// This test loses no files. It sets losesFiles only because that gives topics three
 				// replicas.

@@ -41,26 +41,33 @@ func (s *Sim) enableFileLossFaults() {
 	s.faults.kinds = append(slices.Clone(s.faults.kinds), copyDisk, copyDisk, loseFiles, loseFiles, damageFile, damageFile, damageFile)
 }
 
-func copyDisk(_ *Sim, n *node) {
-	if !n.up || n.broker.failed || len(n.damaged) > 0 {
-		return
+func (s *Sim) copyDisk(n *node) restriction {
+	if !n.up || n.broker.failed {
+		return noTarget
+	}
+	if len(n.damaged) > 0 {
+		return oneDamagedReplica
 	}
 	n.olderDiskCopy = &diskCopy{disk: imageOf(n.disk), generation: n.generation, ends: map[commitlog.TopicPartition]int64{}}
 	for _, log := range n.broker.logs.All() {
 		n.olderDiskCopy.ends[log.TP()] = log.EndOffset()
 	}
+	return permitted
 }
 
 func imageOf(disk *vfs.CrashFS) *vfs.CrashFS { return disk.Image(disk.Ops(), vfs.Everything, 0) }
 
 // loseFiles stops a node and damages its files. The node stops alone, or after all other nodes, or
 // at the same time as they do.
-func loseFiles(s *Sim, n *node) {
-	if !n.up || n.paused || n.broker.failed || s.faultsSuspended() {
-		return
+func (s *Sim) loseFiles(n *node) restriction {
+	if n.paused || n.broker.failed {
+		return noTarget
+	}
+	if r := s.restrictionOnFailing(n); r != permitted {
+		return r
 	}
 	if s.only.restoresOlderDisksOnly && (n.olderDiskCopy == nil || slices.ContainsFunc(s.nodes, func(o *node) bool { return !o.up })) {
-		return
+		return noTarget
 	}
 	others := slices.DeleteFunc(slices.Clone(s.nodes), func(o *node) bool { return o == n })
 	var lastAfter time.Duration
@@ -71,95 +78,126 @@ func loseFiles(s *Sim, n *node) {
 		lastAfter = sessionTimeout + time.Second // it becomes the last ISR member
 	}
 	for _, o := range others {
-		o.crash(processCrash)
+		s.kill(o)
 		s.duringFaults(lastAfter+s.w.between(time.Second, 3*sessionTimeout), o.startAgain)
 	}
 	processID := n.processID
 	s.duringFaults(lastAfter, func() {
 		if n.processID != processID || n.paused || n.broker.failed {
+			s.postpone(loseFiles, n, noTarget)
 			return
 		}
 		clean := s.w.chance(0.5) && n.stopCleanly()
-		n.crash(processCrash)
+		s.kill(n)
 		processID = n.processID
 		s.duringFaults(s.w.between(50*time.Millisecond, 2*sessionTimeout), func() {
+			r := noTarget
 			if n.processID == processID {
-				s.damageFiles(n, clean)
+				r = s.damageFiles(n, clean)
 				n.start()
+			}
+			if r != permitted {
+				s.postpone(loseFiles, n, r)
 			}
 		})
 	})
+	return permitted
 }
 
 // damageFiles damages a stopped node's files in one of the ways that docs/guarantees.md covers. It
-// does nothing if it finds no such way.
-func (s *Sim) damageFiles(n *node, clean bool) {
+// draws several ways until one is permitted, and else returns what forbade the last.
+func (s *Sim) damageFiles(n *node, clean bool) restriction {
+	damage, draws := s.loseSomeFiles, 4
 	if s.only.damagesOnly || !s.only.restoresOlderDisksOnly && s.w.chance(0.3) {
-		for range 3 {
-			if s.damageStoppedBroker(n, clean) {
-				break
-			}
-		}
-		return
+		damage, draws = s.damageStoppedBroker, 3
 	}
-	logs, all := n.broker.sortedLogs(), s.replicasOn(n)
-	for range 4 {
-		kind := s.w.rand.IntN(5)
-		if s.only.restoresOlderDisksOnly {
-			kind = 1
-		}
-		switch {
-		case kind == 0 && s.canLoseReplicasSafely(n, all, true):
-			s.recordLoss(n, all, "its disk is replaced")
-			n.disk, n.lostGeneration = vfs.NewCrashFS(), true
-			return
-		case kind == 1 && n.olderDiskCopy != nil && s.canLoseReplicasSafely(n, all, n.olderDiskCopy.generation < n.generationInZK):
-			s.recordLoss(n, all, "an older copy of its disk is put back")
-			n.disk, n.lostGeneration = imageOf(n.olderDiskCopy.disk), true
-			return
-		case kind > 1 && len(logs) > 0 && s.damageLog(n, pick(s.w, logs), kind, clean):
-			n.disk = imageOf(n.disk) // make the damage durable, so that a crash cannot undo it
-			return
-		}
+	r := damage(n, clean)
+	for ; r != permitted && draws > 1; draws-- {
+		s.avoid(r)
+		r = damage(n, clean)
 	}
+	return r
 }
 
-func (s *Sim) damageLog(n *node, log *commitlog.Log, kind int, clean bool) bool {
+func (s *Sim) loseSomeFiles(n *node, clean bool) restriction {
+	logs, all := n.broker.sortedLogs(), s.replicasOn(n)
+	kind, r := s.w.rand.IntN(5), noTarget
+	if s.only.restoresOlderDisksOnly {
+		kind = 1
+	}
+	switch {
+	case kind == 0:
+		r = s.loseReplicas(n, all, true, "its disk is replaced", func() { n.disk, n.lostGeneration = vfs.NewCrashFS(), true })
+	case kind == 1 && n.olderDiskCopy != nil:
+		r = s.loseReplicas(n, all, n.olderDiskCopy.generation < n.generationInZK, "an older copy of its disk is put back", func() {
+			n.disk, n.lostGeneration = imageOf(n.olderDiskCopy.disk), true
+		})
+	case kind > 1 && len(logs) > 0:
+		r = s.damageLog(n, pick(s.w, logs), kind, clean)
+		if r == permitted {
+			n.disk = imageOf(n.disk) // make the damage durable, so that a crash cannot undo it
+		}
+	}
+	return r
+}
+
+func (s *Sim) damageLog(n *node, log *commitlog.Log, kind int, clean bool) restriction {
 	tp := log.TP()
 	one := []incarnation{s.incarnation(controller.TopicPartition(tp))}
 	segments := filesOf(n.disk, log.Dir(), ".log")
 	switch {
 	case len(segments) == 0:
-		return false
-	case kind == 2 && s.canLoseReplicasSafely(n, one, clean):
-		s.recordLoss(n, one, "the directory of "+tp.String()+" is removed")
-		must(n.disk.RemoveAll(log.Dir()))
-	case kind == 3 && n.olderDiskCopy != nil && n.olderDiskCopy.ends[tp] < log.EndOffset() && s.canLoseReplicasSafely(n, one, clean):
-		s.recordLoss(n, one, "an older copy of "+tp.String()+" is put back")
-		must(n.disk.RemoveAll(log.Dir()))
-		must(n.disk.MkdirAll(log.Dir(), 0o755))
-		for _, name := range filesOf(n.olderDiskCopy.disk, log.Dir(), "") {
-			writeFile(n.disk, name, readFile(n.olderDiskCopy.disk, name))
-		}
-	case kind == 4 && s.canLoseReplicasSafely(n, one, clean):
+	case kind == 2:
+		return s.loseReplicas(n, one, clean, "the directory of "+tp.String()+" is removed", func() { must(n.disk.RemoveAll(log.Dir())) })
+	case kind == 3 && n.olderDiskCopy != nil && n.olderDiskCopy.ends[tp] < log.EndOffset():
+		return s.loseReplicas(n, one, clean, "an older copy of "+tp.String()+" is put back", func() {
+			must(n.disk.RemoveAll(log.Dir()))
+			must(n.disk.MkdirAll(log.Dir(), 0o755))
+			for _, name := range filesOf(n.olderDiskCopy.disk, log.Dir(), "") {
+				writeFile(n.disk, name, readFile(n.olderDiskCopy.disk, name))
+			}
+		})
+	case kind == 4:
 		last := segments[len(segments)-1]
-		data := readFile(n.disk, last)
-		if len(data) == 0 || s.w.chance(0.3) {
-			s.recordLoss(n, one, last+" is removed")
-			must(n.disk.Remove(last))
-		} else {
-			s.recordLoss(n, one, last+" is truncated")
-			writeFile(n.disk, last, data[:s.w.rand.IntN(len(data))])
-		}
-	default:
-		return false
+		return s.loseReplicas(n, one, clean, last+" is truncated or removed", func() {
+			if data := readFile(n.disk, last); len(data) == 0 || s.w.chance(0.3) {
+				must(n.disk.Remove(last))
+			} else {
+				writeFile(n.disk, last, data[:s.w.rand.IntN(len(data))])
+			}
+		})
 	}
-	return true
+	return noTarget
+}
+
+// loseReplicas calls lose, unless a committed record could be lost with the stopped node's replicas
+// of the given partitions. detectable means that the broker can detect the damage at startup.
+func (s *Sim) loseReplicas(n *node, of []incarnation, detectable bool, what string, lose func()) restriction {
+	if s.faultsSuspended() {
+		return afterPowerLoss
+	}
+	if s.filesAreLost() {
+		return oneLossAtATime
+	}
+	for _, in := range of {
+		if r := s.restrictionOnLoss(n, in, detectable); r != permitted {
+			return r
+		}
+	}
+	s.recordLoss(n, of, what)
+	lose()
+	return permitted
 }
 
 func (s *Sim) recordLoss(n *node, of []incarnation, what string) {
 	s.w.tracef("node %d: %s", n.id, what)
 	s.Done.FilesLost++
+	s.tookEffectWhile(loseFiles, func() bool {
+		return slices.ContainsFunc(of, func(in incarnation) bool {
+			_, exists := s.exists(in)
+			return exists && n.incompleteLogs[in] == lostFiles
+		})
+	})
 	n.filesWereDamaged = true
 	for _, in := range of {
 		n.incompleteLogs[in] = lostFiles
@@ -203,20 +241,10 @@ func (s *Sim) filesAreLost() bool {
 	})
 }
 
-// canLoseReplicasSafely reports whether the stopped node n can lose its replicas of the given
-// partitions without any committed record being lost. detectable means that the broker can detect
-// the damage at startup.
-func (s *Sim) canLoseReplicasSafely(n *node, of []incarnation, detectable bool) bool {
-	if s.faultsSuspended() || s.filesAreLost() {
-		return false
-	}
-	return !slices.ContainsFunc(of, func(in incarnation) bool { return !s.partitionSurvivesLoss(n, in, detectable) })
-}
-
-func (s *Sim) partitionSurvivesLoss(n *node, in incarnation, detectable bool) bool {
+func (s *Sim) restrictionOnLoss(n *node, in incarnation, detectable bool) restriction {
 	a, exists := s.exists(in)
 	if !exists {
-		return true
+		return permitted
 	}
 	r, isr, h := a.Partitions[in.tp.Partition], s.stateOf(in).ISR, s.history(in)
 	others := slices.DeleteFunc(slices.Clone(r.Replicas), func(id int32) bool { return id == n.id || slices.Contains(r.Adding, id) })
@@ -224,21 +252,24 @@ func (s *Sim) partitionSurvivesLoss(n *node, in incarnation, detectable bool) bo
 	// broker the last ISR member, or add it to the ISR because of a fetch from before it stopped.
 	noticed := s.zk.leader.nodes[zkstate.BrokerIDPath(n.id)] == nil && s.w.now-n.stopped > sessionTimeout+time.Second &&
 		!slices.ContainsFunc(s.nodes, func(o *node) bool { return o.up && o.queues[n.id] != nil })
-	switch {
-	case len(others) < 2 || slices.ContainsFunc(others, func(id int32) bool { return s.nodes[id-1].incompleteLogs[in] != 0 }):
-		return false
-	case slices.ContainsFunc(s.nodes, func(o *node) bool { return o.damaged[commitlog.TopicPartition(in.tp)] }):
-		return false
-	case !slices.Contains(isr, n.id):
-		return noticed || s.alterPartitionVersion >= 3
-	case slices.ContainsFunc(others, func(id int32) bool { return slices.Contains(isr, id) }):
-		if noticed {
-			return true
-		}
-		return detectable && s.othersHaveCommittedRecords(n, in, a, others)
-	}
 	checkpointed, known := n.checkpointedWatermarks[in]
-	return (detectable || known && checkpointed >= h.maxHighWatermark) && s.othersHaveCommittedRecords(n, in, a, others)
+	inISR, last := slices.Contains(isr, n.id), !slices.ContainsFunc(others, func(id int32) bool { return slices.Contains(isr, id) })
+	switch {
+	case len(others) < 2:
+		return threeReplicas
+	case slices.ContainsFunc(others, func(id int32) bool { return s.nodes[id-1].incompleteLogs[in] != 0 }),
+		slices.ContainsFunc(s.nodes, func(o *node) bool { return o.damaged[commitlog.TopicPartition(in.tp)] }):
+		return oneLossAtATime
+	case !inISR && !noticed && s.alterPartitionVersion < 3:
+		return fetchBeforeRestart
+	case !inISR, !last && noticed:
+		return permitted
+	case !detectable && !(last && known && checkpointed >= h.maxHighWatermark):
+		return unnoticedLoss
+	case !s.othersHaveCommittedRecords(n, in, a, others):
+		return lastCopy
+	}
+	return permitted
 }
 
 // othersHaveCommittedRecords reports whether another replica has all of n's committed records, and

@@ -68,6 +68,7 @@ type node struct {
 	// lostWrites is set once a power cut or a disk error may have lost writes.
 	lostWrites     bool
 	diskFailsUntil time.Duration
+	diskFullUntil  time.Duration
 	stalledUntil   time.Duration
 	// checkpointedWatermarks holds the high watermarks that the broker had to checkpoint when it
 	// last advanced its generation. See soleISRWatermarks.
@@ -121,6 +122,7 @@ func (n *node) crash(how crashKind) {
 		// Scrub first. Otherwise recovery would truncate the log at the damage, and lose records
 		// that only this replica has. damageStoppedBroker tests that case where other replicas have
 		// them.
+		n.s.avoid(scrubBeforeStop)
 		n.scrub(func(log *commitlog.Log) bool { return n.damaged[log.TP()] })
 	}
 	n.s.w.tracef("node %d: crashes", n.id)
@@ -356,6 +358,7 @@ func (l *controlQueue) sendNext() {
 		// epochs start again.
 		hasEpochs := hasLeaderEpochs(req) && topics == n.s.Done.TopicsCreated
 		if !hasEpochs && seq < target.broker.lastSequence[n.id] {
+			n.s.avoid(overtakenControlRequest)
 			return
 		}
 		target.broker.lastSequence[n.id] = max(seq, target.broker.lastSequence[n.id])

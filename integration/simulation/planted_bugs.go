@@ -174,7 +174,7 @@ func (p bugInjector) selectProtocolVersion(s *Sim) {
 // biasFaults biases the faults and admin operations of a run towards those that expose the planted
 // bug.
 func (p bugInjector) biasFaults(s *Sim) {
-	kinds := func(list ...func(*Sim, *node)) { s.faults.kinds, s.faults.every = list, 300*time.Millisecond }
+	kinds := func(list ...faultKind) { s.faults.kinds, s.faults.every = list, 300*time.Millisecond }
 	switch p.name {
 	case "generations are not compared", "no generation for a last ISR member", "log ends are not compared", "every leadership counts as compared":
 		kinds(copyDisk, copyDisk, copyDisk, loseFiles)

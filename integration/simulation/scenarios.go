@@ -5,7 +5,7 @@ import "time"
 // scenario limits a run to the faults and admin operations of one hazard. A nil list means all of
 // them.
 type scenario struct {
-	kinds    []func(*Sim, *node)
+	kinds    []faultKind
 	adminOps []func(*Sim)
 	prepare  func(*Sim)
 	groups   *groupKinds
@@ -21,6 +21,11 @@ type scenario struct {
 	digests                bool // compute a hash of the trace; see world.digest
 	late                   bool // some requests arrive late; see late_requests.go
 	tiered                 bool // most topics are tiered; see tiered_storage.go
+	// defaults gives the brokers the product's default configs, where otherwise the seed draws them.
+	defaults bool
+	// skips leaves out a fault that is not permitted, where otherwise it waits. It keeps the meaning
+	// of the seeds that were chosen that way: older saved seeds, and those that detect planted bugs.
+	skips bool
 }
 
 // groupKinds says which consumer groups a run has. If it is nil, the seed decides.
@@ -30,42 +35,42 @@ type groupKinds struct{ plain, transforms bool }
 // faults and admin operations.
 var scenarios = map[string]scenario{
 	"":            {late: true},
-	"H60-unclean": {tiered: true, kinds: []func(*Sim, *node){}, prepare: (*Sim).electUncleanly},
-	"H60-damage": {kinds: []func(*Sim, *node){damageFile, damageFile, damageFile, damageFile, crash, copyDisk, loseFiles},
+	"H60-unclean": {tiered: true, kinds: []faultKind{}, prepare: (*Sim).electUncleanly},
+	"H60-damage": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, crash, copyDisk, loseFiles},
 		adminOps: []func(*Sim){createTopic, flipLeader, electByAPI, deleteRecords}, tiered: true, prepare: func(s *Sim) { s.losesFiles = true }},
 	"H60": {late: true, tiered: true},
-	"lost-files": {kinds: []func(*Sim, *node){crash, deposeController}, adminOps: []func(*Sim){createTopic, flipLeader, electByAPI}, groups: &groupKinds{},
+	"lost-files": {kinds: []faultKind{crash, deposeController}, adminOps: []func(*Sim){createTopic, flipLeader, electByAPI}, groups: &groupKinds{},
 		prepare: func(s *Sim) { s.enableFileLossFaults(); s.faults.every = time.Second }},
-	"H20": {kinds: []func(*Sim, *node){copyDisk, copyDisk, loseFiles}, adminOps: []func(*Sim){createTopic}, groups: &groupKinds{},
+	"H20": {kinds: []faultKind{copyDisk, copyDisk, loseFiles}, adminOps: []func(*Sim){createTopic}, groups: &groupKinds{},
 		prepare: func(s *Sim) { s.losesFiles, s.logConfig.MinInsync = true, 2 }},
-	"H47": {kinds: []func(*Sim, *node){damageFile, damageFile, damageFile, damageFile, damageFile, damageFile, crash, loseFiles},
+	"H47": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, damageFile, damageFile, crash, loseFiles},
 		adminOps: []func(*Sim){createTopic, flipLeader, electByAPI, deleteRecords}, damagesOnly: true, prepare: func(s *Sim) { s.losesFiles = true }},
-	"H22": {kinds: []func(*Sim, *node){crash, isolate}, adminOps: []func(*Sim){createTopic, createTopic, reassignByAPI},
+	"H22": {kinds: []faultKind{crash, isolate}, adminOps: []func(*Sim){createTopic, createTopic, reassignByAPI},
 		groups: &groupKinds{}, closesOldSession: true,
 		prepare: func(s *Sim) { s.bugInjector.useTopicIDs(s); s.unclean = true }},
-	"H24": {kinds: []func(*Sim, *node){crash, endSession, breakConnection, deposeController}, adminOps: []func(*Sim){createTopic}, groups: &groupKinds{}},
-	"H27": {kinds: []func(*Sim, *node){crash, deposeController}, adminOps: []func(*Sim){createTopic, reassignAwayAndCrash, reassignByAPI}, groups: &groupKinds{},
+	"H24": {kinds: []faultKind{crash, endSession, breakConnection, deposeController}, adminOps: []func(*Sim){createTopic}, groups: &groupKinds{}},
+	"H27": {kinds: []faultKind{crash, deposeController}, adminOps: []func(*Sim){createTopic, reassignAwayAndCrash, reassignByAPI}, groups: &groupKinds{},
 		prepare: func(s *Sim) { s.unclean, s.faults.every = true, 3*time.Second }},
-	"H28": {kinds: []func(*Sim, *node){crash, endSession, breakConnection}, adminOps: []func(*Sim){createTopic}, closesOldSession: true},
-	"H30": {kinds: []func(*Sim, *node){cutFromZooKeeper}, adminOps: []func(*Sim){createTopic, reassignByAPI, electByAPI}},
-	"H32": {kinds: []func(*Sim, *node){breakConnection}, adminOps: []func(*Sim){createTopic, deleteTopic, addPartitions, reassignByZnode, electByZnode, writeMalformedZnodes}},
-	"H35": {kinds: []func(*Sim, *node){deposeController}, adminOps: []func(*Sim){createTopic, shutDown, shutDown}},
-	"H37": {kinds: []func(*Sim, *node){crash, breakDisk}, adminOps: []func(*Sim){createTopic, createTopic, deleteTopic, reassignByAPI},
+	"H28": {kinds: []faultKind{crash, endSession, breakConnection}, adminOps: []func(*Sim){createTopic}, closesOldSession: true},
+	"H30": {kinds: []faultKind{cutFromZooKeeper}, adminOps: []func(*Sim){createTopic, reassignByAPI, electByAPI}},
+	"H32": {kinds: []faultKind{breakConnection}, adminOps: []func(*Sim){createTopic, deleteTopic, addPartitions, reassignByZnode, electByZnode, writeMalformedZnodes}},
+	"H35": {kinds: []faultKind{deposeController}, adminOps: []func(*Sim){createTopic, shutDown, shutDown}},
+	"H37": {kinds: []faultKind{crash, breakDisk}, adminOps: []func(*Sim){createTopic, createTopic, deleteTopic, reassignByAPI},
 		prepare: func(s *Sim) { s.bugInjector.useTopicIDs(s) }},
-	"H38": {kinds: []func(*Sim, *node){crash, powerCut, deposeController, cutLink},
+	"H38": {kinds: []faultKind{crash, powerCut, deposeController, cutLink},
 		adminOps: []func(*Sim){createTopic, reassignByAPI, reassignByAPI, reassignAwayAndBack, cancelReassignment, reassignByZnode}, closesOldSession: true},
-	"H46": {kinds: []func(*Sim, *node){fillDisk, fillDisk, crash, pause, cutLink, deposeController},
+	"H46": {kinds: []faultKind{fillDisk, fillDisk, crash, pause, cutLink, deposeController},
 		adminOps: []func(*Sim){createTopic, deleteTopic, flipLeader, reassignByAPI}},
-	"H50": {kinds: []func(*Sim, *node){crash, pause, cutLink}, adminOps: []func(*Sim){createTopic, flipLeader,
+	"H50": {kinds: []faultKind{crash, pause, cutLink}, adminOps: []func(*Sim){createTopic, flipLeader,
 		reassignByAPI}, groups: &groupKinds{}, closesOldSession: true},
-	"H51":      {kinds: []func(*Sim, *node){crash, pause, cutLink}, adminOps: []func(*Sim){flipLeader, electByAPI}, groups: &groupKinds{transforms: true}},
+	"H51":      {kinds: []faultKind{crash, pause, cutLink}, adminOps: []func(*Sim){flipLeader, electByAPI}, groups: &groupKinds{transforms: true}},
 	"H51-late": {groups: &groupKinds{transforms: true}, prepare: func(s *Sim) { s.faults.lateWrite = 0.3 }},
-	"H52": {kinds: []func(*Sim, *node){crash, deposeController, breakConnection}, adminOps: []func(*Sim){allocateProducerIDs,
+	"H52": {kinds: []faultKind{crash, deposeController, breakConnection}, adminOps: []func(*Sim){allocateProducerIDs,
 		allocateProducerIDs, createTopic}, groups: &groupKinds{transforms: true}},
-	"H53": {kinds: []func(*Sim, *node){crash, pause}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true}},
-	"H54": {kinds: []func(*Sim, *node){pause, cutFromZooKeeper, cutLink}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true}},
-	"H59": {kinds: []func(*Sim, *node){crash, pause}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true, transforms: true}, late: true},
-	"H56": {kinds: []func(*Sim, *node){crash, pause}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true, transforms: true}},
-	"H58": {kinds: []func(*Sim, *node){pause, cutLink, cutOneWay, isolate, reportStall, crash}, fencing: true,
+	"H53": {kinds: []faultKind{crash, pause}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true}},
+	"H54": {kinds: []faultKind{pause, cutFromZooKeeper, cutLink}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true}},
+	"H59": {kinds: []faultKind{crash, pause}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true, transforms: true}, late: true},
+	"H56": {kinds: []faultKind{crash, pause}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true, transforms: true}},
+	"H58": {kinds: []faultKind{pause, cutLink, cutOneWay, isolate, reportStall, crash}, fencing: true,
 		adminOps: []func(*Sim){createTopic, reassignByAPI, electByAPI, shutDown}},
 }

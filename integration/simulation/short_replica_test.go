@@ -176,7 +176,7 @@ func TestAShortLastReplicaLeadsOnceItsTopicAllowsUncleanElections(t *testing.T) 
 		// are turned off and the replica is then elected again.
 		c.allowUnclean(false)
 		epoch := c.state().LeaderEpoch
-		endSession(c.Sim, c.short)
+		require.Equal(t, permitted, c.endSession(c.short))
 		c.runFor(10 * time.Second)
 		c.requireState(2, 2)
 		require.Greater(t, c.state().LeaderEpoch, epoch)

@@ -16,12 +16,17 @@ type savedSeed struct {
 	Plant    string `json:"plant,omitempty"` // a planted bug
 	Fencing  bool   `json:"fencing,omitempty"`
 	// Late enables late requests. It is false for seeds saved before their scenario had them.
-	Late   bool   `json:"late,omitempty"`
-	Tiered bool   `json:"tiered,omitempty"`
-	Found  string `json:"found"`
+	Late   bool `json:"late,omitempty"`
+	Tiered bool `json:"tiered,omitempty"`
+	// Defaults and Waits are scenario.defaults and the opposite of scenario.skips.
+	Defaults bool   `json:"defaults,omitempty"`
+	Waits    bool   `json:"waits,omitempty"`
+	Found    string `json:"found"`
 }
 
-func (k savedSeed) run() (*Sim, error) {
+func (k savedSeed) run() (*Sim, error) { return k.runTraced(nil) }
+
+func (k savedSeed) runTraced(trace *strings.Builder) (*Sim, error) {
 	drop := map[int]bool{}
 	for _, n := range k.Drop {
 		drop[n] = true
@@ -29,8 +34,8 @@ func (k savedSeed) run() (*Sim, error) {
 	only := scenarios[k.Scenario]
 	only.fencing = only.fencing || k.Fencing
 	only.tiered = only.tiered || k.Tiered
-	only.late = k.Late
-	return runScenario(k.Seed, nil, k.Plant, drop, only)
+	only.late, only.defaults, only.skips = k.Late, k.Defaults, !k.Waits
+	return runScenario(k.Seed, trace, k.Plant, drop, only)
 }
 
 // shrink leaves out faults and admin operations of a failing run, first in large chunks and then

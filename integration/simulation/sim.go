@@ -41,6 +41,9 @@ type Sim struct {
 	losesFiles     bool // losesFiles enables the faults of lost_files.go, and gives topics three replicas.
 	logConfig      commitlog.Config
 	suspendedUntil time.Duration
+	waiting        []*waitingFault
+	yieldFrom      time.Duration // see planYield
+	coverage       coverage
 	lastProducerID int64
 	only           scenario
 	producers      []*producer
@@ -92,6 +95,7 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 	s := &Sim{w: newWorld(seed), cut: map[[2]int32]bool{}, oneWay: map[[2]int32]bool{}, facts: newInvariantHistory(),
 		histories: map[incarnation]*history{}, assignments: map[string]*cachedAssignment{}, drop: drop, only: only}
 	s.bugInjector = bugInjector{s, plant}
+	s.only.skips = only.skips || plant != ""
 	s.txns = newTxnHistory(s)
 	s.statePaths = map[controller.TopicPartition]string{}
 	s.w.trace, s.w.digests = trace, only.digests
@@ -129,6 +133,7 @@ func (s *Sim) close() {
 
 // checkStep checks the invariants after a step.
 func (s *Sim) checkStep() error {
+	s.coverage.forgetEndedFaults()
 	s.checkReplicas()
 	return s.broken
 }
@@ -136,7 +141,9 @@ func (s *Sim) checkStep() error {
 func runScenario(seed uint64, trace *strings.Builder, plant string, drop map[int]bool, only scenario) (*Sim, error) {
 	s := newSim(seed, trace, plant, drop, only)
 	defer s.close()
+	s.planYield()
 	s.planFault()
+	s.planSlowFaults()
 	s.planAdminOp()
 	s.planInspection()
 	s.startClients()
@@ -187,6 +194,9 @@ func (s *Sim) check(holds bool, format string, args ...any) {
 // chooseRunConfig chooses the versions, configs and faults of the run from its seed.
 func (s *Sim) chooseRunConfig() {
 	versions := []string{"3.9", "3.9", "3.9", "2.8", "2.7", "2.6", "2.4"}
+	if s.only.defaults {
+		versions = versions[:1]
+	}
 	s.ibp, _ = controller.ParseIBP(pick(s.w, versions))
 	s.bugInjector.selectProtocolVersion(s)
 	s.w.tracef("inter.broker.protocol.version %s", s.ibp)
@@ -197,7 +207,7 @@ func (s *Sim) chooseRunConfig() {
 	case s.ibp.AtLeast(2, 8, 1):
 		s.alterPartitionVersion = int16(s.w.rand.IntN(3))
 	}
-	s.faults = drawFaults(s.w)
+	s.faults = s.drawFaults()
 	if s.only.kinds != nil {
 		s.faults.kinds, s.faults.every = s.only.kinds, 500*time.Millisecond
 	}
@@ -208,7 +218,14 @@ func (s *Sim) chooseRunConfig() {
 	s.logConfig.SegmentBytes = pick(s.w, []int32{1 << 10, 4 << 10, 1 << 20})
 	s.logConfig.MinInsync = pick(s.w, []int32{1, 1, 2})
 	s.zk.maxLag = pick(s.w, []time.Duration{time.Millisecond, 10 * time.Millisecond, 300 * time.Millisecond})
-	if s.only.kinds == nil && s.bugInjector.name == "" && s.w.chance(0.25) {
+	if s.only.defaults {
+		s.flush, s.logConfig.MinInsync = partition.FlushThinISR, commitlog.DefaultConfig().MinInsync
+	}
+	losingFiles := 0.4
+	if s.only.skips {
+		losingFiles = 0.25
+	}
+	if s.only.kinds == nil && s.bugInjector.name == "" && s.w.chance(losingFiles) {
 		s.enableFileLossFaults()
 	}
 	s.bugInjector.biasFaults(s)
@@ -261,14 +278,18 @@ func (s *Sim) deliverBetweenNodes(from, to *node, deliver func()) {
 	if !s.faultsOver {
 		if s.w.chance(s.faults.lose) {
 			s.Done.Lost++
+			s.tookEffect(loseMessage, 0)
 			return
 		}
 		if s.w.chance(s.faults.delay) {
 			delay = s.w.between(0, 3*time.Second)
+			s.tookEffect(delayMessage, delay)
 		}
 		if s.w.chance(s.faults.repeat) {
 			s.Done.Repeated++
-			carry(s.w.between(0, 4*time.Second))
+			again := s.w.between(0, 4*time.Second)
+			s.tookEffect(repeatMessage, again)
+			carry(again)
 		}
 	}
 	carry(delay)
@@ -282,6 +303,8 @@ func (s *Sim) isCut(from, to *node) bool {
 func (s *Sim) heal() {
 	s.w.tracef("all faults end")
 	s.faultsOver = true
+	s.abandonWaitingFaults()
+	clear(s.coverage.until[:])
 	clear(s.cut)
 	clear(s.oneWay)
 	s.zk.maxLag = 5 * time.Millisecond

@@ -30,6 +30,8 @@ var (
 	first = flag.Uint64("first", 1, "the first of many seeds")
 	most  = flag.Int("keep", 3, "how many failing seeds to make smaller and keep")
 	which = flag.String("scenario", "", "the scenario to run, as H27; empty for everything")
+
+	defaults = flag.Bool("defaults", false, "use the product's default configs, where otherwise each seed draws its own")
 )
 
 func TestMain(m *testing.M) {
@@ -45,47 +47,51 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
+// seedFromFlags returns the run of a seed. Half of the seeds of the general scenario have failure
+// detection, or all with the default configs, and a third have tiered topics.
+func seedFromFlags(seed uint64) savedSeed {
+	general := *which == "" && *plant == ""
+	return savedSeed{Scenario: *which, Seed: seed, Plant: *plant, Late: scenarios[*which].late, Defaults: *defaults, Waits: true,
+		Fencing: *defaults || general && seed%2 == 1, Tiered: general && seed%3 == 0}
+}
+
 func TestSeeds(t *testing.T) {
-	only, known := scenarios[*which]
-	require.True(t, known, "there is no scenario %q", *which)
-	// Half of the seeds of the general scenario run with failure detection, and a third with tiered
-	// topics.
-	of := func(seed uint64) scenario {
-		only := only
-		only.fencing = only.fencing || *which == "" && *plant == "" && seed%2 == 1
-		only.tiered = only.tiered || *which == "" && *plant == "" && seed%3 == 0
-		return only
-	}
+	require.Contains(t, scenarios, *which)
 	if *seed != 0 {
 		var trace strings.Builder
-		_, err := runScenario(*seed, &trace, *plant, nil, of(*seed))
+		_, err := seedFromFlags(*seed).runTraced(&trace)
 		fmt.Println(trace.String())
 		require.NoError(t, err)
 		return
 	}
 	var sum Tally
+	covered := coverageSum{defaults: *defaults}
 	var mu sync.Mutex
 	var failed []uint64
 	inParallel(*seeds, func(i int) {
-		s, err := runScenario(*first+uint64(i), nil, "", nil, of(*first+uint64(i)))
+		seed := *first + uint64(i)
+		s, err := seedFromFlags(seed).run()
 		mu.Lock()
 		defer mu.Unlock()
-		if !assert.NoError(t, err, "replay: go test ./integration/simulation -run TestSeeds -seed %d -scenario %q", *first+uint64(i), *which) {
-			failed = append(failed, *first+uint64(i))
-		}
 		sum.add(s.Done)
+		covered.add(&s.coverage)
+		if err != nil {
+			t.Errorf("%v\nreplay: go test ./integration/simulation -run TestSeeds -v -seed %d -scenario %q -defaults=%v", err, seed, *which, *defaults)
+			failed = append(failed, seed)
+		}
 	})
 	slices.Sort(failed)
-	for i, seed := range failed {
-		if i == *most {
-			break
-		}
-		small := shrink(savedSeed{Scenario: *which, Seed: seed, Fencing: of(seed).fencing, Tiered: of(seed).tiered, Late: only.late}, 60)
+	for _, seed := range failed[:min(*most, len(failed))] {
+		small := shrink(seedFromFlags(seed), 60)
 		path, err := saveSeed(seedsDir, small)
 		require.NoError(t, err)
 		t.Logf("seed %d was made smaller by %d faults and admin operations, and is kept as %s: %s", seed, len(small.Drop), path, small.Found)
 	}
 	t.Logf("%d seeds: %+v", *seeds, sum)
+	t.Log(covered.report())
+	if *seeds >= seedsForCoverage && *which == "" {
+		assert.Empty(t, covered.shortfalls())
+	}
 	if *seeds >= 100 && *which == "" {
 		assert.Greater(t, sum.Elections, 2**seeds, "the storm must make elections")
 		assert.Greater(t, sum.Crashes+sum.Pauses+sum.Cuts+sum.Expiries, 3**seeds, "there must be faults")

@@ -95,7 +95,7 @@ func (s *Sim) drawTiers(seed uint64) {
 	t.plain.RetentionMs, t.plain.RetentionBytes = pick(w, []int64{-1, -1, 5000}), pick(w, []int64{-1, -1, 3 << 10})
 
 	general := s.only.kinds == nil && s.bugInjector.name == ""
-	if general && !s.losesFiles && w.chance(0.4) || s.hasPlantedBug("epochs of remote segments are not compared") {
+	if general && !s.only.defaults && !s.losesFiles && w.chance(0.4) || s.hasPlantedBug("epochs of remote segments are not compared") {
 		s.electUncleanly()
 	}
 	s.faults.kinds = append(slices.Clone(s.faults.kinds), remoteOutage)
@@ -106,22 +106,23 @@ func (s *Sim) drawTiers(seed uint64) {
 // groups, because their coordinators' records could be lost.
 func (s *Sim) electUncleanly() {
 	s.unclean, s.only.groups, s.only.closesOldSession, s.faults.every = true, &groupKinds{}, true, 600*time.Millisecond
-	s.faults.kinds = []func(*Sim, *node){crash, isolate, isolate, pause, crashLastISRMember, crashLastISRMember, crashLastISRMember}
+	s.faults.kinds = []faultKind{crash, isolate, isolate, pause, crashLastISRMember, crashLastISRMember, crashLastISRMember}
 	s.only.adminOps = []func(*Sim){createTopic, createTopic, createTopic, reassignByAPI, reassignByAPI, flipLeader, deleteRecords}
 }
 
 // crashLastISRMember kills a leader that has no other replica in its ISR, after it has had some
 // time to upload records that no follower has.
-func crashLastISRMember(s *Sim, n *node) {
+func (s *Sim) crashLastISRMember(n *node) restriction {
 	n = s.lastISRMember(n)
 	for _, other := range s.nodes {
 		s.cutLink(n, other, 2*time.Second, 2*time.Second)
 	}
 	s.duringFaults(s.w.between(0, 2*time.Second), func() {
-		if crash(s, n); !n.up && n.previousSession != nil && !n.previousSession.expired {
+		if s.inject(crash, n); !n.up && n.previousSession != nil && !n.previousSession.expired {
 			s.zk.expire(n.previousSession) // as the session watchdog does
 		}
 	})
+	return permitted
 }
 
 // topicConfig returns the config of a topic's logs.
@@ -153,13 +154,15 @@ func (t *tiers) enableTiering() {
 }
 
 // remoteOutage takes the store or the metadata topic down for a while.
-func remoteOutage(s *Sim, _ *node) {
+func (s *Sim) remoteOutage(*node) restriction {
 	name, to := "the object store", &s.tiers.store
 	if s.w.chance(0.5) {
 		name, to = "the metadata topic", &s.tiers.metadata
 	}
 	to.downUntil = s.w.now + s.w.between(200*time.Millisecond, 2*time.Second)
 	s.w.tracef("%s is down until %v", name, to.downUntil)
+	s.tookEffect(remoteOutage, to.downUntil-s.w.now)
+	return permitted
 }
 
 // refuses decides whether a request fails without an effect.
@@ -179,6 +182,9 @@ func (r *routine) request(to *service, effect func()) error {
 	if !failed {
 		s.w.schedule(there, effect)
 		failed = there+back > remoteTimeout || !s.faultsOver && s.w.chance(to.fail)
+	}
+	if failed {
+		s.tookEffect(failRemoteRequest, min(there+back, remoteTimeout))
 	}
 	if !r.sleep(min(there+back, remoteTimeout)) || failed {
 		return errRemote

@@ -89,6 +89,7 @@ func createTopic(s *Sim) {
 	if !s.ibp.AtLeast(2, 8, 0) && s.facts.topicCreations[name] > 0 {
 		// Without topic ids (KIP-516), topic names are not reused. A replica left behind by a lost
 		// StopReplica would be mistaken for a replica of the new topic.
+		s.avoid(topicNameReuse)
 		name = fmt.Sprintf("t%d", 10+s.Done.TopicsCreated)
 		if len(s.plainTopics()) > 5 {
 			return
@@ -217,7 +218,7 @@ func reassignAwayAndBack(s *Sim) {
 func reassignAwayAndCrash(s *Sim) {
 	tp, ok := s.somePlainPartition()
 	active := s.activeController()
-	if !ok || active == nil || s.faultsSuspended() {
+	if !ok || active == nil {
 		return
 	}
 	a, _, _ := s.topicNode(tp.Topic)
@@ -232,9 +233,11 @@ func reassignAwayAndCrash(s *Sim) {
 	s.cutLink(active, goes, sessionTimeout, 2*sessionTimeout)
 	s.alterReassignment(tp, []int32{stays.id})
 	s.duringFaults(s.w.between(100*time.Millisecond, time.Second), func() {
-		if stays.up && !s.faultsSuspended() {
+		if r := s.restrictionOnFailing(stays); r != permitted {
+			s.avoid(r) // a later crash would not meet the pending StopReplica
+		} else {
 			s.Done.Crashes++
-			stays.crash(processCrash)
+			s.kill(stays)
 			s.duringFaults(2*sessionTimeout, stays.startAgain)
 		}
 		s.alterReassignment(tp, []int32{goes.id, stays.id})
@@ -296,31 +299,7 @@ func electByAPI(s *Sim) {
 	s.sendAdminRequest(req, func(kmsg.Response) {})
 }
 
-// shutDown asks the controller for a controlled shutdown of a node, then stops it and starts it
-// again.
-func shutDown(s *Sim) {
-	n := pick(s.w, s.nodes)
-	c := s.activeController()
-	if !n.up || n.paused || n.broker.epoch == 0 || c == nil || s.faultsSuspended() {
-		return
-	}
-	req := kmsg.NewPtrControlledShutdownRequest()
-	req.Version, req.BrokerID, req.BrokerEpoch = 3, n.id, n.broker.epoch
-	processID := n.processID
-	s.w.tracef("node %d: asks for its shutdown", n.id)
-	n.broker.replicas.BeginShutdown()
-	s.deliverBetweenNodes(n, c, func() { c.handleRequest(encodeAndDecode(req), func(kmsg.Response) {}) })
-	left := s.w.between(50*time.Millisecond, time.Second)
-	n.stopsAt = s.w.now + left
-	s.w.schedule(left, func() {
-		if n.processID != processID {
-			return
-		}
-		n.resume()
-		n.crash(processCrash)
-		n.startAgain()
-	})
-}
+func shutDown(s *Sim) { s.inject(controlledShutdown, pick(s.w, s.nodes)) }
 
 // allocateProducerIDs requests a block of producer ids and compares it with all earlier blocks.
 func allocateProducerIDs(s *Sim) {

@@ -1,0 +1,137 @@
+package simulation
+
+// restriction is something that the simulation avoids: a reason why a fault may not happen now, a
+// way in which a fault is softened, or a kind of fault that is missing. A fault can decline to
+// happen only by returning one (see Sim.try), so the table restrictions lists them all.
+type restriction int8
+
+const (
+	permitted restriction = iota
+
+	noTarget
+	oneWaitsPerKind
+	yieldsToWaitingFault
+
+	kafkaFlushPolicy
+	otherFailure
+	lastMemberUnaware
+	afterPowerLoss
+	singleReplica
+	diskFaultBesideDamage
+	oneLossAtATime
+	threeReplicas
+	lastCopy
+	unnoticedLoss
+	fetchBeforeRestart
+	oneDamagedReplica
+	lastGoodRecord
+	damageAfterAppend
+	scrubBeforeStop
+	operatorRemovesOffline
+	operatorRemovesOldTopic
+	overtakenControlRequest
+	lateAlterPartition
+	topicNameReuse
+
+	// The rest hold throughout a run, so they are not counted.
+	noExpiry
+	uncleanWithoutGroups
+	noDamagedIdentity
+	noCompaction
+	noReadErrors
+	noHungIO
+	oneLogDir
+	noZooKeeperLoss
+	noZooKeeperOutage
+	noRemoteLoss
+	brokersReturn
+	fixedCluster
+	clientsReachAll
+	shutdownEndsInKill
+
+	restrictionCount
+	firstUncounted = noExpiry
+)
+
+// limit is a heading of a page under docs/ that states a limit of the product.
+type limit struct{ page, heading string }
+
+var (
+	// undocumented marks a restriction for which no page states a limit: the product promises, or
+	// seems to promise, more than the simulation tests.
+	undocumented = limit{heading: "NO DOCUMENTED LIMIT"}
+	// scheduling marks a rule of the generator that keeps no state of the cluster from a fault.
+	scheduling = limit{heading: "scheduling only"}
+
+	powerLossLimit   = limit{"guarantees.md", "Power loss"}
+	recordLossLimit  = limit{"guarantees.md", "Records can be lost"}
+	lateRequestLimit = limit{"guarantees.md", "A request is handled after its sender gave up"}
+	operatorLimit    = limit{"guarantees.md", "An operator has to act"}
+	// notSimulated admits the gap, but states no limit of the product.
+	notSimulated = limit{"guarantees.md", "Not simulated"}
+)
+
+// faultPairs is every pair of a kind in a and a kind in b.
+type faultPairs struct{ a, b []faultKind }
+
+var (
+	losingWrites = []faultKind{powerCut, breakDisk}
+	nodeFailures = []faultKind{crash, powerCut, pause, cutFromZooKeeper, endSession, isolate, breakDisk, fillDisk,
+		controlledShutdown, loseFiles, damageFile}
+)
+
+var restrictions = [restrictionCount]struct {
+	what  string
+	limit limit
+	// separates lists the kinds that the restriction keeps from overlapping, in all runs, and
+	// separatesByDefault those that it keeps apart under the default configs.
+	separates, separatesByDefault faultPairs
+}{
+	noTarget:             {what: "a fault needs a target that it can hit: a running broker, an intact link, a file", limit: scheduling},
+	oneWaitsPerKind:      {what: "a fault is left out while another of its kind waits", limit: scheduling},
+	yieldsToWaitingFault: {what: "for part of a run, broker failures let a waiting power cut or disk error go first", limit: scheduling},
+
+	kafkaFlushPolicy: {what: "flush policy kafka: no power cut, and a disk error fails no sync", limit: powerLossLimit},
+	otherFailure: {what: "thin-isr: no power cut or disk error until all other brokers have been healthy and unfenced for 4 s",
+		limit: recordLossLimit, separatesByDefault: faultPairs{losingWrites, nodeFailures}},
+	lastMemberUnaware: {what: "thin-isr: no power cut or disk error on a last ISR member that has not learned of it", limit: recordLossLimit},
+	afterPowerLoss:    {what: "thin-isr: no broker fails for 12 s after a power cut, or 16 s after a disk error", limit: recordLossLimit},
+	singleReplica:     {what: "thin-isr: a sole replica may lose records with its power; topics of groups have two or more", limit: recordLossLimit},
+	diskFaultBesideDamage: {what: "no disk fails or fills up, and under thin-isr no power is cut, while files are damaged, nor the reverse",
+		limit: undocumented, separates: faultPairs{[]faultKind{breakDisk, fillDisk}, []faultKind{damageFile}}},
+	oneLossAtATime: {what: "no files are lost while an ISR has a member that lost some, or another replica is in doubt or damaged", limit: undocumented},
+	threeReplicas: {what: "files are lost only at replication factor 3 or more",
+		limit: limit{"guarantees.md", "A replica lost the end of its log"}},
+	lastCopy:           {what: "the last copy of a committed record is not lost", limit: recordLossLimit},
+	unnoticedLoss:      {what: "an ISR member loses no files in a way that it cannot detect", limit: limit{"guarantees.md", "Losses that are not noticed"}},
+	fetchBeforeRestart: {what: "below protocol version 3.5, a follower loses no files while its last Fetch may still count", limit: lateRequestLimit},
+	oneDamagedReplica:  {what: "one replica of a partition is damaged at a time, in one file, and is not copied then", limit: undocumented},
+	lastGoodRecord:     {what: "records are damaged only below another replica's high watermark, and not during a reassignment", limit: operatorLimit},
+	damageAfterAppend: {what: "bytes that a running broker wrote in the last 0.6 s are not damaged",
+		limit: limit{"guarantees.md", "Damage that is not noticed, or not at once"}},
+	scrubBeforeStop:         {what: "a damaged replica is scrubbed just before its broker crashes or stops", limit: undocumented},
+	operatorRemovesOffline:  {what: "an operator deletes a replica that is offline for damage, unless it is the last ISR member", limit: undocumented},
+	operatorRemovesOldTopic: {what: "an operator deletes a replica that has the id of a deleted topic", limit: operatorLimit},
+	overtakenControlRequest: {what: "a controller request does not arrive after a later one, except StopReplica with leader epochs", limit: lateRequestLimit},
+	lateAlterPartition:      {what: "AlterPartition does not arrive after its retry was rejected", limit: lateRequestLimit},
+	topicNameReuse:          {what: "below protocol version 2.8, topic names are not reused", limit: limit{"guarantees.md", "Old protocol versions"}},
+
+	noExpiry:             {what: "clocks jump only with expiry and the retention of untiered topics turned off", limit: operatorLimit},
+	uncleanWithoutGroups: {what: "runs with unclean elections have no groups, transactions or lost files", limit: recordLossLimit},
+	noDamagedIdentity: {what: "meta.properties is not damaged, and no log directory is removed under a running broker",
+		limit: limit{"guarantees.md", "Damage that stops a broker or a log directory"}},
+	noCompaction:       {what: "no topic is compacted", limit: notSimulated},
+	noReadErrors:       {what: "no read of a disk fails", limit: undocumented},
+	noHungIO:           {what: "no read or write of a disk hangs; a stall is only reported", limit: undocumented},
+	oneLogDir:          {what: "a broker has one log directory", limit: notSimulated},
+	noZooKeeperLoss:    {what: "ZooKeeper loses no write, and is not restored from a backup", limit: notSimulated},
+	noZooKeeperOutage:  {what: "ZooKeeper keeps its quorum", limit: limit{"failure-detection.md", "Limits"}},
+	noRemoteLoss:       {what: "no remote object or record of __remote_log_metadata is lost or changed", limit: notSimulated},
+	brokersReturn:      {what: "every broker returns, and every full disk gets space again", limit: operatorLimit},
+	fixedCluster:       {what: "a cluster has 3 to 5 brokers of one version, and gets no new ones", limit: undocumented},
+	clientsReachAll:    {what: "no link between a client and a broker is cut", limit: limit{"failure-detection.md", "Limits"}},
+	shutdownEndsInKill: {what: "a controlled shutdown ends in a kill; logs are closed cleanly only before files are lost", limit: undocumented},
+}
+
+// avoid counts a fault that a restriction has softened or left out, or an act of the operator.
+func (s *Sim) avoid(r restriction) { s.coverage.avoided[r]++ }
