@@ -101,7 +101,7 @@ func (sum *coverageSum) report() string {
 	}
 	required, separated := sum.pairCounts()
 	fmt.Fprintf(&text, "Seeds in which two kinds overlapped, for the rarest of %d pairs:\n", len(required))
-	for _, p := range required[:40] {
+	for _, p := range required[:15] {
 		row(p.name, p.seeds)
 	}
 	text.WriteString("The same for the pairs that a restriction keeps apart:\n")

@@ -115,7 +115,7 @@ func (s *Sim) planFault() {
 // planSlowFaults draws, in the first half of the fault phase, one fault of each kind that takes
 // seconds to become permitted and to take effect. Drawn at the common rate they often come too late.
 func (s *Sim) planSlowFaults() {
-	for _, kind := range []faultKind{breakDisk, loseFiles} {
+	for _, kind := range []faultKind{breakDisk, loseFiles, damageFile} {
 		if s.drawsEverything() && slices.Contains(s.faults.kinds, kind) {
 			s.injectAfter(s.w.between(time.Second, faultPhase/2), kind)
 		}

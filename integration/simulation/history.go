@@ -37,6 +37,7 @@ type history struct {
 	// be lost.
 	uncleanEpoch        int32
 	uncleanLeaderUnseen bool // an unclean leader was elected, and its log was not seen yet
+	stranded            strandedISR
 }
 
 func (s *Sim) incarnation(tp controller.TopicPartition) incarnation {
@@ -166,6 +167,7 @@ func (s *Sim) checkLeaderLog(n *node, in incarnation, log *commitlog.Log) *logCa
 		s.check(err == nil, "I17: node %d cannot read its log of %s: %v", n.id, in.tp, err)
 		s.check(log.StartOffset() <= h.deleted,
 			"I1: node %d begins its log of %s at %d, and only what is below %d may be deleted", n.id, in.tp, log.StartOffset(), h.deleted)
+		s.noteCauseOfShortLeader(n, in, log)
 		s.check(log.EndOffset() >= h.end, "I1: node %d leads %s with a log that ends at %d; committed is all up to %d", n.id, in.tp, log.EndOffset(), h.end)
 	}
 	c := r.progress(h)

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"barnabas/internal/engine/liveness"
@@ -38,6 +39,17 @@ func (s *Sim) detectFailures() {
 	}
 	if s.only.kinds == nil {
 		s.faults.kinds = append(s.faults.kinds, cutOneWay, reportStall)
+	}
+}
+
+// noteFencing follows a controller's fences by the lines that it logs.
+func (s *Sim) noteFencing(line string) {
+	var id int
+	if _, err := fmt.Sscanf(line, "Fenced broker %d", &id); err == nil {
+		s.Done.Fenced++
+		s.nodes[id-1].fenced = true
+	} else if _, err := fmt.Sscanf(line, "Unfenced broker %d", &id); err == nil {
+		s.nodes[id-1].fenced = false
 	}
 }
 

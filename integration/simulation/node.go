@@ -42,6 +42,7 @@ type node struct {
 	waiting         map[uint64]func(kmsg.Response)
 	broker          *broker
 	failureDetector *failureDetector // nil without fencing
+	fenced          bool             // a controller has fenced the broker, and none has unfenced it since
 	// requestSeq numbers the controller requests that the node has sent, across restarts.
 	requestSeq int
 	// disk keeps its content when the process ends.
@@ -99,7 +100,7 @@ func (n *node) start() {
 	n.s.w.tracef("node %d: starts", n.id)
 	n.status = controller.StatusChanged{ControllerID: -1}
 	n.queues, n.timers, n.waiting = map[int32]*controlQueue{}, map[controller.TimerID]int{}, map[uint64]func(kmsg.Response){}
-	n.broker = newBroker(n)
+	n.broker, n.fenced = newBroker(n), false
 	n.core = controller.NewCore(n.s.coreConfig(n))
 	n.zk = newZKClient(n)
 	n.later(n.s.w.between(0, tickEvery), n.tick)
@@ -301,9 +302,7 @@ func (n *node) carryOut(e controller.Effect) {
 		n.s.checkControllerStatus(n)
 	case controller.Log:
 		n.s.w.tracef("node %d: %s", n.id, e.Message)
-		if strings.HasPrefix(e.Message, "Fenced broker") {
-			n.s.Done.Fenced++
-		}
+		n.s.noteFencing(e.Message)
 		n.s.check(!strings.Contains(e.Message, "illegal state"), "node %d gave up: %s", n.id, e.Message)
 	}
 }

@@ -34,7 +34,7 @@ func (k savedSeed) runTraced(trace *strings.Builder) (*Sim, error) {
 	only := scenarios[k.Scenario]
 	only.fencing = only.fencing || k.Fencing
 	only.tiered = only.tiered || k.Tiered
-	only.late, only.defaults, only.skips = k.Late, k.Defaults, !k.Waits
+	only.late, only.defaults, only.skips = k.Late, k.Defaults, only.skips || !k.Waits
 	return runScenario(k.Seed, trace, k.Plant, drop, only)
 }
 

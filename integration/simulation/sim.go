@@ -30,7 +30,8 @@ type Sim struct {
 	cut           map[[2]int32]bool // links between nodes that are down
 	oneWay        map[[2]int32]bool // links that are down in one direction, as {from, to}
 	lastRequestID uint64
-	broken        error // the first invariant that did not hold
+	broken        error  // the first invariant that did not hold
+	knownCause    string // the cause of broken, if known_causes.go recognises it
 	facts         invariantHistory
 	histories     map[incarnation]*history
 	bugInjector   bugInjector

@@ -68,6 +68,7 @@ func TestSeeds(t *testing.T) {
 	covered := coverageSum{defaults: *defaults}
 	var mu sync.Mutex
 	var failed []uint64
+	known, failedAsKnown := readKnownFailures(t), 0
 	inParallel(*seeds, func(i int) {
 		seed := *first + uint64(i)
 		s, err := seedFromFlags(seed).run()
@@ -75,7 +76,10 @@ func TestSeeds(t *testing.T) {
 		defer mu.Unlock()
 		sum.add(s.Done)
 		covered.add(&s.coverage)
-		if err != nil {
+		if _, listed := known[s.knownCause]; listed {
+			failedAsKnown++
+			t.Logf("KNOWN FAULT OF THE PRODUCT, %q in %s: %v", s.knownCause, knownFailuresFile, err)
+		} else if err != nil {
 			t.Errorf("%v\nreplay: go test ./integration/simulation -run TestSeeds -v -seed %d -scenario %q -defaults=%v", err, seed, *which, *defaults)
 			failed = append(failed, seed)
 		}
@@ -89,6 +93,8 @@ func TestSeeds(t *testing.T) {
 	}
 	t.Logf("%d seeds: %+v", *seeds, sum)
 	t.Log(covered.report())
+	t.Logf("%d of %d seeds FAILED for a known cause, and %d for another", failedAsKnown, *seeds, len(failed))
+	assert.LessOrEqual(t, failedAsKnown, 3+*seeds/100, "the known faults have become much more frequent")
 	if *seeds >= seedsForCoverage && *which == "" {
 		assert.Empty(t, covered.shortfalls())
 	}

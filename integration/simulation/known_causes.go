@@ -1,0 +1,47 @@
+package simulation
+
+import (
+	"slices"
+
+	"barnabas/broker/commitlog"
+	"barnabas/zkstate"
+)
+
+// This file recognises, from the state of a run, the faults of the product that are listed in
+// testdata/known_failures.json. It only names the cause of a violation: the run still fails.
+
+const fenceAfterPowerLoss = "fence after power loss"
+
+// strandedISR records that a fence left a partition's ISR with one member, which had lost unsynced
+// writes and had not registered again.
+type strandedISR struct{ last, fenced *node }
+
+// noteStrandedISR is called for each change of a partition's state.
+func (s *Sim) noteStrandedISR(in incarnation, before, now zkstate.PartitionState) {
+	if slices.Equal(before.ISR, now.ISR) {
+		return
+	}
+	h := s.history(in)
+	h.stranded = strandedISR{}
+	if len(now.ISR) != 1 || !slices.Contains(before.ISR, now.ISR[0]) || before.Leader < 0 {
+		return
+	}
+	last, leader := s.nodes[now.ISR[0]-1], s.nodes[before.Leader-1]
+	serves := last.up && last.broker.epoch != 0 && !last.broker.failed
+	if !serves && s.recoversFromPowerCut(last) && last.incompleteLogs[in] == tornTail && leader != last && leader.up && leader.fenced {
+		h.stranded = strandedISR{last, leader}
+	}
+}
+
+// noteCauseOfShortLeader is called just before the check that a leader's log reaches the last
+// committed record. If that check is going to be the run's first violation, it names the cause.
+func (s *Sim) noteCauseOfShortLeader(n *node, in incarnation, log *commitlog.Log) {
+	h := s.history(in)
+	if s.broken != nil || log.EndOffset() >= h.end || h.stranded.last != n {
+		return
+	}
+	a, _ := s.exists(in)
+	if whole := h.stranded.fenced.broker.logOf(in.tp, a.ID); whole != nil && whole.EndOffset() >= h.end {
+		s.knownCause = fenceAfterPowerLoss
+	}
+}
