@@ -37,7 +37,10 @@ type history struct {
 	// be lost.
 	uncleanEpoch        int32
 	uncleanLeaderUnseen bool // an unclean leader was elected, and its log was not seen yet
-	stranded            strandedISR
+
+	// The rest is for known_causes.go, and lasts until the ISR changes.
+	stranded         strandedISR
+	lostLogUnnamedAt *node
 }
 
 func (s *Sim) incarnation(tp controller.TopicPartition) incarnation {

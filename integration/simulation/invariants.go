@@ -153,7 +153,7 @@ func (s *Sim) checkPartitionStateChange(c change) {
 	number, err := strconv.Atoi(partition)
 	s.check(err == nil, "I19: %s", c.path)
 	in := s.incarnation(controller.TopicPartition{Topic: topic[0], Partition: int32(number)})
-	s.noteStrandedISR(in, before, now)
+	s.noteISRChange(in, before, now)
 	if !common && s.unclean {
 		s.Done.Unclean++
 		s.checkUncleanElection(c.path, now)

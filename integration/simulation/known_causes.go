@@ -10,19 +10,22 @@ import (
 // This file recognises, from the state of a run, the faults of the product that are listed in
 // testdata/known_failures.json. It only names the cause of a violation: the run still fails.
 
-const fenceAfterPowerLoss = "fence after power loss"
+const (
+	fenceAfterPowerLoss = "fence after power loss"
+	lostLogOnAFullDisk  = "lost log on a full disk"
+)
 
 // strandedISR records that a fence left a partition's ISR with one member, which had lost unsynced
 // writes and had not registered again.
 type strandedISR struct{ last, fenced *node }
 
-// noteStrandedISR is called for each change of a partition's state.
-func (s *Sim) noteStrandedISR(in incarnation, before, now zkstate.PartitionState) {
+// noteISRChange is called for each change of a partition's state.
+func (s *Sim) noteISRChange(in incarnation, before, now zkstate.PartitionState) {
 	if slices.Equal(before.ISR, now.ISR) {
 		return
 	}
 	h := s.history(in)
-	h.stranded = strandedISR{}
+	h.stranded, h.lostLogUnnamedAt = strandedISR{}, nil
 	if len(now.ISR) != 1 || !slices.Contains(before.ISR, now.ISR[0]) || before.Leader < 0 {
 		return
 	}
@@ -33,11 +36,30 @@ func (s *Sim) noteStrandedISR(in incarnation, before, now zkstate.PartitionState
 	}
 }
 
+// noteUnnamedLostLogs is called after a LeaderAndIsr request. It looks for lost logs that a full
+// disk kept the broker from creating anew, and that the request did not name.
+func (b *broker) noteUnnamedLostLogs() {
+	if !b.wasFull || b.failed {
+		return
+	}
+	for in, why := range b.n.incompleteLogs {
+		if why == lostFiles && b.logs.Get(commitlog.TopicPartition(in.tp)) == nil && slices.Contains(b.n.s.stateOf(in).ISR, b.n.id) {
+			b.n.s.history(in).lostLogUnnamedAt = b.n
+		}
+	}
+}
+
 // noteCauseOfShortLeader is called just before the check that a leader's log reaches the last
 // committed record. If that check is going to be the run's first violation, it names the cause.
 func (s *Sim) noteCauseOfShortLeader(n *node, in incarnation, log *commitlog.Log) {
 	h := s.history(in)
-	if s.broken != nil || log.EndOffset() >= h.end || h.stranded.last != n {
+	if s.broken != nil || log.EndOffset() >= h.end {
+		return
+	}
+	if h.lostLogUnnamedAt == n && log.EndOffset() == 0 {
+		s.knownCause = lostLogOnAFullDisk
+	}
+	if h.stranded.last != n {
 		return
 	}
 	a, _ := s.exists(in)
