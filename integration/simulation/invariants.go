@@ -258,7 +258,7 @@ func (s *Sim) converged() error {
 
 // hostsStray reports whether a broker has a replica that is not assigned to it. If a replica is
 // reassigned away and its topic is deleted while the broker has no session, it stays until a
-// restart. Its delayed operations are left to time out.
+// restart. Its delayed operations are left to time out (see strayReplica).
 func (s *Sim) hostsStray(n *node) bool {
 	for _, p := range n.broker.replicas.All() {
 		if a, _, _ := s.topicNode(p.TP().Topic); !slices.Contains(a.Partitions[p.TP().Partition].Replicas, n.id) {

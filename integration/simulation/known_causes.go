@@ -11,13 +11,17 @@ import (
 // testdata/known_failures.json. It only names the cause of a violation: the run still fails.
 
 const (
-	fenceAfterPowerLoss = "fence after power loss"
-	lostLogOnAFullDisk  = "lost log on a full disk"
+	fenceAfterPowerLoss   = "fence after power loss"
+	fenceBeforeFailedSync = "fence before a failed sync"
+	lostLogOnAFullDisk    = "lost log on a full disk"
 )
 
-// strandedISR records that a fence left a partition's ISR with one member, which had lost unsynced
-// writes and had not registered again.
-type strandedISR struct{ last, fenced *node }
+// strandedISR records that a fence left a partition's ISR with one member, which had lost its
+// unsynced writes or had a failing disk.
+type strandedISR struct {
+	last, fenced *node
+	cause        string
+}
 
 // noteISRChange is called for each change of a partition's state.
 func (s *Sim) noteISRChange(in incarnation, before, now zkstate.PartitionState) {
@@ -26,13 +30,19 @@ func (s *Sim) noteISRChange(in incarnation, before, now zkstate.PartitionState) 
 	}
 	h := s.history(in)
 	h.stranded, h.lostLogUnnamedAt = strandedISR{}, nil
-	if len(now.ISR) != 1 || !slices.Contains(before.ISR, now.ISR[0]) || before.Leader < 0 {
+	byController := now.LeaderEpoch > before.LeaderEpoch
+	if len(now.ISR) != 1 || !slices.Contains(before.ISR, now.ISR[0]) || !byController {
 		return
 	}
-	last, leader := s.nodes[now.ISR[0]-1], s.nodes[before.Leader-1]
+	last := s.nodes[now.ISR[0]-1]
+	i := slices.IndexFunc(s.nodes, func(n *node) bool { return n != last && n.up && n.fenced && slices.Contains(before.ISR, n.id) })
 	serves := last.up && last.broker.epoch != 0 && !last.broker.failed
-	if !serves && s.recoversFromPowerCut(last) && last.incompleteLogs[in] == tornTail && leader != last && leader.up && leader.fenced {
-		h.stranded = strandedISR{last, leader}
+	switch {
+	case i < 0 || !s.recoversFromPowerCut(last):
+	case !serves && last.incompleteLogs[in] == tornTail:
+		h.stranded = strandedISR{last, s.nodes[i], fenceAfterPowerLoss}
+	case serves && s.w.now < last.diskFailsUntil:
+		h.stranded = strandedISR{last, s.nodes[i], fenceBeforeFailedSync}
 	}
 }
 
@@ -59,11 +69,11 @@ func (s *Sim) noteCauseOfShortLeader(n *node, in incarnation, log *commitlog.Log
 	if h.lostLogUnnamedAt == n && log.EndOffset() == 0 {
 		s.knownCause = lostLogOnAFullDisk
 	}
-	if h.stranded.last != n {
+	if h.stranded.last != n || !n.lostWrites {
 		return
 	}
 	a, _ := s.exists(in)
 	if whole := h.stranded.fenced.broker.logOf(in.tp, a.ID); whole != nil && whole.EndOffset() >= h.end {
-		s.knownCause = fenceAfterPowerLoss
+		s.knownCause = h.stranded.cause
 	}
 }

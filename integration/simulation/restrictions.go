@@ -36,6 +36,7 @@ const (
 	// The rest hold throughout a run, so they are not counted.
 	noExpiry
 	uncleanWithoutGroups
+	strayReplica
 	noDamagedIdentity
 	noCompaction
 	noReadErrors
@@ -92,7 +93,7 @@ var restrictions = [restrictionCount]struct {
 	yieldsToWaitingFault: {what: "for part of a run, broker failures let a waiting power cut or disk error go first", limit: scheduling},
 
 	kafkaFlushPolicy: {what: "flush policy kafka: no power cut, and a disk error fails no sync", limit: powerLossLimit},
-	otherFailure: {what: "thin-isr: no power cut or disk error until all other brokers have been healthy and unfenced for 4 s",
+	otherFailure: {what: "thin-isr: no power cut or disk error until all other brokers are healthy and have run for 4 s",
 		limit: recordLossLimit, separatesByDefault: faultPairs{losingWrites, nodeFailures}},
 	lastMemberUnaware: {what: "thin-isr: no power cut or disk error on a last ISR member that has not learned of it", limit: recordLossLimit},
 	afterPowerLoss:    {what: "thin-isr: no broker fails for 12 s after a power cut, or 16 s after a disk error", limit: recordLossLimit},
@@ -118,6 +119,7 @@ var restrictions = [restrictionCount]struct {
 
 	noExpiry:             {what: "clocks jump only with expiry and the retention of untiered topics turned off", limit: operatorLimit},
 	uncleanWithoutGroups: {what: "runs with unclean elections have no groups, transactions or lost files", limit: recordLossLimit},
+	strayReplica:         {what: "requests may wait for ever at a broker that has a replica that is not assigned to it", limit: operatorLimit},
 	noDamagedIdentity: {what: "meta.properties is not damaged, and no log directory is removed under a running broker",
 		limit: limit{"guarantees.md", "Damage that stops a broker or a log directory"}},
 	noCompaction:       {what: "no topic is compacted", limit: notSimulated},
