@@ -21,6 +21,9 @@ type lateRequestConfig struct {
 
 	// unchecked is the kind of request that a planted bug exempts from the check for late requests.
 	unchecked *senders.Stream
+	// ignoresLeaderChange is set by a planted bug: brokers ignore leader changes when they check
+	// for late requests.
+	ignoresLeaderChange bool
 }
 
 // latePlants maps the name of a planted bug to the kind of request that it exempts from the
@@ -33,7 +36,7 @@ var latePlants = map[string]senders.Stream{
 }
 
 func (s *Sim) drawLateRequestConfig(seed uint64) {
-	l := &lateRequestConfig{rand: rand.New(rand.NewPCG(seed, 58))}
+	l := &lateRequestConfig{rand: rand.New(rand.NewPCG(seed, 58)), ignoresLeaderChange: s.hasPlantedBug("a new leader trusts its old connections")}
 	l.chance = []float64{0, 0.02, 0.1}[l.rand.IntN(3)]
 	l.maxExtraDelay = []time.Duration{500 * time.Millisecond, 4 * time.Second}[l.rand.IntN(2)]
 	stream, planted := latePlants[s.bugInjector.name]
@@ -41,6 +44,9 @@ func (s *Sim) drawLateRequestConfig(seed uint64) {
 	case planted:
 		l.unchecked, l.chance, l.maxExtraDelay = &stream, 0.15, time.Second
 		s.only.adminOps = []func(*Sim){electByAPI}
+	case l.ignoresLeaderChange:
+		l.chance, l.maxExtraDelay = 0.15, 2*time.Second
+		s.only.adminOps = []func(*Sim){flipTxnCoordinator}
 	case s.only.late && s.bugInjector.name == "":
 		s.late = l
 		return
@@ -146,6 +152,9 @@ func (c *connection) requestOrigin(sender senders.Sender, stream senders.Stream)
 		return nil
 	}
 	r := &senders.Request{Table: c.n.broker.senders, Sender: sender, Stream: stream, Conn: c.id, Accepted: c.accepted, Refused: refused}
+	if s.late.ignoresLeaderChange {
+		r.Accepted = s.wallClock().Add(time.Hour)
+	}
 	s.w.schedule(0, func() {
 		if refused.Load() {
 			s.Done.RefusedAsLate++

@@ -72,6 +72,7 @@ var plantedBugs = []struct{ hazard, plant string }{
 	{"H59", "a late TxnOffsetCommit is applied"},
 	{"H59", "a late marker is written"},
 	{"H59", "a late OffsetCommit is applied"},
+	{"H59", "a new leader trusts its old connections"},
 	{"H60", "local segments go when their upload starts"},
 	{"H60", "a failed upload counts as finished"},
 	{"H60", "epochs of remote segments are not compared"},
@@ -91,6 +92,7 @@ var firstSeedFor = map[string]uint64{
 	// Many seeds detect the next bugs, but each seed that misses one runs for a long time.
 	"a late EndTxn is applied":                   6,
 	"a late marker is written":                   9,
+	"a new leader trusts its old connections":    70,
 	"epochs of remote segments are not compared": 10,
 	"orphaned objects are not looked for":        5,
 }

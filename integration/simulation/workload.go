@@ -271,10 +271,20 @@ func electByZnode(s *Sim) {
 // flipLeader makes another replica the preferred leader, has it elected, and reverts at once: two
 // failovers, faster than the followers fetch (H02).
 func flipLeader(s *Sim) {
-	tp, ok := s.somePartition()
-	if !ok {
-		return
+	if tp, ok := s.somePartition(); ok {
+		s.flipLeaderFor(tp, 100*time.Millisecond, 400*time.Millisecond)
 	}
+}
+
+// flipTxnCoordinator moves a transaction coordinator away for about a request timeout, so that a
+// retry can go to the other one.
+func flipTxnCoordinator(s *Sim) {
+	if tp, ok := s.partitionAmong([]string{transactionTopic}); ok {
+		s.flipLeaderFor(tp, requestTimeout/2, 2*requestTimeout)
+	}
+}
+
+func (s *Sim) flipLeaderFor(tp controller.TopicPartition, least, most time.Duration) {
 	a, _, _ := s.topicNode(tp.Topic)
 	replicas := a.Partitions[tp.Partition].Replicas
 	if len(replicas) < 2 {
@@ -290,7 +300,7 @@ func flipLeader(s *Sim) {
 	}
 	s.Done.Flips++
 	prefer(other)
-	s.duringFaults(s.w.between(100*time.Millisecond, 400*time.Millisecond), func() { prefer(replicas) })
+	s.duringFaults(s.w.between(least, most), func() { prefer(replicas) })
 }
 
 func electByAPI(s *Sim) {
