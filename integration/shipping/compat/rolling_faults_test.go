@@ -138,9 +138,15 @@ func (r *roll) checkFencing(t *testing.T) {
 	r.createOn(t, topic, nil, r.victim, r.peer, r.controller)
 	fenced := fmt.Sprintf("Fenced broker %d", victim)
 	fences, epoch := timesLogged(r.controller, fenced), r.registry.Epoch(t, r.victim)
+	// A broker may lead before it has published its first report, and is not probed until then.
+	cluster.Eventually(t, patience, func() error {
+		_, err := r.session.One(t.Context(), zkstate.Exists(fmt.Sprint("/cluster/barnabas_liveness/", victim)))
+		return err
+	}, "the broker has a liveness report")
 	r.awaitPreferredLeader(t, topic, r.victim)
 
 	r.victim.Pause(t)
+	defer r.victim.Resume(t) // after a failure, so that the load can end
 	cluster.Eventually(t, patience, func(try *assert.CollectT) {
 		r.keepController(t, try)
 		p := partitionAt(try, r.controller, topic)

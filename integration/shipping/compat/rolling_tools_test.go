@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/integration/cluster"
 )
@@ -62,12 +61,10 @@ func (r *roll) checkTools(t *testing.T, tools tree) {
 
 // startStuckGroup commits the same offset again and again, as a stuck consumer with assign() does.
 // One reading calls that stalled only if the coordinator reports the commits, and the leader how
-// long the record has waited: its timestamp is in the future.
+// long the record has waited.
 func (c *loadedCluster) startStuckGroup(t *testing.T) {
 	c.createOn(t, "waiting", nil, c.Brokers...)
-	for range 3 {
-		cluster.Produce(t, c.client, &kgo.Record{Topic: "waiting", Timestamp: time.Now().Add(50 * time.Minute)})
-	}
+	c.produce(t, "waiting", 0, 3)
 	var offsets kadm.Offsets
 	offsets.AddOffset("waiting", 0, 1, -1)
 	var committing sync.WaitGroup
