@@ -74,8 +74,9 @@ func startLoadedCluster(t *testing.T, version tree) *loadedCluster {
 	cluster.CreateTopic(t, c.client, loadTopic, loadPartitions, 3,
 		"min.insync.replicas=2", "remote.storage.enable=true", "local.retention.bytes=1", "segment.bytes=20000")
 	c.WaitWhole(t, loadTopic, loadPartitions, 3)
+	// Batches grow while a broker is silent, and have to fit a segment.
 	c.load = history.Start(t, history.Config{Seeds: c.Seeds(), Topic: loadTopic, Producers: len(codecs), PerSecond: 100, MaxValue: 200,
-		Codecs: codecs, Options: []kgo.Opt{kgo.ClientID(loadClient)}})
+		Codecs: codecs, Options: []kgo.Opt{kgo.ClientID(loadClient), kgo.ProducerBatchMaxBytes(10000)}})
 	c.startStuckGroup(t)
 	return c
 }
