@@ -222,7 +222,10 @@ func (s *Sim) converged() error {
 	if len(active) != 1 {
 		return fmt.Errorf("the controllers are %v", active)
 	}
-	for _, path := range []string{zkstate.DeleteTopicsPath, zkstate.ISRChangeNotificationPath, zkstate.LogDirEventNotificationPath} {
+	if left := sortedNames(s.zk.leader.nodes[zkstate.DeleteTopicsPath].children); len(left) > 0 {
+		return unconverged{fmt.Errorf("%s has %v", zkstate.DeleteTopicsPath, left), controller.TopicPartition{Topic: left[0], Partition: -1}}
+	}
+	for _, path := range []string{zkstate.ISRChangeNotificationPath, zkstate.LogDirEventNotificationPath} {
 		if left := sortedNames(s.zk.leader.nodes[path].children); len(left) > 0 {
 			return fmt.Errorf("%s has %v", path, left)
 		}
@@ -242,7 +245,7 @@ func (s *Sim) converged() error {
 			tp := controller.TopicPartition{Topic: name, Partition: p}
 			known[tp] = true
 			if err := s.partitionConverged(tp, a); err != nil {
-				return err
+				return unconverged{err, tp}
 			}
 		}
 	}

@@ -1,9 +1,14 @@
 package simulation
 
 import (
+	"errors"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"barnabas/broker/commitlog"
+	"barnabas/controller"
 	"barnabas/zkstate"
 )
 
@@ -13,6 +18,7 @@ import (
 const (
 	fenceAfterPowerLoss   = "fence after power loss"
 	fenceBeforeFailedSync = "fence before a failed sync"
+	replicaStaysOffline   = "replica stays offline after a full disk"
 	lostLogOnAFullDisk    = "lost log on a full disk"
 )
 
@@ -75,5 +81,48 @@ func (s *Sim) noteCauseOfShortLeader(n *node, in incarnation, log *commitlog.Log
 	a, _ := s.exists(in)
 	if whole := h.stranded.fenced.broker.logOf(in.tp, a.ID); whole != nil && whole.EndOffset() >= h.end {
 		s.knownCause = h.stranded.cause
+	}
+}
+
+// noteOfflineReplicas follows the LeaderAndIsr responses that a controller gets from one broker.
+func (l *controlQueue) noteOfflineReplicas(resp kmsg.Response) {
+	r, ok := resp.(*kmsg.LeaderAndISRResponse)
+	if !ok {
+		return
+	}
+	for _, p := range r.Partitions {
+		tp := controller.TopicPartition{Topic: p.Topic, Partition: p.Partition}
+		_, offline := l.offline[tp]
+		switch {
+		case p.ErrorCode == 0:
+			delete(l.offline, tp)
+		case p.ErrorCode == kerr.KafkaStorageError.Code, offline && p.ErrorCode == kerr.StaleControllerEpoch.Code:
+			l.offline[tp] = p.ErrorCode
+		}
+	}
+}
+
+// unconverged is the error for a partition that has not converged, or with a partition of -1, for
+// a topic that has not been deleted.
+type unconverged struct {
+	error
+	tp controller.TopicPartition
+}
+
+// noteCauseOfNoConvergence looks for a replica of the partition that the controller last heard of
+// as offline, although its broker has since responded that it has the current leader epoch.
+func (s *Sim) noteCauseOfNoConvergence(err error) {
+	var u unconverged
+	c := s.activeController()
+	if !errors.As(err, &u) || c == nil {
+		return
+	}
+	for id, l := range c.queues {
+		for tp, code := range l.offline {
+			concerned := tp == u.tp || u.tp.Partition < 0 && tp.Topic == u.tp.Topic
+			if concerned && code == kerr.StaleControllerEpoch.Code && s.nodes[id-1].broker.wasFull {
+				s.knownCause = replicaStaysOffline
+			}
+		}
 	}
 }

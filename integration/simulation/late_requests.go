@@ -39,6 +39,9 @@ func (s *Sim) drawLateRequestConfig(seed uint64) {
 	l := &lateRequestConfig{rand: rand.New(rand.NewPCG(seed, 58)), ignoresLeaderChange: s.hasPlantedBug("a new leader trusts its old connections")}
 	l.chance = []float64{0, 0.02, 0.1}[l.rand.IntN(3)]
 	l.maxExtraDelay = []time.Duration{500 * time.Millisecond, 4 * time.Second}[l.rand.IntN(2)]
+	if l.chance == 0 && !s.only.skips && !s.only.defaults && l.rand.IntN(4) > 0 {
+		l.chance = 0.1 // drawn configs allow more outages, in which clients send few requests
+	}
 	stream, planted := latePlants[s.bugInjector.name]
 	switch {
 	case planted:

@@ -31,7 +31,7 @@ type Sim struct {
 	oneWay        map[[2]int32]bool // links that are down in one direction, as {from, to}
 	lastRequestID uint64
 	broken        error  // the first invariant that did not hold
-	knownCause    string // the cause of broken, if known_causes.go recognises it
+	knownCause    string // the cause of the failure, if known_causes.go recognises it
 	facts         invariantHistory
 	histories     map[incarnation]*history
 	bugInjector   bugInjector
@@ -173,6 +173,7 @@ func runScenario(seed uint64, trace *strings.Builder, plant string, drop map[int
 	}
 	s.Done.Steps = s.w.steps
 	if left != nil {
+		s.noteCauseOfNoConvergence(left)
 		return s, s.failed(seed, fmt.Errorf("not converged %v after the last fault: %w", convergenceTimeout, left))
 	}
 	return s, nil
