@@ -26,6 +26,7 @@ func TestAReplicaThatLostItsLogDoesNotLeadAfterASwap(t *testing.T) {
 					"zookeeper.session.timeout.ms": "900000", "barnabas.broker.failure.timeout.ms": "0",
 					// The last ISR member has no replica to hand over to.
 					"controlled.shutdown.max.retries": "1", "controlled.shutdown.retry.backoff.ms": "0",
+					"barnabas.last.will.enable": "false", // it would outlive the test, for as long as the session
 				}))
 				controller, last, other := c.Brokers[0], c.Brokers[1], c.Brokers[2]
 				for _, topic := range []string{"intact", "lost"} {

@@ -59,6 +59,7 @@ func startLoadedCluster(t *testing.T, version tree) *loadedCluster {
 	c.mixedCluster = newMixedCluster(t, cluster.StartProgram(t, version.brokerCommand, c.zk.connectString(), 3, map[string]string{
 		// Neither expires within the test, so only fencing can replace a silent broker.
 		"zookeeper.session.timeout.ms": "900000", "replica.lag.time.max.ms": "900000",
+		"barnabas.last.will.enable": "false", // it would outlive the test, for as long as the session
 
 		"barnabas.scrub.enable": "false", "offsets.topic.num.partitions": "1", "auto.create.topics.enable": "false",
 
