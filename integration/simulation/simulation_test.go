@@ -102,7 +102,12 @@ func TestSeeds(t *testing.T) {
 		assert.Greater(t, sum.Elections, 2**seeds, "the storm must make elections")
 		assert.Greater(t, sum.Crashes+sum.Pauses+sum.Cuts+sum.Expiries, 3**seeds, "there must be faults")
 		assert.Greater(t, sum.TopicsDeleted+sum.Reassignments, 2**seeds, "there must be work")
-		assert.Greater(t, min(sum.Late, sum.RefusedAsLate), *seeds, "there must be late requests")
+		assert.Greater(t, sum.Late, *seeds, "there must be late requests")
+		refused := *seeds
+		if !*defaults {
+			refused /= 2 // these seeds have about one each, too close to require that of fresh ones
+		}
+		assert.Greater(t, sum.RefusedAsLate, refused, "late requests must be refused")
 		assert.Greater(t, min(sum.Uploads, sum.RemoteDeletions, 5*sum.RemoteStarts, sum.Downloads), *seeds, "there must be tiered topics")
 	}
 }
