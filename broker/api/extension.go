@@ -29,10 +29,14 @@ func (d *Dispatcher) maySome(c *call, op kmsg.ACLOperation, resource kmsg.ACLRes
 		return true
 	}
 	// AllowsAny ignores implied operations, such as a consumer's Describe, which follows from Read
-	// even where Read itself is denied. So try a name of each ALLOW pattern.
-	allowing := authorizer.Find(acl.Filter{
-		Resource: resource, Type: kmsg.ACLResourcePatternTypeAny, Operation: kmsg.ACLOperationAny, Permission: kmsg.ACLPermissionTypeAllow,
-	})
+	// even where Read itself is denied. So try a name of each of the client's ALLOW patterns.
+	var allowing []acl.Binding
+	for _, principal := range []string{c.subject.Principal.String(), "User:" + acl.Wildcard} {
+		allowing = append(allowing, authorizer.Find(acl.Filter{
+			Resource: resource, Type: kmsg.ACLResourcePatternTypeAny, Principal: &principal,
+			Operation: kmsg.ACLOperationAny, Permission: kmsg.ACLPermissionTypeAllow,
+		})...)
+	}
 	return slices.ContainsFunc(allowing, func(b acl.Binding) bool {
 		name := b.Name
 		if b.Type == kmsg.ACLResourcePatternTypePrefixed {

@@ -172,6 +172,7 @@ func TestGroupsAndTopicsInAMessageAreAuthorizedByName(t *testing.T) {
 		{[]string{"allow describe ab"}, true, []bool{true, false}},
 		{[]string{"allow describe other"}, true, []bool{false, false}},
 		{[]string{"allow read ab"}, true, []bool{true, false}},
+		{[]string{"allow read ab User:ANONYMOUS", "allow read z User:other"}, true, []bool{true, false}},
 		{[]string{"allow read *", "deny read *"}, true, []bool{true, true}},
 		{[]string{"allow read a*", "deny describe a"}, true, []bool{true, false}},
 		{[]string{"allow read ab", "deny describe a*"}, false, nil},

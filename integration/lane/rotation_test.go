@@ -32,7 +32,7 @@ func TestCasesThatAreLeftOutAreReported(t *testing.T) {
 }
 
 func TestTheRotationFollowsEveryPartOfTheProduct(t *testing.T) {
-	for _, path := range []string{"go.mod", "Dockerfile", "image/install", "tools/tools.go", "config/keys.go", "ssl/verify.go"} {
+	for _, path := range []string{"go.mod", "Dockerfile", "image/install", "tools/doc.go", "config/values.go", "ssl/verify.go"} {
 		assert.True(t, isProduct(path), path)
 	}
 	for _, path := range []string{"README.md", "docs/console.png", "ssl/verify_test.go", "ssl/testdata/a.pem", "integration/lane/lane.go"} {
