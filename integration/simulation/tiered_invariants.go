@@ -41,10 +41,9 @@ func (t *tiers) reinspect(p *remotePartition) {
 	t.s.rereads = false
 }
 
-// remoteBatches returns the batches from offset from to offset to that one finished segment has
+// batches returns the batches from offset from to offset to that one finished segment has
 // with the log's leader epochs. It returns nil if no segment has offset from.
-func (t *tiers) remoteBatches(log *commitlog.Log, from, to int64) (found []byte) {
-	p := t.partition(partitionOf(log))
+func (p *remotePartition) batches(log *commitlog.Log, from, to int64) (found []byte) {
 	for _, o := range p.objects {
 		if o.batches[0].base > from || o.batches[len(o.batches)-1].next <= from || o.indexes == nil || p.states[o.id] != tier.CopyFinished {
 			continue
@@ -75,8 +74,11 @@ func (s *Sim) firstRequired(log *commitlog.Log) int64 {
 // readRemote returns the next batches of a log below its local start offset, which must exist
 // (I21).
 func (b *broker) readRemote(log *commitlog.Log, at int64) ([]byte, error) {
-	s := b.n.s
-	if batches := s.tiers.remoteBatches(log, at, log.LocalStartOffset()); batches != nil {
+	s, id := b.n.s, partitionOf(log)
+	if log.TopicID().IsZero() { // after damage, until the next LeaderAndIsr request restores it
+		id.TopicID = tier.ID(b.n.idsBeforeDamage[log.TP()])
+	}
+	if batches := s.tiers.partition(id).batches(log, at, log.LocalStartOffset()); batches != nil {
 		return batches, nil
 	}
 	s.check(b.n.awaitsRepair(log), "I21: node %d has offset %d of %s neither locally nor in remote storage: %s, leader epochs %v",
@@ -101,7 +103,7 @@ func (k *tierTask) checkRetention(l tier.Log, start, now int64) {
 	h := k.s.history(k.s.incarnation(k.remote.tp()))
 	var left, newest int64
 	for at := max(l.Start, h.deleted); at < l.End; {
-		batches := k.remoteBatches(k.log, at, l.End)
+		batches := k.remote.batches(k.log, at, l.End)
 		if batches == nil {
 			for _, local := range l.Sealed {
 				if local.End > at {
@@ -218,7 +220,7 @@ func (t *tiers) leftOver(p *remotePartition) error {
 		state, end := p.states[o.id], o.batches[len(o.batches)-1].next
 		// An earlier leader's unfinished upload stays until finished segments cover it. Replicas roll at
 		// different offsets, so this leader may still have its last records in the active segment.
-		if state == tier.CopyStarted && end > max(facts.Active.Base, facts.Start) && t.remoteBatches(log, end-1, end) == nil {
+		if state == tier.CopyStarted && end > max(facts.Active.Base, facts.Start) && t.partition(partitionOf(log)).batches(log, end-1, end) == nil {
 			continue
 		}
 		if state > tier.CopyFinished || (state == tier.CopyStarted || end <= log.StartOffset()) && !abandoned(o) {
@@ -226,7 +228,7 @@ func (t *tiers) leftOver(p *remotePartition) error {
 		}
 	}
 	for _, sealed := range facts.Sealed {
-		if t.remoteBatches(log, sealed.Next-1, sealed.Next) == nil {
+		if t.partition(partitionOf(log)).batches(log, sealed.Next-1, sealed.Next) == nil {
 			return fmt.Errorf("I22: the segment of %s at offset %d is not uploaded: %s", p.id, sealed.Base, logOffsets{log})
 		}
 	}
