@@ -71,5 +71,5 @@ func TestLinesAreReadUntilEOFOrCancellation(t *testing.T) {
 	defer end.Close()
 	ctx, cancel = context.WithCancelCause(t.Context())
 	cancel(errAckTimeout)
-	assert.Equal(t, errAckTimeout, lines(ctx, silent, keep), "nobody waits for a line that does not come")
+	assert.Equal(t, errAckTimeout, lines(ctx, silent, keep), "the timeout is reported without another line of input")
 }

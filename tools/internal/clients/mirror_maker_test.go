@@ -18,7 +18,7 @@ func mirrorTool(args []string, out, errs *bytes.Buffer) int { return MirrorMaker
 
 func TestMirrorMakerUsageErrors(t *testing.T) {
 	dir := t.TempDir()
-	source, target, noServers := filepath.Join(dir, "source"), filepath.Join(dir, "target"), filepath.Join(dir, "nobody")
+	source, target, noServers := filepath.Join(dir, "source"), filepath.Join(dir, "target"), filepath.Join(dir, "no-servers")
 	require.NoError(t, os.WriteFile(source, []byte("bootstrap.servers=127.0.0.1:1\ngroup.id=g\npartition.assignment.strategy=org.apache.kafka.clients.consumer.RoundRobinAssignor\n"), 0o600))
 	require.NoError(t, os.WriteFile(noServers, []byte("bootstrap.servers=127.0.0.1:1\n"), 0o600))
 	require.NoError(t, os.WriteFile(target, []byte("bootstrap.servers=127.0.0.1:1\n"), 0o600))
