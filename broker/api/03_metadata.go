@@ -34,7 +34,7 @@ func (d *Dispatcher) metadata(c *call, req *kmsg.MetadataRequest) {
 	}
 	// Even with outdated metadata, a request for only the broker list is served: it tells the
 	// client which other brokers to try.
-	if onlyBrokers := req.Version > 0 && req.Topics != nil && len(req.Topics) == 0; !onlyBrokers && d.cfg.MetadataOutdated() {
+	if !asksOnlyForBrokers(req) && d.cfg.MetadataOutdated() {
 		c.Close(errOutdated)
 		return
 	}
@@ -63,6 +63,10 @@ func (d *Dispatcher) metadata(c *call, req *kmsg.MetadataRequest) {
 		}
 		c.respond(d.metadataResponse(&q))
 	})
+}
+
+func asksOnlyForBrokers(req *kmsg.MetadataRequest) bool {
+	return req.Version > 0 && req.Topics != nil && len(req.Topics) == 0
 }
 
 // onlyNames reports whether every topic is asked for by its name alone.

@@ -198,6 +198,7 @@ type call struct {
 	subject  *acl.Subject // principal and host; nil without an authorizer
 	meter    Meter        // nil: metrics are disabled
 	follower bool         // the request is a follower's fetch
+	probe    bool         // the request is another broker's probe; set only while a request quota exists
 	// refusedAsLate is set if the request was refused because it arrived late on a client's older
 	// connection. The connection is closed after the response.
 	refusedAsLate atomic.Bool
@@ -376,6 +377,7 @@ func (d *Dispatcher) Handle(r *wire.Request) {
 	if d.deps.Authorizer != nil {
 		c.subject = subjectOf(r.Conn)
 	}
+	c.probe = c.hasRequestQuota() && d.isProbe(c, req)
 	handlers[h.Key](d, c, req)
 }
 

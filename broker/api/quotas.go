@@ -2,10 +2,12 @@ package api
 
 import (
 	"math"
+	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/partition"
 	"barnabas/broker/quota"
@@ -74,6 +76,18 @@ func (c *call) hasRequestQuota() bool { return c.quotas != nil && c.quotas.Any(q
 // authorization fails.
 var exemptFromRequestQuota = map[int16]bool{4: true, 5: true, 6: true, 7: true, 27: true, 56: true}
 
+// isProbe reports whether another broker asks for nothing but the list of brokers, or for the API
+// versions before that. A throttled probe would make this broker seem silent. As for a follower's
+// fetch, the exemption takes the ClusterAction permission.
+func (d *Dispatcher) isProbe(c *call, req kmsg.Request) bool {
+	if metadata, ok := req.(*kmsg.MetadataRequest); !(ok && asksOnlyForBrokers(metadata)) && req.Key() != wire.KeyApiVersions {
+		return false
+	}
+	id, err := strconv.ParseInt(c.clientID(), 10, 32)
+	return err == nil && c.Conn.Listener == d.cfg.InterBrokerListener && d.deps.Metadata.Load().Brokers[int32(id)] != nil &&
+		d.mayClusterQuietly(c, kmsg.ACLOperationClusterAction)
+}
+
 // chargeRequestTime charges the request's time on the connection's goroutine and on a worker to the
 // request quota. It is called once, when the response is ready.
 func (c *call) chargeRequestTime(now time.Time) throttle {
@@ -81,7 +95,7 @@ func (c *call) chargeRequestTime(now time.Time) throttle {
 		return throttle{}
 	}
 	took := c.handling.took(now) + c.working.took(now)
-	if c.follower || exemptFromRequestQuota[c.header.Key] && !c.deniedInterBroker {
+	if c.follower || c.probe || exemptFromRequestQuota[c.header.Key] && !c.deniedInterBroker {
 		c.quotas.Exempt(took, now)
 		return throttle{}
 	}

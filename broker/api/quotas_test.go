@@ -180,6 +180,37 @@ func TestUnauthorizedInterBrokerRequestsAreThrottled(t *testing.T) {
 	assert.NotZero(t, w.mutedUntil())
 }
 
+func TestOnlyTheProbesOfBrokersAreExemptFromTheRequestQuota(t *testing.T) {
+	probe := &kmsg.MetadataRequest{Version: 8, Topics: []kmsg.MetadataRequestTopic{}}
+	for name, c := range map[string]struct {
+		req            kmsg.Request
+		clientID       string
+		denied, public bool
+		exempt         bool
+	}{
+		"a probe":               {req: probe, clientID: "1", exempt: true},
+		"its ApiVersions":       {req: &kmsg.ApiVersionsRequest{}, clientID: "1", exempt: true},
+		"all topics":            {req: &kmsg.MetadataRequest{Version: 8}, clientID: "1"},
+		"a client":              {req: probe, clientID: "app"},
+		"no such broker":        {req: probe, clientID: "77"},
+		"without ClusterAction": {req: probe, clientID: "1", denied: true},
+		"on another listener":   {req: probe, clientID: "1", public: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, q := newWorldWithQuota(t, quota.Request, 1)
+			if c.denied {
+				w.d.deps.Authorizer = denyAll{}
+			}
+			if c.public {
+				w.d.cfg.InterBrokerListener = "INTERNAL"
+			}
+			q.Record(quota.Request, quota.Client{User: "ANONYMOUS"}, int64(time.Minute), time.Now())
+			w.handle("PLAINTEXT", kmsg.NewRequestFormatter(kmsg.FormatterClientID(c.clientID)).AppendRequest(nil, c.req, goldenCorrelation)[4:])
+			assert.Equal(t, c.exempt, w.mutedUntil().IsZero())
+		})
+	}
+}
+
 // denyAll is an authorizer that denies everything.
 type denyAll struct{ arbitraryAuthorizer }
 

@@ -12,7 +12,7 @@ import (
 // the overdraft. Frames are charged as their bytes arrive, so a client that announces 100 MB and
 // sends nothing holds nothing. As a result, many half-read frames could use up the budget and
 // deadlock. The overdraft prevents that: the oldest waiting frame may exceed the limit until its
-// request completes.
+// request completes. Some small frames are not charged: see frameReader.mayExceedBudget.
 type memoryBudget struct {
 	limit int64 // in bytes; 0 means no limit, and nothing is counted
 

@@ -100,6 +100,34 @@ func TestReadingPausesWhileMemoryIsShort(t *testing.T) {
 	eventually(t, "all is given back", func() bool { return s.memory.held() == 0 })
 }
 
+func TestOneSmallRequestOnAnInterBrokerListenerWaitsForNoMemory(t *testing.T) {
+	cfg := testConfig()
+	cfg.QueuedMaxBytes, cfg.Protected = 1, []string{"TEST"}
+	held := make(chan *wire.Request, 10)
+	s := start(t, cfg, handler{handle: func(r *wire.Request) { held <- r }})
+	dial(t, s).send(make([]byte, 2*largestBuffer))
+	overdraft := <-held
+	dial(t, s).send(make([]byte, largestBuffer+1))
+	eventually(t, "a large request waits", func() bool { return s.memory.queued() == 1 })
+
+	prober := dial(t, s)
+	for _, size := range []int{20, largestBuffer, 20} {
+		prober.send(make([]byte, size))
+		echo(<-held)
+		require.Len(t, prober.receive(), size)
+	}
+	prober.send([]byte("first"))
+	prober.send([]byte("second"))
+	first := <-held
+	eventually(t, "a connection's second request waits", func() bool { return s.memory.queued() == 2 })
+
+	echo(first)
+	echo(overdraft)
+	echo(<-held)
+	echo(<-held)
+	eventually(t, "all is given back", func() bool { return s.memory.held() == 0 })
+}
+
 func TestManyHalfReadFramesDoNotBlockEachOther(t *testing.T) {
 	cfg := testConfig()
 	cfg.QueuedMaxBytes = 300_000

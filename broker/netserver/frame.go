@@ -110,7 +110,7 @@ func (r *frameReader) readBody(c *memoryClaim, size int) ([]byte, error) {
 	}
 	// The buffer must at least hold the bytes that have already arrived.
 	room = min(size, max(initialFrameBuffer, room, r.end-r.start))
-	if err := r.reserveMemory(c, room); err != nil {
+	if err := r.reserveMemory(c, room, size); err != nil {
 		return nil, err
 	}
 	frame := wire.GetBuffer(room)
@@ -125,7 +125,7 @@ func (r *frameReader) readBody(c *memoryClaim, size int) ([]byte, error) {
 	for len(frame) < size {
 		if len(frame) == room {
 			more := min(size, room*growthFactor)
-			if err := r.reserveMemory(c, more-room); err != nil {
+			if err := r.reserveMemory(c, more-room, size); err != nil {
 				return frame, err
 			}
 			grown := append(wire.GetBuffer(more), frame...)
@@ -148,11 +148,11 @@ func (r *frameReader) readBody(c *memoryClaim, size int) ([]byte, error) {
 	return frame, nil
 }
 
-// reserveMemory reserves n more bytes of the memory budget for a frame. If it has to wait for them,
-// it first sends the responses that are ready.
-func (r *frameReader) reserveMemory(c *memoryClaim, n int) error {
+// reserveMemory reserves n more bytes of the memory budget for a frame of the given size. If it
+// has to wait for them, it first sends the responses that are ready.
+func (r *frameReader) reserveMemory(c *memoryClaim, n, size int) error {
 	memory := r.conn.server.memory
-	if memory.take(c, int64(n)) {
+	if memory.take(c, int64(n)) || r.mayExceedBudget(size) {
 		return nil
 	}
 	r.conn.flush()
@@ -165,6 +165,19 @@ func (r *frameReader) reserveMemory(c *memoryClaim, n int) error {
 		r.stallWindowStart.Store(began + int64(time.Since(waited)))
 	}
 	return nil
+}
+
+// mayExceedBudget reports whether a frame is read although the memory budget is used up. Each
+// connection of an inter-broker listener may hold one small frame, so that probes and the
+// authentication before them never wait for producers. That costs no more than its read buffer may.
+func (r *frameReader) mayExceedBudget(size int) bool {
+	c := r.conn
+	if size > largestBuffer || !c.server.limiter.interBroker[c.acceptedBy.Name] {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.requestBytes == 0
 }
 
 // fill reads once into the small buffer.
