@@ -48,15 +48,13 @@ type socketSender struct {
 
 	// The arguments and result of the next system call. The methods are bound to func values once,
 	// to avoid allocating a closure per write.
-	pieces         [][]byte
-	flags          int
-	file           *os.File
-	permits        *vfs.Permits // limits concurrent system calls on file's log directory
-	offset, length int64
-	failure        error
-	sendmsgStep    func(fd uintptr) bool
-	offerStep      func(fd uintptr) bool
-	sendfileStep   func(fd uintptr) bool
+	pieces       [][]byte
+	flags        int
+	records      vfs.FileRange // what is left to send with sendfile
+	failure      error
+	sendmsgStep  func(fd uintptr) bool
+	offerStep    func(fd uintptr) bool
+	sendfileStep func(fd uintptr) bool
 
 	gathered [][]byte
 	scratch  []byte // a pooled buffer for the small file ranges that are copied into gathered
@@ -147,14 +145,13 @@ func (s *socketSender) addRange(r vfs.FileRange) error {
 	if r.Length <= 0 {
 		return nil
 	}
-	file := r.OSFile()
 	lender, _ := r.File.(vfs.Lender)
 	switch {
 	case r.Length <= maxCopiedRangeBytes:
 		return s.addCopy(r)
 	case lender != nil:
 		return s.addLent(lender, r)
-	case file == nil:
+	case r.OSFile() == nil:
 		return s.addCopy(r)
 	}
 	if into := r.Offset % pageSize; into > 0 {
@@ -170,9 +167,9 @@ func (s *socketSender) addRange(r vfs.FileRange) error {
 		return err
 	}
 	s.scratch = s.scratch[:0] // push has sent its content, so it can be reused
-	s.file, s.permits, s.offset, s.length = file, r.Permits(), r.Offset, r.Length
+	s.records = r
 	err := s.run(s.sendfileStep)
-	s.file = nil
+	s.records = vfs.FileRange{}
 	return err
 }
 
@@ -288,14 +285,18 @@ func (s *socketSender) consume(n int) {
 
 // sendfile sends the rest of the file range. It returns false if the socket buffer is full.
 func (s *socketSender) sendfile(fd uintptr) bool {
-	for s.length > 0 {
-		s.permits.Acquire() // the socket is non-blocking, so the call waits for the disk only
-		n, err := unix.Sendfile(int(fd), int(s.file.Fd()), &s.offset, int(min(s.length, sendfileChunk)))
-		s.permits.Release()
+	r := &s.records
+	for r.Length > 0 {
+		var n int
+		var err error
+		// The socket is non-blocking, so the call waits for the disk only, never for the client.
+		r.WhileReading(func() {
+			n, err = unix.Sendfile(int(fd), int(r.OSFile().Fd()), &r.Offset, int(min(r.Length, sendfileChunk)))
+		})
 		switch {
-		case n > 0: // sendfile has already advanced s.offset
+		case n > 0: // sendfile has already advanced r.Offset
 			s.touch()
-			s.length -= int64(n)
+			r.Length -= int64(n)
 		case err == unix.EINTR:
 		case err == unix.EAGAIN:
 			return false
@@ -303,7 +304,7 @@ func (s *socketSender) sendfile(fd uintptr) bool {
 			s.failure = os.NewSyscallError("sendfile", err)
 			return true
 		default:
-			s.failure = fmt.Errorf("cannot read records to send: %s ends before %d: %w", s.file.Name(), s.offset, io.ErrUnexpectedEOF)
+			s.failure = fmt.Errorf("cannot read records to send: %s ends before %d: %w", r.File.Name(), r.Offset, io.ErrUnexpectedEOF)
 			return true
 		}
 	}

@@ -23,19 +23,20 @@ type Bounded struct {
 
 // boundedDir holds the permits of one directory. Calls that are slow even on a healthy disk have
 // other permits than calls that the page cache serves, so that a burst of syncs does not delay
-// fetches.
+// fetches, and cold or hung reads delay no append.
 type boundedDir struct {
 	path  string
-	io    *Permits // reads, writes, opens and the like
+	io    *Permits // writes, opens and the like
+	reads *Permits // reads of open files
 	syncs *Permits // syncs and deletions
 	space *Permits // statfs, which most file systems serve from memory while their disk is stalled
 
-	writing, syncing *callProgress
+	reading, writing, syncing *callProgress
 }
 
-// NewBounded allows each directory up to limit concurrent reads and writes, and the same number of
-// concurrent syncs. onStall, if not nil, is called when a call has waited long for a permit, and
-// again when that wait is over.
+// NewBounded allows each directory up to limit concurrent writes, and as many reads and as many
+// syncs. onStall, if not nil, is called when a call has waited long for a permit, and again when
+// that wait is over.
 func NewBounded(dirs []string, limit int, onStall func(dir string, waited time.Duration, over bool)) *Bounded {
 	b := &Bounded{}
 	for _, dir := range dirs {
@@ -43,8 +44,11 @@ func NewBounded(dirs []string, limit int, onStall func(dir string, waited time.D
 		if onStall != nil {
 			s = &stallReporter{after: stalledAfter, report: func(waited time.Duration, over bool) { onStall(dir, waited, over) }}
 		}
-		b.dirs = append(b.dirs, boundedDir{filepath.Clean(dir), newPermits(limit, s), newPermits(limit, s), newPermits(1, s),
-			new(callProgress), new(callProgress)})
+		b.dirs = append(b.dirs, boundedDir{
+			path: filepath.Clean(dir),
+			io:   newPermits(limit, s), reads: newPermits(limit, s), syncs: newPermits(limit, s), space: newPermits(1, s),
+			reading: new(callProgress), writing: new(callProgress), syncing: new(callProgress),
+		})
 	}
 	slices.SortFunc(b.dirs, func(x, y boundedDir) int { return len(y.path) - len(x.path) })
 	return b
@@ -54,6 +58,7 @@ func NewBounded(dirs []string, limit int, onStall func(dir string, waited time.D
 func (b *Bounded) Resize(limit int) {
 	for _, d := range b.dirs {
 		d.io.resize(limit)
+		d.reads.resize(limit)
 		d.syncs.resize(limit)
 	}
 }
@@ -83,9 +88,13 @@ func (b *Bounded) OpenFile(name string, flag int, perm fs.FileMode) (File, error
 		defer d.writing.begin().end()
 	}
 	defer acquirePermit(d.io).Release()
+	if flag&os.O_CREATE == 0 {
+		defer d.reading.begin().end()
+	}
 	f, err := osFS{}.OpenFile(name, flag, perm)
 	if opened, ok := f.(*osFile); ok {
-		opened.io, opened.syncs, opened.writing, opened.syncing = d.io, d.syncs, d.writing, d.syncing
+		opened.io, opened.reads, opened.syncs = d.io, d.reads, d.syncs
+		opened.reading, opened.writing, opened.syncing = d.reading, d.writing, d.syncing
 	}
 	return f, err
 }
@@ -126,7 +135,9 @@ func (b *Bounded) ReadDir(name string) ([]fs.DirEntry, error) {
 
 // Stat implements FS.
 func (b *Bounded) Stat(name string) (fs.FileInfo, error) {
-	defer acquirePermit(b.dirOf(name).io).Release()
+	d := b.dirOf(name)
+	defer acquirePermit(d.io).Release()
+	defer d.reading.begin().end()
 	return OS.Stat(name)
 }
 

@@ -65,7 +65,7 @@ func TestEveryCallTakesAPermit(t *testing.T) {
 	d, path := disks.dirOf(dir), func(name string) string { return filepath.Join(dir, name) }
 	f, err := disks.OpenFile(path("log"), os.O_RDWR|os.O_CREATE, 0o644)
 	require.NoError(t, err)
-	require.Same(t, d.io, NewRange(f, 0, 1, nil).Permits())
+	require.Same(t, d.reads, NewRange(f, 0, 1, nil).Permits())
 	for _, c := range []struct {
 		name    string
 		permits *Permits
@@ -73,7 +73,8 @@ func TestEveryCallTakesAPermit(t *testing.T) {
 	}{
 		{"Append", d.io, func() error { return f.Append([]byte("a"), []byte("b")) }},
 		{"WriteAt", d.io, func() error { _, err := f.WriteAt([]byte("c"), 0); return err }},
-		{"ReadAt", d.io, func() error { _, err := f.ReadAt(make([]byte, 1), 0); return err }},
+		{"ReadAt", d.reads, func() error { _, err := f.ReadAt(make([]byte, 1), 0); return err }},
+		{"WhileReading", d.reads, func() error { NewRange(f, 0, 1, nil).WhileReading(func() {}); return nil }},
 		{"Truncate", d.io, func() error { return f.Truncate(1) }},
 		{"Reserve", d.io, func() error { f.Reserve(10); return nil }},
 		{"Sync", d.syncs, f.Sync},
@@ -101,6 +102,7 @@ func TestEveryCallTakesAPermit(t *testing.T) {
 	require.NoError(t, f.Close(), "Close returns without a permit")
 	awaitWaiters(t, d.io, 1)
 	d.io.Release()
+	awaitWaiters(t, d.io, -1)
 	_, err = f.ReadAt(make([]byte, 1), 0)
 	require.ErrorIs(t, err, os.ErrClosed)
 }

@@ -89,7 +89,17 @@ func (r FileRange) OSFile() *os.File {
 // during each call.
 func (r FileRange) Permits() *Permits {
 	if f, ok := r.File.(*osFile); ok {
-		return f.io
+		return f.reads
 	}
 	return nil
+}
+
+// WhileReading runs a system call that reads OSFile and waits for nothing but the disk. Like any
+// other read, the call holds a permit and counts in Bounded.ReadProgress.
+func (r FileRange) WhileReading(call func()) {
+	if f, ok := r.File.(*osFile); ok {
+		defer acquirePermit(f.reads).Release()
+		defer f.reading.begin().end()
+	}
+	call()
 }

@@ -111,8 +111,8 @@ type osFile struct {
 	end  atomic.Int64
 	tail tailCache
 
-	io, syncs        *Permits // nil unless a Bounded opened the file
-	writing, syncing *callProgress
+	io, reads, syncs          *Permits // nil unless a Bounded opened the file
+	reading, writing, syncing *callProgress
 }
 
 func (f *osFile) Name() string { return f.f.Name() }
@@ -153,8 +153,9 @@ func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
 	if f.tail.read(p, off) {
 		return len(p), nil
 	}
-	f.io.Acquire()
-	defer f.io.Release()
+	f.reads.Acquire()
+	defer f.reads.Release()
+	defer f.reading.begin().end()
 	return f.f.ReadAt(p, off)
 }
 

@@ -2,7 +2,7 @@ package vfs
 
 import "sync/atomic"
 
-// callProgress counts the calls that change a directory, so that a hung disk can be told from a
+// callProgress counts one kind of call in a directory, so that a hung disk can be told from a
 // slow one without reading the clock. Each call is counted in the batch of the current round. A new
 // round begins only when all calls of the previous round have finished, so a hung call stops the
 // rounds. A nil *progress counts nothing.
@@ -42,9 +42,9 @@ func (p *callProgress) load() Progress {
 	return now
 }
 
-// Progress counts the writes, or the syncs, in one directory.
+// Progress counts the reads, the writes or the syncs in one directory.
 type Progress struct {
-	Pending  int // calls that are running, or waiting for a permit
+	Pending  int // calls that are running, and writes and syncs that wait for a permit
 	Finished uint64
 	// Round grows from one report to the next, unless a call from an earlier round is still
 	// pending.
@@ -57,3 +57,7 @@ func (b *Bounded) Progress(dir string) (writes, syncs Progress) {
 	d := b.dirOf(dir)
 	return d.writing.load(), d.syncing.load()
 }
+
+// ReadProgress is like Progress, for reads. One that waits for a permit is not pending: any number
+// of consumers may queue for a disk that works.
+func (b *Bounded) ReadProgress(dir string) Progress { return b.dirOf(dir).reading.load() }

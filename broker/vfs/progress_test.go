@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestProgressCountsWritesAndSyncsButNoReads(t *testing.T) {
+func TestProgressCountsWritesSyncsAndReadsApart(t *testing.T) {
 	dir := t.TempDir()
 	b := NewBounded([]string{dir}, 1, nil)
 	f, err := b.OpenFile(filepath.Join(dir, "a"), os.O_RDWR|os.O_CREATE, 0o644)
@@ -33,6 +33,25 @@ func TestProgressCountsWritesAndSyncsButNoReads(t *testing.T) {
 	writes, syncs := b.Progress(dir)
 	assert.Equal(t, Progress{Finished: 2, Round: writes.Round}, writes)
 	assert.Equal(t, Progress{Finished: 1, Round: syncs.Round}, syncs)
+	assert.EqualValues(t, 1, b.ReadProgress(dir).Finished)
+}
+
+func TestAHungReadIsPendingAndDelaysNoAppend(t *testing.T) {
+	dir := t.TempDir()
+	b := NewBounded([]string{dir}, 1, nil)
+	f, err := b.OpenFile(filepath.Join(dir, "a"), os.O_RDWR|os.O_CREATE, 0o644)
+	require.NoError(t, err)
+	defer f.Close()
+
+	queued := make(chan error)
+	NewRange(f, 0, 0, nil).WhileReading(func() {
+		go func() { _, err := f.ReadAt(make([]byte, 1), 0); queued <- err }()
+		awaitWaiters(t, b.dirOf(dir).reads, 1)
+		assert.Equal(t, 1, b.ReadProgress(dir).Pending, "the queued read is not pending")
+		require.NoError(t, f.Append([]byte("x")))
+	})
+	require.NoError(t, <-queued)
+	assert.Zero(t, b.ReadProgress(dir).Pending)
 }
 
 func TestOneHungCallStopsTheProgressRoundCounter(t *testing.T) {

@@ -28,6 +28,9 @@ const (
 	// A sync may take syncTimeoutFactor times the failure timeout before its disk counts as
 	// stalled, because syncing a whole segment takes seconds even on a healthy disk.
 	syncTimeoutFactor = 10
+	// A read may take as long as a single write. Several slow ones are no stall: consumers can keep
+	// any disk busy with old segments.
+	readTimeoutFactor = 3
 	probeVersion      = 8
 	withdrawTimeout   = time.Second
 	publishBackoff    = 5 * time.Second
@@ -188,8 +191,10 @@ func (d *Detector) diskWriteStates() []liveness.Writes {
 	var all []liveness.Writes
 	for _, dir := range d.cfg.LogDirs {
 		writes, syncs := d.cfg.Disks.Progress(dir)
+		reads := d.cfg.Disks.ReadProgress(dir)
 		all = append(all, liveness.Writes{Dir: dir, Pending: writes.Pending, Finished: writes.Finished, Round: writes.Round, Patience: 1},
-			liveness.Writes{Dir: dir, Pending: syncs.Pending, Finished: syncs.Finished, Round: syncs.Round, Patience: patience})
+			liveness.Writes{Dir: dir, Pending: syncs.Pending, Finished: syncs.Finished, Round: syncs.Round, Patience: patience},
+			liveness.Writes{Dir: dir, Pending: reads.Pending, Round: reads.Round, Patience: readTimeoutFactor, MayBeSlow: true})
 	}
 	return all
 }

@@ -2,7 +2,8 @@ package liveness
 
 import "time"
 
-// Writes is the progress of one kind of write in a log directory.
+// Writes is the progress of one kind of work in a log directory: writes, syncs, reads, or the
+// controller requests that its replicas depend on.
 type Writes struct {
 	Dir      string
 	Pending  int
@@ -10,6 +11,9 @@ type Writes struct {
 	Round    uint64 // changes unless an old write is still pending
 	// Patience multiplies the timeout for this kind.
 	Patience int
+	// MayBeSlow is for work that takes seconds on a healthy broker too, such as cold reads. It is a
+	// stall only if Round stands still for Patience timeouts.
+	MayBeSlow bool
 }
 
 const (
@@ -73,5 +77,8 @@ func (d *disk) slow(now Writes, passed, timeout time.Duration) bool {
 		d.oldest = 0
 	}
 	d.Writes = now
+	if now.MayBeSlow {
+		return d.oldest >= timeout
+	}
 	return d.slowFor >= timeout || d.oldest >= longestWrite*timeout
 }
