@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -133,6 +134,7 @@ func (c *Cluster) describeTopics(ctx context.Context, requested []kmsg.MetadataR
 }
 
 // AllTopics describes all topics without their configs. It omits those being created or deleted.
+// Like Topics, it marks no reassignments for a principal without Describe on the cluster.
 func (c *Cluster) AllTopics(ctx context.Context) ([]Topic, error) {
 	resp, err := c.metadata(ctx, nil)
 	if err != nil {
@@ -140,7 +142,7 @@ func (c *Cluster) AllTopics(ctx context.Context) ([]Topic, error) {
 	}
 	topics := topicsOf(resp)
 	moves, err := c.Moves(ctx)
-	if err != nil {
+	if err != nil && !errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		return nil, err
 	}
 	markReassignments(topics, moves)

@@ -155,17 +155,29 @@ func (k *consumption) printer() (func(*kgo.Record) error, error) {
 	}, nil
 }
 
+// partitions returns the topic's partitions and their leaders. It does not read the topic's configs,
+// which a consumer's ACLs do not allow.
+func (k *consumption) partitions() ([]cluster.Partition, error) {
+	s, err := k.cluster.Topology(k.ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range s.Topics {
+		if t.Name == k.topic {
+			return t.Partitions, nil
+		}
+	}
+	return nil, &cluster.NotFoundError{Kind: "topic", Name: k.topic}
+}
+
 // locate sets each partition's start and end offset.
 func (k *consumption) locate(now time.Time) error {
-	if err := k.requireTopics([]string{k.topic}); err != nil {
-		return err
-	}
-	topics, err := k.cluster.Topics(k.ctx, []string{k.topic})
+	partitions, err := k.partitions()
 	if err != nil {
 		return err
 	}
 	var all []plan.Partition
-	for _, p := range topics[0].Partitions {
+	for _, p := range partitions {
 		if only := k.values("partition"); len(only) == 0 || slices.Contains(only, strconv.Itoa(int(p.ID))) {
 			all = append(all, plan.Partition{Topic: k.topic, ID: p.ID})
 			k.parts = append(k.parts, &partitionCursor{partition: plan.Partition{Topic: k.topic, ID: p.ID}, leader: p.Leader})
@@ -348,11 +360,11 @@ func (k *consumption) fetch(p *partitionCursor, keep func(*kgo.Record) error) er
 		if err := k.pause(); err != nil {
 			return err
 		}
-		topics, err := k.cluster.Topics(k.ctx, []string{k.topic})
+		partitions, err := k.partitions()
 		if err != nil {
 			return err
 		}
-		for _, now := range topics[0].Partitions {
+		for _, now := range partitions {
 			if now.ID == p.partition.ID {
 				p.leader = now.Leader
 			}

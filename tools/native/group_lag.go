@@ -1,8 +1,6 @@
 package native
 
 import (
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -85,17 +83,19 @@ const fetchesForLagInTime = 1000
 
 // lagInTime returns the age of each group's oldest unconsumed record; negative if unknown.
 func (c *call) lagInTime(groups map[string][]cluster.GroupPartition) map[string]time.Duration {
-	lagging := map[string]bool{}
+	lagging := false
 	for _, partitions := range groups {
 		for _, p := range partitions {
 			if n, known := p.Lag(); known && n > 0 {
-				lagging[p.Partition.Topic] = true
+				lagging = true
 			}
 		}
 	}
 	var topics []cluster.Topic
-	if len(lagging) > 0 {
-		topics, _ = c.cluster.Topics(c.ctx, slices.Collect(maps.Keys(lagging))) // without leaders the ages are unknown
+	if lagging {
+		if s, err := c.cluster.Topology(c.ctx); err == nil { // without leaders the ages are unknown
+			topics = s.Topics
+		}
 	}
 	var ages lag.Ages
 	ages.Begin(c.cluster, topics, fetchesForLagInTime)

@@ -44,6 +44,8 @@ type topLine struct {
 
 	Unknown     int  `json:"unknown_partitions"` // which the rates and the lag leave out
 	SizePartial bool `json:"size_partial"`       // Size leaves out replicas
+
+	noSizes bool // no broker has reported sizes, although Metadata was served
 }
 
 // note says what a row's sums leave out.
@@ -53,6 +55,8 @@ func (l topLine) note() string {
 		notes = append(notes, count(l.Unknown, "partition")+" unknown")
 	}
 	switch {
+	case l.SizePartial && l.noSizes:
+		notes = append(notes, "sizes need Describe on the cluster")
 	case l.SizePartial && l.Broker != nil:
 		notes = append(notes, "down or not responding")
 	case l.SizePartial:
@@ -118,7 +122,7 @@ func topOf(by string, before, after *cluster.Reading) *topDocument {
 	for _, t := range map[string][]cluster.Traffic{"broker": brokers, "topic": topics, "group": groups}[by] {
 		line := topLine{Messages: rateOf(t.Messages), BytesIn: bytesOf(t.BytesIn),
 			BytesOut: bytesOf(t.BytesOut), Size: documents.Known(t.Size), Lag: documents.Known(t.Lag), LagRate: rateOf(t.LagRate),
-			Unknown: t.Unknown, SizePartial: t.Unsized}
+			Unknown: t.Unknown, SizePartial: t.Unsized, noSizes: len(after.Sizes) == 0}
 		switch by {
 		case "broker":
 			line.Broker = documents.Known(int64(t.Broker))

@@ -39,6 +39,7 @@ func TestMetadataQuorumUsageErrors(t *testing.T) {
 	help := tooltest.RunLine(metadataQuorumTool, "--help")
 	assert.Zero(t, help.Code, "of this one help is no failure")
 	assert.Contains(t, help.Stdout, "add-controller")
+	assert.Contains(t, help.Stdout, "is a stub")
 }
 
 func TestLogDirectoriesAreShown(t *testing.T) {

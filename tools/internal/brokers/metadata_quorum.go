@@ -27,7 +27,7 @@ var brokersOrControllers = []subcommands.Argument{
 }
 
 var metadataQuorumCommand = subcommands.Command{
-	Name: "kafka-metadata-quorum", Doc: "This tool describes the metadata quorum of a KRaft cluster.",
+	Name: "kafka-metadata-quorum", Doc: "This tool is a stub that exits with 1. For a KRaft cluster, use Kafka's tool.",
 	OneOf:     [][]string{{"bootstrap-server", "bootstrap-controller"}},
 	Arguments: brokersOrControllers,
 	Commands: []subcommands.Command{

@@ -1,0 +1,48 @@
+package native
+
+import (
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"barnabas/integration/cluster"
+)
+
+// A consumer's ACLs give neither DescribeConfigs on its topic nor Describe on the cluster.
+func TestCommandsWithOnlyAConsumersACLs(t *testing.T) {
+	const module = "org.apache.kafka.common.security.plain.PlainLoginModule required "
+	sasl := net.JoinHostPort("127.0.0.1", strconv.Itoa(cluster.Port(t)))
+	s := newFixture(t, cluster.Barnabas, append(slices.Clone(authorizerConfigs),
+		"listeners=PLAINTEXT://${addr},SASL_PLAINTEXT://"+sasl, "sasl.enabled.mechanisms=PLAIN",
+		"listener.name.sasl_plaintext.plain.sasl.jaas.config="+module+`user_billing="secret";`)...)
+	s.mustRun("topic create orders audit --partitions 2", "")
+	s.produceAndCommit()
+	s.mustRun("acl add User:billing topic:orders group:billing --consumer", "")
+	config := inputFile(t, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"+
+		"sasl.jaas.config="+module+`username="billing" password="secret";`)
+	asBilling := func(call string) toolResult {
+		return run(t, sasl, append(strings.Fields(call), "--command-config", config)...)
+	}
+	require.Eventually(t, func() bool {
+		return strings.Contains(asBilling("group describe billing").stdout, "orders")
+	}, settle, 100*time.Millisecond, "both ACLs have reached the broker")
+
+	for _, c := range []struct{ call, want string }{
+		{"consume orders", `(?s)value 0.*value 8`},
+		{"topic list", `\AT.*\norders +2 +1 +0 +0 +-\n\z`},
+		{"group describe billing", `lag in time: \d`},
+		{"top --by broker --over 100ms", `(?m)^1 .* sizes need Describe on the cluster$`},
+		{"top --by topic --over 100ms", `(?m)^orders .* sizes need Describe on the cluster$`},
+	} {
+		got := asBilling(c.call)
+		assert.Zero(t, got.code, "%s: %s", c.call, got.stderr)
+		assert.Regexp(t, c.want, got.stdout, c.call)
+	}
+	assert.Equal(t, toolResult{3, "", "barnabas: topic audit does not exist\n"}, asBilling("consume audit"))
+}
