@@ -128,6 +128,9 @@ func Fetch(ctx context.Context, send func(context.Context, kmsg.Request) (kmsg.R
 
 func (c *Cluster) fetch(ctx context.Context, leader int32, req *kmsg.FetchRequest) (*kmsg.FetchResponseTopicPartition, error) {
 	resp, err := Fetch(ctx, c.client.Broker(int(leader)).RetriableRequest, req)
+	if err != nil && err.Error() == "unknown broker" { // franz-go does not export this error
+		return nil, fmt.Errorf("broker %d has left the cluster: %w", leader, kerr.LeaderNotAvailable)
+	}
 	if err != nil {
 		return nil, err
 	}
