@@ -38,7 +38,8 @@ type ReadResult struct {
 	list []*segment // the segment list at the time of the read
 }
 
-// readAttempts limits how often a read restarts because its segment was deleted concurrently.
+// readAttempts limits how often a read restarts because its segment was deleted or truncated
+// concurrently.
 const readAttempts = 4
 
 // largeBatch is the batch size from which a read omits a last batch that MaxBytes would truncate.
@@ -55,11 +56,18 @@ const largeBatch = 32 << 10
 // truncates it (see largeBatch).
 func (l *Log) Read(from int64, o ReadOptions) (ReadResult, error) {
 	for attempt := 1; ; attempt++ {
+		truncations := l.truncations.Load()
 		r, err := l.read(from, o)
-		if err == nil || attempt == readAttempts || !errors.Is(err, fs.ErrNotExist) {
+		if err == nil || attempt == readAttempts || !l.changedDuringRead(err, truncations) {
 			return r, l.readError(err)
 		}
 	}
+}
+
+// changedDuringRead reports whether a read may have failed only because a segment was deleted or
+// the log was truncated meanwhile, which is no damage.
+func (l *Log) changedDuringRead(err error, truncations int64) bool {
+	return errors.Is(err, fs.ErrNotExist) || l.truncations.Load() != truncations
 }
 
 // readError handles an error of a read. It schedules damage for examination, and takes the log

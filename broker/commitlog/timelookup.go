@@ -1,9 +1,7 @@
 package commitlog
 
 import (
-	"errors"
 	"io"
-	"io/fs"
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/leaderepoch"
@@ -89,8 +87,9 @@ func (l *Log) retryLookup(search func() (timeHit, error)) (timeHit, error) {
 		if err := l.Err(); err != nil {
 			return timeHit{}, err
 		}
+		truncations := l.truncations.Load()
 		h, err := search()
-		if err == nil || attempt == readAttempts || !errors.Is(err, fs.ErrNotExist) {
+		if err == nil || attempt == readAttempts || !l.changedDuringRead(err, truncations) {
 			return h, l.readError(err)
 		}
 	}

@@ -55,6 +55,7 @@ type fetcherKey struct {
 type Manager struct {
 	cfg      Config
 	versions versions
+	running  sync.WaitGroup // the loops' goroutines
 
 	mu struct {
 		sync.Mutex
@@ -132,12 +133,16 @@ func (m *Manager) addLocked(from []partition.FetchFrom) {
 		k := fetcherKey{leader: f.Leader, number: int(fetcherNumber(f.Partition.TP(), m.cfg.NumFetchers))}
 		l := m.mu.loops[k]
 		if l == nil {
-			l = newLoop(&m.cfg, k, m.versions, m.cfg.Dial(f.Leader, k.number))
+			l = newLoop(&m.cfg, k, m.versions, m.cfg.Dial(f.Leader, k.number), &m.running)
 			m.mu.loops[k] = l
 		}
 		tp := f.Partition.TP()
-		if before := m.mu.byPartition[tp].loop; before != nil && before != l {
-			before.remove([]commitlog.TopicPartition{tp})
+		if before := m.mu.byPartition[tp]; before.loop != nil && before.loop != l {
+			before.loop.remove([]commitlog.TopicPartition{tp})
+			if before.leaderEpoch == f.LeaderEpoch {
+				// No role change has fenced the old fetcher, which could still truncate the log.
+				before.loop.awaitLogOps()
+			}
 		}
 		m.mu.byPartition[tp] = fetcherAssignment{loop: l, replica: f.Partition, id: f.TopicID, leaderEpoch: f.LeaderEpoch}
 		if perLoop[l] == nil {
@@ -213,6 +218,7 @@ func (m *Manager) Counts() Counts {
 
 // Close stops every goroutine and waits for it.
 func (m *Manager) Close() {
+	defer m.running.Wait()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mu.closed = true

@@ -25,10 +25,11 @@ func (l *loop) appendAndFlushConcurrently(ops []op) map[*op]*opResult {
 		return nil
 	}
 	var flushed []*op
+	var replicas []*partition.Partition
 	for i := range ops {
 		o := &ops[i]
 		if o.kind == appendRecords && len(o.fetched.Records) > 0 && o.part.handle.FlushesAsFollower() && l.isCurrent(o) {
-			flushed = append(flushed, o)
+			flushed, replicas = append(flushed, o), append(replicas, o.part.handle)
 		}
 	}
 	if len(flushed) < 2 || repeatsPartition(ops) {
@@ -37,16 +38,18 @@ func (l *loop) appendAndFlushConcurrently(ops []op) map[*op]*opResult {
 	results := make(map[*op]*opResult, len(flushed))
 	slots := make(chan struct{}, maxConcurrentFlushes)
 	var running sync.WaitGroup
-	for _, o := range flushed {
-		r := new(opResult)
-		results[o] = r
-		slots <- struct{}{}
-		running.Go(func() {
-			r.state, r.finished, r.err = l.applyLogOp(o)
-			<-slots
-		})
-	}
-	running.Wait()
+	l.unlocked(func() {
+		for i, o := range flushed {
+			r := new(opResult)
+			results[o] = r
+			slots <- struct{}{}
+			running.Go(func() {
+				r.state, r.finished, r.err = l.applyLogOp(replicas[i], o)
+				<-slots
+			})
+		}
+		running.Wait()
+	})
 	return results
 }
 

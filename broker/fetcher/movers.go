@@ -96,8 +96,8 @@ type mover struct {
 	closed  chan struct{}
 	running sync.WaitGroup
 
-	// mu is held while a chunk is copied, so that nothing happens to a log after its partition was
-	// removed.
+	// mu is not held while a chunk is copied: controller requests add and remove partitions, and
+	// must not wait for a hung copy.
 	mu      sync.Mutex
 	queue   []*partitionMove
 	awake   bool // the goroutine runs
@@ -117,7 +117,7 @@ func (m *mover) add(p *partition.Partition) {
 		return
 	}
 	if i := m.find(p.TP()); i >= 0 {
-		m.queue[i].p, m.queue[i].delayed = p, time.Time{}
+		m.queue[i] = &partitionMove{p: p}
 	} else {
 		m.queue = append(m.queue, &partitionMove{p: p})
 	}
@@ -198,8 +198,13 @@ func (m *mover) step() (wait time.Duration, more bool) {
 	if w == nil {
 		return wait, true
 	}
+	m.mu.Unlock()
 	copied, done, err := w.p.Move(int(m.cfg.MaxBytes))
+	m.mu.Lock()
 	m.cfg.Throttle.Take(now, int64(copied))
+	if !slices.Contains(m.queue, w) {
+		return 0, true // the move was stopped or begun again meanwhile
+	}
 	switch log := m.cfg.Log.WithField("partition", w.p.TP().String()); {
 	case errors.Is(err, partition.ErrNotMoving):
 		done = true

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -32,6 +33,34 @@ func TestFollowersCopyTheLeader(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAFollowersHungAppendHoldsUpNoControllerRequest(t *testing.T) {
+	c := newCluster(t, "3.9", partition.FlushAsKafka, 1, 1, 2, 3)
+	hung, resumed := make(chan struct{}), make(chan struct{})
+	hang := sync.OnceFunc(func() { close(hung); <-resumed })
+	c.nodes[2].disk.Inject(func(o vfs.Op) error {
+		if o.Kind == vfs.OpWrite && strings.HasSuffix(o.Name, ".log") {
+			hang()
+		}
+		return nil
+	})
+	var producing sync.WaitGroup
+	producing.Go(func() { c.produce("hangs") })
+	<-hung
+
+	c.moveLeadership(3)
+	c.nodes[2].fetchers.Add(nil) // stops the fetcher that hangs
+	require.Zero(t, c.nodes[2].fetchers.Counts())
+
+	close(resumed)
+	producing.Wait()
+	_, ok := c.produce("next")
+	require.True(t, ok)
+	c.awaitReplicasInSync()
+	_, want := c.nodes[3].values(t)
+	_, got := c.nodes[2].values(t)
+	require.Equal(t, want, got)
 }
 
 func TestH01_RestartedFollowerElectedAtOnceKeepsWhatIsCommitted(t *testing.T) {

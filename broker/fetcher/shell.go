@@ -23,14 +23,16 @@ type loop struct {
 	transport Transport
 	log       *logrus.Entry
 	cancel    context.CancelFunc
-	ended     chan struct{}
 	wakeup    chan struct{} // signals that partitions were added or removed
 	onLoaded  func()        // set by Driven.OnWake
 
 	failures []string // errors of the previous request; used by the loop's goroutine only
 
-	// mu guards the core. It is held while logs are appended to and truncated, so that after a
-	// removal nothing more happens to a log; never during a request.
+	// applying is held while logs are appended to and truncated. It is locked before mu.
+	applying sync.Mutex
+
+	// mu guards the core. It is not held during a request or an operation on a log, so that a hung
+	// disk does not keep partitions from being added and removed.
 	mu struct {
 		sync.Mutex
 		core    *core
@@ -38,18 +40,18 @@ type loop struct {
 	}
 }
 
-func newLoop(cfg *Config, k fetcherKey, v versions, link Transport) *loop {
+func newLoop(cfg *Config, k fetcherKey, v versions, link Transport, running *sync.WaitGroup) *loop {
 	l := newUnstartedLoop(cfg, k, v, link)
 	ctx, cancel := context.WithCancel(context.Background())
 	l.cancel = cancel
-	go l.run(ctx)
+	running.Go(func() { l.run(ctx) })
 	return l
 }
 
 // newUnstartedLoop returns a loop without starting its goroutine.
 func newUnstartedLoop(cfg *Config, k fetcherKey, v versions, link Transport) *loop {
 	l := &loop{
-		cfg: cfg, key: k, transport: link, ended: make(chan struct{}), wakeup: make(chan struct{}, 1),
+		cfg: cfg, key: k, transport: link, wakeup: make(chan struct{}, 1),
 		log: cfg.Log.WithFields(logrus.Fields{"leader": k.leader.ID, "fetcher": k.number}),
 	}
 	l.mu.core = newCore(v, cfg.BrokerID, cfg.Backoff, limits{
@@ -74,8 +76,7 @@ func (l *loop) add(from []partition.FetchFrom) {
 	l.wake()
 }
 
-// remove removes partitions; no operation on their logs is running when it returns. It reports how
-// many are left.
+// remove removes partitions, and reports how many are left.
 func (l *loop) remove(tps []commitlog.TopicPartition) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -83,6 +84,12 @@ func (l *loop) remove(tps []commitlog.TopicPartition) int {
 		l.mu.core.remove(tp)
 	}
 	return len(l.mu.core.parts)
+}
+
+// awaitLogOps waits for the log operations that have begun.
+func (l *loop) awaitLogOps() {
+	l.applying.Lock()
+	defer l.applying.Unlock()
 }
 
 // maxLag returns the largest lag behind the leader, and the number of partitions.
@@ -106,14 +113,21 @@ func (l *loop) wake() {
 	}
 }
 
+// stop makes the goroutine end after the log operation that it may be in.
 func (l *loop) stop() {
 	l.cancel()
 	l.transport.Close()
-	<-l.ended
+}
+
+// unlocked runs an operation on a log. The caller holds l.mu before and after, and must then check
+// that the partition is still followed in the same leader epoch.
+func (l *loop) unlocked(operation func()) {
+	l.mu.Unlock()
+	defer l.mu.Lock()
+	operation()
 }
 
 func (l *loop) run(ctx context.Context) {
-	defer close(l.ended)
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for ctx.Err() == nil {
@@ -156,7 +170,13 @@ func (l *loop) rereadLogOffsets(ps []*followedPartition) {
 		if l.mu.core.parts[p.tp] != p {
 			continue
 		}
-		s, err := p.handle.FollowerState(p.leaderEpoch)
+		var s partition.FollowerState
+		var err error
+		replica, epoch := p.handle, p.leaderEpoch
+		l.unlocked(func() { s, err = replica.FollowerState(epoch) })
+		if l.mu.core.parts[p.tp] != p || p.leaderEpoch != epoch {
+			continue
+		}
 		if err != nil {
 			l.drop(p, err)
 			continue
@@ -212,10 +232,10 @@ func (l *loop) request(a action) kmsg.Request {
 	return req
 }
 
-// handleResponse passes a response to the core and performs the resulting log operations without
-// releasing the lock in between. A partition that is removed concurrently thus gets either all of
-// its operations or none.
+// handleResponse passes a response to the core and performs the resulting log operations.
 func (l *loop) handleResponse(a action, sent kmsg.Request, response kmsg.Response, err error) []partitionError {
+	l.applying.Lock()
+	defer l.applying.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now, c := l.cfg.Now(), l.mu.core
@@ -271,6 +291,8 @@ func (l *loop) logErrors(errs []partitionError) {
 }
 
 func (l *loop) applyOps(ops []op) {
+	l.applying.Lock()
+	defer l.applying.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.applyOpsLocked(ops)
@@ -288,7 +310,11 @@ func (l *loop) applyOpsLocked(ops []op) {
 		r := applied[o]
 		if r == nil {
 			r = new(opResult)
-			r.state, r.finished, r.err = l.applyLogOp(o)
+			replica := o.part.handle
+			l.unlocked(func() { r.state, r.finished, r.err = l.applyLogOp(replica, o) })
+			if !l.isCurrent(o) {
+				continue
+			}
 		}
 		err := r.err
 		offline := errors.Is(err, kerr.KafkaStorageError) && !commitlog.IsDamage(err)
@@ -348,8 +374,7 @@ func (l *loop) recheckThrottleDelays() bool {
 
 // applyLogOp performs one log operation. finished means that the follower's log no longer diverges
 // from the leader's.
-func (l *loop) applyLogOp(o *op) (s partition.FollowerState, finished bool, err error) {
-	p := o.part.handle
+func (l *loop) applyLogOp(p *partition.Partition, o *op) (s partition.FollowerState, finished bool, err error) {
 	switch o.kind {
 	case appendRecords:
 		s, err = p.AppendFetched(o.fetched)

@@ -189,8 +189,8 @@ type FetchFrom struct {
 type Fetchers interface {
 	// Add starts fetching, or switches to another leader or leader epoch.
 	Add(from []FetchFrom)
-	// Remove stops fetching. When it returns, no append or truncation by a
-	// fetcher for these partitions is running or will start.
+	// Remove stops fetching. It does not wait for an append or truncation that has begun: a role
+	// change waits for that, or makes it fail with ErrStale.
 	Remove(tps []commitlog.TopicPartition)
 }
 
@@ -365,6 +365,7 @@ type LeaderAndISRPartition struct {
 
 	controllerComparesLogs bool            // a copy of the request's ComparesLogs
 	doubt                  logreport.Doubt // whether this broker's replica may lack committed records
+	awaited                bool            // see Manager.mustAwaitResult
 }
 
 // PartitionError is the outcome for one partition of a controller request; Err nil is success.

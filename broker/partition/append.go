@@ -19,14 +19,14 @@ type appendResult struct {
 
 // append writes a client's (or coordinator's) records as the leader.
 //
-// It holds role.RLock throughout. So the batches get the leader epoch that is current when they
+// It holds io.RLock throughout. So the batches get the leader epoch that is current when they
 // reach the log, and the replica cannot become a follower and truncate in between. The log's own
 // lock orders the appends of a partition; the state lock is not held across the write. The high
-// watermark advances before role is released, so with a single replica the records are committed
+// watermark advances before io is released, so with a single replica the records are committed
 // when append returns.
 func (p *Partition) append(records []byte, req *ProduceRequest, v *commitlog.VerificationGuard, a *appendResult) error {
-	p.role.RLock()
-	defer p.role.RUnlock()
+	p.io.RLock()
+	defer p.io.RUnlock()
 	log, err := p.localLog(None, true)
 	if err != nil {
 		return err

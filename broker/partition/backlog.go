@@ -37,8 +37,8 @@ func monotonicMs() int64 { return time.Since(processStart).Milliseconds() }
 // leader already has a history.
 func (m *Manager) SampleArrivals() {
 	for _, p := range m.All() {
-		// Skip the replica rather than wait: a role change may hold the lock while it waits for a
-		// stalled disk.
+		// Skip the replica rather than wait: the end of a move holds the lock while it renames the
+		// logs.
 		if !p.role.TryRLock() {
 			continue
 		}
@@ -72,8 +72,8 @@ func (m *Manager) Backlog(topic string, partition int32, offset int64, read bool
 		return nil
 	}
 	p.role.RLock()
-	defer p.role.RUnlock()
 	log, err := p.localLog(None, true)
+	p.role.RUnlock()
 	if err != nil {
 		return nil
 	}

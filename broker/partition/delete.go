@@ -49,8 +49,8 @@ func (m *Manager) deleteOne(tp commitlog.TopicPartition, offset int64) (p *Parti
 	if p, err = m.hostedPartition(tp); err != nil {
 		return nil, None, None, err
 	}
-	p.role.RLock()
-	defer p.role.RUnlock()
+	p.io.RLock()
+	defer p.io.RUnlock()
 	log, err := p.localLog(None, true)
 	if err != nil {
 		return nil, None, None, err

@@ -14,10 +14,26 @@ type Driven struct{ *Manager }
 // NewDriven is like NewManager, but for a Driven.
 func NewDriven(cfg Config, logs *commitlog.Manager, isr ISRChanger, fetchers Fetchers) Driven {
 	m := newManager(cfg, logs, isr, fetchers)
-	m.maxTransitions = 1
+	m.driven = &drivenSteps{hangs: func(commitlog.TopicPartition) bool { return false }}
 	m.newEpochs.wait = math.MaxInt64
 	close(m.stopped) // Manager.housekeep does not run, so Close must not wait for it
 	return Driven{m}
+}
+
+// drivenSteps replaces the goroutines and the clock of Manager.runSteps.
+type drivenSteps struct {
+	hangs func(commitlog.TopicPartition) bool
+}
+
+// HangRoleChanges makes the role changes of some partitions hang, as on a stalled disk, and lets
+// those that have hung so far end. So does a request that has to wait for one.
+func (d Driven) HangRoleChanges(hangs func(commitlog.TopicPartition) bool) {
+	d.requests.Lock()
+	defer d.requests.Unlock()
+	d.driven.hangs = hangs
+	for _, tp := range d.delayedPartitions() {
+		d.awaitDelayed(tp)
+	}
 }
 
 // ReviewISRs requests the removal of lagging followers from ISRs, and retries ISR changes whose

@@ -233,14 +233,15 @@ func (w *fetchWait) add(p *SessionPartition) int {
 // must learn.
 func (w *fetchWait) checkPartition(p *Partition, in *FetchPartition, s *fetchStart) bool {
 	p.role.RLock()
-	defer p.role.RUnlock()
 	log, err := p.localLog(in.CurrentLeaderEpoch, w.reader.leaderOnly)
+	throttled := err == nil && p.isThrottled(log, w.reader, w.req.ReplicaID)
+	p.role.RUnlock() // the position may have to be read; a role change meanwhile wakes the fetch again
 	if err != nil {
 		// After UNKNOWN_LEADER_EPOCH the fetch keeps waiting: the broker will learn the epoch and
 		// wake it.
 		return !errors.Is(err, kerr.UnknownLeaderEpoch)
 	}
-	if p.isThrottled(log, w.reader, w.req.ReplicaID) {
+	if throttled {
 		w.readableBytes -= s.bytes // a throttled partition does not count toward MinBytes; the others still do
 		s.bytes = 0
 		return w.readableBytes >= w.minBytes()

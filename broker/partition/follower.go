@@ -45,8 +45,8 @@ func (p *Partition) followerLog(epoch int32) (*commitlog.Log, error) {
 // requires that: the next fetch acknowledges everything up to the log end offset. The flush
 // includes records left unflushed by an earlier leader epoch or a crash.
 func (p *Partition) FollowerState(epoch int32) (FollowerState, error) {
-	p.role.RLock()
-	defer p.role.RUnlock()
+	p.io.RLock()
+	defer p.io.RUnlock()
 	log, err := p.followerLog(epoch)
 	if err != nil {
 		return FollowerState{}, err
@@ -91,9 +91,9 @@ func (p *Partition) EndOffsetForEpoch(epoch, requested int32) (found int32, end 
 // AppendFetched appends fetched records, then advances the high watermark and the log start offset
 // to the leader's, limited to the local log.
 func (p *Partition) AppendFetched(f Fetched) (FollowerState, error) {
-	p.role.RLock()
+	p.io.RLock()
 	s, moved, err := p.appendFetched(f)
-	p.role.RUnlock()
+	p.io.RUnlock()
 	if moved {
 		p.wakeConsumers()
 	}
@@ -205,7 +205,7 @@ func (p *Partition) TruncateFully(epoch int32, offset int64) (FollowerState, err
 }
 
 func (p *Partition) truncate(epoch int32, do func(*commitlog.Log) error) (FollowerState, error) {
-	p.role.RLock()
+	p.io.RLock()
 	log, err := p.followerLog(epoch)
 	var s FollowerState
 	if err == nil {
@@ -222,7 +222,7 @@ func (p *Partition) truncate(epoch int32, do func(*commitlog.Log) error) (Follow
 			}
 		}
 	}
-	p.role.RUnlock()
+	p.io.RUnlock()
 	return s, p.failIfInvariantError(err)
 }
 

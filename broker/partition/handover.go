@@ -16,7 +16,7 @@ func (m *Manager) HandOver(log *commitlog.Log) {
 	m.requests.Lock()
 	defer m.requests.Unlock()
 	p := m.lookup(log.TP())
-	if p == nil || p.Log() != log || m.requests.closed || m.stopping.Load() {
+	if p == nil || p.Log() != log || m.requests.delayed[p.tp] != nil || m.requests.closed || m.stopping.Load() {
 		return
 	}
 	status, brokers := p.Status(), m.aliveBrokers()

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"barnabas/broker/commitlog"
 )
 
 // This file is the replica's side of fetch sessions (session.go). A replica reports its changes to
@@ -104,8 +106,8 @@ func (p *Partition) goIdle(member *SessionPartition, r sessionReader, out *Fetch
 	if err != nil || !p.sameOffsets(log, out) || !in.TopicID.IsZero() && in.TopicID != log.TopicID() {
 		return false
 	}
-	at := r.bound.position(log)
-	if at.Offset != in.FetchOffset {
+	var at commitlog.Position
+	if !p.readUnlocked(func() { at = r.bound.position(log) }) || at.Offset != in.FetchOffset {
 		return false
 	}
 	if r.follower {

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
-	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -13,16 +11,14 @@ import (
 	"barnabas/internal/extension/logreport"
 )
 
-// maxConcurrentTransitions bounds how many replicas change their role at the same time: each writes
-// a leader epoch checkpoint, and a disk can serve several such writes at once.
-const maxConcurrentTransitions = 16
-
 // transition is the role change of one partition in a LeaderAndIsr request.
 type transition struct {
 	p              *Partition
 	request        *LeaderAndISRPartition
 	out            *PartitionError
-	leaderNotAlive bool // the role does not change, because the leader to follow is not alive
+	leader         Endpoint // the leader to follow
+	leaderNotAlive bool     // the role does not change, because the leader to follow is not alive
+	step           *step    // changes the role
 }
 
 // ApplyLeaderAndISR applies a LeaderAndIsr request. The result all rejects the whole request:
@@ -40,6 +36,8 @@ type transition struct {
 // mentioned, it is renamed as stray rather than deleted, and a new log is created (KIP-516, hazard
 // H36). A full request (type 2) names every replica of this broker, so all other logs are renamed
 // as stray too (hazard H34).
+//
+// A role change that hangs may end after ApplyLeaderAndISR has returned: see delayed.go.
 //
 //lint:ignore ST1008 the top-level error precedes the partition errors, as in the response
 func (m *Manager) ApplyLeaderAndISR(req LeaderAndISR) (all error, each []PartitionError) {
@@ -62,21 +60,49 @@ func (m *Manager) ApplyLeaderAndISR(req LeaderAndISR) (all error, each []Partiti
 	m.updateAndSaveDoubts(func(d *lossDoubts) { m.reviewDoubts(d, &req) })
 
 	each = make([]PartitionError, len(req.Partitions))
-	brokers := m.aliveBrokers()
-	endpoint := func(id int32) (Endpoint, bool) {
-		if b, ok := brokers[id]; ok {
-			return b.Endpoint, true
-		}
-		e, ok := req.LiveLeaders[id]
-		return e, ok
-	}
-	var leaders, followers []transition
-	var renamed []FetchFrom
 	for i := range req.Partitions {
 		o := &req.Partitions[i]
 		each[i] = PartitionError{TP: commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}, TopicID: o.TopicID}
 		if o.controllerComparesLogs && o.doubt != logreport.None {
 			o.Leader = None
+		}
+		o.awaited = m.mustAwaitResult(o, each[i].TP)
+	}
+	m.changeRoles(req.Partitions, each, req.LiveLeaders)
+	for i := range req.Partitions {
+		if req.Partitions[i].awaited {
+			m.awaitDelayed(each[i].TP)
+		}
+	}
+	if req.ComparesLogs {
+		m.describeLogs(&req, each)
+	}
+	return nil, each
+}
+
+// changeRoles applies the partition states of a LeaderAndIsr request, and sets the errors in each.
+func (m *Manager) changeRoles(states []LeaderAndISRPartition, each []PartitionError, liveLeaders map[int32]Endpoint) {
+	brokers := m.aliveBrokers()
+	endpoint := func(id int32) (Endpoint, bool) {
+		if b, ok := brokers[id]; ok {
+			return b.Endpoint, true
+		}
+		e, ok := liveLeaders[id]
+		return e, ok
+	}
+	var leaders, followers []transition
+	var renamed []FetchFrom
+	for i := range states {
+		o := &states[i]
+		m.requests.progress.Add(1)
+		if d := m.requests.delayed[each[i].TP]; d != nil {
+			state, out := []LeaderAndISRPartition{*o}, each[i:i+1]
+			if !o.awaited {
+				out = slices.Clone(out) // the response is sent meanwhile
+			}
+			d.later = append(d.later, func() { m.changeRoles(state, out, liveLeaders) })
+			d.p.stopLeadingEarly(o)
+			continue
 		}
 		p, err := m.replicaForTransition(o, each[i].TP)
 		if p == nil {
@@ -89,24 +115,27 @@ func (m *Manager) ApplyLeaderAndISR(req LeaderAndISR) (all error, each []Partiti
 		if o.Leader == m.cfg.BrokerID {
 			leaders = append(leaders, transition{p: p, request: o, out: &each[i]})
 		} else {
-			followers = append(followers, transition{p: p, request: o, out: &each[i]})
+			leader, alive := endpoint(o.Leader)
+			leader.ID = o.Leader
+			followers = append(followers, transition{p: p, request: o, out: &each[i], leader: leader, leaderNotAlive: !alive})
 		}
 	}
 	m.notifyStrayLogs()
-	m.makeLeaders(leaders)
-	m.makeFollowers(followers, endpoint)
+	leaders = m.makeLeaders(leaders)
+	followers = m.makeFollowers(followers)
 	if len(renamed) > 0 {
 		m.fetchers.Add(renamed)
 	}
+	m.announceRoles(leaders, followers)
+}
+
+// announceRoles tells the movers, the log, the doubts and OnRoles of completed role changes.
+func (m *Manager) announceRoles(leaders, followers []transition) {
 	m.resumeMoves(leaders)
 	m.resumeMoves(followers)
 	m.reportRoles(leaders, followers)
 	m.updateAndSaveDoubts(func(d *lossDoubts) { d.dropAccepted(slices.Concat(leaders, followers)) })
 	m.notifyRoles(leaders, followers)
-	if req.ComparesLogs {
-		m.describeLogs(&req, each)
-	}
-	return nil, each
 }
 
 // checkEpochs rejects a controller request with a stale broker epoch or controller epoch.
@@ -197,7 +226,7 @@ func (m *Manager) replicaForTransition(o *LeaderAndISRPartition, tp commitlog.To
 	if p == nil {
 		m.mu.Lock()
 		p = newPartition(m, tp)
-		p.state.brokers = m.mu.brokers
+		p.state.brokers = m.aliveBrokers()
 		m.setLocked(tp, p)
 		m.mu.Unlock()
 		p.backOnline = back
@@ -255,57 +284,74 @@ func (p *Partition) controllerEpoch() int32 {
 	return p.state.controllerEpoch
 }
 
-// runTransitions runs do for each transition, several at a time, and records the errors.
-func (m *Manager) runTransitions(ts []transition, do func(*transition) error) {
-	var wg sync.WaitGroup
-	var taken atomic.Int64
-	for range min(m.maxTransitions, len(ts)) {
-		wg.Go(func() {
-			for i := taken.Add(1); i <= int64(len(ts)); i = taken.Add(1) {
-				if err := do(&ts[i-1]); err != nil {
-					ts[i-1].out.Err = err
-				}
-			}
-		})
-	}
-	wg.Wait()
+// runTransitions runs do for each transition, several at a time. It returns the transitions for
+// which do has returned, and delays the others.
+func (m *Manager) runTransitions(ts []transition, do func(*transition) error) (done []transition) {
+	steps := make([]*step, 0, len(ts))
 	for i := range ts {
-		if err := ts[i].out.Err; err != nil && errors.Is(err, kerr.KafkaStorageError) {
-			m.cfg.Log.WithField("partition", ts[i].p.tp.String()).WithError(err).Error("The replica is offline")
-			m.takeOffline([]*Partition{ts[i].p})
-			m.markTiered(ts[i].p.tp, err)
+		t := &ts[i]
+		t.step = &step{run: func() error { return do(t) }}
+		if m.driven == nil || !m.driven.hangs(t.p.tp) {
+			steps = append(steps, t.step)
+		}
+	}
+	m.runSteps(steps, maxConcurrentTransitions)
+	var hung []transition
+	for _, t := range ts {
+		if t.step.done.Load() {
+			done = append(done, t)
+		} else {
+			hung = append(hung, t)
+		}
+	}
+	m.delay(hung)
+	return done
+}
+
+// recordErrors records how role changes ended, and takes replicas with a storage error offline.
+func (m *Manager) recordErrors(ts []transition) {
+	for _, t := range ts {
+		err := t.step.err
+		t.out.Err = err
+		if errors.Is(err, kerr.KafkaStorageError) {
+			m.cfg.Log.WithField("partition", t.p.tp.String()).WithError(err).Error("The replica is offline")
+			m.takeOffline([]*Partition{t.p})
+			m.markTiered(t.p.tp, err)
 			if errors.Is(err, errIncompleteLog) {
-				m.markIncomplete(ts[i].p.tp, ts[i].request.LeaderEpoch)
+				m.markIncomplete(t.p.tp, t.request.LeaderEpoch)
 			}
 		}
 	}
 }
 
-// makeLeaders makes the given replicas leaders. It stops their fetchers first, so that the log end
-// offset that is recorded as the start of the leader epoch is final.
-func (m *Manager) makeLeaders(ts []transition) {
+// makeLeaders stops the fetchers of the given replicas and makes them leaders. It returns the
+// transitions that are not delayed.
+func (m *Manager) makeLeaders(ts []transition) []transition {
 	if len(ts) == 0 {
-		return
+		return nil
 	}
 	m.fetchers.Remove(topicPartitions(ts))
-	m.runTransitions(ts, func(t *transition) error { return t.p.becomeLeader(t.request) })
-	m.newEpochs.begin(m.cfg.Now(), ts)
-	for _, t := range ts {
-		t.p.wakeAll()
-	}
+	ts = m.runTransitions(ts, func(t *transition) error { return t.p.becomeLeader(t.request) })
+	m.startLeading(ts)
+	return ts
 }
 
-// makeFollowers changes the roles first, so that clients can no longer append. It then stops the
-// old fetchers, wakes the waiting requests and starts fetching. A partition whose leader is not
-// alive keeps its state; only its log is created, so that its high watermark stays in the
-// checkpoint (KAFKA-1647).
-func (m *Manager) makeFollowers(ts []transition, endpoint func(int32) (Endpoint, bool)) {
+func (m *Manager) startLeading(ts []transition) {
 	if len(ts) == 0 {
 		return
 	}
-	m.runTransitions(ts, func(t *transition) error {
-		if _, alive := endpoint(t.request.Leader); !alive {
-			t.leaderNotAlive = true
+	m.recordErrors(ts)
+	m.newEpochs.begin(m.cfg.Now(), ts)
+	m.wakeAll(replicasOf(ts))
+}
+
+// makeFollowers changes the roles first, so that clients can no longer append, and then starts
+// fetching. A partition whose leader is not alive keeps its state; only its log is created, so that
+// its high watermark stays in the checkpoint (KAFKA-1647). It returns the transitions that are not
+// delayed.
+func (m *Manager) makeFollowers(ts []transition) []transition {
+	ts = m.runTransitions(ts, func(t *transition) error {
+		if t.leaderNotAlive {
 			return t.p.makeLog(t.request)
 		}
 		if err := t.p.becomeFollower(t.request); err != nil {
@@ -316,24 +362,42 @@ func (m *Manager) makeFollowers(ts []transition, endpoint func(int32) (Endpoint,
 		_, err := t.p.FollowerState(t.request.LeaderEpoch)
 		return err
 	})
+	m.startFollowing(ts)
+	return ts
+}
+
+// startFollowing stops the old fetchers, wakes the waiting requests and starts fetching.
+func (m *Manager) startFollowing(ts []transition) {
+	if len(ts) == 0 {
+		return
+	}
+	m.recordErrors(ts)
 	m.logWithoutLiveLeader(ts)
 	follow := slices.DeleteFunc(slices.Clone(ts), func(t transition) bool {
 		return t.out.Err != nil || t.leaderNotAlive
 	})
 	m.fetchers.Remove(topicPartitions(follow))
+	m.wakeAll(replicasOf(follow))
 	from := make([]FetchFrom, 0, len(follow))
 	for _, t := range follow {
-		t.p.wakeAll()
-		if m.stopping.Load() && !slices.Contains(t.request.ISR, m.cfg.BrokerID) {
-			continue
+		if !m.stopping.Load() || slices.Contains(t.request.ISR, m.cfg.BrokerID) {
+			from = append(from, FetchFrom{Partition: t.p, TopicID: t.request.TopicID, Leader: t.leader, LeaderEpoch: t.request.LeaderEpoch})
 		}
-		leader, _ := endpoint(t.request.Leader)
-		leader.ID = t.request.Leader
-		from = append(from, FetchFrom{Partition: t.p, TopicID: t.request.TopicID, Leader: leader, LeaderEpoch: t.request.LeaderEpoch})
 	}
 	if !m.requests.closed {
 		m.fetchers.Add(from)
 	}
+}
+
+// wakeAll wakes the waiting requests of some replicas. A fetch that completes reads from the disk.
+func (m *Manager) wakeAll(ps []*Partition) { m.forEach(ps, (*Partition).wakeAll) }
+
+func replicasOf(ts []transition) []*Partition {
+	ps := make([]*Partition, len(ts))
+	for i, t := range ts {
+		ps[i] = t.p
+	}
+	return ps
 }
 
 func topicPartitions(ts []transition) []commitlog.TopicPartition {
@@ -361,9 +425,9 @@ func (m *Manager) notifyRoles(leaders, followers []transition) {
 
 // becomeLeader takes leadership in the request's epoch.
 func (p *Partition) becomeLeader(o *LeaderAndISRPartition) error {
-	p.role.Lock()
+	p.io.Lock()
 	s, err := p.becomeLeaderLocked(o)
-	p.role.Unlock()
+	p.io.Unlock()
 	if err != nil {
 		return err
 	}
@@ -383,7 +447,10 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error
 	if err := log.AssignEpochStart(o.LeaderEpoch, end.Offset); err != nil {
 		return actions{}, fmt.Errorf("record the start offset of leader epoch %d: %w", o.LeaderEpoch, err)
 	}
+	log.HighWatermarkPosition() // may read the log, and then keeps the result for the call below
 	now := p.m.cfg.Now()
+	p.role.Lock()
+	defer p.role.Unlock()
 	p.state.Lock()
 	defer p.state.Unlock()
 	wasAlone := p.state.isOnlyISRMember() && o.LeaderEpoch == p.state.leaderEpoch+1
@@ -406,11 +473,8 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error
 
 // becomeFollower makes the replica follow the request's leader.
 func (p *Partition) becomeFollower(o *LeaderAndISRPartition) error {
-	p.role.Lock()
-	defer p.role.Unlock()
-	if p.state.role == roleLeader {
-		p.role.term++
-	}
+	p.io.Lock()
+	defer p.io.Unlock()
 	p.leaderSince.Store(nil)
 	p.m.hasFollowed.Store(true)
 	if err := p.makeLogLocked(o); err != nil {
@@ -419,25 +483,30 @@ func (p *Partition) becomeFollower(o *LeaderAndISRPartition) error {
 	if err := p.m.refuseIncompleteLog(p.role.log, o); err != nil {
 		return err
 	}
+	p.role.Lock()
+	if p.state.role == roleLeader {
+		p.role.term++
+	}
 	p.state.Lock()
 	p.state.follow(o)
 	p.leadership.Store(0)
 	p.reportChange()
 	p.state.Unlock()
+	p.role.Unlock()
 	p.m.stateChanges.WithField("partition", p.tp.String()).Debugf("Follower of broker %d in leader epoch %d, log end offset %d, high watermark %d",
 		o.Leader, o.LeaderEpoch, p.role.log.EndOffset(), p.role.log.HighWatermark())
 	return nil
 }
 
 func (p *Partition) makeLog(o *LeaderAndISRPartition) error {
-	p.role.Lock()
-	defer p.role.Unlock()
+	p.io.Lock()
+	defer p.io.Unlock()
 	return p.makeLogLocked(o)
 }
 
 // makeLogLocked opens or creates the partition's log. While a log directory is offline only a
 // partition that is known to be new gets a new log: an older partition's log may be in the offline
-// directory (hazard H45).
+// directory (hazard H45). The caller holds io for writing.
 func (p *Partition) makeLogLocked(o *LeaderAndISRPartition) error {
 	if p.role.dead != nil {
 		return p.role.dead
@@ -459,9 +528,11 @@ func (p *Partition) makeLogLocked(o *LeaderAndISRPartition) error {
 		if err != nil {
 			return fmt.Errorf("open log: %w", err)
 		}
-		p.role.log = log
 		log.OnStartMoved(p.reportChange)
+		p.role.Lock()
+		p.role.log = log
 		p.resumeMoveLocked()
+		p.role.Unlock()
 	}
 	if err := p.role.log.Err(); err != nil {
 		return err

@@ -187,7 +187,7 @@ func (m *Manager) reviewDoubts(d *lossDoubts, req *LeaderAndISR) {
 // see refuseIncompleteLog.
 func (d *lossDoubts) dropAccepted(ts []transition) {
 	for _, t := range ts {
-		if t.out.Err == nil && !t.leaderNotAlive {
+		if t.request.doubt != logreport.None && t.out.Err == nil && !t.leaderNotAlive {
 			d.drop(t.p.tp)
 		}
 	}

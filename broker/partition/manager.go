@@ -25,6 +25,7 @@ const retryCheckInterval = 100 * time.Millisecond
 //
 // Goroutines, all started by NewManager and ended by Close: housekeep, which handles ISRs and
 // failed directories; one per purgatory, for timeouts; and the flushers (flush_policy.go).
+// Controller requests start short ones for their steps (steps.go).
 type Manager struct {
 	cfg      Config
 	logs     *commitlog.Manager
@@ -37,6 +38,8 @@ type Manager struct {
 
 	brokerEpoch atomic.Int64 // epoch of this broker's registration; -1 until it is registered
 
+	brokers atomic.Pointer[map[int32]BrokerInfo] // the live brokers; stored under mu
+
 	down atomic.Pointer[[]int32] // ids of the fenced brokers; see SetDown
 	// hasFollowed is set once this broker has become a follower of any partition.
 	hasFollowed atomic.Bool
@@ -44,12 +47,13 @@ type Manager struct {
 
 	// requests is held while a controller request is applied: one at a time.
 	requests struct {
-		sync.Mutex
+		requestLock
 		controllerEpoch int32
 		closed          bool
 		// strayLogs are the logs that the current request renamed as stray and that OnRoles has not
 		// been told about yet.
 		strayLogs []Role
+		delayed   map[commitlog.TopicPartition]*delayedChange
 	}
 
 	mu struct {
@@ -58,7 +62,6 @@ type Manager struct {
 		// sorted caches the result of All. It is nil after partitions has changed.
 		sorted  atomic.Pointer[[]*Partition]
 		offline map[commitlog.TopicPartition]offlineReplica
-		brokers map[int32]BrokerInfo
 		traffic map[string]*traffic // by topic
 	}
 
@@ -92,7 +95,8 @@ type Manager struct {
 
 	perDir map[string]*dirResources // by path; nil with a single log directory
 
-	maxTransitions int // how many replicas may change their role at the same time
+	stepPatience time.Duration
+	driven       *drivenSteps // nil unless this is a Driven
 
 	dirs struct {
 		sync.Mutex
@@ -109,7 +113,7 @@ type Manager struct {
 // names a leader for them (KAFKA-1647, hazard H34).
 func NewManager(cfg Config, logs *commitlog.Manager, isr ISRChanger, fetchers Fetchers) *Manager {
 	m := newManager(cfg, logs, isr, fetchers)
-	m.maxTransitions = maxConcurrentTransitions
+	m.stepPatience = stepPatience
 	m.startFlushers()
 	go m.housekeep()
 	return m
@@ -131,7 +135,8 @@ func newManager(cfg Config, logs *commitlog.Manager, isr ISRChanger, fetchers Fe
 	m.newEpochs.wait = newEpochMaxFetchWait
 	m.mu.partitions = map[commitlog.TopicPartition]*Partition{}
 	m.mu.offline = map[commitlog.TopicPartition]offlineReplica{}
-	m.mu.brokers = map[int32]BrokerInfo{}
+	m.brokers.Store(new(map[int32]BrokerInfo{}))
+	m.requests.delayed = map[commitlog.TopicPartition]*delayedChange{}
 	m.mu.traffic = map[string]*traffic{}
 	m.waiting.produces = purgatory.New(cfg.MaxWaiting)
 	m.waiting.fetches = purgatory.New(cfg.MaxWaiting)
@@ -152,6 +157,9 @@ func (m *Manager) Close() {
 	m.requests.Lock()
 	closed := m.requests.closed
 	m.requests.closed = true
+	for _, tp := range m.delayedPartitions() {
+		m.awaitDelayed(tp)
+	}
 	m.requests.Unlock()
 	if closed {
 		return
@@ -340,22 +348,15 @@ func (m *Manager) SetBrokerEpoch(epoch int64) { m.brokerEpoch.Store(epoch) }
 // hazard H17).
 func (m *Manager) SetAliveBrokers(alive map[int32]BrokerInfo) {
 	m.mu.Lock()
-	same := maps.Equal(m.mu.brokers, alive)
-	m.mu.brokers = alive
+	same := maps.Equal(*m.brokers.Swap(&alive), alive)
 	m.mu.Unlock()
 	if same {
 		return // nothing changed, as after most UpdateMetadata requests
 	}
-	for _, p := range m.All() {
-		p.setBrokers(alive)
-	}
+	m.forEach(m.All(), (*Partition).setBrokers)
 }
 
-func (m *Manager) aliveBrokers() map[int32]BrokerInfo {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.mu.brokers
-}
+func (m *Manager) aliveBrokers() map[int32]BrokerInfo { return *m.brokers.Load() }
 
 // VerifyTransaction starts, or continues, the check that this partition was added to a producer's
 // transaction (KIP-890). It returns a nil guard and no error if the transaction is already open
@@ -365,8 +366,8 @@ func (m *Manager) VerifyTransaction(topic string, partition int32, producerID in
 	if err != nil {
 		return nil, err
 	}
-	p.role.RLock()
-	defer p.role.RUnlock()
+	p.io.RLock()
+	defer p.io.RUnlock()
 	log, err := p.localLog(None, true)
 	if err != nil {
 		return nil, err

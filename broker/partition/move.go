@@ -13,7 +13,7 @@ import (
 //
 // The target directory gets a future log, which Movers fill from the current log in chunks while
 // the replica leads or follows as usual. When the future log has caught up, the last chunk is
-// copied and the logs are swapped with the replica locked (role held for writing), so nothing is
+// copied and the logs are swapped with the replica locked (io held for writing), so nothing is
 // appended to the log that is being replaced. The future log is flushed by then, so durable records
 // stay durable.
 //
@@ -24,7 +24,7 @@ import (
 type Movers interface {
 	// Start begins or resumes copying to the future logs of these partitions.
 	Start(ps []*Partition)
-	// Stop ends the copying. When it returns, nothing more is copied for these partitions.
+	// Stop ends the copying. It does not wait for a call of Partition.Move that has begun.
 	Stop(tps []commitlog.TopicPartition)
 }
 
@@ -65,6 +65,7 @@ func (m *Manager) AlterLogDirs(changes []LogDirChange) []PartitionError {
 	defer m.requests.Unlock()
 	each := make([]PartitionError, len(changes))
 	for i, c := range changes {
+		m.requests.progress.Add(1)
 		each[i] = PartitionError{TP: c.TP, Err: m.alterLogDir(c)}
 		if each[i].Err != nil {
 			m.cfg.Log.WithField("partition", c.TP.String()).WithError(each[i].Err).Warnf("Cannot move the replica to log directory %s", c.Dir)
@@ -124,7 +125,6 @@ func (p *Partition) beginMove(dir string) (begun bool, err error) {
 	if offline := p.m.logs.OfflineDir(); offline != "" {
 		return false, fmt.Errorf("log directory %s is offline and may hold an earlier future log: %w", offline, kerr.KafkaStorageError)
 	}
-	p.role.flushed = 0
 	if p.role.future, err = p.m.logs.GetOrCreate(p.tp, log.TopicID(), true); err != nil {
 		p.role.future = nil
 		return false, err
@@ -148,9 +148,14 @@ func (m *Manager) endMove(p *Partition) {
 func (p *Partition) forgetFuture() *commitlog.Log {
 	p.m.cfg.Movers.Stop([]commitlog.TopicPartition{p.tp})
 	p.role.Lock()
-	defer p.role.Unlock()
 	future := p.role.future
 	p.role.future = nil
+	p.role.Unlock()
+	if future != nil {
+		p.role.truncating.Lock() // waits for a copy in progress
+		p.role.flushed = 0
+		p.role.truncating.Unlock()
+	}
 	return future
 }
 
@@ -213,21 +218,21 @@ func (p *Partition) Move(maxBytes int) (copied int, done bool, err error) {
 }
 
 func (p *Partition) copyChunk(maxBytes int) (future *commitlog.Log, copied int, unflushed int64, err error) {
-	p.role.RLock()
-	defer p.role.RUnlock()
+	p.role.truncating.Lock()
+	defer p.role.truncating.Unlock()
 	current, future, err := p.currentAndFutureLogs()
 	if err != nil {
 		return nil, 0, 0, err
 	}
-	p.role.truncating.Lock()
-	defer p.role.truncating.Unlock()
 	copied, err = future.CopyFrom(current, maxBytes)
 	p.role.flushed = min(p.role.flushed, future.Size())
 	return future, copied, future.Size() - p.role.flushed, err
 }
 
-// currentAndFutureLogs returns the two logs of a move. The caller holds role.
+// currentAndFutureLogs returns the two logs of a move.
 func (p *Partition) currentAndFutureLogs() (current, future *commitlog.Log, err error) {
+	p.role.RLock()
+	defer p.role.RUnlock()
 	current, err = p.localLog(None, false)
 	if err != nil || p.role.future == nil {
 		return nil, nil, ErrNotMoving
@@ -245,8 +250,10 @@ func (p *Partition) swapInFutureLog(maxBytes int) (copied int, done bool, err er
 }
 
 func (p *Partition) lockAndSwap(maxBytes int) (copied int, done bool, err error) {
-	p.role.Lock()
-	defer p.role.Unlock()
+	p.io.Lock()
+	defer p.io.Unlock()
+	p.role.truncating.Lock()
+	defer p.role.truncating.Unlock()
 	current, future, err := p.currentAndFutureLogs()
 	if err != nil {
 		return 0, false, err
@@ -264,11 +271,17 @@ func (p *Partition) lockAndSwap(maxBytes int) (copied int, done bool, err error)
 	if future.EndOffset() < current.EndOffset() {
 		return copied, false, nil // too much was appended to copy with the replica locked
 	}
+	// Readers wait from here on, or they would find the current log closed.
+	p.role.Lock()
+	defer p.role.Unlock()
+	if p.role.future != future {
+		return copied, false, ErrNotMoving
+	}
 	promoted, err := p.m.logs.PromoteFuture(p.tp)
 	if err != nil {
 		return copied, false, err
 	}
-	p.role.log, p.role.future = promoted, nil
+	p.role.log, p.role.future, p.role.flushed = promoted, nil, 0
 	promoted.OnStartMoved(p.reportChange)
 	p.state.Lock()
 	defer p.state.Unlock()

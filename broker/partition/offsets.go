@@ -48,6 +48,14 @@ func (m *Manager) ListOffset(
 	}
 	p.role.RLock()
 	defer p.role.RUnlock()
+	return p.listOffset(timestamp, readCommitted, replicaID, currentLeaderEpoch, version)
+}
+
+// listOffset is ListOffset for one replica. The caller holds role for reading.
+func (p *Partition) listOffset(
+	timestamp int64, readCommitted bool, replicaID, currentLeaderEpoch int32, version int16,
+) (ts, offset int64, leaderEpoch int32, err error) {
+	m := p.m
 	log, err := p.localLog(currentLeaderEpoch, replicaID != DebuggingConsumer)
 	if err != nil {
 		return noTimestamp, None, None, err
@@ -95,10 +103,15 @@ func (m *Manager) ListOffset(
 		return noTimestamp, None, None, kerr.UnsupportedForMessageFormat
 	}
 	var found bool
-	if timestamp == TimeMax {
-		offset, ts, leaderEpoch, found, err = log.MaxTimestampOffset()
-	} else {
-		offset, ts, leaderEpoch, found, err = log.OffsetForTimestamp(timestamp)
+	valid := p.readUnlocked(func() {
+		if timestamp == TimeMax {
+			offset, ts, leaderEpoch, found, err = log.MaxTimestampOffset()
+		} else {
+			offset, ts, leaderEpoch, found, err = log.OffsetForTimestamp(timestamp)
+		}
+	})
+	if !valid {
+		return p.listOffset(timestamp, readCommitted, replicaID, currentLeaderEpoch, version)
 	}
 	if err != nil {
 		return noTimestamp, None, None, err
@@ -120,8 +133,8 @@ func (m *Manager) OffsetsBefore(topic string, partition int32, timestamp int64, 
 	if err != nil {
 		return nil, err
 	}
-	p.role.RLock()
-	defer p.role.RUnlock()
+	p.io.RLock()
+	defer p.io.RUnlock()
 	log, err := p.localLog(None, replicaID != DebuggingConsumer)
 	if err != nil {
 		return nil, err

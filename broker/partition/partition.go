@@ -19,23 +19,28 @@ type Partition struct {
 	m       *Manager
 	traffic *traffic // counters shared by the topic's replicas
 
-	// role is held for reading during appends, reads and truncations, and for writing while the
-	// role changes: a replica that leads at the start of an append still leads at its end. The
-	// core's role, leader, epochs and assignment change under role held for writing only, so
-	// readers need no state lock for them.
+	// io is held for reading while the log is appended to or truncated, and for writing during a
+	// role change: a replica that leads at the start of an append still leads at its end. Nothing
+	// else takes it, so a role change that waits for a hung write holds up only further writes.
+	io sync.RWMutex
+
+	// role is held for computations, not for disk I/O. Its fields, and the core's role, leader,
+	// epochs and assignment, change only with both io and role held for writing, so either lock is
+	// enough to read them. Where a comment says that the caller holds role, io does as well.
 	role struct {
 		sync.RWMutex
 		log *commitlog.Log // nil before the first LeaderAndIsr request
-		// the future log in another log directory; nil unless the replica is being moved
+		// the future log in another log directory; nil unless the replica is being moved. Only role
+		// guards it.
 		future *commitlog.Log
 		// dead is nil until the replica is stopped. It is then the error for all requests:
 		// KAFKA_STORAGE_ERROR or NOT_LEADER_OR_FOLLOWER.
 		dead error
 		term int64 // incremented when the replica stops leading
 
-		// truncating is held, with role held for reading, while the log is truncated and while a
-		// chunk is copied to the future log. So the log is not truncated between its comparison
-		// with the future log and the copy.
+		// truncating is held while the log is truncated and while it is copied to the future log.
+		// So the log is not truncated between its comparison with the future log and the copy. It
+		// is locked after io, and before role.
 		truncating sync.Mutex
 		flushed    int64 // bytes of the future log when it was last flushed; guarded by truncating
 	}
@@ -176,6 +181,20 @@ func (p *Partition) localLog(epoch int32, leaderOnly bool) (*commitlog.Log, erro
 		return nil, kerr.NotLeaderForPartition
 	}
 	return p.role.log, nil
+}
+
+// readUnlocked runs read, which may wait for the disk, without role. The caller holds role for
+// reading before and after. If the replica's log or leader epoch has changed meanwhile, the log may
+// have been truncated or closed: readUnlocked returns false, and what was read must not be used.
+func (p *Partition) readUnlocked(read func()) (valid bool) {
+	log, epoch := p.role.log, p.state.leaderEpoch
+	p.role.RUnlock()
+	defer func() {
+		p.role.RLock()
+		valid = p.role.dead == nil && p.role.log == log && p.state.leaderEpoch == epoch
+	}()
+	read()
+	return
 }
 
 // checkLeaderEpoch compares the epoch a request carries with the one known here (KIP-320, hazard
@@ -382,9 +401,9 @@ func (p *Partition) asLeader(decide func(*commitlog.Log) actions) {
 }
 
 // setBrokers passes the live brokers to the core.
-func (p *Partition) setBrokers(brokers map[int32]BrokerInfo) {
+func (p *Partition) setBrokers() {
 	p.state.Lock()
-	p.state.setBrokers(brokers)
+	p.state.setBrokers(p.m.aliveBrokers()) // loaded under the lock, since calls can overtake each other
 	p.reportChange()
 	p.state.Unlock()
 	p.asLeader(p.advanceHighWatermark) // the high watermark does not wait for a dead follower
@@ -393,9 +412,11 @@ func (p *Partition) setBrokers(brokers map[int32]BrokerInfo) {
 
 // shutDown stops the replica: every request fails with err from now on.
 func (p *Partition) shutDown(err error) {
+	p.io.Lock()
 	p.role.Lock()
 	p.role.dead = err
 	p.role.term++
 	p.role.Unlock()
-	p.wakeAll()
+	p.io.Unlock()
+	p.m.wakeAll([]*Partition{p})
 }

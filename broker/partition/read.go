@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog"
+	"barnabas/broker/vfs"
 )
 
 // readLimit is the offset up to which a fetch may read.
@@ -93,7 +94,22 @@ func (p *Partition) read(
 	if p.isThrottled(log, r, req.ReplicaID) {
 		upTo = min(upTo, in.FetchOffset)
 	}
-	found, err := p.readLog(log, in, out, upTo, maxBytes, oneBatch, req.Version)
+	var found commitlog.ReadResult
+	valid := p.readUnlocked(func() {
+		found, err = p.readLog(log, in, out, upTo, maxBytes, oneBatch, req.Version)
+		if err == nil && r.bound == toLastStable && out.Records.Length > 0 {
+			out.Aborted, err = found.AbortedTransactions(in.FetchOffset, upTo)
+		}
+	})
+	if !valid || err != nil {
+		out.Records.Release()
+		out.Records = vfs.FileRange{}
+	}
+	if !valid {
+		p.role.RUnlock()
+		out.clear(nil)
+		return p.read(now, req, r, in, out, maxBytes, oneBatch, record)
+	}
 	if err != nil && errors.Is(err, kerr.OffsetMovedToTieredStorage) {
 		out.HighWatermark, out.LogStartOffset, out.LastStableOffset, out.readEpoch = hw, start, stable, p.state.leaderEpoch
 		p.role.RUnlock()
@@ -110,19 +126,7 @@ func (p *Partition) read(
 	}
 	out.HighWatermark, out.LogStartOffset, out.LastStableOffset = hw, start, stable
 	out.readEpoch = p.state.leaderEpoch
-	if r.bound == toLastStable && out.Records.Length > 0 {
-		aborted, err := found.AbortedTransactions(in.FetchOffset, upTo)
-		if err != nil {
-			p.role.RUnlock()
-			out.Records.Release()
-			p.setFetchError(out, err)
-			return unknown
-		}
-		if aborted == nil {
-			aborted = []commitlog.AbortedTxn{}
-		}
-		out.Aborted = aborted
-	} else if r.bound == toLastStable {
+	if r.bound == toLastStable && out.Aborted == nil {
 		out.Aborted = []commitlog.AbortedTxn{}
 	}
 

@@ -11,13 +11,13 @@ func TestAReplacedLeaderRefusesClientsWithoutItsLocks(t *testing.T) {
 	w := newWorld(t)
 	w.lead([]int32{1}, []int32{1})
 	p := w.m.Partition("a", 0)
-	p.role.Lock() // simulates a role change that waits behind a hung write
+	p.io.Lock() // simulates a role change that waits behind a hung write
 	led := w.m.Leaderships()
 	require.Len(t, led, 1)
 	require.True(t, led[0].MarkReplaced())
 	require.ErrorIs(t, w.produceAndWait(1, batch(1, 1)).Err, kerr.NotLeaderForPartition)
 	require.Empty(t, w.m.Leaderships())
-	p.role.Unlock()
+	p.io.Unlock()
 
 	led[0].Unmark()
 	require.NoError(t, w.produceAndWait(1, batch(1, 1)).Err)

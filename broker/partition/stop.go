@@ -21,12 +21,21 @@ func (m *Manager) StopReplicas(req StopReplicas) (all error, each []PartitionErr
 	if err := m.checkEpochs(req.ControllerID, req.ControllerEpoch, req.BrokerEpoch, "StopReplica"); err != nil {
 		return err, nil
 	}
-	each = make([]PartitionError, len(req.Partitions))
+	return nil, m.stopReplicas(req)
+}
+
+func (m *Manager) stopReplicas(req StopReplicas) []PartitionError {
+	each := make([]PartitionError, len(req.Partitions))
 	var stop []int
 	returned := false
 	for i, r := range req.Partitions {
 		tp := commitlog.TopicPartition{Topic: r.Topic, Partition: r.Partition}
 		each[i].TP = tp
+		if d := m.requests.delayed[tp]; d != nil && !r.Delete {
+			d.later = append(d.later, func() { m.stopReplicas(StopReplicas{ControllerID: req.ControllerID, Partitions: []StopReplica{r}}) })
+			continue
+		}
+		m.awaitDelayed(tp)
 		each[i].Err = m.mayStop(tp, r)
 		if each[i].Err == nil {
 			stop = append(stop, i)
@@ -55,7 +64,7 @@ func (m *Manager) StopReplicas(req StopReplicas) (all error, each []PartitionErr
 			m.offlineUntilLeaderAndISR(p)
 			returned = true
 		} else if p != nil {
-			p.wakeAll()
+			m.wakeAll([]*Partition{p})
 		}
 		if each[i].Err == nil {
 			roles = append(roles, Role{TP: tp, LeaderEpoch: req.Partitions[i].LeaderEpoch, Stopped: true, Deleted: del})
@@ -70,7 +79,7 @@ func (m *Manager) StopReplicas(req StopReplicas) (all error, each []PartitionErr
 	if returned {
 		m.requestLeaderAndISR()
 	}
-	return nil, each
+	return each
 }
 
 // mayStop compares the request's leader epoch with the replica's. A topic deletion does not raise
@@ -151,6 +160,7 @@ func (m *Manager) markStrayLogs(req *LeaderAndISR) {
 		}
 		m.cfg.Log.WithField("partition", tp.String()).Warn(
 			"Renamed the log as stray: the controller's full LeaderAndIsr request does not assign it to this broker")
+		m.awaitDelayed(tp)
 		if err := m.markStray(tp); err != nil {
 			m.cfg.Log.WithField("partition", tp.String()).WithError(err).Error("Cannot rename the stray log")
 		}

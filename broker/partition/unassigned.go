@@ -29,8 +29,12 @@ func (m *Manager) StopUnassigned(assignments []Assigned) {
 	var roles []Role
 	for i := range assignments {
 		a := &assignments[i]
+		if slices.Contains(a.Replicas, m.cfg.BrokerID) {
+			continue
+		}
+		m.awaitDelayed(a.TP)
 		p := m.lookup(a.TP)
-		if p == nil || slices.Contains(a.Replicas, m.cfg.BrokerID) {
+		if p == nil {
 			continue
 		}
 		entry := m.cfg.Log.WithField("partition", a.TP.String())

@@ -66,6 +66,7 @@ type Config struct {
 type Replicas interface {
 	Leaderships() []partition.Leadership
 	SetDown(brokers []int32)
+	RequestProgress() (busy bool, progress uint64)
 }
 
 // Detector does the I/O for liveness.Witness. It writes log messages from separate goroutines,
@@ -188,11 +189,20 @@ func (d *Detector) diskWriteStates() []liveness.Writes {
 		// no more time than a write.
 		patience = 1
 	}
+	// A controller request that is stuck keeps the replicas of all directories from changing roles.
+	// One of its steps may wait for a sync, or for a topic's configs while ZooKeeper is down.
+	busy, progress := d.cfg.Replicas.RequestProgress()
+	requests := liveness.Writes{Round: progress, Patience: syncTimeoutFactor, MayBeSlow: true}
+	if _, session := d.cfg.ZK.Session(); busy && d.cfg.ZK.Alive(session) {
+		requests.Pending = 1
+	}
 	var all []liveness.Writes
 	for _, dir := range d.cfg.LogDirs {
 		writes, syncs := d.cfg.Disks.Progress(dir)
 		reads := d.cfg.Disks.ReadProgress(dir)
-		all = append(all, liveness.Writes{Dir: dir, Pending: writes.Pending, Finished: writes.Finished, Round: writes.Round, Patience: 1},
+		requests.Dir = dir
+		all = append(all, requests,
+			liveness.Writes{Dir: dir, Pending: writes.Pending, Finished: writes.Finished, Round: writes.Round, Patience: 1},
 			liveness.Writes{Dir: dir, Pending: syncs.Pending, Finished: syncs.Finished, Round: syncs.Round, Patience: patience},
 			liveness.Writes{Dir: dir, Pending: reads.Pending, Round: reads.Round, Patience: readTimeoutFactor, MayBeSlow: true})
 	}
