@@ -243,7 +243,9 @@ func (c *Core) handleLeaderAndISRResponse(id int32, req *kmsg.LeaderAndISRReques
 	codes := leaderAndISRErrors(c, resp)
 	for _, p := range codes {
 		switch p.code {
-		case 0:
+		case 0, kerr.StaleControllerEpoch.Code:
+			// The error means that the replica is online and already has this leader epoch. The
+			// request may be a retry of the one that brought the replica back.
 			if known[p.tp] && c.cluster.partition(p.tp) != nil {
 				back = append(back, replica{p.tp, id})
 			}
@@ -260,12 +262,6 @@ func (c *Core) handleLeaderAndISRResponse(id int32, req *kmsg.LeaderAndISRReques
 				newlyLost = append(newlyLost, replica{p.tp, id})
 			}
 			now[p.tp] = true
-		case kerr.StaleControllerEpoch.Code:
-			// This error is harmless: the broker already has this leader epoch, because two
-			// controller events often send the same partition state.
-			if c.debugging() {
-				c.logf(LogDebug, "Broker %d already has the current leader epoch of partition %s", id, p.tp)
-			}
 		default:
 			c.logf(LogWarn, "Broker %d rejected LeaderAndIsr for partition %s: %v", id, p.tp, kerr.ErrorForCode(p.code))
 		}

@@ -37,7 +37,9 @@ type managedDir struct {
 	written    map[string]writtenFile
 
 	replicaState []byte // the replica state file as last written; guarded by checkpoint
-	atStart      DirAtStart
+	// unsavedReplicaState is newer content that could not be written, or nil; guarded by checkpoint.
+	unsavedReplicaState []byte
+	atStart             DirAtStart
 }
 
 // err is why the directory is offline, nil while it works.

@@ -143,6 +143,10 @@ func (m *Manager) closeFailedLogs(instance *logDir) error {
 func (m *Manager) loadAgain(d *managedDir, instance *logDir) ([]*Log, error) {
 	d.checkpoint.Lock()
 	found, err := m.scanLogDir(d, instance)
+	if err == nil {
+		// The next checkpoints no longer list a lost log, so the doubt about it must be stored first.
+		err = m.writeReplicaStateLocked(d, instance)
+	}
 	d.checkpoint.Unlock()
 	if err != nil {
 		return nil, err

@@ -73,18 +73,30 @@ func (m *Manager) DirsAtStart() []DirAtStart {
 }
 
 // SaveReplicaState writes the state to every online log directory, and reports whether any has it.
-// A directory that fails goes offline.
+// A directory that fails goes offline. One that is full gets the state when it is reopened.
 func (m *Manager) SaveReplicaState(s ReplicaState) (saved bool) {
 	data := s.encode()
 	for _, d := range m.dirs {
 		d.checkpoint.Lock()
-		instance := d.instance.Load()
-		if instance.Err() == nil && instance.Fail(logdir.ReplaceFile(m.cfg.FS, d.path, replicaStateFile, data)) == nil {
-			d.replicaState, saved = data, true
+		d.unsavedReplicaState = data
+		if instance := d.instance.Load(); instance.Err() == nil && m.writeReplicaStateLocked(d, instance) == nil {
+			saved = true
 		}
 		d.checkpoint.Unlock()
 	}
 	return saved
+}
+
+// writeReplicaStateLocked writes the state that the directory does not have yet, if there is one.
+func (m *Manager) writeReplicaStateLocked(d *managedDir, instance *logDir) error {
+	if d.unsavedReplicaState == nil {
+		return nil
+	}
+	if err := instance.Fail(logdir.ReplaceFile(m.cfg.FS, d.path, replicaStateFile, d.unsavedReplicaState)); err != nil {
+		return err
+	}
+	d.replicaState, d.unsavedReplicaState = d.unsavedReplicaState, nil
+	return nil
 }
 
 // scrubReplicaStateLocked rewrites the replica state file if it no longer has the content that was

@@ -123,13 +123,13 @@ func isOnlyCopy(self int32, o *LeaderAndISRPartition) bool {
 
 // finishRequest is called after the last partition of a LeaderAndIsr request, and drops the doubts
 // about replicas that no longer exist. named holds the request's partitions that are in doubt.
-func (d *lossDoubts) finishRequest(named map[commitlog.TopicPartition]logreport.Doubt, mayHaveLog func(commitlog.TopicPartition) bool) {
+func (d *lossDoubts) finishRequest(named map[commitlog.TopicPartition]logreport.Doubt, mayExist func(commitlog.TopicPartition) bool) {
 	if d.forMissingLogs != logreport.None {
 		d.forMissingLogs, d.unsaved = logreport.None, true
 	}
 	//purecore:anyorder each entry is judged by itself
 	for tp := range d.byPartition {
-		if named[tp] == logreport.None && !mayHaveLog(tp) {
+		if named[tp] == logreport.None && !mayExist(tp) {
 			d.drop(tp) // the partition was deleted, or is no longer assigned to this broker
 		}
 	}

@@ -167,7 +167,7 @@ func (m *Manager) reviewDoubts(d *lossDoubts, req *LeaderAndISR) {
 		tp := commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}
 		log := m.logs.Get(tp)
 		// LacksCommitted can also become true after startup, when a log directory is reopened.
-		if log != nil && log.LacksCommitted() {
+		if log != nil && log.LacksCommitted() || log == nil && m.lostLogWhileOffline(tp) {
 			d.raise(tp, logreport.Suspect)
 		}
 		if o.Leader == None && len(o.ISR) > 1 && m.mayReturnWithLoss(tp) {
@@ -180,7 +180,7 @@ func (m *Manager) reviewDoubts(d *lossDoubts, req *LeaderAndISR) {
 		}
 	}
 	anyOffline := m.logs.OfflineDir() != ""
-	d.finishRequest(remaining, func(tp commitlog.TopicPartition) bool { return anyOffline || m.logs.Get(tp) != nil })
+	d.finishRequest(remaining, func(tp commitlog.TopicPartition) bool { return anyOffline || m.logs.Get(tp) != nil || m.isOffline(tp) })
 }
 
 // dropAccepted clears the doubts about replicas that the configs allowed to lead or follow anyway:

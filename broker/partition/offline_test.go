@@ -15,6 +15,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/vfs"
+	"barnabas/internal/extension/logreport"
 )
 
 // fullDiskWorld is a broker with two log directories. The first holds a-0 and is about to fill up.
@@ -266,3 +267,56 @@ type countingMovers struct {
 
 func (n *countingMovers) Start([]*Partition) { n.started.Add(1) }
 func (n *countingMovers) count() int32       { return n.started.Load() }
+
+// reportedDoubt returns what the last ISR member of the leaderless a-0 reports about its log.
+func (w *fullDiskWorld) reportedDoubt() logreport.Doubt {
+	w.t.Helper()
+	return (&doubtsWorld{world: w.world}).applyWithLogComparison(w.partitionState(None, everyReplica, []int32{1})).Doubt
+}
+
+func TestALogThatIsRemovedFromAFullDiskCausesADoubt(t *testing.T) {
+	w := newFullDiskWorld(t)
+	w.lead(everyReplica, []int32{1})
+	require.NoError(t, w.produceAndWait(-1, batch(3, 100)).Err)
+	w.fill()
+	require.NoError(t, w.disk.RemoveAll("/a/a-0"))
+	w.freeSpace()
+	require.Equal(t, logreport.Suspect, w.reportedDoubt())
+}
+
+// The broker starts without the log, and can neither store its doubt nor create the log anew.
+func TestADoubtOutlastsAFullDisk(t *testing.T) {
+	for name, meanwhile := range map[string]func(*fullDiskWorld){
+		"a request for other partitions": func(w *fullDiskWorld) { w.apply() },
+		"a restart": func(w *fullDiskWorld) {
+			w.close()
+			w.open()
+			(&doubtsWorld{world: w.world}).begin()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := &fullDiskWorld{disk: vfs.NewCrashFS()}
+			w.world = newWorldOn(t, w.disk, "/a")
+			w.lead(everyReplica, []int32{1})
+			require.NoError(t, w.produceAndWait(-1, batch(3, 100)).Err)
+			w.close()
+			require.NoError(t, w.disk.RemoveAll("/a/a-0"))
+			w.open()
+			w.m.cfg.OnReturn = func() { w.returns.Add(1) }
+			w.disk.Inject(func(o vfs.Op) error {
+				if o.Kind == vfs.OpWrite || o.Kind == vfs.OpCreate {
+					return syscall.ENOSPC
+				}
+				return nil
+			})
+			SaveDoubts(w.logs, Recorded{}, quiet())
+			w.m.LoadDoubts(Recorded{})
+			_, stored := w.m.NextGeneration()
+			require.False(t, stored)
+			require.ErrorIs(t, w.apply(w.partitionState(None, everyReplica, []int32{1}))[0].Err, kerr.KafkaStorageError)
+			w.freeSpace()
+			meanwhile(w)
+			require.Equal(t, logreport.Suspect, w.reportedDoubt())
+		})
+	}
+}

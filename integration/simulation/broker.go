@@ -55,7 +55,6 @@ type broker struct {
 	repairing           bool // a repair request is in flight
 	countedDamage       commitlog.DamageCounts
 	failed              bool // the log directory failed or is full
-	wasFull             bool // the log directory was full, and is online again
 }
 
 const (
@@ -179,7 +178,7 @@ func (b *broker) awaitSpace() {
 		b.n.s.check(false, "H46: node %d: a directory that lacked only room does not come back: %v", b.n.id, err)
 	default:
 		b.n.s.Done.Reopened++
-		b.failed, b.wasFull = false, true
+		b.failed = false
 		b.replicas.LogDirReturned(dataDir)
 		b.replicas.FollowDirs()
 		b.n.later(renotifyDelay, b.n.notifyLogDirEvent) // notify the controller, as the real broker does
@@ -263,7 +262,6 @@ func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 	resp.ErrorCode = codeOf(all)
 	if all == nil {
 		b.checkEpochsNotStale(req.ControllerEpoch, req.BrokerEpoch)
-		b.noteUnnamedLostLogs()
 	} else {
 		each = nil
 	}

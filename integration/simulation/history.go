@@ -39,8 +39,7 @@ type history struct {
 	uncleanLeaderUnseen bool // an unclean leader was elected, and its log was not seen yet
 
 	// The rest is for known_causes.go, and lasts until the ISR changes.
-	stranded         strandedISR
-	lostLogUnnamedAt *node
+	stranded strandedISR
 }
 
 func (s *Sim) incarnation(tp controller.TopicPartition) incarnation {

@@ -223,7 +223,7 @@ func (s *Sim) converged() error {
 		return fmt.Errorf("the controllers are %v", active)
 	}
 	if left := sortedNames(s.zk.leader.nodes[zkstate.DeleteTopicsPath].children); len(left) > 0 {
-		return unconverged{fmt.Errorf("%s has %v", zkstate.DeleteTopicsPath, left), controller.TopicPartition{Topic: left[0], Partition: -1}}
+		return fmt.Errorf("%s has %v", zkstate.DeleteTopicsPath, left)
 	}
 	for _, path := range []string{zkstate.ISRChangeNotificationPath, zkstate.LogDirEventNotificationPath} {
 		if left := sortedNames(s.zk.leader.nodes[path].children); len(left) > 0 {
@@ -245,7 +245,7 @@ func (s *Sim) converged() error {
 			tp := controller.TopicPartition{Topic: name, Partition: p}
 			known[tp] = true
 			if err := s.partitionConverged(tp, a); err != nil {
-				return unconverged{err, tp}
+				return err
 			}
 		}
 	}

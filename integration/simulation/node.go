@@ -263,7 +263,7 @@ func (n *node) carryOut(e controller.Effect) {
 		n.s.checkBatch(n, e)
 		n.zk.run(e, func(rs []zkstate.Result, err error) { n.step(controller.ZKDone{Tag: e.Tag, Results: rs, Err: err}) })
 	case controller.Connect:
-		n.queues[e.To.BrokerID] = &controlQueue{from: n, to: e.To, offline: map[controller.TopicPartition]int16{}}
+		n.queues[e.To.BrokerID] = &controlQueue{from: n, to: e.To}
 	case controller.Disconnect:
 		if l := n.queues[e.BrokerID]; l != nil && l.to.BrokerEpoch == e.BrokerEpoch {
 			l.closed = true
@@ -325,7 +325,6 @@ type controlQueue struct {
 	attempt int
 	busy    bool
 	closed  bool
-	offline map[controller.TopicPartition]int16 // the last error of each offline replica; see known_causes.go
 }
 
 const controlTimeout = 700 * time.Millisecond
@@ -372,7 +371,6 @@ func (l *controlQueue) sendNext() {
 			}
 			l.busy = false
 			l.queue = l.queue[1:]
-			l.noteOfflineReplicas(resp)
 			n.step(controller.BrokerAnswered{BrokerID: l.to.BrokerID, BrokerEpoch: l.to.BrokerEpoch, Request: req, Response: resp})
 			l.sendNext()
 		})

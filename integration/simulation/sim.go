@@ -173,7 +173,6 @@ func runScenario(seed uint64, trace *strings.Builder, plant string, drop map[int
 	}
 	s.Done.Steps = s.w.steps
 	if left != nil {
-		s.noteCauseOfNoConvergence(left)
 		return s, s.failed(seed, fmt.Errorf("not converged %v after the last fault: %w", convergenceTimeout, left))
 	}
 	return s, nil
