@@ -170,15 +170,6 @@ func (m *Manager) lostLogWhileOffline(tp commitlog.TopicPartition) bool {
 	return known.recovered && known.endOffset > 0
 }
 
-// isOffline reports whether this broker has an offline replica of the partition, with or without a
-// log.
-func (m *Manager) isOffline(tp commitlog.TopicPartition) bool {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	_, offline := m.mu.offline[tp]
-	return offline
-}
-
 // controllerMissedCrash reports whether a LeaderAndIsr request makes this broker the leader in an
 // epoch that it led before a crash. That happens when the controller missed the restart, for
 // example because it was elected meanwhile. The log may now lack acknowledged records that other
