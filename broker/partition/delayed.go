@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -83,9 +82,13 @@ func (m *Manager) awaitDelayed(tp commitlog.TopicPartition) {
 	}
 }
 
-// delayedPartitions lists the partitions with a delayed role change, in a repeatable order.
-func (m *Manager) delayedPartitions() []commitlog.TopicPartition {
-	return slices.SortedFunc(maps.Keys(m.requests.delayed), commitlog.TopicPartition.Compare)
+// cancelDelayed waits for the delayed steps that have begun, and drops everything else. The caller
+// holds Manager.requests.
+func (m *Manager) cancelDelayed() {
+	for _, d := range m.requests.delayed {
+		d.step.once.Do(func() {})
+	}
+	clear(m.requests.delayed)
 }
 
 // completeDelayed completes the delayed role changes whose steps have returned, and applies the
@@ -97,9 +100,6 @@ func (m *Manager) completeDelayed() {
 			done = append(done, d)
 			delete(m.requests.delayed, tp)
 		}
-	}
-	if m.requests.closed {
-		return
 	}
 	slices.SortFunc(done, func(a, b *delayedChange) int { return a.p.tp.Compare(b.p.tp) })
 	var leaders, followers []transition

@@ -1,7 +1,9 @@
 package partition
 
 import (
+	"maps"
 	"math"
+	"slices"
 
 	"barnabas/broker/commitlog"
 )
@@ -31,7 +33,7 @@ func (d Driven) HangRoleChanges(hangs func(commitlog.TopicPartition) bool) {
 	d.requests.Lock()
 	defer d.requests.Unlock()
 	d.driven.hangs = hangs
-	for _, tp := range d.delayedPartitions() {
+	for _, tp := range slices.SortedFunc(maps.Keys(d.requests.delayed), commitlog.TopicPartition.Compare) {
 		d.awaitDelayed(tp)
 	}
 }

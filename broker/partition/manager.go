@@ -157,9 +157,7 @@ func (m *Manager) Close() {
 	m.requests.Lock()
 	closed := m.requests.closed
 	m.requests.closed = true
-	for _, tp := range m.delayedPartitions() {
-		m.awaitDelayed(tp)
-	}
+	m.cancelDelayed()
 	m.requests.Unlock()
 	if closed {
 		return

@@ -101,6 +101,9 @@ func (p *Partition) read(
 			out.Aborted, err = found.AbortedTransactions(in.FetchOffset, upTo)
 		}
 	})
+	if valid && err == nil && r.follower && in.FetchOffset < end.Offset {
+		err = p.admitFollower(req, in) // the follower may have restarted while the read hung
+	}
 	if !valid || err != nil {
 		out.Records.Release()
 		out.Records = vfs.FileRange{}

@@ -47,6 +47,7 @@ type broker struct {
 	inspectedOffsets    map[*commitlog.Log]*inspected
 	logCaches           map[*commitlog.Log]*logCache
 	seenDiskOps         int // the number of disk operations that noteDiskChanges has seen
+	hung                hungDisk
 	flushing            bool
 	dead                bool
 	generationScheduled bool
@@ -78,7 +79,7 @@ func newBroker(n *node) *broker {
 		retentionCheck = tierInterval
 	}
 	logs, err := commitlog.OpenDriven(commitlog.ManagerConfig{
-		Dirs: []string{dataDir}, FS: s.bugInjector.wrapDisk(n.disk), Default: s.topicConfig(offsetsTopic), TopicConfig: s.topicConfig, RetentionCheck: retentionCheck,
+		Dirs: []string{dataDir}, FS: hangingFS{s.bugInjector.wrapDisk(n.disk), &b.hung}, Default: s.topicConfig(offsetsTopic), TopicConfig: s.topicConfig, RetentionCheck: retentionCheck,
 		// With a shorter expiration, a clock jump of a year would expire all producers.
 		ProducerIDExpiration: 10 * 365 * 24 * time.Hour,
 		CheckpointInterval:   10 * time.Second, Now: n.clock, Log: s.logger(n), OnDirFailure: b.dirFailed,
@@ -116,6 +117,7 @@ func (b *broker) die() {
 	if b.replicas.Manager != nil {
 		b.replicas.Close()
 	}
+	b.hung.end()
 }
 
 // logger returns a logger that writes to the run's trace, if the run is traced.

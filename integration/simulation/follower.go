@@ -130,7 +130,7 @@ func (b *broker) serve(req kmsg.Request, expiring func(), reply func(kmsg.Respon
 	defer b.afterStep()
 	switch req := req.(type) {
 	case *kmsg.FetchRequest:
-		b.serveFetch(req, expiring, reply)
+		b.mayHang(func() { b.serveFetch(req, expiring, reply) })
 	case *kmsg.OffsetForLeaderEpochRequest:
 		reply(b.serveEpochs(req))
 	case *kmsg.ListOffsetsRequest:

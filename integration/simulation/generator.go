@@ -25,6 +25,8 @@ const (
 	breakDisk
 	fillDisk
 	reportStall
+	hangRead
+	hangRoleChanges
 	jumpClock
 	loseFiles
 	damageFile
@@ -54,6 +56,7 @@ var faultNames = [countedKinds]string{
 	isolate: "isolation", deposeController: "deposed controller", controlledShutdown: "controlled shutdown",
 	breakDisk: "disk error", fillDisk: "full disk", reportStall: "reported stall", jumpClock: "clock jump",
 	loseFiles: "lost files", damageFile: "damaged file", remoteOutage: "remote outage", killMember: "client crash",
+	hangRead: "hung read", hangRoleChanges: "hung role change",
 	pauseMember: "client pause", loseMessage: "lost message", delayMessage: "delayed message",
 	repeatMessage: "repeated message", lateRequest: "late request", failRemoteRequest: "failed remote request",
 }
@@ -67,7 +70,7 @@ func (s *Sim) try(kind faultKind, n *node) restriction {
 		breakDisk: s.breakDisk, fillDisk: s.fillDisk, reportStall: s.reportStall, jumpClock: s.jumpClock,
 		loseFiles: s.loseFiles, damageFile: s.damageFile, remoteOutage: s.remoteOutage, killMember: s.killMember,
 		pauseMember: s.pauseMember, copyDisk: s.copyDisk, crashLastISRMember: s.crashLastISRMember,
-		leaveGroup: s.leaveGroup, replaceWithZombie: s.replaceWithZombie,
+		leaveGroup: s.leaveGroup, replaceWithZombie: s.replaceWithZombie, hangRead: s.hangRead, hangRoleChanges: s.hangRoleChanges,
 	}[kind](n)
 }
 
@@ -115,7 +118,7 @@ func (s *Sim) planFault() {
 // planSlowFaults draws, in the first half of the fault phase, one fault of each kind that takes
 // seconds to become permitted and to take effect. Drawn at the common rate they often come too late.
 func (s *Sim) planSlowFaults() {
-	for _, kind := range []faultKind{breakDisk, loseFiles, damageFile} {
+	for _, kind := range []faultKind{breakDisk, loseFiles, damageFile, hangRead} {
 		if s.drawsEverything() && slices.Contains(s.faults.kinds, kind) {
 			s.injectAfter(s.w.between(time.Second, faultPhase/2), kind)
 		}

@@ -16,6 +16,10 @@ func TestH58_FencingLosesNoRecord(t *testing.T) {
 	requirePasses(t, 10, "H58", func(d Tally) int { return d.Fenced })
 }
 
+func TestH58_HungReadsAndRoleChangesLoseNoRecord(t *testing.T) {
+	requirePasses(t, 10, "H58-hangs", func(d Tally) int { return min(d.HungReads, d.HungRoleChanges) })
+}
+
 // The victim keeps its session, so only fencing can move its leaderships.
 func TestH58_AHalfDeadBrokerStopsLeading(t *testing.T) {
 	lane.Long(t)

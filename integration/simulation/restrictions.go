@@ -39,8 +39,8 @@ const (
 	strayReplica
 	noDamagedIdentity
 	noCompaction
-	noReadErrors
-	noHungIO
+	fewReadErrors
+	noHungWrites
 	oneLogDir
 	noZooKeeperLoss
 	noZooKeeperOutage
@@ -123,8 +123,8 @@ var restrictions = [restrictionCount]struct {
 	noDamagedIdentity: {what: "meta.properties is not damaged, and no log directory is removed under a running broker",
 		limit: limit{"guarantees.md", "Damage that stops a broker or a log directory"}},
 	noCompaction:       {what: "no topic is compacted", limit: notSimulated},
-	noReadErrors:       {what: "no read of a disk fails", limit: undocumented},
-	noHungIO:           {what: "no read or write of a disk hangs; a stall is only reported", limit: undocumented},
+	fewReadErrors:      {what: "only a read for a Fetch fails, and only once", limit: notSimulated},
+	noHungWrites:       {what: "only a read for a Fetch hangs; a hung write only delays role changes and is reported as a stall", limit: notSimulated},
 	oneLogDir:          {what: "a broker has one log directory", limit: notSimulated},
 	noZooKeeperLoss:    {what: "ZooKeeper loses no write, and is not restored from a backup", limit: notSimulated},
 	noZooKeeperOutage:  {what: "ZooKeeper keeps its quorum", limit: limit{"failure-detection.md", "Limits"}},

@@ -21,6 +21,7 @@ type scenario struct {
 	digests                bool // compute a hash of the trace; see world.digest
 	late                   bool // some requests arrive late; see late_requests.go
 	tiered                 bool // most topics are tiered; see tiered_storage.go
+	hangs                  bool // reads and role changes may hang; see hung_disks.go
 	// defaults gives the brokers the product's default configs, where otherwise the seed draws them.
 	defaults bool
 	// skips leaves out a fault that is not permitted, where otherwise it waits. It keeps the meaning
@@ -72,6 +73,8 @@ var scenarios = map[string]scenario{
 	"H54": {kinds: []faultKind{pause, cutFromZooKeeper, cutLink}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true}},
 	"H59": {kinds: []faultKind{crash, pause}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true, transforms: true}, late: true},
 	"H56": {kinds: []faultKind{crash, pause}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true, transforms: true}},
+	"H58-hangs": {kinds: []faultKind{hangRead, hangRead, hangRoleChanges, crash, cutLink, deposeController}, fencing: true,
+		adminOps: []func(*Sim){flipLeader, flipLeader, createTopic, deleteTopic, reassignByAPI, shutDown}},
 	"H58": {kinds: []faultKind{pause, cutLink, cutOneWay, isolate, reportStall, crash}, fencing: true,
 		adminOps: []func(*Sim){createTopic, reassignByAPI, electByAPI, shutDown}},
 }

@@ -70,7 +70,7 @@ type Tally struct {
 	Steps, Transactions, Elections, Crashes, Pauses, Cuts, Expiries, Lost, Repeated               int
 	TopicsCreated, TopicsDeleted, Reassignments, ISRChanges                                       int
 	Joins, Commits, CommittedTxns, AbortedTxns, Markers, Loads, Fenced                            int
-	Late, RefusedAsLate                                                                           int
+	Late, RefusedAsLate, HungReads, HungRoleChanges                                               int
 	Isolated, Flips, Unclean, Ended, FilesLost, LastCopiesLost, Outsiders, FilesDamaged, Repaired int
 	Damaged, PowerCuts, DiskErrors, Reopened, ClockJumps, Leads, Committed, Acked, Read           int
 	Uploads, RemoteDeletions, Orphans, RemoteStarts, Downloads                                    int
@@ -109,6 +109,7 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 	}
 	s.drawLateRequestConfig(seed)
 	s.drawTiers(seed)
+	s.addHangs()
 	s.createBaseZnodes()
 	if only.fencing {
 		s.detectFailures()

@@ -52,7 +52,7 @@ func TestMain(m *testing.M) {
 func seedFromFlags(seed uint64) savedSeed {
 	general := *which == "" && *plant == ""
 	return savedSeed{Scenario: *which, Seed: seed, Plant: *plant, Late: scenarios[*which].late, Defaults: *defaults, Waits: true,
-		Fencing: *defaults || general && seed%2 == 1, Tiered: general && seed%3 == 0}
+		Fencing: *defaults || general && seed%2 == 1, Tiered: general && seed%3 == 0, Hangs: general}
 }
 
 func TestSeeds(t *testing.T) {
@@ -212,6 +212,8 @@ func (t *Tally) add(o Tally) {
 	t.Reassignments += o.Reassignments
 	t.ISRChanges += o.ISRChanges
 	t.Joins += o.Joins
+	t.HungReads += o.HungReads
+	t.HungRoleChanges += o.HungRoleChanges
 	t.Late += o.Late
 	t.RefusedAsLate += o.RefusedAsLate
 	t.Commits += o.Commits
