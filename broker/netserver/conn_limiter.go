@@ -66,6 +66,9 @@ type connLimiter struct {
 	onListener map[string]int
 	perIP      map[netip.Addr]int
 	stopped    bool
+	// limitedUntil is, for each listener, the latest time at which a new connection waited or was
+	// rejected.
+	limitedUntil map[string]time.Time
 }
 
 // newConnLimiter returns a limiter without connections. descriptors is 0 if the file descriptor
@@ -74,6 +77,7 @@ func newConnLimiter(cfg Config, descriptors int) *connLimiter {
 	g := &connLimiter{
 		interBroker: map[string]bool{}, connectionRates: cfg.Arrivals, limits: cfg.Limits, descriptorCap: Unlimited, protectedCap: Unlimited,
 		stopping: make(chan struct{}), onListener: make(map[string]int), perIP: make(map[netip.Addr]int),
+		limitedUntil: map[string]time.Time{},
 	}
 	for _, name := range cfg.Protected {
 		g.interBroker[name] = true
@@ -112,6 +116,9 @@ func (g *connLimiter) mayExceedBrokerLimitLocked(listener string) bool {
 func (g *connLimiter) acquire(listener string, from netip.Addr) error {
 	protected := g.mayExceedBrokerLimit(listener)
 	if wait := g.connectionRates.RecordConnection(listener, protected, time.Now()); wait > 0 {
+		g.mu.Lock()
+		g.limitedUntil[listener] = time.Now().Add(wait)
+		g.mu.Unlock()
 		over := time.NewTimer(wait)
 		select {
 		case <-over.C:
@@ -123,11 +130,13 @@ func (g *connLimiter) acquire(listener string, from netip.Addr) error {
 	defer g.mu.Unlock()
 	for !g.hasSlotLocked(listener) && !g.stopped {
 		g.change.Wait()
+		g.limitedUntil[listener] = time.Now()
 	}
 	if g.stopped {
 		return errStopping
 	}
 	if after := g.connectionRates.From(listener, protected, from, time.Now()); after > 0 {
+		g.limitedUntil[listener] = time.Now()
 		return &ipThrottledError{after}
 	}
 	most, exception := g.limits.FromIP[from]
@@ -135,6 +144,7 @@ func (g *connLimiter) acquire(listener string, from netip.Addr) error {
 		most = g.limits.PerIP
 	}
 	if g.perIP[from] >= most {
+		g.limitedUntil[listener] = time.Now()
 		return errTooMany
 	}
 	g.openCount++

@@ -43,6 +43,22 @@ func TestConnectionsOverTheTotalWait(t *testing.T) {
 	require.Equal(t, "3", string(third.receive()))
 }
 
+func TestAListenerTellsThatItLimitsConnections(t *testing.T) {
+	began := time.Now()
+	cfg := twoListeners()
+	cfg.Limits.OnListener, cfg.Limits.PerIP = map[string]int{"BROKERS": 1}, 2
+	s := start(t, cfg, handler{})
+	require.False(t, s.LimitedSince("BROKERS", began))
+	dialListener(t, s, "BROKERS").roundTrip()
+	require.True(t, s.LimitedSince("BROKERS", time.Now()), "it is full")
+
+	dial(t, s).roundTrip()
+	require.False(t, s.LimitedSince("TEST", began))
+	dial(t, s).requireClosed()
+	require.True(t, s.LimitedSince("TEST", began), "it has rejected an address")
+	require.False(t, s.LimitedSince("TEST", time.Now()))
+}
+
 func TestAListenerHasItsOwnConnectionLimit(t *testing.T) {
 	cfg := twoListeners()
 	cfg.Limits.OnListener = map[string]int{"BROKERS": 1}

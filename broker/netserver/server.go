@@ -205,6 +205,15 @@ func (s *Server) ListenerConnections() map[string]int {
 	return maps.Clone(s.limiter.onListener)
 }
 
+// LimitedSince reports whether a connection limit has delayed or rejected a listener's new
+// connections since some time, or would delay the next.
+func (s *Server) LimitedSince(listener string, since time.Time) bool {
+	g := s.limiter
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return !g.hasSlotLocked(listener) || g.limitedUntil[listener].After(since)
+}
+
 // Serve starts to accept connections and returns at once. It is called once.
 func (s *Server) Serve(h wire.Handler) {
 	s.handler = h
