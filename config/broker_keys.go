@@ -135,8 +135,8 @@ var generalKeys = []Key{
 		Doc: "Alias of broker.id. If both are set, they must be equal."},
 	{Name: "num.io.threads", Type: Int, Default: new("8"), Valid: atLeast(1),
 		Importance: High, Update: ClusterWide, Acted: true,
-		Doc: "Maximum number of threads that read or write one log directory at a time. " +
-			"The same number may also sync or delete its files."},
+		Doc: "Maximum number of threads that write one log directory at a time. " +
+			"As many may read it, and as many sync or delete its files."},
 	{Name: "num.network.threads", Type: Int, Default: new("3"), Valid: atLeast(1), Importance: High, Update: ClusterWide,
 		Doc: "Number of Kafka's network threads per listener. Barnabas uses the Go runtime's network poller."},
 	{Name: "num.partitions", Type: Int, Default: new("1"), Valid: atLeast(1), Importance: Medium, Acted: true,

@@ -93,7 +93,7 @@ func (w livenessReports) stalledDisks() (found []Finding) {
 		case 2*stalled > len(w.published):
 			obstacle = "the disks of most brokers are stalled, so elections would not help"
 		}
-		cause := fmt.Sprintf("the disk of broker %d is stalled: writes to log directory %s hang or take seconds", id, strings.Join(dirs, ", "))
+		cause := fmt.Sprintf("the disk of broker %d is stalled: reads from or writes to log directory %s hang or take seconds", id, strings.Join(dirs, ", "))
 		found = append(found, w.finding("disk_stalled", id, subjects, cause, w.fencingStatusText(id, []int32{id}, obstacle), nil))
 	}
 	return found

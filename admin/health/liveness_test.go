@@ -61,7 +61,7 @@ func TestFailuresAreNamedByTheirCause(t *testing.T) {
 		fenced   []int32
 	}{
 		"stalled disk": {withSilentBroker(snapshotWithReports(reports{1: {}, 2: {}, 3: stalled}, disk), 3, cluster.ErrOutdatedMetadata), []string{"disk_stalled", "metadata_outdated"},
-			"the disk of broker 3 is stalled: writes to log directory /d hang or take seconds. Broker 3 is fenced. Writes to 4 partitions may still wait for it", append([]string{"broker 3:/d"}, all...), []int32{3}},
+			"the disk of broker 3 is stalled: reads from or writes to log directory /d hang or take seconds. Broker 3 is fenced. Writes to 4 partitions may still wait for it", append([]string{"broker 3:/d"}, all...), []int32{3}},
 		"most disks":       {snapshotWithReports(reports{1: {}, 2: stalled, 3: stalled}), []string{"disk_stalled", "disk_stalled"}, "not fenced: the disks of most brokers", nil, nil},
 		"only disk":        {snapshotWithReports(reports{1: stalled}), []string{"disk_stalled"}, "not fenced: no other broker", nil, nil},
 		"Kafka controller": {snapshotWithReports(reports{2: {}, 3: stalled}, disk), []string{"disk_stalled"}, "not fenced: the controller, broker 1, is Apache Kafka", nil, nil},

@@ -471,7 +471,7 @@ var (
 		"Fenced brokers in the cluster, with the label cause: silent, broken_link or stalled_disk. Every broker "+
 			"reports it. Absent without a ZooKeeper connection, or if the controller runs no failure detection.")
 	SilentPeers        = gauge("barnabas_silent_peers", "Registered brokers that do not respond to this broker.")
-	StalledDirectories = gauge("barnabas_stalled_log_directories", "Log directories of this broker in which writes hang or take seconds.")
+	StalledDirectories = gauge("barnabas_stalled_log_directories", "Log directories of this broker in which reads or writes hang, or writes take seconds.")
 	MetadataOutdated   = gauge("barnabas_metadata_outdated", "1 while this broker refuses Metadata requests because its metadata may be outdated.")
 )
 

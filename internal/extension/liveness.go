@@ -57,7 +57,7 @@ func (f Fence) Reason() string {
 	case FenceBrokenLink:
 		return "the network between it and " + peers + " is broken"
 	}
-	return fmt.Sprintf("writes to log directory %s hang or take seconds", strings.Join(f.Dirs, ", "))
+	return fmt.Sprintf("reads from or writes to log directory %s hang or take seconds", strings.Join(f.Dirs, ", "))
 }
 
 // Process describes the running broker.

@@ -42,7 +42,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Broker {{ $labels.instance }} has a log directory in which writes hang or take seconds."
+          summary: "Broker {{ $labels.instance }} has a log directory in which reads or writes hang, or writes take seconds."
       - alert: BarnabasSilentPeers
         # For the failures that lead to no fence, as in a cluster of two or with a Kafka controller.
         expr: barnabas_silent_peers > 0 unless on (job) barnabas_fenced_brokers{cause!="stalled_disk"} > 0

@@ -95,7 +95,7 @@ tests:
         alertname: BarnabasDiskStalled
         exp_alerts:
           - exp_labels: {job: "kafka", instance: "b1", severity: "critical"}
-            exp_annotations: {summary: "Broker b1 has a log directory in which writes hang or take seconds."}
+            exp_annotations: {summary: "Broker b1 has a log directory in which reads or writes hang, or writes take seconds."}
   - name: BarnabasSilentPeers
     interval: 1m
     input_series:

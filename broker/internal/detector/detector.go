@@ -253,7 +253,7 @@ func (d *Detector) logChange(before, now liveness.Report) {
 	}
 	for _, dir := range now.Stalled {
 		if !slices.Contains(before.Stalled, dir) {
-			d.cfg.Log.Warnf("Log directory %s is stalled: writes to it hang or take seconds", dir)
+			d.cfg.Log.Warnf("Log directory %s is stalled: reads from or writes to it hang or take seconds, or a controller request is stuck", dir)
 		}
 	}
 	for _, dir := range before.Stalled {
