@@ -109,6 +109,13 @@ func (c *Core) brokersStarted(found map[int32]*broker, ids []int32) error {
 	})...)
 	c.outbox.flush(c)
 	theirs := c.cluster.replicasOn(ids)
+	raised, err := c.fenceEarlierFetches(theirs)
+	if err != nil {
+		return err
+	}
+	for _, tp := range raised {
+		c.outbox.leaderAndISR(c, c.reachableReplicas(tp, c.cluster.partition(tp).assignment.replicas), tp, false)
+	}
 	for _, r := range theirs {
 		c.cluster.partition(r.TopicPartition).noteReplicaRestart(r.broker)
 	}

@@ -46,6 +46,10 @@ func (c *Core) failover() error {
 			return err
 		}},
 		{"deletions", func() error { return c.queueDeletions(found.deletions) }},
+		{"followers outside the ISR", func() error {
+			_, err := c.fenceEarlierFetches(c.cluster.replicasOn(c.cluster.registered())) // the next step sends all states
+			return err
+		}},
 		{"initial states", c.startStateMachines},
 		{"brokers that restarted during the failover", func() error { return c.brokersStarted(unseen, sortedKeys(unseen)) }},
 		{"fenced brokers", c.applyFences},

@@ -100,5 +100,8 @@ func (v IBP) topicIDs() bool { return v.AtLeast(2, 8, 0) }
 // leaderRecovery tells whether an unclean leader is marked as recovering (KIP-704).
 func (v IBP) leaderRecovery() bool { return v.AtLeast(3, 2, 0) }
 
+// fetchHasBrokerEpoch tells whether followers send their broker epoch in Fetch (KIP-903).
+func (v IBP) fetchHasBrokerEpoch() bool { return v.AtLeast(3, 5, 1) }
+
 // featureVersioning tells whether the feature node is enabled (KIP-584).
 func (v IBP) featureVersioning() bool { return v.AtLeast(2, 7, 0) }

@@ -255,7 +255,7 @@ func (c *Core) checkProposal(req *kmsg.AlterPartitionRequest, w isrProposal) (is
 		return refuse(kerr.NotController, "the leader has a newer epoch than this controller")
 	case w.want.leaderEpoch < now.leaderEpoch:
 		return refuse(kerr.FencedLeaderEpoch, "stale leader epoch")
-	case w.want.sameState(now):
+	case w.want.version < now.version && w.want.sameState(now):
 		// The proposal is already in effect: the leader is retrying after a lost response. Return
 		// success again. This case has to precede the partition epoch check, which the retry would
 		// fail.
@@ -285,6 +285,11 @@ func (c *Core) checkProposal(req *kmsg.AlterPartitionRequest, w isrProposal) (is
 		v, settled := refuse(kerr.FencedLeaderEpoch, "the request may be for a deleted topic of the same name")
 		v.needsEpochBump = true
 		return v, settled
+	}
+	if subset(w.want.isr, now.isr) && subset(now.isr, w.want.isr) {
+		// The leader withdraws a change whose earlier attempt may still arrive (H59). The write raises
+		// the partition epoch, which invalidates that attempt.
+		return isrResult{}, false
 	}
 	if req.Version == 0 {
 		// Skip the check below, that the new ISR members are alive, for request version 0. Kafka

@@ -221,30 +221,48 @@ func (c *Core) bumpLeaderEpoch(tp TopicPartition, a assignment) error {
 // writeNextEpoch writes the partition's state znode with the same leader and ISR and the next
 // leader epoch. It sends no request to the brokers.
 func (c *Core) writeNextEpoch(tp TopicPartition) (leadership, error) {
-	for {
-		outcomes := map[TopicPartition]error{}
-		states, err := c.readStates([]TopicPartition{tp}, outcomes)
-		if err != nil {
-			return leadership{}, err
-		}
-		current, ok := states[tp]
-		if !ok {
-			return leadership{}, fmt.Errorf("%w: partition %s: %w", errReassignment, tp, outcomes[tp])
-		}
-		l, _ := electSameLeader(candidate{current: current})
-		l.controllerEpoch = c.cluster.epoch
-		results, err := c.write(zkstate.Set(zkstate.PartitionStatePath(tp.Topic, tp.Partition), encodeState(l), current.version))
-		switch {
-		case err != nil:
-			return leadership{}, err
-		case errors.Is(results[0].Err, zkstate.ErrBadVersion):
-			continue
-		case results[0].Err != nil:
-			return leadership{}, fmt.Errorf("%w: partition %s: %w", errReassignment, tp, results[0].Err)
-		}
-		l.version = results[0].Stat.Version
-		return l, nil
+	failed := map[TopicPartition]error{}
+	written, err := c.writeNextEpochs([]TopicPartition{tp}, failed)
+	if err == nil && failed[tp] != nil {
+		err = fmt.Errorf("%w: partition %s: %w", errReassignment, tp, failed[tp])
 	}
+	return written[tp], err
+}
+
+// writeNextEpochs is writeNextEpoch for many partitions. It records their errors in failed.
+func (c *Core) writeNextEpochs(tps []TopicPartition, failed map[TopicPartition]error) (map[TopicPartition]leadership, error) {
+	written := map[TopicPartition]leadership{}
+	for len(tps) > 0 {
+		states, err := c.readStates(tps, failed)
+		if err != nil {
+			return nil, err
+		}
+		read := sortedPartitions(states)
+		ops := make([]zkstate.Op, len(read))
+		for i, tp := range read {
+			l, _ := electSameLeader(candidate{current: states[tp]})
+			l.controllerEpoch = c.cluster.epoch
+			ops[i] = zkstate.Set(zkstate.PartitionStatePath(tp.Topic, tp.Partition), encodeState(l), states[tp].version)
+			states[tp] = l
+		}
+		results, err := c.write(ops...)
+		if err != nil {
+			return nil, err
+		}
+		tps = nil
+		for i, tp := range read {
+			switch l := states[tp]; {
+			case errors.Is(results[i].Err, zkstate.ErrBadVersion):
+				tps = append(tps, tp)
+			case results[i].Err != nil:
+				failed[tp] = results[i].Err
+			default:
+				l.version = results[i].Stat.Version
+				written[tp] = l
+			}
+		}
+	}
+	return written, nil
 }
 
 // completeReassignment finishes a reassignment whose target replicas are all in the ISR: it moves

@@ -153,7 +153,8 @@ type ISRChanged struct {
 // kerr error is the controller's decision (INVALID_UPDATE_VERSION: the expected partition epoch is
 // not the current one; FENCED_LEADER_EPOCH; INELIGIBLE_REPLICA; ...). When the error comes with the
 // current state (INVALID_UPDATE_VERSION after a read back), ISRChanged holds it; else it is the
-// zero value.
+// zero value. If the ISRChanger itself has sent the change again after an attempt without a
+// decision, the error also wraps REQUEST_TIMED_OUT.
 type ISRChanger interface {
 	ChangeISR(req ISRChange, done func(ISRChanged, error))
 }

@@ -380,6 +380,59 @@ func TestH18_RefusedExpansionBacksOff(t *testing.T) {
 	require.NotNil(t, w.fetch(3, 10).change)
 }
 
+// rejectAfterALostResponse returns a leader whose expansion by broker 3 got no response at first and
+// was then rejected, and its withdrawal. Broker 3 lacks the last five records.
+func rejectAfterALostResponse(t *testing.T) (*coreWorld, *ISRChange) {
+	w := newLeaderWorld(t, []int32{1, 2}, 10, 10)
+	change := w.fetch(3, 10).change
+	w.append(5)
+	w.fetch(2, 15)
+	withdrawal := w.respond(change, errors.Join(kerr.IneligibleReplica, kerr.RequestTimedOut)).change
+	require.Equal(t, []ISRMember{{ID: 2, BrokerEpoch: None}, {ID: 1, BrokerEpoch: None}}, withdrawal.ISR)
+	require.Equal(t, change.PartitionEpoch, withdrawal.PartitionEpoch)
+	require.False(t, w.append(0), "the first attempt may still add broker 3")
+	return w, withdrawal
+}
+
+func TestH59_ARejectedISRChangeCountsUntilItIsWithdrawn(t *testing.T) {
+	w, withdrawal := rejectAfterALostResponse(t)
+	w.respond(withdrawal, errors.New("connection lost"))
+	w.now = w.now.Add(minISRRetryBackoff)
+	require.Equal(t, withdrawal, w.c.dueISRRetry(w.now))
+	require.True(t, w.commit(withdrawal).highWatermark)
+	require.EqualValues(t, 8, w.c.partitionEpoch)
+}
+
+func TestH59_ALeaderLearnsThatALateAttemptCameBeforeItsWithdrawal(t *testing.T) {
+	w, withdrawal := rejectAfterALostResponse(t)
+	require.False(t, w.respond(withdrawal, kerr.InvalidUpdateVersion).highWatermark)
+	w.now = w.now.Add(minISRRetryBackoff)
+	require.False(t, w.commit(w.c.dueISRRetry(w.now)).highWatermark)
+	require.Equal(t, []int32{1, 2, 3}, w.c.isr)
+}
+
+func TestH59_AControllerThatCannotWithdrawAChangeHoldsUpNoWrites(t *testing.T) {
+	w, withdrawal := rejectAfterALostResponse(t)
+	require.True(t, w.respond(withdrawal, kerr.IneligibleReplica).highWatermark)
+
+	w, withdrawal = rejectAfterALostResponse(t)
+	unchanged := ISRChanged{LeaderID: 1, LeaderEpoch: 5, ISR: []int32{1, 2}, PartitionEpoch: 7}
+	require.True(t, w.c.handleISRResponse(w.now, withdrawal.serial, unchanged, nil, at(w.end), w.minInSync).highWatermark)
+}
+
+// The late attempt would make the leader the only ISR member.
+func TestH59_ALeaderFlushesUntilARejectedShrinkIsWithdrawn(t *testing.T) {
+	w := newLeaderWorld(t, []int32{1, 2}, 0, 0)
+	w.c.flush = FlushThinISR
+	w.append(10)
+	w.now = w.now.Add(maxLag + 1)
+	shrink := w.c.maybeShrink(w.now, w.end)
+	w.respond(shrink, errors.New("connection lost"))
+	withdrawal := w.respond(shrink, kerr.OperationNotAttempted).change
+	require.False(t, w.fetch(2, 10).highWatermark)
+	require.True(t, w.commit(withdrawal).highWatermark)
+}
+
 // A broker in controlled shutdown is alive and caught up, but may not rejoin the ISR. acks=all must
 // not wait for it.
 func TestTheHighWatermarkDoesNotWaitForARejectedFollower(t *testing.T) {

@@ -18,6 +18,10 @@ type pendingISR struct {
 	retryAt      time.Time // when to resend the change; zero while a response is awaited
 	tries        int
 	afterRestart bool // the shrink is due to a follower's restart, not its lag; used in log messages
+
+	// rejected is set once the controller has rejected the change, while an earlier attempt may still
+	// reach it. withdrawing is set while the request to send is the withdrawal, not the change.
+	rejected, withdrawing bool
 }
 
 // Backoff between attempts of an ISR change whose outcome is unknown.
@@ -102,18 +106,26 @@ func (c *core) propose(want []int32, adds int32) *ISRChange {
 	return c.pendingISRRequest()
 }
 
-// pendingISRRequest builds the request for the pending ISR change.
+// pendingISRRequest builds the request for the pending ISR change, or for its withdrawal.
 func (c *core) pendingISRRequest() *ISRChange {
-	return &ISRChange{
-		LeaderID:           c.self,
-		LeaderEpoch:        c.leaderEpoch,
-		ControllerEpoch:    c.controllerEpoch,
-		PartitionEpoch:     c.partitionEpoch,
-		ISR:                slices.Clone(c.inFlight.want),
-		Recovering:         c.recovering,
-		serial:             c.inFlight.serial,
-		flushBeforeSending: c.flush != FlushAsKafka && c.shrinksToLeaderOnly() && len(c.remotes) > 0,
+	change := &ISRChange{
+		LeaderID:        c.self,
+		LeaderEpoch:     c.leaderEpoch,
+		ControllerEpoch: c.controllerEpoch,
+		PartitionEpoch:  c.partitionEpoch,
+		Recovering:      c.recovering,
+		serial:          c.inFlight.serial,
 	}
+	if c.inFlight.withdrawing {
+		// Kafka's controller writes nothing for the list that it already has, so reverse the order.
+		for _, id := range slices.Backward(c.isr) {
+			change.ISR = append(change.ISR, ISRMember{ID: id, BrokerEpoch: None})
+		}
+		return change
+	}
+	change.ISR = slices.Clone(c.inFlight.want)
+	change.flushBeforeSending = c.flush != FlushAsKafka && c.shrinksToLeaderOnly() && len(c.remotes) > 0
+	return change
 }
 
 // handleISRResponse handles the response to an ISR change:
@@ -122,8 +134,12 @@ func (c *core) pendingISRRequest() *ISRChange {
 //     request: the controller may have newer state.
 //   - The same holds for a state that was read back after an error (hazard H16). A newer leader
 //     epoch in it means that this leader was replaced and will get a LeaderAndIsr request.
-//   - OPERATION_NOT_ATTEMPTED and INELIGIBLE_REPLICA mean that the change was not applied. The
+//   - OPERATION_NOT_ATTEMPTED and INELIGIBLE_REPLICA mean that this attempt was not applied. The
 //     committed ISR stays, and a later fetch proposes the change again (hazard H18).
+//   - They say nothing about an earlier attempt that got no response. It may arrive once the replica
+//     is eligible, and add a follower for which this leader no longer waits (hazard H59). So the
+//     change stays pending until it is withdrawn: the leader requests the committed ISR, which
+//     raises the partition epoch and thereby invalidates every earlier attempt.
 //   - After any other error the outcome is unknown. The change stays pending, so that the high
 //     watermark and acknowledgements keep using the larger ISR, and is retried. That is safe: the
 //     ISRChanger treats an equal stored state as success.
@@ -157,11 +173,22 @@ func (c *core) handleISRResponse(now time.Time, serial int64, got ISRChanged, er
 			out = c.removeRestarted(f.adds)
 		}
 	case errors.Is(err, kerr.OperationNotAttempted), errors.Is(err, kerr.IneligibleReplica):
-		c.inFlight = nil
 		c.noExpandUntil = now.Add(expandBackoff)
 		if i := findRemote(c.remotes, f.adds); i >= 0 {
 			c.remotes[i].expansionRejected = true
 		}
+		if resent := f.tries > 0 || errors.Is(err, kerr.RequestTimedOut); resent && !f.withdrawing {
+			f.rejected, f.withdrawing, f.tries = true, true, 0
+			return actions{change: c.pendingISRRequest()}
+		}
+		// Only the controllers of Kafka and Barnabas 1.0.0 reject a withdrawal, if an ISR member is
+		// down or stopping. Holding up writes for that would be worse than Kafka.
+		c.inFlight = nil
+	case f.rejected && errors.Is(err, kerr.InvalidUpdateVersion):
+		// Of the change and its withdrawal, the other one was applied. Its retry returns the state.
+		f.withdrawing = !f.withdrawing
+		c.scheduleISRRetry(now, minISRRetryBackoff)
+		return actions{}
 	case errors.Is(err, kerr.FencedLeaderEpoch), errors.Is(err, kerr.InvalidUpdateVersion),
 		errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.UnknownTopicID),
 		errors.Is(err, kerr.InvalidRequest), errors.Is(err, kerr.NewLeaderElected):

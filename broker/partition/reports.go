@@ -81,6 +81,9 @@ func (c *core) describeChange(serial int64) string {
 	for i, member := range f.want {
 		want[i] = member.ID
 	}
+	if f.withdrawing {
+		return fmt.Sprintf("Withdrawing the rejected change of the ISR from %s to %s: an earlier attempt got no response", joinIDs(c.isr), joinIDs(want))
+	}
 	if f.adds != None {
 		return fmt.Sprintf("Expanding ISR from %s to %s: broker %d has caught up", joinIDs(c.isr), joinIDs(want), f.adds)
 	}

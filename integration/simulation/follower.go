@@ -95,13 +95,7 @@ func (f *follower) sendNextRequest() {
 	if fetch, ok := req.(*kmsg.FetchRequest); ok {
 		f.requestedPositions.apply(fetch)
 	}
-	processID := f.n.processID
 	call(f.n, f.n.s.nodes[f.leader-1], fetchTimeout, func(target *node, respond func(kmsg.Response)) {
-		if fetch, ok := req.(*kmsg.FetchRequest); ok && fetch.Version < 15 && f.n.processID != processID {
-			// Drop the request, because its connection ended with the follower's process. Only
-			// Fetch v15 and later carry the broker epoch.
-			return
-		}
 		leader := target.broker
 		leader.serve(req, func() {
 			if f.requestNumber == mine {

@@ -5,11 +5,25 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/zkstate"
 )
 
 // This file models logdirs.Generations. A log directory's generation is a counter that is stored
 // on disk and in ZooKeeper, so that a broker can detect an older copy of its disk. The field
-// node.generationInZK takes the place of the znode.
+// node.generationInZK takes the place of the znode's data.
+
+// createGenerationZnode creates the znode by which the controller knows a Barnabas broker. It is there
+// from the beginning, so it needs no transaction.
+func (s *Sim) createGenerationZnode(id int32) {
+	if s.hasPlantedBug("a restarted follower keeps its leader epoch") {
+		return
+	}
+	path := zkstate.LogDirGenerationPath(id)
+	s.zk.leader.nodes[path] = &znode{}
+	for _, server := range s.zk.servers {
+		server.tree.nodes[path] = &znode{}
+	}
+}
 
 // initDirGeneration checks and advances the log directory's generation before the broker registers.
 func (b *broker) initDirGeneration() {

@@ -104,6 +104,19 @@ func (s *Sim) recordCommitted(in incarnation, epoch int32, offset int64, value, 
 	}
 }
 
+// checkJoiningFollower checks that a follower that joins the ISR has all committed records, unless
+// it has yet to report a loss or be repaired (I6, H59).
+func (s *Sim) checkJoiningFollower(n *node, in incarnation) {
+	a, ok := s.exists(in)
+	h := s.history(in)
+	if !ok || h.lossy || !n.up || n.broker.failed || n.incompleteLogs[in] != 0 || n.filesWereDamaged && s.Done.FilesDamaged > 0 {
+		return
+	}
+	log := n.storedLog(in.tp, a.ID)
+	s.check(h.end == 0 || log != nil && log.EndOffset() >= h.end,
+		"I6: replica %d joins the ISR of %s, and committed is all up to %d: %s", n.id, in.tp, h.end, logOffsets{log})
+}
+
 // logOffsets formats a log's start offset, end offset and high watermark, but only when a message
 // is printed.
 type logOffsets struct{ *commitlog.Log }

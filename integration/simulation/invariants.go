@@ -170,6 +170,9 @@ func (s *Sim) checkPartitionStateChange(c change) {
 	for _, id := range now.ISR {
 		s.check(slices.Contains(before.ISR, id) || replicas == nil || !s.alterPartition || slices.Contains(replicas, id),
 			"%s: %d joins the ISR and is no replica of %v", c.path, id, replicas)
+		if now.LeaderEpoch == before.LeaderEpoch && !slices.Contains(before.ISR, id) {
+			s.checkJoiningFollower(s.nodes[id-1], in)
+		}
 	}
 }
 

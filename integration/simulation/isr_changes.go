@@ -22,12 +22,12 @@ type isrChanges struct {
 	waiting map[commitlog.TopicPartition]isrItem
 	busy    bool
 	attempt int
-	refused int // the last attempt that was refused for an ineligible replica
 }
 
 type isrItem struct {
 	partition.ISRChange
-	done func(partition.ISRChanged, error)
+	done   func(partition.ISRChanged, error)
+	resent bool
 }
 
 var noState = partition.ISRChanged{PartitionEpoch: partition.None}
@@ -43,11 +43,11 @@ func (c *isrChanges) ChangeISR(req partition.ISRChange, done func(partition.ISRC
 		done = func(partition.ISRChanged, error) {}
 	}
 	if !c.b.n.s.alterPartition {
-		c.writeStateZnode(isrItem{req, done})
+		c.writeStateZnode(isrItem{ISRChange: req, done: done})
 		return
 	}
 	earlier, twice := c.waiting[req.TP]
-	c.waiting[req.TP] = isrItem{req, done}
+	c.waiting[req.TP] = isrItem{ISRChange: req, done: done}
 	if twice {
 		earlier.done(noState, partition.ErrSuperseded)
 	}
@@ -85,21 +85,20 @@ func (c *isrChanges) send() {
 			if _, newer := c.waiting[i.TP]; newer {
 				i.done(noState, partition.ErrSuperseded)
 			} else {
+				i.resent = true
 				c.waiting[i.TP] = i
 			}
 		}
 		n.later(50*time.Millisecond, func() { c.busy = false; c.send() })
 	}
+	deliveries, refused := 0, false
 	call(n, n.s.nodes[c.b.controllerID-1], controlTimeout, func(target *node, respond func(kmsg.Response)) {
-		// Drop a delayed or duplicated attempt that was sent before the leader got an
-		// INELIGIBLE_REPLICA response. A real connection keeps order and duplicates nothing, so it
-		// would not deliver that attempt. The attempt would install an ISR that the leader has
-		// abandoned. The protocol cannot detect that, and Kafka's leaders also carry on after such
-		// a response.
-		if mine <= c.refused {
-			n.s.avoid(lateAlterPartition)
+		// A repeated message stands for a retry. A leader knows of its retries, and sends none after
+		// a rejection. Attempts that timed out may arrive at any time.
+		if refused {
 			return
 		}
+		deliveries++
 		target.handleRequest(encodeAndDecode(req), respond)
 	}, func(resp kmsg.Response) {
 		if c.attempt != mine {
@@ -110,11 +109,8 @@ func (c *isrChanges) send() {
 			failed()
 			return
 		}
-		c.busy = false
-		if hasIneligibleReplicaError(r) {
-			c.refused = mine
-		}
-		c.onResponse(items, r)
+		c.busy, refused = false, hasIneligibleReplicaError(r)
+		c.onResponse(items, r, deliveries > 1)
 		c.send()
 		c.b.afterStep()
 	})
@@ -155,7 +151,7 @@ func (c *isrChanges) request(items []isrItem) *kmsg.AlterPartitionRequest {
 	return req
 }
 
-func (c *isrChanges) onResponse(items []isrItem, resp *kmsg.AlterPartitionResponse) {
+func (c *isrChanges) onResponse(items []isrItem, resp *kmsg.AlterPartitionResponse, repeated bool) {
 	for _, i := range items {
 		found := false
 		for _, t := range resp.Topics {
@@ -168,6 +164,9 @@ func (c *isrChanges) onResponse(items []isrItem, resp *kmsg.AlterPartitionRespon
 				}
 				found = true
 				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+					if (i.resent || repeated) && !c.b.n.s.hasPlantedBug("a rejection counts for earlier attempts too") {
+						err = errors.Join(err, kerr.RequestTimedOut)
+					}
 					i.done(noState, err)
 					continue
 				}

@@ -249,7 +249,7 @@ func (s *Sim) restrictionOnLoss(n *node, in incarnation, detectable bool) restri
 	r, isr, h := a.Partitions[in.tp.Partition], s.stateOf(in).ISR, s.history(in)
 	others := slices.DeleteFunc(slices.Clone(r.Replicas), func(id int32) bool { return id == n.id || slices.Contains(r.Adding, id) })
 	// Until the controller has seen the broker's registration disappear, it can still make the
-	// broker the last ISR member, or add it to the ISR because of a fetch from before it stopped.
+	// broker the last ISR member.
 	noticed := s.zk.leader.nodes[zkstate.BrokerIDPath(n.id)] == nil && s.w.now-n.stopped > sessionTimeout+time.Second &&
 		!slices.ContainsFunc(s.nodes, func(o *node) bool { return o.up && o.queues[n.id] != nil })
 	checkpointed, known := n.checkpointedWatermarks[in]
@@ -260,8 +260,6 @@ func (s *Sim) restrictionOnLoss(n *node, in incarnation, detectable bool) restri
 	case slices.ContainsFunc(others, func(id int32) bool { return s.nodes[id-1].incompleteLogs[in] != 0 }),
 		slices.ContainsFunc(s.nodes, func(o *node) bool { return o.damaged[commitlog.TopicPartition(in.tp)] }):
 		return oneLossAtATime
-	case !inISR && !noticed && s.alterPartitionVersion < 3:
-		return fetchBeforeRestart
 	case !inISR, !last && noticed:
 		return permitted
 	case !detectable && !(last && known && checkpointed >= h.maxHighWatermark):

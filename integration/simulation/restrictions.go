@@ -22,7 +22,6 @@ const (
 	threeReplicas
 	lastCopy
 	unnoticedLoss
-	fetchBeforeRestart
 	oneDamagedReplica
 	lastGoodRecord
 	damageAfterAppend
@@ -30,7 +29,6 @@ const (
 	operatorRemovesOffline
 	operatorRemovesOldTopic
 	overtakenControlRequest
-	lateAlterPartition
 	topicNameReuse
 
 	// The rest hold throughout a run, so they are not counted.
@@ -103,18 +101,16 @@ var restrictions = [restrictionCount]struct {
 	oneLossAtATime: {what: "no files are lost while an ISR has a member that lost some, or another replica is in doubt or damaged", limit: undocumented},
 	threeReplicas: {what: "files are lost only at replication factor 3 or more",
 		limit: limit{"guarantees.md", "A replica lost the end of its log"}},
-	lastCopy:           {what: "the last copy of a committed record is not lost", limit: recordLossLimit},
-	unnoticedLoss:      {what: "an ISR member loses no files in a way that it cannot detect", limit: limit{"guarantees.md", "Losses that are not noticed"}},
-	fetchBeforeRestart: {what: "below protocol version 3.5, a follower loses no files while its last Fetch may still count", limit: lateRequestLimit},
-	oneDamagedReplica:  {what: "one replica of a partition is damaged at a time, in one file, and is not copied then", limit: undocumented},
-	lastGoodRecord:     {what: "records are damaged only below another replica's high watermark, and not during a reassignment", limit: operatorLimit},
+	lastCopy:          {what: "the last copy of a committed record is not lost", limit: recordLossLimit},
+	unnoticedLoss:     {what: "an ISR member loses no files in a way that it cannot detect", limit: limit{"guarantees.md", "Losses that are not noticed"}},
+	oneDamagedReplica: {what: "one replica of a partition is damaged at a time, in one file, and is not copied then", limit: undocumented},
+	lastGoodRecord:    {what: "records are damaged only below another replica's high watermark, and not during a reassignment", limit: operatorLimit},
 	damageAfterAppend: {what: "bytes that a running broker wrote in the last 0.6 s are not damaged",
 		limit: limit{"guarantees.md", "Damage that is not noticed, or not at once"}},
 	scrubBeforeStop:         {what: "a damaged replica is scrubbed just before its broker crashes or stops", limit: undocumented},
 	operatorRemovesOffline:  {what: "an operator deletes a replica that is offline for damage, unless it is the last ISR member", limit: undocumented},
 	operatorRemovesOldTopic: {what: "an operator deletes a replica that has the id of a deleted topic", limit: operatorLimit},
 	overtakenControlRequest: {what: "a controller request does not arrive after a later one, except StopReplica with leader epochs", limit: lateRequestLimit},
-	lateAlterPartition:      {what: "AlterPartition does not arrive after its retry was rejected", limit: lateRequestLimit},
 	topicNameReuse:          {what: "below protocol version 2.8, topic names are not reused", limit: limit{"guarantees.md", "Old protocol versions"}},
 
 	noExpiry:             {what: "clocks jump only with expiry and the retention of untiered topics turned off", limit: operatorLimit},

@@ -121,6 +121,7 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 	}
 	s.createGroups()
 	for _, n := range s.nodes {
+		s.createGenerationZnode(n.id)
 		n.start()
 	}
 	return s

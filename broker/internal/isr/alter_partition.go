@@ -2,6 +2,7 @@ package isr
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -38,7 +39,8 @@ type AlterPartition struct {
 
 type pendingChange struct {
 	partition.ISRChange
-	done func(partition.ISRChanged, error)
+	done   func(partition.ISRChanged, error)
+	resent bool // an earlier attempt may still reach the controller
 }
 
 const retryBackoff = 50 * time.Millisecond
@@ -59,7 +61,7 @@ func NewAlterPartition(request RequestFunc, brokerID int32, brokerEpoch func() i
 func (c *AlterPartition) ChangeISR(req partition.ISRChange, done func(partition.ISRChanged, error)) {
 	c.mu.Lock()
 	earlier, twice := c.mu.pending[req.TP]
-	c.mu.pending[req.TP] = pendingChange{req, done}
+	c.mu.pending[req.TP] = pendingChange{ISRChange: req, done: done}
 	c.mu.Unlock()
 	if twice {
 		earlier.done(partition.ISRChanged{PartitionEpoch: partition.None}, partition.ErrSuperseded)
@@ -117,6 +119,7 @@ func (c *AlterPartition) requeue(items []pendingChange) {
 		if _, newer := c.mu.pending[i.TP]; newer {
 			overtaken = append(overtaken, i)
 		} else {
+			i.resent = true
 			c.mu.pending[i.TP] = i
 		}
 	}
@@ -198,6 +201,9 @@ func (c *AlterPartition) send(items []pendingChange) error {
 			}
 			delete(requested, tp)
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+				if i.resent {
+					err = fmt.Errorf("%w (an earlier attempt: %w)", err, kerr.RequestTimedOut)
+				}
 				i.done(partition.ISRChanged{PartitionEpoch: partition.None}, err)
 				continue
 			}

@@ -157,7 +157,25 @@ func TestChangesOfTwoTopicsOfOneNameKeepTheirIDs(t *testing.T) {
 	deleted, present := change("a", 1), change("a", 2)
 	present.TP.Partition = 1
 	granted := func(_ partition.ISRChanged, err error) { assert.NoError(t, err) }
-	require.NoError(t, c.send([]pendingChange{{deleted, granted}, {present, granted}}))
+	require.NoError(t, c.send([]pendingChange{{ISRChange: deleted, done: granted}, {ISRChange: present, done: granted}}))
 	require.Len(t, requested.Topics, 2)
 	assert.EqualValues(t, present.TopicID, requested.Topics[1].TopicID)
+}
+
+func TestARejectionTellsOfAnEarlierAttemptWithoutAResponse(t *testing.T) {
+	tries := 0
+	c := NewAlterPartition(func(_ context.Context, req kmsg.Request, _ int16) (kmsg.Response, error) {
+		if tries++; tries == 1 {
+			return nil, errors.New("connection lost")
+		}
+		resp := acceptAllResponse(3, req.(*kmsg.AlterPartitionRequest))
+		resp.Topics[0].Partitions[0].ErrorCode = kerr.IneligibleReplica.Code
+		return resp, nil
+	}, 1, func() int64 { return 1 }, true, brokertest.Log())
+	defer c.Close()
+	for _, resent := range []bool{true, false} {
+		err := (<-submit(c, change("t", 1))).err
+		assert.ErrorIs(t, err, kerr.IneligibleReplica)
+		assert.Equal(t, resent, errors.Is(err, kerr.RequestTimedOut))
+	}
 }

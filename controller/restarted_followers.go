@@ -1,0 +1,62 @@
+package controller
+
+import (
+	"slices"
+
+	"barnabas/zkstate"
+)
+
+// Below inter-broker protocol 3.5 a Fetch has no broker epoch, so a leader cannot tell that it comes
+// from before the follower's restart. Such a Fetch, or an ISR change that it caused, could add the
+// follower to the ISR for records that it has lost since (H59).
+//
+// Both carry the leader epoch. A follower that was in the ISR leaves it in a new leader epoch, or
+// reports its possible loss. For a follower outside the ISR, the controller raises the leader epoch
+// before it tells that broker of the partition.
+//
+// Partitions led by Kafka keep their epoch: a new one can stop the ISR changes of a 2.7 or 2.8
+// leader (KAFKA-12686).
+
+// fenceEarlierFetches raises the leader epoch where one of these replicas, whose brokers may have
+// restarted, is outside the ISR. It returns the partitions whose new state the caller has to send.
+func (c *Core) fenceEarlierFetches(replicas []replica) ([]TopicPartition, error) {
+	if c.cfg.IBP.fetchHasBrokerEpoch() {
+		return nil, nil
+	}
+	byLeader := map[int32]map[TopicPartition]bool{}
+	for _, r := range replicas {
+		l := c.cluster.partition(r.TopicPartition).leadership
+		if l == nil || l.leader == noLeader || slices.Contains(l.isr, r.broker) || c.cluster.beingDeleted(r.Topic) {
+			continue
+		}
+		if byLeader[l.leader] == nil {
+			byLeader[l.leader] = map[TopicPartition]bool{}
+		}
+		byLeader[l.leader][r.TopicPartition] = true
+	}
+	leaders := sortedKeys(byLeader)
+	ops := make([]zkstate.Op, len(leaders))
+	for i, id := range leaders {
+		ops[i] = zkstate.Exists(zkstate.LogDirGenerationPath(id)) // only Barnabas creates this znode
+	}
+	results, err := c.read(ops...)
+	if err != nil {
+		return nil, err
+	}
+	var tps []TopicPartition
+	for i, id := range leaders {
+		if results[i].Err == nil {
+			tps = append(tps, sortedPartitions(byLeader[id])...)
+		}
+	}
+	failed := map[TopicPartition]error{}
+	written, err := c.writeNextEpochs(tps, failed)
+	for _, tp := range sortedPartitions(failed) {
+		c.stateChangef(LogError, "Cannot raise the leader epoch of partition %s: %v", tp, failed[tp])
+	}
+	raised := sortedPartitions(written)
+	for _, tp := range raised {
+		c.cluster.partition(tp).setLeadership(written[tp])
+	}
+	return raised, err
+}
