@@ -71,7 +71,7 @@ func (c *Cluster) findBroker(ctx context.Context) kgo.ResponseShard {
 	responses := make(chan kgo.ResponseShard, maxBrokersToTry)
 	for range maxBrokersToTry {
 		go func() {
-			responses <- c.client.RequestSharded(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})[0]
+			responses <- c.requestMetadata(ctx, []kmsg.MetadataRequestTopic{})
 		}()
 		select {
 		case response := <-responses:
@@ -80,6 +80,18 @@ func (c *Cluster) findBroker(ctx context.Context) kgo.ResponseShard {
 		}
 	}
 	return <-responses
+}
+
+// requestMetadata sends a Metadata request to any broker. A broker that no controller has reached
+// lists no brokers, which says nothing about the cluster. kgo then forgets the brokers that it knew
+// and turns to the next bootstrap server, so the request is repeated once for each of those.
+func (c *Cluster) requestMetadata(ctx context.Context, topics []kmsg.MetadataRequestTopic) kgo.ResponseShard {
+	for left := len(c.client.SeedBrokers()); ; left-- {
+		shard := c.client.RequestSharded(ctx, &kmsg.MetadataRequest{Topics: topics})[0]
+		if shard.Err != nil || left == 0 || len(shard.Resp.(*kmsg.MetadataResponse).Brokers) > 0 {
+			return shard
+		}
+	}
 }
 
 // metadataOfAny asks the brokers at the same time, and returns the first response, if any.
@@ -107,18 +119,18 @@ func (c *Cluster) metadataOfAny(ctx context.Context, brokers []Broker, topics []
 // metadata sends a Metadata request to any broker, and to the others if that one closes the
 // connection.
 func (c *Cluster) metadata(ctx context.Context, topics []kmsg.MetadataRequestTopic) (*kmsg.MetadataResponse, error) {
-	req := &kmsg.MetadataRequest{Topics: topics}
-	if onlyBrokers := topics != nil && len(topics) == 0; onlyBrokers {
-		return req.RequestWith(ctx, c.client)
+	onlyBrokers := topics != nil && len(topics) == 0
+	if !onlyBrokers {
+		// If the request is slow, fetch the list of brokers in parallel. Until kgo has that list, it
+		// retries the request only on the bootstrap servers.
+		defer time.AfterFunc(nextBrokerAfter, func() { c.findBroker(ctx) }).Stop()
 	}
-	// If the request is slow, fetch the list of brokers in parallel. Until kgo has that list, it
-	// retries the request only on the bootstrap servers.
-	defer time.AfterFunc(nextBrokerAfter, func() { c.findBroker(ctx) }).Stop()
-	resp, err := req.RequestWith(ctx, c.client)
+	shard := c.requestMetadata(ctx, topics)
+	resp, _ := shard.Resp.(*kmsg.MetadataResponse)
 	// Only EOF needs the fallback below: kgo does not retry when a broker closes the connection on
 	// its first request.
-	if !errors.Is(err, io.EOF) {
-		return resp, err
+	if onlyBrokers || !errors.Is(shard.Err, io.EOF) {
+		return resp, shard.Err
 	}
 	found, err := c.bulkMetadata(ctx, topics)
 	return found.resp, err
