@@ -100,6 +100,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		MarkerTimeout:          v.Millis("request.timeout.ms"),
 		AutoTopic:              b.autoCreateTopicDefaults,
 		MetadataOutdated:       b.detector.MetadataOutdated,
+		RefusesMetadata:        b.detector.RefusesMetadata,
 		Liveness:               b.livenessWithProcess,
 		Tiering:                b.tiered.Status,
 		FeaturesEpoch:          b.features.Epoch,

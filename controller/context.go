@@ -84,7 +84,7 @@ type cluster struct {
 	shuttingDown map[int32]bool
 	// offlineDirs holds, per broker, the replicas whose log directory failed.
 	offlineDirs map[int32]map[TopicPartition]bool
-	// fences says which brokers are fenced now: they are registered but cannot do their work.
+	// fences says which registered brokers cannot do their work, and which links are broken.
 	// fenceRecords has the history of each broker that was fenced. See fencing.go.
 	fences       liveness.Fencing
 	fenceRecords map[int32]*fenceRecord

@@ -82,7 +82,7 @@ func (c *Core) checkControllerZnode() error {
 		default:
 			c.resignIfActive()
 			c.setStatus(StatusChanged{ControllerID: -1})
-			if c.justResigned || c.brokerFencing(-1).Fenced(c.cfg.BrokerID) {
+			if c.justResigned || c.brokerFencing().Fenced(c.cfg.BrokerID) {
 				return nil
 			}
 			if won, err := c.runForController(); won || err != nil {

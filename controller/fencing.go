@@ -9,13 +9,12 @@ import (
 	"barnabas/zkstate"
 )
 
-// This file fences brokers that are registered but cannot do their work, for example because a disk
-// has stalled: it moves leaderships off them and removes them from ISRs. Package liveness
-// identifies such brokers. A fenced broker still counts as alive, so fencing never takes a
-// partition offline.
+// This file changes the leaders and ISRs of partitions that are stuck although their brokers are
+// registered, for example because a disk has stalled or a link is broken. Package liveness decides.
+// Such a broker still counts as alive, so this never takes a partition offline.
 
 const (
-	// fencingInterval is how often partitions are checked while a broker is fenced or recovering.
+	// fencingInterval is how often partitions are checked while a fault lasts or a broker recovers.
 	// New partitions and ISR changes can call for another election.
 	fencingInterval = 500 * time.Millisecond
 	// minISRCacheTime is how long a topic's min.insync.replicas is cached, to limit the ZooKeeper
@@ -29,18 +28,33 @@ const (
 	fenceHistoryWindow = 15 * time.Minute
 )
 
-// fenceRecord is what this controller remembers of a broker that it has fenced.
+// fenceRecord is what this controller remembers of a broker that was fenced or lost a leadership to
+// a fault.
 type fenceRecord struct {
 	fenced       bool
 	probation    time.Duration
 	healthySince time.Time // zero while the broker is fenced or not registered
-	// displaced holds the partitions that the broker led, as their preferred leader, until it was
-	// fenced.
+	// displaced holds the partitions that the broker led, as their preferred leader, until the fault.
 	displaced map[TopicPartition]bool
 }
 
 func (r *fenceRecord) onProbation(now time.Time) bool {
 	return r != nil && (r.healthySince.IsZero() || now.Sub(r.healthySince) < r.probation)
+}
+
+// extendProbation is called when a fault of the broker begins.
+func (r *fenceRecord) extendProbation(now time.Time, first time.Duration) {
+	if !r.healthySince.IsZero() && now.Sub(r.healthySince) > fenceHistoryWindow {
+		r.probation = 0
+	}
+	r.healthySince, r.probation = time.Time{}, min(max(2*r.probation, first), maxProbationFactor*first)
+}
+
+func (c *cluster) fenceRecord(id int32) *fenceRecord {
+	if c.fenceRecords[id] == nil {
+		c.fenceRecords[id] = &fenceRecord{displaced: map[TopicPartition]bool{}}
+	}
+	return c.fenceRecords[id]
 }
 
 func (c *Core) rereadLiveness() {
@@ -52,12 +66,12 @@ func (c *Core) rereadLiveness() {
 // livenessChanged reads the liveness reports at path. It runs on every broker, so that any broker
 // can replace a fenced controller.
 func (c *Core) livenessChanged(path string) error {
-	before := c.brokerFencing(c.status.ControllerID)
+	before := c.brokerFencing()
 	var err error
 	if c.liveness, err = c.liveness.Refresh(path, c.read); err != nil {
 		return err
 	}
-	if len(before.Fences)+len(c.brokerFencing(c.status.ControllerID).Fences) > 0 {
+	if len(before.Fences)+len(c.brokerFencing().Fences) > 0 {
 		if err := c.checkControllerZnode(); err != nil {
 			return err
 		}
@@ -65,14 +79,12 @@ func (c *Core) livenessChanged(path string) error {
 	return c.applyFences()
 }
 
-func (c *Core) brokerFencing(controller int32) liveness.Fencing {
-	return liveness.Judge(c.liveness, controller)
-}
+func (c *Core) brokerFencing() liveness.Fencing { return liveness.Judge(c.liveness) }
 
 // deposeFencedController removes /controller if its owner is fenced, and tells whether it tried.
 // The next election raises the controller epoch, after which the old controller can write nothing.
 func (c *Core) deposeFencedController(o owner) (bool, error) {
-	if !c.brokerFencing(o.broker).Fenced(o.broker) || c.brokerFencing(o.broker).Fenced(c.cfg.BrokerID) {
+	if v := c.brokerFencing(); !v.Fenced(o.broker) || v.Fenced(c.cfg.BrokerID) {
 		return false, nil
 	}
 	// Reread the liveness reports: some may have been withdrawn before the owner was elected, and
@@ -81,7 +93,7 @@ func (c *Core) deposeFencedController(o owner) (bool, error) {
 	if c.liveness, err = c.liveness.Refresh(liveness.Dir, c.read); err != nil {
 		return false, err
 	}
-	f, fenced := c.brokerFencing(o.broker).Of(o.broker)
+	f, fenced := c.brokerFencing().Of(o.broker)
 	if !fenced {
 		return false, nil
 	}
@@ -93,18 +105,17 @@ func (c *Core) applyFences() error {
 	if c.cluster == nil {
 		return nil
 	}
-	v := c.brokerFencing(c.cfg.BrokerID)
+	v := c.brokerFencing()
 	if v.Fenced(c.cfg.BrokerID) {
-		// This controller is fenced itself, and may be the broker that is cut off from the others.
-		// Fence no broker, and leave that to the next controller.
+		// Leave the partitions to the next controller, which will also give the leaderships back.
 		v = liveness.Fencing{}
 	}
 	c.cluster.fences = v
-	if !c.recordFences() {
+	if !c.recordFences() && v.Healthy() {
 		return nil
 	}
 	c.emit(SetTimer{ID: TimerFencing, After: fencingInterval})
-	if err := c.electAwayFromFenced(); err != nil {
+	if err := c.electForStuckPartitions(); err != nil {
 		return err
 	}
 	return c.restoreUnfencedLeaders()
@@ -114,19 +125,11 @@ func (c *Core) applyFences() error {
 func (c *Core) recordFences() (open bool) {
 	records := c.cluster.fenceRecords
 	for _, f := range c.cluster.fences.Fences {
-		r := records[f.Broker]
-		if r == nil {
-			r = &fenceRecord{displaced: map[TopicPartition]bool{}}
-			records[f.Broker] = r
+		if r := c.cluster.fenceRecord(f.Broker); !r.fenced {
+			r.fenced = true
+			r.extendProbation(c.now, c.cfg.Probation)
+			c.logf(LogWarn, "Fenced broker %d: %s", f.Broker, f.Reason())
 		}
-		if r.fenced {
-			continue
-		}
-		if !r.healthySince.IsZero() && c.now.Sub(r.healthySince) > fenceHistoryWindow {
-			r.probation = 0
-		}
-		r.fenced, r.probation = true, min(max(2*r.probation, c.cfg.Probation), maxProbationFactor*c.cfg.Probation)
-		c.logf(LogWarn, "Fenced broker %d: %s", f.Broker, f.Reason())
 	}
 	for _, id := range sortedKeys(records) {
 		r := records[id]
@@ -150,32 +153,40 @@ func (c *Core) recordFences() (open bool) {
 	return open
 }
 
-// electAwayFromFenced holds an election for each partition where a fenced broker leads or blocks
-// acks=all.
-func (c *Core) electAwayFromFenced() error {
+// electForStuckPartitions holds an election for each partition that another leader or a smaller ISR
+// helps.
+func (c *Core) electForStuckPartitions() error {
 	v := c.cluster.fences
-	if len(v.Fences) == 0 {
+	if v.Healthy() {
 		return nil
 	}
-	changes := func(tp TopicPartition) bool {
-		p := c.cluster.partition(tp)
-		_, changed := electAroundFenced(c.candidate(tp, *p.leadership), v, c.cfg.BrokerID, c.cluster.topics[tp.Topic].minISR)
-		return changed
-	}
+	// This includes replicas outside the ISR, because mayJoinISR needs their min.insync.replicas.
 	affected := c.cluster.partitionsWhere(func(_ TopicPartition, t *topic, p *partition) bool {
-		return !t.beingDeleted && p.state == onlinePartition && p.leadership != nil && slices.ContainsFunc(p.leadership.isr, v.Fenced)
+		return !t.beingDeleted && p.state == onlinePartition && p.leadership != nil && v.Stuck(p.leadership.leader, p.assignment.replicas)
 	})
 	if err := c.readMinISRs(affected); err != nil {
 		return err
 	}
-	affected = slices.DeleteFunc(affected, func(tp TopicPartition) bool { return !changes(tp) })
+	var changing []TopicPartition
 	for _, tp := range affected {
-		leader := c.cluster.partition(tp).leadership.leader
-		if v.Fenced(leader) && c.isLedByPreferredReplica(tp) {
-			c.cluster.fenceRecords[leader].displaced[tp] = true
+		now := *c.cluster.partition(tp).leadership
+		if !v.Stuck(now.leader, now.isr) {
+			continue
+		}
+		next, changed := electAroundFault(c.candidate(tp, now), v, c.cfg.BrokerID, c.cluster.topics[tp.Topic].minISR)
+		if !changed {
+			continue
+		}
+		changing = append(changing, tp)
+		if next.leader != now.leader && c.isLedByPreferredReplica(tp) {
+			r := c.cluster.fenceRecord(now.leader)
+			if r.probation == 0 || !r.onProbation(c.now) {
+				r.extendProbation(c.now, c.cfg.Probation)
+			}
+			r.displaced[tp] = true
 		}
 	}
-	_, err := c.bringOnline(affected, forFenced)
+	_, err := c.bringOnline(changing, forFenced)
 	return err
 }
 
@@ -201,46 +212,28 @@ func (c *Core) readMinISRs(tps []TopicPartition) error {
 	return err
 }
 
-// electAroundFenced moves the leadership off a fenced broker, and removes the ISR members that
-// would block acks=all, as far as minISR allows. It returns false if nothing changes.
-func electAroundFenced(c candidate, v liveness.Fencing, controller int32, minISR int) (leadership, bool) {
-	old := c.current.leader
-	leader, found := firstWhere(slices.Concat([]int32{old}, c.replicas), func(id int32) bool { return c.eligible(id) && !v.Fenced(id) })
-	if !found || !c.eligible(old) {
-		return leadership{}, false
-	}
-	isr, blocked := c.current.isr, false
-	for _, id := range c.current.isr {
-		// Keep a member only if it can reach the leader and the controller can reach it. A member
-		// that does not learn the new leader epoch from the controller cannot fetch any more.
-		if !v.CannotFollow(id, leader) && !v.Uninformed(id, controller) {
-			continue
-		}
-		if len(isr) > minISR {
-			isr = without(isr, []int32{id})
-		} else {
-			blocked = true
-		}
-	}
-	// Give up if nothing would change. Also keep an old leader that only has a broken network link,
-	// if the new leader would be blocked by an ISR member that cannot follow it: the old leader may
-	// still be able to commit records.
-	if leader == old && len(isr) == len(c.current.isr) || leader != old && blocked && !v.Down(old) {
-		return leadership{}, false
-	}
-	return c.current.withLeader(leader, isr), true
+// electAroundFault returns the leader and the ISR with which a stuck partition works, or false if
+// nothing changes.
+func electAroundFault(c candidate, v liveness.Fencing, controller int32, minISR int) (leadership, bool) {
+	leader, isr, changed := v.Decide(liveness.Partition{
+		Leader: c.current.leader, ISR: c.current.isr, Electable: filterIDs(c.replicas, c.eligible),
+		Outside: without(c.online, c.current.isr), MinISR: min(minISR, len(c.replicas)),
+	}, controller)
+	return c.current.withLeader(leader, isr), changed
 }
 
-// unfencedFirst orders replicas so that a fenced broker is elected only if no other can be.
-func (c *cluster) unfencedFirst(ids []int32) []int32 {
-	if len(c.fences.Fences) == 0 {
-		return ids
-	}
-	fenced := filterIDs(ids, c.fences.Fenced)
-	return append(without(ids, fenced), fenced...)
+// mayJoinISR tells whether a replica may enter the ISR. One that would be removed again may only if
+// the ISR is too small without it: a slow disk is better than none.
+func (c *cluster) mayJoinISR(id int32, tp TopicPartition, now leadership) bool {
+	return c.fences.Follows(id, now.leader) || len(now.isr) < c.topics[tp.Topic].minISR
 }
 
-// restoreUnfencedLeaders returns leaderships to formerly fenced brokers once they have been healthy
+// mayTakeOver tells whether a preferred election of a broker would not make the partition stuck.
+func (c *Core) mayTakeOver(id int32, now leadership) bool {
+	return c.cluster.fences.Healthy() || c.cluster.fences.MayTakeOver(id, now.leader, now.isr, c.cfg.BrokerID)
+}
+
+// restoreUnfencedLeaders returns the leaderships that brokers lost to a fault once they have been healthy
 // for the probation time, regardless of auto.leader.rebalance.enable.
 func (c *Core) restoreUnfencedLeaders() error {
 	var due []TopicPartition
@@ -253,7 +246,7 @@ func (c *Core) restoreUnfencedLeaders() error {
 			switch p := c.cluster.partition(tp); {
 			case c.electionError(tp) != nil || c.isLedByPreferredReplica(tp) || slices.Index(p.assignment.replicas, id) != 0:
 				delete(r.displaced, tp)
-			case p.state == onlinePartition && c.candidate(tp, *p.leadership).eligible(id):
+			case p.state == onlinePartition && c.candidate(tp, *p.leadership).eligible(id) && c.mayTakeOver(id, *p.leadership):
 				delete(r.displaced, tp)
 				due = append(due, tp)
 			}

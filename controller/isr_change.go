@@ -303,7 +303,7 @@ func (c *Core) checkProposal(req *kmsg.AlterPartitionRequest, w isrProposal) (is
 	for i, member := range w.want.isr {
 		// Reject members that are dead or shutting down (KIP-841), or that restarted since the
 		// leader saw them fetch (KIP-903).
-		ineligible := !c.cluster.alive(member) || c.cluster.fences.CannotFollow(member, now.leader) && !slices.Contains(now.isr, member)
+		ineligible := !c.cluster.alive(member) || !slices.Contains(now.isr, member) && !c.cluster.mayJoinISR(member, w.tp, now)
 		if !ineligible && w.epochs != nil && w.epochs[i] != unknownEpoch {
 			ineligible = w.epochs[i] != c.cluster.brokers[member].epoch
 		}

@@ -69,7 +69,7 @@ const (
 )
 
 func (s strategy) String() string {
-	return [...]string{"leader offline", "unclean election requested", "reassignment", "preferred leader", "controlled shutdown", "broker fenced"}[s]
+	return [...]string{"leader offline", "unclean election requested", "reassignment", "preferred leader", "controlled shutdown", "broker fenced or link broken"}[s]
 }
 
 // kafkaStrategies are Kafka's names for the strategies, as its ElectLeaders error messages show
@@ -317,7 +317,7 @@ func (c *Core) candidate(tp TopicPartition, current leadership) candidate {
 func (c *Core) chooseLeaderAndISR(tp TopicPartition, current leadership, s strategy, unclean bool) electionResult {
 	in := c.candidate(tp, current)
 	if s != forPreferred {
-		in.replicas = c.cluster.unfencedFirst(in.replicas)
+		in.replicas = c.cluster.fences.BestFirst(in.replicas, current.isr, c.cfg.BrokerID)
 	}
 	var v electionResult
 	switch s {
@@ -325,13 +325,13 @@ func (c *Core) chooseLeaderAndISR(tp TopicPartition, current leadership, s strat
 		in.unclean = in.unclean || unclean
 		v = electOffline(in)
 	case forReassigned:
-		in.replicas = c.cluster.unfencedFirst(c.cluster.partition(tp).assignment.target())
+		in.replicas = c.cluster.fences.BestFirst(c.cluster.partition(tp).assignment.target(), current.isr, c.cfg.BrokerID)
 		v.leadership, v.elected = electReassigned(in)
 	case forPreferred:
-		in.online = slices.DeleteFunc(in.online, c.cluster.fences.Fenced)
+		in.online = filterIDs(in.online, func(id int32) bool { return c.mayTakeOver(id, current) })
 		v.leadership, v.elected = electPreferred(in)
 	case forFenced:
-		v.leadership, v.elected = electAroundFenced(in, c.cluster.fences, c.cfg.BrokerID, c.cluster.topics[tp.Topic].minISR)
+		v.leadership, v.elected = electAroundFault(in, c.cluster.fences, c.cfg.BrokerID, c.cluster.topics[tp.Topic].minISR)
 	case forControlledShutdown:
 		in.online = c.reachableReplicas(tp, in.replicas)
 		v.leadership, v.elected = electControlledShutdown(in)

@@ -54,6 +54,30 @@ func (c *Cluster) readLiveness(ctx context.Context, s *Snapshot) {
 	}
 }
 
+// replaceOutdatedMetadata reads the metadata again if it may have come from a broker that reports
+// it as outdated, since such a broker refuses only some requests. Without another broker it stays.
+func (c *Cluster) replaceOutdatedMetadata(ctx context.Context, s *Snapshot) {
+	outdated := func(id int32) bool { return s.Liveness[id] != nil && s.Liveness[id].Outdated }
+	if !slices.ContainsFunc(s.Answering(), outdated) {
+		return
+	}
+	current := slices.DeleteFunc(slices.Clone(s.Brokers), func(b Broker) bool { return s.Silent[b.ID] != nil || outdated(b.ID) })
+	found := c.metadataOfAny(ctx, current, nil)
+	if found.resp == nil {
+		return
+	}
+	s.setMetadata(found.resp)
+	for id := range s.Liveness {
+		if outdated(id) {
+			delete(s.Views, id)
+			s.Silent[id] = ErrOutdatedMetadata
+		}
+	}
+	maps.DeleteFunc(s.Silent, func(id int32, _ error) bool {
+		return !slices.ContainsFunc(s.Brokers, func(b Broker) bool { return b.ID == id })
+	})
+}
+
 // hasStalledDisk reports whether a broker has a stalled disk, so that a request that needs its
 // disks may hang.
 func (s *Snapshot) hasStalledDisk(id int32) bool {

@@ -107,6 +107,7 @@ func (c *Cluster) Snapshot(ctx context.Context, now time.Time, thorough bool) (*
 		}
 	}
 	c.readLiveness(ctx, s)
+	c.replaceOutdatedMetadata(ctx, s)
 	s.Addresses = c.addresses.update(s.Brokers)
 	static := c.readStaticConfig(ctx, s)
 	c.readZooKeeper(ctx, s, static)
@@ -166,12 +167,7 @@ func (c *Cluster) readMetadata(ctx context.Context, s *Snapshot) error {
 	} else if err != nil {
 		return err
 	}
-	s.Controller, s.Brokers, s.Topics = first.ControllerID, brokersOf(first), topicsOf(first)
-	// Set the replication factors now, in case the reassignments cannot be listed later.
-	markReassignments(s.Topics, nil)
-	if first.ClusterID != nil {
-		s.ClusterID = *first.ClusterID
-	}
+	s.setMetadata(first)
 	var ids []int32
 	for _, b := range s.Brokers {
 		ids = append(ids, b.ID)
@@ -193,6 +189,15 @@ func (c *Cluster) readMetadata(ctx context.Context, s *Snapshot) error {
 		return viewOf(resp), nil
 	})
 	return nil
+}
+
+func (s *Snapshot) setMetadata(resp *kmsg.MetadataResponse) {
+	s.Controller, s.Brokers, s.Topics = resp.ControllerID, brokersOf(resp), topicsOf(resp)
+	// Set the replication factors now, in case the reassignments cannot be listed later.
+	markReassignments(s.Topics, nil)
+	if resp.ClusterID != nil {
+		s.ClusterID = *resp.ClusterID
+	}
 }
 
 func viewOf(resp *kmsg.MetadataResponse) View {

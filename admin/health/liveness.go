@@ -59,7 +59,7 @@ func livenessFindings(s *cluster.Snapshot) []Finding {
 	for _, id := range slices.Sorted(maps.Keys(s.Liveness)) {
 		if s.Liveness[id].Outdated {
 			summary := brokerText(id) + " is out of contact with the controller, " +
-				"and refuses Metadata requests because its metadata may be outdated: clients need another bootstrap server"
+				"and refuses some Metadata requests because its metadata may be outdated"
 			if len(s.Brokers) == 0 {
 				summary += ". No other broker responds from here, so the rest of the cluster was not checked"
 			}
@@ -156,12 +156,8 @@ func (w livenessReports) unreachableBrokerFinding(id int32, witnesses, unreached
 		reporters = append(slices.Clone(witnesses), id)
 	}
 	if runs := w.s.Liveness[id] != nil || len(w.reports[id].UnheardBy) > 0 || len(witnesses) == 0; !runs {
-		obstacle := ""
-		if len(witnesses) < max(2, (len(w.published)+1)/2) {
-			obstacle = "that takes reports from at least two brokers, and from half of all"
-		}
 		cause := fmt.Sprintf("broker %d does not respond to %s: its process, its host or its network has failed", id, brokersText(witnesses))
-		return w.finding("broker_silent", id, []string{brokerText(id)}, cause, w.fencingStatusText(id, witnesses, obstacle), nil)
+		return w.finding("broker_silent", id, []string{brokerText(id)}, cause, w.fencingStatusText(id, witnesses, ""), nil)
 	}
 	var directions, subjects []string
 	if len(witnesses) > 0 {
@@ -174,7 +170,8 @@ func (w livenessReports) unreachableBrokerFinding(id int32, witnesses, unreached
 		subjects = append(subjects, fmt.Sprintf("link between brokers %d and %d", min(id, peer), max(id, peer)))
 	}
 	cause := fmt.Sprintf("the network between broker %d and %s is broken: requests %s get no response", id, brokersText(peers), strings.Join(directions, " and "))
-	return w.finding("link_broken", id, subjects, cause, w.fencingStatusText(id, reporters, ""), peers)
+	return w.finding("link_broken", id, subjects, cause, w.fencingStatusText(id, reporters,
+		"only the partitions that need this link get another leader or a smaller ISR"), peers)
 }
 
 func (w livenessReports) fence(id int32) (extension.Fence, bool) {

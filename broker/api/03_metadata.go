@@ -34,7 +34,7 @@ func (d *Dispatcher) metadata(c *call, req *kmsg.MetadataRequest) {
 	}
 	// Even with outdated metadata, a request for only the broker list is served: it tells the
 	// client which other brokers to try.
-	if !asksOnlyForBrokers(req) && d.cfg.MetadataOutdated() {
+	if !asksOnlyForBrokers(req) && d.cfg.RefusesMetadata() {
 		c.Close(errOutdated)
 		return
 	}

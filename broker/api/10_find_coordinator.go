@@ -25,7 +25,7 @@ import (
 // COORDINATOR_NOT_AVAILABLE until the partition has a leader, and while there are fewer live
 // brokers than the replication factor: the topic is never created with fewer replicas (BR-046).
 func (d *Dispatcher) findCoordinator(c *call, req *kmsg.FindCoordinatorRequest) {
-	if d.cfg.MetadataOutdated() {
+	if d.cfg.RefusesMetadata() {
 		c.Close(errOutdated)
 		return
 	}

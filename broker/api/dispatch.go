@@ -54,10 +54,13 @@ type Config struct {
 	// nil, or returns -1, if there is no such znode.
 	FeaturesEpoch func() int64
 
-	// MetadataOutdated reports whether this broker's metadata may be outdated, so that clients must
-	// ask another broker for leaders and coordinators. If the function is nil, the metadata is
-	// never outdated.
+	// MetadataOutdated reports whether this broker's metadata may be outdated, so that responses
+	// must not name a partition's current leader. If the function is nil, the metadata is never
+	// outdated.
 	MetadataOutdated func() bool
+	// RefusesMetadata reports whether requests for leaders and coordinators are refused now, to make
+	// clients ask another broker. If the function is nil, they are while the metadata is outdated.
+	RefusesMetadata func() bool
 
 	// Liveness returns the state of failure detection, and must not block. If it is nil, failures
 	// are not reported to tools.
@@ -159,6 +162,9 @@ func New(cfg Config, deps Dependencies) *Dispatcher {
 	}
 	if cfg.MetadataOutdated == nil {
 		cfg.MetadataOutdated = func() bool { return false }
+	}
+	if cfg.RefusesMetadata == nil {
+		cfg.RefusesMetadata = cfg.MetadataOutdated
 	}
 	return &Dispatcher{
 		cfg:           cfg,

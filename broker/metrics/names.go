@@ -472,7 +472,7 @@ var (
 			"reports it. Absent without a ZooKeeper connection, or if the controller runs no failure detection.")
 	SilentPeers        = gauge("barnabas_silent_peers", "Registered brokers that do not respond to this broker.")
 	StalledDirectories = gauge("barnabas_stalled_log_directories", "Log directories of this broker in which reads or writes hang, or writes take seconds.")
-	MetadataOutdated   = gauge("barnabas_metadata_outdated", "1 while this broker refuses Metadata requests because its metadata may be outdated.")
+	MetadataOutdated   = gauge("barnabas_metadata_outdated", "1 while this broker refuses some Metadata requests because its metadata may be outdated.")
 )
 
 // The process. These are the MBeans of a JVM that have the same meaning here; Prometheus has the

@@ -31,7 +31,7 @@ func (p *Partition) append(records []byte, req *ProduceRequest, v *commitlog.Ver
 	if err != nil {
 		return err
 	}
-	if req.From != nil && req.From.LateAt(p.LeaderSince()) {
+	if p.isReadOnly() || req.From != nil && req.From.LateAt(p.LeaderSince()) {
 		return kerr.NotLeaderForPartition
 	}
 	minISR := log.Config().MinInsync

@@ -22,7 +22,7 @@ func (m *Manager) HandOver(log *commitlog.Log) {
 	status, brokers := p.Status(), m.aliveBrokers()
 	successor := slices.ContainsFunc(status.ISR, func(id int32) bool {
 		_, alive := brokers[id]
-		return alive && id != m.cfg.BrokerID
+		return alive && id != m.cfg.BrokerID && !m.isDown(id)
 	})
 	if !status.IsLeader || !successor || !log.TakeHandover() {
 		return

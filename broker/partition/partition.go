@@ -62,6 +62,7 @@ type Partition struct {
 	// replica leads, the negative of that once the leader is marked as replaced (replaced.go), and
 	// otherwise 0.
 	leadership atomic.Int64
+	readOnly   atomic.Int64 // the value of leadership that is marked as read-only
 
 	leaderSince atomic.Pointer[time.Time] // see LeaderSince
 

@@ -91,6 +91,11 @@ func (p *Partition) read(
 	case toLastStable:
 		upTo = stable
 	}
+	if !r.follower && in.FetchOffset >= upTo && p.isReadOnly() {
+		p.role.RUnlock()
+		out.clear(kerr.NotLeaderForPartition)
+		return unknown
+	}
 	if p.isThrottled(log, r, req.ReplicaID) {
 		upTo = min(upTo, in.FetchOffset)
 	}

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"slices"
+	"time"
 
 	"barnabas/broker/commitlog"
 )
@@ -9,7 +10,7 @@ import (
 // A leader that the controller cannot reach, or whose disk hangs, gets no LeaderAndIsr request when
 // it is replaced. Its broker finds out by other means and calls MarkReplaced. The replica then
 // responds NOT_LEADER_OR_FOLLOWER until it gets a new role. Marking takes no partition lock,
-// because a hung write holds one.
+// because a hung write holds one. A broker that cannot find out calls MarkReadOnly.
 
 // Leadership identifies a replica's leadership in one leader epoch.
 type Leadership struct {
@@ -29,8 +30,21 @@ func (m *Manager) Leaderships() []Leadership {
 	return led
 }
 
-// Leading reports, without a lock, whether the replica leads and is not marked as replaced.
-func (p *Partition) Leading() bool { return p.leadership.Load() > 0 }
+// Leading reports, without a lock, whether the replica leads and is not marked.
+func (p *Partition) Leading() bool { return p.leadership.Load() > 0 && !p.isReadOnly() }
+
+func (p *Partition) isReadOnly() bool {
+	n := p.readOnly.Load()
+	return n != 0 && n == p.leadership.Load()
+}
+
+// MarkReadOnly makes the leader serve consumers only the records that are committed, and reports
+// whether that is new. A write, or a fetch that finds no record, gets NOT_LEADER_OR_FOLLOWER: there
+// may be a later leader.
+func (l Leadership) MarkReadOnly() bool {
+	n := int64(l.Epoch) + 1
+	return l.replica.readOnly.Swap(n) != n
+}
 
 // MarkReplaced marks the replica as replaced, unless it has a newer role, and reports whether it
 // did.
@@ -39,9 +53,19 @@ func (l Leadership) MarkReplaced() bool {
 	return l.replica.leadership.CompareAndSwap(n, -n)
 }
 
-// Unmark undoes MarkReplaced.
+// HasSuccessor reports whether the ISR has another member.
+func (l Leadership) HasSuccessor() bool {
+	return l.replica.queryCore(func(c *core) bool { return len(c.maximalISR()) > 1 })
+}
+
+// FollowedSince reports whether all other ISR members have fetched after moment, so that none of
+// them led then.
+func (l Leadership) FollowedSince(moment time.Time) bool { return l.replica.LedAfter(moment) }
+
+// Unmark undoes MarkReplaced and MarkReadOnly.
 func (l Leadership) Unmark() {
 	n := int64(l.Epoch) + 1
+	l.replica.readOnly.CompareAndSwap(n, 0)
 	l.replica.leadership.CompareAndSwap(-n, n)
 }
 
@@ -50,6 +74,13 @@ func (l Leadership) Unmark() {
 func (l Leadership) Wake() {
 	l.replica.reportChange()
 	l.replica.wakeAll()
+}
+
+// HasReplicas reports whether the controller has given this broker a replica. It waits for no disk.
+func (m *Manager) HasReplicas() bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return len(m.mu.partitions) > 0
 }
 
 // SetDown sets the brokers that are fenced as silent or stalled; it retains the slice. Leaders do

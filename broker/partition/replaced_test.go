@@ -2,6 +2,7 @@ package partition
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -34,4 +35,70 @@ func TestMarkReplacedAppliesToOneLeaderEpoch(t *testing.T) {
 
 	w.follow([]int32{1, 2})
 	require.Empty(t, w.m.Leaderships())
+}
+
+func TestAReadOnlyLeaderServesOnlyCommittedRecords(t *testing.T) {
+	w := newWorld(t)
+	w.lead([]int32{1}, []int32{1})
+	require.NoError(t, w.produceAndWait(1, batch(2, 1)).Err)
+	led := w.m.Leaderships()[0]
+	require.True(t, led.MarkReadOnly())
+	require.False(t, led.MarkReadOnly())
+	fetchAt := func(offset int64) FetchResult {
+		return w.fetchImmediately(func(r *FetchRequest) { r.Partitions[0].FetchOffset = offset })[0]
+	}
+	require.ErrorIs(t, w.produceAndWait(1, batch(1, 1)).Err, kerr.NotLeaderForPartition)
+	committed := fetchAt(0)
+	require.NoError(t, committed.Err)
+	require.Positive(t, committed.Records.Length)
+	require.ErrorIs(t, fetchAt(2).Err, kerr.NotLeaderForPartition)
+	require.ErrorIs(t, fetchAt(9).Err, kerr.NotLeaderForPartition, "a later leader may have served that offset")
+
+	led.Unmark()
+	require.NoError(t, fetchAt(2).Err)
+	require.True(t, led.MarkReadOnly())
+	w.lead([]int32{1}, []int32{1})
+	require.NoError(t, w.produceAndWait(1, batch(1, 1)).Err, "the mark is for one leader epoch")
+}
+
+func TestALeaderIsFollowedWhileItsISRFetches(t *testing.T) {
+	w := newWorld(t)
+	w.lead([]int32{1, 2}, []int32{1})
+	before := w.m.cfg.Now().Add(-time.Second)
+	require.False(t, w.m.Leaderships()[0].HasSuccessor())
+	require.True(t, w.m.Leaderships()[0].FollowedSince(before))
+
+	w.lead([]int32{1, 2}, []int32{1, 2})
+	led := w.m.Leaderships()[0]
+	require.True(t, led.HasSuccessor())
+	w.fetchAsFollower(2, 0)
+	require.True(t, led.FollowedSince(before))
+	require.False(t, led.FollowedSince(w.m.cfg.Now()))
+}
+
+func TestRolesFromZooKeeperChangeOnlyReplicasThatHaveOne(t *testing.T) {
+	all := []int32{1, 2}
+	for name, c := range map[string]struct {
+		change func(*LeaderAndISRPartition)
+		taken  bool
+	}{
+		"a newer leader epoch":    {func(*LeaderAndISRPartition) {}, true},
+		"an older one":            {func(o *LeaderAndISRPartition) { o.LeaderEpoch -= 2 }, false},
+		"no leader":               {func(o *LeaderAndISRPartition) { o.Leader = None }, false},
+		"another topic":           {func(o *LeaderAndISRPartition) { o.TopicID[0]++ }, false},
+		"reassigned away":         {func(o *LeaderAndISRPartition) { o.Replicas = []int32{2} }, false},
+		"added again":             {func(o *LeaderAndISRPartition) { o.Adding = []int32{1} }, false},
+		"a replica that it lacks": {func(o *LeaderAndISRPartition) { o.Partition++ }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.follow(all)
+			w.follow(all)
+			state := w.partitionState(1, all, all)
+			c.change(&state)
+			w.m.TakeRoles([]LeaderAndISRPartition{state})
+			require.Equal(t, c.taken, w.m.Partition("a", 0).Leading())
+			require.Len(t, w.m.All(), 1)
+		})
+	}
 }

@@ -82,9 +82,12 @@ func (p *producer) scheduleWrite() {
 func (p *producer) write() {
 	tp, ok := p.s.partitionAmong(p.s.writableTopics())
 	in := p.s.incarnation(tp)
-	if _, exists := p.s.exists(in); !ok || !exists {
-		return
+	if _, exists := p.s.exists(in); ok && exists {
+		p.writeTo(in)
 	}
+}
+
+func (p *producer) writeTo(in incarnation) {
 	st := p.to[in]
 	if st == nil {
 		p.s.lastProducerID++

@@ -157,7 +157,7 @@ func (s *Sim) othersHealthy(n *node) bool {
 			s.w.now < o.diskFullUntil || s.w.now-o.runningSince < 4*time.Second) {
 			return false
 		}
-		if o != n && o.failureDetector != nil && o.failureDetector.fenced {
+		if o != n && o.failureDetector != nil && o.failureDetector.fencing.Fenced(o.id) {
 			return false // a fence is a failure too: the controller may yet take o out of an ISR
 		}
 		if l := c.queues[o.id]; o != n && (l == nil || l.to.BrokerEpoch != o.broker.epoch) {

@@ -3,9 +3,13 @@ package simulation
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"barnabas/broker/commitlog"
+	"barnabas/broker/partition"
 	"barnabas/internal/engine/liveness"
+	"barnabas/internal/engine/roles"
 	"barnabas/zkstate"
 )
 
@@ -17,6 +21,8 @@ const (
 	// defaults.
 	failureTimeout = 400 * time.Millisecond
 	probation      = 250 * time.Millisecond
+
+	plantedNoStates = "brokers wait to be told their roles"
 )
 
 // failureDetector runs the failure detector of one broker process.
@@ -26,8 +32,8 @@ type failureDetector struct {
 	reports    liveness.Reports
 	readAt     int64 // the result of lastLivenessZxid when reports was last read
 	publishing bool
-	fenced     bool   // whether the reports fence this broker
-	judged     *int32 // the controller for which fenced was computed; nil after the reports have changed
+	fencing    liveness.Fencing // what follows from reports
+	reading    bool             // the state znodes that were last read have yet to be applied
 }
 
 // detectFailures enables fencing, and adds the faults that only failure detection notices.
@@ -79,36 +85,32 @@ func (w *failureDetector) planTick() {
 func (w *failureDetector) tick() {
 	n, s := w.n, w.n.s
 	if n.zk.connected && n.zk.server.tree.nodes[liveness.Dir] != nil && w.readAt != lastLivenessZxid(n.zk.server.tree, w.reports) {
-		w.reports, _ = w.reports.Refresh(liveness.Dir, func(ops ...zkstate.Op) (results []zkstate.Result, _ error) {
-			for _, op := range ops {
-				results = append(results, n.zk.server.tree.read(op))
-			}
-			return results, nil
-		})
+		w.reports, _ = w.reports.Refresh(liveness.Dir, w.read)
 		w.SetReports(w.reports)
-		w.judged = nil
+		w.fencing = liveness.Judge(w.reports)
 		w.readAt = lastLivenessZxid(n.zk.server.tree, w.reports)
 	}
 	writes := []liveness.Writes{{Dir: "logs", Patience: 1}}
 	if !s.faultsOver && s.w.now < n.stalledUntil {
 		writes[0].Pending = 1
 	}
-	if w.judged == nil || *w.judged != n.status.ControllerID {
-		w.judged = new(n.status.ControllerID)
-		w.fenced = liveness.Judge(w.reports, n.status.ControllerID).Fenced(n.id)
-	}
-	if w.fenced {
-		w.Fenced()
-	}
+	w.SetEmpty(n.broker.replicas.Manager == nil || !n.broker.replicas.HasReplicas())
 	for _, to := range w.Tick(s.wallClock(), writes, func(int32) bool { return true }) {
 		w.probe(to)
 	}
 	if published, exists := w.reports[n.id]; !exists || !published.Equal(w.Report()) {
 		w.publish()
 	}
-	if w.fenced && n.zk.connected {
-		w.markLostLeaderships()
+	if n.zk.connected && n.broker.epoch > 0 && !w.reading && (w.fencing.Missed(n.id) || w.fencing.Fenced(n.id)) {
+		w.readStates()
 	}
+}
+
+func (w *failureDetector) read(ops ...zkstate.Op) (results []zkstate.Result, _ error) {
+	for _, op := range ops {
+		results = append(results, w.n.zk.server.tree.read(op))
+	}
+	return results, nil
 }
 
 // lastLivenessZxid returns the zxid of the latest change to the liveness reports. Polling it
@@ -152,17 +154,44 @@ func (w *failureDetector) publish() {
 	}})
 }
 
-func (w *failureDetector) markLostLeaderships() {
-	n := w.n
-	if n.broker.failed || n.broker.closed {
+// readStates takes the broker's roles from the state znodes if the controller cannot reach it. The
+// states can be outdated by the time that they are applied, and be overtaken by controller requests.
+func (w *failureDetector) readStates() {
+	n, b := w.n, w.n.broker
+	if c, _ := roles.Controller(w.read); c < 0 || !w.fencing.Uninformed(n.id, c) || b.logs == nil || b.failed || b.closed {
 		return
 	}
-	for _, l := range n.broker.replicas.Leaderships() {
-		state, err := zkstate.DecodePartitionState(n.zk.server.tree.read(zkstate.Get(zkstate.PartitionStatePath(l.TP.Topic, l.TP.Partition))).Data)
-		if err == nil && state.LeaderEpoch > l.Epoch && state.Leader != n.id && l.MarkReplaced() {
-			n.s.w.tracef("node %d: finds that it no longer leads %s", n.id, l.TP)
-		}
+	var tps []commitlog.TopicPartition
+	for _, p := range b.replicas.All() {
+		tps = append(tps, p.TP())
 	}
+	slices.SortFunc(tps, commitlog.TopicPartition.Compare)
+	states := roles.Read(w.read, tps)
+	if w.fencing.Down(n.id) {
+		for _, l := range b.replicas.Leaderships() {
+			lost := func(s partition.LeaderAndISRPartition) bool {
+				return s.Topic == l.TP.Topic && s.Partition == l.TP.Partition && s.LeaderEpoch > l.Epoch && s.Leader != n.id
+			}
+			if slices.ContainsFunc(states, lost) && l.MarkReplaced() {
+				n.s.w.tracef("node %d: finds that it no longer leads %s", n.id, l.TP)
+			}
+		}
+		return
+	}
+	if n.s.hasPlantedBug(plantedNoStates) {
+		return
+	}
+	delay := n.s.w.between(time.Millisecond, 20*time.Millisecond)
+	if !n.s.faultsOver && n.s.w.chance(n.s.faults.delay) {
+		delay = n.s.w.between(0, 3*time.Second)
+	}
+	w.reading = true
+	n.later(delay, func() {
+		if w.reading = false; !b.failed && !b.closed {
+			b.replicas.TakeRoles(states)
+			b.afterStep()
+		}
+	})
 }
 
 // cutOneWay drops the messages from one node to another. Requests in the other direction arrive and

@@ -66,3 +66,15 @@ func TestH58_AHalfDeadBrokerStopsLeading(t *testing.T) {
 		}
 	}
 }
+
+func TestH58_ABrokerThatWaitsForTheControllerIsFound(t *testing.T) {
+	only := scenario{kinds: []faultKind{}, adminOps: []func(*Sim){createTopic}, groups: &groupKinds{}, fencing: true}
+	for seed := uint64(1); seed <= 100; seed++ {
+		if _, err := runScenario(seed, nil, plantedNoStates, nil, only); err != nil {
+			require.ErrorContains(t, err, "but would in Kafka")
+			t.Log(err)
+			return
+		}
+	}
+	t.Fatal("no seed finds it")
+}

@@ -70,7 +70,7 @@ type Tally struct {
 	Steps, Transactions, Elections, Crashes, Pauses, Cuts, Expiries, Lost, Repeated               int
 	TopicsCreated, TopicsDeleted, Reassignments, ISRChanges                                       int
 	Joins, Commits, CommittedTxns, AbortedTxns, Markers, Loads, Fenced                            int
-	Late, RefusedAsLate, HungReads, HungRoleChanges                                               int
+	Late, RefusedAsLate, HungReads, HungRoleChanges, ServedThroughCuts                            int
 	Isolated, Flips, Unclean, Ended, FilesLost, LastCopiesLost, Outsiders, FilesDamaged, Repaired int
 	Damaged, PowerCuts, DiskErrors, Reopened, ClockJumps, Leads, Committed, Acked, Read           int
 	Uploads, RemoteDeletions, Orphans, RemoteStarts, Downloads                                    int
@@ -157,10 +157,24 @@ func runScenario(seed uint64, trace *strings.Builder, plant string, drop map[int
 		return s, s.failed(seed, err)
 	}
 	s.heal()
-	var left error
-	for s.w.now < faultPhase+convergenceTimeout {
+	err := s.awaitConvergence()
+	if err == nil && only.fencing {
+		if err = s.checkBrokenLinks(); err == nil {
+			err = s.awaitConvergence()
+		}
+	}
+	s.Done.Steps = s.w.steps
+	if err != nil {
+		return s, s.failed(seed, err)
+	}
+	return s, nil
+}
+
+// awaitConvergence runs the cluster without faults until everything has caught up.
+func (s *Sim) awaitConvergence() (left error) {
+	for deadline := s.w.now + convergenceTimeout; s.w.now < deadline; {
 		if err := s.w.runUntil(s.w.now+time.Second, s.checkStep); err != nil {
-			return s, s.failed(seed, err)
+			return err
 		}
 		left = s.converged()
 		if left == nil {
@@ -170,14 +184,10 @@ func runScenario(seed uint64, trace *strings.Builder, plant string, drop map[int
 			left = s.tiers.converged()
 		}
 		if left == nil {
-			break
+			return nil
 		}
 	}
-	s.Done.Steps = s.w.steps
-	if left != nil {
-		return s, s.failed(seed, fmt.Errorf("not converged %v after the last fault: %w", convergenceTimeout, left))
-	}
-	return s, nil
+	return fmt.Errorf("not converged %v after the last fault: %w", convergenceTimeout, left)
 }
 
 func (s *Sim) failed(seed uint64, err error) error {

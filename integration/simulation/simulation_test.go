@@ -102,6 +102,7 @@ func TestSeeds(t *testing.T) {
 		assert.Greater(t, sum.Elections, 2**seeds, "the storm must make elections")
 		assert.Greater(t, sum.Crashes+sum.Pauses+sum.Cuts+sum.Expiries, 3**seeds, "there must be faults")
 		assert.Greater(t, sum.TopicsDeleted+sum.Reassignments, 2**seeds, "there must be work")
+		assert.Greater(t, sum.ServedThroughCuts, *seeds/2, "writes must be checked while links are broken")
 		assert.Greater(t, sum.Late, *seeds, "there must be late requests")
 		refused := *seeds
 		if !*defaults {
@@ -239,6 +240,7 @@ func (t *Tally) add(o Tally) {
 	t.Leads += o.Leads
 	t.Committed += o.Committed
 	t.Acked += o.Acked
+	t.ServedThroughCuts += o.ServedThroughCuts
 	t.Read += o.Read
 	t.Uploads += o.Uploads
 	t.RemoteDeletions += o.RemoteDeletions

@@ -13,7 +13,7 @@ type Liveness struct {
 	// Broker is nil if an older release has responded, with a StorageStatus.
 	Broker    *int32         `json:"broker"`
 	TimeoutMs int64          `json:"timeout_ms"` // 0: failure detection is off, and the other fields are empty
-	Outdated  bool           `json:"outdated"`   // it refuses Metadata requests for topics
+	Outdated  bool           `json:"outdated"`   // it refuses some Metadata requests for topics
 	Current   LivenessReport `json:"current"`    // its own report, which ZooKeeper may lack
 
 	// Published is empty while the broker is not connected to ZooKeeper. Fences follow from it.
@@ -28,8 +28,8 @@ type FenceCause string
 
 // The causes.
 const (
-	FenceSilent     FenceCause = "silent"       // most other brokers get no response from it
-	FenceBrokenLink FenceCause = "broken_link"  // it cannot reach some brokers, or they cannot reach it
+	FenceSilent     FenceCause = "silent"       // it responds neither to a peer nor through ZooKeeper
+	FenceBrokenLink FenceCause = "broken_link"  // its links to most brokers are broken
 	FenceStalled    FenceCause = "stalled_disk" // the writes to a log directory hang, or take seconds
 )
 

@@ -44,7 +44,7 @@ groups:
         annotations:
           summary: "Broker {{ $labels.instance }} has a log directory in which reads or writes hang, or writes take seconds."
       - alert: BarnabasSilentPeers
-        # For the failures that lead to no fence, as in a cluster of two or with a Kafka controller.
+        # For the failures that lead to no fence, such as a single broken link, or any under a Kafka controller.
         expr: barnabas_silent_peers > 0 unless on (job) barnabas_fenced_brokers{cause!="stalled_disk"} > 0
         for: 1m
         labels: {severity: critical}

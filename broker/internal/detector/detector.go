@@ -1,6 +1,6 @@
 // Package detector is a broker's failure detector, the shell of package liveness. It probes the
 // other brokers, publishes this broker's liveness report in ZooKeeper and reads the others'. When
-// this broker was replaced as a leader without being told, it sends the clients elsewhere.
+// the controller cannot reach this broker, it finds out by other means which leaderships are lost.
 package detector
 
 import (
@@ -67,6 +67,8 @@ type Replicas interface {
 	Leaderships() []partition.Leadership
 	SetDown(brokers []int32)
 	RequestProgress() (busy bool, progress uint64)
+	TakeRoles(states []partition.LeaderAndISRPartition)
+	HasReplicas() bool
 }
 
 // Detector does the I/O for liveness.Witness. It writes log messages from separate goroutines,
@@ -76,7 +78,8 @@ type Detector struct {
 	probes *peerclient.Pool
 
 	due             chan struct{} // signals that this broker's report must be published again
-	outdated        atomic.Bool   // this broker's metadata may be outdated; see replaced.go
+	reportsChanged  chan struct{}
+	outdatedSince   atomic.Pointer[time.Time] // nil unless this broker's metadata may be outdated
 	leaseValidUntil atomic.Pointer[time.Time]
 
 	stopPublishing context.CancelFunc
@@ -86,12 +89,13 @@ type Detector struct {
 		sync.Mutex
 		*liveness.Witness
 		reports liveness.Reports
+		fencing liveness.Fencing // what follows from reports
 	}
 }
 
 // New returns a Detector, which does nothing before Start.
 func New(cfg Config) *Detector {
-	d := &Detector{cfg: cfg, due: make(chan struct{}, 1)}
+	d := &Detector{cfg: cfg, due: make(chan struct{}, 1), reportsChanged: make(chan struct{}, 1)}
 	if d.off() {
 		return d
 	}
@@ -106,6 +110,19 @@ func New(cfg Config) *Detector {
 
 func (d *Detector) off() bool { return d.cfg.Timeout == 0 }
 
+func (d *Detector) fencing() liveness.Fencing {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.mu.fencing
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
 // Start starts the goroutines, which run until ctx ends.
 func (d *Detector) Start(ctx context.Context) {
 	if d.off() {
@@ -117,7 +134,8 @@ func (d *Detector) Start(ctx context.Context) {
 		d.readReports(ctx, events.C())
 	})
 	d.cfg.Go(func() { d.run(ctx) })
-	d.cfg.Go(func() { d.watchForReplacedLeaders(ctx) })
+	d.cfg.Go(func() { d.watchContact(ctx) })
+	d.cfg.Go(func() { d.pollStates(ctx) })
 	publishing, stop := context.WithCancel(ctx)
 	d.stopPublishing = stop
 	d.publishing.Go(func() { d.publish(publishing) })
@@ -156,10 +174,9 @@ func (d *Detector) run(ctx context.Context) {
 		case <-tick.C:
 		}
 		now, writes, cluster := time.Now(), d.diskWriteStates(), d.cfg.Cluster.Load()
+		empty := !d.cfg.Replicas.HasReplicas()
 		d.mu.Lock()
-		if liveness.Judge(d.mu.reports, cluster.ControllerID).Fenced(d.cfg.BrokerID) {
-			d.mu.Fenced()
-		}
+		d.mu.SetEmpty(empty)
 		probe := d.mu.Tick(now, writes, func(id int32) bool { return cluster.Brokers[id] != nil })
 		report, steadyFor := d.mu.Report(), d.mu.SteadyFor()
 		published, exists := d.mu.reports[d.cfg.BrokerID]
@@ -170,10 +187,7 @@ func (d *Detector) run(ctx context.Context) {
 			d.cfg.Go(func() { d.probe(ctx, to) })
 		}
 		if !exists || !published.Equal(report) {
-			select {
-			case d.due <- struct{}{}:
-			default:
-			}
+			signal(d.due)
 		}
 		if before := logged; !before.Equal(report) {
 			logged = report
@@ -307,10 +321,12 @@ func (d *Detector) readReports(ctx context.Context, events <-chan zkstate.Event)
 			d.cfg.Log.WithError(err).Debug("Cannot read the liveness reports")
 			return
 		}
+		fencing := liveness.Judge(reports)
 		d.mu.Lock()
-		d.mu.reports = reports
+		d.mu.reports, d.mu.fencing = reports, fencing
 		d.mu.SetReports(reports)
 		d.mu.Unlock()
+		signal(d.reportsChanged)
 	}
 	refresh(liveness.Dir)
 	for {

@@ -8,5 +8,5 @@ func (d *Detector) Session() (id int64, sessionNumber int) { return d.cfg.ZK.Ses
 // Alive implements statetopic.Sessions. It reports the ZooKeeper session as not alive while this
 // broker may have been fenced, which ends the leases.
 func (d *Detector) Alive(sessionNumber int) bool {
-	return d.cfg.ZK.Alive(sessionNumber) && (d.off() || !d.outdated.Load() && time.Now().Before(*d.leaseValidUntil.Load()))
+	return d.cfg.ZK.Alive(sessionNumber) && (d.off() || !d.MetadataOutdated() && time.Now().Before(*d.leaseValidUntil.Load()))
 }

@@ -13,7 +13,7 @@ func (d *Detector) View() *extension.Liveness {
 		return view
 	}
 	d.mu.Lock()
-	reports, current := d.mu.reports, d.mu.Report()
+	reports, fencing, current := d.mu.reports, d.mu.fencing, d.mu.Report()
 	d.mu.Unlock()
 	ids := func(peers []liveness.Peer) (ids []int32) {
 		for _, p := range peers {
@@ -34,7 +34,7 @@ func (d *Detector) View() *extension.Liveness {
 	for id, published := range reports {
 		view.Published[id] = convert(published.Report)
 	}
-	for _, f := range liveness.Judge(reports, d.cfg.Cluster.Load().ControllerID).Fences {
+	for _, f := range fencing.Fences {
 		view.Fences = append(view.Fences, f.Wire())
 	}
 	return view

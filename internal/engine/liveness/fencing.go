@@ -11,8 +11,8 @@ type Cause string
 
 // The causes. Their text is also that of extension.FenceCause.
 const (
-	Silent     Cause = "silent"       // most other brokers get no response from it
-	BrokenLink Cause = "broken_link"  // it runs, but cannot reach some brokers, or they cannot reach it
+	Silent     Cause = "silent"       // it responds neither to a peer nor through ZooKeeper
+	BrokenLink Cause = "broken_link"  // it runs, but its links to most brokers are broken
 	Stalled    Cause = "stalled_disk" // the writes to a log directory hang, or take seconds each
 )
 
@@ -32,71 +32,120 @@ func (f Fence) Wire() extension.Fence {
 // Reason completes "broker N is fenced:".
 func (f Fence) Reason() string { return f.Wire().Reason() }
 
-// Fencing says which brokers are fenced. The zero value fences none.
+// Fencing is what all reports say of the brokers and the links between them. The zero value knows
+// of no fault.
 type Fencing struct {
-	Fences  []Fence
+	// Fences are the brokers that are unfit as a whole. They are not the controller, and elections
+	// prefer others. A fence alone changes no partition: see Decide.
+	Fences []Fence
+
 	reports Reports
+	links   map[link]linkState
+	// unconfirmed has the brokers that a peer misses and that have yet to show that they run.
+	unconfirmed map[int32]bool
 }
 
-// Judge decides by all reports. controller is the active controller, or -1. It is spared where
-// another choice does as well, because replacing it takes longer. At least one broker stays
-// unfenced.
-func Judge(reports Reports, controller int32) Fencing {
-	f := Fencing{reports: reports}
-	ids := reports.ids()
-	var stalled []int32
-	complaints := false
-	for _, id := range ids {
-		complaints = complaints || len(reports[id].Silent) > 0
-		if len(reports[id].Stalled) > 0 {
-			stalled = append(stalled, id)
-		}
-	}
-	if complaints {
-		// A majority of the other brokers, so that a few that are cut off cannot fence the rest.
-		f.fenceWorst(ids, controller, Silent, max(2, (len(ids)+1)/2), reports.reportsSilent)
-		f.fenceWorst(ids, controller, BrokenLink, 1, func(a, b int32) bool { return f.Cut(a, b) || f.Cut(b, a) })
-	}
-	// When most disks stall together, their shared storage is at fault and elections would not
-	// help.
-	if 2*len(stalled) <= len(ids) {
-		for _, id := range stalled {
-			if !f.Fenced(id) && len(f.Fences)+1 < len(ids) {
-				f.Fences = append(f.Fences, Fence{Broker: id, Cause: Stalled, Dirs: reports[id].Stalled})
+// link is the path of one broker's requests to another.
+type link struct{ from, to int32 }
+
+type linkState int8
+
+const (
+	linkUp     linkState = iota
+	linkQuiet            // not to be relied on, but no reason to act
+	linkSilent           // for the whole timeout
+)
+
+// Judge evaluates all reports. At least one broker stays unfenced.
+func Judge(reports Reports) Fencing {
+	f := Fencing{reports: reports, links: map[link]linkState{}, unconfirmed: map[int32]bool{}}
+	ids, absent := reports.ids(), map[int32]bool{}
+	for _, from := range ids {
+		r := reports[from]
+		for _, to := range slices.Concat(r.Quiet, r.Silent) {
+			if _, reporting := reports[to.ID]; !reporting || to != reports.peer(to.ID) || to.ID == from {
+				continue
+			}
+			f.links[link{from, to.ID}] = linkQuiet
+			if slices.Contains(r.Silent, to) {
+				f.links[link{from, to.ID}] = linkSilent
+			}
+			if !reports.confirms(to.ID, from) {
+				f.unconfirmed[to.ID] = true
+				absent[to.ID] = absent[to.ID] || slices.Contains(r.Absent, to)
 			}
 		}
 	}
+	var silent []Fence
+	for _, id := range ids {
+		if absent[id] {
+			silent = append(silent, Fence{Broker: id, Cause: Silent, Peers: where(ids, func(from int32) bool { return f.silent(from, id) })})
+		}
+	}
+	f.add(silent)
+	running := where(ids, func(id int32) bool { return !f.Fenced(id) })
+	f.add(f.stalled(running))
+	f.add(f.cutOff(running))
 	return f
 }
 
-// fenceWorst repeatedly fences the broker that most unfenced brokers have a fault with, while those
-// are enough. Of equals it spares the controller, and prefers a broker that was fenced lately, then
-// one that the controller has the fault with, then the highest id.
-func (f *Fencing) fenceWorst(ids []int32, controller int32, cause Cause, enough int, fault func(other, id int32) bool) {
-	for {
-		var worst Fence
-		var worstRank []int
-		left := slices.DeleteFunc(slices.Clone(ids), f.Fenced)
-		for _, id := range left {
-			peers := slices.DeleteFunc(slices.Clone(left), func(other int32) bool { return !fault(other, id) })
-			rank := []int{len(peers), oneIf(id != controller), oneIf(f.reports[id].FencedLately), oneIf(slices.Contains(peers, controller))}
-			if slices.Compare(rank, worstRank) >= 0 {
-				worst, worstRank = Fence{Broker: id, Cause: cause, Peers: peers}, rank
-			}
-		}
-		if len(worst.Peers) < enough {
-			return
-		}
-		f.Fences = append(f.Fences, worst)
+// add fences the brokers, unless that would leave none.
+func (f *Fencing) add(fences []Fence) {
+	if len(f.Fences)+len(fences) < len(f.reports) {
+		f.Fences = append(f.Fences, fences...)
 	}
 }
 
-func oneIf(b bool) int {
-	if b {
-		return 1
+// stalled returns the brokers with a stalled disk. When most disks stall together, their shared
+// storage is at fault and elections would not help.
+func (f Fencing) stalled(running []int32) (fences []Fence) {
+	for _, id := range running {
+		if dirs := f.reports[id].Stalled; len(dirs) > 0 {
+			fences = append(fences, Fence{Broker: id, Cause: Stalled, Dirs: dirs})
+		}
 	}
-	return 0
+	if 2*len(fences) > len(where(f.reports.ids(), f.hasReplicas)) {
+		return nil
+	}
+	return fences
 }
+
+// cutOff returns the brokers with a broken link to most running brokers that have replicas, and to
+// at least two.
+func (f Fencing) cutOff(running []int32) (fences []Fence) {
+	if len(f.links) == 0 {
+		return nil
+	}
+	for _, id := range running {
+		others := where(running, func(other int32) bool { return other != id && f.hasReplicas(other) && !f.unconfirmed[other] })
+		cut := where(others, func(other int32) bool { return f.silent(id, other) || f.silent(other, id) })
+		if !f.Fenced(id) && !f.unconfirmed[id] && len(cut) >= 2 && 2*len(cut) > len(others) {
+			fences = append(fences, Fence{Broker: id, Cause: BrokenLink, Peers: cut})
+		}
+	}
+	return fences
+}
+
+func where(ids []int32, ok func(int32) bool) (found []int32) {
+	for _, id := range ids {
+		if ok(id) {
+			found = append(found, id)
+		}
+	}
+	return found
+}
+
+func (f Fencing) hasReplicas(id int32) bool  { return !f.reports[id].Empty }
+func (f Fencing) quiet(from, to int32) bool  { return f.links[link{from, to}] != linkUp }
+func (f Fencing) silent(from, to int32) bool { return f.links[link{from, to}] == linkSilent }
+
+func (f Fencing) reporting(id int32) bool {
+	_, ok := f.reports[id]
+	return ok
+}
+
+// Healthy tells that no broker is fenced and no link is in doubt.
+func (f Fencing) Healthy() bool { return len(f.Fences)+len(f.links) == 0 }
 
 // Of returns the fence of a broker.
 func (f Fencing) Of(id int32) (Fence, bool) {
@@ -106,30 +155,28 @@ func (f Fencing) Of(id int32) (Fence, bool) {
 	return Fence{}, false
 }
 
-// Fenced tells whether a broker is to lead nothing that another can lead.
+// Fenced tells whether a broker is unfit as a whole.
 func (f Fencing) Fenced(id int32) bool {
 	_, fenced := f.Of(id)
 	return fenced
 }
 
-// Down tells whether a fenced broker is of no use as a follower either.
-func (f Fencing) Down(id int32) bool {
-	fence, fenced := f.Of(id)
-	return fenced && (fence.Cause != BrokenLink || len(f.reports[id].Stalled) > 0)
+func (f Fencing) fencedAs(cause Cause, id int32) bool {
+	fence, _ := f.Of(id)
+	return fence.Cause == cause
 }
 
-// Cut tells whether both brokers agree that the requests of one get no response from the other.
-func (f Fencing) Cut(from, to int32) bool {
-	return f.reports.reportsSilent(from, to) && slices.Contains(f.reports[to].UnheardBy, f.reports.peer(from))
+// Down tells whether a broker is fenced as silent or stalled.
+func (f Fencing) Down(id int32) bool { return f.fencedAs(Silent, id) || f.fencedAs(Stalled, id) }
+
+// Missed tells whether any peer gets no response from a broker.
+func (f Fencing) Missed(id int32) bool {
+	return len(f.links) > 0 && slices.ContainsFunc(f.reports.ids(), func(from int32) bool { return f.quiet(from, id) })
 }
 
-// CannotFollow tells whether a fenced broker is unable to fetch from a leader.
-func (f Fencing) CannotFollow(id, leader int32) bool {
-	return f.Down(id) || f.Fenced(id) && f.Cut(id, leader)
-}
-
-// Uninformed tells whether a fenced broker may be missing the controller's requests. With a stalled
-// disk, they wait behind a LeaderAndIsr request.
+// Uninformed tells whether a broker may be missing the controller's requests. With a stalled disk,
+// they can wait behind a LeaderAndIsr request. A controller that does not report may be cut off
+// from any fenced broker.
 func (f Fencing) Uninformed(id, controller int32) bool {
-	return f.Down(id) || f.Fenced(id) && f.Cut(controller, id)
+	return f.quiet(controller, id) || f.fencedAs(Stalled, id) || f.Fenced(id) && !f.reporting(controller)
 }

@@ -1,7 +1,6 @@
 package liveness
 
 import (
-	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -13,31 +12,50 @@ import (
 )
 
 func TestTheCoreKeepsToItsRule(t *testing.T) {
-	purecore.Check(t, ".", "disk.go", "fencing.go", "report.go", "witness.go")
+	purecore.Check(t, ".", "decide.go", "disk.go", "fencing.go", "report.go", "witness.go")
 }
 
 func healthy(n int32) Reports {
 	rs := Reports{}
 	for id := int32(1); id <= n; id++ {
-		rs[id] = Published{Epoch: 100 + int64(id)}
+		rs[id] = Published{Report: Report{ReadsStates: true}, Epoch: 100 + int64(id)}
+	}
+	return rs
+}
+
+func (rs Reports) edit(change func(*Report), ids ...int32) Reports {
+	for _, id := range ids {
+		r := rs[id]
+		change(&r.Report)
+		rs[id] = r
 	}
 	return rs
 }
 
 func (rs Reports) silent(id int32, witnesses ...int32) Reports {
-	for _, w := range witnesses {
-		r := rs[w]
-		r.Silent = append(r.Silent, rs.peer(id))
-		rs[w] = r
-	}
+	return rs.edit(func(r *Report) { r.Silent = append(r.Silent, rs.peer(id)) }, witnesses...)
+}
+
+func (rs Reports) absent(id int32, witnesses ...int32) Reports {
+	return rs.silent(id, witnesses...).edit(func(r *Report) { r.Absent = append(r.Absent, rs.peer(id)) }, witnesses...)
+}
+
+func (rs Reports) empty(ids ...int32) Reports {
+	return rs.edit(func(r *Report) { r.Empty = true }, ids...)
+}
+
+// lastRelease makes the brokers those of release 1.0.0.
+func (rs Reports) lastRelease(ids ...int32) Reports {
+	return rs.edit(func(r *Report) { r.ReadsStates, r.UnheardBy, r.Confirmed = false, r.Confirmed, nil }, ids...)
+}
+
+func (rs Reports) kafka(id int32) Reports {
+	delete(rs, id)
 	return rs
 }
 
 func (rs Reports) oneWay(from, to int32) Reports {
-	r := rs.silent(to, from)[to]
-	r.UnheardBy = append(r.UnheardBy, rs.peer(from))
-	rs[to] = r
-	return rs
+	return rs.silent(to, from).edit(func(r *Report) { r.Confirmed = append(r.Confirmed, rs.peer(from)) }, to)
 }
 
 func (rs Reports) cut(a int32, others ...int32) Reports {
@@ -48,79 +66,96 @@ func (rs Reports) cut(a int32, others ...int32) Reports {
 }
 
 func (rs Reports) stalled(ids ...int32) Reports {
-	for _, id := range ids {
-		r := rs[id]
-		r.Stalled = []string{"/data"}
-		rs[id] = r
-	}
-	return rs
+	return rs.edit(func(r *Report) { r.Stalled = []string{"/data"} }, ids...)
 }
 
 func TestJudge(t *testing.T) {
-	restarted := healthy(3).silent(2, 1, 3)
+	restarted := healthy(3).absent(2, 1, 3)
 	restarted[2] = Published{Epoch: 500}
+	firewall := healthy(7).empty(4, 5, 6, 7).cut(1, 4, 5, 6, 7).cut(2, 4, 5, 6, 7).cut(3, 4, 5, 6, 7)
 	type fenced = map[int32]Cause
 	for name, c := range map[string]struct {
 		reports Reports
 		want    fenced
 	}{
-		"all is well":                           {healthy(3), fenced{}},
-		"one witness is not enough":             {healthy(3).silent(2, 3), fenced{}},
-		"nor in a cluster of two":               {healthy(2).silent(2, 1), fenced{}},
-		"two witnesses":                         {healthy(3).silent(2, 1, 3), fenced{2: Silent}},
-		"the controller is silent":              {healthy(3).silent(1, 2, 3), fenced{1: Silent}},
-		"reports of the previous process":       {restarted, fenced{}},
-		"two of five are silent":                {healthy(5).silent(4, 1, 2, 3).silent(5, 1, 2, 3), fenced{4: Silent, 5: Silent}},
-		"a minority reports first":              {healthy(5).silent(1, 4, 5).silent(2, 4, 5).silent(3, 4, 5), fenced{}},
-		"cut from all":                          {healthy(3).cut(2, 1, 3), fenced{2: Silent}},
-		"a link that one end has not confirmed": {healthy(3).silent(2, 3).silent(3, 2), fenced{}},
-		"a link":                                {healthy(3).cut(2, 3), fenced{3: BrokenLink}},
-		"a link to the controller":              {healthy(3).cut(1, 2), fenced{2: BrokenLink}},
-		"cut from two of nine":                  {healthy(10).cut(2, 5, 6), fenced{2: BrokenLink}},
-		"the controller reaches nobody":         {healthy(3).oneWay(1, 2).oneWay(1, 3), fenced{1: BrokenLink}},
-		"an even split keeps the controller":    {healthy(4).cut(1, 3, 4).cut(2, 3, 4), fenced{3: Silent, 4: Silent}},
-		"a disk":                                {healthy(3).stalled(2), fenced{2: Stalled}},
-		"most disks":                            {healthy(3).stalled(2, 3), fenced{}},
-		"the only broker's disk":                {healthy(1).stalled(1), fenced{}},
+		"all is well":                     {healthy(3), fenced{}},
+		"it may yet confirm":              {healthy(3).silent(2, 1, 3), fenced{}},
+		"it has not":                      {healthy(3).absent(2, 1), fenced{2: Silent}},
+		"in a cluster of two":             {healthy(2).absent(2, 1), fenced{2: Silent}},
+		"it confirms late":                {healthy(3).absent(2, 1).oneWay(1, 2), fenced{}},
+		"reports of the previous process": {restarted, fenced{}},
+		"most brokers are dead":           {healthy(3).absent(2, 1).absent(3, 1), fenced{2: Silent, 3: Silent}},
+		"each misses the other":           {healthy(2).absent(2, 1).absent(1, 2), fenced{}},
+		"a link":                          {healthy(3).cut(2, 3), fenced{}},
+		"cut from all":                    {healthy(3).cut(2, 1, 3), fenced{2: BrokenLink}},
+		"cut from two of nine":            {healthy(10).cut(2, 5, 6), fenced{}},
+		"it reaches nobody":               {healthy(3).oneWay(1, 2).oneWay(1, 3), fenced{1: BrokenLink}},
+		"an even split":                   {healthy(4).cut(1, 3, 4).cut(2, 3, 4), fenced{}},
+		"empty brokers behind a firewall": {firewall, fenced{4: BrokenLink, 5: BrokenLink, 6: BrokenLink, 7: BrokenLink}},
+		"a disk":                          {healthy(3).stalled(2), fenced{2: Stalled}},
+		"most disks":                      {healthy(3).stalled(2, 3), fenced{}},
+		"all disks that are in use":       {healthy(5).empty(3, 4, 5).stalled(1, 2), fenced{}},
+		"the only broker's disk":          {healthy(1).stalled(1), fenced{}},
 	} {
 		got := fenced{}
-		for _, f := range Judge(c.reports, 1).Fences {
+		for _, f := range Judge(c.reports).Fences {
 			got[f.Broker] = f.Cause
 		}
 		assert.Equal(t, c.want, got, name)
 	}
 }
 
-func TestTheControllerIsSparedWhateverItsID(t *testing.T) {
-	assert.Equal(t, []Fence{{Broker: 2, Cause: BrokenLink, Peers: []int32{3}}}, Judge(healthy(3).cut(2, 3), 3).Fences)
-	split := Judge(healthy(4).cut(1, 3, 4).cut(2, 3, 4), 4)
-	assert.False(t, split.Fenced(4))
-	assert.False(t, split.Fenced(3), "it is on the controller's side")
-}
-
-func TestAnyFaultsLeaveBrokersThatReachEachOther(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
-	for range 2000 {
-		n := 1 + r.Int32N(7)
-		rs := healthy(n)
-		for range r.IntN(12) {
-			switch a, b := 1+r.Int32N(n), 1+r.Int32N(n); r.IntN(4) {
-			case 0:
-				rs.stalled(a)
-			case 1:
-				rs.silent(a, b)
-			default:
-				rs.oneWay(a, b)
-			}
-		}
-		v := Judge(rs, 1)
-		require.Less(t, len(v.Fences), int(n), "%+v", rs)
-		for _, a := range rs.ids() {
-			for _, b := range rs.ids() {
-				require.True(t, v.Fenced(a) || v.Fenced(b) || !v.Cut(a, b), "%+v", rs)
-			}
+// Broker 1 leads, broker 4 is the controller, and min.insync.replicas is 2.
+func TestDecide(t *testing.T) {
+	type ids = []int32
+	all := ids{1, 2, 3}
+	for name, c := range map[string]struct {
+		reports    Reports
+		isr        ids
+		wantLeader int32 // 0 if nothing must change
+		wantISR    ids
+	}{
+		"the leader is stalled":                   {healthy(4).stalled(1), all, 2, ids{2, 3}},
+		"a follower is stalled":                   {healthy(4).stalled(2), all, 1, ids{1, 3}},
+		"the ISR cannot spare the leader":         {healthy(4).stalled(1), ids{1, 2}, 2, ids{1, 2}},
+		"the ISR cannot spare the follower":       {healthy(4).stalled(2), ids{1, 2}, 0, nil},
+		"the only member keeps leading":           {healthy(4).stalled(1), ids{1}, 0, nil},
+		"the leader is dead":                      {healthy(4).absent(1, 2, 3), all, 2, ids{2, 3}},
+		"a follower still reaches it":             {healthy(4).absent(1, 2, 4), all, 0, nil},
+		"that follower is Kafka":                  {healthy(4).absent(1, 2, 4).kafka(3), all, 2, ids{2, 3}},
+		"the leader may be dead":                  {healthy(4).silent(1, 2), all, 0, nil},
+		"a follower is dead":                      {healthy(4).absent(2, 1), all, 1, ids{1, 3}},
+		"the leader still reaches it":             {healthy(4).absent(2, 4), all, 0, nil},
+		"that leader is Kafka":                    {healthy(4).absent(2, 4).kafka(1), all, 1, ids{1, 3}},
+		"the leader is cut from the controller":   {healthy(4).cut(1, 4), all, 0, nil},
+		"followers are cut from each other":       {healthy(4).cut(2, 3), all, 0, nil},
+		"the leader reaches no follower":          {healthy(4).oneWay(1, 2).oneWay(1, 3), all, 0, nil},
+		"a follower is cut from the leader":       {healthy(4).cut(1, 2), all, 1, ids{1, 3}},
+		"and the leader from the controller":      {healthy(4).cut(1, 2, 4), all, 1, ids{1, 3}},
+		"and that leader does not read states":    {healthy(4).cut(1, 2, 4).lastRelease(1), all, 2, ids{2, 3}},
+		"both followers are cut from the leader":  {healthy(4).cut(1, 2, 3), all, 2, ids{2, 3}},
+		"no two replicas reach each other":        {healthy(4).cut(1, 2, 3).cut(2, 3), all, 0, nil},
+		"only the follower cannot connect":        {healthy(4).oneWay(2, 1), ids{1, 2}, 2, ids{1, 2}},
+		"a third replica can join the leader":     {healthy(4).cut(1, 2), ids{1, 2}, 0, nil},
+		"a third replica can join only the other": {healthy(4).cut(1, 2, 3), ids{1, 2}, 2, ids{1, 2}},
+	} {
+		p := Partition{Leader: 1, ISR: c.isr, Electable: c.isr, Outside: all[len(c.isr):], MinISR: 2}
+		leader, isr, changed := Judge(c.reports).Decide(p, 4)
+		if assert.Equal(t, c.wantLeader != 0, changed, name) && changed {
+			assert.Equal(t, c.wantLeader, leader, name)
+			assert.Equal(t, c.wantISR, isr, name)
 		}
 	}
+}
+
+func TestOtherElectionsAvoidFaults(t *testing.T) {
+	all := []int32{1, 2, 3}
+	link := Judge(healthy(4).cut(1, 2))
+	assert.Equal(t, []int32{3, 1, 2}, link.BestFirst(all, all, 4))
+	assert.False(t, link.MayTakeOver(1, 3, all, 4))
+	assert.True(t, link.MayTakeOver(1, 3, []int32{1, 3}, 4))
+	assert.Equal(t, []int32{2, 3, 1}, Judge(healthy(4).stalled(1)).BestFirst(all, all, 4))
+	assert.False(t, Judge(healthy(4).cut(2, 4).lastRelease(2)).MayTakeOver(1, 3, all, 4), "broker 2 would not learn of it")
 }
 
 const timeout = 3 * time.Second
@@ -128,17 +163,24 @@ const timeout = 3 * time.Second
 // bench drives the witness of broker 1 of 3.
 type bench struct {
 	*Witness
-	now     time.Time
-	dead    map[int32]bool
-	dropped map[int32]bool // peers whose metadata lacks broker 1
-	writes  Writes
+	now         time.Time
+	dead        map[int32]bool
+	dropped     map[int32]bool // peers whose metadata lacks broker 1
+	writes      Writes
+	reports     Reports
+	noZooKeeper bool
 }
 
 func newBench() *bench {
 	b := &bench{Witness: NewWitness(1, timeout), now: time.Unix(1, 0), dead: map[int32]bool{}, dropped: map[int32]bool{},
 		writes: Writes{Dir: "/data", Patience: 1}}
-	b.SetReports(healthy(3))
+	b.read(healthy(3))
 	return b
+}
+
+func (b *bench) read(reports Reports) {
+	b.reports = reports
+	b.SetReports(reports)
 }
 
 func (b *bench) run(d time.Duration) Report {
@@ -151,22 +193,30 @@ func (b *bench) run(d time.Duration) Report {
 				b.Responded(to, !b.dropped[to.ID])
 			}
 		}
+		if !b.noZooKeeper {
+			b.reports.edit(func(r *Report) { *r = b.Report() }, 1)
+		}
 	}
-	return b.Report()
+	r := b.Report()
+	r.ReadsStates = false
+	return r
 }
 
 func TestAPeerIsReportedAfterTheTimeoutUntilItResponds(t *testing.T) {
 	b := newBench()
 	b.run(time.Second)
 	b.dead[2] = true
-	assert.Zero(t, b.run(timeout*5/6))
-	assert.Equal(t, Report{Silent: []Peer{{2, 102}}}, b.run(timeout/6))
+	two := []Peer{{2, 102}}
+	assert.Zero(t, b.run(timeout/2))
+	assert.Equal(t, Report{Quiet: two}, b.run(timeout/3))
+	assert.Equal(t, Report{Quiet: two, Silent: two, Absent: two}, b.run(timeout/6))
 	assert.False(t, b.Isolated())
 	assert.Positive(t, b.SteadyFor(), "another broker's failure does not end this one's leases")
 	b.dead[3] = true
 	b.run(timeout)
 	assert.True(t, b.Isolated())
-	assert.Zero(t, b.SteadyFor())
+	b.reports.empty(3)
+	assert.False(t, b.Isolated(), "a broker without replicas does not count")
 	clear(b.dead)
 	assert.Zero(t, b.run(timeout/6))
 }
@@ -184,9 +234,10 @@ func TestAPausedWitnessBlamesNobody(t *testing.T) {
 	b.dead[2], b.writes.Pending = true, 1
 	b.run(time.Second)
 	b.now = b.now.Add(time.Hour)
-	assert.Zero(t, b.run(time.Second))
+	assert.Zero(t, b.run(time.Second/4))
 	assert.Zero(t, b.SteadyFor(), "it may have been fenced meanwhile")
 	clear(b.dead)
+	b.writes.Pending = 0
 	b.run(timeout)
 	assert.Positive(t, b.SteadyFor())
 }
@@ -252,24 +303,47 @@ func TestADiskThatIsFastNowAndThenStaysStalled(t *testing.T) {
 	assert.LessOrEqual(t, recoveries, 1)
 }
 
-func TestTheLastLinkToRecoverIsBlamedOnTheSameBroker(t *testing.T) {
-	b := newBench()
-	b.Fenced()
-	rs := healthy(3)
-	rs[1] = Published{b.run(timeout), rs[1].Epoch}
-	assert.Equal(t, []Fence{{Broker: 1, Cause: BrokenLink, Peers: []int32{2}}}, Judge(rs.cut(1, 2), 3).Fences)
-	assert.Zero(t, b.run(fenceMemory*timeout))
+func TestAPeerIsAbsentOnlyIfItCouldHaveConfirmed(t *testing.T) {
+	for name, c := range map[string]struct {
+		prepare func(*bench)
+		after   time.Duration // 0 for never
+	}{
+		"it does not confirm":         {func(*bench) {}, timeout},
+		"release 1.0.0 takes longer":  {func(b *bench) { b.reports.lastRelease(2) }, timeout * 3 / 2},
+		"it confirms":                 {func(b *bench) { b.reports.oneWay(1, 2) }, 0},
+		"the report is not published": {func(b *bench) { b.noZooKeeper = true }, 0},
+	} {
+		b := newBench()
+		b.run(time.Second)
+		b.dead[2] = true
+		c.prepare(b)
+		if c.after == 0 {
+			assert.Empty(t, b.run(10*timeout).Absent, name)
+			continue
+		}
+		assert.Empty(t, b.run(c.after-timeout/6).Absent, name)
+		assert.NotEmpty(t, b.run(timeout/6).Absent, name)
+	}
 }
 
-func TestOnlyAReportThatStaysIsConfirmed(t *testing.T) {
+func TestAReportIsConfirmedAtOnceAndForTheLastReleaseIfItStays(t *testing.T) {
+	b, two := newBench(), []Peer{{2, 102}}
+	b.read(healthy(3).silent(1, 2))
+	assert.Equal(t, Report{Confirmed: two}, b.run(timeout/6))
+	assert.Zero(t, b.SteadyFor())
+	b.read(healthy(3))
+	assert.Zero(t, b.run(b.TickEvery()))
+	b.read(healthy(3).silent(1, 2))
+	assert.Equal(t, Report{Confirmed: two}, b.run(timeout/6))
+	assert.Equal(t, Report{Confirmed: two, UnheardBy: two}, b.run(timeout/6))
+}
+
+func TestLeasesEndBeforeAPeerCanReplaceABrokerWithoutZooKeeper(t *testing.T) {
 	b := newBench()
-	b.SetReports(healthy(3).silent(1, 2))
-	assert.Zero(t, b.run(timeout/6))
-	b.SetReports(healthy(3))
-	b.run(b.TickEvery())
-	b.SetReports(healthy(3).silent(1, 2))
-	assert.Zero(t, b.run(timeout/6))
-	assert.Equal(t, Report{UnheardBy: []Peer{{2, 102}}}, b.run(timeout/6))
+	b.run(time.Second)
+	b.dead[2], b.noZooKeeper = true, true
+	b.run(timeout * 2 / 3)
+	assert.Zero(t, b.SteadyFor())
 }
 
 func TestUnlistedNeedsAllPeersThatRespond(t *testing.T) {
@@ -293,8 +367,10 @@ func TestUnlistedNeedsAllPeersThatRespond(t *testing.T) {
 }
 
 func TestReportsAreReadAsDocumented(t *testing.T) {
-	report := Report{Silent: []Peer{{2, 40}}, UnheardBy: []Peer{{3, 52}}, Stalled: []string{"/data"}}
-	const documented = `{"version":1,"silent":[{"id":2,"epoch":40}],"unheard_by":[{"id":3,"epoch":52}],"stalled_dirs":["/data"]}`
+	two, three := []Peer{{2, 40}}, []Peer{{3, 52}}
+	report := Report{Quiet: two, Silent: two, Absent: two, Confirmed: three, UnheardBy: three, Stalled: []string{"/data"}, Empty: true, ReadsStates: true}
+	const documented = `{"version":1,"quiet":[{"id":2,"epoch":40}],"silent":[{"id":2,"epoch":40}],"absent":[{"id":2,"epoch":40}],` +
+		`"confirmed":[{"id":3,"epoch":52}],"unheard_by":[{"id":3,"epoch":52}],"stalled_dirs":["/data"],"empty":true,"reads_states":true}`
 	assert.Equal(t, documented, string(report.Encode()))
 	assert.Equal(t, `{"version":1}`, string(Report{}.Encode()))
 

@@ -27,23 +27,36 @@ type Peer struct {
 	Epoch int64 `json:"epoch"` // czxid of its report
 }
 
-// Report is what one broker sees. It is empty while all is well.
+// Report is what one broker sees. Its lists are empty while all is well.
 type Report struct {
-	// Silent are the peers that have not responded to this broker for the timeout.
+	// Quiet are the peers that have not responded to this broker for two thirds of the timeout. This
+	// early notice gives them time to confirm, and shows all faults that began together by the time
+	// that the first is acted on.
+	Quiet []Peer `json:"quiet,omitempty"`
+	// Silent are the peers that have not responded for the whole timeout.
 	Silent []Peer `json:"silent,omitempty"`
-	// UnheardBy are the peers that keep reporting this broker as silent. It is running, so the link
-	// is at fault.
+	// Absent are the silent peers that have not confirmed either.
+	Absent []Peer `json:"absent,omitempty"`
+	// Confirmed are the peers that report this broker as quiet or silent. It has read their reports,
+	// so it is running and the link is at fault.
+	Confirmed []Peer `json:"confirmed,omitempty"`
+	// UnheardBy are the peers that keep reporting this broker as silent. Release 1.0.0 knows only
+	// this confirmation.
 	UnheardBy []Peer `json:"unheard_by,omitempty"`
 	// Stalled are this broker's log directories whose writes hang, or take seconds each.
 	Stalled []string `json:"stalled_dirs,omitempty"`
-	// FencedLately keeps the blame on this broker while its links come back one by one.
-	FencedLately bool `json:"fenced_lately,omitempty"`
+	// Empty is set by a broker without a replica.
+	Empty bool `json:"empty,omitempty"`
+	// ReadsStates is set by a broker that confirms at once, and that takes its roles from the state
+	// znodes while the controller cannot reach it. Release 1.0.0 does neither.
+	ReadsStates bool `json:"reads_states,omitempty"`
 }
 
 // Equal compares two reports.
 func (r Report) Equal(o Report) bool {
-	return slices.Equal(r.Silent, o.Silent) && slices.Equal(r.UnheardBy, o.UnheardBy) && slices.Equal(r.Stalled, o.Stalled) &&
-		r.FencedLately == o.FencedLately
+	return slices.Equal(r.Quiet, o.Quiet) && slices.Equal(r.Silent, o.Silent) && slices.Equal(r.Absent, o.Absent) &&
+		slices.Equal(r.Confirmed, o.Confirmed) && slices.Equal(r.UnheardBy, o.UnheardBy) && slices.Equal(r.Stalled, o.Stalled) &&
+		r.Empty == o.Empty && r.ReadsStates == o.ReadsStates
 }
 
 // Encode returns the znode's data.
@@ -72,6 +85,16 @@ func (rs Reports) ids() []int32 { return slices.Sorted(maps.Keys(rs)) }
 // reportsSilent tells whether witness has no response from id.
 func (rs Reports) reportsSilent(witness, id int32) bool {
 	return witness != id && slices.Contains(rs[witness].Silent, rs.peer(id))
+}
+
+// misses tells whether witness reports id as quiet or silent.
+func (rs Reports) misses(witness, id int32) bool {
+	return rs.reportsSilent(witness, id) || witness != id && slices.Contains(rs[witness].Quiet, rs.peer(id))
+}
+
+// confirms tells whether id has read that witness misses it.
+func (rs Reports) confirms(id, witness int32) bool {
+	return slices.Contains(rs[id].Confirmed, rs.peer(witness)) || slices.Contains(rs[id].UnheardBy, rs.peer(witness))
 }
 
 // ReadFunc runs ZooKeeper reads, each with a result of its own.

@@ -10,13 +10,13 @@ import (
 const (
 	ticksPerTimeout  = 24
 	probesPerTimeout = 6
-	// confirmsPerTimeout is the wait before a broker confirms a broken link. If it was only paused,
-	// the report is withdrawn by then. If it is cut off from more brokers, they have reported too.
+	// A peer is reported as quiet this part of the timeout before it is silent.
+	noticesPerTimeout = 3
+	// A peer has this part of the timeout to confirm a report. Release 1.0.0 waits as long before it
+	// confirms, and expects the same of others.
 	confirmsPerTimeout = 4
 	// firstContact is for a peer that has never responded: TLS and SASL come first.
 	firstContact = 5
-	// fenceMemory is how long a broker says that it was fenced.
-	fenceMemory = 5
 )
 
 // Witness makes one broker's report. It counts only time in which it ran itself, so a broker that
@@ -27,11 +27,10 @@ type Witness struct {
 
 	lastTick time.Time
 	unsteady time.Duration // left until a pause is taken to have had no consequence
-	// fencedLately is the time left of Report.FencedLately.
-	fencedLately time.Duration
-	reports      Reports
-	peers        map[int32]*peer
-	disks        []disk
+	empty    bool
+	reports  Reports
+	peers    map[int32]*peer
+	disks    []disk
 }
 
 type peer struct {
@@ -40,7 +39,8 @@ type peer struct {
 	probing   bool          // a probe is in flight
 	probed    time.Duration // since the last probe was sent
 	quiet     time.Duration // since the last response
-	accusing  time.Duration // for how long its report has named this broker
+	accusing  time.Duration // for how long its report has named this broker as silent
+	awaited   time.Duration // for how long it has had a report of this broker to confirm
 	listed    bool          // its metadata has listed this broker
 	unlisted  bool          // and has stopped
 }
@@ -82,6 +82,10 @@ func (w *Witness) Tick(now time.Time, writes []Writes, addressed func(int32) boo
 		if !w.reports.reportsSilent(p.ID, w.self) {
 			p.accusing = 0
 		}
+		p.awaited += passed
+		if !w.awaitsConfirmation(p.ID) {
+			p.awaited = 0
+		}
 		if !addressed(p.ID) {
 			p.quiet = 0
 			continue
@@ -99,8 +103,12 @@ func (w *Witness) Tick(now time.Time, writes []Writes, addressed func(int32) boo
 	for i, now := range writes {
 		w.disks[i].observe(now, passed, w.timeout)
 	}
-	w.fencedLately -= passed
 	return probe
+}
+
+func (w *Witness) awaitsConfirmation(id int32) bool {
+	asked := w.reports.reportsSilent(w.self, id) || w.reports[id].ReadsStates && w.reports.misses(w.self, id)
+	return asked && !w.reports.confirms(id, w.self)
 }
 
 // Responded takes the response to a probe: whether the peer's metadata lists this broker as alive.
@@ -118,15 +126,24 @@ func (w *Witness) Failed(to Peer) {
 	}
 }
 
-// Fenced notes that this broker is fenced.
-func (w *Witness) Fenced() { w.fencedLately = fenceMemory * w.timeout }
+// SetEmpty notes whether this broker is without a replica.
+func (w *Witness) SetEmpty(empty bool) { w.empty = empty }
 
 // Report is what the broker should publish now.
 func (w *Witness) Report() Report {
-	r := Report{FencedLately: w.fencedLately > 0}
+	r := Report{Empty: w.empty, ReadsStates: true}
 	for _, p := range w.inOrder() {
+		if p.quiet >= w.patience(p)-w.timeout/noticesPerTimeout {
+			r.Quiet = append(r.Quiet, p.Peer)
+		}
 		if w.silent(p) {
 			r.Silent = append(r.Silent, p.Peer)
+		}
+		if w.silent(p) && p.awaited >= w.timeToConfirm(p) {
+			r.Absent = append(r.Absent, p.Peer)
+		}
+		if w.reports.misses(p.ID, w.self) {
+			r.Confirmed = append(r.Confirmed, p.Peer)
 		}
 		if p.accusing >= w.timeout/confirmsPerTimeout {
 			r.UnheardBy = append(r.UnheardBy, p.Peer)
@@ -140,25 +157,32 @@ func (w *Witness) Report() Report {
 	return r
 }
 
-func (w *Witness) silent(p *peer) bool {
-	return p.quiet >= w.timeout && (p.responded || p.quiet >= firstContact*w.timeout)
+// patience is the time without a response after which a peer is silent.
+func (w *Witness) patience(p *peer) time.Duration {
+	if !p.responded {
+		return firstContact * w.timeout
+	}
+	return w.timeout
 }
 
-// SteadyFor is for how long after the last tick nothing suggests that this broker gets fenced.
-func (w *Witness) SteadyFor() time.Duration {
-	quiet := 0
-	for _, p := range w.inOrder() {
-		if w.reports.reportsSilent(p.ID, w.self) {
-			return 0
-		}
-		if p.quiet >= w.timeout/2 {
-			quiet++
-		}
+func (w *Witness) silent(p *peer) bool { return p.quiet >= w.patience(p) }
+
+func (w *Witness) timeToConfirm(p *peer) time.Duration {
+	if !w.reports[p.ID].ReadsStates {
+		return 2 * w.timeout / confirmsPerTimeout
 	}
-	if w.unsteady > 0 || quiet >= 2 && 2*quiet > len(w.peers) || len(w.reports[w.self].Stalled) > 0 {
+	return w.timeout / confirmsPerTimeout
+}
+
+// SteadyFor is for how long after the last tick nothing suggests that this broker loses a
+// leadership. While it misses a peer and cannot publish that, it may not see the peer's report
+// either.
+func (w *Witness) SteadyFor() time.Duration {
+	now, published := w.Report(), w.reports[w.self]
+	if w.unsteady > 0 || len(now.Confirmed)+len(published.Stalled) > 0 || len(now.Quiet) > len(published.Quiet) {
 		return 0
 	}
-	return w.timeout / 2
+	return w.timeout / noticesPerTimeout
 }
 
 // Unlisted tells that the controller has told a peer that this broker is gone, and that no peer
@@ -174,10 +198,15 @@ func (w *Witness) Unlisted() bool {
 	return gone
 }
 
-// Isolated tells that most peers, and at least two, are silent.
+// Isolated tells that most peers with replicas, and at least two, are silent.
 func (w *Witness) Isolated() bool {
-	silent := len(w.Report().Silent)
-	return silent >= 2 && 2*silent > len(w.peers)
+	peers, silent := 0, 0
+	for _, p := range w.inOrder() {
+		if !w.reports[p.ID].Empty {
+			peers, silent = peers+1, silent+oneIf(w.silent(p))
+		}
+	}
+	return silent >= 2 && 2*silent > peers
 }
 
 func (w *Witness) inOrder() []*peer {

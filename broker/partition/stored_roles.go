@@ -1,0 +1,50 @@
+package partition
+
+import (
+	"slices"
+
+	"barnabas/broker/commitlog"
+	"barnabas/internal/extension/logreport"
+)
+
+// TakeRoles applies partition states that were read from ZooKeeper because the controller cannot
+// reach this broker. They only change the roles of replicas that have one. Creating a replica,
+// deleting one and settling a doubt about its log are left to the controller's requests.
+func (m *Manager) TakeRoles(states []LeaderAndISRPartition) {
+	m.requests.Lock()
+	defer m.requests.Unlock()
+	if m.requests.closed || m.stopping.Load() {
+		return
+	}
+	states = slices.DeleteFunc(slices.Clone(states), func(o LeaderAndISRPartition) bool { return !m.mayTakeRole(&o) })
+	if len(states) == 0 {
+		return
+	}
+	m.stateChanges.Warnf("Taking the roles of %s from ZooKeeper, because the controller cannot reach this broker", countPartitions(len(states)))
+	results := make([]PartitionError, len(states))
+	for i, o := range states {
+		results[i].TP = commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}
+	}
+	m.changeRoles(states, results, nil)
+}
+
+func (m *Manager) mayTakeRole(o *LeaderAndISRPartition) bool {
+	self, tp := m.cfg.BrokerID, commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}
+	p := m.lookup(tp)
+	if p == nil || m.requests.delayed[tp] != nil {
+		return false
+	}
+	// A replica that is being added may have a StopReplica request waiting that deletes it (H27).
+	if !slices.Contains(o.Replicas, self) || slices.Contains(o.Adding, self) || !slices.Contains(o.ISR, o.Leader) {
+		return false
+	}
+	_, epoch := p.leaderHint()
+	_, leaderKnown := m.aliveBrokers()[o.Leader]
+	log := p.Log()
+	if epoch == None || o.LeaderEpoch <= epoch || !leaderKnown || log == nil || log.TopicID() != o.TopicID || log.LacksCommitted() {
+		return false
+	}
+	m.doubtState.mu.Lock()
+	defer m.doubtState.mu.Unlock()
+	return m.doubtState.doubts.byPartition[tp] == logreport.None
+}
