@@ -27,7 +27,7 @@ func (v *Values) checkCombinations() (refused []error) {
 	if v.Int("node.id") != v.Int("broker.id") {
 		invalid("node.id", fmt.Sprintf("must be the same as broker.id (%d)", v.Int("broker.id")))
 	}
-	if v.ProtocolVersion("inter.broker.protocol.version") < V2_4IV1 {
+	if v.ProtocolVersion("inter.broker.protocol.version") < v2_4IV0 {
 		invalid("inter.broker.protocol.version", "Barnabas supports inter-broker protocol 2.4 and later")
 	}
 	if v.Int("log.cleaner.threads") < 1 {

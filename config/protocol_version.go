@@ -14,7 +14,8 @@ var (
 	V0_10_0IV0 = mustProtocolVersion("0.10.0-IV0") // messages have timestamps: format v1 (KIP-32)
 	V0_11_0IV0 = mustProtocolVersion("0.11.0-IV0") // batches: format v2 (KIP-98)
 
-	V2_4IV1 = mustProtocolVersion("2.4-IV1") // the oldest version that Barnabas supports
+	v2_4IV0 = mustProtocolVersion("2.4-IV0") // the oldest version that Barnabas supports
+	V2_4IV1 = mustProtocolVersion("2.4-IV1") // flexible versions in controller requests (KIP-482)
 	V2_6IV0 = mustProtocolVersion("2.6-IV0") // StopReplica carries leader epochs (KIP-570)
 	V2_7IV0 = mustProtocolVersion("2.7-IV0") // feature versioning znode (KIP-584)
 	V2_7IV1 = mustProtocolVersion("2.7-IV1") // Fetch responses tell followers to truncate (KIP-595)

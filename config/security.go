@@ -93,11 +93,19 @@ func (v *Values) checkSecurityClasses() (refused []error) {
 	for _, name := range v.Names() {
 		k := LookupBroker(name)
 		if k != nil && slices.Contains(authenticationClassKeys, k.Name) && v.set[name] != "" &&
-			(k.Default == nil || *k.Default != v.set[name]) && !isBuiltInHandler(name, k, v.set[name]) {
+			!isDefaultClass(k, v.set[name]) && !isBuiltInHandler(name, k, v.set[name]) {
 			refused = append(refused, &InvalidError{Name: name, Value: v.set[name], Reason: unsupportedClassReason(k, v.set[name])})
 		}
 	}
 	return refused
+}
+
+// isDefaultClass reports whether Kafka uses the class when the key is not set.
+func isDefaultClass(k *Key, class string) bool {
+	if k.Name == "ssl.engine.factory.class" {
+		return class == "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"
+	}
+	return k.Default != nil && *k.Default == class
 }
 
 // checkSecurity validates the SASL mechanisms of each listener.

@@ -81,3 +81,11 @@ func TestZooKeeperClientSecurePropertyWinsOverSSLClientEnableFalse(t *testing.T)
 	require.NoError(t, err)
 	assert.Equal(t, "true", v.ZooKeeperTLS("-Dzookeeper.client.secure=true", "zookeeper.ssl.client.enable"))
 }
+
+func TestKafkasDefaultSSLEngineFactoryAndEveryVersionOf24AreAccepted(t *testing.T) {
+	const factory = "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"
+	_, err := New(map[string]string{
+		"ssl.engine.factory.class": factory, "listener.name.inside.ssl.engine.factory.class": factory, "inter.broker.protocol.version": "2.4-IV0",
+	})
+	assert.NoError(t, err)
+}

@@ -15,6 +15,9 @@ import (
 // Key is the name of the config.
 const Key = "inter.broker.protocol.version"
 
+// Oldest is the lowest value that Barnabas supports.
+var Oldest, _ = config.ParseProtocolVersion("2.4-IV0")
+
 // APIs has the highest version of each request that a broker serves.
 type APIs map[kmsg.Key]int16
 
