@@ -10,7 +10,6 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/urfave/cli/v2"
 
-	"barnabas/config"
 	"barnabas/internal/base/logging"
 	"barnabas/tools/native"
 	"barnabas/zkstate/embedded"
@@ -45,6 +44,10 @@ func zookeeperCommand() *cli.Command {
 			cfg, err := zooKeeperConfig(args, options)
 			if err != nil {
 				return logFailure(log, err)
+			}
+			// Only a warning: 1.0.0 started beside such a file, and an upgrade must not stop the server.
+			if err := checkZooKeeperEnvFiles(args[0]); err != nil && len(args) == 1 {
+				log.Warn(err)
 			}
 			cfg.Log = log
 			runAsServer(log)
@@ -91,5 +94,5 @@ func zooKeeperOptions(log *logrus.Entry) []embedded.ParseOption {
 }
 
 func zooKeeperJavaOptions() embedded.ParseOption {
-	return embedded.JavaOptions(config.ServerJavaOptions("SERVER_JVMFLAGS", "JVMFLAGS")) // those of ZooKeeper's own script
+	return embedded.JavaOptions(zooKeeperJVMOptions())
 }

@@ -21,6 +21,11 @@ func zooKeeperImportCommand() *cli.Command {
 			"and sessions are kept. In an ensemble, stop all members and run it on each.",
 		Flags: []cli.Flag{&cli.BoolFlag{Name: "snapshot-only", Usage: "accept a snapshot without any transaction log, as from a backup"}},
 	}, func(c *cli.Context, cfg embedded.Config) error {
+		if file := zooKeeperConfigFile(c); file != "" {
+			if err := checkZooKeeperEnvFiles(file); err != nil {
+				return err
+			}
+		}
 		cfg.Import.SnapshotOnly = c.Bool("snapshot-only")
 		done, err := embedded.Import(cfg)
 		if err != nil {
@@ -66,8 +71,7 @@ func zooKeeperDataCommand(command *cli.Command, run func(*cli.Context, embedded.
 	}, command.Flags...)
 	command.HideHelpCommand = true
 	command.Action = func(c *cli.Context) error {
-		// The parent command has a flag of the same name.
-		file, dir := cmp.Or(c.String("config"), c.Lineage()[1].String("config")), c.String("data-dir")
+		file, dir := zooKeeperConfigFile(c), c.String("data-dir")
 		switch {
 		case (file == "") == (dir == ""):
 			return native.Refuse(c, errors.New("give either --config FILE or --data-dir DIR"), true)
@@ -92,4 +96,9 @@ func zooKeeperDataCommand(command *cli.Command, run func(*cli.Context, embedded.
 	}
 	checkUsage(command)
 	return command
+}
+
+// zooKeeperConfigFile is --config of a subcommand, or the parent command's flag of the same name.
+func zooKeeperConfigFile(c *cli.Context) string {
+	return cmp.Or(c.String("config"), c.Lineage()[1].String("config"))
 }
