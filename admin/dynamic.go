@@ -11,7 +11,18 @@ import (
 
 // Validation of dynamic broker configs (KIP-226). Some are cluster-wide, some per-broker, security
 // configs need a listener prefix, and most are read-only. Unknown keys are accepted, since they may
-// be a plug-in's.
+// be a plug-in's, except those of Kafka 4.
+
+// kafka4Keys are the dynamic broker configs of Kafka 4.4 that Barnabas does not have. Storing one
+// would tell the operator that it is in effect.
+var kafka4Keys = []string{
+	"cordoned.log.dirs", "errors.deadletterqueue.auto.create.topics.enable", "errors.deadletterqueue.topic.name.prefix",
+	"follower.fetch.last.tiered.offset.enable", "group.consumer.assignment.interval.ms", "group.consumer.assignor.offload.enable",
+	"group.coordinator.cached.buffer.max.bytes", "group.share.assignment.interval.ms", "group.share.assignor.offload.enable",
+	"group.streams.assignment.interval.ms", "group.streams.assignor.offload.enable", "log.remote.copy.lag.bytes", "log.remote.copy.lag.ms",
+	"max.decompressed.message.bytes", "remote.list.offsets.request.timeout.ms", "remote.log.manager.follower.thread.pool.size",
+	"share.coordinator.cached.buffer.max.bytes",
+}
 
 // quotaKeys are the broker configs that can only be set dynamically.
 var quotaKeys = map[string]string{
@@ -79,12 +90,17 @@ func (a *Admin) validateBrokerConfigs(r Resource, configs, stored map[string]str
 		}
 		return newError(kerr.InvalidRequest, "%s: %s(%s)", why, set, strings.Join(names, ", "))
 	}
-	var readOnly, bare, perBroker []string
+	var missing, readOnly, bare, perBroker []string
 	names := slices.Sorted(maps.Keys(configs))
 	for _, name := range names {
 		base, prefixed := stripListenerPrefix(name)
 		key, known := a.brokerKey(name)
 		switch {
+		case slices.Contains(kafka4Keys, name):
+			// One that an older broker has stored must not prevent other changes.
+			if configs[name] != "" && configs[name] != stored[name] {
+				missing = append(missing, name)
+			}
 		case known && !prefixed && key.Mode == ReadOnly:
 			readOnly = append(readOnly, name)
 		case slices.Contains(storeKeys, name):
@@ -92,6 +108,9 @@ func (a *Admin) validateBrokerConfigs(r Resource, configs, stored map[string]str
 		case known && !prefixed && key.Mode == PerBroker, prefixed && !slices.Contains(clusterWideOnListeners, base):
 			perBroker = append(perBroker, name)
 		}
+	}
+	if err := refuse(missing, "Barnabas does not have these configs of Kafka 4, so they would have no effect", "Set"); err != nil {
+		return err
 	}
 	if err := refuse(readOnly, "Cannot update these configs dynamically", "Set"); err != nil {
 		return err
