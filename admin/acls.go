@@ -151,12 +151,15 @@ func (a *ACLs) Find(f acl.Filter) []acl.Binding { return a.table.Load().Bindings
 func (a *ACLs) Create(ctx context.Context, bindings []acl.Binding) []error {
 	errs := make([]error, len(bindings))
 	at := map[acl.Pattern][]int{}
+	enforced := sync.OnceValue(func() error { return a.checkRangesAreEnforced(ctx) })
 	for i, b := range bindings {
 		if !isStorableACL(b) {
 			errs[i] = newError(kerr.InvalidRequest, "Failed to create ACL")
 			continue
 		}
-		at[b.Pattern] = append(at[b.Pattern], i)
+		if errs[i] = checkACLHost(b.Host, enforced); errs[i] == nil {
+			at[b.Pattern] = append(at[b.Pattern], i)
+		}
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()

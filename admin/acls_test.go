@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -190,4 +191,46 @@ func TestCreatingManyACLsDoesNotCopyTheTableForEach(t *testing.T) {
 	_, err := zk.Multi(timeoutContext(t), others)
 	require.NoError(t, err)
 	assert.Less(t, allocated("second"), alone+8<<20, "a copy for each would be 20 MB")
+}
+
+func rangesAreRefusedWhileABrokerWouldIgnoreThem(t *testing.T, _ *Admin, zk *zkstate.Client) {
+	ctx, lists := timeoutContext(t), loadedACLs(t, zk)
+	do := func(op zkstate.Op) zkstate.Result {
+		r, err := zk.One(ctx, op)
+		require.NoError(t, err)
+		return r
+	}
+	create := func(host string) error {
+		b := readACL("alice", kmsg.ACLResourcePatternTypeLiteral, "orders")
+		single := b
+		b.Host = host
+		errs := lists.Create(ctx, []acl.Binding{b, single})
+		require.NoError(t, errs[1])
+		assert.Equal(t, errs[0] == nil, slices.Contains(loadedACLs(t, zk).Find(everyACL), b), "only an accepted ACL is stored")
+		return errs[0]
+	}
+	declare := func(id int32) {
+		require.NoError(t, zk.DeclareACLRanges(ctx, id, do(zkstate.Get(zkstate.BrokerIDPath(id))).Stat.Czxid))
+	}
+	live, err := zk.LiveBrokers(ctx)
+	require.NoError(t, err)
+	for _, b := range live {
+		declare(b.ID)
+	}
+	assert.ErrorIs(t, create("10.0.0.0/33"), kerr.InvalidRequest)
+	assert.NoError(t, create("10.0.0.0/8"))
+
+	start := func() { do(zkstate.CreateEphemeral(zkstate.BrokerIDPath(70), live[0].Encode())) }
+	stop := func() { do(zkstate.Delete(zkstate.BrokerIDPath(70), zkstate.AnyVersion)) }
+	start()
+	assert.ErrorIs(t, create("10.1.0.0/16"), kerr.UnsupportedVersion)
+	do(zkstate.Create(zkstate.TopicPath("orders"), zkstate.TopicAssignment{Version: 2, Partitions: map[int32]zkstate.ReplicaAssignment{0: {Replicas: []int32{70}}}}.Encode()))
+	stop()
+	assert.ErrorContains(t, create("10.1.0.0/16"), "brokers [70] are down")
+	start()
+	declare(70)
+	stop()
+	assert.NoError(t, create("10.1.0.0/16"), "it enforced ranges when it stopped")
+	start()
+	assert.ErrorContains(t, create("10.2.0.0/16"), "brokers [70] would ignore", "it was rolled back")
 }

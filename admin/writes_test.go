@@ -50,6 +50,7 @@ var behaviours = []struct {
 	{"NotifiedACLsAreReloaded", notifiedACLsAreReloaded},
 	{"MalformedACLsDoNotAllowAccess", malformedACLsDoNotAllowAccess},
 	{"InvalidACLsAreRefusedIndividually", invalidACLsAreRefusedIndividually},
+	{"RangesAreRefusedWhileABrokerWouldIgnoreThem", rangesAreRefusedWhileABrokerWouldIgnoreThem},
 }
 
 func znodeData(t *testing.T, zk *zkstate.Client, path string) string {

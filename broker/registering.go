@@ -36,6 +36,9 @@ func (b *Broker) Register(ctx context.Context) error {
 	b.log.Infof("Registered broker %d at path %s with addresses %s, broker epoch %d, in cluster %s",
 		b.brokerID, zkstate.BrokerIDPath(b.brokerID), formatEndpoints(reg.Endpoints), stat.Czxid, b.clusterID)
 	b.sessionFiles.Save(b.logs.Dirs(), stat.EphemeralOwner)
+	if b.authorizer != nil {
+		b.authorizer.Registered(ctx, b.brokerID, stat.Czxid)
+	}
 	return nil
 }
 

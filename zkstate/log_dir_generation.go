@@ -53,7 +53,11 @@ func (c *Client) LogDirGeneration(ctx context.Context, broker int32) (int64, err
 
 // SetLogDirGeneration writes a broker's generation.
 func (c *Client) SetLogDirGeneration(ctx context.Context, broker int32, generation int64) error {
-	path, data := LogDirGenerationPath(broker), EncodeLogDirGeneration(generation)
+	return c.setOrCreate(ctx, LogDirGenerationPath(broker), EncodeLogDirGeneration(generation))
+}
+
+// setOrCreate writes a persistent znode that has only one writer.
+func (c *Client) setOrCreate(ctx context.Context, path string, data []byte) error {
 	for {
 		_, err := c.One(ctx, Set(path, data, AnyVersion))
 		switch {

@@ -22,13 +22,7 @@ type Protocol struct {
 // Protocols asks brokers for their Protocol, and returns the errors of those that do not respond.
 func (c *Cluster) Protocols(ctx context.Context, brokers []int32) (map[int32]Protocol, map[int32]error) {
 	return requestEachBroker(ctx, brokers, func(ctx context.Context, id int32) (p Protocol, err error) {
-		req := kmsg.NewPtrApiVersionsRequest()
-		// Brokers refuse an ApiVersions request with an empty software name or version.
-		req.ClientSoftwareName, req.ClientSoftwareVersion = "barnabas", "tool"
-		resp, err := req.RequestWith(ctx, retryOnceRequestor{c.client.Broker(int(id))})
-		if err == nil {
-			err = ErrorOf(resp.ErrorCode, nil)
-		}
+		resp, err := apiVersionsOf(ctx, retryOnceRequestor{c.client.Broker(int(id))})
 		if err != nil {
 			return p, err
 		}
@@ -46,6 +40,17 @@ func (c *Cluster) Protocols(ctx context.Context, brokers []int32) (map[int32]Pro
 		}
 		return p, nil
 	})
+}
+
+func apiVersionsOf(ctx context.Context, broker kmsg.Requestor) (*kmsg.ApiVersionsResponse, error) {
+	req := kmsg.NewPtrApiVersionsRequest()
+	// Brokers refuse an ApiVersions request with an empty software name or version.
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "barnabas", "tool"
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil {
+		return nil, err
+	}
+	return resp, ErrorOf(resp.ErrorCode, nil)
 }
 
 func (c *Cluster) readProtocols(ctx context.Context, s *Snapshot) {

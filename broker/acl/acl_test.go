@@ -285,3 +285,13 @@ func BenchmarkAllowsAmongTenThousandPatterns(b *testing.B) {
 		}
 	}
 }
+
+func TestAHostMayBeARange(t *testing.T) {
+	table := tableOf(t, "Allow User:alice 10.0.0.0/8 READ literal one", "Deny User:* 10.1.0.0/16 READ prefixed o",
+		"Allow User:alice 2001:db8::/32 READ literal one", "Deny User:alice 10.0.0.0/33 READ literal one")
+	for host, want := range map[string]bool{"10.0.0.1": true, "10.1.0.1": false, "11.0.0.1": false, "2001:db8:0:0:0:0:0:1": true, "0:0:0:0:0:0:0:1": false} {
+		subject := Subject{alice().Principal, host}
+		assert.Equal(t, want, Policy{}.Allows(table, subject, kmsg.ACLOperationRead, topic, "one"), host)
+		assert.Equal(t, want, Policy{}.AllowsAny(table, subject, kmsg.ACLOperationRead, topic), host)
+	}
+}

@@ -30,7 +30,7 @@ func (p Pattern) Compare(o Pattern) int {
 }
 
 // Entry is an access control entry: it allows or denies an operation to a principal (Type:Name)
-// from a host.
+// from a host: an address, a CIDR range (KIP-1276) or Wildcard.
 type Entry struct {
 	Principal, Host string
 	Operation       kmsg.ACLOperation

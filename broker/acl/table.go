@@ -2,9 +2,12 @@ package acl
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/cidr"
 )
 
 // Table holds the ACL entries of each resource pattern. It is immutable: With returns a new Table,
@@ -26,10 +29,11 @@ type index struct {
 	prefixLengths []int
 }
 
-// rule is an Entry with its principal already parsed.
+// rule is an Entry with its principal and its host already parsed.
 type rule struct {
 	Entry
 	principal Principal
+	hosts     *netip.Prefix // nil unless the host is a valid CIDR range
 }
 
 // Entries returns the entries of a pattern, in the order in which they were given.
@@ -84,6 +88,11 @@ func rulesOf(entries []Entry) ([]rule, error) {
 			return nil, err
 		}
 		rules[i] = rule{Entry: e, principal: principal}
+		if cidr.IsRange(e.Host) {
+			if hosts, err := cidr.Parse(e.Host); err == nil { // as in Kafka, an invalid range matches no client
+				rules[i].hosts = &hosts
+			}
+		}
 	}
 	return rules, nil
 }

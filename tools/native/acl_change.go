@@ -26,7 +26,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
     barnabas acl add User:mallory topic:* --op all --deny`,
 		flags: []cli.Flag{
 			many("op", "`OPERATION`, such as read or alter-configs, or all (repeatable, or comma-separated)"),
-			many("host", "client host `ADDRESS` (repeatable; default: all hosts)"),
+			many("host", "client host `ADDRESS` or CIDR range (repeatable; default: all hosts)"),
 			&cli.BoolFlag{Name: "deny", Usage: "add deny ACLs, which take precedence over allow ACLs"},
 			&cli.BoolFlag{Name: "producer", Usage: "allow the operations that a producer needs"},
 			&cli.BoolFlag{Name: "consumer", Usage: "allow the operations that a consumer needs"},

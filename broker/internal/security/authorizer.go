@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/sirupsen/logrus"
 
@@ -24,6 +25,8 @@ type Authorizer struct {
 	zk      *zkstate.Client
 	log     *logrus.Entry
 	cluster []byte // content of the cluster id znode when the ACLs were first loaded
+
+	rangeWarnings []string // what reportRanges found last; used only by Follow
 }
 
 var _ api.Authorizer = (*Authorizer)(nil)
@@ -71,11 +74,20 @@ func (a *Authorizer) load(ctx context.Context) error {
 func (a *Authorizer) Follow(ctx context.Context, events <-chan zkstate.Event) {
 	literal, prefixed := notify.NewReader(a.zk, zkstate.ACLChangesPath), notify.NewReader(a.zk, zkstate.ExtendedACLChangesPath)
 	a.resync(ctx, literal, prefixed)
+	report := time.After(rangeReportDelay) // nil while none is due
 	for {
 		select {
 		case <-ctx.Done():
 			return
+		case <-report:
+			report = nil
+			a.reportRanges(ctx)
 		case e, open := <-events:
+			changed := e.Kind == zkstate.SessionStarted || e.Kind == zkstate.Connected ||
+				e.Path == literal.Dir() || e.Path == prefixed.Dir() || e.Path == zkstate.BrokerIDsPath
+			if changed && report == nil {
+				report = time.After(rangeReportDelay)
+			}
 			switch {
 			case !open:
 				return

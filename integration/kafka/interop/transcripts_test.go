@@ -336,9 +336,9 @@ func dumpZnodes(t *testing.T, addr string) string {
 		require.NoError(t, err)
 		sort.Strings(listed.Children)
 		for _, child := range listed.Children {
-			// Skip Barnabas's log directory generations and liveness reports. Kafka has no such
-			// znodes, and ignores them.
-			if at := path.Join(node, child); child != "zookeeper" && at != path.Dir(zkstate.LogDirGenerationPath(0)) && at != liveness.Dir {
+			// Skip Barnabas's own znodes, which Kafka ignores.
+			at, own := path.Join(node, child), []string{path.Dir(zkstate.LogDirGenerationPath(0)), liveness.Dir, zkstate.ACLRangesPath}
+			if child != "zookeeper" && !slices.Contains(own, at) {
 				walk(at)
 			}
 		}

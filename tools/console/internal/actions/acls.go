@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/acl"
+	"barnabas/internal/base/cidr"
 	"barnabas/tools/console/internal/core"
 )
 
@@ -45,7 +46,7 @@ func aclFields(in url.Values) []core.Field {
 		{Name: "pattern", Label: "Pattern type", Kind: "choice", Choices: []string{"literal", "prefixed"}},
 		{Name: "operations", Label: "Operations", Kind: "text", Help: "such as Read,Describe, or All; producer or consumer for what that role needs on this resource type"},
 		{Name: "permission", Label: "Permission", Kind: "choice", Choices: []string{"Allow", "Deny"}},
-		{Name: "host", Label: "Host", Kind: "text", Help: "an IP address; empty for all hosts"},
+		{Name: "host", Label: "Host", Kind: "text", Help: "an IP address or a CIDR range; empty for all hosts"},
 	}
 	for i := range fields {
 		fields[i].Value = in.Get(fields[i].Name)
@@ -76,8 +77,12 @@ func readACLs(in url.Values, adding bool) (aclChange, error) {
 		if p, err := acl.ParsePrincipal(b.Principal); err != nil || p.Type == "" || p.Name == "" {
 			return change, fmt.Errorf("%.80q is not a principal such as User:alice", b.Principal)
 		}
-		if _, err := netip.ParseAddr(b.Host); err != nil && b.Host != "*" {
-			return change, fmt.Errorf("the host %.80q is not an IP address; brokers match no names or ranges", b.Host)
+		if cidr.IsRange(b.Host) {
+			if _, err := cidr.Parse(b.Host); err != nil {
+				return change, fmt.Errorf("the host %.80q is not a CIDR range: %w", b.Host, err)
+			}
+		} else if _, err := netip.ParseAddr(b.Host); err != nil && b.Host != "*" {
+			return change, fmt.Errorf("the host %.80q is not an IP address or a CIDR range; brokers match no names", b.Host)
 		}
 	}
 	switch {

@@ -62,6 +62,10 @@ func TestACLsThatCanLockOutNeedTheClustersName(t *testing.T) {
 	assert.Contains(t, body, "the confirmation does not match")
 	form.Set("host", "example.com")
 	assert.Contains(t, s.Post("/do/add-acl", form).Body, "is not an IP address")
+	form.Set("host", "10.0.0.0/33")
+	assert.Contains(t, s.Post("/do/add-acl", form).Body, "the prefix length must be from 0 to 32")
+	form.Set("host", "10.0.0.0/8")
+	assert.Contains(t, s.Post("/do/add-acl", form).Body, "the confirmation does not match")
 }
 
 func TestAMistypedPasswordIsNotShownAgain(t *testing.T) {
