@@ -11,7 +11,7 @@ import (
 )
 
 // Check runs those validations of Open that bind no port and write no file. If zk is not nil, it
-// also compares the cluster id and applies the dynamic configs.
+// also compares the cluster id, applies the dynamic configs and logs in to the live brokers.
 func Check(ctx context.Context, v *config.Values, zk *zkstate.Client, r *preflight.Report) {
 	startcheck.DryRun(ctx, v, zk, r)
 }

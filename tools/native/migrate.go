@@ -19,11 +19,11 @@ import (
 
 const migrateHelp = `Checks whether the brokers of a running Apache Kafka cluster can be replaced by Barnabas, one at a time, and prints the steps. It only reads.
 
-Through the brokers it checks health, versions, static, dynamic and topic configs, Java plug-ins, tiered storage, KRaft, and the partitions that one stopped broker would make unavailable. With --config, on a broker's host, it also runs the validations of that broker's start: key stores, JAAS, Java options, JMX, the ZooKeeper login and the log directories. What was not checked is listed.
+Through the brokers it checks health, versions, static, dynamic and topic configs, Java plug-ins, tiered storage, KRaft, and the partitions that one stopped broker would make unavailable. With --config, on a broker's host, it also runs the validations of that broker's start: key stores, JAAS, Java options, JMX, the logins to ZooKeeper and to the other brokers, the log directories and LOG_DIR. A file or a Java option that differs from what Kafka runs with is a blocker. What was not checked is listed.
 
 GO (exit code 0): no blocker was found. NO-GO (5): a finding is a blocker. UNKNOWN (6): none is, but a check that the verdict needs could not be made, for example for lack of ACLs.
 
-Fields: verdict (go, no_go or unknown), cluster_id, brokers (id, address, controller, software, release, protocol_version), findings (rule, severity (blocker, unknown, warning or note), brokers, subjects, cause, remedy, commands), not_checked, steps (title, broker, detail, commands).
+Fields: verdict (go, no_go or unknown), cluster_id, brokers (id, address, controller, software, release, protocol_version), findings (rule, severity (blocker, unknown, warning or note), brokers, subjects, cause, remedy, commands), not_checked, steps (title, broker, detail, commands, rollback).
 
     barnabas migrate check --bootstrap-server kafka1:9092
     barnabas migrate check --config /etc/kafka/server.properties --env-file /etc/default/kafka
@@ -40,6 +40,7 @@ func MigrateCommand(check migrate.Preflight) *cli.Command {
 			&cli.StringFlag{Name: "env-file", Usage: "`FILE` with the broker's environment: NAME=VALUE lines, or /proc/PID/environ (default: this process's)"},
 			many("log-dir", "also verify the logs in `DIR`, which reads every segment (repeatable)"),
 			&cli.BoolFlag{Name: "allow-downtime", Usage: "partitions that are unavailable while a broker is replaced are a warning, not a blocker"},
+			&cli.BoolFlag{Name: "assume-unchanged", Usage: "passwords, authorizer configs and files that cannot be compared with Kafka's are a warning"},
 			&cli.StringFlag{Name: "zookeeper", EnvVars: []string{"BARNABAS_ZOOKEEPER"},
 				Usage: "ZooKeeper connect `STRING`, used without --config (default: the brokers' zookeeper.connect, if it is reachable)"},
 			&cli.StringFlag{Name: "zk-tls-config-file", Usage: "property `FILE` with zookeeper.ssl.* for TLS to ZooKeeper"},
@@ -81,6 +82,7 @@ func (c *call) checkMigration(check migrate.Preflight) (document, error) {
 	}
 	r := migrate.Judge(facts, migrate.Options{
 		Connection: documents.Connection(c.String("bootstrap-server"), c.String("command-config")), AllowDowntime: c.Bool("allow-downtime"),
+		AssumeUnchanged: c.Bool("assume-unchanged"),
 	})
 	return &migration{documents.Version, r}, map[migrate.Decision]error{migrate.NoGo: Unhealthy, migrate.Undecided: Incomplete}[r.Decision]
 }
@@ -159,6 +161,14 @@ func (d *migration) showSteps(line func(format string, args ...any)) {
 		line("All brokers run Barnabas; no step is left.")
 		return
 	}
+	block := func(commands []string) {
+		for n, command := range commands {
+			if n < len(commands)-1 { // a pasted block must not stop Kafka after a failed check
+				command += " &&"
+			}
+			line("       %s", command)
+		}
+	}
 	line("Steps:")
 	for i, s := range d.Steps {
 		line("")
@@ -171,11 +181,10 @@ func (d *migration) showSteps(line func(format string, args ...any)) {
 		if s.Detail != "" && (i == 0 || d.Steps[i-1].Detail != s.Detail) {
 			line("   %s", s.Detail)
 		}
-		for n, command := range s.Commands {
-			if n < len(s.Commands)-1 { // a pasted block must not stop Kafka after a failed check
-				command += " &&"
-			}
-			line("       %s", command)
+		block(s.Commands)
+		if len(s.Rollback) > 0 {
+			line("   If a command fails after Kafka has stopped, bring Kafka back from the same shell:")
+			block(s.Rollback)
 		}
 	}
 }

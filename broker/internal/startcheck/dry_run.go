@@ -2,15 +2,9 @@ package startcheck
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
-
-	"golang.org/x/sys/unix"
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/internal/dynconfig"
@@ -26,7 +20,7 @@ import (
 )
 
 // DryRun runs those validations of a start that bind no port and write no file. If zk is not nil, it
-// also compares the cluster id and applies the dynamic configs.
+// also compares the cluster id, applies the dynamic configs and logs in to the live brokers.
 func DryRun(ctx context.Context, v *config.Values, zk *zkstate.Client, r *preflight.Report) {
 	clusterID := ""
 	if zk != nil {
@@ -51,8 +45,11 @@ func DryRun(ctx context.Context, v *config.Values, zk *zkstate.Client, r *prefli
 	}
 	if _, err := v.Listeners(); err == nil { // an invalid listener is reported by the config check
 		log := r.Log(preflight.Security)
-		_, err = security.New(ctx, v, security.NewCredentials(zk, log), nil, log)
+		secured, err := security.New(ctx, v, security.NewCredentials(zk, log), nil, log)
 		r.Refuse(preflight.Security, err)
+		if err == nil && clusterID != "" {
+			checkLogins(ctx, zk, v, secured, r)
+		}
 	}
 	r.Refuse(preflight.Config, tieredstorage.CheckConfig(v))
 	_, err := security.Policy(v)
@@ -72,25 +69,12 @@ func checkLogDirs(dirs []string, r *preflight.Report) {
 		if slices.Contains(dirs[:i], dir) {
 			r.Refuse(preflight.LogDirs, fmt.Errorf("log directory %s is listed twice", dir))
 		}
-		existing := dir
-		info, err := os.Stat(existing)
-		for ; errors.Is(err, fs.ErrNotExist); info, err = os.Stat(existing) {
-			existing = filepath.Dir(existing)
-		}
-		switch {
-		case err != nil:
-		case !info.IsDir():
-			err = fmt.Errorf("%s is not a directory", existing)
-		case existing == dir:
-			err = checkWritable(dir, filepath.Join(dir, ".lock"))
-		default:
-			err = checkWritable(existing)
-		}
+		exists, err := preflight.WritableDir(dir, ".lock")
 		if err != nil {
 			offline = append(offline, fmt.Errorf("log directory %s would be offline: %w", dir, err))
 			continue
 		}
-		if existing != dir {
+		if !exists {
 			r.Add(preflight.LogDirs, preflight.Info, fmt.Sprintf("log directory %s does not exist and would be created", dir))
 		}
 		_, _, err = commitlog.ReadMeta(vfs.OS, dir)
@@ -103,14 +87,4 @@ func checkLogDirs(dirs []string, r *preflight.Report) {
 	for _, err := range offline {
 		r.Add(preflight.LogDirs, level, err.Error())
 	}
-}
-
-// checkWritable checks the permissions of those paths that exist.
-func checkWritable(paths ...string) error {
-	for _, path := range paths {
-		if err := unix.Access(path, unix.W_OK); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("user %d cannot write %s: %w", os.Getuid(), path, err)
-		}
-	}
-	return nil
 }

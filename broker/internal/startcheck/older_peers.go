@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -35,28 +36,11 @@ func RefuseOlderPeers(ctx context.Context, zk *zkstate.Client, v *config.Values,
 		return err
 	}
 	protocol := v.ProtocolVersion(ibp.Key)
-	refusals := make([]error, len(live))
-	var probes sync.WaitGroup
-	for i, other := range live {
-		for _, e := range other.Endpoints {
-			if other.ID == brokerID || e.Listener != v.InterBrokerListener() {
-				continue
-			}
-			probes.Go(func() {
-				line := peer.NewLine(peer.Config{
-					ID: other.ID, Addr: net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), ClientID: strconv.Itoa(int(brokerID)),
-					Timeout: probeTimeout, Security: secured, Log: log,
-				})
-				defer line.Close()
-				if apis, err := line.APIs(ctx); err == nil {
-					refusals[i] = apis.Check(other.ID, protocol)
-				}
-			})
-		}
-	}
-	probes.Wait()
-	for _, err := range refusals {
-		if err == nil {
+	others := slices.DeleteFunc(live, func(b zkstate.Broker) bool { return b.ID == brokerID })
+	cfg := peer.Config{ClientID: strconv.Itoa(int(brokerID)), Timeout: probeTimeout, Security: secured, Log: log}
+	for _, p := range probeBrokers(ctx, others, v.InterBrokerListener(), cfg) {
+		err := p.apis.Check(p.broker, protocol)
+		if p.err != nil || err == nil {
 			continue
 		}
 		if _, set := v.Lookup(ibp.Key); !set {
@@ -65,4 +49,34 @@ func RefuseOlderPeers(ctx context.Context, zk *zkstate.Client, v *config.Values,
 		return fmt.Errorf("%s is %s, but %w", ibp.Key, ibp.Short(protocol), err)
 	}
 	return nil
+}
+
+// probe is one broker's response to ApiVersions.
+type probe struct {
+	broker int32
+	apis   ibp.APIs
+	err    error
+}
+
+// probeBrokers sends ApiVersions to the brokers that have the listener, all at once.
+func probeBrokers(ctx context.Context, brokers []zkstate.Broker, listener string, cfg peer.Config) []*probe {
+	var probes []*probe
+	var running sync.WaitGroup
+	for _, b := range brokers {
+		for _, e := range b.Endpoints {
+			if e.Listener != listener {
+				continue
+			}
+			p := &probe{broker: b.ID}
+			probes = append(probes, p)
+			cfg.ID, cfg.Addr = b.ID, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
+			line := peer.NewLine(cfg)
+			running.Go(func() {
+				defer line.Close()
+				p.apis, p.err = line.APIs(ctx)
+			})
+		}
+	}
+	running.Wait()
+	return probes
 }

@@ -98,12 +98,21 @@ func newShell(t *testing.T) shell {
 }
 
 func (s shell) run(t *testing.T, c *cluster.Cluster, step migrate.Step) {
-	cmd := exec.CommandContext(lane.Patience(t), "sh", "-xc", strings.Join(step.Commands, " &&\n"))
-	cmd.Env, cmd.WaitDelay = append(os.Environ(), "PATH="+s.bin+":"+os.Getenv("PATH"), "LOG_DIR="+s.logs), time.Second
+	var b *cluster.Broker
 	if step.Broker != nil {
-		b := c.Brokers[*step.Broker-1]
+		b = c.Brokers[*step.Broker-1]
+	}
+	out, err := s.script(t, b, strings.Join(step.Commands, " &&\n"))
+	require.NoError(t, err, "%s:\n%s", step.Title, out)
+}
+
+// script runs commands with the variables of a broker's step, if b is not nil.
+func (s shell) script(t *testing.T, b *cluster.Broker, commands string) (string, error) {
+	cmd := exec.CommandContext(lane.Patience(t), "sh", "-xc", commands)
+	cmd.Env, cmd.WaitDelay = append(os.Environ(), "PATH="+s.bin+":"+os.Getenv("PATH"), "LOG_DIR="+s.logs), time.Second
+	if b != nil {
 		cmd.Env = append(cmd.Env, "CONFIG="+configFile(b), fmt.Sprint("KAFKA_PID=", b.PID()))
 	}
 	out, err := cmd.CombinedOutput()
-	require.NoError(t, err, "%s:\n%s", step.Title, out)
+	return string(out), err
 }

@@ -59,6 +59,7 @@ func brokerCommand() *cli.Command {
 // runBroker runs a broker until it gets a signal or all its log directories are offline.
 // onStarted, if set, runs before the broker is reported as started.
 func runBroker(values *config.Values, version string, onStarted func(context.Context, *node.Node, *logrus.Entry)) error {
+	reportStart := takeStartPipe()
 	log := newServerLog(brokerKind)
 	runAsServer(log)
 	log.Infof("Starting Barnabas %s as process %d; log directories: %s; ZooKeeper: %s",
@@ -76,6 +77,7 @@ func runBroker(values *config.Values, version string, onStarted func(context.Con
 	}
 	defer container.ServeProbe(n.Ready, log)()
 	n.LogStarted()
+	reportStart()
 	<-stopped.Done()
 	restore()
 	if cause := context.Cause(stopped); cause != context.Canceled {

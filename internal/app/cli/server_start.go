@@ -12,7 +12,10 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
+	"barnabas/internal/base/logging"
+	"barnabas/internal/base/units"
 	"barnabas/tools"
 )
 
@@ -34,8 +37,9 @@ var (
 // launch holds the options that kafka-run-class.sh takes before the class.
 type launch struct {
 	daemon bool
-	name   string   // of the files NAME.out and NAME.pid in the log directory
-	jvm    []string // options that Kafka's script would pass to the JVM
+	wait   time.Duration // how long to wait for the start of a daemon; 0: not at all
+	name   string        // of the files NAME.out and NAME.pid in the log directory
+	jvm    []string      // options that Kafka's script would pass to the JVM
 }
 
 // parse takes the leading options, and returns the other arguments.
@@ -70,6 +74,14 @@ func (k serverKind) start(args []string, stdin io.Reader, stdout, stderr io.Writ
 	var l launch
 	l.parse(strings.Fields(os.Getenv("EXTRA_ARGS")))
 	args = l.parse(args)
+	if k == brokerKind && len(args) > 1 && args[0] == "-wait" {
+		var err error
+		l.wait, err = units.Duration(args[1])
+		if args = l.parse(args[2:]); err != nil || l.wait <= 0 || !l.daemon {
+			fmt.Fprintln(stderr, "-wait needs -daemon and a time limit, such as -daemon -wait 15m")
+			return 2
+		}
+	}
 	l.exportJVMOptions()
 	return k.run(l, args, stdin, stdout, stderr)
 }
@@ -88,12 +100,12 @@ func (k serverKind) run(l launch, args []string, stdin io.Reader, stdout, stderr
 		return 2
 	}
 	l.name = cmp.Or(l.name, k.name)
-	return l.run(slices.Concat([]string{k.command, "--config"}, args), stderr)
+	return l.run(slices.Concat([]string{k.command, "--config"}, args), stdout, stderr)
 }
 
 // run replaces this process by `barnabas ARGS`, or starts that in the background. However a server
 // was started, ps shows it in this form, by which the stop commands find it.
-func (l launch) run(args []string, stderr io.Writer) int {
+func (l launch) run(args []string, stdout, stderr io.Writer) int {
 	self, err := os.Executable()
 	if err == nil {
 		argv := append([]string{self}, args...)
@@ -101,7 +113,7 @@ func (l launch) run(args []string, stderr io.Writer) int {
 			argv[0] = "barnabas"
 		}
 		if l.daemon {
-			err = l.background(self, argv)
+			err = l.background(self, argv, stdout)
 		} else {
 			err = syscall.Exec(self, argv, os.Environ())
 		}
@@ -115,7 +127,7 @@ func (l launch) run(args []string, stderr io.Writer) int {
 
 // background appends the output to NAME.out and the process id to NAME.pid: several servers may
 // have one name, and the last lines of a crashed one are needed after the next start.
-func (l launch) background(self string, argv []string) error {
+func (l launch) background(self string, argv []string, stdout io.Writer) error {
 	out, err := appendTo(l.name + ".out")
 	if err != nil {
 		return err
@@ -126,15 +138,21 @@ func (l launch) background(self string, argv []string) error {
 		return err
 	}
 	signal.Ignore(syscall.SIGHUP) // inherited, as under nohup
-	cmd := &exec.Cmd{Path: self, Args: argv, Stdout: out, Stderr: out, Env: append(os.Environ(), "LOG_DIR="+scriptLogDir())}
-	if err = cmd.Start(); err == nil {
-		_, err = fmt.Fprintln(pids, cmd.Process.Pid)
+	cmd := &exec.Cmd{Path: self, Args: argv, Stdout: out, Stderr: out, Env: append(os.Environ(), "LOG_DIR="+logging.DaemonDir())}
+	record := func() error {
+		_, err := fmt.Fprintln(pids, cmd.Process.Pid)
+		return err
+	}
+	if l.wait > 0 {
+		err = awaitStart(cmd, out, l.wait, stdout, record)
+	} else if err = cmd.Start(); err == nil {
+		err = record()
 	}
 	return errors.Join(err, pids.Close())
 }
 
 func appendTo(name string) (f *os.File, err error) {
-	dir := scriptLogDir()
+	dir := logging.DaemonDir()
 	if err = os.MkdirAll(dir, 0o777); err == nil {
 		f, err = os.OpenFile(filepath.Join(dir, name), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o666)
 	}
@@ -142,23 +160,6 @@ func appendTo(name string) (f *os.File, err error) {
 		return nil, fmt.Errorf("%w; set LOG_DIR to a writable directory", err)
 	}
 	return f, nil
-}
-
-// scriptLogDir is LOG_DIR, or else logs/ beside the directory of the script or link that was
-// called. scripts/barnabas.sh sets BARNABAS_HOME.
-func scriptLogDir() string {
-	if dir := os.Getenv("LOG_DIR"); dir != "" {
-		return dir
-	}
-	home := os.Getenv("BARNABAS_HOME")
-	if home == "" {
-		called, _ := exec.LookPath(os.Args[0])
-		home = filepath.Dir(cmp.Or(called, os.Args[0]))
-		if abs, err := filepath.Abs(home); err == nil && filepath.Base(abs) == "bin" {
-			home = filepath.Dir(abs)
-		}
-	}
-	return filepath.Join(home, "logs")
 }
 
 // runClass is kafka-run-class.sh; byName has the tools.
@@ -184,7 +185,7 @@ func runClass(byName map[string]kafkaCommand) kafkaCommand {
 			return 1
 		case l.daemon:
 			l.name = cmp.Or(l.name, name)
-			return l.run(append([]string{name}, args[1:]...), stderr)
+			return l.run(append([]string{name}, args[1:]...), stdout, stderr)
 		}
 		return byName[name](args[1:], stdin, stdout, stderr)
 	}

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"barnabas/config"
+	"barnabas/internal/base/logging"
 )
 
 // kafka-server-stop and zookeeper-server-stop.
@@ -77,7 +78,7 @@ func (k serverKind) stop(args []string, _ io.Reader, stdout, stderr io.Writer) i
 	if r.nodeID != "" && r.role != "" {
 		fmt.Fprintln(stdout, "--node-id takes precedence over --process-role")
 	}
-	pidFile := filepath.Join(scriptLogDir(), r.name+".pid")
+	pidFile := filepath.Join(logging.DaemonDir(), r.name+".pid")
 	running, err := k.running(pidFile)
 	if err != nil {
 		fmt.Fprintln(stderr, "barnabas:", err)

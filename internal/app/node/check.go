@@ -29,7 +29,12 @@ func Check(ctx context.Context, v *config.Values, inspect func(*zkstate.Client))
 	_, err := consoleAccess(v)
 	r.Refuse(preflight.Config, err)
 	if v.String("barnabas.console.listener") != "" && len(v.LogDirs()) > 0 {
-		_, err = consoleConfig(v, r.Log(preflight.Config))
+		cfg, err := consoleConfig(v, r.Log(preflight.Config))
+		if err == nil && !cfg.DataDirOptional {
+			if _, err = preflight.WritableDir(cfg.DataDir); err != nil {
+				err = fmt.Errorf("barnabas.console.data.dir: %w", err)
+			}
+		}
 		r.Refuse(preflight.Config, err)
 	}
 	var zk *zkstate.Client

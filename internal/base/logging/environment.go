@@ -2,6 +2,9 @@ package logging
 
 import (
 	"cmp"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 )
@@ -51,4 +54,22 @@ func (t *Tree) OpenFiles(getenv func(string) string, broker bool) {
 	for _, variable := range invalid {
 		t.Entry().Warnf("%s is ignored: %.40q is not a number from 1 to 1000000", variable, getenv(variable))
 	}
+}
+
+// DaemonDir is where a server that is started with -daemon logs: LOG_DIR, or else logs/ beside the
+// directory of the script or link that was called. scripts/barnabas.sh sets BARNABAS_HOME.
+func DaemonDir() string {
+	if dir := os.Getenv("LOG_DIR"); dir != "" {
+		return dir
+	}
+	home := os.Getenv("BARNABAS_HOME")
+	if home == "" {
+		called, _ := exec.LookPath(os.Args[0])
+		self, _ := os.Executable()
+		home = filepath.Dir(cmp.Or(called, self, os.Args[0]))
+		if abs, err := filepath.Abs(home); err == nil && filepath.Base(abs) == "bin" {
+			home = filepath.Dir(abs)
+		}
+	}
+	return filepath.Join(home, "logs")
 }

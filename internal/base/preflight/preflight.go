@@ -19,6 +19,8 @@ const (
 	Security   Area = "security" // key stores, JAAS, Kerberos, OAuth, the JVM's security options
 	ZooKeeper  Area = "zookeeper"
 	LogDirs    Area = "log_dirs"
+	LogFiles   Area = "log_files" // the broker's own log, in LOG_DIR
+	Peers      Area = "peers"     // its connections to other brokers
 	Monitoring Area = "monitoring"
 )
 

@@ -136,7 +136,7 @@ func (j *judge) refused(id int32, dynamic Configs, err error) {
 		name := invalid.Name
 		f.Subjects, f.Commands = []string{name}, j.unset(id, dynamic, name)
 		switch version := j.Snapshot.Protocols[id].Version; {
-		case name == ibp.Key && version != nil && *version < config.V2_4IV1:
+		case name == ibp.Key && version != nil && *version < ibp.Oldest:
 			return // protocol_version_too_old
 		case name == "zookeeper.metadata.migration.enable", name == "process.roles", name == "controller.listener.names":
 			j.add(kraftMigration(f.Cause, f.Brokers, name))

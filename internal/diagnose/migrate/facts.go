@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/cluster"
+	"barnabas/broker/acl"
 	"barnabas/internal/base/ibp"
 	"barnabas/zkstate"
 )
@@ -21,6 +22,9 @@ type Facts struct {
 	Snapshot *cluster.Snapshot // with Protocols, and every topic config
 	Configs  map[int32]Configs
 	Unread   map[int32]error // why a broker is missing from Configs or from the Protocols
+
+	RangeACLs    []acl.Binding // the ACLs whose host is a CIDR range
+	RangeACLsErr error
 
 	Znodes    *Znodes // nil if ZooKeeper was not read
 	ZnodesErr error   // why; nil if it was not tried
@@ -58,6 +62,7 @@ func Gather(ctx context.Context, c *cluster.Cluster) (*Facts, error) {
 	for id, list := range described {
 		f.Configs[id] = layersOf(list)
 	}
+	f.RangeACLs, f.RangeACLsErr = readRangeACLs(ctx, c)
 	return f, ctx.Err()
 }
 

@@ -4,15 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
-	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"syscall"
 
 	"barnabas/admin/plan"
 	"barnabas/broker/commitlog"
 	"barnabas/config"
-	"barnabas/internal/base/ibp"
+	"barnabas/internal/base/logging"
 	"barnabas/internal/base/preflight"
 	"barnabas/zkstate"
 )
@@ -28,6 +30,14 @@ type Host struct {
 	Refused   bool // File has errors, which Judge reports
 	Report    *preflight.Report
 	Stored    map[plan.Partition]bool // the replicas in its log directories
+	Java      map[string]string       // the system properties of the environment
+
+	Kafka    *Process // nil if it could not be read
+	KafkaErr error    // why
+
+	AccessFiles  []string         // the JAAS file and the trust stores, which say who can connect
+	ChangedFiles []string         // those of them that have changed since Kafka's start
+	Unbound      map[string]error // by config, why an address of Barnabas's own could not be bound
 }
 
 // CheckHost sets Host, and Znodes if ZooKeeper is reached. It fails if the file cannot be read.
@@ -48,7 +58,56 @@ func (f *Facts) CheckHost(ctx context.Context, path string, overrides []string, 
 			}
 		}
 	}
+	f.Host.compareWithProcess(v)
+	f.Host.bindOwnListeners(v)
+	if _, err := preflight.WritableDir(logging.DaemonDir(), "kafkaServer.out", "kafkaServer.pid"); err != nil {
+		f.Host.Report.Refuse(preflight.LogFiles, fmt.Errorf("kafka-server-start -daemon writes to %s: %w", logging.DaemonDir(), err))
+	}
 	return nil
+}
+
+func (h *Host) compareWithProcess(v *config.Values) {
+	java, _ := config.ReadJava(config.ServerJavaOptions()) // the Report has the error
+	h.Java = java.System
+	if jaas := strings.TrimPrefix(strings.Trim(h.Java["java.security.auth.login.config"], `="'`), "file:"); jaas != "" {
+		h.AccessFiles = []string{jaas}
+	}
+	for _, name := range v.Names() {
+		if strings.HasSuffix(name, "ssl.truststore.location") && !strings.HasPrefix(name, "zookeeper.") && v.String(name) != "" {
+			h.AccessFiles = union(h.AccessFiles, []string{v.String(name)})
+		}
+	}
+	if h.Kafka, h.KafkaErr = findProcess(v.LogDirs()); h.Kafka != nil {
+		h.ChangedFiles = slices.DeleteFunc(slices.Clone(h.AccessFiles), func(name string) bool { return !h.Kafka.changedSinceStart(name) })
+	}
+}
+
+// bindOwnListeners tries the addresses that Barnabas would bind besides Kafka's listeners. A port
+// of Kafka's process, such as that of its JMX exporter, is free after the swap.
+func (h *Host) bindOwnListeners(v *config.Values) {
+	h.Unbound = map[string]error{}
+	users := map[int]string{}
+	listeners, _ := v.Listeners() // Judge reports the error
+	for _, l := range listeners {
+		users[int(l.Port)] = "listener " + l.Name
+	}
+	for _, name := range []string{"barnabas.console.listener", "barnabas.metrics.listener", "barnabas.pprof.listener"} {
+		_, number, _ := net.SplitHostPort(v.String(name)) // it is valid or empty
+		port, _ := strconv.Atoi(number)
+		if port == 0 {
+			continue
+		}
+		l, err := net.Listen("tcp", v.String(name))
+		switch {
+		case err == nil:
+			defer l.Close() // open until the end, so that two configs cannot have one address
+		case errors.Is(err, syscall.EADDRINUSE) && users[port] != "":
+			h.Unbound[name] = fmt.Errorf("%s has port %d too", users[port], port)
+		case !errors.Is(err, syscall.EADDRINUSE) || h.Kafka == nil || !h.Kafka.listensOn(port):
+			h.Unbound[name] = err
+		}
+		users[port] = name
+	}
 }
 
 // hostRules are the rule and the remedy for the problems of each area.
@@ -56,8 +115,11 @@ var hostRules = map[preflight.Area]struct{ rule, remedy string }{
 	preflight.Config: {"config_problem", "correct the config, or the file or variable that it names"},
 	preflight.Security: {"security_setup",
 		"correct the key store, the JAAS entry or the Java option; the user that runs the broker must be able to read the files"},
-	preflight.ZooKeeper:  {"zookeeper_access", "run the check on the broker's host, with Kafka's zookeeper.* configs and KAFKA_OPTS"},
-	preflight.LogDirs:    {"log_dirs", "correct log.dirs, broker.id or the permissions; run the check on the broker's host as the user that runs Kafka"},
+	preflight.ZooKeeper: {"zookeeper_access", "run the check on the broker's host, with Kafka's zookeeper.* configs and KAFKA_OPTS"},
+	preflight.LogDirs:   {"log_dirs", "correct log.dirs, broker.id or the permissions; run the check on the broker's host as the user that runs Kafka"},
+	preflight.LogFiles:  {"log_files", "set LOG_DIR to a directory that the broker's user can write, such as that of Kafka's server.log"},
+	preflight.Peers: {"inter_broker_login",
+		"correct the broker's login or its key and trust stores; run the check on the broker's host, with Kafka's KAFKA_OPTS"},
 	preflight.Monitoring: {"monitoring", "see docs/monitoring.md, and point what reads these metrics at /metrics, JMX or Jolokia"},
 }
 
@@ -90,6 +152,8 @@ func (j *judge) hostProblems() {
 			f.Severity = Unknown
 		case p.Area == preflight.LogDirs && p.Level == preflight.Warning, p.Area == preflight.Config && strings.Contains(p.Text, "cannot be decrypted"):
 			f.Severity = Blocker // the broker would run without some replicas, or without a password
+		case p.Area == preflight.Peers:
+			f.Severity = Blocker // the broker would run, but not replicate
 		case p.Level == preflight.Info:
 			f.Severity, f.Remedy = Note, "nothing"
 		}
@@ -104,6 +168,19 @@ func (j *judge) hostProblems() {
 	if !j.isBarnabas(id) {
 		j.missingReplicas(id)
 		j.drift(id)
+		j.unbound(id)
+	}
+}
+
+func (j *judge) unbound(id int32) {
+	for _, name := range sortedKeys(j.Host.Unbound) {
+		f := Finding{Rule: "address_not_available", Severity: Blocker, Brokers: []int32{id}, Subjects: []string{name},
+			Cause: fmt.Sprintf("Barnabas would not start: %s: %v", name, j.Host.Unbound[name]), Remedy: "choose a free port and an address of this host"}
+		if j.Host.Kafka == nil && errors.Is(j.Host.Unbound[name], syscall.EADDRINUSE) {
+			f.Severity, f.Cause = Unknown, fmt.Sprintf("the address of %s is in use, perhaps by Kafka", name)
+			f.Remedy += ", or run the check as Kafka's user"
+		}
+		j.add(f)
 	}
 }
 
@@ -123,38 +200,3 @@ func (j *judge) missingReplicas(id int32) {
 			Remedy: hostRules[preflight.LogDirs].remedy})
 	}
 }
-
-// drift finds what the swap would change besides the software: edits since Kafka's start, and its
-// overrides.
-func (j *judge) drift(id int32) {
-	running, read := j.Configs[id]
-	if !read {
-		return
-	}
-	var changed []string
-	for _, name := range union(sortedKeys(running.Static), sortedKeys(j.Host.File)) {
-		was, wasSet := running.Static[name]
-		is, isSet := j.Host.File[name]
-		switch {
-		case name == "node.id", name == "broker.id", strings.HasPrefix(name, "config.providers"), strings.HasPrefix(name, "barnabas."):
-		case name == ibp.Key && j.Snapshot.Protocols[id].Version != nil:
-			if version, err := config.ParseProtocolVersion(is); err == nil && version != *j.Snapshot.Protocols[id].Version {
-				changed = append(changed, name)
-			}
-		case wasSet != isSet, !running.Hidden[name] && config.Trim(was) != is:
-			changed = append(changed, name)
-		}
-	}
-	for _, name := range changed {
-		f := Finding{Rule: "config_file_differs", Severity: Warning, Brokers: []int32{id}, Subjects: []string{name},
-			Cause:  "these configs differ between the file and the running broker, so the swap would also change them",
-			Remedy: "if Kafka was started with --override, put those values into the file; if the edits are meant, restart Kafka with them first"}
-		if riskyChange.MatchString(name) {
-			f.Severity = Blocker
-		}
-		j.add(f)
-	}
-}
-
-// riskyChange matches the configs whose change can delete records, admit clients or cut them off.
-var riskyChange = regexp.MustCompile(`^(listeners|advertised\.|authorizer\.class|allow\.everyone|log\.retention\.(ms|min|hours|bytes)|log\.cleanup)`)

@@ -2,7 +2,9 @@ package migrate
 
 import (
 	"fmt"
+	"os/exec"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -91,10 +93,18 @@ func TestDecisions(t *testing.T) {
 				f.Snapshot.Protocols[id], f.Configs[id].Static[ibp.Key] = protocol("2.8", "2.3"), "2.3"
 			}
 		},
-		"no_go [blocker protocol_version_mismatch warning config_file_differs]": func(f *Facts) { withHost(f, map[string]string{ibp.Key: "3.9"}) },
+		"no_go [blocker protocol_version_mismatch blocker config_file_differs]": func(f *Facts) { withHost(f, map[string]string{ibp.Key: "3.9"}) },
 		"no_go [blocker config_file_differs]": func(f *Facts) {
 			f.Configs[2].Static["log.retention.ms"] = "-1" // by --override
 			withHost(f, map[string]string{ibp.Key: "2.8"})
+		},
+		"go [warning config_file_differs note config_without_effect]": func(f *Facts) {
+			f.Configs[2].Static["num.partitions"], f.Configs[2].Static["log.cleanup.policy"], f.Configs[2].Defaults["log.retention.hours"] = "1", "compact, delete", "168"
+			withHost(f, map[string]string{ibp.Key: "2.8", "num.network.threads": "9", "log.retention.hours": "168", "log.cleanup.policy": "compact,delete"})
+		},
+		"unknown [unknown config_not_compared]": func(f *Facts) {
+			f.Configs[2].Static["super.users"], f.Configs[2].Hidden["super.users"] = "", true
+			withHost(f, map[string]string{ibp.Key: "2.8", "super.users": "User:admin"})
 		},
 		"no_go [blocker log_dirs]": func(f *Facts) {
 			withHost(f, map[string]string{ibp.Key: "2.8"}, preflight.Problem{Area: preflight.LogDirs, Level: preflight.Warning, Text: "one of two is offline"})
@@ -138,10 +148,26 @@ func TestStepsSkipReplacedBrokersAndRepeatTheOptions(t *testing.T) {
 	delete(f.Snapshot.Protocols[3].APIs, kmsg.Envelope)
 	withHost(f, map[string]string{ibp.Key: "2.8"})
 	f.Host.Overrides = []string{"broker.rack=a b"}
-	steps := Judge(f, Options{health.Connection{Bootstrap: "kafka:9091", CommandConfig: "/etc/my admin"}, true}).Steps
+	steps := Judge(f, Options{health.Connection{Bootstrap: "kafka:9091", CommandConfig: "/etc/my admin"}, true, true}).Steps
 	require.Len(t, steps, 3)
 	assert.Equal(t, []int32{2, 1}, []int32{*steps[0].Broker, *steps[1].Broker})
-	assert.Equal(t, `barnabas migrate check --bootstrap-server kafka:9091 --command-config '/etc/my admin' --allow-downtime`+
-		` --config "$CONFIG" --override 'broker.rack=a b'`, steps[0].Commands[0])
-	assert.Contains(t, steps[0].Commands, `barnabas kafka-server-start -daemon "$CONFIG" --override 'broker.rack=a b'`)
+	assert.Equal(t, `barnabas migrate check --bootstrap-server kafka:9091 --command-config '/etc/my admin' --allow-downtime --assume-unchanged`+
+		` --config "$CONFIG" --override 'broker.rack=a b'`, steps[0].Commands[1])
+	assert.Contains(t, steps[0].Commands, `BARNABAS_PID=$(barnabas kafka-server-start -daemon -wait 15m "$CONFIG" --override 'broker.rack=a b')`)
+	assert.Contains(t, steps[0].Rollback, `"$KAFKA_HOME/bin/kafka-server-start.sh" -daemon "$CONFIG" --override 'broker.rack=a b'`)
+	assert.NotContains(t, steps[1].Commands[1], "--assume-unchanged", "it was given for the other broker's file")
+}
+
+func TestAWaitInTheStepsEndsAtItsLimit(t *testing.T) {
+	out, err := exec.Command("sh", "-c", until("true", 0, "never")+" && "+until("false", time.Second, "it's down")+" && echo next").CombinedOutput()
+	assert.Error(t, err)
+	assert.Equal(t, "it's down after 0 minutes\n", string(out))
+}
+
+func TestKafkasArgumentsAreFoundBehindThoseOfTheJVM(t *testing.T) {
+	file, overrides := kafkaArguments([]string{"java", "-cp", "libs/*", "kafka.Kafka", "my server.properties", "--override", "a=1", "--override=a=2"})
+	assert.Equal(t, "my server.properties", file)
+	assert.Equal(t, []string{"a=1", "a=2"}, overrides)
+	assert.Equal(t, map[string]string{"a": "tool", "b": "argument", "c": "last"}, jvmProperties([]string{"java", "-Db=argument", "-Dc=argument"},
+		[]string{"JAVA_TOOL_OPTIONS=-Da=tool -Db=tool", "_JAVA_OPTIONS=-Dc=last", "KAFKA_OPTS=-Dd=unused"}))
 }

@@ -65,6 +65,9 @@ type Report struct {
 type Options struct {
 	health.Connection
 	AllowDowntime bool // partitions may be unavailable while a broker is replaced
+	// AssumeUnchanged is the operator's word that Kafka runs with the values and files that cannot be
+	// compared.
+	AssumeUnchanged bool
 }
 
 type judge struct {
@@ -86,7 +89,7 @@ func Judge(f *Facts, o Options) *Report {
 	}
 	for _, rule := range []func(){
 		j.health, j.versions, j.znodes, j.brokerConfigs, j.tiering, j.topicConfigs, j.hiddenTopics, j.availability,
-		j.host, j.logs, j.jmx,
+		j.rangeACLs, j.host, j.logs, j.jmx,
 	} {
 		rule()
 	}
@@ -96,7 +99,7 @@ func Judge(f *Facts, o Options) *Report {
 	if len(r.Findings) > 0 {
 		r.Decision = cmp.Or(map[Severity]Decision{Blocker: NoGo, Unknown: Undecided}[r.Findings[0].Severity], Go)
 	}
-	r.Steps = j.steps()
+	r.Steps = withEmptyLists(j.steps())
 	return r
 }
 

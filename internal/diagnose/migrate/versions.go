@@ -66,7 +66,7 @@ func (j *judge) listBrokers() {
 // Kafka's default is its own release, and Barnabas's is 3.9.
 func (j *judge) protocolToSet(id int32) string {
 	version := j.Snapshot.Protocols[id].Version
-	if _, set := j.static(id)[ibp.Key]; set || version == nil || *version == config.V3_9IV0 || *version < config.V2_4IV1 {
+	if _, set := j.static(id)[ibp.Key]; set || version == nil || *version == config.V3_9IV0 || *version < ibp.Oldest {
 		return ""
 	}
 	return ibp.Short(*version)
@@ -86,7 +86,7 @@ func (j *judge) versions() {
 			j.add(Finding{Rule: "kafka_too_old", Severity: Blocker, Brokers: brokers,
 				Cause:  "the broker is older than Kafka 2.4, the oldest release that Barnabas can replicate with",
 				Remedy: "upgrade Kafka to 2.4 or later and raise " + ibp.Key + "; or stop the whole cluster and start Barnabas on its log directories"})
-		case p.Version != nil && *p.Version < config.V2_4IV1:
+		case p.Version != nil && *p.Version < ibp.Oldest:
 			j.add(Finding{Rule: "protocol_version_too_old", Severity: Blocker, Brokers: brokers, Subjects: []string{ibp.Key},
 				Cause:  fmt.Sprintf("%s is %s, and Barnabas supports 2.4 and later", ibp.Key, ibp.Short(*p.Version)),
 				Remedy: "set it to 2.4 or later, and restart the Kafka brokers one at a time"})

@@ -1,0 +1,10 @@
+//go:build !linux
+
+package migrate
+
+import (
+	"errors"
+	"time"
+)
+
+func bootTime() (time.Time, error) { return time.Time{}, errors.ErrUnsupported }
