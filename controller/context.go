@@ -16,6 +16,9 @@ type broker struct {
 	id    int32
 	epoch int64 // the broker epoch: the czxid of the registration znode
 	info  zkstate.Broker
+	// reportedDamage is set once the broker has responded to LeaderAndIsr. The first request names
+	// all its replicas, so partition.damaged is complete for it from then on.
+	reportedDamage bool
 }
 
 // partition is everything the controller knows of one partition.
@@ -27,6 +30,7 @@ type partition struct {
 	replicas   map[int32]replicaState
 	// reassigning is true from the start of a reassignment until it is complete.
 	reassigning bool
+	damaged     []int32 // the replicas that wait for a repair; see damaged_replicas.go
 	// awaitedAcks holds the replicas that may not win an unclean election yet. Each one's broker
 	// must first respond to a LeaderAndIsr request with at least the leader epoch stored here. See
 	// awaited.go.

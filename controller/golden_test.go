@@ -89,6 +89,7 @@ type harness struct {
 	held                  []Send                // requests that silent brokers have not responded to
 	faulty                map[string]int16      // by "broker partition": the error code to respond with
 	logs                  map[string]replicaLog // by "broker partition": set by the script command "log"
+	damaged               map[string]bool       // by "broker partition"
 	loseNextWriteResponse bool                  // the response to the next write is lost
 	unclean               bool
 	nextID                uint64
@@ -136,7 +137,7 @@ func (e *sequentialBytes) Read(p []byte) (int, error) {
 
 func newHarness(t *testing.T) *harness {
 	s := &harness{t: t, now: time.Unix(1_700_000_000, 0), nodes: map[string]*fakeZnode{"/": {}}, watches: map[string]bool{}, silent: map[int32]bool{},
-		faulty: map[string]int16{}, logs: map[string]replicaLog{}, session: 100, log: LogWarn}
+		faulty: map[string]int16{}, damaged: map[string]bool{}, logs: map[string]replicaLog{}, session: 100, log: LogWarn}
 	for _, path := range []string{"/brokers", "/brokers/ids", "/brokers/topics", "/admin", "/admin/delete_topics", "/isr_change_notification",
 		"/log_dir_event_notification", "/config", "/config/topics"} {
 		s.nodes[path] = &fakeZnode{}
@@ -211,11 +212,16 @@ func (s *harness) brokerResponse(id int32, req kmsg.Request) kmsg.Response {
 	}
 	switch r := resp.(type) {
 	case *kmsg.LeaderAndISRResponse:
+		var damaged []logreport.Partition
 		for i, t := range req.(*kmsg.LeaderAndISRRequest).TopicStates {
 			for j, p := range t.PartitionStates {
 				r.Topics[i].Partitions[j].ErrorCode = code(t.Topic, p.Partition)
+				if s.damaged[fmt.Sprintf("%d %s-%d", id, t.Topic, p.Partition)] {
+					damaged = append(damaged, logreport.Partition{Topic: t.Topic, Partition: p.Partition})
+				}
 			}
 		}
+		logreport.NameDamaged(r, damaged)
 		logreport.Attach(r, s.logReports(id, req.(*kmsg.LeaderAndISRRequest)))
 	case *kmsg.ListOffsetsResponse:
 		for _, t := range req.(*kmsg.ListOffsetsRequest).Topics {
@@ -493,6 +499,8 @@ func (s *harness) command(words []string) {
 			l.length = lengthNotRequested
 		}
 		s.logs[arg(1)+" "+arg(2)] = l
+	case "damaged": // "damaged 2 t-0" makes broker 2 report damage in t-0; "damaged 2 t-0 no" ends that
+		s.damaged[arg(1)+" "+arg(2)] = arg(3) != "no"
 	case "lose":
 		s.loseNextWriteResponse = true
 	case "unclean":

@@ -94,7 +94,8 @@ func (c *Core) assignDirectly(tp TopicPartition, to assignment) error {
 	return c.transitionReplicas(c.cluster.replicasOf([]TopicPartition{tp}), onlineReplica)
 }
 
-// checkDropKeepsISR returns an error if dropping these replicas would leave none in the ISR.
+// checkDropKeepsISR returns an error if dropping these replicas would leave none in the ISR, or only
+// damaged ones.
 func (c *Core) checkDropKeepsISR(tp TopicPartition, ids []int32) error {
 	outcomes := map[TopicPartition]error{}
 	states, err := c.readStates([]TopicPartition{tp}, outcomes)
@@ -107,6 +108,9 @@ func (c *Core) checkDropKeepsISR(tp TopicPartition, ids []int32) error {
 	}
 	if confirmed := without(l.isr, c.cluster.partition(tp).unconfirmedISRMembers()); subset(confirmed, ids) && len(without(l.isr, ids)) < len(l.isr) {
 		return wouldEmptyISRError(tp, l)
+	}
+	if kept := without(l.isr, ids); len(kept) < len(l.isr) && subset(kept, c.cluster.partition(tp).damaged) {
+		return fmt.Errorf("%w of partition %s: it would keep only damaged replicas (%s) of the ISR; wait for their repair", errWouldLose, tp, joinIDs(kept))
 	}
 	if c.cfg.IBP.alterPartition() || !slices.Contains(ids, l.leader) {
 		return nil
@@ -190,7 +194,8 @@ func (c *Core) applyReassignment(tp TopicPartition, to assignment) error {
 }
 
 // reassignmentComplete reports whether every target replica is in the ISR in ZooKeeper. It returns
-// false while one of them may have lost records in a restart (see logCheck.unconfirmed).
+// false while one of them may have lost records in a restart (see logCheck.unconfirmed), or none is
+// known to be without damage.
 func (c *Core) reassignmentComplete(tp TopicPartition, a assignment) (bool, error) {
 	if !a.reassigning() {
 		return true, nil
@@ -201,7 +206,7 @@ func (c *Core) reassignmentComplete(tp TopicPartition, a assignment) (bool, erro
 		return false, err
 	}
 	l, ok := states[tp]
-	return ok && subset(a.target(), without(l.isr, c.cluster.partition(tp).unconfirmedISRMembers())), nil
+	return ok && subset(a.target(), without(l.isr, c.cluster.partition(tp).unconfirmedISRMembers())) && c.keepsWholeReplica(tp, a), nil
 }
 
 // bumpLeaderEpoch bumps the leader epoch and sends the assignment to the replicas. The original

@@ -56,6 +56,12 @@ func damageFindings(s *cluster.Snapshot) []Finding {
 	return slices.Concat(findingIfAffected(lost), findingIfAffected(repairing), findingIfAffected(repaired))
 }
 
+// isDamaged reports whether a broker lists a damaged range in its replica of a partition.
+func (d doctor) isDamaged(p plan.Partition, broker int32) bool {
+	status := d.s.Damage[broker]
+	return status != nil && slices.ContainsFunc(status.Ranges, func(r extension.DamagedRange) bool { return r.Topic == p.Topic && r.Partition == p.ID })
+}
+
 // damageRemedy adds advice and commands to a finding of damageFindings.
 func (d doctor) damageRemedy(f *Finding) {
 	switch f.Rule {

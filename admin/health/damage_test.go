@@ -75,3 +75,20 @@ func TestTheDoctorReportsAScrubberThatDoesNotCoverItsDisk(t *testing.T) {
 		assert.Empty(t, found)
 	}
 }
+
+func TestAReassignmentToDamagedReplicasIsStalled(t *testing.T) {
+	s := snapshotWithScrubbers()
+	s.Damage[1].Ranges, s.Damage[1].Unrepaired = []extension.DamagedRange{{Topic: "orders", From: 5, To: 6}}, 1
+	stalled := func(removing ...int32) string {
+		s.Moves = cluster.Moves{{Topic: "orders", ID: 0}: {Replicas: []int32{1, 2, 3}, Removing: removing}}
+		found, _ := Doctor(s, "h:9092")
+		for _, f := range found {
+			if f.Rule == "reassignment_stalled" {
+				return f.Summary
+			}
+		}
+		return ""
+	}
+	assert.Equal(t, "all target replicas are damaged, so reassignments keep the old replicas (orders-0)", stalled(2, 3))
+	assert.Empty(t, stalled(3))
+}

@@ -42,6 +42,8 @@ func (d doctor) stalledReassignments() []Finding {
 		"remove the throttle, or raise it with 'barnabas reassign throttle RATE'")
 	idle := stalled("the new replicas fetch nothing, so reassignments make no progress",
 		"check the logs of the target brokers, and that they can reach the leader")
+	damaged := stalled("all target replicas are damaged, so reassignments keep the old replicas",
+		"see the findings on damaged records: the reassignments finish once those are repaired or skipped")
 	left, cancel := cluster.BytesLeft(d.s.Stored(), d.s.Moves), plan.Assignment{}
 	d.eachPartition(func(t cluster.Topic, p cluster.Partition, name plan.Partition) {
 		m, moving := d.s.Moves[name]
@@ -56,6 +58,8 @@ func (d doctor) stalledReassignments() []Finding {
 			leaderless.Subjects = append(leaderless.Subjects, name.String())
 		case slices.ContainsFunc(plan.Without(m.Replicas, m.Removing), func(id int32) bool { return !d.online(p, id) }):
 			blocked.Subjects, cancel[name] = append(blocked.Subjects, name.String()), plan.Without(m.Replicas, m.Adding)
+		case len(m.Removing) > 0 && !slices.ContainsFunc(plan.Without(m.Replicas, m.Removing), func(id int32) bool { return !d.isDamaged(name, id) }):
+			damaged.Subjects = append(damaged.Subjects, name.String())
 		case limited && (stopped || rate > 0 && left[name]/rate > int64(week.Seconds())):
 			throttled.Subjects = append(throttled.Subjects, name.String())
 		case stopped:
@@ -67,7 +71,7 @@ func (d doctor) stalledReassignments() []Finding {
 	if len(cancel) < len(d.s.Moves) {
 		blocked.Commands = []string{echoAssignmentPipe(cancel) + d.command("reassign cancel", "-")}
 	}
-	found := slices.Concat(findingIfAffected(blocked), findingIfAffected(leaderless), findingIfAffected(throttled), findingIfAffected(idle))
+	found := slices.Concat(findingIfAffected(blocked), findingIfAffected(leaderless), findingIfAffected(damaged), findingIfAffected(throttled), findingIfAffected(idle))
 	for i, f := range found {
 		found[i].Summary += " (" + firstNamesAndRestCount(f.Subjects) + ")"
 	}

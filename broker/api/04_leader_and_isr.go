@@ -120,6 +120,7 @@ func refusedLeaderAndISR(version int16, parts []partition.LeaderAndISRPartition,
 func leaderAndISRResponse(version int16, each []partition.PartitionError) *kmsg.LeaderAndISRResponse {
 	resp := kmsg.NewPtrLeaderAndISRResponse()
 	var reports []logreport.Report
+	var damaged []logreport.Partition
 	topicAt := make(map[commitlog.TopicID]int)
 	for i := range each {
 		p := kmsg.NewLeaderAndISRResponseTopicPartition()
@@ -127,6 +128,9 @@ func leaderAndISRResponse(version int16, each []partition.PartitionError) *kmsg.
 		p.ErrorCode, _ = errorCodeAndMessage(each[i].Err)
 		if each[i].Log != nil {
 			reports = append(reports, logreport.Report{Partition: logreport.Partition(each[i].TP), Log: *each[i].Log})
+		}
+		if each[i].Damaged {
+			damaged = append(damaged, logreport.Partition(each[i].TP))
 		}
 		if version < 5 {
 			resp.Partitions = append(resp.Partitions, p)
@@ -143,5 +147,6 @@ func leaderAndISRResponse(version int16, each []partition.PartitionError) *kmsg.
 		resp.Topics[at].Partitions = append(resp.Topics[at].Partitions, p)
 	}
 	logreport.Attach(resp, reports)
+	logreport.NameDamaged(resp, damaged)
 	return resp
 }

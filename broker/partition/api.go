@@ -79,8 +79,8 @@ type Config struct {
 	// Remote reads remote storage. If it is nil, the replicas of tiered topics stay offline.
 	Remote Remote
 
-	// OnReturn, if set, is called when offline replicas can come back online. The broker must then
-	// ask the controller for a LeaderAndIsr request. It must not block.
+	// OnReturn, if set, is called when offline replicas can come back online, or damage was found or
+	// repaired. The broker must then ask the controller for a LeaderAndIsr request. It must not block.
 	OnReturn func()
 
 	// OnAlone, if set, is called when a leader becomes the only member of its ISR. It must not
@@ -375,6 +375,7 @@ type PartitionError struct {
 	TopicID commitlog.TopicID
 	Err     error
 	Log     *logreport.Log // describes the log of a leaderless replica, if the request has ComparesLogs
+	Damaged bool           // the log waits for a repair; set only if the request has ComparesLogs
 }
 
 // StopReplicas is the controller's StopReplica request: stop following, or delete.

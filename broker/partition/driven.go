@@ -52,6 +52,7 @@ func (d Driven) ReviewISRs() {
 		}
 	}
 	d.releaseIfUncleanAllowed()
+	d.reportChangedDamage()
 }
 
 // FollowDirs takes the replicas of failed log directories offline, and brings those of recovered

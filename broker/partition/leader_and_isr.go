@@ -76,6 +76,7 @@ func (m *Manager) ApplyLeaderAndISR(req LeaderAndISR) (all error, each []Partiti
 	}
 	if req.ComparesLogs {
 		m.describeLogs(&req, each)
+		m.reportDamage(each)
 	}
 	return nil, each
 }

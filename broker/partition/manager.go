@@ -93,6 +93,8 @@ type Manager struct {
 
 	doubtState doubtState
 
+	damageReports damageReports
+
 	perDir map[string]*dirResources // by path; nil with a single log directory
 
 	stepPatience time.Duration
@@ -188,6 +190,7 @@ func (m *Manager) housekeep() {
 		case <-retry.C:
 			m.retryISRs()
 			m.releaseIfUncleanAllowed()
+			m.reportChangedDamage()
 		case <-m.dirs.wake:
 			m.handleDirEvents()
 		}

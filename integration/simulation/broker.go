@@ -269,6 +269,7 @@ func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 	}
 	at := map[commitlog.TopicID]int{}
 	var reports []logreport.Report
+	var damaged []logreport.Partition
 	for i, e := range each {
 		if e.Log != nil {
 			reports = append(reports, logreport.Report{Partition: logreport.Partition(e.TP), Log: *e.Log})
@@ -279,6 +280,9 @@ func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 				// broker cannot tell a newly created partition from one whose log it has lost.
 				b.n.incompleteLogs[in] = max(b.n.incompleteLogs[in], tornTail)
 			}
+		}
+		if e.Damaged && !b.n.s.hasPlantedBug("damage is not reported to the controller") {
+			damaged = append(damaged, logreport.Partition(e.TP))
 		}
 		part := kmsg.LeaderAndISRResponseTopicPartition{Topic: e.TP.Topic, Partition: e.TP.Partition, ErrorCode: codeOf(e.Err)}
 		resp.Partitions = append(resp.Partitions, part)
@@ -293,6 +297,7 @@ func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 		resp.Topics[at[id]].Partitions = append(resp.Topics[at[id]].Partitions, part)
 	}
 	b.n.lostGeneration = b.n.lostGeneration && all != nil
+	logreport.NameDamaged(resp, damaged)
 	logreport.Attach(resp, b.n.s.bugInjector.alterLogReports(reports))
 	return resp
 }

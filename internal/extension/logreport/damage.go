@@ -1,0 +1,38 @@
+package logreport
+
+import (
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const damageTag = 0x4243
+
+// NameDamaged names the partitions of a response, if there are any, whose logs wait for a repair.
+func NameDamaged(resp *kmsg.LeaderAndISRResponse, damaged []Partition) {
+	if len(damaged) == 0 {
+		return
+	}
+	out := kbin.AppendInt32(nil, int32(len(damaged)))
+	for _, p := range damaged {
+		out = appendPartition(out, p)
+	}
+	resp.UnknownTags.Set(damageTag, out)
+}
+
+// NamedDamaged reads what NameDamaged wrote. A malformed field counts as absent.
+func NamedDamaged(resp *kmsg.LeaderAndISRResponse) map[Partition]bool {
+	r := &kbin.Reader{}
+	resp.UnknownTags.Each(func(key uint32, value []byte) {
+		if key == damageTag {
+			r.Src = value
+		}
+	})
+	damaged := map[Partition]bool{}
+	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
+		damaged[readPartition(r)] = true
+	}
+	if r.Complete() != nil {
+		return nil
+	}
+	return damaged
+}

@@ -1,0 +1,31 @@
+package logreport
+
+import (
+	"encoding/hex"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestDamagedPartitionsAreEncodedAsTheFormatPageSays(t *testing.T) {
+	text, err := os.ReadFile("../FORMAT.md")
+	require.NoError(t, err)
+	_, example, _ := strings.Cut(strings.ReplaceAll(string(text), " ", ""), "```damaged\n<")
+	example, _, _ = strings.Cut(example, "\n")
+	field, err := hex.DecodeString(example)
+	require.NoError(t, err)
+
+	p := Partition{"orders", 3}
+	var want, got kmsg.LeaderAndISRResponse
+	want.UnknownTags.Set(damageTag, field)
+	NameDamaged(&got, []Partition{p})
+	require.Equal(t, want, got)
+	require.Equal(t, map[Partition]bool{p: true}, NamedDamaged(&got))
+	for n := range field {
+		got.UnknownTags.Set(damageTag, field[:n])
+		require.Nil(t, NamedDamaged(&got), "%d bytes", n)
+	}
+}
