@@ -33,11 +33,25 @@ func (d *Dispatcher) consumerGroupHeartbeat(c *call, req *kmsg.ConsumerGroupHear
 		reply(consumergroup.Response{Err: kerr.GroupAuthorizationFailed})
 	case slices.ContainsFunc(req.SubscribedTopicNames, func(topic string) bool { return !permissions.allow(topic) }):
 		reply(consumergroup.Response{Err: kerr.TopicAuthorizationFailed})
-	case req.MemberID != "" && d.groupLateCheckRequest(c, req.Group, senders.Member(req.Group, req.MemberID), senders.Heartbeats).Late():
+	case d.isLateHeartbeat(c, req):
 		reply(consumergroup.Response{Err: kerr.NotCoordinator})
 	default:
 		d.deps.ConsumerGroups.ConsumerHeartbeat(d.consumerHeartbeatRequest(c, req), reply)
 	}
+}
+
+// isLateHeartbeat reports whether a heartbeat must be refused as late. A change of coordinator is no
+// sign of that for a member that leaves: Java and librdkafka do not retry, so its partitions would
+// have no consumer until its session ends.
+func (d *Dispatcher) isLateHeartbeat(c *call, req *kmsg.ConsumerGroupHeartbeatRequest) bool {
+	if req.MemberID == "" {
+		return false
+	}
+	member := senders.Member(req.Group, req.MemberID)
+	if req.MemberEpoch < consumergroup.JoinEpoch {
+		return d.lateCheckRequest(c, member, senders.Heartbeats).Late()
+	}
+	return d.groupLateCheckRequest(c, req.Group, member, senders.Heartbeats).Late()
 }
 
 func (d *Dispatcher) consumerHeartbeatRequest(c *call, req *kmsg.ConsumerGroupHeartbeatRequest) *consumergroup.Request {

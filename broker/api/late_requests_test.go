@@ -124,6 +124,33 @@ func TestOnlyAnAuthorizedHeartbeatSupersedesOneOnAnOlderConnection(t *testing.T)
 	assert.True(t, closed)
 }
 
+func TestAMemberLeavesOnAConnectionFromBeforeTheCoordinatorChanged(t *testing.T) {
+	cluster := readCluster(t)
+	w := newWorld(t, 1, cluster)
+	w.d.deps.ConsumerGroups = &singleMemberCoordinator{}
+	before := w.addNewestConnection("before")
+	w.conns[before].Accepted = time.Now().Add(-time.Second)
+	for i, leader := range []int32{2, 1} {
+		state := kmsg.LeaderAndISRRequestTopicPartition{Partition: w.d.deps.Groups.PartitionFor("g"), ControllerEpoch: 1, Leader: leader,
+			LeaderEpoch: int32(i + 1), ZKVersion: int32(i + 1), ISR: []int32{leader}, Replicas: []int32{2, 1}}
+		req := kmsg.NewPtrLeaderAndISRRequest()
+		req.Version, req.ControllerID, req.ControllerEpoch, req.BrokerEpoch = 7, 1, 1, -1
+		req.LiveLeaders = []kmsg.LeaderAndISRRequestLiveLeader{{BrokerID: leader}}
+		req.TopicStates = []kmsg.LeaderAndISRRequestTopicState{{Topic: offsetsTopic, TopicID: cluster.topicIDs[offsetsTopic],
+			PartitionStates: []kmsg.LeaderAndISRRequestTopicPartition{state}}}
+		require.Zero(t, w.request(req).(*kmsg.LeaderAndISRResponse).Topics[0].Partitions[0].ErrorCode)
+	}
+	refused := func(conn string, epoch int32) bool {
+		_, closed := requestOn[*kmsg.ConsumerGroupHeartbeatResponse](w, conn, 1, &kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "m", MemberEpoch: epoch})
+		return closed
+	}
+	assert.True(t, refused(before, 1))
+	assert.False(t, refused(before, -1))
+	assert.False(t, refused(before, -2))
+	assert.False(t, refused(w.addNewestConnection("after"), 0))
+	assert.True(t, refused(before, -1), "the member has joined again")
+}
+
 // commitOn commits an offset of group g, and reports whether the commit was applied. Otherwise it
 // must have been refused as late.
 func (w *world) commitOn(conn string, generation int32, member string, offset int64) bool {
