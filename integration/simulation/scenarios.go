@@ -25,8 +25,7 @@ type scenario struct {
 	// defaults gives the brokers the product's default configs, where otherwise the seed draws them.
 	defaults bool
 	// skips leaves out a fault that is not permitted, where otherwise it waits. It keeps the meaning
-	// of the seeds that were chosen that way: older saved seeds, those that detect planted bugs, and
-	// those of H51-late, which end too few transactions among more faults.
+	// of the seeds that were chosen that way: older saved seeds, and those that detect planted bugs.
 	skips bool
 }
 
@@ -66,7 +65,7 @@ var scenarios = map[string]scenario{
 	"H50": {kinds: []faultKind{crash, pause, cutLink}, adminOps: []func(*Sim){createTopic, flipLeader,
 		reassignByAPI}, groups: &groupKinds{}, closesOldSession: true},
 	"H51":      {kinds: []faultKind{crash, pause, cutLink}, adminOps: []func(*Sim){flipLeader, electByAPI}, groups: &groupKinds{transforms: true}},
-	"H51-late": {skips: true, groups: &groupKinds{transforms: true}, prepare: func(s *Sim) { s.faults.lateWrite = 0.3 }},
+	"H51-late": {groups: &groupKinds{transforms: true}, prepare: func(s *Sim) { s.faults.lateWrite = 0.3 }},
 	"H52": {kinds: []faultKind{crash, deposeController, breakConnection}, adminOps: []func(*Sim){allocateProducerIDs,
 		allocateProducerIDs, createTopic}, groups: &groupKinds{transforms: true}},
 	"H53": {kinds: []faultKind{crash, pause}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true}},

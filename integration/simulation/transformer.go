@@ -380,13 +380,17 @@ func (w *runningTxn) end(commit bool) {
 
 // fail gives up a transaction after an error, normally by aborting it. A fenced producer skips the
 // abort and gets a new epoch. If the outcome of a write is unknown (certain is false), the producer
-// also gets a new epoch, and aborts first in half of the cases. That write may then arrive after
-// the transaction has ended.
+// also gets a new epoch, and aborts first in half of the cases, or in most if the run delays writes.
+// That write may then arrive after the transaction has ended.
 func (w *runningTxn) fail(err error, certain bool) {
 	t := w.t
 	t.m.s.w.tracef("%s gives up transaction %d: %v", t.id, w.info.number, err)
 	clear(t.m.known)
-	if fenced(err) || !certain && t.m.s.w.chance(0.5) {
+	skipsAbort := 0.5
+	if t.m.s.faults.lateWrite > 0 && !t.m.s.only.skips {
+		skipsAbort = 0.1
+	}
+	if fenced(err) || !certain && t.m.s.w.chance(skipsAbort) {
 		t.ready = false
 		w.onDone()
 		return
