@@ -103,21 +103,22 @@ func (b *Broker) connectComponents() error {
 func (b *Broker) newFailureDetector() *detector.Detector {
 	v := b.values
 	return detector.New(detector.Config{
-		BrokerID:    b.brokerID,
-		Registered:  b.registered,
-		Timeout:     v.Millis("barnabas.broker.failure.timeout.ms"),
-		ZK:          b.zk,
-		Cluster:     b.cluster,
-		Replicas:    b.replicas,
-		Disks:       b.disks,
-		LogDirs:     logdirs.Absolute(v.LogDirs()),
-		FlushAlways: v.String("barnabas.flush.policy") == "always",
-		Listener:    v.InterBrokerListener(),
-		Security:    b.security.InterBroker(),
-		Pools:       []*peerclient.Pool{b.peers, b.controlPlanePeers, b.txnMarkerPeers, b.lagPeers},
-		Disconnect:  b.listeners.Server.Disconnect,
-		Go:          b.background.Go,
-		Log:         logging.Part(b.log, "liveness"),
+		BrokerID:     b.brokerID,
+		Registered:   b.registered,
+		Timeout:      v.Millis("barnabas.broker.failure.timeout.ms"),
+		ZK:           b.zk,
+		Cluster:      b.cluster,
+		Replicas:     b.replicas,
+		Disks:        b.disks,
+		LogDirs:      logdirs.Absolute(v.LogDirs()),
+		FlushAlways:  v.String("barnabas.flush.policy") == "always",
+		Listener:     v.InterBrokerListener(),
+		Security:     b.security.InterBroker(),
+		Pools:        []*peerclient.Pool{b.peers, b.controlPlanePeers, b.txnMarkerPeers, b.lagPeers},
+		LimitedSince: b.listeners.Server.LimitedSince,
+		Disconnect:   b.listeners.Server.Disconnect,
+		Go:           b.background.Go,
+		Log:          logging.Part(b.log, "liveness"),
 	})
 }
 

@@ -90,9 +90,12 @@ func (w *failureDetector) tick() {
 		w.fencing = liveness.Judge(w.reports)
 		w.readAt = lastLivenessZxid(n.zk.server.tree, w.reports)
 	}
-	writes := []liveness.Writes{{Dir: "logs", Patience: 1}}
-	if !s.faultsOver && s.w.now < n.stalledUntil {
+	writes := []liveness.Writes{{Dir: "logs", Patience: 1}, {Dir: "logs", Patience: 3, MayBeSlow: true}}
+	if !s.faultsOver && s.w.now < max(n.stalledUntil, n.broker.hung.writes) {
 		writes[0].Pending = 1
+	}
+	if n.broker.hung.abandon != nil {
+		writes[1].Pending = 1
 	}
 	w.SetEmpty(n.broker.replicas.Manager == nil || !n.broker.replicas.HasReplicas())
 	for _, to := range w.Tick(s.wallClock(), writes, func(int32) bool { return true }) {

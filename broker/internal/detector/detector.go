@@ -53,6 +53,8 @@ type Config struct {
 	// Probes go over connections of their own, to this listener.
 	Listener string
 	Security peer.Security
+	// LimitedSince reports whether a listener has limited new connections since some time.
+	LimitedSince func(listener string, since time.Time) bool
 	// Pools have the broker's other connections to its peers. Those to a silent peer are closed.
 	Pools []*peerclient.Pool
 	// Disconnect closes all connections to this broker.
@@ -175,8 +177,10 @@ func (d *Detector) run(ctx context.Context) {
 		}
 		now, writes, cluster := time.Now(), d.diskWriteStates(), d.cfg.Cluster.Load()
 		empty := !d.cfg.Replicas.HasReplicas()
+		limited := d.cfg.LimitedSince(d.cfg.Listener, now.Add(-d.cfg.Timeout))
 		d.mu.Lock()
 		d.mu.SetEmpty(empty)
+		d.mu.SetLimitsConnections(limited)
 		probe := d.mu.Tick(now, writes, func(id int32) bool { return cluster.Brokers[id] != nil })
 		report, steadyFor := d.mu.Report(), d.mu.SteadyFor()
 		published, exists := d.mu.reports[d.cfg.BrokerID]

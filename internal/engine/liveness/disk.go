@@ -1,6 +1,9 @@
 package liveness
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Writes is the progress of one kind of work in a log directory: writes, syncs, reads, or the
 // controller requests that its replicas depend on.
@@ -41,10 +44,13 @@ type disk struct {
 	wellFor time.Duration // since it was last slow
 	hold    time.Duration
 	stalled bool
+	slowing bool // it is slow enough for a stall, or will be in a third of the timeout
 }
 
 func (d *disk) observe(now Writes, passed, timeout time.Duration) {
-	if !d.slow(now, passed, timeout*time.Duration(now.Patience)) {
+	left := d.timeLeft(now, passed, timeout*time.Duration(now.Patience))
+	d.slowing = left <= timeout/noticesPerTimeout
+	if left > 0 {
 		d.wellFor += passed
 		d.stalled = d.stalled && d.wellFor < d.hold
 		return
@@ -58,7 +64,8 @@ func (d *disk) observe(now Writes, passed, timeout time.Duration) {
 	d.stalled, d.wellFor = true, 0
 }
 
-func (d *disk) slow(now Writes, passed, timeout time.Duration) bool {
+// timeLeft returns how much longer the disk has to be slow for a stall.
+func (d *disk) timeLeft(now Writes, passed, timeout time.Duration) time.Duration {
 	allowance, pending := timeout/writesPerTimeout, time.Duration(min(d.Pending, mostPending))
 	if pending > 0 {
 		// The limit lets a few fast writes, or an idle timeout, end a long stall.
@@ -78,7 +85,51 @@ func (d *disk) slow(now Writes, passed, timeout time.Duration) bool {
 	}
 	d.Writes = now
 	if now.MayBeSlow {
-		return d.oldest >= timeout
+		return timeout - d.oldest
 	}
-	return d.slowFor >= timeout || d.oldest >= longestWrite*timeout
+	return min(timeout-d.slowFor, longestWrite*timeout-d.oldest)
+}
+
+// disks are all that one broker watches. When most brokers stall together, their shared storage is
+// at fault and elections would not help. Their reports never come and go at the same moment, so a
+// broker gives notice of a stall before it reports one, and remembers that its stall was shared.
+type disks struct {
+	all []disk
+	// sharedFor is how much longer a disk has to hang, after the other brokers have recovered, before
+	// that is this broker's own fault.
+	sharedFor time.Duration
+}
+
+func (ds *disks) observe(writes []Writes, passed, timeout time.Duration, mostStalled bool) {
+	if ds.all == nil {
+		ds.all = make([]disk, len(writes))
+	}
+	for i, now := range writes {
+		ds.all[i].observe(now, passed, timeout)
+	}
+	switch {
+	case !slices.ContainsFunc(ds.all, func(d disk) bool { return d.stalled || d.slowing }):
+		ds.sharedFor = 0
+	case mostStalled:
+		ds.sharedFor = timeout
+	case slices.ContainsFunc(ds.all, func(d disk) bool { return d.slowing && d.Pending > 0 }):
+		ds.sharedFor -= passed
+	}
+}
+
+func (ds *disks) report(r *Report) {
+	for _, d := range ds.all {
+		if d.stalled && !slices.Contains(r.Stalled, d.Dir) {
+			r.Stalled = append(r.Stalled, d.Dir)
+		}
+	}
+	r.Stalling = len(r.Stalled) == 0 && slices.ContainsFunc(ds.all, func(d disk) bool { return d.slowing })
+	r.StallShared = len(r.Stalled) > 0 && ds.sharedFor > 0
+}
+
+// mostStalled tells whether more than half of the brokers with replicas are among ids and report a
+// stall or give notice of one.
+func (rs Reports) mostStalled(ids []int32) bool {
+	stalled := where(ids, func(id int32) bool { return len(rs[id].Stalled) > 0 || rs[id].Stalling })
+	return 2*len(stalled) > len(where(rs.ids(), func(id int32) bool { return !rs[id].Empty }))
 }

@@ -13,7 +13,7 @@ type Cause string
 const (
 	Silent     Cause = "silent"       // it responds neither to a peer nor through ZooKeeper
 	BrokenLink Cause = "broken_link"  // it runs, but its links to most brokers are broken
-	Stalled    Cause = "stalled_disk" // the writes to a log directory hang, or take seconds each
+	Stalled    Cause = "stalled_disk" // work in a log directory hangs, or its writes take seconds each
 )
 
 // Fence is one fenced broker.
@@ -96,16 +96,15 @@ func (f *Fencing) add(fences []Fence) {
 	}
 }
 
-// stalled returns the brokers with a stalled disk. When most disks stall together, their shared
-// storage is at fault and elections would not help.
+// stalled returns the brokers with a stalled disk, unless most brokers share that stall.
 func (f Fencing) stalled(running []int32) (fences []Fence) {
-	for _, id := range running {
-		if dirs := f.reports[id].Stalled; len(dirs) > 0 {
-			fences = append(fences, Fence{Broker: id, Cause: Stalled, Dirs: dirs})
-		}
-	}
-	if 2*len(fences) > len(where(f.reports.ids(), f.hasReplicas)) {
+	if f.reports.mostStalled(running) {
 		return nil
+	}
+	for _, id := range running {
+		if r := f.reports[id]; len(r.Stalled) > 0 && !r.StallShared {
+			fences = append(fences, Fence{Broker: id, Cause: Stalled, Dirs: r.Stalled})
+		}
 	}
 	return fences
 }

@@ -43,8 +43,13 @@ type Report struct {
 	// UnheardBy are the peers that keep reporting this broker as silent. Release 1.0.0 knows only
 	// this confirmation.
 	UnheardBy []Peer `json:"unheard_by,omitempty"`
-	// Stalled are this broker's log directories whose writes hang, or take seconds each.
+	// LimitsConnections qualifies Confirmed: a connection limit, not the link, may be the cause.
+	LimitsConnections bool `json:"limits_connections,omitempty"`
+	// Stalled are this broker's log directories whose work hangs, or whose writes take seconds each.
 	Stalled []string `json:"stalled_dirs,omitempty"`
+	// Stalling is the early notice of a stall. StallShared says that most brokers had this stall too.
+	Stalling    bool `json:"stalling,omitempty"`
+	StallShared bool `json:"stall_shared,omitempty"`
 	// Empty is set by a broker without a replica.
 	Empty bool `json:"empty,omitempty"`
 	// ReadsStates is set by a broker that confirms at once, and that takes its roles from the state
@@ -56,6 +61,7 @@ type Report struct {
 func (r Report) Equal(o Report) bool {
 	return slices.Equal(r.Quiet, o.Quiet) && slices.Equal(r.Silent, o.Silent) && slices.Equal(r.Absent, o.Absent) &&
 		slices.Equal(r.Confirmed, o.Confirmed) && slices.Equal(r.UnheardBy, o.UnheardBy) && slices.Equal(r.Stalled, o.Stalled) &&
+		r.LimitsConnections == o.LimitsConnections && r.Stalling == o.Stalling && r.StallShared == o.StallShared &&
 		r.Empty == o.Empty && r.ReadsStates == o.ReadsStates
 }
 

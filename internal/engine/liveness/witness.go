@@ -28,9 +28,10 @@ type Witness struct {
 	lastTick time.Time
 	unsteady time.Duration // left until a pause is taken to have had no consequence
 	empty    bool
+	limited  bool
 	reports  Reports
 	peers    map[int32]*peer
-	disks    []disk
+	disks    disks
 }
 
 type peer struct {
@@ -41,6 +42,7 @@ type peer struct {
 	quiet     time.Duration // since the last response
 	accusing  time.Duration // for how long its report has named this broker as silent
 	awaited   time.Duration // for how long it has had a report of this broker to confirm
+	limits    bool          // it confirms and limits connections, which counts once for each report
 	listed    bool          // its metadata has listed this broker
 	unlisted  bool          // and has stopped
 }
@@ -91,18 +93,18 @@ func (w *Witness) Tick(now time.Time, writes []Writes, addressed func(int32) boo
 			continue
 		}
 		p.quiet += passed
+		limits := w.reports[p.ID].LimitsConnections && w.reports.confirms(p.ID, w.self)
+		if limits && !p.limits {
+			p.quiet = 0 // it runs, and may only be keeping the probes' connection waiting
+		}
+		p.limits = limits
 		p.probed += passed
 		if !p.probing && p.probed >= w.timeout/probesPerTimeout-w.TickEvery()/2 {
 			p.probing, p.probed = true, 0
 			probe = append(probe, p.Peer)
 		}
 	}
-	if w.disks == nil {
-		w.disks = make([]disk, len(writes))
-	}
-	for i, now := range writes {
-		w.disks[i].observe(now, passed, w.timeout)
-	}
+	w.disks.observe(writes, passed, w.timeout, w.reports.mostStalled(w.reports.ids()))
 	return probe
 }
 
@@ -129,6 +131,9 @@ func (w *Witness) Failed(to Peer) {
 // SetEmpty notes whether this broker is without a replica.
 func (w *Witness) SetEmpty(empty bool) { w.empty = empty }
 
+// SetLimitsConnections notes whether a connection limit may keep a peer from connecting.
+func (w *Witness) SetLimitsConnections(limited bool) { w.limited = limited }
+
 // Report is what the broker should publish now.
 func (w *Witness) Report() Report {
 	r := Report{Empty: w.empty, ReadsStates: true}
@@ -149,11 +154,8 @@ func (w *Witness) Report() Report {
 			r.UnheardBy = append(r.UnheardBy, p.Peer)
 		}
 	}
-	for _, d := range w.disks {
-		if d.stalled && !slices.Contains(r.Stalled, d.Dir) {
-			r.Stalled = append(r.Stalled, d.Dir)
-		}
-	}
+	r.LimitsConnections = w.limited && len(r.Confirmed) > 0
+	w.disks.report(&r)
 	return r
 }
 
