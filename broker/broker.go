@@ -38,6 +38,7 @@ import (
 	"barnabas/broker/wire"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/engine/logends"
 	"barnabas/internal/engine/peerclient"
 	"barnabas/internal/engine/scrub"
 	"barnabas/internal/engine/tiering/tieredstorage"
@@ -93,6 +94,8 @@ type Broker struct {
 	logs           *commitlog.Manager
 	dirMonitor     *logdirs.Monitor
 	dirGenerations *logdirs.Generations
+	logEnds        *logends.Table // nil without shared memory
+	removeLogEnds  func()
 	sessionFiles   *identity.SessionFiles
 	scrubber       *scrub.Scrubber
 	tiered         *tieredstorage.Service // nil: tiered storage is disabled
@@ -334,5 +337,6 @@ func (b *Broker) Stop(ctx context.Context) error {
 	if b.registered() {
 		b.dirGenerations.BeginAtShutdown(ctx, b.replicas)
 	}
+	defer b.removeLogEnds()
 	return errors.Join(err, b.logs.Close())
 }

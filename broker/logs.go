@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"barnabas/broker/commitlog"
@@ -13,6 +14,7 @@ import (
 	"barnabas/broker/vfs"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/engine/logends"
 	"barnabas/internal/engine/scrub"
 )
 
@@ -34,6 +36,8 @@ func (b *Broker) openLogs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	b.openLogEnds()
+	recorded.LogEnds = b.logEnds.Previous()
 	b.logs, err = commitlog.Open(commitlog.ManagerConfig{
 		Dirs:                          logdirs.Absolute(v.LogDirs()),
 		FS:                            b.disks,
@@ -54,7 +58,7 @@ func (b *Broker) openLogs(ctx context.Context) error {
 		Now:                           time.Now,
 		Log:                           logging.Part(b.log, "log"),
 		OnScrub:                       b.repairMetaProperties,
-		OnDirFailure:                  b.dirMonitor.DirFailed,
+		OnDirFailure:                  b.logDirFailed,
 		OnLocked:                      func(dirs []commitlog.DirInfo) { b.sessionFiles.ClosePreviousSession(ctx, dirs) },
 	})
 	if err != nil {
@@ -72,6 +76,21 @@ func (b *Broker) openLogs(ctx context.Context) error {
 		return errors.Join(err, b.logs.Close())
 	}
 	return nil
+}
+
+// openLogEnds opens the table of log end offsets. A broker works without one.
+func (b *Broker) openLogEnds() {
+	var err error
+	b.logEnds, b.removeLogEnds, err = logends.Open(fmt.Sprintf("%s %d %q", b.clusterID, b.brokerID, logdirs.Absolute(b.values.LogDirs())))
+	if err != nil {
+		b.removeLogEnds = func() {}
+		b.log.WithError(err).Info("Cannot keep the log end offsets in shared memory; the next start will take a killed process for a power loss")
+	}
+}
+
+func (b *Broker) logDirFailed(dir string, err error) {
+	b.logEnds.Invalidate()
+	b.dirMonitor.DirFailed(dir, err)
 }
 
 func (b *Broker) identity() identity.Identity {

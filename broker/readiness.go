@@ -23,21 +23,26 @@ func (b *Broker) Ready(inSync bool) error {
 	case !inSync || b.lastInSyncBrokerEpoch.Load() == epoch:
 		return nil
 	}
-	if err := checkInSync(cluster, b.brokerID); err != nil {
-		return err
+	deferred, err := checkInSync(cluster, b.brokerID)
+	if err == nil && !deferred {
+		b.lastInSyncBrokerEpoch.Store(epoch)
 	}
-	b.lastInSyncBrokerEpoch.Store(epoch)
-	return nil
+	return err
 }
 
-func checkInSync(cluster *metadata.Snapshot, id int32) error {
+// checkInSync returns deferred if it has passed over a partition that waits for another broker.
+func checkInSync(cluster *metadata.Snapshot, id int32) (deferred bool, _ error) {
 	behind, example := 0, ""
 	for topic := range cluster.Topics() {
 		for _, p := range topic.Partitions {
 			if p == nil || p.Leader == metadata.LeaderDuringDelete || !slices.Contains(p.Replicas, id) {
 				continue
 			}
-			if p.Leader == metadata.NoLeader || !slices.Contains(p.ISR, id) {
+			// A partition without a leader may be waiting for a broker that starts only once this
+			// one is ready. While all its replicas are up, a leader is about to be elected.
+			if p.Leader == metadata.NoLeader && slices.ContainsFunc(p.Replicas, func(r int32) bool { return cluster.Brokers[r] == nil }) {
+				deferred = true
+			} else if p.Leader == metadata.NoLeader || !slices.Contains(p.ISR, id) {
 				behind++
 				if behind == 1 {
 					example = fmt.Sprintf("%s-%d", topic.Name, p.ID)
@@ -46,7 +51,7 @@ func checkInSync(cluster *metadata.Snapshot, id int32) error {
 		}
 	}
 	if behind > 0 {
-		return fmt.Errorf("broker %d is not in the ISR of %d of its partitions, or they have no leader, such as %s", id, behind, example)
+		return false, fmt.Errorf("broker %d is not in the ISR of %d of its partitions, or they have no leader, such as %s", id, behind, example)
 	}
-	return nil
+	return deferred, nil
 }

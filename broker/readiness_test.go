@@ -36,3 +36,22 @@ func TestReadyWaitsForTheISROncePerRegistration(t *testing.T) {
 	b.state.Store(stateControlledShutdown)
 	require.ErrorContains(t, b.Ready(false), "shutting down")
 }
+
+func TestAPartitionThatWaitsForAnotherBrokerDoesNotHoldUpAnOrderedStart(t *testing.T) {
+	b := &Broker{brokerID: 1, cluster: metadata.NewCache()}
+	b.epoch.Store(7)
+	ready := func(leader int32, live ...kmsg.UpdateMetadataRequestLiveBroker) error {
+		_, err := b.cluster.Apply(&kmsg.UpdateMetadataRequest{
+			Version: 6, ControllerID: 1, ControllerEpoch: 1, LiveBrokers: append(live, kmsg.UpdateMetadataRequestLiveBroker{ID: 1}),
+			TopicStates: []kmsg.UpdateMetadataRequestTopicState{{Topic: "t", PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{
+				{Leader: leader, Replicas: []int32{1, 2}, ISR: []int32{2}},
+			}}},
+		})
+		require.NoError(t, err)
+		return b.Ready(true)
+	}
+	require.NoError(t, ready(metadata.NoLeader))
+	second := kmsg.UpdateMetadataRequestLiveBroker{ID: 2}
+	require.ErrorContains(t, ready(metadata.NoLeader, second), "t-0", "an election is under way")
+	require.ErrorContains(t, ready(2, second), "t-0", "it has yet to catch up")
+}

@@ -13,6 +13,7 @@ import (
 	"barnabas/config"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/engine/accounting"
+	"barnabas/internal/engine/losses"
 	"barnabas/internal/engine/tiering/tier"
 	"barnabas/internal/extension"
 	"barnabas/zkstate"
@@ -110,7 +111,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		Groups: b.groups, ConsumerGroups: b.consumerGroups(), Transactions: b.transactions, LegacyOffsets: legacyoffsets.Store{ZK: b.zk},
 		GroupHistories: b.groups, Backlogs: b.replicas,
 		Authorizer: gate, Tokens: delegated, Meter: meter, Quotas: b.configs.ClientQuotas(), Scrubber: b.scrubber,
-		Clients: clients, Traffic: b.replicas,
+		Clients: clients, Traffic: b.replicas, Losses: losses.Store{ZK: b.zk},
 	})
 }
 

@@ -60,6 +60,10 @@ var ownKeys = []Key{
 		Doc: "File of web console users, one per line: name:viewer:password (read-only) or name:operator:password. A " +
 			"password may be a bcrypt hash, as `barnabas console hash-password` prints it. If empty, only a proxy can " +
 			"authenticate users. HTTP sends passwords unencrypted, so set barnabas.console.tls.cert for remote access."},
+	{Name: "barnabas.election.wait.ms", Type: Long, Default: new("300000"), Valid: between(-1, 31536000000), Importance: Medium, Acted: true,
+		Doc: "How long a partition waits for offline replicas if its online ISR members may have lost records, as after a " +
+			"power loss, and a majority of its replicas is online. The most complete online log then leads, and " +
+			"`barnabas health` reports a possible loss. -1 waits until they return. The controller's value applies."},
 	{Name: "barnabas.flush.policy", Type: String, Default: new("thin-isr"), Valid: oneOf("kafka", "thin-isr", "always"),
 		Importance: High, Acted: true,
 		Doc: "When records are synced to disk before they are committed. kafka: never; it relies on replication alone. " +

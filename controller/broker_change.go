@@ -275,8 +275,11 @@ func (c *Core) handleLeaderAndISRResponse(id int32, req *kmsg.LeaderAndISRReques
 	}
 	c.cluster.offlineDirs[id] = now
 	c.clearAwaitedAcks(id, req, codes)
-	due, confirmed := c.storeLogReports(id, req, resp, codes)
+	due, confirmed, short := c.storeLogReports(id, req, resp, codes)
 	confirmed = append(confirmed, c.storeDamageReports(id, resp, codes)...)
+	if err := c.recordLosses(short); err != nil {
+		return err
+	}
 	if len(newlyLost) > 0 {
 		c.logf(LogWarn, "Broker %d has an offline log directory; replicas offline: %d", id, len(newlyLost))
 		if err := c.replicasLost(newlyLost); err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"barnabas/internal/extension"
 	"barnabas/internal/extension/logreport"
 )
 
@@ -13,8 +14,9 @@ import (
 // Being in the ISR proves that a replica had all committed records, not that it still has them. An
 // ISR member whose broker has restarted is trusted once that broker reports that it does not
 // suspect a loss (logreport.Doubt). If no member is trusted, the replica with the most complete log
-// wins. That election assumes that the files of only one broker were damaged, and waits for enough
-// reports that one of the reported logs must be complete.
+// wins. Any replica may then be the only one with some committed records, even one outside the ISR:
+// it may have left after another had lost power. So that election waits for all replicas, unless it is
+// unclean or has waited long enough (election_wait.go). It is recorded as a possible loss (losses.go).
 
 // replicaLog is what a broker has reported about its log since the partition lost its leader.
 type replicaLog struct {
@@ -73,7 +75,10 @@ type electionResult struct {
 	elected  bool
 	compared bool
 	pending  []int32 // online replicas that have not reported their logs yet
-	missing  []int32 // the other replicas without whose logs the election cannot be decided
+	missing  []int32 // the other replicas whose logs are not known
+	// mayStopWaiting is set if enough replicas are online to do without the missing ones in the end.
+	mayStopWaiting bool
+	loss           extension.LossCause // set if the leader may lack committed records
 }
 
 // electOffline finds a leader for a partition that has none: the first trusted ISR member, else the
@@ -87,6 +92,14 @@ func electOffline(c candidate) electionResult {
 		if len(pending) > 0 && c.current.leader == noLeader && !c.overdue {
 			return electionResult{pending: pending}
 		}
+		// The trust can be misplaced, as in a virtual machine that was reverted to a snapshot.
+		known := filterIDs(members, c.hasKnownLog)
+		if c.current.leader == noLeader && !slices.ContainsFunc(trusted, func(id int32) bool { return !c.hasKnownLog(id) }) {
+			best := c.logs[c.mostComplete(known)]
+			if slices.ContainsFunc(trusted, func(id int32) bool { return !sameEnd(c.logs[id], best) }) {
+				return c.electMostComplete(known)
+			}
+		}
 		leader := trusted[0]
 		if slices.Contains(trusted, c.current.leader) {
 			leader = c.current.leader
@@ -97,10 +110,16 @@ func electOffline(c candidate) electionResult {
 	if len(c.online) == 0 || len(members) == 0 && !c.unclean {
 		return electionResult{}
 	}
-	among, v := c.replicasToCompare(members)
-	if len(among) == 0 {
-		return v
-	}
+	return c.electWithoutTrustedMember()
+}
+
+func (c candidate) hasKnownLog(id int32) bool {
+	l, reported := c.logs[id]
+	return reported && l.length == lengthKnown
+}
+
+// electMostComplete elects the most complete of some logs. The ISR keeps the members that equal it.
+func (c candidate) electMostComplete(among []int32) electionResult {
 	leader := c.mostComplete(among)
 	isr := filterIDs(c.current.isr, func(id int32) bool { return slices.Contains(among, id) && sameEnd(c.logs[id], c.logs[leader]) })
 	if c.inISR(leader) {
@@ -113,35 +132,38 @@ func electOffline(c candidate) electionResult {
 	return electionResult{leadership: won, elected: true, compared: true}
 }
 
-// replicasToCompare returns the replicas whose logs the election compares, or else the replicas
-// that it must wait for. members are the online ISR members.
-func (c candidate) replicasToCompare(members []int32) (among []int32, waiting electionResult) {
-	known := filterIDs(c.online, func(id int32) bool { l, reported := c.logs[id]; return reported && l.length == lengthKnown })
+// electWithoutTrustedMember compares the logs of the online replicas, or returns those that it waits
+// for.
+func (c candidate) electWithoutTrustedMember() electionResult {
+	known := filterIDs(c.online, c.hasKnownLog)
 	refused := filterIDs(c.online, func(id int32) bool { return c.logs[id].length == lengthFailed })
-	pending := without(without(c.online, known), refused)
-	knownMembers := filterIDs(known, c.inISR)
-	sound := slices.ContainsFunc(knownMembers, func(id int32) bool { return c.logs[id].Doubt < logreport.Suspect && !c.lacksCommittedRecords(id) })
-	// Do not wait for a replica that is being added and has not joined the ISR: no commit depended
-	// on it.
-	missing := filterIDs(c.replicas, func(id int32) bool {
-		return !slices.Contains(known, id) && (c.inISR(id) || !slices.Contains(c.adding, id))
-	})
+	if pending := without(without(c.online, known), refused); len(pending) > 0 && !c.overdue {
+		return electionResult{pending: pending}
+	}
+	// A replica that is being added and has not joined the ISR does not count: no commit depended on
+	// it.
+	counted := filterIDs(c.replicas, func(id int32) bool { return c.inISR(id) || !slices.Contains(c.adding, id) })
+	missing := without(counted, known)
+	members := filterIDs(known, c.inISR)
+	sound := slices.ContainsFunc(members, func(id int32) bool { return c.logs[id].Doubt < logreport.Suspect && !c.lacksCommittedRecords(id) })
+	// Without a majority, it takes a member with no sign of a loss, and a second one unless it is the
+	// last. Only overlapping failures can have taken records from those.
+	enough := len(members) > 0 && 2*len(missing) < len(counted) || sound && len(members) >= min(2, len(c.current.isr))
+	among, cause := known, extension.LossCompared
 	switch {
-	case sound && len(knownMembers) > 1 && (len(knownMembers) == len(members) || c.overdue):
-		return knownMembers, electionResult{}
-	case len(pending) > 0 && !c.overdue:
-		return nil, electionResult{pending: pending}
 	case len(missing) == 0:
-		return known, electionResult{}
 	case c.unclean && sound:
-		return knownMembers, electionResult{}
+		cause = extension.LossUnclean
 	case c.unclean && len(known)+len(refused) > 0:
-		return slices.Concat(known, refused), electionResult{}
+		among, cause = slices.Concat(known, refused), extension.LossUnclean
+	case enough && c.waited:
+		cause = extension.LossTimed
+	default:
+		return electionResult{missing: missing, mayStopWaiting: enough}
 	}
-	if others := filterIDs(missing, c.inISR); len(others) > 0 && sound {
-		missing = others // the log of any one of these replicas is enough
-	}
-	return nil, electionResult{missing: missing}
+	v := c.electMostComplete(among)
+	v.missing, v.loss = missing, cause
+	return v
 }
 
 // mostComplete picks the log with the highest last leader epoch, and of those the longest. Ties go

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"barnabas/internal/extension"
 	"barnabas/internal/extension/logreport"
 )
 
@@ -30,13 +31,15 @@ func TestTheMostCompleteLogIsElected(t *testing.T) {
 	empty := logOf(suspect, 0, 0, 0)
 	kafka := func(end int64) replicaLog { return replicaLog{Log: logreport.Log{End: end}} }
 	for name, c := range map[string]struct {
-		isr              []int32
-		logs             logs    // the logs that the online replicas have reported
-		silent           []int32 // replicas that are online and have not reported their logs
-		unclean, overdue bool
+		isr                      []int32
+		logs                     logs    // the logs that the online replicas have reported
+		silent                   []int32 // replicas that are online and have not reported their logs
+		unclean, overdue, waited bool
+		two                      bool // the replication factor is 2
 
 		elected          []int32 // the expected leader, followed by the rest of the ISR
 		pending, missing []int32
+		loss             extension.LossCause
 	}{
 		"an intact last member leads at once": {isr: ids(1), logs: logs{1: logOf(sure, 5, 1, 5)}, silent: ids(2), elected: ids(1)},
 		"an emptied last member waits":        {isr: ids(1), logs: logs{1: empty}, missing: ids(2, 3)},
@@ -55,10 +58,20 @@ func TestTheMostCompleteLogIsElected(t *testing.T) {
 		"unless an unclean election has given that up": {isr: ids(1),
 			logs: logs{1: logOf(sure, 2, 1, 2).withEpoch(3, 3), 2: logOf(sure, 5, 1, 5)}, elected: ids(1)},
 
-		"a crashed member waits for a second one": {isr: ids(1, 2), logs: logs{1: logOf(unverified, 0, 1, 5)}, missing: ids(2)},
-		"two members are enough": {isr: ids(1, 2, 3),
-			logs: logs{1: logOf(unverified, 0, 1, 3), 2: logOf(unverified, 0, 1, 5)}, elected: ids(2)},
-		"unless both are suspect": {isr: ids(1, 2, 3), logs: logs{1: empty, 2: logOf(suspect, 0, 1, 5)}, missing: ids(3)},
+		"a member that lost power waits": {isr: ids(1, 2), logs: logs{1: logOf(unverified, 0, 1, 5)}, missing: ids(2, 3)},
+		"so do two":                      {isr: ids(1, 2, 3), logs: logs{1: logOf(unverified, 0, 1, 3), 2: logOf(unverified, 0, 1, 5)}, missing: ids(3)},
+		"a replica that left after the last member lost power wins": {isr: ids(1),
+			logs: logs{1: logOf(unverified, 0, 1, 3), 2: logOf(sure, 2, 1, 5), 3: empty}, elected: ids(2), loss: extension.LossCompared},
+		"also in an unclean election": {isr: ids(1), unclean: true,
+			logs: logs{1: logOf(unverified, 0, 1, 3), 2: logOf(sure, 2, 1, 5)}, elected: ids(2), loss: extension.LossUnclean},
+		"a majority stops waiting": {isr: ids(1, 2, 3), waited: true,
+			logs: logs{1: empty, 2: logOf(suspect, 0, 1, 5)}, elected: ids(2), loss: extension.LossTimed},
+		"but not without an ISR member": {isr: ids(1), waited: true, logs: logs{2: logOf(sure, 5, 1, 5), 3: logOf(sure, 5, 1, 5)}},
+		"a minority does not":           {isr: ids(1, 2, 3), waited: true, logs: logs{1: logOf(unverified, 0, 1, 5)}, missing: ids(2, 3)},
+		"nor does one of two":           {isr: ids(1), two: true, waited: true, logs: logs{1: logOf(suspect, 0, 1, 5)}, missing: ids(2)},
+		"unless it is the last member and has no sign of a loss": {isr: ids(1), two: true, waited: true,
+			logs: logs{1: logOf(unverified, 0, 1, 5)}, elected: ids(1), loss: extension.LossTimed},
+		"a trusted member loses to a longer one": {isr: ids(1, 2, 3), logs: logs{1: logOf(sure, 0, 1, 3), 2: logOf(sure, 0, 1, 5)}, elected: ids(2)},
 		"equal members stay": {isr: ids(1, 2, 3),
 			logs: logs{1: empty, 2: logOf(unverified, 0, 1, 5), 3: logOf(unverified, 4, 1, 5)}, elected: ids(2, 3)},
 		"a member that stopped cleanly is enough": {isr: ids(1, 2, 3), logs: logs{1: empty, 3: logOf(sure, 5, 1, 5)}, elected: ids(3)},
@@ -75,7 +88,11 @@ func TestTheMostCompleteLogIsElected(t *testing.T) {
 		"and beats an empty log":              {isr: ids(1), unclean: true, logs: logs{1: empty, 3: {length: lengthFailed}}, elected: ids(3)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			in := candidate{current: leadership{leader: noLeader, isr: c.isr}, replicas: ids(1, 2, 3), logs: c.logs, unclean: c.unclean, overdue: c.overdue}
+			in := candidate{current: leadership{leader: noLeader, isr: c.isr}, replicas: ids(1, 2, 3), logs: c.logs, unclean: c.unclean, overdue: c.overdue,
+				waited: c.waited}
+			if c.two {
+				in.replicas = ids(1, 2)
+			}
 			in.online = append(sortedKeys(c.logs), c.silent...)
 			in.unconfirmed = filterIDs(c.isr, func(id int32) bool { l, told := c.logs[id]; return !told || l.Doubt != sure })
 			v := electOffline(in)
@@ -84,7 +101,14 @@ func TestTheMostCompleteLogIsElected(t *testing.T) {
 				assert.Equal(t, c.elected, append(ids(v.leader), without(v.isr, ids(v.leader))...))
 			}
 			assert.ElementsMatch(t, c.pending, v.pending)
-			assert.ElementsMatch(t, c.missing, v.missing)
+			if !v.elected {
+				assert.ElementsMatch(t, c.missing, v.missing)
+			}
+			if c.loss != "" || len(in.electableWithoutCompare()) > 0 || !v.elected {
+				assert.Equal(t, c.loss, v.loss)
+			} else {
+				assert.NotEmpty(t, v.loss, "no member is trusted")
+			}
 		})
 	}
 }

@@ -103,6 +103,9 @@ type cluster struct {
 	// recentlyDeletedTopics are the names of the last maxDeletedNames topics that this controller
 	// has deleted.
 	recentlyDeletedTopics []string
+
+	topicsWithLosses []string // sorted; see losses.go
+	waitTimerRunning bool     // see election_wait.go
 }
 
 const maxDeletedNames = 1000

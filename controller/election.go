@@ -29,6 +29,8 @@ type candidate struct {
 	unconfirmed []int32
 	logs        map[int32]replicaLog
 	overdue     bool
+	// waited is set once the wait for offline replicas has ended; see election_wait.go.
+	waited bool
 	// stopping are the brokers that asked for a controlled shutdown; they may be alive but must not
 	// win.
 	stopping []int32

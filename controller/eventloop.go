@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/engine/liveness"
+	"barnabas/internal/engine/losses"
 	"barnabas/zkstate"
 )
 
@@ -27,6 +28,9 @@ type CoreConfig struct {
 	// UncleanElection is the cluster's default of unclean.leader.election.enable, called at each
 	// election since it may be changed while the broker runs.
 	UncleanElection func() bool
+	// ElectionWait is how long an election waits for a minority of offline replicas before it takes
+	// the most complete online log. Unless it is positive, the election waits until they return.
+	ElectionWait time.Duration
 	// AutoRebalance is auto.leader.rebalance.enable. The next two fields are
 	// leader.imbalance.check.interval.seconds and leader.imbalance.per.broker.percentage.
 	AutoRebalance     bool
@@ -385,6 +389,8 @@ func (c *Core) nodeChanged(path string) error {
 		return c.isrChangesNotified()
 	case zkstate.LogDirEventNotificationPath:
 		return c.logDirsFailed()
+	case losses.Root:
+		return c.lossesChanged()
 	case zkstate.ReassignPartitionsPath:
 		return c.reassignmentNodeChanged()
 	case zkstate.PreferredReplicaElectionPath:
@@ -416,6 +422,8 @@ func (c *Core) timerFired(id TimerID) error {
 		return c.retryDeletions()
 	case id == TimerReports:
 		return c.handleLogReportTimeout()
+	case id == timerElectionWait:
+		return c.endWaits()
 	case id == TimerFencing:
 		return c.applyFences()
 	}

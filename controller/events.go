@@ -179,6 +179,8 @@ const (
 	TimerReports
 	// TimerFencing checks the partitions again while a broker is fenced or recovering.
 	TimerFencing
+	// timerElectionWait ends the time for which a leader election waits for offline replicas.
+	timerElectionWait
 )
 
 // Endpoint is the address of one registration of a broker, which the broker epoch identifies.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"barnabas/internal/engine/losses"
 	"barnabas/zkstate"
 )
 
@@ -85,10 +86,12 @@ func (c *Core) readInitialZnodes() (initialZnodes, error) {
 		zkstate.Children(zkstate.BrokerIDsPath).Watched(),
 		zkstate.Children(zkstate.TopicsPath).Watched(),
 		zkstate.Children(zkstate.DeleteTopicsPath).Watched(),
+		zkstate.Children(losses.Root).Watched(), // only a controller creates it
 	)
 	if err != nil {
 		return initialZnodes{}, err
 	}
+	c.cluster.topicsWithLosses = sortedStrings(results[len(results)-1].Children)
 	found := initialZnodes{features: results[0]}
 	for i, names := range []*[]string{&found.logDirEvents, &found.isrChanges, &found.brokers, &found.topics, &found.deletions} {
 		if *names, err = childrenOf(results[i+1]); err != nil {

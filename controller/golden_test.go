@@ -150,7 +150,7 @@ func (s *harness) boot(ibp string) {
 	v, err := ParseIBP(ibp)
 	require.NoError(s.t, err)
 	s.core = NewCore(CoreConfig{BrokerID: 1, IBP: v, Listener: "PLAINTEXT", DeleteTopics: true, UncleanElection: func() bool { return s.unclean },
-		AutoRebalance: true, RebalanceInterval: 300 * time.Second, RebalancePercent: 10, Random: &sequentialBytes{}})
+		AutoRebalance: true, RebalanceInterval: 300 * time.Second, RebalancePercent: 10, Random: &sequentialBytes{}, ElectionWait: 5 * time.Minute})
 }
 
 func (s *harness) printf(format string, args ...any) { fmt.Fprintf(&s.printed, format+"\n", args...) }
@@ -468,6 +468,9 @@ func (s *harness) command(words []string) {
 		// "before delete /a set /a x" runs the command "set /a x" right before the core's operation
 		// "delete /a".
 		s.races = append(s.races, race{op: arg(1) + " " + arg(2), command: words[3:]})
+	case "wait": // "wait 60" lets 60 s pass, and fires the timer of elections that wait for offline replicas
+		s.now = s.now.Add(time.Duration(s.number(arg(1))) * time.Second)
+		s.step(TimerFired{ID: timerElectionWait})
 	case "timer":
 		s.step(TimerFired{ID: TimerID(s.number(arg(1)))})
 	case "silent": // "silent 2" holds back broker 2's responses; "silent 2 no" releases them

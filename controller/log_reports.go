@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/engine/peerclient"
+	"barnabas/internal/extension"
 	"barnabas/internal/extension/logreport"
 	"barnabas/zkstate"
 )
@@ -39,7 +40,8 @@ type logCheck struct {
 	// a possible loss of records.
 	unconfirmed []int32
 	logs        map[int32]replicaLog
-	missing     []int32 // the brokers named in the last "waiting for" log line
+	missing     []int32   // the brokers named in the last "waiting for" log line
+	waitEnds    time.Time // when the election stops waiting for offline replicas; zero: never
 
 	waiting      bool // an election is deferred, and the next log report resumes it
 	timerRunning bool // TimerReports is running for this partition
@@ -103,6 +105,7 @@ func (c *Core) deferElection(tp TopicPartition, v electionResult, s strategy) er
 	}
 	state := p.ensureLogCheck()
 	state.waiting = len(v.pending)+len(v.missing) > 0
+	c.startOrStopWait(state, v)
 	state.requested = len(v.pending) > 0 && (state.requested || s == forOfflineUnclean)
 	for _, id := range slices.Concat(v.pending, v.missing) {
 		if state.logs[id].length == lengthNotRequested {
@@ -119,8 +122,12 @@ func (c *Core) deferElection(tp TopicPartition, v electionResult, s strategy) er
 		return errAwaitingLogs
 	case len(v.missing) > 0:
 		state.missing = v.missing
-		return fmt.Errorf("no online replica is known to have all committed records; waiting for brokers %s to compare logs "+
-			"(if they are gone for good, run an unclean election)", joinIDs(v.missing))
+		limit := "if they are gone for good, run an unclean election"
+		if !state.waitEnds.IsZero() {
+			limit = fmt.Sprintf("for at most %v, barnabas.election.wait.ms; %s", c.cfg.ElectionWait, limit)
+		}
+		return fmt.Errorf("no online replica is known to have all committed records; waiting for brokers %s to compare logs (%s)",
+			joinIDs(v.missing), limit)
 	}
 	return errNoLeader
 }
@@ -138,12 +145,14 @@ func (c *Core) handleLogReportTimeout() error {
 
 // storeLogReports stores the log reports in broker id's LeaderAndIsr response. due lists the
 // partitions that now need a leader election. confirmed lists those in which the broker was an
-// unconfirmed ISR member and has now reported no loss of records.
+// unconfirmed ISR member and has now reported no loss of records. short has those that it leads
+// although its log ends below its checkpoints.
 func (c *Core) storeLogReports(id int32, req *kmsg.LeaderAndISRRequest, resp *kmsg.LeaderAndISRResponse,
-	codes []partitionCode) (due, confirmed []TopicPartition) {
+	codes []partitionCode) (due, confirmed []TopicPartition, short lossesByTopic) {
 	if req.ControllerEpoch != c.cluster.epoch {
-		return nil, nil
+		return nil, nil, nil
 	}
+	short = lossesByTopic{}
 	reports := logreport.Attached(resp)
 	var sentEpochs map[TopicPartition]int32
 	for _, result := range codes {
@@ -161,6 +170,10 @@ func (c *Core) storeLogReports(id int32, req *kmsg.LeaderAndISRRequest, resp *km
 			sentEpochs = leaderEpochsSent(req)
 		}
 		epoch, named := sentEpochs[tp]
+		if named && p.leadership.leader == id && report.Doubt == logreport.None && report.Committed > report.End {
+			short[tp.Topic] = append(short[tp.Topic], extension.Loss{Partition: tp.Partition, Time: c.now.UnixMilli(), Cause: extension.LossShortLog,
+				Leader: id, LeaderEpoch: p.leadership.leaderEpoch, End: report.End, Committed: report.Committed})
+		}
 		if !named || epoch < p.lastElectionEpoch {
 			continue
 		}
@@ -185,7 +198,7 @@ func (c *Core) storeLogReports(id int32, req *kmsg.LeaderAndISRRequest, resp *km
 			due = append(due, tp)
 		}
 	}
-	return due, confirmed
+	return due, confirmed, short
 }
 
 func (p *partition) noteLog(id int32, report logreport.Log, reported bool) {

@@ -99,11 +99,15 @@ func (o *outbox) flushLeaderAndISR(c *Core) {
 			Version: version, ControllerID: c.cfg.BrokerID, ControllerEpoch: c.cluster.epoch, BrokerEpoch: c.cluster.brokers[id].epoch,
 		}
 		var leaderIDs []int32
+		var withLosses []string
 		set := o.leaders[id]
 		for _, name := range set.topics() {
 			t := c.cluster.topics[name]
 			if t == nil {
 				continue
+			}
+			if c.cluster.hasLosses(name) {
+				withLosses = append(withLosses, name)
 			}
 			states := make([]kmsg.LeaderAndISRRequestTopicPartition, 0, set.maxLen(name))
 			for number, isNew := range set.of(name) {
@@ -128,6 +132,7 @@ func (o *outbox) flushLeaderAndISR(c *Core) {
 		}
 		if len(req.TopicStates) > 0 {
 			logreport.Ask(req, compared)
+			logreport.NameLosses(req, withLosses)
 			c.send(id, req)
 		}
 	}

@@ -181,15 +181,22 @@ func (c *Core) elect(tps []TopicPartition, s strategy, outcomes map[TopicPartiti
 	var winners []TopicPartition
 	var ops []zkstate.Op
 	var won []electionResult
+	lost := lossesByTopic{}
 	for _, tp := range sortedPartitions(current) {
 		v := c.chooseLeaderAndISR(tp, current[tp], s, unclean[tp.Topic])
 		if !v.elected {
 			outcomes[tp] = c.deferElection(tp, v, s)
 			continue
 		}
+		if v.loss != "" {
+			lost.addElection(c, tp, c.cluster.partition(tp), v)
+		}
 		won = append(won, v)
 		winners = append(winners, tp)
 		ops = append(ops, zkstate.Set(zkstate.PartitionStatePath(tp.Topic, tp.Partition), encodeState(v.leadership), current[tp].version))
+	}
+	if err := c.recordLosses(lost); err != nil {
+		return nil, err
 	}
 	results, err := c.write(ops...)
 	if err != nil {
@@ -309,6 +316,7 @@ func (c *Core) candidate(tp TopicPartition, current leadership) candidate {
 	}
 	if v := p.logCheck; v != nil {
 		in.unconfirmed, in.logs, in.overdue, in.unclean = v.unconfirmed, v.logs, v.overdue, v.requested
+		in.waited = v.hasWaited(c.now)
 	}
 	return in
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"barnabas/internal/extension"
 )
 
 // This file logs the events that lose records or take partitions offline. It writes one line per
@@ -168,13 +170,16 @@ func (c *Core) reportFailedElections(outcomes map[TopicPartition]error, s strate
 // leader was outside the ISR.
 func (c *Core) reportComparisons(elected []election, s strategy) {
 	byCause := map[string][]string{}
-	var compared []string
+	var compared, timed []string
 	for _, e := range elected {
 		if !e.result.compared {
 			continue
 		}
 		c.reportLoss(e)
 		leader := e.result.leader
+		if e.result.loss == extension.LossTimed {
+			timed = append(timed, fmt.Sprintf("%s (leader %d, without %s)", e.tp, leader, joinIDs(e.result.missing)))
+		}
 		if len(e.logCheck.logs) > 1 {
 			compared = append(compared, fmt.Sprintf("%s (leader %d; %s)", e.tp, leader, describeLogs(e.logCheck.logs)))
 		}
@@ -198,6 +203,10 @@ func (c *Core) reportComparisons(elected []election, s strategy) {
 	}
 	if len(compared) > 0 {
 		c.logf(LogInfo, "Compared the logs of %s and elected the most complete: %s", countPartitions(len(compared)), abbreviateList(compared))
+	}
+	for line := range slices.Chunk(timed, uncleanElectionsPerLine) {
+		c.logf(LogWarn, "Stopped waiting for offline replicas of %s after %v (barnabas.election.wait.ms), committed records may be lost: %s",
+			countPartitions(len(line)), c.cfg.ElectionWait, strings.Join(line, ", "))
 	}
 	for _, cause := range sortedKeys(byCause) {
 		for line := range slices.Chunk(byCause[cause], uncleanElectionsPerLine) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"barnabas/internal/engine/losses"
 	"barnabas/zkstate"
 )
 
@@ -37,6 +38,9 @@ func (c *Core) resync() {
 		zkstate.DeleteTopicsPath, zkstate.ReassignPartitionsPath, zkstate.PreferredReplicaElectionPath,
 	} {
 		c.enqueue(look{path})
+	}
+	if len(c.cluster.topicsWithLosses) > 0 {
+		c.enqueue(look{losses.Root})
 	}
 	if !c.cfg.IBP.alterPartition() {
 		reassigning := func(_ TopicPartition, _ *topic, p *partition) bool { return p.reassigning }

@@ -29,6 +29,9 @@ type Config struct {
 	DeleteTopics bool
 	// UncleanElection is unclean.leader.election.enable; see SetUncleanElection.
 	UncleanElection bool
+	// ElectionWait is how long an election waits for a minority of offline replicas before it takes
+	// the most complete online log. Unless it is positive, the election waits until they return.
+	ElectionWait time.Duration
 	// AutoRebalance is auto.leader.rebalance.enable.
 	AutoRebalance bool
 	// RebalanceInterval is leader.imbalance.check.interval.seconds; 0 means 300 s.
@@ -106,7 +109,7 @@ func New(cfg Config, zk *zkstate.Client, sender Sender) (*Controller, error) {
 	c.core = NewCore(CoreConfig{
 		BrokerID: cfg.BrokerID, IBP: ibp, Listener: cfg.Listener, LeaderListener: cfg.LeaderListener, DeleteTopics: cfg.DeleteTopics,
 		UncleanElection: c.uncleanElectionDefault.Load, AutoRebalance: cfg.AutoRebalance, RebalanceInterval: cfg.RebalanceInterval,
-		RebalancePercent: cfg.RebalancePercent, Random: rand.Reader,
+		RebalancePercent: cfg.RebalancePercent, Random: rand.Reader, ElectionWait: cfg.ElectionWait,
 		Fencing: cfg.Fencing != nil, MinISR: func() int { return cfg.Fencing.DefaultMinISR() }, Probation: defaultProbation,
 	})
 	stateChange := logging.Named(c.log, logging.StateChange)

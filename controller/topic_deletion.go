@@ -363,6 +363,9 @@ func (c *Core) finishDeletion(t *topic) error {
 
 // removeTopicNodes removes a topic from ZooKeeper and from the cluster's state.
 func (c *Core) removeTopicNodes(name string) error {
+	if err := c.forgetLosses(name); err != nil {
+		return err
+	}
 	if err := c.deleteDescendants(zkstate.TopicPath(name)); err != nil {
 		return err
 	}

@@ -52,6 +52,9 @@ type Snapshot struct {
 	// corrupt log segments, and of tiered storage. The status is nil if the broker has no scrubber.
 	Damage map[int32]*extension.StorageStatus
 
+	// Losses are the data losses that no operator has cleared; nil if no broker reported them.
+	Losses *extension.Losses
+
 	// Liveness holds the failure detection report of each broker that responded. Apache Kafka and
 	// older Barnabas releases have none.
 	Liveness map[int32]*extension.Liveness
@@ -116,6 +119,7 @@ func (c *Cluster) Snapshot(ctx context.Context, now time.Time, thorough bool) (*
 	c.readStuckPartitions(ctx, s)
 	c.readDirs(ctx, s)
 	sized := time.Now()
+	c.readLosses(ctx, s)
 	s.unreadBeforeThoroughChecks = len(s.Unread)
 	c.readThrottles(ctx, s, !thorough)
 	if thorough {

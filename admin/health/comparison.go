@@ -36,7 +36,7 @@ func (d doctor) electionsAwaitingReplicas() []Finding {
 			Summary: "the online ISR members may have lost committed records, so the controller has to compare the replicas' logs: " +
 				partitionCountText(len(byBrokers[brokers])) + " without a leader, waiting for " + brokers + ": " + firstNamesAndRestCount(byBrokers[brokers]),
 			Advice: "start these brokers, or repair their log directories; the most complete log is then elected. " +
-				"Only if they are gone for good, run the unclean election of offline_partitions",
+				"With a majority of the replicas online, that also happens after barnabas.election.wait.ms. Only if they are gone for good, run the unclean election of offline_partitions",
 			Inspect: []string{d.command("kafka-topics", "--describe", "--unavailable-partitions")},
 		})
 	}

@@ -185,7 +185,7 @@ func Examine(s *cluster.Snapshot) ([]Finding, Counts) {
 	symptom("offline_partitions", Critical, e.offline)
 	symptom("under_min_isr_partitions", Critical, e.underMinISR)
 	symptom("under_replicated_partitions", Critical, e.underReplicated)
-	found = slices.Concat(found, damageFindings(s), tieringFindings(s))
+	found = slices.Concat(found, lossFindings(s), damageFindings(s), tieringFindings(s))
 	found = append(found, disagreements(s.Disagreements())...)
 	skipped := slices.DeleteFunc(slices.Clone(s.Unread), func(what string) bool { return slices.Contains(s.Optional, what) })
 	add("check_skipped", Unknown, skipped, "%s", skippedSummary(skipped))

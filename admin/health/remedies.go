@@ -52,6 +52,8 @@ func (d doctor) remedy(f Finding) []Finding {
 		f.Inspect = []string{d.command("disk", "--by", "dir")}
 	case "damaged_records", "damaged_records_no_copy", "damage_repaired":
 		d.damageRemedy(&f)
+	case "data_loss", "possible_data_loss":
+		d.lossRemedy(&f)
 	case "disk_full":
 		f.Advice = "free space, grow the disk, or lower the retention of the largest topics"
 		f.Inspect = []string{d.command("disk", "--by", "topic")}

@@ -62,7 +62,7 @@ func (d *Dispatcher) leaderAndISR(c *call, req *kmsg.LeaderAndISRRequest) {
 		return
 	}
 	compared, requested := logreport.Asked(req)
-	command.ComparesLogs = requested
+	command.ComparesLogs, command.TopicsWithLosses = requested, logreport.NamedLosses(req)
 	for i := range command.Partitions {
 		p := &command.Partitions[i]
 		p.Compared = compared[logreport.Partition{Topic: p.Topic, Partition: p.Partition}]

@@ -36,6 +36,12 @@ func (d *Dispatcher) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) 
 		extension.ClientsSubject.Respond(resp, d.describeClients(*q.Clients))
 	case extension.LivenessSubject.In(q) && d.cfg.Liveness != nil:
 		extension.LivenessSubject.Respond(resp, d.cfg.Liveness())
+	case extension.LossesSubject.In(q) && d.deps.Losses != nil:
+		d.runOnWorker(c, func(ctx context.Context) {
+			extension.LossesSubject.Respond(resp, d.listLosses(ctx, q.Topic))
+			c.respond(resp)
+		})
+		return
 	default:
 		wanted := logDirFilter(req)
 		d.runOnWorker(c, func(context.Context) {

@@ -50,6 +50,10 @@ func (d *Dispatcher) handleScrubberCommand(c *call, req *kmsg.AlterReplicaLogDir
 		respond(kerr.InvalidRequest, err)
 	case !extension.CommandSubject.In(command):
 		return false
+	case command.ClearLosses != nil && d.deps.Losses == nil:
+		respond(kerr.InvalidRequest, errors.New("this broker does not report data losses"))
+	case command.ClearLosses != nil:
+		d.runOnWorker(c, func(ctx context.Context) { respond(kerr.InvalidRequest, d.clearLosses(ctx, *command.ClearLosses)) })
 	case command.Scrub != nil:
 		d.runOnWorker(c, func(context.Context) { respond(kerr.InvalidRequest, d.deps.Scrubber.Scrub(*command.Scrub)) })
 	case command.Skip != nil:

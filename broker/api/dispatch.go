@@ -105,6 +105,7 @@ type Dependencies struct {
 	Authorizer Authorizer    // nil: everything is allowed
 	Tokens     Tokens        // nil: delegation tokens are disabled
 	Scrubber   Scrubber      // nil: damage is not reported
+	Losses     Losses        // nil: data losses are not reported
 	Meter      Meter         // nil: metrics are disabled
 	Quotas     *quota.Quotas // nil: no quotas
 

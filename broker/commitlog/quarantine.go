@@ -87,10 +87,19 @@ func (l *Log) copyToQuarantine(s *segment, pos, offset int64, dir string) error 
 // watermark, it saves all truncated records in a quarantine directory and returns that path. If
 // there is no disk space for them, it truncates nothing.
 func (l *Log) TruncateAndKeep(offset int64) (kept string, err error) {
+	return l.truncateAndKeep(offset, l.HighWatermark())
+}
+
+// TruncateAndKeepAll is like TruncateAndKeep, but saves the records wherever the high watermark is.
+func (l *Log) TruncateAndKeepAll(offset int64) (kept string, err error) {
+	return l.truncateAndKeep(offset, l.EndOffset())
+}
+
+func (l *Log) truncateAndKeep(offset, keepBelow int64) (kept string, err error) {
 	if offset > 0 && offset < l.EndOffset() {
 		offset = max(l.endBefore(offset), min(offset, l.StartOffset()))
 	}
-	if kept, err = l.truncateTo(offset, true); err != nil {
+	if kept, err = l.truncateTo(offset, keepBelow); err != nil {
 		return kept, err
 	}
 	return kept, l.checkpointAboveGaps()

@@ -26,7 +26,14 @@ type ReplicaState struct {
 	Generation int64
 	Absent     int8                    // the doubt for replicas that have no log on this broker
 	Doubts     map[TopicPartition]int8 // the doubt per replica; those with doubt 0 are omitted
+	// Flushed lists, in order, the replicas that have flushed every committed record. AllFlushed says
+	// that of all replicas.
+	Flushed    []TopicPartition
+	AllFlushed bool
 }
+
+// everyReplica is the entry of the replica state file for ReplicaState.AllFlushed.
+var everyReplica = TopicPartition{Topic: "*"}
 
 // DirAtStart describes the state in which Open found a log directory.
 type DirAtStart struct {
@@ -121,9 +128,16 @@ func (m *Manager) CheckpointRecoveryPoints() { m.checkpointRecoveryPoints() }
 
 // encode returns the content of the replica state file, in the layout of Kafka's checkpoints. The
 // first entry holds Generation and Absent. Each other entry holds a topic, a partition and its
-// doubt.
+// doubt, or 0 for a flushed replica: release 1.0.0 skips those entries, and so drops them.
 func (s ReplicaState) encode() []byte {
-	out := fmt.Appendf(nil, "%d\n%d\n%d %d\n", fileformat.CheckpointVersion, len(s.Doubts)+1, s.Generation, s.Absent)
+	flushed := s.Flushed
+	if s.AllFlushed {
+		flushed = []TopicPartition{everyReplica}
+	}
+	out := fmt.Appendf(nil, "%d\n%d\n%d %d\n", fileformat.CheckpointVersion, len(s.Doubts)+len(flushed)+1, s.Generation, s.Absent)
+	for _, tp := range flushed {
+		out = fmt.Appendf(out, "%s %d 0\n", tp.Topic, tp.Partition)
+	}
 	for _, tp := range slices.SortedFunc(maps.Keys(s.Doubts), TopicPartition.Compare) {
 		out = fmt.Appendf(out, "%s %d %d\n", tp.Topic, tp.Partition, s.Doubts[tp])
 	}
@@ -142,15 +156,21 @@ func parseReplicaState(data []byte) (ReplicaState, error) {
 			return err
 		}
 		doubt, err := strconv.ParseUint(fields[len(fields)-1], 10, 2)
-		if first {
+		switch tp := (TopicPartition{fields[0], int32(number)}); {
+		case first:
 			s = ReplicaState{Generation: int64(number), Absent: int8(doubt), Doubts: map[TopicPartition]int8{}}
-		} else if doubt > 0 {
-			s.Doubts[TopicPartition{fields[0], int32(number)}] = int8(doubt)
+		case doubt > 0:
+			s.Doubts[tp] = int8(doubt)
+		case tp == everyReplica:
+			s.AllFlushed = true
+		default:
+			s.Flushed = append(s.Flushed, tp)
 		}
 		return err
 	})
 	if err != nil {
 		return ReplicaState{}, err
 	}
+	slices.SortFunc(s.Flushed, TopicPartition.Compare)
 	return s, nil
 }

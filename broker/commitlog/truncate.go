@@ -27,15 +27,15 @@ import (
 // TruncateTo removes every batch that holds an offset at or above offset. If offset is below the
 // local segments of a tiered log, the log restarts empty at its log start offset.
 func (l *Log) TruncateTo(offset int64) error {
-	if _, err := l.truncateTo(offset, false); err != nil {
+	if _, err := l.truncateTo(offset, 0); err != nil {
 		return err
 	}
 	return l.checkpointAboveGaps()
 }
 
-// truncateTo truncates the log at offset. If keep is set and committed records are removed, it
-// saves them in a quarantine directory and returns that path.
-func (l *Log) truncateTo(offset int64, keep bool) (kept string, err error) {
+// truncateTo truncates the log at offset. If it removes records below keepBelow, it saves all
+// removed records in a quarantine directory and returns that path.
+func (l *Log) truncateTo(offset int64, keepBelow int64) (kept string, err error) {
 	if err := l.Err(); err != nil {
 		return "", err
 	}
@@ -55,7 +55,7 @@ func (l *Log) truncateTo(offset int64, keep bool) (kept string, err error) {
 		if err != nil {
 			return "", l.fail(err)
 		}
-		if keep && max(base, l.StartOffset()) < l.HighWatermark() {
+		if max(base, l.StartOffset()) < keepBelow {
 			if kept, err = l.quarantineTruncated(base); err != nil {
 				return "", err
 			}

@@ -9,6 +9,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/purgatory"
 	"barnabas/broker/vfs"
+	"barnabas/internal/engine/logends"
 	"barnabas/internal/engine/senders"
 	"barnabas/internal/extension/logreport"
 )
@@ -83,9 +84,12 @@ type Config struct {
 	// repaired. The broker must then ask the controller for a LeaderAndIsr request. It must not block.
 	OnReturn func()
 
-	// OnAlone, if set, is called when a leader becomes the only member of its ISR. It must not
-	// block. The broker must then call NextGeneration.
+	// OnAlone, if set, is called when a leader becomes or ceases to be the only member of its ISR.
+	// It must not block. The broker must then call NextGeneration.
 	OnAlone func()
+
+	// LogEnds, if set, tells the next process where each log ended.
+	LogEnds *logends.Table
 
 	// Movers copy replicas between log directories. If it is nil, nothing is copied.
 	Movers Movers
@@ -345,6 +349,8 @@ type LeaderAndISR struct {
 	// ComparesLogs is set if the controller elects leaders by comparing the replicas' logs. The
 	// response must then describe the logs of leaderless partitions.
 	ComparesLogs bool
+	// TopicsWithLosses are those in which an election may have lost committed records.
+	TopicsWithLosses map[string]bool
 }
 
 // LeaderAndISRPartition is the state of one partition in a LeaderAndIsr request.
@@ -367,6 +373,9 @@ type LeaderAndISRPartition struct {
 	controllerComparesLogs bool            // a copy of the request's ComparesLogs
 	doubt                  logreport.Doubt // whether this broker's replica may lack committed records
 	awaited                bool            // see Manager.mustAwaitResult
+	flushRecorded          bool            // see core.flushRecorded
+	topicHasLosses         bool            // from the request's TopicsWithLosses
+	acceptedLoss           *logreport.Log  // the log of a new leader that ends below its checkpoints
 }
 
 // PartitionError is the outcome for one partition of a controller request; Err nil is success.
@@ -374,7 +383,7 @@ type PartitionError struct {
 	TP      commitlog.TopicPartition
 	TopicID commitlog.TopicID
 	Err     error
-	Log     *logreport.Log // describes the log of a leaderless replica, if the request has ComparesLogs
+	Log     *logreport.Log // describes the log of a leaderless replica or a short leader, if the request has ComparesLogs
 	Damaged bool           // the log waits for a repair; set only if the request has ComparesLogs
 }
 

@@ -45,6 +45,9 @@ type core struct {
 	// flush and durable are used by a leader that commits only flushed records (flush_policy.go).
 	flush   FlushPolicy
 	durable commitlog.Position // the log is known to be on disk up to here, in this leader epoch
+	// flushRecorded is set while the log directories may say that this replica has flushed every
+	// committed record (flush_record.go).
+	flushRecorded bool
 
 	brokers    map[int32]BrokerInfo // the live brokers; the map is replaced whole, never changed in place
 	brokerDown func(id int32) bool  // reports whether a broker is fenced as silent or stalled; may be nil

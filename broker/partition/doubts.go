@@ -4,15 +4,17 @@ package partition
 // without I/O, which replicas are in doubt; incomplete_logs.go acts on the doubts, and
 // logdir_generation.go stores them.
 //
-// Doubts are raised at startup, from the state of the log directories. A doubt ends when the
-// replica is seen outside the ISR, which it can rejoin only by catching up, or when the controller
-// has compared its log with those of the other replicas.
+// Doubts are raised at startup, from the state of the log directories. A crash raises one unless the
+// log reaches the end that the previous process had (package logends), or had flushed all committed
+// records (flush_record.go). A doubt ends when the replica is seen outside the ISR, which it can
+// rejoin only by catching up, or when the controller has compared its log with the others.
 
 import (
 	"maps"
 	"slices"
 
 	"barnabas/broker/commitlog"
+	"barnabas/internal/engine/logends"
 	"barnabas/internal/extension/logreport"
 )
 
@@ -22,28 +24,37 @@ type lossDoubts struct {
 	// forMissingLogs is the doubt that applies to replicas without a log. It is cleared by the
 	// first LeaderAndIsr request, which names all replicas of the broker.
 	forMissingLogs logreport.Doubt
-	unsaved        bool
+	// flushed has the replicas with a flush record. A false entry is a revoked record that may still
+	// be on disk.
+	flushed    map[commitlog.TopicPartition]bool
+	allFlushed bool
+	unsaved    bool
 }
 
 // foundLog describes a log found at startup.
 type foundLog struct {
 	tp       commitlog.TopicPartition
 	dir      string
+	end      int64
 	recovery commitlog.Recovery
 }
 
-// Recorded is the state that ZooKeeper has stored about a starting broker.
+// Recorded is what is known of a starting broker from outside its log directories.
 type Recorded struct {
 	Generation int64 // generation of its log directories; 0 if Kafka or an older release ran last
 	HasTopics  bool  // the cluster has topics, so the broker may have had replicas
+
+	LogEnds logends.Previous // where the logs of the previous process ended
 }
 
 // doubtsAtStart derives the doubts from the state of the log directories at startup.
 func doubtsAtStart(dirs []commitlog.DirAtStart, logs []foundLog, recorded Recorded) lossDoubts {
 	d := lossDoubts{byPartition: map[commitlog.TopicPartition]logreport.Doubt{}}
-	ofDir := map[string]logreport.Doubt{}
+	d.flushed, d.allFlushed = flushRecordsIn(dirs)
+	ofDir, generations := map[string]logreport.Doubt{}, map[string]int64{}
 	var newest commitlog.ReplicaState
 	for _, dir := range dirs {
+		generations[dir.Path] = dir.State.Generation
 		switch {
 		case dir.State.Generation < recorded.Generation, dir.Blank && dir.State.Generation == 0 && recorded.HasTopics:
 			ofDir[dir.Path] = logreport.Suspect
@@ -64,10 +75,14 @@ func doubtsAtStart(dirs []commitlog.DirAtStart, logs []foundLog, recorded Record
 	hosted := make(map[commitlog.TopicPartition]bool, len(logs))
 	for _, l := range logs {
 		hosted[l.tp] = true
-		d.raise(l.tp, ofDir[l.dir])
-		// Any truncation during recovery raises a doubt. A damaged batch above the recovery point
-		// looks like a torn write, but it may have been committed after the last checkpoint.
-		if l.recovery.Truncated > 0 || l.recovery.LostCommitted() {
+		end, known := recorded.LogEnds.End(generations[l.dir], l.tp.Topic, l.tp.Partition)
+		whole := known && l.end >= end
+		if ofDir[l.dir] != logreport.Crashed || !whole && (known || !d.allFlushed && !d.flushed[l.tp]) {
+			d.raise(l.tp, ofDir[l.dir])
+		}
+		// A damaged batch above the recovery point looks like a torn write, but it may have been
+		// committed after the last checkpoint.
+		if l.recovery.Truncated > 0 && !whole || l.recovery.LostCommitted() {
 			d.raise(l.tp, logreport.Suspect)
 		}
 	}
@@ -79,6 +94,50 @@ func doubtsAtStart(dirs []commitlog.DirAtStart, logs []foundLog, recorded Record
 		}
 	}
 	return d
+}
+
+// flushRecordsIn returns the flush records on which all directories agree. One that was offline has
+// missed the later changes.
+func flushRecordsIn(dirs []commitlog.DirAtStart) (flushed map[commitlog.TopicPartition]bool, all bool) {
+	flushed = map[commitlog.TopicPartition]bool{}
+	for _, dir := range dirs {
+		for _, tp := range dir.State.Flushed {
+			flushed[tp] = !slices.ContainsFunc(dirs, func(o commitlog.DirAtStart) bool {
+				_, found := slices.BinarySearchFunc(o.State.Flushed, tp, commitlog.TopicPartition.Compare)
+				return !found
+			})
+		}
+	}
+	return flushed, !slices.ContainsFunc(dirs, func(o commitlog.DirAtStart) bool { return !o.State.AllFlushed })
+}
+
+// setFlushed adds or revokes a replica's flush record.
+func (d *lossDoubts) setFlushed(tp commitlog.TopicPartition, flushed bool) {
+	if _, recorded := d.flushed[tp]; recorded || flushed {
+		if d.flushed == nil {
+			d.flushed = map[commitlog.TopicPartition]bool{}
+		}
+		d.flushed[tp] = flushed
+	}
+}
+
+// reviewFlushRecord precedes each role change. It revokes the flush record of a replica that is to
+// follow.
+func (d *lossDoubts) reviewFlushRecord(self int32, o *LeaderAndISRPartition) {
+	tp := commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}
+	if _, o.flushRecorded = d.flushed[tp]; o.flushRecorded && o.Leader != self && o.Leader != None {
+		d.flushed[tp], d.unsaved = false, true
+	}
+}
+
+// forgetRevoked forgets the revoked flush records that are not in saved, the state now on disk.
+func (d *lossDoubts) forgetRevoked(saved commitlog.ReplicaState) {
+	//purecore:anyorder each entry is judged by itself
+	for tp, flushed := range d.flushed {
+		if _, onDisk := slices.BinarySearchFunc(saved.Flushed, tp, commitlog.TopicPartition.Compare); !flushed && !onDisk {
+			delete(d.flushed, tp)
+		}
+	}
 }
 
 func (d *lossDoubts) raise(tp commitlog.TopicPartition, to logreport.Doubt) {
@@ -100,6 +159,7 @@ func (d *lossDoubts) applyState(self int32, o *LeaderAndISRPartition, hasLog boo
 	if !hasLog {
 		d.raise(tp, d.forMissingLogs)
 	}
+	d.reviewFlushRecord(self, o)
 	switch doubt := d.byPartition[tp]; {
 	case doubt == logreport.None:
 	case o.IsNew && o.LeaderEpoch == 0, o.Compared, !slices.Contains(o.ISR, self), isOnlyCopy(self, o):
@@ -107,10 +167,6 @@ func (d *lossDoubts) applyState(self int32, o *LeaderAndISRPartition, hasLog boo
 	case doubt == logreport.Suspect:
 	case !o.controllerComparesLogs:
 		d.drop(tp) // this controller does not compare logs, so nothing can verify the replica
-	case doubt == logreport.Crashed && len(o.ISR) == 1:
-		// The checkpoints of the last ISR member cover all records that the other replicas have:
-		// see NextGeneration.
-		d.drop(tp)
 	default:
 		d.raise(tp, logreport.Unverified)
 	}
@@ -142,5 +198,8 @@ func (d *lossDoubts) toReplicaState(generation int64) commitlog.ReplicaState {
 	for tp, doubt := range d.byPartition {
 		s.Doubts[tp] = int8(doubt)
 	}
+	s.AllFlushed = d.allFlushed
+	s.Flushed = slices.DeleteFunc(slices.SortedFunc(maps.Keys(d.flushed), commitlog.TopicPartition.Compare),
+		func(tp commitlog.TopicPartition) bool { return !d.flushed[tp] })
 	return s
 }

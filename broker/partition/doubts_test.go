@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/integration/purecore"
+	"barnabas/internal/engine/logends"
 	"barnabas/internal/extension/logreport"
 )
 
@@ -33,6 +34,7 @@ func newDoubtsWorld(t *testing.T) *doubtsWorld {
 }
 
 func (w *doubtsWorld) begin() {
+	w.recorded.LogEnds = w.m.cfg.LogEnds.Previous()
 	SaveDoubts(w.logs, w.recorded, quiet())
 	w.m.LoadDoubts(w.recorded)
 	var stored bool
@@ -67,14 +69,14 @@ func TestWhichReplicasMayLackRecordsAtStartup(t *testing.T) {
 		isr    []int32
 		want   logreport.Doubt
 	}{
-		"a clean stop":                {nil, everyReplica, logreport.None},
-		"a crash of the last member":  {[]string{cleanMarker}, []int32{1}, logreport.None},
-		"a crash among other members": {[]string{cleanMarker}, everyReplica, logreport.Unverified},
-		"an emptied directory":        {[]string{"."}, []int32{1}, logreport.Suspect},
-		"a missing partition":         {[]string{"a-0"}, []int32{1}, logreport.Suspect},
-		"a missing segment":           {[]string{"a-0/00000000000000000000.log"}, []int32{1}, logreport.Suspect},
-		"an older generation":         {[]string{"barnabas-replica-state"}, []int32{1}, logreport.Suspect},
-		"outside the ISR":             {[]string{"."}, []int32{2}, logreport.None},
+		"a clean stop":                         {nil, everyReplica, logreport.None},
+		"a crash of an unrecorded last member": {[]string{cleanMarker}, []int32{1}, logreport.Unverified},
+		"a crash among other members":          {[]string{cleanMarker}, everyReplica, logreport.Unverified},
+		"an emptied directory":                 {[]string{"."}, []int32{1}, logreport.Suspect},
+		"a missing partition":                  {[]string{"a-0"}, []int32{1}, logreport.Suspect},
+		"a missing segment":                    {[]string{"a-0/00000000000000000000.log"}, []int32{1}, logreport.Suspect},
+		"an older generation":                  {[]string{"barnabas-replica-state"}, []int32{1}, logreport.Suspect},
+		"outside the ISR":                      {[]string{"."}, []int32{2}, logreport.None},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newDoubtsWorld(t)
@@ -168,4 +170,71 @@ func TestLastISRMemberWritesCheckpointsBeforeTheLogDirGenerationRises(t *testing
 		require.NoError(t, err)
 		require.Contains(t, string(text), line, name)
 	}
+}
+
+// doubtAfterCrash restarts the broker without its clean shutdown marker.
+func (w *doubtsWorld) doubtAfterCrash(isr []int32) logreport.Doubt {
+	w.restart(cleanMarker)
+	return w.applyWithLogComparison(w.partitionState(None, everyReplica, isr)).Doubt
+}
+
+func TestTheLastISRMemberIsTrustedAfterAPowerCutOnlyWhileItHasAFlushRecord(t *testing.T) {
+	recorded := func() *doubtsWorld {
+		w := newDoubtsWorld(t)
+		w.recorded.Generation, _ = w.m.NextGeneration()
+		return w
+	}
+	commitsFlushedOnly := func(w *doubtsWorld) bool {
+		p := w.m.lookup(topicA)
+		p.state.Lock()
+		defer p.state.Unlock()
+		return p.state.commitsFlushedOnly()
+	}
+	w := recorded()
+	require.Equal(t, logreport.None, w.doubtAfterCrash([]int32{1}))
+	require.Equal(t, logreport.None, w.doubtAfterCrash([]int32{1}), "the record outlasts a restart")
+	w.lead(everyReplica, everyReplica)
+	require.True(t, commitsFlushedOnly(w), "the record is still on disk")
+
+	w = recorded()
+	w.fetchAsFollower(2, 3)
+	require.Len(t, w.m.lookup(topicA).Status().ISR, 2)
+	require.True(t, commitsFlushedOnly(w), "the record is still on disk")
+	w.recorded.Generation, _ = w.m.NextGeneration()
+	require.False(t, commitsFlushedOnly(w))
+	require.Equal(t, logreport.Unverified, w.doubtAfterCrash([]int32{1}))
+
+	w = recorded()
+	w.follow(everyReplica)
+	require.Equal(t, logreport.Unverified, w.doubtAfterCrash([]int32{1}))
+
+	w = recorded()
+	w.m.TakeRoles([]LeaderAndISRPartition{w.partitionState(2, everyReplica, everyReplica)})
+	require.Equal(t, logreport.Unverified, w.doubtAfterCrash([]int32{1}))
+}
+
+func TestAKilledBrokerIsTrustedIfItsLogEndsWhereItDid(t *testing.T) {
+	running := func() *doubtsWorld {
+		w := newDoubtsWorld(t)
+		w.memory = &logends.Heap{}
+		w.restart()
+		w.lead(everyReplica, everyReplica)
+		require.NoError(t, w.produceAndWait(1, batch(1, 10)).Err)
+		return w
+	}
+	w := running()
+	require.Equal(t, logreport.None, w.doubtAfterCrash(everyReplica))
+	require.Equal(t, logreport.None, w.doubtAfterCrash(everyReplica), "killed again before it had a role")
+
+	w = running()
+	w.m.cfg.LogEnds.Track("a", 0, 5) // it had one more record, which no checkpoint covers
+	require.Equal(t, logreport.Unverified, w.doubtAfterCrash(everyReplica))
+
+	w = running()
+	w.m.cfg.LogEnds.Invalidate()
+	require.Equal(t, logreport.Unverified, w.doubtAfterCrash(everyReplica), "an fsync has failed")
+
+	w = running()
+	w.memory = &logends.Heap{}
+	require.Equal(t, logreport.Unverified, w.doubtAfterCrash(everyReplica), "the host has rebooted")
 }

@@ -29,7 +29,7 @@ import (
 // reason followers flush as under FlushAlways while their leader is such a replica.
 //
 // A topic with a single replica is not flushed, because its owner chose that level of durability.
-// The flush policy is not visible on the wire, on disk or in ZooKeeper.
+// flush_record.go tells the next process which replicas were flushed.
 //
 // FlushAlways does the same in every ISR and for topics of one replica, and a follower flushes what
 // it was sent before its next fetch tells the leader that it has it. Then the power failure of all
@@ -41,7 +41,7 @@ func (c *core) commitsFlushedOnly() bool {
 	if c.role != roleLeader {
 		return false
 	}
-	return c.flush == FlushAlways || (c.flush == FlushThinISR && len(c.remotes) > 0 && c.mayBeOnlyISRMember())
+	return c.flush == FlushAlways || c.flushRecorded || (c.flush == FlushThinISR && len(c.remotes) > 0 && c.mayBeOnlyISRMember())
 }
 
 // mayBeOnlyISRMember reports whether the committed or the proposed ISR has no follower to rely on

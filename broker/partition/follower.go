@@ -51,7 +51,7 @@ func (p *Partition) FollowerState(epoch int32) (FollowerState, error) {
 	if err != nil {
 		return FollowerState{}, err
 	}
-	s := stateOf(log)
+	s := p.stateOf(log)
 	if p.state.flushesAsFollower() && log.RecoveryPoint() < s.End {
 		err = log.Flush()
 	}
@@ -65,8 +65,11 @@ func (p *Partition) FlushesAsFollower() bool {
 	return p.state.flushesAsFollower()
 }
 
-func stateOf(log *commitlog.Log) FollowerState {
+// stateOf returns the offsets of a follower's log, whose end the next fetch acknowledges. The caller
+// holds role.
+func (p *Partition) stateOf(log *commitlog.Log) FollowerState {
 	s := FollowerState{Start: log.StartOffset(), End: log.EndOffset(), HighWatermark: log.HighWatermark(), LatestEpoch: None}
+	p.role.logEnd.Set(s.End)
 	// After a message format downgrade the leader clears its leader epochs, and rejects a fetch
 	// that names one.
 	if e, ok := log.LatestEpoch(); ok && log.Config().Format == commitlog.FormatV2 {
@@ -106,22 +109,22 @@ func (p *Partition) appendFetched(f Fetched) (FollowerState, bool, error) {
 		return FollowerState{}, false, err
 	}
 	if end := log.EndOffset(); f.Offset != end {
-		return stateOf(log), false, fmt.Errorf("fetched from offset %d, but the log end offset is %d", f.Offset, end)
+		return p.stateOf(log), false, fmt.Errorf("fetched from offset %d, but the log end offset is %d", f.Offset, end)
 	}
 	if err := p.truncateUnverifiedLog(log, f); err != nil {
-		return stateOf(log), false, err
+		return p.stateOf(log), false, err
 	}
 	if len(f.Records) > 0 {
 		if err := p.restartAtFetchedBatch(log, f); err != nil {
-			return stateOf(log), false, err
+			return p.stateOf(log), false, err
 		}
 		if _, err := log.AppendAsFollower(f.Records); err != nil {
-			return stateOf(log), false, err
+			return p.stateOf(log), false, err
 		}
 		p.countReplicated(len(f.Records))
 		if p.state.flushesAsFollower() { // the next fetch offset acknowledges these records
 			if err := log.Flush(); err != nil {
-				return stateOf(log), false, err
+				return p.stateOf(log), false, err
 			}
 		}
 	}
@@ -136,13 +139,13 @@ func (p *Partition) appendFetched(f Fetched) (FollowerState, bool, error) {
 	}
 	if start := min(f.LogStartOffset, log.HighWatermark()); start > log.StartOffset() {
 		if _, err := log.AdvanceStartOffset(start, "leader offset increment"); err != nil {
-			return stateOf(log), moved, err
+			return p.stateOf(log), moved, err
 		}
 	}
 	if err := checkOffsets(log); err != nil {
-		return stateOf(log), moved, invariantError{err}
+		return p.stateOf(log), moved, invariantError{err}
 	}
-	return stateOf(log), moved, nil
+	return p.stateOf(log), moved, nil
 }
 
 // truncateUnverifiedLog empties a follower's log in one case: the log ends at the leader's log
@@ -189,7 +192,11 @@ func (p *Partition) restartAtFetchedBatch(log *commitlog.Log, f Fetched) error {
 // TruncateTo truncates a follower's log to the offset where it diverges from the leader's.
 func (p *Partition) TruncateTo(epoch int32, offset int64) (FollowerState, error) {
 	return p.truncate(epoch, func(log *commitlog.Log) error {
-		kept, err := log.TruncateAndKeep(offset)
+		truncate := log.TruncateAndKeep
+		if p.role.keepsTruncated {
+			truncate = log.TruncateAndKeepAll
+		}
+		kept, err := truncate(offset)
 		if kept != "" {
 			p.m.cfg.Log.WithField("partition", p.tp.String()).Warnf(
 				"Keeping the committed records that the leader does not have in %s; read them with kafka-dump-log --print-data-log --files", kept)
@@ -209,12 +216,12 @@ func (p *Partition) truncate(epoch int32, do func(*commitlog.Log) error) (Follow
 	log, err := p.followerLog(epoch)
 	var s FollowerState
 	if err == nil {
-		before := stateOf(log)
+		before := p.stateOf(log)
 		p.role.truncating.Lock()
 		err = do(log)
 		p.role.truncating.Unlock()
 		p.reportChange()
-		s = stateOf(log)
+		s = p.stateOf(log)
 		p.reportTruncation(p.state.leader, epoch, before, s)
 		if err == nil {
 			if e := checkOffsets(log); e != nil {

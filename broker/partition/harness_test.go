@@ -14,6 +14,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
+	"barnabas/internal/engine/logends"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -82,7 +83,8 @@ type world struct {
 	m         *Manager
 	isr       *acceptingChanger
 	fetchers  *recordingFetchers
-	epoch     int32 // leader epoch of the latest LeaderAndIsr request
+	memory    *logends.Heap // the host's shared memory; nil if it has none
+	epoch     int32         // leader epoch of the latest LeaderAndIsr request
 }
 
 func newWorld(t testing.TB) *world {
@@ -104,7 +106,11 @@ func (w *world) open() {
 	})
 	require.NoError(w.t, err)
 	w.logs = logs
-	w.m = NewManager(Config{BrokerID: 1, ReplicaLagTimeMax: time.Hour, Flush: w.flush, FS: w.fs, Log: quiet(), Now: time.Now, Selector: RackAware{}}, logs, w.isr, w.fetchers)
+	var ends *logends.Table
+	if w.memory != nil {
+		ends = logends.New(w.memory)
+	}
+	w.m = NewManager(Config{BrokerID: 1, LogEnds: ends, ReplicaLagTimeMax: time.Hour, Flush: w.flush, FS: w.fs, Log: quiet(), Now: time.Now, Selector: RackAware{}}, logs, w.isr, w.fetchers)
 	w.m.SetAliveBrokers(map[int32]BrokerInfo{1: {Rack: "a"}, 2: {Rack: "b"}, 3: {Rack: "c"}})
 	w.m.SetBrokerEpoch(100)
 }

@@ -76,11 +76,13 @@ func (m *Manager) clearLossOutsideISR(log *commitlog.Log, o *LeaderAndISRPartiti
 }
 
 // describeLogs adds a description of each leaderless replica's log to the response, so that a
-// Barnabas controller can elect the replica with the most complete log.
+// Barnabas controller can elect the replica with the most complete log. It also describes a leader's
+// log that lacks committed records, which the controller records as a loss.
 func (m *Manager) describeLogs(req *LeaderAndISR, each []PartitionError) {
 	var doubted []string
 	for i := range req.Partitions {
 		o, out := &req.Partitions[i], &each[i]
+		out.Log = o.acceptedLoss
 		if o.Leader != None || errors.Is(out.Err, kerr.KafkaStorageError) {
 			continue
 		}

@@ -460,9 +460,8 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error
 	}
 	p.state.lead(now, o, end, log.HighWatermarkPosition(), log.RecoveryPoint())
 	p.leadership.Store(int64(o.LeaderEpoch) + 1)
-	if !wasAlone && p.state.isOnlyISRMember() {
-		p.m.recordOnlyISRMember(p)
-	}
+	p.state.flushRecorded = o.flushRecorded
+	p.noteISRLocked(wasAlone)
 	p.reportChange()
 	s := actions{highWatermark: p.state.maybeRaiseHighWatermark(now, end, log.Config().MinInsync)}
 	p.applyStep(log, &s)
@@ -488,6 +487,7 @@ func (p *Partition) becomeFollower(o *LeaderAndISRPartition) error {
 	if p.state.role == roleLeader {
 		p.role.term++
 	}
+	p.role.keepsTruncated = o.topicHasLosses
 	p.state.Lock()
 	p.state.follow(o)
 	p.leadership.Store(0)
@@ -531,7 +531,7 @@ func (p *Partition) makeLogLocked(o *LeaderAndISRPartition) error {
 		}
 		log.OnStartMoved(p.reportChange)
 		p.role.Lock()
-		p.role.log = log
+		p.role.log, p.role.logEnd = log, m.cfg.LogEnds.Track(p.tp.Topic, p.tp.Partition, log.EndOffset())
 		p.resumeMoveLocked()
 		p.role.Unlock()
 	}

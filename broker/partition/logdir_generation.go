@@ -5,13 +5,11 @@ package partition
 // and stores it in each log directory and then in ZooKeeper. At startup it suspects a directory
 // whose generation is behind ZooKeeper's.
 //
-// A generation begins at each start, at each clean shutdown, and when a leader becomes the last
-// member of its ISR. Until a leader is the last member, other ISR members can confirm its log. From
-// then on its checkpoints cover all records that the other replicas have.
+// A generation begins at each start, at each clean shutdown, and when a leader becomes or ceases to
+// be the last member of its ISR. Until a leader is the last member, other ISR members can confirm its
+// log. From then on its checkpoints cover all records that the other replicas have.
 
 import (
-	"maps"
-	"slices"
 	"sync"
 
 	"github.com/sirupsen/logrus"
@@ -22,6 +20,8 @@ import (
 
 // doubtState holds the Manager's log directory generation and doubts.
 type doubtState struct {
+	advancing sync.Mutex // held by NextGeneration, and locked before Manager.requests
+
 	// saving is held while the state is stored. A LeaderAndIsr request that changes no doubt does
 	// not take it, and so is not blocked by a stalled disk.
 	saving sync.Mutex
@@ -30,9 +30,9 @@ type doubtState struct {
 	logDirGeneration int64
 	doubts           lossDoubts
 
-	onlyISRMember struct {
+	changedISRs struct {
 		sync.Mutex
-		since map[*Partition]bool // leaders that became the last ISR member in this generation
+		of map[*Partition]bool // leaders that became or ceased to be the last ISR member in this generation
 	}
 }
 
@@ -62,7 +62,12 @@ func (m *Manager) LoadDoubts(recorded Recorded) {
 	v := &m.doubtState
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	recorded.LogEnds = m.cfg.LogEnds.Previous()
 	v.doubts, v.logDirGeneration = checkDirs(m.logs, m.logs.DirsAtStart(), recorded, m.cfg.Log)
+	m.cfg.LogEnds.Reset()
+	for _, l := range m.logs.All() {
+		m.cfg.LogEnds.Track(l.TP().Topic, l.TP().Partition, l.EndOffset())
+	}
 }
 
 func checkDirs(logs *commitlog.Manager, dirs []commitlog.DirAtStart, recorded Recorded, log *logrus.Entry) (d lossDoubts, generation int64) {
@@ -76,7 +81,7 @@ func checkDirs(logs *commitlog.Manager, dirs []commitlog.DirAtStart, recorded Re
 	}
 	var found []foundLog
 	for _, l := range logs.All() {
-		found = append(found, foundLog{l.TP(), l.ParentDir(), l.Recovery()})
+		found = append(found, foundLog{l.TP(), l.ParentDir(), l.EndOffset(), l.Recovery()})
 	}
 	return doubtsAtStart(dirs, found, recorded), generation
 }
@@ -84,25 +89,19 @@ func checkDirs(logs *commitlog.Manager, dirs []commitlog.DirAtStart, recorded Re
 // NextGeneration begins a generation in the log directories, and returns it for ZooKeeper. It
 // returns false if no directory could store it.
 func (m *Manager) NextGeneration() (generation int64, ok bool) {
-	v := &m.doubtState
-	v.onlyISRMember.Lock()
-	alone := slices.SortedFunc(maps.Keys(v.onlyISRMember.since), func(a, b *Partition) int { return a.tp.Compare(b.tp) })
-	v.onlyISRMember.since = nil
-	v.onlyISRMember.Unlock()
-	for _, p := range alone {
-		// Flush, so that the recovery point covers all committed records. A new leader's high
-		// watermark may not cover them yet.
-		if log := p.Log(); log != nil && m.cfg.Flush != FlushAsKafka && log.RecoveryPoint() < log.EndOffset() {
-			// An error needs no handling: it has already taken the directory offline, or the log
-			// was deleted.
-			_ = log.Flush()
-		}
-	}
-	if len(alone) > 0 {
+	m.doubtState.advancing.Lock()
+	defer m.doubtState.advancing.Unlock()
+	changed := m.takeChangedISRs()
+	m.updateFlushRecords(changed)
+	if len(changed) > 0 {
 		m.logs.CheckpointRecoveryPoints()
 		m.logs.CheckpointHighWatermarks()
 	}
-	return m.saveDoubts(1)
+	generation, ok = m.saveDoubts(1)
+	for _, p := range changed {
+		p.commitUnflushedIfUnrecorded()
+	}
+	return generation, ok
 }
 
 // saveDoubts stores the doubts, with the generation incremented by step.
@@ -114,7 +113,13 @@ func (m *Manager) saveDoubts(step int64) (generation int64, ok bool) {
 	v.logDirGeneration += step
 	state := v.doubts.toReplicaState(v.logDirGeneration)
 	v.mu.Unlock()
-	return state.Generation, m.logs.SaveReplicaState(state)
+	m.cfg.LogEnds.SetGeneration(state.Generation)
+	if ok = m.logs.SaveReplicaState(state); ok {
+		v.mu.Lock()
+		v.doubts.forgetRevoked(state)
+		v.mu.Unlock()
+	}
+	return state.Generation, ok
 }
 
 // updateAndSaveDoubts applies change to the doubts and returns once they are stored. Its caller
@@ -135,27 +140,6 @@ func (m *Manager) updateAndSaveDoubts(change func(*lossDoubts)) {
 	}
 }
 
-// isOnlyISRMember reports whether this leader has followers, but none of them is in the ISR.
-// Replicas that a reassignment is adding do not count as ISR members here.
-func (c *core) isOnlyISRMember() bool {
-	return c.role == roleLeader && len(c.remotes) > 0 && !slices.ContainsFunc(c.isr, c.isOtherNonAddingReplica)
-}
-
-// recordOnlyISRMember records that p has become the only ISR member of a partition that has
-// followers.
-func (m *Manager) recordOnlyISRMember(p *Partition) {
-	alone := &m.doubtState.onlyISRMember
-	alone.Lock()
-	if alone.since == nil {
-		alone.since = map[*Partition]bool{}
-	}
-	alone.since[p] = true
-	alone.Unlock()
-	if m.cfg.OnAlone != nil {
-		m.cfg.OnAlone()
-	}
-}
-
 // reviewDoubts updates the doubts from a LeaderAndIsr request, and marks the request's partitions
 // that remain in doubt. The doubts must be stored before a log is created or written to, which
 // would erase the evidence.
@@ -163,7 +147,7 @@ func (m *Manager) reviewDoubts(d *lossDoubts, req *LeaderAndISR) {
 	remaining := map[commitlog.TopicPartition]logreport.Doubt{}
 	for i := range req.Partitions {
 		o := &req.Partitions[i]
-		o.controllerComparesLogs = req.ComparesLogs
+		o.controllerComparesLogs, o.topicHasLosses = req.ComparesLogs, req.TopicsWithLosses[o.Topic]
 		tp := commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}
 		log := m.logs.Get(tp)
 		// LacksCommitted can also become true after startup, when a log directory is reopened.
@@ -177,6 +161,8 @@ func (m *Manager) reviewDoubts(d *lossDoubts, req *LeaderAndISR) {
 		o.doubt = d.byPartition[tp]
 		if o.doubt != logreport.None {
 			remaining[tp] = o.doubt
+		} else if o.Leader == m.cfg.BrokerID && log != nil && log.LacksCommitted() {
+			o.acceptedLoss = describeLog(log, logreport.None)
 		}
 	}
 	anyOffline := m.logs.OfflineDir() != ""

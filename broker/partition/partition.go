@@ -10,6 +10,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/purgatory"
+	"barnabas/internal/engine/logends"
 )
 
 // Partition is one replica on this broker: its state machine (core), its log and its waiting
@@ -29,7 +30,8 @@ type Partition struct {
 	// enough to read them. Where a comment says that the caller holds role, io does as well.
 	role struct {
 		sync.RWMutex
-		log *commitlog.Log // nil before the first LeaderAndIsr request
+		log    *commitlog.Log // nil before the first LeaderAndIsr request
+		logEnd *logends.Cell  // tells the next process where the log ended; may be nil
 		// the future log in another log directory; nil unless the replica is being moved. Only role
 		// guards it.
 		future *commitlog.Log
@@ -37,6 +39,9 @@ type Partition struct {
 		// KAFKA_STORAGE_ERROR or NOT_LEADER_OR_FOLLOWER.
 		dead error
 		term int64 // incremented when the replica stops leading
+		// keepsTruncated is set if the leader may lack committed records, so that this follower's
+		// records above its high watermark may be their last copy.
+		keepsTruncated bool
 
 		// truncating is held while the log is truncated and while it is copied to the future log.
 		// So the log is not truncated between its comparison with the future log and the copy. It
@@ -220,6 +225,7 @@ func (p *Partition) leaderHint() (id, epoch int32) {
 // applyStep copies the core's high watermark to the log and checks the invariants; a violation goes
 // into s.broken. The caller holds role and state.
 func (p *Partition) applyStep(log *commitlog.Log, s *actions) {
+	p.role.logEnd.Set(log.EndOffset())
 	s.flush = p.state.wantsFlush(log.EndOffset())
 	if s.highWatermark {
 		log.SetHighWatermarkPosition(p.state.hw)
@@ -323,9 +329,7 @@ func (p *Partition) handleISRResponse(serial int64, got ISRChanged, err error) {
 	before, wasAlone := p.state.isr, p.state.isOnlyISRMember()
 	s := p.state.handleISRResponse(p.m.cfg.Now(), serial, got, err, log.EndPosition(), minISR)
 	p.applyStep(log, &s)
-	if !wasAlone && p.state.isOnlyISRMember() {
-		p.m.recordOnlyISRMember(p)
-	}
+	p.noteISRLocked(wasAlone)
 	p.reportChange()
 	isr, epoch, retry := p.state.isr, p.state.partitionEpoch, p.state.inFlight != nil
 	p.state.Unlock()

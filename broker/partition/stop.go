@@ -120,6 +120,7 @@ func (m *Manager) removeReplica(tp commitlog.TopicPartition, do func(commitlog.T
 		p.forgetFuture()
 		p.shutDown(kerr.NotLeaderForPartition)
 	}
+	m.cfg.LogEnds.Forget(tp.Topic, tp.Partition)
 	return errors.Join(do(tp), m.logs.DeleteFuture(tp))
 }
 

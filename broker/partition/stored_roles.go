@@ -24,7 +24,17 @@ func (m *Manager) TakeRoles(states []LeaderAndISRPartition) {
 	results := make([]PartitionError, len(states))
 	for i, o := range states {
 		results[i].TP = commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}
+		// An election that loses records follows an epoch without a leader, which this replica missed.
+		if p := m.lookup(results[i].TP); p != nil && !slices.Contains(o.ISR, m.cfg.BrokerID) {
+			_, epoch := p.leaderHint()
+			states[i].topicHasLosses = o.LeaderEpoch > epoch+1
+		}
 	}
+	m.updateAndSaveDoubts(func(d *lossDoubts) {
+		for i := range states {
+			d.reviewFlushRecord(m.cfg.BrokerID, &states[i])
+		}
+	})
 	m.changeRoles(states, results, nil)
 }
 

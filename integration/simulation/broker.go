@@ -15,6 +15,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/controller"
+	"barnabas/internal/engine/logends"
 	"barnabas/internal/engine/repair"
 	"barnabas/internal/engine/senders"
 	"barnabas/internal/extension/logreport"
@@ -34,6 +35,7 @@ type broker struct {
 	lastSequence map[int32]int
 
 	logs         *commitlog.Driven
+	logEnds      *logends.Table
 	replicas     partition.Driven
 	fetchers     map[int32]*follower // the broker's fetchers, by the id of their leader
 	sessions     *api.DrivenSessions // the fetch session cache, created by fetchSessions
@@ -73,6 +75,10 @@ func newBroker(n *node) *broker {
 	b.coordinators = &coordinators{b: b, shards: map[controller.TopicPartition]*shard{}}
 	b.senders = senders.NewTable(1024)
 	b.isr = &isrChanges{b: b, waiting: map[commitlog.TopicPartition]isrItem{}}
+	if n.logEnds == nil {
+		n.logEnds = &logends.Heap{}
+	}
+	b.logEnds = logends.New(n.logEnds)
 	s := n.s
 	var retentionCheck time.Duration
 	if s.tiers != nil {
@@ -100,7 +106,7 @@ func newBroker(n *node) *broker {
 	}
 	b.replicas = partition.NewDriven(partition.Config{
 		BrokerID: n.id, ReplicaLagTimeMax: lagMax, Flush: policy, FS: n.disk, Log: s.logger(n), Now: s.wallClock, OnRoles: b.onRolesChanged, OnReturn: n.notifyLogDirEvent,
-		OnAlone: b.scheduleDirGeneration, Remote: remote,
+		OnAlone: b.scheduleDirGeneration, Remote: remote, LogEnds: b.logEnds,
 	}, logs.Manager, b.isr, (*brokerFetchers)(b))
 	b.initDirGeneration()
 	b.repairer = b.newRepairer()
@@ -149,6 +155,7 @@ func (b *broker) dirFailed(dir string, err error) {
 		return
 	}
 	b.failed = true
+	b.logEnds.Invalidate()
 	b.n.s.allowTornTails(b.n)
 	b.n.s.w.tracef("node %d: directory %s failed: %v", b.n.id, dir, err)
 	if b.replicas.Manager != nil {
@@ -240,7 +247,7 @@ func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 		request.LiveLeaders[l.BrokerID] = partition.Endpoint{ID: l.BrokerID, Host: l.Host, Port: l.Port}
 	}
 	compared, asked := logreport.Asked(req)
-	request.ComparesLogs = asked
+	request.ComparesLogs, request.TopicsWithLosses = asked, logreport.NamedLosses(req)
 	add := func(topic string, id controller.TopicID, p *kmsg.LeaderAndISRRequestTopicPartition) {
 		request.Partitions = append(request.Partitions, partition.LeaderAndISRPartition{
 			Topic: topic, TopicID: commitlog.TopicID(id), Partition: p.Partition, ControllerEpoch: p.ControllerEpoch, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,

@@ -43,7 +43,10 @@ func (s *Sim) damageFile(n *node) restriction {
 		if n.broker.failed || s.w.now <= n.diskFailsUntil {
 			return diskFaultBesideDamage
 		}
-		return s.restrictionOnFailing(n)
+		if !n.up {
+			return noTarget
+		}
+		return permitted
 	}
 	if r := usable(); r != permitted {
 		return r
@@ -81,8 +84,6 @@ func (s *Sim) damageStoppedBroker(n *node, clean bool) restriction {
 		return r
 	case s.w.now < n.diskFailsUntil:
 		return diskFaultBesideDamage
-	case s.faultsSuspended():
-		return afterPowerLoss
 	}
 	var of []incarnation
 	for _, tp := range t.logs {

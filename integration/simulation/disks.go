@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -28,11 +27,7 @@ var errDisk = errors.New("input/output error")
 // powerCuts lists the ways in which a power cut may lose data that was not synced.
 var powerCuts = slices.DeleteFunc(slices.Clone(vfs.Adversaries), func(a vfs.Adversary) bool { return a == vfs.Everything })
 
-// powerCut crashes a node and loses its unsynced data, but only if the run's flush policy
-// guarantees that committed records survive. With FlushAsKafka it never may. With FlushThinISR,
-// which flushes only while the leader may be the last ISR member, one node fails at a time: the
-// other ISR members stay up until the controller has seen the node return. With FlushAlways there
-// is no restriction.
+// powerCut crashes a node and loses its unsynced data. losses.go says which records that may cost.
 func (s *Sim) powerCut(n *node) restriction {
 	if s.flush == partition.FlushAsKafka {
 		return kafkaFlushPolicy
@@ -49,7 +44,7 @@ func (s *Sim) powerCut(n *node) restriction {
 	s.Done.PowerCuts++
 	how := pick(s.w, powerCuts)
 	s.w.tracef("node %d: loses its power (%s)", n.id, how)
-	s.suspendFailures(n, 12*time.Second)
+	s.beginLosingWrites(n)
 	s.tookEffectWhile(powerCut, n.untilRegistered())
 	n.crash(crashKind(how))
 	s.duringFaults(s.w.between(50*time.Millisecond, 4*time.Second), n.startAgain)
@@ -58,23 +53,21 @@ func (s *Sim) powerCut(n *node) restriction {
 
 // restrictionOnLosingWrites returns what forbids the node to lose unsynced writes now.
 func (s *Sim) restrictionOnLosingWrites(n *node) restriction {
-	if s.flush != partition.FlushThinISR {
-		return permitted
+	if s.flush == partition.FlushThinISR && s.filesAreDamaged() {
+		return diskFaultBesideDamage
 	}
-	r := s.restrictionByOthers(n)
-	if r == permitted && s.unknowinglyLastInISR(n) {
-		return lastMemberUnaware
-	}
-	return r
+	return permitted
 }
 
-// suspendFailures keeps other brokers from failing, under FlushThinISR, while a node that loses
-// unsynced writes recovers.
-func (s *Sim) suspendFailures(n *node, long time.Duration) {
-	if s.flush == partition.FlushThinISR {
-		s.suspendedUntil, n.powerLost = s.w.now+long, s.w.now
-		s.allowSingleReplicaLoss(n)
-		s.planYield()
+// beginLosingWrites is called when a node loses unsynced writes, or is about to.
+func (s *Sim) beginLosingWrites(n *node) {
+	if s.flush != partition.FlushThinISR {
+		return
+	}
+	n.powerLost = s.w.now
+	s.allowSingleReplicaLoss(n)
+	for _, in := range s.replicasOn(n) {
+		s.history(in).lostWrites = true
 	}
 }
 
@@ -119,74 +112,26 @@ func (s *Sim) lastISRMember(n *node) *node {
 	return n
 }
 
-// unknowinglyLastInISR reports whether a controlled shutdown made n the last ISR member and n has
-// not learned of it, so it has not flushed. A power cut now would be a second failure.
-func (s *Sim) unknowinglyLastInISR(n *node) bool {
-	for _, p := range n.broker.everyPartition() {
-		state, led := s.facts.states[s.statePath(p.TP().Topic, p.TP().Partition)]
-		if st := p.Status(); led && slices.Equal(state.ISR, []int32{n.id}) && !(st.IsLeader && st.LeaderEpoch == state.LeaderEpoch) {
-			return true
-		}
-	}
-	return false
-}
-
-// restrictionByOthers returns the restriction for a failure that a power cut of n would overlap.
-func (s *Sim) restrictionByOthers(n *node) restriction {
-	switch {
-	case s.faultsSuspended():
-		return afterPowerLoss
-	case s.filesAreDamaged():
-		return diskFaultBesideDamage
-	case s.filesAreLost() || !s.othersHealthy(n):
-		return otherFailure
-	}
-	return permitted
-}
-
-// othersHealthy reports whether all other nodes are healthy and the controller has handled their
-// earlier failures.
-func (s *Sim) othersHealthy(n *node) bool {
-	c := s.activeController()
-	if c == nil || c.core.Busy() {
-		return false
-	}
-	for _, o := range s.nodes {
-		if o != n && (!o.up || o.stopsAt >= s.w.now || o.paused || o.cutFromZK || o.zk.session == nil ||
-			o.zk.session.expired || !o.zk.connected || o.broker.epoch == 0 || o.broker.failed ||
-			s.w.now < o.diskFullUntil || s.w.now-o.runningSince < 4*time.Second) {
-			return false
-		}
-		if o != n && o.failureDetector != nil && o.failureDetector.fencing.Fenced(o.id) {
-			return false // a fence is a failure too: the controller may yet take o out of an ISR
-		}
-		if l := c.queues[o.id]; o != n && (l == nil || l.to.BrokerEpoch != o.broker.epoch) {
-			return false // the controller has yet to learn of a failure
-		}
-	}
-	return true
-}
-
-// faultsSuspended reports whether further node failures are suspended while a node recovers from a
-// power cut.
-func (s *Sim) faultsSuspended() bool { return s.w.now < s.suspendedUntil }
-
 // recoversFromPowerCut reports whether a node may still be in an ISR although it lost records,
 // because the controller has not noticed its restart.
 func (s *Sim) recoversFromPowerCut(n *node) bool {
 	return s.flush != partition.FlushAlways && n.powerLost > 0 && s.w.now-n.powerLost < 12*time.Second
 }
 
+// mayLackUnsynced reports whether a node's replica may have lost records that it had not synced.
+func (s *Sim) mayLackUnsynced(n *node, in incarnation) bool {
+	return s.recoversFromPowerCut(n) || n.powerLost > 0 && n.incompleteLogs[in] >= tornTail
+}
+
 // breakDisk makes one of a node's next disk operations fail. The broker exits and restarts on a
 // copy of the disk.
 func (s *Sim) breakDisk(n *node) restriction {
-	if r := cmp.Or(s.restrictionOnDiskFault(n), s.restrictionOnLosingWrites(n)); r != permitted {
+	if r := s.restrictionOnDiskFault(n); r != permitted {
 		return r
 	}
 	s.Done.DiskErrors++
 	s.w.tracef("node %d: its disk is about to fail", n.id)
 	n.diskFailsUntil = s.w.now + maxDiskFault + time.Millisecond
-	s.suspendFailures(n, 16*time.Second)
 	left := s.w.rand.IntN(20)
 	kinds := pick(s.w, [][]vfs.OpKind{{vfs.OpSync}, {vfs.OpWrite}, {vfs.OpSync, vfs.OpWrite, vfs.OpCreate, vfs.OpRename, vfs.OpTruncate, vfs.OpSyncDir}})
 	if s.flush == partition.FlushAsKafka {
@@ -204,13 +149,13 @@ func (s *Sim) breakDisk(n *node) restriction {
 // fillDisk fills a node's disk for a while. The broker keeps running with its replicas offline
 // until there is space again.
 func (s *Sim) fillDisk(n *node) restriction {
-	if r := cmp.Or(s.restrictionOnDiskFault(n), s.failureRestriction()); r != permitted {
+	if r := s.restrictionOnDiskFault(n); r != permitted {
 		return r
 	}
 	s.Done.DiskErrors++
 	s.w.tracef("node %d: its disk is about to be full", n.id)
 	left, long := s.w.rand.IntN(20), s.w.between(500*time.Millisecond, maxDiskFault)
-	n.diskFailsUntil, n.diskFullUntil = s.w.now+maxDiskFault+time.Millisecond, s.w.now+long
+	n.diskFailsUntil = s.w.now + maxDiskFault + time.Millisecond
 	n.failDisk(fillDisk, []vfs.OpKind{vfs.OpWrite, vfs.OpCreate}, left, syscall.ENOSPC, long)
 	return permitted
 }
@@ -237,6 +182,9 @@ func (n *node) failDisk(fault faultKind, kinds []vfs.OpKind, succeed int, err er
 		if succeed >= 0 {
 			return nil
 		}
+		if o.Kind == vfs.OpSync {
+			s.beginLosingWrites(n)
+		}
 		if succeed == -1 {
 			s.tookEffectWhile(fault, func() bool { return n.broker.failed || n.broker.epoch == 0 })
 		}
@@ -256,7 +204,7 @@ func (n *node) failDisk(fault faultKind, kinds []vfs.OpKind, succeed int, err er
 func (s *Sim) planOperatorCheck() {
 	s.w.schedule(2*time.Second, func() {
 		for _, n := range s.nodes {
-			if n.up && !n.paused && !n.broker.failed && !s.faultsSuspended() && (s.faultsOver || !s.filesAreLost()) {
+			if n.up && !n.paused && !n.broker.failed && (s.faultsOver || !s.filesAreLost()) {
 				s.replaceDamaged(n)
 			}
 		}
@@ -279,7 +227,9 @@ func (s *Sim) replaceDamaged(n *node) {
 		}
 		s.w.tracef("node %d: the operator removes the damaged replica of %s", n.id, log.TP())
 		dir := log.Dir()
-		n.incompleteLogs[s.incarnation(controller.TopicPartition(log.TP()))] = lostFiles
+		in := s.incarnation(controller.TopicPartition(log.TP()))
+		n.incompleteLogs[in] = lostFiles
+		s.history(in).forgetFlushed(n)
 		n.crash(processCrash)
 		if err := n.disk.RemoveAll(dir); err != nil {
 			panic(err)

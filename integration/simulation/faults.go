@@ -10,18 +10,10 @@ import (
 
 // This file has the faults of processes, sessions and links.
 
-// restrictionOnFailing returns what forbids a failure of the node's process now.
-func (s *Sim) restrictionOnFailing(n *node) restriction {
-	if !n.up {
-		return noTarget
-	}
-	return s.failureRestriction()
-}
-
 // crash kills a node and starts it again, often before ZooKeeper has noticed.
 func (s *Sim) crash(n *node) restriction {
-	if r := s.restrictionOnFailing(n); r != permitted {
-		return r
+	if !n.up {
+		return noTarget
 	}
 	s.Done.Crashes++
 	s.kill(n)
@@ -38,9 +30,6 @@ func (s *Sim) kill(n *node) {
 }
 
 func (s *Sim) pause(n *node) restriction {
-	if r := s.failureRestriction(); r != permitted {
-		return r
-	}
 	if n.up && !n.paused {
 		s.Done.Pauses++
 		s.tookEffectWhile(pause, func() bool { return n.up && n.paused })
@@ -65,8 +54,8 @@ func (s *Sim) breakConnection(n *node) restriction {
 }
 
 func (s *Sim) cutFromZooKeeper(n *node) restriction {
-	if r := s.restrictionOnFailing(n); r != permitted {
-		return r
+	if !n.up {
+		return noTarget
 	}
 	s.Done.Cuts++
 	s.w.tracef("node %d: is cut from ZooKeeper", n.id)
@@ -79,8 +68,8 @@ func (s *Sim) cutFromZooKeeper(n *node) restriction {
 
 // endSession expires a node's ZooKeeper session at once, as when an operator closes it by its id.
 func (s *Sim) endSession(n *node) restriction {
-	if r := s.restrictionOnFailing(n); r != permitted {
-		return r
+	if !n.up {
+		return noTarget
 	}
 	if n.zk.session == nil || n.zk.session.expired {
 		return noTarget
@@ -120,8 +109,8 @@ func (s *Sim) isolate(n *node) restriction {
 	if n.paused {
 		return noTarget
 	}
-	if r := s.restrictionOnFailing(n); r != permitted {
-		return r
+	if !n.up {
+		return noTarget
 	}
 	s.Done.Isolated++
 	s.w.tracef("node %d: cannot reach anybody", n.id)
@@ -135,7 +124,7 @@ func (s *Sim) isolate(n *node) restriction {
 	}
 	long := s.w.between(lagMax, 3*time.Second)
 	s.tookEffect(isolate, long)
-	cutsPower := s.w.chance(0.5) && (!s.only.skips || s.restrictionByOthers(n) == permitted)
+	cutsPower := s.w.chance(0.5)
 	s.duringFaults(long, func() {
 		for _, link := range cut {
 			delete(s.cut, link)
@@ -170,8 +159,8 @@ func (s *Sim) controlledShutdown(n *node) restriction {
 	if n.paused || n.broker.epoch == 0 || c == nil {
 		return noTarget
 	}
-	if r := s.restrictionOnFailing(n); r != permitted {
-		return r
+	if !n.up {
+		return noTarget
 	}
 	req := kmsg.NewPtrControlledShutdownRequest()
 	req.Version, req.BrokerID, req.BrokerEpoch = 3, n.id, n.broker.epoch
@@ -180,9 +169,7 @@ func (s *Sim) controlledShutdown(n *node) restriction {
 	s.tookEffectWhile(controlledShutdown, n.untilRegistered())
 	n.broker.replicas.BeginShutdown()
 	s.deliverBetweenNodes(n, c, func() { c.handleRequest(encodeAndDecode(req), func(kmsg.Response) {}) })
-	left := s.w.between(50*time.Millisecond, time.Second)
-	n.stopsAt = s.w.now + left
-	s.w.schedule(left, func() {
+	s.w.schedule(s.w.between(50*time.Millisecond, time.Second), func() {
 		if n.processID != processID {
 			return
 		}

@@ -28,7 +28,7 @@ func (s *Sim) createGenerationZnode(id int32) {
 // initDirGeneration checks and advances the log directory's generation before the broker registers.
 func (b *broker) initDirGeneration() {
 	n := b.n
-	recorded := partition.Recorded{Generation: n.generationInZK, HasTopics: len(n.s.facts.states) > 0}
+	recorded := partition.Recorded{Generation: n.generationInZK, HasTopics: len(n.s.facts.states) > 0, LogEnds: b.logEnds.Previous()}
 	if n.s.hasPlantedBug("generations are not compared") {
 		recorded.Generation = 0
 	}
@@ -94,7 +94,7 @@ func (n *node) stopCleanly() bool {
 		n.scrub(func(log *commitlog.Log) bool { return n.damaged[log.TP()] })
 	}
 	err := b.logs.Close()
-	b.closed = true
+	b.closed, n.logEnds = true, nil
 	n.crash(processCrash)
 	return err == nil && !b.failed
 }

@@ -3,8 +3,6 @@ package simulation
 import (
 	"slices"
 	"time"
-
-	"barnabas/broker/partition"
 )
 
 // faultKind is a kind of fault.
@@ -202,26 +200,6 @@ func (s *Sim) abandonWaitingFaults() {
 		s.avoid(f.delayedBy[len(f.delayedBy)-1])
 	}
 	s.waiting = nil
-}
-
-// failureRestriction returns what forbids a further failure of a broker now.
-func (s *Sim) failureRestriction() restriction {
-	switch {
-	case s.faultsSuspended():
-		return afterPowerLoss
-	case s.flush == partition.FlushThinISR && s.w.now >= s.yieldFrom && slices.ContainsFunc(losingWrites, s.isWaiting):
-		// Otherwise the next failure would nearly always come before the cluster is healthy.
-		return yieldsToWaitingFault
-	}
-	return permitted
-}
-
-// planYield draws the time from which failures let a waiting power cut or disk error go first. It
-// is not at once, so that such a run also has a time in which failures overlap.
-func (s *Sim) planYield() {
-	if !s.only.skips {
-		s.yieldFrom = s.suspendedUntil + s.w.between(0, faultPhase*2/3)
-	}
 }
 
 // runUnlessDropped runs a fault or an admin operation, unless the shrinking of a failed run (see

@@ -29,22 +29,19 @@ func TestAFaultWaitsUntilItIsPermitted(t *testing.T) {
 	defer s.close()
 	runUntil := func(end time.Duration) { require.NoError(t, s.w.runUntil(end, s.checkStep)) }
 	runUntil(time.Second)
+	s.kill(s.nodes[0])
 	s.inject(powerCut, s.nodes[0])
 	runUntil(4 * time.Second)
-	assert.False(t, s.coverage.occurred[powerCut], "the other brokers have only just started")
+	assert.False(t, s.coverage.occurred[powerCut], "the broker is down")
 	s.cutLink(s.nodes[1], s.nodes[2], time.Minute, time.Minute)
-	runUntil(5 * time.Second)
+	s.nodes[0].start()
+	runUntil(4*time.Second + 200*time.Millisecond)
 	assert.Equal(t, 1, s.Done.PowerCuts)
-	assert.Equal(t, 1, s.coverage.delayed[otherFailure])
+	assert.Equal(t, 1, s.coverage.delayed[noTarget])
 	assert.True(t, s.coverage.overlapped[powerCut][cutLink])
 
 	s.inject(crash, s.nodes[1])
-	runUntil(16 * time.Second)
-	assert.Zero(t, s.Done.Crashes)
-	runUntil(18 * time.Second)
-	assert.Equal(t, 1, s.Done.Crashes)
-	assert.Equal(t, 1, s.coverage.delayed[afterPowerLoss])
-	assert.False(t, s.coverage.overlapped[powerCut][crash])
+	assert.True(t, s.coverage.overlapped[powerCut][crash], "a power cut suspends no other fault")
 }
 
 func TestARareKindOrPairIsAShortfall(t *testing.T) {
@@ -62,8 +59,8 @@ func TestARareKindOrPairIsAShortfall(t *testing.T) {
 	assert.Equal(t, []string{"power cut: in 59 of 600 seeds, the minimum is 10 %"}, sum.shortfalls())
 
 	sum = full
-	sum.pairs[powerCut][crash], sum.pairs[crash][powerCut] = 0, 0
-	assert.Equal(t, []string{"crash + power cut: in 0 of 600 seeds, the minimum is 0.1 %"}, sum.shortfalls())
+	sum.pairs[powerCut][damageFile], sum.pairs[damageFile][powerCut] = 0, 0
+	assert.Equal(t, []string{"power cut + damaged file: in 0 of 600 seeds, the minimum is 0.1 %"}, sum.shortfalls())
 	sum.defaults = true
 	assert.Empty(t, sum.shortfalls(), "a restriction explains the pair under thin-isr")
 }

@@ -3,6 +3,7 @@ package simulation
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/record"
@@ -23,7 +24,7 @@ type history struct {
 	committed           map[int64]string
 	leaderEpochByOffset map[int64]int32 // leader epoch of each committed offset, if an in-sync replica had it
 	end                 int64           // the offset after the last committed record
-	maxHighWatermark    int64           // the highest high watermark of any replica, in runs that lose files
+	maxHighWatermark    int64           // the highest high watermark of any replica
 	deleted             int64           // the highest offset that DeleteRecords or remote retention has requested
 	latestOffsetByEpoch map[int32]int64
 	sent                map[string]bool
@@ -38,8 +39,12 @@ type history struct {
 	uncleanEpoch        int32
 	uncleanLeaderUnseen bool // an unclean leader was elected, and its log was not seen yet
 
-	// The rest is for known_causes.go, and lasts until the ISR changes.
-	stranded strandedISR
+	// The rest is for losses.go.
+	recorded        *recordedElection
+	leaderlessSince time.Duration
+	lostWrites      bool  // a replica may have lost unsynced writes under thin-isr
+	flushedBy       *node // it committed up to flushedEnd as the only ISR member, and still has its files
+	flushedEnd      int64
 }
 
 func (s *Sim) incarnation(tp controller.TopicPartition) incarnation {
@@ -92,7 +97,7 @@ func (s *Sim) recordCommitted(in incarnation, epoch int32, offset int64, value, 
 	state := s.facts.states[s.statePath(in.tp.Topic, in.tp.Partition)]
 	for _, id := range state.ISR {
 		n := s.nodes[id-1]
-		if !n.up || n.broker.failed || s.recoversFromPowerCut(n) || n.incompleteLogs[in] == lostFiles {
+		if !n.up || n.broker.failed || s.mayLackUnsynced(n, in) || h.recorded != nil || n.incompleteLogs[in] == lostFiles {
 			continue
 		}
 		log := n.storedLog(in.tp, a.ID)
@@ -138,6 +143,9 @@ func (s *Sim) checkNewLeader(n *node, tp commitlog.TopicPartition, log *commitlo
 		h.forgetDeletedOfOtherEpochs(log, s.firstRequired(log))
 		h.uncleanLeaderUnseen = false
 	}
+	if e := s.history(in).recorded; ok && e != nil && epoch >= e.epoch && n.broker.logOf(in.tp, a.ID) == log {
+		s.acceptRecordedLoss(n, in, a, log)
+	}
 	state := s.facts.states[s.statePath(tp.Topic, tp.Partition)]
 	if !ok || n.broker.logOf(in.tp, a.ID) != log || state.Leader != n.id {
 		return
@@ -182,7 +190,6 @@ func (s *Sim) checkLeaderLog(n *node, in incarnation, log *commitlog.Log) *logCa
 		s.check(err == nil, "I17: node %d cannot read its log of %s: %v", n.id, in.tp, err)
 		s.check(log.StartOffset() <= h.deleted,
 			"I1: node %d begins its log of %s at %d, and only what is below %d may be deleted", n.id, in.tp, log.StartOffset(), h.deleted)
-		s.noteCauseOfShortLeader(n, in, log)
 		s.check(log.EndOffset() >= h.end, "I1: node %d leads %s with a log that ends at %d; committed is all up to %d", n.id, in.tp, log.EndOffset(), h.end)
 	}
 	c := r.progress(h)
@@ -294,10 +301,13 @@ func (s *Sim) checkReplicas() {
 			}
 			last := n.broker.inspectedOffsets[log]
 			if last == nil {
-				last = &inspected{}
+				last = &inspected{high: -1}
 				n.broker.inspectedOffsets[log] = last
 			}
-			if s.losesFiles && hw > last.high && s.noteHighWatermark(n, log) {
+			if hw > last.high && s.noteHighWatermark(n, log) {
+				if last.high >= 0 {
+					s.noteCommitByOnlyMember(n, p, s.incarnation(controller.TopicPartition(p.TP())))
+				}
 				last.high = hw
 			}
 			if start != last.start || local != last.local || end != last.end {

@@ -153,7 +153,7 @@ func (s *Sim) checkPartitionStateChange(c change) {
 	number, err := strconv.Atoi(partition)
 	s.check(err == nil, "I19: %s", c.path)
 	in := s.incarnation(controller.TopicPartition{Topic: topic[0], Partition: int32(number)})
-	s.noteISRChange(in, before, now)
+	s.noteElection(in, before, now)
 	if !common && s.unclean {
 		s.Done.Unclean++
 		s.checkUncleanElection(c.path, now)
@@ -161,7 +161,7 @@ func (s *Sim) checkPartitionStateChange(c change) {
 		h.lossAllowed, h.lossy, h.uncleanLeaderUnseen, h.uncleanEpoch = true, true, true, now.LeaderEpoch
 	} else if !common && !slices.ContainsFunc(before.ISR, func(id int32) bool { return s.nodes[id-1].incompleteLogs[in] == 0 }) {
 		// The leader was elected from outside the ISR because every ISR member may have lost
-		// records. This is not an unclean election: the new leader must have all committed records.
+		// records. This is not an unclean election: see acceptRecordedLoss.
 		s.Done.Outsiders++
 		s.checkUncleanElection(c.path, now)
 	} else {
@@ -200,6 +200,7 @@ func (s *Sim) checkDeletion(n *node, tp controller.TopicPartition, id commitlog.
 	if !ok || s.zk.leader.nodes[zkstate.DeleteTopicPath(tp.Topic)] != nil || id != commitlog.TopicID(a.ID) {
 		return
 	}
+	s.history(s.incarnation(tp)).forgetFlushed(n)
 	state := s.facts.states[s.statePath(tp.Topic, tp.Partition)]
 	s.check(!slices.Contains(state.ISR, n.id), "H27: broker %d deletes its replica of %s, which is in the ISR %v", n.id, tp, state.ISR)
 }

@@ -2,8 +2,8 @@ package simulation
 
 import (
 	"errors"
-	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"barnabas/broker/commitlog"
@@ -50,12 +50,8 @@ func (s *Sim) detectFailures() {
 
 // noteFencing follows a controller's fences by the lines that it logs.
 func (s *Sim) noteFencing(line string) {
-	var id int
-	if _, err := fmt.Sscanf(line, "Fenced broker %d", &id); err == nil {
+	if strings.HasPrefix(line, "Fenced broker ") {
 		s.Done.Fenced++
-		s.nodes[id-1].fenced = true
-	} else if _, err := fmt.Sscanf(line, "Unfenced broker %d", &id); err == nil {
-		s.nodes[id-1].fenced = false
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"barnabas/broker/commitlog"
+	"barnabas/broker/partition"
 	"barnabas/broker/vfs"
 	"barnabas/controller"
 	"barnabas/zkstate"
@@ -63,8 +64,8 @@ func (s *Sim) loseFiles(n *node) restriction {
 	if n.paused || n.broker.failed {
 		return noTarget
 	}
-	if r := s.restrictionOnFailing(n); r != permitted {
-		return r
+	if !n.up {
+		return noTarget
 	}
 	if s.only.restoresOlderDisksOnly && (n.olderDiskCopy == nil || slices.ContainsFunc(s.nodes, func(o *node) bool { return !o.up })) {
 		return noTarget
@@ -173,9 +174,6 @@ func (s *Sim) damageLog(n *node, log *commitlog.Log, kind int, clean bool) restr
 // loseReplicas calls lose, unless a committed record could be lost with the stopped node's replicas
 // of the given partitions. detectable means that the broker can detect the damage at startup.
 func (s *Sim) loseReplicas(n *node, of []incarnation, detectable bool, what string, lose func()) restriction {
-	if s.faultsSuspended() {
-		return afterPowerLoss
-	}
 	if s.filesAreLost() {
 		return oneLossAtATime
 	}
@@ -201,6 +199,7 @@ func (s *Sim) recordLoss(n *node, of []incarnation, what string) {
 	n.filesWereDamaged = true
 	for _, in := range of {
 		n.incompleteLogs[in] = lostFiles
+		s.history(in).forgetFlushed(n)
 		delete(n.checkpointedWatermarks, in)
 		if slices.Equal(s.stateOf(in).ISR, []int32{n.id}) {
 			s.Done.LastCopiesLost++
@@ -260,6 +259,8 @@ func (s *Sim) restrictionOnLoss(n *node, in incarnation, detectable bool) restri
 	case slices.ContainsFunc(others, func(id int32) bool { return s.nodes[id-1].incompleteLogs[in] != 0 }),
 		slices.ContainsFunc(s.nodes, func(o *node) bool { return o.damaged[commitlog.TopicPartition(in.tp)] }):
 		return oneLossAtATime
+	case inISR && !detectable && s.flush == partition.FlushAlways && n.logEnds == nil && !last:
+		return unnoticedLoss
 	case !inISR, !last && noticed:
 		return permitted
 	case !detectable && !(last && known && checkpointed >= h.maxHighWatermark):

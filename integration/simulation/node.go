@@ -12,6 +12,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/vfs"
 	"barnabas/controller"
+	"barnabas/internal/engine/logends"
 	"barnabas/zkstate"
 )
 
@@ -42,16 +43,15 @@ type node struct {
 	waiting         map[uint64]func(kmsg.Response)
 	broker          *broker
 	failureDetector *failureDetector // nil without fencing
-	fenced          bool             // a controller has fenced the broker, and none has unfenced it since
 	// requestSeq numbers the controller requests that the node has sent, across restarts.
 	requestSeq int
 	// disk keeps its content when the process ends.
-	disk         *vfs.CrashFS
-	runningSince time.Duration // when the node last started or resumed
-	powerLost    time.Duration // when the node last lost power
-	stopsAt      time.Duration // when the node's controlled shutdown ends
-	clockOffset  time.Duration
-	stopped      time.Duration // when the node's process last ended
+	disk *vfs.CrashFS
+	// logEnds is the host's shared memory, or nil if the next process does not find the last one's.
+	logEnds     *logends.Heap
+	powerLost   time.Duration // when the node last lost power
+	clockOffset time.Duration
+	stopped     time.Duration // when the node's process last ended
 
 	// generation and generationInZK are the log directory's generation (see generations.go) as
 	// stored on disk and in ZooKeeper.
@@ -69,7 +69,6 @@ type node struct {
 	// lostWrites is set once a power cut or a disk error may have lost writes.
 	lostWrites     bool
 	diskFailsUntil time.Duration
-	diskFullUntil  time.Duration
 	stalledUntil   time.Duration
 	// checkpointedWatermarks holds the high watermarks that the broker had to checkpoint when it
 	// last advanced its generation. See soleISRWatermarks.
@@ -96,11 +95,11 @@ func (n *node) later(after time.Duration, do func()) {
 
 func (n *node) start() {
 	n.processID++
-	n.up, n.paused, n.heldWhilePaused, n.oldSessions, n.runningSince = true, false, nil, nil, n.s.w.now
+	n.up, n.paused, n.heldWhilePaused, n.oldSessions = true, false, nil, nil
 	n.s.w.tracef("node %d: starts", n.id)
 	n.status = controller.StatusChanged{ControllerID: -1}
 	n.queues, n.timers, n.waiting = map[int32]*controlQueue{}, map[controller.TimerID]int{}, map[uint64]func(kmsg.Response){}
-	n.broker, n.fenced = newBroker(n), false
+	n.broker = newBroker(n)
 	n.core = controller.NewCore(n.s.coreConfig(n))
 	n.zk = newZKClient(n)
 	n.later(n.s.w.between(0, tickEvery), n.tick)
@@ -130,6 +129,10 @@ func (n *node) crash(how crashKind) {
 	n.up, n.stopped = false, n.s.w.now
 	if how != processCrash {
 		n.s.allowTornTails(n)
+	}
+	// Every third restart is that of a container, which has new shared memory.
+	if how != processCrash || n.processID%6 == 5 || n.s.bugInjector.dropsSharedMemory() {
+		n.logEnds = nil
 	}
 	n.processID++
 	n.disk.Inject(nil)
@@ -163,7 +166,7 @@ func (n *node) resume() {
 		return
 	}
 	n.s.w.tracef("node %d: goes on", n.id)
-	n.paused, n.needsCheck, n.runningSince = false, true, n.s.w.now
+	n.paused, n.needsCheck = false, true
 	held := n.heldWhilePaused
 	n.heldWhilePaused = nil
 	for i, do := range held {
@@ -239,7 +242,6 @@ func (n *node) onRegistered(epoch int64) {
 	n.s.w.tracef("node %d: registered with broker epoch %d", n.id, epoch)
 	n.s.check(epoch > n.broker.epoch, "I9: broker %d had epoch %d and registers with %d", n.id, n.broker.epoch, epoch)
 	n.broker.onRegistered(epoch)
-	n.runningSince = n.s.w.now
 	n.step(controller.SessionReady{Session: n.zk.session.id, Generation: n.zk.sessions})
 }
 

@@ -55,6 +55,8 @@ func (p bugInjector) alterLeaderAndISR(o *partition.LeaderAndISR) {
 		switch p.name {
 		case "every leadership counts as compared":
 			q.Compared = true
+		case "a last ISR member is trusted after a power cut":
+			q.Compared = q.Compared || len(q.ISR) == 1
 		case "topic ids are not compared":
 			q.TopicID, o.Type = commitlog.TopicID{}, partition.RequestUnknown
 		case "members of the ISR that move away are left out":
@@ -102,6 +104,12 @@ func (p bugInjector) alterLogReports(reports []logreport.Report) []logreport.Rep
 		}
 	}
 	return reports
+}
+
+// dropsSharedMemory reports whether the planted bug shows only where nothing but the generation
+// exposes an older copy of a disk: without shared memory, and under the flush policy always.
+func (p bugInjector) dropsSharedMemory() bool {
+	return p.name == "generations are not compared" || p.name == "no generation for a last ISR member"
 }
 
 // alterRepairResponse alters the response in which another replica sends records for a repair.
@@ -181,6 +189,14 @@ func (p bugInjector) biasFaults(s *Sim) {
 		s.only.adminOps, s.only.groups, s.only.restoresOlderDisksOnly = []func(*Sim){createTopic}, &groupKinds{}, true
 		// With min.insync.replicas=2, the last ISR member commits nothing on its own.
 		s.losesFiles, s.logConfig.MinInsync = true, 2
+		if p.dropsSharedMemory() {
+			s.flush = partition.FlushAlways
+		}
+	case "a last ISR member is trusted after a power cut":
+		only := scenarios["H20-overlap"]
+		kinds(only.kinds...)
+		s.only.adminOps, s.only.groups = only.adminOps, only.groups
+		only.prepare(s)
 	case "damaged offsets are taken for deleted", "a repair leaves out a batch", "a repair takes other records", "a repair never gets records":
 		only := scenarios["H47"]
 		kinds(only.kinds...)

@@ -33,6 +33,7 @@ var plantedBugs = []struct{ hazard, plant string }{
 	{"H20", "no generation for a last ISR member"},
 	{"H20", "log ends are not compared"},
 	{"H20", "every leadership counts as compared"},
+	{"H20", "a last ISR member is trusted after a power cut"},
 	{"H21", "no flush before commit"},
 	{"H22", "unclean elections where they are not allowed"},
 	{"H23", "controllers write without the fence"},

@@ -10,12 +10,9 @@ const (
 
 	noTarget
 	oneWaitsPerKind
-	yieldsToWaitingFault
 
 	kafkaFlushPolicy
-	otherFailure
-	lastMemberUnaware
-	afterPowerLoss
+	groupsEndAtLoss
 	singleReplica
 	diskFaultBesideDamage
 	oneLossAtATime
@@ -73,12 +70,6 @@ var (
 // faultPairs is every pair of a kind in a and a kind in b.
 type faultPairs struct{ a, b []faultKind }
 
-var (
-	losingWrites = []faultKind{powerCut, breakDisk}
-	nodeFailures = []faultKind{crash, powerCut, pause, cutFromZooKeeper, endSession, isolate, breakDisk, fillDisk,
-		controlledShutdown, loseFiles, damageFile}
-)
-
 var restrictions = [restrictionCount]struct {
 	what  string
 	limit limit
@@ -86,18 +77,15 @@ var restrictions = [restrictionCount]struct {
 	// separatesByDefault those that it keeps apart under the default configs.
 	separates, separatesByDefault faultPairs
 }{
-	noTarget:             {what: "a fault needs a target that it can hit: a running broker, an intact link, a file", limit: scheduling},
-	oneWaitsPerKind:      {what: "a fault is left out while another of its kind waits", limit: scheduling},
-	yieldsToWaitingFault: {what: "for part of a run, broker failures let a waiting power cut or disk error go first", limit: scheduling},
+	noTarget:        {what: "a fault needs a target that it can hit: a running broker, an intact link, a file", limit: scheduling},
+	oneWaitsPerKind: {what: "a fault is left out while another of its kind waits", limit: scheduling},
 
 	kafkaFlushPolicy: {what: "flush policy kafka: no power cut, and a disk error fails no sync", limit: powerLossLimit},
-	otherFailure: {what: "thin-isr: no power cut or disk error until all other brokers are healthy and have run for 4 s",
-		limit: recordLossLimit, separatesByDefault: faultPairs{losingWrites, nodeFailures}},
-	lastMemberUnaware: {what: "thin-isr: no power cut or disk error on a last ISR member that has not learned of it", limit: recordLossLimit},
-	afterPowerLoss:    {what: "thin-isr: no broker fails for 12 s after a power cut, or 16 s after a disk error", limit: recordLossLimit},
-	singleReplica:     {what: "thin-isr: a sole replica may lose records with its power; topics of groups have two or more", limit: recordLossLimit},
+	groupsEndAtLoss:  {what: "a run ends when a topic of its groups or transactions loses records, as the guarantees allow", limit: recordLossLimit},
+	singleReplica:    {what: "thin-isr: a sole replica may lose records with its power; topics of groups have two or more", limit: recordLossLimit},
 	diskFaultBesideDamage: {what: "no disk fails or fills up, and under thin-isr no power is cut, while files are damaged, nor the reverse",
-		limit: undocumented, separates: faultPairs{[]faultKind{breakDisk, fillDisk}, []faultKind{damageFile}}},
+		limit: undocumented, separates: faultPairs{[]faultKind{breakDisk, fillDisk}, []faultKind{damageFile}},
+		separatesByDefault: faultPairs{[]faultKind{powerCut}, []faultKind{damageFile}}},
 	oneLossAtATime: {what: "no files are lost while an ISR has a member that lost some, or another replica is in doubt or damaged", limit: undocumented},
 	threeReplicas: {what: "files are lost only at replication factor 3 or more",
 		limit: limit{"guarantees.md", "A replica lost the end of its log"}},

@@ -1,6 +1,10 @@
 package simulation
 
-import "time"
+import (
+	"time"
+
+	"barnabas/broker/partition"
+)
 
 // scenario limits a run to the faults and admin operations of one hazard. A nil list means all of
 // them.
@@ -44,6 +48,8 @@ var scenarios = map[string]scenario{
 		prepare: func(s *Sim) { s.enableFileLossFaults(); s.faults.every = time.Second }},
 	"H20": {kinds: []faultKind{copyDisk, copyDisk, loseFiles}, adminOps: []func(*Sim){createTopic}, groups: &groupKinds{},
 		prepare: func(s *Sim) { s.losesFiles, s.logConfig.MinInsync = true, 2 }},
+	"H20-overlap": {kinds: []faultKind{powerCut, isolate, controlledShutdown, controlledShutdown}, adminOps: []func(*Sim){createTopic},
+		groups: &groupKinds{}, fencing: true, prepare: func(s *Sim) { s.flush, s.faults.every = partition.FlushThinISR, 700*time.Millisecond }},
 	"H47": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, damageFile, damageFile, crash, loseFiles},
 		adminOps: []func(*Sim){createTopic, flipLeader, electByAPI, deleteRecords}, damagesOnly: true, prepare: func(s *Sim) { s.losesFiles = true }},
 	"H22": {kinds: []faultKind{crash, isolate}, adminOps: []func(*Sim){createTopic, createTopic, reassignByAPI},

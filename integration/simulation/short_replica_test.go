@@ -154,6 +154,7 @@ func TestAShortLastReplicaFollowsOnceTheOtherIsBack(t *testing.T) {
 
 func TestAShortLastReplicaLeadsAfterAnUncleanElection(t *testing.T) {
 	withShortClusters(t, func(t *testing.T, c *shortReplicaCluster) {
+		c.uncleanRequested = true
 		req := kmsg.NewPtrElectLeadersRequest()
 		req.Version, req.ElectionType = 2, 1
 		c.activeController().handleRequest(req, func(kmsg.Response) {})

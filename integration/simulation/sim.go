@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -30,29 +31,28 @@ type Sim struct {
 	cut           map[[2]int32]bool // links between nodes that are down
 	oneWay        map[[2]int32]bool // links that are down in one direction, as {from, to}
 	lastRequestID uint64
-	broken        error  // the first invariant that did not hold
-	knownCause    string // the cause of the failure, if known_causes.go recognises it
+	broken        error // the first invariant that did not hold
 	facts         invariantHistory
 	histories     map[incarnation]*history
 	bugInjector   bugInjector
 	Done          Tally
 
-	flush          partition.FlushPolicy
-	unclean        bool // unclean.leader.election.enable
-	losesFiles     bool // losesFiles enables the faults of lost_files.go, and gives topics three replicas.
-	logConfig      commitlog.Config
-	suspendedUntil time.Duration
-	waiting        []*waitingFault
-	yieldFrom      time.Duration // see planYield
-	coverage       coverage
-	lastProducerID int64
-	only           scenario
-	producers      []*producer
-	consumers      []*consumer
-	groups         []*consumerGroup
-	txns           *txnHistory
-	late           *lateRequestConfig // nil in a run without late requests; see late_requests.go
-	tiers          *tiers             // nil in a run without tiered topics
+	flush            partition.FlushPolicy
+	unclean          bool // unclean.leader.election.enable
+	uncleanRequested bool // an operator has requested an unclean election
+	losesFiles       bool // losesFiles enables the faults of lost_files.go, and gives topics three replicas.
+	logConfig        commitlog.Config
+	electionWait     time.Duration // barnabas.election.wait.ms
+	waiting          []*waitingFault
+	coverage         coverage
+	lastProducerID   int64
+	only             scenario
+	producers        []*producer
+	consumers        []*consumer
+	groups           []*consumerGroup
+	txns             *txnHistory
+	late             *lateRequestConfig // nil in a run without late requests; see late_requests.go
+	tiers            *tiers             // nil in a run without tiered topics
 	// assignments caches the decoded topic znodes.
 	assignments     map[string]*cachedAssignment
 	statePaths      map[controller.TopicPartition]string
@@ -70,6 +70,7 @@ type Tally struct {
 	Steps, Transactions, Elections, Crashes, Pauses, Cuts, Expiries, Lost, Repeated               int
 	TopicsCreated, TopicsDeleted, Reassignments, ISRChanges                                       int
 	Joins, Commits, CommittedTxns, AbortedTxns, Markers, Loads, Fenced                            int
+	Losses, TimedElections                                                                        int
 	Late, RefusedAsLate, HungReads, HungRoleChanges, ServedThroughCuts                            int
 	Isolated, Flips, Unclean, Ended, FilesLost, LastCopiesLost, Outsiders, FilesDamaged, Repaired int
 	Damaged, PowerCuts, DiskErrors, Reopened, ClockJumps, Leads, Committed, Acked, Read           int
@@ -104,6 +105,10 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 	s.zk.onCommit = s.checkZKTransaction
 	s.zk.ignoreFence = s.hasPlantedBug("controllers write without the fence")
 	s.chooseRunConfig()
+	s.electionWait = 5 * time.Minute
+	if !only.defaults && plant == "" && seed%4 >= 2 {
+		s.electionWait = shortElectionWait
+	}
 	if s.only.prepare != nil {
 		s.only.prepare(s)
 	}
@@ -144,7 +149,6 @@ func (s *Sim) checkStep() error {
 func runScenario(seed uint64, trace *strings.Builder, plant string, drop map[int]bool, only scenario) (*Sim, error) {
 	s := newSim(seed, trace, plant, drop, only)
 	defer s.close()
-	s.planYield()
 	s.planFault()
 	s.planSlowFaults()
 	s.planAdminOp()
@@ -191,6 +195,9 @@ func (s *Sim) awaitConvergence() (left error) {
 }
 
 func (s *Sim) failed(seed uint64, err error) error {
+	if errors.Is(err, errGroupTopicLost) {
+		return nil
+	}
 	return fmt.Errorf("seed %d at %v: %w", seed, s.w.now, err)
 }
 
@@ -250,7 +257,7 @@ func (s *Sim) coreConfig(n *node) controller.CoreConfig {
 	return controller.CoreConfig{
 		BrokerID: n.id, IBP: s.ibp, Listener: "PLAINTEXT", DeleteTopics: true,
 		UncleanElection: func() bool { return s.unclean || s.hasPlantedBug("unclean elections where they are not allowed") },
-		AutoRebalance:   true, RebalanceInterval: 5 * time.Second, RebalancePercent: 0, Random: randReader{s.w.rand},
+		AutoRebalance:   true, RebalanceInterval: 5 * time.Second, RebalancePercent: 0, Random: randReader{s.w.rand}, ElectionWait: s.electionWait,
 		Fencing: s.only.fencing, Probation: probation, MinISR: func() int { return int(s.logConfig.MinInsync) },
 	}
 }

@@ -68,7 +68,6 @@ func TestSeeds(t *testing.T) {
 	covered := coverageSum{defaults: *defaults}
 	var mu sync.Mutex
 	var failed []uint64
-	known, failedAsKnown := readKnownFailures(t), 0
 	inParallel(*seeds, func(i int) {
 		seed := *first + uint64(i)
 		s, err := seedFromFlags(seed).run()
@@ -76,10 +75,7 @@ func TestSeeds(t *testing.T) {
 		defer mu.Unlock()
 		sum.add(s.Done)
 		covered.add(&s.coverage)
-		if _, listed := known[s.knownCause]; listed {
-			failedAsKnown++
-			t.Logf("KNOWN FAULT OF THE PRODUCT, %q in %s: %v", s.knownCause, knownFailuresFile, err)
-		} else if err != nil {
+		if err != nil {
 			t.Errorf("%v\nreplay: go test ./integration/simulation -run TestSeeds -v -seed %d -scenario %q -defaults=%v", err, seed, *which, *defaults)
 			failed = append(failed, seed)
 		}
@@ -93,8 +89,7 @@ func TestSeeds(t *testing.T) {
 	}
 	t.Logf("%d seeds: %+v", *seeds, sum)
 	t.Log(covered.report())
-	t.Logf("%d of %d seeds FAILED for a known cause, and %d for another", failedAsKnown, *seeds, len(failed))
-	assert.LessOrEqual(t, failedAsKnown, 3+*seeds/100, "the known faults have become much more frequent")
+	t.Logf("%d of %d seeds failed", len(failed), *seeds)
 	if *seeds >= seedsForCoverage && *which == "" {
 		assert.Empty(t, covered.shortfalls())
 	}
@@ -200,6 +195,8 @@ func TestASeedReplaysExactly(t *testing.T) {
 
 func (t *Tally) add(o Tally) {
 	t.Steps += o.Steps
+	t.Losses += o.Losses
+	t.TimedElections += o.TimedElections
 	t.Transactions += o.Transactions
 	t.Elections += o.Elections
 	t.Crashes += o.Crashes

@@ -233,8 +233,8 @@ func reassignAwayAndCrash(s *Sim) {
 	s.cutLink(active, goes, sessionTimeout, 2*sessionTimeout)
 	s.alterReassignment(tp, []int32{stays.id})
 	s.duringFaults(s.w.between(100*time.Millisecond, time.Second), func() {
-		if r := s.restrictionOnFailing(stays); r != permitted {
-			s.avoid(r) // a later crash would not meet the pending StopReplica
+		if !stays.up {
+			s.avoid(noTarget) // a later crash would not meet the pending StopReplica
 		} else {
 			s.Done.Crashes++
 			s.kill(stays)

@@ -7,11 +7,13 @@ import (
 
 const maxID = 64
 
-// ScrubberCommand is a request to a broker's scrubber. It has exactly one of its fields.
+// ScrubberCommand is a request to a broker's scrubber, or to clear losses. It has exactly one of its fields.
 type ScrubberCommand struct {
 	Scrub  *Scrub `json:"scrub,omitempty"`
 	Cancel string `json:"cancel,omitempty"` // the id of a Scrub
 	Skip   *Skip  `json:"skip,omitempty"`
+
+	ClearLosses *ClearLosses `json:"clear_losses,omitempty"`
 }
 
 // Scrub starts a scrub. The client chooses the id, so that a retry does not start a second one.
@@ -38,6 +40,9 @@ type CommandResult struct {
 
 func (c *ScrubberCommand) check() error {
 	switch {
+	case c.ClearLosses != nil && c.Scrub == nil && c.Cancel == "" && c.Skip == nil:
+		return c.ClearLosses.check()
+	case c.ClearLosses != nil:
 	case c.Scrub != nil && c.Cancel == "" && c.Skip == nil:
 		if c.Scrub.ID == "" || c.Scrub.Rate < 0 {
 			return errors.New("a scrub needs an id, and a rate that is not negative")
@@ -51,7 +56,7 @@ func (c *ScrubberCommand) check() error {
 		}
 		return Scope{c.Skip.Topic, &c.Skip.Partition}.check()
 	}
-	return errors.New("exactly one of scrub, cancel and skip is required")
+	return errors.New("exactly one of scrub, cancel, skip and clear_losses is required")
 }
 
 func checkID(id string) error {

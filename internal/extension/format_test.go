@@ -21,6 +21,7 @@ var subjects = map[string]anySubject{
 	"tiering":  TieringSubject,
 	"liveness": LivenessSubject,
 	"clients":  ClientsSubject,
+	"losses":   LossesSubject,
 	"command":  CommandSubject,
 	"groups":   GroupsSubject,
 	"backlogs": BacklogsSubject,

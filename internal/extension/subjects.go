@@ -65,6 +65,11 @@ var (
 		selects:   func(q *LogDirsQuery) bool { return q.Clients != nil },
 		supported: func(c *Clients) bool { return c.UptimeMs != nil },
 	}
+	LossesSubject = &LogDirsSubject[Losses]{
+		carrier: DescribeLogDirs, maxBytes: 64 << 20,
+		selects:   func(q *LogDirsQuery) bool { return q.Losses },
+		supported: func(l *Losses) bool { return l.Topics != nil },
+	}
 	CommandSubject = &Subject[*kmsg.AlterReplicaLogDirsRequest, *kmsg.AlterReplicaLogDirsResponse, ScrubberCommand, CommandResult]{
 		carrier: AlterReplicaLogDirs, maxBytes: 16 << 20,
 	}

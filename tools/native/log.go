@@ -25,7 +25,7 @@ import (
 )
 
 func logCommand() *cli.Command {
-	return parent("log", "inspect log directories, and check a cluster's logs for damage", logDump(), logVerify(), logScrub(), logSkip())
+	return parent("log", "inspect log directories, and check a cluster's logs for damage", logDump(), logVerify(), logScrub(), logSkip(), logClearLoss())
 }
 
 // batchLine is a batch of a log.

@@ -5,6 +5,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -234,6 +236,65 @@ func TestAnIntactLastISRMemberLeadsWhileTheOthersAreDown(t *testing.T) {
 			c.write(t, 1)
 		})
 	}
+}
+
+func TestAKilledISRMemberLeadsWhileTheOthersAreDown(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux tells a kill from a power cut")
+	}
+	t.Parallel()
+	c := startThreeBrokers(t)
+	c.killAtOnce(t)
+	for _, b := range []*cluster.Broker{c.Brokers[1], c.Brokers[0], c.Brokers[2]} {
+		b.Start(t)
+		b.WaitReady(t)
+		c.write(t, 1)
+	}
+	c.requireAllRecords(t)
+	assert.NotContains(t, c.Brokers[1].LogTail(wholeLog), "to compare logs")
+}
+
+// Brokers 1 and 2 have lost their last 10 records, and broker 3 returns too late.
+func TestATimedElectionIsAFindingUntilItIsCleared(t *testing.T) {
+	t.Parallel()
+	c := startThreeBrokers(t)
+	c.killAtOnce(t)
+	for _, b := range c.Brokers[:2] {
+		restoreOlderCopy(t, filepath.Join(c.older, ordersLog), filepath.Join(b.Dir, ordersLog))
+		b.Set("barnabas.election.wait.ms", "500")
+	}
+	c.Brokers[0].Start(t)
+	awaitLine(t, c.Brokers[0], "waiting for brokers 2,3 to compare logs")
+	c.Brokers[1].Start(t)
+	awaitLine(t, c.Brokers[0], "Stopped waiting for offline replicas of 1 partition")
+	c.Brokers[0].Stop(t) // another controller takes over
+	c.Brokers[0].Start(t)
+	c.Brokers[2].Start(t)
+	setAside := c.written[10:]
+	c.written = slices.Clone(c.written[:10])
+	c.requireAllRecords(t)
+
+	run := func(args ...string) (string, error) {
+		out, err := exec.Command(cluster.Binary(t), args...).CombinedOutput()
+		return strings.Join(strings.Fields(string(out)), " "), err
+	}
+	kept, _ := filepath.Glob(filepath.Join(c.Brokers[2].Dir, ordersLog, "quarantine", "*", "*.log"))
+	out, err := run(append([]string{"log", "dump", "--records", "-o", "json"}, kept...)...)
+	require.NoError(t, err, out)
+	for _, value := range setAside {
+		assert.Contains(t, out, value)
+	}
+
+	server := "--bootstrap-server=" + c.Brokers[2].Addr
+	out, err = run("log", "clear-loss", server, "--all", "--dry-run")
+	require.NoError(t, err, out)
+	assert.Contains(t, out, "records from offset 10 on may be lost")
+	out, err = run("health", server)
+	require.Error(t, err, out)
+	assert.Contains(t, out, "committed records may have been lost in 1 partition (orders-0)")
+	out, err = run("log", "clear-loss", server, "--topic", ordersTopic, "--yes")
+	require.NoError(t, err, out)
+	cluster.Eventually(t, patience, func() bool { _, err := run("health", server); return err == nil }, "a healthy cluster")
 }
 
 func TestARaisedCheckpointDoesNotKeepAnIntactReplicaOffline(t *testing.T) {

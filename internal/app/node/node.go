@@ -98,6 +98,10 @@ func (n *Node) start(v *config.Values, access console.Config) error {
 	if v.Int("barnabas.broker.failure.timeout.ms") > 0 {
 		fencing = n.broker
 	}
+	electionWait := v.Millis("barnabas.election.wait.ms")
+	if electionWait == 0 {
+		electionWait = time.Nanosecond // the controller takes 0 for no limit
+	}
 	n.controller, err = controller.New(controller.Config{
 		BrokerID:          n.broker.ID(),
 		IBP:               v.ProtocolVersion("inter.broker.protocol.version").String(),
@@ -105,6 +109,7 @@ func (n *Node) start(v *config.Values, access console.Config) error {
 		LeaderListener:    v.InterBrokerListener(),
 		DeleteTopics:      v.Bool("delete.topic.enable"),
 		UncleanElection:   v.Bool("unclean.leader.election.enable"),
+		ElectionWait:      electionWait,
 		AutoRebalance:     v.Bool("auto.leader.rebalance.enable"),
 		RebalanceInterval: time.Duration(v.Int("leader.imbalance.check.interval.seconds")) * time.Second,
 		RebalancePercent:  int(v.Int("leader.imbalance.per.broker.percentage")),

@@ -10,7 +10,10 @@ import (
 
 // tag is far above those that Kafka assigns, which count up from 0. Another layout needs another
 // tag.
-const tag = 0x4241
+const (
+	tag       = 0x4241
+	lossesTag = 0x4242
+)
 
 // Doubt is why a replica may lack committed records at the end of its log. The order is that of
 // increasing doubt.
@@ -87,7 +90,7 @@ func Ask(req *kmsg.LeaderAndISRRequest, compared []Partition) {
 
 // Asked reads what Ask wrote. A malformed field counts as absent.
 func Asked(req *kmsg.LeaderAndISRRequest) (compared map[Partition]bool, asked bool) {
-	r := readerOf(&req.UnknownTags)
+	r := readerOf(&req.UnknownTags, tag)
 	compared = map[Partition]bool{}
 	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
 		compared[readPartition(r)] = true
@@ -96,6 +99,32 @@ func Asked(req *kmsg.LeaderAndISRRequest) (compared map[Partition]bool, asked bo
 		return nil, false
 	}
 	return compared, true
+}
+
+// NameLosses names the topics, if there are any, in which an election may have lost committed records.
+// Their followers keep all that they truncate.
+func NameLosses(req *kmsg.LeaderAndISRRequest, topics []string) {
+	if len(topics) == 0 {
+		return
+	}
+	out := kbin.AppendInt32(nil, int32(len(topics)))
+	for _, topic := range topics {
+		out = kbin.AppendString(out, topic)
+	}
+	req.UnknownTags.Set(lossesTag, out)
+}
+
+// NamedLosses reads what NameLosses wrote. A malformed field counts as absent.
+func NamedLosses(req *kmsg.LeaderAndISRRequest) map[string]bool {
+	r := readerOf(&req.UnknownTags, lossesTag)
+	topics := map[string]bool{}
+	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
+		topics[r.String()] = true
+	}
+	if r.Complete() != nil {
+		return nil
+	}
+	return topics
 }
 
 // Attach adds reports to a response, if there are any.
@@ -117,7 +146,7 @@ func Attach(resp *kmsg.LeaderAndISRResponse, reports []Report) {
 
 // Attached reads what Attach wrote. A malformed field counts as absent.
 func Attached(resp *kmsg.LeaderAndISRResponse) map[Partition]Log {
-	r := readerOf(&resp.UnknownTags)
+	r := readerOf(&resp.UnknownTags, tag)
 	logs := map[Partition]Log{}
 	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
 		p := readPartition(r)
@@ -142,7 +171,7 @@ func readPartition(r *kbin.Reader) Partition {
 }
 
 // readerOf reads the field; without one, the first read fails.
-func readerOf(tags *kmsg.Tags) *kbin.Reader {
+func readerOf(tags *kmsg.Tags, tag uint32) *kbin.Reader {
 	r := &kbin.Reader{}
 	tags.Each(func(key uint32, value []byte) {
 		if key == tag {

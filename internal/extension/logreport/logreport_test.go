@@ -53,8 +53,8 @@ func TestTheFormatPage(t *testing.T) {
 	req, resp := &kmsg.LeaderAndISRRequest{}, &kmsg.LeaderAndISRResponse{}
 	Ask(req, []Partition{p})
 	Attach(resp, []Report{{p, log}})
-	require.Equal(t, example[1], hex.EncodeToString(readerOf(&req.UnknownTags).Src))
-	require.Equal(t, example[2], hex.EncodeToString(readerOf(&resp.UnknownTags).Src))
+	require.Equal(t, example[1], hex.EncodeToString(readerOf(&req.UnknownTags, tag).Src))
+	require.Equal(t, example[2], hex.EncodeToString(readerOf(&resp.UnknownTags, tag).Src))
 	compared, _ := Asked(req)
 	assert.Equal(t, map[Partition]bool{p: true}, compared)
 	assert.Equal(t, map[Partition]Log{p: log}, Attached(resp))
@@ -63,7 +63,7 @@ func TestTheFormatPage(t *testing.T) {
 func TestAMalformedFieldCountsAsAbsent(t *testing.T) {
 	resp := &kmsg.LeaderAndISRResponse{}
 	Attach(resp, []Report{{Partition{"orders", 3}, Log{Epochs: []Epoch{{5, 8}}}}})
-	whole := readerOf(&resp.UnknownTags).Src
+	whole := readerOf(&resp.UnknownTags, tag).Src
 	for n := range whole {
 		resp.UnknownTags.Set(tag, whole[:n])
 		assert.Nil(t, Attached(resp), "%d bytes", n)
