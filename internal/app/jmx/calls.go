@@ -36,8 +36,9 @@ type call struct {
 	*transport
 	now     time.Time
 	target  objectID
-	session string // the connection id, if the target is an RMIConnection
-	args    []any  // those that are objects
+	session string  // the connection id, if the target is an RMIConnection
+	args    []any   // those that are objects
+	numbers []int64 // the other arguments
 }
 
 // result begins a normal return. A method that is not void then writes its value.
@@ -113,13 +114,18 @@ func (t *transport) call(now time.Time) error {
 		c.throw(securityException, "%v", errNeedsTLS)
 		return errNeedsTLS
 	}
+	if c.session != "" {
+		c.markLoggedIn()
+	}
 	if m.run == nil {
 		c.throw(unsupported, "JMX is read-only on this broker, and does not have this method")
 		return fmt.Errorf("unknown method %d with hash %d", h.number, h.hash)
 	}
 	for _, kind := range []byte(m.arguments) {
 		if size := primitiveSizes[kind]; size > 0 {
-			t.in.primitives(make([]byte, size))
+			var number [8]byte
+			t.in.primitives(number[8-size:])
+			c.numbers = append(c.numbers, int64(binary.BigEndian.Uint64(number[:])))
 		} else {
 			c.args = append(c.args, t.in.argument())
 		}
@@ -178,6 +184,7 @@ func (c *call) newClient() {
 			return
 		}
 	}
+	c.markLoggedIn()
 	c.returnStub(connectionStubClass, c.sessions.open(hostOf(c.conn.RemoteAddr()), user, c.now))
 }
 

@@ -15,17 +15,18 @@ func custom(name string, uid int64, fields ...field) *class {
 }
 
 var (
-	numberClass      = plain("java.lang.Number", -8742448824652078965, nil)
-	byteClass        = plain("java.lang.Byte", -7183698231559129828, numberClass, field{"value", "B"})
-	integerClass     = plain("java.lang.Integer", 1360826667806852920, numberClass, field{"value", "I"})
-	longClass        = plain("java.lang.Long", 4290774380558885855, numberClass, field{"value", "J"})
-	doubleClass      = plain("java.lang.Double", -9172774392245257468, numberClass, field{"value", "D"})
-	stringArrayClass = plain("[Ljava.lang.String;", -5921575005990323385, nil)
-	enumClass        = &class{name: "java.lang.Enum", flags: flagSerializable | flagEnum}
-	timeUnitClass    = &class{name: "java.util.concurrent.TimeUnit", flags: flagSerializable | flagEnum, super: enumClass}
-	hashSetClass     = custom("java.util.HashSet", -5024744406713321676)
-	treeMapClass     = custom("java.util.TreeMap", 919286545866124006)
-	arrayListClass   = custom("java.util.ArrayList", 8683452581122892189, field{"size", "I"})
+	numberClass       = plain("java.lang.Number", -8742448824652078965, nil)
+	byteClass         = plain("java.lang.Byte", -7183698231559129828, numberClass, field{"value", "B"})
+	integerClass      = plain("java.lang.Integer", 1360826667806852920, numberClass, field{"value", "I"})
+	longClass         = plain("java.lang.Long", 4290774380558885855, numberClass, field{"value", "J"})
+	doubleClass       = plain("java.lang.Double", -9172774392245257468, numberClass, field{"value", "D"})
+	stringArrayClass  = plain("[Ljava.lang.String;", -5921575005990323385, nil)
+	integerArrayClass = plain("[Ljava.lang.Integer;", -101421563860753893, nil)
+	enumClass         = &class{name: "java.lang.Enum", flags: flagSerializable | flagEnum}
+	timeUnitClass     = &class{name: "java.util.concurrent.TimeUnit", flags: flagSerializable | flagEnum, super: enumClass}
+	hashSetClass      = custom("java.util.HashSet", -5024744406713321676)
+	treeMapClass      = custom("java.util.TreeMap", 919286545866124006)
+	arrayListClass    = custom("java.util.ArrayList", 8683452581122892189, field{"size", "I"})
 )
 
 var (
@@ -43,6 +44,11 @@ var (
 	attributeInfoClass = plain("javax.management.MBeanAttributeInfo", 8644704819898565848, featureInfoClass,
 		field{"isRead", "Z"}, field{"attributeType", stringType})
 	attributeInfoArrayClass = plain("[Ljavax.management.MBeanAttributeInfo;", 4321019968077824321, nil)
+
+	notificationResultClass = plain("javax.management.remote.NotificationResult", 1191800228721395279, nil,
+		field{"earliestSequenceNumber", "J"}, field{"nextSequenceNumber", "J"},
+		field{"targetedNotifications", "[Ljavax/management/remote/TargetedNotification;"})
+	notificationArrayClass = plain("[Ljavax.management.remote.TargetedNotification;", 5854582293262324702, nil)
 
 	openTypeClass = plain("javax.management.openmbean.OpenType", -9195195325186646468, nil,
 		field{"className", stringType}, field{"description", stringType}, field{"typeName", stringType})

@@ -16,7 +16,7 @@ func signature(name, parameters, result string) string {
 	return name + "(" + parameters + subjectType + ")" + result
 }
 
-var connectionMethods = bySignature(map[string]func(*call){
+var connectionMethods = withNotifications(bySignature(map[string]func(*call){
 	"getConnectionId()" + stringType: func(c *call) { c.result().string(c.session) },
 	"close()V":                       (*call).close,
 
@@ -41,10 +41,7 @@ var connectionMethods = bySignature(map[string]func(*call){
 	signature("invoke", nameType+stringType+wrappedType+"["+stringType, "Ljava/lang/Object;"): readOnly,
 	signature("createMBean", stringType+nameType, instanceType):                               readOnly,
 	signature("unregisterMBean", nameType, "V"):                                               readOnly,
-	"addNotificationListeners([" + nameType + "[" + wrappedType + "[" + subjectType + ")[Ljava/lang/Integer;": func(c *call) {
-		c.throw(unsupported, "This broker sends no JMX notifications")
-	},
-})
+}))
 
 func readOnly(c *call) { c.throw(securityException, "Access denied! JMX is read-only on this broker") }
 
@@ -54,8 +51,10 @@ func (c *call) close() {
 }
 
 // name returns the first argument, an ObjectName, or "" for null.
-func (c *call) name() string {
-	if o, isObject := c.args[0].(*object); isObject && o.class == objectNameClass.name && len(o.written) > 0 {
+func (c *call) name() string { return objectNameOf(c.args[0]) }
+
+func objectNameOf(value any) string {
+	if o, isObject := value.(*object); isObject && o.class == objectNameClass.name && len(o.written) > 0 {
 		name, _ := o.written[0].(string)
 		return name
 	}

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -31,7 +33,7 @@ const (
 )
 
 const (
-	maxConnections = 64               // further ones are closed at once
+	maxConnections = 64               // see admit
 	requestTime    = 10 * time.Second // for the handshakes, and for the rest of a call that has begun
 	responseTime   = time.Minute
 	idleTime       = 2 * time.Minute // Java's client closes a connection after 15 idle seconds
@@ -41,24 +43,27 @@ const (
 // Server serves JMX. One goroutine per port accepts, and one serves each connection; Close ends
 // them.
 type Server struct {
-	settings Settings
-	beans    func() *mbean.Table
-	log      *logrus.Entry
-	id       objectID // of the RMIServer
-	sessions sessions
+	settings    Settings
+	beans       func() *mbean.Table
+	log         *logrus.Entry
+	id          objectID // of the RMIServer
+	sessions    sessions
+	listenerIDs atomic.Int32 // the last id of a notification listener
 
 	listeners  []net.Listener // the registry's, then that of the objects if it is another
 	port       int
 	objectPort int
 	running    sync.WaitGroup
 
-	mu     sync.Mutex
-	open   map[net.Conn]struct{}
-	closed bool
+	mu        sync.Mutex
+	open      map[net.Conn]struct{}
+	anonymous []net.Conn // the open connections that have not logged in or used a session, oldest first
+	closed    bool
+	closing   chan struct{} // closed when closed is set
 }
 
 func newServer(settings Settings, beans func() *mbean.Table, log *logrus.Entry) *Server {
-	return &Server{settings: settings, beans: beans, log: log, id: newObjectID(), open: map[net.Conn]struct{}{}}
+	return &Server{settings: settings, beans: beans, log: log, id: newObjectID(), open: map[net.Conn]struct{}{}, closing: make(chan struct{})}
 }
 
 // Serve listens on the ports of the settings. It calls beans for each request.
@@ -95,6 +100,9 @@ func (s *Server) Close() {
 		l.Close()
 	}
 	s.mu.Lock()
+	if !s.closed {
+		close(s.closing)
+	}
 	s.closed = true
 	for conn := range s.open {
 		conn.Close()
@@ -125,28 +133,46 @@ func (s *Server) accept(l net.Listener) {
 	}
 }
 
+// admit takes a connection. At the limit it replaces the oldest that has not logged in, so that
+// those without a password cannot lock the others out.
 func (s *Server) admit(conn net.Conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(s.open) == maxConnections && len(s.anonymous) > 0 {
+		s.releaseLocked(s.anonymous[0])
+	}
 	if s.closed || len(s.open) == maxConnections {
 		return false
 	}
-	s.open[conn] = struct{}{}
+	s.open[conn], s.anonymous = struct{}{}, append(s.anonymous, conn)
 	return true
 }
 
 func (s *Server) release(conn net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.releaseLocked(conn)
+}
+
+func (s *Server) releaseLocked(conn net.Conn) {
 	delete(s.open, conn)
+	s.anonymous = slices.DeleteFunc(s.anonymous, func(other net.Conn) bool { return other == conn })
 	conn.Close()
+}
+
+// markLoggedIn keeps the connection from being replaced.
+func (t *transport) markLoggedIn() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.anonymous = slices.DeleteFunc(t.anonymous, func(other net.Conn) bool { return other == t.socket })
 }
 
 // transport is one TCP connection. A client spreads the calls of its session over any number of
 // them.
 type transport struct {
 	*Server
-	conn   net.Conn
+	socket net.Conn // as it was admitted
+	conn   net.Conn // socket, or TLS over it
 	useTLS bool
 	in     decoder
 	out    encoder
@@ -169,7 +195,7 @@ func (s *Server) serve(conn net.Conn) error {
 	if err != nil {
 		return err
 	}
-	t := &transport{Server: s, conn: conn, useTLS: first[0] == tlsHandshake && s.settings.TLS != nil}
+	t := &transport{Server: s, socket: conn, conn: conn, useTLS: first[0] == tlsHandshake && s.settings.TLS != nil}
 	if t.useTLS {
 		t.conn = tls.Server(peeked{conn, in}, s.settings.TLS)
 		in = bufio.NewReader(t.conn)

@@ -181,17 +181,42 @@ func TestOversizedCallsAreRefusedInLittleMemory(t *testing.T) {
 	}
 }
 
-func TestConnectionsOverTheLimitAreClosed(t *testing.T) {
-	s := testServer(Settings{})
-	var last net.Conn
-	for range maxConnections {
-		last, _ = net.Pipe()
-		require.True(t, s.admit(last))
+func TestOnlyConnectionsThatHaveLoggedInKeepTheirSlots(t *testing.T) {
+	s, err := Serve(Settings{Host: "127.0.0.1"}, func() *mbean.Table { return table }, quiet())
+	require.NoError(t, err)
+	defer s.Close()
+	session := s.sessions.open("h", "", time.Now())
+	// send returns nil if the response has the text.
+	send := func(conn net.Conn, message, text string) error {
+		require.NoError(t, conn.SetDeadline(time.Now().Add(time.Minute)))
+		_, err := io.WriteString(conn, message)
+		for got, part := "", make([]byte, 4096); err == nil && !strings.Contains(got, text); {
+			var n int
+			n, err = conn.Read(part)
+			got += string(part[:n])
+		}
+		return err
 	}
-	another, _ := net.Pipe()
-	assert.False(t, s.admit(another))
-	s.release(last)
-	assert.True(t, s.admit(another))
+	connect := func(message, text string) (net.Conn, error) {
+		conn, err := net.Dial("tcp", s.Addr().String())
+		require.NoError(t, err)
+		t.Cleanup(func() { conn.Close() })
+		return conn, send(conn, greeting+message, text)
+	}
+	read := getAttribute(session, "Count")
+	monitor, err := connect(read, longClass.name)
+	require.NoError(t, err)
+	for range 2 * maxConnections {
+		_, err := connect(lookupConnector, serverStubClass.name)
+		require.NoError(t, err)
+	}
+	assert.NoError(t, send(monitor, read, longClass.name))
+	for range maxConnections - 1 {
+		_, err := connect(read, longClass.name)
+		require.NoError(t, err)
+	}
+	_, err = connect(read, longClass.name)
+	assert.Error(t, err, "all slots are those of clients that have logged in")
 }
 
 // FuzzConnection sends any bytes after the handshake, with and without a session.

@@ -14,6 +14,9 @@ const (
 	maxKeys    = 32
 )
 
+// Delegate is the name of the bean that describes the MBean server itself.
+const Delegate = "JMImplementation:type=MBeanServerDelegate"
+
 // Domain returns the part of an object name before the colon.
 func Domain(name string) string {
 	domain, _, _ := strings.Cut(name, ":")

@@ -14,6 +14,7 @@ public class Beans {
         try (PrintWriter out = new PrintWriter(new BufferedOutputStream(System.out))) {
             for (String target : Arrays.copyOfRange(args, 1, args.length)) {
                 try (JMXConnector connector = connect(target.split(","))) {
+                    listenLikeJConsole(connector.getMBeanServerConnection());
                     read(connector.getMBeanServerConnection(), new ObjectName(args[0]), target, out);
                 } catch (IOException | SecurityException e) {
                     out.println(target + "\trefused\t" + e.toString().replaceAll("\\s", " "));
@@ -27,6 +28,12 @@ public class Beans {
         if (target.length > 2) env.put(JMXConnector.CREDENTIALS, new String[] {target[1], target[2]});
         if (target.length > 3) env.put("com.sun.jndi.rmi.factory.socket", new SslRMIClientSocketFactory());
         return JMXConnectorFactory.connect(new JMXServiceURL("service:jmx:rmi:///jndi/rmi://" + target[0] + "/jmxrmi"), env);
+    }
+
+    static void listenLikeJConsole(MBeanServerConnection server) throws Exception {
+        NotificationListener listener = (notification, handback) -> {};
+        server.addNotificationListener(MBeanServerDelegate.DELEGATE_NAME, listener, null, null);
+        server.removeNotificationListener(MBeanServerDelegate.DELEGATE_NAME, listener);
     }
 
     static void read(MBeanServerConnection server, ObjectName pattern, String target, PrintWriter out) throws Exception {
