@@ -81,11 +81,11 @@ var ownKeys = []Key{
 		Doc: "Address (host:port) that serves /metrics for Prometheus over HTTP, without authentication. " +
 			"If empty, the address of the JMX exporter's -javaagent option is used, if there is one."},
 	{Name: "barnabas.metrics.names", Type: String, Default: new("auto"),
-		Valid:      oneOf("auto", "jmx-exporter", "strimzi", "confluent"),
+		Valid:      oneOf("auto", "jmx-exporter", "jmx-exporter-1.x", "strimzi", "strimzi-1.x", "confluent"),
 		Importance: Low, Acted: true,
 		Doc: "The JMX exporter rule file whose names /metrics uses. " +
 			"auto: the file in the -javaagent option if that gives the address, otherwise jmx-exporter " +
-			"(kafka-2_0_0.yml)."},
+			"(kafka-2_0_0.yml). With -1.x, the counts of histograms also have the names of the exporter's 1.x versions."},
 	{Name: "barnabas.pprof.listener", Type: String, Default: new(""), Valid: hostAndPort, Importance: Low, Acted: true,
 		Doc: "Address (host:port) that serves Go's CPU, heap and goroutine profiles and execution traces under " +
 			"/debug/pprof/, without authentication. If empty, they are not served."},

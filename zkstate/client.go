@@ -87,6 +87,7 @@ type Client struct {
 	bulk bulkReadState
 
 	eventCounts [AuthFailed + 1]atomic.Int64 // the number of session events of each kind
+	lastEvent   atomic.Int32                 // the kind of the latest
 	onRequest   atomic.Pointer[func(time.Duration)]
 
 	mu struct {
@@ -214,6 +215,9 @@ func (c *Client) currentGeneration() *generation {
 // not counted.
 func (c *Client) EventCount(kind EventKind) int64 { return c.eventCounts[kind].Load() }
 
+// LastEvent returns the kind of the latest session event.
+func (c *Client) LastEvent() EventKind { return EventKind(c.lastEvent.Load()) }
+
 var sessionLogMessages = map[EventKind]string{
 	SessionStarted: "ZooKeeper session established",
 	Connected:      "Reconnected to ZooKeeper in the same session",
@@ -225,6 +229,7 @@ var sessionLogMessages = map[EventKind]string{
 
 func (c *Client) logAndPublish(e Event) {
 	c.eventCounts[e.Kind].Add(1)
+	c.lastEvent.Store(int32(e.Kind))
 	entry := c.log.WithFields(logrus.Fields{"session": fmt.Sprintf("0x%x", e.Session), "generation": e.Generation})
 	switch e.Kind {
 	case SessionStarted, Connected:

@@ -25,7 +25,7 @@ func newScrapeHandler(r *Registry, log *logrus.Entry) *scrapeHandler {
 func (h *scrapeHandler) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	spelling := cmp.Or(Spelling(req.URL.Query().Get("names")), h.registry.spelling)
 	if !spelling.known() {
-		http.Error(w, "names must be jmx-exporter, strimzi or confluent", http.StatusBadRequest)
+		http.Error(w, "names must be jmx-exporter, jmx-exporter-1.x, strimzi, strimzi-1.x or confluent", http.StatusBadRequest)
 		return
 	}
 	select {

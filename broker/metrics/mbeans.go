@@ -244,6 +244,8 @@ func javaType(value any) string {
 		return "int"
 	case int64:
 		return "long"
+	case string:
+		return "java.lang.String"
 	case mbean.MemoryUsage:
 		return "javax.management.openmbean.CompositeData"
 	}

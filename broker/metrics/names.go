@@ -332,8 +332,11 @@ var (
 	BrokerState = gauge("kafka_server_kafkaserver_brokerstate",
 		"Broker state: 1 starting, 3 running, 6 in controlled shutdown.").
 		byteGauge("kafka.server:type=KafkaServer,name=BrokerState")
-	ClusterID     = mbeanOnlyFamily("The cluster id.").textGauge("kafka.server:type=KafkaServer,name=ClusterId")
-	Version       = mbeanOnlyFamily("The version of Barnabas.").attribute("kafka.server:type=app-info", "version")
+	ClusterID      = mbeanOnlyFamily("The cluster id.").textGauge("kafka.server:type=KafkaServer,name=ClusterId")
+	Version        = mbeanOnlyFamily("The version of Barnabas.").attribute("kafka.server:type=app-info", "version")
+	appStartTime   = mbeanOnlyFamily("The start, in milliseconds since 1970.").longAttribute("kafka.server:type=app-info", "start-time-ms")
+	ZKSessionState = mbeanOnlyFamily("State of the ZooKeeper session: CONNECTED, CONNECTING or AUTH_FAILED.").
+			textGauge("kafka.server:type=SessionExpireListener,name=SessionState")
 	ZKDisconnects = counter("kafka_server_sessionexpirelistener_zookeeperdisconnects_total",
 		"Disconnections from ZooKeeper.").
 		meter("kafka.server:type=SessionExpireListener,name=ZooKeeperDisconnectsPerSec", "disconnects")
@@ -480,6 +483,7 @@ var (
 var (
 	uptime         = mbeanOnlyFamily("Milliseconds since the start.").longAttribute("java.lang:type=Runtime", "Uptime")
 	startTime      = mbeanOnlyFamily("The start, in milliseconds since 1970.").longAttribute("java.lang:type=Runtime", "StartTime")
+	runtimeName    = mbeanOnlyFamily("The process id and the host name, as PID@HOST.").attribute("java.lang:type=Runtime", "Name")
 	processors     = mbeanOnlyFamily("Processors that the process may run on.").intAttribute("java.lang:type=OperatingSystem", "AvailableProcessors")
 	processCPUTime = mbeanOnlyFamily("CPU time of the process, in nanoseconds.").longAttribute("java.lang:type=OperatingSystem", "ProcessCpuTime")
 	processCPULoad = mbeanOnlyFamily("Share of the available processors that the process used in the last minute, from 0 to 1.").
@@ -491,5 +495,6 @@ var (
 	maxFiles    = mbeanOnlyFamily("Limit of open file descriptors.").longAttribute("java.lang:type=OperatingSystem", "MaxFileDescriptorCount")
 	heapMemory  = mbeanOnlyFamily("Go's heap in bytes: used, committed, and as max the soft memory limit or -1.").
 			attribute("java.lang:type=Memory", "HeapMemoryUsage")
-	otherMemory = mbeanOnlyFamily("Stacks and the Go runtime's own memory, in bytes.").attribute("java.lang:type=Memory", "NonHeapMemoryUsage")
+	otherMemory       = mbeanOnlyFamily("Stacks and the Go runtime's own memory, in bytes.").attribute("java.lang:type=Memory", "NonHeapMemoryUsage")
+	pendingFinalizers = mbeanOnlyFamily("Finalizers that wait to be run.").intAttribute("java.lang:type=Memory", "ObjectPendingFinalizationCount")
 )

@@ -1,6 +1,8 @@
 package metrics
 
 import (
+	"cmp"
+	"fmt"
 	"math"
 	"os"
 	"runtime"
@@ -11,18 +13,38 @@ import (
 	"time"
 
 	"barnabas/internal/base/mbean"
+	"barnabas/internal/base/version"
 )
 
 var started = time.Now()
 
 // process measures the MBeans of the domain java.lang. A value that cannot be read is left out.
-type process struct{ own, system IdleShare }
+type process struct {
+	own, system IdleShare
+	name        string
+	delegate    mbean.Bean
+}
 
 func newProcess() *process {
-	p := new(process)
+	host, _ := os.Hostname() // Java also falls back on localhost
+	host = cmp.Or(host, "localhost")
+	p := &process{name: fmt.Sprint(os.Getpid(), "@", host), delegate: delegateBean(host)}
 	// Take a first CPU reading, for the first scrape to compare with.
 	p.measureCPU(time.Now(), func(*Family, float64) {})
 	return p
+}
+
+// delegateBean is the bean that every MBean server has.
+func delegateBean(host string) mbean.Bean {
+	b := mbean.Bean{Name: mbean.Delegate, Class: "javax.management.MBeanServerDelegate", Description: "The MBean server."}
+	for _, a := range [][2]string{
+		{"MBeanServerId", fmt.Sprint(host, "_", started.UnixMilli())},
+		{"SpecificationName", "Java Management Extensions"}, {"SpecificationVersion", "1.4"}, {"SpecificationVendor", "Oracle Corporation"},
+		{"ImplementationName", "Barnabas"}, {"ImplementationVersion", version.Number}, {"ImplementationVendor", "Barnabas"},
+	} {
+		b.Attributes = append(b.Attributes, mbean.Attribute{Name: a[0], Type: javaType(a[1]), Value: a[1]})
+	}
+	return b
 }
 
 func (p *process) measure(s *Scrape) {
@@ -37,6 +59,9 @@ func (p *process) measure(s *Scrape) {
 	}
 	s.Set(&uptime, float64(now.Sub(started).Milliseconds()))
 	s.Set(&startTime, float64(started.UnixMilli()))
+	s.Set(&appStartTime, float64(started.UnixMilli()))
+	s.SetText(&runtimeName, p.name)
+	s.beans.beans = append(s.beans.beans, p.delegate)
 	s.Set(&processors, float64(runtime.NumCPU()))
 	if text, err := os.ReadFile("/proc/loadavg"); err == nil {
 		first, _, _ := strings.Cut(string(text), " ")
@@ -124,4 +149,7 @@ func measureMemory(s *Scrape) {
 	s.setValue(&heapMemory, mbean.MemoryUsage{Init: -1, Used: used, Committed: committed, Max: limit})
 	other := max(0, read("/memory/classes/total")-read(heap+"released")-committed)
 	s.setValue(&otherMemory, mbean.MemoryUsage{Init: -1, Used: other, Committed: other, Max: -1})
+	finalizers := []runtimemetrics.Sample{{Name: "/gc/finalizers/queued:finalizers"}, {Name: "/gc/finalizers/executed:finalizers"}}
+	runtimemetrics.Read(finalizers)
+	s.Set(&pendingFinalizers, max(0, float64(finalizers[0].Value.Uint64())-float64(finalizers[1].Value.Uint64())))
 }

@@ -46,6 +46,7 @@ type Registry struct {
 		sync.Mutex // held during a scrape: sources run one at a time
 		sources    []Source
 		sizes      map[string]int // each family's text size in the previous scrape
+		rates      scrapeRates
 	}
 }
 
@@ -55,7 +56,7 @@ func New() *Registry { return NewSpelled(JMXExporter) }
 // NewSpelled is like New, and sets the metric naming scheme for scrapes that request none.
 func NewSpelled(spelling Spelling) *Registry {
 	r := &Registry{runtime: prometheus.NewRegistry(), spelling: spelling}
-	r.mu.sizes = map[string]int{}
+	r.mu.sizes, r.mu.rates = map[string]int{}, scrapeRates{}
 	r.runtime.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return r
 }
@@ -85,7 +86,12 @@ func (r *Registry) Gather() ([]*dto.MetricFamily, error) {
 func (r *Registry) write(w io.Writer, spelling Spelling) error {
 	s := r.scrape(spelling)
 	for _, name := range slices.Sorted(maps.Keys(s.byName)) {
-		if _, err := w.Write(s.byName[name].text); err != nil {
+		t := s.byName[name]
+		_, err := w.Write(t.text)
+		if alias := spelling.alias(t.family, name); alias != nil && err == nil {
+			_, err = alias.WriteString(w, string(t.text))
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -99,13 +105,14 @@ func (r *Registry) write(w io.Writer, spelling Spelling) error {
 }
 
 func (r *Registry) scrape(spelling Spelling) *Scrape {
-	return r.collectFromSources(&Scrape{spelling: spelling, byFamily: map[*Family]*familyText{}, byName: map[string]*familyText{}})
+	rules, _ := spelling.rules()
+	return r.collectFromSources(&Scrape{spelling: rules, byFamily: map[*Family]*familyText{}, byName: map[string]*familyText{}})
 }
 
 func (r *Registry) collectFromSources(s *Scrape) *Scrape {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s.sizes = r.mu.sizes
+	s.sizes, s.rates = r.mu.sizes, r.mu.rates
 	if s.beans != nil {
 		// Read the clock only now, since waiting for the lock may have taken long.
 		s.beans.now = time.Now()
@@ -123,6 +130,7 @@ func (r *Registry) collectFromSources(s *Scrape) *Scrape {
 type Scrape struct {
 	spelling Spelling
 	sizes    map[string]int
+	rates    scrapeRates
 	byFamily map[*Family]*familyText
 	// byName exists because a naming scheme may give two families the same name.
 	byName map[string]*familyText
@@ -138,8 +146,9 @@ func (s *Scrape) ForMBeans() bool { return s.beans != nil }
 func (s *Scrape) CountersOnly() bool { return s.beans != nil && s.beans.tick }
 
 type familyText struct {
-	name string
-	text []byte
+	family *Family
+	name   string
+	text   []byte
 }
 
 // Spelling returns the naming scheme of this scrape's metrics.
@@ -159,7 +168,7 @@ func (s *Scrape) textOf(f *Family, resource string) *familyText {
 		if f.Kind == Counter {
 			kind = "counter"
 		}
-		t = &familyText{name: name, text: make([]byte, 0, s.sizes[name]+s.sizes[name]/16)}
+		t = &familyText{family: f, name: name, text: make([]byte, 0, s.sizes[name]+s.sizes[name]/16)}
 		t.text = append(t.text, "# HELP "+name+" "+helpEscapes.Replace(f.Help)+"\n# TYPE "+name+" "+kind+"\n"...)
 		s.byName[name] = t
 	}
@@ -227,4 +236,7 @@ func (l Labelled) Set(f *Family, value float64) {
 		text = strconv.AppendFloat(text, value, 'g', -1, 64)
 	}
 	t.text = append(text, '\n')
+	if l.scrape.spelling == Confluent && f.bean != nil && f.bean.rate != "" && strings.Contains(f.Name, "socket_server_metrics") {
+		l.setRate(f, value)
+	}
 }

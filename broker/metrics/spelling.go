@@ -3,7 +3,8 @@ package metrics
 import "strings"
 
 // Spelling is a naming scheme for Prometheus metrics: the names that one of the JMX exporter's
-// common rule files gives Kafka's MBeans. A scrape uses one scheme, so no value is served twice.
+// common rule files gives Kafka's MBeans. A scrape uses one scheme. With the suffix "-1.x",
+// jmx-exporter and strimzi also have the names that differ in the exporter's versions from 1.0 on.
 type Spelling string
 
 // The supported naming schemes, each with the JMX exporter rule file that it follows.
@@ -13,7 +14,32 @@ const (
 	Confluent   Spelling = "confluent"    // kafka_broker.yml of jmx-monitoring-stacks
 )
 
-func (s Spelling) known() bool { return s == JMXExporter || s == Strimzi || s == Confluent }
+// rules returns the scheme without its suffix, and whether it had one.
+func (s Spelling) rules() (rules Spelling, exporter1 bool) {
+	name, found := strings.CutSuffix(string(s), "-1.x")
+	return Spelling(name), found
+}
+
+func (s Spelling) known() bool {
+	rules, _ := s.rules()
+	return rules == JMXExporter || rules == Strimzi || s == Confluent
+}
+
+// alias returns what turns the text of a family into that of its second name, or nil if it has
+// none. The first name is the one that Barnabas 1.0.0 served, so it stays.
+func (s Spelling) alias(f *Family, name string) *strings.Replacer {
+	rename := func(to string, more ...string) *strings.Replacer {
+		return strings.NewReplacer(append(more, "# HELP "+name, "# HELP "+to, "\n# TYPE "+name, "\n# TYPE "+to, "\n"+name, "\n"+to)...)
+	}
+	switch _, exporter1 := s.rules(); {
+	case exporter1 && f.Kind == Counter && strings.HasPrefix(name, "kafka_") && strings.HasSuffix(name, "_count"):
+		return rename(name + "_total")
+	case s == Confluent && f == &SoftwareConnections:
+		return rename(strings.TrimSuffix(name, "_software"),
+			"{clientsoftwarename=", "{client_software_name=", `",clientsoftwareversion=`, `",client_software_version=`)
+	}
+	return nil
+}
 
 // name returns a family's metric name in this naming scheme. resource is the quota type for a
 // family of client quotas, and otherwise empty.

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -65,4 +67,41 @@ func TestAScrapeIsCompressedOnlyOnRequest(t *testing.T) {
 	text, err := io.ReadAll(zipped)
 	require.NoError(t, err)
 	assert.Contains(t, string(text), "go_goroutines")
+}
+
+func TestSomeSeriesHaveASecondName(t *testing.T) {
+	r := New()
+	r.Add(func(s *Scrape) {
+		s.With(Label{"request", "Produce"}).Set(&RequestTimeCount, 7)
+		s.With(Label{"listener", "L"}, Label{"clientSoftwareName", "kgo"}, Label{"clientSoftwareVersion", "1"}).Set(&SoftwareConnections, 2)
+	})
+	const count = "kafka_network_requestmetrics_totaltimems_count"
+	for names, lines := range map[string][]string{
+		"strimzi-1.x": {count + `{request="Produce"} 7`, "# TYPE " + count + "_total counter", count + `_total{request="Produce"} 7`},
+		"confluent": {
+			`kafka_server_socketservermetrics_connections{client_software_name="kgo",client_software_version="1",listener="L"} 2`,
+			`kafka_server_socketservermetrics_connections_software{clientsoftwarename="kgo",clientsoftwareversion="1",listener="L"} 2`,
+		},
+	} {
+		text := get(r, "/metrics?names="+names, "").Body.String()
+		assert.Subset(t, strings.Split(text, "\n"), lines, names)
+		parser := expfmt.NewTextParser(model.LegacyValidation)
+		_, err := parser.TextToMetricFamilies(strings.NewReader(text))
+		assert.NoError(t, err, names)
+	}
+	assert.NotContains(t, get(r, "/metrics", "").Body.String(), count+"_total")
+}
+
+func TestARateCoversTheScrapesOfTheLastHalfMinute(t *testing.T) {
+	r, key := scrapeRates{}, meterKey{&ConnectionsCreated, ""}
+	read := func(second int, count float64) float64 {
+		return r.read(key, count, started.Add(time.Duration(second)*time.Second))
+	}
+	assert.Equal(t, 10.0, read(10, 100), "since the start")
+	for second := 11; second <= 100; second++ {
+		read(second, 100+2*float64(second-10))
+	}
+	assert.Equal(t, 2.0, read(101, 282))
+	assert.Less(t, len(r[key]), 10)
+	assert.Equal(t, 0.5, read(110, 5), "the count began again after the reading at 100 s")
 }

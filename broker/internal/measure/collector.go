@@ -76,6 +76,7 @@ func New(src Sources) *Collector {
 // Measure adds the metrics to a scrape. It reads every partition and changes nothing. ctx ends the
 // requests for consumer lag.
 func (c *Collector) Measure(ctx context.Context, s *metrics.Scrape) {
+	s.SetText(&metrics.ZKSessionState, sessionState(c.src.ZK.LastEvent()))
 	s.Set(&metrics.ZKDisconnects, float64(c.src.ZK.EventCount(zkstate.Disconnected)))
 	s.Set(&metrics.ZKConnects, float64(c.src.ZK.EventCount(zkstate.SessionStarted)+c.src.ZK.EventCount(zkstate.Connected)))
 	s.Set(&metrics.ZKExpires, float64(c.src.ZK.EventCount(zkstate.SessionExpired)))
@@ -110,4 +111,15 @@ func boolValue(is bool) float64 {
 		return 1
 	}
 	return 0
+}
+
+// sessionState is the state of Java's ZooKeeper client after a session event.
+func sessionState(last zkstate.EventKind) string {
+	switch last {
+	case zkstate.SessionStarted, zkstate.Connected:
+		return "CONNECTED"
+	case zkstate.AuthFailed:
+		return "AUTH_FAILED"
+	}
+	return "CONNECTING"
 }

@@ -179,6 +179,16 @@ func compareBeans(t *testing.T, kafka, ours jmxBroker) {
 			unlisted[kindOf(name)] = true
 		}
 	}
+	for reader, attribute := range map[string][2]string{
+		"OpenTelemetry's scraper": {"java.lang:type=Runtime", "Name"},
+		"Telegraf":                {"java.lang:type=Memory", "ObjectPendingFinalizationCount"},
+		"Zabbix, for the uptime":  {"kafka.server:type=app-info", "start-time-ms"},
+		"JConsole":                {mbean.Delegate, "MBeanServerId"},
+	} {
+		assert.NotEmpty(t, types[attribute], "%s reads %s", reader, attribute)
+	}
+	assert.Contains(t, lines[ours.jmx],
+		[]string{"kafka.server:type=SessionExpireListener,name=SessionState", "Value", "java.lang.Object", "java.lang.String", "CONNECTED"})
 	t.Logf("%d attributes have Kafka's object names and types", compared)
 	assert.Greater(t, compared, 4000)
 	assert.Empty(t, slices.Sorted(maps.Keys(unlisted)), "missing, and not in monitoring.md")

@@ -1,12 +1,14 @@
 package node
 
 import (
+	"archive/zip"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -28,8 +30,9 @@ type metricsEndpoint struct {
 }
 
 var (
-	exporterJar  = regexp.MustCompile(`(?i)prometheus|jmx.*exporter`)
-	exporterArgs = regexp.MustCompile(`^(?:([\w.-]+|\[.+\]):)??(\d{1,5}):(.+)$`) // [host:]port:file
+	exporterJar     = regexp.MustCompile(`(?i)prometheus|jmx.*exporter`)
+	exporterVersion = regexp.MustCompile(`-(\d+)\.\d+`)
+	exporterArgs    = regexp.MustCompile(`^(?:([\w.-]+|\[.+\]):)??(\d{1,5}):(.+)$`) // [host:]port:file
 )
 
 // findMetricsEndpoint takes barnabas.metrics.listener, or else the address of the JMX exporter's
@@ -54,11 +57,28 @@ func findMetricsEndpoint(v *config.Values, javaOptions string, log *logrus.Entry
 			log.Warnf("The rules file of -javaagent:%s is missing or not one of the common ones; "+
 				"metrics have the names of kafka-2_0_0.yml. See barnabas.metrics.names", agent)
 		}
+		if e.spelling != metrics.Confluent && isExporter1(jar) { // Confluent's rules give counts no type, and so no suffix
+			e.spelling += "-1.x"
+		}
 	}
 	if names != "auto" {
 		e.spelling = metrics.Spelling(names)
 	}
 	return e
+}
+
+// isExporter1 reports whether a jar is the JMX exporter 1.0 or later: by the version in its name, or
+// else by the client library in it.
+func isExporter1(jar string) bool {
+	if m := exporterVersion.FindStringSubmatch(filepath.Base(jar)); m != nil {
+		return m[1] != "0"
+	}
+	archive, err := zip.OpenReader(jar)
+	if err != nil {
+		return false
+	}
+	defer archive.Close()
+	return slices.ContainsFunc(archive.File, func(f *zip.File) bool { return strings.Contains(f.Name, "io/prometheus/metrics/") })
 }
 
 // exporterConfig is the part of the JMX exporter's file that matters here.

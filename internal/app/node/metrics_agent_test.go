@@ -1,6 +1,9 @@
 package node
 
 import (
+	"archive/zip"
+	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,7 +20,8 @@ import (
 
 func TestTheJMXExportersOptionGivesAddressAndSpelling(t *testing.T) {
 	const (
-		agent   = "-javaagent:/opt/jmx_prometheus_javaagent-1.0.1.jar="
+		agent   = "-javaagent:/opt/jmx_prometheus_javaagent-0.20.0.jar="
+		agent1  = "-javaagent:/opt/jmx_prometheus_javaagent-1.0.1.jar="
 		totals  = "rules:\n- {pattern: 'kafka.([a-z]+)<type=(\\w+), name=(\\w+)PerSec><>Count', name: kafka_$1_$2_$3_total}\n"
 		percent = "- {pattern: 'name=(\\w+)Percent><>Value', name: $1_percent}\n"
 		perSec  = "rules:\n- {pattern: '(?!java)'}\n- {pattern: 'kafka.([a-z]+)<type=(\\w+), name=(\\w+)><>', name: kafka_$1_$2_$3}\n"
@@ -32,6 +36,8 @@ func TestTheJMXExportersOptionGivesAddressAndSpelling(t *testing.T) {
 		{options: agent + "127.0.0.1:7071:FILE", rules: totals + percent, address: "127.0.0.1:7071", spelling: metrics.Strimzi},
 		{options: agent + "[::1]:7071:FILE", rules: "\ufeff" + strings.ReplaceAll(perSec, "\n", "\r\n"), address: "[::1]:7071", spelling: metrics.Confluent},
 		{options: "-javaagent:/a/jolokia.jar=port=8778 -javaagent:/a/jmx-exporter.jar=7071:FILE", rules: totals, address: ":7071"},
+		{options: agent1 + "7071:FILE", rules: totals + percent, address: ":7071", spelling: "strimzi-1.x"},
+		{options: agent1 + "7071:FILE", rules: perSec, address: ":7071", spelling: metrics.Confluent},
 		{options: "-javaagent:/prometheus/other.jar=7071:FILE"},
 		{options: agent + "7071:FILE.gone", address: ":7071", logged: "missing or not one of the common ones"},
 		{options: agent + "7071:FILE", rules: perSec, key: "barnabas.metrics.names", value: "strimzi", address: ":7071", spelling: metrics.Strimzi},
@@ -62,5 +68,17 @@ func TestTheJMXExportersOptionGivesAddressAndSpelling(t *testing.T) {
 		} else if assert.Len(t, lines.AllEntries(), 1, "%+v", c) {
 			assert.Contains(t, lines.LastEntry().Message, c.logged)
 		}
+	}
+}
+
+func TestAnExporterWithoutAVersionInItsNameIsRecognizedByItsClasses(t *testing.T) {
+	jar := filepath.Join(t.TempDir(), "jmx_prometheus_javaagent.jar")
+	assert.False(t, isExporter1(jar))
+	for class, want := range map[string]bool{"io/prometheus/metrics/model/registry/PrometheusRegistry.class": true, "io/prometheus/jmx/JavaAgent.class": false} {
+		var content bytes.Buffer
+		archive := zip.NewWriter(&content)
+		_, err := archive.Create(class)
+		require.NoError(t, errors.Join(err, archive.Close(), os.WriteFile(jar, content.Bytes(), 0o600)))
+		assert.Equal(t, want, isExporter1(jar), class)
 	}
 }
