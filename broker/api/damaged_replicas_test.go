@@ -1,0 +1,18 @@
+package api
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"barnabas/broker/commitlog"
+	"barnabas/broker/partition"
+	"barnabas/internal/extension/logreport"
+)
+
+func TestALeaderAndIsrResponseNamesTheDamagedReplicas(t *testing.T) {
+	each := []partition.PartitionError{{TP: commitlog.TopicPartition{Topic: "t"}}, {TP: commitlog.TopicPartition{Topic: "t", Partition: 1}, Damaged: true}}
+	for version := int16(4); version <= 7; version++ {
+		assert.Equal(t, map[logreport.Partition]bool{{Topic: "t", Partition: 1}: true}, logreport.NamedDamaged(leaderAndISRResponse(version, each)))
+	}
+}
