@@ -21,12 +21,7 @@ func NameDamaged(resp *kmsg.LeaderAndISRResponse, damaged []Partition) {
 
 // NamedDamaged reads what NameDamaged wrote. A malformed field counts as absent.
 func NamedDamaged(resp *kmsg.LeaderAndISRResponse) map[Partition]bool {
-	r := &kbin.Reader{}
-	resp.UnknownTags.Each(func(key uint32, value []byte) {
-		if key == damageTag {
-			r.Src = value
-		}
-	})
+	r := readerOf(&resp.UnknownTags, damageTag)
 	damaged := map[Partition]bool{}
 	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
 		damaged[readPartition(r)] = true
