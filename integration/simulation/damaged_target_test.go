@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/commitlog"
+	"barnabas/zkstate"
 )
 
 // The follower finds damage and cannot reach the leader for a repair, while the partition is
@@ -29,7 +30,8 @@ func TestH47_AReassignmentToADamagedReplicaWaitsForItsRepair(t *testing.T) {
 		c.runFor(2 * scrubEvery)
 		require.NotEmpty(t, c.log(c.follower).Damage())
 
-		c.alterReassignment(shortTP, []int32{c.follower.id})
+		plan := []zkstate.Reassignment{{TopicPartition: zkstate.TopicPartition(shortTP), Replicas: []int32{c.follower.id}}}
+		c.create(zkstate.ReassignPartitionsPath, zkstate.EncodeReassignments(plan))
 		c.runFor(2 * time.Second)
 		if plant != "" {
 			require.Nil(t, c.log(c.leader), "the only good copy is deleted")

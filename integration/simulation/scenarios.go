@@ -28,6 +28,9 @@ type scenario struct {
 	hangs                  bool // reads and role changes may hang; see hung_disks.go
 	// defaults gives the brokers the product's default configs, where otherwise the seed draws them.
 	defaults bool
+	// warmUp delays the faults of brokers and the admin operations, so that groups form first. In most
+	// runs they would otherwise not form before the faults end.
+	warmUp time.Duration
 	// skips leaves out a fault that is not permitted, where otherwise it waits. It keeps the meaning
 	// of the seeds that were chosen that way: older saved seeds, and those that detect planted bugs.
 	skips bool
@@ -71,7 +74,7 @@ var scenarios = map[string]scenario{
 	"H50": {kinds: []faultKind{crash, pause, cutLink}, adminOps: []func(*Sim){createTopic, flipLeader,
 		reassignByAPI}, groups: &groupKinds{}, closesOldSession: true},
 	"H51":      {kinds: []faultKind{crash, pause, cutLink}, adminOps: []func(*Sim){flipLeader, electByAPI}, groups: &groupKinds{transforms: true}},
-	"H51-late": {groups: &groupKinds{transforms: true}, prepare: func(s *Sim) { s.faults.lateWrite = 0.3 }},
+	"H51-late": {warmUp: 6 * time.Second, groups: &groupKinds{transforms: true}, prepare: func(s *Sim) { s.faults.lateWrite = 0.3 }},
 	"H52": {kinds: []faultKind{crash, deposeController, breakConnection}, adminOps: []func(*Sim){allocateProducerIDs,
 		allocateProducerIDs, createTopic}, groups: &groupKinds{transforms: true}},
 	"H53": {kinds: []faultKind{crash, pause}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true}},

@@ -149,9 +149,16 @@ func (s *Sim) checkStep() error {
 func runScenario(seed uint64, trace *strings.Builder, plant string, drop map[int]bool, only scenario) (*Sim, error) {
 	s := newSim(seed, trace, plant, drop, only)
 	defer s.close()
-	s.planFault()
-	s.planSlowFaults()
-	s.planAdminOp()
+	begin := func() {
+		s.planFault()
+		s.planSlowFaults()
+		s.planAdminOp()
+	}
+	if only.warmUp > 0 && !s.only.skips {
+		s.w.schedule(only.warmUp, begin)
+	} else {
+		begin()
+	}
 	s.planInspection()
 	s.startClients()
 	s.planClientFault()
