@@ -66,11 +66,7 @@ func runOnBothZooKeepers(t *testing.T, running *sync.WaitGroup, name string, tes
 // electionState reads the controller epoch, and the leader and leader epoch of every partition.
 func (c *lightLoadCluster) electionState(t *testing.T) map[string]string {
 	t.Helper()
-	read := func(path string) []byte {
-		znode, err := c.zk.One(lane.Patience(t), zkstate.Get(path))
-		require.NoError(t, err, path)
-		return znode.Data
-	}
+	read := func(path string) []byte { return readZnode(t, c.zk, path) }
 	found := map[string]string{"controller epoch": string(read(zkstate.ControllerEpochPath))}
 	for topic, count := range map[string]int32{c.writers[0].topic: 2, c.writers[1].topic: 1, "__consumer_offsets": 50} {
 		for p := range count {

@@ -182,7 +182,7 @@ func (s *faultRun) applyRulesToFollowers(rules func(follower string) []string) {
 // cutLeaderFromZooKeeper disconnects the leader from ZooKeeper or, with KRaft, from the controller
 // quorum.
 func (s *faultRun) cutLeaderFromZooKeeper() {
-	if s.zookeeper == nil {
+	if s.kraft() {
 		s.applyRulesToFollowers(func(f string) []string {
 			return append(portRules(s.leader.ip, f, quorumPort), portRules(f, s.leader.ip, quorumPort)...)
 		})

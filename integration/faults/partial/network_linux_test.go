@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/lane"
@@ -21,7 +22,8 @@ import (
 // namespaces are unnamed, so the kernel removes each when its last process ends.
 const (
 	routerIP = "10.77.0.1"
-	allHosts = "10.77.0.0/16"
+	allHosts = "10.64.0.0/10"
+	unusedIP = "10.77.0.2" // the router has no route to it
 	// inNamespaceEnv is an environment variable that is set in the test process that runs in the
 	// new namespace.
 	inNamespaceEnv = "BARNABAS_PARTIAL_ISOLATED"
@@ -102,6 +104,8 @@ func newNetwork(t *testing.T) *network {
 		script = append(script, fmt.Sprintf("add chain ip %s %s { type filter hook %[2]s priority 0; jump faults; }", n.table, hook))
 	}
 	require.NoError(t, runWithInput(exec.Command("nft", "-f", "-"), script...))
+	// Every packet passes through every table.
+	t.Cleanup(func() { assert.NoError(t, runWithInput(exec.Command("nft", "-f", "-"), "delete table ip "+n.table)) })
 	return n
 }
 
@@ -116,7 +120,7 @@ func (n *network) addHost(t *testing.T) *host {
 	keeper := inNewNetwork(exec.Command("sleep", "infinity"))
 	background(t, keeper)
 	number := len(n.hosts) + 1
-	h := &host{ip: fmt.Sprintf("10.77.%d.%d", n.subnet, number), pid: strconv.Itoa(keeper.Process.Pid)}
+	h := &host{ip: fmt.Sprintf("10.%d.%d.%d", 77+n.subnet/256, n.subnet%256, number), pid: strconv.Itoa(keeper.Process.Pid)}
 	link := fmt.Sprintf("c%dh%d", n.subnet, number)
 	require.NoError(t, runWithInput(exec.Command("ip", "-batch", "-"),
 		"link add "+link+" type veth peer name eth0 netns "+h.pid,
@@ -134,6 +138,17 @@ func (n *network) addHost(t *testing.T) *host {
 // run returns a command that runs cmd on the host. nsenter execs, so the process id is cmd's.
 func (h *host) run(cmd *exec.Cmd) *exec.Cmd {
 	return exec.Command("nsenter", append([]string{"--target", h.pid, "--net", cmd.Path}, cmd.Args[1:]...)...)
+}
+
+// redirect sends the host's connections for one broker to another address, until undo is called.
+func (h *host) redirect(t *testing.T, broker, to string) (undo func()) {
+	t.Helper()
+	nft := func(lines ...string) {
+		require.NoError(t, runWithInput(h.run(exec.Command("nft", "-f", "-")), lines...))
+	}
+	nft("add table ip redirects", "add chain ip redirects output { type nat hook output priority -100; }",
+		"add rule ip redirects output ip daddr "+broker+" tcp dport "+brokerPort+" dnat to "+to)
+	return func() { nft("flush chain ip redirects output") }
 }
 
 // apply adds nftables rules to the router, all at the same instant.

@@ -3,7 +3,6 @@ package partial
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"sync"
@@ -125,7 +124,7 @@ func (c testCase) check(t *testing.T, zookeeper zktest.Server) {
 	s.WaitWhole(t, s.topic, partitions, 3)
 	clients.finish(t)
 	cluster.Eventually(t, waitTimeout, func() bool {
-		_, code := s.runTool("health")
+		_, code := runTool(t, "health", s.Bootstrap())
 		return code == 0 || !sleep(t.Context(), time.Second)
 	}, "health exits with 0 again")
 }
@@ -169,19 +168,13 @@ func (s *faultRun) awaitDiagnosis(registry *cluster.Registry) {
 		if registry.Epoch(s.t, victim.Broker) == 0 {
 			cause += fmt.Sprintf("|broker %d is down", victim.ID)
 		}
-		found, _ = s.runTool("doctor")
+		found, _ = runTool(s.t, "doctor", s.Bootstrap())
 		return regexp.MustCompile(cause).Match(found) || !sleep(s.t.Context(), time.Second)
 	})
 	require.True(s.t, named, "doctor says %q, but: %s", cause, found)
-	out, code := s.runTool("health")
+	out, code := runTool(s.t, "health", s.Bootstrap())
 	require.NotZero(s.t, code, "the exit code of health: %s", out)
 	require.Contains(s.t, string(out), `"critical"`)
-}
-
-func (s *faultRun) runTool(name string) (output []byte, exitCode int) {
-	cmd := exec.CommandContext(lane.Patience(s.t), cluster.Binary(s.t), name, "-o", "json", "--bootstrap-server", s.Bootstrap())
-	output, _ = cmd.CombinedOutput()
-	return output, cmd.ProcessState.ExitCode()
 }
 
 // electPreferredLeaders sends ElectLeaders to every broker; only the controller acts on it.

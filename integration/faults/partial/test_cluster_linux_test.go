@@ -21,6 +21,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )
 
@@ -51,28 +52,51 @@ func startZooKeeper(t *testing.T, kind string) zktest.Server {
 type node struct {
 	*cluster.Broker
 	*host
-	disk *disk // nil unless the layout has disks
+	disk    *disk // nil unless the layout has disks
+	started bool
 }
+
+func (n *node) start(t *testing.T) {
+	n.Start(t)
+	n.started = true
+}
+
+func (n *node) running() bool { return n.started && n.Running() }
 
 // layout describes a cluster.
 type layout struct {
 	program   cluster.Program
-	zookeeper zktest.Server // nil: KRaft, where every broker is also a voter
+	zookeeper zktest.Server // nil without an ensemble: KRaft, where every broker is also a voter
+	ensemble  int           // the number of the cluster's own ZooKeeper servers, each on a host
 	brokers   int
 	disks     bool
 	configs   map[string]string
 }
 
-// testCluster is a running cluster. Clusters share a ZooKeeper, each under a chroot.
+func (l layout) kraft() bool { return l.zookeeper == nil && l.ensemble == 0 }
+
+// testCluster is a cluster on its hosts. Clusters that share a ZooKeeper each have a chroot.
 type testCluster struct {
 	layout
 	*cluster.Cluster
 	network *network
 	nodes   []*node
+	servers []*zooKeeperServer // the ensemble
 	topics  int
 }
 
 func startCluster(t *testing.T, l layout) *testCluster {
+	t.Helper()
+	s := prepareCluster(t, l)
+	for _, n := range s.nodes {
+		n.start(t)
+	}
+	s.WaitTogether(t)
+	return s
+}
+
+// prepareCluster makes the hosts and starts the ensemble, but no broker.
+func prepareCluster(t *testing.T, l layout) *testCluster {
 	t.Helper()
 	s := &testCluster{layout: l, network: newNetwork(t)}
 	var voters []string
@@ -87,6 +111,8 @@ func startCluster(t *testing.T, l layout) *testCluster {
 	connect := ""
 	if l.zookeeper != nil {
 		connect = l.zookeeper.Addr() + "/" + s.network.table
+	} else if l.ensemble > 0 {
+		s.servers, connect = startEnsemble(t, s.network, l.ensemble)
 	}
 	s.Cluster = cluster.Prepare(t, connect, l.brokers, nil, func(id int) map[string]string {
 		return s.configsOf(id, strings.Join(voters, ","))
@@ -95,7 +121,6 @@ func startCluster(t *testing.T, l layout) *testCluster {
 		n.Broker = s.Brokers[i]
 		n.Addr = n.ip + ":" + brokerPort
 		n.Become(func(t testing.TB, properties string) *exec.Cmd { return n.run(l.program(t, properties)) })
-		n.Start(t)
 	}
 	artifacts := t.ArtifactDir()
 	t.Cleanup(func() {
@@ -104,7 +129,6 @@ func startCluster(t *testing.T, l layout) *testCluster {
 			_ = os.WriteFile(filepath.Join(artifacts, fmt.Sprintf("broker-%d.log", n.ID)), []byte(n.LogTail(wholeLogBytes)), 0o600)
 		}
 	})
-	s.WaitTogether(t)
 	return s
 }
 
@@ -118,7 +142,7 @@ func (s *testCluster) configsOf(id int, voters string) map[string]string {
 	if n.disk != nil {
 		configs["log.dirs"] = filepath.Join(n.disk.dir, "logs")
 	}
-	if s.zookeeper == nil {
+	if s.kraft() {
 		configs["advertised.listeners"] = configs["listeners"]
 		configs["listeners"] += ",CONTROLLER://" + n.ip + ":" + quorumPort
 		maps.Copy(configs, map[string]string{
@@ -132,7 +156,7 @@ func (s *testCluster) configsOf(id int, voters string) map[string]string {
 
 // killWithWatchdog kills the broker and its child process, the session watchdog.
 func (n *node) killWithWatchdog(t *testing.T) {
-	if !n.Running() {
+	if !n.running() {
 		return
 	}
 	_ = syscall.Kill(n.PID(), syscall.SIGSTOP) // a running broker could start another watchdog
@@ -177,7 +201,7 @@ func (s *testCluster) controller(t *testing.T) (found *node) {
 }
 
 func (s *testCluster) controllerKnownTo(n *node) int32 {
-	if s.zookeeper != nil {
+	if !s.kraft() {
 		if resp, err := n.request(&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}); err == nil {
 			return resp.(*kmsg.MetadataResponse).ControllerID
 		}
@@ -210,6 +234,20 @@ func (s *testCluster) newTopic(t *testing.T, partitions ...[]*node) (name string
 	cluster.CreateTopicOn(t, client.SeedBrokers()[0], name, assignment)
 	s.WaitWhole(t, name, len(assignment), 3)
 	return name
+}
+
+func readZnode(t *testing.T, zk *zkstate.Client, path string) []byte {
+	t.Helper()
+	znode, err := zk.One(lane.Patience(t), zkstate.Get(path))
+	require.NoError(t, err, path)
+	return znode.Data
+}
+
+// runTool runs one of Barnabas's tools with JSON output.
+func runTool(t *testing.T, name, bootstrap string) (output []byte, exitCode int) {
+	cmd := exec.CommandContext(lane.Patience(t), cluster.Binary(t), name, "-o", "json", "--bootstrap-server", bootstrap)
+	output, _ = cmd.CombinedOutput()
+	return output, cmd.ProcessState.ExitCode()
 }
 
 // logged tells whether any broker has logged text.
