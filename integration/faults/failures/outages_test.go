@@ -86,13 +86,16 @@ func brokerFailures() []failure {
 			_, output, code := w.exec(cluster.Binary(w), "broker", "list", "--bootstrap-server", w.broker(2).Addr)
 			require.Equal(w, 1, code)
 			require.Contains(w, output, "no metadata from a controller")
-			// With another bootstrap server, the tools take the metadata from there.
+			// With another bootstrap server, the tools take the metadata from there. They ask a
+			// random one first.
 			both := w.broker(2).Addr + "," + w.broker(1).Addr
-			stdout, _, _ = w.exec(cluster.Binary(w), "health", "-o", "json", "--bootstrap-server", both)
-			require.Contains(w, stdout, `"controller": 1`)
-			require.NotContains(w, stdout, "controller_missing")
-			_, output, code = w.exec(cluster.Binary(w), "broker", "list", "--bootstrap-server", both)
-			require.Zero(w, code, output)
+			for range 4 {
+				stdout, _, _ = w.exec(cluster.Binary(w), "health", "-o", "json", "--bootstrap-server", both)
+				require.Contains(w, stdout, `"controller": 1`)
+				require.NotContains(w, stdout, "controller_missing")
+				_, output, code = w.exec(cluster.Binary(w), "broker", "list", "--bootstrap-server", both)
+				require.Zero(w, code, output)
+			}
 		},
 		repair: correct,
 	}, noController}

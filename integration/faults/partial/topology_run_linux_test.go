@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -213,14 +212,11 @@ func noElection(r *topologyRun) {
 	}
 }
 
-// healthFindsTheController runs health with the last broker as its first bootstrap server, and
-// without it.
+// healthFindsTheController runs health several times, because it asks a random broker first.
 func healthFindsTheController(r *topologyRun) {
-	seeds := r.Seeds()
-	slices.Reverse(seeds)
-	for _, bootstrap := range []string{strings.Join(seeds, ","), r.firstBrokers().Bootstrap()} {
-		out, _ := runTool(r.t, "health", bootstrap)
-		assert.Contains(r.t, string(out), `"findings"`)
-		assert.NotContains(r.t, string(out), "controller_missing", "bootstrap servers %s", bootstrap)
+	for range 8 {
+		out, _ := runTool(r.t, "health", r.Bootstrap())
+		require.Contains(r.t, string(out), `"controller": `+strconv.Itoa(r.plan.controller))
+		require.NotContains(r.t, string(out), "controller_missing")
 	}
 }
