@@ -25,7 +25,8 @@ const (
 	noReaction     outcome = iota // no reaction is needed, so the fault lasts for minFaultDuration
 	leaderFenced                  // the leader is fenced and its leaderships move
 	followerFenced                // the follower is fenced and leaves the ISR
-	eitherFenced                  // one end of the link leaves the ISR
+	followerLeaves                // the follower leaves the ISR; the leader stays, and no broker is fenced
+	otherLeaves                   // the same for the other follower
 	leaderExpires                 // the leader's session expires and its leaderships move
 )
 
@@ -56,7 +57,7 @@ var faults = []fault{
 	{name: "follower-disk-slow", outcome: followerFenced, disk: true, slowsWrites: true, measured: true,
 		begin: func(s *faultRun) { s.undo = s.follower.disk.slow(s.t, 2*time.Second) }},
 
-	{name: "leader-cut-from-controller", outcome: leaderFenced, measured: true,
+	{name: "leader-cut-from-controller", outcome: otherLeaves, measured: true,
 		begin: func(s *faultRun) { s.cut(s.leader, s.other.ip) }},
 	{name: "leader-cut-from-followers", outcome: leaderFenced, measured: true, begin: (*faultRun).cutLeaderFromFollowers},
 	{name: "leader-cut-from-followers-not-controller", controller: onFourthBroker, outcome: leaderFenced, begin: (*faultRun).cutLeaderFromFollowers},
@@ -66,9 +67,9 @@ var faults = []fault{
 		begin: func(s *faultRun) { s.cutLeaderFromFollowers(); s.cutLeaderFromZooKeeper() }},
 	{name: "follower-cut-from-brokers", outcome: followerFenced, measured: true,
 		begin: func(s *faultRun) { s.cut(s.follower, s.leader.ip, s.other.ip) }},
-	{name: "follower-cut-from-leader", outcome: eitherFenced,
+	{name: "follower-cut-from-leader", outcome: followerLeaves,
 		begin: func(s *faultRun) { s.cut(s.follower, s.leader.ip) }},
-	{name: "follower-cut-from-controller", controller: onLeader, outcome: followerFenced,
+	{name: "follower-cut-from-controller", controller: onLeader, outcome: followerLeaves,
 		begin: func(s *faultRun) { s.cut(s.follower, s.leader.ip) }},
 
 	{name: "packets-from-leader-dropped", outcome: leaderFenced, measured: true,
@@ -87,7 +88,7 @@ var faults = []fault{
 		begin: func(s *faultRun) {
 			s.applyRulesToFollowers(func(f string) []string { return resetConnectionsRules(s.leader.ip, f) })
 		}},
-	{name: "no-connections-from-follower-to-leader", outcome: eitherFenced,
+	{name: "no-connections-from-follower-to-leader", outcome: followerLeaves,
 		begin: func(s *faultRun) { s.network.apply(s.t, resetConnectionsRules(s.follower.ip, s.leader.ip)...) }},
 	{name: "no-new-connections-to-leader",
 		begin: func(s *faultRun) {

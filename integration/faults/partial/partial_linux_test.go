@@ -101,7 +101,7 @@ func (c testCase) check(t *testing.T, zookeeper zktest.Server) {
 	require.True(t, resumed, "writes are acknowledged while the fault lasts")
 	t.Logf("longest gap in acknowledgements: %v", s.writer.longestGap(began))
 	if c.setup == "long-timeouts" {
-		s.awaitFenced(registry)
+		s.awaitOutcome(registry)
 		require.Equal(t, before, registrations(), "every broker has kept its registration")
 	}
 	if c.outcome != noReaction {
@@ -129,33 +129,39 @@ func (c testCase) check(t *testing.T, zookeeper zktest.Server) {
 	}, "health exits with 0 again")
 }
 
-// victims returns the brokers of which one must leave the ISRs because of the fault.
-func (s *faultRun) victims() []*node {
+// victim returns the broker that must leave the ISRs because of the fault.
+func (s *faultRun) victim() *node {
 	switch s.outcome {
-	case followerFenced:
-		return []*node{s.follower}
-	case eitherFenced:
-		return []*node{s.leader, s.follower}
+	case followerFenced, followerLeaves:
+		return s.follower
+	case otherLeaves:
+		return s.other
 	}
-	return []*node{s.leader}
+	return s.leader
 }
 
-// awaitFenced waits until a victim is fenced, and is the only broker missing from the ISRs.
-func (s *faultRun) awaitFenced(registry *cluster.Registry) {
+// awaitOutcome waits until the victim is the only broker missing from the ISRs, and checks whether
+// it was fenced.
+func (s *faultRun) awaitOutcome(registry *cluster.Registry) {
+	victim := s.victim()
 	for p := range int32(partitions) {
 		cluster.Eventually(s.t, waitTimeout, func() bool {
 			isr := registry.ISR(s.t, s.topic, p)
-			return len(isr) == 2 && slices.ContainsFunc(s.victims(), func(n *node) bool {
-				return !slices.Contains(isr, int32(n.ID)) && s.logged(fmt.Sprintf("Fenced broker %d", n.ID))
-			})
-		}, "the victim is fenced, and the others are in the ISR")
+			return len(isr) == 2 && !slices.Contains(isr, int32(victim.ID))
+		}, "broker %d has left the ISR, and the others are in it", victim.ID)
 	}
+	if s.outcome == followerLeaves || s.outcome == otherLeaves {
+		require.True(s.t, s.leaderLeads(), "the leader has stayed")
+		require.False(s.t, s.logged("Fenced broker"), "a broker was fenced for one broken link")
+		return
+	}
+	cluster.Eventually(s.t, waitTimeout, func() bool { return s.logged(fmt.Sprintf("Fenced broker %d", victim.ID)) }, "the victim is fenced")
 }
 
 // awaitDiagnosis waits until health fails and doctor names the cause. A victim that has lost its
 // session may be reported as down instead.
 func (s *faultRun) awaitDiagnosis(registry *cluster.Registry) {
-	victim := s.victims()[0]
+	victim := s.victim()
 	cause := fmt.Sprintf(`link between brokers (%d and \d|\d and %[1]d)`, victim.ID)
 	switch {
 	case s.disk:
