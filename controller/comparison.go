@@ -151,7 +151,7 @@ func (c candidate) electWithoutTrustedMember() electionResult {
 	enough := len(members) > 0 && 2*len(missing) < len(counted) || sound && len(members) >= min(2, len(c.current.isr))
 	among, cause := known, extension.LossCompared
 	switch {
-	case len(missing) == 0:
+	case len(missing) == 0 && len(known) > 0:
 	case c.unclean && sound:
 		cause = extension.LossUnclean
 	case c.unclean && len(known)+len(refused) > 0:
