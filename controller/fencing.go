@@ -129,6 +129,12 @@ func (c *Core) recordFences() (open bool) {
 			r.fenced = true
 			r.extendProbation(c.now, c.cfg.Probation)
 			c.logf(LogWarn, "Fenced broker %d: %s", f.Broker, f.Reason())
+			// The previous controller may have moved these for the same fault.
+			c.cluster.each(func(tp TopicPartition, _ *topic, p *partition) {
+				if p.leadership != nil && slices.Index(p.assignment.replicas, f.Broker) == 0 && !slices.Contains(p.leadership.isr, f.Broker) {
+					r.displaced[tp] = true
+				}
+			})
 		}
 	}
 	for _, id := range sortedKeys(records) {

@@ -37,6 +37,19 @@ func TestAStalledReplicaJoinsOnlyAnISRThatIsTooSmall(t *testing.T) {
 	assert.True(t, c.mayJoinISR(4, tp, leadership{leader: 1, isr: []int32{1, 2}}))
 }
 
+func TestANewControllerGivesBackWhatItsPredecessorMoved(t *testing.T) {
+	c := NewCore(CoreConfig{Probation: time.Second})
+	c.cluster = newCluster(1, 1)
+	topic := c.cluster.addTopic("t", TopicID{})
+	for id, p := range []struct{ replicas, isr []int32 }{{[]int32{1, 2}, []int32{2}}, {[]int32{1, 2}, []int32{2, 1}}, {[]int32{2, 1}, []int32{2}}} {
+		topic.addPartition(int32(id), assignment{replicas: p.replicas})
+		topic.partition(int32(id)).leadership = &leadership{leader: 2, isr: p.isr}
+	}
+	c.cluster.fences = stalledDisk(1)
+	c.recordFences()
+	assert.Equal(t, map[TopicPartition]bool{{"t", 0}: true}, c.cluster.fenceRecords[1].displaced)
+}
+
 func TestProbationDoublesWhileABrokerKeepsFailing(t *testing.T) {
 	c := NewCore(CoreConfig{Probation: 10 * time.Second})
 	c.now, c.cluster, c.liveness = time.Unix(1, 0), newCluster(1, 1), liveness.Reports{1: {}}
