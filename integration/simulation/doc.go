@@ -45,8 +45,7 @@
 //
 // Use -seeds 20000 to run more seeds, and -scenario H27 for the scenario of one hazard
 // (scenarios.go). A failing seed is shrunk by leaving out faults and admin operations, and saved in
-// testdata/seeds, which TestSavedSeedsGiveTheirExpectedResult replays. A seed that fails for a
-// cause in testdata/known_failures.json is reported, but does not fail the test (known_causes.go).
+// testdata/seeds, which TestSavedSeedsGiveTheirExpectedResult replays.
 //
 // TestZoo plants bugs, each of which disables the protection against one hazard, and every one must
 // be detected. The product has no hooks for them: the simulation alters the requests, responses and

@@ -73,6 +73,8 @@ type faults struct {
 type searchState struct {
 	firstController, controller, leader int32
 	isr, told                           brokerSet // told: the brokers that know the leader epoch
+	// misjudged is set once a broker has left the ISR because its confirmation was late.
+	misjudged bool
 }
 
 func (c searchedCluster) all() brokerSet      { return 1<<c.brokers - 1 }
@@ -186,7 +188,11 @@ func (c searchedCluster) next(f *faults, v Fencing, s searchState, online broker
 	}
 	p := Partition{Leader: s.leader, ISR: s.isr.ids(), Electable: s.isr.ids(), Outside: (online &^ s.isr).ids(), MinISR: c.minISR}
 	if leader, isr, changed := c.decide(v, p, s.controller); changed {
-		states = append(states, c.elect(f, s, leader, setOf(isr), !c.neverRead))
+		elected := c.elect(f, s, leader, setOf(isr), !c.neverRead)
+		for _, id := range (s.isr &^ elected.isr &^ c.noZooKeeper).ids() {
+			elected.misjudged = elected.misjudged || v.fencedAs(Silent, id)
+		}
+		states = append(states, elected)
 	}
 	for _, id := range (f.replicating(s, online) &^ s.isr).ids() {
 		if joined := s; !f.cut[s.leader].has(s.controller) && (v.Follows(id, s.leader) || s.isr.size() < c.minISR) {
@@ -262,10 +268,11 @@ func (c searchedCluster) compare(f *faults, s searchState) error {
 			}
 		}
 		for end, settled := range ends {
-			// A limit in docs/guarantees.md: the last ISR member fails after it has replaced a leader
-			// that was cut off from most brokers.
+			// Two limits in docs/guarantees.md: the last ISR member fails after it has replaced a leader
+			// that was cut off, and a replica that was taken for dead cannot rejoin under a new controller.
 			lastMemberFails := end.isr == f.stalled && c.minISR == 1
-			if settled && (reads && !end.told.has(end.leader) || writes && !c.commits(f, end, online) && !lastMemberFails) {
+			cannotRejoin := end.misjudged && end.controller != end.firstController && f.cut[end.leader].has(end.controller)
+			if settled && (reads && !end.told.has(end.leader) || writes && !c.commits(f, end, online) && !lastMemberFails && !cannotRejoin) {
 				return fmt.Errorf("%+v is stuck, but Kafka has %+v", end, kafka)
 			}
 			for _, id := range end.isr.ids() {
