@@ -40,7 +40,8 @@ type Manager struct {
 
 	brokers atomic.Pointer[map[int32]BrokerInfo] // the live brokers; stored under mu
 
-	down atomic.Pointer[[]int32] // ids of the fenced brokers; see SetDown
+	down        atomic.Pointer[[]int32] // ids of the fenced brokers; see SetDown
+	unreachable atomic.Pointer[[]int32] // see SetUnreachable
 	// hasFollowed is set once this broker has become a follower of any partition.
 	hasFollowed atomic.Bool
 	stopping    atomic.Bool // set during a controlled shutdown

@@ -91,7 +91,7 @@ func (p *Partition) read(
 	case toLastStable:
 		upTo = stable
 	}
-	if !r.follower && in.FetchOffset >= upTo && p.isReadOnly() {
+	if !r.follower && in.FetchOffset >= upTo && p.mayMissRecords() {
 		p.role.RUnlock()
 		out.clear(kerr.NotLeaderForPartition)
 		return unknown

@@ -83,6 +83,29 @@ func (m *Manager) HasReplicas() bool {
 	return len(m.mu.partitions) > 0
 }
 
+// mayMissRecords reports whether records may be committed that this replica does not hear of. A
+// consumer at its end must then look elsewhere; one that sends no leader epoch would otherwise stay
+// with a former leader. The caller holds role.
+func (p *Partition) mayMissRecords() bool {
+	if p.state.role != roleFollower {
+		return p.isReadOnly()
+	}
+	ids := p.m.unreachable.Load()
+	return ids != nil && slices.Contains(*ids, p.state.leader)
+}
+
+// SetUnreachable sets the brokers that do not respond to this one; it retains the slice.
+func (m *Manager) SetUnreachable(ids []int32) {
+	if old := m.unreachable.Swap(&ids); len(ids) == 0 || old != nil && slices.Equal(*old, ids) {
+		return
+	}
+	for _, p := range m.All() {
+		if p.leadership.Load() == 0 {
+			p.reportChange() // idle fetch sessions have to read it again
+		}
+	}
+}
+
 // SetDown sets the brokers that are fenced as silent or stalled; it retains the slice. Leaders do
 // not hold the high watermark back to let those brokers join the ISR. SetDown never blocks.
 func (m *Manager) SetDown(ids []int32) { m.down.Store(&ids) }

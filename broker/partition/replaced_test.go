@@ -102,3 +102,20 @@ func TestRolesFromZooKeeperChangeOnlyReplicasThatHaveOne(t *testing.T) {
 		})
 	}
 }
+
+func TestAFollowerThatCannotReachItsLeaderSendsConsumersAwayAtItsEnd(t *testing.T) {
+	w := newWorld(t)
+	w.lead([]int32{1}, []int32{1})
+	require.NoError(t, w.produceAndWait(1, batch(2, 1)).Err)
+	w.follow([]int32{1, 2})
+	errorAt := func(offset int64) error {
+		return w.fetchImmediately(func(r *FetchRequest) { r.Version, r.Partitions[0].FetchOffset = 11, offset })[0].Err
+	}
+	w.m.SetUnreachable([]int32{3})
+	require.NoError(t, errorAt(2))
+	w.m.SetUnreachable([]int32{2, 3})
+	require.NoError(t, errorAt(0))
+	require.ErrorIs(t, errorAt(2), kerr.NotLeaderForPartition)
+	w.m.SetUnreachable(nil)
+	require.NoError(t, errorAt(2))
+}

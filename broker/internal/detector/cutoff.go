@@ -60,6 +60,11 @@ func (d *Detector) watchContact(ctx context.Context) {
 			d.dropConnections(report.Silent)
 		}
 		d.cfg.Replicas.SetDown(slices.DeleteFunc(slices.Collect(maps.Keys(reports)), func(id int32) bool { return !fencing.Down(id) }))
+		var silent []int32
+		for _, p := range report.Silent {
+			silent = append(silent, p.ID)
+		}
+		d.cfg.Replicas.SetUnreachable(silent)
 
 		if published.IsZero() || reports[self].Equal(report) {
 			published = now

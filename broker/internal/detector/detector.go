@@ -68,6 +68,7 @@ type Config struct {
 type Replicas interface {
 	Leaderships() []partition.Leadership
 	SetDown(brokers []int32)
+	SetUnreachable(brokers []int32)
 	RequestProgress() (busy bool, progress uint64)
 	TakeRoles(states []partition.LeaderAndISRPartition)
 	HasReplicas() bool
