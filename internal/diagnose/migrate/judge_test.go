@@ -15,6 +15,7 @@ import (
 	"barnabas/admin/health"
 	"barnabas/admin/plan"
 	"barnabas/config"
+	"barnabas/integration/lane"
 	"barnabas/internal/base/ibp"
 	"barnabas/internal/base/preflight"
 	"barnabas/zkstate"
@@ -159,6 +160,7 @@ func TestStepsSkipReplacedBrokersAndRepeatTheOptions(t *testing.T) {
 }
 
 func TestAWaitInTheStepsEndsAtItsLimit(t *testing.T) {
+	lane.Long(t) // the quick tests need no programs but Go and sh
 	out, err := exec.Command("sh", "-c", until("true", 0, "never")+" && "+until("false", time.Second, "it's down")+" && echo next").CombinedOutput()
 	assert.Error(t, err)
 	assert.Equal(t, "it's down after 0 minutes\n", string(out))
