@@ -29,11 +29,17 @@ func (c *Core) storeDamageReports(id int32, resp *kmsg.LeaderAndISRResponse, cod
 		case was && !is:
 			p.damaged = without(p.damaged, []int32{id})
 		}
-		if p.reassigning && (was != is || !b.reportedDamage) {
+		if p.reassigning && was != is {
 			due = append(due, result.tp)
 		}
 	}
-	b.reportedDamage = true
+	if !b.reportedDamage {
+		// That includes partitions which were created after the request.
+		b.reportedDamage = true
+		return c.cluster.partitionsWhere(func(_ TopicPartition, _ *topic, p *partition) bool {
+			return p.reassigning && slices.Contains(p.assignment.replicas, id)
+		})
+	}
 	return due
 }
 
