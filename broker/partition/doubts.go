@@ -44,7 +44,7 @@ type Recorded struct {
 	Generation int64 // generation of its log directories; 0 if Kafka or an older release ran last
 	HasTopics  bool  // the cluster has topics, so the broker may have had replicas
 
-	LogEnds logends.Previous // where the logs of the previous process ended
+	LogEnds *logends.Previous // where the logs of the previous process ended
 }
 
 // doubtsAtStart derives the doubts from the state of the log directories at startup.

@@ -52,24 +52,24 @@ func New(memory Memory) *Table {
 	return t
 }
 
-// Previous is what the previous process left in a table.
+// Previous is what the previous process left in a table. A nil one knows no log.
 type Previous struct {
 	generation int64
 	ends       map[int64]int64
 }
 
 // Previous returns the table as New found it.
-func (t *Table) Previous() Previous {
+func (t *Table) Previous() *Previous {
 	if t == nil {
-		return Previous{}
+		return nil
 	}
-	return t.previous
+	return &t.previous
 }
 
 // End returns where a partition's log ended, if the table belongs to the process that left a log
 // directory in the given generation. The table learns of a generation before the directory does.
-func (p Previous) End(dirGeneration int64, topic string, partition int32) (end int64, known bool) {
-	if dirGeneration <= 0 || p.generation != dirGeneration && p.generation != dirGeneration+1 {
+func (p *Previous) End(dirGeneration int64, topic string, partition int32) (end int64, known bool) {
+	if p == nil || dirGeneration <= 0 || p.generation != dirGeneration && p.generation != dirGeneration+1 {
 		return 0, false
 	}
 	end, known = p.ends[keyOf(topic, partition)]
