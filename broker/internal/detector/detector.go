@@ -180,6 +180,9 @@ func (d *Detector) run(ctx context.Context) {
 		empty := !d.cfg.Replicas.HasReplicas()
 		limited := d.cfg.LimitedSince(d.cfg.Listener, now.Add(-d.cfg.Timeout))
 		d.mu.Lock()
+		if d.mu.fencing.Fenced(d.cfg.BrokerID) {
+			d.mu.Fenced()
+		}
 		d.mu.SetEmpty(empty)
 		d.mu.SetLimitsConnections(limited)
 		probe := d.mu.Tick(now, writes, func(id int32) bool { return cluster.Brokers[id] != nil })

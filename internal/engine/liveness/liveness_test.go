@@ -346,6 +346,13 @@ func TestLeasesEndBeforeAPeerCanReplaceABrokerWithoutZooKeeper(t *testing.T) {
 	assert.Zero(t, b.SteadyFor())
 }
 
+func TestABrokerSaysForAWhileThatItWasFenced(t *testing.T) {
+	b := newBench()
+	b.Fenced()
+	assert.True(t, b.run(timeout).FencedLately)
+	assert.Zero(t, b.run(fenceMemory*timeout))
+}
+
 func TestUnlistedNeedsAllPeersThatRespond(t *testing.T) {
 	b := newBench()
 	b.dropped[2], b.dropped[3] = true, true

@@ -50,6 +50,9 @@ type Report struct {
 	// Stalling is the early notice of a stall. StallShared says that most brokers had this stall too.
 	Stalling    bool `json:"stalling,omitempty"`
 	StallShared bool `json:"stall_shared,omitempty"`
+	// FencedLately is read only by release 1.0.0, which fences one end of each broken link. It keeps
+	// the blame on this broker while its links come back one by one.
+	FencedLately bool `json:"fenced_lately,omitempty"`
 	// Empty is set by a broker without a replica.
 	Empty bool `json:"empty,omitempty"`
 	// ReadsStates is set by a broker that confirms at once, and that takes its roles from the state
@@ -62,7 +65,7 @@ func (r Report) Equal(o Report) bool {
 	return slices.Equal(r.Quiet, o.Quiet) && slices.Equal(r.Silent, o.Silent) && slices.Equal(r.Absent, o.Absent) &&
 		slices.Equal(r.Confirmed, o.Confirmed) && slices.Equal(r.UnheardBy, o.UnheardBy) && slices.Equal(r.Stalled, o.Stalled) &&
 		r.LimitsConnections == o.LimitsConnections && r.Stalling == o.Stalling && r.StallShared == o.StallShared &&
-		r.Empty == o.Empty && r.ReadsStates == o.ReadsStates
+		r.FencedLately == o.FencedLately && r.Empty == o.Empty && r.ReadsStates == o.ReadsStates
 }
 
 // Encode returns the znode's data.

@@ -17,6 +17,8 @@ const (
 	confirmsPerTimeout = 4
 	// firstContact is for a peer that has never responded: TLS and SASL come first.
 	firstContact = 5
+	// fenceMemory is how long a broker says that it was fenced.
+	fenceMemory = 5
 )
 
 // Witness makes one broker's report. It counts only time in which it ran itself, so a broker that
@@ -25,13 +27,14 @@ type Witness struct {
 	self    int32
 	timeout time.Duration
 
-	lastTick time.Time
-	unsteady time.Duration // left until a pause is taken to have had no consequence
-	empty    bool
-	limited  bool
-	reports  Reports
-	peers    map[int32]*peer
-	disks    disks
+	lastTick     time.Time
+	unsteady     time.Duration // left until a pause is taken to have had no consequence
+	fencedLately time.Duration // left of Report.FencedLately
+	empty        bool
+	limited      bool
+	reports      Reports
+	peers        map[int32]*peer
+	disks        disks
 }
 
 type peer struct {
@@ -75,6 +78,7 @@ func (w *Witness) SetReports(reports Reports) {
 func (w *Witness) Tick(now time.Time, writes []Writes, addressed func(int32) bool) (probe []Peer) {
 	passed := min(max(now.Sub(w.lastTick), 0), 2*w.TickEvery())
 	w.unsteady -= passed
+	w.fencedLately -= passed
 	if !w.lastTick.IsZero() && now.Sub(w.lastTick) > w.timeout/2 {
 		w.unsteady = w.timeout
 	}
@@ -128,6 +132,9 @@ func (w *Witness) Failed(to Peer) {
 	}
 }
 
+// Fenced notes that this broker is fenced.
+func (w *Witness) Fenced() { w.fencedLately = fenceMemory * w.timeout }
+
 // SetEmpty notes whether this broker is without a replica.
 func (w *Witness) SetEmpty(empty bool) { w.empty = empty }
 
@@ -136,7 +143,7 @@ func (w *Witness) SetLimitsConnections(limited bool) { w.limited = limited }
 
 // Report is what the broker should publish now.
 func (w *Witness) Report() Report {
-	r := Report{Empty: w.empty, ReadsStates: true}
+	r := Report{FencedLately: w.fencedLately > 0, Empty: w.empty, ReadsStates: true}
 	for _, p := range w.inOrder() {
 		if p.quiet >= w.patience(p)-w.timeout/noticesPerTimeout {
 			r.Quiet = append(r.Quiet, p.Peer)
