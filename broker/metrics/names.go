@@ -90,7 +90,7 @@ var (
 		"Partitions led by this broker that are being reassigned.").
 		intGauge("kafka.server:type=ReplicaManager,name=ReassigningPartitions")
 	ISRShrinks = counter("kafka_server_replicamanager_isrshrinks_total",
-		"ISR shrinks.").
+		"ISR shrinks by this leader, not those by the controller.").
 		meter("kafka.server:type=ReplicaManager,name=IsrShrinksPerSec", "shrinks")
 	ISRExpands = counter("kafka_server_replicamanager_isrexpands_total",
 		"ISR expansions.").

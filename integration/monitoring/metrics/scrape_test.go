@@ -105,7 +105,8 @@ const topicPrefix = "kafka_server_brokertopicmetrics_"
 func TestMetricsMatchTheWorkload(t *testing.T) {
 	c, brokers := start(t, 2, map[string]string{
 		"group.initial.rebalance.delay.ms": "0", "replica.lag.time.max.ms": "4000",
-		"zookeeper.session.timeout.ms": "30000", // a broker that is paused stays registered
+		"zookeeper.session.timeout.ms":       "30000", // a broker that is paused stays registered
+		"barnabas.broker.failure.timeout.ms": "30000", // and its leader, not the controller, shrinks the ISR
 	})
 	kc := dial(t, c, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	adm := kadm.NewClient(kc)
