@@ -80,7 +80,7 @@ var scenarios = map[string]scenario{
 	"H53": {kinds: []faultKind{crash, pause}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true}},
 	"H54": {kinds: []faultKind{pause, cutFromZooKeeper, cutLink}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true}},
 	"H59": {kinds: []faultKind{crash, pause}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true, transforms: true}, late: true},
-	"H56": {kinds: []faultKind{crash, pause}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true, transforms: true}},
+	"H56": {warmUp: 6 * time.Second, kinds: []faultKind{crash, pause}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true, transforms: true}},
 	"H58-hangs": {kinds: []faultKind{hangRead, hangRead, hangRoleChanges, crash, cutLink, deposeController}, fencing: true,
 		adminOps: []func(*Sim){flipLeader, flipLeader, createTopic, deleteTopic, reassignByAPI, shutDown}},
 	"H58": {kinds: []faultKind{pause, cutLink, cutOneWay, isolate, reportStall, crash}, fencing: true,
