@@ -44,6 +44,8 @@ type replay struct {
 	zk      string
 	c       *cluster.Cluster
 	live    *exec.Cmd // a consumer of the group, while it runs
+	// raisesEpochs is set once a follower has restarted below protocol version 3.5.
+	raisesEpochs bool
 }
 
 func newReplay(t *testing.T, version string) *replay {
@@ -132,6 +134,7 @@ func (s *replay) prepareStep(step string) {
 	case "topics-describe-before-preferred":
 		s.c.Brokers[1].Start(s.t)
 		s.c.Brokers[1].WaitReady(s.t)
+		s.raisesEpochs = s.version == "2.8.2"
 	}
 }
 
@@ -209,8 +212,11 @@ func (s *replay) step(name, step, file string) bool {
 	recorded, err := os.ReadFile(file)
 	require.NoError(s.t, err)
 	if strings.Contains(step, "znodes") {
-		want := maskKnownZnodeDiffs(string(recorded))
-		s.assertSettles(name, func() []string { return treeDifferences(step, want, maskKnownZnodeDiffs(dumpZnodes(s.t, s.zk))) })
+		mask := maskKnownZnodeDiffs
+		if s.raisesEpochs {
+			mask = func(text string) string { return maskRaisedEpochs(maskKnownZnodeDiffs(text)) }
+		}
+		s.assertSettles(name, func() []string { return treeDifferences(step, mask(string(recorded)), mask(dumpZnodes(s.t, s.zk))) })
 		return true
 	}
 	first, rest, _ := strings.Cut(string(recorded), "\n")

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"sort"
+	"strconv"
 	"strings"
 )
 
@@ -186,6 +187,19 @@ func maskKnownZnodeDiffs(text string) string {
 		lines = append(lines, epochs.ReplaceAllString(line, `"controller_epoch":E`))
 	}
 	return strings.Join(lines, "\n")
+}
+
+var stateEpochs = regexp.MustCompile(`(/state\t\w+\tv)(\d+)(\t.*"leader_epoch":)(\d+)`)
+
+// maskRaisedEpochs allows for the leader epochs that Barnabas adds when a follower starts (see
+// docs/compatibility.md). Each raises the znode's version too, so their difference is compared.
+func maskRaisedEpochs(text string) string {
+	return stateEpochs.ReplaceAllStringFunc(text, func(line string) string {
+		m := stateEpochs.FindStringSubmatch(line)
+		version, _ := strconv.Atoi(m[2]) // it has only digits
+		epoch, _ := strconv.Atoi(m[4])
+		return m[1] + "N+" + strconv.Itoa(version-epoch) + m[3] + "N"
+	})
 }
 
 var configObject = regexp.MustCompile(`"config":\{(.*)\}\}$`)
