@@ -24,6 +24,7 @@ type outcome int
 const (
 	noReaction     outcome = iota // no reaction is needed, so the fault lasts for minFaultDuration
 	leaderFenced                  // the leader is fenced and its leaderships move
+	leaderFollows                 // the same, but it can fetch from its successors, and stays in the ISR
 	followerFenced                // the follower is fenced and leaves the ISR
 	followerLeaves                // the follower leaves the ISR; the leader stays, and no broker is fenced
 	otherLeaves                   // the same for the other follower
@@ -80,7 +81,7 @@ var faults = []fault{
 		begin: func(s *faultRun) {
 			s.applyRulesToFollowers(func(f string) []string { return []string{matchPackets(f, s.leader.ip) + "drop"} })
 		}},
-	{name: "no-connections-to-leader", outcome: leaderFenced, measured: true,
+	{name: "no-connections-to-leader", outcome: leaderFollows, measured: true,
 		begin: func(s *faultRun) {
 			s.applyRulesToFollowers(func(f string) []string { return resetConnectionsRules(f, s.leader.ip) })
 		}},

@@ -129,7 +129,7 @@ func (c testCase) check(t *testing.T, zookeeper zktest.Server) {
 	}, "health exits with 0 again")
 }
 
-// victim returns the broker that must leave the ISRs because of the fault.
+// victim returns the broker that must leave the ISRs, or stop leading, because of the fault.
 func (s *faultRun) victim() *node {
 	switch s.outcome {
 	case followerFenced, followerLeaves:
@@ -145,6 +145,11 @@ func (s *faultRun) victim() *node {
 func (s *faultRun) awaitOutcome(registry *cluster.Registry) {
 	victim := s.victim()
 	for p := range int32(partitions) {
+		if s.outcome == leaderFollows {
+			require.Len(s.t, registry.ISR(s.t, s.topic, p), 3)
+			require.NotContains(s.t, s.writer.leaders(), victim.ID)
+			continue
+		}
 		cluster.Eventually(s.t, waitTimeout, func() bool {
 			isr := registry.ISR(s.t, s.topic, p)
 			return len(isr) == 2 && !slices.Contains(isr, int32(victim.ID))
