@@ -60,6 +60,11 @@ func (l *Log) SetHighWatermark(offset int64) int64 {
 func (l *Log) SetHighWatermarkPosition(p Position) int64 {
 	l.clearCommittedBeforeLoss()
 	l.offsetsMu.Lock()
+	if p.SegmentBase != l.end.Load().SegmentBase {
+		// The caller may have kept p while its segment was rewritten, as after damage. Consumers would
+		// then read up to a byte that is beyond the high watermark.
+		p = offsetOnly(p.Offset)
+	}
 	l.setHighWatermarkLocked(p)
 	high := l.highWatermarkPos.Load().Offset
 	l.offsetsMu.Unlock()
