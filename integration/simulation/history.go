@@ -147,12 +147,12 @@ func (s *Sim) checkNewLeader(n *node, tp commitlog.TopicPartition, log *commitlo
 		s.acceptRecordedLoss(n, in, a, log)
 	}
 	state := s.facts.states[s.statePath(tp.Topic, tp.Partition)]
-	if !ok || n.broker.logOf(in.tp, a.ID) != log || state.Leader != n.id {
+	if !ok || n.broker.logOf(in.tp, a.ID) != log || state.Leader != n.id && !onlyReplica(a.Partitions[tp.Partition], n.id) {
 		return
 	}
 	if state.LeaderEpoch != epoch {
-		// ZooKeeper has a later leader epoch, but the leader accepts writes before it learns of
-		// that.
+		// ZooKeeper has a later leader epoch, perhaps without a leader, but this one accepts writes
+		// before it learns of that.
 		s.applyAllowedLoss(n, s.history(in), log)
 		return
 	}
