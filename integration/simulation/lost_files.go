@@ -242,7 +242,9 @@ func (s *Sim) filesAreLost() bool {
 
 func (s *Sim) restrictionOnLoss(n *node, in incarnation, detectable bool) restriction {
 	a, exists := s.exists(in)
-	if !exists {
+	damaged := slices.ContainsFunc(s.nodes, func(o *node) bool { return o.damaged[commitlog.TopicPartition(in.tp)] })
+	// The deletion of a topic waits for its reassignments, which need a good copy of each record.
+	if !exists && !(damaged && a.Partitions[in.tp.Partition].Reassigning()) {
 		return permitted
 	}
 	r, isr, h := a.Partitions[in.tp.Partition], s.stateOf(in).ISR, s.history(in)
@@ -256,8 +258,7 @@ func (s *Sim) restrictionOnLoss(n *node, in incarnation, detectable bool) restri
 	switch {
 	case len(others) < 2:
 		return threeReplicas
-	case slices.ContainsFunc(others, func(id int32) bool { return s.nodes[id-1].incompleteLogs[in] != 0 }),
-		slices.ContainsFunc(s.nodes, func(o *node) bool { return o.damaged[commitlog.TopicPartition(in.tp)] }):
+	case slices.ContainsFunc(others, func(id int32) bool { return s.nodes[id-1].incompleteLogs[in] != 0 }), damaged:
 		return oneLossAtATime
 	case inISR && !detectable && s.flush == partition.FlushAlways && n.logEnds == nil && !last:
 		return unnoticedLoss
