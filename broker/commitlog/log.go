@@ -78,6 +78,7 @@ type Log struct {
 	lastFlush           atomic.Int64 // time of the last flush, in ms
 	// Counts truncations, so that a concurrent flush or cleaning notices one.
 	truncations atomic.Int64
+	swaps       atomic.Int64 // counts the replacements of segments by compaction and repair
 	// The cleaner's checkpoint: the log is compacted below this offset. It is noOffset if the log
 	// was never compacted.
 	cleanerCheckpoint atomic.Int64

@@ -56,9 +56,15 @@ const largeBatch = 32 << 10
 // truncates it (see largeBatch).
 func (l *Log) Read(from int64, o ReadOptions) (ReadResult, error) {
 	for attempt := 1; ; attempt++ {
-		truncations := l.truncations.Load()
+		truncations, swaps := l.truncations.Load(), l.swaps.Load()
 		r, err := l.read(from, o)
-		if err == nil || attempt == readAttempts || !l.changedDuringRead(err, truncations) {
+		if err == nil && l.swaps.Load() != swaps {
+			// A repair may have filled a gap of the segment that was read, and taken it off the damage
+			// list. The read would then have skipped those offsets.
+			r.Range.Release()
+			continue
+		}
+		if err == nil || attempt >= readAttempts || !l.changedDuringRead(err, truncations) {
 			return r, l.readError(err)
 		}
 	}

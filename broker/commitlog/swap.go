@@ -183,6 +183,7 @@ func (sw *swap) publishLocked() {
 	i := indexOfRun(list, sw.old)
 	next := slices.Concat(list[:i], sw.out.done, list[i+len(sw.old):])
 	l.setSegments(next)
+	l.swaps.Add(1)
 	l.offsetsMu.Lock()
 	if h := l.highWatermarkPos.Load(); sw.replaces(h) {
 		l.highWatermarkPos.CompareAndSwap(h, &Position{h.Offset, noOffset, 0})
