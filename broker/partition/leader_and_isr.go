@@ -174,7 +174,7 @@ func (m *Manager) replicaForTransition(o *LeaderAndISRPartition, tp commitlog.To
 	m.mu.RLock()
 	p, known := m.mu.partitions[tp]
 	m.mu.RUnlock()
-	back := known && p == nil && m.tryClearOffline(o, tp)
+	back := known && p == nil && !m.isOvertaken(o, tp) && m.tryClearOffline(o, tp)
 	if known && p == nil && !back {
 		return nil, kerr.KafkaStorageError
 	}

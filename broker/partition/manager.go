@@ -55,6 +55,7 @@ type Manager struct {
 		// been told about yet.
 		strayLogs []Role
 		delayed   map[commitlog.TopicPartition]*delayedChange
+		taken     map[commitlog.TopicPartition]takenRole // see isOvertaken
 	}
 
 	mu struct {

@@ -107,6 +107,7 @@ func (m *Manager) mayStop(tp commitlog.TopicPartition, r StopReplica) error {
 
 // removeReplica stops a replica and calls do to dispose of its log.
 func (m *Manager) removeReplica(tp commitlog.TopicPartition, do func(commitlog.TopicPartition) error) error {
+	delete(m.requests.taken, tp)
 	m.mu.Lock()
 	p := m.mu.partitions[tp]
 	if p != nil {

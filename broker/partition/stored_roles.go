@@ -24,6 +24,10 @@ func (m *Manager) TakeRoles(states []LeaderAndISRPartition) {
 	results := make([]PartitionError, len(states))
 	for i, o := range states {
 		results[i].TP = commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}
+		if m.requests.taken == nil {
+			m.requests.taken = map[commitlog.TopicPartition]takenRole{}
+		}
+		m.requests.taken[results[i].TP] = takenRole{o.TopicID, o.LeaderEpoch}
 		// An election that loses records follows an epoch without a leader, which this replica missed.
 		if p := m.lookup(results[i].TP); p != nil && !slices.Contains(o.ISR, m.cfg.BrokerID) {
 			_, epoch := p.leaderHint()
@@ -36,6 +40,20 @@ func (m *Manager) TakeRoles(states []LeaderAndISRPartition) {
 		}
 	})
 	m.changeRoles(states, results, nil)
+}
+
+// takenRole is the last state of a partition that came from ZooKeeper.
+type takenRole struct {
+	topicID commitlog.TopicID
+	epoch   int32
+}
+
+// isOvertaken reports whether a role from ZooKeeper is newer than a request, which was still on its
+// way. A replica that has gone offline since no longer knows its leader epoch, and would go back to
+// the older one. The caller holds m.requests.
+func (m *Manager) isOvertaken(o *LeaderAndISRPartition, tp commitlog.TopicPartition) bool {
+	taken, found := m.requests.taken[tp]
+	return found && o.TopicID == taken.topicID && o.LeaderEpoch < taken.epoch && !o.IsNew
 }
 
 func (m *Manager) mayTakeRole(o *LeaderAndISRPartition) bool {
