@@ -41,6 +41,12 @@ func (s *Sim) findingOf(in incarnation, epoch int32) (extension.Loss, bool) {
 	return extension.Loss{}, false
 }
 
+// timedOut tells whether the election of a state stopped waiting for a replica.
+func (s *Sim) timedOut(in incarnation, state zkstate.PartitionState, id int32) bool {
+	l, found := s.findingOf(in, state.LeaderEpoch)
+	return found && l.Cause == extension.LossTimed && slices.Contains(l.Absent, id)
+}
+
 // noteElection is called for each change of a partition's state.
 func (s *Sim) noteElection(in incarnation, before, now zkstate.PartitionState) {
 	h := s.history(in)
