@@ -42,8 +42,9 @@ type history struct {
 	// The rest is for losses.go.
 	recorded        *recordedElection
 	leaderlessSince time.Duration
-	lostWrites      bool  // a replica may have lost unsynced writes under thin-isr
-	flushedBy       *node // it committed up to flushedEnd as the only ISR member, and still has its files
+	lastLed         time.Duration // when a broker last took up the current leader epoch
+	lostWrites      bool          // a replica may have lost unsynced writes under thin-isr
+	flushedBy       *node         // it committed up to flushedEnd as the only ISR member, and still has its files
 	flushedEnd      int64
 }
 
@@ -158,7 +159,10 @@ func (s *Sim) checkNewLeader(n *node, tp commitlog.TopicPartition, log *commitlo
 	}
 	s.checkOneLeaderPerEpoch(zkstate.PartitionStatePath(tp.Topic, tp.Partition), tp.Topic, epoch, n.id)
 	s.Done.Leads++
-	if h := s.history(in); s.recoversFromPowerCut(n) && onlyReplica(a.Partitions[tp.Partition], n.id) {
+	h := s.history(in)
+	// An election can come long after the power cut. The broker must then know of the loss itself.
+	lostPower := s.recoversFromPowerCut(n) || n.powerLost > h.lastLed && log.Recovery().LostCommitted()
+	if h.lastLed = s.w.now; lostPower && onlyReplica(a.Partitions[tp.Partition], n.id) {
 		// Allow lost records, as allowSingleReplicaLoss does. A reassignment may have made this the
 		// only replica before the controller noticed the power cut.
 		h.lossAllowed, h.lossy = true, true
