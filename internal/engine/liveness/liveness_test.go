@@ -89,7 +89,7 @@ func TestJudge(t *testing.T) {
 		"a link":                          {healthy(3).cut(2, 3), fenced{}},
 		"cut from all":                    {healthy(3).cut(2, 1, 3), fenced{2: BrokenLink}},
 		"cut from two of nine":            {healthy(10).cut(2, 5, 6), fenced{}},
-		"it reaches nobody":               {healthy(3).oneWay(1, 2).oneWay(1, 3), fenced{1: BrokenLink}},
+		"it reaches no peer":              {healthy(3).oneWay(1, 2).oneWay(1, 3), fenced{1: BrokenLink}},
 		"an even split":                   {healthy(4).cut(1, 3, 4).cut(2, 3, 4), fenced{}},
 		"empty brokers behind a firewall": {firewall, fenced{4: BrokenLink, 5: BrokenLink, 6: BrokenLink, 7: BrokenLink}},
 		"a disk":                          {healthy(3).stalled(2), fenced{2: Stalled}},
