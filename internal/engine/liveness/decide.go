@@ -63,8 +63,8 @@ const (
 	commits
 )
 
-// Decide returns another leader or ISR for a partition that is stuck, if that helps. The ISR only
-// shrinks, and never below MinISR.
+// Decide returns another leader or ISR for a partition that is stuck, if that helps. The ISR
+// shrinks only if the rest can commit, so never below MinISR.
 func (f Fencing) Decide(p Partition, controller int32) (leader int32, isr []int32, changed bool) {
 	if !f.Stuck(p.Leader, p.ISR) || !slices.Contains(p.Electable, p.Leader) || f.unclear(p) {
 		return 0, nil, false
@@ -83,11 +83,8 @@ func (f Fencing) Decide(p Partition, controller int32) (leader int32, isr []int3
 	case best[0] == noCommits && !f.Down(p.Leader):
 		return 0, nil, false
 	}
-	working, isr := f.Working(leader, p.ISR, controller), slices.Clone(p.ISR)
-	for _, id := range p.ISR {
-		if len(isr) > p.MinISR && !slices.Contains(working, id) {
-			isr = slices.DeleteFunc(isr, func(member int32) bool { return member == id })
-		}
+	if isr = f.Working(leader, p.ISR, controller); best[0] != commits {
+		isr = slices.Clone(p.ISR) // any member may be the first to work again
 	}
 	return leader, isr, leader != p.Leader || len(isr) < len(p.ISR)
 }

@@ -121,6 +121,7 @@ func TestDecide(t *testing.T) {
 		"the ISR cannot spare the follower":       {healthy(4).stalled(2), ids{1, 2}, 0, nil},
 		"the only member keeps leading":           {healthy(4).stalled(1), ids{1}, 0, nil},
 		"the leader is dead":                      {healthy(4).absent(1, 2, 3), all, 2, ids{2, 3}},
+		"and its followers are cut apart":         {healthy(4).absent(1, 2, 3).cut(2, 3), all, 2, all},
 		"a follower still reaches it":             {healthy(4).absent(1, 2, 4), all, 0, nil},
 		"that follower is Kafka":                  {healthy(4).absent(1, 2, 4).kafka(3), all, 2, ids{2, 3}},
 		"the leader may be dead":                  {healthy(4).silent(1, 2), all, 0, nil},

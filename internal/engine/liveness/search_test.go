@@ -73,8 +73,9 @@ type faults struct {
 type searchState struct {
 	firstController, controller, leader int32
 	isr, told                           brokerSet // told: the brokers that know the leader epoch
-	// misjudged is set once a broker has left the ISR because its confirmation was late.
-	misjudged bool
+	// misjudged is set once a decision has taken a running replica for dead, as its confirmation was
+	// late. laterFault is set if another link or a disk has failed since.
+	misjudged, laterFault bool
 }
 
 func (c searchedCluster) all() brokerSet      { return 1<<c.brokers - 1 }
@@ -189,7 +190,7 @@ func (c searchedCluster) next(f *faults, v Fencing, s searchState, online broker
 	p := Partition{Leader: s.leader, ISR: s.isr.ids(), Electable: s.isr.ids(), Outside: (online &^ s.isr).ids(), MinISR: c.minISR}
 	if leader, isr, changed := c.decide(v, p, s.controller); changed {
 		elected := c.elect(f, s, leader, setOf(isr), !c.neverRead)
-		for _, id := range (s.isr &^ elected.isr &^ c.noZooKeeper).ids() {
+		for _, id := range (s.isr &^ c.noZooKeeper).ids() {
 			elected.misjudged = elected.misjudged || v.fencedAs(Silent, id)
 		}
 		states = append(states, elected)
@@ -268,11 +269,7 @@ func (c searchedCluster) compare(f *faults, s searchState) error {
 			}
 		}
 		for end, settled := range ends {
-			// Two limits in docs/guarantees.md: the last ISR member fails after it has replaced a leader
-			// that was cut off, and a replica that was taken for dead cannot rejoin under a new controller.
-			lastMemberFails := end.isr == f.stalled && c.minISR == 1
-			cannotRejoin := end.misjudged && end.controller != end.firstController && f.cut[end.leader].has(end.controller)
-			if settled && (reads && !end.told.has(end.leader) || writes && !c.commits(f, end, online) && !lastMemberFails && !cannotRejoin) {
+			if settled && (reads && !end.told.has(end.leader) || writes && !c.commits(f, end, online) && !c.knownLimit(f, end)) {
 				return fmt.Errorf("%+v is stuck, but Kafka has %+v", end, kafka)
 			}
 			for _, id := range end.isr.ids() {
@@ -284,6 +281,13 @@ func (c searchedCluster) compare(f *faults, s searchState) error {
 		}
 	}
 	return nil
+}
+
+// knownLimit tells whether a partition is stuck for a reason in docs/guarantees.md. Both need
+// another fault after the decision.
+func (c searchedCluster) knownLimit(f *faults, s searchState) bool {
+	lastMemberFails := s.isr == f.stalled && c.minISR == 1
+	return lastMemberFails || s.laterFault
 }
 
 // search returns the number of states, and the first violation.
@@ -310,8 +314,12 @@ func (c searchedCluster) search() (count int, _ error) {
 			}
 		}
 		for unit := 1; unit <= steps; unit *= len(c.stages) {
-			for back := 1; back <= number/unit%len(c.stages); back++ {
-				from = append(from, reached[number-back*unit]...)
+			digit := number / unit % len(c.stages)
+			for back := 1; back <= digit; back++ {
+				for _, s := range reached[number-back*unit] {
+					s.laterFault = s.laterFault || s.misjudged && back == digit
+					from = append(from, s)
+				}
 			}
 		}
 		var err error
