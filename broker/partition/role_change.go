@@ -1,0 +1,130 @@
+package partition
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// This file changes the role of one replica.
+
+// becomeLeader takes leadership in the request's epoch.
+func (p *Partition) becomeLeader(o *LeaderAndISRPartition) error {
+	p.io.Lock()
+	s, err := p.becomeLeaderLocked(o)
+	p.io.Unlock()
+	if err != nil {
+		return err
+	}
+	p.performActions(s)
+	return nil
+}
+
+func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error) {
+	if err := p.makeLogLocked(o); err != nil {
+		return actions{}, err
+	}
+	log := p.role.log
+	if err := p.m.refuseIncompleteLog(log, o); err != nil {
+		return actions{}, err
+	}
+	end := log.EndPosition()
+	if err := log.AssignEpochStart(o.LeaderEpoch, end.Offset); err != nil {
+		return actions{}, fmt.Errorf("record the start offset of leader epoch %d: %w", o.LeaderEpoch, err)
+	}
+	log.HighWatermarkPosition() // may read the log, and then keeps the result for the call below
+	now := p.m.cfg.Now()
+	p.role.Lock()
+	defer p.role.Unlock()
+	p.state.Lock()
+	defer p.state.Unlock()
+	wasAlone := p.state.isOnlyISRMember() && o.LeaderEpoch == p.state.leaderEpoch+1
+	if p.state.role != roleLeader && o.LeaderEpoch > 0 && p.m.hasFollowed.Load() {
+		p.leaderSince.Store(&now)
+	}
+	p.state.lead(now, o, end, log.HighWatermarkPosition(), log.RecoveryPoint())
+	p.leadership.Store(int64(o.LeaderEpoch) + 1)
+	p.state.flushRecorded = o.flushRecorded
+	p.noteISRLocked(wasAlone)
+	p.reportChange()
+	s := actions{highWatermark: p.state.maybeRaiseHighWatermark(now, end, log.Config().MinInsync)}
+	p.applyStep(log, &s)
+	p.m.stateChanges.WithField("partition", p.tp.String()).Debugf(
+		"Leader in leader epoch %d from offset %d, partition epoch %d, high watermark %d, ISR %s, replicas %s",
+		o.LeaderEpoch, end.Offset, o.PartitionEpoch, p.state.hw.Offset, joinIDs(o.ISR), joinIDs(o.Replicas))
+	return s, nil
+}
+
+// becomeFollower makes the replica follow the request's leader.
+func (p *Partition) becomeFollower(o *LeaderAndISRPartition) error {
+	p.io.Lock()
+	defer p.io.Unlock()
+	p.leaderSince.Store(nil)
+	p.m.hasFollowed.Store(true)
+	if err := p.makeLogLocked(o); err != nil {
+		return err
+	}
+	if err := p.m.refuseIncompleteLog(p.role.log, o); err != nil {
+		return err
+	}
+	p.role.Lock()
+	if p.state.role == roleLeader {
+		p.role.term++
+	}
+	p.role.keepsTruncated = o.topicHasLosses
+	p.state.Lock()
+	p.state.follow(o)
+	p.leadership.Store(0)
+	p.reportChange()
+	p.state.Unlock()
+	p.role.Unlock()
+	p.m.stateChanges.WithField("partition", p.tp.String()).Debugf("Follower of broker %d in leader epoch %d, log end offset %d, high watermark %d",
+		o.Leader, o.LeaderEpoch, p.role.log.EndOffset(), p.role.log.HighWatermark())
+	return nil
+}
+
+func (p *Partition) makeLog(o *LeaderAndISRPartition) error {
+	p.io.Lock()
+	defer p.io.Unlock()
+	return p.makeLogLocked(o)
+}
+
+// makeLogLocked opens or creates the partition's log. While a log directory is offline only a
+// partition that is known to be new gets a new log: an older partition's log may be in the offline
+// directory (hazard H45). The caller holds io for writing.
+func (p *Partition) makeLogLocked(o *LeaderAndISRPartition) error {
+	if p.role.dead != nil {
+		return p.role.dead
+	}
+	m := p.m
+	if p.role.log == nil {
+		if m.logs.Get(p.tp) == nil && !o.IsNew {
+			if dir := m.logs.OfflineDir(); dir != "" {
+				return fmt.Errorf("log directory %s is offline and may hold the log: %w", dir, kerr.KafkaStorageError)
+			}
+		}
+		if m.cfg.BeforeLog != nil {
+			m.cfg.BeforeLog(p.tp.Topic, o.TopicID)
+		}
+		if m.refusesTiered(p.tp) {
+			return errTiered
+		}
+		log, err := m.logs.GetOrCreate(p.tp, o.TopicID, false)
+		if err != nil {
+			return fmt.Errorf("open log: %w", err)
+		}
+		log.OnStartMoved(p.reportChange)
+		p.role.Lock()
+		p.role.log, p.role.logEnd = log, m.cfg.LogEnds.Track(p.tp.Topic, p.tp.Partition, log.EndOffset())
+		p.resumeMoveLocked()
+		p.role.Unlock()
+	}
+	if err := p.role.log.Err(); err != nil {
+		return err
+	}
+	m.clearLossOutsideISR(p.role.log, o)
+	if !o.TopicID.IsZero() && p.role.log.TopicID().IsZero() {
+		return p.role.log.SetTopicID(o.TopicID)
+	}
+	return nil
+}
