@@ -253,7 +253,7 @@ func (c *Core) resumeElections(due, confirmed []TopicPartition) error {
 			return err
 		}
 	}
-	for _, tp := range slices.Concat(due, confirmed) {
+	for _, tp := range confirmed {
 		if err := c.completeIfCaughtUp(tp); err != nil {
 			return err
 		}

@@ -211,6 +211,10 @@ func (c *Core) elect(tps []TopicPartition, s strategy, outcomes map[TopicPartiti
 			elected = append(elected, election{tp: tp, before: current[tp], result: v, logCheck: p.logCheck, allowed: unclean[tp.Topic]})
 			p.applyElection(v)
 			outcomes[tp] = nil
+			if p.reassigning && subset(p.assignment.target(), v.isr) {
+				// No ISR change may follow that would complete the reassignment.
+				c.enqueue(look{zkstate.PartitionStatePath(tp.Topic, tp.Partition)})
+			}
 			if v.compared {
 				c.outbox.compared.add(tp, false)
 			}

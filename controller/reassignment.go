@@ -415,7 +415,8 @@ func (c *Core) logReassignmentError(tp TopicPartition, err error) error {
 }
 
 // reassignedISRChanged handles the watch on a partition's state znode. Where leaders write the ISR
-// themselves, it signals that added replicas may have caught up.
+// themselves, it signals that added replicas may have caught up. It also runs after an election
+// that leaves all target replicas in the ISR.
 func (c *Core) reassignedISRChanged(tp TopicPartition) error {
 	p := c.cluster.partition(tp)
 	if p == nil || !p.reassigning {
