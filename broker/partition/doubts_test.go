@@ -238,3 +238,18 @@ func TestAKilledBrokerIsTrustedIfItsLogEndsWhereItDid(t *testing.T) {
 	w.memory = &logends.Heap{}
 	require.Equal(t, logreport.Unverified, w.doubtAfterCrash(everyReplica), "the host has rebooted")
 }
+
+// The controller distrusts an ISR member whose log ends below another replica's high watermark.
+func TestAnEmptyLogWithARaisedStartOffsetReportsNothingAsCommitted(t *testing.T) {
+	w := &doubtsWorld{world: newThinISRFlushWorld(t)}
+	w.begin()
+	w.follow(everyReplica)
+	w.close()
+	require.NoError(t, os.WriteFile(filepath.Join(w.dir, "log-start-offset-checkpoint"), []byte("0\n1\na 0 1000\n"), 0o644))
+	w.open()
+	w.begin()
+	l := w.applyWithLogComparison(w.partitionState(None, everyReplica, []int32{2}))
+	require.EqualValues(t, 1000, l.End)
+	require.Zero(t, l.HighWatermark)
+	require.Zero(t, l.Committed)
+}

@@ -320,3 +320,17 @@ func TestADoubtOutlastsAFullDisk(t *testing.T) {
 		})
 	}
 }
+
+// The controller's request was on its way while the broker took a later role from ZooKeeper.
+func TestAnOfflineReplicaDoesNotGoBackBehindARoleFromZooKeeper(t *testing.T) {
+	w := newFullDiskWorld(t)
+	w.follow(everyReplica)
+	late := w.partitionState(2, everyReplica, everyReplica)
+	w.m.TakeRoles([]LeaderAndISRPartition{w.partitionState(1, everyReplica, everyReplica)})
+	require.NoError(t, w.produceAndWait(1, batch(1, 1)).Err)
+	w.fill()
+	w.freeSpace()
+	require.ErrorIs(t, w.apply(late)[0].Err, kerr.KafkaStorageError)
+	w.follow(everyReplica)
+	require.Zero(t, w.m.Counts().Offline)
+}
