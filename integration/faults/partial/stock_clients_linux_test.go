@@ -25,6 +25,8 @@ import (
 const (
 	probePause        = time.Second
 	newClientInterval = 2 * time.Second
+	// shortestStop exceeds the time between two successes of a probe without faults.
+	shortestStop = 4 * time.Second
 	// newClientLifetime is enough to get past several bootstrap servers that are dead.
 	newClientLifetime = 8 * time.Second
 )
@@ -195,17 +197,41 @@ func (c *stockClients) longestStops(since time.Time) map[probe]stop {
 	defer c.mu.Unlock()
 	longest := map[probe]stop{}
 	for _, p := range c.probes {
-		last := since
-		for _, at := range append(slices.Clone(c.served[p]), time.Now()) {
-			if at.After(last) {
-				if at.Sub(last) > longest[p].length {
-					longest[p] = stop{last, at.Sub(last)}
-				}
-				last = at
-			}
+		longest[p] = longestStop(since, append(slices.Clone(c.served[p]), time.Now()))
+	}
+	return longest
+}
+
+// longestStop returns the longest time without success. A single success between two stops does not
+// end the first: a write from before the fault is acknowledged whenever the ISR shrinks, even if no
+// later one can be.
+func longestStop(since time.Time, served []time.Time) (longest stop) {
+	last, stopped := since, false
+	var current stop
+	for _, at := range served {
+		if !at.After(last) {
+			continue
+		}
+		if long := at.Sub(last) > shortestStop; long && stopped {
+			current.length = at.Sub(current.began)
+		} else {
+			current, stopped = stop{last, at.Sub(last)}, long
+		}
+		if last = at; current.length > longest.length {
+			longest = current
 		}
 	}
 	return longest
+}
+
+func TestOneSuccessDoesNotEndAStop(t *testing.T) {
+	for want, seconds := range map[int][]int64{2: {1, 3, 4}, 30: {1, 12, 31, 32}, 18: {1, 12, 13, 31, 32}} {
+		var served []time.Time
+		for _, s := range seconds {
+			served = append(served, time.Unix(s, 0))
+		}
+		assert.Equal(t, time.Duration(want)*time.Second, longestStop(time.Unix(0, 0), served).length, "%v", seconds)
+	}
 }
 
 // finish ends the clients, and returns their acknowledged records by topic.
