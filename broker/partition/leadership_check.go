@@ -22,9 +22,9 @@ func (c *core) fetchedSince(since time.Time) bool {
 }
 
 // replicatedUpTo reports whether all ISR members have the log up to offset upTo, so that no clean
-// election loses those records. It ignores min.insync.replicas.
+// election loses those records. It ignores min.insync.replicas, but not the flush policy.
 func (c *core) replicatedUpTo(upTo int64) bool {
-	if c.role != roleLeader || c.hasUnassignedMember() {
+	if c.role != roleLeader || c.hasUnassignedMember() || c.wantsFlush(upTo) {
 		return false
 	}
 	for i := range c.remotes {

@@ -34,3 +34,12 @@ func TestFollowerFetchesShowTheOffsetReplicatedToTheISR(t *testing.T) {
 	require.True(t, w.c.replicatedUpTo(6), "fewer than min.insync.replicas are enough")
 	require.True(t, newLeaderWorld(t, []int32{1}, 10, 0).c.replicatedUpTo(10))
 }
+
+func TestTheOnlyISRMemberHoldsOnlyFlushedRecords(t *testing.T) {
+	w := newLeaderWorld(t, []int32{1}, 0, 0)
+	w.c.flush = FlushThinISR
+	w.append(10)
+	w.c.recordFlush(at(6))
+	require.True(t, w.c.replicatedUpTo(6))
+	require.False(t, w.c.replicatedUpTo(7), "a power cut would take the record")
+}
