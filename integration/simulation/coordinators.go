@@ -134,6 +134,7 @@ func (s *shard) finishLoading(log *commitlog.Log, end int64, batches [][]byte) {
 		return
 	}
 	s.loaded = true
+	s.b.n.s.noteLoad(s, log, end)
 	s.applyEvent(func(nowMs int64) {
 		s.driver.load(nowMs, batches)
 		for _, f := range s.waiting {

@@ -46,6 +46,7 @@ type history struct {
 	lostWrites      bool          // a replica may have lost unsynced writes under thin-isr
 	flushedBy       *node         // it committed up to flushedEnd as the only ISR member, and still has its files
 	flushedEnd      int64
+	loaded          loadedEnd // what a coordinator has last loaded and served, committed or not
 }
 
 func (s *Sim) incarnation(tp controller.TopicPartition) incarnation {

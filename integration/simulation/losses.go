@@ -77,6 +77,7 @@ func (s *Sim) noteElection(in incarnation, before, now zkstate.PartitionState) {
 func (s *Sim) acceptRecordedLoss(n *node, in incarnation, a zkstate.TopicAssignment, log *commitlog.Log) {
 	h, e := s.history(in), s.history(in).recorded
 	h.recorded = nil
+	defer s.acceptLossOfLoaded(n, in, a, log, e)
 	if !h.lostWrites && len(e.absent) == 0 {
 		return
 	}
@@ -105,19 +106,68 @@ func (s *Sim) acceptRecordedLoss(n *node, in incarnation, a zkstate.TopicAssignm
 	h.dropCommittedFrom(kept)
 	h.forgetDeletedOfOtherEpochs(log, s.firstRequired(log))
 	h.lossy, h.uncleanEpoch, h.maxHighWatermark, h.flushedBy = true, e.epoch, kept, nil
-	if slices.Contains([]string{offsetsTopic, transactionTopic, inputTopic, outputTopic}, in.tp.Topic) && s.broken == nil {
+	if slices.Contains([]string{offsetsTopic, transactionTopic, inputTopic, outputTopic}, in.tp.Topic) {
+		s.endAtGroupTopicLoss()
+	}
+}
+
+func (s *Sim) endAtGroupTopicLoss() {
+	if s.broken == nil {
 		s.avoid(groupsEndAtLoss)
 		s.broken = errGroupTopicLost
 	}
 }
 
-// diskHas reports whether the node would have a committed record if it started now.
-func (n *node) diskHas(in incarnation, a zkstate.TopicAssignment, offset int64) bool {
+// loadedEnd identifies a log's records up to an offset, by the leader epoch of the last one.
+type loadedEnd struct {
+	offset int64
+	epoch  int32
+}
+
+func (e loadedEnd) isIn(log *commitlog.Log) bool {
+	epoch, _ := log.EpochAt(e.offset - 1)
+	return log.EndOffset() >= e.offset && epoch == e.epoch
+}
+
+// noteLoad is called when a coordinator begins to serve a log up to end.
+func (s *Sim) noteLoad(by *shard, log *commitlog.Log, end int64) {
+	if epoch, known := log.EpochAt(end - 1); known && s.leadsNow(by.b.n, s.incarnation(by.tp)) {
+		s.history(s.incarnation(by.tp)).loaded = loadedEnd{end, epoch}
+	}
+}
+
+// acceptLossOfLoaded ends the run if a recorded election has lost uncommitted records that a group
+// coordinator has served. Below min.insync.replicas it serves what the ISR has, as Kafka's does, and
+// that may be one copy. As for committed records, no replica for which the election waited may have them.
+func (s *Sim) acceptLossOfLoaded(n *node, in incarnation, a zkstate.TopicAssignment, log *commitlog.Log, e *recordedElection) {
+	h := s.history(in)
+	if h.loaded.offset <= max(h.end, h.maxHighWatermark) || in.tp.Topic != offsetsTopic || h.loaded.isIn(log) {
+		return
+	}
+	r := a.Partitions[in.tp.Partition]
+	for _, id := range r.Replicas {
+		if o := s.nodes[id-1]; o != n && !slices.Contains(e.absent, id) && !slices.Contains(r.Adding, id) {
+			if theirs := o.logOnDisk(in, a); theirs != nil && h.loaded.isIn(theirs) {
+				return
+			}
+		}
+	}
+	s.w.tracef("%s loses uncommitted records below offset %d, which a coordinator has served", in.tp, h.loaded.offset)
+	s.endAtGroupTopicLoss()
+}
+
+// logOnDisk returns the log that the node would have if it started now, or nil.
+func (n *node) logOnDisk(in incarnation, a zkstate.TopicAssignment) *commitlog.Log {
 	s := n.s
 	logs, err := commitlog.OpenDriven(commitlog.ManagerConfig{Dirs: []string{dataDir}, FS: imageOf(n.disk), Default: s.topicConfig(offsetsTopic),
 		TopicConfig: s.topicConfig, Now: n.clock, Log: s.logger(n)}, s.wallClock())
 	must(err)
-	log := (&broker{logs: logs}).logOf(in.tp, a.ID)
+	return (&broker{logs: logs}).logOf(in.tp, a.ID)
+}
+
+// diskHas reports whether the node would have a committed record if it started now.
+func (n *node) diskHas(in incarnation, a zkstate.TopicAssignment, offset int64) bool {
+	s, log := n.s, n.logOnDisk(in, a)
 	if log == nil || offset < log.LocalStartOffset() || offset >= log.EndOffset() {
 		return false
 	}
