@@ -30,10 +30,16 @@ type ReplicaState struct {
 	// that of all replicas.
 	Flushed    []TopicPartition
 	AllFlushed bool
+	// LostWrites says that the broker may have lost unflushed records of leader epochs that are still
+	// the current ones.
+	LostWrites bool
 }
 
-// everyReplica is the entry of the replica state file for ReplicaState.AllFlushed.
-var everyReplica = TopicPartition{Topic: "*"}
+// The entries of the replica state file for ReplicaState.AllFlushed and ReplicaState.LostWrites.
+var (
+	everyReplica = TopicPartition{Topic: "*"}
+	lostWrites   = TopicPartition{Topic: "!"}
+)
 
 // DirAtStart describes the state in which Open found a log directory.
 type DirAtStart struct {
@@ -134,6 +140,9 @@ func (s ReplicaState) encode() []byte {
 	if s.AllFlushed {
 		flushed = []TopicPartition{everyReplica}
 	}
+	if s.LostWrites {
+		flushed = append([]TopicPartition{lostWrites}, flushed...)
+	}
 	out := fmt.Appendf(nil, "%d\n%d\n%d %d\n", fileformat.CheckpointVersion, len(s.Doubts)+len(flushed)+1, s.Generation, s.Absent)
 	for _, tp := range flushed {
 		out = fmt.Appendf(out, "%s %d 0\n", tp.Topic, tp.Partition)
@@ -163,6 +172,8 @@ func parseReplicaState(data []byte) (ReplicaState, error) {
 			s.Doubts[tp] = int8(doubt)
 		case tp == everyReplica:
 			s.AllFlushed = true
+		case tp == lostWrites:
+			s.LostWrites = true
 		default:
 			s.Flushed = append(s.Flushed, tp)
 		}

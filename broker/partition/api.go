@@ -373,6 +373,7 @@ type LeaderAndISRPartition struct {
 	controllerComparesLogs bool            // a copy of the request's ComparesLogs
 	doubt                  logreport.Doubt // whether this broker's replica may lack committed records
 	awaited                bool            // see Manager.mustAwaitResult
+	mayResume              bool            // see lossDoubts.reviewResumption
 	flushRecorded          bool            // see core.flushRecorded
 	topicHasLosses         bool            // from the request's TopicsWithLosses
 	acceptedLoss           *logreport.Log  // the log of a new leader that ends below its checkpoints

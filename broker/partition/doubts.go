@@ -28,6 +28,10 @@ type lossDoubts struct {
 	// be on disk.
 	flushed    map[commitlog.TopicPartition]bool
 	allFlushed bool
+	// lostWrites is set if a log may have lost unflushed records, even uncommitted ones. The first
+	// LeaderAndIsr request clears it, and leaves in resuming the replicas for which it still matters.
+	lostWrites bool
+	resuming   map[commitlog.TopicPartition]bool
 	unsaved    bool
 }
 
@@ -68,7 +72,7 @@ func doubtsAtStart(dirs []commitlog.DirAtStart, logs []foundLog, recorded Record
 			newest = dir.State
 		}
 	}
-	d.forMissingLogs = max(d.forMissingLogs, logreport.Doubt(newest.Absent))
+	d.forMissingLogs, d.lostWrites = max(d.forMissingLogs, logreport.Doubt(newest.Absent)), newest.LostWrites
 	for _, tp := range slices.SortedFunc(maps.Keys(newest.Doubts), commitlog.TopicPartition.Compare) {
 		d.raise(tp, logreport.Doubt(newest.Doubts[tp]))
 	}
@@ -77,6 +81,7 @@ func doubtsAtStart(dirs []commitlog.DirAtStart, logs []foundLog, recorded Record
 		hosted[l.tp] = true
 		end, known := recorded.LogEnds.End(generations[l.dir], l.tp.Topic, l.tp.Partition)
 		whole := known && l.end >= end
+		d.lostWrites = d.lostWrites || ofDir[l.dir] == logreport.Crashed && !whole
 		if ofDir[l.dir] != logreport.Crashed || !whole && (known || !d.allFlushed && !d.flushed[l.tp]) {
 			d.raise(l.tp, ofDir[l.dir])
 		}
@@ -130,6 +135,23 @@ func (d *lossDoubts) reviewFlushRecord(self int32, o *LeaderAndISRPartition) {
 	}
 }
 
+// reviewResumption notes whether a request may make a replica that lost unflushed records the leader
+// in an epoch that it has led before. Its log cannot tell, since all records of that epoch may be
+// gone. A controller that saw the restart has started a new epoch, so only a state that an earlier
+// controller wrote can have the old one.
+func (d *lossDoubts) reviewResumption(self, controllerEpoch int32, o *LeaderAndISRPartition) {
+	tp := commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}
+	o.mayResume = (d.lostWrites || d.resuming[tp]) && o.Leader == self && len(o.ISR) > 1 && o.ControllerEpoch < controllerEpoch
+	if !o.mayResume {
+		delete(d.resuming, tp)
+		return
+	}
+	if d.resuming == nil {
+		d.resuming = map[commitlog.TopicPartition]bool{}
+	}
+	d.resuming[tp] = true
+}
+
 // forgetRevoked forgets the revoked flush records that are not in saved, the state now on disk.
 func (d *lossDoubts) forgetRevoked(saved commitlog.ReplicaState) {
 	//purecore:anyorder each entry is judged by itself
@@ -180,8 +202,8 @@ func isOnlyCopy(self int32, o *LeaderAndISRPartition) bool {
 // finishRequest is called after the last partition of a LeaderAndIsr request, and drops the doubts
 // about replicas that no longer exist. named holds the request's partitions that are in doubt.
 func (d *lossDoubts) finishRequest(named map[commitlog.TopicPartition]logreport.Doubt, mayExist func(commitlog.TopicPartition) bool) {
-	if d.forMissingLogs != logreport.None {
-		d.forMissingLogs, d.unsaved = logreport.None, true
+	if d.forMissingLogs != logreport.None || d.lostWrites {
+		d.forMissingLogs, d.lostWrites, d.unsaved = logreport.None, false, true
 	}
 	//purecore:anyorder each entry is judged by itself
 	for tp := range d.byPartition {
@@ -198,7 +220,7 @@ func (d *lossDoubts) toReplicaState(generation int64) commitlog.ReplicaState {
 	for tp, doubt := range d.byPartition {
 		s.Doubts[tp] = int8(doubt)
 	}
-	s.AllFlushed = d.allFlushed
+	s.AllFlushed, s.LostWrites = d.allFlushed, d.lostWrites || len(d.resuming) > 0
 	s.Flushed = slices.DeleteFunc(slices.SortedFunc(maps.Keys(d.flushed), commitlog.TopicPartition.Compare),
 		func(tp commitlog.TopicPartition) bool { return !d.flushed[tp] })
 	return s

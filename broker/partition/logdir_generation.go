@@ -158,6 +158,7 @@ func (m *Manager) reviewDoubts(d *lossDoubts, req *LeaderAndISR) {
 			d.raise(tp, logreport.Unverified)
 		}
 		d.applyState(m.cfg.BrokerID, o, log != nil)
+		d.reviewResumption(m.cfg.BrokerID, req.ControllerEpoch, o)
 		o.doubt = d.byPartition[tp]
 		if o.doubt != logreport.None {
 			remaining[tp] = o.doubt

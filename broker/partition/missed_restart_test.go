@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog"
+	"barnabas/internal/engine/logends"
 )
 
 // These tests cover restarts that the controller misses, because the broker's ZooKeeper session
@@ -42,6 +43,40 @@ func TestH20_CrashedLeaderDoesNotResumeWhileOthersAreInSync(t *testing.T) {
 	require.NoError(t, w.apply(w.partitionState(2, []int32{1, 2}, []int32{2}))[0].Err)
 	require.EqualValues(t, 5, w.logs.Get(topicA).EndOffset(), "and follows with what it has")
 	w.lead([]int32{1, 2}, []int32{1, 2})
+}
+
+// Followers can have records of an epoch of which the leader's disk has no trace.
+func TestH20_ALeaderThatLostItsWholeEpochDoesNotResume(t *testing.T) {
+	crashed := func(memory *logends.Heap) (*doubtsWorld, LeaderAndISRPartition) {
+		w := newDoubtsWorld(t)
+		w.flush, w.memory = FlushAlways, memory
+		w.restart()
+		state := w.partitionState(1, everyReplica, everyReplica)
+		w.applyWithLogComparison(state)
+		w.restart(cleanMarker)
+		latest, _ := w.logs.Get(topicA).LatestEpoch()
+		require.Less(t, latest, state.LeaderEpoch)
+		return w, state
+	}
+	fromController := func(w *doubtsWorld, epoch int32, state LeaderAndISRPartition) error {
+		all, each := w.m.ApplyLeaderAndISR(LeaderAndISR{ControllerEpoch: epoch, BrokerEpoch: 100, ComparesLogs: true, Partitions: []LeaderAndISRPartition{state}})
+		require.NoError(t, all)
+		return each[0].Err
+	}
+	w, state := crashed(nil)
+	require.ErrorIs(t, fromController(w, 2, state), kerr.KafkaStorageError)
+	w.restart()
+	require.ErrorIs(t, fromController(w, 3, state), kerr.KafkaStorageError, "a clean restart changes nothing")
+
+	w, _ = crashed(nil)
+	state = w.partitionState(1, everyReplica, everyReplica)
+	state.ControllerEpoch = 2
+	require.NoError(t, fromController(w, 2, state), "this controller has elected it")
+	w.restart()
+	require.NoError(t, fromController(w, 3, state), "it has lost nothing since")
+
+	w, state = crashed(&logends.Heap{})
+	require.NoError(t, fromController(w, 2, state), "a killed process that wrote nothing in the epoch")
 }
 
 func TestH20_CrashedLastLiveReplicaLeadsInTheNextEpoch(t *testing.T) {

@@ -173,16 +173,16 @@ func (m *Manager) lostLogWhileOffline(tp commitlog.TopicPartition) bool {
 // controllerMissedCrash reports whether a LeaderAndIsr request makes this broker the leader in an
 // epoch that it led before a crash. That happens when the controller missed the restart, for
 // example because it was elected meanwhile. The log may now lack acknowledged records that other
-// ISR members have (hazard H20), so the replica stays offline until it is told to follow. A new
-// partition is exempt: it was recreated over this log, and its ISR lists the live brokers, not
-// those that have the records.
+// ISR members have (hazard H20), or uncommitted ones that they would keep beside new records of the
+// same epoch. So the replica stays offline until it is told to follow. A new partition is exempt: it
+// was recreated over this log, and its ISR lists the live brokers, not those that have the records.
 func (m *Manager) controllerMissedCrash(o *LeaderAndISRPartition, tp commitlog.TopicPartition) bool {
 	log := m.logs.Get(tp)
-	if log == nil || !log.Recovery().Ran || o.IsNew || o.Leader != m.cfg.BrokerID || len(o.ISR) < 2 {
+	if log == nil || o.IsNew || o.Leader != m.cfg.BrokerID || len(o.ISR) < 2 {
 		return false
 	}
 	latest, known := log.LatestEpoch()
-	return known && o.LeaderEpoch <= latest
+	return o.mayResume || log.Recovery().Ran && known && o.LeaderEpoch <= latest
 }
 
 // assumesCompleteLog reports whether the request assumes that a replica still has all its records.
