@@ -1,0 +1,84 @@
+package commitlog
+
+import (
+	"io/fs"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/record"
+	"barnabas/broker/vfs"
+)
+
+// A leader keeps the positions of its followers, and one of them becomes the high watermark.
+func TestAPositionFromBeforeASwapDoesNotExposeUncommittedRecords(t *testing.T) {
+	disk, m, size := openFilledLog(t)
+	l := m.log()
+	kept, err := l.positionOf(12)
+	require.NoError(t, err)
+	l.SetHighWatermark(10)
+	corruptByte(t, disk, l.segmentPath(0, fileformat.LogSuffix), 3*size+200)
+	_, err = l.Read(6, ReadOptions{MaxBytes: 1 << 20, UpTo: 10})
+	require.Error(t, err)
+	repairWithoutReplicas(t, l)
+
+	l.SetHighWatermarkPosition(kept)
+	require.Len(t, readAll(t, l, 10, 12), 2)
+}
+
+// slowReadFS calls during once, in the next read of a file.
+type slowReadFS struct {
+	vfs.FS
+	during func()
+}
+
+type slowReadFile struct {
+	vfs.File
+	disk *slowReadFS
+}
+
+func (d *slowReadFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	f, err := d.FS.OpenFile(name, flag, perm)
+	if err != nil {
+		return nil, err
+	}
+	return slowReadFile{f, d}, nil
+}
+
+func (f slowReadFile) ReadAt(p []byte, at int64) (int, error) {
+	if during := f.disk.during; during != nil {
+		f.disk.during = nil
+		during()
+	}
+	return f.File.ReadAt(p, at)
+}
+
+func TestASlowReadSkipsNoOffsetsThatWereRepairedMeanwhile(t *testing.T) {
+	disk, good, size := openFilledLog(t)
+	own := afterKill(disk)
+	slow := &slowReadFS{FS: own}
+	l := openManager(t, slow, smallConfig(), good.clock, "/data").log()
+	l.SetHighWatermark(120)
+	corruptByte(t, own, l.segmentPath(0, fileformat.LogSuffix), 3*size+200)
+	_, err := l.Read(6, ReadOptions{MaxBytes: 1 << 20, UpTo: 120})
+	require.Error(t, err)
+	repairWithoutReplicas(t, l)
+	readAll(t, l, 0, 2) // the next read finds its position without the old segment's index
+
+	slow.during = func() { refillFrom(t, l, good.log()) }
+	r, err := l.Read(2, ReadOptions{MaxBytes: int(5 * size), UpTo: 120})
+	require.NoError(t, err)
+	defer r.Range.Release()
+	require.Empty(t, l.Damage())
+	data, err := r.Range.ReadAll()
+	require.NoError(t, err)
+	var offsets []int64
+	for len(data) > 0 {
+		var b record.Batch
+		b, data, err = record.Next(data)
+		require.NoError(t, err)
+		offsets = append(offsets, b.BaseOffset())
+	}
+	require.Equal(t, []int64{2, 4, 6, 8, 10}, offsets)
+}
