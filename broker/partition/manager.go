@@ -375,5 +375,10 @@ func (m *Manager) VerifyTransaction(topic string, partition int32, producerID in
 	if err != nil {
 		return nil, err
 	}
+	if p.isReadOnly() {
+		// The coordinator is probably unreachable too, and a producer retries a failed verification
+		// without looking for another leader.
+		return nil, kerr.NotLeaderForPartition
+	}
 	return log.VerifyTransaction(producerID, sequence, epoch), nil
 }

@@ -48,6 +48,8 @@ func TestAReadOnlyLeaderServesOnlyCommittedRecords(t *testing.T) {
 		return w.fetchImmediately(func(r *FetchRequest) { r.Partitions[0].FetchOffset = offset })[0]
 	}
 	require.ErrorIs(t, w.produceAndWait(1, batch(1, 1)).Err, kerr.NotLeaderForPartition)
+	_, err := w.m.VerifyTransaction("a", 0, 7, 0, 0)
+	require.ErrorIs(t, err, kerr.NotLeaderForPartition, "a transaction's first write")
 	committed := fetchAt(0)
 	require.NoError(t, committed.Err)
 	require.Positive(t, committed.Records.Length)
