@@ -199,7 +199,7 @@ func (p *Partition) TruncateTo(epoch int32, offset int64) (FollowerState, error)
 		kept, err := truncate(offset)
 		if kept != "" {
 			p.m.cfg.Log.WithField("partition", p.tp.String()).Warnf(
-				"Keeping the committed records that the leader does not have in %s; read them with kafka-dump-log --print-data-log --files", kept)
+				"Keeping the committed records that the leader does not have in %s; read them with 'barnabas log dump --records'", kept)
 		}
 		return err
 	})

@@ -102,7 +102,7 @@ func logDump() *cli.Command {
 	return command{
 		name: "dump", usage: "print the batches or records of log segments", arguments: "PATH...", minArgs: 1,
 		maxArgs: -1, backend: localFiles, longRunning: true, formats: []string{"table", "json", "json-rows", "yaml"},
-		help: `Reads segment files or a partition directory directly from disk, and prints one line per batch, or with --records per record. -o json (or json-rows) prints one document per line. Records have the format of 'barnabas consume', so that 'barnabas produce --input json-rows' can restore the readable part of a log.
+		help: `Reads segment files, a partition directory or its quarantine directly from disk, and prints one line per batch, or with --records per record. -o json (or json-rows) prints one document per line. Records have the format of 'barnabas consume', so that 'barnabas produce --input json-rows' can restore the readable part of a log.
 
 A CRC mismatch is reported and reading continues. Bytes that are not a batch end the command with exit code 1. 'barnabas log verify' shows what log recovery would do. kafka-dump-log shows indexes, snapshots and internal topics.
 
@@ -148,28 +148,61 @@ func dumpLogs(c *call) (document, error) {
 	return nil, cmp.Or(err, d.out.Flush())
 }
 
-// path reads a segment file, or the segments of a partition's directory.
+// path reads a segment file, or the segments of a partition's directory or of its quarantine.
 func (d *dump) path(path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
 		return err
 	}
+	abs, err := filepath.Abs(path)
+	if err != nil {
+		return err
+	}
 	if !info.IsDir() {
-		return d.file(path, logdir.Log{Dir: filepath.Dir(path)})
+		return d.file(path, logdir.Log{Dir: filepath.Dir(abs)})
+	}
+	switch {
+	case isQuarantine(abs):
+		return d.quarantine(abs)
+	case isQuarantine(filepath.Dir(abs)):
+		return d.segments(logdir.Log{Dir: abs})
 	}
 	logs, err := logdir.Find(path)
 	if err != nil {
 		return err
 	}
-	if abs, err := filepath.Abs(path); err != nil || len(logs) != 1 || logs[0].Dir != abs {
+	if len(logs) != 1 || logs[0].Dir != abs {
 		return wrongUsage("%s is neither a segment file nor a partition's directory", path)
 	}
-	files, _, err := logs[0].Segments()
+	return d.segments(logs[0])
+}
+
+func isQuarantine(dir string) bool {
+	_, _, inPartition := commitlog.PartitionOfDir(filepath.Base(filepath.Dir(dir)))
+	return inPartition && filepath.Base(dir) == commitlog.QuarantineDir
+}
+
+// quarantine reads all that a partition has set aside, oldest first.
+func (d *dump) quarantine(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if err := d.path(filepath.Join(dir, e.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *dump) segments(log logdir.Log) error {
+	files, _, err := log.Segments()
 	if err != nil {
 		return err
 	}
 	for _, file := range files {
-		if err := d.file(file, logs[0]); err != nil {
+		if err := d.file(file, log); err != nil {
 			return err
 		}
 	}
@@ -177,6 +210,9 @@ func (d *dump) path(path string) error {
 }
 
 func (d *dump) file(file string, of logdir.Log) error {
+	if parent := filepath.Dir(of.Dir); isQuarantine(parent) {
+		of.Dir = filepath.Dir(parent)
+	}
 	if tp, _, ok := commitlog.PartitionOfDir(filepath.Base(of.Dir)); ok {
 		of.Partition = tp
 	}

@@ -75,6 +75,23 @@ func TestBatchesAndRecordsOfALogArePrinted(t *testing.T) {
 	assert.Equal(t, Failed, code)
 }
 
+func TestDumpReadsAQuarantine(t *testing.T) {
+	_, segment := writeLog(t)
+	dump := func(path string) string {
+		code, out, stderr := run("log", "dump", path, "--records", "-o", "json-rows")
+		require.Zero(t, code, stderr)
+		return out
+	}
+	want := dump(segment)
+	quarantine := filepath.Join(filepath.Dir(segment), commitlog.QuarantineDir)
+	kept := filepath.Join(quarantine, "20260102T030405Z-truncated-2", filepath.Base(segment))
+	require.NoError(t, os.MkdirAll(filepath.Dir(kept), 0o755))
+	require.NoError(t, os.Rename(segment, kept))
+	for _, path := range []string{quarantine, filepath.Dir(kept), kept} {
+		assert.Equal(t, want, dump(path), path)
+	}
+}
+
 func TestDamageIsReportedWithItsPosition(t *testing.T) {
 	dir, segment := writeLog(t)
 	verify := func(args ...string) (Exit, verifiedLogs) {
