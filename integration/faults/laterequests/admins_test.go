@@ -20,6 +20,7 @@ import (
 //	open ID  starts anew, with ID as the topic, the transactional id and the group
 //	connect  connects to both brokers, without looking for a coordinator
 //	alter N  sets the group's offset
+//	delete   deletes that offset; with librdkafka, whose Python binding cannot, the whole group
 //	fence    fences the producer
 //	abort    aborts the producer's open transaction at the topic's leader
 
@@ -39,6 +40,9 @@ func franzAdmin(t *testing.T, bootstrap string) client {
 			_, err = kadm.NewClient(cl).ListEndOffsets(ctx, id, "__consumer_offsets")
 		case "alter":
 			err = franzAlterOffset(ctx, cl, id, n)
+		case "delete":
+			deleted, failure := kadm.NewClient(cl).DeleteOffsets(ctx, id, kadm.TopicsSet{id: {0: {}}})
+			err = errors.Join(failure, deleted.Error())
 		case "fence":
 			err = franzFence(ctx, cl, id)
 		case "abort":
@@ -91,6 +95,8 @@ func saramaAdmin(t *testing.T, bootstrap string) client {
 			err = errors.Join(atLeader, atCoordinator)
 		case "alter":
 			err = saramaAlterOffset(cl, id, n)
+		case "delete":
+			err = saramaDeleteOffset(cl, id)
 		}
 		return err
 	}
@@ -103,4 +109,12 @@ func saramaAlterOffset(cl sarama.Client, id string, offset int64) error {
 	}
 	_, err = admin.AlterConsumerGroupOffsets(id, map[string]map[int32]sarama.OffsetAndMetadata{id: {0: {Offset: offset, LeaderEpoch: -1}}}, nil)
 	return err
+}
+
+func saramaDeleteOffset(cl sarama.Client, id string) error {
+	admin, err := sarama.NewClusterAdminFromClient(cl)
+	if err != nil {
+		return err
+	}
+	return admin.DeleteConsumerGroupOffset(id, id, 0)
 }

@@ -30,7 +30,8 @@ import (
 //	init, begin, commit, abort
 //	send VALUE  produces a record
 //	offset N    commits an offset in the transaction
-//	join        joins the group, and waits for its partition
+//	join        joins the group, and waits for its partition; "join consumer" uses that protocol
+//	leave       leaves the group
 //	store N     commits an offset outside a transaction, as a member if it has joined
 type client func(command, arg string) error
 
@@ -119,7 +120,9 @@ func franzClient(t *testing.T, bootstrap string) client {
 		case "offset":
 			err = franzTxnOffset(ctx, cl, id, n)
 		case "join":
-			member, err = franzJoin(ctx, bootstrap, id)
+			member, err = franzJoin(ctx, bootstrap, id, arg == "consumer")
+		case "leave":
+			err = member.LeaveGroupContext(ctx)
 		case "store":
 			if member != nil {
 				return franzMemberCommit(ctx, member, id, n)
@@ -130,11 +133,19 @@ func franzClient(t *testing.T, bootstrap string) client {
 	}
 }
 
-func franzJoin(ctx context.Context, bootstrap, id string) (*kgo.Client, error) {
+func franzJoin(ctx context.Context, bootstrap, id string, consumerProtocol bool) (*kgo.Client, error) {
 	joined, assigned := context.WithCancel(ctx)
 	defer assigned()
-	member, err := kgo.NewClient(kgo.SeedBrokers(bootstrap), kgo.ConsumerGroup(id), kgo.ConsumeTopics(id), kgo.DisableAutoCommit(),
-		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { assigned() }))
+	opts := []kgo.Opt{kgo.SeedBrokers(bootstrap), kgo.ConsumerGroup(id), kgo.ConsumeTopics(id), kgo.DisableAutoCommit(),
+		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
+			if len(partitions) > 0 {
+				assigned()
+			}
+		})}
+	if consumerProtocol {
+		opts = append(opts, kgo.ServerSideBalancer())
+	}
+	member, err := kgo.NewClient(opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -217,6 +228,8 @@ func saramaClient(t *testing.T, bootstrap string) client {
 			err = producer.AddOffsetsToTxn(map[string][]*sarama.PartitionOffsetMetadata{id: {{Offset: n, LeaderEpoch: -1}}}, id)
 		case "join":
 			member, err = saramaJoin(t.Context(), cl, id)
+		case "leave":
+			err = member.group.Close()
 		case "store":
 			if member == nil {
 				return saramaCommitOffset(cl, id, n)

@@ -33,6 +33,10 @@ var currentScripts = []struct {
 	{name: "outside", steps: "store 10; other store 20; store 11; other store 5; store 12", offset: 12},
 	{name: "outside-swap", steps: "store 10; other store 20; swap; store 5; swap; other store 3", offset: 3},
 	{name: "member-swap", steps: "join; store 10; swap; store 5", offset: 5},
+	{name: "member-back", steps: "join; store 10; swap; swap; store 5; leave; admin alter 3", offset: 3},
+	{name: "consumer-swap", steps: "join consumer; store 10; swap; store 5; swap; store 7; leave; admin alter 3", offset: 3, mayRefuse: true},
+	{name: "delete-swap", steps: "admin connect; store 10; swap; admin delete", offset: -1},
+	{name: "producer-back", steps: "init; begin; send x; swap; swap; abort; begin; send a; commit", records: "a", offset: -1, mayRefuse: true},
 	{name: "producer-swap", steps: "init; begin; send a; offset 1; commit; settled; swap; begin; offset 2; send b; commit",
 		records: "a b", offset: 2, mayRefuse: true},
 	{name: "fence", steps: "admin connect; init; admin fence; swap; admin fence", offset: -1, adminTransactions: true},
@@ -51,7 +55,7 @@ func TestClientsThatShareAClientIDSeeNoError(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			clients := map[string]client{"": l.client(t, s.bootstrap), "other": l.client(t, s.bootstrap), "admin": l.admin(t, s.bootstrap)}
 			for _, script := range currentScripts {
-				if script.adminTransactions && !l.adminTransactions {
+				if script.adminTransactions && !l.adminTransactions || !canRun(name, script.steps) {
 					continue
 				}
 				t.Run(script.name, func(t *testing.T) {

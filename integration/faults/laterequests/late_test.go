@@ -1,6 +1,7 @@
 package laterequests
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -51,6 +52,13 @@ var scripts = []struct {
 	{"refused-txn-offset", "init; begin; send a; overtake TxnOffsetCommit; offset 1; commit; retried", "a", 1},
 	{"refused-commit", "init; begin; send a; overtake EndTxn; commit; retried; begin; send b; commit", "a b", -1},
 	{"refused-marker", "init; begin; send a; overtake WriteTxnMarkers; commit; settled; retried", "a", -1},
+	{"refused-heartbeat", "join consumer; store 1; overtake ConsumerGroupHeartbeat; retried; store 2", "", 2},
+}
+
+// canRun reports whether a library has the group protocol that a script needs. Java 3.9.1 has only
+// a preview of the consumer protocol.
+func canRun(library, steps string) bool {
+	return !strings.Contains(steps, "join consumer") || slices.Contains([]string{"franz-go", "librdkafka", "java-4.4.0"}, library)
 }
 
 func TestALateRequestChangesNothing(t *testing.T) {
@@ -59,6 +67,9 @@ func TestALateRequestChangesNothing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := connect(t, s.bootstrap)
 			for _, script := range scripts {
+				if !canRun(name, script.steps) {
+					continue
+				}
 				t.Run(script.name, func(t *testing.T) {
 					id := script.name + "-" + name
 					s.createOn(t, id, 2)
@@ -93,7 +104,8 @@ type testCluster struct {
 func start(t *testing.T) *testCluster {
 	s := &testCluster{cluster: cluster.Prepare(t, zktest.Embedded(t).Addr(), 2, map[string]string{
 		"zookeeper.session.timeout.ms": "18000", "auto.create.topics.enable": "false", "transaction.state.log.min.isr": "1",
-		"group.initial.rebalance.delay.ms": "0",
+		"group.initial.rebalance.delay.ms": "0", "group.coordinator.rebalance.protocols": "classic,consumer",
+		"group.consumer.heartbeat.interval.ms": "200", "group.consumer.min.heartbeat.interval.ms": "200",
 	}, func(int) map[string]string { return nil })}
 	for _, b := range s.cluster.Brokers {
 		s.bootstrap = s.listen(t, b.Addr)
@@ -127,7 +139,9 @@ func (s *testCluster) runScript(t *testing.T, c client, id, steps string) {
 			require.Greater(t, s.seen(), 1, "the held request was not retried")
 			planned.deliver(t)
 		case "retried":
-			require.Greater(t, s.seen(), 1, "the overtaken request was not retried")
+			cluster.Eventually(t, waitTimeout, func(t *assert.CollectT) {
+				require.Greater(t, s.seen(), 1, "the overtaken request was not retried")
+			})
 		case "settled":
 			s.awaitSettled(t, id)
 		default:

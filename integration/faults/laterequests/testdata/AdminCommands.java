@@ -2,6 +2,7 @@ import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import org.apache.kafka.clients.admin.AbortTransactionSpec;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.OffsetSpec;
@@ -34,6 +35,7 @@ public class AdminCommands {
                 Map.of(partition, OffsetSpec.latest(), new TopicPartition("__consumer_offsets", 0), OffsetSpec.latest())).all().get();
             case "alter" -> admin.alterConsumerGroupOffsets(
                 partition.topic(), Map.of(partition, new OffsetAndMetadata(Long.parseLong(arg)))).all().get();
+            case "delete" -> admin.deleteConsumerGroupOffsets(partition.topic(), Set.of(partition)).all().get();
             case "fence" -> admin.fenceProducers(List.of(partition.topic())).all().get();
             case "abort" -> abort();
             default -> throw new IllegalArgumentException(command);

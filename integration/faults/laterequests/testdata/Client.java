@@ -40,7 +40,8 @@ public class Client {
             case "commit" -> producer.commitTransaction();
             case "abort" -> producer.abortTransaction();
             case "offset" -> producer.sendOffsetsToTransaction(offsets(arg), consumer.groupMetadata());
-            case "join" -> join();
+            case "join" -> join(bootstrap, arg.isEmpty() ? "classic" : arg);
+            case "leave" -> consumer.close();
             case "store" -> consumer.commitSync(offsets(arg));
             default -> throw new IllegalArgumentException(command);
         }
@@ -55,14 +56,19 @@ public class Client {
         producer = new KafkaProducer<>(
             new HashMap<>(Map.of("bootstrap.servers", bootstrap, "transactional.id", id, "transaction.timeout.ms", "600000")),
             new StringSerializer(), new StringSerializer());
-        consumer = new KafkaConsumer<>(
-            new HashMap<>(Map.of("bootstrap.servers", bootstrap, "group.id", id, "enable.auto.commit", "false")),
-            new StringDeserializer(), new StringDeserializer());
+        consumer = newConsumer(bootstrap, "classic");
         consumer.assign(List.of(new TopicPartition(id, 0)));
     }
 
-    static void join() {
-        consumer.unsubscribe();
+    static KafkaConsumer<String, String> newConsumer(String bootstrap, String protocol) {
+        return new KafkaConsumer<>(
+            new HashMap<>(Map.of("bootstrap.servers", bootstrap, "group.id", id, "enable.auto.commit", "false", "group.protocol", protocol)),
+            new StringDeserializer(), new StringDeserializer());
+    }
+
+    static void join(String bootstrap, String protocol) {
+        consumer.close();
+        consumer = newConsumer(bootstrap, protocol);
         consumer.subscribe(List.of(id));
         while (consumer.assignment().isEmpty()) {
             consumer.poll(Duration.ofMillis(50));

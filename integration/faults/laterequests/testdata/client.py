@@ -10,8 +10,9 @@ PATIENCE = 180
 class Client:
     def __init__(self, bootstrap: str, name: str) -> None:
         self.name = name
+        self.consumer_config = {"bootstrap.servers": bootstrap, "group.id": name, "enable.auto.commit": False}
         self.producer = Producer({"bootstrap.servers": bootstrap, "transactional.id": name, "transaction.timeout.ms": 600000})
-        self.consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": name, "enable.auto.commit": False})
+        self.consumer = Consumer(self.consumer_config)
         self.admin = AdminClient({"bootstrap.servers": bootstrap})
 
     def run(self, command: str, arg: str) -> None:
@@ -29,9 +30,9 @@ class Client:
         elif command == "offset":
             self.producer.send_offsets_to_transaction(self.offsets(arg), self.consumer.consumer_group_metadata(), PATIENCE)
         elif command == "join":
-            self.consumer.subscribe([self.name])
-            while not self.consumer.assignment():
-                self.consumer.poll(0.05)
+            self.join(arg or "classic")
+        elif command == "leave":
+            self.consumer.close()
         elif command == "store":
             self.consumer.commit(offsets=self.offsets(arg), asynchronous=False)
         elif command == "connect":
@@ -40,8 +41,17 @@ class Client:
                 future.result(PATIENCE)
         elif command == "alter":
             self.alter(arg)
+        elif command == "delete":
+            self.admin.delete_consumer_groups([self.name])[self.name].result(PATIENCE)
         else:
             raise ValueError(command)
+
+    def join(self, protocol: str) -> None:
+        self.consumer.close()
+        self.consumer = Consumer({**self.consumer_config, "group.protocol": protocol})
+        self.consumer.subscribe([self.name])
+        while not self.consumer.assignment():
+            self.consumer.poll(0.05)
 
     def send(self, value: str) -> None:
         results: list[KafkaError | None] = []
