@@ -112,6 +112,23 @@ func TestAnIncrementalFetchListsOnlyChangedPartitions(t *testing.T) {
 	require.Equal(t, []int32{1}, third.req.ForgottenTopics[0].Partitions)
 }
 
+// The log was reopened with an older high watermark. The leader's session has the one that it sent
+// with the last records, and repeats it only in a new leader epoch.
+func TestAPartitionThatComesBackInTheSameEpochRestartsTheSession(t *testing.T) {
+	for epoch, full := range map[int32]bool{7: true, 8: false} {
+		f := newFixture(t, "3.9")
+		f.add(tp0, 7, partition.FollowerState{End: 10, HighWatermark: 10, LatestEpoch: 7})
+		first := f.fetchNow()
+		f.c.handleFetch(f.now, first, response(first, 44), nil)
+		f.c.remove(tp0)
+		f.add(tp0, epoch, partition.FollowerState{End: 12, HighWatermark: 5, LatestEpoch: 7})
+		second := f.fetchNow()
+		require.Equal(t, full, second.req.SessionEpoch == 0, "leader epoch %d", epoch)
+		require.EqualValues(t, 12, second.req.Topics[0].Partitions[0].FetchOffset)
+		require.Empty(t, second.req.ForgottenTopics)
+	}
+}
+
 func TestAPartitionWithANewIDIsForgottenOnlyWhereIDsAreSent(t *testing.T) {
 	for ibp, forgotten := range map[string]int{"2.8": 0, "3.9": 1} {
 		f, state := newFixture(t, ibp), partition.FollowerState{End: 10, LatestEpoch: 5}

@@ -109,6 +109,9 @@ func (c *core) buildFetch() *fetchRequest {
 		s.byID = byID
 		s.restart()
 	}
+	if slices.ContainsFunc(s.gone, c.isBackInSameEpoch) {
+		s.restart()
+	}
 	full := s.epoch == 0 || version < 7
 
 	var toSend []*followedPartition
@@ -173,6 +176,14 @@ func (c *core) buildFetch() *fetchRequest {
 	}
 	s.gone = nil
 	return &fetchRequest{req: req, full: full}
+}
+
+// isBackInSameEpoch reports whether a partition was removed and added again between two requests,
+// in one leader epoch. The leader sees no sign of that, and would not repeat the high watermark. But
+// a log that was reopened meanwhile, as after a full disk, has gone back to its checkpoint.
+func (c *core) isBackInSameEpoch(gone fetchParams) bool {
+	p := c.parts[gone.tp]
+	return p != nil && p.ready() && p.id == gone.id && p.leaderEpoch == gone.epoch
 }
 
 // allHaveIDs reports whether the request can name topics by id.
