@@ -92,25 +92,18 @@ func (d *Detector) watchContact(ctx context.Context) {
 }
 
 // markPossiblyLost marks the leaderships that the controller can have given to another ISR member,
-// and returns those that were not marked before. An isolated broker does not know that it did, and
-// goes on serving their committed records.
+// and returns those that were not marked before. Their committed records are still served, since a
+// client that is connected only to this broker may never hear of the new leader.
 func (d *Detector) markPossiblyLost(state contact) (marked []partition.Leadership) {
 	if state == inContact {
 		return nil
 	}
-	now := time.Now()
+	followed := time.Now().Add(-d.cfg.Timeout * 2 / 3)
 	for _, l := range d.cfg.Replicas.Leaderships() {
-		switch {
-		case state == unlisted && l.HasSuccessor():
-			if l.MarkReplaced() {
-				marked = append(marked, l)
-			}
-		case state == isolated && !l.FollowedSince(now.Add(-d.cfg.Timeout*2/3)):
-			if l.MarkReadOnly() {
-				marked = append(marked, l)
-			}
-		case state == isolated:
+		if state == unlisted && !l.HasSuccessor() || state == isolated && l.FollowedSince(followed) {
 			l.Unmark()
+		} else if l.MarkReadOnly() {
+			marked = append(marked, l)
 		}
 	}
 	return marked
