@@ -42,11 +42,16 @@ func (d *Dispatcher) applyMetadata(req *kmsg.UpdateMetadataRequest) error {
 	}
 	// A newer broker epoch is accepted: the controller may see this broker's new registration
 	// before ZooKeeper has confirmed it to this broker.
-	if req.BrokerEpoch != partition.None && req.BrokerEpoch < d.deps.BrokerEpoch.BrokerEpoch() {
+	own := d.deps.BrokerEpoch.BrokerEpoch()
+	if req.BrokerEpoch != partition.None && req.BrokerEpoch < own {
 		return kerr.StaleBrokerEpoch
 	}
 	if err := d.deps.Replicas.ControllerSeen(req.ControllerEpoch); err != nil {
 		return err
+	}
+	if own != partition.None && req.BrokerEpoch > own {
+		// The registration stands, so this was meant for another broker, and is not the full state.
+		d.deps.Metadata.KeepStateAt(req.BrokerEpoch)
 	}
 	deleted, err := d.deps.Metadata.Apply(req)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/wire"
+	"barnabas/internal/extension"
 )
 
 // ApiVersions, key 18, versions 0 to 4. Changes by version:
@@ -37,6 +38,7 @@ func (d *Dispatcher) apiVersions(c *call, req *kmsg.ApiVersionsRequest) {
 	if d.cfg.FeaturesEpoch != nil {
 		resp.FinalizedFeaturesEpoch = d.cfg.FeaturesEpoch()
 	}
+	extension.Identify(req, resp, d.cfg.BrokerID)
 	c.respond(resp)
 }
 

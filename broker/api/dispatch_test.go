@@ -18,6 +18,7 @@ import (
 	"barnabas/admin"
 	"barnabas/broker/metadata"
 	"barnabas/broker/wire"
+	"barnabas/internal/extension"
 )
 
 func TestEveryAPIServedHasAHandlerAndNoOtherHasOne(t *testing.T) {
@@ -185,6 +186,35 @@ func TestANewerBrokerEpochIsAccepted(t *testing.T) {
 	update := w.updateMetadataRequest(readCluster(t))
 	update.BrokerEpoch = int64(w.epoch) + 5
 	require.Zero(t, w.request(update).(*kmsg.UpdateMetadataResponse).ErrorCode)
+}
+
+// A controller with stale DNS sends one broker the updates for another.
+func TestAnUpdateForAnotherBrokerKeepsTheOtherTopics(t *testing.T) {
+	w := newWorld(t, 1, readCluster(t))
+	update := func(topic string, brokerEpoch int64) {
+		req := w.updateMetadataRequest(readCluster(t))
+		req.BrokerEpoch = brokerEpoch
+		req.TopicStates = []kmsg.UpdateMetadataRequestTopicState{{Topic: topic, PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{
+			{Leader: 1, ISR: []int32{1}, Replicas: []int32{1}},
+		}}}
+		require.Zero(t, w.request(req).(*kmsg.UpdateMetadataResponse).ErrorCode)
+	}
+	update("first", int64(w.epoch))
+	update("second", int64(w.epoch)+5)
+	require.NotNil(t, w.cache.Load().Partition("first", 0))
+
+	w.d.deps.BrokerEpoch = w.epoch + 10
+	update("second", int64(w.epoch)+10)
+	require.Nil(t, w.cache.Load().Partition("first", 0), "a new registration gets the full state")
+}
+
+func TestOnlyOtherBrokersAreToldTheBrokerID(t *testing.T) {
+	w := newWorld(t, 1, readCluster(t))
+	for version, want := range map[string]bool{"peer": true, "1.1.0": false} {
+		req := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "barnabas", ClientSoftwareVersion: version}
+		id, known := extension.Identity(w.request(req).(*kmsg.ApiVersionsResponse))
+		require.Equal(t, want, known && id == 1, version)
+	}
 }
 
 // frameWatch detects when a request frame is released.

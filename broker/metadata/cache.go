@@ -45,6 +45,13 @@ func NewCache() *Cache {
 // Load returns the newest snapshot.
 func (c *Cache) Load() *Snapshot { return c.current.Load() }
 
+// KeepStateAt keeps updates with up to this broker epoch from discarding the state.
+func (c *Cache) KeepStateAt(brokerEpoch int64) {
+	c.updateMu.Lock()
+	defer c.updateMu.Unlock()
+	c.brokerEpoch = max(c.brokerEpoch, brokerEpoch)
+}
+
 // Apply applies one UpdateMetadata request and returns the partitions that it deleted. As in
 // Kafka's ZooKeeper mode the list of live brokers is always whole and replaces the old one, while
 // partition states are added to those known; deleted partitions have the leader LeaderDuringDelete.

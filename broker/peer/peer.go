@@ -36,6 +36,9 @@ type Config struct {
 	// Dial opens the connection. If it is nil, a plain TCP dialer is used.
 	Dial     func(ctx context.Context, network, addr string) (net.Conn, error)
 	Security Security // the zero value uses neither TLS nor SASL
+	// VerifyID refuses a connection on which another broker than ID responds, as after a change of
+	// addresses that DNS has yet to follow. Kafka and Barnabas 1.0.0 do not give their id.
+	VerifyID bool
 	Log      *logrus.Entry
 }
 
@@ -198,10 +201,6 @@ func (p *Peer) Do(ctx context.Context, req kmsg.Request) (kmsg.Response, error) 
 	}
 }
 
-// apiVersionsVersion is the version of the ApiVersions request. A broker that does not know it
-// responds with version 0.
-const apiVersionsVersion = 3
-
 // versions returns the other broker's API versions, which are cached until the connection is lost.
 func (p *Peer) versions(ctx context.Context) (map[int16]versionRange, error) {
 	p.mu.Lock()
@@ -210,10 +209,7 @@ func (p *Peer) versions(ctx context.Context) (map[int16]versionRange, error) {
 	if known != nil {
 		return known, nil
 	}
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version = apiVersionsVersion
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "barnabas", "peer"
-	response, err := p.Do(ctx, req)
+	response, err := p.Do(ctx, apiVersionsRequest())
 	if err != nil {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"barnabas/broker/wire"
+	"barnabas/internal/extension"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -374,6 +375,38 @@ func TestVersionsOfAnOlderBrokerAreUnderstood(t *testing.T) {
 	versions, err := p.versions(context.Background())
 	require.NoError(t, err)
 	require.Equal(t, map[int16]versionRange{18: {0, 4}}, versions)
+}
+
+func TestNoRequestGoesToAnotherBroker(t *testing.T) {
+	var id, requests atomic.Int32
+	b := startBroker(t, func(socket net.Conn, h wire.Header, req kmsg.Request) []byte {
+		versions, is := req.(*kmsg.ApiVersionsRequest)
+		if !is {
+			requests.Add(1)
+		}
+		if !is || id.Load() < 0 {
+			return respondEmpty(socket, h, req)
+		}
+		resp := &kmsg.ApiVersionsResponse{Version: versions.Version}
+		extension.Identify(versions, resp, id.Load())
+		return wire.AppendResponse(nil, h, resp)
+	})
+	verifying := func(c *Config) { c.VerifyID = true }
+	p := newPeer(t, b.addr(), verifying)
+
+	id.Store(8)
+	_, err := p.Do(t.Context(), metadataRequest(8))
+	require.ErrorIs(t, err, ErrNotSent)
+	require.ErrorContains(t, err, "leads to broker 8")
+	require.Zero(t, requests.Load())
+
+	id.Store(7)
+	_, err = p.Do(t.Context(), metadataRequest(8))
+	require.NoError(t, err, "the address is right again")
+
+	id.Store(-1)
+	_, err = newPeer(t, b.addr(), verifying).Do(t.Context(), metadataRequest(8))
+	require.NoError(t, err, "Kafka gives no id")
 }
 
 func TestAFullQueueRejectsRequests(t *testing.T) {

@@ -58,30 +58,41 @@ func (cfg *Config) tryToSecure(ctx context.Context, socket net.Conn) (securedCon
 		}
 		c.Conn = encrypted
 	}
-	if cfg.Security.SASL == nil {
+	if cfg.Security.SASL == nil && !cfg.VerifyID {
 		return c, nil
 	}
 	stopWatching := context.AfterFunc(ctx, func() { _ = socket.SetDeadline(time.Unix(1, 0)) })
-	lifetime, err := cfg.authenticate(ctx, c.Conn)
+	x := handshake{cfg: cfg, socket: c.Conn, in: bufio.NewReader(c.Conn), format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(cfg.ClientID))}
+	lifetime, err := x.run(ctx)
 	if !stopWatching() && err == nil {
 		err = ctx.Err() // ctx ended, so the socket may now have an expired deadline
-	}
-	if err != nil {
-		return c, fmt.Errorf("authenticating: %w", err)
 	}
 	if lifetime > 0 {
 		// Reconnect early: the broker closes the connection at the first request after the session
 		// expires.
 		c.until = time.Now().Add(lifetime / 100 * 85)
 	}
-	return c, nil
+	return c, err
+}
+
+// run authenticates and verifies the broker's id, as far as configured. It returns the lifetime of
+// the SASL session.
+func (x *handshake) run(ctx context.Context) (lifetime time.Duration, err error) {
+	if x.cfg.Security.SASL != nil {
+		if lifetime, err = x.authenticate(ctx); err != nil {
+			return 0, fmt.Errorf("authenticating: %w", err)
+		}
+	}
+	if x.cfg.VerifyID {
+		err = x.verifyID()
+	}
+	return lifetime, err
 }
 
 // authenticate runs the SASL exchange and returns the session lifetime, or 0 if the session does
 // not expire.
-func (cfg *Config) authenticate(ctx context.Context, socket net.Conn) (time.Duration, error) {
-	x := saslExchange{cfg: cfg, socket: socket, in: bufio.NewReader(socket), format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(cfg.ClientID))}
-	mechanism := cfg.Security.SASL
+func (x *handshake) authenticate(ctx context.Context) (time.Duration, error) {
+	mechanism := x.cfg.Security.SASL
 	hello := kmsg.NewPtrSASLHandshakeRequest()
 	hello.Version, hello.Mechanism = handshakeVersion, mechanism.Name()
 	response, err := x.roundTrip(hello)
@@ -91,7 +102,7 @@ func (cfg *Config) authenticate(ctx context.Context, socket net.Conn) (time.Dura
 	if err := kerr.ErrorForCode(response.(*kmsg.SASLHandshakeResponse).ErrorCode); err != nil {
 		return 0, fmt.Errorf("mechanism %s: %w", mechanism.Name(), err)
 	}
-	session, token, err := mechanism.Authenticate(ctx, cfg.Addr)
+	session, token, err := mechanism.Authenticate(ctx, x.cfg.Addr)
 	if err != nil {
 		return 0, err
 	}
@@ -120,8 +131,8 @@ func (cfg *Config) authenticate(ctx context.Context, socket net.Conn) (time.Dura
 	}
 }
 
-// saslExchange sends the SASL requests, one at a time, before the connection is shared.
-type saslExchange struct {
+// handshake sends the first requests, one at a time, before the connection is shared.
+type handshake struct {
 	cfg         *Config
 	socket      net.Conn
 	in          *bufio.Reader
@@ -129,10 +140,10 @@ type saslExchange struct {
 	correlation int32
 }
 
-// maxSaslResponse bounds the response size of a broker that is not authenticated yet.
-const maxSaslResponse = 1 << 20
+// maxHandshakeResponse bounds the response size of a broker that is not authenticated yet.
+const maxHandshakeResponse = 1 << 20
 
-func (x *saslExchange) roundTrip(req kmsg.Request) (kmsg.Response, error) {
+func (x *handshake) roundTrip(req kmsg.Request) (kmsg.Response, error) {
 	x.correlation++
 	if _, err := x.socket.Write(x.format.AppendRequest(nil, req, x.correlation)); err != nil {
 		return nil, err
@@ -143,7 +154,7 @@ func (x *saslExchange) roundTrip(req kmsg.Request) (kmsg.Response, error) {
 		return nil, x.cfg.readError(err)
 	case correlation != x.correlation:
 		return nil, unexpectedCorrelation(correlation)
-	case size > maxSaslResponse:
+	case size > maxHandshakeResponse:
 		return nil, fmt.Errorf("invalid size %d of the %s response", size, kmsg.NameForKey(req.Key()))
 	}
 	return readBody(x.in, req, make([]byte, size))

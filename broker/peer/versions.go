@@ -11,7 +11,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/ibp"
+	"barnabas/internal/extension"
 )
+
+// apiVersionsRequest has version 3. A broker that does not know it responds with version 0.
+func apiVersionsRequest() *kmsg.ApiVersionsRequest {
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.Version = 3
+	req.ClientSoftwareName, req.ClientSoftwareVersion = extension.PeerSoftwareName, extension.PeerSoftwareVersion
+	return req
+}
+
+// verifyID fails if the other end of a new connection says that it is another broker.
+func (x *handshake) verifyID() error {
+	resp, err := x.roundTrip(apiVersionsRequest())
+	if err != nil {
+		return err
+	}
+	if id, known := extension.Identity(resp.(*kmsg.ApiVersionsResponse)); known && id != x.cfg.ID {
+		return fmt.Errorf("the address %s leads to broker %d; check DNS and advertised.listeners", x.cfg.Addr, id)
+	}
+	return nil
+}
 
 // APIs sends ApiVersions and returns the versions that the other broker supports.
 func (l *Line) APIs(ctx context.Context) (ibp.APIs, error) {

@@ -71,6 +71,16 @@ var namedTopologies = []topology{
 		topics: []topic{{name: "events", minISR: 2, replicas: []ids{{1, 2, 3}, {3, 2, 4}, {2, 4, 1}}}},
 		steps:  []step{after(0, wrongAddress{on: 3, peer: 2})}},
 
+	// Whichever of brokers 2 and 3 has the lower broker epoch accepts the requests for the other.
+	{name: "stale-dns-on-controller", racks: "aaaa", zookeeper: "z", controller: 1, check: serves("events", "pairs"),
+		topics: []topic{spread("events", 3, 2, 2, 3, 4), spread("pairs", 2, 1, 2, 3)},
+		steps: []step{
+			after(0, wrongAddress{on: 1, peer: 2, reaches: 3}, wrongAddress{on: 1, peer: 3, reaches: 2}), after(time.Second, cut{ids{2}, ids{4}}),
+		}},
+	{name: "leader-without-zookeeper", racks: "aaa", zookeeper: "z", controller: 1, check: servesCommittedRecords(2, "events"),
+		topics: []topic{{name: "events", minISR: 2, replicas: []ids{{2, 3, 1}}}},
+		steps:  []step{after(0, cutFromZooKeeper{ids{2}})}},
+
 	{name: "all-killed-two-return", racks: "aaa", zookeeper: "z", controller: 1, check: serves("three", "two"),
 		topics: []topic{spread("three", 3, 2, 1, 2, 3), spread("two", 2, 1, 1, 2, 3)},
 		steps:  []step{after(0, kill{ids{1, 2, 3}}), after(0, start{ids{1, 2}})}},

@@ -198,6 +198,30 @@ func serves(topics ...string) func(*topologyRun) {
 	}
 }
 
+// servesCommittedRecords returns a check that a replaced leader of the topic's first partition
+// serves its records, and sends a consumer away at their end.
+func servesCommittedRecords(broker int, topic string) func(*topologyRun) {
+	return func(r *topologyRun) {
+		fetch := func(offset int64) kmsg.FetchResponseTopicPartition {
+			req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+			p.FetchOffset, p.PartitionMaxBytes = offset, 1<<20
+			req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, TopicID: r.topicID(topic), Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+			resp, err := r.node(broker).request(req)
+			require.NoError(r.t, err)
+			return resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+		}
+		first := fetch(0)
+		assert.NotEmpty(r.t, first.RecordBatches, "error code %d", first.ErrorCode)
+		assert.Equal(r.t, kerr.NotLeaderForPartition.Code, fetch(first.HighWatermark).ErrorCode)
+	}
+}
+
+func (r *topologyRun) topicID(topic string) [16]byte {
+	resp, err := r.node(r.plan.controller).request(&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}})
+	require.NoError(r.t, err)
+	return resp.(*kmsg.MetadataResponse).Topics[0].TopicID
+}
+
 // noElection checks that the controller and every partition are in their first epoch.
 func noElection(r *topologyRun) {
 	zk := cluster.ConnectZooKeeper(r.t, r.ZooKeeper)

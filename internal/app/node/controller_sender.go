@@ -80,7 +80,7 @@ func (s *controllerSender) Send(to controller.Endpoint, req kmsg.Request, done f
 	s.mu.Lock()
 	p := s.mu.peers[to]
 	if p == nil {
-		cfg := peer.Config{ID: to.BrokerID, Addr: addr, ClientID: s.clientID, Timeout: s.timeout, MaxInFlight: 1, Security: s.security, Log: s.log}
+		cfg := peer.Config{ID: to.BrokerID, Addr: addr, ClientID: s.clientID, Timeout: s.timeout, MaxInFlight: 1, Security: s.security, VerifyID: true, Log: s.log}
 		p = &brokerChannel{Peer: peer.New(cfg), config: cfg}
 		s.mu.peers[to] = p
 	}

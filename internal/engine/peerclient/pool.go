@@ -75,7 +75,7 @@ func (p *Pool) Peer(id int32) (*peer.Peer, error) {
 		}
 		known = &connectedPeer{addr, peer.New(peer.Config{
 			ID: id, Addr: addr, ClientID: strconv.Itoa(int(p.cfg.BrokerID)),
-			Timeout: p.cfg.Timeout, Security: p.cfg.Security, Log: p.cfg.Log,
+			Timeout: p.cfg.Timeout, Security: p.cfg.Security, VerifyID: true, Log: p.cfg.Log,
 		})}
 		p.mu.byID[id] = known
 	}
