@@ -147,6 +147,9 @@ func (l *Log) takeSnapshotLocked() error {
 	if p.End <= last {
 		return nil
 	}
+	if base := l.segmentList()[0].base; p.End == base && base > l.StartOffset() && l.Config().Tiered {
+		return nil // it would hide that this snapshot is lost: see LacksFirstSnapshot
+	}
 	f, err := l.env.fs.OpenFile(l.segmentPath(p.End, fileformat.SnapshotSuffix), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
 		return err

@@ -1,7 +1,6 @@
 package commitlog
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -305,17 +304,23 @@ func (l *Log) expireLocalLocked(n int, deletable int64, reason string) error {
 // saveStateAt makes durable what the log needs once its first segment is the one at base. The
 // caller holds flushMu.
 func (l *Log) saveStateAt(base int64) error {
-	snapshot, err := l.snapshotAt(base)
-	if err != nil {
-		return l.readError(err)
-	}
 	if err := l.syncCreationLocked(); err != nil {
 		return err
 	}
 	if err := l.flushEpochs(); err != nil {
 		return err
 	}
-	if err := errors.Join(l.markTiered(), logdir.ReplaceFile(l.env.fs, l.Dir(), snapshotName(base), snapshot)); err != nil {
+	if err := l.markTiered(); err != nil {
+		return l.fail(err)
+	}
+	if base > l.StartOffset() && !l.knowsProducersAt(base) {
+		return l.dropSnapshotsUpTo(base)
+	}
+	snapshot, err := l.snapshotAt(base)
+	if err != nil {
+		return l.readError(err)
+	}
+	if err := logdir.ReplaceFile(l.env.fs, l.Dir(), snapshotName(base), snapshot); err != nil {
 		return l.fail(err)
 	}
 	l.mu.Lock()
@@ -324,6 +329,44 @@ func (l *Log) saveStateAt(base int64) error {
 		l.mu.snapshots = slices.Insert(l.mu.snapshots, i, base)
 	}
 	return nil
+}
+
+// knowsProducersAt reports whether the local files give the producer state at a segment's base
+// without a replay that lacks damaged batches.
+func (l *Log) knowsProducersAt(base int64) bool {
+	d := l.damageList()
+	if d.Stale && d.StaleFrom < base {
+		return false
+	}
+	if !d.Lacks(0, base) {
+		return true
+	}
+	_, err := readSnapshot(l.env.fs, l.Dir(), base)
+	return err == nil
+}
+
+// dropSnapshotsUpTo durably removes the snapshots after the first segment's, up to base. Once the log
+// begins there, it gets that snapshot from remote storage: see LacksFirstSnapshot. The caller holds
+// flushMu.
+func (l *Log) dropSnapshotsUpTo(base int64) error {
+	if err := l.saveDamageLocked(); err != nil {
+		return err
+	}
+	first := l.segmentList()[0].base
+	dropped := func(o int64) bool { return first < o && o <= base }
+	l.mu.Lock()
+	all := l.mu.snapshots
+	l.mu.snapshots, l.mu.unsynced = slices.DeleteFunc(slices.Clone(all), dropped), slices.DeleteFunc(l.mu.unsynced, dropped)
+	l.mu.Unlock()
+	for _, o := range all {
+		if !dropped(o) {
+			continue
+		}
+		if err := logdir.RemoveIfExists(l.env.fs, l.segmentPath(o, fileformat.SnapshotSuffix)); err != nil {
+			return l.fail(err)
+		}
+	}
+	return l.fail(l.env.fs.SyncDir(l.Dir()))
 }
 
 // markTiered creates the file that tells offline tools why the first segments are absent.

@@ -371,6 +371,52 @@ func TestARestoredFirstSnapshotBringsBackTheProducersOfRemoteRecords(t *testing.
 	require.NoError(t, m.Close())
 }
 
+func TestTheProducersOfADamagedSegmentThatIsDeletedComeFromRemoteStorage(t *testing.T) {
+	for name, c := range map[string]struct{ truncated, closed bool }{
+		"no snapshot":               {},
+		"a snapshot after a replay": {truncated: true},
+		"a shutdown in between":     {truncated: true, closed: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			disk := vfs.NewCrashFS()
+			m := openManager(t, disk, tieredConfig(), newClock(), "/data")
+			l, size := m.log(), 0
+			for n := range int32(3) {
+				size = produce(t, l, batchSpec{size: 100, pid: 7, seq: n, ts: m.clock.at.UnixMilli()}).Bytes
+			}
+			want := l.ProducerStates()
+			require.NoError(t, roll(l))
+			l.SetHighWatermark(3)
+			require.NoError(t, l.Flush())
+			remote := openUpload(t, l, 0).ProducerSnapshot
+			m.clock.advance(time.Minute)
+			corruptByte(t, disk, l.segmentPath(0, fileformat.LogSuffix), int64(3*size-10))
+			require.NoError(t, logdir.ReplaceFile(disk, l.Dir(), snapshotName(3), remote[1:]))
+			_, _, err := l.Scrub(0, nil, nil)
+			require.NoError(t, err)
+			require.NoError(t, l.Contain())
+			if c.truncated {
+				produce(t, l, batchSpec{size: 100, ts: 1})
+				require.NoError(t, l.TruncateTo(3))
+				require.NotEqual(t, want, l.ProducerStates())
+			}
+
+			expireBelow(t, l, 3)
+			requireOffsets(t, l, 0, 3, 3)
+			require.NoError(t, l.Contain())
+			if c.closed {
+				require.NoError(t, m.Close())
+				l = openManager(t, disk, tieredConfig(), m.clock, "/data").log()
+			}
+			_, lacks := l.LacksFirstSnapshot()
+			require.True(t, lacks)
+			require.NoError(t, l.RestoreFirstSnapshot(l.TierFacts(), 3, remote))
+			require.NoError(t, l.Contain())
+			require.Equal(t, want, l.ProducerStates())
+		})
+	}
+}
+
 func TestARestartFromRemoteIsAllOrNothing(t *testing.T) {
 	_, _, leader := tieredLog(t, tieredConfig())
 	u := openUpload(t, leader, 1)
