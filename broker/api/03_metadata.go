@@ -34,7 +34,7 @@ func (d *Dispatcher) metadata(c *call, req *kmsg.MetadataRequest) {
 	}
 	// Even with outdated metadata, a request for only the broker list is served: it tells the
 	// client which other brokers to try.
-	if !asksOnlyForBrokers(req) && d.cfg.RefusesMetadata() {
+	if !asksOnlyForBrokers(req) && d.cfg.RefusesMetadata() && !d.stillLeads(req.Topics) {
 		c.Close(errOutdated)
 		return
 	}
@@ -67,6 +67,34 @@ func (d *Dispatcher) metadata(c *call, req *kmsg.MetadataRequest) {
 
 func asksOnlyForBrokers(req *kmsg.MetadataRequest) bool {
 	return req.Version > 0 && req.Topics != nil && len(req.Topics) == 0
+}
+
+// stillLeads reports whether this broker leads partitions of each topic, and has given up none. Such
+// a client is served here, and another broker may tell it that those partitions are offline.
+func (d *Dispatcher) stillLeads(topics []kmsg.MetadataRequestTopic) bool {
+	snapshot := d.deps.Metadata.Load()
+	for _, asked := range topics {
+		topic, leads := snapshot.TopicByID(asked.TopicID), false
+		if asked.TopicID == ([16]byte{}) {
+			topic = snapshot.Topic(*asked.Topic)
+		}
+		if topic == nil {
+			return false
+		}
+		for _, p := range topic.Partitions {
+			if p.Leader != d.cfg.BrokerID {
+				continue
+			}
+			if replica := d.deps.Replicas.Partition(topic.Name, p.ID); replica == nil || !replica.Leading() {
+				return false
+			}
+			leads = true
+		}
+		if !leads {
+			return false
+		}
+	}
+	return len(topics) > 0
 }
 
 // onlyNames reports whether every topic is asked for by its name alone.
