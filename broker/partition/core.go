@@ -172,6 +172,19 @@ func (c *core) lead(now time.Time, o *LeaderAndISRPartition, end, hw commitlog.P
 	}
 }
 
+// narrowAssignment takes the assignment from a request of the current leader epoch, if that only
+// removes replicas. The ISR stays, since it may be newer than the request's.
+func (c *core) narrowAssignment(o *LeaderAndISRPartition) bool {
+	isNew := func(id int32) bool { return !slices.Contains(c.replicas, id) }
+	if c.role != roleLeader || o.LeaderEpoch != c.leaderEpoch || len(o.Replicas) >= len(c.replicas) || slices.ContainsFunc(o.Replicas, isNew) {
+		return false
+	}
+	c.endIdle()
+	c.replicas, c.adding, c.removing = slices.Clone(o.Replicas), slices.Clone(o.Adding), slices.Clone(o.Removing)
+	c.remotes = slices.DeleteFunc(c.remotes, func(r remoteReplica) bool { return !slices.Contains(o.Replicas, r.id) })
+	return true
+}
+
 // follow makes this replica a follower.
 func (c *core) follow(o *LeaderAndISRPartition) {
 	c.applyState(o)

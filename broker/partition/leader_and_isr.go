@@ -216,6 +216,9 @@ func (m *Manager) replicaForTransition(o *LeaderAndISRPartition, tp commitlog.To
 	if o.LeaderEpoch > epoch {
 		return p, nil
 	}
+	if m.requests.taken[tp] == (takenRole{o.TopicID, epoch}) {
+		p.dropRemovedReplicas(o)
+	}
 	// While inter.broker.protocol.version is raised past 2.8, controllers start and stop using
 	// topic ids without a leader election.
 	if log := p.Log(); log != nil && o.LeaderEpoch == epoch {

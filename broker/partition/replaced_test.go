@@ -121,3 +121,21 @@ func TestAFollowerThatCannotReachItsLeaderSendsConsumersAwayAtItsEnd(t *testing.
 	w.m.SetUnreachable(nil)
 	require.NoError(t, errorAt(2))
 }
+
+// The role was read before the controller wrote the final assignment.
+func TestALeaderWithARoleFromZooKeeperLearnsThatItsReassignmentEnded(t *testing.T) {
+	w := newWorld(t)
+	w.config.MinInsync = 2
+	w.lead([]int32{1, 2}, []int32{1, 2})
+	state := w.partitionState(1, []int32{1, 2}, []int32{1})
+	state.Removing = []int32{2}
+	w.m.TakeRoles([]LeaderAndISRPartition{state})
+	require.NoError(t, w.produceAndWait(1, batch(2, 1)).Err)
+	require.True(t, w.m.Partition("a", 0).Status().UnderMinISR)
+
+	state.Replicas, state.Removing = []int32{1}, nil
+	w.apply(state)
+	require.EqualValues(t, 2, w.m.Partition("a", 0).Log().HighWatermark())
+	require.False(t, w.m.Partition("a", 0).Status().Reassigning)
+	require.NoError(t, w.produceAndWait(-1, batch(1, 1)).Err)
+}

@@ -56,6 +56,28 @@ func (m *Manager) isOvertaken(o *LeaderAndISRPartition, tp commitlog.TopicPartit
 	return found && o.TopicID == taken.topicID && o.LeaderEpoch < taken.epoch && !o.IsNew
 }
 
+// dropRemovedReplicas handles the controller's request for a leader epoch that this leader took from
+// ZooKeeper. The last epoch of a reassignment is written before its final assignment, so the role may
+// have come with the removed replicas. They would count for min.insync.replicas until the next epoch.
+func (p *Partition) dropRemovedReplicas(o *LeaderAndISRPartition) {
+	p.role.RLock()
+	log := p.role.log
+	if log == nil || p.role.dead != nil {
+		p.role.RUnlock()
+		return
+	}
+	var s actions
+	p.state.Lock()
+	if p.state.narrowAssignment(o) {
+		s = p.advanceHighWatermark(log)
+		p.applyStep(log, &s)
+		p.reportChange()
+	}
+	p.state.Unlock()
+	p.role.RUnlock()
+	p.performActions(s)
+}
+
 func (m *Manager) mayTakeRole(o *LeaderAndISRPartition) bool {
 	self, tp := m.cfg.BrokerID, commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}
 	p := m.lookup(tp)
