@@ -295,7 +295,8 @@ func (l *Log) markMismatchDamaged(odd damagelist.Span, path, cause string) {
 // a crash there is no later batch to confirm it.
 func (l *Log) DoubtEpochsAbove(epoch int32) {
 	epochs, end := l.epochs.load(), l.EndOffset()
-	if latest, _ := epochs.Latest(); latest <= epoch || !l.recovered.Ran || end != l.recovered.EndOffset {
+	asRecovered := l.recovered.Ran && end == l.recovered.EndOffset && l.truncations.Load() == 0
+	if latest, _ := epochs.Latest(); latest <= epoch || !asRecovered {
 		return
 	}
 	last := epochs[len(epochs)-1]

@@ -104,6 +104,27 @@ func TestAHighWatermarkIsNotCheckpointedAheadOfItsLeaderEpoch(t *testing.T) {
 	require.EqualValues(t, 2, l.HighWatermark())
 }
 
+// A late LeaderAndIsr request can have a lower epoch than a batch that was written since the start.
+func TestOnlyARecoveredLastBatchIsDoubtedForItsEpoch(t *testing.T) {
+	for _, rewritten := range []bool{false, true} {
+		disk := vfs.NewCrashFS()
+		m := openManager(t, disk, smallConfig(), newClock(), "/data")
+		write := func(l *Log, epoch int32) {
+			_, err := l.AppendAsLeader(batchSpec{ts: 1}.build(t), epoch, AppendOptions{RequireV2: true})
+			require.NoError(t, err)
+		}
+		write(m.log(), 1)
+		write(m.log(), 3)
+		l := openManager(t, afterKill(disk), smallConfig(), m.clock, "/data").log()
+		if rewritten {
+			require.NoError(t, l.TruncateTo(1))
+			write(l, 3)
+		}
+		l.DoubtEpochsAbove(2)
+		require.Equal(t, rewritten, len(l.damageList().Ranges) == 0, "rewritten: %v", rewritten)
+	}
+}
+
 func TestTheEpochOfALeaderThatWroteNothingLeavesTheCheckpointWhenTheLogGrows(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		disk := vfs.NewCrashFS()
