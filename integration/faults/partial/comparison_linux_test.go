@@ -32,7 +32,7 @@ const (
 var (
 	barnabas   = system{name: "barnabas", program: cluster.Barnabas, load: 1}
 	references = []system{
-		{name: "kafka", program: cluster.Kafka("3.9.1"), load: 2},
+		{name: "kafka", program: cluster.Kafka("3.9.1"), load: 3},
 		{name: "no-detection", program: cluster.Barnabas, load: 1, configs: map[string]string{"barnabas.broker.failure.timeout.ms": "0"}},
 	}
 )
