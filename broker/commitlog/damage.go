@@ -40,6 +40,9 @@ type DamageCounts struct {
 type damageState struct {
 	list  atomic.Pointer[damagelist.List]
 	saved atomic.Pointer[damagelist.List] // the content of the damage file; nil if that file is corrupt
+	// belowStart is set when the log start offset passes a damaged range. The file keeps that range
+	// until the start offset is on disk, or a crash would bring the offsets back as a silent gap.
+	belowStart atomic.Bool
 
 	// mu guards the fields below and changes of list. No other lock is taken while it is held.
 	mu                sync.Mutex

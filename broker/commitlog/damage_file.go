@@ -26,6 +26,9 @@ func readDamage(f vfs.FS, dir string) (*damagelist.List, error) {
 }
 
 func (l *Log) saveDamage() error {
+	if d := l.damage.Load(); d != nil && d.belowStart.Load() {
+		l.env.prepareStartOffsets(l)
+	}
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	if err := l.Err(); err != nil {
@@ -41,6 +44,12 @@ func (l *Log) saveDamageLocked() error {
 		return nil
 	}
 	list, saved := d.list.Load(), d.saved.Load()
+	if d.belowStart.Swap(false) {
+		if err := l.env.writeStart(l); err != nil {
+			d.belowStart.Store(true)
+			return err
+		}
+	}
 	var err error
 	switch {
 	case list == saved || saved != nil && bytes.Equal(list.Encode(), saved.Encode()):

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -327,6 +328,24 @@ func TestABatchWithACorruptBaseOffsetInACompactionGapIsNeverServed(t *testing.T)
 
 // The broker is stopped or killed, and a field outside the CRC is damaged in one of the log's last
 // batches.
+func TestDeletedDamageDoesNotReturnAsAGapAfterACrash(t *testing.T) {
+	disk, m, size := openFilledLog(t)
+	l := m.log()
+	m.checkpointStartOffsets()
+	f, err := disk.OpenFile(l.segmentPath(0, fileformat.LogSuffix), openCreate, 0o644)
+	require.NoError(t, err)
+	_, err = f.WriteAt(make([]byte, 50), size+100)
+	require.NoError(t, errors.Join(err, f.Close()))
+	_, _, err = l.Scrub(0, nil, nil)
+	require.NoError(t, errors.Join(err, l.Contain()))
+	require.NotEmpty(t, l.Damage())
+
+	_, err = l.AdvanceStartOffset(l.Damage()[0].To, "test")
+	require.NoError(t, errors.Join(err, l.saveDamage()))
+	after := openManager(t, afterKill(disk), smallConfig(), m.clock, "/data").log()
+	require.Equal(t, l.StartOffset(), after.StartOffset())
+}
+
 func TestAfterAStartNoBatchIsServedWithAWrongOffsetOrEpoch(t *testing.T) {
 	t.Run("killed", func(t *testing.T) { damageLastBatches(t, false) })
 	t.Run("stopped", func(t *testing.T) { damageLastBatches(t, true) })

@@ -32,6 +32,9 @@ type environment struct {
 	checkpointLowered  func(l *Log) error // writes offsets that decreased, before the next append
 	checkpointStart    func(l *Log) error // writes the log start offset
 	checkpointCleaned  func(l *Log) error // writes the cleaner's checkpoint
+	// The two halves of checkpointStart. The second is called with flushMu held.
+	prepareStartOffsets func(l *Log)
+	writeStart          func(l *Log) error
 
 	damage   damageRegistry
 	stopping atomic.Bool // set at shutdown, so that damage scans and repairs end early

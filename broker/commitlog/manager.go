@@ -131,7 +131,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 		limits: record.Limits{MaxDecompressed: cfg.MaxDecompressed}, storedLimits: storedLimits(cfg.MaxDecompressed),
 		flushSoon: m.flushSoon, removeLater: m.removeLater, checkpointFlushed: m.checkpointFlushed,
 		ensureCheckpointed: m.ensureCheckpointed, checkpointLowered: m.checkpointLowered,
-		checkpointStart:   m.checkpointStart,
+		checkpointStart: m.checkpointStart, prepareStartOffsets: m.prepareStartOffsets, writeStart: m.writeStart,
 		checkpointCleaned: func(l *Log) error { return m.writeOffsets(m.dirOf(l), cleanedOffsets) },
 	}
 	m.env.damage.signal = make(chan struct{}, 1)

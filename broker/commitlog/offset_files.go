@@ -225,18 +225,27 @@ func (m *Manager) checkpointStartOffsets() {
 }
 
 func (m *Manager) checkpointStart(l *Log) error {
-	// The file also gets the start offsets of the other logs, which their saved leader epochs must
-	// not contradict (checkStartOffset).
-	for _, other := range m.logsIn(l.parent) {
-		if saved := other.epochs.saved.Load(); saved != nil && len(*saved) > 0 && (*saved)[0].Start < other.StartOffset() {
-			other.flushChangedEpochs()
-		}
-	}
+	m.prepareStartOffsets(l)
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	if err := l.Err(); err != nil {
 		return err
 	}
+	return m.writeStart(l)
+}
+
+// prepareStartOffsets saves the leader epochs of the logs that share l's start offset checkpoint,
+// where they would contradict it (checkStartOffset).
+func (m *Manager) prepareStartOffsets(l *Log) {
+	for _, other := range m.logsIn(l.parent) {
+		if saved := other.epochs.saved.Load(); saved != nil && len(*saved) > 0 && (*saved)[0].Start < other.StartOffset() {
+			other.flushChangedEpochs()
+		}
+	}
+}
+
+// writeStart writes l's leader epochs and start offset. The caller holds its flushMu.
+func (m *Manager) writeStart(l *Log) error {
 	if err := l.flushEpochs(); err != nil {
 		return err
 	}

@@ -406,6 +406,9 @@ func (l *Log) advanceStartLocked(offset int64) (bool, error) {
 	l.offsetsMu.Unlock()
 	l.setEpochs(l.epochs.load().TruncateStart(offset))
 	l.updateUnstableLocked()
+	if l.damageList().First(0, offset) != nil {
+		l.damage.Load().belowStart.Store(true)
+	}
 	l.clipDamage()
 	l.parent.startMoved.Store(true)
 	return true, nil
