@@ -159,7 +159,9 @@ func (s *Sim) checkPartitionStateChange(c change) {
 		s.checkUncleanElection(c.path, now)
 		h := s.history(in)
 		h.lossAllowed, h.lossy, h.uncleanLeaderUnseen, h.uncleanEpoch = true, true, true, now.LeaderEpoch
-	} else if !common && !slices.ContainsFunc(before.ISR, func(id int32) bool { return s.nodes[id-1].incompleteLogs[in] == 0 && !s.timedOut(in, now, id) }) {
+	} else if !common && !slices.ContainsFunc(before.ISR, func(id int32) bool {
+		return s.nodes[id-1].incompleteLogs[in] == 0 && !s.timedOut(in, now, id) && !s.regainsLostRecords(in, id, now.Leader)
+	}) {
 		// The leader was elected from outside the ISR because every ISR member may have lost
 		// records, or has stayed away for the whole wait. This is not an unclean election: see acceptRecordedLoss.
 		s.Done.Outsiders++

@@ -47,6 +47,21 @@ func (s *Sim) timedOut(in incarnation, state zkstate.PartitionState, id int32) b
 	return found && l.Cause == extension.LossTimed && slices.Contains(l.Absent, id)
 }
 
+// regainsLostRecords tells whether a new leader has records that an earlier election lost, and all
+// that an ISR member has: nothing was written before the replica with those records returned.
+func (s *Sim) regainsLostRecords(in incarnation, member, leader int32) bool {
+	a, exists := s.exists(in)
+	if !exists || leader < 0 || !s.history(in).lossy {
+		return false
+	}
+	shorter, longer := s.nodes[member-1].logOnDisk(in, a), s.nodes[leader-1].logOnDisk(in, a)
+	if shorter == nil || longer == nil || shorter.EndOffset() >= longer.EndOffset() {
+		return false
+	}
+	epoch, hasRecords := shorter.EpochAt(shorter.EndOffset() - 1)
+	return shorter.EndOffset() == 0 || hasRecords && loadedEnd{shorter.EndOffset(), epoch}.isIn(longer)
+}
+
 // noteElection is called for each change of a partition's state.
 func (s *Sim) noteElection(in incarnation, before, now zkstate.PartitionState) {
 	h := s.history(in)
