@@ -87,7 +87,7 @@ func (d *Detector) watchContact(ctx context.Context) {
 		more := d.markPossiblyLost(state)
 		marked = append(marked, more...)
 		d.setOutdated(state != inContact || hasSession && fencing.Fenced(self) && fencing.Uninformed(self, d.cfg.Cluster.Load().ControllerID))
-		d.sendClientsAway(more, len(report.Stalled) > 0)
+		d.sendClientsAway(more)
 	}
 }
 
@@ -109,21 +109,20 @@ func (d *Detector) markPossiblyLost(state contact) (marked []partition.Leadershi
 	return marked
 }
 
-// sendClientsAway fails the requests that wait for the marked leaderships, and starts a time of
-// refusing Metadata requests. With a stalled disk, only closing all connections ends those requests.
-func (d *Detector) sendClientsAway(marked []partition.Leadership, stalled bool) {
+// sendClientsAway closes all connections after leaderships were marked, since requests for them may
+// be waiting, and starts a time of refusing Metadata requests. With an error alone, a librdkafka
+// producer takes 30 s to move.
+func (d *Detector) sendClientsAway(marked []partition.Leadership) {
 	if len(marked) == 0 {
 		return
 	}
 	if since := d.outdatedSince.Load(); since != nil {
 		d.outdatedSince.CompareAndSwap(since, new(time.Now()))
 	}
-	if stalled {
-		d.cfg.Disconnect(errReplaced)
-	}
+	d.cfg.Disconnect(errReplaced)
 	d.cfg.Go(func() {
 		d.cfg.Log.Warnf("This broker has or may have been replaced as a leader without a request from the controller; "+
-			"it sends their clients away. Partitions: %d", len(marked))
+			"closed its connections so that clients move. Partitions: %d", len(marked))
 		for _, l := range marked {
 			l.Wake()
 		}

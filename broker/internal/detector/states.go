@@ -49,7 +49,7 @@ func (d *Detector) pollStates(ctx context.Context) {
 		states := d.readStates(ctx, fencing)
 		pause = time.After(time.Duration(factor * float64(max(minStatePause, time.Since(began)))))
 		if fencing.Down(d.cfg.BrokerID) {
-			d.sendClientsAway(d.markReplaced(states), true)
+			d.sendClientsAway(d.markReplaced(states))
 		} else if len(states) > 0 {
 			select {
 			case due <- states:
