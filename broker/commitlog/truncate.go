@@ -275,11 +275,11 @@ func (l *Log) TruncateFullyAndStartAt(newOffset int64, logStart int64) error {
 	if newOffset < 0 {
 		return fmt.Errorf("%w: cannot start %s at offset %d", kerr.OffsetOutOfRange, l.tp, newOffset)
 	}
-	if start := l.StartOffset(); l.tiered() && logStart > start {
-		// A tiered log cannot derive its start offset from its first segment: after a crash, the
-		// skipped offsets would look like remote records. So the new start offset is checkpointed
-		// first. The log is emptied before that, since its leader epochs would contradict the
-		// checkpoint.
+	if start := l.StartOffset(); logStart > start {
+		// A log that is tiered, or becomes so, cannot derive its start offset from its first segment:
+		// after a crash, the skipped offsets would look like remote records. So the new start offset
+		// is checkpointed first. The log is emptied before that, since its leader epochs would
+		// contradict the checkpoint.
 		if err := l.TruncateFullyAndStartAt(start, start); err != nil {
 			return err
 		}
