@@ -1,12 +1,14 @@
 package commitlog
 
 import (
+	"fmt"
 	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
 )
@@ -166,4 +168,28 @@ func TestAnOpenTransactionBeforeAnEmptyActiveSegmentSurvivesTheLossOfItsSnapshot
 	l = openManager(t, disk, smallConfig(), m.clock, "/data").log()
 	require.EqualValues(t, 1, l.HighWatermark())
 	require.Zero(t, l.LastStableOffset())
+}
+
+func TestAWrongEpochStartIsNeverGivenAsAnEndOffset(t *testing.T) {
+	for _, start := range []int64{1, 2, 3, 6, 8, 9, 10, 12, 15} { // the right one is 9
+		disk := vfs.NewCrashFS()
+		m := openManager(t, disk, smallConfig(), newClock(), "/data")
+		for batch := range int32(6) {
+			_, err := m.log().AppendAsLeader(batchSpec{ts: 1, count: 3}.build(t), batch/3, AppendOptions{RequireV2: true})
+			require.NoError(t, err)
+		}
+		dir := m.log().Dir()
+		require.NoError(t, m.Close())
+		require.NoError(t, logdir.ReplaceFile(disk, dir, fileformat.EpochFile, fmt.Appendf(nil, "0\n2\n0 0\n1 %d\n", start)))
+
+		l := openManager(t, disk, smallConfig(), m.clock, "/data").log()
+		_, end, err := l.CheckedEndOffsetForEpoch(0)
+		if start != 9 {
+			require.True(t, IsDamage(err), "start %d: end offset %d, %v", start, end, err)
+			repairWithoutReplicas(t, l)
+			_, end, err = l.CheckedEndOffsetForEpoch(0)
+		}
+		require.NoError(t, err, "start %d", start)
+		require.EqualValues(t, 9, end, "start %d", start)
+	}
 }

@@ -41,6 +41,9 @@ type epochCache struct {
 	dirty   atomic.Bool
 	writing atomic.Bool // set before a flush clears dirty, until the file is durable
 	write   sync.Mutex  // held while the file is written
+	// Epoch starts below loadedEnd come from the file, which has no checksum. confirmed is the last
+	// of them that was found to agree with the batches.
+	loadedEnd, confirmed atomic.Int64
 }
 
 func (c *epochCache) load() leaderepoch.List {
@@ -131,6 +134,46 @@ func (l *Log) EpochAt(offset int64) (int32, bool) { return l.epochs.load().At(of
 // start offset of the first known epoch.
 func (l *Log) EndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int64) {
 	return l.epochs.load().EndOf(epoch, l.EndOffset())
+}
+
+// CheckedEndOffsetForEpoch is EndOffsetForEpoch for a result that a log is truncated by. If the
+// batches at that offset disagree with it, it returns an error for which IsDamage is true, until
+// their segment has been examined.
+func (l *Log) CheckedEndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int64, err error) {
+	epochs := l.epochs.load()
+	foundEpoch, endOffset = epochs.EndOf(epoch, l.EndOffset())
+	if endOffset <= 0 || endOffset >= l.epochs.loadedEnd.Load() || endOffset == l.epochs.confirmed.Load() || l.epochCacheWasRebuilt() {
+		return foundEpoch, endOffset, nil
+	}
+	for _, offset := range []int64{endOffset - 1, endOffset} {
+		e, s := l.batchAt(offset)
+		if _, agrees := epochs.Agrees(e); s != nil && (!agrees || epochs.StartsInside(e)) && !l.damageList().Knows(e.Base, e.Last+1) {
+			l.suspectSegment(s.base)
+			return -1, -1, l.damageError(fmt.Errorf("%s does not match offset %d", fileformat.EpochFile, e.Base))
+		}
+	}
+	l.epochs.confirmed.Store(endOffset)
+	return foundEpoch, endOffset, nil
+}
+
+// batchAt returns the first batch of offset's segment that does not end before it. The segment is nil
+// if there is no such batch on the local disk or it cannot be read; a read of it reports that.
+func (l *Log) batchAt(offset int64) (fileformat.Entry, *segment) {
+	list := l.segmentList()
+	if offset < max(l.StartOffset(), list[0].base) {
+		return fileformat.Entry{}, nil
+	}
+	s := list[floorSegmentIndex(list, offset)]
+	f, err := s.open()
+	if err != nil {
+		return fileformat.Entry{}, nil
+	}
+	defer s.file.Release()
+	e, _, err := s.locate(f, offset, l.readableSize(s, l.EndPosition()))
+	if err != nil {
+		return fileformat.Entry{}, nil
+	}
+	return e, s
 }
 
 // AssignEpochStart records that a leader epoch starts at offset.

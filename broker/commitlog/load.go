@@ -103,6 +103,7 @@ func (l *Log) load(c checkpoints) error {
 	if err := l.alignToEnd(c, foundProducers); err != nil {
 		return err
 	}
+	l.epochs.loadedEnd.Store(l.EndOffset())
 	// Leader epochs are checkpointed before high watermarks, so the leader epoch checkpoint has the
 	// epoch of every committed batch. A committed last batch with a higher epoch is therefore
 	// suspect.

@@ -78,7 +78,7 @@ func (p *Partition) stateOf(log *commitlog.Log) FollowerState {
 	return s
 }
 
-// EndOffsetForEpoch calls commitlog.Log.EndOffsetForEpoch on the log, if this replica is a follower
+// EndOffsetForEpoch calls CheckedEndOffsetForEpoch on the log, if this replica is a follower
 // in the given epoch.
 func (p *Partition) EndOffsetForEpoch(epoch, requested int32) (found int32, end int64, err error) {
 	p.role.RLock()
@@ -87,8 +87,7 @@ func (p *Partition) EndOffsetForEpoch(epoch, requested int32) (found int32, end 
 	if err != nil {
 		return None, None, err
 	}
-	found, end = log.EndOffsetForEpoch(requested)
-	return found, end, nil
+	return log.CheckedEndOffsetForEpoch(requested)
 }
 
 // AppendFetched appends fetched records, then advances the high watermark and the log start offset

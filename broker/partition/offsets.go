@@ -173,6 +173,5 @@ func (m *Manager) OffsetForLeaderEpoch(topic string, partition, currentLeaderEpo
 	if leaderEpoch == None {
 		return None, None, nil
 	}
-	epoch, endOffset = log.EndOffsetForEpoch(leaderEpoch)
-	return epoch, endOffset, nil
+	return log.CheckedEndOffsetForEpoch(leaderEpoch)
 }

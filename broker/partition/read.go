@@ -178,7 +178,10 @@ func (p *Partition) readLog(
 ) (commitlog.ReadResult, error) {
 	nowhere := commitlog.ReadResult{StartPos: unknown}
 	if in.LastFetchedEpoch >= 0 {
-		epoch, endOffset := log.EndOffsetForEpoch(in.LastFetchedEpoch)
+		epoch, endOffset, err := log.CheckedEndOffsetForEpoch(in.LastFetchedEpoch)
+		if err != nil {
+			return nowhere, err
+		}
 		if epoch < 0 || endOffset < 0 {
 			return nowhere, kerr.OffsetOutOfRange
 		}
