@@ -104,7 +104,9 @@ func electOffline(c candidate) electionResult {
 		if slices.Contains(trusted, c.current.leader) {
 			leader = c.current.leader
 		}
-		isr := filterIDs(c.current.isr, func(id int32) bool { return slices.Contains(trusted, id) })
+		isr := filterIDs(c.current.isr, func(id int32) bool {
+			return slices.Contains(trusted, id) || slices.Contains(c.presumed, leader) && slices.Contains(c.unconfirmed, id)
+		})
 		return electionResult{leadership: c.current.withLeader(leader, isr), elected: true}
 	}
 	if len(c.online) == 0 || len(members) == 0 && !c.unclean {

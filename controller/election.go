@@ -23,10 +23,9 @@ type candidate struct {
 	online []int32
 	// adding are the replicas that a reassignment is adding.
 	adding []int32
-	// unconfirmed are the ISR members that may have lost records, logs is what the replicas
-	// reported about their logs, and overdue is set once the wait for those reports has timed out.
-	// All three are copied from the partition's logCheck.
+	// These four are copied from the partition's logCheck.
 	unconfirmed []int32
+	presumed    []int32
 	logs        map[int32]replicaLog
 	overdue     bool
 	// waited is set once the wait for offline replicas has ended; see election_wait.go.

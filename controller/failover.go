@@ -197,14 +197,25 @@ func (c *Core) loadStates() (unseen map[int32]*broker, err error) {
 		if p.leadership == nil {
 			return
 		}
+		var stayed, restarted []int32
 		for _, id := range p.leadership.isr {
 			// An ISR member has to confirm its log before it can lead if its broker restarted after
 			// the state was written. All members of a leaderless partition have to as well: the
 			// previous controller may have left it leaderless because one of them suspected that it
 			// had lost records.
-			if b := c.cluster.brokers[id]; b != nil && (b.epoch > changed[tp] || p.leadership.leader == noLeader) {
+			switch b := c.cluster.brokers[id]; {
+			case unseen[id] != nil:
+				restarted = append(restarted, id)
+			case b == nil:
+			case b.epoch > changed[tp] || p.leadership.leader == noLeader:
 				p.noteReplicaRestart(id)
+			default:
+				stayed = append(stayed, id)
 			}
+		}
+		if len(stayed) > 0 && len(restarted) > 0 {
+			v := p.ensureLogCheck()
+			v.unconfirmed, v.presumed = append(v.unconfirmed, restarted...), stayed
 		}
 	})
 	return unseen, nil
@@ -216,7 +227,8 @@ func (c *Core) loadStates() (unseen map[int32]*broker, err error) {
 //
 // Another ISR member stayed up. The restarted broker may have lost records that the other has (H20
 // in docs/design/hazards.md), and a controller that had seen it fail would have removed it from the
-// ISR. If all members restarted, their log reports decide instead (log_reports.go).
+// ISR. It leaves once the other has responded (logCheck.presumed). If all members restarted, their
+// log reports decide instead (log_reports.go).
 //
 // The restarted broker is the leader and the only ISR member. It needs a new leader epoch: a
 // follower may have fetched records that the leader lost, and could not otherwise detect that those

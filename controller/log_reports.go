@@ -39,9 +39,13 @@ type logCheck struct {
 	// unconfirmed are the ISR members that have restarted and not responded since, or that reported
 	// a possible loss of records.
 	unconfirmed []int32
-	logs        map[int32]replicaLog
-	missing     []int32   // the brokers named in the last "waiting for" log line
-	waitEnds    time.Time // when the election stops waiting for offline replicas; zero: never
+	// presumed are the ISR members that seem to have stayed up during a failover in which another
+	// member restarted. Their sessions may have outlived them, so the unconfirmed members stay in the
+	// ISR until one of these has responded.
+	presumed []int32
+	logs     map[int32]replicaLog
+	missing  []int32   // the brokers named in the last "waiting for" log line
+	waitEnds time.Time // when the election stops waiting for offline replicas; zero: never
 
 	waiting      bool // an election is deferred, and the next log report resumes it
 	timerRunning bool // TimerReports is running for this partition
@@ -61,6 +65,12 @@ func (p *partition) unconfirmedISRMembers() []int32 {
 		return nil
 	}
 	return p.logCheck.unconfirmed
+}
+
+// awaitsSurvivor reports whether the unconfirmed ISR member id stays so until a presumed member has
+// responded.
+func (p *partition) awaitsSurvivor(id int32) bool {
+	return slices.Contains(p.unconfirmedISRMembers(), id) && len(p.logCheck.presumed) > 0
 }
 
 func (p *partition) markUnconfirmed(id int32) {
@@ -84,16 +94,17 @@ func (p *partition) noteReplicaRestart(id int32) {
 func (p *partition) forgetLog(id int32) {
 	if v := p.logCheck; v != nil {
 		delete(v.logs, id)
-		v.unconfirmed = without(v.unconfirmed, []int32{id})
+		v.unconfirmed, v.presumed = without(v.unconfirmed, []int32{id}), without(v.presumed, []int32{id})
 	}
 }
 
 // applyElection stores the result of an election, and drops the log reports, which are now stale.
 func (p *partition) applyElection(v electionResult) {
-	unconfirmed := filterIDs(p.unconfirmedISRMembers(), func(id int32) bool { return !v.compared && slices.Contains(v.isr, id) })
+	old, stays := p.logCheck, func(id int32) bool { return slices.Contains(v.isr, id) }
 	p.leadership, p.lastElectionEpoch, p.logCheck = new(v.leadership), v.leaderEpoch, nil
-	for _, id := range unconfirmed {
-		p.markUnconfirmed(id)
+	if old != nil && !v.compared && slices.ContainsFunc(old.unconfirmed, stays) {
+		next := p.ensureLogCheck()
+		next.unconfirmed, next.presumed = filterIDs(old.unconfirmed, stays), filterIDs(old.presumed, stays)
 	}
 }
 
@@ -174,8 +185,12 @@ func (c *Core) storeLogReports(id int32, req *kmsg.LeaderAndISRRequest, resp *km
 			short[tp.Topic] = append(short[tp.Topic], extension.Loss{Partition: tp.Partition, Time: c.now.UnixMilli(), Cause: extension.LossShortLog,
 				Leader: id, LeaderEpoch: p.leadership.leaderEpoch, End: report.End, Committed: report.Committed})
 		}
-		if !named || epoch < p.lastElectionEpoch {
+		if !named || epoch < p.lastElectionEpoch || !leaderless && p.awaitsSurvivor(id) {
 			continue
+		}
+		survived := p.logCheck != nil && slices.Contains(p.logCheck.presumed, id)
+		if survived {
+			p.logCheck.presumed = nil
 		}
 		if report.Doubt != logreport.None {
 			p.markUnconfirmed(id)
@@ -184,7 +199,7 @@ func (c *Core) storeLogReports(id int32, req *kmsg.LeaderAndISRRequest, resp *km
 			confirmed = append(confirmed, tp)
 		}
 		if !leaderless {
-			if report.Doubt != logreport.None {
+			if report.Doubt != logreport.None || survived && len(p.logCheck.unconfirmed) > 0 {
 				due = append(due, tp)
 			} else if p.logCheck != nil && len(p.logCheck.unconfirmed) == 0 {
 				p.logCheck = nil

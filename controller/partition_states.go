@@ -320,7 +320,7 @@ func (c *Core) candidate(tp TopicPartition, current leadership) candidate {
 	}
 	if v := p.logCheck; v != nil {
 		in.unconfirmed, in.logs, in.overdue, in.unclean = v.unconfirmed, v.logs, v.overdue, v.requested
-		in.waited = v.hasWaited(c.now)
+		in.presumed, in.waited = v.presumed, v.hasWaited(c.now)
 	}
 	return in
 }

@@ -145,6 +145,10 @@ func (c *Core) removeFromISR(id int32, tps []TopicPartition, lost bool) (again [
 		if lost && (leader == id || len(c.reachableReplicas(tp, []int32{leader})) == 0 || slices.Contains(p.unconfirmedISRMembers(), leader)) {
 			isr, leader = l.isr, noLeader
 		}
+		if lost && leader != noLeader && p.awaitsSurvivor(id) {
+			c.markReplicaOffline(id, tp, l)
+			continue
+		}
 		if leader == id {
 			leader = noLeader
 		}
