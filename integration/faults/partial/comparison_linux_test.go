@@ -176,6 +176,18 @@ func (c *comparison) compareStops(t *testing.T, probes []probe, stops map[probe]
 		}
 		own, allowed := stops[p], c.stops[p].length
 		fmt.Fprintf(&table, "  %s %s %.0f/%.0f", p.client, p.action, own.length.Seconds(), allowed.Seconds())
+		if c.dependsOnSite(p.topic, p.partition) {
+			// One client's stop then differs by more than stopMargin between two runs of Kafka itself.
+			// So the partition's shortest stop is compared with the reference's longest.
+			for _, other := range probes {
+				if other.topic == p.topic && other.partition == p.partition && other.action == p.action {
+					allowed = max(allowed, c.stops[other].length)
+					if stops[other].length < own.length {
+						own = stops[other]
+					}
+				}
+			}
+		}
 		if own.length > allowed+stopMargin {
 			longer = append(longer, fmt.Sprintf("%v: %.1f s from %s, against %.1f s", p, own.length.Seconds(), own.began.Format(logTime), allowed.Seconds()))
 		}

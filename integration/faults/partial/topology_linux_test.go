@@ -64,6 +64,32 @@ func (p topology) hangsDisks() bool {
 	})
 }
 
+// withoutZooKeeper returns the brokers that an isolated rack leaves together without a quorum, while
+// others have one.
+func (p topology) withoutZooKeeper() (brokers ids) {
+	for _, s := range p.steps {
+		for _, e := range s.events {
+			if isolated, is := e.(rackIsolated); is {
+				hasQuorum := 2*strings.Count(p.zookeeper, isolated.rack) > len(p.zookeeper)
+				for i, rack := range p.racks {
+					if (string(rack) == isolated.rack) != hasQuorum {
+						brokers = append(brokers, i+1)
+					}
+				}
+			}
+		}
+	}
+	return brokers
+}
+
+// dependsOnSite reports whether a client's stop on a partition depends on the site that it happens
+// to ask for metadata: the site without ZooKeeper has most brokers, or all replicas.
+func (p topology) dependsOnSite(name string, partition int32) bool {
+	stale := p.withoutZooKeeper()
+	replicas := p.topics[slices.IndexFunc(p.topics, func(t topic) bool { return t.name == name })].replicas[partition]
+	return 2*len(stale) > len(p.racks) || !slices.ContainsFunc(replicas, func(id int) bool { return !slices.Contains(stale, id) })
+}
+
 // event is a fault or an operator's action. It returns its rules for the router instead of applying
 // them, so that all links of a step fail at the same instant.
 type event interface {
