@@ -142,15 +142,15 @@ func (c candidate) electWithoutTrustedMember() electionResult {
 	if pending := without(without(c.online, known), refused); len(pending) > 0 && !c.overdue {
 		return electionResult{pending: pending}
 	}
-	// A replica that is being added and has not joined the ISR does not count: no commit depended on
-	// it.
+	// A replica that is being added may have been in the ISR and left it, so it is waited for too. It
+	// does not count for the majority, since it may as well have no log.
 	counted := filterIDs(c.replicas, func(id int32) bool { return c.inISR(id) || !slices.Contains(c.adding, id) })
-	missing := without(counted, known)
+	missing := without(c.replicas, known)
 	members := filterIDs(known, c.inISR)
 	sound := slices.ContainsFunc(members, func(id int32) bool { return c.logs[id].Doubt < logreport.Suspect && !c.lacksCommittedRecords(id) })
 	// Without a majority, it takes a member with no sign of a loss, and a second one unless it is the
 	// last. Only overlapping failures can have taken records from those.
-	enough := len(members) > 0 && 2*len(missing) < len(counted) || sound && len(members) >= min(2, len(c.current.isr))
+	enough := len(members) > 0 && 2*len(without(counted, known)) < len(counted) || sound && len(members) >= min(2, len(c.current.isr))
 	among, cause := known, extension.LossCompared
 	switch {
 	case len(missing) == 0 && len(known) > 0:

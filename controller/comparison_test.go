@@ -34,6 +34,7 @@ func TestTheMostCompleteLogIsElected(t *testing.T) {
 		isr                      []int32
 		logs                     logs    // the logs that the online replicas have reported
 		silent                   []int32 // replicas that are online and have not reported their logs
+		adding                   []int32
 		unclean, overdue, waited bool
 		two                      bool // the replication factor is 2
 
@@ -71,6 +72,9 @@ func TestTheMostCompleteLogIsElected(t *testing.T) {
 		"nor does one of two":           {isr: ids(1), two: true, waited: true, logs: logs{1: logOf(suspect, 0, 1, 5)}, missing: ids(2)},
 		"unless it is the last member and has no sign of a loss": {isr: ids(1), two: true, waited: true,
 			logs: logs{1: logOf(unverified, 0, 1, 5)}, elected: ids(1), loss: extension.LossTimed},
+		"a replica that is being added is waited for": {isr: ids(1), adding: ids(2, 3), logs: logs{1: empty}, missing: ids(2, 3)},
+		"but is not needed for a majority": {isr: ids(1), adding: ids(2, 3), waited: true,
+			logs: logs{1: empty}, elected: ids(1), loss: extension.LossTimed},
 		"a trusted member loses to a longer one": {isr: ids(1, 2, 3), logs: logs{1: logOf(sure, 0, 1, 3), 2: logOf(sure, 0, 1, 5)}, elected: ids(2)},
 		"equal members stay": {isr: ids(1, 2, 3),
 			logs: logs{1: empty, 2: logOf(unverified, 0, 1, 5), 3: logOf(unverified, 4, 1, 5)}, elected: ids(2, 3)},
@@ -89,7 +93,7 @@ func TestTheMostCompleteLogIsElected(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			in := candidate{current: leadership{leader: noLeader, isr: c.isr}, replicas: ids(1, 2, 3), logs: c.logs, unclean: c.unclean, overdue: c.overdue,
-				waited: c.waited}
+				waited: c.waited, adding: c.adding}
 			if c.two {
 				in.replicas = ids(1, 2)
 			}

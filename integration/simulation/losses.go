@@ -108,7 +108,7 @@ func (s *Sim) acceptRecordedLoss(n *node, in incarnation, a zkstate.TopicAssignm
 	if i := slices.IndexFunc(sortedOffsets(h.committed), func(offset int64) bool { return offset >= kept }); i >= 0 {
 		first := sortedOffsets(h.committed)[i]
 		for _, id := range r.Replicas {
-			if o := s.nodes[id-1]; o != n && !slices.Contains(e.absent, id) && !slices.Contains(r.Adding, id) && o.diskHas(in, a, first) {
+			if o := s.nodes[id-1]; o != n && !slices.Contains(e.absent, id) && o.diskHas(in, a, first) {
 				s.check(false, "I1: leader %d lacks %s offset %d, which is committed and on the disk of node %d", n.id, in.tp, first, id)
 			}
 		}
@@ -159,9 +159,8 @@ func (s *Sim) acceptLossOfLoaded(n *node, in incarnation, a zkstate.TopicAssignm
 	if h.loaded.offset <= max(h.end, h.maxHighWatermark) || in.tp.Topic != offsetsTopic || h.loaded.isIn(log) {
 		return
 	}
-	r := a.Partitions[in.tp.Partition]
-	for _, id := range r.Replicas {
-		if o := s.nodes[id-1]; o != n && !slices.Contains(e.absent, id) && !slices.Contains(r.Adding, id) {
+	for _, id := range a.Partitions[in.tp.Partition].Replicas {
+		if o := s.nodes[id-1]; o != n && !slices.Contains(e.absent, id) {
 			if theirs := o.logOnDisk(in, a); theirs != nil && h.loaded.isIn(theirs) {
 				return
 			}
