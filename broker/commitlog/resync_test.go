@@ -256,6 +256,20 @@ func TestACompactedSegmentThatIsLostOrOlderWithItsIndexesIsRepaired(t *testing.T
 	}
 }
 
+func TestAFirstSegmentThatIsLostJustAfterItsCompactionIsRepaired(t *testing.T) {
+	disk, a, b := twoCompactedReplicas(t, func(l *Log) { appendDistinct(t, l, "kept", 60) })
+	require.True(t, a.cleanOnce())
+	require.True(t, b.cleanOnce())
+	_, want := survivingRecords(t, a.log())
+	disk = afterKill(disk)
+	require.NoError(t, disk.Remove(a.log().segmentPath(0, fileformat.LogSuffix)))
+	l := openManager(t, disk, compactedConfig(), a.clock, "/data").log()
+	require.Zero(t, l.StartOffset())
+	refillFrom(t, l, b.log())
+	_, got := survivingRecords(t, l)
+	require.Equal(t, want, got)
+}
+
 func TestASegmentFromBeforeAMergeThatIsPutBackDoesNoHarm(t *testing.T) {
 	for _, running := range []bool{true, false} {
 		disk, a, b := twoCompactedReplicas(t, func(l *Log) {

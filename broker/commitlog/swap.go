@@ -23,6 +23,8 @@ import (
 //     record could reappear after its tombstone is gone.
 //  5. The new .log is renamed to its final name, durably, and only then its indexes: while a
 //     .log.swap exists, a start removes all files with final names in its range.
+//  6. The .deleted files are removed at once. A start takes such a file as proof that its offsets
+//     were deleted on purpose, and would overlook the loss of the new segment.
 //
 // flushMu is held throughout, which excludes truncation, deletion and renaming of the log. Appends
 // do not wait for the disk. Only a follower that restarts its log empty can intervene, and it
@@ -128,7 +130,7 @@ func (sw *swap) locked(step func() error) error {
 	return step()
 }
 
-// complete replaces the old segments with the new ones, in memory and on disk (steps 3 to 5).
+// complete replaces the old segments with the new ones, in memory and on disk (steps 3 to 6).
 func (sw *swap) complete() error {
 	covered := 0 // the number of old segments that startup would remove after a crash
 	for covered < len(sw.old) && sw.old[covered].base < sw.out.next {
@@ -147,7 +149,6 @@ func (sw *swap) complete() error {
 			return err
 		}
 	}
-	sw.l.env.removeLater(sw.l.parent, sw.l.Config().FileDeleteDelayMs, sw.deleted)
 	for _, names := range [][]string{
 		{fileformat.LogSuffix}, {fileformat.IndexSuffix, fileformat.TimeIndexSuffix, fileformat.TxnIndexSuffix},
 	} {
@@ -165,7 +166,12 @@ func (sw *swap) complete() error {
 			return err
 		}
 	}
-	return nil
+	for _, path := range sw.deleted {
+		if err := logdir.RemoveIfExists(sw.l.env.fs, path); err != nil {
+			return err
+		}
+	}
+	return sw.syncDir()
 }
 
 func (sw *swap) thenSync(err error) error {
