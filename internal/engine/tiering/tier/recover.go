@@ -97,8 +97,9 @@ func (s *Segments) predecessor(offset int64, epoch int32) (found *entry) {
 
 // LostFrom returns where the offsets begin that end at the local start offset and are neither
 // remote nor deleted. They were in a local segment that is lost. Without any, it is l.LocalStart.
+// A log without leader epochs cannot tell which segments are its own, so it has lost nothing yet.
 func (s *Segments) LostFrom(l Log) int64 {
-	if _, ok := s.At(l.History, l.LocalStart-1); ok || l.LocalStart <= l.Start {
+	if _, ok := s.At(l.History, l.LocalStart-1); ok || l.LocalStart <= l.Start || len(l.Epochs) == 0 {
 		return l.LocalStart
 	}
 	from := s.afterDeletions(l)

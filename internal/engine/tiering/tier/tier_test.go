@@ -110,6 +110,7 @@ func TestTheStartPassesOnlyRecordedDeletions(t *testing.T) {
 	assert.Zero(t, s.NextStart(logOf(0, 0, 30, first), 0), "local records stay")
 	assert.EqualValues(t, 20, s.LostFrom(logOf(0, 25, 30, first)))
 	assert.EqualValues(t, 5, s.LostFrom(logOf(0, 5, 30, first)), "deleted offsets are not lost")
+	assert.EqualValues(t, 25, s.LostFrom(logOf(0, 25, 25, nil)), "without epochs, no segment can be told from another")
 }
 
 func TestALostStartOffsetIsTakenFromAnUpload(t *testing.T) {
