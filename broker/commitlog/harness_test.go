@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"io"
 	"math"
 	"slices"
@@ -231,4 +232,13 @@ func hasOpenTxn(l *Log, producerID int64) bool {
 	return slices.ContainsFunc(l.ProducerStates(), func(p ProducerState) bool {
 		return p.ProducerID == producerID && p.TxnStartOffset != noOffset
 	})
+}
+
+// applyRetention does for one log what Manager.applyRetention does for all.
+func (l *Log) applyRetention(nowMs int64) error {
+	e, err := l.expire(nowMs)
+	if e.below == 0 {
+		return err
+	}
+	return errors.Join(err, l.CheckpointStartOffset(), l.deleteExpired(e))
 }

@@ -53,18 +53,27 @@ func countDeletable(segments []segmentRetentionInfo, c *Config, start, high, now
 	return n, reason
 }
 
-// applyRetention deletes the segments that are past retention or below the log start offset.
-func (l *Log) applyRetention(nowMs int64) error {
+// expiry is the deletion of the segments below an offset that the log start offset has reached. It
+// waits until that start offset is checkpointed: if the topic is tiered after a crash, the log
+// cannot derive it from its first segment, and the deleted offsets would seem to be lost.
+type expiry struct {
+	below  int64 // 0: nothing to delete
+	reason string
+}
+
+// expire advances the log start offset over the segments that are past retention, and returns their
+// deletion, also with an error. A tiered log deletes its local segments at once.
+func (l *Log) expire(nowMs int64) (expiry, error) {
 	deletable, err := l.prepareLocalExpiry()
 	if err != nil {
-		return err
+		return expiry{}, err
 	}
 	l.flushMu.Lock() // keeps the cleaner from replacing segments meanwhile
 	defer l.flushMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.Err(); err != nil {
-		return err
+		return expiry{}, err
 	}
 	list := l.segmentList()
 	c := l.Config().localRetention()
@@ -84,28 +93,38 @@ func (l *Log) applyRetention(nowMs int64) error {
 		}
 		t, err := l.retentionTime(list, i)
 		if err != nil {
-			return l.readError(err)
+			return expiry{}, l.readError(err)
 		}
 		facts[i].time = t
 	}
 	n, reason := countDeletable(facts, &c, l.StartOffset(), l.HighWatermark(), nowMs)
 	if c.Tiered {
-		return l.expireLocalLocked(n, deletable, strings.Replace(reason, "retention.", "local.retention.", 1))
+		return expiry{}, l.expireLocalLocked(n, deletable, strings.Replace(reason, "retention.", "local.retention.", 1))
 	}
 	if n == 0 {
-		return nil
+		return expiry{}, nil
 	}
 	// Check for a lost segment after the expired ones. The log start offset must not skip it, since
 	// its records may not have expired.
+	var gap error
 	if next := facts[n-1].next; n < len(list) && next > l.StartOffset() {
-		if err := l.checkGapAfter(list[n-1], next); err != nil && n == 1 {
-			return l.readError(err)
-		} else if err != nil {
-			// Still delete the earlier segments: the repair may need the disk space.
-			return errors.Join(l.readError(err), l.deleteOldestLocked(n-1, reason))
+		if gap = l.readError(l.checkGapAfter(list[n-1], next)); gap != nil {
+			n-- // still delete the earlier segments: the repair may need the disk space
 		}
 	}
-	return l.deleteOldestLocked(n, reason)
+	if n == 0 {
+		return expiry{}, gap
+	}
+	if n == len(list) {
+		if err := l.rollLocked(l.EndOffset()); err != nil {
+			return expiry{}, err
+		}
+	}
+	below := l.segmentList()[n].base
+	if _, err := l.advanceStartLocked(below); err != nil {
+		return expiry{}, errors.Join(gap, err)
+	}
+	return expiry{below, reason}, gap
 }
 
 // retentionDue returns when the oldest segment exceeds retention.ms. No other segment can be
@@ -149,21 +168,24 @@ func (s *segment) retentionTime() (int64, error) {
 	return newest.Timestamp, nil
 }
 
-func (l *Log) deleteOldestLocked(n int, reason string) error {
-	if n == len(l.segmentList()) {
-		if err := l.rollLocked(l.EndOffset()); err != nil {
-			return err
-		}
-	}
-	list := l.segmentList()
-	gone, rest := list[:n:n], list[n:]
-	if _, err := l.advanceStartLocked(rest[0].base); err != nil {
+// deleteExpired carries out an expiry, once the log start offset is checkpointed.
+func (l *Log) deleteExpired(e expiry) error {
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.Err(); err != nil {
 		return err
 	}
-	rest = rest[:len(rest):len(rest)]
+	list := l.segmentList()
+	n := floorSegmentIndex(list, min(e.below, l.StartOffset())) // the log may have been truncated meanwhile
+	if n == 0 {
+		return nil
+	}
+	gone, rest := list[:n:n], list[n:len(list):len(list)]
 	l.setSegments(rest)
 	l.env.log.WithField("partition", l.tp.String()).
-		Infof("Deleting segments with offsets %d to %d (%s); segments deleted: %d", gone[0].base, rest[0].base-1, reason, n)
+		Infof("Deleting segments with offsets %d to %d (%s); segments deleted: %d", gone[0].base, rest[0].base-1, e.reason, n)
 	return l.parent.Fail(l.discardLocked(gone))
 }
 

@@ -155,14 +155,30 @@ func (m *Manager) eachLog(do func(l *Log)) {
 	}
 }
 
+// applyRetention deletes the segments that are past retention or below the log start offset.
 func (m *Manager) applyRetention(now time.Time) {
-	m.runTask(retentionTask, now.UnixMilli(), func(l *Log) int64 {
-		if err := l.applyRetention(now.UnixMilli()); err != nil {
+	report := func(l *Log, err error) {
+		if err != nil {
 			m.log.WithField("partition", l.tp.String()).Errorf("Cannot apply retention: %v", err)
+		}
+	}
+	var deletions []func()
+	m.runTask(retentionTask, now.UnixMilli(), func(l *Log) int64 {
+		e, err := l.expire(now.UnixMilli())
+		if e.below > 0 {
+			deletions = append(deletions, func() { report(l, l.deleteExpired(e)) })
+		}
+		if report(l, err); err != nil || e.below > 0 {
 			return dueAtNextRun
 		}
 		return l.retentionDue()
 	})
+	if len(deletions) > 0 {
+		m.checkpointStartOffsets() // once for all logs
+	}
+	for _, deleteSegments := range deletions {
+		deleteSegments()
+	}
 }
 
 func (m *Manager) flushOverdue(now time.Time) {

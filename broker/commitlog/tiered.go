@@ -263,7 +263,7 @@ func (l *Log) prepareLocalExpiry() (int64, error) {
 	return bound, l.flushAndCheckpoint()
 }
 
-// expireLocalLocked is the end of applyRetention for a tiered log. Of the first n segments, which
+// expireLocalLocked is the end of expire for a tiered log. Of the first n segments, which
 // are past local retention, it deletes those below offset deletable that still have a remote copy
 // or are below the log start offset. The log start offset does not move.
 func (l *Log) expireLocalLocked(n int, deletable int64, reason string) error {

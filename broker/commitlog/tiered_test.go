@@ -610,6 +610,16 @@ func TestTieringIsTurnedOnAfterAKillThatFollowedAFullTruncation(t *testing.T) {
 	requireOffsets(t, l, 50, 50, 50)
 }
 
+func TestTieringIsTurnedOnAfterAPowerCutDuringRetention(t *testing.T) {
+	c := smallConfig()
+	c.RetentionMs = 1000
+	disk, m, l := tieredLog(t, c)
+	first := disk.Ops()
+	m.applyRetention(m.clock.now())
+	require.EqualValues(t, 40, l.segmentList()[0].base)
+	eachPowerCut(t, disk, m, first, func(l *Log) { require.Equal(t, l.StartOffset(), l.LocalStartOffset()) })
+}
+
 func TestOnlyTheLeaderEpochsOfRemoteOffsetsAreCorrected(t *testing.T) {
 	disk, m, l := tieredLog(t, tieredConfig())
 	expireBelow(t, l, 29)
