@@ -39,7 +39,7 @@ func requireDetected(t *testing.T, seeds int, only scenario, plant string) {
 // Disks are replaced or restored from older copies, including the disk of the last ISR member.
 func TestH20_LostFilesLoseNothingThatAnotherReplicaHas(t *testing.T) {
 	// The last ISR member must lose its files in at least half as many cases as there are seeds.
-	requirePasses(t, 20, "H20", func(d Tally) int { return 2 * d.LastCopiesLost })
+	requirePasses(t, 60, "H20", func(d Tally) int { return 2 * d.LastCopiesLost })
 }
 
 // All ISR members die. If the topic allows unclean elections, a replica outside the ISR is elected:
