@@ -47,6 +47,19 @@ func (c *Core) readBrokers(names []string) (map[int32]*broker, error) {
 	return found, nil
 }
 
+// barnabasBrokers returns those of the brokers that have a znode which Kafka does not create.
+func (c *Core) barnabasBrokers(ids []int32) ([]int32, error) {
+	ops := make([]zkstate.Op, len(ids))
+	for i, id := range ids {
+		ops[i] = zkstate.Exists(zkstate.LogDirGenerationPath(id))
+	}
+	results, err := c.read(ops...)
+	if err != nil {
+		return nil, err
+	}
+	return filterIDs(ids, func(id int32) bool { return results[slices.Index(ids, id)].Err == nil }), nil
+}
+
 // brokersChanged compares the registrations in ZooKeeper with the known brokers. A registration
 // with a newer czxid means that the broker restarted between two reads. That is handled as a
 // failure followed by a startup.

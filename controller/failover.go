@@ -3,6 +3,7 @@ package controller
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"barnabas/internal/engine/losses"
@@ -193,6 +194,11 @@ func (c *Core) loadStates() (unseen map[int32]*broker, err error) {
 		c.emit(Disconnect{BrokerID: id, BrokerEpoch: unseen[id].epoch})
 		delete(c.cluster.brokers, id)
 	}
+	// Kafka never reports a possible loss, so only its removal from the ISRs records its restart.
+	reporting, err := c.barnabasBrokers(sortedKeys(unseen))
+	if err != nil {
+		return nil, err
+	}
 	c.cluster.each(func(tp TopicPartition, _ *topic, p *partition) {
 		if p.leadership == nil {
 			return
@@ -204,7 +210,7 @@ func (c *Core) loadStates() (unseen map[int32]*broker, err error) {
 			// previous controller may have left it leaderless because one of them suspected that it
 			// had lost records.
 			switch b := c.cluster.brokers[id]; {
-			case unseen[id] != nil:
+			case slices.Contains(reporting, id):
 				restarted = append(restarted, id)
 			case b == nil:
 			case b.epoch > changed[tp] || p.leadership.leader == noLeader:
@@ -227,8 +233,8 @@ func (c *Core) loadStates() (unseen map[int32]*broker, err error) {
 //
 // Another ISR member stayed up. The restarted broker may have lost records that the other has (H20
 // in docs/design/hazards.md), and a controller that had seen it fail would have removed it from the
-// ISR. It leaves once the other has responded (logCheck.presumed). If all members restarted, their
-// log reports decide instead (log_reports.go).
+// ISR. Barnabas leaves it once the other has responded (logCheck.presumed). If all members restarted,
+// their log reports decide instead (log_reports.go).
 //
 // The restarted broker is the leader and the only ISR member. It needs a new leader epoch: a
 // follower may have fetched records that the leader lost, and could not otherwise detect that those

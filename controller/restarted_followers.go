@@ -1,10 +1,6 @@
 package controller
 
-import (
-	"slices"
-
-	"barnabas/zkstate"
-)
+import "slices"
 
 // Below inter-broker protocol 3.5 a Fetch has no broker epoch, so a leader cannot tell that it comes
 // from before the follower's restart. Such a Fetch, or an ISR change that it caused, could add the
@@ -34,20 +30,13 @@ func (c *Core) fenceEarlierFetches(replicas []replica) ([]TopicPartition, error)
 		}
 		byLeader[l.leader][r.TopicPartition] = true
 	}
-	leaders := sortedKeys(byLeader)
-	ops := make([]zkstate.Op, len(leaders))
-	for i, id := range leaders {
-		ops[i] = zkstate.Exists(zkstate.LogDirGenerationPath(id)) // only Barnabas creates this znode
-	}
-	results, err := c.read(ops...)
+	leaders, err := c.barnabasBrokers(sortedKeys(byLeader))
 	if err != nil {
 		return nil, err
 	}
 	var tps []TopicPartition
-	for i, id := range leaders {
-		if results[i].Err == nil {
-			tps = append(tps, sortedPartitions(byLeader[id])...)
-		}
+	for _, id := range leaders {
+		tps = append(tps, sortedPartitions(byLeader[id])...)
 	}
 	failed := map[TopicPartition]error{}
 	written, err := c.writeNextEpochs(tps, failed)
