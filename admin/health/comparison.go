@@ -20,7 +20,7 @@ func (d doctor) electionsAwaitingReplicas() []Finding {
 		}
 		var awaited []string
 		for _, id := range slices.Sorted(slices.Values(p.Replicas)) {
-			if !d.online(p, id) && (slices.Contains(p.ISR, id) || !slices.Contains(p.Adding, id)) {
+			if !d.online(p, id) {
 				awaited = append(awaited, brokerText(id))
 			}
 		}

@@ -13,6 +13,7 @@ func TestDoctorNamesTheBrokersThatAnElectionWaitsFor(t *testing.T) {
 	s.Brokers = s.Brokers[:1]
 	orders := s.Topics[1].Partitions
 	orders[0].Leader, orders[0].LeaderAlive, orders[0].ISR = -1, false, []int32{1}
+	orders[0].Adding = []int32{3}
 	// Partition 1 is offline for the usual reason: its only ISR member is down.
 	orders[1].Leader, orders[1].LeaderAlive, orders[1].ISR = -1, false, []int32{2}
 	found, _ := Doctor(s, "h:9092")
