@@ -81,8 +81,8 @@ func (p *Partition) stateOf(log *commitlog.Log) FollowerState {
 // EndOffsetForEpoch calls CheckedEndOffsetForEpoch on the log, if this replica is a follower
 // in the given epoch.
 func (p *Partition) EndOffsetForEpoch(epoch, requested int32) (found int32, end int64, err error) {
-	p.role.RLock()
-	defer p.role.RUnlock()
+	p.io.RLock() // the check may wait for the disk
+	defer p.io.RUnlock()
 	log, err := p.followerLog(epoch)
 	if err != nil {
 		return None, None, err

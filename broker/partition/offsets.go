@@ -173,5 +173,8 @@ func (m *Manager) OffsetForLeaderEpoch(topic string, partition, currentLeaderEpo
 	if leaderEpoch == None {
 		return None, None, nil
 	}
-	return log.CheckedEndOffsetForEpoch(leaderEpoch)
+	if !p.readUnlocked(func() { epoch, endOffset, err = log.CheckedEndOffsetForEpoch(leaderEpoch) }) {
+		return None, None, kerr.NotLeaderForPartition
+	}
+	return epoch, endOffset, err
 }
