@@ -235,6 +235,24 @@ func TestDeletedLogsAreRemovedFromAFullDirectory(t *testing.T) {
 	require.ErrorIs(t, err, fs.ErrNotExist)
 }
 
+func TestRetentionFreesADiskThatIsTooFullForItsCheckpoint(t *testing.T) {
+	c := smallConfig()
+	c.RetentionMs = 1000
+	disk, m, l := tieredLog(t, c)
+	_, err := l.AppendAsLeader(batchSpec{ts: m.env.nowMs()}.build(t), 3, AppendOptions{RequireV2: true})
+	require.NoError(t, err)
+	first := l.segmentPath(0, fileformat.LogSuffix)
+	disk.Inject(failingWith(l.ParentDir(), syscall.ENOSPC, spaceConsumingOps...))
+	m.applyRetention(m.clock.now())
+	require.True(t, l.parent.Full())
+	m.clock.advance(time.Hour)
+	m.removeDue(m.clock.now())
+	for _, path := range []string{first, first + fileformat.DeletedSuffix} {
+		_, err := disk.Stat(path)
+		require.ErrorIs(t, err, fs.ErrNotExist)
+	}
+}
+
 func TestReopenFailsWhileALogIsBeingCleaned(t *testing.T) {
 	disk := vfs.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/a", "/b")

@@ -168,13 +168,14 @@ func (s *segment) retentionTime() (int64, error) {
 	return newest.Timestamp, nil
 }
 
-// deleteExpired carries out an expiry, once the log start offset is checkpointed.
+// deleteExpired carries out an expiry, once the log start offset is checkpointed. It also does so if
+// the disk was too full for that checkpoint, since nothing else would free it.
 func (l *Log) deleteExpired(e expiry) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.Err(); err != nil {
+	if err := l.Err(); err != nil && (!l.parent.Full() || l.closed.Load()) {
 		return err
 	}
 	list := l.segmentList()

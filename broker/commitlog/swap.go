@@ -20,11 +20,9 @@ import (
 //  4. The old files are renamed to .deleted, durably, beginning with those that a start would
 //     remove. A segment without surviving records may be beyond the last offset of the .swap files,
 //     and a start would keep it. Such segments are renamed one by one, oldest first; otherwise a
-//     record could reappear after its tombstone is gone.
+//     record could reappear after its tombstone is gone. Then they are removed.
 //  5. The new .log is renamed to its final name, durably, and only then its indexes: while a
 //     .log.swap exists, a start removes all files with final names in its range.
-//  6. The .deleted files are removed at once. A start takes such a file as proof that its offsets
-//     were deleted on purpose, and would overlook the loss of the new segment.
 //
 // flushMu is held throughout, which excludes truncation, deletion and renaming of the log. Appends
 // do not wait for the disk. Only a follower that restarts its log empty can intervene, and it
@@ -130,7 +128,7 @@ func (sw *swap) locked(step func() error) error {
 	return step()
 }
 
-// complete replaces the old segments with the new ones, in memory and on disk (steps 3 to 6).
+// complete replaces the old segments with the new ones, in memory and on disk (steps 3 to 5).
 func (sw *swap) complete() error {
 	covered := 0 // the number of old segments that startup would remove after a crash
 	for covered < len(sw.old) && sw.old[covered].base < sw.out.next {
@@ -149,6 +147,10 @@ func (sw *swap) complete() error {
 			return err
 		}
 	}
+	// A start takes a .deleted file as proof that its offsets were deleted on purpose, and would
+	// overlook the loss of the new segment. So these do not wait for file.delete.delay.ms.
+	left := slices.DeleteFunc(sw.deleted, func(path string) bool { return logdir.RemoveIfExists(sw.l.env.fs, path) == nil })
+	sw.l.env.removeLater(sw.l.parent, 0, left)
 	for _, names := range [][]string{
 		{fileformat.LogSuffix}, {fileformat.IndexSuffix, fileformat.TimeIndexSuffix, fileformat.TxnIndexSuffix},
 	} {
@@ -166,12 +168,7 @@ func (sw *swap) complete() error {
 			return err
 		}
 	}
-	for _, path := range sw.deleted {
-		if err := logdir.RemoveIfExists(sw.l.env.fs, path); err != nil {
-			return err
-		}
-	}
-	return sw.syncDir()
+	return nil
 }
 
 func (sw *swap) thenSync(err error) error {
