@@ -72,7 +72,7 @@ func (l *Log) load(c checkpoints) error {
 	if err != nil {
 		return err
 	}
-	c.start = l.checkStartOffset(c.start, epochs)
+	c.start = l.checkStartOffset(c, epochs)
 	if err := l.markLostSegmentsDamaged(&plan, c, epochs); err != nil {
 		return err
 	}

@@ -102,8 +102,14 @@ func (l *Log) markLostSegmentsDamaged(plan *recovery.FilePlan, c checkpoints, ep
 // leader epoch checkpoint is trimmed before the start offset is checkpointed, so a start offset
 // above its first entry may be corrupt. Such a value is not used until another replica confirms it:
 // a leader would pass it on, and its followers would delete good records.
-func (l *Log) checkStartOffset(start int64, epochs leaderepoch.List) int64 {
+func (l *Log) checkStartOffset(c checkpoints, epochs leaderepoch.List) int64 {
+	start := c.start
 	if len(epochs) == 0 {
+		// An empty log would restart there, and then seem more complete than other replicas' logs.
+		if end := l.active().base; l.Size() == 0 && start > max(end, c.highWatermark, c.recoveryPoint) {
+			l.warnf("Ignoring offset %d in %s: no other file shows that the log has reached it", start, fileformat.StartOffsetFile)
+			return end
+		}
 		return start
 	}
 	low := max(epochs[0].Start, l.segmentList()[0].base)

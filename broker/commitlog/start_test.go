@@ -13,6 +13,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/filecache"
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/vfs"
 	"barnabas/integration/lane"
 )
@@ -243,4 +244,14 @@ func TestARecoveryOfManyLogsKeepsFewFilesOpen(t *testing.T) {
 	require.NoError(t, m.Close())
 	require.LessOrEqual(t, meter.mostOpen.Load(), int64(filecache.MaxIdleFiles+100))
 	require.Zero(t, meter.open.Load())
+}
+
+func TestAnEmptyLogDoesNotRestartAtAStartOffsetThatOnlyOneFileHas(t *testing.T) {
+	disk := vfs.NewCrashFS()
+	m := openManager(t, disk, smallConfig(), newClock(), "/data")
+	m.log()
+	require.NoError(t, m.Close())
+	require.NoError(t, logdir.ReplaceFile(disk, "/data", fileformat.StartOffsetFile, []byte("0\n1\ntopic 0 900\n")))
+	l := openManager(t, disk, smallConfig(), m.clock, "/data").log()
+	requireOffsets(t, l, 0, 0, 0)
 }
