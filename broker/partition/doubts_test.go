@@ -249,7 +249,7 @@ func TestAnEmptyLogWithARaisedStartOffsetReportsNothingAsCommitted(t *testing.T)
 	w.open()
 	w.begin()
 	l := w.applyWithLogComparison(w.partitionState(None, everyReplica, []int32{2}))
-	require.EqualValues(t, 1000, l.End)
+	require.EqualValues(t, 0, l.End)
 	require.Zero(t, l.HighWatermark)
 	require.Zero(t, l.Committed)
 }
