@@ -163,7 +163,9 @@ func TestADeletionWaitsForTheDiskAndShowsNoProgress(t *testing.T) {
 	})
 	require.Eventually(t, func() bool { busy, _ := w.m.RequestProgress(); return busy }, time.Minute, time.Millisecond)
 	_, stuck := w.m.RequestProgress()
-	require.Never(t, func() bool { _, now := w.m.RequestProgress(); return now != stuck }, 2*w.m.stepPatience, time.Millisecond)
+	time.Sleep(2 * w.m.stepPatience)
+	_, progress := w.m.RequestProgress()
+	require.Equal(t, stuck, progress)
 
 	w.resume()
 	require.NoError(t, responseOf(t, deleted).Err)
