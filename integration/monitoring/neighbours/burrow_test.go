@@ -79,8 +79,11 @@ func playBurrow(s *scenario) {
 	// evaluates a partition of a group only once it has that offset, so wait for all four.
 	ask(group+audit+"/status", allOf(`(?:"STOP".*){4}`))
 	s.note("Burrow of a topic", ask("/v3/kafka/here/topic/"+orders, allOf(`"offsets":\[10,10,10,10\]`)))
-	s.note("Burrow of a group that keeps up", groupStatus(s, ask(group+billing+"/lag", allOf(`"complete":1\b`, `"status":"OK"`))))
-	s.note("Burrow of a group that stopped", groupStatus(s, ask(group+audit+"/status", allOf(`(?:"STOP".*){4}`, `"totallag":24`))))
+	// Burrow also evaluates a group while it still reads its commits. Wait until the group and its four
+	// partitions have all three.
+	const complete = `(?:"complete":1\b.*){5}`
+	s.note("Burrow of a group that keeps up", groupStatus(s, ask(group+billing+"/lag", allOf(complete, `"status":"OK"`))))
+	s.note("Burrow of a group that stopped", groupStatus(s, ask(group+audit+"/status", allOf(complete, `(?:"STOP".*){4}`, `"totallag":24`))))
 	s.note("Burrow of a group with a member", groupStatus(s, ask(group+live+"/lag", allOf(`"totallag":0`))))
 	s.note("Burrow of a group whose member went", groupStatus(s, ask(group+"passing/lag", allOf(`"totallag":0`))))
 	s.note("Burrow of the consumers of a topic", sortedGroups(s, ask("/v3/kafka/here/topic/"+payments+"/consumers", allOf(live))))
