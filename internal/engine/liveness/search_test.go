@@ -3,8 +3,12 @@ package liveness
 import (
 	"fmt"
 	"math/bits"
+	"runtime"
+	"sync"
+	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/lane"
@@ -367,13 +371,20 @@ var (
 )
 
 func requireNeverWorse(t *testing.T, clusters []searchedCluster) {
-	total := 0
+	var total atomic.Int64
+	var searches sync.WaitGroup
+	cores := make(chan struct{}, runtime.GOMAXPROCS(0))
 	for _, c := range clusters {
-		states, err := c.search()
-		require.NoError(t, err, "%+v", c)
-		total += states
+		cores <- struct{}{}
+		searches.Go(func() {
+			defer func() { <-cores }()
+			states, err := c.search()
+			assert.NoError(t, err, "%+v", c)
+			total.Add(int64(states))
+		})
 	}
-	t.Logf("%d clusters, %d states", len(clusters), total)
+	searches.Wait()
+	t.Logf("%d clusters, %d states", len(clusters), total.Load())
 }
 
 func TestNoOrderOfReportsIsWorseThanKafka(t *testing.T) {
