@@ -67,6 +67,9 @@ func (b *Broker) newAdmin() *admin.Admin {
 	}, b.zk)
 }
 
+// metadataStartupWait is short, since a client could ask another broker meanwhile.
+const metadataStartupWait = 5 * time.Second
+
 // newDispatcher connects the request handlers to the broker's components.
 func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 	v := b.values
@@ -102,6 +105,8 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		AutoTopic:              b.autoCreateTopicDefaults,
 		MetadataOutdated:       b.detector.MetadataOutdated,
 		RefusesMetadata:        b.detector.RefusesMetadata,
+		StartupWait:            metadataStartupWait,
+		HasLogs:                len(b.logs.All()) > 0,
 		Liveness:               b.livenessWithProcess,
 		Tiering:                b.tiered.Status,
 		FeaturesEpoch:          b.features.Epoch,

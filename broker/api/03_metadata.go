@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -38,7 +39,23 @@ func (d *Dispatcher) metadata(c *call, req *kmsg.MetadataRequest) {
 		c.Close(errOutdated)
 		return
 	}
+	// A broker that has just started would call every topic unknown. librdkafka then fails the records
+	// that it has queued, and if the response has no brokers either, it may never recover.
 	snapshot := d.deps.Metadata.Load()
+	if wait := time.Until(d.startupDeadline()); wait > 0 && len(req.Topics) > 0 && !d.hasClusterState(snapshot) {
+		d.waits.await(wait, d.hasClusterState, func(s *metadata.Snapshot) { d.respondMetadata(c, req, s) })
+		return
+	}
+	d.respondMetadata(c, req, snapshot)
+}
+
+// hasClusterState reports whether the controller has sent the brokers and the topics. A new
+// controller sends the brokers first.
+func (d *Dispatcher) hasClusterState(s *metadata.Snapshot) bool {
+	return len(s.Brokers) > 0 && (s.TopicCount() > 0 || s.Removals() > 0 || !d.cfg.HasLogs)
+}
+
+func (d *Dispatcher) respondMetadata(c *call, req *kmsg.MetadataRequest, snapshot *metadata.Snapshot) {
 	q := metadataQuery{d: d, call: c, req: req, snapshot: snapshot, listener: c.Conn.Listener}
 	missing := q.collect()
 	if len(missing) == 0 {

@@ -61,6 +61,11 @@ type Config struct {
 	// RefusesMetadata reports whether requests for leaders and coordinators are refused now, to make
 	// clients ask another broker. If the function is nil, they are while the metadata is outdated.
 	RefusesMetadata func() bool
+	// StartupWait is how long Metadata requests for topics may wait for the controller's first
+	// update, counted from the first Metadata request. HasLogs is set if the broker started with
+	// logs: an update without topics is then not the whole state.
+	StartupWait time.Duration
+	HasLogs     bool
 
 	// Liveness returns the state of failure detection, and must not block. If it is nil, failures
 	// are not reported to tools.
@@ -129,6 +134,7 @@ type Dispatcher struct {
 	requests         *logrus.Entry // the request log
 	sessions         *fetchSessions
 	waits            *topicWaits
+	startupDeadline  func() time.Time
 	creating         *autoCreations
 	pendingTopics    *pendingTopics
 	workers          *workers
@@ -168,18 +174,19 @@ func New(cfg Config, deps Dependencies) *Dispatcher {
 		cfg.RefusesMetadata = cfg.MetadataOutdated
 	}
 	return &Dispatcher{
-		cfg:           cfg,
-		deps:          deps,
-		log:           cfg.Log.WithField("broker", cfg.BrokerID),
-		audit:         logging.Part(cfg.Log, "authorizer"),
-		requests:      logging.Named(cfg.Log, logging.Requests),
-		sessions:      newFetchSessions(cfg.FetchSessionSlots, func() int32 { return 1 + rand.Int32N(1<<31-1) }),
-		waits:         newTopicWaits(deps.Metadata),
-		creating:      newAutoCreations(),
-		pendingTopics: newPendingTopics(),
-		workers:       newWorkers(cfg.Workers, cfg.WorkerQueue),
-		produceQueues: newProduceQueues(),
-		senders:       senders.NewTable(lateRequestTableSize),
+		cfg:             cfg,
+		deps:            deps,
+		log:             cfg.Log.WithField("broker", cfg.BrokerID),
+		audit:           logging.Part(cfg.Log, "authorizer"),
+		requests:        logging.Named(cfg.Log, logging.Requests),
+		sessions:        newFetchSessions(cfg.FetchSessionSlots, func() int32 { return 1 + rand.Int32N(1<<31-1) }),
+		waits:           newTopicWaits(deps.Metadata),
+		startupDeadline: sync.OnceValue(func() time.Time { return time.Now().Add(cfg.StartupWait) }),
+		creating:        newAutoCreations(),
+		pendingTopics:   newPendingTopics(),
+		workers:         newWorkers(cfg.Workers, cfg.WorkerQueue),
+		produceQueues:   newProduceQueues(),
+		senders:         senders.NewTable(lateRequestTableSize),
 	}
 }
 

@@ -1,0 +1,64 @@
+package api
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/commitlog"
+)
+
+var startingCluster = recordedCluster{listeners: map[string]string{"PLAINTEXT": "one:9092", "B2": "two:9092"}}
+
+// startingBroker has no metadata yet.
+func startingBroker(t *testing.T, wait time.Duration, hasLogs bool) *world {
+	w := openWorld(t, 1, "cluster", func(string) commitlog.Config { return commitlog.DefaultConfig() })
+	deadline := time.Now().Add(wait)
+	w.d.startupDeadline, w.d.cfg.HasLogs = func() time.Time { return deadline }, hasLogs
+	return w
+}
+
+func (w *world) startMetadataOf(topic string) (pending <-chan outcome, response func() *kmsg.MetadataResponse) {
+	pending = w.start("PLAINTEXT", frame(&kmsg.MetadataRequest{Version: 9, Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}))
+	return pending, func() *kmsg.MetadataResponse {
+		return decodeResponse(w.t, int16(kmsg.Metadata), 9, await(w.t, pending).response).(*kmsg.MetadataResponse)
+	}
+}
+
+func TestARestartedBrokerCallsNoTopicUnknownBeforeItHasTheTopics(t *testing.T) {
+	w := startingBroker(t, time.Hour, true)
+	pending, response := w.startMetadataOf("orders")
+	require.Empty(t, pending)
+	for _, topics := range [][]kmsg.MetadataRequestTopic{nil, {}} {
+		require.Empty(t, w.request(&kmsg.MetadataRequest{Version: 9, Topics: topics}).(*kmsg.MetadataResponse).Brokers, "probes and tools do not wait")
+	}
+	w.applyUpdate(startingCluster)
+	require.Empty(t, pending, "a new controller's first update has only brokers")
+
+	w.applyUpdate(startingCluster, topicState("orders", [16]byte{1}, [][]int32{{2, 1}}))
+	resp := response()
+	require.Len(t, resp.Brokers, 2)
+	require.EqualValues(t, 2, resp.Topics[0].Partitions[0].Leader)
+
+	w.applyUpdate(startingCluster, topicState("orders", [16]byte{1}, [][]int32{nil}))
+	_, response = w.startMetadataOf("orders")
+	require.Equal(t, kerr.UnknownTopicOrPartition.Code, response().Topics[0].ErrorCode, "the last topic was deleted")
+}
+
+func TestANewBrokerWaitsOnlyForTheBrokers(t *testing.T) {
+	w := startingBroker(t, time.Hour, false)
+	pending, response := w.startMetadataOf("orders")
+	require.Empty(t, pending)
+	w.applyUpdate(startingCluster)
+	require.Len(t, response().Brokers, 2)
+}
+
+func TestABrokerWithoutAControllerRespondsAsKafkaAfterTheWait(t *testing.T) {
+	_, response := startingBroker(t, 20*time.Millisecond, true).startMetadataOf("orders")
+	resp := response()
+	require.Empty(t, resp.Brokers)
+	require.Equal(t, kerr.UnknownTopicOrPartition.Code, resp.Topics[0].ErrorCode)
+}
