@@ -30,7 +30,9 @@ func startCoordinatorCluster(t *testing.T, ibp string, programs ...cluster.Progr
 	all := strconv.Itoa(len(programs))
 	r := &coordinatorCluster{t: t}
 	r.c = cluster.StartMixed(t, zktest.Real(t).Addr(), programs, map[string]string{
-		"inter.broker.protocol.version": ibp, "min.insync.replicas": "1", "default.replication.factor": all, "zookeeper.session.timeout.ms": "6000", "replica.lag.time.max.ms": "30000",
+		"inter.broker.protocol.version": ibp, "min.insync.replicas": "1", "default.replication.factor": all, "replica.lag.time.max.ms": "30000",
+		// On a busy machine a starting Kafka broker can stall for seconds, and exits if its session expires.
+		"zookeeper.session.timeout.ms": "12000", "zookeeper.connection.timeout.ms": "60000",
 		"transaction.state.log.num.partitions": "1", "transaction.state.log.replication.factor": all, "transaction.state.log.min.isr": "1",
 		"offsets.topic.num.partitions": "1", "offsets.topic.replication.factor": all, "group.initial.rebalance.delay.ms": "100",
 		"auto.leader.rebalance.enable": "false", "controlled.shutdown.retry.backoff.ms": "500",
