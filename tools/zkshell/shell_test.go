@@ -84,13 +84,24 @@ var (
 	slf4j   = regexp.MustCompile(`(?m)^SLF4J: .*\n`)
 	usage   = regexp.MustCompile(`(?m)^(ZooKeeper -server .*|\t.*)\n`)
 	numbers = regexp.MustCompile(`For input string: "x".*(\n\tat .*)*`)
-	event   = regexp.MustCompile(`\nWATCHER::\n\nWatchedEvent state:(\S+) type:(\S+) path:(\S+)\n`)
+	// Kafka's shell prints an event in two calls on a thread of its own, so the output of a command
+	// can come between them.
+	heading = regexp.MustCompile(`\nWATCHER::\n`)
+	event   = regexp.MustCompile(`\nWatchedEvent state:(\S+) type:(\S+) path:(\S+)\n`)
 )
 
 // normalize removes what differs between runs: times, warnings about a missing logger, the list of
 // commands, and the position of events.
 func normalize(text, server string) (rest string, events []string) {
 	text = strings.ReplaceAll(text, server, "SERVER")
+	for _, m := range event.FindAllStringSubmatch(text, -1) {
+		events = append(events, strings.Join(m[1:], " "))
+	}
+	for range heading.FindAllString(text, -1) {
+		events = append(events, "heading")
+	}
+	slices.Sort(events)
+	text = heading.ReplaceAllString(event.ReplaceAllString(text, ""), "")
 	text = slf4j.ReplaceAllString(text, "")
 	text = usage.ReplaceAllString(text, "")
 	text = dates.ReplaceAllString(text, "$1 = DATE")
@@ -100,11 +111,15 @@ func normalize(text, server string) (rest string, events []string) {
 		slices.Sort(names)
 		return fmt.Sprint(names)
 	})
-	for _, m := range event.FindAllStringSubmatch(text, -1) {
-		events = append(events, strings.Join(m[1:], " "))
-	}
-	slices.Sort(events)
-	return event.ReplaceAllString(text, ""), events
+	return text, events
+}
+
+func TestAnEventMaySurroundTheOutputOfACommand(t *testing.T) {
+	want, wantEvents := normalize("start\n"+connected+"[a]\nend\n", "server")
+	got, gotEvents := normalize("start\n\nWATCHER::\n[a]\n\nWatchedEvent state:SyncConnected type:None path:null\nend\n", "server")
+	require.Equal(t, "start\n[a]\nend\n", want)
+	require.Equal(t, want, got)
+	require.Equal(t, wantEvents, gotEvents)
 }
 
 // The same lines go to this shell and to Kafka's, each with a server of its own; both streams, the
