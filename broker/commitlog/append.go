@@ -92,37 +92,46 @@ func (l *Log) AppendAsLeader(records []byte, leaderEpoch int32, o AppendOptions)
 		return info, err
 	}
 	c := l.Config()
+	ap := leaderAppend{l: l, c: c, epoch: leaderEpoch, AppendOptions: o}
 	if magic, ok := record.PeekMagic(records); c.Format != FormatV2 || !o.RequireV2 && (!ok || magic != 2) {
-		err = l.appendLegacy(records, leaderEpoch, c, o, &info)
+		err = ap.appendLegacy(records, &info)
 		if err == nil && magic != c.Format.Magic() {
 			l.env.metrics.converted.Add(int64(info.Count))
 		}
 		return info, err
 	}
 	var res record.Result
-	b, err := l.parseSingleBatch(records, c)
+	b, err := ap.parseSingleBatch(records)
 	if err == nil {
-		b, res, err = l.validate(b, c, o.Origin)
+		b, res, err = ap.validate(b)
 	}
 	if err != nil {
 		err = info.reject(err)
 		return info, err
 	}
-	err = l.appendOne(b, res, leaderEpoch, c, o, &info)
+	err = ap.appendOne(b, res, &info)
 	return info, err
 }
 
+// leaderAppend is one call of AppendAsLeader. It uses one config throughout.
+type leaderAppend struct {
+	l     *Log
+	c     *Config
+	epoch int32
+	AppendOptions
+}
+
 // appendOne appends a validated batch, and then flushes the log if flush.messages requires it.
-func (l *Log) appendOne(b record.Batch, res record.Result, leaderEpoch int32, c *Config, o AppendOptions, info *AppendInfo) error {
-	if err := l.syncCreation(); err != nil {
+func (ap *leaderAppend) appendOne(b record.Batch, res record.Result, info *AppendInfo) error {
+	if err := ap.l.syncCreation(); err != nil {
 		return err
 	}
-	flush, err := l.appendBatch(b, res, leaderEpoch, c, o, info)
+	flush, err := ap.appendBatch(b, res, info)
 	if err != nil {
 		return info.reject(err)
 	}
 	if flush {
-		return l.Flush()
+		return ap.l.Flush()
 	}
 	return nil
 }
@@ -140,7 +149,7 @@ func (info *AppendInfo) reject(err error) error {
 }
 
 // parseSingleBatch takes the single batch out of what a client sent and checks its size and CRC.
-func (l *Log) parseSingleBatch(records []byte, c *Config) (record.Batch, error) {
+func (ap *leaderAppend) parseSingleBatch(records []byte) (record.Batch, error) {
 	if magic, ok := record.PeekMagic(records); ok && magic != 2 {
 		return nil, invalidRecord("Produce requests are only allowed to contain record batches with magic version 2")
 	}
@@ -152,12 +161,12 @@ func (l *Log) parseSingleBatch(records []byte, c *Config) (record.Batch, error) 
 		return nil, fmt.Errorf("%w: %w", kerr.CorruptMessage, err)
 	case len(rest) > 0:
 		return nil, invalidRecord("Produce requests are only allowed to contain exactly one record batch per partition")
-	case b.Size() > int(c.MaxMessageBytes):
+	case b.Size() > int(ap.c.MaxMessageBytes):
 		return nil, fmt.Errorf("%w: the record batch size in the append to %s is %d bytes which exceeds the maximum configured value of %d",
-			kerr.MessageTooLarge, l.tp, b.Size(), c.MaxMessageBytes)
+			kerr.MessageTooLarge, ap.l.tp, b.Size(), ap.c.MaxMessageBytes)
 	}
 	if err := b.CheckCRC(); err != nil {
-		return nil, fmt.Errorf("%w: in the append to %s: %w", kerr.CorruptMessage, l.tp, err)
+		return nil, fmt.Errorf("%w: in the append to %s: %w", kerr.CorruptMessage, ap.l.tp, err)
 	}
 	return b, nil
 }
@@ -168,64 +177,63 @@ func invalidRecord(message string) error {
 
 // validate validates the records and returns the batch to write. That is a new batch if the topic
 // requires another compression codec.
-func (l *Log) validate(b record.Batch, c *Config, origin Origin) (record.Batch, record.Result, error) {
-	res, err := record.Validate(b, l.validationRules(c, origin))
+func (ap *leaderAppend) validate(b record.Batch) (record.Batch, record.Result, error) {
+	res, err := record.Validate(b, ap.validationRules())
 	if err != nil {
 		return nil, res, err
 	}
-	if c.Compression.Producer || b.Codec() == c.Compression.Codec || b.IsControl() {
+	if ap.c.Compression.Producer || b.Codec() == ap.c.Compression.Codec || b.IsControl() {
 		return b, res, nil
 	}
-	b, err = b.Recompress(c.Compression.Codec, c.Compression.Level, l.env.limits)
+	b, err = b.Recompress(ap.c.Compression.Codec, ap.c.Compression.Level, ap.l.env.limits)
 	if err != nil {
 		return nil, res, err
 	}
-	return b, res, l.checkConvertedSize(b.Size(), c)
+	return b, res, ap.checkConvertedSize(b.Size())
 }
 
 // checkConvertedSize checks max.message.bytes for a batch or message that the broker has converted
 // or recompressed.
-func (l *Log) checkConvertedSize(size int, c *Config) error {
-	if size > int(c.MaxMessageBytes) {
+func (ap *leaderAppend) checkConvertedSize(size int) error {
+	if size > int(ap.c.MaxMessageBytes) {
 		return fmt.Errorf("%w: message batch size is %d bytes in append to partition %s which exceeds the maximum configured size of %d",
-			kerr.MessageTooLarge, size, l.tp, c.MaxMessageBytes)
+			kerr.MessageTooLarge, size, ap.l.tp, ap.c.MaxMessageBytes)
 	}
 	return nil
 }
 
-func (l *Log) validationRules(c *Config, origin Origin) record.Rules {
+func (ap *leaderAppend) validationRules() record.Rules {
 	return record.Rules{
-		Partition: l.tp.String(), AllowControl: origin != Client, RequireKey: c.CleanupCompact,
-		CheckTimestamps: !c.LogAppendTime, Now: l.env.nowMs(), BeforeMax: c.TimestampBefore, AfterMax: c.TimestampAfter,
-		Limits: l.env.limits,
+		Partition: ap.l.tp.String(), AllowControl: ap.Origin != Client, RequireKey: ap.c.CleanupCompact,
+		CheckTimestamps: !ap.c.LogAppendTime, Now: ap.l.env.nowMs(), BeforeMax: ap.c.TimestampBefore, AfterMax: ap.c.TimestampAfter,
+		Limits: ap.l.env.limits,
 	}
 }
 
 // checkLeaderEpoch rejects an append with a leader epoch older than the log's latest.
-func (l *Log) checkLeaderEpoch(epoch int32) error {
-	if err := l.Err(); err != nil {
+func (ap *leaderAppend) checkLeaderEpoch() error {
+	if err := ap.l.Err(); err != nil {
 		return err
 	}
-	if latest, ok := l.LatestEpoch(); ok && epoch < latest {
+	if latest, ok := ap.l.LatestEpoch(); ok && ap.epoch < latest {
 		return fmt.Errorf("%w: append to %s with leader epoch %d, but the log's latest epoch is %d",
-			kerr.FencedLeaderEpoch, l.tp, epoch, latest)
+			kerr.FencedLeaderEpoch, ap.l.tp, ap.epoch, latest)
 	}
 	return nil
 }
 
 // appendBatch is the part of a leader's append that holds the log's lock (step 2 above).
-func (l *Log) appendBatch(
-	b record.Batch, res record.Result, leaderEpoch int32, c *Config, o AppendOptions, info *AppendInfo,
-) (flush bool, err error) {
+func (ap *leaderAppend) appendBatch(b record.Batch, res record.Result, info *AppendInfo) (flush bool, err error) {
+	l := ap.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.checkLeaderEpoch(leaderEpoch); err != nil {
+	if err := ap.checkLeaderEpoch(); err != nil {
 		return false, err
 	}
 	p := &l.mu.producers
-	if o.Origin == Client {
-		if b.HasProducerID() && l.damageList().AwaitsProducers() {
-			return false, l.errStaleProducers()
+	if ap.Origin == Client {
+		if b.HasProducerID() && l.damage.list().AwaitsProducers() {
+			return false, l.damage.errStaleProducers()
 		}
 		if old, ok := p.Duplicate(b); ok {
 			*info = l.nothingAppended()
@@ -236,44 +244,44 @@ func (l *Log) appendBatch(
 			return false, nil
 		}
 	}
-	if o.RequireVerification && b.IsTransactional() && !b.IsControl() {
+	if ap.RequireVerification && b.IsTransactional() && !b.IsControl() {
 		known := p.ByID[b.ProducerID()]
-		if (known == nil || known.TxnStart == noOffset) && !p.Verified(b.ProducerID(), (*producerstate.Guard)(o.Verification)) {
+		if (known == nil || known.TxnStart == noOffset) && !p.Verified(b.ProducerID(), (*producerstate.Guard)(ap.Verification)) {
 			return false, fmt.Errorf("%w: record was not part of an ongoing transaction", kerr.InvalidTxnState)
 		}
 	}
 	end := l.end.Load()
 	b.SetBaseOffset(end.Offset)
-	b.SetPartitionLeaderEpoch(leaderEpoch)
+	b.SetPartitionLeaderEpoch(ap.epoch)
 	maxTime, appendTime := res.MaxTimestamp, record.NoTimestamp
-	if c.LogAppendTime {
+	if ap.c.LogAppendTime {
 		appendTime = l.env.nowMs()
 		maxTime = appendTime
 	}
-	b.SetMaxTimestamp(maxTime, c.LogAppendTime)
+	b.SetMaxTimestamp(maxTime, ap.c.LogAppendTime)
 
-	if err := l.checkFitsSegment(b.Size(), c); err != nil {
+	if err := ap.checkFitsSegment(b.Size()); err != nil {
 		return false, err
 	}
-	if err := l.writeLocked(b, []appendEntry{batchEntry(b, 0)}, c, o.Origin); err != nil {
+	if err := l.writeLocked(b, []appendEntry{batchEntry(b, 0)}, ap.c, ap.Origin); err != nil {
 		return false, err
 	}
-	l.setEpochs(l.epochs.load().Assign(leaderEpoch, b.BaseOffset()))
+	l.setEpochs(l.epochs.load().Assign(ap.epoch, b.BaseOffset()))
 
 	info.FirstOffset, info.LastOffset = b.BaseOffset(), b.LastOffset()
 	info.LogAppendTime, info.LogStartOffset = appendTime, l.StartOffset()
 	info.MaxTimestamp, info.OffsetOfMaxTimestamp = maxTime, b.BaseOffset()+int64(res.OffsetDeltaOfMax)
-	if c.LogAppendTime {
+	if ap.c.LogAppendTime {
 		info.OffsetOfMaxTimestamp = b.BaseOffset()
 	}
 	info.Bytes, info.Count, info.End = b.Size(), res.Count, l.EndPosition()
-	return l.flushMessagesReached(c), nil
+	return l.flushMessagesReached(ap.c), nil
 }
 
-func (l *Log) checkFitsSegment(size int, c *Config) error {
-	if size > int(c.SegmentBytes) {
+func (ap *leaderAppend) checkFitsSegment(size int) error {
+	if size > int(ap.c.SegmentBytes) {
 		return fmt.Errorf("%w: message batch size is %d bytes in append to partition %s, which exceeds the maximum configured segment size of %d",
-			kerr.RecordListTooLarge, size, l.tp, c.SegmentBytes)
+			kerr.RecordListTooLarge, size, ap.l.tp, ap.c.SegmentBytes)
 	}
 	return nil
 }

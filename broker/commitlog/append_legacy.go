@@ -26,34 +26,34 @@ import (
 // with the same records.
 
 // appendLegacy is like AppendAsLeader, but for records or a log in a legacy format.
-func (l *Log) appendLegacy(records []byte, leaderEpoch int32, c *Config, o AppendOptions, info *AppendInfo) error {
+func (ap *leaderAppend) appendLegacy(records []byte, info *AppendInfo) error {
 	if magic, ok := record.PeekMagic(records); ok && magic == 2 {
-		return l.appendDowngraded(records, leaderEpoch, c, o, info)
+		return ap.appendDowngraded(records, info)
 	}
-	set, err := l.parseLegacyMessages(records, c)
+	set, err := ap.parseLegacyMessages(records)
 	if err != nil {
 		return info.reject(err)
 	}
 	switch {
-	case len(set) == 0 && o.RequireV2:
-		_, err := l.parseSingleBatch(records, c)
+	case len(set) == 0 && ap.RequireV2:
+		_, err := ap.parseSingleBatch(records)
 		return info.reject(err)
 	case len(set) == 0:
 		return nil // an empty record set is valid before Produce version 3
-	case c.Format == FormatV2:
-		return l.appendUpgraded(set, leaderEpoch, c, o, info)
+	case ap.c.Format == FormatV2:
+		return ap.appendUpgraded(set, info)
 	}
 	var list recordList
-	res, err := record.ValidateMessages(set, l.validationRules(c, o.Origin), list.add)
+	res, err := record.ValidateMessages(set, ap.validationRules(), list.add)
 	if err != nil {
 		return info.reject(err)
 	}
-	return l.appendRecordsAsLegacy(list, res, c.targetCodec(set[0].Codec()), leaderEpoch, c, info)
+	return ap.appendRecordsAsLegacy(list, res, ap.c.targetCodec(set[0].Codec()), info)
 }
 
 // parseLegacyMessages parses a legacy message set and checks sizes and checksums. As in Kafka, an
 // incomplete message ends the set and is ignored.
-func (l *Log) parseLegacyMessages(records []byte, c *Config) ([]record.Message, error) {
+func (ap *leaderAppend) parseLegacyMessages(records []byte) ([]record.Message, error) {
 	var set []record.Message
 	for {
 		m, rest, err := record.NextMessage(records)
@@ -61,13 +61,13 @@ func (l *Log) parseLegacyMessages(records []byte, c *Config) ([]record.Message, 
 		case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
 			return set, nil
 		case err != nil:
-			return nil, fmt.Errorf("%w: in the append to %s: %w", kerr.CorruptMessage, l.tp, err)
-		case len(m) > int(c.MaxMessageBytes):
+			return nil, fmt.Errorf("%w: in the append to %s: %w", kerr.CorruptMessage, ap.l.tp, err)
+		case len(m) > int(ap.c.MaxMessageBytes):
 			return nil, fmt.Errorf("%w: the message size in the append to %s is %d bytes which exceeds the maximum configured value of %d",
-				kerr.MessageTooLarge, l.tp, len(m), c.MaxMessageBytes)
+				kerr.MessageTooLarge, ap.l.tp, len(m), ap.c.MaxMessageBytes)
 		}
 		if err := m.CheckCRC(); err != nil {
-			return nil, fmt.Errorf("%w: in the append to %s: %w", kerr.CorruptMessage, l.tp, err)
+			return nil, fmt.Errorf("%w: in the append to %s: %w", kerr.CorruptMessage, ap.l.tp, err)
 		}
 		set, records = append(set, m), rest
 	}
@@ -86,12 +86,12 @@ func (c *Config) targetCodec(codec record.Codec) Compression {
 var upgradeBuffers = sync.Pool{New: func() any { return new(record.Room) }}
 
 // appendUpgraded up-converts messages to one batch and appends it.
-func (l *Log) appendUpgraded(set []record.Message, leaderEpoch int32, c *Config, o AppendOptions, info *AppendInfo) error {
-	target := c.targetCodec(set[0].Codec())
+func (ap *leaderAppend) appendUpgraded(set []record.Message, info *AppendInfo) error {
+	target := ap.c.targetCodec(set[0].Codec())
 	room := upgradeBuffers.Get().(*record.Room)
 	defer upgradeBuffers.Put(room)
 	build := record.NewBuilder(record.BuilderOptions{Codec: target.Codec, Level: target.Level, Room: room})
-	res, err := record.ValidateMessages(set, l.validationRules(c, o.Origin), func(r *record.Record) {
+	res, err := record.ValidateMessages(set, ap.validationRules(), func(r *record.Record) {
 		build.Append(r.Timestamp, r.Key, r.Value)
 	})
 	if err != nil {
@@ -99,40 +99,40 @@ func (l *Log) appendUpgraded(set []record.Message, leaderEpoch int32, c *Config,
 	}
 	b, err := build.Build()
 	if err == nil {
-		err = l.checkConvertedSize(b.Size(), c)
+		err = ap.checkConvertedSize(b.Size())
 	}
 	if err != nil {
 		return info.reject(err)
 	}
-	return l.appendOne(b, res, leaderEpoch, c, o, info)
+	return ap.appendOne(b, res, info)
 }
 
 // appendDowngraded down-converts a batch to messages and appends them.
-func (l *Log) appendDowngraded(records []byte, leaderEpoch int32, c *Config, o AppendOptions, info *AppendInfo) error {
-	b, err := l.parseSingleBatch(records, c)
+func (ap *leaderAppend) appendDowngraded(records []byte, info *AppendInfo) error {
+	b, err := ap.parseSingleBatch(records)
 	if err != nil {
 		return info.reject(err)
 	}
 	if b.IsTransactional() || b.HasProducerID() || b.IsControl() {
 		return fmt.Errorf("%w: idempotent and transactional records cannot be used with magic version %d",
-			kerr.UnsupportedForMessageFormat, c.Format.Magic())
+			kerr.UnsupportedForMessageFormat, ap.c.Format.Magic())
 	}
-	res, err := record.Validate(b, l.validationRules(c, o.Origin))
+	res, err := record.Validate(b, ap.validationRules())
 	if err != nil {
 		return info.reject(err)
 	}
 	var list recordList
-	for r, err := range b.Records(l.env.limits) {
+	for r, err := range b.Records(ap.l.env.limits) {
 		if err == nil && len(r.Headers) > 0 { // reject the batch rather than drop its headers
 			err = fmt.Errorf("%w: magic version %d does not support record headers",
-				kerr.UnsupportedForMessageFormat, c.Format.Magic())
+				kerr.UnsupportedForMessageFormat, ap.c.Format.Magic())
 		}
 		if err != nil {
 			return info.reject(err)
 		}
 		list.add(&r)
 	}
-	return l.appendRecordsAsLegacy(list, res, c.targetCodec(b.Codec()), leaderEpoch, c, info)
+	return ap.appendRecordsAsLegacy(list, res, ap.c.targetCodec(b.Codec()), info)
 }
 
 // recordList holds copies of records, independent of the buffer that they were read from.
@@ -143,39 +143,36 @@ func (l *recordList) add(r *record.Record) {
 }
 
 // appendRecordsAsLegacy writes records to a log of an old format.
-func (l *Log) appendRecordsAsLegacy(
-	list recordList, res record.Result, codec Compression, leaderEpoch int32, c *Config, info *AppendInfo,
-) error {
+func (ap *leaderAppend) appendRecordsAsLegacy(list recordList, res record.Result, codec Compression, info *AppendInfo) error {
 	if codec.Codec >= record.Zstd {
 		return info.reject(&record.Invalid{Err: kerr.UnsupportedCompressionType,
-			Message: fmt.Sprintf("%s compression is not supported for magic %d", codec.Codec, c.Format.Magic())})
+			Message: fmt.Sprintf("%s compression is not supported for magic %d", codec.Codec, ap.c.Format.Magic())})
 	}
-	if err := l.syncCreation(); err != nil {
+	if err := ap.l.syncCreation(); err != nil {
 		return err
 	}
-	flush, err := l.appendMessages(list, res, codec, leaderEpoch, c, info)
+	flush, err := ap.appendMessages(list, res, codec, info)
 	if err != nil {
 		return info.reject(err)
 	}
 	if flush {
-		err = l.Flush()
+		err = ap.l.Flush()
 	}
 	return err
 }
 
 // appendMessages is the part of a leader's append that holds the log's lock (step 2 in append.go),
 // for a log in format v0 or v1.
-func (l *Log) appendMessages(
-	list recordList, res record.Result, codec Compression, leaderEpoch int32, c *Config, info *AppendInfo,
-) (flush bool, err error) {
+func (ap *leaderAppend) appendMessages(list recordList, res record.Result, codec Compression, info *AppendInfo) (flush bool, err error) {
+	l := ap.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.checkLeaderEpoch(leaderEpoch); err != nil {
+	if err := ap.checkLeaderEpoch(); err != nil {
 		return false, err
 	}
-	o := record.MessageOptions{Magic: c.Format.Magic(), Codec: codec.Codec, Level: codec.Level}
+	o := record.MessageOptions{Magic: ap.c.Format.Magic(), Codec: codec.Codec, Level: codec.Level}
 	appendTime := record.NoTimestamp
-	if c.LogAppendTime {
+	if ap.c.LogAppendTime {
 		appendTime = l.env.nowMs()
 		o.AppendTime = &appendTime
 	}
@@ -189,11 +186,11 @@ func (l *Log) appendMessages(
 	if err != nil {
 		return false, err
 	}
-	entries, err := l.splitEncodedMessages(data, c)
+	entries, err := ap.splitEncodedMessages(data)
 	if err != nil {
 		return false, err
 	}
-	if err := l.writeLocked(data, entries, c, Client); err != nil {
+	if err := l.writeLocked(data, entries, ap.c, Client); err != nil {
 		return false, err
 	}
 	l.setEpochs(nil, len(l.epochs.load()) > 0)
@@ -201,20 +198,20 @@ func (l *Log) appendMessages(
 	info.FirstOffset, info.LastOffset = first, first+int64(len(list))-1
 	info.LogAppendTime, info.LogStartOffset = appendTime, l.StartOffset()
 	info.MaxTimestamp, info.OffsetOfMaxTimestamp = res.MaxTimestamp, first+int64(res.OffsetDeltaOfMax)
-	if c.LogAppendTime {
+	if ap.c.LogAppendTime {
 		info.MaxTimestamp, info.OffsetOfMaxTimestamp = appendTime, first
 	}
 	info.Bytes, info.Count, info.End = len(data), len(list), l.EndPosition()
-	return l.flushMessagesReached(c), nil
+	return l.flushMessagesReached(ap.c), nil
 }
 
 // splitEncodedMessages splits newly encoded messages into entries, and checks their sizes.
-func (l *Log) splitEncodedMessages(data []byte, c *Config) ([]appendEntry, error) {
+func (ap *leaderAppend) splitEncodedMessages(data []byte) ([]appendEntry, error) {
 	var entries []appendEntry
 	for rest := data; len(rest) > 0; {
 		m, next, err := record.NextMessage(rest)
 		if err == nil {
-			err = l.checkConvertedSize(len(m), c)
+			err = ap.checkConvertedSize(len(m))
 		}
 		if err != nil {
 			return nil, err
@@ -222,5 +219,5 @@ func (l *Log) splitEncodedMessages(data []byte, c *Config) ([]appendEntry, error
 		entries = append(entries, messageEntry(m, int64(len(data)-len(rest))))
 		rest = next
 	}
-	return entries, l.checkFitsSegment(len(data), c)
+	return entries, ap.checkFitsSegment(len(data))
 }

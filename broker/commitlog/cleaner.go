@@ -46,6 +46,7 @@ func (c CleanerConfig) withDefaults() CleanerConfig {
 
 // cleaningState is what the cleaner remembers of one log.
 type cleaningState struct {
+	l         *Log
 	busy      bool                  // a thread is cleaning the log; guarded by cleaner.mu
 	retryAtMs int64                 // earliest time of the next cleaning; guarded by cleaner.mu
 	failed    atomic.Pointer[error] // why the log is uncleanable
@@ -181,19 +182,19 @@ func (c *cleaner) cleanDirtiest(r *cleanerRun) bool {
 	case logdir.IsFull(err), logdir.LacksDescriptors(err):
 		l.cleaning.retryAtMs = retry
 		l.warnf("Compaction is postponed until there is enough disk space: %v", err)
-	case l.scheduleDamageScan(err):
+	case l.damage.scheduleScan(err):
 		l.cleaning.retryAtMs = retry
 	default:
-		l.markUncleanable(err)
+		l.cleaning.markUncleanable(err)
 	}
 	return true
 }
 
 // markUncleanable stops compacting a log whose cleaning failed: retrying it forever would starve
 // the other logs.
-func (l *Log) markUncleanable(err error) {
-	l.cleaning.failed.Store(&err)
-	logging.Named(l.env.log, logging.Cleaner).WithField("partition", l.tp.String()).
+func (cs *cleaningState) markUncleanable(err error) {
+	cs.failed.Store(&err)
+	logging.Named(cs.l.env.log, logging.Cleaner).WithField("partition", cs.l.tp.String()).
 		Errorf("Marked the partition as uncleanable; it is no longer compacted: %v", err)
 }
 
@@ -209,7 +210,7 @@ func (c *cleaner) choose(nowMs int64) (*Log, compaction.Scope) {
 	var scope compaction.Scope
 	c.m.runTask(cleanerTask, nowMs, func(l *Log) int64 {
 		delete(c.dirty, l)
-		s, due := l.cleanableScope(nowMs)
+		s, due := l.cleaning.cleanableScope(nowMs)
 		if s.Ratio > 0 {
 			c.dirty[l] = s.Ratio
 		}
@@ -234,18 +235,19 @@ func (c *cleaner) choose(nowMs int64) (*Log, compaction.Scope) {
 
 // cleanableScope returns the part of the log that can be cleaned, and when to check again if the
 // log does not change. The caller holds cleaner.mu.
-func (l *Log) cleanableScope(nowMs int64) (scope compaction.Scope, dueMs int64) {
+func (cs *cleaningState) cleanableScope(nowMs int64) (scope compaction.Scope, dueMs int64) {
+	l := cs.l
 	cfg := l.Config()
 	if !cfg.CleanupCompact || l.IsFuture() || l.CleanerError() != nil {
 		return compaction.Scope{}, never
 	}
-	if l.cleaning.busy || l.cleaning.retryAtMs > nowMs || l.blocksCleaning() {
+	if cs.busy || cs.retryAtMs > nowMs || l.damage.blocksCleaning() {
 		return compaction.Scope{}, dueAtNextRun
 	}
-	facts, err := l.compactionInputs(cfg, nowMs)
+	facts, err := cs.compactionInputs(cfg, nowMs)
 	if err != nil {
-		if l.Err() == nil && !errors.Is(err, errLogChanged) && !logdir.LacksDescriptors(err) && !l.scheduleDamageScan(err) {
-			l.markUncleanable(err)
+		if l.Err() == nil && !errors.Is(err, errLogChanged) && !logdir.LacksDescriptors(err) && !l.damage.scheduleScan(err) {
+			cs.markUncleanable(err)
 		}
 		return compaction.Scope{}, dueAtNextRun
 	}
@@ -257,7 +259,8 @@ func (l *Log) cleanableScope(nowMs int64) (scope compaction.Scope, dueMs int64) 
 }
 
 // compactionInputs collects the input for deciding whether the log is cleaned.
-func (l *Log) compactionInputs(c *Config, nowMs int64) (compaction.Facts, error) {
+func (cs *cleaningState) compactionInputs(c *Config, nowMs int64) (compaction.Facts, error) {
+	l := cs.l
 	truncations := l.truncations.Load()
 	stable, list := l.LastStableOffset(), l.segmentList()
 	last := len(list) - 1
@@ -270,7 +273,7 @@ func (l *Log) compactionInputs(c *Config, nowMs int64) (compaction.Facts, error)
 		if list[i+1].base > f.Dirty {
 			var err error
 			if fact.Newest, fact.Oldest, err = s.lagTimestamps(c); err != nil {
-				if !l.stillHasSegments(list[:last], truncations) {
+				if !l.rewriter.stillHasSegments(list[:last], truncations) {
 					err = errLogChanged
 				}
 				return f, err

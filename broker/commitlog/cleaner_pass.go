@@ -31,9 +31,9 @@ type cleanPass struct {
 
 // run cleans the log.
 func (p *cleanPass) run(bytes int64, load float64) error {
-	p.l.rewriteMu.Lock()
-	defer p.l.rewriteMu.Unlock()
-	if p.l.blocksCleaning() {
+	p.l.rewriter.mu.Lock()
+	defer p.l.rewriter.mu.Unlock()
+	if p.l.damage.blocksCleaning() {
 		return errLogChanged
 	}
 	p.truncations = p.l.truncations.Load()
@@ -79,7 +79,7 @@ func (p *cleanPass) checkTxnIndexes() error {
 		if i+1 < len(list) {
 			upTo = min(upTo, list[i+1].base)
 		}
-		if err := p.l.ensureAbortedTxnsIndexed(list, start, upTo); err != nil {
+		if err := p.l.txnCheck.ensureAbortedTxnsIndexed(list, start, upTo); err != nil {
 			return err
 		}
 		if err := p.pace(s.size.Load()); err != nil {
@@ -93,7 +93,7 @@ func (p *cleanPass) checkTxnIndexes() error {
 // cleaning.
 func (p *cleanPass) translateError(err error) error {
 	gone := errors.Is(err, fs.ErrNotExist) || isCorruption(err) || logdir.IsUnreadable(err) || p.l.closed.Load()
-	if err != nil && gone && !p.l.stillHasSegments(p.list, p.truncations) {
+	if err != nil && gone && !p.l.rewriter.stillHasSegments(p.list, p.truncations) {
 		return errLogChanged
 	}
 	return err
@@ -147,7 +147,7 @@ func (p *cleanPass) each(s *segment, from int64, take func(e fileformat.Entry, w
 			return nil
 		}
 		if sc.pos-paced >= int64(p.buffer) {
-			if p.l.truncations.Load() != p.truncations || p.l.closed.Load() || p.l.blocksCleaning() {
+			if p.l.truncations.Load() != p.truncations || p.l.closed.Load() || p.l.damage.blocksCleaning() {
 				return errLogChanged
 			}
 			if err := p.pace(sc.pos - paced); err != nil {
@@ -242,7 +242,7 @@ func (p *cleanPass) copyAll() error {
 // copyGroup merges a group of segments into one.
 func (p *cleanPass) copyGroup(run []*segment, f *compaction.Filter, horizon int64) error {
 	l := p.l
-	f.Start, f.LastBatches = l.StartOffset(), l.lastBatchesOfProducers()
+	f.Start, f.LastBatches = l.StartOffset(), l.cleaning.lastBatchesOfProducers()
 	out := &cleanOutput{
 		files: &l.files, oldest: run[0], modified: run[len(run)-1].modified, interval: int64(p.c.IndexInterval),
 		buffer: p.buffer, pace: p.pace, next: run[0].base,
@@ -282,7 +282,7 @@ func (p *cleanPass) copyGroup(run []*segment, f *compaction.Filter, horizon int6
 		err = l.markGapHarmless(out, p.boundOf(run[len(run)-1]))
 	}
 	if err == nil {
-		err = l.swapIn(run, out, p.truncations)
+		err = l.rewriter.swapIn(run, out, p.truncations)
 	}
 	if err != nil {
 		out.discard()
@@ -294,11 +294,11 @@ func (p *cleanPass) copyGroup(run []*segment, f *compaction.Filter, horizon int6
 
 // lastBatchesOfProducers returns the batches that must be retained to preserve each producer's
 // sequence number.
-func (l *Log) lastBatchesOfProducers() map[int64]compaction.LastBatch {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	lasts := make(map[int64]compaction.LastBatch, len(l.mu.producers.ByID))
-	for id, p := range l.mu.producers.ByID {
+func (cs *cleaningState) lastBatchesOfProducers() map[int64]compaction.LastBatch {
+	cs.l.mu.Lock()
+	defer cs.l.mu.Unlock()
+	lasts := make(map[int64]compaction.LastBatch, len(cs.l.mu.producers.ByID))
+	for id, p := range cs.l.mu.producers.ByID {
 		last, _ := p.Last()
 		lasts[id] = compaction.LastBatch{Offset: last.LastOffset, Epoch: p.Epoch}
 	}

@@ -57,7 +57,7 @@ func (m *Manager) closeDir(d *managedDir) error {
 			return nil
 		}
 		err := logs[i].close()
-		if _, damaged := logs[i].damagedFile(err); damaged && d.err() == nil {
+		if _, damaged := logs[i].damage.fileOf(err); damaged && d.err() == nil {
 			m.log.WithField("partition", logs[i].tp.String()).Errorf("Cannot close the log cleanly: %v", err)
 			unclean.Store(true)
 			return nil
@@ -128,7 +128,7 @@ func (l *Log) close() error {
 	if err != nil {
 		return l.fail(err)
 	}
-	if err := l.saveDamage(); err != nil {
+	if err := l.damage.save(); err != nil {
 		return err
 	}
 	if err := l.flushTo(l.EndOffset, (*segment).syncAll); err != nil {

@@ -43,18 +43,19 @@ func (l *Log) saveCompactedSegmentsFile() error {
 	}
 	list, cleaned := l.segmentList(), l.cleanerCheckpoint.Load()
 	sizes := slices.DeleteFunc(sizesOf(list[:len(list)-1]), func(s fileformat.SegmentSize) bool { return s.Base >= cleaned })
-	return l.rewriteError(logdir.ReplaceFile(l.env.fs, l.Dir(), fileformat.CompactedFile, fileformat.EncodeCompacted(sizes, cleaned)))
+	return l.rewriter.fail(logdir.ReplaceFile(l.env.fs, l.Dir(), fileformat.CompactedFile, fileformat.EncodeCompacted(sizes, cleaned)))
 }
 
 // markChangedSegmentsDamaged adds the segments that differ from the file compacted-segments to the
 // damage list, so that the repair compares them with another replica.
-func (l *Log) markChangedSegmentsDamaged(c checkpoints) error {
-	if c.cleaned <= 0 {
+func (ld *loader) markChangedSegmentsDamaged() error {
+	l := ld.l
+	if ld.c.cleaned <= 0 {
 		return nil
 	}
-	listed, err := readCompactedSegmentsFile(l.env.fs, l.Dir(), c.cleaned)
-	for _, s := range recovery.ChangedSegments(listed, sizesOf(l.segmentList()), c.start, c.cleaned) {
-		if l.damageList().First(s.From, s.To) != nil || l.damageList().Knows(s.From, s.To) {
+	listed, err := readCompactedSegmentsFile(l.env.fs, l.Dir(), ld.c.cleaned)
+	for _, s := range recovery.ChangedSegments(listed, sizesOf(l.segmentList()), ld.c.start, ld.c.cleaned) {
+		if l.damage.list().First(s.From, s.To) != nil || l.damage.list().Knows(s.From, s.To) {
 			continue
 		}
 		r := damagelist.Range{Kind: damagelist.Mismatch}
@@ -64,7 +65,7 @@ func (l *Log) markChangedSegmentsDamaged(c checkpoints) error {
 		r.Damage = Damage{
 			From: s.From, To: s.To, File: l.segmentPath(s.Base, fileformat.LogSuffix), Cause: s.Cause(), Since: l.env.now(),
 		}
-		l.changeDamage(func(list *damagelist.List) { list.Add(r) })
+		l.damage.change(func(list *damagelist.List) { list.Add(r) })
 	}
 	return err
 }
@@ -77,16 +78,16 @@ func (l *Log) markGapHarmless(out *cleanOutput, bound int64) error {
 	if out.next >= bound || out.sparse || bound <= l.cleanerCheckpoint.Load() {
 		return nil
 	}
-	l.changeDamage(func(d *damagelist.List) { d.Accepted = append(d.Accepted, damagelist.Span{From: out.next, To: bound}) })
-	return l.saveDamage()
+	l.damage.change(func(d *damagelist.List) { d.Accepted = append(d.Accepted, damagelist.Span{From: out.next, To: bound}) })
+	return l.damage.save()
 }
 
 // forgetHarmlessGaps removes the gaps that were accepted as harmless from the damage list, once
 // they are below the cleaner's checkpoint. From then on the checkpoint explains them.
 func (l *Log) forgetHarmlessGaps() error {
 	explained := func(a damagelist.Span) bool { return a.To <= l.cleanerCheckpoint.Load() }
-	if slices.ContainsFunc(l.damageList().Accepted, explained) {
-		l.changeDamage(func(d *damagelist.List) { d.Accepted = slices.DeleteFunc(d.Accepted, explained) })
+	if slices.ContainsFunc(l.damage.list().Accepted, explained) {
+		l.damage.change(func(d *damagelist.List) { d.Accepted = slices.DeleteFunc(d.Accepted, explained) })
 	}
-	return l.saveDamage()
+	return l.damage.save()
 }

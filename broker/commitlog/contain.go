@@ -12,12 +12,15 @@ import (
 	"barnabas/broker/commitlog/internal/compaction"
 	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/fileformat"
-	"barnabas/broker/commitlog/internal/logdir"
 )
 
 // Containing damage means replacing a segment that has corrupt bytes with a copy of its good
 // batches. The missing offsets are first written to the damage list, and the corrupt file is moved
 // to the partition's "quarantine" directory.
+
+// inspector examines the files of a log, for the scrubber and after a failed read, and contains
+// the damage that it finds.
+type inspector struct{ l *Log }
 
 // reexamineAfterMs is the minimum time between two examinations of a suspected segment that was
 // found intact. Without this pause, a read that fails for another reason would cause endless
@@ -27,28 +30,28 @@ const reexamineAfterMs = 2000
 // Contain examines the suspected segments and rewrites the damaged ones. Once missing batches are
 // repaired, it also rebuilds the state that was derived without them.
 func (l *Log) Contain() error {
-	d := l.damage.Load()
+	d := l.damage.state.Load()
 	if d == nil {
 		return nil
 	}
-	if !l.rewriteMu.TryLock() {
+	if !l.rewriter.mu.TryLock() {
 		// The cleaner holds the lock. It will notice the damage and abort, so a retry can succeed.
 		return errLogChanged
 	}
-	defer l.rewriteMu.Unlock()
+	defer l.rewriter.mu.Unlock()
 	d.mu.Lock()
 	now := l.env.nowMs()
 	maps.DeleteFunc(d.foundIntactMs, func(_, ms int64) bool { return uint64(now-ms) > reexamineAfterMs })
 	bases := slices.DeleteFunc(slices.Sorted(maps.Keys(d.suspects)), func(base int64) bool { return d.foundIntactMs[base] != 0 })
 	d.mu.Unlock()
 	if len(bases) > 0 {
-		if err := l.restoreDir(); err != nil {
+		if err := l.inspector.restoreDir(); err != nil {
 			return err
 		}
 	}
 	for _, base := range bases {
 		list, rebuilt := d.list.Load(), l.env.damage.rebuilt.Load()
-		if err := l.isolateSegmentDamage(base, ""); err != nil {
+		if err := l.inspector.isolateDamage(base, ""); err != nil {
 			return err
 		}
 		d.mu.Lock()
@@ -58,14 +61,15 @@ func (l *Log) Contain() error {
 		}
 		d.mu.Unlock()
 	}
-	if err := l.rebuildEpochsAndProducers(); err != nil {
+	if err := l.damage.rebuildEpochsAndProducers(); err != nil {
 		return err
 	}
-	return l.saveDamage()
+	return l.damage.save()
 }
 
 // restoreDir makes the partition's directory again if it was removed under the running broker.
-func (l *Log) restoreDir() error {
+func (in inspector) restoreDir() error {
+	l := in.l
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	if err := l.Err(); err != nil {
@@ -74,48 +78,17 @@ func (l *Log) restoreDir() error {
 	if _, err := l.env.fs.Stat(l.Dir()); !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if _, ok := l.damagedFile(&fs.PathError{Path: l.Dir(), Err: fs.ErrNotExist}); !ok {
+	if _, ok := l.damage.fileOf(&fs.PathError{Path: l.Dir(), Err: fs.ErrNotExist}); !ok {
 		return l.parent.Fail(fmt.Errorf("%s: %w", l.Dir(), fs.ErrNotExist))
 	}
-	l.reportRebuilt("the partition's directory", fmt.Errorf("%s is missing", l.Dir()))
+	l.damage.reportRebuilt("the partition's directory", fmt.Errorf("%s is missing", l.Dir()))
 	if err := errors.Join(l.env.fs.MkdirAll(l.Dir(), 0o755), l.env.fs.SyncDir(l.parent.Path)); err != nil {
 		return l.parent.Fail(err)
 	}
 	for _, s := range l.segmentList() {
-		l.suspectSegment(s.base)
+		l.damage.suspect(s.base)
 	}
-	return l.checkSmallFilesLocked()
-}
-
-// segmentState is a snapshot of a segment's size and its bound, which is the next segment's base
-// offset or the log end offset.
-type segmentState struct {
-	*segment
-	size, bound int64
-	active      bool
-	loading     bool  // the log is still loading, so the end offset of its last segment is unknown
-	committed   int64 // the checkpointed high watermark; set only while loading
-	truncations int64
-}
-
-// segmentStateAt returns a snapshot of the segment that contains offset.
-func (l *Log) segmentStateAt(offset int64) segmentState {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	list := l.segmentList()
-	i := floorSegmentIndex(list, offset)
-	return segmentState{
-		segment: list[i], size: list[i].size.Load(), bound: boundOfSegment(list, i, l.EndPosition()),
-		active: i == len(list)-1, truncations: l.truncations.Load(),
-	}
-}
-
-// segmentChanged reports whether the segment was truncated, replaced or deleted since s was taken.
-// The result of examining it is then obsolete.
-func (l *Log) segmentChanged(s segmentState) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.Err() != nil || l.truncations.Load() != s.truncations || !slices.Contains(l.segmentList(), s.segment)
+	return in.checkSmallFilesLocked()
 }
 
 // examinedSegment is a segment with the result of its examination.
@@ -133,8 +106,8 @@ func (x *examinedSegment) damaged() bool { return len(x.bad) > 0 || x.fault != "
 
 // fileFault returns a description of the problem if a segment's file is missing or has the wrong
 // size, and "" otherwise.
-func (l *Log) fileFault(s segmentState) (string, error) {
-	switch info, err := l.env.fs.Stat(l.segmentPath(s.base, fileformat.LogSuffix)); {
+func (in inspector) fileFault(s segmentState) (string, error) {
+	switch info, err := in.l.env.fs.Stat(in.l.segmentPath(s.base, fileformat.LogSuffix)); {
 	case errors.Is(err, fs.ErrNotExist):
 		return "the file is missing", nil
 	case err != nil:
@@ -145,15 +118,15 @@ func (l *Log) fileFault(s segmentState) (string, error) {
 	return "", nil
 }
 
-// scanSegmentForDamage scans a segment for damage through f, which may be nil if the file is gone.
+// scanSegment scans a segment for damage through f, which may be nil if the file is gone.
 // fault is the result of fileFault.
-func (l *Log) scanSegmentForDamage(s segmentState, f io.ReaderAt, fault string, pace func(int) error, audit *indexAudit) (*examinedSegment, error) {
+func (in inspector) scanSegment(s segmentState, f io.ReaderAt, fault string, pace func(int) error, audit *indexAudit) (*examinedSegment, error) {
 	if f == nil {
 		f = bytes.NewReader(nil)
 	}
 	x := &examinedSegment{
 		segmentState: s, reader: &tolerantReader{f: f, pace: pace},
-		path: l.segmentPath(s.segment.base, fileformat.LogSuffix), fault: fault,
+		path: in.l.segmentPath(s.segment.base, fileformat.LogSuffix), fault: fault,
 	}
 	size := s.size
 	// The file is missing or has the wrong size, but the open descriptor may still reach all of its
@@ -170,8 +143,8 @@ func (l *Log) scanSegmentForDamage(s segmentState, f io.ReaderAt, fault string, 
 	}
 	x.examination = &examination{
 		sc:   &scanner{f: x.reader, name: x.path, limit: size, window: walkWindow},
-		base: s.segment.base, bound: s.bound, knownEndOffset: l.recovered.KnownCommitted, committed: s.committed, epochs: l.epochs.load(),
-		density: density{compact: l.Config().CleanupCompact},
+		base: s.segment.base, bound: s.bound, knownEndOffset: in.l.recovered.KnownCommitted, committed: s.committed, epochs: in.l.epochs.load(),
+		density: density{compact: in.l.Config().CleanupCompact},
 		indexed: func(pos int64) bool { _, at := s.indexedUpTo(pos); return at == pos },
 	}
 	if audit != nil {
@@ -189,10 +162,10 @@ func (l *Log) scanSegmentForDamage(s segmentState, f io.ReaderAt, fault string, 
 	return x, nil
 }
 
-// scanOpenSegmentForDamage examines a segment through the file handle that the log uses for it. The
+// scanOpenSegment examines a segment through the file handle that the log uses for it. The
 // file stays open until the caller calls release.
-func (l *Log) scanOpenSegmentForDamage(s segmentState, audit *indexAudit) (x *examinedSegment, release func(), err error) {
-	fault, err := l.fileFault(s)
+func (in inspector) scanOpenSegment(s segmentState, audit *indexAudit) (x *examinedSegment, release func(), err error) {
+	fault, err := in.fileFault(s)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -204,46 +177,39 @@ func (l *Log) scanOpenSegmentForDamage(s segmentState, audit *indexAudit) (x *ex
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, err
 	}
-	if x, err = l.scanSegmentForDamage(s, f, fault, l.stopIfClosed, audit); err != nil {
+	if x, err = in.scanSegment(s, f, fault, in.l.rewriter.stopIfClosed, audit); err != nil {
 		release()
 	}
 	return x, release, err
 }
 
-func (l *Log) stopIfClosed(int) error {
-	if l.env.stopping.Load() {
-		return compaction.ErrStopping
-	}
-	return l.Err()
-}
-
-// isolateSegmentDamage examines the segment at base. It rewrites the segment if it is damaged, and
+// isolateDamage examines the segment at base. It rewrites the segment if it is damaged, and
 // otherwise checks its indexes. fault describes damage that the scrubber saw on disk, which this
-// examination may miss because the page cache still has good data. The caller holds rewriteMu.
-func (l *Log) isolateSegmentDamage(base int64, fault string) error {
+// examination may miss because the page cache still has good data. The caller holds rewriter.mu.
+func (in inspector) isolateDamage(base int64, fault string) error {
 	for {
-		s := l.segmentStateAt(base)
+		s := in.l.rewriter.segmentStateAt(base)
 		if s.base != base || s.notCreated.Load() {
 			return nil
 		}
-		audit := l.newAudit(s)
-		x, release, err := l.scanOpenSegmentForDamage(s, audit)
+		audit := in.newAudit(s)
+		x, release, err := in.scanOpenSegment(s, audit)
 		if err != nil {
-			return l.rewriteError(err)
+			return in.l.rewriter.fail(err)
 		}
 		if x.fault == "" {
 			x.fault = fault
 		}
 		again := false
 		switch {
-		case l.segmentChanged(s):
+		case in.l.rewriter.segmentChanged(s):
 			err = errLogChanged
 		case !x.damaged():
-			err = l.checkIndexesAndSnapshot(x, audit)
+			err = in.checkIndexesAndSnapshot(x, audit)
 		case s.active && s.bound > base:
-			err, again = l.rollForRepair(s), true
+			err, again = in.l.rewriter.rollForRepair(s), true
 		default:
-			err = l.rewriteWithoutDamage(x)
+			err = in.rewriteWithoutDamage(x)
 		}
 		release()
 		if err != nil || !again {
@@ -252,42 +218,17 @@ func (l *Log) isolateSegmentDamage(base int64, fault string) error {
 	}
 }
 
-// rewriteError handles an error of a rewrite. The log directory stays online if a retry may
-// succeed.
-func (l *Log) rewriteError(err error) error {
-	if err == nil || l.Err() != nil || errors.Is(err, errLogChanged) || errors.Is(err, compaction.ErrStopping) ||
-		logdir.IsResourceShortage(err) {
-		return err
-	}
-	return l.fail(err)
-}
-
-// rollForRepair rolls the log if s is the active segment, since only sealed segments can be
-// replaced.
-func (l *Log) rollForRepair(s segmentState) error {
-	l.flushMu.Lock()
-	defer l.flushMu.Unlock()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.Err(); err != nil || l.active() != s.segment || l.EndOffset() == s.base {
-		return err
-	}
-	// Keep the roll from releasing preallocated space, for which it would have to open the damaged
-	// file.
-	s.reserved = false
-	return l.rollLocked(l.EndOffset())
-}
-
 // rewriteWithoutDamage adds the offsets of the bad bytes to the damage list, and replaces the
 // segment with a copy of its good batches.
-func (l *Log) rewriteWithoutDamage(x *examinedSegment) error {
+func (in inspector) rewriteWithoutDamage(x *examinedSegment) error {
+	l := in.l
 	if x.active && !x.loading { // the active segment is empty, and its file is gone
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if x.segment.size.Load() > 0 || l.active() != x.segment {
 			return errLogChanged
 		}
-		l.reportRebuilt("an empty segment", fmt.Errorf("%s: %s", x.path, x.fault))
+		l.damage.reportRebuilt("an empty segment", fmt.Errorf("%s: %s", x.path, x.fault))
 		x.file.Discard(&l.files.Dir, fileformat.FileName(x.base, fileformat.LogSuffix))
 		x.discardIndexFiles()
 		l.dirNeedsSync.Store(true)
@@ -299,49 +240,49 @@ func (l *Log) rewriteWithoutDamage(x *examinedSegment) error {
 		if x.fault != "" {
 			d.Cause = x.fault
 		}
-		if d.From < d.To && d.To != never && !l.damageList().IsLost(d.From, d.To) {
+		if d.From < d.To && d.To != never && !l.damage.list().IsLost(d.From, d.To) {
 			found = append(found, d)
 		}
 	}
 	if len(found) > 0 {
-		l.changeDamage(func(list *damagelist.List) {
+		l.damage.change(func(list *damagelist.List) {
 			for _, d := range found {
 				list.Add(damagelist.Range{Damage: d, Kind: damagelist.Lost, Presumed: true, Reported: true})
 			}
 		})
 		for _, d := range found {
-			l.reportDamageFound(d, "keeping the file in "+l.files.PathOf(QuarantineDir)+" and fetching these offsets from another replica")
+			l.damage.reportFound(d, "keeping the file in "+l.files.PathOf(QuarantineDir)+" and fetching these offsets from another replica")
 		}
 	}
 	if !x.loading {
-		l.markTailGapDamaged(x)
+		in.markTailGapDamaged(x)
 	}
-	if err := l.saveDamage(); err != nil {
+	if err := l.damage.save(); err != nil {
 		return err
 	}
-	if err := l.rewrite(x.segmentState, rewriteOptions{keep: true}, x.eachGood); err != nil {
+	if err := l.rewriter.rewrite(x.segmentState, rewriteOptions{keep: true}, x.eachGood); err != nil {
 		return err
 	}
-	if len(found) == 0 && !l.damageList().Lacks(x.segment.base, x.segmentState.bound) {
-		l.reportRewritten(x)
+	if len(found) == 0 && !l.damage.list().Lacks(x.segment.base, x.segmentState.bound) {
+		in.reportRewritten(x)
 	}
 	return nil
 }
 
 // reportRewritten logs damage that the rewrite removed without losing any offset.
-func (l *Log) reportRewritten(x *examinedSegment) {
+func (in inspector) reportRewritten(x *examinedSegment) {
 	d := Damage{File: x.path, Cause: x.fault}
 	if len(x.bad) > 0 && d.Cause == "" {
 		d.Cause = x.bad[0].cause
 	}
 	if n := len(x.bad); n > 0 && x.bad[n-1].To == never {
 		d.From, d.To = x.next, max(x.next+1, x.knownEndOffset)
-		l.reportDamageFound(d, "the log ends before them, and the file is kept in "+l.files.PathOf(QuarantineDir))
+		in.l.damage.reportFound(d, "the log ends before them, and the file is kept in "+in.l.files.PathOf(QuarantineDir))
 		return
 	}
-	l.reportDamageFound(d, "writing the segment again from its good batches")
-	l.env.damage.repaired.Add(1)
-	l.warnf("Repaired %s without another replica", x.path)
+	in.l.damage.reportFound(d, "writing the segment again from its good batches")
+	in.l.env.damage.repaired.Add(1)
+	in.l.warnf("Repaired %s without another replica", x.path)
 }
 
 // eachGood passes the good batches to take. It reads them again, so it also checks them again.
@@ -377,7 +318,8 @@ func (c *checkedScan) each(take func(e fileformat.Entry, whole []byte) error) er
 
 // markTailGapDamaged adds the offsets between a sealed segment's last batch and the next segment to
 // the damage list, unless compaction may have removed them.
-func (l *Log) markTailGapDamaged(x *examinedSegment) {
+func (in inspector) markTailGapDamaged(x *examinedSegment) {
+	l := in.l
 	from, to := max(x.next, l.StartOffset()), x.segmentState.bound
 	if x.active || l.gapExplained(x.segment, from, to) {
 		return
@@ -388,14 +330,14 @@ func (l *Log) markTailGapDamaged(x *examinedSegment) {
 		x.segment.compacted.Store(true)
 		return
 	}
-	if r := l.damageList().First(from, to); r != nil {
+	if r := l.damage.list().First(from, to); r != nil {
 		// End the gap where r begins: r is a lost segment that startup already put in the damage
 		// list.
 		to = r.From
 	}
 	if from < to {
 		d := Damage{From: from, To: to, File: x.path, Cause: gapCause(x.next, x.segmentState.bound), Since: l.env.now()}
-		l.changeDamage(func(list *damagelist.List) {
+		l.damage.change(func(list *damagelist.List) {
 			list.Add(damagelist.Range{Damage: d, Kind: damagelist.Gap, Presumed: indexed || !compacted && !l.lacksCheckpoints})
 		})
 	}

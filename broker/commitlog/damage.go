@@ -36,7 +36,15 @@ type DamageCounts struct {
 	Rebuilt         int64 // indexes, checkpoints and other files that can be derived again
 }
 
-// damageState tracks the damage of one log. It is allocated only once damage is suspected.
+// damageTracker keeps a log's damage list and suspected segments, and the file "damage".
+type damageTracker struct {
+	l     *Log
+	state atomic.Pointer[damageState] // nil until damage is suspected
+	// The damage file was lost, so every gap has to be checked.
+	listLost atomic.Bool
+}
+
+// damageState is allocated only once damage is suspected.
 type damageState struct {
 	list  atomic.Pointer[damagelist.List]
 	saved atomic.Pointer[damagelist.List] // the content of the damage file; nil if that file is corrupt
@@ -72,34 +80,34 @@ type damageRegistry struct {
 
 var noDamage damagelist.List
 
-func (l *Log) damageList() *damagelist.List {
-	if d := l.damage.Load(); d != nil {
+func (dt *damageTracker) list() *damagelist.List {
+	if d := dt.state.Load(); d != nil {
 		return d.list.Load()
 	}
 	return &noDamage
 }
 
-// withDamage calls change with the log's damage state locked, and then signals the channel that
+// with calls change with the log's damage state locked, and then signals the channel that
 // RepairSignal returns.
-func (l *Log) withDamage(change func(*damageState)) {
-	if l.damage.Load() == nil {
+func (dt *damageTracker) with(change func(*damageState)) {
+	if dt.state.Load() == nil {
 		d := &damageState{suspects: map[int64]bool{}, foundIntactMs: map[int64]int64{}}
 		d.list.Store(&noDamage)
 		d.saved.Store(&noDamage)
-		l.damage.CompareAndSwap(nil, d)
+		dt.state.CompareAndSwap(nil, d)
 	}
-	d := l.damage.Load()
+	d := dt.state.Load()
 	d.mu.Lock()
 	change(d)
 	d.mu.Unlock()
-	l.queueForAllTasks()
+	dt.l.queueForAllTasks()
 
-	r := &l.env.damage
+	r := &dt.l.env.damage
 	r.mu.Lock()
 	if r.logs == nil {
 		r.logs = map[*Log]bool{}
 	}
-	r.logs[l] = true
+	r.logs[dt.l] = true
 	r.mu.Unlock()
 	r.wake()
 }
@@ -111,10 +119,10 @@ func (r *damageRegistry) wake() {
 	}
 }
 
-// changeDamage applies change to a copy of the damage list and publishes the copy. saveDamage makes
+// change applies change to a copy of the damage list and publishes the copy. save makes
 // it durable.
-func (l *Log) changeDamage(change func(*damagelist.List)) {
-	l.withDamage(func(d *damageState) {
+func (dt *damageTracker) change(change func(*damagelist.List)) {
+	dt.with(func(d *damageState) {
 		next := *d.list.Load()
 		next.Ranges, next.Accepted = slices.Clone(next.Ranges), slices.Clone(next.Accepted)
 		change(&next)
@@ -123,18 +131,18 @@ func (l *Log) changeDamage(change func(*damagelist.List)) {
 	})
 }
 
-// clipDamage removes the offsets outside the log from the damage list, after the log's start or end
+// clip removes the offsets outside the log from the damage list, after the log's start or end
 // has moved.
-func (l *Log) clipDamage() {
-	d, start, end := l.damageList(), l.LocalStartOffset(), l.EndOffset()
+func (dt *damageTracker) clip() {
+	d, start, end := dt.list(), dt.l.LocalStartOffset(), dt.l.EndOffset()
 	if r := d.First(0, start); r != nil && r.Kind == damagelist.Start {
-		start = l.StartOffset() // a doubt about the log start offset also concerns remote offsets
+		start = dt.l.StartOffset() // a doubt about the log start offset also concerns remote offsets
 	}
 	outside := func(a damagelist.Span) bool { return a.To <= start || a.To > end }
 	if d.First(0, start) == nil && d.First(end, never) == nil && !slices.ContainsFunc(d.Accepted, outside) {
 		return
 	}
-	l.changeDamage(func(d *damagelist.List) {
+	dt.change(func(d *damagelist.List) {
 		d.Remove(0, start)
 		d.Remove(end, never)
 		d.Accepted = slices.DeleteFunc(d.Accepted, outside)
@@ -144,29 +152,29 @@ func (l *Log) clipDamage() {
 // markStaleIfBatchesMissing marks the producer state, transaction indexes and leader epochs as
 // stale if batches are missing between the end of p and offset end, which the caller is about to
 // replay.
-func (l *Log) markStaleIfBatchesMissing(p *producerstate.State, end int64) {
-	if l.damageList().Lacks(p.End, end) {
-		l.markProducerStateStale(p)
+func (dt *damageTracker) markStaleIfBatchesMissing(p *producerstate.State, end int64) {
+	if dt.list().Lacks(p.End, end) {
+		dt.markProducerStateStale(p)
 	}
 }
 
 // markStaleIfGapFollows is like markStaleIfBatchesMissing, but for a gap after segment s that is
 // not in the damage list yet. p has been replayed to the end of s.
-func (l *Log) markStaleIfGapFollows(s *segment, p *producerstate.State, end int64) {
-	list := l.segmentList()
+func (dt *damageTracker) markStaleIfGapFollows(s *segment, p *producerstate.State, end int64) {
+	list := dt.l.segmentList()
 	i := floorSegmentIndex(list, s.base)
-	if from := max(p.End, s.base); i+1 < len(list) && from < end && len(p.ByID) > 0 && !l.gapExplained(s, from, list[i+1].base) {
-		l.suspectSegment(s.base)
-		l.markProducerStateStale(p)
+	if from := max(p.End, s.base); i+1 < len(list) && from < end && len(p.ByID) > 0 && !dt.l.gapExplained(s, from, list[i+1].base) {
+		dt.suspect(s.base)
+		dt.markProducerStateStale(p)
 	}
 }
 
-func (l *Log) markProducerStateStale(p *producerstate.State) {
+func (dt *damageTracker) markProducerStateStale(p *producerstate.State) {
 	offset := p.End
 	if open, ok := p.FirstUnstable(); ok {
 		offset = min(offset, open.Offset)
 	}
-	l.changeDamage(func(d *damagelist.List) {
+	dt.change(func(d *damagelist.List) {
 		if !d.Stale || offset < d.StaleFrom {
 			d.Stale, d.StaleFrom = true, offset
 		}
@@ -176,7 +184,7 @@ func (l *Log) markProducerStateStale(p *producerstate.State) {
 // Damage lists the ranges that wait for repair.
 func (l *Log) Damage() []Damage {
 	var list []Damage
-	for _, r := range l.damageList().Ranges {
+	for _, r := range l.damage.list().Ranges {
 		if r.Reported {
 			list = append(list, r.Damage)
 		}
@@ -187,7 +195,7 @@ func (l *Log) Damage() []Damage {
 // FirstListed returns the lowest offset in the damage list, whether or not its range has been
 // reported. Reads of that offset fail.
 func (l *Log) FirstListed() (int64, bool) {
-	if r := l.damageList().First(0, never); r != nil {
+	if r := l.damage.list().First(0, never); r != nil {
 		return r.From, true
 	}
 	return 0, false
@@ -196,7 +204,7 @@ func (l *Log) FirstListed() (int64, bool) {
 // NeedsRepair reports whether the log has damage to examine (Contain), offsets to fetch from
 // another replica (BeginRefill) or a log start offset to confirm (StartInDoubt).
 func (l *Log) NeedsRepair() bool {
-	d := l.damage.Load()
+	d := l.damage.state.Load()
 	if d == nil {
 		return false
 	}
@@ -208,8 +216,8 @@ func (l *Log) NeedsRepair() bool {
 
 // blocksCleaning reports whether compaction has to wait for a repair. Compaction would make a
 // damaged range look like an ordinary gap, or drop a tombstone or marker whose records are missing.
-func (l *Log) blocksCleaning() bool {
-	d := l.damage.Load()
+func (dt *damageTracker) blocksCleaning() bool {
+	d := dt.state.Load()
 	if d == nil {
 		return false
 	}
@@ -218,9 +226,9 @@ func (l *Log) blocksCleaning() bool {
 	return len(d.suspects)+len(d.list.Load().Ranges) > 0 || d.list.Load().Stale
 }
 
-func (l *Log) errStaleProducers() error {
+func (dt *damageTracker) errStaleProducers() error {
 	return fmt.Errorf("%w: the producer state of %s is incomplete until its damaged offsets are repaired",
-		kerr.KafkaStorageError, l.tp)
+		kerr.KafkaStorageError, dt.l.tp)
 }
 
 // TakeHandover reports whether a leader with this log should give up leadership because of damage.
@@ -230,7 +238,7 @@ func (l *Log) TakeHandover() (due bool) {
 	if len(l.Damage()) == 0 {
 		return false
 	}
-	d := l.damage.Load()
+	d := l.damage.state.Load()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	due, d.handedOver = !d.handedOver, true
@@ -243,7 +251,7 @@ func (l *Log) SkipDamage(from, to int64) error {
 		return err
 	}
 	var have []string
-	for _, r := range l.damageList().Ranges {
+	for _, r := range l.damage.list().Ranges {
 		if !r.Reported {
 			continue
 		}
@@ -251,7 +259,7 @@ func (l *Log) SkipDamage(from, to int64) error {
 			have = append(have, fmt.Sprintf("%d to %d", r.From, r.To-1))
 			continue
 		}
-		l.changeDamage(func(d *damagelist.List) {
+		l.damage.change(func(d *damagelist.List) {
 			d.Remove(from, to)
 			d.Accepted = append(d.Accepted, damagelist.Span{From: from, To: to})
 		})
@@ -261,7 +269,7 @@ func (l *Log) SkipDamage(from, to int64) error {
 				return err
 			}
 		}
-		return l.saveDamage()
+		return l.damage.save()
 	}
 	return fmt.Errorf("%w: offsets %d to %d of %s are not a damaged range; damaged: %s",
 		kerr.InvalidRequest, from, to-1, l.tp, cmp.Or(strings.Join(have, ", "), "none"))
@@ -296,19 +304,19 @@ func (m *Manager) DamageCounts() DamageCounts {
 	return DamageCounts{Found: r.found.Load(), Repaired: r.repaired.Load(), Rebuilt: r.rebuilt.Load()}
 }
 
-// reportDamageFound counts newly found damage and logs one message about it.
-func (l *Log) reportDamageFound(d Damage, action string) {
-	l.env.damage.found.Add(1)
-	l.withDamage(func(d *damageState) { d.handedOver = false })
+// reportFound counts newly found damage and logs one message about it.
+func (dt *damageTracker) reportFound(d Damage, action string) {
+	dt.l.env.damage.found.Add(1)
+	dt.with(func(d *damageState) { d.handedOver = false })
 	offsets := "no offset is affected"
 	if d.From < d.To {
 		offsets = fmt.Sprintf("offsets %d to %d", d.From, d.To-1)
 	}
-	l.env.log.WithField("partition", l.tp.String()).Errorf("Found damage in %s, %s: %s; %s", d.File, offsets, d.Cause, action)
+	dt.l.env.log.WithField("partition", dt.l.tp.String()).Errorf("Found damage in %s, %s: %s; %s", d.File, offsets, d.Cause, action)
 }
 
 // reportRebuilt counts and logs that a derived file, such as an index, was bad and is rebuilt.
-func (l *Log) reportRebuilt(what string, cause error) {
-	l.env.damage.rebuilt.Add(1)
-	l.warnf("Rebuilding %s: %v", what, cause)
+func (dt *damageTracker) reportRebuilt(what string, cause error) {
+	dt.l.env.damage.rebuilt.Add(1)
+	dt.l.warnf("Rebuilding %s: %v", what, cause)
 }

@@ -25,21 +25,22 @@ func readDamage(f vfs.FS, dir string) (*damagelist.List, error) {
 	return d, nil
 }
 
-func (l *Log) saveDamage() error {
-	if d := l.damage.Load(); d != nil && d.belowStart.Load() {
-		l.env.prepareStartOffsets(l)
+func (dt *damageTracker) save() error {
+	if d := dt.state.Load(); d != nil && d.belowStart.Load() {
+		dt.l.env.prepareStartOffsets(dt.l)
 	}
-	l.flushMu.Lock()
-	defer l.flushMu.Unlock()
-	if err := l.Err(); err != nil {
+	dt.l.flushMu.Lock()
+	defer dt.l.flushMu.Unlock()
+	if err := dt.l.Err(); err != nil {
 		return err
 	}
-	return l.saveDamageLocked()
+	return dt.saveLocked()
 }
 
-// saveDamageLocked writes the damage list if it has changed. The caller holds flushMu.
-func (l *Log) saveDamageLocked() error {
-	d := l.damage.Load()
+// saveLocked writes the damage list if it has changed. The caller holds flushMu.
+func (dt *damageTracker) saveLocked() error {
+	l := dt.l
+	d := dt.state.Load()
 	if d == nil {
 		return nil
 	}

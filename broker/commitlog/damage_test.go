@@ -341,7 +341,7 @@ func TestDeletedDamageDoesNotReturnAsAGapAfterACrash(t *testing.T) {
 	require.NotEmpty(t, l.Damage())
 
 	_, err = l.AdvanceStartOffset(l.Damage()[0].To, "test")
-	require.NoError(t, errors.Join(err, l.saveDamage()))
+	require.NoError(t, errors.Join(err, l.damage.save()))
 	after := openManager(t, afterKill(disk), smallConfig(), m.clock, "/data").log()
 	require.Equal(t, l.StartOffset(), after.StartOffset())
 }

@@ -18,8 +18,8 @@ import (
 
 // Deriving the leader epoch cache and the producer state again while the log is in use.
 
-func (l *Log) epochCacheWasRebuilt() bool {
-	d := l.damage.Load()
+func (dt *damageTracker) epochCacheWasRebuilt() bool {
+	d := dt.state.Load()
 	if d == nil {
 		return false
 	}
@@ -30,30 +30,30 @@ func (l *Log) epochCacheWasRebuilt() bool {
 
 // epochsRestartedAfter reports whether the leader epoch cache lacks the epoch of the batch at
 // offset because, later in the log, the epochs start again from a lower value.
-func (l *Log) epochsRestartedAfter(epoch int32, offset int64) bool {
-	d := l.damage.Load()
+func (dt *damageTracker) epochsRestartedAfter(epoch int32, offset int64) bool {
+	d := dt.state.Load()
 	if d == nil {
 		return false
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.epochsRestarted && l.epochs.load().RestartedAfter(epoch, offset)
+	return d.epochsRestarted && dt.l.epochs.load().RestartedAfter(epoch, offset)
 }
 
-func (l *Log) scheduleEpochRebuild() {
-	if !l.epochCacheWasRebuilt() {
-		l.withDamage(func(d *damageState) { d.epochsNeedRebuild = true })
+func (dt *damageTracker) scheduleEpochRebuild() {
+	if !dt.epochCacheWasRebuilt() {
+		dt.with(func(d *damageState) { d.epochsNeedRebuild = true })
 	}
 }
 
 // rebuildEpochsAndProducers rebuilds the leader epoch cache and the producer state if they are
 // marked as wrong or stale.
-func (l *Log) rebuildEpochsAndProducers() error {
-	d := l.damage.Load()
+func (dt *damageTracker) rebuildEpochsAndProducers() error {
+	d := dt.state.Load()
 	list := d.list.Load()
 	if list.Stale && !list.Lacks(list.StaleFrom, never) {
-		if err := l.deriveProducers(list.StaleFrom); err != nil {
-			return l.rewriteError(err)
+		if err := dt.deriveProducers(list.StaleFrom); err != nil {
+			return dt.l.rewriter.fail(err)
 		}
 	}
 	d.mu.Lock()
@@ -62,12 +62,13 @@ func (l *Log) rebuildEpochsAndProducers() error {
 	if !due {
 		return nil
 	}
-	return l.rewriteError(l.deriveEpochs())
+	return dt.l.rewriter.fail(dt.deriveEpochs())
 }
 
 // deriveProducers rebuilds the producer state by replaying the log from the segment that contains
 // offset from. It blocks appends meanwhile.
-func (l *Log) deriveProducers(from int64) error {
+func (dt *damageTracker) deriveProducers(from int64) error {
+	l := dt.l
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	l.mu.Lock()
@@ -107,20 +108,21 @@ func (l *Log) deriveProducers(from int64) error {
 	p.End, p.Verifications = l.EndOffset(), current.Verifications
 	l.mu.producers = p
 	l.updateUnstableLocked()
-	l.changeDamage(func(d *damagelist.List) { d.Stale = d.Lacks(d.StaleFrom, never) })
+	dt.change(func(d *damagelist.List) { d.Stale = d.Lacks(d.StaleFrom, never) })
 	return nil
 }
 
 // deriveEpochs rebuilds the leader epoch cache from the batch headers. It keeps the entries that
 // the scan cannot see: those in damaged ranges and those of concurrent appends.
-func (l *Log) deriveEpochs() error {
+func (dt *damageTracker) deriveEpochs() error {
+	l := dt.l
 	l.mu.Lock()
 	list, start, end, truncations := l.segmentList(), l.StartOffset(), l.EndPosition(), l.truncations.Load()
 	l.mu.Unlock()
-	damage := l.damageList()
+	damage := dt.list()
 	var found leaderepoch.List
 	for _, s := range list[floorSegmentIndex(list, start):] {
-		if err := l.collectSegmentEpochs(s, l.readableSize(s, end), damage, &found); err != nil {
+		if err := dt.collectSegmentEpochs(s, l.readableSize(s, end), damage, &found); err != nil {
 			return err
 		}
 	}
@@ -140,19 +142,19 @@ func (l *Log) deriveEpochs() error {
 	changed := !slices.Equal(next, old)
 	l.setEpochs(next, changed)
 	l.mu.Unlock()
-	l.withDamage(func(d *damageState) { d.epochsNeedRebuild, d.epochsRebuilt = false, true })
+	dt.with(func(d *damageState) { d.epochsNeedRebuild, d.epochsRebuilt = false, true })
 	if changed {
-		l.reportRebuilt("the leader epoch cache", fmt.Errorf("%s does not match the log", l.files.PathOf(fileformat.EpochFile)))
+		dt.reportRebuilt("the leader epoch cache", fmt.Errorf("%s does not match the log", l.files.PathOf(fileformat.EpochFile)))
 	}
 	return l.flushEpochs()
 }
 
-func (l *Log) collectSegmentEpochs(s *segment, limit int64, damage *damagelist.List, found *leaderepoch.List) error {
+func (dt *damageTracker) collectSegmentEpochs(s *segment, limit int64, damage *damagelist.List, found *leaderepoch.List) error {
 	if limit == 0 {
 		return nil
 	}
 	f, err := s.open()
-	if errors.Is(err, fs.ErrNotExist) && !slices.Contains(l.segmentList(), s) {
+	if errors.Is(err, fs.ErrNotExist) && !slices.Contains(dt.l.segmentList(), s) {
 		return errLogChanged
 	}
 	if err != nil {
@@ -163,7 +165,7 @@ func (l *Log) collectSegmentEpochs(s *segment, limit int64, damage *damagelist.L
 	for {
 		e, _, err := sc.next()
 		if err == io.EOF {
-			return l.stopIfClosed(0)
+			return dt.l.rewriter.stopIfClosed(0)
 		}
 		if err != nil {
 			return err
@@ -172,7 +174,7 @@ func (l *Log) collectSegmentEpochs(s *segment, limit int64, damage *damagelist.L
 			*found = nil
 		} else if r := damage.First(e.Base, e.Last+1); r == nil || r.Kind != damagelist.Mismatch {
 			if latest, _ := found.Latest(); e.Epoch < latest && e.Epoch != leaderepoch.Undefined {
-				l.withDamage(func(d *damageState) { d.epochsRestarted = true })
+				dt.with(func(d *damageState) { d.epochsRestarted = true })
 			}
 			*found, _ = found.Follow(e.Epoch, e.Base)
 		}

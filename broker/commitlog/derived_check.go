@@ -42,19 +42,19 @@ type indexAudit struct {
 }
 
 // newAudit starts the audit of a segment by reading its derived files from disk.
-func (l *Log) newAudit(s segmentState) *indexAudit {
+func (in inspector) newAudit(s segmentState) *indexAudit {
 	a := &indexAudit{
 		base: s.base, wantOffset: noOffset, newest: record.NoTimestamp, indexedTime: record.NoTimestamp, open: openTxns{},
 	}
-	a.next, a.bound, a.compacted = s.base, s.bound, l.mayBeCompacted()
+	a.next, a.bound, a.compacted = s.base, s.bound, in.l.mayBeCompacted()
 	a.accepted = func(bounds damagelist.Span) bool {
-		d := l.damageList()
+		d := in.l.damage.list()
 		return d.Knows(bounds.From, bounds.To) && d.First(bounds.From, bounds.To) == nil
 	}
 	s.mu.Lock()
 	a.offsets, a.times = a.readIndex(s, &s.offsets), a.readIndex(s, &s.times)
 	s.mu.Unlock()
-	if known, err := readSnapshot(l.env.fs, l.Dir(), s.base); err == nil {
+	if known, err := readSnapshot(in.l.env.fs, in.l.Dir(), s.base); err == nil {
 		a.producers.Load(known, s.base, 0, math.MaxInt64)
 		a.exact = true
 	}
@@ -193,44 +193,46 @@ func (a *indexAudit) checkTxnIndexEntries(path string, have []fileformat.Aborted
 
 // checkIndexesAndSnapshot checks the derived files of an examined segment whose batches are good,
 // and rebuilds those that are wrong.
-func (l *Log) checkIndexesAndSnapshot(x *examinedSegment, a *indexAudit) error {
-	l.markTailGapDamaged(x)
-	l.handleEpochMismatches(x)
+func (in inspector) checkIndexesAndSnapshot(x *examinedSegment, a *indexAudit) error {
+	l := in.l
+	in.markTailGapDamaged(x)
+	in.handleEpochMismatches(x)
 	for _, bounds := range a.suspectOffsetRanges {
-		l.markMismatchDamaged(bounds, x.path, "a batch's offsets differ from those in the offset index")
+		l.damage.markMismatch(bounds, x.path, "a batch's offsets differ from those in the offset index")
 	}
-	if l.damageListLost.Load() {
-		l.markInnerGapsDamaged(x)
+	if l.damage.listLost.Load() {
+		in.markInnerGapsDamaged(x)
 	}
 	s := x.segmentState
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
-	if l.segmentChanged(s) {
+	if l.rewriter.segmentChanged(s) {
 		return errLogChanged
 	}
 	if fault := a.finish(s.active); fault != nil {
-		l.reportRebuilt("the indexes of "+x.path, fault)
-		if err := l.rebuildIndexes(s.segment); err != nil {
-			return l.rewriteError(err)
+		l.damage.reportRebuilt("the indexes of "+x.path, fault)
+		if err := in.rebuildIndexes(s.segment); err != nil {
+			return l.rewriter.fail(err)
 		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.checkSnapshotLocked(s.base); err != nil {
+	if err := in.checkSnapshotLocked(s.base); err != nil {
 		return l.parent.Fail(err)
 	}
-	return l.rewriteError(l.checkAbortedFileLocked(x, a))
+	return l.rewriter.fail(in.checkAbortedFileLocked(x, a))
 }
 
-func (l *Log) rebuildIndexes(s *segment) error {
-	if s == l.active() { // blocks appends during the rebuild
-		l.mu.Lock()
-		defer l.mu.Unlock()
+func (in inspector) rebuildIndexes(s *segment) error {
+	if s == in.l.active() { // blocks appends during the rebuild
+		in.l.mu.Lock()
+		defer in.l.mu.Unlock()
 	}
 	return s.rebuildBothIndexes(nil)
 }
 
-func (l *Log) checkSnapshotLocked(offset int64) error {
+func (in inspector) checkSnapshotLocked(offset int64) error {
+	l := in.l
 	if !slices.Contains(l.mu.snapshots, offset) {
 		return nil
 	}
@@ -238,20 +240,20 @@ func (l *Log) checkSnapshotLocked(offset int64) error {
 	if !isCorruption(err) {
 		return err
 	}
-	l.reportRebuilt("producer state from the log when it is needed", err)
+	l.damage.reportRebuilt("producer state from the log when it is needed", err)
 	l.mu.snapshots = slices.DeleteFunc(slices.Clone(l.mu.snapshots), func(o int64) bool { return o == offset })
-	l.snapshotSeen.CompareAndSwap(offset, 0) // LacksFirstSnapshot must notice the removal
+	l.tier.snapshotSeen.CompareAndSwap(offset, 0) // LacksFirstSnapshot must notice the removal
 	l.dirNeedsSync.Store(true)
 	return logdir.RemoveIfExists(l.env.fs, l.segmentPath(offset, fileformat.SnapshotSuffix))
 }
 
-func (l *Log) checkAbortedFileLocked(x *examinedSegment, a *indexAudit) error {
-	s, d := x.segment, l.damageList()
+func (in inspector) checkAbortedFileLocked(x *examinedSegment, a *indexAudit) error {
+	s, d := x.segment, in.l.damage.list()
 	if d.Stale || d.Lacks(s.base, x.segmentState.bound) {
 		return nil // the transaction index is rebuilt after the repair
 	}
-	path := l.segmentPath(s.base, fileformat.TxnIndexSuffix)
-	data, fault := readSmallFile(l.env.fs, path, maxAbortedBytes)
+	path := in.l.segmentPath(s.base, fileformat.TxnIndexSuffix)
+	data, fault := readSmallFile(in.l.env.fs, path, maxAbortedBytes)
 	var have []fileformat.AbortedTxn
 	if fault == nil {
 		have, fault = parseAborted(path, data, s.base)
@@ -260,34 +262,34 @@ func (l *Log) checkAbortedFileLocked(x *examinedSegment, a *indexAudit) error {
 		fault = corruptAt(path, -1, "it has changed on disk")
 	}
 	if fault == nil && !s.abortedRebuilt.Load() {
-		compacted := x.sparse || len(d.Accepted) > 0 || l.mayBeCompacted()
+		compacted := x.sparse || len(d.Accepted) > 0 || in.l.mayBeCompacted()
 		fault = a.checkTxnIndexEntries(path, have, x.segmentState.bound, compacted)
 	}
 	if !isCorruption(fault) {
 		return fault
 	}
-	return l.rebuildAbortedLocked(s, fault)
+	return in.l.txnCheck.rebuildAbortedLocked(s, fault)
 }
 
 // handleEpochMismatches handles batches that disagree with the leader epoch cache. If several
 // consecutive batches disagree, it schedules a rebuild of the cache. A single such batch goes into
 // the damage list.
-func (l *Log) handleEpochMismatches(x *examinedSegment) {
+func (in inspector) handleEpochMismatches(x *examinedSegment) {
 	if x.badEpochs {
-		l.scheduleEpochRebuild()
+		in.l.damage.scheduleEpochRebuild()
 	}
 	for _, odd := range x.epochMismatches {
-		l.markMismatchDamaged(odd, x.path, "a batch's leader epoch differs from that in "+fileformat.EpochFile)
+		in.l.damage.markMismatch(odd, x.path, "a batch's leader epoch differs from that in "+fileformat.EpochFile)
 	}
 }
 
-func (l *Log) markMismatchDamaged(odd damagelist.Span, path, cause string) {
-	odd.From = max(odd.From, l.StartOffset())
-	if odd.From >= odd.To || l.damageList().Knows(odd.From, odd.To) {
+func (dt *damageTracker) markMismatch(odd damagelist.Span, path, cause string) {
+	odd.From = max(odd.From, dt.l.StartOffset())
+	if odd.From >= odd.To || dt.list().Knows(odd.From, odd.To) {
 		return
 	}
-	d := Damage{From: odd.From, To: odd.To, File: path, Cause: cause, Since: l.env.now()}
-	l.changeDamage(func(list *damagelist.List) { list.Add(damagelist.Range{Damage: d, Kind: damagelist.Mismatch}) })
+	d := Damage{From: odd.From, To: odd.To, File: path, Cause: cause, Since: dt.l.env.now()}
+	dt.change(func(list *damagelist.List) { list.Add(damagelist.Range{Damage: d, Kind: damagelist.Mismatch}) })
 }
 
 // DoubtEpochsAbove schedules the log's last batch for comparison with another replica, if it is the
@@ -302,20 +304,20 @@ func (l *Log) DoubtEpochsAbove(epoch int32) {
 	last := epochs[len(epochs)-1]
 	if base, err := l.batchBase(end - 1); err == nil && base == last.Start {
 		list := l.segmentList()
-		l.markMismatchDamaged(damagelist.Span{From: base, To: end}, l.segmentPath(list[floorSegmentIndex(list, base)].base, fileformat.LogSuffix),
+		l.damage.markMismatch(damagelist.Span{From: base, To: end}, l.segmentPath(list[floorSegmentIndex(list, base)].base, fileformat.LogSuffix),
 			fmt.Sprintf("the last batch has leader epoch %d, but at most %d is expected", last.Epoch, epoch))
 	}
 }
 
 // markInnerGapsDamaged adds every offset gap inside the segment to the damage list. It is used
 // after the damage file was lost, when any gap may have been a damaged range.
-func (l *Log) markInnerGapsDamaged(x *examinedSegment) {
+func (in inspector) markInnerGapsDamaged(x *examinedSegment) {
 	for _, gap := range x.gaps {
-		gap.From = max(gap.From, l.StartOffset())
-		if gap.From < gap.To && !l.damageList().Knows(gap.From, gap.To) {
-			d := Damage{From: gap.From, To: gap.To, File: x.path, Cause: "the offsets are missing", Since: l.env.now()}
-			l.changeDamage(func(list *damagelist.List) {
-				list.Add(damagelist.Range{Damage: d, Kind: damagelist.Gap, Presumed: !l.Config().CleanupCompact})
+		gap.From = max(gap.From, in.l.StartOffset())
+		if gap.From < gap.To && !in.l.damage.list().Knows(gap.From, gap.To) {
+			d := Damage{From: gap.From, To: gap.To, File: x.path, Cause: "the offsets are missing", Since: in.l.env.now()}
+			in.l.damage.change(func(list *damagelist.List) {
+				list.Add(damagelist.Range{Damage: d, Kind: damagelist.Gap, Presumed: !in.l.Config().CleanupCompact})
 			})
 		}
 	}

@@ -97,12 +97,12 @@ func TestAHighWatermarkIsNotCheckpointedAheadOfItsLeaderEpoch(t *testing.T) {
 	commit(2)
 	require.NoError(t, m.writeOffsets(m.dirs[0], highWatermarks))
 	l := openManager(t, afterKill(disk), smallConfig(), m.clock, "/data").log()
-	require.Empty(t, l.damageList().Ranges)
+	require.Empty(t, l.damage.list().Ranges)
 	require.EqualValues(t, 1, l.HighWatermark())
 
 	m.CheckpointHighWatermarks()
 	l = openManager(t, afterKill(disk), smallConfig(), m.clock, "/data").log()
-	require.Empty(t, l.damageList().Ranges)
+	require.Empty(t, l.damage.list().Ranges)
 	require.EqualValues(t, 2, l.HighWatermark())
 }
 
@@ -123,7 +123,7 @@ func TestOnlyARecoveredLastBatchIsDoubtedForItsEpoch(t *testing.T) {
 			write(l, 3)
 		}
 		l.DoubtEpochsAbove(2)
-		require.Equal(t, rewritten, len(l.damageList().Ranges) == 0, "rewritten: %v", rewritten)
+		require.Equal(t, rewritten, len(l.damage.list().Ranges) == 0, "rewritten: %v", rewritten)
 	}
 }
 

@@ -142,14 +142,14 @@ func (l *Log) EndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int64)
 func (l *Log) CheckedEndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int64, err error) {
 	epochs := l.epochs.load()
 	foundEpoch, endOffset = epochs.EndOf(epoch, l.EndOffset())
-	if endOffset <= 0 || endOffset >= l.epochs.loadedEnd.Load() || endOffset == l.epochs.confirmed.Load() || l.epochCacheWasRebuilt() {
+	if endOffset <= 0 || endOffset >= l.epochs.loadedEnd.Load() || endOffset == l.epochs.confirmed.Load() || l.damage.epochCacheWasRebuilt() {
 		return foundEpoch, endOffset, nil
 	}
 	for _, offset := range []int64{endOffset - 1, endOffset} {
 		e, s := l.batchAt(offset)
-		if _, agrees := epochs.Agrees(e); s != nil && (!agrees || epochs.StartsInside(e)) && !l.damageList().Knows(e.Base, e.Last+1) {
-			l.suspectSegment(s.base)
-			return -1, -1, l.damageError(fmt.Errorf("%s does not match offset %d", fileformat.EpochFile, e.Base))
+		if _, agrees := epochs.Agrees(e); s != nil && (!agrees || epochs.StartsInside(e)) && !l.damage.list().Knows(e.Base, e.Last+1) {
+			l.damage.suspect(s.base)
+			return -1, -1, l.damage.retriable(fmt.Errorf("%s does not match offset %d", fileformat.EpochFile, e.Base))
 		}
 	}
 	l.epochs.confirmed.Store(endOffset)

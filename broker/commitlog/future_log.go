@@ -42,7 +42,8 @@ const moveCountFile = "replaces"
 // A future log that starts later than the current one, or that a crash left corrupt, is fully
 // truncated.
 func (l *Log) CopyFrom(current *Log, maxBytes int) (copied int, err error) {
-	if err := l.truncateToMatch(current); err != nil {
+	f := futureCopy{l, current}
+	if err := f.truncateToMatch(); err != nil {
 		return 0, err
 	}
 	end := current.EndOffset()
@@ -54,7 +55,7 @@ func (l *Log) CopyFrom(current *Log, maxBytes int) (copied int, err error) {
 	switch {
 	case errors.Is(err, kerr.OffsetOutOfRange), errors.Is(err, kerr.OffsetMovedToTieredStorage):
 		// The next offset to copy is below the current log's local start offset.
-		return 0, l.restartLike(current)
+		return 0, f.restart()
 	case err != nil:
 		return 0, err
 	case r.Bytes > 0:
@@ -70,11 +71,11 @@ func (l *Log) CopyFrom(current *Log, maxBytes int) (copied int, err error) {
 		copied = info.Bytes
 	case l.EndOffset() < end:
 		// Compaction removed all remaining records up to the log end offset.
-		if err := l.skipTo(end); err != nil {
+		if err := f.skipTo(end); err != nil {
 			return 0, err
 		}
 	}
-	l.adoptEpochs(current)
+	f.adoptEpochs()
 	l.SetHighWatermark(current.HighWatermark())
 	if start := min(current.StartOffset(), l.HighWatermark()); start > l.StartOffset() {
 		if _, err := l.AdvanceStartOffset(start, "log start offset of the current replica"); err != nil {
@@ -84,10 +85,14 @@ func (l *Log) CopyFrom(current *Log, maxBytes int) (copied int, err error) {
 	return copied, nil
 }
 
+// futureCopy fills the future log l from the current log.
+type futureCopy struct{ l, current *Log }
+
 // truncateToMatch truncates the future log to where it diverges from the current log. It truncates
 // fully if the two share no records or the future log lacks the beginning: if the current log
 // starts inside a batch, only an empty log accepts that batch.
-func (l *Log) truncateToMatch(current *Log) error {
+func (f futureCopy) truncateToMatch() error {
+	l, current := f.l, f.current
 	if err := current.Err(); err != nil {
 		return err // the current log's offsets may reflect a half-finished change
 	}
@@ -99,7 +104,7 @@ func (l *Log) truncateToMatch(current *Log) error {
 	switch {
 	case l.corrupt.Load() != nil, l.StartOffset() > start, to <= start && l.StartOffset() < end,
 		l.LocalStartOffset() > current.LocalStartOffset():
-		return l.restartLike(current)
+		return f.restart()
 	case to < end:
 		return l.TruncateTo(to)
 	}
@@ -108,7 +113,8 @@ func (l *Log) truncateToMatch(current *Log) error {
 
 // adoptEpochs replaces this future log's leader epochs with those of the current log, trimmed to
 // the offsets that this log has.
-func (l *Log) adoptEpochs(current *Log) {
+func (f futureCopy) adoptEpochs() {
+	l, current := f.l, f.current
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	epochs, _ := current.epochs.load().TruncateEnd(l.EndOffset())
@@ -117,7 +123,8 @@ func (l *Log) adoptEpochs(current *Log) {
 }
 
 // skipTo advances the log end offset over offsets that compaction has removed.
-func (l *Log) skipTo(offset int64) error {
+func (f futureCopy) skipTo(offset int64) error {
+	l := f.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.rollLocked(offset); err != nil {
@@ -135,14 +142,15 @@ func (m *Manager) PromoteFuture(tp TopicPartition) (*Log, error) {
 	if next == nil || old == nil {
 		return nil, fmt.Errorf("%w: %s has no future log", kerr.ReplicaNotAvailable, tp)
 	}
-	if err := next.truncateToMatch(old); err != nil {
+	f := futureCopy{next, old}
+	if err := f.truncateToMatch(); err != nil {
 		return nil, err
 	}
 	if next.EndOffset() != old.EndOffset() || next.StartOffset() > old.StartOffset() {
 		return nil, fmt.Errorf("the future log of %s holds offsets %d to %d, the current one %d to %d", tp,
 			next.StartOffset(), next.EndOffset(), old.StartOffset(), old.EndOffset())
 	}
-	if err := next.copyStateFrom(old); err != nil {
+	if err := f.copyState(); err != nil {
 		return nil, err
 	}
 	moves, err := readMoveCount(old)
@@ -176,9 +184,10 @@ func (m *Manager) PromoteFuture(tp TopicPartition) (*Log, error) {
 	return next, nil
 }
 
-// copyStateFrom durably gives a future log the state that copying records does not: the latest high
+// copyState durably gives a future log the state that copying records does not: the latest high
 // watermark and start offset, and the epochs of leaders that wrote no records (H06).
-func (l *Log) copyStateFrom(old *Log) error {
+func (f futureCopy) copyState() error {
+	l, old := f.l, f.current
 	l.SetHighWatermark(old.HighWatermark())
 	if _, err := l.AdvanceStartOffset(old.StartOffset(), "log start offset of the current replica"); err != nil {
 		return err

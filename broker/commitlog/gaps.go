@@ -63,13 +63,13 @@ func (c checkpoints) mayBeTorn() bool { return c.listed && !c.clean }
 // the offset gaps that this load accepted, so that the next recovery does not truncate the log at
 // them. This cannot be postponed: the next write of the recovery point checkpoint gives every log a
 // line, and recovery keeps such gaps only in a log without one.
-func (l *Log) checkpointAboveLoadedGaps(c checkpoints) error {
-	if c.mayBeTorn() || l.Segments() == 1 || l.active().base <= c.recoveryPoint {
+func (ld *loader) checkpointAboveLoadedGaps() error {
+	if ld.c.mayBeTorn() || ld.l.Segments() == 1 || ld.l.active().base <= ld.c.recoveryPoint {
 		return nil
 	}
-	l.unflushedGaps.Store(true)
-	l.lacksCheckpoints = true
-	return l.flushSealed()
+	ld.l.unflushedGaps.Store(true)
+	ld.l.lacksCheckpoints = true
+	return ld.l.flushSealed()
 }
 
 // isGapFromPowerFailure reports whether recovery attributes the gap before the segment at base to a
@@ -78,18 +78,18 @@ func (l *Log) checkpointAboveLoadedGaps(c checkpoints) error {
 // Kafka's followers leave compaction gaps between segments, which look the same as a lost segment
 // end. So a compacted log that Kafka was writing keeps its gaps, as it would with Kafka. Such a log
 // is recognized by its preallocated last index.
-func (l *Log) isGapFromPowerFailure(base int64, c checkpoints) (bool, error) {
-	if !c.mayBeTorn() || base <= max(c.recoveryPoint, c.cleaned) {
+func (ld *loader) isGapFromPowerFailure(base int64) (bool, error) {
+	if !ld.c.mayBeTorn() || base <= max(ld.c.recoveryPoint, ld.c.cleaned) {
 		return false, nil
 	}
-	if r := l.damageList().First(base-1, base); r != nil && r.Kind == damagelist.Lost {
+	if r := ld.l.damage.list().First(base-1, base); r != nil && r.Kind == damagelist.Lost {
 		return false, nil // the gap is where a repair removed damaged batches (contain.go)
 	}
-	cfg, last := l.Config(), l.active()
+	cfg, last := ld.l.Config(), ld.l.active()
 	if !cfg.CleanupCompact {
 		return true, nil
 	}
-	f, err := last.offsets.Acquire(&l.files.Dir, fileformat.FileName(last.base, fileformat.IndexSuffix))
+	f, err := last.offsets.Acquire(&ld.l.files.Dir, fileformat.FileName(last.base, fileformat.IndexSuffix))
 	if errors.Is(err, fs.ErrNotExist) {
 		return true, nil
 	}
@@ -104,6 +104,6 @@ func (l *Log) isGapFromPowerFailure(base int64, c checkpoints) (bool, error) {
 	}
 	// Recovery trims the preallocated index, so the next recovery could not tell that Kafka wrote
 	// the log. Have the recovery point moved above the gap.
-	l.unflushedGaps.Store(true)
+	ld.l.unflushedGaps.Store(true)
 	return false, nil
 }

@@ -55,7 +55,7 @@ func TestAKillAfterAMoveKeepsRecordsAfterCompactionGaps(t *testing.T) {
 	disk := vfs.NewCrashFS()
 	m := openManager(t, disk, compactedConfig(), newClock(), "/a", "/b")
 	replicateAt(t, m.log(), 0, 10)
-	require.NoError(t, m.log().skipTo(20))
+	require.NoError(t, futureCopy{l: m.log()}.skipTo(20))
 	next, err := m.GetOrCreate(tp0, TopicID{}, true)
 	require.NoError(t, err)
 	copyTo(t, next, m.log())

@@ -45,47 +45,54 @@ func (c checkpoints) committed() int64 {
 	return 0
 }
 
+// loader opens one log from its files. No other goroutine knows the log yet.
+type loader struct {
+	l *Log
+	c checkpoints
+}
+
 // load opens the log. A *CorruptionError makes this log unusable; any other error is a disk
 // failure.
-func (l *Log) load(c checkpoints) error {
+func (ld *loader) load() error {
+	l := ld.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	plan, err := l.arrangeFiles()
+	plan, err := ld.arrangeFiles()
 	if err != nil {
 		return err
 	}
-	if len(plan.Segments)+len(plan.Snapshots) == 0 && max(c.recoveryPoint, c.start, c.highWatermark, c.cleaned) <= 0 {
-		return l.loadUnused(c)
+	if len(plan.Segments)+len(plan.Snapshots) == 0 && max(ld.c.recoveryPoint, ld.c.start, ld.c.highWatermark, ld.c.cleaned) <= 0 {
+		return ld.loadUnused()
 	}
-	if err := l.loadDamage(plan); err != nil {
+	if err := ld.loadDamage(plan); err != nil {
 		return err
 	}
-	if err := l.openSegments(plan); err != nil {
+	if err := ld.openSegments(plan); err != nil {
 		return err
 	}
-	if err := l.loadTopicID(); err != nil {
+	if err := ld.loadTopicID(); err != nil {
 		return err
 	}
-	l.recoveryPoint.Store(c.recoveryPoint)
-	l.cleanerCheckpoint.Store(c.cleaned)
-	epochs, broken, err := l.loadEpochs()
+	l.recoveryPoint.Store(ld.c.recoveryPoint)
+	l.cleanerCheckpoint.Store(ld.c.cleaned)
+	epochs, broken, err := ld.loadEpochs()
 	if err != nil {
 		return err
 	}
-	c.start = l.checkStartOffset(c, epochs)
-	if err := l.markLostSegmentsDamaged(&plan, c, epochs); err != nil {
+	ld.c.start = ld.checkStartOffset(epochs)
+	if err := ld.markLostSegmentsDamaged(&plan, epochs); err != nil {
 		return err
 	}
-	if err := l.markChangedSegmentsDamaged(c); err != nil {
+	if err := ld.markChangedSegmentsDamaged(); err != nil {
 		return err
 	}
 	if !l.tiered() {
-		l.start.Store(max(c.start, l.segmentList()[0].base))
-	} else if err := l.loadTieredStart(c, epochs); err != nil {
+		l.start.Store(max(ld.c.start, l.segmentList()[0].base))
+	} else if err := ld.loadTieredStart(epochs); err != nil {
 		return err
 	}
-	first := recovery.FirstToCheck(plan.Segments, c.clean, c.recoveryPoint)
-	foundProducers, err := l.reindex(l.segmentList()[:first], plan)
+	first := recovery.FirstToCheck(plan.Segments, ld.c.clean, ld.c.recoveryPoint)
+	foundProducers, err := ld.reindex(l.segmentList()[:first], plan)
 	if err != nil {
 		return err
 	}
@@ -94,20 +101,20 @@ func (l *Log) load(c checkpoints) error {
 			// The leader epoch checkpoint is corrupt, so recover all segments to rebuild it.
 			first = 0
 		}
-		if err := l.recover(first, c, epochs, broken); err != nil {
+		if err := ld.recover(first, epochs, broken); err != nil {
 			return err
 		}
-	} else if err := l.findEnd(c, epochs); err != nil {
+	} else if err := ld.findEnd(epochs); err != nil {
 		return err
 	}
-	if err := l.alignToEnd(c, foundProducers); err != nil {
+	if err := ld.alignToEnd(foundProducers); err != nil {
 		return err
 	}
 	l.epochs.loadedEnd.Store(l.EndOffset())
 	// Leader epochs are checkpointed before high watermarks, so the leader epoch checkpoint has the
 	// epoch of every committed batch. A committed last batch with a higher epoch is therefore
 	// suspect.
-	if latest, known := epochs.Latest(); known && c.highWatermark >= l.EndOffset() {
+	if latest, known := epochs.Latest(); known && ld.c.highWatermark >= l.EndOffset() {
 		l.DoubtEpochsAbove(latest)
 	}
 	for _, name := range plan.Expired {
@@ -119,27 +126,28 @@ func (l *Log) load(c checkpoints) error {
 }
 
 // loadUnused opens a log that was never appended to, and removes its leader epoch checkpoint.
-func (l *Log) loadUnused(c checkpoints) error {
-	l.active().notCreated.Store(true)
-	l.creationUnsynced.Store(true)
-	l.recovered.Ran = !c.clean
+func (ld *loader) loadUnused() error {
+	ld.l.active().notCreated.Store(true)
+	ld.l.creationUnsynced.Store(true)
+	ld.l.recovered.Ran = !ld.c.clean
 	// Remove the leader epoch checkpoint, or a later startup would apply its stale epochs to new
 	// records.
-	if err := logdir.RemoveIfExists(l.env.fs, l.files.PathOf(fileformat.EpochFile)); err != nil {
+	if err := logdir.RemoveIfExists(ld.l.env.fs, ld.l.files.PathOf(fileformat.EpochFile)); err != nil {
 		return err
 	}
-	return l.loadTopicID()
+	return ld.loadTopicID()
 }
 
 // loadTopicID reads partition.metadata. If the log is empty, a corrupt file is the result of a
 // crash right after the log's creation.
-func (l *Log) loadTopicID() error {
+func (ld *loader) loadTopicID() error {
+	l := ld.l
 	id, err := readPartitionMetadata(l.env.fs, l.Dir())
 	if corrupt := (*CorruptionError)(nil); errors.As(err, &corrupt) {
 		if l.Size() == 0 {
 			l.warnf("Ignoring the unreadable topic id of an empty log: %v", err)
 		} else {
-			l.reportRebuilt("the topic id from the controller's next request", err)
+			l.damage.reportRebuilt("the topic id from the controller's next request", err)
 		}
 		l.dirNeedsSync.Store(true)
 		return logdir.RemoveIfExists(l.env.fs, l.files.PathOf(fileformat.PartitionMetadataFile))
@@ -156,20 +164,21 @@ func (l *Log) loadTopicID() error {
 
 // findEnd finds the end offset of a log that was closed cleanly. It reads only the batches after
 // the last index entry of the last segment.
-func (l *Log) findEnd(c checkpoints, epochs leaderepoch.List) error {
+func (ld *loader) findEnd(epochs leaderepoch.List) error {
+	l := ld.l
 	s := l.active()
 	last, end, err := s.findLast()
-	if err == nil && c.listed && end != c.recoveryPoint && s.size.Load() > 0 {
+	if err == nil && ld.c.listed && end != ld.c.recoveryPoint && s.size.Load() > 0 {
 		// A clean shutdown leaves the recovery point at the log end offset. Here the two differ, so
 		// the last batch or the checkpoint is wrong.
-		return l.recover(len(l.segmentList())-1, c, epochs, false)
+		return ld.recover(len(l.segmentList())-1, epochs, false)
 	}
 	if _, agrees := epochs.Agrees(last); err == nil && last.Size > 0 && !agrees {
-		l.suspectSegment(s.base)
+		l.damage.suspect(s.base)
 	}
 	if corrupt := (*CorruptionError)(nil); errors.As(err, &corrupt) {
 		l.warnf("The end of the log is corrupt despite a clean shutdown: %v", err)
-		return l.recover(len(l.segmentList())-1, c, epochs, false)
+		return ld.recover(len(l.segmentList())-1, epochs, false)
 	}
 	if err != nil {
 		return err
@@ -179,12 +188,12 @@ func (l *Log) findEnd(c checkpoints, epochs leaderepoch.List) error {
 	l.end.Store(&Position{end, s.base, s.size.Load()})
 	l.recoveryPoint.Store(end)
 	l.txnCheck.below.Store(end)
-	if c.highWatermark > end {
-		l.warnf("%s has offset %d, but the log ends at offset %d", fileformat.HighWatermarkFile, c.highWatermark, end)
+	if ld.c.highWatermark > end {
+		l.warnf("%s has offset %d, but the log ends at offset %d", fileformat.HighWatermarkFile, ld.c.highWatermark, end)
 	}
 	// The log lost files while it was closed, or an earlier crash shortened it and that loss has
 	// not been accepted yet.
-	if committed := max(c.highWatermark, c.recoveryPoint); committed > end {
+	if committed := max(ld.c.highWatermark, ld.c.recoveryPoint); committed > end {
 		l.recovered = Recovery{Ran: true, KnownCommitted: committed, EndOffset: end}
 		l.committedBeforeLoss.Store(committed)
 	}
@@ -229,23 +238,24 @@ func (s *segment) findLast() (last fileformat.Entry, end int64, err error) {
 
 // alignToEnd aligns start offset, leader epochs, high watermark and producer state with the log end
 // offset, once that is known.
-func (l *Log) alignToEnd(c checkpoints, foundProducers bool) error {
+func (ld *loader) alignToEnd(foundProducers bool) error {
+	l := ld.l
 	end := l.EndOffset()
-	if end < c.start {
+	if end < ld.c.start {
 		// The log's segments were deleted, or a crash truncated it to below its start offset.
-		l.warnf("Log end offset %d is below log start offset %d; the log restarts empty at the start offset", end, c.start)
-		if err := l.truncateFullyLocked(c.start, c.start); err != nil {
+		l.warnf("Log end offset %d is below log start offset %d; the log restarts empty at the start offset", end, ld.c.start)
+		if err := l.truncateFullyLocked(ld.c.start, ld.c.start); err != nil {
 			return err
 		}
-		l.recovered.EndOffset = c.start
+		l.recovered.EndOffset = ld.c.start
 	}
 	end, start := l.EndOffset(), l.StartOffset()
-	if err := l.recoverMissingEpochs(start, c.clean); err != nil {
+	if err := ld.recoverMissingEpochs(start, ld.c.clean); err != nil {
 		return err
 	}
-	l.trimEpochs(start, end)
-	l.clipDamage()
-	high := min(max(c.highWatermark, l.LocalStartOffset()), end)
+	ld.trimEpochs(start, end)
+	l.damage.clip()
+	high := min(max(ld.c.highWatermark, l.LocalStartOffset()), end)
 	h := offsetOnly(high)
 	if high == end {
 		h = l.EndPosition()
@@ -253,14 +263,14 @@ func (l *Log) alignToEnd(c checkpoints, foundProducers bool) error {
 	l.highWatermarkPos.Store(&h)
 	// Even after a clean shutdown, the log is replayed if it has lost indexes or its last records,
 	// because producer snapshots may have been lost with them.
-	if err := l.alignProducers(c.clean && !foundProducers && !l.recovered.LostCommitted()); err != nil {
+	if err := ld.alignProducers(ld.c.clean && !foundProducers && !l.recovered.LostCommitted()); err != nil {
 		return err
 	}
 	l.updateUnstableLocked()
 	if err := l.epochs.flush(l.env.fs, l.Dir()); err != nil {
 		return err
 	}
-	if err := l.saveDamageLocked(); err != nil {
+	if err := l.damage.saveLocked(); err != nil {
 		return err
 	}
 	if l.dirNeedsSync.Swap(false) {
@@ -273,8 +283,8 @@ func (l *Log) alignToEnd(c checkpoints, foundProducers bool) error {
 
 // mayHaveProducers reports whether the log ends with a v2 batch. Kafka releases that write those
 // also write snapshots.
-func (l *Log) mayHaveProducers() bool {
-	for _, s := range slices.Backward(l.segmentList()) {
+func (ld *loader) mayHaveProducers() bool {
+	for _, s := range slices.Backward(ld.l.segmentList()) {
 		if s.size.Load() > 0 {
 			last, _, err := s.findLast()
 			return err == nil && last.Header != nil
@@ -285,9 +295,10 @@ func (l *Log) mayHaveProducers() bool {
 
 // alignProducers loads the producer state at the log end. A cleanly closed log that has no snapshot
 // and no v2 batch at its end was written before Kafka had producer ids, and is not replayed.
-func (l *Log) alignProducers(clean bool) error {
+func (ld *loader) alignProducers(clean bool) error {
+	l := ld.l
 	end := l.EndOffset()
-	if clean && len(l.mu.snapshots) == 0 && !l.mayHaveProducers() {
+	if clean && len(l.mu.snapshots) == 0 && !ld.mayHaveProducers() {
 		l.mu.producers = producerstate.State{End: end}
 		return nil
 	}
@@ -309,7 +320,7 @@ func (l *Log) alignProducers(clean bool) error {
 			return err
 		}
 	}
-	if err := l.restoreRecentBatches(); !l.scheduleDamageScan(err) {
+	if err := ld.restoreRecentBatches(); !l.damage.scheduleScan(err) {
 		return err
 	}
 	return nil

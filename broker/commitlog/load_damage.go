@@ -18,23 +18,24 @@ import (
 // contradict each other.
 
 // loadDamage reads the damage list. If that file is corrupt itself, every segment is examined.
-func (l *Log) loadDamage(plan recovery.FilePlan) error {
+func (ld *loader) loadDamage(plan recovery.FilePlan) error {
+	l := ld.l
 	if !plan.HasDamageFile {
 		return nil
 	}
 	list, err := readDamage(l.env.fs, l.Dir())
 	if isCorruption(err) {
-		l.reportRebuilt("the list of damaged offsets", err)
-		l.damageListLost.Store(true)
+		l.damage.reportRebuilt("the list of damaged offsets", err)
+		l.damage.listLost.Store(true)
 		for _, base := range plan.Segments {
-			l.suspectSegment(base)
+			l.damage.suspect(base)
 		}
 		list, err = &damagelist.List{}, nil
 	}
-	l.withDamage(func(d *damageState) {
+	l.damage.with(func(d *damageState) {
 		d.list.Store(list)
 		d.saved.Store(list)
-		if l.damageListLost.Load() {
+		if l.damage.listLost.Load() {
 			d.saved.Store(nil)
 		}
 	})
@@ -43,13 +44,14 @@ func (l *Log) loadDamage(plan recovery.FilePlan) error {
 
 // markLostSegmentsDamaged adds lost segments to the damage list. It replaces a lost first segment
 // with an empty one, so that the log start offset does not move.
-func (l *Log) markLostSegmentsDamaged(plan *recovery.FilePlan, c checkpoints, epochs leaderepoch.List) error {
-	start := c.start
+func (ld *loader) markLostSegmentsDamaged(plan *recovery.FilePlan, epochs leaderepoch.List) error {
+	l := ld.l
+	start := ld.c.start
 	if l.tiered() {
 		// Only the remote segments show whether a first local segment was lost (ReportMissing).
 		start = max(start, l.segmentList()[0].base)
 	}
-	if !c.clean && l.Size() == 0 && len(plan.Orphans) == 0 {
+	if !ld.c.clean && l.Size() == 0 && len(plan.Orphans) == 0 {
 		epochs = nil // a follower crashed during a full truncation, so the epochs are stale
 	}
 	for _, gap := range recovery.LostSegments(*plan, start, epochs) {
@@ -62,7 +64,7 @@ func (l *Log) markLostSegmentsDamaged(plan *recovery.FilePlan, c checkpoints, ep
 				gap.From = max(gap.From, end)
 			}
 		}
-		if l.damageList().Knows(gap.From, gap.To) {
+		if l.damage.list().Knows(gap.From, gap.To) {
 			continue
 		}
 		// If only the leader epoch checkpoint suggests that a first segment is missing, do not
@@ -76,15 +78,15 @@ func (l *Log) markLostSegmentsDamaged(plan *recovery.FilePlan, c checkpoints, ep
 			From: gap.From, To: gap.To, File: l.segmentPath(base, fileformat.LogSuffix), Cause: "the file is missing",
 			Since: l.env.now(),
 		}
-		l.changeDamage(func(list *damagelist.List) {
+		l.damage.change(func(list *damagelist.List) {
 			list.Add(damagelist.Range{Damage: d, Kind: damagelist.Gap, Presumed: presumed})
 		})
 	}
-	if err := l.saveDamageLocked(); err != nil {
+	if err := l.damage.saveLocked(); err != nil {
 		return err
 	}
 	list := l.segmentList()
-	r := l.damageList().First(start, list[0].base)
+	r := l.damage.list().First(start, list[0].base)
 	if r == nil || r.Kind == damagelist.Start || start >= list[0].base {
 		return nil
 	}
@@ -102,18 +104,19 @@ func (l *Log) markLostSegmentsDamaged(plan *recovery.FilePlan, c checkpoints, ep
 // leader epoch checkpoint is trimmed before the start offset is checkpointed, so a start offset
 // above its first entry may be corrupt. Such a value is not used until another replica confirms it:
 // a leader would pass it on, and its followers would delete good records.
-func (l *Log) checkStartOffset(c checkpoints, epochs leaderepoch.List) int64 {
-	start := c.start
+func (ld *loader) checkStartOffset(epochs leaderepoch.List) int64 {
+	l := ld.l
+	start := ld.c.start
 	if len(epochs) == 0 {
 		// An empty log would restart there, and then seem more complete than other replicas' logs.
-		if end := l.active().base; l.Size() == 0 && start > max(end, c.highWatermark, c.recoveryPoint) {
+		if end := l.active().base; l.Size() == 0 && start > max(end, ld.c.highWatermark, ld.c.recoveryPoint) {
 			l.warnf("Ignoring offset %d in %s: no other file shows that the log has reached it", start, fileformat.StartOffsetFile)
 			return end
 		}
 		return start
 	}
 	low := max(epochs[0].Start, l.segmentList()[0].base)
-	if l.tiered() && l.markedTiered() {
+	if l.tiered() && l.tier.markedTiered() {
 		low = epochs[0].Start
 	}
 	if start <= low {
@@ -123,12 +126,12 @@ func (l *Log) checkStartOffset(c checkpoints, epochs leaderepoch.List) int64 {
 		From: low, To: start, File: filepath.Join(l.parent.Path, fileformat.StartOffsetFile), Since: l.env.now(),
 		Cause: fmt.Sprintf("the log start offset is %d, by %s it is %d", start, fileformat.EpochFile, low),
 	}
-	if l.damageList().First(low, start) != nil {
+	if l.damage.list().First(low, start) != nil {
 		// These offsets are already in the damage list. The leader's log start offset will show
 		// whether they were deleted.
 		return low
 	}
-	l.changeDamage(func(list *damagelist.List) {
+	l.damage.change(func(list *damagelist.List) {
 		list.Add(damagelist.Range{Damage: d, Kind: damagelist.Start, Presumed: true})
 	})
 	return low
@@ -138,7 +141,7 @@ func (l *Log) checkStartOffset(c checkpoints, epochs leaderepoch.List) int64 {
 // the start offset checkpoint. withheld means that this value is above StartOffset, and that the
 // offsets in between are neither served nor deleted until SettleStart.
 func (l *Log) StartInDoubt() (checkpointed int64, withheld, doubt bool) {
-	d := l.damage.Load()
+	d := l.damage.state.Load()
 	if d == nil {
 		return 0, false, false
 	}
@@ -156,7 +159,7 @@ func (l *Log) StartInDoubt() (checkpointed int64, withheld, doubt bool) {
 // offset that the other replicas reported, responded is how many of them responded, and replicas is
 // how many there are.
 func (l *Log) SettleStart(highest int64, responded, replicas int) error {
-	d := l.damage.Load()
+	d := l.damage.state.Load()
 	checkpointed, withheld, doubt := l.StartInDoubt()
 	if !doubt {
 		return nil
@@ -166,7 +169,7 @@ func (l *Log) SettleStart(highest int64, responded, replicas int) error {
 	d.mu.Unlock()
 	var listed damagelist.Range
 	if withheld {
-		if r := l.damageList().First(checkpointed-1, checkpointed); r != nil {
+		if r := l.damage.list().First(checkpointed-1, checkpointed); r != nil {
 			listed = *r
 		}
 		hint = checkpointed
@@ -178,8 +181,8 @@ func (l *Log) SettleStart(highest int64, responded, replicas int) error {
 	case responded == 0:
 		if withheld && !listed.Reported && l.env.now().Sub(listed.Since) > time.Minute {
 			listed.Reported = true
-			l.changeDamage(func(d *damagelist.List) { d.Add(listed) })
-			l.reportDamageFound(listed.Damage, "waiting for another replica to tell whether these offsets were deleted")
+			l.damage.change(func(d *damagelist.List) { d.Add(listed) })
+			l.damage.reportFound(listed.Damage, "waiting for another replica to tell whether these offsets were deleted")
 		}
 		return nil
 	}
@@ -195,15 +198,15 @@ func (l *Log) SettleStart(highest int64, responded, replicas int) error {
 	if start != checkpointed {
 		wrong = filepath.Join(l.parent.Path, fileformat.StartOffsetFile)
 	}
-	l.reportRebuilt("the log start offset", fmt.Errorf("it is %d, unlike in %s", start, wrong))
-	l.withDamage(func(d *damageState) { d.startOffsetFromEpochs = 0 })
-	l.changeDamage(func(d *damagelist.List) {
+	l.damage.reportRebuilt("the log start offset", fmt.Errorf("it is %d, unlike in %s", start, wrong))
+	l.damage.with(func(d *damageState) { d.startOffsetFromEpochs = 0 })
+	l.damage.change(func(d *damagelist.List) {
 		d.Ranges = slices.DeleteFunc(d.Ranges, func(r damagelist.Range) bool { return r.Kind == damagelist.Start })
 	})
 	if err := l.env.checkpointStart(l); err != nil {
 		return err
 	}
-	return l.saveDamage()
+	return l.damage.save()
 }
 
 // loadOrSalvage loads a log. If a damaged segment stops the load, it isolates the damage and loads
@@ -212,8 +215,8 @@ func loadOrSalvage(fresh func() *Log, c checkpoints) (*Log, error) {
 	salvaged := map[string]bool{}
 	for {
 		l := fresh()
-		err := l.load(c)
-		file, damaged := l.damagedFile(err)
+		err := (&loader{l, c}).load()
+		file, damaged := l.damage.fileOf(err)
 		if !damaged || salvaged[file] {
 			return l, err
 		}
@@ -222,7 +225,7 @@ func loadOrSalvage(fresh func() *Log, c checkpoints) (*Log, error) {
 			s.closeWhenIdle()
 		}
 		unloaded := fresh()
-		salvageErr := unloaded.salvage(err, c)
+		salvageErr := (&loader{unloaded, c}).salvage(err)
 		unloaded.markClosed()
 		if errors.Is(salvageErr, errNotSalvaged) {
 			return l, err
@@ -243,30 +246,31 @@ var errNotSalvaged = errors.New("no damaged segment was found")
 
 // salvage rewrites the segment whose damage made loading fail, keeping only its good batches (see
 // contain.go). l is the log that failed to load.
-func (l *Log) salvage(cause error, c checkpoints) error {
-	file, _ := l.damagedFile(cause)
+func (ld *loader) salvage(cause error) error {
+	l := ld.l
+	file, _ := l.damage.fileOf(cause)
 	base, suffix, ok := fileformat.ParseFileName(filepath.Base(file))
 	if !ok || suffix != fileformat.LogSuffix {
 		return errNotSalvaged
 	}
-	plan, err := l.arrangeFiles()
+	plan, err := ld.arrangeFiles()
 	if err == nil {
-		err = l.loadDamage(plan)
+		err = ld.loadDamage(plan)
 	}
 	if err == nil {
-		err = l.openSegments(plan)
+		err = ld.openSegments(plan)
 	}
 	if err != nil {
 		return err
 	}
-	l.start.Store(min(c.start, c.highWatermark))
-	l.recovered.KnownCommitted = c.knownEndOffset()
-	s := l.segmentStateAt(base)
+	l.start.Store(min(ld.c.start, ld.c.highWatermark))
+	l.recovered.KnownCommitted = ld.c.knownEndOffset()
+	s := l.rewriter.segmentStateAt(base)
 	if s.active {
 		s.bound = never
 	}
-	s.loading, s.committed = true, c.committed()
-	x, release, err := l.scanOpenSegmentForDamage(s, nil)
+	s.loading, s.committed = true, ld.c.committed()
+	x, release, err := l.inspector.scanOpenSegment(s, nil)
 	if err != nil {
 		return err
 	}
@@ -274,5 +278,5 @@ func (l *Log) salvage(cause error, c checkpoints) error {
 	if !x.damaged() {
 		return errNotSalvaged
 	}
-	return l.rewriteWithoutDamage(x)
+	return l.inspector.rewriteWithoutDamage(x)
 }

@@ -152,7 +152,7 @@ func (m *Manager) loadLog(d *logDir, f foundLog, found *foundDir) *Log {
 	_, c.startListed = found.starts[f.tp]
 	l, err := loadOrSalvage(fresh, c)
 	if err == nil {
-		err = l.checkpointAboveLoadedGaps(c)
+		err = (&loader{l, c}).checkpointAboveLoadedGaps()
 	}
 	if corrupt := (*CorruptionError)(nil); errors.As(err, &corrupt) {
 		m.log.WithField("partition", f.tp.String()).Errorf("Cannot load the log; the partition is offline: %v", err)

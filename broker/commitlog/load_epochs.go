@@ -12,17 +12,17 @@ import (
 // Loading the leader epoch checkpoint, and reconciling it with the log.
 
 // loadEpochs reads the leader epochs. broken means that the file is corrupt (H07).
-func (l *Log) loadEpochs() (list leaderepoch.List, broken bool, err error) {
-	list, err = readEpochs(l.env.fs, l.Dir())
+func (ld *loader) loadEpochs() (list leaderepoch.List, broken bool, err error) {
+	list, err = readEpochs(ld.l.env.fs, ld.l.Dir())
 	if bad := (*CorruptionError)(nil); errors.As(err, &bad) {
 		// In an empty log this is no damage: Kafka leaves the checkpoint file empty there.
-		if l.Size() > 0 {
-			l.reportRebuilt("the leader epoch cache from the log", err)
+		if ld.l.Size() > 0 {
+			ld.l.damage.reportRebuilt("the leader epoch cache from the log", err)
 		}
 		return nil, true, nil
 	}
 	if len(list) > 0 {
-		l.epochs.saved.Store(&list)
+		ld.l.epochs.saved.Store(&list)
 	}
 	return list, false, err
 }
@@ -31,7 +31,8 @@ func (l *Log) loadEpochs() (list leaderepoch.List, broken bool, err error) {
 // first known epoch. They are missing if the leader epoch checkpoint was trimmed to a new log start
 // offset, and a crash then lost the checkpoint of that start offset. Legacy messages have no epochs
 // and end the scan.
-func (l *Log) recoverMissingEpochs(start int64, clean bool) error {
+func (ld *loader) recoverMissingEpochs(start int64, clean bool) error {
+	l := ld.l
 	known := l.epochs.load()
 	end := l.EndPosition()
 	if len(known) > 0 {
@@ -58,9 +59,9 @@ func (l *Log) recoverMissingEpochs(start int64, clean bool) error {
 		return nil
 	}
 	if len(known) > 0 && found[0].Start < known[0].Start && l.epochs.saved.Load() != nil {
-		l.withDamage(func(d *damageState) { d.startOffsetFromEpochs = known[0].Start })
+		l.damage.with(func(d *damageState) { d.startOffsetFromEpochs = known[0].Start })
 	} else if (clean || l.RecoveryPoint() > start) && l.epochs.saved.Load() == nil {
-		l.reportRebuilt("the leader epoch cache from the log", fmt.Errorf("%s is missing", l.files.PathOf(fileformat.EpochFile)))
+		l.damage.reportRebuilt("the leader epoch cache from the log", fmt.Errorf("%s is missing", l.files.PathOf(fileformat.EpochFile)))
 	}
 	if len(known) > 0 && found[len(found)-1].Epoch == known[0].Epoch {
 		known = known[1:]
@@ -105,7 +106,8 @@ func (s *segment) epochs(start, end int64, found *leaderepoch.List) (bool, error
 // trimEpochs drops the leader epochs outside the log's offsets. If only the end of the list is
 // trimmed, the checkpoint file is not rewritten until the log grows, since the next startup trims
 // it the same way. Otherwise a broker with thousands of idle partitions would write as many files.
-func (l *Log) trimEpochs(start, end int64) {
+func (ld *loader) trimEpochs(start, end int64) {
+	l := ld.l
 	dirty := l.epochs.dirty.Load()
 	l.epochs.set(l.epochs.load().TruncateEnd(end))
 	l.epochs.dirty.Store(dirty)

@@ -15,7 +15,8 @@ import (
 // recovery.PlanFiles decides.
 
 // arrangeFiles removes leftover files, completes swaps and classifies the remaining files.
-func (l *Log) arrangeFiles() (recovery.FilePlan, error) {
+func (ld *loader) arrangeFiles() (recovery.FilePlan, error) {
+	l := ld.l
 	names, err := l.fileNames()
 	if err != nil {
 		return recovery.FilePlan{}, err
@@ -42,7 +43,7 @@ func (l *Log) arrangeFiles() (recovery.FilePlan, error) {
 			return plan, err
 		}
 	}
-	if err := l.finishSwaps(plan.Swaps); err != nil {
+	if err := ld.finishSwaps(plan.Swaps); err != nil {
 		return plan, err
 	}
 	if err := l.env.fs.SyncDir(l.Dir()); err != nil {
@@ -71,14 +72,15 @@ func (l *Log) fileNames() ([]string, error) {
 }
 
 // finishSwaps replaces segments with the complete swap files that cover their offsets.
-func (l *Log) finishSwaps(swaps []string) error {
+func (ld *loader) finishSwaps(swaps []string) error {
+	l := ld.l
 	low, high := int64(-1), int64(-1)
 	for _, name := range swaps {
 		base, suffix, _ := fileformat.ParseFileName(name)
 		if suffix != fileformat.LogSuffix+fileformat.SwapSuffix {
 			continue
 		}
-		end, err := l.endOfFile(name, base)
+		end, err := ld.endOfFile(name, base)
 		if err != nil {
 			return err
 		}
@@ -110,8 +112,8 @@ func (l *Log) finishSwaps(swaps []string) error {
 }
 
 // endOfFile returns the offset after the last batch of a file of batches.
-func (l *Log) endOfFile(name string, base int64) (int64, error) {
-	f, err := l.env.fs.OpenFile(l.files.PathOf(name), os.O_RDONLY, 0)
+func (ld *loader) endOfFile(name string, base int64) (int64, error) {
+	f, err := ld.l.env.fs.OpenFile(ld.l.files.PathOf(name), os.O_RDONLY, 0)
 	if err != nil {
 		return 0, err
 	}
@@ -130,7 +132,8 @@ func (l *Log) endOfFile(name string, base int64) (int64, error) {
 	}
 }
 
-func (l *Log) openSegments(plan recovery.FilePlan) error {
+func (ld *loader) openSegments(plan recovery.FilePlan) error {
+	l := ld.l
 	now, c := l.env.nowMs(), l.Config()
 	list := make([]*segment, 0, max(1, len(plan.Segments)))
 	for _, base := range plan.Segments {

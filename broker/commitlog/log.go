@@ -17,7 +17,7 @@ import (
 // Log is the log of one partition. Appends, truncations and rolls are serialized; reads take no
 // lock.
 //
-// Lock order: rewriteMu, flushMu, mu, segment.mu, offsetsMu. mu is held while an append writes. Of
+// Lock order: rewriter.mu, flushMu, mu, segment.mu, offsetsMu. mu is held while an append writes. Of
 // the last four, only flushMu is held across an fsync, except when a log is emptied or closed, or a
 // transaction index is replaced.
 //
@@ -52,19 +52,15 @@ type Log struct {
 	recent        atomic.Pointer[recentAppends]
 	trailing      atomic.Pointer[trailingRead]
 
-	damage atomic.Pointer[damageState] // nil until damage is suspected
-	// The damage file was lost, so every gap has to be checked.
-	damageListLost atomic.Bool
-	// Held while the cleaner or a repair rewrites segments.
-	rewriteMu sync.Mutex
+	// The parts of a log with jobs of their own.
+	damage     damageTracker
+	inspector  inspector
+	rewriter   rewriter
+	quarantine quarantine
+	tier       localTier
 
 	onStartMoved atomic.Pointer[func()]
-
-	remoteEnd atomic.Int64 // local segments below this offset have a remote copy (tiered.go)
-	nextStart atomic.Int64 // the log start offset to checkpoint during a full truncation, or 0
-	wasTiered atomic.Bool  // an earlier config had remote.storage.enable=true
-	// The base offset of the first local segment when its producer snapshot was last found intact.
-	snapshotSeen atomic.Int64
+	nextStart    atomic.Int64 // the log start offset to checkpoint during a full truncation, or 0
 
 	recovered Recovery
 	// The checkpoints do not describe the log, so it is unknown whether it was ever compacted.
@@ -78,7 +74,6 @@ type Log struct {
 	lastFlush           atomic.Int64 // time of the last flush, in ms
 	// Counts truncations, so that a concurrent flush or cleaning notices one.
 	truncations atomic.Int64
-	swaps       atomic.Int64 // counts the replacements of segments by compaction and repair
 	// The cleaner's checkpoint: the log is compacted below this offset. It is noOffset if the log
 	// was never compacted.
 	cleanerCheckpoint atomic.Int64
@@ -131,7 +126,7 @@ func (l *Log) SetConfig(c Config) { l.setConfig(l.env.configs.share(c)) }
 
 func (l *Log) setConfig(c *Config) {
 	if l.Config().Tiered {
-		l.wasTiered.Store(true)
+		l.tier.wasTiered.Store(true)
 	}
 	if l.config.Swap(c) != c {
 		l.queueForAllTasks()

@@ -19,9 +19,13 @@ import (
 // committed records.
 const QuarantineDir = "quarantine"
 
-// newQuarantine creates a uniquely named directory in the quarantine and returns its path. The
+// quarantine is the quarantine directory of one log.
+type quarantine struct{ l *Log }
+
+// newDir creates a uniquely named directory in the quarantine and returns its path. The
 // caller holds flushMu.
-func (l *Log) newQuarantine(cause string) (string, error) {
+func (q *quarantine) newDir(cause string) (string, error) {
+	l := q.l
 	parent := l.files.PathOf(QuarantineDir)
 	name := l.env.now().UTC().Format("20060102T150405Z") + "-" + cause
 	dir := filepath.Join(parent, name)
@@ -39,23 +43,23 @@ func (l *Log) newQuarantine(cause string) (string, error) {
 	return dir, errors.Join(l.env.fs.SyncDir(parent), l.env.fs.SyncDir(l.Dir()))
 }
 
-// moveToQuarantine moves the segments' .log files into dir. It does nothing if dir is "".
-func (l *Log) moveToQuarantine(segments []*segment, dir string) error {
+// move moves the segments' .log files into dir. It does nothing if dir is "".
+func (q *quarantine) move(segments []*segment, dir string) error {
 	if dir == "" {
 		return nil
 	}
 	for _, s := range segments {
 		name := fileformat.FileName(s.base, fileformat.LogSuffix)
-		if err := l.env.fs.Rename(l.files.PathOf(name), filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := q.l.env.fs.Rename(q.l.files.PathOf(name), filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return l.env.fs.SyncDir(dir)
+	return q.l.env.fs.SyncDir(dir)
 }
 
-// copyToQuarantine copies a segment from a position on into dir, as a segment that begins at
+// copy copies a segment from a position on into dir, as a segment that begins at
 // offset.
-func (l *Log) copyToQuarantine(s *segment, pos, offset int64, dir string) error {
+func (q *quarantine) copy(s *segment, pos, offset int64, dir string) error {
 	size := s.size.Load()
 	if pos >= size {
 		return nil
@@ -65,7 +69,7 @@ func (l *Log) copyToQuarantine(s *segment, pos, offset int64, dir string) error 
 		return err
 	}
 	defer s.file.Release()
-	to, err := l.env.fs.OpenFile(filepath.Join(dir, fileformat.FileName(offset, fileformat.LogSuffix)), openCreate|os.O_TRUNC, 0o644)
+	to, err := q.l.env.fs.OpenFile(filepath.Join(dir, fileformat.FileName(offset, fileformat.LogSuffix)), openCreate|os.O_TRUNC, 0o644)
 	if err != nil {
 		return err
 	}
@@ -80,7 +84,7 @@ func (l *Log) copyToQuarantine(s *segment, pos, offset int64, dir string) error 
 	if err == nil {
 		err = to.Sync()
 	}
-	return errors.Join(err, to.Close(), l.env.fs.SyncDir(dir))
+	return errors.Join(err, to.Close(), q.l.env.fs.SyncDir(dir))
 }
 
 // TruncateAndKeep is like TruncateTo, but for a follower. If it removes records below the high
@@ -123,15 +127,16 @@ func (l *Log) endBefore(offset int64) int64 {
 		return offset
 	}
 	end, err := r.checkBefore(pos)
-	if err != nil || l.damageList().Knows(end, offset) {
+	if err != nil || l.damage.list().Knows(end, offset) {
 		return offset
 	}
 	return min(offset, end)
 }
 
-// quarantineTruncated copies the truncated part of the new last segment to the quarantine. The
+// keepTruncated copies the truncated part of the new last segment to the quarantine. The
 // truncation itself moves the later segments there.
-func (l *Log) quarantineTruncated(offset int64) (string, error) {
+func (q *quarantine) keepTruncated(offset int64) (string, error) {
+	l := q.l
 	list := l.segmentList()
 	s := list[floorSegmentIndex(list, offset)]
 	pos := s.size.Load()
@@ -147,9 +152,9 @@ func (l *Log) quarantineTruncated(offset int64) (string, error) {
 			return "", l.fail(err)
 		}
 	}
-	dir, err := l.newQuarantine("truncated")
+	dir, err := q.newDir("truncated")
 	if err == nil {
-		err = l.copyToQuarantine(s, pos, offset, dir)
+		err = q.copy(s, pos, offset, dir)
 	}
 	if err == nil {
 		return dir, nil
@@ -164,21 +169,21 @@ func (l *Log) quarantineTruncated(offset int64) (string, error) {
 	return "", l.fail(err)
 }
 
-// quarantineTail quarantines what recovery is about to truncate, from the i'th segment on. What
+// keepTail quarantines what recovery is about to truncate, from the i'th segment on. What
 // looks like a torn write can be one damaged byte, followed by committed records.
-func (l *Log) quarantineTail(i int, pos, offset int64) {
-	list := l.segmentList()
-	dir, err := l.newQuarantine("recovery")
+func (q *quarantine) keepTail(i int, pos, offset int64) {
+	list := q.l.segmentList()
+	dir, err := q.newDir("recovery")
 	if err == nil {
-		err = l.copyToQuarantine(list[i], pos, offset, dir)
+		err = q.copy(list[i], pos, offset, dir)
 	}
 	if err == nil {
-		err = l.moveToQuarantine(newestFirst(list[i+1:]), dir)
+		err = q.move(newestFirst(list[i+1:]), dir)
 	}
 	if err != nil {
 		// Only warn: a full disk must not prevent the broker from starting.
-		l.warnf("Cannot keep what recovery truncates: %v", err)
+		q.l.warnf("Cannot keep what recovery truncates: %v", err)
 		return
 	}
-	l.warnf("Keeping what recovery truncates in %s", dir)
+	q.l.warnf("Keeping what recovery truncates in %s", dir)
 }

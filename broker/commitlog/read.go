@@ -56,9 +56,9 @@ const largeBatch = 32 << 10
 // truncates it (see largeBatch).
 func (l *Log) Read(from int64, o ReadOptions) (ReadResult, error) {
 	for attempt := 1; ; attempt++ {
-		truncations, swaps := l.truncations.Load(), l.swaps.Load()
+		truncations, swaps := l.truncations.Load(), l.rewriter.swaps.Load()
 		r, err := l.read(from, o)
-		if err == nil && l.swaps.Load() != swaps {
+		if err == nil && l.rewriter.swaps.Load() != swaps {
 			// A repair may have filled a gap of the segment that was read, and taken it off the damage
 			// list. The read would then have skipped those offsets.
 			r.Range.Release()
@@ -82,12 +82,12 @@ func (l *Log) readError(err error) error {
 	if err == nil {
 		return nil
 	}
-	damaged := l.scheduleDamageScan(err)
+	damaged := l.damage.scheduleScan(err)
 	if ke := (*kerr.Error)(nil); errors.As(err, &ke) {
 		return err
 	}
 	if damaged || errors.Is(err, segmentindex.ErrMismatch) {
-		return l.damageError(err)
+		return l.damage.retriable(err)
 	}
 	if l.closed.Load() || errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.ErrUnexpectedEOF) || logdir.LacksDescriptors(err) {
 		return fmt.Errorf("%w: %s: %w", kerr.KafkaStorageError, l.tp, err)
@@ -106,7 +106,7 @@ func (l *Log) read(from int64, o ReadOptions) (ReadResult, error) {
 			kerr.OffsetOutOfRange, from, l.tp, start, end.Offset)
 	}
 	if from < list[0].base && l.tiered() {
-		return ReadResult{}, l.errNotLocal(from, list[0].base)
+		return ReadResult{}, l.tier.errNotLocal(from, list[0].base)
 	}
 	if from == end.Offset {
 		return ReadResult{StartPos: end}, nil
@@ -122,7 +122,7 @@ func (l *Log) read(from int64, o ReadOptions) (ReadResult, error) {
 		p, err := l.positionIn(list, from, end)
 		return ReadResult{StartPos: p}, err
 	}
-	if listed := l.damageList().First(from, from+1); listed != nil {
+	if listed := l.damage.list().First(from, from+1); listed != nil {
 		return ReadResult{}, listed.Err()
 	}
 	for i := floorSegmentIndex(list, from); i < len(list) && list[i].base <= upTo.SegmentBase; i++ {
@@ -281,11 +281,11 @@ const abortedTxnTrimThreshold = 64
 // [from, upTo), and possibly a few later ones. It does not list all up to upTo: a lagging consumer
 // would get those of the whole log with each fetch. Call it before releasing Range.
 func (r ReadResult) AbortedTransactions(from, upTo int64) ([]AbortedTxn, error) {
-	if d := r.log.damageList(); d.Stale && r.end(upTo) > d.StaleFrom && r.log.hasTransactions() {
-		return nil, r.log.errStaleProducers()
+	if d := r.log.damage.list(); d.Stale && r.end(upTo) > d.StaleFrom && r.log.hasTransactions() {
+		return nil, r.log.damage.errStaleProducers()
 	}
 	if from < r.log.txnCheck.below.Load() {
-		if err := r.log.ensureAbortedTxnsIndexed(r.list, from, r.end(upTo)); err != nil {
+		if err := r.log.txnCheck.ensureAbortedTxnsIndexed(r.list, from, r.end(upTo)); err != nil {
 			return nil, r.log.readError(err)
 		}
 	}

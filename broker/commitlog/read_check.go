@@ -88,7 +88,7 @@ func (r *segmentRead) check(pos, n int64) (int64, error) {
 	}
 	defer func() { sc.f = nil; checkScanners.Put(sc) }()
 	c := r.s.validatingScanner(sc, r.bound)
-	damage, previous, magic := r.l.damageList(), int32(leaderepoch.Undefined), int8(0)
+	damage, previous, magic := r.l.damage.list(), int32(leaderepoch.Undefined), int8(0)
 	for next := r.from; ; {
 		at := sc.pos
 		if at == pos+n {
@@ -170,14 +170,14 @@ func (r *segmentRead) checkBefore(upTo int64) (int64, error) {
 // if two consecutive batches have the same unexpected epoch, the cache is wrong.
 func (r *segmentRead) checkEpoch(c *checkedScan, e fileformat.Entry, pos int64, previous int32) error {
 	cached, agrees := r.l.epochs.load().Agrees(e)
-	if agrees || r.l.damageList().Knows(e.Base, e.Last+1) {
+	if agrees || r.l.damage.list().Knows(e.Base, e.Last+1) {
 		return nil
 	}
 	if following, ok := c.peek(); previous == e.Epoch || ok && following.Epoch == e.Epoch {
-		r.l.scheduleEpochRebuild()
+		r.l.damage.scheduleEpochRebuild()
 		return nil
 	}
-	if r.l.epochsRestartedAfter(e.Epoch, e.Base) {
+	if r.l.damage.epochsRestartedAfter(e.Epoch, e.Base) {
 		return nil
 	}
 	return corruptAt(c.name, pos, "leader epoch is %d, by %s it is %d", e.Epoch, fileformat.EpochFile, cached)
@@ -190,7 +190,7 @@ func (r *segmentRead) checkTail(limit int64, closed bool) error {
 	if err != nil && err != io.EOF {
 		return err
 	}
-	if listed := r.l.damageList().First(r.from, r.bound); listed != nil && limit == r.size {
+	if listed := r.l.damage.list().First(r.from, r.bound); listed != nil && limit == r.size {
 		return listed.Err()
 	}
 	if closed && limit == r.size && !r.l.gapExplained(r.s, end, r.bound) {
@@ -207,7 +207,7 @@ func gapCause(from, to int64) string {
 // is known to be harmless.
 func (l *Log) gapExplained(s *segment, from, to int64) bool {
 	from = max(from, l.StartOffset())
-	if from >= to || l.damageList().Knows(from, to) {
+	if from >= to || l.damage.list().Knows(from, to) {
 		return true
 	}
 	return !s.indexedBeyond(from, to) && (s.compacted.Load() || to <= l.cleanerCheckpoint.Load())

@@ -62,7 +62,7 @@ func (r *segmentRead) checkAgainstIndex(c *checkedScan, e fileformat.Entry, pos,
 	}
 	if !r.indexRead {
 		if r.entries, err = r.s.entriesIn(pos, end); err != nil {
-			r.l.suspectSegment(r.s.base)
+			r.l.damage.suspect(r.s.base)
 			return err
 		}
 		r.indexRead = true
@@ -72,7 +72,7 @@ func (r *segmentRead) checkAgainstIndex(c *checkedScan, e fileformat.Entry, pos,
 		if at > pos {
 			break
 		}
-		if at == pos && mayHaveWrongBaseOffset(e, offset, bounds) && !r.l.damageList().Knows(e.Base, e.Last+1) {
+		if at == pos && mayHaveWrongBaseOffset(e, offset, bounds) && !r.l.damage.list().Knows(e.Base, e.Last+1) {
 			return corruptAt(c.name, pos, "the batch ends with offset %d, by the index with %d", e.Last, offset)
 		}
 	}

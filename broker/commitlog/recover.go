@@ -16,18 +16,19 @@ import (
 
 // recover checks the segments from index first on and rebuilds the files derived from them. If
 // fresh is set, leader epochs are derived from the batches alone.
-func (l *Log) recover(first int, c checkpoints, epochs leaderepoch.List, fresh bool) error {
+func (ld *loader) recover(first int, epochs leaderepoch.List, fresh bool) error {
+	l := ld.l
 	list := l.segmentList()
-	committed := max(c.recoveryPoint, c.highWatermark)
+	committed := max(ld.c.recoveryPoint, ld.c.highWatermark)
 	l.recovered = Recovery{Ran: true, KnownCommitted: committed}
 	l.txnCheck.below.Store(list[first].base)
-	from := c.recoveryPoint
-	if c.clean {
+	from := ld.c.recoveryPoint
+	if ld.c.clean {
 		// Recovery after a clean shutdown means that damage was found, so the whole segment is
 		// checked and none of it is trusted.
 		from = list[first].base
 	}
-	if err := l.dropTornSnapshots(c.recoveryPoint); err != nil {
+	if err := ld.dropTornSnapshots(ld.c.recoveryPoint); err != nil {
 		return err
 	}
 	asRead := epochs
@@ -38,24 +39,24 @@ func (l *Log) recover(first int, c checkpoints, epochs leaderepoch.List, fresh b
 	if err != nil {
 		return err
 	}
-	l.markStaleIfBatchesMissing(&p, never)
+	l.damage.markStaleIfBatchesMissing(&p, never)
 	for i := first; i < len(list); i++ {
 		s := list[i]
-		known := c.knownEndOffset()
+		known := ld.c.knownEndOffset()
 		if i+1 < len(list) {
 			known = list[i+1].base
 		}
 		w := segmentWalk{
-			order: batchOrder{base: s.base, next: s.base}, known: known, committed: c.committed(),
-			producers: p, epochs: epochs, checkpoint: asRead, knownDamage: l.damageList(),
-			density: density{compact: l.Config().CleanupCompact, sparse: l.damageList().Lacks(s.base, never)},
+			order: batchOrder{base: s.base, next: s.base}, known: known, committed: ld.c.committed(),
+			producers: p, epochs: epochs, checkpoint: asRead, knownDamage: l.damage.list(),
+			density: density{compact: l.Config().CleanupCompact, sparse: l.damage.list().Lacks(s.base, never)},
 			index:   segmentindex.NewBuilder(s.base, int64(l.Config().IndexInterval), 0),
 		}
-		if err := l.walkSegment(s, &w); err != nil {
+		if err := ld.walkSegment(s, &w); err != nil {
 			return err
 		}
 		if w.bad == nil && i+1 < len(list) && w.order.next < list[i+1].base {
-			torn, err := l.isGapFromPowerFailure(list[i+1].base, c)
+			torn, err := ld.isGapFromPowerFailure(list[i+1].base)
 			if err != nil {
 				return err
 			}
@@ -67,20 +68,20 @@ func (l *Log) recover(first int, c checkpoints, epochs leaderepoch.List, fresh b
 			}
 		}
 		if w.bad != nil {
-			w.damage.More = w.damage.More || l.anyStartsWithGoodBatch(list[i+1:])
-			if recovery.Decide(w.damage, c.recoveryPoint) == recovery.Fail {
+			w.damage.More = w.damage.More || ld.anyStartsWithGoodBatch(list[i+1:])
+			if recovery.Decide(w.damage, ld.c.recoveryPoint) == recovery.Fail {
 				return w.bad
 			}
 			l.warnf("Truncating to offset %d during log recovery: %v", w.order.next, w.bad)
-			if w.order.next < c.recoveryPoint {
-				l.reportDamageFound(Damage{
-					From: w.order.next, To: c.recoveryPoint, File: w.bad.File, Cause: w.bad.Cause,
+			if w.order.next < ld.c.recoveryPoint {
+				l.damage.reportFound(Damage{
+					From: w.order.next, To: ld.c.recoveryPoint, File: w.bad.File, Cause: w.bad.Cause,
 				}, "the log ends before them")
 			}
 			if w.damage.More || w.damage.Framed && w.order.next < committed {
-				l.quarantineTail(i, w.pos, w.order.next)
+				l.quarantine.keepTail(i, w.pos, w.order.next)
 			}
-			if err := l.truncateAt(i, w.pos); err != nil {
+			if err := ld.truncateAt(i, w.pos); err != nil {
 				return err
 			}
 		}
@@ -88,10 +89,10 @@ func (l *Log) recover(first int, c checkpoints, epochs leaderepoch.List, fresh b
 			return err
 		}
 		if w.bad == nil {
-			l.markStaleIfGapFollows(s, &w.producers, never)
+			l.damage.markStaleIfGapFollows(s, &w.producers, never)
 		}
 		if w.epochMismatches {
-			l.suspectSegment(s.base)
+			l.damage.suspect(s.base)
 		}
 		p, epochs = w.producers, w.epochs
 		if w.bad != nil || i == len(list)-1 {
@@ -104,7 +105,7 @@ func (l *Log) recover(first int, c checkpoints, epochs leaderepoch.List, fresh b
 			}
 			break
 		}
-		if list[i+1].base <= c.recoveryPoint {
+		if list[i+1].base <= ld.c.recoveryPoint {
 			// Sync the segment now: its indexes were just rebuilt, and later flushes skip segments
 			// below the recovery point.
 			if err := s.syncAll(); err != nil {
@@ -113,12 +114,12 @@ func (l *Log) recover(first int, c checkpoints, epochs leaderepoch.List, fresh b
 		}
 	}
 	kept, _ := asRead.TruncateEnd(l.EndOffset())
-	if d := l.damageList(); len(d.Ranges) > 0 {
+	if d := l.damage.list(); len(d.Ranges) > 0 {
 		epochs = withUnseenEpochs(epochs, kept, d, never)
 	}
 	l.epochs.set(epochs, true)
 	l.epochs.dirty.Store(fresh || !slices.Equal(kept, epochs))
-	l.recoveryPoint.Store(min(c.recoveryPoint, l.EndOffset()))
+	l.recoveryPoint.Store(min(ld.c.recoveryPoint, l.EndOffset()))
 	l.recovered.EndOffset = l.EndOffset()
 	if l.recovered.LostCommitted() {
 		l.committedBeforeLoss.Store(committed)
@@ -129,7 +130,8 @@ func (l *Log) recover(first int, c checkpoints, epochs leaderepoch.List, fresh b
 }
 
 // dropTornSnapshots removes the snapshots above the recovery point that a crash has torn.
-func (l *Log) dropTornSnapshots(from int64) error {
+func (ld *loader) dropTornSnapshots(from int64) error {
+	l := ld.l
 	keep := l.mu.snapshots[:0]
 	for _, o := range l.mu.snapshots {
 		if o >= from {
@@ -173,7 +175,7 @@ func (l *Log) producersBefore(base int64) (producerstate.State, error) {
 	return p, err
 }
 
-func (l *Log) walkSegment(s *segment, w *segmentWalk) error {
+func (ld *loader) walkSegment(s *segment, w *segmentWalk) error {
 	f, err := s.open()
 	if err != nil {
 		return err
@@ -183,7 +185,7 @@ func (l *Log) walkSegment(s *segment, w *segmentWalk) error {
 }
 
 // anyStartsWithGoodBatch reports whether one of the segments begins with a good batch.
-func (l *Log) anyStartsWithGoodBatch(list []*segment) bool {
+func (ld *loader) anyStartsWithGoodBatch(list []*segment) bool {
 	for _, s := range list {
 		f, err := s.open()
 		if err != nil {
@@ -205,17 +207,17 @@ func (l *Log) anyStartsWithGoodBatch(list []*segment) bool {
 }
 
 // truncateAt truncates the log at a byte position of the i'th segment.
-func (l *Log) truncateAt(i int, pos int64) error {
-	list := l.segmentList()
+func (ld *loader) truncateAt(i int, pos int64) error {
+	list := ld.l.segmentList()
 	s := list[i]
 	f, err := s.open()
 	if err != nil {
 		return err
 	}
 	defer s.file.Release()
-	l.recovered.Truncated = s.size.Load() - pos
+	ld.l.recovered.Truncated = s.size.Load() - pos
 	for _, later := range list[i+1:] {
-		l.recovered.Truncated += later.size.Load()
+		ld.l.recovered.Truncated += later.size.Load()
 	}
 	s.size.Store(pos)
 	if err := f.Truncate(pos); err != nil {
@@ -225,8 +227,8 @@ func (l *Log) truncateAt(i int, pos int64) error {
 		return err
 	}
 	shorter := list[: i+1 : i+1]
-	l.segments.Store(&shorter)
-	return l.discardLocked(newestFirst(list[i+1:]))
+	ld.l.segments.Store(&shorter)
+	return ld.l.discardLocked(newestFirst(list[i+1:]))
 }
 
 // installIndexes replaces the segment's indexes with those that a recovery scan built.

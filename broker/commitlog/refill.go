@@ -51,19 +51,19 @@ const (
 // BeginRefill begins the repair of the first segment that has a range in the damage list at or
 // after offset. It returns nil if there is none.
 func (l *Log) BeginRefill(offset int64) (*Refill, error) {
-	ranges := slices.DeleteFunc(slices.Clone(l.damageList().Ranges), func(r damagelist.Range) bool {
+	ranges := slices.DeleteFunc(slices.Clone(l.damage.list().Ranges), func(r damagelist.Range) bool {
 		return r.To <= offset || r.Kind == damagelist.Start
 	})
 	if len(ranges) == 0 {
 		return nil, nil
 	}
 	from := max(ranges[0].From, offset)
-	s := l.segmentStateAt(from)
+	s := l.rewriter.segmentStateAt(from)
 	if s.active {
-		if err := l.rollForRepair(s); err != nil {
+		if err := l.rewriter.rollForRepair(s); err != nil {
 			return nil, err
 		}
-		s = l.segmentStateAt(from)
+		s = l.rewriter.segmentStateAt(from)
 		if s.active {
 			return nil, errLogChanged
 		}
@@ -177,16 +177,16 @@ func (r *Refill) checkFits(w appendEntry, next int64) error {
 	}
 	epochs, epoch := l.epochs.load(), w.batch.PartitionLeaderEpoch()
 	cached, agrees := epochs.Agrees(fileformat.Entry{Base: w.base, Epoch: epoch})
-	if agrees || want.Kind == damagelist.Mismatch || l.epochsRestartedAfter(epoch, w.base) {
+	if agrees || want.Kind == damagelist.Mismatch || l.damage.epochsRestartedAfter(epoch, w.base) {
 		return nil
 	}
 	// Accept an epoch that the leader epoch cache does not have, if the cache was rebuilt while
 	// these batches were missing. It then lacks the epochs that start among them.
 	if later, _ := epochs.At(want.To); cached < epoch && (epoch <= later || want.To == l.EndOffset()) &&
-		(l.damageList().Stale || l.epochCacheWasRebuilt() || l.recovered.Ran) {
+		(l.damage.list().Stale || l.damage.epochCacheWasRebuilt() || l.recovered.Ran) {
 		return nil
 	}
-	l.scheduleEpochRebuild()
+	l.damage.scheduleEpochRebuild()
 	return fmt.Errorf("offset %d has leader epoch %d, here it has %d", w.base, epoch, cached)
 }
 
@@ -221,7 +221,7 @@ func (r *Refill) write(batches []byte) (err error) {
 			return r.failed(err)
 		}
 	}
-	if err := l.requireFreeSpace(r.s.size + r.spool.Size() + 2*int64(len(batches))); err != nil {
+	if err := l.rewriter.requireFreeSpace(r.s.size + r.spool.Size() + 2*int64(len(batches))); err != nil {
 		// The free space check includes the space for rewriting the segment.
 		return err
 	}
@@ -229,10 +229,10 @@ func (r *Refill) write(batches []byte) (err error) {
 }
 
 func (r *Refill) failed(err error) error {
-	if err != nil && r.l.segmentChanged(r.s) {
+	if err != nil && r.l.rewriter.segmentChanged(r.s) {
 		return errLogChanged
 	}
-	return r.l.rewriteError(err)
+	return r.l.rewriter.fail(err)
 }
 
 // SameGap records that all other replicas also lack the offsets from the start of the Wanted range

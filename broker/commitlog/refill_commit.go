@@ -17,9 +17,9 @@ import (
 // Commit puts the fetched batches into the log and updates the damage list.
 func (r *Refill) Commit() error {
 	l := r.l
-	l.rewriteMu.Lock()
-	defer l.rewriteMu.Unlock()
-	if l.segmentChanged(r.s) {
+	l.rewriter.mu.Lock()
+	defer l.rewriter.mu.Unlock()
+	if l.rewriter.segmentChanged(r.s) {
 		return errLogChanged
 	}
 	same, err := r.matchesLocalBatches()
@@ -37,10 +37,10 @@ func (r *Refill) Commit() error {
 			return err
 		}
 	}
-	if err := l.rebuildEpochsAndProducers(); err != nil {
+	if err := l.damage.rebuildEpochsAndProducers(); err != nil {
 		return err
 	}
-	return l.saveDamage()
+	return l.damage.save()
 }
 
 func (r *Refill) spooled() *checkedScan {
@@ -107,7 +107,7 @@ func (r *Refill) merge() error {
 	}
 	o.keep = slices.ContainsFunc(r.outcome, func(part refillPart) bool { return part.Kind == damagelist.Mismatch })
 	transactions := false
-	err = l.rewrite(s, o, func(take func(fileformat.Entry, []byte) error) error {
+	err = l.rewriter.rewrite(s, o, func(take func(fileformat.Entry, []byte) error) error {
 		fetched, low := r.spooled(), int64(0)
 		head, pos, headErr := fetched.next()
 		takeFetched := func(upTo int64) error {
@@ -165,7 +165,7 @@ func (r *Refill) deriveAborted() error {
 		if s.base >= r.s.bound {
 			break
 		}
-		if err := l.deriveAbortedLocked(s, false); err != nil {
+		if err := l.txnCheck.deriveAbortedLocked(s, false); err != nil {
 			return err
 		}
 	}
@@ -184,7 +184,7 @@ func (part refillPart) replacesDamage(unchanged bool) bool {
 // outcome.
 func (r *Refill) applyResult(part refillPart, unchanged bool) error {
 	l := r.l
-	listed := l.damageList().First(part.From, part.To)
+	listed := l.damage.list().First(part.From, part.To)
 	if listed == nil {
 		return nil // the range was skipped or deleted meanwhile
 	}
@@ -194,7 +194,7 @@ func (r *Refill) applyResult(part refillPart, unchanged bool) error {
 	}
 	repaired := part.replacesDamage(unchanged)
 	if repaired && !listed.Reported {
-		l.reportDamageFound(part.Damage, "fetching these offsets from another replica")
+		l.damage.reportFound(part.Damage, "fetching these offsets from another replica")
 	}
 	if part.result == refillCleared && part.Kind == damagelist.Gap && r.isFirstSegment(part.Damage) {
 		l.warnf("Offsets %d to %d are gone, and no other replica has them; the log starts behind them", part.From, part.To-1)
@@ -205,17 +205,17 @@ func (r *Refill) applyResult(part refillPart, unchanged bool) error {
 	if part.Kind != damagelist.Resync && !repaired {
 		accepted = damagelist.Span{From: part.From, To: part.To}
 	}
-	l.changeDamage(func(d *damagelist.List) {
+	l.damage.change(func(d *damagelist.List) {
 		d.Remove(part.From, part.To)
 		if accepted.From < accepted.To {
 			d.Accepted = append(d.Accepted, accepted)
 		}
 	})
 	if part.Kind == damagelist.Mismatch && !repaired {
-		l.suspectSegment(r.s.base) // the batch is right, so the index or the checkpoint is wrong
+		l.damage.suspect(r.s.base) // the batch is right, so the index or the checkpoint is wrong
 	}
-	if part.Kind == damagelist.Mismatch || repaired && (l.epochCacheWasRebuilt() || l.recovered.Ran) {
-		l.withDamage(func(d *damageState) { d.epochsNeedRebuild = true })
+	if part.Kind == damagelist.Mismatch || repaired && (l.damage.epochCacheWasRebuilt() || l.recovered.Ran) {
+		l.damage.with(func(d *damageState) { d.epochsNeedRebuild = true })
 	}
 	if part.result == refillCopied && (repaired || listed.Reported) {
 		l.env.damage.repaired.Add(1)
@@ -230,12 +230,12 @@ func (r *Refill) applyResult(part refillPart, unchanged bool) error {
 func (r *Refill) keepInDamageList(part refillPart, listed damagelist.Range) {
 	l := r.l
 	if !listed.Reported {
-		l.reportDamageFound(part.Damage, "fetching these offsets from another replica")
+		l.damage.reportFound(part.Damage, "fetching these offsets from another replica")
 	} else if listed.NoCopy == part.NoCopy && listed.From == part.From && listed.To == part.To {
 		return
 	}
 	part.Reported = true
-	l.changeDamage(func(d *damagelist.List) { d.Add(part.Range) })
+	l.damage.change(func(d *damagelist.List) { d.Add(part.Range) })
 	if part.NoCopy && !listed.NoCopy {
 		l.env.log.WithField("partition", l.tp.String()).Errorf(
 			"No replica has a good copy of offsets %d to %d, so reads of them fail; barnabas doctor gives the command that skips them",

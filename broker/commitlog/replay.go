@@ -41,7 +41,7 @@ func (l *Log) reloadProducersLocked(end int64) error {
 func (l *Log) loadProducersLocked(end int64) error {
 	p := &l.mu.producers
 	p.Load(nil, l.segmentList()[0].base, 0, 0)
-	l.snapshotSeen.Store(0) // LacksFirstSnapshot must notice if the state is rebuilt without it
+	l.tier.snapshotSeen.Store(0) // LacksFirstSnapshot must notice if the state is rebuilt without it
 	for len(l.mu.snapshots) > 0 {
 		newest := l.mu.snapshots[len(l.mu.snapshots)-1]
 		list, err := readSnapshot(l.env.fs, l.Dir(), newest)
@@ -52,7 +52,7 @@ func (l *Log) loadProducersLocked(end int64) error {
 		if bad := (*CorruptionError)(nil); !errors.As(err, &bad) {
 			return err
 		}
-		l.reportRebuilt("producer state from the log", err)
+		l.damage.reportRebuilt("producer state from the log", err)
 		l.dirNeedsSync.Store(true)
 		if err := logdir.RemoveIfExists(l.env.fs, l.segmentPath(newest, fileformat.SnapshotSuffix)); err != nil {
 			return err
@@ -69,7 +69,7 @@ func (l *Log) replayLocked(end int64) error {
 		p.End = end
 		return nil
 	}
-	l.markStaleIfBatchesMissing(p, end)
+	l.damage.markStaleIfBatchesMissing(p, end)
 	list := l.segmentList()
 	for _, s := range list[floorSegmentIndex(list, p.End):] {
 		if s.base >= end {
@@ -101,7 +101,7 @@ func (l *Log) replaySegment(s *segment, p *producerstate.State, end int64) (abor
 	for {
 		e, pos, err := sc.next()
 		if err == io.EOF {
-			l.markStaleIfGapFollows(s, p, end)
+			l.damage.markStaleIfGapFollows(s, p, end)
 		}
 		if err == io.EOF || err == nil && e.Base >= end {
 			return aborted, nil
@@ -147,10 +147,10 @@ const recentBatchBytes = 64 << 10
 // restoreRecentBatches restores the producers' recent batches from the end of the log. A snapshot
 // has only the last batch of each producer, but after a broker restart a client may retry up to
 // five (BR-004).
-func (l *Log) restoreRecentBatches() error {
-	s := l.active()
+func (ld *loader) restoreRecentBatches() error {
+	s := ld.l.active()
 	size := s.size.Load()
-	if len(l.mu.producers.ByID) == 0 || size == 0 {
+	if len(ld.l.mu.producers.ByID) == 0 || size == 0 {
 		return nil
 	}
 	f, err := s.open()
@@ -172,7 +172,7 @@ func (l *Log) restoreRecentBatches() error {
 		if err != nil {
 			return err
 		}
-		if e.Header == nil || e.Header.IsControl() || l.mu.producers.ByID[e.Header.ProducerID()] == nil {
+		if e.Header == nil || e.Header.IsControl() || ld.l.mu.producers.ByID[e.Header.ProducerID()] == nil {
 			continue
 		}
 		p := seen[e.Header.ProducerID()]
@@ -185,7 +185,7 @@ func (l *Log) restoreRecentBatches() error {
 		p.Add(producerstate.BatchOf(e.Header))
 	}
 	for id, found := range seen {
-		known := l.mu.producers.ByID[id]
+		known := ld.l.mu.producers.ByID[id]
 		have, _ := known.Last()
 		last, _ := found.Last()
 		if known.Epoch == found.Epoch && known.Count < found.Count && have.LastOffset == last.LastOffset {

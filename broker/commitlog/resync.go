@@ -28,7 +28,7 @@ func (r *Refill) markOffsetsForResync() error {
 	last := floorSegmentIndex(list, max(l.cleanerCheckpoint.Load(), r.s.bound)-1)
 	from, to := l.LocalStartOffset(), list[min(last+1, len(list)-1)].base
 	d := Damage{File: l.Dir(), Cause: "they are fetched again after a repair of the compacted log", Since: l.env.now()}
-	l.changeDamage(func(damage *damagelist.List) {
+	l.damage.change(func(damage *damagelist.List) {
 		listed := damage.Ranges
 		damage.Ranges = nil
 		d.From, d.To = from, to
@@ -40,9 +40,9 @@ func (r *Refill) markOffsetsForResync() error {
 		}
 	})
 	if l.hasTransactions() {
-		l.markProducerStateStale(&producerstate.State{End: from})
+		l.damage.markProducerStateStale(&producerstate.State{End: from})
 	}
-	if err := l.saveDamage(); err != nil {
+	if err := l.damage.save(); err != nil {
 		return err
 	}
 	// Lower the cleaner's checkpoint: the fetched batches may not be compacted yet.

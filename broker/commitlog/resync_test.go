@@ -58,7 +58,7 @@ func truncateSegment(t *testing.T, l *Log, i int) {
 	f, err := l.env.fs.OpenFile(l.segmentPath(l.segmentList()[i].base, fileformat.LogSuffix), os.O_RDWR, 0)
 	require.NoError(t, err)
 	require.NoError(t, f.Truncate(10))
-	l.suspectSegment(l.segmentList()[i].base)
+	l.damage.suspect(l.segmentList()[i].base)
 }
 
 // A repair from a replica that has compacted more or less than this one must not restore a deleted
@@ -102,7 +102,7 @@ func TestRepairFromADifferentlyCompactedReplicaRestoresNoDeletedOrAbortedRecord(
 					values, _ = survivingRecords(t, l)
 					require.NotContains(t, values, "K")
 					require.Contains(t, values, "between13")
-					require.True(t, l.damageList().Empty())
+					require.True(t, l.damage.list().Empty())
 				})
 			}
 		}
@@ -290,7 +290,7 @@ func TestASegmentFromBeforeAMergeThatIsPutBackDoesNoHarm(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, logdir.ReplaceFile(disk, "/data/topic-0", fileformat.FileName(base, fileformat.LogSuffix), old))
 		if running {
-			require.NoError(t, a.log().checkSmallFiles())
+			require.NoError(t, a.log().inspector.checkSmallFiles())
 			require.Equal(t, []int64{int64(len(old))}, quarantined(t, a.log()))
 		}
 		require.NoError(t, a.Close())

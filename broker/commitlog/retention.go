@@ -64,7 +64,7 @@ type expiry struct {
 // expire advances the log start offset over the segments that are past retention, and returns their
 // deletion, also with an error. A tiered log deletes its local segments at once.
 func (l *Log) expire(nowMs int64) (expiry, error) {
-	deletable, err := l.prepareLocalExpiry()
+	deletable, err := l.tier.prepareLocalExpiry()
 	if err != nil {
 		return expiry{}, err
 	}
@@ -99,7 +99,7 @@ func (l *Log) expire(nowMs int64) (expiry, error) {
 	}
 	n, reason := countDeletable(facts, &c, l.StartOffset(), l.HighWatermark(), nowMs)
 	if c.Tiered {
-		return expiry{}, l.expireLocalLocked(n, deletable, strings.Replace(reason, "retention.", "local.retention.", 1))
+		return expiry{}, l.tier.expireLocalLocked(n, deletable, strings.Replace(reason, "retention.", "local.retention.", 1))
 	}
 	if n == 0 {
 		return expiry{}, nil
@@ -147,7 +147,7 @@ func (l *Log) retentionDue() int64 {
 // segment lacks records because of damage, their age is unknown, so the segment counts as no older
 // than the next one.
 func (l *Log) retentionTime(list []*segment, i int) (int64, error) {
-	if i+1 < len(list) && l.damageList().Lacks(list[i].base, list[i+1].base) {
+	if i+1 < len(list) && l.damage.list().Lacks(list[i].base, list[i+1].base) {
 		own, err := list[i].largestTimestamp()
 		next, nextErr := l.retentionTime(list, i+1)
 		return max(own.Timestamp, next), errors.Join(err, nextErr)

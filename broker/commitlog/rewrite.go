@@ -4,13 +4,23 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"syscall"
 
+	"barnabas/broker/commitlog/internal/compaction"
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
 )
 
 // Rewriting one segment for a repair, with the cleaner's output and swap code.
+
+// rewriter replaces sealed segments of a log with new copies, for the cleaner and for repairs.
+type rewriter struct {
+	l     *Log
+	mu    sync.Mutex   // held while segments are rewritten
+	swaps atomic.Int64 // counts the replacements, so that a concurrent read notices one
+}
 
 type rewriteOptions struct {
 	keep  bool  // move the old file to the quarantine directory instead of deleting it
@@ -18,15 +28,16 @@ type rewriteOptions struct {
 	roll  int64 // the size at which a new segment is started; 0 for no limit
 }
 
-// rewrite replaces a segment by the entries that source gives. The caller holds rewriteMu.
-func (l *Log) rewrite(s segmentState, o rewriteOptions, source func(take func(fileformat.Entry, []byte) error) error) error {
-	if err := l.requireFreeSpace(s.size); err != nil {
+// rewrite replaces a segment by the entries that source gives. The caller holds rewriter.mu.
+func (rw *rewriter) rewrite(s segmentState, o rewriteOptions, source func(take func(fileformat.Entry, []byte) error) error) error {
+	l := rw.l
+	if err := rw.requireFreeSpace(s.size); err != nil {
 		return err
 	}
 	aborted, _ := s.abortedList() // a corrupt .txnindex is rebuilt later, by txncheck.go
 	out := &cleanOutput{
 		files: &l.files, oldest: s.segment, modified: s.modified, interval: int64(l.Config().IndexInterval),
-		buffer: walkWindow, pace: func(n int64) error { return l.stopIfClosed(int(n)) }, next: s.base + 1,
+		buffer: walkWindow, pace: func(n int64) error { return rw.stopIfClosed(int(n)) }, next: s.base + 1,
 	}
 	// Records below the log start offset are dropped: no replica could repair them, and a replay
 	// must not see some of them without their markers.
@@ -67,14 +78,14 @@ func (l *Log) rewrite(s segmentState, o rewriteOptions, source func(take func(fi
 		err = out.finish()
 	}
 	if err == nil {
-		err = l.swapRepaired(s, out, o.keep, start)
+		err = rw.swapRepaired(s, out, o.keep, start)
 	}
 	if err != nil {
 		out.discard()
-		if l.segmentChanged(s) {
+		if rw.segmentChanged(s) {
 			return errLogChanged
 		}
-		return l.rewriteError(err)
+		return rw.fail(err)
 	}
 	out.release()
 	if s.loading {
@@ -91,28 +102,29 @@ func (l *Log) rewrite(s segmentState, o rewriteOptions, source func(take func(fi
 
 // requireFreeSpace returns an error unless the disk has enough free space to write bytes more. A
 // repair must not fill the disk, which would take the log directory offline.
-func (l *Log) requireFreeSpace(bytes int64) error {
-	total, usable, err := l.env.fs.Space(l.parent.Path)
+func (rw *rewriter) requireFreeSpace(bytes int64) error {
+	total, usable, err := rw.l.env.fs.Space(rw.l.parent.Path)
 	if err == nil && usable-bytes < min(total/50, 1<<30) {
-		return fmt.Errorf("a repair needs %d bytes and a reserve in %s: %w", bytes, l.parent.Path, syscall.ENOSPC)
+		return fmt.Errorf("a repair needs %d bytes and a reserve in %s: %w", bytes, rw.l.parent.Path, syscall.ENOSPC)
 	}
 	return nil
 }
 
-func (l *Log) swapRepaired(s segmentState, out *cleanOutput, keep bool, start int64) error {
+func (rw *rewriter) swapRepaired(s segmentState, out *cleanOutput, keep bool, start int64) error {
+	l := rw.l
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
-	if l.segmentChanged(s) {
+	if rw.segmentChanged(s) {
 		return errLogChanged
 	}
 	if s.base < start {
-		if err := l.dropBefore(s.base); err != nil {
+		if err := rw.dropBefore(s.base); err != nil {
 			return err
 		}
 	}
 	sw := swap{l: l, old: []*segment{s.segment}, out: out, truncations: s.truncations}
 	if _, err := l.env.fs.Stat(l.segmentPath(s.base, fileformat.LogSuffix)); keep && err == nil {
-		if sw.quarantine, err = l.newQuarantine("damaged"); err != nil {
+		if sw.quarantine, err = l.quarantine.newDir("damaged"); err != nil {
 			return err
 		}
 	}
@@ -121,7 +133,8 @@ func (l *Log) swapRepaired(s segmentState, out *cleanOutput, keep bool, start in
 
 // dropBefore deletes the segments before offset base, which are below the log start offset. It also
 // deletes the producer snapshot at base, which was derived from them.
-func (l *Log) dropBefore(base int64) error {
+func (rw *rewriter) dropBefore(base int64) error {
+	l := rw.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	list := l.segmentList()
@@ -133,4 +146,69 @@ func (l *Log) dropBefore(base int64) error {
 	}
 	l.mu.snapshots = slices.DeleteFunc(slices.Clone(l.mu.snapshots), func(o int64) bool { return o == base })
 	return logdir.RemoveIfExists(l.env.fs, l.segmentPath(base, fileformat.SnapshotSuffix))
+}
+
+// segmentState is a snapshot of a segment's size and its bound, which is the next segment's base
+// offset or the log end offset.
+type segmentState struct {
+	*segment
+	size, bound int64
+	active      bool
+	loading     bool  // the log is still loading, so the end offset of its last segment is unknown
+	committed   int64 // the checkpointed high watermark; set only while loading
+	truncations int64
+}
+
+// segmentStateAt returns a snapshot of the segment that contains offset.
+func (rw *rewriter) segmentStateAt(offset int64) segmentState {
+	rw.l.mu.Lock()
+	defer rw.l.mu.Unlock()
+	list := rw.l.segmentList()
+	i := floorSegmentIndex(list, offset)
+	return segmentState{
+		segment: list[i], size: list[i].size.Load(), bound: boundOfSegment(list, i, rw.l.EndPosition()),
+		active: i == len(list)-1, truncations: rw.l.truncations.Load(),
+	}
+}
+
+// segmentChanged reports whether the segment was truncated, replaced or deleted since s was taken.
+// The result of examining it is then obsolete.
+func (rw *rewriter) segmentChanged(s segmentState) bool {
+	rw.l.mu.Lock()
+	defer rw.l.mu.Unlock()
+	return rw.l.Err() != nil || rw.l.truncations.Load() != s.truncations || !slices.Contains(rw.l.segmentList(), s.segment)
+}
+
+func (rw *rewriter) stopIfClosed(int) error {
+	if rw.l.env.stopping.Load() {
+		return compaction.ErrStopping
+	}
+	return rw.l.Err()
+}
+
+// fail handles an error of a rewrite. The log directory stays online if a retry may
+// succeed.
+func (rw *rewriter) fail(err error) error {
+	if err == nil || rw.l.Err() != nil || errors.Is(err, errLogChanged) || errors.Is(err, compaction.ErrStopping) ||
+		logdir.IsResourceShortage(err) {
+		return err
+	}
+	return rw.l.fail(err)
+}
+
+// rollForRepair rolls the log if s is the active segment, since only sealed segments can be
+// replaced.
+func (rw *rewriter) rollForRepair(s segmentState) error {
+	l := rw.l
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.Err(); err != nil || l.active() != s.segment || l.EndOffset() == s.base {
+		return err
+	}
+	// Keep the roll from releasing preallocated space, for which it would have to open the damaged
+	// file.
+	s.reserved = false
+	return l.rollLocked(l.EndOffset())
 }

@@ -41,12 +41,12 @@ func (l *Log) Scrub(
 		if err := l.Err(); err != nil {
 			return from, false, err
 		}
-		s, err := l.openForScrub(from, open)
+		s, err := l.inspector.openForScrub(from, open)
 		if err != nil || s.notCreated.Load() {
 			return s.bound, err == nil, err
 		}
-		if err = l.scrubSegment(s, pace); err == nil && s.active {
-			err = l.checkSmallFiles()
+		if err = l.inspector.scrubSegment(s, pace); err == nil && s.active {
+			err = l.inspector.checkSmallFiles()
 		}
 		if !errors.Is(err, errLogChanged) {
 			return s.bound, s.active && err == nil, err
@@ -64,18 +64,18 @@ type scrubTarget struct {
 }
 
 // openForScrub opens a segment under flushMu, so that it is not in the middle of a swap or rename.
-func (l *Log) openForScrub(offset int64, open func(string) (ScrubFile, error)) (s scrubTarget, err error) {
-	l.flushMu.Lock()
-	defer l.flushMu.Unlock()
-	s.segmentState = l.segmentStateAt(offset)
+func (in inspector) openForScrub(offset int64, open func(string) (ScrubFile, error)) (s scrubTarget, err error) {
+	in.l.flushMu.Lock()
+	defer in.l.flushMu.Unlock()
+	s.segmentState = in.l.rewriter.segmentStateAt(offset)
 	if s.notCreated.Load() {
 		return s, nil
 	}
-	if s.fault, err = l.fileFault(s.segmentState); err != nil {
+	if s.fault, err = in.fileFault(s.segmentState); err != nil {
 		return s, err
 	}
-	s.audit = l.newAudit(s.segmentState)
-	if f, err := open(l.segmentPath(s.base, fileformat.LogSuffix)); err == nil {
+	s.audit = in.newAudit(s.segmentState)
+	if f, err := open(in.l.segmentPath(s.base, fileformat.LogSuffix)); err == nil {
 		s.file = f
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return s, err
@@ -83,91 +83,94 @@ func (l *Log) openForScrub(offset int64, open func(string) (ScrubFile, error)) (
 	return s, nil
 }
 
-func (l *Log) scrubSegment(files scrubTarget, pace func(int) error) error {
+func (in inspector) scrubSegment(files scrubTarget, pace func(int) error) error {
+	l := in.l
 	s, audit := files.segmentState, files.audit
 	if files.file != nil {
 		defer files.file.Close()
 	}
-	x, err := l.scanSegmentForDamage(s, files.file, files.fault, pace, audit)
-	if l.segmentChanged(s) {
+	x, err := in.scanSegment(s, files.file, files.fault, pace, audit)
+	if l.rewriter.segmentChanged(s) {
 		return errLogChanged
 	}
 	if err != nil {
 		return err
 	}
 	if !x.damaged() {
-		err = l.checkIndexesAndSnapshot(x, audit)
-		return errors.Join(err, l.saveDamage())
+		err = in.checkIndexesAndSnapshot(x, audit)
+		return errors.Join(err, l.damage.save())
 	}
-	l.suspectSegment(s.base) // the cleaner leaves a log with a suspected segment alone
-	l.rewriteMu.Lock()
-	defer l.rewriteMu.Unlock()
-	if l.segmentChanged(s) {
+	l.damage.suspect(s.base) // the cleaner leaves a log with a suspected segment alone
+	l.rewriter.mu.Lock()
+	defer l.rewriter.mu.Unlock()
+	if l.rewriter.segmentChanged(s) {
 		return errLogChanged
 	}
-	if err := l.restoreDir(); err != nil {
+	if err := in.restoreDir(); err != nil {
 		return err
 	}
 	fault := x.fault
 	if fault == "" {
 		fault = x.bad[0].cause
 	}
-	err = l.isolateSegmentDamage(s.base, fault)
+	err = in.isolateDamage(s.base, fault)
 	if err == nil {
-		l.withDamage(func(d *damageState) { delete(d.suspects, s.base) })
+		l.damage.with(func(d *damageState) { delete(d.suspects, s.base) })
 	}
 	return err
 }
 
-func (l *Log) checkSmallFiles() error {
-	l.flushMu.Lock()
-	defer l.flushMu.Unlock()
-	if err := l.Err(); err != nil || l.creationUnsynced.Load() {
+func (in inspector) checkSmallFiles() error {
+	in.l.flushMu.Lock()
+	defer in.l.flushMu.Unlock()
+	if err := in.l.Err(); err != nil || in.l.creationUnsynced.Load() {
 		return err
 	}
-	return l.checkSmallFilesLocked()
+	return in.checkSmallFilesLocked()
 }
 
 // checkSmallFilesLocked compares the partition's small files, such as partition.metadata and the
 // leader epoch checkpoint, with the state in memory. The caller holds flushMu.
-func (l *Log) checkSmallFilesLocked() error {
+func (in inspector) checkSmallFilesLocked() error {
+	l := in.l
 	if id := l.TopicID(); !id.IsZero() {
 		if have, err := readPartitionMetadata(l.env.fs, l.Dir()); have != id {
-			if err := l.rewriteSmallFile(fileformat.PartitionMetadataFile, fileformat.EncodePartitionMetadata(id), err); err != nil {
+			if err := in.rewriteSmallFile(fileformat.PartitionMetadataFile, fileformat.EncodePartitionMetadata(id), err); err != nil {
 				return err
 			}
 		}
 	}
 	if saved := l.epochs.saved.Load(); saved != nil && len(*saved) > 0 {
 		if have, err := readEpochs(l.env.fs, l.Dir()); !slices.Equal(have, *saved) {
-			if err := l.rewriteSmallFile(fileformat.EpochFile, saved.Encode(), err); err != nil {
+			if err := in.rewriteSmallFile(fileformat.EpochFile, saved.Encode(), err); err != nil {
 				return err
 			}
 		}
 	}
-	if d := l.damage.Load(); d != nil && d.saved.Load() != nil {
+	if d := l.damage.state.Load(); d != nil && d.saved.Load() != nil {
 		want := d.saved.Load().Encode()
 		if have, err := readDamage(l.env.fs, l.Dir()); !bytes.Equal(have.Encode(), want) {
-			if err := l.rewriteSmallFile(fileformat.DamageFile, want, err); err != nil {
+			if err := in.rewriteSmallFile(fileformat.DamageFile, want, err); err != nil {
 				return err
 			}
 		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.removeStraySegmentsLocked(); err != nil {
+	if err := in.removeStraySegmentsLocked(); err != nil {
 		return l.fail(err)
 	}
 	if n := len(l.mu.snapshots); n > 0 {
 		// Check the snapshot of the last shutdown separately: it is not at a segment's base offset.
-		return l.parent.Fail(l.checkSnapshotLocked(l.mu.snapshots[n-1]))
+		return l.parent.Fail(in.checkSnapshotLocked(l.mu.snapshots[n-1]))
 	}
 	return nil
 }
 
 // removeStraySegmentsLocked removes segment files that are not part of the log, such as those from
 // an older copy. The next start would load them.
-func (l *Log) removeStraySegmentsLocked() error {
+func (in inspector) removeStraySegmentsLocked() error {
+	l := in.l
 	names, err := l.fileNames()
 	if err != nil {
 		return err
@@ -184,13 +187,13 @@ func (l *Log) removeStraySegmentsLocked() error {
 		if suffix != fileformat.LogSuffix {
 			err = logdir.RemoveIfExists(l.env.fs, l.files.PathOf(name))
 		} else {
-			l.reportRebuilt("the partition's directory",
+			l.damage.reportRebuilt("the partition's directory",
 				fmt.Errorf("%s is not one of the log's segments, and goes to the quarantine", l.files.PathOf(name)))
 			if kept == "" {
-				kept, err = l.newQuarantine("foreign")
+				kept, err = l.quarantine.newDir("foreign")
 			}
 			if err == nil {
-				err = l.moveToQuarantine([]*segment{{base: base}}, kept)
+				err = l.quarantine.move([]*segment{{base: base}}, kept)
 			}
 		}
 		if err != nil {
@@ -202,11 +205,12 @@ func (l *Log) removeStraySegmentsLocked() error {
 
 // rewriteSmallFile replaces a file whose content differs from the state in memory. readErr is the
 // error from reading the file, if any.
-func (l *Log) rewriteSmallFile(name string, data []byte, readErr error) error {
+func (in inspector) rewriteSmallFile(name string, data []byte, readErr error) error {
+	l := in.l
 	if readErr != nil && !isCorruption(readErr) {
 		return l.readError(readErr)
 	}
-	l.reportRebuilt(name, changedOnDisk(l.files.PathOf(name), readErr))
+	l.damage.reportRebuilt(name, changedOnDisk(l.files.PathOf(name), readErr))
 	return l.fail(logdir.ReplaceFile(l.env.fs, l.Dir(), name, data))
 }
 

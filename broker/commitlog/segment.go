@@ -166,7 +166,7 @@ func (s *segment) append(data []byte, entries []appendEntry, interval int64) err
 		}
 		s.sinceIndex += b.size
 	}
-	if err := s.writeIndexesIfManyPending(); !s.files.log.scheduleDamageScan(err) {
+	if err := s.writeIndexesIfManyPending(); !s.files.log.damage.scheduleScan(err) {
 		return err
 	}
 	return nil // the batches are written, and the index entries stay in memory
@@ -325,7 +325,7 @@ func (s *segment) truncate(offset, pos int64, nowMs int64) error {
 	if pos == 0 {
 		s.created, s.rollTime = nowMs, noRollTime
 	}
-	if err := s.recomputeLargestTimestamp(f); !s.files.log.scheduleDamageScan(err) {
+	if err := s.recomputeLargestTimestamp(f); !s.files.log.damage.scheduleScan(err) {
 		return err
 	}
 	// The segment is damaged and is now scheduled for examination. Until then its largest timestamp

@@ -142,8 +142,8 @@ func (s *segment) tryLookup(f vfs.File, target int64) (int64, error) {
 	}
 	if l := s.files.log; e.Last > offset && e.Base != offset && l.mayBeCompacted() {
 		// The batch may be damaged rather than the index, and rebuilding the index would hide that.
-		if !l.damageList().Knows(e.Base, e.Last+1) {
-			l.suspectSegment(s.base)
+		if !l.damage.list().Knows(e.Base, e.Last+1) {
+			l.damage.suspect(s.base)
 		}
 		return 0, nil
 	}
@@ -223,7 +223,7 @@ func (s *segment) rebuildBothIndexes(why error) error {
 		return err
 	}
 	if why != nil && (why != errNoEntries || s.offsets.View.Load().Entries(segmentindex.OffsetEntryBytes) > 0) {
-		s.files.log.reportRebuilt("the indexes of "+s.files.PathOf(fileformat.FileName(s.base, fileformat.LogSuffix)), why)
+		s.files.log.damage.reportRebuilt("the indexes of "+s.files.PathOf(fileformat.FileName(s.base, fileformat.LogSuffix)), why)
 	}
 	// Sync both indexes: one that a power failure left incomplete would hide the largest timestamp.
 	return errors.Join(s.offsets.Sync(&s.files.Dir, s.base), s.times.Sync(&s.files.Dir, s.base))

@@ -20,8 +20,8 @@ type damageError struct{ error }
 
 func (e damageError) Unwrap() error { return e.error }
 
-func (l *Log) damageError(err error) error {
-	return damageError{fmt.Errorf("%w: %s: %w", kerr.KafkaStorageError, l.tp, err)}
+func (dt *damageTracker) retriable(err error) error {
+	return damageError{fmt.Errorf("%w: %s: %w", kerr.KafkaStorageError, dt.l.tp, err)}
 }
 
 // IsDamage reports whether an error came from a damaged file and not from a failed log directory.
@@ -43,8 +43,8 @@ func (e *readFailure) Error() string { return fmt.Sprintf("%s at byte %d: %v", e
 
 func (e *readFailure) Unwrap() error { return e.err }
 
-// damagedFile returns the damaged or missing file of this log that caused an error.
-func (l *Log) damagedFile(err error) (string, bool) {
+// fileOf returns the damaged or missing file of this log that caused an error.
+func (dt *damageTracker) fileOf(err error) (string, bool) {
 	if err == nil {
 		return "", false
 	}
@@ -56,39 +56,39 @@ func (l *Log) damagedFile(err error) (string, bool) {
 		return corrupt.File, true
 	case errors.As(err, &read):
 		return read.file, logdir.IsUnreadable(read.err)
-	case errors.As(err, &path) && errors.Is(err, fs.ErrNotExist) && strings.HasPrefix(path.Path, l.Dir()):
+	case errors.As(err, &path) && errors.Is(err, fs.ErrNotExist) && strings.HasPrefix(path.Path, dt.l.Dir()):
 		// If the lock file is missing too, the whole log directory is gone, which is a disk
 		// failure.
-		_, err := l.env.fs.Stat(filepath.Join(l.parent.Path, fileformat.LockFile))
+		_, err := dt.l.env.fs.Stat(filepath.Join(dt.l.parent.Path, fileformat.LockFile))
 		return path.Path, err == nil
 	}
 	return "", false
 }
 
-// scheduleDamageScan schedules the segment that caused err for examination. It returns false if err
+// scheduleScan schedules the segment that caused err for examination. It returns false if err
 // is not damage.
-func (l *Log) scheduleDamageScan(err error) bool {
-	file, ok := l.damagedFile(err)
-	if !ok || l.Err() != nil {
+func (dt *damageTracker) scheduleScan(err error) bool {
+	file, ok := dt.fileOf(err)
+	if !ok || dt.l.Err() != nil {
 		return ok
 	}
 	base, _, named := fileformat.ParseFileName(filepath.Base(file))
 	if !named {
-		base = l.active().base
+		base = dt.l.active().base
 	}
-	l.suspectSegment(base)
+	dt.suspect(base)
 	return true
 }
 
-func (l *Log) suspectSegment(base int64) {
-	l.withDamage(func(d *damageState) { d.suspects[base] = true })
+func (dt *damageTracker) suspect(base int64) {
+	dt.with(func(d *damageState) { d.suspects[base] = true })
 }
 
 // fail takes the log directory offline, unless err is damage in this log. The caller must have
 // changed nothing that would break a retry.
 func (l *Log) fail(err error) error {
-	if err != nil && l.scheduleDamageScan(err) {
-		return l.damageError(err)
+	if err != nil && l.damage.scheduleScan(err) {
+		return l.damage.retriable(err)
 	}
 	return l.parent.Fail(err)
 }

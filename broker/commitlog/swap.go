@@ -34,13 +34,13 @@ var errLogChanged = errors.New("the log changed while it was cleaned")
 
 // swapIn replaces the consecutive segments old with those that out has written. truncations is the
 // value of Log.truncations from before the old segments were read.
-func (l *Log) swapIn(old []*segment, out *cleanOutput, truncations int64) error {
-	l.flushMu.Lock()
-	defer l.flushMu.Unlock()
-	if !l.stillHasSegments(old, truncations) {
+func (rw *rewriter) swapIn(old []*segment, out *cleanOutput, truncations int64) error {
+	rw.l.flushMu.Lock()
+	defer rw.l.flushMu.Unlock()
+	if !rw.stillHasSegments(old, truncations) {
 		return errLogChanged
 	}
-	sw := swap{l: l, old: old, out: out, truncations: truncations}
+	sw := swap{l: rw.l, old: old, out: out, truncations: truncations}
 	return sw.run()
 }
 
@@ -63,9 +63,9 @@ func (sw *swap) run() error {
 
 // stillHasSegments reports whether the log still has these sealed segments and has not been
 // truncated since.
-func (l *Log) stillHasSegments(old []*segment, truncations int64) bool {
-	list := l.segmentList()
-	return l.Err() == nil && l.truncations.Load() == truncations && indexOfRun(list[:len(list)-1], old) >= 0
+func (rw *rewriter) stillHasSegments(old []*segment, truncations int64) bool {
+	list := rw.l.segmentList()
+	return rw.l.Err() == nil && rw.l.truncations.Load() == truncations && indexOfRun(list[:len(list)-1], old) >= 0
 }
 
 // indexOfRun returns the index at which list contains the consecutive segments run, or -1.
@@ -186,7 +186,7 @@ func (sw *swap) publishLocked() {
 	i := indexOfRun(list, sw.old)
 	next := slices.Concat(list[:i], sw.out.done, list[i+len(sw.old):])
 	l.setSegments(next)
-	l.swaps.Add(1)
+	l.rewriter.swaps.Add(1)
 	l.offsetsMu.Lock()
 	if h := l.highWatermarkPos.Load(); sw.replaces(h) {
 		l.highWatermarkPos.CompareAndSwap(h, &Position{h.Offset, noOffset, 0})
@@ -209,7 +209,7 @@ func (sw *swap) replaces(p *Position) bool {
 // except those at the base of a new segment.
 func (sw *swap) discardLocked(gone []*segment) error {
 	l := sw.l
-	if err := l.moveToQuarantine(gone, sw.quarantine); err != nil {
+	if err := l.quarantine.move(gone, sw.quarantine); err != nil {
 		return err
 	}
 	for _, s := range gone {

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -20,8 +21,17 @@ import (
 // leader epochs from the log start offset on, and the producer snapshot at the first local segment.
 // Both are durable before a segment is deleted.
 
+// localTier is what a log knows about its remote segments.
+type localTier struct {
+	l         *Log
+	remoteEnd atomic.Int64 // local segments below this offset have a remote copy
+	wasTiered atomic.Bool  // an earlier config had remote.storage.enable=true
+	// The base offset of the first local segment when its producer snapshot was last found intact.
+	snapshotSeen atomic.Int64
+}
+
 // tiered reports whether the log's first offsets may be only in remote storage.
-func (l *Log) tiered() bool { return l.Config().Tiered || l.wasTiered.Load() }
+func (l *Log) tiered() bool { return l.Config().Tiered || l.tier.wasTiered.Load() }
 
 // LocalStartOffset is the first offset that Read serves. It equals StartOffset unless the log is
 // tiered.
@@ -33,12 +43,12 @@ func (l *Log) LocalStartOffset() int64 {
 }
 
 // errNotLocal is the error for a read between the log start offset and the first local segment.
-func (l *Log) errNotLocal(offset, local int64) error {
+func (lt *localTier) errNotLocal(offset, local int64) error {
 	code := kerr.OffsetMovedToTieredStorage
-	if !l.Config().Tiered {
+	if !lt.l.Config().Tiered {
 		code = kerr.OffsetOutOfRange // tiering was turned off, so the remote records are not served
 	}
-	return fmt.Errorf("%w: requested offset %d of %s, but the local log starts at %d", code, offset, l.tp, local)
+	return fmt.Errorf("%w: requested offset %d of %s, but the local log starts at %d", code, offset, lt.l.tp, local)
 }
 
 // CheckpointStartOffset makes the log start offset durable.
@@ -109,8 +119,8 @@ func (s *segment) describe(base, next int64) SealedSegment {
 }
 
 // describesLocked reports whether f was taken from this log, with no truncation since.
-func (l *Log) describesLocked(f TierFacts) bool {
-	return f.log == l && f.truncations == l.truncations.Load() && l.Err() == nil
+func (lt *localTier) describesLocked(f TierFacts) bool {
+	return f.log == lt.l && f.truncations == lt.l.truncations.Load() && lt.l.Err() == nil
 }
 
 // SetRemoteEnd lets local retention delete the segments below end. The caller has found, by the
@@ -119,14 +129,14 @@ func (l *Log) describesLocked(f TierFacts) bool {
 func (l *Log) SetRemoteEnd(f TierFacts, end int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if end = min(end, f.End); l.describesLocked(f) && l.remoteEnd.Swap(end) != end {
+	if end = min(end, f.End); l.tier.describesLocked(f) && l.tier.remoteEnd.Swap(end) != end {
 		l.queueForAllTasks()
 	}
 }
 
 // RemoteEnd returns the offset below which local segments may be deleted. It is 0 after a restart,
 // and a truncation lowers it.
-func (l *Log) RemoteEnd() int64 { return l.remoteEnd.Load() }
+func (l *Log) RemoteEnd() int64 { return l.tier.remoteEnd.Load() }
 
 // RestoreEpochs adds the leader epochs before the first known one. They are missing if the leader
 // epoch checkpoint was lost and rebuilt from the local segments. earlier is the ascending list from
@@ -139,7 +149,7 @@ func (l *Log) RestoreEpochs(f TierFacts, earlier []EpochStart) {
 	if len(known) > 0 {
 		below = known[0].Start
 	}
-	if !l.describesLocked(f) || below <= l.StartOffset() {
+	if !l.tier.describesLocked(f) || below <= l.StartOffset() {
 		return
 	}
 	var all leaderepoch.List
@@ -161,7 +171,7 @@ func (l *Log) CorrectEpochs(f TierFacts, corrected []EpochStart, until int64) {
 	defer l.flushChangedEpochs()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.describesLocked(f) || len(corrected) == 0 || until > f.Stored {
+	if !l.tier.describesLocked(f) || len(corrected) == 0 || until > f.Stored {
 		return
 	}
 	known := l.epochs.load()
@@ -172,7 +182,7 @@ func (l *Log) CorrectEpochs(f TierFacts, corrected []EpochStart, until int64) {
 	}
 	if all, _ = all.TruncateStart(l.StartOffset()); !slices.Equal(all, known) {
 		l.setEpochs(all, true)
-		l.reportRebuilt("the leader epoch cache", fmt.Errorf("%s does not match the remote segments", l.files.PathOf(fileformat.EpochFile)))
+		l.damage.reportRebuilt("the leader epoch cache", fmt.Errorf("%s does not match the remote segments", l.files.PathOf(fileformat.EpochFile)))
 	}
 }
 
@@ -193,17 +203,17 @@ func (l *Log) ReportMissing(f TierFacts, from int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	list := l.segmentList()
-	if !l.describesLocked(f) || list[0].base != f.LocalStart || from < l.StartOffset() {
+	if !l.tier.describesLocked(f) || list[0].base != f.LocalStart || from < l.StartOffset() {
 		return nil
 	}
 	d := Damage{
 		From: from, To: f.LocalStart, File: l.segmentPath(from, fileformat.LogSuffix), Since: l.env.now(),
 		Cause: "the file is missing, and remote storage has no copy",
 	}
-	l.changeDamage(func(list *damagelist.List) {
+	l.damage.change(func(list *damagelist.List) {
 		list.Add(damagelist.Range{Damage: d, Kind: damagelist.Gap, Presumed: true})
 	})
-	if err := l.saveDamageLocked(); err != nil {
+	if err := l.damage.saveLocked(); err != nil {
 		return err
 	}
 	s, err := createSegment(&l.files, from, l.env.nowMs())
@@ -214,7 +224,7 @@ func (l *Log) ReportMissing(f TierFacts, from int64) error {
 		// The repair needs this snapshot to index the aborts of transactions that began earlier.
 		l.mu.snapshots = slices.Insert(l.mu.snapshots, 0, from)
 	}
-	l.remoteEnd.Store(min(l.RemoteEnd(), from))
+	l.tier.remoteEnd.Store(min(l.RemoteEnd(), from))
 	l.dirNeedsSync.Store(true)
 	l.setSegments(append([]*segment{s}, list...))
 	return nil
@@ -242,16 +252,17 @@ func (c Config) localRetention() Config {
 // prepareLocalExpiry returns the offset below which a tiered log may delete its segments. It first
 // checkpoints the recovery point above them: a power failure may restore only some deleted
 // segments, and recovery would truncate the log at such a gap.
-func (l *Log) prepareLocalExpiry() (int64, error) {
+func (lt *localTier) prepareLocalExpiry() (int64, error) {
+	l := lt.l
 	if !l.Config().Tiered {
 		return 0, nil
 	}
 	list, start := l.segmentList(), l.StartOffset()
 	bound := list[floorSegmentIndex(list, max(l.RemoteEnd(), start))].base
-	if bound == list[0].base || l.checkFirstSnapshot() != nil {
+	if bound == list[0].base || lt.checkFirstSnapshot() != nil {
 		return 0, nil
 	}
-	if d := l.damageList(); d.Stale && !d.Lacks(d.StaleFrom, never) {
+	if d := l.damage.list(); d.Stale && !d.Lacks(d.StaleFrom, never) {
 		return 0, nil // The later snapshots are about to be derived again from the first one.
 	}
 	if floorSegmentIndex(list, start) > 0 {
@@ -266,7 +277,8 @@ func (l *Log) prepareLocalExpiry() (int64, error) {
 // expireLocalLocked is the end of expire for a tiered log. Of the first n segments, which
 // are past local retention, it deletes those below offset deletable that still have a remote copy
 // or are below the log start offset. The log start offset does not move.
-func (l *Log) expireLocalLocked(n int, deletable int64, reason string) error {
+func (lt *localTier) expireLocalLocked(n int, deletable int64, reason string) error {
+	l := lt.l
 	list, bound := l.segmentList(), max(l.RemoteEnd(), l.StartOffset())
 	if n == len(list) && bound >= l.active().base {
 		// As in Kafka, an expired active segment is rolled so that it can be uploaded.
@@ -275,7 +287,7 @@ func (l *Log) expireLocalLocked(n int, deletable int64, reason string) error {
 		}
 		list = l.segmentList()
 	}
-	for _, r := range l.damageList().Ranges {
+	for _, r := range l.damage.list().Ranges {
 		// The remote copy replaces a damaged first segment, and one that no replica can repair.
 		last := floorSegmentIndex(list, r.To-1)
 		if r.Kind != damagelist.Start && (last == 0 || r.NoCopy) && last >= n && last+1 < len(list) && list[last+1].base <= bound {
@@ -288,14 +300,14 @@ func (l *Log) expireLocalLocked(n int, deletable int64, reason string) error {
 	next, truncations := list[n].base, l.truncations.Load()
 	// Appends continue during the syncs. The caller's flushMu excludes truncations and rewrites.
 	l.mu.Unlock()
-	err := l.saveStateAt(next)
+	err := lt.saveStateAt(next)
 	l.mu.Lock()
 	if err != nil || l.truncations.Load() != truncations || next > max(l.RemoteEnd(), l.StartOffset()) {
 		return err
 	}
 	list = l.segmentList()
 	l.setSegments(slices.Clone(list[n:]))
-	l.clipDamage()
+	l.damage.clip()
 	l.env.log.WithField("partition", l.tp.String()).Infof(
 		"Deleting segments with offsets %d to %d from the local log (%s); segments deleted: %d", list[0].base, next-1, reason, n)
 	return l.parent.Fail(l.discardLocked(list[:n]))
@@ -303,20 +315,21 @@ func (l *Log) expireLocalLocked(n int, deletable int64, reason string) error {
 
 // saveStateAt makes durable what the log needs once its first segment is the one at base. The
 // caller holds flushMu.
-func (l *Log) saveStateAt(base int64) error {
+func (lt *localTier) saveStateAt(base int64) error {
+	l := lt.l
 	if err := l.syncCreationLocked(); err != nil {
 		return err
 	}
 	if err := l.flushEpochs(); err != nil {
 		return err
 	}
-	if err := l.markTiered(); err != nil {
+	if err := lt.markTiered(); err != nil {
 		return l.fail(err)
 	}
-	if base > l.StartOffset() && !l.knowsProducersAt(base) {
-		return l.dropSnapshotsUpTo(base)
+	if base > l.StartOffset() && !lt.knowsProducersAt(base) {
+		return lt.dropSnapshotsUpTo(base)
 	}
-	snapshot, err := l.snapshotAt(base)
+	snapshot, err := lt.snapshotAt(base)
 	if err != nil {
 		return l.readError(err)
 	}
@@ -333,23 +346,24 @@ func (l *Log) saveStateAt(base int64) error {
 
 // knowsProducersAt reports whether the local files give the producer state at a segment's base
 // without a replay that lacks damaged batches.
-func (l *Log) knowsProducersAt(base int64) bool {
-	d := l.damageList()
+func (lt *localTier) knowsProducersAt(base int64) bool {
+	d := lt.l.damage.list()
 	if d.Stale && d.StaleFrom < base {
 		return false
 	}
 	if !d.Lacks(0, base) {
 		return true
 	}
-	_, err := readSnapshot(l.env.fs, l.Dir(), base)
+	_, err := readSnapshot(lt.l.env.fs, lt.l.Dir(), base)
 	return err == nil
 }
 
 // dropSnapshotsUpTo durably removes the snapshots after the first segment's, up to base. Once the log
 // begins there, it gets that snapshot from remote storage: see LacksFirstSnapshot. The caller holds
 // flushMu.
-func (l *Log) dropSnapshotsUpTo(base int64) error {
-	if err := l.saveDamageLocked(); err != nil {
+func (lt *localTier) dropSnapshotsUpTo(base int64) error {
+	l := lt.l
+	if err := l.damage.saveLocked(); err != nil {
 		return err
 	}
 	first := l.segmentList()[0].base
@@ -370,24 +384,24 @@ func (l *Log) dropSnapshotsUpTo(base int64) error {
 }
 
 // markTiered creates the file that tells offline tools why the first segments are absent.
-func (l *Log) markTiered() error {
-	if l.markedTiered() {
+func (lt *localTier) markTiered() error {
+	if lt.markedTiered() {
 		return nil
 	}
-	return logdir.ReplaceFile(l.env.fs, l.Dir(), fileformat.TieredFile, nil)
+	return logdir.ReplaceFile(lt.l.env.fs, lt.l.Dir(), fileformat.TieredFile, nil)
 }
 
-func (l *Log) markedTiered() bool {
-	_, err := l.env.fs.Stat(l.files.PathOf(fileformat.TieredFile))
+func (lt *localTier) markedTiered() bool {
+	_, err := lt.l.env.fs.Stat(lt.l.files.PathOf(fileformat.TieredFile))
 	return err == nil
 }
 
 // loadTieredStart sets the log start offset of a tiered log that is being loaded.
-func (l *Log) loadTieredStart(c checkpoints, epochs leaderepoch.List) error {
-	start, local := c.start, l.segmentList()[0].base
+func (ld *loader) loadTieredStart(epochs leaderepoch.List) error {
+	start, local := ld.c.start, ld.l.segmentList()[0].base
 	// Tiering may have been turned on since the last checkpoint, which like Kafka's omits the start
 	// offset of an untiered log that begins with its first segment.
-	newlyTiered := start < local && !c.startListed && !l.markedTiered()
+	newlyTiered := start < local && !ld.c.startListed && !ld.l.tier.markedTiered()
 	switch {
 	case len(epochs) == 0:
 		if newlyTiered {
@@ -398,11 +412,11 @@ func (l *Log) loadTieredStart(c checkpoints, epochs leaderepoch.List) error {
 		start = epochs[0].Start
 	default:
 		// Either a crash lost the newest start offset, or the earlier epochs were lost.
-		l.withDamage(func(d *damageState) { d.startOffsetFromEpochs = epochs[0].Start })
+		ld.l.damage.with(func(d *damageState) { d.startOffsetFromEpochs = epochs[0].Start })
 	}
-	l.start.Store(start)
+	ld.l.start.Store(start)
 	if start >= local {
 		return nil
 	}
-	return l.markTiered()
+	return ld.l.tier.markTiered()
 }

@@ -75,16 +75,16 @@ func ParseEpochCheckpoint(data []byte) (epochAt func(offset int64) (int32, bool)
 // in a local segment. The range may be in remote storage. localBase is the base offset of the first
 // segment that was searched; the caller searches the remote segments below it.
 func (l *Log) LocalAborted(from, upTo int64) (found []AbortedTxn, localBase int64, err error) {
-	if err := errors.Join(l.Err(), l.checkFirstSnapshot()); err != nil {
+	if err := errors.Join(l.Err(), l.tier.checkFirstSnapshot()); err != nil {
 		return nil, 0, err
 	}
 	// A stale producer state may not know of the remote transactions that the caller has found.
-	if l.damageList().Stale {
-		return nil, 0, l.errStaleProducers()
+	if l.damage.list().Stale {
+		return nil, 0, l.damage.errStaleProducers()
 	}
 	list := l.segmentList()
 	localBase = list[0].base
-	if err := l.ensureAbortedTxnsIndexed(list, max(from, localBase), max(upTo, localBase)); err != nil {
+	if err := l.txnCheck.ensureAbortedTxnsIndexed(list, max(from, localBase), max(upTo, localBase)); err != nil {
 		return nil, 0, l.readError(err)
 	}
 	found, err = l.abortedIn(list, from, upTo, math.MaxInt)
@@ -93,8 +93,8 @@ func (l *Log) LocalAborted(from, upTo int64) (found []AbortedTxn, localBase int6
 
 // addRemoteTxns adds to a scan the transactions that are open at the first local segment, so that
 // the index entries of their markers are checked too.
-func (l *Log) addRemoteTxns(scan *txnScan, base int64) error {
-	producers, err := readSnapshot(l.env.fs, l.Dir(), base)
+func (lt *localTier) addRemoteTxns(scan *txnScan, base int64) error {
+	producers, err := readSnapshot(lt.l.env.fs, lt.l.Dir(), base)
 	for _, p := range producers {
 		if p.TxnStart != noOffset {
 			scan.open[p.ID] = p.TxnStart

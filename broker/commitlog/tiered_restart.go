@@ -86,10 +86,10 @@ func (l *Log) RestartFromRemote(next, start int64, epochCheckpoint, producerSnap
 	epochs, _ = epochs.TruncateEnd(next)
 	epochs, _ = epochs.TruncateStart(start)
 	l.setEpochs(epochs, true)
-	err = errors.Join(l.markTiered(), l.epochs.flush(l.env.fs, l.Dir()),
+	err = errors.Join(l.tier.markTiered(), l.epochs.flush(l.env.fs, l.Dir()),
 		logdir.ReplaceFile(l.env.fs, l.Dir(), snapshotName(next), producerSnapshot))
 	if err == nil {
-		err = l.moveEmptySegmentLocked(next)
+		err = l.tier.moveEmptySegmentLocked(next)
 	}
 	if err != nil {
 		return l.parent.Fail(err)
@@ -101,7 +101,8 @@ func (l *Log) RestartFromRemote(next, start int64, epochCheckpoint, producerSnap
 }
 
 // moveEmptySegmentLocked durably gives the log's only segment, which is empty, a new base offset.
-func (l *Log) moveEmptySegmentLocked(base int64) error {
+func (lt *localTier) moveEmptySegmentLocked(base int64) error {
+	l := lt.l
 	old := l.active()
 	old.closeWhenIdle()
 	if err := l.env.fs.Rename(l.segmentPath(old.base, fileformat.LogSuffix), l.segmentPath(base, fileformat.LogSuffix)); err != nil {
@@ -137,20 +138,20 @@ func (l *Log) moveEmptySegmentLocked(base int64) error {
 // segment.
 func (l *Log) LacksFirstSnapshot() (base int64, lost bool) {
 	base = l.segmentList()[0].base
-	if !l.Config().Tiered || base <= l.StartOffset() || l.snapshotSeen.Load() == base {
+	if !l.Config().Tiered || base <= l.StartOffset() || l.tier.snapshotSeen.Load() == base {
 		return base, false
 	}
 	if _, err := readSnapshot(l.env.fs, l.Dir(), base); err != nil {
 		return base, true
 	}
-	l.snapshotSeen.Store(base)
+	l.tier.snapshotSeen.Store(base)
 	return base, false
 }
 
 // checkFirstSnapshot returns a retriable error while LacksFirstSnapshot is true.
-func (l *Log) checkFirstSnapshot() error {
-	if base, lost := l.LacksFirstSnapshot(); lost {
-		return l.damageError(fmt.Errorf("the producer snapshot at offset %d is lost, and is being restored from remote storage", base))
+func (lt *localTier) checkFirstSnapshot() error {
+	if base, lost := lt.l.LacksFirstSnapshot(); lost {
+		return lt.l.damage.retriable(fmt.Errorf("the producer snapshot at offset %d is lost, and is being restored from remote storage", base))
 	}
 	return nil
 }
@@ -167,13 +168,13 @@ func (l *Log) RestoreFirstSnapshot(f TierFacts, base int64, snapshot []byte) err
 	defer l.flushMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if first, lost := l.LacksFirstSnapshot(); !lost || first != base || !l.describesLocked(f) {
+	if first, lost := l.LacksFirstSnapshot(); !lost || first != base || !l.tier.describesLocked(f) {
 		return nil
 	}
 	forgotten := slices.ContainsFunc(replay.state.Sorted(), func(p *producerstate.Producer) bool { return l.mu.producers.ByID[p.ID] == nil })
 	if _, open := replay.FirstOpen(); open || forgotten {
-		l.markProducerStateStale(&producerstate.State{End: l.StartOffset()})
-		if err := l.saveDamageLocked(); err != nil {
+		l.damage.markProducerStateStale(&producerstate.State{End: l.StartOffset()})
+		if err := l.damage.saveLocked(); err != nil {
 			return err
 		}
 	}
@@ -188,19 +189,20 @@ func (l *Log) RestoreFirstSnapshot(f TierFacts, base int64, snapshot []byte) err
 	return nil
 }
 
-// restartLike empties a future log and lets it begin where the local part of the current log does.
-func (l *Log) restartLike(current *Log) error {
+// restart empties a future log and lets it begin where the local part of the current log does.
+func (f futureCopy) restart() error {
+	l, current := f.l, f.current
 	start, local := current.StartOffset(), current.LocalStartOffset()
 	if local <= start {
 		return l.TruncateFullyAndStartAt(start, noOffset)
 	}
-	if err := current.checkFirstSnapshot(); err != nil {
+	if err := current.tier.checkFirstSnapshot(); err != nil {
 		return fmt.Errorf("waiting for a repair: %v", err) // a wrapped storage error would abort the move
 	}
-	l.wasTiered.Store(true)
+	l.tier.wasTiered.Store(true)
 	current.flushMu.Lock() // keeps retention from deleting the snapshot
 	local = current.segmentList()[0].base
-	snapshot, err := current.snapshotAt(local)
+	snapshot, err := current.tier.snapshotAt(local)
 	current.flushMu.Unlock()
 	if err != nil {
 		return current.readError(err)

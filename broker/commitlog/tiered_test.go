@@ -113,7 +113,7 @@ func TestLocalRetentionDeletesOnlyWhatIsRemoteAndKeepsTheStartOffset(t *testing.
 	l = openManager(t, disk, tieredConfig(), m.clock, "/data").log()
 	requireOffsets(t, l, 0, 20, 40)
 	require.False(t, l.NeedsRepair())
-	require.NoError(t, l.deriveEpochs())
+	require.NoError(t, l.damage.deriveEpochs())
 	require.Equal(t, fourEpochs, l.Epochs())
 	_, err = l.Read(19, ReadOptions{MaxBytes: 1000, UpTo: 40})
 	require.ErrorIs(t, err, kerr.OffsetMovedToTieredStorage)
@@ -274,7 +274,7 @@ func TestALostSegmentOfATieredLogIsDamageUntilACopyIsFound(t *testing.T) {
 	l.SetConfig(c)
 	expireBelow(t, l, 30)
 	requireOffsets(t, l, 0, 20, 40)
-	require.Empty(t, l.damageList().Ranges, "the remote copy replaces the segment")
+	require.Empty(t, l.damage.list().Ranges, "the remote copy replaces the segment")
 
 	l = lose(10)
 	repairWithoutReplicas(t, l)
@@ -487,7 +487,7 @@ func TestCheckpointingOneStartOffsetPutsNoOtherInDoubt(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, other.CheckpointStartOffset())
 	l = openManager(t, afterKill(disk), tieredConfig(), m.clock, "/data").log()
-	require.Empty(t, l.damageList().Ranges)
+	require.Empty(t, l.damage.list().Ranges)
 	requireOffsets(t, l, 5, 5, 40)
 }
 

@@ -43,10 +43,10 @@ func (l *Log) OpenUpload(sealed SealedSegment) (*Upload, error) {
 	if err := l.flushSealed(); err != nil {
 		return nil, err
 	}
-	if err := l.checkFirstSnapshot(); err != nil {
+	if err := l.tier.checkFirstSnapshot(); err != nil {
 		return nil, err
 	}
-	s := l.segmentStateAt(sealed.Next - 1)
+	s := l.rewriter.segmentStateAt(sealed.Next - 1)
 	if s.active || s.bound != sealed.Next || s.size != sealed.Size || s.base < sealed.Base || s.bound > l.LastStableOffset() {
 		return nil, errLogChanged
 	}
@@ -69,8 +69,8 @@ func (l *Log) OpenUpload(sealed SealedSegment) (*Upload, error) {
 	// Check explains an error better, and also sees the damage that verify has just listed.
 	if failed := u.Check(); failed != nil {
 		err = failed
-	} else if l.scheduleDamageScan(err) {
-		err = l.damageError(err)
+	} else if l.damage.scheduleScan(err) {
+		err = l.damage.retriable(err)
 	} else if !IsInterrupted(err) {
 		err = l.readError(err)
 	}
@@ -92,8 +92,8 @@ func (c *checkedReader) Read(p []byte) (int, error) {
 	n, err := c.r.Read(p)
 	c.got = crc32.Update(c.got, crc32.IEEETable, p[:n])
 	if err == io.EOF && c.got != c.want {
-		c.u.log.suspectSegment(c.u.state.base)
-		err = c.u.log.damageError(fmt.Errorf("the segment at offset %d changed after it was verified", c.u.state.base))
+		c.u.log.damage.suspect(c.u.state.base)
+		err = c.u.log.damage.retriable(fmt.Errorf("the segment at offset %d changed after it was verified", c.u.state.base))
 	}
 	return n, err
 }
@@ -108,21 +108,21 @@ func checksumOf(r io.Reader) (uint32, error) {
 // since it was opened. The caller checks this after it has read Records.
 func (u *Upload) Check() error {
 	l := u.log
-	if l.segmentChanged(u.state) {
+	if l.rewriter.segmentChanged(u.state) {
 		return errLogChanged
 	}
-	d := l.damage.Load()
+	d := l.damage.state.Load()
 	if d == nil {
 		return nil
 	}
 	list := d.list.Load()
 	if r := list.First(u.Base, u.Next); r != nil {
-		return l.damageError(fmt.Errorf("offsets %d to %d wait for repair: %s", r.From, r.To-1, r.Cause))
+		return l.damage.retriable(fmt.Errorf("offsets %d to %d wait for repair: %s", r.From, r.To-1, r.Cause))
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.suspects[u.state.base] || d.epochsNeedRebuild || list.Stale && list.StaleFrom < u.Next {
-		return l.damageError(fmt.Errorf("the segment at offset %d may be damaged and waits for repair", u.state.base))
+		return l.damage.retriable(fmt.Errorf("the segment at offset %d may be damaged and waits for repair", u.state.base))
 	}
 	return nil
 }
@@ -140,16 +140,16 @@ func (u *Upload) verify() error {
 	l, s := u.log, u.state
 	for _, empty := range l.segmentList() {
 		if u.Base <= empty.base && empty.base < s.base {
-			if err := l.checkGapAfter(empty, l.segmentStateAt(empty.base).bound); err != nil {
+			if err := l.checkGapAfter(empty, l.rewriter.segmentStateAt(empty.base).bound); err != nil {
 				return err
 			}
 		}
 	}
-	audit := l.newAudit(s)
+	audit := l.inspector.newAudit(s)
 	if !audit.exact {
 		// Without the snapshot at its base, the audit would not notice that the transaction index
 		// lacks a transaction that began in an earlier segment.
-		producers, err := l.producersAt(s.base)
+		producers, err := l.tier.producersAt(s.base)
 		if err != nil {
 			return err
 		}
@@ -159,7 +159,7 @@ func (u *Upload) verify() error {
 			}
 		}
 	}
-	x, release, err := l.scanOpenSegmentForDamage(s, audit)
+	x, release, err := l.inspector.scanOpenSegment(s, audit)
 	if err != nil {
 		return err
 	}
@@ -167,12 +167,12 @@ func (u *Upload) verify() error {
 	if x.damaged() {
 		return corruptAt(x.path, -1, "the segment is damaged")
 	}
-	return errors.Join(l.checkIndexesAndSnapshot(x, audit), l.saveDamage())
+	return errors.Join(l.inspector.checkIndexesAndSnapshot(x, audit), l.damage.save())
 }
 
 func (u *Upload) readDerived() error {
 	l, s := u.log, u.state
-	indexes := l.newAudit(s)
+	indexes := l.inspector.newAudit(s)
 	aborted, err := l.abortedOf(s.segment)
 	if err = errors.Join(err, indexes.indexFault); err != nil {
 		return err
@@ -188,7 +188,7 @@ func (u *Upload) readDerived() error {
 	epochs, _ := l.epochs.load().TruncateEnd(u.Next)
 	u.EpochCheckpoint = epochs.Encode()
 	u.Epochs, _ = epochs.TruncateStart(u.Base)
-	u.ProducerSnapshot, err = l.snapshotAt(u.Next)
+	u.ProducerSnapshot, err = l.tier.snapshotAt(u.Next)
 	return err
 }
 
@@ -206,22 +206,22 @@ func rebaseIndex(index []byte, width, at int, shift int64) []byte {
 }
 
 // snapshotAt returns the producer snapshot at a segment's base offset.
-func (l *Log) snapshotAt(base int64) ([]byte, error) {
-	producers, err := l.producersAt(base)
+func (lt *localTier) snapshotAt(base int64) ([]byte, error) {
+	producers, err := lt.producersAt(base)
 	return producerstate.EncodeSnapshot(producers), err
 }
 
 // producersAt returns the producers at a segment's base offset. If the snapshot there is missing or
 // torn, it replays the log from the nearest good one.
-func (l *Log) producersAt(base int64) ([]*producerstate.Producer, error) {
-	list := l.segmentList()
+func (lt *localTier) producersAt(base int64) ([]*producerstate.Producer, error) {
+	list := lt.l.segmentList()
 	list = list[:floorSegmentIndex(list, base)+1]
 	if list[len(list)-1].base != base {
 		return nil, fmt.Errorf("%w: %w", kerr.KafkaStorageError, errLogChanged)
 	}
 	p := producerstate.State{End: list[0].base}
 	for _, s := range slices.Backward(list) {
-		known, err := readSnapshot(l.env.fs, l.Dir(), s.base)
+		known, err := readSnapshot(lt.l.env.fs, lt.l.Dir(), s.base)
 		if err == nil {
 			p.Load(known, s.base, 0, math.MaxInt64)
 			break
@@ -231,7 +231,7 @@ func (l *Log) producersAt(base int64) ([]*producerstate.Producer, error) {
 		}
 	}
 	for _, s := range list[floorSegmentIndex(list, p.End) : len(list)-1] {
-		if _, err := l.replaySegment(s, &p, base); err != nil {
+		if _, err := lt.l.replaySegment(s, &p, base); err != nil {
 			return nil, err
 		}
 		p.Committed(p.End)

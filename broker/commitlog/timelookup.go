@@ -19,14 +19,18 @@ type timeHit struct {
 	found             bool
 }
 
+// timeSearch finds records of a log by their timestamps.
+type timeSearch struct{ l *Log }
+
 // OffsetForTimestamp finds the first record at or after the log start offset whose timestamp is ts
 // or later.
 func (l *Log) OffsetForTimestamp(ts int64) (offset, timestamp int64, leaderEpoch int32, found bool, err error) {
-	return l.lookupResult(l.retryLookup(func() (timeHit, error) {
-		hit, err := l.searchTime(ts)
+	q := timeSearch{l}
+	return q.lookupResult(q.retryLookup(func() (timeHit, error) {
+		hit, err := q.searchTime(ts)
 		// Fail the lookup if the first matching record may be in a damaged range. That is ruled out
 		// only if an intact record after the range is still older than ts.
-		for _, r := range l.damageList().Ranges {
+		for _, r := range l.damage.list().Ranges {
 			if err == nil && (hit.found && r.From <= hit.offset && hit.offset <= r.To || !hit.found && r.To == l.EndOffset()) {
 				err = r.Err()
 			}
@@ -38,7 +42,8 @@ func (l *Log) OffsetForTimestamp(ts int64) (offset, timestamp int64, leaderEpoch
 // MaxTimestampOffset finds the record with the largest timestamp, the first of them when there are
 // several (KIP-734).
 func (l *Log) MaxTimestampOffset() (offset, timestamp int64, leaderEpoch int32, found bool, err error) {
-	return l.lookupResult(l.retryLookup(l.searchMax))
+	q := timeSearch{l}
+	return q.lookupResult(q.retryLookup(q.searchMax))
 }
 
 // OffsetsBefore implements ListOffsets version 0. It returns the base offsets of the segments last
@@ -82,30 +87,30 @@ const (
 	OffsetsEarliest int64 = -2
 )
 
-func (l *Log) retryLookup(search func() (timeHit, error)) (timeHit, error) {
+func (q timeSearch) retryLookup(search func() (timeHit, error)) (timeHit, error) {
 	for attempt := 1; ; attempt++ {
-		if err := l.Err(); err != nil {
+		if err := q.l.Err(); err != nil {
 			return timeHit{}, err
 		}
-		truncations := l.truncations.Load()
+		truncations := q.l.truncations.Load()
 		h, err := search()
-		if err == nil || attempt == readAttempts || !l.changedDuringRead(err, truncations) {
-			return h, l.readError(err)
+		if err == nil || attempt == readAttempts || !q.l.changedDuringRead(err, truncations) {
+			return h, q.l.readError(err)
 		}
 	}
 }
 
-func (l *Log) lookupResult(h timeHit, err error) (offset, timestamp int64, leaderEpoch int32, found bool, _ error) {
+func (q timeSearch) lookupResult(h timeHit, err error) (offset, timestamp int64, leaderEpoch int32, found bool, _ error) {
 	if err != nil || !h.found {
 		return noOffset, record.NoTimestamp, leaderepoch.Undefined, false, err
 	}
-	epoch, _ := l.EpochAt(h.offset)
+	epoch, _ := q.l.EpochAt(h.offset)
 	return h.offset, h.timestamp, epoch, true, nil
 }
 
-func (l *Log) searchTime(ts int64) (timeHit, error) {
-	end, start := l.EndPosition(), l.StartOffset()
-	list := l.segmentList()
+func (q timeSearch) searchTime(ts int64) (timeHit, error) {
+	end, start := q.l.EndPosition(), q.l.StartOffset()
+	list := q.l.segmentList()
 	first := floorSegmentIndex(list, start)
 	for i := first; i < len(list) && list[i].base <= end.SegmentBase; i++ {
 		s := list[i]
@@ -116,9 +121,9 @@ func (l *Log) searchTime(ts int64) (timeHit, error) {
 		if newest.Timestamp < ts {
 			continue
 		}
-		h, err := l.searchSegment(s, end, boundOfSegment(list, i, end), start, ts)
+		h, err := q.searchSegment(s, end, boundOfSegment(list, i, end), start, ts)
 		if err == nil && h.found && h.offset == s.base && i > first {
-			err = l.checkGapAfter(list[i-1], s.base)
+			err = q.l.checkGapAfter(list[i-1], s.base)
 		}
 		if err != nil || h.found {
 			return h, err
@@ -129,8 +134,8 @@ func (l *Log) searchTime(ts int64) (timeHit, error) {
 
 // searchSegment finds a segment's first record with an offset of at least start and a timestamp of
 // at least ts.
-func (l *Log) searchSegment(s *segment, end Position, bound, start, ts int64) (timeHit, error) {
-	limit := l.readableSize(s, end)
+func (q timeSearch) searchSegment(s *segment, end Position, bound, start, ts int64) (timeHit, error) {
+	limit := q.l.readableSize(s, end)
 	if limit == 0 {
 		return timeHit{}, nil
 	}
@@ -159,7 +164,7 @@ func (l *Log) searchSegment(s *segment, end Position, bound, start, ts int64) (t
 		if e.MaxTime < ts || e.Last < start {
 			continue
 		}
-		h, err := l.searchBatch(sc.scanner, e, at, start, ts)
+		h, err := q.searchBatch(sc.scanner, e, at, start, ts)
 		if err != nil || h.found {
 			return h, err
 		}
@@ -167,13 +172,13 @@ func (l *Log) searchSegment(s *segment, end Position, bound, start, ts int64) (t
 }
 
 // searchBatch is like searchSegment, but for one batch.
-func (l *Log) searchBatch(sc *scanner, e fileformat.Entry, pos, start, ts int64) (timeHit, error) {
+func (q timeSearch) searchBatch(sc *scanner, e fileformat.Entry, pos, start, ts int64) (timeHit, error) {
 	var hit timeHit
 	whole, err := sc.entryBytes(pos, e.Size)
 	if err != nil {
 		return hit, err
 	}
-	err = fileformat.EachRecord(whole, l.env.storedLimits, func(r record.Record) bool {
+	err = fileformat.EachRecord(whole, q.l.env.storedLimits, func(r record.Record) bool {
 		if r.Offset >= start && r.Timestamp >= ts {
 			hit = timeHit{r.Offset, r.Timestamp, true}
 		}
@@ -185,12 +190,12 @@ func (l *Log) searchBatch(sc *scanner, e fileformat.Entry, pos, start, ts int64)
 	return hit, nil
 }
 
-func (l *Log) searchMax() (timeHit, error) {
-	if listed := l.damageList().First(0, never); listed != nil {
+func (q timeSearch) searchMax() (timeHit, error) {
+	if listed := q.l.damage.list().First(0, never); listed != nil {
 		return timeHit{}, listed.Err()
 	}
-	end, start := l.EndPosition(), l.StartOffset()
-	list := l.segmentList()
+	end, start := q.l.EndPosition(), q.l.StartOffset()
+	list := q.l.segmentList()
 	list = list[floorSegmentIndex(list, start):]
 	var best *segment
 	newest := segmentindex.TimeOffset{Timestamp: record.NoTimestamp}
@@ -211,30 +216,30 @@ func (l *Log) searchMax() (timeHit, error) {
 	}
 	if newest.Offset >= start {
 		bound := boundOfSegment(list, floorSegmentIndex(list, best.base), end)
-		if h, err := l.searchSegment(best, end, bound, start, newest.Timestamp); err != nil || h.found {
+		if h, err := q.searchSegment(best, end, bound, start, newest.Timestamp); err != nil || h.found {
 			return h, err
 		}
 	}
 	// The record with the largest timestamp is below the log start offset, in the first segment:
 	// scan all remaining records.
-	return l.scanMax(list, end, start)
+	return q.scanMax(list, end, start)
 }
 
-func (l *Log) scanMax(list []*segment, end Position, start int64) (timeHit, error) {
+func (q timeSearch) scanMax(list []*segment, end Position, start int64) (timeHit, error) {
 	var best timeHit
 	for _, s := range list {
 		if s.base > end.SegmentBase {
 			break
 		}
-		if err := l.scanSegmentMax(s, end, start, &best); err != nil {
+		if err := q.scanSegmentMax(s, end, start, &best); err != nil {
 			return timeHit{}, err
 		}
 	}
 	return best, nil
 }
 
-func (l *Log) scanSegmentMax(s *segment, end Position, start int64, best *timeHit) error {
-	if l.readableSize(s, end) == 0 {
+func (q timeSearch) scanSegmentMax(s *segment, end Position, start int64, best *timeHit) error {
+	if q.l.readableSize(s, end) == 0 {
 		return nil
 	}
 	f, err := s.open()
@@ -242,7 +247,7 @@ func (l *Log) scanSegmentMax(s *segment, end Position, start int64, best *timeHi
 		return err
 	}
 	defer s.file.Release()
-	return findMaxTimestampFrom(f, s, start, l.readableSize(s, end), l.env.storedLimits, best)
+	return findMaxTimestampFrom(f, s, start, q.l.readableSize(s, end), q.l.env.storedLimits, best)
 }
 
 func findMaxTimestampFrom(f vfs.File, s *segment, start, limit int64, limits record.Limits, best *timeHit) error {

@@ -97,7 +97,7 @@ func (l *Log) RestoreTopicID(id TopicID) error {
 	if differences != 1 || !id.isRandom() {
 		return nil
 	}
-	l.reportRebuilt(fileformat.PartitionMetadataFile,
+	l.damage.reportRebuilt(fileformat.PartitionMetadataFile,
 		fmt.Errorf("%s has topic id %s instead of %s", l.files.PathOf(fileformat.PartitionMetadataFile), own, want))
 	l.topicID.Store(nil)
 	return l.SetTopicID(id)

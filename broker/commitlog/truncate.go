@@ -56,7 +56,7 @@ func (l *Log) truncateTo(offset int64, keepBelow int64) (kept string, err error)
 			return "", l.fail(err)
 		}
 		if max(base, l.StartOffset()) < keepBelow {
-			if kept, err = l.quarantineTruncated(base); err != nil {
+			if kept, err = l.quarantine.keepTruncated(base); err != nil {
 				return "", err
 			}
 		}
@@ -148,7 +148,7 @@ func (l *Log) truncateLocked(offset int64, kept string) error {
 	list := l.segmentList()
 	if offset < list[0].base {
 		l.truncations.Add(1)
-		if err := l.moveToQuarantine(newestFirst(list), kept); err != nil {
+		if err := l.quarantine.move(newestFirst(list), kept); err != nil {
 			return err
 		}
 		if l.tiered() {
@@ -193,7 +193,7 @@ func (l *Log) truncateLocked(offset int64, kept string) error {
 		rest := list[len(keep):]
 		shorter := keep[:len(keep):len(keep)]
 		l.setSegments(shorter)
-		if err := l.moveToQuarantine(newestFirst(rest), kept); err != nil {
+		if err := l.quarantine.move(newestFirst(rest), kept); err != nil {
 			return err
 		}
 		if err := l.discardLocked(newestFirst(rest)); err != nil {
@@ -204,9 +204,9 @@ func (l *Log) truncateLocked(offset int64, kept string) error {
 		return err
 	}
 	l.setEpochs(l.epochs.load().TruncateEnd(end))
-	l.clipDamage()
-	if err := l.reloadProducersLocked(end); l.scheduleDamageScan(err) {
-		l.markProducerStateStale(&l.mu.producers)
+	l.damage.clip()
+	if err := l.reloadProducersLocked(end); l.damage.scheduleScan(err) {
+		l.damage.markProducerStateStale(&l.mu.producers)
 		l.mu.producers.End = end
 	} else if err != nil {
 		return err
@@ -233,7 +233,7 @@ func (l *Log) lowerEndOffset(end Position) {
 	if l.highWatermarkPos.Load().Offset >= end.Offset {
 		l.highWatermarkPos.Store(&end)
 	}
-	l.remoteEnd.Store(min(l.RemoteEnd(), end.Offset))
+	l.tier.remoteEnd.Store(min(l.RemoteEnd(), end.Offset))
 	l.txnCheck.trustFrom(end.Offset)
 	l.end.Store(&end)
 	l.readCursors.clear()
@@ -255,7 +255,7 @@ func (l *Log) syncTruncation() error {
 	if err := l.flushEpochs(); err != nil {
 		return err
 	}
-	if err := l.saveDamageLocked(); err != nil {
+	if err := l.damage.saveLocked(); err != nil {
 		return err
 	}
 	return l.parent.Fail(errors.Join(l.active().sync(), l.env.fs.SyncDir(l.Dir())))
@@ -332,7 +332,7 @@ func (l *Log) truncateFullyLocked(offset, start int64) error {
 	end := Position{offset, offset, 0}
 	l.offsetsMu.Lock()
 	l.setSegments(list)
-	l.remoteEnd.Store(0)
+	l.tier.remoteEnd.Store(0)
 	l.txnCheck.trustFrom(0)
 	l.end.Store(&end)
 	l.setStart(start)
@@ -344,8 +344,8 @@ func (l *Log) truncateFullyLocked(offset, start int64) error {
 	l.setEpochs(nil, true)
 	l.mu.producers = producerstate.State{End: offset}
 	l.mu.snapshots, l.mu.unsynced = nil, nil
-	if !l.damageList().Empty() {
-		l.changeDamage(func(d *damagelist.List) { *d = damagelist.List{} })
+	if !l.damage.list().Empty() {
+		l.damage.change(func(d *damagelist.List) { *d = damagelist.List{} })
 	}
 	l.updateUnstableLocked()
 	return nil
@@ -406,10 +406,10 @@ func (l *Log) advanceStartLocked(offset int64) (bool, error) {
 	l.offsetsMu.Unlock()
 	l.setEpochs(l.epochs.load().TruncateStart(offset))
 	l.updateUnstableLocked()
-	if l.damageList().First(0, offset) != nil {
-		l.damage.Load().belowStart.Store(true)
+	if l.damage.list().First(0, offset) != nil {
+		l.damage.state.Load().belowStart.Store(true)
 	}
-	l.clipDamage()
+	l.damage.clip()
 	l.parent.startMoved.Store(true)
 	return true, nil
 }

@@ -108,6 +108,7 @@ const maxTxnScans = 16
 
 // txnCheck is how much of a log's transaction indexes has been checked.
 type txnCheck struct {
+	l *Log
 	// Only index entries for markers below this offset have to be checked. This process has written
 	// the later ones itself.
 	below atomic.Int64
@@ -117,25 +118,25 @@ type txnCheck struct {
 }
 
 // trustFrom notes that the index entries of markers at or after an offset need no check.
-func (c *txnCheck) trustFrom(offset int64) {
+func (tc *txnCheck) trustFrom(offset int64) {
 	for {
-		below := c.below.Load()
-		if offset >= below || c.below.CompareAndSwap(below, offset) {
+		below := tc.below.Load()
+		if offset >= below || tc.below.CompareAndSwap(below, offset) {
 			return
 		}
 	}
 }
 
-func (c *txnCheck) forgetScans() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.scans = nil
+func (tc *txnCheck) forgetScans() {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	tc.scans = nil
 }
 
 // scanAt returns the scan that includes an offset and reaches furthest, or a new one.
-func (c *txnCheck) scanAt(offset int64) *txnScan {
+func (tc *txnCheck) scanAt(offset int64) *txnScan {
 	best := &txnScan{from: offset, next: offset}
-	for _, s := range c.scans {
+	for _, s := range tc.scans {
 		if s.from <= offset && s.next >= best.next {
 			best = s
 		}
@@ -143,61 +144,61 @@ func (c *txnCheck) scanAt(offset int64) *txnScan {
 	if best.open == nil {
 		best.open = openTxns{}
 	}
-	c.scans = slices.DeleteFunc(c.scans, func(s *txnScan) bool { return s.from >= best.from && s.next <= best.next })
-	if len(c.scans) == maxTxnScans {
-		c.scans = slices.Delete(c.scans, 0, 1)
+	tc.scans = slices.DeleteFunc(tc.scans, func(s *txnScan) bool { return s.from >= best.from && s.next <= best.next })
+	if len(tc.scans) == maxTxnScans {
+		tc.scans = slices.Delete(tc.scans, 0, 1)
 	}
-	c.scans = append(c.scans, best)
+	tc.scans = append(tc.scans, best)
 	return best
 }
 
 // ensureAbortedTxnsIndexed makes sure that the indexes of list have every aborted transaction with
 // records in [from, upTo), and rebuilds an index that does not.
-func (l *Log) ensureAbortedTxnsIndexed(list []*segment, from, upTo int64) error {
-	c := &l.txnCheck
-	if from >= c.below.Load() {
+func (tc *txnCheck) ensureAbortedTxnsIndexed(list []*segment, from, upTo int64) error {
+	l := tc.l
+	if from >= tc.below.Load() {
 		return nil
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	scan := c.scanAt(from)
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	scan := tc.scanAt(from)
 	if l.tiered() && scan.next == list[0].base {
-		if err := l.addRemoteTxns(scan, scan.next); err != nil {
+		if err := l.tier.addRemoteTxns(scan, scan.next); err != nil {
 			return err
 		}
 	}
 	for i := floorSegmentIndex(list, scan.next); i < len(list); i++ {
 		s := list[i]
-		if scan.next >= c.below.Load() || scan.next >= upTo && scan.open.openBefore(upTo) == 0 {
+		if scan.next >= tc.below.Load() || scan.next >= upTo && scan.open.openBefore(upTo) == 0 {
 			break
 		}
-		err := l.scanSegmentTxns(s, scan, upTo)
+		err := tc.scanSegmentTxns(s, scan, upTo)
 		if err == nil && i+1 < len(list) && scan.next < list[i+1].base && scan.open.openBefore(upTo) > 0 {
 			err = l.checkGapAfter(s, list[i+1].base) // the markers may be in a lost segment
 		}
 		if err == nil {
-			err = l.ensureCommittedNotIndexed(list, scan)
+			err = tc.ensureCommittedNotIndexed(list, scan)
 		}
 		if err != nil {
 			// Forget the scan, because it has moved past a marker whose index entry was not
 			// verified.
-			c.scans = c.scans[:len(c.scans)-1]
+			tc.scans = tc.scans[:len(tc.scans)-1]
 			return err
 		}
 	}
-	if d := l.damageList(); scan.open.openBefore(upTo) > 0 && d.Lacks(scan.next, c.below.Load()) {
+	if d := l.damage.list(); scan.open.openBefore(upTo) > 0 && d.Lacks(scan.next, tc.below.Load()) {
 		return d.First(scan.next, never).Err()
 	}
-	if scan.next >= c.below.Load() && scan.from <= l.LocalStartOffset() {
-		c.trustFrom(0)
-		c.scans = nil
+	if scan.next >= tc.below.Load() && scan.from <= l.LocalStartOffset() {
+		tc.trustFrom(0)
+		tc.scans = nil
 	}
 	return nil
 }
 
 // scanSegmentTxns advances a scan to the end of a segment, or until the transactions with records
 // below upTo have ended.
-func (l *Log) scanSegmentTxns(s *segment, scan *txnScan, upTo int64) error {
+func (tc *txnCheck) scanSegmentTxns(s *segment, scan *txnScan, upTo int64) error {
 	f, err := s.open()
 	if err != nil {
 		return err
@@ -216,7 +217,7 @@ func (l *Log) scanSegmentTxns(s *segment, scan *txnScan, upTo int64) error {
 	// waiting is the number of open transactions that have records below upTo. It is -1 until the
 	// scan reaches upTo.
 	waiting := -1
-	for waiting != 0 && scan.next < l.txnCheck.below.Load() {
+	for waiting != 0 && scan.next < tc.below.Load() {
 		e, pos, err := sc.next()
 		if err == io.EOF {
 			return nil
@@ -224,14 +225,14 @@ func (l *Log) scanSegmentTxns(s *segment, scan *txnScan, upTo int64) error {
 		if err != nil {
 			return err
 		}
-		if d := l.damageList(); d.Lacks(scan.next, e.Base) && scan.next < e.Base {
+		if d := tc.l.damage.list(); d.Lacks(scan.next, e.Base) && scan.next < e.Base {
 			// The damaged range may have held an abort marker, whose index entry may be missing
 			// too.
 			return d.First(scan.next, e.Base).Err()
 		}
 		t, err := scan.open.observe(sc, e, pos)
 		if err == nil && t.aborted {
-			err = l.rebuildTxnIndexIfLacking(s, t.AbortedTxn)
+			err = tc.rebuildTxnIndexIfLacking(s, t.AbortedTxn)
 		} else if t.found {
 			scan.committed = append(scan.committed, t.AbortedTxn)
 		}
@@ -250,7 +251,7 @@ func (l *Log) scanSegmentTxns(s *segment, scan *txnScan, upTo int64) error {
 
 // ensureCommittedNotIndexed rebuilds a transaction index if one of its entries also spans a
 // committed transaction of the same producer. Consumers would drop that transaction's records.
-func (l *Log) ensureCommittedNotIndexed(list []*segment, scan *txnScan) error {
+func (tc *txnCheck) ensureCommittedNotIndexed(list []*segment, scan *txnScan) error {
 	committed := scan.committed
 	scan.committed = nil
 	if len(committed) == 0 {
@@ -262,14 +263,14 @@ func (l *Log) ensureCommittedNotIndexed(list []*segment, scan *txnScan) error {
 	}
 	from, to := committed[0].Last, committed[len(committed)-1].Last
 	for _, s := range list[floorSegmentIndex(list, from):] {
-		entries, err := l.abortedOf(s)
+		entries, err := tc.l.abortedOf(s)
 		if err != nil {
 			return err
 		}
 		for _, a := range entries[sort.Search(len(entries), func(i int) bool { return entries[i].Last >= from }):] {
 			i, _ := slices.BinarySearch(markers[a.ProducerID], a.First)
 			if own := markers[a.ProducerID]; i < len(own) && own[i] <= a.Last && !s.abortedRebuilt.Load() {
-				return l.rebuildAborted(s, a.Last, corruptAt(l.segmentPath(s.base, fileformat.TxnIndexSuffix), -1,
+				return tc.rebuildAborted(s, a.Last, corruptAt(tc.l.segmentPath(s.base, fileformat.TxnIndexSuffix), -1,
 					"the transaction of producer %d that was committed at offset %d is listed as aborted", a.ProducerID, own[i]))
 			}
 			if a.StableAfter() > to {
@@ -282,13 +283,13 @@ func (l *Log) ensureCommittedNotIndexed(list []*segment, scan *txnScan) error {
 
 // rebuildTxnIndexIfLacking rebuilds the index of a segment if it lacks a transaction, or part of
 // it.
-func (l *Log) rebuildTxnIndexIfLacking(s *segment, a fileformat.AbortedTxn) error {
-	entries, err := l.abortedOf(s)
+func (tc *txnCheck) rebuildTxnIndexIfLacking(s *segment, a fileformat.AbortedTxn) error {
+	entries, err := tc.l.abortedOf(s)
 	if err != nil || hasCoveringEntry(entries, a) || s.abortedRebuilt.Load() && hasEntryFor(entries, a) {
 		return err
 	}
-	missing := missingAborted(l.segmentPath(s.base, fileformat.TxnIndexSuffix), a)
-	if err := l.rebuildAborted(s, a.Last, missing); err != nil {
+	missing := missingAborted(tc.l.segmentPath(s.base, fileformat.TxnIndexSuffix), a)
+	if err := tc.rebuildAborted(s, a.Last, missing); err != nil {
 		return err
 	}
 	if !hasEntryFor(*s.aborted.Load(), a) {
@@ -300,13 +301,14 @@ func (l *Log) rebuildTxnIndexIfLacking(s *segment, a fileformat.AbortedTxn) erro
 }
 
 // rebuildAborted rebuilds the transaction index that should list the marker at an offset.
-func (l *Log) rebuildAborted(s *segment, marker int64, why error) error {
+func (tc *txnCheck) rebuildAborted(s *segment, marker int64, why error) error {
+	l := tc.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.Err() != nil || !slices.Contains(l.segmentList(), s) || marker >= l.txnCheck.below.Load() && s.base >= l.txnCheck.below.Load() {
+	if l.Err() != nil || !slices.Contains(l.segmentList(), s) || marker >= tc.below.Load() && s.base >= tc.below.Load() {
 		return errors.Join(why, fs.ErrNotExist) // the segment was deleted or truncated meanwhile
 	}
-	return l.rebuildAbortedLocked(s, why)
+	return tc.rebuildAbortedLocked(s, why)
 }
 
 func missingAborted(file string, a fileformat.AbortedTxn) error {

@@ -68,19 +68,20 @@ func (l *Log) loadAbortedLocked(s *segment) error {
 	if !isCorruption(err) {
 		return err
 	}
-	return l.rebuildAbortedLocked(s, err)
+	return l.txnCheck.rebuildAbortedLocked(s, err)
 }
 
 // rebuildAbortedLocked derives a segment's entries from the batches, replayed from the nearest good
 // snapshot on.
-func (l *Log) rebuildAbortedLocked(s *segment, why error) error {
-	l.reportRebuilt("the transaction index", why)
-	return l.deriveAbortedLocked(s, true)
+func (tc *txnCheck) rebuildAbortedLocked(s *segment, why error) error {
+	tc.l.damage.reportRebuilt("the transaction index", why)
+	return tc.deriveAbortedLocked(s, true)
 }
 
 // deriveAbortedLocked is like rebuildAbortedLocked, but without the log message. mayLack means that
 // the segments may still lack batches because of damage; the result is then marked as stale.
-func (l *Log) deriveAbortedLocked(s *segment, mayLack bool) (err error) {
+func (tc *txnCheck) deriveAbortedLocked(s *segment, mayLack bool) (err error) {
+	l := tc.l
 	list := l.segmentList()
 	bound := boundOfSegment(list, floorSegmentIndex(list, s.base), l.EndPosition())
 	list = list[:floorSegmentIndex(list, s.base)+1]
@@ -96,7 +97,7 @@ func (l *Log) deriveAbortedLocked(s *segment, mayLack bool) (err error) {
 		}
 	}
 	if mayLack {
-		l.markStaleIfBatchesMissing(&p, bound)
+		l.damage.markStaleIfBatchesMissing(&p, bound)
 	}
 	var aborted []fileformat.AbortedTxn
 	for _, next := range list[floorSegmentIndex(list, p.End):] {
@@ -117,7 +118,7 @@ func (l *Log) deriveAbortedLocked(s *segment, mayLack bool) (err error) {
 // whether it found producers. If the .index was deleted, the .txnindex may have been too, and
 // aborted records would count as committed. This cannot be left to the first read: once the .index
 // is rebuilt, nothing shows the loss.
-func (l *Log) reindex(list []*segment, plan recovery.FilePlan) (found bool, err error) {
+func (ld *loader) reindex(list []*segment, plan recovery.FilePlan) (found bool, err error) {
 	var p producerstate.State
 	reached := -1 // the index of the segment up to which p has been replayed
 	for i, s := range list {
@@ -126,10 +127,10 @@ func (l *Log) reindex(list []*segment, plan recovery.FilePlan) (found bool, err 
 		}
 		var err error
 		if reached != i {
-			p, err = l.producersBefore(s.base)
+			p, err = ld.l.producersBefore(s.base)
 		}
 		if err == nil {
-			err = l.reindexSegment(s, &p)
+			err = ld.reindexSegment(s, &p)
 		}
 		if err != nil {
 			return false, err
@@ -139,8 +140,8 @@ func (l *Log) reindex(list []*segment, plan recovery.FilePlan) (found bool, err 
 	return found, nil
 }
 
-func (l *Log) reindexSegment(s *segment, p *producerstate.State) error {
-	aborted, err := l.replaySegment(s, p, math.MaxInt64)
+func (ld *loader) reindexSegment(s *segment, p *producerstate.State) error {
+	aborted, err := ld.l.replaySegment(s, p, math.MaxInt64)
 	if err != nil {
 		return err
 	}
