@@ -33,3 +33,9 @@ func (d *Driven) Work(now time.Time) {
 		}
 	}
 }
+
+// Clean does one step of a cleaner thread, without throttling: it cleans the log with the highest
+// dirty ratio. It returns false if no log is due.
+func (d *Driven) Clean(cfg CleanerConfig) bool {
+	return d.cleaner.cleanDirtiest(&cleanerRun{cfg: cfg.withDefaults(), pace: func(int64) error { return nil }})
+}

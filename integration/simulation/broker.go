@@ -85,7 +85,7 @@ func newBroker(n *node) *broker {
 		retentionCheck = tierInterval
 	}
 	logs, err := commitlog.OpenDriven(commitlog.ManagerConfig{
-		Dirs: []string{dataDir}, FS: hangingFS{s.bugInjector.wrapDisk(n.disk), &b.hung}, Default: s.topicConfig(offsetsTopic), TopicConfig: s.topicConfig, RetentionCheck: retentionCheck,
+		Dirs: []string{dataDir}, FS: brokerFS{s.bugInjector.wrapDisk(n.disk), b}, Default: s.topicConfig(offsetsTopic), TopicConfig: s.topicConfig, RetentionCheck: retentionCheck,
 		// With a shorter expiration, a clock jump of a year would expire all producers.
 		ProducerIDExpiration: 10 * 365 * 24 * time.Hour,
 		CheckpointInterval:   10 * time.Second, Now: n.clock, Log: s.logger(n), OnDirFailure: b.dirFailed,

@@ -8,11 +8,11 @@ import (
 	"barnabas/broker/group"
 )
 
-// mustLoseNoRecords reports whether groups and transactions depend on a topic, which therefore must
-// lose no records.
+// mustLoseNoRecords reports whether groups, transactions or a keyModel depend on a topic, which
+// therefore must lose no records.
 func mustLoseNoRecords(topic string) bool {
 	switch topic {
-	case offsetsTopic, transactionTopic, inputTopic, outputTopic:
+	case offsetsTopic, transactionTopic, inputTopic, outputTopic, tableTopic:
 		return true
 	}
 	return false
@@ -20,7 +20,7 @@ func mustLoseNoRecords(topic string) bool {
 
 // writableTopics returns the topics that the plain producers write to.
 func (s *Sim) writableTopics() []string {
-	return slices.DeleteFunc(s.topicNames(), func(name string) bool { return mustLoseNoRecords(name) && name != inputTopic })
+	return slices.DeleteFunc(s.topicNames(), func(name string) bool { return mustLoseNoRecords(name) && name != inputTopic && name != tableTopic })
 }
 
 // createGroups creates the consumer groups of this run and their topics.

@@ -31,6 +31,10 @@ type partitionProducer struct {
 	values  []string // the values of the batch in flight, or nil
 	started time.Duration
 	attempt int
+	// transactional is set for one producer of tableTopic. It writes its own markers, so that it has
+	// transactions also while no coordinator is available.
+	transactional, open bool
+	marker              *record.EndTxnMarker // set while the batch in flight is a marker
 }
 
 const clientTimeout = 1500 * time.Millisecond
@@ -72,6 +76,7 @@ func (s *Sim) deliverClientRequest(n *node, deliver func()) {
 func (p *producer) scheduleWrite() {
 	p.s.w.schedule(p.s.w.between(10*time.Millisecond, 80*time.Millisecond), func() {
 		if p.s.faultsOver {
+			p.endTransactions()
 			return
 		}
 		p.write()
@@ -79,8 +84,22 @@ func (p *producer) scheduleWrite() {
 	})
 }
 
+// endTransactions ends the open transactions after the faults. onAcked does that for those with a
+// batch in flight.
+func (p *producer) endTransactions() {
+	for partition := range int32(durablePartitions) {
+		in := p.s.incarnation(controller.TopicPartition{Topic: tableTopic, Partition: partition})
+		if st := p.to[in]; st != nil && st.open {
+			p.writeTo(in)
+		}
+	}
+}
+
 func (p *producer) write() {
 	tp, ok := p.s.partitionAmong(p.s.writableTopics())
+	if p.s.compaction != nil && p.s.w.chance(0.4) {
+		tp, ok = p.s.partitionAmong([]string{tableTopic})
+	}
 	in := p.s.incarnation(tp)
 	if _, exists := p.s.exists(in); ok && exists {
 		p.writeTo(in)
@@ -91,10 +110,15 @@ func (p *producer) writeTo(in incarnation) {
 	st := p.to[in]
 	if st == nil {
 		p.s.lastProducerID++
-		st = &partitionProducer{pid: p.s.lastProducerID}
+		st = &partitionProducer{pid: p.s.lastProducerID, transactional: p.id == 1 && in.tp.Topic == tableTopic}
 		p.to[in] = st
 	}
 	if st.values != nil {
+		return
+	}
+	if st.open && (p.s.faultsOver || p.s.w.chance(0.5)) {
+		st.values, st.marker = []string{}, &record.EndTxnMarker{Type: pick(p.s.w, []record.ControlType{record.Commit, record.Commit, record.Abort})}
+		p.send(in, st)
 		return
 	}
 	for range 1 + p.s.w.rand.IntN(3) {
@@ -131,17 +155,23 @@ func (p *producer) send(in incarnation, st *partitionProducer) {
 	if leader == nil {
 		return
 	}
-	records := p.batch(st)
+	records, origin := p.batch(in.tp.Topic, st), commitlog.Client
+	if st.marker != nil {
+		origin = commitlog.Coordinator
+	}
 	s.deliverClientRequest(leader, func() {
 		if leader.broker.logs == nil || s.facts.topicCreations[in.tp.Topic] != in.topicCreation {
 			return
+		}
+		if origin == commitlog.Coordinator && (settled || st.attempt != mine) {
+			return // it could end the next transaction; scenario H59 has the late markers of coordinators
 		}
 		processID := leader.processID
 		acks := p.acks
 		if s.hasPlantedBug("acknowledged before it is committed") {
 			acks = 1
 		}
-		leader.broker.replicas.Produce(&partition.ProduceRequest{Acks: acks, Timeout: noTimeout, Version: 9, Partitions: []partition.ProducePartition{
+		leader.broker.replicas.Produce(&partition.ProduceRequest{Acks: acks, Timeout: noTimeout, Version: 9, Origin: origin, Partitions: []partition.ProducePartition{
 			{Topic: in.tp.Topic, Partition: in.tp.Partition, Records: records}}}, func(rs []partition.ProduceResult) {
 			if leader.processID != processID || leader.broker.failed {
 				return
@@ -174,14 +204,22 @@ func (s *Sim) deliverClientResponse(_ *node, deliver func()) {
 	s.w.schedule(s.w.between(200*time.Microsecond, 5*time.Millisecond), deliver)
 }
 
-func (p *producer) batch(st *partitionProducer) []byte {
+func (p *producer) batch(topic string, st *partitionProducer) []byte {
+	nowMs := p.s.wallClock().UnixMilli()
+	if st.marker != nil {
+		return record.NewEndTxnBatch(*st.marker, st.pid, 0, nowMs)
+	}
 	o := record.BuilderOptions{}
 	if p.acks == -1 && !p.s.hasPlantedBug("repeats are not noticed") {
-		o.Producer = &record.Producer{ID: st.pid, BaseSequence: st.seq}
+		o.Producer = &record.Producer{ID: st.pid, BaseSequence: st.seq, Transactional: st.transactional}
 	}
 	b := record.NewBuilder(o)
 	for _, v := range st.values {
-		b.Append(p.s.wallClock().UnixMilli(), nil, []byte(v))
+		if topic == tableTopic {
+			appendKeyed(b, nowMs, v)
+		} else {
+			b.Append(nowMs, nil, []byte(v))
+		}
 	}
 	out, err := b.Build()
 	if err != nil {
@@ -217,7 +255,11 @@ func (p *producer) onAcked(in incarnation, st *partitionProducer, epoch int32, b
 		}
 	}
 	st.seq += int32(len(st.values))
-	st.values = nil
+	st.open = st.transactional && st.marker == nil
+	st.values, st.marker = nil, nil
+	if st.open && p.s.faultsOver {
+		p.writeTo(in)
+	}
 }
 
 // leadsNow tells whether a node leads a partition in the newest epoch.
@@ -334,8 +376,12 @@ func (c *consumer) checkFetched(n *node, in incarnation, buf []byte) {
 		err = nil // the size limit ended the response inside a later batch
 	}
 	c.s.check(err == nil, "I17: node %d gives records of %s that cannot be read: %v", n.id, in.tp, err)
+	model := c.s.modelOf(in.tp)
+	if model != nil {
+		model.checkRecords(n, entries, c.at[in], next)
+	}
 	for i := range entries {
-		if want := c.at[in] + int64(i); entries[i].offset != want {
+		if want := c.at[in] + int64(i); model == nil && entries[i].offset != want {
 			c.s.check(false, "I1: node %d shows offset %d of %s in the place of %d", n.id, entries[i].offset, in.tp, want)
 		}
 	}

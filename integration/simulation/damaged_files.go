@@ -16,7 +16,8 @@ import (
 )
 
 // The faults in this file damage one file of a running or stopped broker: they flip a bit, zero a
-// block, or truncate or delete the file. Records are damaged only while another replica has them
+// block, truncate or delete the file, or delete a segment with its indexes.
+// Records are damaged only while another replica has them
 // below its high watermark, and only one replica of a partition is damaged at a time.
 
 // unverifiedWindow is a little longer than the time for which a broker serves newly appended
@@ -111,6 +112,9 @@ func (s *Sim) pickTarget(n *node) (t damageTarget, _ restriction) {
 	}
 	var names []string
 	log := pick(s.w, logs)
+	if table := slices.DeleteFunc(slices.Clone(logs), func(l *commitlog.Log) bool { return l.TP().Topic != tableTopic }); len(table) > 0 && s.w.chance(0.4) {
+		log = pick(s.w, table)
+	}
 	if s.w.chance(0.15) {
 		names = filesOf(n.disk, dataDir, pick(s.w, directoryFiles))
 		for _, l := range logs {
@@ -194,6 +198,9 @@ func (s *Sim) applyDamage(n *node, t damageTarget) {
 	if f.Size() == int64(len(t.data)) {
 		kinds = 4 // all of the file may be damaged, so it may also be truncated or deleted
 	}
+	if kinds == 4 && s.compaction != nil && strings.HasSuffix(t.name, ".log") {
+		kinds = 6
+	}
 	var what string
 	switch s.w.rand.IntN(kinds) {
 	case 0:
@@ -206,8 +213,13 @@ func (s *Sim) applyDamage(n *node, t damageTarget) {
 		_, err = f.WriteAt(make([]byte, size), int64(at))
 	case 2:
 		what, err = fmt.Sprintf("is truncated to %d bytes", at), f.Truncate(int64(at))
-	default:
+	case 3:
 		what, err = "is deleted", n.disk.Remove(t.name)
+	default:
+		what = "is lost with its indexes"
+		for _, suffix := range []string{".log", ".index", ".timeindex", ".txnindex"} {
+			err = cmp.Or(err, n.disk.RemoveAll(strings.TrimSuffix(t.name, ".log")+suffix))
+		}
 	}
 	must(err)
 	must(f.Sync())

@@ -212,7 +212,8 @@ func (s *Sim) checkLeaderLog(n *node, in incarnation, log *commitlog.Log) *logCa
 			c.committed++
 		}
 	}
-	if have < len(h.committed) && have < h.committedFrom(s.firstRequired(log)) {
+	// inspectPartition compares a compacted log with its model instead.
+	if !s.isCompacted(in.tp.Topic) && have < len(h.committed) && have < h.committedFrom(s.firstRequired(log)) {
 		for _, offset := range sortedOffsets(h.committed) {
 			if offset >= s.firstRequired(log) && !slices.ContainsFunc(r.entries, func(e entry) bool { return e.offset == offset }) {
 				s.check(false, "I1: leader %d lost %s offset %d, committed as %q", n.id, in.tp, offset, h.committed[offset])
@@ -309,8 +310,15 @@ func (s *Sim) checkReplicas() {
 				last = &inspected{high: -1}
 				n.broker.inspectedOffsets[log] = last
 			}
+			model, seen := s.modelOf(controller.TopicPartition(p.TP())), last.high >= 0
+			if model != nil {
+				model.commit(n, log)
+				if seen && end > last.end {
+					model.noteFetched(n, log, last.end)
+				}
+			}
 			if hw > last.high && s.noteHighWatermark(n, log) {
-				if last.high >= 0 {
+				if seen {
 					s.noteCommitByOnlyMember(n, p, s.incarnation(controller.TopicPartition(p.TP())))
 				}
 				last.high = hw
@@ -355,7 +363,7 @@ func (s *Sim) inspectPartition(in incarnation) {
 	}
 	state := s.facts.states[s.statePath(in.tp.Topic, in.tp.Partition)]
 	internal := in.tp.Topic == offsetsTopic || in.tp.Topic == transactionTopic
-	h := s.history(in)
+	h, model := s.history(in), s.modelOf(in.tp)
 	var first []entry
 	var whose int32
 	for _, n := range s.nodes {
@@ -367,17 +375,26 @@ func (s *Sim) inspectPartition(in incarnation) {
 			continue
 		}
 		status, hosted := n.broker.status(in.tp)
+		// A damaged replica is read seldom, so that the broker's own reads find most damage.
+		if model != nil && s.rereads && hosted && !n.paused && (!n.awaitsRepair(log) || s.w.chance(0.2)) {
+			model.checkKeys(n)
+		}
 		var r *logCache
+		var err error
 		if hosted && status.IsLeader && state.Leader == n.id && state.LeaderEpoch == status.LeaderEpoch {
 			r = s.checkLeaderLog(n, in, log)
 			s.checkNoDuplicates(n, in, r)
 		} else if !n.awaitsRepair(log) {
-			r, _ = n.broker.read(log)
+			r, err = n.broker.read(log)
 		}
 		if n.awaitsRepair(log) {
 			continue
 		}
 		entries := r.entries
+		if model != nil && s.rereads && !n.broker.failed {
+			s.check(err == nil, "I17: node %d cannot read its log of %s: %v", n.id, in.tp, err)
+			model.checkRecords(n, entries, 0, log.HighWatermark())
+		}
 		for c := r.progress(h); c.sent < len(entries); c.sent++ {
 			if e := &entries[c.sent]; !internal && !e.control && !h.sent[e.value] {
 				s.check(false, "I18: node %d has %q at offset %d of %s, and no producer sent it to this topic", n.id, e.value, e.offset, in.tp)
@@ -447,7 +464,11 @@ func (s *Sim) checkEpochs(n *node, in incarnation, log *commitlog.Log, entries [
 		if !last {
 			want = entries[i+1].offset
 		}
-		if found, end := log.EndOffsetForEpoch(e.epoch); found != e.epoch || end != want {
+		found, end := log.EndOffsetForEpoch(e.epoch)
+		if s.isCompacted(in.tp.Topic) && end > e.offset {
+			want = min(want, end) // the offsets in between may be of any epoch
+		}
+		if found != e.epoch || end != want {
 			s.check(false, "I10: node %d, %s: epoch %d ends at %d, the cache says epoch %d ends at %d", n.id, in.tp, e.epoch, want, found, end)
 		}
 	}
@@ -455,7 +476,7 @@ func (s *Sim) checkEpochs(n *node, in incarnation, log *commitlog.Log, entries [
 
 // checkProducerState checks that a log's producer state matches each producer's last batch (I11).
 func (s *Sim) checkProducerState(n *node, in incarnation, log *commitlog.Log, entries []entry) {
-	states := log.ProducerStates()
+	states, model := log.ProducerStates(), s.modelOf(in.tp)
 	seen := append(make([]int64, 0, 16), record.NoProducerID)
 	for at := len(entries) - 1; at >= 0; at-- {
 		e := &entries[at]
@@ -463,6 +484,9 @@ func (s *Sim) checkProducerState(n *node, in incarnation, log *commitlog.Log, en
 			continue
 		}
 		seen = append(seen, e.by.id)
+		if model != nil && e.offset < model.lastOf[e.by.id] {
+			continue // compaction may have removed the producer's later records
+		}
 		i := slices.IndexFunc(states, func(p commitlog.ProducerState) bool { return p.ProducerID == e.by.id })
 		if i < 0 || states[i].Epoch != e.by.epoch || states[i].TxnStartOffset >= 0 != e.by.inTransaction ||
 			!e.control && states[i].LastSequence != e.by.lastSequence {

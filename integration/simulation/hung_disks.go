@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"io/fs"
 	"iter"
 	"runtime"
 	"strings"
@@ -9,7 +8,6 @@ import (
 	"time"
 
 	"barnabas/broker/commitlog"
-	"barnabas/broker/vfs"
 	"barnabas/controller"
 )
 
@@ -114,33 +112,14 @@ func (h *hungDisk) end() {
 	*h = hungDisk{}
 }
 
-// hangingFS lets reads hang.
-type hangingFS struct {
-	vfs.FS
-	hung *hungDisk
-}
-
-func (d hangingFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
-	f, err := d.FS.OpenFile(name, flag, perm)
-	if err != nil {
-		return nil, err
+// read lets a read hang, and returns its error.
+func (h *hungDisk) read() error {
+	suspend := h.suspend
+	if suspend == nil || !readsWithoutLock() {
+		return nil
 	}
-	return hangingFile{f, d.hung}, nil
-}
-
-type hangingFile struct {
-	vfs.File
-	hung *hungDisk
-}
-
-func (f hangingFile) ReadAt(p []byte, off int64) (int, error) {
-	if suspend := f.hung.suspend; suspend != nil && readsWithoutLock() {
-		f.hung.suspend = nil
-		if err := suspend(); err != nil {
-			return 0, &fs.PathError{Op: "read", Path: f.Name(), Err: err}
-		}
-	}
-	return f.File.ReadAt(p, off)
+	h.suspend = nil
+	return suspend()
 }
 
 // readsWithoutLock tells by the stack whether a read is for the Fetch request itself, and not for

@@ -99,7 +99,7 @@ func (s *Sim) acceptRecordedLoss(n *node, in incarnation, a zkstate.TopicAssignm
 	kept := log.EndOffset()
 	if !n.awaitsRepair(log) {
 		r, _ := n.broker.read(log) // checkLeaderLog reports errors
-		kept = h.divergence(r.entries, kept)
+		kept = s.modelOf(in.tp).divergence(r.entries, h.divergence(r.entries, kept))
 	}
 	if kept >= max(h.end, h.maxHighWatermark) {
 		return
@@ -121,7 +121,7 @@ func (s *Sim) acceptRecordedLoss(n *node, in incarnation, a zkstate.TopicAssignm
 	h.dropCommittedFrom(kept)
 	h.forgetDeletedOfOtherEpochs(log, s.firstRequired(log))
 	h.lossy, h.uncleanEpoch, h.maxHighWatermark, h.flushedBy = true, e.epoch, kept, nil
-	if slices.Contains([]string{offsetsTopic, transactionTopic, inputTopic, outputTopic}, in.tp.Topic) {
+	if mustLoseNoRecords(in.tp.Topic) {
 		s.endAtGroupTopicLoss()
 	}
 }

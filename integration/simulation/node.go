@@ -47,6 +47,8 @@ type node struct {
 	requestSeq int
 	// disk keeps its content when the process ends.
 	disk *vfs.CrashFS
+	// undoneOps is how many of the last disk operations a crash comes before; see mayDieSince.
+	undoneOps int
 	// logEnds is the host's shared memory, or nil if the next process does not find the last one's.
 	logEnds     *logends.Heap
 	powerLost   time.Duration // when the node last lost power
@@ -104,6 +106,7 @@ func (n *node) start() {
 	n.zk = newZKClient(n)
 	n.later(n.s.w.between(0, tickEvery), n.tick)
 	n.planScrub()
+	n.startCleaner()
 	n.startFailureDetector()
 }
 
@@ -118,7 +121,7 @@ func (n *node) crash(how crashKind) {
 	if !n.up {
 		return
 	}
-	if len(n.damaged) > 0 && !n.broker.failed && !n.broker.closed {
+	if len(n.damaged) > 0 && !n.broker.failed && !n.broker.closed && n.undoneOps == 0 {
 		// Scrub first. Otherwise recovery would truncate the log at the damage, and lose records
 		// that only this replica has. damageStoppedBroker tests that case where other replicas have
 		// them.
@@ -136,7 +139,7 @@ func (n *node) crash(how crashKind) {
 	}
 	n.processID++
 	n.disk.Inject(nil)
-	n.disk = n.disk.Image(n.disk.Ops(), vfs.Adversary(how), n.s.w.rand.Uint64())
+	n.disk = n.disk.Image(n.disk.Ops()-n.undoneOps, vfs.Adversary(how), n.s.w.rand.Uint64())
 	n.s.bugInjector.fakeCleanShutdown(n, how)
 	n.broker.die()
 	n.core.Stop(n.s.wallClock()) // the effects that Stop returns are dropped, as in a crash

@@ -13,9 +13,11 @@ import (
 
 // entry is one record of a replica.
 type entry struct {
-	offset int64
-	epoch  int32
-	value  string
+	offset    int64
+	epoch     int32
+	key       string
+	value     string // for a tombstone of tableTopic, its header
+	tombstone bool
 	// control is set for a transaction marker.
 	control bool
 	by      writer
@@ -158,6 +160,9 @@ func (b *broker) read(log *commitlog.Log) (*logCache, error) {
 		if err != nil {
 			return r, err
 		}
+		if got.Bytes == 0 && s.isCompacted(log.TP().Topic) {
+			break // keyModel decides whether the remaining offsets may be missing
+		}
 		if got.Bytes == 0 {
 			return r, fmt.Errorf("nothing at offset %d of a log that ends at %d", at, end)
 		}
@@ -197,9 +202,14 @@ func appendEntries(out []entry, buf []byte, from int64) ([]entry, int64, error) 
 			if err != nil {
 				return out, from, err
 			}
-			if r.Offset >= from {
-				out = append(out, entry{r.Offset, b.PartitionLeaderEpoch(), string(r.Value), b.IsControl(), by})
+			if r.Offset < from {
+				continue
 			}
+			e := entry{r.Offset, b.PartitionLeaderEpoch(), string(r.Key), string(r.Value), r.Value == nil, b.IsControl(), by}
+			if e.tombstone && len(r.Headers) > 0 {
+				e.value = string(r.Headers[0].Value)
+			}
+			out = append(out, e)
 		}
 		from, buf = max(from, b.LastOffset()+1), rest
 	}

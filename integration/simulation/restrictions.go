@@ -27,13 +27,14 @@ const (
 	operatorRemovesOldTopic
 	overtakenControlRequest
 	topicNameReuse
+	lagWithinDeleteRetention
 
 	// The rest hold throughout a run, so they are not counted.
 	noExpiry
 	uncleanWithoutGroups
 	strayReplica
 	noDamagedIdentity
-	noCompaction
+	simpleCompaction
 	fewReadErrors
 	noHungWrites
 	oneLogDir
@@ -81,7 +82,7 @@ var restrictions = [restrictionCount]struct {
 	oneWaitsPerKind: {what: "a fault is left out while another of its kind waits", limit: scheduling},
 
 	kafkaFlushPolicy: {what: "flush policy kafka: no power cut, and a disk error fails no sync", limit: powerLossLimit},
-	groupsEndAtLoss:  {what: "a run ends when a topic of its groups or transactions loses records, as the guarantees allow", limit: recordLossLimit},
+	groupsEndAtLoss:  {what: "a run ends when a compacted topic or one of its groups or transactions loses records, as the guarantees allow", limit: recordLossLimit},
 	singleReplica:    {what: "thin-isr: a sole replica may lose records with its power; topics of groups have two or more", limit: recordLossLimit},
 	diskFaultBesideDamage: {what: "no disk fails or fills up, and under thin-isr no power is cut, while files are damaged, nor the reverse",
 		limit: undocumented, separates: faultPairs{[]faultKind{breakDisk, fillDisk}, []faultKind{damageFile}},
@@ -100,13 +101,15 @@ var restrictions = [restrictionCount]struct {
 	operatorRemovesOldTopic: {what: "an operator deletes a replica that has the id of a deleted topic", limit: operatorLimit},
 	overtakenControlRequest: {what: "a controller request does not arrive after a later one, except StopReplica with leader epochs", limit: lateRequestLimit},
 	topicNameReuse:          {what: "below protocol version 2.8, topic names are not reused", limit: limit{"guarantees.md", "Old protocol versions"}},
+	lagWithinDeleteRetention: {what: "cleaners wait while a follower lags by more than delete.retention.ms; a run ends if one still misses a tombstone or marker",
+		limit: limit{"guarantees.md", "A deleted key can come back"}},
 
 	noExpiry:             {what: "clocks jump only with expiry and the retention of untiered topics turned off", limit: operatorLimit},
 	uncleanWithoutGroups: {what: "runs with unclean elections have no groups, transactions or lost files", limit: recordLossLimit},
 	strayReplica:         {what: "requests may wait for ever at a broker that has a replica that is not assigned to it", limit: operatorLimit},
 	noDamagedIdentity: {what: "meta.properties is not damaged, and no log directory is removed under a running broker",
 		limit: limit{"guarantees.md", "Damage that stops a broker or a log directory"}},
-	noCompaction:       {what: "no topic is compacted", limit: notSimulated},
+	simpleCompaction:   {what: "a compacted topic has no retention and no unclean election, and is not deleted; nothing else runs during a cleaning", limit: notSimulated},
 	fewReadErrors:      {what: "only a read for a Fetch fails, and only once", limit: notSimulated},
 	noHungWrites:       {what: "only a read for a Fetch hangs; a hung write only delays role changes and is reported as a stall", limit: notSimulated},
 	oneLogDir:          {what: "a broker has one log directory", limit: notSimulated},

@@ -26,6 +26,7 @@ type scenario struct {
 	late                   bool // some requests arrive late; see late_requests.go
 	tiered                 bool // most topics are tiered; see tiered_storage.go
 	hangs                  bool // reads and role changes may hang; see hung_disks.go
+	compacted              bool // some topics are compacted; see compaction.go
 	// defaults gives the brokers the product's default configs, where otherwise the seed draws them.
 	defaults bool
 	// warmUp delays the faults of brokers and the admin operations, so that groups form first. In most
@@ -71,6 +72,11 @@ var scenarios = map[string]scenario{
 		adminOps: []func(*Sim){createTopic, reassignByAPI, reassignByAPI, reassignAwayAndBack, cancelReassignment, reassignByZnode}, closesOldSession: true},
 	"H46": {kinds: []faultKind{fillDisk, fillDisk, crash, pause, cutLink, deposeController},
 		adminOps: []func(*Sim){createTopic, deleteTopic, flipLeader, reassignByAPI}},
+	"H48": {kinds: []faultKind{crash, powerCut, isolate, pause, breakDisk}, adminOps: []func(*Sim){flipLeader, reassignByAPI}, compacted: true,
+		prepare: func(s *Sim) { s.faults.every = 1500 * time.Millisecond }},
+	"H48-damage": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, crash, cutLink, loseFiles}, groups: &groupKinds{},
+		adminOps: []func(*Sim){flipLeader, electByAPI, electByAPI, reassignByAPI}, compacted: true, damagesOnly: true,
+		prepare: func(s *Sim) { s.losesFiles, s.faults.lose, s.faults.delay = true, s.faults.lose/10, s.faults.delay/10 }},
 	"H50": {kinds: []faultKind{crash, pause, cutLink}, adminOps: []func(*Sim){createTopic, flipLeader,
 		reassignByAPI}, groups: &groupKinds{}, closesOldSession: true},
 	"H51":      {kinds: []faultKind{crash, pause, cutLink}, adminOps: []func(*Sim){flipLeader, electByAPI}, groups: &groupKinds{transforms: true}},

@@ -53,6 +53,7 @@ type Sim struct {
 	txns             *txnHistory
 	late             *lateRequestConfig // nil in a run without late requests; see late_requests.go
 	tiers            *tiers             // nil in a run without tiered topics
+	compaction       *compaction        // nil in a run without compacted topics
 	// assignments caches the decoded topic znodes.
 	assignments     map[string]*cachedAssignment
 	statePaths      map[controller.TopicPartition]string
@@ -75,6 +76,7 @@ type Tally struct {
 	Isolated, Flips, Unclean, Ended, FilesLost, LastCopiesLost, Outsiders, FilesDamaged, Repaired int
 	Damaged, PowerCuts, DiskErrors, Reopened, ClockJumps, Leads, Committed, Acked, Read           int
 	Uploads, RemoteDeletions, Orphans, RemoteStarts, Downloads                                    int
+	Cleanings, Interrupted, Expired, KeysCompared, LaggedTooLong                                  int
 }
 
 const (
@@ -84,7 +86,7 @@ const (
 
 // Run runs one seed to its end. It returns the first violated invariant, or what did not converge.
 func Run(seed uint64, trace *strings.Builder) (*Sim, error) {
-	return runScenario(seed, trace, "", nil, scenario{digests: true, late: true, tiered: seed%2 == 0})
+	return runScenario(seed, trace, "", nil, scenario{digests: true, late: true, tiered: seed%2 == 0, compacted: seed%3 != 0})
 }
 
 // run runs a seed with the named planted bug, and without the faults and admin operations in drop.
@@ -114,6 +116,7 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 	}
 	s.drawLateRequestConfig(seed)
 	s.drawTiers(seed)
+	s.drawCompaction(seed)
 	s.addHangs()
 	s.createBaseZnodes()
 	if only.fencing {
@@ -125,6 +128,9 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 			idsBeforeDamage: map[commitlog.TopicPartition]commitlog.TopicID{}})
 	}
 	s.createGroups()
+	if s.compaction != nil {
+		s.writeTopic(tableTopic, durablePartitions)
+	}
 	for _, n := range s.nodes {
 		s.createGenerationZnode(n.id)
 		n.start()
@@ -202,7 +208,7 @@ func (s *Sim) awaitConvergence() (left error) {
 }
 
 func (s *Sim) failed(seed uint64, err error) error {
-	if errors.Is(err, errGroupTopicLost) {
+	if errors.Is(err, errGroupTopicLost) || errors.Is(err, errLaggedTooLong) {
 		return nil
 	}
 	return fmt.Errorf("seed %d at %v: %w", seed, s.w.now, err)

@@ -241,4 +241,9 @@ func (t *Tally) add(o Tally) {
 	t.Orphans += o.Orphans
 	t.RemoteStarts += o.RemoteStarts
 	t.Downloads += o.Downloads
+	t.Cleanings += o.Cleanings
+	t.Interrupted += o.Interrupted
+	t.Expired += o.Expired
+	t.KeysCompared += o.KeysCompared
+	t.LaggedTooLong += o.LaggedTooLong
 }

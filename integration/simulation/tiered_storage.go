@@ -129,6 +129,8 @@ func (s *Sim) crashLastISRMember(n *node) restriction {
 func (s *Sim) topicConfig(topic string) commitlog.Config {
 	c := s.logConfig
 	switch t := s.tiers; {
+	case s.isCompacted(topic):
+		c = s.compaction.config
 	case t == nil, topic == offsetsTopic, topic == transactionTopic, topic == lateTopic && !t.lateEnabled:
 	case mustLoseNoRecords(topic):
 		c = t.durable

@@ -1,0 +1,283 @@
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"barnabas/broker/commitlog"
+	"barnabas/broker/record"
+	"barnabas/controller"
+)
+
+// keyModel is a compacted partition as it would be without compaction. It is built from the bytes
+// that brokers append, so it depends neither on the cleaner nor on reads of damaged logs. Every
+// replica is compared with it (I23).
+type keyModel struct {
+	s        *Sim
+	tp       controller.TopicPartition
+	written  map[recordID]entry
+	appended map[*node][]int64 // the offsets that each node has appended since its log was checked
+	records  []modelRecord     // all records below the highest high watermark, by offset
+	open     map[int64][]int64 // the offsets of each producer that no marker has decided
+	txnStart map[int64]int64   // the first offset of each producer after its last marker
+	latest   map[string]int64  // the offset of each key's last visible record
+	lastOf   map[int64]int64   // the offset of each producer's last record
+}
+
+type recordID struct {
+	offset int64
+	epoch  int32
+}
+
+type modelRecord struct {
+	entry
+	committedAt      time.Duration
+	visible, aborted bool  // neither is set for a marker, or while the transaction is open
+	txnStart         int64 // for a marker, the first offset of its transaction
+	expired          bool  // a cleaner has removed the tombstone or marker after delete.retention.ms
+}
+
+func newKeyModel(s *Sim, tp controller.TopicPartition) *keyModel {
+	return &keyModel{s: s, tp: tp, written: map[recordID]entry{}, appended: map[*node][]int64{}, open: map[int64][]int64{},
+		txnStart: map[int64]int64{}, latest: map[string]int64{}, lastOf: map[int64]int64{}}
+}
+
+func (m *keyModel) end() int64 { return int64(len(m.records)) }
+
+// update extends the model within a step, for a node that may have advanced its high watermark.
+func (m *keyModel) update(n *node) {
+	if log := n.broker.logs.Get(commitlog.TopicPartition(m.tp)); log != nil {
+		m.commit(n, log)
+	}
+}
+
+// between returns the records from one offset up to another, as far as the model has them.
+func (m *keyModel) between(from, to int64) []modelRecord {
+	to = min(to, m.end())
+	return m.records[min(from, to):to]
+}
+
+func (m *keyModel) noteAppend(n *node, batches []byte) {
+	entries, _, _ := appendEntries(nil, batches, 0)
+	for _, e := range entries {
+		m.written[recordID{e.offset, e.epoch}] = e
+		m.appended[n] = append(m.appended[n], e.offset)
+	}
+}
+
+// commit extends the model to a replica's high watermark.
+func (m *keyModel) commit(n *node, log *commitlog.Log) {
+	for offset := m.end(); offset < log.HighWatermark(); offset++ {
+		epoch, _ := log.EpochAt(offset)
+		e, written := m.written[recordID{offset, epoch}]
+		if !written {
+			m.s.check(false, "I23: node %d commits %s offset %d of leader epoch %d, which no broker has written", n.id, m.tp, offset, epoch)
+			return
+		}
+		m.records = append(m.records, modelRecord{entry: e, committedAt: m.s.w.now, txnStart: offset})
+		m.lastOf[e.by.id] = offset
+		switch {
+		case e.control:
+			m.decide(e)
+			if start, begun := m.txnStart[e.by.id]; begun {
+				m.records[offset].txnStart = start
+			}
+			delete(m.txnStart, e.by.id)
+		case e.by.inTransaction:
+			if _, begun := m.txnStart[e.by.id]; !begun {
+				m.txnStart[e.by.id] = offset
+			}
+			m.open[e.by.id] = append(m.open[e.by.id], offset)
+		default:
+			m.show(offset)
+		}
+	}
+	// A producer snapshot has no ended transactions, as in Kafka. So after a restart a marker counts
+	// before it is committed. Its outcome is final, because the coordinator has decided it.
+	for producer, offsets := range m.open {
+		for offset := m.end(); offsets[0] < log.LastStableOffset() && offset < log.EndOffset(); offset++ {
+			epoch, _ := log.EpochAt(offset)
+			if e := m.written[recordID{offset, epoch}]; e.control && e.by.id == producer {
+				m.decide(e)
+				break
+			}
+		}
+	}
+}
+
+// decide applies a marker to the records of its transaction.
+func (m *keyModel) decide(marker entry) {
+	kind, err := record.ParseControlType([]byte(marker.key))
+	must(err)
+	for _, offset := range m.open[marker.by.id] {
+		if kind == record.Commit {
+			m.show(offset)
+		} else {
+			m.records[offset].aborted = true
+		}
+	}
+	delete(m.open, marker.by.id)
+}
+
+func (m *keyModel) show(offset int64) {
+	r := &m.records[offset]
+	r.visible, m.latest[r.key] = true, max(m.latest[r.key], offset)
+}
+
+// isLatest reports whether a record decides the value of its key.
+func (m *keyModel) isLatest(r *modelRecord) bool { return r.visible && m.latest[r.key] == r.offset }
+
+// canExpire reports whether only delete.retention.ms can remove a record.
+func (m *keyModel) canExpire(r *modelRecord) bool { return r.control || r.tombstone && m.isLatest(r) }
+
+// mayLack reports whether compaction may have removed the record at an offset. It is false for a
+// partition without a model.
+func (m *keyModel) mayLack(offset int64) bool {
+	if m == nil || offset >= m.end() {
+		return false
+	}
+	r := &m.records[offset]
+	return r.aborted || r.expired || r.visible && !m.isLatest(r)
+}
+
+func (m *keyModel) pastRetention(r *modelRecord) bool {
+	return (m.s.w.now-r.committedAt).Milliseconds()+1 >= m.s.compaction.config.DeleteRetentionMs
+}
+
+// noteCleaning marks the tombstones and markers that a cleaning has removed in time. If the log
+// cannot be read, it marks all that the cleaning could have removed.
+func (m *keyModel) noteCleaning(n *node, log *commitlog.Log) {
+	m.update(n)
+	var kept []entry
+	if !n.broker.failed && !n.awaitsRepair(log) {
+		r, _ := n.broker.read(log) // checkReplica reports errors
+		kept = r.entries
+	}
+	records := m.between(0, log.LastStableOffset())
+	for i := range records {
+		r := &records[i]
+		if !r.expired && m.canExpire(r) && (m.pastRetention(r) || m.s.Done.ClockJumps > 0) && !hasOffset(kept, r.offset) {
+			r.expired = true
+			m.s.Done.Expired++
+		}
+	}
+}
+
+func hasOffset(entries []entry, offset int64) bool {
+	_, found := slices.BinarySearchFunc(entries, offset, func(e entry, offset int64) int { return int(e.offset - offset) })
+	return found
+}
+
+// followerIsOverdue reports whether a replica that has records has yet to fetch a tombstone or
+// marker that a node's cleaner could remove now.
+func (m *keyModel) followerIsOverdue(cleaner *node) bool {
+	a, _, _ := m.s.topicNode(m.tp.Topic)
+	for _, id := range a.Partitions[m.tp.Partition].Replicas {
+		log := m.s.nodes[id-1].broker.logOf(m.tp, a.ID)
+		if log == nil || log.EndOffset() == 0 || id == cleaner.id {
+			continue
+		}
+		if slices.ContainsFunc(m.between(log.EndOffset(), m.end()), func(r modelRecord) bool { return m.canExpire(&r) && m.pastRetention(&r) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// noteFetched is called when a log's end has moved on from an offset. It ends the run if the
+// follower has skipped an expired tombstone or marker, and holds a record that it applies to.
+// followerIsOverdue makes that rare, but a log can also lose its end, and a clock can jump.
+func (m *keyModel) noteFetched(n *node, log *commitlog.Log, from int64) {
+	appended := m.appended[n]
+	delete(m.appended, n)
+	for _, r := range m.between(from, log.EndOffset()) {
+		if r.expired && from > 0 && !slices.Contains(appended, r.offset) && m.needs(n, log, r) && m.s.broken == nil {
+			m.s.w.tracef("node %d: has missed %s offset %d, which has expired", n.id, m.tp, r.offset)
+			m.s.Done.LaggedTooLong++
+			m.s.broken = errLaggedTooLong
+		}
+	}
+}
+
+// needs reports whether a log may have a record to which a tombstone or marker applies.
+func (m *keyModel) needs(n *node, log *commitlog.Log, r modelRecord) bool {
+	if n.awaitsRepair(log) {
+		return true
+	}
+	cache, _ := n.broker.read(log) // checkReplica reports errors
+	if r.tombstone {
+		return slices.ContainsFunc(cache.entries, func(e entry) bool { return e.key == r.key && e.offset < r.offset })
+	}
+	return slices.ContainsFunc(cache.entries, func(e entry) bool { return e.by.id == r.by.id && e.offset >= r.txnStart && e.offset < r.offset }) ||
+		slices.ContainsFunc(log.ProducerStates(), func(p commitlog.ProducerState) bool {
+			return p.ProducerID == r.by.id && p.TxnStartOffset >= 0 && p.TxnStartOffset < r.offset
+		})
+}
+
+// checkRecords checks what a replica has from one offset up to another, below its high watermark:
+// the committed records, apart from those that compaction may remove.
+func (m *keyModel) checkRecords(n *node, entries []entry, from, to int64) {
+	m.update(n)
+	records := m.between(from, to)
+	for i := range records {
+		r := &records[i]
+		if len(entries) > 0 && entries[0].offset == r.offset {
+			if entries[0] != r.entry {
+				m.s.check(false, "I23: node %d has %+v in %s, and committed is %+v", n.id, entries[0], m.tp, r.entry)
+			}
+			entries = entries[1:]
+		} else if !m.mayLack(r.offset) {
+			m.s.check(false, "I23: node %d lacks %s offset %d, which compaction must keep: %s", n.id, m.tp, r.offset, r)
+		}
+	}
+}
+
+// checkKeys reads a replica from its start as a read_committed consumer, as far as it is served.
+// Each key must have its last committed value, or none if it was deleted.
+func (m *keyModel) checkKeys(n *node) {
+	m.update(n)
+	values := map[string]int64{}
+	end := m.s.txns.readFrom(n, m.tp, 0, func(e entry) {
+		if e.offset >= m.end() || !m.records[e.offset].visible || m.records[e.offset].entry != e {
+			m.s.check(false, "I23: node %d shows %+v of %s, which is aborted or not committed", n.id, e, m.tp)
+		} else {
+			values[e.key] = e.offset
+		}
+	})
+	records := m.between(0, end)
+	for i := range records {
+		r := &records[i]
+		if !m.isLatest(r) {
+			continue
+		}
+		m.s.Done.KeysCompared++
+		switch offset, has := values[r.key]; {
+		case has && offset != r.offset && !(r.tombstone && m.records[offset].tombstone):
+			m.s.check(false, "I23: node %d shows %s in %s, and the key's last record is %s", n.id, &m.records[offset], m.tp, r)
+		case !has && !r.tombstone:
+			m.s.check(false, "I23: node %d shows no value in %s for %s", n.id, m.tp, r)
+		}
+	}
+}
+
+func (r *modelRecord) String() string {
+	switch {
+	case r.control:
+		return fmt.Sprintf("the marker of producer %d at offset %d", r.by.id, r.offset)
+	case r.tombstone:
+		return fmt.Sprintf("the tombstone of %q at offset %d", r.key, r.offset)
+	}
+	return fmt.Sprintf("%q=%.20q at offset %d", r.key, r.value, r.offset)
+}
+
+// divergence returns the first offset at which a log has another leader epoch than the model, or
+// else end.
+func (m *keyModel) divergence(entries []entry, end int64) int64 {
+	for _, e := range entries {
+		if m != nil && e.offset < min(end, m.end()) && e.epoch != m.records[e.offset].epoch {
+			return e.offset
+		}
+	}
+	return end
+}
