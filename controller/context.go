@@ -104,6 +104,9 @@ type cluster struct {
 	// has deleted.
 	recentlyDeletedTopics []string
 
+	// withDamage has the partitions whose list of damaged replicas is not empty.
+	withDamage map[TopicPartition]bool
+
 	topicsWithLosses []string // sorted; see losses.go
 	waitTimerRunning bool     // see election_wait.go
 }
@@ -115,7 +118,7 @@ func newCluster(epoch, epochVersion int32) *cluster {
 		epoch: epoch, epochVersion: epochVersion,
 		brokers: map[int32]*broker{}, shuttingDown: map[int32]bool{}, offlineDirs: map[int32]map[TopicPartition]bool{},
 		topics: map[string]*topic{}, topicNames: map[TopicID]string{}, unreadableTopics: map[string]bool{},
-		fenceRecords: map[int32]*fenceRecord{},
+		fenceRecords: map[int32]*fenceRecord{}, withDamage: map[TopicPartition]bool{},
 	}
 }
 
@@ -144,6 +147,9 @@ func (c *cluster) removeTopic(name string) {
 	c.sorted = nil
 	if c.topicNames[t.id] == name {
 		delete(c.topicNames, t.id)
+	}
+	for _, p := range t.partitionsInOrder() {
+		delete(c.withDamage, TopicPartition{name, p.id})
 	}
 	for _, id := range sortedKeys(c.offlineDirs) {
 		for _, p := range t.partitionsInOrder() {

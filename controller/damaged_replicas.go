@@ -9,9 +9,12 @@ import (
 )
 
 // A replica with damaged records stays in the ISR while it is repaired from the others (H47). So a
-// reassignment must not delete those others on the strength of the ISR alone. Brokers name their
-// damaged replicas in LeaderAndIsr responses, and ask for a request when those change. A broker that
-// names none, such as Kafka's, is trusted.
+// reassignment must not delete those others on the strength of the ISR alone, and one of them should
+// lead. Brokers name their damaged replicas in LeaderAndIsr responses, and ask for a request when
+// those change. A broker that names none, such as Kafka's, is trusted.
+//
+// Damage only orders the candidates of an election, so it never leaves a partition without a leader.
+// Leadership moves for damage only to a whole replica, so it stays where it is if all are damaged.
 
 // storeDamageReports records which replicas in broker id's response are damaged. It returns the
 // partitions whose reassignment may have waited for this response.
@@ -23,13 +26,11 @@ func (c *Core) storeDamageReports(id int32, resp *kmsg.LeaderAndISRResponse, cod
 			continue
 		}
 		was, is := slices.Contains(p.damaged, id), damaged[logreport.Partition(result.tp)]
-		switch {
-		case is && !was:
-			p.damaged = append(p.damaged, id)
-		case was && !is:
-			p.damaged = without(p.damaged, []int32{id})
+		if was == is {
+			continue
 		}
-		if p.reassigning && was != is {
+		c.cluster.setDamaged(replica{result.tp, id}, is)
+		if p.reassigning {
 			due = append(due, result.tp)
 		}
 	}
@@ -43,15 +44,81 @@ func (c *Core) storeDamageReports(id int32, resp *kmsg.LeaderAndISRResponse, cod
 	return due
 }
 
+func (c *cluster) setDamaged(r replica, damaged bool) {
+	p := c.partition(r.TopicPartition)
+	p.damaged = without(p.damaged, []int32{r.broker})
+	if damaged {
+		p.damaged = append(p.damaged, r.broker)
+	}
+	if len(p.damaged) > 0 {
+		c.withDamage[r.TopicPartition] = true
+	} else {
+		delete(c.withDamage, r.TopicPartition)
+	}
+}
+
+// isWhole reports whether a replica's broker has reported it to be without damage.
+func (c *cluster) isWhole(p *partition, id int32) bool {
+	return c.brokers[id] != nil && c.brokers[id].reportedDamage && !slices.Contains(p.damaged, id)
+}
+
+// damagedLast moves the damaged replicas to the end of an election's candidates.
+func (p *partition) damagedLast(ids []int32) []int32 {
+	if len(p.damaged) == 0 {
+		return ids
+	}
+	undamaged := without(ids, p.damaged)
+	return slices.Concat(undamaged, without(ids, undamaged))
+}
+
+// wholeSuccessors returns the whole ISR members that could lead instead of a damaged replica. It
+// leaves out those from which fencing might move the leadership back.
+func (c *Core) wholeSuccessors(tp TopicPartition, now leadership) []int32 {
+	p, in := c.cluster.partition(tp), c.candidate(tp, now)
+	return filterIDs(in.replicas, func(id int32) bool {
+		return in.eligible(id) && c.cluster.isWhole(p, id) && c.mayTakeOver(id, now) && !c.cluster.fences.Stuck(id, now.isr)
+	})
+}
+
+// yieldsToWholeReplica reports whether a replica is damaged, and a whole one leads or could lead.
+func (c *Core) yieldsToWholeReplica(id int32, tp TopicPartition, now leadership) bool {
+	p := c.cluster.partition(tp)
+	if !slices.Contains(p.damaged, id) {
+		return false
+	}
+	return c.cluster.online(now.leader, tp) && !slices.Contains(p.damaged, now.leader) || len(c.wholeSuccessors(tp, now)) > 0
+}
+
+// replaceDamagedLeaders elects a whole ISR member wherever a damaged one leads. It runs after every
+// event, since damage reports, ISR changes, elections and fences can all make that possible.
+func (c *Core) replaceDamagedLeaders() error {
+	if c.cluster == nil {
+		return nil
+	}
+	var due []TopicPartition
+	//purecore:anyorder sorted below
+	for tp := range c.cluster.withDamage {
+		p := c.cluster.partition(tp)
+		if p.state == onlinePartition && !c.cluster.beingDeleted(tp.Topic) && c.yieldsToWholeReplica(p.leadership.leader, tp, *p.leadership) {
+			due = append(due, tp)
+		}
+	}
+	if len(due) == 0 {
+		return nil
+	}
+	slices.SortFunc(due, comparePartitions)
+	_, err := c.bringOnline(due, forDamaged)
+	return err
+}
+
 // keepsWholeReplica reports whether a reassignment removes no replica, or has a target replica that
 // its broker has reported to be without damage. It logs damage that the reassignment waits for.
 func (c *Core) keepsWholeReplica(tp TopicPartition, a assignment) bool {
-	undamaged := without(a.target(), c.cluster.partition(tp).damaged)
-	reported := func(id int32) bool { return c.cluster.brokers[id] != nil && c.cluster.brokers[id].reportedDamage }
-	if len(a.removing) == 0 || slices.ContainsFunc(undamaged, reported) {
+	p := c.cluster.partition(tp)
+	if len(a.removing) == 0 || slices.ContainsFunc(a.target(), func(id int32) bool { return c.cluster.isWhole(p, id) }) {
 		return true
 	}
-	if len(undamaged) == 0 {
+	if subset(a.target(), p.damaged) {
 		c.logf(LogWarn, "The reassignment of partition %s waits for a repair: target replicas %s are damaged, and replicas %s may have the only good copy",
 			tp, joinIDs(a.target()), joinIDs(a.removing))
 	}

@@ -59,7 +59,8 @@ func electSameLeader(c candidate) (leadership, bool) {
 	return c.current.withLeader(c.current.leader, c.current.isr), true
 }
 
-// electReassigned moves the leadership into the target set of a reassignment.
+// electReassigned moves the leadership to the first eligible of some replicas, such as the target
+// set of a reassignment.
 func electReassigned(c candidate) (leadership, bool) {
 	leader, ok := firstWhere(c.replicas, c.eligible)
 	if !ok {

@@ -201,7 +201,9 @@ func (c *Core) startProcedure(ev Event) {
 	p := &procedure{event: ev}
 	p.next, p.stop = iter.Pull(func(yield func(ZKBatch) bool) {
 		p.yield = yield
-		p.failure = c.handle(ev)
+		if p.failure = c.handle(ev); p.failure == nil {
+			p.failure = c.replaceDamagedLeaders()
+		}
 	})
 	c.running = p
 	c.advanceProcedure()

@@ -252,7 +252,8 @@ func (c *Core) restoreUnfencedLeaders() error {
 			switch p := c.cluster.partition(tp); {
 			case c.electionError(tp) != nil || c.isLedByPreferredReplica(tp) || slices.Index(p.assignment.replicas, id) != 0:
 				delete(r.displaced, tp)
-			case p.state == onlinePartition && c.candidate(tp, *p.leadership).eligible(id) && c.mayTakeOver(id, *p.leadership):
+			case p.state == onlinePartition && c.candidate(tp, *p.leadership).eligible(id) && c.mayTakeOver(id, *p.leadership) &&
+				!c.yieldsToWholeReplica(id, tp, *p.leadership):
 				delete(r.displaced, tp)
 				due = append(due, tp)
 			}

@@ -133,6 +133,7 @@ func (o *outbox) flushLeaderAndISR(c *Core) {
 		if len(req.TopicStates) > 0 {
 			logreport.Ask(req, compared)
 			logreport.NameLosses(req, withLosses)
+			logreport.AskForDamage(req)
 			c.send(id, req)
 		}
 	}

@@ -66,10 +66,12 @@ const (
 	forPreferred
 	forControlledShutdown
 	forFenced
+	forDamaged
 )
 
 func (s strategy) String() string {
-	return [...]string{"leader offline", "unclean election requested", "reassignment", "preferred leader", "controlled shutdown", "broker fenced or link broken"}[s]
+	return [...]string{"leader offline", "unclean election requested", "reassignment", "preferred leader", "controlled shutdown",
+		"broker fenced or link broken", "leader's log damaged"}[s]
 }
 
 // kafkaStrategies are Kafka's names for the strategies, as its ElectLeaders error messages show
@@ -327,9 +329,13 @@ func (c *Core) candidate(tp TopicPartition, current leadership) candidate {
 
 // chooseLeaderAndISR picks a partition's new leader and ISR by the given strategy.
 func (c *Core) chooseLeaderAndISR(tp TopicPartition, current leadership, s strategy, unclean bool) electionResult {
-	in := c.candidate(tp, current)
+	p, in := c.cluster.partition(tp), c.candidate(tp, current)
+	// A damaged replica serves most offsets and one that is cut off none, so fences weigh more.
+	bestFirst := func(ids []int32) []int32 {
+		return c.cluster.fences.BestFirst(p.damagedLast(ids), current.isr, c.cfg.BrokerID)
+	}
 	if s != forPreferred {
-		in.replicas = c.cluster.fences.BestFirst(in.replicas, current.isr, c.cfg.BrokerID)
+		in.replicas = bestFirst(in.replicas)
 	}
 	var v electionResult
 	switch s {
@@ -337,10 +343,13 @@ func (c *Core) chooseLeaderAndISR(tp TopicPartition, current leadership, s strat
 		in.unclean = in.unclean || unclean
 		v = electOffline(in)
 	case forReassigned:
-		in.replicas = c.cluster.fences.BestFirst(c.cluster.partition(tp).assignment.target(), current.isr, c.cfg.BrokerID)
+		in.replicas = bestFirst(p.assignment.target())
+		v.leadership, v.elected = electReassigned(in)
+	case forDamaged:
+		in.replicas = c.wholeSuccessors(tp, current)
 		v.leadership, v.elected = electReassigned(in)
 	case forPreferred:
-		in.online = filterIDs(in.online, func(id int32) bool { return c.mayTakeOver(id, current) })
+		in.online = filterIDs(in.online, func(id int32) bool { return c.mayTakeOver(id, current) && !c.yieldsToWholeReplica(id, tp, current) })
 		v.leadership, v.elected = electPreferred(in)
 	case forFenced:
 		v.leadership, v.elected = electAroundFault(in, c.cluster.fences, c.cfg.BrokerID, c.cluster.topics[tp.Topic].minISR)
@@ -360,7 +369,7 @@ func (c *Core) electionRecipients(tp TopicPartition, s strategy) []int32 {
 		return a.target()
 	case forPreferred:
 		return a.replicas
-	case forControlledShutdown, forFenced:
+	case forControlledShutdown, forFenced, forDamaged:
 		return c.reachableReplicas(tp, a.replicas)
 	default:
 		return c.cluster.onlineReplicas(tp, a.replicas)

@@ -220,7 +220,7 @@ func (c *Core) rebalanceLeaders() error {
 				led++
 				continue
 			}
-			if c.cluster.online(id, tp) && slices.Contains(p.leadership.isr, id) {
+			if c.cluster.online(id, tp) && slices.Contains(p.leadership.isr, id) && !c.yieldsToWholeReplica(id, tp, *p.leadership) {
 				candidates = append(candidates, tp)
 			}
 		}

@@ -90,6 +90,7 @@ func (c *Core) transitionReplica(r replica, to replicaState) {
 		delete(p.replicas, r.broker)
 		delete(p.awaitedAcks, r.broker)
 		p.forgetLog(r.broker)
+		c.cluster.setDamaged(r, false)
 		return
 	}
 	p.replicas[r.broker] = to

@@ -141,9 +141,9 @@ func (c *Core) reportBrokersDown() error {
 func (c *Core) reportFailedElections(outcomes map[TopicPartition]error, s strategy) {
 	byCause := map[string][]TopicPartition{}
 	for _, tp := range sortedPartitions(outcomes) {
-		// An election that moves a partition off an unresponsive (fenced) broker may find nothing to
-		// change, because the leader has already changed the ISR. That is not a failure.
-		needless := s == forFenced && errors.Is(outcomes[tp], errNoLeader)
+		// An election that moves a partition off a fenced broker or a damaged log may find nothing
+		// to change, because the leader has already changed the ISR. That is not a failure.
+		needless := (s == forFenced || s == forDamaged) && errors.Is(outcomes[tp], errNoLeader)
 		if err := outcomes[tp]; err != nil && !errors.Is(err, errAwaitingLogs) && !needless {
 			byCause[err.Error()] = append(byCause[err.Error()], tp)
 		}

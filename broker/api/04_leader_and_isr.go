@@ -63,6 +63,7 @@ func (d *Dispatcher) leaderAndISR(c *call, req *kmsg.LeaderAndISRRequest) {
 	}
 	compared, requested := logreport.Asked(req)
 	command.ComparesLogs, command.TopicsWithLosses = requested, logreport.NamedLosses(req)
+	command.ReplacesDamagedLeaders = logreport.AskedForDamage(req)
 	for i := range command.Partitions {
 		p := &command.Partitions[i]
 		p.Compared = compared[logreport.Partition{Topic: p.Topic, Partition: p.Partition}]

@@ -349,6 +349,9 @@ type LeaderAndISR struct {
 	// ComparesLogs is set if the controller elects leaders by comparing the replicas' logs. The
 	// response must then describe the logs of leaderless partitions.
 	ComparesLogs bool
+	// ReplacesDamagedLeaders is set if the controller moves leadership from damaged replicas to whole
+	// ones, so that they need not hand over.
+	ReplacesDamagedLeaders bool
 	// TopicsWithLosses are those in which an election may have lost committed records.
 	TopicsWithLosses map[string]bool
 }

@@ -1,8 +1,9 @@
 package partition
 
-// The controller has to know which replicas are damaged, or a reassignment could delete their only
-// good copies. Its requests are the only way to tell it. So each LeaderAndIsr response names the
-// damaged replicas, and the broker asks for another request when they have changed.
+// The controller has to know which replicas are damaged, or it would let them lead, and a
+// reassignment could delete their only good copies. Its requests are the only way to tell it. So each
+// LeaderAndIsr response names the damaged replicas, and the broker asks for another request when they
+// have changed.
 
 import (
 	"maps"

@@ -34,6 +34,7 @@ func (m *Manager) ApplyLeaderAndISR(req LeaderAndISR) (all error, each []Partiti
 	if err := m.checkEpochs(req.ControllerID, req.ControllerEpoch, req.BrokerEpoch, "LeaderAndIsr"); err != nil {
 		return err, nil
 	}
+	m.requests.handovers.needless = req.ReplacesDamagedLeaders
 	if req.Type == RequestFull {
 		m.markStrayLogs(&req)
 	}

@@ -56,6 +56,7 @@ type Manager struct {
 		strayLogs []Role
 		delayed   map[commitlog.TopicPartition]*delayedChange
 		taken     map[commitlog.TopicPartition]takenRole // see isOvertaken
+		handovers handovers
 	}
 
 	mu struct {

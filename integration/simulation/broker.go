@@ -248,6 +248,7 @@ func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 	}
 	compared, asked := logreport.Asked(req)
 	request.ComparesLogs, request.TopicsWithLosses = asked, logreport.NamedLosses(req)
+	request.ReplacesDamagedLeaders = logreport.AskedForDamage(req)
 	add := func(topic string, id controller.TopicID, p *kmsg.LeaderAndISRRequestTopicPartition) {
 		request.Partitions = append(request.Partitions, partition.LeaderAndISRPartition{
 			Topic: topic, TopicID: commitlog.TopicID(id), Partition: p.Partition, ControllerEpoch: p.ControllerEpoch, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,

@@ -7,6 +7,14 @@ import (
 
 const damageTag = 0x4243
 
+// AskForDamage marks a request as that of a controller that replaces damaged leaders.
+func AskForDamage(req *kmsg.LeaderAndISRRequest) { req.UnknownTags.Set(damageTag, []byte{1}) }
+
+// AskedForDamage reads what AskForDamage wrote.
+func AskedForDamage(req *kmsg.LeaderAndISRRequest) bool {
+	return readerOf(&req.UnknownTags, damageTag).Bool()
+}
+
 // NameDamaged names the partitions of a response, if there are any, whose logs wait for a repair.
 func NameDamaged(resp *kmsg.LeaderAndISRResponse, damaged []Partition) {
 	if len(damaged) == 0 {

@@ -29,3 +29,12 @@ func TestDamagedPartitionsAreEncodedAsTheFormatPageSays(t *testing.T) {
 		require.Nil(t, NamedDamaged(&got), "%d bytes", n)
 	}
 }
+
+func TestOnlyAControllerThatSaysSoReplacesDamagedLeaders(t *testing.T) {
+	var req, want kmsg.LeaderAndISRRequest
+	require.False(t, AskedForDamage(&req))
+	AskForDamage(&req)
+	want.UnknownTags.Set(0x4243, []byte{1})
+	require.Equal(t, want, req)
+	require.True(t, AskedForDamage(&req))
+}
