@@ -188,6 +188,9 @@ func (c *Core) replicasLost(gone []replica) error {
 			serving = append(serving, r)
 		}
 	}
+	if err := c.keepUntilSurvivorResponds(serving); err != nil {
+		return err
+	}
 	c.setPartitionStates(c.cluster.partitionsWhere(func(tp TopicPartition, t *topic, p *partition) bool {
 		return !t.beingDeleted && p.leadership != nil && !c.cluster.online(p.leadership.leader, tp)
 	}), offlinePartition)

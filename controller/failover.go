@@ -188,14 +188,20 @@ func (c *Core) loadStates() (unseen map[int32]*broker, err error) {
 	if err != nil {
 		return nil, err
 	}
+	// If no controller has handled this broker's own restart, the others may have failed with it.
+	outage := c.cluster.restartWentUnhandled(c.cfg.BrokerID, changed)
 	unseen = c.cluster.restartedDuringFailover(changed)
 	for _, id := range sortedKeys(unseen) {
 		c.logf(LogWarn, "Broker %d restarted while there was no controller; handling it as a broker startup", id)
 		c.emit(Disconnect{BrokerID: id, BrokerEpoch: unseen[id].epoch})
 		delete(c.cluster.brokers, id)
 	}
+	absent := sortedKeys(unseen)
+	if outage {
+		absent = c.cluster.absentISRMembers()
+	}
 	// Kafka never reports a possible loss, so only its removal from the ISRs records its restart.
-	reporting, err := c.barnabasBrokers(sortedKeys(unseen))
+	reporting, err := c.barnabasBrokers(absent)
 	if err != nil {
 		return nil, err
 	}
@@ -219,12 +225,36 @@ func (c *Core) loadStates() (unseen map[int32]*broker, err error) {
 				stayed = append(stayed, id)
 			}
 		}
-		if len(stayed) > 0 && len(restarted) > 0 {
+		if len(stayed) > 0 && (len(restarted) > 0 || outage && len(stayed) > 1) {
 			v := p.ensureLogCheck()
 			v.unconfirmed, v.presumed = append(v.unconfirmed, restarted...), stayed
 		}
 	})
 	return unseen, nil
+}
+
+// restartWentUnhandled reports whether a broker is in an ISR that was written before it registered.
+func (c *cluster) restartWentUnhandled(id int32, changed map[TopicPartition]int64) bool {
+	b := c.brokers[id]
+	return b != nil && len(c.partitionsWhere(func(tp TopicPartition, _ *topic, p *partition) bool {
+		return p.leadership != nil && slices.Contains(p.leadership.isr, id) && b.epoch > changed[tp]
+	})) > 0
+}
+
+// absentISRMembers returns the brokers that are in an ISR and not among the live brokers.
+func (c *cluster) absentISRMembers() []int32 {
+	absent := map[int32]bool{}
+	c.each(func(_ TopicPartition, _ *topic, p *partition) {
+		if p.leadership == nil {
+			return
+		}
+		for _, id := range p.leadership.isr {
+			if c.brokers[id] == nil {
+				absent[id] = true
+			}
+		}
+	})
+	return sortedKeys(absent)
 }
 
 // restartedDuringFailover returns the brokers that restarted while no controller could see it, and

@@ -36,12 +36,12 @@ var errAwaitingLogs = fmt.Errorf("%w until the online replicas have reported the
 // logCheck is the state of a partition whose election depends on log reports. Most partitions have
 // none.
 type logCheck struct {
-	// unconfirmed are the ISR members that have restarted and not responded since, or that reported
-	// a possible loss of records.
+	// unconfirmed are the ISR members that have restarted and not responded since, that reported a
+	// possible loss of records, or that are down while others are only presumed to be up.
 	unconfirmed []int32
 	// presumed are the ISR members that seem to have stayed up during a failover in which another
-	// member restarted. Their sessions may have outlived them, so the unconfirmed members stay in the
-	// ISR until one of these has responded.
+	// member or the new controller restarted. Their sessions may have outlived them, so the
+	// unconfirmed members stay in the ISR until one of these has responded.
 	presumed []int32
 	logs     map[int32]replicaLog
 	missing  []int32   // the brokers named in the last "waiting for" log line
@@ -98,11 +98,30 @@ func (p *partition) forgetLog(id int32) {
 	}
 }
 
+// keepUntilSurvivorResponds keeps failed Barnabas brokers in the ISRs whose other members are only
+// presumed to be up. It must follow forgetLog.
+func (c *Core) keepUntilSurvivorResponds(gone []replica) error {
+	byBroker := map[int32][]*partition{}
+	for _, r := range gone {
+		p := c.cluster.partition(r.TopicPartition)
+		if c.cluster.brokers[r.broker] == nil && p.logCheck != nil && len(p.logCheck.presumed) > 0 && slices.Contains(p.leadership.isr, r.broker) {
+			byBroker[r.broker] = append(byBroker[r.broker], p)
+		}
+	}
+	reporting, err := c.barnabasBrokers(sortedKeys(byBroker))
+	for _, id := range reporting {
+		for _, p := range byBroker[id] {
+			p.markUnconfirmed(id)
+		}
+	}
+	return err
+}
+
 // applyElection stores the result of an election, and drops the log reports, which are now stale.
 func (p *partition) applyElection(v electionResult) {
 	old, stays := p.logCheck, func(id int32) bool { return slices.Contains(v.isr, id) }
 	p.leadership, p.lastElectionEpoch, p.logCheck = new(v.leadership), v.leaderEpoch, nil
-	if old != nil && !v.compared && slices.ContainsFunc(old.unconfirmed, stays) {
+	if old != nil && !v.compared && (slices.ContainsFunc(old.unconfirmed, stays) || slices.Contains(old.presumed, v.leader)) {
 		next := p.ensureLogCheck()
 		next.unconfirmed, next.presumed = filterIDs(old.unconfirmed, stays), filterIDs(old.presumed, stays)
 	}
@@ -201,7 +220,7 @@ func (c *Core) storeLogReports(id int32, req *kmsg.LeaderAndISRRequest, resp *km
 		if !leaderless {
 			if report.Doubt != logreport.None || survived && len(p.logCheck.unconfirmed) > 0 {
 				due = append(due, tp)
-			} else if p.logCheck != nil && len(p.logCheck.unconfirmed) == 0 {
+			} else if p.logCheck != nil && len(p.logCheck.unconfirmed)+len(p.logCheck.presumed) == 0 {
 				p.logCheck = nil
 			}
 			continue
