@@ -85,7 +85,7 @@ func newBroker(n *node) *broker {
 		retentionCheck = tierInterval
 	}
 	logs, err := commitlog.OpenDriven(commitlog.ManagerConfig{
-		Dirs: []string{dataDir}, FS: brokerFS{s.bugInjector.wrapDisk(n.disk), b}, Default: s.topicConfig(offsetsTopic), TopicConfig: s.topicConfig, RetentionCheck: retentionCheck,
+		Dirs: []string{dataDir}, FS: &brokerFS{FS: s.bugInjector.wrapDisk(n.disk), b: b}, Default: s.topicConfig(offsetsTopic), TopicConfig: s.topicConfig, RetentionCheck: retentionCheck,
 		// With a shorter expiration, a clock jump of a year would expire all producers.
 		ProducerIDExpiration: 10 * 365 * 24 * time.Hour,
 		CheckpointInterval:   10 * time.Second, Now: n.clock, Log: s.logger(n), OnDirFailure: b.dirFailed,
@@ -164,6 +164,9 @@ func (b *broker) dirFailed(dir string, err error) {
 	b.n.later(0, func() {
 		b.replicas.FollowDirs()
 		if b.logs != nil && b.logs.Dirs()[0].Full {
+			if b.n.s.only.overlaps {
+				b.n.stopWithDamage()
+			}
 			b.n.notifyLogDirEvent()
 			b.n.later(spaceCheckInterval, b.awaitSpace)
 			return

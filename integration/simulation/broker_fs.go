@@ -2,6 +2,9 @@ package simulation
 
 import (
 	"io/fs"
+	"math"
+	"os"
+	"slices"
 
 	"barnabas/broker/vfs"
 )
@@ -9,33 +12,90 @@ import (
 // brokerFS is the disk as a broker's logs see it: reads can hang or fail, and appends are observed.
 type brokerFS struct {
 	vfs.FS
-	b *broker
+	b    *broker
+	open []*brokerFile
 }
 
-func (d brokerFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+func (d *brokerFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
 	f, err := d.FS.OpenFile(name, flag, perm)
 	if err != nil {
 		return nil, err
 	}
-	return brokerFile{f, d.b}, nil
+	if flag&os.O_TRUNC != 0 {
+		d.b.n.overwrite(name, 0, math.MaxInt64)
+	}
+	file := &brokerFile{f, d, name}
+	d.open = append(d.open, file)
+	return file, nil
+}
+
+func (d *brokerFS) Rename(from, to string) error { return d.moved(from, to, d.FS.Rename(from, to)) }
+func (d *brokerFS) Remove(name string) error     { return d.moved(name, "", d.FS.Remove(name)) }
+func (d *brokerFS) RemoveAll(name string) error  { return d.moved(name, "", d.FS.RemoveAll(name)) }
+
+func (d *brokerFS) moved(from, to string, err error) error {
+	if err == nil {
+		d.b.n.moveBadBlocks(from, to)
+		for _, f := range d.open {
+			f.path = nameAfterMove(f.path, from, to)
+		}
+	}
+	return err
 }
 
 type brokerFile struct {
 	vfs.File
-	b *broker
+	disk *brokerFS
+	path string // the file's present name
 }
 
-func (f brokerFile) ReadAt(p []byte, off int64) (int, error) {
-	if err := f.b.hung.read(); err != nil {
+func (f *brokerFile) Close() error {
+	f.disk.open = slices.DeleteFunc(f.disk.open, func(o *brokerFile) bool { return o == f })
+	return f.File.Close()
+}
+
+func (f *brokerFile) ReadAt(p []byte, off int64) (int, error) {
+	b := f.disk.b
+	err := b.hung.read()
+	if err == nil {
+		err = b.n.readError(f.path, off, off+int64(len(p)))
+	}
+	if err != nil && b.n.s.hasPlantedBug(plantedZeros) {
+		read, err := f.File.ReadAt(p, off)
+		clear(p)
+		return read, err
+	}
+	if err != nil {
 		return 0, &fs.PathError{Op: "read", Path: f.Name(), Err: err}
 	}
 	return f.File.ReadAt(p, off)
 }
 
-func (f brokerFile) Append(p ...[]byte) error {
+func (f *brokerFile) WriteAt(p []byte, off int64) (int, error) {
+	written, err := f.File.WriteAt(p, off)
+	f.disk.b.n.overwrite(f.path, off, off+int64(written))
+	return written, err
+}
+
+func (f *brokerFile) Truncate(size int64) error {
+	err := f.File.Truncate(size)
+	if err == nil {
+		f.disk.b.n.overwrite(f.path, size, math.MaxInt64)
+	}
+	return err
+}
+
+func (f *brokerFile) Sync() error {
+	if f.disk.b.n.s.bugInjector.skipsSync(f.path) {
+		return nil
+	}
+	return f.File.Sync()
+}
+
+func (f *brokerFile) Append(p ...[]byte) error {
 	err := f.File.Append(p...)
 	if err == nil {
-		f.b.n.noteAppend(f.Name(), p)
+		f.disk.b.n.noteAppend(f.path, p)
 	}
 	return err
 }

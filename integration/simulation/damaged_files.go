@@ -39,7 +39,10 @@ type damageTarget struct {
 }
 
 // damageFile damages a file of a running broker.
-func (s *Sim) damageFile(n *node) restriction {
+func (s *Sim) damageFile(n *node) restriction { return s.damageFileOf(n, nil) }
+
+// damageFileOf damages a segment of the given log, or any file if that is nil.
+func (s *Sim) damageFileOf(n *node, log *commitlog.Log) restriction {
 	usable := func() restriction {
 		if n.broker.failed || s.w.now <= n.diskFailsUntil {
 			return diskFaultBesideDamage
@@ -52,7 +55,7 @@ func (s *Sim) damageFile(n *node) restriction {
 	if r := usable(); r != permitted {
 		return r
 	}
-	t, r := s.pickTarget(n)
+	t, r := s.pickTarget(n, log)
 	if r != permitted {
 		return r
 	}
@@ -62,11 +65,15 @@ func (s *Sim) damageFile(n *node) restriction {
 		if r == permitted && (n.processID != processID || !n.stillHas(t)) {
 			r = damageAfterAppend
 		}
+		if r == permitted {
+			r = s.applyDamage(n, t)
+		}
+		if r == permitted && s.only.overlaps && len(t.logs) == 1 && s.w.chance(0.5) {
+			s.followDamage(n, t.logs[0])
+		}
 		if r != permitted {
 			s.postpone(damageFile, n, r)
-			return
 		}
-		s.applyDamage(n, t)
 	})
 	return permitted
 }
@@ -79,7 +86,7 @@ func (n *node) stillHas(t damageTarget) bool {
 
 // damageStoppedBroker damages a file of a stopped broker.
 func (s *Sim) damageStoppedBroker(n *node, clean bool) restriction {
-	t, r := s.pickTarget(n)
+	t, r := s.pickTarget(n, nil)
 	switch r = cmp.Or(r, s.restrictionOnDamage(n, t.logs)); {
 	case r != permitted:
 		return r
@@ -101,11 +108,10 @@ func (s *Sim) damageStoppedBroker(n *node, clean bool) restriction {
 		delete(n.checkpointedWatermarks, in)
 	}
 	n.lostGeneration = n.lostGeneration || strings.HasSuffix(t.name, "barnabas-replica-state")
-	s.applyDamage(n, t)
-	return permitted
+	return s.applyDamage(n, t)
 }
 
-func (s *Sim) pickTarget(n *node) (t damageTarget, _ restriction) {
+func (s *Sim) pickTarget(n *node, segmentOf *commitlog.Log) (t damageTarget, _ restriction) {
 	logs := n.broker.sortedLogs()
 	if len(logs) == 0 {
 		return t, noTarget
@@ -115,7 +121,10 @@ func (s *Sim) pickTarget(n *node) (t damageTarget, _ restriction) {
 	if table := slices.DeleteFunc(slices.Clone(logs), func(l *commitlog.Log) bool { return l.TP().Topic != tableTopic }); len(table) > 0 && s.w.chance(0.4) {
 		log = pick(s.w, table)
 	}
-	if s.w.chance(0.15) {
+	if segmentOf != nil {
+		log = segmentOf
+		names, t.logs = filesOf(n.disk, log.Dir(), ".log"), []commitlog.TopicPartition{log.TP()}
+	} else if s.w.chance(0.15) {
 		names = filesOf(n.disk, dataDir, pick(s.w, directoryFiles))
 		for _, l := range logs {
 			t.logs = append(t.logs, l.TP())
@@ -128,11 +137,15 @@ func (s *Sim) pickTarget(n *node) (t damageTarget, _ restriction) {
 	}
 	t.name = pick(s.w, names)
 	t.data = readFile(n.disk, t.name)
-	if len(t.data) == 0 {
+	if len(t.data) == 0 || n.isStillDamaged(log.TP(), t.name, t.data) {
 		return t, noTarget
 	}
 	if strings.HasSuffix(t.name, ".log") {
-		t.data = batchesBelow(t.data, s.offsetServedByOthers(n, log))
+		var bound int64
+		for _, o := range s.nodes {
+			bound = max(bound, s.offsetServedBy(o, n, log))
+		}
+		t.data = batchesBelow(t.data, bound)
 	}
 	if path.Base(t.name) == "partition.metadata" {
 		t.id = log.TopicID()
@@ -143,21 +156,22 @@ func (s *Sim) pickTarget(n *node) (t damageTarget, _ restriction) {
 	return t, permitted
 }
 
-// offsetServedByOthers is the offset below which another replica can serve a log's records.
-func (s *Sim) offsetServedByOthers(n *node, log *commitlog.Log) (bound int64) {
+// offsetServedBy is the offset below which another node can serve the records of a node's log.
+func (s *Sim) offsetServedBy(o, n *node, log *commitlog.Log) int64 {
 	in := s.incarnation(controller.TopicPartition(log.TP()))
 	a, exists := s.exists(in)
-	if !exists || n.broker.logOf(in.tp, a.ID) != log {
+	r, other := a.Partitions[in.tp.Partition], o.broker.logOf(in.tp, a.ID)
+	switch {
+	case !exists || o == n || n.broker.logOf(in.tp, a.ID) != log || other == nil || other.StartOffset() > log.StartOffset():
+		return 0
+	case !slices.Contains(r.Replicas, o.id) || slices.Contains(r.Adding, o.id):
+		return 0
+	case !s.only.overlaps && r.Reassigning():
+		return 0
+	case s.only.overlaps && (len(r.Replicas)-len(r.Removing) < 2 || o.incompleteLogs[in] > unverified || o.broker.failed || s.w.now <= o.diskFailsUntil):
 		return 0
 	}
-	r := a.Partitions[in.tp.Partition]
-	for _, id := range r.Replicas {
-		other := s.nodes[id-1].broker.logOf(in.tp, a.ID)
-		if id != n.id && other != nil && !r.Reassigning() && other.StartOffset() <= log.StartOffset() {
-			bound = max(bound, min(other.HighWatermark(), log.HighWatermark()))
-		}
-	}
-	return bound
+	return min(other.HighWatermark(), log.HighWatermark())
 }
 
 func batchesBelow(segment []byte, bound int64) []byte {
@@ -175,6 +189,12 @@ func (s *Sim) restrictionOnDamage(n *node, tps []commitlog.TopicPartition) restr
 	for _, tp := range tps {
 		in := s.incarnation(controller.TopicPartition(tp))
 		for _, o := range s.nodes {
+			if s.only.overlaps {
+				if o.incompleteLogs[in] == lostFiles {
+					return oneLossAtATime
+				}
+				continue
+			}
 			if o.damaged[tp] || o.incompleteLogs[in] > unverified {
 				return oneDamagedReplica
 			}
@@ -191,50 +211,100 @@ func (s *Sim) filesAreDamaged() bool {
 	return slices.ContainsFunc(s.nodes, func(n *node) bool { return len(n.damaged) > 0 })
 }
 
-func (s *Sim) applyDamage(n *node, t damageTarget) {
-	f, err := n.disk.OpenFile(t.name, os.O_RDWR, 0)
-	must(err)
-	at, kinds := s.w.rand.IntN(len(t.data)), 2
-	if f.Size() == int64(len(t.data)) {
-		kinds = 4 // all of the file may be damaged, so it may also be truncated or deleted
-	}
-	if kinds == 4 && s.compaction != nil && strings.HasSuffix(t.name, ".log") {
-		kinds = 6
-	}
-	var what string
-	switch s.w.rand.IntN(kinds) {
-	case 0:
-		bit := s.w.rand.IntN(8)
-		what = fmt.Sprintf("gets bit %d of byte %d flipped", bit, at)
-		_, err = f.WriteAt([]byte{t.data[at] ^ 1<<bit}, int64(at))
-	case 1:
-		size := min(len(t.data)-at, 1+s.w.rand.IntN(512))
-		what = fmt.Sprintf("gets %d zeros at byte %d", size, at)
-		_, err = f.WriteAt(make([]byte, size), int64(at))
-	case 2:
-		what, err = fmt.Sprintf("is truncated to %d bytes", at), f.Truncate(int64(at))
-	case 3:
-		what, err = "is deleted", n.disk.Remove(t.name)
-	default:
-		what = "is lost with its indexes"
-		for _, suffix := range []string{".log", ".index", ".timeindex", ".txnindex"} {
-			err = cmp.Or(err, n.disk.RemoveAll(strings.TrimSuffix(t.name, ".log")+suffix))
+// damageKind is a way in which a file is damaged.
+type damageKind int8
+
+const (
+	flipBit damageKind = iota
+	zeroBytes
+	truncateFile
+	deleteFile
+	deleteSegment
+	unreadableBytes
+)
+
+func (s *Sim) damageKindsFor(n *node, t damageTarget) []damageKind {
+	kinds, segment := []damageKind{flipBit, zeroBytes}, strings.HasSuffix(t.name, ".log")
+	if len(readFile(n.disk, t.name)) == len(t.data) { // all of the file may be damaged
+		kinds = append(kinds, truncateFile, deleteFile)
+		if segment && (s.compaction != nil || s.only.overlaps) {
+			kinds = append(kinds, deleteSegment, deleteSegment)
 		}
 	}
-	must(err)
-	must(f.Sync())
-	must(f.Close())
-	must(n.disk.SyncDir(path.Dir(t.name)))
-	s.w.tracef("node %d: %s of %d bytes %s", n.id, t.name, f.Size(), what)
+	if s.only.readErrors && (segment || strings.HasSuffix(t.name, "index")) {
+		kinds = append(kinds, unreadableBytes)
+	}
+	return kinds
+}
+
+func (s *Sim) applyDamage(n *node, t damageTarget) restriction {
+	at, size := s.w.rand.IntN(len(t.data)), 1
+	kind := pick(s.w, s.damageKindsFor(n, t))
+	switch kind {
+	case zeroBytes, unreadableBytes:
+		size = min(len(t.data)-at, 1+s.w.rand.IntN(512))
+	case truncateFile:
+		size = len(t.data) - at
+	case deleteFile, deleteSegment:
+		at, size = 0, len(t.data)
+	}
+	var records *damagedRecords
+	if s.only.overlaps && strings.HasSuffix(t.name, ".log") {
+		records = &damagedRecords{file: t.name}
+		records.from, records.to = offsetsIn(t, at, size)
+		if r := s.keepGoodCopy(n, t.logs[0], records.from, records.to); r != permitted {
+			return r
+		}
+		s.countOverlaps(t.logs[0])
+	}
+	s.w.tracef("node %d: %s %s", n.id, t.name, n.damageBytes(t, kind, at, size))
+	if records != nil {
+		if _, err := n.disk.Stat(t.name); err == nil {
+			records.after = readFile(n.disk, t.name)
+		}
+		n.damagedRecords[t.logs[0]] = append(n.damagedRecords[t.logs[0]], *records)
+	}
 	s.Done.FilesDamaged++
 	s.tookEffectWhile(damageFile, func() bool { return len(n.damaged) > 0 })
 	n.filesWereDamaged = true
+	n.lostGeneration = n.lostGeneration || s.only.overlaps && strings.HasSuffix(t.name, "barnabas-replica-state")
 	for _, tp := range t.logs {
 		n.damaged[tp] = true
 		if !t.id.IsZero() {
 			n.idsBeforeDamage[tp] = t.id
 		}
 	}
+	return permitted
+}
+
+func (n *node) damageBytes(t damageTarget, kind damageKind, at, size int) (what string) {
+	f, err := n.disk.OpenFile(t.name, os.O_RDWR, 0)
+	must(err)
+	switch kind {
+	case flipBit:
+		bit := n.s.w.rand.IntN(8)
+		what = fmt.Sprintf("gets bit %d of byte %d flipped", bit, at)
+		_, err = f.WriteAt([]byte{t.data[at] ^ 1<<bit}, int64(at))
+	case zeroBytes:
+		what = fmt.Sprintf("gets %d zeros at byte %d", size, at)
+		_, err = f.WriteAt(make([]byte, size), int64(at))
+	case truncateFile:
+		what, err = fmt.Sprintf("is truncated to %d bytes", at), f.Truncate(int64(at))
+	case deleteFile:
+		what, err = "is deleted", n.disk.Remove(t.name)
+	case deleteSegment:
+		what = "is lost with its indexes"
+		for _, suffix := range []string{".log", ".index", ".timeindex", ".txnindex"} {
+			err = cmp.Or(err, n.disk.RemoveAll(strings.TrimSuffix(t.name, ".log")+suffix))
+		}
+	case unreadableBytes:
+		what = n.addBadBlock(t.name, at, size)
+	}
+	must(err)
+	must(f.Sync())
+	must(f.Close())
+	must(n.disk.SyncDir(path.Dir(t.name)))
+	return what
 }
 
 // storedLog is logOf, but also finds a log that was loaded with a damaged topic id. The broker

@@ -53,7 +53,7 @@ func (s *Sim) powerCut(n *node) restriction {
 
 // restrictionOnLosingWrites returns what forbids the node to lose unsynced writes now.
 func (s *Sim) restrictionOnLosingWrites(n *node) restriction {
-	if s.flush == partition.FlushThinISR && s.filesAreDamaged() {
+	if s.flush == partition.FlushThinISR && !s.only.overlaps && s.filesAreDamaged() {
 		return diskFaultBesideDamage
 	}
 	return permitted
@@ -164,7 +164,7 @@ func (s *Sim) restrictionOnDiskFault(n *node) restriction {
 	switch {
 	case !n.up || n.broker.failed:
 		return noTarget
-	case s.filesAreDamaged():
+	case !s.only.overlaps && s.filesAreDamaged():
 		return diskFaultBesideDamage
 	}
 	return permitted

@@ -44,6 +44,7 @@ const (
 	crashLastISRMember
 	leaveGroup
 	replaceWithZombie
+	failReads
 
 	countedKinds = copyDisk
 )
@@ -68,6 +69,7 @@ func (s *Sim) try(kind faultKind, n *node) restriction {
 		breakDisk: s.breakDisk, fillDisk: s.fillDisk, reportStall: s.reportStall, jumpClock: s.jumpClock,
 		loseFiles: s.loseFiles, damageFile: s.damageFile, remoteOutage: s.remoteOutage, killMember: s.killMember,
 		pauseMember: s.pauseMember, copyDisk: s.copyDisk, crashLastISRMember: s.crashLastISRMember,
+		failReads:  s.failReads,
 		leaveGroup: s.leaveGroup, replaceWithZombie: s.replaceWithZombie, hangRead: s.hangRead, hangRoleChanges: s.hangRoleChanges,
 	}[kind](n)
 }
@@ -116,7 +118,7 @@ func (s *Sim) planFault() {
 // planSlowFaults draws, in the first half of the fault phase, one fault of each kind that takes
 // seconds to become permitted and to take effect. Drawn at the common rate they often come too late.
 func (s *Sim) planSlowFaults() {
-	for _, kind := range []faultKind{breakDisk, loseFiles, damageFile, hangRead} {
+	for _, kind := range []faultKind{breakDisk, loseFiles, damageFile, hangRead, failReads} {
 		if s.drawsEverything() && slices.Contains(s.faults.kinds, kind) {
 			s.injectAfter(s.w.between(time.Second, faultPhase/2), kind)
 		}

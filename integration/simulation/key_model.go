@@ -172,6 +172,9 @@ func hasOffset(entries []entry, offset int64) bool {
 // followerIsOverdue reports whether a replica that has records has yet to fetch a tombstone or
 // marker that a node's cleaner could remove now.
 func (m *keyModel) followerIsOverdue(cleaner *node) bool {
+	if m.s.hasPlantedBug(plantedUnboundedLag) {
+		return false
+	}
 	a, _, _ := m.s.topicNode(m.tp.Topic)
 	for _, id := range a.Partitions[m.tp.Partition].Replicas {
 		log := m.s.nodes[id-1].broker.logOf(m.tp, a.ID)
@@ -192,7 +195,7 @@ func (m *keyModel) noteFetched(n *node, log *commitlog.Log, from int64) {
 	appended := m.appended[n]
 	delete(m.appended, n)
 	for _, r := range m.between(from, log.EndOffset()) {
-		if r.expired && from > 0 && !slices.Contains(appended, r.offset) && m.needs(n, log, r) && m.s.broken == nil {
+		if r.expired && from > 0 && !slices.Contains(appended, r.offset) && m.needs(n, log, r) && m.s.broken == nil && !m.s.hasPlantedBug(plantedUnboundedLag) {
 			m.s.w.tracef("node %d: has missed %s offset %d, which has expired", n.id, m.tp, r.offset)
 			m.s.Done.LaggedTooLong++
 			m.s.broken = errLaggedTooLong

@@ -172,11 +172,15 @@ func (s *Sim) acceptLossOfLoaded(n *node, in incarnation, a zkstate.TopicAssignm
 
 // logOnDisk returns the log that the node would have if it started now, or nil.
 func (n *node) logOnDisk(in incarnation, a zkstate.TopicAssignment) *commitlog.Log {
+	return (&broker{logs: n.logsOnDisk()}).logOf(in.tp, a.ID)
+}
+
+func (n *node) logsOnDisk() *commitlog.Driven {
 	s := n.s
 	logs, err := commitlog.OpenDriven(commitlog.ManagerConfig{Dirs: []string{dataDir}, FS: imageOf(n.disk), Default: s.topicConfig(offsetsTopic),
 		TopicConfig: s.topicConfig, Now: n.clock, Log: s.logger(n)}, s.wallClock())
 	must(err)
-	return (&broker{logs: logs}).logOf(in.tp, a.ID)
+	return logs
 }
 
 // diskHas reports whether the node would have a committed record if it started now.

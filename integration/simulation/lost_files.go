@@ -128,10 +128,10 @@ func (s *Sim) loseSomeFiles(n *node, clean bool) restriction {
 	}
 	switch {
 	case kind == 0:
-		r = s.loseReplicas(n, all, true, "its disk is replaced", func() { n.disk, n.lostGeneration = vfs.NewCrashFS(), true })
+		r = s.loseReplicas(n, all, true, "its disk is replaced", func() { n.disk, n.lostGeneration, n.badBlocks = vfs.NewCrashFS(), true, nil })
 	case kind == 1 && n.olderDiskCopy != nil:
 		r = s.loseReplicas(n, all, n.olderDiskCopy.generation < n.generationInZK, "an older copy of its disk is put back", func() {
-			n.disk, n.lostGeneration = imageOf(n.olderDiskCopy.disk), true
+			n.disk, n.lostGeneration, n.badBlocks = imageOf(n.olderDiskCopy.disk), true, nil
 		})
 	case kind > 1 && len(logs) > 0:
 		r = s.damageLog(n, pick(s.w, logs), kind, clean)
@@ -242,7 +242,9 @@ func (s *Sim) filesAreLost() bool {
 
 func (s *Sim) restrictionOnLoss(n *node, in incarnation, detectable bool) restriction {
 	a, exists := s.exists(in)
-	damaged := slices.ContainsFunc(s.nodes, func(o *node) bool { return o.damaged[commitlog.TopicPartition(in.tp)] })
+	damaged := slices.ContainsFunc(s.nodes, func(o *node) bool {
+		return o.damaged[commitlog.TopicPartition(in.tp)] && !(o == n && n.up)
+	})
 	// The deletion of a topic waits for its reassignments, which need a good copy of each record.
 	if !exists && !(damaged && a.Partitions[in.tp.Partition].Reassigning()) {
 		return permitted
@@ -251,7 +253,7 @@ func (s *Sim) restrictionOnLoss(n *node, in incarnation, detectable bool) restri
 	others := slices.DeleteFunc(slices.Clone(r.Replicas), func(id int32) bool { return id == n.id || slices.Contains(r.Adding, id) })
 	// Until the controller has seen the broker's registration disappear, it can still make the
 	// broker the last ISR member.
-	noticed := s.zk.leader.nodes[zkstate.BrokerIDPath(n.id)] == nil && s.w.now-n.stopped > sessionTimeout+time.Second &&
+	noticed := s.zk.leader.nodes[zkstate.BrokerIDPath(n.id)] == nil && !n.up && s.w.now-n.stopped > sessionTimeout+time.Second &&
 		!slices.ContainsFunc(s.nodes, func(o *node) bool { return o.up && o.queues[n.id] != nil })
 	checkpointed, known := n.checkpointedWatermarks[in]
 	inISR, last := slices.Contains(isr, n.id), !slices.ContainsFunc(others, func(id int32) bool { return slices.Contains(isr, id) })

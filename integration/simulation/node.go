@@ -61,6 +61,8 @@ type node struct {
 	olderDiskCopy              *diskCopy
 	incompleteLogs             map[incarnation]lossReason
 	damaged                    map[commitlog.TopicPartition]bool // logs that count as damaged until a scrub passes
+	damagedRecords             map[commitlog.TopicPartition][]damagedRecords
+	badBlocks                  []badBlock
 	// idsBeforeDamage holds the topic id of each log whose partition.metadata was damaged.
 	idsBeforeDamage map[commitlog.TopicPartition]commitlog.TopicID
 	// filesWereDamaged is set once any of the node's files were lost or damaged.
@@ -121,10 +123,9 @@ func (n *node) crash(how crashKind) {
 	if !n.up {
 		return
 	}
-	if len(n.damaged) > 0 && !n.broker.failed && !n.broker.closed && n.undoneOps == 0 {
-		// Scrub first. Otherwise recovery would truncate the log at the damage, and lose records
-		// that only this replica has. damageStoppedBroker tests that case where other replicas have
-		// them.
+	if n.s.only.overlaps {
+		n.stopWithDamage()
+	} else if len(n.damaged) > 0 && !n.broker.failed && !n.broker.closed && n.undoneOps == 0 {
 		n.s.avoid(scrubBeforeStop)
 		n.scrub(func(log *commitlog.Log) bool { return n.damaged[log.TP()] })
 	}

@@ -127,6 +127,8 @@ func (p bugInjector) alterRepairResponse(resp kmsg.Response) {
 			case err != nil:
 			case p.name == "a repair leaves out a batch" && len(rest) > 0:
 				part.RecordBatches = rest
+			case p.name == plantedHiddenTombstone:
+				part.RecordBatches = withoutTombstones(part.RecordBatches)
 			case p.name == "a repair takes other records":
 				first[len(first)-2] ^= 1 // flip a bit in the value of the batch's last record
 				binary.BigEndian.PutUint32(first[17:], crc32.Checksum(first[21:], crc32.MakeTable(crc32.Castagnoli)))
@@ -182,6 +184,7 @@ func (p bugInjector) selectProtocolVersion(s *Sim) {
 // biasFaults biases the faults and admin operations of a run towards those that expose the planted
 // bug.
 func (p bugInjector) biasFaults(s *Sim) {
+	p.useLogScenario(s)
 	kinds := func(list ...faultKind) { s.faults.kinds, s.faults.every = list, 300*time.Millisecond }
 	switch p.name {
 	case "generations are not compared", "no generation for a last ISR member", "log ends are not compared", "every leadership counts as compared":

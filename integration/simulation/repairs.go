@@ -82,17 +82,25 @@ func (n *node) scrub(which func(*commitlog.Log) bool) {
 		for next, done := int64(0), false; !done && err == nil; {
 			next, done, err = log.Scrub(next, nil, nil)
 		}
-		if err == nil && !log.NeedsRepair() && b.logs.DamageCounts() == before && !b.mayLackRemoteState(log) {
-			delete(n.damaged, log.TP())
+		if err != nil && n.readsFail(log) {
+			err = nil
+		}
+		if err == nil && !log.NeedsRepair() && b.logs.DamageCounts() == before && !b.mayLackRemoteState(log) && !n.readsFail(log) {
+			n.forgetDamage(log.TP())
 		}
 	}
 	n.s.check(err == nil || b.failed || n.s.w.now < n.diskFailsUntil, "H47: node %d cannot scrub: %v", n.id, err)
 	for tp := range n.damaged {
 		if b.logs.Get(tp) == nil {
-			delete(n.damaged, tp)
+			n.forgetDamage(tp)
 		}
 	}
 	b.afterStep()
+}
+
+func (n *node) forgetDamage(tp commitlog.TopicPartition) {
+	delete(n.damaged, tp)
+	delete(n.damagedRecords, tp)
 }
 
 // awaitsRepair reports whether a log is damaged, so that the invariant checks must not read it:

@@ -27,6 +27,10 @@ type scenario struct {
 	tiered                 bool // most topics are tiered; see tiered_storage.go
 	hangs                  bool // reads and role changes may hang; see hung_disks.go
 	compacted              bool // some topics are compacted; see compaction.go
+	readErrors             bool // reads fail for a while or for good; see read_errors.go
+	// overlaps lets damage meet other damage, reassignments, disk faults and crashes; see
+	// overlapping_damage.go. Only older saved seeds and planted bugs run without it.
+	overlaps bool
 	// defaults gives the brokers the product's default configs, where otherwise the seed draws them.
 	defaults bool
 	// warmUp delays the faults of brokers and the admin operations, so that groups form first. In most
@@ -39,6 +43,11 @@ type scenario struct {
 
 // groupKinds says which consumer groups a run has. If it is nil, the seed decides.
 type groupKinds struct{ plain, transforms bool }
+
+// loseFilesOnAGoodNetwork lets clients write enough to fill segments.
+func (s *Sim) loseFilesOnAGoodNetwork() {
+	s.losesFiles, s.faults.lose, s.faults.delay = true, s.faults.lose/10, s.faults.delay/10
+}
 
 // scenarios holds the scenario of each hazard test, by hazard. The empty name is a run with all
 // faults and admin operations.
@@ -56,6 +65,11 @@ var scenarios = map[string]scenario{
 		groups: &groupKinds{}, fencing: true, prepare: func(s *Sim) { s.flush, s.faults.every = partition.FlushThinISR, 700*time.Millisecond }},
 	"H47": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, damageFile, damageFile, crash, loseFiles},
 		adminOps: []func(*Sim){createTopic, flipLeader, electByAPI, deleteRecords}, damagesOnly: true, prepare: func(s *Sim) { s.losesFiles = true }},
+	"H47-overlap": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, damageFile, crash, powerCut, breakDisk, fillDisk, cutLink},
+		groups: &groupKinds{}, adminOps: []func(*Sim){createTopic, flipLeader, electByAPI, reassignByAPI, cancelReassignment}, overlaps: true,
+		prepare: (*Sim).loseFilesOnAGoodNetwork},
+	"H47-reads": {kinds: []faultKind{failReads, failReads, failReads, crash}, adminOps: []func(*Sim){createTopic, flipLeader, reassignByAPI},
+		readErrors: true, overlaps: true},
 	"H22": {kinds: []faultKind{crash, isolate}, adminOps: []func(*Sim){createTopic, createTopic, reassignByAPI},
 		groups: &groupKinds{}, closesOldSession: true,
 		prepare: func(s *Sim) { s.bugInjector.useTopicIDs(s); s.unclean = true }},
@@ -75,8 +89,8 @@ var scenarios = map[string]scenario{
 	"H48": {kinds: []faultKind{crash, powerCut, isolate, pause, breakDisk}, adminOps: []func(*Sim){flipLeader, reassignByAPI}, compacted: true,
 		prepare: func(s *Sim) { s.faults.every = 1500 * time.Millisecond }},
 	"H48-damage": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, crash, cutLink, loseFiles}, groups: &groupKinds{},
-		adminOps: []func(*Sim){flipLeader, electByAPI, electByAPI, reassignByAPI}, compacted: true, damagesOnly: true,
-		prepare: func(s *Sim) { s.losesFiles, s.faults.lose, s.faults.delay = true, s.faults.lose/10, s.faults.delay/10 }},
+		adminOps: []func(*Sim){flipLeader, electByAPI, electByAPI, reassignByAPI}, compacted: true, damagesOnly: true, overlaps: true,
+		prepare: (*Sim).loseFilesOnAGoodNetwork},
 	"H50": {kinds: []faultKind{crash, pause, cutLink}, adminOps: []func(*Sim){createTopic, flipLeader,
 		reassignByAPI}, groups: &groupKinds{}, closesOldSession: true},
 	"H51":      {kinds: []faultKind{crash, pause, cutLink}, adminOps: []func(*Sim){flipLeader, electByAPI}, groups: &groupKinds{transforms: true}},

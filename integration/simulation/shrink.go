@@ -16,10 +16,12 @@ type savedSeed struct {
 	Plant    string `json:"plant,omitempty"` // a planted bug
 	Fencing  bool   `json:"fencing,omitempty"`
 	// Late enables late requests. It is false for seeds saved before their scenario had them.
-	Late      bool `json:"late,omitempty"`
-	Tiered    bool `json:"tiered,omitempty"`
-	Hangs     bool `json:"hangs,omitempty"`
-	Compacted bool `json:"compacted,omitempty"`
+	Late       bool `json:"late,omitempty"`
+	Tiered     bool `json:"tiered,omitempty"`
+	Hangs      bool `json:"hangs,omitempty"`
+	Compacted  bool `json:"compacted,omitempty"`
+	Overlaps   bool `json:"overlaps,omitempty"`
+	ReadErrors bool `json:"readErrors,omitempty"`
 	// Defaults and Waits are scenario.defaults and the opposite of scenario.skips.
 	Defaults bool   `json:"defaults,omitempty"`
 	Waits    bool   `json:"waits,omitempty"`
@@ -37,6 +39,7 @@ func (k savedSeed) runTraced(trace *strings.Builder) (*Sim, error) {
 	only.fencing = only.fencing || k.Fencing
 	only.tiered, only.hangs = only.tiered || k.Tiered, k.Hangs
 	only.compacted = only.compacted || k.Compacted
+	only.overlaps, only.readErrors = only.overlaps || k.Overlaps, only.readErrors || k.ReadErrors
 	only.late, only.defaults, only.skips = k.Late, k.Defaults, only.skips || !k.Waits
 	return runScenario(k.Seed, trace, k.Plant, drop, only)
 }

@@ -77,6 +77,7 @@ type Tally struct {
 	Damaged, PowerCuts, DiskErrors, Reopened, ClockJumps, Leads, Committed, Acked, Read           int
 	Uploads, RemoteDeletions, Orphans, RemoteStarts, Downloads                                    int
 	Cleanings, Interrupted, Expired, KeysCompared, LaggedTooLong                                  int
+	ReadErrors, StoppedDamaged, EndedAtDamage, DamagedTwice, DamagedInReassignment                int
 }
 
 const (
@@ -118,6 +119,7 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 	s.drawTiers(seed)
 	s.drawCompaction(seed)
 	s.addHangs()
+	s.addReadErrors()
 	s.createBaseZnodes()
 	if only.fencing {
 		s.detectFailures()
@@ -125,7 +127,7 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 	for id := range int32(3 + s.w.rand.IntN(3)) {
 		s.nodes = append(s.nodes, &node{s: s, id: id + 1, core: controller.NewCore(controller.CoreConfig{}), broker: &broker{}, disk: vfs.NewCrashFS(),
 			incompleteLogs: map[incarnation]lossReason{}, damaged: map[commitlog.TopicPartition]bool{},
-			idsBeforeDamage: map[commitlog.TopicPartition]commitlog.TopicID{}})
+			damagedRecords: map[commitlog.TopicPartition][]damagedRecords{}, idsBeforeDamage: map[commitlog.TopicPartition]commitlog.TopicID{}})
 	}
 	s.createGroups()
 	if s.compaction != nil {
@@ -208,7 +210,7 @@ func (s *Sim) awaitConvergence() (left error) {
 }
 
 func (s *Sim) failed(seed uint64, err error) error {
-	if errors.Is(err, errGroupTopicLost) || errors.Is(err, errLaggedTooLong) {
+	if errors.Is(err, errGroupTopicLost) || errors.Is(err, errLaggedTooLong) || errors.Is(err, errDamagedLastCopy) {
 		return nil
 	}
 	return fmt.Errorf("seed %d at %v: %w", seed, s.w.now, err)

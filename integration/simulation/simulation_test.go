@@ -241,6 +241,11 @@ func (t *Tally) add(o Tally) {
 	t.Orphans += o.Orphans
 	t.RemoteStarts += o.RemoteStarts
 	t.Downloads += o.Downloads
+	t.ReadErrors += o.ReadErrors
+	t.StoppedDamaged += o.StoppedDamaged
+	t.EndedAtDamage += o.EndedAtDamage
+	t.DamagedTwice += o.DamagedTwice
+	t.DamagedInReassignment += o.DamagedInReassignment
 	t.Cleanings += o.Cleanings
 	t.Interrupted += o.Interrupted
 	t.Expired += o.Expired

@@ -138,6 +138,9 @@ func (s *Sim) topicConfig(topic string) commitlog.Config {
 		c = t.plain
 	}
 	c.UncleanElection = s.unclean
+	if s.hasPlantedBug(plantedEarlyExpiry) {
+		c.DeleteRetentionMs = 0
+	}
 	if s.hasPlantedBug("min.insync.replicas is not looked at") {
 		c.MinInsync = 1
 	}

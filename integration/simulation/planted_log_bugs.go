@@ -1,0 +1,59 @@
+package simulation
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"barnabas/broker/partition"
+	"barnabas/broker/record"
+)
+
+// The planted bugs of compaction, repair and read errors.
+const (
+	plantedEarlyExpiry     = "tombstones expire at once"
+	plantedUnboundedLag    = "tombstones expire before a follower has them"
+	plantedUnsyncedSwap    = "cleaned segments are not synced"
+	plantedHiddenTombstone = "a repair leaves out tombstones"
+	plantedZeros           = "a failed read returns zeros"
+)
+
+// logPlants holds the scenario that exposes each of those bugs.
+var logPlants = map[string]string{
+	plantedEarlyExpiry: "H48", plantedUnboundedLag: "H48", plantedUnsyncedSwap: "H48", plantedHiddenTombstone: "H48-damage", plantedZeros: "H47-reads",
+}
+
+// useLogScenario gives a run the scenario of its planted bug.
+func (p bugInjector) useLogScenario(s *Sim) {
+	name, planted := logPlants[p.name]
+	if !planted {
+		return
+	}
+	s.only = scenarios[name]
+	s.only.groups, s.faults = &groupKinds{}, faults{kinds: s.only.kinds, every: 500 * time.Millisecond}
+	switch p.name {
+	case plantedUnboundedLag:
+		s.faults.kinds = []faultKind{pause}
+	case plantedUnsyncedSwap:
+		s.faults.kinds, s.flush = []faultKind{powerCut}, partition.FlushAlways
+	}
+}
+
+// skipsSync reports whether a file's Sync does nothing.
+func (p bugInjector) skipsSync(file string) bool {
+	return p.name == plantedUnsyncedSwap && strings.HasSuffix(file, ".cleaned")
+}
+
+// withoutTombstones removes the batches that have a tombstone, apart from the last batch.
+func withoutTombstones(batches []byte) (kept []byte) {
+	for {
+		b, rest, err := record.Next(batches)
+		if err != nil || len(rest) == 0 {
+			return append(kept, batches...)
+		}
+		if entries, _, _ := appendEntries(nil, b, 0); !slices.ContainsFunc(entries, func(e entry) bool { return e.tombstone }) {
+			kept = append(kept, b...)
+		}
+		batches = rest
+	}
+}
