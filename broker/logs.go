@@ -24,6 +24,9 @@ var ErrAllLogDirsOffline = errors.New("all log directories have failed")
 // AllLogDirsOffline returns a channel that is closed when the last log directory has failed.
 func (b *Broker) AllLogDirsOffline() <-chan struct{} { return b.dirMonitor.AllFailed() }
 
+// startReadPatience is how long a start waits for the read errors of a log directory to end.
+const startReadPatience = 10 * time.Second
+
 func (b *Broker) openLogs(ctx context.Context) error {
 	v := b.values
 	if err := logdirs.Prepare(v.LogDirs()); err != nil {
@@ -32,6 +35,9 @@ func (b *Broker) openLogs(ctx context.Context) error {
 	b.log.Infof("Memory budgets: queued.max.request.bytes=%d, log.cleaner.dedupe.buffer.size=%d",
 		budget.QueuedMaxBytes(v), budget.DedupeBytes(b.configs.Values()))
 	b.disks = b.newDisks()
+	defer b.disks.RetryReads(startReadPatience, func(err error) {
+		b.log.Warnf("Retrying for up to %s before the file counts as damaged: %v", startReadPatience, err)
+	})()
 	recorded, err := b.dirGenerations.Recorded(ctx)
 	if err != nil {
 		return err
@@ -54,6 +60,7 @@ func (b *Broker) openLogs(ctx context.Context) error {
 		MaxTransactionTimeout:         v.Millis("transaction.max.timeout.ms"),
 		MaxDecompressed:               budget.MaxDecompressedBytes(v),
 		Cleaner:                       cleanerConfig(b.configs.Values()),
+		QuarantineBytes:               func() int64 { return b.configs.Values().Int("barnabas.quarantine.max.bytes") },
 		BrokerEpoch:                   b.BrokerEpoch,
 		Now:                           time.Now,
 		Log:                           logging.Part(b.log, "log"),

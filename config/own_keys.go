@@ -89,6 +89,10 @@ var ownKeys = []Key{
 	{Name: "barnabas.pprof.listener", Type: String, Default: new(""), Valid: hostAndPort, Importance: Low, Acted: true,
 		Doc: "Address (host:port) that serves Go's CPU, heap and goroutine profiles and execution traces under " +
 			"/debug/pprof/, without authentication. If empty, they are not served."},
+	{Name: "barnabas.quarantine.max.bytes", Type: Long, Default: new("-1"), Valid: atLeast(-1),
+		Importance: Low, Update: ClusterWide, Acted: true,
+		Doc: "How much each log directory keeps of damaged segments and truncated committed records; -1 is 5 % of its volume. " +
+			"Repaired segments are deleted first. A file with offsets that are not repaired yet stays."},
 	{Name: "barnabas.replica.fetch.coalesce.ms", Type: Long, Default: new("2"), Valid: between(0, 100), Importance: Low, Acted: true,
 		Doc: "How long a leader may hold a response to a follower, to replicate more records per round and use less CPU. " +
 			"It does so only while it replicates 8 MB/s or more (2 MB/s with barnabas.flush.policy=always) from " +

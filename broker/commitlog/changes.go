@@ -75,6 +75,7 @@ func (c *taskQueues) add(l *Log) {
 // startTasks is called when the manager registers a log. Until then the log counts as already
 // queued, so that no task visits it.
 func (l *Log) startTasks() {
+	l.quarantine.register()
 	l.queuedTasks.Store(0)
 	l.queueForAllTasks()
 }

@@ -154,6 +154,8 @@ type ManagerConfig struct {
 	MaxTransactionTimeout time.Duration
 	MaxDecompressed       int           // limit on the decompressed size of a client's batch
 	Cleaner               CleanerConfig // log compaction
+	// QuarantineBytes returns barnabas.quarantine.max.bytes. If it is nil, the default applies.
+	QuarantineBytes func() int64
 	// BrokerEpoch returns the epoch to write into the clean shutdown marker. If it is nil, -1 is
 	// written.
 	BrokerEpoch func() int64

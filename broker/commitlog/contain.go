@@ -2,15 +2,18 @@ package commitlog
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"maps"
+	"path/filepath"
 	"slices"
 
 	"barnabas/broker/commitlog/internal/compaction"
 	"barnabas/broker/commitlog/internal/damagelist"
+	"barnabas/broker/commitlog/internal/eviction"
 	"barnabas/broker/commitlog/internal/fileformat"
 )
 
@@ -23,12 +26,13 @@ import (
 type inspector struct{ l *Log }
 
 // reexamineAfterMs is the minimum time between two examinations of a suspected segment that was
-// found intact. Without this pause, a read that fails for another reason would cause endless
-// examinations.
+// found intact or could not be read. Without this pause, each failed read would cause an
+// examination.
 const reexamineAfterMs = 2000
 
-// Contain examines the suspected segments and rewrites the damaged ones. Once missing batches are
-// repaired, it also rebuilds the state that was derived without them.
+// Contain examines the suspected segments and rewrites the damaged ones, and restores what the
+// quarantine has. Once missing batches are repaired, it also rebuilds the state that was derived
+// without them.
 func (l *Log) Contain() error {
 	d := l.damage.state.Load()
 	if d == nil {
@@ -51,15 +55,21 @@ func (l *Log) Contain() error {
 	}
 	for _, base := range bases {
 		list, rebuilt := d.list.Load(), l.env.damage.rebuilt.Load()
-		if err := l.inspector.isolateDamage(base, ""); err != nil {
+		settled, err := l.inspector.isolateDamage(base, "")
+		if err != nil {
 			return err
 		}
 		d.mu.Lock()
-		delete(d.suspects, base)
-		if list == d.list.Load() && rebuilt == l.env.damage.rebuilt.Load() {
+		if settled {
+			delete(d.suspects, base)
+		}
+		if !settled || list == d.list.Load() && rebuilt == l.env.damage.rebuilt.Load() {
 			d.foundIntactMs[base] = l.env.nowMs()
 		}
 		d.mu.Unlock()
+	}
+	if err := l.quarantine.restore(); err != nil {
+		return err
 	}
 	if err := l.damage.rebuildEpochsAndProducers(); err != nil {
 		return err
@@ -118,14 +128,14 @@ func (in inspector) fileFault(s segmentState) (string, error) {
 	return "", nil
 }
 
-// scanSegment scans a segment for damage through f, which may be nil if the file is gone.
-// fault is the result of fileFault.
-func (in inspector) scanSegment(s segmentState, f io.ReaderAt, fault string, pace func(int) error, audit *indexAudit) (*examinedSegment, error) {
-	if f == nil {
-		f = bytes.NewReader(nil)
+// scanSegment scans a segment for damage through r, whose file is nil if it is gone. fault is the
+// result of fileFault.
+func (in inspector) scanSegment(s segmentState, r *tolerantReader, fault string, audit *indexAudit) (*examinedSegment, error) {
+	if r.f == nil {
+		r.f = bytes.NewReader(nil)
 	}
 	x := &examinedSegment{
-		segmentState: s, reader: &tolerantReader{f: f, pace: pace},
+		segmentState: s, reader: r,
 		path: in.l.segmentPath(s.segment.base, fileformat.LogSuffix), fault: fault,
 	}
 	size := s.size
@@ -134,7 +144,7 @@ func (in inspector) scanSegment(s segmentState, f io.ReaderAt, fault string, pac
 	if x.fault != "" {
 		var last [1]byte
 		for size > 0 {
-			if n, err := f.ReadAt(last[:], size-1); n == 1 || err != io.EOF {
+			if n, err := r.f.ReadAt(last[:], size-1); n == 1 || err != io.EOF {
 				break
 			}
 			size = (size - 1) / diskBlock * diskBlock
@@ -150,7 +160,9 @@ func (in inspector) scanSegment(s segmentState, f io.ReaderAt, fault string, pac
 	if audit != nil {
 		x.visit = audit.visit
 	}
-	if err := x.run(); err != nil {
+	if err := x.run(); r.strict && r.unreadable() {
+		return nil, unreadableError{&readFailure{x.path, 0, r.failed}}
+	} else if err != nil {
 		return nil, err
 	}
 	if size < s.size && (len(x.bad) == 0 || x.bad[len(x.bad)-1].To < s.bound) {
@@ -163,21 +175,22 @@ func (in inspector) scanSegment(s segmentState, f io.ReaderAt, fault string, pac
 }
 
 // scanOpenSegment examines a segment through the file handle that the log uses for it. The
-// file stays open until the caller calls release.
+// file stays open until the caller calls release. A read error ends the scan with an unreadableError,
+// unless s.unreadable is set or the log is loading: a start waits for read errors in package vfs.
 func (in inspector) scanOpenSegment(s segmentState, audit *indexAudit) (x *examinedSegment, release func(), err error) {
 	fault, err := in.fileFault(s)
 	if err != nil {
 		return nil, nil, err
 	}
 	_ = s.loadIndexes() // errors are ignored: the index only helps to find batches after damage
-	var f io.ReaderAt
+	r := &tolerantReader{pace: in.l.rewriter.stopIfClosed, strict: !s.unreadable && !s.loading}
 	release = func() {}
 	if file, err := s.open(); err == nil {
-		f, release = file, s.file.Release
+		r.f, release = file, s.file.Release
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, err
 	}
-	if x, err = in.scanSegment(s, f, fault, in.l.rewriter.stopIfClosed, audit); err != nil {
+	if x, err = in.scanSegment(s, r, fault, audit); err != nil {
 		release()
 	}
 	return x, release, err
@@ -185,15 +198,33 @@ func (in inspector) scanOpenSegment(s segmentState, audit *indexAudit) (x *exami
 
 // isolateDamage examines the segment at base. It rewrites the segment if it is damaged, and
 // otherwise checks its indexes. fault describes damage that the scrubber saw on disk, which this
-// examination may miss because the page cache still has good data. The caller holds rewriter.mu.
-func (in inspector) isolateDamage(base int64, fault string) error {
+// examination may miss because the page cache still has good data. settled is false if the segment
+// has read errors that may still end. The caller holds rewriter.mu.
+func (in inspector) isolateDamage(base int64, fault string) (settled bool, err error) {
+	rw := &in.l.rewriter
+	err = in.examineAndRewrite(base, fault, rw.readErrors[base].lasted(in.l.env.now(), readErrorPatience))
+	if cause, is := errors.AsType[unreadableError](err); is {
+		rw.noteReadError(base, cause)
+		return false, nil
+	}
+	if err == nil {
+		delete(rw.readErrors, base)
+	}
+	return err == nil, err
+}
+
+func (in inspector) examineAndRewrite(base int64, fault string, unreadable bool) error {
 	for {
 		s := in.l.rewriter.segmentStateAt(base)
 		if s.base != base || s.notCreated.Load() {
 			return nil
 		}
+		s.unreadable = unreadable
 		audit := in.newAudit(s)
 		x, release, err := in.scanOpenSegment(s, audit)
+		if _, is := err.(unreadableError); is {
+			return err // not through fail, whose signal would start the next try at once
+		}
 		if err != nil {
 			return in.l.rewriter.fail(err)
 		}
@@ -234,24 +265,27 @@ func (in inspector) rewriteWithoutDamage(x *examinedSegment) error {
 		l.dirNeedsSync.Store(true)
 		return l.parent.Fail(x.createFiles())
 	}
-	var found []Damage
-	for _, bad := range x.bad {
-		d := Damage{From: max(bad.From, l.StartOffset()), To: bad.To, File: x.path, Cause: bad.cause, Since: l.env.now()}
-		if x.fault != "" {
-			d.Cause = x.fault
-		}
-		if d.From < d.To && d.To != never && !l.damage.list().IsLost(d.From, d.To) {
-			found = append(found, d)
+	cause, end := eviction.Damaged, int64(0)
+	if n := len(x.bad); n > 0 && x.bad[n-1].To == never {
+		cause = eviction.Recovery // the log will end before some of the file's records
+		if x.reader.unreadable() && x.segmentState.committed > x.bad[n-1].From {
+			// The committed ones may become readable again, so their offsets must not be reused.
+			x.bad[n-1].To, end = x.segmentState.committed, x.segmentState.committed
 		}
 	}
+	kept, err := l.quarantine.fileFor(x.segmentState, cause)
+	if err != nil {
+		return l.rewriter.fail(err)
+	}
+	found := in.unlisted(x, kept)
 	if len(found) > 0 {
 		l.damage.change(func(list *damagelist.List) {
-			for _, d := range found {
-				list.Add(damagelist.Range{Damage: d, Kind: damagelist.Lost, Presumed: true, Reported: true})
+			for _, r := range found {
+				list.Add(r)
 			}
 		})
-		for _, d := range found {
-			l.damage.reportFound(d, "keeping the file in "+l.files.PathOf(QuarantineDir)+" and fetching these offsets from another replica")
+		for _, r := range found {
+			l.damage.reportFound(r.Damage, "keeping the file in "+l.files.PathOf(QuarantineDir)+" and fetching these offsets from another replica")
 		}
 	}
 	if !x.loading {
@@ -260,13 +294,44 @@ func (in inspector) rewriteWithoutDamage(x *examinedSegment) error {
 	if err := l.damage.save(); err != nil {
 		return err
 	}
-	if err := l.rewriter.rewrite(x.segmentState, rewriteOptions{keep: true}, x.eachGood); err != nil {
+	if err := l.rewriter.rewrite(x.segmentState, rewriteOptions{keep: true, keepIn: filepath.Dir(kept)}, x.eachGood); err != nil {
 		return err
+	}
+	if end > 0 {
+		s, err := createSegment(&l.files, end, l.env.nowMs())
+		if err != nil {
+			return err
+		}
+		s.closeWhenIdle()
+		return l.env.fs.SyncDir(l.Dir())
 	}
 	if len(found) == 0 && !l.damage.list().Lacks(x.segment.base, x.segmentState.bound) {
 		in.reportRewritten(x)
 	}
 	return nil
+}
+
+// unlisted returns the ranges for the bad bytes of a segment that is going to the quarantine as
+// kept. It leaves out what the segment already lacked, which that file does not have.
+func (in inspector) unlisted(x *examinedSegment, kept string) []damagelist.Range {
+	var found damagelist.List
+	for _, bad := range x.bad {
+		d := Damage{
+			From: max(bad.From, in.l.StartOffset()), To: bad.To, File: x.path, Cause: cmp.Or(x.fault, bad.cause),
+			Since: in.l.env.now(), KeptFile: kept,
+		}
+		if d.From < d.To && d.To != never {
+			found.Add(damagelist.Range{
+				Damage: d, Kind: damagelist.Lost, Presumed: true, Reported: true, KeptBytes: x.segmentState.size, KeptBound: x.segmentState.bound,
+			})
+		}
+	}
+	for _, r := range in.l.damage.list().Ranges {
+		if r.Kind == damagelist.Lost || r.Kind == damagelist.Gap && r.Presumed && x.reader.unreadable() {
+			found.Remove(r.From, r.To)
+		}
+	}
+	return found.Ranges
 }
 
 // reportRewritten logs damage that the rewrite removed without losing any offset.

@@ -24,7 +24,8 @@
 //	reading     read*.go, timelookup.go, scanner.go
 //	startup     load*.go, recover*.go, gaps.go
 //	compaction  cleaner.go (threads), cleaner_pass.go, cleaner_output.go, swap.go
-//	damage      damage.go (overview), examine.go, contain.go, refill*.go, scrub.go, verify*.go
+//	damage      damage.go (overview), examine.go, contain.go, refill*.go, scrub.go, verify*.go,
+//	            read_errors.go, quarantine*.go
 //	tiering     tiered.go (overview), tiered_upload.go, tiered_restart.go, tiered_lookup.go
 //	manager     manager.go, log_dirs.go, offset_files.go (checkpoints), scheduler.go,
 //	            future_log.go (moves between directories), reopen.go (full disks), close.go
@@ -38,6 +39,7 @@
 //	compaction     the cleaner's decisions, offset map and record filter
 //	recovery       what to do with the files that a crash left
 //	damagelist     the damaged offset ranges of a log, and their file
+//	eviction       which files leave the quarantine
 //	logdir         a log directory's lock, clean shutdown marker, free space and failure
 //	filecache      opening segment files on demand, and closing idle ones
 //	millis         overflow-safe times in milliseconds

@@ -4,14 +4,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"math/bits"
 	"slices"
 
 	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/leaderepoch"
-	"barnabas/broker/commitlog/internal/logdir"
 )
 
 // This file scans one segment to find out which of its bytes are good batches, and which offsets
@@ -248,51 +246,4 @@ func (x *examination) goodAt(pos int64) (bool, error) {
 	}
 	err = x.sc.checkCRC(e, pos)
 	return err == nil, ignoreCorruption(err)
-}
-
-// tolerantReader reads zeros where a file is unreadable or has ended, so that only the batches in
-// those blocks fail their CRC.
-type tolerantReader struct {
-	f      io.ReaderAt
-	pace   func(bytes int) error // called with the size of each read, to throttle or abort; may be nil
-	failed error                 // the first read error that was replaced with zeros
-}
-
-const (
-	diskBlock = 4096
-	// maxBadBlocks bounds the failed reads within one ReadAt: a dying disk takes seconds for each.
-	maxBadBlocks = 8
-)
-
-func (t *tolerantReader) ReadAt(p []byte, off int64) (int, error) {
-	if t.pace != nil {
-		if err := t.pace(len(p)); err != nil {
-			return 0, err
-		}
-	}
-	if n, _ := t.f.ReadAt(p, off); n == len(p) {
-		return n, nil
-	}
-	for done, bad := 0, 0; done < len(p); {
-		at := off + int64(done)
-		block := p[done:min(len(p), done+diskBlock-int(at%diskBlock))]
-		done += len(block)
-		if bad == maxBadBlocks {
-			clear(block)
-			continue
-		}
-		n, err := t.f.ReadAt(block, at)
-		if n == len(block) {
-			continue
-		}
-		if err = logdir.ShortRead(err); !logdir.IsUnreadable(err) {
-			return 0, err
-		}
-		clear(block[n:])
-		bad++
-		if t.failed == nil {
-			t.failed = fmt.Errorf("at byte %d: %w", at+int64(n), err)
-		}
-	}
-	return len(p), nil
 }

@@ -227,6 +227,9 @@ func loadOrSalvage(fresh func() *Log, c checkpoints) (*Log, error) {
 		unloaded := fresh()
 		salvageErr := (&loader{unloaded, c}).salvage(err)
 		unloaded.markClosed()
+		if errors.Is(salvageErr, errNotSalvaged) && logdir.IsUnreadable(err) {
+			salvageErr = nil // the read error has ended
+		}
 		if errors.Is(salvageErr, errNotSalvaged) {
 			return l, err
 		}

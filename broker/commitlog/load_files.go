@@ -66,6 +66,8 @@ func (l *Log) fileNames() ([]string, error) {
 	for _, e := range entries {
 		if !e.IsDir() {
 			names = append(names, e.Name())
+		} else if e.Name() == QuarantineDir {
+			l.quarantine.noteChange()
 		}
 	}
 	return names, nil
@@ -90,6 +92,9 @@ func (ld *loader) finishSwaps(swaps []string) error {
 		// At least base+1, so that the old segment at base is removed even if the swap file is
 		// empty.
 		high = max(high, end, base+1)
+	}
+	if err := l.quarantine.finishMove(low, high); err != nil {
+		return err
 	}
 	names, err := l.fileNames()
 	if err != nil {

@@ -18,7 +18,8 @@ type logDir struct {
 
 	logs int // number of current and future logs; guarded by Manager.mu
 
-	taskQueues taskQueues
+	taskQueues  taskQueues
+	quarantines dirQuarantines
 
 	rolledSegmentFlushed atomic.Bool // a rolled segment was flushed since the last recovery point checkpoint
 	logRemoved           atomic.Bool // a log was deleted or marked as stray, and the checkpoints may list it
@@ -57,6 +58,8 @@ type DirInfo struct {
 	Lock string // identifies the locked file (vfs.Lock.Identity); "" if none is locked
 	Logs int
 	Size int64 // total size of the directory's logs, in bytes
+
+	Quarantine QuarantineUsage // not included in Size
 }
 
 // lockDirs creates and locks the log directories. A lock held by another process fails Open instead
@@ -121,6 +124,7 @@ func (m *Manager) Dirs() []DirInfo {
 	for _, d := range m.dirs {
 		instance := d.instance.Load()
 		info := DirInfo{Path: d.path, Err: instance.Err(), Full: instance.Full(), Lock: m.lockIdentity(d)}
+		info.Quarantine = instance.quarantines.currentUsage()
 		for _, l := range m.logsIn(instance) {
 			info.Logs++
 			info.Size += l.Size()

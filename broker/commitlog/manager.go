@@ -87,6 +87,9 @@ func (cfg *ManagerConfig) setDefaults() {
 	if cfg.BrokerEpoch == nil {
 		cfg.BrokerEpoch = func() int64 { return noBrokerEpoch }
 	}
+	if cfg.QuarantineBytes == nil {
+		cfg.QuarantineBytes = func() int64 { return -1 }
+	}
 	if cfg.TopicConfig == nil {
 		c := cfg.Default
 		cfg.TopicConfig = func(string) Config { return c }

@@ -7,40 +7,94 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync/atomic"
+	"syscall"
+	"time"
 
+	"barnabas/broker/commitlog/internal/eviction"
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
 )
 
 // Files that are removed from a log but may still be needed are moved to a subdirectory of
-// "quarantine". They stay there until the operator deletes them or the replica is deleted.
+// "quarantine". quarantine_restore.go repairs the log from them, and quarantine_space.go deletes them.
 
 // QuarantineDir is the directory in a partition's directory that holds damaged files and truncated
 // committed records.
 const QuarantineDir = "quarantine"
 
 // quarantine is the quarantine directory of one log.
-type quarantine struct{ l *Log }
+type quarantine struct {
+	l *Log
 
-// newDir creates a uniquely named directory in the quarantine and returns its path. The
-// caller holds flushMu.
-func (q *quarantine) newDir(cause string) (string, error) {
-	l := q.l
-	parent := l.files.PathOf(QuarantineDir)
-	name := l.env.now().UTC().Format("20060102T150405Z") + "-" + cause
-	dir := filepath.Join(parent, name)
-	for n := 2; ; n++ {
-		if _, err := l.env.fs.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-			break
+	registered atomic.Bool // the log is loaded, so its damage list says which files are needed
+	changed    atomic.Bool // files is out of date
+
+	// The last listing; guarded by dirQuarantines.mu.
+	files    []*eviction.File
+	listedMs int64
+
+	rereads map[string]*reread // by Damage.KeptFile; guarded by rewriter.mu
+	noSpace failures           // of keepTruncated; guarded by flushMu
+}
+
+// noteChange has the quarantine listed by the next sweep. A start only notes that it exists.
+func (q *quarantine) noteChange() {
+	q.changed.Store(true)
+	if q.registered.Load() {
+		q.l.parent.quarantines.logs.Store(q.l, nil)
+	}
+}
+
+func (q *quarantine) register() {
+	if q.registered.Store(true); q.changed.Load() {
+		q.noteChange()
+	}
+}
+
+func (q *quarantine) pathOf(name string) string { return filepath.Join(q.l.Dir(), QuarantineDir, name) }
+
+// unusedName returns a name for a new directory in the quarantine.
+func (q *quarantine) unusedName(cause eviction.Cause) (string, error) {
+	first := eviction.DirName(q.l.env.now(), cause)
+	for name, n := first, 2; ; name, n = fmt.Sprintf("%s-%d", first, n), n+1 {
+		if _, err := q.l.env.fs.Stat(q.pathOf(name)); errors.Is(err, fs.ErrNotExist) {
+			return name, nil
 		} else if err != nil {
 			return "", err
 		}
-		dir = filepath.Join(parent, fmt.Sprintf("%s-%d", name, n))
 	}
-	if err := l.env.fs.MkdirAll(dir, 0o755); err != nil {
+}
+
+// fileFor returns the path inside the quarantine for a damaged segment. If an earlier rewrite of the
+// segment did not finish, that is the path which its ranges already have.
+func (q *quarantine) fileFor(s segmentState, cause eviction.Cause) (string, error) {
+	name := fileformat.FileName(s.base, fileformat.LogSuffix)
+	for _, r := range q.l.damage.list().Ranges {
+		if filepath.Base(r.KeptFile) != name {
+			continue
+		}
+		if _, err := q.l.env.fs.Stat(q.pathOf(r.KeptFile)); errors.Is(err, fs.ErrNotExist) {
+			return r.KeptFile, nil
+		}
+	}
+	dir, err := q.unusedName(cause)
+	return filepath.Join(dir, name), err
+}
+
+// newDir creates a directory in the quarantine and returns its path. If name is "", it is named
+// after cause. The caller holds flushMu.
+func (q *quarantine) newDir(cause eviction.Cause, name string) (dir string, err error) {
+	if name == "" {
+		if name, err = q.unusedName(cause); err != nil {
+			return "", err
+		}
+	}
+	fsys, dir := q.l.env.fs, q.pathOf(name)
+	if err := fsys.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
-	return dir, errors.Join(l.env.fs.SyncDir(parent), l.env.fs.SyncDir(l.Dir()))
+	return dir, errors.Join(fsys.SyncDir(filepath.Dir(dir)), fsys.SyncDir(q.l.Dir()))
 }
 
 // move moves the segments' .log files into dir. It does nothing if dir is "".
@@ -48,6 +102,7 @@ func (q *quarantine) move(segments []*segment, dir string) error {
 	if dir == "" {
 		return nil
 	}
+	defer q.noteChange()
 	for _, s := range segments {
 		name := fileformat.FileName(s.base, fileformat.LogSuffix)
 		if err := q.l.env.fs.Rename(q.l.files.PathOf(name), filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -57,9 +112,33 @@ func (q *quarantine) move(segments []*segment, dir string) error {
 	return q.l.env.fs.SyncDir(dir)
 }
 
+// finishMove moves a damaged segment with a base offset in [low, high) to the quarantine, if a crash
+// has interrupted its swap. The start that completes the swap would delete it.
+func (q *quarantine) finishMove(low, high int64) error {
+	list, _ := readDamage(q.l.env.fs, q.l.Dir()) // loading the list reports the error
+	for _, r := range list.Ranges {
+		base, _, ok := fileformat.ParseFileName(filepath.Base(r.KeptFile))
+		if !ok || base < low || base >= high {
+			continue
+		}
+		if _, err := q.l.env.fs.Stat(q.pathOf(r.KeptFile)); !errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		dir, err := q.newDir(eviction.Damaged, filepath.Dir(r.KeptFile))
+		if err == nil {
+			err = q.move([]*segment{{base: base}}, dir)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // copy copies a segment from a position on into dir, as a segment that begins at
-// offset.
-func (q *quarantine) copy(s *segment, pos, offset int64, dir string) error {
+// offset. Unless strict is set, unreadable blocks are copied as zeros.
+func (q *quarantine) copy(s *segment, pos, offset int64, dir string, strict bool) error {
+	defer q.noteChange()
 	size := s.size.Load()
 	if pos >= size {
 		return nil
@@ -73,11 +152,13 @@ func (q *quarantine) copy(s *segment, pos, offset int64, dir string) error {
 	if err != nil {
 		return err
 	}
-	source, buf := &tolerantReader{f: from}, make([]byte, min(size-pos, walkWindow))
+	source, buf := &tolerantReader{f: from, strict: strict}, make([]byte, min(size-pos, walkWindow))
 	for err == nil && pos < size {
 		piece := buf[:min(size-pos, int64(len(buf)))]
 		if _, err = source.ReadAt(piece, pos); err == nil {
 			err = to.Append(piece)
+		} else {
+			err = &readFailure{from.Name(), pos, err}
 		}
 		pos += int64(len(piece))
 	}
@@ -89,7 +170,8 @@ func (q *quarantine) copy(s *segment, pos, offset int64, dir string) error {
 
 // TruncateAndKeep is like TruncateTo, but for a follower. If it removes records below the high
 // watermark, it saves all truncated records in a quarantine directory and returns that path. If
-// there is no disk space for them, it truncates nothing.
+// there is no disk space for them, it truncates nothing at first; after a minute of retries it saves
+// only what needs no space.
 func (l *Log) TruncateAndKeep(offset int64) (kept string, err error) {
 	return l.truncateAndKeep(offset, l.HighWatermark())
 }
@@ -152,30 +234,64 @@ func (q *quarantine) keepTruncated(offset int64) (string, error) {
 			return "", l.fail(err)
 		}
 	}
-	dir, err := q.newDir("truncated")
+	// Without the truncation the replica never rejoins the ISR, and a full disk may even need it.
+	lastTry := q.noSpace.lasted(l.env.now(), truncationPatience)
+	dir, err := "", q.requireSpace(s.size.Load()-pos, lastTry)
 	if err == nil {
-		err = q.copy(s, pos, offset, dir)
+		dir, err = q.newDir(eviction.Truncated, "")
 	}
 	if err == nil {
-		return dir, nil
+		// A read error fails the truncation, until it ends or the whole file is in the quarantine.
+		err = q.copy(s, pos, offset, dir, true)
 	}
-	if dir != "" {
+	if err != nil && dir != "" {
 		_ = l.env.fs.RemoveAll(dir) // nothing was truncated, so the partial copy is not needed
 	}
-	if logdir.IsResourceShortage(err) {
+	switch {
+	case err == nil:
+	case !logdir.IsResourceShortage(err):
+		return "", l.fail(err)
+	case !lastTry || !logdir.IsFull(err):
+		q.noSpace.add(l.env.now())
 		return "", fmt.Errorf("cannot keep the committed records of %s from offset %d on before truncating them: %w",
 			l.tp, offset, err)
+	default:
+		dir = ""
+		lost := l.EndOffset()
+		if s != l.active() { // later segments are moved, which takes no space
+			if made, err := q.newDir(eviction.Truncated, ""); err == nil {
+				dir, lost = made, list[floorSegmentIndex(list, offset)+1].base
+			}
+		}
+		l.env.log.WithField("partition", l.tp.String()).Errorf(
+			"Data loss: truncating the committed offsets %d to %d without keeping a copy: %v", offset, lost-1, err)
 	}
-	return "", l.fail(err)
+	q.noSpace = failures{}
+	return dir, nil
+}
+
+// truncationPatience is how long a follower waits for the space to keep what it has to truncate.
+const truncationPatience = time.Minute
+
+// requireSpace returns an error unless a copy fits on the disk. Only a last try may use the reserve,
+// and only half of what is left.
+func (q *quarantine) requireSpace(bytes int64, lastTry bool) error {
+	if bytes == 0 || q.l.rewriter.requireFreeSpace(bytes) == nil {
+		return nil
+	}
+	if _, usable, err := q.l.env.fs.Space(q.l.parent.Path); err == nil && lastTry && bytes <= usable/2 {
+		return nil
+	}
+	return fmt.Errorf("a copy needs %d bytes and a reserve in %s: %w", bytes, q.l.parent.Path, syscall.ENOSPC)
 }
 
 // keepTail quarantines what recovery is about to truncate, from the i'th segment on. What
 // looks like a torn write can be one damaged byte, followed by committed records.
 func (q *quarantine) keepTail(i int, pos, offset int64) {
 	list := q.l.segmentList()
-	dir, err := q.newDir("recovery")
+	dir, err := q.newDir(eviction.Recovery, "")
 	if err == nil {
-		err = q.copy(list[i], pos, offset, dir)
+		err = q.copy(list[i], pos, offset, dir, false)
 	}
 	if err == nil {
 		err = q.move(newestFirst(list[i+1:]), dir)

@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"barnabas/broker/commitlog/internal/compaction"
+	"barnabas/broker/commitlog/internal/eviction"
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
 )
@@ -20,12 +21,16 @@ type rewriter struct {
 	l     *Log
 	mu    sync.Mutex   // held while segments are rewritten
 	swaps atomic.Int64 // counts the replacements, so that a concurrent read notices one
+
+	// The failed examinations of segments with read errors, by base offset; guarded by mu.
+	readErrors map[int64]failures
 }
 
 type rewriteOptions struct {
-	keep  bool  // move the old file to the quarantine directory instead of deleting it
-	below int64 // how many offsets below the segment's base the first batch may start
-	roll  int64 // the size at which a new segment is started; 0 for no limit
+	keep   bool   // move the old file to the quarantine directory instead of deleting it
+	keepIn string // the name of its directory there; "" for a new one
+	below  int64  // how many offsets below the segment's base the first batch may start
+	roll   int64  // the size at which a new segment is started; 0 for no limit
 }
 
 // rewrite replaces a segment by the entries that source gives. The caller holds rewriter.mu.
@@ -78,7 +83,7 @@ func (rw *rewriter) rewrite(s segmentState, o rewriteOptions, source func(take f
 		err = out.finish()
 	}
 	if err == nil {
-		err = rw.swapRepaired(s, out, o.keep, start)
+		err = rw.swapRepaired(s, out, o, start)
 	}
 	if err != nil {
 		out.discard()
@@ -104,13 +109,14 @@ func (rw *rewriter) rewrite(s segmentState, o rewriteOptions, source func(take f
 // repair must not fill the disk, which would take the log directory offline.
 func (rw *rewriter) requireFreeSpace(bytes int64) error {
 	total, usable, err := rw.l.env.fs.Space(rw.l.parent.Path)
-	if err == nil && usable-bytes < min(total/50, 1<<30) {
+	need := bytes + min(total/50, 1<<30) - usable
+	if err == nil && need > 0 && rw.l.parent.quarantines.trim(eviction.Repaired, need) < need {
 		return fmt.Errorf("a repair needs %d bytes and a reserve in %s: %w", bytes, rw.l.parent.Path, syscall.ENOSPC)
 	}
 	return nil
 }
 
-func (rw *rewriter) swapRepaired(s segmentState, out *cleanOutput, keep bool, start int64) error {
+func (rw *rewriter) swapRepaired(s segmentState, out *cleanOutput, o rewriteOptions, start int64) error {
 	l := rw.l
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
@@ -123,8 +129,8 @@ func (rw *rewriter) swapRepaired(s segmentState, out *cleanOutput, keep bool, st
 		}
 	}
 	sw := swap{l: l, old: []*segment{s.segment}, out: out, truncations: s.truncations}
-	if _, err := l.env.fs.Stat(l.segmentPath(s.base, fileformat.LogSuffix)); keep && err == nil {
-		if sw.quarantine, err = l.quarantine.newDir("damaged"); err != nil {
+	if _, err := l.env.fs.Stat(l.segmentPath(s.base, fileformat.LogSuffix)); o.keep && err == nil {
+		if sw.quarantine, err = l.quarantine.newDir(eviction.Damaged, o.keepIn); err != nil {
 			return err
 		}
 	}
@@ -157,6 +163,7 @@ type segmentState struct {
 	loading     bool  // the log is still loading, so the end offset of its last segment is unknown
 	committed   int64 // the checkpointed high watermark; set only while loading
 	truncations int64
+	unreadable  bool // its read errors have lasted, and count as damage
 }
 
 // segmentStateAt returns a snapshot of the segment that contains offset.

@@ -89,6 +89,7 @@ func (m *Manager) jobs(now time.Time) []*job {
 		{every: startCheckpointInterval, run: func(time.Time) { m.checkpointMovedStarts() }},
 		{every: startCheckpointInterval, run: func(time.Time) { m.checkpointAfterRemovals() }},
 		{every: fileRemovalInterval, run: m.removeDue},
+		{every: quarantineSweepInterval, run: m.sweepQuarantines},
 		// Checkpoint the recovery point soon after a roll: above the checkpointed one, recovery may
 		// mistake damage for a torn write.
 		{every: max(m.cfg.CheckpointInterval/60, startCheckpointInterval), run: func(time.Time) { m.checkpointAfterRolls() }},

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"barnabas/broker/commitlog/internal/eviction"
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
 )
@@ -37,7 +39,7 @@ func (l *Log) Scrub(
 	if open == nil {
 		open = func(path string) (ScrubFile, error) { return l.env.fs.OpenFile(path, os.O_RDONLY, 0) }
 	}
-	for {
+	for range maxScrubTries {
 		if err := l.Err(); err != nil {
 			return from, false, err
 		}
@@ -51,7 +53,21 @@ func (l *Log) Scrub(
 		if !errors.Is(err, errLogChanged) {
 			return s.bound, s.active && err == nil, err
 		}
+		if l.Err() == nil && !s.inLog() && s.bound > from {
+			// The segment is deleted, or was just written anew from checked batches. Starting over
+			// would never end if the cleaner is faster than the scrub.
+			return s.bound, false, nil
+		}
 	}
+	return from, false, cmp.Or(l.Err(), fmt.Errorf("the log was truncated during each of %d checks of a segment", maxScrubTries))
+}
+
+const maxScrubTries = 5
+
+// inLog reports whether the segment is still one of its log's.
+func (s scrubTarget) inLog() bool {
+	list := s.files.log.segmentList()
+	return list[floorSegmentIndex(list, s.base)] == s.segment
 }
 
 // scrubTarget is a segment that is opened for scrubbing, with a snapshot of its state and its index
@@ -86,19 +102,34 @@ func (in inspector) openForScrub(offset int64, open func(string) (ScrubFile, err
 func (in inspector) scrubSegment(files scrubTarget, pace func(int) error) error {
 	l := in.l
 	s, audit := files.segmentState, files.audit
+	r := &tolerantReader{strict: true, pace: func(bytes int) error {
+		if !files.inLog() {
+			return errLogChanged
+		}
+		if pace == nil {
+			return nil
+		}
+		return pace(bytes)
+	}}
 	if files.file != nil {
+		r.f = files.file
 		defer files.file.Close()
 	}
-	x, err := in.scanSegment(s, files.file, files.fault, pace, audit)
-	if l.rewriter.segmentChanged(s) {
+	x, err := in.scanSegment(s, r, files.fault, audit)
+	var fault string
+	switch {
+	case l.rewriter.segmentChanged(s):
 		return errLogChanged
-	}
-	if err != nil {
+	case r.unreadable():
+		fault = r.failed.Error()
+	case err != nil:
 		return err
-	}
-	if !x.damaged() {
-		err = in.checkIndexesAndSnapshot(x, audit)
-		return errors.Join(err, l.damage.save())
+	case !x.damaged():
+		return errors.Join(in.checkIndexesAndSnapshot(x, audit), l.damage.save())
+	case x.fault != "":
+		fault = x.fault
+	default:
+		fault = x.bad[0].cause
 	}
 	l.damage.suspect(s.base) // the cleaner leaves a log with a suspected segment alone
 	l.rewriter.mu.Lock()
@@ -109,12 +140,8 @@ func (in inspector) scrubSegment(files scrubTarget, pace func(int) error) error 
 	if err := in.restoreDir(); err != nil {
 		return err
 	}
-	fault := x.fault
-	if fault == "" {
-		fault = x.bad[0].cause
-	}
-	err = in.isolateDamage(s.base, fault)
-	if err == nil {
+	settled, err := in.isolateDamage(s.base, fault)
+	if settled {
 		l.damage.with(func(d *damageState) { delete(d.suspects, s.base) })
 	}
 	return err
@@ -190,7 +217,7 @@ func (in inspector) removeStraySegmentsLocked() error {
 			l.damage.reportRebuilt("the partition's directory",
 				fmt.Errorf("%s is not one of the log's segments, and goes to the quarantine", l.files.PathOf(name)))
 			if kept == "" {
-				kept, err = l.quarantine.newDir("foreign")
+				kept, err = l.quarantine.newDir(eviction.Foreign, "")
 			}
 			if err == nil {
 				err = l.quarantine.move([]*segment{{base: base}}, kept)

@@ -32,6 +32,7 @@ type boundedDir struct {
 	space *Permits // statfs, which most file systems serve from memory while their disk is stalled
 
 	reading, writing, syncing *callProgress
+	retry                     *readRetry
 }
 
 // NewBounded allows each directory up to limit concurrent writes, and as many reads and as many
@@ -48,6 +49,7 @@ func NewBounded(dirs []string, limit int, onStall func(dir string, waited time.D
 			path: filepath.Clean(dir),
 			io:   newPermits(limit, s), reads: newPermits(limit, s), syncs: newPermits(limit, s), space: newPermits(1, s),
 			reading: new(callProgress), writing: new(callProgress), syncing: new(callProgress),
+			retry: new(readRetry),
 		})
 	}
 	slices.SortFunc(b.dirs, func(x, y boundedDir) int { return len(y.path) - len(x.path) })
@@ -95,6 +97,7 @@ func (b *Bounded) OpenFile(name string, flag int, perm fs.FileMode) (File, error
 	if opened, ok := f.(*osFile); ok {
 		opened.io, opened.reads, opened.syncs = d.io, d.reads, d.syncs
 		opened.reading, opened.writing, opened.syncing = d.reading, d.writing, d.syncing
+		opened.retry = d.retry
 	}
 	return f, err
 }

@@ -113,6 +113,7 @@ type osFile struct {
 
 	io, reads, syncs          *Permits // nil unless a Bounded opened the file
 	reading, writing, syncing *callProgress
+	retry                     *readRetry
 }
 
 func (f *osFile) Name() string { return f.f.Name() }
@@ -153,10 +154,12 @@ func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
 	if f.tail.read(p, off) {
 		return len(p), nil
 	}
-	f.reads.Acquire()
-	defer f.reads.Release()
-	defer f.reading.begin().end()
-	return f.f.ReadAt(p, off)
+	return f.retry.do(func() (int, error) {
+		f.reads.Acquire()
+		defer f.reads.Release()
+		defer f.reading.begin().end()
+		return f.f.ReadAt(p, off)
+	})
 }
 
 func (f *osFile) WriteAt(p []byte, off int64) (int, error) {

@@ -30,13 +30,19 @@ type storedRange struct {
 	SinceMs  int64  `json:"sinceMs"`
 	Presumed bool   `json:"presumed"`
 	Reported bool   `json:"reported"`
+
+	KeptFile  string `json:"keptFile,omitempty"`
+	KeptBytes int64  `json:"keptBytes,omitempty"`
+	KeptBound int64  `json:"keptBound,omitempty"`
 }
 
 // Encode returns the content of the file: a line of JSON and a line with its CRC.
 func (d *List) Encode() []byte {
 	s := storedDamage{Version: damageVersion}
 	for _, r := range d.Ranges {
-		s.Ranges = append(s.Ranges, storedRange{r.From, r.To, r.Kind, r.File, r.Cause, r.Since.UnixMilli(), r.Presumed, r.Reported})
+		s.Ranges = append(s.Ranges, storedRange{
+			r.From, r.To, r.Kind, r.File, r.Cause, r.Since.UnixMilli(), r.Presumed, r.Reported, r.KeptFile, r.KeptBytes, r.KeptBound,
+		})
 	}
 	for _, a := range d.Accepted {
 		s.Accepted = append(s.Accepted, [2]int64{a.From, a.To})
@@ -68,8 +74,8 @@ func Parse(data []byte) (*List, error) {
 		}
 		next = r.To
 		d.Ranges = append(d.Ranges, Range{
-			Damage: Damage{From: r.From, To: r.To, File: r.File, Cause: r.Cause, Since: time.UnixMilli(r.SinceMs)},
-			Kind:   r.Kind, Presumed: r.Presumed, Reported: r.Reported,
+			Damage: Damage{From: r.From, To: r.To, File: r.File, Cause: r.Cause, Since: time.UnixMilli(r.SinceMs), KeptFile: r.KeptFile},
+			Kind:   r.Kind, Presumed: r.Presumed, Reported: r.Reported, KeptBytes: r.KeptBytes, KeptBound: r.KeptBound,
 		})
 	}
 	for _, a := range s.Accepted {

@@ -5,6 +5,8 @@ package damagelist
 import (
 	"fmt"
 	"slices"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,6 +21,13 @@ type Damage struct {
 	File, Cause string
 	Since       time.Time
 	NoCopy      bool // no other replica has a good copy, or there is no other replica
+	// The path of the damaged file inside the partition's quarantine; "" if it is unknown.
+	KeptFile string
+}
+
+// Unreadable reports whether the cause is a read error, so that the file's bytes may be intact.
+func (d Damage) Unreadable() bool {
+	return strings.HasSuffix(d.Cause, syscall.EIO.Error()) || strings.HasSuffix(d.Cause, syscall.EBADMSG.Error())
 }
 
 // Kind is the reason why a range of offsets is in the damage list.
@@ -44,6 +53,9 @@ type Range struct {
 	Kind     Kind
 	Presumed bool // the range counts as damage unless another replica shows otherwise
 	Reported bool // the range has been logged and is shown to the operator
+
+	// The size and the bound that the segment in KeptFile had in the log.
+	KeptBytes, KeptBound int64
 }
 
 // Err returns the error for a read of the range. It is retriable, so no client skips a record.

@@ -1,0 +1,70 @@
+package eviction
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+)
+
+var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+
+func TestOnlyABrokersDirectoryNamesParse(t *testing.T) {
+	for _, name := range []string{DirName(now, Truncated), "20260102T030405Z-truncated-12"} {
+		at, cause, ok := ParseDirName(name)
+		assert.Equal(t, []any{now, Truncated, true}, []any{at, cause, ok})
+	}
+	for _, name := range []string{"", "backup", "x-damaged", "20260102T030405Z-mine", "20260102T030405Z-damaged-copy"} {
+		_, _, ok := ParseDirName(name)
+		assert.False(t, ok, name)
+	}
+}
+
+func TestObsolete(t *testing.T) {
+	const day = 24 * time.Hour
+	log := Log{Start: 100, Cleaned: 200, MaxAgeMs: day.Milliseconds()}
+	later := &File{Cause: Damaged, Base: 300, Since: now}
+	for name, c := range map[string]struct {
+		f    File
+		age  time.Duration
+		gone bool
+	}{
+		"repaired":               {File{Cause: Damaged, Base: 200}, time.Second, false},
+		"partly deleted":         {File{Cause: Damaged, Base: 99}, 0, true},
+		"compacted":              {File{Cause: Damaged, Base: 199}, 0, true},
+		"superseded":             {File{Cause: Damaged, Base: 300}, time.Second, true},
+		"held":                   {File{Cause: Damaged, Held: true}, 2 * day, false},
+		"the operator's":         {File{}, 2 * day, false},
+		"truncated, deleted":     {File{Cause: Truncated, End: 100}, 0, true},
+		"truncated, in part":     {File{Cause: Truncated, End: 101}, 0, false},
+		"truncated, end unknown": {File{Cause: Recovery, End: -1}, 0, false},
+		"truncated, same base":   {File{Cause: Truncated, Base: 300}, time.Second, false},
+		"past retention":         {File{Cause: Truncated, Base: 500}, 2 * day, true},
+		"foreign, new":           {File{Cause: Foreign, End: 5}, time.Minute, false},
+		"foreign, old":           {File{Cause: Foreign, End: 5}, 2 * time.Hour, true},
+	} {
+		c.f.Since = now.Add(-c.age)
+		assert.Equal(t, c.gone, Obsolete(&c.f, []*File{&c.f, later}, log, now) != "", name)
+	}
+}
+
+func TestLastCopiesGoLastAndOnlyIfThatHelps(t *testing.T) {
+	var files []*File
+	for i, f := range []File{{Cause: Damaged, Held: true}, {Cause: Truncated}, {Cause: Damaged}, {Cause: Recovery}, {Cause: Damaged}, {}} {
+		f.Path, f.Bytes, f.Since = string(rune('a'+i)), 10, now.Add(time.Duration(i)*time.Second)
+		files = append([]*File{&f}, files...)
+	}
+	paths := func(files []*File) (all string) {
+		for _, f := range files {
+			all += f.Path
+		}
+		return all
+	}
+	for limit, want := range map[int64]string{60: "", 59: "c", 20: "ce", 19: "ceb", 0: "cebd"} {
+		assert.Equal(t, want, paths(OverLimit(files, limit)), "limit %d", limit)
+	}
+	for need, want := range map[int64]string{0: "", 10: "c", 21: "ceb", 40: "cebd", 41: "ce"} {
+		assert.Equal(t, want, paths(ForSpace(files, need)), "need %d", need)
+	}
+	assert.Equal(t, "ce", paths(Repaired(files, 21)))
+}
