@@ -227,8 +227,8 @@ func TestBarnabasKeys(t *testing.T) {
 	for _, k := range Own.Keys() {
 		require.Nil(t, Broker.Lookup(k.Name), "a key of ours must not stand in for one of Kafka's")
 		mode := ReadOnly
-		if strings.HasPrefix(k.Name, "barnabas.scrub.") {
-			// The scrubber's keys are the only Barnabas keys that can change without a restart.
+		if strings.HasPrefix(k.Name, "barnabas.scrub.") || k.Name == "barnabas.quarantine.max.bytes" {
+			// These are the only Barnabas keys that can change without a restart.
 			mode = ClusterWide
 		}
 		require.Equal(t, mode, k.Update, k.Name)

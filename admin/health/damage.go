@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -72,10 +73,16 @@ func (d doctor) damageRemedy(f *Finding) {
 			"and run 'barnabas log scrub' for the rest of their logs; the finding stays until the broker restarts"
 	case "damaged_records_no_copy":
 		f.Advice = "skip the offsets, so that consumers can continue after them; their records are lost. Then check the disk"
-		eachScrubber(d.s, func(_ int32, status *extension.StorageStatus) {
+		var kept, unreadable []string
+		eachScrubber(d.s, func(id int32, status *extension.StorageStatus) {
 			for _, r := range status.Ranges {
 				if !r.NoCopy {
 					continue
+				}
+				if file := brokerText(id) + ":" + cmp.Or(r.Kept, r.File); r.ReadError && !slices.Contains(unreadable, file) {
+					unreadable = append(unreadable, file)
+				} else if !r.ReadError && r.Kept != "" && !slices.Contains(kept, file) {
+					kept = append(kept, file)
 				}
 				// "barnabas log skip" acts on all replicas, so suggest it only once for each
 				// damaged range.
@@ -85,7 +92,39 @@ func (d doctor) damageRemedy(f *Finding) {
 				}
 			}
 		})
+		if len(kept) > 0 {
+			f.Advice = "if you have a good copy of the segment, put it at " + firstNamesAndRestCount(kept) +
+				", and the broker repairs the log from it. Otherwise " + f.Advice
+		}
+		if len(unreadable) > 0 {
+			f.Advice = "do not skip yet: the records may be intact, because there were only read errors in " + firstNamesAndRestCount(unreadable) +
+				". Check the disk and the kernel log; the broker reads the file again about once a minute, and restores what it can read. " +
+				"If the errors stay: " + f.Advice
+		}
 	}
+}
+
+// quarantineFindings reports the log directories that keep damaged segments or truncated records.
+func (d doctor) quarantineFindings() []Finding {
+	f := Finding{Rule: "quarantine_not_empty", Severity: Note,
+		Advice: "nothing is required: barnabas.quarantine.max.bytes and the topic's retention limit the quarantine. " +
+			"To free the space now, save what you need with 'barnabas log dump --records DIR' on the broker's host, " +
+			"and delete the quarantine directories of partitions that have no damaged range"}
+	total := int64(0)
+	eachScrubber(d.s, func(id int32, status *extension.StorageStatus) {
+		for _, dir := range status.Dirs {
+			q, lastCopies := dir.Quarantine, ""
+			if q.LastCopyBytes > 0 {
+				lastCopies = ", of which " + cluster.ByteCount(q.LastCopyBytes) + " are truncated records that no replica may have"
+			}
+			if total += q.Bytes; q.Bytes > 0 {
+				f.Subjects = append(f.Subjects,
+					fmt.Sprintf("%s:%s (%s%s; most in %s)", brokerText(id), dir.Path, cluster.ByteCount(q.Bytes), lastCopies, q.Largest))
+			}
+		}
+	})
+	f.Summary = cluster.ByteCount(total) + " of damaged segments and truncated records are kept in quarantine directories"
+	return findingIfAffected(f)
 }
 
 // scrubberFindings reports the brokers whose background check for corrupt log segments is disabled,

@@ -52,6 +52,26 @@ func TestDamageIsCriticalUntilItIsRepaired(t *testing.T) {
 	assert.Equal(t, []string{"warning damage_repaired"}, rules(found), "a skipped range")
 }
 
+func TestTheDoctorSaysWhatTheQuarantineCanStillRepair(t *testing.T) {
+	s := snapshotWithScrubbers()
+	r := extension.DamagedRange{Topic: "orders", From: 1, To: 2, File: "/d/orders-0/0.log", NoCopy: true, Kept: "/d/q/0.log"}
+	for readError, advice := range map[bool]string{
+		false: "if you have a good copy of the segment, put it at broker 1:/d/q/0.log",
+		true:  "do not skip yet: the records may be intact, because there were only read errors in broker 1:/d/q/0.log",
+	} {
+		r.ReadError = readError
+		s.Damage[1].Ranges, s.Damage[1].Unrepaired = []extension.DamagedRange{r}, 1
+		found, _ := Doctor(s, "h:9092")
+		assert.Contains(t, found[0].Advice, advice)
+	}
+
+	s = snapshotWithScrubbers()
+	s.Damage[2].Dirs[0].Quarantine = extension.Quarantine{Bytes: 3000, LastCopyBytes: 1000, Largest: "/d/orders-0/quarantine"}
+	found, _ := Doctor(s, "h:9092")
+	require.Equal(t, []string{"note quarantine_not_empty"}, rules(found))
+	assert.Equal(t, []string{"broker 2:/d (3.0 kB, of which 1.0 kB are truncated records that no replica may have; most in /d/orders-0/quarantine)"}, found[0].Subjects)
+}
+
 func TestTheDoctorReportsAScrubberThatDoesNotCoverItsDisk(t *testing.T) {
 	const set = "barnabas config set --bootstrap-server h:9092 broker 2 "
 	now := snapshotWithScrubbers().Taken

@@ -33,7 +33,8 @@ func Diagnose(s *cluster.Snapshot, c Connection) ([]Finding, Counts) {
 		d.protocolMismatches, d.electionsAwaitingReplicas, d.duplicateReplicas, d.hangingTransactions, d.fullDisks,
 		d.groupStatuses, d.offsetsOutOfRange, d.unconsumedLagFindings, d.internalTopicsNotCompacted, d.stalledReassignments, d.clientFindings,
 		d.leftoverThrottles, d.singleReplicas, d.minISRToleratesNoFailure, d.singleRackFindings, d.unevenLeaders,
-		d.retentionBelowSegment, d.shortRetention, d.uncleanElections, d.consumerProtocolGroups, d.scrubberFindings, d.tieringRisks,
+		d.retentionBelowSegment, d.shortRetention, d.uncleanElections, d.consumerProtocolGroups, d.scrubberFindings, d.quarantineFindings,
+		d.tieringRisks,
 	} {
 		found = append(found, rule()...)
 	}

@@ -461,6 +461,7 @@ var (
 	FilesRebuilt        = counter("barnabas_log_files_rebuilt_total", "Damaged indexes, checkpoints and other derived files that were rebuilt.")
 	DamagedRanges       = gauge("barnabas_log_damaged_ranges", "Damaged ranges that are not repaired yet.")
 	DamagedRangesNoCopy = gauge("barnabas_log_damaged_ranges_without_copy", "Damaged ranges of which no replica has a good copy.")
+	QuarantineBytes     = gauge("barnabas_log_quarantine_bytes", "Bytes of damaged segments and truncated records that a log directory keeps.")
 	ScrubBytesRead      = counter("barnabas_scrub_read_bytes_total", "Bytes of segments read by the scrubber.")
 	ScrubPeriod         = gauge("barnabas_scrub_period_seconds", "barnabas.scrub.period.ms in seconds. Absent if the background scrubber is disabled.")
 	ScrubLastComplete   = gauge("barnabas_scrub_last_complete_timestamp_seconds",

@@ -59,6 +59,10 @@ type DamagedRange struct {
 	Cause     string `json:"cause"`
 	Since     int64  `json:"since"`
 	NoCopy    bool   `json:"no_copy"` // no other replica has a good copy
+
+	// The path in the quarantine from which the broker keeps trying to repair the range, if any.
+	Kept      string `json:"kept,omitempty"`
+	ReadError bool   `json:"read_error,omitempty"` // the file could not be read, and may be intact
 }
 
 // Offsets is the first and the last offset, as `barnabas log skip` takes them.
@@ -71,6 +75,15 @@ type ScrubDir struct {
 	Started   int64  `json:"started"`   // the current or last background pass
 	Completed int64  `json:"completed"` // the last scrub that checked every replica
 	Unchecked int    `json:"unchecked"` // replicas that the last background pass could not check
+
+	Quarantine Quarantine `json:"quarantine,omitzero"`
+}
+
+// Quarantine describes the quarantines of a log directory's replicas.
+type Quarantine struct {
+	Bytes         int64  `json:"bytes"`
+	LastCopyBytes int64  `json:"last_copy_bytes"` // in files with truncated records, which no replica may have
+	Largest       string `json:"largest"`         // the path of the largest quarantine
 }
 
 // ScrubJob is the progress of a Scrub.

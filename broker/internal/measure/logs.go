@@ -43,6 +43,7 @@ func (c *Collector) measureDirectories(s *metrics.Scrape) {
 	for _, d := range c.src.Logs.Dirs() {
 		at := s.With(metrics.Label{Name: "logDirectory", Value: d.Path})
 		at.Set(&metrics.DirectoryOffline, boolValue(d.Err != nil))
+		at.Set(&metrics.QuarantineBytes, float64(d.Quarantine.Bytes))
 		at.Set(&metrics.UncleanablePartition, float64(uncleanable[d.Path]))
 		at.Set(&metrics.UncleanableBytes, float64(uncleanableBytes[d.Path]))
 		if d.Err != nil {

@@ -130,6 +130,10 @@ func TestTheBackgroundScrubberFindsDamageAndDoctorOffersToSkipIt(t *testing.T) {
 		"barnabas_log_damaged_ranges 1", "barnabas_log_damaged_ranges_without_copy 1", "barnabas_scrub_period_seconds 1"})
 	assert.Regexp(t, `\nbarnabas_scrub_last_complete_timestamp_seconds [1-9]`, string(metrics))
 
+	assert.Contains(t, string(metrics), "\nbarnabas_log_quarantine_bytes{")
+	cluster.Eventually(t, settle, func() bool {
+		return strings.Contains(run(t, server, "doctor").stdout, "quarantine_not_empty")
+	}, "the quarantine's size")
 	_, v := runReport(t, server, "doctor")
 	require.Equal(t, "damaged_records_no_copy", v.Findings[0].Rule)
 	require.Len(t, v.Findings[0].Commands, 1)

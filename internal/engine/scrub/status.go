@@ -2,6 +2,7 @@ package scrub
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -31,12 +32,20 @@ func (s *Scrubber) Status(q extension.LogDirsQuery) *extension.StorageStatus {
 				status.Ranges = append(status.Ranges, extension.DamagedRange{
 					Topic: l.TP().Topic, Partition: l.TP().Partition, From: d.From, To: d.To,
 					File: extension.Clip(d.File), Cause: extension.Clip(d.Cause), Since: d.Since.UnixMilli(), NoCopy: d.NoCopy,
+					Kept: extension.Clip(keptPath(d)), ReadError: d.Unreadable(),
 				})
 			}
 		}
 	}
 	status.Counts = s.counts()
 	return status
+}
+
+func keptPath(d commitlog.Damage) string {
+	if d.KeptFile == "" {
+		return ""
+	}
+	return filepath.Join(filepath.Dir(d.File), commitlog.QuarantineDir, d.KeptFile)
 }
 
 func (s *Scrubber) statusOfDirsAndJob(jobID string) *extension.StorageStatus {
@@ -46,7 +55,10 @@ func (s *Scrubber) statusOfDirsAndJob(jobID string) *extension.StorageStatus {
 	status := &extension.StorageStatus{Enabled: s.config.Enabled, PeriodMs: s.config.Period.Milliseconds(), MaxRate: s.config.MaxRate}
 	for i, d := range s.dirs {
 		if p := d.progress; dirs[i].Err == nil {
-			status.Dirs = append(status.Dirs, extension.ScrubDir{Path: d.path, Bytes: dirs[i].Size, Started: p.Started, Completed: p.Completed, Unchecked: p.Unchecked})
+			status.Dirs = append(status.Dirs, extension.ScrubDir{
+				Path: d.path, Bytes: dirs[i].Size, Started: p.Started, Completed: p.Completed, Unchecked: p.Unchecked,
+				Quarantine: extension.Quarantine(dirs[i].Quarantine),
+			})
 		}
 	}
 	if j := s.jobLocked(jobID); j != nil {
