@@ -119,6 +119,9 @@ func (l *Log) close() error {
 		l.markClosed()
 		return l.parent.Fail(err)
 	}
+	if l.EndOffset() != l.loadedEnd {
+		writeTopicIDCopy(l.env.fs, l.Dir(), l.TopicID())
+	}
 	l.mu.Lock()
 	err := l.active().seal()
 	if err == nil {

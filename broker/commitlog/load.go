@@ -57,6 +57,7 @@ func (ld *loader) load() error {
 	l := ld.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	defer func() { l.loadedEnd = l.EndOffset() }()
 	plan, err := ld.arrangeFiles()
 	if err != nil {
 		return err
@@ -144,6 +145,10 @@ func (ld *loader) loadTopicID() error {
 	l := ld.l
 	id, err := readPartitionMetadata(l.env.fs, l.Dir())
 	if corrupt := (*CorruptionError)(nil); errors.As(err, &corrupt) {
+		if id := readTopicIDCopy(l.env.fs, l.Dir()); !id.IsZero() {
+			l.damage.reportRebuilt(fileformat.PartitionMetadataFile, err)
+			return l.SetTopicID(id)
+		}
 		if l.Size() == 0 {
 			l.warnf("Ignoring the unreadable topic id of an empty log: %v", err)
 		} else {

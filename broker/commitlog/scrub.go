@@ -166,6 +166,9 @@ func (in inspector) checkSmallFilesLocked() error {
 				return err
 			}
 		}
+		if l.EndOffset() > 0 {
+			writeTopicIDCopy(l.env.fs, l.Dir(), id)
+		}
 	}
 	if saved := l.epochs.saved.Load(); saved != nil && len(*saved) > 0 {
 		if have, err := readEpochs(l.env.fs, l.Dir()); !slices.Equal(have, *saved) {

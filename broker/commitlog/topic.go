@@ -4,12 +4,15 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
+	"barnabas/broker/vfs"
 )
 
 // TopicPartition names one partition.
@@ -79,13 +82,17 @@ func (l *Log) SetTopicID(id TopicID) error {
 		return l.parent.Fail(err)
 	}
 	l.topicID.Store(&id)
+	if !readTopicIDCopy(l.env.fs, l.Dir()).IsZero() { // an operator may have removed the old id
+		writeTopicIDCopy(l.env.fs, l.Dir(), id)
+	}
 	return nil
 }
 
-// RestoreTopicID adopts the controller's topic id if the log's id differs from it in at most one
-// character. Random ids are never that similar, so partition.metadata was damaged.
+// RestoreTopicID adopts the controller's topic id if the log has another one only because
+// partition.metadata is damaged. That is so if the log's copy of the id is the controller's, or if
+// the ids differ in one character: random ones are never that similar.
 func (l *Log) RestoreTopicID(id TopicID) error {
-	if l.TopicID() == id {
+	if l.TopicID() == id || l.TopicID().IsZero() || id.IsZero() {
 		return nil
 	}
 	own, want, differences := l.TopicID().String(), id.String(), 0
@@ -94,13 +101,33 @@ func (l *Log) RestoreTopicID(id TopicID) error {
 			differences++
 		}
 	}
-	if differences != 1 || !id.isRandom() {
+	if (differences != 1 || !id.isRandom()) && readTopicIDCopy(l.env.fs, l.Dir()) != id {
 		return nil
 	}
 	l.damage.reportRebuilt(fileformat.PartitionMetadataFile,
 		fmt.Errorf("%s has topic id %s instead of %s", l.files.PathOf(fileformat.PartitionMetadataFile), own, want))
 	l.topicID.Store(nil)
 	return l.SetTopicID(id)
+}
+
+// readTopicIDCopy returns the id that writeTopicIDCopy stored, or zero.
+func readTopicIDCopy(f vfs.FS, dir string) TopicID {
+	data, _ := readSmallFile(f, filepath.Join(dir, fileformat.TopicIDCopyFile), maxSmallFile)
+	id, _ := fileformat.ParsePartitionMetadata(data)
+	return id
+}
+
+// writeTopicIDCopy stores the topic id a second time, which tells a damaged partition.metadata from
+// that of a deleted topic. It runs at a close or a scrub, where no client waits. Nothing is synced
+// and errors are ignored, since a log works without the copy.
+func writeTopicIDCopy(f vfs.FS, dir string, id TopicID) {
+	if id.IsZero() || readTopicIDCopy(f, dir) == id {
+		return
+	}
+	if file, err := f.OpenFile(filepath.Join(dir, fileformat.TopicIDCopyFile), openCreate|os.O_TRUNC, 0o644); err == nil {
+		_ = file.Append(fileformat.EncodePartitionMetadata(id))
+		_ = file.Close()
+	}
 }
 
 // PartitionOfDir returns the partition that a directory name belongs to, and whether it is a future

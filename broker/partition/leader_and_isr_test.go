@@ -237,6 +237,37 @@ func TestAnExistingTopicThatGetsAnotherIDIsNotEmptied(t *testing.T) {
 	require.EqualValues(t, 5, w.logs.Get(topicA).EndOffset())
 }
 
+func TestADamagedTopicIDIsRestoredOnlyFromTheLogsOwnCopy(t *testing.T) {
+	own, other := commitlog.TopicID{1}, commitlog.TopicID{7, 7, 7}
+	for _, c := range []struct {
+		name, file string
+		current    commitlog.TopicID
+		want       error
+	}{
+		{"another id", "version: 0\ntopic_id: " + other.String(), own, nil},
+		{"no id", "garbage", own, nil},
+		{"a deleted topic with another id", "version: 0\ntopic_id: " + other.String(), commitlog.TopicID{2}, kerr.InconsistentTopicID},
+		{"a deleted topic with no id", "garbage", commitlog.TopicID{2}, kerr.InconsistentTopicID},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			w := newWorld(t)
+			w.lead([]int32{1, 2}, []int32{1})
+			require.NoError(t, w.produceAndWait(1, batch(5, 10)).Err)
+			w.close()
+			path := filepath.Join(w.dir, "a-0", "partition.metadata")
+			require.NoError(t, os.WriteFile(path, []byte(c.file), 0o644))
+			w.open()
+			o := w.partitionState(1, []int32{1, 2}, []int32{1})
+			o.TopicID = c.current
+			require.ErrorIs(t, w.apply(o)[0].Err, c.want)
+			require.EqualValues(t, 5, w.logs.Get(topicA).EndOffset())
+			stored, err := os.ReadFile(path)
+			require.NoError(t, err)
+			require.Equal(t, c.want == nil, strings.HasSuffix(string(stored), c.current.String()))
+		})
+	}
+}
+
 func TestH36_TopicRecreatedWhileTheOldReplicaIsOnline(t *testing.T) {
 	w := newWorld(t)
 	w.lead([]int32{1}, []int32{1})

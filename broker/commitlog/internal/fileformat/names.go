@@ -50,6 +50,7 @@ const (
 	CompactedFile         = "compacted-segments"
 	DamageFile            = "damage"
 	TieredFile            = "tiered"
+	TopicIDCopyFile       = "topic-id"
 )
 
 // SegmentSuffixes lists the suffixes of the files that a segment may have.
