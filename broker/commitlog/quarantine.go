@@ -47,8 +47,8 @@ func (q *quarantine) noteChange() {
 }
 
 func (q *quarantine) register() {
-	if q.registered.Store(true); q.changed.Load() {
-		q.noteChange()
+	if q.registered.Store(true); q.changed.Swap(false) {
+		q.l.parent.quarantines.logs.Store(q.l, nil) // to be listed in turn, since there may be thousands
 	}
 }
 

@@ -187,11 +187,18 @@ func (c *keptCopy) examine(ranges []damagelist.Range) (*damagelist.List, error) 
 	if err := c.x.run(); err != nil {
 		return nil, err
 	}
-	// A leader epoch cache that was rebuilt without these batches may lack their epochs.
-	if c.x.badEpochs && !(same && (l.damage.epochCacheWasRebuilt() || l.recovered.Ran)) {
+	// A leader epoch cache that was rebuilt without these batches lacks their epochs. Read errors
+	// may have caused that in an earlier process too.
+	rebuilt := l.damage.epochCacheWasRebuilt() || l.recovered.Ran
+	if c.x.badEpochs && !(same && (rebuilt || kept.Unreadable())) {
 		return nil, errors.New("its leader epochs are not those of this log")
 	}
+	_, known := l.epochs.load().At(kept.From)
+	c.x.badEpochs = c.x.badEpochs || rebuilt || !known
 	parts, lacking := &damagelist.List{Ranges: slices.Clone(ranges)}, c.x.epochMismatches
+	if same && rebuilt && kept.Unreadable() {
+		lacking = nil
+	}
 	for _, bad := range c.x.bad {
 		lacking = append(lacking, bad.Span)
 	}

@@ -1,12 +1,14 @@
 package commitlog
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -67,14 +69,16 @@ func (dq *dirQuarantines) withFiles(evict func(logs []*Log, files quarantineFile
 			logs = append(logs, l)
 		}
 	}
-	slices.SortFunc(logs, compareLogs) // a fixed order keeps simulations deterministic
-	files, lists := quarantineFiles{}, 0
-	for _, l := range logs {
+	slices.SortFunc(logs, func(a, b *Log) int { // a fixed order also keeps simulations deterministic
+		return cmp.Or(cmp.Compare(a.quarantine.listedMs, b.quarantine.listedMs), compareLogs(a, b))
+	})
+	files := quarantineFiles{}
+	for i, l := range logs {
 		q := &l.quarantine
-		due := lists < quarantineListsPerSweep && l.env.now().Sub(time.UnixMilli(q.listedMs)).Abs() >= quarantineListInterval
-		if q.changed.Swap(false) || due {
+		due := i < quarantineListsPerSweep && l.env.now().Sub(time.UnixMilli(q.listedMs)).Abs() >= quarantineListInterval
+		renamed := len(q.files) > 0 && !strings.HasPrefix(q.files[0].Path, q.pathOf(""))
+		if q.changed.Swap(false) || due || renamed {
 			q.refresh()
-			lists++
 		}
 		q.markHeld()
 		for _, f := range q.files {

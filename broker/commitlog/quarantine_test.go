@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -250,6 +251,28 @@ func TestCommittedRecordsThatAStartCannotReadComeBack(t *testing.T) {
 	}
 }
 
+func TestRestoredBatchesBringTheirLeaderEpochsBack(t *testing.T) {
+	q := newQuarantineTest(t, smallConfig())
+	for _, epoch := range []int32{0, 0, 3, 5, 5} {
+		_, err := q.log().AppendAsLeader(batchSpec{ts: q.clock.now().UnixMilli()}.build(t), epoch, AppendOptions{})
+		require.NoError(t, err)
+	}
+	q.log().SetHighWatermark(5)
+	want := q.log().epochs.load()
+	q.badPath = q.path(0)
+	require.NoError(t, q.Close())
+	require.NoError(t, logdir.ReplaceFile(q.CrashFS, "/data/topic-0", fileformat.EpochFile, []byte("unreadable too")))
+	q.bad = wholeFile
+	q.open(q.CrashFS)
+	q.run(3)
+	require.NoError(t, q.Close())
+	q.badPath = ""
+	q.open(q.CrashFS)
+	q.run(8)
+	require.Len(t, q.records(), 5)
+	require.Equal(t, want, q.log().epochs.load())
+}
+
 func TestARestoreSurvivesACrashAtAnyPoint(t *testing.T) {
 	q := newQuarantineTest(t, smallConfig()).fill()
 	want := q.records()
@@ -327,6 +350,21 @@ func TestTheQuarantineIsBoundedAndFollowsTheLogStartOffset(t *testing.T) {
 	}
 	_, err = q.Stat("/data/topic-0/quarantine")
 	require.ErrorIs(t, err, os.ErrNotExist)
+}
+
+func TestManyQuarantinesAreCountedAfterTheStartAndInTurn(t *testing.T) {
+	const logs = quarantineListsPerSweep + 10
+	q := newQuarantineTest(t, smallConfig())
+	for i := range logs {
+		dir := fmt.Sprintf("/data/old-%d/quarantine/20231114T221320Z-truncated", i)
+		require.NoError(t, q.MkdirAll(dir, 0o755))
+		require.NoError(t, logdir.ReplaceFile(q.CrashFS, dir, fileformat.FileName(0, fileformat.LogSuffix), []byte{1}))
+	}
+	q.open(afterKill(q.CrashFS))
+	require.Zero(t, q.Dirs()[0].Quarantine)
+	require.EqualValues(t, quarantineListsPerSweep, q.usage().Bytes)
+	q.clock.advance(quarantineListInterval)
+	require.EqualValues(t, logs, q.usage().Bytes)
 }
 
 func TestAFullDiskDelaysATruncationButDoesNotBlockIt(t *testing.T) {

@@ -126,7 +126,7 @@ func (e unreadableError) Unwrap() error { return e.readFailure }
 func (rw *rewriter) noteReadError(base int64, cause unreadableError) {
 	f := rw.readErrors[base]
 	if f.tries == 0 {
-		rw.l.warnf("Cannot read %s %v; retrying for %s before it counts as damaged", cause.file, cause.err, readErrorPatience)
+		rw.l.warnf("Cannot read segment %d %v; retrying for %s before it counts as damaged", base, cause.err, readErrorPatience)
 	}
 	f.add(rw.l.env.now())
 	if rw.readErrors == nil {
