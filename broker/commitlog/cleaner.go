@@ -317,6 +317,9 @@ func (c *cleaner) clean(l *Log, scope compaction.Scope, nowMs int64, r *cleanerR
 	if err := l.flushSealed(); err != nil {
 		return err
 	}
+	if _, err := l.listed.survey(math.MaxInt); err != nil { // a merge would hide the unlisted gaps
+		return err
+	}
 	if l.RecoveryPoint() < scope.Bound {
 		return errLogChanged
 	}
@@ -352,10 +355,7 @@ func (c *cleaner) clean(l *Log, scope compaction.Scope, nowMs int64, r *cleanerR
 		"Log cleaner compacted up to offset %d in %v: kept %d of %d records, %d of %d bytes", p.upTo,
 		time.Since(began).Round(time.Millisecond),
 		p.stats.RecordsWritten, p.stats.RecordsRead, p.stats.BytesWritten, p.stats.BytesRead)
-	if err := c.m.writeOffsets(d, cleanedOffsets); err != nil {
-		return err
-	}
-	return errors.Join(l.forgetHarmlessGaps(), l.saveCompactedSegmentsFile())
+	return c.m.writeOffsets(d, cleanedOffsets)
 }
 
 func (c *cleaner) count(s compaction.Stats) {

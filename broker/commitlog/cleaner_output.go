@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"os"
@@ -13,27 +14,22 @@ import (
 	"barnabas/broker/vfs"
 )
 
-// cleanedName names a file of a segment that is being written by a compaction.
-func cleanedName(base int64, suffix string) string {
-	return fileformat.FileName(base, suffix) + fileformat.CleanedSuffix
-}
-
 // cleanOutput writes the result of cleaning a group of segments. The result is one new segment, or
 // several if the relative offsets (KAFKA-6264) or the size overflow; delete horizons and
 // recompression can make batches larger. All files stay open until they have their final names, so
 // that no reader opens them by a name that is about to change.
 type cleanOutput struct {
 	files    *logFiles
+	suffix   string   // of the files while they are written; "" for .cleaned
 	oldest   *segment // the oldest source segment
 	modified int64    // modification time of the newest source segment
 	interval int64
 	buffer   int
 	pace     func(n int64) error // throttles writes; an error aborts the output
 
-	done   []*segment
-	held   []*filecache.Handle
-	next   int64 // the offset after the last batch that was added
-	sparse bool  // the last output segment has offset gaps from compaction
+	done []*segment
+	held []*filecache.Handle
+	next int64 // the offset after the last batch that was added
 
 	s       *segment
 	f       vfs.File
@@ -43,17 +39,35 @@ type cleanOutput struct {
 	aborted []fileformat.AbortedTxn
 }
 
+func (o *cleanOutput) name(base int64, suffix string) string {
+	return fileformat.FileName(base, suffix) + cmp.Or(o.suffix, fileformat.CleanedSuffix)
+}
+
+// markCleaned gives the finished files the suffix .cleaned, which a swap expects.
+func (o *cleanOutput) markCleaned() error {
+	from := o.suffix
+	o.suffix = ""
+	for _, s := range o.done {
+		for _, suffix := range fileformat.SegmentSuffixes {
+			if err := renameSegmentFile(o.files, s.base, suffix, from, fileformat.CleanedSuffix); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // begin starts a new output segment at offset base.
 func (o *cleanOutput) begin(base int64) error {
 	s := newSegment(o.files, base, 0, o.oldest.created)
 	s.modified, s.jitter = o.modified, o.oldest.jitter
 	s.aborted.Store(new([]fileformat.AbortedTxn))
 	for _, suffix := range fileformat.SegmentSuffixes {
-		if err := logdir.RemoveIfExists(o.files.FS, o.files.PathOf(cleanedName(base, suffix))); err != nil {
+		if err := logdir.RemoveIfExists(o.files.FS, o.files.PathOf(o.name(base, suffix))); err != nil {
 			return err
 		}
 	}
-	o.s, o.pos, o.aborted, o.sparse = s, 0, nil, false
+	o.s, o.pos, o.aborted = s, 0, nil
 	o.index = segmentindex.NewBuilder(base, o.interval, o.files.log.gapIndexBytes())
 	o.done = append(o.done, s)
 	var err error
@@ -68,7 +82,7 @@ func (o *cleanOutput) begin(base int64) error {
 }
 
 func (o *cleanOutput) create(h *filecache.Handle, suffix string) (vfs.File, error) {
-	f, err := h.Create(&o.files.Dir, cleanedName(o.s.base, suffix))
+	f, err := h.Create(&o.files.Dir, o.name(o.s.base, suffix))
 	if err == nil {
 		o.held = append(o.held, h)
 	}
@@ -87,7 +101,6 @@ func (o *cleanOutput) add(data []byte, e fileformat.Entry) error {
 	}
 	o.index.Add(e, o.pos+int64(len(o.buf)))
 	o.buf = append(o.buf, data...)
-	o.sparse = o.sparse || e.Header != nil && (e.Base > max(o.next, o.s.base) || e.Header.Count() <= e.Header.LastOffsetDelta())
 	o.next = e.Last + 1
 	if len(o.buf) < o.buffer {
 		return nil
@@ -115,6 +128,9 @@ func (o *cleanOutput) finish() error {
 	}
 	s := o.s
 	s.size.Store(o.pos)
+	if s.end.Store(s.base); o.pos > 0 {
+		s.end.Store(o.next)
+	}
 	// Give the last batch an index entry, because an offset gap may follow it. See
 	// segmentindex/gaps.go for why batches next to gaps are indexed.
 	o.index.IndexLast()
@@ -143,7 +159,7 @@ func (o *cleanOutput) finish() error {
 	for _, a := range o.aborted {
 		data = append(data, a.Encode()...)
 	}
-	f, err := o.files.FS.OpenFile(o.files.PathOf(cleanedName(s.base, fileformat.TxnIndexSuffix)), openCreate|os.O_TRUNC, 0o644)
+	f, err := o.files.FS.OpenFile(o.files.PathOf(o.name(s.base, fileformat.TxnIndexSuffix)), openCreate|os.O_TRUNC, 0o644)
 	if err != nil {
 		return err
 	}
@@ -165,7 +181,7 @@ func (o *cleanOutput) discard() {
 		s.closeWhenIdle()
 		for _, suffix := range fileformat.SegmentSuffixes {
 			// If the removal fails, the next startup removes the file.
-			_ = o.files.FS.Remove(o.files.PathOf(cleanedName(s.base, suffix)))
+			_ = o.files.FS.Remove(o.files.PathOf(o.name(s.base, suffix)))
 		}
 	}
 }

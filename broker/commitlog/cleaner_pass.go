@@ -122,7 +122,7 @@ func (p *cleanPass) each(s *segment, from int64, take func(e fileformat.Entry, w
 	// Check the segment for damage before copying it. A rewritten batch gets a new checksum and
 	// merged segments no longer show a gap between them, so damage could not be detected
 	// afterwards.
-	if err := p.l.checkGapAfter(s, bound); err != nil {
+	if err := p.l.damage.checkGapAfter(s, bound); err != nil {
 		return err
 	}
 	sc := s.validatingScanner(newScanner(f, pos, s.size.Load(), p.buffer), bound)
@@ -275,11 +275,7 @@ func (p *cleanPass) copyGroup(run []*segment, f *compaction.Filter, horizon int6
 		})
 	}
 	if err == nil {
-		out.s.compacted.Store(true)
 		err = out.finish()
-	}
-	if err == nil {
-		err = l.markGapHarmless(out, p.boundOf(run[len(run)-1]))
 	}
 	if err == nil {
 		err = l.rewriter.swapIn(run, out, p.truncations)
@@ -289,7 +285,7 @@ func (p *cleanPass) copyGroup(run []*segment, f *compaction.Filter, horizon int6
 		return err
 	}
 	out.release()
-	return nil
+	return l.listed.update()
 }
 
 // lastBatchesOfProducers returns the batches that must be retained to preserve each producer's

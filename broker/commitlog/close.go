@@ -142,6 +142,9 @@ func (l *Log) close() error {
 	if err := l.active().syncAll(); err != nil {
 		return l.fail(err)
 	}
+	if err := l.listed.update(); err != nil {
+		return err
+	}
 	l.markClosed()
 	return nil
 }

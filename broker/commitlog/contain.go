@@ -119,7 +119,7 @@ func (x *examinedSegment) damaged() bool { return len(x.bad) > 0 || x.fault != "
 func (in inspector) fileFault(s segmentState) (string, error) {
 	switch info, err := in.l.env.fs.Stat(in.l.segmentPath(s.base, fileformat.LogSuffix)); {
 	case errors.Is(err, fs.ErrNotExist):
-		return "the file is missing", nil
+		return damagelist.FileMissing, nil
 	case err != nil:
 		return "", err
 	case info.Size() < s.size || info.Size() > s.size && !s.active:
@@ -281,6 +281,9 @@ func (in inspector) rewriteWithoutDamage(x *examinedSegment) error {
 	if len(found) > 0 {
 		l.damage.change(func(list *damagelist.List) {
 			for _, r := range found {
+				if x.fault == damagelist.FileMissing {
+					r.MissingBytes = max(x.size, 1)
+				}
 				list.Add(r)
 			}
 		})
@@ -289,7 +292,7 @@ func (in inspector) rewriteWithoutDamage(x *examinedSegment) error {
 		}
 	}
 	if !x.loading {
-		in.markTailGapDamaged(x)
+		in.checkEnd(x)
 	}
 	if err := l.damage.save(); err != nil {
 		return err
@@ -381,30 +384,38 @@ func (c *checkedScan) each(take func(e fileformat.Entry, whole []byte) error) er
 	}
 }
 
-// markTailGapDamaged adds the offsets between a sealed segment's last batch and the next segment to
-// the damage list, unless compaction may have removed them.
-func (in inspector) markTailGapDamaged(x *examinedSegment) {
+// checkEnd compares the end of an examined, sealed segment with the list of segments.
+func (in inspector) checkEnd(x *examinedSegment) {
 	l := in.l
 	from, to := max(x.next, l.StartOffset()), x.segmentState.bound
-	if x.active || l.gapExplained(x.segment, from, to) {
+	if x.active {
 		return
 	}
-	compacted := l.mayBeCompacted()
-	indexed := x.indexedBeyond(from, to)
-	if !indexed && (x.sparse || compacted && x.segmentState.size == 0) {
-		x.segment.compacted.Store(true)
-		return
-	}
+	explained := l.damage.gapExplained(x.segment, from, to)
 	if r := l.damage.list().First(from, to); r != nil {
-		// End the gap where r begins: r is a lost segment that startup already put in the damage
-		// list.
-		to = r.From
+		to = r.From // r is a lost segment
 	}
-	if from < to {
-		d := Damage{From: from, To: to, File: x.path, Cause: gapCause(x.next, x.segmentState.bound), Since: l.env.now()}
+	listed, known := l.listed.at(x.segment.base)
+	switch cause := gapCause(x.next, x.segmentState.bound); {
+	case !explained && x.end.Load() != noOffset:
+		l.damage.markLost(OffsetRange{From: from, To: to}, x.path, cause)
+	case !explained && !x.sparse && from < to:
+		d := Damage{From: from, To: to, File: x.path, Cause: cause, Since: l.env.now()}
 		l.damage.change(func(list *damagelist.List) {
-			list.Add(damagelist.Range{Damage: d, Kind: damagelist.Gap, Presumed: indexed || !compacted && !l.lacksCheckpoints})
+			list.Add(damagelist.Range{Damage: d, Kind: damagelist.Gap, Presumed: !l.lacksCheckpoints})
 		})
+	case x.damaged():
+	case known && listed.Size != x.size:
+		// No offset is missing at the end, but the file may be a copy from before a compaction.
+		if l.mayBeCompacted() {
+			l.damage.markMismatch(OffsetRange{From: x.segment.base, To: to}, x.path, fmt.Sprintf("the file has %d bytes instead of %d", x.size, listed.Size))
+		}
+		if l.damage.save() == nil {
+			x.end.Store(x.next)
+			_ = l.fail(l.listed.forget(listed.Base, listed.Next))
+		}
+	default:
+		l.listed.adopt(x.segment, x.next, x.segmentState.bound)
 	}
 }
 

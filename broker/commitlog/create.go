@@ -12,6 +12,7 @@ import (
 // newLog returns an empty log, without touching any file.
 func newLog(env *environment, parent *logDir, tp TopicPartition, dir string, c Config) *Log {
 	l := &Log{tp: tp, env: env, parent: parent}
+	l.listed.l = l
 	l.damage.l, l.inspector.l, l.rewriter.l, l.quarantine.l, l.tier.l, l.txnCheck.l, l.cleaning.l = l, l, l, l, l, l, l
 	// Mark the log as already queued for all periodic tasks, so that none visits it before
 	// startTasks is called.

@@ -21,7 +21,8 @@ import (
 //  2. Contained. The segment was examined and rewritten without its bad bytes, and the offsets that
 //     it lacks are listed in the file "damage" (contain.go). From then on the log is a valid one
 //     with gaps, so no other code has to step over bad bytes. Reads of a listed range fail.
-//  3. Repaired. The range was fetched from another replica (refill.go), or the operator skipped it.
+//  3. Repaired. The range was fetched from another replica (refill.go, replacement.go), or the
+//     operator skipped it.
 //
 // Some findings, such as a gap between two segments, may be harmless, which only another replica
 // can confirm. They are listed too, but reported only once they turn out to be damage.
@@ -71,9 +72,10 @@ type damageState struct {
 
 // damageRegistry holds the damage counters and the repair queue that all logs of a manager share.
 type damageRegistry struct {
-	mu     sync.Mutex
-	logs   map[*Log]bool
-	signal chan struct{}
+	mu         sync.Mutex
+	logs       map[*Log]bool
+	unverified map[*Log]bool // the logs that have, or had, unverified gaps
+	signal     chan struct{}
 
 	found, repaired, rebuilt atomic.Int64
 }
@@ -105,9 +107,12 @@ func (dt *damageTracker) with(change func(*damageState)) {
 	r := &dt.l.env.damage
 	r.mu.Lock()
 	if r.logs == nil {
-		r.logs = map[*Log]bool{}
+		r.logs, r.unverified = map[*Log]bool{}, map[*Log]bool{}
 	}
 	r.logs[dt.l] = true
+	if len(dt.list().Unverified) > 0 {
+		r.unverified[dt.l] = true
+	}
 	r.mu.Unlock()
 	r.wake()
 }
@@ -125,6 +130,7 @@ func (dt *damageTracker) change(change func(*damagelist.List)) {
 	dt.with(func(d *damageState) {
 		next := *d.list.Load()
 		next.Ranges, next.Accepted = slices.Clone(next.Ranges), slices.Clone(next.Accepted)
+		next.Unverified = slices.Clone(next.Unverified)
 		change(&next)
 		slices.SortFunc(next.Ranges, func(a, b damagelist.Range) int { return cmp.Compare(a.From, b.From) })
 		d.list.Store(&next)
@@ -139,13 +145,13 @@ func (dt *damageTracker) clip() {
 		start = dt.l.StartOffset() // a doubt about the log start offset also concerns remote offsets
 	}
 	outside := func(a damagelist.Span) bool { return a.To <= start || a.To > end }
-	if d.First(0, start) == nil && d.First(end, never) == nil && !slices.ContainsFunc(d.Accepted, outside) {
+	if d.First(0, start) == nil && d.First(end, never) == nil && !slices.ContainsFunc(slices.Concat(d.Accepted, d.Unverified), outside) {
 		return
 	}
 	dt.change(func(d *damagelist.List) {
 		d.Remove(0, start)
 		d.Remove(end, never)
-		d.Accepted = slices.DeleteFunc(d.Accepted, outside)
+		d.Accepted, d.Unverified = slices.DeleteFunc(d.Accepted, outside), slices.DeleteFunc(d.Unverified, outside)
 	})
 }
 
@@ -163,7 +169,7 @@ func (dt *damageTracker) markStaleIfBatchesMissing(p *producerstate.State, end i
 func (dt *damageTracker) markStaleIfGapFollows(s *segment, p *producerstate.State, end int64) {
 	list := dt.l.segmentList()
 	i := floorSegmentIndex(list, s.base)
-	if from := max(p.End, s.base); i+1 < len(list) && from < end && len(p.ByID) > 0 && !dt.l.gapExplained(s, from, list[i+1].base) {
+	if from := max(p.End, s.base); i+1 < len(list) && from < end && len(p.ByID) > 0 && !dt.gapExplained(s, from, list[i+1].base) {
 		dt.suspect(s.base)
 		dt.markProducerStateStale(p)
 	}

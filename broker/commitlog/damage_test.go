@@ -261,13 +261,38 @@ func refillFrom(t testing.TB, l, other *Log) {
 			data, err := got.Range.ReadAll()
 			require.NoError(t, err)
 			got.Range.Release()
+			if r.NeedsReplacement(data) {
+				replaceFrom(t, r, other)
+				break
+			}
 			gapEnd, err := r.Add(2, data)
 			require.NoError(t, err)
 			require.Zero(t, gapEnd)
 		}
-		require.NoError(t, r.Commit())
+		if _, _, replaced := r.Wanted(); !replaced {
+			require.NoError(t, r.Commit())
+		}
 		r.Close()
 		require.NoError(t, l.Contain())
+	}
+}
+
+func replaceFrom(t testing.TB, r *Refill, other *Log) {
+	c, err := r.Replace(false)
+	require.NoError(t, err)
+	defer c.Close()
+	copyFrom(t, c, other)
+	require.NoError(t, c.Commit(2))
+}
+
+func copyFrom(t testing.TB, c *Replacement, other *Log) {
+	for from, _, more := c.Wanted(); more; from, _, more = c.Wanted() {
+		got, err := other.Read(from, ReadOptions{MaxBytes: 500, MinOneBatch: true, UpTo: other.HighWatermark()})
+		require.NoError(t, err)
+		data, err := got.Range.ReadAll()
+		require.NoError(t, err)
+		got.Range.Release()
+		require.NoError(t, c.Add(data))
 	}
 }
 

@@ -195,7 +195,7 @@ func (a *indexAudit) checkTxnIndexEntries(path string, have []fileformat.Aborted
 // and rebuilds those that are wrong.
 func (in inspector) checkIndexesAndSnapshot(x *examinedSegment, a *indexAudit) error {
 	l := in.l
-	in.markTailGapDamaged(x)
+	in.checkEnd(x)
 	in.handleEpochMismatches(x)
 	for _, bounds := range a.suspectOffsetRanges {
 		l.damage.markMismatch(bounds, x.path, "a batch's offsets differ from those in the offset index")
@@ -314,10 +314,12 @@ func (l *Log) DoubtEpochsAbove(epoch int32) {
 func (in inspector) markInnerGapsDamaged(x *examinedSegment) {
 	for _, gap := range x.gaps {
 		gap.From = max(gap.From, in.l.StartOffset())
-		if gap.From < gap.To && !in.l.damage.list().Knows(gap.From, gap.To) {
+		if in.l.Config().CleanupCompact {
+			in.l.damage.markUnverified(gap)
+		} else if gap.From < gap.To && !in.l.damage.list().Knows(gap.From, gap.To) {
 			d := Damage{From: gap.From, To: gap.To, File: x.path, Cause: "the offsets are missing", Since: in.l.env.now()}
 			in.l.damage.change(func(list *damagelist.List) {
-				list.Add(damagelist.Range{Damage: d, Kind: damagelist.Gap, Presumed: !in.l.Config().CleanupCompact})
+				list.Add(damagelist.Range{Damage: d, Kind: damagelist.Gap, Presumed: true})
 			})
 		}
 	}

@@ -89,7 +89,7 @@ func files(t testing.TB, dir string) map[string][]byte {
 	t.Helper()
 	out := map[string][]byte{}
 	require.NoError(t, filepath.Walk(dir, func(path string, info os.FileInfo, err error) error {
-		if err != nil || info.IsDir() {
+		if err != nil || info.IsDir() || strings.HasPrefix(strings.TrimPrefix(info.Name(), "."), fileformat.SegmentListFile) { // not Kafka's
 			return err
 		}
 		rel, _ := filepath.Rel(dir, path)

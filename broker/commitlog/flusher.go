@@ -3,13 +3,14 @@ package commitlog
 import "sync"
 
 // flusher flushes the rolled segments of one log directory, one log at a time, so that no append
-// waits for an fsync.
+// waits for an fsync. When it has none to flush, it lists the segments that another broker wrote.
 type flusher struct {
-	mu      sync.Mutex
-	wake    sync.Cond
-	waiting map[*Log]struct{}
-	order   []*Log
-	stopped bool
+	mu       sync.Mutex
+	wake     sync.Cond
+	waiting  map[*Log]struct{}
+	order    []*Log
+	unlisted []*Log
+	stopped  bool
 }
 
 func (f *flusher) init() {
@@ -28,21 +29,33 @@ func (f *flusher) add(l *Log) {
 	f.wake.Signal()
 }
 
-// next dequeues a log, and blocks for one if wait is set. It returns nil if the queue is empty or
-// the flusher is stopped.
-func (f *flusher) next(wait bool) *Log {
+func (f *flusher) addUnlisted(l *Log) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for wait && len(f.order) == 0 && !f.stopped {
+	f.unlisted = append(f.unlisted, l)
+	f.wake.Signal()
+}
+
+// next dequeues a log, and blocks for one if wait is set. It returns nil if the queues are empty or
+// the flusher is stopped.
+func (f *flusher) next(wait bool) (_ *Log, unlisted bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for wait && len(f.order)+len(f.unlisted) == 0 && !f.stopped {
 		f.wake.Wait()
 	}
-	if f.stopped || len(f.order) == 0 {
-		return nil
+	if f.stopped || len(f.order)+len(f.unlisted) == 0 {
+		return nil, false
+	}
+	if len(f.order) == 0 {
+		l := f.unlisted[0]
+		f.unlisted = f.unlisted[1:]
+		return l, true
 	}
 	l := f.order[0]
 	f.order = f.order[1:]
 	delete(f.waiting, l)
-	return l
+	return l, false
 }
 
 func (f *flusher) stop() {
@@ -57,11 +70,19 @@ func (f *flusher) run() { f.work(true) }
 
 // work flushes the queued logs. It ignores errors: they have already taken the directory offline.
 func (f *flusher) work(wait bool) {
-	for l := f.next(wait); l != nil; l = f.next(wait) {
+	for l, unlisted := f.next(wait); l != nil; l, unlisted = f.next(wait) {
 		_ = l.flushSealed()
 		l.parent.rolledSegmentFlushed.Store(true)
+		if !unlisted {
+			_ = l.listed.update()
+		} else if more, _ := l.listed.survey(surveyStep); more {
+			f.addUnlisted(l)
+		}
 	}
 }
+
+// surveyStep is how many unlisted segments are read before the next flush.
+const surveyStep = 16
 
 func (m *Manager) flushSoon(l *Log) {
 	for _, d := range m.dirs {

@@ -10,7 +10,7 @@ import (
 	"barnabas/broker/commitlog/internal/segmentindex"
 )
 
-// Offset gaps between segments. Above the recovery point, such a gap means that a power failure
+// Offset gaps after unlisted segments. Above the recovery point, such a gap means that a power failure
 // lost whole batches at the end of a segment. A follower of a compacted log also gets gaps from its
 // leader, so it makes sure that they are inside a segment or below the recovery point.
 //
@@ -43,7 +43,7 @@ func (l *Log) rollInGap() error {
 		return l.readError(err)
 	}
 	l.unflushedGaps.Store(true)
-	s.compacted.Store(true)
+	s.end.Store(end)
 	return l.rollLocked(l.EndOffset())
 }
 

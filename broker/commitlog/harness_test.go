@@ -197,6 +197,7 @@ func repairWithoutReplicas(t testing.TB, l *Log) {
 	t.Helper()
 	require.NoError(t, l.Contain())
 	require.NoError(t, l.SettleStart(-1, 0, 0))
+	require.NoError(t, l.StartAfterDamage(l.FirstStored()))
 	for next := int64(0); ; {
 		r, err := l.BeginRefill(next)
 		require.NoError(t, err)

@@ -62,13 +62,16 @@ func (ld *loader) load() error {
 	if err != nil {
 		return err
 	}
-	if len(plan.Segments)+len(plan.Snapshots) == 0 && max(ld.c.recoveryPoint, ld.c.start, ld.c.highWatermark, ld.c.cleaned) <= 0 {
+	if len(plan.Segments)+len(plan.Snapshots) == 0 && !plan.HasSegmentList && max(ld.c.recoveryPoint, ld.c.start, ld.c.highWatermark, ld.c.cleaned) <= 0 {
 		return ld.loadUnused()
 	}
 	if err := ld.loadDamage(plan); err != nil {
 		return err
 	}
 	if err := ld.openSegments(plan); err != nil {
+		return err
+	}
+	if err := ld.applySegmentList(&plan); err != nil {
 		return err
 	}
 	if err := ld.loadTopicID(); err != nil {
@@ -82,9 +85,6 @@ func (ld *loader) load() error {
 	}
 	ld.c.start = ld.checkStartOffset(epochs)
 	if err := ld.markLostSegmentsDamaged(&plan, epochs); err != nil {
-		return err
-	}
-	if err := ld.markChangedSegmentsDamaged(); err != nil {
 		return err
 	}
 	if !l.tiered() {
@@ -109,6 +109,9 @@ func (ld *loader) load() error {
 		return err
 	}
 	if err := ld.alignToEnd(foundProducers); err != nil {
+		return err
+	}
+	if err := l.listed.forget(l.active().base, never); err != nil { // the log may have become shorter
 		return err
 	}
 	l.epochs.loadedEnd.Store(l.EndOffset())

@@ -12,6 +12,7 @@ import (
 	"barnabas/broker/commitlog/internal/leaderepoch"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/recovery"
+	"barnabas/broker/commitlog/internal/segmentlist"
 )
 
 // Damage that startup can detect without reading old segments: missing files, and checkpoints that
@@ -42,45 +43,79 @@ func (ld *loader) loadDamage(plan recovery.FilePlan) error {
 	return err
 }
 
-// markLostSegmentsDamaged adds lost segments to the damage list. It replaces a lost first segment
+// applySegmentList compares the segments with their list. A segment with another size is examined,
+// and one that is not part of the log goes to the quarantine.
+func (ld *loader) applySegmentList(plan *recovery.FilePlan) error {
+	l := ld.l
+	entries, intact, err := readSegmentList(l.env.fs, l.Dir(), *plan)
+	if err != nil {
+		return err
+	}
+	l.listed.entries, l.listed.outdated, l.listed.marked = entries, !intact, plan.HasSegmentList
+	if !intact && ld.c.clean { // a power failure can tear the last entry
+		l.damage.reportRebuilt("the list of segments", changedOnDisk(l.files.PathOf(fileformat.SegmentListFile), nil))
+	}
+	list := l.segmentList()
+	for _, base := range entries.Foreign(plan.Segments, func(i int) int64 { return list[i].size.Load() }) {
+		i := floorSegmentIndex(list, base)
+		if err := l.inspector.quarantineForeign(base); err != nil {
+			return err
+		}
+		if err := l.discardLocked(list[i : i+1]); err != nil {
+			return err
+		}
+		list, plan.Segments = slices.Delete(list, i, i+1), slices.Delete(plan.Segments, i, i+1)
+		l.setSegments(list)
+	}
+	for _, s := range list[:len(list)-1] {
+		if e, listed := entries.At(s.base); listed {
+			if s.end.Store(e.End); e.Size != s.size.Load() {
+				l.damage.suspect(s.base)
+			}
+		}
+	}
+	return nil
+}
+
+// markLostSegmentsDamaged adds lost segments to the damage list. It replaces lost first segments
 // with an empty one, so that the log start offset does not move.
 func (ld *loader) markLostSegmentsDamaged(plan *recovery.FilePlan, epochs leaderepoch.List) error {
 	l := ld.l
-	start := ld.c.start
+	start, first := ld.c.start, l.segmentList()[0]
 	if l.tiered() {
 		// Only the remote segments show whether a first local segment was lost (ReportMissing).
-		start = max(start, l.segmentList()[0].base)
+		start = max(start, first.base)
 	}
 	if !ld.c.clean && l.Size() == 0 && len(plan.Orphans) == 0 {
 		epochs = nil // a follower crashed during a full truncation, so the epochs are stale
 	}
-	for _, gap := range recovery.LostSegments(*plan, start, epochs) {
-		list := l.segmentList()
-		first := gap.To == list[0].base
-		if !first {
-			if end, err := list[floorSegmentIndex(list, gap.From)].findEnd(); err == nil {
-				// The orphaned index may be left over from a merge of segments, so exclude the
-				// offsets that the previous segment has.
-				gap.From = max(gap.From, end)
+	mark := func(lost segmentlist.Loss, kind damagelist.Kind, presumed bool) {
+		if lost.From >= lost.To || l.damage.list().Knows(lost.From, lost.To) {
+			return
+		}
+		// First segments are reported later, since the other replicas may have deleted them too.
+		r := damagelist.Range{Kind: kind, Presumed: presumed, MissingBytes: max(lost.Bytes, 1), Reported: kind == damagelist.Lost && lost.To != first.base}
+		r.Damage = Damage{
+			From: lost.From, To: lost.To, File: l.segmentPath(lost.From, fileformat.LogSuffix), Cause: damagelist.FileMissing, Since: l.env.now(),
+		}
+		if l.damage.change(func(list *damagelist.List) { list.Add(r) }); r.Reported {
+			l.damage.reportFound(r.Damage, "fetching these offsets from another replica")
+		}
+	}
+	for _, lost := range l.listed.entries.Missing(plan.Segments, plan.DeletedUpTo(start, epochs)) {
+		mark(lost, damagelist.Lost, true)
+	}
+	for _, gap := range recovery.LostUnlisted(*plan, start, epochs) {
+		if before := l.segmentList()[floorSegmentIndex(l.segmentList(), gap.From)]; gap.To == first.base {
+			// The leader epoch checkpoint alone may simply be out of date.
+			presumed := start > 0 || len(plan.Orphans) > 0 && plan.Orphans[0] < gap.To || l.mayBeCompacted()
+			mark(segmentlist.Loss{Span: gap, Bytes: first.size.Load()}, damagelist.Gap, presumed)
+		} else if end, err := before.findEnd(); before.end.Load() == noOffset {
+			if err == nil {
+				gap.From = max(gap.From, end) // the index may be left over from a merge of segments
 			}
+			mark(segmentlist.Loss{Span: gap}, damagelist.Gap, true)
 		}
-		if l.damage.list().Knows(gap.From, gap.To) {
-			continue
-		}
-		// If only the leader epoch checkpoint suggests that a first segment is missing, do not
-		// presume damage: that checkpoint may simply be out of date.
-		presumed := !first || start > 0 || len(plan.Orphans) > 0 && plan.Orphans[0] < gap.To || l.mayBeCompacted()
-		base := gap.From
-		if i, found := slices.BinarySearch(plan.Orphans, base); !found && i > 0 {
-			base = plan.Orphans[i-1]
-		}
-		d := Damage{
-			From: gap.From, To: gap.To, File: l.segmentPath(base, fileformat.LogSuffix), Cause: "the file is missing",
-			Since: l.env.now(),
-		}
-		l.damage.change(func(list *damagelist.List) {
-			list.Add(damagelist.Range{Damage: d, Kind: damagelist.Gap, Presumed: presumed})
-		})
 	}
 	if err := l.damage.saveLocked(); err != nil {
 		return err
@@ -262,6 +297,9 @@ func (ld *loader) salvage(cause error) error {
 	}
 	if err == nil {
 		err = ld.openSegments(plan)
+	}
+	if err == nil {
+		err = ld.applySegmentList(&plan)
 	}
 	if err != nil {
 		return err

@@ -188,5 +188,8 @@ func (m *Manager) adoptLocked(l *Log) {
 	m.logs(l.IsFuture())[l.tp] = l
 	m.logsChangedLocked()
 	l.startTasks()
+	if l.Err() == nil && l.listed.hasUnlisted() {
+		m.dirOf(l).flusher.addUnlisted(l)
+	}
 	l.parent.logs++
 }

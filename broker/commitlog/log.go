@@ -17,8 +17,8 @@ import (
 // Log is the log of one partition. Appends, truncations and rolls are serialized; reads take no
 // lock.
 //
-// Lock order: rewriter.mu, flushMu, mu, segment.mu, offsetsMu. mu is held while an append writes. Of
-// the last four, only flushMu is held across an fsync, except when a log is emptied or closed, or a
+// Lock order: rewriter.mu, flushMu, mu, segment.mu, offsetsMu. mu is held while an append writes.
+// Of the last four, only flushMu is held across an fsync, except when a log is emptied or closed, or a
 // transaction index is replaced.
 //
 // An append publishes its results in an order that keeps lock-free reads consistent: first the
@@ -53,6 +53,7 @@ type Log struct {
 	trailing      atomic.Pointer[trailingRead]
 
 	// The parts of a log with jobs of their own.
+	listed     segmentFile
 	damage     damageTracker
 	inspector  inspector
 	rewriter   rewriter

@@ -193,7 +193,7 @@ func (r *segmentRead) checkTail(limit int64, closed bool) error {
 	if listed := r.l.damage.list().First(r.from, r.bound); listed != nil && limit == r.size {
 		return listed.Err()
 	}
-	if closed && limit == r.size && !r.l.gapExplained(r.s, end, r.bound) {
+	if closed && limit == r.size && !r.l.damage.gapExplained(r.s, end, r.bound) {
 		return corruptAt(r.f.Name(), -1, "%s", gapCause(end, r.bound))
 	}
 	return nil
@@ -201,39 +201,4 @@ func (r *segmentRead) checkTail(limit int64, closed bool) error {
 
 func gapCause(from, to int64) string {
 	return fmt.Sprintf("it ends before offset %d, and the next segment begins at %d", from, to)
-}
-
-// gapExplained reports whether the offset gap [from, to) between sealed segment s and the next one
-// is known to be harmless.
-func (l *Log) gapExplained(s *segment, from, to int64) bool {
-	from = max(from, l.StartOffset())
-	if from >= to || l.damage.list().Knows(from, to) {
-		return true
-	}
-	return !s.indexedBeyond(from, to) && (s.compacted.Load() || to <= l.cleanerCheckpoint.Load())
-}
-
-// indexedBeyond reports whether the segment's indexes, when first loaded, had an offset in [from,
-// to). That proves that the segment once contained it.
-func (s *segment) indexedBeyond(from, to int64) bool {
-	_, _ = s.view(&s.offsets) // loads the index; an error shows up when the segment is examined
-	named := s.indexedEnd.Load()
-	return named > from && named <= to
-}
-
-// checkGapAfter returns an error if there is an unexplained offset gap between segment s and bound,
-// the next segment's base offset. The cleaner and retention call it first, because after their work
-// such a gap could no longer be recognized as damage.
-func (l *Log) checkGapAfter(s *segment, bound int64) error {
-	f, err := s.open()
-	if err != nil {
-		return err
-	}
-	defer s.file.Release()
-	r := segmentRead{l: l, s: s, f: f, from: bound - 1, size: s.size.Load(), bound: bound}
-	end, err := r.checkBefore(r.size)
-	if err == nil && !l.gapExplained(s, end, bound) {
-		return corruptAt(f.Name(), -1, "%s", gapCause(end, bound))
-	}
-	return err
 }

@@ -55,7 +55,7 @@ func (ld *loader) recover(first int, epochs leaderepoch.List, fresh bool) error 
 		if err := ld.walkSegment(s, &w); err != nil {
 			return err
 		}
-		if w.bad == nil && i+1 < len(list) && w.order.next < list[i+1].base {
+		if w.bad == nil && i+1 < len(list) && w.order.next < list[i+1].base && s.end.Load() == noOffset {
 			torn, err := ld.isGapFromPowerFailure(list[i+1].base)
 			if err != nil {
 				return err
@@ -220,6 +220,7 @@ func (ld *loader) truncateAt(i int, pos int64) error {
 		ld.l.recovered.Truncated += later.size.Load()
 	}
 	s.size.Store(pos)
+	s.end.Store(noOffset)
 	if err := f.Truncate(pos); err != nil {
 		return err
 	}

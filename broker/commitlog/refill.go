@@ -14,7 +14,7 @@ import (
 
 // A refill repairs the damaged ranges of one segment with batches from other replicas. The batches
 // are collected in a temporary file, so that the segment is not rewritten if no replica has a good
-// copy.
+// copy. A compacted log is replaced instead (replacement.go).
 
 const refillFile = "repair" + fileformat.TemporarySuffix
 
@@ -27,7 +27,6 @@ type Refill struct {
 	todo    []damagelist.Range
 	outcome []refillPart
 	spool   vfs.File
-	sparse  bool  // the fetched batches have offset gaps from compaction
 	first   int64 // base offset of the first batch in the temporary file (spool)
 }
 
@@ -51,6 +50,7 @@ const (
 // BeginRefill begins the repair of the first segment that has a range in the damage list at or
 // after offset. It returns nil if there is none.
 func (l *Log) BeginRefill(offset int64) (*Refill, error) {
+	offset = max(offset, l.damage.waitsForSpace())
 	ranges := slices.DeleteFunc(slices.Clone(l.damage.list().Ranges), func(r damagelist.Range) bool {
 		return r.To <= offset || r.Kind == damagelist.Start
 	})
@@ -115,7 +115,7 @@ var ErrBadCopy = errors.New("the other replica's copy does not fit")
 // be empty for other reasons.
 func (r *Refill) Add(broker int32, records []byte) (gapEnd int64, err error) {
 	want, l := r.todo[0], r.l
-	sparse := l.mayBeCompacted() || r.s.compacted.Load()
+	sparse := l.mayBeCompacted()
 	next, size, upTo := want.From, 0, want.From
 	for rest := records; next < want.To; {
 		w, more, err := nextEntry(rest, 0)
@@ -139,7 +139,6 @@ func (r *Refill) Add(broker int32, records []byte) (gapEnd int64, err error) {
 		if r.spool == nil && size == 0 {
 			r.first = w.base
 		}
-		r.sparse = r.sparse || w.batch != nil && (w.base > next || w.batch.Count() <= w.batch.LastOffsetDelta())
 		next, size, rest = w.last+1, size+int(w.size), more
 	}
 	if size == 0 && upTo <= next {
@@ -152,7 +151,7 @@ func (r *Refill) Add(broker int32, records []byte) (gapEnd int64, err error) {
 		return 0, err
 	}
 	if sparse && next < min(upTo, want.To) {
-		next, r.sparse = upTo, true
+		next = upTo
 	}
 	r.advance(next, refillCopied, broker, size > 0)
 	return 0, nil
@@ -172,7 +171,7 @@ func (r *Refill) checkFits(w appendEntry, next int64) error {
 	case w.base < next && next > l.StartOffset():
 		return fmt.Errorf("a batch begins at offset %d, not at %d", w.base, next)
 	}
-	if want.Kind == damagelist.Mismatch && !l.mayBeCompacted() && !r.s.compacted.Load() {
+	if want.Kind == damagelist.Mismatch && !l.mayBeCompacted() {
 		return r.checkSameRecords(w)
 	}
 	epochs, epoch := l.epochs.load(), w.batch.PartitionLeaderEpoch()
@@ -251,10 +250,7 @@ func (r *Refill) SameGap(upTo int64) bool {
 func (r *Refill) Leave(upTo int64, noCopy bool) {
 	want := &r.todo[0]
 	want.NoCopy = noCopy
-	// A suspect leader epoch or first segment stays in the damage list until all replicas have
-	// responded, since any of them could still show that it is damage.
-	waits := !noCopy && (want.Kind == damagelist.Mismatch || want.Kind == damagelist.Gap && r.isFirstSegment(want.Damage))
-	if want.Presumed || waits {
+	if want.Presumed || !noCopy { // a replica that has not responded could still show that it is damage
 		r.advance(upTo, refillFailed, -1, false)
 	} else {
 		r.advance(upTo, refillCleared, -1, false)

@@ -22,9 +22,9 @@ func (r *Refill) Commit() error {
 	if l.rewriter.segmentChanged(r.s) {
 		return errLogChanged
 	}
-	same, err := r.matchesLocalBatches()
-	if err == nil && r.mixesCompaction(same) {
-		err = r.markOffsetsForResync()
+	same, sameRecords, err := r.matchesLocalBatches()
+	if err == nil && !sameRecords && r.confirmCompactedMismatches() {
+		return l.damage.save()
 	}
 	if err == nil && !same {
 		err = r.merge()
@@ -40,7 +40,21 @@ func (r *Refill) Commit() error {
 	if err := l.damage.rebuildEpochsAndProducers(); err != nil {
 		return err
 	}
-	return l.damage.save()
+	return l.listed.update()
+}
+
+// confirmCompactedMismatches reports the batches of a compacted log whose records differ from
+// another replica's, so that the log is replaced. It reports whether there are any.
+func (r *Refill) confirmCompactedMismatches() (found bool) {
+	for _, part := range r.outcome {
+		if listed := r.l.damage.list().First(part.From, part.To); listed != nil && part.hasLocalBatches() && r.isCompactedAt(part.From) {
+			part.Presumed = true
+			r.l.damage.change(func(d *damagelist.List) { d.Add(part.Range) })
+			r.keepInDamageList(part, *listed)
+			found = true
+		}
+	}
+	return found
 }
 
 func (r *Refill) spooled() *checkedScan {
@@ -53,7 +67,7 @@ func (r *Refill) spooled() *checkedScan {
 // hasLocalBatches reports whether this part of a range was fetched from another replica although
 // the local segment also has batches for its offsets.
 func (part refillPart) hasLocalBatches() bool {
-	return part.result == refillCopied && (part.Kind == damagelist.Mismatch || part.Kind == damagelist.Resync)
+	return part.result == refillCopied && part.Kind == damagelist.Mismatch
 }
 
 // replaces reports whether the fetched batches replace the segment's own batch at an offset.
@@ -63,16 +77,19 @@ func (r *Refill) replaces(offset int64) bool {
 	})
 }
 
-// matchesLocalBatches reports whether the segment already has exactly the fetched batches.
-func (r *Refill) matchesLocalBatches() (bool, error) {
+// matchesLocalBatches reports whether the segment already has exactly the fetched batches, and
+// whether they differ at most in the fields that their CRC leaves out.
+func (r *Refill) matchesLocalBatches() (same, sameRecords bool, _ error) {
 	if !slices.ContainsFunc(r.outcome, refillPart.hasLocalBatches) {
-		return r.spool == nil, nil
+		return r.spool == nil, true, nil
 	}
 	f, err := r.s.open()
 	if err != nil {
-		return false, err
+		return false, false, err
 	}
 	defer r.s.file.Release()
+	const magicAt = 16
+	same = true
 	fetched, differs := r.spooled(), errors.New("differs")
 	err = r.s.validatingScanner(newScanner(f, 0, r.s.size, walkWindow), r.s.bound).each(func(e fileformat.Entry, own []byte) error {
 		if !r.replaces(e.Last) {
@@ -82,15 +99,18 @@ func (r *Refill) matchesLocalBatches() (bool, error) {
 		if err != nil {
 			return differs
 		}
-		if whole, err := fetched.entryBytes(pos, other.Size); err != nil || !bytes.Equal(whole, own) {
+		whole, err := fetched.entryBytes(pos, other.Size)
+		if err != nil || !bytes.Equal(whole[magicAt:], own[magicAt:]) {
 			return differs
 		}
+		same = same && bytes.Equal(whole, own)
 		return nil
 	})
 	if errors.Is(err, differs) {
-		return false, nil
+		return false, false, nil
 	}
-	return err == nil && fetched.pos == fetched.limit, err
+	sameRecords = err == nil && fetched.pos == fetched.limit
+	return same && sameRecords, sameRecords, err
 }
 
 // merge replaces the segment with one that has both its own batches and the fetched ones.
@@ -201,14 +221,10 @@ func (r *Refill) applyResult(part refillPart, unchanged bool) error {
 		_, err := l.AdvanceStartOffset(min(part.To, l.HighWatermark()), "its first segment is gone")
 		return err
 	}
-	accepted := r.tailGap(part.To)
-	if part.Kind != damagelist.Resync && !repaired {
-		accepted = damagelist.Span{From: part.From, To: part.To}
-	}
 	l.damage.change(func(d *damagelist.List) {
 		d.Remove(part.From, part.To)
-		if accepted.From < accepted.To {
-			d.Accepted = append(d.Accepted, accepted)
+		if !repaired {
+			d.Accepted = append(d.Accepted, damagelist.Span{From: part.From, To: part.To})
 		}
 	})
 	if part.Kind == damagelist.Mismatch && !repaired {
@@ -241,15 +257,4 @@ func (r *Refill) keepInDamageList(part refillPart, listed damagelist.Range) {
 			"No replica has a good copy of offsets %d to %d, so reads of them fail; barnabas doctor gives the command that skips them",
 			part.From, part.To-1)
 	}
-}
-
-// tailGap returns the offsets that compaction has removed at the end of the segment, if to is the
-// segment's end.
-func (r *Refill) tailGap(to int64) damagelist.Span {
-	if list := r.l.segmentList(); to == r.s.bound {
-		if end, err := list[floorSegmentIndex(list, to-1)].findEnd(); err == nil {
-			return damagelist.Span{From: end, To: to}
-		}
-	}
-	return damagelist.Span{}
 }

@@ -108,7 +108,7 @@ func (l *Log) expire(nowMs int64) (expiry, error) {
 	// its records may not have expired.
 	var gap error
 	if next := facts[n-1].next; n < len(list) && next > l.StartOffset() {
-		if gap = l.readError(l.checkGapAfter(list[n-1], next)); gap != nil {
+		if gap = l.readError(l.damage.checkGapAfter(list[n-1], next)); gap != nil {
 			n-- // still delete the earlier segments: the repair may need the disk space
 		}
 	}

@@ -78,9 +78,11 @@ func (rw *rewriter) rewrite(s segmentState, o rewriteOptions, source func(take f
 	}
 	if err == nil {
 		keepAborted(never)
-		out.next = max(out.next, s.base+1)
-		out.s.compacted.Store(s.compacted.Load())
 		err = out.finish()
+		out.next = max(out.next, s.base+1)
+		if s.loading {
+			out.s.end.Store(noOffset)
+		}
 	}
 	if err == nil {
 		err = rw.swapRepaired(s, out, o, start)
@@ -102,6 +104,7 @@ func (rw *rewriter) rewrite(s segmentState, o rewriteOptions, source func(take f
 	if l.checkpointAboveGaps() != nil {
 		l.unflushedGaps.Store(true) // retry later: another damaged segment blocks the flush
 	}
+	l.env.flushSoon(l) // lists the new segment
 	return l.Err()
 }
 

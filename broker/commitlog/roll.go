@@ -113,11 +113,11 @@ func (l *Log) rollLocked(base int64) error {
 	if err := l.takeSnapshotLocked(); err != nil {
 		return l.parent.Fail(err)
 	}
+	old.end.CompareAndSwap(noOffset, max(old.base, l.EndOffset()))
 	list := append(l.segmentList()[:len(l.segmentList()):len(l.segmentList())], s)
 	l.setSegments(list)
 	if base > l.EndOffset() {
 		l.unflushedGaps.Store(true)
-		old.compacted.Store(true)
 	}
 	l.moveEndLocked(Position{l.EndOffset(), base, 0})
 	l.env.flushSoon(l)

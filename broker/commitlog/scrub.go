@@ -48,7 +48,7 @@ func (l *Log) Scrub(
 			return s.bound, err == nil, err
 		}
 		if err = l.inspector.scrubSegment(s, pace); err == nil && s.active {
-			err = l.inspector.checkSmallFiles()
+			err = errors.Join(l.inspector.checkSmallFiles(), l.listed.scrub())
 		}
 		if !errors.Is(err, errLogChanged) {
 			return s.bound, s.active && err == nil, err
@@ -205,7 +205,7 @@ func (in inspector) removeStraySegmentsLocked() error {
 	if err != nil {
 		return err
 	}
-	list, kept := l.segmentList(), ""
+	list := l.segmentList()
 	for _, name := range names {
 		base, suffix, _ := fileformat.ParseFileName(name)
 		foreign := slices.Contains(fileformat.SegmentSuffixes[:], suffix) && list[floorSegmentIndex(list, base)].base != base ||
@@ -217,20 +217,23 @@ func (in inspector) removeStraySegmentsLocked() error {
 		if suffix != fileformat.LogSuffix {
 			err = logdir.RemoveIfExists(l.env.fs, l.files.PathOf(name))
 		} else {
-			l.damage.reportRebuilt("the partition's directory",
-				fmt.Errorf("%s is not one of the log's segments, and goes to the quarantine", l.files.PathOf(name)))
-			if kept == "" {
-				kept, err = l.quarantine.newDir(eviction.Foreign, "")
-			}
-			if err == nil {
-				err = l.quarantine.move([]*segment{{base: base}}, kept)
-			}
+			err = in.quarantineForeign(base)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (in inspector) quarantineForeign(base int64) error {
+	in.l.damage.reportRebuilt("the partition's directory",
+		fmt.Errorf("%s is not one of the log's segments, and goes to the quarantine", in.l.segmentPath(base, fileformat.LogSuffix)))
+	kept, err := in.l.quarantine.newDir(eviction.Foreign, "")
+	if err != nil {
+		return err
+	}
+	return in.l.quarantine.move([]*segment{{base: base}}, kept)
 }
 
 // rewriteSmallFile replaces a file whose content differs from the state in memory. readErr is the

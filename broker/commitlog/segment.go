@@ -41,11 +41,11 @@ type segment struct {
 	indexSynced     atomic.Bool // both indexes on disk are complete and synced
 	// Set for the first segment of a log without appends, whose files may not exist yet.
 	notCreated     atomic.Bool
-	compacted      atomic.Bool // an offset gap after the last batch is due to compaction
 	abortedRebuilt atomic.Bool // this process rebuilt .txnindex from the batches
 
-	// The highest offset that the segment's indexes had when they were first loaded, plus one.
-	indexedEnd atomic.Int64
+	// The offset after the last batch, as it was when the segment was sealed or listed. It is
+	// noOffset in the active segment, and in an unlisted one that has not been read yet.
+	end atomic.Int64
 
 	created  int64 // ms; when this segment was made or loaded
 	modified int64 // ms; last change of the file, for retention of records without timestamps
@@ -74,6 +74,7 @@ const rebuildEmptyIndexAbove = 64 << 10
 func newSegment(p *logFiles, base, size, nowMs int64) *segment {
 	s := &segment{files: p, base: base, created: nowMs, modified: nowMs, rollTime: noRollTime}
 	s.size.Store(size)
+	s.end.Store(noOffset)
 	s.offsets.Suffix, s.offsets.EntryBytes = fileformat.IndexSuffix, segmentindex.OffsetEntryBytes
 	s.times.Suffix, s.times.EntryBytes = fileformat.TimeIndexSuffix, segmentindex.TimeEntryBytes
 	return s
@@ -309,7 +310,7 @@ func (s *segment) truncate(offset, pos int64, nowMs int64) error {
 		return err
 	}
 	s.indexSynced.Store(false)
-	s.indexedEnd.Store(0)
+	s.end.Store(noOffset)
 	if err := s.truncateIndexes(offset); err != nil {
 		return err
 	}

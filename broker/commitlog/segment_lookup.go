@@ -52,7 +52,6 @@ func (s *segment) loadIndexesLocked() error {
 	lastOffset, lastPos := s.base-1, int64(-1)
 	if offsets.OnDisk > 0 {
 		lastOffset, lastPos = segmentindex.OffsetEntry(last, s.base)
-		s.indexedEnd.Store(lastOffset + 1)
 	}
 	times, last, err := s.loadIndexLocked(&s.times)
 	if err != nil {
@@ -60,9 +59,7 @@ func (s *segment) loadIndexesLocked() error {
 	}
 	lastTime := record.NoTimestamp
 	if times.OnDisk > 0 {
-		var offset int64
-		lastTime, offset = segmentindex.TimeEntry(last, s.base)
-		s.indexedEnd.Store(max(lastOffset, offset) + 1)
+		lastTime, _ = segmentindex.TimeEntry(last, s.base)
 	}
 	if lastPos >= s.size.Load() {
 		return segmentindex.ErrMismatch

@@ -84,6 +84,16 @@ func (dt *damageTracker) suspect(base int64) {
 	dt.with(func(d *damageState) { d.suspects[base] = true })
 }
 
+func (dt *damageTracker) isSuspected(base int64) bool {
+	d := dt.state.Load()
+	if d == nil {
+		return false
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.suspects[base]
+}
+
 // fail takes the log directory offline, unless err is damage in this log. The caller must have
 // changed nothing that would break a retry.
 func (l *Log) fail(err error) error {

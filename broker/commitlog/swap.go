@@ -12,7 +12,8 @@ import (
 // Replacing segments with their cleaned copies. After a power failure at any point, the next start
 // (arrangeFiles) ends up with either the old segments or the new ones:
 //
-//  1. The new files are complete and durable as .cleaned: a start removes them.
+//  1. The new files are complete and durable as .cleaned: a start removes them. The old
+//     segments are taken off the list of segments.
 //  2. They are renamed to .swap, durably. From here on a start finishes the swap: it removes every
 //     segment whose base is within the offsets of the .swap files, then renames those.
 //  3. The new segments replace the old ones in memory. Readers of an old segment continue with its
@@ -48,7 +49,7 @@ func (rw *rewriter) swapIn(old []*segment, out *cleanOutput, truncations int64) 
 // flushMu.
 func (sw *swap) run() error {
 	l := sw.l
-	if err := logdir.RemoveIfExists(l.env.fs, l.files.PathOf(fileformat.CompactedFile)); err != nil {
+	if err := l.listed.forget(sw.out.done[0].base, sw.bound()); err != nil {
 		return l.parent.Fail(err)
 	}
 	if err := sw.renameToSwap(); err != nil {
@@ -59,6 +60,15 @@ func (sw *swap) run() error {
 		return err // the log was emptied meanwhile, which removed the swap's files
 	}
 	return l.parent.Fail(err)
+}
+
+// bound returns the base offset of the segment after the old ones.
+func (sw *swap) bound() int64 {
+	list := sw.l.segmentList()
+	if i := indexOfRun(list, sw.old) + len(sw.old); i < len(list) {
+		return list[i].base
+	}
+	return never // the last segment is replaced while the log is loaded
 }
 
 // stillHasSegments reports whether the log still has these sealed segments and has not been
@@ -88,15 +98,15 @@ type swap struct {
 
 func (sw *swap) syncDir() error { return sw.l.env.fs.SyncDir(sw.l.Dir()) }
 
-// rename changes the extra suffix of one file of a new segment, such as from .cleaned to .swap.
-func (sw *swap) rename(base int64, suffix, from, to string) error {
-	name := sw.l.files.PathOf(fileformat.FileName(base, suffix))
+// renameSegmentFile changes the extra suffix of a new segment's file, such as from .cleaned to .swap.
+func renameSegmentFile(files *logFiles, base int64, suffix, from, to string) error {
+	name := files.PathOf(fileformat.FileName(base, suffix))
 	if suffix == fileformat.TxnIndexSuffix {
-		if _, err := sw.l.env.fs.Stat(name + from); errors.Is(err, fs.ErrNotExist) {
+		if _, err := files.FS.Stat(name + from); errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
 	}
-	return sw.l.env.fs.Rename(name+from, name+to)
+	return files.FS.Rename(name+from, name+to)
 }
 
 // renameToSwap renames the .cleaned files to .swap (step 2). It renames the last segment first:
@@ -107,7 +117,7 @@ func (sw *swap) renameToSwap() error {
 	}
 	for _, s := range newestFirst(sw.out.done) {
 		for _, suffix := range fileformat.SegmentSuffixes {
-			if err := sw.rename(s.base, suffix, fileformat.CleanedSuffix, fileformat.SwapSuffix); err != nil {
+			if err := renameSegmentFile(&sw.l.files, s.base, suffix, fileformat.CleanedSuffix, fileformat.SwapSuffix); err != nil {
 				return err
 			}
 		}
@@ -157,7 +167,7 @@ func (sw *swap) complete() error {
 		err := sw.locked(func() error {
 			for _, s := range sw.out.done {
 				for _, suffix := range names {
-					if err := sw.rename(s.base, suffix, fileformat.SwapSuffix, ""); err != nil {
+					if err := renameSegmentFile(&sw.l.files, s.base, suffix, fileformat.SwapSuffix, ""); err != nil {
 						return err
 					}
 				}
@@ -185,6 +195,7 @@ func (sw *swap) publishLocked() {
 	list := l.segmentList()
 	i := indexOfRun(list, sw.old)
 	next := slices.Concat(list[:i], sw.out.done, list[i+len(sw.old):])
+	l.mu.producers.ForgetPositions(sw.old[0].base, sw.bound())
 	l.setSegments(next)
 	l.rewriter.swaps.Add(1)
 	l.offsetsMu.Lock()

@@ -140,7 +140,7 @@ func (u *Upload) verify() error {
 	l, s := u.log, u.state
 	for _, empty := range l.segmentList() {
 		if u.Base <= empty.base && empty.base < s.base {
-			if err := l.checkGapAfter(empty, l.rewriter.segmentStateAt(empty.base).bound); err != nil {
+			if err := l.damage.checkGapAfter(empty, l.rewriter.segmentStateAt(empty.base).bound); err != nil {
 				return err
 			}
 		}

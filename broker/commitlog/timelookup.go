@@ -123,7 +123,7 @@ func (q timeSearch) searchTime(ts int64) (timeHit, error) {
 		}
 		h, err := q.searchSegment(s, end, boundOfSegment(list, i, end), start, ts)
 		if err == nil && h.found && h.offset == s.base && i > first {
-			err = q.l.checkGapAfter(list[i-1], s.base)
+			err = q.l.damage.checkGapAfter(list[i-1], s.base)
 		}
 		if err != nil || h.found {
 			return h, err

@@ -148,7 +148,7 @@ func (l *Log) truncateLocked(offset int64, kept string) error {
 	list := l.segmentList()
 	if offset < list[0].base {
 		l.truncations.Add(1)
-		if err := l.quarantine.move(newestFirst(list), kept); err != nil {
+		if err := errors.Join(l.listed.forget(0, never), l.quarantine.move(newestFirst(list), kept)); err != nil {
 			return err
 		}
 		if l.tiered() {
@@ -182,10 +182,8 @@ func (l *Log) truncateLocked(offset int64, kept string) error {
 		}
 	}
 	end := min(offset, max(first, last.base))
-	if end <= l.cleanerCheckpoint.Load() {
-		if err := logdir.RemoveIfExists(l.env.fs, l.files.PathOf(fileformat.CompactedFile)); err != nil {
-			return err
-		}
+	if err := l.listed.forget(last.base, never); err != nil {
+		return err
 	}
 	l.truncations.Add(1)
 	l.lowerEndOffset(Position{end, last.base, pos})
@@ -354,6 +352,9 @@ func (l *Log) truncateFullyLocked(offset, start int64) error {
 // removeAllLocked deletes the files of all segments and snapshots, the last segments first: a crash
 // in between leaves a log that ends early, not one with a hole.
 func (l *Log) removeAllLocked() error {
+	if err := l.listed.forget(0, never); err != nil {
+		return err
+	}
 	names, err := l.fileNames()
 	if err != nil {
 		return err
@@ -361,8 +362,7 @@ func (l *Log) removeAllLocked() error {
 	slices.Sort(names)
 	slices.Reverse(names)
 	for _, name := range names {
-		if _, _, ok := fileformat.ParseFileName(name); !ok && name != fileformat.CompactedFile ||
-			strings.HasSuffix(name, fileformat.DeletedSuffix) {
+		if _, _, ok := fileformat.ParseFileName(name); !ok || strings.HasSuffix(name, fileformat.DeletedSuffix) {
 			continue
 		}
 		if err := logdir.RemoveIfExists(l.env.fs, l.files.PathOf(name)); err != nil {

@@ -174,7 +174,7 @@ func (tc *txnCheck) ensureAbortedTxnsIndexed(list []*segment, from, upTo int64) 
 		}
 		err := tc.scanSegmentTxns(s, scan, upTo)
 		if err == nil && i+1 < len(list) && scan.next < list[i+1].base && scan.open.openBefore(upTo) > 0 {
-			err = l.checkGapAfter(s, list[i+1].base) // the markers may be in a lost segment
+			err = l.damage.checkGapAfter(s, list[i+1].base) // the markers may be in a lost segment
 		}
 		if err == nil {
 			err = tc.ensureCommittedNotIndexed(list, scan)

@@ -90,9 +90,9 @@ type verifier struct {
 	requiredAbortedTxns []fileformat.AbortedTxn
 	lastEpoch           int32
 	gaps                []tailGap
-	sizes               []fileformat.SegmentSize
-	sparse              bool  // the current segment has offset gaps
-	indexed             int64 // the highest offset in the current segment's indexes
+	sizes               []int64 // of the segments
+	sparse              bool    // the current segment has offset gaps
+	indexed             int64   // the highest offset in the current segment's indexes
 	started             bool
 	whole               bool // the log is complete: no record was deleted from its start or compacted
 	compacted           bool // the log has offset gaps, as compaction leaves them
@@ -149,7 +149,7 @@ func (v *verifier) segment(base, next int64, files recovery.FileSet, snapshots [
 		return err
 	}
 	defer f.Close()
-	v.sizes = append(v.sizes, fileformat.SegmentSize{Base: base, Size: f.Size()})
+	v.sizes = append(v.sizes, f.Size())
 	v.requiredAbortedTxns, v.sparse, v.indexed = nil, false, noOffset
 	before := len(v.problems)
 	batches, aborted, err := v.batches(f, base)
@@ -167,7 +167,7 @@ func (v *verifier) segment(base, next int64, files recovery.FileSet, snapshots [
 		err = errors.Join(err, v.verifyTimeIndex(base, batches, next < 0))
 	}
 	if goodBatches && v.order.next < next {
-		v.gaps = append(v.gaps, tailGap{damagelist.Span{From: v.order.next, To: next}, f.Name(), v.sparse, v.indexed >= v.order.next})
+		v.gaps = append(v.gaps, tailGap{damagelist.Span{From: v.order.next, To: next}, base, v.sparse, v.indexed >= v.order.next})
 	}
 	if f.Size() > 0 && (!files.Offsets || !files.Times && !predatesTimeIndex(batches)) {
 		// Kafka creates index files only when it first uses them, so they can be missing without

@@ -18,9 +18,9 @@ import (
 // tailGap is the offsets between a segment's last batch and the next segment.
 type tailGap struct {
 	damagelist.Span
-	file    string
-	sparse  bool // the segment has inner offset gaps, so it was compacted
-	indexed bool // the segment's indexes have an offset that lies in the gap
+	base    int64 // of the segment
+	sparse  bool  // the segment has inner offset gaps, so it was compacted
+	indexed bool  // the segment's indexes have an offset that lies in the gap
 }
 
 // Checkpoints are the offset checkpoints of one log directory.
@@ -90,28 +90,40 @@ func (c *Checkpoints) VerifyReplica(f vfs.FS, dir string) ([]Problem, error) {
 	if len(plan.Segments) > 0 && c.isTiered(f, dir, tp) {
 		local = max(start, plan.Segments[0])
 	}
-	lost := recovery.LostSegments(plan, local, v.epochs)
-	for _, gap := range lost {
-		ended := gap.To == plan.Segments[0] || slices.ContainsFunc(v.gaps, func(g tailGap) bool { return g.To == gap.To })
-		if ended && !damage.Knows(gap.From, gap.To) {
+	entries, intact, err := readSegmentList(f, dir, plan)
+	if err != nil {
+		return v.problems, err
+	}
+	if !intact && c.clean {
+		v.addf(filepath.Join(dir, fileformat.SegmentListFile), -1, "an entry is invalid")
+	}
+	lost := map[int64]bool{} // by the base offset of the following segment
+	missing := func(gap damagelist.Span) {
+		if !lost[gap.To] && !damage.Knows(gap.From, gap.To) {
 			v.addf(dir, -1, "the segment with offsets %d to %d is missing", gap.From, gap.To-1)
+		}
+		lost[gap.To] = true
+	}
+	for _, loss := range entries.Missing(plan.Segments, plan.DeletedUpTo(local, v.epochs)) {
+		missing(loss.Span)
+	}
+	for _, gap := range recovery.LostUnlisted(plan, local, v.epochs) {
+		if gap.To == plan.Segments[0] || slices.ContainsFunc(v.gaps, func(g tailGap) bool { return g.To == gap.To }) {
+			missing(gap)
 		}
 	}
 	for _, gap := range v.gaps {
 		explained := !gap.indexed && (gap.sparse || compacted && gap.To <= cleaned)
-		listed := damage.Knows(max(gap.From, start), gap.To) ||
-			slices.ContainsFunc(lost, func(l damagelist.Span) bool { return l.To == gap.To })
-		if !explained && !listed {
-			v.addf(gap.file, -1, "%s", gapCause(gap.From, gap.To))
+		if e, listed := entries.At(gap.base); listed {
+			explained = gap.From >= e.End
+		}
+		if !explained && !lost[gap.To] && !damage.Knows(max(gap.From, start), gap.To) {
+			v.addf(v.path(gap.base, fileformat.LogSuffix), -1, "%s", gapCause(gap.From, gap.To))
 		}
 	}
-	listed, err := readCompactedSegmentsFile(f, dir, cleaned)
-	if err != nil {
-		return v.problems, err
-	}
-	for _, s := range recovery.ChangedSegments(listed, v.sizes, start, cleaned) {
-		if !damage.Knows(s.From, s.To) && !slices.ContainsFunc(lost, func(l damagelist.Span) bool { return l.To == s.To }) {
-			v.addf(v.path(s.Base, fileformat.LogSuffix), -1, "offsets %d to %d: %s", s.From, s.To-1, s.Cause())
+	for i, base := range plan.Segments {
+		if e, listed := entries.At(base); listed && e.Size != v.sizes[i] && e.End > start && damage.First(base, e.Next) == nil {
+			v.addf(v.path(base, fileformat.LogSuffix), -1, "the file has %d bytes instead of %d", v.sizes[i], e.Size)
 		}
 	}
 	if len(v.epochs) > 0 && len(plan.Segments) > 0 && c.clean && start > max(v.epochs[0].Start, plan.Segments[0]) {

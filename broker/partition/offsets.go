@@ -86,6 +86,8 @@ func (p *Partition) listOffset(
 		start := log.StartOffset()
 		if timestamp == TimeEarliestLocal {
 			start = log.LocalStartOffset()
+		} else if replicaID == DebuggingConsumer {
+			start = log.FirstStored() // tells another replica's repair that the first segments are gone here too
 		}
 		if _, withheld, _ := log.StartInDoubt(); withheld && consumer {
 			return noTimestamp, None, None, kerr.KafkaStorageError

@@ -202,7 +202,7 @@ func (c *cluster) respond(id int32, req kmsg.Request) (kmsg.Response, error) {
 	}
 	l := r.log()
 	if _, ok := req.(*kmsg.ListOffsetsRequest); ok {
-		p := kmsg.ListOffsetsResponseTopicPartition{Offset: l.StartOffset()}
+		p := kmsg.ListOffsetsResponseTopicPartition{Offset: l.FirstStored()}
 		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Partitions: []kmsg.ListOffsetsResponseTopicPartition{p}}}}, nil
 	}
 	if r.throttle != nil {

@@ -201,11 +201,13 @@ func TestOffsetsThatAllOtherReplicasHaveDeletedAreNotDamage(t *testing.T) {
 	require.NoError(t, r.logs.Close())
 	require.NoError(t, r.disk.Remove(c.files(r, ".log")[0]))
 	c.open(r)
+	stored := r.log().FirstStored()
+	require.Less(t, stored, int64(100))
 	_, err := c.replicas[1].log().AdvanceStartOffset(100, "test")
 	require.NoError(t, err)
 	c.repair(2)
 	require.Zero(t, r.logs.DamageCounts().Found)
-	c.requireWhole(r, 100)
+	c.requireWhole(r, stored) // it keeps the records that it has
 }
 
 func TestAPartitionDirectoryThatIsRemovedWhileRunningComesBack(t *testing.T) {

@@ -52,6 +52,7 @@ type Repairer struct {
 	waiting  map[*commitlog.Log]*schedule
 	timedOut map[int32]time.Time
 	attempt  *attempt // nil between two logs
+	comparer comparer // has the time that attempts leave
 }
 
 // schedule is when a log is tried again.
@@ -60,12 +61,15 @@ type schedule struct {
 	attempts int
 	damage   []commitlog.Damage // after the last attempt
 	lastErr  string             // logged once
+	copy     *replacement
+	notWhole []int32 // the replicas from which a copy has failed, the latest last
 }
 
 // attempt is one pass over a log's ranges.
 type attempt struct {
 	log    *commitlog.Log
 	number int
+	began  time.Time
 	others int
 
 	unasked []int32 // for their log start offset
@@ -76,9 +80,18 @@ type attempt struct {
 	refill *commitlog.Refill
 	next   int64 // the segments below this offset are done
 
-	throttles int // in a row
-	resumeAt  time.Time
+	fetched bool // the copy of a compacted log has grown
+	throttle
 }
+
+func (a *attempt) fetch(offset int64, probe bool) kmsg.Request {
+	if probe {
+		return fetchRequest(a.log, offset, 1)
+	}
+	return fetchRequest(a.log, offset, a.maxBytes())
+}
+
+func pauseAfter(attempts int) time.Duration { return min(firstPause<<min(attempts, 10), lastPause) }
 
 // New returns a Repairer.
 func New(cfg Config) *Repairer {
@@ -92,16 +105,20 @@ func (r *Repairer) Next(now time.Time) (broker int32, req kmsg.Request, sleep ti
 	for {
 		if r.attempt == nil {
 			sleep = r.begin(now)
-			if r.attempt == nil {
-				return 0, nil, sleep
+		}
+		if r.attempt == nil {
+			broker, req, pause := r.stepComparison(now)
+			if sleep < 0 || 0 <= pause && pause < sleep {
+				sleep = pause
 			}
+			return broker, req, sleep
 		}
 		sleep = r.attempt.resumeAt.Sub(now)
 		if sleep > 0 {
 			r.contain(now) // the damage of other logs does not wait for the throttle
 			return 0, nil, sleep
 		}
-		broker, req, err := r.step()
+		broker, req, err := r.step(now)
 		if req != nil {
 			return broker, req, 0
 		}
@@ -127,13 +144,18 @@ func (r *Repairer) contain(now time.Time) (next *commitlog.Log) {
 			r.note(l, l.Contain())
 		}
 		if damage := l.Damage(); len(damage) > len(s.damage) {
-			*s = schedule{damage: damage}
+			*s = schedule{damage: damage, copy: s.copy, notWhole: s.notWhole}
 		}
 		if slices.ContainsFunc(s.damage, func(d commitlog.Damage) bool { return !d.NoCopy }) {
 			r.cfg.HandOver(l)
 		}
 		if next == nil || s.due.Before(r.waiting[next].due) {
 			next = l
+		}
+	}
+	for l, s := range known {
+		if r.waiting[l] == nil {
+			s.dropCopy()
 		}
 	}
 	return next
@@ -154,8 +176,10 @@ func (r *Repairer) begin(now time.Time) (sleep time.Duration) {
 		s.due = now.Add(firstPause)
 		return 0
 	}
-	a := &attempt{log: next, number: s.attempts}
-	for _, id := range replicas {
+	a := &attempt{log: next, number: s.attempts, began: now}
+	// The replicas from which no copy has failed are asked first.
+	rank := func(id int32) int { return slices.Index(s.notWhole, id) }
+	for _, id := range slices.SortedStableFunc(slices.Values(replicas), func(a, b int32) int { return cmp.Compare(rank(a), rank(b)) }) {
 		switch {
 		case id == r.cfg.BrokerID:
 			continue
@@ -188,16 +212,20 @@ func (r *Repairer) end(now time.Time, err error) {
 	r.note(a.log, err)
 	s := r.waiting[a.log]
 	if !a.log.NeedsRepair() {
+		s.dropCopy()
 		delete(r.waiting, a.log)
 		return
 	}
-	s.due, s.damage = now.Add(min(firstPause<<min(s.attempts, 10), lastPause)), a.log.Damage()
+	s.due, s.damage = now.Add(pauseAfter(s.attempts)), a.log.Damage()
 	s.attempts++
 }
 
 // step returns the attempt's next request; none when the attempt is over.
-func (r *Repairer) step() (int32, kmsg.Request, error) {
+func (r *Repairer) step(now time.Time) (int32, kmsg.Request, error) {
 	a := r.attempt
+	if r.waiting[a.log].copy != nil {
+		return r.stepCopy(now)
+	}
 	_, listed := a.log.FirstListed()
 	if _, _, doubt := a.log.StartInDoubt(); !listed && !doubt && a.refill == nil {
 		return 0, nil, nil
@@ -234,10 +262,8 @@ func (r *Repairer) step() (int32, kmsg.Request, error) {
 		}
 		replica, offset, done := a.search.next()
 		switch {
-		case done == nil && a.search.probing():
-			return replica, fetchRequest(a.log, offset, 1), nil
 		case done == nil:
-			return replica, fetchRequest(a.log, offset, max(int32(fetchBytes)>>(2*a.throttles), 1)), nil
+			return replica, a.fetch(offset, a.search.probing()), nil
 		case done.sameGap && a.refill.SameGap(done.upTo):
 		case a.others > 0 && a.number < patientAttempts && a.refill.Postpone():
 		default:
@@ -256,18 +282,31 @@ func (a *attempt) settleStart() error {
 	if err := a.log.SettleStart(highest, len(a.starts), a.others); err != nil {
 		return err
 	}
-	// What all other replicas have deleted is past its retention, not lost.
-	first, listed := a.log.FirstListed()
-	if !listed || a.others == 0 || len(a.starts) < a.others || slices.Min(a.starts) <= first {
-		return nil
+	// What all other replicas have deleted is not fetched again.
+	switch {
+	case a.others == 0:
+		return a.log.StartAfterDamage(a.log.FirstStored())
+	case len(a.starts) == a.others:
+		return a.log.StartAfterDamage(slices.Min(a.starts))
 	}
-	_, err := a.log.AdvanceStartOffset(min(slices.Min(a.starts), a.log.HighWatermark()), "all other replicas have deleted the damaged offsets")
-	return err
+	return nil
 }
 
 // Respond brings the response to the last request, or the reason why there is none.
 func (r *Repairer) Respond(now time.Time, resp kmsg.Response, err error) {
 	a := r.attempt
+	if a == nil {
+		r.respondToComparison(now, resp, err)
+		return
+	}
+	if r.waiting[a.log].copy != nil {
+		if got, err := fetchedOf(resp, err); !a.waitsOut(now, err) {
+			if goesOn, err := r.respondToCopy(now, got.RecordBatches, err); !goesOn {
+				r.end(now, err)
+			}
+		}
+		return
+	}
 	if len(a.unasked) > 0 {
 		replica := a.unasked[0]
 		a.unasked = a.unasked[1:]
@@ -281,22 +320,23 @@ func (r *Repairer) Respond(now time.Time, resp kmsg.Response, err error) {
 	}
 	replica := a.search.replicas[0]
 	got, err := fetchedOf(resp, err)
-	if throttled, is := errors.AsType[throttledError](err); is && throttled.pause <= longestThrottle && a.throttles < mostThrottles {
-		// The next request is smaller, since a response is sent only if all of it fits into the
-		// quota.
-		a.throttles, a.resumeAt = a.throttles+1, now.Add(throttled.pause)
+	if a.waitsOut(now, err) {
 		return
 	}
-	switch a.throttles = 0; {
+	switch {
 	case lacksOffset(err):
 		a.search.lacks()
 	case err != nil:
 		a.search.isSilent()
 		r.noteSilent(now, replica, err)
-	case a.search.probing() && holds(got.RecordBatches, a.search.probe):
+	case a.search.probing() && holds(got.RecordBatches, a.search.probe, a.log.Config().CleanupCompact):
 		a.search.found()
 	case a.search.probing():
 		a.search.lacks()
+	case a.refill.NeedsReplacement(got.RecordBatches):
+		if err := r.beginCopy(now, replica); err != nil {
+			r.end(now, err)
+		}
 	default:
 		gapEnd, err := a.refill.Add(replica, got.RecordBatches)
 		switch {
@@ -323,14 +363,14 @@ func (r *Repairer) noteSilent(now time.Time, replica int32, err error) {
 	}
 }
 
-// holds tells that the first batch is good and has the offset.
-func holds(records []byte, offset int64) bool {
+// holds tells that the first batch is good and has the offset, or in a compacted log a later one.
+func holds(records []byte, offset int64, compacted bool) bool {
 	e, _, err := record.NextEntry(records)
 	if err != nil {
 		return false
 	}
 	b, v2 := e.Batch()
-	return e.LastOffset() >= offset && (!v2 || b.CheckCRC() == nil && b.BaseOffset() <= offset)
+	return e.LastOffset() >= offset && (!v2 || b.CheckCRC() == nil && (compacted || b.BaseOffset() <= offset))
 }
 
 // Ask sends a request to a broker at the highest version that both know, up to the request's own.
@@ -341,6 +381,9 @@ func (r *Repairer) Run(ctx context.Context, ask Ask) {
 	defer func() {
 		if r.attempt != nil {
 			r.end(time.Now(), nil)
+		}
+		for _, s := range r.waiting {
+			s.dropCopy()
 		}
 	}()
 	for ctx.Err() == nil {

@@ -59,22 +59,22 @@ func fetchRequest(log *commitlog.Log, offset int64, bytes int32) *kmsg.FetchRequ
 	return req
 }
 
-func fetchedOf(resp kmsg.Response, err error) (*kmsg.FetchResponseTopicPartition, error) {
+func fetchedOf(resp kmsg.Response, err error) (none kmsg.FetchResponseTopicPartition, _ error) {
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	r, ok := resp.(*kmsg.FetchResponse)
 	if ok && r.ErrorCode != 0 {
-		return nil, kerr.ErrorForCode(r.ErrorCode)
+		return none, kerr.ErrorForCode(r.ErrorCode)
 	}
 	if ok && r.ThrottleMillis > 0 && len(r.Topics) == 0 {
-		return nil, throttledError{time.Duration(r.ThrottleMillis) * time.Millisecond}
+		return none, throttledError{time.Duration(r.ThrottleMillis) * time.Millisecond}
 	}
 	p := peerclient.OnlyFetched(resp)
 	if p == nil {
-		return nil, errNoPartition
+		return none, errNoPartition
 	}
-	return p, kerr.ErrorForCode(p.ErrorCode)
+	return *p, kerr.ErrorForCode(p.ErrorCode)
 }
 
 // lacksOffset tells that the error of a Fetch concerns the offset, not the replica.
@@ -89,3 +89,22 @@ func lacksOffset(err error) bool {
 	}
 	return false
 }
+
+// throttle paces the Fetch requests to a replica that has a consumer quota.
+type throttle struct {
+	throttles int // in a row
+	resumeAt  time.Time
+}
+
+// waitsOut reports whether err is a throttle, after which the request is sent again.
+func (t *throttle) waitsOut(now time.Time, err error) bool {
+	if throttled, is := errors.AsType[throttledError](err); is && throttled.pause <= longestThrottle && t.throttles < mostThrottles {
+		t.throttles, t.resumeAt = t.throttles+1, now.Add(throttled.pause)
+		return true
+	}
+	t.throttles = 0
+	return false
+}
+
+// maxBytes shrinks with each throttle, since a response is sent only if all of it fits into the quota.
+func (t *throttle) maxBytes() int32 { return max(int32(fetchBytes)>>(2*t.throttles), 1) }

@@ -15,10 +15,11 @@ import (
 const damageVersion = 1
 
 type storedDamage struct {
-	Version   int           `json:"version"`
-	Ranges    []storedRange `json:"ranges,omitempty"`
-	Accepted  [][2]int64    `json:"accepted,omitempty"`
-	StaleFrom *int64        `json:"staleFrom,omitempty"`
+	Version    int           `json:"version"`
+	Ranges     []storedRange `json:"ranges,omitempty"`
+	Accepted   [][2]int64    `json:"accepted,omitempty"`
+	Unverified [][2]int64    `json:"unverified,omitempty"`
+	StaleFrom  *int64        `json:"staleFrom,omitempty"`
 }
 
 type storedRange struct {
@@ -34,6 +35,8 @@ type storedRange struct {
 	KeptFile  string `json:"keptFile,omitempty"`
 	KeptBytes int64  `json:"keptBytes,omitempty"`
 	KeptBound int64  `json:"keptBound,omitempty"`
+
+	MissingBytes int64 `json:"missingBytes,omitempty"`
 }
 
 // Encode returns the content of the file: a line of JSON and a line with its CRC.
@@ -42,10 +45,14 @@ func (d *List) Encode() []byte {
 	for _, r := range d.Ranges {
 		s.Ranges = append(s.Ranges, storedRange{
 			r.From, r.To, r.Kind, r.File, r.Cause, r.Since.UnixMilli(), r.Presumed, r.Reported, r.KeptFile, r.KeptBytes, r.KeptBound,
+			r.MissingBytes,
 		})
 	}
 	for _, a := range d.Accepted {
 		s.Accepted = append(s.Accepted, [2]int64{a.From, a.To})
+	}
+	for _, u := range d.Unverified {
+		s.Unverified = append(s.Unverified, [2]int64{u.From, u.To})
 	}
 	if d.Stale {
 		s.StaleFrom = &d.StaleFrom
@@ -73,13 +80,20 @@ func Parse(data []byte) (*List, error) {
 			return nil, fmt.Errorf("offsets %d to %d are out of order", r.From, r.To)
 		}
 		next = r.To
+		if r.Kind == "resync" { // of release 1.0.0: the records are there, but may differ from the other replicas'
+			r.Kind = Mismatch
+		}
 		d.Ranges = append(d.Ranges, Range{
 			Damage: Damage{From: r.From, To: r.To, File: r.File, Cause: r.Cause, Since: time.UnixMilli(r.SinceMs), KeptFile: r.KeptFile},
 			Kind:   r.Kind, Presumed: r.Presumed, Reported: r.Reported, KeptBytes: r.KeptBytes, KeptBound: r.KeptBound,
+			MissingBytes: r.MissingBytes,
 		})
 	}
 	for _, a := range s.Accepted {
 		d.Accepted = append(d.Accepted, Span{a[0], a[1]})
+	}
+	for _, u := range s.Unverified {
+		d.AddUnverified(Span{u[0], u[1]})
 	}
 	if s.StaleFrom != nil {
 		d.Stale, d.StaleFrom = true, *s.StaleFrom

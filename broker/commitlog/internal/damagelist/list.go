@@ -3,6 +3,7 @@
 package damagelist
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -35,17 +36,17 @@ type Kind string
 
 // The reasons for which a range is in the damage list.
 const (
-	Lost Kind = "lost" // the range's batches were corrupt
-	Gap  Kind = "gap"  // no segment has the offsets, and compaction does not explain that
+	Lost Kind = "lost" // the log is known to have had the range
+	Gap  Kind = "gap"  // no segment has the offsets, and the list of segments does not say why
 	// The range's batch disagrees with the leader epoch checkpoint or the offset index.
 	Mismatch Kind = "mismatch"
 	// The start offset checkpoint says that the range was deleted, but the leader epoch checkpoint
 	// says that it was not.
 	Start Kind = "start"
-	// The range is intact, but has to be fetched again so that it is compacted as far as a range
-	// that was repaired from another replica.
-	Resync Kind = "resync"
 )
+
+// FileMissing is the cause of a range whose segments are gone.
+const FileMissing = "the file is missing"
 
 // Range is one range of a list.
 type Range struct {
@@ -56,6 +57,8 @@ type Range struct {
 
 	// The size and the bound that the segment in KeptFile had in the log.
 	KeptBytes, KeptBound int64
+	// MissingBytes is the size of the range's segments, at least 1, if their files are gone.
+	MissingBytes int64
 }
 
 // Err returns the error for a read of the range. It is retriable, so no client skips a record.
@@ -70,6 +73,9 @@ type List struct {
 	// Offset gaps that are known to be harmless, because the operator skipped them or the other
 	// replicas have them too. They are never added to Ranges again.
 	Accepted []Span
+	// Offset gaps of a compacted log that have not been compared with the other replicas yet. Reads
+	// pass them. They are sorted and disjoint.
+	Unverified []Span
 
 	// If Stale is set, producer state, transaction indexes and leader epochs were derived while
 	// batches were missing, and may be wrong from StaleFrom on.
@@ -142,13 +148,26 @@ func (d *List) Add(r Range) {
 	d.Ranges = append(d.Ranges, r)
 }
 
+// AddUnverified adds a gap to Unverified, and joins it with those that it overlaps.
+func (d *List) AddUnverified(gap Span) {
+	d.Unverified = slices.DeleteFunc(d.Unverified, func(other Span) bool {
+		overlaps := other.From < gap.To && gap.From < other.To
+		if overlaps {
+			gap = Span{min(gap.From, other.From), max(gap.To, other.To)}
+		}
+		return overlaps
+	})
+	d.Unverified = append(d.Unverified, gap)
+	slices.SortFunc(d.Unverified, func(a, b Span) int { return cmp.Compare(a.From, b.From) })
+}
+
 // AwaitsProducers reports whether the producer state is stale and a repair can still correct it.
 func (d *List) AwaitsProducers() bool {
 	return d.Stale && !slices.ContainsFunc(d.Ranges, func(r Range) bool { return r.NoCopy && r.To > d.StaleFrom })
 }
 
 // Empty reports whether the list has nothing to store, so that no damage file is needed.
-func (d *List) Empty() bool { return len(d.Ranges)+len(d.Accepted) == 0 && !d.Stale }
+func (d *List) Empty() bool { return len(d.Ranges)+len(d.Accepted)+len(d.Unverified) == 0 && !d.Stale }
 
 // Has reports whether offset is in the span.
 func (s Span) Has(offset int64) bool { return s.From <= offset && offset < s.To }

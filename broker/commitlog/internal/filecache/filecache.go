@@ -109,6 +109,13 @@ func (h *Handle) CloseWhenIdle() {
 	h.closeIfIdleLocked()
 }
 
+// CloseIfIdle closes the file unless it is in use. The next use opens it again.
+func (h *Handle) CloseIfIdle() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.closeIfIdleLocked()
+}
+
 func (h *Handle) closeIfIdleLocked() bool {
 	if h.refs > 0 || h.pinned {
 		return false

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -65,37 +63,4 @@ func AppendOffsetLine(out []byte, topic string, partition int32, offset int64) [
 	out = append(append(out, topic...), ' ')
 	out = append(strconv.AppendInt(out, int64(partition), 10), ' ')
 	return append(strconv.AppendInt(out, offset, 10), '\n')
-}
-
-// SegmentSize is one line of the file compacted-segments.
-type SegmentSize struct{ Base, Size int64 }
-
-// EncodeCompacted encodes the file compacted-segments, in the layout of a checkpoint. The last
-// entry holds the cleaner's checkpoint and a CRC.
-func EncodeCompacted(segments []SegmentSize, cleaned int64) []byte {
-	out := fmt.Appendf(nil, "%d\n%d\n", CheckpointVersion, len(segments)+1)
-	for _, s := range segments {
-		out = fmt.Appendf(out, "%d %d\n", s.Base, s.Size)
-	}
-	out = fmt.Appendf(out, "%d ", cleaned)
-	return fmt.Appendf(out, "%d\n", crc32.Checksum(out, Castagnoli))
-}
-
-// ParseCompacted parses the file compacted-segments. It returns nil unless the file is intact and
-// was written for this cleaner checkpoint.
-func ParseCompacted(data []byte, cleaned int64) []SegmentSize {
-	var segments []SegmentSize
-	// Parse errors can be ignored: the result is encoded again below and compared with data.
-	_ = ParseCheckpoint(data, func(fields []string) error {
-		if len(fields) == 2 {
-			base, _ := strconv.ParseInt(fields[0], 10, 64)
-			size, _ := strconv.ParseInt(fields[1], 10, 64)
-			segments = append(segments, SegmentSize{base, size})
-		}
-		return nil
-	})
-	if n := len(segments) - 1; n >= 0 && slices.Equal(data, EncodeCompacted(segments[:n], cleaned)) {
-		return segments[:n]
-	}
-	return nil
 }

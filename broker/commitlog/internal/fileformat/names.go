@@ -47,11 +47,16 @@ const (
 const (
 	EpochFile             = "leader-epoch-checkpoint"
 	PartitionMetadataFile = "partition.metadata"
-	CompactedFile         = "compacted-segments"
+	SegmentListFile       = "segments"
+	CompactedFile         = "compacted-segments" // of release 1.0.0
 	DamageFile            = "damage"
 	TieredFile            = "tiered"
 	TopicIDCopyFile       = "topic-id"
 )
+
+// SegmentListMarkers are empty files without which the list of segments is void. Kafka deletes the
+// first when it loads a log, and releases up to 1.0.0 delete the second.
+var SegmentListMarkers = [...]string{".segments" + DeletedSuffix, ".segments" + TemporarySuffix}
 
 // SegmentSuffixes lists the suffixes of the files that a segment may have.
 var SegmentSuffixes = [...]string{LogSuffix, IndexSuffix, TimeIndexSuffix, TxnIndexSuffix}

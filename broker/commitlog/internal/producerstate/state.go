@@ -126,6 +126,18 @@ func (s *State) complete(t EndedTxn) {
 	}
 }
 
+// ForgetPositions keeps only the first offsets of the transactions that begin in [from, to), whose
+// segments were rewritten.
+func (s *State) ForgetPositions(from, to int64) {
+	for _, txns := range [][]OpenTxn{s.open, s.Unreplicated} {
+		for i, t := range txns {
+			if from <= t.first.Offset && t.first.Offset < to {
+				txns[i].first = Position{Offset: t.first.Offset, SegmentBase: -1}
+			}
+		}
+	}
+}
+
 func insertTxn(txns []OpenTxn, t OpenTxn) []OpenTxn {
 	i := sort.Search(len(txns), func(i int) bool { return txns[i].first.Offset > t.first.Offset })
 	txns = append(txns, OpenTxn{})

@@ -23,13 +23,26 @@ type FilePlan struct {
 	Deleted []int64 // base offsets of the segments that were being deleted
 	// The .deleted files of segments at the start of the log. They are removed only after the log
 	// is loaded.
-	Expired       []string
-	HasDamageFile bool // the directory has a damage file
+	Expired        []string
+	HasDamageFile  bool // the directory has a damage file
+	HasSegmentList bool // the directory has a list of segments that is still valid
 }
 
 // deletedBelow reports whether a segment below base was being deleted.
 func (p FilePlan) deletedBelow(base int64) bool {
 	return slices.ContainsFunc(p.Deleted, func(deleted int64) bool { return deleted < base })
+}
+
+// DeletedUpTo returns the offset below which segments were deleted on purpose. Any of these shows
+// that: the checkpointed log start offset, the leader epochs, and .deleted files.
+func (p FilePlan) DeletedUpTo(start int64, epochs leaderepoch.List) int64 {
+	if len(p.Segments) > 0 && p.deletedBelow(p.Segments[0]) {
+		return max(start, p.Segments[0])
+	}
+	if len(epochs) > 0 && len(p.Segments) > 0 {
+		return max(start, min(epochs[0].Start, p.Segments[0]))
+	}
+	return start
 }
 
 // FileSet says which index files a segment has.
@@ -51,8 +64,14 @@ func PlanFiles(names []string) FilePlan {
 		}
 	}
 	logs := map[int64]bool{}
+	markers := fileformat.SegmentListMarkers[:]
+	p.HasSegmentList = slices.Contains(names, markers[0]) && slices.Contains(names, markers[1]) && slices.Contains(names, fileformat.SegmentListFile)
 	for _, name := range names {
-		if strings.HasSuffix(name, fileformat.TemporarySuffix) {
+		ofList := name == fileformat.SegmentListFile || slices.Contains(markers, name)
+		if ofList && p.HasSegmentList {
+			continue
+		}
+		if ofList || name == fileformat.CompactedFile || strings.HasSuffix(name, fileformat.TemporarySuffix) {
 			p.Remove = append(p.Remove, name)
 			continue
 		}
@@ -131,19 +150,17 @@ func StraySnapshots(snapshots, segments []int64) []int64 {
 	return stray
 }
 
-// LostSegments returns the offset ranges of segments that are missing although they were not
-// deleted. start is the checkpointed log start offset.
-//
-// A lost segment is detected by its orphaned indexes. A lost first segment is also detected by the
-// leader epoch checkpoint, whose first entry begins at the log start offset.
-func LostSegments(plan FilePlan, start int64, epochs leaderepoch.List) []damagelist.Span {
+// LostUnlisted returns the offset ranges of missing segments for which Kafka's files are the only
+// evidence: orphaned indexes, or the leader epoch checkpoint, whose first entry begins at the log
+// start offset. start is the checkpointed log start offset.
+func LostUnlisted(plan FilePlan, start int64, epochs leaderepoch.List) []damagelist.Span {
 	if len(plan.Segments) == 0 {
 		return nil
 	}
 	var lost []damagelist.Span
 	first := plan.Segments[0]
 	if len(epochs) > 0 {
-		if from := max(start, epochs[0].Start); from < first && !plan.deletedBelow(first) {
+		if from := plan.DeletedUpTo(start, epochs); from < first {
 			lost = append(lost, damagelist.Span{From: from, To: first})
 		}
 	}
@@ -158,46 +175,4 @@ func LostSegments(plan FilePlan, start int64, epochs leaderepoch.List) []damagel
 		}
 	}
 	return lost
-}
-
-// ChangedSegment is a segment that the file compacted-segments lists, but that is missing on disk
-// or has another size.
-type ChangedSegment struct {
-	damagelist.Span
-	Base    int64
-	Missing bool
-}
-
-func (c ChangedSegment) Cause() string {
-	if c.Missing {
-		return "the file is missing"
-	}
-	return "the file is not the one that compaction left"
-}
-
-// ChangedSegments compares the segments in the file compacted-segments with the existing ones. It
-// ignores the log end and a lost first segment, which other checks cover.
-func ChangedSegments(listed, have []fileformat.SegmentSize, start, cleaned int64) (changed []ChangedSegment) {
-	there, known := map[int64]bool{}, map[int64]bool{}
-	for _, s := range have {
-		there[s.Base] = true
-	}
-	for _, s := range listed {
-		known[s.Base] = true
-	}
-	for _, want := range listed {
-		// Skip existing segments that the file does not list: they are outdated ones, from before a
-		// merge.
-		next := slices.IndexFunc(have, func(s fileformat.SegmentSize) bool {
-			return s.Base > want.Base && (known[s.Base] || s.Base >= cleaned)
-		})
-		if next <= 0 || have[next-1] == want {
-			continue
-		}
-		c := ChangedSegment{damagelist.Span{From: max(want.Base, start), To: have[next].Base}, want.Base, !there[want.Base]}
-		if n := len(changed); c.From < c.To && (n == 0 || changed[n-1].To != c.To) {
-			changed = append(changed, c)
-		}
-	}
-	return changed
 }

@@ -302,7 +302,8 @@ func TestASegmentFromBeforeAMergeThatIsPutBackDoesNoHarm(t *testing.T) {
 		refillFrom(t, m.log(), b.log())
 		got, _ := survivingRecords(t, m.log())
 		require.Equal(t, want, got)
-		require.Equal(t, running, m.DamageCounts().Found == 0)
+		require.Zero(t, m.DamageCounts().Found)
+		require.Equal(t, []int64{int64(len(old))}, quarantined(t, m.log()))
 		require.NoError(t, m.Close())
 		requireNoProblems(t, disk, m.log())
 	}

@@ -1,0 +1,70 @@
+package compaction
+
+import (
+	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/record"
+)
+
+// Merger combines two replicas' versions of a batch, which their cleaners may have compacted
+// differently. Tombstones and markers that either has are kept: the older records that they remove
+// may have been copied before the other replica's cleaner dropped them.
+type Merger struct {
+	Retainer record.Retainer
+	// Intersect drops the values that only the other replica has. It is for a result with parts
+	// from only this replica, whose cleaner may have dropped the tombstones of those values.
+	Intersect bool
+}
+
+// Merge returns what is kept of an entry, or nil. own or theirs is nil if that replica's cleaner has
+// removed the entry. The result is valid until the next call.
+func (m *Merger) Merge(own, theirs []byte) ([]byte, error) {
+	larger, smaller := own, theirs
+	if own == nil || theirs != nil && count(theirs) >= count(own) {
+		larger, smaller = theirs, own
+		if !m.Intersect || own != nil && count(theirs) == count(own) {
+			return theirs, nil
+		}
+	}
+	if int8(larger[16]) != 2 {
+		// A compressed message loses its last offset in compaction, so two versions cannot be paired.
+		if theirs == nil && isLegacyTombstone(own) {
+			return own, nil
+		}
+		return theirs, nil
+	}
+	b := record.Batch(larger)
+	if b.IsControl() || b.Count() == 0 {
+		return b, nil
+	}
+	shared := map[int64]bool{}
+	if smaller != nil {
+		err := fileformat.EachRecord(smaller, m.Retainer.Limits, func(r record.Record) bool {
+			shared[r.Offset] = true
+			return true
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	kept, _, err := m.Retainer.Retain(b, func(run []record.Keyed, keep []bool) {
+		for i, k := range run {
+			keep[i] = k.Tombstone || shared[k.Offset]
+		}
+	})
+	if kept == nil {
+		return smaller, err // it may be the empty batch that keeps a producer's sequence number
+	}
+	return kept, err
+}
+
+func count(whole []byte) int32 {
+	if int8(whole[16]) != 2 {
+		return 1
+	}
+	return record.Batch(whole).Count()
+}
+
+func isLegacyTombstone(whole []byte) bool {
+	m := record.Message(whole)
+	return m.Codec() == 0 && m.Value() == nil
+}

@@ -1,0 +1,78 @@
+package commitlog
+
+import "barnabas/broker/commitlog/internal/damagelist"
+
+// Operators free a full disk by deleting the oldest segments, and Kafka then starts the log after
+// them. Here they are fetched again, but only if another replica has them and they fit on the disk.
+
+// FirstStored returns the log start offset or, if the files of the first segments are missing, the
+// offset after those.
+func (l *Log) FirstStored() int64 {
+	end, _ := l.damage.missingHead()
+	return end
+}
+
+// missingHead returns the offset after the missing first segments, and their size.
+func (dt *damageTracker) missingHead() (end, bytes int64) {
+	end = dt.l.StartOffset()
+	for _, r := range dt.list().Ranges {
+		if r.From > end || r.MissingBytes == 0 || dt.l.tiered() {
+			break
+		}
+		end, bytes = max(end, r.To), bytes+r.MissingBytes
+	}
+	return end, bytes
+}
+
+// StartAfterDamage advances the log start offset over the damaged offsets below stored, the lowest
+// offset that another replica has. Without other replicas, stored is FirstStored.
+func (l *Log) StartAfterDamage(stored int64) error {
+	from, to := int64(noOffset), int64(noOffset)
+	for _, r := range l.damage.list().Ranges {
+		if from == noOffset {
+			from = r.From
+		} else if r.From > to {
+			break
+		}
+		to = r.To
+	}
+	if to = min(to, stored, l.HighWatermark()); to <= from {
+		return nil
+	}
+	if from < l.FirstStored() {
+		l.warnf("The files with offsets %d to %d were removed, and no other replica has them; the log now starts at offset %d", from, to-1, to)
+	}
+	_, err := l.AdvanceStartOffset(to, "no other replica has the damaged offsets")
+	return err
+}
+
+const causeNoSpace = damagelist.FileMissing + ", and is not fetched again while that would fill the disk"
+
+// waitsForSpace returns the offset below which nothing is fetched, because the missing first
+// segments of the log directory would take most of its free space and leave less than a tenth.
+func (dt *damageTracker) waitsForSpace() int64 {
+	l, r := dt.l, &dt.l.env.damage
+	end, own := dt.missingHead()
+	if own == 0 {
+		return 0
+	}
+	var all int64
+	r.mu.Lock()
+	for other := range r.logs {
+		if _, bytes := other.damage.missingHead(); other.parent == l.parent && other.Err() == nil {
+			all += bytes
+		}
+	}
+	r.mu.Unlock()
+	if total, usable, err := l.env.fs.Space(l.parent.Path); err != nil || usable-all >= min(total/10, all) {
+		return 0
+	}
+	for _, missing := range dt.list().Ranges {
+		if missing.From < end && missing.Cause != causeNoSpace {
+			missing.Cause, missing.Reported = causeNoSpace, true
+			dt.change(func(d *damagelist.List) { d.Add(missing) })
+			dt.reportFound(missing.Damage, "if it was deleted to free space, lower the topic's retention or delete these records")
+		}
+	}
+	return end
+}
