@@ -35,7 +35,12 @@ func TestVerifyPassesTheDirectoriesOfEachRelease(t *testing.T) {
 
 func TestTheScrubberAcceptsOldKafkaIndexesThatHoldBaseOffsets(t *testing.T) {
 	for _, name := range []string{"0.10.2.2-varied", "1.1.1-varied"} {
-		for _, l := range openFixture(t, unpack(t, name)).All() {
+		// Without background work, which would count the indexes that it builds for other logs.
+		dir := unpack(t, name)
+		m, err := load(withoutPeriodicJobs(ManagerConfig{Dirs: []string{dir}, FS: vfs.OS, Default: fixtureConfig(), TopicConfig: topicConfig}, fixtureClock(t, dir)))
+		require.NoError(t, err)
+		defer m.Close()
+		for _, l := range m.All() {
 			if l.TP().Topic == "format-v0" {
 				// Skip this topic: its time index has timestamps that its v0 messages lack, so the
 				// scrubber does rebuild it.

@@ -58,6 +58,14 @@ type badDisk struct {
 	mu   sync.Mutex
 	name string
 	at   int64
+	free int64 // of a volume of 1 MB; 0 for plenty
+}
+
+func (d *badDisk) Space(dir string) (total, usable int64, err error) {
+	if d.free > 0 {
+		return 1e6, d.free, nil
+	}
+	return d.CrashFS.Space(dir)
 }
 
 type badFile struct {
@@ -233,7 +241,7 @@ func (c *cluster) repair(rounds int) {
 				if req != nil {
 					resp, err := c.respond(id, req)
 					r.repairer.Respond(c.now, resp, err)
-				} else if sleep != 0 {
+				} else if sleep < 0 || sleep > time.Millisecond {
 					break
 				}
 			}
