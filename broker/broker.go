@@ -38,6 +38,7 @@ import (
 	"barnabas/broker/wire"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/engine/diskspace"
 	"barnabas/internal/engine/logends"
 	"barnabas/internal/engine/peerclient"
 	"barnabas/internal/engine/scrub"
@@ -93,6 +94,7 @@ type Broker struct {
 	disks          *vfs.Bounded
 	logs           *commitlog.Manager
 	dirMonitor     *logdirs.Monitor
+	space          *diskspace.Guard
 	dirGenerations *logdirs.Generations
 	logEnds        *logends.Table // nil without shared memory
 	removeLogEnds  func()

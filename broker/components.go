@@ -79,6 +79,7 @@ func (b *Broker) connectComponents() error {
 		Tiered:            b.configs.Tiered,
 		Remote:            remote,
 		OnReturn:          b.dirMonitor.RequestLeaderAndISR,
+		Space:             b.space,
 		LogEnds:           b.logEnds,
 		OnAlone:           b.dirGenerations.Request,
 		Movers:            b.logDirMovers,

@@ -38,6 +38,7 @@ func (b *Broker) openLogs(ctx context.Context) error {
 	defer b.disks.RetryReads(startReadPatience, func(err error) {
 		b.log.Warnf("Retrying for up to %s before the file counts as damaged: %v", startReadPatience, err)
 	})()
+	b.space = b.newSpaceGuard()
 	recorded, err := b.dirGenerations.Recorded(ctx)
 	if err != nil {
 		return err
@@ -64,6 +65,7 @@ func (b *Broker) openLogs(ctx context.Context) error {
 		BrokerEpoch:                   b.BrokerEpoch,
 		Now:                           time.Now,
 		Log:                           logging.Part(b.log, "log"),
+		DiskSpace:                     b.spaceForLogs(),
 		OnScrub:                       b.repairMetaProperties,
 		OnDirFailure:                  b.logDirFailed,
 		OnLocked:                      func(dirs []commitlog.DirInfo) { b.sessionFiles.ClosePreviousSession(ctx, dirs) },

@@ -37,6 +37,7 @@ func (b *Broker) newCollector() *measure.Collector {
 		ClientQuotas:          b.configs.ClientQuotas(),
 		IOThreads:             func() int { return int(b.configs.Values().Int("num.io.threads")) },
 		Logs:                  b.logs,
+		DirFull:               b.space.Full,
 		Scrubber:              b.scrubber,
 		Replicas:              b.replicas,
 		Fetchers:              b.fetchers,

@@ -40,6 +40,7 @@ func (b *Broker) Serve(controller Controller) {
 	b.followZooKeeper(controller)
 	b.gate.Handler = b.security.Authenticate(b.dispatcher)
 	b.dirMonitor.Start()
+	b.watchDiskSpace()
 	b.background.Go(b.runRepairs)
 	b.background.Go(func() { b.process.Run(b.ctx, b.dispatcher.TidyClients) })
 	b.background.Go(func() { measure.SampleEndOffsets(b.ctx, b.replicas) })

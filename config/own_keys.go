@@ -60,6 +60,14 @@ var ownKeys = []Key{
 		Doc: "File of web console users, one per line: name:viewer:password (read-only) or name:operator:password. A " +
 			"password may be a bcrypt hash, as `barnabas console hash-password` prints it. If empty, only a proxy can " +
 			"authenticate users. HTTP sends passwords unencrypted, so set barnabas.console.tls.cert for remote access."},
+	{Name: "barnabas.disk.min.free.bytes", Type: Long, Default: new("-1"), Valid: between(-1, 1<<50), Importance: Medium, Acted: true,
+		Doc: "A log directory with less free space refuses produce requests until twice as much is free, and stays online. " +
+			"-1 is 1 % of the volume, but between 1 MiB and 256 MiB, and at most 1/16. With 0 nothing is refused, and a full disk " +
+			"takes the directory offline."},
+	{Name: "barnabas.disk.reserve.bytes", Type: Long, Default: new("-1"), Valid: between(-1, 1<<50), Importance: Low, Acted: true,
+		Doc: "Disk space that the file .barnabas-reserve holds in each log directory. The broker deletes it when another program " +
+			"has filled the disk. -1 is 4 MiB and 8 KiB for each log, but at most the default of barnabas.disk.min.free.bytes; " +
+			"0 keeps no file."},
 	{Name: "barnabas.election.wait.ms", Type: Long, Default: new("300000"), Valid: between(-1, 31536000000), Importance: Medium, Acted: true,
 		Doc: "How long a partition waits for offline replicas if its online ISR members may have lost records, as after a " +
 			"power loss, and a majority of its replicas is online. The most complete online log then leads, and " +

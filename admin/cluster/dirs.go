@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/extension"
 )
 
 // Dir is a broker's log directory with its replicas, sorted by partition.
@@ -18,7 +19,9 @@ type Dir struct {
 	// Total and Usable are the size and the free bytes of the directory's volume. They are -1 for
 	// brokers before 3.3, which do not report them.
 	Total, Usable int64
-	Replicas      []DirReplica
+	// Full is set by Barnabas for an online directory that refuses produce requests for lack of space.
+	Full     bool
+	Replicas []DirReplica
 }
 
 // DirReplica is a replica's log in a directory.
@@ -56,7 +59,7 @@ func (c *Cluster) describeDirs(ctx context.Context, broker int32, req *kmsg.Desc
 func dirsOf(resp *kmsg.DescribeLogDirsResponse) []Dir {
 	var dirs []Dir
 	for _, d := range resp.Dirs {
-		dir := Dir{Path: d.Dir, Err: ErrorOf(d.ErrorCode, nil), Total: -1, Usable: -1}
+		dir := Dir{Path: d.Dir, Err: ErrorOf(d.ErrorCode, nil), Total: -1, Usable: -1, Full: extension.IsFull(&d)}
 		if resp.Version >= 4 {
 			dir.Total, dir.Usable = d.TotalBytes, d.UsableBytes
 		}

@@ -171,6 +171,9 @@ func dirFindings(s *cluster.Snapshot) (found []Finding) {
 			case diskFull(d):
 				f.Rule = "disk_full"
 				f.Summary = fmt.Sprintf("the disk of log directory %s of broker %d is full: %s left", d.Path, id, cluster.ByteCount(d.Usable))
+				if d.Full {
+					f.Summary += ", so it refuses produce requests"
+				}
 				f.Partitions = partitionsLargestFirst(d)
 				if len(f.Partitions) > 0 {
 					f.Summary += ". Its largest partitions are " + firstNamesAndRestCount(f.Partitions)

@@ -51,7 +51,7 @@ func TestFindingsLeadWithTheCauseAndNameTheirPartitions(t *testing.T) {
 		"one volume nearly full": {func(s *cluster.Snapshot, _ []cluster.Partition) {
 			s.Dirs[1] = append(s.Dirs[1], cluster.Dir{Path: "/e", Total: 100, Usable: 8, Replicas: []cluster.DirReplica{
 				{Partition: plan.Partition{Topic: "orders"}, Size: 1}, {Partition: plan.Partition{Topic: "orders", ID: 1}, Size: 9}}})
-		}, []string{"the disk of log directory /e of broker 1 is 92% full: a full disk takes all its replicas offline. " +
+		}, []string{"the disk of log directory /e of broker 1 is 92% full: a full disk stops the writes to its replicas. " +
 			"The largest partitions are orders-1, orders-0"}},
 		"skipped checks": {func(s *cluster.Snapshot, _ []cluster.Partition) {
 			s.Unread = []string{"topic configs: ZooKeeper is unavailable", "reassignments: ZooKeeper is unavailable"}

@@ -143,7 +143,7 @@ func (d doctor) fullDisks() []Finding {
 			}
 		}
 	}
-	f.Summary = firstNamesAndRestCount(disks) + ": a full disk takes all its replicas offline"
+	f.Summary = firstNamesAndRestCount(disks) + ": a full disk stops the writes to its replicas"
 	if len(f.Partitions) > 0 {
 		f.Summary += ". The largest partitions are " + firstNamesAndRestCount(f.Partitions)
 	}

@@ -216,9 +216,10 @@ func noControllerReason(s *cluster.Snapshot) string {
 	return ""
 }
 
-// diskFull tells whether a disk has no space for one more batch of the default maximum size.
+// diskFull tells whether a directory refuses produce requests, or its disk has no space for one more
+// batch of the default maximum size.
 func diskFull(d cluster.Dir) bool {
-	return d.Usable >= 0 && d.Usable < defaultMaxMessageBytes && d.Usable*100 < d.Total
+	return d.Full || d.Usable >= 0 && d.Usable < defaultMaxMessageBytes && d.Usable*100 < d.Total
 }
 
 const defaultMaxMessageBytes = 1<<20 + 12

@@ -55,8 +55,7 @@ func (d doctor) remedy(f Finding) []Finding {
 	case "data_loss", "possible_data_loss":
 		d.lossRemedy(&f)
 	case "disk_full":
-		f.Advice = "free space, grow the disk, or lower the retention of the largest topics"
-		f.Inspect = []string{d.command("disk", "--by", "topic")}
+		d.fullDiskRemedy(&f)
 	case "metadata_disagreement", "brokers_disagreement":
 		f.Advice = "a broker gets no UpdateMetadata from the controller: check both logs and its advertised.listeners, then restart it"
 	case "leaders_not_preferred":

@@ -86,6 +86,9 @@ func logDir(from *partition.LogDirDescription, wanted func(commitlog.TopicPartit
 		to.TotalBytes, to.UsableBytes = -1, -1
 		return to
 	}
+	if from.Full {
+		extension.MarkFull(&to)
+	}
 	parts := slices.DeleteFunc(slices.Clone(from.Partitions), func(p partition.LogDirPartition) bool { return !wanted(p.TP) })
 	slices.SortFunc(parts, func(a, b partition.LogDirPartition) int {
 		return cmp.Or(cmp.Compare(a.TP.Topic, b.TP.Topic), cmp.Compare(a.TP.Partition, b.TP.Partition))

@@ -329,7 +329,7 @@ func (l *Log) writeLocked(data []byte, entries []appendEntry, c *Config, origin 
 			return l.readError(err)
 		}
 	}
-	if c.Preallocate && pos == 0 && !s.reserved {
+	if c.Preallocate && pos == 0 && !s.reserved && l.env.requireSpace(l.parent, int64(c.SegmentBytes)) == nil {
 		if err := s.preallocateDiskSpace(int64(c.SegmentBytes)); err != nil {
 			return l.parent.Fail(err)
 		}

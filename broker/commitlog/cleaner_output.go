@@ -112,6 +112,9 @@ func (o *cleanOutput) flush() error {
 	if len(o.buf) == 0 {
 		return nil
 	}
+	if err := o.files.log.env.requireSpace(o.files.log.parent, int64(len(o.buf))); err != nil {
+		return err
+	}
 	if err := o.f.Append(o.buf); err != nil {
 		return err
 	}

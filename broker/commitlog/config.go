@@ -163,6 +163,8 @@ type ManagerConfig struct {
 	Now          func() time.Time
 	Log          *logrus.Entry
 	OnDirFailure func(dir string, err error) // called once for each directory that fails
+	// DiskSpace, if set, means that the caller stops appending before a disk is full (full_disk.go).
+	DiskSpace DiskSpace
 	// OnScrub, if set, lets ScrubCheckpoints check the data files that other packages own.
 	OnScrub func() error
 	// Called by Open once the directories are locked, before it reads them; may be nil.

@@ -14,6 +14,7 @@ import (
 // environment is what all logs of a manager share.
 type environment struct {
 	fs           vfs.FS
+	space        DiskSpace // may be nil
 	now          func() time.Time
 	log          *logrus.Entry
 	files        *filecache.Cache

@@ -20,6 +20,7 @@ type logDir struct {
 
 	taskQueues  taskQueues
 	quarantines dirQuarantines
+	freeing     bool // freeSpace has seen the directory full; used only by the scheduler
 
 	rolledSegmentFlushed atomic.Bool // a rolled segment was flushed since the last recovery point checkpoint
 	logRemoved           atomic.Bool // a log was deleted or marked as stray, and the checkpoints may list it
@@ -102,9 +103,10 @@ func (m *Manager) unlock() {
 	}
 }
 
-func (m *Manager) anyOnline() bool {
+// anyUsable reports whether a directory is online, or can be reopened once it has disk space.
+func (m *Manager) anyUsable() bool {
 	for _, d := range m.dirs {
-		if d.err() == nil {
+		if d.err() == nil || d.instance.Load().Full() {
 			return true
 		}
 	}

@@ -101,7 +101,8 @@ func (cfg *ManagerConfig) setDefaults() {
 
 // Open locks the directories, loads every log in them, recovers those that were not closed cleanly
 // and starts the background work. A directory that cannot be used is reported by Dirs and to
-// OnDirFailure; Open fails when none is left or when one partition has two logs.
+// OnDirFailure. Open fails if none is left that is online or only full, or if one partition has two
+// logs.
 func Open(cfg ManagerConfig) (*Manager, error) {
 	m, err := load(cfg)
 	if err == nil {
@@ -130,7 +131,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 	m.logsChangedLocked()
 	m.mu.prefer = map[TopicPartition]string{}
 	m.env = &environment{
-		fs: cfg.FS, now: cfg.Now, log: cfg.Log, files: files,
+		fs: cfg.FS, space: cfg.DiskSpace, now: cfg.Now, log: cfg.Log, files: files,
 		limits: record.Limits{MaxDecompressed: cfg.MaxDecompressed}, storedLimits: storedLimits(cfg.MaxDecompressed),
 		flushSoon: m.flushSoon, removeLater: m.removeLater, checkpointFlushed: m.checkpointFlushed,
 		ensureCheckpointed: m.ensureCheckpointed, checkpointLowered: m.checkpointLowered,
@@ -171,7 +172,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 		// ignored, because the background repair tries again.
 		_ = l.Contain()
 	}
-	if !m.anyOnline() {
+	if !m.anyUsable() {
 		m.unlock()
 		return nil, fmt.Errorf("all log directories are offline: %w", m.dirs[0].err())
 	}

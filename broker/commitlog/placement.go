@@ -10,7 +10,8 @@ import (
 // Choosing the log directory for a new log.
 
 // reserveDir picks the directory for a new log and counts the log in it: the preferred directory,
-// or else the one with the fewest logs. A future log never shares the current log's directory.
+// or else the one with the fewest logs, a full one last. A future log never shares the current log's
+// directory.
 func (m *Manager) reserveDir(tp TopicPartition, isFuture bool) (*logDir, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -44,7 +45,7 @@ func (m *Manager) chooseDirLocked(tp TopicPartition, isFuture bool) (*logDir, er
 		if isFuture && prefer != "" {
 			continue
 		}
-		if best == nil || d.logs < best.logs {
+		if best == nil || m.isBetterDir(d, best) {
 			best = d
 		}
 	}
@@ -52,6 +53,13 @@ func (m *Manager) chooseDirLocked(tp TopicPartition, isFuture bool) (*logDir, er
 		return nil, fmt.Errorf("%w: no log directory is online for %s", kerr.KafkaStorageError, tp)
 	}
 	return best, nil
+}
+
+func (m *Manager) isBetterDir(d, than *logDir) bool {
+	if full := m.env.isFull(d); full != m.env.isFull(than) {
+		return !full
+	}
+	return d.logs < than.logs
 }
 
 // PreferDir sets the directory in which the next log of tp is created. It returns the errors of

@@ -11,7 +11,8 @@ import (
 	"barnabas/broker/commitlog/internal/logdir"
 )
 
-// Bringing a full log directory back online (H46). Kafka needs a restart for that.
+// Bringing a log directory back online after a write has failed for lack of disk space (H46). Kafka
+// needs a restart for that. It is the last resort: see full_disk.go.
 //
 // The failure is not assumed to have been harmless. The directory's logs are closed permanently,
 // and the directory is opened as after a crash. Each log is recovered from its recovery point,
@@ -63,7 +64,11 @@ func (m *Manager) Reopen(dir string) error {
 	if m.isClosed() {
 		return fmt.Errorf("%w: the log manager is closed", kerr.KafkaStorageError)
 	}
-	if err := logdir.CheckFreeSpace(m.cfg.FS, d.path, int64(m.cfg.Default.SegmentBytes)); err != nil {
+	need := int64(m.cfg.Default.SegmentBytes)
+	if m.env.space != nil {
+		need = 0 // appends are refused while space is short, and retention needs the directory online
+	}
+	if err := logdir.CheckFreeSpace(m.cfg.FS, d.path, need); err != nil {
 		return old.ReopenFailed(err)
 	}
 	if err := m.closeFailedLogs(old); err != nil {

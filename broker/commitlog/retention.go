@@ -85,6 +85,8 @@ func (l *Log) expire(nowMs int64) (expiry, error) {
 		facts[i] = segmentRetentionInfo{next: l.EndOffset(), size: s.size.Load(), last: i == len(list)-1}
 		if !facts[i].last {
 			facts[i].next = list[i+1].base
+		} else if facts[i].size > 0 && l.env.isFull(l.parent) {
+			facts[i].last = false // no append will roll it, so DeleteRecords could not free it
 		}
 		if needTime := c.CleanupDelete && c.RetentionMs >= 0 && (i == 0 || nowMs-facts[i-1].time > c.RetentionMs); !needTime {
 			// Deletion stops at an earlier segment, so this one's timestamp need not be loaded.

@@ -109,14 +109,14 @@ func (rw *rewriter) rewrite(s segmentState, o rewriteOptions, source func(take f
 }
 
 // requireFreeSpace returns an error unless the disk has enough free space to write bytes more. A
-// repair must not fill the disk, which would take the log directory offline.
+// repair must not fill the disk, which would stop its appends.
 func (rw *rewriter) requireFreeSpace(bytes int64) error {
 	total, usable, err := rw.l.env.fs.Space(rw.l.parent.Path)
 	need := bytes + min(total/50, 1<<30) - usable
 	if err == nil && need > 0 && rw.l.parent.quarantines.trim(eviction.Repaired, need) < need {
 		return fmt.Errorf("a repair needs %d bytes and a reserve in %s: %w", bytes, rw.l.parent.Path, syscall.ENOSPC)
 	}
-	return nil
+	return rw.l.env.requireSpace(rw.l.parent, bytes)
 }
 
 func (rw *rewriter) swapRepaired(s segmentState, out *cleanOutput, o rewriteOptions, start int64) error {

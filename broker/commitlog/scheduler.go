@@ -33,18 +33,18 @@ func (m *Manager) removeLater(d *logDir, delayMs int64, paths []string) {
 	m.deletions.earliest = min(m.deletions.earliest, due)
 }
 
-// removeDue deletes the files that are due. A failure is only logged: it is no reason to take a log
-// directory offline (H45), and the next start retries.
+// removeDue deletes the files that are due, and all in a full directory. A failure is only logged: it
+// is no reason to take a log directory offline (H45), and the next start retries.
 func (m *Manager) removeDue(now time.Time) {
 	m.deletions.mu.Lock()
-	if now.UnixMilli() < m.deletions.earliest {
+	if now.UnixMilli() < m.deletions.earliest && !m.anyFull() {
 		m.deletions.mu.Unlock()
 		return
 	}
 	m.deletions.earliest = never
 	var due, later []deletion
 	for _, d := range m.deletions.waiting {
-		if d.dueMs <= now.UnixMilli() {
+		if d.dueMs <= now.UnixMilli() || m.env.isFull(d.dir) {
 			due = append(due, d)
 		} else {
 			later = append(later, d)
@@ -90,6 +90,7 @@ func (m *Manager) jobs(now time.Time) []*job {
 		{every: startCheckpointInterval, run: func(time.Time) { m.checkpointAfterRemovals() }},
 		{every: fileRemovalInterval, run: m.removeDue},
 		{every: quarantineSweepInterval, run: m.sweepQuarantines},
+		{every: fileRemovalInterval, run: m.freeSpace},
 		// Checkpoint the recovery point soon after a roll: above the checkpointed one, recovery may
 		// mistake damage for a torn write.
 		{every: max(m.cfg.CheckpointInterval/60, startCheckpointInterval), run: func(time.Time) { m.checkpointAfterRolls() }},

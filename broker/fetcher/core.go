@@ -2,11 +2,13 @@ package fetcher
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/internal/engine/diskspace"
 )
 
 // core is the state machine of one connection to one leader. It does no I/O: next returns the next
@@ -187,6 +189,10 @@ func (c *core) moveToEnd(p *followedPartition) {
 
 // maxBackoffDoublings is the maximum number of times that a delay doubles on consecutive errors.
 const maxBackoffDoublings = 6
+
+// fullDiskDoublings limits the delay while the disk is full. Each fetch is wasted then, but it brings
+// the log start offset, and the first after the disk is freed must come soon.
+const fullDiskDoublings = 2
 
 // delay keeps a partition out of requests for a while, after a request failed or the leader
 // returned an error for the partition. The first delay is short, because acks=all producers wait
@@ -371,6 +377,9 @@ func (c *core) recordOpResult(now time.Time, o *op, s partition.FollowerState, f
 	}
 	if err != nil {
 		p.resync = true
+		if errors.Is(err, diskspace.ErrFull) {
+			p.longDelays = min(p.longDelays, fullDiskDoublings)
+		}
 		c.delayLong(now, p)
 		return
 	}

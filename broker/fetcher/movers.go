@@ -11,6 +11,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/internal/engine/diskspace"
 )
 
 // MoversConfig configures Movers. Zero sizes and times take Kafka's defaults.
@@ -211,6 +212,8 @@ func (m *mover) step() (wait time.Duration, more bool) {
 	case errors.Is(err, kerr.KafkaStorageError):
 		log.WithError(err).Error("Stopped moving the replica to another log directory")
 		done = true
+	case errors.Is(err, diskspace.ErrFull): // a full disk is logged once
+		w.delayed = now.Add(m.cfg.Backoff)
 	case err != nil:
 		log.WithError(err).Warn("Error moving the replica to another log directory; retrying after a backoff")
 		w.delayed = now.Add(m.cfg.Backoff)

@@ -14,6 +14,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/internal/engine/diskspace"
 )
 
 // loop is the goroutine of one connection to one leader.
@@ -322,7 +323,7 @@ func (l *loop) applyOpsLocked(ops []op) {
 		case errors.Is(err, partition.ErrStale), offline, errors.Is(err, kerr.NotLeaderForPartition):
 			l.drop(o.part, err)
 			continue
-		case err != nil:
+		case err != nil && !errors.Is(err, diskspace.ErrFull): // a full disk is logged once
 			l.logFor(o.part.tp).WithError(err).Errorf("Cannot append to or truncate the log at offset %d; retrying", o.offset)
 		}
 		l.mu.core.recordOpResult(l.cfg.Now(), o, r.state, r.finished, err)

@@ -165,6 +165,8 @@ var (
 	DirectoryOffline = gauge("kafka_log_logmanager_logdirectoryoffline",
 		"1 if the log directory is offline.").
 		intGauge("kafka.log:type=LogManager,name=LogDirectoryOffline")
+	DirectoryFull = gauge("barnabas_log_directory_full",
+		"1 if the log directory refuses produce requests for lack of disk space.")
 	UncleanablePartition = gauge("kafka_log_logcleanermanager_uncleanable_partitions_count",
 		"Partitions whose compaction failed.").
 		intGauge("kafka.log:type=LogCleanerManager,name=uncleanable-partitions-count")

@@ -9,6 +9,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/purgatory"
 	"barnabas/broker/vfs"
+	"barnabas/internal/engine/diskspace"
 	"barnabas/internal/engine/logends"
 	"barnabas/internal/engine/senders"
 	"barnabas/internal/extension/logreport"
@@ -87,6 +88,9 @@ type Config struct {
 	// OnAlone, if set, is called when a leader becomes or ceases to be the only member of its ISR.
 	// It must not block. The broker must then call NextGeneration.
 	OnAlone func()
+
+	// Space, if set, refuses appends before a disk is full: see full_disk.go.
+	Space *diskspace.Guard
 
 	// LogEnds, if set, tells the next process where each log ended.
 	LogEnds *logends.Table
@@ -319,6 +323,7 @@ type LogDirDescription struct {
 	Err        error
 	Total      int64 // bytes of the volume; -1 if not known
 	Usable     int64
+	Full       bool // the directory is online, but refuses produce requests for lack of disk space
 	Partitions []LogDirPartition
 }
 

@@ -42,10 +42,15 @@ func (p *Partition) append(records []byte, req *ProduceRequest, v *commitlog.Ver
 		return kerr.NotEnoughReplicas
 	}
 
+	dir, size, err := p.admit(log, records, req.Origin)
+	if err != nil {
+		return err
+	}
 	a.info, err = log.AppendAsLeader(records, p.state.leaderEpoch, commitlog.AppendOptions{
 		Origin: req.Origin, RequireV2: req.Version >= 3,
 		Verification: v, RequireVerification: req.RequireVerification,
 	})
+	dir.Done(size)
 	if err != nil {
 		return err
 	}

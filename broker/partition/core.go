@@ -89,6 +89,8 @@ type remoteReplica struct {
 	// expansionRejected is set when the controller refused to add the follower to the ISR, as it
 	// does during a controlled shutdown. The first fetch after the backoff clears it.
 	expansionRejected bool
+
+	passedOverUntil time.Time // the follower does not join the ISR before; see passOver
 }
 
 // unknown is the position of a replica that has not fetched yet.

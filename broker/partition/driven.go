@@ -51,6 +51,7 @@ func (d Driven) ReviewISRs() {
 			p.retryISR()
 		}
 	}
+	d.leaveISRs()
 	d.releaseIfUncleanAllowed()
 	d.reportChangedDamage()
 }

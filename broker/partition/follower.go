@@ -6,6 +6,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/record"
+	"barnabas/internal/engine/diskspace"
 )
 
 // ErrStale is returned to a fetcher that uses an outdated leader epoch. The LeaderAndIsr request
@@ -113,14 +114,19 @@ func (p *Partition) appendFetched(f Fetched) (FollowerState, bool, error) {
 	if err := p.truncateUnverifiedLog(log, f); err != nil {
 		return p.stateOf(log), false, err
 	}
+	var refused error
 	if len(f.Records) > 0 {
 		if err := p.restartAtFetchedBatch(log, f); err != nil {
 			return p.stateOf(log), false, err
 		}
-		if _, err := log.AppendAsFollower(f.Records); err != nil {
+		switch err := p.appendFetchedIfSpace(log, f); {
+		case errors.Is(err, diskspace.ErrFull):
+			refused = err // the leader's log start offset still applies, and may free the disk
+		case err != nil:
 			return p.stateOf(log), false, err
+		default:
+			p.countReplicated(len(f.Records))
 		}
-		p.countReplicated(len(f.Records))
 		if p.state.flushesAsFollower() { // the next fetch offset acknowledges these records
 			if err := log.Flush(); err != nil {
 				return p.stateOf(log), false, err
@@ -144,7 +150,7 @@ func (p *Partition) appendFetched(f Fetched) (FollowerState, bool, error) {
 	if err := checkOffsets(log); err != nil {
 		return p.stateOf(log), moved, invariantError{err}
 	}
-	return p.stateOf(log), moved, nil
+	return p.stateOf(log), moved, refused
 }
 
 // truncateUnverifiedLog empties a follower's log in one case: the log ends at the leader's log

@@ -18,6 +18,7 @@ type pendingISR struct {
 	retryAt      time.Time // when to resend the change; zero while a response is awaited
 	tries        int
 	afterRestart bool // the shrink is due to a follower's restart, not its lag; used in log messages
+	passesOver   bool // the shrink is due to full disks; used in log messages
 
 	// rejected is set once the controller has rejected the change, while an earlier attempt may still
 	// reach it. withdrawing is set while the request to send is the withdrawal, not the change.
@@ -54,7 +55,7 @@ func (c *core) maybeExpand(now time.Time, i int) *ISRChange {
 	if c.inFlight != nil || now.Before(c.noExpandUntil) || slices.Contains(c.isr, r.id) || !c.mayJoinISR(r) {
 		return nil
 	}
-	if r.end.Offset < c.hw.Offset || r.end.Offset < c.epochStart {
+	if r.end.Offset < c.hw.Offset || r.end.Offset < c.epochStart || now.Before(r.passedOverUntil) {
 		return nil
 	}
 	return c.propose(append(slices.Clone(c.isr), r.id), r.id)

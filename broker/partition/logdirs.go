@@ -22,6 +22,7 @@ func (m *Manager) LogDirs() []LogDirDescription {
 			out[i].Err = kerr.KafkaStorageError
 			continue
 		}
+		out[i].Full = m.cfg.Space.Full(d.Path)
 		if total, usable, err := m.cfg.FS.Space(d.Path); err == nil {
 			out[i].Total, out[i].Usable = total, usable
 		}

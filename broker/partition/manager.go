@@ -98,6 +98,8 @@ type Manager struct {
 
 	damageReports damageReports
 
+	full fullReplicas
+
 	perDir map[string]*dirResources // by path; nil with a single log directory
 
 	stepPatience time.Duration
@@ -192,6 +194,7 @@ func (m *Manager) housekeep() {
 			m.shrinkISRs()
 		case <-retry.C:
 			m.retryISRs()
+			m.leaveISRs()
 			m.releaseIfUncleanAllowed()
 			m.reportChangedDamage()
 		case <-m.dirs.wake:

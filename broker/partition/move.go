@@ -224,7 +224,7 @@ func (p *Partition) copyChunk(maxBytes int) (future *commitlog.Log, copied int, 
 	if err != nil {
 		return nil, 0, 0, err
 	}
-	copied, err = future.CopyFrom(current, maxBytes)
+	copied, err = p.copyIfSpace(current, future, maxBytes)
 	p.role.flushed = min(p.role.flushed, future.Size())
 	return future, copied, future.Size() - p.role.flushed, err
 }
@@ -259,7 +259,7 @@ func (p *Partition) lockAndSwap(maxBytes int) (copied int, done bool, err error)
 		return 0, false, err
 	}
 	for range chunksAtSwap {
-		n, err := future.CopyFrom(current, maxBytes)
+		n, err := p.copyIfSpace(current, future, maxBytes)
 		copied += n
 		if err != nil {
 			return copied, false, err

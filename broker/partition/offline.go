@@ -30,6 +30,8 @@ type offlineReplica struct {
 	recovered bool  // the log is available again
 	endOffset int64 // log end offset when it went offline; None: not known
 
+	leavesISR bool // it comes back only outside the ISR, or as its last member; see full_disk.go
+
 	tiered bool // the topic has remote storage enabled; see tiered.go
 
 	incomplete   bool  // the replica may lack committed records; see refuseIncompleteLog
@@ -140,7 +142,7 @@ func (m *Manager) tryClearOffline(o *LeaderAndISRPartition, tp commitlog.TopicPa
 	// A leaderless replica may come back if the controller compares logs: the response reports any
 	// records that it may lack.
 	reports := o.controllerComparesLogs && o.Leader == None && (known.recovered || known.incomplete)
-	if !reports && (!known.recovered || o.assumesCompleteLog(m.cfg.BrokerID) && (o.Leader == m.cfg.BrokerID || !known.hasAllRecords(m.logs.Get(tp)))) {
+	if !reports && (!known.recovered || o.assumesCompleteLog(m.cfg.BrokerID) && (o.Leader == m.cfg.BrokerID || known.leavesISR || !known.hasAllRecords(m.logs.Get(tp)))) {
 		return false
 	}
 	m.dropLocked(tp)

@@ -91,6 +91,8 @@ func (c *core) describeChange(serial int64) string {
 	for _, id := range c.isr {
 		switch {
 		case slices.Contains(want, id):
+		case f.passesOver:
+			causes = append(causes, fmt.Sprintf("broker %d has no disk space to take over from this full leader", id))
 		case f.afterRestart:
 			causes = append(causes, fmt.Sprintf("broker %d restarted and may lack committed records", id))
 		case findRemote(c.remotes, id) < 0:

@@ -15,23 +15,35 @@ import (
 // Disk is a file system for one test that can fail like a real one. A power cut loses unsynced
 // data.
 type Disk struct {
-	Dir   string // where it is mounted
-	image string
-	t     testing.TB
+	Dir     string // where it is mounted
+	image   string
+	options string // for mount
+	t       testing.TB
 }
 
 // NewDisk mounts an ext4 file system of the given size. Without root and a loop device the test is
 // skipped.
 func NewDisk(t testing.TB, bytes int64) *Disk {
 	t.Helper()
-	mkfs := Program(t, "mkfs.ext4")
+	// The mount options keep the file system from syncing periodically.
+	return newDisk(t, bytes, "loop,errors=remount-ro,commit="+strconv.Itoa(int(patience.Seconds())), "mkfs.ext4", "-F")
+}
+
+// NewXFSDisk is NewDisk for xfs, which needs at least 300 MiB.
+func NewXFSDisk(t testing.TB, bytes int64) *Disk {
+	t.Helper()
+	return newDisk(t, bytes, "loop", "mkfs.xfs", "-f")
+}
+
+func newDisk(t testing.TB, bytes int64, options, mkfs, force string) *Disk {
+	t.Helper()
+	mkfs = Program(t, mkfs)
 	home := t.TempDir()
-	d := &Disk{Dir: filepath.Join(home, "disk"), image: filepath.Join(home, "image"), t: t}
+	d := &Disk{Dir: filepath.Join(home, "disk"), image: filepath.Join(home, "image"), options: options, t: t}
 	for _, err := range []error{os.Mkdir(d.Dir, 0o755), os.WriteFile(d.image, nil, 0o600), os.Truncate(d.image, bytes)} {
 		d.must(err)
 	}
-	d.run(mkfs, "-q", "-F", d.image)
-	// The mount options keep the file system from syncing periodically.
+	d.run(mkfs, "-q", force, d.image)
 	if out, err := d.mount().CombinedOutput(); err != nil {
 		Unsupported(t, "needs a machine that mounts a file system of its own: %v: %s", err, out)
 	}
@@ -88,7 +100,7 @@ func (d *Disk) Restore() {
 }
 
 func (d *Disk) mount() *exec.Cmd {
-	return exec.Command("mount", "-o", "loop,errors=remount-ro,commit="+strconv.Itoa(int(patience.Seconds())), d.image, d.Dir)
+	return exec.Command("mount", "-o", d.options, d.image, d.Dir)
 }
 
 func (d *Disk) run(name string, args ...string) {

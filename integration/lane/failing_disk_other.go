@@ -13,6 +13,9 @@ func NewDisk(t testing.TB, _ int64) *Disk {
 	return nil
 }
 
+// NewXFSDisk skips the test, because it needs Linux.
+func NewXFSDisk(t testing.TB, bytes int64) *Disk { return NewDisk(t, bytes) }
+
 func (*Disk) Sync()         {}
 func (*Disk) CutPower()     {}
 func (*Disk) TurnReadOnly() {}

@@ -15,6 +15,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/controller"
+	"barnabas/internal/engine/diskspace"
 	"barnabas/internal/engine/logends"
 	"barnabas/internal/engine/repair"
 	"barnabas/internal/engine/senders"
@@ -36,6 +37,8 @@ type broker struct {
 
 	logs         *commitlog.Driven
 	logEnds      *logends.Table
+	space        *diskspace.Guard
+	awaitedPeers int // the responses that resignFullLeaders waits for
 	replicas     partition.Driven
 	fetchers     map[int32]*follower // the broker's fetchers, by the id of their leader
 	sessions     *api.DrivenSessions // the fetch session cache, created by fetchSessions
@@ -84,11 +87,12 @@ func newBroker(n *node) *broker {
 	if s.tiers != nil {
 		retentionCheck = tierInterval
 	}
+	b.space = b.newSpaceGuard()
 	logs, err := commitlog.OpenDriven(commitlog.ManagerConfig{
 		Dirs: []string{dataDir}, FS: &brokerFS{FS: s.bugInjector.wrapDisk(n.disk), b: b}, Default: s.topicConfig(offsetsTopic), TopicConfig: s.topicConfig, RetentionCheck: retentionCheck,
 		// With a shorter expiration, a clock jump of a year would expire all producers.
 		ProducerIDExpiration: 10 * 365 * 24 * time.Hour,
-		CheckpointInterval:   10 * time.Second, Now: n.clock, Log: s.logger(n), OnDirFailure: b.dirFailed,
+		CheckpointInterval:   10 * time.Second, Now: n.clock, Log: s.logger(n), OnDirFailure: b.dirFailed, DiskSpace: b.space,
 	}, s.wallClock())
 	if err != nil {
 		s.check(false, "I17: node %d does not recover: %v", n.id, err)
@@ -106,7 +110,7 @@ func newBroker(n *node) *broker {
 	}
 	b.replicas = partition.NewDriven(partition.Config{
 		BrokerID: n.id, ReplicaLagTimeMax: lagMax, Flush: policy, FS: n.disk, Log: s.logger(n), Now: s.wallClock, OnRoles: b.onRolesChanged, OnReturn: n.notifyLogDirEvent,
-		OnAlone: b.scheduleDirGeneration, Remote: remote, LogEnds: b.logEnds,
+		OnAlone: b.scheduleDirGeneration, Remote: remote, LogEnds: b.logEnds, Space: b.space,
 	}, logs.Manager, b.isr, (*brokerFetchers)(b))
 	b.initDirGeneration()
 	b.repairer = b.newRepairer()
@@ -434,12 +438,14 @@ func (b *broker) onRolesChanged(roles []partition.Role) {
 func (n *node) tick() {
 	n.later(n.s.w.between(tickEvery/2, tickEvery), n.tick)
 	b := n.broker
+	b.space.Dir(dataDir).Check()
 	if b.logs == nil || b.failed {
 		return
 	}
 	b.logs.Work(n.s.wallClock())
 	if b.epoch != 0 {
 		b.replicas.ReviewISRs()
+		b.resignFullLeaders()
 	}
 	b.coordinators.tick()
 	if b.tiering != nil {

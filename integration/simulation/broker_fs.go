@@ -93,6 +93,9 @@ func (f *brokerFile) Sync() error {
 }
 
 func (f *brokerFile) Append(p ...[]byte) error {
+	if err := f.disk.b.n.takeSpace(f.path, p); err != nil {
+		return err
+	}
 	err := f.File.Append(p...)
 	if err == nil {
 		f.disk.b.n.noteAppend(f.path, p)

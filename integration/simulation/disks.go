@@ -146,15 +146,23 @@ func (s *Sim) breakDisk(n *node) restriction {
 	return permitted
 }
 
-// fillDisk fills a node's disk for a while. The broker keeps running with its replicas offline
-// until there is space again.
+// fillDisk fills a node's disk, or all disks, for a while. Either the free space runs low, or writes
+// fail without a warning, as with a quota, and the replicas are offline until there is space again.
 func (s *Sim) fillDisk(n *node) restriction {
 	if r := s.restrictionOnDiskFault(n); r != permitted {
 		return r
 	}
 	s.Done.DiskErrors++
-	s.w.tracef("node %d: its disk is about to be full", n.id)
 	left, long := s.w.rand.IntN(20), s.w.between(500*time.Millisecond, maxDiskFault)
+	if left%2 == 0 && !n.volume.limited {
+		for _, o := range s.nodes {
+			if o == n || left%3 == 0 && !o.volume.limited {
+				s.runLowOnSpace(o, long)
+			}
+		}
+		return permitted
+	}
+	s.w.tracef("node %d: its disk is about to be full", n.id)
 	n.diskFailsUntil = s.w.now + maxDiskFault + time.Millisecond
 	n.failDisk(fillDisk, []vfs.OpKind{vfs.OpWrite, vfs.OpCreate}, left, syscall.ENOSPC, long)
 	return permitted

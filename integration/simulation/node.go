@@ -46,7 +46,8 @@ type node struct {
 	// requestSeq numbers the controller requests that the node has sent, across restarts.
 	requestSeq int
 	// disk keeps its content when the process ends.
-	disk *vfs.CrashFS
+	disk   *vfs.CrashFS
+	volume volume
 	// undoneOps is how many of the last disk operations a crash comes before; see mayDieSince.
 	undoneOps int
 	// logEnds is the host's shared memory, or nil if the next process does not find the last one's.

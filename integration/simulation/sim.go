@@ -75,6 +75,7 @@ type Tally struct {
 	Late, RefusedAsLate, HungReads, HungRoleChanges, ServedThroughCuts                            int
 	Isolated, Flips, Unclean, Ended, FilesLost, LastCopiesLost, Outsiders, FilesDamaged, Repaired int
 	Damaged, PowerCuts, DiskErrors, Reopened, ClockJumps, Leads, Committed, Acked, Read           int
+	LowOnSpace, ResignedFull                                                                      int
 	Uploads, RemoteDeletions, Orphans, RemoteStarts, Downloads                                    int
 	Cleanings, Interrupted, Expired, KeysCompared, LaggedTooLong                                  int
 	ReadErrors, StoppedDamaged, EndedAtDamage, DamagedTwice, DamagedInReassignment                int

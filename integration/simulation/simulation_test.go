@@ -230,6 +230,8 @@ func (t *Tally) add(o Tally) {
 	t.PowerCuts += o.PowerCuts
 	t.DiskErrors += o.DiskErrors
 	t.Reopened += o.Reopened
+	t.LowOnSpace += o.LowOnSpace
+	t.ResignedFull += o.ResignedFull
 	t.ClockJumps += o.ClockJumps
 	t.Leads += o.Leads
 	t.Committed += o.Committed

@@ -31,6 +31,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Broker {{ $labels.instance }} has an offline log directory."
+      - alert: BarnabasDiskFull
+        expr: barnabas_log_directory_full > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Broker {{ $labels.instance }} refuses produce requests because a disk is full."
       - alert: BarnabasBrokerFenced
         expr: max by (job, cause) (barnabas_fenced_brokers) > 0
         for: 1m

@@ -56,6 +56,18 @@ tests:
         exp_alerts:
           - exp_labels: {job: "kafka", instance: "b1", severity: "critical"}
             exp_annotations: {summary: "Broker b1 leads partitions that reject acks=all."}
+  - name: BarnabasDiskFull
+    interval: 1m
+    input_series:
+      - series: 'barnabas_log_directory_full{job="kafka",instance="b1"}'
+        values: 0x29 1x40
+    alert_rule_test:
+      - {eval_time: 29m, alertname: BarnabasDiskFull}
+      - eval_time: 50m
+        alertname: BarnabasDiskFull
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "critical"}
+            exp_annotations: {summary: "Broker b1 refuses produce requests because a disk is full."}
   - name: KafkaOfflineLogDirectory
     interval: 1m
     input_series:

@@ -15,8 +15,8 @@ import (
 )
 
 // When a log directory fails, its replicas go offline and the controller is notified, as in Kafka
-// (KIP-112). A directory that was only full is reopened when disk space is freed, and the
-// controller is notified again (hazard H46).
+// (KIP-112). A full disk rarely gets that far (internal/engine/diskspace). If it does, the directory
+// is reopened when disk space is freed, and the controller is notified again (hazard H46).
 //
 // Like Kafka, a broker shuts down when all its log directories have failed, unless one is only
 // full. A supervisor would just restart it on the full disk, and while it waits it still serves

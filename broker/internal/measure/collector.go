@@ -38,6 +38,7 @@ type Sources struct {
 	IOThreads        func() int // num.io.threads, a dynamic config
 
 	Logs     *commitlog.Manager
+	DirFull  func(dir string) bool
 	Scrubber *scrub.Scrubber
 	Replicas *partition.Manager
 	Fetchers *fetcher.Manager

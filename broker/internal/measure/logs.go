@@ -44,6 +44,7 @@ func (c *Collector) measureDirectories(s *metrics.Scrape) {
 		at := s.With(metrics.Label{Name: "logDirectory", Value: d.Path})
 		at.Set(&metrics.DirectoryOffline, boolValue(d.Err != nil))
 		at.Set(&metrics.QuarantineBytes, float64(d.Quarantine.Bytes))
+		at.Set(&metrics.DirectoryFull, boolValue(d.Full || c.src.DirFull(d.Path)))
 		at.Set(&metrics.UncleanablePartition, float64(uncleanable[d.Path]))
 		at.Set(&metrics.UncleanableBytes, float64(uncleanableBytes[d.Path]))
 		if d.Err != nil {

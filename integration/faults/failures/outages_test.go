@@ -217,7 +217,7 @@ func diskFailures() []failure {
 		extraCheck: func(w *testCluster) { w.runUntil(0, contains("log directories offline: 1"), "broker list") },
 		repair:     removeDir,
 	}, {
-		// The directory goes offline as soon as the broker tries to write to it.
+		// A write may fail before the broker notices the filler, which takes the directory offline for a moment.
 		name: "disk full", rule: "disk_full|failed_log_dirs", mentions: "logs of broker 2", exit: exitUnhealthy,
 		induce: func(w *testCluster) {
 			disk := lane.SmallDisk(w, 8<<20)

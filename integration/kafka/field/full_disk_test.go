@@ -17,12 +17,14 @@ import (
 	"barnabas/integration/cluster"
 	"barnabas/integration/history"
 	"barnabas/integration/lane"
+	"barnabas/internal/engine/diskspace"
+	"barnabas/internal/extension"
 	"barnabas/zkstate/zktest"
 )
 
 // H46, BR-073 (see docs/design/hazards.md): a broker's disk fills up. Appends fail with a storage
-// error, and other brokers take over as leaders. Once there is space, the broker rejoins the ISRs
-// without a restart. It has every acknowledged record, even in unreplicated partitions.
+// error, and other brokers take over as leaders. Unreplicated partitions can still be read. Once there
+// is space, the broker rejoins the ISRs without a restart, and has every acknowledged record.
 func TestABrokerRecoversFromAFullDisk(t *testing.T) {
 	for name, prepare := range map[string]func(t *testing.T) *fullDisk{
 		"the only directory": func(t *testing.T) *fullDisk { return newFullDisk(t, cluster.Barnabas, false) },
@@ -110,6 +112,12 @@ func (w *fullDisk) play() {
 	}
 
 	lane.Fill(t, w.filler)
+	if !exists(filepath.Join(w.dir, diskspace.ReserveFile)) {
+		// The broker may have deleted its reserve of 1 MiB so early that the filler took it too.
+		info, err := os.Stat(w.filler)
+		require.NoError(t, err)
+		require.NoError(t, os.Truncate(w.filler, info.Size()-1<<20))
+	}
 	cluster.Eventually(t, patience, func() bool {
 		refused := produceRaw(direct, 9, "alone", alone, -1, w.batch(acked).encode(t))
 		if refused.ErrorCode == 0 {
@@ -121,14 +129,17 @@ func (w *fullDisk) play() {
 	cluster.Eventually(t, patience, func() bool {
 		return w.leaders("shared") == strings.Repeat(" 2", w.sharedReplicasOnDisk())+strings.Repeat(" 1", sharedPartitions-w.sharedReplicasOnDisk())
 	}, "others lead what was on the disk")
-	cluster.Eventually(t, patience, func() bool { return strings.Contains(w.leaders("alone"), " -1") }, "the unreplicated partition has no leader")
+	// The filler may be faster than the broker's check. The directory then comes back by its reserve.
+	cluster.Eventually(t, patience, func() bool { return extension.IsFull(new(w.describeDir())) }, "the directory is online and full")
+	w.c.WaitWhole(t, "alone", 2, 1)
+	w.requireUnreplicatedIntact(alone, acked)
 	load.Progress(t, 200, "without the disk")
 	require.Equal(t, kerr.KafkaStorageError.Code, produceRaw(direct, 9, "alone", alone, -1, w.batch(acked).encode(t)).ErrorCode)
-	assert.NotEqual(t, int16(0), w.describeDir().ErrorCode)
 
 	require.NoError(t, os.Remove(w.filler))
 	w.c.WaitWhole(t, "shared", sharedPartitions, 3)
 	w.c.WaitWhole(t, "alone", 2, 1)
+	cluster.Eventually(t, patience, func() bool { return !extension.IsFull(new(w.describeDir())) }, "the directory has space")
 	require.Zero(t, w.describeDir().ErrorCode)
 	require.Equal(t, pid, b.PID())
 	require.True(t, b.Running(), "it was not started again")

@@ -103,6 +103,10 @@ func newDirCluster(t *testing.T, program cluster.Program, fault dirFault) *dirCl
 		w.bad = filepath.Join(fault.makeFileSystem(t), "bad")
 	}
 	settings := map[string]string{"log.segment.bytes": "131072", "replica.lag.time.max.ms": "3000", "zookeeper.session.timeout.ms": "3000", "auto.leader.rebalance.enable": "false"}
+	if fault.name == "full" {
+		// Only a write that fails takes a full directory offline. full_disk_test.go has the defaults.
+		settings["barnabas.disk.min.free.bytes"], settings["barnabas.disk.reserve.bytes"] = "0", "0"
+	}
 	w.c = cluster.StartProgram(t, program, zk.Addr(), 2, settings, func(id int) map[string]string {
 		if id == 1 {
 			return map[string]string{"log.dirs": w.good + "," + w.bad}

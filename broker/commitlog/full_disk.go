@@ -1,0 +1,71 @@
+package commitlog
+
+import (
+	"fmt"
+	"slices"
+	"syscall"
+	"time"
+)
+
+// A directory whose disk is nearly full stays online, since its owner stops appending in time
+// (ManagerConfig.DiskSpace). The manager then frees space without the usual delays.
+
+// DiskSpace is the owner's account of the log directories' free space.
+type DiskSpace interface {
+	// Full reports whether the owner refuses appends to a directory. It must not block.
+	Full(dir string) bool
+	// Shortfall returns how many bytes must be freed before the owner appends again.
+	Shortfall(dir string) int64
+	// Fits reports whether a compaction or repair may write size bytes more.
+	Fits(dir string, size int64) bool
+}
+
+// isFull reports whether a directory refuses appends, or is offline, for lack of disk space.
+func (e *environment) isFull(d *logDir) bool {
+	return d.Full() || e.space != nil && e.space.Full(d.Path)
+}
+
+// freeSpace applies retention if a directory is full, and trims its quarantine if nothing else is
+// left to delete. removeDue deletes the segments in its next run, which leaves reads time to end.
+func (m *Manager) freeSpace(now time.Time) {
+	var full []*logDir
+	for _, managed := range m.dirs {
+		d := managed.instance.Load()
+		was := d.freeing
+		if d.freeing = m.env.isFull(d); d.freeing {
+			full = append(full, d)
+		}
+		if d.freeing && !was {
+			for _, l := range m.logsIn(d) {
+				l.queueForAllTasks() // their active segments may be deletable now
+			}
+		}
+	}
+	if len(full) > 0 {
+		m.applyRetention(now)
+	}
+	for _, d := range full {
+		if m.env.space != nil && !m.deletions.waitIn(d) {
+			m.trimQuarantine(d, m.env.space.Shortfall(d.Path))
+		}
+	}
+}
+
+func (ds *deletions) waitIn(d *logDir) bool {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	return slices.ContainsFunc(ds.waiting, func(w deletion) bool { return w.dir == d })
+}
+
+func (m *Manager) anyFull() bool {
+	return slices.ContainsFunc(m.dirs, func(d *managedDir) bool { return m.env.isFull(d.instance.Load()) })
+}
+
+// requireSpace returns ENOSPC if a compaction or repair that writes size bytes more would make the
+// directory refuse appends.
+func (e *environment) requireSpace(d *logDir, size int64) error {
+	if e.space != nil && !e.space.Fits(d.Path, size) {
+		return fmt.Errorf("%d bytes more would fill %s: %w", size, d.Path, syscall.ENOSPC)
+	}
+	return nil
+}

@@ -1,0 +1,72 @@
+package partition
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/commitlog"
+	"barnabas/broker/vfs"
+	"barnabas/internal/engine/diskspace"
+)
+
+// lowOnSpace is a volume of 64 GiB with the given number of bytes free.
+type lowOnSpace struct {
+	vfs.FS
+	free int64
+}
+
+func (v lowOnSpace) Space(string) (total, usable int64, err error) { return 64 << 30, v.free, nil }
+
+func (w *world) leaveFree(bytes int64) {
+	w.m.cfg.Space = diskspace.New(diskspace.Config{
+		Limits: diskspace.Limits{MinFree: 100 << 20}, FS: lowOnSpace{w.fs, bytes}, Dirs: []string{w.dir}, Log: quiet(),
+	})
+}
+
+func TestH46AFullLeaderResignsOnlyForAFollowerWithSpaceAndAllRecords(t *testing.T) {
+	w, all := newWorld(t), []int32{1, 2, 3}
+	w.lead(all, all)
+	require.NoError(t, w.produceAndWait(1, batch(5, 100)).Err)
+	w.leaveFree(90 << 20)
+	require.ErrorIs(t, w.produceAndWait(1, batch(5, 100)).Err, kerr.KafkaStorageError)
+	require.Equal(t, map[int32][]commitlog.TopicPartition{2: {topicA}, 3: {topicA}}, w.m.FullLeaders())
+	p := w.m.lookup(topicA)
+	thirdHasSpace := map[int32]diskspace.Peer{3: diskspace.PeerOf(&kmsg.DescribeLogDirsResponse{Dirs: []kmsg.DescribeLogDirsResponseDir{{
+		Topics: []kmsg.DescribeLogDirsResponseDirTopic{{Topic: "a", Partitions: make([]kmsg.DescribeLogDirsResponseDirTopicPartition, 1)}},
+	}}})}
+
+	w.m.ResignFullLeaders(thirdHasSpace)
+	require.Equal(t, all, p.Status().ISR, "broker 3 lacks records that were acknowledged")
+	w.fetchAsFollower(2, 5)
+	w.fetchAsFollower(3, 5)
+	w.m.ResignFullLeaders(nil)
+	require.False(t, w.m.awaitsLeaderAndISR(topicA), "all are full")
+
+	w.m.ResignFullLeaders(thirdHasSpace)
+	require.Eventually(t, func() bool { return slices.Equal([]int32{1, 3}, p.Status().ISR) }, time.Minute, time.Millisecond,
+		"the controller would elect broker 2")
+	w.m.ResignFullLeaders(thirdHasSpace)
+	require.True(t, w.m.awaitsLeaderAndISR(topicA))
+}
+
+func TestH46AFullFollowerAppliesTheLogStartOffsetAndLeavesTheISR(t *testing.T) {
+	w, both := newWorld(t), []int32{1, 2}
+	w.follow(both)
+	p := w.m.lookup(topicA)
+	w.leaveFree(90 << 20)
+	_, err := p.AppendFetched(Fetched{LeaderEpoch: w.epoch, Records: batch(5, 100)})
+	require.NoError(t, err, "replication outlasts produce requests")
+
+	w.leaveFree(70 << 20)
+	s, err := p.AppendFetched(Fetched{LeaderEpoch: w.epoch, Offset: 5, Records: batch(5, 100), HighWatermark: 5, LogStartOffset: 3})
+	require.ErrorIs(t, err, diskspace.ErrFull)
+	require.Equal(t, [3]int64{3, 5, 5}, [3]int64{s.Start, s.HighWatermark, s.End})
+	require.Eventually(t, func() bool { return w.m.awaitsLeaderAndISR(topicA) }, time.Minute, time.Millisecond)
+	require.ErrorIs(t, w.apply(w.partitionState(2, both, both))[0].Err, kerr.KafkaStorageError)
+	require.NoError(t, w.apply(w.partitionState(2, both, []int32{2}))[0].Err)
+}
