@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog/internal/damagelist"
+	"barnabas/broker/commitlog/internal/invariants"
 	"barnabas/broker/commitlog/internal/producerstate"
 )
 
@@ -54,7 +55,7 @@ type damageState struct {
 	belowStart atomic.Bool
 
 	// mu guards the fields below and changes of list. No other lock is taken while it is held.
-	mu                sync.Mutex
+	mu                invariants.Mutex[invariants.Damage]
 	suspects          map[int64]bool
 	foundIntactMs     map[int64]int64 // by base offset: when a suspected segment was last found intact, in ms
 	epochsNeedRebuild bool            // the leader epoch cache has to be rebuilt

@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"path/filepath"
 	"sort"
-	"sync"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/invariants"
 	"barnabas/broker/commitlog/internal/producerstate"
 	"barnabas/broker/record"
 )
@@ -17,9 +17,9 @@ import (
 // Log is the log of one partition. Appends, truncations and rolls are serialized; reads take no
 // lock.
 //
-// Lock order: rewriter.mu, flushMu, mu, segment.mu, offsetsMu. mu is held while an append writes.
-// Of the last four, only flushMu is held across an fsync, except when a log is emptied or closed, or a
-// transaction index is replaced.
+// Package invariants has the lock order, and checks it under its build tag. mu is held while an
+// append writes. flushMu is held across an fsync; mu only when a log is truncated, emptied or closed,
+// or a transaction index is replaced.
 //
 // An append publishes its results in an order that keeps lock-free reads consistent: first the
 // bytes, then the segment's size, then the log end offset. It publishes the first unstable offset
@@ -89,12 +89,12 @@ type Log struct {
 
 	// offsetsMu serializes changes of the start offset and high watermark, and decreases of the end
 	// offset.
-	offsetsMu sync.Mutex
+	offsetsMu invariants.Mutex[invariants.Offsets]
 
-	flushMu sync.Mutex
+	flushMu invariants.Mutex[invariants.Flush]
 
 	mu struct {
-		sync.Mutex
+		invariants.Mutex[invariants.Log]
 		producers producerstate.State
 		snapshots []int64 // offsets of the producer snapshot files, in order
 		unsynced  []int64 // offsets of the snapshots that are not synced yet

@@ -2,9 +2,9 @@ package commitlog
 
 import (
 	"errors"
-	"sync"
 	"sync/atomic"
 
+	"barnabas/broker/commitlog/internal/invariants"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/vfs"
 )
@@ -35,7 +35,7 @@ type managedDir struct {
 	// Close, even while the directory is offline.
 	lock       vfs.Lock
 	flusher    flusher
-	checkpoint sync.Mutex // held while checkpoints are written
+	checkpoint invariants.Mutex[invariants.Checkpoint] // held while checkpoints are written
 	written    map[string]writtenFile
 
 	replicaState []byte // the replica state file as last written; guarded by checkpoint

@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"syscall"
 
 	"barnabas/broker/commitlog/internal/compaction"
 	"barnabas/broker/commitlog/internal/eviction"
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/invariants"
 	"barnabas/broker/commitlog/internal/logdir"
 )
 
@@ -19,8 +19,8 @@ import (
 // rewriter replaces sealed segments of a log with new copies, for the cleaner and for repairs.
 type rewriter struct {
 	l     *Log
-	mu    sync.Mutex   // held while segments are rewritten
-	swaps atomic.Int64 // counts the replacements, so that a concurrent read notices one
+	mu    invariants.Mutex[invariants.Rewriter] // held while segments are rewritten
+	swaps atomic.Int64                          // counts the replacements, so that a concurrent read notices one
 
 	// The failed examinations of segments with read errors, by base offset; guarded by mu.
 	readErrors map[int64]failures

@@ -7,11 +7,11 @@ import (
 	"io/fs"
 	"math"
 	"os"
-	"sync"
 	"sync/atomic"
 
 	"barnabas/broker/commitlog/internal/filecache"
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/invariants"
 	"barnabas/broker/commitlog/internal/segmentindex"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
@@ -52,7 +52,7 @@ type segment struct {
 	jitter   int64 // subtracted from segment.ms to spread rolls (segment.jitter.ms), in ms
 
 	mu struct {
-		sync.Mutex
+		invariants.Mutex[invariants.Segment]
 		timesChecked bool  // the time index has been read once and found to be in order
 		lastOffset   int64 // last offset in the offset index; base-1 if it is empty
 		lastTime     int64 // last timestamp in the time index; -1 if it is empty

@@ -2,14 +2,16 @@ package commitlog
 
 import (
 	"errors"
+	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"sort"
-	"sync"
 
 	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/filecache"
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/invariants"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/recovery"
 	"barnabas/broker/commitlog/internal/segmentlist"
@@ -30,7 +32,7 @@ import (
 // segmentFile keeps the file "segments" of one log.
 type segmentFile struct {
 	l  *Log
-	mu sync.Mutex // held while the file is written; taken after Log.mu
+	mu invariants.Mutex[invariants.SegmentList] // held while the file is written
 	// entries is the content of the file, unless outdated is set.
 	entries  segmentlist.List
 	outdated bool
@@ -111,10 +113,32 @@ func (sf *segmentFile) update() error {
 		err = errors.Join(sf.appendTo(fileformat.SegmentListMarkers[0], nil), sf.appendTo(fileformat.SegmentListMarkers[1], nil))
 		sf.marked = err == nil
 	}
+	if invariants.Enabled && err == nil {
+		sf.checkAgainstDirectoryLocked()
+	}
 	if logdir.IsResourceShortage(err) {
 		return nil // the next update lists the segments
 	}
 	return l.fail(err)
+}
+
+// checkAgainstDirectoryLocked panics if the next start would find a listed segment missing or
+// changed, although this process has removed or changed its file. Tests damage files too, so a file
+// counts only if the log's own state agrees with it.
+func (sf *segmentFile) checkAgainstDirectoryLocked() {
+	l := sf.l
+	list := l.segmentList()
+	for _, e := range sf.entries {
+		s := list[floorSegmentIndex(list, e.Base)]
+		if e.End <= l.LocalStartOffset() || l.damage.state.Load() != nil && (l.NeedsRepair() || !l.damage.list().Empty()) {
+			continue
+		}
+		info, err := l.env.fs.Stat(l.segmentPath(e.Base, fileformat.LogSuffix))
+		differs := errors.Is(err, fs.ErrNotExist) && s.base != e.Base || err == nil && info.Size() != e.Size && s.size.Load() != e.Size
+		if e.Size > 0 && differs || s.base == e.Base && s == list[len(list)-1] {
+			panic(fmt.Sprintf("%s does not have the listed segment %+v", l.Dir(), e))
+		}
+	}
 }
 
 // maxDeletedEntries keeps a log with few segments from replacing the file at each roll.

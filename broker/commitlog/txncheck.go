@@ -6,10 +6,10 @@ import (
 	"io/fs"
 	"slices"
 	"sort"
-	"sync"
 	"sync/atomic"
 
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/invariants"
 	"barnabas/broker/record"
 )
 
@@ -113,7 +113,7 @@ type txnCheck struct {
 	// the later ones itself.
 	below atomic.Int64
 
-	mu    sync.Mutex // taken before Log.mu
+	mu    invariants.Mutex[invariants.TxnCheck]
 	scans []*txnScan // least recently used first
 }
 
