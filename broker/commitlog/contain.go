@@ -185,7 +185,9 @@ func (in inspector) scanOpenSegment(s segmentState, audit *indexAudit) (x *exami
 	_ = s.loadIndexes() // errors are ignored: the index only helps to find batches after damage
 	r := &tolerantReader{pace: in.l.rewriter.stopIfClosed, strict: !s.unreadable && !s.loading}
 	release = func() {}
-	if file, err := s.open(); err == nil {
+	if fault == damagelist.FileMissing && s.base <= in.l.FirstStored() && !s.active && !in.l.tiered() && !in.l.damage.hasSpaceFor(s.size) {
+		r.f = nil // it was deleted to free space, so it is not restored from the open file
+	} else if file, err := s.open(); err == nil {
 		r.f, release = file, s.file.Release
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, err
@@ -297,7 +299,7 @@ func (in inspector) rewriteWithoutDamage(x *examinedSegment) error {
 	if err := l.damage.save(); err != nil {
 		return err
 	}
-	if err := l.rewriter.rewrite(x.segmentState, rewriteOptions{keep: true, keepIn: filepath.Dir(kept)}, x.eachGood); err != nil {
+	if err := l.rewriter.rewrite(x.segmentState, rewriteOptions{empty: len(x.good) == 0 && x.fault == damagelist.FileMissing, keep: true, keepIn: filepath.Dir(kept)}, x.eachGood); err != nil {
 		return err
 	}
 	if end > 0 {

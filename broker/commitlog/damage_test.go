@@ -262,7 +262,7 @@ func refillFrom(t testing.TB, l, other *Log) {
 			require.NoError(t, err)
 			got.Range.Release()
 			if r.NeedsReplacement(data) {
-				replaceFrom(t, r, other)
+				replaceFrom(t, r, other, data)
 				break
 			}
 			gapEnd, err := r.Add(2, data)
@@ -277,8 +277,8 @@ func refillFrom(t testing.TB, l, other *Log) {
 	}
 }
 
-func replaceFrom(t testing.TB, r *Refill, other *Log) {
-	c, err := r.Replace(false)
+func replaceFrom(t testing.TB, r *Refill, other *Log, records []byte) {
+	c, err := r.Replace(records, false)
 	require.NoError(t, err)
 	defer c.Close()
 	copyFrom(t, c, other)

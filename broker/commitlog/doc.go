@@ -17,15 +17,17 @@
 //
 // # Where things are
 //
-// This package has everything that takes a log's locks. Start with log.go and append.go.
+// This package has everything that takes a log's locks. Start with log.go and append.go. Log appends,
+// reads, rolls and truncates. Its other jobs are types of their own: loader, segmentFile,
+// damageTracker, inspector, rewriter, quarantine and localTier.
 //
 //	state       log.go, offsets.go, epochs.go, producers.go, segment*.go, txnindex.go
 //	writing     append*.go, roll.go (roll and flush), truncate.go, retention.go
 //	reading     read*.go, timelookup.go, scanner.go
-//	startup     load*.go, recover*.go, gaps.go
+//	startup     load*.go, recover*.go, gaps.go, segment_list.go
 //	compaction  cleaner.go (threads), cleaner_pass.go, cleaner_output.go, swap.go
 //	damage      damage.go (overview), examine.go, contain.go, refill*.go, scrub.go, verify*.go,
-//	            read_errors.go, quarantine*.go
+//	            read_errors.go, quarantine*.go, replacement.go, damage_gaps.go, missing_head.go
 //	tiering     tiered.go (overview), tiered_upload.go, tiered_restart.go, tiered_lookup.go
 //	manager     manager.go, log_dirs.go, offset_files.go (checkpoints), scheduler.go,
 //	            future_log.go (moves between directories), reopen.go (full disks), close.go
@@ -38,6 +40,8 @@
 //	producerstate  sequence numbers, transactions and producer snapshots
 //	compaction     the cleaner's decisions, offset map and record filter
 //	recovery       what to do with the files that a crash left
+//	segmentlist    the list of sealed segments, and its comparison with the files
+//	invariants     the lock order, checked under the build tag of that name
 //	damagelist     the damaged offset ranges of a log, and their file
 //	eviction       which files leave the quarantine
 //	logdir         a log directory's lock, clean shutdown marker, free space and failure

@@ -60,7 +60,7 @@ func TestH46AFullDirectoryFreesSpaceWithoutDelay(t *testing.T) {
 			require.NoError(t, remedy(m, l))
 			require.Greater(t, usedAfterThreeSeconds(), int64(400_000))
 			full["/a"] = true
-			require.Less(t, usedAfterThreeSeconds(), int64(1000))
+			require.Less(t, usedAfterThreeSeconds(), int64(10_000), "not one batch is left")
 		})
 	}
 }

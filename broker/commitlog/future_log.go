@@ -196,10 +196,13 @@ func (f futureCopy) copyState() error {
 	epochs, _ := old.epochs.load().TruncateStart(l.StartOffset())
 	l.setEpochs(epochs, true)
 	l.mu.Unlock()
+	for _, gap := range old.damage.list().Unverified {
+		l.damage.markUnverified(gap)
+	}
 	if err := l.syncCreation(); err != nil {
 		return err
 	}
-	if err := l.Flush(); err != nil {
+	if err := errors.Join(l.damage.save(), l.Flush()); err != nil {
 		return err
 	}
 	// This log is about to be the only copy. Checkpoint its recovery point, so that recovery does

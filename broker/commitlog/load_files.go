@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"io"
 	"os"
 	"slices"
@@ -37,6 +38,14 @@ func (ld *loader) arrangeFiles() (recovery.FilePlan, error) {
 	plan.Expired = expired
 	if len(plan.Remove) == 0 && len(plan.Swaps) == 0 {
 		return plan, nil
+	}
+	// Incomplete .swap files go first: without the .cleaned files they would count as complete.
+	for _, name := range plan.Remove {
+		if strings.HasSuffix(name, fileformat.SwapSuffix) {
+			if err := errors.Join(l.env.fs.Remove(l.files.PathOf(name)), l.env.fs.SyncDir(l.Dir())); err != nil {
+				return plan, err
+			}
+		}
 	}
 	for _, name := range plan.Remove {
 		if err := logdir.RemoveIfExists(l.env.fs, l.files.PathOf(name)); err != nil {

@@ -24,17 +24,15 @@ func (dt *damageTracker) missingHead() (end, bytes int64) {
 	return end, bytes
 }
 
-// StartAfterDamage advances the log start offset over the damaged offsets below stored, the lowest
-// offset that another replica has. Without other replicas, stored is FirstStored.
+// StartAfterDamage advances the log start offset over damaged first offsets, at most up to stored,
+// the lowest offset that another replica has. Without other replicas, stored is FirstStored.
 func (l *Log) StartAfterDamage(stored int64) error {
-	from, to := int64(noOffset), int64(noOffset)
+	from := l.StartOffset()
+	to := from
 	for _, r := range l.damage.list().Ranges {
-		if from == noOffset {
-			from = r.From
-		} else if r.From > to {
-			break
+		if r.From <= to {
+			to = max(to, r.To)
 		}
-		to = r.To
 	}
 	if to = min(to, stored, l.HighWatermark()); to <= from {
 		return nil
@@ -48,8 +46,15 @@ func (l *Log) StartAfterDamage(stored int64) error {
 
 const causeNoSpace = damagelist.FileMissing + ", and is not fetched again while that would fill the disk"
 
+// hasSpaceFor reports whether restoring first segments leaves half of the free space, or a tenth of
+// the volume.
+func (dt *damageTracker) hasSpaceFor(bytes int64) bool {
+	total, usable, err := dt.l.env.fs.Space(dt.l.parent.Path)
+	return err != nil || usable-bytes >= min(total/10, bytes)
+}
+
 // waitsForSpace returns the offset below which nothing is fetched, because the missing first
-// segments of the log directory would take most of its free space and leave less than a tenth.
+// segments of the log directory do not fit.
 func (dt *damageTracker) waitsForSpace() int64 {
 	l, r := dt.l, &dt.l.env.damage
 	end, own := dt.missingHead()
@@ -64,7 +69,7 @@ func (dt *damageTracker) waitsForSpace() int64 {
 		}
 	}
 	r.mu.Unlock()
-	if total, usable, err := l.env.fs.Space(l.parent.Path); err != nil || usable-all >= min(total/10, all) {
+	if dt.hasSpaceFor(all) {
 		return 0
 	}
 	for _, missing := range dt.list().Ranges {

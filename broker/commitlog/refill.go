@@ -39,6 +39,15 @@ type refillPart struct {
 	records bool // the other replica had batches in this part
 }
 
+// isContinuedBy reports whether two parts can be joined. Those that stay listed must agree in all
+// that the damage list knows of them, such as their file in the quarantine.
+func (part refillPart) isContinuedBy(next refillPart) bool {
+	joined := part.Range
+	joined.From, joined.To = next.From, next.To
+	return part.To == next.From && part.result == next.result && part.broker == next.broker && part.Kind == next.Kind &&
+		(part.result != refillFailed || joined == next.Range)
+}
+
 type refillResult int8
 
 const (
@@ -94,8 +103,7 @@ func (r *Refill) Wanted() (from, to int64, ok bool) {
 func (r *Refill) advance(upTo int64, result refillResult, broker int32, records bool) {
 	part := refillPart{r.todo[0], result, broker, records}
 	part.To = min(part.To, upTo)
-	if n := len(r.outcome); n > 0 && r.outcome[n-1].To == part.From && r.outcome[n-1].result == result &&
-		r.outcome[n-1].broker == broker && r.outcome[n-1].Kind == part.Kind && r.outcome[n-1].NoCopy == part.NoCopy {
+	if n := len(r.outcome); n > 0 && r.outcome[n-1].isContinuedBy(part) {
 		r.outcome[n-1].To, r.outcome[n-1].records = part.To, records || r.outcome[n-1].records
 	} else {
 		r.outcome = append(r.outcome, part)

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -41,10 +42,18 @@ const replacementSuffix = ".copy" + fileformat.TemporarySuffix
 // maxReplacementSegments bounds the open files of a copy.
 const maxReplacementSegments = 256
 
-// Replace begins the replacement of the log. If the other replica is damaged too, partial lets the
-// copy take this log's records where the other one cannot be read.
-func (r *Refill) Replace(partial bool) (*Replacement, error) {
+// Replace begins the replacement of the log by the replica that has returned records for the Wanted
+// range. If that replica is damaged too, partial lets the copy take this log's records where the
+// other one cannot be read.
+func (r *Refill) Replace(records []byte, partial bool) (*Replacement, error) {
 	l := r.l
+	first, _, err := nextEntry(records, 0)
+	if err == nil && first.base < l.EndOffset() {
+		err = (&Replacement{l: l, ranges: r.todo}).checkEpoch(first)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrBadCopy, err)
+	}
 	if err := l.rewriter.requireFreeSpace(l.Size()); err != nil {
 		return nil, err
 	}
@@ -77,7 +86,26 @@ func (r *Refill) NeedsReplacement(records []byte) bool {
 	want := r.todo[0]
 	first, _, err := nextEntry(records, 0)
 	// What is only suspected is harmless if the other replica has the same gap or batch.
-	return err == nil && r.isCompactedAt(want.From) && (want.Presumed || want.Kind == damagelist.Gap && first.base < want.To)
+	if err != nil || !r.isCompactedAt(want.From) || !want.Presumed && (want.Kind != damagelist.Gap || first.base >= want.To) {
+		return false
+	}
+	// Without space for a copy, a range that neither replica has compacted is patched.
+	return r.l.rewriter.requireFreeSpace(r.l.Size()) == nil || want.From < r.l.cleanerCheckpoint.Load() || want.Kind == damagelist.Mismatch ||
+		hasOffsetGaps(records, want.From, want.To)
+}
+
+func hasOffsetGaps(records []byte, from, to int64) bool {
+	for from < to {
+		w, rest, err := nextEntry(records, 0)
+		if err != nil {
+			break
+		}
+		if w.base > from || int64(w.count()) <= w.last-w.base {
+			return true
+		}
+		from, records = w.last+1, rest
+	}
+	return false
 }
 
 func (r *Refill) isCompactedAt(offset int64) bool {
@@ -139,7 +167,7 @@ func (c *Replacement) Add(records []byte) error {
 		}
 		return c.merge(own, nil)
 	}
-	err := c.eachOwn(next, func(e fileformat.Entry, own []byte) error {
+	err := c.eachOwn(c.next, next, func(e fileformat.Entry, own []byte) error {
 		if c.isDamaged(e) {
 			return nil
 		}
@@ -161,12 +189,17 @@ func (c *Replacement) isDamaged(e fileformat.Entry) bool {
 	return slices.ContainsFunc(c.ranges, func(r damagelist.Range) bool { return r.From <= e.Last && e.Base < r.To })
 }
 
-// checkFits rejects a batch from a replica whose log has diverged. The leader epoch cache of a
-// compacted log may begin an epoch too late, so the batch may also have the following epoch.
+// checkFits rejects a batch from a replica whose log has diverged.
 func (c *Replacement) checkFits(w appendEntry, next int64) error {
 	if w.last < next || w.last >= c.end || w.batch != nil && w.base < next && next > c.start {
 		return fmt.Errorf("a batch has offsets %d to %d", w.base, w.last)
 	}
+	return c.checkEpoch(w)
+}
+
+// checkEpoch compares a batch with the leader epoch cache. In a compacted log the cache may begin an
+// epoch too late, so the batch may also have the following one.
+func (c *Replacement) checkEpoch(w appendEntry) error {
 	if w.batch == nil {
 		return nil
 	}
@@ -192,17 +225,43 @@ func (c *Replacement) checkFits(w appendEntry, next int64) error {
 // merge adds what is kept of this log's and the other replica's version of an entry. Either may be
 // nil.
 func (c *Replacement) merge(own, theirs []byte) error {
-	kept, err := theirs, error(nil)
-	if own != nil || !c.mayLack(entryOf(theirs)) {
-		kept, err = c.merger.Merge(own, theirs)
+	if own == nil && c.mayLack(entryOf(theirs)) {
+		return c.write(entryOf(theirs), theirs)
 	}
+	var damage *damagelist.Range // the first one after own
+	if own != nil {
+		damage = (&damagelist.List{Ranges: c.ranges}).First(entryOf(own).Last, never)
+	}
+	kept, err := c.merger.Merge(own, theirs, damage == nil)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrBadCopy, err)
+	}
+	if b := record.Batch(kept); damage != nil && !bytes.Equal(kept, theirs) && entryOf(own).Header != nil && b.IsTransactional() && !b.IsControl() {
+		// Without its marker, a tombstone of an aborted transaction would be committed by the next one.
+		ended, err := c.hasMarker(b, damage.From)
+		if err != nil {
+			return err
+		}
+		if !ended {
+			kept = theirs
+		}
 	}
 	if kept == nil {
 		return nil
 	}
 	return c.write(entryOf(kept), kept)
+}
+
+// hasMarker reports whether this log has the marker of b's transaction below offset upTo.
+func (c *Replacement) hasMarker(b record.Batch, upTo int64) (found bool, _ error) {
+	err := c.eachOwn(b.NextOffset(), upTo, func(e fileformat.Entry, whole []byte) error {
+		if other := record.Batch(whole); e.Header != nil && other.IsControl() && other.ProducerID() == b.ProducerID() {
+			found = true
+			return io.EOF
+		}
+		return nil
+	})
+	return found, err
 }
 
 // mayLack reports whether damage, rather than compaction, may be why this log has no such entry.
@@ -216,7 +275,7 @@ func (c *Replacement) mayLack(e fileformat.Entry) bool {
 func (c *Replacement) Leave(upTo int64) error {
 	c.left = append(c.left, OffsetRange{From: c.next, To: upTo})
 	next := upTo
-	err := c.eachOwn(upTo, func(e fileformat.Entry, own []byte) error {
+	err := c.eachOwn(c.next, upTo, func(e fileformat.Entry, own []byte) error {
 		next = max(next, e.Last+1)
 		return c.write(e, own)
 	})
@@ -224,29 +283,31 @@ func (c *Replacement) Leave(upTo int64) error {
 	return c.failed(err)
 }
 
-// eachOwn passes this log's entries from offset next on to take, as long as they begin below upTo.
-func (c *Replacement) eachOwn(upTo int64, take func(fileformat.Entry, []byte) error) error {
+// eachOwn passes this log's entries from offset from on to take, as long as they begin below upTo.
+func (c *Replacement) eachOwn(from, upTo int64, take func(fileformat.Entry, []byte) error) error {
 	list := c.l.segmentList()
-	for i := floorSegmentIndex(list, c.next); i+1 < len(list) && list[i].base < upTo; i++ {
+	for i := floorSegmentIndex(list, from); i+1 < len(list) && list[i].base < upTo; i++ {
 		s := list[i]
 		f, err := s.open()
 		if err != nil {
 			return err
 		}
-		pos, err := s.lookup(f, c.next)
+		pos, err := s.lookup(f, from)
 		if err == nil {
 			sc := s.validatingScanner(newScanner(f, pos, s.size.Load(), checkWindow), list[i+1].base)
 			err = sc.each(func(e fileformat.Entry, whole []byte) error {
 				if e.Base >= upTo {
 					return io.EOF
 				}
-				if e.Last < c.next {
+				if e.Last < from {
 					return nil
 				}
 				return take(e, whole)
 			})
 		}
-		if s.file.Release(); err != nil && err != io.EOF {
+		if s.file.Release(); err == io.EOF {
+			break
+		} else if err != nil {
 			return err
 		}
 	}
@@ -301,6 +362,9 @@ func (c *Replacement) Commit(broker int32) error {
 	for _, gap := range c.left {
 		incomplete = incomplete || repaired.First(gap.From, gap.To) != nil
 		repaired.Remove(gap.From, gap.To)
+	}
+	if len(repaired.Ranges) == 0 {
+		return fmt.Errorf("%w: it has none of the damaged offsets", ErrBadCopy)
 	}
 	if incomplete && l.hasTransactions() {
 		// The transaction indexes of the copy were derived without the batches that are still missing.

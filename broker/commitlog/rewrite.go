@@ -27,6 +27,7 @@ type rewriter struct {
 }
 
 type rewriteOptions struct {
+	empty  bool   // the new segment has no batches, and so needs no space
 	keep   bool   // move the old file to the quarantine directory instead of deleting it
 	keepIn string // the name of its directory there; "" for a new one
 	below  int64  // how many offsets below the segment's base the first batch may start
@@ -36,7 +37,7 @@ type rewriteOptions struct {
 // rewrite replaces a segment by the entries that source gives. The caller holds rewriter.mu.
 func (rw *rewriter) rewrite(s segmentState, o rewriteOptions, source func(take func(fileformat.Entry, []byte) error) error) error {
 	l := rw.l
-	if err := rw.requireFreeSpace(s.size); err != nil {
+	if err := rw.requireFreeSpace(s.size); err != nil && !o.empty {
 		return err
 	}
 	aborted, _ := s.abortedList() // a corrupt .txnindex is rebuilt later, by txncheck.go

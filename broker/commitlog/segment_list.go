@@ -67,6 +67,9 @@ func (sf *segmentFile) forget(from, to int64) error {
 
 func (sf *segmentFile) replaceLocked(entries segmentlist.List) error {
 	err := logdir.ReplaceFile(sf.l.env.fs, sf.l.Dir(), fileformat.SegmentListFile, entries.Encode())
+	if logdir.IsResourceShortage(err) { // an empty list needs no space
+		entries, err = nil, errors.Join(logdir.RemoveIfExists(sf.l.env.fs, sf.l.files.PathOf(fileformat.SegmentListFile)), sf.l.env.fs.SyncDir(sf.l.Dir()))
+	}
 	sf.entries, sf.outdated = entries, err != nil
 	return err
 }
@@ -200,7 +203,8 @@ func (sf *segmentFile) survey(limit int) (more bool, _ error) {
 			sf.adopt(s, end, bound)
 		}
 	}
-	return more, sf.update()
+	err := sf.update()
+	return more && err == nil, err
 }
 
 // adopt takes end for the end of an unlisted segment. Compaction may have made the gap after it, so

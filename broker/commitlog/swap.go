@@ -161,24 +161,25 @@ func (sw *swap) complete() error {
 	// overlook the loss of the new segment. So these do not wait for file.delete.delay.ms.
 	left := slices.DeleteFunc(sw.deleted, func(path string) bool { return logdir.RemoveIfExists(sw.l.env.fs, path) == nil })
 	sw.l.env.removeLater(sw.l.parent, 0, left)
-	for _, names := range [][]string{
-		{fileformat.LogSuffix}, {fileformat.IndexSuffix, fileformat.TimeIndexSuffix, fileformat.TxnIndexSuffix},
-	} {
-		err := sw.locked(func() error {
-			for _, s := range sw.out.done {
-				for _, suffix := range names {
+	rename := func(segments []*segment, suffixes []string) error {
+		return sw.thenSync(sw.locked(func() error {
+			for _, s := range segments {
+				for _, suffix := range suffixes {
 					if err := renameSegmentFile(&sw.l.files, s.base, suffix, fileformat.SwapSuffix, ""); err != nil {
 						return err
 					}
 				}
 			}
 			return nil
-		})
-		if err = sw.thenSync(err); err != nil {
+		}))
+	}
+	// One by one, oldest first: a start would remove a segment between two remaining .swap files.
+	for i := range sw.out.done {
+		if err := rename(sw.out.done[i:i+1], fileformat.SegmentSuffixes[:1]); err != nil {
 			return err
 		}
 	}
-	return nil
+	return rename(sw.out.done, fileformat.SegmentSuffixes[1:])
 }
 
 func (sw *swap) thenSync(err error) error {

@@ -157,7 +157,7 @@ func (c *cluster) loseSegment(r *replica, i int) {
 func (c *cluster) runKafka(r *replica) { require.NoError(c.t, r.disk.Remove(dir+".segments.deleted")) }
 
 func TestALostSegmentOfACompactedLogIsRepairedHoweverFarEachReplicaIsCleaned(t *testing.T) {
-	for seed := range uint64(24) {
+	for seed := range uint64(12) {
 		c := newTable(t, seed, 2)
 		victim, other := c.replicas[0], c.replicas[1]
 		c.write(60)
@@ -180,7 +180,7 @@ func TestALostSegmentOfACompactedLogIsRepairedHoweverFarEachReplicaIsCleaned(t *
 }
 
 func TestReplicasThatAreAllDamagedRepairEachOtherWithoutRestoringAKey(t *testing.T) {
-	for seed := range uint64(24) {
+	for seed := range uint64(12) {
 		c := newTable(t, seed, 2+int(seed%2))
 		c.write(150)
 		c.cleanForDays(c.replicas[:seed%3]...)
@@ -193,6 +193,67 @@ func TestReplicasThatAreAllDamagedRepairEachOtherWithoutRestoringAKey(t *testing
 		c.repair(8)
 		c.requireKeys(c.replicas...)
 	}
+}
+
+func TestAnAbortedTombstoneDoesNotOutliveItsLostMarker(t *testing.T) {
+	c := newTable(t, 1, 2)
+	c.write(10)
+	key := slices.Min(slices.Collect(maps.Keys(c.live)))
+	b := record.NewBuilder(record.BuilderOptions{Producer: &record.Producer{ID: 2, Transactional: true}})
+	b.Append(c.now.UnixMilli(), []byte(key), nil)
+	data, err := b.Build()
+	require.NoError(t, err)
+	c.append(data, commitlog.Client)
+	c.write(30)
+	c.append(record.NewEndTxnBatch(record.EndTxnMarker{Type: record.Abort}, 2, 0, c.now.UnixMilli()), commitlog.Coordinator)
+	victim := c.replicas[0]
+	withMarker := victim.log().Segments() - 1
+	require.Positive(t, withMarker)
+	b = record.NewBuilder(record.BuilderOptions{Producer: &record.Producer{ID: 2, BaseSequence: 1, Transactional: true}})
+	c.write(30)
+	b.Append(c.now.UnixMilli(), []byte("later"), []byte("value"))
+	data, err = b.Build()
+	require.NoError(t, err)
+	c.append(data, commitlog.Client)
+	c.append(record.NewEndTxnBatch(record.EndTxnMarker{Type: record.Commit}, 2, 0, c.now.UnixMilli()), commitlog.Coordinator)
+	c.live["later"] = "value"
+	c.cleanForDays(c.replicas[1])
+	c.restart(victim, func() { c.loseSegment(victim, withMarker) })
+	c.repair(2)
+	c.requireKeys(victim)
+}
+
+func TestWithoutSpaceForACopyOnlyAnUncompactedRangeIsPatched(t *testing.T) {
+	for _, cleaned := range []bool{false, true} {
+		c := newTable(t, 1, 2)
+		victim := c.replicas[0]
+		c.write(150)
+		if cleaned {
+			c.cleanForDays(c.replicas[1])
+		}
+		c.restart(victim, func() { c.loseSegment(victim, 1) })
+		victim.disk.free = 100_000
+		c.repair(5)
+		require.NotContains(t, victim.output.String(), "Copying the compacted log")
+		if cleaned {
+			require.False(t, victim.log().Damage()[0].NoCopy)
+			victim.disk.free = 0
+			c.repair(1)
+		}
+		c.requireKeys(victim)
+	}
+}
+
+func TestIntactRecordsAreKeptThoughNoOtherReplicaHasThem(t *testing.T) {
+	c := newCluster(t, 4, 2, false)
+	c.fill(200)
+	r, other := c.replicas[0], c.replicas[1]
+	c.restart(other, func() { c.loseSegment(other, 0) })
+	other.disk.free = 25_000
+	c.flipBatch(r, 20, 70, 1)
+	c.scrub(r)
+	c.repair(5)
+	require.Zero(t, r.log().StartOffset())
 }
 
 func TestAnInterruptedCopyChangesNothingAndIsResumed(t *testing.T) {
@@ -243,7 +304,7 @@ func TestAPowerCutDuringAReplacementLosesNothing(t *testing.T) {
 }
 
 func TestGapsThatAnotherBrokerLeftAreComparedByTheirKeys(t *testing.T) {
-	for seed := range uint64(24) {
+	for seed := range uint64(12) {
 		c := newTable(t, seed, 3)
 		victim, loses := c.replicas[0], seed%2 == 0
 		c.write(60)

@@ -18,16 +18,18 @@ import (
 type comparer struct {
 	queue   []commitlog.GapCheck
 	current *comparison
+	// Comparisons that wait for silent replicas. The others are not read again.
+	waiting map[*commitlog.Log]*comparison
 	due     time.Time // of the next round
 	rounds  int       // in a row that left logs unsettled
 }
 
 // comparison is that of one log.
 type comparison struct {
-	check   commitlog.GapCheck
-	lost    []commitlog.OffsetRange // by all replicas that were compared
-	unasked []int32                 // the first one is being compared
-	silent  bool
+	check            commitlog.GapCheck
+	lost             []commitlog.OffsetRange // by all replicas that were compared
+	unasked          []int32                 // the first one is being compared
+	compared, silent []int32
 
 	keys      *liveKeys
 	next      int64
@@ -49,7 +51,9 @@ func (r *Repairer) stepComparison(now time.Time) (int32, kmsg.Request, time.Dura
 		c := q.current
 		switch {
 		case len(c.lost) == 0 || len(c.unasked) == 0:
-			if q.current = nil; len(c.lost) == 0 || !c.silent {
+			if q.current = nil; len(c.lost) > 0 && len(c.silent) > 0 {
+				q.waiting[c.check.Log] = c
+			} else {
 				q.rounds = 0
 				_ = c.check.Settle(c.lost) // an error has taken the log directory offline
 				if len(c.lost) > 0 {
@@ -79,7 +83,15 @@ func (r *Repairer) beginComparison(now time.Time) (sleep time.Duration, ok bool)
 			if now.Before(q.due) {
 				return q.due.Sub(now), false
 			}
-			if q.queue = r.cfg.Logs.GapChecks(); len(q.queue) == 0 {
+			q.queue = r.cfg.Logs.GapChecks()
+			known := q.waiting
+			q.waiting = map[*commitlog.Log]*comparison{}
+			for _, check := range q.queue {
+				if c := known[check.Log]; c != nil && slices.Equal(c.check.Gaps, check.Gaps) {
+					q.waiting[check.Log] = c
+				}
+			}
+			if len(q.queue) == 0 {
 				q.rounds = 0
 				return -1, false
 			}
@@ -92,6 +104,10 @@ func (r *Repairer) beginComparison(now time.Time) (sleep time.Duration, ok bool)
 			c := &comparison{check: check, unasked: slices.DeleteFunc(slices.Clone(replicas), func(id int32) bool { return id == r.cfg.BrokerID })}
 			if len(c.unasked) > 0 {
 				c.lost = check.Gaps
+			}
+			if earlier := q.waiting[check.Log]; earlier != nil && slices.ContainsFunc(c.unasked, earlier.wasSilent) {
+				c.lost, c.compared = earlier.lost, earlier.compared
+				c.unasked = slices.DeleteFunc(c.unasked, func(id int32) bool { return slices.Contains(c.compared, id) })
 			}
 			q.current = c
 			return 0, true
@@ -152,10 +168,14 @@ func (c *comparison) readOwn() bool {
 // endReplica ends the comparison with one replica. Unless it was compared, it shows nothing.
 func (c *comparison) endReplica(compared bool) {
 	if compared {
-		c.lost = c.keys.lost(c.check.Log.StartOffset())
+		c.lost, c.compared = c.keys.lost(c.check.Log.StartOffset()), append(c.compared, c.unasked[0])
+	} else {
+		c.silent = append(c.silent, c.unasked[0])
 	}
-	c.unasked, c.keys, c.silent = c.unasked[1:], nil, c.silent || !compared
+	c.unasked, c.keys = c.unasked[1:], nil
 }
+
+func (c *comparison) wasSilent(id int32) bool { return slices.Contains(c.silent, id) }
 
 // eachRecord passes the records at or after from to take, and returns the offset after the last
 // whole batch.

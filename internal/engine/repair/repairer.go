@@ -57,12 +57,13 @@ type Repairer struct {
 
 // schedule is when a log is tried again.
 type schedule struct {
-	due      time.Time
-	attempts int
-	damage   []commitlog.Damage // after the last attempt
-	lastErr  string             // logged once
-	copy     *replacement
-	notWhole []int32 // the replicas from which a copy has failed, the latest last
+	due       time.Time
+	attempts  int
+	damage    []commitlog.Damage // after the last attempt
+	lastErr   string             // logged once
+	copy      *replacement
+	notWhole  []int32   // the replicas from which a copy has failed, the latest last
+	copyAfter time.Time // no second copy from one of those begins earlier
 }
 
 // attempt is one pass over a log's ranges.
@@ -144,7 +145,7 @@ func (r *Repairer) contain(now time.Time) (next *commitlog.Log) {
 			r.note(l, l.Contain())
 		}
 		if damage := l.Damage(); len(damage) > len(s.damage) {
-			*s = schedule{damage: damage, copy: s.copy, notWhole: s.notWhole}
+			*s = schedule{damage: damage, copy: s.copy, notWhole: s.notWhole, copyAfter: s.copyAfter}
 		}
 		if slices.ContainsFunc(s.damage, func(d commitlog.Damage) bool { return !d.NoCopy }) {
 			r.cfg.HandOver(l)
@@ -333,12 +334,13 @@ func (r *Repairer) Respond(now time.Time, resp kmsg.Response, err error) {
 		a.search.found()
 	case a.search.probing():
 		a.search.lacks()
-	case a.refill.NeedsReplacement(got.RecordBatches):
-		if err := r.beginCopy(now, replica); err != nil {
-			r.end(now, err)
-		}
 	default:
-		gapEnd, err := a.refill.Add(replica, got.RecordBatches)
+		var gapEnd int64
+		if a.refill.NeedsReplacement(got.RecordBatches) {
+			err = r.beginCopy(now, replica, got.RecordBatches)
+		} else {
+			gapEnd, err = a.refill.Add(replica, got.RecordBatches)
+		}
 		switch {
 		case errors.Is(err, commitlog.ErrBadCopy):
 			r.cfg.Log.WithField("partition", a.log.TP().String()).Debugf("Cannot repair from broker %d: %v", replica, err)

@@ -19,13 +19,15 @@ const (
 	copyPatience = 30 * time.Second
 )
 
+var errCopyFailed = errors.New("the last copy of another replica failed, and the next one waits")
+
 // replacement is a copy in progress. It outlasts an attempt.
 type replacement struct {
 	*commitlog.Replacement
-	source   int32
-	partial  bool // the source cannot serve all offsets, so the search finds where it goes on
-	search   search
-	progress time.Time
+	source          int32
+	partial         bool // the source cannot serve all offsets, so the search finds where it goes on
+	search          search
+	began, progress time.Time
 }
 
 func (s *schedule) dropCopy() {
@@ -36,15 +38,18 @@ func (s *schedule) dropCopy() {
 }
 
 // beginCopy begins to replace the attempt's log from a replica that has a damaged offset.
-func (r *Repairer) beginCopy(now time.Time, source int32) error {
+func (r *Repairer) beginCopy(now time.Time, source int32, records []byte) error {
 	a := r.attempt
 	s := r.waiting[a.log]
 	partial := slices.Contains(s.notWhole, source)
-	c, err := a.refill.Replace(partial)
+	if partial && now.Before(s.copyAfter) {
+		return errCopyFailed
+	}
+	c, err := a.refill.Replace(records, partial)
 	if err != nil {
 		return err
 	}
-	s.copy = &replacement{Replacement: c, source: source, partial: partial, progress: now}
+	s.copy = &replacement{Replacement: c, source: source, partial: partial, began: now, progress: now}
 	r.cfg.Log.WithField("partition", a.log.TP().String()).Infof("Copying the compacted log of broker %d to replace the damaged one", source)
 	return nil
 }
@@ -58,9 +63,12 @@ func (r *Repairer) stepCopy(now time.Time) (int32, kmsg.Request, error) {
 		from, to, more := c.Wanted()
 		switch {
 		case !more:
-			defer s.dropCopy()
+			if err := c.Commit(c.source); err != nil {
+				return 0, nil, s.failCopy(now, err)
+			}
+			s.dropCopy()
 			s.attempts, s.notWhole = 0, nil
-			return 0, nil, c.Commit(c.source)
+			return 0, nil, nil
 		case now.Sub(a.began) > copySlice && a.fetched:
 			s.attempts = 0
 			return 0, nil, nil
@@ -76,8 +84,7 @@ func (r *Repairer) stepCopy(now time.Time) (int32, kmsg.Request, error) {
 			return c.source, a.fetch(offset, c.search.probing()), nil
 		}
 		if err := c.Leave(missing.upTo); err != nil {
-			s.dropCopy()
-			return 0, nil, err
+			return 0, nil, s.failCopy(now, err)
 		}
 	}
 }
@@ -104,8 +111,7 @@ func (r *Repairer) respondToCopy(now time.Time, records []byte, err error) (bool
 			return true, nil
 		}
 		if !errors.Is(err, commitlog.ErrBadCopy) {
-			s.dropCopy()
-			return false, err
+			return false, s.failCopy(now, err)
 		}
 		r.cfg.Log.WithField("partition", a.log.TP().String()).Debugf("Cannot repair from broker %d: %v", c.source, err)
 		// Its log has diverged, or a batch cannot be read. The copy may be incomplete up to there.
@@ -117,23 +123,36 @@ func (r *Repairer) respondToCopy(now time.Time, records []byte, err error) (bool
 		c.search.lacks()
 		return true, nil
 	}
-	s.rejectSource()
+	s.rejectSource(now)
 	return false, nil
 }
 
 // pauseCopy keeps the copy for the next attempt, unless its source has been of no use for too long.
 // After delete.retention.ms the source may have dropped the tombstone of a value that was copied.
 func (s *schedule) pauseCopy(now time.Time, log *commitlog.Log) {
-	if idle := now.Sub(s.copy.progress); idle > copyPatience {
-		s.rejectSource()
-	} else if idle.Milliseconds() > log.Config().DeleteRetentionMs {
+	if now.Sub(s.copy.progress) > copyPatience {
+		s.rejectSource(now)
+	} else if now.Sub(s.copy.began).Milliseconds() > log.Config().DeleteRetentionMs {
 		s.dropCopy()
 	}
 }
 
+// failCopy drops a copy that cannot continue, and returns err.
+func (s *schedule) failCopy(now time.Time, err error) error {
+	if commitlog.IsInterrupted(err) {
+		s.dropCopy()
+	} else {
+		s.rejectSource(now)
+	}
+	return err
+}
+
 // rejectSource drops the copy. The next one is from another replica, if one has the damaged offsets.
-func (s *schedule) rejectSource() {
+func (s *schedule) rejectSource(now time.Time) {
 	source := s.copy.source
+	if s.copy.partial {
+		s.copyAfter = now.Add(min(10*s.copy.progress.Sub(s.copy.began), time.Hour)) // it may well fail again
+	}
 	s.notWhole = append(slices.DeleteFunc(s.notWhole, func(id int32) bool { return id == source }), source)
 	s.dropCopy()
 }

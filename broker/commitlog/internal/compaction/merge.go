@@ -16,8 +16,13 @@ type Merger struct {
 }
 
 // Merge returns what is kept of an entry, or nil. own or theirs is nil if that replica's cleaner has
-// removed the entry. The result is valid until the next call.
-func (m *Merger) Merge(own, theirs []byte) ([]byte, error) {
+// removed the entry. ownIsSafe means that this replica has no damage after the entry: it then has
+// the tombstones of own's values, which need not depend on the other replica being whole. The result
+// is valid until the next call.
+func (m *Merger) Merge(own, theirs []byte, ownIsSafe bool) ([]byte, error) {
+	if ownIsSafe && own != nil && !isWrapper(own) && (theirs == nil || count(own) > count(theirs)) {
+		return own, nil
+	}
 	larger, smaller := own, theirs
 	if own == nil || theirs != nil && count(theirs) >= count(own) {
 		larger, smaller = theirs, own
@@ -27,10 +32,13 @@ func (m *Merger) Merge(own, theirs []byte) ([]byte, error) {
 	}
 	if int8(larger[16]) != 2 {
 		// A compressed message loses its last offset in compaction, so two versions cannot be paired.
-		if theirs == nil && isLegacyTombstone(own) {
-			return own, nil
+		if isWrapper(larger) {
+			return theirs, nil
 		}
-		return theirs, nil
+		if record.Message(larger).Value() == nil {
+			return larger, nil
+		}
+		return nil, nil
 	}
 	b := record.Batch(larger)
 	if b.IsControl() || b.Count() == 0 {
@@ -64,7 +72,4 @@ func count(whole []byte) int32 {
 	return record.Batch(whole).Count()
 }
 
-func isLegacyTombstone(whole []byte) bool {
-	m := record.Message(whole)
-	return m.Codec() == 0 && m.Value() == nil
-}
+func isWrapper(whole []byte) bool { return int8(whole[16]) != 2 && record.Message(whole).Codec() != 0 }
