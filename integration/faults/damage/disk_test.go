@@ -1,7 +1,6 @@
 package damage
 
 import (
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -93,8 +92,9 @@ func (s *testCluster) checkDisks(t *testing.T) {
 }
 
 func (p *partition) checkReplica(t *testing.T, dir string) error {
+	p.seen = map[int64]bool{}
 	for _, name := range []string{topicIDFile, epochFile} {
-		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
+		if _, err := os.Stat(filepath.Join(dir, name)); err != nil && (name != epochFile || p.magic() == 2) {
 			return err
 		}
 	}
@@ -103,15 +103,14 @@ func (p *partition) checkReplica(t *testing.T, dir string) error {
 	next := p.start
 	for _, path := range segments {
 		data := readFile(t, path)
-		for len(data) >= headerSize && batchSize(data) <= len(data) &&
-			int64(binary.BigEndian.Uint64(data))+int64(binary.BigEndian.Uint32(data[batchBodyPos+2:])) < p.start {
+		for len(data) >= headerSize && batchSize(data) <= len(data) && endOffset(data) <= p.start {
 			data = data[batchSize(data):] // deleted records need no repair
 		}
 		if next, err = p.checkBatches(data, next, nil); err != nil {
 			return fmt.Errorf("%s: %w", filepath.Base(path), err)
 		}
 	}
-	return p.checkGapAllowed(next, p.end)
+	return errors.Join(p.checkGapAllowed(next, p.end), p.checkDeletedKeys())
 }
 
 func (s *testCluster) runLogVerify(t *testing.T, b *cluster.Broker) {

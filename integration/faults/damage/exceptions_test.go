@@ -32,6 +32,7 @@ func except(kind exceptionKind, cases, reason string) exception {
 var exceptions = []exception{
 	except(impossible, `/(\.snapshot|partition\.metadata|meta\.properties)/older`, "the file is written once, so an older copy is identical"),
 	except(impossible, `/__\w+/\.txnindex/`, "the workload aborts no transaction in the coordinators' topics, so there is no such file"),
+	except(impossible, `/(plain|dirty|dropped-by-peer|format-v.)/dirty-segment/|/__\w+/dirty-segment/\w+(/peers-\w+)?$`, "the victim has not cleaned the log, and first-segment covers that"),
 	except(impossible, `^(running|killed)/\.kafka_cleanshutdown/(flip|zeroed|truncated|deleted|read-error)`, "there is no marker"),
 
 	except(refused, `^(stopped|last-isr|killed)/meta\.properties/flip`, "the file names another broker, as it does on a disk in the wrong machine"),

@@ -3,6 +3,7 @@ package damage
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,7 +26,12 @@ const (
 func (s *testCluster) damagePartition(t *testing.T, p *partition) {
 	c := p.testCase
 	dir := func(broker int) string { return filepath.Join(s.Brokers[broker-1].Dir, p.name()) }
-	segment := func(broker int, which string) string { return pickFile(t, dir(broker), ".log", which) }
+	segment := func(broker int, which string) string {
+		if which == "dirty" { // the first that the cleaner has not reached
+			return filepath.Join(dir(broker), fmt.Sprintf("%020d.log", readCheckpoint(s.Brokers[broker-1].Dir, cleanerOffsets)[p.name()]))
+		}
+		return pickFile(t, dir(broker), ".log", which)
+	}
 	which, kind, _ := strings.Cut(strings.Replace(c.file, ".", "-", 1), "-")
 	switch {
 	case c.file == twoSegments:
@@ -88,7 +94,7 @@ func (s *testCluster) damageLog(t *testing.T, path, fault string, fraction float
 	data := readFile(t, path)
 	var starts []int
 	for at := 0; at < len(data); at += batchSize(data[at:]) {
-		if data[at+batchBodyPos+1]&controlBit == 0 && batchSize(data[at:]) > headerSize {
+		if isOldFormat(data[at:]) || data[at+batchBodyPos+1]&controlBit == 0 && batchSize(data[at:]) > headerSize {
 			starts = append(starts, at)
 		}
 	}
@@ -167,7 +173,7 @@ func (s *testCluster) damageSegment(t *testing.T, log, fault string) {
 	data := readFile(t, log)
 	base, end := segmentBase(t, log), segmentBase(t, log)
 	for ; len(data) > 0; data = data[batchSize(data):] {
-		end = int64(binary.BigEndian.Uint64(data)) + int64(binary.BigEndian.Uint32(data[batchBodyPos+2:])) + 1
+		end = endOffset(data)
 	}
 	for _, path := range files {
 		size := entrySizes[filepath.Ext(path)]
@@ -214,6 +220,8 @@ func (s *testCluster) damageSmallFile(t *testing.T, name, fault string) {
 		}
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(path, data, 0o644))
+	case fault == otherID:
+		overwrite(t, path, []byte("version: 0\ntopic_id: AfCbXWjdQMKqwpP2LxO3OQ"))
 	case fault != flip && fault != flipDown || name == cleanMarker:
 		s.damageFile(t, path, fault)
 	case name == metaFile:

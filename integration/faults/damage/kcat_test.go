@@ -16,7 +16,7 @@ import (
 func TestLibrdkafkaNeverGetsAFlippedValue(t *testing.T) {
 	kcat := lane.Program(t, "kcat")
 	t.Parallel()
-	s := newTestCluster(t, []testCase{{running, leader, plain, "middle.log", flipValue}}, false)
+	s := newTestCluster(t, []testCase{{running, leader, plain, "middle.log", flipValue, ""}}, false)
 	s.writeInitialData(t)
 	p := s.partitions[len(s.partitions)-1]
 	logs := s.captureBrokerLogs()

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -18,6 +19,8 @@ const transactionalBit, controlBit = 0x10, 0x20
 type expectedLog struct {
 	records    map[int64]*entry
 	start, end int64
+	cleanedTo  int64              // compaction may have removed records below this offset
+	seen       map[int64]bool     // if not nil, collects the offsets of the records that are checked
 	newest     map[string]int64   // the offset of each key's last committed record
 	stored     []coordinatorValue // values written through the partition's coordinator
 }
@@ -44,8 +47,6 @@ func (l *expectedLog) acknowledge(b *sentBatch, offset int64) error {
 		return nil
 	case offset < l.end:
 		return fmt.Errorf("offset %d was acknowledged, but the log had reached %d", offset, l.end)
-	case l.newest == nil:
-		l.newest = map[string]int64{}
 	}
 	b.offset = offset
 	for _, e := range b.entries {
@@ -61,11 +62,51 @@ func (l *expectedLog) acknowledge(b *sentBatch, offset int64) error {
 // mustHaveRecord reports whether every replica must have the record at an offset. Compaction may
 // remove the other records.
 func (p *partition) mustHaveRecord(offset int64) bool {
-	if p.topic != compacted {
+	if offset >= p.cleanedTo {
 		return offset >= p.start
 	}
 	e := p.records[offset]
-	return e != nil && !e.marker && !e.aborted && p.newest[e.key] == offset
+	return e != nil && !e.marker && !e.aborted && !e.isTombstone() && p.newest[e.key] == offset
+}
+
+func (e entry) isTombstone() bool { return e.value == "" }
+
+// checkDeletedKeys checks the records that were seen in one replica: with a value of a deleted key,
+// it must have the tombstone too.
+func (p *partition) checkDeletedKeys() error {
+	for offset := range p.seen {
+		e := p.records[offset]
+		if newest, known := p.newest[e.key]; known && p.records[newest].isTombstone() && !p.seen[newest] {
+			return fmt.Errorf("key %q is back at offset %d, without its tombstone at offset %d", e.key, offset, newest)
+		}
+	}
+	return nil
+}
+
+func isOldFormat(batch []byte) bool { return batch[batchMagicPos] < 2 }
+
+// endOffset returns the offset after a batch or a message of an old format.
+func endOffset(batch []byte) int64 {
+	end := int64(binary.BigEndian.Uint64(batch)) + 1
+	if !isOldFormat(batch) {
+		end += int64(binary.BigEndian.Uint32(batch[batchBodyPos+2:]))
+	}
+	return end
+}
+
+// decodeMessage checks an uncompressed message of an old format, and returns it as a batch.
+func decodeMessage(data []byte) (kmsg.RecordBatch, []kmsg.Record, error) {
+	var v0 kmsg.MessageV0
+	err := v0.ReadFrom(data)
+	m := kmsg.MessageV1{Offset: v0.Offset, CRC: v0.CRC, Timestamp: -1, Key: v0.Key, Value: v0.Value}
+	if data[batchMagicPos] == 1 {
+		err = m.ReadFrom(data)
+	}
+	if err != nil || crc32.ChecksumIEEE(data[batchMagicPos:]) != uint32(m.CRC) {
+		return kmsg.RecordBatch{}, nil, fmt.Errorf("the message at offset %d is malformed or has a wrong CRC", m.Offset)
+	}
+	b := kmsg.RecordBatch{FirstOffset: m.Offset, FirstTimestamp: m.Timestamp, PartitionLeaderEpoch: -1, Magic: int8(data[batchMagicPos])}
+	return b, []kmsg.Record{{Key: m.Key, Value: m.Value}}, nil
 }
 
 func batchSize(data []byte) int {
@@ -76,6 +117,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // decodeBatch checks a whole batch without the broker's code.
 func decodeBatch(data []byte) (b kmsg.RecordBatch, records []kmsg.Record, err error) {
+	if len(data) > batchMagicPos && isOldFormat(data) {
+		return decodeMessage(data)
+	}
 	if err := b.ReadFrom(data); err != nil {
 		return b, nil, fmt.Errorf("the batch at offset %d: %w", b.FirstOffset, err)
 	}
@@ -101,6 +145,9 @@ func (p *partition) checkBatches(data []byte, next int64, isAborted func(*kmsg.R
 		if err != nil {
 			return next, err
 		}
+		if b.Magic != p.magic() {
+			return next, fmt.Errorf("the batch at offset %d has magic %d", b.FirstOffset, b.Magic)
+		}
 		end := b.FirstOffset + int64(b.LastOffsetDelta) + 1
 		if end <= next {
 			return next, fmt.Errorf("a batch with offsets %d to %d came where offset %d was due", b.FirstOffset, end-1, next)
@@ -125,6 +172,14 @@ func (p *partition) checkBatches(data []byte, next int64, isAborted func(*kmsg.R
 	return next, nil
 }
 
+// magic returns the partition's message format version.
+func (p *partition) magic() int8 {
+	if i := slices.Index(oldFormats, p.topic); i >= 0 {
+		return int8(i)
+	}
+	return 2
+}
+
 func (p *partition) checkGapAllowed(from, to int64) error {
 	for offset := from; offset < to; offset++ {
 		if p.mustHaveRecord(offset) {
@@ -135,9 +190,17 @@ func (p *partition) checkGapAllowed(from, to int64) error {
 }
 
 func (p *partition) checkRecord(offset int64, got entry, knowsAborted bool) error {
+	if p.seen != nil {
+		p.seen[offset] = true
+	}
 	want := p.records[offset]
 	if want == nil {
-		if !got.marker && (p.topic == plain || p.topic == compacted) {
+		// Old formats have no idempotence, so a retry may store a record twice.
+		first, sent := p.newest[got.key]
+		retried := p.magic() < 2 && sent && (got.key == replacedKey || p.records[first].value == got.value)
+		if slices.Contains(internalTopics, p.topic) {
+			p.newest[got.key] = max(first, offset)
+		} else if !got.marker && !retried {
 			return fmt.Errorf("offset %d has a record that was not acknowledged there: %.40q", offset, got.value)
 		}
 		p.records[offset], p.end = &got, max(p.end, offset+1)

@@ -19,22 +19,15 @@ import (
 
 func TestMatrix(t *testing.T) {
 	lane.Long(t)
-	selected := selectedCases(t)
-	for _, moment := range moments {
-		for group, ofDirectory := range map[string]bool{"partitions": false, "directory": true} {
-			cases := slices.DeleteFunc(slices.Clone(selected), func(c testCase) bool { return c.moment != moment || c.isDirectoryCase() != ofDirectory })
-			if len(cases) == 0 {
-				continue
+	for name, cases := range byGroup(selectedCases(t)) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if cases[0].isDirectoryCase() {
+				runDirectoryCases(t, cases)
+			} else {
+				runPartitionCases(t, cases)
 			}
-			t.Run(moment+"-"+group, func(t *testing.T) {
-				t.Parallel()
-				if ofDirectory {
-					runDirectoryCases(t, cases)
-				} else {
-					runPartitionCases(t, moment, cases)
-				}
-			})
-		}
+		})
 	}
 }
 
@@ -42,18 +35,26 @@ func hasReadError(cases []testCase) bool {
 	return slices.ContainsFunc(cases, func(c testCase) bool { return c.fault == readError })
 }
 
-func runPartitionCases(t *testing.T, moment string, cases []testCase) {
+func runPartitionCases(t *testing.T, cases []testCase) {
 	s := newTestCluster(t, cases, hasReadError(cases))
 	s.writeInitialData(t)
 	logs := s.captureBrokerLogs()
 	defer func() { s.report(t, logs()) }() // deferred, so that it also runs if a broker exits
-	down := s.bringDown(t, moment)
+	down := s.bringDown(t, cases[0].moment)
 	for _, p := range s.partitions {
 		if p.file != "" {
 			s.damagePartition(t, p)
 		}
 	}
-	s.start(t, down...)
+	switch s.variant {
+	case peersAway:
+		s.findDamageAlone(t)
+	case peersRestart:
+		s.start(t, down...)
+		s.restartPeersDuringRepairs(t, logs)
+	default:
+		s.start(t, down...)
+	}
 	s.recover(t)
 
 	logged := logs()

@@ -135,7 +135,8 @@ func (s *testCluster) listOffsets(t *testing.T) {
 				}
 			}
 		}
-		s.retryAtLeaders(t, "ListOffsets", s.unfailedPartitions(), func(broker int32, ps []*partition) error {
+		asked := slices.DeleteFunc(s.unfailedPartitions(), func(p *partition) bool { return probe >= 0 && p.topic == formatV0 }) // it has no timestamps
+		s.retryAtLeaders(t, "ListOffsets", asked, func(broker int32, ps []*partition) error {
 			req := kmsg.NewPtrListOffsetsRequest()
 			for topic, ps := range byTopic(ps) {
 				rt := kmsg.ListOffsetsRequestTopic{Topic: topic}

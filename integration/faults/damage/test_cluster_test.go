@@ -64,18 +64,27 @@ type testCluster struct {
 	badSectors *badSectors // nil if no case has a read error
 	step       string      // what the test is doing, for messages
 	supervised bool        // a victim that exits is started again
+	variant    string      // of all its cases
+	alone      bool        // only the victim runs, so a request that fails is not repeated
 	producers
 }
 
 // newTestCluster starts a cluster with a partition for each case, and two undamaged ones in each
-// topic.
+// basic topic.
 func newTestCluster(t *testing.T, cases []testCase, readErrors bool) *testCluster {
 	s, counts := &testCluster{byName: map[string]*partition{}, step: "before the damage"}, map[string]int32{}
-	for _, topic := range topics {
+	protocol := "3.9"
+	for _, c := range cases {
+		s.variant = c.variant
+		if slices.Contains(oldFormats, c.topic) {
+			protocol = "2.8" // the last that honours message.format.version
+		}
+	}
+	for _, topic := range basicTopics {
 		cases = append([]testCase{{role: follower, topic: topic}, {role: leader, topic: topic}}, cases...)
 	}
 	for _, c := range cases {
-		p := &partition{testCase: c, index: counts[c.topic], expectedLog: expectedLog{records: map[int64]*entry{}}}
+		p := &partition{testCase: c, index: counts[c.topic], expectedLog: expectedLog{records: map[int64]*entry{}, newest: map[string]int64{}}}
 		counts[c.topic]++
 		s.partitions, s.byName[p.name()] = append(s.partitions, p), p
 	}
@@ -88,6 +97,7 @@ func newTestCluster(t *testing.T, cases []testCase, readErrors bool) *testCluste
 		"min.insync.replicas": "2", "auto.leader.rebalance.enable": "false", "auto.create.topics.enable": "false",
 		"offsets.topic.num.partitions":         strconv.Itoa(int(counts[offsets])),
 		"transaction.state.log.num.partitions": strconv.Itoa(int(counts[txnState])),
+		"inter.broker.protocol.version":        protocol, brokerLag: noCleaning,
 		// Long timeouts keep a busy machine from causing ISR changes.
 		"zookeeper.session.timeout.ms": "120000", "replica.lag.time.max.ms": "60000",
 		// The configs below only make the test faster.
@@ -175,14 +185,16 @@ func (s *testCluster) retryUntilDone(t *testing.T, what string, left []*partitio
 			s.launch(t, s.victim())
 		}
 		for _, b := range s.Brokers {
-			require.True(t, b.Running() || s.supervised && b == s.victim(), "%s: %s: broker %d has exited", s.step, what, b.ID)
+			require.True(t, b.Running() || s.alone && b != s.victim() || s.supervised && b == s.victim(), "%s: %s: broker %d has exited", s.step, what, b.ID)
 		}
 		for _, p := range left {
 			p.waiting = errNoResponse
 		}
 		attempt(left)
 		before := len(left)
-		left = slices.DeleteFunc(slices.Clone(left), func(p *partition) bool { return p.waiting == nil || len(p.faults) > 0 })
+		left = slices.DeleteFunc(slices.Clone(left), func(p *partition) bool {
+			return p.waiting == nil || len(p.faults) > 0 || s.alone && p.waiting != errProgress
+		})
 		switch {
 		case len(left) < before || slices.ContainsFunc(left, func(p *partition) bool { return p.waiting == errProgress }):
 			progress = time.Now()

@@ -1,10 +1,10 @@
 package damage
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -22,10 +21,10 @@ import (
 
 const (
 	recordsPerBatch = 3
-	maxInt64Text    = "9223372036854775807"
+	replacedKey     = "replaced"
 )
 
-// producers holds the producers that write to the topics "plain" and "compacted".
+// producers holds the producers that write to all but the internal topics.
 type producers struct {
 	counts          map[string]int32 // the number of partitions of each topic
 	idempotent      producer
@@ -61,14 +60,19 @@ func (s *testCluster) writeInitialData(t *testing.T) {
 	require.NoError(t, os.CopyFS(s.olderCopy, os.DirFS(s.victim().Dir)))
 	s.start(t, s.victim())
 	s.awaitFullISR(t)
-	s.writeRounds(t, 3)
-	s.compact(t)
+	s.writeRounds(t, 2)
+	s.compactOneReplica(t)
+	s.writeRounds(t, 1)
+	s.compactAllReplicas(t)
 
 	s.electPreferred(t)
-	s.writeRounds(t, 2)
+	s.writeRounds(t, 1)
+	s.compactOneReplica(t) // only a second cleaning drops tombstones
+	s.writeRounds(t, 1)
 	s.deleteRecords(t, 4) // offset 4 is inside a batch of the first segment
 	s.append(t)
 	s.checkClientReads(t)
+	s.requireDroppedTombstones(t)
 	for _, p := range s.partitions {
 		require.Empty(t, p.faults, p.name())
 	}
@@ -79,11 +83,18 @@ func (s *testCluster) createTopics(t *testing.T) {
 	for topic, ps := range byTopic(s.partitions) {
 		rt := kmsg.CreateTopicsRequestTopic{Topic: topic, NumPartitions: -1, ReplicationFactor: -1}
 		configs := map[string]string{"segment.bytes": "4096", "index.interval.bytes": "1",
-			"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0", "min.compaction.lag.ms": maxInt64Text}
-		if topic == plain {
+			"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0", topicLag: noCleaning}
+		switch topic {
+		case plain:
 			configs["cleanup.policy"] = "delete"
+		case formatV0:
+			configs["cleanup.policy"], configs["message.format.version"] = "delete", "0.9.0"
+		case formatV1:
+			configs["cleanup.policy"], configs["message.format.version"] = "delete", "0.10.2"
+		case droppedByPeer, droppedByVictim:
+			configs["delete.retention.ms"] = "0"
 		}
-		if topic == plain || topic == compacted {
+		if !slices.Contains(internalTopics, topic) {
 			configs["segment.bytes"] = "8192"
 		}
 		for name, value := range configs {
@@ -170,7 +181,7 @@ func (s *testCluster) append(t *testing.T) {
 func (s *testCluster) transaction(t *testing.T, commit bool) {
 	p := &s.transactional
 	add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: s.transactionalID, ProducerID: p.id, ProducerEpoch: p.epoch}
-	for topic, ps := range byTopic(s.unfailedPartitions(plain, compacted)) {
+	for topic, ps := range byTopic(s.unfailedPartitions(transactionalTopics...)) {
 		rt := kmsg.AddPartitionsToTxnRequestTopic{Topic: topic}
 		for _, p := range ps {
 			rt.Partitions = append(rt.Partitions, p.index)
@@ -211,21 +222,37 @@ func (s *testCluster) transaction(t *testing.T, commit bool) {
 	})
 }
 
-// writeNextBatches writes the producer's next batch to each partition. In the topic "compacted",
-// the last record of each batch has the same key as that of the previous batch, and so replaces it.
+// writeNextBatches writes the producer's next batch to each partition. The last record of each batch
+// has the same key as that of the previous batch, and so replaces it. Where tombstones are dropped,
+// the idempotent producer's first record deletes a key that it wrote about one segment earlier.
 func (s *testCluster) writeNextBatches(t *testing.T, by *producer, aborted bool) {
 	by.last = map[*partition]*sentBatch{}
-	for _, p := range s.unfailedPartitions(plain, compacted) {
-		b := record.NewBuilder(record.BuilderOptions{Producer: &record.Producer{
-			ID: by.id, Epoch: by.epoch, BaseSequence: by.sequence, Transactional: by == &s.transactional}})
-		sent := &sentBatch{offset: -1}
+	for _, p := range s.unfailedPartitions(slices.Concat(transactionalTopics, oldFormats)...) {
+		options := record.BuilderOptions{}
+		if p.magic() == 2 {
+			options.Producer = &record.Producer{ID: by.id, Epoch: by.epoch, BaseSequence: by.sequence, Transactional: by == &s.transactional}
+		}
+		b, sent := record.NewBuilder(options), &sentBatch{offset: -1}
+		deletes := by == &s.idempotent && dropsTombstones[p.topic] != 0
 		for i := range int32(recordsPerBatch) {
-			e := &entry{key: fmt.Sprint(by.id, "-", by.sequence+i), timestamp: time.Now().UnixMilli(), aborted: aborted, epoch: -1}
+			e := &entry{key: fmt.Sprint(by.id, "-", by.sequence+i), timestamp: time.Now().UnixMilli(), aborted: aborted && p.magic() == 2, epoch: -1}
 			e.value = fmt.Sprintf("%s of %s %s", e.key, p.name(), strings.Repeat("v", 400))
-			if i == recordsPerBatch-1 {
-				e.key = "replaced"
+			switch {
+			case i == recordsPerBatch-1:
+				e.key = replacedKey
+			case deletes && i == 0:
+				e.key, e.value = fmt.Sprint(by.id, "-", by.sequence+1-3*recordsPerBatch), ""
+			case deletes:
+				e.value += e.value // so that the batch is as large as the others
 			}
-			b.Append(e.timestamp, []byte(e.key), []byte(e.value))
+			var value []byte
+			if !e.isTombstone() {
+				value = []byte(e.value)
+			}
+			b.Append(e.timestamp, []byte(e.key), value)
+			if p.topic == formatV0 {
+				e.timestamp = -1
+			}
 			sent.entries = append(sent.entries, e)
 		}
 		var err error
@@ -238,9 +265,12 @@ func (s *testCluster) writeNextBatches(t *testing.T, by *producer, aborted bool)
 }
 
 // send sends the producer's latest batch to each partition. A batch that was acknowledged before
-// must get the same offset again.
+// must get the same offset again. Old formats have no idempotence, so there it is not sent again.
 func (s *testCluster) send(t *testing.T, by *producer) {
-	s.retryAtLeaders(t, "producing", s.unfailedPartitions(plain, compacted), func(broker int32, ps []*partition) error {
+	due := slices.DeleteFunc(s.unfailedPartitions(), func(p *partition) bool {
+		return by.last[p] == nil || p.magic() < 2 && by.last[p].offset >= 0
+	})
+	s.retryAtLeaders(t, "producing", due, func(broker int32, ps []*partition) error {
 		req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 10_000}
 		if by == &s.transactional {
 			req.TransactionID = &s.transactionalID
@@ -278,13 +308,10 @@ func (s *testCluster) writeToCoordinators(t *testing.T) {
 		for _, p := range ps {
 			requests.Go(func() {
 				stored := coordinatorValue{name: s.idCoordinatedBy(p, fmt.Sprint(padding, len(p.stored))), value: int64(77_000 + len(p.stored))}
-				if p.topic == offsets {
-					p.waiting = s.commit(broker, stored)
-				} else if resp, err := s.initProducerID(broker, &stored.name); err == nil {
-					p.waiting, stored.value = nil, producerValue(resp.ProducerID, resp.ProducerEpoch)
-				} else {
-					p.waiting = err
+				if s.variant == cleaned { // a value for the cleaner to remove
+					_ = s.store(broker, p, &coordinatorValue{name: stored.name})
 				}
+				p.waiting = s.store(broker, p, &stored)
 				if p.waiting == nil {
 					p.stored = append(p.stored, stored)
 				}
@@ -293,6 +320,18 @@ func (s *testCluster) writeToCoordinators(t *testing.T) {
 		requests.Wait()
 		return nil
 	})
+}
+
+// store commits a group's offset, or sets v to what InitProducerId returns for a transactional id.
+func (s *testCluster) store(broker int32, p *partition, v *coordinatorValue) error {
+	if p.topic == offsets {
+		return s.commit(broker, *v)
+	}
+	resp, err := s.initProducerID(broker, &v.name)
+	if err == nil {
+		v.value = producerValue(resp.ProducerID, resp.ProducerEpoch)
+	}
+	return err
 }
 
 func producerValue(id int64, epoch int16) int64 { return id<<16 | int64(epoch) }
@@ -324,33 +363,4 @@ func (s *testCluster) deleteRecords(t *testing.T, before int64) {
 		}
 		return nil
 	})
-}
-
-// compact lets the log cleaner compact all closed segments of the topic "compacted". It then stops
-// the cleaner, so that the cleaner does not replace a file that is about to be damaged.
-func (s *testCluster) compact(t *testing.T) {
-	setLag := func(lag string) {
-		altered, err := kadm.NewClient(s.clients[1]).AlterTopicConfigs(lane.Patience(t), []kadm.AlterConfig{{Name: "min.compaction.lag.ms", Value: &lag}}, compacted)
-		require.NoError(t, err)
-		require.NoError(t, altered[0].Err)
-		for _, b := range s.Brokers {
-			require.Eventually(t, func() bool { return strings.Contains(b.LogTail(1<<24), "min.compaction.lag.ms="+lag) }, *patience, pollInterval)
-		}
-	}
-	setLag("0")
-	s.retryUntilDone(t, "waiting for compaction", s.unfailedPartitions(compacted), func(ps []*partition) {
-		for _, p := range ps {
-			p.waiting = nil
-		}
-		for _, b := range s.Brokers {
-			cleaned := readCheckpoint(b.Dir, cleanerOffsets)
-			for _, p := range ps {
-				segments, _ := filepath.Glob(filepath.Join(b.Dir, p.name(), "*.log"))
-				if len(segments) < 2 || cleaned[p.name()] < segmentBase(t, segments[len(segments)-1]) {
-					p.waiting = errors.New("closed segments are left")
-				}
-			}
-		}
-	})
-	setLag("9000000000000")
 }
