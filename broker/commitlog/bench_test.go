@@ -36,6 +36,21 @@ func BenchmarkAppendAsLeader(b *testing.B) {
 	}
 }
 
+// BenchmarkAppendThatRolls includes the background flushes of the rolled segments, as far as they
+// delay the appends.
+func BenchmarkAppendThatRolls(b *testing.B) {
+	c := benchConfig()
+	c.SegmentBytes = 1 << 20
+	l := openManager(b, vfs.OS, c, newClock(), b.TempDir()).log()
+	batch := record.Batch(batchSpec{count: 10, size: 60_000, ts: 1}.build(b))
+	for b.Loop() {
+		batch.SetBaseOffset(0)
+		if _, err := l.AppendAsLeader(batch, 0, AppendOptions{RequireV2: true}); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
+
 // compressibleText returns size bytes of text that compresses by about half.
 func compressibleText(rnd *rand.Rand, size int) (text []byte) {
 	for len(text) < size {
