@@ -182,6 +182,7 @@ func (c *Core) replicasLost(gone []replica) error {
 	var deleting, serving []replica
 	for _, r := range gone {
 		c.cluster.partition(r.TopicPartition).forgetLog(r.broker)
+		c.cluster.noteResignation(r)
 		if c.cluster.beingDeleted(r.Topic) {
 			deleting = append(deleting, r)
 		} else {

@@ -31,6 +31,7 @@ type partition struct {
 	// reassigning is true from the start of a reassignment until it is complete.
 	reassigning bool
 	damaged     []int32 // the replicas that wait for a repair; see damaged_replicas.go
+	resigned    []int32 // the whole replicas that gave up the leadership while those wait
 	// awaitedAcks holds the replicas that may not win an unclean election yet. Each one's broker
 	// must first respond to a LeaderAndIsr request with at least the leader epoch stored here. See
 	// awaited.go.

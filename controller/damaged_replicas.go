@@ -53,7 +53,21 @@ func (c *cluster) setDamaged(r replica, damaged bool) {
 	if len(p.damaged) > 0 {
 		c.withDamage[r.TopicPartition] = true
 	} else {
+		p.resigned = nil
 		delete(c.withDamage, r.TopicPartition)
+	}
+}
+
+// noteResignation remembers a whole leader that goes offline on a running broker, as it does when
+// its disk is full. It would do so again each time that it replaced a damaged leader.
+func (c *cluster) noteResignation(r replica) {
+	p := c.partition(r.TopicPartition)
+	switch {
+	case c.brokers[r.broker] == nil:
+		p.resigned = without(p.resigned, []int32{r.broker})
+	case len(p.damaged) > 0 && p.leadership != nil && p.leadership.leader == r.broker &&
+		!slices.Contains(p.damaged, r.broker) && !slices.Contains(p.resigned, r.broker):
+		p.resigned = append(p.resigned, r.broker)
 	}
 }
 
@@ -62,20 +76,21 @@ func (c *cluster) isWhole(p *partition, id int32) bool {
 	return c.brokers[id] != nil && c.brokers[id].reportedDamage && !slices.Contains(p.damaged, id)
 }
 
-// damagedLast moves the damaged replicas to the end of an election's candidates.
+// damagedLast moves the damaged replicas to the end of an election's candidates, together with those
+// that have resigned. Two full replicas would otherwise take turns beside a damaged one with space.
 func (p *partition) damagedLast(ids []int32) []int32 {
 	if len(p.damaged) == 0 {
 		return ids
 	}
-	undamaged := without(ids, p.damaged)
-	return slices.Concat(undamaged, without(ids, undamaged))
+	first := without(ids, slices.Concat(p.damaged, p.resigned))
+	return slices.Concat(first, without(ids, first))
 }
 
 // wholeSuccessors returns the whole ISR members that could lead instead of a damaged replica. It
-// leaves out those from which fencing might move the leadership back.
+// leaves out those that have resigned, and those from which fencing might move the leadership back.
 func (c *Core) wholeSuccessors(tp TopicPartition, now leadership) []int32 {
 	p, in := c.cluster.partition(tp), c.candidate(tp, now)
-	return filterIDs(in.replicas, func(id int32) bool {
+	return filterIDs(without(in.replicas, p.resigned), func(id int32) bool {
 		return in.eligible(id) && c.cluster.isWhole(p, id) && c.mayTakeOver(id, now) && !c.cluster.fences.Stuck(id, now.isr)
 	})
 }
