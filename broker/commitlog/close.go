@@ -119,7 +119,7 @@ func (l *Log) close() error {
 		l.markClosed()
 		return l.parent.Fail(err)
 	}
-	if l.EndOffset() != l.loadedEnd {
+	if l.EndOffset() != l.loadedEnd && !l.env.isFull(l.parent) { // the snapshot needs the space
 		writeTopicIDCopy(l.env.fs, l.Dir(), l.TopicID())
 	}
 	l.mu.Lock()

@@ -1,6 +1,8 @@
 package commitlog
 
 import (
+	"errors"
+	"os"
 	"syscall"
 	"testing"
 
@@ -84,4 +86,21 @@ func TestH46OpenSucceedsIfNothingCanBeWritten(t *testing.T) {
 	disk.Inject(nil)
 	require.NoError(t, m.Reopen("/a"))
 	produce(t, m.log(), batchSpec{ts: 1})
+}
+
+func TestH46ATopicIDIsRestoredFromItsCopyOnAFullDisk(t *testing.T) {
+	disk, id := vfs.NewCrashFS(), TopicID{7}
+	m := openManager(t, disk, smallConfig(), newClock(), "/a")
+	l, err := m.GetOrCreate(tp0, id, false)
+	require.NoError(t, err)
+	produce(t, l, batchSpec{ts: 1})
+	require.NoError(t, m.Close())
+	f, err := disk.OpenFile(l.Dir()+"/partition.metadata", os.O_RDWR, 0)
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(f.Truncate(3), f.Close()))
+
+	disk.Inject(failingWith(l.Dir()+"/partition.metadata", syscall.ENOSPC, spaceConsumingOps...))
+	m = openManager(t, disk, smallConfig(), newClock(), "/a")
+	require.NoError(t, m.Dirs()[0].Err)
+	require.Equal(t, id, m.Get(tp0).TopicID())
 }

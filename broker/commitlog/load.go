@@ -150,7 +150,12 @@ func (ld *loader) loadTopicID() error {
 	if corrupt := (*CorruptionError)(nil); errors.As(err, &corrupt) {
 		if id := readTopicIDCopy(l.env.fs, l.Dir()); !id.IsZero() {
 			l.damage.reportRebuilt(fileformat.PartitionMetadataFile, err)
-			return l.SetTopicID(id)
+			l.topicID.Store(&id) // not SetTopicID, whose lock comes before the one held here
+			err := logdir.ReplaceFile(l.env.fs, l.Dir(), fileformat.PartitionMetadataFile, fileformat.EncodePartitionMetadata(id))
+			if logdir.IsResourceShortage(err) {
+				return nil // a scrub or the next start writes it
+			}
+			return err
 		}
 		if l.Size() == 0 {
 			l.warnf("Ignoring the unreadable topic id of an empty log: %v", err)

@@ -166,7 +166,7 @@ func (in inspector) checkSmallFilesLocked() error {
 				return err
 			}
 		}
-		if l.EndOffset() > 0 {
+		if l.EndOffset() > 0 && !l.env.isFull(l.parent) {
 			writeTopicIDCopy(l.env.fs, l.Dir(), id)
 		}
 	}
