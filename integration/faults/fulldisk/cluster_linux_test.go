@@ -64,6 +64,7 @@ func start(t *testing.T, fileSystem string, brokers, small int, tiered bool) *te
 	configs := map[string]string{
 		"log.retention.check.interval.ms": "3600000", "log.segment.delete.delay.ms": "3600000", "replica.lag.time.max.ms": "3600000",
 		"log.segment.bytes": "2097152", "offsets.topic.num.partitions": "3", "zookeeper.session.timeout.ms": "30000",
+		"auto.leader.rebalance.enable": "false", // it would give an idle partition back to a full broker
 	}
 	if tiered {
 		require.NoError(t, os.Mkdir(w.store, 0o755))
