@@ -65,6 +65,9 @@ type damageState struct {
 	// The log start offset that the leader epoch checkpoint implies, if it is higher than the one
 	// in the start offset checkpoint; otherwise 0.
 	startOffsetFromEpochs int64
+	// Another broker crashed before it wrote a new log start offset to both files, so it is no
+	// damage that they differ.
+	startLags bool
 	// The leader epochs start again from a lower value somewhere in the log, as when its topic was
 	// created again over the old log.
 	epochsRestarted bool

@@ -54,6 +54,43 @@ func TestAnEpochCheckpointThatIsMissingBelowTheRecoveryPointIsReportedAfterAKill
 	require.EqualValues(t, 1, l.env.damage.rebuilt.Load())
 }
 
+// Kafka checkpoints the log start offset once a minute, and early releases wrote the epochs late.
+func TestALogStartOffsetThatLagsIsReportedUnlessAnotherBrokerCrashed(t *testing.T) {
+	for _, lagging := range []string{fileformat.StartOffsetFile, fileformat.EpochFile} {
+		for _, c := range []struct{ killed, other bool }{{true, true}, {true, false}, {false, true}} {
+			disk, m, _ := openFilledLog(t)
+			l := m.log()
+			l.SetHighWatermark(l.EndOffset())
+			first, epoch := l.segmentList()[1].base, l.epochs.load()[0].Epoch
+			_, err := l.AdvanceStartOffset(first+1, "test")
+			require.NoError(t, err)
+			require.NoError(t, l.applyRetention(0))
+			require.Equal(t, first, l.segmentList()[0].base)
+			require.NoError(t, m.Close())
+			if lagging == fileformat.EpochFile {
+				require.NoError(t, logdir.ReplaceFile(disk, l.Dir(), lagging, fmt.Appendf(nil, "0\n1\n%d 0\n", epoch)))
+			} else {
+				require.NoError(t, logdir.ReplaceFile(disk, "/data", lagging, []byte("0\n0\n")))
+			}
+			if c.killed {
+				require.NoError(t, disk.Remove("/data/"+fileformat.CleanShutdownFile))
+			}
+			if c.other {
+				require.NoError(t, disk.Remove(l.files.PathOf(fileformat.SegmentListMarkers[0])))
+			}
+
+			l = openManager(t, disk, smallConfig(), m.clock, "/data").log()
+			_, err = l.listed.survey(l.Segments())
+			require.NoError(t, err)
+			require.NoError(t, l.SettleStart(first+1, 1, 1))
+			require.Equal(t, first+1, l.StartOffset())
+			require.Equal(t, c.killed && c.other, l.env.damage.rebuilt.Load() == 0, "%s %+v", lagging, c)
+			_, listed := l.listed.at(first)
+			require.True(t, listed, "%s %+v", lagging, c)
+		}
+	}
+}
+
 func TestALeaderEpochThatStartsInsideABatchIsFoundAndDerivedAgain(t *testing.T) {
 	disk := vfs.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/data")

@@ -150,7 +150,12 @@ func (ld *loader) checkStartOffset(epochs leaderepoch.List) int64 {
 		}
 		return start
 	}
-	low := max(epochs[0].Start, l.segmentList()[0].base)
+	first := l.segmentList()[0].base
+	byAnotherBroker := !l.listed.marked && l.active().base > 0 // a log that has rolled here has a list
+	if !ld.c.clean && byAnotherBroker && !l.tiered() && (start < epochs[0].Start || epochs[0].Start < first) {
+		l.damage.with(func(d *damageState) { d.startLags = true })
+	}
+	low := max(epochs[0].Start, first)
 	if l.tiered() && l.tier.markedTiered() {
 		low = epochs[0].Start
 	}
@@ -200,7 +205,7 @@ func (l *Log) SettleStart(highest int64, responded, replicas int) error {
 		return nil
 	}
 	d.mu.Lock()
-	hint := d.startOffsetFromEpochs
+	hint, lags := d.startOffsetFromEpochs, d.startLags
 	d.mu.Unlock()
 	var listed damagelist.Range
 	if withheld {
@@ -233,7 +238,9 @@ func (l *Log) SettleStart(highest int64, responded, replicas int) error {
 	if start != checkpointed {
 		wrong = filepath.Join(l.parent.Path, fileformat.StartOffsetFile)
 	}
-	l.damage.reportRebuilt("the log start offset", fmt.Errorf("it is %d, unlike in %s", start, wrong))
+	if !lags || withheld && start != checkpointed {
+		l.damage.reportRebuilt("the log start offset", fmt.Errorf("it is %d, unlike in %s", start, wrong))
+	}
 	l.damage.with(func(d *damageState) { d.startOffsetFromEpochs = 0 })
 	l.damage.change(func(d *damagelist.List) {
 		d.Ranges = slices.DeleteFunc(d.Ranges, func(r damagelist.Range) bool { return r.Kind == damagelist.Start })
@@ -241,7 +248,7 @@ func (l *Log) SettleStart(highest int64, responded, replicas int) error {
 	if err := l.env.checkpointStart(l); err != nil {
 		return err
 	}
-	return l.damage.save()
+	return l.listed.update() // saves the damage list, and lists the segment that was in doubt
 }
 
 // loadOrSalvage loads a log. If a damaged segment stops the load, it isolates the damage and loads
