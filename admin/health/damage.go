@@ -38,6 +38,9 @@ func damageFindings(s *cluster.Snapshot) []Finding {
 			if !slices.Contains(f.Partitions, name.String()) {
 				f.Partitions = append(f.Partitions, name.String())
 			}
+			if r.NoSpace {
+				r.Cause += "; the repair waits for disk space"
+			}
 			f.Subjects = append(f.Subjects, fmt.Sprintf("%v offsets %s on broker %d (%s: %s)", name, r.Offsets(), id, r.File, r.Cause))
 		}
 		if n := status.Unrepaired - len(status.Ranges); n > 0 {
@@ -68,6 +71,12 @@ func (d doctor) damageRemedy(f *Finding) {
 	switch f.Rule {
 	case "damaged_records":
 		f.Advice = "wait for the repair, and start the partition's brokers that are down: they may have the only good copy"
+		eachScrubber(d.s, func(id int32, status *extension.StorageStatus) {
+			if slices.ContainsFunc(status.Ranges, func(r extension.DamagedRange) bool { return r.NoSpace }) {
+				f.Advice = fmt.Sprintf("free disk space on broker %d, where the repair waits for it, or reassign the partition. "+
+					"If you deleted the oldest segments by hand, lower the topic's retention or delete those records. Otherwise %s", id, f.Advice)
+			}
+		})
 	case "damage_repaired":
 		f.Advice = "check the disks and the kernel log of these brokers, " +
 			"and run 'barnabas log scrub' for the rest of their logs; the finding stays until the broker restarts"

@@ -390,14 +390,14 @@ func (c *checkedScan) each(take func(e fileformat.Entry, whole []byte) error) er
 func (in inspector) checkEnd(x *examinedSegment) {
 	l := in.l
 	from, to := max(x.next, l.StartOffset()), x.segmentState.bound
-	if x.active {
+	listed, known := l.listed.at(x.segment.base)
+	if x.active || l.rewriter.segmentChanged(x.segmentState) { // the entry may be that of the cleaner's copy
 		return
 	}
 	explained := l.damage.gapExplained(x.segment, from, to)
 	if r := l.damage.list().First(from, to); r != nil {
 		to = r.From // r is a lost segment
 	}
-	listed, known := l.listed.at(x.segment.base)
 	switch cause := gapCause(x.next, x.segmentState.bound); {
 	case !explained && x.end.Load() != noOffset:
 		l.damage.markLost(OffsetRange{From: from, To: to}, x.path, cause)

@@ -13,6 +13,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/invariants"
+	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/producerstate"
 )
 
@@ -189,6 +190,19 @@ func (dt *damageTracker) markProducerStateStale(p *producerstate.State) {
 			d.Stale, d.StaleFrom = true, offset
 		}
 	})
+}
+
+// noteNoSpace shows in the damage list that the repair waits for disk space, if err says so. It
+// returns err.
+func (dt *damageTracker) noteNoSpace(err error) error {
+	if logdir.IsFull(err) && slices.ContainsFunc(dt.list().Ranges, func(r damagelist.Range) bool { return !r.NoSpace }) {
+		dt.change(func(d *damagelist.List) {
+			for i := range d.Ranges {
+				d.Ranges[i].NoSpace = true
+			}
+		})
+	}
+	return err
 }
 
 // Damage lists the ranges that wait for repair.

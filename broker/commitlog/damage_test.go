@@ -278,7 +278,7 @@ func refillFrom(t testing.TB, l, other *Log) {
 }
 
 func replaceFrom(t testing.TB, r *Refill, other *Log, records []byte) {
-	c, err := r.Replace(records, false)
+	c, err := r.Replace(records)
 	require.NoError(t, err)
 	defer c.Close()
 	copyFrom(t, c, other)

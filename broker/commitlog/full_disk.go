@@ -43,6 +43,7 @@ func (m *Manager) freeSpace(now time.Time) {
 	}
 	if len(full) > 0 {
 		m.applyRetention(now)
+		m.env.files.Sweep() // an open file that was deleted by hand still takes its space
 	}
 	for _, d := range full {
 		if m.env.space != nil && !m.deletions.waitIn(d) {

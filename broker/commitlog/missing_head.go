@@ -44,8 +44,6 @@ func (l *Log) StartAfterDamage(stored int64) error {
 	return err
 }
 
-const causeNoSpace = damagelist.FileMissing + ", and is not fetched again while that would fill the disk"
-
 // hasSpaceFor reports whether restoring first segments leaves half of the free space, or a tenth of
 // the volume.
 func (dt *damageTracker) hasSpaceFor(bytes int64) bool {
@@ -73,10 +71,10 @@ func (dt *damageTracker) waitsForSpace() int64 {
 		return 0
 	}
 	for _, missing := range dt.list().Ranges {
-		if missing.From < end && missing.Cause != causeNoSpace {
-			missing.Cause, missing.Reported = causeNoSpace, true
+		if missing.From < end && (!missing.NoSpace || !missing.Reported) {
+			missing.NoSpace, missing.Reported = true, true
 			dt.change(func(d *damagelist.List) { d.Add(missing) })
-			dt.reportFound(missing.Damage, "if it was deleted to free space, lower the topic's retention or delete these records")
+			dt.reportFound(missing.Damage, "it is not fetched again while that would fill the disk")
 		}
 	}
 	return end

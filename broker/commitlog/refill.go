@@ -230,7 +230,7 @@ func (r *Refill) write(batches []byte) (err error) {
 	}
 	if err := l.rewriter.requireFreeSpace(r.s.size + r.spool.Size() + 2*int64(len(batches))); err != nil {
 		// The free space check includes the space for rewriting the segment.
-		return err
+		return l.damage.noteNoSpace(err)
 	}
 	return r.failed(r.spool.Append(batches))
 }
@@ -239,7 +239,7 @@ func (r *Refill) failed(err error) error {
 	if err != nil && r.l.rewriter.segmentChanged(r.s) {
 		return errLogChanged
 	}
-	return r.l.rewriter.fail(err)
+	return r.l.damage.noteNoSpace(r.l.rewriter.fail(err))
 }
 
 // SameGap records that all other replicas also lack the offsets from the start of the Wanted range

@@ -28,6 +28,11 @@ type Replacement struct {
 	start, next, end   int64              // the copy has the offsets from start up to next
 	left               []OffsetRange      // those that the other replica could not serve
 
+	// Without space for the whole copy, each segment is swapped by itself. That is safe, since the
+	// damaged ranges stay listed until the last swap, and elsewhere a copy adds no value.
+	bySegment    bool
+	first, bound int64 // out replaces the segments from offset first up to bound
+
 	out          *cleanOutput
 	rollBytes    int64
 	merger       compaction.Merger
@@ -43,9 +48,8 @@ const replacementSuffix = ".copy" + fileformat.TemporarySuffix
 const maxReplacementSegments = 256
 
 // Replace begins the replacement of the log by the replica that has returned records for the Wanted
-// range. If that replica is damaged too, partial lets the copy take this log's records where the
-// other one cannot be read.
-func (r *Refill) Replace(records []byte, partial bool) (*Replacement, error) {
+// range.
+func (r *Refill) Replace(records []byte) (*Replacement, error) {
 	l := r.l
 	first, _, err := nextEntry(records, 0)
 	if err == nil && first.base < l.EndOffset() {
@@ -54,9 +58,7 @@ func (r *Refill) Replace(records []byte, partial bool) (*Replacement, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBadCopy, err)
 	}
-	if err := l.rewriter.requireFreeSpace(l.Size()); err != nil {
-		return nil, err
-	}
+	bySegment := l.rewriter.requireFreeSpace(l.Size()) != nil
 	if err := l.rewriter.rollForRepair(l.rewriter.segmentStateAt(never)); err != nil {
 		return nil, err
 	}
@@ -70,14 +72,28 @@ func (r *Refill) Replace(records []byte, partial bool) (*Replacement, error) {
 		l: l, truncations: l.truncations.Load(), swaps: l.rewriter.swaps.Load(), ranges: l.damage.list().Ranges,
 		start: l.StartOffset(), next: l.StartOffset(), end: l.active().base,
 		rollBytes: max(int64(l.Config().SegmentBytes), l.Size()/maxReplacementSegments),
-		merger:    compaction.Merger{Retainer: record.Retainer{Limits: l.env.storedLimits}, Intersect: partial},
+		merger:    compaction.Merger{Retainer: record.Retainer{Limits: l.env.storedLimits}}, bySegment: bySegment,
 	}
+	return c, c.beginOutput(list[0].base)
+}
+
+// beginOutput begins the copy of the segments from offset first on.
+func (c *Replacement) beginOutput(first int64) error {
+	l, list := c.l, c.l.segmentList()
+	c.first, c.bound = first, c.end
+	if i := floorSegmentIndex(list, c.next); c.bySegment && i+1 < len(list) {
+		c.bound = list[i+1].base
+	}
+	oldest, newest := list[floorSegmentIndex(list, first)], list[floorSegmentIndex(list, c.bound-1)]
 	c.out = &cleanOutput{
-		files: &l.files, suffix: replacementSuffix, oldest: list[0], modified: list[len(list)-2].modified,
-		interval: int64(l.Config().IndexInterval), buffer: walkWindow, next: list[0].base,
+		files: &l.files, suffix: replacementSuffix, oldest: oldest, modified: newest.modified,
+		interval: int64(l.Config().IndexInterval), buffer: walkWindow, next: oldest.base,
 		pace: func(n int64) error { return errors.Join(l.rewriter.stopIfClosed(0), l.rewriter.requireFreeSpace(n)) },
 	}
-	return c, nil
+	if oldest.base > c.next || c.bound > c.end {
+		return errLogChanged // retention has deleted segments meanwhile
+	}
+	return nil
 }
 
 // NeedsReplacement reports whether records, which another replica has returned for the Wanted range,
@@ -86,26 +102,7 @@ func (r *Refill) NeedsReplacement(records []byte) bool {
 	want := r.todo[0]
 	first, _, err := nextEntry(records, 0)
 	// What is only suspected is harmless if the other replica has the same gap or batch.
-	if err != nil || !r.isCompactedAt(want.From) || !want.Presumed && (want.Kind != damagelist.Gap || first.base >= want.To) {
-		return false
-	}
-	// Without space for a copy, a range that neither replica has compacted is patched.
-	return r.l.rewriter.requireFreeSpace(r.l.Size()) == nil || want.From < r.l.cleanerCheckpoint.Load() || want.Kind == damagelist.Mismatch ||
-		hasOffsetGaps(records, want.From, want.To)
-}
-
-func hasOffsetGaps(records []byte, from, to int64) bool {
-	for from < to {
-		w, rest, err := nextEntry(records, 0)
-		if err != nil {
-			break
-		}
-		if w.base > from || int64(w.count()) <= w.last-w.base {
-			return true
-		}
-		from, records = w.last+1, rest
-	}
-	return false
+	return err == nil && r.isCompactedAt(want.From) && (want.Presumed || want.Kind == damagelist.Gap && first.base < want.To)
 }
 
 func (r *Refill) isCompactedAt(offset int64) bool {
@@ -115,7 +112,7 @@ func (r *Refill) isCompactedAt(offset int64) bool {
 // Wanted returns the offsets to fetch next, or false if the copy is complete. The range ends where
 // a damaged one begins or ends.
 func (c *Replacement) Wanted() (from, to int64, ok bool) {
-	to = c.end
+	to = c.bound
 	for _, r := range c.ranges {
 		for _, edge := range []int64{r.From, r.To} {
 			if edge > c.next {
@@ -130,13 +127,13 @@ func (c *Replacement) Wanted() (from, to int64, ok bool) {
 func (c *Replacement) Add(records []byte) error {
 	var theirs [][]byte
 	next := c.next
-	for next < c.end {
+	for next < c.bound {
 		w, rest, err := nextEntry(records, 0)
 		if err != nil && next > c.next {
 			break // the next fetch begins with this batch
 		}
-		if err == nil && w.base >= c.end {
-			next = c.end
+		if err == nil && w.base >= c.bound {
+			next = c.bound
 			break
 		}
 		if err == nil {
@@ -176,8 +173,22 @@ func (c *Replacement) Add(records []byte) error {
 	if err == nil {
 		err = mergeUpTo(never, nil)
 	}
-	c.next = next
-	return c.failed(err)
+	return c.advance(next, err)
+}
+
+// advance notes that the copy has reached offset next, unless err ends it.
+func (c *Replacement) advance(next int64, err error) error {
+	if c.next = next; err != nil || next < c.bound || c.bound == c.end {
+		return c.failed(err)
+	}
+	rw := &c.l.rewriter
+	rw.mu.Lock()
+	defer rw.mu.Unlock()
+	if err := c.swapIn(); err != nil {
+		return err
+	}
+	c.swaps = rw.swaps.Load()
+	return c.beginOutput(c.bound)
 }
 
 func entryOf(whole []byte) fileformat.Entry {
@@ -191,7 +202,7 @@ func (c *Replacement) isDamaged(e fileformat.Entry) bool {
 
 // checkFits rejects a batch from a replica whose log has diverged.
 func (c *Replacement) checkFits(w appendEntry, next int64) error {
-	if w.last < next || w.last >= c.end || w.batch != nil && w.base < next && next > c.start {
+	if w.last < next || w.last >= c.bound || w.batch != nil && w.base < next && next > c.start {
 		return fmt.Errorf("a batch has offsets %d to %d", w.base, w.last)
 	}
 	return c.checkEpoch(w)
@@ -274,13 +285,16 @@ func (c *Replacement) mayLack(e fileformat.Entry) bool {
 // replica cannot serve.
 func (c *Replacement) Leave(upTo int64) error {
 	c.left = append(c.left, OffsetRange{From: c.next, To: upTo})
+	if c.isDamaged(fileformat.Entry{Base: c.next, Last: upTo - 1}) && c.l.hasTransactions() {
+		// The transaction indexes of the copy are derived without the batches that stay missing.
+		c.l.damage.markProducerStateStale(&producerstate.State{End: c.start})
+	}
 	next := upTo
 	err := c.eachOwn(c.next, upTo, func(e fileformat.Entry, own []byte) error {
 		next = max(next, e.Last+1)
 		return c.write(e, own)
 	})
-	c.next = next
-	return c.failed(err)
+	return c.advance(next, err)
 }
 
 // eachOwn passes this log's entries from offset from on to take, as long as they begin below upTo.
@@ -347,7 +361,7 @@ func (c *Replacement) failed(err error) error {
 	case errors.Is(err, ErrBadCopy):
 		return err
 	}
-	return c.l.rewriter.fail(err)
+	return c.l.damage.noteNoSpace(c.l.rewriter.fail(err))
 }
 
 // Commit swaps the complete copy in, and takes what it has repaired off the damage list. broker is
@@ -358,17 +372,11 @@ func (c *Replacement) Commit(broker int32) error {
 	defer l.rewriter.mu.Unlock()
 	repaired := damagelist.List{Ranges: c.ranges}
 	repaired.Remove(c.end, never)
-	incomplete := false
 	for _, gap := range c.left {
-		incomplete = incomplete || repaired.First(gap.From, gap.To) != nil
 		repaired.Remove(gap.From, gap.To)
 	}
 	if len(repaired.Ranges) == 0 {
 		return fmt.Errorf("%w: it has none of the damaged offsets", ErrBadCopy)
-	}
-	if incomplete && l.hasTransactions() {
-		// The transaction indexes of the copy were derived without the batches that are still missing.
-		l.damage.markProducerStateStale(&producerstate.State{End: c.start})
 	}
 	if err := c.swapIn(); err != nil {
 		return err
@@ -410,7 +418,7 @@ func (c *Replacement) swapIn() (err error) {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	list := l.segmentList()
-	old := list[:floorSegmentIndex(list, c.end)]
+	old := list[floorSegmentIndex(list, c.first):floorSegmentIndex(list, c.bound)]
 	if c.isObsolete() || len(old) == 0 {
 		return errLogChanged
 	}

@@ -63,6 +63,7 @@ type DamagedRange struct {
 	// The path in the quarantine from which the broker keeps trying to repair the range, if any.
 	Kept      string `json:"kept,omitempty"`
 	ReadError bool   `json:"read_error,omitempty"` // the file could not be read, and may be intact
+	NoSpace   bool   `json:"no_space,omitempty"`   // the repair waits for free disk space
 }
 
 // Offsets is the first and the last offset, as `barnabas log skip` takes them.

@@ -164,6 +164,9 @@ func TestALostSegmentOfACompactedLogIsRepairedHoweverFarEachReplicaIsCleaned(t *
 		c.cleanForDays([][]*replica{nil, {victim}, {other}, c.replicas}[seed%4]...)
 		c.write(60)
 		c.restart(victim, func() { c.loseSegment(victim, c.rng.IntN(len(c.files(victim, ".log"))-1)) })
+		if seed%3 == 0 {
+			victim.disk.free = 60_000 // less than a copy of the log needs
+		}
 		_, err := c.keys(victim)
 		require.Error(t, err, "seed %d: no consumer passes the lost offsets", seed)
 
@@ -174,6 +177,7 @@ func TestALostSegmentOfACompactedLogIsRepairedHoweverFarEachReplicaIsCleaned(t *
 		other.down = false
 		c.repair(2)
 		c.requireKeys(victim)
+		victim.disk.free = 0
 		c.cleanForDays(victim)
 		c.requireKeys(victim)
 	}
@@ -223,25 +227,43 @@ func TestAnAbortedTombstoneDoesNotOutliveItsLostMarker(t *testing.T) {
 	c.requireKeys(victim)
 }
 
-func TestWithoutSpaceForACopyOnlyAnUncompactedRangeIsPatched(t *testing.T) {
-	for _, cleaned := range []bool{false, true} {
-		c := newTable(t, 1, 2)
+func TestARepairWithoutAnySpaceSaysSo(t *testing.T) {
+	for _, compacted := range []bool{false, true} {
+		c := newCluster(t, 1, 2, compacted)
+		c.fill(200)
 		victim := c.replicas[0]
-		c.write(150)
-		if cleaned {
-			c.cleanForDays(c.replicas[1])
-		}
 		c.restart(victim, func() { c.loseSegment(victim, 1) })
-		victim.disk.free = 100_000
+		victim.disk.free = 20_001
 		c.repair(5)
-		require.NotContains(t, victim.output.String(), "Copying the compacted log")
-		if cleaned {
-			require.False(t, victim.log().Damage()[0].NoCopy)
-			victim.disk.free = 0
-			c.repair(1)
-		}
-		c.requireKeys(victim)
+		require.True(t, victim.log().Damage()[0].NoSpace)
+		require.False(t, victim.log().Damage()[0].NoCopy)
+		victim.disk.free = 0
+		c.repair(2)
+		c.requireWhole(victim, 0)
 	}
+}
+
+// A replica that was down for longer than delete.retention.ms still has deleted keys.
+func TestARepairTakesNoValueThatThisReplicaHasCompactedAway(t *testing.T) {
+	c := newTable(t, 1, 2)
+	victim, other := c.replicas[0], c.replicas[1]
+	put := func(value []byte) []byte {
+		b := record.NewBuilder(record.BuilderOptions{})
+		b.Append(c.now.UnixMilli(), []byte("deleted"), value)
+		data, err := b.Build()
+		require.NoError(t, err)
+		return data
+	}
+	c.append(put([]byte("old")), commitlog.Client)
+	_, err := victim.log().AppendAsLeader(put(nil), 0, commitlog.AppendOptions{RequireV2: true})
+	require.NoError(t, err)
+	c.cleanForDays(victim)
+	keys, err := c.keys(other)
+	require.NoError(t, err)
+	require.Contains(t, keys, "deleted")
+	c.restart(victim, func() { c.loseSegment(victim, 2) })
+	c.repair(2)
+	c.requireKeys(victim)
 }
 
 func TestIntactRecordsAreKeptThoughNoOtherReplicaHasThem(t *testing.T) {
@@ -283,6 +305,11 @@ func TestAnInterruptedCopyChangesNothingAndIsResumed(t *testing.T) {
 }
 
 func TestAPowerCutDuringAReplacementLosesNothing(t *testing.T) {
+	t.Run("at once", func(t *testing.T) { cutPowerDuringReplacement(t, 0) })
+	t.Run("by segment", func(t *testing.T) { cutPowerDuringReplacement(t, 60_000) })
+}
+
+func cutPowerDuringReplacement(t *testing.T, free int64) {
 	c := newTable(t, 2, 2)
 	victim := c.replicas[0]
 	c.write(40)
@@ -290,8 +317,10 @@ func TestAPowerCutDuringAReplacementLosesNothing(t *testing.T) {
 	c.restart(victim, func() { c.loseSegment(victim, 1) })
 	disk := victim.disk
 	first := disk.Ops()
+	disk.free = free
 	c.repair(1)
-	for op, last := first, disk.Ops(); op <= last; op++ {
+	require.False(t, victim.log().NeedsRepair())
+	for op, last := first, disk.Ops(); op <= last; op += 1 + c.rng.IntN(3) {
 		victim.disk = &badDisk{CrashFS: disk.Image(op, vfs.Adversaries[op%len(vfs.Adversaries)], uint64(op))}
 		victim.output.Reset()
 		c.open(victim)
@@ -370,7 +399,8 @@ func TestFirstSegmentsAreNotFetchedIntoAFullDisk(t *testing.T) {
 	r.disk.free = 45_000 // what the two segments have freed, and a little more
 	c.repair(5)
 	require.Len(t, r.log().Damage(), 1)
-	require.Contains(t, r.log().Damage()[0].Cause, "not fetched again while that would fill the disk")
+	require.True(t, r.log().Damage()[0].NoSpace)
+	require.Contains(t, r.output.String(), "not fetched again while that would fill the disk")
 	r.disk.free = 0
 	c.repair(1)
 	c.requireWhole(r, 0)

@@ -45,7 +45,7 @@ func (r *Repairer) beginCopy(now time.Time, source int32, records []byte) error 
 	if partial && now.Before(s.copyAfter) {
 		return errCopyFailed
 	}
-	c, err := a.refill.Replace(records, partial)
+	c, err := a.refill.Replace(records)
 	if err != nil {
 		return err
 	}

@@ -32,7 +32,7 @@ func (s *Scrubber) Status(q extension.LogDirsQuery) *extension.StorageStatus {
 				status.Ranges = append(status.Ranges, extension.DamagedRange{
 					Topic: l.TP().Topic, Partition: l.TP().Partition, From: d.From, To: d.To,
 					File: extension.Clip(d.File), Cause: extension.Clip(d.Cause), Since: d.Since.UnixMilli(), NoCopy: d.NoCopy,
-					Kept: extension.Clip(keptPath(d)), ReadError: d.Unreadable(),
+					Kept: extension.Clip(keptPath(d)), ReadError: d.Unreadable(), NoSpace: d.NoSpace,
 				})
 			}
 		}

@@ -6,14 +6,10 @@ import (
 )
 
 // Merger combines two replicas' versions of a batch, which their cleaners may have compacted
-// differently. Tombstones and markers that either has are kept: the older records that they remove
-// may have been copied before the other replica's cleaner dropped them.
-type Merger struct {
-	Retainer record.Retainer
-	// Intersect drops the values that only the other replica has. It is for a result with parts
-	// from only this replica, whose cleaner may have dropped the tombstones of those values.
-	Intersect bool
-}
+// differently. It keeps the values that both have: one that a cleaner has removed is obsolete, and
+// that cleaner may have dropped its tombstone too. It keeps the tombstones and markers that either
+// has.
+type Merger struct{ Retainer record.Retainer }
 
 // Merge returns what is kept of an entry, or nil. own or theirs is nil if that replica's cleaner has
 // removed the entry. ownIsSafe means that this replica has no damage after the entry: it then has
@@ -26,7 +22,7 @@ func (m *Merger) Merge(own, theirs []byte, ownIsSafe bool) ([]byte, error) {
 	larger, smaller := own, theirs
 	if own == nil || theirs != nil && count(theirs) >= count(own) {
 		larger, smaller = theirs, own
-		if !m.Intersect || own != nil && count(theirs) == count(own) {
+		if own != nil && count(theirs) == count(own) {
 			return theirs, nil
 		}
 	}

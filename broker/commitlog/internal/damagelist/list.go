@@ -22,6 +22,7 @@ type Damage struct {
 	File, Cause string
 	Since       time.Time
 	NoCopy      bool // no other replica has a good copy, or there is no other replica
+	NoSpace     bool // the repair has waited for free disk space
 	// The path of the damaged file inside the partition's quarantine; "" if it is unknown.
 	KeptFile string
 }
@@ -135,6 +136,9 @@ func (d *List) Remove(from, to int64) {
 		before.To, after.From = min(r.To, from), max(r.From, to)
 		for _, part := range []Range{before, after} {
 			if part.From < part.To {
+				if r.MissingBytes > 0 {
+					part.MissingBytes = max(1, int64(float64(r.MissingBytes)*(float64(part.To-part.From)/float64(r.To-r.From))))
+				}
 				left = append(left, part)
 			}
 		}
