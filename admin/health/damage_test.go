@@ -52,6 +52,14 @@ func TestDamageIsCriticalUntilItIsRepaired(t *testing.T) {
 	assert.Equal(t, []string{"warning damage_repaired"}, rules(found), "a skipped range")
 }
 
+func TestTheDoctorSaysThatARepairWaitsForSpace(t *testing.T) {
+	s := snapshotWithScrubbers()
+	s.Damage[1].Ranges, s.Damage[1].Unrepaired = []extension.DamagedRange{{Topic: "orders", From: 1, To: 2, NoSpace: true}}, 1
+	found, _ := Doctor(s, "h:9092")
+	assert.Contains(t, found[0].Subjects[0], "the repair waits for disk space")
+	assert.Contains(t, found[0].Advice, "free disk space on broker 1")
+}
+
 func TestTheDoctorSaysWhatTheQuarantineCanStillRepair(t *testing.T) {
 	s := snapshotWithScrubbers()
 	r := extension.DamagedRange{Topic: "orders", From: 1, To: 2, File: "/d/orders-0/0.log", NoCopy: true, Kept: "/d/q/0.log"}

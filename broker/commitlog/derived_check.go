@@ -200,7 +200,7 @@ func (in inspector) checkIndexesAndSnapshot(x *examinedSegment, a *indexAudit) e
 	for _, bounds := range a.suspectOffsetRanges {
 		l.damage.markMismatch(bounds, x.path, "a batch's offsets differ from those in the offset index")
 	}
-	if l.damage.listLost.Load() {
+	if x.gapsInDoubt.Swap(false) || l.damage.listLost.Load() {
 		in.markInnerGapsDamaged(x)
 	}
 	s := x.segmentState

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"barnabas/broker/commitlog/internal/damagelist"
+	"barnabas/broker/commitlog/internal/eviction"
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/leaderepoch"
 	"barnabas/broker/commitlog/internal/logdir"
@@ -74,7 +75,23 @@ func (ld *loader) applySegmentList(plan *recovery.FilePlan) error {
 			}
 		}
 	}
+	if !plan.HasDamageFile && l.quarantine.changed.Load() {
+		ld.suspectUnrepairedSegments()
+	}
 	return nil
+}
+
+// suspectUnrepairedSegments notices that the damage file was deleted. A segment that has a damaged
+// copy in the quarantine is listed again only once it is repaired.
+func (ld *loader) suspectUnrepairedSegments() {
+	files, _, _ := ld.l.quarantine.list()
+	list := ld.l.segmentList()
+	for _, f := range files {
+		if i := floorSegmentIndex(list, f.Base); f.Cause == eviction.Damaged && list[i].base == f.Base && i+1 < len(list) && list[i].end.Load() == noOffset {
+			list[i].gapsInDoubt.Store(true)
+			ld.l.damage.suspect(f.Base)
+		}
+	}
 }
 
 // markLostSegmentsDamaged adds lost segments to the damage list. It replaces lost first segments

@@ -41,6 +41,7 @@ type segment struct {
 	indexSynced     atomic.Bool // both indexes on disk are complete and synced
 	// Set for the first segment of a log without appends, whose files may not exist yet.
 	notCreated     atomic.Bool
+	gapsInDoubt    atomic.Bool // its offset gaps may be damage that is no longer listed
 	abortedRebuilt atomic.Bool // this process rebuilt .txnindex from the batches
 
 	// The offset after the last batch, as it was when the segment was sealed or listed. It is

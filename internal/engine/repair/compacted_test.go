@@ -41,8 +41,10 @@ func (c *cluster) restart(r *replica, meanwhile func()) {
 	c.open(r)
 }
 
-func (c *table) append(data []byte, origin commitlog.Origin) {
-	_, err := c.replicas[0].log().AppendAsLeader(data, 0, commitlog.AppendOptions{Origin: origin, RequireV2: true})
+func (c *table) append(data []byte, origin commitlog.Origin) { c.appendIn(0, data, origin) }
+
+func (c *table) appendIn(epoch int32, data []byte, origin commitlog.Origin) {
+	_, err := c.replicas[0].log().AppendAsLeader(data, epoch, commitlog.AppendOptions{Origin: origin, RequireV2: true})
 	require.NoError(c.t, err)
 	for _, r := range c.replicas {
 		if r.id > 0 {
@@ -264,6 +266,35 @@ func TestARepairTakesNoValueThatThisReplicaHasCompactedAway(t *testing.T) {
 	c.restart(victim, func() { c.loseSegment(victim, 2) })
 	c.repair(2)
 	c.requireKeys(victim)
+}
+
+func TestARangeIsRepairedThoughTheDamageFileWasDeleted(t *testing.T) {
+	for _, compacted := range []bool{false, true} {
+		c := newCluster(t, 1, 2, compacted)
+		c.fill(60)
+		victim := c.replicas[0]
+		// The last record of its key, so that a comparison of keys shows its loss.
+		b := record.NewBuilder(record.BuilderOptions{})
+		b.Append(c.now.UnixMilli(), []byte("only"), []byte("value"))
+		data, err := b.Build()
+		require.NoError(t, err)
+		keyed := &table{cluster: c}
+		epoch, _ := victim.log().LatestEpoch()
+		for range 2 {
+			keyed.appendIn(epoch, data, commitlog.Client)
+			c.batches = append(c.batches, slices.Clone(data))
+			b = record.NewBuilder(record.BuilderOptions{})
+			b.Append(c.now.UnixMilli(), []byte("next"), []byte("value"))
+			data, err = b.Build()
+			require.NoError(t, err)
+		}
+		c.wait(time.Minute)
+		c.flipBatch(victim, c.end()-2, 70, 1)
+		c.scrub(victim)
+		c.restart(victim, func() { require.NoError(t, victim.disk.Remove(dir+"damage")) })
+		c.repair(3)
+		c.requireWhole(victim, 0)
+	}
 }
 
 func TestIntactRecordsAreKeptThoughNoOtherReplicaHasThem(t *testing.T) {
