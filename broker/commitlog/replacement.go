@@ -217,6 +217,9 @@ func (c *Replacement) checkEpoch(w appendEntry) error {
 	epochs, epoch := c.l.epochs.load(), w.batch.PartitionLeaderEpoch()
 	cached, agrees := epochs.Agrees(fileformat.Entry{Base: w.base, Epoch: epoch})
 	if agrees || c.l.damage.epochsRestartedAfter(epoch, w.base) {
+		// A cache that was derived without the first batches begins after them.
+		_, known := epochs.At(w.base)
+		c.epochsDiffer = c.epochsDiffer || !known
 		return nil
 	}
 	c.epochsDiffer = true

@@ -17,6 +17,8 @@ const (
 	copySlice = 2 * time.Second
 	// A copy is kept for so long while its source returns nothing, as during a restart.
 	copyPatience = 30 * time.Second
+	// A source whose high watermark is behind gets less: it may be waiting for this very repair.
+	lagPatience = 3 * time.Second
 )
 
 var errCopyFailed = errors.New("the last copy of another replica failed, and the next one waits")
@@ -73,7 +75,7 @@ func (r *Repairer) stepCopy(now time.Time) (int32, kmsg.Request, error) {
 			s.attempts = 0
 			return 0, nil, nil
 		case now.Before(r.timedOut[c.source]):
-			s.pauseCopy(now, a.log)
+			s.pauseCopy(now, a.log, copyPatience)
 			return 0, nil, nil
 		case from != c.search.from || to != c.search.to:
 			c.search = search{replicas: []int32{c.source}}
@@ -97,13 +99,13 @@ func (r *Repairer) respondToCopy(now time.Time, records []byte, err error) (bool
 	switch {
 	case err != nil && !lacksOffset(err):
 		r.noteSilent(now, c.source, err)
-		s.pauseCopy(now, a.log)
+		s.pauseCopy(now, a.log, copyPatience)
 		return false, nil
 	case c.search.probing() && len(records) > 0:
 		c.search.found()
 		return true, nil
 	case err == nil && len(records) == 0 && !c.partial: // its high watermark is behind
-		s.pauseCopy(now, a.log)
+		s.pauseCopy(now, a.log, lagPatience)
 		return false, nil
 	case err == nil && len(records) > 0:
 		if err = c.Add(records); err == nil {
@@ -129,10 +131,11 @@ func (r *Repairer) respondToCopy(now time.Time, records []byte, err error) (bool
 
 // pauseCopy keeps the copy for the next attempt, unless its source has been of no use for too long.
 // After delete.retention.ms the source may have dropped the tombstone of a value that was copied.
-func (s *schedule) pauseCopy(now time.Time, log *commitlog.Log) {
-	if now.Sub(s.copy.progress) > copyPatience {
+func (s *schedule) pauseCopy(now time.Time, log *commitlog.Log, patience time.Duration) {
+	retentionMs := log.Config().DeleteRetentionMs
+	if idle := now.Sub(s.copy.progress); idle > patience || idle.Milliseconds() > retentionMs {
 		s.rejectSource(now)
-	} else if now.Sub(s.copy.began).Milliseconds() > log.Config().DeleteRetentionMs {
+	} else if now.Sub(s.copy.began).Milliseconds() > retentionMs {
 		s.dropCopy()
 	}
 }
