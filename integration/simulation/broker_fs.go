@@ -96,8 +96,10 @@ func (f *brokerFile) Append(p ...[]byte) error {
 	if err := f.disk.b.n.takeSpace(f.path, p); err != nil {
 		return err
 	}
+	from := f.Size()
 	err := f.File.Append(p...)
 	if err == nil {
+		f.disk.b.n.overwrite(f.path, from, f.Size()) // the page is written from the page cache
 		f.disk.b.n.noteAppend(f.path, p)
 	}
 	return err

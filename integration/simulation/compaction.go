@@ -27,9 +27,6 @@ type compaction struct {
 	models map[string]*keyModel // by the name of the partition's directory
 }
 
-// errLaggedTooLong ends a run without a violation; see lagWithinDeleteRetention.
-var errLaggedTooLong = errors.New("a follower has missed a tombstone or marker that expired")
-
 // drawCompaction compacts tableTopic and the coordinators' topics. It has its own random source, so
 // that seeds saved without compaction replay unchanged.
 func (s *Sim) drawCompaction(seed uint64) {
@@ -43,6 +40,9 @@ func (s *Sim) drawCompaction(seed uint64) {
 	c.config.IndexInterval = pick(w, []int32{100, 4096})
 	c.config.MinCleanableDirtyRatio = pick(w, []float64{0.01, 0.3, 0.5})
 	c.config.DeleteRetentionMs = pick(w, []int64{500, 3000, time.Hour.Milliseconds()})
+	if s.hasPlantedBug(plantedUnboundedLag) {
+		c.config.SegmentBytes, c.config.MinCleanableDirtyRatio, c.config.DeleteRetentionMs = 400, 0.01, 100
+	}
 	for _, topic := range []string{tableTopic, offsetsTopic, transactionTopic} {
 		for p := range int32(durablePartitions) {
 			tp := controller.TopicPartition{Topic: topic, Partition: p}
@@ -123,6 +123,22 @@ func (n *node) mayDieSince(first int, chance float64) {
 		s.Done.Interrupted++
 	}
 	n.undoneOps = 0
+}
+
+// mayVoidSegmentLists does to a stopped broker's compacted logs what Kafka and earlier releases do
+// when they load them. The broker must then compare their offset gaps, and find no loss.
+func (n *node) mayVoidSegmentLists() {
+	s := n.s
+	ignored := s.hasPlantedBug(plantedNoSegmentList)
+	if s.compaction == nil || !ignored && (s.faultsOver || !s.w.chance(0.15)) {
+		return
+	}
+	for _, log := range n.broker.sortedLogs() {
+		if s.isCompacted(log.TP().Topic) && (ignored || !n.damaged[log.TP()]) {
+			s.w.tracef("node %d: the list of segments of %s is void", n.id, log.TP())
+			must(n.disk.RemoveAll(path.Join(log.Dir(), ".segments.deleted")))
+		}
+	}
 }
 
 // noteAppend passes the batches that a broker appends to a compacted log to the log's model.

@@ -17,7 +17,6 @@ const (
 
 // coverageSum counts the seeds with each kind of fault and each pair, and sums up the restrictions.
 type coverageSum struct {
-	defaults         bool // the seeds ran with the default configs
 	seeds            int
 	kinds            [countedKinds]int
 	pairs            [countedKinds][countedKinds]int
@@ -44,33 +43,20 @@ func (sum *coverageSum) add(c *coverage) {
 
 func (sum *coverageSum) percent(seeds int) float64 { return 100 * float64(seeds) / float64(sum.seeds) }
 
-func (p faultPairs) contains(a, b faultKind) bool {
-	return slices.Contains(p.a, a) && slices.Contains(p.b, b) || slices.Contains(p.a, b) && slices.Contains(p.b, a)
-}
-
 type pairCount struct {
 	name  string
 	seeds int
 }
 
-// pairCounts returns the pairs that must overlap and those that a restriction keeps apart, the
-// rarest first.
-func (sum *coverageSum) pairCounts() (required, separated []pairCount) {
+// pairCounts returns all pairs of kinds, the rarest first.
+func (sum *coverageSum) pairCounts() (pairs []pairCount) {
 	for a := range countedKinds {
 		for b := range a {
-			list := &required
-			for _, r := range restrictions {
-				if r.separates.contains(a, b) || sum.defaults && r.separatesByDefault.contains(a, b) {
-					list = &separated
-				}
-			}
-			*list = append(*list, pairCount{faultNames[b] + " + " + faultNames[a], sum.pairs[a][b]})
+			pairs = append(pairs, pairCount{faultNames[b] + " + " + faultNames[a], sum.pairs[a][b]})
 		}
 	}
-	for _, list := range [][]pairCount{required, separated} {
-		slices.SortStableFunc(list, func(x, y pairCount) int { return cmp.Compare(x.seeds, y.seeds) })
-	}
-	return required, separated
+	slices.SortStableFunc(pairs, func(x, y pairCount) int { return cmp.Compare(x.seeds, y.seeds) })
+	return pairs
 }
 
 // shortfalls returns the kinds and pairs that are below their minimum.
@@ -83,8 +69,7 @@ func (sum *coverageSum) shortfalls() (found []string) {
 	for kind, seeds := range sum.kinds {
 		check(faultNames[kind], seeds, minKindPercent)
 	}
-	required, _ := sum.pairCounts()
-	for _, p := range required {
+	for _, p := range sum.pairCounts() {
 		check(p.name, p.seeds, minPairPercent)
 	}
 	return found
@@ -99,13 +84,9 @@ func (sum *coverageSum) report() string {
 	for kind, seeds := range sum.kinds {
 		row(faultNames[kind], seeds)
 	}
-	required, separated := sum.pairCounts()
-	fmt.Fprintf(&text, "Seeds in which two kinds overlapped, for the rarest of %d pairs:\n", len(required))
-	for _, p := range required[:15] {
-		row(p.name, p.seeds)
-	}
-	text.WriteString("The same for the pairs that a restriction keeps apart:\n")
-	for _, p := range separated {
+	pairs := sum.pairCounts()
+	fmt.Fprintf(&text, "Seeds in which two kinds overlapped, for the rarest of %d pairs:\n", len(pairs))
+	for _, p := range pairs[:15] {
 		row(p.name, p.seeds)
 	}
 	text.WriteString("Restrictions: faults delayed, faults softened or left out, and the product's limit:\n")

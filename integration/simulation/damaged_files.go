@@ -16,13 +16,14 @@ import (
 )
 
 // The faults in this file damage one file of a running or stopped broker: they flip a bit, zero a
-// block, truncate or delete the file, or delete a segment with its indexes.
-// Records are damaged only while another replica has them
-// below its high watermark, and only one replica of a partition is damaged at a time.
+// block or make it unreadable, truncate or delete the file, or delete a segment with its indexes.
+// Records are damaged only while another replica has them below its high watermark.
 
 // unverifiedWindow is a little longer than the time for which a broker serves newly appended
 // batches without verifying them.
 const unverifiedWindow = 600 * time.Millisecond
+
+const segmentList = "segments"
 
 var (
 	partitionFiles = []string{".log", ".log", ".log", ".log", ".log", ".index", ".timeindex", ".txnindex", ".snapshot",
@@ -130,7 +131,11 @@ func (s *Sim) pickTarget(n *node, segmentOf *commitlog.Log) (t damageTarget, _ r
 			t.logs = append(t.logs, l.TP())
 		}
 	} else {
-		names, t.logs = filesOf(n.disk, log.Dir(), pick(s.w, partitionFiles)), []commitlog.TopicPartition{log.TP()}
+		suffix := pick(s.w, partitionFiles)
+		if s.only.overlaps && s.w.chance(0.1) {
+			suffix = segmentList
+		}
+		names, t.logs = filesOf(n.disk, log.Dir(), suffix), []commitlog.TopicPartition{log.TP()}
 	}
 	if len(names) == 0 {
 		return t, noTarget
@@ -184,7 +189,8 @@ func batchesBelow(segment []byte, bound int64) []byte {
 	}
 }
 
-// restrictionOnDamage permits damage only while all replicas of the partitions are intact.
+// restrictionOnDamage forbids damage while a replica of the partitions has lost files or, in a run
+// without overlaps, has any fault.
 func (s *Sim) restrictionOnDamage(n *node, tps []commitlog.TopicPartition) restriction {
 	for _, tp := range tps {
 		in := s.incarnation(controller.TopicPartition(tp))
@@ -220,19 +226,20 @@ const (
 	truncateFile
 	deleteFile
 	deleteSegment
-	unreadableBytes
+	unreadableBlock
 )
 
 func (s *Sim) damageKindsFor(n *node, t damageTarget) []damageKind {
 	kinds, segment := []damageKind{flipBit, zeroBytes}, strings.HasSuffix(t.name, ".log")
-	if len(readFile(n.disk, t.name)) == len(t.data) { // all of the file may be damaged
-		kinds = append(kinds, truncateFile, deleteFile)
-		if segment && (s.compaction != nil || s.only.overlaps) {
-			kinds = append(kinds, deleteSegment, deleteSegment)
-		}
+	if len(readFile(n.disk, t.name)) > len(t.data) {
+		return kinds // only a part of the file may be damaged
+	}
+	kinds = append(kinds, truncateFile, deleteFile)
+	if segment && s.only.overlaps {
+		kinds = append(kinds, deleteSegment, deleteSegment)
 	}
 	if s.only.readErrors && (segment || strings.HasSuffix(t.name, "index")) {
-		kinds = append(kinds, unreadableBytes)
+		kinds = append(kinds, unreadableBlock)
 	}
 	return kinds
 }
@@ -241,7 +248,10 @@ func (s *Sim) applyDamage(n *node, t damageTarget) restriction {
 	at, size := s.w.rand.IntN(len(t.data)), 1
 	kind := pick(s.w, s.damageKindsFor(n, t))
 	switch kind {
-	case zeroBytes, unreadableBytes:
+	case unreadableBlock:
+		at -= at % blockBytes
+		size = min(len(t.data)-at, blockBytes)
+	case zeroBytes:
 		size = min(len(t.data)-at, 1+s.w.rand.IntN(512))
 	case truncateFile:
 		size = len(t.data) - at
@@ -297,8 +307,9 @@ func (n *node) damageBytes(t damageTarget, kind damageKind, at, size int) (what 
 		for _, suffix := range []string{".log", ".index", ".timeindex", ".txnindex"} {
 			err = cmp.Or(err, n.disk.RemoveAll(strings.TrimSuffix(t.name, ".log")+suffix))
 		}
-	case unreadableBytes:
-		what = n.addBadBlock(t.name, at, size)
+	case unreadableBlock:
+		what = fmt.Sprintf("cannot be read in the block at byte %d", at)
+		n.badBlocks = append(n.badBlocks, badBlock{t.name, int64(at), int64(at + blockBytes), forGood})
 	}
 	must(err)
 	must(f.Sync())

@@ -1,8 +1,8 @@
 // Package simulation runs whole clusters in one thread from one seed, in virtual time.
 //
 // It runs the product's controller, partitions (with ISRs and high watermarks), fetchers, group and
-// transaction coordinators, the decisions and reads of tiered storage, and the commit log, on a
-// disk that loses unsynced data. The rest is modelled:
+// transaction coordinators, the decisions and reads of tiered storage, and the commit log with its
+// cleaner and repair, on a disk that loses unsynced data. The rest is modelled:
 //
 //   - ZooKeeper: one log of writes, three servers that lag independently, one-shot watches, and
 //     sessions that expire.
@@ -16,8 +16,10 @@
 //
 // Each seed chooses the protocol versions, the flush policy, and the kinds (faultKind) and rates of
 // faults. Odd seeds also run failure detection (liveness.go). Every third seed has tiered topics,
-// and some of those have unclean elections. With -defaults, all seeds have the product's default
-// protocol version, flush policy and min.insync.replicas, failure detection and no unclean election.
+// and some of those have unclean elections. Two seeds in five compact the coordinators' topics and
+// one with tombstones and transactions, and compare each replica with a model of the keys
+// (key_model.go). With -defaults, all seeds have the product's default protocol version, flush
+// policy and min.insync.replicas, failure detection and no unclean election.
 //
 // A fault that is not permitted when it is drawn waits until it is (generator.go). The table in
 // restrictions.go lists all that the simulation avoids, each with the documented limit that it
@@ -25,7 +27,7 @@
 // (coverage_test.go).
 //
 // A run has two phases. In the first, faults and admin operations occur while clients produce and
-// consume, and the invariants (I1 to I22 in docs/design/hazards.md) are checked after
+// consume, and the invariants (I1 to I23 in docs/design/hazards.md) are checked after
 // every step. Invariants on whole logs are checked after each step that moves a log's start or end,
 // elects a leader or commits a record. Logs are read again from their start after a file was
 // truncated, replaced or removed, and every 0.7 s. For I20 the controller's queues and pending

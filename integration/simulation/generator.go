@@ -31,6 +31,7 @@ const (
 	remoteOutage
 	killMember
 	pauseMember
+	failReads
 
 	// These are drawn for each message, so they never wait.
 	loseMessage
@@ -44,7 +45,6 @@ const (
 	crashLastISRMember
 	leaveGroup
 	replaceWithZombie
-	failReads
 
 	countedKinds = copyDisk
 )
@@ -55,7 +55,7 @@ var faultNames = [countedKinds]string{
 	isolate: "isolation", deposeController: "deposed controller", controlledShutdown: "controlled shutdown",
 	breakDisk: "disk error", fillDisk: "full disk", reportStall: "reported stall", jumpClock: "clock jump",
 	loseFiles: "lost files", damageFile: "damaged file", remoteOutage: "remote outage", killMember: "client crash",
-	hangRead: "hung read", hangRoleChanges: "hung role change",
+	failReads: "read errors", hangRead: "hung read", hangRoleChanges: "hung role change",
 	pauseMember: "client pause", loseMessage: "lost message", delayMessage: "delayed message",
 	repeatMessage: "repeated message", lateRequest: "late request", failRemoteRequest: "failed remote request",
 }

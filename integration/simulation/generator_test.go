@@ -61,6 +61,4 @@ func TestARareKindOrPairIsAShortfall(t *testing.T) {
 	sum = full
 	sum.pairs[powerCut][damageFile], sum.pairs[damageFile][powerCut] = 0, 0
 	assert.Equal(t, []string{"power cut + damaged file: in 0 of 600 seeds, the minimum is 0.1 %"}, sum.shortfalls())
-	sum.defaults = true
-	assert.Empty(t, sum.shortfalls(), "a restriction explains the pair under thin-isr")
 }

@@ -182,6 +182,9 @@ func (s *Sim) applyAllowedLoss(n *node, h *history, log *commitlog.Log) {
 func (s *Sim) checkLeaderLog(n *node, in incarnation, log *commitlog.Log) *logCache {
 	h := s.history(in)
 	s.applyAllowedLoss(n, h, log)
+	if log.StartOffset() > h.deleted {
+		h.deleted = max(h.deleted, s.modelOf(in.tp).firstKept())
+	}
 	if n.awaitsRepair(log) {
 		s.check(log.StartOffset() <= h.deleted && log.EndOffset() >= h.end,
 			"I1: node %d leads %s, of which offsets %d to %d are committed: %s", n.id, in.tp, h.deleted, h.end, logOffsets{log})
@@ -377,7 +380,7 @@ func (s *Sim) inspectPartition(in incarnation) {
 		status, hosted := n.broker.status(in.tp)
 		// A damaged replica is read seldom, so that the broker's own reads find most damage.
 		if model != nil && s.rereads && hosted && !n.paused && (!n.awaitsRepair(log) || s.w.chance(0.2)) {
-			model.checkKeys(n)
+			model.checkKeys(n, log)
 		}
 		var r *logCache
 		var err error

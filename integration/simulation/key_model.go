@@ -14,15 +14,17 @@ import (
 // that brokers append, so it depends neither on the cleaner nor on reads of damaged logs. Every
 // replica is compared with it (I23).
 type keyModel struct {
-	s        *Sim
-	tp       controller.TopicPartition
-	written  map[recordID]entry
-	appended map[*node][]int64 // the offsets that each node has appended since its log was checked
-	records  []modelRecord     // all records below the highest high watermark, by offset
-	open     map[int64][]int64 // the offsets of each producer that no marker has decided
-	txnStart map[int64]int64   // the first offset of each producer after its last marker
-	latest   map[string]int64  // the offset of each key's last visible record
-	lastOf   map[int64]int64   // the offset of each producer's last record
+	s         *Sim
+	tp        controller.TopicPartition
+	written   map[recordID]entry
+	writes    map[int64]int     // the number of leader epochs in which each offset was written
+	contested []int64           // the offsets with more than one
+	appended  map[*node][]int64 // the offsets that each node has appended since its log was checked
+	records   []modelRecord     // all records below the highest high watermark, by offset
+	open      map[int64][]int64 // the offsets of each producer that no marker has decided
+	txnStart  map[int64]int64   // the first offset of each producer after its last marker
+	latest    map[string]int64  // the offset of each key's last visible record
+	lastOf    map[int64]int64   // the offset of each producer's last record
 }
 
 type recordID struct {
@@ -39,7 +41,8 @@ type modelRecord struct {
 }
 
 func newKeyModel(s *Sim, tp controller.TopicPartition) *keyModel {
-	return &keyModel{s: s, tp: tp, written: map[recordID]entry{}, appended: map[*node][]int64{}, open: map[int64][]int64{},
+	return &keyModel{s: s, tp: tp, writes: map[int64]int{},
+		written: map[recordID]entry{}, appended: map[*node][]int64{}, open: map[int64][]int64{},
 		txnStart: map[int64]int64{}, latest: map[string]int64{}, lastOf: map[int64]int64{}}
 }
 
@@ -61,6 +64,11 @@ func (m *keyModel) between(from, to int64) []modelRecord {
 func (m *keyModel) noteAppend(n *node, batches []byte) {
 	entries, _, _ := appendEntries(nil, batches, 0)
 	for _, e := range entries {
+		if _, known := m.written[recordID{e.offset, e.epoch}]; !known {
+			if m.writes[e.offset]++; m.writes[e.offset] == 2 {
+				m.contested = append(m.contested, e.offset)
+			}
+		}
 		m.written[recordID{e.offset, e.epoch}] = e
 		m.appended[n] = append(m.appended[n], e.offset)
 	}
@@ -104,6 +112,41 @@ func (m *keyModel) commit(n *node, log *commitlog.Log) {
 			}
 		}
 	}
+	m.noteLateEpoch(n, log)
+}
+
+// noteLateEpoch ends the run if a follower has kept an uncommitted record because compaction has
+// removed the committed one, and its leader's epoch cache begins that record's epoch too late.
+func (m *keyModel) noteLateEpoch(n *node, log *commitlog.Log) {
+	for _, offset := range m.contested {
+		if !m.mayLack(offset) || offset >= log.EndOffset() {
+			continue
+		}
+		epoch := m.records[offset].epoch
+		isLate := func(l *commitlog.Log) bool {
+			cached, known := l.EpochAt(offset)
+			return !known || cached < epoch
+		}
+		last, _ := log.EpochAt(log.EndOffset() - 1)
+		if !isLate(log) || last < epoch && log.HighWatermark() <= offset {
+			continue
+		}
+		status, _ := n.broker.status(m.tp)
+		if status.Leader <= 0 || status.Leader == n.id {
+			continue
+		}
+		a, _, _ := m.s.topicNode(m.tp.Topic)
+		if leaders := m.s.nodes[status.Leader-1].broker.logOf(m.tp, a.ID); leaders == nil || !isLate(leaders) {
+			continue
+		}
+		if !n.awaitsRepair(log) {
+			if r, _ := n.broker.read(log); !hasOffset(r.entries, offset) {
+				continue
+			}
+		}
+		m.s.w.tracef("node %d: keeps its own record at %s offset %d", n.id, m.tp, offset)
+		m.s.endAtLimit(epochStartsLate)
+	}
 }
 
 // decide applies a marker to the records of its transaction.
@@ -139,6 +182,15 @@ func (m *keyModel) mayLack(offset int64) bool {
 	}
 	r := &m.records[offset]
 	return r.aborted || r.expired || r.visible && !m.isLatest(r)
+}
+
+// firstKept returns the first offset that compaction must keep, or 0 without a model. A replica that
+// has never had the offsets below it may start there after it has lost its first segment.
+func (m *keyModel) firstKept() (offset int64) {
+	for m.mayLack(offset) {
+		offset++
+	}
+	return offset
 }
 
 func (m *keyModel) pastRetention(r *modelRecord) bool {
@@ -195,10 +247,9 @@ func (m *keyModel) noteFetched(n *node, log *commitlog.Log, from int64) {
 	appended := m.appended[n]
 	delete(m.appended, n)
 	for _, r := range m.between(from, log.EndOffset()) {
-		if r.expired && from > 0 && !slices.Contains(appended, r.offset) && m.needs(n, log, r) && m.s.broken == nil && !m.s.hasPlantedBug(plantedUnboundedLag) {
+		if r.expired && from > 0 && !slices.Contains(appended, r.offset) && m.needs(n, log, r) && !m.s.hasPlantedBug(plantedUnboundedLag) {
 			m.s.w.tracef("node %d: has missed %s offset %d, which has expired", n.id, m.tp, r.offset)
-			m.s.Done.LaggedTooLong++
-			m.s.broken = errLaggedTooLong
+			m.s.endAtLimit(lagWithinDeleteRetention)
 		}
 	}
 }
@@ -238,10 +289,10 @@ func (m *keyModel) checkRecords(n *node, entries []entry, from, to int64) {
 
 // checkKeys reads a replica from its start as a read_committed consumer, as far as it is served.
 // Each key must have its last committed value, or none if it was deleted.
-func (m *keyModel) checkKeys(n *node) {
+func (m *keyModel) checkKeys(n *node, log *commitlog.Log) {
 	m.update(n)
 	values := map[string]int64{}
-	end := m.s.txns.readFrom(n, m.tp, 0, func(e entry) {
+	end := m.s.txns.readFrom(n, m.tp, log.StartOffset(), func(e entry) {
 		if e.offset >= m.end() || !m.records[e.offset].visible || m.records[e.offset].entry != e {
 			m.s.check(false, "I23: node %d shows %+v of %s, which is aborted or not committed", n.id, e, m.tp)
 		} else {

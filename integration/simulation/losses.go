@@ -7,6 +7,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/broker/vfs"
 	"barnabas/internal/engine/losses"
 	"barnabas/internal/extension"
 	"barnabas/zkstate"
@@ -177,7 +178,8 @@ func (n *node) logOnDisk(in incarnation, a zkstate.TopicAssignment) *commitlog.L
 
 func (n *node) logsOnDisk() *commitlog.Driven {
 	s := n.s
-	logs, err := commitlog.OpenDriven(commitlog.ManagerConfig{Dirs: []string{dataDir}, FS: imageOf(n.disk), Default: s.topicConfig(offsetsTopic),
+	logs, err := commitlog.OpenDriven(commitlog.ManagerConfig{Dirs: []string{dataDir}, FS: n.disk.Image(n.disk.Ops()-n.undoneOps, vfs.Everything, 0),
+		Default:     s.topicConfig(offsetsTopic),
 		TopicConfig: s.topicConfig, Now: n.clock, Log: s.logger(n)}, s.wallClock())
 	must(err)
 	return logs

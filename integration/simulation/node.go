@@ -104,6 +104,8 @@ func (n *node) start() {
 	n.s.w.tracef("node %d: starts", n.id)
 	n.status = controller.StatusChanged{ControllerID: -1}
 	n.queues, n.timers, n.waiting = map[int32]*controlQueue{}, map[controller.TimerID]int{}, map[uint64]func(kmsg.Response){}
+	n.awaitReads()
+	n.mayVoidSegmentLists()
 	n.broker = newBroker(n)
 	n.core = controller.NewCore(n.s.coreConfig(n))
 	n.zk = newZKClient(n)

@@ -25,9 +25,6 @@ type damagedRecords struct {
 	after    []byte // the file's content after the damage
 }
 
-// errDamagedLastCopy ends a run without a violation; see scrubBeforeStop.
-var errDamagedLastCopy = errors.New("recovery truncates a damaged log that may be the last copy")
-
 // offsetsIn returns the offsets that are lost with a range of a segment's bytes, and with the gaps
 // before them.
 func offsetsIn(t damageTarget, at, size int) (from, to int64) {
@@ -126,24 +123,26 @@ func (n *node) stopWithDamage() {
 		in := s.incarnation(controller.TopicPartition(log.TP()))
 		n.incompleteLogs[in] = max(n.incompleteLogs[in], tornTail) // a damaged checkpoint can look like a torn tail
 		delete(n.checkpointedWatermarks, in)
-		if len(n.damagedRecords[log.TP()]) == 0 {
-			continue
-		}
-		if loaded := n.logsOnDisk().Get(log.TP()); loaded != nil && loaded.Err() == nil && loaded.EndOffset() >= log.EndOffset() {
-			s.Done.StoppedDamaged++
-			continue
-		}
 		switch {
+		case len(n.damagedRecords[log.TP()]) == 0:
+		case n.recoversAllOf(log):
+			s.Done.StoppedDamaged++
 		case !s.filesAreLost() && s.restrictionOnLoss(n, in, n.logEnds != nil) == permitted:
 			s.Done.StoppedDamaged++
 			s.recordLoss(n, []incarnation{in}, "may lose the end of "+log.TP().String())
-		case !b.failed && !b.closed && n.undoneOps == 0 && !n.readsFail(log):
+		case b.failed || b.closed || n.undoneOps > 0:
+			s.endAtLimit(scrubBeforeStop)
+		default:
 			s.avoid(scrubBeforeStop)
-			n.scrub(func(l *commitlog.Log) bool { return l == log })
-		case s.broken == nil:
-			s.avoid(scrubBeforeStop)
-			s.Done.EndedAtDamage++
-			s.broken = errDamagedLastCopy
+			if n.scrub(func(l *commitlog.Log) bool { return l == log }); !n.recoversAllOf(log) {
+				s.endAtLimit(scrubBeforeStop) // the disk is full, or reads fail
+			}
 		}
 	}
+}
+
+// recoversAllOf reports whether a log would keep its end if the node started now.
+func (n *node) recoversAllOf(log *commitlog.Log) bool {
+	loaded := n.logsOnDisk().Get(log.TP())
+	return loaded != nil && loaded.Err() == nil && loaded.EndOffset() >= log.EndOffset()
 }

@@ -54,6 +54,8 @@ var plantedBugs = []struct{ hazard, plant string }{
 	{"H47", "a repair leaves out a batch"},
 	{"H47", "a repair takes other records"},
 	{"H47", "a repair never gets records"},
+	{"H47", plantedZeros},
+	{"H48", plantedNoSegmentList},
 	{"H48", plantedEarlyExpiry},
 	{"H48", plantedUnboundedLag},
 	{"H48", plantedUnsyncedSwap},

@@ -15,12 +15,14 @@ const (
 	plantedUnboundedLag    = "tombstones expire before a follower has them"
 	plantedUnsyncedSwap    = "cleaned segments are not synced"
 	plantedHiddenTombstone = "a repair leaves out tombstones"
+	plantedNoSegmentList   = "the list of segments is ignored"
 	plantedZeros           = "a failed read returns zeros"
 )
 
 // logPlants holds the scenario that exposes each of those bugs.
 var logPlants = map[string]string{
-	plantedEarlyExpiry: "H48", plantedUnboundedLag: "H48", plantedUnsyncedSwap: "H48", plantedHiddenTombstone: "H48-damage", plantedZeros: "H47-reads",
+	plantedEarlyExpiry: "H48", plantedUnboundedLag: "H48", plantedUnsyncedSwap: "H48", plantedHiddenTombstone: "H48-damage",
+	plantedNoSegmentList: "H48-damage", plantedZeros: "H47-reads",
 }
 
 // useLogScenario gives a run the scenario of its planted bug.

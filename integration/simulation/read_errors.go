@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -25,6 +24,7 @@ type badBlock struct {
 
 const (
 	maxReadOutage = 4 * time.Second
+	blockBytes    = 4096
 	forGood       = noTimeout
 )
 
@@ -54,13 +54,9 @@ func (s *Sim) failReads(n *node) restriction {
 		n.badBlocks = append(n.badBlocks, badBlock{file, 0, 1 << 40, s.w.now + long})
 	}
 	s.w.tracef("node %d: reads of %v fail for %v", n.id, files, long)
+	s.tookEffect(failReads, long)
 	n.damaged[log.TP()], n.filesWereDamaged = true, true
 	return permitted
-}
-
-func (n *node) addBadBlock(file string, at, size int) (what string) {
-	n.badBlocks = append(n.badBlocks, badBlock{file, int64(at), int64(at + size), forGood})
-	return fmt.Sprintf("gets %d unreadable bytes at byte %d", size, at)
 }
 
 func (bad badBlock) overlaps(file string, from, to int64) bool {
@@ -83,6 +79,12 @@ func (n *node) readsFail(log *commitlog.Log) bool {
 	return slices.ContainsFunc(n.badBlocks, func(bad badBlock) bool {
 		return n.s.w.now < bad.until && bad.until != forGood && path.Dir(bad.file) == log.Dir()
 	})
+}
+
+// awaitReads stands for vfs.Bounded.RetryReads, with which a start waits for longer than
+// maxReadOutage. The outage ends early instead, since no time passes within a step.
+func (n *node) awaitReads() {
+	n.badBlocks = slices.DeleteFunc(n.badBlocks, func(bad badBlock) bool { return bad.until != forGood })
 }
 
 // overwrite ends the bad blocks in a range that is written or truncated.

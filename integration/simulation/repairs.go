@@ -2,8 +2,10 @@ package simulation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -35,9 +37,10 @@ func (b *broker) repair() {
 	if b.repairing || b.failed {
 		return
 	}
+	before := n.disk.Ops()
 	id, req, _ := b.repairer.Next(s.wallClock())
 	b.afterStep()
-	if req == nil {
+	if b.diesInRepair(before) || req == nil {
 		return
 	}
 	b.repairing = true
@@ -53,9 +56,20 @@ func (b *broker) repair() {
 		}
 		b.repairing = false
 		s.bugInjector.alterRepairResponse(resp)
+		before := n.disk.Ops()
 		b.repairer.Respond(s.wallClock(), resp, err)
-		b.repair()
+		if !b.diesInRepair(before) {
+			b.repair()
+		}
 	})
+}
+
+// diesInRepair may end the process during the disk operations that a repair has just done.
+func (b *broker) diesInRepair(first int) bool {
+	if b.n.s.only.overlaps {
+		b.n.mayDieSince(first, 0.1)
+	}
+	return b.dead
 }
 
 // planScrub periodically scrubs a node's damaged logs and one of its other logs.
@@ -82,8 +96,9 @@ func (n *node) scrub(which func(*commitlog.Log) bool) {
 		for next, done := int64(0), false; !done && err == nil; {
 			next, done, err = log.Scrub(next, nil, nil)
 		}
-		if err != nil && n.readsFail(log) {
-			err = nil
+		if errors.Is(err, syscall.EIO) && len(n.badBlocks) > 0 || errors.Is(err, syscall.ENOSPC) && n.diskFailsUntil > 0 {
+			err = nil // the scrub is incomplete, and the next one tries again
+			continue
 		}
 		if err == nil && !log.NeedsRepair() && b.logs.DamageCounts() == before && !b.mayLackRemoteState(log) && !n.readsFail(log) {
 			n.forgetDamage(log.TP())

@@ -1,8 +1,11 @@
 package simulation
 
+import "errors"
+
 // restriction is something that the simulation avoids: a reason why a fault may not happen now, a
 // way in which a fault is softened, or a kind of fault that is missing. A fault can decline to
-// happen only by returning one (see Sim.try), so the table restrictions lists them all.
+// happen only by returning one (see Sim.try), so the table restrictions lists them all. Runs
+// without scenario.overlaps keep all damage apart from other damage, disk faults and crashes.
 type restriction int8
 
 const (
@@ -28,6 +31,7 @@ const (
 	overtakenControlRequest
 	topicNameReuse
 	lagWithinDeleteRetention
+	epochStartsLate
 
 	// The rest hold throughout a run, so they are not counted.
 	noExpiry
@@ -68,41 +72,36 @@ var (
 	notSimulated = limit{"guarantees.md", "Not simulated"}
 )
 
-// faultPairs is every pair of a kind in a and a kind in b.
-type faultPairs struct{ a, b []faultKind }
-
 var restrictions = [restrictionCount]struct {
 	what  string
 	limit limit
-	// separates lists the kinds that the restriction keeps from overlapping, in all runs, and
-	// separatesByDefault those that it keeps apart under the default configs.
-	separates, separatesByDefault faultPairs
 }{
 	noTarget:        {what: "a fault needs a target that it can hit: a running broker, an intact link, a file", limit: scheduling},
 	oneWaitsPerKind: {what: "a fault is left out while another of its kind waits", limit: scheduling},
 
-	kafkaFlushPolicy: {what: "flush policy kafka: no power cut, and a disk error fails no sync", limit: powerLossLimit},
-	groupsEndAtLoss:  {what: "a run ends when a compacted topic or one of its groups or transactions loses records, as the guarantees allow", limit: recordLossLimit},
-	singleReplica:    {what: "thin-isr: a sole replica may lose records with its power; topics of groups have two or more", limit: recordLossLimit},
-	diskFaultBesideDamage: {what: "no disk fails or fills up, and under thin-isr no power is cut, while files are damaged, nor the reverse",
-		limit: undocumented, separates: faultPairs{[]faultKind{breakDisk, fillDisk}, []faultKind{damageFile}},
-		separatesByDefault: faultPairs{[]faultKind{powerCut}, []faultKind{damageFile}}},
-	oneLossAtATime: {what: "no files are lost while an ISR has a member that lost some, or another replica is in doubt or damaged", limit: undocumented},
+	kafkaFlushPolicy:      {what: "flush policy kafka: no power cut, and a disk error fails no sync", limit: powerLossLimit},
+	groupsEndAtLoss:       {what: "a run ends when a compacted topic or one of its groups or transactions loses records, as the guarantees allow", limit: recordLossLimit},
+	singleReplica:         {what: "thin-isr: a sole replica may lose records with its power; topics of groups have two or more", limit: recordLossLimit},
+	diskFaultBesideDamage: {what: "damage waits while its own disk fails or is full, but not the reverse", limit: undocumented},
+	oneLossAtATime:        {what: "no files are lost while an ISR has a member that lost some, or another replica is in doubt or damaged", limit: undocumented},
 	threeReplicas: {what: "files are lost only at replication factor 3 or more",
 		limit: limit{"guarantees.md", "A replica lost the end of its log"}},
 	lastCopy:          {what: "the last copy of a committed record is not lost", limit: recordLossLimit},
 	unnoticedLoss:     {what: "an ISR member loses no files in a way that it cannot detect", limit: limit{"guarantees.md", "Losses that are not noticed"}},
-	oneDamagedReplica: {what: "one replica of a partition is damaged at a time, in one file, and is not copied then", limit: undocumented},
-	lastGoodRecord:    {what: "records are damaged only below another replica's high watermark, and not during a reassignment", limit: operatorLimit},
+	oneDamagedReplica: {what: "a disk is not copied while it has damage", limit: undocumented},
+	lastGoodRecord:    {what: "a record is damaged on one replica at a time, while another has it on disk and below its high watermark", limit: operatorLimit},
 	damageAfterAppend: {what: "bytes that a running broker wrote in the last 0.6 s are not damaged",
 		limit: limit{"guarantees.md", "Damage that is not noticed, or not at once"}},
-	scrubBeforeStop:         {what: "a damaged replica is scrubbed just before its broker crashes or stops", limit: undocumented},
+	scrubBeforeStop: {what: "where recovery would truncate what may be the last copy at the damage, the broker scrubs before it stops, or the run ends",
+		limit: recordLossLimit},
 	operatorRemovesOffline:  {what: "an operator deletes a replica that is offline for damage, unless it is the last ISR member", limit: undocumented},
 	operatorRemovesOldTopic: {what: "an operator deletes a replica that has the id of a deleted topic", limit: operatorLimit},
 	overtakenControlRequest: {what: "a controller request does not arrive after a later one, except StopReplica with leader epochs", limit: lateRequestLimit},
 	topicNameReuse:          {what: "below protocol version 2.8, topic names are not reused", limit: limit{"guarantees.md", "Old protocol versions"}},
 	lagWithinDeleteRetention: {what: "cleaners wait while a follower lags by more than delete.retention.ms; a run ends if one still misses a tombstone or marker",
 		limit: limit{"guarantees.md", "A deleted key can come back"}},
+	epochStartsLate: {what: "a run ends if a follower keeps an uncommitted record because compaction has removed the start of its leader's epoch",
+		limit: limit{"guarantees.md", "A compacted replica keeps an uncommitted record"}},
 
 	noExpiry:             {what: "clocks jump only with expiry and the retention of untiered topics turned off", limit: operatorLimit},
 	uncleanWithoutGroups: {what: "runs with unclean elections have no groups, transactions or lost files", limit: recordLossLimit},
@@ -110,7 +109,7 @@ var restrictions = [restrictionCount]struct {
 	noDamagedIdentity: {what: "meta.properties is not damaged, and no log directory is removed under a running broker",
 		limit: limit{"guarantees.md", "Damage that stops a broker or a log directory"}},
 	simpleCompaction:   {what: "a compacted topic has no retention and no unclean election, and is not deleted; nothing else runs during a cleaning", limit: notSimulated},
-	fewReadErrors:      {what: "only a read for a Fetch fails, and only once", limit: notSimulated},
+	fewReadErrors:      {what: "read errors end within 4 s and before a start, or else hit one block of a segment or index, as damage does", limit: notSimulated},
 	noHungWrites:       {what: "only a read for a Fetch hangs; a hung write only delays role changes and is reported as a stall", limit: notSimulated},
 	oneLogDir:          {what: "a broker has one log directory", limit: notSimulated},
 	noZooKeeperLoss:    {what: "ZooKeeper loses no write, and is not restored from a backup", limit: notSimulated},
@@ -120,6 +119,18 @@ var restrictions = [restrictionCount]struct {
 	fixedCluster:       {what: "a cluster has 3 to 5 brokers of one version, and gets no new ones", limit: undocumented},
 	clientsReachAll:    {what: "no link between a client and a broker is cut", limit: limit{"failure-detection.md", "Limits"}},
 	shutdownEndsInKill: {what: "a controlled shutdown ends in a kill; logs are closed cleanly only before files are lost", limit: undocumented},
+}
+
+// errAtLimit ends a run without a violation.
+var errAtLimit = errors.New("the run has met a documented limit")
+
+// endAtLimit ends a run that has met what a restriction could not keep from happening.
+func (s *Sim) endAtLimit(r restriction) {
+	if s.broken == nil {
+		s.avoid(r)
+		s.Done.EndedAtLimit++
+		s.broken = errAtLimit
+	}
 }
 
 // avoid counts a fault that a restriction has softened or left out, or an act of the operator.

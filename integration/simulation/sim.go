@@ -77,8 +77,8 @@ type Tally struct {
 	Damaged, PowerCuts, DiskErrors, Reopened, ClockJumps, Leads, Committed, Acked, Read           int
 	LowOnSpace, ResignedFull                                                                      int
 	Uploads, RemoteDeletions, Orphans, RemoteStarts, Downloads                                    int
-	Cleanings, Interrupted, Expired, KeysCompared, LaggedTooLong                                  int
-	ReadErrors, StoppedDamaged, EndedAtDamage, DamagedTwice, DamagedInReassignment                int
+	Cleanings, Interrupted, Expired, KeysCompared                                                 int
+	ReadErrors, StoppedDamaged, EndedAtLimit, DamagedTwice, DamagedInReassignment                 int
 }
 
 const (
@@ -88,7 +88,8 @@ const (
 
 // Run runs one seed to its end. It returns the first violated invariant, or what did not converge.
 func Run(seed uint64, trace *strings.Builder) (*Sim, error) {
-	return runScenario(seed, trace, "", nil, scenario{digests: true, late: true, tiered: seed%2 == 0, compacted: seed%3 != 0})
+	return runScenario(seed, trace, "", nil, scenario{digests: true, late: true, tiered: seed%2 == 0, compacted: seed%3 != 0,
+		overlaps: true, readErrors: true})
 }
 
 // run runs a seed with the named planted bug, and without the faults and admin operations in drop.
@@ -211,7 +212,7 @@ func (s *Sim) awaitConvergence() (left error) {
 }
 
 func (s *Sim) failed(seed uint64, err error) error {
-	if errors.Is(err, errGroupTopicLost) || errors.Is(err, errLaggedTooLong) || errors.Is(err, errDamagedLastCopy) {
+	if errors.Is(err, errGroupTopicLost) || errors.Is(err, errAtLimit) {
 		return nil
 	}
 	return fmt.Errorf("seed %d at %v: %w", seed, s.w.now, err)

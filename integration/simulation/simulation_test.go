@@ -48,11 +48,13 @@ func TestMain(m *testing.M) {
 }
 
 // seedFromFlags returns the run of a seed. Half of the seeds of the general scenario have failure
-// detection, or all with the default configs, and a third have tiered topics.
+// detection, or all with the default configs, a third have tiered topics, and two fifths
+// compacted ones.
 func seedFromFlags(seed uint64) savedSeed {
 	general := *which == "" && *plant == ""
 	return savedSeed{Scenario: *which, Seed: seed, Plant: *plant, Late: scenarios[*which].late, Defaults: *defaults, Waits: true,
-		Fencing: *defaults || general && seed%2 == 1, Tiered: general && seed%3 == 0, Hangs: general}
+		Fencing: *defaults || general && seed%2 == 1, Tiered: general && seed%3 == 0, Hangs: general, Compacted: general && seed%5 < 2,
+		Overlaps: general, ReadErrors: general}
 }
 
 func TestSeeds(t *testing.T) {
@@ -65,7 +67,7 @@ func TestSeeds(t *testing.T) {
 		return
 	}
 	var sum Tally
-	covered := coverageSum{defaults: *defaults}
+	var covered coverageSum
 	var mu sync.Mutex
 	var failed []uint64
 	inParallel(*seeds, func(i int) {
@@ -102,6 +104,9 @@ func TestSeeds(t *testing.T) {
 		// Seeds have about one each, too close to require that of fresh ones.
 		assert.Greater(t, sum.RefusedAsLate, *seeds/2, "late requests must be refused")
 		assert.Greater(t, min(sum.Uploads, sum.RemoteDeletions, 5*sum.RemoteStarts, sum.Downloads), *seeds, "there must be tiered topics")
+		assert.Greater(t, min(sum.Cleanings, 5*sum.Expired, 50*sum.Interrupted), *seeds, "there must be compaction")
+		assert.Less(t, sum.EndedAtLimit, *seeds/20, "few runs may end early")
+		assert.Greater(t, min(sum.ReadErrors, 20*sum.StoppedDamaged), *seeds, "there must be read errors, and crashes with damage")
 	}
 }
 
@@ -245,12 +250,11 @@ func (t *Tally) add(o Tally) {
 	t.Downloads += o.Downloads
 	t.ReadErrors += o.ReadErrors
 	t.StoppedDamaged += o.StoppedDamaged
-	t.EndedAtDamage += o.EndedAtDamage
+	t.EndedAtLimit += o.EndedAtLimit
 	t.DamagedTwice += o.DamagedTwice
 	t.DamagedInReassignment += o.DamagedInReassignment
 	t.Cleanings += o.Cleanings
 	t.Interrupted += o.Interrupted
 	t.Expired += o.Expired
 	t.KeysCompared += o.KeysCompared
-	t.LaggedTooLong += o.LaggedTooLong
 }
