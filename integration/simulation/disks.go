@@ -4,6 +4,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -222,6 +223,15 @@ func (s *Sim) planOperatorCheck() {
 
 func (s *Sim) replaceDamaged(n *node) {
 	for _, log := range n.broker.logs.All() {
+		if lackedSpaceAtStart(log) {
+			if s.w.now <= n.diskFailsUntil {
+				continue
+			}
+			s.avoid(operatorRestartsOffline)
+			n.crash(processCrash)
+			n.start()
+			return
+		}
 		state := s.facts.states[s.statePath(log.TP().Topic, log.TP().Partition)]
 		damaged := log.Err() != nil && !slices.Equal(state.ISR, []int32{n.id})
 		if !damaged && !s.belongsToDeletedTopic(n, log) {
@@ -245,6 +255,12 @@ func (s *Sim) replaceDamaged(n *node) {
 		n.start()
 		return
 	}
+}
+
+// lackedSpaceAtStart reports whether a log is offline because its start found damage, and had no disk
+// space to write the segment anew. The error keeps that cause only as text.
+func lackedSpaceAtStart(log *commitlog.Log) bool {
+	return log.Err() != nil && strings.Contains(log.Err().Error(), "it cannot be contained")
 }
 
 // belongsToDeletedTopic reports whether a log belongs to a deleted topic whose name was reused, and

@@ -89,7 +89,7 @@ func (n *node) scrub(which func(*commitlog.Log) bool) {
 	b := n.broker
 	err := b.logs.ScrubCheckpoints()
 	for _, log := range b.sortedLogs() {
-		if !which(log) {
+		if !which(log) || lackedSpaceAtStart(log) {
 			continue
 		}
 		before := b.logs.DamageCounts()

@@ -27,6 +27,7 @@ const (
 	damageAfterAppend
 	scrubBeforeStop
 	operatorRemovesOffline
+	operatorRestartsOffline
 	operatorRemovesOldTopic
 	overtakenControlRequest
 	topicNameReuse
@@ -95,6 +96,7 @@ var restrictions = [restrictionCount]struct {
 	scrubBeforeStop: {what: "where recovery would truncate what may be the last copy at the damage, the broker scrubs before it stops, or the run ends",
 		limit: recordLossLimit},
 	operatorRemovesOffline:  {what: "an operator deletes a replica that is offline for damage, unless it is the last ISR member", limit: undocumented},
+	operatorRestartsOffline: {what: "an operator restarts a broker that found damage at a start with a full disk", limit: operatorLimit},
 	operatorRemovesOldTopic: {what: "an operator deletes a replica that has the id of a deleted topic", limit: operatorLimit},
 	overtakenControlRequest: {what: "a controller request does not arrive after a later one, except StopReplica with leader epochs", limit: lateRequestLimit},
 	topicNameReuse:          {what: "below protocol version 2.8, topic names are not reused", limit: limit{"guarantees.md", "Old protocol versions"}},
