@@ -175,9 +175,14 @@ func (b *broker) dirFailed(dir string, err error) {
 			b.n.later(spaceCheckInterval, b.awaitSpace)
 			return
 		}
-		b.n.crash(processCrash)
-		b.n.s.w.schedule(b.n.s.w.between(100*time.Millisecond, 2*time.Second), b.n.startAgain)
+		b.exit()
 	})
+}
+
+// exit ends a process whose disk has failed. It is restarted soon.
+func (b *broker) exit() {
+	b.n.crash(processCrash)
+	b.n.s.w.schedule(b.n.s.w.between(100*time.Millisecond, 2*time.Second), b.n.startAgain)
 }
 
 const (
@@ -190,6 +195,8 @@ func (b *broker) awaitSpace() {
 	switch err := b.logs.Reopen(dataDir); {
 	case errors.Is(err, commitlog.ErrNoSpace):
 		b.n.later(spaceCheckInterval, b.awaitSpace)
+	case errors.Is(err, errDisk):
+		b.exit()
 	case err != nil:
 		b.n.s.check(false, "H46: node %d: a directory that lacked only room does not come back: %v", b.n.id, err)
 	default:
