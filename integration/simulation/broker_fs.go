@@ -5,6 +5,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"sync"
 
 	"barnabas/broker/vfs"
 )
@@ -13,7 +14,14 @@ import (
 type brokerFS struct {
 	vfs.FS
 	b    *broker
+	mu   sync.Mutex // logs are closed on several goroutines
 	open []*brokerFile
+}
+
+func (d *brokerFS) locked(do func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	do()
 }
 
 func (d *brokerFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
@@ -21,6 +29,8 @@ func (d *brokerFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, 
 	if err != nil {
 		return nil, err
 	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	if flag&os.O_TRUNC != 0 {
 		d.b.n.overwrite(name, 0, math.MaxInt64)
 	}
@@ -34,6 +44,8 @@ func (d *brokerFS) Remove(name string) error     { return d.moved(name, "", d.FS
 func (d *brokerFS) RemoveAll(name string) error  { return d.moved(name, "", d.FS.RemoveAll(name)) }
 
 func (d *brokerFS) moved(from, to string, err error) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	if err == nil {
 		d.b.n.moveBadBlocks(from, to)
 		for _, f := range d.open {
@@ -50,7 +62,7 @@ type brokerFile struct {
 }
 
 func (f *brokerFile) Close() error {
-	f.disk.open = slices.DeleteFunc(f.disk.open, func(o *brokerFile) bool { return o == f })
+	f.disk.locked(func() { f.disk.open = slices.DeleteFunc(f.disk.open, func(o *brokerFile) bool { return o == f }) })
 	return f.File.Close()
 }
 
@@ -58,7 +70,7 @@ func (f *brokerFile) ReadAt(p []byte, off int64) (int, error) {
 	b := f.disk.b
 	err := b.hung.read()
 	if err == nil {
-		err = b.n.readError(f.path, off, off+int64(len(p)))
+		f.disk.locked(func() { err = b.n.readError(f.path, off, off+int64(len(p))) })
 	}
 	if err != nil && b.n.s.hasPlantedBug(plantedZeros) {
 		read, err := f.File.ReadAt(p, off)
@@ -73,26 +85,28 @@ func (f *brokerFile) ReadAt(p []byte, off int64) (int, error) {
 
 func (f *brokerFile) WriteAt(p []byte, off int64) (int, error) {
 	written, err := f.File.WriteAt(p, off)
-	f.disk.b.n.overwrite(f.path, off, off+int64(written))
+	f.disk.locked(func() { f.disk.b.n.overwrite(f.path, off, off+int64(written)) })
 	return written, err
 }
 
 func (f *brokerFile) Truncate(size int64) error {
 	err := f.File.Truncate(size)
 	if err == nil {
-		f.disk.b.n.overwrite(f.path, size, math.MaxInt64)
+		f.disk.locked(func() { f.disk.b.n.overwrite(f.path, size, math.MaxInt64) })
 	}
 	return err
 }
 
 func (f *brokerFile) Sync() error {
-	if f.disk.b.n.s.bugInjector.skipsSync(f.path) {
+	if f.disk.b.n.s.bugInjector.skipsSync(f.Name()) {
 		return nil
 	}
 	return f.File.Sync()
 }
 
 func (f *brokerFile) Append(p ...[]byte) error {
+	f.disk.mu.Lock()
+	defer f.disk.mu.Unlock()
 	if err := f.disk.b.n.takeSpace(f.path, p); err != nil {
 		return err
 	}
