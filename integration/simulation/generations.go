@@ -88,8 +88,7 @@ func (n *node) stopCleanly() bool {
 		}
 	}
 	if len(n.damaged) > 0 {
-		// Repair known damage first, as node.crash does, so that recovery does not truncate the log
-		// there.
+		// Repair known damage first, so that the next start does not truncate the log there.
 		n.s.avoid(scrubBeforeStop)
 		n.scrub(func(log *commitlog.Log) bool { return n.damaged[log.TP()] })
 	}

@@ -93,7 +93,7 @@ var restrictions = [restrictionCount]struct {
 	lastGoodRecord:    {what: "a record is damaged on one replica at a time, while another has it on disk and below its high watermark", limit: operatorLimit},
 	damageAfterAppend: {what: "bytes that a running broker wrote in the last 0.6 s are not damaged",
 		limit: limit{"guarantees.md", "Damage that is not noticed, or not at once"}},
-	scrubBeforeStop: {what: "where recovery would truncate what may be the last copy at the damage, the broker scrubs before it stops, or the run ends",
+	scrubBeforeStop: {what: "a damaged broker scrubs before a clean stop, and before a crash whose recovery may truncate the last copy; else the run ends",
 		limit: recordLossLimit},
 	operatorRemovesOffline:  {what: "an operator deletes a replica that is offline for damage, unless it is the last ISR member", limit: undocumented},
 	operatorRestartsOffline: {what: "an operator restarts a broker that found damage at a start with a full disk", limit: operatorLimit},
