@@ -185,8 +185,8 @@ func (in inspector) scanOpenSegment(s segmentState, audit *indexAudit) (x *exami
 	_ = s.loadIndexes() // errors are ignored: the index only helps to find batches after damage
 	r := &tolerantReader{pace: in.l.rewriter.stopIfClosed, strict: !s.unreadable && !s.loading}
 	release = func() {}
-	if fault == damagelist.FileMissing && s.base <= in.l.FirstStored() && !s.active && !in.l.tiered() && !in.l.damage.hasSpaceFor(s.size) {
-		r.f = nil // it was deleted to free space, so it is not restored from the open file
+	if fault == damagelist.FileMissing && in.wasDeletedByHand(s) {
+		r.f = nil // it is not restored from the open file
 	} else if file, err := s.open(); err == nil {
 		r.f, release = file, s.file.Release
 	} else if !errors.Is(err, fs.ErrNotExist) {

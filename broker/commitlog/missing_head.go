@@ -1,6 +1,11 @@
 package commitlog
 
-import "barnabas/broker/commitlog/internal/damagelist"
+import (
+	"slices"
+
+	"barnabas/broker/commitlog/internal/damagelist"
+	"barnabas/broker/commitlog/internal/fileformat"
+)
 
 // Operators free a full disk by deleting the oldest segments, and Kafka then starts the log after
 // them. Here they are fetched again, but only if another replica has them and they fit on the disk.
@@ -78,4 +83,20 @@ func (dt *damageTracker) waitsForSpace() int64 {
 		}
 	}
 	return end
+}
+
+// wasDeletedByHand reports whether s, whose file is missing, is one of several missing first
+// segments, or the only one on a full disk. Restoring just those that happen to be open would leave
+// a hole in the log.
+func (in inspector) wasDeletedByHand(s segmentState) bool {
+	l := in.l
+	list, stored := l.segmentList(), l.FirstStored()
+	n := slices.IndexFunc(list, func(other *segment) bool {
+		_, err := l.env.fs.Stat(l.segmentPath(other.base, fileformat.LogSuffix))
+		return err == nil && (other.base >= stored || other.size.Load() > 0) // not an empty stand-in
+	})
+	if n < 0 || list[n].base <= s.base || l.tiered() {
+		return false
+	}
+	return n-floorSegmentIndex(list, l.StartOffset()) > 1 || !l.damage.hasSpaceFor(s.size)
 }

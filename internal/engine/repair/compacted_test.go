@@ -399,6 +399,9 @@ func TestALogStartsAfterFirstSegmentsThatNoReplicaHas(t *testing.T) {
 				remove := func() { c.loseSegment(r, 0); c.loseSegment(r, 0) }
 				if running {
 					c.restart(r, func() {}) // closes the files
+					got, err := r.log().Read(0, commitlog.ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: c.end()})
+					require.NoError(t, err)
+					got.Range.Release() // only the first one is open
 					remove()
 					c.scrub(r)
 				} else {
