@@ -161,6 +161,6 @@ func TestADeletedLogIsNotMissingAfterAKill(t *testing.T) {
 		return openManager(t, afterKill(disk), smallConfig(), m.clock, "/data").DirsAtStart()[0].Missing
 	}
 	require.Equal(t, []TopicPartition{l.tp}, missing())
-	m.checkpointAfterRemovals()
+	m.CheckpointRemovals()
 	require.Empty(t, missing())
 }

@@ -261,12 +261,12 @@ func (m *Manager) checkpointMovedStarts() {
 	}
 }
 
-// checkpointAfterRemovals drops removed logs from the checkpoints. After a crash, a line without a
-// directory counts as a lost replica, also of a new topic with the same name.
-func (m *Manager) checkpointAfterRemovals() {
+// CheckpointRemovals drops removed logs from the checkpoints, and touches no other log directory.
+// After a crash, a line without a directory counts as a lost replica, also of a new topic with the
+// same name.
+func (m *Manager) CheckpointRemovals() {
 	for _, d := range m.dirs {
 		if d.instance.Load().logRemoved.Swap(false) {
-			m.flushEpochs()
 			m.updateOffsets(d, recoveryPoints)
 			m.updateOffsets(d, highWatermarks)
 		}

@@ -146,6 +146,25 @@ func TestStopReplicaDeletesALogThatNoLeaderAndIsrNamed(t *testing.T) {
 	require.Nil(t, w.logs.Get(topicA))
 }
 
+// After a crash, a line that is left would put a new topic of the same name in doubt.
+func TestStopReplicaDropsADeletedLogFromTheCheckpointsBeforeItResponds(t *testing.T) {
+	w := newWorld(t)
+	w.lead([]int32{1}, []int32{1})
+	w.logs.CheckpointRecoveryPoints()
+	w.logs.CheckpointHighWatermarks()
+	requireCheckpoints := func(want string) {
+		for _, name := range []string{"recovery-point-offset-checkpoint", "replication-offset-checkpoint"} {
+			got, err := os.ReadFile(filepath.Join(w.dir, name))
+			require.NoError(t, err)
+			require.Equal(t, want, string(got), name)
+		}
+	}
+	requireCheckpoints("0\n1\na 0 0\n")
+	_, each := w.m.StopReplicas(StopReplicas{ControllerEpoch: 1, BrokerEpoch: -1, Partitions: []StopReplica{{Topic: "a", LeaderEpoch: EpochDuringDelete, Delete: true}}})
+	require.NoError(t, each[0].Err)
+	requireCheckpoints("0\n0\n")
+}
+
 func (w *world) applyFullLeaderAndISR(ps ...LeaderAndISRPartition) {
 	w.t.Helper()
 	all, each := w.m.ApplyLeaderAndISR(LeaderAndISR{ControllerEpoch: 1, BrokerEpoch: 100, Type: RequestFull, Partitions: ps})

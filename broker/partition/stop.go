@@ -71,6 +71,7 @@ func (m *Manager) stopReplicas(req StopReplicas) []PartitionError {
 		}
 	}
 	if len(deleted) > 0 {
+		m.logs.CheckpointRemovals() // before the response, which lets the topic be created again
 		m.cfg.Log.Infof("Deleted the replicas of %s at the request of controller %d: %s", countPartitions(len(deleted)), req.ControllerID, abbreviateList(deleted))
 	}
 	if m.cfg.OnRoles != nil && len(roles) > 0 {
