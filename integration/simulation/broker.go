@@ -450,6 +450,7 @@ func (n *node) tick() {
 		return
 	}
 	b.logs.Work(n.s.wallClock())
+	n.endAtUnlistedLoss()
 	if b.epoch != 0 {
 		b.replicas.ReviewISRs()
 		b.resignFullLeaders()

@@ -141,6 +141,23 @@ func (n *node) mayVoidSegmentLists() {
 	}
 }
 
+// endAtUnlistedLoss ends the run if a power cut has taken a lost segment's entry in the list of
+// segments. The broker then takes the loss for a gap, which reads pass until it has been compared.
+func (n *node) endAtUnlistedLoss() {
+	if !n.lostWrites || len(n.damagedRecords) == 0 {
+		return
+	}
+	for _, c := range n.broker.logs.GapChecks() {
+		m := n.s.modelOf(controller.TopicPartition(c.Log.TP()))
+		for _, d := range n.damagedRecords[c.Log.TP()] {
+			if slices.ContainsFunc(c.Gaps, func(gap commitlog.OffsetRange) bool { return m.mustKeepAny(max(gap.From, d.from), min(gap.To, d.to)) }) {
+				n.s.w.tracef("node %d: takes the lost offsets %d to %d of %s for a gap", n.id, d.from, d.to-1, c.Log.TP())
+				n.s.endAtLimit(unlistedLoss)
+			}
+		}
+	}
+}
+
 // noteAppend passes the batches that a broker appends to a compacted log to the log's model.
 func (n *node) noteAppend(file string, pieces [][]byte) {
 	if c := n.s.compaction; c != nil && strings.HasSuffix(file, ".log") {

@@ -184,6 +184,11 @@ func (m *keyModel) mayLack(offset int64) bool {
 	return r.aborted || r.expired || r.visible && !m.isLatest(r)
 }
 
+// mustKeepAny reports whether compaction must keep a record from one offset up to another.
+func (m *keyModel) mustKeepAny(from, to int64) bool {
+	return m != nil && slices.ContainsFunc(m.between(from, to), func(r modelRecord) bool { return !m.mayLack(r.offset) })
+}
+
 // firstKept returns the first offset that compaction must keep, or 0 without a model. A replica that
 // has never had the offsets below it may start there after it has lost its first segment.
 func (m *keyModel) firstKept() (offset int64) {

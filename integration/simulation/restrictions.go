@@ -33,6 +33,7 @@ const (
 	topicNameReuse
 	lagWithinDeleteRetention
 	epochStartsLate
+	unlistedLoss
 
 	// The rest hold throughout a run, so they are not counted.
 	noExpiry
@@ -104,6 +105,8 @@ var restrictions = [restrictionCount]struct {
 		limit: limit{"guarantees.md", "A deleted key can come back"}},
 	epochStartsLate: {what: "a run ends if a follower keeps an uncommitted record because compaction has removed the start of its leader's epoch",
 		limit: limit{"guarantees.md", "A compacted replica keeps an uncommitted record"}},
+	unlistedLoss: {what: "a run ends if a compacted segment is lost, and a power cut takes its entry in the list of segments",
+		limit: limit{"guarantees.md", "Damage that is not noticed, or not at once"}},
 
 	noExpiry:             {what: "clocks jump only with expiry and the retention of untiered topics turned off", limit: operatorLimit},
 	uncleanWithoutGroups: {what: "runs with unclean elections have no groups, transactions or lost files", limit: recordLossLimit},
