@@ -10,6 +10,7 @@ package partition
 // log. From then on its checkpoints cover all records that the other replicas have.
 
 import (
+	"strings"
 	"sync"
 
 	"github.com/sirupsen/logrus"
@@ -48,7 +49,7 @@ func SaveDoubts(logs *commitlog.Manager, recorded Recorded, log *logrus.Entry) {
 			}
 		}
 		if len(missing) > 0 {
-			log.WithField("dir", dir.Path).Warnf("The checkpoints list %s without a directory: %s", countPartitions(len(missing)), abbreviateList(missing))
+			log.WithField("dir", dir.Path).Warnf("The checkpoints list %s without a directory: %s", countPartitions(len(missing)), strings.Join(missing, ", "))
 		}
 	}
 	d, generation := checkDirs(logs, dirs, recorded, log)
