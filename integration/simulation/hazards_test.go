@@ -119,7 +119,7 @@ func TestH47_DamageIsRepairedFromTheOtherReplicas(t *testing.T) {
 // Several replicas are damaged at once, also during reassignments, repairs and disk faults, and
 // brokers crash before they have found the damage.
 func TestH47_OverlappingDamageIsRepaired(t *testing.T) {
-	requirePasses(t, 12, "H47-overlap", func(d Tally) int { return min(d.StoppedDamaged, 3*d.DamagedTwice, 6*d.DamagedInReassignment) })
+	requirePasses(t, 60, "H47-overlap", func(d Tally) int { return min(d.StoppedDamaged, 3*d.DamagedTwice, 6*d.DamagedInReassignment) })
 }
 
 // Reads fail for some seconds, also of the only copy of a record.
@@ -129,7 +129,7 @@ func TestH47_ReadErrorsThatEndLoseNothing(t *testing.T) {
 
 // Replicas are cleaned at different times, tombstones expire, and brokers die in the middle of a swap.
 func TestH48_EveryReplicaHasTheLastValueOfEachKey(t *testing.T) {
-	requirePasses(t, 12, "H48", func(d Tally) int { return min(d.Cleanings, d.Expired, d.KeysCompared) })
+	requirePasses(t, 36, "H48", func(d Tally) int { return min(d.Cleanings, d.Expired, d.KeysCompared) })
 	requirePasses(t, 12, "H48-damage", func(d Tally) int { return min(d.Repaired, d.Expired, d.Interrupted, d.DamagedTwice) })
 }
 
