@@ -22,6 +22,9 @@ func copyOut(t *testing.T, fs vfs.FS, from, to string) {
 	entries, err := fs.ReadDir(from)
 	require.NoError(t, err)
 	for _, e := range entries {
+		if e.Name() == QuarantineDir {
+			continue // recovery keeps what it truncates
+		}
 		f, err := fs.OpenFile(filepath.Join(from, e.Name()), os.O_RDONLY, 0)
 		require.NoError(t, err)
 		data, err := vfs.NewRange(f, 0, f.Size(), nil).ReadAll()
