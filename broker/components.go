@@ -90,7 +90,7 @@ func (b *Broker) connectComponents() error {
 		Log:               logging.Part(b.log, "partition"),
 		Now:               time.Now,
 	}, b.logs, b.isr, b.fetchers)
-	b.dirMonitor.Attach(b.logs, b.replicas)
+	b.dirMonitor.Attach(&reopener{Manager: b.logs, retryReads: b.retryReads}, b.replicas)
 	b.scrubber = scrub.New(scrub.Of(b.logs), b.disks, scrubConfig(b.configs.Values()), logging.Part(b.log, "log"))
 	b.detector = b.newFailureDetector()
 	b.groups = b.newGroups()

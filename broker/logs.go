@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"barnabas/broker/commitlog"
@@ -27,6 +28,27 @@ func (b *Broker) AllLogDirsOffline() <-chan struct{} { return b.dirMonitor.AllFa
 // startReadPatience is how long a start waits for the read errors of a log directory to end.
 const startReadPatience = 10 * time.Second
 
+func (b *Broker) retryReads() (stop func()) {
+	return b.disks.RetryReads(startReadPatience, func(err error) {
+		b.log.Warnf("Retrying for up to %s before the file counts as damaged: %v", startReadPatience, err)
+	})
+}
+
+// reopener reopens a log directory that was full. That recovers its logs as a start does, so it
+// waits for read errors too.
+type reopener struct {
+	*commitlog.Manager
+	retryReads func() (stop func())
+	mu         sync.Mutex // stop ends the retries of all directories
+}
+
+func (r *reopener) Reopen(dir string) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	defer r.retryReads()()
+	return r.Manager.Reopen(dir)
+}
+
 func (b *Broker) openLogs(ctx context.Context) error {
 	v := b.values
 	if err := logdirs.Prepare(v.LogDirs()); err != nil {
@@ -35,9 +57,7 @@ func (b *Broker) openLogs(ctx context.Context) error {
 	b.log.Infof("Memory budgets: queued.max.request.bytes=%d, log.cleaner.dedupe.buffer.size=%d",
 		budget.QueuedMaxBytes(v), budget.DedupeBytes(b.configs.Values()))
 	b.disks = b.newDisks()
-	defer b.disks.RetryReads(startReadPatience, func(err error) {
-		b.log.Warnf("Retrying for up to %s before the file counts as damaged: %v", startReadPatience, err)
-	})()
+	defer b.retryReads()()
 	b.space = b.newSpaceGuard()
 	recorded, err := b.dirGenerations.Recorded(ctx)
 	if err != nil {

@@ -192,6 +192,7 @@ const (
 
 // awaitSpace reopens the log directory, without a restart, once the disk has free space.
 func (b *broker) awaitSpace() {
+	b.n.awaitReads()
 	switch err := b.logs.Reopen(dataDir); {
 	case errors.Is(err, commitlog.ErrNoSpace):
 		b.n.later(spaceCheckInterval, b.awaitSpace)

@@ -81,8 +81,8 @@ func (n *node) readsFail(log *commitlog.Log) bool {
 	})
 }
 
-// awaitReads stands for vfs.Bounded.RetryReads, with which a start waits for longer than
-// maxReadOutage. The outage ends early instead, since no time passes within a step.
+// awaitReads stands for vfs.Bounded.RetryReads, with which a start or the reopening of a directory
+// waits for longer than maxReadOutage. The outage ends early instead, since no time passes in a step.
 func (n *node) awaitReads() {
 	n.badBlocks = slices.DeleteFunc(n.badBlocks, func(bad badBlock) bool { return bad.until != forGood })
 }

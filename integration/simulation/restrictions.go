@@ -114,7 +114,7 @@ var restrictions = [restrictionCount]struct {
 	noDamagedIdentity: {what: "meta.properties is not damaged, and no log directory is removed under a running broker",
 		limit: limit{"guarantees.md", "Damage that stops a broker or a log directory"}},
 	simpleCompaction:   {what: "a compacted topic has no retention and no unclean election, and is not deleted; nothing else runs during a cleaning", limit: notSimulated},
-	fewReadErrors:      {what: "read errors end within 4 s and before a start, or else hit one block of a segment or index, as damage does", limit: notSimulated},
+	fewReadErrors:      {what: "read errors end within 4 s and before logs are loaded, or else hit one block of a segment or index, as damage does", limit: notSimulated},
 	noHungWrites:       {what: "only a read for a Fetch hangs; a hung write only delays role changes and is reported as a stall", limit: notSimulated},
 	oneLogDir:          {what: "a broker has one log directory", limit: notSimulated},
 	noZooKeeperLoss:    {what: "ZooKeeper loses no write, and is not restored from a backup", limit: notSimulated},
