@@ -121,6 +121,19 @@ func TestALeaderEpochThatStartsInsideABatchIsFoundAndDerivedAgain(t *testing.T) 
 
 // When one log forces the high watermark checkpoint to be written, the file also gets the high
 // watermarks of all other logs in the directory.
+func TestTheLeaderEpochOfTheBatchWithTheLogStartOffsetIsChecked(t *testing.T) {
+	disk, m, _ := openFilledLog(t)
+	l := m.log()
+	_, err := l.AdvanceStartOffset(1, "test")
+	require.NoError(t, err)
+	corruptByte(t, disk, l.segmentPath(0, fileformat.LogSuffix), 13)
+	_, _, err = l.Scrub(0, nil, nil)
+	require.NoError(t, err)
+	first, listed := l.FirstListed()
+	require.True(t, listed)
+	require.EqualValues(t, 1, first)
+}
+
 func TestAHighWatermarkIsNotCheckpointedAheadOfItsLeaderEpoch(t *testing.T) {
 	disk := vfs.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/data")

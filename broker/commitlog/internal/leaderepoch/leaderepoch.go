@@ -150,5 +150,8 @@ func (e List) nextEpochStart(offset, to int64) int64 {
 // epoch in the batch's header is consistent with it.
 func (e List) Agrees(b fileformat.Entry) (int32, bool) {
 	cached, known := e.At(b.Base)
+	if !known && b.Last > b.Base {
+		cached, known = e.At(b.Last) // the log start offset may be inside the batch
+	}
 	return cached, !known || b.Epoch == Undefined || b.Epoch == cached
 }
