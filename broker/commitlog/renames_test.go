@@ -74,9 +74,16 @@ func TestLogsAreCreatedAndDeletedWhilePeriodicJobsRun(t *testing.T) {
 	const works = 4
 	c := smallConfig()
 	c.SegmentBytes, c.FileDeleteDelayMs, c.CleanupCompact, c.MinCleanableDirtyRatio = 4096, 0, true, 0.01
-	o := openWith(t, ManagerConfig{
-		Dirs: []string{t.TempDir(), t.TempDir()}, FS: vfs.OS, Default: c, Cleaner: CleanerConfig{Threads: 1, DedupeBytes: 1 << 20, Backoff: time.Millisecond},
-	}, newClock())
+	clk := newClock()
+	m, err := load(withoutPeriodicJobs(ManagerConfig{Dirs: []string{t.TempDir(), t.TempDir()}, FS: vfs.OS, Default: c}, clk))
+	require.NoError(t, err)
+	o := &testManager{m, t, clk}
+	t.Cleanup(func() { _ = o.Close() })
+	// The loop below takes the scheduler's place, since jobs run one at a time.
+	for _, d := range m.dirs {
+		m.running.Go(d.flusher.run)
+	}
+	m.ConfigureCleaner(CleanerConfig{Threads: 1, DedupeBytes: 1 << 20, Backoff: time.Millisecond})
 	done := make(chan struct{})
 	var others, owners sync.WaitGroup
 	jobs := o.jobs(time.Now())
