@@ -339,7 +339,7 @@ func (c *cleaner) clean(l *Log, scope compaction.Scope, nowMs int64, r *cleanerR
 			return r.pace(n)
 		},
 	}
-	began := time.Now()
+	began := l.env.now()
 	if err := p.run(r.cfg.DedupeBytes/threads, r.cfg.LoadFactor); err != nil {
 		return err
 	}
@@ -350,10 +350,11 @@ func (c *cleaner) clean(l *Log, scope compaction.Scope, nowMs int64, r *cleanerR
 	}
 	l.offsetsMu.Unlock()
 	c.count(p.stats)
-	l.env.metrics.cleanTime.Store(int64(time.Since(began)))
+	took := l.env.now().Sub(began)
+	l.env.metrics.cleanTime.Store(int64(took))
 	logging.Named(l.env.log, logging.Cleaner).WithField("partition", l.tp.String()).Infof(
 		"Log cleaner compacted up to offset %d in %v: kept %d of %d records, %d of %d bytes", p.upTo,
-		time.Since(began).Round(time.Millisecond),
+		took.Round(time.Millisecond),
 		p.stats.RecordsWritten, p.stats.RecordsRead, p.stats.BytesWritten, p.stats.BytesRead)
 	return c.m.writeOffsets(d, cleanedOffsets)
 }
