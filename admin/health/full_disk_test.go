@@ -7,6 +7,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/extension"
 )
 
 func TestAFullDiskGetsACommandIfRetentionCanFreeIt(t *testing.T) {
@@ -32,4 +33,22 @@ func TestAFullDiskGetsACommandIfRetentionCanFreeIt(t *testing.T) {
 			require.Contains(t, found[0].Commands[i], want, name)
 		}
 	}
+}
+
+func TestNoElectionIsAdvisedForAFullOrDamagedPreferredReplica(t *testing.T) {
+	s := healthyCluster()
+	for i := range s.Topics[1].Partitions {
+		p := &s.Topics[1].Partitions[i]
+		p.Leader = p.Replicas[1]
+	}
+	s.Dirs[1] = []cluster.Dir{{Path: "/d", Full: true, Replicas: []cluster.DirReplica{{Partition: plan.Partition{Topic: "orders"}}}}}
+	s.Damage = map[int32]*extension.StorageStatus{2: {Ranges: []extension.DamagedRange{{Topic: "orders", Partition: 1}}}}
+	found, _ := Doctor(s, "h:9092")
+	var advised []string
+	for _, f := range found {
+		if f.Rule == "leaders_not_preferred" && len(f.Commands) > 0 {
+			advised = append(advised, f.Subjects...)
+		}
+	}
+	require.Equal(t, []string{"orders-2"}, advised)
 }
