@@ -109,6 +109,7 @@ type mover struct {
 type partitionMove struct {
 	p       *partition.Partition
 	delayed time.Time // end of the backoff after an error
+	waits   bool      // the last step lacked disk space, which was logged
 }
 
 func (m *mover) add(p *partition.Partition) {
@@ -212,12 +213,16 @@ func (m *mover) step() (wait time.Duration, more bool) {
 	case errors.Is(err, kerr.KafkaStorageError):
 		log.WithError(err).Error("Stopped moving the replica to another log directory")
 		done = true
-	case errors.Is(err, diskspace.ErrFull): // a full disk is logged once
+	case errors.Is(err, diskspace.ErrFull):
+		if !w.waits {
+			log.WithError(err).Warn("The move to another log directory waits for disk space; request the current directory to cancel it")
+		}
 		w.delayed = now.Add(m.cfg.Backoff)
 	case err != nil:
 		log.WithError(err).Warn("Error moving the replica to another log directory; retrying after a backoff")
 		w.delayed = now.Add(m.cfg.Backoff)
 	}
+	w.waits = errors.Is(err, diskspace.ErrFull)
 	if done {
 		m.queue = slices.DeleteFunc(m.queue, func(other *partitionMove) bool { return other == w })
 	}

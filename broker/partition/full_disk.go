@@ -85,9 +85,13 @@ func (p *Partition) appendFetchedIfSpace(log *commitlog.Log, fetched Fetched) er
 	return err
 }
 
-// copyIfSpace copies records to a future log, or returns diskspace.ErrFull.
+// copyIfSpace copies records to a future log. It returns diskspace.ErrFull unless all that is left
+// to copy fits: a move that cannot finish would stop the writes of its target directory too.
 func (p *Partition) copyIfSpace(current, future *commitlog.Log, maxBytes int) (copied int, err error) {
 	dir, size := p.m.spaceOf(future), min(int64(maxBytes), current.Size())
+	if left := current.Size() - future.Size(); left > 0 && !p.m.cfg.Space.Fits(future.ParentDir(), left) {
+		return 0, fmt.Errorf("%d bytes more do not fit into %s: %w", left, future.ParentDir(), diskspace.ErrFull)
+	}
 	if !dir.Admit(diskspace.Records, size) {
 		return 0, diskspace.ErrFull
 	}

@@ -70,3 +70,31 @@ func TestH46AFullFollowerAppliesTheLogStartOffsetAndLeavesTheISR(t *testing.T) {
 	require.ErrorIs(t, w.apply(w.partitionState(2, both, both))[0].Err, kerr.KafkaStorageError)
 	require.NoError(t, w.apply(w.partitionState(2, both, []int32{2}))[0].Err)
 }
+
+func TestH46AMoveWaitsUntilTheWholeLogFitsItsTarget(t *testing.T) {
+	w := newFullDiskWorld(t)
+	require.NoError(t, w.logs.PreferDir(topicA, "/a"))
+	w.lead([]int32{1}, []int32{1})
+	for range 20 {
+		require.NoError(t, w.produceAndWait(1, batch(10, 1000)).Err)
+	}
+	p := w.m.lookup(topicA)
+	leaveSpare := func(bytes int64) {
+		w.m.cfg.Space = diskspace.New(diskspace.Config{
+			Limits: diskspace.Limits{MinFree: 20_000}, FS: lowOnSpace{w.fs, 30_000 + bytes}, Dirs: []string{"/b"}, Log: quiet(),
+		})
+	}
+	leaveSpare(p.Log().Size() - 1)
+	require.NoError(t, w.m.AlterLogDirs([]LogDirChange{{topicA, "/b"}})[0].Err)
+	copied, _, err := p.Move(1000)
+	require.ErrorIs(t, err, diskspace.ErrFull)
+	require.Zero(t, copied)
+	require.False(t, w.m.cfg.Space.Full("/b"))
+
+	leaveSpare(2 * p.Log().Size())
+	for done := false; !done; {
+		_, done, err = p.Move(1000)
+		require.NoError(t, err)
+	}
+	require.Equal(t, "/b", p.Log().ParentDir())
+}

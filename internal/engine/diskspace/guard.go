@@ -110,7 +110,7 @@ func (g *Guard) Full(path string) bool { return g.Dir(path).Refuses(Records) }
 // the disk.
 func (g *Guard) Shortfall(path string) int64 { return g.decide(path).shortfall }
 
-// Fits reports whether a compaction or repair may write size bytes more. It measures the disk.
+// Fits reports whether a compaction, repair or move may write size bytes more. It measures the disk.
 func (g *Guard) Fits(path string, size int64) bool { return size <= g.decide(path).spare }
 
 func (g *Guard) decide(path string) decision {
