@@ -226,8 +226,8 @@ func (a *Admin) alterResourceConfig(ctx context.Context, r Resource, change func
 		if err := withResourceInError(r, a.checkTopicConfigs(configs, added)); err != nil {
 			return err
 		}
-		if isTiered(stored) && !isTiered(configs) {
-			return errTieringTurnedOff
+		if err := checkTieringChange(name, stored, configs); err != nil {
+			return err
 		}
 	} else if err := a.validateBrokerConfigs(r, configs, stored); err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -57,6 +58,9 @@ func (a *Admin) createPartitions(ctx context.Context, spec PartitionsSpec, broke
 		node, err := zkstate.DecodeTopicAssignment(r.Data)
 		if err != nil {
 			return fmt.Errorf("topic %s: %w", spec.Name, err)
+		}
+		if spec.Name == topicref.RemoteMetadata && int(spec.Count) > len(node.Partitions) {
+			return errMetadataPartitions
 		}
 		added, err := newPartitions(spec, node.Partitions, brokers)
 		if err != nil || validateOnly {

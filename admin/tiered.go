@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/base/topicref"
 )
 
 // errTieringTurnedOff is the error for turning off remote.storage.enable, after which brokers would
@@ -16,6 +18,22 @@ var errTieringTurnedOff = newError(kerr.InvalidConfig, "remote.storage.enable ca
 
 func isTiered(configs map[string]string) bool {
 	return strings.EqualFold(strings.TrimSpace(configs["remote.storage.enable"]), "true")
+}
+
+// checkTieringChange validates the step from a topic's stored configs, which are nil for a new
+// topic, to valid new ones.
+func checkTieringChange(topic string, stored, configs map[string]string) error {
+	switch {
+	case !topicref.OfBrokers(topic):
+		if isTiered(stored) && !isTiered(configs) {
+			return errTieringTurnedOff
+		}
+	case isTiered(configs) && !isTiered(stored):
+		return newError(kerr.InvalidConfig, "Internal topic %s cannot be tiered: brokers need all its records on their disks", topic)
+	case topic == topicref.RemoteMetadata:
+		return checkMetadataConfigs(stored, configs)
+	}
+	return nil
 }
 
 // checkTiered applies Kafka's rules for a topic with remote.storage.enable=true, with its messages.

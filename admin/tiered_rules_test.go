@@ -1,12 +1,17 @@
-package admin
+package admin_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 
+	. "barnabas/admin"
 	"barnabas/config"
+	"barnabas/zkstate"
+	"barnabas/zkstate/zktest"
 )
 
 func TestTheRulesOfTieredTopics(t *testing.T) {
@@ -28,4 +33,55 @@ func TestTheRulesOfTieredTopics(t *testing.T) {
 			assert.ErrorContains(t, err, c[2])
 		}
 	}
+}
+
+// tieredAdmin returns an Admin for a cluster with broker 1, and a function that alters a topic's
+// configs, which are given as NAME=VALUE, or as NAME to remove one.
+func tieredAdmin(t *testing.T) (*Admin, *zkstate.Client, func(topic string, changes ...string) error) {
+	a, zk := newAdmin(t, zktest.Embedded(t).Addr(), map[string]string{"remote.log.storage.system.enable": "true"})
+	return a, zk, func(topic string, changes ...string) error {
+		var ops []ConfigOp
+		for _, change := range changes {
+			name, value, set := strings.Cut(change, "=")
+			op := ConfigOp{Name: name, Op: OpDelete}
+			if set {
+				op.Op, op.Value = OpSet, &value
+			}
+			ops = append(ops, op)
+		}
+		return a.IncrementalAlterConfigs(t.Context(), []IncrementalSpec{{Resource: Resource{Type: ResourceTopic, Name: topic}, Ops: ops}}, false)[0].Err
+	}
+}
+
+func TestInternalTopicsKeepTheirRecords(t *testing.T) {
+	const metadata = "__remote_log_metadata"
+	a, zk, alter := tieredAdmin(t)
+	ctx := t.Context()
+	create := func(topic string, configs ...ConfigEntry) error {
+		spec := topicWithReplicas(topic, 1)
+		spec.Configs = configs
+		return firstError(a.CreateTopics(ctx, []TopicSpec{spec}, false))
+	}
+	tiered := ConfigEntry{Name: "remote.storage.enable", Value: new("true")}
+	assert.ErrorContains(t, create(metadata, ConfigEntry{Name: "cleanup.policy", Value: new("compact")}), "must have cleanup.policy=delete")
+	for _, topic := range []string{"__consumer_offsets", "__transaction_state", metadata} {
+		assert.ErrorContains(t, create(topic, tiered), "cannot be tiered")
+		require.NoError(t, create(topic, ConfigEntry{Name: "retention.ms", Value: new("100")}))
+		assert.ErrorContains(t, alter(topic, "remote.storage.enable=true"), "cannot be tiered")
+	}
+	for _, change := range []string{"retention.ms=99", "retention.ms", "retention.bytes=5", "cleanup.policy=compact,delete"} {
+		assert.ErrorIs(t, alter(metadata, change), kerr.InvalidConfig, change)
+	}
+	require.NoError(t, zk.SetEntityConfig(ctx, zkstate.TopicEntity, metadata,
+		zkstate.EntityConfig{"remote.storage.enable": "true", "retention.ms": "100", "retention.bytes": "5"}))
+	for _, change := range []string{"segment.ms=5", "retention.ms=101", "remote.storage.enable=false", "retention.ms=-1", "retention.bytes=-1"} {
+		assert.NoError(t, alter(metadata, change), change)
+	}
+	assert.ErrorIs(t, a.CreatePartitions(ctx, []PartitionsSpec{{Name: metadata, Count: 2}}, false)[0].Err, kerr.PolicyViolation)
+
+	require.NoError(t, create("orders", tiered))
+	assert.ErrorContains(t, a.DeleteTopics(ctx, []string{metadata})[0].Err, "the remote segments of orders")
+	_, err := zk.One(ctx, zkstate.Delete(zkstate.TopicPath("orders"), zkstate.AnyVersion))
+	require.NoError(t, err)
+	assert.NoError(t, a.DeleteTopics(ctx, []string{metadata})[0].Err)
 }

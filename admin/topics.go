@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -131,7 +132,11 @@ func (a *Admin) validateTopic(ctx context.Context, spec TopicSpec, assignment ma
 	if err := validateAssignment(assignment); err != nil {
 		return err
 	}
-	return a.validateTopicConfig(spec.Configs)
+	if err := a.validateTopicConfig(spec.Configs); err != nil {
+		return err
+	}
+	configs, _ := configMap(spec.Configs)
+	return checkTieringChange(spec.Name, nil, configs)
 }
 
 func (a *Admin) refuseCollision(ctx context.Context, name string) error {
@@ -343,6 +348,11 @@ func (a *Admin) deleteTopic(ctx context.Context, name string) (already bool, err
 	}
 	if !there {
 		return false, unknown
+	}
+	if name == topicref.RemoteMetadata {
+		if err := a.checkMetadataIsUnused(ctx); err != nil {
+			return false, err
+		}
 	}
 	for {
 		_, err := a.zk.One(ctx, zkstate.Create(zkstate.DeleteTopicPath(name), nil))

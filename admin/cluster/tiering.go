@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/diagnose/clients"
 	"barnabas/internal/extension"
 )
@@ -22,8 +23,9 @@ const RemoteMetadataTopic = "__remote_log_metadata"
 const tieredConfig = "remote.storage.enable"
 
 // Tiered reports whether the topic uses tiered storage. It is false if the configs were not read.
+// Brokers ignore the config of an internal topic.
 func (t Topic) Tiered() bool {
-	return strings.EqualFold(strings.TrimSpace(t.Settings[tieredConfig]), "true")
+	return !topicref.OfBrokers(t.Name) && strings.EqualFold(strings.TrimSpace(t.Settings[tieredConfig]), "true")
 }
 
 // Tier describes the remote part of a tiered partition, or the sum of several. An unknown number is

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/diagnose/clients"
 	"barnabas/internal/extension"
 )
@@ -172,12 +174,17 @@ func (d doctor) tieringRisks() []Finding {
 		}
 	})
 	expiring := d.eachTopic(newSplitFinding(Finding{Rule: "remote_metadata_expires", Severity: Critical,
-		Summary: cluster.RemoteMetadataTopic + " has a limited retention: remote segments become unreadable when their records are deleted",
+		Summary: cluster.RemoteMetadataTopic + " has a limited retention: remote segments become unreadable when a broker applies it",
 		Advice:  "remove the limits"}, ""), func(t cluster.Topic) bool {
 		return t.Name == cluster.RemoteMetadataTopic && max(numericTopicConfig(t, "retention.ms"), numericTopicConfig(t, "retention.bytes")) >= 0
 	}, func(t cluster.Topic) string {
 		return d.alterTopic(t.Name, "--config", "retention.ms=-1", "--config", "retention.bytes=-1")
 	})
+	internal := d.suggestTopicOverride(Finding{Rule: "internal_topic_tiered", Severity: Warning,
+		Summary: "internal topics have remote.storage.enable=true: Barnabas 1.0.0 tiers them, and cannot load them after a restart",
+		Advice:  "upgrade all brokers, then turn it off"}, func(t cluster.Topic) bool {
+		return topicref.OfBrokers(t.Name) && strings.EqualFold(strings.TrimSpace(t.Settings["remote.storage.enable"]), "true")
+	}, "remote.storage.enable=false")
 	wanted := 0
 	for _, t := range d.s.Topics {
 		if t.Tiered() {
@@ -197,5 +204,5 @@ func (d doctor) tieringRisks() []Finding {
 			allLocal.Subjects = append(allLocal.Subjects, t.Name)
 		}
 	}
-	return slices.Concat(expiring, fewReplicas, findingIfAffected(stray), findingIfAffected(allLocal))
+	return slices.Concat(expiring, internal, fewReplicas, findingIfAffected(stray), findingIfAffected(allLocal))
 }

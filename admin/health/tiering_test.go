@@ -66,6 +66,9 @@ func TestTieringFindings(t *testing.T) {
 		"the metadata expires": {func(s *cluster.Snapshot) {
 			s.Topics[0].Name, s.Topics[0].Settings = cluster.RemoteMetadataTopic, map[string]string{"retention.ms": "604800000"}
 		}, "critical remote_metadata_expires", "--config retention.ms=-1"},
+		"the metadata is tiered": {func(s *cluster.Snapshot) {
+			s.Topics[0].Name, s.Topics[0].Settings = cluster.RemoteMetadataTopic, map[string]string{"remote.storage.enable": "true"}
+		}, "warning internal_topic_tiered", "--config remote.storage.enable=false"},
 		"the metadata has few replicas": {func(s *cluster.Snapshot) {
 			s.Topics[0].Name, s.Topics[0].ReplicationFactor, s.Topics[0].MinISR, s.Topics[0].Settings = cluster.RemoteMetadataTopic, 2, 1, nil
 		}, "warning remote_metadata_few_replicas", "--replication-factor 3"},

@@ -50,6 +50,11 @@ type Config struct {
 
 	LocalRetentionMs    int64 // local.retention.ms of a tiered log; -2: RetentionMs
 	LocalRetentionBytes int64 // local.retention.bytes of a tiered log; -2: RetentionBytes
+
+	// These say what becomes of the remote offsets of a log that is no longer tiered. With neither,
+	// they count as lost after a restart.
+	RemoteIgnored bool // they are not served, and the log start offset stays
+	RemoteDropped bool // the log start offset moves past them; see DropRemote
 }
 
 // sameAsTotal is the value of local.retention.* that stands for the topic's total retention.

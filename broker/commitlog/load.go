@@ -65,6 +65,9 @@ func (ld *loader) load() error {
 	if len(plan.Segments)+len(plan.Snapshots) == 0 && !plan.HasSegmentList && max(ld.c.recoveryPoint, ld.c.start, ld.c.highWatermark, ld.c.cleaned) <= 0 {
 		return ld.loadUnused()
 	}
+	if c := l.Config(); (c.RemoteIgnored || c.RemoteDropped) && l.tier.markedTiered() {
+		l.tier.wasTiered.Store(true)
+	}
 	if err := ld.loadDamage(plan); err != nil {
 		return err
 	}

@@ -129,6 +129,8 @@ func (l *Log) SetConfig(c Config) { l.setConfig(l.env.configs.share(c)) }
 func (l *Log) setConfig(c *Config) {
 	if l.Config().Tiered {
 		l.tier.wasTiered.Store(true)
+	} else {
+		l.tier.remoteEnd.Store(0) // the objects of an earlier time as a tiered log may be deleted
 	}
 	if l.config.Swap(c) != c {
 		l.queueForAllTasks()

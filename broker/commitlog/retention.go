@@ -93,7 +93,7 @@ func (l *Log) expire(nowMs int64) (expiry, error) {
 			facts[i].time = nowMs
 			continue
 		}
-		t, err := l.retentionTime(list, i)
+		t, err := l.tier.expiryTime(list, i, nowMs)
 		if err != nil {
 			return expiry{}, l.readError(err)
 		}
@@ -138,7 +138,7 @@ func (l *Log) retentionDue() int64 {
 	if !c.CleanupDelete || c.RetentionMs < 0 || l.IsFuture() || len(list) == 1 && list[0].size.Load() == 0 {
 		return never
 	}
-	t, err := l.retentionTime(list, 0)
+	t, err := l.tier.expiryTime(list, 0, l.env.nowMs())
 	if err != nil {
 		return dueAtNextRun
 	}

@@ -54,6 +54,33 @@ func (lt *localTier) errNotLocal(offset, local int64) error {
 // CheckpointStartOffset makes the log start offset durable.
 func (l *Log) CheckpointStartOffset() error { return l.env.checkpointStart(l) }
 
+// DropRemote makes the log start at its first local segment, if it was tiered and its config now
+// has RemoteDropped. From then on it is an ordinary log, also after a restart.
+func (l *Log) DropRemote() error {
+	if !l.Config().RemoteDropped || !l.tier.wasTiered.Load() {
+		return nil
+	}
+	l.flushMu.Lock() // waits for local retention under the previous config
+	_, err := l.AdvanceStartOffset(l.LocalStartOffset(), "tiered storage was turned off")
+	l.flushMu.Unlock()
+	if err == nil {
+		err = l.CheckpointStartOffset()
+	}
+	if err != nil {
+		return err
+	}
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
+	if l.Config().Tiered || l.LocalStartOffset() > l.StartOffset() {
+		return nil // it has become tiered again meanwhile
+	}
+	if err := logdir.RemoveIfExists(l.env.fs, l.files.PathOf(fileformat.TieredFile)); err != nil {
+		return l.fail(err)
+	}
+	l.tier.wasTiered.Store(false)
+	return nil
+}
+
 // EpochStart is a leader epoch (Epoch) with its first offset (Start).
 type EpochStart = leaderepoch.Entry
 
@@ -249,13 +276,23 @@ func (c Config) localRetention() Config {
 	return c
 }
 
+// expiryTime returns the timestamp from which the i'th segment's time on this disk counts. As in
+// KAFKA-20609, a record from the future does not keep the segments of a tiered log local.
+func (lt *localTier) expiryTime(list []*segment, i int, nowMs int64) (int64, error) {
+	t, err := lt.l.retentionTime(list, i)
+	if t > nowMs && lt.l.Config().Tiered {
+		t = list[i].modified
+	}
+	return t, err
+}
+
 // prepareLocalExpiry returns the offset below which a tiered log may delete its segments. It first
 // checkpoints the recovery point above them: a power failure may restore only some deleted
 // segments, and recovery would truncate the log at such a gap.
 func (lt *localTier) prepareLocalExpiry() (int64, error) {
 	l := lt.l
 	if !l.Config().Tiered {
-		return 0, nil
+		return 0, l.DropRemote()
 	}
 	list, start := l.segmentList(), l.StartOffset()
 	bound := list[floorSegmentIndex(list, max(l.RemoteEnd(), start))].base
@@ -385,6 +422,7 @@ func (lt *localTier) dropSnapshotsUpTo(base int64) error {
 
 // markTiered creates the file that tells offline tools why the first segments are absent.
 func (lt *localTier) markTiered() error {
+	lt.wasTiered.Store(true) // DropRemote may have run since the caller checked
 	if lt.markedTiered() {
 		return nil
 	}

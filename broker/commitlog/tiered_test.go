@@ -636,3 +636,61 @@ func TestOnlyTheLeaderEpochsOfRemoteOffsetsAreCorrected(t *testing.T) {
 	require.EqualValues(t, fourEpochs, saved)
 	require.NoError(t, m.Close())
 }
+
+func TestALogThatIsNoLongerTieredKeepsOrDropsItsRemoteOffsets(t *testing.T) {
+	ignored, dropped := smallConfig(), smallConfig()
+	ignored.RemoteIgnored, dropped.RemoteDropped = true, true
+	disk, m, l := tieredLog(t, tieredConfig())
+	expireBelow(t, l, 20)
+	require.NoError(t, m.Close())
+
+	m = openManager(t, disk, ignored, m.clock, "/data")
+	l = m.log()
+	require.NoError(t, l.DropRemote())
+	requireOffsets(t, l, 0, 20, 40)
+	require.Empty(t, l.damage.list().Ranges)
+
+	first := disk.Ops()
+	l.SetConfig(dropped)
+	require.NoError(t, l.DropRemote())
+	requireOffsets(t, l, 20, 20, 40)
+	require.False(t, l.tiered() || l.tier.markedTiered())
+	for op, last := first, disk.Ops(); op <= last; op++ {
+		for _, a := range vfs.Adversaries {
+			after := openManager(t, disk.Image(op, a, uint64(op)), dropped, m.clock, "/data")
+			require.NoError(t, after.log().applyRetention(m.clock.at.UnixMilli()))
+			requireOffsets(t, after.log(), 20, 20, 40)
+			require.Empty(t, after.log().damage.list().Ranges)
+			require.NoError(t, after.Close())
+		}
+	}
+}
+
+func TestRemoteCopiesFromBeforeTieringWasTurnedOffDoNotCount(t *testing.T) {
+	_, m, l := tieredLog(t, tieredConfig())
+	l.SetRemoteEnd(l.TierFacts(), 30)
+	l.SetConfig(smallConfig())
+	l.SetConfig(tieredConfig())
+	require.NoError(t, l.applyRetention(m.clock.at.UnixMilli()))
+	requireOffsets(t, l, 0, 0, 40)
+}
+
+func TestARecordFromTheFutureDoesNotStopLocalRetention(t *testing.T) {
+	for tiered, want := range map[bool]int64{true: 1, false: 0} {
+		c := tieredConfig()
+		c.Tiered, c.RetentionMs = tiered, 1000
+		m := openManager(t, vfs.NewCrashFS(), c, newClock(), "/data")
+		l := m.log()
+		b := record.Batch(batchSpec{size: 100, ts: m.clock.at.AddDate(1, 0, 0).UnixMilli()}.build(t))
+		_, err := l.AppendAsFollower(b)
+		require.NoError(t, err)
+		require.NoError(t, roll(l))
+		l.SetHighWatermark(1)
+		expireBelow(t, l, 1)
+		requireOffsets(t, l, 0, 0, 1)
+		m.clock.advance(time.Minute)
+		require.Equal(t, tiered, l.retentionDue() <= m.clock.at.UnixMilli())
+		expireBelow(t, l, 1)
+		requireOffsets(t, l, 0, want, 1)
+	}
+}

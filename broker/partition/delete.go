@@ -8,6 +8,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/purgatory"
+	"barnabas/internal/base/topicref"
 )
 
 // DeleteToHighWatermark is the DeleteRecords offset that deletes all committed records.
@@ -43,7 +44,7 @@ func (m *Manager) DeleteRecords(
 
 // deleteOne moves the leader's log start.
 func (m *Manager) deleteOne(tp commitlog.TopicPartition, offset int64) (p *Partition, wanted, low int64, err error) {
-	if internalTopic(tp.Topic) {
+	if topicref.OfBrokers(tp.Topic) {
 		return nil, None, None, fmt.Errorf("cannot delete records of internal topic %s: %w", tp.Topic, kerr.InvalidTopicException)
 	}
 	if p, err = m.hostedPartition(tp); err != nil {
@@ -70,11 +71,6 @@ func (m *Manager) deleteOne(tp commitlog.TopicPartition, offset int64) (p *Parti
 	p.state.Lock()
 	defer p.state.Unlock()
 	return p, offset, p.state.lowWatermark(log.StartOffset()), nil
-}
-
-// internalTopic reports whether a topic is one of Kafka's internal topics.
-func internalTopic(topic string) bool {
-	return topic == "__consumer_offsets" || topic == "__transaction_state"
 }
 
 // deleteWait is a DeleteRecords that waits for followers.

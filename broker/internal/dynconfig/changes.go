@@ -86,7 +86,7 @@ func (m *Manager) reload(ctx context.Context) error {
 	values := m.Values()
 	for topic, c := range m.topicOverrides() {
 		if !maps.Equal(c, before[topic]) {
-			m.subscribers.Topic(topic, logConfig(values, c))
+			m.subscribers.Topic(topic, logConfig(values, topic, c))
 		}
 	}
 	return err
@@ -130,8 +130,8 @@ func (m *Manager) rereadEntity(ctx context.Context, change zkstate.ConfigChange)
 		m.mu.reads++
 		values := m.mu.values
 		m.mu.Unlock()
-		m.subscribers.Logs(map[string]commitlog.Config{change.Name: logConfig(values, c)})
-		m.subscribers.Topic(change.Name, logConfig(values, c))
+		m.subscribers.Logs(map[string]commitlog.Config{change.Name: logConfig(values, change.Name, c)})
+		m.subscribers.Topic(change.Name, logConfig(values, change.Name, c))
 		m.log.Infof("Topic %s: %s", change.Name, describeTopic(c))
 		m.reportInvalidTopicConfigs(change.Name, c)
 	case change.Type == zkstate.UserEntity || change.Type == zkstate.ClientEntity:
@@ -163,7 +163,7 @@ func (m *Manager) applyAll() {
 	values := m.mu.values
 	configs := map[string]commitlog.Config{}
 	for topic, c := range m.mu.topics {
-		configs[topic] = logConfig(values, c)
+		configs[topic] = logConfig(values, topic, c)
 	}
 	m.mu.Unlock()
 	m.subscribers.Logs(configs)

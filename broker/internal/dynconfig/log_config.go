@@ -9,12 +9,13 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/record"
 	"barnabas/config"
+	"barnabas/internal/base/topicref"
 )
 
 // logConfig returns the effective config of a topic's logs: the topic's overrides over the broker's
 // defaults. An invalid value in ZooKeeper counts as absent, since a broker must start whatever is
 // stored there.
-func logConfig(broker *config.Values, topic map[string]string) commitlog.Config {
+func logConfig(broker *config.Values, name string, topic map[string]string) commitlog.Config {
 	get := func(name string) string {
 		if value, ok := topic[name]; ok && config.Topic.Lookup(name).Check(value) == nil {
 			return strings.TrimSpace(value)
@@ -62,6 +63,7 @@ func logConfig(broker *config.Values, topic map[string]string) commitlog.Config 
 		c.CleanupDelete = c.CleanupDelete || policy == "delete"
 		c.CleanupCompact = c.CleanupCompact || policy == "compact"
 	}
+	protectInternal(&c, broker, name)
 	// Remote segments are never compacted, so the local ones must not be either.
 	c.CleanupCompact = c.CleanupCompact && !c.Tiered
 	if c.Tiered && !broker.Tiering() || checkCleanupOverrides(topic) != nil {
@@ -85,15 +87,19 @@ func logConfig(broker *config.Values, topic map[string]string) commitlog.Config 
 type logConfigCache struct {
 	mu     sync.Mutex
 	broker *config.Values
+	name   string
 	topic  map[string]string
 	config commitlog.Config
 }
 
-func (c *logConfigCache) of(broker *config.Values, topic map[string]string) commitlog.Config {
+func (c *logConfigCache) of(broker *config.Values, name string, topic map[string]string) commitlog.Config {
+	if !topicref.OfBrokers(name) {
+		name = "" // the names of other topics do not matter
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.broker != broker || !maps.Equal(c.topic, topic) {
-		c.broker, c.topic, c.config = broker, maps.Clone(topic), logConfig(broker, topic)
+	if c.broker != broker || c.name != name || !maps.Equal(c.topic, topic) {
+		c.broker, c.name, c.topic, c.config = broker, name, maps.Clone(topic), logConfig(broker, name, topic)
 	}
 	return c.config
 }

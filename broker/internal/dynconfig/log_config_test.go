@@ -20,22 +20,22 @@ func values(t *testing.T, set map[string]string) *config.Values {
 }
 
 func TestDefaultLogConfigIsKafkas(t *testing.T) {
-	assert.Equal(t, commitlog.DefaultConfig(), logConfig(values(t, nil), nil))
+	assert.Equal(t, commitlog.DefaultConfig(), logConfig(values(t, nil), "t", nil))
 }
 
 func TestTopicOverridesPrecedeBrokerDefaults(t *testing.T) {
 	v := values(t, map[string]string{"log.retention.hours": "1", "log.segment.bytes": "1000000", "min.insync.replicas": "2", "log.cleanup.policy": "compact"})
-	c := logConfig(v, map[string]string{"retention.ms": "-1", "cleanup.policy": "compact,delete", "compression.type": "zstd", "compression.zstd.level": "7", "message.timestamp.type": "LogAppendTime"})
+	c := logConfig(v, "t", map[string]string{"retention.ms": "-1", "cleanup.policy": "compact,delete", "compression.type": "zstd", "compression.zstd.level": "7", "message.timestamp.type": "LogAppendTime"})
 	assert.EqualValues(t, -1, c.RetentionMs)
 	assert.EqualValues(t, 1_000_000, c.SegmentBytes)
 	assert.EqualValues(t, 2, c.MinInsync)
 	assert.True(t, c.CleanupCompact && c.CleanupDelete && c.LogAppendTime)
 	assert.Equal(t, commitlog.Compression{Codec: record.Zstd, Level: 7}, c.Compression)
-	assert.EqualValues(t, 3_600_000, logConfig(v, nil).RetentionMs)
+	assert.EqualValues(t, 3_600_000, logConfig(v, "t", nil).RetentionMs)
 }
 
 func TestInvalidOverrideCountsAsAbsent(t *testing.T) {
-	c := logConfig(values(t, nil), map[string]string{"segment.bytes": "many", "retention.ms": "-7", "min.insync.replicas": "3"})
+	c := logConfig(values(t, nil), "t", map[string]string{"segment.bytes": "many", "retention.ms": "-7", "min.insync.replicas": "3"})
 	assert.Equal(t, commitlog.DefaultConfig().SegmentBytes, c.SegmentBytes)
 	assert.Equal(t, commitlog.DefaultConfig().RetentionMs, c.RetentionMs)
 	assert.EqualValues(t, 3, c.MinInsync)
@@ -44,11 +44,11 @@ func TestInvalidOverrideCountsAsAbsent(t *testing.T) {
 // KIP-937: message.timestamp.difference.max.ms limits both past and future timestamps, unless one
 // of the newer configs overrides it.
 func TestTimestampBeforeAndAfterLimitsOverrideTheDifferenceLimit(t *testing.T) {
-	c := logConfig(values(t, nil), map[string]string{"message.timestamp.difference.max.ms": "1000"})
+	c := logConfig(values(t, nil), "t", map[string]string{"message.timestamp.difference.max.ms": "1000"})
 	assert.Equal(t, []int64{1000, 1000}, []int64{c.TimestampBefore, c.TimestampAfter})
-	c = logConfig(values(t, nil), map[string]string{"message.timestamp.difference.max.ms": "1000", "message.timestamp.after.max.ms": "5"})
+	c = logConfig(values(t, nil), "t", map[string]string{"message.timestamp.difference.max.ms": "1000", "message.timestamp.after.max.ms": "5"})
 	assert.Equal(t, []int64{1000, 5}, []int64{c.TimestampBefore, c.TimestampAfter})
-	c = logConfig(values(t, nil), nil)
+	c = logConfig(values(t, nil), "t", nil)
 	assert.Equal(t, []int64{math.MaxInt64, math.MaxInt64}, []int64{c.TimestampBefore, c.TimestampAfter})
 }
 
@@ -83,26 +83,44 @@ func TestTheMessageFormatIsHonouredBelowProtocolVersion30(t *testing.T) {
 			topic["message.format.version"] = c.topic
 		}
 		v := values(t, map[string]string{"inter.broker.protocol.version": c.ibp, "log.message.format.version": c.broker})
-		assert.Equal(t, c.want, logConfig(v, topic).Format, "%+v", c)
+		assert.Equal(t, c.want, logConfig(v, "t", topic).Format, "%+v", c)
 	}
-	assert.False(t, logConfig(values(t, nil), map[string]string{"message.downconversion.enable": "false"}).DownConversion)
+	assert.False(t, logConfig(values(t, nil), "t", map[string]string{"message.downconversion.enable": "false"}).DownConversion)
 }
 
 func TestBrokerLogDefaultsAreParsedDespiteSpacesAndPlusSigns(t *testing.T) {
-	c := logConfig(values(t, map[string]string{"log.retention.bytes": "-1 ", "log.cleaner.delete.retention.ms": " +5", "log.preallocate": "TRUE\n", "log.retention.hours": "2147483647"}), nil)
+	c := logConfig(values(t, map[string]string{"log.retention.bytes": "-1 ", "log.cleaner.delete.retention.ms": " +5", "log.preallocate": "TRUE\n", "log.retention.hours": "2147483647"}), "t", nil)
 	assert.Equal(t, []int64{-1, 5, math.MaxInt32 * 3_600_000}, []int64{c.RetentionBytes, c.DeleteRetentionMs, c.RetentionMs})
 	assert.True(t, c.Preallocate)
 }
 
 func TestAnEmptyCleanupPolicyOfTheBrokerDeletesNothing(t *testing.T) {
-	assert.False(t, logConfig(values(t, map[string]string{"log.cleanup.policy": ""}), nil).CleanupDelete)
+	assert.False(t, logConfig(values(t, map[string]string{"log.cleanup.policy": ""}), "t", nil).CleanupDelete)
 }
 
 func TestInvalidRetentionOverridePausesCleanup(t *testing.T) {
 	v := values(t, map[string]string{"log.cleanup.policy": "compact,delete"})
 	for name, value := range map[string]string{"cleanup.policy": "Compact", "retention.ms": "-2", "retention.bytes": "1T", "delete.retention.ms": "-1", "min.compaction.lag.ms": "99999999999999999999"} {
-		c := logConfig(v, map[string]string{name: value})
+		c := logConfig(v, "t", map[string]string{name: value})
 		assert.False(t, c.CleanupDelete || c.CleanupCompact, name)
 	}
-	assert.True(t, logConfig(v, map[string]string{"segment.bytes": "many"}).CleanupDelete)
+	assert.True(t, logConfig(v, "t", map[string]string{"segment.bytes": "many"}).CleanupDelete)
+}
+
+func TestNoConfigTakesRecordsFromAnInternalTopic(t *testing.T) {
+	const metadata = "__remote_log_metadata"
+	v := values(t, map[string]string{"remote.log.storage.system.enable": "true", "log.retention.bytes": "1"})
+	for _, topic := range []string{"__consumer_offsets", "__transaction_state", metadata} {
+		c := logConfig(v, topic, map[string]string{"remote.storage.enable": "true", "cleanup.policy": "compact"})
+		assert.Equal(t, [3]bool{false, true, false}, [3]bool{c.Tiered, c.RemoteIgnored, c.RemoteDropped}, topic)
+		assert.Equal(t, topic != metadata, c.CleanupCompact, topic)
+		assert.True(t, logConfig(v, topic, nil).RemoteDropped, topic)
+	}
+	c := logConfig(v, metadata, map[string]string{"retention.ms": "1"})
+	assert.Equal(t, [2]int64{-1, -1}, [2]int64{c.RetentionMs, c.RetentionBytes})
+
+	v = values(t, map[string]string{"remote.log.storage.system.enable": "true", "rlmm.config.remote.log.metadata.topic.retention.ms": "50"})
+	for override, want := range map[string]int64{"1": 50, "70": 70, "-1": -1} {
+		assert.Equal(t, want, logConfig(v, metadata, map[string]string{"retention.ms": override}).RetentionMs)
+	}
 }

@@ -105,7 +105,7 @@ func (m *Manager) Values() *config.Values {
 }
 
 // DefaultLogConfig returns the config of a log whose topic has no overrides.
-func (m *Manager) DefaultLogConfig() commitlog.Config { return logConfig(m.Values(), nil) }
+func (m *Manager) DefaultLogConfig() commitlog.Config { return logConfig(m.Values(), "", nil) }
 
 // ClientQuotas returns the limiter that enforces the quotas of users and client ids.
 func (m *Manager) ClientQuotas() *quota.Quotas { return m.quotas.limiter }

@@ -180,7 +180,7 @@ func TestRejectedLayerKeepsItsLastValidContentAndTheOtherLayer(t *testing.T) {
 	} {
 		m.mu.clusterWide, m.mu.perBroker = step.clusterWide, step.perBroker
 		m.rebuildEffectiveLocked()
-		c := logConfig(m.Values(), nil)
+		c := logConfig(m.Values(), "", nil)
 		require.Equal(t, []int64{step.ms, step.bytes}, []int64{c.RetentionMs, c.RetentionBytes}, "step %d", i)
 	}
 }

@@ -80,7 +80,7 @@ func (m *Manager) LogConfig(topic string) commitlog.Config {
 	current, values, reads := m.mu.current[topic], m.mu.values, m.mu.reads
 	m.mu.Unlock()
 	if current {
-		return m.lastLogConfig.of(values, overrides)
+		return m.lastLogConfig.of(values, topic, overrides)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()
@@ -90,7 +90,7 @@ func (m *Manager) LogConfig(topic string) commitlog.Config {
 		// Drop the cached overrides: they may belong to an earlier topic of this name.
 		m.LogDeleted(topic, true)
 		m.markStale(topic)
-		noCleanup := logConfig(values, overrides)
+		noCleanup := logConfig(values, topic, overrides)
 		noCleanup.CleanupDelete, noCleanup.CleanupCompact = false, false
 		return noCleanup
 	}
@@ -102,7 +102,7 @@ func (m *Manager) LogConfig(topic string) commitlog.Config {
 	if overtaken {
 		m.markStale(topic)
 	}
-	return m.lastLogConfig.of(values, c)
+	return m.lastLogConfig.of(values, topic, c)
 }
 
 // NoteTopicID records the id of the topic that new logs with this name belong to, and invalidates

@@ -17,3 +17,12 @@ type TopicID [16]byte
 
 // String returns the id as Kafka prints it: URL-safe base64 without padding.
 func (id TopicID) String() string { return base64.RawURLEncoding.EncodeToString(id[:]) }
+
+// RemoteMetadata is the topic that records the remote segments of all tiered topics.
+const RemoteMetadata = "__remote_log_metadata"
+
+// OfBrokers reports whether brokers keep their own state in a topic. They need all its records to
+// start, so it is never tiered and clients cannot delete its records.
+func OfBrokers(topic string) bool {
+	return topic == "__consumer_offsets" || topic == "__transaction_state" || topic == RemoteMetadata
+}

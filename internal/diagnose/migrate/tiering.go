@@ -6,6 +6,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/config"
+	"barnabas/internal/base/topicref"
 )
 
 const tieringKey = "remote.log.storage.system.enable"
@@ -44,7 +45,7 @@ func (j *judge) tiering() {
 	for _, t := range j.Snapshot.Topics {
 		if mayBeTrue(t, "confluent.tier.enable") {
 			vendor.Subjects = append(vendor.Subjects, t.Name)
-		} else if mayBeTrue(t, "remote.storage.enable") {
+		} else if mayBeTrue(t, "remote.storage.enable") && !topicref.OfBrokers(t.Name) {
 			without := slices.DeleteFunc(t.ReplicaBrokers(), func(id int32) bool {
 				return j.static(id) == nil || isTrue(j.static(id)[tieringKey])
 			})

@@ -147,7 +147,11 @@ func (m *Manager) reconcile(ctx context.Context, running *sync.WaitGroup) map[*c
 	tasks, topics := map[*commitlog.Log]*task{}, map[string]bool{}
 	for _, replica := range m.cfg.Replicas() {
 		log := replica.Log()
-		if log == nil || !log.Config().Tiered {
+		if log == nil {
+			continue
+		}
+		if !log.Config().Tiered {
+			_ = log.DropRemote() // Retention retries it, and reports the error.
 			continue
 		}
 		t := before[log]

@@ -35,6 +35,7 @@ type shard struct {
 	next     int64
 	lastCRC  uint32 // of the batch that ends at next; 0 before the first one
 	epoch    int32  // the leader epoch in which that batch was last seen
+	notLocal bool   // the leader lacked the first offset when this broker last began to read
 
 	mu         sync.RWMutex
 	known      bool
@@ -167,10 +168,7 @@ func (m *Manager) readToEnd(ctx context.Context, s *shard) error {
 	}
 	end, err := m.listOffset(ctx, leader, peerclient.Latest)
 	if err == nil && s.partitions == nil {
-		if s.next, err = m.listOffset(ctx, leader, peerclient.Earliest); err == nil {
-			s.update(func() { s.partitions = map[tier.Partition]*tier.Segments{} })
-			s.epoch, s.lastCRC = leader.LeaderEpoch, 0
-		}
+		err = m.begin(ctx, s, leader)
 	}
 	for err == nil && (s.next != end || s.epoch != leader.LeaderEpoch) {
 		if end < s.next {
@@ -181,12 +179,33 @@ func (m *Manager) readToEnd(ctx context.Context, s *shard) error {
 	}
 	switch {
 	case errors.Is(err, errDiverged) || errors.Is(err, kerr.OffsetOutOfRange):
+		s.notLocal = s.lastCRC == 0
 		s.update(func() { s.known, s.partitions = false, nil })
 		return errDiverged
 	case err == nil && !s.known:
 		s.update(func() { s.known = true })
 	}
 	return err
+}
+
+// begin prepares a shard that has no state for its first fetch.
+func (m *Manager) begin(ctx context.Context, s *shard, leader *metadata.Partition) error {
+	start, err := m.listOffset(ctx, leader, peerclient.Earliest)
+	if err != nil {
+		return err
+	}
+	s.update(func() { s.partitions = map[tier.Partition]*tier.Segments{} })
+	s.next, s.epoch, s.lastCRC = 0, leader.LeaderEpoch, 0
+	if start > 0 || s.notLocal {
+		if err := m.readUploaded(ctx, s); err != nil {
+			s.update(func() { s.partitions = nil })
+			return err
+		}
+	}
+	if s.next < start {
+		s.next, s.lastCRC = start, 0
+	}
+	return nil
 }
 
 func (s *shard) update(change func()) {

@@ -24,14 +24,15 @@ var orders = tier.Partition{Topic: "orders", TopicID: tier.ID{7}}
 // fixture is a Manager with a metadata topic of one partition in memory. Each batch has one record.
 type fixture struct {
 	*Manager
-	batches []record.Batch
-	epoch   int32
-	refuse  *kerr.Error
-	topics  map[string]tier.ID // as ZooKeeper has them
-	created int64              // the creation time of each of them
-	logs    []kmsg.DescribeLogDirsResponseDirTopic
-	root    string
-	logged  *test.Hook
+	batches      []record.Batch
+	start, local int64 // the log start offset and the first offset that a fetch gets
+	epoch        int32
+	refuse       *kerr.Error
+	topics       map[string]tier.ID // as ZooKeeper has them
+	created      int64              // the creation time of each of them
+	logs         []kmsg.DescribeLogDirsResponseDirTopic
+	root         string
+	logged       *test.Hook
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -67,12 +68,15 @@ func (f *fixture) serve(_ context.Context, _ int32, req kmsg.Request, _ int16) (
 	case *kmsg.DescribeLogDirsRequest:
 		return &kmsg.DescribeLogDirsResponse{Dirs: []kmsg.DescribeLogDirsResponseDir{{Topics: f.logs}}}, nil
 	case *kmsg.ListOffsetsRequest:
-		var p kmsg.ListOffsetsResponseTopicPartition
+		p := kmsg.ListOffsetsResponseTopicPartition{Offset: f.start}
 		if req.Topics[0].Partitions[0].Timestamp == -1 {
 			p.Offset = int64(len(f.batches))
 		}
 		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Partitions: []kmsg.ListOffsetsResponseTopicPartition{p}}}}, nil
 	case *kmsg.FetchRequest: // The response ends within the second batch.
+		if req.Topics[0].Partitions[0].FetchOffset < f.local {
+			return nil, kerr.OffsetOutOfRange
+		}
 		batch := f.batches[req.Topics[0].Partitions[0].FetchOffset]
 		p := kmsg.FetchResponseTopicPartition{RecordBatches: append(batch[:len(batch):len(batch)], batch[:20]...)}
 		return &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{p}}}}, nil

@@ -11,6 +11,9 @@ var (
 	// ErrNotFound means that the store responded and does not have the object. A missing bucket or
 	// root directory is a different error.
 	ErrNotFound = errors.New("the object does not exist")
+	// ErrDenied means that the store knows the credentials, and its policy refuses the request.
+	// Without s3:ListBucket, Amazon also responds so to a read of a missing object.
+	ErrDenied = errors.New("HTTP 403 AccessDenied")
 	// ErrTooShort means that an object ends before the end of the requested range.
 	ErrTooShort = errors.New("the object is shorter than expected")
 )

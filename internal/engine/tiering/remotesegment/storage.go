@@ -24,6 +24,8 @@ import (
 var (
 	// ErrNotFound means that the store responded and lacks an object of the segment.
 	ErrNotFound = objectstore.ErrNotFound
+	// ErrDenied means that the store's policy refuses the request. It says nothing of the object.
+	ErrDenied = objectstore.ErrDenied
 	// ErrCorrupt means that an object does not have the size or the content that it should have.
 	ErrCorrupt = errors.New("the object is corrupt")
 )

@@ -17,7 +17,7 @@ import (
 )
 
 // MetadataTopic is the topic that records the remote segments of all partitions.
-const MetadataTopic = "__remote_log_metadata"
+const MetadataTopic = topicref.RemoteMetadata
 
 // ID is the id of a topic or of a remote segment. Both have the same form.
 type ID = topicref.TopicID

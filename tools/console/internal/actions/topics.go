@@ -324,7 +324,7 @@ func DeleteTopicAction() core.Action {
 				p.Rows = append(p.Rows, []string{"Remote size, also deleted", row.Tier.RemoteText()})
 			}
 			if t.Name == cluster.RemoteMetadataTopic {
-				p.Warnings = append(p.Warnings, "Deleting this topic makes the remote records of all tiered topics unreadable.")
+				p.Warnings = append(p.Warnings, "Deleting this topic makes the remote records of all tiered topics unreadable. Barnabas refuses it while a topic is tiered.")
 			}
 			if t.Internal {
 				p.Warnings = append(p.Warnings, "This is an internal topic: deleting it loses all committed offsets or all transaction state.")

@@ -133,6 +133,7 @@ var aboutTopics = map[string]bool{
 	"internal_topic_not_compacted": true, "leftover_throttles": true, "single_replica": true, "min_isr_leaves_no_room": true,
 	"one_rack": true, "retention_below_segment": true, "retention_very_short": true, "unclean_elections": true,
 	"local_retention_not_set": true, "remote_metadata_expires": true, "remote_metadata_few_replicas": true,
+	"internal_topic_tiered": true,
 }
 
 func aboutGroups(rule string) bool {
