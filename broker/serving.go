@@ -15,6 +15,7 @@ import (
 	"barnabas/internal/engine/accounting"
 	"barnabas/internal/engine/losses"
 	"barnabas/internal/engine/tiering/tier"
+	"barnabas/internal/engine/unreferenced"
 	"barnabas/internal/extension"
 	"barnabas/zkstate"
 )
@@ -118,6 +119,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		GroupHistories: b.groups, Backlogs: b.replicas,
 		Authorizer: gate, Tokens: delegated, Meter: meter, Quotas: b.configs.ClientQuotas(), Scrubber: b.scrubber,
 		Clients: clients, Traffic: b.replicas, Losses: losses.Store{ZK: b.zk},
+		Unreferenced: unreferenced.New(b.ctx, map[string]unreferenced.Source{}),
 	})
 }
 

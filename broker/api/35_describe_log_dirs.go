@@ -42,6 +42,12 @@ func (d *Dispatcher) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) 
 			c.respond(resp)
 		})
 		return
+	case extension.UnreferencedSubject.In(q) && d.deps.Unreferenced != nil:
+		d.runOnWorker(c, func(context.Context) {
+			extension.UnreferencedSubject.Respond(resp, d.deps.Unreferenced.List(*q.Unreferenced))
+			c.respond(resp)
+		})
+		return
 	default:
 		wanted := logDirFilter(req)
 		d.runOnWorker(c, func(context.Context) {

@@ -35,8 +35,9 @@ func (d *Dispatcher) handleScrubberCommand(c *call, req *kmsg.AlterReplicaLogDir
 	if d.deps.Scrubber == nil || len(req.Dirs) > 0 {
 		return false
 	}
+	pending := false
 	respond := func(code *kerr.Error, err error) {
-		resp, result := kmsg.NewPtrAlterReplicaLogDirsResponse(), &extension.CommandResult{}
+		resp, result := kmsg.NewPtrAlterReplicaLogDirsResponse(), &extension.CommandResult{Pending: pending}
 		if err != nil {
 			result.Code, result.Message = code.Code, extension.Clip(err.Error())
 		}
@@ -54,6 +55,13 @@ func (d *Dispatcher) handleScrubberCommand(c *call, req *kmsg.AlterReplicaLogDir
 		respond(kerr.InvalidRequest, errors.New("this broker does not report data losses"))
 	case command.ClearLosses != nil:
 		d.runOnWorker(c, func(ctx context.Context) { respond(kerr.InvalidRequest, d.clearLosses(ctx, *command.ClearLosses)) })
+	case command.DeleteUnreferenced != nil && d.deps.Unreferenced == nil:
+		respond(kerr.InvalidRequest, errors.New("this broker does not report unreferenced data"))
+	case command.DeleteUnreferenced != nil:
+		d.runOnWorker(c, func(context.Context) {
+			pending, err = d.deps.Unreferenced.Delete(*command.DeleteUnreferenced)
+			respond(kerr.InvalidRequest, err)
+		})
 	case command.Scrub != nil:
 		d.runOnWorker(c, func(context.Context) { respond(kerr.InvalidRequest, d.deps.Scrubber.Scrub(*command.Scrub)) })
 	case command.Skip != nil:

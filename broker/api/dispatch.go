@@ -20,6 +20,7 @@ import (
 	"barnabas/internal/base/logging"
 	"barnabas/internal/engine/accounting"
 	"barnabas/internal/engine/senders"
+	"barnabas/internal/engine/unreferenced"
 	"barnabas/internal/extension"
 )
 
@@ -113,6 +114,8 @@ type Dependencies struct {
 	Losses     Losses        // nil: data losses are not reported
 	Meter      Meter         // nil: metrics are disabled
 	Quotas     *quota.Quotas // nil: no quotas
+
+	Unreferenced *unreferenced.Service // nil: unreferenced data is not reported
 
 	Clients *accounting.Table // nil: clients are not counted
 	Traffic Traffic           // nil: bytes out are not reported

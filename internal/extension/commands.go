@@ -7,13 +7,15 @@ import (
 
 const maxID = 64
 
-// ScrubberCommand is a request to a broker's scrubber, or to clear losses. It has exactly one of its fields.
+// ScrubberCommand is a request to a broker's scrubber, to clear losses or to delete unreferenced
+// data. It has exactly one of its fields.
 type ScrubberCommand struct {
 	Scrub  *Scrub `json:"scrub,omitempty"`
 	Cancel string `json:"cancel,omitempty"` // the id of a Scrub
 	Skip   *Skip  `json:"skip,omitempty"`
 
-	ClearLosses *ClearLosses `json:"clear_losses,omitempty"`
+	ClearLosses        *ClearLosses        `json:"clear_losses,omitempty"`
+	DeleteUnreferenced *DeleteUnreferenced `json:"delete_unreferenced,omitempty"`
 }
 
 // Scrub starts a scrub. The client chooses the id, so that a retry does not start a second one.
@@ -36,10 +38,14 @@ type Skip struct {
 type CommandResult struct {
 	Code    int16  `json:"code"` // a Kafka error code
 	Message string `json:"message,omitempty"`
+	Pending bool   `json:"pending,omitempty"` // see DeleteUnreferenced
 }
 
 func (c *ScrubberCommand) check() error {
 	switch {
+	case c.DeleteUnreferenced != nil && *c == ScrubberCommand{DeleteUnreferenced: c.DeleteUnreferenced}:
+		return c.DeleteUnreferenced.check()
+	case c.DeleteUnreferenced != nil:
 	case c.ClearLosses != nil && c.Scrub == nil && c.Cancel == "" && c.Skip == nil:
 		return c.ClearLosses.check()
 	case c.ClearLosses != nil:
@@ -56,7 +62,7 @@ func (c *ScrubberCommand) check() error {
 		}
 		return Scope{c.Skip.Topic, &c.Skip.Partition}.check()
 	}
-	return errors.New("exactly one of scrub, cancel, skip and clear_losses is required")
+	return errors.New("exactly one of scrub, cancel, skip, clear_losses and delete_unreferenced is required")
 }
 
 func checkID(id string) error {

@@ -17,14 +17,15 @@ import (
 
 // subjects has every subject, by its name in FORMAT.md.
 var subjects = map[string]anySubject{
-	"damage":   DamageSubject,
-	"tiering":  TieringSubject,
-	"liveness": LivenessSubject,
-	"clients":  ClientsSubject,
-	"losses":   LossesSubject,
-	"command":  CommandSubject,
-	"groups":   GroupsSubject,
-	"backlogs": BacklogsSubject,
+	"damage":       DamageSubject,
+	"tiering":      TieringSubject,
+	"liveness":     LivenessSubject,
+	"clients":      ClientsSubject,
+	"losses":       LossesSubject,
+	"unreferenced": UnreferencedSubject,
+	"command":      CommandSubject,
+	"groups":       GroupsSubject,
+	"backlogs":     BacklogsSubject,
 }
 
 // anySubject is a Subject without its type parameters.

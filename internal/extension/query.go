@@ -22,10 +22,12 @@ type LogDirsQuery struct {
 	Losses bool `json:"losses,omitempty"`
 	// Clients asks for Clients instead, also without log directories.
 	Clients *ClientsQuery `json:"clients,omitempty"`
+	// Unreferenced asks for Unreferenced instead, also without log directories.
+	Unreferenced *UnreferencedQuery `json:"unreferenced,omitempty"`
 }
 
 func (q *LogDirsQuery) check() error {
-	return errors.Join(q.Scope.check(), checkID(q.Job), q.Clients.check())
+	return errors.Join(q.Scope.check(), checkID(q.Job), q.Clients.check(), q.Unreferenced.check())
 }
 
 // Scope selects partitions. The zero value selects all.

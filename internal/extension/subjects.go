@@ -70,6 +70,11 @@ var (
 		selects:   func(q *LogDirsQuery) bool { return q.Losses },
 		supported: func(l *Losses) bool { return l.Topics != nil },
 	}
+	UnreferencedSubject = &LogDirsSubject[Unreferenced]{
+		carrier: DescribeLogDirs, maxBytes: 64 << 20,
+		selects:   func(q *LogDirsQuery) bool { return q.Unreferenced != nil },
+		supported: func(u *Unreferenced) bool { return u.Items != nil },
+	}
 	CommandSubject = &Subject[*kmsg.AlterReplicaLogDirsRequest, *kmsg.AlterReplicaLogDirsResponse, ScrubberCommand, CommandResult]{
 		carrier: AlterReplicaLogDirs, maxBytes: 16 << 20,
 	}

@@ -41,7 +41,7 @@ func Commands() []*cli.Command {
 		planCommand(), reassignCommand(), consumeCommand(), produceCommand(), configCommand(), electCommand(),
 		aclCommand(), quotaCommand(), userCommand(),
 		disk(), topCommand(), healthCommand(), doctorCommand(),
-		zkCommand(), logCommand(), contextCommand(), completionCommand(),
+		zkCommand(), logCommand(), unreferencedCommand(), contextCommand(), completionCommand(),
 	}
 }
 

@@ -1,0 +1,200 @@
+package native
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"barnabas/admin/cluster"
+	"barnabas/admin/plan"
+	"barnabas/internal/documents"
+	"barnabas/internal/extension"
+)
+
+func unreferencedCommand() *cli.Command {
+	filters := func() []cli.Flag {
+		return []cli.Flag{
+			&cli.StringFlag{Name: "topic", Usage: "only the data of topics with the name `TOPIC`"},
+			&cli.StringFlag{Name: "kind", DefaultText: "both", Usage: "only the data of one `KIND`: local or remote"},
+		}
+	}
+	return parent("unreferenced", "list and delete the data that no topic refers to", command{
+		name: "list", usage: "list the directories and remote objects that no topic refers to", longRunning: true,
+		help: `Brokers delete data only if someone has asked for it. This lists what they keep although nothing refers to it: log directories that they have set aside, and objects in the store of tiered storage. It needs Describe on the cluster.
+
+Exits with 6 if a broker could not be asked, or the store could not be listed.
+
+Fields: items (kind, broker (null for remote), name, topic, topic_id, partition, bytes, reason, in_doubt), bytes, errors.
+
+    barnabas unreferenced list
+    barnabas unreferenced list --topic orders --kind remote -o json`,
+		flags: filters(),
+		run: func(c *call) (document, error) {
+			d, err := findUnreferenced(c)
+			if err != nil {
+				return nil, err
+			} else if len(d.Errors) > 0 {
+				return d, Incomplete
+			}
+			return d, nil
+		},
+	}.build(), command{
+		name: "delete", usage: "delete unreferenced data", arguments: "[NAME...]", maxArgs: -1, alters: true, risky: true, longRunning: true,
+		help: `Deletes what 'barnabas unreferenced list' shows: the items with the given names, those of --topic, or --all. A broker refuses an item that has changed or is in use again. It needs Alter and Describe on the cluster.
+
+If ZooKeeper's data was lost or restored, this may be the only copy of the records: recover the cluster first. Items in doubt, which an existing topic or another cluster may need, are deleted only with --force. Exits with 3 if a name is not listed.
+
+` + changeFields + `
+
+    barnabas unreferenced delete --topic orders --dry-run
+    barnabas unreferenced delete --all --kind local`,
+		flags: append(filters(), &cli.BoolFlag{Name: "all", Usage: "delete the data of all topics"},
+			&cli.BoolFlag{Name: "force", Usage: "delete the items in doubt too"}),
+		run: deleteUnreferenced,
+	}.build())
+}
+
+type unreferencedDocument struct {
+	Version int               `json:"version"`
+	Items   []unreferencedRow `json:"items"`
+	Bytes   int64             `json:"bytes"`
+	Errors  []string          `json:"errors"`
+}
+
+type unreferencedRow struct {
+	Kind      string `json:"kind"`
+	Broker    *int64 `json:"broker"`
+	Name      string `json:"name"`
+	Topic     string `json:"topic"`
+	TopicID   string `json:"topic_id"`
+	Partition int32  `json:"partition"`
+	Bytes     int64  `json:"bytes"`
+	Reason    string `json:"reason"`
+	InDoubt   bool   `json:"in_doubt"`
+
+	via int32 // the broker that has listed it
+}
+
+func (d *unreferencedDocument) show(w io.Writer) {
+	rows := [][]string{{"KIND", "BROKER", "PARTITION", "SIZE", "NAME", "REASON"}}
+	for _, r := range d.Items {
+		if r.InDoubt {
+			r.Reason = "in doubt: " + r.Reason
+		}
+		rows = append(rows, []string{r.Kind, numberOrDash(r.Broker), plan.Partition{Topic: r.Topic, ID: r.Partition}.String(), size(&r.Bytes), r.Name, r.Reason})
+	}
+	if len(d.Items) > 0 {
+		columns(w, rows)
+	}
+	fmt.Fprintf(w, "Unreferenced: %s, %s\n", count(len(d.Items), "item"), cluster.ByteCount(d.Bytes))
+	for _, err := range d.Errors {
+		fmt.Fprintf(w, "Not listed: %s\n", strings.Map(visible, err))
+	}
+}
+
+func findUnreferenced(c *call) (*unreferencedDocument, error) {
+	kind, topic := c.String("kind"), c.String("topic")
+	switch {
+	case c.IsSet("kind") && kind != extension.LocalData && kind != extension.RemoteData:
+		return nil, wrongUsage("--kind %q is neither local nor remote", kind)
+	case c.IsSet("topic") && topic == "":
+		return nil, wrongUsage("--topic is empty")
+	}
+	up, down, err := c.brokersWith(extension.Scope{})
+	if err != nil {
+		return nil, err
+	}
+	d := &unreferencedDocument{Version: documents.Version, Items: []unreferencedRow{}, Errors: []string{}}
+	failed := func(kind string, id int32, err error) {
+		d.Errors = append(d.Errors, fmt.Sprintf("%s data, by broker %d: %v", kind, id, err))
+	}
+	list := func(kind string, id int32, owner *int64) {
+		found, err := c.cluster.Unreferenced(c.ctx, id, kind)
+		if err != nil {
+			failed(kind, id, err)
+		}
+		for _, i := range found {
+			if topic == "" || i.Topic == topic {
+				d.Items = append(d.Items, unreferencedRow{kind, owner, i.Name, i.Topic, i.TopicID, i.Partition, i.Bytes, i.Reason, i.InDoubt, id})
+				d.Bytes += i.Bytes
+			}
+		}
+	}
+	if kind != extension.RemoteData {
+		for _, id := range up {
+			list(extension.LocalData, id, documents.Known(int64(id)))
+		}
+		for _, id := range slices.Sorted(maps.Keys(down)) {
+			failed(extension.LocalData, id, down[id])
+		}
+	}
+	if kind != extension.LocalData {
+		// All brokers have the same store, so the first one that can list it does.
+		statuses, failures := c.cluster.Damage(c.ctx, up, extension.LogDirsQuery{Tiering: true})
+		able := slices.DeleteFunc(slices.Sorted(maps.Keys(statuses)), func(id int32) bool { return statuses[id].Tiering == nil })
+		before := len(d.Errors)
+		for _, id := range able {
+			items := len(d.Items)
+			d.Errors = d.Errors[:before]
+			if list(extension.RemoteData, id, nil); len(d.Errors) == before || len(d.Items) > items {
+				break
+			}
+		}
+		if len(statuses) == 0 {
+			failed(extension.RemoteData, up[0], failures[up[0]])
+		}
+	}
+	return d, c.ctx.Err()
+}
+
+func deleteUnreferenced(c *call) (document, error) {
+	names := c.Args().Slice()
+	if (len(names) > 0 || c.IsSet("topic")) == c.Bool("all") {
+		return nil, wrongUsage("give either names or --topic, or else --all")
+	}
+	found, err := findUnreferenced(c)
+	if err != nil {
+		return nil, err
+	}
+	var errs []error
+	for _, text := range found.Errors {
+		c.note("Not listed: %s", strings.Map(visible, text))
+	}
+	for _, name := range names {
+		if !slices.ContainsFunc(found.Items, func(r unreferencedRow) bool { return r.Name == name }) {
+			return nil, &cluster.NotFoundError{Kind: "unreferenced item", Name: name}
+		}
+	}
+	items := slices.DeleteFunc(found.Items, func(r unreferencedRow) bool { return len(names) > 0 && !slices.Contains(names, r.Name) })
+	d, bytes := &changes{documents.Version, c.Bool("dry-run"), []change{}}, int64(0)
+	for _, r := range items {
+		bytes += r.Bytes
+	}
+	if len(items) > 0 {
+		if err := c.confirm(fmt.Sprintf("deleting %s (%s)", count(len(items), "item"), cluster.ByteCount(bytes)), "delete"); err != nil {
+			return nil, err
+		}
+	}
+	for _, r := range items {
+		var err error
+		if r.InDoubt && !c.Bool("force") {
+			err = errors.New("it is in doubt; --force deletes it anyway")
+		} else if !d.DryRun {
+			err = c.cluster.DeleteUnreferenced(c.ctx, r.via, extension.DeleteUnreferenced{
+				UnreferencedQuery: extension.UnreferencedQuery{Kind: r.Kind}, Name: r.Name, Bytes: r.Bytes, Force: c.Bool("force")})
+		}
+		if r.Broker != nil {
+			r.Name += fmt.Sprint(" on broker ", r.via)
+		}
+		errs = append(errs, d.result(change{Kind: r.Kind, Name: r.Name, Action: "delete", What: size(&r.Bytes) + ": " + r.Reason}, err))
+	}
+	if err := exitOfFirst(errs); err != nil || len(found.Errors) == 0 || len(names) > 0 {
+		return d, err
+	}
+	return d, Incomplete
+}
