@@ -269,3 +269,18 @@ func TestAFollowerSendsNoEpochAfterAFormatDowngrade(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, None, s.LatestEpoch)
 }
+
+func TestDeleteRecordsStopsWaitingForARemovedReplica(t *testing.T) {
+	w := newWorld(t)
+	w.lead([]int32{1}, []int32{1})
+	require.NoError(t, w.produceAndWait(1, batch(10, 10)).Err)
+	state := w.partitionState(1, []int32{1, 2}, []int32{1})
+	w.m.TakeRoles([]LeaderAndISRPartition{state})
+	wait := w.deleteRecords(time.Hour, 4)
+	require.Empty(t, wait)
+
+	state.Replicas = []int32{1}
+	w.apply(state)
+	require.Len(t, wait, 1)
+	require.Equal(t, DeleteRecordsResult{LowWatermark: 4}, <-wait)
+}

@@ -70,6 +70,7 @@ func (p *Partition) dropRemovedReplicas(o *LeaderAndISRPartition) {
 	p.state.Lock()
 	if p.state.narrowAssignment(o) {
 		s = p.advanceHighWatermark(log)
+		s.lowWatermark = true // DeleteRecords may wait for a removed replica
 		p.applyStep(log, &s)
 		p.reportChange()
 	}
