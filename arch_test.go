@@ -32,7 +32,7 @@ var layers = []layer{
 	{
 		name: "formats",
 		packages: []string{
-			"zkstate/...", "admin", "internal/extension/...", "broker/wire", "broker/record", "broker/commitlog/...",
+			"zkstate/...", "admin", "internal/extension/...", "internal/zkstamp", "broker/wire", "broker/record", "broker/commitlog/...",
 			"broker/vfs", "broker/purgatory", "broker/acl", "broker/token", "broker/auth",
 		},
 		on:     []string{"base"},

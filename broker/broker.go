@@ -30,6 +30,7 @@ import (
 	"barnabas/broker/internal/shutdown"
 	"barnabas/broker/internal/startcheck"
 	"barnabas/broker/internal/statetopic"
+	"barnabas/broker/internal/zkguard"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/broker/peer"
@@ -60,6 +61,9 @@ type Broker struct {
 	values    *config.Values
 	zk        *zkstate.Client
 	log       *logrus.Entry
+
+	zkGuard           *zkguard.Guard
+	suspectsZooKeeper bool // see mayBeAheadOfZooKeeper
 
 	// What the broker knows of the cluster.
 	cluster            *metadata.Cache
@@ -143,17 +147,21 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 	if err := startcheck.RefuseKRaft(ctx, zk, log); err != nil {
 		return nil, err
 	}
+	zkGuard, err := zkguard.Open(ctx, zk, vfs.OS, v.LogDirs(), logging.Part(log, "zookeeper"))
+	if err != nil {
+		return nil, err
+	}
 	credentials := security.NewCredentials(zk, logging.Part(log, "security"))
 	tokens := security.NewTokens(zk, v, logging.Part(log, "security"))
 	var id identity.Identity
-	err := zk.RetryOnSessionLoss(ctx, "determining the broker id and cluster id", func() (err error) {
+	err = zk.RetryOnSessionLoss(ctx, "determining the broker id and cluster id", func() (err error) {
 		id, err = identity.Establish(ctx, zk, v, vfs.OS)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	b := &Broker{brokerID: id.BrokerID, clusterID: id.ClusterID, values: v, zk: zk,
+	b := &Broker{brokerID: id.BrokerID, clusterID: id.ClusterID, values: v, zk: zk, zkGuard: zkGuard,
 		log: log.WithField("broker", id.BrokerID), cluster: metadata.NewCache(), features: registrations.NewFeatures(zk)}
 	if v.ConsumerProtocol() {
 		b.consumerGuard = registrations.NewConsumerProtocolGuard(zk, b.log)
@@ -216,7 +224,14 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 	if err := b.connectComponents(); err != nil {
 		return nil, errors.Join(err, b.logs.Close(), b.listeners.Server.Close(ctx))
 	}
-	if err := b.dirGenerations.BeginAtStartup(ctx, b.replicas); err != nil {
+	// Producer ids come first: the generation and the stamp replace the signs of an older ZooKeeper.
+	if err = b.skipUsedProducerIDs(ctx); err == nil {
+		err = b.dirGenerations.BeginAtStartup(ctx, b.replicas)
+	}
+	if err == nil {
+		err = zkGuard.Begin(ctx, b.clusterID, b.brokerID, b.logs.Dirs)
+	}
+	if err != nil {
 		return nil, errors.Join(err, b.Stop(ctx))
 	}
 	return b, nil
@@ -300,6 +315,10 @@ func (b *Broker) rolesChanged(roles []partition.Role) {
 // logs cleanly.
 func (b *Broker) Stop(ctx context.Context) error {
 	b.state.Store(stateControlledShutdown)
+	behind := b.zkGuard.Err()
+	if behind != nil {
+		b.SessionExpired()
+	}
 	if b.values.Bool("controlled.shutdown.enable") && b.registered() {
 		b.replicas.BeginShutdown()
 		shutdown.Controlled{
@@ -337,8 +356,11 @@ func (b *Broker) Stop(ctx context.Context) error {
 	b.controlPlanePeers.Close()
 	b.background.Wait()
 	if b.registered() {
+		// Both wait for ZooKeeper if it is unreachable, so they run side by side.
+		b.background.Go(func() { b.zkGuard.End(ctx) })
 		b.dirGenerations.BeginAtShutdown(ctx, b.replicas)
+		b.background.Wait()
 	}
 	defer b.removeLogEnds()
-	return errors.Join(err, b.logs.Close())
+	return errors.Join(behind, err, b.logs.Close())
 }

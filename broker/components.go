@@ -95,6 +95,7 @@ func (b *Broker) connectComponents() error {
 	b.detector = b.newFailureDetector()
 	b.groups = b.newGroups()
 	b.producerIDs = producerids.New(b.zk, b.brokerID)
+	b.producerIDs.OnBlock = b.zkGuard.Changed
 	b.transactions = b.newTransactions()
 	b.collector = b.newCollector()
 

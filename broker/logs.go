@@ -93,6 +93,7 @@ func (b *Broker) openLogs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	b.suspectsZooKeeper = b.mayBeAheadOfZooKeeper(recorded)
 	partition.SaveDoubts(b.logs, recorded, logging.Part(b.log, "partition"))
 	// An unreadable meta.properties fails the startup, because its directory may belong to another
 	// broker.

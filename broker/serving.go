@@ -48,6 +48,7 @@ func (b *Broker) Serve(controller Controller) {
 	b.scrubber.Start()
 	b.tiered.Start(b.ctx)
 	b.background.Go(func() { b.dirGenerations.Run(b.ctx, b.replicas) })
+	b.background.Go(func() { b.zkGuard.Run(b.ctx) })
 	b.detector.Start(b.ctx)
 	b.listeners.Server.Serve(b.gate)
 }
@@ -107,6 +108,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		AutoTopic:              b.autoCreateTopicDefaults,
 		MetadataOutdated:       b.detector.MetadataOutdated,
 		RefusesMetadata:        b.detector.RefusesMetadata,
+		OnMetadata:             b.zkGuard.Changed,
 		StartupWait:            metadataStartupWait,
 		HasLogs:                len(b.logs.All()) > 0,
 		Liveness:               b.livenessWithProcess,

@@ -90,6 +90,8 @@ type Client struct {
 	lastEvent   atomic.Int32                 // the kind of the latest
 	onRequest   atomic.Pointer[func(time.Duration)]
 
+	connectionCheck atomic.Pointer[func(read func(path string) ([]byte, error)) error]
+
 	mu struct {
 		sync.Mutex
 		current       *generation

@@ -24,6 +24,13 @@ type generation struct {
 	authenticated   atomic.Bool
 	largestAccepted atomic.Int64 // a request size that the server is known to accept
 
+	// link counts the connection's breaks, so that a connection is not reported as established
+	// after it has broken.
+	link struct {
+		sync.Mutex
+		breaks int
+	}
+
 	mu struct {
 		sync.Mutex
 		session int64
@@ -85,15 +92,24 @@ func (g *generation) onEvent(e zk.Event) {
 	}
 	switch e.State {
 	case zk.StateHasSession:
-		if len(g.client.cfg.Auth) > 0 && !g.authenticated.Load() {
-			// This callback blocks the connection, which AddAuth needs, so authenticate in another
-			// goroutine.
-			g.client.stopped.Add(1)
-			go g.authenticate()
+		g.link.Lock()
+		breaks := g.link.breaks
+		g.link.Unlock()
+		if !g.needsAuth() && g.client.connectionCheck.Load() == nil {
+			g.reportEstablished(breaks)
 			return
 		}
-		g.reportEstablished()
+		// This callback blocks the connection, which the requests need, so send them from another
+		// goroutine.
+		g.client.stopped.Go(func() {
+			if g.authenticate() && g.passesCheck() {
+				g.reportEstablished(breaks)
+			}
+		})
 	case zk.StateDisconnected:
+		g.link.Lock()
+		defer g.link.Unlock()
+		g.link.breaks++
 		g.client.sendReport(sessionReport{kind: lost, generation: g.number})
 	case zk.StateExpired:
 		g.client.sendReport(sessionReport{kind: expired, generation: g.number})
@@ -103,34 +119,69 @@ func (g *generation) onEvent(e zk.Event) {
 	}
 }
 
-func (g *generation) reportEstablished() {
-	g.client.sendReport(sessionReport{kind: established, generation: g.number, session: g.conn.SessionID(), timeout: g.dialer.timeout()})
+func (g *generation) reportEstablished(breaks int) {
+	g.link.Lock()
+	defer g.link.Unlock()
+	if g.link.breaks == breaks {
+		g.client.sendReport(sessionReport{kind: established, generation: g.number, session: g.conn.SessionID(), timeout: g.dialer.timeout()})
+	}
+}
+
+// CheckConnections sets a check that each later connection must pass before operations run on it.
+// read returns the data of a znode, or nil if it is missing, once the server has caught up with its
+// leader. If check returns an error, the session is closed, and all operations fail with that error.
+func (c *Client) CheckConnections(check func(read func(path string) ([]byte, error)) error) {
+	c.connectionCheck.Store(&check)
+}
+
+func (g *generation) passesCheck() bool {
+	check := g.client.connectionCheck.Load()
+	if check == nil {
+		return true
+	}
+	err := (*check)(func(path string) (data []byte, err error) {
+		path = underChroot(g.client.chroot, path)
+		if _, err = g.conn.Sync(path); err == nil {
+			data, _, err = g.conn.Get(path)
+		}
+		if errors.Is(err, zk.ErrNoNode) {
+			return nil, nil
+		}
+		if err != nil {
+			_ = g.pause(context.Background()) // if the connection broke, let that be reported first
+		}
+		return data, err
+	})
+	if err != nil {
+		g.end(err)
+	}
+	return err == nil
 }
 
 const authRetryBackoff = time.Second
 
-// authenticate presents the credentials once per session; go-zookeeper repeats them after a
-// reconnection by itself.
-func (g *generation) authenticate() {
-	defer g.client.stopped.Done()
-	for {
+func (g *generation) needsAuth() bool { return len(g.client.cfg.Auth) > 0 && !g.authenticated.Load() }
+
+// authenticate presents the credentials once per session, and reports whether they were accepted.
+// go-zookeeper repeats them after a reconnection by itself.
+func (g *generation) authenticate() bool {
+	for g.needsAuth() {
 		err := g.addAuth()
 		if err == nil {
-			if g.authenticated.CompareAndSwap(false, true) {
-				g.reportEstablished()
-			}
-			return
+			g.authenticated.Store(true)
+			break
 		}
 		if !errors.Is(err, zk.ErrAuthFailed) {
-			return // the connection broke; the next one authenticates again
+			return false // the connection broke; the next one authenticates again
 		}
 		g.client.sendReport(sessionReport{kind: refused, generation: g.number})
 		select {
 		case <-time.After(authRetryBackoff):
 		case <-g.ended:
-			return
+			return false
 		}
 	}
+	return true
 }
 
 func (g *generation) addAuth() error {

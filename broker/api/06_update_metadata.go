@@ -62,6 +62,9 @@ func (d *Dispatcher) applyMetadata(req *kmsg.UpdateMetadataRequest) error {
 	d.pendingTopics.removeTopicsIn(req)
 	d.RegistrationsChanged()
 	d.waits.changed()
+	if d.cfg.OnMetadata != nil {
+		d.cfg.OnMetadata()
+	}
 	return nil
 }
 

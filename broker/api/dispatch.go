@@ -67,6 +67,8 @@ type Config struct {
 	// logs: an update without topics is then not the whole state.
 	StartupWait time.Duration
 	HasLogs     bool
+	// OnMetadata, if set, is called after each applied UpdateMetadata request. It must not block.
+	OnMetadata func()
 
 	// Liveness returns the state of failure detection, and must not block. If it is nil, failures
 	// are not reported to tools.

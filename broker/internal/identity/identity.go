@@ -68,7 +68,8 @@ func Stored(v *config.Values, fs vfs.FS, clusterID string) (Identity, error) {
 		}
 		if meta.ClusterID != "" && clusterID != "" && meta.ClusterID != clusterID {
 			return Identity{}, fmt.Errorf("%s belongs to cluster %s (its meta.properties), but ZooKeeper at %s has "+
-				"cluster id %s; correct zookeeper.connect, or give this broker another log.dirs",
+				"cluster id %s; correct zookeeper.connect, or give this broker another log.dirs. If ZooKeeper's data is lost, "+
+				"run 'barnabas recover'",
 				dir, meta.ClusterID, v.String("zookeeper.connect"), clusterID)
 		}
 		if !meta.HasBrokerID {

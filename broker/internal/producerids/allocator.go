@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/zkstamp"
 	"barnabas/zkstate"
 )
 
@@ -17,6 +18,9 @@ import (
 // which claims them from the same znode in the same way. So both methods can coexist, and this one
 // needs no controller.
 type Allocator struct {
+	// OnBlock, if set, is called after a block was claimed.
+	OnBlock func()
+
 	zk       *zkstate.Client
 	brokerID int32
 
@@ -44,6 +48,9 @@ func (p *Allocator) Next(ctx context.Context) (int64, error) {
 	if err != nil {
 		return 0, asRetriableError(err)
 	}
+	if p.OnBlock != nil {
+		p.OnBlock()
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.next, p.mu.last = block.First+1, block.Last
@@ -53,7 +60,8 @@ func (p *Allocator) Next(ctx context.Context) (int64, error) {
 // asRetriableError maps a ZooKeeper outage to the retriable error that Kafka returns while it has
 // no block (KIP-730). An unknown error would be fatal to the producer.
 func asRetriableError(err error) error {
-	for _, passing := range []error{zkstate.ErrConnectionLoss, zkstate.ErrSessionExpired, zkstate.ErrKRaftController, context.DeadlineExceeded, context.Canceled} {
+	for _, passing := range []error{zkstate.ErrConnectionLoss, zkstate.ErrSessionExpired, zkstate.ErrKRaftController, zkstamp.ErrBehind,
+		context.DeadlineExceeded, context.Canceled} {
 		if errors.Is(err, passing) {
 			return fmt.Errorf("%w: %w", kerr.CoordinatorLoadInProgress, err)
 		}

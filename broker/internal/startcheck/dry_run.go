@@ -2,6 +2,7 @@ package startcheck
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -12,10 +13,12 @@ import (
 	"barnabas/broker/internal/listeners"
 	"barnabas/broker/internal/logdirs"
 	"barnabas/broker/internal/security"
+	"barnabas/broker/internal/zkguard"
 	"barnabas/broker/vfs"
 	"barnabas/config"
 	"barnabas/internal/base/preflight"
 	"barnabas/internal/engine/tiering/tieredstorage"
+	"barnabas/internal/zkstamp"
 	"barnabas/zkstate"
 )
 
@@ -27,6 +30,11 @@ func DryRun(ctx context.Context, v *config.Values, zk *zkstate.Client, r *prefli
 		var err error
 		if clusterID, err = zk.ClusterID(ctx); err != nil {
 			r.Add(preflight.ZooKeeper, preflight.Unknown, fmt.Sprintf("cannot read the cluster id at %s: %v", v.String("zookeeper.connect"), err))
+		}
+	}
+	if zk != nil {
+		if err := zkguard.Check(ctx, zk, vfs.OS, v.LogDirs(), r.Log(preflight.LogDirs)); errors.Is(err, zkstamp.ErrBehind) {
+			r.Refuse(preflight.ZooKeeper, err)
 		}
 	}
 	checkLogDirs(v.LogDirs(), r)

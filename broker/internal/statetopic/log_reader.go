@@ -29,6 +29,11 @@ func newLogReader(replicas *partition.Manager, topic string, buffer int64) logRe
 	return logReader{replicas, topic, int(buffer), make(chan struct{}, runtime.GOMAXPROCS(0))}
 }
 
+// Scan calls each for every entry of a log, whatever the replica's role.
+func Scan(ctx context.Context, log *commitlog.Log, each func(record.Entry)) error {
+	return newLogReader(nil, log.TP().Topic, 1<<20).readLog(ctx, log, each)
+}
+
 // replicationPollInterval is how often readAndAwaitReplication checks for replication, which
 // usually takes one follower fetch.
 const replicationPollInterval = 2 * time.Millisecond

@@ -11,6 +11,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	"barnabas/internal/zkstamp"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )
@@ -25,7 +26,11 @@ func TestLogsAreReusedAfterZooKeepersDataIsLost(t *testing.T) {
 			b := c.Brokers[0]
 			appendOne := func(create bool) int64 {
 				b.WaitReady(t)
-				client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.DisableIdempotentWrite(), kgo.UnknownTopicRetries(-1))
+				opts := []kgo.Opt{kgo.SeedBrokers(b.Addr)}
+				if name == "kafka" { // it allocates the old producer ids again
+					opts = append(opts, kgo.DisableIdempotentWrite())
+				}
+				client, err := kgo.NewClient(append(opts, kgo.UnknownTopicRetries(-1))...)
 				require.NoError(t, err)
 				defer client.Close()
 				if create {
@@ -50,6 +55,7 @@ func TestLogsAreReusedAfterZooKeepersDataIsLost(t *testing.T) {
 			rebuilt := zktest.Embedded(t).Addr()
 			b.Set("zookeeper.connect", rebuilt)
 			require.NoError(t, os.Remove(filepath.Join(b.Dir, "meta.properties")))
+			require.NoError(t, os.RemoveAll(filepath.Join(b.Dir, zkstamp.File)))
 			require.NoError(t, os.Remove(filepath.Join(b.Dir, "kept-0", "partition.metadata")))
 			b.Start(t)
 			require.EqualValues(t, 2, appendOne(true))

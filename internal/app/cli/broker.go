@@ -71,7 +71,7 @@ func runBroker(values *config.Values, version string, onStarted func(context.Con
 	if err != nil {
 		return err
 	}
-	stopped, restore := stopContext(n.LogDirsOffline())
+	stopped, restore := stopContext(n.LogDirsOffline(), n.ZooKeeperBehind())
 	if onStarted != nil {
 		onStarted(stopped, n, log)
 	}
@@ -80,12 +80,20 @@ func runBroker(values *config.Values, version string, onStarted func(context.Con
 	reportStart()
 	<-stopped.Done()
 	restore()
-	if cause := context.Cause(stopped); cause != context.Canceled {
-		log.Infof("Stopping the broker: %v", cause)
-	} else {
-		log.Info("Stopping the broker: all log directories are offline")
-	}
+	log.Infof("Stopping the broker: %v", stopReason(stopped, n))
 	return n.Stop()
+}
+
+func stopReason(stopped context.Context, n *node.Node) string {
+	if cause := context.Cause(stopped); cause != context.Canceled {
+		return cause.Error()
+	}
+	select {
+	case <-n.ZooKeeperBehind():
+		return "ZooKeeper's data is older than its logs"
+	default:
+		return "all log directories are offline"
+	}
 }
 
 // parseBrokerArguments reads the arguments in the form of kafka-server-start.sh: the config file,

@@ -110,7 +110,7 @@ func (q quickstart) run() error {
 	if err != nil {
 		return err
 	}
-	stopped, restore := stopContext(zk.Done(), n.LogDirsOffline())
+	stopped, restore := stopContext(zk.Done(), n.LogDirsOffline(), n.ZooKeeperBehind())
 	n.LogStarted()
 	fmt.Print(q.banner())
 	<-stopped.Done()

@@ -158,6 +158,10 @@ func (n *Node) logState(state string) {
 // LogDirsOffline is closed when all log directories are offline. The caller then has to call Stop.
 func (n *Node) LogDirsOffline() <-chan struct{} { return n.broker.AllLogDirsOffline() }
 
+// ZooKeeperBehind is closed when ZooKeeper's data turns out to be older than the broker's logs. The
+// caller then has to call Stop, which returns the reason.
+func (n *Node) ZooKeeperBehind() <-chan struct{} { return n.broker.ZooKeeperBehind() }
+
 // Stop shuts the node down. The session is closed last, which deletes the ephemeral znodes.
 func (n *Node) Stop() error {
 	n.logState("shutting down")
