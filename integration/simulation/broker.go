@@ -53,6 +53,7 @@ type broker struct {
 	logCaches           map[*commitlog.Log]*logCache
 	seenDiskOps         int // the number of disk operations that noteDiskChanges has seen
 	hung                hungDisk
+	stamps              stamps
 	flushing            bool
 	dead                bool
 	generationScheduled bool
@@ -87,6 +88,7 @@ func newBroker(n *node) *broker {
 	if s.tiers != nil {
 		retentionCheck = tierInterval
 	}
+	b.loadStamp()
 	b.space = b.newSpaceGuard()
 	logs, err := commitlog.OpenDriven(commitlog.ManagerConfig{
 		Dirs: []string{dataDir}, FS: &brokerFS{FS: s.bugInjector.wrapDisk(n.disk), b: b}, Default: s.topicConfig(offsetsTopic), TopicConfig: s.topicConfig, RetentionCheck: retentionCheck,
@@ -399,7 +401,7 @@ func (b *broker) updateMetadata(req *kmsg.UpdateMetadataRequest) kmsg.Response {
 		return resp
 	}
 	b.checkEpochsNotStale(req.ControllerEpoch, req.BrokerEpoch)
-	b.controllerID = req.ControllerID
+	b.controllerID, b.stamps.changed = req.ControllerID, true
 	var assigned []partition.Assigned
 	for _, t := range req.TopicStates {
 		b.topicNamesByID[commitlog.TopicID(t.TopicID)] = t.Topic
@@ -450,6 +452,7 @@ func (n *node) tick() {
 	if b.logs == nil || b.failed {
 		return
 	}
+	b.raiseStamp()
 	b.logs.Work(n.s.wallClock())
 	n.endAtUnlistedLoss()
 	if b.epoch != 0 {

@@ -21,6 +21,8 @@
 // (key_model.go). With -defaults, all seeds have the product's default protocol version, flush
 // policy and min.insync.replicas, failure detection and no unclean election.
 //
+// In every seventh seed ZooKeeper falls back to an older state for a while (older_zookeeper.go).
+//
 // A fault that is not permitted when it is drawn waits until it is (generator.go). The table in
 // restrictions.go lists all that the simulation avoids, each with the documented limit that it
 // stands for. A run of 600 seeds or more fails if a kind of fault, or a pair of kinds, is rare

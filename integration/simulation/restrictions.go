@@ -34,6 +34,7 @@ const (
 	lagWithinDeleteRetention
 	epochStartsLate
 	unlistedLoss
+	unnoticedRestore
 
 	// The rest hold throughout a run, so they are not counted.
 	noExpiry
@@ -44,7 +45,7 @@ const (
 	fewReadErrors
 	noHungWrites
 	oneLogDir
-	noZooKeeperLoss
+	currentZooKeeperReturns
 	noZooKeeperOutage
 	noRemoteLoss
 	brokersReturn
@@ -107,23 +108,25 @@ var restrictions = [restrictionCount]struct {
 		limit: limit{"guarantees.md", "A compacted replica keeps an uncommitted record"}},
 	unlistedLoss: {what: "a run ends if a compacted segment is lost, and a power cut takes its entry in the list of segments",
 		limit: limit{"guarantees.md", "Damage that is not noticed, or not at once"}},
+	unnoticedRestore: {what: "a broker without a stamp that is newer than ZooKeeper's backup does not connect to it",
+		limit: limit{"guarantees.md", "ZooKeeper is lost or restored"}},
 
 	noExpiry:             {what: "clocks jump only with expiry and the retention of untiered topics turned off", limit: operatorLimit},
 	uncleanWithoutGroups: {what: "runs with unclean elections have no groups, transactions or lost files", limit: recordLossLimit},
 	strayReplica:         {what: "requests may wait for ever at a broker that has a replica that is not assigned to it", limit: operatorLimit},
 	noDamagedIdentity: {what: "meta.properties is not damaged, and no log directory is removed under a running broker",
 		limit: limit{"guarantees.md", "Damage that stops a broker or a log directory"}},
-	simpleCompaction:   {what: "a compacted topic has no retention and no unclean election, and is not deleted; nothing else runs during a cleaning", limit: notSimulated},
-	fewReadErrors:      {what: "read errors end within 4 s and before logs are loaded, or else hit one block of a segment or index, as damage does", limit: notSimulated},
-	noHungWrites:       {what: "only a read for a Fetch hangs; a hung write only delays role changes and is reported as a stall", limit: notSimulated},
-	oneLogDir:          {what: "a broker has one log directory", limit: notSimulated},
-	noZooKeeperLoss:    {what: "ZooKeeper loses no write, and is not restored from a backup", limit: notSimulated},
-	noZooKeeperOutage:  {what: "ZooKeeper keeps its quorum", limit: limit{"failure-detection.md", "Limits"}},
-	noRemoteLoss:       {what: "no remote object or record of __remote_log_metadata is lost or changed", limit: notSimulated},
-	brokersReturn:      {what: "every broker returns, and every full disk gets space again", limit: operatorLimit},
-	fixedCluster:       {what: "a cluster has 3 to 5 brokers of one version, and gets no new ones", limit: undocumented},
-	clientsReachAll:    {what: "no link between a client and a broker is cut", limit: limit{"failure-detection.md", "Limits"}},
-	shutdownEndsInKill: {what: "a controlled shutdown ends in a kill; logs are closed cleanly only before files are lost", limit: undocumented},
+	simpleCompaction:        {what: "a compacted topic has no retention and no unclean election, and is not deleted; nothing else runs during a cleaning", limit: notSimulated},
+	fewReadErrors:           {what: "read errors end within 4 s and before logs are loaded, or else hit one block of a segment or index, as damage does", limit: notSimulated},
+	noHungWrites:            {what: "only a read for a Fetch hangs; a hung write only delays role changes and is reported as a stall", limit: notSimulated},
+	oneLogDir:               {what: "a broker has one log directory", limit: notSimulated},
+	currentZooKeeperReturns: {what: "after a restore, ZooKeeper gets its current data back; `barnabas recover` is not run", limit: notSimulated},
+	noZooKeeperOutage:       {what: "ZooKeeper keeps its quorum", limit: limit{"failure-detection.md", "Limits"}},
+	noRemoteLoss:            {what: "no remote object or record of __remote_log_metadata is lost or changed", limit: notSimulated},
+	brokersReturn:           {what: "every broker returns, and every full disk gets space again", limit: operatorLimit},
+	fixedCluster:            {what: "a cluster has 3 to 5 brokers of one version, and gets no new ones", limit: undocumented},
+	clientsReachAll:         {what: "no link between a client and a broker is cut", limit: limit{"failure-detection.md", "Limits"}},
+	shutdownEndsInKill:      {what: "a controlled shutdown ends in a kill; logs are closed cleanly only before files are lost", limit: undocumented},
 }
 
 // errAtLimit ends a run without a violation.

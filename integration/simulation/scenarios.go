@@ -28,6 +28,7 @@ type scenario struct {
 	hangs                  bool // reads and role changes may hang; see hung_disks.go
 	compacted              bool // some topics are compacted; see compaction.go
 	readErrors             bool // reads fail for a while or for good; see read_errors.go
+	restores               bool // ZooKeeper falls back to an older state; see older_zookeeper.go
 	// overlaps lets damage meet other damage, reassignments, disk faults and crashes; see
 	// overlapping_damage.go. Only older saved seeds and planted bugs run without it.
 	overlaps bool
@@ -57,6 +58,8 @@ var scenarios = map[string]scenario{
 	"H60-damage": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, crash, copyDisk, loseFiles},
 		adminOps: []func(*Sim){createTopic, flipLeader, electByAPI, deleteRecords}, tiered: true, prepare: func(s *Sim) { s.losesFiles = true }},
 	"H60": {late: true, tiered: true},
+	"older-zookeeper": {kinds: []faultKind{crash, powerCut, breakConnection, pause}, restores: true, groups: &groupKinds{},
+		adminOps: []func(*Sim){createTopic, deleteTopic, flipLeader, reassignByAPI}, prepare: func(s *Sim) { s.faults.every = 2 * time.Second }},
 	"lost-files": {kinds: []faultKind{crash, deposeController}, adminOps: []func(*Sim){createTopic, flipLeader, electByAPI}, groups: &groupKinds{},
 		prepare: func(s *Sim) { s.enableFileLossFaults(); s.faults.every = time.Second }},
 	"H20": {kinds: []faultKind{copyDisk, copyDisk, loseFiles}, adminOps: []func(*Sim){createTopic}, groups: &groupKinds{},

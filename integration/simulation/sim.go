@@ -21,6 +21,8 @@ type Sim struct {
 	w     *world
 	zk    *ensemble
 	nodes []*node
+	// olderZK takes the place of zk for the brokers after a restore; see older_zookeeper.go.
+	olderZK *ensemble
 
 	ibp                   controller.IBP
 	alterPartition        bool
@@ -75,6 +77,7 @@ type Tally struct {
 	Late, RefusedAsLate, HungReads, HungRoleChanges, ServedThroughCuts                            int
 	Isolated, Flips, Unclean, Ended, FilesLost, LastCopiesLost, Outsiders, FilesDamaged, Repaired int
 	Damaged, PowerCuts, DiskErrors, Reopened, ClockJumps, Leads, Committed, Acked, Read           int
+	Restores, RefusedZooKeeper                                                                    int
 	LowOnSpace, ResignedFull                                                                      int
 	Uploads, RemoteDeletions, Orphans, RemoteStarts, Downloads                                    int
 	Cleanings, Interrupted, Expired, KeysCompared                                                 int
@@ -123,6 +126,7 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 	s.addHangs()
 	s.addReadErrors()
 	s.createBaseZnodes()
+	s.planRestores()
 	if only.fencing {
 		s.detectFailures()
 	}
@@ -341,6 +345,7 @@ func (s *Sim) heal() {
 	s.w.tracef("all faults end")
 	s.faultsOver = true
 	s.abandonWaitingFaults()
+	s.returnCurrentZooKeeper()
 	clear(s.coverage.until[:])
 	clear(s.cut)
 	clear(s.oneWay)

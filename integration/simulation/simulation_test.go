@@ -48,13 +48,13 @@ func TestMain(m *testing.M) {
 }
 
 // seedFromFlags returns the run of a seed. Half of the seeds of the general scenario have failure
-// detection, or all with the default configs, a third have tiered topics, and two fifths
-// compacted ones.
+// detection, or all with the default configs, a third have tiered topics, two fifths
+// compacted ones, and in a seventh ZooKeeper is restored.
 func seedFromFlags(seed uint64) savedSeed {
 	general := *which == "" && *plant == ""
 	return savedSeed{Scenario: *which, Seed: seed, Plant: *plant, Late: scenarios[*which].late, Defaults: *defaults, Waits: true,
 		Fencing: *defaults || general && seed%2 == 1, Tiered: general && seed%3 == 0, Hangs: general, Compacted: general && seed%5 < 2,
-		Overlaps: general, ReadErrors: general}
+		Overlaps: general, ReadErrors: general, Restores: general && seed%7 == 3}
 }
 
 func TestSeeds(t *testing.T) {
@@ -198,6 +198,8 @@ func TestASeedReplaysExactly(t *testing.T) {
 func (t *Tally) add(o Tally) {
 	t.Steps += o.Steps
 	t.Losses += o.Losses
+	t.Restores += o.Restores
+	t.RefusedZooKeeper += o.RefusedZooKeeper
 	t.TimedElections += o.TimedElections
 	t.Transactions += o.Transactions
 	t.Elections += o.Elections

@@ -62,6 +62,10 @@ func (c *zkClient) connect() {
 				c.connect()
 				return
 			}
+			if c.node.s.only.restores {
+				c.reachAndCompare()
+				return
+			}
 			c.onServerReached(pick(c.w, c.e.servers))
 		})
 	})

@@ -1,0 +1,197 @@
+package simulation
+
+import (
+	"errors"
+	"time"
+
+	"barnabas/internal/zkstamp"
+	"barnabas/zkstate"
+)
+
+// This file lets ZooKeeper fall back to an older state, and models zkguard.Guard. The older state
+// is a second ensemble, which the brokers reach instead of Sim.zk until the operator has put the
+// current data back. The invariants go on judging by Sim.zk.
+
+const (
+	clusterID = "simulated"
+	// The product's intervals between stamps, shortened like the other timeouts.
+	minStampInterval = 100 * time.Millisecond
+	maxStampInterval = 2 * time.Second
+)
+
+// reachableZK returns the ensemble that new connections reach.
+func (s *Sim) reachableZK() *ensemble {
+	if s.olderZK != nil {
+		return s.olderZK
+	}
+	return s.zk
+}
+
+// planRestores creates the znodes that stamps need, and schedules up to two restores.
+func (s *Sim) planRestores() {
+	if !s.only.restores {
+		return
+	}
+	_, _ = s.zk.commit(adminSessionID, []zkstate.Op{zkstate.Create(zkstate.ClusterPath, nil), zkstate.Create(zkstamp.Dir, nil)})
+	for _, at := range []time.Duration{s.w.between(3*time.Second, 10*time.Second), s.w.between(12*time.Second, faultPhase)} {
+		s.duringFaults(at, func() { s.runUnlessDropped(s.restoreZooKeeper) })
+	}
+}
+
+// restoreZooKeeper replaces ZooKeeper's data by that of an earlier moment, or by an empty tree. Some
+// brokers are killed and return in any order; the others run on and reconnect.
+func (s *Sim) restoreZooKeeper() {
+	if s.olderZK != nil {
+		return
+	}
+	backup := s.zk.log[:s.w.rand.IntN(len(s.zk.log))]
+	if s.w.chance(0.2) {
+		backup = s.zk.log[:1]
+	}
+	s.w.tracef("zookeeper: falls back from zxid %d to %d", s.zk.leader.zxid, backup[len(backup)-1].zxid)
+	s.Done.Restores++
+	s.olderZK = s.zk.restoredFrom(backup)
+	s.bugInjector.watchOlderZooKeeper()
+	for _, n := range s.nodes {
+		if !n.up {
+			continue
+		}
+		if n.zk.session != nil {
+			s.zk.expire(n.zk.session)
+		}
+		n.zk.cut()
+		if s.w.chance(0.5) {
+			s.crash(n)
+		}
+	}
+	s.duringFaults(s.w.between(time.Second, 4*time.Second), s.returnCurrentZooKeeper)
+}
+
+func (s *Sim) returnCurrentZooKeeper() {
+	if s.olderZK != nil && !s.hasPlantedBug("stamps are not compared") {
+		s.w.tracef("zookeeper: has its current data again")
+		s.olderZK = nil
+	}
+}
+
+// restoredFrom returns an ensemble with the persistent znodes of a prefix of e's log. Its zxids go on
+// above e's, as after an election, so they do not reveal the restore.
+func (e *ensemble) restoredFrom(backup []transaction) *ensemble {
+	older := newEnsemble(e.w)
+	older.lastID = e.lastID + 1000
+	trees := []*tree{older.leader}
+	for _, server := range older.servers {
+		trees = append(trees, server.tree)
+	}
+	for _, t := range trees {
+		for _, txn := range backup {
+			for _, c := range txn.changes {
+				if c.owner == 0 && (c.kind == zkstate.OpCreate || t.nodes[c.path] != nil) {
+					t.apply(txn.zxid, c)
+				}
+			}
+		}
+		t.zxid = e.leader.zxid + 1<<32
+	}
+	return older
+}
+
+// reachAndCompare completes a connection once the stamp was compared. A broker that finds ZooKeeper
+// behind exits, and is restarted soon.
+func (c *zkClient) reachAndCompare() {
+	n, s := c.node, c.node.s
+	e := s.reachableZK()
+	server, required := pick(c.w, e.servers), n.broker.requiredStamps()
+	synced := e.leader.zxid
+	if s.hasPlantedBug("stamps are read from a lagging server") {
+		synced = 0
+	}
+	compare := func() {
+		err := zkstamp.Verify(required, func(path string) ([]byte, error) { return server.tree.read(zkstate.Get(path)).Data, nil })
+		switch unguarded := s.hasPlantedBug("stamps are not compared"); {
+		case c.closed || c.connected:
+		case e != s.reachableZK() || n.cutFromZK:
+			c.connect()
+		case err != nil && !unguarded:
+			s.check(e != s.zk, "node %d refuses a ZooKeeper that has lost nothing: %v", n.id, err)
+			s.w.tracef("node %d: %v", n.id, err)
+			s.Done.RefusedZooKeeper++
+			n.broker.exit()
+		case e != s.zk && !unguarded:
+			s.avoid(unnoticedRestore)
+			c.connect()
+		default:
+			c.e = e
+			c.onServerReached(server)
+		}
+	}
+	server.onceApplied(synced, func() { c.w.schedule(0, func() { n.runInProcess(c.processID, compare) }) })
+}
+
+// stamps is the state of a broker's zkguard.Guard.
+type stamps struct {
+	own              zkstamp.Stamp
+	writing, changed bool
+	written          time.Duration
+}
+
+// loadStamp reads the stamp of the log directory at a start.
+func (b *broker) loadStamp() {
+	if b.n.s.only.restores {
+		b.stamps.own, _, _ = zkstamp.Read(b.n.disk, dataDir)
+		b.stamps.own.Cluster, b.stamps.own.Broker, b.stamps.changed = clusterID, b.n.id, true
+	}
+}
+
+func (b *broker) requiredStamps() []zkstamp.Stamp {
+	if b.stamps.own.Count == 0 {
+		return nil
+	}
+	return []zkstamp.Stamp{b.stamps.own}
+}
+
+// raiseStamp writes the next stamp to ZooKeeper and then to the disk, if one is due.
+func (b *broker) raiseStamp() {
+	n, st := b.n, &b.stamps
+	since := n.s.w.now - st.written
+	if !n.s.only.restores || st.writing || !n.zk.connected || since < minStampInterval || !st.changed && since < maxStampInterval {
+		return
+	}
+	st.writing, st.changed = true, false
+	path := zkstamp.Path(n.id)
+	do := func(op zkstate.Op, then func(zkstate.Result)) {
+		n.zk.submit(&zkRequest{ops: []zkstate.Op{op}, done: func(rs []zkstate.Result, err error) {
+			if err != nil || rs[0].Err != nil && !errors.Is(rs[0].Err, zkstate.ErrNoNode) {
+				st.writing, st.changed = false, true
+				return
+			}
+			then(rs[0])
+		}})
+	}
+	do(zkstate.Get(path), func(r zkstate.Result) {
+		next := st.own.Next(r.Data)
+		write := zkstate.Set(path, next.Encode(), r.Stat.Version)
+		if r.Err != nil {
+			write = zkstate.Create(path, next.Encode())
+		}
+		if n.s.hasPlantedBug("a stamp is stored before ZooKeeper has it") {
+			_ = zkstamp.Write(n.disk, dataDir, next)
+		}
+		do(write, func(zkstate.Result) {
+			st.own, st.writing, st.written = next, false, n.s.w.now
+			_ = zkstamp.Write(n.disk, dataDir, next) // a directory that keeps its earlier stamp stays usable
+		})
+	})
+}
+
+// watchOlderZooKeeper accepts the controllers that an unguarded cluster elects in the older
+// ZooKeeper, so that the run goes on until records are affected.
+func (p bugInjector) watchOlderZooKeeper() {
+	p.s.olderZK.onCommit = func(_ int64, t transaction, after *tree) {
+		if znode := after.nodes[zkstate.ControllerPath]; znode != nil && znode.czxid == t.zxid {
+			owner, _ := zkstate.DecodeController(znode.data)
+			epoch, _ := zkstate.DecodeControllerEpoch(after.nodes[zkstate.ControllerEpochPath].data)
+			p.s.facts.controllers[epoch] = owner.BrokerID
+		}
+	}
+}
