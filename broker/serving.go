@@ -6,6 +6,7 @@ import (
 
 	"barnabas/admin"
 	"barnabas/broker/api"
+	"barnabas/broker/internal/leftovers"
 	"barnabas/broker/internal/legacyoffsets"
 	"barnabas/broker/internal/measure"
 	"barnabas/broker/internal/process"
@@ -121,7 +122,9 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		GroupHistories: b.groups, Backlogs: b.replicas,
 		Authorizer: gate, Tokens: delegated, Meter: meter, Quotas: b.configs.ClientQuotas(), Scrubber: b.scrubber,
 		Clients: clients, Traffic: b.replicas, Losses: losses.Store{ZK: b.zk},
-		Unreferenced: unreferenced.New(b.ctx, map[string]unreferenced.Source{}),
+		Unreferenced: unreferenced.New(b.ctx, map[string]unreferenced.Source{
+			extension.LocalData: leftovers.Source{BrokerID: b.brokerID, ZK: b.zk, FS: b.disks, Logs: b.logs, Replicas: b.replicas},
+		}),
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/vfs"
 )
 
 // Delete unregisters the partition's log and renames its directory to NAME.UUID-delete. The files
@@ -18,6 +19,22 @@ func (m *Manager) DeleteFuture(tp TopicPartition) error {
 // MarkStray unregisters the partition's log and renames its directory to NAME.UUID-stray. The files
 // are kept.
 func (m *Manager) MarkStray(tp TopicPartition) error { return m.remove(tp, fileformat.StrayDir, false) }
+
+// MarkFutureStray is MarkStray for the partition's future log.
+func (m *Manager) MarkFutureStray(tp TopicPartition) error {
+	return m.remove(tp, fileformat.StrayDir, true)
+}
+
+// StrayLog reports whether path is the directory of a stray log. The topic's name may be shortened,
+// and its id is zero if it cannot be read.
+func StrayLog(f vfs.FS, path string) (tp TopicPartition, id TopicID, ok bool) {
+	tp, state, ok := parseDirName(filepath.Base(path))
+	if !ok || state != fileformat.StrayDir {
+		return tp, id, false
+	}
+	id, _ = readPartitionMetadata(f, path)
+	return tp, id, true
+}
 
 func (m *Manager) remove(tp TopicPartition, state fileformat.DirState, isFuture bool) error {
 	l := m.forget(tp, isFuture)

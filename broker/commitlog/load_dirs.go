@@ -117,7 +117,7 @@ func (m *Manager) scanLogDir(d *managedDir, instance *logDir) (foundDir, error) 
 		case state == fileformat.DeletedDir:
 			m.removeLater(instance, m.cfg.Default.FileDeleteDelayMs, []string{filepath.Join(d.path, name)})
 		case state == fileformat.StrayDir:
-			m.log.WithField("dir", d.path).Warnf("Keeping the stray log %s; delete it if its records are not needed", name)
+			m.log.WithField("dir", d.path).Warnf("Keeping the stray log %s; if its records are not needed, remove it with 'barnabas unreferenced delete'", name)
 		case dangling: // a dangling symlink: the volume may be unmounted, so create no empty log
 			return found, fmt.Errorf("%s is a broken symbolic link", filepath.Join(d.path, name))
 		default:

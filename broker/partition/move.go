@@ -165,8 +165,9 @@ func (p *Partition) futureLog() *commitlog.Log {
 	return p.role.future
 }
 
-// resumeMoveLocked adopts a future log that was found at startup. It deletes one that belongs to
-// another topic of the same name, or that is in the current log's directory.
+// resumeMoveLocked adopts a future log that was found at startup. It sets one aside as stray that
+// belongs to another topic of the same name, or that is in the current log's directory: the log that
+// it copied may be gone.
 func (p *Partition) resumeMoveLocked() {
 	log, future := p.role.log, p.m.logs.GetFuture(p.tp)
 	if p.role.future != nil || future == nil {
@@ -174,8 +175,10 @@ func (p *Partition) resumeMoveLocked() {
 	}
 	other := !future.TopicID().IsZero() && !log.TopicID().IsZero() && future.TopicID() != log.TopicID()
 	if other || future.ParentDir() == log.ParentDir() {
-		if err := p.m.logs.DeleteFuture(p.tp); err != nil {
-			p.m.cfg.Log.WithField("partition", p.tp.String()).WithError(err).Warn("Cannot delete the obsolete future log")
+		entry := p.m.cfg.Log.WithField("partition", p.tp.String())
+		entry.Warnf("Renaming the obsolete future log %s as stray", future.Dir())
+		if err := p.m.logs.MarkFutureStray(p.tp); err != nil {
+			entry.WithError(err).Warn("Cannot rename the obsolete future log")
 		}
 		return
 	}

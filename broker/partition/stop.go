@@ -126,10 +126,14 @@ func (m *Manager) removeReplica(tp commitlog.TopicPartition, do func(commitlog.T
 	return errors.Join(do(tp), m.logs.DeleteFuture(tp))
 }
 
-// markStray stops a replica and renames its log as stray.
+// markStray stops a replica and renames its log as stray. A future log is only a copy of it, and is
+// deleted, unless it is all that is left.
 func (m *Manager) markStray(tp commitlog.TopicPartition) error {
 	m.fetchers.Remove([]commitlog.TopicPartition{tp})
 	m.requests.strayLogs = append(m.requests.strayLogs, Role{TP: tp, Stopped: true, Deleted: true})
+	if m.logs.Get(tp) == nil {
+		return m.removeReplica(tp, m.logs.MarkFutureStray)
+	}
 	return m.removeReplica(tp, m.logs.MarkStray)
 }
 

@@ -63,3 +63,36 @@ func (p *Partition) ofAnotherTopic(id commitlog.TopicID) bool {
 	log := p.Log()
 	return log != nil && !id.IsZero() && !log.TopicID().IsZero() && log.TopicID() != id
 }
+
+// Hosts reports whether the controller has given this broker a replica of the partition, online or
+// offline.
+func (m *Manager) Hosts(tp commitlog.TopicPartition) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	_, known := m.mu.partitions[tp]
+	return known
+}
+
+// DeleteUnhosted deletes a current or future log at an operator's request, unless a replica uses it.
+func (m *Manager) DeleteUnhosted(log *commitlog.Log) (deleted bool, err error) {
+	m.requests.Lock()
+	defer m.requests.Unlock()
+	tp := log.TP()
+	switch {
+	case m.requests.closed || m.Hosts(tp):
+		return false, nil
+	case log == m.logs.GetFuture(tp):
+		err = m.logs.DeleteFuture(tp)
+	case log == m.logs.Get(tp):
+		m.cfg.LogEnds.Forget(tp.Topic, tp.Partition)
+		err = m.logs.Delete(tp)
+	default:
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	m.logs.CheckpointRemovals()
+	m.cfg.Log.WithField("partition", tp.String()).Info("Deleted the unreferenced log at an operator's request")
+	return true, nil
+}

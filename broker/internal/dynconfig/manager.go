@@ -57,6 +57,7 @@ type Manager struct {
 		opened                 bool            // the logs found at startup are open
 		reads                  int             // counts how often Load and Follow have updated topics
 		stale                  map[string]bool // topics that Follow must read again
+		missing                map[string]bool // topics that have logs, but are not in ZooKeeper
 	}
 }
 
@@ -68,7 +69,7 @@ func New(zk *zkstate.Client, static *config.Values, brokerID string, log *logrus
 	m.ips = newIPQuotas(zk, quota.NewArrivals(quotaWindows(static, "")), log)
 	m.staleSignal, m.mu.stale = make(chan struct{}, 1), map[string]bool{}
 	m.mu.static, m.mu.values = static, static
-	m.mu.topicIDs = map[string]commitlog.TopicID{}
+	m.mu.topicIDs, m.mu.missing = map[string]commitlog.TopicID{}, map[string]bool{}
 	m.mu.topics, m.mu.current = map[string]zkstate.EntityConfig{}, map[string]bool{}
 	return m
 }

@@ -247,3 +247,17 @@ func TestConfigChangesMissedWhileDisconnectedApplyAfterReconnect(t *testing.T) {
 	require.True(t, applied.UncleanElection)
 	require.True(t, announced.UncleanElection, "the controller has to elect")
 }
+
+func TestTheLogsOfATopicThatIsNotInZooKeeperAreKeptUntilItIsCreated(t *testing.T) {
+	m, _ := loadedManager(t)
+	require.False(t, m.LogConfig("lost").CleanupDelete)
+	m.LogsOpened()
+
+	ctx := brokertest.Context(t, time.Minute)
+	require.NoError(t, m.zk.CreateRecursive(ctx, zkstate.TopicPath("lost"), nil))
+	var applied commitlog.Config
+	m.subscribers = Subscribers{Logs: func(map[string]commitlog.Config) {}, Topic: func(_ string, c commitlog.Config) { applied = c }}
+	m.NoteTopicID("lost", commitlog.TopicID{1})
+	require.NoError(t, m.rereadStale(ctx))
+	require.True(t, applied.CleanupDelete)
+}

@@ -84,7 +84,10 @@ func (m *Manager) LogConfig(topic string) commitlog.Config {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()
-	c, _, err := m.zk.EntityConfig(ctx, zkstate.TopicEntity, topic)
+	c, exists, err := m.readTopic(ctx, topic)
+	if err == nil && !exists {
+		return m.configWithoutTopic(topic)
+	}
 	if err != nil {
 		m.log.WithError(err).Warnf("Topic %s: could not read its configs; retention and compaction are paused until they can be read", topic)
 		// Drop the cached overrides: they may belong to an earlier topic of this name.
@@ -105,15 +108,54 @@ func (m *Manager) LogConfig(topic string) commitlog.Config {
 	return m.lastLogConfig.of(values, topic, c)
 }
 
+// readTopic reads a topic's overrides. A topic that was created by hand may lack their znode.
+func (m *Manager) readTopic(ctx context.Context, topic string) (c zkstate.EntityConfig, exists bool, err error) {
+	c, version, err := m.zk.EntityConfig(ctx, zkstate.TopicEntity, topic)
+	if err != nil || version != zkstate.AnyVersion {
+		return c, true, err
+	}
+	// The connected server may not have a new topic yet.
+	if _, err := m.zk.One(ctx, zkstate.Sync(zkstate.TopicsPath)); err != nil {
+		return nil, false, err
+	}
+	if _, err := m.zk.One(ctx, zkstate.Exists(zkstate.TopicPath(topic))); errors.Is(err, zkstate.ErrNoNode) {
+		return nil, false, nil
+	}
+	c, _, err = m.zk.EntityConfig(ctx, zkstate.TopicEntity, topic)
+	return c, true, err
+}
+
+// configWithoutTopic returns the config of a log whose topic is not in ZooKeeper. The topic may have
+// had a longer retention than the broker's default, so nothing is deleted.
+func (m *Manager) configWithoutTopic(topic string) commitlog.Config {
+	m.LogDeleted(topic, true)
+	m.mu.Lock()
+	logged := m.mu.missing[topic]
+	m.mu.missing[topic] = true
+	m.mu.Unlock()
+	if !logged {
+		m.log.Warnf("Topic %s is not in ZooKeeper; its logs are kept without retention and compaction. Remove them with "+
+			"'barnabas unreferenced delete', or run 'barnabas recover' if ZooKeeper has lost the topic", topic)
+	}
+	c := logConfig(m.Values(), topic, nil)
+	c.CleanupDelete, c.CleanupCompact = false, false
+	return c
+}
+
 // NoteTopicID records the id of the topic that new logs with this name belong to, and invalidates
 // the cached overrides if the id has changed. A broker that missed a deletion still has logs of the
 // earlier topic, so LogDeleted alone would leave that topic's overrides in use.
 func (m *Manager) NoteTopicID(topic string, id commitlog.TopicID) {
 	m.mu.Lock()
-	defer m.mu.Unlock()
 	if m.mu.topicIDs[topic] != id {
 		m.mu.topicIDs[topic] = id
 		delete(m.mu.current, topic)
+	}
+	created := m.mu.missing[topic]
+	delete(m.mu.missing, topic)
+	m.mu.Unlock()
+	if created { // its logs from the start are still without retention
+		m.markStale(topic)
 	}
 }
 

@@ -52,6 +52,7 @@ func newRestorable(t *testing.T) *restorable {
 func (r *restorable) start() error {
 	v, err := config.New(map[string]string{"broker.id": "1", "listeners": "PLAINTEXT://" + r.addr, "log.dirs": r.dir,
 		"zookeeper.connect": r.zk.Addr(), "zookeeper.session.timeout.ms": "60000", "auto.create.topics.enable": "false",
+		"controlled.shutdown.enable":               "false",
 		"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1", "transaction.state.log.num.partitions": "1"})
 	require.NoError(r.t, err)
 	r.node, err = Start(v, Options{Log: r.log})
