@@ -32,7 +32,10 @@ func (s *Sim) planRestores() {
 	if !s.only.restores {
 		return
 	}
-	_, _ = s.zk.commit(adminSessionID, []zkstate.Op{zkstate.Create(zkstate.ClusterPath, nil), zkstate.Create(zkstamp.Dir, nil)})
+	for _, op := range []zkstate.Op{zkstate.Create(zkstate.ClusterPath, nil), zkstate.Create(zkstamp.Dir, nil),
+		zkstate.Create(zkstate.ClusterIDPath, zkstate.EncodeClusterID(clusterID))} {
+		_, _ = s.zk.commit(adminSessionID, []zkstate.Op{op}) // failure detection may have created the parent
+	}
 	for _, at := range []time.Duration{s.w.between(3*time.Second, 10*time.Second), s.w.between(12*time.Second, faultPhase)} {
 		s.duringFaults(at, func() { s.runUnlessDropped(s.restoreZooKeeper) })
 	}
@@ -51,7 +54,6 @@ func (s *Sim) restoreZooKeeper() {
 	s.w.tracef("zookeeper: falls back from zxid %d to %d", s.zk.leader.zxid, backup[len(backup)-1].zxid)
 	s.Done.Restores++
 	s.olderZK = s.zk.restoredFrom(backup)
-	s.bugInjector.watchOlderZooKeeper()
 	for _, n := range s.nodes {
 		if !n.up {
 			continue
@@ -68,7 +70,7 @@ func (s *Sim) restoreZooKeeper() {
 }
 
 func (s *Sim) returnCurrentZooKeeper() {
-	if s.olderZK != nil && !s.hasPlantedBug("stamps are not compared") {
+	if s.olderZK != nil {
 		s.w.tracef("zookeeper: has its current data again")
 		s.olderZK = nil
 	}
@@ -182,16 +184,4 @@ func (b *broker) raiseStamp() {
 			_ = zkstamp.Write(n.disk, dataDir, next) // a directory that keeps its earlier stamp stays usable
 		})
 	})
-}
-
-// watchOlderZooKeeper accepts the controllers that an unguarded cluster elects in the older
-// ZooKeeper, so that the run goes on until records are affected.
-func (p bugInjector) watchOlderZooKeeper() {
-	p.s.olderZK.onCommit = func(_ int64, t transaction, after *tree) {
-		if znode := after.nodes[zkstate.ControllerPath]; znode != nil && znode.czxid == t.zxid {
-			owner, _ := zkstate.DecodeController(znode.data)
-			epoch, _ := zkstate.DecodeControllerEpoch(after.nodes[zkstate.ControllerEpochPath].data)
-			p.s.facts.controllers[epoch] = owner.BrokerID
-		}
-	}
 }

@@ -126,10 +126,10 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 	s.addHangs()
 	s.addReadErrors()
 	s.createBaseZnodes()
-	s.planRestores()
 	if only.fencing {
 		s.detectFailures()
 	}
+	s.planRestores()
 	for id := range int32(3 + s.w.rand.IntN(3)) {
 		s.nodes = append(s.nodes, &node{s: s, id: id + 1, core: controller.NewCore(controller.CoreConfig{}), broker: &broker{}, disk: vfs.NewCrashFS(),
 			incompleteLogs: map[incarnation]lossReason{}, damaged: map[commitlog.TopicPartition]bool{},
