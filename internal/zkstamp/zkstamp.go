@@ -11,6 +11,7 @@
 package zkstamp
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -30,8 +31,7 @@ const (
 	// Dir is the parent of the brokers' znodes.
 	Dir = "/cluster/barnabas_stamps"
 
-	version  = 1
-	maxBytes = 4096
+	version = 1
 )
 
 // ErrBehind is wrapped by the errors of Verify.
@@ -134,6 +134,13 @@ func Decode(data []byte) (Stamp, error) {
 	return e.Stamp, nil
 }
 
+// The file holds the stamp twice, in lines of one sector each, which are overwritten one after the
+// other. So a power cut leaves one intact, and a full disk needs no space for the next stamp.
+const (
+	copies    = 2
+	lineBytes = 512
+)
+
 // Read returns the stamp of a log directory. found is false if there is none, and with an error.
 func Read(disk vfs.FS, dir string) (s Stamp, found bool, err error) {
 	f, err := disk.OpenFile(filepath.Join(dir, File), os.O_RDONLY, 0)
@@ -144,30 +151,30 @@ func Read(disk vfs.FS, dir string) (s Stamp, found bool, err error) {
 		return s, false, err
 	}
 	defer f.Close()
-	data := make([]byte, min(f.Size(), maxBytes))
-	if n, err := f.ReadAt(data, 0); n < len(data) {
-		return s, false, fmt.Errorf("%s: %w", f.Name(), err)
+	for at := int64(0); at < min(f.Size(), copies*lineBytes); at += lineBytes {
+		line := make([]byte, min(f.Size()-at, lineBytes))
+		n, errRead := f.ReadAt(line, at)
+		if s, err = Decode(line[:n]); err == nil {
+			return s, true, nil
+		}
+		err = fmt.Errorf("%s: %w", f.Name(), cmp.Or(errRead, err))
 	}
-	if s, err = Decode(data); err != nil {
-		return s, false, fmt.Errorf("%s: %w", f.Name(), err)
-	}
-	return s, true, nil
+	return s, false, err
 }
 
 // Write durably replaces the stamp of a log directory. ZooKeeper must have acknowledged it.
 func Write(disk vfs.FS, dir string, s Stamp) error {
-	path := filepath.Join(dir, File)
-	f, err := disk.OpenFile(path+".tmp", os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	f, err := disk.OpenFile(filepath.Join(dir, File), os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
 	}
-	if err = f.Append(s.Encode()); err == nil {
-		err = f.Sync()
+	created, line := f.Size() == 0, fmt.Appendf(nil, "%-*s\n", lineBytes-1, s.Encode())
+	for i := int64(0); i < copies && err == nil; i++ {
+		if _, err = f.WriteAt(line, i*lineBytes); err == nil {
+			err = f.Sync()
+		}
 	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	if err := disk.Rename(path+".tmp", path); err != nil {
+	if err = errors.Join(err, f.Close()); err != nil || !created {
 		return err
 	}
 	return disk.SyncDir(dir)

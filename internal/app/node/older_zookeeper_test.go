@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/broker/vfs"
 	"barnabas/config"
 	"barnabas/integration/lane"
 	"barnabas/internal/zkstamp"
@@ -192,8 +193,7 @@ func TestARunningBrokerStopsBeforeItReadsARestoredZooKeeper(t *testing.T) {
 	require.NoError(t, err)
 	r.createTopic("later")
 	r.eventually(func() bool {
-		data, _ := os.ReadFile(filepath.Join(r.dir, zkstamp.File))
-		s, _ := zkstamp.Decode(data)
+		s, _, _ := zkstamp.Read(vfs.OS, r.dir)
 		if s.Count <= atBackup.Count { // the stamp for the topic may have come before the read above
 			r.run(zkstate.CreateSequential(zkstate.ConfigChangesPath+"/config_change_", []byte(`{"version":2,"entity_path":"topics/orders"}`)))
 		}
