@@ -69,7 +69,8 @@ func Open(ctx context.Context, zk *zkstate.Client, disk vfs.FS, dirs []string, l
 		if err := g.verify(read); errors.Is(err, zkstamp.ErrBehind) {
 			return err
 		}
-		return nil // a failed read is no evidence
+		g.Changed() // the server may have been stopped for a backup
+		return nil  // a failed read is no evidence
 	})
 	return g, zk.RetryOnSessionLoss(ctx, "comparing ZooKeeper with the log directories", func() error {
 		return g.verify(syncedReader(ctx, zk))

@@ -189,14 +189,13 @@ func TestARunningBrokerStopsBeforeItReadsARestoredZooKeeper(t *testing.T) {
 	r := newRestorable(t)
 	r.produce()
 	older := r.backUp()
-	atBackup, err := zkstamp.Decode(r.run(zkstate.Get(zkstamp.Path(1)))[0].Data)
+	copied := filepath.Join(t.TempDir(), "zk")
+	require.NoError(t, os.CopyFS(copied, os.DirFS(older)))
+	reader := &restorable{t: t, log: r.log, zk: zktest.Embedded(t, "dataDir="+copied)}
+	atBackup, err := zkstamp.Decode(reader.run(zkstate.Get(zkstamp.Path(1)))[0].Data)
 	require.NoError(t, err)
-	r.createTopic("later")
 	r.eventually(func() bool {
 		s, _, _ := zkstamp.Read(vfs.OS, r.dir)
-		if s.Count <= atBackup.Count { // the stamp for the topic may have come before the read above
-			r.run(zkstate.CreateSequential(zkstate.ConfigChangesPath+"/config_change_", []byte(`{"version":2,"entity_path":"topics/orders"}`)))
-		}
 		return s.Count > atBackup.Count
 	})
 
