@@ -2,6 +2,7 @@ package ssl
 
 import (
 	"cmp"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
@@ -114,6 +115,15 @@ func (r Runtime) maxChain(side role) int {
 		}
 	}
 	return 10
+}
+
+// TrustAnchors returns the certificates in -Djavax.net.ssl.trustStore, or none if it is not set.
+func (r Runtime) TrustAnchors() ([]*x509.Certificate, error) {
+	s, err := r.defaultStore("trustStore")
+	if s == nil {
+		return nil, err
+	}
+	return s.anchors(), nil
 }
 
 // defaultStore loads the store that -Djavax.net.ssl.trustStore or -Djavax.net.ssl.keyStore names,

@@ -32,6 +32,7 @@ type tierTask struct {
 	followed bool // follow has succeeded
 	sweepIn  int
 	running  tier.ID
+	refusals tier.Refusals
 	givenUp  map[tier.ID]bool
 	seen     map[tier.ID]bool // the segments whose objects this broker has seen
 }
@@ -169,6 +170,9 @@ func (k *tierTask) upload(r *routine, sealed commitlog.SealedSegment, job tier.J
 			u.Close()
 		}
 	}()
+	if err := k.tryStore(r, sealed); err != nil {
+		return err
+	}
 	history := func() (tier.History, error) {
 		if !k.current() || k.b.failed {
 			return tier.History{}, errRoleChanged
@@ -188,6 +192,7 @@ func (k *tierTask) upload(r *routine, sealed commitlog.SealedSegment, job tier.J
 			} else if !r.ended && k.s.hasPlantedBug("a failed upload counts as finished") {
 				err = nil
 			}
+			k.refusals.Note(s.ID, err == nil)
 		case tier.Confirm:
 			k.seen[s.ID] = true
 			_, err = k.catchUp(r, k.remote)
@@ -197,6 +202,26 @@ func (k *tierTask) upload(r *routine, sealed commitlog.SealedSegment, job tier.J
 		}
 		return err
 	})
+}
+
+// tryStore stores and deletes a segment without a record, if the store has been refusing it.
+func (k *tierTask) tryStore(r *routine, sealed commitlog.SealedSegment) error {
+	id, due := k.refusals.Trial()
+	if !due {
+		return nil
+	}
+	u, err := k.log.OpenUpload(sealed)
+	if err != nil {
+		return err
+	}
+	defer u.Close()
+	if err := k.put(r, id, u); err != nil {
+		return err
+	}
+	if err := r.request(&k.store, func() { k.deleteObject(k.remote, id) }); r.ended {
+		return err
+	}
+	return nil
 }
 
 // put stores the objects of a segment. During the fault phase, some uploads end before the

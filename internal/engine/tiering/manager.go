@@ -62,6 +62,8 @@ type Manager struct {
 
 	storeHealth, metadataHealth health
 
+	listingDenied sync.Once
+
 	opening sync.Mutex // held while the metadata topic is looked up or created
 	mu      struct {
 		sync.Mutex
@@ -137,6 +139,19 @@ func (m *Manager) probe(ctx context.Context, timeout time.Duration) {
 			_ = m.storeHealth.note(ctx, reads, errHangs)
 		}
 	}
+}
+
+// listIfAllowed lists a partition's objects for a sweep. A policy that was written for Aiven's
+// plug-in may not allow that, which is no failure of the store: the sweep then finds nothing.
+func (m *Manager) listIfAllowed(ctx context.Context, p tier.Partition) ([]remotesegment.Listed, error) {
+	listed, err := m.cfg.Storage.List(ctx, storedPartition(p))
+	if !errors.Is(err, remotesegment.ErrDenied) {
+		return listed, err
+	}
+	m.listingDenied.Do(func() {
+		m.cfg.Log.WithError(err).Warn("Objects that are missing or left over cannot be found; allow s3:ListBucket in the bucket's policy")
+	})
+	return nil, nil
 }
 
 // reconcile gives each tiered replica a task for its current log and leader epoch.

@@ -26,7 +26,7 @@ func (t *task) sweepOrphans(ctx context.Context) error {
 	storage := t.m.cfg.Storage
 	note := func(err error) error { return t.m.storeHealth.note(ctx, operation{t.id, listing}, err) }
 	start := t.log.StartOffset()
-	listed, err := storage.List(ctx, storedPartition(t.id))
+	listed, err := t.m.listIfAllowed(ctx, t.id)
 	if note(err) != nil {
 		return err
 	}
@@ -207,7 +207,7 @@ func (m *Manager) deletePartition(
 			return true, err
 		}
 	}
-	listed, err := m.cfg.Storage.List(ctx, storedPartition(p))
+	listed, err := m.listIfAllowed(ctx, p)
 	for _, l := range listed {
 		if err == nil {
 			err = m.cfg.Storage.Delete(ctx, l.Segment)

@@ -29,7 +29,8 @@ type task struct {
 	cancel  context.CancelFunc
 	wake    chan struct{} // wakes follow
 
-	sweepIn int // rounds of expire until it looks for orphans
+	refusals tier.Refusals // belongs to copy
+	sweepIn  int           // rounds of expire until it looks for orphans
 
 	mu struct {
 		sync.Mutex

@@ -91,6 +91,9 @@ func (t *task) upload(ctx context.Context, sealed commitlog.SealedSegment, job t
 			return t.m.storeHealth.note(ctx, operation{t.id, tier.Store}, err)
 		}
 	}
+	if err := t.tryStore(ctx, sealed, *s); err != nil {
+		return err
+	}
 	history := func() (tier.History, error) {
 		if !t.current() {
 			return tier.History{}, errRoleChanged
@@ -105,14 +108,8 @@ func (t *task) upload(ctx context.Context, sealed commitlog.SealedSegment, job t
 			}
 		case tier.Store:
 			abandoned = true
-			s.Custom, err = t.m.cfg.Storage.Write(ctx, t.objects(*s, u))
-			if changed := u.Check(); changed != nil {
-				return changed
-			}
-			if limit := t.m.cfg.MaxCustomBytes; err == nil && len(s.Custom) > limit {
-				err = fmt.Errorf("the custom metadata has %d bytes, and remote.log.metadata.custom.metadata.max.bytes is %d", len(s.Custom), limit)
-			}
-			err = t.m.storeHealth.note(ctx, operation{t.id, step}, err)
+			s.Custom, err = t.store(ctx, *s, u)
+			t.refusals.Note(s.ID, err == nil)
 		case tier.Confirm: // Write has confirmed the objects. Another leader may have finished meanwhile.
 			t.update(func() { t.mu.seen[s.ID] = s.End })
 			err = t.m.catchUp(ctx, t.id)
@@ -122,6 +119,37 @@ func (t *task) upload(ctx context.Context, sealed commitlog.SealedSegment, job t
 		}
 		return err
 	})
+}
+
+// store writes a segment's objects, and returns its custom metadata.
+func (t *task) store(ctx context.Context, s tier.Segment, u *commitlog.Upload) ([]byte, error) {
+	custom, err := t.m.cfg.Storage.Write(ctx, t.objects(s, u))
+	if changed := u.Check(); changed != nil {
+		return nil, changed
+	}
+	if limit := t.m.cfg.MaxCustomBytes; err == nil && len(custom) > limit {
+		err = fmt.Errorf("the custom metadata has %d bytes, and remote.log.metadata.custom.metadata.max.bytes is %d", len(custom), limit)
+	}
+	return custom, t.m.storeHealth.note(ctx, operation{t.id, tier.Store}, err)
+}
+
+// tryStore stores and deletes a segment without a record, if the store has been refusing it.
+func (t *task) tryStore(ctx context.Context, sealed commitlog.SealedSegment, s tier.Segment) error {
+	var due bool
+	if s.ID, due = t.refusals.Trial(); !due {
+		return nil
+	}
+	u, err := t.log.OpenUpload(sealed)
+	if err != nil {
+		return err
+	}
+	defer u.Close()
+	s.MaxTimestamp = u.MaxTimestamp
+	if _, err := t.store(ctx, s, u); err != nil {
+		return err
+	}
+	_ = t.m.cfg.Storage.Delete(ctx, stored(t.id, s)) // The sweep retries it.
+	return nil
 }
 
 func (t *task) objects(s tier.Segment, u *commitlog.Upload) remotesegment.Upload {

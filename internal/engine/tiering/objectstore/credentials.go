@@ -88,7 +88,7 @@ func (p *provider) find() (credentials.Value, error) {
 		}
 		reasons = append(reasons, fmt.Sprintf("%s: %v", source, cmp.Or(err, errNotSet)))
 		// The broker must not act under another identity when the profile that was named is unusable.
-		if source == Profile && os.Getenv("AWS_PROFILE") != "" {
+		if source == Profile && (os.Getenv("AWS_PROFILE") != "" || errors.Is(err, errRole)) {
 			break
 		}
 	}
@@ -111,11 +111,11 @@ func (p *provider) from(source Source) (credentials.Value, error) {
 	case source == Environment:
 		return new(credentials.EnvAWS).RetrieveWithCredContext(cc)
 	case source == Profile:
-		return new(credentials.FileAWSCredentials).RetrieveWithCredContext(cc)
+		return p.fromProfile(cc, cmp.Or(os.Getenv("AWS_PROFILE"), "default"), nil)
 	case source != roleSource():
 		return credentials.Value{}, errors.New("not selected by the AWS_* variables")
 	case source == WebIdentity:
-		role.Endpoint = os.Getenv("AWS_ENDPOINT_URL_STS")
+		_, role.Endpoint = EndpointVariable("STS")
 	case source == InstanceProfile:
 		if strings.EqualFold(os.Getenv("AWS_EC2_METADATA_DISABLED"), "true") {
 			return credentials.Value{}, errors.New("disabled by AWS_EC2_METADATA_DISABLED")
@@ -123,6 +123,18 @@ func (p *provider) from(source Source) (credentials.Value, error) {
 		role.Endpoint = strings.TrimSuffix(os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), "/")
 	}
 	return role.RetrieveWithCredContext(cc)
+}
+
+// EndpointVariable returns the environment variable that sets the endpoint of a service such as
+// S3, and its value. The value is empty if there is none.
+func EndpointVariable(service string) (name, value string) {
+	if strings.EqualFold(os.Getenv("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"), "true") {
+		return "", ""
+	}
+	if name = "AWS_ENDPOINT_URL_" + service; os.Getenv(name) == "" {
+		name = "AWS_ENDPOINT_URL"
+	}
+	return name, strings.TrimSpace(os.Getenv(name))
 }
 
 // roleSource returns the source that the library's IAM provider selects from the environment.

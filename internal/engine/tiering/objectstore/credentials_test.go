@@ -85,3 +85,39 @@ func TestRotatedKeysReplaceTheOldOnesOnceTheyCanBeRead(t *testing.T) {
 		assert.Equal(t, step.want, value.AccessKeyID)
 	}
 }
+
+func TestTheRoleOfAProfileIsAssumed(t *testing.T) {
+	// The new key names the role and what the request was authorized with.
+	mock := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, signer, _ := strings.Cut(r.Header.Get("Authorization"), "Credential=")
+		signer, _, _ = strings.Cut(signer, "/")
+		fmt.Fprintf(w, `<%[1]sResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><%[1]sResult><Credentials>
+			<AccessKeyId>%s:%s</AccessKeyId><SecretAccessKey>s</SecretAccessKey></Credentials></%[1]sResult></%[1]sResponse>`,
+			r.FormValue("Action"), r.FormValue("RoleArn"), signer+r.FormValue("WebIdentityToken"))
+	}))
+	defer mock.Close()
+	dir := t.TempDir()
+	for name, value := range map[string]string{"AWS_ENDPOINT_URL_STS": mock.URL, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS": "", "AWS_PROFILE": "",
+		"AWS_EC2_METADATA_DISABLED": "true", "AWS_CONFIG_FILE": dir + "/config", "AWS_SHARED_CREDENTIALS_FILE": dir + "/credentials",
+		"AWS_ACCESS_KEY_ID": "environment", "AWS_SECRET_ACCESS_KEY": "s"} {
+		t.Setenv(name, value)
+	}
+	require.NoError(t, os.WriteFile(dir+"/token", []byte("token\n"), 0o600))
+	require.NoError(t, os.WriteFile(dir+"/credentials", []byte("[base]\naws_access_key_id=base\naws_secret_access_key=s\n"), 0o600))
+	for lines, want := range map[string]string{
+		"source_profile = base": "^a:base$",
+		"source_profile = b\n[profile b]\nrole_arn = b\nsource_profile = base":     "^a:b:base$",
+		"source_profile = default\naws_access_key_id=own\naws_secret_access_key=s": "^a:own$",
+		"credential_source = Environment":                                          "^a:environment$",
+		"web_identity_token_file = " + dir + "/token":                              "^a:token$",
+		"source_profile = default":                                                 "cannot assume the role a of profile default: its source has no credentials",
+		"":                                                                         "set source_profile",
+	} {
+		require.NoError(t, os.WriteFile(dir+"/config", []byte("[default]\nrole_arn = a\n"+lines), 0o600))
+		value, err := (&provider{Credentials: Credentials{Source: Profile}}).Retrieve()
+		if err != nil {
+			value.AccessKeyID = err.Error()
+		}
+		assert.Regexp(t, want, value.AccessKeyID, lines)
+	}
+}

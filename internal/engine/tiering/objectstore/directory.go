@@ -21,6 +21,24 @@ type Directory string
 // unfinishedSuffix marks the file that Put writes before it renames it.
 const unfinishedSuffix = ".unfinished"
 
+// File systems allow maxNameBytes in a name, and a topic's name with its id may be longer. Such a
+// name is split into two directories, the first of which ends in continued.
+const (
+	maxNameBytes = 255
+	continued    = "+/"
+)
+
+// fileOf returns the path of the file or directory for a key or a prefix.
+func fileOf(key string) string {
+	names := strings.Split(key, "/")
+	for i, name := range names[:len(names)-1] {
+		if at := len(name) / 2; len(name) > maxNameBytes {
+			names[i] = name[:at] + continued + name[at:]
+		}
+	}
+	return strings.Join(names, "/")
+}
+
 func (d Directory) String() string { return "directory " + string(d) }
 
 func (Directory) Close() {}
@@ -38,6 +56,7 @@ func (d Directory) within(ctx context.Context, do func(*os.Root) error) error {
 }
 
 func (d Directory) Put(ctx context.Context, key string, r io.Reader) (size int64, err error) {
+	key = fileOf(key)
 	err = d.within(ctx, func(root *os.Root) error {
 		temporary := key + unfinishedSuffix
 		file, err := create(root, temporary)
@@ -94,7 +113,7 @@ func syncDir(root *os.Root, name string) error {
 func (d Directory) Get(ctx context.Context, key string, position, length int64) (io.ReadCloser, error) {
 	var file *os.File
 	err := d.within(ctx, func(root *os.Root) (err error) {
-		file, err = root.Open(key)
+		file, err = root.Open(fileOf(key))
 		return missingAs(err, ErrNotFound)
 	})
 	if err != nil {
@@ -138,7 +157,7 @@ func (r *fileRange) Close() error { return r.file.Close() }
 
 func (d Directory) Size(ctx context.Context, key string) (size int64, err error) {
 	err = d.within(ctx, func(root *os.Root) error {
-		info, err := root.Stat(key)
+		info, err := root.Stat(fileOf(key))
 		if err == nil {
 			size = info.Size()
 		}
@@ -148,7 +167,7 @@ func (d Directory) Size(ctx context.Context, key string) (size int64, err error)
 }
 
 func (d Directory) Delete(ctx context.Context, key string) error {
-	return d.within(ctx, func(root *os.Root) error { return remove(root, key) })
+	return d.within(ctx, func(root *os.Root) error { return remove(root, fileOf(key)) })
 }
 
 func (d Directory) Abort(ctx context.Context, key string) error {
@@ -172,7 +191,7 @@ func remove(root *os.Root, name string) error {
 
 func (d Directory) List(ctx context.Context, prefix string, visit func(Object)) error {
 	return d.within(ctx, func(root *os.Root) error {
-		entries, err := fs.ReadDir(root.FS(), path.Clean(prefix))
+		entries, err := fs.ReadDir(root.FS(), path.Clean(fileOf(prefix)))
 		if err != nil {
 			return missingAs(err, nil)
 		}

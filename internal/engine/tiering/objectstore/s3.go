@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/md5"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -30,6 +31,8 @@ type S3Config struct {
 	PathStyle    *bool    // The default depends on the endpoint.
 	StorageClass string
 	Credentials  Credentials
+	// Trusted are certificate authorities in addition to the system's.
+	Trusted []*x509.Certificate
 	// SkipCertificateCheck accepts any TLS certificate from the store.
 	SkipCertificateCheck bool
 	// PartSize is the size of the parts of a multipart upload. Each upload buffers one part.
@@ -66,6 +69,9 @@ func NewS3(c S3Config) (Store, error) {
 	if err := s3utils.CheckValidBucketName(c.Bucket); err != nil {
 		return nil, fmt.Errorf("%q is %w: %v", c.Bucket, ErrBucketName, err)
 	}
+	if s3utils.IsS3ExpressBucket(c.Bucket) {
+		return nil, fmt.Errorf("%q is %w for general purposes; use one, since directory buckets lack Content-MD5", c.Bucket, ErrBucketName)
+	}
 	c.Region = cmp.Or(c.Region, os.Getenv("AWS_REGION"))
 	c.PartSize = cmp.Or(c.PartSize, DefaultPartSize)
 	c.AttemptTimeout = cmp.Or(c.AttemptTimeout, defaultAttemptTimeout)
@@ -82,6 +88,16 @@ func NewS3(c S3Config) (Store, error) {
 		return nil, err
 	}
 	transport.TLSClientConfig = &tls.Config{InsecureSkipVerify: c.SkipCertificateCheck}
+	if len(c.Trusted) > 0 {
+		roots, err := x509.SystemCertPool()
+		if err != nil {
+			roots = x509.NewCertPool()
+		}
+		for _, certificate := range c.Trusted {
+			roots.AddCert(certificate)
+		}
+		transport.TLSClientConfig.RootCAs = roots
+	}
 	transport.ResponseHeaderTimeout = c.AttemptTimeout
 	transport.MaxIdleConnsPerHost = 64
 	options := &minio.Options{
@@ -100,7 +116,28 @@ func NewS3(c S3Config) (Store, error) {
 	}
 	// Amazon's own SDKs do not use the dual-stack endpoints by default, and private networks rely on that.
 	client.SetS3EnableDualstack(false)
+	if isSentToVirginia(c) {
+		if strings.Contains(c.Bucket, ".") {
+			return nil, fmt.Errorf("%q is %w that can be used in region %s: use one without dots", c.Bucket, ErrBucketName, c.Region)
+		}
+		client.SetS3TransferAccelerate(c.Endpoint.Host) // This only replaces the host of each request.
+	}
 	return &s3{config: c, client: client, transport: transport, parts: sync.Pool{New: func() any { return new([]byte) }}}, nil
+}
+
+// isSentToVirginia reports whether the library would replace the endpoint by that of us-east-1, as
+// it does for Amazon's regions that are newer than its table. Signing a URL sends no request.
+func isSentToVirginia(c S3Config) bool {
+	region := cmp.Or(c.Region, s3utils.GetRegionFromURL(*c.Endpoint))
+	if region == "" || region == "us-east-1" || !s3utils.IsAmazonEndpoint(*c.Endpoint) {
+		return false
+	}
+	client, err := minio.New(c.Endpoint.Host, &minio.Options{Creds: credentials.NewStaticV4("id", "secret", ""), Region: region})
+	if err != nil {
+		return false
+	}
+	u, err := client.PresignedGetObject(context.Background(), "bucket", "key", time.Minute, nil)
+	return err == nil && strings.HasSuffix(u.Host, ".us-east-1.amazonaws.com")
 }
 
 func (s *s3) String() string {
@@ -266,7 +303,7 @@ func (s *s3) Abort(ctx context.Context, key string) error {
 		if upload.Key == key && err == nil {
 			err = s.call(ctx, 0, func(ctx context.Context) error {
 				err := s.client.AbortMultipartUpload(ctx, s.config.Bucket, key, upload.UploadID)
-				if minio.ToErrorResponse(err).Code == minio.NoSuchUpload {
+				if code := minio.ToErrorResponse(err).Code; code == minio.NoSuchUpload || code == minio.AccessDenied {
 					return nil
 				}
 				return err
@@ -276,20 +313,19 @@ func (s *s3) Abort(ctx context.Context, key string) error {
 	return err
 }
 
-// uploads lists the unfinished multipart uploads. Some stores lack this request, and policies that
-// were written for Kafka may not allow it. Then the result is empty, so that deletions still succeed.
+// uploads lists the unfinished multipart uploads. Some stores lack this request or restrict its
+// prefixes, and policies may not allow it. Whatever error the store responds with, the result is
+// what was listed so far, so that deletions still succeed.
 func (s *s3) uploads(ctx context.Context, prefix string) (all []minio.ObjectMultipartInfo, err error) {
 	for page := (minio.ListMultipartUploadsResult{IsTruncated: true}); page.IsTruncated && err == nil; {
 		err = s.call(ctx, 0, func(ctx context.Context) (err error) {
 			key, upload := page.NextKeyMarker, page.NextUploadIDMarker
 			page, err = s.client.ListMultipartUploads(ctx, s.config.Bucket, prefix, key, upload, "", 1000)
-			if code := minio.ToErrorResponse(err).Code; code == minio.AccessDenied || code == minio.NotImplemented {
-				return nil
+			if _, unreachable := errors.AsType[*url.Error](err); unreachable || ctx.Err() != nil {
+				return cmp.Or(err, ctx.Err())
 			}
-			if page.IsTruncated && page.NextKeyMarker == key && page.NextUploadIDMarker == upload {
-				return errors.New("the store's listing of multipart uploads does not advance")
-			}
-			return err
+			page.IsTruncated = page.IsTruncated && err == nil && (page.NextKeyMarker != key || page.NextUploadIDMarker != upload)
+			return nil
 		})
 		all = append(all, page.Uploads...)
 	}

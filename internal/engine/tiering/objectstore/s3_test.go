@@ -148,3 +148,17 @@ func TestCertificatesAreCheckedUnlessTurnedOff(t *testing.T) {
 	_, err = open(t, mock.URL, S3Config{SkipCertificateCheck: true}).Size(t.Context(), "a")
 	assert.ErrorIs(t, err, ErrNotFound)
 }
+
+// The URLs are only signed; no request is sent.
+func TestRequestsGoToTheEndpointOfANewRegion(t *testing.T) {
+	keys := Credentials{Keys: func() (Keys, error) { return Keys{ID: "id", Secret: "secret"}, nil }}
+	for _, region := range []string{"us-east-1", "eu-north-1", "xx-new-1"} {
+		s, err := NewS3(S3Config{Bucket: "logs", Region: region, Credentials: keys})
+		require.NoError(t, err)
+		u, err := s.(*s3).client.PresignedGetObject(t.Context(), "logs", "key", time.Minute, nil)
+		require.NoError(t, err)
+		assert.Equal(t, "logs.s3."+region+".amazonaws.com", u.Host)
+	}
+	_, err := NewS3(S3Config{Bucket: "my.logs", Region: "xx-new-1", Credentials: keys})
+	assert.ErrorContains(t, err, "without dots")
+}

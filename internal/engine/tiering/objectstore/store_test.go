@@ -159,3 +159,21 @@ func TestRemovingEmptyDirectoriesDoesNotFailConcurrentPuts(t *testing.T) {
 	}
 	group.Wait()
 }
+
+func TestADirectoryTakesTheLongestTopicName(t *testing.T) {
+	s := Directory(t.TempDir())
+	prefix := "prod-" + strings.Repeat("t", 249) + "-AAAAAAAAAAAAAAAAAAAAAQ/0/"
+	put(t, s, prefix+"a", []byte("abc"))
+	got, err := get(t.Context(), s, prefix+"a", 0, Whole)
+	require.NoError(t, err)
+	assert.Equal(t, "abc", string(got))
+	size, err := s.Size(t.Context(), prefix+"a")
+	require.NoError(t, err)
+	var listed []Object
+	require.NoError(t, s.List(t.Context(), prefix, func(o Object) { listed = append(listed, o) }))
+	assert.Equal(t, []Object{{Key: prefix + "a", Size: size}}, listed)
+	require.NoError(t, s.Delete(t.Context(), prefix+"a"))
+	left, err := os.ReadDir(string(s))
+	require.NoError(t, err)
+	assert.Empty(t, left)
+}

@@ -143,9 +143,7 @@ func (r *Reader) loadIndexLocked(s *segment, a *attempt, now time.Time, load fun
 		return a.status(now)
 	}
 	err := r.submitLocked(&r.indexes, func() {
-		ctx, cancel := context.WithTimeout(r.ctx, downloadTimeout)
-		defer cancel()
-		store, err := load(ctx)
+		store, err := load(r.ctx)
 		r.mu.Lock()
 		*a = attempt{err: err, failedAt: r.cfg.Now()}
 		if err == nil {

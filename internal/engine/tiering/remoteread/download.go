@@ -1,7 +1,6 @@
 package remoteread
 
 import (
-	"context"
 	"slices"
 	"time"
 )
@@ -23,12 +22,11 @@ func (r *Reader) startLocked(run []*block, window int, now time.Time) {
 	r.spawnLocked(func() { r.download(run, whole, ends) })
 }
 
-// download gets consecutive blocks with one request, and wakes the readers after each.
+// download gets consecutive blocks with one request, and wakes the readers after each. It has no
+// time limit: the store ends a request that makes no progress, by its configured timeouts.
 func (r *Reader) download(run []*block, whole extent, ends []int64) {
 	s, began := run[0].segment, r.cfg.Now()
-	ctx, cancel := context.WithTimeout(r.ctx, downloadTimeout)
-	defer cancel()
-	in, err := r.open(ctx, s.Segment, whole)
+	in, err := r.open(r.ctx, s.Segment, whole)
 	if err == nil {
 		for complete := true; complete && len(run) > 0; run, ends = run[1:], ends[1:] {
 			var data []byte

@@ -98,7 +98,6 @@ type Config struct {
 }
 
 const (
-	downloadTimeout = 30 * time.Second
 	lookupTimeout   = 20 * time.Second // includes the time in the queue; clients give up after 30 s
 	followerTimeout = 10 * time.Minute // a follower's start may have to read whole segments
 	maxQueued       = 16384            // tasks of one kind

@@ -2,6 +2,7 @@ package remotesegment
 
 import (
 	"cmp"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,7 +16,9 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/config"
 	"barnabas/internal/engine/tiering/objectstore"
+	"barnabas/ssl"
 	"barnabas/textfile"
 )
 
@@ -94,7 +97,7 @@ func ParseConfig(properties map[string]string, prefix string) (*Config, error) {
 	for _, name := range slices.Sorted(maps.Keys(p.unread)) {
 		ofOtherBackEnd := c.Directory != "" && strings.HasPrefix(name, "storage.")
 		if sensitiveKey.MatchString(name) && !harmlessKey.MatchString(name) && !ofOtherBackEnd {
-			p.refuse(name, "this key is not supported, and ignoring it could affect security or the names of objects")
+			p.refuse(name, "this key is not supported, and ignoring it could affect security or the names of objects; %s", p.remedy(name))
 		}
 		c.Ignored = append(c.Ignored, prefix+name)
 	}
@@ -109,8 +112,21 @@ func ParseConfig(properties map[string]string, prefix string) (*Config, error) {
 var (
 	sensitiveKey = regexp.MustCompile(`(?i)crypt|prefix|proxy|credential|endpoint|\b(key|aws|sse|kms|acl|ssl|tls)\b`)
 	harmlessKey  = regexp.MustCompile(`^(fetch\.|iceberg\.|structure\.provider\.|storage\.(gcs|azure)\.|` +
-		`storage\.aws\.checksum\.check\.enabled$|encryption\.key\.(pair\.id|pairs|pairs\..*\.(public|private)\.key\.file)$)`)
+		`(storage\.)?aws\.checksum\.check\.enabled$|encryption\.key\.(pair\.id|pairs|pairs\..*\.(public|private)\.key\.file)$)`)
 )
+
+// sections matches what people add to or leave out of the name of a key.
+var sections = regexp.MustCompile(`^(storage\.)?(s3\.|aws\.)?`)
+
+// remedy says what to do with a key that is not supported.
+func (p *parser) remedy(name string) string {
+	for _, known := range p.known {
+		if sections.ReplaceAllString(known, "") == sections.ReplaceAllString(name, "") {
+			return fmt.Sprintf("Aiven's plug-in ignores it, so remove it to keep using that plug-in's objects, or rename it to %s%s", p.prefix, known)
+		}
+	}
+	return "remove it, or correct its name (docs/tiered-storage.md#the-store)"
+}
 
 // BufferBytes estimates the memory that one upload and one download need for their buffers.
 func (c *Config) BufferBytes() (upload, download int64) {
@@ -175,29 +191,57 @@ func (p *parser) s3() objectstore.S3Config {
 		SkipCertificateCheck: !p.boolean("storage.aws.certificate.check.enabled", true),
 		Credentials:          p.credentials(),
 	}
-	if c.StorageClass != "" && !slices.Contains(storageClasses, c.StorageClass) {
+	if c.StorageClass == "EXPRESS_ONEZONE" {
+		p.refuse("storage.s3.storage.class", "directory buckets are not supported, since they lack Content-MD5; use a general purpose bucket")
+	} else if c.StorageClass != "" && !slices.Contains(storageClasses, c.StorageClass) {
 		p.refuse("storage.s3.storage.class", "%q is not one of the classes that can be read without a restore: %s",
 			c.StorageClass, strings.Join(storageClasses, ", "))
 	}
 	if name := "storage.s3.path.style.access.enabled"; p.unread[name] != "" {
 		c.PathStyle = new(p.boolean(name, false))
 	}
-	// An empty endpoint, as from an unset variable, must not send the records to Amazon.
-	if _, set := p.unread["storage.s3.endpoint.url"]; set {
-		u, err := url.Parse(p.text("storage.s3.endpoint.url"))
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil ||
-			strings.Trim(u.Path, "/")+u.RawQuery+u.Fragment != "" {
-			p.refuse("storage.s3.endpoint.url", "it must be http://HOST[:PORT] or https://HOST[:PORT], without a user or a path")
-		} else {
-			c.Endpoint = &url.URL{Scheme: u.Scheme, Host: u.Host}
+	c.Endpoint = p.endpoint()
+	if c.Endpoint == nil || c.Endpoint.Scheme == "https" {
+		var err error
+		if c.Trusted, err = javaTrustAnchors(); p.err == nil {
+			p.err = err
 		}
 	}
 	return c
 }
 
+// endpoint returns the endpoint of the config or else of the environment, or nil for Amazon's.
+func (p *parser) endpoint() *url.URL {
+	const name = "storage.s3.endpoint.url"
+	variable, text := objectstore.EndpointVariable("S3")
+	subject := "it is not set, so $" + variable
+	// An empty endpoint, as from an unset variable, must not send the records to Amazon.
+	if p.has(name) {
+		subject, text = "it", p.text(name)
+	} else if text == "" {
+		return nil
+	}
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil ||
+		strings.Trim(u.Path, "/")+u.RawQuery+u.Fragment != "" {
+		p.refuse(name, "%s must be http://HOST[:PORT] or https://HOST[:PORT], without a user or a path", subject)
+		return nil
+	}
+	return &url.URL{Scheme: u.Scheme, Host: u.Host}
+}
+
+// javaTrustAnchors returns the certificates with which the plug-in would verify the store.
+func javaTrustAnchors() ([]*x509.Certificate, error) {
+	java, err := config.ReadJava(config.ServerJavaOptions())
+	if err != nil {
+		return nil, err
+	}
+	return ssl.Runtime{System: java.System}.TrustAnchors()
+}
+
 var storageClasses = []string{
 	"STANDARD", "REDUCED_REDUNDANCY", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR", "OUTPOSTS", "SNOW",
-	"EXPRESS_ONEZONE", "FSX_OPENZFS",
+	"FSX_OPENZFS",
 }
 
 const providerPackage = "software.amazon.awssdk.auth.credentials."
@@ -264,6 +308,7 @@ func readCredentials(path string) (objectstore.Keys, error) {
 type parser struct {
 	prefix string
 	unread map[string]string
+	known  []string // the keys that were looked for
 	err    error
 }
 
@@ -276,8 +321,15 @@ func (p *parser) check(name string, err error) {
 func (p *parser) refuse(name, format string, args ...any) { p.check(name, fmt.Errorf(format, args...)) }
 
 func (p *parser) text(name string) string {
+	p.known = append(p.known, name)
 	defer delete(p.unread, name)
 	return p.unread[name]
+}
+
+func (p *parser) has(name string) bool {
+	p.known = append(p.known, name)
+	_, set := p.unread[name]
+	return set
 }
 
 func (p *parser) required(name string) string {
@@ -299,7 +351,7 @@ func (p *parser) list(name string) (items []string) {
 }
 
 func (p *parser) boolean(name string, otherwise bool) bool {
-	if _, set := p.unread[name]; !set {
+	if !p.has(name) {
 		return otherwise
 	}
 	value := strings.ToLower(p.text(name))
@@ -311,7 +363,7 @@ func (p *parser) boolean(name string, otherwise bool) bool {
 
 // number returns 0 for a key that is not set.
 func (p *parser) number(name string, least, most int64) int64 {
-	if _, set := p.unread[name]; !set {
+	if !p.has(name) {
 		return 0
 	}
 	text := p.text(name)

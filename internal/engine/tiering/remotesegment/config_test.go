@@ -35,6 +35,7 @@ func TestOneKeySelectsTheBackEnd(t *testing.T) {
 
 func TestKeysWithoutEffectAreReported(t *testing.T) {
 	ignored := []string{
+		"aws.checksum.check.enabled",
 		"fetch.chunk.cache.class", "metrics.num.samples", "storage.aws.checksum.check.enabled", "storage.s3.legacy.md5.plugin.enabled",
 	}
 	properties := map[string]string{"storage.s3.bucket.name": "logs"}
@@ -79,6 +80,11 @@ func TestBadConfigsAreRefusedByName(t *testing.T) {
 		{bucket, "storage.s3.sse.kms.key.id=hunter2", "not supported"},
 		{bucket, "storage.proxy.host=127.0.0.1", "not supported"},
 		{bucket, "storage.s3.endpoint=http://127.0.0.1:1", "not supported"},
+		{bucket, "storage.key.prefix=prod/", "or rename it to key.prefix"},
+		{bucket, "s3.endpoint.url=http://127.0.0.1:1", "or rename it to storage.s3.endpoint.url"},
+		{bucket, "storage.s3.acl=private", "remove it"},
+		{bucket, "storage.s3.storage.class=EXPRESS_ONEZONE", "use a general purpose bucket"},
+		{bucket, "storage.s3.bucket.name=logs--use1-az4--x-s3", "directory buckets"},
 		{bucket, "storage.s3.bucket.name=", "required"},
 		{bucket, "storage.s3.bucket.name=s3://logs", "Bucket name"},
 		{bucket, "storage.s3.endpoint.url=127.0.0.1:9000", "http://HOST"},
@@ -113,4 +119,24 @@ func TestACredentialsFileMayUseEitherFormOfTheNames(t *testing.T) {
 	_, err = readCredentials(path)
 	require.ErrorContains(t, err, "in quotes")
 	assert.NotContains(t, err.Error(), "hunter2")
+}
+
+func TestTheEndpointComesFromTheEnvironmentUnlessItIsConfigured(t *testing.T) {
+	properties := map[string]string{"storage.s3.bucket.name": "logs", "storage.s3.region": "eu-north-1"}
+	store := func() string {
+		c, err := ParseConfig(properties, "")
+		if err != nil {
+			return err.Error()
+		}
+		return New(c).String()
+	}
+	t.Setenv("AWS_ENDPOINT_URL", "127.0.0.1:1")
+	assert.Contains(t, store(), "$AWS_ENDPOINT_URL must be http://HOST")
+	t.Setenv("AWS_ENDPOINT_URL_S3", "http://127.0.0.1:2/")
+	assert.Equal(t, "bucket logs at http://127.0.0.1:2", store())
+	t.Setenv("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "true")
+	assert.Equal(t, "bucket logs at https://s3.eu-north-1.amazonaws.com", store())
+	t.Setenv("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "")
+	properties["storage.s3.endpoint.url"] = "http://127.0.0.1:3"
+	assert.Equal(t, "bucket logs at http://127.0.0.1:3", store())
 }

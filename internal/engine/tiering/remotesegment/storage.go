@@ -209,10 +209,11 @@ func parseName(p Partition, name string) (Segment, bool) {
 	return segment, segment.path() == p.path()+name
 }
 
-// Probe checks with one read that the store responds and accepts the credentials.
+// Probe checks with one read that the store responds and accepts the credentials. Without
+// s3:ListBucket, the read of a missing object is denied; wrong credentials get another error.
 func (s *Storage) Probe(ctx context.Context) error {
 	l := location{s.config.prefix, "probe"}
-	if _, err := s.readAll(ctx, l, 0, 1); !errors.Is(err, ErrNotFound) {
+	if _, err := s.readAll(ctx, l, 0, 1); !errors.Is(err, ErrNotFound) && !errors.Is(err, ErrDenied) {
 		return s.failed("reading", l, err)
 	}
 	return nil
