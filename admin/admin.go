@@ -37,6 +37,9 @@ type Config struct {
 	// defaults if defaults is true, otherwise the per-broker configs. stored is the content of the
 	// znode, or nil if that is missing or malformed. InForce is nil in a command-line tool.
 	InForce func(defaults bool, stored map[string]string) map[string]string
+	// RemoteSegments counts a topic's remote segments that are not yet deleted. It is nil in a
+	// command-line tool.
+	RemoteSegments func(ctx context.Context, topic string) (int, error)
 	// Intn picks the random start of a replica assignment, in [0, n). The default is math/rand.
 	Intn func(n int) int
 	Log  *logrus.Entry

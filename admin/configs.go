@@ -226,7 +226,7 @@ func (a *Admin) alterResourceConfig(ctx context.Context, r Resource, change func
 		if err := withResourceInError(r, a.checkTopicConfigs(configs, added)); err != nil {
 			return err
 		}
-		if err := checkTieringChange(name, stored, configs); err != nil {
+		if err := a.checkTieringChange(ctx, name, stored, configs); err != nil {
 			return err
 		}
 	} else if err := a.validateBrokerConfigs(r, configs, stored); err != nil {

@@ -54,7 +54,7 @@ func (a *Admin) checkMetadataIsUnused(ctx context.Context) error {
 		if failed != nil {
 			return failed
 		}
-		if isTiered(configs) {
+		if isTiered(configs) || topicref.AsksToDeleteRemote(topics[i], configs) && a.checkRemoteIsDeleted(ctx, topics[i]) != nil {
 			users = append(users, topics[i])
 		}
 	}

@@ -60,8 +60,8 @@ func (t configTable) CheckTopicTogether(configs map[string]string) error {
 		return newError(kerr.InvalidConfig, "conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", low, high)
 	}
 	on := func(name string) bool { return strings.EqualFold(text(name), "true") }
-	if on("remote.log.delete.on.disable") || on("remote.log.copy.disable") {
-		return newError(kerr.InvalidConfig, "It is invalid to set `remote.log.delete.on.disable` or `remote.log.copy.disable` under Zookeeper's mode.")
+	if (on(deleteOnDisable) || on(copyDisable)) && !t.static.Tiering() {
+		return newError(kerr.InvalidConfig, invalidInZooKeeperMode)
 	}
 	if on("remote.storage.enable") {
 		return checkTiered(t.static.Tiering(), text)

@@ -24,7 +24,7 @@ func TestTheRulesOfTieredTopics(t *testing.T) {
 		{"local.retention.ms", "1001", "Invalid value 1001 for configuration local.retention.ms: Value must not be more than retention.ms property value: 1000"},
 		{"local.retention.ms", "-1", "Value must not be -1 as retention.ms value is set as 1000."},
 		{"cleanup.policy", "delete,compact", "unsupported for the compacted topics"},
-		{"remote.log.copy.disable", "true", "under Zookeeper's mode"},
+		{"remote.log.copy.disable", "true", ""},
 	} {
 		err := NewConfigTable(v).CheckTopicTogether(map[string]string{"remote.storage.enable": "true", c[0]: c[1]})
 		if c[2] == "" {
@@ -84,4 +84,23 @@ func TestInternalTopicsKeepTheirRecords(t *testing.T) {
 	_, err := zk.One(ctx, zkstate.Delete(zkstate.TopicPath("orders"), zkstate.AnyVersion))
 	require.NoError(t, err)
 	assert.NoError(t, a.DeleteTopics(ctx, []string{metadata})[0].Err)
+}
+
+func TestTieringIsTurnedOffOnlyOnRequestAndWithBrokersThatCan(t *testing.T) {
+	const off, deleting = "remote.storage.enable=false", "remote.log.delete.on.disable=true"
+	a, zk, alter := tieredAdmin(t)
+	require.NoError(t, firstError(a.CreateTopics(t.Context(), []TopicSpec{topicWithReplicas("orders", 1, 2)}, false)))
+	require.NoError(t, alter("orders", "remote.storage.enable=true", "local.retention.ms=5"))
+	assert.ErrorContains(t, alter("orders", off, deleting), "brokers [1] would not apply them")
+	registration, err := zk.One(t.Context(), zkstate.Exists(zkstate.BrokerIDPath(1)))
+	require.NoError(t, err)
+	require.NoError(t, zk.DeclareTieringOff(t.Context(), 1, registration.Stat.Czxid))
+	assert.ErrorContains(t, alter("orders", deleting), "brokers [2] are down")
+	require.NoError(t, zk.DeclareTieringOff(t.Context(), 2, 1))
+
+	assert.ErrorContains(t, alter("orders", "remote.log.copy.disable=true"), "the `local.retention.ms` and `retention.ms` must be")
+	assert.NoError(t, alter("orders", "remote.log.copy.disable=true", "local.retention.ms"))
+	assert.ErrorContains(t, alter("orders", off), "without deleting remote data")
+	assert.ErrorContains(t, alter("orders", "remote.storage.enable", deleting), "without deleting remote data")
+	assert.NoError(t, alter("orders", off, deleting))
 }

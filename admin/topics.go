@@ -136,7 +136,7 @@ func (a *Admin) validateTopic(ctx context.Context, spec TopicSpec, assignment ma
 		return err
 	}
 	configs, _ := configMap(spec.Configs)
-	return checkTieringChange(spec.Name, nil, configs)
+	return a.checkTieringChange(ctx, spec.Name, nil, configs)
 }
 
 func (a *Admin) refuseCollision(ctx context.Context, name string) error {

@@ -67,6 +67,7 @@ func (b *Broker) newAdmin() *admin.Admin {
 		Passwords:                b.configs.Passwords(),
 		Judge:                    b.validateConfigs,
 		InForce:                  b.configs.InEffect,
+		RemoteSegments:           func(ctx context.Context, topic string) (int, error) { return b.tiered.RemoteSegments(ctx, topic) },
 		Log:                      logging.Part(b.log, "admin"),
 	}, b.zk)
 }

@@ -34,6 +34,8 @@ func (d doctor) fullDiskRemedy(f *Finding) {
 	switch {
 	case size == 0:
 		f.Advice += ". Retention does not shorten a compacted topic, and its compaction waits for free space"
+	case topic.Tiered() && copyDisabled(topic):
+		f.Advice += ". Topic " + topic.Name + " uploads nothing, since it has remote.log.copy.disable=true"
 	case topic.Tiered():
 		f.Advice += ". The command keeps less of topic " + topic.Name + " on the brokers, once its uploads succeed"
 		f.Commands = []string{d.alterTopic(topic.Name, "--config", fmt.Sprint("local.retention.bytes=", size/2))}

@@ -162,6 +162,10 @@ var tieringAdvice = map[string]string{
 	"upload_lag_not_reported": "watch RemoteCopyLagBytes on Kafka's brokers",
 }
 
+func copyDisabled(t cluster.Topic) bool {
+	return strings.EqualFold(strings.TrimSpace(t.Settings["remote.log.copy.disable"]), "true")
+}
+
 // tieringRisks reports tiered storage that works, but not as it was probably meant to.
 func (d doctor) tieringRisks() []Finding {
 	stray := Finding{Rule: "remote_objects_unreferenced", Severity: Warning,
@@ -200,7 +204,7 @@ func (d doctor) tieringRisks() []Finding {
 		Summary: "tiered topics without a local retention: brokers keep every segment that they upload, so no disk space is saved",
 		Advice:  "set local.retention.ms or local.retention.bytes"}
 	for _, t := range d.s.Topics {
-		if t.Tiered() && numericTopicConfig(t, "local.retention.ms") < 0 && numericTopicConfig(t, "local.retention.bytes") < 0 {
+		if t.Tiered() && !copyDisabled(t) && numericTopicConfig(t, "local.retention.ms") < 0 && numericTopicConfig(t, "local.retention.bytes") < 0 {
 			allLocal.Subjects = append(allLocal.Subjects, t.Name)
 		}
 	}

@@ -173,7 +173,10 @@ func (op *deleteCall) awaitDeletion(results []admin.DeleteResult) {
 func (op *deleteCall) setError(name string, err error) {
 	for i := range op.resp.Topics {
 		if row := &op.resp.Topics[i]; row.ErrorCode == 0 && *row.Topic == name {
-			row.ErrorCode, _ = errorCodeAndMessage(err)
+			code, message := errorCodeAndMessage(err)
+			if row.ErrorCode = code; code == kerr.PolicyViolation.Code {
+				row.ErrorMessage = message // Kafka has no such refusal, and the code alone does not explain it.
+			}
 		}
 	}
 }

@@ -51,6 +51,8 @@ type Config struct {
 	LocalRetentionMs    int64 // local.retention.ms of a tiered log; -2: RetentionMs
 	LocalRetentionBytes int64 // local.retention.bytes of a tiered log; -2: RetentionBytes
 
+	CopyDisabled bool // remote.log.copy.disable; read only by other packages
+
 	// These say what becomes of the remote offsets of a log that is no longer tiered. With neither,
 	// they count as lost after a restart.
 	RemoteIgnored bool // they are not served, and the log start offset stays

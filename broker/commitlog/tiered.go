@@ -45,7 +45,9 @@ func (l *Log) LocalStartOffset() int64 {
 // errNotLocal is the error for a read between the log start offset and the first local segment.
 func (lt *localTier) errNotLocal(offset, local int64) error {
 	code := kerr.OffsetMovedToTieredStorage
-	if !lt.l.Config().Tiered {
+	if c := lt.l.Config(); c.RemoteDropped {
+		code = kerr.ReplicaNotAvailable // until DropRemote has moved the offset that clients reset to
+	} else if !c.Tiered {
 		code = kerr.OffsetOutOfRange // tiering was turned off, so the remote records are not served
 	}
 	return fmt.Errorf("%w: requested offset %d of %s, but the local log starts at %d", code, offset, lt.l.tp, local)

@@ -40,6 +40,8 @@ type scenario struct {
 	// skips leaves out a fault that is not permitted, where otherwise it waits. It keeps the meaning
 	// of the seeds that were chosen that way: older saved seeds, and those that detect planted bugs.
 	skips bool
+
+	untiers bool // tiered topics stop their uploads, turn tiering off, and turn it on again
 }
 
 // groupKinds says which consumer groups a run has. If it is nil, the seed decides.
@@ -58,6 +60,8 @@ var scenarios = map[string]scenario{
 	"H60-damage": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, crash, copyDisk, loseFiles},
 		adminOps: []func(*Sim){createTopic, flipLeader, electByAPI, deleteRecords}, tiered: true, prepare: func(s *Sim) { s.losesFiles = true }},
 	"H60": {late: true, tiered: true},
+	"H60-off": {late: true, tiered: true, untiers: true, groups: &groupKinds{},
+		adminOps: []func(*Sim){createTopic, createTopic, flipLeader, electByAPI, reassignByAPI}},
 	"older-zookeeper": {kinds: []faultKind{crash, powerCut, breakConnection, pause}, restores: true, groups: &groupKinds{},
 		adminOps: []func(*Sim){createTopic, deleteTopic, flipLeader, reassignByAPI}, prepare: func(s *Sim) { s.faults.every = 2 * time.Second }},
 	"lost-files": {kinds: []faultKind{crash, deposeController}, adminOps: []func(*Sim){createTopic, flipLeader, electByAPI}, groups: &groupKinds{},

@@ -79,6 +79,7 @@ type Tally struct {
 	Damaged, PowerCuts, DiskErrors, Reopened, ClockJumps, Leads, Committed, Acked, Read           int
 	Restores, RefusedZooKeeper                                                                    int
 	LowOnSpace, ResignedFull                                                                      int
+	UntieredDeletions                                                                             int
 	Uploads, RemoteDeletions, Orphans, RemoteStarts, Downloads                                    int
 	Cleanings, Interrupted, Expired, KeysCompared                                                 int
 	ReadErrors, StoppedDamaged, EndedAtLimit, DamagedTwice, DamagedInReassignment                 int

@@ -247,6 +247,7 @@ func (t *Tally) add(o Tally) {
 	t.Read += o.Read
 	t.Uploads += o.Uploads
 	t.RemoteDeletions += o.RemoteDeletions
+	t.UntieredDeletions += o.UntieredDeletions
 	t.Orphans += o.Orphans
 	t.RemoteStarts += o.RemoteStarts
 	t.Downloads += o.Downloads

@@ -58,6 +58,9 @@ func newTiering(b *broker) *tiering {
 	})
 	t.reader.SetMaxWait(0)
 	t.repeat(2*tierInterval, func() bool { return true }, t.sweepDeletedTopics)
+	if n.s.only.untiers {
+		t.repeat(tierInterval, func() bool { return true }, t.emptyUntiered)
+	}
 	return t
 }
 

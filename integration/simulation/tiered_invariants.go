@@ -106,11 +106,13 @@ func (k *tierTask) checkRetention(l tier.Log, start, now int64) {
 		batches := k.remote.batches(k.log, at, l.End)
 		if batches == nil {
 			for _, local := range l.Sealed {
-				if local.End > at {
+				if local.End > max(at, start) {
 					left += local.Size
+				} else if local.End > at {
+					newest = max(newest, local.MaxTimestamp)
 				}
 			}
-			k.s.check(at >= start, "I22: node %d deletes offset %d of %s, which remote storage does not have", k.b.n.id, at, k.remote.id)
+			k.s.check(at >= start || l.CopyDisabled, "I22: node %d deletes offset %d of %s, which remote storage does not have", k.b.n.id, at, k.remote.id)
 			break
 		}
 		for len(batches) > 0 {
@@ -209,6 +211,10 @@ func (t *tiers) leftOver(p *remotePartition) error {
 	if log == nil {
 		return fmt.Errorf("%s has no leader", p.id)
 	}
+	c := log.Config()
+	if c.RemoteDropped && !p.isEmpty() {
+		return fmt.Errorf("I22: %s is no longer tiered, and has %d objects or live segments", p.id, len(p.objects))
+	}
 	// The segments of a history that an unclean election has abandoned stay until they expire.
 	abandoned := func(o *object) bool {
 		last := o.batches[len(o.batches)-1]
@@ -220,7 +226,8 @@ func (t *tiers) leftOver(p *remotePartition) error {
 		state, end := p.states[o.id], o.batches[len(o.batches)-1].next
 		// An earlier leader's unfinished upload stays until finished segments cover it. Replicas roll at
 		// different offsets, so this leader may still have its last records in the active segment.
-		if state == tier.CopyStarted && end > max(facts.Active.Base, facts.Start) && t.partition(partitionOf(log)).batches(log, end-1, end) == nil {
+		waits := end > max(facts.Active.Base, facts.Start) || c.CopyDisabled && end > facts.Start
+		if state == tier.CopyStarted && waits && t.partition(partitionOf(log)).batches(log, end-1, end) == nil {
 			continue
 		}
 		if state > tier.CopyFinished || (state == tier.CopyStarted || end <= log.StartOffset()) && !abandoned(o) {
@@ -228,7 +235,7 @@ func (t *tiers) leftOver(p *remotePartition) error {
 		}
 	}
 	for _, sealed := range facts.Sealed {
-		if t.partition(partitionOf(log)).batches(log, sealed.Next-1, sealed.Next) == nil {
+		if c.Tiered && !c.CopyDisabled && t.partition(partitionOf(log)).batches(log, sealed.Next-1, sealed.Next) == nil {
 			return fmt.Errorf("I22: the segment of %s at offset %d is not uploaded: %s", p.id, sealed.Base, logOffsets{log})
 		}
 	}

@@ -23,6 +23,7 @@ type tiers struct {
 	byID            map[tier.Partition]*remotePartition
 
 	plain, durable commitlog.Config // the configs of tiered topics; see func durable
+	turnedOff      bool             // the plain topics have been untiered at some time
 	lateEnabled    bool             // lateTopic has become tiered
 }
 
@@ -100,6 +101,9 @@ func (s *Sim) drawTiers(seed uint64) {
 	}
 	s.faults.kinds = append(slices.Clone(s.faults.kinds), remoteOutage)
 	s.w.schedule(w.between(0, faultPhase), func() { s.runUnlessDropped(t.enableTiering) })
+	if s.only.untiers {
+		t.planTurningOff(w)
+	}
 }
 
 // electUncleanly allows unclean elections, and chooses the faults that lead to them. The run has no
@@ -217,6 +221,7 @@ func (t *tiers) appendRecord(p *remotePartition, r tier.Record) {
 	switch {
 	case before == tier.CopyStarted && seg.State == tier.CopyFinished:
 		t.s.Done.Uploads++
+		t.allowDrop(p)
 	case before < tier.DeleteStarted && seg.State == tier.DeleteStarted:
 		t.s.Done.RemoteDeletions++
 		t.reinspect(p)

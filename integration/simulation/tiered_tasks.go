@@ -41,6 +41,10 @@ type tierTask struct {
 func (t *tiering) reconcile() {
 	for _, replica := range t.b.replicas.All() {
 		log := replica.Log()
+		if log != nil && log.Config().RemoteDropped {
+			_ = log.DropRemote()
+			delete(t.tasks, log)
+		}
 		if log == nil || !log.Config().Tiered || log.TopicID().IsZero() || t.tasks[log] != nil && t.tasks[log].current() {
 			continue
 		}
@@ -65,7 +69,7 @@ func (t *tiering) reconcile() {
 
 func (k *tierTask) current() bool {
 	status, tp := k.replica.Status(), k.log.TP()
-	return status.IsLeader == k.leader && status.LeaderEpoch == k.epoch && k.replica.Log() == k.log && k.tasks[k.log] == k &&
+	return status.IsLeader == k.leader && status.LeaderEpoch == k.epoch && k.replica.Log() == k.log && k.tasks[k.log] == k && k.log.Config().Tiered &&
 		k.b.replicas.Partition(tp.Topic, tp.Partition) == k.replica
 }
 
@@ -76,7 +80,7 @@ func (k *tierTask) facts() (commitlog.TierFacts, tier.Log, error) {
 	}
 	f, c := k.log.TierFacts(), k.log.Config()
 	l := tier.Log{History: historyOf(k.log), LocalStart: f.LocalStart, ActiveBytes: f.Active.Size, Stable: f.LastStable,
-		LeaderEpoch: k.epoch, RetentionMs: c.RetentionMs, RetentionBytes: c.RetentionBytes}
+		LeaderEpoch: k.epoch, RetentionMs: c.RetentionMs, RetentionBytes: c.RetentionBytes, CopyDisabled: c.CopyDisabled}
 	for _, s := range f.Sealed {
 		l.Sealed = append(l.Sealed, tier.Local{Start: s.Base, End: s.Next, Size: s.Size, MaxTimestamp: s.MaxTimestamp})
 	}

@@ -56,12 +56,17 @@ func logConfig(broker *config.Values, name string, topic map[string]string) comm
 		UncleanElection:        boolean("unclean.leader.election.enable"),
 		MinInsync:              int32(long("min.insync.replicas")),
 		Tiered:                 boolean("remote.storage.enable"),
+		CopyDisabled:           boolean("remote.log.copy.disable"),
+		RemoteDropped:          topicref.AsksToDeleteRemote(name, topic),
 		LeaderThrottle:         get("leader.replication.throttled.replicas"),
 		FollowerThrottle:       get("follower.replication.throttled.replicas"),
 	}
 	for _, policy := range config.SplitList(get("cleanup.policy")) {
 		c.CleanupDelete = c.CleanupDelete || policy == "delete"
 		c.CleanupCompact = c.CleanupCompact || policy == "compact"
+	}
+	if c.CopyDisabled {
+		c.LocalRetentionMs, c.LocalRetentionBytes = -2, -2 // the total retention, as in Kafka
 	}
 	protectInternal(&c, broker, name)
 	// Remote segments are never compacted, so the local ones must not be either.

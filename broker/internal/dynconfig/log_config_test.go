@@ -124,3 +124,10 @@ func TestNoConfigTakesRecordsFromAnInternalTopic(t *testing.T) {
 		assert.Equal(t, want, logConfig(v, metadata, map[string]string{"retention.ms": override}).RetentionMs)
 	}
 }
+
+func TestOnlyBothConfigsDropTheRemoteOffsets(t *testing.T) {
+	for _, c := range [][2]string{{"false", "true"}, {"true", "true"}, {"", "true"}, {"no", "true"}, {"false", ""}} {
+		got := logConfig(values(t, nil), "t", map[string]string{"remote.storage.enable": c[0], "remote.log.delete.on.disable": c[1]})
+		assert.Equal(t, c == [2]string{"false", "true"}, got.RemoteDropped, c)
+	}
+}

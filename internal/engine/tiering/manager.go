@@ -39,7 +39,10 @@ type Config struct {
 	Read, Write Request
 	// LookupTopic returns a topic as ZooKeeper has it now.
 	LookupTopic func(ctx context.Context, name string) (Topic, error)
-	CreateTopic func(ctx context.Context) error // creates the metadata topic, unless it exists
+	// AsksToDelete tells whether a partition's topic, as ZooKeeper has it now, has configs that ask
+	// for the deletion of its remote segments.
+	AsksToDelete func(ctx context.Context, p tier.Partition) (bool, error)
+	CreateTopic  func(ctx context.Context) error // creates the metadata topic, unless it exists
 
 	Copiers, Deleters             int
 	Interval, Backoff, MaxBackoff time.Duration
@@ -98,6 +101,7 @@ func (m *Manager) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { m.sweepDeletedTopics(ctx) })
+	running.Go(func() { m.emptyUntiered(ctx) })
 	running.Go(func() {
 		for ok := true; ok; ok = sleep(ctx, max(m.cfg.Interval, time.Second), nil) {
 			m.probe(ctx, probeTimeout)

@@ -47,7 +47,7 @@ func (t *task) observe() {
 	r.known, r.coverage, r.segments, r.took = err == nil, c, segments, time.Since(began)
 	sealedAt, blocked := map[int64]time.Time{}, ""
 	for _, s := range l.Sealed {
-		if s.End <= c.Copied {
+		if s.End <= c.Copied || l.CopyDisabled {
 			continue
 		}
 		if len(sealedAt) == 0 && t.leader && s.End > l.Stable && s.End <= t.log.HighWatermark() {
@@ -96,7 +96,8 @@ func (m *Manager) Status(scope extension.Scope) *extension.Tiering {
 		c := r.coverage
 		replica := extension.TieredReplica{Topic: t.id.Topic, Partition: t.id.Index, Leader: t.leader, Start: t.log.StartOffset(),
 			LocalStart: t.log.LocalStartOffset(), Known: r.known, RemoteEnd: c.End, RemoteBytes: c.Bytes, RemoteSegments: c.Segments,
-			LagBytes: c.LagBytes, LagSegments: c.LagSegments, Blocked: extension.Clip(r.blocked)}
+			LagBytes: c.LagBytes, LagSegments: c.LagSegments, Blocked: extension.Clip(r.blocked),
+			CopyDisabled: t.log.Config().CopyDisabled}
 		if r.known && len(r.sealedAt) > 0 {
 			replica.LagMs = time.Since(slices.MinFunc(slices.Collect(maps.Values(r.sealedAt)), time.Time.Compare)).Milliseconds()
 		}

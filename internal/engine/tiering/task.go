@@ -81,7 +81,8 @@ func (m *Manager) startTask(ctx context.Context, running *sync.WaitGroup, replic
 // current tells whether the replica still has the log and the role that the task was started for.
 func (t *task) current() bool {
 	status := t.replica.Status()
-	return status.IsLeader == t.leader && status.LeaderEpoch == t.epoch && t.replica.Log() == t.log && partitionOf(t.log) == t.id
+	return status.IsLeader == t.leader && status.LeaderEpoch == t.epoch && t.replica.Log() == t.log && partitionOf(t.log) == t.id &&
+		t.log.Config().Tiered
 }
 
 func (t *task) update(change func()) {
@@ -94,7 +95,7 @@ func (t *task) update(change func()) {
 func (t *task) facts() (commitlog.TierFacts, tier.Log) {
 	f, c := t.log.TierFacts(), t.log.Config()
 	l := tier.Log{History: tier.History{Start: f.Start, End: f.End, Epochs: epochsOf(f.Epochs)}, LocalStart: f.LocalStart,
-		ActiveBytes: f.Active.Size, Stable: f.LastStable, LeaderEpoch: t.epoch, RetentionMs: -1, RetentionBytes: -1}
+		ActiveBytes: f.Active.Size, Stable: f.LastStable, LeaderEpoch: t.epoch, RetentionMs: -1, RetentionBytes: -1, CopyDisabled: c.CopyDisabled}
 	if c.CleanupDelete {
 		l.RetentionMs, l.RetentionBytes = c.RetentionMs, c.RetentionBytes
 	}

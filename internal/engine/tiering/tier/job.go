@@ -37,6 +37,16 @@ func Deletion(s Segment) Job {
 	return Job{s, []Step{RecordDeleteStarted, DeleteObjects, RecordDeleteFinished}}
 }
 
+// DeleteAll returns the jobs that delete every segment, for a topic that is no longer tiered. The
+// shell then reads the topic's config before each job, and stops unless it asks for the deletion. So
+// each segment is older than such a request.
+func (s *Segments) DeleteAll() (jobs []Job) {
+	for segment := range s.All() {
+		jobs = append(jobs, Deletion(segment))
+	}
+	return jobs
+}
+
 // Record returns the record that a step writes, if it writes one.
 func (j Job) Record(step Step, p Partition, broker int32, now int64) (Record, bool) {
 	r := Record{UpdateSegment, p, j.Segment}

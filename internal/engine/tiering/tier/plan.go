@@ -23,6 +23,7 @@ type Log struct {
 	LeaderEpoch    int32
 	RetentionMs    int64 // retention.ms; negative for unlimited
 	RetentionBytes int64 // retention.bytes; negative for unlimited
+	CopyDisabled   bool  // remote.log.copy.disable
 }
 
 // Coverage tells how much of a log is in remote storage.
@@ -65,7 +66,7 @@ func (s *Segments) Coverage(l Log) Coverage {
 		c.Bound = c.MissingFrom
 	}
 	for _, local := range l.Sealed {
-		if local.End > c.Copied {
+		if local.End > c.Copied && !l.CopyDisabled {
 			c.LagSegments, c.LagBytes = c.LagSegments+1, c.LagBytes+local.Size
 		}
 	}
@@ -76,7 +77,7 @@ func (s *Segments) Coverage(l Log) Coverage {
 func (s *Segments) NextUpload(l Log) (Segment, bool) {
 	copied := s.coveredUntil(l.History, max(l.Start, l.LocalStart), l.End)
 	i := slices.IndexFunc(l.Sealed, func(local Local) bool { return local.End > copied })
-	if i < 0 || l.Sealed[i].End > l.Stable {
+	if i < 0 || l.Sealed[i].End > l.Stable || l.CopyDisabled {
 		return Segment{}, false
 	}
 	local := l.Sealed[i]
@@ -110,6 +111,26 @@ func (s *Segments) NextStart(l Log, now int64) int64 {
 			break
 		}
 		start, excess = p.Until, excess-p.Bytes()
+	}
+	if l.CopyDisabled && start >= l.LocalStart {
+		return l.expireLocal(start, excess, now)
+	}
+	return start
+}
+
+// expireLocal continues NextStart over local segments, which will get no remote copy. excess is by
+// how much the records from start on exceed retention.bytes.
+func (l Log) expireLocal(start, excess, now int64) int64 {
+	for _, local := range l.Sealed {
+		if local.End <= start {
+			continue
+		}
+		size := share(local.Size, local.End-start, max(1, local.End-local.Start))
+		tooBig := l.RetentionBytes >= 0 && excess > 0 && excess >= size
+		if local.End > l.Stable || !tooBig && !l.expired(Segment{MaxTimestamp: local.MaxTimestamp}, now) {
+			break
+		}
+		start, excess = local.End, excess-size
 	}
 	return start
 }
@@ -189,6 +210,7 @@ func (s *Segments) Cleanup(l Log, now int64, own func(ID) (running, givenUp bool
 			// An upload of another history may be that of a newer leader, which is about to rely on it.
 			running, givenUp := own(e.ID)
 			covered := (p.Whole() || now-e.Time > staleUploadMs) && s.coveredUntil(l.History, p.From, p.Until) >= p.Until
+			givenUp = givenUp || l.CopyDisabled && now-e.Time > staleUploadMs // No later upload will cover it.
 			remove = !running && (givenUp || covered || e.End <= l.Start || !retained && p.From == p.Until && l.expired(e.Segment, now))
 		case CopyFinished:
 			remove = remove || !retained && p.From == p.Until && l.expired(e.Segment, now)

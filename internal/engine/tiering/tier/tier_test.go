@@ -290,3 +290,20 @@ func TestWrongLeaderEpochsAreCorrectedFromRemoteSegments(t *testing.T) {
 	got, _ = s.CorrectedEpochs(l, 20)
 	assert.Empty(t, got)
 }
+
+func TestWithoutUploadsRetentionContinuesOverLocalSegments(t *testing.T) {
+	s, l := finished(segment(1, 0, 10, first), segment(2, 10, 25, first)), logOf(0, 20, 55, first, 30, 40, 50)
+	l.CopyDisabled = true
+	_, uploads := s.NextUpload(l)
+	require.False(t, uploads)
+	require.Zero(t, s.Coverage(l).LagBytes)
+	for limit, want := range map[int64]int64{-1: 0, 451: 0, 450: 10, 300: 25, 250: 30, 150: 40, 0: 50} {
+		l.RetentionBytes = limit
+		require.Equal(t, want, s.NextStart(l, 0), limit)
+	}
+	l.RetentionBytes, l.RetentionMs = -1, 100
+	require.EqualValues(t, 40, s.NextStart(l, 145))
+	require.Zero(t, (&Segments{}).NextStart(l, 145), "offsets whose metadata is missing are not skipped")
+	l.CopyDisabled = false
+	require.EqualValues(t, 25, s.NextStart(l, 145))
+}

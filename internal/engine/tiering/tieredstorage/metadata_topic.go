@@ -9,6 +9,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/config"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/engine/tiering"
 	"barnabas/internal/engine/tiering/tier"
 	"barnabas/zkstate"
@@ -35,6 +36,22 @@ func lookupTopic(ctx context.Context, zk *zkstate.Client, name string) (tiering.
 		err = fmt.Errorf("the znode of topic %s has no partitions", name)
 	}
 	return tiering.Topic{ID: tier.ID(t.ID), Partitions: int32(len(t.Partitions)), Created: node.Stat.Ctime}, err
+}
+
+// asksToDelete reads a topic's id before and after its configs, which may otherwise be those of
+// another topic with its name.
+func asksToDelete(ctx context.Context, zk *zkstate.Client, p tier.Partition) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	if t, err := lookupTopic(ctx, zk, p.Topic); err != nil || t.ID != p.TopicID {
+		return false, err
+	}
+	overrides, _, err := zk.EntityConfig(ctx, zkstate.TopicEntity, p.Topic)
+	if err != nil || !topicref.AsksToDeleteRemote(p.Topic, overrides) {
+		return false, err
+	}
+	t, err := lookupTopic(ctx, zk, p.Topic)
+	return err == nil && t.ID == p.TopicID, err
 }
 
 // TopicDefaults describes a topic that is about to be created.

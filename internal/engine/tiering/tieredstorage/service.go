@@ -19,6 +19,7 @@ import (
 	"barnabas/internal/engine/tiering"
 	"barnabas/internal/engine/tiering/remoteread"
 	"barnabas/internal/engine/tiering/remotesegment"
+	"barnabas/internal/engine/tiering/tier"
 	"barnabas/internal/extension"
 	"barnabas/zkstate"
 )
@@ -100,6 +101,7 @@ func (t *Service) Connect(c Cluster) partition.Remote {
 		Read:           t.reads.Request,
 		Write:          t.writes.Request,
 		LookupTopic:    func(ctx context.Context, name string) (tiering.Topic, error) { return lookupTopic(ctx, c.ZK, name) },
+		AsksToDelete:   func(ctx context.Context, p tier.Partition) (bool, error) { return asksToDelete(ctx, c.ZK, p) },
 		CreateTopic:    c.CreateTopic,
 		Copiers:        t.budget.copiers,
 		Deleters:       tieringWorkers(v, "remote.log.manager.expiration.thread.pool.size"),
@@ -122,6 +124,27 @@ func (t *Service) Start(ctx context.Context) {
 	if t != nil {
 		t.running.Go(func() { t.manager.Run(ctx) })
 	}
+}
+
+// Registered tells the other brokers that this one can turn off tiered storage for a topic. After a
+// failure they refuse that until its next registration, which is no reason to stop serving.
+func (t *Service) Registered(ctx context.Context, zk *zkstate.Client, broker int32, brokerEpoch int64) {
+	if t == nil {
+		return
+	}
+	if err := zk.DeclareTieringOff(ctx, broker, brokerEpoch); err != nil && ctx.Err() == nil {
+		t.log.WithError(err).Warn("Could not write to ZooKeeper; tiered storage cannot be turned off for a topic until this broker registers again")
+	}
+}
+
+// RemoteSegments counts the segments of a topic whose deletion has not finished.
+func (t *Service) RemoteSegments(ctx context.Context, topic string) (int, error) {
+	if t == nil {
+		return 0, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	return t.manager.RemoteSegments(ctx, topic)
 }
 
 // ReplicasChanged makes the tasks follow the replicas' roles and configs.

@@ -36,7 +36,9 @@ func configWarnings(name, was, value string, factor int) []string {
 	case name == "cleanup.policy" && gains("delete"):
 		text = "Records beyond the retention are deleted, also a key's latest."
 	case name == "remote.storage.enable" && strings.EqualFold(value, "true") && !strings.EqualFold(was, "true"):
-		text = "Closed segments are uploaded to the remote store. Tiered storage cannot be turned off again for this topic."
+		text = "Closed segments are uploaded to the remote store. Turning it off again deletes the records that are only there."
+	case name == "remote.storage.enable" && !strings.EqualFold(value, "true") && strings.EqualFold(was, "true"):
+		text = "This needs remote.log.delete.on.disable=true, and deletes the records that are only in the remote store. That cannot be undone."
 	case name == "max.message.bytes" && lowered:
 		text = "Producers' batches above " + cluster.ByteCount(n) + " are refused."
 	case name == "unclean.leader.election.enable" && strings.EqualFold(value, "true"):
