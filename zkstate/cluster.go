@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 )
 
 // Cluster-wide znodes: the cluster id and the broker id sequence.
@@ -31,8 +32,22 @@ func EncodeClusterID(id string) []byte {
 
 // DecodeClusterID reads the data of ClusterIDPath.
 func DecodeClusterID(data []byte) (string, error) {
+	if _, recovering := DecodeRecoveringClusterID(data); recovering {
+		return "", errors.New("'barnabas recover zookeeper' has not finished writing the znodes; run it again")
+	}
 	o := parseObject("cluster id", data)
 	return o.str("id"), o.malformedError()
+}
+
+const recoveringPrefix = "barnabas recover has not finished; run it again for cluster "
+
+// EncodeRecoveringClusterID returns the data of ClusterIDPath while the tree is being rebuilt. It is
+// not JSON, so that Kafka does not start either.
+func EncodeRecoveringClusterID(id string) []byte { return []byte(recoveringPrefix + id) }
+
+// DecodeRecoveringClusterID reads what EncodeRecoveringClusterID returns.
+func DecodeRecoveringClusterID(data []byte) (id string, ok bool) {
+	return strings.CutPrefix(string(data), recoveringPrefix)
 }
 
 // JoinCluster creates the missing directories that every broker expects, and returns the cluster

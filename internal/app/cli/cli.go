@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/internal/app/node"
+	"barnabas/internal/app/remoterecovery"
 	"barnabas/internal/app/watchdog"
 	"barnabas/tools/native"
 )
@@ -22,7 +23,7 @@ func newApp(version string) *cli.App {
 	for _, c := range own {
 		checkUsage(c)
 	}
-	migrateCommands := []*cli.Command{native.MigrateCommand(node.Check)}
+	withEngine := []*cli.Command{native.MigrateCommand(node.Check), native.RecoverCommand(remoterecovery.Tiering{})}
 	return &cli.App{
 		Name:                   "barnabas",
 		Usage:                  "a Kafka broker in ZooKeeper mode, and its tools",
@@ -31,7 +32,7 @@ func newApp(version string) *cli.App {
 		Flags:                  []cli.Flag{cli.HelpFlag}, // the library adds it only where there is no command named help
 		UseShortOptionHandling: true,
 		Commands: slices.Concat(own, []*cli.Command{watchdogCommand(), native.CompleteCommand()},
-			native.Commands(), migrateCommands, kafkaCommands()),
+			native.Commands(), withEngine, kafkaCommands()),
 		Action:         rootAction,
 		OnUsageError:   native.Refuse,
 		ExitErrHandler: func(*cli.Context, error) {}, // errors are printed once, in Run

@@ -4,6 +4,7 @@ package tieredstorage
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -58,6 +59,18 @@ func remoteStorageConfig(v *config.Values) (*remotesegment.Config, error) {
 		properties[name], _ = v.Lookup(name)
 	}
 	return remotesegment.ParseConfig(properties, v.String("remote.log.storage.manager.impl.prefix"))
+}
+
+// OpenStore returns the store of a broker's config, for a command. It sends no request.
+func OpenStore(v *config.Values) (*remotesegment.Storage, error) {
+	if !v.Tiering() {
+		return nil, errors.New("the config does not have remote.log.storage.system.enable=true")
+	}
+	c, err := remoteStorageConfig(v)
+	if err != nil {
+		return nil, err
+	}
+	return remotesegment.New(c), nil
 }
 
 // Open prepares the object store. A store that is down does not fail the startup.

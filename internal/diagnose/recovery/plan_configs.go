@@ -1,0 +1,81 @@
+package recovery
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"barnabas/zkstate"
+)
+
+// Override is a topic config that a plan sets.
+type Override struct {
+	Name     string  `json:"name"`
+	Value    string  `json:"value"`
+	Previous *string `json:"previous"` // null if ZooKeeper had none
+	// Temporary is set if it only keeps records until the operator has checked the topic's configs.
+	Temporary bool `json:"temporary"`
+}
+
+// planConfigs sets the configs without which a topic could lose records. Those of a backup count as
+// unknown too, since retention may have been raised after it was taken.
+func (p *planner) planConfigs(t Topic, e evidence) []Override {
+	at := zkstate.EntityPath(zkstate.TopicEntity, t.Name)
+	stored, err := zkstate.DecodeEntityConfig(p.tree[at].Data)
+	known := t.InZooKeeper == Present && p.exists(at) && err == nil
+	if !known {
+		stored = nil
+	}
+	configs, overrides := zkstate.EntityConfig{}, []Override{}
+	maps.Copy(configs, stored)
+	set := func(name, value string, temporary bool) {
+		o := Override{Name: name, Value: value, Temporary: temporary}
+		if previous, found := stored[name]; found {
+			o.Previous = &previous
+		}
+		if configs[name] != value {
+			configs[name], overrides = value, append(overrides, o)
+		}
+	}
+
+	internal, isInternal := p.reports[0].Configs.InternalTopics[t.Name]
+	tiered := len(e.remote) > 0 || slices.ContainsFunc(e.logs, func(l brokerLog) bool { return l.Tiered })
+	compacted := slices.ContainsFunc(e.logs, func(l brokerLog) bool { return l.Compacted })
+	switch {
+	case isInternal && !known:
+		for _, name := range sortedKeys(internal.Configs) {
+			set(name, internal.Configs[name], false)
+		}
+	case isInternal:
+	case tiered:
+		// Without it, a broker would move the log start offset past the remote records.
+		if !strings.EqualFold(configs["remote.storage.enable"], "true") {
+			set("remote.storage.enable", "true", false)
+			set("cleanup.policy", "delete", false)
+		}
+	case !known && compacted:
+		set("cleanup.policy", "compact", false)
+	case !known:
+		set("cleanup.policy", "delete", true)
+	}
+	if !known || !p.KeepConfigs {
+		// Otherwise the first broker to start would lead with whatever it has.
+		set("unclean.leader.election.enable", "false", !isInternal)
+		if !isInternal {
+			set("retention.ms", "-1", true)
+			set("retention.bytes", "-1", true)
+			policy, overridden := configs["cleanup.policy"]
+			if strings.Contains(policy, "compact") || !overridden && (compacted || p.reports[0].Configs.Compacts) {
+				never := strconv.FormatInt(math.MaxInt64, 10)
+				set("min.compaction.lag.ms", never, true)
+				set("max.compaction.lag.ms", never, true)
+			}
+		}
+	}
+	if len(overrides) > 0 {
+		p.put(at, configs.Encode())
+	}
+	return overrides
+}

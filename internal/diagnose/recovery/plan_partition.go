@@ -1,0 +1,178 @@
+package recovery
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"barnabas/broker/commitlog"
+	"barnabas/zkstate"
+)
+
+// Partition is the plan for one partition. The first member of the ISR to start becomes its leader.
+type Partition struct {
+	Partition   int32   `json:"partition"`
+	Replicas    []int32 `json:"replicas"`
+	ISR         []int32 `json:"isr"`
+	LeaderEpoch int32   `json:"leader_epoch"`
+	EndOffset   int64   `json:"end_offset"`
+}
+
+// epochMargin is added to the highest leader epoch that was found. An epoch without records can leave
+// no trace on a disk, yet running clients have seen it, and they ignore metadata with a lower one.
+const epochMargin = 10_000
+
+func (l brokerLog) lastEpoch() int32 {
+	if len(l.Epochs) == 0 {
+		return -1
+	}
+	return l.Epochs[len(l.Epochs)-1].Epoch
+}
+
+func (l brokerLog) epochAt(offset int64) (epoch int32, known bool) {
+	for _, e := range l.Epochs {
+		if e.Start <= offset {
+			epoch, known = e.Epoch, true
+		}
+	}
+	return epoch, known
+}
+
+// hasCommittedOf reports whether l has the records that the other log has and knows as committed.
+func (l brokerLog) hasCommittedOf(other brokerLog) bool {
+	committed := max(other.Start, min(other.HighWatermark, other.End))
+	ours, oursKnown := l.epochAt(committed - 1)
+	theirs, theirsKnown := other.epochAt(committed - 1)
+	return l.End >= committed && (!oursKnown || !theirsKnown || ours == theirs)
+}
+
+func compareLogs(a, b brokerLog) int {
+	rank := func(bad bool) int {
+		if bad {
+			return 0
+		}
+		return 1
+	}
+	return cmp.Or(cmp.Compare(rank(a.Offline), rank(b.Offline)), cmp.Compare(a.lastEpoch(), b.lastEpoch()), cmp.Compare(a.End, b.End),
+		cmp.Compare(rank(a.Damaged), rank(b.Damaged)))
+}
+
+// mostComplete returns the log with the highest last epoch, and of those the longest. As in the
+// controller's comparison, a log that lacks another's committed records loses: a leader commits
+// records of earlier epochs without writing in its own. If every log lacks some, safe is false.
+func mostComplete(logs []brokerLog) (best brokerLog, safe bool) {
+	if len(logs) == 0 {
+		return best, false
+	}
+	complete := slices.DeleteFunc(slices.Clone(logs), func(l brokerLog) bool {
+		return slices.ContainsFunc(logs, func(other brokerLog) bool { return !l.hasCommittedOf(other) })
+	})
+	if len(complete) == 0 {
+		return slices.MaxFunc(logs, compareLogs), false
+	}
+	return slices.MaxFunc(complete, compareLogs), true
+}
+
+// planPartition chooses the replicas and the ISR. Only logs that equal the most complete one are in
+// the ISR, so the order in which the brokers start does not matter.
+func (p *planner) planPartition(topic string, index int32, logs []brokerLog, before zkstate.ReplicaAssignment, factor, shift int) Partition {
+	part := Partition{Partition: index, Replicas: p.chooseReplicas(logs, before, factor, shift+int(index))}
+	if len(logs) == 0 {
+		// A replica on a lost broker is the only one that can still have records, so the partition waits.
+		part.ISR = slices.DeleteFunc(slices.Clone(part.Replicas), func(id int32) bool { return p.reported[id] })
+		if len(part.ISR) == 0 {
+			part.ISR = part.Replicas
+		} else {
+			p.note("%s-%d has no log in a report. It is offline until %s starts.", topic, index, brokerList(part.ISR))
+		}
+		return part
+	}
+	best, safe := mostComplete(logs)
+	if leader, given := p.Leaders[commitlog.TopicPartition{Topic: topic, Partition: index}]; given {
+		if i := slices.IndexFunc(logs, func(l brokerLog) bool { return l.broker == leader }); i >= 0 {
+			best = logs[i]
+		} else {
+			p.refuse("--leader names broker %d for %s-%d, but it has no log of that partition", leader, topic, index)
+		}
+	} else if !safe {
+		var found []string
+		for _, l := range logs {
+			found = append(found, fmt.Sprintf("broker %d ends at offset %d in leader epoch %d", l.broker, l.End, l.lastEpoch()))
+		}
+		p.refuse("the logs of %s-%d have different committed records, as after an unclean election: %s. Choose one with --leader %[1]s-%[2]d=BROKER",
+			topic, index, strings.Join(found, ", "))
+	}
+	part.EndOffset = best.End
+	for _, id := range part.Replicas {
+		if slices.ContainsFunc(logs, func(l brokerLog) bool { return l.broker == id && compareLogs(l, best) == 0 }) {
+			part.ISR = append(part.ISR, id)
+		}
+	}
+	var committed int64
+	for _, l := range logs {
+		committed = max(committed, l.HighWatermark)
+		if l.Offline {
+			p.note("The log of %s-%d on broker %d cannot be loaded, and was not compared.", topic, index, l.broker)
+		}
+	}
+	if committed > best.End {
+		p.note("%s-%d ends at offset %d, but offsets below %d were committed. Those records are lost.", topic, index, best.End, committed)
+	}
+	return part
+}
+
+// chooseReplicas keeps ZooKeeper's assignment if it covers all logs. Otherwise the partition has been
+// reassigned or is unknown, and its replicas are the brokers that have a log or may have one.
+func (p *planner) chooseReplicas(logs []brokerLog, before zkstate.ReplicaAssignment, factor, shift int) []int32 {
+	var holders []int32
+	for i := range logs {
+		holders = append(holders, logs[(i+shift)%len(logs)].broker)
+	}
+	added := slices.DeleteFunc(slices.Clone(holders), func(id int32) bool { return slices.Contains(before.Replicas, id) })
+	switch {
+	case len(logs) == 0 && len(before.Replicas) == 0:
+		for i := range factor {
+			added = append(added, p.reports[(i+shift)%len(p.reports)].Broker)
+		}
+		return added
+	case len(logs) == 0 || len(added) == 0 && !before.Reassigning():
+		return before.Replicas
+	}
+	kept := slices.DeleteFunc(slices.Clone(before.Replicas), func(id int32) bool { return p.reported[id] && !slices.Contains(holders, id) })
+	return append(kept, added...)
+}
+
+// nextLeaderEpoch returns an epoch above those of the logs and of the remote segments.
+func (p *planner) nextLeaderEpoch(topic string, index int32, logs []brokerLog, used int32) int32 {
+	for _, l := range logs {
+		used = max(used, l.HighestEpoch)
+	}
+	if topic == transactionsTopic { // its leader epochs are the coordinator epochs in transaction markers
+		for _, r := range p.reports {
+			used = max(used, r.CoordinatorEpoch)
+		}
+	}
+	if used > math.MaxInt32-2*epochMargin {
+		p.refuse("%s-%d has leader epoch %d, which is too high to continue from; check its logs with 'barnabas log verify'", topic, index, used)
+		return used
+	}
+	return used + epochMargin
+}
+
+// putState writes a state without a leader, as the controller does when all brokers have stopped.
+func (p *planner) putState(topic string, part *Partition) {
+	at := zkstate.PartitionStatePath(topic, part.Partition)
+	if stored, err := zkstate.DecodePartitionState(p.tree[at].Data); err == nil {
+		if stored.LeaderEpoch >= part.LeaderEpoch && stored.Leader < 0 && slices.Equal(stored.ISR, part.ISR) {
+			part.LeaderEpoch = stored.LeaderEpoch
+			return
+		}
+		// After an earlier recovery, an idle partition's epoch is far above those in its logs.
+		if stored.LeaderEpoch > part.LeaderEpoch-epochMargin && stored.LeaderEpoch <= math.MaxInt32-2*epochMargin {
+			part.LeaderEpoch = stored.LeaderEpoch + epochMargin
+		}
+	}
+	p.put(at, zkstate.PartitionState{ControllerEpoch: p.ControllerEpoch, Leader: -1, LeaderEpoch: part.LeaderEpoch, ISR: part.ISR}.Encode())
+}

@@ -1,0 +1,226 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/sirupsen/logrus"
+
+	"barnabas/broker/commitlog"
+	"barnabas/broker/vfs"
+	"barnabas/config"
+	"barnabas/tools/logdir"
+)
+
+const (
+	offsetsTopic        = "__consumer_offsets"
+	transactionsTopic   = "__transaction_state"
+	remoteMetadataTopic = "__remote_log_metadata"
+
+	// reportedEpochs is how many leader epochs a report has for each log. Logs diverge near their ends.
+	reportedEpochs = 32
+)
+
+// Progress is told how much of a step is done. It may be called concurrently.
+type Progress func(step string, done, total int)
+
+// Scan reads the log directories of the stopped broker that v configures, and changes nothing. The
+// log engine recovers them on a file system that keeps writes in memory, so the report has the offsets
+// that the broker will have.
+func Scan(ctx context.Context, v *config.Values, tiering Tiering, progress Progress) (Report, error) {
+	r := Report{ScannedMs: time.Now().UnixMilli(), ProducerID: -1, CoordinatorEpoch: -1, Configs: brokerConfigs(v)}
+	var err error
+	if r.Broker, r.ClusterID, err = StoppedBroker(v); err != nil {
+		return r, err
+	}
+	files := logFiles{tiered: map[string]bool{}, compacted: map[string]bool{}, highWatermarks: map[string]int64{}}
+	for _, dir := range v.LogDirs() {
+		if err := files.read(dir); err != nil {
+			return r, err
+		}
+	}
+	var loaded atomic.Int64
+	quiet := logrus.New()
+	quiet.SetOutput(io.Discard)
+	engine, err := commitlog.OpenDriven(commitlog.ManagerConfig{
+		Dirs: v.LogDirs(), FS: vfs.NewScratch(vfs.OS, time.Now), Default: commitlog.DefaultConfig(), Now: time.Now, Log: logrus.NewEntry(quiet),
+		ProducerIDExpiration: math.MaxInt64, RecoveryThreadsPerDir: int(v.Int("num.recovery.threads.per.data.dir")),
+		TopicConfig: func(topic string) commitlog.Config {
+			progress("Loading logs", min(int(loaded.Add(1)), files.logs), files.logs)
+			c := commitlog.DefaultConfig()
+			c.Tiered = files.tiered[topic]
+			c.CleanupCompact = !c.Tiered && (files.compacted[topic] || topic == offsetsTopic || topic == transactionsTopic)
+			return c
+		},
+	}, time.Now())
+	if err != nil {
+		return r, err
+	}
+	defer engine.Close()
+	for _, d := range engine.Dirs() {
+		if d.Err != nil {
+			return r, fmt.Errorf("log directory %s cannot be read: %w; if its disk is lost, replace it with an empty directory", d.Path, d.Err)
+		}
+	}
+	for _, d := range engine.DirsAtStart() {
+		r.Generation = max(r.Generation, d.State.Generation)
+	}
+	logs := engine.All()
+	slices.SortFunc(logs, func(a, b *commitlog.Log) int { return a.TP().Compare(b.TP()) })
+	for _, l := range logs {
+		replica, err := files.describe(l, tiering)
+		if err = errors.Join(err, ctx.Err()); err != nil {
+			return r, fmt.Errorf("%s: %w", l.Dir(), err)
+		}
+		r.Replicas = append(r.Replicas, replica)
+		if replica.Offline {
+			continue
+		}
+		for _, p := range l.ProducerStates() {
+			r.ProducerID, r.CoordinatorEpoch = max(r.ProducerID, p.ProducerID), max(r.CoordinatorEpoch, p.CoordinatorEpoch)
+		}
+	}
+	r.Strays = files.strays
+	_, _, err = StoppedBroker(v) // it may have been started meanwhile
+	return r, err
+}
+
+// StoppedBroker returns the ids of the broker that v configures. It fails if the broker is running,
+// or if its log directories are missing or do not belong together.
+func StoppedBroker(v *config.Values) (broker int32, clusterID string, _ error) {
+	broker = int32(v.Int("broker.id"))
+	for _, dir := range v.LogDirs() {
+		if _, err := os.Stat(dir); err != nil {
+			return 0, "", fmt.Errorf("log directory: %w; mount it, or create it empty if its disk is lost", err)
+		}
+		running, errLock := logdir.InUse(dir)
+		meta, _, err := commitlog.ReadMeta(vfs.OS, dir)
+		switch {
+		case errLock != nil || err != nil:
+			return 0, "", errors.Join(errLock, err)
+		case running:
+			return 0, "", fmt.Errorf("a broker is running on %s; stop it first", dir)
+		case meta.Version != 0:
+			return 0, "", fmt.Errorf("%s belongs to a broker in KRaft mode", dir)
+		case meta.HasBrokerID && broker >= 0 && meta.BrokerID != broker:
+			return 0, "", fmt.Errorf("%s belongs to broker %d (its meta.properties), not to broker %d", dir, meta.BrokerID, broker)
+		case meta.ClusterID != "" && clusterID != "" && meta.ClusterID != clusterID:
+			return 0, "", fmt.Errorf("%s belongs to cluster %s, and another log directory to cluster %s", dir, meta.ClusterID, clusterID)
+		}
+		if meta.HasBrokerID {
+			broker = meta.BrokerID
+		}
+		if meta.ClusterID != "" {
+			clusterID = meta.ClusterID
+		}
+	}
+	if broker < 0 {
+		return 0, "", errors.New("neither the config nor a meta.properties has the broker id; set broker.id")
+	}
+	return broker, clusterID, nil
+}
+
+// logFiles is what the files show before the logs are loaded.
+type logFiles struct {
+	logs              int
+	tiered, compacted map[string]bool  // by topic
+	highWatermarks    map[string]int64 // by the path of the log
+	strays            []string
+}
+
+func (f *logFiles) read(dir string) error {
+	dir, errPath := filepath.Abs(dir)
+	entries, errList := os.ReadDir(dir)
+	cleaned, errCleaned := ReadCheckpoint(dir, "cleaner-offset-checkpoint")
+	committed, errCommitted := ReadCheckpoint(dir, "replication-offset-checkpoint")
+	if err := errors.Join(errPath, errList, errCleaned, errCommitted); err != nil {
+		return err
+	}
+	for _, e := range entries {
+		path := filepath.Join(dir, e.Name())
+		if tp, _, ok := commitlog.PartitionOfDir(e.Name()); ok {
+			_, err := os.Stat(filepath.Join(path, "tiered"))
+			_, compacted := cleaned[tp]
+			f.tiered[tp.Topic] = f.tiered[tp.Topic] || err == nil
+			f.compacted[tp.Topic] = f.compacted[tp.Topic] || compacted
+			f.highWatermarks[path] = committed[tp]
+			f.logs++
+		} else if strings.HasSuffix(e.Name(), "-stray") {
+			f.strays = append(f.strays, path)
+		}
+	}
+	return nil
+}
+
+func (f *logFiles) describe(l *commitlog.Log, tiering Tiering) (r Replica, err error) {
+	r = Replica{Topic: l.TP().Topic, Partition: l.TP().Partition, HighestEpoch: -1, Compacted: f.compacted[l.TP().Topic], Offline: l.Err() != nil}
+	if !l.TopicID().IsZero() {
+		r.TopicID = l.TopicID().String()
+	}
+	if err := checkPartition(r.Topic, r.TopicID, r.Partition); err != nil {
+		return r, fmt.Errorf("%w; move it out of the log directory", err)
+	}
+	// Loading drops an epoch without records, so the file is read too. The engine rebuilds a bad one.
+	if text, err := os.ReadFile(filepath.Join(l.Dir(), "leader-epoch-checkpoint")); err == nil {
+		if epochAt, err := commitlog.ParseEpochCheckpoint(text); err == nil {
+			if epoch, known := epochAt(math.MaxInt64); known {
+				r.HighestEpoch = epoch
+			}
+		}
+	}
+	if r.Offline {
+		return r, nil
+	}
+	path, err := filepath.Abs(l.Dir())
+	r.Start, r.End, r.HighWatermark = l.StartOffset(), l.EndOffset(), f.highWatermarks[path]
+	r.Tiered, r.Damaged = l.StartOffset() < l.LocalStartOffset(), len(l.Damage()) > 0
+	for _, e := range l.Epochs() {
+		r.HighestEpoch = max(r.HighestEpoch, e.Epoch)
+		if e.Start < r.End {
+			r.Epochs = append(r.Epochs, Epoch(e))
+		}
+	}
+	r.Epochs = r.Epochs[max(0, len(r.Epochs)-reportedEpochs):]
+	if err == nil && r.Topic == remoteMetadataTopic {
+		if r.Remote, err = tiering.Summarize(l); commitlog.IsDamage(err) {
+			r.Damaged, err = true, nil
+		}
+	}
+	return r, err
+}
+
+func brokerConfigs(v *config.Values) BrokerConfigs {
+	lookup := func(name string) string {
+		value, _ := v.Lookup(name)
+		return config.Trim(value)
+	}
+	policy, _ := v.TopicDefault("cleanup.policy")
+	remote, _ := v.RemoteMetadataTopic() // an invalid config stops the broker's start, not the scan
+	c := BrokerConfigs{
+		SecureZnodes: v.Bool("zookeeper.set.acl"), Authorizer: lookup("authorizer.class.name") != "", SuperUsers: lookup("super.users") != "",
+		AllowEveryone: strings.EqualFold(lookup("allow.everyone.if.no.acl.found"), "true"), Compacts: strings.Contains(policy, "compact"),
+		InternalTopics: map[string]InternalTopic{
+			offsetsTopic: {int32(v.Int("offsets.topic.num.partitions")), map[string]string{
+				"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": v.String("offsets.topic.segment.bytes")}},
+			transactionsTopic: {int32(v.Int("transaction.state.log.num.partitions")), map[string]string{
+				"cleanup.policy": "compact", "compression.type": "uncompressed", "segment.bytes": v.String("transaction.state.log.segment.bytes"),
+				"min.insync.replicas": strconv.FormatInt(v.Int("transaction.state.log.min.isr"), 10)}},
+			remoteMetadataTopic: {remote.Partitions, map[string]string{
+				"cleanup.policy": "delete", "remote.storage.enable": "false", "retention.ms": "-1", "retention.bytes": "-1"}},
+		},
+	}
+	if v.Bool("broker.id.generation.enable") {
+		c.GeneratedFrom = int32(min(v.Int("reserved.broker.max.id")+1, math.MaxInt32))
+	}
+	return c
+}
