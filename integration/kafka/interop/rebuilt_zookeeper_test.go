@@ -1,7 +1,7 @@
 package interop
 
 import (
-	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -11,58 +11,48 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/internal/zkstamp"
-	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )
 
-// ZooKeeper's data is lost, and an operator re-creates the topics over the existing logs. Leader
-// epochs then restart in the middle of a segment.
-func TestLogsAreReusedAfterZooKeepersDataIsLost(t *testing.T) {
+// ZooKeeper is lost twice: Kafka starts on what was recovered from the logs of Barnabas, and Barnabas on
+// what was recovered from those of a killed Kafka.
+func TestBothBrokersStartOnARecoveredZooKeeper(t *testing.T) {
 	t.Parallel()
-	for name, program := range map[string]cluster.Program{"barnabas": cluster.Barnabas, "kafka": cluster.Kafka("3.9.1")} {
-		t.Run(name, func(t *testing.T) {
-			c := cluster.StartMixed(t, zktest.Embedded(t).Addr(), []cluster.Program{program}, map[string]string{"zookeeper.session.timeout.ms": shortSession, "auto.create.topics.enable": "false"})
-			b := c.Brokers[0]
-			appendOne := func(create bool) int64 {
-				b.WaitReady(t)
-				opts := []kgo.Opt{kgo.SeedBrokers(b.Addr)}
-				if name == "kafka" { // it allocates the old producer ids again
-					opts = append(opts, kgo.DisableIdempotentWrite())
-				}
-				client, err := kgo.NewClient(append(opts, kgo.UnknownTopicRetries(-1))...)
-				require.NoError(t, err)
-				defer client.Close()
-				if create {
-					_, err = kadm.NewClient(client).CreateTopic(lane.Patience(t), 1, 1, nil, "kept")
-					require.NoError(t, err)
-				}
-				c.WaitWhole(t, "kept", 1, 1)
-				r, err := client.ProduceSync(lane.Patience(t), &kgo.Record{Topic: "kept"}).First()
-				require.NoError(t, err)
-				return r.Offset
-			}
-			require.EqualValues(t, 0, appendOne(true))
-			b.Stop(t)
-			zk := connect(t, c.ZooKeeper)
-			defer zk.Close()
-			_, err := zk.One(lane.Patience(t), zkstate.Set(zkstate.PartitionStatePath("kept", 0), []byte(`{"controller_epoch":1,"leader":1,"version":1,"leader_epoch":7,"isr":[1]}`), -1))
+	c := cluster.Start(t, zktest.Embedded(t).Addr(), 1, map[string]string{"auto.create.topics.enable": "false"})
+	b := c.Brokers[0]
+	var topicID kadm.TopicID
+	appendOne := func(offset int64) {
+		client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.UnknownTopicRetries(-1))
+		require.NoError(t, err)
+		defer client.Close()
+		if offset == 0 {
+			created, err := kadm.NewClient(client).CreateTopic(lane.Patience(t), 1, 1, nil, "kept")
 			require.NoError(t, err)
-			b.Start(t)
-			require.EqualValues(t, 1, appendOne(false))
-			b.Stop(t)
-
-			rebuilt := zktest.Embedded(t).Addr()
-			b.Set("zookeeper.connect", rebuilt)
-			require.NoError(t, os.Remove(filepath.Join(b.Dir, "meta.properties")))
-			require.NoError(t, os.RemoveAll(filepath.Join(b.Dir, zkstamp.File)))
-			require.NoError(t, os.Remove(filepath.Join(b.Dir, "kept-0", "partition.metadata")))
-			b.Start(t)
-			require.EqualValues(t, 2, appendOne(true))
-			b.Kill(t)
-			waitUnregistered(t, rebuilt, b.ID)
-			b.Start(t)
-			require.EqualValues(t, 3, appendOne(false), "recovery keeps what the lower epoch wrote")
-		})
+			topicID = created.ID
+		}
+		c.WaitWhole(t, "kept", 1, 1)
+		r, err := client.ProduceSync(lane.Patience(t), &kgo.Record{Topic: "kept"}).First()
+		require.NoError(t, err)
+		require.Equal(t, offset, r.Offset, "a new producer is not taken for the previous one")
+		topics, err := kadm.NewClient(client).ListTopics(lane.Patience(t), "kept")
+		require.NoError(t, err)
+		require.Equal(t, topicID, topics["kept"].ID)
+	}
+	appendOne(0)
+	for i, program := range []cluster.Program{cluster.Kafka("3.9.1"), cluster.Barnabas} {
+		b.Kill(t)
+		empty, report := zktest.Embedded(t).Addr(), filepath.Join(t.TempDir(), "report.json")
+		for _, args := range [][]string{
+			{"recover", "scan", "--config", filepath.Join(filepath.Dir(b.Dir), "server.properties"), "--save", report},
+			{"recover", "zookeeper", "--zookeeper", empty + "/kafka", "--brokers", "1", "--yes", report},
+		} {
+			out, err := exec.Command(cluster.Binary(t), args...).CombinedOutput()
+			require.NoError(t, err, "%s", out)
+		}
+		b.Set("zookeeper.connect", empty+"/kafka")
+		b.Become(program)
+		b.Start(t)
+		b.WaitReady(t)
+		appendOne(int64(i + 1))
 	}
 }

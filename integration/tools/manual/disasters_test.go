@@ -1,0 +1,391 @@
+package manual
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sirupsen/logrus"
+	"github.com/sirupsen/logrus/hooks/test"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"barnabas/integration/cluster"
+	"barnabas/integration/lane"
+	"barnabas/zkstate"
+	"barnabas/zkstate/zktest"
+)
+
+const patience = 40 * time.Second
+
+// site is a secured cluster with a tiered topic, orders, and a compacted one, prices.
+type site struct {
+	*cluster.Cluster
+	t          *testing.T
+	dir, store string
+	seeds      []string // the SASL listeners
+	admin      *kadm.Client
+	// The producers keep running through every disaster.
+	idempotent, transactional *kgo.Client
+	acknowledged              map[string][]string // values by topic
+	blocks                    []string            // of the current section, that have not run yet
+}
+
+func newSite(t *testing.T) *site {
+	s := &site{t: t, dir: t.TempDir(), store: t.TempDir(), acknowledged: map[string][]string{}}
+	const login = `org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="admin-secret";`
+	s.Cluster = cluster.Prepare(t, zktest.Embedded(t).Addr(), 3, map[string]string{
+		"security.inter.broker.protocol": "SASL_PLAINTEXT", "sasl.enabled.mechanisms": "SCRAM-SHA-512", "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512",
+		"listener.name.sasl_plaintext.scram-sha-512.sasl.jaas.config": login, "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer",
+		"super.users": "User:admin", "allow.everyone.if.no.acl.found": "true", "auto.create.topics.enable": "false",
+		"remote.log.storage.system.enable": "true", "rsm.config.storage.root": s.store, "remote.log.manager.task.interval.ms": "100",
+		"rlmm.config.remote.log.metadata.topic.num.partitions": "2", "offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2",
+		"log.retention.check.interval.ms": "100", "log.cleaner.backoff.ms": "100", "log.retention.ms": "1",
+		"default.replication.factor": "2", "offsets.topic.replication.factor": "2", "transaction.state.log.replication.factor": "2",
+		"transaction.state.log.min.isr": "1", "rlmm.config.remote.log.metadata.topic.replication.factor": "2", "zookeeper.session.timeout.ms": "18000",
+	}, func(int) map[string]string {
+		s.seeds = append(s.seeds, cluster.FreeAddr(t))
+		return map[string]string{"listeners": "PLAINTEXT://${addr},SASL_PLAINTEXT://" + s.seeds[len(s.seeds)-1]}
+	})
+	require.NoError(t, os.Symlink(cluster.Binary(t), filepath.Join(s.dir, "barnabas")))
+	for name, text := range map[string]string{
+		"admin.properties": "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=" + login, "billing.password": "billing-secret\n",
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o600))
+	}
+	s.shell(`barnabas kafka-configs --zookeeper $BARNABAS_ZOOKEEPER --alter --entity-type users --entity-name admin --add-config 'SCRAM-SHA-512=[password=admin-secret]'`)
+	for _, b := range s.Brokers {
+		b.Start(t)
+	}
+	s.WaitTogether(t)
+	s.admin = kadm.NewClient(s.client("admin"))
+	s.idempotent, s.transactional = s.client("admin"), s.client("admin", kgo.TransactionalID("till"), kgo.TransactionTimeout(patience))
+	s.shell(`barnabas kafka-topics --bootstrap-server $BARNABAS_BOOTSTRAP --command-config admin.properties --create --topic orders --replica-assignment 1:2 \
+		--config remote.storage.enable=true --config retention.ms=-1 --config local.retention.ms=1 --config segment.bytes=1024
+	barnabas user add billing <billing.password
+	barnabas acl add User:billing topic:orders group:billing --consumer`)
+	return s
+}
+
+func (s *site) client(user string, more ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(append(more, kgo.SeedBrokers(s.seeds...), kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(50*time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.FetchMaxWait(100*time.Millisecond), kgo.SASL(scram.Auth{User: user, Pass: user + "-secret"}.AsSha512Mechanism()))...)
+	require.NoError(s.t, err)
+	s.t.Cleanup(client.Close)
+	return client
+}
+
+func (s *site) shell(script string, env ...string) string {
+	s.t.Helper()
+	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "sh", "-exc", script)
+	cmd.Dir, cmd.WaitDelay = s.dir, time.Second
+	cmd.Env = append(env, "PATH="+s.dir+":"+os.Getenv("PATH"), "BARNABAS_BOOTSTRAP="+strings.Join(s.seeds, ","), "BARNABAS_ZOOKEEPER="+s.ZooKeeper,
+		"BARNABAS_COMMAND_CONFIG=admin.properties", "ADMIN_PASSWORD=admin-secret",
+		"EDITOR=sed -i s/--delete-config.retention.ms/--config=retention.ms=30d/") // the brokers' default would delete every record
+	t0 := time.Now()
+	out, err := cmd.CombinedOutput()
+	if d := time.Since(t0); d > time.Second { s.t.Log("TIMING", d, script) }
+	require.NoError(s.t, err, "%s", out[max(0, len(out)-4000):])
+	return string(out)
+}
+
+// follow runs steps, which must run all commands of a section of the page.
+func (s *site) follow(section string, steps func()) {
+	s.t.Helper()
+	s.t.Log(time.Now().Format(time.TimeOnly), section)
+	_, text, _ := strings.Cut(read(s.t, filepath.Join(root, "docs/disasters.md")), "\n## "+section+"\n")
+	text, _, _ = strings.Cut(text, "\n## ")
+	for _, block := range shellBlock.FindAllStringSubmatch(text, -1) {
+		s.blocks = append(s.blocks, block[1])
+	}
+	steps()
+	require.Empty(s.t, s.blocks, "commands that did not run")
+}
+
+// next runs the next block on the hosts of the given brokers, in that order. The test stands in for
+// systemd.
+func (s *site) next(hosts ...int) (output string) {
+	s.t.Helper()
+	block := s.blocks[0]
+	s.blocks = s.blocks[1:]
+	for _, id := range hosts {
+		b := s.Brokers[id-1]
+		script, stops := strings.CutPrefix(block, "systemctl stop barnabas\n")
+		script, starts := strings.CutPrefix(script, "systemctl start barnabas\n")
+		if stops && b.Running() {
+			b.Stop(s.t)
+		}
+		if starts {
+			b.Start(s.t)
+			b.WaitReady(s.t)
+		}
+		output += s.shell(script, "ID="+strconv.Itoa(id), "CONFIG="+filepath.Join(filepath.Dir(b.Dir), "server.properties"))
+	}
+	return output
+}
+
+func (s *site) produce(client *kgo.Client, topics ...string) (values []string) {
+	s.t.Helper()
+	for _, topic := range topics {
+		for range 3 {
+			value := fmt.Sprintf("%d-%0400d", time.Now().UnixNano(), 0)
+			require.NoError(s.t, client.ProduceSync(lane.Patience(s.t), &kgo.Record{Topic: topic, Key: []byte(value[:20]), Value: []byte(value)}).FirstErr())
+			values = append(values, value)
+		}
+	}
+	return values
+}
+
+// write uses both running producers and a new one, which must not be taken for an earlier producer.
+func (s *site) write(topics ...string) {
+	s.t.Helper()
+	fresh := s.client("admin")
+	defer fresh.Close()
+	for _, topic := range topics {
+		require.NoError(s.t, s.transactional.BeginTransaction())
+		s.acknowledged[topic] = append(s.acknowledged[topic], s.produce(s.transactional, topic)...)
+		require.NoError(s.t, s.transactional.EndTransaction(lane.Patience(s.t), kgo.TryCommit))
+		s.acknowledged[topic] = append(s.acknowledged[topic], s.produce(s.idempotent, topic)...)
+		s.acknowledged[topic] = append(s.acknowledged[topic], s.produce(fresh, topic)...)
+	}
+}
+
+func (s *site) requireRecords(user, topic string) {
+	s.t.Helper()
+	consumer := s.client(user, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	defer consumer.Close()
+	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	defer cancel()
+	var values []string
+	for want := s.acknowledged[topic]; len(values) < len(want); {
+		fetches := consumer.PollFetches(ctx)
+		require.NoError(s.t, ctx.Err(), "read %d of %d records of %s", len(values), len(want), topic)
+		for r := range fetches.RecordsAll() {
+			require.Less(s.t, len(values), len(want))
+			require.Equal(s.t, want[len(values)][:20], string(r.Value[:20]), "offset %d of %s", r.Offset, topic)
+			values = append(values, string(r.Value))
+		}
+	}
+}
+
+// check writes, and then reads every acknowledged record.
+func (s *site) check() {
+	s.t.Helper()
+	s.write("orders", "prices")
+	s.requireRecords("billing", "orders")
+	s.requireRecords("admin", "prices")
+}
+
+// awaitUploads waits until broker 1 has no local record of orders. Local retention rolls the active segment.
+func (s *site) awaitUploads() {
+	cluster.Eventually(s.t, patience, func() bool {
+		segments, _ := filepath.Glob(filepath.Join(s.Brokers[0].Dir, "orders-0", "*.log"))
+		if len(segments) != 1 {
+			return false
+		}
+		info, err := os.Stat(segments[0])
+		return err == nil && info.Size() == 0
+	})
+}
+
+func (s *site) objects() []string {
+	manifests, err := fs.Glob(os.DirFS(s.store), "orders-*/0/*.rsm-manifest")
+	require.NoError(s.t, err)
+	require.NotEmpty(s.t, manifests)
+	return manifests
+}
+
+func (s *site) createPrices() {
+	s.shell(`barnabas topic create prices --config cleanup.policy=compact --config segment.bytes=1024 --config min.cleanable.dirty.ratio=0.01`)
+}
+
+// backUp returns a ZooKeeper with the present persistent znodes.
+func (s *site) backUp() string {
+	restored := zktest.Embedded(s.t).Addr()
+	quiet, _ := test.NewNullLogger()
+	connect := func(addr string) *zkstate.Client {
+		zk, err := zkstate.Connect(zkstate.Config{Servers: addr, Log: logrus.NewEntry(quiet)})
+		require.NoError(s.t, err)
+		s.t.Cleanup(zk.Close)
+		return zk
+	}
+	from := connect(s.ZooKeeper)
+	var creates []zkstate.Op
+	for paths := []string{"/"}; len(paths) > 0; paths = paths[1:] {
+		results, err := from.Do(s.t.Context(), []zkstate.Op{zkstate.Get(paths[0]), zkstate.Children(paths[0])})
+		require.NoError(s.t, err)
+		if results[0].Err != nil || results[0].Stat.EphemeralOwner != 0 || paths[0] == "/zookeeper" {
+			continue
+		}
+		creates = append(creates, zkstate.Create(paths[0], results[0].Data))
+		for _, child := range results[1].Children {
+			paths = append(paths, filepath.Join(paths[0], child))
+		}
+	}
+	_, err := connect(restored).Multi(s.t.Context(), creates[1:])
+	require.NoError(s.t, err)
+	return restored
+}
+
+func (s *site) recoverZooKeeper(replacement string) {
+	t, ctx := s.t, lane.Patience(s.t)
+	var commits kadm.Offsets
+	commits.AddOffset("orders", 0, int64(len(s.acknowledged["orders"])), -1)
+	require.NoError(t, s.admin.CommitAllOffsets(ctx, "billing", commits))
+	before, err := s.admin.Metadata(ctx, "orders", "prices")
+	require.NoError(t, err)
+	// Broker 2 falls behind and starts first. A transaction stays open.
+	s.Brokers[1].Stop(t)
+	s.write("orders")
+	require.NoError(t, s.transactional.BeginTransaction())
+	s.acknowledged["orders"] = append(s.acknowledged["orders"], s.produce(s.transactional, "orders")...)
+	s.Brokers[0].Kill(t)
+
+	s.follow("ZooKeeper is lost or restored", func() {
+		s.next(1, 2, 3)
+		s.ZooKeeper = replacement
+		for _, b := range s.Brokers {
+			b.Set("zookeeper.connect", replacement)
+		}
+		assert.Contains(t, s.next(1), "Nothing was changed")
+		assert.Contains(t, s.shell("barnabas recover zookeeper --brokers 1,2,3 broker-*.json"), "ZooKeeper has all this already")
+		s.next(1)
+		s.next(2, 3, 1)
+		s.next(1)
+		anonymous, err := kgo.NewClient(kgo.SeedBrokers(s.Seeds()...))
+		require.NoError(t, err)
+		defer anonymous.Close()
+		_, err = kadm.NewClient(anonymous).ListTopics(ctx, "prices")
+		assert.ErrorIs(t, err, kerr.TopicAuthorizationFailed)
+		s.next(1)
+		assert.NotContains(t, s.shell("barnabas acl list"), "barnabas-recover")
+		s.next(1)
+	})
+	require.NoError(t, s.transactional.EndTransaction(ctx, kgo.TryCommit))
+	s.shell("barnabas topic alter orders --config local.retention.ms=1 --config segment.bytes=1024")
+	s.check()
+	after, err := s.admin.Metadata(ctx, "orders", "prices")
+	require.NoError(t, err)
+	assert.Equal(t, before.Cluster, after.Cluster)
+	for name, topic := range before.Topics {
+		assert.Equal(t, topic.ID, after.Topics[name].ID)
+		assert.ElementsMatch(t, topic.Partitions[0].Replicas, after.Topics[name].Partitions[0].Replicas)
+	}
+	committed, err := s.admin.FetchOffsets(ctx, "billing")
+	require.NoError(t, err)
+	assert.Equal(t, commits["orders"][0].At, committed["orders"][0].At)
+	assert.Regexp(t, `cleanup.policy\W+compact`, s.shell("barnabas topic describe prices"))
+}
+
+func TestTheDisastersPageRecoversZooKeeper(t *testing.T) {
+	lane.Long(t)
+	t.Parallel()
+	s := newSite(t)
+	s.shell("barnabas topic create prices --partitions 2 --config retention.ms=1")
+	s.write("orders")
+	backup := s.backUp()
+	// The backup lacks a topic's new id, a reassignment and later producer ids.
+	s.shell(`barnabas topic delete prices --yes
+	while barnabas zk ls /brokers/topics | grep -q prices; do sleep 0.1; done
+	echo '{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[1,2,3]}]}' >plan.json
+	barnabas reassign run plan.json --wait`)
+	s.createPrices()
+	s.check()
+	s.awaitUploads()
+	cluster.Eventually(t, patience, func() bool {
+		cleaned, _ := os.ReadFile(filepath.Join(s.Brokers[0].Dir, "cleaner-offset-checkpoint"))
+		more, _ := os.ReadFile(filepath.Join(s.Brokers[1].Dir, "cleaner-offset-checkpoint"))
+		return strings.Contains(string(cleaned)+string(more), "prices")
+	})
+	objects := s.objects()
+
+	s.recoverZooKeeper(backup)
+	s.recoverZooKeeper(zktest.Embedded(t).Addr())
+	assert.Subset(t, s.objects(), objects)
+}
+
+func TestTheDisastersPageRecoversBrokersAndObjects(t *testing.T) {
+	lane.Long(t)
+	t.Parallel()
+	s := newSite(t)
+	s.createPrices()
+	s.check()
+	s.awaitUploads()
+	objects := s.objects()
+	wipe := func(id int, pattern string) {
+		s.Brokers[id-1].ExpectDamage()
+		paths, err := filepath.Glob(filepath.Join(s.Brokers[id-1].Dir, pattern))
+		require.NoError(t, err)
+		for _, path := range paths {
+			require.NoError(t, os.RemoveAll(path))
+		}
+	}
+
+	s.follow("A disk is lost", func() {
+		s.next(2)
+		wipe(2, "*")
+		s.next(2)
+	})
+	s.follow("All brokers are down", func() {
+		for _, b := range s.Brokers {
+			b.Stop(t)
+		}
+		assert.Contains(t, s.next(1), "orders")
+		s.next(3, 2, 1)
+		s.next(1)
+	})
+	s.check()
+
+	s.follow("The remote metadata is lost", func() {
+		s.awaitUploads()
+		for _, b := range s.Brokers {
+			b.Stop(t)
+			wipe(b.ID, "__remote_log_metadata-*")
+		}
+		for _, b := range s.Brokers {
+			b.Start(t)
+		}
+		s.shell("until barnabas health | grep -q 'orders-0.*offsets'; do sleep 0.1; done")
+		assert.Regexp(t, `Recorded [1-9]`, s.next(1))
+	})
+	s.check()
+
+	s.follow("All replicas of a tiered partition are lost", func() {
+		s.awaitUploads()
+		s.next(1, 2)
+		wipe(1, "orders-0")
+		wipe(2, "orders-0")
+		assert.Contains(t, s.next(1, 2), "Attached")
+		s.next(2, 1)
+		s.next(1)
+	})
+	s.check()
+
+	s.follow("Objects are lost", func() {
+		object := filepath.Join(s.store, strings.TrimSuffix(objects[0], "rsm-manifest")+"log")
+		require.NoError(t, os.Rename(object, object+".gone"))
+		s.shell("barnabas log scrub --topic orders --repair-wait 1ms || true")
+		require.NoError(t, os.Rename(object+".gone", object))
+		s.next(1)
+	})
+	s.follow("A broker is lost", func() {
+		s.Brokers[1].Kill(t)
+		s.next(2)
+	})
+	s.check()
+	assert.Subset(t, s.objects(), objects)
+}
