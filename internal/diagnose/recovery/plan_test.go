@@ -1,0 +1,295 @@
+package recovery
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/sirupsen/logrus"
+	"github.com/sirupsen/logrus/hooks/test"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"barnabas/broker/commitlog"
+	"barnabas/zkstate"
+	"barnabas/zkstate/zktest"
+)
+
+var idA, idB = zkstate.TopicID{1}, zkstate.TopicID{2}
+
+// replica returns a log of topic t with id A. epochs are pairs of a leader epoch and its first offset.
+func replica(partition int32, end, committed int64, epochs ...int64) Replica {
+	r := Replica{Topic: "t", TopicID: idA.String(), Partition: partition, End: end, HighWatermark: committed, HighestEpoch: -1}
+	for pair := range slices.Chunk(epochs, 2) {
+		r.Epochs, r.HighestEpoch = append(r.Epochs, Epoch{int32(pair[0]), pair[1]}), int32(pair[0])
+	}
+	return r
+}
+
+// reportsOf returns the reports of brokers 1, 2 and so on.
+func reportsOf(replicas ...[]Replica) (reports []Report, c Choices) {
+	for i, list := range replicas {
+		reports = append(reports, Report{Broker: int32(i + 1), ClusterID: "c", ScannedMs: time.Now().UnixMilli(), Replicas: list})
+		c.Brokers = append(c.Brokers, int32(i+1))
+	}
+	return reports, c
+}
+
+func topicZnode(id zkstate.TopicID, partitions ...zkstate.ReplicaAssignment) []byte {
+	t := zkstate.TopicAssignment{Version: 3, ID: id, Partitions: map[int32]zkstate.ReplicaAssignment{}}
+	for i, p := range partitions {
+		t.Partitions[int32(i)] = p
+	}
+	return t.Encode()
+}
+
+func on(brokers ...int32) zkstate.ReplicaAssignment {
+	return zkstate.ReplicaAssignment{Replicas: brokers}
+}
+
+func quietly(string, int, int) {}
+
+// ensemble is a ZooKeeper with the znodes of a backup.
+type ensemble struct {
+	t  *testing.T
+	zk *zkstate.Client
+}
+
+func restore(t *testing.T, znodes map[string][]byte) ensemble {
+	quiet, _ := test.NewNullLogger()
+	zk, err := zkstate.Connect(zkstate.Config{Servers: zktest.Embedded(t).Addr(), Log: logrus.NewEntry(quiet)})
+	require.NoError(t, err)
+	t.Cleanup(zk.Close)
+	for _, path := range sortedKeys(znodes) {
+		require.NoError(t, zk.CreateRecursive(t.Context(), path, znodes[path]))
+	}
+	return ensemble{t, zk}
+}
+
+func (e ensemble) plan(reports []Report, c Choices) (*Plan, error) {
+	tree, err := ReadTree(e.t.Context(), e.zk, reports, quietly)
+	require.NoError(e.t, err)
+	return NewPlan(reports, tree, c)
+}
+
+// recover applies a plan, and checks that another run has nothing left to write.
+func (e ensemble) recover(reports []Report, c Choices) *Plan {
+	e.t.Helper()
+	p, err := e.plan(reports, c)
+	require.NoError(e.t, err)
+	require.NoError(e.t, p.Apply(e.t.Context(), e.zk, quietly))
+	again, err := e.plan(reports, c)
+	require.NoError(e.t, err)
+	require.Empty(e.t, again.ops)
+	return p
+}
+
+func (e ensemble) get(path string) zkstate.Result {
+	r, _ := e.zk.One(e.t.Context(), zkstate.Get(path))
+	return r
+}
+
+func (e ensemble) configs(topic string) zkstate.EntityConfig {
+	c, err := zkstate.DecodeEntityConfig(e.get(zkstate.EntityPath(zkstate.TopicEntity, topic)).Data)
+	require.NoError(e.t, err)
+	return c
+}
+
+func TestOnlyTheMostCompleteLogsAreInTheISR(t *testing.T) {
+	damaged, offline, expired := replica(0, 9, 9, 1, 0), replica(0, 0, 0), replica(0, 20, 20)
+	damaged.Damaged, offline.Offline, expired.Start = true, true, 20
+	for name, c := range map[string]struct {
+		logs []Replica
+		isr  []int32
+	}{
+		"the longest":                  {[]Replica{replica(0, 5, 5, 1, 0), replica(0, 9, 5, 1, 0), replica(0, 9, 0, 1, 0)}, []int32{2, 3}},
+		"a higher epoch before length": {[]Replica{replica(0, 9, 4, 1, 0), replica(0, 6, 6, 1, 0, 2, 4)}, []int32{2}},
+		"committed before an epoch":    {[]Replica{replica(0, 9, 9, 1, 0), replica(0, 6, 4, 1, 0, 2, 4)}, []int32{1}},
+		"whole before damaged":         {[]Replica{damaged, replica(0, 9, 9, 1, 0)}, []int32{2}},
+		"damaged before shorter":       {[]Replica{damaged, replica(0, 7, 7, 1, 0)}, []int32{1}},
+		"empty before unloadable":      {[]Replica{offline, replica(0, 0, 0)}, []int32{2}},
+		"expired before outdated":      {[]Replica{replica(0, 9, 9, 1, 0), expired}, []int32{2}},
+	} {
+		reports, choices := reportsOf(slices.Collect(slices.Chunk(c.logs, 1))...)
+		p, err := NewPlan(reports, Tree{}, choices)
+		require.NoError(t, err, name)
+		assert.ElementsMatch(t, c.isr, p.Topics[0].Partitions[0].ISR, name)
+		assert.Len(t, p.Topics[0].Partitions[0].Replicas, len(c.logs), name)
+	}
+}
+
+func TestAGuessIsRefusedUntilTheOperatorChooses(t *testing.T) {
+	type input struct {
+		reports []Report
+		tree    Tree
+		Choices
+	}
+	backup := func(in *input, replicas ...int32) {
+		in.tree[zkstate.TopicsPath], in.tree[zkstate.TopicPath("t")] = Znode{Children: []string{"t"}}, Znode{Data: topicZnode(idA, on(replicas...))}
+	}
+	later := time.Now().Add(time.Hour).UnixMilli()
+	for _, c := range []struct {
+		refusal       string
+		cause, remedy func(*input)
+	}{
+		{"broker 3 has no report, but --brokers", func(in *input) { in.Brokers = append(in.Brokers, 3) }, func(in *input) { in.Lost = []int32{3} }},
+		{"broker 4 has no report, but the assignment", func(in *input) { backup(in, 1, 2, 4) }, func(in *input) { in.Lost = []int32{4} }},
+		{"two reports of broker 1", func(in *input) { in.reports[1].Broker = 1 }, nil},
+		{"broker 2 belongs to cluster d", func(in *input) { in.reports[1].ClusterID = "d" }, nil},
+		{"ZooKeeper has the topics of cluster d", func(in *input) {
+			backup(in, 1, 2)
+			in.tree[zkstate.ClusterIDPath] = Znode{Data: zkstate.EncodeClusterID("d")}
+		}, func(in *input) { in.tree[zkstate.TopicsPath] = Znode{} }},
+		{"brokers are registered", func(in *input) { in.tree[zkstate.BrokerIDsPath] = Znode{Children: []string{"1"}} }, nil},
+		{"KRaft", func(in *input) { in.tree[zkstate.MigrationPath] = Znode{} }, nil},
+		{"since broker 1 was scanned", func(in *input) { in.tree[zkstate.ControllerEpochPath] = Znode{Data: []byte("7"), ModifiedMs: later} },
+			func(in *input) { in.reports[0].ScannedMs, in.reports[1].ScannedMs = later, later }},
+		{"since broker 2 was scanned", func(in *input) {
+			in.tree[zkstate.LogDirGenerationPath(2)] = Znode{Data: zkstate.EncodeLogDirGeneration(3), ModifiedMs: later}
+		}, nil},
+		{"deleted and created again", func(in *input) { in.reports[1].Replicas[0].TopicID = idB.String() },
+			func(in *input) { in.TopicIDs = map[string]string{"t": idB.String()} }},
+		{"different committed records", func(in *input) { in.reports[1].Replicas[0] = replica(0, 7, 7, 1, 0, 2, 4) },
+			func(in *input) { in.Leaders = map[commitlog.TopicPartition]int32{{Topic: "t"}: 2} }},
+		{"these partitions of topic t: 1", func(in *input) { in.reports[0].Replicas = append(in.reports[0].Replicas, replica(2, 0, 0)) },
+			func(in *input) { in.AllowEmpty = true }},
+		{"these partitions of topic __consumer_offsets: 1", func(in *input) {
+			in.Lost, in.reports[0].Replicas[0].Topic = []int32{3}, offsetsTopic
+			in.reports[0].Configs.InternalTopics = map[string]InternalTopic{offsetsTopic: {Partitions: 2}}
+		}, func(in *input) { in.AllowEmpty = true }},
+		{"without super.users", func(in *input) { in.reports[0].Configs = BrokerConfigs{Authorizer: true, AllowEveryone: true} },
+			func(in *input) { in.KeepACLs = true }},
+	} {
+		in := &input{tree: Tree{}}
+		in.reports, in.Choices = reportsOf([]Replica{replica(0, 9, 9, 1, 0)}, []Replica{replica(0, 9, 9, 1, 0)})
+		c.cause(in)
+		_, err := NewPlan(in.reports, in.tree, in.Choices)
+		assert.ErrorContains(t, err, c.refusal)
+		if c.remedy != nil {
+			c.remedy(in)
+			_, err = NewPlan(in.reports, in.tree, in.Choices)
+			assert.NoError(t, err, c.refusal)
+		}
+	}
+}
+
+func TestCountersContinueAboveAllThatWereUsed(t *testing.T) {
+	transactions := replica(0, 1, 1, 2, 0)
+	transactions.Topic = transactionsTopic
+	reports, choices := reportsOf([]Replica{replica(0, 9, 9, 7, 0), replica(1, 0, 0), transactions})
+	r := &reports[0]
+	r.Broker, r.Configs.GeneratedFrom, r.ProducerID, r.CoordinatorEpoch, r.Generation, choices.Brokers = 1003, 1001, 1<<60, 50_000, 12, []int32{1003}
+	e := restore(t, map[string][]byte{
+		zkstate.TopicPath("t"):             topicZnode(idA, on(1003), on(1003)),
+		zkstate.PartitionStatePath("t", 1): zkstate.PartitionState{Leader: 1003, LeaderEpoch: 30_000, ISR: []int32{1003}}.Encode(),
+	})
+	e.recover(reports, choices)
+
+	for path, used := range map[string]int32{
+		zkstate.PartitionStatePath("t", 0): 7, zkstate.PartitionStatePath("t", 1): 30_000, zkstate.PartitionStatePath(transactionsTopic, 0): 50_000,
+	} {
+		state, err := zkstate.DecodePartitionState(e.get(path).Data)
+		require.NoError(t, err)
+		assert.Equal(t, used+epochMargin, state.LeaderEpoch, path)
+	}
+	block, err := e.zk.AllocateProducerIDs(t.Context(), 1)
+	require.NoError(t, err)
+	assert.Greater(t, block.First, r.ProducerID)
+	sequence, err := e.zk.NextBrokerSequence(t.Context())
+	require.NoError(t, err)
+	assert.EqualValues(t, 4, sequence)
+	generation, err := e.zk.LogDirGeneration(t.Context(), 1003)
+	require.NoError(t, err)
+	assert.EqualValues(t, 12, generation)
+}
+
+func TestABackupIsBroughtUpToTheLogs(t *testing.T) {
+	again, compacted, tiered := replica(0, 3, 3, 0, 0), replica(0, 3, 3, 0, 0), replica(0, 3, 3, 0, 0)
+	again.Topic, compacted.Topic, compacted.Compacted, tiered.Topic = "again", "compacted", true, "tiered"
+	metadata := replica(0, 2, 2, 0, 0)
+	metadata.Topic, metadata.Remote = remoteMetadataTopic, []RemotePartition{{"tiered", idA.String(), 0, 40}, {"gone", idB.String(), 0, 1}}
+	reports, choices := reportsOf([]Replica{again, compacted, tiered, metadata}, []Replica{replica(0, 9, 9, 1, 0)}, []Replica{replica(0, 4, 4, 1, 0)})
+	reports[0].Configs = BrokerConfigs{Authorizer: true, AllowEveryone: true, SuperUsers: true}
+	short := zkstate.EntityConfig{"retention.ms": "5", "min.insync.replicas": "2"}.Encode()
+	e := restore(t, map[string][]byte{
+		zkstate.ClusterIDPath:  zkstate.EncodeClusterID("c"),
+		zkstate.TopicPath("t"): topicZnode(idA, zkstate.ReplicaAssignment{Replicas: []int32{3, 2, 1}, Adding: []int32{3}, Removing: []int32{1}}),
+		"/config/topics/t":     short, "/config/topics/again": short, zkstate.ReassignPartitionsPath: nil,
+		zkstate.TopicPath("again"): topicZnode(idB, on(2), on(3)), zkstate.PartitionStatePath("again", 1): nil, zkstate.DeleteTopicPath("again"): nil,
+	})
+	p := e.recover(reports, choices)
+
+	assert.Equal(t, topicZnode(idA, on(3, 2)), e.get(zkstate.TopicPath("t")).Data)
+	assert.Equal(t, topicZnode(idA, on(1)), e.get(zkstate.TopicPath("again")).Data)
+	for _, path := range []string{
+		zkstate.ReassignPartitionsPath, zkstate.DeleteTopicPath("again"), zkstate.TopicPartitionPath("again", 1), zkstate.TopicPath("gone"),
+	} {
+		assert.ErrorIs(t, e.get(path).Err, zkstate.ErrNoNode, path)
+	}
+	paused := func(more ...string) zkstate.EntityConfig {
+		c := zkstate.EntityConfig{"retention.ms": "-1", "retention.bytes": "-1", "unclean.leader.election.enable": "false"}
+		for pair := range slices.Chunk(more, 2) {
+			c[pair[0]] = pair[1]
+		}
+		return c
+	}
+	const never = "9223372036854775807"
+	assert.Equal(t, paused("min.insync.replicas", "2"), e.configs("t"))
+	assert.Equal(t, paused("cleanup.policy", "delete"), e.configs("again"))
+	assert.Equal(t, paused("cleanup.policy", "compact", "min.compaction.lag.ms", never, "max.compaction.lag.ms", never), e.configs("compacted"))
+	assert.Equal(t, paused("cleanup.policy", "delete", "remote.storage.enable", "true"), e.configs("tiered"))
+	assert.EqualValues(t, 40+epochMargin, p.Topics[len(p.Topics)-1].Partitions[0].LeaderEpoch)
+	acls, err := e.zk.ACLs(t.Context())
+	require.NoError(t, err)
+	assert.Len(t, acls, len(zkstate.ResourceTypes))
+}
+
+func TestAnInterruptedRunStopsBrokersAndIsContinued(t *testing.T) {
+	var logs []Replica
+	for i := range 300 {
+		logs = append(logs, replica(int32(i%100), 9, 9, 1, 0))
+		logs[i].Topic += strconv.Itoa(i / 100)
+	}
+	reports, choices := reportsOf(logs, logs)
+	e := restore(t, nil)
+	whole, err := e.plan(reports, choices)
+	require.NoError(t, err)
+	ctx, interrupt := context.WithCancel(t.Context())
+	require.Error(t, whole.Apply(ctx, e.zk, func(string, int, int) { interrupt() }))
+	_, err = e.zk.JoinCluster(t.Context(), "new")
+	require.ErrorContains(t, err, "run it again")
+
+	rest := e.recover(reports, choices)
+	assert.Less(t, rest.Writes, whole.Writes)
+	for i, topic := range whole.Topics {
+		assert.Equal(t, topic.Partitions, rest.Topics[i].Partitions)
+	}
+	id, err := e.zk.JoinCluster(t.Context(), "new")
+	require.NoError(t, err)
+	assert.Equal(t, "c", id)
+}
+
+func TestAReportMayBeReformattedButNotChanged(t *testing.T) {
+	reports, _ := reportsOf([]Replica{replica(0, 9, 9, 1, 0)})
+	text := reports[0].Encode()
+	var indented bytes.Buffer
+	require.NoError(t, json.Indent(&indented, text, "", "\t"))
+	read, err := decodeReport(indented.Bytes())
+	require.NoError(t, err)
+	assert.Equal(t, reports[0].Replicas, read.Replicas)
+
+	for want, changed := range map[string][]byte{
+		"checksum":              bytes.Replace(text, []byte(`"end":9`), []byte(`"end":8`), 1),
+		"version 2":             bytes.Replace(text, []byte(`"version":1`), []byte(`"version":2`), 1),
+		"not a complete report": text[:len(text)/2],
+		"not a report":          []byte(`{"version":1}`),
+		"is not a partition":    Report{Replicas: []Replica{{Topic: "../config"}}}.Encode(),
+	} {
+		_, err := decodeReport(changed)
+		assert.ErrorContains(t, err, want)
+	}
+}
