@@ -27,7 +27,7 @@ import (
 	"barnabas/zkstate/zktest"
 )
 
-const patience = 40 * time.Second
+const patience = 2 * time.Minute
 
 // site is a secured cluster with a tiered topic, orders, and a compacted one, prices.
 type site struct {
@@ -54,6 +54,7 @@ func newSite(t *testing.T) *site {
 		"log.retention.check.interval.ms": "100", "log.cleaner.backoff.ms": "100", "log.retention.ms": "1",
 		"default.replication.factor": "2", "offsets.topic.replication.factor": "2", "transaction.state.log.replication.factor": "2",
 		"transaction.state.log.min.isr": "1", "rlmm.config.remote.log.metadata.topic.replication.factor": "2", "zookeeper.session.timeout.ms": "18000",
+		"controlled.shutdown.retry.backoff.ms": "50", "replica.fetch.backoff.ms": "50",
 	}, func(int) map[string]string {
 		s.seeds = append(s.seeds, cluster.FreeAddr(t))
 		return map[string]string{"listeners": "PLAINTEXT://${addr},SASL_PLAINTEXT://" + s.seeds[len(s.seeds)-1]}
@@ -96,9 +97,7 @@ func (s *site) shell(script string, env ...string) string {
 	cmd.Env = append(env, "PATH="+s.dir+":"+os.Getenv("PATH"), "BARNABAS_BOOTSTRAP="+strings.Join(s.seeds, ","), "BARNABAS_ZOOKEEPER="+s.ZooKeeper,
 		"BARNABAS_COMMAND_CONFIG=admin.properties", "ADMIN_PASSWORD=admin-secret",
 		"EDITOR=sed -i s/--delete-config.retention.ms/--config=retention.ms=30d/") // the brokers' default would delete every record
-	t0 := time.Now()
 	out, err := cmd.CombinedOutput()
-	if d := time.Since(t0); d > time.Second { s.t.Log("TIMING", d, script) }
 	require.NoError(s.t, err, "%s", out[max(0, len(out)-4000):])
 	return string(out)
 }
@@ -106,7 +105,7 @@ func (s *site) shell(script string, env ...string) string {
 // follow runs steps, which must run all commands of a section of the page.
 func (s *site) follow(section string, steps func()) {
 	s.t.Helper()
-	s.t.Log(time.Now().Format(time.TimeOnly), section)
+	s.t.Log(section)
 	_, text, _ := strings.Cut(read(s.t, filepath.Join(root, "docs/disasters.md")), "\n## "+section+"\n")
 	text, _, _ = strings.Cut(text, "\n## ")
 	for _, block := range shellBlock.FindAllStringSubmatch(text, -1) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"barnabas/broker/commitlog"
+	"barnabas/internal/zkstamp"
 	"barnabas/textfile"
 	"barnabas/zkstate"
 )
@@ -120,8 +121,8 @@ func (p *planner) checkReports() {
 		p.requireReport(id, "--brokers")
 	}
 	if len(p.Lost) > 0 {
-		p.note("Without the reports of %s, records and partitions that only they have are missing. "+
-			"If they return, they truncate what the new leaders lack.", brokerList(p.Lost))
+		p.note("Without the reports of %s, records and partitions that no other broker has are missing. "+
+			"Bring such a broker back with empty log directories.", brokerList(p.Lost))
 	}
 }
 
@@ -175,14 +176,9 @@ func (p *planner) planCounters(unfinished bool) {
 	p.put(zkstate.ControllerEpochPath, zkstate.EncodeControllerEpoch(p.ControllerEpoch))
 
 	for _, r := range p.reports {
-		node := p.tree[zkstate.LogDirGenerationPath(r.Broker)]
-		generation, _ := zkstate.DecodeLogDirGeneration(node.Data)
 		// An outdated report would elect a replica that has fallen behind since.
-		if generation > r.Generation && node.ModifiedMs > r.ScannedMs || !unfinished && epoch != floor && elected.ModifiedMs > r.ScannedMs {
+		if ran := p.planBroker(r); ran || !unfinished && epoch != floor && elected.ModifiedMs > r.ScannedMs {
 			p.refuse("the cluster has run or was recovered since broker %d was scanned; scan it again", r.Broker)
-		}
-		if r.Generation > generation {
-			p.put(zkstate.LogDirGenerationPath(r.Broker), zkstate.EncodeLogDirGeneration(r.Generation))
 		}
 	}
 
@@ -206,6 +202,23 @@ func (p *planner) planCounters(unfinished bool) {
 			p.writes.ops = append(p.writes.ops, zkstate.Set(zkstate.BrokerSequencePath, []byte{}, version))
 		}
 	}
+}
+
+// planBroker raises the two counters by which a broker compares its log directories with ZooKeeper. It
+// reports whether the broker has written one after the scan. One that is only higher is no sign of
+// that: the disk may have been replaced.
+func (p *planner) planBroker(r Report) (ran bool) {
+	generationPath, stampPath := zkstate.LogDirGenerationPath(r.Broker), zkstamp.Path(r.Broker)
+	generation, _ := zkstate.DecodeLogDirGeneration(p.tree[generationPath].Data)
+	stamp, _ := zkstamp.Decode(p.tree[stampPath].Data)
+	if r.Generation > generation {
+		p.put(generationPath, zkstate.EncodeLogDirGeneration(r.Generation))
+	}
+	if r.Stamp > stamp.Count {
+		p.put(stampPath, zkstamp.Stamp{Cluster: p.ClusterID, Broker: r.Broker, Count: r.Stamp}.Encode())
+	}
+	return generation > r.Generation && p.tree[generationPath].ModifiedMs > r.ScannedMs ||
+		stamp.Count > r.Stamp && p.tree[stampPath].ModifiedMs > r.ScannedMs
 }
 
 func brokerList(ids []int32) string {

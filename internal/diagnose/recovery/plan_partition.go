@@ -85,7 +85,7 @@ func (p *planner) planPartition(topic string, index int32, logs []brokerLog, bef
 		if len(part.ISR) == 0 {
 			part.ISR = part.Replicas
 		} else {
-			p.note("%s-%d has no log in a report. It is offline until %s starts.", topic, index, brokerList(part.ISR))
+			p.note("%s-%d has no log in a report. It is offline until %s is back.", topic, index, brokerList(part.ISR))
 		}
 		return part
 	}

@@ -26,6 +26,7 @@ type Report struct {
 	ScannedMs int64  `json:"scanned_ms"`
 
 	Generation       int64 `json:"generation"`        // the highest of its log directories
+	Stamp            int64 `json:"stamp"`             // likewise; see package zkstamp
 	ProducerID       int64 `json:"producer_id"`       // the highest in its producer states, or -1
 	CoordinatorEpoch int32 `json:"coordinator_epoch"` // the highest in its producer states, or -1
 

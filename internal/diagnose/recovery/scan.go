@@ -19,6 +19,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/vfs"
 	"barnabas/config"
+	"barnabas/internal/zkstamp"
 	"barnabas/tools/logdir"
 )
 
@@ -74,6 +75,8 @@ func Scan(ctx context.Context, v *config.Values, tiering Tiering, progress Progr
 	}
 	for _, d := range engine.DirsAtStart() {
 		r.Generation = max(r.Generation, d.State.Generation)
+		stamp, _, _ := zkstamp.Read(vfs.OS, d.Path) // the broker ignores an unreadable one too
+		r.Stamp = max(r.Stamp, stamp.Count)
 	}
 	logs := engine.All()
 	slices.SortFunc(logs, func(a, b *commitlog.Log) int { return a.TP().Compare(b.TP()) })

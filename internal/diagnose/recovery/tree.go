@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 
+	"barnabas/internal/zkstamp"
 	"barnabas/zkstate"
 )
 
@@ -57,7 +58,7 @@ func ReadTree(ctx context.Context, zk *zkstate.Client, reports []Report, progres
 		fixed = append(fixed, r.Path())
 	}
 	for _, r := range reports {
-		fixed = append(fixed, zkstate.LogDirGenerationPath(r.Broker))
+		fixed = append(fixed, zkstate.LogDirGenerationPath(r.Broker), zkstamp.Path(r.Broker))
 	}
 	for i := 0; i < len(fixed); i++ {
 		if parent := path.Dir(fixed[i]); parent != "/" && !slices.Contains(fixed, parent) {
