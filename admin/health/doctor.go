@@ -128,6 +128,9 @@ func diskLow(d cluster.Dir) bool {
 func (d doctor) fullDisks() []Finding {
 	f := Finding{Rule: "disk_nearly_full", Severity: Warning,
 		Advice: "lower the retention of the largest topics, reassign partitions, or grow the disk", Inspect: []string{d.command("disk", "--by", "topic")}}
+	if slices.ContainsFunc(d.s.Topics, cluster.Topic.Tiered) {
+		f.Advice += "; for a tiered topic, lower only the local retention"
+	}
 	var disks []string
 	for _, id := range slices.Sorted(maps.Keys(d.s.Dirs)) {
 		for _, dir := range d.s.Dirs[id] {
