@@ -181,7 +181,8 @@ func (m *Manager) replicaForTransition(o *LeaderAndISRPartition, tp commitlog.To
 			return nil, kerr.InconsistentTopicID
 		}
 		m.cfg.Log.WithField("partition", tp.String()).Warnf(
-			"Renaming the log as stray: it belongs to a deleted topic of the same name (topic id %s, current id %s)",
+			"Renaming the log as stray: it belongs to an earlier topic of the same name (topic id %s, current id %s). "+
+				"Its records are kept; see 'barnabas unreferenced list'",
 			log.TopicID(), o.TopicID)
 		if err := m.markStray(tp); err != nil {
 			return nil, err

@@ -401,3 +401,20 @@ func TestAStrayLogIsReportedDeletedBeforeTheNewLogIsCreated(t *testing.T) {
 	require.NoError(t, w.apply(o)[0].Err)
 	require.Equal(t, []Role{{TP: topicA, Stopped: true, Deleted: true}, {TP: topicA, Leader: true}}, assignments)
 }
+
+func TestAFutureLogThatIsAllThatIsLeftIsKept(t *testing.T) {
+	for name, assigned := range map[string]bool{"unassigned": false, "of an earlier topic": true} {
+		w := newWorld(t)
+		require.NoError(t, w.logs.PreferDir(topicA, w.dir))
+		_, err := w.logs.GetOrCreate(topicA, commitlog.TopicID{9}, true)
+		require.NoError(t, err)
+		if o := w.partitionState(1, []int32{1}, []int32{1}); assigned {
+			o.TopicID = commitlog.TopicID{1}
+			w.applyFullLeaderAndISR(o)
+		} else {
+			w.applyFullLeaderAndISR()
+		}
+		require.Nil(t, w.logs.GetFuture(topicA), name)
+		require.Len(t, w.dirsWithSuffix("-stray"), 1, name)
+	}
+}

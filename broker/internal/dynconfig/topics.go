@@ -77,6 +77,7 @@ func (m *Manager) LogConfig(topic string) commitlog.Config {
 	if known && !m.mu.opened {
 		m.mu.current[topic] = true
 	}
+	_, assigned := m.mu.topicIDs[topic] // by the controller, so the topic exists
 	current, values, reads := m.mu.current[topic], m.mu.values, m.mu.reads
 	m.mu.Unlock()
 	if current {
@@ -85,7 +86,7 @@ func (m *Manager) LogConfig(topic string) commitlog.Config {
 	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()
 	c, exists, err := m.readTopic(ctx, topic)
-	if err == nil && !exists {
+	if err == nil && !exists && !assigned {
 		return m.configWithoutTopic(topic)
 	}
 	if err != nil {
@@ -119,7 +120,7 @@ func (m *Manager) readTopic(ctx context.Context, topic string) (c zkstate.Entity
 		return nil, false, err
 	}
 	if _, err := m.zk.One(ctx, zkstate.Exists(zkstate.TopicPath(topic))); errors.Is(err, zkstate.ErrNoNode) {
-		return nil, false, nil
+		return c, false, nil
 	}
 	c, _, err = m.zk.EntityConfig(ctx, zkstate.TopicEntity, topic)
 	return c, true, err
@@ -148,9 +149,9 @@ func (m *Manager) configWithoutTopic(topic string) commitlog.Config {
 func (m *Manager) NoteTopicID(topic string, id commitlog.TopicID) {
 	m.mu.Lock()
 	if m.mu.topicIDs[topic] != id {
-		m.mu.topicIDs[topic] = id
 		delete(m.mu.current, topic)
 	}
+	m.mu.topicIDs[topic] = id
 	created := m.mu.missing[topic]
 	delete(m.mu.missing, topic)
 	m.mu.Unlock()

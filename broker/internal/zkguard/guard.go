@@ -193,8 +193,8 @@ func (g *Guard) Run(ctx context.Context) {
 		if err != nil {
 			g.Changed()
 		}
-		if err != nil && !failing && ctx.Err() == nil && g.Err() == nil {
-			g.log.WithError(err).Warnf("Could not write %s; retrying", zkstamp.Path(g.own.Broker))
+		if !failing && ctx.Err() == nil {
+			g.warn(err)
 		}
 		failing = err != nil
 		wait.For(ctx, minInterval)
@@ -205,7 +205,13 @@ func (g *Guard) Run(ctx context.Context) {
 func (g *Guard) End(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
-	if err := g.advance(ctx); err != nil {
+	g.warn(g.advance(ctx))
+}
+
+// warn logs a failed write, unless its cause is logged elsewhere.
+func (g *Guard) warn(err error) {
+	reported := []error{zkstate.ErrKRaftController, zkstate.ErrConnectionLoss, zkstate.ErrSessionExpired, zkstamp.ErrBehind}
+	if err != nil && !slices.ContainsFunc(reported, func(cause error) bool { return errors.Is(err, cause) }) {
 		g.log.WithError(err).Warnf("Could not write %s", zkstamp.Path(g.own.Broker))
 	}
 }
