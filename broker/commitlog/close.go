@@ -52,7 +52,11 @@ func (m *Manager) closeDir(d *managedDir) error {
 	}
 	logs := m.logsIn(d.instance.Load())
 	var unclean atomic.Bool
-	err := inParallel(closeWorkers, len(logs), func(i int) error {
+	workers := closeWorkers
+	if m.cfg.driven {
+		workers = 1
+	}
+	err := inParallel(workers, len(logs), func(i int) error {
 		if logs[i].corrupt.Load() != nil {
 			return nil
 		}

@@ -176,6 +176,8 @@ type ManagerConfig struct {
 	OnScrub func() error
 	// Called by Open once the directories are locked, before it reads them; may be nil.
 	OnLocked func([]DirInfo)
+
+	driven bool // logs are loaded and closed in a fixed order, which decides what a disk fault hits
 }
 
 // storedLimits returns the decompression limits for batches that are already in a log. They are

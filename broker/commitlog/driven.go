@@ -13,6 +13,7 @@ type Driven struct {
 // OpenDriven is like Open, but without background goroutines. now comes from a monotonic clock,
 // which schedules the background work; ManagerConfig.Now may jump.
 func OpenDriven(cfg ManagerConfig, now time.Time) (*Driven, error) {
+	cfg.driven = true
 	m, err := load(cfg)
 	if err != nil {
 		return nil, err

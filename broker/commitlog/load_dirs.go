@@ -44,7 +44,7 @@ func (m *Manager) loadDir(d *managedDir) error {
 // forEachFoundLog calls load for each log of a directory, several in parallel.
 func (m *Manager) forEachFoundLog(d *logDir, found foundDir, load func(foundLog) error) error {
 	workers := m.cfg.RecoveryThreadsPerDir
-	if found.clean {
+	if found.clean && !m.cfg.driven {
 		// After a clean shutdown, loading a log mostly waits for a few small reads, so use more
 		// workers than recovery would.
 		workers = max(workers, min(runtime.GOMAXPROCS(0)*2, 8))
