@@ -151,7 +151,7 @@ func (ld *loader) loadTopicID() error {
 	l := ld.l
 	id, err := readPartitionMetadata(l.env.fs, l.Dir())
 	if corrupt := (*CorruptionError)(nil); errors.As(err, &corrupt) {
-		if id := readTopicIDCopy(l.env.fs, l.Dir()); !id.IsZero() {
+		if id := ReadTopicIDCopy(l.env.fs, l.Dir()); !id.IsZero() {
 			l.damage.reportRebuilt(fileformat.PartitionMetadataFile, err)
 			l.topicID.Store(&id) // not SetTopicID, whose lock comes before the one held here
 			err := logdir.ReplaceFile(l.env.fs, l.Dir(), fileformat.PartitionMetadataFile, fileformat.EncodePartitionMetadata(id))

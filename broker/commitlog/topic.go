@@ -82,7 +82,7 @@ func (l *Log) SetTopicID(id TopicID) error {
 		return l.parent.Fail(err)
 	}
 	l.topicID.Store(&id)
-	if !readTopicIDCopy(l.env.fs, l.Dir()).IsZero() { // an operator may have removed the old id
+	if !ReadTopicIDCopy(l.env.fs, l.Dir()).IsZero() { // an operator may have removed the old id
 		writeTopicIDCopy(l.env.fs, l.Dir(), id)
 	}
 	return nil
@@ -101,7 +101,7 @@ func (l *Log) RestoreTopicID(id TopicID) error {
 			differences++
 		}
 	}
-	if (differences != 1 || !id.isRandom()) && readTopicIDCopy(l.env.fs, l.Dir()) != id {
+	if (differences != 1 || !id.isRandom()) && ReadTopicIDCopy(l.env.fs, l.Dir()) != id {
 		return nil
 	}
 	l.damage.reportRebuilt(fileformat.PartitionMetadataFile,
@@ -110,8 +110,8 @@ func (l *Log) RestoreTopicID(id TopicID) error {
 	return l.SetTopicID(id)
 }
 
-// readTopicIDCopy returns the id that writeTopicIDCopy stored, or zero.
-func readTopicIDCopy(f vfs.FS, dir string) TopicID {
+// ReadTopicIDCopy returns the id in the file topic-id of a partition's directory, or zero.
+func ReadTopicIDCopy(f vfs.FS, dir string) TopicID {
 	data, _ := readSmallFile(f, filepath.Join(dir, fileformat.TopicIDCopyFile), maxSmallFile)
 	id, _ := fileformat.ParsePartitionMetadata(data)
 	return id
@@ -121,7 +121,7 @@ func readTopicIDCopy(f vfs.FS, dir string) TopicID {
 // that of a deleted topic. It runs at a close or a scrub, where no client waits. Nothing is synced
 // and errors are ignored, since a log works without the copy.
 func writeTopicIDCopy(f vfs.FS, dir string, id TopicID) {
-	if id.IsZero() || readTopicIDCopy(f, dir) == id {
+	if id.IsZero() || ReadTopicIDCopy(f, dir) == id {
 		return
 	}
 	if file, err := f.OpenFile(filepath.Join(dir, fileformat.TopicIDCopyFile), openCreate|os.O_TRUNC, 0o644); err == nil {

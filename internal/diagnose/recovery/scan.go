@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -107,7 +108,11 @@ func StoppedBroker(v *config.Values) (broker int32, clusterID string, _ error) {
 			return 0, "", fmt.Errorf("log directory: %w; mount it, or create it empty if its disk is lost", err)
 		}
 		running, errLock := logdir.InUse(dir)
-		meta, _, err := commitlog.ReadMeta(vfs.OS, dir)
+		meta, hasMeta, err := commitlog.ReadMeta(vfs.OS, dir)
+		stamp, stamped, _ := zkstamp.Read(vfs.OS, dir)
+		if stamped && !hasMeta { // it is often removed in an attempt to start on an empty ZooKeeper
+			meta = commitlog.Meta{BrokerID: stamp.Broker, HasBrokerID: true, ClusterID: stamp.Cluster}
+		}
 		switch {
 		case errLock != nil || err != nil:
 			return 0, "", errors.Join(errLock, err)
@@ -115,6 +120,9 @@ func StoppedBroker(v *config.Values) (broker int32, clusterID string, _ error) {
 			return 0, "", fmt.Errorf("a broker is running on %s; stop it first", dir)
 		case meta.Version != 0:
 			return 0, "", fmt.Errorf("%s belongs to a broker in KRaft mode", dir)
+		case stamped && meta.ClusterID != "" && meta.ClusterID != stamp.Cluster:
+			return 0, "", fmt.Errorf("%s was last used in cluster %s, but its meta.properties has cluster.id=%s; correct or remove that file",
+				dir, stamp.Cluster, meta.ClusterID)
 		case meta.HasBrokerID && broker >= 0 && meta.BrokerID != broker:
 			return 0, "", fmt.Errorf("%s belongs to broker %d (its meta.properties), not to broker %d", dir, meta.BrokerID, broker)
 		case meta.ClusterID != "" && clusterID != "" && meta.ClusterID != clusterID:
@@ -167,8 +175,8 @@ func (f *logFiles) read(dir string) error {
 
 func (f *logFiles) describe(l *commitlog.Log, tiering Tiering) (r Replica, err error) {
 	r = Replica{Topic: l.TP().Topic, Partition: l.TP().Partition, HighestEpoch: -1, Compacted: f.compacted[l.TP().Topic], Offline: l.Err() != nil}
-	if !l.TopicID().IsZero() {
-		r.TopicID = l.TopicID().String()
+	if id := cmp.Or(l.TopicID(), commitlog.ReadTopicIDCopy(vfs.OS, l.Dir())); !id.IsZero() {
+		r.TopicID = id.String()
 	}
 	if err := checkPartition(r.Topic, r.TopicID, r.Partition); err != nil {
 		return r, fmt.Errorf("%w; move it out of the log directory", err)
