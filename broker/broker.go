@@ -297,6 +297,7 @@ func (b *Broker) ControlPlane() peer.Security { return b.security.ControlPlane()
 func (b *Broker) rolesChanged(roles []partition.Role) {
 	b.notifyCoordinators(roles)
 	b.tiered.ReplicasChanged()
+	b.tiered.NoteDeletions(b.ctx, roles)
 	if !slices.ContainsFunc(roles, func(r partition.Role) bool { return r.Deleted }) {
 		return
 	}

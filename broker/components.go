@@ -92,6 +92,7 @@ func (b *Broker) connectComponents() error {
 	}, b.logs, b.isr, b.fetchers)
 	b.dirMonitor.Attach(&reopener{Manager: b.logs, retryReads: b.retryReads}, b.replicas)
 	b.scrubber = scrub.New(scrub.Of(b.logs), b.disks, scrubConfig(b.configs.Values()), logging.Part(b.log, "log"))
+	b.scrubber.IncludeRemote(b.tiered.Segments())
 	b.detector = b.newFailureDetector()
 	b.groups = b.newGroups()
 	b.producerIDs = producerids.New(b.zk, b.brokerID)

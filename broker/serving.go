@@ -124,7 +124,8 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		Authorizer: gate, Tokens: delegated, Meter: meter, Quotas: b.configs.ClientQuotas(), Scrubber: b.scrubber,
 		Clients: clients, Traffic: b.replicas, Losses: losses.Store{ZK: b.zk},
 		Unreferenced: unreferenced.New(b.ctx, map[string]unreferenced.Source{
-			extension.LocalData: leftovers.Source{BrokerID: b.brokerID, ZK: b.zk, FS: b.disks, Logs: b.logs, Replicas: b.replicas},
+			extension.RemoteData: b.tiered.Unreferenced(),
+			extension.LocalData:  leftovers.Source{BrokerID: b.brokerID, ZK: b.zk, FS: b.disks, Logs: b.logs, Replicas: b.replicas},
 		}),
 	})
 }

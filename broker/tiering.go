@@ -36,6 +36,8 @@ func (b *Broker) openRemoteStorage(ctx context.Context) (err error) {
 func (b *Broker) connectTiering() partition.Remote {
 	return b.tiered.Connect(tieredstorage.Cluster{
 		BrokerID:    b.brokerID,
+		ClusterID:   b.clusterID,
+		Disks:       b.disks,
 		ZK:          b.zk,
 		Metadata:    b.cluster,
 		Replicas:    func() []*partition.Partition { return b.replicas.All() },

@@ -30,6 +30,9 @@ func damageFindings(s *cluster.Snapshot) []Finding {
 	unlisted := ""
 	eachScrubber(s, func(id int32, status *extension.StorageStatus) {
 		for _, r := range status.Ranges {
+			if r.Remote {
+				continue // see remoteDamageFindings
+			}
 			f := &repairing
 			if r.NoCopy {
 				f = &lost
@@ -63,7 +66,7 @@ func damageFindings(s *cluster.Snapshot) []Finding {
 // isDamaged reports whether a broker lists a damaged range in its replica of a partition.
 func (d doctor) isDamaged(p plan.Partition, broker int32) bool {
 	status := d.s.Damage[broker]
-	return status != nil && slices.ContainsFunc(status.Ranges, func(r extension.DamagedRange) bool { return r.Topic == p.Topic && r.Partition == p.ID })
+	return status != nil && slices.ContainsFunc(status.Ranges, func(r extension.DamagedRange) bool { return r.Topic == p.Topic && r.Partition == p.ID && !r.Remote })
 }
 
 // damageRemedy adds advice and commands to a finding of damageFindings.
@@ -85,7 +88,7 @@ func (d doctor) damageRemedy(f *Finding) {
 		var kept, unreadable []string
 		eachScrubber(d.s, func(id int32, status *extension.StorageStatus) {
 			for _, r := range status.Ranges {
-				if !r.NoCopy {
+				if !r.NoCopy || r.Remote {
 					continue
 				}
 				if file := brokerText(id) + ":" + cmp.Or(r.Kept, r.File); r.ReadError && !slices.Contains(unreadable, file) {

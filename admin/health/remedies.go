@@ -64,6 +64,8 @@ func (d doctor) remedy(f Finding) []Finding {
 	case "reassignments":
 		f.Advice = "wait for them to finish"
 		f.Inspect = []string{d.command("reassign list")}
+	case "remote_store_wrong", "remote_segments_damaged", "remote_segments_no_copy", "remote_segments_replaced":
+		d.remoteDamageRemedy(&f)
 	case "upload_lagging", "remote_store_failing":
 		f.Advice, f.Inspect = tieringAdvice[f.Rule], []string{d.command("disk", "--by", "topic")}
 	case "remote_metadata_failing", "remote_metadata_loading", "tiered_storage_off", "upload_lag_not_reported":

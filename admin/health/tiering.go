@@ -46,12 +46,15 @@ func tieringFindings(s *cluster.Snapshot) []Finding {
 		firstNamesAndRestCount(loading.Subjects)
 	return slices.Concat(
 		failing(s, "remote_store_failing", func(t *extension.Tiering) (string, *extension.TieringFailure) {
+			if t.WrongStore != "" {
+				return "", nil // see remoteDamageFindings
+			}
 			return "the remote store " + t.Store, t.StoreFailure
 		}),
 		failing(s, "remote_metadata_failing", func(t *extension.Tiering) (string, *extension.TieringFailure) {
 			return "the topic " + cluster.RemoteMetadataTopic, t.MetadataFailure
 		}),
-		tieredReplicaFindings(s), findingIfAffected(loading))
+		remoteDamageFindings(s), tieredReplicaFindings(s), findingIfAffected(loading))
 }
 
 // failing returns one finding for all brokers with a kind of failure. It quotes the oldest failure.
@@ -169,8 +172,9 @@ func copyDisabled(t cluster.Topic) bool {
 // tieringRisks reports tiered storage that works, but not as it was probably meant to.
 func (d doctor) tieringRisks() []Finding {
 	stray := Finding{Rule: "remote_objects_unreferenced", Severity: Warning,
-		Summary: "the remote store has objects that " + cluster.RemoteMetadataTopic + " does not name: metadata may have been lost",
-		Advice:  "check that consumers can read the oldest offsets before you delete these objects; the brokers' logs name the partitions"}
+		Summary: "the remote store has objects that no topic or no metadata refers to: ZooKeeper's data or " + cluster.RemoteMetadataTopic + " may have been lost",
+		Advice:  "if so, run 'barnabas recover'; otherwise remove them with 'barnabas unreferenced delete'",
+		Inspect: []string{d.command("unreferenced list", "--kind", "remote")}}
 	eachTiering(d.s, func(id int32, t *extension.Tiering) {
 		if t.Unreferenced > 0 {
 			stray.Subjects = append(stray.Subjects,

@@ -53,6 +53,34 @@ func countDeletable(segments []segmentRetentionInfo, c *Config, start, high, now
 	return n, reason
 }
 
+// retentionFactsLocked returns the arguments of countDeletable for a log's segments.
+func retentionFactsLocked(l *Log, list []*segment, nowMs int64) ([]segmentRetentionInfo, Config, error) {
+	c := l.Config().localRetention()
+	if l.IsFuture() {
+		c.CleanupDelete = false // a future log follows the start offset of the current log
+	}
+	facts := make([]segmentRetentionInfo, len(list))
+	for i, s := range list {
+		facts[i] = segmentRetentionInfo{next: l.EndOffset(), size: s.size.Load(), last: i == len(list)-1}
+		if !facts[i].last {
+			facts[i].next = list[i+1].base
+		} else if facts[i].size > 0 && l.env.isFull(l.parent) {
+			facts[i].last = false // no append will roll it, so DeleteRecords could not free it
+		}
+		if needTime := c.CleanupDelete && c.RetentionMs >= 0 && (i == 0 || nowMs-facts[i-1].time > c.RetentionMs); !needTime {
+			// Deletion stops at an earlier segment, so this one's timestamp need not be loaded.
+			facts[i].time = nowMs
+			continue
+		}
+		t, err := l.tier.expiryTime(list, i, nowMs)
+		if err != nil {
+			return nil, c, err
+		}
+		facts[i].time = t
+	}
+	return facts, c, nil
+}
+
 // expiry is the deletion of the segments below an offset that the log start offset has reached. It
 // waits until that start offset is checkpointed: if the topic is tiered after a crash, the log
 // cannot derive it from its first segment, and the deleted offsets would seem to be lost.
@@ -76,28 +104,9 @@ func (l *Log) expire(nowMs int64) (expiry, error) {
 		return expiry{}, err
 	}
 	list := l.segmentList()
-	c := l.Config().localRetention()
-	if l.IsFuture() {
-		c.CleanupDelete = false // a future log follows the start offset of the current log
-	}
-	facts := make([]segmentRetentionInfo, len(list))
-	for i, s := range list {
-		facts[i] = segmentRetentionInfo{next: l.EndOffset(), size: s.size.Load(), last: i == len(list)-1}
-		if !facts[i].last {
-			facts[i].next = list[i+1].base
-		} else if facts[i].size > 0 && l.env.isFull(l.parent) {
-			facts[i].last = false // no append will roll it, so DeleteRecords could not free it
-		}
-		if needTime := c.CleanupDelete && c.RetentionMs >= 0 && (i == 0 || nowMs-facts[i-1].time > c.RetentionMs); !needTime {
-			// Deletion stops at an earlier segment, so this one's timestamp need not be loaded.
-			facts[i].time = nowMs
-			continue
-		}
-		t, err := l.tier.expiryTime(list, i, nowMs)
-		if err != nil {
-			return expiry{}, l.readError(err)
-		}
-		facts[i].time = t
+	facts, c, err := retentionFactsLocked(l, list, nowMs)
+	if err != nil {
+		return expiry{}, l.readError(err)
 	}
 	n, reason := countDeletable(facts, &c, l.StartOffset(), l.HighWatermark(), nowMs)
 	if c.Tiered {

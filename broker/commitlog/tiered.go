@@ -104,6 +104,8 @@ type TierFacts struct {
 	// Stored is where the local records begin. It is above LocalStart if the first segment is
 	// empty.
 	Stored int64
+	// Expired is the offset below which the log would delete its segments now, if they have a remote copy.
+	Expired int64
 
 	Size   int64        // bytes in all local segments, including the active one
 	Epochs []EpochStart // must not be modified
@@ -125,6 +127,13 @@ func (l *Log) TierFacts() TierFacts {
 		End: l.EndOffset(), Size: l.Size(), Epochs: l.Epochs(), log: l, truncations: l.truncations.Load(),
 	}
 	f.Active = l.active().describe(l.active().base, f.End)
+	if len(l.damage.list().Ranges) > 0 {
+		f.Expired = f.End // A remote copy may replace a damaged segment.
+	} else if facts, c, err := retentionFactsLocked(l, list, l.env.nowMs()); err == nil {
+		if n, _ := countDeletable(facts, &c, f.Start, f.HighWatermark, l.env.nowMs()); n > 0 {
+			f.Expired = facts[n-1].next
+		}
+	}
 	l.mu.Unlock()
 	list = list[floorSegmentIndex(list, f.Start):]
 	base := list[0].base

@@ -441,6 +441,7 @@ func (b *broker) onRolesChanged(roles []partition.Role) {
 			b.n.s.checkNewLeader(b.n, r.TP, log, r.LeaderEpoch)
 		}
 		b.coordinators.onRoleChanged(r)
+		b.tiering.noteDeletion(r)
 	}
 }
 

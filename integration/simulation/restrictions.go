@@ -122,7 +122,7 @@ var restrictions = [restrictionCount]struct {
 	oneLogDir:               {what: "a broker has one log directory", limit: notSimulated},
 	currentZooKeeperReturns: {what: "after a restore, ZooKeeper gets its current data back; `barnabas recover` is not run", limit: notSimulated},
 	noZooKeeperOutage:       {what: "ZooKeeper keeps its quorum", limit: limit{"failure-detection.md", "Limits"}},
-	noRemoteLoss:            {what: "no remote object or record of __remote_log_metadata is lost or changed", limit: notSimulated},
+	noRemoteLoss:            {what: "no record of __remote_log_metadata is lost, and a damaged object without a copy is restored, not skipped", limit: notSimulated},
 	brokersReturn:           {what: "every broker returns, and every full disk gets space again", limit: operatorLimit},
 	fixedCluster:            {what: "a cluster has 3 to 5 brokers of one version, and gets no new ones", limit: undocumented},
 	clientsReachAll:         {what: "no link between a client and a broker is cut", limit: limit{"failure-detection.md", "Limits"}},

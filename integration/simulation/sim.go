@@ -81,6 +81,7 @@ type Tally struct {
 	LowOnSpace, ResignedFull                                                                      int
 	UntieredDeletions                                                                             int
 	Uploads, RemoteDeletions, Orphans, RemoteStarts, Downloads                                    int
+	ObjectsDamaged, ObjectsReplaced, WrongStores                                                  int
 	Cleanings, Interrupted, Expired, KeysCompared                                                 int
 	ReadErrors, StoppedDamaged, EndedAtLimit, DamagedTwice, DamagedInReassignment                 int
 }

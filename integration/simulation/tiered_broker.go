@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"barnabas/broker/commitlog"
+	"barnabas/broker/partition"
 	"barnabas/internal/engine/tiering/remoteread"
 	"barnabas/internal/engine/tiering/tier"
+	"barnabas/zkstate"
 )
 
 // This file and tiered_tasks.go model internal/engine/tiering. The decisions (package tier), the
@@ -30,6 +32,7 @@ type tiering struct {
 	views     map[tier.Partition]*view
 	tasks     map[*commitlog.Log]*tierTask
 	stops     []func() // these end the routines
+	unmounted bool     // the process sees an empty store; see checkStore
 	downloads []func() // the reader's pending work
 }
 
@@ -48,6 +51,7 @@ func newTiering(b *broker) *tiering {
 			t.downloads = append(t.downloads, f)
 			n.later(n.s.w.between(time.Millisecond, 30*time.Millisecond), func() { t.download() })
 		},
+		Corrupt: t.suspect,
 		Observe: func(_ string, e remoteread.Event, _ int64, err error) {
 			if err == nil && e == remoteread.BuildState {
 				n.s.Done.RemoteStarts++
@@ -61,6 +65,7 @@ func newTiering(b *broker) *tiering {
 	if n.s.only.untiers {
 		t.repeat(tierInterval, func() bool { return true }, t.emptyUntiered)
 	}
+	t.unmounted = t.claimed && t.chance(t.unmounts)
 	return t
 }
 
@@ -141,6 +146,9 @@ func (t *tiering) catchUp(r *routine, p *remotePartition) (*view, error) {
 // run runs the steps of a job. It calls do for each step, and then writes the step's record, if
 // there is one, and reads it back.
 func (t *tiering) run(r *routine, p *remotePartition, job *tier.Job, history func() (tier.History, error), do func(tier.Step) error) error {
+	if err := t.checkStore(r, job.Steps[0] == tier.Verify); err != nil {
+		return err
+	}
 	for _, step := range job.Steps {
 		h, err := history()
 		if err != nil {
@@ -167,31 +175,61 @@ func (t *tiering) run(r *routine, p *remotePartition, job *tier.Job, history fun
 // delete runs a job of tier.Segments.Cleanup.
 func (t *tiering) delete(r *routine, p *remotePartition, job tier.Job) error {
 	return t.run(r, p, &job, func() (tier.History, error) { return tier.History{}, nil }, func(step tier.Step) error {
-		if step != tier.DeleteObjects {
+		if step == tier.CheckObjects {
+			return t.confirm(r, p, job.Segment.ID)
+		} else if step != tier.DeleteObjects {
 			return nil
 		}
-		return r.request(&t.store, func() { t.deleteObject(p, job.Segment.ID) })
+		return r.request(&t.store, func() { t.remove(p, job.Segment.ID) })
 	})
 }
 
 func (t *tiering) list(r *routine, p *remotePartition) ([]*object, error) {
 	var listed []*object
+	if err := t.checkStore(r, false); err != nil {
+		return nil, err
+	}
 	if err := r.request(&t.store, func() { listed = slices.Clone(p.objects) }); err != nil {
 		return nil, err
 	}
 	return listed, nil
 }
 
+// noteDeletion notes the topic that a StopReplica request deletes, if ZooKeeper confirms it.
+func (t *tiering) noteDeletion(r partition.Role) {
+	if t == nil || !r.Deleted || r.LeaderEpoch != partition.EpochDuringDelete {
+		return
+	}
+	if a, _, ok := t.s.topicNode(r.TP.Topic); ok && t.s.zk.leader.nodes[zkstate.DeleteTopicPath(r.TP.Topic)] != nil {
+		t.noted[notedDeletion{t.b.n.id, tier.ID(a.ID)}] = true
+	}
+}
+
+// recordDeletion marks a partition whose deletion this node has noted.
+func (t *tiering) recordDeletion(r *routine, p *remotePartition) error {
+	if p.marked || !t.noted[notedDeletion{t.b.n.id, p.id.TopicID}] {
+		return nil
+	}
+	mark := tier.DeletionMark(p.id, t.b.n.id, t.b.n.clock().UnixMilli())
+	return r.request(&t.metadata, func() { p.records, p.marked = append(p.records, mark.Encode()), true })
+}
+
 // sweepDeletedTopics deletes the remote segments of deleted topics. A node that acts as the
 // controller stands for the leader of the metadata partitions.
 func (t *tiering) sweepDeletedTopics(r *routine) error {
 	for _, p := range t.partitions {
+		if err := t.recordDeletion(r, p); err != nil {
+			return err
+		}
 		if !t.b.n.status.Active || !t.topicIsGone(p) || p.isEmpty() {
 			continue
 		}
 		v, err := t.catchUp(r, p)
 		if err != nil {
 			return err
+		}
+		if _, marked := v.DeletionRequested(); !marked {
+			continue
 		}
 		for _, s := range slices.Collect(v.All()) {
 			if err := t.delete(r, p, tier.Deletion(s)); err != nil && !errors.Is(err, errNotAllowed) {
@@ -201,7 +239,7 @@ func (t *tiering) sweepDeletedTopics(r *routine) error {
 		listed, err := t.list(r, p)
 		for _, o := range listed {
 			if err == nil {
-				err = r.request(&t.store, func() { t.deleteObject(p, o.id) })
+				err = r.request(&t.store, func() { t.remove(p, o.id) })
 			}
 		}
 		if err != nil {
@@ -260,9 +298,10 @@ func (t *tiering) get(s remoteread.Segment) (*object, error) {
 	if t.refuses(&t.store) {
 		return nil, errRemote
 	}
-	if o := s.Ref.(*remotePartition).object(s.ID); o != nil && o.indexes != nil {
+	if o := t.see(s.Ref.(*remotePartition), s.ID); o != nil {
 		return o, nil
 	}
+	t.suspect(s)
 	return nil, errNoObject
 }
 
@@ -275,7 +314,7 @@ func (t *tiering) Open(_ context.Context, s remoteread.Segment, from, to int64) 
 	if to > from && t.refuses(&t.store) {
 		to = from + t.s.w.rand.Int64N(to-from)
 	}
-	return io.NopCloser(bytes.NewReader(o.records[from:to])), nil
+	return io.NopCloser(bytes.NewReader(t.stored(o)[from:to])), nil
 }
 
 // Index implements remoteread.Source.

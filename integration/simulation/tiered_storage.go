@@ -25,6 +25,15 @@ type tiers struct {
 	plain, durable commitlog.Config // the configs of tiered topics; see func durable
 	turnedOff      bool             // the plain topics have been untiered at some time
 	lateEnabled    bool             // lateTopic has become tiered
+
+	noted map[notedDeletion]bool // the brokers' files with deleted topics
+	storeFaults
+}
+
+// notedDeletion is a topic whose deletion a node has noted.
+type notedDeletion struct {
+	node  int32
+	topic tier.ID
 }
 
 // service holds the faults of the store or of the metadata topic.
@@ -38,6 +47,7 @@ type remotePartition struct {
 	id      tier.Partition
 	records [][]byte
 	objects []*object
+	marked  bool // records has a mark of the topic's deletion
 	// states has the state of each segment. The invariants use it, so package tier does not keep
 	// it.
 	states map[tier.ID]tier.State
@@ -49,6 +59,10 @@ type object struct {
 	records []byte
 	batches []batchInfo
 	indexes map[remoteread.IndexKind][]byte // nil if the upload ended before the manifest
+
+	// The invariants still see the records of a damaged object, which are restored when the faults end.
+	lostAt  time.Duration // 0 unless it is missing
+	changed []byte        // the records with a flipped bit, or nil
 }
 
 // batchInfo describes a batch of an object. next and end are exclusive.
@@ -76,7 +90,7 @@ func (s *Sim) drawTiers(seed uint64) {
 		return
 	}
 	w := &world{rand: rand.New(rand.NewPCG(seed, 405))}
-	t := &tiers{s: s, byID: map[tier.Partition]*remotePartition{}, durable: s.logConfig}
+	t := &tiers{s: s, byID: map[tier.Partition]*remotePartition{}, durable: s.logConfig, noted: map[notedDeletion]bool{}}
 	s.tiers = t
 	if !s.ibp.AtLeast(2, 8, 1) {
 		s.bugInjector.useTopicIDs(s)
@@ -100,6 +114,9 @@ func (s *Sim) drawTiers(seed uint64) {
 		s.electUncleanly()
 	}
 	s.faults.kinds = append(slices.Clone(s.faults.kinds), remoteOutage)
+	if s.bugInjector.name == "" {
+		t.drawStoreFaults(seed)
+	}
 	s.w.schedule(w.between(0, faultPhase), func() { s.runUnlessDropped(t.enableTiering) })
 	if s.only.untiers {
 		t.planTurningOff(w)
@@ -224,6 +241,7 @@ func (t *tiers) appendRecord(p *remotePartition, r tier.Record) {
 		t.allowDrop(p)
 	case before < tier.DeleteStarted && seg.State == tier.DeleteStarted:
 		t.s.Done.RemoteDeletions++
+		t.countReplacement(p, seg.ID)
 		t.reinspect(p)
 	}
 }

@@ -34,7 +34,8 @@ type tierTask struct {
 	running  tier.ID
 	refusals tier.Refusals
 	givenUp  map[tier.ID]bool
-	seen     map[tier.ID]bool // the segments whose objects this broker has seen
+	round    int // of repair
+	scrubbed int64
 }
 
 // reconcile gives each tiered replica a task for its current log and leader epoch.
@@ -50,7 +51,7 @@ func (t *tiering) reconcile() {
 		}
 		status := replica.Status()
 		k := &tierTask{tiering: t, replica: replica, log: log, remote: t.partition(partitionOf(log)), leader: status.IsLeader,
-			epoch: status.LeaderEpoch, sweepIn: 2, givenUp: map[tier.ID]bool{}, seen: map[tier.ID]bool{}}
+			epoch: status.LeaderEpoch, sweepIn: 2, givenUp: map[tier.ID]bool{}, scrubbed: t.b.n.clock().UnixMilli()}
 		t.tasks[log] = k
 		t.repeat(tierInterval, k.current, func(r *routine) error {
 			if err := k.follow(r); err != nil {
@@ -59,6 +60,9 @@ func (t *tiering) reconcile() {
 			if k.leader && !k.followed {
 				t.repeat(tierInterval, k.current, k.copy)
 				t.repeat(tierInterval, k.current, k.expire)
+			}
+			if !k.followed {
+				t.repeat(tierInterval, k.current, k.repair)
 			}
 			k.followed = true
 			replica.RestoreFirstSnapshot(log, func(error) {}) // The next round retries after an error.
@@ -79,7 +83,7 @@ func (k *tierTask) facts() (commitlog.TierFacts, tier.Log, error) {
 		return commitlog.TierFacts{}, tier.Log{}, errRoleChanged
 	}
 	f, c := k.log.TierFacts(), k.log.Config()
-	l := tier.Log{History: historyOf(k.log), LocalStart: f.LocalStart, ActiveBytes: f.Active.Size, Stable: f.LastStable,
+	l := tier.Log{History: historyOf(k.log), LocalStart: f.LocalStart, Expired: f.Expired, ActiveBytes: f.Active.Size, Stable: f.LastStable,
 		LeaderEpoch: k.epoch, RetentionMs: c.RetentionMs, RetentionBytes: c.RetentionBytes, CopyDisabled: c.CopyDisabled}
 	for _, s := range f.Sealed {
 		l.Sealed = append(l.Sealed, tier.Local{Start: s.Base, End: s.Next, Size: s.Size, MaxTimestamp: s.MaxTimestamp})
@@ -118,20 +122,20 @@ func (k *tierTask) follow(r *routine) error {
 	return k.log.ReportMissing(f, v.LostFrom(l))
 }
 
-// release tells the log which local segments have a remote copy that this broker has seen.
+// release tells the log which expired segments have a remote copy that this broker sees now.
 func (k *tierTask) release(r *routine) error {
 	f, l, err := k.facts()
 	if err != nil {
 		return err
 	}
-	bound := k.view().Coverage(l).Bound
-	for _, p := range slices.Collect(k.view().Pieces(l.History, l.LocalStart)) {
-		if p.From >= bound || k.seen[p.ID] {
-			continue
+	began := k.s.w.now
+	bound, pieces := k.view().Releasable(l)
+	for i, p := range pieces {
+		if i == 0 {
+			err = k.checkStore(r, false)
 		}
-		var o *object
-		if err = r.request(&k.store, func() { o = k.remote.object(p.ID) }); err == nil && (o == nil || o.indexes == nil) {
-			err = errNoObject
+		if err == nil {
+			err = k.confirm(r, k.remote, p.ID)
 		}
 		if r.ended {
 			return err
@@ -140,20 +144,22 @@ func (k *tierTask) release(r *routine) error {
 			bound = p.From
 			break
 		}
-		k.seen[p.ID] = true
 	}
+	k.checkReleased(l, bound, began)
 	k.log.SetRemoteEnd(f, k.s.bugInjector.remoteEnd(k.view(), bound))
 	return err
 }
 
 // copy uploads sealed segments until none is left.
-func (k *tierTask) copy(r *routine) error {
+func (k *tierTask) copy(r *routine) error { return k.uploadAll(r, (*tier.Segments).NextUpload) }
+
+func (k *tierTask) uploadAll(r *routine, choose func(*tier.Segments, tier.Log) (tier.Segment, bool)) error {
 	for {
 		f, l, err := k.facts()
 		if err != nil {
 			return err
 		}
-		next, found := k.view().NextUpload(l)
+		next, found := choose(&k.view().Segments, l)
 		if !found {
 			return nil
 		}
@@ -198,7 +204,6 @@ func (k *tierTask) upload(r *routine, sealed commitlog.SealedSegment, job tier.J
 			}
 			k.refusals.Note(s.ID, err == nil)
 		case tier.Confirm:
-			k.seen[s.ID] = true
 			_, err = k.catchUp(r, k.remote)
 		case tier.RecordCopyFinished:
 			err = u.Check()
@@ -235,6 +240,7 @@ func (k *tierTask) put(r *routine, id tier.ID, u *commitlog.Upload) error {
 	if err != nil {
 		return err
 	}
+	k.s.check(!k.isUnmounted(), "I21: node %d uploads a segment of %s to an empty mount point", k.b.n.id, k.remote.id)
 	o := &object{id: id, records: records}
 	complete := !k.refuses(&k.store)
 	if complete {
@@ -306,7 +312,7 @@ func (k *tierTask) sweepOrphans(r *routine) error {
 		}
 		if err = k.log.CheckpointStartOffset(); err == nil {
 			k.s.Done.Orphans++
-			err = r.request(&k.store, func() { k.deleteObject(k.remote, o.id) })
+			err = r.request(&k.store, func() { k.remove(k.remote, o.id) })
 		}
 	}
 	return err

@@ -47,6 +47,8 @@ type Counts struct {
 	Found    int64 `json:"found"`
 	Repaired int64 `json:"repaired"`
 	Rebuilt  int64 `json:"rebuilt"` // derived files, such as indexes and checkpoints
+
+	RemoteFound int64 `json:"remote_found,omitempty"` // damaged remote segments, which Found leaves out
 }
 
 // DamagedRange is the offsets From to To-1 of a replica, which cannot be read.
@@ -64,6 +66,10 @@ type DamagedRange struct {
 	Kept      string `json:"kept,omitempty"`
 	ReadError bool   `json:"read_error,omitempty"` // the file could not be read, and may be intact
 	NoSpace   bool   `json:"no_space,omitempty"`   // the repair waits for free disk space
+
+	// Remote means that the offsets are damaged in remote storage. File is then the name of the objects.
+	Remote   bool `json:"remote,omitempty"`
+	Archived bool `json:"archived,omitempty"` // an object has to be restored, and may be intact
 }
 
 // Offsets is the first and the last offset, as `barnabas log skip` takes them.

@@ -14,8 +14,14 @@ type Tiering struct {
 	StoreFailure    *TieringFailure `json:"store_failure,omitempty"`
 	MetadataFailure *TieringFailure `json:"metadata_failure,omitempty"` // of the topic __remote_log_metadata
 
+	// WrongStore says why the store is not the one that the cluster has written to.
+	WrongStore string `json:"wrong_store,omitempty"`
+	// Replaced counts the damaged segments that the broker has deleted since its start, after their
+	// offsets were uploaded again or skipped.
+	Replaced int64 `json:"replaced,omitempty"`
+
 	// Unreferenced counts the objects that no metadata names and that the broker does not delete,
-	// in the partitions that it leads.
+	// in the partitions that it leads, and those of topics that are gone without a recorded deletion.
 	Unreferenced      int64 `json:"unreferenced,omitempty"`
 	UnreferencedBytes int64 `json:"unreferenced_bytes,omitempty"`
 

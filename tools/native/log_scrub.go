@@ -21,7 +21,7 @@ import (
 func logScrub() *cli.Command {
 	return command{
 		name: "scrub", usage: "check the replicas of a running cluster for damage now", longRunning: true,
-		help: `Makes the brokers read and verify their replicas, as their background scrubbers do once per barnabas.scrub.period.ms. It prints progress on standard error, waits for repairs, and reports what was found, repaired and left. Interrupting it cancels the scrub. It needs Alter and Describe on the cluster.
+		help: `Makes the brokers read and verify their replicas, as their background scrubbers do once per barnabas.scrub.period.ms. Leaders also download and verify all remote segments of tiered topics. It prints progress on standard error, waits for repairs, and reports what was found, repaired and left. Interrupting it cancels the scrub. It needs Alter and Describe on the cluster.
 
 Exits with 5 if damage is left, and with 6 if a broker or a replica could not be checked. Apache Kafka's brokers have no scrubber. The counts cover the whole broker while the command ran.
 

@@ -65,7 +65,8 @@ func scrubDocumentOf(statuses map[int32]*extension.StorageStatus, failed map[int
 		if s := statuses[id]; s != nil {
 			j := s.Job
 			row.Replicas, row.BytesRead, row.Unrepaired = documents.Known(int64(j.ReplicasDone)), documents.Known(j.BytesRead), documents.Known(int64(s.Unrepaired))
-			row.Found, row.Repaired, row.Rebuilt = documents.Known(s.Found-j.Before.Found), documents.Known(s.Repaired-j.Before.Repaired), documents.Known(s.Rebuilt-j.Before.Rebuilt)
+			row.Found = documents.Known(s.Found + s.RemoteFound - j.Before.Found - j.Before.RemoteFound)
+			row.Repaired, row.Rebuilt = documents.Known(s.Repaired-j.Before.Repaired), documents.Known(s.Rebuilt-j.Before.Rebuilt)
 			row.Errors = append(row.Errors, j.Failures...)
 			if j.Failed > len(j.Failures) {
 				row.Errors = append(row.Errors, fmt.Sprintf("and %d more", j.Failed-len(j.Failures)))

@@ -59,7 +59,10 @@ func (b *bucket) configs() configs {
 	return merged(s3.Settings(b.proxy.URL), configs{"rsm.config.key.prefix": keyPrefix})
 }
 
-func (b *bucket) keys() []string { return b.server.Keys(b.t, "") }
+// keys lists the objects, except the one with the cluster id.
+func (b *bucket) keys() []string {
+	return without(b.server.Keys(b.t, ""), []string{keyPrefix + "barnabas-cluster-id"})
+}
 
 func (b *bucket) fault(r *http.Request) s3.Fault {
 	b.mu.Lock()

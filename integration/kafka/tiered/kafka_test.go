@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -161,7 +162,7 @@ func TestKafkaContinuesALogThatBarnabasTiered(t *testing.T) {
 	const topic = "continued"
 	ours, theirs := t.TempDir(), t.TempDir()
 	plugin := localTieredStorage(t, theirs)
-	c := start(t, 1, configs{"rsm.config.storage.root": ours})
+	c := start(t, 1, configs{"rsm.config.storage.root": ours, "rlmm.config.remote.log.metadata.topic.num.partitions": "1"})
 	b := c.Brokers[0]
 	c.create(topic, tieredTopic, 1)
 	w := c.track(topic)
@@ -173,6 +174,20 @@ func TestKafkaContinuesALogThatBarnabasTiered(t *testing.T) {
 	const start = recordsPerSegment + 10
 	c.deleteRecords(topic, start)
 	w.records = w.from(start, false)
+
+	// Kafka also gets the records of a skipped segment and of a deleted topic.
+	lost := c.segments(topic)[2]
+	require.NoError(t, os.Remove(filepath.Join(ours, lost.name()+".log")))
+	c.awaitCommand("no good copy", false, "log", "scrub")
+	c.skip(lost)
+	w.records = slices.DeleteFunc(w.records, func(r record) bool { return lost.Start <= r.offset && r.offset <= lost.End })
+	c.create("deleted", tieredTopic, 1)
+	deleted := c.track("deleted")
+	deleted.write(deleted.producer(), 2)
+	c.awaitTiered("deleted", b)
+	c.deleteTopic("deleted")
+	cluster.Eventually(c.t, patience, func() error { return unless(len(live(c.segments("deleted"))) == 0, "segments are left") }, "deleting a topic")
+
 	var segments []*segment
 	cluster.Eventually(c.t, patience, func() error {
 		segments = live(c.segments(topic))
@@ -196,7 +211,7 @@ func TestKafkaContinuesALogThatBarnabasTiered(t *testing.T) {
 	b.Become(cluster.Kafka(kafkaVersion))
 	c.revive(b)
 	// Kafka responds with errors that are not retriable until it has loaded the metadata.
-	last := segments[len(segments)-1]
+	last := slices.MaxFunc(segments, func(a, b *segment) int { return int(a.End - b.End) })
 	cluster.Eventually(c.t, patience, func() error {
 		return unless(c.listOffsets(topic, 9, latestTiered).Offset == last.End, "its last tiered offset is not %d", last.End)
 	}, "Kafka loads the metadata")

@@ -129,7 +129,7 @@ func TestAnOutageOfTheStoreStopsOnlyRemoteReads(t *testing.T) {
 	c.revive(c.Brokers[0])
 	serviceGoesOn()
 	c.retryRequests("health reports the outage", func(ctx context.Context) error {
-		out, err := c.health(ctx)
+		out, err := c.command(ctx, "health")
 		return unless(err != nil && strings.Contains(strings.ToLower(out), "remote"), "%v: %s", err, out)
 	})
 
@@ -139,13 +139,13 @@ func TestAnOutageOfTheStoreStopsOnlyRemoteReads(t *testing.T) {
 	c.awaitObjects(store, topic)
 	w.verify(0)
 	c.retryRequests("health reports no problem", func(ctx context.Context) error {
-		out, err := c.health(ctx)
+		out, err := c.command(ctx, "health")
 		return unless(err == nil, "%v: %s", err, out)
 	})
 }
 
-func (c *tieredCluster) health(ctx context.Context) (string, error) {
-	cmd := exec.CommandContext(ctx, cluster.Binary(c.t), "health", "--bootstrap-server", c.Bootstrap())
+func (c *tieredCluster) command(ctx context.Context, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, cluster.Binary(c.t), append(args, "--bootstrap-server", c.Bootstrap())...)
 	lane.Bind(cmd)
 	out, err := cmd.CombinedOutput()
 	return string(out), err

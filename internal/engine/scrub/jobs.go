@@ -87,6 +87,9 @@ func (s *Scrubber) Scrub(req extension.Scrub) error {
 	ctx, cancel := context.WithCancel(s.ctx)
 	j := &job{id: req.ID, cancel: cancel, lastQueried: time.Now(), state: extension.ScrubJob{Before: before}}
 	s.jobs = append(s.jobs, j)
+	if s.remote != nil {
+		j.state.Bytes = s.remote.ScrubBytes(req.Scope)
+	}
 	if req.Rate == 0 {
 		req.Rate = s.config.MaxRate
 	}
@@ -155,6 +158,11 @@ func (s *Scrubber) scrubLogs(j *job, r *reader, logs []Log) bool {
 		for from, until, done := int64(0), l.EndOffset(), false; !done && err == nil; {
 			from, _, done, err = r.scrubSegment(l, from, until)
 			if r.stopped {
+				return false
+			}
+		}
+		if err == nil {
+			if err = r.scrubRemote(l); r.stopped {
 				return false
 			}
 		}

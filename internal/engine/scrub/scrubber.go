@@ -75,6 +75,8 @@ type Scrubber struct {
 	log  *logrus.Entry
 	dirs []*dirScrubber
 
+	remote Remote // may be nil
+
 	ctx         context.Context
 	cancel      context.CancelFunc
 	running     sync.WaitGroup

@@ -12,7 +12,11 @@ import (
 
 func (s *Scrubber) counts() extension.Counts {
 	n := s.logs.DamageCounts()
-	return extension.Counts{Found: n.Found, Repaired: n.Repaired, Rebuilt: n.Rebuilt}
+	counts := extension.Counts{Found: n.Found, Repaired: n.Repaired, Rebuilt: n.Rebuilt}
+	if s.remote != nil {
+		counts.RemoteFound = s.remote.DamageFound()
+	}
+	return counts
 }
 
 // Status returns the damaged ranges in this broker's logs, and the state of the scrubber.
@@ -37,6 +41,7 @@ func (s *Scrubber) Status(q extension.LogDirsQuery) *extension.StorageStatus {
 			}
 		}
 	}
+	s.addRemoteDamage(status, q.Scope)
 	status.Counts = s.counts()
 	return status
 }
@@ -88,6 +93,11 @@ func (s *Scrubber) Skip(req extension.Skip) error {
 	// Skip only a range that is already listed, not one that a scrub is finding at this moment.
 	ranges := l.Damage()
 	i := slices.IndexFunc(ranges, func(d commitlog.Damage) bool { return d.From == req.From && d.To == req.To })
+	if i < 0 && s.remote != nil {
+		if found, err := s.remote.Skip(req); found {
+			return err
+		}
+	}
 	switch {
 	case req.Force:
 	case i < 0:

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -27,12 +28,12 @@ type Request func(ctx context.Context, broker int32, req kmsg.Request, limit int
 type Topic struct {
 	ID         tier.ID
 	Partitions int32
-	Created    int64 // in milliseconds, by ZooKeeper's clock
 }
 
 // Config holds what a Manager needs.
 type Config struct {
 	BrokerID    int32
+	ClusterID   string
 	Storage     *remotesegment.Storage
 	Cluster     *metadata.Cache
 	Replicas    func() []*partition.Partition
@@ -57,13 +58,19 @@ type Manager struct {
 	changed chan struct{}
 
 	// A task holds a token of one of these for a single segment, so that partitions take turns.
-	copiers, deleters, confirmers chan struct{}
+	copiers, deleters, confirmers, checkers chan struct{}
 
 	quota     partition.Throttle
 	quotaTurn chan struct{}
 	throttles metrics.Delays
 
+	scrubPeriod                 atomic.Int64 // in milliseconds
+	scrubQuota                  partition.Throttle
+	damageFound, damageReplaced atomic.Int64 // segments
+
 	storeHealth, metadataHealth health
+	identity                    storeIdentity
+	kept                        atomic.Pointer[keptObjects]
 
 	listingDenied sync.Once
 
@@ -82,6 +89,8 @@ type Manager struct {
 func New(cfg Config) *Manager {
 	m := &Manager{cfg: cfg, changed: make(chan struct{}, 1), quotaTurn: make(chan struct{}, 1),
 		copiers: make(chan struct{}, cfg.Copiers), deleters: make(chan struct{}, cfg.Deleters), confirmers: make(chan struct{}, cfg.Deleters)}
+	m.checkers, m.identity.turn = make(chan struct{}, cfg.Deleters), make(chan struct{}, 1)
+	m.kept.Store(&keptObjects{})
 	forget := max(10*time.Minute, 3*cfg.Interval, 3*cfg.MaxBackoff)
 	m.storeHealth = health{what: "Remote storage " + cfg.Storage.String(), forget: forget, log: cfg.Log}
 	// Each leader change of the metadata topic fails some requests, which is not worth a warning.
@@ -100,7 +109,7 @@ func (m *Manager) SetCopyRate(bytesPerSecond int64) { m.quota.SetRate(time.Now()
 func (m *Manager) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(func() { m.sweepDeletedTopics(ctx) })
+	running.Go(func() { m.repeat(ctx, deletedTopicRounds*m.cfg.Interval, nil, m.newTopicSweep().run) })
 	running.Go(func() { m.emptyUntiered(ctx) })
 	running.Go(func() {
 		for ok := true; ok; ok = sleep(ctx, max(m.cfg.Interval, time.Second), nil) {
@@ -133,7 +142,13 @@ var errHangs = errors.New("a read has not returned; a network file system may be
 // that hangs, so the failure is recorded while the call lasts.
 func (m *Manager) probe(ctx context.Context, timeout time.Duration) {
 	done := make(chan error, 1)
-	go func() { done <- m.cfg.Storage.Probe(ctx) }()
+	go func() {
+		err := m.cfg.Storage.Probe(ctx)
+		if err == nil && (len(m.tasks()) > 0 || m.identity.wrong.Load() != nil) {
+			_ = m.checkStore(ctx, false) // It reports its own failure.
+		}
+		done <- err
+	}()
 	for {
 		select {
 		case err := <-done:
@@ -153,7 +168,7 @@ func (m *Manager) listIfAllowed(ctx context.Context, p tier.Partition) ([]remote
 		return listed, err
 	}
 	m.listingDenied.Do(func() {
-		m.cfg.Log.WithError(err).Warn("Objects that are missing or left over cannot be found; allow s3:ListBucket in the bucket's policy")
+		m.cfg.Log.WithError(err).Warn("Objects that are left over cannot be found; allow s3:ListBucket in the bucket's policy")
 	})
 	return nil, nil
 }
@@ -256,6 +271,10 @@ func partitionOf(log *commitlog.Log) tier.Partition {
 
 func storedPartition(p tier.Partition) remotesegment.Partition {
 	return remotesegment.Partition{Topic: p.Topic, TopicID: p.TopicID, Partition: p.Index}
+}
+
+func listedPartition(p remotesegment.Partition) tier.Partition {
+	return tier.Partition{Topic: p.Topic, TopicID: p.TopicID, Index: p.Partition}
 }
 
 func stored(p tier.Partition, s tier.Segment) remotesegment.Segment {

@@ -2,7 +2,6 @@ package tiering
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 
@@ -42,8 +41,12 @@ func (m *Manager) find(log *commitlog.Log, offset int64, lookup func(*tier.Segme
 		}
 		return remoteread.Segment{}, err
 	}
+	return readable(id, p), nil
+}
+
+func readable(id tier.Partition, p tier.Piece) remoteread.Segment {
 	return remoteread.Segment{ID: p.ID, Base: p.Start, End: p.End, UsableEnd: p.Until, Size: int64(p.Size), MaxTimestamp: p.MaxTimestamp,
-		Ref: new(stored(id, p.Segment))}, nil
+		Ref: new(stored(id, p.Segment))}
 }
 
 // HighestOffset implements remoteread.Source.
@@ -63,7 +66,25 @@ func (m *Manager) Open(ctx context.Context, s remoteread.Segment, from, to int64
 		records, err = r.Records(ctx, from, to)
 		return err
 	})
-	return records, err
+	if err != nil {
+		return nil, err
+	}
+	return watchedRecords{records, m, s}, nil
+}
+
+// watchedRecords notices a chunk that cannot be decompressed or decrypted.
+type watchedRecords struct {
+	io.ReadCloser
+	m       *Manager
+	segment remoteread.Segment
+}
+
+func (w watchedRecords) Read(p []byte) (int, error) {
+	n, err := w.ReadCloser.Read(p)
+	if err != nil && isDamage(err) {
+		w.m.Suspect(w.segment)
+	}
+	return n, err
 }
 
 var indexTypes = [...]remotesegment.IndexType{
@@ -90,13 +111,15 @@ func (m *Manager) withReader(ctx context.Context, s remoteread.Segment, read fun
 		r, err = m.cfg.Storage.Open(ctx, *s.Ref.(*remotesegment.Segment))
 	}
 	if err == nil && r.Size() != s.Size {
-		err = fmt.Errorf("the manifest of remote segment %s gives %d bytes instead of %d", tier.ID(s.ID), r.Size(), s.Size)
+		err = fmt.Errorf("%w: the manifest of remote segment %s gives %d bytes instead of %d", remotesegment.ErrCorrupt, tier.ID(s.ID), r.Size(), s.Size)
 	}
 	if err == nil {
 		err = read(r)
 	}
-	// Retention may delete a segment during a read, so a missing object is no failure of the store.
-	if err != nil && !errors.Is(err, remotesegment.ErrNotFound) {
+	// Retention may delete a segment during a read, so only a check can tell that it is damaged.
+	if isDamage(err) {
+		m.Suspect(s)
+	} else if err != nil {
 		_ = m.storeHealth.note(ctx, reads, err)
 	}
 	m.mu.Lock()

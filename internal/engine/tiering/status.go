@@ -83,6 +83,11 @@ func (t *task) report() (r report) {
 // Status returns the state of tiered storage from memory. Sizes may be one task interval old.
 func (m *Manager) Status(scope extension.Scope) *extension.Tiering {
 	status := &extension.Tiering{Store: m.cfg.Storage.String(), StoreFailure: m.storeHealth.status(), MetadataFailure: m.metadataHealth.status()}
+	kept := m.kept.Load()
+	status.Unreferenced, status.UnreferencedBytes, status.Replaced = kept.objects, kept.bytes, m.damageReplaced.Load()
+	if wrong := m.identity.wrong.Load(); wrong != nil {
+		status.WrongStore = extension.Clip(wrong.err.Error())
+	}
 	for _, t := range m.tasks() {
 		r := t.report()
 		status.Unreferenced += r.unreferenced
@@ -170,7 +175,7 @@ func (m *Manager) Measure(s *metrics.Scrape) {
 	if s.CountersOnly() {
 		return
 	}
-	sums, unknown, unreferenced := map[string][len(gauges)]int64{"": {}}, map[string]bool{}, int64(0)
+	sums, unknown, unreferenced := map[string][len(gauges)]int64{"": {}}, map[string]bool{}, m.kept.Load().objects
 	for _, t := range m.tasks() {
 		if !t.leader {
 			continue

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"sync"
 	"time"
 
@@ -16,8 +15,8 @@ import (
 )
 
 // task serves one tiered replica during one leader epoch. Its first goroutine follows the metadata
-// and lets local segments go. A leader has two more, which upload and delete, so that neither of
-// these waits for the other.
+// and lets local segments go. The second checks and repairs remote segments. A leader has two more,
+// which upload and delete, so that neither of these waits for the other.
 type task struct {
 	m       *Manager
 	replica *partition.Partition
@@ -29,12 +28,16 @@ type task struct {
 	cancel  context.CancelFunc
 	wake    chan struct{} // wakes follow
 
-	refusals tier.Refusals // belongs to copy
+	refusals tier.Refusals // belongs to copy, or on a follower to repair
 	sweepIn  int           // rounds of expire until it looks for orphans
+
+	wakeRepair chan struct{}
+	skips      chan skip
+	round      int   // of repair
+	scrubbed   int64 // the time up to which repair has checked the segments that were due
 
 	mu struct {
 		sync.Mutex
-		seen    map[tier.ID]int64 // the ends of segments whose objects this broker has seen
 		running tier.ID
 		givenUp map[tier.ID]bool
 		report
@@ -47,27 +50,30 @@ func (m *Manager) startTask(ctx context.Context, running *sync.WaitGroup, replic
 	status := replica.Status()
 	t := &task{m: m, replica: replica, log: log, id: partitionOf(log), leader: status.IsLeader, epoch: status.LeaderEpoch,
 		logger: m.cfg.Log.WithField("partition", log.TP().String()), wake: make(chan struct{}, 1), sweepIn: 2}
-	t.mu.seen, t.mu.givenUp = map[tier.ID]int64{}, map[tier.ID]bool{}
+	t.wakeRepair, t.skips, t.scrubbed = make(chan struct{}, 1), make(chan skip, 1), time.Now().UnixMilli()
+	t.mu.givenUp = map[tier.ID]bool{}
 	if before != nil {
-		// Otherwise each leader change would cost three requests for every uploaded local segment.
-		before.update(func() { t.mu.sealedAt, t.mu.seen = before.mu.sealedAt, maps.Clone(before.mu.seen) })
+		before.update(func() { t.mu.sealedAt = before.mu.sealedAt })
 	}
 	ctx, t.cancel = context.WithCancel(ctx)
 	running.Go(func() {
-		var leading sync.WaitGroup
+		var others sync.WaitGroup
 		started := false
 		m.repeat(ctx, m.cfg.Interval, t.wake, func(ctx context.Context) error {
 			if err := t.follow(ctx); err != nil {
 				return err
 			}
-			if t.leader && !started { // A new leader acts only after it has caught up.
-				started = true
-				leading.Go(func() { m.repeat(ctx, m.cfg.Interval, nil, t.copy) })
-				leading.Go(func() { m.repeat(ctx, m.cfg.Interval, nil, t.expire) })
+			if !started {
+				others.Go(func() { m.repeat(ctx, m.cfg.Interval, t.wakeRepair, t.repair) })
 			}
+			if t.leader && !started { // A new leader acts only after it has caught up.
+				others.Go(func() { m.repeat(ctx, m.cfg.Interval, nil, t.copy) })
+				others.Go(func() { m.repeat(ctx, m.cfg.Interval, nil, t.expire) })
+			}
+			started = true
 			return errors.Join(t.restoreSnapshot(ctx), t.release(ctx))
 		})
-		leading.Wait()
+		others.Wait()
 		// Another task that depends on the same metadata reports its failure again.
 		m.forget(t.id)
 		m.metadataHealth.drop(topicLookup.partition)
@@ -95,7 +101,8 @@ func (t *task) update(change func()) {
 func (t *task) facts() (commitlog.TierFacts, tier.Log) {
 	f, c := t.log.TierFacts(), t.log.Config()
 	l := tier.Log{History: tier.History{Start: f.Start, End: f.End, Epochs: epochsOf(f.Epochs)}, LocalStart: f.LocalStart,
-		ActiveBytes: f.Active.Size, Stable: f.LastStable, LeaderEpoch: t.epoch, RetentionMs: -1, RetentionBytes: -1, CopyDisabled: c.CopyDisabled}
+		Expired: f.Expired, ActiveBytes: f.Active.Size, Stable: f.LastStable, LeaderEpoch: t.epoch, RetentionMs: -1, RetentionBytes: -1,
+		CopyDisabled: c.CopyDisabled}
 	if c.CleanupDelete {
 		l.RetentionMs, l.RetentionBytes = c.RetentionMs, c.RetentionBytes
 	}
@@ -166,50 +173,43 @@ func (t *task) restoreSnapshot(ctx context.Context) error {
 	}
 }
 
-// release tells the log which local segments have a remote copy. It first looks at the objects
-// itself, because the brokers may have been given different directories or buckets by mistake.
+// release lets local retention delete the segments that it wants to, and whose objects this broker
+// sees now. It looks again in each round until they are gone.
 func (t *task) release(ctx context.Context) error {
 	var bound int64
 	var pieces []tier.Piece
-	f, err := t.decide(func(s *tier.Segments, l tier.Log) {
-		bound = s.Coverage(l).Bound
-		for p := range s.Pieces(l.History, l.LocalStart) {
-			if p.From >= bound {
-				break
-			}
-			pieces = append(pieces, p)
-		}
-	})
+	f, err := t.decide(func(s *tier.Segments, l tier.Log) { bound, pieces = s.Releasable(l) })
 	if err != nil {
 		return err
 	}
-	t.update(func() {
-		for id, end := range t.mu.seen {
-			if end <= f.LocalStart {
-				delete(t.mu.seen, id)
+	for i, p := range pieces {
+		err = holding(ctx, t.m.confirmers, func() error {
+			if i == 0 {
+				if err := t.m.checkStore(ctx, false); err != nil {
+					return err
+				}
 			}
-		}
-	})
-	for _, p := range pieces {
-		seen := false
-		t.update(func() { seen = t.mu.seen[p.ID] > 0 })
-		if seen {
-			continue
-		}
-		if err = holding(ctx, t.m.confirmers, func() error { return t.confirm(ctx, p.Segment) }); err != nil {
+			return t.m.confirm(ctx, t.id, p.Segment)
+		})
+		if err != nil {
 			bound, err = p.From, fmt.Errorf("local segments of %s are kept from offset %d, since this broker cannot read their remote copy: %w",
 				t.id, p.From, err)
 			break
 		}
 	}
 	t.log.SetRemoteEnd(f, bound)
+	if isDamage(err) {
+		signal(t.wakeRepair)
+		err = nil
+	}
 	return t.m.storeHealth.note(ctx, operation{t.id, tier.Confirm}, err)
 }
 
-func (t *task) confirm(ctx context.Context, s tier.Segment) error {
-	err := t.m.cfg.Storage.Confirm(ctx, stored(t.id, s), int64(s.Size))
-	if err == nil {
-		t.update(func() { t.mu.seen[s.ID] = s.End })
+// confirm looks at the objects of a finished segment, and asks for a check if they seem damaged.
+func (m *Manager) confirm(ctx context.Context, p tier.Partition, s tier.Segment) error {
+	err := m.cfg.Storage.Confirm(ctx, stored(p, s), int64(s.Size))
+	if isDamage(err) {
+		m.amend(p, func(all *tier.Segments) { all.Suspect(s.ID) })
 	}
 	return err
 }
@@ -265,8 +265,13 @@ func (t *task) deleteAll(ctx context.Context, jobs []tier.Job) error {
 		if !t.current() {
 			return errRoleChanged
 		}
+		damaged := false
+		_ = t.m.view(t.id, func(s *tier.Segments) { damaged = s.Fault(job.Segment.ID) != nil })
 		if err := t.m.delete(ctx, t.id, job); err != nil {
 			return err
+		}
+		if damaged && job.Segment.End > t.log.StartOffset() {
+			t.m.damageReplaced.Add(1)
 		}
 		if job.Segment.State == tier.CopyStarted {
 			t.sweepIn = min(t.sweepIn, deletedTopicRounds) // A delayed request may still store an object.
@@ -299,6 +304,9 @@ func (m *Manager) run(ctx context.Context, p tier.Partition, job *tier.Job, hist
 	if job.Steps[0] == tier.Verify {
 		work = tier.Store
 	}
+	if err := m.checkStore(ctx, work == tier.Store); err != nil {
+		return err
+	}
 	for _, step := range job.Steps {
 		h, err := history()
 		allowed := false
@@ -320,11 +328,13 @@ func (m *Manager) run(ctx context.Context, p tier.Partition, job *tier.Job, hist
 	return nil
 }
 
-// delete runs a job of tier.Segments.Cleanup.
+// delete runs a job that is no upload.
 func (m *Manager) delete(ctx context.Context, p tier.Partition, job tier.Job) error {
 	return holding(ctx, m.deleters, func() error {
 		return m.run(ctx, p, &job, func() (tier.History, error) { return tier.History{}, nil }, func(step tier.Step) error {
-			if step != tier.DeleteObjects {
+			if step == tier.CheckObjects {
+				return m.confirm(ctx, p, job.Segment)
+			} else if step != tier.DeleteObjects {
 				return nil
 			}
 			s := job.Segment

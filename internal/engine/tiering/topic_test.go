@@ -29,8 +29,6 @@ type fixture struct {
 	epoch        int32
 	refuse       *kerr.Error
 	topics       map[string]tier.ID // as ZooKeeper has them
-	created      int64              // the creation time of each of them
-	logs         []kmsg.DescribeLogDirsResponseDirTopic
 	root         string
 	logged       *test.Hook
 }
@@ -41,10 +39,10 @@ func newFixture(t *testing.T) *fixture {
 	require.NoError(t, err)
 	logger, logged := test.NewNullLogger()
 	f := &fixture{topics: map[string]tier.ID{tier.MetadataTopic: {1}}, root: root, logged: logged}
-	f.Manager = New(Config{Storage: remotesegment.New(c), Cluster: metadata.NewCache(), Read: f.serve, Write: f.serve, Deleters: 1,
+	f.Manager = New(Config{ClusterID: "ours", Storage: remotesegment.New(c), Cluster: metadata.NewCache(), Read: f.serve, Write: f.serve, Deleters: 1,
 		Log: logrus.NewEntry(logger), LookupTopic: func(_ context.Context, name string) (Topic, error) {
 			if id, ok := f.topics[name]; ok {
-				return Topic{id, 1, f.created}, nil
+				return Topic{id, 1}, nil
 			}
 			return Topic{}, nil
 		}})
@@ -65,8 +63,6 @@ func (f *fixture) serve(_ context.Context, _ int32, req kmsg.Request, _ int16) (
 		return nil, f.refuse
 	}
 	switch req := req.(type) {
-	case *kmsg.DescribeLogDirsRequest:
-		return &kmsg.DescribeLogDirsResponse{Dirs: []kmsg.DescribeLogDirsResponseDir{{Topics: f.logs}}}, nil
 	case *kmsg.ListOffsetsRequest:
 		p := kmsg.ListOffsetsResponseTopicPartition{Offset: f.start}
 		if req.Topics[0].Partitions[0].Timestamp == -1 {
@@ -145,51 +141,6 @@ func TestATopicThatLostRecordsIsReadAgain(t *testing.T) {
 	f.batches, f.topics[tier.MetadataTopic] = nil, tier.ID{2}
 	f.elect(t)
 	assert.ErrorIs(t, f.view(orders, nil), errUnknown)
-	assert.Empty(t, f.segments(t))
-}
-
-func TestOnlyZooKeeperDecidesThatATopicIsDeleted(t *testing.T) {
-	f := newFixture(t)
-	f.appendValue(t, started(1))
-	for _, c := range []struct {
-		id   tier.ID
-		left []byte
-	}{{orders.TopicID, []byte{1}}, {tier.ID{}, []byte{1}}, {tier.ID{8}, nil}} {
-		f.topics[orders.Topic] = c.id
-		require.NoError(t, f.sweep(t))
-		assert.Equal(t, c.left, f.segments(t), "topic id %s", c.id)
-	}
-}
-
-// sweep runs the sweep of deleted topics for the partition orders.
-func (f *fixture) sweep(t *testing.T) error {
-	f.segments(t)
-	hosts := func() (logHosts, error) { return f.listLogs(t.Context()) }
-	_, err := f.deletePartition(t.Context(), orders, f.vanished(f.shardOf(orders))[orders], hosts)
-	return err
-}
-
-func TestARestoredZooKeeperDeletesNoSegments(t *testing.T) {
-	f := newFixture(t)
-	f.appendValue(t, started(1))
-	f.logs = []kmsg.DescribeLogDirsResponseDirTopic{{Topic: "orders", Partitions: make([]kmsg.DescribeLogDirsResponseDirTopicPartition, 1)}}
-	assert.ErrorContains(t, f.sweep(t), "broker 4 still has the partition's log")
-	assert.Equal(t, []byte{1}, f.segments(t))
-	f.logs = nil
-	require.NoError(t, f.sweep(t))
-	assert.Empty(t, f.segments(t))
-}
-
-func TestATopicThatOnlyGotANewIDKeepsItsSegments(t *testing.T) {
-	f := newFixture(t)
-	f.appendValue(t, started(1))
-	f.appendValue(t, tier.Record{Kind: tier.UpdateSegment, Partition: orders,
-		Segment: tier.Segment{ID: tier.ID{1}, Time: 2000, State: tier.CopyFinished}}.Encode())
-	f.topics[orders.Topic], f.created = tier.ID{8}, 1000
-	assert.ErrorIs(t, f.sweep(t), errInDoubt)
-	assert.Equal(t, []byte{1}, f.segments(t))
-	f.created = 3000
-	require.NoError(t, f.sweep(t))
 	assert.Empty(t, f.segments(t))
 }
 

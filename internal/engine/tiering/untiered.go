@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/engine/tiering/remotesegment"
 	"barnabas/internal/engine/tiering/tier"
 )
 
@@ -65,7 +66,7 @@ func (m *Manager) empty(ctx context.Context, p tier.Partition, list bool) (found
 			err = m.view(p, func(s *tier.Segments) { orphan = s.Deleted(l.Segment.ID) })
 		}
 		if orphan {
-			found, err = true, m.cfg.Storage.Delete(ctx, l.Segment)
+			found, err = true, m.deleteListed(ctx, []remotesegment.Listed{l})
 		}
 	}
 	return found || len(jobs) > 0, m.storeHealth.note(ctx, operation{p, listing}, err)

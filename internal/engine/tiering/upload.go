@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -15,11 +16,13 @@ import (
 )
 
 // copy uploads sealed segments until none is left.
-func (t *task) copy(ctx context.Context) error {
+func (t *task) copy(ctx context.Context) error { return t.uploadAll(ctx, (*tier.Segments).NextUpload) }
+
+func (t *task) uploadAll(ctx context.Context, choose func(*tier.Segments, tier.Log) (tier.Segment, bool)) error {
 	for {
 		var next tier.Segment
 		var found bool
-		f, err := t.decide(func(s *tier.Segments, l tier.Log) { next, found = s.NextUpload(l) })
+		f, err := t.decide(func(s *tier.Segments, l tier.Log) { next, found = choose(s, l) })
 		if err != nil {
 			return err
 		}
@@ -36,7 +39,9 @@ func (t *task) copy(ctx context.Context) error {
 		if ctx.Err() != nil || errors.Is(err, errRoleChanged) || errors.Is(err, errNotAllowed) || commitlog.IsInterrupted(err) {
 			return errors.Join(err, ctx.Err())
 		}
-		t.m.count(t.id.Topic, copies, sealed.Size, err)
+		if !errors.Is(err, errUnknown) {
+			t.m.count(t.id.Topic, copies, sealed.Size, err)
+		}
 		t.noteUpload(err)
 		if err != nil {
 			return err
@@ -94,13 +99,7 @@ func (t *task) upload(ctx context.Context, sealed commitlog.SealedSegment, job t
 	if err := t.tryStore(ctx, sealed, *s); err != nil {
 		return err
 	}
-	history := func() (tier.History, error) {
-		if !t.current() {
-			return tier.History{}, errRoleChanged
-		}
-		return historyOf(t.log), nil
-	}
-	return t.m.run(ctx, t.id, &job, history, func(step tier.Step) (err error) {
+	return t.m.run(ctx, t.id, &job, t.history, func(step tier.Step) (err error) {
 		switch step {
 		case tier.Verify:
 			if u, err = t.log.OpenUpload(sealed); err == nil {
@@ -111,7 +110,6 @@ func (t *task) upload(ctx context.Context, sealed commitlog.SealedSegment, job t
 			s.Custom, err = t.store(ctx, *s, u)
 			t.refusals.Note(s.ID, err == nil)
 		case tier.Confirm: // Write has confirmed the objects. Another leader may have finished meanwhile.
-			t.update(func() { t.mu.seen[s.ID] = s.End })
 			err = t.m.catchUp(ctx, t.id)
 		case tier.RecordCopyFinished:
 			err = u.Check()
@@ -139,6 +137,9 @@ func (t *task) tryStore(ctx context.Context, sealed commitlog.SealedSegment, s t
 	if s.ID, due = t.refusals.Trial(); !due {
 		return nil
 	}
+	if err := t.m.checkStore(ctx, true); err != nil {
+		return err
+	}
 	u, err := t.log.OpenUpload(sealed)
 	if err != nil {
 		return err
@@ -152,12 +153,25 @@ func (t *task) tryStore(ctx context.Context, sealed commitlog.SealedSegment, s t
 	return nil
 }
 
-func (t *task) objects(s tier.Segment, u *commitlog.Upload) remotesegment.Upload {
+func (t *task) history() (tier.History, error) {
+	if !t.current() {
+		return tier.History{}, errRoleChanged
+	}
+	return historyOf(t.log), nil
+}
+
+// describe returns the upload of a segment, without indexes.
+func (t *task) describe(s tier.Segment, records io.Reader) remotesegment.Upload {
 	o := remotesegment.Upload{Segment: stored(t.id, s), EndOffset: s.End - 1, MaxTimestamp: s.MaxTimestamp,
-		EventTimestamp: time.Now().UnixMilli(), BrokerID: t.m.cfg.BrokerID, Epochs: map[int32]int64{}, Records: u.Records, Size: u.Size}
+		EventTimestamp: time.Now().UnixMilli(), BrokerID: t.m.cfg.BrokerID, Epochs: map[int32]int64{}, Records: records, Size: int64(s.Size)}
 	for _, e := range s.Epochs {
 		o.Epochs[e.Epoch] = e.Start
 	}
+	return o
+}
+
+func (t *task) objects(s tier.Segment, u *commitlog.Upload) remotesegment.Upload {
+	o := t.describe(s, u.Records)
 	o.Indexes[remotesegment.OffsetIndex], o.Indexes[remotesegment.TimeIndex] = u.OffsetIndex, u.TimeIndex
 	o.Indexes[remotesegment.ProducerSnapshot], o.Indexes[remotesegment.LeaderEpochs] = u.ProducerSnapshot, u.EpochCheckpoint
 	o.Indexes[remotesegment.TransactionIndex] = u.TxnIndex

@@ -176,6 +176,8 @@ func (d deadline) end(err error) error {
 	switch response := minio.ToErrorResponse(err); {
 	case response.Code == minio.NoSuchKey:
 		return ErrNotFound
+	case response.Code == "InvalidObjectState":
+		return ErrArchived
 	case response.Code == minio.AccessDenied && response.StatusCode == http.StatusForbidden:
 		return fmt.Errorf("%w: %w", ErrDenied, err)
 	case response.StatusCode == http.StatusRequestedRangeNotSatisfiable:

@@ -14,6 +14,8 @@ var (
 	// ErrDenied means that the store knows the credentials, and its policy refuses the request.
 	// Without s3:ListBucket, Amazon also responds so to a read of a missing object.
 	ErrDenied = errors.New("HTTP 403 AccessDenied")
+	// ErrArchived means that an object is in a storage class from which it has to be restored first.
+	ErrArchived = errors.New("the object is archived, and must be restored before it can be read")
 	// ErrTooShort means that an object ends before the end of the requested range.
 	ErrTooShort = errors.New("the object is shorter than expected")
 )
@@ -35,6 +37,8 @@ type Store interface {
 	// List calls visit for each object and each unfinished upload whose key is prefix, which ends in
 	// a slash, followed by a name without a slash.
 	List(ctx context.Context, prefix string, visit func(Object)) error
+	// Folders returns how the keys that begin with prefix go on, up to and including their next slash.
+	Folders(ctx context.Context, prefix string) ([]string, error)
 	// Close releases idle connections.
 	Close()
 	// String names the store for operators, without secrets.

@@ -67,6 +67,7 @@ func (r *Reader) readSegment(s Segment, q *partition.RemoteRead) (found partitio
 	switch {
 	case taken.bytes == 0 && err != nil:
 		r.logFailure(q.Log.TP(), err)
+		r.cfg.Corrupt(s)
 	case taken.bytes > 0 && q.ReadCommitted && taken.transactional:
 		found.Aborted, err = r.aborted(s, q, taken.next)
 	default:

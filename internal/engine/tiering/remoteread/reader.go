@@ -11,6 +11,7 @@
 //	aborted.go   aborted transactions
 //	lookup.go    offsets by time
 //	follower.go  leader epochs and producer state for a follower
+//	verify.go    the check of a whole segment, and what is left of a damaged one
 package remoteread
 
 import (
@@ -85,6 +86,8 @@ type Config struct {
 
 	// Observe, if set, is called after each event.
 	Observe func(topic string, e Event, bytes int64, err error)
+	// Corrupt, if set, is told of a segment whose downloaded records are wrong.
+	Corrupt func(Segment)
 	// Downloaded and Throttled, if set, are told how long a download for fetches took, and how long
 	// the quota holds one back.
 	Downloaded, Throttled func(time.Duration)
@@ -134,6 +137,9 @@ func New(cfg Config) *Reader {
 	cfg.Workers = cmp.Or(cfg.Workers, 10)
 	if cfg.Observe == nil {
 		cfg.Observe = func(string, Event, int64, error) {}
+	}
+	if cfg.Corrupt == nil {
+		cfg.Corrupt = func(Segment) {}
 	}
 	r := &Reader{cfg: cfg}
 	r.segments = map[[16]byte]*segment{}

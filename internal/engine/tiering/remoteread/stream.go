@@ -59,13 +59,14 @@ type stream struct {
 	io.ReadCloser
 	segment    Segment
 	blockBytes int64
-	at         extent // what remains to be read
-	unread     []byte // the bytes from at.pos on that were already downloaded
+	at         extent        // what remains to be read
+	corrupt    func(Segment) // may be nil
+	unread     []byte        // the bytes from at.pos on that were already downloaded
 }
 
 func (r *Reader) open(ctx context.Context, s Segment, e extent) (*stream, error) {
 	body, err := r.cfg.Source.Open(ctx, s, e.pos, min(e.end+peekBytes, s.Size))
-	return &stream{ReadCloser: body, segment: s, blockBytes: r.cfg.BlockBytes, at: e}, err
+	return &stream{ReadCloser: body, segment: s, blockBytes: r.cfg.BlockBytes, at: e, corrupt: r.cfg.Corrupt}, err
 }
 
 // blockSize is how much of an extent of n bytes is read at once, unless its first batch is larger.
@@ -89,7 +90,11 @@ func (s *stream) next(end int64) ([]byte, error) {
 	}
 	good := 0
 	if err == nil {
-		good, err = s.verify(buf, n)
+		if good, err = s.verify(buf, n); good == 0 {
+			if err = fmt.Errorf("%w: %w", ErrCorrupt, err); s.corrupt != nil {
+				s.corrupt(s.segment)
+			}
+		}
 	}
 	if good == 0 {
 		wire.PutBuffer(buf)

@@ -43,7 +43,7 @@ func (s *Storage) Open(ctx context.Context, segment Segment) (*Reader, error) {
 }
 
 // Confirm checks that this broker can read the manifest of a segment with size bytes of records, and
-// that the other two objects exist with the sizes that the manifest gives.
+// that the other two objects can be read and have the sizes that the manifest gives.
 func (s *Storage) Confirm(ctx context.Context, segment Segment, size int64) error {
 	r, err := s.Open(ctx, segment)
 	if err != nil {
@@ -57,6 +57,8 @@ func (s *Storage) Confirm(ctx context.Context, segment Segment, size int64) erro
 		got, err := s.store.Size(ctx, r.base.with(suffix).key())
 		if err == nil && got != want {
 			err = fmt.Errorf("%w: it has %d bytes instead of %d", ErrCorrupt, got, want)
+		} else if err == nil && want > 0 {
+			_, err = s.readAll(ctx, r.base.with(suffix), want-1, 1) // An archived object has a size too.
 		}
 		return s.failed("checking", r.base.with(suffix), err)
 	}

@@ -26,6 +26,8 @@ var (
 	ErrNotFound = objectstore.ErrNotFound
 	// ErrDenied means that the store's policy refuses the request. It says nothing of the object.
 	ErrDenied = objectstore.ErrDenied
+	// ErrArchived means that an object of the segment has to be restored before it can be read.
+	ErrArchived = objectstore.ErrArchived
 	// ErrCorrupt means that an object does not have the size or the content that it should have.
 	ErrCorrupt = errors.New("the object is corrupt")
 )

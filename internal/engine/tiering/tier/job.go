@@ -11,7 +11,8 @@ const (
 	Store   // write the objects
 	Confirm // check that the store has them
 	RecordCopyFinished
-	RepeatCopyFinished // make Kafka's brokers index a finished segment again
+	CheckObjects       // check that the store has a finished segment, before another is deleted in its favour
+	RepeatCopyFinished // make Kafka's brokers index a finished segment again, and other replicas check it
 	RecordDeleteStarted
 	DeleteObjects
 	RecordDeleteFinished
@@ -75,6 +76,8 @@ func (s *Segments) Allows(j Job, step Step, h History) bool {
 		p := h.Usable(j.Segment)
 		started := step <= RecordCopyStarted || e != nil && e.State == CopyStarted
 		return started && p.Whole() && s.coveredUntil(h, p.From, p.Until) < p.Until
+	case CheckObjects:
+		return e != nil && e.State == CopyFinished && e.fault == nil
 	case RepeatCopyFinished, RecordDeleteStarted:
 		// The decision was made for the state that the segment had then.
 		return e != nil && e.State == j.Segment.State

@@ -1,6 +1,9 @@
 package tier
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // staleUploadMs is the age from which an unfinished upload is assumed to have no uploader any more.
 const staleUploadMs = 24 * 60 * 60 * 1000
@@ -13,10 +16,11 @@ type Local struct {
 }
 
 // Log is what the decisions need to know of a replica. Followers need no more than History,
-// LocalStart and Sealed.
+// LocalStart, Expired, Sealed and Stable.
 type Log struct {
 	History
 	LocalStart     int64
+	Expired        int64 // local retention would delete the segments below this offset now
 	Sealed         []Local
 	ActiveBytes    int64
 	Stable         int64 // the last stable offset
@@ -75,14 +79,20 @@ func (s *Segments) Coverage(l Log) Coverage {
 
 // NextUpload returns the segment that the leader uploads next. The caller sets its ID.
 func (s *Segments) NextUpload(l Log) (Segment, bool) {
+	if l.CopyDisabled {
+		return s.NextRepair(l, math.MaxInt64) // A damaged copy is still replaced.
+	}
 	copied := s.coveredUntil(l.History, max(l.Start, l.LocalStart), l.End)
 	i := slices.IndexFunc(l.Sealed, func(local Local) bool { return local.End > copied })
-	if i < 0 || l.Sealed[i].End > l.Stable || l.CopyDisabled {
+	if i < 0 || l.Sealed[i].End > l.Stable {
 		return Segment{}, false
 	}
-	local := l.Sealed[i]
+	return l.segmentOf(l.Sealed[i]), true
+}
+
+func (l Log) segmentOf(local Local) Segment {
 	return Segment{Start: local.Start, End: local.End, MaxTimestamp: local.MaxTimestamp, Size: int32(local.Size),
-		Epochs: l.Epochs.Between(max(local.Start, l.Start), local.End)}, true
+		Epochs: l.Epochs.Between(max(local.Start, l.Start), local.End)}
 }
 
 // NextStart returns the offset to which the leader advances the log start offset, at least l.Start.
@@ -199,6 +209,8 @@ func (s *Segments) Cleanup(l Log, now int64, own func(ID) (running, givenUp bool
 		firstEpoch = l.LeaderEpoch
 	}
 	retained := false // An earlier finished segment stays, so deleting by time would leave a hole.
+	// A segment that seems redundant may be the repair of one that this broker has yet to check.
+	checked := !slices.ContainsFunc(s.list, func(e *entry) bool { return e.inDoubt() })
 	for i, e := range s.list {
 		if e.LastEpoch() > l.LeaderEpoch {
 			continue
@@ -209,14 +221,19 @@ func (s *Segments) Cleanup(l Log, now int64, own func(ID) (running, givenUp bool
 		case CopyStarted:
 			// An upload of another history may be that of a newer leader, which is about to rely on it.
 			running, givenUp := own(e.ID)
-			covered := (p.Whole() || now-e.Time > staleUploadMs) && s.coveredUntil(l.History, p.From, p.Until) >= p.Until
+			covered := checked && (p.Whole() || now-e.Time > staleUploadMs) && s.coveredUntil(l.History, p.From, p.Until) >= p.Until
 			givenUp = givenUp || l.CopyDisabled && now-e.Time > staleUploadMs // No later upload will cover it.
 			remove = !running && (givenUp || covered || e.End <= l.Start || !retained && p.From == p.Until && l.expired(e.Segment, now))
 		case CopyFinished:
 			remove = remove || !retained && p.From == p.Until && l.expired(e.Segment, now)
 			retained = retained || !remove
-			if hidden := s.hiddenBy(l.History, i); !remove && hidden != nil {
-				jobs, remove = append(jobs, Job{hidden.Segment, []Step{RepeatCopyFinished}}), true
+			if remove || !checked {
+				break
+			}
+			if e.fault != nil {
+				jobs = append(jobs, s.retirement(l.History, e)...)
+			} else if hidden := s.hiddenBy(l.History, i); hidden != nil {
+				jobs, remove = append(jobs, Job{hidden.Segment, []Step{CheckObjects, RepeatCopyFinished}}), true
 			}
 		}
 		if remove {
@@ -233,7 +250,7 @@ func (s *Segments) hiddenBy(h History, i int) *entry {
 	short := s.list[i]
 	for j := s.after(short.Start) - 1; j >= 0 && s.list[j].reach > short.End; j-- {
 		long := s.list[j]
-		if long.State == CopyFinished && long.End > short.End && long.finished < short.finished &&
+		if long.State == CopyFinished && long.fault == nil && long.End > short.End && long.finished < short.finished &&
 			long.Epochs[0].Start <= short.Epochs[0].Start && h.Usable(long.Segment).Whole() && h.Usable(short.Segment).Whole() {
 			return long
 		}

@@ -85,6 +85,13 @@ type Record struct {
 	Segment   Segment
 }
 
+// DeletionMark returns Kafka's DELETE_PARTITION_MARKED, with the time at which the deletion of the topic
+// was requested. The later states are never written: after the last one, a Kafka broker that still has
+// the partition fails on any late record of it.
+func DeletionMark(p Partition, broker int32, requested int64) Record {
+	return Record{DeletePartition, p, Segment{Broker: broker, Time: requested}}
+}
+
 // Encode returns the record in Kafka's format.
 func (r Record) Encode() []byte {
 	s := r.Segment

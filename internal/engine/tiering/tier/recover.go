@@ -113,12 +113,16 @@ func (s *Segments) LostFrom(l Log) int64 {
 // piece ends where that epoch ends in the segment.
 func (s *Segments) InEpoch(epoch int32, offset int64) (Piece, bool) {
 	var best Piece
+	bestIntact := false
 	for i := s.after(offset) - 1; i >= 0 && s.list[i].reach > offset; i-- {
 		e := s.list[i]
 		at, end := e.Epochs.At(offset)
 		end = min(end, e.End)
-		if e.State == CopyFinished && at == epoch && e.Epochs[0].Start <= offset && end > max(offset, best.Until) {
-			best = Piece{e.Segment, offset, end}
+		if e.State != CopyFinished || at != epoch || e.Epochs[0].Start > offset || end <= offset {
+			continue
+		}
+		if intact := e.fault == nil; intact && !bestIntact || intact == bestIntact && end > best.Until {
+			best, bestIntact = Piece{e.Segment, offset, end}, intact
 		}
 	}
 	return best, best.Until > 0

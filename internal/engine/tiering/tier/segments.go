@@ -9,8 +9,8 @@ import (
 // recentDeletions is how many ids of finished and then deleted segments a partition remembers.
 const recentDeletions = 256
 
-// Segments are the remote segments of one partition. The zero value has none. Only Apply changes
-// them, so other methods may run concurrently.
+// Segments are the remote segments of one partition. The zero value has none. Only Apply, Suspect
+// and Judge change them, so other methods may run concurrently.
 type Segments struct {
 	list     []*entry // by start offset
 	byID     map[ID]*entry
@@ -22,10 +22,14 @@ type Segments struct {
 	recent  []ID
 	// deletedEnd has, for each leader epoch, the highest end of a finished and then deleted segment.
 	deletedEnd map[int32]int64
+
+	marked   bool // someone has asked for the deletion of the topic
+	markedAt int64
 }
 
 type entry struct {
 	Segment
+	condition
 	reach    int64 // no segment up to this one in the list ends later
 	finished int64 // the position of its last COPY_SEGMENT_FINISHED among all of them, or 0
 }
@@ -39,6 +43,8 @@ func (s *Segments) Apply(r Record) {
 	case r.Kind == DeletePartition:
 		if next == 2 {
 			*s = Segments{}
+		} else if !s.marked {
+			s.marked, s.markedAt = true, r.Segment.Time
 		}
 	case r.Kind == AddSegment:
 		if e == nil && next == CopyStarted && !s.Deleted(r.Segment.ID) {
@@ -50,16 +56,25 @@ func (s *Segments) Apply(r Record) {
 	default:
 		e.State, e.Broker, e.Time, e.Custom = next, r.Segment.Broker, r.Segment.Time, r.Segment.Custom
 		if next == CopyFinished {
+			if e.finished > 0 {
+				e.disputed, e.announced = true, true
+			}
 			s.finishes++
 			e.finished = s.finishes
-		} else if e.finished > 0 {
+			return
+		}
+		if e.finished > 0 && !s.replaced(e) {
 			for _, epoch := range e.Epochs {
 				_, end := e.Epochs.At(epoch.Start)
 				s.deletedEnd[epoch.Epoch] = max(s.deletedEnd[epoch.Epoch], min(end, e.End))
 			}
 		}
+		e.condition = condition{announced: e.announced}
 	}
 }
+
+// DeletionRequested tells whether the partition has a DeletionMark, and returns its time.
+func (s *Segments) DeletionRequested() (at int64, marked bool) { return s.markedAt, s.marked }
 
 // after returns the index of the first segment that starts after offset.
 func (s *Segments) after(offset int64) int {
@@ -129,20 +144,22 @@ func (s *Segments) Deleted(id ID) bool {
 }
 
 // At returns the usable piece of a finished segment that has the offset, with From set to that
-// offset. Of several, it returns the one that reaches furthest.
+// offset. Of several, it returns the one that reaches furthest, and a damaged one only as the last.
 func (s *Segments) At(h History, offset int64) (Piece, bool) { return s.at(h, offset, false) }
 
+// at with whole considers only whole pieces that are not damaged.
 func (s *Segments) at(h History, offset int64, whole bool) (best Piece, found bool) {
+	bestIntact := false
 	for i := s.after(offset) - 1; i >= 0 && s.list[i].reach > offset; i-- {
 		if s.list[i].State != CopyFinished {
 			continue
 		}
-		p := h.Usable(s.list[i].Segment)
-		if p.From > offset || p.Until <= offset || whole && !p.Whole() {
+		p, intact := h.Usable(s.list[i].Segment), s.list[i].fault == nil
+		if p.From > offset || p.Until <= offset || whole && !(p.Whole() && intact) || bestIntact && !intact {
 			continue
 		}
-		if !found || p.Until > best.Until || p.Until == best.Until && p.Whole() && !best.Whole() {
-			best, found = p, true
+		if !found || intact != bestIntact || p.Until > best.Until || p.Until == best.Until && p.Whole() && !best.Whole() {
+			best, found, bestIntact = p, true, intact
 		}
 	}
 	best.From = offset
@@ -179,8 +196,8 @@ func (s *Segments) nextUsable(h History, offset int64) int64 {
 	return next
 }
 
-// coveredUntil returns the first offset from the given one on that no whole piece has. It stops
-// looking at limit.
+// coveredUntil returns the first offset from the given one on that no whole, intact piece has. It
+// stops looking at limit.
 func (s *Segments) coveredUntil(h History, offset, limit int64) int64 {
 	for offset < limit {
 		p, ok := s.at(h, offset, true)

@@ -160,7 +160,7 @@ func TestUnfinishedUploads(t *testing.T) {
 	s.record(a, CopyFinished) // Kafka now finds a instead of b.
 	assert.False(t, s.Allows(jobs[0], RecordDeleteStarted, l.History))
 	assert.Equal(t, []int{2, 1}, cleaned(s, l, 0))
-	assert.Equal(t, []Step{RepeatCopyFinished}, s.Cleanup(l, 0, notOwn)[0].Steps)
+	assert.Equal(t, []Step{CheckObjects, RepeatCopyFinished}, s.Cleanup(l, 0, notOwn)[0].Steps)
 	assert.False(t, s.Orphan(a.ID, 10, 10))
 	s.record(a, DeleteStarted, DeleteFinished)
 	assert.True(t, s.Orphan(a.ID, 0, 0))
@@ -212,7 +212,7 @@ func TestLookupsAgreeWithANaiveModel(t *testing.T) {
 		after, bound := finished(), s.Coverage(l).Bound
 		jobs := s.Cleanup(l, 0, notOwn)
 		for a := range s.All() {
-			if a.State == CopyFinished && !slices.ContainsFunc(jobs, func(j Job) bool { return j.Segment.ID == a.ID && len(j.Steps) > 1 }) {
+			if a.State == CopyFinished && !slices.ContainsFunc(jobs, func(j Job) bool { return j.Segment.ID == a.ID && slices.Contains(j.Steps, DeleteObjects) }) {
 				after.record(a, CopyStarted, CopyFinished)
 			}
 		}

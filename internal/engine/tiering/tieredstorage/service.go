@@ -13,14 +13,17 @@ import (
 	"barnabas/broker/metadata"
 	"barnabas/broker/metrics"
 	"barnabas/broker/partition"
+	"barnabas/broker/vfs"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/base/memlimit"
 	"barnabas/internal/engine/peerclient"
+	"barnabas/internal/engine/scrub"
 	"barnabas/internal/engine/tiering"
 	"barnabas/internal/engine/tiering/remoteread"
 	"barnabas/internal/engine/tiering/remotesegment"
 	"barnabas/internal/engine/tiering/tier"
+	"barnabas/internal/engine/unreferenced"
 	"barnabas/internal/extension"
 	"barnabas/zkstate"
 )
@@ -30,6 +33,9 @@ import (
 type Service struct {
 	values *config.Values
 	log    *logrus.Entry
+
+	zk        *zkstate.Client
+	deletions *deletions
 
 	storage *remotesegment.Storage
 	manager *tiering.Manager
@@ -90,11 +96,13 @@ func Open(v *config.Values, log *logrus.Entry) (*Service, error) {
 
 // Cluster is what tiered storage needs of the rest of the broker.
 type Cluster struct {
-	BrokerID int32
-	ZK       *zkstate.Client
-	Metadata *metadata.Cache
-	Replicas func() []*partition.Partition
-	NewPool  func() *peerclient.Pool
+	BrokerID  int32
+	ClusterID string
+	Disks     vfs.FS
+	ZK        *zkstate.Client
+	Metadata  *metadata.Cache
+	Replicas  func() []*partition.Partition
+	NewPool   func() *peerclient.Pool
 	// CreateTopic creates the metadata topic, unless it exists.
 	CreateTopic func(context.Context) error
 }
@@ -105,9 +113,11 @@ func (t *Service) Connect(c Cluster) partition.Remote {
 		return nil
 	}
 	v := t.values
+	t.zk, t.deletions = c.ZK, loadDeletions(c.Disks, v.LogDirs(), t.log)
 	t.reads, t.writes = c.NewPool(), c.NewPool()
 	t.manager = tiering.New(tiering.Config{
 		BrokerID:       c.BrokerID,
+		ClusterID:      c.ClusterID,
 		Storage:        t.storage,
 		Cluster:        c.Metadata,
 		Replicas:       c.Replicas,
@@ -128,7 +138,7 @@ func (t *Service) Connect(c Cluster) partition.Remote {
 	t.reader = remoteread.New(remoteread.Config{Source: t.manager, CacheBytes: t.budget.cacheBytes, ChunkBytes: t.storage.Alignment(),
 		Workers: t.budget.readers, Freed: memlimit.Freed, Downloaded: t.downloads.Add,
 		Throttled: func(d time.Duration) { t.throttles.Add(time.Now(), d) },
-		Observe:   t.manager.Observe, Log: logging.Part(t.log, "log"), Now: time.Now})
+		Observe:   t.manager.Observe, Corrupt: t.manager.Suspect, Log: logging.Part(t.log, "log"), Now: time.Now})
 	return t.reader
 }
 
@@ -136,6 +146,7 @@ func (t *Service) Connect(c Cluster) partition.Remote {
 func (t *Service) Start(ctx context.Context) {
 	if t != nil {
 		t.running.Go(func() { t.manager.Run(ctx) })
+		t.running.Go(func() { t.forwardDeletions(ctx) })
 	}
 }
 
@@ -173,7 +184,28 @@ func (t *Service) Configure(v *config.Values) {
 		t.manager.SetCopyRate(v.Int("remote.log.manager.copy.max.bytes.per.second"))
 		t.reader.SetRate(v.Int("remote.log.manager.fetch.max.bytes.per.second"))
 		t.reader.SetMaxWait(v.Millis("remote.fetch.max.wait.ms"))
+		var period time.Duration
+		if v.Bool("barnabas.scrub.enable") {
+			period = v.Millis("barnabas.scrub.period.ms")
+		}
+		t.manager.SetScrub(period, v.Int("barnabas.scrub.max.bytes.per.second"))
 	}
+}
+
+// Segments returns the remote segments for the scrubber, or nil without tiered storage.
+func (t *Service) Segments() scrub.Remote {
+	if t == nil {
+		return nil
+	}
+	return t.manager
+}
+
+// Unreferenced returns the source of unreferenced objects, or nil without tiered storage.
+func (t *Service) Unreferenced() unreferenced.Source {
+	if t == nil {
+		return nil
+	}
+	return t.manager
 }
 
 // Status describes tiered storage for the tools.
