@@ -155,6 +155,9 @@ func (b *broker) requiredStamps() []zkstamp.Stamp {
 // raiseStamp writes the next stamp to ZooKeeper and then to the disk, if one is due.
 func (b *broker) raiseStamp() {
 	n, st := b.n, &b.stamps
+	if n.s.hasPlantedBug("a stamp is stored before ZooKeeper has it") {
+		_ = zkstamp.Write(n.disk, dataDir, st.own.Next(nil))
+	}
 	since := n.s.w.now - st.written
 	if !n.s.only.restores || st.writing || !n.zk.connected || since < minStampInterval || !st.changed && since < maxStampInterval {
 		return
@@ -175,9 +178,6 @@ func (b *broker) raiseStamp() {
 		write := zkstate.Set(path, next.Encode(), r.Stat.Version)
 		if r.Err != nil {
 			write = zkstate.Create(path, next.Encode())
-		}
-		if n.s.hasPlantedBug("a stamp is stored before ZooKeeper has it") {
-			_ = zkstamp.Write(n.disk, dataDir, next)
 		}
 		do(write, func(zkstate.Result) {
 			st.own, st.writing, st.written = next, false, n.s.w.now
