@@ -39,7 +39,8 @@ type tiering struct {
 // view is what a broker has read of one partition's metadata.
 type view struct {
 	tier.Segments
-	read int // the number of records applied
+	read  int // the number of records applied
+	saved int // read at the last snapshot
 }
 
 func newTiering(b *broker) *tiering {
@@ -124,6 +125,24 @@ func (t *tiering) repeat(interval time.Duration, wanted func() bool, round func(
 	n.later(0, resume)
 }
 
+// save writes a node's snapshot of a partition's metadata after every few records.
+func (t *tiers) save(n *node, p *remotePartition, v *view) {
+	if v.read >= v.saved+5 {
+		v.saved = v.read
+		p.snapshots[n.id] = tier.Snapshot{Next: int64(v.read), Partitions: map[tier.Partition]*tier.Segments{p.id: &v.Segments}}.Encode()
+	}
+}
+
+// restore returns the view with which a process begins.
+func (t *tiers) restore(n *node, p *remotePartition) *view {
+	if p.snapshots[n.id] == nil {
+		return &view{}
+	}
+	s, err := tier.DecodeSnapshot(p.snapshots[n.id])
+	must(err)
+	return &view{Segments: *s.Partitions[p.id], read: int(s.Next)}
+}
+
 // catchUp reads a partition's metadata to the end that it had when the request arrived.
 func (t *tiering) catchUp(r *routine, p *remotePartition) (*view, error) {
 	var records [][]byte
@@ -132,7 +151,7 @@ func (t *tiering) catchUp(r *routine, p *remotePartition) (*view, error) {
 	}
 	v := t.views[p.id]
 	if v == nil {
-		v = &view{}
+		v = t.restore(t.b.n, p)
 		t.views[p.id] = v
 	}
 	for ; v.read < len(records); v.read++ {
@@ -140,6 +159,7 @@ func (t *tiering) catchUp(r *routine, p *remotePartition) (*view, error) {
 		must(err)
 		v.Apply(record)
 	}
+	t.save(t.b.n, p, v)
 	return v, nil
 }
 

@@ -44,10 +44,11 @@ type service struct {
 
 // remotePartition holds the metadata and the objects of one partition.
 type remotePartition struct {
-	id      tier.Partition
-	records [][]byte
-	objects []*object
-	marked  bool // records has a mark of the topic's deletion
+	id        tier.Partition
+	records   [][]byte
+	objects   []*object
+	snapshots map[int32][]byte // by node
+	marked    bool             // records has a mark of the topic's deletion
 	// states has the state of each segment. The invariants use it, so package tier does not keep
 	// it.
 	states map[tier.ID]tier.State
@@ -221,7 +222,7 @@ func (r *routine) request(to *service, effect func()) error {
 func (t *tiers) partition(id tier.Partition) *remotePartition {
 	p := t.byID[id]
 	if p == nil {
-		p = &remotePartition{id: id, states: map[tier.ID]tier.State{}}
+		p = &remotePartition{id: id, snapshots: map[int32][]byte{}, states: map[tier.ID]tier.State{}}
 		t.byID[id], t.partitions = p, append(t.partitions, p)
 	}
 	return p

@@ -45,6 +45,8 @@ type Config struct {
 	AsksToDelete func(ctx context.Context, p tier.Partition) (bool, error)
 	CreateTopic  func(ctx context.Context) error // creates the metadata topic, unless it exists
 
+	SnapshotDir string // for snapshots of the metadata topic; empty for none
+
 	Copiers, Deleters             int
 	Interval, Backoff, MaxBackoff time.Duration
 	Jitter                        float64
@@ -111,6 +113,7 @@ func (m *Manager) Run(ctx context.Context) {
 	defer running.Wait()
 	running.Go(func() { m.repeat(ctx, deletedTopicRounds*m.cfg.Interval, nil, m.newTopicSweep().run) })
 	running.Go(func() { m.emptyUntiered(ctx) })
+	running.Go(func() { m.repeat(ctx, m.cfg.Interval, nil, m.saveSnapshots) })
 	running.Go(func() {
 		for ok := true; ok; ok = sleep(ctx, max(m.cfg.Interval, time.Second), nil) {
 			m.probe(ctx, probeTimeout)

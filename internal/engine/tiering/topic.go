@@ -36,6 +36,9 @@ type shard struct {
 	lastCRC  uint32 // of the batch that ends at next; 0 before the first one
 	epoch    int32  // the leader epoch in which that batch was last seen
 	notLocal bool   // the leader lacked the first offset when this broker last began to read
+	start    int64  // the log start offset at that time
+	saved    int64  // next in the last snapshot
+	restored bool   // the snapshot has been tried
 
 	mu         sync.RWMutex
 	known      bool
@@ -194,8 +197,11 @@ func (m *Manager) begin(ctx context.Context, s *shard, leader *metadata.Partitio
 	if err != nil {
 		return err
 	}
+	if s.start = start; m.restore(s) {
+		return nil
+	}
 	s.update(func() { s.partitions = map[tier.Partition]*tier.Segments{} })
-	s.next, s.epoch, s.lastCRC = 0, leader.LeaderEpoch, 0
+	s.next, s.saved, s.epoch, s.lastCRC = 0, 0, leader.LeaderEpoch, 0
 	if start > 0 || s.notLocal {
 		if err := m.readUploaded(ctx, s); err != nil {
 			s.update(func() { s.partitions = nil })

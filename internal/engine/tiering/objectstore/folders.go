@@ -27,13 +27,37 @@ func (s *s3) Folders(ctx context.Context, prefix string) (names []string, err er
 func (d Directory) Folders(ctx context.Context, prefix string) (names []string, err error) {
 	dir, start := path.Split(prefix)
 	err = d.within(ctx, func(root *os.Root) error {
-		entries, err := fs.ReadDir(root.FS(), path.Clean(dir))
-		for _, entry := range entries {
-			if name, ok := strings.CutPrefix(entry.Name(), start); ok && entry.IsDir() {
-				names = append(names, name+"/")
+		all, err := folderNames(root, fileOf(dir))
+		for _, name := range all {
+			if name, ok := strings.CutPrefix(name, start); ok {
+				names = append(names, name)
 			}
 		}
-		return missingAs(err, nil)
+		return err
 	})
 	return names, err
+}
+
+// folderNames lists the directories in dir, and joins the names that fileOf has split.
+func folderNames(root *os.Root, dir string) (names []string, err error) {
+	entries, err := fs.ReadDir(root.FS(), path.Clean(dir))
+	for _, entry := range entries {
+		if !entry.IsDir() {
+			continue
+		}
+		name := entry.Name() + "/"
+		first, split := strings.CutSuffix(name, continued)
+		if !split {
+			names = append(names, name)
+			continue
+		}
+		rests, err := folderNames(root, dir+name)
+		if err != nil {
+			return nil, err
+		}
+		for _, rest := range rests {
+			names = append(names, first+rest)
+		}
+	}
+	return names, missingAs(err, nil)
 }

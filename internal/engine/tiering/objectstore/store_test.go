@@ -172,6 +172,12 @@ func TestADirectoryTakesTheLongestTopicName(t *testing.T) {
 	var listed []Object
 	require.NoError(t, s.List(t.Context(), prefix, func(o Object) { listed = append(listed, o) }))
 	assert.Equal(t, []Object{{Key: prefix + "a", Size: size}}, listed)
+	topic := strings.TrimSuffix(prefix, "0/")
+	for start, want := range map[string]string{"prod-": topic[len("prod-"):], topic: "0/"} {
+		folders, err := s.Folders(t.Context(), start)
+		require.NoError(t, err)
+		assert.Equal(t, []string{want}, folders)
+	}
 	require.NoError(t, s.Delete(t.Context(), prefix+"a"))
 	left, err := os.ReadDir(string(s))
 	require.NoError(t, err)

@@ -126,6 +126,7 @@ func (t *Service) Connect(c Cluster) partition.Remote {
 		LookupTopic:    func(ctx context.Context, name string) (tiering.Topic, error) { return lookupTopic(ctx, c.ZK, name) },
 		AsksToDelete:   func(ctx context.Context, p tier.Partition) (bool, error) { return asksToDelete(ctx, c.ZK, p) },
 		CreateTopic:    c.CreateTopic,
+		SnapshotDir:    v.LogDirs()[0],
 		Copiers:        t.budget.copiers,
 		Deleters:       tieringWorkers(v, "remote.log.manager.expiration.thread.pool.size"),
 		Interval:       v.Millis("remote.log.manager.task.interval.ms"),
