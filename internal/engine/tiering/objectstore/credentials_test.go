@@ -108,7 +108,7 @@ func TestTheRoleOfAProfileIsAssumed(t *testing.T) {
 		"source_profile = base": "^a:base$",
 		"source_profile = b\n[profile b]\nrole_arn = b\nsource_profile = base":     "^a:b:base$",
 		"source_profile = default\naws_access_key_id=own\naws_secret_access_key=s": "^a:own$",
-		"credential_source = Environment":                                          "^a:environment$",
+		"Credential_Source = Environment":                                          "^a:environment$",
 		"web_identity_token_file = " + dir + "/token":                              "^a:token$",
 		"source_profile = default":                                                 "cannot assume the role a of profile default: its source has no credentials",
 		"":                                                                         "set source_profile",

@@ -77,7 +77,8 @@ func readProfile(name string) map[string]string {
 	home, _ := os.UserHomeDir()
 	keys := map[string]string{}
 	add := func(variable, file, section string) {
-		if f, err := ini.Load(cmp.Or(os.Getenv(variable), filepath.Join(home, ".aws", file))); err == nil {
+		path := cmp.Or(os.Getenv(variable), filepath.Join(home, ".aws", file))
+		if f, err := ini.LoadSources(ini.LoadOptions{InsensitiveKeys: true}, path); err == nil {
 			maps.Copy(keys, f.Section(section).KeysHash())
 		}
 	}
