@@ -40,7 +40,7 @@ func TestRollingUpgradeAndRollbackWithDamageFencingAndTiering(t *testing.T) {
 		assert.Empty(t, c.load.Refused())
 		t.Logf("%d records acknowledged", c.load.Acked())
 		c.deleteTiered(t, loadTopic)
-		assert.Empty(t, c.objects(t, ""), "objects that are left over")
+		assert.Equal(t, []string{"barnabas-cluster-id"}, c.objects(t, ""), "objects that are left over")
 	})
 }
 

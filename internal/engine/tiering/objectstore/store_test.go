@@ -77,6 +77,11 @@ func checkStore(t *testing.T, s Store, sizes ...int) {
 		_, err = s.Put(ctx, key+"x", io.MultiReader(bytes.NewReader(b), iotest.ErrReader(broken)))
 		require.ErrorIs(t, err, broken)
 	}
+	for prefix, want := range map[string][]string{"a b": {"+ü/"}, "a b+ü/": {"1/"}, "a b+ü/1/": nil, "none/": nil} {
+		folders, err := s.Folders(ctx, prefix)
+		require.NoError(t, err)
+		assert.Equal(t, want, folders, prefix)
+	}
 	put(t, s, "a b+ü/10/other", []byte("x"))
 	put(t, s, "a b+ü/1/deeper/other", []byte("x"))
 	assert.ElementsMatch(t, want, list(t, s, "a b+ü/1/"))
