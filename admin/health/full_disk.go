@@ -48,3 +48,17 @@ func (d doctor) fullDiskRemedy(f *Finding) {
 func hasRetention(t cluster.Topic) bool {
 	return !t.Internal && t.Name != cluster.RemoteMetadataTopic && t.Settings["cleanup.policy"] == "delete"
 }
+
+func replicasOnFullDisks(s *cluster.Snapshot) map[cluster.Replica]bool {
+	full := map[cluster.Replica]bool{}
+	for _, b := range s.Brokers {
+		for _, dir := range s.Dirs[b.ID] {
+			for _, r := range dir.Replicas {
+				if dir.Full && !r.Future {
+					full[cluster.Replica{Partition: r.Partition, Broker: b.ID}] = true
+				}
+			}
+		}
+	}
+	return full
+}

@@ -8,7 +8,6 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/internal/extension"
 )
 
 // remedy adds advice and commands to a finding of Examine. If commands can fix only some of the
@@ -244,16 +243,16 @@ func (d doctor) addReplicasCommand(t cluster.Topic) string {
 func (d doctor) preferredElectionRemedy(f Finding) []Finding {
 	f.Advice = "run a preferred leader election"
 	h := newSplitFinding(f, "the preferred replica is down, not in the ISR, damaged or on a full disk; it can be elected once that has ended")
-	unfit := damagedOrFull(d.s)
+	full := replicasOnFullDisks(d.s)
 	// everywhere stays true if a preferred leader election for all partitions would fail for none,
 	// so that one command is enough.
 	everywhere := true
 	d.eachPartition(func(_ cluster.Topic, p cluster.Partition, name plan.Partition) {
-		electable := d.online(p, p.Preferred()) && slices.Contains(p.ISR, p.Preferred()) && !unfit[cluster.Replica{Partition: name, Broker: p.Preferred()}]
+		electable := d.online(p, p.Preferred()) && slices.Contains(p.ISR, p.Preferred())
 		switch {
 		case !leaderNotPreferred(p):
 			everywhere = everywhere && !p.Unavailable() && p.Leader == p.Preferred()
-		case electable:
+		case electable && !d.isDamaged(name, p.Preferred()) && !full[cluster.Replica{Partition: name, Broker: p.Preferred()}]:
 			h.fixable.Subjects = append(h.fixable.Subjects, name.String())
 		default:
 			everywhere = false
@@ -269,24 +268,4 @@ func (d doctor) preferredElectionRemedy(f Finding) []Finding {
 		h.fixable.Commands = append(h.fixable.Commands, d.commandWithOperands("elect", nil, some...))
 	}
 	return h.symptomFindings(d.s)
-}
-
-// damagedOrFull returns the replicas that are online, but would refuse or give up a leadership.
-func damagedOrFull(s *cluster.Snapshot) map[cluster.Replica]bool {
-	unfit := map[cluster.Replica]bool{}
-	eachScrubber(s, func(id int32, status *extension.StorageStatus) {
-		for _, r := range status.Ranges {
-			unfit[cluster.Replica{Partition: plan.Partition{Topic: r.Topic, ID: r.Partition}, Broker: id}] = true
-		}
-	})
-	for _, b := range s.Brokers {
-		for _, dir := range s.Dirs[b.ID] {
-			for _, r := range dir.Replicas {
-				if dir.Full && !r.Future {
-					unfit[cluster.Replica{Partition: r.Partition, Broker: b.ID}] = true
-				}
-			}
-		}
-	}
-	return unfit
 }
