@@ -189,5 +189,6 @@ func TestH60_TieredRecordsStayReadableAndNoObjectIsLeftOver(t *testing.T) {
 	requirePasses(t, 8, "H60-unclean", func(d Tally) int { return min(d.Unclean, d.Uploads) })
 	requirePasses(t, 4, "H60-damage", func(d Tally) int { return min(d.FilesDamaged, d.Uploads) })
 	requirePasses(t, 6, "H60-off", func(d Tally) int { return d.UntieredDeletions })
-	requirePasses(t, 6, "H60-objects", func(d Tally) int { return min(d.ObjectsReplaced, d.WrongStores) })
+	// Only a damaged object whose segment is still local can be replaced.
+	requirePasses(t, 20, "H60-objects", func(d Tally) int { return min(d.ObjectsDamaged, 4*d.ObjectsReplaced, d.WrongStores) })
 }

@@ -249,6 +249,9 @@ func (t *Tally) add(o Tally) {
 	t.RemoteDeletions += o.RemoteDeletions
 	t.UntieredDeletions += o.UntieredDeletions
 	t.Orphans += o.Orphans
+	t.ObjectsDamaged += o.ObjectsDamaged
+	t.ObjectsReplaced += o.ObjectsReplaced
+	t.WrongStores += o.WrongStores
 	t.RemoteStarts += o.RemoteStarts
 	t.Downloads += o.Downloads
 	t.ReadErrors += o.ReadErrors
