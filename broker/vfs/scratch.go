@@ -27,9 +27,10 @@ type Scratch struct {
 
 	mu struct {
 		sync.Mutex
-		files map[string]*scratchFile // files opened through the overlay, by name
-		gone  map[string]bool         // removed names; a directory hides everything below it
-		dirs  map[string]bool         // directories that were created in the overlay
+		files map[string]*scratchFile    // files opened through the overlay, by name
+		inDir map[string]map[string]bool // by directory, the names that files has or had
+		gone  map[string]bool            // removed names; a directory hides everything below it
+		dirs  map[string]bool            // directories that were created in the overlay
 		bytes int64
 	}
 }
@@ -38,7 +39,17 @@ type Scratch struct {
 func NewScratch(under FS, now func() time.Time) *Scratch {
 	s := &Scratch{under: under, now: now}
 	s.mu.files, s.mu.gone, s.mu.dirs = map[string]*scratchFile{}, map[string]bool{}, map[string]bool{}
+	s.mu.inDir = map[string]map[string]bool{}
 	return s
+}
+
+// add gives a file a name. The index keeps a listing from visiting the files of all directories.
+func (s *Scratch) add(name string, f *scratchFile) {
+	dir := filepath.Dir(name)
+	if s.mu.inDir[dir] == nil {
+		s.mu.inDir[dir] = map[string]bool{}
+	}
+	s.mu.files[name], s.mu.inDir[dir][name] = f, true
 }
 
 // scratchFile is a prefix of an underlying file plus the bytes appended in memory.
@@ -87,7 +98,7 @@ func (s *Scratch) track(name string) (*scratchFile, error) {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: errIsDir}
 	}
 	f := &scratchFile{fs: s, underlyingName: name, kept: info.Size(), modified: info.ModTime()}
-	s.mu.files[name] = f
+	s.add(name, f)
 	return f, nil
 }
 
@@ -103,7 +114,7 @@ func (s *Scratch) OpenFile(name string, flag int, _ fs.FileMode) (File, error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && flag&os.O_CREATE != 0:
 		f = &scratchFile{fs: s, modified: s.now()}
-		s.mu.files[name] = f
+		s.add(name, f)
 	case err != nil:
 		return nil, err
 	case flag&os.O_CREATE != 0 && flag&os.O_EXCL != 0:
@@ -137,7 +148,7 @@ func (s *Scratch) Rename(from, to string) error {
 	}
 	delete(s.mu.files, from)
 	s.mu.gone[from] = true
-	s.mu.files[to] = f
+	s.add(to, f)
 	return nil
 }
 
@@ -195,8 +206,8 @@ func (s *Scratch) ReadDir(name string) ([]fs.DirEntry, error) {
 	} else if !s.mu.dirs[name] {
 		return nil, &fs.PathError{Op: "readdir", Path: name, Err: fs.ErrNotExist}
 	}
-	for path, f := range s.mu.files {
-		if filepath.Dir(path) == name {
+	for path := range s.mu.inDir[name] {
+		if f := s.mu.files[path]; f != nil {
 			found[filepath.Base(path)] = fs.FileInfoToDirEntry(f.info(path))
 		}
 	}

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
+	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
@@ -31,6 +33,11 @@ const (
 
 	// reportedEpochs is how many leader epochs a report has for each log. Logs diverge near their ends.
 	reportedEpochs = 32
+
+	// The logs are loaded in rounds, since the indexes that recovery rebuilds are kept in memory. Each
+	// round reads all checkpoints, so their number is limited.
+	logsPerRound = 50
+	maxRounds    = 32
 )
 
 // Progress is told how much of a step is done. It may be called concurrently.
@@ -52,10 +59,8 @@ func Scan(ctx context.Context, v *config.Values, tiering Tiering, progress Progr
 		}
 	}
 	var loaded atomic.Int64
-	quiet := logrus.New()
-	quiet.SetOutput(io.Discard)
-	engine, err := commitlog.OpenDriven(commitlog.ManagerConfig{
-		Dirs: v.LogDirs(), FS: vfs.NewScratch(vfs.OS, time.Now), Default: commitlog.DefaultConfig(), Now: time.Now, Log: logrus.NewEntry(quiet),
+	cfg := commitlog.ManagerConfig{
+		Dirs: v.LogDirs(), Default: commitlog.DefaultConfig(), Now: time.Now, Log: quietLog(),
 		ProducerIDExpiration: math.MaxInt64, RecoveryThreadsPerDir: int(v.Int("num.recovery.threads.per.data.dir")),
 		TopicConfig: func(topic string) commitlog.Config {
 			progress("Loading logs", min(int(loaded.Add(1)), files.logs), files.logs)
@@ -64,39 +69,70 @@ func Scan(ctx context.Context, v *config.Values, tiering Tiering, progress Progr
 			c.CleanupCompact = !c.Tiered && (files.compacted[topic] || topic == offsetsTopic || topic == transactionsTopic)
 			return c
 		},
-	}, time.Now())
+	}
+	rounds := min(files.logs/logsPerRound+1, maxRounds)
+	for round := range rounds {
+		cfg.FS = vfs.NewScratch(someLogs{vfs.OS, round, rounds}, time.Now)
+		if err := cmp.Or(r.addLogs(cfg, &files, tiering), ctx.Err()); err != nil {
+			return r, err
+		}
+	}
+	slices.SortFunc(r.Replicas, func(a, b Replica) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	r.Strays = files.strays
+	_, _, err = StoppedBroker(v) // it may have been started meanwhile
+	return r, err
+}
+
+// someLogs hides the logs of all rounds but one.
+type someLogs struct {
+	vfs.FS
+	round, rounds int
+}
+
+func (s someLogs) ReadDir(name string) ([]fs.DirEntry, error) {
+	entries, err := s.FS.ReadDir(name)
+	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
+		tp, _, ok := commitlog.PartitionOfDir(e.Name())
+		return ok && int(crc32.ChecksumIEEE([]byte(tp.String()))%uint32(s.rounds)) != s.round
+	}), err
+}
+
+func quietLog() *logrus.Entry {
+	quiet := logrus.New()
+	quiet.SetOutput(io.Discard)
+	return logrus.NewEntry(quiet)
+}
+
+func (r *Report) addLogs(cfg commitlog.ManagerConfig, files *logFiles, tiering Tiering) error {
+	engine, err := commitlog.OpenDriven(cfg, time.Now())
 	if err != nil {
-		return r, err
+		return err
 	}
 	defer engine.Close()
 	for _, d := range engine.Dirs() {
 		if d.Err != nil {
-			return r, fmt.Errorf("log directory %s cannot be read: %w; if its disk is lost, replace it with an empty directory", d.Path, d.Err)
+			return fmt.Errorf("log directory %s cannot be loaded: %w", d.Path, d.Err)
 		}
 	}
 	for _, d := range engine.DirsAtStart() {
-		r.Generation = max(r.Generation, d.State.Generation)
 		stamp, _, _ := zkstamp.Read(vfs.OS, d.Path) // the broker ignores an unreadable one too
-		r.Stamp = max(r.Stamp, stamp.Count)
+		r.Generation, r.Stamp = max(r.Generation, d.State.Generation), max(r.Stamp, stamp.Count)
 	}
-	logs := engine.All()
-	slices.SortFunc(logs, func(a, b *commitlog.Log) int { return a.TP().Compare(b.TP()) })
-	for _, l := range logs {
+	for _, l := range engine.All() {
 		replica, err := files.describe(l, tiering)
-		if err = errors.Join(err, ctx.Err()); err != nil {
-			return r, fmt.Errorf("%s: %w", l.Dir(), err)
+		if err != nil {
+			return fmt.Errorf("%s: %w", l.Dir(), err)
 		}
-		r.Replicas = append(r.Replicas, replica)
-		if replica.Offline {
+		if r.Replicas = append(r.Replicas, replica); replica.Offline {
 			continue
 		}
 		for _, p := range l.ProducerStates() {
 			r.ProducerID, r.CoordinatorEpoch = max(r.ProducerID, p.ProducerID), max(r.CoordinatorEpoch, p.CoordinatorEpoch)
 		}
 	}
-	r.Strays = files.strays
-	_, _, err = StoppedBroker(v) // it may have been started meanwhile
-	return r, err
+	return nil
 }
 
 // StoppedBroker returns the ids of the broker that v configures. It fails if the broker is running,
