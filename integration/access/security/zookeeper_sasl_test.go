@@ -87,6 +87,11 @@ func TestBrokersAndToolsLogInToZooKeeperWithSASL(t *testing.T) {
 	assert.Equal(t, closed, aclsOf(t, zk))
 
 	ours.Stop(t)
+	report := filepath.Join(t.TempDir(), "report.json")
+	tool("recover", "scan", "--config", filepath.Join(filepath.Dir(ours.Dir), "server.properties"), "--save", report)
+	tool("recover", "zookeeper", "--zookeeper", zk+"/recovered", "--brokers", "1", "--yes", report)
+	assert.Equal(t, readable, aclsOf(t, zk)["/recovered/brokers/topics/t/partitions/7/state"])
+
 	t.Setenv("JDK_JAVA_OPTIONS", "") // Clear the valid login, because Barnabas reads JDK_JAVA_OPTIONS too.
 	for options, description := range map[string]string{
 		"":                   "zookeeper.set.acl is true",

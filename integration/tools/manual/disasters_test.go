@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -71,7 +72,7 @@ func newSite(t *testing.T) *site {
 	}
 	s.WaitTogether(t)
 	s.admin = kadm.NewClient(s.client("admin"))
-	s.idempotent, s.transactional = s.client("admin"), s.client("admin", kgo.TransactionalID("till"), kgo.TransactionTimeout(patience))
+	s.idempotent, s.transactional = s.client("admin"), s.client("admin", kgo.TransactionalID("till"), kgo.TransactionTimeout(5*patience))
 	s.shell(`barnabas kafka-topics --bootstrap-server $BARNABAS_BOOTSTRAP --command-config admin.properties --create --topic orders --replica-assignment 1:2 \
 		--config remote.storage.enable=true --config retention.ms=-1 --config local.retention.ms=1 --config segment.bytes=1024
 	barnabas user add billing <billing.password
@@ -95,7 +96,7 @@ func (s *site) shell(script string, env ...string) string {
 	cmd := exec.CommandContext(ctx, "sh", "-exc", script)
 	cmd.Dir, cmd.WaitDelay = s.dir, time.Second
 	cmd.Env = append(env, "PATH="+s.dir+":"+os.Getenv("PATH"), "BARNABAS_BOOTSTRAP="+strings.Join(s.seeds, ","), "BARNABAS_ZOOKEEPER="+s.ZooKeeper,
-		"BARNABAS_COMMAND_CONFIG=admin.properties", "ADMIN_PASSWORD=admin-secret",
+		"BARNABAS_COMMAND_CONFIG=admin.properties", "ADMIN_PASSWORD=admin-secret", "OFFSETS=0-1",
 		"EDITOR=sed -i s/--delete-config.retention.ms/--config=retention.ms=30d/") // the brokers' default would delete every record
 	out, err := cmd.CombinedOutput()
 	require.NoError(s.t, err, "%s", out[max(0, len(out)-4000):])
@@ -193,11 +194,9 @@ func (s *site) check() {
 func (s *site) awaitUploads() {
 	cluster.Eventually(s.t, patience, func() bool {
 		segments, _ := filepath.Glob(filepath.Join(s.Brokers[0].Dir, "orders-0", "*.log"))
-		if len(segments) != 1 {
-			return false
-		}
-		info, err := os.Stat(segments[0])
-		return err == nil && info.Size() == 0
+		ends, _ := s.admin.ListEndOffsets(s.t.Context(), "orders")
+		end := ends["orders"][0].Offset
+		return len(segments) == 1 && end > 0 && filepath.Base(segments[0]) == fmt.Sprintf("%020d.log", end)
 	})
 }
 
@@ -271,7 +270,7 @@ func (s *site) recoverZooKeeper(replacement string) {
 		_, err = kadm.NewClient(anonymous).ListTopics(ctx, "prices")
 		assert.ErrorIs(t, err, kerr.TopicAuthorizationFailed)
 		s.next(1)
-		assert.NotContains(t, s.shell("barnabas acl list"), "barnabas-recover")
+		s.shell("while barnabas acl list | grep -q barnabas-recover; do sleep 0.1; done")
 		s.next(1)
 	})
 	require.NoError(t, s.transactional.EndTransaction(ctx, kgo.TryCommit))
@@ -373,18 +372,27 @@ func TestTheDisastersPageRecoversBrokersAndObjects(t *testing.T) {
 		s.next(1)
 	})
 	s.check()
+	assert.Subset(t, s.objects(), objects)
 
 	s.follow("Objects are lost", func() {
+		// The first segment has the offsets 0 and 1.
 		object := filepath.Join(s.store, strings.TrimSuffix(objects[0], "rsm-manifest")+"log")
+		const awaitFinding = "until barnabas health -o json | grep -q remote_segments_no_copy; do barnabas log scrub --topic orders --repair-wait 1ms || true; done"
 		require.NoError(t, os.Rename(object, object+".gone"))
-		s.shell("barnabas log scrub --topic orders --repair-wait 1ms || true")
+		s.shell(awaitFinding)
 		require.NoError(t, os.Rename(object+".gone", object))
 		s.next(1)
+		s.requireRecords("billing", "orders")
+
+		require.NoError(t, os.Remove(object))
+		s.shell(awaitFinding)
+		s.next(1)
+		cluster.Eventually(t, patience, func() bool { return !slices.Contains(s.objects(), objects[0]) })
+		s.acknowledged["orders"] = s.acknowledged["orders"][2:]
 	})
 	s.follow("A broker is lost", func() {
 		s.Brokers[1].Kill(t)
 		s.next(2)
 	})
 	s.check()
-	assert.Subset(t, s.objects(), objects)
 }

@@ -44,7 +44,7 @@ func readManifests(
 				switch {
 				case err == nil:
 					segments = append(segments, s)
-				case errors.Is(err, remotesegment.ErrNotFound), errors.Is(err, remotesegment.ErrCorrupt):
+				case errors.Is(err, remotesegment.ErrNotFound), errors.Is(err, remotesegment.ErrCorrupt), errors.Is(err, remotesegment.ErrArchived):
 					unusable = append(unusable, err.Error())
 				default:
 					cancel(err)
