@@ -195,7 +195,7 @@ func (f *logFiles) read(dir string) error {
 	}
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
-		if tp, _, ok := commitlog.PartitionOfDir(e.Name()); ok {
+		if tp, _, ok := commitlog.PartitionOfDir(e.Name()); ok && !e.Type().IsRegular() {
 			_, err := os.Stat(filepath.Join(path, "tiered"))
 			_, compacted := cleaned[tp]
 			f.tiered[tp.Topic] = f.tiered[tp.Topic] || err == nil
