@@ -17,8 +17,9 @@ import (
 // snapshotRecords is the least number of new records for which a snapshot is written.
 const snapshotRecords = 1000
 
+// snapshotPath has a suffix, so that the name is not that of a partition.
 func (m *Manager) snapshotPath(s *shard) string {
-	return filepath.Join(m.cfg.SnapshotDir, fmt.Sprint("barnabas-remote-metadata-", s.index))
+	return filepath.Join(m.cfg.SnapshotDir, fmt.Sprintf("barnabas-remote-metadata-%d.cache", s.index))
 }
 
 // restore gives a shard the state in its snapshot, if that is of this topic with this log start
