@@ -253,6 +253,7 @@ func (s *site) recoverZooKeeper(replacement string) {
 	s.acknowledged["orders"] = append(s.acknowledged["orders"], s.produce(s.transactional, "orders")...)
 	s.Brokers[0].Kill(t)
 
+	s.shell("rm -f recovery.txt") // the page asks for a new folder
 	s.follow("ZooKeeper is lost or restored", func() {
 		s.next(1, 2, 3)
 		s.ZooKeeper = replacement

@@ -96,6 +96,9 @@ func NewPlan(reports []Report, tree Tree, choices Choices) (*Plan, error) {
 	return &p.Plan, nil
 }
 
+const newClusterRemedy = "If a broker without logs has begun a new cluster on the empty ZooKeeper, stop it, move the content of its " +
+	"log directories and ZooKeeper's data aside, and scan it again"
+
 func (p *planner) checkReports() {
 	for _, r := range p.reports {
 		switch {
@@ -106,7 +109,7 @@ func (p *planner) checkReports() {
 		case !slices.Contains(p.Brokers, r.Broker):
 			p.refuse("broker %d has a report, but --brokers does not name it", r.Broker)
 		case r.ClusterID != "" && p.ClusterID != "" && r.ClusterID != p.ClusterID:
-			p.refuse("broker %d belongs to cluster %s, and another broker to cluster %s", r.Broker, r.ClusterID, p.ClusterID)
+			p.refuse("broker %d belongs to cluster %s, and another broker to cluster %s. "+newClusterRemedy, r.Broker, r.ClusterID, p.ClusterID)
 		}
 		p.reported[r.Broker], p.ClusterID = true, cmp.Or(p.ClusterID, r.ClusterID)
 		p.SecureZnodes = p.SecureZnodes || r.Configs.SecureZnodes
@@ -149,7 +152,8 @@ func (p *planner) checkCluster() (stored string, unfinished bool) {
 		p.refuse("neither ZooKeeper nor a broker's meta.properties has a cluster id; check log.dirs in the configs that were scanned")
 	// A broker that was started on an empty ZooKeeper has left a new id there, and no topics.
 	case stored != "" && stored != p.ClusterID && len(p.tree[zkstate.TopicsPath].Children) > 0:
-		p.refuse("ZooKeeper has the topics of cluster %s, and the brokers belong to cluster %s; check --zookeeper and its chroot", stored, p.ClusterID)
+		p.refuse("ZooKeeper has the topics of cluster %s, and the brokers belong to cluster %s; check --zookeeper and its chroot. "+
+			newClusterRemedy, stored, p.ClusterID)
 	}
 	return stored, unfinished
 }
