@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/broker/vfs"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 )
@@ -292,9 +293,13 @@ func TestQuickstartServesTheConsole(t *testing.T) {
 		require.NoError(t, err)
 		return resp.StatusCode, string(body)
 	}
+	overview, doctor := "Healthy: 1 broker responding", "Nothing is wrong"
+	if total, usable, err := vfs.OS.Space(t.TempDir()); err == nil && usable*100 < total*15 {
+		overview, doctor = "a full disk stops the writes", "a full disk stops the writes"
+	}
 	for path, want := range map[string]string{
-		"/": "Healthy: 1 broker responding", "/brokers": "127.0.0.1:" + strconv.Itoa(port), "/topics": `id="topic-orders"`, "/topic?name=orders": "Every replica is in sync.",
-		"/topic/config?name=orders": "retention.ms", "/topic/messages?name=orders": "&lt;script&gt;alert(1)&lt;/script&gt;", "/groups": "There are no groups.", "/moves": "No reassignment is running.", "/doctor": "Nothing is wrong",
+		"/": overview, "/brokers": "127.0.0.1:" + strconv.Itoa(port), "/topics": `id="topic-orders"`, "/topic?name=orders": "Every replica is in sync.",
+		"/topic/config?name=orders": "retention.ms", "/topic/messages?name=orders": "&lt;script&gt;alert(1)&lt;/script&gt;", "/groups": "There are no groups.", "/moves": "No reassignment is running.", "/doctor": doctor,
 		"/readyz": "ready", "/api/v1/health": `"healthy": true`,
 	} {
 		code, body := get(path)
