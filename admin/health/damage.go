@@ -86,6 +86,7 @@ func (d doctor) damageRemedy(f *Finding) {
 	case "damaged_records_no_copy":
 		f.Advice = "skip the offsets, so that consumers can continue after them; their records are lost. Then check the disk"
 		var kept, unreadable []string
+		tiers, tiered := d.s.Tiers(), false
 		eachScrubber(d.s, func(id int32, status *extension.StorageStatus) {
 			for _, r := range status.Ranges {
 				if !r.NoCopy || r.Remote {
@@ -96,6 +97,9 @@ func (d doctor) damageRemedy(f *Finding) {
 				} else if !r.ReadError && r.Kept != "" && !slices.Contains(kept, file) {
 					kept = append(kept, file)
 				}
+				if _, found := tiers[plan.Partition{Topic: r.Topic, ID: r.Partition}]; found {
+					tiered = true
+				}
 				// "barnabas log skip" acts on all replicas, so suggest it only once for each
 				// damaged range.
 				command := d.command("log skip", "--topic", r.Topic, "--partition", fmt.Sprint(r.Partition), "--offsets", r.Offsets())
@@ -104,6 +108,10 @@ func (d doctor) damageRemedy(f *Finding) {
 				}
 			}
 		})
+		if tiered {
+			f.Advice = "for a tiered topic, first run 'barnabas recover remote-metadata --config FILE' on a broker's host: the store may " +
+				"have the records. If it adds no segment, " + f.Advice
+		}
 		if len(kept) > 0 {
 			f.Advice = "if you have a good copy of the segment, put it at " + firstNamesAndRestCount(kept) +
 				", and the broker repairs the log from it. Otherwise " + f.Advice

@@ -246,7 +246,7 @@ func (l *Log) ReportMissing(f TierFacts, from int64) error {
 	}
 	d := Damage{
 		From: from, To: f.LocalStart, File: l.segmentPath(from, fileformat.LogSuffix), Since: l.env.now(),
-		Cause: "the file is missing, and remote storage has no copy",
+		Cause: "the file is missing, and __remote_log_metadata names no remote copy",
 	}
 	l.damage.change(func(list *damagelist.List) {
 		list.Add(damagelist.Range{Damage: d, Kind: damagelist.Gap, Presumed: true})

@@ -359,6 +359,8 @@ func TestTheDisastersPageRecoversBrokersAndObjects(t *testing.T) {
 			b.Start(t)
 		}
 		s.shell("until barnabas health | grep -q 'orders-0.*offsets'; do sleep 0.1; done")
+		s.shell(`until barnabas doctor | grep 'log skip.*orders' >skip.sh; do sleep 0.1; done
+		until sh -c "$(sed 's/.*\(barnabas log skip\)/\1/;q' skip.sh) --yes" 2>&1 | grep 'recover remote-metadata'; do sleep 0.1; done`)
 		assert.Regexp(t, `Recorded [1-9]`, s.next(1))
 	})
 	s.check()

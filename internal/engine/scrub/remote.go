@@ -17,6 +17,8 @@ type Remote interface {
 	Damage(extension.Scope) []extension.DamagedRange
 	DamageFound() int64
 	Skip(extension.Skip) (found bool, err error)
+	// CheckNoCopy fails if the store may have offsets of a local range that is about to be skipped.
+	CheckNoCopy(context.Context, extension.Skip) error
 }
 
 // IncludeRemote adds remote segments to requested scrubs, the status and skips. It must be called before

@@ -104,6 +104,10 @@ func (s *Scrubber) Skip(req extension.Skip) error {
 		return fmt.Errorf("offsets %d-%d of %s are not a damaged range on this broker", req.From, req.To-1, tp)
 	case !ranges[i].NoCopy:
 		return fmt.Errorf("offsets %d-%d of %s may still be repaired from another replica", req.From, req.To-1, tp)
+	case s.remote != nil:
+		if err := s.remote.CheckNoCopy(s.ctx, req); err != nil {
+			return err
+		}
 	}
 	return l.SkipDamage(req.From, req.To)
 }

@@ -55,6 +55,36 @@ func (m *Manager) Skip(req extension.Skip) (found bool, err error) {
 	}
 }
 
+// CheckNoCopy fails if the store has objects for a range that the metadata does not name. The range
+// then only seems lost, and a skip would move the log start offset, which deletes those objects.
+func (m *Manager) CheckNoCopy(ctx context.Context, req extension.Skip) error {
+	t := m.taskOf(req.Topic, req.Partition)
+	if t == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, skipWait)
+	defer cancel()
+	listed, err := m.listIfAllowed(ctx, t.id)
+	if err == nil {
+		err = m.catchUp(ctx, t.id)
+	}
+	if err == nil {
+		err = m.view(t.id, func(s *tier.Segments) {
+			listed = slices.DeleteFunc(unnamed(listed, s), func(l remotesegment.Listed) bool {
+				return l.Segment.StartOffset >= req.To || s.Deleted(l.Segment.ID)
+			})
+		})
+	}
+	switch {
+	case err != nil:
+		return fmt.Errorf("cannot tell whether remote storage has offsets %d-%d of %s: %w", req.From, req.To-1, t.id, err)
+	case len(listed) > 0:
+		return fmt.Errorf("remote storage has %d segments of %s that %s does not name, and a skip could delete them; "+
+			"run 'barnabas recover remote-metadata'", len(listed), t.id, tier.MetadataTopic)
+	}
+	return nil
+}
+
 // runSkip carries out the waiting request, if there is one.
 func (t *task) runSkip(ctx context.Context) {
 	select {
