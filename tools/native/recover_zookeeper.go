@@ -35,7 +35,7 @@ Fields: dry_run, cluster_id, controller_epoch, next_producer_id, topics (name, i
 			&cli.StringFlag{Name: "lost", Usage: "the `IDS` of brokers that are gone and have no report"},
 			many("topic-id", "of several topics with one name, keep the one with this id, as `TOPIC=ID` (repeatable)"),
 			many("leader", "of a partition's diverged logs, keep this broker's, as `TOPIC-PARTITION=BROKER` (repeatable)"),
-			&cli.BoolFlag{Name: "allow-empty", Usage: "let partitions that no report has start empty"},
+			&cli.BoolFlag{Name: "allow-empty", Usage: "accept empty log directories, and let partitions that no report has start empty"},
 			&cli.BoolFlag{Name: "keep-configs", Usage: "the topic configs in ZooKeeper are current: do not pause retention and compaction for them"},
 			&cli.BoolFlag{Name: "keep-acls", Usage: "do not close the resources that allow.everyone.if.no.acl.found opens"},
 			&cli.DurationFlag{Name: "session-wait", Value: 30 * time.Second, Usage: "wait up to `DURATION` for the registrations of stopped brokers to expire"},

@@ -24,7 +24,7 @@ type Choices struct {
 	TopicIDs map[string]string                  // which of several topics with one name stays
 	Leaders  map[commitlog.TopicPartition]int32 // which of several diverged logs stays
 
-	AllowEmpty  bool // partitions without a log may start empty
+	AllowEmpty  bool // log directories may be empty, and partitions without a log start empty
 	KeepConfigs bool // the topic configs in ZooKeeper are current
 	KeepACLs    bool // the ACLs in ZooKeeper are current
 }
@@ -113,6 +113,10 @@ func (p *planner) checkReports() {
 		}
 		p.reported[r.Broker], p.ClusterID = true, cmp.Or(p.ClusterID, r.ClusterID)
 		p.SecureZnodes = p.SecureZnodes || r.Configs.SecureZnodes
+		if len(r.EmptyDirs) > 0 && !p.AllowEmpty {
+			p.refuse("broker %d has empty log directories: %s. Mount their disks and scan it again, or add --allow-empty if they are lost",
+				r.Broker, textfile.List(r.EmptyDirs, ", "))
+		}
 		if len(r.Replicas) == 0 {
 			p.note("Broker %d has no logs.", r.Broker)
 		}

@@ -62,15 +62,17 @@ func (p *planner) planConfigs(t Topic, e evidence) []Override {
 	}
 	policy, overridden := configs["cleanup.policy"]
 	compacts := strings.Contains(policy, "compact") || !overridden && p.reports[0].Configs.Compacts
-	if compacted && !compacts && !tiered {
-		p.note("Topic %s has been compacted, but its configs do not say so. Check its cleanup.policy before you resume retention.", t.Name)
+	// The printed commands must not resume retention for a topic that may have become compacted.
+	inDoubt := compacted && !compacts && !tiered
+	if inDoubt {
+		p.note("Topic %s has been compacted, but its configs do not say so. Check its cleanup.policy, and set its retention yourself.", t.Name)
 	}
 	if !known || !p.KeepConfigs {
 		// Otherwise the first broker to start would lead with whatever it has.
 		set("unclean.leader.election.enable", "false", !isInternal)
 		if !isInternal {
-			set("retention.ms", "-1", true)
-			set("retention.bytes", "-1", true)
+			set("retention.ms", "-1", !inDoubt)
+			set("retention.bytes", "-1", !inDoubt)
 			if compacts || compacted && !overridden {
 				never := strconv.FormatInt(math.MaxInt64, 10)
 				set("min.compaction.lag.ms", never, true)

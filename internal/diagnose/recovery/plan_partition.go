@@ -48,6 +48,19 @@ func (l brokerLog) hasCommittedOf(other brokerLog) bool {
 	return l.End >= committed && (!oursKnown || !theirsKnown || ours == theirs)
 }
 
+// divergesFrom returns the offset from which l has records that the other log lacks, by l's last epoch.
+func (l brokerLog) divergesFrom(other brokerLog) int64 {
+	for _, e := range other.Epochs {
+		if e.Epoch > l.lastEpoch() {
+			if e.Start <= other.Start || e == other.Epochs[0] && len(other.Epochs) == reportedEpochs {
+				return l.End // the other log no longer shows where that epoch ended
+			}
+			return max(e.Start, l.Start)
+		}
+	}
+	return max(other.End, l.Start)
+}
+
 func compareLogs(a, b brokerLog) int {
 	rank := func(bad bool) int {
 		if bad {
@@ -113,6 +126,10 @@ func (p *planner) planPartition(topic string, index int32, logs []brokerLog, bef
 	var committed int64
 	for _, l := range logs {
 		committed = max(committed, l.HighWatermark)
+		if from := l.divergesFrom(best); from < l.End {
+			p.note("Broker %d has offsets %d to %d of %s-%d that the chosen log lacks, and will truncate them. They were acknowledged if it was "+
+				"the last ISR member; --leader %[4]s-%[5]d=%[1]d keeps them instead.", l.broker, from, l.End-1, topic, index)
+		}
 		if l.Offline {
 			p.note("The log of %s-%d on broker %d cannot be loaded, and was not compared.", topic, index, l.broker)
 		}

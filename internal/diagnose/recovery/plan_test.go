@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -122,6 +123,25 @@ func TestOnlyTheMostCompleteLogsAreInTheISR(t *testing.T) {
 	}
 }
 
+func TestRecordsThatWillBeTruncatedAreNamed(t *testing.T) {
+	reports, choices := reportsOf([]Replica{replica(0, 9, 4, 1, 0)}, []Replica{replica(0, 6, 6, 1, 0, 2, 4)}, []Replica{replica(0, 3, 3, 1, 0)})
+	p, err := NewPlan(reports, Tree{}, choices)
+	require.NoError(t, err)
+	notes := slices.DeleteFunc(p.Notes, func(note string) bool { return !strings.Contains(note, "truncate") })
+	require.Len(t, notes, 1)
+	assert.Regexp(t, "^Broker 1 has offsets 4 to 8 of t-0 .* --leader t-0=1 ", notes[0])
+}
+
+func TestRetentionIsNotResumedForATopicThatMayBeCompacted(t *testing.T) {
+	log := replica(0, 9, 9, 1, 0)
+	log.Compacted = true
+	reports, choices := reportsOf([]Replica{log})
+	p, err := NewPlan(reports, Tree{zkstate.TopicsPath: {Children: []string{"t"}}, zkstate.TopicPath("t"): {Data: topicZnode(idA, on(1))},
+		zkstate.EntityPath(zkstate.TopicEntity, "t"): {Data: zkstate.EntityConfig{"cleanup.policy": "delete"}.Encode()}}, choices)
+	require.NoError(t, err)
+	assert.Contains(t, p.Topics[0].Overrides, Override{Name: "retention.ms", Value: "-1"})
+}
+
 func TestAGuessIsRefusedUntilTheOperatorChooses(t *testing.T) {
 	type input struct {
 		reports []Report
@@ -161,6 +181,7 @@ func TestAGuessIsRefusedUntilTheOperatorChooses(t *testing.T) {
 			in.Lost, in.reports[0].Replicas[0].Topic = []int32{3}, offsetsTopic
 			in.reports[0].Configs.InternalTopics = map[string]InternalTopic{offsetsTopic: {Partitions: 2}}
 		}, func(in *input) { in.AllowEmpty = true }},
+		{"empty log directories: /mnt/b", func(in *input) { in.reports[0].EmptyDirs = []string{"/mnt/b"} }, func(in *input) { in.AllowEmpty = true }},
 		{"without super.users", func(in *input) { in.reports[0].Configs = BrokerConfigs{Authorizer: true, AllowEveryone: true} },
 			func(in *input) { in.KeepACLs = true }},
 	} {

@@ -30,9 +30,10 @@ type Report struct {
 	ProducerID       int64 `json:"producer_id"`       // the highest in its producer states, or -1
 	CoordinatorEpoch int32 `json:"coordinator_epoch"` // the highest in its producer states, or -1
 
-	Configs  BrokerConfigs `json:"configs"`
-	Replicas []Replica     `json:"replicas"`
-	Strays   []string      `json:"strays"` // the paths of stray logs
+	Configs   BrokerConfigs `json:"configs"`
+	Replicas  []Replica     `json:"replicas"`
+	Strays    []string      `json:"strays"`     // the paths of stray logs
+	EmptyDirs []string      `json:"empty_dirs"` // log directories without logs and meta.properties
 
 	// Checksum covers the values and not their layout. A changed offset could elect the wrong leader.
 	Checksum string `json:"checksum"`

@@ -80,7 +80,7 @@ func Scan(ctx context.Context, v *config.Values, tiering Tiering, progress Progr
 	slices.SortFunc(r.Replicas, func(a, b Replica) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
-	r.Strays = files.strays
+	r.Strays, r.EmptyDirs = files.strays, files.emptyDirs
 	_, _, err = StoppedBroker(v) // it may have been started meanwhile
 	return r, err
 }
@@ -182,7 +182,7 @@ type logFiles struct {
 	logs              int
 	tiered, compacted map[string]bool  // by topic
 	highWatermarks    map[string]int64 // by the path of the log
-	strays            []string
+	strays, emptyDirs []string
 }
 
 func (f *logFiles) read(dir string) error {
@@ -193,6 +193,7 @@ func (f *logFiles) read(dir string) error {
 	if err := errors.Join(errPath, errList, errCleaned, errCommitted); err != nil {
 		return err
 	}
+	before := f.logs
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
 		if tp, _, ok := commitlog.PartitionOfDir(e.Name()); ok && !e.Type().IsRegular() {
@@ -205,6 +206,9 @@ func (f *logFiles) read(dir string) error {
 		} else if strings.HasSuffix(e.Name(), "-stray") {
 			f.strays = append(f.strays, path)
 		}
+	}
+	if _, hasMeta, _ := commitlog.ReadMeta(vfs.OS, dir); !hasMeta && f.logs == before {
+		f.emptyDirs = append(f.emptyDirs, dir)
 	}
 	return nil
 }
