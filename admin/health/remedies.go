@@ -63,7 +63,7 @@ func (d doctor) remedy(f Finding) []Finding {
 	case "reassignments":
 		f.Advice = "wait for them to finish"
 		f.Inspect = []string{d.command("reassign list")}
-	case "remote_store_wrong", "remote_segments_damaged", "remote_segments_no_copy", "remote_segments_replaced":
+	case "remote_store_wrong", "remote_segments_damaged", "remote_segments_no_copy", "remote_segments_replaced", "remote_history_hidden":
 		d.remoteDamageRemedy(&f)
 	case "upload_lagging", "remote_store_failing":
 		f.Advice, f.Inspect = tieringAdvice[f.Rule], []string{d.command("disk", "--by", "topic")}

@@ -37,10 +37,17 @@ func remoteDamageFindings(s *cluster.Snapshot) []Finding {
 	lost := Finding{Rule: "remote_segments_no_copy", Severity: Critical}
 	replaced := Finding{Rule: "remote_segments_replaced", Severity: Warning,
 		Summary: "damaged remote segments were uploaded again or skipped: something deletes, changes or archives objects"}
+	hidden := Finding{Rule: "remote_history_hidden", Severity: Warning}
 	why := ""
 	eachTiering(s, func(id int32, t *extension.Tiering) {
 		if t.WrongStore != "" {
 			wrong.Subjects, why = append(wrong.Subjects, brokerText(id)), t.WrongStore
+		}
+		for _, r := range t.Replicas {
+			if name := (plan.Partition{Topic: r.Topic, ID: r.Partition}).String(); r.SupersededEpoch != nil {
+				hidden.Partitions = append(hidden.Partitions, name)
+				hidden.Subjects = append(hidden.Subjects, fmt.Sprintf("%s (up to leader epoch %d)", name, *r.SupersededEpoch))
+			}
 		}
 		if t.Replaced > 0 {
 			replaced.Subjects = append(replaced.Subjects, fmt.Sprintf("broker %d (%s)", id, countWithNoun(int(t.Replaced), "segment")))
@@ -57,12 +64,15 @@ func remoteDamageFindings(s *cluster.Snapshot) []Finding {
 		}
 		f.Subjects = append(f.Subjects, fmt.Sprintf("%s offsets %s (%s)", name, r.Offsets(), r.Cause))
 	}
+	hidden.Summary = "consumers do not get the earlier remote records of " + firstNamesAndRestCount(hidden.Subjects) +
+		": the log has begun anew at their offsets, as after the loss of all replicas"
 	wrong.Summary = "on " + firstNamesAndRestCount(wrong.Subjects) + ", " + why
 	repairing.Summary = countWithNoun(len(repairing.Subjects), "remote segment") + " with missing, changed or archived objects; " +
 		"replicas that still have the offsets upload them again (" + firstNamesAndRestCount(repairing.Partitions) + ")"
 	lost.Summary = countWithNoun(len(lost.Subjects), "remote segment") + " with missing, changed or archived objects, and no copy on a running replica: " +
 		"fetches of these offsets fail (" + firstNamesAndRestCount(lost.Partitions) + ")"
-	return slices.Concat(findingIfAffected(wrong), findingIfAffected(lost), findingIfAffected(repairing), findingIfAffected(replaced))
+	return slices.Concat(findingIfAffected(wrong), findingIfAffected(lost), findingIfAffected(repairing),
+		findingIfAffected(hidden), findingIfAffected(replaced))
 }
 
 // remoteDamageRemedy adds advice and commands to a finding of remoteDamageFindings.
@@ -71,6 +81,9 @@ func (d doctor) remoteDamageRemedy(f *Finding) {
 	case "remote_store_wrong":
 		f.Advice = "check the mount, the bucket and rsm.config.key.prefix of these brokers. If the store is the right one and has lost " +
 			"its objects, add the cluster id as a line to its object barnabas-cluster-id"
+	case "remote_history_hidden":
+		f.Advice = "to get them back, stop the replicas and run 'barnabas recover attach --set-aside --leader-epoch N' with that epoch; " +
+			"otherwise they expire with the topic's retention"
 	case "remote_segments_damaged":
 		f.Advice = "wait for the upload, and start the partition's brokers that are down: they may have the only good copy"
 	case "remote_segments_replaced":

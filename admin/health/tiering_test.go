@@ -54,6 +54,8 @@ func TestTieringFindings(t *testing.T) {
 			s.Damage[1].Tiering.StoreFailure = &extension.TieringFailure{Error: "503", Since: 900}
 			s.Damage[3].Tiering.StoreFailure = &extension.TieringFailure{Error: "refused", Since: 2 * minute}
 		}, "critical remote_store_failing", "s3://b/ has been failing for 2m on broker 1, broker 3"},
+		"a restarted log": {func(s *cluster.Snapshot) { s.Damage[1].Tiering.Replicas[0].SupersededEpoch = new(int32(0)) },
+			"warning remote_history_hidden", "orders-0 (up to leader epoch 0)"},
 		"loading": {func(s *cluster.Snapshot) { s.Damage[1].Tiering.Replicas[1].Known = false }, "unknown remote_metadata_loading", "broker 1"},
 		"the metadata topic is offline": {func(s *cluster.Snapshot) {
 			s.Damage[1].Tiering.Replicas[1].Known, s.Damage[1].Tiering.MetadataFailure = false, &extension.TieringFailure{Error: "no leader", Since: minute}

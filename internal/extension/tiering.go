@@ -61,6 +61,9 @@ type TieredReplica struct {
 	LagMs       int64 `json:"lag_ms,omitempty"`
 
 	CopyDisabled bool `json:"copy_disabled,omitempty"` // by remote.log.copy.disable
+	// SupersededEpoch is set by a leader whose log has begun anew at offsets that remote segments
+	// have. It is their last leader epoch.
+	SupersededEpoch *int32 `json:"superseded_epoch,omitempty"`
 	// Blocked says why the next segment is not uploaded, if the cause is this replica's own: damage,
 	// an open transaction or the error of its last upload. It is shortened by Clip.
 	Blocked string `json:"blocked,omitempty"`

@@ -112,11 +112,18 @@ Fields: dry_run, dir, start_offset, end_offset, segments, changed, notes.
 		flags: brokerConfigFlags("the broker's server.properties `FILE`",
 			&cli.StringFlag{Name: "topic", Usage: "the `TOPIC` (required)"},
 			&cli.IntFlag{Name: "partition", DefaultText: "none", Usage: "the partition `N` (required)"},
+			&cli.IntFlag{Name: "leader-epoch", DefaultText: "the newest", Usage: "of several histories, use the one that ends in leader epoch `N`"},
 			&cli.Int64Flag{Name: "end-offset", DefaultText: "after the last segment", Usage: "continue at `OFFSET`, where a remote segment ends"},
 			&cli.BoolFlag{Name: "set-aside", Usage: "rename a local log that has records as stray"}),
 		run: func(c *call) (document, error) {
 			if n := c.Int("partition"); admin.ValidateTopicName(c.String("topic")) != nil || !c.IsSet("partition") || n < 0 || n > math.MaxInt32 {
 				return nil, wrongUsage("--topic and --partition must name a partition")
+			}
+			var epoch *int32
+			if n := c.Int("leader-epoch"); n < 0 || n > math.MaxInt32 {
+				return nil, wrongUsage("--leader-epoch %d is out of range", n)
+			} else if c.IsSet("leader-epoch") {
+				epoch = new(int32(n))
 			}
 			v, err := c.brokerConfig()
 			if err != nil {
@@ -126,7 +133,8 @@ Fields: dry_run, dir, start_offset, end_offset, segments, changed, notes.
 				return nil, err
 			}
 			a, err := tiering.Attach(c.ctx, recovery.AttachRequest{Config: v, Topic: c.String("topic"), Partition: int32(c.Int("partition")),
-				EndOffset: c.Int64("end-offset"), SetAside: c.Bool("set-aside"), DryRun: c.Bool("dry-run"), Progress: c.stepProgress()})
+				LeaderEpoch: epoch, EndOffset: c.Int64("end-offset"), SetAside: c.Bool("set-aside"),
+				DryRun: c.Bool("dry-run"), Progress: c.stepProgress()})
 			if err != nil {
 				return nil, err
 			}

@@ -55,7 +55,7 @@ func (Tiering) Attach(ctx context.Context, r recovery.AttachRequest) (recovery.A
 	if len(segments) == 0 {
 		return a, fmt.Errorf("%s has no whole segment of %s with topic id %s (%d unusable)", store, p, p.TopicID, len(unusable))
 	}
-	last, err := lastSegment(segments, r.EndOffset)
+	last, err := lastSegment(segments, r.LeaderEpoch, r.EndOffset)
 	if err != nil {
 		return a, err
 	}
@@ -75,9 +75,9 @@ func (Tiering) Attach(ctx context.Context, r recovery.AttachRequest) (recovery.A
 	if err := errors.Join(errEpochs, errProducers); err != nil {
 		return a, fmt.Errorf("remote segment %s: %w", last.ID, err)
 	}
-	var gaps []string
-	log.start, a.Segments, gaps = extent(segments, last.End, epochAt)
-	if a.Start, a.End, a.Notes = log.start, log.end, append(a.Notes, gaps...); a.Segments == 0 {
+	var notes []string
+	log.start, a.Segments, notes = extent(segments, last.End, epochAt)
+	if a.Start, a.End, a.Notes = log.start, log.end, append(a.Notes, notes...); a.Segments == 0 {
 		return a, fmt.Errorf("the leader epochs of remote segment %s match no segment", last.ID)
 	}
 	log.producers = producers.Snapshot() // also valid if the segment has none
@@ -94,7 +94,12 @@ func (Tiering) Attach(ctx context.Context, r recovery.AttachRequest) (recovery.A
 
 // lastSegment returns the segment after which the log continues. After an unclean election or a
 // restart at offset 0, the newest segment need not be the one that reaches furthest.
-func lastSegment(segments []tier.Segment, end int64) (tier.Segment, error) {
+func lastSegment(segments []tier.Segment, epoch *int32, end int64) (tier.Segment, error) {
+	if epoch != nil {
+		if segments = slices.DeleteFunc(slices.Clone(segments), func(s tier.Segment) bool { return s.LastEpoch() != *epoch }); len(segments) == 0 {
+			return tier.Segment{}, fmt.Errorf("no remote segment ends in leader epoch %d of --leader-epoch", *epoch)
+		}
+	}
 	if end > 0 {
 		if segments = slices.DeleteFunc(slices.Clone(segments), func(s tier.Segment) bool { return s.End != end }); len(segments) == 0 {
 			return tier.Segment{}, fmt.Errorf("no remote segment ends before offset %d of --end-offset", end)
@@ -106,7 +111,7 @@ func lastSegment(segments []tier.Segment, end int64) (tier.Segment, error) {
 	furthest := slices.MaxFunc(segments, func(a, b tier.Segment) int { return cmp.Compare(a.End, b.End) })
 	if furthest.End > newest.End {
 		return newest, fmt.Errorf("the store has two histories: one ends at offset %d in leader epoch %d, and a newer one at offset %d in "+
-			"leader epoch %d. Choose one with --end-offset", furthest.End, furthest.LastEpoch(), newest.End, newest.LastEpoch())
+			"leader epoch %d. Choose one with --leader-epoch", furthest.End, furthest.LastEpoch(), newest.End, newest.LastEpoch())
 	}
 	return newest, nil
 }
@@ -114,27 +119,35 @@ func lastSegment(segments []tier.Segment, end int64) (tier.Segment, error) {
 // extent returns the log start offset for a history that ends at end, and how many of the segments,
 // which are sorted, belong to it. A gap does not move the start: the leader would delete the segments
 // before it.
-func extent(segments []tier.Segment, end int64, epochAt func(int64) (int32, bool)) (start int64, count int, gaps []string) {
+func extent(segments []tier.Segment, end int64, epochAt func(int64) (int32, bool)) (start int64, count int, notes []string) {
 	// The epochs begin at the log start offset that the leader had when it uploaded the last segment.
 	first := int64(sort.Search(int(end), func(offset int) bool {
 		_, known := epochAt(int64(offset))
 		return known
 	}))
 	var reached int64
+	var other *tier.Segment // the last one of another history
 	for _, s := range segments {
 		from := max(s.Start, s.Epochs[0].Start, first)
 		theirs, _ := s.Epochs.At(from)
-		if ours, _ := epochAt(from); from >= min(s.End, end) || ours != theirs {
+		ours, _ := epochAt(from)
+		if from < s.End && ours != theirs && (other == nil || s.LastEpoch() >= other.LastEpoch()) {
+			other = &s
+		}
+		if from >= min(s.End, end) || ours != theirs {
 			continue
 		}
 		if count++; count == 1 {
 			start = from
 		} else if from > reached {
-			gaps = append(gaps, fmt.Sprintf("No segment has the offsets %d to %d.", reached, from-1))
+			notes = append(notes, fmt.Sprintf("No segment has the offsets %d to %d.", reached, from-1))
 		}
 		reached = max(reached, s.End)
 	}
-	return start, count, gaps
+	if other != nil {
+		notes = append(notes, fmt.Sprintf("Not used: another history, which ends at offset %d. --leader-epoch %d chooses it.", other.End, other.LastEpoch()))
+	}
+	return start, count, notes
 }
 
 // stoppedPartition reads a partition from ZooKeeper. It fails unless the broker is a replica and no

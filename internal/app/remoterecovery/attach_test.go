@@ -25,22 +25,28 @@ func segment(start, end int64, epoch int32) tier.Segment {
 
 func TestTwoHistoriesNeedAChoice(t *testing.T) {
 	segments := []tier.Segment{segment(0, 5, 3), segment(0, 10, 1), segment(10, 20, 1)}
-	_, err := lastSegment(segments, 0)
+	_, err := lastSegment(segments, nil, 0)
 	require.ErrorContains(t, err, "two histories")
-	last, err := lastSegment(segments, 20)
+	last, err := lastSegment(segments, nil, 20)
 	require.NoError(t, err)
 	assert.Equal(t, segments[2], last)
-	_, err = lastSegment(segments, 19)
+	_, err = lastSegment(segments, nil, 19)
 	assert.ErrorContains(t, err, "no remote segment ends")
+
+	segments = append(segments, segment(5, 20, 3))
+	last, err = lastSegment(segments, new(int32(1)), 0)
+	require.NoError(t, err)
+	assert.Equal(t, segments[2], last, "both histories end at the same offset")
 }
 
 func TestTheLogStartsBeforeAGapAndAfterDeletedRecords(t *testing.T) {
 	epochAt, err := commitlog.ParseEpochCheckpoint([]byte("0\n1\n1 14\n"))
 	require.NoError(t, err)
-	start, count, gaps := extent([]tier.Segment{segment(0, 10, 1), segment(10, 20, 1), segment(20, 30, 0), segment(30, 40, 1)}, 40, epochAt)
+	start, count, notes := extent([]tier.Segment{segment(0, 10, 1), segment(10, 20, 1), segment(20, 30, 0), segment(30, 40, 1)}, 40, epochAt)
 	assert.EqualValues(t, 14, start)
 	assert.Equal(t, 2, count)
-	assert.Equal(t, []string{"No segment has the offsets 20 to 29."}, gaps)
+	assert.Equal(t, []string{"No segment has the offsets 20 to 29.",
+		"Not used: another history, which ends at offset 30. --leader-epoch 0 chooses it."}, notes)
 }
 
 func TestAttachingKeepsLocalRecordsAndCanBeRepeated(t *testing.T) {

@@ -41,13 +41,14 @@ type RebuiltPartition struct {
 
 // AttachRequest is the input of Tiering.Attach.
 type AttachRequest struct {
-	Config    *config.Values
-	Topic     string
-	Partition int32
-	EndOffset int64 // selects among several histories; 0 if the objects must have only one
-	SetAside  bool  // rename a local log with records as stray
-	DryRun    bool
-	Progress  Progress
+	Config      *config.Values
+	Topic       string
+	Partition   int32
+	LeaderEpoch *int32 // selects among several histories; nil for the newest
+	EndOffset   int64  // 0 for the end of the last segment
+	SetAside    bool   // rename a local log with records as stray
+	DryRun      bool
+	Progress    Progress
 }
 
 // Attached describes the log that Tiering.Attach has made.

@@ -21,6 +21,7 @@ type report struct {
 	sealedAt    map[int64]time.Time // when each segment without a copy was first seen, by its end; never changed
 	blocked     string
 	uploadError error
+	superseded  *int32 // see tier.Segments.Superseded
 
 	deleteLagSegments               int
 	deleteLagBytes                  int64
@@ -33,9 +34,13 @@ func (t *task) observe() {
 	var c tier.Coverage
 	var segments int
 	var start int64
+	var superseded *int32
 	began := time.Now()
 	err := t.m.view(t.id, func(s *tier.Segments) {
 		c, segments = s.Coverage(l), s.Len()
+		if epoch, found := s.Superseded(l); found && t.leader {
+			superseded = &epoch
+		}
 		if c.MissingFrom < c.MissingUntil {
 			l.RetentionMs, l.RetentionBytes = -1, -1
 			start = s.NextStart(l, 0) // Offsets that a leader has deleted are not missing.
@@ -65,7 +70,7 @@ func (t *task) observe() {
 			t.logger.Error("Remote records are missing: " + blocked)
 		}
 	}
-	r.sealedAt, r.blocked = sealedAt, blocked
+	r.sealedAt, r.blocked, r.superseded = sealedAt, blocked, superseded
 }
 
 // tasks returns the current tasks. The map is never changed.
@@ -102,7 +107,7 @@ func (m *Manager) Status(scope extension.Scope) *extension.Tiering {
 		replica := extension.TieredReplica{Topic: t.id.Topic, Partition: t.id.Index, Leader: t.leader, Start: t.log.StartOffset(),
 			LocalStart: t.log.LocalStartOffset(), Known: r.known, RemoteEnd: c.End, RemoteBytes: c.Bytes, RemoteSegments: c.Segments,
 			LagBytes: c.LagBytes, LagSegments: c.LagSegments, Blocked: extension.Clip(r.blocked),
-			CopyDisabled: t.log.Config().CopyDisabled}
+			CopyDisabled: t.log.Config().CopyDisabled, SupersededEpoch: r.superseded}
 		if r.known && len(r.sealedAt) > 0 {
 			replica.LagMs = time.Since(slices.MinFunc(slices.Collect(maps.Values(r.sealedAt)), time.Time.Compare)).Milliseconds()
 		}

@@ -109,6 +109,21 @@ func (s *Segments) LostFrom(l Log) int64 {
 	return from
 }
 
+// Superseded returns the highest leader epoch of the finished segments whose offsets the log has
+// begun anew, as after the loss of all its replicas. No read finds such a segment.
+func (s *Segments) Superseded(l Log) (epoch int32, found bool) {
+	first := Epoch{l.LeaderEpoch, l.End}
+	if len(l.Epochs) > 0 {
+		first = l.Epochs[0]
+	}
+	for _, e := range s.list {
+		if last := e.LastEpoch(); e.State == CopyFinished && last != NoEpoch && last < first.Epoch && e.End > max(first.Start, l.Start) {
+			epoch, found = max(epoch, last), true
+		}
+	}
+	return epoch, found
+}
+
 // InEpoch returns the piece of a finished segment that has an offset in the given leader epoch. The
 // piece ends where that epoch ends in the segment.
 func (s *Segments) InEpoch(epoch int32, offset int64) (Piece, bool) {

@@ -307,3 +307,23 @@ func TestWithoutUploadsRetentionContinuesOverLocalSegments(t *testing.T) {
 	l.CopyDisabled = false
 	require.EqualValues(t, 25, s.NextStart(l, 145))
 }
+
+func TestSegmentsOfARestartedLogAreSuperseded(t *testing.T) {
+	old := Epochs{{1, 0}, {2, 15}}
+	s := finished(segment(1, 0, 10, old), segment(2, 10, 20, old))
+	for name, c := range map[string]struct {
+		log  Log
+		want bool
+	}{
+		"its own log":           {logOf(0, 20, 25, old), false},
+		"attached":              {logOf(0, 20, 20, Epochs{{1, 0}, {2, 15}, {5, 20}}), false},
+		"expired":               {logOf(20, 20, 25, Epochs{{5, 20}}), false},
+		"lost epoch checkpoint": {logOf(0, 20, 25, Epochs{{5, 20}}), false},
+		"empty":                 {logOf(0, 0, 0, nil), true},
+		"restarted and longer":  {logOf(0, 30, 40, Epochs{{5, 0}}), true},
+	} {
+		epoch, found := s.Superseded(c.log)
+		assert.Equal(t, c.want, found, name)
+		assert.Equal(t, c.want, epoch == 2, name)
+	}
+}
