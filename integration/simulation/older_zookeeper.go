@@ -47,7 +47,7 @@ func (s *Sim) restoreZooKeeper() {
 	if s.olderZK != nil {
 		return
 	}
-	backup := s.zk.log[:s.w.rand.IntN(len(s.zk.log))]
+	backup := s.zk.log[:max(1, s.w.rand.IntN(len(s.zk.log)))]
 	if s.w.chance(0.2) {
 		backup = s.zk.log[:1]
 	}
