@@ -19,6 +19,10 @@ type Position struct {
 
 func offsetOnly(offset int64) Position { return Position{Offset: offset, SegmentBase: -1} }
 
+// reusable reports whether a cached position may stand for a lookup. That of an offset in a gap
+// before its segment may not: a repair of the earlier segment puts the offset there.
+func (a *Position) reusable() bool { return a.SegmentBase >= 0 && a.Offset >= a.SegmentBase }
+
 // BytesSince returns the number of bytes from b to a. It returns false if they are in different
 // segments, or if a location is unknown.
 func (a Position) BytesSince(b Position) (int64, bool) {
@@ -38,7 +42,7 @@ func (l *Log) resolvePosition(p *atomic.Pointer[Position]) Position {
 	if known == nil {
 		return l.EndPosition()
 	}
-	if known.SegmentBase >= 0 {
+	if known.reusable() {
 		return *known
 	}
 	found, err := l.positionOf(known.Offset)

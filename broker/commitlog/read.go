@@ -141,10 +141,10 @@ func (l *Log) boundOf(upTo int64, end Position) (Position, error) {
 	if upTo >= end.Offset {
 		return end, nil
 	}
-	if h := l.highWatermarkPos.Load(); h.Offset == upTo && h.SegmentBase >= 0 {
+	if h := l.highWatermarkPos.Load(); h.Offset == upTo && h.reusable() {
 		return *h, nil
 	}
-	if u := l.firstUnstable.Load(); u != nil && u.Offset == upTo && u.SegmentBase >= 0 {
+	if u := l.firstUnstable.Load(); u != nil && u.Offset == upTo && u.reusable() {
 		return *u, nil
 	}
 	if h := l.highWatermarkPos.Load(); h.Offset == upTo {

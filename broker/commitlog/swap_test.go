@@ -27,6 +27,25 @@ func TestAPositionFromBeforeASwapDoesNotExposeUncommittedRecords(t *testing.T) {
 	require.Len(t, readAll(t, l, 10, 12), 2)
 }
 
+func TestARepairDoesNotExposeRecordsAboveAHighWatermarkInItsRange(t *testing.T) {
+	disk, good, size := openFilledLog(t)
+	own := afterKill(disk)
+	l := openManager(t, own, smallConfig(), good.clock, "/data").log()
+	l.SetHighWatermark(120)
+	end := l.segmentList()[1].base
+	for _, offset := range []int64{end - 4, end - 2} {
+		corruptByte(t, own, l.segmentPath(0, fileformat.LogSuffix), offset/2*size+200)
+	}
+	_, err := l.Read(end-4, ReadOptions{MaxBytes: 1 << 20, UpTo: 120})
+	require.Error(t, err)
+	repairWithoutReplicas(t, l)
+	l.SetHighWatermark(end - 2)
+	require.Equal(t, end, l.HighWatermarkPosition().SegmentBase)
+
+	refillFrom(t, l, good.log())
+	require.Len(t, readAll(t, l, end-4, end-2), 2)
+}
+
 // slowReadFS calls during once, in the next read of a file.
 type slowReadFS struct {
 	vfs.FS
