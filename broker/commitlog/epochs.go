@@ -68,7 +68,7 @@ func (c *epochCache) savedPastEnd() bool {
 }
 
 // unsavedFrom returns the start offset of the first epoch that is later than all epochs in the
-// file.
+// file, or that has replaced the entry of a leader without records there (H06).
 func (c *epochCache) unsavedFrom() (offset int64, unsaved bool) {
 	saved := c.saved.Load()
 	if saved == nil {
@@ -77,6 +77,12 @@ func (c *epochCache) unsavedFrom() (offset int64, unsaved bool) {
 	latest, known := saved.Latest()
 	list := c.load()
 	i := sort.Search(len(list), func(i int) bool { return list[i].Epoch > latest })
+	for i > 0 && c.unsaved() {
+		if replaced, _ := saved.At(list[i-1].Start); replaced <= list[i-1].Epoch {
+			break
+		}
+		i--
+	}
 	if !known || i == len(list) {
 		return 0, false
 	}

@@ -42,6 +42,29 @@ func TestH06AnEpochWithoutRecordsDoesNotBlockTheNext(t *testing.T) {
 	require.EqualValues(t, 2, end)
 }
 
+func TestH06ASavedEpochWithoutRecordsIsNoDamageAfterAKill(t *testing.T) {
+	disk, m, _ := openFilledLog(t)
+	l := m.log()
+	require.NoError(t, l.AssignEpochStart(60, 120))
+	l.flushChangedEpochs()
+	require.NoError(t, l.TruncateTo(120))
+	for i, epoch := range []int32{30, 80} {
+		next := record.Batch(batchSpec{ts: 2}.build(t))
+		next.SetBaseOffset(120 + int64(i))
+		next.SetPartitionLeaderEpoch(epoch)
+		_, err := l.AppendAsFollower(next)
+		require.NoError(t, err)
+	}
+	l.SetHighWatermark(122)
+	m.updateAllOffsets(highWatermarks)
+
+	l = openManager(t, afterKill(disk), smallConfig(), m.clock, "/data").log()
+	require.NoError(t, l.Contain())
+	require.False(t, l.NeedsRepair())
+	epoch, _ := l.EpochAt(120)
+	require.EqualValues(t, 30, epoch)
+}
+
 func TestH07ABrokenEpochCheckpointIsRebuiltFromTheLog(t *testing.T) {
 	for _, content := range []string{"", "0\n3\n0 0\n", "garbage", "0\n2\n5 10\n4 20\n"} {
 		fs, clk := vfs.NewCrashFS(), newClock()
