@@ -223,6 +223,7 @@ func TestAnImportEqualsWhatZooKeeperLoads(t *testing.T) {
 				out := imported.convert("import")
 				outputs += out
 
+				s.removeEmptyLogs()
 				wantZxid, _ := s.start(s.apache(jars)).status()
 				zxid, _ := imported.start(imported.barnabas()).status()
 				require.Equal(t, wantZxid, zxid, "seed %d: %s", seed, out)

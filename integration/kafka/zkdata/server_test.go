@@ -60,7 +60,10 @@ func newServer(t *testing.T, lines ...string) *server {
 		s.configure(strings.ReplaceAll(line, "$HOME", home))
 	}
 	t.Cleanup(func() {
-		s.stop(syscall.SIGKILL)
+		last := s.process
+		if s.stop(syscall.SIGKILL); last != nil && t.Failed() {
+			t.Logf("the last process of %s ended with %v", s.addr, last.ProcessState)
+		}
 		if out, _ := os.ReadFile(filepath.Join(home, "output")); t.Failed() {
 			t.Logf("end of the output of %s:\n%s", s.addr, out[max(0, len(out)-3000):])
 		}
@@ -93,6 +96,17 @@ func (s *server) copyTo(home string) {
 	for _, dir := range []string{"data", "log"} {
 		if _, err := os.Stat(filepath.Join(s.home, dir)); err == nil {
 			require.NoError(s.t, os.CopyFS(filepath.Join(home, dir), os.DirFS(filepath.Join(s.home, dir))))
+		}
+	}
+}
+
+// removeEmptyLogs removes the log that a kill during a roll leaves. Apache ZooKeeper exits at its
+// start if that file has no header.
+func (s *server) removeEmptyLogs() {
+	logs, _ := filepath.Glob(filepath.Join(s.home, "*", "version-2", "log.*"))
+	for _, path := range logs {
+		if info, err := os.Stat(path); err == nil && info.Size() == 0 {
+			require.NoError(s.t, os.Remove(path))
 		}
 	}
 }
