@@ -162,3 +162,11 @@ func TestAbortedTransactionsStayAbortedWhenAllIndexesAreDeleted(t *testing.T) {
 		}
 	}
 }
+
+// Consumers would drop the producer's committed records from offset 0 on.
+func TestATransactionIndexEntryOfZerosIsCorrupt(t *testing.T) {
+	_, err := parseAborted("index", fileformat.AbortedTxn{ProducerID: 7}.Encode(), 0)
+	require.True(t, isCorruption(err))
+	_, err = parseAborted("index", fileformat.AbortedTxn{ProducerID: 7, Stable: 1}.Encode(), 0)
+	require.NoError(t, err, "a marker without records")
+}

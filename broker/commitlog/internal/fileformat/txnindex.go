@@ -53,6 +53,10 @@ func ParseTxnIndex(data []byte, base int64) ([]AbortedTxn, error) {
 		if a.Last <= last || a.First > a.Last {
 			return nil, ErrorAt(pos, "transaction from %d to %d follows offset %d", a.First, a.Last, last)
 		}
+		// Zeros pass for offsets only in the first entry of a log. A marker at offset 0 has Stable 1.
+		if a.Last == 0 && a.Stable == 0 {
+			return nil, ErrorAt(pos, "the offsets of producer %d are zeros", a.ProducerID)
+		}
 		last = a.Last
 		list = append(list, a)
 	}
