@@ -34,18 +34,23 @@ func TestTheCloseReasonIsLoggedEvenIfTheClientDisconnectsFirst(t *testing.T) {
 	log, hook := test.NewNullLogger()
 	cfg := testConfig()
 	cfg.Log = logrus.NewEntry(log)
-	left := make(chan struct{})
+	const clients = logLimitLines / 2
+	left := make(chan struct{}, clients)
 	s := start(t, cfg, handler{
 		handle: func(r *wire.Request) {
 			response := framed(r.Frame)
 			// the client reads the response and disconnects while the sender is blocked
-			response.OnSent = func() { <-left }
+			response.OnSent = func() {
+				select {
+				case <-left:
+				case <-time.After(time.Second): // the sender is the connection's own goroutine
+				}
+			}
 			r.FreeFrame()
 			go r.ReplyLast(response, errors.New("that was all"))
 		},
 		disconnected: func(*wire.Conn) { left <- struct{}{} },
 	})
-	const clients = logLimitLines / 2
 	for range clients {
 		c := dial(t, s)
 		c.send([]byte("hello"))
