@@ -84,7 +84,7 @@ func (w *topicSweep) run(ctx context.Context) error {
 	return err
 }
 
-// keptObjects counts the objects of topic ids that the cluster lacks, although nobody deleted them.
+// keptObjects counts the objects of topic ids that are gone without a recorded deletion.
 type keptObjects struct{ objects, bytes int64 }
 
 // keep reports a partition from its second sweep on: during a deletion, the topic goes before the mark

@@ -15,7 +15,7 @@ import (
 
 const (
 	// After these multiples of the task interval, a follower uploads damaged offsets that the leader
-	// has not, and damage that nobody uploads is reported as having no copy.
+	// has not, and damage that no replica uploads again is reported as having no copy.
 	followerRounds = 2
 	noCopyRounds   = 4
 
