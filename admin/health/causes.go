@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/finding"
 )
 
 // This file builds the summaries of findings. A summary gives the cause, then the effect, and names
@@ -149,53 +149,6 @@ func brokerFindings(s *cluster.Snapshot) (found []Finding) {
 	return found
 }
 
-// dirFindings reports log directories that are offline or full.
-func dirFindings(s *cluster.Snapshot) (found []Finding) {
-	for _, id := range slices.Sorted(maps.Keys(s.Dirs)) {
-		for _, d := range s.Dirs[id] {
-			f := Finding{Severity: Critical, Subjects: []string{brokerText(id) + ":" + d.Path}}
-			switch {
-			case d.Err != nil:
-				why := "after a disk error"
-				if !errors.Is(d.Err, kerr.KafkaStorageError) {
-					why = "(" + cluster.Explain(d.Err) + ")"
-				}
-				f.Rule, f.Summary = "failed_log_dirs", fmt.Sprintf("log directory %s of broker %d is offline %s", d.Path, id, why)
-				// A broker does not say which replicas an offline directory holds, so list all its
-				// offline replicas. If it has two offline directories, each finding therefore names
-				// the partitions of both.
-				f.Partitions = partitionsWith(s, func(p cluster.Partition) bool { return slices.Contains(p.Offline, id) })
-				if len(f.Partitions) > 0 {
-					f.Summary += ": the broker has offline replicas of " + countAndNames(f.Partitions)
-				}
-			case diskFull(d):
-				f.Rule = "disk_full"
-				f.Summary = fmt.Sprintf("the disk of log directory %s of broker %d is full: %s left", d.Path, id, cluster.ByteCount(d.Usable))
-				if d.Full {
-					f.Summary += ", so it refuses produce requests"
-				}
-				f.Partitions = partitionsLargestFirst(d)
-				if len(f.Partitions) > 0 {
-					f.Summary += ". Its largest partitions are " + firstNamesAndRestCount(f.Partitions)
-				}
-			default:
-				continue
-			}
-			found = append(found, f)
-		}
-	}
-	return found
-}
-
-// partitionsLargestFirst returns the partitions in a log directory, largest first.
-func partitionsLargestFirst(d cluster.Dir) (names []string) {
-	bySize := func(a, b cluster.DirReplica) int { return cmp.Compare(b.Size, a.Size) }
-	for _, r := range slices.SortedStableFunc(slices.Values(d.Replicas), bySize) {
-		names = append(names, r.Partition.String())
-	}
-	return names
-}
-
 func partitionsWith(s *cluster.Snapshot, matches func(cluster.Partition) bool) (names []string) {
 	doctor{s: s}.eachPartition(func(_ cluster.Topic, p cluster.Partition, name plan.Partition) {
 		if matches(p) {
@@ -203,6 +156,16 @@ func partitionsWith(s *cluster.Snapshot, matches func(cluster.Partition) bool) (
 		}
 	})
 	return names
+}
+
+// partitionSubjects turns names such as orders-0 into subjects.
+func partitionSubjects(names []string) (list []finding.Subject) {
+	for _, name := range names {
+		at := strings.LastIndex(name, "-")
+		id, _ := strconv.Atoi(name[at+1:]) // the names come from plan.Partition.String
+		list = append(list, finding.Partition(name[:at], int32(id)))
+	}
+	return list
 }
 
 // skippedSummary summarizes the checks that could not be made. It gives the reasons first and then

@@ -7,16 +7,11 @@ import (
 	"strings"
 
 	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/diagnose/finding"
 )
 
 // Client is a client that a finding is about.
-type Client struct {
-	ID        string `json:"client_id"`
-	Principal string `json:"principal"` // "" before authentication
-	Host      string `json:"host"`
-	Name      string `json:"-"` // for display
-	Problem   string `json:"problem"`
-}
+type Client = finding.Client
 
 var clientRules = []struct {
 	rule     clients.Rule
@@ -67,7 +62,7 @@ func (d doctor) clientFindings() (found []Finding) {
 		}
 		for _, h := range hits[:min(len(hits), maxClients)] {
 			f.Subjects = append(f.Subjects, h.Name())
-			f.Clients = append(f.Clients, Client{h.ID, h.Principal, h.Host, h.Name(), h.Text})
+			f.Clients = append(f.Clients, Client{ID: h.ID, Principal: h.Principal, Host: h.Host, Name: h.Name(), Problem: h.Text})
 		}
 		flags := []string{"--host", worst.Host}
 		if strings.HasPrefix(worst.Principal, "User:") {

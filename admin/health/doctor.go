@@ -2,7 +2,6 @@ package health
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -118,39 +117,6 @@ func (d doctor) minISRToleratesNoFailure() []Finding {
 		Advice:  "set min.insync.replicas to one less than the replication factor"}, ""), func(t cluster.Topic) bool {
 		return t.ReplicationFactor > 1 && t.MinISR >= t.ReplicationFactor
 	}, d.lowerMinISRCommand)
-}
-
-// diskLow reports whether less than 15 % of a disk is free.
-func diskLow(d cluster.Dir) bool {
-	return d.Err == nil && d.Total > 0 && d.Usable >= 0 && float64(d.Usable) < 0.15*float64(d.Total)
-}
-
-func (d doctor) fullDisks() []Finding {
-	f := Finding{Rule: "disk_nearly_full", Severity: Warning,
-		Advice: "lower the retention of the largest topics, reassign partitions, or grow the disk", Inspect: []string{d.command("disk", "--by", "topic")}}
-	if slices.ContainsFunc(d.s.Topics, cluster.Topic.Tiered) {
-		f.Advice += "; for a tiered topic, lower only the local retention"
-	}
-	var disks []string
-	for _, id := range slices.Sorted(maps.Keys(d.s.Dirs)) {
-		for _, dir := range d.s.Dirs[id] {
-			if diskLow(dir) && !diskFull(dir) {
-				f.Subjects = append(f.Subjects, brokerText(id)+":"+dir.Path)
-				disks = append(disks, fmt.Sprintf("the disk of log directory %s of broker %d is %d%% full", dir.Path, id, (dir.Total-dir.Usable)*100/dir.Total))
-				largest := partitionsLargestFirst(dir)
-				for _, name := range largest[:min(len(largest), 3)] {
-					if !slices.Contains(f.Partitions, name) {
-						f.Partitions = append(f.Partitions, name)
-					}
-				}
-			}
-		}
-	}
-	f.Summary = firstNamesAndRestCount(disks) + ": a full disk stops the writes to its replicas"
-	if len(f.Partitions) > 0 {
-		f.Summary += ". The largest partitions are " + firstNamesAndRestCount(f.Partitions)
-	}
-	return findingIfAffected(f)
 }
 
 // numericTopicConfig returns a topic's numeric config, or -1.

@@ -14,38 +14,25 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/finding"
 )
 
 // Severity is how much a finding matters.
-type Severity string
+type Severity = finding.Severity
 
 // The severities of a finding. Critical makes a cluster unhealthy: clients fail, or the next
 // failure loses records. Unknown marks a check that could not be made, so the cluster cannot be
 // called healthy. Warning and Note do not change the cluster's status.
 const (
-	Critical Severity = "critical"
-	Unknown  Severity = "unknown"
-	Warning  Severity = "warning"
-	Note     Severity = "note"
+	Critical = finding.Critical
+	Unknown  = finding.Unknown
+	Warning  = finding.Warning
+	Note     = finding.Note
 )
 
-// Finding is a problem or risk that one health rule has found.
-type Finding struct {
-	Rule     string   `json:"rule"`
-	Severity Severity `json:"severity"`
-	Summary  string   `json:"summary"`
-	Subjects []string `json:"subjects"` // partitions, topics, brokers or groups
-
-	// Partitions are the affected partitions. It is set only if Subjects lists something else, such
-	// as brokers.
-	Partitions []string `json:"partitions,omitempty"`
-
-	// The fields below are set only by Diagnose.
-	Advice   string   `json:"advice,omitempty"`
-	Commands []string `json:"commands,omitempty"` // shell commands that together clear the finding
-	Inspect  []string `json:"inspect,omitempty"`  // read-only shell commands that show details
-	Clients  []Client `json:"clients,omitempty"`  // details of Subjects, if those are clients
-}
+// Finding is a problem or risk that one health rule has found. Only Diagnose sets its
+// advice and commands.
+type Finding = finding.Finding
 
 // Counts are a cluster's totals, such as its numbers of topics and of offline partitions.
 type Counts struct {
@@ -215,14 +202,6 @@ func noControllerReason(s *cluster.Snapshot) string {
 	}
 	return ""
 }
-
-// diskFull tells whether a directory refuses produce requests, or its disk has no space for one more
-// batch of the default maximum size.
-func diskFull(d cluster.Dir) bool {
-	return d.Full || d.Usable >= 0 && d.Usable < defaultMaxMessageBytes && d.Usable*100 < d.Total
-}
-
-const defaultMaxMessageBytes = 1<<20 + 12
 
 // disagreements returns one finding each for the controller and the broker list, and one for all
 // partition leaders.

@@ -124,7 +124,7 @@ func (s *swap) eachEditedKeyBlocks(t *testing.T) {
 		assert.Equal(t, 5, code, "%s: %+v", name, report.Findings)
 		// With another id, the file is not compared with this broker.
 		if name != "broker.id" && name != "node.id" {
-			assert.True(t, slices.ContainsFunc(report.Findings, func(f migrate.Finding) bool {
+			assert.True(t, slices.ContainsFunc(report.Findings, func(f migrate.Entry) bool {
 				return f.Rule == "config_file_differs" && f.Severity == migrate.Blocker && slices.Equal(f.Subjects, []string{name})
 			}), "%s: %+v", name, report.Findings)
 		}

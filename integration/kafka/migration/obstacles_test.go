@@ -30,7 +30,7 @@ type obstacle struct {
 func requireFindings(t *testing.T, r migrate.Report, planted ...obstacle) {
 	t.Helper()
 	for _, o := range planted {
-		assert.True(t, slices.ContainsFunc(r.Findings, func(f migrate.Finding) bool {
+		assert.True(t, slices.ContainsFunc(r.Findings, func(f migrate.Entry) bool {
 			return f.Rule == o.rule && f.Severity == o.severity && f.Remedy != "" && strings.Contains(fmt.Sprint(f.Subjects, f.Cause), o.text)
 		}), "%v is not among the findings", o)
 	}

@@ -34,12 +34,12 @@ func (j *judge) rangeACLs() {
 		return
 	}
 	if j.RangeACLsErr != nil {
-		j.add(Finding{Rule: "acls_not_read", Severity: Unknown, Cause: "the ACLs could not be read: " + j.RangeACLsErr.Error(),
-			Remedy: "use a principal with Describe on the cluster"})
+		j.add(Finding{Rule: "acls_not_read", Severity: Unknown, Summary: "the ACLs could not be read: " + j.RangeACLsErr.Error(),
+			Advice: "use a principal with Describe on the cluster"})
 	}
 	f := Finding{Rule: "acl_ranges", Severity: Blocker,
-		Cause:  "these ACLs have a CIDR range as their host; Kafka ignores them and Barnabas enforces them, so the swap would change who has access",
-		Remedy: "remove them, and create those that are meant after the last broker is replaced"}
+		Summary: "these ACLs have a CIDR range as their host; Kafka ignores them and Barnabas enforces them, so the swap would change who has access",
+		Advice:  "remove them, and create those that are meant after the last broker is replaced"}
 	for _, b := range j.RangeACLs {
 		f.Subjects = append(f.Subjects, fmt.Sprintf("%s %s to %s from %s on %s %s", b.Permission, b.Operation, b.Principal, b.Host, b.Resource, b.Name))
 	}

@@ -12,6 +12,7 @@ import (
 	"barnabas/admin"
 	"barnabas/config"
 	"barnabas/internal/base/ibp"
+	"barnabas/internal/diagnose/finding"
 )
 
 // static is the config file that Barnabas would get: the one that was given, or else what the
@@ -25,9 +26,9 @@ func (j *judge) static(id int32) map[string]string {
 
 func (j *judge) brokerConfigs() {
 	for _, id := range sortedKeys(j.Unread) {
-		j.add(Finding{Rule: "broker_configs_not_read", Severity: Unknown, Brokers: []int32{id},
-			Cause:  "the broker's version or configs could not be read: " + j.Unread[id].Error(),
-			Remedy: "use a principal with DescribeConfigs on the cluster, and check that the broker responds"})
+		j.add(Finding{Rule: "broker_configs_not_read", Severity: Unknown, About: finding.Brokers(id),
+			Summary: "the broker's version or configs could not be read: " + j.Unread[id].Error(),
+			Advice:  "use a principal with DescribeConfigs on the cluster, and check that the broker responds"})
 	}
 	for _, id := range j.kafkaBrokers() {
 		// Which keys an older release defines or hides is not known.
@@ -73,8 +74,8 @@ func (j *judge) examine(id int32, c Configs) {
 		ignored := admin.IgnoredBrokerConfigs(visible)
 		for _, name := range sortedKeys(visible) {
 			if err := ignored[name]; err != nil {
-				j.add(Finding{Rule: "dynamic_config_ignored", Severity: Warning, Brokers: []int32{id}, Subjects: []string{name},
-					Cause: "Barnabas would ignore a dynamic config: " + err.Error(), Remedy: "remove or correct it", Commands: j.unset(id, c, name)})
+				j.add(Finding{Rule: "dynamic_config_ignored", Severity: Warning, About: finding.Brokers(id), Subjects: []string{name},
+					Summary: "Barnabas would ignore a dynamic config: " + err.Error(), Advice: "remove or correct it", Commands: j.unset(id, c, name)})
 			} else if config.LookupBroker(name) != nil {
 				set[name] = visible[name]
 			}
@@ -127,9 +128,9 @@ func pluginRemedy(name string) string {
 
 // refused reports an error of the config's validation. dynamic is empty if the file alone has it.
 func (j *judge) refused(id int32, dynamic Configs, err error) {
-	f := Finding{Rule: "config_refused", Severity: Blocker, Cause: err.Error(), Remedy: "change the config"}
+	f := Finding{Rule: "config_refused", Severity: Blocker, Summary: err.Error(), Advice: "change the config"}
 	if id >= 0 {
-		f.Brokers = []int32{id}
+		f.About = finding.Brokers(id)
 	}
 	var invalid *config.InvalidError
 	if errors.As(err, &invalid) {
@@ -139,18 +140,18 @@ func (j *judge) refused(id int32, dynamic Configs, err error) {
 		case name == ibp.Key && version != nil && *version < ibp.Oldest:
 			return // protocol_version_too_old
 		case name == "zookeeper.metadata.migration.enable", name == "process.roles", name == "controller.listener.names":
-			j.add(kraftMigration(f.Cause, f.Brokers, name))
+			j.add(kraftMigration(f.Summary, f.BrokerIDs(), name))
 			return
 		case name == "remote.log.storage.manager.class.name", name == "remote.log.metadata.manager.class.name":
-			f.Rule, f.Remedy = "tiered_storage", otherStore
+			f.Rule, f.Advice = "tiered_storage", otherStore
 		case pluginRemedy(name) != "":
-			f.Rule, f.Remedy = "java_plugin_refused", pluginRemedy(name)
+			f.Rule, f.Advice = "java_plugin_refused", pluginRemedy(name)
 		}
 	}
 	if dynamic.Static == nil {
-		f.Cause, f.Remedy = "Barnabas would not start: "+f.Cause, f.Remedy+" in server.properties; if Kafka runs with that value, restart it"
+		f.Summary, f.Advice = "Barnabas would not start: "+f.Summary, f.Advice+" in server.properties; if Kafka runs with that value, restart it"
 	} else {
-		f.Cause, f.Remedy = "Barnabas would ignore all dynamic configs of this level: "+f.Cause, f.Remedy+", which is a dynamic one"
+		f.Summary, f.Advice = "Barnabas would ignore all dynamic configs of this level: "+f.Summary, f.Advice+", which is a dynamic one"
 	}
 	j.add(f)
 }
@@ -162,14 +163,14 @@ func (j *judge) ignored(id int32, c Configs, v *config.Values) {
 		brokers = []int32{id}
 	}
 	plugin := func(name, classes string) {
-		j.add(Finding{Rule: "java_plugin_ignored", Severity: Warning, Brokers: brokers, Subjects: []string{name},
-			Cause: fmt.Sprintf("%s names %s, and Barnabas loads no Java classes", name, classes), Remedy: pluginRemedy(name)})
+		j.add(Finding{Rule: "java_plugin_ignored", Severity: Warning, About: finding.Brokers(brokers...), Subjects: []string{name},
+			Summary: fmt.Sprintf("%s names %s, and Barnabas loads no Java classes", name, classes), Advice: pluginRemedy(name)})
 	}
 	const reporters = "metric.reporters"
 	classes := v.OtherReporters()
 	if len(j.unset(id, c, reporters)) > 0 && v.ReportsToCruiseControl() && !strings.Contains(j.static(id)[reporters], "CruiseControl") {
-		j.add(Finding{Rule: "dynamic_config_ignored", Severity: Warning, Brokers: brokers, Subjects: []string{reporters},
-			Cause: "Cruise Control's reporter is in a dynamic " + reporters + ", which has no effect", Remedy: "add it to server.properties"})
+		j.add(Finding{Rule: "dynamic_config_ignored", Severity: Warning, About: finding.Brokers(brokers...), Subjects: []string{reporters},
+			Summary: "Cruise Control's reporter is in a dynamic " + reporters + ", which has no effect", Advice: "add it to server.properties"})
 	}
 	if len(classes) > 0 {
 		plugin(reporters, strings.Join(classes, ", "))
@@ -180,8 +181,8 @@ func (j *judge) ignored(id int32, c Configs, v *config.Values) {
 		case pluginRemedy(name) != "":
 			plugin(name, v.String(name))
 		default:
-			j.add(Finding{Rule: "config_without_effect", Severity: Note, Brokers: brokers, Subjects: []string{name},
-				Cause: "these configs are accepted and have no effect", Remedy: "nothing; `barnabas broker --help-config` describes them"})
+			j.add(Finding{Rule: "config_without_effect", Severity: Note, About: finding.Brokers(brokers...), Subjects: []string{name},
+				Summary: "these configs are accepted and have no effect", Advice: "nothing; `barnabas broker --help-config` describes them"})
 		}
 	}
 	unknown := slices.Clone(v.Unknown())
@@ -191,9 +192,9 @@ func (j *judge) ignored(id int32, c Configs, v *config.Values) {
 		}
 	}
 	if len(unknown) > 0 {
-		j.add(Finding{Rule: "config_unknown", Severity: Warning, Brokers: brokers, Subjects: unknown,
-			Cause:  "Barnabas does not know these configs and ignores them; they may be misspelt, or belong to a plug-in or to a vendor's Kafka",
-			Remedy: "make sure that nothing relies on them"})
+		j.add(Finding{Rule: "config_unknown", Severity: Warning, About: finding.Brokers(brokers...), Subjects: unknown,
+			Summary: "Barnabas does not know these configs and ignores them; they may be misspelt, or belong to a plug-in or to a vendor's Kafka",
+			Advice:  "make sure that nothing relies on them"})
 	}
 }
 
@@ -213,8 +214,8 @@ func (j *judge) changedDefaults(id int32, c Configs) {
 		}
 	}
 	if len(changes) > 0 {
-		j.add(Finding{Rule: "defaults_change", Severity: Note, Brokers: []int32{id}, Subjects: changes,
-			Cause: "these configs are not set, and Barnabas has the defaults of Kafka 3.9", Remedy: "to keep a value, set it in server.properties"})
+		j.add(Finding{Rule: "defaults_change", Severity: Note, About: finding.Brokers(id), Subjects: changes,
+			Summary: "these configs are not set, and Barnabas has the defaults of Kafka 3.9", Advice: "to keep a value, set it in server.properties"})
 	}
 }
 

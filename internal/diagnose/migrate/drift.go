@@ -9,6 +9,7 @@ import (
 
 	"barnabas/config"
 	"barnabas/internal/base/ibp"
+	"barnabas/internal/diagnose/finding"
 )
 
 // harmless matches the configs that may differ between the file and the running broker: sizes of
@@ -85,11 +86,11 @@ func sameValue(name, a, b string) bool {
 }
 
 func (j *judge) differs(id int32, name string) {
-	f := Finding{Rule: "config_file_differs", Severity: Blocker, Brokers: []int32{id}, Subjects: []string{name},
-		Cause:  "these configs differ between the file and the running broker, so the swap would also change them",
-		Remedy: "if Kafka was started with --override, put those values into the file; if the edits are meant, restart Kafka with them first"}
+	f := Finding{Rule: "config_file_differs", Severity: Blocker, About: finding.Brokers(id), Subjects: []string{name},
+		Summary: "these configs differ between the file and the running broker, so the swap would also change them",
+		Advice:  "if Kafka was started with --override, put those values into the file; if the edits are meant, restart Kafka with them first"}
 	if harmless.MatchString(name) {
-		f.Severity, f.Remedy = Warning, "make sure that the edits are meant; they concern only Kafka's thread pools or its metrics reporters"
+		f.Severity, f.Advice = Warning, "make sure that the edits are meant; they concern only Kafka's thread pools or its metrics reporters"
 	}
 	j.add(f)
 }
@@ -97,11 +98,11 @@ func (j *judge) differs(id int32, name string) {
 // notCompared reports the values and files of which nothing shows that Kafka runs with them.
 func (j *judge) notCompared(id int32, hidden []string) {
 	add := func(subjects []string, cause string) {
-		f := Finding{Rule: "config_not_compared", Severity: Unknown, Brokers: []int32{id}, Subjects: subjects, Cause: cause,
-			Remedy: "run the check on the broker's host as Kafka's user; after an edit, restart Kafka first. " +
+		f := Finding{Rule: "config_not_compared", Severity: Unknown, About: finding.Brokers(id), Subjects: subjects, Summary: cause,
+			Advice: "run the check on the broker's host as Kafka's user; after an edit, restart Kafka first. " +
 				"If you know that these are what Kafka runs with, pass --assume-unchanged"}
 		if j.AssumeUnchanged {
-			f.Severity, f.Remedy = Warning, "nothing, if --assume-unchanged is right"
+			f.Severity, f.Advice = Warning, "nothing, if --assume-unchanged is right"
 		}
 		if len(subjects) > 0 {
 			j.add(f)
@@ -129,14 +130,14 @@ func (j *judge) processDrift(id int32) {
 	}
 	for _, name := range union(sortedKeys(kafka.Java), sortedKeys(j.Host.Java)) {
 		if securityProperty.MatchString(name) && kafka.Java[name] != j.Host.Java[name] {
-			j.add(Finding{Rule: "java_options_differ", Severity: Blocker, Brokers: []int32{id}, Subjects: []string{"-D" + name},
-				Cause:  "these Java options differ between Kafka and the environment that was checked, so the swap would also change them",
-				Remedy: "check and start Barnabas with Kafka's options in KAFKA_OPTS; --env-file reads them from a file"})
+			j.add(Finding{Rule: "java_options_differ", Severity: Blocker, About: finding.Brokers(id), Subjects: []string{"-D" + name},
+				Summary: "these Java options differ between Kafka and the environment that was checked, so the swap would also change them",
+				Advice:  "check and start Barnabas with Kafka's options in KAFKA_OPTS; --env-file reads them from a file"})
 		}
 	}
 	if kafka.UID != os.Geteuid() {
-		j.add(Finding{Rule: "other_user", Severity: Warning, Brokers: []int32{id},
-			Cause:  fmt.Sprintf("Kafka runs as user %d, but file permissions were checked for user %d", kafka.UID, os.Geteuid()),
-			Remedy: "check and start Barnabas as Kafka's user; Kafka may be unable to open the files that another user creates"})
+		j.add(Finding{Rule: "other_user", Severity: Warning, About: finding.Brokers(id),
+			Summary: fmt.Sprintf("Kafka runs as user %d, but file permissions were checked for user %d", kafka.UID, os.Geteuid()),
+			Advice:  "check and start Barnabas as Kafka's user; Kafka may be unable to open the files that another user creates"})
 	}
 }

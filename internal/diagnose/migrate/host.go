@@ -16,6 +16,7 @@ import (
 	"barnabas/config"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/base/preflight"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/zkstate"
 )
 
@@ -142,10 +143,10 @@ func (j *judge) hostProblems() {
 		brokers = []int32{id}
 	}
 	for _, p := range j.Host.Report.Problems {
-		f := Finding{Rule: hostRules[p.Area].rule, Severity: Warning, Brokers: brokers, Cause: p.Text, Remedy: hostRules[p.Area].remedy}
+		f := Finding{Rule: hostRules[p.Area].rule, Severity: Warning, About: finding.Brokers(brokers...), Summary: p.Text, Advice: hostRules[p.Area].remedy}
 		switch {
 		case p.Level == preflight.Refused:
-			f.Severity, f.Cause = Blocker, "Barnabas would not start: "+p.Text
+			f.Severity, f.Summary = Blocker, "Barnabas would not start: "+p.Text
 		case p.Area == preflight.Config && j.Host.Refused:
 			continue // dynamic configs cannot be applied to such a file
 		case p.Level == preflight.Unknown:
@@ -155,14 +156,14 @@ func (j *judge) hostProblems() {
 		case p.Area == preflight.Peers:
 			f.Severity = Blocker // the broker would run, but not replicate
 		case p.Level == preflight.Info:
-			f.Severity, f.Remedy = Note, "nothing"
+			f.Severity, f.Advice = Note, "nothing"
 		}
 		j.add(f)
 	}
 	if _, responds := j.Snapshot.Views[id]; !responds {
 		j.add(Finding{Rule: "config_of_other_broker", Severity: Blocker, Subjects: []string{"broker.id"},
-			Cause:  fmt.Sprintf("the config file is for broker.id %d, which is not a live broker of this cluster", id),
-			Remedy: "pass the file, and any --override, that a broker of this cluster was started with"})
+			Summary: fmt.Sprintf("the config file is for broker.id %d, which is not a live broker of this cluster", id),
+			Advice:  "pass the file, and any --override, that a broker of this cluster was started with"})
 		return
 	}
 	if !j.isBarnabas(id) {
@@ -174,11 +175,11 @@ func (j *judge) hostProblems() {
 
 func (j *judge) unbound(id int32) {
 	for _, name := range sortedKeys(j.Host.Unbound) {
-		f := Finding{Rule: "address_not_available", Severity: Blocker, Brokers: []int32{id}, Subjects: []string{name},
-			Cause: fmt.Sprintf("Barnabas would not start: %s: %v", name, j.Host.Unbound[name]), Remedy: "choose a free port and an address of this host"}
+		f := Finding{Rule: "address_not_available", Severity: Blocker, About: finding.Brokers(id), Subjects: []string{name},
+			Summary: fmt.Sprintf("Barnabas would not start: %s: %v", name, j.Host.Unbound[name]), Advice: "choose a free port and an address of this host"}
 		if j.Host.Kafka == nil && errors.Is(j.Host.Unbound[name], syscall.EADDRINUSE) {
-			f.Severity, f.Cause = Unknown, fmt.Sprintf("the address of %s is in use, perhaps by Kafka", name)
-			f.Remedy += ", or run the check as Kafka's user"
+			f.Severity, f.Summary = Unknown, fmt.Sprintf("the address of %s is in use, perhaps by Kafka", name)
+			f.Advice += ", or run the check as Kafka's user"
 		}
 		j.add(f)
 	}
@@ -195,8 +196,8 @@ func (j *judge) missingReplicas(id int32) {
 		}
 	}
 	if len(missing) > 0 {
-		j.add(Finding{Rule: "replicas_not_in_log_dirs", Severity: Blocker, Brokers: []int32{id}, Subjects: missing,
-			Cause:  "the broker has these replicas, but the log directories of the config file do not; Barnabas would start without them",
-			Remedy: hostRules[preflight.LogDirs].remedy})
+		j.add(Finding{Rule: "replicas_not_in_log_dirs", Severity: Blocker, About: finding.Brokers(id), Subjects: missing,
+			Summary: "the broker has these replicas, but the log directories of the config file do not; Barnabas would start without them",
+			Advice:  hostRules[preflight.LogDirs].remedy})
 	}
 }

@@ -93,19 +93,19 @@ func (j *judge) logs() {
 		switch {
 		case l.Err != nil:
 			j.add(Finding{Rule: "logs_not_read", Severity: Unknown, Subjects: []string{l.Dir},
-				Cause:  "the log directory could not be verified: " + l.Err.Error(),
-				Remedy: "pass a directory of log.dirs, as a user that may read it"})
+				Summary: "the log directory could not be verified: " + l.Err.Error(),
+				Advice:  "pass a directory of log.dirs, as a user that may read it"})
 		case l.Meta.ClusterID != "" && l.Meta.ClusterID != j.Snapshot.ClusterID:
 			j.add(Finding{Rule: "logs_of_other_cluster", Severity: Blocker, Subjects: []string{l.Dir},
-				Cause:  fmt.Sprintf("the log directory belongs to cluster %s, and the brokers are cluster %s", l.Meta.ClusterID, j.Snapshot.ClusterID),
-				Remedy: "correct --log-dir or --bootstrap-server"})
+				Summary: fmt.Sprintf("the log directory belongs to cluster %s, and the brokers are cluster %s", l.Meta.ClusterID, j.Snapshot.ClusterID),
+				Advice:  "correct --log-dir or --bootstrap-server"})
 		case l.InUse:
 			j.notChecked("the active segments in %s, which a broker is writing", l.Dir)
 		}
-		records := Finding{Rule: "log_damaged", Severity: Blocker, Cause: "these segments are damaged; Kafka does not notice that until they are read",
-			Remedy: "if the partition has another in-sync replica, stop the broker, move the partition's directory away, and let Kafka copy it again"}
-		derived := Finding{Rule: "log_index_damaged", Severity: Warning, Cause: "these indexes, snapshots or checkpoints do not match the records",
-			Remedy: "check the disk; Barnabas rebuilds such files when it finds them"}
+		records := Finding{Rule: "log_damaged", Severity: Blocker, Summary: "these segments are damaged; Kafka does not notice that until they are read",
+			Advice: "if the partition has another in-sync replica, stop the broker, move the partition's directory away, and let Kafka copy it again"}
+		derived := Finding{Rule: "log_index_damaged", Severity: Warning, Summary: "these indexes, snapshots or checkpoints do not match the records",
+			Advice: "check the disk; Barnabas rebuilds such files when it finds them"}
 		for _, p := range l.Problems {
 			f := &derived
 			if filepath.Ext(p.File) == ".log" && p.Cause != commitlog.NoIndex || filepath.Dir(p.File) == l.Dir && strings.Contains(p.Cause, "segment") {

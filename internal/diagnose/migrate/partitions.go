@@ -11,6 +11,7 @@ import (
 	"barnabas/admin/health"
 	"barnabas/admin/plan"
 	"barnabas/config"
+	"barnabas/internal/diagnose/finding"
 )
 
 // health copies the findings that make `barnabas health` fail, with doctor's remedies, because the
@@ -24,7 +25,7 @@ func (j *judge) health() {
 			severity = Blocker
 		}
 		if severity != "" && slices.ContainsFunc(examined, func(e health.Finding) bool { return e.Rule == f.Rule }) {
-			j.add(Finding{Rule: f.Rule, Severity: severity, Subjects: f.Subjects, Cause: f.Summary, Remedy: f.Advice, Commands: f.Commands})
+			j.add(Finding{Rule: f.Rule, Severity: severity, Subjects: f.Subjects, Summary: f.Summary, Advice: f.Advice, Commands: f.Commands})
 		}
 	}
 	for _, what := range j.Snapshot.Optional {
@@ -39,13 +40,13 @@ func (j *judge) health() {
 func (j *judge) availability() {
 	brokers := len(j.Snapshot.Brokers)
 	offline := Finding{Rule: "offline_during_swap", Severity: Blocker,
-		Cause:  "these partitions have one replica in the ISR, and are offline while that broker is replaced",
-		Remedy: "add replicas and wait until they are in sync, or accept the downtime with --allow-downtime"}
+		Summary: "these partitions have one replica in the ISR, and are offline while that broker is replaced",
+		Advice:  "add replicas and wait until they are in sync, or accept the downtime with --allow-downtime"}
 	below := Finding{Rule: "under_min_isr_during_swap", Severity: Blocker,
-		Cause:  "these partitions fall below min.insync.replicas while a broker is replaced, so produce with acks=all fails",
-		Remedy: "add replicas or lower min.insync.replicas, or accept the downtime with --allow-downtime"}
+		Summary: "these partitions fall below min.insync.replicas while a broker is replaced, so produce with acks=all fails",
+		Advice:  "add replicas or lower min.insync.replicas, or accept the downtime with --allow-downtime"}
 	if brokers == 1 {
-		offline.Remedy = "the cluster has one broker: plan for the downtime, or add a broker and replicas first"
+		offline.Advice = "the cluster has one broker: plan for the downtime, or add a broker and replicas first"
 	}
 	if j.AllowDowntime || brokers == 1 {
 		offline.Severity, below.Severity = Warning, Warning
@@ -66,14 +67,13 @@ func (j *judge) availability() {
 				continue
 			}
 			hit.Subjects = append(hit.Subjects, plan.Partition{Topic: t.Name, ID: p.ID}.String())
-			hit.Brokers = union(hit.Brokers, stopped)
+			hit.About = union(hit.About, finding.Brokers(stopped...))
 		}
 		if hit != nil {
 			hit.Commands = append(hit.Commands, j.surviveOneStop(t)...)
 		}
 	}
 	for _, f := range []Finding{offline, below} {
-		slices.Sort(f.Brokers)
 		if len(f.Subjects) > 0 {
 			j.add(f)
 		}
@@ -116,8 +116,8 @@ func (j *judge) topicConfigs() {
 		}
 	}
 	for _, cause := range sortedKeys(ignored) {
-		j.add(Finding{Rule: "topic_config_ignored", Severity: Warning, Subjects: ignored[cause], Cause: cause,
-			Remedy: "make sure that nothing relies on it, and remove or correct the override"})
+		j.add(Finding{Rule: "topic_config_ignored", Severity: Warning, Subjects: ignored[cause], Summary: cause,
+			Advice: "make sure that nothing relies on it, and remove or correct the override"})
 	}
 }
 
@@ -142,7 +142,7 @@ func (j *judge) hiddenTopics() {
 	}
 	if len(hidden) > 0 {
 		j.add(Finding{Rule: "topics_hidden", Severity: Unknown, Subjects: sortedKeys(hidden),
-			Cause:  "brokers have logs of these topics, but their metadata is not visible to this principal",
-			Remedy: "use a principal with Describe and DescribeConfigs on all topics; if a topic no longer exists, remove its directories"})
+			Summary: "brokers have logs of these topics, but their metadata is not visible to this principal",
+			Advice:  "use a principal with Describe and DescribeConfigs on all topics; if a topic no longer exists, remove its directories"})
 	}
 }

@@ -7,17 +7,18 @@ import (
 	"slices"
 
 	"barnabas/admin/health"
+	"barnabas/internal/diagnose/finding"
 )
 
 // Severity is how a finding affects the decision.
-type Severity string
+type Severity = finding.Severity
 
 // The severities, from the highest.
 const (
-	Blocker Severity = "blocker" // makes the decision NoGo
-	Unknown Severity = "unknown" // a check that the decision needs could not be made
-	Warning Severity = "warning" // something stops working, or changes
-	Note    Severity = "note"
+	Blocker = finding.Blocker // makes the decision NoGo
+	Unknown = finding.Unknown // a check that the decision needs could not be made
+	Warning = finding.Warning // something stops working, or changes
+	Note    = finding.Note
 )
 
 // Decision says whether brokers can be replaced now.
@@ -31,7 +32,10 @@ const (
 )
 
 // Finding is one obstacle, or one thing to know.
-type Finding struct {
+type Finding = finding.Finding
+
+// Entry is a finding as the JSON of migrate check has it.
+type Entry struct {
 	Rule     string   `json:"rule"`
 	Severity Severity `json:"severity"`
 	Brokers  []int32  `json:"brokers"`  // empty if it concerns the cluster
@@ -53,12 +57,12 @@ type Broker struct {
 
 // Report is the result of Judge.
 type Report struct {
-	Decision   Decision  `json:"verdict"`
-	ClusterID  string    `json:"cluster_id"`
-	Brokers    []Broker  `json:"brokers"`
-	Findings   []Finding `json:"findings"`
-	NotChecked []string  `json:"not_checked"` // left to a later step; the decision does not cover it
-	Steps      []Step    `json:"steps"`
+	Decision   Decision `json:"verdict"`
+	ClusterID  string   `json:"cluster_id"`
+	Brokers    []Broker `json:"brokers"`
+	Findings   []Entry  `json:"findings"`
+	NotChecked []string `json:"not_checked"` // left to a later step; the decision does not cover it
+	Steps      []Step   `json:"steps"`
 }
 
 // Options are the operator's choices, which the commands in a report repeat.
@@ -78,12 +82,12 @@ type judge struct {
 
 // Judge returns the decision, the findings and the steps.
 func Judge(f *Facts, o Options) *Report {
-	r := &Report{ClusterID: f.Snapshot.ClusterID, Brokers: []Broker{}, Findings: []Finding{}, NotChecked: []string{}}
+	r := &Report{ClusterID: f.Snapshot.ClusterID, Brokers: []Broker{}, Findings: []Entry{}, NotChecked: []string{}}
 	j := &judge{f, o, r}
 	j.listBrokers()
 	if j.isKRaft() {
-		j.add(Finding{Rule: "kraft_cluster", Severity: Blocker, Cause: "the cluster runs in KRaft mode, and Barnabas needs ZooKeeper",
-			Remedy: "brokers cannot be replaced one by one; copy the cluster, or revert a migration that is not finalized (docs/migration.md)"})
+		j.add(Finding{Rule: "kraft_cluster", Severity: Blocker, Summary: "the cluster runs in KRaft mode, and Barnabas needs ZooKeeper",
+			Advice: "brokers cannot be replaced one by one; copy the cluster, or revert a migration that is not finalized (docs/migration.md)"})
 		r.Decision, r.Steps = NoGo, copySteps()
 		return r
 	}
@@ -94,7 +98,7 @@ func Judge(f *Facts, o Options) *Report {
 		rule()
 	}
 	rank := map[Severity]int{Blocker: 0, Unknown: 1, Warning: 2, Note: 3}
-	slices.SortStableFunc(r.Findings, func(a, b Finding) int { return cmp.Compare(rank[a.Severity], rank[b.Severity]) })
+	slices.SortStableFunc(r.Findings, func(a, b Entry) int { return cmp.Compare(rank[a.Severity], rank[b.Severity]) })
 	r.Decision = Go
 	if len(r.Findings) > 0 {
 		r.Decision = cmp.Or(map[Severity]Decision{Blocker: NoGo, Unknown: Undecided}[r.Findings[0].Severity], Go)
@@ -105,15 +109,15 @@ func Judge(f *Facts, o Options) *Report {
 
 // add records a finding. Those with the same text become one, with the brokers and subjects of all.
 func (j *judge) add(f Finding) {
-	at := slices.IndexFunc(j.report.Findings, func(o Finding) bool {
-		return o.Rule == f.Rule && o.Severity == f.Severity && o.Cause == f.Cause && o.Remedy == f.Remedy
+	at := slices.IndexFunc(j.report.Findings, func(o Entry) bool {
+		return o.Rule == f.Rule && o.Severity == f.Severity && o.Cause == f.Summary && o.Remedy == f.Advice
 	})
 	if at < 0 {
 		at = len(j.report.Findings)
-		j.report.Findings = append(j.report.Findings, Finding{f.Rule, f.Severity, []int32{}, []string{}, f.Cause, f.Remedy, []string{}})
+		j.report.Findings = append(j.report.Findings, Entry{f.Rule, f.Severity, []int32{}, []string{}, f.Summary, f.Advice, []string{}})
 	}
 	to := &j.report.Findings[at]
-	to.Brokers, to.Subjects, to.Commands = union(to.Brokers, f.Brokers), union(to.Subjects, f.Subjects), union(to.Commands, f.Commands)
+	to.Brokers, to.Subjects, to.Commands = union(to.Brokers, f.BrokerIDs()), union(to.Subjects, f.Subjects), union(to.Commands, f.Commands)
 }
 
 // union appends the items that list lacks, in their order.

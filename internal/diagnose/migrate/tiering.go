@@ -7,6 +7,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/config"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/diagnose/finding"
 )
 
 const tieringKey = "remote.log.storage.system.enable"
@@ -37,11 +38,11 @@ func isPluginConfig(set map[string]string, name string) bool {
 // class and its configs are checked with the other broker configs.
 func (j *judge) tiering() {
 	vendor := Finding{Rule: "tiered_topics", Severity: Blocker,
-		Cause:  "these topics use Confluent Server's tiered storage, whose objects Barnabas cannot read",
-		Remedy: "copy them to topics without it, and delete them through Confluent Server (docs/migration.md#tiered-topics)"}
+		Summary: "these topics use Confluent Server's tiered storage, whose objects Barnabas cannot read",
+		Advice:  "copy them to topics without it, and delete them through Confluent Server (docs/migration.md#tiered-topics)"}
 	off := Finding{Rule: "tiered_topics", Severity: Blocker,
-		Cause:  "these topics are configured for tiered storage, and Barnabas refuses their replicas without " + tieringKey + "=true",
-		Remedy: "configure tiered storage on these brokers (docs/tiered-storage.md), or delete the topics"}
+		Summary: "these topics are configured for tiered storage, and Barnabas refuses their replicas without " + tieringKey + "=true",
+		Advice:  "configure tiered storage on these brokers (docs/tiered-storage.md), or delete the topics"}
 	for _, t := range j.Snapshot.Topics {
 		if mayBeTrue(t, "confluent.tier.enable") {
 			vendor.Subjects = append(vendor.Subjects, t.Name)
@@ -50,12 +51,11 @@ func (j *judge) tiering() {
 				return j.static(id) == nil || isTrue(j.static(id)[tieringKey])
 			})
 			if len(without) > 0 {
-				off.Subjects, off.Brokers = append(off.Subjects, t.Name), union(off.Brokers, without)
+				off.Add(t.Name, finding.Brokers(without...)...)
 			}
 		}
 	}
 	for _, f := range []Finding{vendor, off} {
-		slices.Sort(f.Brokers)
 		if len(f.Subjects) > 0 {
 			j.add(f)
 		}
@@ -77,13 +77,13 @@ func (j *judge) hiddenBackEnd(id int32) {
 		})
 	}
 	if other := named("storage.gcs.", "storage.azure."); len(other) > 0 && len(named("storage.s3.", "storage.root")) == 0 {
-		j.add(Finding{Rule: "tiered_storage", Severity: Blocker, Brokers: []int32{id}, Subjects: other,
-			Cause: "the remote store is Google Cloud Storage or Azure Blob Storage, which Barnabas does not have", Remedy: otherStore})
+		j.add(Finding{Rule: "tiered_storage", Severity: Blocker, About: finding.Brokers(id), Subjects: other,
+			Summary: "the remote store is Google Cloud Storage or Azure Blob Storage, which Barnabas does not have", Advice: otherStore})
 		return
 	}
-	j.add(Finding{Rule: "tiered_storage_not_checked", Severity: Warning, Brokers: []int32{id},
-		Cause:  "Kafka hides the configs of its storage plug-in, so the back end, the format and the encryption were not checked",
-		Remedy: "run the check with --config on each broker's host before you replace the first one"})
+	j.add(Finding{Rule: "tiered_storage_not_checked", Severity: Warning, About: finding.Brokers(id),
+		Summary: "Kafka hides the configs of its storage plug-in, so the back end, the format and the encryption were not checked",
+		Advice:  "run the check with --config on each broker's host before you replace the first one"})
 }
 
 const otherStore = "Barnabas takes over Aiven's plug-in with S3 or a directory (docs/migration.md#tiered-topics); " +

@@ -1,0 +1,242 @@
+package finding
+
+import (
+	"slices"
+	"strings"
+)
+
+// Urgency orders the findings of one severity.
+type Urgency int
+
+// The urgencies.
+const (
+	Now       Urgency = iota // clients fail, or the cluster cannot react to a failure
+	Soon                     // clients will fail unless an operator acts
+	Contained                // harm that does not grow by itself
+	Standing                 // a risk that a cluster may have had for years
+)
+
+// Rule is a kind of finding. A finding may have another severity or a more exact remedy.
+type Rule struct {
+	Name     string
+	Severity Severity
+	Urgency  Urgency
+	Meaning  string // for the reference page
+	Remedy   string
+	Explains []string // the rules whose findings can be effects of this one's
+}
+
+// Section is the rules under one heading of the reference page.
+type Section struct {
+	Title string
+	Rules []Rule
+}
+
+var byName = func() map[string]Rule {
+	rules := map[string]Rule{}
+	for _, section := range slices.Backward(Table) {
+		for _, r := range section.Rules {
+			rules[r.Name] = r
+		}
+	}
+	return rules
+}()
+
+// RuleOf returns the rule with that name, or the zero Rule.
+func RuleOf(name string) Rule { return byName[name] }
+
+func rule(name string, severity Severity, urgency Urgency, meaning, remedy string, explains ...string) Rule {
+	return Rule{name, severity, urgency, meaning, remedy, strings.Fields(strings.Join(explains, " "))}
+}
+
+// What follows when a replica, and when a whole broker, stops working.
+const (
+	replicaEffects = "offline_partitions under_min_isr_partitions under_replicated_partitions leaders_not_preferred " +
+		"reassignment_stalled election_waits_for_replicas writes_stuck"
+	brokerEffects = replicaEffects + " check_skipped controller_missing"
+	staleMetadata = "controller_disagreement brokers_disagreement metadata_disagreement"
+)
+
+const (
+	checkController = "check the brokers' logs: they elect the controller through the /controller znode, " +
+		"and the controller must reach every broker at its advertised.listeners"
+	checkUpdates = "a broker gets no UpdateMetadata from the controller: check both logs and its advertised.listeners, then restart it"
+	unfenced     = ". A fenced broker gets its leaderships back by itself"
+	restoreLost  = "start the brokers that were absent: they keep the records that the leader lacks in the partition's quarantine directory. " +
+		"Restore what you need with 'barnabas log dump --records', or from the producers, and then clear the finding"
+	handBack = "nothing, unless you go back to Apache Kafka: then run 'barnabas group prepare-handback' first"
+)
+
+// Table has every rule. docs/reference/findings.md is generated from it.
+var Table = []Section{
+	{"ZooKeeper and the controller", []Rule{
+		rule("zookeeper_unavailable", Critical, Now, "ZooKeeper is down, does not respond, or has no quorum. Leaders may still serve, and the partition counts may be stale.",
+			"start or restart the ZooKeeper servers until a majority runs, and check their logs, their disks and the network from the brokers; "+
+				"the brokers reconnect by themselves", "check_skipped controller_missing metadata_outdated", staleMetadata),
+		rule("zookeeper_disconnected", Critical, Now, "ZooKeeper serves other clients, but a broker cannot read from it.",
+			"check the broker's log, its zookeeper.connect and its network path to ZooKeeper", brokerEffects, "broker_missing metadata_outdated"),
+		rule("zookeeper_servers_down", Warning, Soon, "Some servers are down, out of the quorum, or not reachable from this machine.",
+			"start these servers or check their logs; do not stop another one meanwhile"),
+		rule("controller_missing", Critical, Now, "No broker is the active controller.", checkController),
+		rule("controller_disagreement", Critical, Now, "Brokers name different controllers for more than a second.", checkController,
+			"brokers_disagreement metadata_disagreement"),
+		rule("brokers_disagreement", Critical, Now, "Brokers list different live brokers for more than a second.", checkUpdates, "metadata_disagreement"),
+		rule("metadata_disagreement", Critical, Now, "Brokers name different leaders for more than a second.", checkUpdates),
+		rule("check_skipped", Unknown, Contained, "Something could not be fetched. Counts that depend on it are `null`.",
+			"fix the other findings first; if authorization failed, use a principal with Describe and DescribeConfigs on the cluster and all topics "+
+				"(doctor also needs Describe on groups and Read on topics)"),
+	}},
+	{"Brokers and the network", []Rule{
+		rule("broker_missing", Critical, Contained, "A broker with replicas is not registered.",
+			"start the broker. Only if it is gone for good, reassign its replicas to the live brokers", brokerEffects),
+		rule("broker_silent", Critical, Now, "A registered broker responds neither to the named brokers nor to the tool.",
+			"check the broker's host, its process and its network. If it does not recover, kill it: its remaining partitions move "+
+				"when its ZooKeeper session ends"+unfenced, brokerEffects, "broker_not_answering"),
+		rule("broker_not_answering", Critical, Now, "A registered broker hangs, has just died, or advertises an address that this machine cannot reach.",
+			"check that the broker runs and that its advertised.listeners resolves and is reachable from here; "+
+				"if it hangs, stop it: its leaders move when its ZooKeeper session expires", brokerEffects),
+		rule("link_broken", Critical, Now, "A broker runs, but requests between it and the named brokers get no response.",
+			"check routes and firewalls between these hosts, and the address and the TLS and SASL configs of the inter-broker listener. "+
+				"If writes wait and the link stays broken, stop the broker at one end"+unfenced, brokerEffects, "metadata_outdated"),
+		rule("metadata_outdated", Critical, Now, "A broker is out of contact with the controller, and sends clients to other brokers for metadata.",
+			"fix the broker's disk, or its network to the controller and ZooKeeper; it then serves metadata again by itself. "+
+				"List several brokers in bootstrap.servers and --bootstrap-server", "check_skipped"),
+		rule("protocol_version_mismatch", Critical, Now, "A broker's `inter.broker.protocol.version` is too high for an older broker.",
+			"set it to the oldest broker's release, and restart the broker", replicaEffects),
+	}},
+	{"Disks", []Rule{
+		rule("disk_stalled", Critical, Now, "Reads or writes in a log directory hang or take seconds.",
+			"check the disk, its mount and the kernel log on that host, and the shared storage if several brokers are named. "+
+				"If it does not recover, kill the broker, so that its partitions move to the other ISR members"+unfenced,
+			brokerEffects, "broker_not_answering metadata_outdated"),
+		rule("failed_log_dirs", Critical, Contained, "A log directory is offline.",
+			"free space if the disk is full; otherwise repair or replace it and restart the broker, which then copies the replicas again", replicaEffects),
+		rule("disk_full", Critical, Now, "A log directory refuses produce requests, or has less than 1 MiB free.",
+			"grow the disk, delete other files or a topic, reassign partitions, or lower a retention; writes resume without a restart", replicaEffects),
+		rule("disk_nearly_full", Warning, Soon, "Less than 15 % of a disk is free.",
+			"lower the retention of the largest topics, reassign partitions, or grow the disk"),
+	}},
+	{"Partitions", []Rule{
+		rule("offline_partitions", Critical, Now, "Partitions have no leader.",
+			"start the brokers in the ISR. Only if their data is lost, run an unclean election: it loses the records that the new leader does not have",
+			"lag_unknown group_waiting"),
+		rule("election_waits_for_replicas", Critical, Now, "The online ISR members may have lost records, and the controller needs the logs of the named brokers.",
+			"start these brokers, or repair their log directories; the most complete log is then elected. With a majority of the replicas online, "+
+				"that also happens after barnabas.election.wait.ms. Only if they are gone for good, run the unclean election of offline_partitions"),
+		rule("writes_stuck", Critical, Now, "A leader has records above the high watermark, which has not advanced for 5 s.",
+			"check the logs and disks of these brokers, and the network between them. The leader removes a follower from the ISR after "+
+				"replica.lag.time.max.ms, if it can reach the controller; otherwise stop the broker at fault"),
+		rule("under_min_isr_partitions", Critical, Now, "The ISR is smaller than `min.insync.replicas`; `acks=all` fails with `NOT_ENOUGH_REPLICAS`.",
+			"bring the missing replicas back into the ISR; lowering min.insync.replicas lets producers continue, at the risk of losing records"),
+		rule("under_replicated_partitions", Critical, Standing, "A replica is not in the ISR.",
+			"start the brokers that are down; for a broker that is up, check its log, disk, network and replication throttles", "leaders_not_preferred"),
+		rule("data_loss", Critical, Contained, "An election lost committed records.", restoreLost),
+		rule("possible_data_loss", Critical, Contained, "An election may have lost committed records.", restoreLost),
+		rule("duplicate_replicas", Critical, Standing, "An assignment names a broker twice.",
+			"reassign them to brokers other than the duplicated one; Kafka's controller mishandles a reassignment that only drops the duplicate"),
+		rule("leaders_not_preferred", Warning, Contained, "Another replica leads, usually after a restart.", "run a preferred leader election"),
+		rule("uneven_leaders", Warning, Standing, "A broker is the preferred leader of far more, or fewer, partitions than the average.",
+			"reorder the replicas; no data is copied"),
+		rule("reassignments", Note, Now, "Partitions are being reassigned.", "wait for them to finish"),
+		rule("reassignment_stalled", Warning, Contained, "A target replica is offline, all are damaged, there is no leader, nothing is copied, or the throttle makes it take over a week.",
+			"start the broker or repair its log directory; otherwise cancel the reassignments"),
+		rule("leftover_throttles", Warning, Standing, "Replication throttles remain without a reassignment.", "remove them"),
+	}},
+	{"Damaged logs", []Rule{
+		rule("damaged_records_no_copy", Critical, Contained, "A replica cannot read a range of offsets, and no other replica has it.",
+			"skip the offsets, so that consumers can continue after them; their records are lost. Then check the disk", "group_waiting reassignment_stalled"),
+		rule("damaged_records", Critical, Contained, "A replica cannot read a range of offsets, and is being repaired from the others.",
+			"wait for the repair, and start the partition's brokers that are down: they may have the only good copy", "group_waiting reassignment_stalled"),
+		rule("damage_repaired", Warning, Contained, "A broker has had damaged files since it started.",
+			"check the disks and the kernel log of these brokers, and run 'barnabas log scrub' for the rest of their logs; the finding stays until the broker restarts"),
+		rule("scrub_rate_too_low", Warning, Standing, "A log directory is too large for the scrubber's rate and period.", "raise the rate, or the period"),
+		rule("scrub_incomplete", Warning, Standing, "The scrubber's pass is overdue, or could not check some replicas.",
+			"run 'barnabas log scrub', which names what cannot be checked, and check the broker's log and disk"),
+		rule("scrub_disabled", Note, Standing, "Damage is found only when a record is read.", "enable the scrubber, or run 'barnabas log scrub' regularly"),
+		rule("quarantine_not_empty", Note, Standing, "Damaged segments or truncated records are kept.",
+			"nothing is required: barnabas.quarantine.max.bytes and the topic's retention limit the quarantine. To free the space now, save what you need "+
+				"with 'barnabas log dump --records DIR' on the broker's host, and delete the quarantine directories of partitions that have no damaged range"),
+	}},
+	{"Tiered storage", []Rule{
+		rule("remote_store_wrong", Critical, Now, "The store does not have this cluster's id.",
+			"check the mount, the bucket and rsm.config.key.prefix of these brokers. If the store is the right one and has lost "+
+				"its objects, add the cluster id as a line to its object barnabas-cluster-id", "upload_lagging group_waiting"),
+		rule("remote_store_failing", Critical, Soon, "Requests to the store fail. A warning for the first 30 s.",
+			"check the store, the brokers' network path to it, and their credentials in rsm.config.*; they retry by themselves. "+
+				"If it lasts, watch the free disk space", "upload_lagging group_waiting"),
+		rule("remote_metadata_failing", Critical, Soon, "`__remote_log_metadata` cannot be read or written. A warning for the first 30 s.",
+			"bring the topic's partitions back online with enough replicas in the ISR, and check that ACLs let the brokers read and write it",
+			"upload_lagging group_waiting"),
+		rule("remote_metadata_loading", Unknown, Contained, "A broker does not know its remote segments yet.",
+			"wait; a broker loads it after its start and when it gets a tiered replica"),
+		rule("tiered_storage_off", Critical, Contained, "A broker without tiered storage has replicas of tiered topics.",
+			"give these brokers the tiered storage configs of the others and restart them, or reassign the replicas", replicaEffects),
+		rule("upload_lagging", Warning, Soon, "Uploads are 10 minutes behind. Critical from one minute on if a replica's disk is nearly full, or full within 6 hours.",
+			"fix the cause that is named; otherwise check the store's speed, remote.log.manager.copy.max.bytes.per.second "+
+				"and remote.log.manager.copier.thread.pool.size. A topic that was tiered recently needs time for its old segments"),
+		rule("upload_lag_not_reported", Note, Standing, "Apache Kafka leads tiered partitions.", "watch RemoteCopyLagBytes on Kafka's brokers"),
+		rule("remote_segments_no_copy", Critical, Contained, "Objects are missing, changed or archived, and no running replica has their offsets.",
+			"restore the objects from a backup, an older version or the archive, and run 'barnabas log scrub'. "+
+				"Otherwise skip the offsets, so that consumers can continue; the records that cannot be read are then lost", "group_waiting"),
+		rule("remote_segments_damaged", Critical, Contained, "Objects are missing, changed or archived, and a replica uploads them again.",
+			"wait for the upload, and start the partition's brokers that are down: they may have the only good copy", "group_waiting"),
+		rule("remote_segments_replaced", Warning, Contained, "A broker has replaced or skipped damaged remote segments since it started.",
+			"check the bucket's lifecycle rules and who can write to it, and run 'barnabas log scrub' for the other segments; the finding stays until the broker restarts"),
+		rule("remote_history_hidden", Warning, Contained, "A log has begun anew at offsets that remote segments already have.",
+			"to get them back, stop the replicas and run 'barnabas recover attach --set-aside --leader-epoch N' with that epoch; "+
+				"otherwise they expire with the topic's retention"),
+		rule("remote_objects_unreferenced", Warning, Standing, "No topic or no metadata refers to some objects.",
+			"if so, run 'barnabas recover'; otherwise remove them with 'barnabas unreferenced delete'"),
+		rule("remote_metadata_expires", Critical, Standing, "`__remote_log_metadata` has a limited retention.", "remove the limits"),
+		rule("remote_metadata_few_replicas", Warning, Standing, "`__remote_log_metadata` has fewer replicas than a tiered topic.", "raise its replication factor"),
+		rule("internal_topic_tiered", Warning, Standing, "An internal topic has `remote.storage.enable=true`.", "upgrade all brokers, then turn it off"),
+		rule("local_retention_not_set", Note, Standing, "A tiered topic keeps every segment on the brokers too.", "set local.retention.ms or local.retention.bytes"),
+	}},
+	{"Consumer groups and transactions", []Rule{
+		rule("hanging_transactions", Critical, Contained, "No coordinator will end a transaction, and `read_committed` consumers stop at it.", "abort them", "group_blocked"),
+		rule("group_blocked", Warning, Now, "A group waits behind an open transaction.",
+			"make that producer commit or abort, or wait for its transaction.timeout.ms; restarting the consumer does not help"),
+		rule("group_stalled", Warning, Now, "A group has records to consume, and has not moved for longer than its commit interval explains.",
+			"check the consumer's log and threads, and restart it if it is stuck; ignore this if it stores its offsets elsewhere"),
+		rule("group_rebalancing", Warning, Now, "A group keeps rebalancing.",
+			"check that member's log: it restarts, or exceeds max.poll.interval.ms or session.timeout.ms; ignore this during a deployment"),
+		rule("group_lag_growing", Warning, Soon, "A group commits, but consumes less than is produced.",
+			"add consumers, up to one per partition, or make them faster; ignore this during a short burst"),
+		rule("lag_unknown", Unknown, Contained, "A log end offset could not be fetched.",
+			"bring the partitions' leaders back, or use a principal with Describe on the topics"),
+		rule("offsets_before_start", Warning, Contained, "Records were deleted before they were consumed. A note if nothing is left to consume.",
+			"reset the group to the log start offset, and consider a longer retention"),
+		rule("offsets_beyond_end", Warning, Contained, "A partition was truncated, or its topic re-created.",
+			"reset the group to the log end offset, or to the offset at which it should continue"),
+		rule("offsets_of_missing_topics", Note, Standing, "A group has offsets of a deleted topic.", "nothing: the offsets expire"),
+		rule("group_without_members", Note, Contained, "A group has records to consume, no members, and no consumer that commits.",
+			"start the consumers, or delete the group if it is no longer used"),
+		rule("group_progress_unknown", Note, Contained, "A group has not committed yet, or its brokers keep no history.",
+			"run doctor again later; if the brokers are Apache Kafka, observe for longer than the groups' commit interval, as with --stall-time 2m --timeout 3m"),
+		rule("consumer_protocol_groups", Note, Standing, "Groups use the consumer protocol (KIP-848), which Apache Kafka on ZooKeeper cannot serve.", handBack),
+		rule("consumer_protocol_records", Note, Standing, "`__consumer_offsets` still has records of such groups.", handBack),
+	}},
+	{"Clients", []Rule{
+		rule("client_metadata_loop", Warning, Contained, "A client sends Metadata requests in a loop.", "look for a topic that does not exist, a very low "+
+			"metadata.max.age.ms or retry.backoff.ms, or a Metadata call for each record; a request_percentage quota limits the client meanwhile"),
+		rule("client_failed_logins", Warning, Contained, "A client keeps failing to log in.", "correct the client's credentials, SASL mechanism or TLS config, or stop it"),
+		rule("client_denied", Warning, Contained, "ACLs keep denying a client.", "add the ACL if the client should have this access, or else stop the client"),
+		rule("client_connection_churn", Warning, Contained, "A client opens and closes many connections.", "make the application reuse one client instead of "+
+			"creating one for each record or request; a connection_creation_rate quota limits its address meanwhile"),
+		rule("client_id_flood", Warning, Contained, "One principal and host use so many client ids that brokers drop entries.", "give the application a fixed client.id"),
+		rule("client_throttled", Warning, Contained, "A client exceeds its quota.",
+			"raise the quota if the client should be faster; otherwise the quota works as intended", "group_waiting"),
+		rule("client_too_old_for_kafka_4", Note, Contained, "A client uses API versions that Kafka 4 has removed.",
+			"Barnabas serves these versions. Before a migration to Kafka 4, upgrade the library, or raise the Kafka version that it is configured for"),
+	}},
+	{"Topic configs", []Rule{
+		rule("internal_topic_not_compacted", Critical, Standing, "Retention deletes committed offsets or transaction state.", "set cleanup.policy=compact"),
+		rule("single_replica", Warning, Standing, "A topic has replication factor 1 in a cluster of several brokers.", "raise the replication factor"),
+		rule("min_isr_leaves_no_room", Warning, Standing, "`acks=all` fails as soon as one broker stops.", "set min.insync.replicas to one less than the replication factor"),
+		rule("one_rack", Warning, Standing, "All replicas of a partition are in one rack.", "spread the replicas over the racks"),
+		rule("unclean_elections", Warning, Standing, "`unclean.leader.election.enable=true` can lose acknowledged records.", "disable unclean leader election"),
+		rule("retention_very_short", Warning, Standing, "`retention.ms` is under a minute.", "raise retention.ms, for example to Kafka's default of 7 days"),
+		rule("retention_below_segment", Note, Standing, "`retention.bytes` is below `segment.bytes`, so more is kept.", "lower segment.bytes"),
+	}},
+	{"migrate check", migrateRules},
+}
