@@ -32,8 +32,8 @@ var layers = []layer{
 	{
 		name: "formats",
 		packages: []string{
-			"zkstate/...", "admin", "internal/extension/...", "internal/zkstamp", "broker/wire", "broker/record", "broker/commitlog/...",
-			"broker/vfs", "broker/purgatory", "broker/acl", "broker/token", "broker/auth",
+			"zkstate/...", "admin", "internal/extension/...", "internal/zkstamp", "internal/losses", "broker/wire", "broker/record",
+			"broker/commitlog/...", "broker/vfs", "broker/purgatory", "broker/acl", "broker/token", "broker/auth",
 		},
 		on:     []string{"base"},
 		reason: "brokers and tools both read and write znodes, requests and files",

@@ -14,10 +14,10 @@ import (
 	"barnabas/config"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/engine/accounting"
-	"barnabas/internal/engine/losses"
 	"barnabas/internal/engine/tiering/tier"
 	"barnabas/internal/engine/unreferenced"
 	"barnabas/internal/extension"
+	"barnabas/internal/losses"
 	"barnabas/zkstate"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/engine/liveness"
-	"barnabas/internal/engine/losses"
+	"barnabas/internal/losses"
 	"barnabas/zkstate"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/internal/engine/losses"
+	"barnabas/internal/losses"
 	"barnabas/zkstate"
 )
 

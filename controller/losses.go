@@ -5,8 +5,8 @@ import (
 	"path"
 	"slices"
 
-	"barnabas/internal/engine/losses"
 	"barnabas/internal/extension"
+	"barnabas/internal/losses"
 	"barnabas/zkstate"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"barnabas/internal/engine/losses"
+	"barnabas/internal/losses"
 	"barnabas/zkstate"
 )
 

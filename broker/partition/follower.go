@@ -7,6 +7,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/record"
 	"barnabas/internal/engine/diskspace"
+	"barnabas/internal/extension/logreport"
 )
 
 // ErrStale is returned to a fetcher that uses an outdated leader epoch. The LeaderAndIsr request
@@ -198,7 +199,8 @@ func (p *Partition) restartAtFetchedBatch(log *commitlog.Log, f Fetched) error {
 func (p *Partition) TruncateTo(epoch int32, offset int64) (FollowerState, error) {
 	return p.truncate(epoch, func(log *commitlog.Log) error {
 		truncate := log.TruncateAndKeep
-		if p.role.keepsTruncated {
+		// A recovery may have chosen the leader without knowing of this broker.
+		if last, _ := log.LatestEpoch(); p.role.keepsTruncated || logreport.PredatesRecovery(last, epoch) {
 			truncate = log.TruncateAndKeepAll
 		}
 		kept, err := truncate(offset)

@@ -8,8 +8,8 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/broker/vfs"
-	"barnabas/internal/engine/losses"
 	"barnabas/internal/extension"
+	"barnabas/internal/losses"
 	"barnabas/zkstate"
 )
 

@@ -31,6 +31,7 @@ const (
 	LossTimed    LossCause = "timed"    // the wait for absent replicas ended
 	LossCompared LossCause = "compared" // all logs were compared, and every ISR member was in doubt
 	LossShortLog LossCause = "short"    // the leader's log ends below its own checkpoints
+	LossRecovery LossCause = "recovery" // `barnabas recover zookeeper` chose the log
 )
 
 // Loss is a leader that lacks committed records, or may.
@@ -57,6 +58,8 @@ func (l Loss) String() string {
 	}
 	text += fmt.Sprintf(": broker %d leads from epoch %d ", l.Leader, l.LeaderEpoch)
 	switch l.Cause {
+	case LossRecovery:
+		text += "after barnabas recover"
 	case LossUnclean:
 		text += "after an unclean election"
 	case LossTimed:

@@ -26,8 +26,8 @@ type Unreferenced struct {
 	Error   string             `json:"error,omitempty"` // why Items may be incomplete
 }
 
-// UnreferencedItem is a directory, or objects of one partition, that a broker keeps because nobody
-// has asked for their deletion.
+// UnreferencedItem is a directory, or objects of one partition, that a broker keeps because no
+// deletion of them is recorded.
 type UnreferencedItem struct {
 	Name      string `json:"name"` // a path, or the beginning of the objects' keys
 	Topic     string `json:"topic"`

@@ -50,6 +50,8 @@ type planner struct {
 	reports  []Report // by broker id
 	reported map[int32]bool
 	refusals []string
+
+	withLosses []string // topics
 }
 
 func (p *planner) refuse(format string, args ...any) {
@@ -129,7 +131,7 @@ func (p *planner) checkReports() {
 	}
 	if len(p.Lost) > 0 {
 		p.note("Without the reports of %s, records and partitions that no other broker has are missing. "+
-			"Bring such a broker back with empty log directories.", brokerList(p.Lost))
+			"If such a broker returns with its logs, stop all brokers and recover again with its report.", brokerList(p.Lost))
 	}
 }
 

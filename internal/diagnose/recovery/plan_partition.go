@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"barnabas/broker/commitlog"
+	"barnabas/internal/extension/logreport"
 	"barnabas/zkstate"
 )
 
@@ -18,11 +19,11 @@ type Partition struct {
 	ISR         []int32 `json:"isr"`
 	LeaderEpoch int32   `json:"leader_epoch"`
 	EndOffset   int64   `json:"end_offset"`
+
+	chosen brokerLog // the zero value if no report has a log
 }
 
-// epochMargin is added to the highest leader epoch that was found. An epoch without records can leave
-// no trace on a disk, yet running clients have seen it, and they ignore metadata with a lower one.
-const epochMargin = 10_000
+const epochMargin = logreport.RecoveryEpochMargin
 
 func (l brokerLog) lastEpoch() int32 {
 	if len(l.Epochs) == 0 {
@@ -117,7 +118,7 @@ func (p *planner) planPartition(topic string, index int32, logs []brokerLog, bef
 		p.refuse("the logs of %s-%d have different committed records, as after an unclean election: %s. Choose one with --leader %[1]s-%[2]d=BROKER",
 			topic, index, strings.Join(found, ", "))
 	}
-	part.EndOffset = best.End
+	part.EndOffset, part.chosen = best.End, best
 	for _, id := range part.Replicas {
 		if slices.ContainsFunc(logs, func(l brokerLog) bool { return l.broker == id && compareLogs(l, best) == 0 }) {
 			part.ISR = append(part.ISR, id)
@@ -127,8 +128,8 @@ func (p *planner) planPartition(topic string, index int32, logs []brokerLog, bef
 	for _, l := range logs {
 		committed = max(committed, l.HighWatermark)
 		if from := l.divergesFrom(best); from < l.End {
-			p.note("Broker %d has offsets %d to %d of %s-%d that the chosen log lacks, and will truncate them. They were acknowledged if it was "+
-				"the last ISR member; --leader %[4]s-%[5]d=%[1]d keeps them instead.", l.broker, from, l.End-1, topic, index)
+			p.note("Broker %d has offsets %d to %d of %s-%d that the chosen log lacks, and will move them to its quarantine. They were acknowledged "+
+				"if it was the last ISR member; --leader %[4]s-%[5]d=%[1]d keeps them instead.", l.broker, from, l.End-1, topic, index)
 		}
 		if l.Offline {
 			p.note("The log of %s-%d on broker %d cannot be loaded, and was not compared.", topic, index, l.broker)
@@ -178,18 +179,23 @@ func (p *planner) nextLeaderEpoch(topic string, index int32, logs []brokerLog, u
 	return used + epochMargin
 }
 
-// putState writes a state without a leader, as the controller does when all brokers have stopped.
-func (p *planner) putState(topic string, part *Partition) {
-	at := zkstate.PartitionStatePath(topic, part.Partition)
-	if stored, err := zkstate.DecodePartitionState(p.tree[at].Data); err == nil {
-		if stored.LeaderEpoch >= part.LeaderEpoch && stored.Leader < 0 && slices.Equal(stored.ISR, part.ISR) {
-			part.LeaderEpoch = stored.LeaderEpoch
-			return
-		}
-		// After an earlier recovery, an idle partition's epoch is far above those in its logs.
-		if stored.LeaderEpoch > part.LeaderEpoch-epochMargin && stored.LeaderEpoch <= math.MaxInt32-2*epochMargin {
-			part.LeaderEpoch = stored.LeaderEpoch + epochMargin
-		}
+// aboveStoredEpoch returns the leader epoch for a partition, given the state in ZooKeeper, and whether
+// that state is the planned one already.
+func (p *planner) aboveStoredEpoch(topic string, part Partition) (epoch int32, written bool) {
+	stored, err := zkstate.DecodePartitionState(p.tree[zkstate.PartitionStatePath(topic, part.Partition)].Data)
+	switch {
+	case err != nil:
+	case stored.LeaderEpoch >= part.LeaderEpoch && stored.Leader < 0 && slices.Equal(stored.ISR, part.ISR):
+		return stored.LeaderEpoch, true
+	// After an earlier recovery, an idle partition's epoch is far above those in its logs.
+	case stored.LeaderEpoch > part.LeaderEpoch-epochMargin && stored.LeaderEpoch <= math.MaxInt32-2*epochMargin:
+		return stored.LeaderEpoch + epochMargin, false
 	}
-	p.put(at, zkstate.PartitionState{ControllerEpoch: p.ControllerEpoch, Leader: -1, LeaderEpoch: part.LeaderEpoch, ISR: part.ISR}.Encode())
+	return part.LeaderEpoch, false
+}
+
+// putState writes a state without a leader, as the controller does when all brokers have stopped.
+func (p *planner) putState(topic string, part Partition) {
+	p.put(zkstate.PartitionStatePath(topic, part.Partition),
+		zkstate.PartitionState{ControllerEpoch: p.ControllerEpoch, Leader: -1, LeaderEpoch: part.LeaderEpoch, ISR: part.ISR}.Encode())
 }

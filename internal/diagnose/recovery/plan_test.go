@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/commitlog"
+	"barnabas/internal/losses"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )
@@ -127,9 +128,42 @@ func TestRecordsThatWillBeTruncatedAreNamed(t *testing.T) {
 	reports, choices := reportsOf([]Replica{replica(0, 9, 4, 1, 0)}, []Replica{replica(0, 6, 6, 1, 0, 2, 4)}, []Replica{replica(0, 3, 3, 1, 0)})
 	p, err := NewPlan(reports, Tree{}, choices)
 	require.NoError(t, err)
-	notes := slices.DeleteFunc(p.Notes, func(note string) bool { return !strings.Contains(note, "truncate") })
+	notes := slices.DeleteFunc(p.Notes, func(note string) bool { return !strings.Contains(note, "quarantine") })
 	require.Len(t, notes, 1)
 	assert.Regexp(t, "^Broker 1 has offsets 4 to 8 of t-0 .* --leader t-0=1 ", notes[0])
+}
+
+func TestALossIsRecordedUnlessTheReportsRuleItOut(t *testing.T) {
+	chosen, offline := replica(0, 6, 4, 1, 0, 2, 4), replica(0, 0, 0)
+	offline.Offline = true
+	const leads = ": broker 1 leads from epoch 10002 after barnabas recover"
+	for name, c := range map[string]struct {
+		other          Replica
+		lost, assigned []int32
+		want           string
+	}{
+		"a shorter log":             {other: replica(0, 3, 3, 1, 0)},
+		"a diverged end":            {other: replica(0, 9, 4, 1, 0), want: "records from offset 4 on may be lost" + leads},
+		"a diverged, committed end": {other: replica(0, 9, 8, 1, 0), want: "offsets 4-7 are lost" + leads},
+		"a log that lost its end":   {other: replica(0, 3, 8, 1, 0), want: "offsets 6-7 are lost" + leads},
+		"an unloadable log":         {other: offline, want: "records from offset 6 on may be lost" + leads + ", without broker 2"},
+		"a lost broker":             {other: chosen, lost: []int32{3}, want: "records from offset 6 on may be lost" + leads + ", without broker 3"},
+		"one that was no replica":   {other: chosen, lost: []int32{3}, assigned: []int32{1, 2}},
+	} {
+		reports, choices := reportsOf([]Replica{chosen}, []Replica{c.other})
+		choices.Lost, choices.Leaders = c.lost, map[commitlog.TopicPartition]int32{{Topic: "t"}: 1}
+		backup := map[string][]byte{}
+		if c.assigned != nil {
+			backup[zkstate.TopicPath("t")] = topicZnode(idA, on(c.assigned...))
+		}
+		e := restore(t, backup)
+		e.recover(reports, choices)
+		got := ""
+		for _, l := range losses.Decode("t", e.get(losses.Path("t")).Data).Losses {
+			got += l.String()
+		}
+		assert.Equal(t, c.want, got, name)
+	}
 }
 
 func TestRetentionIsNotResumedForATopicThatMayBeCompacted(t *testing.T) {

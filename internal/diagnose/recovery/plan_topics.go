@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"barnabas/internal/extension"
 	"barnabas/textfile"
 	"barnabas/zkstate"
 )
@@ -74,6 +75,10 @@ func (p *planner) planTopics() {
 	}
 	for i, name := range sortedKeys(topics) {
 		p.planTopic(name, *topics[name], i)
+	}
+	if len(p.withLosses) > 0 {
+		p.note("Records of these topics are lost or may be, which 'barnabas health' reports until you run 'barnabas log clear-loss': %s.",
+			textfile.List(p.withLosses, ", "))
 	}
 	// A request in a backup may be about an earlier topic of the same name, or long since reversed.
 	for _, name := range slices.Sorted(slices.Values(p.tree[zkstate.DeleteTopicsPath].Children)) {
@@ -180,6 +185,8 @@ func (p *planner) planTopic(name string, e evidence, shift int) {
 		assignment.ID, _ = zkstate.ParseTopicID(t.ID) // checked when the report was read
 	}
 	var empty []string
+	var unwritten []Partition
+	var lost []extension.Loss
 	changed, reassigning := t.ID != storedID, false
 	for index := range int32(count) {
 		before := stored.Partitions[index]
@@ -188,6 +195,13 @@ func (p *planner) planTopic(name string, e evidence, shift int) {
 		}
 		part := p.planPartition(name, index, logs[index], before, factor, shift)
 		part.LeaderEpoch = p.nextLeaderEpoch(name, index, logs[index], usedEpochs[index])
+		var written bool
+		if part.LeaderEpoch, written = p.aboveStoredEpoch(name, part); !written {
+			unwritten = append(unwritten, part)
+		}
+		if loss, found := p.lossOf(part, logs[index], before); found {
+			lost = append(lost, loss)
+		}
 		t.Partitions, assignment.Partitions[index] = append(t.Partitions, part), zkstate.ReplicaAssignment{Replicas: part.Replicas}
 		changed, reassigning = changed || !slices.Equal(part.Replicas, before.Replicas), reassigning || before.Reassigning()
 		if len(logs[index]) == 0 && p.reported[part.ISR[0]] {
@@ -201,6 +215,7 @@ func (p *planner) planTopic(name string, e evidence, shift int) {
 
 	// The topic's znode comes after what depends on its old content, in case the run is interrupted.
 	t.Overrides = p.planConfigs(t, e)
+	p.putLosses(name, lost)
 	for _, child := range p.tree[zkstate.TopicPartitionsPath(name)].Children {
 		if index, err := strconv.Atoi(child); err == nil && index >= count && index <= math.MaxInt32 {
 			p.delete(zkstate.PartitionStatePath(name, int32(index)))
@@ -210,8 +225,8 @@ func (p *planner) planTopic(name string, e evidence, shift int) {
 	if changed || reassigning {
 		p.put(zkstate.TopicPath(name), assignment.Encode())
 	}
-	for i := range t.Partitions {
-		p.putState(name, &t.Partitions[i])
+	for _, part := range unwritten {
+		p.putState(name, part)
 	}
 	p.Topics = append(p.Topics, t)
 }

@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 
+	"barnabas/internal/losses"
 	"barnabas/internal/zkstamp"
 	"barnabas/zkstate"
 )
@@ -53,7 +54,7 @@ func ReadTree(ctx context.Context, zk *zkstate.Client, reports []Report, progres
 		return nil
 	}
 	fixed := []string{zkstate.ClusterIDPath, zkstate.ControllerEpochPath, zkstate.ProducerIDBlockPath, zkstate.BrokerSequencePath,
-		zkstate.ReassignPartitionsPath, zkstate.MigrationPath, zkstate.EntityTypePath(zkstate.TopicEntity)}
+		zkstate.ReassignPartitionsPath, zkstate.MigrationPath, zkstate.EntityTypePath(zkstate.TopicEntity), losses.Root}
 	for _, r := range lockedResources {
 		fixed = append(fixed, r.Path())
 	}
@@ -85,7 +86,7 @@ func ReadTree(ctx context.Context, zk *zkstate.Client, reports []Report, progres
 	}
 	var topics, partitions, states []string
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		topics = append(topics, zkstate.TopicPath(name), zkstate.EntityPath(zkstate.TopicEntity, name))
+		topics = append(topics, zkstate.TopicPath(name), zkstate.EntityPath(zkstate.TopicEntity, name), losses.Path(name))
 		partitions = append(partitions, zkstate.TopicPartitionsPath(name))
 	}
 	if err := read("Reading topics", zkstate.Get, topics); err != nil {

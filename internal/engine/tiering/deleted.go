@@ -64,13 +64,21 @@ func (w *topicSweep) run(ctx context.Context) error {
 			continue
 		}
 		for p, v := range w.vanished(s) {
-			if v.marked {
-				if failure := w.delete(ctx, p, v.segments); failure != nil {
-					err, failed[p] = failure, true
-				}
-			} else if len(v.segments) > 0 {
+			if len(v.segments) == 0 && (!v.marked || w.emptySweeps[p] >= enoughSweeps) {
+				continue
+			}
+			// A topic leaves the cluster's metadata when its deletion starts, and ZooKeeper when it ends.
+			znode, failure := w.cfg.LookupTopic(ctx, p.Topic)
+			switch {
+			case failure == nil && znode.has(p):
+			case failure == nil && v.marked:
+				failure = w.delete(ctx, p, v.segments)
+			case failure == nil || w.unmarked[p] > 0 && !v.marked:
 				unmarked[p] = w.unmarked[p] + 1
 				w.keep(p, v.segments, unmarked[p], &kept)
+			}
+			if failure != nil {
+				err, failed[p] = failure, true
 			}
 		}
 	}
@@ -87,8 +95,8 @@ func (w *topicSweep) run(ctx context.Context) error {
 // keptObjects counts the objects of topic ids that are gone without a recorded deletion.
 type keptObjects struct{ objects, bytes int64 }
 
-// keep reports a partition from its second sweep on: during a deletion, the topic goes before the mark
-// is written.
+// keep reports a partition from its second sweep on: the znode of a deleted topic may go before the
+// mark is written.
 func (w *topicSweep) keep(p tier.Partition, segments []tier.Segment, sweeps int, kept *keptObjects) {
 	if sweeps < 2 {
 		return
@@ -107,14 +115,8 @@ func sizeOf(segments []tier.Segment) (bytes int64) {
 	return bytes
 }
 
-// delete deletes the objects of a marked partition, once the deletion of its topic is complete.
+// delete deletes the objects of a marked partition whose topic ZooKeeper no longer has.
 func (w *topicSweep) delete(ctx context.Context, p tier.Partition, segments []tier.Segment) error {
-	if len(segments) == 0 && w.emptySweeps[p] >= enoughSweeps {
-		return nil
-	}
-	if znode, err := w.cfg.LookupTopic(ctx, p.Topic); err != nil || znode.has(p) {
-		return err
-	}
 	found, err := w.deletePartition(ctx, p, segments)
 	if w.emptySweeps[p]++; found || err != nil {
 		w.emptySweeps[p] = 0

@@ -35,6 +35,15 @@ func TestOnlyARecordedRequestDeletesTheObjectsOfATopic(t *testing.T) {
 	f := newFixture(t)
 	f.upload(t, 1, true)
 	sweep := f.newTopicSweep()
+	f.topics[orders.Topic] = orders.TopicID
+	for range 3 {
+		require.NoError(t, sweep.run(t.Context()))
+	}
+	assert.Zero(t, f.Status(extension.Scope{}).Unreferenced, "a deletion that waits for a broker")
+	for _, line := range f.logged.AllEntries() {
+		assert.NotContains(t, line.Message, "barnabas recover")
+	}
+	delete(f.topics, orders.Topic)
 	require.NoError(t, sweep.run(t.Context()))
 	assert.Equal(t, 3, f.objects(), "a missing znode")
 	f.topics[orders.Topic] = tier.ID{8}

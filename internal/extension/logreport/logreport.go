@@ -15,6 +15,17 @@ const (
 	lossesTag = 0x4242
 )
 
+// RecoveryEpochMargin is what `barnabas recover` adds to the highest leader epoch that it finds. An
+// epoch without records can leave no trace on a disk, yet running clients have seen it, and they ignore
+// metadata with a lower one.
+const RecoveryEpochMargin = 10_000
+
+// PredatesRecovery reports whether a log was last written before a recovery that its leader's epoch
+// follows. Half the margin is enough, since a log that was not scanned may have later epochs.
+func PredatesRecovery(lastEpoch, leaderEpoch int32) bool {
+	return int64(leaderEpoch)-int64(lastEpoch) >= RecoveryEpochMargin/2
+}
+
 // Doubt is why a replica may lack committed records at the end of its log. The order is that of
 // increasing doubt.
 type Doubt int8

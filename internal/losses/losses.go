@@ -1,5 +1,6 @@
 // Package losses keeps the known and possible losses of committed records in ZooKeeper, one znode per
-// topic. The controller adds to them, and any broker lists and clears them for an operator.
+// topic. The controller and `barnabas recover` add to them, and any broker lists and clears them for an
+// operator.
 package losses
 
 import (
