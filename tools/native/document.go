@@ -9,9 +9,10 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
-	"unicode/utf8"
 
 	"gopkg.in/yaml.v3"
+
+	"barnabas/internal/base/printable"
 )
 
 // A document is a command's output: plain data that encodes as JSON, and that show prints as text.
@@ -92,20 +93,7 @@ func columns(w io.Writer, rows [][]string) {
 	_ = t.Flush() // a write error could not be printed either
 }
 
-// visible maps a control character to its visible Unicode symbol, and leaves other runes
-// unchanged.
-func visible(r rune) rune {
-	const symbols, deleted = 0x2400, 0x2421
-	switch {
-	case r < ' ':
-		return symbols + r
-	case r == 0x7f:
-		return deleted
-	case r > 0x7f && r < 0xa0:
-		return utf8.RuneError
-	}
-	return r
-}
+var visible = printable.Rune
 
 // numberOrDash formats a number, or a dash if it is unknown.
 func numberOrDash(n *int64) string {

@@ -149,6 +149,9 @@ func previewBrokerConfig(ctx context.Context, c *core.Console, in url.Values) (*
 		p.Commands = c.Commands([]string{"config", "set", "broker", entity, b.name + "=" + value}, append(kafka, "--add-config", b.name+"=["+value+"]"))
 	}
 	p.Rows = [][]string{{b.name, from, origin, to}}
+	if b.now.Name == "" && b.entity == "" && !b.secret {
+		p.Rows = currentValues(ctx, c, &b, to)
+	}
 	p.Warnings = brokerConfigWarnings(b, value)
 	if listenerConfig.MatchString(b.name) {
 		p.Warnings = append(p.Warnings, "A wrong value can lock out clients, the other brokers and this console. It also applies after a restart, and may then have to be removed with kafka-configs.sh --zookeeper.")
@@ -157,6 +160,51 @@ func previewBrokerConfig(ctx context.Context, c *core.Console, in url.Values) (*
 		p.Warnings = append(p.Warnings, "The brokers do not list this config. They store a misspelt name and ignore it.")
 	}
 	return p, nil
+}
+
+// currentValues has a row for each value that brokers use in the absence of a cluster-wide one, as
+// from their files. It sets b.now if they all agree.
+func currentValues(ctx context.Context, c *core.Console, b *brokerChange, to string) (rows [][]string) {
+	type current struct{ value, source, to string }
+	var order []current
+	var last cluster.DescribedSetting
+	brokers := map[current][]int32{}
+	for _, broker := range b.snapshot.Brokers {
+		one := current{"unknown", "–", to}
+		if configs, err := configsOf(ctx, c, b.snapshot, broker.ID); err == nil {
+			at := slices.IndexFunc(configs, func(s cluster.DescribedSetting) bool { return s.Name == b.name })
+			one.value = "not set"
+			if at >= 0 && configs[at].Value != nil {
+				last = configs[at]
+				one.value, one.source = *last.Value, core.Source(last.Source)
+				if last.Own() { // it takes precedence over the cluster-wide value
+					one.to = one.value
+				}
+			}
+		}
+		if brokers[one] == nil {
+			order = append(order, one)
+		}
+		brokers[one] = append(brokers[one], broker.ID)
+	}
+	for _, one := range order {
+		name := b.name
+		if len(order) > 1 {
+			name += " of broker " + core.JoinIDs(brokers[one])
+		}
+		rows = append(rows, []string{name, one.value, one.source, one.to})
+	}
+	if len(order) == 1 {
+		b.now = last
+	}
+	return rows
+}
+
+func configsOf(ctx context.Context, c *core.Console, s *cluster.Snapshot, id int32) ([]cluster.DescribedSetting, error) {
+	if err := s.Silent[id]; err != nil {
+		return nil, err
+	}
+	return c.Cluster.BrokerConfig(ctx, id)
 }
 
 // knowsConfig queries one broker, since the cluster-wide defaults list only what is set.

@@ -9,6 +9,7 @@ import (
 	"github.com/sirupsen/logrus/hooks/test"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/cluster"
 	"barnabas/tools/console/internal/consoletest"
@@ -52,4 +53,23 @@ func TestAnUnlistedConfigsValueReachesNoEventOrLog(t *testing.T) {
 	for _, entry := range log.AllEntries() {
 		assert.NotContains(t, entry.Message, "hunter2")
 	}
+}
+
+func TestAChangeForAllBrokersShowsTheValueOfTheirFiles(t *testing.T) {
+	s := consoletest.Serve(t, consoletest.NewFake(), nil)
+	s.Console.Cluster = configurable{s.Fake}
+	s.Fake.Configs = []cluster.DescribedSetting{{Name: "min.insync.replicas", Value: new("2"), Source: kmsg.ConfigSourceStaticBrokerConfig}}
+	preview := func() [][]string {
+		s.Console.Invalidate()
+		p, err := previewBrokerConfig(t.Context(), s.Console, url.Values{"setting": {"min.insync.replicas"}, "value": {"1"}})
+		require.NoError(t, err)
+		return p.Rows
+	}
+	assert.Equal(t, [][]string{{"min.insync.replicas", "2", "server.properties", "1"}}, preview())
+	silent := consoletest.ThreeBrokers()
+	silent.Silent[3] = assert.AnError
+	s.Fake.Set(silent, nil)
+	assert.Equal(t, [][]string{
+		{"min.insync.replicas of broker 1,2", "2", "server.properties", "1"}, {"min.insync.replicas of broker 3", "unknown", "–", "1"},
+	}, preview())
 }

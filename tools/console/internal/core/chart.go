@@ -181,16 +181,27 @@ const (
 
 // draw puts only numbers and constants into the SVG.
 func (s chartSpec) draw(points []history.Point, p Period) chartFigure {
-	low, peak, peakAt := math.Inf(1), -1.0, int64(0)
-	for _, point := range points {
-		for _, line := range s.Lines {
+	low, peak := math.Inf(1), -1.0
+	var peaks []string
+	for _, line := range s.Lines {
+		highest, at := -1.0, int64(0)
+		for _, point := range points {
 			if v := s.Value(line, point); v >= 0 {
 				low = min(low, v)
-				if v > peak {
-					peak, peakAt = v, point.To
+				if v > highest {
+					highest, at = v, point.To
 				}
 			}
 		}
+		if highest < 0 {
+			continue
+		}
+		label := ""
+		if len(s.Lines) > 1 {
+			label = strings.ToLower(line.Label) + " "
+		}
+		peak = max(peak, highest)
+		peaks = append(peaks, fmt.Sprintf("peak %s%s at %s", label, s.format(highest), time.Unix(at, 0).UTC().Format("Jan 2 15:04")))
 	}
 	f := chartFigure{chartSpec: s, Summary: "no data in this period"}
 	switch {
@@ -199,7 +210,7 @@ func (s chartSpec) draw(points []history.Point, p Period) chartFigure {
 	case s.Unit == "offset":
 		f.Summary = "summed over partitions"
 	default:
-		low, f.Summary = 0, fmt.Sprintf("peak %s at %s", s.format(peak), time.Unix(peakAt, 0).UTC().Format("Jan 2 15:04"))
+		low, f.Summary = 0, strings.Join(peaks, " · ")
 	}
 	from, to, span := p.From.Unix(), p.To.Unix(), float64(niceTop(int64(math.Ceil(peak-low))))
 	x := func(at int64) float64 {

@@ -17,11 +17,12 @@ type Diagnosis struct {
 	Findings []health.Finding  // must not be changed
 	Counts   health.Counts
 	Status   health.Status
-	Waiting  string // why Status is unknown although no finding says so
+	Checked  time.Time // of the thorough checks; zero without them
+	Waiting  string    // why Status is unknown although no finding says so
 }
 
 const (
-	checksInterval      = 10 * time.Second
+	ChecksInterval      = 10 * time.Second
 	largeChecksInterval = time.Minute
 	checksValid         = 2 * time.Minute
 )
@@ -29,7 +30,7 @@ const (
 // Diagnose joins a snapshot with the latest thorough checks, which take too long to wait for, and
 // starts new ones when they are due.
 func (c *Console) Diagnose(ctx context.Context, s *cluster.Snapshot) Diagnosis {
-	delayed, interval := Delayed(ctx), checksInterval
+	delayed, interval := Delayed(ctx), ChecksInterval
 	if w := waitingOf(ctx); w != nil { // slow checks are normal, and do not mark the page as delayed
 		ctx = context.WithValue(ctx, waitingKey{}, &waiting{perReading: pageWait / 2, over: w.over})
 	}
@@ -84,7 +85,7 @@ func (c *Console) diagnose(s, thorough *cluster.Snapshot) Diagnosis {
 	if last.quick != s || last.thorough != thorough {
 		d := Diagnosis{Snapshot: s}
 		if thorough != nil {
-			d.Snapshot = s.WithChecksOf(thorough)
+			d.Snapshot, d.Checked = s.WithChecksOf(thorough), thorough.Taken
 		}
 		d.Findings, d.Counts = health.Diagnose(d.Snapshot, c.Connection())
 		d.Findings, d.Status = slices.Clip(d.Findings), health.StatusOf(d.Findings)

@@ -54,6 +54,7 @@ func Changes(before, after *cluster.Snapshot) []Event {
 	d.damage()
 	d.topics()
 	d.partitions()
+	d.losses()
 	if before.Moves != nil && after.Moves != nil {
 		begun, ended := only(after.Moves, before.Moves), only(before.Moves, after.Moves)
 		d.addSubjects("move", false, begun, "reassignment of %s started")
@@ -185,6 +186,7 @@ func (d *difference) partitions() {
 	}
 	left, joined := map[int32][]string{}, map[int32][]string{}
 	removed, added, led := map[int32][]string{}, map[int32][]string{}, map[int32][]string{}
+	doubtful, lossy := map[int32][]string{}, lossyElections(d.after)
 	var offline []string
 	for _, t := range d.after.Topics {
 		earlier := before[t.Name] // both lists are sorted by id
@@ -217,7 +219,11 @@ func (d *difference) partitions() {
 			switch {
 			case p.Unavailable() && !was.Unavailable():
 				offline = append(offline, key.String())
-			case !p.Unavailable() && p.Leader != was.Leader:
+			case p.Unavailable() || p.Leader == was.Leader:
+			case lossy[election{key, p.LeaderEpoch}]: // losses reports it
+			case !d.recordsLosses() && replacedISR(was, p):
+				doubtful[p.Leader] = append(doubtful[p.Leader], key.String())
+			default:
 				led[p.Leader] = append(led[p.Leader], key.String())
 			}
 		}
@@ -236,6 +242,9 @@ func (d *difference) partitions() {
 	}
 	for _, id := range slices.Sorted(maps.Keys(led)) {
 		d.add("leader", false, "broker %d became the leader of %s", id, few(led[id]))
+	}
+	for _, id := range slices.Sorted(maps.Keys(doubtful)) {
+		d.add("leader", true, "broker %d became the leader of %s and was not in the last known ISR: the election may have been unclean", id, few(doubtful[id]))
 	}
 	d.addSubjects("leader", true, offline, "without a leader: %s")
 }

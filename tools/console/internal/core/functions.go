@@ -139,18 +139,3 @@ func Plural(n int, one string) string {
 	}
 	return Number(int64(n)) + " " + one + "s"
 }
-
-// VisibleControl maps a control character to its visible Unicode symbol, and leaves other runes
-// unchanged.
-func VisibleControl(r rune) rune {
-	const symbols, deleted = 0x2400, 0x2421
-	switch {
-	case r == '\n' || r == '\t':
-		return r
-	case r < ' ':
-		return symbols + r
-	case r == 0x7f:
-		return deleted
-	}
-	return r
-}

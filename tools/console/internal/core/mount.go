@@ -83,7 +83,7 @@ func (c *Console) Finished(html string) string {
 	if c.Prefix != "" {
 		html = c.rewriter.Replace(html)
 	}
-	return printable(html)
+	return printablePage(html)
 }
 
 // serveSwitch redirects to another cluster: to the same section of the navigation, if one is given.

@@ -11,11 +11,14 @@ import (
 	"io/fs"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/base/printable"
 )
 
 // Page is one page: its path, its template, its data and its live regions.
@@ -172,15 +175,35 @@ func (c *Console) Write(w http.ResponseWriter, code int, file, name string, data
 	_, _ = io.WriteString(w, c.Finished(out.String())) // fails only if the client has disconnected
 }
 
-// printable replaces a page's remaining control characters with symbols. Names may contain them,
-// and pages are also viewed in terminals.
-func printable(page string) string {
-	return strings.Map(func(r rune) rune {
-		if r == '\r' {
-			return r
+// formField matches an input or a text area. Templates escape every other angle bracket.
+var formField = regexp.MustCompile(`<input [^>]*>|<textarea[^>]*>[^<]*`)
+
+// printablePage replaces a page's hidden characters, which names may contain. A form field keeps
+// those above ASCII: the browser sends its value back, and they do not act beyond the field.
+func printablePage(page string) string {
+	const spacing = "\t\r\n"
+	if printable.Except(page, spacing) == page {
+		return page
+	}
+	var out strings.Builder
+	done := 0
+	for _, field := range formField.FindAllStringIndex(page, -1) {
+		out.WriteString(printable.Except(page[done:field[0]], spacing))
+		for _, r := range page[field[0]:field[1]] {
+			if IsBinary(r) {
+				r = printable.Rune(r)
+			}
+			out.WriteRune(r)
 		}
-		return VisibleControl(r)
-	}, page)
+		done = field[1]
+	}
+	return out.String() + printable.Except(page[done:], spacing)
+}
+
+// IsBinary reports whether r is an ASCII control character other than a tab or a line end. A form
+// cannot carry it.
+func IsBinary(r rune) bool {
+	return r <= unicode.MaxASCII && unicode.IsControl(r) && r != '\t' && r != '\r' && r != '\n'
 }
 
 // Regions renders the live regions of a page.

@@ -12,11 +12,20 @@ import (
 	"barnabas/tools/console/internal/history"
 )
 
-// Rates is what producers write, by topic, by leader and in total.
+// Rates is what producers write, by partition, by topic, by leader and in total.
 type Rates struct {
-	Topics  map[string]Rate
-	Brokers map[int32]Rate
-	Total   Rate
+	partitions map[string][]partitionReading
+	Topics     map[string]Rate
+	Brokers    map[int32]Rate
+	Total      Rate
+}
+
+// Partition is a partition's rate, without bytes out, which brokers count by topic.
+func (r Rates) Partition(topic string, id int32) Rate {
+	if list := r.partitions[topic]; id >= 0 && int(id) < len(list) && !list[id].rate.partial {
+		return list[id].rate
+	}
+	return Rate{}
 }
 
 // Rate is per second. Bytes are as stored: compressed, and of one replica.
@@ -25,6 +34,7 @@ type Rate struct {
 	Out             BytesOutRate
 	partial         bool // it leaves out partitions that are offline, or whose leader does not respond
 	unreached       bool // it leaves out one of the latter, which may still take writes
+	estimated       bool // Bytes of a partition are derived from its last known message size
 }
 
 func (r Rate) bound() string {
@@ -50,7 +60,11 @@ func (r Rate) BytesText() string {
 	if !r.Bytes.Known {
 		return "–"
 	}
-	return r.bound() + cluster.ByteCount(int64(math.Round(r.Bytes.PerSecond))) + "/s"
+	text := cluster.ByteCount(int64(math.Round(r.Bytes.PerSecond))) + "/s"
+	if r.estimated {
+		text = "≈ " + text
+	}
+	return r.bound() + text
 }
 
 // plus is unknown if either part is: a partial sum would look like a drop in traffic.
@@ -63,7 +77,7 @@ func (r Rate) plus(other Rate) Rate {
 	}
 	return Rate{
 		Messages: add(r.Messages, other.Messages), Bytes: add(r.Bytes, other.Bytes),
-		partial: r.partial || other.partial, unreached: r.unreached || other.unreached,
+		partial: r.partial || other.partial, unreached: r.unreached || other.unreached, estimated: r.estimated || other.estimated,
 	}
 }
 
@@ -96,6 +110,7 @@ type topicOnBroker struct {
 
 type partitionReading struct {
 	leftOut      Rate // partial if the partition has no leader that responds
+	rate         Rate // since the previous reading
 	leader       int32
 	end, size    int64   // -1: unknown
 	messageBytes float64 // the mean when it was last measured; 0: never
@@ -118,7 +133,7 @@ func (m *RateMeter) Read(s *cluster.Snapshot, ends map[plan.Partition]int64, at 
 		next.topics[t.Name] = list
 	}
 	brokerSizes := next.readSizes(s)
-	r := Rates{Topics: make(map[string]Rate, len(s.Topics)), Brokers: map[int32]Rate{}}
+	r := Rates{partitions: next.topics, Topics: make(map[string]Rate, len(s.Topics)), Brokers: map[int32]Rate{}}
 	if m.topics != nil {
 		r.Total = zeroRate
 		for _, id := range s.Answering() {
@@ -137,7 +152,7 @@ func (m *RateMeter) Read(s *cluster.Snapshot, ends map[plan.Partition]int64, at 
 				}
 				one = list[i].since(was, at.Sub(m.endsAt).Seconds(), s.Taken.Sub(m.sizesAt).Seconds())
 			}
-			sum = sum.plus(one)
+			list[i].rate, sum = one, sum.plus(one)
 			if led, responds := r.Brokers[list[i].leader]; responds {
 				r.Brokers[list[i].leader] = led.plus(one)
 			}
@@ -242,7 +257,7 @@ func (p *partitionReading) since(was partitionReading, endSeconds, sizeSeconds f
 			p.messageBytes = r.Bytes.PerSecond / messages
 		}
 	case p.messageBytes > 0:
-		r.Bytes = cluster.Rate{PerSecond: messages * p.messageBytes, Known: true}
+		r.Bytes, r.estimated = cluster.Rate{PerSecond: messages * p.messageBytes, Known: true}, true
 	}
 	return r
 }

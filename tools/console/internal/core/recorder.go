@@ -191,13 +191,14 @@ func groupValues(partitions []cluster.GroupPartition, age time.Duration) history
 const LargeCluster = 5000
 
 // firstData renders a live page of a large cluster from the previous reading, which the recorder
-// keeps recent; the page's first update then has the new one. What that reading lacks may be new,
-// so an error is checked against a fresh one.
+// keeps recent, with that reading's time; the page's first update then has the new one. What that
+// reading lacks may be new, so an error is checked against a fresh one.
 func (c *Console) firstData(ctx context.Context, p Page, req Request) (any, error) {
 	if p.Pace > 0 && c.Tracker.partitions() >= LargeCluster {
 		if data, err := p.Data(withUrgency(ctx, immediate), c, req); err == nil {
 			return data, nil
 		}
+		waitingOf(ctx).reset()
 	}
 	return p.Data(ctx, c, req)
 }

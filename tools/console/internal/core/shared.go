@@ -75,13 +75,16 @@ func (s *Shared[T]) Get(ctx context.Context, c *Console, maxAge time.Duration, l
 		}
 		s.reading, s.background, s.outdated, s.began = reading, u == background, false, time.Now()
 	}
-	if u == immediate && s.err == nil && time.Since(s.read) < maxStaleness {
+	w := waitingOf(ctx)
+	if age := time.Since(s.read); u == immediate && s.err == nil && age < maxStaleness {
 		defer s.mu.Unlock()
+		if w != nil && age > maxAge {
+			w.missed(s.read)
+		}
 		return s.value, nil
 	}
 	done, joined, outdated := s.reading, s.background && u != background, s.outdated
 	var overdue, over <-chan struct{}
-	w := waitingOf(ctx)
 	if w != nil {
 		over = w.over
 		if !s.read.IsZero() {

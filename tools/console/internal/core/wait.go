@@ -80,6 +80,13 @@ func (w *waiting) missed(asOf time.Time) {
 	}
 }
 
+// reset is for a page that discards what it has read so far.
+func (w *waiting) reset() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.asOf, w.pending = time.Time{}, false
+}
+
 func (w *waiting) result() (asOf time.Time, pending bool) {
 	if w == nil {
 		return time.Time{}, false

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/health"
@@ -19,6 +20,7 @@ type healthSummary struct {
 	Sentence  string
 	Findings  []findingRow
 	NotJudged []string
+	Checked   time.Time // when groups, transactions and clients were checked; zero if that was just now
 }
 
 // findingRow is a finding with links to the pages of its subjects.
@@ -44,6 +46,9 @@ func healthSummaryOf(d core.Diagnosis, events []core.Event, linksShown int) heal
 	}
 	if all := d.Snapshot.Clients; all != nil && all.Incomplete() != "" {
 		v.NotJudged = append(slices.Clip(v.NotJudged), "clients of "+all.Incomplete())
+	}
+	if time.Since(d.Checked) > 2*core.ChecksInterval {
+		v.Checked = d.Checked
 	}
 	l, seen := linker{d.Snapshot}, map[string]int{}
 	for _, f := range d.Findings {

@@ -52,6 +52,7 @@ type partitionRow struct {
 	Size           int64 // of the largest replica; -1: not known
 	Start, End     int64 // -1: not known
 	UnderMinISR    bool
+	Rate           core.Rate
 	Tier           cluster.Tier // set on the page of a tiered topic
 }
 
@@ -84,7 +85,8 @@ func topic(ctx context.Context, c *core.Console, req core.Request) (any, error) 
 	one := *s
 	one.Topics = []cluster.Topic{t}
 	d := &topicData{TopicHead: TopicHead{t.Name, t.Internal, "partitions"}, Row: TopicRows(&one)[0], ID: t.ID, MinISR: t.MinISR}
-	d.Row.Rate = c.Rates().Topics[t.Name]
+	rates := c.Rates()
+	d.Row.Rate = rates.Topics[t.Name]
 	if d.Charts, err = c.Charts(req, history.Key{Kind: history.Topic, Name: t.Name}); err != nil {
 		return nil, err
 	}
@@ -110,6 +112,7 @@ func topic(ctx context.Context, c *core.Console, req core.Request) (any, error) 
 	d.Fault = core.Fault(err)
 	for i := range rows {
 		r := &rows[i]
+		r.Rate = rates.Partition(t.Name, r.ID)
 		key := plan.Partition{Topic: t.Name, ID: r.ID}
 		start, begun := offsets.starts[key]
 		end, ended := offsets.ends[key]

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/internal/base/printable"
 	"barnabas/tools/console/internal/core"
 )
 
@@ -157,7 +158,7 @@ func writeCSV(ctx context.Context, w http.ResponseWriter, d *messagesData) {
 		if !r.Attrs.IsControl() {
 			_ = rows.Write([]string{
 				strconv.Itoa(int(r.Partition)), strconv.FormatInt(r.Offset, 10), r.Timestamp.UTC().Format(time.RFC3339Nano),
-				text(r.Key, d.Decoder.key(ctx, r)), text(r.Value, d.Decoder.value(ctx, r)), warning(r),
+				text(r.Key, d.Decoder.key(ctx, r)), text(r.Value, d.Decoder.value(ctx, r)), cell([]byte(warning(r))),
 			}[:len(heading)])
 		}
 	}
@@ -166,7 +167,8 @@ func writeCSV(ctx context.Context, w http.ResponseWriter, d *messagesData) {
 
 // cell formats a CSV cell. Text that a spreadsheet would run as a formula is prefixed with a quote.
 func cell(b []byte) string {
-	text := strings.ToValidUTF8(string(b), "\uFFFD")
+	const kept = "\t\r\n\u200e\u200f\u061c" // right-to-left text needs the marks, which reverse nothing
+	text := printable.Except(strings.ToValidUTF8(string(b), "\uFFFD"), kept)
 	if text != "" && strings.ContainsRune("=+-@\t\r", rune(text[0])) {
 		return "'" + text
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/internal/base/printable"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/schemas"
 	"barnabas/tools/dumplog"
@@ -157,7 +158,7 @@ func (d *recordDecoder) decode(ctx context.Context, b []byte, format, subject st
 
 // isPlainText reports whether b is UTF-8 without control characters other than tabs and line ends.
 func isPlainText(b []byte) bool {
-	return utf8.Valid(b) && !bytes.ContainsFunc(b, func(r rune) bool { return r != '\r' && core.VisibleControl(r) != r })
+	return utf8.Valid(b) && !bytes.ContainsFunc(b, core.IsBinary)
 }
 
 func decodeInteger(b []byte) decoded {
@@ -370,11 +371,4 @@ func shownAsText(b []byte) shownBytes {
 }
 
 // sanitize replaces control characters and bidirectional overrides with symbols.
-func sanitize(text string) string {
-	return strings.Map(func(r rune) rune {
-		if schemas.Invisible(r) {
-			return utf8.RuneError
-		}
-		return core.VisibleControl(r)
-	}, text)
-}
+func sanitize(text string) string { return printable.Except(text, "\t\n") }

@@ -81,7 +81,7 @@ func encodeInput(text, format string) ([]byte, error) {
 	default:
 		return nil, fmt.Errorf("the format must be one of %s", strings.Join(inputFormats, ", "))
 	}
-	if !utf8.ValidString(text) || strings.Map(core.VisibleControl, text) != text { // the preview's form could not carry them
+	if !utf8.ValidString(text) || strings.ContainsFunc(text, core.IsBinary) || strings.Contains(text, "\r") { // the preview's form could not carry them
 		return nil, errors.New("contains control characters or invalid UTF-8: use the format hex or base64")
 	}
 	return []byte(text), nil

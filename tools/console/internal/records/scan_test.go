@@ -114,6 +114,7 @@ func TestBytesAreFormattedForDisplay(t *testing.T) {
 
 func TestCSVCellsAreNotFormulas(t *testing.T) {
 	assert.Equal(t, "'=cmd()", cell([]byte("=cmd()")))
+	assert.Equal(t, "␛[2J\ufffda\r\nb\u200f", cell([]byte("\x1b[2J\u202ea\r\nb\u200f")))
 	assert.Equal(t, "plain", cell([]byte("plain")))
 }
 

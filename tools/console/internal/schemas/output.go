@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"barnabas/internal/base/printable"
 )
 
 const (
@@ -135,15 +137,9 @@ func decimalText(unscaled []byte, scale int64) (string, bool) {
 	return sign + digits[:point] + "." + digits[point:], true
 }
 
-// Invisible reports whether r is a control character above ASCII's, or changes the direction of
-// text.
-func Invisible(r rune) bool {
-	return r >= 0x80 && r < 0xa0 || r >= 0x202a && r <= 0x202e || r >= 0x2066 && r <= 0x2069 || r == 0x200e || r == 0x200f || r == 0xfeff
-}
-
 // EscapeInvisible escapes the characters that a page would replace. JSON has them only in strings.
 func EscapeInvisible(text []byte) []byte {
-	escaped := func(r rune) bool { return r == 0x7f || Invisible(r) }
+	escaped := func(r rune) bool { return r >= ' ' && printable.Hidden(r) }
 	if !bytes.ContainsFunc(text, escaped) {
 		return text
 	}

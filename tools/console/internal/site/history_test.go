@@ -82,10 +82,12 @@ func TestRatesComeFromOffsetsAndSizes(t *testing.T) {
 	r := read(consoletest.ThreeBrokers(), 1100, 6000)
 	assert.Equal(t, "30/s 300 B/s", text(r.Topics["orders"]))
 	assert.Equal(t, "10/s 100 B/s", text(r.Brokers[2]))
-	assert.Equal(t, "60/s 600 B/s", text(read(consoletest.ThreeBrokers(), 1300, 10).Total), "retention deleted a segment")
+	assert.Equal(t, "10/s 100 B/s", text(r.Partition("orders", 1)))
+	assert.Equal(t, "– –", text(r.Partition("orders", 3)))
+	assert.Equal(t, "60/s ≈ 600 B/s", text(read(consoletest.ThreeBrokers(), 1300, 10).Total), "retention deleted a segment")
 	r = read(consoletest.WithoutBroker(2), 1400, 1010)
 	assert.Equal(t, "– –", text(r.Brokers[2]))
-	assert.Equal(t, "20/s 200 B/s", text(r.Brokers[3]))
+	assert.Equal(t, "20/s ≈ 200 B/s", text(r.Brokers[3]))
 	assert.Equal(t, "– –", text(read(consoletest.ThreeBrokers(), 5, 50).Total), "the topic was re-created")
 	assert.Equal(t, "– –", text(read(consoletest.ThreeBrokers(), -1, 50).Total), "no log end offsets")
 }
@@ -104,4 +106,19 @@ func TestPagesDoNotShowTheRecordersOlderSnapshot(t *testing.T) {
 		f.Set(later, nil)
 		assert.Equal(t, http.StatusOK, s.Get("/topic?name=new").Code)
 	}
+}
+
+func TestAnOlderFirstPaintOfALargeClusterHasItsTime(t *testing.T) {
+	s, h := serveHanging(t)
+	h.State.Topics = append(h.State.Topics, cluster.Topic{Name: "wide", Partitions: make([]cluster.Partition, core.LargeCluster)})
+	(&core.Recorder{Console: s.Console}).Record(t.Context(), time.Now)
+	h.frozen.Store(true)
+	eventuallyShows(t, s, "/", "this page shows values from", `data-testid="node-3"`)
+}
+
+func TestOldChecksOfGroupsHaveTheirTime(t *testing.T) {
+	s, h := serveHanging(t)
+	h.checks = consoletest.ThreeBrokers()
+	h.checks.Taken = time.Now().Add(-time.Minute)
+	eventuallyShows(t, s, "/", "were last checked at "+core.When(h.checks.Taken))
 }

@@ -53,6 +53,19 @@ func TestUntrustedTextIsEscaped(t *testing.T) {
 	assert.NotContains(t, a.Body, "<script>")
 }
 
+func TestANameCannotReverseAPageAndStaysWholeInItsForms(t *testing.T) {
+	const name = "billing\u202egnp"
+	f := consoletest.NewFake()
+	f.GroupsByName = map[string]kadm.DescribedGroup{name: consoletest.Group3()}
+	s := consoletest.Serve(t, f, nil)
+	for _, path := range []string{"/groups", "/group?name=" + url.QueryEscape(name)} {
+		body := s.Page(path)
+		assert.Contains(t, body, "billing\ufffdgnp", path)
+		assert.NotContains(t, strings.ReplaceAll(body, `value="`+name, ""), "\u202e", path)
+	}
+	assert.Contains(t, s.Page("/do/reset-offsets?group="+url.QueryEscape(name)), `value="`+name+`"`)
+}
+
 func TestResponsesHaveSecurityHeaders(t *testing.T) {
 	s := consoletest.Serve(t, consoletest.NewFake(), nil)
 	for _, path := range []string{"/", "/api/v1/health", "/static/console.js", "/nope", "/topic/messages?name=orders&format=json"} {

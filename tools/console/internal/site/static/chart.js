@@ -111,10 +111,14 @@
     }
 
     function summarize() {
-      const known = series.points.filter((point) => point[fields[0]] !== null);
-      const peak = known.reduce((a, b) => (b[fields[0]] > a[fields[0]] ? b : a), known[0]);
+      const peaks = fields.flatMap((field, n) => {
+        const known = series.points.filter((point) => point[field] !== null);
+        const peak = known.reduce((a, b) => (b[field] > a[field] ? b : a), known[0]);
+        const label = fields.length > 1 ? lines[n].firstChild.data.toLowerCase() : "";
+        return peak ? `peak ${label}${unit.text(peak[field])} at ${day(peak.to)} ${clock(peak.to)}` : [];
+      });
       let text = "no data in this period";
-      if (peak) text = isOffset ? "summed over partitions" : `peak ${unit.text(peak[fields[0]])} at ${day(peak.to)} ${clock(peak.to)}`;
+      if (peaks.length) text = isOffset ? "summed over partitions" : peaks.join(" · ");
       figure.querySelector(".summary").textContent = text;
     }
 
