@@ -396,7 +396,14 @@ func (c *Core) logDirsFailed() error {
 			ids = append(ids, id)
 		}
 	}
-	if err := c.transitionReplicas(c.cluster.replicasOn(ids), onlineReplica); err != nil {
+	replicas := c.cluster.replicasOn(ids)
+	for _, r := range replicas {
+		// The change from New to Online sends nothing, and a reassignment would wait for ever.
+		if p := c.cluster.partition(r.TopicPartition); p.replicas[r.broker] == newReplica && p.leadership != nil {
+			c.outbox.leaderAndISR(c, []int32{r.broker}, r.TopicPartition, false)
+		}
+	}
+	if err := c.transitionReplicas(replicas, onlineReplica); err != nil {
 		return err
 	}
 	return c.deleteNodes(zkstate.LogDirEventNotificationPath, names)

@@ -54,6 +54,7 @@ func (d Driven) ReviewISRs() {
 	d.leaveISRs()
 	d.releaseIfUncleanAllowed()
 	d.reportChangedDamage()
+	d.repeatRequest()
 }
 
 // FollowDirs takes the replicas of failed log directories offline, and brings those of recovered

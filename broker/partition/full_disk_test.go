@@ -2,6 +2,7 @@ package partition
 
 import (
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -69,6 +70,19 @@ func TestH46AFullFollowerAppliesTheLogStartOffsetAndLeavesTheISR(t *testing.T) {
 	require.Eventually(t, func() bool { return w.m.awaitsLeaderAndISR(topicA) }, time.Minute, time.Millisecond)
 	require.ErrorIs(t, w.apply(w.partitionState(2, both, both))[0].Err, kerr.KafkaStorageError)
 	require.NoError(t, w.apply(w.partitionState(2, both, []int32{2}))[0].Err)
+}
+
+func TestAReplicaAsksAgainIfTheControllerLeavesItOut(t *testing.T) {
+	var asked atomic.Int32
+	w := newWorld(t)
+	w.m.cfg.OnReturn = func() { asked.Add(1) }
+	w.follow([]int32{1, 2})
+	w.m.requests.Lock()
+	w.m.resignForSpace(w.m.All(), "%s: %s")
+	w.m.requests.Unlock()
+	require.NotNil(t, w.m.repeatRequestAt.Swap(&time.Time{}))
+	require.Eventually(t, func() bool { return asked.Load() == 2 }, time.Minute, time.Millisecond)
+	require.Nil(t, w.m.repeatRequestAt.Load(), "a replica that is no longer assigned would ask for ever")
 }
 
 func TestH46AMoveWaitsUntilTheWholeLogFitsItsTarget(t *testing.T) {

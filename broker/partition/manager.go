@@ -98,6 +98,8 @@ type Manager struct {
 
 	damageReports damageReports
 
+	repeatRequestAt atomic.Pointer[time.Time] // see repeatRequest
+
 	full fullReplicas
 
 	perDir map[string]*dirResources // by path; nil with a single log directory
@@ -197,6 +199,7 @@ func (m *Manager) housekeep() {
 			m.leaveISRs()
 			m.releaseIfUncleanAllowed()
 			m.reportChangedDamage()
+			m.repeatRequest()
 		case <-m.dirs.wake:
 			m.handleDirEvents()
 		}

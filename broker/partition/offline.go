@@ -2,6 +2,7 @@ package partition
 
 import (
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -24,6 +25,8 @@ import (
 // That StopReplica can arrive after a LeaderAndIsr request has brought the replica back, with the
 // same leader epoch. The controller would then believe that a stopped replica is following. So the
 // replica goes offline once more, and the broker asks for another LeaderAndIsr request.
+
+const repeatRequestAfter = 5 * time.Second
 
 // offlineReplica is the state of an offline replica.
 type offlineReplica struct {
@@ -232,6 +235,26 @@ func (m *Manager) offlineUntilLeaderAndISR(p *Partition) {
 
 func (m *Manager) requestLeaderAndISR() {
 	if m.cfg.OnReturn != nil {
+		again := m.cfg.Now().Add(repeatRequestAfter)
+		m.repeatRequestAt.Store(&again)
+		m.cfg.OnReturn()
+	}
+}
+
+// repeatRequest asks for LeaderAndIsr a second time if a replica still waits for it. At the first
+// time, Kafka's controller leaves out the replicas that a reassignment is adding.
+func (m *Manager) repeatRequest() {
+	at := m.repeatRequestAt.Load()
+	if at == nil || m.cfg.Now().Before(*at) || !m.repeatRequestAt.CompareAndSwap(at, nil) {
+		return
+	}
+	waiting := false
+	m.mu.RLock()
+	for _, o := range m.mu.offline {
+		waiting = waiting || o.recovered
+	}
+	m.mu.RUnlock()
+	if waiting {
 		m.cfg.OnReturn()
 	}
 }
