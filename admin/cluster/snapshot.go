@@ -82,7 +82,7 @@ type Snapshot struct {
 // snapshotTopicConfigs are the topic configs that a snapshot reads.
 var snapshotTopicConfigs = []string{"cleanup.policy", "max.message.bytes", "min.insync.replicas", "retention.bytes",
 	"retention.ms", "segment.bytes", "unclean.leader.election.enable", LeaderThrottleReplicas, FollowerThrottleReplicas,
-	tieredConfig, "local.retention.bytes", "local.retention.ms"}
+	tieredConfig, "local.retention.bytes", "local.retention.ms", "remote.log.copy.disable", "min.compaction.lag.ms"}
 
 const (
 	brokerTimeout        = 5 * time.Second // for one broker's response

@@ -17,7 +17,7 @@ func (s *Snapshot) WithChecksOf(thorough *Snapshot) *Snapshot {
 	m := *thorough
 	m.Taken, m.ClusterID, m.Controller, m.ControllerInactive = s.Taken, s.ClusterID, s.Controller, s.ControllerInactive
 	m.Brokers, m.Addresses, m.Views, m.Silent, m.Liveness = s.Brokers, s.Addresses, s.Views, s.Silent, s.Liveness
-	m.Topics, m.Moves, m.Stuck, m.ZooKeeper = s.Topics, s.Moves, s.Stuck, s.ZooKeeper
+	m.Topics, m.Moves, m.Stuck, m.ZooKeeper, m.Losses = s.Topics, s.Moves, s.Stuck, s.ZooKeeper, s.Losses
 	m.Dirs, m.Damage, m.Throttles, m.DefaultThrottles = s.Dirs, s.Damage, s.Throttles, s.DefaultThrottles
 	m.Unread, m.Optional = slices.Clone(s.Unread), slices.Clone(s.Optional)
 	for _, text := range thorough.Unread[thorough.unreadBeforeThoroughChecks:] {

@@ -27,12 +27,15 @@ var symptoms = map[string]struct{ state, effect string }{
 	"leaders_not_preferred":       {"not led by the preferred replica", ""},
 }
 
-// symptomSummary formats the summary of a finding whose rule is in symptoms. names are the affected
-// partitions.
-func symptomSummary(s *cluster.Snapshot, rule string, names []string) string {
+// symptom sets the summary, the typed subjects and the cause of a finding whose rule is in
+// symptoms, from the partitions in its Subjects.
+func symptom(s *cluster.Snapshot, f Finding) []Finding {
+	rule, names := f.Rule, f.Subjects
 	if len(names) == 0 {
-		return ""
+		return nil
 	}
+	var withoutFault []finding.Subject
+	f.About, f.Cause = partitionSubjects(names), nil
 	wanted := make(map[string]bool, len(names))
 	for _, name := range names {
 		wanted[name] = true
@@ -45,7 +48,7 @@ func symptomSummary(s *cluster.Snapshot, rule string, names []string) string {
 		}
 		ids, other := faultyReplicas(s, rule, p)
 		if len(ids) == 0 {
-			others[other] = true
+			others[other], withoutFault = true, append(withoutFault, subjectOf(name))
 		}
 		for _, id := range ids {
 			fault := faultOf(s, fenced, p, id)
@@ -58,11 +61,16 @@ func symptomSummary(s *cluster.Snapshot, rule string, names []string) string {
 	var causes []string
 	for _, fault := range slices.Sorted(maps.Keys(byFault)) {
 		ids := slices.Sorted(maps.Keys(byFault[fault]))
+		f.Cause = append(f.Cause, finding.Brokers(ids...)...)
 		causes = append(causes, brokersText(ids)+" "+faultTexts[fault][min(len(ids)-1, 1)])
 	}
 	causes = append(causes, slices.Sorted(maps.Keys(others))...)
+	if f.Cause != nil { // so that a finding about those brokers does not explain the other partitions
+		f.Cause = append(f.Cause, withoutFault...)
+	}
 	w := symptoms[rule]
-	return fmt.Sprintf("%s, which leaves %s %s (%s)%s", strings.Join(causes, " and "), partitionCountText(len(names)), w.state, firstNamesAndRestCount(InternalLast(names)), w.effect)
+	f.Summary = fmt.Sprintf("%s, which leaves %s %s (%s)%s", strings.Join(causes, " and "), partitionCountText(len(names)), w.state, firstNamesAndRestCount(InternalLast(names)), w.effect)
+	return []Finding{f}
 }
 
 // faultyReplicas returns the replicas that are the reason why rule reports partition p. If no
@@ -72,14 +80,14 @@ func faultyReplicas(s *cluster.Snapshot, rule string, p cluster.Partition) (ids 
 	keep := func(ids []int32, matches func(int32) bool) []int32 {
 		return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return !matches(id) })
 	}
-	switch rule {
-	case "offline_partitions":
+	switch {
+	case p.Unavailable(): // without a leader, the online replicas cannot join the ISR
 		ids = keep(p.ISR, offline)
 		if len(ids) == 0 {
 			ids = keep(p.Replicas, offline)
 		}
 		return ids, "the controller has elected no leader"
-	case "leaders_not_preferred":
+	case rule == "leaders_not_preferred":
 		if id := p.Preferred(); offline(id) || !slices.Contains(p.ISR, id) {
 			ids = []int32{id}
 		}
@@ -138,12 +146,13 @@ func brokerFindings(s *cluster.Snapshot) (found []Finding) {
 		if err == nil || errors.Is(err, cluster.ErrOutdatedMetadata) {
 			continue
 		}
-		f := Finding{Rule: "broker_not_answering", Severity: Critical, Subjects: []string{brokerText(b.ID)}}
+		f := Finding{Rule: "broker_not_answering", Subjects: []string{brokerText(b.ID)}}
 		f.Summary = fmt.Sprintf("broker %d is registered but does not respond at its advertised address %s: %s", b.ID, b.Address(), cluster.Explain(err))
 		f.Partitions = partitionsWith(s, func(p cluster.Partition) bool { return p.Leader == b.ID })
 		if len(f.Partitions) > 0 {
 			f.Summary += ". It leads " + countAndNames(f.Partitions)
 		}
+		f.About = append(finding.Brokers(b.ID), partitionSubjects(f.Partitions)...)
 		found = append(found, f)
 	}
 	return found
@@ -158,6 +167,8 @@ func partitionsWith(s *cluster.Snapshot, matches func(cluster.Partition) bool) (
 	return names
 }
 
+func subjectOf(p plan.Partition) finding.Subject { return finding.Partition(p.Topic, p.ID) }
+
 // partitionSubjects turns names such as orders-0 into subjects.
 func partitionSubjects(names []string) (list []finding.Subject) {
 	for _, name := range names {
@@ -168,19 +179,35 @@ func partitionSubjects(names []string) (list []finding.Subject) {
 	return list
 }
 
-// skippedSummary summarizes the checks that could not be made. It gives the reasons first and then
-// names the checks. skipped holds entries of Snapshot.Unread, in the form "what: why".
-func skippedSummary(skipped []string) string {
+// skippedChecks reports the checks that could not be made: first the reasons, then their names.
+func skippedChecks(s *cluster.Snapshot) []Finding {
+	f := Finding{Rule: "check_skipped", About: []finding.Subject{finding.Cluster()}}
 	var checks, reasons []string
-	for _, text := range skipped {
+	for _, text := range s.Unread { // each is "what: why"
+		if slices.Contains(s.Optional, text) {
+			continue
+		}
 		what, why, _ := strings.Cut(text, ": ")
 		why = strings.TrimSuffix(cmp.Or(why, "the data could not be fetched"), ".")
 		if !slices.Contains(reasons, why) {
 			reasons = append(reasons, why)
 		}
-		checks = append(checks, what)
+		f.Subjects, checks = append(f.Subjects, text), append(checks, what)
 	}
-	return fmt.Sprintf("%s: %s skipped (%s)", firstNamesAndRestCount(reasons), countWithNoun(len(skipped), "check"), firstNamesAndRestCount(checks))
+	f.Summary = fmt.Sprintf("%s: %s skipped (%s)", firstNamesAndRestCount(reasons), countWithNoun(len(checks), "check"), firstNamesAndRestCount(checks))
+	// Missing ACLs are a fault of their own, whatever else is broken.
+	if len(checks) == 0 || strings.Contains(strings.ToLower(strings.Join(reasons, " ")), "authoriz") {
+		return findingIfAffected(f)
+	}
+	for _, b := range s.Brokers {
+		if l := s.Liveness[b.ID]; s.Silent[b.ID] != nil || s.ZooKeeper.Failed[b.ID] != nil || l != nil && len(l.Current.Stalled) > 0 {
+			f.Cause = append(f.Cause, finding.Broker(b.ID))
+		}
+	}
+	if slices.Contains(reasons, cluster.ErrGroupsMissing.Error()) {
+		f.Cause = append(f.Cause, finding.Topic(cluster.GroupOffsetsTopic))
+	}
+	return []Finding{f}
 }
 
 // countAndNames formats the number of partitions and the first few of their names.

@@ -45,8 +45,8 @@ func TestFindingsLeadWithTheCauseAndNameTheirPartitions(t *testing.T) {
 			p[1].Leader, p[1].Replicas, p[1].ISR = -1, []int32{4, 5}, []int32{4, 5}
 		}, []string{
 			"broker 4 is down: it is not registered and has a replica of 1 partition (orders-1)",
-			"broker 5 is down: it is not registered and has a replica of 1 partition (orders-1)",
 			"brokers 4, 5 are down, which leaves 1 partition offline (orders-1): without a leader, produce and fetch fail",
+			"broker 5 is down: it is not registered and has a replica of 1 partition (orders-1)",
 		}},
 		"one volume nearly full": {func(s *cluster.Snapshot, _ []cluster.Partition) {
 			s.Dirs[1] = append(s.Dirs[1], cluster.Dir{Path: "/e", Total: 100, Usable: 8, Replicas: []cluster.DirReplica{

@@ -77,4 +77,6 @@ func quote(word string) string {
 
 // pastable reports whether a name has no control characters, so that it can be copied from a
 // terminal into a command.
-func pastable(name string) bool { return !strings.ContainsFunc(name, unicode.IsControl) }
+func pastable(name string) bool {
+	return !strings.ContainsFunc(name, func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Bidi_Control) })
+}

@@ -9,6 +9,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/extension"
 )
 
@@ -24,9 +25,9 @@ func eachScrubber(s *cluster.Snapshot, visit func(id int32, status *extension.St
 
 // damageFindings reports unrepaired log damage, and the brokers that had damage in the past.
 func damageFindings(s *cluster.Snapshot) []Finding {
-	repairing := Finding{Rule: "damaged_records", Severity: Critical}
-	lost := Finding{Rule: "damaged_records_no_copy", Severity: Critical}
-	repaired := Finding{Rule: "damage_repaired", Severity: Warning}
+	repairing := Finding{Rule: "damaged_records"}
+	lost := Finding{Rule: "damaged_records_no_copy"}
+	repaired := Finding{Rule: "damage_repaired"}
 	unlisted := ""
 	eachScrubber(s, func(id int32, status *extension.StorageStatus) {
 		for _, r := range status.Ranges {
@@ -44,7 +45,7 @@ func damageFindings(s *cluster.Snapshot) []Finding {
 			if r.NoSpace {
 				r.Cause += "; the repair waits for disk space"
 			}
-			f.Subjects = append(f.Subjects, fmt.Sprintf("%v offsets %s on broker %d (%s: %s)", name, r.Offsets(), id, r.File, r.Cause))
+			f.Add(fmt.Sprintf("%v offsets %s on broker %d (%s: %s)", name, r.Offsets(), id, r.File, r.Cause), subjectOf(name), finding.Broker(id))
 		}
 		if n := status.Unrepaired - len(status.Ranges); n > 0 {
 			unlisted += fmt.Sprintf("; broker %d has %d more damaged ranges than are listed", id, n)
@@ -52,8 +53,8 @@ func damageFindings(s *cluster.Snapshot) []Finding {
 		// A damaged range that was skipped, or truncated from the end of a log, counts as found but
 		// neither as repaired nor as unrepaired.
 		if status.Repaired+status.Rebuilt > 0 || status.Found > int64(status.Unrepaired) {
-			repaired.Subjects = append(repaired.Subjects, fmt.Sprintf("broker %d (%s found, %d repaired, %s rebuilt)",
-				id, countWithNoun(int(status.Found), "range"), status.Repaired, countWithNoun(int(status.Rebuilt), "file")))
+			repaired.Add(fmt.Sprintf("broker %d (%s found, %d repaired, %s rebuilt)",
+				id, countWithNoun(int(status.Found), "range"), status.Repaired, countWithNoun(int(status.Rebuilt), "file")), finding.Broker(id))
 		}
 	})
 	lost.Summary = countWithNoun(len(lost.Subjects), "damaged range") + " with no good copy on any replica: fetches of these offsets fail (" +
@@ -73,18 +74,13 @@ func (d doctor) isDamaged(p plan.Partition, broker int32) bool {
 func (d doctor) damageRemedy(f *Finding) {
 	switch f.Rule {
 	case "damaged_records":
-		f.Advice = "wait for the repair, and start the partition's brokers that are down: they may have the only good copy"
 		eachScrubber(d.s, func(id int32, status *extension.StorageStatus) {
 			if slices.ContainsFunc(status.Ranges, func(r extension.DamagedRange) bool { return r.NoSpace }) {
 				f.Advice = fmt.Sprintf("free disk space on broker %d, where the repair waits for it, or reassign the partition. "+
 					"If you deleted the oldest segments by hand, lower the topic's retention or delete those records. Otherwise %s", id, f.Advice)
 			}
 		})
-	case "damage_repaired":
-		f.Advice = "check the disks and the kernel log of these brokers, " +
-			"and run 'barnabas log scrub' for the rest of their logs; the finding stays until the broker restarts"
 	case "damaged_records_no_copy":
-		f.Advice = "skip the offsets, so that consumers can continue after them; their records are lost. Then check the disk"
 		var kept, unreadable []string
 		tiers, tiered := d.s.Tiers(), false
 		eachScrubber(d.s, func(id int32, status *extension.StorageStatus) {
@@ -126,10 +122,7 @@ func (d doctor) damageRemedy(f *Finding) {
 
 // quarantineFindings reports the log directories that keep damaged segments or truncated records.
 func (d doctor) quarantineFindings() []Finding {
-	f := Finding{Rule: "quarantine_not_empty", Severity: Note,
-		Advice: "nothing is required: barnabas.quarantine.max.bytes and the topic's retention limit the quarantine. " +
-			"To free the space now, save what you need with 'barnabas log dump --records DIR' on the broker's host, " +
-			"and delete the quarantine directories of partitions that have no damaged range"}
+	f := Finding{Rule: "quarantine_not_empty"}
 	total := int64(0)
 	eachScrubber(d.s, func(id int32, status *extension.StorageStatus) {
 		for _, dir := range status.Dirs {
@@ -138,8 +131,7 @@ func (d doctor) quarantineFindings() []Finding {
 				lastCopies = ", of which " + cluster.ByteCount(q.LastCopyBytes) + " are truncated records that no replica may have"
 			}
 			if total += q.Bytes; q.Bytes > 0 {
-				f.Subjects = append(f.Subjects,
-					fmt.Sprintf("%s:%s (%s%s; most in %s)", brokerText(id), dir.Path, cluster.ByteCount(q.Bytes), lastCopies, q.Largest))
+				f.Add(fmt.Sprintf("%s:%s (%s%s; most in %s)", brokerText(id), dir.Path, cluster.ByteCount(q.Bytes), lastCopies, q.Largest), finding.Directory(id, dir.Path))
 			}
 		}
 	})
@@ -150,16 +142,13 @@ func (d doctor) quarantineFindings() []Finding {
 // scrubberFindings reports the brokers whose background check for corrupt log segments is disabled,
 // too slow or overdue.
 func (d doctor) scrubberFindings() []Finding {
-	disabled := Finding{Rule: "scrub_disabled", Severity: Note, Summary: "brokers with barnabas.scrub.enable=false: damage is found only when a record is read",
-		Advice: "enable the scrubber, or run 'barnabas log scrub' regularly"}
-	slow := Finding{Rule: "scrub_rate_too_low", Severity: Warning,
-		Summary: "log directories too large to be scrubbed within barnabas.scrub.period.ms at barnabas.scrub.max.bytes.per.second",
-		Advice:  "raise the rate, or the period"}
-	late := Finding{Rule: "scrub_incomplete", Severity: Warning, Summary: "log directories that the scrubber has not covered: damage there may be unnoticed",
-		Advice: "run 'barnabas log scrub', which names what cannot be checked, and check the broker's log and disk"}
+	disabled := Finding{Rule: "scrub_disabled", Summary: "brokers with barnabas.scrub.enable=false: damage is found only when a record is read"}
+	slow := Finding{Rule: "scrub_rate_too_low",
+		Summary: "log directories too large to be scrubbed within barnabas.scrub.period.ms at barnabas.scrub.max.bytes.per.second"}
+	late := Finding{Rule: "scrub_incomplete", Summary: "log directories that the scrubber has not covered: damage there may be unnoticed"}
 	eachScrubber(d.s, func(id int32, status *extension.StorageStatus) {
 		if !status.Enabled {
-			disabled.Subjects = append(disabled.Subjects, brokerText(id))
+			disabled.Add(brokerText(id), finding.Broker(id))
 			disabled.Commands = append(disabled.Commands, d.commandWithOperands("config set", nil, "broker", fmt.Sprint(id), "barnabas.scrub.enable=true"))
 			return
 		}
@@ -169,13 +158,12 @@ func (d doctor) scrubberFindings() []Finding {
 			running := d.s.Taken.Sub(time.UnixMilli(dir.Started))
 			switch {
 			case needed > status.MaxRate:
-				slow.Subjects = append(slow.Subjects,
-					fmt.Sprintf("%s (needs %s/s, has %s/s)", name, cluster.ByteCount(needed), cluster.ByteCount(status.MaxRate)))
+				slow.Add(fmt.Sprintf("%s (needs %s/s, has %s/s)", name, cluster.ByteCount(needed), cluster.ByteCount(status.MaxRate)), finding.Directory(id, dir.Path))
 				highest = max(highest, needed)
 			case dir.Unchecked > 0:
-				late.Subjects = append(late.Subjects, fmt.Sprintf("%s (the last pass could not check %s)", name, countWithNoun(dir.Unchecked, "replica")))
+				late.Add(fmt.Sprintf("%s (the last pass could not check %s)", name, countWithNoun(dir.Unchecked, "replica")), finding.Directory(id, dir.Path))
 			case dir.Started > dir.Completed && running > period+max(period/2, time.Hour):
-				late.Subjects = append(late.Subjects, fmt.Sprintf("%s (the pass started %s ago)", name, cluster.FormatDuration(running.Round(time.Minute))))
+				late.Add(fmt.Sprintf("%s (the pass started %s ago)", name, cluster.FormatDuration(running.Round(time.Minute))), finding.Directory(id, dir.Path))
 			}
 		}
 		// Suggest a rate 50% above what is needed now, so that the logs can grow.

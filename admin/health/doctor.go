@@ -1,13 +1,18 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/base/topicref"
+	"barnabas/internal/diagnose/finding"
+	"barnabas/internal/extension/logreport"
 )
 
 // Doctor calls Diagnose for a cluster whose commands need no connection flag other than
@@ -26,21 +31,24 @@ func Diagnose(s *cluster.Snapshot, c Connection) ([]Finding, Counts) {
 	for _, f := range examined {
 		found = append(found, d.remedy(f)...)
 	}
-	// The first finding is shown as the headline. So the rules for acute problems come before those
-	// for risks, which a cluster may have had for years.
 	for _, rule := range []func() []Finding{
 		d.protocolMismatches, d.electionsAwaitingReplicas, d.duplicateReplicas, d.hangingTransactions, d.fullDisks,
 		d.groupStatuses, d.offsetsOutOfRange, d.unconsumedLagFindings, d.internalTopicsNotCompacted, d.stalledReassignments, d.clientFindings,
 		d.leftoverThrottles, d.singleReplicas, d.minISRToleratesNoFailure, d.singleRackFindings, d.unevenLeaders,
 		d.retentionBelowSegment, d.shortRetention, d.uncleanElections, d.consumerProtocolGroups, d.scrubberFindings, d.quarantineFindings,
-		d.tieringRisks,
+		d.tieringRisks, d.pausedRetention,
 	} {
 		found = append(found, rule()...)
 	}
+	found = finding.Join(found)
+	for i, f := range found {
+		found[i].Advice = cmp.Or(f.Advice, remedyOf(f.Rule))
+	}
 	withholdCommands(found)
-	sortBySeverity(found)
 	return found, counts
 }
+
+func remedyOf(rule string) string { return finding.RuleOf(rule).Remedy }
 
 type doctor struct {
 	s *cluster.Snapshot
@@ -74,7 +82,7 @@ func findingIfAffected(f Finding) []Finding {
 func (d doctor) eachTopic(h *splitFinding, matches func(t cluster.Topic) bool, command func(t cluster.Topic) string) []Finding {
 	for _, t := range d.s.Topics {
 		if matches(t) {
-			h.add(t.Name, command(t))
+			h.add(t.Name, command(t), finding.Topic(t.Name))
 		}
 	}
 	return h.findings()
@@ -88,13 +96,13 @@ func (d doctor) suggestTopicOverride(f Finding, matches func(t cluster.Topic) bo
 }
 
 func (d doctor) hangingTransactions() []Finding {
-	f := Finding{Rule: "hanging_transactions", Severity: Critical, Advice: "abort them"}
+	f := Finding{Rule: "hanging_transactions"}
 	var producers []string
 	for _, h := range d.s.Hanging {
 		if name := fmt.Sprint("producer id ", h.ProducerID); !slices.Contains(producers, name) {
 			producers = append(producers, name)
 		}
-		f.Subjects = append(f.Subjects, h.Partition.String())
+		f.Add(h.Partition.String(), subjectOf(h.Partition))
 		f.Commands = append(f.Commands, d.command("kafka-transactions", "abort", "--topic", h.Partition.Topic,
 			"--partition", fmt.Sprint(h.Partition.ID), "--start-offset", fmt.Sprint(h.CurrentTxnStartOffset)))
 	}
@@ -104,17 +112,15 @@ func (d doctor) hangingTransactions() []Finding {
 }
 
 func (d doctor) internalTopicsNotCompacted() []Finding {
-	return d.suggestTopicOverride(Finding{Rule: "internal_topic_not_compacted", Severity: Critical,
-		Summary: "internal topics whose cleanup.policy is not compact: retention deletes offsets and transaction state that are in use",
-		Advice:  "set cleanup.policy=compact"}, func(t cluster.Topic) bool {
+	return d.suggestTopicOverride(Finding{Rule: "internal_topic_not_compacted",
+		Summary: "internal topics whose cleanup.policy is not compact: retention deletes offsets and transaction state that are in use"}, func(t cluster.Topic) bool {
 		return cluster.IsInternal(t.Name) && t.Settings != nil && t.Settings["cleanup.policy"] != "compact"
 	}, "cleanup.policy=compact")
 }
 
 func (d doctor) minISRToleratesNoFailure() []Finding {
-	return d.eachTopic(newSplitFinding(Finding{Rule: "min_isr_leaves_no_room", Severity: Warning,
-		Summary: "topics whose min.insync.replicas is not below the replication factor: produce with acks=all fails when one broker stops",
-		Advice:  "set min.insync.replicas to one less than the replication factor"}, ""), func(t cluster.Topic) bool {
+	return d.eachTopic(newSplitFinding(Finding{Rule: "min_isr_leaves_no_room",
+		Summary: "topics whose min.insync.replicas is not below the replication factor: produce with acks=all fails when one broker stops"}, ""), func(t cluster.Topic) bool {
 		return t.ReplicationFactor > 1 && t.MinISR >= t.ReplicationFactor
 	}, d.lowerMinISRCommand)
 }
@@ -133,9 +139,8 @@ func hasDeletePolicy(t cluster.Topic) bool {
 }
 
 func (d doctor) retentionBelowSegment() []Finding {
-	h := newSplitFinding(Finding{Rule: "retention_below_segment", Severity: Note, Summary: "topics whose retention.bytes " +
-		"is below segment.bytes: only whole segments are deleted, so a partition keeps up to segment.bytes more",
-		Advice: "lower segment.bytes"}, "raise retention.bytes: a segment this small would reject batches that max.message.bytes allows")
+	h := newSplitFinding(Finding{Rule: "retention_below_segment", Summary: "topics whose retention.bytes " +
+		"is below segment.bytes: only whole segments are deleted, so a partition keeps up to segment.bytes more"}, "raise retention.bytes: a segment this small would reject batches that max.message.bytes allows")
 	return d.eachTopic(h, func(t cluster.Topic) bool {
 		retention := numericTopicConfig(t, "retention.bytes")
 		return hasDeletePolicy(t) && retention >= 0 && numericTopicConfig(t, "segment.bytes") > retention
@@ -152,18 +157,35 @@ func (d doctor) retentionBelowSegment() []Finding {
 }
 
 func (d doctor) shortRetention() []Finding {
-	return d.suggestTopicOverride(Finding{Rule: "retention_very_short", Severity: Warning,
-		Summary: "topics whose retention.ms is under a minute: a consumer that restarts misses records",
-		Advice:  "raise retention.ms, for example to Kafka's default of 7 days"}, func(t cluster.Topic) bool {
+	return d.suggestTopicOverride(Finding{Rule: "retention_very_short",
+		Summary: "topics whose retention.ms is under a minute: a consumer that restarts misses records"}, func(t cluster.Topic) bool {
 		retention := numericTopicConfig(t, "retention.ms")
 		return hasDeletePolicy(t) && retention >= 0 && retention < time.Minute.Milliseconds()
 	}, "retention.ms=604800000")
 }
 
 func (d doctor) uncleanElections() []Finding {
-	return d.suggestTopicOverride(Finding{Rule: "unclean_elections", Severity: Warning,
-		Summary: "topics with unclean.leader.election.enable=true: a replica outside the ISR can become leader and lose acknowledged records",
-		Advice:  "disable unclean leader election"}, func(t cluster.Topic) bool {
+	return d.suggestTopicOverride(Finding{Rule: "unclean_elections",
+		Summary: "topics with unclean.leader.election.enable=true: a replica outside the ISR can become leader and lose acknowledged records"}, func(t cluster.Topic) bool {
 		return t.Settings["unclean.leader.election.enable"] == "true"
 	}, "unclean.leader.election.enable=false")
+}
+
+// pausedRetention finds the topics that still have the overrides with which "barnabas recover"
+// keeps their records. An operator may choose such overrides too, so the leader epochs must also
+// show a recovery.
+func (d doctor) pausedRetention() []Finding {
+	f := Finding{Rule: "retention_paused"}
+	for _, t := range d.s.Topics {
+		overrides := func(name, value string) bool {
+			return slices.Contains(t.Overrides, cluster.Setting{Name: name, Value: value})
+		}
+		recovered := slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool { return p.LeaderEpoch >= logreport.RecoveryEpochMargin })
+		unlimited := overrides("retention.ms", "-1") && overrides("retention.bytes", "-1") && overrides("unclean.leader.election.enable", "false")
+		if recovered && !topicref.OfBrokers(t.Name) && (unlimited || overrides("min.compaction.lag.ms", strconv.FormatInt(math.MaxInt64, 10))) {
+			f.Add(t.Name, finding.Topic(t.Name))
+		}
+	}
+	f.Summary = "topics whose retention or compaction 'barnabas recover' has paused: no records are removed, so the disks fill"
+	return findingIfAffected(f)
 }

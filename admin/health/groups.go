@@ -8,6 +8,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/diagnose/lag"
 )
 
@@ -27,37 +28,41 @@ func (d doctor) groupStatus(name string) lag.Verdict {
 // groupStatuses finds the groups whose consumers need attention, and those whose progress is not
 // known yet.
 func (d doctor) groupStatuses() (found []Finding) {
-	pending := Finding{Rule: "group_progress_unknown", Severity: Note, Summary: "groups with records to consume whose progress is not known yet",
-		Advice: "run doctor again later; if the brokers are Apache Kafka, observe for longer than the groups' commit interval, " +
-			"as with --stall-time 2m --timeout 3m",
+	pending := Finding{Rule: "group_progress_unknown", Summary: "groups with records to consume whose progress is not known yet",
 		Inspect: []string{d.command("group list")}}
+	waits := obstaclesOf(d.s)
 	for _, name := range d.groupNames() {
 		v := d.groupStatus(name)
-		f := Finding{Severity: Warning, Subjects: []string{name}, Summary: fmt.Sprintf("group %s is %s", name, v.Reason), Inspect: d.describeGroup(name)}
+		f := Finding{Summary: fmt.Sprintf("group %s is %s", name, v.Reason), Inspect: d.describeGroup(name)}
 		named := d.partitionsInVerdict(name, v)
-		if len(named) > 0 {
-			f.Subjects = nil
-			for _, p := range named {
-				f.Subjects = append(f.Subjects, name+" "+p.Partition.String())
-			}
+		for _, p := range named {
+			f.Add(name+" "+p.Partition.String(), finding.Group(name), subjectOf(p.Partition))
+		}
+		if len(named) == 0 {
+			f.Add(name, finding.Group(name))
+		}
+		if v.Pending {
+			pending.Add(name, finding.Group(name))
 		}
 		switch {
-		case v.Pending:
-			pending.Subjects = append(pending.Subjects, name)
-			continue
 		case v.Status == lag.Stalled:
 			f.Rule, f.Summary = "group_stalled", f.Summary+", with "+backlogText(named)+"; "+consumersText(d.s.GroupStates[name], named)
-			f.Advice = "check the consumer's log and threads, and restart it if it is stuck; ignore this if it stores its offsets elsewhere"
+			waits.explain(&f, name, named)
 		case v.Status == lag.Blocked:
-			f.Rule = "group_blocked"
-			f.Advice = "make that producer commit or abort, or wait for its transaction.timeout.ms; restarting the consumer does not help"
+			f.Rule, f.Cause = "group_blocked", slices.DeleteFunc(slices.Clone(f.About), finding.Group(name).Contains)
 		case v.Status == lag.Rebalancing && v.Bad:
 			f.Rule = "group_rebalancing"
-			f.Advice = "check that member's log: it restarts, or exceeds max.poll.interval.ms or session.timeout.ms; ignore this during a deployment"
 		case v.Status == lag.Growing:
 			total, _ := cluster.TotalLag(d.s.Groups[name])
-			f.Rule, f.Summary = "group_lag_growing", fmt.Sprintf("the lag of group %s is %d and %s", name, total, v.Reason)
-			f.Advice = "add consumers, up to one per partition, or make them faster; ignore this during a short burst"
+			f.Rule, f.Summary = "group_lag_growing", fmt.Sprintf("the lag of group %s is %s and %s", name, lagText(total, d.s.Groups[name]), v.Reason)
+			if !waits.unreadable(&f, d.s.Groups[name]) {
+				waits.explain(&f, name, nil)
+			}
+		case v.Undecided() || v.Status == lag.NoMembers: // a consumer may exit when its fetch fails
+			f.Rule, f.Summary = "group_waiting", "group "+name+" cannot advance"
+			if !waits.unreadable(&f, d.s.Groups[name]) {
+				continue
+			}
 		default:
 			continue
 		}
@@ -114,53 +119,57 @@ func lagText(total int64, list []cluster.GroupPartition) string {
 // consumerProtocolGroups finds the KIP-848 groups and records that prevent a return to Apache
 // Kafka.
 func (d doctor) consumerProtocolGroups() []Finding {
-	const advice = "nothing, unless you go back to Apache Kafka: then run 'barnabas group prepare-handback' first"
 	inspect := []string{d.command("group prepare-handback", "--dry-run")}
-	groups := Finding{Rule: "consumer_protocol_groups", Severity: Note, Subjects: d.s.ConsumerProtocolGroups, Advice: advice, Inspect: inspect,
+	groups := Finding{Rule: "consumer_protocol_groups", Inspect: inspect,
 		Summary: "groups that use the consumer protocol (KIP-848), which Apache Kafka on ZooKeeper cannot serve"}
-	records := Finding{Rule: "consumer_protocol_records", Severity: Note, Advice: advice, Inspect: inspect,
+	records := Finding{Rule: "consumer_protocol_records", Inspect: inspect,
 		Summary: "partitions with records of former consumer protocol groups (KIP-848), which Apache Kafka 2.x cannot load"}
+	for _, name := range d.s.ConsumerProtocolGroups {
+		groups.Add(name, finding.Group(name))
+	}
 	for _, p := range d.s.ConsumerRecords {
-		records.Subjects = append(records.Subjects, p.String())
+		records.Add(p.String(), subjectOf(p))
 	}
 	return slices.Concat(findingIfAffected(groups), findingIfAffected(records))
 }
 
 // unconsumedLagFindings finds lag that no member consumes, and lag that is not known.
 func (d doctor) unconsumedLagFindings() []Finding {
-	empty := Finding{Rule: "group_without_members", Severity: Note, Summary: "groups with lag and no members",
-		Advice:  "start the consumers, or delete the group if it is no longer used",
+	empty := Finding{Rule: "group_without_members", Summary: "groups with lag and no members",
 		Inspect: []string{d.command("group list", "--state", "empty")}}
-	unknown := Finding{Rule: "lag_unknown", Severity: Unknown, Summary: "groups whose lag is unknown: the log end offset could not be fetched",
-		Advice: "bring the partitions' leaders back, or use a principal with Describe on the topics", Inspect: []string{d.command("group list")}}
+	unknown := Finding{Rule: "lag_unknown", Summary: "groups whose lag is unknown: the log end offset could not be fetched", Inspect: []string{d.command("group list")}}
+	offline := unknown
+	offline.Summary = "groups that wait for an offline partition, and whose lag is therefore unknown"
 	for _, name := range d.groupNames() {
 		list := d.s.Groups[name]
 		if total, _ := cluster.TotalLag(list); d.groupStatus(name).Status == lag.NoMembers {
-			empty.Subjects = append(empty.Subjects, fmt.Sprintf("%s (lag %s)", name, lagText(total, list)))
+			empty.Add(fmt.Sprintf("%s (lag %s)", name, lagText(total, list)), finding.Group(name))
 		}
 		for _, p := range list {
-			if p.End < 0 && p.Current >= 0 && p.Unknown() != "no_such_partition" {
-				unknown.Subjects = append(unknown.Subjects, name+" "+p.Partition.String())
+			switch subject := name + " " + p.Partition.String(); {
+			case p.Unknown() == "no_leader":
+				offline.Add(subject, finding.Group(name))
+				offline.Cause = append(offline.Cause, subjectOf(p.Partition))
+			case p.End < 0 && p.Current >= 0 && p.Unknown() != "no_such_partition":
+				unknown.Add(subject, finding.Group(name))
 			}
 		}
 	}
-	return slices.Concat(findingIfAffected(empty), findingIfAffected(unknown))
+	return slices.Concat(findingIfAffected(empty), findingIfAffected(offline), findingIfAffected(unknown))
 }
 
 func (d doctor) offsetsOutOfRange() []Finding {
 	const active = "offsets can be reset only while the group has no members; " +
 		"its consumers continue from auto.offset.reset and clear this with their next commit"
-	lost := newSplitFinding(Finding{Rule: "offsets_before_start", Severity: Warning,
-		Summary: "groups whose committed offset is below the log start offset: records were deleted before they were consumed",
-		Advice:  "reset the group to the log start offset, and consider a longer retention"}, active)
-	beyond := newSplitFinding(Finding{Rule: "offsets_beyond_end", Severity: Warning,
-		Summary: "groups whose committed offset is beyond the log end offset: the partition was truncated or the topic re-created",
-		Advice:  "reset the group to the log end offset, or to the offset at which it should continue"}, active)
+	lost := newSplitFinding(Finding{Rule: "offsets_before_start",
+		Summary: "groups whose committed offset is below the log start offset: records were deleted before they were consumed"}, active)
+	beyond := newSplitFinding(Finding{Rule: "offsets_beyond_end",
+		Summary: "groups whose committed offset is beyond the log end offset: the partition was truncated or the topic re-created"}, active)
 	expired := Finding{Rule: "offsets_before_start", Severity: Note,
 		Summary: "groups whose committed offset is below the log start offset of a partition with nothing left to consume",
 		Advice:  "nothing if only transaction markers followed; otherwise records were deleted before they were consumed, so consider a longer retention"}
-	gone := Finding{Rule: "offsets_of_missing_topics", Severity: Note,
-		Summary: "groups with offsets for partitions that do not exist", Advice: "nothing: the offsets expire"}
+	gone := Finding{Rule: "offsets_of_missing_topics",
+		Summary: "groups with offsets for partitions that do not exist"}
 	for _, group := range d.groupNames() {
 		state := d.s.GroupStates[group]
 		resettable := pastable(group) && (state == "" || state == "Empty")
@@ -176,13 +185,13 @@ func (d doctor) offsetsOutOfRange() []Finding {
 			switch {
 			case p.Current < 0:
 			case known && p.Current < start && p.Drained():
-				expired.Subjects = append(expired.Subjects, subject)
+				expired.Add(subject, finding.Group(group))
 			case known && p.Current < start:
-				lost.add(subject, reset("--to-earliest"))
+				lost.add(subject, reset("--to-earliest"), finding.Group(group))
 			case p.End >= 0 && p.Current > p.End:
-				beyond.add(subject, reset("--to-latest"))
+				beyond.add(subject, reset("--to-latest"), finding.Group(group))
 			case p.Unknown() == "no_such_partition":
-				gone.Subjects = append(gone.Subjects, subject)
+				gone.Add(subject, finding.Group(group))
 			}
 		}
 	}

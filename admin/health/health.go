@@ -4,7 +4,6 @@
 package health
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -147,43 +146,40 @@ func registered(s *cluster.Snapshot, id int32) bool {
 	return slices.ContainsFunc(s.Brokers, func(b cluster.Broker) bool { return b.ID == id })
 }
 
-// Examine finds what is wrong now, the most severe first.
+// Examine finds what is wrong now. The most urgent fault is first, and each fault is followed by
+// its effects.
 func Examine(s *cluster.Snapshot) ([]Finding, Counts) {
 	e, counts := classifyPartitions(s)
-	found := append(zooKeeperFindings(s.ZooKeeper), livenessFindings(s)...)
-	add := func(rule string, severity Severity, subjects []string, format string, args ...any) {
-		if len(subjects) > 0 {
-			found = append(found, Finding{Rule: rule, Severity: severity, Subjects: subjects, Summary: fmt.Sprintf(format, args...)})
-		}
-	}
-	symptom := func(rule string, severity Severity, names []string) {
-		add(rule, severity, names, "%s", symptomSummary(s, rule, names))
-	}
-	found = append(found, brokerFindings(s)...)
+	found := slices.Concat(zooKeeperFindings(s.ZooKeeper), livenessFindings(s), brokerFindings(s))
 	for _, id := range slices.Sorted(maps.Keys(e.byUnregisteredBroker)) {
 		names := e.byUnregisteredBroker[id]
-		add("broker_missing", Critical, names, "broker %d is down: it is not registered and has %s (%s)", id, replicaCountText(len(names)), firstNamesAndRestCount(InternalLast(names)))
+		found = append(found, Finding{Rule: "broker_missing", Subjects: names, About: append(finding.Brokers(id), partitionSubjects(names)...),
+			Summary: fmt.Sprintf("broker %d is down: it is not registered and has %s (%s)", id, replicaCountText(len(names)), firstNamesAndRestCount(InternalLast(names)))})
 	}
 	if why := noControllerReason(s); why != "" {
-		add("controller_missing", Critical, []string{"cluster"},
-			"%s, so there is no active controller: no leader elections, and no topics are created or deleted", why)
+		f := aboutCluster("controller_missing", why+", so there is no active controller: no leader elections, and no topics are created or deleted")
+		if s.Controller >= 0 {
+			f.Cause = finding.Brokers(s.Controller)
+		}
+		found = append(found, f)
 	}
-	found = slices.Concat(found, dirFindings(s), stuckWatermarkFindings(s))
-	symptom("offline_partitions", Critical, e.offline)
-	symptom("under_min_isr_partitions", Critical, e.underMinISR)
-	symptom("under_replicated_partitions", Critical, e.underReplicated)
-	found = slices.Concat(found, lossFindings(s), damageFindings(s), tieringFindings(s))
-	found = append(found, disagreements(s.Disagreements())...)
-	skipped := slices.DeleteFunc(slices.Clone(s.Unread), func(what string) bool { return slices.Contains(s.Optional, what) })
-	add("check_skipped", Unknown, skipped, "%s", skippedSummary(skipped))
-	symptom("leaders_not_preferred", Warning, e.notPreferred)
 	var moving []string
 	for _, p := range slices.SortedFunc(maps.Keys(s.Moves), plan.Partition.Compare) {
 		moving = append(moving, p.String())
 	}
-	add("reassignments", Note, moving, "%s being reassigned (%s)", partitionCountText(len(moving)), firstNamesAndRestCount(moving))
-	sortBySeverity(found)
-	return found, counts
+	return finding.Join(slices.Concat(found, dirFindings(s), stuckWatermarkFindings(s),
+		symptom(s, Finding{Rule: "offline_partitions", Subjects: e.offline}),
+		symptom(s, Finding{Rule: "under_min_isr_partitions", Subjects: e.underMinISR}),
+		symptom(s, Finding{Rule: "under_replicated_partitions", Subjects: e.underReplicated}),
+		lossFindings(s), damageFindings(s), tieringFindings(s), disagreements(s.Disagreements()), skippedChecks(s),
+		symptom(s, Finding{Rule: "leaders_not_preferred", Subjects: e.notPreferred}),
+		findingIfAffected(Finding{Rule: "reassignments", Subjects: moving, About: partitionSubjects(moving),
+			Summary: fmt.Sprintf("%s being reassigned (%s)", partitionCountText(len(moving)), firstNamesAndRestCount(moving))}),
+	)), counts
+}
+
+func aboutCluster(rule, summary string) Finding {
+	return Finding{Rule: rule, Summary: summary, Subjects: []string{"cluster"}, About: []finding.Subject{finding.Cluster()}}
 }
 
 // noControllerReason returns why the cluster appears to have no active controller, or "".
@@ -218,11 +214,11 @@ func disagreements(list []cluster.Disagreement) []Finding {
 			}
 			continue
 		}
-		found = append(found, Finding{Rule: d.What + "_disagreement", Severity: Critical, Subjects: []string{"cluster"},
-			Summary: fmt.Sprintf("brokers disagree on the %s: %s", strings.Replace(d.What, "brokers", "live brokers", 1), text)})
+		found = append(found, aboutCluster(d.What+"_disagreement",
+			fmt.Sprintf("brokers disagree on the %s: %s", strings.Replace(d.What, "brokers", "live brokers", 1), text)))
 	}
 	if leaders != nil {
-		found = append(found, Finding{Rule: "metadata_disagreement", Severity: Critical, Subjects: leaders,
+		found = append(found, Finding{Rule: "metadata_disagreement", Subjects: leaders, About: partitionSubjects(leaders),
 			Summary: fmt.Sprintf("brokers disagree on the leader of %s; for %s, %s", partitionCountText(len(leaders)), leaders[0], example)})
 	}
 	return found
@@ -234,19 +230,6 @@ func disagreementText(d cluster.Disagreement) string {
 		parts = append(parts, fmt.Sprintf("broker %d says %s", id, d.Says[id]))
 	}
 	return strings.Join(parts, ", ")
-}
-
-// sortBySeverity sorts findings, the most severe first. Within one severity, consequences such as
-// offline partitions come after their possible causes, such as a broker that is down.
-func sortBySeverity(found []Finding) {
-	rank := func(f Finding) int {
-		n := 2 * slices.Index([]Severity{Critical, Unknown, Warning, Note}, f.Severity)
-		if _, is := symptoms[f.Rule]; is && f.Severity == Critical {
-			n++
-		}
-		return n
-	}
-	slices.SortStableFunc(found, func(a, b Finding) int { return cmp.Compare(rank(a), rank(b)) })
 }
 
 func brokerText(id int32) string { return "broker " + strconv.Itoa(int(id)) }

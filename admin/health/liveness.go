@@ -10,6 +10,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/extension"
 )
 
@@ -63,7 +64,7 @@ func livenessFindings(s *cluster.Snapshot) []Finding {
 			if len(s.Brokers) == 0 {
 				summary += ". No other broker responds from here, so the rest of the cluster was not checked"
 			}
-			found = append(found, Finding{Rule: "metadata_outdated", Severity: Critical, Subjects: []string{brokerText(id)}, Summary: summary})
+			found = append(found, Finding{Rule: "metadata_outdated", Subjects: []string{brokerText(id)}, About: finding.Brokers(id), Summary: summary})
 		}
 	}
 	return found
@@ -82,9 +83,9 @@ func (w livenessReports) stalledDisks() (found []Finding) {
 		if len(dirs) == 0 {
 			continue
 		}
-		var subjects []string
+		f := Finding{Rule: "disk_stalled"}
 		for _, dir := range dirs {
-			subjects = append(subjects, brokerText(id)+":"+dir)
+			f.Add(brokerText(id)+":"+dir, finding.Directory(id, dir))
 		}
 		obstacle := ""
 		switch {
@@ -94,7 +95,7 @@ func (w livenessReports) stalledDisks() (found []Finding) {
 			obstacle = "the disks of most brokers are stalled, so elections would not help"
 		}
 		cause := fmt.Sprintf("the disk of broker %d is stalled: reads from or writes to log directory %s hang or take seconds", id, strings.Join(dirs, ", "))
-		found = append(found, w.finding("disk_stalled", id, subjects, cause, w.fencingStatusText(id, []int32{id}, obstacle), nil))
+		found = append(found, w.describe(f, id, cause, w.fencingStatusText(id, []int32{id}, obstacle), nil))
 	}
 	return found
 }
@@ -157,9 +158,11 @@ func (w livenessReports) unreachableBrokerFinding(id int32, witnesses, unreached
 	}
 	if runs := w.s.Liveness[id] != nil || len(w.reports[id].UnheardBy) > 0 || len(witnesses) == 0; !runs {
 		cause := fmt.Sprintf("broker %d does not respond to %s: its process, its host or its network has failed", id, brokersText(witnesses))
-		return w.finding("broker_silent", id, []string{brokerText(id)}, cause, w.fencingStatusText(id, witnesses, ""), nil)
+		return w.describe(Finding{Rule: "broker_silent", Subjects: []string{brokerText(id)}, About: finding.Brokers(id)},
+			id, cause, w.fencingStatusText(id, witnesses, ""), nil)
 	}
-	var directions, subjects []string
+	f := Finding{Rule: "link_broken", About: finding.Brokers(id)}
+	var directions []string
 	if len(witnesses) > 0 {
 		directions = append(directions, fmt.Sprintf("from %s to broker %d", brokersText(witnesses), id))
 	}
@@ -167,10 +170,10 @@ func (w livenessReports) unreachableBrokerFinding(id int32, witnesses, unreached
 		directions = append(directions, fmt.Sprintf("from broker %d to %s", id, brokersText(unreached)))
 	}
 	for _, peer := range peers {
-		subjects = append(subjects, fmt.Sprintf("link between brokers %d and %d", min(id, peer), max(id, peer)))
+		f.Add(fmt.Sprintf("link between brokers %d and %d", min(id, peer), max(id, peer)), finding.Broker(peer))
 	}
 	cause := fmt.Sprintf("the network between broker %d and %s is broken: requests %s get no response", id, brokersText(peers), strings.Join(directions, " and "))
-	return w.finding("link_broken", id, subjects, cause, w.fencingStatusText(id, reporters,
+	return w.describe(f, id, cause, w.fencingStatusText(id, reporters,
 		"only the partitions that need this link get another leader or a smaller ISR"), peers)
 }
 
@@ -219,9 +222,9 @@ func (w livenessReports) fencingStatusText(id int32, reporters []int32, obstacle
 	return fmt.Sprintf("Broker %d is not fenced: %s", id, obstacle)
 }
 
-// finding builds a finding about broker id, with the partitions that have it in their ISR. If links
+// describe completes a finding about broker id, with the partitions that have it in their ISR. If links
 // is set, it lists only partitions that replicate between id and one of those brokers.
-func (w livenessReports) finding(rule string, id int32, subjects []string, cause, state string, links []int32) Finding {
+func (w livenessReports) describe(f Finding, id int32, cause, state string, links []int32) Finding {
 	var waiting []string
 	linked := func(peer int32) bool { return slices.Contains(links, peer) }
 	doctor{s: w.s}.eachPartition(func(_ cluster.Topic, p cluster.Partition, name plan.Partition) {
@@ -233,42 +236,28 @@ func (w livenessReports) finding(rule string, id int32, subjects []string, cause
 	if len(waiting) > 0 {
 		summary += fmt.Sprintf(". Writes to %s may still wait for it: %s", partitionCountText(len(waiting)), firstNamesAndRestCount(InternalLast(waiting)))
 	}
-	return Finding{Rule: rule, Severity: Critical, Subjects: append(subjects, waiting...), Summary: summary}
+	f.Summary, f.Subjects, f.About = summary, append(f.Subjects, waiting...), append(f.About, partitionSubjects(waiting)...)
+	return f
 }
 
 // stuckWatermarkFindings groups the partitions whose high watermark does not advance by their
 // brokers.
 func stuckWatermarkFindings(s *cluster.Snapshot) (found []Finding) {
-	byCause := map[string][]string{}
+	byCause, blamed := map[string][]string{}, map[string][]int32{}
 	for _, p := range s.Stuck {
 		cause := fmt.Sprintf("broker %d does not commit the records that its followers have fetched", p.Leader)
+		ids := []int32{p.Leader}
 		if len(p.Behind) > 0 {
-			cause = fmt.Sprintf("replication from broker %d to %s has stopped", p.Leader, brokersText(p.Behind))
+			cause, ids = fmt.Sprintf("replication from broker %d to %s has stopped", p.Leader, brokersText(p.Behind)), p.Behind
 		}
-		byCause[cause] = append(byCause[cause], p.Partition.String())
+		byCause[cause], blamed[cause] = append(byCause[cause], p.Partition.String()), ids
 	}
 	for _, cause := range slices.Sorted(maps.Keys(byCause)) {
-		found = append(found, Finding{Rule: "writes_stuck", Severity: Critical, Subjects: byCause[cause],
+		found = append(found, Finding{Rule: "writes_stuck", Subjects: byCause[cause], About: partitionSubjects(byCause[cause]), Cause: finding.Brokers(blamed[cause]...),
 			Summary: fmt.Sprintf("%s: the high watermark of %s has not advanced for %v, and produce with acks=all waits (%s)",
 				cause, partitionCountText(len(byCause[cause])), cluster.StuckAfter, firstNamesAndRestCount(byCause[cause]))})
 	}
 	return found
-}
-
-// livenessAdvice maps each failure detection rule to its advice.
-var livenessAdvice = map[string]string{
-	"disk_stalled": "check the disk, its mount and the kernel log on that host, and the shared storage if several brokers are named. " +
-		"If it does not recover, kill the broker, so that its partitions move to the other ISR members. A fenced broker gets its leaderships back by itself",
-	"broker_silent": "check the broker's host, its process and its network. " +
-		"If it does not recover, kill it: its remaining partitions move when its ZooKeeper session ends. " +
-		"A fenced broker gets its leaderships back by itself",
-	"link_broken": "check routes and firewalls between these hosts, and the address and the TLS and SASL configs of the inter-broker listener. " +
-		"If writes wait and the link stays broken, stop the broker at one end. A fenced broker gets its leaderships back by itself",
-	"metadata_outdated": "fix the broker's disk, or its network to the controller and ZooKeeper; it then serves metadata again by itself. " +
-		"List several brokers in bootstrap.servers and --bootstrap-server",
-	"writes_stuck": "check the logs and disks of these brokers, and the network between them. " +
-		"The leader removes a follower from the ISR after replica.lag.time.max.ms, " +
-		"if it can reach the controller; otherwise stop the broker at fault",
 }
 
 func brokersText(ids []int32) string {

@@ -6,6 +6,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/extension"
 )
 
@@ -14,8 +15,8 @@ func lossFindings(s *cluster.Snapshot) []Finding {
 	if s.Losses == nil {
 		return nil
 	}
-	known := Finding{Rule: "data_loss", Severity: Critical}
-	possible := Finding{Rule: "possible_data_loss", Severity: Critical}
+	known := Finding{Rule: "data_loss"}
+	possible := Finding{Rule: "possible_data_loss"}
 	for _, t := range s.Losses.Topics {
 		for _, l := range t.Losses {
 			f, name := &possible, plan.Partition{Topic: t.Topic, ID: l.Partition}.String()
@@ -25,7 +26,7 @@ func lossFindings(s *cluster.Snapshot) []Finding {
 			f.Subjects, f.Partitions = append(f.Subjects, fmt.Sprintf("%s (%v)", name, l)), append(f.Partitions, name)
 		}
 		if t.More > 0 {
-			possible.Subjects = append(possible.Subjects, fmt.Sprintf("%s (%s not listed)", t.Topic, countWithNoun(t.More, "election")))
+			possible.Add(fmt.Sprintf("%s (%s not listed)", t.Topic, countWithNoun(t.More, "election")), finding.Topic(t.Topic))
 		}
 	}
 	if s.Losses.More > 0 {
@@ -37,16 +38,15 @@ func lossFindings(s *cluster.Snapshot) []Finding {
 func summarizeLosses(f Finding, what string) []Finding {
 	slices.Sort(f.Partitions)
 	f.Partitions, f.Summary = slices.Compact(f.Partitions), what
+	f.About = append(f.About, partitionSubjects(f.Partitions)...)
 	if len(f.Partitions) > 0 {
 		f.Summary += fmt.Sprintf(" in %s (%s)", partitionCountText(len(f.Partitions)), firstNamesAndRestCount(InternalLast(f.Partitions)))
 	}
 	return findingIfAffected(f)
 }
 
-// lossRemedy adds advice and commands to a finding of lossFindings.
+// lossRemedy adds commands to a finding of lossFindings.
 func (d doctor) lossRemedy(f *Finding) {
-	f.Advice = "start the brokers that were absent: they keep the records that the leader lacks in the partition's quarantine directory. " +
-		"Restore what you need with 'barnabas log dump --records', or from the producers, and then clear the finding"
 	f.Inspect = []string{d.command("log clear-loss", "--all", "--dry-run")}
 	for _, t := range d.s.Losses.Topics {
 		known := f.Rule == "data_loss"

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/extension"
 )
 
@@ -15,9 +16,10 @@ func TestKnownAndPossibleLossesAreCritical(t *testing.T) {
 		{Topic: "a", Losses: []extension.Loss{{Partition: 1, Cause: extension.LossTimed, Leader: 2, LeaderEpoch: 4, End: 5, Committed: 9, Absent: []int32{3}}}},
 		{Topic: "b", Losses: []extension.Loss{{Cause: extension.LossUnclean, Leader: 2, End: 5, Committed: 5}}, More: 2},
 	}}}
-	found := lossFindings(s)
+	found := finding.Join(lossFindings(s))
 	require.Len(t, found, 2)
-	assert.Equal(t, Finding{Rule: "data_loss", Severity: Critical, Summary: "committed records were lost in 1 partition (a-1)", Partitions: []string{"a-1"},
+	assert.Equal(t, Finding{ID: "data_loss-1", About: []finding.Subject{finding.Partition("a", 1)},
+		Rule: "data_loss", Severity: Critical, Summary: "committed records were lost in 1 partition (a-1)", Partitions: []string{"a-1"},
 		Subjects: []string{"a-1 (offsets 5-8 are lost: broker 2 leads from epoch 4 after barnabas.election.wait.ms, without broker 3)"}}, found[0])
 	assert.Equal(t, []string{"b-0 (records from offset 5 on may be lost: broker 2 leads from epoch 0 after an unclean election)", "b (2 elections not listed)"},
 		found[1].Subjects)

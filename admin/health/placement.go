@@ -10,6 +10,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/finding"
 )
 
 const notReassignableAdvice = "fix the critical findings and let running reassignments finish, then run doctor again for the command"
@@ -18,12 +19,11 @@ const notReassignableAdvice = "fix the critical findings and let running reassig
 // since a reassignment would be unsafe: only Apache Kafka's controller keeps a duplicate, and it
 // treats a reassignment that drops the duplicate as the removal of that broker's replica.
 func (d doctor) duplicateReplicas() []Finding {
-	f := Finding{Rule: "duplicate_replicas", Severity: Critical,
-		Summary: "partitions whose assignment names a broker twice: they have fewer copies than their replication factor",
-		Advice:  "reassign them to brokers other than the duplicated one; Kafka's controller mishandles a reassignment that only drops the duplicate"}
+	f := Finding{Rule: "duplicate_replicas",
+		Summary: "partitions whose assignment names a broker twice: they have fewer copies than their replication factor"}
 	d.eachPartition(func(_ cluster.Topic, p cluster.Partition, name plan.Partition) {
 		if sorted := slices.Sorted(slices.Values(p.Replicas)); len(slices.Compact(sorted)) < len(p.Replicas) {
-			f.Subjects = append(f.Subjects, name.String())
+			f.Add(name.String(), subjectOf(name))
 		}
 	})
 	f.Summary += " (" + firstNamesAndRestCount(f.Subjects) + ")"
@@ -33,10 +33,9 @@ func (d doctor) duplicateReplicas() []Finding {
 // stalledReassignments finds reassignments that will not finish by themselves.
 func (d doctor) stalledReassignments() []Finding {
 	stalled := func(summary, advice string) Finding {
-		return Finding{Rule: "reassignment_stalled", Severity: Warning, Summary: summary, Advice: advice, Inspect: []string{d.command("reassign list")}}
+		return Finding{Rule: "reassignment_stalled", Summary: summary, Advice: advice, Inspect: []string{d.command("reassign list")}}
 	}
-	blocked := stalled("a target replica is offline, so reassignments cannot finish",
-		"start the broker or repair its log directory; otherwise cancel the reassignments")
+	blocked := stalled("a target replica is offline, so reassignments cannot finish", "")
 	leaderless := stalled("there is no leader to copy from, so reassignments cannot finish", "bring the partition back online")
 	throttled := stalled("the throttle is too low: the throttled reassignments copy nothing, or need more than a week",
 		"remove the throttle, or raise it with 'barnabas reassign throttle RATE'")
@@ -53,17 +52,20 @@ func (d doctor) stalledReassignments() []Finding {
 		const week = 7 * 24 * time.Hour
 		rate, limited := d.throttleOf(t, m)
 		stopped := slices.Contains(d.s.StalledMoves, name)
+		offline := slices.DeleteFunc(slices.Clone(plan.Without(m.Replicas, m.Removing)), func(id int32) bool { return d.online(p, id) })
 		switch {
 		case p.Unavailable():
-			leaderless.Subjects = append(leaderless.Subjects, name.String())
-		case slices.ContainsFunc(plan.Without(m.Replicas, m.Removing), func(id int32) bool { return !d.online(p, id) }):
-			blocked.Subjects, cancel[name] = append(blocked.Subjects, name.String()), plan.Without(m.Replicas, m.Adding)
+			leaderless.Add(name.String(), subjectOf(name))
+		case len(offline) > 0:
+			blocked.Add(name.String(), subjectOf(name))
+			blocked.Cause = append(blocked.Cause, finding.Brokers(offline...)...)
+			cancel[name] = plan.Without(m.Replicas, m.Adding)
 		case len(m.Removing) > 0 && !slices.ContainsFunc(plan.Without(m.Replicas, m.Removing), func(id int32) bool { return !d.isDamaged(name, id) }):
-			damaged.Subjects = append(damaged.Subjects, name.String())
+			damaged.Add(name.String(), subjectOf(name))
 		case limited && (stopped || rate > 0 && left[name]/rate > int64(week.Seconds())):
-			throttled.Subjects = append(throttled.Subjects, name.String())
+			throttled.Add(name.String(), subjectOf(name))
 		case stopped:
-			idle.Subjects = append(idle.Subjects, name.String())
+			idle.Add(name.String(), subjectOf(name))
 		}
 	})
 	throttled.Commands = []string{d.command("reassign throttle", "off")}
@@ -111,30 +113,29 @@ func (d doctor) leftoverThrottles() []Finding {
 	if d.s.Moves == nil || len(d.s.Moves) > 0 || d.movesBetweenDirs() {
 		return nil // the reassignments are unknown, or some still need the throttles
 	}
-	h := newSplitFinding(Finding{Rule: "leftover_throttles", Severity: Warning,
-		Summary: "replication throttles without a reassignment: a replica that falls out of the ISR may never catch up",
-		Advice:  "remove them"}, "")
-	unset := func(subject string, throttles []cluster.Setting, entity ...string) {
+	h := newSplitFinding(Finding{Rule: "leftover_throttles",
+		Summary: "replication throttles without a reassignment: a replica that falls out of the ISR may never catch up"}, "")
+	unset := func(subject string, about finding.Subject, throttles []cluster.Setting, entity ...string) {
 		var names []string
 		for _, t := range throttles {
 			names = append(names, t.Name)
 		}
 		if names != nil {
 			args := slices.Concat([]string{"--alter", "--entity-type", "brokers"}, entity, []string{"--delete-config", strings.Join(names, ",")})
-			h.add(subject, d.command("kafka-configs", args...))
+			h.add(subject, d.command("kafka-configs", args...), about)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(d.s.Throttles)) {
-		unset(brokerText(id), d.s.Throttles[id], "--entity-name", strconv.Itoa(int(id)))
+		unset(brokerText(id), finding.Broker(id), d.s.Throttles[id], "--entity-name", strconv.Itoa(int(id)))
 	}
-	unset("the default of all brokers", d.s.DefaultThrottles, "--entity-default")
+	unset("the default of all brokers", finding.Cluster(), d.s.DefaultThrottles, "--entity-default")
 	for _, t := range d.s.Topics {
 		var change []string
 		for _, name := range throttledReplicas(t) {
 			change = append(change, "--delete-config", name)
 		}
 		if change != nil {
-			h.add(t.Name, d.alterTopic(t.Name, change...))
+			h.add(t.Name, d.alterTopic(t.Name, change...), finding.Topic(t.Name))
 		}
 	}
 	return h.findings()
@@ -155,9 +156,8 @@ func (d doctor) singleReplicas() []Finding {
 	if len(d.s.Brokers) < 2 {
 		return nil // no other broker could hold a replica
 	}
-	return d.eachTopic(newSplitFinding(Finding{Rule: "single_replica", Severity: Warning,
-		Summary: "topics with replication factor 1: they go offline with their broker and are lost with its disk",
-		Advice:  "raise the replication factor"}, notReassignableAdvice), func(t cluster.Topic) bool {
+	return d.eachTopic(newSplitFinding(Finding{Rule: "single_replica",
+		Summary: "topics with replication factor 1: they go offline with their broker and are lost with its disk"}, notReassignableAdvice), func(t cluster.Topic) bool {
 		return slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool { return len(p.Replicas) == 1 })
 	}, d.addReplicasCommand)
 }
@@ -176,8 +176,8 @@ func (d doctor) singleRackFindings() []Finding {
 	inOneRack := func(p cluster.Partition) bool {
 		return len(p.Replicas) > 1 && !slices.ContainsFunc(p.Replicas, func(id int32) bool { return racks[id] == "" || racks[id] != racks[p.Replicas[0]] })
 	}
-	return d.eachTopic(newSplitFinding(Finding{Rule: "one_rack", Severity: Warning,
-		Summary: "topics with partitions whose replicas are all in one rack", Advice: "spread the replicas over the racks"},
+	return d.eachTopic(newSplitFinding(Finding{Rule: "one_rack",
+		Summary: "topics with partitions whose replicas are all in one rack"},
 		notReassignableAdvice),
 		func(t cluster.Topic) bool { return slices.ContainsFunc(t.Partitions, inOneRack) },
 		func(t cluster.Topic) string {
@@ -202,14 +202,14 @@ func (d doctor) unevenLeaders() []Finding {
 			w.Partitions = append(w.Partitions, plan.Placed{Partition: name, Replicas: p.Replicas})
 		}
 	})
-	f := Finding{Rule: "uneven_leaders", Severity: Warning, Subjects: unevenBrokers(w, nil),
-		Summary: "preferred leaders are spread unevenly over the brokers", Advice: notReassignableAdvice}
+	f := unevenBrokers(w, nil)
+	f.Rule, f.Summary, f.Advice = "uneven_leaders", "preferred leaders are spread unevenly over the brokers", notReassignableAdvice
 	if len(f.Subjects) == 0 || !reassignable {
 		return findingIfAffected(f)
 	}
-	if reordered, err := w.EvenLeaders(); err == nil && len(unevenBrokers(w, reordered)) == 0 {
-		f.Advice, f.Commands = "reorder the replicas; no data is copied", []string{d.planAndRunCommand("leaders")}
-	} else if spread, err := w.Spread(); err == nil && len(unevenBrokers(w, spread)) == 0 {
+	if reordered, err := w.EvenLeaders(); err == nil && len(unevenBrokers(w, reordered).About) == 0 {
+		f.Advice, f.Commands = remedyOf(f.Rule), []string{d.planAndRunCommand("leaders")}
+	} else if spread, err := w.Spread(); err == nil && len(unevenBrokers(w, spread).About) == 0 {
 		f.Advice, f.Commands = "spread the replicas over the brokers; this copies data, which --throttle RATE at the end limits", []string{d.planAndRunCommand("spread")}
 	} else {
 		f.Advice = "give every broker a broker.rack, and each rack a similar number of brokers; no reassignment evens them out otherwise"
@@ -217,9 +217,9 @@ func (d doctor) unevenLeaders() []Finding {
 	return findingIfAffected(f)
 }
 
-// unevenBrokers returns the brokers that would be far from the average number of preferred leaders
+// unevenBrokers returns, as subjects, the brokers that would be far from the average number of preferred leaders
 // after applying changes.
-func unevenBrokers(w plan.World, changes plan.Assignment) []string {
+func unevenBrokers(w plan.World, changes plan.Assignment) Finding {
 	preferred := map[int32]int{}
 	for _, p := range w.Partitions {
 		if replicas := changes[p.Partition]; len(replicas) > 0 {
@@ -230,16 +230,16 @@ func unevenBrokers(w plan.World, changes plan.Assignment) []string {
 	// A broker must also differ from the average by more than this many leaders, so that clusters
 	// with few partitions are not reported.
 	const tolerated = 5
-	var most, least []string
+	var most, least Finding
 	for _, b := range w.Brokers {
 		average, n := float64(len(w.Partitions))/float64(len(w.Brokers)), float64(preferred[b.ID])
 		subject := fmt.Sprintf("broker %d (%d of %d)", b.ID, preferred[b.ID], len(w.Partitions))
 		switch {
 		case n > average*1.5 && n > average+tolerated:
-			most = append(most, subject)
+			most.Add(subject, finding.Broker(b.ID))
 		case n < average*0.5 && n < average-tolerated:
-			least = append(least, subject)
+			least.Add(subject, finding.Broker(b.ID))
 		}
 	}
-	return append(most, least...)
+	return Finding{Subjects: append(most.Subjects, least.Subjects...), About: append(most.About, least.About...)}
 }

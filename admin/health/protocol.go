@@ -8,6 +8,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/config"
 	"barnabas/internal/base/ibp"
+	"barnabas/internal/diagnose/finding"
 )
 
 // tooOldPeer returns an error if some broker is too old for an inter.broker.protocol.version. The
@@ -33,7 +34,7 @@ func (d doctor) protocolMismatches() (found []Finding) {
 			continue
 		}
 		if err := tooOldPeer(d.s, *p.Version); err != nil {
-			found = append(found, Finding{Rule: "protocol_version_mismatch", Severity: Critical, Subjects: []string{brokerText(id)},
+			found = append(found, Finding{Rule: "protocol_version_mismatch", Subjects: []string{brokerText(id)}, About: finding.Brokers(id),
 				Summary: fmt.Sprintf("broker %d has %s %s and cannot replicate from older brokers", id, ibp.Key, ibp.Short(*p.Version)),
 				Advice:  fmt.Sprintf("%v, in the config file of broker %d, and restart it", err, id)})
 		}

@@ -8,32 +8,16 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/finding"
 )
 
 // remedy adds advice and commands to a finding of Examine. If commands can fix only some of the
 // affected topics or partitions, it returns a second finding for the others.
 func (d doctor) remedy(f Finding) []Finding {
+	f.Advice = remedyOf(f.Rule)
 	switch f.Rule {
-	case "zookeeper_unavailable":
-		f.Advice = "start or restart the ZooKeeper servers until a majority runs, and check their logs, " +
-			"their disks and the network from the brokers; the brokers reconnect by themselves"
-	case "zookeeper_disconnected":
-		f.Advice = "check the broker's log, its zookeeper.connect and its network path to ZooKeeper"
-	case "zookeeper_servers_down":
-		f.Advice = "start these servers or check their logs; do not stop another one meanwhile"
-	case "check_skipped":
-		f.Advice = "fix the other findings first; if authorization failed, use a principal with Describe " +
-			"and DescribeConfigs on the cluster and all topics (doctor also needs Describe on groups and Read on topics)"
-	case "controller_missing", "controller_disagreement":
-		f.Advice = "check the brokers' logs: they elect the controller through the /controller znode, " +
-			"and the controller must reach every broker at its advertised.listeners"
+	case "controller_missing", "controller_disagreement", "broker_not_answering":
 		f.Inspect = []string{d.command("broker list")}
-	case "broker_not_answering":
-		f.Advice = "check that the broker runs and that its advertised.listeners resolves and is reachable from here; " +
-			"if it hangs, stop it: its leaders move when its ZooKeeper session expires"
-		f.Inspect = []string{d.command("broker list")}
-	case "disk_stalled", "broker_silent", "link_broken", "metadata_outdated", "writes_stuck":
-		f.Advice = livenessAdvice[f.Rule]
 	case "broker_missing":
 		d.addReplaceBrokersCommand(&f)
 		f.Advice += d.protocolHint()
@@ -42,33 +26,26 @@ func (d doctor) remedy(f Finding) []Finding {
 	case "under_min_isr_partitions":
 		return d.underMinISRRemedy(f)
 	case "under_replicated_partitions":
-		f.Advice = "start the brokers that are down; for a broker that is up, check its log, disk, network and replication throttles"
 		if len(d.protocolMismatches()) > 0 {
 			f.Advice = "correct inter.broker.protocol.version first, as protocol_version_mismatch says"
 		}
 		f.Inspect = []string{d.command("kafka-topics", "--describe", "--under-replicated-partitions")}
 	case "failed_log_dirs":
-		f.Advice = "free space if the disk is full; otherwise repair or replace it and restart the broker, which then copies the replicas again"
 		f.Inspect = []string{d.command("disk", "--by", "dir")}
-	case "damaged_records", "damaged_records_no_copy", "damage_repaired":
+	case "damaged_records", "damaged_records_no_copy":
 		d.damageRemedy(&f)
 	case "data_loss", "possible_data_loss":
 		d.lossRemedy(&f)
 	case "disk_full":
 		d.fullDiskRemedy(&f)
-	case "metadata_disagreement", "brokers_disagreement":
-		f.Advice = "a broker gets no UpdateMetadata from the controller: check both logs and its advertised.listeners, then restart it"
 	case "leaders_not_preferred":
 		return d.preferredElectionRemedy(f)
 	case "reassignments":
-		f.Advice = "wait for them to finish"
 		f.Inspect = []string{d.command("reassign list")}
-	case "remote_store_wrong", "remote_segments_damaged", "remote_segments_no_copy", "remote_segments_replaced", "remote_history_hidden":
-		d.remoteDamageRemedy(&f)
+	case "remote_segments_no_copy":
+		f.Commands = d.remoteSkipCommands()
 	case "upload_lagging", "remote_store_failing":
-		f.Advice, f.Inspect = tieringAdvice[f.Rule], []string{d.command("disk", "--by", "topic")}
-	case "remote_metadata_failing", "remote_metadata_loading", "tiered_storage_off", "upload_lag_not_reported":
-		f.Advice = tieringAdvice[f.Rule]
+		f.Inspect = []string{d.command("disk", "--by", "topic")}
 	}
 	return []Finding{f}
 }
@@ -98,19 +75,19 @@ func (d doctor) reassignable(p cluster.Partition, name plan.Partition) bool {
 type splitFinding struct{ fixable, manual Finding }
 
 func newSplitFinding(f Finding, manualAdvice string) *splitFinding {
-	f.Subjects = nil
+	f.Subjects, f.About = nil, nil
 	h := &splitFinding{f, f}
 	h.manual.Advice = manualAdvice
 	return h
 }
 
 // add records a subject as fixable by command, or as manual if command is empty.
-func (h *splitFinding) add(subject, command string) {
+func (h *splitFinding) add(subject, command string, about ...finding.Subject) {
 	if command == "" {
-		h.manual.Subjects = append(h.manual.Subjects, subject)
+		h.manual.Add(subject, about...)
 		return
 	}
-	h.fixable.Subjects = append(h.fixable.Subjects, subject)
+	h.fixable.Add(subject, about...)
 	if n := len(h.fixable.Commands); n == 0 || h.fixable.Commands[n-1] != command {
 		h.fixable.Commands = append(h.fixable.Commands, command)
 	}
@@ -124,11 +101,7 @@ func (h *splitFinding) findings() []Finding {
 // offline_partitions. It gives the fixable and the manual finding each a summary of its own
 // partitions and their causes.
 func (h *splitFinding) symptomFindings(s *cluster.Snapshot) []Finding {
-	found := h.findings()
-	for i, f := range found {
-		found[i].Summary = symptomSummary(s, f.Rule, f.Subjects)
-	}
-	return found
+	return slices.Concat(symptom(s, h.fixable), symptom(s, h.manual))
 }
 
 // addReplaceBrokersCommand adds a command that moves the replicas off the brokers that are down.
@@ -162,12 +135,10 @@ func (d doctor) addReplaceBrokersCommand(f *Finding) {
 	for _, id := range slices.Sorted(maps.Keys(down)) {
 		ids = append(ids, strconv.Itoa(int(id)))
 	}
-	f.Advice = "start the broker. Only if it is gone for good, reassign its replicas to the live brokers"
 	f.Commands = []string{d.planAndRunCommand("drain", ids...)}
 }
 
 func (d doctor) uncleanElectionRemedy(f Finding) []Finding {
-	f.Advice = "start the brokers in the ISR. Only if their data is lost, run an unclean election: it loses the records that the new leader does not have"
 	f.Inspect = []string{d.command("kafka-topics", "--describe", "--unavailable-partitions")}
 	h := newSplitFinding(f, "start a broker that has a replica, or repair its log directory; no replica is online, so no election can help")
 	d.eachPartition(func(t cluster.Topic, p cluster.Partition, name plan.Partition) {
@@ -185,7 +156,7 @@ func (d doctor) uncleanElectionRemedy(f Finding) []Finding {
 func (d doctor) underMinISRRemedy(f Finding) []Finding {
 	f.Advice = "the replication factor is below min.insync.replicas: add replicas or, with too few brokers for that, lower min.insync.replicas"
 	f.Inspect = []string{d.command("kafka-topics", "--describe", "--under-min-isr-partitions")}
-	h := newSplitFinding(f, "bring the missing replicas back into the ISR; lowering min.insync.replicas lets producers continue, at the risk of losing records")
+	h := newSplitFinding(f, remedyOf(f.Rule))
 	for _, t := range d.s.Topics {
 		command, planned := "", false
 		for _, p := range t.Partitions {
@@ -241,7 +212,6 @@ func (d doctor) addReplicasCommand(t cluster.Topic) string {
 }
 
 func (d doctor) preferredElectionRemedy(f Finding) []Finding {
-	f.Advice = "run a preferred leader election"
 	h := newSplitFinding(f, "the preferred replica is down, not in the ISR, damaged or on a full disk; it can be elected once that has ended")
 	full := replicasOnFullDisks(d.s)
 	// everywhere stays true if a preferred leader election for all partitions would fail for none,

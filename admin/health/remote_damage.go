@@ -6,6 +6,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/extension"
 )
 
@@ -32,25 +33,26 @@ func remoteRanges(s *cluster.Snapshot) (ranges []extension.DamagedRange) {
 
 // remoteDamageFindings reports a store that is not the cluster's, and objects that cannot be read.
 func remoteDamageFindings(s *cluster.Snapshot) []Finding {
-	wrong := Finding{Rule: "remote_store_wrong", Severity: Critical}
-	repairing := Finding{Rule: "remote_segments_damaged", Severity: Critical}
-	lost := Finding{Rule: "remote_segments_no_copy", Severity: Critical}
-	replaced := Finding{Rule: "remote_segments_replaced", Severity: Warning,
+	wrong := Finding{Rule: "remote_store_wrong"}
+	repairing := Finding{Rule: "remote_segments_damaged"}
+	lost := Finding{Rule: "remote_segments_no_copy"}
+	replaced := Finding{Rule: "remote_segments_replaced",
 		Summary: "damaged remote segments were uploaded again or skipped: something deletes, changes or archives objects"}
-	hidden := Finding{Rule: "remote_history_hidden", Severity: Warning}
+	hidden := Finding{Rule: "remote_history_hidden"}
 	why := ""
 	eachTiering(s, func(id int32, t *extension.Tiering) {
 		if t.WrongStore != "" {
-			wrong.Subjects, why = append(wrong.Subjects, brokerText(id)), t.WrongStore
+			wrong.Add(brokerText(id), tieredOn(id, t)...)
+			why = t.WrongStore
 		}
 		for _, r := range t.Replicas {
 			if name := (plan.Partition{Topic: r.Topic, ID: r.Partition}).String(); r.SupersededEpoch != nil {
 				hidden.Partitions = append(hidden.Partitions, name)
-				hidden.Subjects = append(hidden.Subjects, fmt.Sprintf("%s (up to leader epoch %d)", name, *r.SupersededEpoch))
+				hidden.Add(fmt.Sprintf("%s (up to leader epoch %d)", name, *r.SupersededEpoch), finding.Partition(r.Topic, r.Partition))
 			}
 		}
 		if t.Replaced > 0 {
-			replaced.Subjects = append(replaced.Subjects, fmt.Sprintf("broker %d (%s)", id, countWithNoun(int(t.Replaced), "segment")))
+			replaced.Add(fmt.Sprintf("broker %d (%s)", id, countWithNoun(int(t.Replaced), "segment")), finding.Broker(id))
 		}
 	})
 	for _, r := range remoteRanges(s) {
@@ -62,7 +64,7 @@ func remoteDamageFindings(s *cluster.Snapshot) []Finding {
 		if !slices.Contains(f.Partitions, name) {
 			f.Partitions = append(f.Partitions, name)
 		}
-		f.Subjects = append(f.Subjects, fmt.Sprintf("%s offsets %s (%s)", name, r.Offsets(), r.Cause))
+		f.Add(fmt.Sprintf("%s offsets %s (%s)", name, r.Offsets(), r.Cause), finding.Partition(r.Topic, r.Partition))
 	}
 	hidden.Summary = "consumers do not get the earlier remote records of " + firstNamesAndRestCount(hidden.Subjects) +
 		": the log has begun anew at their offsets, as after the loss of all replicas"
@@ -75,27 +77,11 @@ func remoteDamageFindings(s *cluster.Snapshot) []Finding {
 		findingIfAffected(hidden), findingIfAffected(replaced))
 }
 
-// remoteDamageRemedy adds advice and commands to a finding of remoteDamageFindings.
-func (d doctor) remoteDamageRemedy(f *Finding) {
-	switch f.Rule {
-	case "remote_store_wrong":
-		f.Advice = "check the mount, the bucket and rsm.config.key.prefix of these brokers. If the store is the right one and has lost " +
-			"its objects, add the cluster id as a line to its object barnabas-cluster-id"
-	case "remote_history_hidden":
-		f.Advice = "to get them back, stop the replicas and run 'barnabas recover attach --set-aside --leader-epoch N' with that epoch; " +
-			"otherwise they expire with the topic's retention"
-	case "remote_segments_damaged":
-		f.Advice = "wait for the upload, and start the partition's brokers that are down: they may have the only good copy"
-	case "remote_segments_replaced":
-		f.Advice = "check the bucket's lifecycle rules and who can write to it, and run 'barnabas log scrub' for the other segments; " +
-			"the finding stays until the broker restarts"
-	case "remote_segments_no_copy":
-		f.Advice = "restore the objects from a backup, an older version or the archive, and run 'barnabas log scrub'. " +
-			"Otherwise skip the offsets, so that consumers can continue; the records that cannot be read are then lost"
-		for _, r := range remoteRanges(d.s) {
-			if r.NoCopy && !r.Archived { // A skip would delete objects that only need a restore.
-				f.Commands = append(f.Commands, d.command("log skip", "--topic", r.Topic, "--partition", fmt.Sprint(r.Partition), "--offsets", r.Offsets()))
-			}
+func (d doctor) remoteSkipCommands() (commands []string) {
+	for _, r := range remoteRanges(d.s) {
+		if r.NoCopy && !r.Archived { // A skip would delete objects that only need a restore.
+			commands = append(commands, d.command("log skip", "--topic", r.Topic, "--partition", fmt.Sprint(r.Partition), "--offsets", r.Offsets()))
 		}
 	}
+	return commands
 }

@@ -11,6 +11,7 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/extension"
 )
 
@@ -34,12 +35,23 @@ func eachTiering(s *cluster.Snapshot, visit func(id int32, t *extension.Tiering)
 	})
 }
 
+// tieredOn returns a broker and the tiered partitions that it leads.
+func tieredOn(id int32, t *extension.Tiering) []finding.Subject {
+	subjects := finding.Brokers(id)
+	for _, r := range t.Replicas {
+		if r.Leader {
+			subjects = append(subjects, finding.Partition(r.Topic, r.Partition))
+		}
+	}
+	return subjects
+}
+
 // tieringFindings reports what keeps segments from being uploaded or read back.
 func tieringFindings(s *cluster.Snapshot) []Finding {
-	loading := Finding{Rule: "remote_metadata_loading", Severity: Unknown}
+	loading := Finding{Rule: "remote_metadata_loading"}
 	eachTiering(s, func(id int32, t *extension.Tiering) {
 		if t.MetadataFailure == nil && slices.ContainsFunc(t.Replicas, func(r extension.TieredReplica) bool { return !r.Known }) {
-			loading.Subjects = append(loading.Subjects, brokerText(id))
+			loading.Add(brokerText(id), tieredOn(id, t)...)
 		}
 	})
 	loading.Summary = "remote segments are unknown and cannot be read until " + cluster.RemoteMetadataTopic + " has been loaded by " +
@@ -59,7 +71,7 @@ func tieringFindings(s *cluster.Snapshot) []Finding {
 
 // failing returns one finding for all brokers with a kind of failure. It quotes the oldest failure.
 func failing(s *cluster.Snapshot, rule string, of func(*extension.Tiering) (what string, f *extension.TieringFailure)) []Finding {
-	f := Finding{Rule: rule, Severity: Warning}
+	f := Finding{Rule: rule}
 	var oldest *extension.TieringFailure
 	var name string
 	eachTiering(s, func(id int32, t *extension.Tiering) {
@@ -67,7 +79,7 @@ func failing(s *cluster.Snapshot, rule string, of func(*extension.Tiering) (what
 		if failure == nil {
 			return
 		}
-		f.Subjects = append(f.Subjects, brokerText(id))
+		f.Add(brokerText(id), tieredOn(id, t)...)
 		if oldest == nil || failure.Since > oldest.Since {
 			oldest, name = failure, what
 		}
@@ -75,8 +87,8 @@ func failing(s *cluster.Snapshot, rule string, of func(*extension.Tiering) (what
 	if oldest == nil {
 		return nil
 	}
-	if oldest.Since.Duration() >= failureGrace {
-		f.Severity = Critical
+	if oldest.Since.Duration() < failureGrace {
+		f.Severity = Warning
 	}
 	f.Summary = fmt.Sprintf("%s has been failing for %s on %s: remote reads may fail, and local segments stay until they are uploaded (%s)",
 		name, clients.Span(oldest.Since.Duration()), firstNamesAndRestCount(f.Subjects), oldest.Error)
@@ -98,9 +110,9 @@ func tieredReplicaFindings(s *cluster.Snapshot) []Finding {
 			}
 		}
 	})
-	off := Finding{Rule: "tiered_storage_off", Severity: Critical}
-	lagging := Finding{Rule: "upload_lagging", Severity: Warning}
-	unreported := Finding{Rule: "upload_lag_not_reported", Severity: Note}
+	off := Finding{Rule: "tiered_storage_off"}
+	lagging := Finding{Rule: "upload_lagging"}
+	unreported := Finding{Rule: "upload_lag_not_reported"}
 	var sum cluster.Tier
 	risks, risk := diskRisks(s), ""
 	doctor{s: s}.eachPartition(func(_ cluster.Topic, p cluster.Partition, name plan.Partition) {
@@ -111,14 +123,14 @@ func tieredReplicaFindings(s *cluster.Snapshot) []Finding {
 		limit, atRisk := lagLimit, ""
 		for _, id := range p.Replicas {
 			if status := s.Damage[id]; status != nil && status.Tiering == nil && !slices.Contains(off.Subjects, brokerText(id)) {
-				off.Subjects = append(off.Subjects, brokerText(id))
+				off.Add(brokerText(id), finding.Broker(id))
 			}
 			if risks[id] != "" {
 				limit, atRisk = urgentLagLimit, risks[id]
 			}
 		}
 		if status, responded := s.Damage[p.Leader]; responded && status == nil {
-			unreported.Subjects = append(unreported.Subjects, name.String())
+			unreported.Add(name.String(), subjectOf(name))
 		}
 		if tier.LagSegments <= 0 || tier.LagAge < limit || paused[name] {
 			return
@@ -127,7 +139,8 @@ func tieredReplicaFindings(s *cluster.Snapshot) []Finding {
 		if tier.Blocked != "" {
 			subject = fmt.Sprintf("%v (%s: %s)", name, tier.LagText(), tier.Blocked)
 		}
-		sum, lagging.Subjects = sum.Plus(tier), append(lagging.Subjects, subject)
+		sum = sum.Plus(tier)
+		lagging.Add(subject, subjectOf(name))
 		if atRisk != "" {
 			lagging.Severity, risk = Critical, ", and "+atRisk
 		}
@@ -153,44 +166,28 @@ func diskRisks(s *cluster.Snapshot) map[int32]string {
 	return risks
 }
 
-var tieringAdvice = map[string]string{
-	"remote_store_failing": "check the store, the brokers' network path to it, and their credentials in rsm.config.*; " +
-		"they retry by themselves. If it lasts, watch the free disk space",
-	"remote_metadata_failing": "bring the topic's partitions back online with enough replicas in the ISR, " +
-		"and check that ACLs let the brokers read and write it",
-	"remote_metadata_loading": "wait; a broker loads it after its start and when it gets a tiered replica",
-	"tiered_storage_off":      "give these brokers the tiered storage configs of the others and restart them, or reassign the replicas",
-	"upload_lagging": "fix the cause that is named; otherwise check the store's speed, remote.log.manager.copy.max.bytes.per.second " +
-		"and remote.log.manager.copier.thread.pool.size. A topic that was tiered recently needs time for its old segments",
-	"upload_lag_not_reported": "watch RemoteCopyLagBytes on Kafka's brokers",
-}
-
 func copyDisabled(t cluster.Topic) bool {
 	return strings.EqualFold(strings.TrimSpace(t.Settings["remote.log.copy.disable"]), "true")
 }
 
 // tieringRisks reports tiered storage that works, but not as it was probably meant to.
 func (d doctor) tieringRisks() []Finding {
-	stray := Finding{Rule: "remote_objects_unreferenced", Severity: Warning,
+	stray := Finding{Rule: "remote_objects_unreferenced",
 		Summary: "the remote store has objects that no topic or no metadata refers to: ZooKeeper's data or " + cluster.RemoteMetadataTopic + " may have been lost",
-		Advice:  "if so, run 'barnabas recover'; otherwise remove them with 'barnabas unreferenced delete'",
 		Inspect: []string{d.command("unreferenced list", "--kind", "remote")}}
 	eachTiering(d.s, func(id int32, t *extension.Tiering) {
 		if t.Unreferenced > 0 {
-			stray.Subjects = append(stray.Subjects,
-				fmt.Sprintf("broker %d (%s, %s)", id, countWithNoun(int(t.Unreferenced), "object"), cluster.ByteCount(t.UnreferencedBytes)))
+			stray.Add(fmt.Sprintf("broker %d (%s, %s)", id, countWithNoun(int(t.Unreferenced), "object"), cluster.ByteCount(t.UnreferencedBytes)), finding.Broker(id))
 		}
 	})
-	expiring := d.eachTopic(newSplitFinding(Finding{Rule: "remote_metadata_expires", Severity: Critical,
-		Summary: cluster.RemoteMetadataTopic + " has a limited retention: remote segments become unreadable when a broker applies it",
-		Advice:  "remove the limits"}, ""), func(t cluster.Topic) bool {
+	expiring := d.eachTopic(newSplitFinding(Finding{Rule: "remote_metadata_expires",
+		Summary: cluster.RemoteMetadataTopic + " has a limited retention: remote segments become unreadable when a broker applies it"}, ""), func(t cluster.Topic) bool {
 		return t.Name == cluster.RemoteMetadataTopic && max(numericTopicConfig(t, "retention.ms"), numericTopicConfig(t, "retention.bytes")) >= 0
 	}, func(t cluster.Topic) string {
 		return d.alterTopic(t.Name, "--config", "retention.ms=-1", "--config", "retention.bytes=-1")
 	})
-	internal := d.suggestTopicOverride(Finding{Rule: "internal_topic_tiered", Severity: Warning,
-		Summary: "internal topics have remote.storage.enable=true: Barnabas 1.0.0 tiers them, and cannot load them after a restart",
-		Advice:  "upgrade all brokers, then turn it off"}, func(t cluster.Topic) bool {
+	internal := d.suggestTopicOverride(Finding{Rule: "internal_topic_tiered",
+		Summary: "internal topics have remote.storage.enable=true: Barnabas 1.0.0 tiers them, and cannot load them after a restart"}, func(t cluster.Topic) bool {
 		return topicref.OfBrokers(t.Name) && strings.EqualFold(strings.TrimSpace(t.Settings["remote.storage.enable"]), "true")
 	}, "remote.storage.enable=false")
 	wanted := 0
@@ -199,17 +196,15 @@ func (d doctor) tieringRisks() []Finding {
 			wanted = max(wanted, min(t.ReplicationFactor, 3))
 		}
 	}
-	fewReplicas := d.eachTopic(newSplitFinding(Finding{Rule: "remote_metadata_few_replicas", Severity: Warning,
-		Summary: cluster.RemoteMetadataTopic + " has fewer replicas than a tiered topic: losing them makes the remote segments unreadable",
-		Advice:  "raise its replication factor"}, ""), func(t cluster.Topic) bool {
+	fewReplicas := d.eachTopic(newSplitFinding(Finding{Rule: "remote_metadata_few_replicas",
+		Summary: cluster.RemoteMetadataTopic + " has fewer replicas than a tiered topic: losing them makes the remote segments unreadable"}, ""), func(t cluster.Topic) bool {
 		return t.Name == cluster.RemoteMetadataTopic && t.ReplicationFactor < wanted
 	}, func(t cluster.Topic) string { return d.alterTopic(t.Name, "--replication-factor", fmt.Sprint(wanted)) })
-	allLocal := Finding{Rule: "local_retention_not_set", Severity: Note,
-		Summary: "tiered topics without a local retention: brokers keep every segment that they upload, so no disk space is saved",
-		Advice:  "set local.retention.ms or local.retention.bytes"}
+	allLocal := Finding{Rule: "local_retention_not_set",
+		Summary: "tiered topics without a local retention: brokers keep every segment that they upload, so no disk space is saved"}
 	for _, t := range d.s.Topics {
 		if t.Tiered() && !copyDisabled(t) && numericTopicConfig(t, "local.retention.ms") < 0 && numericTopicConfig(t, "local.retention.bytes") < 0 {
-			allLocal.Subjects = append(allLocal.Subjects, t.Name)
+			allLocal.Add(t.Name, finding.Topic(t.Name))
 		}
 	}
 	return slices.Concat(expiring, internal, fewReplicas, findingIfAffected(stray), findingIfAffected(allLocal))

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/diagnose/finding"
 )
 
 // zooKeeperFindings reports ZooKeeper problems. It trusts the brokers over the direct check, since
@@ -23,7 +24,7 @@ func zooKeeperFindings(z cluster.ZooKeeper) []Finding {
 		if serving+z.Count(cluster.ServerNoQuorum) == 0 {
 			return nil
 		}
-		return findingIfAffected(Finding{Rule: "zookeeper_servers_down", Severity: Warning, Subjects: troubled,
+		return findingIfAffected(Finding{Rule: "zookeeper_servers_down", Subjects: troubled, About: []finding.Subject{finding.ZooKeeper()},
 			Summary: fmt.Sprintf("%d of %d ZooKeeper servers down, out of the quorum or not reachable from here: "+
 				"the ensemble tolerates fewer failures", len(troubled), len(z.Servers))})
 	}
@@ -36,7 +37,7 @@ func zooKeeperFindings(z cluster.ZooKeeper) []Finding {
 		}
 	}
 	if len(z.Reached) > 0 || serving > 0 {
-		return []Finding{{Rule: "zookeeper_disconnected", Severity: Critical, Subjects: slices.Concat(brokers, troubled),
+		return []Finding{{Rule: "zookeeper_disconnected", Subjects: slices.Concat(brokers, troubled), About: finding.Brokers(slices.Sorted(maps.Keys(z.Failed))...),
 			Summary: fmt.Sprintf("%s cannot reach ZooKeeper, although ZooKeeper serves other clients%s", strings.Join(brokers, ", "), evidence)}}
 	}
 	cause := "ZooKeeper is unavailable"
@@ -51,6 +52,6 @@ func zooKeeperFindings(z cluster.ZooKeeper) []Finding {
 	if troubled == nil {
 		troubled = []string{"ZooKeeper"}
 	}
-	return []Finding{{Rule: "zookeeper_unavailable", Severity: Critical, Subjects: troubled,
+	return []Finding{{Rule: "zookeeper_unavailable", Subjects: troubled, About: []finding.Subject{finding.ZooKeeper(), finding.Cluster()},
 		Summary: cause + evidence + ": no leader elections, ISR changes or admin requests, and the brokers' metadata may be stale"}}
 }

@@ -132,7 +132,7 @@ func (x Index) explanation(i int) int {
 	}
 	explains := func(at int) bool { return slices.Contains(RuleOf(x.list[at].Rule).Explains, f.Rule) }
 	for _, s := range blamed {
-		candidates := slices.Concat(x.about[s], x.about[Cluster()])
+		candidates := slices.Concat(x.about[s], x.cause[s], x.about[Cluster()])
 		at := slices.IndexFunc(candidates, explains)
 		if at < 0 {
 			return -1

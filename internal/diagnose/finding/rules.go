@@ -49,11 +49,12 @@ func rule(name string, severity Severity, urgency Urgency, meaning, remedy strin
 	return Rule{name, severity, urgency, meaning, remedy, strings.Fields(strings.Join(explains, " "))}
 }
 
-// What follows when a replica, and when a whole broker, stops working.
+// Sets of effects.
 const (
 	replicaEffects = "offline_partitions under_min_isr_partitions under_replicated_partitions leaders_not_preferred " +
 		"reassignment_stalled election_waits_for_replicas writes_stuck"
 	brokerEffects = replicaEffects + " check_skipped controller_missing"
+	groupEffects  = "group_waiting group_stalled group_lag_growing"
 	staleMetadata = "controller_disagreement brokers_disagreement metadata_disagreement"
 )
 
@@ -77,7 +78,7 @@ var Table = []Section{
 			"check the broker's log, its zookeeper.connect and its network path to ZooKeeper", brokerEffects, "broker_missing metadata_outdated"),
 		rule("zookeeper_servers_down", Warning, Soon, "Some servers are down, out of the quorum, or not reachable from this machine.",
 			"start these servers or check their logs; do not stop another one meanwhile"),
-		rule("controller_missing", Critical, Now, "No broker is the active controller.", checkController),
+		rule("controller_missing", Critical, Now, "No broker is the active controller.", checkController, "check_skipped"),
 		rule("controller_disagreement", Critical, Now, "Brokers name different controllers for more than a second.", checkController,
 			"brokers_disagreement metadata_disagreement"),
 		rule("brokers_disagreement", Critical, Now, "Brokers list different live brokers for more than a second.", checkUpdates, "metadata_disagreement"),
@@ -119,7 +120,7 @@ var Table = []Section{
 	{"Partitions", []Rule{
 		rule("offline_partitions", Critical, Now, "Partitions have no leader.",
 			"start the brokers in the ISR. Only if their data is lost, run an unclean election: it loses the records that the new leader does not have",
-			"lag_unknown group_waiting"),
+			"lag_unknown check_skipped election_waits_for_replicas reassignment_stalled under_min_isr_partitions under_replicated_partitions leaders_not_preferred"),
 		rule("election_waits_for_replicas", Critical, Now, "The online ISR members may have lost records, and the controller needs the logs of the named brokers.",
 			"start these brokers, or repair their log directories; the most complete log is then elected. With a majority of the replicas online, "+
 				"that also happens after barnabas.election.wait.ms. Only if they are gone for good, run the unclean election of offline_partitions"),
@@ -127,7 +128,8 @@ var Table = []Section{
 			"check the logs and disks of these brokers, and the network between them. The leader removes a follower from the ISR after "+
 				"replica.lag.time.max.ms, if it can reach the controller; otherwise stop the broker at fault"),
 		rule("under_min_isr_partitions", Critical, Now, "The ISR is smaller than `min.insync.replicas`; `acks=all` fails with `NOT_ENOUGH_REPLICAS`.",
-			"bring the missing replicas back into the ISR; lowering min.insync.replicas lets producers continue, at the risk of losing records"),
+			"bring the missing replicas back into the ISR; lowering min.insync.replicas lets producers continue, at the risk of losing records",
+			"under_replicated_partitions leaders_not_preferred"),
 		rule("under_replicated_partitions", Critical, Standing, "A replica is not in the ISR.",
 			"start the brokers that are down; for a broker that is up, check its log, disk, network and replication throttles", "leaders_not_preferred"),
 		rule("data_loss", Critical, Contained, "An election lost committed records.", restoreLost),
@@ -144,9 +146,9 @@ var Table = []Section{
 	}},
 	{"Damaged logs", []Rule{
 		rule("damaged_records_no_copy", Critical, Contained, "A replica cannot read a range of offsets, and no other replica has it.",
-			"skip the offsets, so that consumers can continue after them; their records are lost. Then check the disk", "group_waiting reassignment_stalled"),
+			"skip the offsets, so that consumers can continue after them; their records are lost. Then check the disk", "reassignment_stalled", groupEffects),
 		rule("damaged_records", Critical, Contained, "A replica cannot read a range of offsets, and is being repaired from the others.",
-			"wait for the repair, and start the partition's brokers that are down: they may have the only good copy", "group_waiting reassignment_stalled"),
+			"wait for the repair, and start the partition's brokers that are down: they may have the only good copy", "reassignment_stalled", groupEffects),
 		rule("damage_repaired", Warning, Contained, "A broker has had damaged files since it started.",
 			"check the disks and the kernel log of these brokers, and run 'barnabas log scrub' for the rest of their logs; the finding stays until the broker restarts"),
 		rule("scrub_rate_too_low", Warning, Standing, "A log directory is too large for the scrubber's rate and period.", "raise the rate, or the period"),
@@ -160,13 +162,13 @@ var Table = []Section{
 	{"Tiered storage", []Rule{
 		rule("remote_store_wrong", Critical, Now, "The store does not have this cluster's id.",
 			"check the mount, the bucket and rsm.config.key.prefix of these brokers. If the store is the right one and has lost "+
-				"its objects, add the cluster id as a line to its object barnabas-cluster-id", "upload_lagging group_waiting"),
+				"its objects, add the cluster id as a line to its object barnabas-cluster-id", "upload_lagging", groupEffects),
 		rule("remote_store_failing", Critical, Soon, "Requests to the store fail. A warning for the first 30 s.",
 			"check the store, the brokers' network path to it, and their credentials in rsm.config.*; they retry by themselves. "+
-				"If it lasts, watch the free disk space", "upload_lagging group_waiting"),
+				"If it lasts, watch the free disk space", "upload_lagging", groupEffects),
 		rule("remote_metadata_failing", Critical, Soon, "`__remote_log_metadata` cannot be read or written. A warning for the first 30 s.",
 			"bring the topic's partitions back online with enough replicas in the ISR, and check that ACLs let the brokers read and write it",
-			"upload_lagging group_waiting"),
+			"upload_lagging", groupEffects),
 		rule("remote_metadata_loading", Unknown, Contained, "A broker does not know its remote segments yet.",
 			"wait; a broker loads it after its start and when it gets a tiered replica"),
 		rule("tiered_storage_off", Critical, Contained, "A broker without tiered storage has replicas of tiered topics.",
@@ -177,9 +179,9 @@ var Table = []Section{
 		rule("upload_lag_not_reported", Note, Standing, "Apache Kafka leads tiered partitions.", "watch RemoteCopyLagBytes on Kafka's brokers"),
 		rule("remote_segments_no_copy", Critical, Contained, "Objects are missing, changed or archived, and no running replica has their offsets.",
 			"restore the objects from a backup, an older version or the archive, and run 'barnabas log scrub'. "+
-				"Otherwise skip the offsets, so that consumers can continue; the records that cannot be read are then lost", "group_waiting"),
+				"Otherwise skip the offsets, so that consumers can continue; the records that cannot be read are then lost", groupEffects),
 		rule("remote_segments_damaged", Critical, Contained, "Objects are missing, changed or archived, and a replica uploads them again.",
-			"wait for the upload, and start the partition's brokers that are down: they may have the only good copy", "group_waiting"),
+			"wait for the upload, and start the partition's brokers that are down: they may have the only good copy", groupEffects),
 		rule("remote_segments_replaced", Warning, Contained, "A broker has replaced or skipped damaged remote segments since it started.",
 			"check the bucket's lifecycle rules and who can write to it, and run 'barnabas log scrub' for the other segments; the finding stays until the broker restarts"),
 		rule("remote_history_hidden", Warning, Contained, "A log has begun anew at offsets that remote segments already have.",
@@ -198,6 +200,8 @@ var Table = []Section{
 			"make that producer commit or abort, or wait for its transaction.timeout.ms; restarting the consumer does not help"),
 		rule("group_stalled", Warning, Now, "A group has records to consume, and has not moved for longer than its commit interval explains.",
 			"check the consumer's log and threads, and restart it if it is stuck; ignore this if it stores its offsets elsewhere"),
+		rule("group_waiting", Warning, Now, "A group's next record is damaged, or only in a remote store that fails.",
+			"fix the finding about these records; restarting or adding consumers does not help"),
 		rule("group_rebalancing", Warning, Now, "A group keeps rebalancing.",
 			"check that member's log: it restarts, or exceeds max.poll.interval.ms or session.timeout.ms; ignore this during a deployment"),
 		rule("group_lag_growing", Warning, Soon, "A group commits, but consumes less than is produced.",
@@ -225,12 +229,15 @@ var Table = []Section{
 			"creating one for each record or request; a connection_creation_rate quota limits its address meanwhile"),
 		rule("client_id_flood", Warning, Contained, "One principal and host use so many client ids that brokers drop entries.", "give the application a fixed client.id"),
 		rule("client_throttled", Warning, Contained, "A client exceeds its quota.",
-			"raise the quota if the client should be faster; otherwise the quota works as intended", "group_waiting"),
+			"raise the quota if the client should be faster; otherwise the quota works as intended", groupEffects),
 		rule("client_too_old_for_kafka_4", Note, Contained, "A client uses API versions that Kafka 4 has removed.",
 			"Barnabas serves these versions. Before a migration to Kafka 4, upgrade the library, or raise the Kafka version that it is configured for"),
 	}},
 	{"Topic configs", []Rule{
 		rule("internal_topic_not_compacted", Critical, Standing, "Retention deletes committed offsets or transaction state.", "set cleanup.policy=compact"),
+		rule("retention_paused", Warning, Soon, "A topic still has the overrides with which `barnabas recover` pauses retention and compaction.",
+			"check the topics' configs, and run the 'barnabas topic alter' commands that the recovery printed. "+
+				"For a topic that should keep all records, delete its override of unclean.leader.election.enable"),
 		rule("single_replica", Warning, Standing, "A topic has replication factor 1 in a cluster of several brokers.", "raise the replication factor"),
 		rule("min_isr_leaves_no_room", Warning, Standing, "`acks=all` fails as soon as one broker stops.", "set min.insync.replicas to one less than the replication factor"),
 		rule("one_rack", Warning, Standing, "All replicas of a partition are in one rack.", "spread the replicas over the racks"),
