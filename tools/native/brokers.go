@@ -3,12 +3,14 @@ package native
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/documents"
 )
 
@@ -44,7 +46,9 @@ func (d *brokersDocument) show(w io.Writer) {
 }
 
 // BrokerCommands returns the native subcommands of `barnabas broker`.
-func BrokerCommands() []*cli.Command { return []*cli.Command{brokerList(), brokerDrain()} }
+func BrokerCommands() []*cli.Command {
+	return []*cli.Command{brokerList(), brokerDescribe(), brokerDrain()}
+}
 
 func brokerList() *cli.Command {
 	return command{
@@ -53,14 +57,69 @@ func brokerList() *cli.Command {
 
 Fields: controller, brokers (id, host, port, rack, controller, state, answering, leaders, preferred_leaders, replicas, replicas_out_of_sync, size_bytes, failed_log_dirs, error, barnabas_version, uptime_seconds, disk_forecast (filling, not_filling, measuring, not_available or unknown), disk_full_in_seconds, disk_forecast_log_dir), partitions, offline_partitions, zookeeper.`,
 		run: func(c *call) (document, error) {
-			s, err := c.cluster.Snapshot(c.ctx, time.Now(), false)
+			s, err := c.brokersSnapshot()
 			if err != nil {
 				return nil, err
 			}
-			if err := s.MetadataError(); err != nil {
+			return (*brokersDocument)(documents.BrokersOf(s)), nil
+		},
+	}.build()
+}
+
+func (c *call) brokersSnapshot() (*cluster.Snapshot, error) {
+	s, err := c.cluster.Snapshot(c.ctx, time.Now(), false)
+	if err != nil {
+		return nil, err
+	}
+	return s, s.MetadataError()
+}
+
+type describedBrokers struct {
+	Version int               `json:"version"`
+	Brokers []describedBroker `json:"brokers"`
+}
+
+type describedBroker struct {
+	documents.Broker
+	subjectFindings
+}
+
+func (d *describedBrokers) show(w io.Writer) {
+	for i, b := range d.Brokers {
+		if i > 0 {
+			fmt.Fprintln(w)
+		}
+		(&brokersDocument{Brokers: []documents.Broker{b.Broker}}).show(w)
+		b.showFindings(w)
+	}
+}
+
+func brokerDescribe() *cli.Command {
+	return command{
+		name: "describe", usage: "show brokers with their findings", arguments: "BROKER...", minArgs: 1, maxArgs: -1, watchable: true,
+		help: `Shows each broker as list does, with the findings of doctor about it and its log directories, and those that it causes. Findings do not change the exit code.
+
+Fields: brokers (the fields of list, ` + subjectFindingsFields + `).
+
+    barnabas broker describe 3`,
+		run: func(c *call) (document, error) {
+			s, err := c.brokersSnapshot()
+			if err != nil {
 				return nil, err
 			}
-			return (*brokersDocument)(documents.BrokersOf(s)), nil
+			d, all, diagnosis := &describedBrokers{Version: documents.Version}, documents.BrokersOf(s).Brokers, c.diagnosisOf(s)
+			for _, text := range c.Args().Slice() {
+				id, err := brokerID(text)
+				if err != nil {
+					return nil, err
+				}
+				at := slices.IndexFunc(all, func(b documents.Broker) bool { return b.ID == id })
+				if at < 0 {
+					return nil, &cluster.NotFoundError{Kind: "broker", Name: text}
+				}
+				d.Brokers = append(d.Brokers, describedBroker{all[at], diagnosis.of(finding.Broker(id))})
+			}
+			return d, nil
 		},
 	}.build()
 }

@@ -37,12 +37,19 @@ func safeLine(w io.Writer, format string, args ...string) {
 }
 
 // shortened keeps one long id from widening a whole table.
-func shortened(id string) string {
-	const most, tail = 60, 12
-	if r := []rune(id); len(r) > most {
+func shortened(id string, most int) string {
+	if r, tail := []rune(id), most/3; len(r) > most {
 		return string(r[:most-tail-1]) + "…" + string(r[len(r)-tail:])
 	}
 	return id
+}
+
+// nameCells are a client's id, principal and host.
+func nameCells(c *clients.Client, wide bool) []string {
+	if wide {
+		return []string{shortened(c.IDText(), 60), shortened(c.PrincipalText(), 60), c.Host}
+	}
+	return []string{shortened(c.IDText(), 30), shortened(c.PrincipalText(), 18), c.Host}
 }
 
 func rateCells(r clients.Rates) []string {
@@ -57,19 +64,28 @@ func problemTitles(c *clients.Client) string {
 	return strings.Join(titles, ", ")
 }
 
-type clientsDocument documents.Clients
+type clientsDocument struct {
+	*documents.Clients
+	wide bool
+}
 
 func (d *clientsDocument) show(w io.Writer) {
-	if d.Clients == nil {
+	list := d.Clients.Clients
+	if list == nil {
 		fmt.Fprintf(w, "Clients are not available: %s.\n", textOrDash(d.Incomplete))
 		return
 	}
-	rows := [][]string{{"CLIENT", "PRINCIPAL", "HOST", "SOFTWARE", "CONNECTIONS", "REQUESTS/S", "IN", "OUT", "ERRORS/S", "LAST-SEEN", "PROBLEMS"}}
-	for _, l := range d.Clients {
+	rows := [][]string{{"CLIENT", "PRINCIPAL", "HOST", "SOFTWARE", "REQ/S", "IN", "OUT", "PROBLEMS"}}
+	if d.wide {
+		rows[0] = []string{"CLIENT", "PRINCIPAL", "HOST", "SOFTWARE", "CONNECTIONS", "REQUESTS/S", "IN", "OUT", "ERRORS/S", "LAST-SEEN", "PROBLEMS"}
+	}
+	for _, l := range list {
 		c := l.Source
-		rows = append(rows, slices.Concat(
-			[]string{shortened(c.IDText()), shortened(c.PrincipalText()), c.Host, shortened(c.SoftwareText()), strconv.Itoa(c.Open)},
-			rateCells(c.Rates), []string{clients.Ago(c.Last), orDash(problemTitles(c))}))
+		middle := append([]string{shortened(c.SoftwareText(), 18)}, rateCells(c.Rates)[:3]...)
+		if d.wide {
+			middle = slices.Concat([]string{shortened(c.SoftwareText(), 60), strconv.Itoa(c.Open)}, rateCells(c.Rates), []string{clients.Ago(c.Last)})
+		}
+		rows = append(rows, slices.Concat(nameCells(c, d.wide), middle, []string{orDash(problemTitles(c))}))
 	}
 	columns(w, rows)
 	showCoverage(w, d.ClientCoverage)
@@ -144,6 +160,7 @@ Fields: clients (` + clientFields + `), ` + coverageFields + `.
 			&cli.BoolFlag{Name: "problems", Usage: "only clients that doctor reports, whenever they were last seen"},
 			&cli.BoolFlag{Name: "all", Usage: "include brokers, and clients that were last seen more than an hour ago"},
 			&cli.StringFlag{Name: "sort", Value: "name", Usage: "sort by name, rate (bytes), requests or errors"},
+			&cli.BoolFlag{Name: "wide", Usage: "add the connections, errors and last request to the table, and shorten names less"},
 			topFlag()),
 		run: func(c *call) (document, error) {
 			pattern, err := regexp.Compile("^(?:" + c.String("match") + ")$")
@@ -176,7 +193,7 @@ Fields: clients (` + clientFields + `), ` + coverageFields + `.
 					topic != "" && !slices.ContainsFunc(one.Topics, func(t extension.ClientTopic) bool { return t.Topic == topic })
 			})
 			slices.SortStableFunc(list, order)
-			d := (*clientsDocument)(documents.ClientsOf(v, topRows(c, list)))
+			d := &clientsDocument{documents.ClientsOf(v, topRows(c, list)), c.Bool("wide")}
 			return d, exitIncomplete(d.Incomplete)
 		},
 	}.build()

@@ -11,6 +11,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/documents"
 	"barnabas/internal/extension"
 )
@@ -135,7 +136,8 @@ func showClient(w io.Writer, c *clients.Client) {
 		rows = append(rows, []string{"Denied:", clients.EpisodeText(c.Denials)})
 	}
 	for _, p := range c.Problems {
-		rows = append(rows, []string{"Problem:", p.Rule.Title() + ": this client " + p.Text})
+		rows = append(rows, []string{"Problem:", p.Rule.Title() + ": this client " + p.Text},
+			[]string{"What to do:", finding.RuleOf(string(p.Rule)).Remedy})
 	}
 	if c.Truncated {
 		rows = append(rows, []string{"Note:", "a broker had no space for all of its topics, groups or API versions"})

@@ -59,7 +59,9 @@ type call struct {
 func (c *call) emit(d document) error { return render(c.App.Writer, c.String("output"), d, true) }
 
 // note prints a progress message to standard error.
-func (c *call) note(format string, args ...any) { fmt.Fprintf(c.App.ErrWriter, format+"\n", args...) }
+func (c *call) note(format string, args ...any) {
+	fmt.Fprintln(c.App.ErrWriter, strings.Map(visibleLines, fmt.Sprintf(format, args...)))
+}
 
 func (c *call) values(option string) []string { return *c.Generic(option).(*Repeated) }
 
@@ -316,7 +318,7 @@ func (d command) end(ctx *cli.Context, format string, err error) error {
 	case errors.As(err, &usage) && format == "table":
 		return refuse(ctx, err, true)
 	case format == "table":
-		fmt.Fprintf(ctx.App.ErrWriter, "barnabas: %s\n", d.errorText(ctx, err, code))
+		fmt.Fprintf(ctx.App.ErrWriter, "barnabas: %s\n", strings.Map(visibleLines, d.errorText(ctx, err, code)))
 	default:
 		_ = render(ctx.App.ErrWriter, format, failure{documents.Version, d.errorText(ctx, err, code), int(code)}, true)
 	}

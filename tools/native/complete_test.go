@@ -32,7 +32,7 @@ func TestCandidatesDependOnThePosition(t *testing.T) {
 		"qu":                              {"quota"},
 		"topic ":                          {"list", "describe", "create", "alter", "rf", "delete", "delete-records", "unused"},
 		"topic de":                        {"describe", "delete", "delete-records"},
-		"broker d":                        {"drain"},
+		"broker d":                        {"describe", "drain"},
 		"topic describe --wa":             {"--watch"},
 		"topic describe t --out":          {"--output"},
 		"topic list -o ":                  {"table", "json", "yaml"},

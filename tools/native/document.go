@@ -95,6 +95,14 @@ func columns(w io.Writer, rows [][]string) {
 
 var visible = printable.Rune
 
+// visibleLines is visible for a message that may have several lines.
+func visibleLines(r rune) rune {
+	if r == '\n' || r == '\t' {
+		return r
+	}
+	return visible(r)
+}
+
 // numberOrDash formats a number, or a dash if it is unknown.
 func numberOrDash(n *int64) string {
 	if n == nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/diagnose/lag"
 	"barnabas/internal/diagnose/zkgroups"
 	"barnabas/internal/documents"
@@ -57,7 +58,7 @@ func (d *groupsDocument) show(w io.Writer) {
 
 func showIncomplete(w io.Writer, why *string) {
 	if why != nil {
-		fmt.Fprintf(w, "\nIncomplete: %s.\n", *why)
+		safeLine(w, "\nIncomplete: %s.", *why)
 	}
 }
 
@@ -143,6 +144,7 @@ type describedGroup struct {
 	Members    []member         `json:"members"`
 	Partitions []groupPartition `json:"partitions"`
 	Error      *string          `json:"error"`
+	subjectFindings
 }
 
 type coordinator struct {
@@ -178,7 +180,7 @@ func (d *describedGroups) show(w io.Writer) {
 			fmt.Fprintln(w)
 		}
 		if g.Error != nil {
-			fmt.Fprintf(w, "Group %s: %s\n", g.Group, *g.Error)
+			safeLine(w, "Group %s: %s", g.Group, *g.Error)
 			continue
 		}
 		g.showHead(w)
@@ -205,21 +207,22 @@ func (d *describedGroups) show(w io.Writer) {
 			fmt.Fprintln(w)
 			columns(w, rows)
 		}
+		g.showFindings(w)
 	}
 }
 
 func (g describedGroup) showHead(w io.Writer) {
-	fmt.Fprintf(w, "Group %s  %s  members %d  lag %s  ", g.Group, g.State, len(g.Members), lagText(g.LagSum))
+	fmt.Fprintf(w, "Group %s  %s  members %d  lag %s  ", strings.Map(visible, g.Group), g.State, len(g.Members), lagText(g.LagSum))
 	if g.Coordinator == nil {
 		fmt.Fprintln(w, "offsets in ZooKeeper")
 	} else {
-		fmt.Fprintf(w, "strategy %s  coordinator %s (%d)\n", orDash(g.Strategy),
+		fmt.Fprintf(w, "strategy %s  coordinator %s (%d)\n", strings.Map(visible, orDash(g.Strategy)),
 			net.JoinHostPort(g.Coordinator.Host, strconv.Itoa(int(g.Coordinator.Port))), g.Coordinator.ID)
 	}
 	if g.Epoch != nil {
 		fmt.Fprintf(w, "Type consumer  group epoch %d  target assignment epoch %d\n", *g.Epoch, *g.TargetEpoch)
 	}
-	fmt.Fprintf(w, "Status: %s; lag in time: %s\n", g.Reason, lag.FormatDuration(time.Duration(orNone(g.LagSeconds))*time.Second))
+	safeLine(w, "Status: %s; lag in time: %s", g.Reason, lag.FormatDuration(time.Duration(orNone(g.LagSeconds))*time.Second))
 }
 
 func groupDescribe() *cli.Command {
@@ -227,16 +230,16 @@ func groupDescribe() *cli.Command {
 		name: "describe", usage: "show members, offsets and lag of groups", arguments: "GROUP...", minArgs: 1, maxArgs: -1, watchable: true,
 		help: `Shows groups, also those without members. The committed offset is read before the log end offset, so that no lag is negative. A lag that is not known is null, and lag_unknown says why: no_commit, no_such_partition, no_leader, leader_unreachable or not_authorized. The group's lag is then a lower bound, or null instead of 0.
 
-The status is as in group list. lag_seconds is the age of the oldest unconsumed record, and needs Read on the topics. With --zookeeper, a group of that name with offsets in ZooKeeper is shown too.
+The status is as in group list. Unless a group keeps up, doctor's findings about it are shown with their causes, such as damaged records or a quota. lag_seconds is the age of the oldest unconsumed record, and needs Read on the topics. With --zookeeper, a group of that name with offsets in ZooKeeper is shown too.
 
 Only groups of type consumer (KIP-848) have epochs, member types, assignment and target_assignment; otherwise these are null.
 
-Fields of a group: group, state, assignment_strategy, coordinator (id, host, port), offset_storage, type, group_epoch, target_assignment_epoch, lag, lag_unknown_partitions, lag_seconds, status, reason, needs_attention, catch_up_seconds, members, partitions, error.
+Fields of a group: group, state, assignment_strategy, coordinator (id, host, port), offset_storage, type, group_epoch, target_assignment_epoch, lag, lag_unknown_partitions, lag_seconds, status, reason, needs_attention, catch_up_seconds, members, partitions, error, ` + subjectFindingsFields + `.
 Fields of a member: member_id, group_instance_id, client_id, host, partitions, type, member_epoch, assignment and target_assignment (partitions by topic).
 Fields of a partition: topic, partition, current_offset, log_end_offset, lag, lag_unknown, member_id, client_id, host.
 
     barnabas group describe billing --watch 5s`,
-		flags: lagFlags(),
+		flags: append(lagFlags(), noFindingsFlag()),
 		run:   describeGroups,
 	}.build()
 }
@@ -258,6 +261,7 @@ func describeGroups(c *call) (document, error) {
 	ages := c.lagInTime(partitions)
 	d := &describedGroups{documents.Version, []describedGroup{}}
 	var failed []error
+	troubled, states := map[string][]cluster.GroupPartition{}, map[string]string{}
 	for _, g := range shown {
 		one := describedOf(zkgroups.Name(g), all.Described[g.Name], partitions[g.Name], all.Failures[g.Name])
 		one.setProtocol(g, all.consumer[g.Name])
@@ -269,6 +273,17 @@ func describeGroups(c *call) (document, error) {
 			}
 		}
 		d.Groups, failed = append(d.Groups, one), append(failed, all.Failures[g.Name])
+		if keepsUp := []lag.Status{lag.CaughtUp, lag.Steady, lag.CatchingUp}; one.Coordinator != nil && !slices.Contains(keepsUp, one.Status) {
+			troubled[g.Name], states[g.Name] = partitions[g.Name], one.State
+		}
+	}
+	if len(troubled) > 0 {
+		diagnosis := c.diagnose(nil, troubled, states)
+		for i, g := range shown {
+			if _, checked := troubled[g.Name]; checked {
+				d.Groups[i].subjectFindings = diagnosis.of(finding.Group(g.Name))
+			}
+		}
 	}
 	if all.incomplete != nil {
 		c.note("Incomplete: %s.", *all.incomplete)

@@ -30,15 +30,6 @@ func (v *healthDocument) show(w io.Writer) {
 	line := func(format string, args ...any) { // findings contain the names of groups and clients
 		fmt.Fprintln(w, strings.Map(visible, fmt.Sprintf(format, args...)))
 	}
-	commands := func(list []string) {
-		const shown = 5
-		for _, command := range list[:min(len(list), shown)] {
-			line("        %s", command)
-		}
-		if len(list) > shown {
-			line("        ... and %d more; -o json has all", len(list)-shown)
-		}
-	}
 	down := ""
 	if len(v.Down) > 0 {
 		down = ", " + ids(v.Down) + " down"
@@ -56,21 +47,7 @@ func (v *healthDocument) show(w io.Writer) {
 	if len(v.Scrubs) > 0 {
 		line("Last complete scrub: %s", scrubSummary(v.Scrubs))
 	}
-	for _, f := range v.Findings {
-		fmt.Fprintln(w)
-		line("[%s] %s: %s", f.Severity, f.Rule, f.Summary)
-		line("    %s", firstFew(f.Subjects))
-		if len(f.Partitions) > 0 {
-			line("    partitions: %s", firstFew(f.Partitions))
-		}
-		if f.Advice != "" {
-			line("    What to do: %s.", f.Advice)
-		}
-		commands(f.Commands)
-		for _, command := range f.Inspect {
-			line("    Details: %s", command)
-		}
-	}
+	showFindings(w, v.Findings)
 	for _, what := range v.Optional {
 		fmt.Fprintln(w)
 		line("Not checked: %s", what)
@@ -90,7 +67,7 @@ func firstFew(list []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(list[:shown], ", "), len(list)-shown)
 }
 
-const healthFields = `Fields: healthy (null if unknown), status (healthy, unhealthy or unknown), controller, brokers_registered, brokers_answering, brokers_down, zookeeper (state, servers), counts (topics, partitions, offline_partitions, under_replicated_partitions, under_min_isr_partitions, leaders_not_preferred, reassigning_partitions, failed_log_dirs, brokers_not_answering), last_scrubs (broker, state (complete, never, not_available or unknown), time (milliseconds)), findings (rule, severity, summary, subjects`
+const healthFields = `Fields: healthy (null if unknown), status (healthy, unhealthy or unknown), controller, brokers_registered, brokers_answering, brokers_down, zookeeper (state, servers), counts (topics, partitions, offline_partitions, under_replicated_partitions, under_min_isr_partitions, leaders_not_preferred, reassigning_partitions, failed_log_dirs, brokers_not_answering), last_scrubs (broker, state (complete, never, not_available or unknown), time (milliseconds)), findings (rule, severity, summary, subjects, about, cause, id, caused_by`
 
 func healthCommand() *cli.Command {
 	c := command{
@@ -100,6 +77,8 @@ func healthCommand() *cli.Command {
 UNHEALTHY (exit code 5): ZooKeeper is unavailable; there is no active controller; a broker is down or does not respond; a disk is stalled or a link between brokers is broken; a high watermark stays behind the log end for 5 seconds; brokers disagree on metadata for more than a second; partitions are offline, under-replicated or under min ISR; a log directory is offline or its disk is full; a replica has damaged records.
 UNKNOWN (exit code 6): none of that was found, but a check could not be made, for example for lack of ACLs.
 Leaders that are not the preferred ones, single ZooKeeper servers that are down and damage that was repaired are warnings, and do not change the exit code.
+
+The most urgent fault is first. Its effects follow it, and have its id in caused_by. docs/reference/findings.md lists the rules.
 
 ZooKeeper is checked through the brokers, so it need not be reachable from here.
 
@@ -126,7 +105,7 @@ ZooKeeper is checked through the brokers, so it need not be reachable from here.
 func doctorCommand() *cli.Command {
 	c := command{
 		name: "doctor", usage: "find current and likely problems, and the commands that fix them",
-		help: `Reports what health reports, and also: consumers that are stalled, fall behind, keep rebalancing or wait for an open transaction, groups with lag and no members, offsets out of range, stalled reassignments, leftover throttles, hanging transactions, replication factor 1, a min.insync.replicas that tolerates no failure, replicas in one rack or listed twice, uneven leaders, nearly full disks, a scrubber that is disabled or behind, retention that does not work as it seems, unclean leader election, and clients that loop on Metadata, fail to log in, are denied, churn connections, are throttled or are too old for Kafka 4. It changes nothing.
+		help: `Reports what health reports, and also: consumers that are stalled, fall behind, keep rebalancing or wait for an open transaction, groups with lag and no members, offsets out of range, stalled reassignments, leftover throttles, hanging transactions, replication factor 1, a min.insync.replicas that tolerates no failure, replicas in one rack or listed twice, uneven leaders, nearly full disks, a scrubber that is disabled or behind, retention that does not work as it seems or that a recovery has paused, unclean leader election, and clients that loop on Metadata, fail to log in, are denied, churn connections, are throttled or are too old for Kafka 4. It changes nothing.
 
 Each finding has advice. It has commands only if they can fix it now; they carry this call's connection flags and are written for a POSIX shell. While a group cannot be judged or a reassignment has shown no progress, doctor observes it for up to --stall-time.
 
@@ -150,7 +129,7 @@ Each finding has advice. It has commands only if they can fix it now; they carry
 			if err != nil {
 				return nil, err
 			}
-			findings, counts := health.Diagnose(s, documents.Connection(c.String("bootstrap-server"), c.String("command-config")))
+			findings, counts := health.Diagnose(s, c.connection())
 			v := (*healthDocument)(documents.HealthOf(s, findings, counts))
 			return v, v.exit()
 		},

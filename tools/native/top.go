@@ -22,6 +22,8 @@ type topDocument struct {
 	Over    float64   `json:"over_seconds"` // between the two readings
 	Rows    []topLine `json:"rows"`
 
+	Estimated bool `json:"bytes_out_estimated"` // from committed offsets, not counted by the brokers
+
 	Incomplete *string `json:"incomplete"` // why rows are missing
 }
 
@@ -32,7 +34,7 @@ type topLine struct {
 	Group    *string  `json:"group"`
 	Messages *float64 `json:"messages_per_second"`
 	BytesIn  *int64   `json:"bytes_in_per_second"`
-	BytesOut *int64   `json:"bytes_out_per_second"` // an estimate
+	BytesOut *int64   `json:"bytes_out_per_second"`
 	Size     *int64   `json:"size_bytes"`
 	Lag      *int64   `json:"lag"`
 	LagRate  *float64 `json:"lag_per_second"`
@@ -68,10 +70,11 @@ func (l topLine) note() string {
 var topKinds = []string{"topic", "broker", "group", "partition", "client"}
 
 func (d *topDocument) show(w io.Writer) {
+	out := map[bool]string{false: "OUT", true: "OUT (EST.)"}[d.Estimated]
 	head := map[string][]string{
-		"topic":  {"TOPIC", "MESSAGES/S", "IN", "OUT (EST.)", "SIZE"},
-		"broker": {"BROKER", "MESSAGES/S", "IN", "OUT (EST.)", "SIZE"},
-		"group":  {"GROUP", "READS/S", "OUT (EST.)", "LAG", "LAG/S", "CATCH-UP", "STATUS"},
+		"topic":  {"TOPIC", "MESSAGES/S", "IN", out, "SIZE"},
+		"broker": {"BROKER", "MESSAGES/S", "IN", out, "SIZE"},
+		"group":  {"GROUP", "READS/S", out, "LAG", "LAG/S", "CATCH-UP", "STATUS"},
 	}[d.By]
 	if slices.ContainsFunc(d.Rows, func(l topLine) bool { return l.note() != "" }) {
 		head = append(head, "NOTE")
@@ -79,8 +82,9 @@ func (d *topDocument) show(w io.Writer) {
 	rows := [][]string{head}
 	for _, l := range d.Rows {
 		cells := map[string]string{"TOPIC": textOrDash(l.Topic), "BROKER": numberOrDash(l.Broker), "GROUP": textOrDash(l.Group),
-			"MESSAGES/S": decimal(l.Messages, "%.1f"), "READS/S": decimal(l.Messages, "%.1f"), "IN": perSecond(l.BytesIn),
-			"OUT (EST.)": perSecond(l.BytesOut), "SIZE": size(l.Size), "LAG": numberOrDash(l.Lag), "LAG/S": decimal(l.LagRate, "%+.1f"), "CATCH-UP": seconds(l.Clears),
+			"MESSAGES/S": atLeast(l.Unknown > 0, decimal(l.Messages, "%.1f")), "READS/S": decimal(l.Messages, "%.1f"), "IN": atLeast(l.Unknown > 0, perSecond(l.BytesIn)),
+			out: perSecond(l.BytesOut), "SIZE": atLeast(l.SizePartial, size(l.Size)), "LAG": atLeast(l.Unknown > 0, numberOrDash(l.Lag)),
+			"LAG/S": decimal(l.LagRate, "%+.1f"), "CATCH-UP": seconds(l.Clears),
 			"STATUS": textOrDash(l.Reason), "NOTE": orDash(l.note())}
 		var row []string
 		for _, name := range head {
@@ -90,6 +94,14 @@ func (d *topDocument) show(w io.Writer) {
 	}
 	columns(w, rows)
 	showIncomplete(w, d.Incomplete)
+}
+
+// atLeast marks a known value that is only a lower bound.
+func atLeast(bound bool, text string) string {
+	if bound && text != "-" {
+		return ">=" + text
+	}
+	return text
 }
 
 func decimal(n *float64, format string) string {
@@ -113,13 +125,18 @@ func bytesOf(r cluster.Rate) *int64 {
 	return documents.Known(int64(r.PerSecond))
 }
 
-func topOf(by string, before, after *cluster.Reading) *topDocument {
+func topOf(by string, before, after *topSample) *topDocument {
 	d := &topDocument{Version: documents.Version, By: by, Over: after.EndsAt.Sub(before.EndsAt).Round(time.Millisecond).Seconds(), Rows: []topLine{}}
 	if by == "group" && after.GroupsMissing != nil {
 		d.Incomplete = newText("%v", after.GroupsMissing)
 	}
-	brokers, topics, groups := cluster.Rates(before, after)
+	brokers, topics, groups := cluster.Rates(before.Reading, after.Reading)
+	counted := countedBytesOut(before, after)
+	d.Estimated = counted == nil || by == "group"
 	for _, t := range map[string][]cluster.Traffic{"broker": brokers, "topic": topics, "group": groups}[by] {
+		if by != "group" {
+			t.BytesOut = counted.of(t, by == "broker")
+		}
 		line := topLine{Messages: rateOf(t.Messages), BytesIn: bytesOf(t.BytesIn),
 			BytesOut: bytesOf(t.BytesOut), Size: documents.Known(t.Size), Lag: documents.Known(t.Lag), LagRate: rateOf(t.LagRate),
 			Unknown: t.Unknown, SizePartial: t.Unsized, noSizes: len(after.Sizes) == 0}
@@ -155,11 +172,11 @@ func orNone(n *int64) int64 {
 }
 
 func topCommand() *cli.Command {
-	var last *cluster.Reading // of the run before, with --watch
+	var last *topSample // of the run before, with --watch
 	var lastClients *clients.View
 	c := command{
 		name: "top", usage: "show throughput by topic, broker, group, partition or client, highest first", watchable: true,
-		help: `Samples offsets, log sizes and committed offsets twice; with --watch each sample is compared with the previous one. Message rates come from offsets, so they include compacted records and transaction markers. Bytes in is log growth, which for a broker includes its follower replicas. Bytes out is estimated from committed offsets and the record size on disk, so consumers that do not commit are not counted.
+		help: `Samples offsets, log sizes and committed offsets twice; with --watch each sample is compared with the previous one. Message rates come from offsets, so they include compacted records and transaction markers. Bytes in is log growth, which for a broker includes its follower replicas. Bytes out is what the brokers have counted; a partition gets a share of its topic's. For groups, with Apache Kafka's brokers and without Describe on the cluster, it is estimated from committed offsets and the record size on disk, and is unknown if no commit falls between the samples.
 
 A group's rates span up to 3 minutes and its status is as in group list. Its lag per second is 0 while the lag only rises and falls between commits. With Apache Kafka's brokers the rates are unknown until --watch has seen two commits at least 10s apart.
 
@@ -167,7 +184,7 @@ Topics and brokers are sorted by bytes in, groups by lag.
 
 A row of --by partition has topic, partition, leader, the three rates and the size_bytes of the leader. --by client shows what the brokers have counted, as ` + "`client list`" + ` does, sorted by bytes in and out; its rows have client_id, principal, host, requests_per_second, bytes_in_per_second, bytes_out_per_second and errors_per_second.
 
-Fields: by, over_seconds, rows (broker, topic, group, messages_per_second, bytes_in_per_second, bytes_out_per_second, size_bytes, lag, lag_per_second, clear_in_seconds, status, reason, needs_attention, unknown_partitions, size_partial), incomplete. A sum that leaves out partitions or replicas is a lower bound, marked by the last two fields of its row. Fields that are unknown or do not apply to a row are null.
+Fields: by, over_seconds, bytes_out_estimated, rows (broker, topic, group, messages_per_second, bytes_in_per_second, bytes_out_per_second, size_bytes, lag, lag_per_second, clear_in_seconds, status, reason, needs_attention, unknown_partitions, size_partial), incomplete. A sum that leaves out partitions or replicas is a lower bound, marked by >= and by the last two fields of its row. Fields that are unknown or do not apply to a row are null.
 
     barnabas top --watch
     barnabas top --by group --over 10s -o json`,
@@ -199,7 +216,7 @@ Fields: by, over_seconds, rows (broker, topic, group, messages_per_second, bytes
 						return nil, err
 					}
 				}
-				if before, err = c.cluster.Reading(c.ctx, time.Now); err != nil {
+				if before, err = c.sample(); err != nil {
 					return nil, err
 				}
 				select {
@@ -208,7 +225,7 @@ Fields: by, over_seconds, rows (broker, topic, group, messages_per_second, bytes
 					return nil, c.ctx.Err()
 				}
 			}
-			after, err := c.cluster.Reading(c.ctx, time.Now)
+			after, err := c.sample()
 			if err != nil {
 				return nil, err
 			}
@@ -222,7 +239,7 @@ Fields: by, over_seconds, rows (broker, topic, group, messages_per_second, bytes
 				if err != nil {
 					return nil, err
 				}
-				d.setVerdicts(groups, after)
+				d.setVerdicts(groups, after.Reading)
 			}
 			if order == "rate" {
 				d.busiest()

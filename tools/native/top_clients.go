@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"time"
 
-	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/clients"
 	"barnabas/internal/documents"
 )
@@ -37,7 +36,7 @@ func (d *topClientsDocument) show(w io.Writer) {
 	}
 	rows := [][]string{{"CLIENT", "PRINCIPAL", "HOST", "REQUESTS/S", "IN", "OUT", "ERRORS/S", "PROBLEMS"}}
 	for _, l := range d.Rows {
-		rows = append(rows, slices.Concat([]string{shortened(l.of.IDText()), shortened(l.of.PrincipalText()), l.Host},
+		rows = append(rows, slices.Concat(nameCells(l.of, true),
 			rateCells(l.Rates), []string{orDash(problemTitles(l.of))}))
 	}
 	columns(w, rows)
@@ -111,9 +110,9 @@ func (d *topPartitionsDocument) show(w io.Writer) {
 	columns(w, rows)
 }
 
-func (c *call) topPartitions(before, after *cluster.Reading) document {
+func (c *call) topPartitions(before, after *topSample) document {
 	d := &topPartitionsDocument{documents.Version, "partition", after.EndsAt.Sub(before.EndsAt).Round(time.Millisecond).Seconds(), []topPartitionLine{}}
-	for _, t := range cluster.PartitionRates(before, after) {
+	for _, t := range partitionTraffic(before, after) {
 		d.Rows = append(d.Rows, topPartitionLine{
 			t.Name, t.Partition, documents.Known(int64(t.Broker)), rateOf(t.Messages), bytesOf(t.BytesIn), bytesOf(t.BytesOut), documents.Known(t.Size),
 		})

@@ -16,6 +16,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/documents"
 )
 
@@ -76,6 +77,7 @@ type describedTopic struct {
 	MinISR            int               `json:"min_insync_replicas"`
 	Configs           map[string]string `json:"configs"` // overrides
 	Partitions        []partitionLine   `json:"partitions"`
+	subjectFindings
 }
 
 type partitionLine struct {
@@ -103,8 +105,8 @@ func (d *describedTopics) show(w io.Writer) {
 		for _, name := range slices.Sorted(maps.Keys(t.Configs)) {
 			configs = append(configs, name+"="+t.Configs[name])
 		}
-		fmt.Fprintf(w, "Topic %s  id %s  replication factor %d  min.insync.replicas %d\nConfigs: %s\n\n",
-			t.Topic, orDash(t.ID), t.ReplicationFactor, t.MinISR, orDash(strings.Join(configs, " ")))
+		safeLine(w, "Topic %s  id %s  replication factor %s  min.insync.replicas %s\nConfigs: %s\n",
+			t.Topic, orDash(t.ID), strconv.Itoa(t.ReplicationFactor), strconv.Itoa(t.MinISR), orDash(strings.Join(configs, " ")))
 		rows := [][]string{{"PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "ADDING", "REMOVING", "LOG-START", "LOG-END"}}
 		for _, p := range t.Partitions {
 			rows = append(rows, []string{strconv.Itoa(int(p.Partition)), numberOrDash(p.Leader), numberOrDash(p.LeaderEpoch),
@@ -112,20 +114,22 @@ func (d *describedTopics) show(w io.Writer) {
 		}
 		columns(w, rows)
 		t.showRemote(w)
+		t.showFindings(w)
 	}
 }
 
 func topicDescribe() *cli.Command {
 	return command{
 		name: "describe", usage: "show partitions, leaders, replicas, offsets and configs of topics", arguments: "TOPIC...", minArgs: 1, maxArgs: -1, watchable: true,
-		help: `Describes the given topics.
+		help: `Describes the given topics, with the findings of doctor about them and their partitions. Findings do not change the exit code.
 
-Fields of a topic: topic, topic_id, internal, replication_factor, min_insync_replicas, configs (overrides), partitions.
+Fields of a topic: topic, topic_id, internal, replication_factor, min_insync_replicas, configs (overrides), partitions, ` + subjectFindingsFields + `.
 Fields of a partition: partition, leader, leader_epoch, preferred_leader, replicas, isr, offline_replicas, adding_replicas, removing_replicas, log_start_offset, log_end_offset. Unknown values, such as the leader of an offline partition, are null.
 A partition of a tiered topic also has ` + remoteFields + `. Apache Kafka reports only the two offsets, and the sizes need Describe on the cluster.
 
     barnabas topic describe orders payments
     barnabas topic describe orders -o json | jq '.topics[].partitions[] | select(.leader == null)'`,
+		flags: []cli.Flag{noFindingsFlag()},
 		run: func(c *call) (document, error) {
 			names := c.Args().Slice()
 			if err := c.requireTopics(names); err != nil {
@@ -150,8 +154,11 @@ A partition of a tiered topic also has ` + remoteFields + `. Apache Kafka report
 				return nil, err
 			}
 			d, tiers := &describedTopics{documents.Version, []describedTopic{}}, c.cluster.Tiers(c.ctx, topics)
+			diagnosis := c.diagnose(slices.SortedFunc(maps.Keys(ends), plan.Partition.Compare), nil, nil)
 			for _, t := range topics {
-				d.Topics = append(d.Topics, described(t, starts, ends, tiers))
+				one := described(t, starts, ends, tiers)
+				one.subjectFindings = diagnosis.of(finding.Topic(t.Name))
+				d.Topics = append(d.Topics, one)
 			}
 			return d, nil
 		},

@@ -8,6 +8,7 @@ import (
 	"go/token"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/config"
+	"barnabas/internal/diagnose/finding"
 )
 
 var update = flag.Bool("update", false, "rewrite the pages in docs/reference")
@@ -95,6 +97,33 @@ func TestTheConfigurationReferenceIsCurrent(t *testing.T) {
 		}
 	}
 	checkReference(t, "configuration.md", "Configuration reference", strings.ReplaceAll(page, "Refused:", "**Refused:**"))
+}
+
+const findingsIntro = `These are the rules of health, doctor, the describe commands, the console and migrate check.
+[Troubleshooting](../troubleshooting.md) says how to read them. A finding may have another severity
+than its rule, or a more exact remedy. *Effects* are the findings that can appear beneath it.
+`
+
+func TestTheFindingsReferenceIsCurrent(t *testing.T) {
+	page := findingsIntro
+	for _, section := range finding.Table {
+		page += "\n## " + section.Title + "\n"
+		if section.Rules[0].Remedy == "" {
+			page += "\nEach finding has its own remedy. Critical findings of health are blockers too.\n" + tableHead("Rule", "Severity", "Meaning")
+			for _, r := range section.Rules {
+				page += row(quoted(r.Name), string(r.Severity), strings.ReplaceAll(r.Meaning, "`", ""))
+			}
+			continue
+		}
+		for _, r := range section.Rules {
+			remedy := strings.ReplaceAll(regexp.MustCompile(`'(barnabas [^']+)'`).ReplaceAllString(r.Remedy, "`$1`"), "*", `\*`)
+			page += fmt.Sprintf("\n### %s\n\n*%s.* %s\n\nWhat to do: %s.\n", r.Name, r.Severity, r.Meaning, remedy)
+			if len(r.Explains) > 0 {
+				page += "\nEffects: `" + strings.Join(r.Explains, "`, `") + "`.\n"
+			}
+		}
+	}
+	checkReference(t, "findings.md", "Findings reference", page)
 }
 
 func defaultOf(k config.Key) string {

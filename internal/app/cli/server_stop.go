@@ -156,7 +156,7 @@ func (k serverKind) running(pidFile string) ([]serverProcess, error) {
 				continue
 			}
 			ours := strings.HasPrefix(filepath.Base(p.args[i-1]), "barnabas") || p.inPidFile && len(rest) > 0 && rest[0] == "--config"
-			if p.args[i] == k.command && ours && !slices.Contains(rest, "list") && !slices.Contains(rest, "drain") { // those are tools
+			if p.args[i] == k.command && ours && !slices.ContainsFunc(rest, isBrokerTool) {
 				p.args = rest
 				servers = append(servers, p)
 				break
@@ -272,3 +272,6 @@ func (p serverProcess) brokerConfig() (map[string]string, error) {
 	}
 	return keys, nil
 }
+
+// isBrokerTool recognizes the subcommands of "barnabas broker" that are no server.
+func isBrokerTool(word string) bool { return word == "list" || word == "describe" || word == "drain" }

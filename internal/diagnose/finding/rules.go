@@ -188,7 +188,7 @@ var Table = []Section{
 			"to get them back, stop the replicas and run 'barnabas recover attach --set-aside --leader-epoch N' with that epoch; "+
 				"otherwise they expire with the topic's retention"),
 		rule("remote_objects_unreferenced", Warning, Standing, "No topic or no metadata refers to some objects.",
-			"if so, run 'barnabas recover'; otherwise remove them with 'barnabas unreferenced delete'"),
+			"if ZooKeeper's data or the remote metadata was lost, run 'barnabas recover'; otherwise remove them with 'barnabas unreferenced delete'"),
 		rule("remote_metadata_expires", Critical, Standing, "`__remote_log_metadata` has a limited retention.", "remove the limits"),
 		rule("remote_metadata_few_replicas", Warning, Standing, "`__remote_log_metadata` has fewer replicas than a tiered topic.", "raise its replication factor"),
 		rule("internal_topic_tiered", Warning, Standing, "An internal topic has `remote.storage.enable=true`.", "upgrade all brokers, then turn it off"),

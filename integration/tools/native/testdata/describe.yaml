@@ -34,3 +34,15 @@ topics:
         removing_replicas: []
         log_start_offset: 0
         log_end_offset: 5
+    findings:
+      - rule: retention_below_segment
+        severity: note
+        summary: 'topics whose retention.bytes is below segment.bytes: only whole segments are deleted, so a partition keeps up to segment.bytes more'
+        subjects:
+          - orders
+        advice: 'raise retention.bytes: a segment this small would reject batches that max.message.bytes allows'
+        about:
+          - kind: topic
+            topic: orders
+        id: retention_below_segment-1
+    findings_incomplete: null

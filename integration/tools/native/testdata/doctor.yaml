@@ -36,10 +36,18 @@ findings:
     advice: start the consumers, or delete the group if it is no longer used
     inspect:
       - barnabas group list --bootstrap-server HOST:PORT --state empty
+    about:
+      - kind: group
+        group: billing
+    id: group_without_members-1
   - rule: retention_below_segment
     severity: note
     summary: 'topics whose retention.bytes is below segment.bytes: only whole segments are deleted, so a partition keeps up to segment.bytes more'
     subjects:
       - orders
     advice: 'raise retention.bytes: a segment this small would reject batches that max.message.bytes allows'
+    about:
+      - kind: topic
+        topic: orders
+    id: retention_below_segment-1
 not_judged: []

@@ -30,6 +30,20 @@ groups:
         client_id: null
         host: null
     error: null
+    findings:
+      - rule: group_without_members
+        severity: note
+        summary: groups with lag and no members
+        subjects:
+          - billing (lag 3)
+        advice: start the consumers, or delete the group if it is no longer used
+        inspect:
+          - barnabas group list --bootstrap-server HOST:PORT --state empty
+        about:
+          - kind: group
+            group: billing
+        id: group_without_members-1
+    findings_incomplete: null
   - group: nope
     state: ""
     assignment_strategy: ""
@@ -48,3 +62,5 @@ groups:
     members: []
     partitions: []
     error: group nope does not exist
+    findings: null
+    findings_incomplete: null
