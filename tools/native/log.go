@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -164,7 +165,7 @@ func (d *dump) path(path string) error {
 	switch {
 	case isQuarantine(abs):
 		return d.quarantine(abs)
-	case isQuarantine(filepath.Dir(abs)):
+	case isQuarantine(filepath.Dir(abs)), straySuffix.MatchString(abs):
 		return d.segments(logdir.Log{Dir: abs})
 	}
 	logs, err := logdir.Find(path)
@@ -177,8 +178,16 @@ func (d *dump) path(path string) error {
 	return d.segments(logs[0])
 }
 
+var straySuffix = regexp.MustCompile(`\.[^./]+-stray$`)
+
+// partitionOf returns the partition of a log's directory, which may be a stray one.
+func partitionOf(dir string) (commitlog.TopicPartition, bool) {
+	tp, _, ok := commitlog.PartitionOfDir(straySuffix.ReplaceAllString(filepath.Base(dir), ""))
+	return tp, ok
+}
+
 func isQuarantine(dir string) bool {
-	_, _, inPartition := commitlog.PartitionOfDir(filepath.Base(filepath.Dir(dir)))
+	_, inPartition := partitionOf(filepath.Dir(dir))
 	return inPartition && filepath.Base(dir) == commitlog.QuarantineDir
 }
 
@@ -213,7 +222,7 @@ func (d *dump) file(file string, of logdir.Log) error {
 	if parent := filepath.Dir(of.Dir); isQuarantine(parent) {
 		of.Dir = filepath.Dir(parent)
 	}
-	if tp, _, ok := commitlog.PartitionOfDir(filepath.Base(of.Dir)); ok {
+	if tp, ok := partitionOf(of.Dir); ok {
 		of.Partition = tp
 	}
 	rest, err := dumplog.Batches(file, func(b dumplog.Batch) error {

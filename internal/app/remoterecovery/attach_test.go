@@ -55,6 +55,9 @@ func TestAttachingKeepsLocalRecordsAndCanBeRepeated(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "orders-0"), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "orders-0", "00000000000000000000.log"), []byte("records"), 0o644))
+	// The log has restarted at offset 0, and has rolled where the remote segments end.
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "orders-0", "00000000000000000040.log"), nil, 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "orders-0", "leader-epoch-checkpoint"), []byte("0\n1\n5 0\n"), 0o644))
 	log := attachedLog{partition: orders, start: 14, end: 40, epochs: []byte("0\n1\n3 14\n"), producers: new(commitlog.ProducerReplay).Snapshot()}
 	require.ErrorContains(t, log.install(recovery.AttachRequest{Config: v}, &recovery.Attached{}), "--set-aside")
 	for _, changes := range []bool{true, false} {

@@ -101,7 +101,21 @@ func (l attachedLog) examine(dir string) (hasRecords, attached bool, _ error) {
 		hasRecords = hasRecords || e.IsDir() || strings.HasSuffix(e.Name(), ".log") && info.Size() > 0
 		attached = attached || e.Name() == fmt.Sprintf("%020d.log", l.end)
 	}
-	return hasRecords, attached, err
+	return hasRecords, attached && !l.contradicts(dir), err
+}
+
+// contradicts tells whether a directory has another history: a log that has restarted at offset 0 may
+// have a segment with the same base offset.
+func (l attachedLog) contradicts(dir string) bool {
+	text, errRead := os.ReadFile(filepath.Join(dir, "leader-epoch-checkpoint"))
+	theirsAt, errTheirs := commitlog.ParseEpochCheckpoint(text)
+	oursAt, errOurs := commitlog.ParseEpochCheckpoint(l.epochs)
+	if errors.Join(errRead, errTheirs, errOurs) != nil {
+		return false
+	}
+	theirs, known := theirsAt(l.end - 1)
+	ours, _ := oursAt(l.end - 1)
+	return known && theirs != ours
 }
 
 func (l attachedLog) build(staging string) error {
