@@ -51,7 +51,7 @@ type planner struct {
 	reported map[int32]bool
 	refusals []string
 
-	withLosses []string // topics
+	withLosses, stateTopics []string // topics for the notes
 }
 
 func (p *planner) refuse(format string, args ...any) {

@@ -3,6 +3,7 @@ package recovery
 import (
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +19,10 @@ type Override struct {
 	// Temporary is set if it only keeps records until the operator has checked the topic's configs.
 	Temporary bool `json:"temporary"`
 }
+
+// stateTopic matches the usual names of the topics in which Kafka Streams, Kafka Connect and Schema
+// Registry keep their state. These are often too small for the log cleaner to have left a checkpoint.
+var stateTopic = regexp.MustCompile(`-(changelog|repartition)$|connect-(config|offset|status)|^mm2-(configs|offsets|status)\.|^_schemas$`)
 
 // planConfigs sets the configs without which a topic could lose records. Those of a backup count as
 // unknown too, since retention may have been raised after it was taken.
@@ -43,6 +48,7 @@ func (p *planner) planConfigs(t Topic, e evidence) []Override {
 	internal, isInternal := p.reports[0].Configs.InternalTopics[t.Name]
 	tiered := len(e.remote) > 0 || slices.ContainsFunc(e.logs, func(l brokerLog) bool { return l.Tiered })
 	compacted := slices.ContainsFunc(e.logs, func(l brokerLog) bool { return l.Compacted })
+	hasState := !known && !compacted && !tiered && stateTopic.MatchString(t.Name)
 	switch {
 	case isInternal && !known:
 		for _, name := range sortedKeys(internal.Configs) {
@@ -58,7 +64,7 @@ func (p *planner) planConfigs(t Topic, e evidence) []Override {
 	case !known && compacted:
 		set("cleanup.policy", "compact", false)
 	case !known:
-		set("cleanup.policy", "delete", true)
+		set("cleanup.policy", "delete", !hasState)
 	}
 	policy, overridden := configs["cleanup.policy"]
 	compacts := strings.Contains(policy, "compact") || !overridden && p.reports[0].Configs.Compacts
@@ -66,6 +72,8 @@ func (p *planner) planConfigs(t Topic, e evidence) []Override {
 	inDoubt := compacted && !compacts && !tiered
 	if inDoubt {
 		p.note("Topic %s has been compacted, but its configs do not say so. Check its cleanup.policy, and set its retention yourself.", t.Name)
+	} else if inDoubt = hasState; inDoubt {
+		p.stateTopics = append(p.stateTopics, t.Name)
 	}
 	if !known || !p.KeepConfigs {
 		// Otherwise the first broker to start would lead with whatever it has.

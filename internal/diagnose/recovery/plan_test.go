@@ -176,6 +176,17 @@ func TestRetentionIsNotResumedForATopicThatMayBeCompacted(t *testing.T) {
 	assert.Contains(t, p.Topics[0].Overrides, Override{Name: "retention.ms", Value: "-1"})
 }
 
+func TestRetentionIsNotResumedForAnApplicationsState(t *testing.T) {
+	for topic, resumed := range map[string]bool{"app-counts-changelog": false, "app-by-key-repartition": false, "connect-offsets": false, "orders": true} {
+		log := replica(0, 9, 9, 1, 0)
+		log.Topic = topic
+		reports, choices := reportsOf([]Replica{log})
+		p, err := NewPlan(reports, Tree{}, choices)
+		require.NoError(t, err)
+		assert.Contains(t, p.Topics[0].Overrides, Override{Name: "retention.ms", Value: "-1", Temporary: resumed}, topic)
+	}
+}
+
 func TestAGuessIsRefusedUntilTheOperatorChooses(t *testing.T) {
 	type input struct {
 		reports []Report

@@ -76,6 +76,10 @@ func (p *planner) planTopics() {
 	for i, name := range sortedKeys(topics) {
 		p.planTopic(name, *topics[name], i)
 	}
+	if len(p.stateTopics) > 0 {
+		p.note("By their names, these topics have an application's state, so their retention stays off. Give them the cleanup.policy that "+
+			"the application needs, usually compact: %s.", textfile.List(p.stateTopics, ", "))
+	}
 	if len(p.withLosses) > 0 {
 		p.note("Records of these topics are lost or may be, which 'barnabas health' reports until you run 'barnabas log clear-loss': %s.",
 			textfile.List(p.withLosses, ", "))
