@@ -45,7 +45,7 @@ func Settings(url string) map[string]string {
 	}
 }
 
-// Server is a running SeaweedFS.
+// Server is a running SeaweedFS, or the MinIO that $BARNABAS_MINIO names.
 type Server struct {
 	URL    string
 	Client *minio.Core
@@ -56,44 +56,21 @@ type Server struct {
 // 16 s, nearly all of it idle, so tests should share a server and use different key prefixes.
 func Start(t testing.TB) *Server {
 	t.Helper()
-	weed := filepath.Join(lane.Neighbours(t), "seaweedfs", "bin", "weed")
-	_, err := os.Stat(weed)
-	lane.Need(t, err == nil, "SeaweedFS at "+weed+" (.ci/neighbours installs it with micromamba)")
-	dir := t.TempDir()
-	identities := fmt.Sprintf(`{"identities": [{"name": "test", "credentials": [{"accessKey": %q, "secretKey": %q}],
-		"actions": ["Admin", "Read", "List", "Write"]}]}`, AccessKey, SecretKey)
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "s3.json"), []byte(identities), 0o600))
-
-	// By default SeaweedFS binds the machine's address and derives further ports, so all are set here.
-	// The paths of the sockets are relative because their length is limited.
-	args := []string{
-		"-logtostderr", "server", "-dir=" + dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-master.peers=none",
-		"-master.volumeSizeLimitMB=4096", "-volume.max=64", "-volume.minFreeSpace=64MiB", "-filer", "-filer.localSocket=filer.sock",
-		"-s3", "-s3.config=s3.json", "-s3.ip.bind=127.0.0.1", "-s3.port.iceberg=0", "-s3.iam=false", "-s3.localSocket=s3.sock",
+	dir, first, program := t.TempDir(), lane.Ports(t, 8), seaweedFS
+	if os.Getenv("BARNABAS_MINIO") != "" {
+		program = minIO
 	}
-	first := lane.Ports(t, 8)
-	for i, part := range []string{"s3", "master", "volume", "filer"} {
-		args = append(args, fmt.Sprintf("-%s.port=%d", part, first+2*i), fmt.Sprintf("-%s.port.grpc=%d", part, first+2*i+1))
-	}
-	log, err := os.Create(filepath.Join(dir, "weed.log"))
+	s := &Server{URL: fmt.Sprintf("http://127.0.0.1:%d", first), cmd: program(t, dir, first)}
+	log, err := os.Create(filepath.Join(dir, "server.log"))
 	require.NoError(t, err)
 	defer log.Close()
-	s := &Server{URL: fmt.Sprintf("http://127.0.0.1:%d", first), cmd: exec.Command(weed, args...)}
 	s.cmd.Dir, s.cmd.Stdout, s.cmd.Stderr = dir, log, log
-	// One volume at a time suffices, and a new master would delay the allocation of further ones.
-	s.cmd.Env = []string{"HOME=" + dir, "TMPDIR=" + dir, "WEED_MASTER_VOLUME_GROWTH_COPY_1=1"}
+	s.cmd.Env = append(s.cmd.Env, "HOME="+dir, "TMPDIR="+dir)
 	lane.Bind(s.cmd)
 	require.NoError(t, s.cmd.Start())
 	t.Cleanup(func() {
 		_ = s.cmd.Process.Kill()
 		_ = s.cmd.Wait()
-		// SeaweedFS has no option for the sockets of its internal gRPC connections.
-		for port := first; port < first+8; port++ {
-			sockets, _ := filepath.Glob(fmt.Sprintf("/tmp/seaweedfs-*-%d.sock", port))
-			for _, socket := range sockets {
-				_ = os.Remove(socket)
-			}
-		}
 	})
 
 	s.Client, err = minio.NewCore(strings.TrimPrefix(s.URL, "http://"), &minio.Options{
@@ -106,9 +83,50 @@ func Start(t testing.TB) *Server {
 		}
 		if time.Now().After(deadline) {
 			text, _ := os.ReadFile(log.Name())
-			t.Fatalf("SeaweedFS did not become ready: %v\n%s", err, text[max(0, len(text)-4000):])
+			t.Fatalf("the S3 server did not become ready: %v\n%s", err, text[max(0, len(text)-4000):])
 		}
 	}
+}
+
+// seaweedFS returns the command of a server that uses eight ports, of which the first is for S3.
+func seaweedFS(t testing.TB, dir string, first int) *exec.Cmd {
+	t.Helper()
+	weed := filepath.Join(lane.Neighbours(t), "seaweedfs", "bin", "weed")
+	_, err := os.Stat(weed)
+	lane.Need(t, err == nil, "SeaweedFS at "+weed+" (.ci/neighbours installs it with micromamba)")
+	identities := fmt.Sprintf(`{"identities": [{"name": "test", "credentials": [{"accessKey": %q, "secretKey": %q}],
+		"actions": ["Admin", "Read", "List", "Write"]}]}`, AccessKey, SecretKey)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "s3.json"), []byte(identities), 0o600))
+
+	// By default SeaweedFS binds the machine's address and derives further ports, so all are set here.
+	// The paths of the sockets are relative because their length is limited.
+	args := []string{
+		"-logtostderr", "server", "-dir=" + dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-master.peers=none",
+		"-master.volumeSizeLimitMB=4096", "-volume.max=64", "-volume.minFreeSpace=64MiB", "-filer", "-filer.localSocket=filer.sock",
+		"-s3", "-s3.config=s3.json", "-s3.ip.bind=127.0.0.1", "-s3.port.iceberg=0", "-s3.iam=false", "-s3.localSocket=s3.sock",
+	}
+	for i, part := range []string{"s3", "master", "volume", "filer"} {
+		args = append(args, fmt.Sprintf("-%s.port=%d", part, first+2*i), fmt.Sprintf("-%s.port.grpc=%d", part, first+2*i+1))
+	}
+	t.Cleanup(func() { // SeaweedFS has no option for the sockets of its internal gRPC connections.
+		for port := first; port < first+8; port++ {
+			sockets, _ := filepath.Glob(fmt.Sprintf("/tmp/seaweedfs-*-%d.sock", port))
+			for _, socket := range sockets {
+				_ = os.Remove(socket)
+			}
+		}
+	})
+	cmd := exec.Command(weed, args...)
+	// One volume at a time suffices, and a new master would delay the allocation of further ones.
+	cmd.Env = []string{"WEED_MASTER_VOLUME_GROWTH_COPY_1=1"}
+	return cmd
+}
+
+func minIO(_ testing.TB, dir string, first int) *exec.Cmd {
+	cmd := exec.Command(os.Getenv("BARNABAS_MINIO"), "server", fmt.Sprint("--address=127.0.0.1:", first),
+		fmt.Sprint("--console-address=127.0.0.1:", first+1), filepath.Join(dir, "data"))
+	cmd.Env = []string{"MINIO_ROOT_USER=" + AccessKey, "MINIO_ROOT_PASSWORD=" + SecretKey, "MINIO_BROWSER=off", "MINIO_UPDATE=off"}
+	return cmd
 }
 
 // prepare creates the bucket and writes to it twice. After its first write, SeaweedFS 4.18 holds back
