@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,32 +41,42 @@ type site struct {
 	// The producers keep running through every disaster.
 	idempotent, transactional *kgo.Client
 	acknowledged              map[string][]string // values by topic
+	skipped                   []string            // the first values of orders, once they are given up
 	blocks                    []string            // of the current section, that have not run yet
+	variables                 []string            // that the page asks the operator to set, as NAME=VALUE
+	java                      *till
+}
+
+// siteOf prepares the folder in which the page's commands run.
+func siteOf(t *testing.T, c *cluster.Cluster, seeds []string, clientConfigs string) *site {
+	s := &site{Cluster: c, t: t, dir: t.TempDir(), seeds: seeds, acknowledged: map[string][]string{}}
+	require.NoError(t, os.Symlink(cluster.Binary(t), filepath.Join(s.dir, "barnabas")))
+	for name, text := range map[string]string{"admin.properties": clientConfigs, "billing.password": "billing-secret\n"} {
+		require.NoError(t, os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o600))
+	}
+	return s
 }
 
 func newSite(t *testing.T) *site {
-	s := &site{t: t, dir: t.TempDir(), store: t.TempDir(), acknowledged: map[string][]string{}}
+	var seeds []string
+	store := t.TempDir()
 	const login = `org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="admin-secret";`
-	s.Cluster = cluster.Prepare(t, zktest.Embedded(t).Addr(), 3, map[string]string{
+	c := cluster.Prepare(t, zktest.Embedded(t).Addr(), 3, map[string]string{
 		"security.inter.broker.protocol": "SASL_PLAINTEXT", "sasl.enabled.mechanisms": "SCRAM-SHA-512", "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512",
 		"listener.name.sasl_plaintext.scram-sha-512.sasl.jaas.config": login, "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer",
 		"super.users": "User:admin", "allow.everyone.if.no.acl.found": "true", "auto.create.topics.enable": "false",
-		"remote.log.storage.system.enable": "true", "rsm.config.storage.root": s.store, "remote.log.manager.task.interval.ms": "100",
+		"remote.log.storage.system.enable": "true", "rsm.config.storage.root": store, "remote.log.manager.task.interval.ms": "100",
 		"rlmm.config.remote.log.metadata.topic.num.partitions": "2", "offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2",
 		"log.retention.check.interval.ms": "100", "log.cleaner.backoff.ms": "100", "log.retention.ms": "1",
 		"default.replication.factor": "2", "offsets.topic.replication.factor": "2", "transaction.state.log.replication.factor": "2",
 		"transaction.state.log.min.isr": "1", "rlmm.config.remote.log.metadata.topic.replication.factor": "2", "zookeeper.session.timeout.ms": "18000",
-		"controlled.shutdown.retry.backoff.ms": "50", "replica.fetch.backoff.ms": "50",
+		"controlled.shutdown.retry.backoff.ms": "50", "replica.fetch.backoff.ms": "50", "group.initial.rebalance.delay.ms": "0",
 	}, func(int) map[string]string {
-		s.seeds = append(s.seeds, cluster.FreeAddr(t))
-		return map[string]string{"listeners": "PLAINTEXT://${addr},SASL_PLAINTEXT://" + s.seeds[len(s.seeds)-1]}
+		seeds = append(seeds, cluster.FreeAddr(t))
+		return map[string]string{"listeners": "PLAINTEXT://${addr},SASL_PLAINTEXT://" + seeds[len(seeds)-1]}
 	})
-	require.NoError(t, os.Symlink(cluster.Binary(t), filepath.Join(s.dir, "barnabas")))
-	for name, text := range map[string]string{
-		"admin.properties": "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=" + login, "billing.password": "billing-secret\n",
-	} {
-		require.NoError(t, os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o600))
-	}
+	s := siteOf(t, c, seeds, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config="+login)
+	s.store = store
 	s.shell(`barnabas kafka-configs --zookeeper $BARNABAS_ZOOKEEPER --alter --entity-type users --entity-name admin --add-config 'SCRAM-SHA-512=[password=admin-secret]'`)
 	for _, b := range s.Brokers {
 		b.Start(t)
@@ -95,8 +106,8 @@ func (s *site) shell(script string, env ...string) string {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "sh", "-exc", script)
 	cmd.Dir, cmd.WaitDelay = s.dir, time.Second
-	cmd.Env = append(env, "PATH="+s.dir+":"+os.Getenv("PATH"), "BARNABAS_BOOTSTRAP="+strings.Join(s.seeds, ","), "BARNABAS_ZOOKEEPER="+s.ZooKeeper,
-		"BARNABAS_COMMAND_CONFIG=admin.properties", "ADMIN_PASSWORD=admin-secret", "OFFSETS=0-1",
+	cmd.Env = append(slices.Concat(env, s.variables), "PATH="+s.dir+":"+os.Getenv("PATH"), "BARNABAS_BOOTSTRAP="+strings.Join(s.seeds, ","), "BARNABAS_ZOOKEEPER="+s.ZooKeeper,
+		"BARNABAS_COMMAND_CONFIG=admin.properties", "ADMIN_PASSWORD=admin-secret",
 		"EDITOR=sed -i s/--delete-config.retention.ms/--config=retention.ms=30d/") // the brokers' default would delete every record
 	out, err := cmd.CombinedOutput()
 	require.NoError(s.t, err, "%s", out[max(0, len(out)-4000):])
@@ -138,11 +149,14 @@ func (s *site) next(hosts ...int) (output string) {
 	return output
 }
 
+// newValue returns a value whose first 20 bytes are unique.
+func newValue() string { return fmt.Sprintf("%d-%0400d", time.Now().UnixNano(), 0) }
+
 func (s *site) produce(client *kgo.Client, topics ...string) (values []string) {
 	s.t.Helper()
 	for _, topic := range topics {
 		for range 3 {
-			value := fmt.Sprintf("%d-%0400d", time.Now().UnixNano(), 0)
+			value := newValue()
 			require.NoError(s.t, client.ProduceSync(lane.Patience(s.t), &kgo.Record{Topic: topic, Key: []byte(value[:20]), Value: []byte(value)}).FirstErr())
 			values = append(values, value)
 		}
@@ -162,23 +176,33 @@ func (s *site) write(topics ...string) {
 		s.acknowledged[topic] = append(s.acknowledged[topic], s.produce(s.idempotent, topic)...)
 		s.acknowledged[topic] = append(s.acknowledged[topic], s.produce(fresh, topic)...)
 	}
+	s.java.write()
 }
 
-func (s *site) requireRecords(user, topic string) {
+// consume returns at least the first n committed values of a topic.
+func (s *site) consume(user, topic string, n int) (values []string) {
 	s.t.Helper()
 	consumer := s.client(user, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	defer consumer.Close()
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
-	var values []string
-	for want := s.acknowledged[topic]; len(values) < len(want); {
+	for len(values) < n {
 		fetches := consumer.PollFetches(ctx)
-		require.NoError(s.t, ctx.Err(), "read %d of %d records of %s", len(values), len(want), topic)
+		require.NoError(s.t, ctx.Err(), "read %d of %d records of %s", len(values), n, topic)
 		for r := range fetches.RecordsAll() {
-			require.Less(s.t, len(values), len(want))
-			require.Equal(s.t, want[len(values)][:20], string(r.Value[:20]), "offset %d of %s", r.Offset, topic)
 			values = append(values, string(r.Value))
 		}
+	}
+	return values
+}
+
+func (s *site) requireRecords(user, topic string) {
+	s.t.Helper()
+	want := s.acknowledged[topic]
+	got := s.consume(user, topic, len(want))
+	require.Equal(s.t, len(want), len(got), topic)
+	for i := range want {
+		require.Equal(s.t, want[i][:20], got[i][:20], "record %d of %s", i, topic)
 	}
 }
 
@@ -188,6 +212,7 @@ func (s *site) check() {
 	s.write("orders", "prices")
 	s.requireRecords("billing", "orders")
 	s.requireRecords("admin", "prices")
+	s.java.check()
 }
 
 // awaitUploads waits until broker 1 has no local record of orders. Local retention rolls the active segment.
@@ -273,6 +298,13 @@ func (s *site) recoverZooKeeper(replacement string) {
 		s.next(1)
 		s.shell("while barnabas acl list | grep -q barnabas-recover; do sleep 0.1; done")
 		s.next(1)
+		// Broker 2 may have stopped as a leader, with records that were never committed.
+		if strings.Contains(read(t, filepath.Join(s.dir, "recovery.txt")), "clear-loss") {
+			s.shell(`until barnabas health -o json | grep -q possible_data_loss; do sleep 0.1; done
+			if barnabas health -o json | grep '"data_loss"'; then exit 1; fi
+			barnabas log clear-loss --all --yes`)
+		}
+		s.next(1)
 	})
 	require.NoError(t, s.transactional.EndTransaction(ctx, kgo.TryCommit))
 	s.shell("barnabas topic alter orders --config local.retention.ms=1 --config segment.bytes=1024")
@@ -288,12 +320,17 @@ func (s *site) recoverZooKeeper(replacement string) {
 	require.NoError(t, err)
 	assert.Equal(t, commits["orders"][0].At, committed["orders"][0].At)
 	assert.Regexp(t, `cleanup.policy\W+compact`, s.shell("barnabas topic describe prices"))
+	if s.java != nil {
+		assert.Regexp(t, `cleanup.policy\W+compact|retention.ms\W+(-1|unlimited)`, s.shell("barnabas topic describe till-numbers-changelog"))
+	}
+	s.java.checkAfterRestart()
 }
 
 func TestTheDisastersPageRecoversZooKeeper(t *testing.T) {
 	lane.Long(t)
 	t.Parallel()
 	s := newSite(t)
+	s.startJava(0)
 	s.shell("barnabas topic create prices --partitions 2 --config retention.ms=1")
 	s.write("orders")
 	backup := s.backUp()
@@ -317,6 +354,47 @@ func TestTheDisastersPageRecoversZooKeeper(t *testing.T) {
 	assert.Subset(t, s.objects(), objects)
 }
 
+func (s *site) wipe(id int, pattern string) {
+	s.Brokers[id-1].ExpectDamage()
+	paths, err := filepath.Glob(filepath.Join(s.Brokers[id-1].Dir, pattern))
+	require.NoError(s.t, err)
+	for _, path := range paths {
+		require.NoError(s.t, os.RemoveAll(path))
+	}
+}
+
+// recoverHiddenHistory lets orders restart at offset 0, and take both uploaded and local records.
+func (s *site) recoverHiddenHistory() {
+	t := s.t
+	for _, b := range s.Brokers[:2] {
+		b.Stop(t)
+		s.wipe(b.ID, "orders-0")
+	}
+	for _, b := range s.Brokers[:2] {
+		b.Start(t)
+	}
+	const awaitFinding = "until barnabas health | grep 'orders-0 (up to leader epoch'; do sleep 0.1; done"
+	s.shell(awaitFinding)
+	s.produce(s.client("admin"), "orders")
+	s.awaitUploads()
+	objects := s.objects()
+	open := s.client("admin", kgo.TransactionalID("open"), kgo.TransactionTimeout(5*patience)) // its records cannot be uploaded
+	require.NoError(t, open.BeginTransaction())
+	local := s.produce(open, "orders")
+	s.variables = []string{"EPOCH=" + regexp.MustCompile(`orders-0 \(up to leader epoch (\d+)`).FindStringSubmatch(s.shell(awaitFinding))[1]}
+
+	s.follow("A tiered partition has restarted at offset 0", func() {
+		s.next(1, 2)
+		assert.Contains(t, s.next(1, 2), "kept as a stray log")
+		s.next(2, 1)
+		s.next(1)
+	})
+	stray := s.shell("find " + s.Brokers[0].Dir + " " + s.Brokers[1].Dir + " -maxdepth 1 -name 'orders-0.*-stray' | xargs -n 1 barnabas log dump --records")
+	assert.Contains(t, stray, local[0][:20])
+	assert.Subset(t, s.objects(), objects)
+	require.NoError(t, open.EndTransaction(lane.Patience(t), kgo.TryAbort))
+}
+
 func TestTheDisastersPageRecoversBrokersAndObjects(t *testing.T) {
 	lane.Long(t)
 	t.Parallel()
@@ -325,18 +403,13 @@ func TestTheDisastersPageRecoversBrokersAndObjects(t *testing.T) {
 	s.check()
 	s.awaitUploads()
 	objects := s.objects()
-	wipe := func(id int, pattern string) {
-		s.Brokers[id-1].ExpectDamage()
-		paths, err := filepath.Glob(filepath.Join(s.Brokers[id-1].Dir, pattern))
-		require.NoError(t, err)
-		for _, path := range paths {
-			require.NoError(t, os.RemoveAll(path))
-		}
-	}
+	s.recoverHiddenHistory()
+	s.startJava(1)
+	s.check()
 
 	s.follow("A disk is lost", func() {
 		s.next(2)
-		wipe(2, "*")
+		s.wipe(2, "*")
 		s.next(2)
 	})
 	s.follow("All brokers are down", func() {
@@ -353,7 +426,7 @@ func TestTheDisastersPageRecoversBrokersAndObjects(t *testing.T) {
 		s.awaitUploads()
 		for _, b := range s.Brokers {
 			b.Stop(t)
-			wipe(b.ID, "__remote_log_metadata-*")
+			s.wipe(b.ID, "__remote_log_metadata-*")
 		}
 		for _, b := range s.Brokers {
 			b.Start(t)
@@ -368,8 +441,8 @@ func TestTheDisastersPageRecoversBrokersAndObjects(t *testing.T) {
 	s.follow("All replicas of a tiered partition are lost", func() {
 		s.awaitUploads()
 		s.next(1, 2)
-		wipe(1, "orders-0")
-		wipe(2, "orders-0")
+		s.wipe(1, "orders-0")
+		s.wipe(2, "orders-0")
 		assert.Contains(t, s.next(1, 2), "Attached")
 		s.next(2, 1)
 		s.next(1)
@@ -378,7 +451,10 @@ func TestTheDisastersPageRecoversBrokersAndObjects(t *testing.T) {
 	assert.Subset(t, s.objects(), objects)
 
 	s.follow("Objects are lost", func() {
-		// The first segment has the offsets 0 and 1.
+		// The first segment has one or two records, depending on when local retention rolled it.
+		records, err := strconv.Atoi(filepath.Base(objects[1])[:20])
+		require.NoError(t, err)
+		s.variables = []string{fmt.Sprint("OFFSETS=0-", records-1)}
 		object := filepath.Join(s.store, strings.TrimSuffix(objects[0], "rsm-manifest")+"log")
 		const awaitFinding = "until barnabas health -o json | grep -q remote_segments_no_copy; do barnabas log scrub --topic orders --repair-wait 1ms || true; done"
 		require.NoError(t, os.Rename(object, object+".gone"))
@@ -391,11 +467,12 @@ func TestTheDisastersPageRecoversBrokersAndObjects(t *testing.T) {
 		s.shell(awaitFinding)
 		s.next(1)
 		cluster.Eventually(t, patience, func() bool { return !slices.Contains(s.objects(), objects[0]) })
-		s.acknowledged["orders"] = s.acknowledged["orders"][2:]
+		s.skipped, s.acknowledged["orders"] = s.acknowledged["orders"][:records], s.acknowledged["orders"][records:]
 	})
 	s.follow("A broker is lost", func() {
 		s.Brokers[1].Kill(t)
 		s.next(2)
 	})
 	s.check()
+	s.java.checkAfterRestart()
 }
