@@ -12,7 +12,11 @@ spec:
       labels: {app: my-cluster-barnabas, strimzi.io/cluster: my-cluster, strimzi.io/kind: Kafka, strimzi.io/name: my-cluster-kafka}
     spec:
       terminationGracePeriodSeconds: 90
-      securityContext: {runAsUser: 1001, fsGroup: 0} # as in Strimzi's pods; copy yours
+      securityContext:
+        runAsUser: 1001 # this and fsGroup as in Strimzi's pods; copy yours
+        fsGroup: 0
+        runAsNonRoot: true
+        seccompProfile: {type: RuntimeDefault}
       containers:
         - name: kafka
           image: barnabas:compatible # push it to your registry, and name it here
@@ -30,6 +34,7 @@ spec:
               done
               exec barnabas container start "/config/$HOSTNAME"
           readinessProbe: {exec: {command: [barnabas, container, probe, --in-sync]}, timeoutSeconds: 10}
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kafka/data}
             - {name: config, mountPath: /config}
