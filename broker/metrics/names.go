@@ -487,7 +487,7 @@ var (
 	uptime         = mbeanOnlyFamily("Milliseconds since the start.").longAttribute("java.lang:type=Runtime", "Uptime")
 	startTime      = mbeanOnlyFamily("The start, in milliseconds since 1970.").longAttribute("java.lang:type=Runtime", "StartTime")
 	runtimeName    = mbeanOnlyFamily("The process id and the host name, as PID@HOST.").attribute("java.lang:type=Runtime", "Name")
-	processors     = mbeanOnlyFamily("Processors that the process may run on.").intAttribute("java.lang:type=OperatingSystem", "AvailableProcessors")
+	processors     = mbeanOnlyFamily("Processors that the process may use, within its cgroup's quota.").intAttribute("java.lang:type=OperatingSystem", "AvailableProcessors")
 	processCPUTime = mbeanOnlyFamily("CPU time of the process, in nanoseconds.").longAttribute("java.lang:type=OperatingSystem", "ProcessCpuTime")
 	processCPULoad = mbeanOnlyFamily("Share of the available processors that the process used in the last minute, from 0 to 1.").
 			attribute("java.lang:type=OperatingSystem", "ProcessCpuLoad")

@@ -62,7 +62,7 @@ func (p *process) measure(s *Scrape) {
 	s.Set(&appStartTime, float64(started.UnixMilli()))
 	s.SetText(&runtimeName, p.name)
 	s.beans.beans = append(s.beans.beans, p.delegate)
-	s.Set(&processors, float64(runtime.NumCPU()))
+	s.Set(&processors, math.Ceil(usableCPUs(os.DirFS("/"), runtime.NumCPU())))
 	if text, err := os.ReadFile("/proc/loadavg"); err == nil {
 		first, _, _ := strings.Cut(string(text), " ")
 		if load, err := strconv.ParseFloat(first, 64); err == nil {
@@ -79,7 +79,7 @@ func (p *process) measureCPU(now time.Time, set func(*Family, float64)) {
 		used := time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 		set(&processCPUTime, float64(used))
 		if idle, ok := p.own.Read(now, used, runtime.NumCPU()); ok {
-			set(&processCPULoad, 1-idle)
+			set(&processCPULoad, min(1, (1-idle)*float64(runtime.NumCPU())/usableCPUs(os.DirFS("/"), runtime.NumCPU())))
 		}
 	}
 	if busy, cpus := systemBusy(); cpus > 0 {

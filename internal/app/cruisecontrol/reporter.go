@@ -6,10 +6,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"os"
-	"runtime"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -125,9 +121,6 @@ func (r *Reporter) report(ctx context.Context) {
 	now := time.Now()
 	var records []*kgo.Record
 	for _, s := range samplesOf(r.Beans(), r.Interval) {
-		if s.kind == cpuKind && r.kubernetes {
-			s.value *= float64(runtime.NumCPU()) / cmp.Or(cpuLimit("/sys/fs/cgroup"), float64(runtime.NumCPU()))
-		}
 		records = append(records, &kgo.Record{Topic: r.Topic, Timestamp: now, Key: s.key(r.Broker), Value: s.encode(r.Broker, now)})
 	}
 	sending, cancel := context.WithTimeout(ctx, reportTimeout)
@@ -135,23 +128,4 @@ func (r *Reporter) report(ctx context.Context) {
 	if err := r.Kafka.ProduceSync(sending, records...).FirstErr(); err != nil && ctx.Err() == nil {
 		r.Log.Warnf("Failed to send Cruise Control metrics to topic %s at %s: %v", r.Topic, r.Client["bootstrap.servers"], err)
 	}
-}
-
-// cpuLimit returns the number of processors that the container's cgroup may use, or 0 for no limit.
-func cpuLimit(cgroup string) float64 {
-	var text []byte
-	for _, file := range []string{"cpu.max", "cpu/cpu.cfs_quota_us", "cpu/cpu.cfs_period_us"} { // version 2, version 1
-		content, _ := os.ReadFile(cgroup + "/" + file) // those of the other version are missing
-		text = append(append(text, content...), ' ')
-	}
-	fields := strings.Fields(string(text))
-	if len(fields) < 2 {
-		return 0
-	}
-	quota, _ := strconv.ParseFloat(fields[0], 64) // or "max"
-	period, _ := strconv.ParseFloat(fields[1], 64)
-	if quota <= 0 || period <= 0 {
-		return 0
-	}
-	return quota / period
 }

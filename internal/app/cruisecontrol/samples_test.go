@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"math"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -83,19 +82,5 @@ func TestSettings(t *testing.T) {
 	for _, name := range []string{reporterPrefix + "metrics.reporting.interval.ms", reporterPrefix + "acks", topicKey + ".auto.create"} {
 		_, err = read(map[string]string{name: "soon"})
 		assert.ErrorContains(t, err, name)
-	}
-}
-
-func TestCPULimitOfBothCgroupVersions(t *testing.T) {
-	for want, files := range map[float64]map[string]string{
-		0: {"cpu.max": "max 100000\n"}, 1.5: {"cpu.max": "150000 100000\n"},
-		0.5: {"cpu/cpu.cfs_quota_us": "50000\n", "cpu/cpu.cfs_period_us": "100000\n"},
-	} {
-		dir := t.TempDir()
-		require.NoError(t, os.Mkdir(filepath.Join(dir, "cpu"), 0o700))
-		for name, text := range files {
-			require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
-		}
-		assert.Equal(t, want, cpuLimit(dir))
 	}
 }

@@ -28,8 +28,7 @@ type Settings struct {
 	Client   map[string]string
 	Producer []kgo.Opt
 
-	kubernetes bool
-	create     *newTopic // nil: the topic is not created
+	create *newTopic // nil: the topic is not created
 }
 
 type newTopic struct {
@@ -76,10 +75,9 @@ func (r *reader) flag(name string) bool {
 func ReadSettings(v *config.Values, warn func(string)) (Settings, error) {
 	r := &reader{values: v}
 	s := Settings{
-		Topic:      r.text(topicKey, "__CruiseControlMetrics"),
-		Interval:   time.Duration(r.number(reporterPrefix+"metrics.reporting.interval.ms", 60_000, 1, math.MaxInt32)) * time.Millisecond,
-		Client:     map[string]string{"bootstrap.servers": firstListener(v), "client.id": "CruiseControlMetricsReporter"},
-		kubernetes: r.flag(reporterPrefix + "kubernetes.mode"),
+		Topic:    r.text(topicKey, "__CruiseControlMetrics"),
+		Interval: time.Duration(r.number(reporterPrefix+"metrics.reporting.interval.ms", 60_000, 1, math.MaxInt32)) * time.Millisecond,
+		Client:   map[string]string{"bootstrap.servers": firstListener(v), "client.id": "CruiseControlMetricsReporter"},
 	}
 	for _, name := range v.Names() {
 		if short, ours := strings.CutPrefix(name, reporterPrefix); ours {

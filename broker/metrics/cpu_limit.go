@@ -1,0 +1,35 @@
+package metrics
+
+import (
+	"io/fs"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// usableCPUs is how many of the cpus the quotas of this process's cgroup and of its parents allow.
+// Java's CPU load is a share of that, and Cruise Control balances by it. root is the file system.
+func usableCPUs(root fs.FS, cpus int) float64 {
+	read := func(name ...string) string {
+		text, _ := fs.ReadFile(root, path.Join(name...)) // a container does not see all levels
+		return string(text) + " "
+	}
+	usable := float64(cpus)
+	for line := range strings.Lines(read("proc/self/cgroup")) {
+		fields := strings.SplitN(strings.TrimSpace(line), ":", 3) // id, controllers, path
+		if len(fields) < 3 || fields[1] != "" && !slices.Contains(strings.Split(fields[1], ","), "cpu") {
+			continue
+		}
+		for group, more := path.Join("/", fields[2]), true; more; group, more = path.Dir(group), group != "/" {
+			v1, v2 := path.Join("sys/fs/cgroup/cpu", group), path.Join("sys/fs/cgroup", group)
+			if limit := strings.Fields(read(v2, "cpu.max") + read(v1, "cpu.cfs_quota_us") + read(v1, "cpu.cfs_period_us")); len(limit) >= 2 {
+				quota, _ := strconv.ParseFloat(limit[0], 64) // "max" or -1 without a limit
+				if period, _ := strconv.ParseFloat(limit[1], 64); quota > 0 && period > 0 {
+					usable = min(usable, quota/period)
+				}
+			}
+		}
+	}
+	return usable
+}
