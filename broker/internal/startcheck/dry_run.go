@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/internal/dynconfig"
 	"barnabas/broker/internal/identity"
 	"barnabas/broker/internal/listeners"
-	"barnabas/broker/internal/logdirs"
 	"barnabas/broker/internal/security"
 	"barnabas/broker/internal/zkguard"
 	"barnabas/broker/vfs"
@@ -49,6 +46,12 @@ func DryRun(ctx context.Context, v *config.Values, zk *zkstate.Client, r *prefli
 		if err != nil {
 			r.Refuse(preflight.ZooKeeper, fmt.Errorf("loading dynamic configs: %w", err))
 		}
+		for _, name := range effective.Names() {
+			static, _ := v.Lookup(name)
+			if value, _ := effective.Lookup(name); value != static && preflight.ProviderReference.MatchString(value) {
+				r.DynamicReferences = append(r.DynamicReferences, name)
+			}
+		}
 		v = effective
 	}
 	if _, err := v.Listeners(); err == nil { // an invalid listener is reported by the config check
@@ -65,34 +68,5 @@ func DryRun(ctx context.Context, v *config.Values, zk *zkstate.Client, r *prefli
 	if _, err := v.MaxConnectionsOverrides(); err == nil {
 		_, err = listeners.ConnectionLimits(ctx, v, nil)
 		r.Refuse(preflight.Config, err)
-	}
-}
-
-// checkLogDirs reports which log directories would be offline at startup. The broker can start if
-// at least one is online.
-func checkLogDirs(dirs []string, r *preflight.Report) {
-	dirs = logdirs.Absolute(dirs)
-	var offline []error
-	for i, dir := range dirs {
-		if slices.Contains(dirs[:i], dir) {
-			r.Refuse(preflight.LogDirs, fmt.Errorf("log directory %s is listed twice", dir))
-		}
-		exists, err := preflight.WritableDir(dir, ".lock")
-		if err != nil {
-			offline = append(offline, fmt.Errorf("log directory %s would be offline: %w", dir, err))
-			continue
-		}
-		if !exists {
-			r.Add(preflight.LogDirs, preflight.Info, fmt.Sprintf("log directory %s does not exist and would be created", dir))
-		}
-		_, _, err = commitlog.ReadMeta(vfs.OS, dir)
-		r.Refuse(preflight.LogDirs, err)
-	}
-	level := preflight.Warning
-	if len(offline) == len(dirs) {
-		level = preflight.Refused
-	}
-	for _, err := range offline {
-		r.Add(preflight.LogDirs, level, err.Error())
 	}
 }

@@ -35,10 +35,14 @@ type swap struct {
 	client *kgo.Client
 	file   string // the text of Kafka's server.properties
 	jaas   string // the path of its JAAS file
+	store  string // and of its key store
 }
+
+const harmlessEdits = "barnabas.scrub.enable=false\nnum.network.threads=9\nlog.retention.hours=168\n"
 
 func startSwap(t *testing.T) *swap {
 	s := &swap{jaas: pki.Write(t, "jaas.conf", []byte("KafkaServer { "+plainLogin+" };\n"))}
+	s.store = pki.Root(t, "broker").KeyStore(t)
 	options := []string{"-Djava.security.auth.login.config=" + s.jaas, "-Dzookeeper.sasl.client=false"}
 	t.Setenv("KAFKA_OPTS", strings.Join(options, " "))
 	t.Setenv("LOG_DIR", t.TempDir())
@@ -46,6 +50,7 @@ func startSwap(t *testing.T) *swap {
 		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:broker;User:admin", "allow.everyone.if.no.acl.found": "true",
 		"password.encoder.secret": "sesame", "log.cleaner.enable": "false", "zookeeper.session.timeout.ms": "40000", ibpKey: "2.4-IV0",
 		"ssl.engine.factory.class": "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory",
+		"ssl.keystore.location":    s.store, "ssl.truststore.location": "/unused/trust.jks",
 	}, func(int) map[string]string { return saslBetweenBrokers(t) })
 	s.kafka = s.Brokers[0]
 	s.kafka.Become(func(t testing.TB, properties string) *exec.Cmd {
@@ -87,10 +92,10 @@ func (s *swap) requireBlocked(t *testing.T, text string, planted ...obstacle) {
 // One Kafka serves all cases, since its start takes longer than they do.
 func TestGoMeansThatTheSwapWorksAndChangesNothing(t *testing.T) {
 	s := startSwap(t)
-	report, code := s.check(t, s.file+"barnabas.scrub.enable=false\nnum.network.threads=9\nlog.retention.hours=168\n")
+	report, code := s.check(t, s.file+harmlessEdits)
 	require.Zero(t, code, "harmless edits: %+v", report.Findings)
 	for _, part := range []func(*swap, *testing.T){
-		(*swap).eachEditedKeyBlocks, (*swap).whatTheStartNeedsIsTried, (*swap).rangesAreRefusedBesideKafka,
+		(*swap).eachEditedKeyBlocks, (*swap).whatTheStartNeedsIsTried, (*swap).aDynamicReferenceBlocks, (*swap).rangesAreRefusedBesideKafka,
 		(*swap).editsSinceTheStartAreUnknown, (*swap).aFailedStartEndsTheStepsAndTheRollbackStartsKafka, (*swap).rangesAreEnforcedWithoutKafka,
 	} {
 		part(s, t)
@@ -99,6 +104,12 @@ func TestGoMeansThatTheSwapWorksAndChangesNothing(t *testing.T) {
 
 // mayDiffer is the manual's list of configs whose edit is no blocker.
 var mayDiffer = regexp.MustCompile(`^(barnabas\.|num\.network\.threads|background\.threads|queued\.max\.requests|(kafka\.)?metrics?\.)|\.purgatory\.`)
+
+// These configs can also be set for a listener, or for one of its SASL mechanisms.
+var (
+	perListener  = regexp.MustCompile(`^(ssl\.|sasl\.|max\.connection|connections\.|principal\.builder)`)
+	perMechanism = regexp.MustCompile(`^(sasl\.(jaas|login|server|client|oauthbearer)\.|connections\.max\.reauth)`)
+)
 
 // otherValue returns a value of the key that is valid, if it finds one, and not the current one.
 func otherValue(k *config.Key, current string) string {
@@ -130,30 +141,45 @@ func (s *swap) eachEditedKeyBlocks(t *testing.T) {
 		}
 	}
 	edits := map[string]string{
-		"listener.security.protocol.map":             "PLAINTEXT:PLAINTEXT,INNER:PLAINTEXT",
-		"listener.name.inner.plain.sasl.jaas.config": strings.Replace(plainLogin, ";", ` user_guest="guest";`, 1),
-		"listener.name.inner.ssl.client.auth":        "none",
-		"allow.everyone.if.no.acl.found":             "false",
-		"super.users":                                "User:broker;User:ANONYMOUS",
-		"zookeeper.connect":                          s.ZooKeeper + "/other",
-		"log.dirs":                                   s.kafka.Dir + "," + t.TempDir(),
+		"listener.security.protocol.map":                       "PLAINTEXT:PLAINTEXT,INNER:PLAINTEXT",
+		"listener.name.inner.plain.sasl.jaas.config":           strings.Replace(plainLogin, ";", ` user_guest="guest";`, 1),
+		"listener.name.inner.ssl.client.auth":                  "none",
+		"allow.everyone.if.no.acl.found":                       "false",
+		"super.users":                                          "User:broker;User:ANONYMOUS",
+		"authorizer.zookeeper.url":                             "127.0.0.1:1",
+		"rsm.config.storage.root":                              "other",
+		"rlmm.config.remote.log.metadata.topic.num.partitions": "7",
+		"zookeeper.connect":                                    s.ZooKeeper + "/other",
+		"log.dirs":                                             s.kafka.Dir + "," + t.TempDir(),
 	}
 	var names []string
 	for _, k := range slices.Concat(config.Broker.Keys(), config.Own.Keys()) {
-		if edits[k.Name] == "" && !mayDiffer.MatchString(k.Name) {
-			names = append(names, k.Name)
+		names = append(names, k.Name)
+		if perListener.MatchString(k.Name) {
+			names = append(names, "listener.name.inner."+k.Name)
+		}
+		if perMechanism.MatchString(k.Name) {
+			names = append(names, "listener.name.inner.plain."+k.Name)
 		}
 	}
+	described, err := kadm.NewClient(s.client).DescribeBrokerConfigs(lane.Patience(t), int32(s.kafka.ID))
+	require.NoError(t, err)
+	require.Greater(t, len(described[0].Configs), 200)
+	for _, c := range described[0].Configs {
+		assert.True(t, slices.Contains(names, c.Key) || edits[c.Key] != "", "Kafka's %s is not edited", c.Key)
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return edits[name] != "" || mayDiffer.MatchString(name) })
 	for _, name := range lane.Sample(t, names, 40) {
-		edits[name] = otherValue(config.LookupBroker(name), v.String(name))
+		k := config.LookupBroker(name)
+		edits[name] = otherValue(k, v.String(k.Name))
 	}
 	for name, value := range edits {
 		blocks(name, s.file+name+"="+value+"\n")
 	}
 	removals := 0
 	for line := range strings.Lines(s.file) {
-		// Without these, the broker has the same id, and the steps add the protocol version.
-		if name, _, _ := strings.Cut(line, "="); name != "broker.id" && name != ibpKey {
+		// meta.properties has the id too.
+		if name, _, _ := strings.Cut(line, "="); name != "broker.id" {
 			blocks(name, strings.Replace("\n"+s.file, "\n"+line, "\n", 1))
 			removals++
 		}
@@ -164,6 +190,11 @@ func (s *swap) eachEditedKeyBlocks(t *testing.T) {
 func (s *swap) whatTheStartNeedsIsTried(t *testing.T) {
 	s.requireBlocked(t, strings.Replace(s.file, `password="secret"`, `password="wrong"`, 1),
 		obstacle{migrate.Blocker, "inter_broker_login", "broker 1"}, obstacle{migrate.Blocker, "inter_broker_login", "broker 2"})
+
+	backup := filepath.Join(s.kafka.Dir, "backup")
+	require.NoError(t, os.Mkdir(backup, 0o700))
+	s.requireBlocked(t, s.file, obstacle{migrate.Blocker, "rollback_fails", backup})
+	require.NoError(t, os.Remove(backup))
 
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -177,6 +208,26 @@ func (s *swap) whatTheStartNeedsIsTried(t *testing.T) {
 	report, _ := s.check(t, s.file, "--env-file", pki.Write(t, "kafka.env", []byte("LOG_DIR="+s.jaas+"/logs\n")))
 	requireFindings(t, report, obstacle{migrate.Blocker, "log_files", s.jaas},
 		obstacle{migrate.Blocker, "java_options_differ", "-Djava.security.auth.login.config"})
+}
+
+// Barnabas would take the reference for the password.
+func (s *swap) aDynamicReferenceBlocks(t *testing.T) {
+	const name = "listener.name.inner.ssl.key.password"
+	alter := func(op kadm.IncrementalOp, want int) {
+		altered, err := kadm.NewClient(s.client).AlterBrokerConfigs(lane.Patience(t),
+			[]kadm.AlterConfig{{Op: op, Name: name, Value: new("${file:/etc/secrets:key}")}}, int32(s.kafka.ID))
+		require.NoError(t, err)
+		require.NoError(t, altered[0].Err)
+		cluster.Eventually(t, patience, func() bool {
+			described, err := kadm.NewClient(s.client).DescribeBrokerConfigs(lane.Patience(t), int32(s.kafka.ID))
+			has := err == nil && slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool { return c.Key == name })
+			_, code := s.check(t, s.file)
+			return err == nil && has == (op == kadm.SetConfig) && code == want
+		})
+	}
+	alter(kadm.SetConfig, 5)
+	s.requireBlocked(t, s.file, obstacle{migrate.Blocker, "dynamic_config_reference", name})
+	alter(kadm.DeleteConfig, 0)
 }
 
 func (s *swap) denyLoopback(t *testing.T, via *cluster.Broker) (code int16) {
@@ -216,10 +267,12 @@ func (s *swap) rangesAreRefusedBesideKafka(t *testing.T) {
 func (s *swap) editsSinceTheStartAreUnknown(t *testing.T) {
 	require.NoError(t, os.WriteFile(s.jaas, []byte("KafkaServer { "+plainLogin+" };\n\n"), 0o600))
 	require.NoError(t, os.WriteFile(configFile(s.kafka), []byte(s.file+"super.users=User:broker;User:ANONYMOUS\n"), 0o600))
+	require.NoError(t, os.Rename(pki.Root(t, "another principal").KeyStore(t), s.store))
 	report, code := runMigrateCheck(t, s.Bootstrap(), "--config", configFile(s.kafka))
 	assert.Equal(t, 6, code)
+	requireFindings(t, report, obstacle{migrate.Unknown, "config_not_compared", s.store})
 	requireFindings(t, report, obstacle{migrate.Unknown, "config_not_compared", "super.users"}, obstacle{migrate.Unknown, "config_not_compared", s.jaas})
-	require.NoError(t, os.WriteFile(configFile(s.kafka), []byte(s.file), 0o600))
+	require.NoError(t, os.WriteFile(configFile(s.kafka), []byte(s.file+harmlessEdits), 0o600))
 }
 
 // aFailedStartEndsTheStepsAndTheRollbackStartsKafka breaks the file after the step's check. The

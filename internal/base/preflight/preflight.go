@@ -4,6 +4,7 @@ package preflight
 
 import (
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -47,7 +48,13 @@ type Report struct {
 	Problems []Problem
 	BrokerID int32 // from the config or the log directories; -1 if it would be generated or they disagree
 	JMX      bool  // the environment asks for JMX
+
+	DynamicReferences []string // the dynamic configs that match ProviderReference, passwords included
 }
+
+// ProviderReference matches a reference to a config provider. Kafka resolves it in a dynamic config
+// too, where Barnabas takes it as text.
+var ProviderReference = regexp.MustCompile(`\$\{[^:}]*:[^}]*\}`)
 
 // Add records a problem once.
 func (r *Report) Add(area Area, level Level, text string) {

@@ -12,6 +12,7 @@ import (
 	"barnabas/admin"
 	"barnabas/config"
 	"barnabas/internal/base/ibp"
+	"barnabas/internal/base/preflight"
 	"barnabas/internal/diagnose/finding"
 )
 
@@ -73,7 +74,9 @@ func (j *judge) examine(id int32, c Configs) {
 		maps.DeleteFunc(visible, func(name, _ string) bool { return c.Hidden[name] })
 		ignored := admin.IgnoredBrokerConfigs(visible)
 		for _, name := range sortedKeys(visible) {
-			if err := ignored[name]; err != nil {
+			if preflight.ProviderReference.MatchString(visible[name]) {
+				j.dynamicReferences(id, name)
+			} else if err := ignored[name]; err != nil {
 				j.add(Finding{Rule: "dynamic_config_ignored", Severity: Warning, About: finding.Brokers(id), Subjects: []string{name},
 					Summary: "Barnabas would ignore a dynamic config: " + err.Error(), Advice: "remove or correct it", Commands: j.unset(id, c, name)})
 			} else if config.LookupBroker(name) != nil {
@@ -88,6 +91,14 @@ func (j *judge) examine(id int32, c Configs) {
 		}
 	}
 	j.ignored(id, c, values)
+}
+
+func (j *judge) dynamicReferences(id int32, names ...string) {
+	if len(names) > 0 {
+		j.add(Finding{Rule: "dynamic_config_reference", Severity: Blocker, About: finding.Brokers(id), Subjects: names,
+			Summary: "these dynamic configs refer to a config provider, which Barnabas resolves only in server.properties",
+			Advice:  "set the values themselves, or move the configs into server.properties and restart Kafka"})
+	}
 }
 
 // unset returns the commands that remove a dynamic config.

@@ -23,7 +23,13 @@ var comparedElsewhere = regexp.MustCompile(`^((broker|node)\.id|config\.provider
 
 // securityProperty matches the system properties that say who may connect or how the broker logs in.
 var securityProperty = regexp.MustCompile(`^(java\.security\.(auth|krb5|properties)|javax\.net\.ssl\.|jdk\.(tls|certpath)\.|` +
-	`com\.sun\.net\.ssl\.|com\.sun\.management\.jmxremote\.(password|access)\.file|zookeeper\.|org\.apache\.kafka\.)`)
+	`com\.sun\.net\.ssl\.|zookeeper\.|org\.apache\.kafka\.)`)
+
+// jmxAccessProperty matches those that say who may connect to the JMX port.
+var jmxAccessProperty = regexp.MustCompile(`^com\.sun\.management\.(config\.file|jmxremote\.(host|authenticate|password|access|login|ssl|registry))`)
+
+const useKafkasEnvironment = "export Kafka's KAFKA_OPTS and JMX variables for the check and the start; if a service starts the broker, " +
+	"pass its environment with --env-file"
 
 // drift finds what the swap would change besides the software: edits since Kafka's start, its
 // overrides and its Java options.
@@ -48,9 +54,9 @@ func (j *judge) drift(id int32) {
 		switch version := j.Snapshot.Protocols[id].Version; {
 		case comparedElsewhere.MatchString(name):
 			continue
-		case name == ibp.Key && version != nil: // if it is not set, the steps set it
+		case name == ibp.Key && version != nil && isSet: // the steps add it if Kafka runs without it
 			parsed, err := config.ParseProtocolVersion(is)
-			same = !isSet || err == nil && parsed == *version
+			same = err == nil && parsed == *version
 		case !wasSet:
 			was, known = running.Defaults[name]
 			same = known && sameValue(name, was, is)
@@ -88,7 +94,7 @@ func sameValue(name, a, b string) bool {
 func (j *judge) differs(id int32, name string) {
 	f := Finding{Rule: "config_file_differs", Severity: Blocker, About: finding.Brokers(id), Subjects: []string{name},
 		Summary: "these configs differ between the file and the running broker, so the swap would also change them",
-		Advice:  "if Kafka was started with --override, put those values into the file; if the edits are meant, restart Kafka with them first"}
+		Advice:  "if Kafka was started with --override, pass the same to the check and to the start; if the edits are meant, restart Kafka with them first"}
 	if harmless.MatchString(name) {
 		f.Severity, f.Advice = Warning, "make sure that the edits are meant; they concern only Kafka's thread pools or its metrics reporters"
 	}
@@ -119,7 +125,7 @@ func (j *judge) notCompared(id int32, hidden []string) {
 	default:
 		add(hidden, hides+"the file on its command line does not have them")
 	}
-	add(j.Host.ChangedFiles, "these files have changed since Kafka started, so the swap may change who can connect")
+	add(j.Host.ChangedFiles, "these files have changed since Kafka started, or are other files for Kafka, so the swap may change who can connect")
 }
 
 // processDrift compares this process, as which the steps start Barnabas, with Kafka's.
@@ -129,14 +135,23 @@ func (j *judge) processDrift(id int32) {
 		return
 	}
 	for _, name := range union(sortedKeys(kafka.Java), sortedKeys(j.Host.Java)) {
-		if securityProperty.MatchString(name) && kafka.Java[name] != j.Host.Java[name] {
+		was, is := kafka.Java[name], j.Host.Java[name]
+		// Kafka's script sets authenticate and ssl to false if the environment has no JMX options.
+		guardsJMX := j.Host.Report.JMX && jmxAccessProperty.MatchString(name) && (was != "false" || is != "")
+		if was != is && (securityProperty.MatchString(name) || guardsJMX) {
 			j.add(Finding{Rule: "java_options_differ", Severity: Blocker, About: finding.Brokers(id), Subjects: []string{"-D" + name},
 				Summary: "these Java options differ between Kafka and the environment that was checked, so the swap would also change them",
-				Advice:  "check and start Barnabas with Kafka's options in KAFKA_OPTS; --env-file reads them from a file"})
+				Advice:  useKafkasEnvironment})
+		}
+	}
+	for _, jar := range kafka.Agents {
+		if !slices.Contains(j.Host.Agents, jar) {
+			j.add(Finding{Rule: "monitoring", Severity: Warning, About: finding.Brokers(id), Subjects: []string{jar}, Advice: useKafkasEnvironment,
+				Summary: "Kafka has these Java agents and the environment that was checked does not, so nothing would serve their ports"})
 		}
 	}
 	if kafka.UID != os.Geteuid() {
-		j.add(Finding{Rule: "other_user", Severity: Warning, About: finding.Brokers(id),
+		j.add(Finding{Rule: "other_user", Severity: Unknown, About: finding.Brokers(id),
 			Summary: fmt.Sprintf("Kafka runs as user %d, but file permissions were checked for user %d", kafka.UID, os.Geteuid()),
 			Advice:  "check and start Barnabas as Kafka's user; Kafka may be unable to open the files that another user creates"})
 	}

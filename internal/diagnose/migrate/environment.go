@@ -4,13 +4,15 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"barnabas/textfile"
 )
 
 // WithEnvironment runs f with the variables of a file in place of the process's own. The broker's
-// code reads KAFKA_OPTS and the others from there.
+// code reads KAFKA_OPTS and the others from there. Unless the file has them, the variables that
+// lead to the log files stay: Kafka's script does not export its default LOG_DIR.
 func WithEnvironment(path string, f func() error) error {
 	data, err := textfile.Config.ReadBytes(path)
 	if err != nil {
@@ -28,7 +30,10 @@ func WithEnvironment(path string, f func() error) error {
 		}
 	}
 	defer setEnvironment(os.Environ())
-	setEnvironment(variables)
+	kept := slices.DeleteFunc(os.Environ(), func(variable string) bool {
+		return !strings.HasPrefix(variable, "LOG_DIR=") && !strings.HasPrefix(variable, "BARNABAS_HOME=")
+	})
+	setEnvironment(append(kept, variables...))
 	return f()
 }
 

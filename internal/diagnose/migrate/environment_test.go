@@ -33,6 +33,13 @@ func TestTheFormsOfAnEnvironmentFile(t *testing.T) {
 	}
 }
 
+func TestLogDirStaysUnlessTheFileHasIt(t *testing.T) {
+	t.Setenv("LOG_DIR", "/shell")
+	for text, want := range map[string]string{"HOME=/\x00": "/shell", "LOG_DIR=/file\n": "/file"} {
+		require.NoError(t, withFile(t, text, func() { assert.Equal(t, want, os.Getenv("LOG_DIR")) }))
+	}
+}
+
 func TestAnEnvironmentFileThatWouldBeMisreadIsRefused(t *testing.T) {
 	for text, want := range map[string]string{
 		"A=1\nif true; then\n":                 "line 2: expected NAME=VALUE",

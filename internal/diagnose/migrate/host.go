@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,13 +32,15 @@ type Host struct {
 	Refused   bool // File has errors, which Judge reports
 	Report    *preflight.Report
 	Stored    map[plan.Partition]bool // the replicas in its log directories
+	Foreign   []string                // the directories in them that belong to no replica
 	Java      map[string]string       // the system properties of the environment
+	Agents    []string                // the jars of its Java agents
 
 	Kafka    *Process // nil if it could not be read
 	KafkaErr error    // why
 
-	AccessFiles  []string         // the JAAS file and the trust stores, which say who can connect
-	ChangedFiles []string         // those of them that have changed since Kafka's start
+	AccessFiles  []string         // the JAAS file and the stores, which say who can connect
+	ChangedFiles []string         // those of them that may not be what Kafka has read
 	Unbound      map[string]error // by config, why an address of Barnabas's own could not be bound
 }
 
@@ -54,12 +57,15 @@ func (f *Facts) CheckHost(ctx context.Context, path string, overrides []string, 
 	for _, dir := range v.LogDirs() {
 		entries, _ := os.ReadDir(dir) // its replicas are then reported as missing
 		for _, e := range entries {
-			if tp, _, ok := commitlog.PartitionOfDir(e.Name()); ok {
+			switch tp, _, ok := commitlog.PartitionOfDir(e.Name()); {
+			case ok:
 				f.Host.Stored[plan.Partition{Topic: tp.Topic, ID: tp.Partition}] = true
+			case tp.Topic == "" && e.IsDir() && e.Name() != "remote-log-index-cache":
+				f.Host.Foreign = append(f.Host.Foreign, filepath.Join(dir, e.Name()))
 			}
 		}
 	}
-	f.Host.compareWithProcess(v)
+	f.Host.compareWithProcess(v, f.Configs[f.Host.Report.BrokerID])
 	f.Host.bindOwnListeners(v)
 	if _, err := preflight.WritableDir(logging.DaemonDir(), "kafkaServer.out", "kafkaServer.pid"); err != nil {
 		f.Host.Report.Refuse(preflight.LogFiles, fmt.Errorf("kafka-server-start -daemon writes to %s: %w", logging.DaemonDir(), err))
@@ -67,19 +73,13 @@ func (f *Facts) CheckHost(ctx context.Context, path string, overrides []string, 
 	return nil
 }
 
-func (h *Host) compareWithProcess(v *config.Values) {
+func (h *Host) compareWithProcess(v *config.Values, running Configs) {
 	java, _ := config.ReadJava(config.ServerJavaOptions()) // the Report has the error
-	h.Java = java.System
-	if jaas := strings.TrimPrefix(strings.Trim(h.Java["java.security.auth.login.config"], `="'`), "file:"); jaas != "" {
-		h.AccessFiles = []string{jaas}
-	}
-	for _, name := range v.Names() {
-		if strings.HasSuffix(name, "ssl.truststore.location") && !strings.HasPrefix(name, "zookeeper.") && v.String(name) != "" {
-			h.AccessFiles = union(h.AccessFiles, []string{v.String(name)})
-		}
-	}
+	h.Java, h.Agents = java.System, agentJars([]string{config.ServerJavaOptions()})
+	h.AccessFiles = accessFiles(h.Java, h.File, running.ClusterWide, running.PerBroker)
 	if h.Kafka, h.KafkaErr = findProcess(v.LogDirs()); h.Kafka != nil {
-		h.ChangedFiles = slices.DeleteFunc(slices.Clone(h.AccessFiles), func(name string) bool { return !h.Kafka.changedSinceStart(name) })
+		h.ChangedFiles = slices.DeleteFunc(slices.Clone(h.AccessFiles), h.Kafka.hasRead)
+		h.Foreign = slices.DeleteFunc(h.Foreign, h.Kafka.hasRead) // a vendor's Kafka has started with it
 	}
 }
 
@@ -169,7 +169,13 @@ func (j *judge) hostProblems() {
 	if !j.isBarnabas(id) {
 		j.missingReplicas(id)
 		j.drift(id)
+		j.dynamicReferences(id, j.Host.Report.DynamicReferences...)
 		j.unbound(id)
+		if len(j.Host.Foreign) > 0 {
+			j.add(Finding{Rule: "rollback_fails", Severity: Blocker, About: finding.Brokers(id), Subjects: j.Host.Foreign,
+				Summary: "Kafka does not start with these in its log directories, so it could not be brought back",
+				Advice:  "move them out of the log directories"})
+		}
 	}
 }
 

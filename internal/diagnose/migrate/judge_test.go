@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
 	"testing"
 	"time"
@@ -65,6 +66,12 @@ func TestDecisions(t *testing.T) {
 			}
 		}
 	}
+	withProcess := func(p Process, jmx bool) func(*Facts) {
+		return func(f *Facts) {
+			withHost(f, map[string]string{ibp.Key: "2.8"})
+			f.Host.Kafka, f.Host.Report.JMX = &p, jmx
+		}
+	}
 	const aiven = "io.aiven.kafka.tieredstorage.RemoteStorageManager"
 	for want, change := range map[string]func(*Facts){
 		"go [warning tiered_storage_not_checked]":                           tiered(aiven, "rsm.config.storage.s3.bucket.name"),
@@ -107,6 +114,12 @@ func TestDecisions(t *testing.T) {
 			f.Configs[2].Static["super.users"], f.Configs[2].Hidden["super.users"] = "", true
 			withHost(f, map[string]string{ibp.Key: "2.8", "super.users": "User:admin"})
 		},
+		"no_go [blocker config_file_differs warning protocol_version_not_set]": func(f *Facts) { withHost(f, map[string]string{}) },
+		"no_go [blocker dynamic_config_reference]":                             func(f *Facts) { f.Configs[1].ClusterWide["log.retention.ms"] = "${file:/etc/limits:retention}" },
+		"unknown [unknown other_user]":                                         withProcess(Process{UID: os.Geteuid() + 1}, false),
+		"go [warning monitoring]":                                              withProcess(Process{UID: os.Geteuid(), Agents: []string{"jolokia.jar"}}, false),
+		"no_go [blocker java_options_differ]": withProcess(Process{UID: os.Geteuid(), Java: map[string]string{
+			"com.sun.management.jmxremote.host": "127.0.0.1"}}, true),
 		"no_go [blocker log_dirs]": func(f *Facts) {
 			withHost(f, map[string]string{ibp.Key: "2.8"}, preflight.Problem{Area: preflight.LogDirs, Level: preflight.Warning, Text: "one of two is offline"})
 		},

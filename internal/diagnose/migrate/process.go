@@ -21,8 +21,9 @@ import (
 // super.users and the other authorizer configs, so these can only be compared with what the process
 // was started with.
 type Process struct {
-	UID  int
-	Java map[string]string // its system properties
+	UID    int
+	Java   map[string]string // its system properties
+	Agents []string          // the jars of its Java agents
 
 	// Configs are its config file and overrides. If those may not be what it has read at its start,
 	// Configs is nil and ConfigsErr says why.
@@ -66,7 +67,7 @@ func readProcess(dir string) (*Process, error) {
 			return nil, err
 		}
 	}
-	p := &Process{UID: int(owner.Uid), Java: jvmProperties(args, variables), dir: dir, started: started}
+	p := &Process{UID: int(owner.Uid), Java: jvmProperties(args, variables), Agents: agentJars(args), dir: dir, started: started}
 	defer setEnvironment(os.Environ())
 	setEnvironment(variables) // for the config providers
 	p.Configs, p.ConfigsErr = p.readConfigs(args)
@@ -126,6 +127,15 @@ func jvmProperties(args, variables []string) map[string]string {
 	return properties
 }
 
+// agentJars returns the names of the agents' jars. Their arguments may hold a password.
+func agentJars(options []string) (jars []string) {
+	for _, agent := range config.JavaAgents(strings.Join(options, " ")) {
+		jar, _, _ := strings.Cut(agent, "=")
+		jars = append(jars, filepath.Base(jar))
+	}
+	return jars
+}
+
 // kafkaArguments finds the config file and the overrides, which end Kafka's command line.
 func kafkaArguments(args []string) (file string, overrides []string) {
 	for len(args) > 1 {
@@ -153,7 +163,10 @@ func (p *Process) readConfigs(args []string) (map[string]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the file on Kafka's command line: %w", err)
 	}
-	sources := []string{file}
+	if p.changedSinceStart(file) {
+		return nil, fmt.Errorf("%s has changed since Kafka started", file)
+	}
+	var sources []string
 	for _, value := range slices.AppendSeq(slices.Clone(overrides), maps.Values(raw)) {
 		for _, m := range providedFile.FindAllStringSubmatch(value, -1) {
 			if info, err := os.Stat(p.path(m[1])); err == nil && info.IsDir() {
@@ -163,34 +176,14 @@ func (p *Process) readConfigs(args []string) (map[string]string, error) {
 			}
 		}
 	}
-	if at := slices.IndexFunc(sources, p.changedSinceStart); at >= 0 {
-		return nil, fmt.Errorf("%s has changed since Kafka started", sources[at])
+	if at := slices.IndexFunc(sources, func(name string) bool { return !p.hasRead(name) }); at >= 0 {
+		return nil, fmt.Errorf("%s has changed since Kafka started, or is another file for Kafka", sources[at])
 	}
 	set, err := config.Read(p.path(file), overrides)
 	if err != nil {
 		return nil, err
 	}
 	return set, nil
-}
-
-// path names a file as the process sees it, with its working directory and its mounts.
-func (p *Process) path(name string) string {
-	if filepath.IsAbs(name) {
-		return p.dir + "/root" + name
-	}
-	return p.dir + "/cwd/" + name // not cleaned: ".." must follow the link
-}
-
-// changedSinceStart goes by the change time of the file and of a link to it. Unlike the
-// modification time, cp -p and mv do not keep that.
-func (p *Process) changedSinceStart(name string) bool {
-	for _, stat := range []func(string, *unix.Stat_t) error{unix.Stat, unix.Lstat} {
-		var s unix.Stat_t
-		if stat(p.path(name), &s) != nil || time.Unix(s.Ctim.Unix()).After(p.started) {
-			return true
-		}
-	}
-	return false
 }
 
 // listensOn reports whether the process has a listening TCP socket with the port.

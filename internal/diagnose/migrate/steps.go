@@ -90,9 +90,9 @@ func untilEnded(pidVariable, name string) string {
 // replace stops each broker by its process id: kafka-server-stop.sh would stop all on the host.
 func (j *judge) replace(id int32) Step {
 	s := Step{Title: fmt.Sprintf("Replace broker %d (%s)", id, j.Snapshot.Addresses[id].Address()), Broker: &id,
-		Detail: "On its host, with Kafka's user and environment; CONFIG is its server.properties, KAFKA_PID its process and KAFKA_HOME " +
-			"Kafka's directory. Under systemd or in a container, stop and start the service instead. log verify reads every segment, " +
-			"and may be left out. \"Truncating to offset\" in the logs is normal."}
+		Detail: "On its host, with Kafka's user, working directory and exported variables; CONFIG is its server.properties, " +
+			"KAFKA_PID its process and KAFKA_HOME Kafka's directory. Under systemd or in a container, stop and start the service instead. " +
+			"log verify reads every segment, and may be left out. \"Truncating to offset\" in the logs is normal."}
 	if id == j.Snapshot.Controller {
 		s.Title += ", the controller"
 	}

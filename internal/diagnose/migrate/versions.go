@@ -171,7 +171,7 @@ func (j *judge) jmx() {
 		if j.Host != nil && j.Host.Report.BrokerID == id && !j.Host.Report.JMX {
 			j.add(Finding{Rule: "jmx_not_in_environment", Severity: Warning, About: finding.Brokers(id), Subjects: []string{"JMX_PORT"},
 				Summary: fmt.Sprintf("Kafka serves JMX on port %d, but the environment that was checked names no JMX port", j.Znodes.JMXPorts[id]),
-				Advice:  "check and start Barnabas with Kafka's environment; --env-file reads it from a file"})
+				Advice:  useKafkasEnvironment})
 		}
 	}
 }
