@@ -211,9 +211,18 @@ func (ld *loader) findEnd(epochs leaderepoch.List) error {
 	// not been accepted yet.
 	if committed := max(ld.c.highWatermark, ld.c.recoveryPoint); committed > end {
 		l.recovered = Recovery{Ran: true, KnownCommitted: committed, EndOffset: end}
-		l.committedBeforeLoss.Store(committed)
+		ld.rememberLoss()
 	}
 	return nil
+}
+
+// rememberLoss keeps the end of the lost offsets in the high watermark checkpoint. The next start
+// takes all records below that offset for committed, so they must be. Otherwise only the replica's
+// stored doubt outlasts a restart.
+func (ld *loader) rememberLoss() {
+	if r := ld.l.recovered; ld.c.highWatermark >= r.EndOffset {
+		ld.l.committedBeforeLoss.Store(r.KnownCommitted)
+	}
 }
 
 func (s *segment) findEnd() (int64, error) {

@@ -122,7 +122,7 @@ func (ld *loader) recover(first int, epochs leaderepoch.List, fresh bool) error 
 	l.recoveryPoint.Store(min(ld.c.recoveryPoint, l.EndOffset()))
 	l.recovered.EndOffset = l.EndOffset()
 	if l.recovered.LostCommitted() {
-		l.committedBeforeLoss.Store(committed)
+		ld.rememberLoss()
 		l.env.log.WithField("partition", l.tp.String()).Errorf(
 			"Data loss: after recovery the log ends at offset %d, but it held committed records up to %d", l.EndOffset(), committed)
 	}

@@ -64,6 +64,25 @@ func TestALogThatLostAllItsSegmentsIsNotMistakenForANeverWrittenOne(t *testing.T
 	require.True(t, openManager(t, vfs.OS, smallConfig(), clk, dir).Get(tp0).LacksCommitted())
 }
 
+func TestALossDoesNotCommitTheRemainingRecordsAtTheNextStart(t *testing.T) {
+	for _, high := range []int64{0, 2} {
+		dir, clk := t.TempDir(), newClock()
+		m := openManager(t, vfs.OS, smallConfig(), clk, dir)
+		l := m.log()
+		kept := produce(t, l, batchSpec{count: 2, ts: 1}).Bytes
+		produce(t, l, batchSpec{count: 2, ts: 1})
+		l.SetHighWatermark(high)
+		require.NoError(t, m.Close())
+		require.NoError(t, os.Truncate(l.segmentPath(0, fileformat.LogSuffix), int64(kept)+10))
+		for start := range 2 {
+			m = openManager(t, vfs.OS, smallConfig(), clk, dir)
+			require.Equal(t, high, m.Get(tp0).HighWatermark())
+			require.Equal(t, start == 0 || high == 2, m.Get(tp0).LacksCommitted())
+			require.NoError(t, m.Close())
+		}
+	}
+}
+
 func TestALogWithoutSegmentsDropsOldLeaderEpochs(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.Mkdir(dir+"/topic-0", 0o755))
