@@ -56,11 +56,11 @@ func (d doctor) groupStatuses() (found []Finding) {
 			total, _ := cluster.TotalLag(d.s.Groups[name])
 			f.Rule, f.Summary = "group_lag_growing", fmt.Sprintf("the lag of group %s is %s and %s", name, lagText(total, d.s.Groups[name]), v.Reason)
 			if !waits.unreadable(&f, d.s.Groups[name]) {
-				waits.explain(&f, name, nil)
+				waits.quota(&f, name)
 			}
 		case v.Undecided() || v.Status == lag.NoMembers: // a consumer may exit when its fetch fails
-			f.Rule, f.Summary = "group_waiting", "group "+name+" cannot advance"
-			if !waits.unreadable(&f, d.s.Groups[name]) {
+			f.Rule, f.Summary = "group_waiting", "group "+name+" is held back"
+			if !waits.unreadable(&f, d.s.Groups[name]) && !(v.Pending && waits.quota(&f, name)) {
 				continue
 			}
 		default:

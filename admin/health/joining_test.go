@@ -88,8 +88,11 @@ func TestOneFaultIsOneEntry(t *testing.T) {
 		"stalled at damage": {[]incident{damageFrom(5), stallGroup}, []string{"damaged_records_no_copy group_stalled"}},
 		"exited at damage": {[]incident{damageFrom(5), func(s *cluster.Snapshot) { s.GroupStates = map[string]string{"g": "Empty"} }},
 			[]string{"damaged_records_no_copy group_waiting", "group_without_members"}},
-		"stalled after damage":   {[]incident{damageFrom(2), stallGroup}, []string{"damaged_records_no_copy", "group_stalled"}},
-		"stalled by a quota":     {[]incident{throttle("consumer_byte_rate"), stallGroup}, []string{"client_throttled group_stalled"}},
+		"stalled after damage": {[]incident{damageFrom(2), stallGroup}, []string{"damaged_records_no_copy", "group_stalled"}},
+		"stalled by a quota":   {[]incident{throttle("consumer_byte_rate"), stallGroup}, []string{"client_throttled group_stalled"}},
+		"throttled before its first commit": {[]incident{throttle("consumer_byte_rate"), func(s *cluster.Snapshot) {
+			s.Groups["g"][0].Current, s.Groups["g"][0].Member = -1, &kadm.DescribedGroupMember{}
+		}}, []string{"client_throttled group_waiting", "group_progress_unknown"}},
 		"only writes are slowed": {[]incident{throttle("producer_byte_rate"), stallGroup}, []string{"group_stalled", "client_throttled"}},
 	} {
 		t.Run(name, func(t *testing.T) {

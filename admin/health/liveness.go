@@ -158,6 +158,10 @@ func (w livenessReports) unreachableBrokerFinding(id int32, witnesses, unreached
 	}
 	if runs := w.s.Liveness[id] != nil || len(w.reports[id].UnheardBy) > 0 || len(witnesses) == 0; !runs {
 		cause := fmt.Sprintf("broker %d does not respond to %s: its process, its host or its network has failed", id, brokersText(witnesses))
+		if _, responds := w.s.Views[id]; responds { // Apache Kafka has no report of its own that would tell
+			cause = fmt.Sprintf("broker %d responds to this tool, but not in time to %s: it is overloaded or pauses, or the network between them is broken",
+				id, brokersText(witnesses))
+		}
 		return w.describe(Finding{Rule: "broker_silent", Subjects: []string{brokerText(id)}, About: finding.Brokers(id)},
 			id, cause, w.fencingStatusText(id, witnesses, ""), nil)
 	}

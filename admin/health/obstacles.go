@@ -76,7 +76,7 @@ func (o obstacles) unreadable(f *Finding, partitions []cluster.GroupPartition) b
 	return texts != nil
 }
 
-// explain adds the obstacles of a group that is stalled on these partitions, or falls behind.
+// explain adds the obstacles of a group that is stalled on these partitions.
 func (o obstacles) explain(f *Finding, group string, stalled []cluster.GroupPartition) {
 	if o.unreadable(f, stalled) {
 		if len(f.Cause) < len(stalled) {
@@ -92,6 +92,11 @@ func (o obstacles) explain(f *Finding, group string, stalled []cluster.GroupPart
 			return
 		}
 	}
+	o.quota(f, group)
+}
+
+// quota blames the group's clients whose reads are throttled, and reports whether there are any.
+func (o obstacles) quota(f *Finding, group string) bool {
 	var names []string
 	for _, c := range o.throttled[clients.Text(group)] {
 		names, f.Cause = append(names, c.Name()), append(f.Cause, finding.ClientOf(c.ID, c.Principal, c.Host))
@@ -100,4 +105,5 @@ func (o obstacles) explain(f *Finding, group string, stalled []cluster.GroupPart
 		f.Summary += ". A quota throttles its client " + firstNamesAndRestCount(names)
 		f.Advice = "raise the quota; more consumers with the same principal and client id would only share it"
 	}
+	return names != nil
 }

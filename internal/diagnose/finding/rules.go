@@ -90,7 +90,7 @@ var Table = []Section{
 	{"Brokers and the network", []Rule{
 		rule("broker_missing", Critical, Contained, "A broker with replicas is not registered.",
 			"start the broker. Only if it is gone for good, reassign its replicas to the live brokers", brokerEffects),
-		rule("broker_silent", Critical, Now, "A registered broker responds neither to the named brokers nor to the tool.",
+		rule("broker_silent", Critical, Now, "A registered broker does not respond to the named brokers in time.",
 			"check the broker's host, its process and its network. If it does not recover, kill it: its remaining partitions move "+
 				"when its ZooKeeper session ends"+unfenced, brokerEffects, "broker_not_answering"),
 		rule("broker_not_answering", Critical, Now, "A registered broker hangs, has just died, or advertises an address that this machine cannot reach.",
@@ -200,7 +200,7 @@ var Table = []Section{
 			"make that producer commit or abort, or wait for its transaction.timeout.ms; restarting the consumer does not help"),
 		rule("group_stalled", Warning, Now, "A group has records to consume, and has not moved for longer than its commit interval explains.",
 			"check the consumer's log and threads, and restart it if it is stuck; ignore this if it stores its offsets elsewhere"),
-		rule("group_waiting", Warning, Now, "A group's next record is damaged, or only in a remote store that fails.",
+		rule("group_waiting", Warning, Now, "A group that is not known to be stalled waits for damaged records, a failing remote store or a quota.",
 			"fix the finding about these records; restarting or adding consumers does not help"),
 		rule("group_rebalancing", Warning, Now, "A group keeps rebalancing.",
 			"check that member's log: it restarts, or exceeds max.poll.interval.ms or session.timeout.ms; ignore this during a deployment"),
