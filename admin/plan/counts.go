@@ -1,6 +1,9 @@
 package plan
 
-import "slices"
+import (
+	"maps"
+	"slices"
+)
 
 // brokerCounts holds each broker's number of replicas (or of leaders), per topic and in total.
 type brokerCounts struct {
@@ -21,18 +24,16 @@ func (c brokerCounts) add(topic string, broker int32) {
 func allOf(replicas []int32) []int32   { return replicas }
 func firstOf(replicas []int32) []int32 { return replicas[:1] }
 
-// withEstimate returns a copy of the counts that also includes the partitions in later, which are
-// not planned yet. It assumes that their replicas on the given brokers stay, and that the others go
-// to the least loaded broker. units selects the replicas to count: all, or only the leader.
-func (c brokerCounts) withEstimate(later []Placed, brokers []Broker, units func([]int32) []int32) brokerCounts {
-	out := newCounts()
-	for broker, n := range c.total {
-		out.total[broker] = n
-	}
-	for topic, of := range c.topics {
-		out.topics[topic] = map[int32]int{}
-		for broker, n := range of {
-			out.topics[topic][broker] = n
+// withEstimate returns the counts that a batch is planned against: the totals and those of its own
+// topics, with its later partitions, which are not planned yet. It assumes that their replicas on
+// the given brokers stay, and that the others go to the least loaded broker. units selects the
+// replicas to count: all, or only the leader.
+func (c brokerCounts) withEstimate(batch partitionBatch, brokers []Broker, units func([]int32) []int32) brokerCounts {
+	out, later := newCounts(), batch.later
+	maps.Copy(out.total, c.total)
+	for _, p := range batch.partitions { // copying all topics for each batch would be quadratic
+		if _, copied := out.topics[p.Topic]; !copied {
+			out.topics[p.Topic] = maps.Clone(c.topics[p.Topic])
 		}
 	}
 	unplaced := 0

@@ -225,7 +225,7 @@ func (w World) EvenLeaders() (Assignment, error) {
 		for i, p := range piece.partitions {
 			sets[i] = p.Replicas
 		}
-		expected := leaders.withEstimate(piece.later, w.Brokers, firstOf)
+		expected := leaders.withEstimate(piece, w.Brokers, firstOf)
 		w.assignLeaders(out, piece.partitions, sets, expected)
 		for _, p := range piece.partitions {
 			leaders.add(p.Topic, out[p.Partition][0])

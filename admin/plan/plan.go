@@ -64,8 +64,8 @@ func leastMovement(partitions []Placed, brokers []Broker, limit int) (Assignment
 	out := Assignment{}
 	replicas, leaders := newCounts(), newCounts()
 	for _, piece := range splitIntoBatches(partitions, len(brokers), limit) {
-		sets := chooseReplicas(withAllReplicasToPlace(piece.partitions), brokers, racksOf(brokers), replicas.withEstimate(piece.later, brokers, allOf))
-		chosen := chooseLeaders(piece.partitions, sets, brokers, leaders.withEstimate(piece.later, brokers, firstOf))
+		sets := chooseReplicas(withAllReplicasToPlace(piece.partitions), brokers, racksOf(brokers), replicas.withEstimate(piece, brokers, allOf))
+		chosen := chooseLeaders(piece.partitions, sets, brokers, leaders.withEstimate(piece, brokers, firstOf))
 		for i, p := range piece.partitions {
 			out[p.Partition] = orderReplicas(p.Replicas, sets[i], chosen[i])
 			for _, id := range sets[i] {
