@@ -63,7 +63,7 @@ func TestSwitchBetweenBarnabasAndApacheKafka(t *testing.T) {
 	b.clickAndAwaitPage(byTestID("nav-ZooKeeper"))
 	b.waitText(byTestID("controller-epoch"), "1")
 	b.clickAndAwaitPage(byTestID("all-clusters"))
-	b.waitText(byTestID("cluster-apache"), "✓ healthy")
+	b.waitText(byTestID("cluster-apache"), " healthy")
 	b.waitText(byTestID("cluster-stopped"), "✕ unreachable")
 	b.click(byTestID("switcher"))
 	b.screenshot("clusters")

@@ -9,16 +9,28 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/health"
+	"barnabas/internal/diagnose/finding"
 )
 
-// Diagnosis is the one result that the overview, Doctor and the list of clusters show.
+// Diagnosis is the one result that all pages show.
 type Diagnosis struct {
-	Snapshot *cluster.Snapshot // with the results of the thorough checks, if there are any
-	Findings []health.Finding  // must not be changed
-	Counts   health.Counts
-	Status   health.Status
-	Checked  time.Time // of the thorough checks; zero without them
-	Waiting  string    // why Status is unknown although no finding says so
+	Snapshot  *cluster.Snapshot // with the results of the thorough checks, if there are any
+	Findings  []finding.Finding // must not be changed
+	Counts    health.Counts
+	Status    health.Status
+	Checked   time.Time // of the thorough checks; zero without them
+	Unchecked string    // why there are none
+	Waiting   string    // why Status is unknown although no finding says so
+
+	index func() finding.Index
+}
+
+// Of returns a subject's findings, with those that explain them.
+func (d Diagnosis) Of(subject finding.Subject) []finding.Finding {
+	if d.index == nil {
+		return nil
+	}
+	return d.index().Of(subject)
 }
 
 const (
@@ -30,31 +42,48 @@ const (
 // Diagnose joins a snapshot with the latest thorough checks, which take too long to wait for, and
 // starts new ones when they are due.
 func (c *Console) Diagnose(ctx context.Context, s *cluster.Snapshot) Diagnosis {
-	delayed, interval := Delayed(ctx), ChecksInterval
+	delayed := Delayed(ctx)
+	d := c.diagnoseWithChecks(ctx, s, c.Tracker.partitions() >= LargeCluster)
+	switch {
+	case d.Status != health.StatusHealthy:
+	case delayed:
+		d.Waiting = "the current check has not finished, and the one at " + When(s.Taken) + " found nothing critical"
+	case d.Unchecked != "":
+		d.Waiting = "brokers and partitions have no critical finding, and " + d.Unchecked
+	}
+	if d.Waiting != "" {
+		d.Status = health.StatusUnknown
+	}
+	return d
+}
+
+// DiagnoseBriefly is Diagnose for a page with other content, which hardly waits for the checks.
+func (c *Console) DiagnoseBriefly(ctx context.Context, s *cluster.Snapshot) Diagnosis {
+	return c.diagnoseWithChecks(ctx, s, true)
+}
+
+func (c *Console) diagnoseWithChecks(ctx context.Context, s *cluster.Snapshot, briefly bool) Diagnosis {
 	if w := waitingOf(ctx); w != nil { // slow checks are normal, and do not mark the page as delayed
 		ctx = context.WithValue(ctx, waitingKey{}, &waiting{perReading: pageWait / 2, over: w.over})
 	}
-	if c.Tracker.partitions() >= LargeCluster {
+	if briefly {
 		var cancel func()
 		ctx, cancel = context.WithTimeout(ctx, waitStep)
 		defer cancel()
+	}
+	interval := ChecksInterval
+	if c.Tracker.partitions() >= LargeCluster {
 		interval = largeChecksInterval
 	}
 	_, err := c.ThoroughSnapshot(ctx, interval)
 	thorough := c.recentChecks()
 	d := c.diagnose(s, thorough)
 	switch {
-	case d.Status != health.StatusHealthy:
-	case delayed:
-		d.Waiting = "the current check has not finished, and the one at " + When(s.Taken) + " found nothing critical"
 	case thorough != nil:
 	case err == nil || errors.Is(err, ErrPending) || ctx.Err() != nil:
-		d.Waiting = "brokers and partitions have no critical finding, and groups and transactions are still being checked"
+		d.Unchecked = "groups and transactions are still being checked"
 	default:
-		d.Waiting = "groups and transactions could not be checked: " + cluster.Explain(err)
-	}
-	if d.Waiting != "" {
-		d.Status = health.StatusUnknown
+		d.Unchecked = "groups and transactions could not be checked: " + cluster.Explain(err)
 	}
 	return d
 }
@@ -89,6 +118,7 @@ func (c *Console) diagnose(s, thorough *cluster.Snapshot) Diagnosis {
 		}
 		d.Findings, d.Counts = health.Diagnose(d.Snapshot, c.Connection())
 		d.Findings, d.Status = slices.Clip(d.Findings), health.StatusOf(d.Findings)
+		d.index = sync.OnceValue(func() finding.Index { return finding.NewIndex(d.Findings) })
 		last.quick, last.thorough, last.result = s, thorough, d
 	}
 	return last.result

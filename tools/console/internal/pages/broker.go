@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"barnabas/admin/cluster"
-	"barnabas/admin/health"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/tools/console/internal/core"
 )
 
 func BrokerPage() core.Page {
-	return core.Page{Path: "/broker", Title: "Broker", File: "broker.html", Under: "/brokers", Pace: 2 * time.Second, Live: []string{"facts", "dirs", "partitions"}, Data: broker}
+	return core.Page{Path: "/broker", Title: "Broker", File: "broker.html", Under: "/brokers", Pace: 2 * time.Second, Live: []string{"subject-findings", "facts", "dirs", "partitions"}, Data: broker}
 }
 
 // brokerData is one broker: its partitions, whether it is safe to stop, and its configs.
@@ -23,9 +23,9 @@ type brokerData struct {
 	Row         brokerRow
 	Charts      *core.Charts
 	Dirs        []dirRow
-	Disks       []health.Finding // about its log directories
-	StopFault   string           // why it should not be stopped now; "" when it can be
-	StopUnknown string           // why that is unknown
+	Findings    Findings
+	StopFault   string // why it should not be stopped now; "" when it can be
+	StopUnknown string // why that is unknown
 	Partitions  core.PageOf[partitionRow]
 	Configs     []cluster.DescribedSetting // that are not defaults
 	Fault       string                     // why the configs are unknown
@@ -69,6 +69,7 @@ type dirRow struct {
 	Bytes         int64
 	Total, Usable int64
 	Scrub         lastScrub
+	Finding       *findingTag
 }
 
 // Used returns the used bytes of the volume.
@@ -89,16 +90,18 @@ func broker(ctx context.Context, c *core.Console, req core.Request) (any, error)
 		return nil, &cluster.NotFoundError{Kind: "broker", Name: req.Get("id")}
 	}
 	d := &brokerData{Row: rows[at], Dirs: dirRows(s.Dirs[int32(id)]), StopFault: stopFault(s, int32(id)), StopUnknown: stopUnknown(s)}
+	d.Findings = diagnosisFor(ctx, c, s).about(finding.Broker(d.Row.ID))
 	for i := range d.Dirs {
+		d.Dirs[i].Finding = d.Findings.tag(finding.Directory(d.Row.ID, d.Dirs[i].Path))
 		d.Dirs[i].Scrub = lastScrubOf(s, int32(id), d.Dirs[i].Path)
 	}
 	d.Tiering = tieringOf(s, d.Row.ID)
-	d.Disks = diskFindings(c.DiagnoseQuickly(s).Findings, d.Row.ID)
 	d.Row.Rate = c.Rates().Brokers[d.Row.ID]
 	if d.Charts, err = c.Charts(req, core.BrokerSeries(d.Row.ID)); err != nil {
 		return nil, err
 	}
 	d.Partitions = partitionsOn(s, int32(id), req)
+	tagPartitions(d.Partitions.Rows, d.Findings)
 	if d.Row.Down {
 		d.Fault = "the broker is down"
 		return d, nil
@@ -115,16 +118,6 @@ func broker(ctx context.Context, c *core.Console, req core.Request) (any, error)
 	})
 	d.Configs, d.Fault = slices.DeleteFunc(slices.Clone(configs), cluster.DescribedSetting.IsDefault), core.Fault(err)
 	return d, nil
-}
-
-func diskFindings(all []health.Finding, id int32) (found []health.Finding) {
-	here := func(subject string) bool { return strings.HasPrefix(subject, fmt.Sprintf("broker %d:", id)) }
-	for _, f := range all {
-		if slices.Contains([]string{"failed_log_dirs", "disk_full", "disk_nearly_full"}, f.Rule) && slices.ContainsFunc(f.Subjects, here) {
-			found = append(found, f)
-		}
-	}
-	return found
 }
 
 // partitionsOn builds rows only for the requested page: a broker may have tens of thousands.

@@ -7,19 +7,20 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/health"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/tools/console/internal/core"
 )
 
 func BrokersPage() core.Page {
-	return core.Page{Path: "/brokers", Title: "Brokers", File: "brokers.html", Under: "/brokers", Entry: true, Pace: 2 * time.Second, Live: []string{"brokers"}, Data: brokers}
+	return core.Page{Path: "/brokers", Title: "Brokers", File: "brokers.html", Under: "/brokers", Entry: true, Pace: 2 * time.Second, Live: []string{"subject-findings", "brokers"}, Data: brokers}
 }
 
 // brokersData is the list of brokers, each against the mean.
 type brokersData struct {
+	Findings     Findings
 	Brokers      []brokerRow
 	Racks        []rack
 	Stale        string // see core.Staleness
-	Offline      int    // partitions without a leader
 	Disagree     []cluster.Disagreement
 	MoreDisagree int // left out of Disagree
 	NotJudged    []string
@@ -33,15 +34,14 @@ func brokers(ctx context.Context, c *core.Console, _ core.Request) (any, error) 
 		return nil, err
 	}
 	d := &brokersData{Brokers: brokerRows(s), Stale: core.Staleness(s), Disagree: s.Disagreements(), NotJudged: s.Unread}
+	d.Findings = diagnosisFor(ctx, c, s).aboutAny(finding.KindBroker, finding.KindDirectory)
+	tagBrokers(d.Brokers, d.Findings)
 	rates := c.Rates()
 	for i := range d.Brokers {
 		d.Brokers[i].Rate = rates.Brokers[d.Brokers[i].ID]
 	}
 	d.Racks, d.MoreDisagree = racksOf(d.Brokers), max(0, len(d.Disagree)-disagreementsShown)
 	d.Disagree = d.Disagree[:len(d.Disagree)-d.MoreDisagree]
-	for _, b := range d.Brokers {
-		d.Offline += b.Preferred - b.Leaders
-	}
 	return d, nil
 }
 
@@ -65,6 +65,7 @@ type brokerRow struct {
 	Total, Usable int64 // of its fullest volume; -1: not known
 	FailedDirs    int
 	Process       cluster.BrokerProcess
+	Finding       *findingTag
 
 	Rate                                 core.Rate // of the partitions that it leads
 	LeaderShare, ReplicaShare, ByteShare share
@@ -102,6 +103,23 @@ func brokerRows(s *cluster.Snapshot) []brokerRow {
 	}
 	addShares(rows)
 	return rows
+}
+
+func tagBrokers(rows []brokerRow, found Findings) {
+	for i, b := range rows {
+		rows[i].Finding = found.tag(finding.Broker(b.ID))
+	}
+}
+
+// BytesText marks a sum that leaves out offline log directories.
+func (b brokerRow) BytesText() string {
+	switch {
+	case b.Bytes < 0:
+		return "–"
+	case b.FailedDirs > 0:
+		return "≥ " + cluster.ByteCount(b.Bytes)
+	}
+	return cluster.ByteCount(b.Bytes)
 }
 
 func (b *brokerRow) addDirs(dirs []cluster.Dir) {

@@ -9,6 +9,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/tools/console/internal/core"
 )
 
@@ -16,7 +17,7 @@ import (
 func ClientsPage() core.Page {
 	return core.Page{
 		Path: "/clients", Title: "Clients", File: "clients.html", Under: "/clients", Entry: true,
-		Pace: 5 * time.Second, Live: []string{"state", "clients"}, Data: clientList,
+		Pace: 5 * time.Second, Live: []string{"subject-findings", "state", "clients"}, Data: clientList,
 	}
 }
 
@@ -24,11 +25,12 @@ func ClientsPage() core.Page {
 func ClientPage() core.Page {
 	return core.Page{
 		Path: "/client", Title: "Client", File: "client.html", Under: "/clients",
-		Pace: 5 * time.Second, Live: []string{"state", "details"}, Data: clientOf,
+		Pace: 5 * time.Second, Live: []string{"subject-findings", "state", "details"}, Data: clientOf,
 	}
 }
 
 type clientsData struct {
+	Findings             Findings
 	View                 *clients.View
 	Search               string
 	Chips                []core.Chip[*clients.Client]
@@ -109,16 +111,18 @@ func clientList(ctx context.Context, c *core.Console, req core.Request) (any, er
 	if req.Get("sort") == "" {
 		slices.SortStableFunc(rows, func(a, b *clients.Client) int { return min(len(b.Problems), 1) - min(len(a.Problems), 1) })
 	}
-	d.Clients = core.Paged(rows, req)
+	d.Clients, d.Findings = core.Paged(rows, req), currentDiagnosis(ctx, c).aboutAny(finding.KindClient)
 	return d, nil
 }
 
 type clientData struct {
-	View   *clients.View
-	Client *clients.Client
-	Known  bool // false: Client has only its key, and the page its history
-	Member bool // the address names no principal
-	Charts *core.Charts
+	Findings Findings
+	Problems []clients.Problem // that are newer than Findings
+	View     *clients.View
+	Client   *clients.Client
+	Known    bool // false: Client has only its key, and the page its history
+	Member   bool // the address names no principal
+	Charts   *core.Charts
 }
 
 // PageTitle is the client id.
@@ -149,15 +153,30 @@ func clientOf(ctx context.Context, c *core.Console, req core.Request) (any, erro
 		d.Client = &clients.Client{}
 		d.Client.ClientKey = key
 	}
+	d.addFindings(currentDiagnosis(ctx, c))
 	d.Charts, err = c.Charts(req, core.ClientSeries(d.Client.ClientKey))
 	return d, err
+}
+
+// addFindings words each finding for this client: its summary describes the worst of its clients.
+func (d *clientData) addFindings(all Findings) {
+	me := finding.ClientOf(d.Client.ID, d.Client.Principal, d.Client.Host)
+	d.Findings, d.Problems = all.about(me), slices.Clone(d.Client.Problems)
+	for i, row := range d.Findings.Rows {
+		for _, one := range row.Clients {
+			if finding.ClientOf(one.ID, one.Principal, one.Host) == me {
+				d.Findings.Rows[i].Summary = "This client " + one.Problem
+				d.Problems = slices.DeleteFunc(d.Problems, func(p clients.Problem) bool { return string(p.Rule) == row.Rule })
+			}
+		}
+	}
 }
 
 // TopicClientsPage shows a topic's writers, readers and open transactions.
 func TopicClientsPage() core.Page {
 	return core.Page{
 		Path: "/topic/clients", Title: "Topic", File: "topic_clients.html", Under: "/topics",
-		Pace: 5 * time.Second, Live: []string{"usage"}, Data: topicClients,
+		Pace: 5 * time.Second, Live: []string{"subject-findings", "usage"}, Data: topicClients,
 	}
 }
 
@@ -183,7 +202,7 @@ func topicClients(ctx context.Context, c *core.Console, req core.Request) (any, 
 	if err != nil {
 		return nil, err
 	}
-	return &topicClientsData{TopicHead{t.Name, t.Internal, "clients"}, u, c.MissingGroups(ctx)}, nil
+	return &topicClientsData{TopicHeadOf(ctx, c, s, t, "clients"), u, c.MissingGroups(ctx)}, nil
 }
 
 // UnusedTopicsPage lists the topics that no client has used for a while.

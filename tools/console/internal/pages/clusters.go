@@ -18,6 +18,7 @@ func ClustersPage() core.Page {
 type clusterRow struct {
 	Name, Bootstrap string
 	Status          string // healthy, unhealthy, unknown or unreachable
+	Warnings        bool
 	Sentence        string
 	Brokers         int // that respond; -1: unknown, as are the counts
 	Counts          health.Counts
@@ -58,7 +59,7 @@ func summary(ctx context.Context, c *core.Console) clusterRow {
 		return row
 	}
 	d := c.DiagnoseQuickly(s)
-	row.Status, row.Sentence = string(d.Status), sentence(d, nil)
+	row.Status, row.Sentence, row.Warnings = string(d.Status), sentence(d, nil), toneOf(d) == "warn"
 	row.Brokers, row.Counts = len(s.Views), d.Counts.Known(s)
 	return row
 }

@@ -14,18 +14,20 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/diagnose/lag"
 	"barnabas/internal/diagnose/zkgroups"
 	"barnabas/tools/console/internal/core"
 )
 
 func GroupPage() core.Page {
-	return core.Page{Path: "/group", Title: "Group", File: "group.html", Under: "/groups", Pace: 2 * time.Second, Live: []string{"state", "partitions", "members"}, Data: group}
+	return core.Page{Path: "/group", Title: "Group", File: "group.html", Under: "/groups", Pace: 2 * time.Second, Live: []string{"subject-findings", "state", "partitions", "members"}, Data: group}
 }
 
 // groupData is one group with its members and partitions.
 type groupData struct {
 	Row         groupRow
+	Findings    Findings
 	Coordinator int32
 	Strategy    string
 	Partitions  core.PageOf[groupPartitionRow]
@@ -116,6 +118,8 @@ func group(ctx context.Context, c *core.Console, req core.Request) (any, error) 
 		for i, m := range d.Members {
 			d.Members[i].Partitions = zkgroups.Owned(m.ID, g.Partitions[key])
 		}
+	} else {
+		d.Findings = currentDiagnosis(ctx, c).about(finding.Group(name))
 	}
 	if len(topics) > 2 {
 		d.TopicLinks = topicLinks(req, topics)

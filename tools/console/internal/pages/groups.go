@@ -7,17 +7,19 @@ import (
 	"time"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/diagnose/lag"
 	"barnabas/internal/diagnose/zkgroups"
 	"barnabas/tools/console/internal/core"
 )
 
 func GroupsPage() core.Page {
-	return core.Page{Path: "/groups", Title: "Groups", File: "groups.html", Under: "/groups", Entry: true, Pace: 2 * time.Second, Live: []string{"groups"}, Data: groups}
+	return core.Page{Path: "/groups", Title: "Groups", File: "groups.html", Under: "/groups", Entry: true, Pace: 2 * time.Second, Live: []string{"subject-findings", "groups"}, Data: groups}
 }
 
 // groupsData is one page of the groups that match the request.
 type groupsData struct {
+	Findings            Findings
 	Search              string
 	Chips               []core.Chip[groupRow]
 	Groups              core.PageOf[groupRow]
@@ -52,7 +54,20 @@ func groups(ctx context.Context, c *core.Console, req core.Request) (any, error)
 	d.Chips, keep = core.SelectChips(groupChips, req)
 	named := core.Matching(d.Search)
 	d.Groups = core.Paged(slices.DeleteFunc(rows, func(row groupRow) bool { return !keep(row) || !named(row.Name) }), req)
+	d.Findings = currentDiagnosis(ctx, c).aboutAny(finding.KindGroup)
+	tagGroups(d.Groups.Rows, d.Findings)
 	return d, nil
+}
+
+// verdictRules are the rules that repeat a group's verdict.
+var verdictRules = []string{"group_stalled", "group_blocked", "group_rebalancing", "group_lag_growing"}
+
+func tagGroups(rows []groupRow, found Findings) {
+	for i, g := range rows {
+		if !g.InZooKeeper() { // the rules do not cover those, and another group may have the name
+			rows[i].Finding = found.tag(finding.Group(g.Name), verdictRules...)
+		}
+	}
 }
 
 // groupRow is a group in a list.
@@ -68,6 +83,7 @@ type groupRow struct {
 	Bad               bool
 	Undecided         bool // neither shown to be fine nor Bad
 	Fault             string
+	Finding           *findingTag
 	Age, CatchUp      time.Duration // lag in time, and time to catch up; negative: unknown
 }
 
@@ -90,17 +106,25 @@ func (g groupRow) Address() string {
 	return core.Link("/group", "name", g.Name)
 }
 
-// AgeText is the lag in time.
-func (g groupRow) AgeText() string { return durationText(g.Age) }
-
-// CatchUpText is the time to catch up.
-func (g groupRow) CatchUpText() string { return durationText(g.CatchUp) }
-
-func durationText(d time.Duration) string {
-	if d < 0 {
-		return "–"
+// AgeText is the lag in time, which is interpolated or taken from a sample of the partitions.
+func (g groupRow) AgeText() string {
+	if g.Unknown > 0 {
+		return estimateText("≥ ", g.Age)
 	}
-	return lag.FormatDuration(d)
+	return estimateText("≈ ", g.Age)
+}
+
+// CatchUpText is the time to catch up at the current rates.
+func (g groupRow) CatchUpText() string { return estimateText("≈ ", g.CatchUp) }
+
+func estimateText(mark string, d time.Duration) string {
+	switch {
+	case d < 0:
+		return "–"
+	case d == 0:
+		mark = ""
+	}
+	return mark + lag.FormatDuration(d)
 }
 
 // LagText marks a sum that leaves out partitions.

@@ -45,10 +45,12 @@ func overview(ctx context.Context, c *core.Console, req core.Request) (any, erro
 	}
 	events := slices.DeleteFunc(c.Tracker.Recent(core.MaxEvents), func(e core.Event) bool { return !req.User.Sees(e) })
 	events = latestEvents(events, eventsShown)
-	d := &overviewData{ZooKeeper: s.ZooKeeper.State, Controller: s.Controller, Racks: racksOf(brokerRows(s)), Events: events}
+	d := &overviewData{ZooKeeper: s.ZooKeeper.State, Controller: s.Controller, Events: events}
 	diagnosis := c.Diagnose(ctx, s)
 	d.healthSummary, d.Counts = healthSummaryOf(diagnosis, events, linksShown), diagnosis.Counts.Known(s)
-	d.Rate = c.Rates().Total
+	rows := brokerRows(s)
+	tagBrokers(rows, Findings{diagnosis: diagnosis})
+	d.Racks, d.Rate = racksOf(rows), c.Rates().Total
 	if d.Charts, err = c.Charts(req, history.Key{Kind: history.Cluster}); err != nil {
 		return nil, err
 	}
@@ -65,6 +67,7 @@ func overview(ctx context.Context, c *core.Console, req core.Request) (any, erro
 	d.Worst = groupRows(groups, &c.Tracker)
 	d.Worst = slices.DeleteFunc(d.Worst, func(g groupRow) bool { return !g.Bad && g.Unknown == 0 && (g.Lag == 0 || g.Status == lag.CaughtUp) })
 	d.Worst = d.Worst[:min(worstShown, len(d.Worst))]
+	tagGroups(d.Worst, Findings{diagnosis: diagnosis})
 	return d, nil
 }
 

@@ -36,7 +36,7 @@ func TestABrokerThatIsDownIsTheHeadline(t *testing.T) {
 	assert.Contains(t, body, "broker 3 left the ISR of orders-0, orders-1, orders-2")
 	assert.Contains(t, body, "broker 3 is down: it is no longer registered")
 	assert.Contains(t, s.Page("/topic?name=orders"), `<span class="replica offline" title="broker 3 or its log directory is offline">3<i>✕</i></span>`)
-	assert.Contains(t, s.Page("/brokers"), "Broker 3 is down: it has replicas and is not registered.")
+	assert.Contains(t, s.Page("/brokers"), "broker 3 is down: it is not registered")
 	assert.Contains(t, s.Page("/broker?id=1"), "Do not stop it now: 3 partitions would refuse acks=all.")
 }
 

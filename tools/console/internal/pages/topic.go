@@ -8,12 +8,13 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/history"
 )
 
 func TopicPage() core.Page {
-	return core.Page{Path: "/topic", Title: "Topic", File: "topic.html", Under: "/topics", Pace: 2 * time.Second, Live: []string{"state", "partitions", "balance"}, Data: topic}
+	return core.Page{Path: "/topic", Title: "Topic", File: "topic.html", Under: "/topics", Pace: 2 * time.Second, Live: []string{"subject-findings", "state", "partitions", "balance"}, Data: topic}
 }
 
 // TopicHead is what all tabs of a topic begin with.
@@ -21,6 +22,12 @@ type TopicHead struct {
 	Name     string
 	Internal bool
 	Tab      string
+	Findings Findings
+}
+
+// TopicHeadOf is the head of one of a topic's tabs.
+func TopicHeadOf(ctx context.Context, c *core.Console, s *cluster.Snapshot, t cluster.Topic, tab string) TopicHead {
+	return TopicHead{t.Name, t.Internal, tab, diagnosisFor(ctx, c, s).about(finding.Topic(t.Name))}
 }
 
 func (h TopicHead) PageTitle() string { return h.Name }
@@ -53,6 +60,7 @@ type partitionRow struct {
 	Start, End     int64 // -1: not known
 	UnderMinISR    bool
 	Rate           core.Rate
+	Finding        *findingTag
 	Tier           cluster.Tier // set on the page of a tiered topic
 }
 
@@ -84,7 +92,7 @@ func topic(ctx context.Context, c *core.Console, req core.Request) (any, error) 
 	}
 	one := *s
 	one.Topics = []cluster.Topic{t}
-	d := &topicData{TopicHead: TopicHead{t.Name, t.Internal, "partitions"}, Row: TopicRows(&one)[0], ID: t.ID, MinISR: t.MinISR}
+	d := &topicData{TopicHead: TopicHeadOf(ctx, c, s, t, "partitions"), Row: TopicRows(&one)[0], ID: t.ID, MinISR: t.MinISR}
 	rates := c.Rates()
 	d.Row.Rate = rates.Topics[t.Name]
 	if d.Charts, err = c.Charts(req, history.Key{Kind: history.Topic, Name: t.Name}); err != nil {
@@ -126,7 +134,14 @@ func topic(ctx context.Context, c *core.Console, req core.Request) (any, error) 
 		}
 	}
 	d.Partitions = core.Paged(rows, req)
+	tagPartitions(d.Partitions.Rows, d.Findings)
 	return d, nil
+}
+
+func tagPartitions(rows []partitionRow, found Findings) {
+	for i, r := range rows {
+		rows[i].Finding = found.tag(finding.Partition(r.Topic, r.ID), replicaRules...)
+	}
 }
 
 // topicBroker is what one broker has of a topic.

@@ -21,7 +21,7 @@ type topicConfigData struct {
 }
 
 func topicConfig(ctx context.Context, c *core.Console, req core.Request) (any, error) {
-	_, t, err := TopicOf(ctx, c, req, 5*time.Second)
+	s, t, err := TopicOf(ctx, c, req, 5*time.Second)
 	if err != nil {
 		return nil, err
 	}
@@ -32,12 +32,12 @@ func topicConfig(ctx context.Context, c *core.Console, req core.Request) (any, e
 		return nil, err
 	}
 	var overrides, others []cluster.DescribedSetting
-	for _, s := range configs {
-		if s.Own() {
-			overrides = append(overrides, s)
+	for _, one := range configs {
+		if one.Own() {
+			overrides = append(overrides, one)
 		} else {
-			others = append(others, s)
+			others = append(others, one)
 		}
 	}
-	return &topicConfigData{TopicHead{t.Name, t.Internal, "config"}, append(overrides, others...), core.Fault(err)}, nil
+	return &topicConfigData{TopicHeadOf(ctx, c, s, t, "config"), append(overrides, others...), core.Fault(err)}, nil
 }

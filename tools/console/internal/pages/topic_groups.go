@@ -10,7 +10,7 @@ import (
 )
 
 func TopicGroupsPage() core.Page {
-	return core.Page{Path: "/topic/groups", Title: "Topic", File: "topic_groups.html", Under: "/topics", Pace: 2 * time.Second, Live: []string{"groups"}, Data: topicGroups}
+	return core.Page{Path: "/topic/groups", Title: "Topic", File: "topic_groups.html", Under: "/topics", Pace: 2 * time.Second, Live: []string{"subject-findings", "groups"}, Data: topicGroups}
 }
 
 // topicGroupsData is the groups that read a topic, with their lag in it alone.
@@ -21,7 +21,7 @@ type topicGroupsData struct {
 }
 
 func topicGroups(ctx context.Context, c *core.Console, req core.Request) (any, error) {
-	_, t, err := TopicOf(ctx, c, req, 5*time.Second)
+	s, t, err := TopicOf(ctx, c, req, 5*time.Second)
 	if err != nil {
 		return nil, err
 	}
@@ -43,5 +43,7 @@ func topicGroups(ctx context.Context, c *core.Console, req core.Request) (any, e
 		}
 	}
 	rows := groupRows(&here, &c.Tracker)
-	return &topicGroupsData{TopicHead{t.Name, t.Internal, "groups"}, slices.Clip(rows), c.MissingGroups(ctx)}, nil
+	head := TopicHeadOf(ctx, c, s, t, "groups")
+	tagGroups(rows, head.Findings)
+	return &topicGroupsData{head, slices.Clip(rows), c.MissingGroups(ctx)}, nil
 }

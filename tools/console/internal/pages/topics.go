@@ -9,19 +9,21 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/tools/console/internal/core"
 )
 
 func TopicsPage() core.Page {
-	return core.Page{Path: "/topics", Title: "Topics", File: "topics.html", Under: "/topics", Entry: true, Pace: 5 * time.Second, Live: []string{"topics"}, Data: topics}
+	return core.Page{Path: "/topics", Title: "Topics", File: "topics.html", Under: "/topics", Entry: true, Pace: 5 * time.Second, Live: []string{"subject-findings", "topics"}, Data: topics}
 }
 
 // topicsData is one page of the topics that match the request.
 type topicsData struct {
-	Search string
-	Chips  []core.Chip[topicRow]
-	Topics core.PageOf[topicRow]
-	Sorts  map[string]order // by name
+	Findings Findings
+	Search   string
+	Chips    []core.Chip[topicRow]
+	Topics   core.PageOf[topicRow]
+	Sorts    map[string]order // by name
 }
 
 // topicRow is a topic in a list.
@@ -38,6 +40,7 @@ type topicRow struct {
 	Cleanup, Retention                    string
 	Rate                                  core.Rate
 	Tier                                  *cluster.Tier // the sum of its partitions; nil if it is not tiered
+	Finding                               *findingTag
 	topicBalance
 }
 
@@ -93,7 +96,10 @@ func topics(ctx context.Context, c *core.Console, req core.Request) (any, error)
 		one.Address = req.Address("sort", one.Name)
 		d.Sorts[one.Name] = one
 	}
-	d.Topics = core.Paged(rows, req)
+	d.Topics, d.Findings = core.Paged(rows, req), diagnosisFor(ctx, c, s).aboutAny(finding.KindTopic, finding.KindPartition)
+	for i, row := range d.Topics.Rows {
+		d.Topics.Rows[i].Finding = d.Findings.tag(finding.Topic(row.Name), replicaRules...)
+	}
 	return d, nil
 }
 

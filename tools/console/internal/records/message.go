@@ -37,11 +37,11 @@ type messagePart struct {
 }
 
 func topicMessage(ctx context.Context, c *core.Console, req core.Request) (any, error) {
-	_, t, err := pages.TopicOf(ctx, c, req, 2*time.Second)
+	s, t, err := pages.TopicOf(ctx, c, req, 2*time.Second)
 	if err != nil {
 		return nil, err
 	}
-	d := &messageData{TopicHead: pages.TopicHead{Name: t.Name, Internal: t.Internal, Tab: "messages"}, JSON: req.Address("format", "json")}
+	d := &messageData{TopicHead: pages.TopicHeadOf(ctx, c, s, t, "messages"), JSON: req.Address("format", "json")}
 	if d.Decoder, err = newRecordDecoder(c, req); err != nil {
 		return nil, err
 	}

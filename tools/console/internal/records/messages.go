@@ -123,7 +123,7 @@ func readMessagesForm(ctx context.Context, c *core.Console, req core.Request) (*
 	if err != nil {
 		return nil, scan{}, err
 	}
-	d := &messagesData{TopicHead: pages.TopicHead{Name: t.Name, Internal: t.Internal, Tab: "messages"}}
+	d := &messagesData{TopicHead: pages.TopicHeadOf(ctx, c, snapshot, t, "messages")}
 	for _, p := range t.Partitions {
 		d.Partitions = append(d.Partitions, p.ID)
 	}

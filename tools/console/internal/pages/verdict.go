@@ -1,0 +1,83 @@
+package pages
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"barnabas/admin/cluster"
+	"barnabas/admin/health"
+	"barnabas/internal/diagnose/finding"
+	"barnabas/tools/console/internal/core"
+)
+
+// healthSummary is the cluster's health with its findings, as the overview and Doctor show it.
+type healthSummary struct {
+	Status    health.Status
+	Tone      string // good, warn, bad or unknown
+	Sentence  string
+	Findings  []findingRow
+	NotJudged []string
+	Checked   time.Time // see oldCheck
+}
+
+func healthSummaryOf(d core.Diagnosis, events []core.Event, linksShown int) healthSummary {
+	v := healthSummary{Status: d.Status, Tone: toneOf(d), Sentence: sentence(d, events), Findings: findingRows(d.Findings, linksShown),
+		NotJudged: d.Snapshot.Optional, Checked: oldCheck(d)}
+	if all := d.Snapshot.Clients; all != nil && all.Incomplete() != "" {
+		v.NotJudged = append(slices.Clip(v.NotJudged), "clients of "+all.Incomplete())
+	}
+	return v
+}
+
+func toneOf(d core.Diagnosis) string {
+	switch {
+	case d.Status == health.StatusUnhealthy:
+		return "bad"
+	case d.Status == health.StatusUnknown:
+		return "unknown"
+	case finding.Worst(d.Findings) == finding.Warning:
+		return "warn"
+	}
+	return "good"
+}
+
+// sentence summarises the cluster's health.
+func sentence(d core.Diagnosis, events []core.Event) string {
+	switch {
+	case d.Waiting != "":
+		return "Unknown: " + d.Waiting + "."
+	case d.Status == health.StatusUnknown:
+		return "Unknown: " + d.Findings[0].Summary + "."
+	case d.Status == health.StatusUnhealthy:
+		return degraded(d, events)
+	case toneOf(d) == "warn" || len(d.Findings) > 0 && d.Findings[0].Rule == "reassignments":
+		return "Working: " + headline(d.Findings, finding.Warning) + "."
+	}
+	return fmt.Sprintf("Healthy: %s responding, %s, %s, and every replica in sync.",
+		core.Plural(len(d.Snapshot.Views), "broker"), core.Plural(d.Counts.Topics, "topic"), core.Plural(d.Counts.Partitions, "partition"))
+}
+
+// headline is the most urgent fault, and the number of the other faults of a severity.
+func headline(findings []finding.Finding, severity finding.Severity) string {
+	roots := finding.Roots(findings)
+	text, more := roots[0].Summary, 0
+	for i := 1; i < len(roots); i++ {
+		if finding.Worst(roots[i:i+1]) == severity {
+			more++
+		}
+	}
+	if more > 0 {
+		text += fmt.Sprintf(" (and %s)", core.Plural(more, "more finding"))
+	}
+	return text
+}
+
+func degraded(d core.Diagnosis, events []core.Event) string {
+	text := "Degraded: " + headline(d.Findings, finding.Critical)
+	at := slices.IndexFunc(events, func(e core.Event) bool { return e.Kind == "broker" && e.Bad })
+	if at >= 0 && slices.ContainsFunc(d.Snapshot.BrokerStatuses(), func(b cluster.BrokerStatus) bool { return b.State != cluster.BrokerUp }) {
+		text += fmt.Sprintf(". At %s: %s", core.When(events[at].At), events[at].Text)
+	}
+	return text + "."
+}
