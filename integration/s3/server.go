@@ -52,12 +52,15 @@ type Server struct {
 	cmd    *exec.Cmd
 }
 
+// IsMinIO reports whether Start starts MinIO.
+func IsMinIO() bool { return os.Getenv("BARNABAS_MINIO") != "" }
+
 // Start starts a server with an empty bucket, and stops it when the test ends. The start takes about
 // 16 s, nearly all of it idle, so tests should share a server and use different key prefixes.
 func Start(t testing.TB) *Server {
 	t.Helper()
 	dir, first, program := t.TempDir(), lane.Ports(t, 8), seaweedFS
-	if os.Getenv("BARNABAS_MINIO") != "" {
+	if IsMinIO() {
 		program = minIO
 	}
 	s := &Server{URL: fmt.Sprintf("http://127.0.0.1:%d", first), cmd: program(t, dir, first)}

@@ -3,12 +3,14 @@ package tiered
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/integration/lane"
@@ -135,7 +137,13 @@ func (w *written) expect(consumer *kgo.Client, want []record) {
 	ctx := lane.Patience(w.c.t)
 	for len(want) > 0 {
 		fetches := consumer.PollRecords(ctx, len(want))
-		require.NoError(w.c.t, fetches.Err(), "reading offset %d of %s", want[0].offset, w.topic)
+		fetches.EachError(func(_ string, _ int32, err error) {
+			// A restarted broker knows no topic id until it has a controller. franz-go retries, and
+			// reports the sixth such response.
+			if !errors.Is(err, kerr.UnknownTopicID) {
+				require.NoError(w.c.t, err, "reading offset %d of %s", want[0].offset, w.topic)
+			}
+		})
 		for _, r := range fetches.Records() {
 			got := record{r.Offset, r.Timestamp.UnixMilli(), string(r.Value), want[0].aborted}
 			require.Equal(w.c.t, want[0], got, "a record of %s", w.topic)

@@ -117,9 +117,13 @@ func TestS3(t *testing.T) {
 			_, err := srv.Client.NewMultipartUpload(t.Context(), server.Bucket, key, minio.PutObjectOptions{})
 			require.NoError(t, err)
 		}
-		assert.Len(t, list(t, direct, "crashed/"), 2)
+		assert.Subset(t, srv.Unfinished(t), []string{"crashed/a", "crashed/ab"})
 		require.NoError(t, direct.Abort(t.Context(), "crashed/a"))
-		assert.Equal(t, []Object{{Key: "crashed/ab", Unfinished: true}}, list(t, direct, "crashed/"))
+		assert.NotContains(t, srv.Unfinished(t), "crashed/a")
+		assert.Contains(t, srv.Unfinished(t), "crashed/ab")
+		if !server.IsMinIO() { // which lists uploads only by their whole key, or all of them
+			assert.Equal(t, []Object{{Key: "crashed/ab", Unfinished: true}}, list(t, direct, "crashed/"))
+		}
 	})
 	t.Run("a wrong bucket or secret is not a missing object", func(t *testing.T) {
 		_, err := get(t.Context(), open(t, srv.URL, S3Config{Bucket: "absent"}), "a", 0, 1)
