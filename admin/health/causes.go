@@ -40,18 +40,18 @@ func symptom(s *cluster.Snapshot, f Finding) []Finding {
 	for _, name := range names {
 		wanted[name] = true
 	}
-	fenced := Fenced(s)
+	faults := replicaFaults{doctor{s: s}, Fenced(s), replicasOnFullDisks(s)}
 	byFault, others := map[replicaFault]map[int32]bool{}, map[string]bool{}
 	doctor{s: s}.eachPartition(func(_ cluster.Topic, p cluster.Partition, name plan.Partition) {
 		if !wanted[name.String()] {
 			return
 		}
-		ids, other := faultyReplicas(s, rule, p)
+		ids, other := faults.replicas(rule, p, name)
 		if len(ids) == 0 {
 			others[other], withoutFault = true, append(withoutFault, subjectOf(name))
 		}
 		for _, id := range ids {
-			fault := faultOf(s, fenced, p, id)
+			fault := faults.of(p, name, id)
 			if byFault[fault] == nil {
 				byFault[fault] = map[int32]bool{}
 			}
@@ -73,10 +73,17 @@ func symptom(s *cluster.Snapshot, f Finding) []Finding {
 	return []Finding{f}
 }
 
-// faultyReplicas returns the replicas that are the reason why rule reports partition p. If no
+// replicaFaults finds out why replicas do not lead, or are not in the ISR.
+type replicaFaults struct {
+	doctor
+	fenced []int32
+	full   map[cluster.Replica]bool
+}
+
+// replicas returns the replicas that are the reason why rule reports partition p. If no
 // replica is at fault, the caller reports the text in other as the cause.
-func faultyReplicas(s *cluster.Snapshot, rule string, p cluster.Partition) (ids []int32, other string) {
-	offline := func(id int32) bool { return !doctor{s: s}.online(p, id) }
+func (r replicaFaults) replicas(rule string, p cluster.Partition, name plan.Partition) (ids []int32, other string) {
+	offline := func(id int32) bool { return !r.online(p, id) }
 	keep := func(ids []int32, matches func(int32) bool) []int32 {
 		return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return !matches(id) })
 	}
@@ -88,7 +95,7 @@ func faultyReplicas(s *cluster.Snapshot, rule string, p cluster.Partition) (ids 
 		}
 		return ids, "the controller has elected no leader"
 	case rule == "leaders_not_preferred":
-		if id := p.Preferred(); offline(id) || !slices.Contains(p.ISR, id) {
+		if id := p.Preferred(); r.of(p, name, id) != replicaBehind || !slices.Contains(p.ISR, id) {
 			ids = []int32{id}
 		}
 		return ids, "no preferred leader election has run since leadership or the replica order changed"
@@ -110,21 +117,25 @@ const (
 	dirStalled
 	brokerSilent
 	brokerFenced
+	dirFull
+	replicaDamaged
 	replicaBehind
 )
 
 // faultTexts holds each fault's wording in the singular and the plural.
 var faultTexts = [...][2]string{
-	brokerDown:    {"is down", "are down"},
-	dirOffline:    {"has an offline log directory", "have offline log directories"},
-	dirStalled:    {"has a stalled disk", "have stalled disks"},
-	brokerSilent:  {"does not respond", "do not respond"},
-	brokerFenced:  {"is fenced", "are fenced"},
-	replicaBehind: {"is behind in replication", "are behind in replication"},
+	brokerDown:     {"is down", "are down"},
+	dirOffline:     {"has an offline log directory", "have offline log directories"},
+	dirStalled:     {"has a stalled disk", "have stalled disks"},
+	brokerSilent:   {"does not respond", "do not respond"},
+	brokerFenced:   {"is fenced", "are fenced"},
+	dirFull:        {"has a full disk", "have full disks"},
+	replicaDamaged: {"has a damaged replica", "have damaged replicas"},
+	replicaBehind:  {"is behind in replication", "are behind in replication"},
 }
 
-func faultOf(s *cluster.Snapshot, fenced []int32, p cluster.Partition, id int32) replicaFault {
-	switch {
+func (r replicaFaults) of(p cluster.Partition, name plan.Partition, id int32) replicaFault {
+	switch s := r.s; {
 	case !registered(s, id):
 		return brokerDown
 	case slices.Contains(p.Offline, id):
@@ -133,8 +144,12 @@ func faultOf(s *cluster.Snapshot, fenced []int32, p cluster.Partition, id int32)
 		return dirStalled
 	case s.Silent[id] != nil:
 		return brokerSilent
-	case slices.Contains(fenced, id):
+	case slices.Contains(r.fenced, id):
 		return brokerFenced
+	case r.full[cluster.Replica{Partition: name, Broker: id}]:
+		return dirFull
+	case r.isDamaged(name, id):
+		return replicaDamaged
 	}
 	return replicaBehind
 }

@@ -88,6 +88,8 @@ func TestOneFaultIsOneEntry(t *testing.T) {
 		"stalled at damage": {[]incident{damageFrom(5), stallGroup}, []string{"damaged_records_no_copy group_stalled"}},
 		"exited at damage": {[]incident{damageFrom(5), func(s *cluster.Snapshot) { s.GroupStates = map[string]string{"g": "Empty"} }},
 			[]string{"damaged_records_no_copy group_waiting", "group_without_members"}},
+		"a damaged replica has handed over": {[]incident{damageFrom(2), func(s *cluster.Snapshot) { s.Topics[1].Partitions[0].Leader = 2 }},
+			[]string{"damaged_records_no_copy leaders_not_preferred"}},
 		"stalled after damage": {[]incident{damageFrom(2), stallGroup}, []string{"damaged_records_no_copy", "group_stalled"}},
 		"stalled by a quota":   {[]incident{throttle("consumer_byte_rate"), stallGroup}, []string{"client_throttled group_stalled"}},
 		"throttled before its first commit": {[]incident{throttle("consumer_byte_rate"), func(s *cluster.Snapshot) {

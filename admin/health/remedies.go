@@ -212,17 +212,16 @@ func (d doctor) addReplicasCommand(t cluster.Topic) string {
 }
 
 func (d doctor) preferredElectionRemedy(f Finding) []Finding {
-	h := newSplitFinding(f, "the preferred replica is down, not in the ISR, damaged or on a full disk; it can be elected once that has ended")
-	full := replicasOnFullDisks(d.s)
+	h := newSplitFinding(f, "the preferred replica is down, fenced, not in the ISR, damaged or on a full disk; it can be elected once that has ended")
+	faults := replicaFaults{d, Fenced(d.s), replicasOnFullDisks(d.s)}
 	// everywhere stays true if a preferred leader election for all partitions would fail for none,
 	// so that one command is enough.
 	everywhere := true
 	d.eachPartition(func(_ cluster.Topic, p cluster.Partition, name plan.Partition) {
-		electable := d.online(p, p.Preferred()) && slices.Contains(p.ISR, p.Preferred())
 		switch {
 		case !leaderNotPreferred(p):
 			everywhere = everywhere && !p.Unavailable() && p.Leader == p.Preferred()
-		case electable && !d.isDamaged(name, p.Preferred()) && !full[cluster.Replica{Partition: name, Broker: p.Preferred()}]:
+		case slices.Contains(p.ISR, p.Preferred()) && faults.of(p, name, p.Preferred()) == replicaBehind: // that is, no fault
 			h.fixable.Subjects = append(h.fixable.Subjects, name.String())
 		default:
 			everywhere = false

@@ -146,9 +146,9 @@ var Table = []Section{
 	}},
 	{"Damaged logs", []Rule{
 		rule("damaged_records_no_copy", Critical, Contained, "A replica cannot read a range of offsets, and no other replica has it.",
-			"skip the offsets, so that consumers can continue after them; their records are lost. Then check the disk", "reassignment_stalled", groupEffects),
+			"skip the offsets, so that consumers can continue after them; their records are lost. Then check the disk", "reassignment_stalled leaders_not_preferred", groupEffects),
 		rule("damaged_records", Critical, Contained, "A replica cannot read a range of offsets, and is being repaired from the others.",
-			"wait for the repair, and start the partition's brokers that are down: they may have the only good copy", "reassignment_stalled", groupEffects),
+			"wait for the repair, and start the partition's brokers that are down: they may have the only good copy", "reassignment_stalled leaders_not_preferred", groupEffects),
 		rule("damage_repaired", Warning, Contained, "A broker has had damaged files since it started.",
 			"check the disks and the kernel log of these brokers, and run 'barnabas log scrub' for the rest of their logs; the finding stays until the broker restarts"),
 		rule("scrub_rate_too_low", Warning, Standing, "A log directory is too large for the scrubber's rate and period.", "raise the rate, or the period"),
