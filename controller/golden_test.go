@@ -611,6 +611,9 @@ func (s *harness) request(words []string) kmsg.Request {
 		if to, ok := value["to"]; ok {
 			p.Replicas = s.numbers(to)
 		}
+		if value["factor"] == "fixed" {
+			req.Version, req.AllowReplicationFactorChange = 1, false
+		}
 		req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: tp.Topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{p}}}
 		return req
 	case "list":

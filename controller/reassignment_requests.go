@@ -270,6 +270,10 @@ func (c *Core) alterReassignments(id uint64, req *kmsg.AlterPartitionAssignments
 		} else if refused := c.checkTargetReplicas(tp, target, true); refused != nil {
 			partitionErrors[tp] = refused
 			continue
+		} else if factor := len(c.cluster.partition(tp).assignment.target()); req.Version >= 1 && !req.AllowReplicationFactorChange && factor != len(target) {
+			partitionErrors[tp] = &partitionError{kerr.InvalidReplicationFactor.Code,
+				fmt.Sprintf("The replication factor is changed from %d to %d", factor, len(target))}
+			continue
 		}
 		changes = append(changes, change{tp, c.cluster.partition(tp).assignment.reassignTo(target)})
 	}

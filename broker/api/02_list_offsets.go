@@ -2,7 +2,8 @@ package api
 
 import (
 	"errors"
-	"sync/atomic"
+	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,7 +12,7 @@ import (
 	"barnabas/broker/partition"
 )
 
-// ListOffsets, key 2, versions 0 to 9. Changes by version:
+// ListOffsets, key 2, versions 0 to 11. Changes by version:
 //
 //	0  a list of offsets: the base offsets of the segments last modified before a time
 //	1  one offset with its timestamp, found by time index (KIP-79)
@@ -23,6 +24,8 @@ import (
 //	7  timestamp -3: the offset of the largest timestamp (KIP-734)
 //	8  timestamp -4: the earliest offset on local disk (KIP-405)
 //	9  timestamp -5: the last offset in tiered storage (KIP-1005)
+//	10 a timeout for lookups in tiered storage (KIP-1075)
+//	11 timestamp -6: the first offset that is not uploaded to tiered storage (KIP-1023)
 func (d *Dispatcher) listOffsets(c *call, req *kmsg.ListOffsetsRequest) {
 	resp := kmsg.NewPtrListOffsetsResponse()
 	snapshot := d.deps.Metadata.Load()
@@ -46,14 +49,14 @@ func (d *Dispatcher) listOffsets(c *call, req *kmsg.ListOffsetsRequest) {
 			row, lookup := d.listOffset(req, t.Topic, &t.Partitions[j], snapshot)
 			to.Partitions = append(to.Partitions, row)
 			if lookup != nil {
-				remote = append(remote, remoteOffset{lookup, i, j})
+				remote = append(remote, remoteOffset{lookup.Start, i, j})
 			}
 		}
 		resp.Topics = append(resp.Topics, to)
 	}
 	d.addBacklogs(c, req, resp, &permissions)
 	if len(remote) > 0 {
-		c.respondAfterLookups(req.Version, resp, remote)
+		c.respondAfterLookups(req, resp, remote)
 		return
 	}
 	c.respond(resp)
@@ -61,23 +64,45 @@ func (d *Dispatcher) listOffsets(c *call, req *kmsg.ListOffsetsRequest) {
 
 // remoteOffset is a lookup in remote storage, with the indexes of its row in the response.
 type remoteOffset struct {
-	lookup           *partition.RemoteLookup
+	start            func(done func(partition.FoundOffset, error))
 	topic, partition int
 }
 
 // respondAfterLookups returns at once, so that the connection's next requests are handled while the
-// lookups run.
-func (c *call) respondAfterLookups(version int16, resp *kmsg.ListOffsetsResponse, remote []remoteOffset) {
-	var left atomic.Int32
-	left.Store(int32(len(remote)))
-	for _, r := range remote {
-		row := &resp.Topics[r.topic].Partitions[r.partition]
-		r.lookup.Start(func(found partition.FoundOffset, err error) {
-			*row = offsetRow(version, row.Partition, found, err)
-			if left.Add(-1) == 0 {
-				c.respond(resp)
+// lookups run. Those that outlast the request's timeout fail with REQUEST_TIMED_OUT.
+func (c *call) respondAfterLookups(req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse, remote []remoteOffset) {
+	var (
+		mu       sync.Mutex
+		finished = make([]bool, len(remote))
+		left     = len(remote)
+		timeout  *time.Timer
+	)
+	finish := func(i int, found partition.FoundOffset, err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if finished[i] {
+			return
+		}
+		row := &resp.Topics[remote[i].topic].Partitions[remote[i].partition]
+		*row, finished[i] = offsetRow(req.Version, row.Partition, found, err), true
+		if left--; left == 0 {
+			if timeout != nil {
+				timeout.Stop()
+			}
+			c.respond(resp)
+		}
+	}
+	if req.Version >= 10 && req.TimeoutMillis > 0 {
+		mu.Lock()
+		timeout = time.AfterFunc(millis(req.TimeoutMillis), func() {
+			for i := range remote {
+				finish(i, partition.FoundOffset{}, kerr.RequestTimedOut)
 			}
 		})
+		mu.Unlock()
+	}
+	for i, r := range remote {
+		r.start(func(found partition.FoundOffset, err error) { finish(i, found, err) })
 	}
 }
 
@@ -129,6 +154,8 @@ func minVersionForTimestamp(timestamp int64) (int16, bool) {
 		return 8, true
 	case -5: // latest tiered
 		return 9, true
+	case -6: // earliest pending upload
+		return 11, true
 	}
 	return 0, timestamp >= 0
 }

@@ -30,7 +30,11 @@ func (d *Dispatcher) apiVersions(c *call, req *kmsg.ApiVersionsRequest) {
 		c.client.Runs(req.ClientSoftwareName, req.ClientSoftwareVersion)
 	}
 	resp := wire.APIVersions(req.Version)
+	negotiates := negotiatesPerConnection(req.ClientSoftwareName, req.ClientSoftwareVersion)
 	for i := range resp.ApiKeys {
+		if version, ok := kafka39Versions[kmsg.Key(resp.ApiKeys[i].ApiKey)]; ok && !negotiates {
+			resp.ApiKeys[i].MaxVersion = version
+		}
 		if version, ok := wire.ConsumerProtocolVersion(resp.ApiKeys[i].ApiKey); ok && d.deps.ConsumerGroups != nil {
 			resp.ApiKeys[i].MaxVersion = version
 		}

@@ -2,7 +2,10 @@ package api
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// AlterPartitionReassignments, key 45, version 0 (KIP-455), to the controller.
+// AlterPartitionReassignments, key 45, versions 0 and 1 (KIP-455), to the controller. Changes by
+// version:
+//
+//	1  a change of the replication factor can be disallowed (KIP-860)
 func (d *Dispatcher) alterPartitionReassignments(c *call, req *kmsg.AlterPartitionAssignmentsRequest) {
 	if !d.mayCluster(c, kmsg.ACLOperationAlter) {
 		resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()

@@ -9,10 +9,11 @@ import (
 	"barnabas/broker/metadata"
 )
 
-// DescribeCluster, key 60, versions 0 and 1 (KIP-700). Changes by version:
+// DescribeCluster, key 60, versions 0 to 2 (KIP-700). Changes by version:
 //
 //	1  endpoint type (KIP-919): 1 for brokers, 2 for dedicated controllers, which ZooKeeper mode
 //	   does not have
+//	2  fenced brokers are listed only on request, and are marked (KIP-1073)
 //
 // The response has the brokers' addresses on the listener that received the request.
 func (d *Dispatcher) describeCluster(c *call, req *kmsg.DescribeClusterRequest) {
@@ -30,6 +31,13 @@ func (d *Dispatcher) describeCluster(c *call, req *kmsg.DescribeClusterRequest) 
 		c.respond(resp)
 		return
 	}
+	fenced, known := d.fencedBrokers(req.Version)
+	if req.IncludeFencedBrokers && !known {
+		resp.ErrorCode = kerr.BrokerNotAvailable.Code
+		resp.ErrorMessage = new(fmt.Sprintf("Broker %d is not connected to ZooKeeper, so it does not know which brokers are fenced", d.cfg.BrokerID))
+		c.respond(resp)
+		return
+	}
 	snapshot := d.deps.Metadata.Load()
 	resp.ClusterID, resp.ControllerID = d.cfg.ClusterID, metadata.NoController
 	if req.IncludeClusterAuthorizedOperations {
@@ -38,15 +46,31 @@ func (d *Dispatcher) describeCluster(c *call, req *kmsg.DescribeClusterRequest) 
 	for _, id := range snapshot.BrokerIDs() {
 		b := snapshot.Brokers[id]
 		e, found := b.Endpoint(c.Conn.Listener)
-		if !found {
+		if !found || fenced[id] && !req.IncludeFencedBrokers {
 			continue
 		}
 		if id == snapshot.ControllerID {
 			resp.ControllerID = id // the controller is named only if the client can reach it
 		}
 		to := kmsg.NewDescribeClusterResponseBroker()
-		to.NodeID, to.Host, to.Port, to.Rack = id, e.Host, e.Port, b.Rack
+		to.NodeID, to.Host, to.Port, to.Rack, to.IsFenced = id, e.Host, e.Port, b.Rack, fenced[id]
 		resp.Brokers = append(resp.Brokers, to)
 	}
 	c.respond(resp)
+}
+
+// fencedBrokers returns the brokers that a DescribeCluster response treats as fenced.
+func (d *Dispatcher) fencedBrokers(version int16) (fenced map[int32]bool, known bool) {
+	if version < 2 || d.cfg.Liveness == nil {
+		return nil, true
+	}
+	view := d.cfg.Liveness()
+	// A controller that publishes no report, such as Apache Kafka's, fences no broker.
+	if _, fences := view.Published[d.deps.Metadata.Load().ControllerID]; fences {
+		fenced = map[int32]bool{}
+		for _, f := range view.Fences {
+			fenced[f.Broker] = true
+		}
+	}
+	return fenced, view.TimeoutMs == 0 || view.Published != nil
 }

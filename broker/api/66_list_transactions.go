@@ -1,14 +1,20 @@
 package api
 
 import (
+	"context"
+	"regexp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/txn"
 )
 
-// ListTransactions, key 66, versions 0 to 1 (KIP-664). Changes by version:
+// ListTransactions, key 66, versions 0 to 2 (KIP-664). Changes by version:
 //
 //	1  a filter by duration (KIP-994)
+//	2  a filter by a regular expression for the whole transactional id (KIP-1152)
 func (d *Dispatcher) listTransactions(c *call, req *kmsg.ListTransactionsRequest) {
 	request := &txn.ListRequest{ProducerIDs: req.ProducerIDFilters, LongerMs: -1}
 	if req.Version >= 1 {
@@ -29,7 +35,7 @@ func (d *Dispatcher) listTransactions(c *call, req *kmsg.ListTransactionsRequest
 		}
 		request.States = append(request.States, state)
 	}
-	d.deps.Transactions.List(request, func(list []txn.Listed, err error) {
+	respond := func(list []txn.Listed, err error) {
 		if err != nil {
 			resp = kmsg.NewPtrListTransactionsResponse()
 			resp.ErrorCode, _ = errorCodeAndMessage(err)
@@ -43,5 +49,33 @@ func (d *Dispatcher) listTransactions(c *call, req *kmsg.ListTransactionsRequest
 			resp.TransactionStates = append(resp.TransactionStates, row)
 		}
 		c.respond(resp)
+	}
+	d.deps.Transactions.List(request, func(list []txn.Listed, err error) {
+		if pattern := stringOrEmpty(req.TransactionalIDPattern); pattern != "" && err == nil {
+			// The client decides what matching costs, so it must not delay the coordinator.
+			d.runOnWorker(c, func(ctx context.Context) { respond(matchingTransactions(ctx, list, pattern)) })
+			return
+		}
+		respond(list, err)
 	})
+}
+
+// maxPatternBytes bounds the memory of a compiled expression, which a few bytes can multiply by 1,000.
+const maxPatternBytes = 4096
+
+// matchingTransactions keeps the transactions whose whole id matches an RE2 expression.
+func matchingTransactions(ctx context.Context, list []txn.Listed, pattern string) ([]txn.Listed, error) {
+	if len(pattern) > maxPatternBytes {
+		return nil, kerr.InvalidRegularExpression
+	}
+	re, err := regexp.Compile(pattern)
+	if err != nil {
+		return nil, kerr.InvalidRegularExpression
+	}
+	re.Longest()
+	list = slices.DeleteFunc(list, func(t txn.Listed) bool { return ctx.Err() != nil || re.FindString(t.ID) != t.ID })
+	if ctx.Err() != nil {
+		return nil, kerr.RequestTimedOut
+	}
+	return list, nil
 }

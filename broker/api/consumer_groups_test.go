@@ -49,7 +49,7 @@ func TestNewerVersionsAreServedOnlyWithTheConsumerProtocol(t *testing.T) {
 		if enabled {
 			w.d.deps.ConsumerGroups = &singleMemberCoordinator{}
 		}
-		for _, row := range w.requestAs("root", &kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys {
+		for _, row := range w.requestAs("root", &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "apache-kafka-java", ClientSoftwareVersion: "4.4.0"}).(*kmsg.ApiVersionsResponse).ApiKeys {
 			api, _ := wire.Lookup(row.ApiKey)
 			version, gains := newer[kmsg.Key(row.ApiKey)]
 			if gains && enabled {

@@ -13,14 +13,17 @@ const (
 	TimeMax                   = int64(-3) // KIP-734, version 7
 	TimeEarliestLocal         = int64(-4) // KIP-405, version 8
 	TimeLatestTiered          = int64(-5) // KIP-1005, version 9
+	timeEarliestPendingUpload = int64(-6) // KIP-1023, version 11
 	noTimestamp               = int64(-1)
-	lowestTimestampSentinel   = TimeLatestTiered
+	lowestTimestampSentinel   = timeEarliestPendingUpload
 	offsetNotAvailableVersion = 5 // first version with OFFSET_NOT_AVAILABLE (KIP-207)
 )
 
 // minVersionForTimestamp is the first version of ListOffsets that knows a special timestamp,
 // indexed by -timestamp.
-var minVersionForTimestamp = [...]int16{-TimeLatest: 1, -TimeEarliest: 1, -TimeMax: 7, -TimeEarliestLocal: 8, -TimeLatestTiered: 9}
+var minVersionForTimestamp = [...]int16{
+	-TimeLatest: 1, -TimeEarliest: 1, -TimeMax: 7, -TimeEarliestLocal: 8, -TimeLatestTiered: 9, -timeEarliestPendingUpload: 11,
+}
 
 // ListOffset finds an offset by time: a timestamp in milliseconds, or one of the Time constants. If
 // no offset matches, it returns (-1, -1, -1) and no error. A consumer (replicaID -1) sees offsets
@@ -93,7 +96,7 @@ func (p *Partition) listOffset(
 			return noTimestamp, None, None, kerr.KafkaStorageError
 		}
 		return noTimestamp, start, epochAt(log, start), nil
-	case TimeLatestTiered:
+	case TimeLatestTiered, timeEarliestPendingUpload:
 		if m.cfg.Remote != nil && log.Config().Tiered {
 			return noTimestamp, None, None, &RemoteLookup{m.cfg.Remote, log, timestamp, 0, FoundOffset{Offset: None}, limit, lagging}
 		}

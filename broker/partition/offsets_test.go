@@ -57,7 +57,7 @@ func TestListOffsetsAcceptsSentinelTimestampsByRequestVersion(t *testing.T) {
 		timestamp int64
 		version   int16
 		ok        bool
-	}{{-1, 1, true}, {-2, 1, true}, {-3, 6, false}, {-3, 7, true}, {-4, 7, false}, {-4, 8, true}, {-5, 8, false}, {-5, 9, true}, {-6, 9, false}} {
+	}{{-1, 1, true}, {-2, 1, true}, {-3, 6, false}, {-3, 7, true}, {-4, 7, false}, {-4, 8, true}, {-5, 8, false}, {-5, 9, true}, {-6, 10, false}, {-6, 11, true}, {-7, 11, false}} {
 		_, _, _, err := w.m.ListOffset("a", 0, c.timestamp, false, -1, -1, c.version)
 		if c.ok {
 			require.NoError(t, err, c)

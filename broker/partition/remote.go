@@ -224,6 +224,17 @@ func (l *RemoteLookup) Start(done func(FoundOffset, error)) {
 	case TimeLatestTiered:
 		highest, err := l.remote.HighestOffset(l.log)
 		finish(FoundOffset{noTimestamp, highest, None}, err)
+	case timeEarliestPendingUpload:
+		// The result may be the log end offset, so l.limit does not apply.
+		highest, err := l.remote.HighestOffset(l.log)
+		switch offset := max(highest+1, l.log.StartOffset()); {
+		case err != nil:
+			done(none, unavailable(err))
+		case offset < l.log.LocalStartOffset(): // it lacks the metadata of segments that were uploaded
+			done(none, nil)
+		default:
+			done(FoundOffset{noTimestamp, offset, epochAt(l.log, offset)}, nil)
+		}
 	case TimeMax:
 		l.remote.FindTime(l.log, l.log.StartOffset(), l.to, max(l.local.Timestamp, 0), true, finish)
 	default:

@@ -24,11 +24,12 @@ func (a API) Flexible(version int16) bool { return version >= a.firstFlexibleVer
 
 // APIs is the table of what this broker serves, in the order of keys. It drives the ApiVersions
 // response and request decoding: what is not in it is neither advertised nor reachable. The version
-// ranges are those of Kafka 3.9 in ZooKeeper mode.
+// ranges are those of Kafka 3.9 in ZooKeeper mode. ListOffsets, AlterPartitionReassignments,
+// DescribeCluster and ListTransactions also have the versions that Kafka 4.4's tools need.
 var APIs = indexAPIs([]API{
 	{Key: 0, Name: "Produce", Min: 0, Max: 11},
 	{Key: 1, Name: "Fetch", Min: 0, Max: 17},
-	{Key: 2, Name: "ListOffsets", Min: 0, Max: 9},
+	{Key: 2, Name: "ListOffsets", Min: 0, Max: 11},
 	{Key: 3, Name: "Metadata", Min: 0, Max: 12},
 	{Key: 4, Name: "LeaderAndISR", Min: 0, Max: 7},
 	{Key: 5, Name: "StopReplica", Min: 0, Max: 4},
@@ -71,7 +72,7 @@ var APIs = indexAPIs([]API{
 	{Key: 42, Name: "DeleteGroups", Min: 0, Max: 2},
 	{Key: 43, Name: "ElectLeaders", Min: 0, Max: 2},
 	{Key: 44, Name: "IncrementalAlterConfigs", Min: 0, Max: 1},
-	{Key: 45, Name: "AlterPartitionReassignments", Min: 0, Max: 0},
+	{Key: 45, Name: "AlterPartitionReassignments", Min: 0, Max: 1},
 	{Key: 46, Name: "ListPartitionReassignments", Min: 0, Max: 0},
 	{Key: 47, Name: "OffsetDelete", Min: 0, Max: 0},
 	{Key: 48, Name: "DescribeClientQuotas", Min: 0, Max: 1},
@@ -80,10 +81,10 @@ var APIs = indexAPIs([]API{
 	{Key: 51, Name: "AlterUserSCRAMCredentials", Min: 0, Max: 0},
 	{Key: 56, Name: "AlterPartition", Min: 0, Max: 3},
 	{Key: 57, Name: "UpdateFeatures", Min: 0, Max: 1},
-	{Key: 60, Name: "DescribeCluster", Min: 0, Max: 1},
+	{Key: 60, Name: "DescribeCluster", Min: 0, Max: 2},
 	{Key: 61, Name: "DescribeProducers", Min: 0, Max: 0},
 	{Key: 65, Name: "DescribeTransactions", Min: 0, Max: 0},
-	{Key: 66, Name: "ListTransactions", Min: 0, Max: 1},
+	{Key: 66, Name: "ListTransactions", Min: 0, Max: 2},
 	{Key: 67, Name: "AllocateProducerIDs", Min: 0, Max: 0},
 	{Key: 68, Name: "ConsumerGroupHeartbeat", Min: 0, Max: 0},
 	{Key: 69, Name: "ConsumerGroupDescribe", Min: 0, Max: 0},

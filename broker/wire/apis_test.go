@@ -40,6 +40,7 @@ func kafkaAPIs(t *testing.T) map[int16]API {
 
 func TestTheTableServesTheRangesOfKafka(t *testing.T) {
 	kafka := kafkaAPIs(t)
+	forKafka4Tools := map[string]int16{"ListOffsets": 2, "AlterPartitionReassignments": 1, "DescribeCluster": 1, "ListTransactions": 1}
 	previous := int16(-1)
 	for _, api := range APIs {
 		require.Greater(t, api.Key, previous, "in the order of keys")
@@ -47,7 +48,7 @@ func TestTheTableServesTheRangesOfKafka(t *testing.T) {
 		want, ok := kafka[api.Key]
 		require.True(t, ok, api.Name)
 		require.Equal(t, want.Name, api.Name)
-		require.Equal(t, want.Max, api.Max, api.Name)
+		require.Equal(t, want.Max+forKafka4Tools[api.Name], api.Max, api.Name)
 		require.Equal(t, want.Min, api.Min, api.Name)
 		require.Contains(t, parsedLayouts, api.Key, api.Name)
 		require.LessOrEqual(t, api.Max, kmsg.RequestForKey(api.Key).MaxVersion(), api.Name)

@@ -41,7 +41,7 @@ func kafkaCommands() []*cli.Command {
 		{"kafka-preferred-replica-election", "run a preferred leader election (deprecated)", tools.PreferredReplicaElection},
 		{"kafka-delete-records", "delete records before an offset", tools.DeleteRecords},
 		{"kafka-log-dirs", "describe the log directories of brokers", tools.LogDirs},
-		{"kafka-cluster", "print the cluster id", tools.Cluster},
+		{"kafka-cluster", "print the cluster id, or the brokers and which are fenced", tools.Cluster},
 		{"kafka-producer-perf-test", "measure producer throughput and latency", tools.ProducerPerf},
 		{"kafka-consumer-perf-test", "measure consumer throughput", tools.ConsumerPerf},
 		{"kafka-e2e-latency", "measure end-to-end latency from producer to consumer", tools.E2ELatency},

@@ -29,6 +29,9 @@ var clusterArguments = []subcommands.Argument{
 	{Name: "config", Short: "c", Value: "CONFIG", Doc: "Properties file with client configs."},
 }
 
+var bootstrapController = subcommands.Argument{Name: "bootstrap-controller", Short: "C", Value: "BOOTSTRAP_CONTROLLER",
+	Doc: "KRaft controllers. Not supported in ZooKeeper mode."}
+
 // errNoControllers refuses --bootstrap-controller.
 var errNoControllers = errors.New("This cluster runs in ZooKeeper mode and has no KRaft controllers. Please specify --bootstrap-server.")
 
@@ -39,9 +42,7 @@ func clusterCommand39() subcommands.Command {
 	for i := range command.Commands {
 		sub := &command.Commands[i]
 		sub.OneOf = [][]string{{"bootstrap-server", "bootstrap-controller"}}
-		sub.Arguments = slices.Insert(slices.Clone(sub.Arguments), 1,
-			subcommands.Argument{Name: "bootstrap-controller", Short: "C", Value: "BOOTSTRAP_CONTROLLER",
-				Doc: "KRaft controllers. Not supported in ZooKeeper mode."})
+		sub.Arguments = slices.Insert(slices.Clone(sub.Arguments), 1, bootstrapController)
 	}
 	return command
 }
@@ -52,11 +53,23 @@ func Cluster(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	if cli.Compat39() {
 		command = clusterCommand39()
 	}
+	// Kafka 2.8 and 3.9 lack list-endpoints, so the error for an unknown command does not name it.
+	if len(args) > 0 && slices.Contains([]string{listEndpointsCommand.Name, "-h", "--help"}, args[0]) {
+		command.Commands = append(slices.Clip(command.Commands), listEndpointsCommand)
+	}
 	call, err := command.Parse(args)
 	if err != nil {
 		return subcommands.Report(err, stdout, stderr)
 	}
-	props, err := connect.Options{Servers: []string{"bootstrap-server"}, File: "config", Single: ""}.Properties(connect.CallArguments{Call: call})
+	file := "config"
+	if call.Has("command-config") {
+		if call.Has("config") {
+			fmt.Fprintln(stderr, "--config and --command-config cannot be specified together.")
+			return 1
+		}
+		file = "command-config"
+	}
+	props, err := connect.Options{Servers: []string{"bootstrap-server"}, File: file, Single: ""}.Properties(connect.CallArguments{Call: call})
 	if err != nil {
 		fmt.Fprintln(stderr, err)
 		return 1
@@ -75,6 +88,13 @@ func Cluster(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 		return 1
 	}
 	defer client.Close()
+	if call.Command == listEndpointsCommand.Name {
+		if err := listEndpoints(stdout, client, call.Has("include-fenced-brokers")); err != nil {
+			fmt.Fprintln(stderr, err)
+			return 1
+		}
+		return 0
+	}
 	if call.Command == "unregister" {
 		// A broker's registration is an ephemeral znode; only KRaft clusters can unregister a
 		// broker.

@@ -31,7 +31,8 @@ var getOffsetsOptions = []options.Option{
 	{Name: "offsets", Arity: options.One, Value: "Integer: count", Doc: "Accepted for old scripts; has no effect."},
 	{Name: "partitions", Arity: options.One, Value: "String: partition ids", Doc: "Partition ids, separated by commas. Default: all partitions."},
 	{Name: "time", Arity: options.One, Value: "String: <timestamp> / -1 or latest / -2 or earliest / -3 or max-timestamp",
-		Doc: "The offset at that time, by default the latest."},
+		Doc: "The offset at that time, by default the latest. For tiered topics also -4 or earliest-local, " +
+			"-5 or latest-tiered, and -6 or earliest-pending-upload."},
 	{Name: "topic", Arity: options.One, Value: "String: topic", Doc: "A regular expression for the topics. Default: all topics."},
 	{Name: "topic-partitions", Arity: options.One, Value: "String: topic1:1,topic2:0-3,topic3,topic4:5-,topic5:-3",
 		Doc: "Topics by regular expression, each with a partition or a partition range (end exclusive)."},
@@ -77,6 +78,8 @@ func listTime(text string) (int64, error) {
 		return -4, nil
 	case "latest-tiered":
 		return -5, nil
+	case "earliest-pending-upload":
+		return -6, nil
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
@@ -89,6 +92,10 @@ func listTime(text string) (int64, error) {
 	}
 	return n, nil
 }
+
+// listOffsetsVersions has the first version of ListOffsets for each special time. An older broker
+// may take it for a timestamp, and return the earliest offset.
+var listOffsetsVersions = map[int64]int16{-3: 7, -4: 8, -5: 9, -6: 11}
 
 // partitionFilter chooses partitions: by topic, and by range.
 type partitionFilter struct {
@@ -258,6 +265,10 @@ func printOffsets(cmd cli.Command, client *kgo.Client, requested map[string][]in
 	for _, shard := range client.RequestSharded(context.Background(), req) {
 		if shard.Err != nil {
 			return shard.Err
+		}
+		if has, needs := shard.Resp.GetVersion(), listOffsetsVersions[at]; has < needs {
+			return fmt.Errorf("Broker %d does not support --time %d: that needs ListOffsets version %d, and it has version %d",
+				shard.Meta.NodeID, at, needs, has)
 		}
 		for _, t := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
 			for _, p := range t.Partitions {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strconv"
 	"time"
 
@@ -29,7 +30,9 @@ var transactionsCommand = subcommands.Command{
 	Commands: []subcommands.Command{
 		{Name: "list", Doc: "list transactions", Arguments: []subcommands.Argument{
 			{Name: "duration-filter", Value: "DURATION_FILTER", Number: subcommands.Long,
-				Doc: "only transactions that run for longer than that many milliseconds; all when it is negative"}}},
+				Doc: "only transactions that run for longer than that many milliseconds; all when it is negative"},
+			{Name: "transactional-id-pattern", Value: "TRANSACTIONAL_ID_PATTERN",
+				Doc: "only transactional ids that match this RE2 expression as a whole; all when it is empty"}}},
 		{Name: "describe", Doc: "describe the state of an active transactional-id", Arguments: []subcommands.Argument{
 			{Name: "transactional-id", Value: "TRANSACTIONAL_ID", Required: true, Doc: "transactional id"}}},
 		{Name: "describe-producers", Doc: "describe the states of active producers for a topic partition", Arguments: []subcommands.Argument{
@@ -141,13 +144,22 @@ func (t transactionTool) list() error {
 	if t.call.Has("duration-filter") {
 		longerThan = t.call.Int("duration-filter")
 	}
+	// The tool applies the pattern itself, since brokers before Kafka 4.1 cannot.
+	pattern := t.call.Value("transactional-id-pattern")
+	re, err := regexp.Compile(pattern)
+	if err != nil {
+		return fmt.Errorf("Failed to list transactions: --transactional-id-pattern is not a valid regular expression: %w", err)
+	}
+	re.Longest()
 	list, err := cluster.New(t.client).Transactions(t.ctx, nil, longerThan)
 	if err != nil {
 		return transactionsFailed("Failed to list transactions", err)
 	}
 	rows := [][]string{{"TransactionalId", "Coordinator", "ProducerId", "TransactionState"}}
 	for _, l := range list {
-		rows = append(rows, []string{l.ID, strconv.Itoa(int(l.Coordinator)), strconv.FormatInt(l.Producer, 10), l.State})
+		if pattern == "" || re.FindString(l.ID) == l.ID {
+			rows = append(rows, []string{l.ID, strconv.Itoa(int(l.Coordinator)), strconv.FormatInt(l.Producer, 10), l.State})
+		}
 	}
 	t.table(rows)
 	return nil

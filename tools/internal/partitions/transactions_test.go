@@ -28,6 +28,7 @@ func TestTransactionUsageErrors(t *testing.T) {
 		{"--bootstrap-server b describe", "kafka-transactions.sh: error: argument --transactional-id is required"},
 		{"--bootstrap b describe-producers --topic t --partition z", `kafka-transactions.sh: error: argument --partition: could not convert 'z' to Integer (For input string: "z")`},
 		{"--command-config /nosuch --bootstrap-server b list", "Failed to load admin client properties: open /nosuch: no such file or directory. Enable debug logging for additional detail."},
+		{"--bootstrap-server b list --transactional-id-pattern a(", "--transactional-id-pattern is not a valid regular expression: error parsing regexp: missing closing ): `a(`"},
 		{"--bootstrap-server b find-hanging", "The `find-hanging` command requires either --topic or --broker-id to limit the scope of the search"},
 		{"--bootstrap-server b find-hanging --partition 0 --broker-id 1", "The --partition argument requires --topic to be provided"},
 		{"--bootstrap-server b abort --topic t --partition 0", "The transaction to abort must be identified either with --start-offset (for brokers on 3.0 or above) or with --producer-id, --producer-epoch, and --coordinator-epoch (for older brokers)"},

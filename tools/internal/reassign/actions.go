@@ -154,12 +154,12 @@ func topicError(failed map[string]error) error {
 	return failed[topic]
 }
 
-// sameFactors refuses a change of the replication factor. Replicas that an active reassignment is
-// adding do not count.
+// sameFactors refuses a change of the replication factor. As in Kafka, the replicas that an
+// active reassignment is removing do not count.
 func sameFactors(targets, now plan.Assignment, active cluster.Moves) error {
 	var lines []string
 	for _, p := range targets.Partitions() {
-		if before, after := len(plan.Without(now[p], active[p].Adding)), len(targets[p]); before != after {
+		if before, after := len(plan.Without(now[p], active[p].Removing)), len(targets[p]); before != after {
 			lines = append(lines, fmt.Sprintf("%v: The replication factor is changed from %d to %d", p, before, after))
 		}
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 func (n *node) listOffset(ts int64) (found partition.FoundOffset, err error) {
-	found.Timestamp, found.Offset, found.LeaderEpoch, err = n.m.ListOffset("t", 0, ts, false, -1, -1, 9)
+	found.Timestamp, found.Offset, found.LeaderEpoch, err = n.m.ListOffset("t", 0, ts, false, -1, -1, 11)
 	if lookup, ok := errors.AsType[*partition.RemoteLookup](err); ok {
 		lookup.Start(func(f partition.FoundOffset, e error) { found, err = f, e })
 		n.settle()
@@ -73,7 +73,10 @@ func TestListOffsetsAgreesWithAScan(t *testing.T) {
 		}
 		check(newest.Timestamp+1, notFound)
 		check(partition.TimeMax, newest)
-		for ts, offset := range map[int64]int64{partition.TimeEarliest: start, partition.TimeEarliestLocal: local, partition.TimeLatestTiered: local - 1} {
+		const earliestPendingUpload = -6
+		for ts, offset := range map[int64]int64{
+			partition.TimeEarliest: start, partition.TimeEarliestLocal: local, partition.TimeLatestTiered: local - 1, earliestPendingUpload: local,
+		} {
 			check(ts, partition.FoundOffset{Timestamp: -1, Offset: offset, LeaderEpoch: 3})
 		}
 	}
