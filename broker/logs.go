@@ -136,13 +136,6 @@ func (b *Broker) repairMetaProperties() error {
 	return identity.RepairUsedDirs(b.disks, b.logs, b.identity(), b.log)
 }
 
-func (b *Broker) logDirPaths() (paths []string) {
-	for _, d := range b.logs.Dirs() {
-		paths = append(paths, d.Path)
-	}
-	return paths
-}
-
 // newDisks returns a file system that limits how many threads can be blocked in each log directory.
 // The limit is large enough for log recovery at first; Serve then sets it to num.io.threads.
 func (b *Broker) newDisks() *vfs.Bounded {

@@ -42,7 +42,7 @@ func (b *Broker) newCollector() *measure.Collector {
 		Replicas:              b.replicas,
 		Fetchers:              b.fetchers,
 		Tiering:               b.tiered.Measure,
-		Liveness:              b.detector.View,
+		Liveness:              b.livenessWithProcess,
 		Groups:                b.groups,
 		Rebalances:            &b.rebalances,
 		MaxTransactionTimeout: b.values.Millis("transaction.max.timeout.ms"),

@@ -298,7 +298,8 @@ func (c *Core) handleLeaderAndISRResponse(id int32, req *kmsg.LeaderAndISRReques
 		return err
 	}
 	if len(newlyLost) > 0 {
-		c.logf(LogWarn, "Broker %d has an offline log directory; replicas offline: %d", id, len(newlyLost))
+		// The response does not tell a failed log directory from a full disk, damage or a deletion.
+		c.logf(LogWarn, "Broker %d reports offline replicas, and its log has the cause; replicas offline: %d", id, len(newlyLost))
 		if err := c.replicasLost(newlyLost); err != nil {
 			return err
 		}
@@ -315,7 +316,7 @@ func (c *Core) handleReplicasBackOnline(id int32, req *kmsg.LeaderAndISRRequest,
 	if len(back) == 0 {
 		return nil
 	}
-	c.logf(LogInfo, "A log directory of broker %d is online again; replicas back online: %d", id, len(back))
+	c.logf(LogInfo, "Broker %d reports that replicas are back online: %d", id, len(back))
 	sentEpochs := leaderEpochsSent(req)
 	for _, r := range back {
 		c.outbox.updateAllBrokers(r.TopicPartition)

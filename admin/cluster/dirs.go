@@ -19,7 +19,8 @@ type Dir struct {
 	// Total and Usable are the size and the free bytes of the directory's volume. They are -1 for
 	// brokers before 3.3, which do not report them.
 	Total, Usable int64
-	// Full is set by Barnabas for an online directory that refuses produce requests for lack of space.
+	// Full is set by Barnabas for a directory that refuses produce requests, or is offline, for lack
+	// of space.
 	Full     bool
 	Replicas []DirReplica
 }
@@ -60,6 +61,9 @@ func dirsOf(resp *kmsg.DescribeLogDirsResponse) []Dir {
 	var dirs []Dir
 	for _, d := range resp.Dirs {
 		dir := Dir{Path: d.Dir, Err: ErrorOf(d.ErrorCode, nil), Total: -1, Usable: -1, Full: extension.IsFull(&d)}
+		if dir.Err != nil && dir.Full {
+			dir.Err = ErrorOf(d.ErrorCode, new("the disk is full"))
+		}
 		if resp.Version >= 4 {
 			dir.Total, dir.Usable = d.TotalBytes, d.UsableBytes
 		}

@@ -44,15 +44,14 @@ func (s *Snapshot) Process(broker int32) BrokerProcess {
 		return BrokerProcess{Fill: FillUnknown}
 	}
 	p := BrokerProcess{Known: true, Version: l.Process.Version, Uptime: extension.Age(l.Process.UptimeMs).Duration(), Fill: FillUnknown}
-	const year = 365 * 24 * time.Hour
 	leastFree := 0.0
 	for _, d := range l.Process.Disks {
 		one := p
 		one.Fill, one.Dir, one.FullIn, one.Window = NotFilling, d.Path, 0, extension.Age(d.WindowMs).Duration()
 		if d.WindowMs == 0 {
 			one.Fill = FillMeasuring
-		} else if d.Growth*year.Seconds() > float64(d.Usable) {
-			one.Fill, one.FullIn = Filling, time.Duration(float64(d.Usable)/d.Growth*float64(time.Second))
+		} else if in, filling := d.FullIn(); filling {
+			one.Fill, one.FullIn = Filling, in
 		}
 		free := float64(d.Usable) / float64(max(d.Total, 1))
 		sooner := one.Fill == Filling && (p.Fill != Filling || one.FullIn < p.FullIn)
@@ -88,7 +87,7 @@ func (p BrokerProcess) UptimeText() string { return p.textOrUnknownReason(client
 func (p BrokerProcess) FullText() string {
 	switch p.Fill {
 	case Filling:
-		return "in " + clients.Span(p.FullIn)
+		return "in about " + clients.Span(p.FullIn)
 	case NotFilling:
 		return "not filling"
 	}

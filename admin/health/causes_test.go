@@ -38,7 +38,7 @@ func TestFindingsLeadWithTheCauseAndNameTheirPartitions(t *testing.T) {
 		"offline directory": {func(s *cluster.Snapshot, p []cluster.Partition) {
 			s.Dirs[1][0].Err, p[1].ISR, p[1].Offline = kerr.KafkaStorageError, []int32{2, 3}, []int32{1}
 		}, []string{
-			"log directory /d of broker 1 is offline after a disk error: the broker has offline replicas of 1 partition (orders-1)",
+			"log directory /d of broker 1 is offline after a failed read or write: the broker has offline replicas of 1 partition (orders-1)",
 			"broker 1 has an offline log directory, which leaves 1 partition under-replicated (orders-1)",
 		}},
 		"only replica down": {func(_ *cluster.Snapshot, p []cluster.Partition) {

@@ -10,7 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/diagnose/clients"
 	"barnabas/internal/diagnose/finding"
+	"barnabas/internal/extension"
 )
 
 // diskFull tells whether a directory refuses produce requests, or its disk has no space for one more
@@ -21,15 +23,17 @@ func diskFull(d cluster.Dir) bool {
 
 const defaultMaxMessageBytes = 1<<20 + 12
 
-// dirFindings reports log directories that are offline or full.
+// dirFindings reports log directories that are offline, full or filling.
 func dirFindings(s *cluster.Snapshot) (found []Finding) {
 	for _, id := range slices.Sorted(maps.Keys(s.Dirs)) {
 		for _, d := range s.Dirs[id] {
 			f := Finding{Severity: Critical, Subjects: []string{brokerText(id) + ":" + d.Path}, About: []finding.Subject{finding.Directory(id, d.Path)}}
-			switch {
+			switch forecast := forecastOf(s, id, d.Path); {
 			case d.Err != nil:
-				why := "after a disk error"
-				if !errors.Is(d.Err, kerr.KafkaStorageError) {
+				why := "after a failed read or write" // Kafka reports a full disk like a broken one
+				if d.Full {
+					why = "because its disk is full"
+				} else if !errors.Is(d.Err, kerr.KafkaStorageError) {
 					why = "(" + cluster.Explain(d.Err) + ")"
 				}
 				f.Rule, f.Summary = "failed_log_dirs", fmt.Sprintf("log directory %s of broker %d is offline %s", d.Path, id, why)
@@ -46,18 +50,35 @@ func dirFindings(s *cluster.Snapshot) (found []Finding) {
 				if d.Full {
 					f.Summary += ", so it refuses produce requests"
 				}
-				f.Partitions = partitionsLargestFirst(d)
-				if len(f.Partitions) > 0 {
-					f.Summary += ". Its largest partitions are " + firstNamesAndRestCount(f.Partitions)
-				}
+			case forecast.Filling != "":
+				in, _ := forecast.FullIn()
+				f.Rule, f.Severity = "disk_filling", Severity(forecast.Filling)
+				f.Summary = fmt.Sprintf("the disk of log directory %s of broker %d will be full in about %s (an estimate): it grew by %s/s "+
+					"in the last %s, and refuses produce requests after %s more", d.Path, id, clients.Span(in), cluster.ByteCount(int64(forecast.Growth)),
+					clients.Span(extension.Age(forecast.WindowMs).Duration()), cluster.ByteCount(forecast.Left()))
 			default:
 				continue
+			}
+			if d.Err == nil {
+				if f.Partitions = partitionsLargestFirst(d); len(f.Partitions) > 0 {
+					f.Summary += ". Its largest partitions are " + firstNamesAndRestCount(f.Partitions)
+				}
 			}
 			f.About = append(f.About, partitionSubjects(f.Partitions)...)
 			found = append(found, f)
 		}
 	}
 	return found
+}
+
+// forecastOf returns a broker's forecast for a log directory, or the zero value.
+func forecastOf(s *cluster.Snapshot, id int32, path string) extension.Disk {
+	if l := s.Liveness[id]; l != nil && l.Process != nil {
+		if i := slices.IndexFunc(l.Process.Disks, func(d extension.Disk) bool { return d.Path == path }); i >= 0 {
+			return l.Process.Disks[i]
+		}
+	}
+	return extension.Disk{}
 }
 
 // partitionsLargestFirst returns the partitions in a log directory, largest first.
@@ -102,42 +123,56 @@ func (d doctor) fullDisks() []Finding {
 	return findingIfAffected(f)
 }
 
-// fullDiskRemedy suggests halving the largest partition in a full log directory that retention can
-// shorten.
+// fullDiskRemedy suggests a lower retention for the largest topic in a full or filling log directory.
 func (d doctor) fullDiskRemedy(f *Finding) {
-	f.Advice = "grow the disk, delete other files or a topic, reassign partitions, or lower a retention; writes resume without a restart"
-	f.Inspect = []string{d.command("disk", "--by", "topic")}
-	var topic cluster.Topic
-	var size int64
-	//purecore:anyorder only one directory matches
-	for id, dirs := range d.s.Dirs {
-		for _, dir := range dirs {
-			if brokerText(id)+":"+dir.Path != f.Subjects[0] {
-				continue
-			}
-			for _, r := range dir.Replicas {
-				// Retention cannot help if other files have filled the disk.
-				if r.Size <= size || r.Size < dir.Total/100 {
-					continue
-				}
-				if i := slices.IndexFunc(d.s.Topics, func(t cluster.Topic) bool { return t.Name == r.Partition.Topic }); i >= 0 && hasRetention(d.s.Topics[i]) {
-					topic, size = d.s.Topics[i], r.Size
-				}
-			}
-		}
+	at := f.About[0]
+	dirs := d.s.Dirs[at.Broker]
+	dir := dirs[slices.IndexFunc(dirs, func(dir cluster.Dir) bool { return dir.Path == at.Dir })]
+	f.Advice, f.Inspect = finding.RuleOf(f.Rule).Remedy, []string{d.command("disk", "--by", "topic")}
+	topic, size := d.largestTopicWithRetention(dir)
+	// Only whole segments are deleted, so the limit must leave out at least the first.
+	segment := numericTopicConfig(topic, "segment.bytes")
+	keep, configs := min(size/2, size-segment), []string{}
+	if keep <= 0 && f.Rule == "disk_filling" {
+		// A small segment.bytes rolls the only segment, which is deleted when keep bytes have followed.
+		share := forecastOf(d.s, at.Broker, at.Dir).Left() / 8 / int64(max(len(topic.Partitions), 1))
+		keep = max(min(size/2, share), numericTopicConfig(topic, "max.message.bytes"), defaultMaxMessageBytes)
+		configs = []string{"--config", fmt.Sprint("segment.bytes=", keep)}
 	}
 	switch {
 	case size == 0:
-		f.Advice += ". Retention does not shorten a compacted topic, and its compaction waits for free space"
+		f.Advice += ". No topic that retention can shorten is large here: look for compacted topics and other files"
 	case topic.Tiered() && copyDisabled(topic):
 		f.Advice += ". Topic " + topic.Name + " uploads nothing, since it has remote.log.copy.disable=true"
 	case topic.Tiered():
 		f.Advice += ". The command keeps less of topic " + topic.Name + " on the brokers, once its uploads succeed"
-		f.Commands = []string{d.alterTopic(topic.Name, "--config", fmt.Sprint("local.retention.bytes=", size/2))}
+		f.Commands = []string{d.alterTopic(topic.Name, append(configs, "--config", fmt.Sprint("local.retention.bytes=", max(keep, 0)))...)}
+	case keep <= 0:
+		f.Advice += ". The largest partition of topic " + topic.Name + " may have only one segment, which retention.bytes does not delete: " +
+			"lower retention.ms, or use `barnabas topic delete-records`"
 	default:
-		f.Advice += ". The command deletes the oldest records of topic " + topic.Name + ", up to half of its largest partition here"
-		f.Commands = []string{d.alterTopic(topic.Name, "--config", fmt.Sprint("retention.bytes=", size/2))}
+		f.Advice += ". The command deletes the oldest records of topic " + topic.Name + ", down to " + cluster.ByteCount(keep) + " in each partition"
+		f.Commands = []string{d.alterTopic(topic.Name, append(configs, "--config", fmt.Sprint("retention.bytes=", keep))...)}
 	}
+	if f.Rule == "disk_filling" && len(f.Commands) > 0 {
+		f.Advice += ". The space is free after file.delete.delay.ms"
+	}
+}
+
+// largestTopicWithRetention also returns the size of the topic's largest partition in the directory.
+// That is 0 if no such topic takes 1 % of the disk, which other files must then have filled.
+func (d doctor) largestTopicWithRetention(dir cluster.Dir) (largest cluster.Topic, partitionSize int64) {
+	sums, sizes := map[string]int64{}, map[string]int64{}
+	for _, r := range dir.Replicas {
+		sums[r.Partition.Topic] += r.Size
+		sizes[r.Partition.Topic] = max(sizes[r.Partition.Topic], r.Size)
+	}
+	for _, t := range d.s.Topics {
+		if sum := sums[t.Name]; sum > sums[largest.Name] && sum >= dir.Total/100 && hasRetention(t) {
+			largest = t
+		}
+	}
+	return largest, sizes[largest.Name]
 }
 
 func hasRetention(t cluster.Topic) bool {

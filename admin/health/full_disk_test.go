@@ -1,9 +1,11 @@
 package health
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
@@ -16,13 +18,15 @@ func TestAFullDiskGetsACommandIfRetentionCanFreeIt(t *testing.T) {
 		size           int64
 		want           []string
 	}{
-		"plain":       {"delete", "false", 8 << 30, []string{"--config retention.bytes=4294967296 orders"}},
-		"tiered":      {"delete", "true", 8 << 30, []string{"--config local.retention.bytes=4294967296 orders"}},
-		"compacted":   {"compact", "false", 8 << 30, nil},
-		"other files": {"delete", "false", 1 << 20, nil},
+		"plain":        {"delete", "false", 8 << 30, []string{"--config retention.bytes=4294967296 orders"}},
+		"tiered":       {"delete", "true", 8 << 30, []string{"--config local.retention.bytes=4294967296 orders"}},
+		"compacted":    {"compact", "false", 8 << 30, nil},
+		"1.5 segments": {"delete", "false", 3 << 29, []string{"--config retention.bytes=536870912 orders"}},
+		"one segment":  {"delete", "false", 1 << 29, nil},
+		"other files":  {"delete", "false", 1 << 20, nil},
 	} {
 		s := healthyCluster()
-		s.Topics[1].Settings = map[string]string{"cleanup.policy": c.policy, "remote.storage.enable": c.tiered}
+		s.Topics[1].Settings = map[string]string{"cleanup.policy": c.policy, "remote.storage.enable": c.tiered, "segment.bytes": "1073741824"}
 		s.Dirs[1] = []cluster.Dir{{Path: "/d", Total: 10 << 30, Usable: 100 << 20, Full: true,
 			Replicas: []cluster.DirReplica{{Partition: plan.Partition{Topic: "orders"}, Size: c.size}}}}
 		found, _ := Doctor(s, "h:9092")
@@ -33,6 +37,35 @@ func TestAFullDiskGetsACommandIfRetentionCanFreeIt(t *testing.T) {
 			require.Contains(t, found[0].Commands[i], want, name)
 		}
 	}
+}
+
+func TestAFillingDiskIsAFindingWithAnEstimate(t *testing.T) {
+	s := healthyCluster()
+	s.Topics[1].Settings = map[string]string{"cleanup.policy": "delete", "segment.bytes": "1073741824", "max.message.bytes": "5000000"}
+	s.Dirs[1] = []cluster.Dir{{Path: "/d", Total: 100 << 20, Usable: 61 << 20,
+		Replicas: []cluster.DirReplica{{Partition: plan.Partition{Topic: "orders"}, Size: 30 << 20}}}}
+	process := &extension.Process{Disks: []extension.Disk{{Path: "/d", Usable: 61 << 20, Headroom: new(int64(60 << 20)), Growth: 1 << 19, WindowMs: 30_000}}}
+	s.Liveness = map[int32]*extension.Liveness{1: {Process: process}}
+	filling := func() []Finding {
+		found, _ := Doctor(s, "h:9092")
+		return slices.DeleteFunc(found, func(f Finding) bool { return f.Rule != "disk_filling" })
+	}
+	require.Empty(t, filling(), "growth that has not lasted")
+	for level, severity := range map[extension.FillLevel]Severity{extension.FillWarning: Warning, extension.FillCritical: Critical} {
+		process.Disks[0].Filling = level
+		f := filling()[0]
+		require.Equal(t, severity, f.Severity)
+		require.Contains(t, f.Summary, "/d of broker 1 will be full in about 2m (an estimate)")
+		require.Contains(t, f.Commands[0], "--config segment.bytes=5000000 --config retention.bytes=5000000 orders", "a batch must still fit")
+	}
+	s.Dirs[1][0].Full = true
+	require.Empty(t, filling(), "it is disk_full now")
+}
+
+func TestADirectoryThatIsOfflineForLackOfSpaceSaysSo(t *testing.T) {
+	s := healthyCluster()
+	s.Dirs[1] = []cluster.Dir{{Path: "/d", Total: -1, Usable: -1, Err: kerr.KafkaStorageError, Full: true}}
+	require.Equal(t, "log directory /d of broker 1 is offline because its disk is full", dirFindings(s)[0].Summary)
 }
 
 func TestNoElectionIsAdvisedForAFullOrDamagedPreferredReplica(t *testing.T) {

@@ -36,7 +36,7 @@ func (d doctor) remedy(f Finding) []Finding {
 		d.damageRemedy(&f)
 	case "data_loss", "possible_data_loss":
 		d.lossRemedy(&f)
-	case "disk_full":
+	case "disk_full", "disk_filling":
 		d.fullDiskRemedy(&f)
 	case "leaders_not_preferred":
 		return d.preferredElectionRemedy(f)

@@ -87,13 +87,13 @@ func logDirFilter(req *kmsg.DescribeLogDirsRequest) func(commitlog.TopicPartitio
 func logDir(from *partition.LogDirDescription, wanted func(commitlog.TopicPartition) bool) kmsg.DescribeLogDirsResponseDir {
 	to := kmsg.NewDescribeLogDirsResponseDir()
 	to.Dir, to.TotalBytes, to.UsableBytes = from.Path, from.Total, from.Usable
+	if from.Full {
+		extension.MarkFull(&to)
+	}
 	if from.Err != nil {
 		to.ErrorCode, _ = errorCodeAndMessage(from.Err)
 		to.TotalBytes, to.UsableBytes = -1, -1
 		return to
-	}
-	if from.Full {
-		extension.MarkFull(&to)
 	}
 	parts := slices.DeleteFunc(slices.Clone(from.Partitions), func(p partition.LogDirPartition) bool { return !wanted(p.TP) })
 	slices.SortFunc(parts, func(a, b partition.LogDirPartition) int {

@@ -44,6 +44,8 @@ func (m *Manager) freeSpace(now time.Time) {
 	if len(full) > 0 {
 		m.applyRetention(now)
 		m.env.files.Sweep() // an open file that was deleted by hand still takes its space
+	} else if forecast, ok := m.env.space.(interface{ AnyFilling() bool }); ok && forecast.AnyFilling() {
+		m.applyRetention(now) // a lowered retention must not wait for the next check
 	}
 	for _, d := range full {
 		if m.env.space != nil && !m.deletions.waitIn(d) {

@@ -167,6 +167,16 @@ var (
 		intGauge("kafka.log:type=LogManager,name=LogDirectoryOffline")
 	DirectoryFull = gauge("barnabas_log_directory_full",
 		"1 if the log directory refuses produce requests for lack of disk space.")
+	DirectoryTotalBytes = gauge("barnabas_log_directory_total_bytes",
+		"Size of the log directory's volume. Absent without a measurement in the last minute, like the next four.")
+	DirectoryUsableBytes = gauge("barnabas_log_directory_usable_bytes",
+		"Free space of the log directory's volume.")
+	DirectoryHeadroom = gauge("barnabas_log_directory_headroom_bytes",
+		"Bytes that may be written before the log directory refuses produce requests.")
+	DirectoryFullIn = gauge("barnabas_log_directory_estimated_full_in_seconds",
+		"Estimated time until the log directory refuses produce requests. Absent in the first 30 s, and if it is over a year.")
+	DirectoryFilling = gauge("barnabas_log_directory_filling",
+		"1 if lasting growth will fill the log directory, at the level warning or critical. Absent in the first 30 s.")
 	UncleanablePartition = gauge("kafka_log_logcleanermanager_uncleanable_partitions_count",
 		"Partitions whose compaction failed.").
 		intGauge("kafka.log:type=LogCleanerManager,name=uncleanable-partitions-count")

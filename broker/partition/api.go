@@ -323,7 +323,7 @@ type LogDirDescription struct {
 	Err        error
 	Total      int64 // bytes of the volume; -1 if not known
 	Usable     int64
-	Full       bool // the directory is online, but refuses produce requests for lack of disk space
+	Full       bool // the directory refuses produce requests, or is offline, for lack of disk space
 	Partitions []LogDirPartition
 }
 

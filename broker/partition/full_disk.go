@@ -24,8 +24,9 @@ import (
 // passOverFor is how long a leader keeps full followers out of the ISR, so that it can resign.
 const passOverFor = 3 * diskspace.CheckInterval
 
-// errDiskFull refuses a leader's append. Producers refresh their metadata and retry.
-var errDiskFull = fmt.Errorf("%w: %w", kerr.KafkaStorageError, diskspace.ErrFull)
+// errDiskFull refuses a leader's append. Producers refresh their metadata and retry. %.0w
+// leaves out the code's description, which speaks of a disk error.
+var errDiskFull = fmt.Errorf("%.0w%w", kerr.KafkaStorageError, diskspace.ErrFull)
 
 // fullReplicas are the replicas that have refused an append. Its lock is last in the lock order.
 type fullReplicas struct {

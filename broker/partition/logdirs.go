@@ -2,7 +2,9 @@ package partition
 
 import (
 	"cmp"
+	"errors"
 	"slices"
+	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -19,7 +21,7 @@ func (m *Manager) LogDirs() []LogDirDescription {
 		out[i] = LogDirDescription{Path: d.Path, Total: None, Usable: None}
 		at[d.Path] = i
 		if d.Err != nil {
-			out[i].Err = kerr.KafkaStorageError
+			out[i].Err, out[i].Full = kerr.KafkaStorageError, d.Full && (errors.Is(d.Err, syscall.ENOSPC) || errors.Is(d.Err, syscall.EDQUOT))
 			continue
 		}
 		out[i].Full = m.cfg.Space.Full(d.Path)

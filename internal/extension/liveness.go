@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Liveness is the response to LogDirsQuery.Liveness: what a broker knows of silent peers, broken
@@ -74,6 +75,38 @@ type Disk struct {
 	Usable   int64   `json:"usable"`
 	Growth   float64 `json:"growth"`    // of the used bytes, per second
 	WindowMs int64   `json:"window_ms"` // over which Growth was measured; 0: it is not known yet
+
+	// Headroom is what may still be written before produce requests are refused. Releases before
+	// 1.1.0 report neither it nor Filling.
+	Headroom *int64    `json:"headroom,omitempty"`
+	Filling  FillLevel `json:"filling,omitempty"` // empty unless Growth has lasted, and fills the disk within hours
+}
+
+// FillLevel says how urgent a disk's growth is.
+type FillLevel string
+
+// The levels.
+const (
+	FillWarning  FillLevel = "warning"
+	FillCritical FillLevel = "critical"
+)
+
+// Left returns the bytes until the disk counts as full.
+func (d Disk) Left() int64 {
+	if d.Headroom != nil {
+		return *d.Headroom
+	}
+	return d.Usable
+}
+
+// FullIn estimates when the disk will be full. It returns false if the growth is not known yet, or
+// would take over a year.
+func (d Disk) FullIn() (time.Duration, bool) {
+	const year = 365 * 24 * time.Hour
+	if d.WindowMs == 0 || d.Growth*year.Seconds() <= float64(d.Left()) {
+		return 0, false
+	}
+	return time.Duration(float64(d.Left()) / d.Growth * float64(time.Second)), true
 }
 
 // LivenessReport is what one broker has noticed, without entries about a peer's earlier session.

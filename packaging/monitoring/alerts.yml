@@ -36,6 +36,18 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Broker {{ $labels.instance }} refuses produce requests because a disk is full."
+      # The broker sets the level only for growth that has lasted, so neither rule waits long.
+      - alert: BarnabasDiskFullSoon
+        expr: barnabas_log_directory_estimated_full_in_seconds and ignoring (level) barnabas_log_directory_filling{level="critical"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "Log directory {{ $labels.logDirectory }} of broker {{ $labels.instance }} will be full in an estimated {{ $value | humanizeDuration }}; run barnabas doctor."
+      - alert: BarnabasDiskFilling
+        expr: barnabas_log_directory_estimated_full_in_seconds and ignoring (level) barnabas_log_directory_filling{level="warning"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Log directory {{ $labels.logDirectory }} of broker {{ $labels.instance }} will be full in an estimated {{ $value | humanizeDuration }}; run barnabas doctor."
       - alert: BarnabasBrokerFenced
         expr: max by (job, cause) (barnabas_fenced_brokers) > 0
         for: 1m

@@ -68,6 +68,34 @@ tests:
         exp_alerts:
           - exp_labels: {job: "kafka", instance: "b1", severity: "critical"}
             exp_annotations: {summary: "Broker b1 refuses produce requests because a disk is full."}
+  - name: BarnabasDiskFilling and BarnabasDiskFullSoon
+    interval: 1m
+    input_series:
+      - series: 'barnabas_log_directory_estimated_full_in_seconds{job="kafka",instance="b1",logDirectory="/a"}'
+        values: 86400x29 900x9 175x29
+      - series: 'barnabas_log_directory_filling{job="kafka",instance="b1",logDirectory="/a",level="warning"}'
+        values: 0x29 1x9 0x29
+      - series: 'barnabas_log_directory_filling{job="kafka",instance="b1",logDirectory="/a",level="critical"}'
+        values: 0x39 1x29
+      # A short forecast without lasting growth, as after a burst.
+      - series: 'barnabas_log_directory_estimated_full_in_seconds{job="kafka",instance="b1",logDirectory="/b"}'
+        values: 120x69
+      - series: 'barnabas_log_directory_filling{job="kafka",instance="b1",logDirectory="/b",level="critical"}'
+        values: 0x69
+    alert_rule_test:
+      - {eval_time: 33m, alertname: BarnabasDiskFilling}
+      - {eval_time: 39m, alertname: BarnabasDiskFullSoon}
+      - eval_time: 39m
+        alertname: BarnabasDiskFilling
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", logDirectory: "/a", severity: "warning"}
+            exp_annotations: {summary: "Log directory /a of broker b1 will be full in an estimated 15m 0s; run barnabas doctor."}
+      - {eval_time: 40m, alertname: BarnabasDiskFilling}
+      - eval_time: 40m
+        alertname: BarnabasDiskFullSoon
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", logDirectory: "/a", severity: "critical"}
+            exp_annotations: {summary: "Log directory /a of broker b1 will be full in an estimated 2m 55s; run barnabas doctor."}
   - name: KafkaOfflineLogDirectory
     interval: 1m
     input_series:

@@ -2,7 +2,7 @@
 package diskfill
 
 import (
-	"slices"
+	"sort"
 	"time"
 
 	"barnabas/internal/extension"
@@ -23,25 +23,53 @@ const (
 	maxAge = 6 * Interval
 )
 
+// history is how long samples are kept, so that a peak of hours ago is recognized.
+const history = 6 * time.Hour
+
 // Trend holds the recent free-space samples of one disk. The zero value is an empty Trend.
 type Trend struct {
-	total   int64
 	samples []sample
+	disk    extension.Disk // as of the last sample
+}
+
+// Space is a measurement of a log directory's volume, in bytes.
+type Space struct {
+	Total, Usable int64
+	Headroom      int64 // the free space above the limit at which produce requests are refused
+	Appended      int64 // what the broker has appended to all its logs since its start
 }
 
 type sample struct {
-	at     time.Time
-	usable int64
+	at time.Time
+	Space
 }
 
 // Add records a sample. If the disk was resized, it discards the earlier samples.
-func (t *Trend) Add(now time.Time, total, usable int64) {
+func (t *Trend) Add(now time.Time, space Space) {
 	// Ignore size changes of up to 2 %: ZFS and Btrfs report a size that varies a little.
-	if change := total - t.total; max(change, -change) > t.total/50 {
+	if change := space.Total - t.disk.Total; max(change, -change) > t.disk.Total/50 {
 		t.samples = nil
 	}
-	t.total = total
-	t.samples = append(slices.DeleteFunc(t.samples, func(s sample) bool { return now.Sub(s.at) > longWindow }), sample{now, usable})
+	t.samples = within(append(t.samples, sample{now, space}), history)
+	t.disk = extension.Disk{Total: space.Total, Usable: space.Usable, Headroom: new(max(space.Headroom, 0))}
+	if f := t.sustained(); f.level != "" {
+		t.disk.Filling, t.disk.Growth, t.disk.WindowMs = f.level, f.growth, f.window.Milliseconds()
+		return
+	}
+	window, short := within(t.samples, longWindow), within(t.samples, shortWindow)
+	if now.Sub(window[0].at) < minWindow {
+		return
+	}
+	if rate := usedBytesPerSecond(short); rate > usedBytesPerSecond(window) && rate*longWindow.Seconds() > float64(space.Headroom) {
+		window = short
+	}
+	t.disk.Growth, t.disk.WindowMs = usedBytesPerSecond(window), now.Sub(window[0].at).Milliseconds()
+}
+
+// within returns the samples that are at most age older than the last one.
+func within(samples []sample, age time.Duration) []sample {
+	last := samples[len(samples)-1].at
+	return samples[sort.Search(len(samples), func(i int) bool { return last.Sub(samples[i].at) <= age }):]
 }
 
 // Disk returns the disk's last sample and its growth rate, or false if there is no recent sample.
@@ -49,17 +77,8 @@ func (t *Trend) Disk(now time.Time, path string) (extension.Disk, bool) {
 	if len(t.samples) == 0 || now.Sub(t.samples[len(t.samples)-1].at) > maxAge {
 		return extension.Disk{}, false
 	}
-	last := t.samples[len(t.samples)-1]
-	d := extension.Disk{Path: path, Total: t.total, Usable: last.usable}
-	if last.at.Sub(t.samples[0].at) < minWindow {
-		return d, true
-	}
-	window := t.samples
-	short := window[slices.IndexFunc(window, func(s sample) bool { return last.at.Sub(s.at) <= shortWindow }):]
-	if rate := usedBytesPerSecond(short); rate > usedBytesPerSecond(window) && rate*longWindow.Seconds() > float64(last.usable) {
-		window = short
-	}
-	d.Growth, d.WindowMs = usedBytesPerSecond(window), last.at.Sub(window[0].at).Milliseconds()
+	d := t.disk
+	d.Path = path
 	return d, true
 }
 
@@ -67,7 +86,7 @@ func (t *Trend) Disk(now time.Time, path string) (extension.Disk, bool) {
 func usedBytesPerSecond(samples []sample) float64 {
 	var sx, sy, sxx, sxy float64
 	for _, s := range samples {
-		x, y := s.at.Sub(samples[0].at).Seconds(), float64(samples[0].usable-s.usable)
+		x, y := s.at.Sub(samples[0].at).Seconds(), float64(samples[0].Headroom-s.Headroom)
 		sx, sy, sxx, sxy = sx+x, sy+y, sxx+x*x, sxy+x*y
 	}
 	n := float64(len(samples))

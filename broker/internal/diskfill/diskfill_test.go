@@ -19,11 +19,11 @@ func TestGrowth(t *testing.T) {
 		"too few samples":       {20, func(s int64) int64 { return s * 1e6 }, 0, 0, 0},
 		"steady":                {7200, func(s int64) int64 { return s * 1e6 }, 1e6, 1, time.Hour},
 		"retention keeps it up": {7190, func(s int64) int64 { return s % 300 * 1e6 }, 0, 1e4, time.Hour},
-		"a sudden flood":        {7200, func(s int64) int64 { return max(s-6600, 0) * 5e8 }, 5e8, 1, 10 * time.Minute},
+		"a sudden flood":        {7200, func(s int64) int64 { return max(s-6600, 0) * 2e8 }, 2e8, 1, 10 * time.Minute},
 	} {
 		var trend Trend
 		for s := int64(0); s <= c.seconds; s += 10 {
-			trend.Add(time.Unix(s, 0), total, start-c.used(s))
+			trend.Add(time.Unix(s, 0), Space{Total: total, Headroom: start - c.used(s)})
 		}
 		d, known := trend.Disk(time.Unix(c.seconds, 0), "/d")
 		require.True(t, known, name)
@@ -32,7 +32,7 @@ func TestGrowth(t *testing.T) {
 
 		_, known = trend.Disk(time.Unix(c.seconds+120, 0), "/d")
 		assert.False(t, known, "a stalled disk")
-		trend.Add(time.Unix(c.seconds+10, 0), 2*total, total)
+		trend.Add(time.Unix(c.seconds+10, 0), Space{Total: 2 * total, Headroom: total})
 		d, _ = trend.Disk(time.Unix(c.seconds+10, 0), "/d")
 		assert.Zero(t, d.WindowMs, "a resized disk")
 	}

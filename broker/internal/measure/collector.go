@@ -102,7 +102,9 @@ func (c *Collector) Measure(ctx context.Context, s *metrics.Scrape) {
 	c.measurePartitions(s)
 	c.measureDirectories(s)
 	c.measureDamage(s)
-	c.measureLiveness(s)
+	view := c.src.Liveness()
+	measureFreeSpace(s, view.Process.Disks)
+	c.measureLiveness(s, view)
 	c.measureGroups(ctx, s)
 	c.measureQuotas(s)
 }

@@ -5,8 +5,7 @@ import (
 	"barnabas/internal/extension"
 )
 
-func (c *Collector) measureLiveness(s *metrics.Scrape) {
-	view := c.src.Liveness()
+func (c *Collector) measureLiveness(s *metrics.Scrape, view *extension.Liveness) {
 	if view.TimeoutMs == 0 {
 		return
 	}

@@ -1,6 +1,8 @@
 package measure
 
 import (
+	"time"
+
 	"barnabas/broker/metrics"
 	"barnabas/internal/extension"
 )
@@ -60,5 +62,24 @@ func (c *Collector) measureDirectories(s *metrics.Scrape) {
 		s.Set(&metrics.CleanerSinceLastRun, float64(health.SinceLastRun.Milliseconds()))
 		s.Set(&metrics.CleanerMaxDirty, float64(health.MaxDirtyPercent))
 		s.Set(&metrics.CleanerCleanTime, health.LastCleanTime.Seconds())
+	}
+}
+
+func measureFreeSpace(s *metrics.Scrape, disks []extension.Disk) {
+	for _, d := range disks {
+		dir := metrics.Label{Name: "logDirectory", Value: d.Path}
+		at := s.With(dir)
+		at.Set(&metrics.DirectoryTotalBytes, float64(d.Total))
+		at.Set(&metrics.DirectoryUsableBytes, float64(d.Usable))
+		at.Set(&metrics.DirectoryHeadroom, float64(d.Left()))
+		if in, filling := d.FullIn(); filling {
+			at.Set(&metrics.DirectoryFullIn, float64(in/time.Second))
+		}
+		if d.WindowMs == 0 {
+			continue
+		}
+		for _, level := range []extension.FillLevel{extension.FillWarning, extension.FillCritical} {
+			s.With(dir, metrics.Label{Name: "level", Value: string(level)}).Set(&metrics.DirectoryFilling, boolValue(d.Filling == level))
+		}
 	}
 }

@@ -10,17 +10,20 @@ import (
 
 	"barnabas/broker/internal/diskfill"
 	"barnabas/broker/vfs"
+	"barnabas/internal/engine/diskspace"
 	"barnabas/internal/extension"
 )
 
 // Sampler samples the free space of the log directories.
 type Sampler struct {
 	started time.Time
+	space   *diskspace.Guard
 	disks   []*sampledDisk
 }
 
 type sampledDisk struct {
 	path     string
+	guarded  *diskspace.Dir
 	sampling atomic.Bool
 
 	mu    sync.Mutex
@@ -28,10 +31,10 @@ type sampledDisk struct {
 }
 
 // NewSampler returns the Sampler of a broker that began to serve at started.
-func NewSampler(started time.Time, logDirs []string) *Sampler {
-	s := &Sampler{started: started}
-	for _, dir := range logDirs {
-		s.disks = append(s.disks, &sampledDisk{path: dir})
+func NewSampler(started time.Time, space *diskspace.Guard) *Sampler {
+	s := &Sampler{started: started, space: space}
+	for _, dir := range space.Dirs() {
+		s.disks = append(s.disks, &sampledDisk{path: dir.Path(), guarded: dir})
 	}
 	return s
 }
@@ -45,7 +48,7 @@ func (s *Sampler) Run(ctx context.Context, eachRound func()) {
 			// Each disk is sampled on its own goroutine, one sample at a time. So a stalled disk
 			// blocks only one goroutine, and a shutdown does not wait for that goroutine.
 			if d.sampling.CompareAndSwap(false, true) {
-				go d.sample()
+				go d.sample(s.space.Appended())
 			}
 		}
 		eachRound()
@@ -57,13 +60,25 @@ func (s *Sampler) Run(ctx context.Context, eachRound func()) {
 	}
 }
 
-func (d *sampledDisk) sample() {
+func (d *sampledDisk) sample(appended int64) {
 	defer d.sampling.Store(false)
-	if total, usable, err := vfs.OS.Space(d.path); err == nil {
+	if total, usable, err := vfs.OS.Space(d.path); err == nil && total > 0 {
 		d.mu.Lock()
-		defer d.mu.Unlock()
-		d.trend.Add(time.Now(), total, usable)
+		d.trend.Add(time.Now(), diskfill.Space{Total: total, Usable: usable, Headroom: usable - d.guarded.Margin(), Appended: appended})
+		d.mu.Unlock()
 	}
+	disk, _ := d.report(time.Now())
+	d.guarded.SetFilling(disk.Filling == extension.FillCritical)
+}
+
+func (d *sampledDisk) report(now time.Time) (extension.Disk, bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	disk, known := d.trend.Disk(now, d.path)
+	if known && d.guarded.Refuses(diskspace.Records) { // it resumes only well above its limit
+		disk.Headroom, disk.Filling = new(int64), ""
+	}
+	return disk, known
 }
 
 // Report describes the process. It omits disks without a recent sample.
@@ -71,11 +86,9 @@ func (s *Sampler) Report(version string) *extension.Process {
 	now := time.Now()
 	report := &extension.Process{Version: version, UptimeMs: now.Sub(s.started).Milliseconds()}
 	for _, d := range s.disks {
-		d.mu.Lock()
-		if disk, known := d.trend.Disk(now, d.path); known {
+		if disk, known := d.report(now); known {
 			report.Disks = append(report.Disks, disk)
 		}
-		d.mu.Unlock()
 	}
 	return report
 }

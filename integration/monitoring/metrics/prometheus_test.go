@@ -121,7 +121,12 @@ func queriesWithData(t *testing.T) (queries []string) {
 	for _, panel := range dashboard.Panels {
 		require.Equal(t, panel.Type == "row", len(panel.Targets) == 0, panel.Title)
 		for _, target := range panel.Targets {
-			queries = append(queries, variables.Replace(target.Expr))
+			expr := variables.Replace(target.Expr)
+			if strings.Contains(expr, "estimated_full_in") {
+				// Only a disk that fills has a forecast; integration/faults/fulldisk checks the series.
+				expr += " or vector(0)"
+			}
+			queries = append(queries, expr)
 		}
 	}
 	return queries

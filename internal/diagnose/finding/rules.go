@@ -114,6 +114,8 @@ var Table = []Section{
 			"free space if the disk is full; otherwise repair or replace it and restart the broker, which then copies the replicas again", replicaEffects),
 		rule("disk_full", Critical, Now, "A log directory refuses produce requests, or has less than 1 MiB free.",
 			"grow the disk, delete other files or a topic, reassign partitions, or lower a retention; writes resume without a restart", replicaEffects),
+		rule("disk_filling", Critical, Soon, "A disk has kept growing, and is estimated to be full soon. It is a warning while more time is left.",
+			"lower the retention of the largest topics, slow their producers with a quota, reassign partitions, or grow the disk", "disk_nearly_full"),
 		rule("disk_nearly_full", Warning, Soon, "Less than 15 % of a disk is free.",
 			"lower the retention of the largest topics, reassign partitions, or grow the disk"),
 	}},

@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -55,6 +56,9 @@ type Dir struct {
 	admitted, written, limit atomic.Int64
 	refused                  atomic.Int32 // gauge.refused
 
+	margin  atomic.Int64 // see Margin
+	filling atomic.Bool
+
 	logs   atomic.Int64
 	checks int // used only by Check
 
@@ -103,6 +107,19 @@ func (g *Guard) AnyFull() bool {
 	return false
 }
 
+// AnyFilling reports whether a directory is expected to be full soon; see Dir.SetFilling.
+func (g *Guard) AnyFilling() bool {
+	return slices.ContainsFunc(g.dirs, func(d *Dir) bool { return d.filling.Load() })
+}
+
+// Appended returns how many bytes have been appended in all directories.
+func (g *Guard) Appended() (bytes int64) {
+	for _, d := range g.dirs {
+		bytes += d.written.Load()
+	}
+	return bytes
+}
+
 // Full reports whether a directory refuses the records of producers.
 func (g *Guard) Full(path string) bool { return g.Dir(path).Refuses(Records) }
 
@@ -128,6 +145,16 @@ var unlimited = decision{spare: math.MaxInt64}
 
 // Refuses reports whether appends of a class are refused.
 func (d *Dir) Refuses(c Class) bool { return d != nil && c < Class(d.refused.Load()) }
+
+// Path returns the directory's path.
+func (d *Dir) Path() string { return d.path }
+
+// Margin returns the usable space, as FS.Space reports it, below which records are refused. It is
+// negative if the process may use more than that space.
+func (d *Dir) Margin() int64 { return d.margin.Load() }
+
+// SetFilling records whether the forecast for the directory is critical.
+func (d *Dir) SetFilling(filling bool) { d.filling.Store(filling) }
 
 // Admit reports whether size bytes may be appended. If so, the caller calls Done after the append.
 func (d *Dir) Admit(c Class, size int64) bool {
@@ -188,10 +215,11 @@ func (d *Dir) measure(c Class, size int64) decision {
 		d.limit.Store(admitted + size + maxAllowance)
 		return unlimited
 	}
+	var privileged int64
 	if cfg.Privileged != nil {
-		free += cfg.Privileged(d.path)
+		privileged = cfg.Privileged(d.path)
 	}
-	free = max(free-(admitted-written), 0) // appends in progress may be missing from the sample
+	free = max(free+privileged-(admitted-written), 0) // appends in progress may be missing from the sample
 	before := d.gauge.refused
 	next := d.gauge.observe(sample{total: total, free: free, logs: int(d.logs.Load())}, c, size)
 	after := d.gauge.refused
@@ -199,6 +227,7 @@ func (d *Dir) measure(c Class, size int64) decision {
 		admitted += size
 	}
 	d.refused.Store(int32(after))
+	d.margin.Store(next.minFree - privileged)
 	d.limit.Store(admitted + next.allowance)
 	if after > before {
 		d.g.filled.Add(1)

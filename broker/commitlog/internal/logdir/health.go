@@ -48,7 +48,8 @@ func (d *Health) Fail(cause error) error {
 	if !IsResourceShortage(cause) {
 		d.broken.Store(true)
 	}
-	err := fmt.Errorf("%w: log directory %s is offline because of %s: %w", kerr.KafkaStorageError, d.Path, what, cause)
+	// %.0w leaves out the code's description, which calls every cause a disk error.
+	err := fmt.Errorf("KAFKA_STORAGE_ERROR%.0w: log directory %s is offline because of %s: %w", kerr.KafkaStorageError, d.Path, what, cause)
 	d.failed.CompareAndSwap(nil, &err)
 	d.once.Do(func() {
 		if d.OnFailure != nil {
