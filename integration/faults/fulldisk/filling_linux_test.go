@@ -54,9 +54,9 @@ func TestAFillingDiskIsReportedAndThePrintedRemedyFreesIt(t *testing.T) {
 		return string(text)
 	}
 	series := func(name, more string) string {
-		return fmt.Sprintf("\nbarnabas_log_directory_%s{logDirectory=%q%s} ", name, dir, more)
+		return fmt.Sprintf("\nbarnabas_log_directory_%s{%slogDirectory=%q} ", name, more, dir)
 	}
-	critical := series("filling", `,level="critical"`)
+	critical := series("filling", `level="critical",`)
 	findings := func(command string) []health.Finding {
 		out, _ := exec.Command(cluster.Binary(t), command, "--bootstrap-server", c.Bootstrap(), "-o", "json").Output() // it exits with 5
 		var report struct{ Findings []health.Finding }
