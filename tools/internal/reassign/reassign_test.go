@@ -120,7 +120,8 @@ func FuzzReassignmentFile(f *testing.F) {
 
 func TestAChangedReplicationFactorIsRefusedOnRequest(t *testing.T) {
 	p := plan.Partition{Topic: "t", ID: 1}
-	assert.NoError(t, sameFactors(plan.Assignment{p: {1, 2}}, plan.Assignment{p: {3, 2, 1}}, cluster.Moves{p: {Adding: []int32{3}}}))
+	assert.NoError(t, sameFactors(plan.Assignment{p: {1, 2}}, plan.Assignment{p: {3, 2, 1}}, cluster.Moves{p: {Adding: []int32{3}, Removing: []int32{1}}}))
+	assert.NoError(t, sameFactors(plan.Assignment{p: {3, 2, 1}}, plan.Assignment{p: {3, 2, 1}}, cluster.Moves{p: {Adding: []int32{3}}}), "the running target")
 	assert.EqualError(t, sameFactors(plan.Assignment{p: {1, 2, 3}}, plan.Assignment{p: {2, 1}}, nil), "Error reassigning partition(s):\nt-1: The replication factor is changed from 2 to 3")
 }
 
