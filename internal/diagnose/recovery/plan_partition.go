@@ -49,17 +49,28 @@ func (l brokerLog) hasCommittedOf(other brokerLog) bool {
 	return l.End >= committed && (!oursKnown || !theirsKnown || ours == theirs)
 }
 
-// divergesFrom returns the offset from which l has records that the other log lacks, by l's last epoch.
+// lacksEpoch reports whether l would show records of the epoch if it had any, and shows none.
+func (l brokerLog) lacksEpoch(epoch int32) bool {
+	return len(l.Epochs) > 0 && l.Epochs[0].Epoch < epoch && !slices.ContainsFunc(l.Epochs, func(e Epoch) bool { return e.Epoch == epoch })
+}
+
+// divergesFrom returns the offset from which l has records that the other log lacks. Like a follower's
+// truncation, it drops l's last epochs until the other log has one, and compares where that one ends.
 func (l brokerLog) divergesFrom(other brokerLog) int64 {
-	for _, e := range other.Epochs {
-		if e.Epoch > l.lastEpoch() {
-			if e.Start <= other.Start || e == other.Epochs[0] && len(other.Epochs) == reportedEpochs {
-				return l.End // the other log no longer shows where that epoch ended
-			}
-			return max(e.Start, l.Start)
+	end, common := l.End, int32(-1)
+	for _, e := range slices.Backward(l.Epochs) {
+		if common = e.Epoch; !other.lacksEpoch(e.Epoch) {
+			break
+		}
+		end = e.Start
+	}
+	theirEnd := other.End
+	if i := slices.IndexFunc(other.Epochs, func(e Epoch) bool { return e.Epoch > common }); i >= 0 {
+		if theirEnd = other.Epochs[i].Start; theirEnd <= other.Start || i == 0 && len(other.Epochs) == reportedEpochs {
+			theirEnd = end // the other log no longer shows where that epoch ended
 		}
 	}
-	return max(other.End, l.Start)
+	return max(min(end, theirEnd), l.Start)
 }
 
 func compareLogs(a, b brokerLog) int {

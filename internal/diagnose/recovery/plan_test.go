@@ -145,6 +145,8 @@ func TestALossIsRecordedUnlessTheReportsRuleItOut(t *testing.T) {
 		"a shorter log":             {other: replica(0, 3, 3, 1, 0)},
 		"a diverged end":            {other: replica(0, 9, 4, 1, 0), want: "records from offset 4 on may be lost" + leads},
 		"a diverged, committed end": {other: replica(0, 9, 8, 1, 0), want: "offsets 4-7 are lost" + leads},
+		"a shorter, later history":  {other: replica(0, 5, 5, 1, 0, 3, 3), want: "offsets 3-4 are lost" + leads},
+		"two later epochs":          {other: replica(0, 9, 9, 1, 0, 2, 4, 3, 5, 4, 8), want: "offsets 5-8 are lost" + leads},
 		"a log that lost its end":   {other: replica(0, 3, 8, 1, 0), want: "offsets 6-7 are lost" + leads},
 		"an unloadable log":         {other: offline, want: "records from offset 6 on may be lost" + leads + ", without broker 2"},
 		"a lost broker":             {other: chosen, lost: []int32{3}, want: "records from offset 6 on may be lost" + leads + ", without broker 3"},
