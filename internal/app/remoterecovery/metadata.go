@@ -54,6 +54,9 @@ func (Tiering) RebuildMetadata(ctx context.Context, r recovery.MetadataRequest) 
 		}
 		r.Progress("Listing partitions in the store", i+1, len(partitions))
 	}
+	if err := checkNotEmpty(store, partitions); err != nil {
+		return nil, err
+	}
 	// An upload is recorded before its first object, so the metadata now has every listed one.
 	known, shards, err := readMetadata(ctx, client, r.Progress)
 	if err != nil {
@@ -88,6 +91,18 @@ func (Tiering) RebuildMetadata(ctx context.Context, r recovery.MetadataRequest) 
 		}
 	}
 	return results, nil
+}
+
+// checkNotEmpty fails if the store has no segment at all although records are only remote. The result
+// would otherwise say that nothing is missing.
+func checkNotEmpty(store fmt.Stringer, partitions []tieredPartition) error {
+	i := slices.IndexFunc(partitions, func(p tieredPartition) bool { return p.start < p.localStart })
+	if i < 0 || slices.ContainsFunc(partitions, func(p tieredPartition) bool { return len(p.listed) > 0 }) {
+		return nil
+	}
+	p := partitions[i]
+	return fmt.Errorf("%s has no segment of the tiered partitions, although the offsets %d to %d of %s are only remote. Check the mount point, "+
+		"the bucket and rsm.config.key.prefix of --config; if they are right, the objects are lost", store, p.start, p.localStart-1, p.Partition)
 }
 
 // tieredPartitions returns the partitions of the named topics, or of all tiered ones.
