@@ -16,6 +16,8 @@ type metadata map[tier.Partition]map[tier.ID]recorded
 type recorded struct {
 	state     tier.State
 	lastEpoch int32
+	start     int64
+	newestMs  int64
 	rebuilt   bool // its first record is from RebuildMetadata
 }
 
@@ -35,7 +37,7 @@ func (m metadata) apply(value []byte) {
 		if m[r.Partition] == nil {
 			m[r.Partition] = map[tier.ID]recorded{}
 		}
-		m[r.Partition][r.Segment.ID] = recorded{tier.CopyStarted, r.Segment.LastEpoch(), r.Segment.Broker == noBroker}
+		m[r.Partition][r.Segment.ID] = recorded{tier.CopyStarted, r.Segment.LastEpoch(), r.Segment.Start, r.Segment.MaxTimestamp, r.Segment.Broker == noBroker}
 	case r.Kind == tier.UpdateSegment && known:
 		s.state = max(s.state, r.Segment.State)
 		m[r.Partition][r.Segment.ID] = s
@@ -48,8 +50,12 @@ func (Tiering) Summarize(log *commitlog.Log) (partitions []recovery.RemotePartit
 	err := m.readLog(log)
 	for p, segments := range m {
 		summary, finished := recovery.RemotePartition{Topic: p.Topic, TopicID: p.TopicID.String(), Partition: p.Index}, false
+		var first int64
 		for _, s := range segments {
-			summary.HighestEpoch, finished = max(summary.HighestEpoch, s.lastEpoch), finished || s.state == tier.CopyFinished
+			summary.HighestEpoch = max(summary.HighestEpoch, s.lastEpoch)
+			if s.state == tier.CopyFinished && (!finished || s.start < first) {
+				finished, first, summary.OldestMs = true, s.start, max(0, s.newestMs)
+			}
 		}
 		if finished {
 			partitions = append(partitions, summary)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"barnabas/broker/commitlog"
 	"barnabas/internal/zkstamp"
@@ -51,7 +52,7 @@ type planner struct {
 	reported map[int32]bool
 	refusals []string
 
-	withLosses, stateTopics []string // topics for the notes
+	withLosses, stateTopics, keptLonger []string // topics for the notes
 }
 
 func (p *planner) refuse(format string, args ...any) {
@@ -101,8 +102,22 @@ func NewPlan(reports []Report, tree Tree, choices Choices) (*Plan, error) {
 const newClusterRemedy = "If a broker without logs has begun a new cluster on the empty ZooKeeper, stop it, move the content of its " +
 	"log directories and ZooKeeper's data aside, and scan it again"
 
+// outdatedAfter allows for clocks that differ, and for brokers that are stopped and scanned in turn.
+const outdatedAfter = 5 * time.Minute
+
 func (p *planner) checkReports() {
+	var last Report // of the broker that ran last
 	for _, r := range p.reports {
+		if r.StampedMs > last.StampedMs {
+			last = r
+		}
+	}
+	for _, r := range p.reports {
+		// An empty ZooKeeper cannot show that a broker has run again after its scan.
+		if age := time.Duration(last.StampedMs-r.ScannedMs) * time.Millisecond; age > outdatedAfter {
+			p.refuse("the report of broker %d may be outdated: it is from %s, and broker %d was still running %s later. Scan broker %[1]d again",
+				r.Broker, time.UnixMilli(r.ScannedMs).UTC().Format("2006-01-02 15:04 UTC"), last.Broker, age.Round(time.Second))
+		}
 		switch {
 		case p.reported[r.Broker]:
 			p.refuse("there are two reports of broker %d", r.Broker)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"barnabas/zkstate"
 )
@@ -23,6 +24,18 @@ type Override struct {
 // stateTopic matches the usual names of the topics in which Kafka Streams, Kafka Connect and Schema
 // Registry keep their state. These are often too small for the log cleaner to have left a checkpoint.
 var stateTopic = regexp.MustCompile(`-(changelog|repartition)$|connect-(config|offset|status)|^mm2-(configs|offsets|status)\.|^_schemas$`)
+
+// retentionDelay is more than a running broker takes to delete a segment that has expired.
+const retentionDelay = time.Hour
+
+// exceedsRetention reports whether a segment of that age would have been deleted under the configs.
+func (p *planner) exceedsRetention(ageMs int64, configs zkstate.EntityConfig) bool {
+	limit, err := strconv.ParseInt(strings.TrimSpace(configs["retention.ms"]), 10, 64)
+	if err != nil {
+		limit = p.reports[0].Configs.RetentionMs
+	}
+	return limit >= 0 && ageMs-retentionDelay.Milliseconds() > limit
+}
 
 // planConfigs sets the configs without which a topic could lose records. Those of a backup count as
 // unknown too, since retention may have been raised after it was taken.
@@ -76,11 +89,18 @@ func (p *planner) planConfigs(t Topic, e evidence) []Override {
 		p.stateTopics = append(p.stateTopics, t.Name)
 	}
 	if !known || !p.KeepConfigs {
-		// Otherwise the first broker to start would lead with whatever it has.
-		set("unclean.leader.election.enable", "false", !isInternal)
+		// Nor must they delete records that the topic's lost retention has kept.
+		deletes := strings.Contains(policy, "delete") || !overridden && !compacts
+		keptLonger := !isInternal && !inDoubt && deletes && (tiered && !known || p.exceedsRetention(max(e.keptMs[t.ID], e.keptMs[""]), stored))
+		if keptLonger {
+			p.keptLonger = append(p.keptLonger, t.Name)
+		}
+		// Otherwise the first broker to start would lead with whatever it has. By this override, doctor
+		// tells a paused retention from one that the operator has turned off.
+		set("unclean.leader.election.enable", "false", !isInternal && !keptLonger)
 		if !isInternal {
-			set("retention.ms", "-1", !inDoubt)
-			set("retention.bytes", "-1", !inDoubt)
+			set("retention.ms", "-1", !inDoubt && !keptLonger)
+			set("retention.bytes", "-1", !inDoubt && !keptLonger)
 			if compacts || compacted && !overridden {
 				never := strconv.FormatInt(math.MaxInt64, 10)
 				set("min.compaction.lag.ms", never, true)

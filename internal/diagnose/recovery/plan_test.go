@@ -145,8 +145,8 @@ func TestALossIsRecordedUnlessTheReportsRuleItOut(t *testing.T) {
 		"a shorter log":             {other: replica(0, 3, 3, 1, 0)},
 		"a diverged end":            {other: replica(0, 9, 4, 1, 0), want: "records from offset 4 on may be lost" + leads},
 		"a diverged, committed end": {other: replica(0, 9, 8, 1, 0), want: "offsets 4-7 are lost" + leads},
-		"a shorter, later history":  {other: replica(0, 5, 5, 1, 0, 3, 3), want: "offsets 3-4 are lost" + leads},
-		"two later epochs":          {other: replica(0, 9, 9, 1, 0, 2, 4, 3, 5, 4, 8), want: "offsets 5-8 are lost" + leads},
+		"a shorter, later history":  {other: replica(0, 5, 5, 1, 0, 3, 3), want: "offsets 3-4 are lost: broker 1 leads from epoch 10003 after barnabas recover"},
+		"two later epochs":          {other: replica(0, 9, 9, 1, 0, 2, 4, 3, 5, 4, 8), want: "offsets 5-8 are lost: broker 1 leads from epoch 10004 after barnabas recover"},
 		"a log that lost its end":   {other: replica(0, 3, 8, 1, 0), want: "offsets 6-7 are lost" + leads},
 		"an unloadable log":         {other: offline, want: "records from offset 6 on may be lost" + leads + ", without broker 2"},
 		"a lost broker":             {other: chosen, lost: []int32{3}, want: "records from offset 6 on may be lost" + leads + ", without broker 3"},
@@ -189,6 +189,42 @@ func TestRetentionIsNotResumedForAnApplicationsState(t *testing.T) {
 	}
 }
 
+func TestRetentionIsNotResumedIfItWasLonger(t *testing.T) {
+	const day = int64(24 * time.Hour / time.Millisecond)
+	month := zkstate.EntityConfig{"retention.ms": strconv.FormatInt(30*day, 10), "remote.storage.enable": "true"}
+	for name, c := range map[string]struct {
+		local, remote, down int64 // the ages of the first segments at the scan, and the time since the broker ran
+		backup              zkstate.EntityConfig
+		resumed             bool
+	}{
+		"within the default":      {local: 7 * day, resumed: true},
+		"beyond the default":      {local: 8 * day},
+		"expired while down":      {local: 9 * day, down: 2 * day, resumed: true},
+		"tiered without a backup": {remote: day},
+		"within the backup's":     {local: 8 * day, remote: 29 * day, backup: month, resumed: true},
+		"beyond the backup's":     {local: day, remote: 31 * day, backup: month},
+		"compacted in the backup": {local: 99 * day, backup: zkstate.EntityConfig{"cleanup.policy": "compact"}, resumed: true},
+	} {
+		log, metadata, tree := replica(0, 9, 9, 1, 0), replica(0, 2, 2, 0, 0), Tree{}
+		now := time.Now().UnixMilli()
+		log.OldestMs, metadata.Topic = now-c.local, remoteMetadataTopic
+		if c.remote > 0 {
+			metadata.Remote = []RemotePartition{{Topic: "t", TopicID: idA.String(), OldestMs: now - c.remote}}
+		}
+		if c.backup != nil {
+			tree[zkstate.TopicPath("t")] = Znode{Data: topicZnode(idA, on(1))}
+			tree[zkstate.EntityPath(zkstate.TopicEntity, "t")] = Znode{Data: c.backup.Encode()}
+		}
+		reports, choices := reportsOf([]Replica{log, metadata})
+		reports[0].StampedMs, reports[0].Configs.RetentionMs = now-c.down, 7*day
+		p, err := NewPlan(reports, tree, choices)
+		require.NoError(t, err, name)
+		overrides := p.Topics[1].Overrides
+		assert.Equal(t, c.resumed, overrides[slices.IndexFunc(overrides, func(o Override) bool { return o.Name == "retention.ms" })].Temporary, name)
+		assert.Equal(t, !c.resumed, strings.Contains(strings.Join(p.Notes, " "), "Set their retention.ms yourself"), name)
+	}
+}
+
 func TestAGuessIsRefusedUntilTheOperatorChooses(t *testing.T) {
 	type input struct {
 		reports []Report
@@ -218,6 +254,8 @@ func TestAGuessIsRefusedUntilTheOperatorChooses(t *testing.T) {
 		{"since broker 2 was scanned", func(in *input) {
 			in.tree[zkstate.LogDirGenerationPath(2)] = Znode{Data: zkstate.EncodeLogDirGeneration(3), ModifiedMs: later}
 		}, nil},
+		{"the report of broker 1 may be outdated", func(in *input) { in.reports[1].StampedMs, in.reports[1].ScannedMs = later, later },
+			func(in *input) { in.reports[0].ScannedMs = later - time.Minute.Milliseconds() }},
 		{"deleted and created again", func(in *input) { in.reports[1].Replicas[0].TopicID = idB.String() },
 			func(in *input) { in.TopicIDs = map[string]string{"t": idB.String()} }},
 		{"different committed records", func(in *input) { in.reports[1].Replicas[0] = replica(0, 7, 7, 1, 0, 2, 4) },
@@ -279,7 +317,7 @@ func TestABackupIsBroughtUpToTheLogs(t *testing.T) {
 	again, compacted, tiered := replica(0, 3, 3, 0, 0), replica(0, 3, 3, 0, 0), replica(0, 3, 3, 0, 0)
 	again.Topic, compacted.Topic, compacted.Compacted, tiered.Topic = "again", "compacted", true, "tiered"
 	metadata := replica(0, 2, 2, 0, 0)
-	metadata.Topic, metadata.Remote = remoteMetadataTopic, []RemotePartition{{"tiered", idA.String(), 0, 40}, {"gone", idB.String(), 0, 1}}
+	metadata.Topic, metadata.Remote = remoteMetadataTopic, []RemotePartition{{"tiered", idA.String(), 0, 40, 0}, {"gone", idB.String(), 0, 1, 0}}
 	reports, choices := reportsOf([]Replica{again, compacted, tiered, metadata}, []Replica{replica(0, 9, 9, 1, 0)}, []Replica{replica(0, 4, 4, 1, 0)})
 	reports[0].Configs = BrokerConfigs{Authorizer: true, AllowEveryone: true, SuperUsers: true}
 	short := zkstate.EntityConfig{"retention.ms": "5", "min.insync.replicas": "2"}.Encode()

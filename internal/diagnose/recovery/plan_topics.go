@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -33,6 +34,13 @@ const (
 type evidence struct {
 	logs   []brokerLog
 	remote []RemotePartition
+	keptMs map[string]int64 // by topic id: the greatest age that a first segment has reached on a running broker
+}
+
+func (e *evidence) addAge(r Report, topicID string, oldestMs int64) {
+	if oldestMs > 0 {
+		e.keptMs[topicID] = max(e.keptMs[topicID], cmp.Or(r.StampedMs, r.ScannedMs)-oldestMs)
+	}
 }
 
 // brokerLog is a replica with its broker.
@@ -45,7 +53,7 @@ func (p *planner) planTopics() {
 	topics := map[string]*evidence{}
 	of := func(name string) *evidence {
 		if topics[name] == nil {
-			topics[name] = &evidence{}
+			topics[name] = &evidence{keptMs: map[string]int64{}}
 		}
 		return topics[name]
 	}
@@ -56,14 +64,18 @@ func (p *planner) planTopics() {
 		for i := range r.Replicas {
 			e := of(r.Replicas[i].Topic)
 			e.logs = append(e.logs, brokerLog{&r.Replicas[i], r.Broker})
+			e.addAge(r, r.Replicas[i].TopicID, r.Replicas[i].OldestMs)
 		}
 	}
 	if metadata := topics[remoteMetadataTopic]; metadata != nil {
 		for _, logs := range byPartition(metadata.logs) {
 			// A replica that is behind may still have segments that were deleted since.
 			if best, _ := mostComplete(logs); best.Replica != nil {
+				r := p.reports[slices.IndexFunc(p.reports, func(r Report) bool { return r.Broker == best.broker })]
 				for _, remote := range best.Remote {
-					of(remote.Topic).remote = append(of(remote.Topic).remote, remote)
+					e := of(remote.Topic)
+					e.remote = append(e.remote, remote)
+					e.addAge(r, remote.TopicID, remote.OldestMs)
 				}
 			}
 		}
@@ -79,6 +91,10 @@ func (p *planner) planTopics() {
 	if len(p.stateTopics) > 0 {
 		p.note("By their names, these topics have an application's state, so their retention stays off. Give them the cleanup.policy that "+
 			"the application needs, usually compact: %s.", textfile.List(p.stateTopics, ", "))
+	}
+	if len(p.keptLonger) > 0 {
+		p.note("These topics are tiered or have older records than the backup's or the brokers' retention allows, so their retention stays off. "+
+			"Set their retention.ms yourself; 'barnabas doctor' lists them until then: %s.", textfile.List(p.keptLonger, ", "))
 	}
 	if len(p.withLosses) > 0 {
 		p.note("Records of these topics are lost or may be, which 'barnabas health' reports until you run 'barnabas log clear-loss': %s.",

@@ -24,6 +24,7 @@ type Report struct {
 	Broker    int32  `json:"broker"`
 	ClusterID string `json:"cluster_id"` // empty if no directory has one
 	ScannedMs int64  `json:"scanned_ms"`
+	StampedMs int64  `json:"stamped_ms,omitempty"` // when the broker last wrote a stamp, so ran with ZooKeeper
 
 	Generation       int64 `json:"generation"`        // the highest of its log directories
 	Stamp            int64 `json:"stamp"`             // likewise; see package zkstamp
@@ -48,6 +49,7 @@ type BrokerConfigs struct {
 	Compacts       bool                     `json:"compacts"`       // log.cleanup.policy includes compact
 	GeneratedFrom  int32                    `json:"generated_from"` // the first generated broker id, or 0
 	InternalTopics map[string]InternalTopic `json:"internal_topics"`
+	RetentionMs    int64                    `json:"retention_ms,omitempty"` // the topics' default
 }
 
 // InternalTopic describes how the broker would create an internal topic.
@@ -69,6 +71,8 @@ type Replica struct {
 	Epochs []Epoch `json:"epochs,omitempty"`
 	// HighestEpoch includes an epoch in which the broker led and wrote nothing. It is -1 without any.
 	HighestEpoch int32 `json:"highest_epoch"`
+	// OldestMs is the time from which retention counts for the first local segment, or 0 without records.
+	OldestMs int64 `json:"oldest_ms,omitempty"`
 
 	Compacted bool `json:"compacted,omitempty"` // the log cleaner has a checkpoint for it
 	Tiered    bool `json:"tiered,omitempty"`    // its first records are only in remote storage
@@ -91,6 +95,7 @@ type RemotePartition struct {
 	TopicID      string `json:"topic_id"`
 	Partition    int32  `json:"partition"`
 	HighestEpoch int32  `json:"highest_epoch"`
+	OldestMs     int64  `json:"oldest_ms,omitempty"` // as in Replica, for the first remote segment
 }
 
 func (r Report) checksum() string {

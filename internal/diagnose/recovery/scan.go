@@ -119,6 +119,9 @@ func (r *Report) addLogs(cfg commitlog.ManagerConfig, files *logFiles, tiering T
 	for _, d := range engine.DirsAtStart() {
 		stamp, _, _ := zkstamp.Read(vfs.OS, d.Path) // the broker ignores an unreadable one too
 		r.Generation, r.Stamp = max(r.Generation, d.State.Generation), max(r.Stamp, stamp.Count)
+		if info, err := os.Stat(filepath.Join(d.Path, zkstamp.File)); err == nil {
+			r.StampedMs = max(r.StampedMs, info.ModTime().UnixMilli())
+		}
 	}
 	for _, l := range engine.All() {
 		replica, err := files.describe(l, tiering)
@@ -235,6 +238,9 @@ func (f *logFiles) describe(l *commitlog.Log, tiering Tiering) (r Replica, err e
 	path, err := filepath.Abs(l.Dir())
 	r.Start, r.End, r.HighWatermark = l.StartOffset(), l.EndOffset(), f.highWatermarks[path]
 	r.Tiered, r.Damaged = l.StartOffset() < l.LocalStartOffset(), len(l.Damage()) > 0
+	if facts := l.TierFacts(); facts.Size > 0 {
+		r.OldestMs = max(0, append(facts.Sealed, facts.Active)[0].MaxTimestamp)
+	}
 	for _, e := range l.Epochs() {
 		r.HighestEpoch = max(r.HighestEpoch, e.Epoch)
 		if e.Start < r.End {
@@ -270,6 +276,8 @@ func brokerConfigs(v *config.Values) BrokerConfigs {
 				"cleanup.policy": "delete", "remote.storage.enable": "false", "retention.ms": "-1", "retention.bytes": "-1"}},
 		},
 	}
+	retention, _ := v.TopicDefault("retention.ms")
+	c.RetentionMs, _ = strconv.ParseInt(retention, 10, 64) // v has checked it
 	if v.Bool("broker.id.generation.enable") {
 		c.GeneratedFrom = int32(min(v.Int("reserved.broker.max.id")+1, math.MaxInt32))
 	}

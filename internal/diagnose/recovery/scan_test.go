@@ -13,6 +13,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/record"
 	"barnabas/config"
+	"barnabas/internal/zkstamp"
 )
 
 func TestAScanReportsEveryLogAfterRecoveryAndChangesNoFile(t *testing.T) {
@@ -28,9 +29,12 @@ func TestAScanReportsEveryLogAfterRecoveryAndChangesNoFile(t *testing.T) {
 		require.NoError(t, os.Mkdir(log, 0o755))
 		require.NoError(t, os.WriteFile(filepath.Join(log, "00000000000000000000.log"), append(batch, batch[:20]...), 0o644))
 		require.NoError(t, os.WriteFile(filepath.Join(log, "leader-epoch-checkpoint"), []byte("0\n2\n3 0\n9 1\n"), 0o644))
-		want = append(want, Replica{Topic: "t", Partition: i, End: 1, Epochs: []Epoch{{3, 0}}, HighestEpoch: 9, Compacted: true})
+		want = append(want, Replica{Topic: "t", Partition: i, End: 1, Epochs: []Epoch{{3, 0}}, HighestEpoch: 9, OldestMs: 1, Compacted: true})
 	}
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "cleaner-offset-checkpoint"), []byte("0\n1\nt 5 0\n"), 0o644))
+	stamped := time.UnixMilli(1_700_000_000_000)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, zkstamp.File), nil, 0o644))
+	require.NoError(t, os.Chtimes(filepath.Join(dir, zkstamp.File), stamped, stamped))
 	modified := func() map[string]time.Time {
 		times := map[string]time.Time{}
 		require.NoError(t, filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
@@ -41,11 +45,13 @@ func TestAScanReportsEveryLogAfterRecoveryAndChangesNoFile(t *testing.T) {
 	}
 	before := modified()
 
-	v, err := config.New(map[string]string{"broker.id": "1", "log.dirs": dir})
+	v, err := config.New(map[string]string{"broker.id": "1", "log.dirs": dir, "log.retention.hours": "2"})
 	require.NoError(t, err)
 	r, err := Scan(t.Context(), v, nil, quietly)
 	require.NoError(t, err)
 	assert.Equal(t, want, r.Replicas)
 	assert.EqualValues(t, 77, r.ProducerID)
+	assert.Equal(t, stamped.UnixMilli(), r.StampedMs)
+	assert.Equal(t, 2*time.Hour.Milliseconds(), r.Configs.RetentionMs)
 	assert.Equal(t, before, modified())
 }
