@@ -60,6 +60,7 @@ func (p *planner) planConfigs(t Topic, e evidence) []Override {
 
 	internal, isInternal := p.reports[0].Configs.InternalTopics[t.Name]
 	tiered := len(e.remote) > 0 || slices.ContainsFunc(e.logs, func(l brokerLog) bool { return l.Tiered })
+	newlyTiered := tiered && !strings.EqualFold(stored["remote.storage.enable"], "true")
 	compacted := slices.ContainsFunc(e.logs, func(l brokerLog) bool { return l.Compacted })
 	hasState := !known && !compacted && !tiered && stateTopic.MatchString(t.Name)
 	switch {
@@ -70,7 +71,7 @@ func (p *planner) planConfigs(t Topic, e evidence) []Override {
 	case isInternal:
 	case tiered:
 		// Without it, a broker would move the log start offset past the remote records.
-		if !strings.EqualFold(configs["remote.storage.enable"], "true") {
+		if newlyTiered {
 			set("remote.storage.enable", "true", false)
 			set("cleanup.policy", "delete", false)
 		}
@@ -91,7 +92,7 @@ func (p *planner) planConfigs(t Topic, e evidence) []Override {
 	if !known || !p.KeepConfigs {
 		// Nor must they delete records that the topic's lost retention has kept.
 		deletes := strings.Contains(policy, "delete") || !overridden && !compacts
-		keptLonger := !isInternal && !inDoubt && deletes && (tiered && !known || p.exceedsRetention(max(e.keptMs[t.ID], e.keptMs[""]), stored))
+		keptLonger := !isInternal && !inDoubt && deletes && (newlyTiered || p.exceedsRetention(max(e.keptMs[t.ID], e.keptMs[""]), stored))
 		if keptLonger {
 			p.keptLonger = append(p.keptLonger, t.Name)
 		}

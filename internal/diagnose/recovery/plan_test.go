@@ -201,6 +201,7 @@ func TestRetentionIsNotResumedIfItWasLonger(t *testing.T) {
 		"beyond the default":      {local: 8 * day},
 		"expired while down":      {local: 9 * day, down: 2 * day, resumed: true},
 		"tiered without a backup": {remote: day},
+		"tiered after the backup": {remote: day, backup: zkstate.EntityConfig{}},
 		"within the backup's":     {local: 8 * day, remote: 29 * day, backup: month, resumed: true},
 		"beyond the backup's":     {local: day, remote: 31 * day, backup: month},
 		"compacted in the backup": {local: 99 * day, backup: zkstate.EntityConfig{"cleanup.policy": "compact"}, resumed: true},

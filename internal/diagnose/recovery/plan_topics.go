@@ -93,8 +93,8 @@ func (p *planner) planTopics() {
 			"the application needs, usually compact: %s.", textfile.List(p.stateTopics, ", "))
 	}
 	if len(p.keptLonger) > 0 {
-		p.note("These topics are tiered or have older records than the backup's or the brokers' retention allows, so their retention stays off. "+
-			"Set their retention.ms yourself; 'barnabas doctor' lists them until then: %s.", textfile.List(p.keptLonger, ", "))
+		p.note("These topics have remote segments or old records that the backup's configs or the brokers' defaults do not explain, so their "+
+			"retention stays off. Set their retention.ms yourself; 'barnabas doctor' lists them until then: %s.", textfile.List(p.keptLonger, ", "))
 	}
 	if len(p.withLosses) > 0 {
 		p.note("Records of these topics are lost or may be, which 'barnabas health' reports until you run 'barnabas log clear-loss': %s.",
