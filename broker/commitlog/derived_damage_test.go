@@ -177,6 +177,28 @@ func TestOnlyARecoveredLastBatchIsDoubtedForItsEpoch(t *testing.T) {
 	}
 }
 
+func TestAWrongEpochOfTheFirstBatchIsFoundWithoutACheckpoint(t *testing.T) {
+	disk := vfs.NewCrashFS()
+	m := openManager(t, disk, smallConfig(), newClock(), "/data")
+	for range 2 {
+		_, err := m.log().AppendAsLeader(batchSpec{ts: 1}.build(t), 1, AppendOptions{RequireV2: true})
+		require.NoError(t, err)
+	}
+	image := afterKill(disk)
+	require.NoError(t, image.RemoveAll(m.log().files.PathOf(fileformat.EpochFile)))
+	f, err := image.OpenFile(m.log().segmentPath(0, fileformat.LogSuffix), openCreate, 0o644)
+	require.NoError(t, err)
+	_, err = f.WriteAt([]byte{0x20}, 12)
+	require.NoError(t, err)
+
+	l := openManager(t, image, smallConfig(), m.clock, "/data").log()
+	_, _, err = l.Scrub(0, nil, nil)
+	require.NoError(t, err)
+	ranges := l.damage.list().Ranges
+	require.Len(t, ranges, 1)
+	require.Equal(t, [2]int64{0, 1}, [2]int64{ranges[0].From, ranges[0].To})
+}
+
 func TestTheEpochOfALeaderThatWroteNothingLeavesTheCheckpointWhenTheLogGrows(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		disk := vfs.NewCrashFS()

@@ -157,7 +157,7 @@ func (w *segmentWalk) checkBatch(sc *scanner, e fileformat.Entry, pos, base int6
 // their epoch is returned instead. The batch then disagrees with the cache, and is compared with
 // another replica.
 func (w *segmentWalk) likelyEpoch(sc *scanner, e fileformat.Entry) int32 {
-	latest, _ := w.epochs.At(e.Base)
+	latest, hasEarlier := w.epochs.At(e.Base)
 	checkpointed, listed := w.checkpoint.At(e.Base)
 	if e.Epoch == leaderepoch.Undefined || e.Epoch == latest && e.Epoch >= checkpointed {
 		return e.Epoch
@@ -168,6 +168,8 @@ func (w *segmentWalk) likelyEpoch(sc *scanner, e fileformat.Entry) int32 {
 	case listed && e.Epoch != checkpointed &&
 		(more && following.Epoch == checkpointed || e.Last < w.committed && e.Epoch < checkpointed):
 		likely = checkpointed
+	case !hasEarlier && more && e.Epoch > following.Epoch && following.Epoch != leaderepoch.Undefined:
+		likely = following.Epoch // without an entry in the cache, no check would find the batch
 	case e.Epoch < latest || more && e.Epoch > following.Epoch && following.Epoch >= latest:
 		likely = latest
 	}
