@@ -384,6 +384,7 @@ type LeaderAndISRPartition struct {
 	mayResume              bool            // see lossDoubts.reviewResumption
 	flushRecorded          bool            // see core.flushRecorded
 	topicHasLosses         bool            // from the request's TopicsWithLosses
+	fromZooKeeper          bool            // see Manager.TakeRoles
 	acceptedLoss           *logreport.Log  // the log of a new leader that ends below its checkpoints
 }
 

@@ -31,6 +31,10 @@ type core struct {
 	controllerEpoch int32
 
 	replicas, adding, removing []int32
+	// mayBeDeleted are the replicas being removed, if the role came from ZooKeeper and all target
+	// replicas were in the ISR. The controller may have deleted them, so they do not rejoin the ISR
+	// before its request arrives.
+	mayBeDeleted []int32
 
 	// The following fields are used only by a leader.
 	epochStart    int64           // log end when this leader epoch began
@@ -124,7 +128,11 @@ func (c *core) applyState(o *LeaderAndISRPartition) {
 	c.replicas = slices.Clone(o.Replicas)
 	c.adding = slices.Clone(o.Adding)
 	c.removing = slices.Clone(o.Removing)
-	c.inFlight = nil
+	c.inFlight, c.mayBeDeleted = nil, nil
+	awaited := func(id int32) bool { return !slices.Contains(o.Removing, id) && !slices.Contains(o.ISR, id) }
+	if o.fromZooKeeper && !slices.ContainsFunc(o.Replicas, awaited) {
+		c.mayBeDeleted = c.removing
+	}
 }
 
 // lead makes this replica the leader in the request's epoch. end and hw are the log end and the
@@ -177,6 +185,9 @@ func (c *core) lead(now time.Time, o *LeaderAndISRPartition, end, hw commitlog.P
 // narrowAssignment takes the assignment from a request of the current leader epoch, if that only
 // removes replicas. The ISR stays, since it may be newer than the request's.
 func (c *core) narrowAssignment(o *LeaderAndISRPartition) bool {
+	if o.LeaderEpoch == c.leaderEpoch {
+		c.mayBeDeleted = nil
+	}
 	isNew := func(id int32) bool { return !slices.Contains(c.replicas, id) }
 	if c.role != roleLeader || o.LeaderEpoch != c.leaderEpoch || len(o.Replicas) >= len(c.replicas) || slices.ContainsFunc(o.Replicas, isNew) {
 		return false

@@ -55,7 +55,7 @@ func (c *core) maybeExpand(now time.Time, i int) *ISRChange {
 	if c.inFlight != nil || now.Before(c.noExpandUntil) || slices.Contains(c.isr, r.id) || !c.mayJoinISR(r) {
 		return nil
 	}
-	if r.end.Offset < c.hw.Offset || r.end.Offset < c.epochStart || now.Before(r.passedOverUntil) {
+	if r.end.Offset < c.hw.Offset || r.end.Offset < c.epochStart || now.Before(r.passedOverUntil) || slices.Contains(c.mayBeDeleted, r.id) {
 		return nil
 	}
 	return c.propose(append(slices.Clone(c.isr), r.id), r.id)

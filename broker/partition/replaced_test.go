@@ -122,6 +122,25 @@ func TestAFollowerThatCannotReachItsLeaderSendsConsumersAwayAtItsEnd(t *testing.
 	require.NoError(t, errorAt(2))
 }
 
+func TestALeaderWithARoleFromZooKeeperAddsNoReplicaThatMayBeDeleted(t *testing.T) {
+	w := newWorld(t)
+	w.lead([]int32{1, 2}, []int32{1, 2})
+	state := w.partitionState(1, []int32{1, 2}, []int32{1})
+	state.Removing = []int32{2}
+	w.m.TakeRoles([]LeaderAndISRPartition{state})
+	p := w.m.Partition("a", 0)
+	w.fetchAsFollower(2, 0)
+	p.state.Lock()
+	inFlight := p.state.inFlight
+	p.state.Unlock()
+	require.Nil(t, inFlight)
+	require.Equal(t, []int32{1}, p.Status().ISR)
+
+	w.apply(state) // the reassignment has not ended
+	w.fetchAsFollower(2, 0)
+	require.Eventually(t, func() bool { return len(p.Status().ISR) == 2 }, time.Minute, time.Millisecond)
+}
+
 // The role was read before the controller wrote the final assignment.
 func TestALeaderWithARoleFromZooKeeperLearnsThatItsReassignmentEnded(t *testing.T) {
 	w := newWorld(t)

@@ -27,7 +27,7 @@ func (m *Manager) TakeRoles(states []LeaderAndISRPartition) {
 		if m.requests.taken == nil {
 			m.requests.taken = map[commitlog.TopicPartition]takenRole{}
 		}
-		m.requests.taken[results[i].TP] = takenRole{o.TopicID, o.LeaderEpoch}
+		m.requests.taken[results[i].TP], states[i].fromZooKeeper = takenRole{o.TopicID, o.LeaderEpoch}, true
 		// An election that loses records follows an epoch without a leader, which this replica missed.
 		if p := m.lookup(results[i].TP); p != nil && !slices.Contains(o.ISR, m.cfg.BrokerID) {
 			_, epoch := p.leaderHint()
