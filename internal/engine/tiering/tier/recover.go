@@ -1,6 +1,9 @@
 package tier
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // EarlierEpochs returns the leader epochs before the log's first one, for a log that has lost its
 // epoch checkpoint. It follows the remote segments backwards, and stops where two histories fit.
@@ -8,6 +11,8 @@ func (s *Segments) EarlierEpochs(l Log) Epochs {
 	below, next := l.LocalStart, l.LeaderEpoch
 	if len(l.Epochs) > 0 {
 		below, next = l.Epochs[0].Start, l.Epochs[0].Epoch
+	} else if next == NoEpoch {
+		next = math.MaxInt32 // the partition has had no leader since the broker's start
 	}
 	return s.epochsBefore(l.Start, below, next)
 }

@@ -172,6 +172,9 @@ func TestEarlierEpochs(t *testing.T) {
 	all := Epochs{{0, 0}, {1, 7}, {3, 20}, {4, 35}}
 	s := finished(segment(1, 0, 10, all), segment(2, 10, 20, all), segment(3, 20, 30, all))
 	assert.Equal(t, all[:3], s.EarlierEpochs(logOf(0, 30, 40, Epochs{{3, 30}, {4, 35}})))
+	leaderless := logOf(0, 30, 30, nil)
+	leaderless.LeaderEpoch = NoEpoch
+	assert.Equal(t, all[:3], s.EarlierEpochs(leaderless))
 	s.record(segment(4, 10, 20, Epochs{{2, 10}}), CopyStarted, CopyFinished)
 	assert.Equal(t, all[2:3], s.EarlierEpochs(logOf(0, 30, 40, nil)), "two histories fit below 20")
 }
