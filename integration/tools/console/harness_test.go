@@ -31,7 +31,7 @@ const (
 	sessionTimeout, longSession = "zookeeper.session.timeout.ms", "40000"
 )
 
-// suite holds what the tests share. They do not run in parallel.
+// suite holds what the tests share. Only the incidents run in parallel.
 var suite struct {
 	cleanups []func()
 	cluster  *cluster.Cluster
