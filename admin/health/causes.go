@@ -11,6 +11,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/diagnose/finding"
 )
 
@@ -119,6 +120,7 @@ const (
 	brokerFenced
 	dirFull
 	replicaDamaged
+	replicaOffline
 	replicaBehind
 )
 
@@ -131,14 +133,18 @@ var faultTexts = [...][2]string{
 	brokerFenced:   {"is fenced", "are fenced"},
 	dirFull:        {"has a full disk", "have full disks"},
 	replicaDamaged: {"has a damaged replica", "have damaged replicas"},
+	replicaOffline: {"has an offline replica", "have offline replicas"},
 	replicaBehind:  {"is behind in replication", "are behind in replication"},
 }
 
 func (r replicaFaults) of(p cluster.Partition, name plan.Partition, id int32) replicaFault {
-	switch s := r.s; {
+	offlineDir := func(full bool) bool {
+		return slices.ContainsFunc(r.s.Dirs[id], func(d cluster.Dir) bool { return d.Err != nil && d.Full == full })
+	}
+	switch s, offline := r.s, slices.Contains(p.Offline, id); {
 	case !registered(s, id):
 		return brokerDown
-	case slices.Contains(p.Offline, id):
+	case offline && offlineDir(false):
 		return dirOffline
 	case s.Liveness[id] != nil && len(s.Liveness[id].Current.Stalled) > 0:
 		return dirStalled
@@ -146,10 +152,12 @@ func (r replicaFaults) of(p cluster.Partition, name plan.Partition, id int32) re
 		return brokerSilent
 	case slices.Contains(r.fenced, id):
 		return brokerFenced
-	case r.full[cluster.Replica{Partition: name, Broker: id}]:
+	case r.full[cluster.Replica{Partition: name, Broker: id}], offline && offlineDir(true):
 		return dirFull
 	case r.isDamaged(name, id):
 		return replicaDamaged
+	case offline:
+		return replicaOffline
 	}
 	return replicaBehind
 }
@@ -235,7 +243,7 @@ func countAndNames(names []string) string {
 func InternalLast(names []string) []string {
 	var own, internal []string
 	for _, name := range names {
-		if at := strings.LastIndex(name, "-"); at > 0 && cluster.IsInternal(name[:at]) {
+		if at := strings.LastIndex(name, "-"); at > 0 && topicref.OfBrokers(name[:at]) {
 			internal = append(internal, name)
 		} else {
 			own = append(own, name)

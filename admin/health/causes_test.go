@@ -41,6 +41,14 @@ func TestFindingsLeadWithTheCauseAndNameTheirPartitions(t *testing.T) {
 			"log directory /d of broker 1 is offline after a failed read or write: the broker has offline replicas of 1 partition (orders-1)",
 			"broker 1 has an offline log directory, which leaves 1 partition under-replicated (orders-1)",
 		}},
+		"directory offline for lack of space": {func(s *cluster.Snapshot, p []cluster.Partition) {
+			s.Dirs[1][0].Err, s.Dirs[1][0].Full, p[1].ISR, p[1].Offline = kerr.KafkaStorageError, true, []int32{2, 3}, []int32{1}
+		}, []string{
+			"log directory /d of broker 1 is offline because its disk is full: the broker has offline replicas of 1 partition (orders-1)",
+			"broker 1 has a full disk, which leaves 1 partition under-replicated (orders-1)",
+		}},
+		"offline replica in an online directory": {func(_ *cluster.Snapshot, p []cluster.Partition) { p[1].ISR, p[1].Offline = []int32{2, 3}, []int32{1} },
+			[]string{"broker 1 has an offline replica, which leaves 1 partition under-replicated (orders-1)"}},
 		"only replica down": {func(_ *cluster.Snapshot, p []cluster.Partition) {
 			p[1].Leader, p[1].Replicas, p[1].ISR = -1, []int32{4, 5}, []int32{4, 5}
 		}, []string{
@@ -72,5 +80,5 @@ func TestFindingsLeadWithTheCauseAndNameTheirPartitions(t *testing.T) {
 
 func TestFindingsListUserPartitionsBeforeInternalOnes(t *testing.T) {
 	assert.Equal(t, "4 partitions (orders-0, __consumer_offsets-0, __consumer_offsets-1 and 1 more)",
-		countAndNames([]string{"__consumer_offsets-0", "__consumer_offsets-1", "__transaction_state-0", "orders-0"}))
+		countAndNames([]string{"__consumer_offsets-0", "__consumer_offsets-1", "__remote_log_metadata-0", "orders-0"}))
 }

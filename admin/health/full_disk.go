@@ -63,12 +63,25 @@ func dirFindings(s *cluster.Snapshot) (found []Finding) {
 				if f.Partitions = partitionsLargestFirst(d); len(f.Partitions) > 0 {
 					f.Summary += ". Its largest partitions are " + firstNamesAndRestCount(f.Partitions)
 				}
+				f.Summary += otherFilesText(d)
 			}
 			f.About = append(f.About, partitionSubjects(f.Partitions)...)
 			found = append(found, f)
 		}
 	}
 	return found
+}
+
+// otherFilesText says so if most of a disk's content is not the directory's replicas.
+func otherFilesText(d cluster.Dir) string {
+	var logs int64
+	for _, r := range d.Replicas {
+		logs += r.Size
+	}
+	if used := d.Total - d.Usable; logs < used/2 {
+		return fmt.Sprintf(". Its replicas take only %s of the %s in use", cluster.ByteCount(logs), cluster.ByteCount(used))
+	}
+	return ""
 }
 
 // forecastOf returns a broker's forecast for a log directory, or the zero value.
@@ -129,7 +142,7 @@ func (d doctor) fullDiskRemedy(f *Finding) {
 	dirs := d.s.Dirs[at.Broker]
 	dir := dirs[slices.IndexFunc(dirs, func(dir cluster.Dir) bool { return dir.Path == at.Dir })]
 	f.Advice, f.Inspect = finding.RuleOf(f.Rule).Remedy, []string{d.command("disk", "--by", "topic")}
-	topic, size := d.largestTopicWithRetention(dir)
+	topic, size := d.topicToShorten(dir)
 	// Only whole segments are deleted, so the limit must leave out at least the first.
 	segment := numericTopicConfig(topic, "segment.bytes")
 	keep, configs := min(size/2, size-segment), []string{}
@@ -141,7 +154,10 @@ func (d doctor) fullDiskRemedy(f *Finding) {
 	}
 	switch {
 	case size == 0:
-		f.Advice += ". No topic that retention can shorten is large here: look for compacted topics and other files"
+		f.Advice += ". No topic that retention can shorten is large here: look for other files"
+	case !hasRetention(topic):
+		f.Advice += ". Retention cannot shorten the largest topic, " + topic.Name + ", which is compacted or internal: " +
+			"slow its producers, reassign it, or grow the disk"
 	case topic.Tiered() && copyDisabled(topic):
 		f.Advice += ". Topic " + topic.Name + " uploads nothing, since it has remote.log.copy.disable=true"
 	case topic.Tiered():
@@ -159,16 +175,20 @@ func (d doctor) fullDiskRemedy(f *Finding) {
 	}
 }
 
-// largestTopicWithRetention also returns the size of the topic's largest partition in the directory.
-// That is 0 if no such topic takes 1 % of the disk, which other files must then have filled.
-func (d doctor) largestTopicWithRetention(dir cluster.Dir) (largest cluster.Topic, partitionSize int64) {
+// topicToShorten returns the directory's largest topic and the size of its largest partition there.
+// A topic without retention must be twice as large to be chosen. The size is 0 if no topic takes
+// 1 % of the disk, which other files must then have filled.
+func (d doctor) topicToShorten(dir cluster.Dir) (largest cluster.Topic, partitionSize int64) {
 	sums, sizes := map[string]int64{}, map[string]int64{}
 	for _, r := range dir.Replicas {
 		sums[r.Partition.Topic] += r.Size
 		sizes[r.Partition.Topic] = max(sizes[r.Partition.Topic], r.Size)
 	}
 	for _, t := range d.s.Topics {
-		if sum := sums[t.Name]; sum > sums[largest.Name] && sum >= dir.Total/100 && hasRetention(t) {
+		if !hasRetention(t) {
+			sums[t.Name] /= 2
+		}
+		if sum := sums[t.Name]; sum > sums[largest.Name] && sum >= dir.Total/100 && t.Settings != nil {
 			largest = t
 		}
 	}

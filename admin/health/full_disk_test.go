@@ -85,3 +85,21 @@ func TestNoElectionIsAdvisedForAFullOrDamagedPreferredReplica(t *testing.T) {
 	}
 	require.Equal(t, []string{"orders-2"}, advised)
 }
+
+func TestNoRecordsOfASmallTopicAreDeletedForALargeCompactedOne(t *testing.T) {
+	s := healthyCluster()
+	s.Topics[1].Settings = map[string]string{"cleanup.policy": "delete", "segment.bytes": "1000000"}
+	s.Topics = append(s.Topics, cluster.Topic{Name: "state", Settings: map[string]string{"cleanup.policy": "compact"}})
+	diagnose := func(orders, state int64) Finding {
+		s.Dirs[1] = []cluster.Dir{{Path: "/d", Total: 10e9, Usable: 1e8, Full: true, Replicas: []cluster.DirReplica{
+			{Partition: plan.Partition{Topic: "orders"}, Size: orders}, {Partition: plan.Partition{Topic: "state"}, Size: state}}}}
+		found, _ := Doctor(s, "h:9092")
+		return found[0]
+	}
+	f := diagnose(5e8, 9e9)
+	require.Empty(t, f.Commands)
+	require.Contains(t, f.Advice, "cannot shorten the largest topic, state")
+	require.NotContains(t, f.Summary, "take only")
+	require.Len(t, diagnose(4e9, 5e9).Commands, 1)
+	require.Contains(t, diagnose(1e8, 1e8).Summary, "Its replicas take only 200.0 MB of the 9.9 GB in use")
+}

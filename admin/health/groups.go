@@ -41,9 +41,6 @@ func (d doctor) groupStatuses() (found []Finding) {
 		if len(named) == 0 {
 			f.Add(name, finding.Group(name))
 		}
-		if v.Pending {
-			pending.Add(name, finding.Group(name))
-		}
 		switch {
 		case v.Status == lag.Stalled:
 			f.Rule, f.Summary = "group_stalled", f.Summary+", with "+backlogText(named)+"; "+consumersText(d.s.GroupStates[name], named)
@@ -60,7 +57,10 @@ func (d doctor) groupStatuses() (found []Finding) {
 			}
 		case v.Undecided() || v.Status == lag.NoMembers: // a consumer may exit when its fetch fails
 			f.Rule, f.Summary = "group_waiting", "group "+name+" is held back"
-			if !waits.unreadable(&f, d.s.Groups[name]) && !(v.Pending && waits.quota(&f, name)) {
+			if !waits.unreadable(&f, d.s.Groups[name]) && !(v.Pending && waits.beforeFirstCommit(&f, name, d.s.Groups[name])) {
+				if v.Pending {
+					pending.Add(name, finding.Group(name))
+				}
 				continue
 			}
 		default:

@@ -94,7 +94,12 @@ func TestOneFaultIsOneEntry(t *testing.T) {
 		"stalled by a quota":   {[]incident{throttle("consumer_byte_rate"), stallGroup}, []string{"client_throttled group_stalled"}},
 		"throttled before its first commit": {[]incident{throttle("consumer_byte_rate"), func(s *cluster.Snapshot) {
 			s.Groups["g"][0].Current, s.Groups["g"][0].Member = -1, &kadm.DescribedGroupMember{}
-		}}, []string{"client_throttled group_waiting", "group_progress_unknown"}},
+		}}, []string{"client_throttled group_waiting"}},
+		"a new group and a failing store": {[]incident{func(s *cluster.Snapshot) {
+			s.Groups["g"][0].Current, s.Groups["g"][0].Member = -1, &kadm.DescribedGroupMember{}
+			s.Damage = map[int32]*extension.StorageStatus{1: {Enabled: true, Tiering: &extension.Tiering{StoreFailure: &extension.TieringFailure{},
+				Replicas: []extension.TieredReplica{{Topic: "orders", Leader: true, Known: true, LocalStart: 3}}}}}
+		}}, []string{"remote_store_failing group_waiting"}},
 		"only writes are slowed": {[]incident{throttle("producer_byte_rate"), stallGroup}, []string{"group_stalled", "client_throttled"}},
 	} {
 		t.Run(name, func(t *testing.T) {

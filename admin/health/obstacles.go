@@ -95,6 +95,20 @@ func (o obstacles) explain(f *Finding, group string, stalled []cluster.GroupPart
 	o.quota(f, group)
 }
 
+// beforeFirstCommit blames what can hold back a group whose position is unknown, and reports
+// whether there is anything.
+func (o obstacles) beforeFirstCommit(f *Finding, group string, partitions []cluster.GroupPartition) bool {
+	for _, p := range partitions {
+		if p.Current < 0 && o.localFrom[p.Partition] > 0 {
+			f.Summary = fmt.Sprintf("group %s has not committed, and may wait for the failing remote store: it does if it reads %v below offset %d",
+				group, p.Partition, o.localFrom[p.Partition])
+			f.Cause = append(f.Cause, subjectOf(p.Partition))
+			return true
+		}
+	}
+	return o.quota(f, group)
+}
+
 // quota blames the group's clients whose reads are throttled, and reports whether there are any.
 func (o obstacles) quota(f *Finding, group string) bool {
 	var names []string

@@ -86,6 +86,7 @@ func (d diagnosis) of(subject finding.Subject) subjectFindings {
 	for i, f := range s.Findings {
 		if len(f.Commands) > 0 && !f.Only(subject) {
 			s.Findings[i].Commands, s.Findings[i].Inspect = nil, []string{d.doctor}
+			s.Findings[i].Advice += ". Run doctor for the command"
 		}
 	}
 	return s

@@ -1,6 +1,8 @@
 package native
 
 import (
+	"errors"
+	"os"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -58,6 +60,9 @@ func (c *call) readGroupsOnce(listed []cluster.ListedGroup, tree *zkTree) (all g
 	all.Listed = listed
 	if len(listed) > 0 {
 		described, err := c.cluster.Await(c.ctx, listed)
+		if errors.Is(err, os.ErrDeadlineExceeded) && c.ctx.Err() == nil { // after a hung broker, the client asks another
+			described, err = c.cluster.Await(c.ctx, listed)
+		}
 		if err != nil {
 			return all, err
 		}

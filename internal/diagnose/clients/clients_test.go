@@ -50,6 +50,9 @@ func TestRules(t *testing.T) {
 	recent := func(id string, c extension.Counters) extension.Client {
 		return extension.Client{ClientKey: Key{ID: id}, Total: c, Recent: c, RecentMs: 50_000}
 	}
+	denied := func(id, detail string) extension.Client {
+		return extension.Client{ClientKey: Key{ID: id}, Denials: &extension.Episode{Count: 45, Detail: detail}}
+	}
 	using := func(apis ...extension.APIUse) extension.Client { return extension.Client{APIs: apis} }
 	for name, c := range map[string]struct {
 		client extension.Client
@@ -62,6 +65,9 @@ func TestRules(t *testing.T) {
 		"a number that is no broker":        {recent("7", extension.Counters{Requests: 500, Metadata: 500}), []Rule{MetadataLoop}},
 		"a few closed on each broker":       {recent("a", extension.Counters{Closed: 100}), nil},
 		"churn":                             {recent("a", extension.Counters{Closed: 200}), []Rule{ConnectionChurn}},
+		"health with few ACLs":              {denied("barnabas", "DescribeConfigs on Cluster kafka-cluster"), nil},
+		"produce without an ACL":            {denied("barnabas", "Write on Topic t"), []Rule{Denied}},
+		"an application without an ACL":     {denied("a", "Describe on Topic t"), []Rule{Denied}},
 		"one typo":                          {extension.Client{FailedLogins: &extension.Episode{Count: 1}}, nil},
 		"failed logins":                     {extension.Client{FailedLogins: &extension.Episode{Count: 45}}, []Rule{FailedLogins}},
 		"failed logins that have ended":     {extension.Client{FailedLogins: &extension.Episode{Count: 45, First: 7 * minute, Last: 6 * minute}}, nil},

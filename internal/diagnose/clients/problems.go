@@ -75,6 +75,15 @@ func (c *Client) Has(rule Rule) bool {
 // isTool recognizes Barnabas's commands and console, which poll by design.
 func (c *Client) isTool() bool { return c.ID == "barnabas" || c.ID == extension.ConsoleClientID }
 
+// unexpectedDenials leaves out the optional checks of Barnabas's tools, which tell their user what
+// they could not read.
+func (c *Client) unexpectedDenials() *extension.Episode {
+	if c.isTool() && c.Denials != nil && strings.HasPrefix(c.Denials.Detail, "Describe") {
+		return nil
+	}
+	return c.Denials
+}
+
 // numbered matches the parts of an id that differ between instances: counters and UUIDs.
 var numbered = regexp.MustCompile(`[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}|[0-9a-fA-F]*[0-9][0-9a-fA-F]*`)
 
@@ -96,7 +105,7 @@ func (v *View) findProblems() {
 	for _, family := range families {
 		slices.SortStableFunc(family, func(a, b *Client) int { return cmp.Compare(a.Last, b.Last) })
 		findEpisode(family, FailedLogins, "failed to log in", func(c *Client) *extension.Episode { return c.FailedLogins })
-		findEpisode(family, Denied, "was denied", func(c *Client) *extension.Episode { return c.Denials })
+		findEpisode(family, Denied, "was denied", (*Client).unexpectedDenials)
 		findChurn(family)
 	}
 	for _, o := range v.Dropped.Origins {
