@@ -1,10 +1,13 @@
 package health
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
@@ -147,7 +150,7 @@ func (d doctor) unconsumedLagFindings() []Finding {
 		}
 		for _, p := range list {
 			switch subject := name + " " + p.Partition.String(); {
-			case p.Unknown() == "no_leader":
+			case p.Unknown() == "no_leader", errors.Is(p.Fault, kerr.LeaderNotAvailable): // also without a commit
 				offline.Add(subject, finding.Group(name))
 				offline.Cause = append(offline.Cause, subjectOf(p.Partition))
 			case p.End < 0 && p.Current >= 0 && p.Unknown() != "no_such_partition":

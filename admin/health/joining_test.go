@@ -76,8 +76,9 @@ func TestOneFaultIsOneEntry(t *testing.T) {
 		incidents []incident
 		want      []string
 	}{
-		"dead broker":            {[]incident{loseBroker3}, []string{deadBroker}},
-		"dead broker and damage": {[]incident{damageFrom(7), loseBroker3}, []string{deadBroker, "damaged_records_no_copy"}},
+		"dead broker": {[]incident{loseBroker3}, []string{deadBroker}},
+		"dead broker before a group's first commit": {[]incident{loseBroker3, func(s *cluster.Snapshot) { s.Groups["h"][0].Current = -1 }}, []string{deadBroker}},
+		"dead broker and damage":                    {[]incident{damageFrom(7), loseBroker3}, []string{deadBroker, "damaged_records_no_copy"}},
 		"dead broker and a slow follower": {[]incident{loseBroker3, func(s *cluster.Snapshot) { s.Topics[1].MinISR, s.Topics[1].Partitions[0].ISR = 1, []int32{1} }},
 			[]string{"broker_missing offline_partitions lag_unknown", "under_replicated_partitions"}},
 		"full disk above old damage": {[]incident{damageFrom(7), func(s *cluster.Snapshot) { s.Dirs[1][0].Full = true }},
@@ -131,6 +132,14 @@ func TestASubjectHasItsFindingsWithTheirCauses(t *testing.T) {
 	assert.Equal(t, []string{"damaged_records_no_copy"}, outline(finding.Of(found, finding.Broker(1))))
 	assert.Empty(t, finding.Of(found, finding.Broker(2), finding.Partition("orders", 1), finding.Topic("__consumer_offsets")))
 	assert.Contains(t, found[1].Summary, "It waits at the damaged offsets 5-6 of orders-0")
+}
+
+func TestTheRemedyOfADeadBrokerWarnsOfItsLastCopies(t *testing.T) {
+	s := healthyCluster()
+	loseBroker3(s)
+	s.Moves = nil
+	found, _ := Doctor(s, "h:9092")
+	assert.Contains(t, found[0].Advice, "could not be listed. Keep its data: it is the only ISR member of 1 partition (orders-2)")
 }
 
 func TestPausedRetentionNeedsTheOverridesAndARecovery(t *testing.T) {

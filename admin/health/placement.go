@@ -37,8 +37,8 @@ func (d doctor) stalledReassignments() []Finding {
 	}
 	blocked := stalled("a target replica is offline, so reassignments cannot finish", "")
 	leaderless := stalled("there is no leader to copy from, so reassignments cannot finish", "bring the partition back online")
-	throttled := stalled("the throttle is too low: the throttled reassignments copy nothing, or need more than a week",
-		"remove the throttle, or raise it with 'barnabas reassign throttle RATE'")
+	throttled := stalled("the throttle may be too low: the throttled reassignments did not advance while they were observed, or need more than a week",
+		"remove the throttle, or raise it with 'barnabas reassign throttle RATE'. Under a low throttle, copying pauses between fetches")
 	idle := stalled("the new replicas fetch nothing, so reassignments make no progress",
 		"check the logs of the target brokers, and that they can reach the leader")
 	damaged := stalled("all target replicas are damaged, so reassignments keep the old replicas",

@@ -20,7 +20,7 @@ func (d doctor) remedy(f Finding) []Finding {
 		f.Inspect = []string{d.command("broker list")}
 	case "broker_missing":
 		d.addReplaceBrokersCommand(&f)
-		f.Advice += d.protocolHint()
+		f.Advice += d.lastCopyWarning(f) + d.protocolHint()
 	case "offline_partitions":
 		return d.uncleanElectionRemedy(f)
 	case "under_min_isr_partitions":
@@ -31,6 +31,7 @@ func (d doctor) remedy(f Finding) []Finding {
 		}
 		f.Inspect = []string{d.command("kafka-topics", "--describe", "--under-replicated-partitions")}
 	case "failed_log_dirs":
+		f.Advice += d.lastCopyWarning(f)
 		f.Inspect = []string{d.command("disk", "--by", "dir")}
 	case "damaged_records", "damaged_records_no_copy":
 		d.damageRemedy(&f)
@@ -48,6 +49,16 @@ func (d doctor) remedy(f Finding) []Finding {
 		f.Inspect = []string{d.command("disk", "--by", "topic")}
 	}
 	return []Finding{f}
+}
+
+// lastCopyWarning names the partitions whose ISR has only the broker that f is about.
+func (d doctor) lastCopyWarning(f Finding) string {
+	id := f.About[0].Broker
+	names := partitionsWith(d.s, func(p cluster.Partition) bool { return !d.online(p, id) && slices.Equal(p.ISR, []int32{id}) })
+	if len(names) == 0 {
+		return ""
+	}
+	return ". Keep its data: it is the only ISR member of " + countAndNames(names) + ", so an empty disk may lose records"
 }
 
 // eachPartition visits the partitions with their names.
@@ -116,7 +127,9 @@ func (d doctor) addReplaceBrokersCommand(f *Finding) {
 			}
 			switch down[id] = true; {
 			case obstacle != "":
-			case len(d.s.Moves) > 0 || d.s.Moves == nil:
+			case d.s.Moves == nil:
+				obstacle = "the running reassignments could not be listed"
+			case len(d.s.Moves) > 0:
 				obstacle = "other reassignments have to end first"
 			case p.Unavailable():
 				obstacle = fmt.Sprintf("%v has no leader to copy from", name)

@@ -92,6 +92,16 @@ func (d diagnosis) of(subject finding.Subject) subjectFindings {
 	return s
 }
 
+// explain adds an unavailable ZooKeeper to the error of a request that has timed out.
+func (d diagnosis) explain(err error) error {
+	if d.index != nil {
+		if found := d.index.Of(finding.ZooKeeper()); len(found) > 0 && found[0].Severity == finding.Critical {
+			return fmt.Errorf("%w; %s", err, found[0].Summary)
+		}
+	}
+	return err
+}
+
 func (c *call) connection() health.Connection {
 	return documents.Connection(c.String("bootstrap-server"), c.String("command-config"))
 }

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -21,6 +22,16 @@ func TestEffectsAreShownBeneathTheirCause(t *testing.T) {
     What to do: start it.
     Effect: [critical] under_replicated_partitions: 1 partition
 `, out.String())
+}
+
+func TestATimeoutNamesAnUnavailableZooKeeper(t *testing.T) {
+	explain := func(rule string) error {
+		found := finding.Join([]finding.Finding{{Rule: rule, Summary: "ZooKeeper is down", About: []finding.Subject{finding.ZooKeeper()}}})
+		return diagnosis{index: new(finding.NewIndex(found))}.explain(os.ErrDeadlineExceeded)
+	}
+	assert.EqualError(t, explain("zookeeper_unavailable"), "i/o timeout; ZooKeeper is down")
+	assert.Equal(t, Unreachable, exitOf(explain("zookeeper_unavailable")))
+	assert.EqualError(t, explain("zookeeper_servers_down"), "i/o timeout")
 }
 
 func TestANameCannotControlTheTerminal(t *testing.T) {

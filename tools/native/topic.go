@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -136,6 +137,9 @@ A partition of a tiered topic also has ` + remoteFields + `. Apache Kafka report
 				return nil, err
 			}
 			topics, err := c.cluster.Topics(c.ctx, names)
+			if errors.Is(err, os.ErrDeadlineExceeded) { // brokers read a topic's configs from ZooKeeper
+				err = c.diagnose(nil, nil, nil).explain(err)
+			}
 			if err != nil {
 				return nil, err
 			}
