@@ -83,6 +83,7 @@ func (c *call) recoverZooKeeper() (document, error) {
 	if err != nil {
 		return nil, err
 	}
+	choices.Chroot = recovery.ChrootOf(c.tree.servers)
 	var reports []recovery.Report
 	for _, path := range c.Args().Slice() {
 		r, err := recovery.ReadReport(path)

@@ -22,6 +22,8 @@ type Choices struct {
 	Brokers []int32 // all brokers of the cluster
 	Lost    []int32 // those that have no report
 
+	Chroot string // that the plan is written to
+
 	TopicIDs map[string]string                  // which of several topics with one name stays
 	Leaders  map[commitlog.TopicPartition]int32 // which of several diverged logs stays
 
@@ -140,6 +142,10 @@ func (p *planner) checkReports() {
 		if len(r.Strays) > 0 {
 			p.note("Broker %d has stray logs, which are kept and not used: %s.", r.Broker, textfile.List(r.Strays, ", "))
 		}
+	}
+	if i := slices.IndexFunc(p.reports, func(r Report) bool { return r.Configs.Chroot != "" && r.Configs.Chroot != p.Chroot }); i >= 0 {
+		p.note("--zookeeper has the chroot %s, and zookeeper.connect of broker %d has %s. Correct one of them, or the brokers will not find these znodes.",
+			p.Chroot, p.reports[i].Broker, textfile.Excerpt(p.reports[i].Configs.Chroot))
 	}
 	for _, id := range p.Brokers {
 		p.requireReport(id, "--brokers")

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/commitlog"
+	"barnabas/config"
 	"barnabas/internal/losses"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
@@ -223,6 +224,18 @@ func TestRetentionIsNotResumedIfItWasLonger(t *testing.T) {
 		overrides := p.Topics[1].Overrides
 		assert.Equal(t, c.resumed, overrides[slices.IndexFunc(overrides, func(o Override) bool { return o.Name == "retention.ms" })].Temporary, name)
 		assert.Equal(t, !c.resumed, strings.Contains(strings.Join(p.Notes, " "), "Set their retention.ms yourself"), name)
+	}
+}
+
+func TestAnotherChrootThanTheBrokersIsNamed(t *testing.T) {
+	v, err := config.New(map[string]string{"zookeeper.connect": "a:2181,b:2181/kafka/prod"})
+	require.NoError(t, err)
+	for connect, named := range map[string]bool{"c:2181/kafka/prod/": false, "a:2181": true, "a:2181/kafka": true} {
+		reports, choices := reportsOf([]Replica{replica(0, 9, 9, 1, 0)})
+		reports[0].Configs, choices.Chroot = brokerConfigs(v), ChrootOf(connect)
+		p, err := NewPlan(reports, Tree{}, choices)
+		require.NoError(t, err)
+		assert.Equal(t, named, strings.Contains(strings.Join(p.Notes, " "), "/kafka/prod"), connect)
 	}
 }
 

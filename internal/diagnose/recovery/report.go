@@ -50,6 +50,7 @@ type BrokerConfigs struct {
 	GeneratedFrom  int32                    `json:"generated_from"` // the first generated broker id, or 0
 	InternalTopics map[string]InternalTopic `json:"internal_topics"`
 	RetentionMs    int64                    `json:"retention_ms,omitempty"` // the topics' default
+	Chroot         string                   `json:"chroot,omitempty"`       // of zookeeper.connect; see ChrootOf
 }
 
 // InternalTopic describes how the broker would create an internal topic.

@@ -256,6 +256,12 @@ func (f *logFiles) describe(l *commitlog.Log, tiering Tiering) (r Replica, err e
 	return r, err
 }
 
+// ChrootOf returns the chroot of a ZooKeeper connect string, or "/".
+func ChrootOf(connect string) string {
+	_, path, _ := strings.Cut(strings.TrimSpace(connect), "/")
+	return "/" + strings.Trim(path, "/")
+}
+
 func brokerConfigs(v *config.Values) BrokerConfigs {
 	lookup := func(name string) string {
 		value, _ := v.Lookup(name)
@@ -275,6 +281,9 @@ func brokerConfigs(v *config.Values) BrokerConfigs {
 			remoteMetadataTopic: {remote.Partitions, map[string]string{
 				"cleanup.policy": "delete", "remote.storage.enable": "false", "retention.ms": "-1", "retention.bytes": "-1"}},
 		},
+	}
+	if connect := lookup("zookeeper.connect"); connect != "" {
+		c.Chroot = ChrootOf(connect)
 	}
 	retention, _ := v.TopicDefault("retention.ms")
 	c.RetentionMs, _ = strconv.ParseInt(retention, 10, 64) // v has checked it
