@@ -44,11 +44,13 @@ func (n *Node) watchSession(ctx context.Context, events <-chan zkstate.Event, re
 }
 
 func (n *Node) logSessionLoss(kind zkstate.EventKind) {
-	event := "ZooKeeper session expired"
+	event, hint := "ZooKeeper session expired", ""
 	if kind == zkstate.SessionLapsed {
 		event = "ZooKeeper has been unreachable for the session timeout"
+		// Such a server closes the connection without a response, so the client cannot tell.
+		hint = ". A ZooKeeper that was emptied or restored from a backup refuses running brokers; in that case, stop them and run 'barnabas recover'"
 	}
-	n.log.Warnf("%s; broker %d cannot change ISRs or be the controller until it reconnects", event, n.broker.ID())
+	n.log.Warnf("%s; broker %d cannot change ISRs or be the controller until it reconnects%s", event, n.broker.ID(), hint)
 }
 
 // watchSessionDuringShutdown tells a stopping broker that its session has ended: without a
