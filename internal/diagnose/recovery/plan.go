@@ -117,7 +117,8 @@ func (p *planner) checkReports() {
 	for _, r := range p.reports {
 		// An empty ZooKeeper cannot show that a broker has run again after its scan.
 		if age := time.Duration(last.StampedMs-r.ScannedMs) * time.Millisecond; age > outdatedAfter {
-			p.refuse("the report of broker %d may be outdated: it is from %s, and broker %d was still running %s later. Scan broker %[1]d again",
+			p.refuse("the report of broker %d may be outdated: it is from %s, and broker %d was still running %s later. "+
+				"Check that both hosts' clocks are right, and scan broker %[1]d again",
 				r.Broker, time.UnixMilli(r.ScannedMs).UTC().Format("2006-01-02 15:04 UTC"), last.Broker, age.Round(time.Second))
 		}
 		switch {

@@ -94,7 +94,8 @@ func (p *planner) planTopics() {
 	}
 	if len(p.keptLonger) > 0 {
 		p.note("These topics have remote segments or old records that the backup's configs or the brokers' defaults do not explain, so their "+
-			"retention stays off. Set their retention.ms yourself; 'barnabas doctor' lists them until then: %s.", textfile.List(p.keptLonger, ", "))
+			"retention stays off. Set their retention.ms yourself, or cleanup.policy=compact if they had it; 'barnabas doctor' lists them "+
+			"while retention.ms is -1: %s.", textfile.List(p.keptLonger, ", "))
 	}
 	if len(p.withLosses) > 0 {
 		p.note("Records of these topics are lost or may be, which 'barnabas health' reports until you run 'barnabas log clear-loss': %s.",

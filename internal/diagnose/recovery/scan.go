@@ -120,7 +120,7 @@ func (r *Report) addLogs(cfg commitlog.ManagerConfig, files *logFiles, tiering T
 		stamp, _, _ := zkstamp.Read(vfs.OS, d.Path) // the broker ignores an unreadable one too
 		r.Generation, r.Stamp = max(r.Generation, d.State.Generation), max(r.Stamp, stamp.Count)
 		if info, err := os.Stat(filepath.Join(d.Path, zkstamp.File)); err == nil {
-			r.StampedMs = max(r.StampedMs, info.ModTime().UnixMilli())
+			r.StampedMs = min(max(r.StampedMs, info.ModTime().UnixMilli()), r.ScannedMs) // the clock may have been set back
 		}
 	}
 	for _, l := range engine.All() {

@@ -54,4 +54,10 @@ func TestAScanReportsEveryLogAfterRecoveryAndChangesNoFile(t *testing.T) {
 	assert.Equal(t, stamped.UnixMilli(), r.StampedMs)
 	assert.Equal(t, 2*time.Hour.Milliseconds(), r.Configs.RetentionMs)
 	assert.Equal(t, before, modified())
+
+	ahead := time.Now().AddDate(1, 0, 0)
+	require.NoError(t, os.Chtimes(filepath.Join(dir, zkstamp.File), ahead, ahead))
+	r, err = Scan(t.Context(), v, nil, quietly)
+	require.NoError(t, err)
+	assert.Equal(t, r.ScannedMs, r.StampedMs)
 }
