@@ -42,6 +42,16 @@ func TestAReplicaThatIsBeingAddedIsNotMissing(t *testing.T) {
 	assert.True(t, Partition{Leader: 2}.Unavailable(), "the leader is not alive")
 }
 
+func TestAReassignmentThatHasJustEndedLeavesNoReplicaMissing(t *testing.T) {
+	partition := func(id int32, replicas, isr []int32) Partition {
+		return Partition{ID: id, Leader: isr[0], LeaderAlive: true, Replicas: replicas, ISR: isr}
+	}
+	behind, ended := partition(1, []int32{2, 3}, []int32{2}), partition(0, []int32{3, 1}, []int32{3, 1})
+	topics := []Topic{{Name: "t", ReplicationFactor: 3, Partitions: []Partition{partition(0, []int32{3, 1, 2}, []int32{2, 3}), behind}}}
+	takeEndedReassignments(topics, []Topic{{Name: "t", Partitions: []Partition{ended, partition(1, []int32{2, 3}, []int32{2, 3})}}})
+	require.Equal(t, []Topic{{Name: "t", ReplicationFactor: 2, Partitions: []Partition{ended, behind}}}, topics)
+}
+
 func TestTopicsWithoutANameOrWithAnErrorAreOmitted(t *testing.T) {
 	name := kmsg.StringPtr("t")
 	resp := &kmsg.MetadataResponse{Brokers: []kmsg.MetadataResponseBroker{{NodeID: 2}}, Topics: []kmsg.MetadataResponseTopic{

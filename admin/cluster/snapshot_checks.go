@@ -112,7 +112,7 @@ func (c *Cluster) readReassignments(ctx context.Context, s *Snapshot) {
 	s.ControllerInactive = errors.Is(err, kerr.NotController)
 	s.recordFetchFailure(what, err)
 	s.Moves = moves
-	markReassignments(s.Topics, moves)
+	c.applyReassignments(ctx, s.Topics, moves)
 }
 
 func sleep(ctx context.Context, d time.Duration) error {

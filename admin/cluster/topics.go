@@ -129,7 +129,7 @@ func (c *Cluster) describeTopics(ctx context.Context, requested []kmsg.MetadataR
 		// tool ignores this error too.
 		moves = nil
 	}
-	markReassignments(topics, moves)
+	c.applyReassignments(ctx, topics, moves)
 	return topics, nil
 }
 
@@ -145,7 +145,7 @@ func (c *Cluster) AllTopics(ctx context.Context) ([]Topic, error) {
 	if err != nil && !errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		return nil, err
 	}
-	markReassignments(topics, moves)
+	c.applyReassignments(ctx, topics, moves)
 	return topics, nil
 }
 
