@@ -70,7 +70,8 @@ func (t *Trend) growthOver(w window, start int) filling {
 		slowest = min(slowest, float64(lowest[i]-lowest[i+1])/third[w.third].at.Sub(third[0].at).Seconds())
 	}
 	left, grown := lowest[3], first.Headroom-lowest[3]
-	freed := last.Headroom-left >= grown/2 || left <= 0 && last.Headroom > 0
+	// Half the growth, at the rate of the later thirds: a burst in the first would hide a deletion.
+	freed := last.Headroom-left >= min(grown/2, (lowest[1]-left)*3/4) || left <= 0 && last.Headroom > 0
 	if !(slowest > 0) || freed || t.repeatsEarlierPeak(start, left, grown) {
 		return filling{}
 	}

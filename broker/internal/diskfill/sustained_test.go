@@ -97,3 +97,18 @@ func TestFreedSpaceEndsTheLevelAndARefillRaisesItAgain(t *testing.T) {
 	first, _ := levels(94*mb, 190, 380, true, refill)
 	assert.EqualValues(t, 220, first["critical"])
 }
+
+func TestADiskIsNotFillingOnceHalfOfABurstIsDeleted(t *testing.T) {
+	const burst, deletion = 30, 130
+	_, last := levels(64*mb, 0, 300, true, func(s int64) int64 {
+		switch {
+		case s < burst:
+			return 0
+		case s < deletion:
+			return 64*mb - 150_000 + s*600
+		}
+		return 36*mb + s*600
+	})
+	assert.Positive(t, last["critical"])
+	assert.Less(t, last["critical"], int64(deletion))
+}
