@@ -1,6 +1,7 @@
 package native
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -149,11 +150,11 @@ A partition of a tiered topic also has ` + remoteFields + `. Apache Kafka report
 					all = append(all, plan.Partition{Topic: t.Name, ID: p.ID})
 				}
 			}
-			starts, _, err := c.cluster.Offsets(c.ctx, all, cluster.Earliest)
+			starts, err := c.offsetsInTime(all, cluster.Earliest)
 			if err != nil {
 				return nil, err
 			}
-			ends, _, err := c.cluster.Offsets(c.ctx, all, cluster.Latest)
+			ends, err := c.offsetsInTime(all, cluster.Latest)
 			if err != nil {
 				return nil, err
 			}
@@ -347,4 +348,13 @@ func notYetDeleted(err error) error {
 		return fmt.Errorf("the topic is marked for deletion and will be deleted when all brokers with its replicas are up: %w", err)
 	}
 	return err
+}
+
+// offsetsInTime leaves out the offsets of a leader that hangs, so that the command has time left to
+// report that.
+func (c *call) offsetsInTime(partitions []plan.Partition, at int64) (map[plan.Partition]int64, error) {
+	ctx, cancel := context.WithTimeout(c.ctx, c.Duration("timeout")/4)
+	defer cancel()
+	found, _, _ := c.cluster.Offsets(ctx, partitions, at) // its only error is that of the context
+	return found, c.ctx.Err()
 }

@@ -14,7 +14,7 @@ import (
 // incident is a fault to inject, what each surface must say about it, and its remedy.
 type incident struct {
 	name  string
-	long  bool // it takes half a minute or more to detect
+	long  bool // it takes half a minute or more to detect or describe
 	needs needs
 	// stage injects the fault. It returns the action that the advice asks for, or nil if the remedy
 	// is the finding's commands.
@@ -81,7 +81,7 @@ var incidents = []incident{
 		rule: "damaged_records_no_copy", says: "no good copy", advice: "skip the offsets", alert: "BarnabasDamagedRecords",
 		subjects: []subject{topic("ledger"), broker(2)}, clicks: []click{{"/topic?name=ledger#p-0", "no good copy"}}},
 	{name: "consumer-at-damage", long: true, stage: (*scene).consumeDamagedRecords,
-		rule: "damaged_records_no_copy", says: "no good copy", effects: []string{"group_waiting"}, advice: "skip the offsets", alert: "BarnabasDamagedRecords",
+		rule: "damaged_records_no_copy", says: "no good copy", effects: []string{"group_stalled"}, advice: "skip the offsets", alert: "BarnabasDamagedRecords",
 		subjects: []subject{topic("ledger"), group("auditing")}, clicks: []click{{"/group?name=auditing", "waits at the damaged offsets"}}},
 	{name: "lost-remote-object", needs: tiering, stage: (*scene).deleteRemoteObject,
 		rule: "remote_segments_no_copy", says: "archive-0", advice: "skip the offsets", alert: "BarnabasDamagedRecords",
