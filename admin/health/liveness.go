@@ -177,6 +177,9 @@ func (w livenessReports) unreachableBrokerFinding(id int32, witnesses, unreached
 		f.Add(fmt.Sprintf("link between brokers %d and %d", min(id, peer), max(id, peer)), finding.Broker(peer))
 	}
 	cause := fmt.Sprintf("the network between broker %d and %s is broken: requests %s get no response", id, brokersText(peers), strings.Join(directions, " and "))
+	if err := w.s.Silent[id]; cluster.IsUnreachable(err) && len(unreached) == 0 {
+		cause += fmt.Sprintf(". This tool cannot reach broker %d either, so its advertised.listeners may be wrong", id)
+	}
 	return w.describe(f, id, cause, w.fencingStatusText(id, reporters,
 		"only the partitions that need this link get another leader or a smaller ISR"), peers)
 }

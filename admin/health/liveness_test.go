@@ -74,7 +74,7 @@ func TestFailuresAreNamedByTheirCause(t *testing.T) {
 			"the network between broker 3 and brokers 1, 2 is broken: requests from brokers 1, 2 to broker 3 and from broker 3 to brokers 1, 2 get no response", nil, []int32{3}},
 		"one direction": {snapshotWithReports(oneWay, link), []string{"link_broken"},
 			"requests from broker 2 to broker 3 get no response. Broker 3 is fenced", []string{"link between brokers 2 and 3", "orders-1", "orders-2"}, []int32{3}},
-		"link, and the tool is cut off too": {withSilentBroker(snapshotWithReports(oneWay, link), 3, context.DeadlineExceeded), []string{"link_broken", "broker_not_answering"}, "between broker 3 and broker 2", nil, []int32{3}},
+		"link, and the tool is cut off too": {withSilentBroker(snapshotWithReports(oneWay, link), 3, context.DeadlineExceeded), []string{"link_broken", "broker_not_answering"}, "cannot reach broker 3 either, so its advertised.listeners may be wrong", nil, []int32{3}},
 		"not confirmed yet":                 {snapshotWithReports(reports{1: silent(2), 2: {}, 3: {}}), []string{"link_broken"}, "Broker 2 is not fenced: only the partitions that need this link", nil, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
