@@ -121,7 +121,8 @@ func (d doctor) internalTopicsNotCompacted() []Finding {
 func (d doctor) minISRToleratesNoFailure() []Finding {
 	return d.eachTopic(newSplitFinding(Finding{Rule: "min_isr_leaves_no_room",
 		Summary: "topics whose min.insync.replicas is not below the replication factor: produce with acks=all fails when one broker stops"}, ""), func(t cluster.Topic) bool {
-		return t.ReplicationFactor > 1 && t.MinISR >= t.ReplicationFactor
+		// A higher value is under_min_isr_partitions, whose command adds replicas instead.
+		return t.ReplicationFactor > 1 && t.MinISR == t.ReplicationFactor
 	}, d.lowerMinISRCommand)
 }
 

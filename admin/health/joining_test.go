@@ -157,3 +157,16 @@ func TestPausedRetentionNeedsTheOverridesAndARecovery(t *testing.T) {
 	orders.Overrides = orders.Overrides[:2]
 	require.False(t, paused())
 }
+
+func TestMinISRAboveTheReplicationFactorIsNotLoweredIfReplicasCanBeAdded(t *testing.T) {
+	s := healthyCluster()
+	orders := &s.Topics[1]
+	orders.MinISR, orders.ReplicationFactor = 3, 2
+	for i := range orders.Partitions {
+		p := &orders.Partitions[i]
+		p.Replicas, p.ISR = p.Replicas[:2], p.Replicas[:2]
+	}
+	found, _ := Doctor(s, "h:9092")
+	require.Equal(t, []string{"under_min_isr_partitions"}, outline(found))
+	assert.Equal(t, []string{"barnabas topic alter --bootstrap-server h:9092 --replication-factor 3 orders"}, found[0].Commands)
+}
