@@ -1,8 +1,6 @@
 package native
 
 import (
-	"errors"
-	"os"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -59,8 +57,11 @@ func (c *call) readGroups(listed []cluster.ListedGroup) (all groupsRead, err err
 func (c *call) readGroupsOnce(listed []cluster.ListedGroup, tree *zkTree) (all groupsRead, err error) {
 	all.Listed = listed
 	if len(listed) > 0 {
+		start := time.Now()
 		described, err := c.cluster.Await(c.ctx, listed)
-		if errors.Is(err, os.ErrDeadlineExceeded) && c.ctx.Err() == nil { // after a hung broker, the client asks another
+		// The client gives up after a few failed brokers, and asks others the next time.
+		const retries, retryFor = 5, 15 * time.Second
+		for n := 0; n < retries && cluster.IsUnreachable(err) && c.ctx.Err() == nil && time.Since(start) < retryFor; n++ {
 			described, err = c.cluster.Await(c.ctx, listed)
 		}
 		if err != nil {
