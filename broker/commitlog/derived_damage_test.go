@@ -91,6 +91,30 @@ func TestALogStartOffsetThatLagsIsReportedUnlessAnotherBrokerCrashed(t *testing.
 	}
 }
 
+func TestASegmentIsListedWhenTheLeadersStartOffsetEndsItsDoubt(t *testing.T) {
+	disk, m, _ := openFilledLog(t)
+	l := m.log()
+	l.SetHighWatermark(l.EndOffset())
+	first, epoch := l.segmentList()[1].base, l.epochs.load()[0].Epoch
+	_, err := l.AdvanceStartOffset(first+1, "test")
+	require.NoError(t, err)
+	require.NoError(t, l.applyRetention(0))
+	require.NoError(t, m.Close())
+	require.NoError(t, logdir.ReplaceFile(disk, l.Dir(), fileformat.EpochFile, fmt.Appendf(nil, "0\n1\n%d 0\n", epoch)))
+	require.NoError(t, disk.Remove(l.files.PathOf(fileformat.SegmentListMarkers[0])))
+
+	m = openManager(t, disk, smallConfig(), m.clock, "/data")
+	l = m.log()
+	m.dirs[0].flusher.work(false)
+	_, listed := l.listed.at(first)
+	require.False(t, listed)
+	_, err = l.AdvanceStartOffset(first+1, "test")
+	require.NoError(t, err)
+	m.dirs[0].flusher.work(false)
+	_, listed = l.listed.at(first)
+	require.True(t, listed)
+}
+
 func TestALeaderEpochThatStartsInsideABatchIsFoundAndDerivedAgain(t *testing.T) {
 	disk := vfs.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/data")

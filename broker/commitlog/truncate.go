@@ -408,6 +408,7 @@ func (l *Log) advanceStartLocked(offset int64) (bool, error) {
 	l.updateUnstableLocked()
 	if l.damage.list().First(0, offset) != nil {
 		l.damage.state.Load().belowStart.Store(true)
+		defer l.env.flushSoon(l) // lists the segment that the damage has kept out of the list
 	}
 	l.damage.clip()
 	l.parent.startMoved.Store(true)
