@@ -56,7 +56,9 @@ type Manager struct {
 		strayLogs []Role
 		delayed   map[commitlog.TopicPartition]*delayedChange
 		taken     map[commitlog.TopicPartition]takenRole // see isOvertaken
-		handovers handovers
+		// unassigned has the last leader epochs of the replicas that StopUnassigned has stopped.
+		unassigned map[commitlog.TopicPartition]int32
+		handovers  handovers
 	}
 
 	mu struct {

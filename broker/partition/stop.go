@@ -89,15 +89,17 @@ func (m *Manager) mayStop(tp commitlog.TopicPartition, r StopReplica) error {
 	m.mu.RLock()
 	p, known := m.mu.partitions[tp]
 	m.mu.RUnlock()
-	if p == nil {
-		if known && !(r.Delete && m.mayDelete(tp)) {
-			return kerr.KafkaStorageError
-		}
+	epoch, stopped := m.requests.unassigned[tp]
+	switch {
+	case p != nil:
+		_, epoch = p.leaderHint()
+	case known && !(r.Delete && m.mayDelete(tp)):
+		return kerr.KafkaStorageError
+	case known || !stopped:
 		// The replica is not loaded, but its log may still be on disk, for example if the broker
 		// was down meanwhile.
 		return nil
 	}
-	_, epoch := p.leaderHint()
 	if r.LeaderEpoch == EpochDuringDelete || r.LeaderEpoch == EpochNotGiven || r.LeaderEpoch >= epoch {
 		return nil
 	}
@@ -109,6 +111,7 @@ func (m *Manager) mayStop(tp commitlog.TopicPartition, r StopReplica) error {
 // removeReplica stops a replica and calls do to dispose of its log.
 func (m *Manager) removeReplica(tp commitlog.TopicPartition, do func(commitlog.TopicPartition) error) error {
 	delete(m.requests.taken, tp)
+	delete(m.requests.unassigned, tp)
 	m.mu.Lock()
 	p := m.mu.partitions[tp]
 	if p != nil {

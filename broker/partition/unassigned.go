@@ -51,6 +51,12 @@ func (m *Manager) StopUnassigned(assignments []Assigned) {
 		if err := m.removeReplica(a.TP, func(commitlog.TopicPartition) error { return nil }); err != nil {
 			entry.WithError(err).Error("Cannot cancel the move to another log directory")
 		}
+		if epoch < a.LeaderEpoch {
+			if m.requests.unassigned == nil {
+				m.requests.unassigned = map[commitlog.TopicPartition]int32{}
+			}
+			m.requests.unassigned[a.TP] = epoch
+		}
 		roles = append(roles, Role{TP: a.TP, LeaderEpoch: max(epoch, a.LeaderEpoch), Stopped: true})
 	}
 	if m.cfg.OnRoles != nil && len(roles) > 0 {
