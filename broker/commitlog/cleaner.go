@@ -263,6 +263,12 @@ func (cs *cleaningState) compactionInputs(c *Config, nowMs int64) (compaction.Fa
 	l := cs.l
 	truncations := l.truncations.Load()
 	stable, list := l.LastStableOffset(), l.segmentList()
+	// A producer snapshot does not say which markers were unreplicated. Until the loaded ones are
+	// committed, the last stable offset may lie inside a transaction that the leader still has open.
+	hasMarker := func(p ProducerState) bool { return p.CoordinatorEpoch >= 0 }
+	if l.HighWatermark() < min(l.loadedEnd, l.EndOffset()) && slices.ContainsFunc(l.ProducerStates(), hasMarker) {
+		stable = l.StartOffset()
+	}
 	last := len(list) - 1
 	f := compaction.Facts{
 		Active: list[last].base, Stable: stable, NowMs: nowMs, LagMs: c.MinCompactionLagMs, MaxLagMs: c.MaxCompactionLagMs,

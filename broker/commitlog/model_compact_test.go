@@ -15,6 +15,9 @@ func (m *model) compact() {
 	m.clock.advance(time.Duration(2+m.rng.IntN(1500)) * time.Millisecond)
 	segments, now := m.segmentInfos(), m.nowMs()
 	bound, due := m.plain.cleanable(segments, m.log.LastStableOffset(), now, m.config.MinCompactionLagMs)
+	for _, p := range m.log.ProducerStates() { // a marker from before the restart may be unreplicated
+		due = due && (p.CoordinatorEpoch < 0 || m.log.HighWatermark() >= min(m.endAtOpen, m.plain.end))
+	}
 	mapBytes, beside := int64(1<<20), 0
 	switch m.rng.IntN(4) {
 	case 0:

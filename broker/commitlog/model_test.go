@@ -41,6 +41,7 @@ type model struct {
 	synced int64 // all offsets below this one were flushed
 	// committed is the highest high watermark so far. The test never truncates below it.
 	committed int64
+	endAtOpen int64
 	sent      map[int64][]byte // batches as they were appended, by base offset
 	// mayLackProducers means that the producer state was reloaded after a cleaning or deletion,
 	// which may have removed a producer's only records.
@@ -105,7 +106,7 @@ func (m *model) open() {
 	m.m = &testManager{loaded, m.t, m.clock}
 	l, err := m.m.GetOrCreate(tp0, TopicID{1}, false)
 	require.NoError(m.t, err)
-	m.log = l
+	m.log, m.endAtOpen = l, l.EndOffset()
 }
 
 // note keeps the last operations, for the message of a failure.
