@@ -103,7 +103,8 @@ func (ld *loader) markLostSegmentsDamaged(plan *recovery.FilePlan, epochs leader
 		// Only the remote segments show whether a first local segment was lost (ReportMissing).
 		start = max(start, first.base)
 	}
-	if !ld.c.clean && l.Size() == 0 && len(plan.Orphans) == 0 {
+	reachedFirst := max(ld.c.highWatermark, ld.c.recoveryPoint) >= first.base
+	if !ld.c.clean && l.Size() == 0 && len(plan.Orphans) == 0 && !reachedFirst {
 		epochs = nil // a follower crashed during a full truncation, so the epochs are stale
 	}
 	mark := func(lost segmentlist.Loss, kind damagelist.Kind, presumed bool) {
