@@ -54,33 +54,39 @@ func TestAnEpochCheckpointThatIsMissingBelowTheRecoveryPointIsReportedAfterAKill
 	require.EqualValues(t, 1, l.env.damage.rebuilt.Load())
 }
 
+// closeWithLaggingStart deletes a log's first segment and closes it. Then it sets one checkpoint
+// file back to its state before the deletion. It returns the new first segment's base offset.
+func closeWithLaggingStart(t *testing.T, lagging string) (disk *vfs.CrashFS, m *testManager, marker string, first int64) {
+	disk, m, _ = openFilledLog(t)
+	l := m.log()
+	first, epoch := l.segmentList()[1].base, l.epochs.load()[0].Epoch
+	_, err := l.AdvanceStartOffset(first+1, "test")
+	require.NoError(t, err)
+	require.NoError(t, l.applyRetention(0))
+	require.Equal(t, first, l.segmentList()[0].base)
+	require.NoError(t, m.Close())
+	if lagging == fileformat.EpochFile {
+		require.NoError(t, logdir.ReplaceFile(disk, l.Dir(), lagging, fmt.Appendf(nil, "0\n1\n%d 0\n", epoch)))
+	} else {
+		require.NoError(t, logdir.ReplaceFile(disk, "/data", lagging, []byte("0\n0\n")))
+	}
+	return disk, m, l.files.PathOf(fileformat.SegmentListMarkers[0]), first
+}
+
 // Kafka checkpoints the log start offset once a minute, and early releases wrote the epochs late.
 func TestALogStartOffsetThatLagsIsReportedUnlessAnotherBrokerCrashed(t *testing.T) {
 	for _, lagging := range []string{fileformat.StartOffsetFile, fileformat.EpochFile} {
 		for _, c := range []struct{ killed, other bool }{{true, true}, {true, false}, {false, true}} {
-			disk, m, _ := openFilledLog(t)
-			l := m.log()
-			l.SetHighWatermark(l.EndOffset())
-			first, epoch := l.segmentList()[1].base, l.epochs.load()[0].Epoch
-			_, err := l.AdvanceStartOffset(first+1, "test")
-			require.NoError(t, err)
-			require.NoError(t, l.applyRetention(0))
-			require.Equal(t, first, l.segmentList()[0].base)
-			require.NoError(t, m.Close())
-			if lagging == fileformat.EpochFile {
-				require.NoError(t, logdir.ReplaceFile(disk, l.Dir(), lagging, fmt.Appendf(nil, "0\n1\n%d 0\n", epoch)))
-			} else {
-				require.NoError(t, logdir.ReplaceFile(disk, "/data", lagging, []byte("0\n0\n")))
-			}
+			disk, m, marker, first := closeWithLaggingStart(t, lagging)
 			if c.killed {
 				require.NoError(t, disk.Remove("/data/"+fileformat.CleanShutdownFile))
 			}
 			if c.other {
-				require.NoError(t, disk.Remove(l.files.PathOf(fileformat.SegmentListMarkers[0])))
+				require.NoError(t, disk.Remove(marker))
 			}
 
-			l = openManager(t, disk, smallConfig(), m.clock, "/data").log()
-			_, err = l.listed.survey(l.Segments())
+			_, l := openWithoutGoroutines(t, disk, smallConfig(), m.clock)
+			_, err := l.listed.survey(l.Segments())
 			require.NoError(t, err)
 			require.NoError(t, l.SettleStart(first+1, 1, 1))
 			require.Equal(t, first+1, l.StartOffset())
@@ -92,27 +98,42 @@ func TestALogStartOffsetThatLagsIsReportedUnlessAnotherBrokerCrashed(t *testing.
 }
 
 func TestASegmentIsListedWhenTheLeadersStartOffsetEndsItsDoubt(t *testing.T) {
-	disk, m, _ := openFilledLog(t)
-	l := m.log()
-	l.SetHighWatermark(l.EndOffset())
-	first, epoch := l.segmentList()[1].base, l.epochs.load()[0].Epoch
-	_, err := l.AdvanceStartOffset(first+1, "test")
-	require.NoError(t, err)
-	require.NoError(t, l.applyRetention(0))
-	require.NoError(t, m.Close())
-	require.NoError(t, logdir.ReplaceFile(disk, l.Dir(), fileformat.EpochFile, fmt.Appendf(nil, "0\n1\n%d 0\n", epoch)))
-	require.NoError(t, disk.Remove(l.files.PathOf(fileformat.SegmentListMarkers[0])))
+	disk, m, marker, first := closeWithLaggingStart(t, fileformat.EpochFile)
+	require.NoError(t, disk.Remove(marker))
 
-	m = openManager(t, disk, smallConfig(), m.clock, "/data")
-	l = m.log()
-	m.dirs[0].flusher.work(false)
+	d, l := openWithoutGoroutines(t, disk, smallConfig(), m.clock)
+	d.dirs[0].flusher.work(false)
 	_, listed := l.listed.at(first)
 	require.False(t, listed)
-	_, err = l.AdvanceStartOffset(first+1, "test")
+	_, err := l.AdvanceStartOffset(first+1, "test")
 	require.NoError(t, err)
-	m.dirs[0].flusher.work(false)
+	d.dirs[0].flusher.work(false)
 	_, listed = l.listed.at(first)
 	require.True(t, listed)
+}
+
+func TestAHighWatermarkBeyondACompactedLogIsOnlyPresumed(t *testing.T) {
+	for _, compacted := range []bool{false, true} {
+		disk, m, _ := openFilledLog(t)
+		require.NoError(t, m.Close())
+		require.NoError(t, logdir.ReplaceFile(disk, "/data", fileformat.HighWatermarkFile, []byte("0\n1\ntopic 0 920\n")))
+		c := smallConfig()
+		c.CleanupCompact = compacted
+
+		_, l := openWithoutGoroutines(t, disk, c, m.clock)
+		require.EqualValues(t, 120, l.PresumedHighWatermark())
+		if !compacted {
+			require.EqualValues(t, 120, l.HighWatermark())
+			continue
+		}
+		require.Zero(t, l.HighWatermark())
+		kept, err := l.TruncateAndKeep(100)
+		require.NoError(t, err)
+		require.NotEmpty(t, kept, "the truncated records may be committed")
+		require.EqualValues(t, 100, l.PresumedHighWatermark())
+		l.SetHighWatermark(60)
+		require.EqualValues(t, 60, l.PresumedHighWatermark())
+	}
 }
 
 func TestALeaderEpochThatStartsInsideABatchIsFoundAndDerivedAgain(t *testing.T) {

@@ -76,6 +76,14 @@ func openWith(t testing.TB, cfg ManagerConfig, clk *clock) *testManager {
 	return o
 }
 
+// openWithoutGoroutines opens /data and the log of tp0. Only the test runs the flusher.
+func openWithoutGoroutines(t testing.TB, fs vfs.FS, c Config, clk *clock) (*Driven, *Log) {
+	t.Helper()
+	d, err := OpenDriven(withoutPeriodicJobs(ManagerConfig{Dirs: []string{"/data"}, FS: fs, Default: c}, clk), clk.now())
+	require.NoError(t, err)
+	return d, d.Get(tp0)
+}
+
 func withoutPeriodicJobs(cfg ManagerConfig, clk *clock) ManagerConfig {
 	cfg.Now, cfg.Log = clk.now, discardLogger()
 	cfg.RetentionCheck, cfg.CheckpointInterval, cfg.HighWatermarkInterval = time.Hour, time.Hour, time.Hour

@@ -281,6 +281,11 @@ func (ld *loader) alignToEnd(foundProducers bool) error {
 	ld.trimEpochs(start, end)
 	l.damage.clip()
 	high := min(max(ld.c.highWatermark, l.LocalStartOffset()), end)
+	// A follower without leader epochs truncates to its high watermark, so it keeps the checkpoint's.
+	if _, hasEpochs := l.LatestEpoch(); ld.c.highWatermark > end && hasEpochs && l.Config().CleanupCompact && l.Config().Format == FormatV2 {
+		l.presumedHigh.Store(end)
+		high = l.LocalStartOffset()
+	}
 	h := offsetOnly(high)
 	if high == end {
 		h = l.EndPosition()

@@ -72,6 +72,7 @@ type Log struct {
 	// forget the loss, until the replica continues from its shorter log as leader or follower.
 	committedBeforeLoss atomic.Int64
 	lossAccepted        atomic.Bool
+	presumedHigh        atomic.Int64 // see PresumedHighWatermark; 0 once a leader has set the real one
 	recoveryPoint       atomic.Int64
 	lastFlush           atomic.Int64 // time of the last flush, in ms
 	// Counts truncations, so that a concurrent flush or cleaning notices one.

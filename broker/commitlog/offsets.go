@@ -28,6 +28,12 @@ func (l *Log) EndPosition() Position { return *l.end.Load() }
 // HighWatermark is the offset below which everything is committed, as far as this replica knows.
 func (l *Log) HighWatermark() int64 { return l.highWatermarkPos.Load().Offset }
 
+// PresumedHighWatermark is HighWatermark, except for a compacted log that ended below its
+// checkpointed high watermark when it was loaded. Such a log is committed up to its end after a power
+// failure, but not if the checkpoint is damaged or the log is an older copy. So the cleaner and
+// consumers wait for a leader's high watermark, while elections and the quarantine use this one.
+func (l *Log) PresumedHighWatermark() int64 { return max(l.HighWatermark(), l.presumedHigh.Load()) }
+
 // HighWatermarkPosition returns the position of HighWatermark, looking it up if necessary.
 func (l *Log) HighWatermarkPosition() Position { return l.resolvePosition(&l.highWatermarkPos) }
 
@@ -66,6 +72,7 @@ func (l *Log) SetHighWatermarkPosition(p Position) int64 {
 		p = offsetOnly(p.Offset)
 	}
 	l.setHighWatermarkLocked(p)
+	l.presumedHigh.Store(0)
 	high := l.highWatermarkPos.Load().Offset
 	l.offsetsMu.Unlock()
 	if l.hasUnreplicatedTxns.Load() {

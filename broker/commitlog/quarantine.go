@@ -173,7 +173,7 @@ func (q *quarantine) copy(s *segment, pos, offset int64, dir string, strict bool
 // there is no disk space for them, it truncates nothing at first; after a minute of retries it saves
 // only what needs no space.
 func (l *Log) TruncateAndKeep(offset int64) (kept string, err error) {
-	return l.truncateAndKeep(offset, l.HighWatermark())
+	return l.truncateAndKeep(offset, l.PresumedHighWatermark())
 }
 
 // TruncateAndKeepAll is like TruncateAndKeep, but saves the records wherever the high watermark is.

@@ -231,6 +231,7 @@ func (l *Log) lowerEndOffset(end Position) {
 	if l.highWatermarkPos.Load().Offset >= end.Offset {
 		l.highWatermarkPos.Store(&end)
 	}
+	l.presumedHigh.Store(min(l.presumedHigh.Load(), end.Offset))
 	l.tier.remoteEnd.Store(min(l.RemoteEnd(), end.Offset))
 	l.txnCheck.trustFrom(end.Offset)
 	l.end.Store(&end)
@@ -335,6 +336,7 @@ func (l *Log) truncateFullyLocked(offset, start int64) error {
 	l.end.Store(&end)
 	l.setStart(start)
 	l.highWatermarkPos.Store(&end)
+	l.presumedHigh.Store(0)
 	l.readCursors.clear()
 	l.recoveryPoint.Store(min(l.RecoveryPoint(), offset))
 	l.cleanerCheckpoint.Store(noOffset)

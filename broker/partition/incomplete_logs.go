@@ -102,7 +102,7 @@ func (m *Manager) describeLogs(req *LeaderAndISR, each []PartitionError) {
 }
 
 func describeLog(log *commitlog.Log, doubt logreport.Doubt) *logreport.Log {
-	l := &logreport.Log{Doubt: doubt, HighWatermark: log.HighWatermark(), End: log.EndOffset()}
+	l := &logreport.Log{Doubt: doubt, HighWatermark: log.PresumedHighWatermark(), End: log.EndOffset()}
 	if log.StartOffset() == l.End {
 		// Without a record, the offset may come from a damaged log-start-offset-checkpoint. It is no
 		// reason to distrust an ISR member with a shorter log.

@@ -32,6 +32,9 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error
 	if err := log.AssignEpochStart(o.LeaderEpoch, end.Offset); err != nil {
 		return actions{}, fmt.Errorf("record the start offset of leader epoch %d: %w", o.LeaderEpoch, err)
 	}
+	if presumed := log.PresumedHighWatermark(); presumed > log.HighWatermark() {
+		log.SetHighWatermark(presumed) // below min.insync.replicas it would not rise again
+	}
 	log.HighWatermarkPosition() // may read the log, and then keeps the result for the call below
 	now := p.m.cfg.Now()
 	p.role.Lock()
