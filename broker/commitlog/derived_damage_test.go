@@ -3,6 +3,7 @@ package commitlog
 import (
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -309,4 +310,28 @@ func TestAWrongEpochStartIsNeverGivenAsAnEndOffset(t *testing.T) {
 		require.NoError(t, err, "start %d", start)
 		require.EqualValues(t, 9, end, "start %d", start)
 	}
+}
+
+func TestTheLossOfAllRecordsIsNoticedAfterACrash(t *testing.T) {
+	disk, clk := vfs.NewCrashFS(), newClock()
+	m := openManager(t, disk, smallConfig(), clk, "/data")
+	l := m.log()
+	produce(t, l, batchSpec{count: 2, ts: clk.at.UnixMilli()})
+	l.SetHighWatermark(2)
+	require.NoError(t, roll(l))
+	require.NoError(t, l.Flush())
+	m.checkpointRecoveryPoints()
+	m.CheckpointHighWatermarks()
+	disk = afterKill(disk)
+	names, err := disk.ReadDir(l.Dir())
+	require.NoError(t, err)
+	for _, e := range names {
+		if name := e.Name(); strings.HasPrefix(name, fileformat.FileName(0, "")) || strings.HasPrefix(name, "segments") {
+			require.NoError(t, disk.Remove(l.files.PathOf(name)))
+		}
+	}
+
+	_, l = openWithoutGoroutines(t, disk, smallConfig(), clk)
+	require.Zero(t, l.StartOffset())
+	require.True(t, l.NeedsRepair())
 }
