@@ -1,5 +1,7 @@
 package commitlog
 
+import "time"
+
 // A log's offsets: log start offset, last stable offset, high watermark, log end offset and
 // recovery point.
 
@@ -24,6 +26,13 @@ func (l *Log) EndOffset() int64 { return l.end.Load().Offset }
 
 // EndPosition returns the position of EndOffset.
 func (l *Log) EndPosition() Position { return *l.end.Load() }
+
+// LastModified is when the active segment was last written to.
+func (l *Log) LastModified() time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.UnixMilli(l.active().modified)
+}
 
 // HighWatermark is the offset below which everything is committed, as far as this replica knows.
 func (l *Log) HighWatermark() int64 { return l.highWatermarkPos.Load().Offset }

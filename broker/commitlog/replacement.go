@@ -341,7 +341,7 @@ func (c *Replacement) write(e fileformat.Entry, whole []byte) (err error) {
 	if err == nil {
 		err = out.add(whole, e)
 	}
-	if b := record.Batch(whole); err == nil && e.Header != nil && b.HasProducerID() {
+	if b := record.Batch(whole); err == nil && e.Header != nil && (b.HasProducerID() || b.IsProducerReset()) {
 		var change producerstate.Change
 		if err := c.producers.Plan(&change, b, producerstate.Position(offsetOnly(e.Base)), producerstate.Replication); err != nil {
 			return fmt.Errorf("%w: %w", ErrBadCopy, err)

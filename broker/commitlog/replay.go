@@ -122,7 +122,7 @@ func (l *Log) replaySegment(s *segment, p *producerstate.State, end int64) (abor
 
 // replayBatch applies one batch of the log to the producer state s.
 func replayBatch(s *producerstate.State, sc *scanner, e fileformat.Entry, pos, base int64) ([]fileformat.AbortedTxn, error) {
-	if e.Header == nil || !e.Header.HasProducerID() {
+	if e.Header == nil || !e.Header.HasProducerID() && !e.Header.IsProducerReset() {
 		s.End = e.Last + 1
 		return nil, nil
 	}
@@ -171,6 +171,9 @@ func (ld *loader) restoreRecentBatches() error {
 		}
 		if err != nil {
 			return err
+		}
+		if e.Header != nil && e.Header.IsProducerReset() {
+			clear(seen)
 		}
 		if e.Header == nil || e.Header.IsControl() || ld.l.mu.producers.ByID[e.Header.ProducerID()] == nil {
 			continue

@@ -2,6 +2,7 @@ package producerstate
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -19,6 +20,7 @@ type Change struct {
 	// The ids of the producers that wrote into a transaction or ended one. Apply drops their
 	// transaction verification state (KIP-890).
 	verificationsToClear []int64
+	reset                bool // touched replaces all producers
 }
 
 func (c *Change) touch(p *Producer) {
@@ -95,6 +97,9 @@ const FewTouched = 8
 // Plan validates a batch that has its final offsets, and adds its effect to c. at is the batch's
 // position.
 func (s *State) Plan(c *Change, b record.Batch, at Position, origin Origin) error {
+	if b.IsProducerReset() {
+		s.planReset(c)
+	}
 	if !b.HasProducerID() {
 		return nil
 	}
@@ -103,7 +108,7 @@ func (s *State) Plan(c *Change, b record.Batch, at Position, origin Origin) erro
 	fresh := p == nil
 	if fresh {
 		copied := NewProducer(id)
-		if known := s.ByID[id]; known != nil {
+		if known := s.ByID[id]; known != nil && !c.reset {
 			copied = *known
 		}
 		p = &copied
@@ -124,6 +129,22 @@ func (s *State) Plan(c *Change, b record.Batch, at Position, origin Origin) erro
 		c.verificationsToClear = append(c.verificationsToClear, id)
 	}
 	return nil
+}
+
+// planReset forgets the producers without an open transaction. Abort markers precede a reset, so only a
+// replica that has missed a compacted marker has any others.
+func (s *State) planReset(c *Change) {
+	before := *c
+	c.touched, c.byID, c.reset = nil, nil, true
+	for _, t := range slices.Concat(s.open, c.Started) {
+		p := before.find(t.producerID)
+		if known := s.ByID[t.producerID]; p == nil && known != nil && !before.reset {
+			p = new(*known)
+		}
+		if p != nil && p.TxnStart != fileformat.NoOffset && c.find(p.ID) == nil {
+			c.touch(p)
+		}
+	}
 }
 
 func checkEpoch(p *Producer, epoch int16, offset int64, origin Origin) error {

@@ -86,6 +86,9 @@ func (s *State) Duplicate(b record.Batch) (Batch, bool) {
 // Apply applies a change. end is the log end offset after its batches. It returns the new entries
 // for the transaction index.
 func (s *State) Apply(c *Change, end int64) []fileformat.AbortedTxn {
+	if c.reset {
+		s.ByID = nil
+	}
 	for _, p := range c.touched {
 		if s.ByID == nil {
 			s.ByID = map[int64]*Producer{}
