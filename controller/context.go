@@ -109,7 +109,10 @@ type cluster struct {
 	withDamage map[TopicPartition]bool
 
 	topicsWithLosses []string // sorted; see losses.go
-	waitTimerRunning bool     // see election_wait.go
+
+	mirrored         map[string]*mirroredTopic
+	mirroredDue      map[string]bool // the mirrored topics that may need a new leader epoch
+	waitTimerRunning bool            // see election_wait.go
 }
 
 const maxDeletedNames = 1000
@@ -120,6 +123,7 @@ func newCluster(epoch, epochVersion int32) *cluster {
 		brokers: map[int32]*broker{}, shuttingDown: map[int32]bool{}, offlineDirs: map[int32]map[TopicPartition]bool{},
 		topics: map[string]*topic{}, topicNames: map[TopicID]string{}, unreadableTopics: map[string]bool{},
 		fenceRecords: map[int32]*fenceRecord{}, withDamage: map[TopicPartition]bool{},
+		mirrored: map[string]*mirroredTopic{}, mirroredDue: map[string]bool{},
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"barnabas/internal/engine/liveness"
 	"barnabas/internal/losses"
+	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
 )
 
@@ -204,6 +205,9 @@ func (c *Core) startProcedure(ev Event) {
 		if p.failure = c.handle(ev); p.failure == nil {
 			p.failure = c.replaceDamagedLeaders()
 		}
+		if p.failure == nil {
+			p.failure = c.raiseMirroredEpochs()
+		}
 	})
 	c.running = p
 	c.advanceProcedure()
@@ -393,6 +397,8 @@ func (c *Core) nodeChanged(path string) error {
 		return c.logDirsFailed()
 	case losses.Root:
 		return c.lossesChanged()
+	case mirrors.TopicsRoot:
+		return c.mirroredTopicsChanged()
 	case zkstate.ReassignPartitionsPath:
 		return c.reassignmentNodeChanged()
 	case zkstate.PreferredReplicaElectionPath:
@@ -400,6 +406,9 @@ func (c *Core) nodeChanged(path string) error {
 	}
 	if id, ok := brokerIDOf(path); ok {
 		return c.brokerInfoChanged(id)
+	}
+	if name, ok := mirroredTopicOf(path); ok {
+		return c.readMirroredTopics([]string{name})
 	}
 	tp, ok := topicOf(path)
 	switch {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"barnabas/internal/losses"
+	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
 )
 
@@ -42,6 +43,7 @@ func (c *Core) failover() error {
 		{"ISR change notifications", func() error { return c.deleteNodes(zkstate.ISRChangeNotificationPath, found.isrChanges) }},
 		{"brokers", func() error { return c.loadBrokers(found.brokers) }},
 		{"topics", func() error { return c.loadTopics(found.topics) }},
+		{"mirrored topics", func() error { return c.readMirroredTopics(found.mirrored) }},
 		{"brokers that are down", c.reportBrokersDown},
 		{"partition states", func() (err error) {
 			unseen, err = c.loadStates()
@@ -77,6 +79,7 @@ func (c *Core) failover() error {
 type initialZnodes struct {
 	features                                             zkstate.Result
 	logDirEvents, isrChanges, brokers, topics, deletions []string
+	mirrored                                             []string
 }
 
 func (c *Core) readInitialZnodes() (initialZnodes, error) {
@@ -87,6 +90,8 @@ func (c *Core) readInitialZnodes() (initialZnodes, error) {
 		zkstate.Children(zkstate.BrokerIDsPath).Watched(),
 		zkstate.Children(zkstate.TopicsPath).Watched(),
 		zkstate.Children(zkstate.DeleteTopicsPath).Watched(),
+		zkstate.Exists(mirrors.TopicsRoot).Watched(),
+		zkstate.Children(mirrors.TopicsRoot).Watched(),
 		zkstate.Children(losses.Root).Watched(), // only a controller creates it
 	)
 	if err != nil {
@@ -94,6 +99,9 @@ func (c *Core) readInitialZnodes() (initialZnodes, error) {
 	}
 	c.cluster.topicsWithLosses = sortedStrings(results[len(results)-1].Children)
 	found := initialZnodes{features: results[0]}
+	if found.mirrored, err = childrenOf(results[len(results)-2]); err != nil {
+		return initialZnodes{}, err
+	}
 	for i, names := range []*[]string{&found.logDirEvents, &found.isrChanges, &found.brokers, &found.topics, &found.deletions} {
 		if *names, err = childrenOf(results[i+1]); err != nil {
 			return initialZnodes{}, err
@@ -174,7 +182,7 @@ func (c *Core) loadBrokers(names []string) error {
 }
 
 func (c *Core) loadTopics(names []string) error {
-	if _, err := c.readTopics(names); err != nil {
+	if _, err := c.readTopics(names, false); err != nil {
 		return err
 	}
 	c.cluster.each(func(_ TopicPartition, _ *topic, p *partition) { p.reassigning = p.assignment.reassigning() })

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/extension/logreport"
+	"barnabas/internal/mirrors"
 )
 
 // outbox collects the controller requests of one step of a procedure, and sends at most one request
@@ -100,6 +101,7 @@ func (o *outbox) flushLeaderAndISR(c *Core) {
 		}
 		var leaderIDs []int32
 		var withLosses []string
+		mirrored := map[string]*mirrors.Topic{}
 		set := o.leaders[id]
 		for _, name := range set.topics() {
 			t := c.cluster.topics[name]
@@ -108,6 +110,9 @@ func (o *outbox) flushLeaderAndISR(c *Core) {
 			}
 			if c.cluster.hasLosses(name) {
 				withLosses = append(withLosses, name)
+			}
+			if m := c.cluster.mirrorOf(name); m != nil {
+				mirrored[name] = m.Topic
 			}
 			states := make([]kmsg.LeaderAndISRRequestTopicPartition, 0, set.maxLen(name))
 			for number, isNew := range set.of(name) {
@@ -134,6 +139,7 @@ func (o *outbox) flushLeaderAndISR(c *Core) {
 			logreport.Ask(req, compared)
 			logreport.NameLosses(req, withLosses)
 			logreport.AskForDamage(req)
+			mirrors.Name(req, mirrored)
 			c.send(id, req)
 		}
 	}

@@ -247,6 +247,9 @@ func (c *Core) writeNextEpochs(tps []TopicPartition, failed map[TopicPartition]e
 		for i, tp := range read {
 			l, _ := electSameLeader(candidate{current: states[tp]})
 			l.controllerEpoch = c.cluster.epoch
+			if m := c.cluster.mirrorOf(tp.Topic); m != nil {
+				l.leaderEpoch = max(l.leaderEpoch, m.MinEpoch)
+			}
 			ops[i] = zkstate.Set(zkstate.PartitionStatePath(tp.Topic, tp.Partition), encodeState(l), states[tp].version)
 			states[tp] = l
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"barnabas/internal/losses"
+	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
 )
 
@@ -41,6 +42,10 @@ func (c *Core) resync() {
 	}
 	if len(c.cluster.topicsWithLosses) > 0 {
 		c.enqueue(look{losses.Root})
+	}
+	c.enqueue(look{mirrors.TopicsRoot})
+	for _, name := range sortedKeys(c.cluster.mirrored) {
+		c.enqueue(look{mirrors.TopicPath(name)})
 	}
 	if !c.cfg.IBP.alterPartition() {
 		reassigning := func(_ TopicPartition, _ *topic, p *partition) bool { return p.reassigning }

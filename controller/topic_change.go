@@ -12,12 +12,21 @@ import (
 // readTopics reads the assignments of new topics, sets a watch on each, and adds them to the
 // cluster's state. It returns the added partitions. A topic with an invalid znode is logged and
 // ignored until the znode becomes valid.
-func (c *Core) readTopics(names []string) ([]TopicPartition, error) {
+//
+// With withMirrors it reads the znodes of mirrored topics too. A mirror creates both together, but
+// the event for its own may still be queued.
+func (c *Core) readTopics(names []string, withMirrors bool) ([]TopicPartition, error) {
 	ops := make([]zkstate.Op, len(names))
 	for i, name := range names {
 		ops[i] = zkstate.Get(zkstate.TopicPath(name)).Watched()
 	}
+	if withMirrors {
+		ops = append(ops, mirroredTopicReads(names)...)
+	}
 	results, err := c.read(ops...)
+	if err == nil && withMirrors {
+		err = c.noteMirroredTopics(names, results[len(names):])
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -149,7 +158,7 @@ func (c *Core) topicsChanged() error {
 			}
 		}
 	}
-	partitions, err := c.readTopics(created)
+	partitions, err := c.readTopics(created, true)
 	if err != nil {
 		return err
 	}
@@ -163,6 +172,11 @@ func (c *Core) topicsChanged() error {
 func (c *Core) createPartitions(tps []TopicPartition) error {
 	if len(tps) == 0 {
 		return nil
+	}
+	for _, tp := range tps {
+		if c.cluster.mirrored[tp.Topic] != nil {
+			c.cluster.mirroredDue[tp.Topic] = true
+		}
 	}
 	c.setPartitionStates(tps, newPartition)
 	if err := c.transitionReplicas(c.cluster.replicasOf(tps), newReplica); err != nil {

@@ -366,6 +366,9 @@ func (c *Core) removeTopicNodes(name string) error {
 	if err := c.forgetLosses(name); err != nil {
 		return err
 	}
+	if err := c.forgetMirroredTopic(name); err != nil {
+		return err
+	}
 	if err := c.deleteDescendants(zkstate.TopicPath(name)); err != nil {
 		return err
 	}

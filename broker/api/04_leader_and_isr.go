@@ -10,6 +10,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/extension/logreport"
+	"barnabas/internal/mirrors"
 )
 
 // LeaderAndISR, key 4, versions 0 to 7, from the controller. Changes by version:
@@ -63,7 +64,7 @@ func (d *Dispatcher) leaderAndISR(c *call, req *kmsg.LeaderAndISRRequest) {
 	}
 	compared, requested := logreport.Asked(req)
 	command.ComparesLogs, command.TopicsWithLosses = requested, logreport.NamedLosses(req)
-	command.ReplacesDamagedLeaders = logreport.AskedForDamage(req)
+	command.ReplacesDamagedLeaders, command.Mirrored = logreport.AskedForDamage(req), mirrors.Named(req)
 	for i := range command.Partitions {
 		p := &command.Partitions[i]
 		p.Compared = compared[logreport.Partition{Topic: p.Topic, Partition: p.Partition}]

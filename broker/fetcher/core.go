@@ -75,7 +75,7 @@ const (
 type followedPartition struct {
 	tp                   commitlog.TopicPartition
 	id                   commitlog.TopicID
-	handle               *partition.Partition // used only by the loop in shell.go
+	handle               follower // used only by the loop in shell.go
 	leaderEpoch          int32
 	state                state
 	offset               int64 // the fetch offset; in state truncating, the fallback truncation offset
@@ -110,7 +110,7 @@ func newCore(v versions, self int32, backoff time.Duration, l limits) *core {
 //
 // Every new epoch needs the truncation step, even with the same leader: the follower may have
 // missed an epoch in between (H03).
-func (c *core) add(handle *partition.Partition, tp commitlog.TopicPartition, id commitlog.TopicID, epoch int32, s partition.FollowerState) {
+func (c *core) add(handle follower, tp commitlog.TopicPartition, id commitlog.TopicID, epoch int32, s partition.FollowerState) {
 	p, known := c.parts[tp]
 	if known {
 		c.countTopic(p, -1)

@@ -25,7 +25,7 @@ func (l *loop) appendAndFlushConcurrently(ops []op) map[*op]*opResult {
 		return nil
 	}
 	var flushed []*op
-	var replicas []*partition.Partition
+	var replicas []follower
 	for i := range ops {
 		o := &ops[i]
 		if o.kind == appendRecords && len(o.fetched.Records) > 0 && o.part.handle.FlushesAsFollower() && l.isCurrent(o) {

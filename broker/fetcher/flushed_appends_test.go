@@ -65,6 +65,6 @@ func TestAResponseForManyPartitionsIsOnDiskBeforeTheNextFetch(t *testing.T) {
 	require.Zero(t, ops[0].part.offset)
 	for _, o := range ops[1:] {
 		require.EqualValues(t, 1, o.part.offset)
-		require.EqualValues(t, 1, o.part.handle.Log().RecoveryPoint())
+		require.EqualValues(t, 1, o.part.handle.(*partition.Partition).Log().RecoveryPoint())
 	}
 }

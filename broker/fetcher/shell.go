@@ -375,7 +375,7 @@ func (l *loop) recheckThrottleDelays() bool {
 
 // applyLogOp performs one log operation. finished means that the follower's log no longer diverges
 // from the leader's.
-func (l *loop) applyLogOp(p *partition.Partition, o *op) (s partition.FollowerState, finished bool, err error) {
+func (l *loop) applyLogOp(p follower, o *op) (s partition.FollowerState, finished bool, err error) {
 	switch o.kind {
 	case appendRecords:
 		s, err = p.AppendFetched(o.fetched)

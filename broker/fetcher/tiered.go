@@ -35,7 +35,7 @@ const earliestLocalVersion = 8
 // restart is one attempt to restart a follower's log after the remote records.
 type restart struct {
 	part   *followedPartition
-	handle *partition.Partition
+	handle follower
 	step   restartStep
 	leader partition.LeaderTier
 	state  partition.RemoteStart

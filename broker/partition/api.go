@@ -13,6 +13,7 @@ import (
 	"barnabas/internal/engine/logends"
 	"barnabas/internal/engine/senders"
 	"barnabas/internal/extension/logreport"
+	"barnabas/internal/mirrors"
 )
 
 // None stands for "no broker", "no epoch" and "no offset" wherever Kafka's
@@ -70,6 +71,10 @@ type Config struct {
 	// now leads or follows. Coordinators use it to load and unload. It must not block or apply a
 	// controller request itself: the next request waits for it.
 	OnRoles func([]Role)
+
+	// MayBeMirrored, if set, tells which topics stay read-only under a controller that does not know
+	// mirrors. It must not block.
+	MayBeMirrored func(topic string) bool
 
 	// BeforeLog, if set, is called before a replica's log is opened or created. It must not block.
 	BeforeLog func(topic string, id commitlog.TopicID)
@@ -359,6 +364,8 @@ type LeaderAndISR struct {
 	ReplacesDamagedLeaders bool
 	// TopicsWithLosses are those in which an election may have lost committed records.
 	TopicsWithLosses map[string]bool
+	// Mirrored has the mirrored topics. It is nil if the controller does not know mirrors.
+	Mirrored map[string]*mirrors.Topic
 }
 
 // LeaderAndISRPartition is the state of one partition in a LeaderAndIsr request.
@@ -377,6 +384,9 @@ type LeaderAndISRPartition struct {
 	IsNew           bool
 	LeaderRecovery  int8
 	Compared        bool // leader and ISR result from a comparison of the replicas' logs
+
+	// Mirror is nil unless the topic is mirrored. ApplyLeaderAndISR sets it from the request.
+	Mirror *mirrors.Topic
 
 	controllerComparesLogs bool            // a copy of the request's ComparesLogs
 	doubt                  logreport.Doubt // whether this broker's replica may lack committed records

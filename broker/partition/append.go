@@ -34,6 +34,9 @@ func (p *Partition) append(records []byte, req *ProduceRequest, v *commitlog.Ver
 	if p.isReadOnly() || req.From != nil && req.From.LateAt(p.LeaderSince()) {
 		return kerr.NotLeaderForPartition
 	}
+	if err := p.refuseIfMirrored(); err != nil {
+		return err
+	}
 	minISR := log.Config().MinInsync
 	p.state.Lock()
 	short := req.Acks == -1 && p.state.underMinISR(minISR)
@@ -160,6 +163,14 @@ func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *Pro
 	}
 	var a appendResult
 	err = m.appendWithinBudget(p, req, in, requestBytes, &a)
+	if errors.Is(err, errMirrored) {
+		// A coordinator would retry forever to end a transaction from before a failback. Its records
+		// are set aside, or ended by the source's markers.
+		if req.Origin != commitlog.Coordinator {
+			out.Err, out.ErrorMessage = err, err.Error()
+		}
+		return pendingAppend{}
+	}
 	p.countAppend(len(in.Records), a.info.Count, err)
 	if err != nil {
 		out.Err = err

@@ -19,8 +19,8 @@ const DeleteToHighWatermark = int64(-1)
 // response, and report their own log start offset in the next fetch.
 //
 // Errors: OFFSET_OUT_OF_RANGE beyond the high watermark or below -1, POLICY_VIOLATION when
-// cleanup.policy lacks delete, INVALID_TOPIC_EXCEPTION for internal topics, NOT_LEADER_OR_FOLLOWER,
-// UNKNOWN_TOPIC_OR_PARTITION, KAFKA_STORAGE_ERROR. done is called exactly once.
+// cleanup.policy lacks delete, INVALID_TOPIC_EXCEPTION for internal and mirrored topics,
+// NOT_LEADER_OR_FOLLOWER, UNKNOWN_TOPIC_OR_PARTITION, KAFKA_STORAGE_ERROR. done is called exactly once.
 func (m *Manager) DeleteRecords(
 	offsets map[commitlog.TopicPartition]int64, timeout time.Duration,
 	done func(map[commitlog.TopicPartition]DeleteRecordsResult),
@@ -54,6 +54,9 @@ func (m *Manager) deleteOne(tp commitlog.TopicPartition, offset int64) (p *Parti
 	defer p.io.RUnlock()
 	log, err := p.localLog(None, true)
 	if err != nil {
+		return nil, None, None, err
+	}
+	if err := p.refuseIfMirrored(); err != nil {
 		return nil, None, None, err
 	}
 	if !log.Config().CleanupDelete {

@@ -8,6 +8,7 @@ import (
 	"barnabas/broker/record"
 	"barnabas/internal/engine/diskspace"
 	"barnabas/internal/extension/logreport"
+	"barnabas/internal/mirrors"
 )
 
 // ErrStale is returned to a fetcher that uses an outdated leader epoch. The LeaderAndIsr request
@@ -200,8 +201,12 @@ func (p *Partition) TruncateTo(epoch int32, offset int64) (FollowerState, error)
 	return p.truncate(epoch, func(log *commitlog.Log) error {
 		truncate := log.TruncateAndKeep
 		// A recovery may have chosen the leader without knowing of this broker.
-		if last, _ := log.LatestEpoch(); p.role.keepsTruncated || logreport.PredatesRecovery(last, epoch) {
+		last, _ := log.LatestEpoch()
+		if p.role.keepsTruncated || logreport.PredatesRecovery(last, epoch) && !isCopy(p.role.mirror, epoch) {
 			truncate = log.TruncateAndKeepAll
+		}
+		if p.role.mirror != nil || mirrors.PredatesPromotion(last, epoch) {
+			offset = beforeCompaction(log, offset)
 		}
 		kept, err := truncate(offset)
 		if kept != "" {

@@ -58,15 +58,20 @@ func (p *Partition) admit(log *commitlog.Log, records []byte, origin commitlog.O
 		class = diskspace.Coordination
 	}
 	// The log rejects a larger batch, which must not make the directory count as full.
-	dir, size = p.m.spaceOf(log), min(int64(len(records)), int64(log.Config().MaxMessageBytes))
-	if dir.Admit(diskspace.ClassOf(p.tp.Topic, class), size) {
-		return dir, size, nil
+	size = min(int64(len(records)), int64(log.Config().MaxMessageBytes))
+	dir, err = p.admitBytes(log, size, class)
+	return dir, size, err
+}
+
+func (p *Partition) admitBytes(log *commitlog.Log, size int64, class diskspace.Class) (*diskspace.Dir, error) {
+	if dir := p.m.spaceOf(log); dir.Admit(diskspace.ClassOf(p.tp.Topic, class), size) {
+		return dir, nil
 	}
 	f := &p.m.full
 	f.Lock()
 	defer f.Unlock()
 	addReplica(&f.leaders, p)
-	return nil, 0, errDiskFull
+	return nil, errDiskFull
 }
 
 // appendFetchedIfSpace appends a follower's records, or returns diskspace.ErrFull.

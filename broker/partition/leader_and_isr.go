@@ -40,7 +40,9 @@ func (m *Manager) ApplyLeaderAndISR(req LeaderAndISR) (all error, each []Partiti
 	}
 	req.Partitions = slices.Clone(req.Partitions) // copied because the entries are modified below
 	for i := range req.Partitions {
-		if o := &req.Partitions[i]; o.Leader == m.cfg.BrokerID && !slices.Contains(o.ISR, o.Leader) {
+		o := &req.Partitions[i]
+		o.Mirror = m.mirrorIn(&req, o)
+		if o.Leader == m.cfg.BrokerID && !slices.Contains(o.ISR, o.Leader) {
 			// The leader is not in the ISR, so the state was edited by hand. Kafka accepts the
 			// leadership anyway; add the leader to the ISR.
 			o.ISR = append(slices.Clone(o.ISR), o.Leader)

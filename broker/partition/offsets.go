@@ -178,7 +178,8 @@ func (m *Manager) OffsetForLeaderEpoch(topic string, partition, currentLeaderEpo
 	if leaderEpoch == None {
 		return None, None, nil
 	}
-	if !p.readUnlocked(func() { epoch, endOffset, err = log.CheckedEndOffsetForEpoch(leaderEpoch) }) {
+	copiedIn := p.copiedIn()
+	if !p.readUnlocked(func() { epoch, endOffset, err = endOffsetForEpoch(log, leaderEpoch, copiedIn) }) {
 		return None, None, kerr.NotLeaderForPartition
 	}
 	return epoch, endOffset, err

@@ -11,6 +11,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/purgatory"
 	"barnabas/internal/engine/logends"
+	"barnabas/internal/mirrors"
 )
 
 // Partition is one replica on this broker: its state machine (core), its log and its waiting
@@ -42,6 +43,7 @@ type Partition struct {
 		// keepsTruncated is set if the leader may lack committed records, so that this follower's
 		// records above its high watermark may be their last copy.
 		keepsTruncated bool
+		mirror         *mirrors.Topic // nil unless the topic is mirrored
 
 		// truncating is held while the log is truncated and while it is copied to the future log.
 		// So the log is not truncated between its comparison with the future log and the copy. It
@@ -56,6 +58,7 @@ type Partition struct {
 		sync.Mutex
 		core
 		lagCheckQueued bool // the partition is queued in Manager.lagChecks
+		restarting     bool // a mirror is moving all offsets of its empty log
 	}
 
 	writeTimes offsetWriteTimes
@@ -240,7 +243,7 @@ func (p *Partition) applyStep(log *commitlog.Log, s *actions) {
 		p.m.queueLagCheck(p)
 	}
 	s.broken = p.state.checkStateInvariants()
-	if s.broken == nil {
+	if s.broken == nil && !p.state.restarting {
 		s.broken = checkOffsets(log)
 	}
 }

@@ -100,8 +100,9 @@ func (p *Partition) read(
 		upTo = min(upTo, in.FetchOffset)
 	}
 	var found commitlog.ReadResult
+	copiedIn := p.copiedIn()
 	valid := p.readUnlocked(func() {
-		found, err = p.readLog(log, in, out, upTo, maxBytes, oneBatch, req.Version)
+		found, err = p.readLog(log, in, out, upTo, maxBytes, oneBatch, req.Version, copiedIn)
 		if err == nil && r.bound == toLastStable && out.Records.Length > 0 {
 			out.Aborted, err = found.AbortedTransactions(in.FetchOffset, upTo)
 		}
@@ -174,11 +175,11 @@ func (p *Partition) sameOffsets(log *commitlog.Log, out *FetchResult) bool {
 // readLog compares epochs if the request asks for it (KIP-595), then reads.
 func (p *Partition) readLog(
 	log *commitlog.Log, in *FetchPartition, out *FetchResult, upTo int64, maxBytes int32, oneBatch bool,
-	version int16,
+	version int16, copiedIn int32,
 ) (commitlog.ReadResult, error) {
 	nowhere := commitlog.ReadResult{StartPos: unknown}
 	if in.LastFetchedEpoch >= 0 {
-		epoch, endOffset, err := log.CheckedEndOffsetForEpoch(in.LastFetchedEpoch)
+		epoch, endOffset, err := endOffsetForEpoch(log, in.LastFetchedEpoch, copiedIn)
 		if err != nil {
 			return nowhere, err
 		}

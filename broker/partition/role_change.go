@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/broker/commitlog"
 )
 
 // This file changes the role of one replica.
@@ -28,10 +30,10 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error
 	if err := p.m.refuseIncompleteLog(log, o); err != nil {
 		return actions{}, err
 	}
-	end := log.EndPosition()
-	if err := log.AssignEpochStart(o.LeaderEpoch, end.Offset); err != nil {
-		return actions{}, fmt.Errorf("record the start offset of leader epoch %d: %w", o.LeaderEpoch, err)
+	if err := p.startEpoch(log, o); err != nil {
+		return actions{}, err
 	}
+	end := log.EndPosition()
 	if presumed := log.PresumedHighWatermark(); presumed > log.HighWatermark() {
 		log.SetHighWatermark(presumed) // below min.insync.replicas it would not rise again
 	}
@@ -45,6 +47,7 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error
 	if p.state.role != roleLeader && o.LeaderEpoch > 0 && p.m.hasFollowed.Load() {
 		p.leaderSince.Store(&now)
 	}
+	p.role.mirror = o.Mirror
 	p.state.lead(now, o, end, log.HighWatermarkPosition(), log.RecoveryPoint())
 	p.leadership.Store(int64(o.LeaderEpoch) + 1)
 	p.state.flushRecorded = o.flushRecorded
@@ -56,6 +59,20 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error
 		"Leader in leader epoch %d from offset %d, partition epoch %d, high watermark %d, ISR %s, replicas %s",
 		o.LeaderEpoch, end.Offset, o.PartitionEpoch, p.state.hw.Offset, joinIDs(o.ISR), joinIDs(o.Replicas))
 	return s, nil
+}
+
+// startEpoch prepares the log for a leader epoch of this replica. The caller holds io for writing.
+func (p *Partition) startEpoch(log *commitlog.Log, o *LeaderAndISRPartition) error {
+	if isCopy(o.Mirror, o.LeaderEpoch) {
+		return p.realign(log, o)
+	}
+	if err := log.AssignEpochStart(o.LeaderEpoch, log.EndOffset()); err != nil {
+		return fmt.Errorf("record the start offset of leader epoch %d: %w", o.LeaderEpoch, err)
+	}
+	if o.Mirror != nil {
+		return p.endSourceProducers(log, o)
+	}
+	return nil
 }
 
 // becomeFollower makes the replica follow the request's leader.
@@ -70,20 +87,25 @@ func (p *Partition) becomeFollower(o *LeaderAndISRPartition) error {
 	if err := p.m.refuseIncompleteLog(p.role.log, o); err != nil {
 		return err
 	}
-	p.role.Lock()
-	if p.state.role == roleLeader {
-		p.role.term++
-	}
-	p.role.keepsTruncated = o.topicHasLosses
-	p.state.Lock()
-	p.state.follow(o)
-	p.leadership.Store(0)
-	p.reportChange()
-	p.state.Unlock()
-	p.role.Unlock()
+	p.follow(o)
 	p.m.stateChanges.WithField("partition", p.tp.String()).Debugf("Follower of broker %d in leader epoch %d, log end offset %d, high watermark %d",
 		o.Leader, o.LeaderEpoch, p.role.log.EndOffset(), p.role.log.HighWatermark())
 	return nil
+}
+
+// follow changes the role. The caller holds io for writing.
+func (p *Partition) follow(o *LeaderAndISRPartition) {
+	p.role.Lock()
+	defer p.role.Unlock()
+	if p.state.role == roleLeader {
+		p.role.term++
+	}
+	p.role.keepsTruncated, p.role.mirror = o.topicHasLosses, o.Mirror
+	p.state.Lock()
+	defer p.state.Unlock()
+	p.state.follow(o)
+	p.leadership.Store(0)
+	p.reportChange()
 }
 
 func (p *Partition) makeLog(o *LeaderAndISRPartition) error {

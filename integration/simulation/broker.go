@@ -20,6 +20,7 @@ import (
 	"barnabas/internal/engine/repair"
 	"barnabas/internal/engine/senders"
 	"barnabas/internal/extension/logreport"
+	"barnabas/internal/mirrors"
 )
 
 // broker is one broker process: the product's partitions, logs and fetchers on the node's disk,
@@ -265,7 +266,7 @@ func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 	}
 	compared, asked := logreport.Asked(req)
 	request.ComparesLogs, request.TopicsWithLosses = asked, logreport.NamedLosses(req)
-	request.ReplacesDamagedLeaders = logreport.AskedForDamage(req)
+	request.ReplacesDamagedLeaders, request.Mirrored = logreport.AskedForDamage(req), mirrors.Named(req)
 	add := func(topic string, id controller.TopicID, p *kmsg.LeaderAndISRRequestTopicPartition) {
 		request.Partitions = append(request.Partitions, partition.LeaderAndISRPartition{
 			Topic: topic, TopicID: commitlog.TopicID(id), Partition: p.Partition, ControllerEpoch: p.ControllerEpoch, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,

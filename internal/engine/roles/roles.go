@@ -4,9 +4,13 @@
 package roles
 
 import (
+	"errors"
+
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/engine/liveness"
+	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
 )
 
@@ -30,11 +34,11 @@ func Read(read liveness.ReadFunc, tps []commitlog.TopicPartition) (states []part
 	ops := make([]zkstate.Op, len(tps))
 	topicAt := map[string]int{}
 	// The assignments are read last. The controller writes one before the leader epoch that goes with
-	// it, so none is older than its state.
+	// it, so none is older than its state. The same holds for the znode of a mirrored topic.
 	for i, tp := range tps {
 		ops[i] = zkstate.Get(zkstate.PartitionStatePath(tp.Topic, tp.Partition))
 		if _, listed := topicAt[tp.Topic]; !listed {
-			topicAt[tp.Topic], ops = len(ops), append(ops, zkstate.Get(zkstate.TopicPath(tp.Topic)))
+			topicAt[tp.Topic], ops = len(ops)+1, append(ops, zkstate.Get(mirrors.TopicPath(tp.Topic)), zkstate.Get(zkstate.TopicPath(tp.Topic)))
 		}
 	}
 	results, err := read(ops...)
@@ -64,6 +68,13 @@ func Read(read liveness.ReadFunc, tps []commitlog.TopicPartition) (states []part
 		}
 		if state.Recovering {
 			s.LeaderRecovery = 1
+		}
+		if r := results[topicAt[tp.Topic]-1]; r.Err != nil && !errors.Is(r.Err, zkstate.ErrNoNode) {
+			continue
+		} else if len(r.Data) > 0 {
+			if m, _ := mirrors.DecodeTopic(r.Data); m.AppliesTo(topicref.TopicID(topic.ID)) { // the controller logs the error
+				s.Mirror = m
+			}
 		}
 		states = append(states, s)
 	}

@@ -1,0 +1,107 @@
+package partition
+
+// Before a promoted partition accepts writes, its leader aborts the source's open transactions, which no
+// coordinator here would end, and appends a producer reset, since this cluster gives out the same
+// producer ids. Every leader checks that until the promotion has ended, so a crash may interrupt it.
+
+import (
+	"slices"
+
+	"barnabas/broker/commitlog"
+	"barnabas/broker/record"
+	"barnabas/internal/mirrors"
+)
+
+// copyEnd returns the offset after the last batch of the source.
+func copyEnd(log *commitlog.Log, t *mirrors.Topic) int64 {
+	epochs := log.Epochs()
+	if i := slices.IndexFunc(epochs, func(e commitlog.EpochStart) bool { return e.Epoch >= t.MinEpoch }); i >= 0 {
+		return epochs[i].Start
+	}
+	return log.EndOffset()
+}
+
+// endSourceProducers appends the markers, unless an earlier leader has. The caller holds io for writing.
+func (p *Partition) endSourceProducers(log *commitlog.Log, o *LeaderAndISRPartition) error {
+	producers := log.ProducerStates()
+	if len(producers) == 0 {
+		return nil
+	}
+	if done, err := hasResetOrRecord(log, copyEnd(log, o.Mirror)); done || err != nil {
+		return err
+	}
+	var batches []byte
+	offset, now := log.EndOffset(), p.m.cfg.Now().UnixMilli()
+	add := func(b record.Batch) {
+		b.SetBaseOffset(offset)
+		b.SetPartitionLeaderEpoch(o.LeaderEpoch)
+		batches, offset = append(batches, b...), offset+1
+	}
+	for _, s := range producers {
+		if s.TxnStartOffset >= 0 {
+			add(record.NewEndTxnBatch(record.EndTxnMarker{Type: record.Abort, CoordinatorEpoch: max(s.CoordinatorEpoch, 0)}, s.ProducerID, s.Epoch, now))
+		}
+	}
+	add(record.NewProducerReset(now))
+	_, err := log.AppendAsFollower(batches)
+	return err
+}
+
+// hasResetOrRecord reports whether a log has more than transaction markers from an offset on.
+func hasResetOrRecord(log *commitlog.Log, offset int64) (bool, error) {
+	if offset < log.LocalStartOffset() {
+		return true, nil // uploaded, so it was committed with the rest of its append
+	}
+	for end := log.EndOffset(); offset < end; {
+		found, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: 4 << 10, MinOneBatch: true, UpTo: end})
+		if err != nil || found.Range.Length == 0 {
+			return false, err
+		}
+		data, err := found.Range.ReadAll()
+		found.Range.Release()
+		if err != nil {
+			return false, err
+		}
+		e, _, err := record.NextEntry(data)
+		if err != nil {
+			return false, err
+		}
+		if b, ok := e.Batch(); !ok || !b.IsControl() || b.IsProducerReset() {
+			return true, nil
+		}
+		offset = e.LastOffset() + 1
+	}
+	return false, nil
+}
+
+// Promotion describes the partition's promotion. It returns nil while the partition is a copy.
+func (l *MirroredLeader) Promotion() (*mirrors.Promotion, error) {
+	if isCopy(l.Topic, l.Epoch) {
+		return nil, nil
+	}
+	out := &mirrors.Promotion{Offset: copyEnd(l.Log, l.Topic)}
+	if out.Offset < l.Log.EndOffset() {
+		aborted, _, err := l.Log.LocalAborted(out.Offset, out.Offset+1)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range aborted {
+			if t.FirstOffset < out.Offset {
+				out.Aborted = append(out.Aborted, mirrors.AbortedTxn(t))
+			}
+		}
+	}
+	p := l.p
+	p.role.RLock()
+	defer p.role.RUnlock()
+	if _, err := p.localLog(l.Epoch, true); err != nil {
+		return nil, ErrStale
+	}
+	p.state.Lock()
+	defer p.state.Unlock()
+	// A follower that has not fetched in this epoch may have more of the source's batches, and be elected.
+	out.Replicated = !slices.ContainsFunc(p.state.remotes, func(r remoteReplica) bool {
+		return p.state.inMaximalISR(r.id) && (!r.hasFetched || r.end.Offset < p.state.epochStart)
+	})
+	return out, nil
+}

@@ -1,0 +1,133 @@
+package controller
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"barnabas/internal/base/topicref"
+	"barnabas/internal/mirrors"
+	"barnabas/zkstate"
+)
+
+// The controller passes the znodes of mirrored topics on to their replicas, and starts a new leader
+// epoch after each change. So a partition is either copied or written to in one epoch, never both,
+// and a promotion is fenced like an election.
+
+// mirroredTopic is a znode below mirrors.TopicsRoot.
+type mirroredTopic struct {
+	*mirrors.Topic
+	mzxid   int64
+	changed bool // the leaders have not got it in a new epoch yet
+}
+
+// mirrorOf returns the znode of a topic, or nil if the topic is not mirrored.
+func (c *cluster) mirrorOf(name string) *mirroredTopic {
+	m, t := c.mirrored[name], c.topics[name]
+	if m == nil || t == nil || !m.AppliesTo(topicref.TopicID(t.id)) {
+		return nil
+	}
+	return m
+}
+
+// mirroredTopicsChanged reads the znodes that are new.
+func (c *Core) mirroredTopicsChanged() error {
+	names, err := c.children(mirrors.TopicsRoot)
+	if err != nil {
+		return err
+	}
+	return c.readMirroredTopics(slices.DeleteFunc(names, func(name string) bool { return c.cluster.mirrored[name] != nil }))
+}
+
+// readMirroredTopics reads and watches the znodes of topics, as far as they have one.
+func (c *Core) readMirroredTopics(names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	results, err := c.read(mirroredTopicReads(names)...)
+	if err != nil {
+		return err
+	}
+	return c.noteMirroredTopics(names, results)
+}
+
+func mirroredTopicReads(names []string) []zkstate.Op {
+	ops := make([]zkstate.Op, len(names))
+	for i, name := range names {
+		ops[i] = zkstate.Get(mirrors.TopicPath(name)).Watched()
+	}
+	return ops
+}
+
+func (c *Core) noteMirroredTopics(names []string, results []zkstate.Result) error {
+	for i, name := range names {
+		r, known := results[i], c.cluster.mirrored[name]
+		switch {
+		case errors.Is(r.Err, zkstate.ErrNoNode):
+			delete(c.cluster.mirrored, name)
+		case r.Err != nil:
+			return fmt.Errorf("reading %s: %w", mirrors.TopicPath(name), r.Err)
+		case known == nil || known.mzxid != r.Stat.Mzxid:
+			t, err := mirrors.DecodeTopic(r.Data)
+			if err != nil {
+				c.logf(LogError, "Topic %s is neither copied nor writable: %s: %v", name, mirrors.TopicPath(name), err)
+			}
+			c.cluster.mirrored[name] = &mirroredTopic{Topic: t, mzxid: r.Stat.Mzxid, changed: true}
+			c.cluster.mirroredDue[name] = true
+		}
+	}
+	return nil
+}
+
+// mirroredTopicOf parses the path of a mirrored topic's znode.
+func mirroredTopicOf(path string) (string, bool) {
+	return strings.CutPrefix(path, mirrors.TopicsRoot+"/")
+}
+
+// raiseMirroredEpochs ends every procedure. A partition without a leader keeps its state until it has
+// one: a write would hide from the next controller that its ISR members have restarted since.
+func (c *Core) raiseMirroredEpochs() error {
+	if c.cluster == nil || len(c.cluster.mirroredDue) == 0 {
+		return nil
+	}
+	var tps []TopicPartition
+	for _, name := range sortedKeys(c.cluster.mirroredDue) {
+		m, due := c.cluster.mirrorOf(name), false
+		if m != nil && !c.cluster.beingDeleted(name) {
+			for _, p := range c.cluster.topics[name].partitionsInOrder() {
+				low := p.leadership == nil || p.leadership.leaderEpoch < m.MinEpoch
+				if p.state == onlinePartition && (low || m.changed) {
+					tps = append(tps, TopicPartition{name, p.id})
+				}
+				due = due || low // checked again after the write
+			}
+			m.changed = false
+		}
+		if !due {
+			delete(c.cluster.mirroredDue, name)
+		}
+	}
+	failed := map[TopicPartition]error{}
+	written, err := c.writeNextEpochs(tps, failed)
+	for _, tp := range sortedPartitions(failed) {
+		c.stateChangef(LogError, "Cannot raise the leader epoch of mirrored partition %s: %v", tp, failed[tp])
+	}
+	for _, tp := range sortedPartitions(written) {
+		p := c.cluster.partition(tp)
+		p.setLeadership(written[tp])
+		c.outbox.leaderAndISR(c, p.assignment.replicas, tp, false)
+	}
+	c.outbox.flush(c)
+	return err
+}
+
+// forgetMirroredTopic deletes the znodes of a topic that is being deleted. A mirror that still selects
+// the topic then copies it anew.
+func (c *Core) forgetMirroredTopic(name string) error {
+	if c.cluster.mirrored[name] == nil {
+		return nil
+	}
+	delete(c.cluster.mirrored, name)
+	return c.deleteNodes(mirrors.TopicsRoot, []string{name})
+}

@@ -1,0 +1,79 @@
+package mirror
+
+import (
+	"time"
+
+	"barnabas/broker/partition"
+	"barnabas/internal/mirrors"
+)
+
+// progress is how far a copy is behind. It outlasts leader epochs on the same broker.
+type progress struct {
+	sourceEnd int64
+	complete  bool // the copy has reached sourceEnd
+	// currentAt is the latest time at which the source had no more than the copy has now. At first it
+	// is the time of the log's last write.
+	currentAt time.Time
+	// sample is an earlier sourceEnd that the copy has yet to reach, with its time.
+	sample struct {
+		end int64
+		at  time.Time
+	}
+	missedTombstones bool
+}
+
+// lastCurrent is currentAt, or for a complete copy the time of its line's last response: a response
+// leaves out the partitions without news.
+func (r *replica) lastCurrent() time.Time {
+	if f := r.fetch; f != nil && f.responded && r.complete && f.line.respondedAt.After(r.currentAt) {
+		return f.line.respondedAt
+	}
+	return r.currentAt
+}
+
+// noteResponse is called after an append. compacted means that the batches lacked records.
+func (r *replica) noteResponse(now time.Time, sourceEnd int64, compacted bool) {
+	log := r.leader.Log
+	r.currentAt, r.sourceEnd = r.lastCurrent(), sourceEnd
+	if compacted && now.Sub(r.currentAt).Milliseconds() > log.Config().DeleteRetentionMs {
+		r.missedTombstones = true
+	}
+	end := log.EndOffset()
+	switch r.complete = end >= sourceEnd; {
+	case r.complete:
+		r.currentAt, r.sample.at = now, time.Time{}
+	case r.sample.at.IsZero():
+		r.sample.end, r.sample.at = sourceEnd, now
+	case end >= r.sample.end:
+		r.currentAt, r.sample.end, r.sample.at = r.sample.at, sourceEnd, now
+	}
+}
+
+// Status describes a mirrored partition. c may be nil, as while the mirror is paused.
+func Status(c *Copier, l *partition.MirroredLeader, now time.Time) mirrors.PartitionStatus {
+	log, tp := l.Log, l.Log.TP()
+	s := mirrors.PartitionStatus{
+		Topic: tp.Topic, Partition: tp.Partition, LeaderEpoch: l.Epoch, State: l.Topic.StateAt(l.Epoch), SourceEnd: -1,
+		Start: log.StartOffset(), HighWatermark: log.HighWatermark(), End: log.EndOffset(),
+	}
+	for _, p := range log.ProducerStates() {
+		if p.TxnStartOffset >= 0 {
+			s.OpenTransactions++
+		}
+	}
+	var err error
+	if s.Promotion, err = l.Promotion(); err != nil {
+		s.Error = err.Error()
+	}
+	currentAt := log.LastModified()
+	if c != nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if r := c.replicas[tp]; r != nil && r.leader.Epoch == l.Epoch {
+			currentAt = r.lastCurrent()
+			s.SourceEnd, s.Error, s.Stop, s.MissedTombstones = r.sourceEnd, r.err, r.stop, r.missedTombstones
+		}
+	}
+	s.BehindMs = max(0, now.Sub(currentAt).Milliseconds())
+	return s
+}
