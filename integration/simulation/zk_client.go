@@ -3,9 +3,11 @@ package simulation
 import (
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"barnabas/controller"
+	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
 )
 
@@ -222,8 +224,23 @@ func (c *zkClient) run(b controller.ZKBatch, done func([]zkstate.Result, error))
 				done(results, nil)
 			}
 		}
-		c.submit(u)
+		if !c.readsWithoutDelay(op) {
+			c.submit(u)
+			continue
+		}
+		r := c.server.tree.read(op)
+		if op.Watch {
+			c.watch(op, r)
+		}
+		c.w.schedule(0, func() { c.node.runInProcess(c.processID, func() { u.done([]zkstate.Result{r}, nil) }) })
 	}
+}
+
+// readsWithoutDelay selects the reads of mirrored topics in a cluster that never had one. Their delays
+// would shift the random numbers, so that the saved seeds would no longer reach their faults.
+func (c *zkClient) readsWithoutDelay(op zkstate.Op) bool {
+	return c.connected && !op.Kind.Writes() && strings.HasPrefix(op.Path, mirrors.TopicsRoot) &&
+		c.server.e.leader.read(zkstate.Exists(mirrors.TopicsRoot)).Err != nil
 }
 
 // submitEach submits the operations of a multi separately, and stops at the first failure.
