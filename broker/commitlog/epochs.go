@@ -67,26 +67,22 @@ func (c *epochCache) savedPastEnd() bool {
 	return saved != nil && len(*saved) > len(c.load()) && !c.dirty.Load()
 }
 
-// unsavedFrom returns the start offset of the first epoch that is later than all epochs in the
-// file, or that has replaced the entry of a leader without records there (H06).
+// unsavedFrom returns the first offset whose leader epoch differs from the file's: that of a later
+// epoch, or of the entry of a leader without records that has been replaced (H06).
 func (c *epochCache) unsavedFrom() (offset int64, unsaved bool) {
-	saved := c.saved.Load()
-	if saved == nil {
+	saved, list := c.saved.Load(), c.load()
+	if saved == nil || len(*saved) == 0 || len(list) == 0 {
 		return 0, false
 	}
-	latest, known := saved.Latest()
-	list := c.load()
-	i := sort.Search(len(list), func(i int) bool { return list[i].Epoch > latest })
-	for i > 0 && c.unsaved() {
-		if replaced, _ := saved.At(list[i-1].Start); replaced <= list[i-1].Epoch {
-			break
-		}
-		i--
+	offset = never
+	latest, _ := saved.Latest()
+	if i := sort.Search(len(list), func(i int) bool { return list[i].Epoch > latest }); i < len(list) {
+		offset = list[i].Start
 	}
-	if !known || i == len(list) {
-		return 0, false
+	if c.unsaved() {
+		offset = list.AgreeUntil(*saved, max(list[0].Start, (*saved)[0].Start), offset)
 	}
-	return list[i].Start, true
+	return offset, offset != never
 }
 
 // unsaved reports whether a change is not durable yet, including one that is being written.
