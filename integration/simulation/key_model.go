@@ -104,7 +104,7 @@ func (m *keyModel) commit(n *node, log *commitlog.Log) {
 	// A producer snapshot has no ended transactions, as in Kafka. So after a restart a marker counts
 	// before it is committed. Its outcome is final, because the coordinator has decided it.
 	for producer, offsets := range m.open {
-		for offset := m.end(); offsets[0] < log.LastStableOffset() && offset < log.EndOffset(); offset++ {
+		for offset := log.HighWatermark(); offsets[0] < log.LastStableOffset() && offset < log.EndOffset(); offset++ {
 			epoch, _ := log.EpochAt(offset)
 			if e := m.written[recordID{offset, epoch}]; e.control && e.by.id == producer {
 				m.decide(e)
