@@ -3,12 +3,14 @@ package extension
 import (
 	"errors"
 	"fmt"
+
+	"barnabas/internal/mirrors"
 )
 
 const maxID = 64
 
-// ScrubberCommand is a request to a broker's scrubber, to clear losses or to delete unreferenced
-// data. It has exactly one of its fields.
+// ScrubberCommand is a request to a broker's scrubber, to clear losses, to delete unreferenced
+// data or to change a mirror. It has exactly one of its fields.
 type ScrubberCommand struct {
 	Scrub  *Scrub `json:"scrub,omitempty"`
 	Cancel string `json:"cancel,omitempty"` // the id of a Scrub
@@ -16,6 +18,7 @@ type ScrubberCommand struct {
 
 	ClearLosses        *ClearLosses        `json:"clear_losses,omitempty"`
 	DeleteUnreferenced *DeleteUnreferenced `json:"delete_unreferenced,omitempty"`
+	Mirror             *mirrors.Command    `json:"mirror,omitempty"` // see MirrorCommandSubject
 }
 
 // Scrub starts a scrub. The client chooses the id, so that a retry does not start a second one.
@@ -43,6 +46,12 @@ type CommandResult struct {
 
 func (c *ScrubberCommand) check() error {
 	switch {
+	case c.Mirror != nil && *c == ScrubberCommand{Mirror: c.Mirror}:
+		if c.Mirror.ID == "" || len(c.Mirror.ID) > maxID {
+			return fmt.Errorf("a mirror command needs an id of at most %d bytes", maxID)
+		}
+		return nil // the handler validates the rest, so that its response shows that it knows mirrors
+	case c.Mirror != nil:
 	case c.DeleteUnreferenced != nil && *c == ScrubberCommand{DeleteUnreferenced: c.DeleteUnreferenced}:
 		return c.DeleteUnreferenced.check()
 	case c.DeleteUnreferenced != nil:
@@ -62,7 +71,7 @@ func (c *ScrubberCommand) check() error {
 		}
 		return Scope{c.Skip.Topic, &c.Skip.Partition}.check()
 	}
-	return errors.New("exactly one of scrub, cancel, skip, clear_losses and delete_unreferenced is required")
+	return errors.New("exactly one of scrub, cancel, skip, clear_losses, delete_unreferenced and mirror is required")
 }
 
 func checkID(id string) error {

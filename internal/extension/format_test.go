@@ -17,15 +17,17 @@ import (
 
 // subjects has every subject, by its name in FORMAT.md.
 var subjects = map[string]anySubject{
-	"damage":       DamageSubject,
-	"tiering":      TieringSubject,
-	"liveness":     LivenessSubject,
-	"clients":      ClientsSubject,
-	"losses":       LossesSubject,
-	"unreferenced": UnreferencedSubject,
-	"command":      CommandSubject,
-	"groups":       GroupsSubject,
-	"backlogs":     BacklogsSubject,
+	"damage":        DamageSubject,
+	"tiering":       TieringSubject,
+	"liveness":      LivenessSubject,
+	"clients":       ClientsSubject,
+	"losses":        LossesSubject,
+	"unreferenced":  UnreferencedSubject,
+	"command":       CommandSubject,
+	"mirrors":       MirrorsSubject,
+	"mirrorcommand": MirrorCommandSubject,
+	"groups":        GroupsSubject,
+	"backlogs":      BacklogsSubject,
 }
 
 // anySubject is a Subject without its type parameters.

@@ -3,6 +3,8 @@ package extension
 import (
 	"errors"
 	"fmt"
+
+	"barnabas/internal/mirrors"
 )
 
 const maxTopic = 249
@@ -24,6 +26,8 @@ type LogDirsQuery struct {
 	Clients *ClientsQuery `json:"clients,omitempty"`
 	// Unreferenced asks for Unreferenced instead, also without log directories.
 	Unreferenced *UnreferencedQuery `json:"unreferenced,omitempty"`
+	// Mirrors asks for a mirrors.Overview instead, also without log directories.
+	Mirrors *mirrors.Query `json:"mirrors,omitempty"`
 }
 
 func (q *LogDirsQuery) check() error {

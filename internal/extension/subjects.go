@@ -1,6 +1,11 @@
 package extension
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/mirrors"
+)
 
 // The carriers.
 var (
@@ -17,7 +22,7 @@ var (
 	}
 	AlterReplicaLogDirs = &Carrier[*kmsg.AlterReplicaLogDirsRequest, *kmsg.AlterReplicaLogDirsResponse, ScrubberCommand]{
 		MinVersion: 2, acl: ACL{kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster},
-		maxBytes: 4 << 10, check: (*ScrubberCommand).check,
+		maxBytes: 4 << 20, check: (*ScrubberCommand).check,
 		empty:        kmsg.NewPtrAlterReplicaLogDirsRequest,
 		requestTags:  func(r *kmsg.AlterReplicaLogDirsRequest) *kmsg.Tags { return &r.UnknownTags },
 		responseTags: func(r *kmsg.AlterReplicaLogDirsResponse) *kmsg.Tags { return &r.UnknownTags },
@@ -77,6 +82,18 @@ var (
 	}
 	CommandSubject = &Subject[*kmsg.AlterReplicaLogDirsRequest, *kmsg.AlterReplicaLogDirsResponse, ScrubberCommand, CommandResult]{
 		carrier: AlterReplicaLogDirs, maxBytes: 16 << 20,
+	}
+	// See mirrors.Query for the broker to ask.
+	MirrorsSubject = &LogDirsSubject[mirrors.Overview]{
+		carrier: DescribeLogDirs, maxBytes: 64 << 20,
+		selects:   func(q *LogDirsQuery) bool { return q.Mirrors != nil },
+		supported: func(o *mirrors.Overview) bool { return o.Mirrors != nil },
+	}
+	// Clients use RunMirrorCommand.
+	MirrorCommandSubject = &Subject[*kmsg.AlterReplicaLogDirsRequest, *kmsg.AlterReplicaLogDirsResponse, ScrubberCommand, mirrors.Result]{
+		carrier: AlterReplicaLogDirs, maxBytes: 64 << 20,
+		selects:   func(c *ScrubberCommand) bool { return c.Mirror != nil },
+		supported: func(r *mirrors.Result) bool { return r.Verb != "" || r.Code == kerr.ClusterAuthorizationFailed.Code },
 	}
 	GroupsSubject = &Subject[*kmsg.DescribeGroupsRequest, *kmsg.DescribeGroupsResponse, GroupsQuery, GroupReports]{
 		carrier: DescribeGroups, maxBytes: 64 << 20, check: checkGroupReports,

@@ -54,7 +54,8 @@ type Topic struct {
 	Version int    `json:"version"`
 	Mirror  string `json:"mirror"`
 	// ID is the topic's id in this cluster. The znode does not apply to another topic of the same name.
-	ID string `json:"topic_id"`
+	ID            string `json:"topic_id"`
+	SourceCluster string `json:"source_cluster_id,omitempty"`
 	// SourceID is empty if the source has no topic ids.
 	SourceID string `json:"source_topic_id,omitempty"`
 	State    State  `json:"state"`
@@ -64,6 +65,9 @@ type Topic struct {
 	// of lower epochs that the source lacks are set aside without an operator's consent.
 	FailbackEpoch int32         `json:"failback_epoch,omitempty"`
 	Realignments  []Realignment `json:"realignments,omitempty"`
+	// MissedTombstones lists the partitions whose leader has reported that, which it forgets.
+	MissedTombstones []int32 `json:"missed_tombstones,omitempty"`
+	Report           *Report `json:"report,omitempty"`
 }
 
 // Realignment lets a stopped partition give up records. It applies only to the log that End and Epoch
