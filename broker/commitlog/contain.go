@@ -279,6 +279,7 @@ func (in inspector) rewriteWithoutDamage(x *examinedSegment) error {
 	if err != nil {
 		return l.rewriter.fail(err)
 	}
+	l.quarantine.syncSegment(x.segment.base) // before the damage list relies on the file
 	found := in.unlisted(x, kept)
 	if len(found) > 0 {
 		l.damage.change(func(list *damagelist.List) {

@@ -104,12 +104,21 @@ func (q *quarantine) move(segments []*segment, dir string) error {
 	}
 	defer q.noteChange()
 	for _, s := range segments {
+		q.syncSegment(s.base)
 		name := fileformat.FileName(s.base, fileformat.LogSuffix)
 		if err := q.l.env.fs.Rename(q.l.files.PathOf(name), filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
 	return q.l.env.fs.SyncDir(dir)
+}
+
+// syncSegment syncs a file that is about to be kept, since no flush of the log covers it afterwards.
+// After an error the file is kept as it is.
+func (q *quarantine) syncSegment(base int64) {
+	if f, err := q.l.env.fs.OpenFile(q.l.segmentPath(base, fileformat.LogSuffix), os.O_RDWR, 0); err == nil {
+		_, _ = f.Sync(), f.Close()
+	}
 }
 
 // finishMove moves a damaged segment with a base offset in [low, high) to the quarantine, if a crash
