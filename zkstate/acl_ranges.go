@@ -16,5 +16,5 @@ func (c *Client) DeclareACLRanges(ctx context.Context, broker int32, brokerEpoch
 // BrokersIgnoringACLRanges returns, in order, the registered brokers that have not declared CIDR
 // ranges in this registration, and the brokers that are down, have replicas and never declared them.
 func (c *Client) BrokersIgnoringACLRanges(ctx context.Context) (live, down []int32, err error) {
-	return c.undeclared(ctx, ACLRangesPath)
+	return c.undeclared(ctx, ACLRangesPath, true)
 }

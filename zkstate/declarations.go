@@ -21,13 +21,16 @@ func (c *Client) declare(ctx context.Context, parent string, broker int32, broke
 }
 
 // undeclared returns, in order, the registered brokers that have not declared a feature in this
-// registration, and the brokers that are down, have replicas and never declared it.
-func (c *Client) undeclared(ctx context.Context, parent string) (live, down []int32, err error) {
+// registration, and with withDown the brokers that are down, have replicas and never declared it.
+func (c *Client) undeclared(ctx context.Context, parent string, withDown bool) (live, down []int32, err error) {
 	if _, err := c.One(ctx, Sync(BrokerIDsPath)); err != nil && !errors.Is(err, ErrNoNode) {
 		return nil, nil, err
 	}
 	var registered, declared, topics map[string]Result
 	for path, to := range map[string]*map[string]Result{BrokerIDsPath: &registered, parent: &declared, TopicsPath: &topics} {
+		if path == TopicsPath && !withDown {
+			continue
+		}
 		if *to, err = c.readChildren(ctx, path); err != nil {
 			return nil, nil, err
 		}

@@ -15,5 +15,5 @@ func (c *Client) DeclareTieringOff(ctx context.Context, broker int32, brokerEpoc
 
 // BrokersIgnoringTieringOff is like BrokersIgnoringACLRanges, for DeclareTieringOff.
 func (c *Client) BrokersIgnoringTieringOff(ctx context.Context) (live, down []int32, err error) {
-	return c.undeclared(ctx, tieringOffPath)
+	return c.undeclared(ctx, tieringOffPath, true)
 }

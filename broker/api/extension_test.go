@@ -130,7 +130,7 @@ func TestEverySubjectIsAuthorizedBeforeItIsDecoded(t *testing.T) {
 		"tiering":  {dirs, `{"tiering":true}`, 4 << 10, `"store":"s"`, invalid, denied, cluster},
 		"liveness": {dirs, `{"liveness":true}`, 4 << 10, `"broker":1`, invalid, denied, cluster},
 		"clients":  {dirs, `{"clients":{}}`, 4 << 10, `"clients_uptime_ms"`, invalid, denied, cluster},
-		"command":  {&kmsg.AlterReplicaLogDirsRequest{Version: 2}, `{"cancel":"j"}`, 4 << 10, `{"code":0}`, `"code":42`, `"code":31`, cluster},
+		"command":  {&kmsg.AlterReplicaLogDirsRequest{Version: 2}, `{"cancel":"j"}`, 4 << 20, `{"code":0}`, `"code":42`, `"code":31`, cluster},
 		"groups":   {&kmsg.DescribeGroupsRequest{Version: 5}, `{"groups":["g"]}`, 4 << 20, `"reports":[{`, "", "", "Group:LITERAL:*"},
 		"backlogs": {&kmsg.ListOffsetsRequest{Version: 6, ReplicaID: -1}, `{"positions":[{}]}`, 1 << 20, `"backlogs":[{`, "", "", "Topic:LITERAL:*"},
 	} {

@@ -53,6 +53,9 @@ func (c *Core) Commit(nowMs int64, req *CommitRequest, reply func(CommitResult))
 	case g.lateCommit(req):
 		fail(kerr.NotCoordinator)
 		return
+	case !g.hasExpected(req):
+		fail(kerr.UnstableOffsetCommit)
+		return
 	}
 	if m != nil && req.Producer == nil {
 		c.extendSession(m, nowMs)
@@ -91,6 +94,21 @@ func (g *group) mayCommit(req *CommitRequest) (*member, error) {
 		return nil, kerr.UnknownMemberID
 	}
 	return nil, nil
+}
+
+// hasExpected checks the condition of a mirror's commit.
+func (g *group) hasExpected(req *CommitRequest) bool {
+	for i, expected := range req.Expected {
+		tp := req.Offsets[i].TopicPartition
+		v, found := g.committed[tp]
+		if !found {
+			v.offset = NoOffset
+		}
+		if v.offset != expected || g.unstable(tp) {
+			return false
+		}
+	}
+	return true
 }
 
 // lateCommit reports whether a commit arrives after the client has given up on the request (see

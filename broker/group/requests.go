@@ -132,6 +132,9 @@ type CommitRequest struct {
 	// BeforeV9 marks an OffsetCommit version below 9, which members of the consumer protocol may
 	// not use.
 	BeforeV9 bool
+	// Expected, if not nil, has for each of Offsets the offset that must be committed, or NoOffset. If one
+	// differs or is about to change, the whole request fails with UNSTABLE_OFFSET_COMMIT.
+	Expected []int64
 
 	// From identifies the request, to detect that its client has given up on it; nil: no check.
 	From *senders.Request

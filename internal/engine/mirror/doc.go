@@ -7,4 +7,9 @@
 //
 // A Copier never gives up a record. Where a follower would truncate, the partition stops and reports a
 // mirrors.Stop.
+//
+// A Coordinator decides the rest for one mirror, on the active controller's broker: topics, partitions,
+// configs, leader epochs, realignments, group offsets, ACLs and promotions. Its caller runs Sync when the
+// last one says, and Do for each command, one at a time. Both are procedures that wait only in the methods
+// of Cluster and Source, so the simulation can run them with iter.Pull.
 package mirror

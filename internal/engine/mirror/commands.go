@@ -1,0 +1,238 @@
+package mirror
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/extension"
+	"barnabas/internal/mirrors"
+	"barnabas/zkstate"
+)
+
+// Do carries out a command for the Coordinator's mirror. Call Sync soon afterwards.
+func (c *Coordinator) Do(command mirrors.Command) *mirrors.Result {
+	r := &mirrors.Result{Verb: command.Verb}
+	if err := c.do(command, r); err != nil {
+		// What has no code is a failure of ZooKeeper, or a concurrent change there.
+		code, _ := errors.AsType[*kerr.Error](err)
+		if code == nil && (errors.Is(err, zkstate.ErrTooLarge) || errors.Is(err, zkstate.ErrNoAuth)) {
+			code = kerr.InvalidRequest
+		}
+		r.Code, r.Message, r.Done = cmp.Or(code, kerr.RequestTimedOut).Code, extension.Clip(err.Error()), false
+	}
+	return r
+}
+
+func (c *Coordinator) do(command mirrors.Command, r *mirrors.Result) error {
+	if err := command.Validate(); err != nil {
+		return refusal(kerr.InvalidRequest, "%v", err)
+	}
+	p, err := c.begin(command.DryRun)
+	switch {
+	case err != nil:
+		return err
+	case p.mirror == nil && command.Verb != mirrors.Create:
+		return refusal(kerr.ResourceNotFound, "there is no mirror %s", c.cfg.Name)
+	}
+	for _, name := range command.Topics {
+		if p.topic(name) == nil {
+			return refusal(kerr.InvalidRequest, "mirror %s has no topic %.249q", c.cfg.Name, name)
+		}
+	}
+	switch command.Verb {
+	case mirrors.Create, mirrors.Update:
+		return p.define(*command.Definition, command.Verb == mirrors.Create, r)
+	case mirrors.Delete:
+		return p.delete()
+	case mirrors.Promote, mirrors.Failover:
+		return p.promote(command, r)
+	}
+	if paused := command.Verb == mirrors.Pause; p.mirror.Paused != paused {
+		if command.AcceptLoss {
+			r.Warnings = append(r.Warnings, "the mirror was paused, so its leaders have yet to find the stopped partitions; repeat the command")
+		}
+		p.mirror.Paused = paused
+		return p.save()
+	}
+	if command.AcceptLoss {
+		return p.acceptLoss(command.Topics, r)
+	}
+	return nil
+}
+
+// define checks a definition, and stores it.
+func (p *pass) define(d mirrors.Definition, create bool, r *mirrors.Result) (err error) {
+	exists := p.mirror != nil
+	if create && exists {
+		stored := mirrors.Mirror{Definition: p.mirror.Definition}
+		stored.Source, err = p.cfg.Secrets.Decrypt(stored.Source)
+		if err != nil || !slices.Equal(stored.Encode(), (&mirrors.Mirror{Definition: d}).Encode()) {
+			return refusal(kerr.InvalidRequest, "mirror %s exists with another definition; update it instead", d.Name)
+		}
+	}
+	if !exists {
+		p.mirror = &mirrors.Mirror{Version: mirrors.MirrorVersion}
+	}
+	if d.Source, err = p.cfg.Secrets.Encrypt(d.Source); err != nil {
+		return refusal(kerr.InvalidRequest, "%v", err)
+	}
+	p.mirror.Definition = d
+	p.filter, _ = d.Filter() // validated
+	if err := p.check(!exists, r); err != nil {
+		return err
+	}
+	for _, f := range listed(p.failures) {
+		r.Problems = append(r.Problems, f.String())
+	}
+	switch {
+	case len(r.Problems) > 0:
+		return refusal(kerr.InvalidRequest, "nothing was stored; the first of %d problems: %s", len(p.failures), r.Problems[0])
+	case exists:
+		p.configsAt = p.Now().AddDate(-1, 0, 0)
+		return p.save()
+	case p.dry:
+		return nil
+	}
+	for _, root := range []string{mirrors.TopicsRoot, mirrors.PromotedRoot, mirrors.Root} {
+		if err := p.Multi(zkstate.Create(root, nil)); err != nil && !errors.Is(err, zkstate.ErrNodeExists) {
+			return err
+		}
+	}
+	return p.Multi(zkstate.Check(zkstate.ControllerEpochPath, p.fence), zkstate.Create(mirrors.Path(d.Name), p.mirror.Encode()))
+}
+
+// check notes as failures what would keep p.mirror from working. Its error is ZooKeeper's.
+func (p *pass) check(isNew bool, r *mirrors.Result) error {
+	if !p.cfg.TopicIDs {
+		p.fail("", errors.New("a mirror needs topic ids, so inter.broker.protocol.version must be 2.8 or later"))
+	}
+	if err := p.connect(true); err != nil {
+		p.fail("", err)
+		return nil
+	}
+	r.SourceCluster, p.mirror.SourceCluster = p.metadata.ClusterID, p.metadata.ClusterID
+	brokers, err := liveBrokers(p)
+	if err != nil {
+		return err
+	}
+	p.mirror.Brokers = len(brokers)
+	probes := p.Ask(mirrors.PeerRequest{Probe: &p.mirror.Source})
+	for _, b := range brokers {
+		if probe := probes[b.ID]; probe.Error != "" || probe.SourceCluster == "" {
+			p.fail("", fmt.Errorf("broker %d cannot use the source: %s", b.ID, cmp.Or(probe.Error, "it has only just registered")))
+		} else if probe.SourceCluster != r.SourceCluster {
+			p.fail("", fmt.Errorf("broker %d finds cluster %s at the source's address, not %s", b.ID, probe.SourceCluster, r.SourceCluster))
+		}
+	}
+	p.fail("", p.checkBrokers()) // a probe makes a broker declare that it knows mirrors
+	if rf := int(p.mirror.ReplicationFactor); rf > len(brokers) {
+		p.fail("", fmt.Errorf("the replication factor is %d, and %d brokers are registered", rf, len(brokers)))
+	}
+	candidates, err := p.findCandidates()
+	if err != nil {
+		return err
+	}
+	if r.Conflicts = listed(p.result.Conflicts); isNew {
+		for _, c := range r.Conflicts {
+			p.fail(c.Name, fmt.Errorf("%s; exclude it", c.Reason))
+		}
+	}
+	p.checkTopics(slices.Concat(p.topics, candidates), r)
+	groups, err := p.source.Groups(p.filter.Group, false)
+	if err != nil {
+		p.fail("", fmt.Errorf("cannot read the source's group offsets: %w", err))
+	}
+	selected := setOf(namesOf(slices.Concat(p.topics, candidates)))
+	for _, g := range groups {
+		if slices.ContainsFunc(g.Offsets, func(o mirrors.Offset) bool { return selected[o.Topic] }) {
+			r.Groups = append(r.Groups, g.Group)
+		}
+	}
+	slices.Sort(r.Groups)
+	r.Groups = listed(r.Groups)
+	if len(r.Topics) == 0 {
+		r.Warnings = append(r.Warnings, "no topic is selected yet; the source hides those for which the account lacks Describe")
+	} else if len(r.Groups) == 0 {
+		r.Warnings = append(r.Warnings, "no selected group has offsets yet; the source hides those for which the account lacks Describe")
+	}
+	p.readACLs()
+	return nil
+}
+
+// checkTopics lists topics in r, and checks the rights and configs of those that the source has.
+func (p *pass) checkTopics(topics []*copied, r *mirrors.Result) {
+	var names []string
+	slices.SortFunc(topics, func(a, b *copied) int { return cmp.Compare(a.name, b.name) })
+	for _, t := range topics {
+		s, same := p.atSource(t)
+		row := mirrors.TopicResult{TopicStatus: mirrors.TopicStatus{Topic: t.name}, PartitionCount: int32(s.Partitions), Failback: t.FailbackEpoch > 0}
+		if p.topic(t.name) == t {
+			row.State, row.PartitionCount, row.Failback = t.State, int32(t.partitions()), false
+		}
+		if r.Topics = append(r.Topics, row); !same || t.State != mirrors.Following {
+			continue
+		}
+		if names = append(names, t.name); s.Unreadable {
+			p.fail(t.name, errors.New("the source's account lacks Read on it"))
+		}
+	}
+	if len(names) == 0 {
+		return
+	}
+	configs, err := p.source.Configs(names)
+	if err != nil {
+		p.fail("", fmt.Errorf("cannot read the source's topic configs: %w", err))
+	}
+	for _, name := range sortedKeys(configs) {
+		_, err := p.cfg.copyConfigs(configs[name], nil)
+		p.fail(name, err)
+	}
+}
+
+func (p *pass) delete() error {
+	if left := namesOf(slices.DeleteFunc(slices.Clone(p.topics), func(t *copied) bool { return t.State == mirrors.Promoted })); len(left) > 0 {
+		return refusal(kerr.InvalidRequest, "mirror %s has %d topics that are not promoted, such as %s; promote them, fail over, "+
+			"or pause the mirror and delete them", p.cfg.Name, len(left), strings.Join(left[:min(len(left), 3)], ", "))
+	}
+	if p.dry {
+		return nil
+	}
+	return p.Multi(zkstate.Check(zkstate.ControllerEpochPath, p.fence), zkstate.Delete(mirrors.Path(p.cfg.Name), p.version))
+}
+
+// acceptLoss writes the realignments that the stopped partitions of some topics ask for.
+func (p *pass) acceptLoss(names []string, r *mirrors.Result) error {
+	named := setOf(names)
+	topics := slices.DeleteFunc(p.in(mirrors.Following), func(t *copied) bool { return !named[t.name] })
+	p.ask(topics)
+	for _, t := range topics {
+		row := p.row(t)
+		row.Partitions = slices.DeleteFunc(row.Partitions, func(s mirrors.PartitionStatus) bool { return s.Stop == nil })
+		if slices.ContainsFunc(row.Partitions, func(s mirrors.PartitionStatus) bool { return s.Stop.Realignment == nil }) {
+			return refusal(kerr.InvalidRequest, "topic %s was recreated at the source; delete it here to copy the new one, or fail over to keep the old", t.name)
+		}
+		if len(row.Unknown) > 0 {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("no leader has reported %d partitions of topic %s", len(row.Unknown), t.name))
+		}
+		r.Topics = append(r.Topics, row)
+	}
+	p.updateTopics(topics, func(*copied, mirrors.PartitionStatus) bool { return true })
+	return p.firstFailure()
+}
+
+// firstFailure returns an error after which a command may be repeated, or nil.
+func (p *pass) firstFailure() error {
+	if len(p.failures) == 0 {
+		return nil
+	}
+	return errors.New(p.failures[0].String())
+}
+
+func (p *pass) row(t *copied) mirrors.TopicResult {
+	return mirrors.TopicResult{TopicStatus: topicStatus(t, p.statuses), PartitionCount: int32(t.partitions())}
+}

@@ -1,0 +1,97 @@
+package mirror
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"barnabas/internal/mirrors"
+	"barnabas/zkstate"
+)
+
+var (
+	// effectiveConfigs decide what a topic keeps. They are copied even if they are defaults at the source,
+	// or the copy would delete by this cluster's defaults what the source keeps.
+	effectiveConfigs = []string{"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms",
+		"max.compaction.lag.ms", "max.message.bytes", "message.timestamp.type"}
+	// ownConfigs are about one cluster's brokers or store.
+	ownConfigs = []string{"leader.replication.throttled.replicas", "follower.replication.throttled.replicas", "min.insync.replicas",
+		"unclean.leader.election.enable", "message.format.version", "remote.log.copy.disable", "remote.log.delete.on.disable"}
+	// tieringConfigs are only added: a change could delete remote segments, and either side may be tiered alone.
+	tieringConfigs = []string{"remote.storage.enable", "local.retention.ms", "local.retention.bytes"}
+)
+
+func configPath(t *copied) string { return zkstate.EntityPath(zkstate.TopicEntity, t.name) }
+
+// copyConfigs returns a topic's overrides with the source's applied. A key that the source does not list
+// stays as it is.
+func (c *CoordinatorConfig) copyConfigs(source SourceConfigs, stored zkstate.EntityConfig) (zkstate.EntityConfig, error) {
+	if source.Err != nil {
+		return nil, fmt.Errorf("cannot read its configs at the source: %w", source.Err)
+	}
+	for _, name := range effectiveConfigs[:2] {
+		if _, given := source.Values[name]; !given {
+			return nil, fmt.Errorf("the source does not tell its %s", name)
+		}
+	}
+	configs := zkstate.EntityConfig{}
+	maps.Copy(configs, stored)
+	for _, name := range sortedKeys(source.Values) {
+		value, effective := source.Values[name], slices.Contains(effectiveConfigs, name)
+		_, known := c.Configs.TopicKey(name)
+		_, set := stored[name]
+		switch {
+		case !known, slices.Contains(ownConfigs, name):
+		case slices.Contains(tieringConfigs, name) && (set || !c.Tiering):
+		case !effective && !source.Overrides[name]:
+			delete(configs, name)
+		default:
+			if err := c.Configs.CheckTopic(name, value); err == nil {
+				configs[name] = value
+			} else if effective {
+				return nil, fmt.Errorf("its configs at the source are not valid here: %w", err)
+			}
+		}
+	}
+	if err := c.Configs.CheckTopicTogether(configs); err != nil {
+		return nil, fmt.Errorf("its configs at the source are not valid here: %w", err)
+	}
+	return configs, nil
+}
+
+// configOps returns the writes that update an existing topic's configs, if any are needed.
+func (p *pass) configOps(t *copied, source SourceConfigs, stored zkstate.Result) (ops []zkstate.Op, err error) {
+	var old zkstate.EntityConfig
+	if stored.Err == nil {
+		if old, err = zkstate.DecodeEntityConfig(stored.Data); err != nil {
+			return nil, err
+		}
+	}
+	configs, err := p.cfg.copyConfigs(source, old)
+	if err != nil || maps.Equal(configs, old) {
+		return nil, err
+	}
+	notification := zkstate.ConfigChange{Type: zkstate.TopicEntity, Name: t.name}
+	return []zkstate.Op{put(configPath(t), configs.Encode(), stored),
+		zkstate.CreateSequential(zkstate.ConfigChangesPath+"/config_change_", notification.Encode())}, nil
+}
+
+func (p *pass) configChanges(described map[string]SourceConfigs) (changes []change) {
+	topics := slices.DeleteFunc(p.in(mirrors.Following), func(t *copied) bool {
+		_, same := p.atSource(t)
+		_, found := described[t.name]
+		return !same || !found
+	})
+	stored, err := readEach(p, topics, configPath)
+	if err != nil {
+		p.fail("", err)
+		return nil
+	}
+	for i, t := range topics {
+		ops, err := p.configOps(t, described[t.name], stored[i])
+		if p.fail(t.name, err); len(ops) > 0 {
+			changes = append(changes, change{t.name, append(ops, zkstate.Check(t.path, t.version)), "copied its changed configs"})
+		}
+	}
+	return changes
+}

@@ -1,0 +1,207 @@
+package mirror
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/broker/group"
+	"barnabas/internal/mirrors"
+	"barnabas/zkstate"
+)
+
+// No sync may arrive after a promotion and replace a consumer's commit. So a sync reads the group's
+// offset here, then confirms that the topic is still following, and then commits on the condition that
+// the offset is still the one that it read.
+
+type groupPartition struct {
+	group, topic string
+	partition    int32
+}
+
+func (a groupPartition) compare(b groupPartition) int {
+	return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
+}
+
+// sourceOffset is what a group had last committed at the source. It is kept, so that the offset here can
+// rise with the copy while the source is down.
+type sourceOffset struct {
+	topicID  string // of the copy
+	offset   int64
+	metadata string
+	// settled means that the group had this offset here, or members. A higher one is then its own progress.
+	settled bool
+}
+
+// rememberOffsets notes the source's offsets. If they are all, it forgets the others of the same topics.
+func (p *pass) rememberOffsets(groups []SourceGroup, all bool) {
+	seen := map[groupPartition]bool{}
+	for _, g := range groups {
+		for _, o := range g.Offsets {
+			t, key := p.topic(o.Topic), groupPartition{g.Group, o.Topic, o.Partition}
+			if t == nil || o.Offset < 0 {
+				continue
+			}
+			if _, same := p.atSource(t); !same {
+				continue
+			}
+			if old := p.offsets[key]; old == nil || old.topicID != t.ID || old.offset != o.Offset {
+				p.offsets[key] = &sourceOffset{topicID: t.ID, offset: o.Offset}
+			}
+			p.offsets[key].metadata, seen[key] = o.Metadata, true
+		}
+	}
+	maps.DeleteFunc(p.offsets, func(key groupPartition, o *sourceOffset) bool {
+		t := p.topic(key.topic)
+		if t == nil || t.ID != o.topicID || t.State != mirrors.Following {
+			return true
+		}
+		_, same := p.atSource(t)
+		return all && same && !seen[key]
+	})
+}
+
+// target returns the offset that a group should have here, given the one that it has, or -1.
+func (o *sourceOffset) target(here int64, s mirrors.PartitionStatus) int64 {
+	switch clamped := min(max(o.offset, s.Start), max(s.HighWatermark, s.Start)); {
+	case here > s.End || here <= clamped:
+		return clamped
+	case here <= o.offset: // a new leader's high watermark may lag
+		return here
+	case o.settled: // the group has moved here, and reads the copy
+		return here
+	default:
+		return clamped
+	}
+}
+
+// sharesOffsets reports whether the source's offsets mean the same records in the copy.
+func sharesOffsets(t *copied, s mirrors.PartitionStatus) bool {
+	if s.Stop != nil {
+		return s.Stop.Cause == mirrors.SourceDeletedRecords
+	}
+	return t.FailbackEpoch == 0 || s.SourceEnd >= 0
+}
+
+// syncOffsets commits the source's offsets for some topics. p.ask must have read theirs here.
+func (p *pass) syncOffsets(topics []*copied) {
+	selected, groups, wanted := setOf(namesOf(topics)), map[string]bool{}, map[groupPartition]mirrors.Offset{}
+	for _, key := range slices.SortedFunc(maps.Keys(p.offsets), groupPartition.compare) {
+		o, t := p.offsets[key], p.topic(key.topic)
+		if !selected[key.topic] || t.ID != o.topicID || !p.filter.Group(key.group) {
+			continue
+		}
+		groups[key.group] = true
+		s, known := p.status(t, key.partition)
+		if !known || !sharesOffsets(t, s) {
+			continue
+		}
+		here, found := p.local[key]
+		if !found {
+			here.Offset = group.NoOffset
+		}
+		to := o.target(here.Offset, s)
+		if to != here.Offset || to == o.offset && here.Metadata != o.metadata && !o.settled {
+			wanted[key] = mirrors.Offset{Offset: to, Metadata: o.metadata, Expected: here.Offset}
+		} else if to == o.offset {
+			o.settled = true
+		}
+	}
+	results, err := p.commit(wanted)
+	p.fail("", err)
+	for _, key := range slices.SortedFunc(maps.Keys(results), groupPartition.compare) {
+		o, err := p.offsets[key], results[key]
+		o.settled = hasMembers(err) || err == nil && wanted[key].Offset == o.offset
+		if err == nil || !groups[key.group] {
+			continue
+		}
+		if delete(groups, key.group); hasMembers(err) {
+			p.result.SkippedGroups = append(p.result.SkippedGroups, mirrors.Skipped{Name: key.group, Reason: "it has members here"})
+		} else {
+			p.fail("", fmt.Errorf("cannot commit the offsets of group %q: %w", key.group, err))
+		}
+	}
+	p.result.Groups = len(groups)
+}
+
+func hasMembers(err error) bool { return errors.Is(err, kerr.UnknownMemberID) }
+
+// lowerOffsets moves every group back to where partitions are about to be truncated. Otherwise it would
+// skip the records that get those offsets next. A group with members is left to notice the truncation.
+func (p *pass) lowerOffsets(t *copied, realignments []mirrors.Realignment) error {
+	ends := map[int32]int64{}
+	for _, r := range realignments {
+		if r.To < r.End {
+			ends[r.Partition] = r.To
+		}
+	}
+	if len(ends) == 0 {
+		return nil
+	}
+	wanted := map[groupPartition]mirrors.Offset{}
+	//purecore:anyorder it fills a map
+	for key, here := range p.local {
+		if end, truncated := ends[key.partition]; key.topic == t.name && truncated && here.Offset > end {
+			wanted[key] = mirrors.Offset{Offset: end, Metadata: here.Metadata, Expected: here.Offset}
+		}
+	}
+	results, err := p.commit(wanted)
+	for _, key := range slices.SortedFunc(maps.Keys(results), groupPartition.compare) {
+		if !hasMembers(results[key]) {
+			err = cmp.Or(err, results[key])
+		}
+	}
+	return cmp.Or(err, p.partial)
+}
+
+// commitOffsets limits one commit, which must fit in a batch of the offsets topic.
+const commitOffsets = 200
+
+// commit confirms that nothing was promoted since p.local was read, and then commits.
+func (p *pass) commit(wanted map[groupPartition]mirrors.Offset) (map[groupPartition]error, error) {
+	if len(wanted) == 0 || p.dry {
+		return nil, nil
+	}
+	var commits []mirrors.GroupOffsets
+	for _, key := range slices.SortedFunc(maps.Keys(wanted), groupPartition.compare) {
+		if n := len(commits); n == 0 || commits[n-1].Group != key.group || len(commits[n-1].Offsets) == commitOffsets {
+			commits = append(commits, mirrors.GroupOffsets{Group: key.group})
+		}
+		o, last := wanted[key], &commits[len(commits)-1]
+		o.Topic, o.Partition = key.topic, key.partition
+		last.Offsets = append(last.Offsets, o)
+	}
+	// Only the controller promotes, one step at a time, and begin has seen its earlier writes. So the
+	// controller epoch confirms all topics at once.
+	if _, err := read(p, zkstate.Sync(zkstate.ControllerEpochPath)); err != nil {
+		return nil, err
+	}
+	if epoch, err := read(p, zkstate.Get(zkstate.ControllerEpochPath)); err != nil {
+		return nil, err
+	} else if epoch[0].Stat.Version != p.fence {
+		return nil, refusal(kerr.NotController, "broker %d is no longer the active controller", p.cfg.BrokerID)
+	}
+	results := map[groupPartition]error{}
+	for i, err := range p.Commit(commits) {
+		for _, o := range commits[i].Offsets {
+			results[groupPartition{commits[i].Group, o.Topic, o.Partition}] = err
+		}
+	}
+	return results, nil
+}
+
+// CommitRequest is what a group's coordinator makes of a commit. It has no leader epochs, so consumers
+// do not look for the source's in this cluster.
+func CommitRequest(g mirrors.GroupOffsets) *group.CommitRequest {
+	req := &group.CommitRequest{Group: g.Group, Generation: group.NoGeneration}
+	for _, o := range g.Offsets {
+		req.Expected = append(req.Expected, o.Expected)
+		req.Offsets = append(req.Offsets, group.Commit{TopicPartition: group.TopicPartition{Topic: o.Topic, Partition: o.Partition},
+			Offset: o.Offset, LeaderEpoch: -1, Metadata: o.Metadata, TimeMs: group.NoTime, RetentionMs: group.NoTime})
+	}
+	return req
+}

@@ -1,0 +1,39 @@
+package mirrors
+
+// PeerRequest goes from the broker that coordinates or describes a mirror to the others.
+type PeerRequest struct {
+	// Report names the mirror whose partitions the broker lists, as far as it leads them. It adds
+	// what the groups that it coordinates have committed for Topics.
+	Report string   `json:"report,omitempty"`
+	Topics []string `json:"offsets_of,omitempty"`
+	// Probe makes it decrypt a stored source, and connect to each of that cluster's brokers.
+	Probe   *Source        `json:"probe,omitempty"`
+	Commits []GroupOffsets `json:"commits,omitempty"`
+}
+
+// PeerResponse is the response to a PeerRequest.
+type PeerResponse struct {
+	Partitions map[string][]PartitionStatus `json:"by_topic_id,omitempty"`
+	Groups     []GroupOffsets               `json:"groups,omitempty"`
+	// SourceCluster is what the probe found.
+	SourceCluster string `json:"source_cluster_id,omitempty"`
+	// Error is why the probe failed, or why Groups may be incomplete.
+	Error string  `json:"error,omitempty"`
+	Codes []int16 `json:"codes,omitempty"` // a Kafka error code for each of Commits
+}
+
+// GroupOffsets has offsets of one group.
+type GroupOffsets struct {
+	Group   string   `json:"group"`
+	Offsets []Offset `json:"offsets"`
+}
+
+// Offset is a committed offset.
+type Offset struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+	Metadata  string `json:"metadata,omitempty"`
+	// Expected is, in a commit, the offset that the group must have until then, or -1 for none.
+	Expected int64 `json:"expected,omitempty"`
+}
