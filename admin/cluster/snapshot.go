@@ -14,6 +14,7 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/clients"
 	"barnabas/internal/extension"
+	"barnabas/internal/mirrors"
 )
 
 // Leadership is a partition's leader and leader epoch, as one broker reports them.
@@ -54,6 +55,10 @@ type Snapshot struct {
 
 	// Losses are the data losses that no operator has cleared; nil if no broker reported them.
 	Losses *extension.Losses
+
+	// Mirrors are unknown if MirrorsErr is set.
+	Mirrors    []mirrors.Status
+	MirrorsErr error
 
 	// Liveness holds the failure detection report of each broker that responded. Apache Kafka and
 	// older Barnabas releases have none.
@@ -120,6 +125,7 @@ func (c *Cluster) Snapshot(ctx context.Context, now time.Time, thorough bool) (*
 	c.readDirs(ctx, s)
 	sized := time.Now()
 	c.readLosses(ctx, s)
+	c.readMirrors(ctx, s)
 	s.unreadBeforeThoroughChecks = len(s.Unread)
 	c.readThrottles(ctx, s, !thorough)
 	if thorough {

@@ -19,6 +19,7 @@ func (s *Snapshot) WithChecksOf(thorough *Snapshot) *Snapshot {
 	m.Brokers, m.Addresses, m.Views, m.Silent, m.Liveness = s.Brokers, s.Addresses, s.Views, s.Silent, s.Liveness
 	m.Topics, m.Moves, m.Stuck, m.ZooKeeper, m.Losses = s.Topics, s.Moves, s.Stuck, s.ZooKeeper, s.Losses
 	m.Dirs, m.Damage, m.Throttles, m.DefaultThrottles = s.Dirs, s.Damage, s.Throttles, s.DefaultThrottles
+	m.Mirrors, m.MirrorsErr = s.Mirrors, s.MirrorsErr
 	m.Unread, m.Optional = slices.Clone(s.Unread), slices.Clone(s.Optional)
 	for _, text := range thorough.Unread[thorough.unreadBeforeThoroughChecks:] {
 		if slices.Contains(m.Unread, text) {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/mirrors"
 )
 
 // A transaction hangs when it has records in a partition and no coordinator will ever write its
@@ -183,6 +184,13 @@ func (c *Cluster) Hanging(ctx context.Context, partitions []plan.Partition, brok
 				}
 			}
 		}
+	}
+	if len(open) > 0 {
+		// The source's coordinator ends the transactions of a mirrored topic. If the mirrors are unknown,
+		// all are reported: an abort does nothing to such a topic.
+		list, _ := c.Mirrors(ctx, "")
+		mirrored := mirrors.ByTopic(list)
+		open = slices.DeleteFunc(open, func(o OpenTransaction) bool { return mirrored[o.Partition.Topic] != nil })
 	}
 	return c.filterHangingTransactions(ctx, open)
 }

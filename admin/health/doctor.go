@@ -13,6 +13,7 @@ import (
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/extension/logreport"
+	"barnabas/internal/mirrors"
 )
 
 // Doctor calls Diagnose for a cluster whose commands need no connection flag other than
@@ -26,7 +27,7 @@ func Doctor(s *cluster.Snapshot, server string) ([]Finding, Counts) {
 // state.
 func Diagnose(s *cluster.Snapshot, c Connection) ([]Finding, Counts) {
 	examined, counts := Examine(s)
-	d := doctor{s, c}
+	d := doctor{withoutSyncedGroups(s), c}
 	var found []Finding
 	for _, f := range examined {
 		found = append(found, d.remedy(f)...)
@@ -142,9 +143,10 @@ func hasDeletePolicy(t cluster.Topic) bool {
 func (d doctor) retentionBelowSegment() []Finding {
 	h := newSplitFinding(Finding{Rule: "retention_below_segment", Summary: "topics whose retention.bytes " +
 		"is below segment.bytes: only whole segments are deleted, so a partition keeps up to segment.bytes more"}, "raise retention.bytes: a segment this small would reject batches that max.message.bytes allows")
+	mirrored := mirrors.ByTopic(d.s.Mirrors) // their retention is the source's
 	return d.eachTopic(h, func(t cluster.Topic) bool {
 		retention := numericTopicConfig(t, "retention.bytes")
-		return hasDeletePolicy(t) && retention >= 0 && numericTopicConfig(t, "segment.bytes") > retention
+		return mirrored[t.Name] == nil && hasDeletePolicy(t) && retention >= 0 && numericTopicConfig(t, "segment.bytes") > retention
 	}, func(t cluster.Topic) string {
 		// Choose a segment size at which this many segments fit in retention.bytes.
 		const segments = 4
@@ -158,10 +160,11 @@ func (d doctor) retentionBelowSegment() []Finding {
 }
 
 func (d doctor) shortRetention() []Finding {
+	mirrored := mirrors.ByTopic(d.s.Mirrors)
 	return d.suggestTopicOverride(Finding{Rule: "retention_very_short",
 		Summary: "topics whose retention.ms is under a minute: a consumer that restarts misses records"}, func(t cluster.Topic) bool {
 		retention := numericTopicConfig(t, "retention.ms")
-		return hasDeletePolicy(t) && retention >= 0 && retention < time.Minute.Milliseconds()
+		return mirrored[t.Name] == nil && hasDeletePolicy(t) && retention >= 0 && retention < time.Minute.Milliseconds()
 	}, "retention.ms=604800000")
 }
 

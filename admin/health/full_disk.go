@@ -13,6 +13,7 @@ import (
 	"barnabas/internal/diagnose/clients"
 	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/extension"
+	"barnabas/internal/mirrors"
 )
 
 // diskFull tells whether a directory refuses produce requests, or its disk has no space for one more
@@ -158,6 +159,8 @@ func (d doctor) fullDiskRemedy(f *Finding) {
 	case !hasRetention(topic):
 		f.Advice += ". Retention cannot shorten the largest topic, " + topic.Name + ", which is compacted or internal: " +
 			"slow its producers, reassign it, or grow the disk"
+	case mirrors.ByTopic(d.s.Mirrors)[topic.Name] != nil:
+		f.Advice += ". The largest topic, " + topic.Name + ", is mirrored and gets its retention from the source: lower it there, reassign the topic, or grow the disk"
 	case topic.Tiered() && copyDisabled(topic):
 		f.Advice += ". Topic " + topic.Name + " uploads nothing, since it has remote.log.copy.disable=true"
 	case topic.Tiered():

@@ -171,7 +171,7 @@ func Examine(s *cluster.Snapshot) ([]Finding, Counts) {
 		symptom(s, Finding{Rule: "offline_partitions", Subjects: e.offline}),
 		symptom(s, Finding{Rule: "under_min_isr_partitions", Subjects: e.underMinISR}),
 		symptom(s, Finding{Rule: "under_replicated_partitions", Subjects: e.underReplicated}),
-		lossFindings(s), damageFindings(s), tieringFindings(s), disagreements(s.Disagreements()), skippedChecks(s),
+		lossFindings(s), damageFindings(s), tieringFindings(s), mirrorFindings(s), disagreements(s.Disagreements()), skippedChecks(s),
 		symptom(s, Finding{Rule: "leaders_not_preferred", Subjects: e.notPreferred}),
 		findingIfAffected(Finding{Rule: "reassignments", Subjects: moving, About: partitionSubjects(moving),
 			Summary: fmt.Sprintf("%s being reassigned (%s)", partitionCountText(len(moving)), firstNamesAndRestCount(moving))}),

@@ -48,6 +48,9 @@ func (d doctor) remedy(f Finding) []Finding {
 	case "upload_lagging", "remote_store_failing":
 		f.Inspect = []string{d.command("disk", "--by", "topic")}
 	}
+	if len(f.Cause) > 0 && f.Cause[0].Kind == finding.KindMirror {
+		d.mirrorRemedy(&f)
+	}
 	return []Finding{f}
 }
 

@@ -103,7 +103,7 @@ func readRate(text string) (int64, error) {
 }
 
 // timeoutFlag is --timeout, which has no default for a long-running command.
-func timeoutFlag(longRunning bool) cli.Flag {
+func timeoutFlag(longRunning bool) *cli.DurationFlag {
 	flag := &cli.DurationFlag{Name: "timeout", Value: 45 * time.Second, Usage: "fail if the command takes longer than `DURATION`"}
 	if longRunning {
 		flag.Value, flag.DefaultText = 0, "no limit"

@@ -41,7 +41,7 @@ func Commands() []*cli.Command {
 		planCommand(), reassignCommand(), consumeCommand(), produceCommand(), configCommand(), electCommand(),
 		aclCommand(), quotaCommand(), userCommand(),
 		disk(), topCommand(), healthCommand(), doctorCommand(),
-		zkCommand(), logCommand(), unreferencedCommand(), contextCommand(), completionCommand(),
+		mirrorCommand(), zkCommand(), logCommand(), unreferencedCommand(), contextCommand(), completionCommand(),
 	}
 }
 
@@ -73,10 +73,11 @@ type command struct {
 	help             string
 	formats          []string // of -o; nil: table, json and yaml
 	flags            []cli.Flag
-	watchable        bool // has --watch
-	alters           bool // has --dry-run
-	risky            bool // needs confirmation or --yes
-	longRunning      bool // has no default timeout: runs until it is done or interrupted
+	watchable        bool          // has --watch
+	alters           bool          // has --dry-run
+	risky            bool          // needs confirmation or --yes
+	longRunning      bool          // has no default timeout: runs until it is done or interrupted
+	timeout          time.Duration // the default of --timeout, if it is not the usual one
 	backend          backend
 	run              func(c *call) (document, error)
 }
@@ -171,7 +172,11 @@ func (d command) build() *cli.Command {
 	flags := slices.Concat(d.flags, []cli.Flag{
 		&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "table", Usage: "output format: " + strings.Join(formats, ", ")},
 	}, d.backend.flags(), d.backend.contextFlags())
-	flags = append(flags, timeoutFlag(d.longRunning), yesFlag(d.risky))
+	timeout := timeoutFlag(d.longRunning)
+	if d.timeout > 0 {
+		timeout.Value, timeout.DefaultText = d.timeout, cluster.FormatDuration(d.timeout)
+	}
+	flags = append(flags, timeout, yesFlag(d.risky))
 	if d.watchable {
 		flags = append(flags, &cli.DurationFlag{Name: "watch", DefaultText: "once",
 			Usage: "repeat every `INTERVAL` until interrupted (2s if no interval follows)"})

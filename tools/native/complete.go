@@ -41,7 +41,7 @@ func completionCommand() *cli.Command {
 	return &cli.Command{Name: "completion", Usage: "print a shell completion script",
 		ArgsUsage: "SHELL", Category: category, HideHelpCommand: true, OnUsageError: refuse,
 		Flags: unitflags.WithUnits([]cli.Flag{timeoutFlag(true), yesFlag(false)}),
-		Description: "SHELL is " + strings.Join(shells, ", ") + `. Topics, groups, brokers and users are completed from the cluster in --bootstrap-server or BARNABAS_BOOTSTRAP, if it responds promptly.
+		Description: "SHELL is " + strings.Join(shells, ", ") + `. Topics, groups, brokers, users and mirrors are completed from the cluster in --bootstrap-server or BARNABAS_BOOTSTRAP, if it responds promptly.
 
     . <(barnabas completion bash)
     barnabas completion zsh > "${fpath[1]}/_barnabas"
@@ -77,7 +77,7 @@ type completion struct {
 	prefix  string      // the part already typed
 	before  string      // precedes each name, such as --topic=
 	words   []candidate // known without a request
-	names   string      // the kind of names to fetch: topic, group, broker, user, or "" for none
+	names   string      // the kind of names to fetch: topic, group, broker, user, mirror, or "" for none
 	options map[string]string
 }
 
@@ -191,7 +191,7 @@ func (w *completion) argument(usage string, given []string) {
 		for _, name := range quotaNames {
 			w.plain(name + "=")
 		}
-	case "TOPIC", "GROUP", "USER":
+	case "TOPIC", "GROUP", "USER", "MIRROR":
 		w.names = strings.ToLower(kind)
 	case "BROKER", "OLD", "NEW":
 		w.names = "broker"
@@ -254,6 +254,11 @@ func fetchNames(ctx context.Context, w completion) []string {
 		users, _ := admin.Users(ctx)
 		for _, u := range users {
 			names = append(names, u.User)
+		}
+	case "mirror":
+		list, _ := admin.Mirrors(ctx, "")
+		for _, m := range list {
+			names = append(names, m.Name)
 		}
 	}
 	return names

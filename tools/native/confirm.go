@@ -14,7 +14,7 @@ import (
 // confirm makes the user type word before an irreversible change. Without a terminal it requires
 // --yes.
 func (c *call) confirm(what, word string) error {
-	if c.Bool("yes") || c.Bool("dry-run") {
+	if !c.asks() {
 		return nil
 	}
 	if name := c.String("context"); name != "" {
@@ -35,4 +35,15 @@ func (c *call) confirm(what, word string) error {
 func isTerminal(stream any) bool {
 	file, isFile := stream.(*os.File)
 	return isFile && term.IsTerminal(int(file.Fd()))
+}
+
+// asks reports whether confirm would ask, or require --yes.
+func (c *call) asks() bool { return !c.Bool("yes") && !c.Bool("dry-run") }
+
+// confirmPreview is confirm after the result of a dry run, which goes to standard error.
+func (c *call) confirmPreview(preview document, what, word string) error {
+	if c.String("output") == "table" || isTerminal(c.App.ErrWriter) {
+		preview.show(c.App.ErrWriter)
+	}
+	return c.confirm(what, word)
 }

@@ -3,6 +3,7 @@ package native
 import (
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 
 	"github.com/urfave/cli/v2"
@@ -14,11 +15,12 @@ import (
 )
 
 type handbackDocument struct {
-	Version    int     `json:"version"`
-	DryRun     bool    `json:"dry_run"`
-	Ready      bool    `json:"ready"`
-	Brokers    []int32 `json:"enabled_on_brokers"`
-	Partitions []int32 `json:"partitions"`
+	Version    int      `json:"version"`
+	DryRun     bool     `json:"dry_run"`
+	Ready      bool     `json:"ready"`
+	Brokers    []int32  `json:"enabled_on_brokers"`
+	Partitions []int32  `json:"partitions"`
+	Mirrored   []string `json:"mirrored_topics,omitempty"`
 }
 
 func (d *handbackDocument) show(w io.Writer) {
@@ -28,6 +30,9 @@ func (d *handbackDocument) show(w io.Writer) {
 	}
 	if len(d.Partitions) > 0 {
 		fmt.Fprintf(w, "Partitions %v of %s have records of the consumer protocol.\n", d.Partitions, cluster.GroupOffsetsTopic)
+	}
+	if len(d.Mirrored) > 0 {
+		safeLine(w, "Topics %s are mirrored, and Apache Kafka would accept writes to them. Promote or delete them first.", firstFew(d.Mirrored))
 	}
 	if d.Ready {
 		fmt.Fprintf(w, "No replica of %s has records of the consumer protocol. The cluster can be handed back to Apache Kafka.\n", cluster.GroupOffsetsTopic)
@@ -39,7 +44,7 @@ func groupHandback() *cli.Command {
 		name: "prepare-handback", usage: "remove the records of the consumer protocol before going back to Apache Kafka", alters: true, longRunning: true,
 		help: `Removes all records of the consumer rebalance protocol (KIP-848) from every replica of __consumer_offsets, and keeps the committed offsets. The protocol must be disabled on every broker first. Until the log cleaner has removed the records, the command overrides segment.ms, delete.retention.ms, min.compaction.lag.ms and min.cleanable.dirty.ratio of that topic. --dry-run only checks. Exits with 5 if the cluster is not ready.
 
-Fields: dry_run, ready, enabled_on_brokers, partitions (that still have such records).
+Fields: dry_run, ready, enabled_on_brokers, partitions (that still have such records), mirrored_topics (if there are any; promote them first).
 
     barnabas group prepare-handback --dry-run`,
 		run: func(c *call) (document, error) {
@@ -51,7 +56,16 @@ Fields: dry_run, ready, enabled_on_brokers, partitions (that still have such rec
 			if d.Partitions, err = c.cluster.ConsumerProtocolPartitions(c.ctx); err != nil {
 				return nil, err
 			}
-			if len(d.Brokers) > 0 || d.DryRun && len(d.Partitions) > 0 {
+			s, err := c.cluster.Topology(c.ctx)
+			if err != nil {
+				return nil, err
+			}
+			mirrored, err := c.cluster.MirrorsOf(c.ctx, s.Topics)
+			if err != nil {
+				return nil, fmt.Errorf("reading the mirrors: %w", err)
+			}
+			d.Mirrored = slices.Sorted(maps.Keys(mirrored))
+			if len(d.Brokers)+len(d.Mirrored) > 0 || d.DryRun && len(d.Partitions) > 0 {
 				return d, Unhealthy
 			}
 			if len(d.Partitions) > 0 {

@@ -74,9 +74,9 @@ func healthCommand() *cli.Command {
 		name: "health", usage: "check whether the cluster is healthy, and report why not", watchable: true,
 		help: `Checks ZooKeeper, the controller, every broker, the partitions and the log directories.
 
-UNHEALTHY (exit code 5): ZooKeeper is unavailable; there is no active controller; a broker is down or does not respond; a disk is stalled or a link between brokers is broken; a high watermark stays behind the log end for 5 seconds; brokers disagree on metadata for more than a second; partitions are offline, under-replicated or under min ISR; a log directory is offline or its disk is full; a replica has damaged records.
+UNHEALTHY (exit code 5): ZooKeeper is unavailable; there is no active controller; a broker is down or does not respond; a disk is stalled or a link between brokers is broken; a high watermark stays behind the log end for 5 seconds; brokers disagree on metadata for more than a second; partitions are offline, under-replicated or under min ISR; a log directory is offline or its disk is full; a replica has damaged records; a mirrored partition has stopped, its promotion does not end, or a broker does not know mirrors.
 UNKNOWN (exit code 6): none of that was found, but a check could not be made, for example for lack of ACLs.
-Leaders that are not the preferred ones, single ZooKeeper servers that are down and damage that was repaired are warnings, and do not change the exit code.
+Leaders that are not the preferred ones, single ZooKeeper servers that are down, damage that was repaired and a mirror that lags or cannot reach its source are warnings, and do not change the exit code.
 
 The most urgent fault is first. Its effects follow it, and have its id in caused_by. docs/reference/findings.md lists the rules.
 

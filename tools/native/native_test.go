@@ -140,6 +140,10 @@ func TestUsageErrorsExitWithTwoAndSayWhy(t *testing.T) {
 		"zk get nope":                                       "the path nope does not begin with /",
 		"zk tree --max 0":                                   "--max must be at least 1",
 		"log verify":                                        "takes the arguments DIR...",
+		"mirror resume m --accept-loss":                     "--accept-loss and --topic need each other",
+		"mirror promote m":                                  "promoting the topics of mirror m cannot be undone: use --yes",
+		"mirror promote m --quiet-time 1h":                  "--quiet-time 1h must be from 0 to below --timeout 5m",
+		"mirror delete m":                                   "deleting mirror m cannot be undone: use --yes",
 		"completion tcsh":                                   "expected one of: bash, zsh, fish",
 	} {
 		code, stdout, stderr := run(strings.Fields(call)...)
@@ -167,7 +171,7 @@ func TestAnUnreachableClusterExitsWithFour(t *testing.T) {
 	for _, call := range []string{"topic list", "topic describe t", "topic create t", "topic alter t --partitions 2", "topic delete t --yes", "topic delete-records t --all --yes", "group delete-offsets g --topic t --yes", "group list", "group describe g", "group reset g --topic t --to-latest", "group delete g --yes",
 		"disk", "health", "doctor", "broker list", "broker drain 1", "plan drain 1", "plan rf 2 --topic t", "reassign list", "reassign watch", "reassign throttle off", "topic rf t 2", "config get topic t", "config set topic t a=b", "config diff broker 1", "config get user u",
 		"elect --all", "consume t", "produce t", "acl list", "acl add User:a topic:t --op read", "acl remove any topic:t --yes", "acl check User:a read topic:t", "acl export", "quota list", "quota set x=1 --user a", "user list", "user add a --dry-run",
-		"user remove a --yes", "top"} {
+		"user remove a --yes", "top", "mirror list", "mirror status", "mirror pause m", "mirror promote m --yes", "mirror failover m"} {
 		code, stdout, stderr := run(append(strings.Fields(call), "--bootstrap-server", "127.0.0.1:1")...)
 		assert.Equal(t, Unreachable, code, call)
 		assert.Empty(t, stdout, call)
@@ -206,7 +210,8 @@ func TestAPendingDeletionIsNotReportedAsDone(t *testing.T) {
 func TestHelpNamesTheExitCodesAndTheFields(t *testing.T) {
 	for _, call := range []string{"topic list", "topic describe", "topic create", "topic alter", "topic delete", "topic delete-records", "group delete-offsets", "group list", "group describe", "group reset", "group delete", "disk", "health", "doctor", "broker list", "broker drain", "plan drain", "plan replace", "plan fill", "plan rf", "plan racks", "plan spread", "plan leaders", "plan bytes", "topic rf",
 		"reassign run", "reassign list", "reassign watch", "reassign verify", "reassign cancel", "reassign throttle", "config get", "config set", "config unset", "config diff", "elect", "consume", "produce",
-		"acl list", "acl add", "acl remove", "acl check", "acl export", "quota list", "quota set", "quota unset", "user list", "user add", "user remove", "top"} {
+		"acl list", "acl add", "acl remove", "acl check", "acl export", "quota list", "quota set", "quota unset", "user list", "user add", "user remove", "top",
+		"mirror create", "mirror update", "mirror list", "mirror status", "mirror pause", "mirror resume", "mirror promote", "mirror failover", "mirror failback", "mirror delete"} {
 		assert.Contains(t, helpOf(t, call), "BARNABAS_BOOTSTRAP", call)
 	}
 	for _, call := range []string{"zk get", "zk ls", "zk tree", "zk stat"} {

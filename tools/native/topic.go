@@ -72,13 +72,14 @@ type describedTopics struct {
 }
 
 type describedTopic struct {
-	Topic             string            `json:"topic"`
-	ID                string            `json:"topic_id"`
-	Internal          bool              `json:"internal"`
-	ReplicationFactor int               `json:"replication_factor"`
-	MinISR            int               `json:"min_insync_replicas"`
-	Configs           map[string]string `json:"configs"` // overrides
-	Partitions        []partitionLine   `json:"partitions"`
+	Topic             string                 `json:"topic"`
+	ID                string                 `json:"topic_id"`
+	Internal          bool                   `json:"internal"`
+	ReplicationFactor int                    `json:"replication_factor"`
+	MinISR            int                    `json:"min_insync_replicas"`
+	Configs           map[string]string      `json:"configs"` // overrides
+	Partitions        []partitionLine        `json:"partitions"`
+	Mirror            *documents.TopicMirror `json:"mirror,omitempty"`
 	subjectFindings
 }
 
@@ -109,6 +110,9 @@ func (d *describedTopics) show(w io.Writer) {
 		}
 		safeLine(w, "Topic %s  id %s  replication factor %s  min.insync.replicas %s\nConfigs: %s\n",
 			t.Topic, orDash(t.ID), strconv.Itoa(t.ReplicationFactor), strconv.Itoa(t.MinISR), orDash(strings.Join(configs, " ")))
+		if m := t.Mirror; m != nil {
+			safeLine(w, "Mirror: %s\n", m.Text())
+		}
 		rows := [][]string{{"PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "ADDING", "REMOVING", "LOG-START", "LOG-END"}}
 		for _, p := range t.Partitions {
 			rows = append(rows, []string{strconv.Itoa(int(p.Partition)), numberOrDash(p.Leader), numberOrDash(p.LeaderEpoch),
@@ -128,6 +132,7 @@ func topicDescribe() *cli.Command {
 Fields of a topic: topic, topic_id, internal, replication_factor, min_insync_replicas, configs (overrides), partitions, ` + subjectFindingsFields + `.
 Fields of a partition: partition, leader, leader_epoch, preferred_leader, replicas, isr, offline_replicas, adding_replicas, removing_replicas, log_start_offset, log_end_offset. Unknown values, such as the leader of an offline partition, are null.
 A partition of a tiered topic also has ` + remoteFields + `. Apache Kafka reports only the two offsets, and the sizes need Describe on the cluster.
+A mirrored topic also has mirror (name, state, ` + mirrorLagFields + `), with Describe on the cluster.
 
     barnabas topic describe orders payments
     barnabas topic describe orders -o json | jq '.topics[].partitions[] | select(.leader == null)'`,
@@ -160,8 +165,10 @@ A partition of a tiered topic also has ` + remoteFields + `. Apache Kafka report
 			}
 			d, tiers := &describedTopics{documents.Version, []describedTopic{}}, c.cluster.Tiers(c.ctx, topics)
 			diagnosis := c.diagnose(slices.SortedFunc(maps.Keys(ends), plan.Partition.Compare), nil, nil)
+			mirrored, _ := c.cluster.MirrorsOf(c.ctx, topics) // the findings report a failure
 			for _, t := range topics {
 				one := described(t, starts, ends, tiers)
+				one.Mirror = documents.TopicMirrorOf(mirrored[t.Name], t.Name)
 				one.subjectFindings = diagnosis.of(finding.Topic(t.Name))
 				d.Topics = append(d.Topics, one)
 			}

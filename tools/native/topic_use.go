@@ -72,7 +72,7 @@ func (d *unusedTopics) show(w io.Writer) {
 func topicUnused() *cli.Command {
 	return command{
 		name: "unused", usage: "list topics that no client has written or read for a while",
-		help: `A topic is unused if no client has produced to it or fetched from it in the period. A consumer that waits on an empty topic uses it; replication and the console do not. Internal topics are left out. It needs Describe on the cluster.
+		help: `A topic is unused if no client has produced to it or fetched from it in the period. A consumer that waits on an empty topic uses it; replication and the console do not. Internal and mirrored topics are left out. It needs Describe on the cluster.
 
 Brokers keep the last use in memory. After a broker's restart, or a topic's creation or reassignment, a topic without use is unknown until the period has passed. So is one with a replica on a broker that is down or is Apache Kafka. Those are listed apart, and the exit code is 6.
 
@@ -90,11 +90,15 @@ Fields: for_seconds, unused and unknown (topic, last_write, last_read (milliseco
 				return nil, err
 			}
 			d := &unusedTopics{documents.Version, int64(period.Seconds()), []unusedTopic{}, []unusedTopic{}}
+			mirrored, err := c.cluster.MirrorsOf(c.ctx, s.Topics)
+			if err != nil {
+				return nil, fmt.Errorf("reading the mirrors: %w", err)
+			}
 			for _, t := range s.Topics {
 				use := v.Use(t.Name, t.ReplicaBrokers())
 				state, reason := use.State(period)
 				switch line := (unusedTopic{t.Name, lastUseOf(v, use), reason, use}); {
-				case t.Internal, t.Name == cluster.RemoteMetadataTopic:
+				case t.Internal, t.Name == cluster.RemoteMetadataTopic, mirrored[t.Name] != nil:
 				case state == clients.Unused:
 					d.Unused = append(d.Unused, line)
 				case state == clients.UseUnknown:

@@ -196,6 +196,7 @@ var Table = []Section{
 		rule("internal_topic_tiered", Warning, Standing, "An internal topic has `remote.storage.enable=true`.", "upgrade all brokers, then turn it off"),
 		rule("local_retention_not_set", Note, Standing, "A tiered topic keeps every segment on the brokers too.", "set local.retention.ms or local.retention.bytes"),
 	}},
+	{"Mirrors", mirrorRules},
 	{"Consumer groups and transactions", []Rule{
 		rule("hanging_transactions", Critical, Contained, "No coordinator will end a transaction, and `read_committed` consumers stop at it.", "abort them", "group_blocked"),
 		rule("group_blocked", Warning, Now, "A group waits behind an open transaction.",

@@ -18,6 +18,7 @@ const (
 	KindPartition Kind = "partition"
 	KindGroup     Kind = "group"
 	KindClient    Kind = "client"
+	KindMirror    Kind = "mirror"
 )
 
 // Subject is a part of a cluster, or one of its clients.
@@ -31,6 +32,7 @@ type Subject struct {
 	ClientID  string `json:"client_id,omitempty"`
 	Principal string `json:"principal,omitempty"`
 	Host      string `json:"host,omitempty"`
+	Mirror    string `json:"mirror,omitempty"`
 }
 
 // Cluster is the cluster as a whole.
@@ -66,6 +68,9 @@ func Partition(topic string, id int32) Subject {
 // Group is a consumer group.
 func Group(name string) Subject { return Subject{Kind: KindGroup, Group: name} }
 
+// Mirror is a mirror.
+func Mirror(name string) Subject { return Subject{Kind: KindMirror, Mirror: name} }
+
 // ClientOf is a client.
 func ClientOf(id, principal, host string) Subject {
 	return Subject{Kind: KindClient, ClientID: id, Principal: principal, Host: host}
@@ -93,6 +98,8 @@ func (s Subject) String() string {
 		return fmt.Sprintf("broker %d:%s", s.Broker, s.Dir)
 	case KindPartition:
 		return fmt.Sprintf("%s-%d", s.Topic, s.Partition)
+	case KindMirror:
+		return "mirror " + s.Mirror
 	case KindZooKeeper:
 		return "ZooKeeper"
 	case KindCluster:

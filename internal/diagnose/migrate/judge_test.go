@@ -19,6 +19,7 @@ import (
 	"barnabas/integration/lane"
 	"barnabas/internal/base/ibp"
 	"barnabas/internal/base/preflight"
+	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
 )
 
@@ -90,6 +91,9 @@ func TestDecisions(t *testing.T) {
 		"go [warning offline_during_swap]": func(f *Facts) {
 			single(f)
 			f.Snapshot.Brokers = f.Snapshot.Brokers[:1]
+		},
+		"no_go [blocker mirrored_topics]": func(f *Facts) {
+			f.Snapshot.Mirrors = []mirrors.Status{{Copies: []mirrors.TopicStatus{{Topic: "orders", State: mirrors.Following}}}}
 		},
 		"no_go [blocker kraft_cluster]": func(f *Facts) {
 			for _, p := range f.Snapshot.Protocols {

@@ -12,6 +12,7 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/config"
 	"barnabas/internal/diagnose/finding"
+	"barnabas/internal/mirrors"
 )
 
 // health copies the findings that make `barnabas health` fail, with doctor's remedies, because the
@@ -32,6 +33,15 @@ func (j *judge) health() {
 		if !strings.HasPrefix(what, "configs of broker") { // a finding of brokerConfigs
 			j.notChecked("%s", what)
 		}
+	}
+}
+
+// mirroredTopics blocks while Kafka could not take a broker over, as each step's rollback has it do.
+func (j *judge) mirroredTopics() {
+	if names := sortedKeys(mirrors.ByTopic(j.Snapshot.Mirrors)); len(names) > 0 {
+		j.add(Finding{Rule: "mirrored_topics", Severity: Blocker, Subjects: names,
+			Summary: "these topics are mirrored: a broker that goes back to Apache Kafka would not copy them, and would accept writes to them",
+			Advice:  "promote or delete the topics, and delete the mirror, before any broker runs Kafka (docs/mirroring.md)"})
 	}
 }
 

@@ -68,7 +68,7 @@ func TestErrorsNameTheLine(t *testing.T) {
 		one + "    schema-registry: {password: !secret x}":         "YAML tags are not supported",
 		one + "    schema-registry: {url: 'http://r', ca-file: c}": "need an https:// URL",
 		"clusters: &a\n  - *a":                                     "expected `key: value` lines",
-		one + strings.Repeat("#", maxBytes):                        "the limit for a clusters file",
+		one + strings.Repeat("#", 256<<10):                         "the limit for a clusters file",
 	} {
 		_, err := Read(write(t, text))
 		require.ErrorContains(t, err, want, "%.200s", text)

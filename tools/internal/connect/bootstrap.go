@@ -19,9 +19,9 @@ var (
 	serverWithoutPort = regexp.MustCompile(`^(?:.*://)?(?:([0-9a-zA-Z\-%._]+)|\[([0-9a-zA-Z\-%._:]+)\])$`)
 )
 
-// parseBootstrap returns the addresses of bootstrap.servers as host:port. White space and
+// ParseBootstrap returns the addresses of bootstrap.servers as host:port. White space and
 // semicolons separate addresses too; Kafka's clients accept that and use only the last one.
-func parseBootstrap(list string) ([]string, error) {
+func ParseBootstrap(list string) ([]string, error) {
 	var servers []string
 	for _, url := range strings.FieldsFunc(list, func(r rune) bool { return r <= ' ' || r == ',' || r == ';' }) {
 		var host, port string

@@ -19,7 +19,7 @@ func TestBootstrapServersMayBeWrittenAsListeners(t *testing.T) {
 		"a:1 b:2;c:3":                         "a:1 b:2 c:3",
 		"a,SSL://b,[::1],::1,:1":              "a:9092 b:9092 [::1]:9092 [::1]:9092 localhost:1",
 	} {
-		got, err := parseBootstrap(list)
+		got, err := ParseBootstrap(list)
 		require.NoError(t, err, list)
 		assert.Equal(t, strings.Fields(want), got)
 	}
@@ -27,7 +27,7 @@ func TestBootstrapServersMayBeWrittenAsListeners(t *testing.T) {
 		",": "no bootstrap servers", "a:70000": "Invalid port in bootstrap.servers: a:70000",
 		"a:2181/kafka": "Invalid url in bootstrap.servers: a:2181/kafka", `"a:1"`: "Invalid url",
 	} {
-		_, err := parseBootstrap(list)
+		_, err := ParseBootstrap(list)
 		assert.ErrorContains(t, err, want, list)
 	}
 }
@@ -43,7 +43,7 @@ func TestBootstrapServersAreParsedAsRecordedOfKafka(t *testing.T) {
 			Java  []string
 		}
 		require.NoError(t, json.Unmarshal([]byte(line), &c))
-		got, err := parseBootstrap(c.Input)
+		got, err := ParseBootstrap(c.Input)
 		// Kafka drops whatever precedes a character that no host name has, and reads ::1 as the
 		// host ":". Barnabas refuses the former or uses all addresses, and gives the latter port
 		// 9092.

@@ -81,7 +81,7 @@ const dialTimeout = 10 * time.Second
 
 // NewClient creates a client from Java client properties.
 func NewClient(props map[string]string, more ...kgo.Opt) (*kgo.Client, error) {
-	servers, err := parseBootstrap(props["bootstrap.servers"])
+	servers, err := ParseBootstrap(props["bootstrap.servers"])
 	if err != nil {
 		return nil, err
 	}

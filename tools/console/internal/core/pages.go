@@ -25,11 +25,12 @@ import (
 type Page struct {
 	Path     string
 	Title    string
-	File     string        // its template in templates/, which defines "content" and the live regions
-	Under    string        // the path of its navigation entry, which may be its own
-	Entry    bool          // has an entry in the navigation
-	Live     []string      // regions that are sent when they change
-	Pace     time.Duration // how often the live regions are updated; 0: never
+	File     string                         // its template in templates/, which defines "content" and the live regions
+	Under    string                         // the path of its navigation entry, which may be its own
+	Entry    bool                           // has an entry in the navigation
+	InUse    func(s *cluster.Snapshot) bool // whether the entry is shown; nil: always
+	Live     []string                       // regions that are sent when they change
+	Pace     time.Duration                  // how often the live regions are updated; 0: never
 	Data     func(ctx context.Context, c *Console, req Request) (any, error)
 	Needs    func(user User) bool // the access that it requires; nil: none
 	Download func(c *Console, w http.ResponseWriter, req Request, data any) bool
@@ -93,7 +94,7 @@ func (c *Console) Frame(p Page, req Request, data any) frame {
 		f.Clusters = append(f.Clusters, other.Name)
 	}
 	for _, other := range c.site.Pages {
-		if other.Entry && (other.Needs == nil || other.Needs(req.User)) {
+		if other.Entry && (other.Needs == nil || other.Needs(req.User)) && (other.InUse == nil || other.Path == p.Under || c.Tracker.lastSnapshotHas(other.InUse)) {
 			f.Entries = append(f.Entries, entry{other.Path, other.Title, other.Path == p.Under})
 		}
 	}

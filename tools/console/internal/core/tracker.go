@@ -54,6 +54,12 @@ func (k *Tracker) observe(s *cluster.Snapshot) {
 	k.record(found...)
 }
 
+func (k *Tracker) lastSnapshotHas(is func(*cluster.Snapshot) bool) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.seen != nil && is(k.seen)
+}
+
 // partitions counts those of the latest snapshot.
 func (k *Tracker) partitions() (n int) {
 	k.mu.Lock()

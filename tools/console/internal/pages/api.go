@@ -42,6 +42,14 @@ var API = map[string]func(ctx context.Context, c *core.Console) (document any, c
 		}
 		return documents.ClientsOf(v, v.Clients), http.StatusOK, nil
 	},
+	"/api/v1/mirrors": func(ctx context.Context, c *core.Console) (any, int, error) {
+		s, err := c.Snapshot(ctx, time.Second)
+		if err != nil {
+			return nil, 0, err
+		}
+		d, err := mirrorsAPI(s)
+		return d, http.StatusOK, err
+	},
 	"/api/v1/health": func(ctx context.Context, c *core.Console) (any, int, error) {
 		s, err := c.Snapshot(ctx, time.Second)
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/clients"
 	"barnabas/internal/diagnose/finding"
+	"barnabas/internal/mirrors"
 	"barnabas/tools/console/internal/core"
 )
 
@@ -248,10 +249,11 @@ func unusedTopics(ctx context.Context, c *core.Console, req core.Request) (any, 
 		return nil, err
 	}
 	var unused, unknown []unusedRow
+	mirrored := mirrors.ByTopic(s.Mirrors)
 	for i, row := range TopicRows(s) {
 		use := v.Use(row.Name, s.Topics[i].ReplicaBrokers())
 		switch state, reason := use.State(unusedPeriods[at]); {
-		case row.Internal, row.Name == cluster.RemoteMetadataTopic:
+		case row.Internal, row.Name == cluster.RemoteMetadataTopic, mirrored[row.Name] != nil:
 		case state == clients.Unused:
 			unused = append(unused, unusedRow{row, use, ""})
 		case state == clients.UseUnknown:

@@ -68,6 +68,8 @@ func linkOf(s finding.Subject) subjectLink {
 			values = append(values, "page", s.Partition/core.RowsPerPage+1)
 		}
 		link.Address = fmt.Sprintf("%s#p-%d", core.Link("/topic", values...), s.Partition)
+	case finding.KindMirror:
+		link.Address = "/mirrors#mirror-" + s.Mirror
 	case finding.KindGroup:
 		link.Address = core.Link("/group", "name", s.Group)
 	case finding.KindClient:

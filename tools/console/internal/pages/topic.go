@@ -9,6 +9,8 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/finding"
+	"barnabas/internal/documents"
+	"barnabas/internal/mirrors"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/history"
 )
@@ -23,11 +25,12 @@ type TopicHead struct {
 	Internal bool
 	Tab      string
 	Findings Findings
+	Mirror   *documents.TopicMirror // nil unless the topic is mirrored
 }
 
 // TopicHeadOf is the head of one of a topic's tabs.
 func TopicHeadOf(ctx context.Context, c *core.Console, s *cluster.Snapshot, t cluster.Topic, tab string) TopicHead {
-	return TopicHead{t.Name, t.Internal, tab, diagnosisFor(ctx, c, s).about(finding.Topic(t.Name))}
+	return TopicHead{t.Name, t.Internal, tab, diagnosisFor(ctx, c, s).about(finding.Topic(t.Name)), documents.TopicMirrorOf(mirrors.ByTopic(s.Mirrors)[t.Name], t.Name)}
 }
 
 func (h TopicHead) PageTitle() string { return h.Name }

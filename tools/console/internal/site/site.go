@@ -42,7 +42,7 @@ func allPages() []core.Page {
 		pages.TopicClientsPage(), pages.UnusedTopicsPage(), records.TopicMessagesPage(), records.TopicMessagePage(),
 		pages.GroupsPage(), pages.GroupPage(), pages.ClientsPage(), pages.ClientPage(), pages.HistoryPage(),
 		plans.ReassignmentsPage(), plans.NewPlanPage(), plans.PlanPreviewPage(), plans.PlanPage(),
-		pages.AccessPage(),
+		pages.MirrorsPage(), pages.AccessPage(),
 		pages.ZooKeeperPage(), pages.ZnodePage(), pages.ClustersPage(),
 		pages.DoctorPage(), pages.SearchPage(),
 	}

@@ -1,0 +1,143 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/extension"
+	"barnabas/internal/mirrors"
+)
+
+// Mirrors describes the mirror with that name, or with "" all. It returns extension.ErrNoMirrors if no
+// broker knows mirrors.
+func (c *Cluster) Mirrors(ctx context.Context, name string) ([]mirrors.Status, error) {
+	brokers, controller, err := c.Brokers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var ids []int32
+	for _, b := range brokers {
+		ids = append(ids, b.ID)
+	}
+	list, err := c.mirrorsFrom(ctx, ids, controller, name)
+	if err == nil && name != "" && len(list) == 0 {
+		err = &NotFoundError{Kind: "mirror", Name: name}
+	}
+	return list, err
+}
+
+// mirrorsFrom asks brokers in turn. The controller is first, since only it knows the last sync.
+func (c *Cluster) mirrorsFrom(ctx context.Context, brokers []int32, controller int32, name string) ([]mirrors.Status, error) {
+	if len(brokers) == 0 {
+		return nil, errNoBroker
+	} else if at := slices.Index(brokers, controller); at > 0 {
+		brokers[0], brokers[at] = controller, brokers[0]
+	}
+	var failures []error
+	for _, id := range brokers {
+		ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+		query := extension.LogDirsQuery{Mirrors: &mirrors.Query{Name: name}}
+		all, err := callLogDirs(ctx, retryOnceRequestor{c.client.Broker(int(id))}, extension.MirrorsSubject, query)
+		cancel()
+		if all != nil && all.Error == "" {
+			return all.Mirrors, nil
+		} else if all != nil {
+			err = errors.New(all.Error)
+		}
+		if err != nil && !isUnsupported(err) {
+			if failures = append(failures, err); len(failures) == maxLossFailures {
+				break
+			}
+		}
+	}
+	return nil, append(failures, extension.ErrNoMirrors)[0]
+}
+
+// mayBeMirrored relies on the high leader epochs that every mirrored topic gets.
+func mayBeMirrored(t Topic) bool {
+	return slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.LeaderEpoch >= mirrors.EpochMargin/2 })
+}
+
+// MirrorsOf maps the mirrored topics to their mirrors. It sends no request if none of the given
+// topics can be mirrored.
+func (c *Cluster) MirrorsOf(ctx context.Context, topics []Topic) (map[string]*mirrors.Status, error) {
+	if !slices.ContainsFunc(topics, mayBeMirrored) {
+		return nil, nil
+	}
+	list, err := c.Mirrors(ctx, "")
+	if errors.Is(err, extension.ErrNoMirrors) {
+		err = nil
+	}
+	return mirrors.ByTopic(list), err
+}
+
+// readMirrors asks the Barnabas brokers that reach ZooKeeper. If there is none, other findings say why.
+func (c *Cluster) readMirrors(ctx context.Context, s *Snapshot) {
+	brokers := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Damage)), func(id int32) bool { return s.Damage[id] == nil || s.ZooKeeper.Failed[id] != nil })
+	switch {
+	case s.ZooKeeper.State == ZooKeeperUnavailable:
+		s.MirrorsErr = errNoZooKeeper
+	case len(s.Damage) == 0:
+		s.MirrorsErr = errors.New("no broker has described its log directories, which needs Describe on the cluster")
+	case len(brokers) == 0:
+		s.MirrorsErr = extension.ErrNoMirrors
+	default:
+		s.Mirrors, s.MirrorsErr = c.mirrorsFrom(ctx, brokers, s.Controller, "")
+		if !errors.Is(s.MirrorsErr, extension.ErrNoMirrors) && slices.ContainsFunc(s.Topics, mayBeMirrored) {
+			s.recordFetchFailure("mirrors", s.MirrorsErr)
+		}
+	}
+}
+
+// ChangeMirror sends a command to the controller, and again while that changes or does not respond.
+// A refusal is an error, and comes with its result.
+func (c *Cluster) ChangeMirror(ctx context.Context, command mirrors.Command) (*mirrors.Result, error) {
+	if err := command.Validate(); err != nil {
+		return nil, err
+	}
+	_, controller, err := c.Brokers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for {
+		r, err := c.sendMirrorCommand(ctx, controller, command)
+		if !IsUnreachable(err) && !errors.Is(err, kerr.NotController) && !errors.Is(err, kerr.RequestTimedOut) {
+			return r, err
+		}
+		if sleep(ctx, 500*time.Millisecond) != nil {
+			return nil, fmt.Errorf("the controller has not completed the command, which may be repeated: %s", Explain(err))
+		}
+		if _, current, err := c.Brokers(ctx); err == nil {
+			controller = current
+		}
+	}
+}
+
+func (c *Cluster) sendMirrorCommand(ctx context.Context, controller int32, command mirrors.Command) (*mirrors.Result, error) {
+	if controller < 0 {
+		return nil, kerr.NotController
+	}
+	r, err := extension.RunMirrorCommand(ctx, c.client.Broker(int(controller)), command)
+	switch {
+	case errors.Is(err, extension.ErrNoMirrors), isUnsupported(err):
+		return nil, fmt.Errorf("broker %d is the controller, and %w", controller, extension.ErrNoMirrors)
+	case err != nil && !IsUnreachable(err) && !c.isController(ctx, controller):
+		return nil, kerr.NotController // the client forgets a broker that has stopped
+	case err != nil:
+		return nil, err
+	case r.Code == kerr.ResourceNotFound.Code:
+		return nil, &NotFoundError{Kind: "mirror", Name: command.Name}
+	}
+	return r, ErrorOf(r.Code, &r.Message)
+}
+
+func (c *Cluster) isController(ctx context.Context, id int32) bool {
+	brokers, controller, err := c.Brokers(ctx)
+	return err == nil && controller == id && slices.ContainsFunc(brokers, func(b Broker) bool { return b.ID == id })
+}

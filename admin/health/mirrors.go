@@ -1,0 +1,162 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"barnabas/admin/cluster"
+	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/diagnose/finding"
+	"barnabas/internal/mirrors"
+)
+
+const (
+	mirrorLagLimit = 5 * time.Minute
+	promotionLimit = time.Minute // a promotion takes seconds
+)
+
+// mirrorFindings reports what keeps each mirror from being a current copy. A source that is down is only
+// a warning: this cluster is needed most then.
+func mirrorFindings(s *cluster.Snapshot) (found []Finding) {
+	for _, m := range s.Mirrors {
+		for _, f := range slices.Concat(wholeMirrorFindings(m), copyFindings(s, m)) {
+			if len(f.Subjects) > 0 {
+				f.Cause = []finding.Subject{finding.Mirror(m.Name)}
+				found = append(found, f)
+			}
+		}
+	}
+	return found
+}
+
+func wholeMirrorFindings(m mirrors.Status) (found []Finding) {
+	report := func(f Finding) {
+		f.Add("mirror "+m.Name, finding.Mirror(m.Name))
+		found = append(found, f)
+	}
+	switch sync := m.Sync; {
+	case m.State == mirrors.Unreadable:
+		report(Finding{Rule: "mirror_unreadable", Summary: fmt.Sprintf("mirror %s copies nothing, since its znode cannot be read: %s", m.Name, m.Error)})
+	case m.State == mirrors.Paused:
+		report(Finding{Rule: "mirror_paused", Summary: "mirror " + m.Name + " is paused: its copies get no new records or group offsets"})
+	case m.State == mirrors.Active && sync != nil:
+		if len(sync.Errors) > 0 {
+			report(Finding{Rule: "mirror_sync_failing", Summary: fmt.Sprintf("mirror %s cannot sync all topics, configs, group offsets and ACLs: %s", m.Name, sync.Errors[0])})
+		}
+		conflicts := Finding{Rule: "mirror_conflicts", Summary: "mirror " + m.Name + " does not copy some selected topics"}
+		for _, t := range sync.Conflicts {
+			conflicts.Add(t.Name+" ("+t.Reason+")", finding.Topic(t.Name))
+		}
+		found = append(found, conflicts)
+	}
+	if slices.ContainsFunc(m.Copies, func(t mirrors.TopicStatus) bool { return t.State != mirrors.Promoted }) || m.State == mirrors.Active {
+		unaware := Finding{Rule: "mirror_unaware_brokers"}
+		for _, id := range m.UnawareBrokers {
+			unaware.Add(brokerText(id), finding.Broker(id))
+		}
+		unaware.Summary = fmt.Sprintf("mirror %s is unknown to %s: as a leader such a broker copies nothing, and accepts writes to the copy",
+			m.Name, firstNamesAndRestCount(unaware.Subjects))
+		found = append(found, unaware)
+	}
+	return found
+}
+
+func copyFindings(s *cluster.Snapshot, m mirrors.Status) []Finding {
+	stopped, recreated, stuck := Finding{Rule: "mirror_stopped"}, Finding{Rule: "mirror_source_recreated"}, Finding{Rule: "mirror_promotion_stuck"}
+	failing, lagging, unknown := Finding{Rule: "mirror_source_failing"}, Finding{Rule: "mirror_lagging"}, Finding{Rule: "mirror_lag_unknown"}
+	tombstones := Finding{Rule: "mirror_missed_tombstones"}
+	var failure string
+	var behind time.Duration
+	for _, t := range m.Copies {
+		add := func(f *Finding, id int32, detail string) {
+			name := plan.Partition{Topic: t.Topic, ID: id}
+			if detail != "" {
+				detail = " (" + detail + ")"
+			}
+			f.Add(name.String()+detail, subjectOf(name))
+		}
+		if t.State == mirrors.Promoting && t.Report != nil && s.Taken.Sub(time.UnixMilli(t.Report.Time)) > promotionLimit {
+			stuck.Add(t.Topic, finding.Topic(t.Topic))
+		}
+		if t.State != mirrors.Following {
+			continue
+		}
+		for _, id := range t.Unknown {
+			add(&unknown, id, "")
+		}
+		for _, p := range t.Partitions {
+			if p.MissedTombstones || slices.Contains(t.MissedTombstones, p.Partition) {
+				add(&tombstones, p.Partition, "")
+			}
+			age := time.Duration(p.BehindMs) * time.Millisecond
+			switch c := p.Condition(); {
+			case c == mirrors.Stopped && p.Stop.Cause == mirrors.SourceRecreated:
+				add(&recreated, p.Partition, "")
+			case c == mirrors.Stopped:
+				add(&stopped, p.Partition, p.Stop.Explanation())
+			case m.State == mirrors.Paused, m.State == mirrors.Unreadable:
+			case c != mirrors.Copying && age >= failureGrace:
+				add(&failing, p.Partition, "")
+				failure = cmp.Or(failure, p.Error)
+			case age >= mirrorLagLimit:
+				add(&lagging, p.Partition, "")
+				behind = max(behind, age)
+			}
+		}
+	}
+	of := func(f Finding) string { return partitionCountText(len(f.Subjects)) + " of mirror " + m.Name }
+	stopped.Summary = "copying has stopped for " + of(stopped) + ", since going on would give up records"
+	recreated.Summary = "copying has stopped for " + of(recreated) + ", since the source has another topic of the same name"
+	stuck.Summary = fmt.Sprintf("the promotion of %s of mirror %s has not ended: writes may fail", countWithNoun(len(stuck.Subjects), "topic"), m.Name)
+	failing.Summary = fmt.Sprintf("%s cannot be copied from %s, and the lag is unknown: %s", of(failing), strings.Join(m.Source.BootstrapServers, ","),
+		cmp.Or(failure, "the source does not respond"))
+	lagging.Summary = fmt.Sprintf("the copy of %s is behind by up to %s, which a failover would lose", of(lagging), clients.Span(behind))
+	unknown.Summary = "no leader has reported the lag of " + of(unknown)
+	tombstones.Summary = of(tombstones) + " may keep keys that the source has deleted: the copy was behind by more than delete.retention.ms"
+	return []Finding{stopped, recreated, stuck, failing, lagging, unknown, tombstones}
+}
+
+// mirrorRemedy adds the commands to a finding of mirrorFindings.
+func (d doctor) mirrorRemedy(f *Finding) {
+	name := f.Cause[0].Mirror
+	f.Inspect = []string{d.command("mirror status", name)}
+	switch f.Rule {
+	case "mirror_paused":
+		f.Commands = []string{d.command("mirror resume", name)}
+	case "mirror_stopped":
+		for _, p := range f.About {
+			f.Commands = append(f.Commands, d.command("mirror resume", name, "--accept-loss", "--topic="+p.Topic))
+		}
+		f.Commands = slices.Compact(f.Commands)
+	}
+}
+
+// withoutSyncedGroups leaves out the groups that only hold the offsets of a source's consumers. They have
+// no members here, and a mirror would undo a reset.
+func withoutSyncedGroups(s *cluster.Snapshot) *cluster.Snapshot {
+	mirrored := mirrors.ByTopic(s.Mirrors)
+	if len(mirrored) == 0 {
+		return s
+	}
+	filters := map[string]*mirrors.Filter{}
+	for _, m := range s.Mirrors {
+		filters[m.Name], _ = m.Filter() // the brokers have checked the patterns
+	}
+	rest := *s
+	rest.Groups = map[string][]cluster.GroupPartition{}
+	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
+		list := s.Groups[name]
+		if s.GroupStates[name] != "Empty" || slices.ContainsFunc(list, func(p cluster.GroupPartition) bool {
+			m := mirrored[p.Partition.Topic]
+			return m == nil || !filters[m.Name].Group(name)
+		}) {
+			rest.Groups[name] = list
+		}
+	}
+	return &rest
+}

@@ -1,0 +1,73 @@
+package pages
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"barnabas/admin/cluster"
+	"barnabas/internal/diagnose/finding"
+	"barnabas/internal/documents"
+	"barnabas/internal/extension"
+	"barnabas/tools/console/internal/core"
+)
+
+func MirrorsPage() core.Page {
+	return core.Page{Path: "/mirrors", Title: "Mirrors", File: "mirrors.html", Under: "/mirrors", Entry: true, Pace: 2 * time.Second,
+		Live: []string{"subject-findings", "mirrors", "topics"}, Data: mirrorsPage, InUse: func(s *cluster.Snapshot) bool { return len(s.Mirrors) > 0 }}
+}
+
+type mirrorsData struct {
+	Findings Findings
+	Fault    string // why the mirrors are unknown
+	Mirrors  []mirrorRow
+	Topics   core.PageOf[mirroredTopicRow]
+}
+
+type mirrorRow struct {
+	documents.Mirror
+	Synced time.Time // zero if it is unknown
+}
+
+type mirroredTopicRow struct {
+	documents.MirroredTopic
+	Mirror  string
+	Finding *findingTag
+}
+
+func mirrorsPage(ctx context.Context, c *core.Console, req core.Request) (any, error) {
+	s, err := c.Snapshot(ctx, 2*time.Second)
+	if err != nil {
+		return nil, err
+	}
+	d := &mirrorsData{Findings: diagnosisFor(ctx, c, s).aboutAny(finding.KindMirror), Fault: core.Fault(s.MirrorsErr)}
+	var attention, others []mirroredTopicRow
+	for _, m := range documents.MirrorsOf(s.Mirrors).Mirrors {
+		row := mirrorRow{Mirror: m}
+		if m.LastSync != nil {
+			row.Synced = time.UnixMilli(*m.LastSync)
+		}
+		d.Mirrors = append(d.Mirrors, row)
+		for _, t := range m.Topics {
+			if t.Stopped > 0 {
+				attention = append(attention, mirroredTopicRow{t, m.Name, nil})
+			} else {
+				others = append(others, mirroredTopicRow{t, m.Name, nil})
+			}
+		}
+	}
+	d.Topics = core.Paged(slices.Concat(attention, others), req)
+	for i, row := range d.Topics.Rows {
+		d.Topics.Rows[i].Finding = d.Findings.tag(finding.Topic(row.Topic))
+	}
+	return d, nil
+}
+
+// mirrorsAPI lists no mirrors for brokers that cannot have any.
+func mirrorsAPI(s *cluster.Snapshot) (*documents.Mirrors, error) {
+	if s.MirrorsErr != nil && !errors.Is(s.MirrorsErr, extension.ErrNoMirrors) {
+		return nil, s.MirrorsErr
+	}
+	return documents.MirrorsOf(s.Mirrors), nil
+}

@@ -1,0 +1,285 @@
+package native
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"barnabas/internal/documents"
+	"barnabas/internal/mirrors"
+)
+
+// mirrorTimeout leaves time to read a preview before confirming it.
+const mirrorTimeout = 5 * time.Minute
+
+func mirrorCommand() *cli.Command {
+	return parent("mirror", "copy another cluster with its offsets, fail over, and fail back",
+		mirrorCreate(), mirrorUpdate(), mirrorList(), mirrorStatus(), mirrorPause(), mirrorResume(),
+		mirrorPromote(), mirrorFailover(), mirrorFailback(), mirrorDelete())
+}
+
+const definitionFields = "Fields: dry_run, mirror, done, source_cluster_id, topics (topic, partitions, action (create, take_over or keep)), " +
+	"groups, conflicts (name, reason), problems, warnings."
+
+func mirrorCreate() *cli.Command {
+	return command{
+		name: "create", usage: "start copying topics and group offsets from another cluster", arguments: "FILE", minArgs: 1, maxArgs: 1, alters: true,
+		help: `Creates the mirror that a YAML file describes. The brokers of this cluster then copy the selected topics with their offsets, configs and group offsets. The copies are read-only until they are promoted. It needs Alter on the cluster.
+
+It first checks that every broker reaches the source, that the account may read there, and that no selected topic exists here. With a problem it creates nothing and exits with 1. docs/mirroring.md describes the file:
+
+    name: east
+    source:
+      bootstrap-server: east1:9092,east2:9092
+      command-config: east.properties
+    topics: ['orders', 'billing\..*']
+
+` + definitionFields + `
+
+    barnabas mirror create east.yaml --dry-run`,
+		run: func(c *call) (document, error) { return c.defineMirror(mirrors.Create, false) },
+	}.build()
+}
+
+func mirrorUpdate() *cli.Command {
+	return command{
+		name: "update", usage: "replace a mirror's patterns, credentials or limits", arguments: "FILE", minArgs: 1, maxArgs: 1,
+		alters: true, risky: true, timeout: mirrorTimeout,
+		help: `Replaces the whole definition of the mirror that the file names, after the checks of create. The source must be the same cluster. Topics that are no longer selected stay mirrored. It asks for confirmation only if a failback would take over further topics.
+
+` + definitionFields + `
+
+    barnabas mirror update east.yaml`,
+		run: func(c *call) (document, error) { return c.defineMirror(mirrors.Update, false) },
+	}.build()
+}
+
+func mirrorFailback() *cli.Command {
+	return command{
+		name: "failback", usage: "make the old source follow the cluster that has taken over", arguments: "FILE", minArgs: 1, maxArgs: 1,
+		alters: true, risky: true, timeout: mirrorTimeout,
+		help: `Run it on the old source, with a file whose source is the cluster that was promoted or failed over to. It is create, except that it takes over the existing topics of which that cluster has promoted a copy, and copies only the difference. They become read-only here. Records that were written here and never copied go to the quarantine. To move back, run promote here afterwards.
+
+` + definitionFields + `
+
+    barnabas mirror failback west.yaml --dry-run`,
+		run: func(c *call) (document, error) { return c.defineMirror(mirrors.Create, true) },
+	}.build()
+}
+
+type definedMirror struct {
+	Version       int               `json:"version"`
+	DryRun        bool              `json:"dry_run"`
+	Mirror        string            `json:"mirror"`
+	Done          bool              `json:"done"`
+	SourceCluster *string           `json:"source_cluster_id"`
+	Topics        []selectedTopic   `json:"topics"`
+	Groups        []string          `json:"groups"`
+	Conflicts     []mirrors.Skipped `json:"conflicts"`
+	Problems      []string          `json:"problems"`
+	Warnings      []string          `json:"warnings"`
+
+	verb mirrors.Verb
+}
+
+type selectedTopic struct {
+	Topic      string `json:"topic"`
+	Partitions int32  `json:"partitions"`
+	Action     string `json:"action"`
+}
+
+const takeOver = "take_over"
+
+func definedMirrorOf(command mirrors.Command, r *mirrors.Result) *definedMirror {
+	d := &definedMirror{documents.Version, command.DryRun, command.Name, r.Code == 0 && !command.DryRun, documents.UnlessEmpty(r.SourceCluster), []selectedTopic{},
+		documents.List(r.Groups), documents.List(r.Conflicts), documents.List(r.Problems), documents.List(r.Warnings), command.Verb}
+	for _, t := range r.Topics {
+		action := "create"
+		if t.Failback {
+			action = takeOver
+		} else if t.State != "" {
+			action = "keep"
+		}
+		d.Topics = append(d.Topics, selectedTopic{t.Topic, t.PartitionCount, action})
+	}
+	return d
+}
+
+func (d *definedMirror) show(w io.Writer) {
+	if len(d.Topics) > 0 {
+		rows := [][]string{{"TOPIC", "PARTITIONS", "ACTION"}}
+		for _, t := range d.Topics {
+			rows = append(rows, []string{t.Topic, strconv.Itoa(int(t.Partitions)), strings.ReplaceAll(t.Action, "_", " ")})
+		}
+		columns(w, rows)
+		fmt.Fprintln(w)
+	}
+	if d.SourceCluster != nil {
+		safeLine(w, "Source cluster: %s\nGroups: %s", *d.SourceCluster, orDash(firstFew(d.Groups)))
+	}
+	for _, t := range d.Conflicts {
+		safeLine(w, "Conflict: %s: %s", t.Name, t.Reason)
+	}
+	showEach(w, "Warning", d.Warnings)
+	showEach(w, "Problem", d.Problems)
+	if d.Done {
+		safeLine(w, "Mirror %s was %sd.", d.Mirror, string(d.verb))
+	} else if len(d.Problems) == 0 {
+		fmt.Fprintln(w, "Nothing was changed.")
+	}
+}
+
+func showEach(w io.Writer, label string, list []string) {
+	for _, text := range list {
+		safeLine(w, label+": %s", text)
+	}
+}
+
+func (c *call) defineMirror(verb mirrors.Verb, failback bool) (document, error) {
+	definition, err := readMirrorFile(c.Args().First())
+	if err != nil {
+		return nil, err
+	}
+	if definition.Failback = failback; verb == mirrors.Update {
+		current, err := c.cluster.Mirrors(c.ctx, definition.Name)
+		if err != nil {
+			return nil, err
+		}
+		definition.Failback = current[0].Failback
+	}
+	send := func(dryRun bool) (document, error) {
+		command := mirrors.Command{Verb: verb, Name: definition.Name, Definition: definition, DryRun: dryRun}
+		r, err := c.cluster.ChangeMirror(c.ctx, command)
+		if r == nil || err != nil && len(r.Problems) == 0 {
+			return nil, err
+		}
+		return definedMirrorOf(command, r), err
+	}
+	if definition.Failback && c.asks() {
+		preview, err := send(true)
+		if err != nil {
+			return preview, err
+		}
+		if slices.ContainsFunc(preview.(*definedMirror).Topics, func(t selectedTopic) bool { return t.Action == takeOver }) {
+			if err := c.confirmPreview(preview, "making these topics read-only, and setting aside their records that the source lacks,", definition.Name); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return send(c.Bool("dry-run"))
+}
+
+func mirrorPause() *cli.Command {
+	return command{
+		name: "pause", usage: "stop copying until resume", arguments: "MIRROR", minArgs: 1, maxArgs: 1, alters: true,
+		help: `Stops fetching records, configs and group offsets. The topics stay read-only, and their retention goes on. If the source deletes records meanwhile that were not copied, their partition stops after resume.
+
+` + changeFields + `
+
+    barnabas mirror pause east`,
+		run: func(c *call) (document, error) {
+			return c.changeMirror(mirrors.Command{Verb: mirrors.Pause}, c.Bool("dry-run"))
+		},
+	}.build()
+}
+
+func mirrorResume() *cli.Command {
+	return command{
+		name: "resume", usage: "end a pause, or let stopped partitions go on with a loss", arguments: "MIRROR", minArgs: 1, maxArgs: 1,
+		alters: true, risky: true, timeout: mirrorTimeout,
+		help: `Ends a pause. A partition that has stopped goes on only with --accept-loss, which shows what it gives up and asks first.
+
+If the source has truncated its log, the copy's later records go to the quarantine. If the source has deleted records that were not copied, the whole copy of that partition is deleted, and starts again at the source's first offset. To keep the copy as it is, use failover instead.
+
+` + changeFields + `
+
+    barnabas mirror resume east
+    barnabas mirror resume east --accept-loss --topic orders --dry-run`,
+		flags: []cli.Flag{
+			&cli.BoolFlag{Name: "accept-loss", Usage: "let the stopped partitions of --topic give up records"},
+			many("topic", "a `TOPIC` for --accept-loss (repeatable)"),
+		},
+		run: func(c *call) (document, error) {
+			command := mirrors.Command{Verb: mirrors.Resume, AcceptLoss: c.Bool("accept-loss"), Topics: c.mirroredTopics()}
+			if command.AcceptLoss != (len(command.Topics) > 0) {
+				return nil, wrongUsage("--accept-loss and --topic need each other")
+			}
+			if command.AcceptLoss && c.asks() {
+				preview, err := c.changeMirror(command, true)
+				if err == nil {
+					err = c.confirmPreview(preview, "giving up these records", c.Args().First())
+				}
+				if err != nil {
+					return nil, err
+				}
+			}
+			return c.changeMirror(command, c.Bool("dry-run"))
+		},
+	}.build()
+}
+
+// mirroredTopics reads --topic. Topic names have no commas, so those separate them too.
+func (c *call) mirroredTopics() (names []string) {
+	for _, value := range c.values("topic") {
+		names = append(names, strings.Split(value, ",")...)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names)))
+}
+
+func mirrorDelete() *cli.Command {
+	return command{
+		name: "delete", usage: "delete a mirror whose topics are promoted or deleted", arguments: "MIRROR", minArgs: 1, maxArgs: 1, alters: true, risky: true,
+		help: `Deletes a mirror's definition and its credentials. Promoted topics stay. It is refused while the mirror has other topics: promote them, or pause the mirror and delete them.
+
+` + changeFields + `
+
+    barnabas mirror delete east`,
+		run: func(c *call) (document, error) {
+			if err := c.confirm("deleting mirror "+c.Args().First(), c.Args().First()); err != nil {
+				return nil, err
+			}
+			return c.changeMirror(mirrors.Command{Verb: mirrors.Delete}, c.Bool("dry-run"))
+		},
+	}.build()
+}
+
+// changeMirror sends a command for the mirror that the argument names.
+func (c *call) changeMirror(command mirrors.Command, dryRun bool) (document, error) {
+	command.Name, command.DryRun = c.Args().First(), dryRun
+	r, err := c.cluster.ChangeMirror(c.ctx, command)
+	if err != nil {
+		return nil, err
+	}
+	for _, warning := range r.Warnings {
+		c.note("Warning: %s", warning)
+	}
+	return mirrorChangesOf(command, r), nil
+}
+
+func mirrorChangesOf(command mirrors.Command, r *mirrors.Result) *changes {
+	d := &changes{documents.Version, command.DryRun, []change{}}
+	_ = d.result(change{Kind: "mirror", Name: command.Name, Action: string(command.Verb)}, nil)
+	for _, t := range r.Topics {
+		for _, p := range t.Partitions {
+			if !command.AcceptLoss || p.Stop == nil || p.Stop.Realignment == nil {
+				continue
+			}
+			to := p.Stop.Realignment
+			one := change{Kind: "partition", Name: fmt.Sprint(t.Topic, "-", p.Partition), Action: "truncate", From: newText("%d", to.End), To: newText("%d", to.To),
+				What: fmt.Sprintf("offsets %d to %d go to the quarantine", to.To, to.End-1)}
+			if to.To > to.End {
+				one.Action, one.What = "restart", fmt.Sprintf("offsets %d to %d are never copied", to.End, to.To-1)
+				if p.Start < to.End {
+					one.What += fmt.Sprintf(", and the copy of %d to %d is deleted", p.Start, to.End-1)
+				}
+			}
+			_ = d.result(one, nil)
+		}
+	}
+	return d
+}

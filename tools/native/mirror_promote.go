@@ -1,0 +1,213 @@
+package native
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"barnabas/admin/cluster"
+	"barnabas/internal/documents"
+	"barnabas/internal/mirrors"
+)
+
+const promotionFields = "Fields: dry_run, mirror, done, warnings, topics, and in those waiting.\n" + mirrorTopicFields
+
+func promotedTopicsFlag() cli.Flag {
+	return many("topic", "only this `TOPIC` (repeatable); without it all, and the mirror then copies no further topic")
+}
+
+func mirrorPromote() *cli.Command {
+	return command{
+		name: "promote", usage: "make mirrored topics writable once nothing is missing", arguments: "MIRROR", minArgs: 1, maxArgs: 1,
+		alters: true, risky: true, timeout: mirrorTimeout,
+		help: `For a planned move. Stop the producers and the consumers at the source first. It waits until the source's end offsets have not changed for --quiet-time, no transaction is open, no selected group has members there, and records and group offsets are copied. Then the topics become writable. It prints what it waits for, and may be interrupted and repeated. It needs Alter on the cluster.
+
+Exits with 1 at the timeout, or if the source has records that the copy lacks, as from a producer that wrote at the last moment. Exits with 6 if that is unknown, as for a topic that was failed over before. --dry-run checks once, without the quiet time, and exits with 5 if it would have to wait.
+
+` + promotionFields + `
+
+    barnabas mirror promote east --dry-run
+    barnabas mirror promote east --topic orders --timeout 30m`,
+		flags: []cli.Flag{promotedTopicsFlag(),
+			&cli.DurationFlag{Name: "quiet-time", Value: 5 * time.Second, Usage: "the `DURATION` for which the source must have had no writes"}},
+		run: func(c *call) (document, error) {
+			quiet := c.Duration("quiet-time")
+			if c.Bool("dry-run") {
+				quiet = 0
+			} else if quiet < 0 || quiet >= c.Duration("timeout") {
+				return nil, wrongUsage("--quiet-time %s must be from 0 to below --timeout %s", cluster.FormatDuration(quiet), cluster.FormatDuration(c.Duration("timeout")))
+			}
+			if err := c.confirm("promoting the topics of mirror "+c.Args().First(), c.Args().First()); err != nil {
+				return nil, err
+			}
+			d, err := c.promote(mirrors.Command{Verb: mirrors.Promote, QuietMs: quiet.Milliseconds(), DryRun: c.Bool("dry-run")})
+			if d == nil {
+				return nil, err
+			} else if err == nil {
+				err = d.verdict()
+			}
+			return d, err
+		},
+	}.build()
+}
+
+func mirrorFailover() *cli.Command {
+	return command{
+		name: "failover", usage: "make mirrored topics writable at once, without the source", arguments: "MIRROR", minArgs: 1, maxArgs: 1,
+		alters: true, risky: true, timeout: mirrorTimeout,
+		help: `For a source that is lost. Records that were not copied are missing here, and transactions that are open in the copy are aborted. It reports for each partition where the copy ends, the source's last known end, and the aborted transactions. It may be interrupted and repeated, and then prints the same report. It needs Alter on the cluster.
+
+Exits with 1 at the timeout, as while a partition has no leader; the other partitions are writable then. Missing records do not change the exit code.
+
+` + promotionFields + `
+
+    barnabas mirror failover east --dry-run
+    barnabas mirror failover east --yes -o json > failover.json`,
+		flags: []cli.Flag{promotedTopicsFlag()},
+		run: func(c *call) (document, error) {
+			if c.asks() {
+				preview, err := c.promote(mirrors.Command{Verb: mirrors.Failover, DryRun: true})
+				if err == nil {
+					err = c.confirmPreview(preview, "failing over these topics", c.Args().First())
+				}
+				if err != nil {
+					return nil, err
+				}
+			}
+			d, err := c.promote(mirrors.Command{Verb: mirrors.Failover, DryRun: c.Bool("dry-run")})
+			if d == nil {
+				return nil, err
+			}
+			return d, err
+		},
+	}.build()
+}
+
+// promote repeats a promotion or failover until it is done. With an error it returns the last result,
+// if there was one.
+func (c *call) promote(command mirrors.Command) (d *promotion, _ error) {
+	command.Name, command.Topics = c.Args().First(), c.mirroredTopics()
+	var printed time.Time
+	for c.ctx.Err() == nil {
+		r, err := c.cluster.ChangeMirror(c.ctx, command)
+		if err != nil && d != nil && c.ctx.Err() != nil {
+			break
+		} else if err != nil {
+			return nil, err
+		}
+		if d = promotionOf(command, r); d.Done || d.DryRun {
+			return d, nil
+		}
+		if waiting := d.waiting(); len(waiting) > 0 && time.Since(printed) >= progressEvery && c.String("output") == "table" {
+			printed = time.Now()
+			c.note("Waiting: %s", waiting[0]+andMore(len(waiting)-1))
+		}
+		select {
+		case <-c.ctx.Done():
+		case <-time.After(progressPause):
+		}
+	}
+	return d, fmt.Errorf("timed out after %s (--timeout), and not all topics are promoted; the command may be repeated", cluster.FormatDuration(c.Duration("timeout")))
+}
+
+func andMore(n int) string {
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (and %d more)", n)
+}
+
+// promotion is the document of promote and failover.
+type promotion struct {
+	Version  int                       `json:"version"`
+	DryRun   bool                      `json:"dry_run"`
+	Mirror   string                    `json:"mirror"`
+	Done     bool                      `json:"done"`
+	Warnings []string                  `json:"warnings"`
+	Topics   []documents.MirroredTopic `json:"topics"`
+
+	verb mirrors.Verb
+}
+
+func promotionOf(command mirrors.Command, r *mirrors.Result) *promotion {
+	d := &promotion{documents.Version, command.DryRun, command.Name, r.Done, documents.List(r.Warnings), []documents.MirroredTopic{}, command.Verb}
+	for _, t := range r.Topics {
+		topic := documents.MirroredTopicOf(t.TopicStatus, false)
+		topic.Waiting = t.Waiting
+		d.Topics = append(d.Topics, topic)
+	}
+	return d
+}
+
+func (d *promotion) waiting() (reasons []string) {
+	for _, t := range d.Topics {
+		for _, reason := range t.Waiting {
+			reasons = append(reasons, t.Topic+": "+reason)
+		}
+	}
+	return reasons
+}
+
+// verdict returns an error unless a promotion has shown that nothing is missing.
+func (d *promotion) verdict() error {
+	if !d.Done {
+		if len(d.waiting()) > 0 {
+			return Unhealthy
+		}
+		return nil
+	}
+	var incomplete []string
+	var unknown error
+	for _, t := range d.Topics {
+		for _, p := range t.Partitions {
+			if p.Missing != nil && *p.Missing > 0 {
+				incomplete = append(incomplete, fmt.Sprint(t.Topic, "-", p.Partition))
+			} else if p.Missing == nil || t.Planned == nil || !*t.Planned { // a failover has proved nothing
+				unknown = Incomplete
+			}
+		}
+	}
+	if len(incomplete) > 0 {
+		return errors.New("the topics are writable, but the source has records that were not copied, in " + firstFew(incomplete))
+	}
+	return unknown
+}
+
+func (d *promotion) show(w io.Writer) {
+	rows := [][]string{{"PARTITION", "STATE", "END", "SOURCE-END", "KNOWN-MISSING", "TRANSACTIONS", "NOTE"}}
+	var aborted []string
+	for _, t := range d.Topics {
+		for _, p := range t.Partitions {
+			name, transactions := fmt.Sprint(t.Topic, "-", p.Partition), "unknown"
+			if p.Aborted != nil {
+				transactions = strconv.Itoa(len(p.Aborted)) + " aborted"
+			} else if p.Open != nil {
+				transactions = strconv.Itoa(*p.Open) + " open"
+			}
+			rows = append(rows, []string{name, p.State, numberOrUnknown(p.End), numberOrUnknown(p.SourceEnd), numberOrUnknown(p.Missing), transactions, orDash(p.Note())})
+			for _, txn := range p.Aborted {
+				aborted = append(aborted, fmt.Sprintf("%s, producer id %d, from offset %d", name, txn.ProducerID, txn.FirstOffset))
+			}
+		}
+		if t.MoreAborted > 0 {
+			aborted = append(aborted, fmt.Sprintf("%d more in %s", t.MoreAborted, t.Topic))
+		}
+	}
+	columns(w, rows)
+	fmt.Fprintln(w)
+	showEach(w, "Aborted", aborted)
+	showEach(w, "Waiting", d.waiting())
+	showEach(w, "Warning", d.Warnings)
+	if d.verb == mirrors.Failover {
+		fmt.Fprintln(w, "SOURCE-END is the last known end. What the source has accepted since is missing too.")
+	}
+	if d.Done {
+		fmt.Fprintf(w, "Writable: %s.\n", count(len(d.Topics), "topic"))
+	} else if d.DryRun {
+		fmt.Fprintln(w, "Nothing was changed.")
+	}
+}

@@ -1,0 +1,154 @@
+package native
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"barnabas/admin/cluster"
+	"barnabas/internal/documents"
+	"barnabas/internal/mirrors"
+)
+
+const (
+	mirrorLagFields   = "lag, lag_ms, following_partitions, lag_unknown_partitions, stopped_partitions"
+	mirrorTopicFields = `Fields of a topic: topic, state (following, promoting or promoted), ` + mirrorLagFields + `, promoted_at, planned, partitions, more_aborted_transactions.
+Fields of a partition: partition, state, end_offset, source_end_offset (the last known one), lag, lag_ms, known_missing, stop_cause, problem, missed_tombstones, open_transactions, aborted_transactions (producer_id, first_offset).`
+)
+
+type mirrorsDocument documents.Mirrors
+
+func (d *mirrorsDocument) show(w io.Writer) {
+	rows := [][]string{{"MIRROR", "STATE", "SOURCE", "TOPICS", "PROMOTED", "LAG", "BEHIND", "STOPPED"}}
+	for _, m := range d.Mirrors {
+		promoted := 0
+		for _, t := range m.Topics {
+			if t.State == mirrors.Promoted {
+				promoted++
+			}
+		}
+		rows = append(rows, []string{m.Name, string(m.State), shortened(strings.Join(m.Source, ","), 40), strconv.Itoa(len(m.Topics)), strconv.Itoa(promoted),
+			m.LagText(), m.BehindText(), strconv.Itoa(m.Stopped)})
+	}
+	columns(w, rows)
+}
+
+func mirrorList() *cli.Command {
+	return command{
+		name: "list", usage: "list mirrors with their lag", watchable: true,
+		help: `Shows one line for each mirror. It needs Describe on the cluster.
+
+Fields: as in status.
+
+    barnabas mirror list`,
+		run: func(c *call) (document, error) {
+			list, err := c.cluster.Mirrors(c.ctx, "")
+			if err != nil {
+				return nil, err
+			}
+			return (*mirrorsDocument)(documents.MirrorsOf(list)), nil
+		},
+	}.build()
+}
+
+type mirrorStatusDocument struct {
+	*documents.Mirrors
+	allPartitions bool
+}
+
+func (d *mirrorStatusDocument) show(w io.Writer) {
+	if len(d.Mirrors.Mirrors) == 0 {
+		fmt.Fprintln(w, "There are no mirrors.")
+	}
+	for i, m := range d.Mirrors.Mirrors {
+		if i > 0 {
+			fmt.Fprintln(w)
+		}
+		showMirrorHead(w, m)
+		topics := [][]string{{"TOPIC", "STATE", "PARTITIONS", "LAG", "BEHIND", "STOPPED"}}
+		partitions := [][]string{{"PARTITION", "STATE", "END", "SOURCE-END", "LAG", "BEHIND", "NOTE"}}
+		for _, t := range m.Topics {
+			topics = append(topics, []string{t.Topic, string(t.State), strconv.Itoa(len(t.Partitions)), t.LagText(), t.BehindText(), strconv.Itoa(t.Stopped)})
+			for _, p := range t.Partitions {
+				if d.allPartitions || p.Note() != "" {
+					partitions = append(partitions, []string{fmt.Sprint(t.Topic, "-", p.Partition), p.State, numberOrUnknown(p.End), numberOrUnknown(p.SourceEnd),
+						p.Sum.LagText(), p.Sum.BehindText(), orDash(p.Note())})
+				}
+			}
+		}
+		for _, rows := range [][][]string{topics, partitions} {
+			if len(rows) > 1 {
+				fmt.Fprintln(w)
+				columns(w, rows)
+			}
+		}
+	}
+}
+
+func showMirrorHead(w io.Writer, m documents.Mirror) {
+	safeLine(w, "Mirror %s  %s  lag %s  behind %s\nSource: %s  cluster %s", m.Name, string(m.State), m.LagText(), m.BehindText(),
+		orDash(strings.Join(m.Source, ",")), orDash(m.SourceCluster))
+	if m.Rate != nil {
+		safeLine(w, "Rate limit: %s/s for each broker", cluster.ByteCount(*m.Rate))
+	}
+	if m.LastSync != nil {
+		safeLine(w, "Last sync of topics, configs and %s: %s", count(*m.Groups, "group"), formatMillis(*m.LastSync))
+	} else if m.State == mirrors.Active {
+		fmt.Fprintln(w, "Last sync of topics, configs and groups: unknown")
+	}
+	if m.Error != nil {
+		safeLine(w, "Error: %s", *m.Error)
+	}
+	showEach(w, "Sync error", m.SyncErrors)
+	for _, t := range m.Conflicts {
+		safeLine(w, "Topic %s is not copied: %s", t.Name, t.Reason)
+	}
+	for _, g := range m.SkippedGroups {
+		safeLine(w, "Group %s is not synced: %s", g.Name, g.Reason)
+	}
+}
+
+func numberOrUnknown(n *int64) string {
+	if n == nil {
+		return "unknown"
+	}
+	return numberOrDash(n)
+}
+
+func mirrorStatus() *cli.Command {
+	return command{
+		name: "status", usage: "show the lag and the problems of mirrored topics", arguments: "[MIRROR]", maxArgs: 1, watchable: true,
+		help: `Shows the topics of one mirror or of all, and the partitions that need attention. LAG is in offsets. BEHIND is how long ago the source had no more than the copy has now. While the source does not respond, the lag is unknown and BEHIND grows. It needs Describe on the cluster. 'barnabas doctor' has the remedies.
+
+Exits with 5 if a partition has stopped or a mirror cannot be read, and otherwise with 6 if a lag is unknown, as during a pause.
+
+Fields of a mirror: name, state (active, paused, finished or unreadable), error, source, source_cluster_id, topic_patterns and group_patterns (include, exclude), acls, max_bytes_per_second, ` + mirrorLagFields + `, last_sync, sync_errors, synced_groups, skipped_groups and conflicts (name, reason), topics.
+` + mirrorTopicFields + `
+
+    barnabas mirror status east --watch
+    barnabas mirror status east --partitions`,
+		flags: []cli.Flag{&cli.BoolFlag{Name: "partitions", Usage: "show every partition in the table"}},
+		run: func(c *call) (document, error) {
+			list, err := c.cluster.Mirrors(c.ctx, c.Args().First())
+			if err != nil {
+				return nil, err
+			}
+			d := &mirrorStatusDocument{documents.MirrorsOf(list), c.Bool("partitions")}
+			return d, d.exit()
+		},
+	}.build()
+}
+
+func (d *mirrorStatusDocument) exit() error {
+	switch all := d.Mirrors.Mirrors; {
+	case slices.ContainsFunc(all, func(m documents.Mirror) bool { return m.Stopped > 0 || m.State == mirrors.Unreadable }):
+		return Unhealthy
+	case slices.ContainsFunc(all, func(m documents.Mirror) bool { return m.Unknown > 0 }):
+		return Incomplete
+	}
+	return nil
+}

@@ -1,0 +1,133 @@
+package native
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"barnabas/internal/documents"
+	"barnabas/internal/mirrors"
+)
+
+func mirrorFile(t *testing.T, text string) (*mirrors.Definition, error) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{"m.yaml": text, "c.properties": "bootstrap.servers=c:1\nacks=all\nsecurity.protocol=SSL\nssl.key.password=old\n"} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	return readMirrorFile(filepath.Join(dir, "m.yaml"))
+}
+
+func TestAMirrorsFileIsRead(t *testing.T) {
+	t.Setenv("KEY_PASSWORD", "012")
+	d, err := mirrorFile(t, "\ufeff"+strings.ReplaceAll(`name: east
+source:
+  bootstrap-server: [a, 'SSL://b:1']
+  command-config: c.properties
+  properties:
+    ssl.key.password: ${env:KEY_PASSWORD}
+    ssl.endpoint.identification.algorithm: ''
+topics: [orders, 'a{1,3}']
+groups: {exclude: console-.*}
+acls: Yes
+rate-limit: 5 MB/s
+replication-factor: 2
+`, "\n", "\r\n"))
+	require.NoError(t, err)
+	assert.Equal(t, &mirrors.Definition{Name: "east", ACLs: true, Rate: 5e6, ReplicationFactor: 2,
+		Source: mirrors.Source{BootstrapServers: []string{"a:9092", "b:1"},
+			Properties: map[string]string{"security.protocol": "SSL", "ssl.key.password": "012", "ssl.endpoint.identification.algorithm": ""}},
+		Topics: mirrors.Selection{Include: []string{"orders", "a{1,3}"}}, Groups: mirrors.Selection{Exclude: []string{"console-.*"}}}, d)
+
+	d, err = mirrorFile(t, "name: e\nsource: {command-config: c.properties}\ntopics: .*")
+	require.NoError(t, err)
+	assert.Equal(t, []string{"c:1"}, d.Source.BootstrapServers)
+}
+
+func TestFaultsInAMirrorsFileAreNamedWithTheirLine(t *testing.T) {
+	const head = "name: e\nsource:\n  bootstrap-server: a:1\n"
+	for text, want := range map[string]string{
+		"":                                     "needs the keys name, source and topics",
+		head:                                   "topics.include is required",
+		"name: a b":                            `line 1: name: mirror name "a b"`,
+		"source:\n  bootstrap-server: a:99999": "line 2: bootstrap-server: Invalid port",
+		"source:\n  command-config: absent":    "line 1: source: open ",
+		head + "topic: a":                      `line 4: unknown key "topic"; did you mean topics?`,
+		head + "topics:\n- a\n- '*'":           `line 6: "*" is not a regular expression`,
+		head + "topics: a, b":                  `line 4: "a, b" is one pattern`,
+		head + "groups: []":                    "line 4: groups: the list is empty",
+		head + "acls: maybe":                   `line 4: acls: "maybe" is neither`,
+		head + "rate-limit: 100Mbps":           "line 4: rate-limit: ",
+		head + "replication-factor: 0":         `line 4: replication-factor: "0" is not a number`,
+		head + "  properties:\n    ssl.truststore.locaton: x":       `line 5: unknown property "ssl.truststore.locaton"; did you mean ssl.truststore.location?`,
+		head + "  properties:\n    ssl.key.password: hunter2":       "line 2: source: property ssl.key.password has no effect",
+		head + "  properties:\n    ssl.key.password=hunter2":        "line 4: properties: expected lines such as",
+		head + "  properties:\n    ssl.key.password: ${env:ABSENT}": "line 5: Invalid value ${env:ABSENT}",
+	} {
+		_, err := mirrorFile(t, text)
+		require.ErrorContains(t, err, want, text)
+		assert.NotContains(t, err.Error(), "hunter2")
+	}
+}
+
+func textOf(d document) string {
+	var out strings.Builder
+	d.show(&out)
+	return strings.Join(strings.Fields(out.String()), " ")
+}
+
+func TestAMirrorsUnknownLagIsNeverZero(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(m *mirrors.Status, p *mirrors.PartitionStatus)
+		want   string
+		exit   error
+	}{
+		"behind":       {func(_ *mirrors.Status, p *mirrors.PartitionStatus) { p.SourceEnd, p.BehindMs = 12, 3000 }, "lag 3 behind 3s", nil},
+		"current":      {func(*mirrors.Status, *mirrors.PartitionStatus) {}, "lag 0 behind <1s", nil},
+		"no response":  {func(_ *mirrors.Status, p *mirrors.PartitionStatus) { p.SourceEnd = -1 }, "lag unknown behind unknown", Incomplete},
+		"source hangs": {func(_ *mirrors.Status, p *mirrors.PartitionStatus) { p.BehindMs = 60_000 }, "lag unknown behind 1m", Incomplete},
+		"source down":  {func(_ *mirrors.Status, p *mirrors.PartitionStatus) { p.Error = "refused" }, "t-1 failing 9 9 unknown <1s refused", Incomplete},
+		"paused":       {func(m *mirrors.Status, _ *mirrors.PartitionStatus) { m.State = mirrors.Paused }, "lag unknown", Incomplete},
+		"no leader":    {func(m *mirrors.Status, _ *mirrors.PartitionStatus) { m.Copies[0].Unknown = []int32{2} }, "lag unknown behind unknown", Incomplete},
+		"stopped": {func(_ *mirrors.Status, p *mirrors.PartitionStatus) {
+			p.Stop = &mirrors.Stop{Cause: mirrors.SourceTruncated, Realignment: &mirrors.Realignment{End: 9, To: 4}}
+		}, "the source no longer has the copy's offsets 4 to 8", Unhealthy},
+	} {
+		current := mirrors.PartitionStatus{State: mirrors.Following, End: 9, HighWatermark: 9, SourceEnd: 9}
+		m := mirrors.Status{State: mirrors.Active, Copies: []mirrors.TopicStatus{{Topic: "t", State: mirrors.Following, Partitions: []mirrors.PartitionStatus{current, current}}}}
+		m.Copies[0].Partitions[1].Partition = 1
+		c.change(&m, &m.Copies[0].Partitions[1])
+		d := &mirrorStatusDocument{Mirrors: documents.MirrorsOf([]mirrors.Status{m})}
+		assert.Contains(t, textOf(d), c.want, name)
+		assert.Equal(t, c.exit, d.exit(), name)
+	}
+}
+
+func TestAPromotionSucceedsOnlyIfNothingIsMissing(t *testing.T) {
+	of := func(verb mirrors.Verb, r mirrors.Report) *promotion {
+		r.Offsets = []int64{5, 7}
+		topic := mirrors.TopicResult{TopicStatus: mirrors.TopicStatus{Topic: "t", State: mirrors.Promoted, Report: &r}}
+		return promotionOf(mirrors.Command{Verb: verb}, &mirrors.Result{Done: true, Topics: []mirrors.TopicResult{topic}})
+	}
+	assert.NoError(t, of(mirrors.Promote, mirrors.Report{Planned: true, SourceEnds: []int64{5, 7}}).verdict())
+	assert.ErrorContains(t, of(mirrors.Promote, mirrors.Report{Planned: true, SourceEnds: []int64{-1, 8}}).verdict(), "not copied, in t-1")
+	assert.Equal(t, Incomplete, of(mirrors.Promote, mirrors.Report{Planned: true, SourceEnds: []int64{5, -1}}).verdict())
+	assert.Equal(t, Incomplete, of(mirrors.Promote, mirrors.Report{SourceEnds: []int64{5, 7}}).verdict(), "after a failover")
+
+	text := textOf(of(mirrors.Failover, mirrors.Report{SourceEnds: []int64{-1, 9}, MoreAborted: 2,
+		Aborted: []mirrors.PartitionTxn{{Partition: 1, AbortedTxn: mirrors.AbortedTxn{ProducerID: 3, FirstOffset: 6}}}}))
+	assert.Contains(t, text, "t-0 promoted 5 unknown unknown 0 aborted - t-1 promoted 7 9 2 1 aborted - Aborted: t-1, producer id 3, from offset 6 Aborted: 2 more in t")
+}
+
+func TestAcceptingALossShowsWhatIsGivenUp(t *testing.T) {
+	stopped := func(id int32, to int64) mirrors.PartitionStatus {
+		return mirrors.PartitionStatus{Partition: id, Start: 2, Stop: &mirrors.Stop{Realignment: &mirrors.Realignment{End: 9, To: to}}}
+	}
+	topic := mirrors.TopicResult{TopicStatus: mirrors.TopicStatus{Topic: "t", Partitions: []mirrors.PartitionStatus{stopped(0, 4), stopped(1, 20)}}}
+	text := textOf(mirrorChangesOf(mirrors.Command{Verb: mirrors.Resume, AcceptLoss: true, DryRun: true}, &mirrors.Result{Topics: []mirrors.TopicResult{topic}}))
+	assert.Contains(t, text, "t-0 truncate offsets 4 to 8 go to the quarantine 9 4 would be done")
+	assert.Contains(t, text, "t-1 restart offsets 9 to 19 are never copied, and the copy of 2 to 8 is deleted")
+}
