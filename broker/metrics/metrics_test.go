@@ -94,7 +94,7 @@ func TestAScrapeIsReadByPrometheusOwnParser(t *testing.T) {
 
 // families returns the names of all declared families.
 func families(t *testing.T) []string {
-	return append(familiesIn(t, "names.go"), familiesIn(t, "names_tiering.go")...)
+	return slices.Concat(familiesIn(t, "names.go"), familiesIn(t, "names_tiering.go"), familiesIn(t, "names_mirrors.go"))
 }
 
 func familiesIn(t *testing.T, path string) (names []string) {

@@ -200,3 +200,28 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Broker {{ $labels.instance }} uploads less of {{ $labels.topic }} than is produced, so its disks fill."
+      - alert: BarnabasMirrorStopped
+        expr: sum without (instance) (barnabas_mirror_stopped_partitions) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} has stopped copying {{ $labels.topic }}, since it would give up records. `barnabas doctor` has the remedy."
+      - alert: BarnabasMirrorNotCopying
+        expr: sum without (instance, topic) (barnabas_mirror_lag_unknown_partitions) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} is paused or cannot fetch from its source, so its lag is unknown."
+      # Without a lag in records, one of the two rules above applies.
+      - alert: BarnabasMirrorLagging
+        expr: max without (instance) (barnabas_mirror_lag_seconds and barnabas_mirror_lag_records) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} is more than 5 minutes behind on {{ $labels.topic }}."
+      - alert: BarnabasMirrorSyncFailing
+        expr: max without (instance) (barnabas_mirror_sync_errors) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} cannot copy new topics, configs, group offsets or ACLs. `barnabas mirror status` has the errors."

@@ -482,3 +482,57 @@ tests:
         exp_alerts:
           - exp_labels: {job: "kafka", instance: "b1", topic: "orders", severity: "warning"}
             exp_annotations: {summary: "Broker b1 uploads less of orders than is produced, so its disks fill."}
+  - name: BarnabasMirrorStopped
+    interval: 1m
+    input_series:
+      - series: 'barnabas_mirror_stopped_partitions{job="kafka",instance="b1",mirror="east",topic="orders"}'
+        values: 0x10 1x10
+    alert_rule_test:
+      - {eval_time: 10m, alertname: BarnabasMirrorStopped}
+      - eval_time: 13m
+        alertname: BarnabasMirrorStopped
+        exp_alerts:
+          - exp_labels: {job: "kafka", mirror: "east", topic: "orders", severity: "critical"}
+            exp_annotations: {summary: "Mirror east has stopped copying orders, since it would give up records. `barnabas doctor` has the remedy."}
+  - name: BarnabasMirrorNotCopying
+    interval: 1m
+    input_series:
+      - series: 'barnabas_mirror_lag_unknown_partitions{job="kafka",instance="b1",mirror="east",topic="orders"}'
+        values: 0 3 0x8 3x10
+      - series: 'barnabas_mirror_lag_unknown_partitions{job="kafka",instance="b2",mirror="east",topic="users"}'
+        values: 0x10 1x10
+    alert_rule_test:
+      - {eval_time: 14m, alertname: BarnabasMirrorNotCopying}
+      - eval_time: 17m
+        alertname: BarnabasMirrorNotCopying
+        exp_alerts:
+          - exp_labels: {job: "kafka", mirror: "east", severity: "warning"}
+            exp_annotations: {summary: "Mirror east is paused or cannot fetch from its source, so its lag is unknown."}
+  - name: BarnabasMirrorLagging
+    interval: 1m
+    input_series:
+      - series: 'barnabas_mirror_lag_seconds{job="kafka",instance="b1",mirror="east",topic="orders"}'
+        values: 0+30x20
+      - series: 'barnabas_mirror_lag_records{job="kafka",instance="b1",mirror="east",topic="orders"}'
+        values: 0+900x20
+      - series: 'barnabas_mirror_lag_seconds{job="kafka",instance="b1",mirror="unreachable",topic="users"}'
+        values: 0+60x20
+    alert_rule_test:
+      - {eval_time: 14m, alertname: BarnabasMirrorLagging}
+      - eval_time: 17m
+        alertname: BarnabasMirrorLagging
+        exp_alerts:
+          - exp_labels: {job: "kafka", mirror: "east", topic: "orders", severity: "warning"}
+            exp_annotations: {summary: "Mirror east is more than 5 minutes behind on orders."}
+  - name: BarnabasMirrorSyncFailing
+    interval: 1m
+    input_series:
+      - series: 'barnabas_mirror_sync_errors{job="kafka",instance="b1",mirror="east"}'
+        values: 0x5 2x20
+    alert_rule_test:
+      - {eval_time: 14m, alertname: BarnabasMirrorSyncFailing}
+      - eval_time: 17m
+        alertname: BarnabasMirrorSyncFailing
+        exp_alerts:
+          - exp_labels: {job: "kafka", mirror: "east", severity: "warning"}
+            exp_annotations: {summary: "Mirror east cannot copy new topics, configs, group offsets or ACLs. `barnabas mirror status` has the errors."}
