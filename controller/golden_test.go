@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/extension/logreport"
+	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
 )
 
@@ -646,6 +647,9 @@ func describe(req kmsg.Request) string {
 				}
 				if compared, _ := logreport.Asked(r); compared[logreport.Partition{Topic: t.Topic, Partition: p.Partition}] {
 					b.WriteString(" compared")
+				}
+				if m := mirrors.Named(r)[t.Topic]; m != nil {
+					fmt.Fprintf(&b, " mirrored %q from epoch %d", m.State, m.MinEpoch)
 				}
 			}
 		}

@@ -64,6 +64,9 @@ func NewConsumer(cfg Config, leader partition.Endpoint, apis map[kmsg.Key]int16)
 	return &Consumer{Driven{l: newUnstartedLoop(&cfg, fetcherKey{leader: leader}, v, nil)}}, nil
 }
 
+// NamesTopicsByID reports whether the leader serves a Fetch version with topic ids.
+func (c *Consumer) NamesTopicsByID() bool { return c.d.l.mu.core.fetch >= 13 }
+
 // Add starts fetching a partition that is not being fetched. id and leaderEpoch are the leader's.
 func (c *Consumer) Add(r Replica, tp commitlog.TopicPartition, id commitlog.TopicID, leaderEpoch int32) {
 	if s, err := r.FollowerState(leaderEpoch); err == nil {

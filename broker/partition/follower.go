@@ -158,13 +158,16 @@ func (p *Partition) appendFetched(f Fetched) (FollowerState, bool, error) {
 // truncateUnverifiedLog empties a follower's log in one case: the log ends at the leader's log
 // start offset, and has records of an earlier epoch that were never known to be committed. Those
 // records may have diverged from the leader's. Only advancing the log start offset would not be
-// enough, because a crash can set it back and expose them again.
+// enough, because a crash can set it back and expose them again. In a copy, committed records may
+// have diverged too.
 func (p *Partition) truncateUnverifiedLog(log *commitlog.Log, f Fetched) error {
 	end := log.EndOffset()
-	if f.LogStartOffset < end || log.HighWatermark() == end {
+	if f.LogStartOffset < end || log.StartOffset() == end {
 		return nil
 	}
-	if latest, _ := log.LatestEpoch(); latest == f.LeaderEpoch {
+	latest, _ := log.LatestEpoch()
+	copied := isCopy(p.role.mirror, f.LeaderEpoch) || mirrors.PredatesPromotion(latest, f.LeaderEpoch)
+	if latest == f.LeaderEpoch || log.HighWatermark() == end && !copied {
 		return nil
 	}
 	p.role.truncating.Lock()

@@ -80,15 +80,19 @@ func (p *Partition) realign(log *commitlog.Log, o *LeaderAndISRPartition) error 
 	p.role.truncating.Lock()
 	defer p.role.truncating.Unlock()
 	entry := p.m.cfg.Log.WithField("partition", p.tp.String())
-	if to > end {
-		entry.Warnf("The copy starts anew at offset %d: the source has deleted offsets %d to %d before they were copied", to, end, to-1)
-		return log.TruncateFullyAndStartAt(to, None)
+	from := log.StartOffset()
+	if to < end {
+		from = beforeCompaction(log, to)
 	}
-	kept, err := log.TruncateAndKeepAll(beforeCompaction(log, to))
+	kept, err := log.TruncateAndKeepAll(from)
 	if kept != "" {
-		entry.Warnf("Keeping offsets %d to %d, which the source does not have, in %s; read them with 'barnabas log dump --records'", to, end-1, kept)
+		entry.Warnf("Keeping offsets %d to %d, which the source may not have, in %s; read them with 'barnabas log dump --records'", from, end-1, kept)
 	}
-	return err
+	if err != nil || to < end {
+		return err
+	}
+	entry.Warnf("The copy ended at offset %d, and starts anew at %d: the source has deleted the records before that", end, to)
+	return log.TruncateFullyAndStartAt(to, None)
 }
 
 // beforeCompaction returns where a copy is truncated that diverges at offset. If the cleaner may have
@@ -140,10 +144,11 @@ func (l *MirroredLeader) Append(batches []byte) error {
 	})
 }
 
-// StartAt moves an empty log forward, to the source's log start offset.
+// StartAt empties the log and moves it to the source's log start offset. A log with records must be
+// committed, and end there.
 func (l *MirroredLeader) StartAt(offset int64) error {
 	return l.change(true, func() error {
-		if end := l.Log.EndOffset(); l.Log.StartOffset() != end || offset < end {
+		if end := l.Log.EndOffset(); offset < end || l.Log.StartOffset() < end && (offset > end || l.Log.HighWatermark() < end) {
 			return fmt.Errorf("the log of %s ends at offset %d, and cannot start at %d", l.p.tp, end, offset)
 		}
 		l.p.role.truncating.Lock()

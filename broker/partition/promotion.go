@@ -22,19 +22,20 @@ func copyEnd(log *commitlog.Log, t *mirrors.Topic) int64 {
 }
 
 // endSourceProducers appends the markers, unless an earlier leader has. The caller holds io for writing.
-func (p *Partition) endSourceProducers(log *commitlog.Log, o *LeaderAndISRPartition) error {
+func (p *Partition) endSourceProducers(log *commitlog.Log, leaderEpoch int32, copyEnd int64) error {
 	producers := log.ProducerStates()
-	if len(producers) == 0 {
+	// A replica that has had deleted records may know producers that this one does not.
+	if len(producers) == 0 && log.StartOffset() == 0 {
 		return nil
 	}
-	if done, err := hasResetOrRecord(log, copyEnd(log, o.Mirror)); done || err != nil {
+	if done, err := hasResetOrRecord(log, copyEnd); done || err != nil {
 		return err
 	}
 	var batches []byte
 	offset, now := log.EndOffset(), p.m.cfg.Now().UnixMilli()
 	add := func(b record.Batch) {
 		b.SetBaseOffset(offset)
-		b.SetPartitionLeaderEpoch(o.LeaderEpoch)
+		b.SetPartitionLeaderEpoch(leaderEpoch)
 		batches, offset = append(batches, b...), offset+1
 	}
 	for _, s := range producers {
@@ -100,7 +101,8 @@ func (l *MirroredLeader) Promotion() (*mirrors.Promotion, error) {
 	p.state.Lock()
 	defer p.state.Unlock()
 	// A follower that has not fetched in this epoch may have more of the source's batches, and be elected.
-	out.Replicated = !slices.ContainsFunc(p.state.remotes, func(r remoteReplica) bool {
+	// One that is alone in the ISR has not flushed the markers before it commits them.
+	out.Replicated = p.state.hw.Offset >= p.state.epochStart && !slices.ContainsFunc(p.state.remotes, func(r remoteReplica) bool {
 		return p.state.inMaximalISR(r.id) && (!r.hasFetched || r.end.Offset < p.state.epochStart)
 	})
 	return out, nil

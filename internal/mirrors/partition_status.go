@@ -48,7 +48,7 @@ type Promotion struct {
 	// Offset is where the copy ends, and this cluster's own records begin.
 	Offset  int64        `json:"offset"`
 	Aborted []AbortedTxn `json:"aborted,omitempty"`
-	// Replicated is set once every ISR member has the markers, and no copied record beyond Offset.
+	// Replicated is set once the markers are committed, and no ISR member has a copied record beyond Offset.
 	Replicated bool `json:"replicated"`
 }
 

@@ -76,7 +76,7 @@ type Realignment struct {
 	Partition int32 `json:"partition"`
 	End       int64 `json:"end"`
 	Epoch     int32 `json:"epoch"` // the log's latest leader epoch, or -1
-	// To is the new log end offset. If it is above End, the log is emptied and starts there.
+	// To is the new log end offset. If it is not below End, the log is emptied and starts there.
 	To int64 `json:"to"`
 }
 

@@ -72,7 +72,7 @@ func (c *Copier) log() *logrus.Entry { return c.cfg.Fetch.Log }
 // Lead starts copying a partition whose topic is mirrors.Following in the leader's epoch.
 func (c *Copier) Lead(l *partition.MirroredLeader) {
 	r := &replica{tp: l.Log.TP(), leader: l, progress: progress{sourceEnd: -1, currentAt: l.Log.LastModified()}}
-	r.unused = l.Log.EndOffset() == 0
+	r.begun = l.Log.EndOffset() > 0
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if old := c.replicas[r.tp]; old != nil {
@@ -80,7 +80,9 @@ func (c *Copier) Lead(l *partition.MirroredLeader) {
 			return
 		}
 		c.removeLocked(old)
-		r.progress = old.progress
+		if old.leader.Log == l.Log {
+			r.progress = old.progress
+		}
 	}
 	if !c.closed {
 		c.replicas[r.tp], c.unlocated[r.tp] = r, r

@@ -19,9 +19,8 @@ type replica struct {
 	leader *partition.MirroredLeader
 
 	// changing is held while the log is compared with a response and changed, because a line may still
-	// have a response when the next one starts. It is locked before Copier.mu, and guards two fields.
+	// have a response when the next one starts. It is locked before Copier.mu. It guards sourceStart.
 	changing    sync.Mutex
-	unused      bool // nothing has been copied, so the source may start anywhere
 	sourceStart int64
 
 	fetch     *fetch // nil while it is on no line
@@ -39,9 +38,10 @@ type fetch struct {
 	line      *Line
 	at        location
 	responded bool // guarded by Copier.mu
-	// unverified is set for a source without topic ids, until its batch at the copy's last offset was
-	// found equal. That is the only sign of a recreated topic whose log has grown past the copy's end.
-	unverified bool
+	// If fetches do not name the topic by its id, the batch at the copy's last offset is the only sign
+	// of a recreated topic whose log has grown past the copy's end. mustCompare is set until the leader
+	// epochs were found to agree, and comparing while that batch is fetched again.
+	mustCompare, comparing bool
 }
 
 // FollowerState implements fetcher.Replica.
@@ -49,7 +49,7 @@ func (f *fetch) FollowerState(int32) (partition.FollowerState, error) {
 	log := f.leader.Log
 	s := partition.FollowerState{Start: log.StartOffset(), End: log.EndOffset()}
 	s.LatestEpoch, _ = log.LatestEpoch()
-	if f.unverified = f.unverified && s.End > max(s.Start, log.LocalStartOffset()) && !log.Config().CleanupCompact; f.unverified {
+	if f.comparing = f.comparing && s.End > max(s.Start, log.LocalStartOffset()); f.comparing {
 		s.End--
 	}
 	s.HighWatermark = s.End // all was committed at the source
@@ -127,14 +127,23 @@ func (f *fetch) TruncateFully(_ int32, offset int64) (partition.FollowerState, e
 	return f.change(func(log *commitlog.Log) error {
 		switch end := log.EndOffset(); {
 		case offset <= end:
-			f.unverified = false // the source has deleted the batch to compare
+			f.comparing = false // the source has deleted the batch to compare
 			return nil
-		case f.unused:
+		case f.mayStartAnywhere(log):
 			return f.leader.StartAt(offset)
 		default:
 			return f.stopWith(mirrors.SourceDeletedRecords, offset, "the source deleted offsets %d to %d before they were copied", end, offset-1)
 		}
 	})
+}
+
+// mayStartAnywhere reports whether the copy has yet to begin. An empty copy has begun once it was seen
+// to lack nothing.
+func (f *fetch) mayStartAnywhere(log *commitlog.Log) bool {
+	c := f.line.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !f.begun && log.StartOffset() == log.EndOffset()
 }
 
 // AppendFetched implements fetcher.Replica.
@@ -143,9 +152,19 @@ func (f *fetch) AppendFetched(got partition.Fetched) (partition.FollowerState, e
 		if s, _ := f.FollowerState(f.at.epoch); got.Offset != s.End {
 			return fmt.Errorf("fetched from offset %d, but the log end offset is %d", got.Offset, s.End)
 		}
+		if f.mustCompare {
+			f.mustCompare = false
+			f.comparing = log.EndOffset() > max(got.LogStartOffset, log.StartOffset(), log.LocalStartOffset()) && !log.Config().CleanupCompact
+			if f.comparing {
+				return nil
+			}
+		}
+		if err := f.dropUncompared(log, got.LogStartOffset); err != nil {
+			return err
+		}
 		batches, err := got.Records, error(nil)
-		if f.unverified {
-			if batches, err = f.skipVerified(log, batches); err != nil {
+		if f.comparing {
+			if batches, err = f.skipCompared(log, batches); err != nil {
 				return err
 			}
 		}
@@ -155,10 +174,9 @@ func (f *fetch) AppendFetched(got partition.Fetched) (partition.FollowerState, e
 			if err := f.leader.Append(batches[:found.size]); err != nil {
 				return err
 			}
-			f.unused = false
 		}
 		c := f.line.c
-		if !f.unverified {
+		if !f.comparing {
 			f.sourceStart = got.LogStartOffset
 			c.followStart(f.replica, true)
 		}
@@ -168,13 +186,29 @@ func (f *fetch) AppendFetched(got partition.Fetched) (partition.FollowerState, e
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		f.noteResponse(c.now(), got.HighWatermark, compacted)
-		f.responded, f.failures, f.err, f.stop = !f.unverified, 0, "", nil
+		f.responded, f.failures, f.err, f.stop = !f.comparing, 0, "", nil
 		return nil
 	})
 }
 
-// skipVerified compares the first batch with the copy's last one, and returns the others.
-func (f *fetch) skipVerified(log *commitlog.Log, batches []byte) ([]byte, error) {
+// dropUncompared empties a copy of which the source has no record left. Leader epochs cannot show
+// whether those records diverged, and their open transactions would never end.
+func (f *fetch) dropUncompared(log *commitlog.Log, sourceStart int64) error {
+	end := log.EndOffset()
+	if sourceStart < end || log.StartOffset() == end {
+		return nil
+	}
+	if latest, _ := log.LatestEpoch(); latest < f.leader.Topic.FailbackEpoch && f.leader.Topic.FailbackEpoch > 0 {
+		return f.stopWith(mirrors.SourceTruncated, end, "the source deleted the offsets below %d before they were compared", end)
+	}
+	if log.HighWatermark() < end {
+		return nil
+	}
+	return f.leader.StartAt(end)
+}
+
+// skipCompared compares the first batch with the copy's last one, and returns the others.
+func (f *fetch) skipCompared(log *commitlog.Log, batches []byte) ([]byte, error) {
 	theirs, rest, err := record.NextEntry(batches)
 	if err != nil {
 		return nil, nil // nothing whole was fetched
@@ -195,7 +229,7 @@ func (f *fetch) skipVerified(log *commitlog.Log, batches []byte) ([]byte, error)
 	if !bytes.HasPrefix(ours, batches[:len(batches)-len(rest)]) {
 		return nil, &stopError{mirrors.Stop{Cause: mirrors.SourceRecreated}, fmt.Errorf("the source has another batch at offset %d", last)}
 	}
-	f.unverified = false
+	f.comparing = false
 	return rest, nil
 }
 

@@ -48,7 +48,7 @@ func (c *Copier) lineLocked(tp commitlog.TopicPartition, leader partition.Endpoi
 }
 
 func (l *Line) addLocked(r *replica, at location) {
-	r.fetch = &fetch{replica: r, line: l, at: at, unverified: r.leader.Topic.SourceID == ""}
+	r.fetch = &fetch{replica: r, line: l, at: at}
 	l.fetches[r.tp] = r.fetch
 	l.noteChangeLocked(r.tp)
 }
@@ -86,6 +86,7 @@ func (l *Line) Next() (kmsg.Request, time.Duration) {
 	for i, tp := range changed {
 		l.consumer.Remove(tp)
 		if f := fetches[i]; f != nil {
+			f.mustCompare = f.leader.Topic.SourceID == "" || !l.consumer.NamesTopicsByID()
 			l.consumer.Add(f, tp, f.at.topicID, f.at.epoch)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 type progress struct {
 	sourceEnd int64
 	complete  bool // the copy has reached sourceEnd
+	begun     bool // records that the source deletes from now on are missed
 	// currentAt is the latest time at which the source had no more than the copy has now. At first it
 	// is the time of the log's last write.
 	currentAt time.Time
@@ -39,7 +40,9 @@ func (r *replica) noteResponse(now time.Time, sourceEnd int64, compacted bool) {
 		r.missedTombstones = true
 	}
 	end := log.EndOffset()
-	switch r.complete = end >= sourceEnd; {
+	r.complete = end >= sourceEnd
+	r.begun = r.begun || r.complete || end > log.StartOffset()
+	switch {
 	case r.complete:
 		r.currentAt, r.sample.at = now, time.Time{}
 	case r.sample.at.IsZero():
