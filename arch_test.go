@@ -32,7 +32,8 @@ var layers = []layer{
 	{
 		name: "formats",
 		packages: []string{
-			"zkstate/...", "admin", "internal/extension/...", "internal/zkstamp", "internal/losses", "internal/mirrors", "broker/wire", "broker/record",
+			"zkstate/...", "admin", "internal/extension/...", "internal/zkstamp", "internal/losses", "internal/mirrors", "internal/clientauth",
+			"broker/wire", "broker/record",
 			"broker/commitlog/...", "broker/vfs", "broker/purgatory", "broker/acl", "broker/token", "broker/auth",
 		},
 		on:     []string{"base"},

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
 )
 
@@ -62,6 +63,9 @@ func (a *Admin) createPartitions(ctx context.Context, spec PartitionsSpec, broke
 		if spec.Name == topicref.RemoteMetadata && int(spec.Count) > len(node.Partitions) {
 			return errMetadataPartitions
 		}
+		if err := a.refuseMirrored(ctx, spec.Name, node.ID); err != nil {
+			return err
+		}
 		added, err := newPartitions(spec, node.Partitions, brokers)
 		if err != nil || validateOnly {
 			return err
@@ -90,6 +94,18 @@ func (a *Admin) createPartitions(ctx context.Context, spec PartitionsSpec, broke
 			return err
 		}
 	}
+}
+
+// refuseMirrored keeps a copy from having more partitions than its source.
+func (a *Admin) refuseMirrored(ctx context.Context, name string, id zkstate.TopicID) error {
+	r, err := a.zk.One(ctx, zkstate.Get(mirrors.TopicPath(name)))
+	if errors.Is(err, zkstate.ErrNoNode) {
+		return nil
+	}
+	if t, _ := mirrors.DecodeTopic(r.Data); err == nil && t.AppliesTo(topicref.TopicID(id)) {
+		return newError(kerr.InvalidTopicException, "Topic '%s' is mirrored. Add the partitions at the source, or promote it first.", name)
+	}
+	return err
 }
 
 // newPartitions is the assignment of the partitions to add.

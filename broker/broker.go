@@ -23,6 +23,7 @@ import (
 	"barnabas/broker/internal/listeners"
 	"barnabas/broker/internal/logdirs"
 	"barnabas/broker/internal/measure"
+	"barnabas/broker/internal/mirroring"
 	"barnabas/broker/internal/process"
 	"barnabas/broker/internal/producerids"
 	"barnabas/broker/internal/registrations"
@@ -114,6 +115,7 @@ type Broker struct {
 	logDirMovers       *fetcher.Movers
 	logDirMoveThrottle partition.Throttle
 	detector           *detector.Detector
+	mirrors            *mirroring.Service
 
 	// Coordinators.
 	groups       *group.Coordinator
@@ -224,8 +226,12 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 	if err := b.connectComponents(); err != nil {
 		return nil, errors.Join(err, b.logs.Close(), b.listeners.Server.Close(ctx))
 	}
+	err = zk.RetryOnSessionLoss(ctx, "reading the mirrors", func() error { return b.mirrors.Load(ctx) })
 	// Producer ids come first: the generation and the stamp replace the signs of an older ZooKeeper.
-	if err = b.skipUsedProducerIDs(ctx); err == nil {
+	if err == nil {
+		err = b.skipUsedProducerIDs(ctx)
+	}
+	if err == nil {
 		err = b.dirGenerations.BeginAtStartup(ctx, b.replicas)
 	}
 	if err == nil {
@@ -296,6 +302,7 @@ func (b *Broker) ControlPlane() peer.Security { return b.security.ControlPlane()
 // the cached configs of topics whose replicas were deleted from this broker.
 func (b *Broker) rolesChanged(roles []partition.Role) {
 	b.notifyCoordinators(roles)
+	b.mirrors.RolesChanged(roles)
 	b.tiered.ReplicasChanged()
 	b.tiered.NoteDeletions(b.ctx, roles)
 	if !slices.ContainsFunc(roles, func(r partition.Role) bool { return r.Deleted }) {
@@ -333,6 +340,7 @@ func (b *Broker) Stop(ctx context.Context) error {
 		}.Run(ctx)
 	}
 	b.detector.WithdrawReport(ctx)
+	b.mirrors.Close()
 	// Close the group coordinator now, while its appends can still complete. Members that wait for
 	// a rebalance would otherwise keep their connections open.
 	b.groups.Close()

@@ -75,6 +75,7 @@ func (b *Broker) connectComponents() error {
 		Flush:             flushPolicies[v.String("barnabas.flush.policy")],
 		InMetadata:        b.inMetadata,
 		OnRoles:           b.rolesChanged,
+		MayBeMirrored:     func(topic string) bool { return b.mirrors.IsMirrored(topic) },
 		BeforeLog:         b.configs.NoteTopicID,
 		Tiered:            b.configs.Tiered,
 		Remote:            remote,
@@ -98,6 +99,7 @@ func (b *Broker) connectComponents() error {
 	b.producerIDs = producerids.New(b.zk, b.brokerID)
 	b.producerIDs.OnBlock = b.zkGuard.Changed
 	b.transactions = b.newTransactions()
+	b.mirrors = b.newMirrors()
 	b.collector = b.newCollector()
 
 	b.configs.LogsOpened()

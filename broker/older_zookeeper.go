@@ -30,7 +30,9 @@ func (b *Broker) mayBeAheadOfZooKeeper(recorded partition.Recorded) bool {
 
 // skipUsedProducerIDs makes sure that no producer id of the logs is allocated again.
 func (b *Broker) skipUsedProducerIDs(ctx context.Context) error {
-	if err := b.skipProducerIDs(ctx, producerids.InLogs(b.logs.All()), b.suspectsZooKeeper); err != nil || b.zkGuard.Stamped() {
+	// A copy has the ids of its source, until its promotion resets them.
+	own := slices.DeleteFunc(slices.Clone(b.logs.All()), func(l *commitlog.Log) bool { return b.mirrors.IsMirrored(l.TP().Topic) })
+	if err := b.skipProducerIDs(ctx, producerids.InLogs(own), b.suspectsZooKeeper); err != nil || b.zkGuard.Stamped() {
 		return err
 	}
 	// __transaction_state can take long to read, so it does not delay the start.

@@ -39,6 +39,7 @@ func (b *Broker) Register(ctx context.Context) error {
 	if b.authorizer != nil {
 		b.authorizer.Registered(ctx, b.brokerID, stat.Czxid)
 	}
+	b.mirrors.Registered()
 	b.tiered.Registered(ctx, b.zk, b.brokerID, stat.Czxid)
 	return nil
 }

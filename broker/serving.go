@@ -122,7 +122,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		Groups: b.groups, ConsumerGroups: b.consumerGroups(), Transactions: b.transactions, LegacyOffsets: legacyoffsets.Store{ZK: b.zk},
 		GroupHistories: b.groups, Backlogs: b.replicas,
 		Authorizer: gate, Tokens: delegated, Meter: meter, Quotas: b.configs.ClientQuotas(), Scrubber: b.scrubber,
-		Clients: clients, Traffic: b.replicas, Losses: losses.Store{ZK: b.zk},
+		Clients: clients, Traffic: b.replicas, Losses: losses.Store{ZK: b.zk}, Mirrors: b.mirrors,
 		Unreferenced: unreferenced.New(b.ctx, map[string]unreferenced.Source{
 			extension.RemoteData: b.tiered.Unreferenced(),
 			extension.LocalData:  leftovers.Source{BrokerID: b.brokerID, ZK: b.zk, FS: b.disks, Logs: b.logs, Replicas: b.replicas},
@@ -150,6 +150,7 @@ func (b *Broker) followZooKeeper(controller Controller) {
 		b.configs.Follow(ctx, events, b.configSubscribers(controller))
 	})
 	follow(b.features.Follow)
+	follow(b.mirrors.Follow)
 	if b.groupConfigs != nil {
 		follow(b.groupConfigs.Follow)
 	}

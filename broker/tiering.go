@@ -51,10 +51,13 @@ func (b *Broker) remoteMetadataTopic() api.AutoTopic {
 }
 
 func (b *Broker) createRemoteMetadataTopic(ctx context.Context) error {
+	return b.createInternalTopic(ctx, tier.MetadataTopic, b.remoteMetadataTopic())
+}
+
+func (b *Broker) createInternalTopic(ctx context.Context, name string, t api.AutoTopic) error {
 	ctx, cancel := context.WithTimeout(ctx, createTopicTimeout)
 	defer cancel()
-	t := b.remoteMetadataTopic()
-	spec := admin.TopicSpec{Name: tier.MetadataTopic, Partitions: t.Partitions, ReplicationFactor: t.ReplicationFactor}
+	spec := admin.TopicSpec{Name: name, Partitions: t.Partitions, ReplicationFactor: t.ReplicationFactor}
 	for _, name := range slices.Sorted(maps.Keys(t.Configs)) {
 		spec.Configs = append(spec.Configs, admin.ConfigEntry{Name: name, Value: new(t.Configs[name])})
 	}

@@ -15,7 +15,12 @@ import (
 //	2  current leader epoch, throttle time
 //	3  replica id
 //	4  flexible encoding
+//
+// A request without topics may come from a mirror's coordinator: see mirrors.go.
 func (d *Dispatcher) offsetForLeaderEpoch(c *call, req *kmsg.OffsetForLeaderEpochRequest) {
+	if d.handleMirrorPeer(c, req) {
+		return
+	}
 	snapshot := d.deps.Metadata.Load()
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
 	permissions := d.topicPermissions(c, kmsg.ACLOperationDescribe)

@@ -12,6 +12,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/internal/extension"
+	"barnabas/internal/mirrors"
 )
 
 // DescribeLogDirs, key 35, versions 0 to 4. Changes by version:
@@ -45,6 +46,12 @@ func (d *Dispatcher) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) 
 	case extension.UnreferencedSubject.In(q) && d.deps.Unreferenced != nil:
 		d.runOnWorker(c, func(context.Context) {
 			extension.UnreferencedSubject.Respond(resp, d.deps.Unreferenced.List(*q.Unreferenced))
+			c.respond(resp)
+		})
+		return
+	case extension.MirrorsSubject.In(q) && d.deps.Mirrors != nil:
+		d.deps.Mirrors.Describe(*q.Mirrors, func(o *mirrors.Overview) {
+			extension.MirrorsSubject.Respond(resp, o)
 			c.respond(resp)
 		})
 		return

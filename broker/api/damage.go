@@ -51,6 +51,10 @@ func (d *Dispatcher) handleScrubberCommand(c *call, req *kmsg.AlterReplicaLogDir
 		respond(kerr.InvalidRequest, err)
 	case !extension.CommandSubject.In(command):
 		return false
+	case extension.MirrorCommandSubject.In(command) && d.deps.Mirrors == nil:
+		respond(kerr.InvalidRequest, extension.ErrNoMirrors)
+	case extension.MirrorCommandSubject.In(command):
+		d.handleMirrorCommand(c, *command.Mirror)
 	case command.ClearLosses != nil && d.deps.Losses == nil:
 		respond(kerr.InvalidRequest, errors.New("this broker does not report data losses"))
 	case command.ClearLosses != nil:

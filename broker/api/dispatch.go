@@ -118,6 +118,7 @@ type Dependencies struct {
 	Quotas     *quota.Quotas // nil: no quotas
 
 	Unreferenced *unreferenced.Service // nil: unreferenced data is not reported
+	Mirrors      mirrorService         // nil: the broker responds like one that does not know mirrors
 
 	Clients *accounting.Table // nil: clients are not counted
 	Traffic Traffic           // nil: bytes out are not reported
@@ -261,9 +262,9 @@ var decodedFromCopy = map[int16]bool{
 	39: true, 40: true, // RenewDelegationToken, ExpireDelegationToken: HMACs
 	51: true, // AlterUserScramCredentials: salts and salted passwords
 
-	// ListOffsets, LeaderAndIsr, DescribeGroups, AlterReplicaLogDirs, DescribeLogDirs: the tagged
-	// fields of internal/extension
-	2: true, 4: true, 15: true, 34: true, 35: true,
+	// ListOffsets, LeaderAndIsr, DescribeGroups, OffsetForLeaderEpoch, AlterReplicaLogDirs,
+	// DescribeLogDirs: the tagged fields of internal/extension
+	2: true, 4: true, 15: true, 23: true, 34: true, 35: true,
 }
 
 // handlers maps API keys to handlers. wire.APIs has the supported versions; a test compares the two

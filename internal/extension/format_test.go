@@ -26,6 +26,7 @@ var subjects = map[string]anySubject{
 	"command":       CommandSubject,
 	"mirrors":       MirrorsSubject,
 	"mirrorcommand": MirrorCommandSubject,
+	"mirrorpeer":    MirrorPeerSubject,
 	"groups":        GroupsSubject,
 	"backlogs":      BacklogsSubject,
 }

@@ -27,6 +27,13 @@ var (
 		requestTags:  func(r *kmsg.AlterReplicaLogDirsRequest) *kmsg.Tags { return &r.UnknownTags },
 		responseTags: func(r *kmsg.AlterReplicaLogDirsResponse) *kmsg.Tags { return &r.UnknownTags },
 	}
+	OffsetForLeaderEpoch = &Carrier[*kmsg.OffsetForLeaderEpochRequest, *kmsg.OffsetForLeaderEpochResponse, mirrors.PeerRequest]{
+		MinVersion: 4, acl: ACL{kmsg.ACLOperationClusterAction, kmsg.ACLResourceTypeCluster},
+		maxBytes: 64 << 20, check: func(*mirrors.PeerRequest) error { return nil },
+		empty:        kmsg.NewPtrOffsetForLeaderEpochRequest,
+		requestTags:  func(r *kmsg.OffsetForLeaderEpochRequest) *kmsg.Tags { return &r.UnknownTags },
+		responseTags: func(r *kmsg.OffsetForLeaderEpochResponse) *kmsg.Tags { return &r.UnknownTags },
+	}
 	DescribeGroups = &Carrier[*kmsg.DescribeGroupsRequest, *kmsg.DescribeGroupsResponse, GroupsQuery]{
 		MinVersion: 5, acl: ACL{kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup},
 		maxBytes: 4 << 20, check: (*GroupsQuery).check,
@@ -94,6 +101,9 @@ var (
 		carrier: AlterReplicaLogDirs, maxBytes: 64 << 20,
 		selects:   func(c *ScrubberCommand) bool { return c.Mirror != nil },
 		supported: func(r *mirrors.Result) bool { return r.Verb != "" || r.Code == kerr.ClusterAuthorizationFailed.Code },
+	}
+	MirrorPeerSubject = &Subject[*kmsg.OffsetForLeaderEpochRequest, *kmsg.OffsetForLeaderEpochResponse, mirrors.PeerRequest, mirrors.PeerResponse]{
+		carrier: OffsetForLeaderEpoch, maxBytes: 96 << 20,
 	}
 	GroupsSubject = &Subject[*kmsg.DescribeGroupsRequest, *kmsg.DescribeGroupsResponse, GroupsQuery, GroupReports]{
 		carrier: DescribeGroups, maxBytes: 64 << 20, check: checkGroupReports,

@@ -105,3 +105,13 @@ type PartitionTxn struct {
 	Partition int32 `json:"partition"`
 	AbortedTxn
 }
+
+// Local is what one broker knows of a mirror without asking another, for its metrics.
+type Local struct {
+	Name   string
+	Paused bool
+	// Bytes counts the batches that this process has fetched.
+	Bytes      int64
+	Partitions []PartitionStatus // those that it leads
+	Sync       *Sync             // as in Status
+}

@@ -10,11 +10,11 @@ import (
 const bearerPackage = "org.apache.kafka.common.security.oauthbearer."
 
 func TestABearerTokenIsUnsecuredOrFetchedAsConfigured(t *testing.T) {
-	set := map[string]string{"sasl.mechanism": "OAUTHBEARER", "sasl.jaas.config": bearerPackage + `OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="alice" unsecuredLoginExtension_x="y";`}
-	m, err := login(set)
+	set := map[string]string{"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "OAUTHBEARER", "sasl.jaas.config": bearerPackage + `OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="alice" unsecuredLoginExtension_x="y";`}
+	s, err := readSecurity(set)
 	require.NoError(t, err)
-	assert.Equal(t, "OAUTHBEARER", m.Name())
-	_, first, err := m.Authenticate(t.Context(), "b1:9092")
+	assert.Equal(t, "OAUTHBEARER", s.SASL.Name())
+	_, first, err := s.SASL.Authenticate(t.Context(), "b1:9092")
 	require.NoError(t, err)
 	assert.Regexp(t, "^n,,\x01auth=Bearer [^.]+\\.[^.]+\\.\x01x=y\x01\x01$", string(first))
 
@@ -34,7 +34,7 @@ func TestABearerTokenIsUnsecuredOrFetchedAsConfigured(t *testing.T) {
 				with[name] = value
 			}
 		}
-		_, err := login(with)
+		_, err := readSecurity(with)
 		assert.ErrorContains(t, err, want)
 	}
 }

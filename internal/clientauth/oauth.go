@@ -1,4 +1,4 @@
-package connect
+package clientauth
 
 import (
 	"fmt"
@@ -10,20 +10,19 @@ import (
 	"barnabas/broker/auth"
 	"barnabas/config"
 	"barnabas/oauth"
-	"barnabas/tools/internal/cli"
 )
 
 // oauthLogin is the client side of OAUTHBEARER, with a token from an issuer or an unsecured one.
 // Errors surface when the token is requested.
-func oauthLogin(props map[string]string, modules []config.LoginModule, java config.Java) (sasl.Mechanism, error) {
+func oauthLogin(props map[string]string, modules []config.LoginModule, java config.Java, javaOptions string) (sasl.Mechanism, error) {
 	const handler = "sasl.login.callback.handler.class"
 	options, err := config.BearerOptions(modules)
 	if err != nil {
-		return nil, &cli.ArgumentError{Reason: fmt.Sprintf("%s in sasl.jaas.config, or in the KafkaClient section of the JAAS file in KAFKA_OPTS", err)}
+		return nil, &InvalidError{Reason: fmt.Sprintf("%s in sasl.jaas.config, or in the KafkaClient section of the JAAS file in KAFKA_OPTS", err)}
 	}
 	issued, served := config.IssuedTokens(props[handler])
 	if !served {
-		return nil, &cli.ArgumentError{Reason: fmt.Sprintf("%s %s is Java code, which is not supported", handler, props[handler])}
+		return nil, &InvalidError{Reason: fmt.Sprintf("%s %s is Java code, which is not supported", handler, props[handler])}
 	}
 	silent := logrus.New()
 	silent.SetOutput(io.Discard)
@@ -34,11 +33,11 @@ func oauthLogin(props map[string]string, modules []config.LoginModule, java conf
 	login, err := newLogin(oauth.Config{
 		Setting:     func(name string) string { return props[name] },
 		Options:     options,
-		AllowedURLs: config.AllowedTokenURLs(config.JavaOptions()),
+		AllowedURLs: config.AllowedTokenURLs(javaOptions),
 		TLS:         tlsRuntime(java),
 	}, logrus.NewEntry(silent))
 	if err != nil {
-		return nil, &cli.ArgumentError{Reason: err.Error()}
+		return nil, &InvalidError{Reason: err.Error()}
 	}
 	return auth.BearerClient(login), nil
 }

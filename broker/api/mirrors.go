@@ -1,0 +1,59 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/extension"
+	"barnabas/internal/mirrors"
+)
+
+// mirrorService serves the subjects about mirrors. They wait for other brokers, so they use no worker. Each
+// reply is called once, from any goroutine.
+type mirrorService interface {
+	Describe(q mirrors.Query, reply func(*mirrors.Overview))
+	Command(c mirrors.Command, reply func(*mirrors.Result))
+	Peer(req mirrors.PeerRequest, reply func(*mirrors.PeerResponse))
+
+	IsMirrored(topic string) bool
+	// CheckReplicas fails if one of these brokers must not get a replica of a mirrored topic.
+	CheckReplicas(ctx context.Context, brokers []int32) error
+}
+
+func (d *Dispatcher) handleMirrorCommand(c *call, command mirrors.Command) {
+	d.deps.Mirrors.Command(command, func(r *mirrors.Result) {
+		resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
+		extension.MirrorCommandSubject.Respond(resp, r)
+		c.respond(resp)
+	})
+}
+
+// handleMirrorPeer handles a request of a mirror's coordinator. It returns false for any other request.
+func (d *Dispatcher) handleMirrorPeer(c *call, req *kmsg.OffsetForLeaderEpochRequest) bool {
+	if d.deps.Mirrors == nil || len(req.Topics) > 0 {
+		return false
+	}
+	q, _ := extension.OffsetForLeaderEpoch.Receive(req, d.extensionAuthorizer(c))
+	if q == nil {
+		return false
+	}
+	d.deps.Mirrors.Peer(*q, func(r *mirrors.PeerResponse) {
+		resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
+		extension.MirrorPeerSubject.Respond(resp, r)
+		c.respond(resp)
+	})
+	return true
+}
+
+// mirroredTargets returns the brokers to which a request assigns mirrored topics.
+func (d *Dispatcher) mirroredTargets(req *kmsg.AlterPartitionAssignmentsRequest) (brokers []int32) {
+	for _, t := range req.Topics {
+		if d.deps.Mirrors != nil && d.deps.Mirrors.IsMirrored(t.Topic) {
+			for _, p := range t.Partitions {
+				brokers = append(brokers, p.Replicas...)
+			}
+		}
+	}
+	return brokers
+}

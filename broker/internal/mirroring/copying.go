@@ -1,0 +1,360 @@
+package mirroring
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/commitlog"
+	"barnabas/broker/fetcher"
+	"barnabas/broker/partition"
+	"barnabas/broker/peer"
+	"barnabas/broker/sockbuf"
+	"barnabas/internal/engine/mirror"
+	"barnabas/internal/mirrors"
+)
+
+const (
+	// One fetch is in flight on a connection, so its size must cover many round trips of a distant source.
+	// The source's send buffer limits each connection too, so there are several.
+	fetchBytes = 16 << 20
+	minLines   = 4
+
+	fetchWait       = 500 * time.Millisecond
+	fetchTimeout    = time.Minute
+	refreshInterval = 10 * time.Second
+)
+
+// copying is the partitions of one mirror that this broker leads. Service.mu guards it, except for the
+// fields that lines use.
+type copying struct {
+	s    *Service
+	name string
+	led  map[commitlog.TopicPartition]*partition.MirroredLeader
+	run  *run // nil while nothing is fetched
+	// ended is closed when the last run has ended. Two must not append to a log at once.
+	ended chan struct{}
+
+	throttle partition.Throttle
+	rate     atomic.Int64
+	bytes    atomic.Int64
+}
+
+// run is a Copier with its goroutines, for one version of the connection settings.
+type run struct {
+	*copying
+	copier   *mirror.Copier
+	stored   *mirrors.Mirror
+	security atomic.Pointer[peer.Security] // set before the first line exists
+	ctx      context.Context
+	cancel   context.CancelFunc
+	lines    sync.WaitGroup
+}
+
+func newCopying(s *Service, name string) *copying {
+	c := &copying{s: s, name: name, led: map[commitlog.TopicPartition]*partition.MirroredLeader{}, ended: make(chan struct{})}
+	close(c.ended)
+	return c
+}
+
+func isFollowing(l *partition.MirroredLeader) bool {
+	return l.Topic.StateAt(l.Epoch) == mirrors.Following
+}
+
+func (c *copying) lead(l *partition.MirroredLeader) {
+	c.led[l.Log.TP()] = l
+	if c.run != nil && isFollowing(l) {
+		c.run.copier.Lead(l)
+	} else if c.run != nil {
+		c.run.copier.Remove(l.Log.TP())
+	}
+}
+
+func (c *copying) resign(tp commitlog.TopicPartition) {
+	if delete(c.led, tp); c.run != nil {
+		c.run.copier.Remove(tp)
+	}
+}
+
+// configure starts, restarts or stops the fetching. m is nil if the mirror is not known.
+func (c *copying) configure(m *mirrors.Mirror) {
+	wanted := false
+	for _, l := range c.led {
+		if wanted = m != nil && !m.Paused && isFollowing(l); wanted {
+			break
+		}
+	}
+	if c.run != nil && (!wanted || !c.run.stored.Source.Equal(m.Source) || c.run.stored.SourceCluster != m.SourceCluster) {
+		c.stop()
+	}
+	if !wanted {
+		return
+	}
+	c.rate.Store(m.Rate)
+	c.throttle.SetRate(time.Now(), m.Rate)
+	if c.run == nil {
+		c.start(m)
+	}
+}
+
+func (c *copying) stop() {
+	if c.run != nil {
+		c.run.copier.Close()
+		c.run.cancel()
+		c.run = nil
+	}
+}
+
+func (c *copying) start(m *mirrors.Mirror) {
+	r, wake := &run{copying: c, stored: m}, make(chan struct{}, 1)
+	r.ctx, r.cancel = context.WithCancel(c.s.ctx)
+	r.copier = mirror.NewCopier(mirror.Config{
+		ClusterID: m.SourceCluster, Lines: max(minLines, int(c.s.cfg.Values.Int("num.replica.fetchers"))), Refresh: refreshInterval,
+		Fetch: fetcher.Config{MaxBytes: fetchBytes, PartitionMax: fetchBytes, MinBytes: 1, MaxWait: fetchWait, Backoff: time.Second,
+			Log: c.s.cfg.Log.WithField("mirror", c.name), Now: time.Now},
+		Wake: func() { signal(wake) },
+		OnLine: func(l *mirror.Line) {
+			wake := make(chan struct{}, 1)
+			l.Wake = func() { signal(wake) }
+			r.lines.Go(func() { r.fetch(l, wake) })
+		},
+	})
+	c.run = r
+	for _, l := range c.led {
+		c.lead(l)
+	}
+	previous, ended := c.ended, make(chan struct{})
+	c.ended = ended
+	c.s.running.Go(func() {
+		defer close(ended)
+		<-previous
+		r.locate(wake)
+		r.lines.Wait()
+	})
+}
+
+// sleep returns false if ctx has ended.
+func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	if d > 0 {
+		timer := time.NewTimer(d)
+		defer timer.Stop()
+		select {
+		case <-ctx.Done():
+		case <-wake:
+		case <-timer.C:
+		}
+	}
+	return ctx.Err() == nil
+}
+
+// locate sends the Copier's Metadata requests.
+func (r *run) locate(wake <-chan struct{}) {
+	b := bootstrap{s: r.s, clientID: r.s.clientID(r.name), stored: r.stored.Source, clusterID: r.stored.SourceCluster}
+	defer b.close()
+	for checked := time.Now(); ; {
+		if time.Since(checked) >= refreshInterval/2 {
+			checked = time.Now()
+			r.followMoves()
+		}
+		req, wait := r.copier.Next()
+		if req != nil {
+			resp, err := b.metadata(r.ctx, req.(*kmsg.MetadataRequest))
+			if r.ctx.Err() != nil {
+				return
+			}
+			if err == nil {
+				r.security.Store(new(b.security))
+			}
+			r.copier.Answer(resp, err)
+		} else if wait < 0 || !sleep(r.ctx, wait, wake) {
+			return
+		}
+	}
+}
+
+// followMoves notices the logs that a move between log directories has replaced, without a role change.
+func (r *run) followMoves() {
+	r.s.mu.Lock()
+	before := slices.Collect(maps.Values(r.led))
+	r.s.mu.Unlock()
+	for _, old := range before {
+		if l := r.s.cfg.Replicas.MirroredLeader(old.Log.TP()); l != nil && l.Log != old.Log && l.Epoch == old.Epoch {
+			r.s.mu.Lock()
+			if r.led[l.Log.TP()] == old {
+				r.lead(l)
+			}
+			r.s.mu.Unlock()
+		}
+	}
+}
+
+// fetch sends a line's requests.
+func (r *run) fetch(l *mirror.Line, wake <-chan struct{}) {
+	conn := peer.NewLine(peer.Config{
+		ID: l.Leader.ID, Addr: net.JoinHostPort(l.Leader.Host, strconv.Itoa(int(l.Leader.Port))), ClientID: r.s.clientID(r.name),
+		Timeout: fetchTimeout, Security: *r.security.Load(), Log: r.s.cfg.Log,
+		ReceiveBuffer: sockbuf.Receive(int(r.s.cfg.Values.Int("replica.socket.receive.buffer.bytes"))),
+	})
+	defer conn.Close()
+	for r.ctx.Err() == nil {
+		next, wait := l.Next()
+		switch req := next.(type) {
+		case nil:
+			if wait < 0 {
+				return
+			}
+			sleep(r.ctx, wait, wake)
+		case *kmsg.FetchRequest:
+			if rate := r.rate.Load(); rate > 0 {
+				req.MaxBytes = int32(min(fetchBytes, max(rate/minLines, 1)))
+			}
+			resp, release, err := conn.Fetch(r.ctx, req)
+			if err != nil {
+				l.Answer(nil, err)
+				continue
+			}
+			size := recordBytes(resp)
+			l.Answer(resp, nil)
+			release()
+			r.charge(size)
+			// The source's quotas expect a client to wait by itself (KIP-219).
+			sleep(r.ctx, min(time.Duration(resp.ThrottleMillis)*time.Millisecond, fetchTimeout), nil)
+		default:
+			l.Answer(conn.Do(r.ctx, req))
+		}
+	}
+}
+
+func recordBytes(resp *kmsg.FetchResponse) (n int64) {
+	for i := range resp.Topics {
+		for j := range resp.Topics[i].Partitions {
+			n += int64(len(resp.Topics[i].Partitions[j].RecordBatches))
+		}
+	}
+	return n
+}
+
+// charge waits until the rate limit covers the bytes fetched so far. It ignores those that other lines
+// fetch meanwhile, so that none starves.
+func (r *run) charge(size int64) {
+	if size == 0 {
+		return
+	}
+	r.bytes.Add(size)
+	now, rate := time.Now(), r.rate.Load()
+	r.throttle.Take(now, size)
+	until := now.Add(r.throttle.Wait(now))
+	for rate == r.rate.Load() && time.Now().Before(until) && sleep(r.ctx, min(time.Until(until), time.Second), nil) {
+	}
+}
+
+// report returns the status of a mirror's partitions that this broker leads, by topic id.
+func (s *Service) report(name string) map[string][]mirrors.PartitionStatus {
+	var copier *mirror.Copier
+	var led []commitlog.TopicPartition
+	s.mu.Lock()
+	if c := s.copying[name]; c != nil {
+		if led = slices.Collect(maps.Keys(c.led)); c.run != nil {
+			copier = c.run.copier
+		}
+	}
+	s.mu.Unlock()
+	slices.SortFunc(led, commitlog.TopicPartition.Compare)
+	byTopic, now := map[string][]mirrors.PartitionStatus{}, time.Now()
+	for _, tp := range led {
+		// A leader keeps the state promoting until its next epoch.
+		if l := s.cfg.Replicas.MirroredLeader(tp); l != nil && l.Topic.Mirror == name && (l.Topic.State == mirrors.Following || s.IsMirrored(tp.Topic)) {
+			byTopic[l.Topic.ID] = append(byTopic[l.Topic.ID], mirror.Status(copier, l, now))
+		}
+	}
+	return byTopic
+}
+
+func (s *Service) clientID(name string) string {
+	return fmt.Sprintf("barnabas-mirror-%s-%d", name, s.cfg.BrokerID)
+}
+
+// bootstrap sends Metadata requests to any broker of a source.
+type bootstrap struct {
+	s         *Service
+	clientID  string
+	stored    mirrors.Source
+	clusterID string
+
+	known    []string // the addresses in the last response of the right cluster
+	next     int
+	security peer.Security
+	conn     *peer.Line
+	version  int16
+	since    time.Time
+}
+
+const (
+	connectTimeout = 5 * time.Second
+	// bootstrapLifetime limits how long one broker, which may be cut off from its cluster, is the only one asked.
+	bootstrapLifetime = time.Minute
+)
+
+func (b *bootstrap) close() {
+	if b.conn != nil {
+		_ = b.conn.Close()
+		b.conn = nil
+	}
+}
+
+// metadata asks one broker. After an error, the next call asks another.
+func (b *bootstrap) metadata(ctx context.Context, req *kmsg.MetadataRequest) (resp *kmsg.MetadataResponse, err error) {
+	if b.conn == nil || time.Since(b.since) > bootstrapLifetime {
+		b.close()
+		all := slices.Concat(b.stored.BootstrapServers, b.known)
+		b.next++
+		// Key stores are read again for each connection, so that a renewed certificate is used.
+		if b.security, err = b.s.security(b.stored); err == nil {
+			err = b.connect(ctx, all[(b.next-1)%len(all)])
+		}
+	}
+	var untyped kmsg.Response
+	if req.Version = b.version; err == nil {
+		untyped, err = b.conn.Do(ctx, req)
+	}
+	if err != nil {
+		b.close()
+		return nil, err
+	}
+	if resp = untyped.(*kmsg.MetadataResponse); resp.ClusterID != nil && *resp.ClusterID == b.clusterID {
+		b.known = addresses(resp)
+	} else {
+		b.close()
+	}
+	return resp, nil
+}
+
+func (b *bootstrap) connect(ctx context.Context, addr string) error {
+	b.conn = peer.NewLine(peer.Config{ID: -1, Addr: addr, ClientID: b.clientID, Timeout: 2 * connectTimeout, Security: b.security, Log: b.s.cfg.Log})
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	apis, err := b.conn.APIs(ctx)
+	if b.since, b.version = time.Now(), min(apis[kmsg.Metadata], 12); err == nil && b.version < 9 {
+		err = errors.New("a source needs Kafka 2.4 or later")
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", addr, err)
+	}
+	return nil
+}
+
+func addresses(resp *kmsg.MetadataResponse) (all []string) {
+	for _, b := range resp.Brokers {
+		all = append(all, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+	}
+	return all
+}

@@ -1,0 +1,23 @@
+package broker
+
+import (
+	"context"
+
+	"barnabas/broker/internal/mirroring"
+	"barnabas/broker/internal/statetopic"
+	"barnabas/internal/base/logging"
+)
+
+func (b *Broker) newMirrors() *mirroring.Service {
+	cfg := mirroring.Config{
+		BrokerID: b.brokerID, ClusterID: b.clusterID, BrokerEpoch: b.BrokerEpoch, Values: b.values, ZK: b.zk, Metadata: b.cluster,
+		Replicas: b.replicas, Groups: b.groups, NewPool: b.newInterBrokerPool, Log: logging.Part(b.log, "mirror"),
+		CreateOffsetsTopic: func(ctx context.Context) error {
+			return b.createInternalTopic(ctx, statetopic.Offsets, b.autoCreateTopicDefaults(statetopic.Offsets))
+		},
+	}
+	if b.authorizer != nil {
+		cfg.ACLs = b.authorizer.ACLs
+	}
+	return mirroring.New(cfg)
+}
