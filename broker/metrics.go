@@ -42,6 +42,7 @@ func (b *Broker) newCollector() *measure.Collector {
 		Replicas:              b.replicas,
 		Fetchers:              b.fetchers,
 		Tiering:               b.tiered.Measure,
+		Mirrors:               b.mirrors.Local,
 		Liveness:              b.livenessWithProcess,
 		Groups:                b.groups,
 		Rebalances:            &b.rebalances,

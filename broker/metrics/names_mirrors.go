@@ -7,7 +7,7 @@ var (
 		"Offsets between the high watermarks of the source and the copy. Absent while that of any partition is unknown.")
 	MirrorLagSeconds = gauge("barnabas_mirror_lag_seconds",
 		"How long ago the source had no more than the slowest copy has now. It grows while the source is down, and is absent before its first response.")
-	MirrorBytes   = counter("barnabas_mirror_bytes_total", "Bytes of batches appended to the topic.")
+	MirrorBytes   = counter("barnabas_mirror_bytes_total", "Bytes of batches fetched from the source, without the label topic.")
 	MirrorStopped = gauge("barnabas_mirror_stopped_partitions", "Partitions that are not copied until an operator decides.")
 	MirrorUnknown = gauge("barnabas_mirror_lag_unknown_partitions",
 		"Other partitions whose lag is unknown: fetches fail or get no response, or the mirror is paused.")

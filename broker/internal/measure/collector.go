@@ -21,6 +21,7 @@ import (
 	"barnabas/internal/engine/peerclient"
 	"barnabas/internal/engine/scrub"
 	"barnabas/internal/extension"
+	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
 )
 
@@ -43,6 +44,7 @@ type Sources struct {
 	Replicas *partition.Manager
 	Fetchers *fetcher.Manager
 	Tiering  func(*metrics.Scrape) // adds the metrics of tiered storage
+	Mirrors  func() []mirrors.Local
 	Liveness func() *extension.Liveness
 
 	Groups                *group.Coordinator
@@ -100,6 +102,9 @@ func (c *Collector) Measure(ctx context.Context, s *metrics.Scrape) {
 	c.measureOpenConnections(s)
 	measureDiskBytes(s)
 	c.measurePartitions(s)
+	if !s.ForMBeans() {
+		c.measureMirrors(s)
+	}
 	c.measureDirectories(s)
 	c.measureDamage(s)
 	view := c.src.Liveness()

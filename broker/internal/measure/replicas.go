@@ -62,7 +62,8 @@ func (c *Collector) partitionStates() partitionStates {
 			continue // the replica is being created or deleted
 		}
 		read.logs, read.statuses = append(read.logs, log), append(read.statuses, p.Status())
-		if hasLateTransaction(p, lateBefore) {
+		// The source's coordinator ends the transactions of a mirrored partition.
+		if hasLateTransaction(p, lateBefore) && c.src.Replicas.MirroredLeader(log.TP()) == nil {
 			read.late++
 		}
 	}

@@ -1,0 +1,52 @@
+package measure
+
+import (
+	"barnabas/broker/metrics"
+	"barnabas/internal/mirrors"
+)
+
+func (c *Collector) measureMirrors(s *metrics.Scrape) {
+	all, _ := readReplicasWithTimeout(&c.readingReplicas, c.src.Mirrors)
+	for _, m := range all {
+		measureMirror(s, m)
+	}
+}
+
+func measureMirror(s *metrics.Scrape, m mirrors.Local) {
+	name := metrics.Label{Name: "mirror", Value: m.Name}
+	s.With(name).Set(&metrics.MirrorBytes, float64(m.Bytes))
+	if m.Sync != nil {
+		s.With(name).Set(&metrics.MirrorSyncErrors, float64(len(m.Sync.Errors)))
+	}
+	type sum struct {
+		lag, ms, stopped, unknown int64
+		timeUnknown               bool
+	}
+	topics := map[string]sum{}
+	for _, p := range m.Partitions {
+		if p.Condition() == mirrors.Ending {
+			continue
+		}
+		t := topics[p.Topic]
+		lag, ms := p.Lag()
+		switch {
+		case p.Stop != nil:
+			t.stopped++
+		case lag < 0, m.Paused:
+			t.unknown++
+		}
+		t.lag, t.ms, t.timeUnknown = t.lag+lag, max(t.ms, ms), t.timeUnknown || ms < 0
+		topics[p.Topic] = t
+	}
+	for topic, t := range topics {
+		at := s.With(name, metrics.Label{Name: "topic", Value: topic})
+		at.Set(&metrics.MirrorStopped, float64(t.stopped))
+		at.Set(&metrics.MirrorUnknown, float64(t.unknown))
+		if t.stopped+t.unknown == 0 {
+			at.Set(&metrics.MirrorLag, float64(t.lag))
+		}
+		if !t.timeUnknown {
+			at.Set(&metrics.MirrorLagSeconds, float64(t.ms)/1000)
+		}
+	}
+}
