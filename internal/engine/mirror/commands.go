@@ -202,6 +202,15 @@ func (p *pass) delete() error {
 	if p.dry {
 		return nil
 	}
+	// A later mirror of this name would take the promoted topics for its own, and never fail back to them.
+	var changes []change
+	for _, t := range p.topics {
+		t.Mirror = ""
+		changes = append(changes, rewrite(t, "it no longer belongs to the mirror"))
+	}
+	if p.write(changes); len(p.failures) > 0 {
+		return p.firstFailure()
+	}
 	return p.Multi(zkstate.Check(zkstate.ControllerEpochPath, p.fence), zkstate.Delete(mirrors.Path(p.cfg.Name), p.version))
 }
 

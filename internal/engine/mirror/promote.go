@@ -166,11 +166,11 @@ func (p *pass) compare(t *copied, quiet time.Duration, w waiting) {
 			w.add(t, "partition %d: %s", i, s.Error)
 		case end < 0:
 			w.add(t, "the source has not told the end offset of partition %d", i)
-		case s.HighWatermark != end || s.End != end || s.SourceEnd != end:
+		case s.HighWatermark != end || s.End != end:
 			w.add(t, "partition %d is replicated up to offset %d, and the source ends at %d", i, s.HighWatermark, end)
 		case s.OpenTransactions > 0:
 			w.add(t, "partition %d has %d open transactions", i, s.OpenTransactions)
-		case !p.dry && p.askedAt.Add(-time.Duration(s.BehindMs)*time.Millisecond).Before(q.since):
+		case s.SourceEnd != end, !p.dry && p.askedAt.Add(-time.Duration(s.BehindMs)*time.Millisecond).Before(q.since):
 			// Equal offsets alone could be those of other records, after an unclean election.
 			w.add(t, "partition %d has yet to be confirmed by a fetch", i)
 		}
@@ -225,8 +225,10 @@ func (p *pass) startPromotions(topics []*copied, planned, all bool) error {
 // unreplicated notes the partitions whose promotion has not ended.
 func (p *pass) unreplicated(t *copied, w waiting) {
 	for i := range int32(t.partitions()) {
-		if s, known := p.status(t, i); !known || s.Promotion == nil {
-			w.add(t, "partition %d %s", i, cmp.Or(s.Error, "has no leader that accepts writes yet"))
+		if s, known := p.status(t, i); known && s.Error != "" && s.Promotion == nil {
+			w.add(t, "partition %d: %s", i, s.Error)
+		} else if !known || s.Promotion == nil {
+			w.add(t, "partition %d has no leader that accepts writes yet", i)
 		} else if !s.Promotion.Replicated {
 			w.add(t, "partition %d accepts writes, and waits for its ISR", i)
 		}
