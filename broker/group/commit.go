@@ -63,6 +63,9 @@ func (c *Core) Commit(nowMs int64, req *CommitRequest, reply func(CommitResult))
 	if req.Generation >= 0 {
 		g.activity.MemberCommitted(req.MemberID, nowMs)
 	}
+	if req.Expected != nil {
+		g.activity.Copied()
+	}
 	list, records := c.buildCommitRecords(nowMs, g, req, errs)
 	if len(records) == 0 {
 		fail(nil)

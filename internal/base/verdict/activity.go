@@ -162,6 +162,9 @@ func (a *Activity) Committed(k Key, nowMs, offset int64) {
 	p.offset = offset
 }
 
+// Copied notes a mirror's commit request. Those are regular, but show no consumer of this cluster.
+func (a *Activity) Copied() { a.rounds = cadence{} }
+
 // MemberCommitted notes a member's commit request. Partitions cannot tell its rhythm: many clients
 // commit only the offsets that changed.
 func (a *Activity) MemberCommitted(id string, nowMs int64) {

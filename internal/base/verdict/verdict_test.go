@@ -267,3 +267,17 @@ func TestOneReadingWithoutHistoryClaimsNothing(t *testing.T) {
 		p.Committed, p.Commits.ChangedMs, p.Backlog = 89, 10*minute, &Backlog{End: 90, Stable: 90, First: 89, WaitedMs: 10 * minute}
 	}), "an offset that could not be read may be a marker")
 }
+
+func TestAMirrorsCommitsShowNoStandaloneConsumer(t *testing.T) {
+	for _, copied := range []bool{false, true} {
+		var a Activity
+		for i := range int64(10) {
+			if copied {
+				a.Copied()
+			}
+			a.Committed(Key{}, i*5*second, i)
+		}
+		g := Group{Empty: true, History: History{Report: a.Report(50*second, nil, nil)}}
+		assert.Equal(t, !copied, g.standalone())
+	}
+}
