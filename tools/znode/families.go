@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
 )
 
@@ -31,6 +32,13 @@ var families = []family{
 	{"/cluster/id", "cluster id", func(n node) (any, error) {
 		id, err := zkstate.DecodeClusterID(n.data)
 		return map[string]string{"cluster_id": id}, err
+	}},
+	{mirrors.Root + "/*", "mirror", func(n node) (any, error) {
+		m, err := mirrors.DecodeMirror(n.data)
+		if err == nil {
+			m.Definition = m.Public()
+		}
+		return m, err
 	}},
 	{"/config/changes/*", "configuration change", func(n node) (any, error) {
 		c, err := zkstate.DecodeConfigChange(n.data)

@@ -103,7 +103,9 @@ func (s *Service) nextWork(name string, w *coordinating, interrupt context.Cance
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if w.interrupt = nil; len(w.queue) > 0 {
-		next, w.queue = w.queue[0], w.queue[1:]
+		if next, w.queue = w.queue[0], w.queue[1:]; next.Verb == mirrors.Promote {
+			w.interrupt = interrupt // the attempt is repeated
+		}
 		return next, false
 	}
 	if w.interrupt = interrupt; s.active && !s.closed && s.defined[name] != nil {

@@ -81,6 +81,9 @@ func (o *sourceOffset) target(here int64, s mirrors.PartitionStatus) int64 {
 
 // sharesOffsets reports whether the source's offsets mean the same records in the copy.
 func sharesOffsets(t *copied, s mirrors.PartitionStatus) bool {
+	if mirrors.PredatesPromotion(t.MinEpoch, s.LeaderEpoch) {
+		return false // a restored ZooKeeper has brought back the znode of a promoted topic
+	}
 	if s.Stop != nil {
 		return s.Stop.Cause == mirrors.SourceDeletedRecords
 	}

@@ -1,0 +1,314 @@
+package mirror_test
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/admin"
+	"barnabas/broker/acl"
+	"barnabas/config"
+	"barnabas/internal/engine/mirror"
+	"barnabas/internal/mirrors"
+	"barnabas/zkstate"
+)
+
+// fakeCluster is ZooKeeper and the brokers of a Coordinator. Its leaders have copied all that the source
+// had while it was up, unless edit changes their reports.
+type fakeCluster struct {
+	t           *testing.T
+	coordinator *mirror.Coordinator
+	now         time.Time
+	znodes      map[string]zkstate.Result
+	serial      byte
+	source      *fakeSource
+
+	copied  map[string]int64 // the end of each partition, by topic
+	edit    func(*mirrors.PartitionStatus)
+	offsets map[string]int64 // by group, of orders-0
+	members map[string]bool
+	unaware []int32
+	acls    fakeACLs
+	// onAsk runs after the brokers have responded.
+	onAsk func()
+}
+
+type fakeSource struct {
+	down    bool
+	cluster string
+	topics  map[string]mirror.SourceTopic
+	ends    map[string]int64
+	configs mirror.SourceConfigs
+	offsets map[string]int64 // by group, of orders-0
+	members map[string]bool
+	acls    []acl.Binding
+	origins map[string]mirrors.Origin
+	// onConfigs runs before configs are read.
+	onConfigs func()
+}
+
+func newFakeCluster(t *testing.T) *fakeCluster {
+	c := &fakeCluster{t: t, now: time.UnixMilli(1_796_000_000_000), znodes: map[string]zkstate.Result{}, copied: map[string]int64{},
+		offsets: map[string]int64{}, members: map[string]bool{}, source: &fakeSource{
+			cluster: "east", ends: map[string]int64{"orders": 100}, offsets: map[string]int64{}, members: map[string]bool{},
+			topics:  map[string]mirror.SourceTopic{"orders": {ID: "id-of-orders", Partitions: 2, Replicas: 3, Epoch: 7}},
+			configs: mirror.SourceConfigs{Values: map[string]string{"cleanup.policy": "delete", "retention.ms": "-1"}, Overrides: map[string]bool{}},
+		}}
+	for id := range int32(2) {
+		c.put(zkstate.BrokerIDPath(id+1), zkstate.Broker{ID: id + 1, Version: 4, Endpoints: []zkstate.Endpoint{{Listener: "PLAINTEXT", Protocol: "PLAINTEXT", Host: "b", Port: 1}}}.Encode())
+	}
+	c.elect(1)
+	return c
+}
+
+// elect makes a broker the controller, with a new Coordinator.
+func (c *fakeCluster) elect(broker int32) {
+	c.put(zkstate.ControllerEpochPath, nil)
+	c.put(zkstate.ControllerPath, zkstate.Controller{BrokerID: broker}.Encode())
+	values, err := config.New(map[string]string{"zookeeper.connect": "127.0.0.1:1"})
+	require.NoError(c.t, err)
+	c.coordinator = mirror.NewCoordinator(mirror.CoordinatorConfig{Name: "dr", BrokerID: broker, ClusterID: "west", TopicIDs: true,
+		Configs: admin.NewConfigTable(values), Logf: c.t.Logf}, c)
+}
+
+func definitionOfAll() *mirrors.Definition {
+	return &mirrors.Definition{Name: "dr", Source: mirrors.Source{BootstrapServers: []string{"east:9092"}}, Topics: mirrors.Selection{Include: []string{".*"}}}
+}
+
+// following returns a cluster that has copied the topic orders.
+func following(t *testing.T) *fakeCluster {
+	c := newFakeCluster(t)
+	c.must(mirrors.Command{Verb: mirrors.Create, Definition: definitionOfAll()})
+	require.Empty(t, c.sync().Errors)
+	return c
+}
+
+func (c *fakeCluster) do(command mirrors.Command) *mirrors.Result {
+	c.now, command.Name = c.now.Add(time.Second), "dr"
+	return c.coordinator.Do(command)
+}
+
+func (c *fakeCluster) must(command mirrors.Command) *mirrors.Result {
+	c.t.Helper()
+	r := c.do(command)
+	require.Zero(c.t, r.Code, r.Message)
+	return r
+}
+
+func (c *fakeCluster) sync() *mirrors.Sync {
+	c.now = c.now.Add(5 * time.Second)
+	c.coordinator.Sync()
+	return c.coordinator.LastSync()
+}
+
+func (c *fakeCluster) put(at string, data []byte) {
+	old, exists := c.znodes[at]
+	if old.Data = data; exists {
+		old.Stat.Version++
+	}
+	c.znodes[at] = old
+}
+
+// topic returns the znode of a mirrored or promoted topic, or nil.
+func (c *fakeCluster) topic(name string) *mirrors.Topic {
+	for _, at := range []string{mirrors.TopicPath(name), mirrors.PromotedPath(name)} {
+		if r, found := c.znodes[at]; found {
+			t, err := mirrors.DecodeTopic(r.Data)
+			require.NoError(c.t, err)
+			return t
+		}
+	}
+	return nil
+}
+
+func (c *fakeCluster) assignment(name string) zkstate.TopicAssignment {
+	a, _ := zkstate.DecodeTopicAssignment(c.znodes[zkstate.TopicPath(name)].Data)
+	return a
+}
+
+func (c *fakeCluster) configs(name string) zkstate.EntityConfig {
+	configs, err := zkstate.DecodeEntityConfig(c.znodes[zkstate.EntityPath(zkstate.TopicEntity, name)].Data)
+	require.NoError(c.t, err)
+	return configs
+}
+
+// addTopic creates an ordinary topic with one partition, and returns its id.
+func (c *fakeCluster) addTopic(name string, leaderEpoch int32) string {
+	a := zkstate.TopicAssignment{Version: 3, ID: c.NewTopicID(), Partitions: map[int32]zkstate.ReplicaAssignment{0: {Replicas: []int32{1}}}}
+	c.put(zkstate.TopicPath(name), a.Encode())
+	c.put(zkstate.PartitionStatePath(name, 0), zkstate.PartitionState{Leader: 1, LeaderEpoch: leaderEpoch, ISR: []int32{1}}.Encode())
+	return a.ID.String()
+}
+
+func (c *fakeCluster) children(of string) (names []string) {
+	for at := range c.znodes {
+		if path.Dir(at) == of {
+			names = append(names, path.Base(at))
+		}
+	}
+	return names
+}
+
+func (c *fakeCluster) Read(ops ...zkstate.Op) (results []zkstate.Result, _ error) {
+	for _, op := range ops {
+		r, found := c.znodes[op.Path]
+		if op.Kind == zkstate.OpChildren {
+			r.Children = c.children(op.Path)
+		} else if !found {
+			r.Err = zkstate.ErrNoNode
+		}
+		results = append(results, r)
+	}
+	return results, nil
+}
+
+func (c *fakeCluster) Multi(ops ...zkstate.Op) (err error) {
+	before := maps.Clone(c.znodes)
+	for _, op := range ops {
+		switch r, found := c.znodes[op.Path]; {
+		case op.Kind == zkstate.OpCreateSequential:
+			c.put(fmt.Sprint(op.Path, len(c.znodes)), op.Data)
+		case op.Kind == zkstate.OpCreate && found:
+			err = zkstate.ErrNodeExists
+		case op.Kind != zkstate.OpCreate && !found:
+			err = zkstate.ErrNoNode
+		case found && op.Version != r.Stat.Version:
+			err = zkstate.ErrBadVersion
+		case op.Kind == zkstate.OpDelete:
+			delete(c.znodes, op.Path)
+		case op.Kind != zkstate.OpCheck:
+			c.put(op.Path, op.Data)
+		}
+	}
+	if err != nil {
+		c.znodes = before
+	}
+	return err
+}
+
+func (c *fakeCluster) Now() time.Time                               { return c.now }
+func (c *fakeCluster) Unaware(bool) (_, _ []int32, _ error)         { return c.unaware, nil, nil }
+func (c *fakeCluster) Source(mirrors.Source) (mirror.Source, error) { return c.source, nil }
+func (c *fakeCluster) ACLs() mirror.ACLs                            { return &c.acls }
+
+func (c *fakeCluster) NewTopicID() zkstate.TopicID {
+	c.serial++
+	return zkstate.TopicID{15: c.serial}
+}
+
+func (c *fakeCluster) Ask(req mirrors.PeerRequest) map[int32]mirrors.PeerResponse {
+	resp := mirrors.PeerResponse{SourceCluster: c.source.cluster, Partitions: map[string][]mirrors.PartitionStatus{}}
+	for _, name := range c.children(mirrors.TopicsRoot) {
+		t := c.topic(name)
+		if !c.source.down && t.State == mirrors.Following {
+			c.copied[name] = c.source.ends[name]
+		}
+		for i := range int32(len(c.assignment(name).Partitions)) {
+			end := c.copied[name]
+			s := mirrors.PartitionStatus{Topic: name, Partition: i, LeaderEpoch: t.MinEpoch, State: t.State, End: end, HighWatermark: end, SourceEnd: end}
+			if t.State == mirrors.Promoting {
+				s.Promotion = &mirrors.Promotion{Offset: end, Replicated: true}
+			}
+			if c.edit != nil {
+				c.edit(&s)
+			}
+			if s.Partition >= 0 {
+				resp.Partitions[t.ID] = append(resp.Partitions[t.ID], s)
+			}
+		}
+	}
+	for name, at := range c.offsets {
+		if slices.Contains(req.Topics, "orders") {
+			resp.Groups = append(resp.Groups, mirrors.GroupOffsets{Group: name, Offsets: []mirrors.Offset{{Topic: "orders", Offset: at}}})
+		}
+	}
+	if after := c.onAsk; after != nil {
+		c.onAsk = nil
+		after()
+	}
+	return map[int32]mirrors.PeerResponse{1: resp, 2: {SourceCluster: c.source.cluster}}
+}
+
+func (c *fakeCluster) Commit(commits []mirrors.GroupOffsets) []error {
+	errs := make([]error, len(commits))
+	for i, g := range commits {
+		here, found := c.offsets[g.Group]
+		switch o := g.Offsets[0]; {
+		case c.members[g.Group]:
+			errs[i] = kerr.UnknownMemberID
+		case found && o.Expected != here, !found && o.Expected != -1:
+			errs[i] = kerr.UnstableOffsetCommit
+		default:
+			c.offsets[g.Group] = o.Offset
+		}
+	}
+	return errs
+}
+
+type fakeACLs struct {
+	all     []acl.Binding
+	refused string // a host
+}
+
+func (a *fakeACLs) List() []acl.Binding { return a.all }
+
+func (a *fakeACLs) Create(bindings []acl.Binding) error {
+	if slices.ContainsFunc(bindings, func(b acl.Binding) bool { return b.Host == a.refused }) {
+		return errors.New("a broker ignores this host")
+	}
+	a.all = append(a.all, bindings...)
+	return nil
+}
+
+func (a *fakeACLs) Delete(bindings []acl.Binding) error {
+	a.all = slices.DeleteFunc(slices.Clone(a.all), func(b acl.Binding) bool { return slices.Contains(bindings, b) })
+	return nil
+}
+
+func (s *fakeSource) Metadata(bool) (*mirror.SourceMetadata, error) {
+	if s.down {
+		return nil, errors.New("connection refused")
+	}
+	return &mirror.SourceMetadata{ClusterID: s.cluster, Topics: maps.Clone(s.topics)}, nil
+}
+
+func (s *fakeSource) Configs(topics []string) (map[string]mirror.SourceConfigs, error) {
+	if s.onConfigs != nil {
+		s.onConfigs()
+	}
+	all := map[string]mirror.SourceConfigs{}
+	for _, name := range topics {
+		all[name] = s.configs
+	}
+	return all, nil
+}
+
+func (s *fakeSource) Groups(selected func(string) bool, _ bool) (all []mirror.SourceGroup, _ error) {
+	for name, at := range s.offsets {
+		if selected(name) {
+			offsets := mirrors.GroupOffsets{Group: name, Offsets: []mirrors.Offset{{Topic: "orders", Offset: at}}}
+			all = append(all, mirror.SourceGroup{GroupOffsets: offsets, HasMembers: s.members[name]})
+		}
+	}
+	slices.SortFunc(all, func(a, b mirror.SourceGroup) int { return cmp.Compare(a.Group, b.Group) })
+	return all, nil
+}
+
+func (s *fakeSource) Ends(partitions map[string]int) (map[string][]int64, error) {
+	ends := map[string][]int64{}
+	for name, count := range partitions {
+		ends[name] = slices.Repeat([]int64{s.ends[name]}, count)
+	}
+	return ends, nil
+}
+
+func (s *fakeSource) ACLs() ([]acl.Binding, error)                { return s.acls, nil }
+func (s *fakeSource) Origins() (map[string]mirrors.Origin, error) { return s.origins, nil }
