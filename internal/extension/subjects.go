@@ -29,7 +29,7 @@ var (
 	}
 	OffsetForLeaderEpoch = &Carrier[*kmsg.OffsetForLeaderEpochRequest, *kmsg.OffsetForLeaderEpochResponse, mirrors.PeerRequest]{
 		MinVersion: 4, acl: ACL{kmsg.ACLOperationClusterAction, kmsg.ACLResourceTypeCluster},
-		maxBytes: 64 << 20, check: func(*mirrors.PeerRequest) error { return nil },
+		maxBytes: 32 << 20, check: func(*mirrors.PeerRequest) error { return nil },
 		empty:        kmsg.NewPtrOffsetForLeaderEpochRequest,
 		requestTags:  func(r *kmsg.OffsetForLeaderEpochRequest) *kmsg.Tags { return &r.UnknownTags },
 		responseTags: func(r *kmsg.OffsetForLeaderEpochResponse) *kmsg.Tags { return &r.UnknownTags },

@@ -1,0 +1,56 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/mirrors"
+)
+
+// echoingMirrors mirrors the topic "copy", which broker 3 must not get.
+type echoingMirrors struct{}
+
+func (echoingMirrors) Describe(_ mirrors.Query, reply func(*mirrors.Overview)) {
+	reply(&mirrors.Overview{Mirrors: []mirrors.Status{}})
+}
+
+func (echoingMirrors) Command(c mirrors.Command, reply func(*mirrors.Result)) {
+	reply(&mirrors.Result{Verb: c.Verb})
+}
+
+func (echoingMirrors) Peer(req mirrors.PeerRequest, reply func(*mirrors.PeerResponse)) {
+	reply(&mirrors.PeerResponse{Error: req.Report})
+}
+
+func (echoingMirrors) IsMirrored(topic string) bool { return topic == "copy" }
+
+func (echoingMirrors) CheckReplicas(_ context.Context, brokers []int32) error {
+	if slices.Contains(brokers, 3) {
+		return kerr.InvalidReplicaAssignment
+	}
+	return nil
+}
+
+// acceptingController accepts every request.
+type acceptingController struct{ Controller }
+
+func (acceptingController) Do(req kmsg.Request, done func(kmsg.Response)) { done(req.ResponseKind()) }
+
+func TestAMirroredTopicIsNotReassignedToABrokerThatDoesNotKnowMirrors(t *testing.T) {
+	w := newExtensionWorld(t)
+	w.d.deps.Controller = acceptingController{}
+	reassign := func(topic string, replicas ...int32) error {
+		req := &kmsg.AlterPartitionAssignmentsRequest{Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
+			{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: replicas}}}}}
+		return kerr.ErrorForCode(w.request(req).(*kmsg.AlterPartitionAssignmentsResponse).ErrorCode)
+	}
+	assert.ErrorIs(t, reassign("copy", 1, 3), kerr.InvalidReplicaAssignment)
+	assert.NoError(t, reassign("copy", 1, 2))
+	assert.NoError(t, reassign("copy"), "a cancellation")
+	assert.NoError(t, reassign("own", 1, 3))
+}
