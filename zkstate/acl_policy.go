@@ -15,7 +15,7 @@ var SecureRootPaths = []string{"/admin", "/brokers", "/cluster", "/config", Cont
 	ISRChangeNotificationPath, ProducerIDBlockPath, LogDirEventNotificationPath, DelegationTokenPath, "/kafka-acl-extended",
 	MigrationPath, FeaturePath, "/kafka-acl", "/kafka-acl-changes", "/kafka-acl-extended/prefixed", "/kafka-acl-extended-changes"}
 
-var sensitiveRoots = []string{"/config/users", "/config/brokers", DelegationTokensPath, MirrorsPath}
+var sensitiveRoots = []string{"/config/users", "/config/brokers", DelegationTokensPath, mirrorsPath}
 
 // SensitivePath reports whether the znode at path may hold secrets.
 func SensitivePath(path string) bool {

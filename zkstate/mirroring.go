@@ -2,8 +2,8 @@ package zkstate
 
 import "context"
 
-// MirrorsPath has a child for each mirror, with its encrypted secrets.
-const MirrorsPath = "/cluster/barnabas_mirrors"
+// mirrorsPath has a child for each mirror, with its encrypted secrets.
+const mirrorsPath = "/cluster/barnabas_mirrors"
 
 // mirroringPath has a child for each broker that has known mirrors. Kafka and Barnabas 1.0.0 would
 // accept writes to a mirrored topic.

@@ -53,7 +53,8 @@ func TestRequestsThatCarryBytesAreDecodedFromACopy(t *testing.T) {
 	}
 	for _, api := range wire.APIs {
 		if api.Key != produceKey && api.Key != wire.KeySaslAuthenticate {
-			tagged := slices.Contains([]kmsg.Key{kmsg.ListOffsets, kmsg.LeaderAndISR, kmsg.DescribeGroups, kmsg.AlterReplicaLogDirs, kmsg.DescribeLogDirs}, kmsg.Key(api.Key))
+			tagged := slices.Contains([]kmsg.Key{kmsg.ListOffsets, kmsg.LeaderAndISR, kmsg.DescribeGroups, kmsg.OffsetForLeaderEpoch,
+				kmsg.AlterReplicaLogDirs, kmsg.DescribeLogDirs}, kmsg.Key(api.Key))
 			require.Equal(t, tagged || carries(reflect.TypeOf(kmsg.RequestForKey(api.Key))), decodedFromCopy[api.Key], api.Name)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/config/secret"
+	"barnabas/zkstate"
 )
 
 func validDefinition() *Definition {
@@ -55,6 +56,7 @@ func TestSecretsAreEncryptedAndSurviveARotation(t *testing.T) {
 	stored, err := Secrets{Current: encoder("old")}.Encrypt(d.Source)
 	require.NoError(t, err)
 	assert.NotContains(t, stored.Properties["sasl.jaas.config"], "hunter2")
+	assert.True(t, zkstate.SensitivePath(Path(d.Name)))
 	assert.Equal(t, map[string]string{"security.protocol": "SASL_SSL"}, d.Public().Source.Properties)
 
 	plain, err := Secrets{Current: encoder("new"), Old: encoder("old")}.Decrypt(stored)

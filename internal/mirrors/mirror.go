@@ -10,11 +10,10 @@ import (
 	"slices"
 
 	"barnabas/config/secret"
-	"barnabas/zkstate"
 )
 
 // Root has a znode for each mirror.
-const Root = zkstate.MirrorsPath
+const Root = "/cluster/barnabas_mirrors"
 
 // Path is the znode of a mirror.
 func Path(name string) string { return Root + "/" + name }
