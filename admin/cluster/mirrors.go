@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -85,8 +86,12 @@ func (c *Cluster) readMirrors(ctx context.Context, s *Snapshot) {
 		s.MirrorsErr = errNoZooKeeper
 	case len(s.Damage) == 0:
 		s.MirrorsErr = errors.New("no broker has described its log directories, which needs Describe on the cluster")
-	case len(brokers) == 0:
+	case !slices.ContainsFunc(slices.Collect(maps.Values(s.Damage)), func(d *extension.StorageStatus) bool { return d != nil }):
 		s.MirrorsErr = extension.ErrNoMirrors
+	case len(brokers) == 0:
+		s.MirrorsErr = errNoZooKeeper
+	case s.Losses == nil && slices.ContainsFunc(s.Unread, func(text string) bool { return strings.HasPrefix(text, lossesCheck) }):
+		s.MirrorsErr = errors.New("the brokers cannot read ZooKeeper") // do not wait for them again
 	default:
 		s.Mirrors, s.MirrorsErr = c.mirrorsFrom(ctx, brokers, s.Controller, "")
 		if !errors.Is(s.MirrorsErr, extension.ErrNoMirrors) && slices.ContainsFunc(s.Topics, mayBeMirrored) {

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -122,14 +123,16 @@ func (d *definedMirror) show(w io.Writer) {
 	if d.SourceCluster != nil {
 		safeLine(w, "Source cluster: %s\nGroups: %s", *d.SourceCluster, orDash(firstFew(d.Groups)))
 	}
-	for _, t := range d.Conflicts {
-		safeLine(w, "Conflict: %s: %s", t.Name, t.Reason)
+	if d.verb == mirrors.Update { // for create they are among the problems
+		for _, t := range d.Conflicts {
+			safeLine(w, "Conflict: %s: %s", t.Name, t.Reason)
+		}
 	}
 	showEach(w, "Warning", d.Warnings)
 	showEach(w, "Problem", d.Problems)
 	if d.Done {
 		safeLine(w, "Mirror %s was %sd.", d.Mirror, string(d.verb))
-	} else if len(d.Problems) == 0 {
+	} else {
 		fmt.Fprintln(w, "Nothing was changed.")
 	}
 }
@@ -155,10 +158,12 @@ func (c *call) defineMirror(verb mirrors.Verb, failback bool) (document, error) 
 	send := func(dryRun bool) (document, error) {
 		command := mirrors.Command{Verb: verb, Name: definition.Name, Definition: definition, DryRun: dryRun}
 		r, err := c.cluster.ChangeMirror(c.ctx, command)
-		if r == nil || err != nil && len(r.Problems) == 0 {
+		if r != nil && len(r.Problems) > 0 {
+			return definedMirrorOf(command, r), Failed
+		} else if err != nil {
 			return nil, err
 		}
-		return definedMirrorOf(command, r), err
+		return definedMirrorOf(command, r), nil
 	}
 	if definition.Failback && c.asks() {
 		preview, err := send(true)
@@ -211,7 +216,9 @@ If the source has truncated its log, the copy's later records go to the quaranti
 			}
 			if command.AcceptLoss && c.asks() {
 				preview, err := c.changeMirror(command, true)
-				if err == nil {
+				if err == nil && len(preview.(*changes).Changes) == 1 { // the mirror's own line
+					err = errors.New("no partition of these topics is known to have stopped; nothing was changed")
+				} else if err == nil {
 					err = c.confirmPreview(preview, "giving up these records", c.Args().First())
 				}
 				if err != nil {
