@@ -18,6 +18,18 @@ type ProducerState struct {
 	TxnStartOffset   int64 // -1 without an open transaction
 }
 
+// LastProducerOffset returns the last offset of the newest batch in the producer state, or -1.
+func (l *Log) LastProducerOffset() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	newest := int64(noOffset)
+	for _, p := range l.mu.producers.Sorted() {
+		last, _ := p.Last()
+		newest = max(newest, last.LastOffset)
+	}
+	return newest
+}
+
 // ProducerStates lists the producers, ordered by id.
 func (l *Log) ProducerStates() []ProducerState {
 	l.mu.Lock()

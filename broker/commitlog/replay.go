@@ -14,8 +14,8 @@ import (
 
 // reloadProducersLocked rewinds the producer state to end after a truncation, from the newest
 // remaining snapshot and a replay. It removes the snapshots above end, which describe truncated
-// records.
-func (l *Log) reloadProducersLocked(end int64) error {
+// records. lastEpoch is the log's latest leader epoch before the truncation.
+func (l *Log) reloadProducersLocked(end int64, lastEpoch int32) error {
 	keep := l.mu.snapshots[:0]
 	for _, o := range l.mu.snapshots {
 		if o > end {
@@ -28,7 +28,8 @@ func (l *Log) reloadProducersLocked(end int64) error {
 	}
 	l.mu.snapshots = keep
 	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(o int64) bool { return o > end })
-	if len(l.mu.producers.ByID) == 0 && l.mu.producers.End >= end {
+	// A log without producers had none before, unless a producer reset was truncated.
+	if len(l.mu.producers.ByID) == 0 && l.mu.producers.End >= end && lastEpoch < record.MinProducerResetEpoch {
 		l.mu.producers.End = end
 		return nil
 	}

@@ -201,9 +201,10 @@ func (l *Log) truncateLocked(offset int64, kept string) error {
 	if err := last.truncate(end, pos, l.env.nowMs()); err != nil {
 		return err
 	}
+	lastEpoch, _ := l.LatestEpoch()
 	l.setEpochs(l.epochs.load().TruncateEnd(end))
 	l.damage.clip()
-	if err := l.reloadProducersLocked(end); l.damage.scheduleScan(err) {
+	if err := l.reloadProducersLocked(end, lastEpoch); l.damage.scheduleScan(err) {
 		l.damage.markProducerStateStale(&l.mu.producers)
 		l.mu.producers.End = end
 	} else if err != nil {

@@ -88,8 +88,12 @@ func (p *Partition) realign(log *commitlog.Log, o *LeaderAndISRPartition) error 
 	if kept != "" {
 		entry.Warnf("Keeping offsets %d to %d, which the source may not have, in %s; read them with 'barnabas log dump --records'", from, end-1, kept)
 	}
+	if err != nil {
+		// The partition stops again, and the next realignment is another attempt.
+		entry.WithError(err).Warnf("Cannot truncate the copy to offset %d", from)
+	}
 	if err != nil || to < end {
-		return err
+		return log.Err()
 	}
 	entry.Warnf("The copy ended at offset %d, and starts anew at %d: the source has deleted the records before that", end, to)
 	return log.TruncateFullyAndStartAt(to, None)

@@ -21,16 +21,25 @@ func copyEnd(log *commitlog.Log, t *mirrors.Topic) int64 {
 	return log.EndOffset()
 }
 
-// endSourceProducers appends the markers, unless an earlier leader has. The caller holds io for writing.
-func (p *Partition) endSourceProducers(log *commitlog.Log, leaderEpoch int32, copyEnd int64) error {
-	producers := log.ProducerStates()
-	// A replica that has had deleted records may know producers that this one does not.
-	if len(producers) == 0 && log.StartOffset() == 0 {
-		return nil
+// lacksMarkers reports whether a log that is about to be led needs the markers of a promotion. It reads
+// no record, since a read error would take the replica offline.
+func lacksMarkers(log *commitlog.Log, t *mirrors.Topic, leaderEpoch int32) bool {
+	last, known := log.LatestEpoch()
+	// Without a znode, the replica may have been outside the ISR during the whole promotion.
+	if t == nil && !(known && mirrors.PredatesPromotion(last, leaderEpoch)) {
+		return false
 	}
-	if done, err := hasResetOrRecord(log, copyEnd); done || err != nil {
-		return err
+	if t == nil || last < t.MinEpoch {
+		// A replica that has had deleted records may know producers that this one does not.
+		return len(log.ProducerStates()) > 0 || log.StartOffset() > 0
 	}
+	// The log may have only the first of an earlier leader's markers. It then has only the source's producers.
+	end, newest := copyEnd(log, t), log.LastProducerOffset()
+	return log.StartOffset() < end && newest >= 0 && newest < end
+}
+
+// endSourceProducers appends the markers. The caller holds io for writing.
+func (p *Partition) endSourceProducers(log *commitlog.Log, leaderEpoch int32) error {
 	var batches []byte
 	offset, now := log.EndOffset(), p.m.cfg.Now().UnixMilli()
 	add := func(b record.Batch) {
@@ -38,7 +47,7 @@ func (p *Partition) endSourceProducers(log *commitlog.Log, leaderEpoch int32, co
 		b.SetPartitionLeaderEpoch(leaderEpoch)
 		batches, offset = append(batches, b...), offset+1
 	}
-	for _, s := range producers {
+	for _, s := range log.ProducerStates() {
 		if s.TxnStartOffset >= 0 {
 			add(record.NewEndTxnBatch(record.EndTxnMarker{Type: record.Abort, CoordinatorEpoch: max(s.CoordinatorEpoch, 0)}, s.ProducerID, s.Epoch, now))
 		}
@@ -46,33 +55,6 @@ func (p *Partition) endSourceProducers(log *commitlog.Log, leaderEpoch int32, co
 	add(record.NewProducerReset(now))
 	_, err := log.AppendAsFollower(batches)
 	return err
-}
-
-// hasResetOrRecord reports whether a log has more than transaction markers from an offset on.
-func hasResetOrRecord(log *commitlog.Log, offset int64) (bool, error) {
-	if offset < log.LocalStartOffset() {
-		return true, nil // uploaded, so it was committed with the rest of its append
-	}
-	for end := log.EndOffset(); offset < end; {
-		found, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: 4 << 10, MinOneBatch: true, UpTo: end})
-		if err != nil || found.Range.Length == 0 {
-			return false, err
-		}
-		data, err := found.Range.ReadAll()
-		found.Range.Release()
-		if err != nil {
-			return false, err
-		}
-		e, _, err := record.NextEntry(data)
-		if err != nil {
-			return false, err
-		}
-		if b, ok := e.Batch(); !ok || !b.IsControl() || b.IsProducerReset() {
-			return true, nil
-		}
-		offset = e.LastOffset() + 1
-	}
-	return false, nil
 }
 
 // Promotion describes the partition's promotion. It returns nil while the partition is a copy.

@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog"
-	"barnabas/internal/mirrors"
 )
 
 // This file changes the role of one replica.
@@ -67,16 +66,12 @@ func (p *Partition) startEpoch(log *commitlog.Log, o *LeaderAndISRPartition) err
 	if isCopy(o.Mirror, o.LeaderEpoch) {
 		return p.realign(log, o)
 	}
-	last, known := log.LatestEpoch()
+	promotes := lacksMarkers(log, o.Mirror, o.LeaderEpoch)
 	if err := log.AssignEpochStart(o.LeaderEpoch, log.EndOffset()); err != nil {
 		return fmt.Errorf("record the start offset of leader epoch %d: %w", o.LeaderEpoch, err)
 	}
-	switch {
-	case o.Mirror != nil:
-		return p.endSourceProducers(log, o.LeaderEpoch, copyEnd(log, o.Mirror))
-	case known && mirrors.PredatesPromotion(last, o.LeaderEpoch):
-		// This replica was outside the ISR during the whole promotion, and is elected nevertheless.
-		return p.endSourceProducers(log, o.LeaderEpoch, log.EndOffset())
+	if promotes {
+		return p.endSourceProducers(log, o.LeaderEpoch)
 	}
 	return nil
 }

@@ -4,6 +4,10 @@ package record
 // producer. NoProducerID itself would not do: Kafka's cleaner refuses to rewrite such a marker.
 const resetProducerID = -2
 
+// MinProducerResetEpoch is the lowest leader epoch of a reset. Only the promotion of a mirrored topic
+// writes one, and it raises the epoch by more than that.
+const MinProducerResetEpoch = 50_000
+
 // NewProducerReset returns an abort marker that ends no transaction. Where a log has one, Barnabas
 // forgets the producers before it. Kafka and clients skip it like any marker.
 func NewProducerReset(timestamp int64) Batch {

@@ -24,6 +24,8 @@ type Origin struct {
 	SourceID      string `json:"source_topic_id,omitempty"`
 	State         State  `json:"state"`
 	MinEpoch      int32  `json:"min_leader_epoch"`
+	// Partitions is how many were promoted. Later ones have leader epochs from 0 on.
+	Partitions int `json:"partitions,omitempty"`
 }
 
 // MirrorState is the state of a whole mirror.

@@ -354,14 +354,15 @@ func TestOnlyAnOperatorLetsACopyGiveUpRecords(t *testing.T) {
 		c.must(mirrors.Command{Verb: mirrors.Resume, AcceptLoss: true, Topics: []string{"orders"}})
 		assert.Equal(t, []mirrors.Realignment{r}, c.topic("orders").Realignments)
 	}
-	assert.EqualValues(t, 1, c.znodes[mirrors.TopicPath("orders")].Stat.Version)
+	assert.EqualValues(t, 2, c.znodes[mirrors.TopicPath("orders")].Stat.Version, "a leader that is still stopped tries again")
 	assert.EqualValues(t, 80, c.offsets["local"], "it would skip the next records")
 }
 
 // failingBack returns an old source, whose topic the other cluster has promoted.
 func failingBack(t *testing.T, leaderEpoch int32, edit func(*mirrors.Origin)) (*fakeCluster, *mirrors.Result) {
 	c, d := newFakeCluster(t), definitionOfAll()
-	o := mirrors.Origin{ID: "id-of-orders", SourceCluster: "west", SourceID: c.addTopic("orders", leaderEpoch), State: mirrors.Promoted, MinEpoch: 101_000}
+	o := mirrors.Origin{ID: "id-of-orders", SourceCluster: "west", SourceID: c.addTopic("orders", leaderEpoch), State: mirrors.Promoted,
+		MinEpoch: 101_000, Partitions: 1}
 	edit(&o)
 	c.source.origins, d.Failback = map[string]mirrors.Origin{"orders": o}, true
 	c.source.change("orders", func(t *mirror.SourceTopic) { t.Epoch = 101_002 })
@@ -373,6 +374,7 @@ func TestAFailbackTakesOverOnlyTheTopicThatWasPromoted(t *testing.T) {
 		"recreated here":          func(o *mirrors.Origin) { o.SourceID = "earlier" },
 		"recreated at the source": func(o *mirrors.Origin) { o.ID = "earlier" },
 		"not promoted yet":        func(o *mirrors.Origin) { o.State = mirrors.Promoting },
+		"grown here since":        func(o *mirrors.Origin) { o.Partitions-- },
 	} {
 		_, r := failingBack(t, 9, edit)
 		assert.Len(t, r.Conflicts, 1, name)

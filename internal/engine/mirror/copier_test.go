@@ -269,6 +269,33 @@ func TestAReplicaThatMissedThePromotionEndsTheSourcesTransactionsWhenItLeads(t *
 	assert.Empty(t, b.copy.log().ProducerStates())
 }
 
+func TestALeaderCompletesTheMarkersOfAnEarlierOne(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	for id := range int64(2) {
+		require.NoError(t, b.source.produce(&record.Producer{ID: id, Transactional: true}, "open").Err)
+	}
+	b.copyOf()
+	b.promote(2)
+	require.NoError(t, b.copy.log().TruncateTo(3)) // as if it had fetched only one
+	b.sendZnode()
+	assert.EqualValues(t, 5, b.copy.log().LastStableOffset())
+	require.NoError(t, b.copy.produce(&record.Producer{ID: 0}, "new").Err)
+	b.copy.deleteBelow(6)
+	b.sendZnode()
+	assert.Len(t, b.copy.log().ProducerStates(), 1, "this cluster's producers are not reset")
+}
+
+func TestATruncatedResetBringsTheProducersBack(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	require.NoError(t, b.source.produce(&record.Producer{ID: 8, Transactional: true}, "open").Err)
+	b.copyOf()
+	before := b.copy.log().ProducerStates()
+	b.promote(2)
+	require.NoError(t, b.copy.log().TruncateTo(1))
+	assert.Equal(t, before, b.copy.log().ProducerStates())
+	assert.True(t, mirrors.PredatesPromotion(0, record.MinProducerResetEpoch) && !mirrors.PredatesPromotion(0, record.MinProducerResetEpoch-1))
+}
+
 // A follower may know the producers of records that were deleted before this replica was added.
 func TestALeaderWithoutTheFirstRecordsResetsProducers(t *testing.T) {
 	b := newTwoBrokers(t, 13)

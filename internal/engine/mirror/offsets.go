@@ -161,6 +161,25 @@ func (p *pass) lowerOffsets(t *copied, realignments []mirrors.Realignment) error
 	return cmp.Or(err, p.partial)
 }
 
+// lowerOffsetsToEnds precedes a failover. A realignment may have truncated a compacted or tiered log
+// further than it named, and the groups would skip the records that are written next.
+func (p *pass) lowerOffsetsToEnds(topics []*copied) {
+	beyond := map[string][]mirrors.Realignment{}
+	for _, key := range slices.SortedFunc(maps.Keys(p.local), groupPartition.compare) {
+		if t := p.topic(key.topic); t != nil && len(t.Realignments) > 0 {
+			if s, known := p.status(t, key.partition); known && p.local[key].Offset > s.End {
+				beyond[t.name] = append(beyond[t.name], mirrors.Realignment{Partition: key.partition, End: p.local[key].Offset, To: s.HighWatermark})
+			}
+		}
+	}
+	for _, name := range sortedKeys(beyond) {
+		p.fail(name, p.lowerOffsets(p.topic(name), beyond[name]))
+	}
+	if len(beyond) > 0 {
+		p.ask(topics)
+	}
+}
+
 // commitOffsets limits one commit, which must fit in a batch of the offsets topic.
 const commitOffsets = 200
 

@@ -26,7 +26,11 @@ func describeOrigins(c Cluster, _ string, o *mirrors.Overview) error {
 	o.Origins = map[string]mirrors.Origin{}
 	for _, t := range topics {
 		if !t.gone {
-			o.Origins[t.name] = mirrors.Origin{ID: t.ID, SourceCluster: t.SourceCluster, SourceID: t.SourceID, State: t.State, MinEpoch: t.MinEpoch}
+			origin := mirrors.Origin{ID: t.ID, SourceCluster: t.SourceCluster, SourceID: t.SourceID, State: t.State, MinEpoch: t.MinEpoch}
+			if t.Report != nil {
+				origin.Partitions = len(t.Report.Offsets)
+			}
+			o.Origins[t.name] = origin
 		}
 	}
 	return err

@@ -44,6 +44,7 @@ func (p *pass) promote(command mirrors.Command, r *mirrors.Result) error {
 		}
 	case len(following) > 0:
 		p.ask(following)
+		p.lowerOffsetsToEnds(following)
 		p.syncOffsets(following)
 	}
 	for _, f := range listed(p.failures) {

@@ -115,8 +115,8 @@ func (p *pass) prepareFailback(t *copied, o mirrors.Origin) (reason string, err 
 	if o.State != mirrors.Promoted || o.SourceID != t.ID || o.ID != t.SourceID {
 		return "a topic of this name exists here, and the source's is not a promoted copy of it", nil
 	}
-	if there := p.metadata.Topics[t.name].Partitions; t.partitions() > there {
-		return fmt.Sprintf("it has %d partitions here and %d at the source; add the others there", t.partitions(), there), nil
+	if t.partitions() > o.Partitions { // both clusters would have given the same leader epochs to different records
+		return fmt.Sprintf("it has %d partitions here and the source has promoted %d, so the difference cannot be found", t.partitions(), o.Partitions), nil
 	}
 	epochs, err := highestEpochs(p, []*copied{t})
 	if err == nil && !mirrors.PredatesPromotion(epochs[t.name], o.MinEpoch) {
@@ -281,7 +281,8 @@ func (p *pass) updateTopics(following []*copied, allows func(*copied, mirrors.Pa
 				t.MissedTombstones = append(t.MissedTombstones, i)
 				what = append(what, fmt.Sprintf("partition %d may have missed tombstones", i))
 			}
-			if known && s.Stop != nil && s.Stop.Realignment != nil && !slices.Contains(t.Realignments, *s.Stop.Realignment) && allows(t, s) {
+			// One that the znode has is written again: a leader tries it once in each leader epoch.
+			if known && s.Stop != nil && s.Stop.Realignment != nil && allows(t, s) {
 				added = append(added, *s.Stop.Realignment)
 			}
 		}

@@ -88,7 +88,8 @@ func (s *Segments) predecessor(offset int64, epoch int32) (found *entry) {
 		if e.State != CopyFinished || e.End < offset || e.Epochs[0].Start >= offset || before > epoch {
 			continue
 		}
-		if at, _ := e.Epochs.At(offset); e.End > offset && at == epoch {
+		// Records of one leader epoch are of one history.
+		if at, _ := e.Epochs.At(offset); e.End > offset && at == epoch || before == epoch {
 			return e
 		}
 		ambiguous = ambiguous || found != nil && before != foundEpoch
