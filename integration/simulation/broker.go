@@ -47,7 +47,8 @@ type broker struct {
 	senders      *senders.Table
 	toBrokers    connections // the connections that carry WriteTxnMarkers requests
 	isr          *isrChanges
-	tiering      *tiering // nil in a run without tiered topics
+	tiering      *tiering   // nil in a run without tiered topics
+	mirroring    *mirroring // nil in a run with one cluster
 	// topicIDMismatches lists the logs for which LeaderAndIsr failed with INCONSISTENT_TOPIC_ID.
 	topicIDMismatches   []*commitlog.Log
 	inspectedOffsets    map[*commitlog.Log]*inspected
@@ -78,6 +79,7 @@ func newBroker(n *node) *broker {
 	b := &broker{n: n, controllerID: -1, lastSequence: map[int32]int{}, metadata: map[controller.TopicPartition]kmsg.UpdateMetadataRequestTopicPartition{},
 		topicNamesByID: map[commitlog.TopicID]string{}, fetchers: map[int32]*follower{}, inspectedOffsets: map[*commitlog.Log]*inspected{}, logCaches: map[*commitlog.Log]*logCache{}}
 	b.coordinators = &coordinators{b: b, shards: map[controller.TopicPartition]*shard{}}
+	b.mirroring = newMirroring(b)
 	b.senders = senders.NewTable(1024)
 	b.isr = &isrChanges{b: b, waiting: map[commitlog.TopicPartition]isrItem{}}
 	if n.logEnds == nil {
@@ -124,6 +126,7 @@ func newBroker(n *node) *broker {
 func (b *broker) die() {
 	b.dead = true
 	b.countRepairs()
+	b.mirroring.close()
 	if b.tiering != nil {
 		b.tiering.close()
 	}
@@ -152,7 +155,7 @@ type traceLogFormatter struct {
 }
 
 func (l traceLogFormatter) Format(e *logrus.Entry) ([]byte, error) {
-	return fmt.Appendf(nil, "%9.3fs  node %d: [%v] %s %v\n", l.s.w.now.Seconds(), l.n.id, e.Data["partition"], e.Message, e.Data["error"]), nil
+	return fmt.Appendf(nil, "%snode %d: [%v] %s %v\n", l.s.w.linePrefix(), l.n.id, e.Data["partition"], e.Message, e.Data["error"]), nil
 }
 
 // dirFailed is called from within the operation that met the error. The broker has one log
@@ -427,6 +430,7 @@ func (b *broker) updateMetadata(req *kmsg.UpdateMetadataRequest) kmsg.Response {
 		}
 		alive[l.ID] = info
 	}
+	b.mirroring.noteMetadata(req)
 	b.replicas.StopUnassigned(assigned)
 	b.replicas.SetAliveBrokers(alive)
 	return resp
@@ -438,6 +442,7 @@ func (b *broker) onRolesChanged(roles []partition.Role) {
 		if !r.Stopped && !b.failed {
 			delete(b.n.incompleteLogs, b.n.s.incarnation(controller.TopicPartition(r.TP)))
 		}
+		b.mirroring.onRoleChanged(r)
 		if log := b.logs.Get(r.TP); r.Leader && log != nil {
 			b.n.s.checkNewLeader(b.n, r.TP, log, r.LeaderEpoch)
 		}
@@ -465,6 +470,7 @@ func (n *node) tick() {
 	if b.tiering != nil {
 		b.tiering.reconcile()
 	}
+	b.mirroring.tick()
 	b.repair()
 	b.afterStep()
 }

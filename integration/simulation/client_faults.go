@@ -12,7 +12,7 @@ import (
 // therefore must lose no records.
 func mustLoseNoRecords(topic string) bool {
 	switch topic {
-	case offsetsTopic, transactionTopic, inputTopic, outputTopic, tableTopic:
+	case offsetsTopic, transactionTopic, inputTopic, outputTopic, tableTopic, ledgerTopic:
 		return true
 	}
 	return false
@@ -20,7 +20,9 @@ func mustLoseNoRecords(topic string) bool {
 
 // writableTopics returns the topics that the plain producers write to.
 func (s *Sim) writableTopics() []string {
-	return slices.DeleteFunc(s.topicNames(), func(name string) bool { return mustLoseNoRecords(name) && name != inputTopic && name != tableTopic })
+	return slices.DeleteFunc(s.topicNames(), func(name string) bool {
+		return mustLoseNoRecords(name) && name != inputTopic && name != tableTopic || name == eventsTopic
+	})
 }
 
 // createGroups creates the consumer groups of this run and their topics.

@@ -16,11 +16,12 @@ import (
 
 // producer writes to all partitions, with one batch in flight to each.
 type producer struct {
-	s    *Sim
-	id   int
-	acks int16
-	sent int
-	to   map[incarnation]*partitionProducer
+	s      *Sim
+	id     int
+	acks   int16
+	sent   int
+	to     map[incarnation]*partitionProducer
+	killed bool // it sends nothing more, and its requests in flight are lost
 }
 
 // partitionProducer is a producer's state for one partition. A batch is retried until its outcome
@@ -48,6 +49,10 @@ func (s *Sim) startClients() {
 		s.producers = append(s.producers, p)
 		p.scheduleWrite()
 	}
+	s.startConsumers()
+}
+
+func (s *Sim) startConsumers() {
 	for range 2 {
 		c := &consumer{s: s, at: map[incarnation]int64{}}
 		s.consumers = append(s.consumers, c)
@@ -136,7 +141,7 @@ func (p *producer) writeTo(in incarnation) {
 
 func (p *producer) send(in incarnation, st *partitionProducer) {
 	s := p.s
-	if _, exists := s.exists(in); !exists {
+	if _, exists := s.exists(in); !exists || p.killed {
 		delete(p.to, in)
 		return
 	}
@@ -160,7 +165,7 @@ func (p *producer) send(in incarnation, st *partitionProducer) {
 		origin = commitlog.Coordinator
 	}
 	s.deliverClientRequest(leader, func() {
-		if leader.broker.logs == nil || s.facts.topicCreations[in.tp.Topic] != in.topicCreation {
+		if p.killed || leader.broker.logs == nil || s.facts.topicCreations[in.tp.Topic] != in.topicCreation {
 			return
 		}
 		if origin == commitlog.Coordinator && (settled || st.attempt != mine) {
@@ -381,13 +386,13 @@ func (c *consumer) checkFetched(n *node, in incarnation, buf []byte) {
 		model.checkRecords(n, entries, c.at[in], next)
 	}
 	for i := range entries {
-		if want := c.at[in] + int64(i); model == nil && entries[i].offset != want {
+		if want := c.at[in] + int64(i); !c.s.isCompacted(in.tp.Topic) && entries[i].offset != want {
 			c.s.check(false, "I1: node %d shows offset %d of %s in the place of %d", n.id, entries[i].offset, in.tp, want)
 		}
 	}
 	// After an unclean election, a follower with more records than the leader serves them until it
 	// truncates its log.
-	if !c.s.unclean || c.s.leadsNow(n, in) {
+	if !c.s.unclean && c.s.history(in).realignedIn == 0 || c.s.leadsNow(n, in) {
 		epoch, how := n.epochAt(in.tp), fmt.Sprintf("shown by %d", n.id)
 		for _, e := range entries {
 			c.s.recordCommitted(in, epoch, e.offset, e.value, how)
@@ -402,7 +407,7 @@ func (c *consumer) checkFetched(n *node, in incarnation, buf []byte) {
 func (c *consumer) checkLatestOffset(n *node, in incarnation) {
 	s := c.s
 	status, ok := n.broker.status(in.tp)
-	if !ok || !status.IsLeader {
+	if !ok || !status.IsLeader || s.site.mayStartAnew(n, in) {
 		return
 	}
 	_, latest, epoch, err := n.broker.replicas.ListOffset(in.tp.Topic, in.tp.Partition, partition.TimeLatest, false, partition.ConsumerReplica, -1, 7)
@@ -422,9 +427,14 @@ func (c *consumer) checkLatestOffset(n *node, in incarnation) {
 
 // deleteRecords advances a partition's log start offset, as kafka-delete-records does.
 func deleteRecords(s *Sim) {
-	tp, ok := s.somePlainPartition()
+	if tp, ok := s.somePlainPartition(); ok {
+		s.deleteRecordsOf(tp)
+	}
+}
+
+func (s *Sim) deleteRecordsOf(tp controller.TopicPartition) {
 	in := s.incarnation(tp)
-	if _, exists := s.exists(in); !ok || !exists {
+	if _, exists := s.exists(in); !exists {
 		return
 	}
 	n := s.leaderFor(tp)

@@ -86,7 +86,7 @@ func (n *node) planCleaning(cfg commitlog.CleanerConfig) {
 
 func (n *node) clean(cfg commitlog.CleanerConfig) {
 	s, b, before := n.s, n.broker, n.disk.Ops()
-	logs := slices.DeleteFunc(b.sortedLogs(), func(l *commitlog.Log) bool { return !s.isCompacted(l.TP().Topic) })
+	logs := slices.DeleteFunc(b.sortedLogs(), func(l *commitlog.Log) bool { return s.modelOf(controller.TopicPartition(l.TP())) == nil })
 	if slices.ContainsFunc(logs, func(l *commitlog.Log) bool { return s.modelOf(controller.TopicPartition(l.TP())).followerIsOverdue(n) }) {
 		s.avoid(lagWithinDeleteRetention)
 		return
@@ -160,6 +160,7 @@ func (n *node) endAtUnlistedLoss() {
 
 // noteAppend passes the batches that a broker appends to a compacted log to the log's model.
 func (n *node) noteAppend(file string, pieces [][]byte) {
+	n.s.site.noteAppend(n, file, pieces)
 	if c := n.s.compaction; c != nil && strings.HasSuffix(file, ".log") {
 		if m := c.models[path.Base(path.Dir(file))]; m != nil {
 			m.noteAppend(n, slices.Concat(pieces...))

@@ -43,6 +43,10 @@
 // Tiered topics must have all sealed segments uploaded and no object left over, and every replica
 // must serve a consumer from its log start offset on.
 //
+// With -mirror a seed has two such clusters and a link. An operator mirrors one at the other, promotes or
+// fails over, and fails back, with the product's mirror.Copier and mirror.Coordinator (mirror_pair.go,
+// I24 to I29).
+//
 // A seed replays exactly, which TestASeedReplaysExactly checks. To trace one:
 //
 //	go test ./integration/simulation -run TestSeeds -seed 1234 -v

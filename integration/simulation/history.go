@@ -39,6 +39,11 @@ type history struct {
 	uncleanEpoch        int32
 	uncleanLeaderUnseen bool // an unclean leader was elected, and its log was not seen yet
 
+	// realigning is set while the replicas of a copy may give up committed records, which they were last
+	// allowed to from the leader epoch realignedIn on.
+	realigning  bool
+	realignedIn int32
+
 	// The rest is for losses.go.
 	recorded        *recordedElection
 	leaderlessSince time.Duration
@@ -81,7 +86,7 @@ func (n *node) epochAt(tp controller.TopicPartition) int32 {
 func (s *Sim) recordCommitted(in incarnation, epoch int32, offset int64, value, how string) {
 	a, ok := s.exists(in)
 	h := s.history(in)
-	if !ok || epoch < h.uncleanEpoch {
+	if !ok || epoch < h.uncleanEpoch || h.realigning {
 		return
 	}
 	if before, known := h.committed[offset]; known {
@@ -483,11 +488,14 @@ func (s *Sim) checkProducerState(n *node, in incarnation, log *commitlog.Log, en
 	seen := append(make([]int64, 0, 16), record.NoProducerID)
 	for at := len(entries) - 1; at >= 0; at-- {
 		e := &entries[at]
+		if e.isProducerReset() {
+			return
+		}
 		if slices.Contains(seen, e.by.id) {
 			continue
 		}
 		seen = append(seen, e.by.id)
-		if model != nil && e.offset < model.lastOf[e.by.id] {
+		if s.isCompacted(in.tp.Topic) && (model == nil || e.offset < model.lastOf[e.by.id]) {
 			continue // compaction may have removed the producer's later records
 		}
 		i := slices.IndexFunc(states, func(p commitlog.ProducerState) bool { return p.ProducerID == e.by.id })

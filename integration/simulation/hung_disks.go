@@ -26,6 +26,15 @@ type hungDisk struct {
 
 const maxHang = 4 * time.Second
 
+// drawHang returns the length of a hang. With two clusters the end of the faults is not known yet.
+func (s *Sim) drawHang() time.Duration {
+	long := s.w.between(10*time.Millisecond, maxHang)
+	if s.site == nil {
+		return min(long, faultPhase-s.w.now)
+	}
+	return long
+}
+
 // addHangs adds the kinds of fault in this file to some runs.
 func (s *Sim) addHangs() {
 	for _, kind := range []faultKind{hangRead, hangRoleChanges} {
@@ -91,7 +100,7 @@ func (b *broker) mayHang(fetch func()) {
 	s.Done.HungReads++
 	s.w.tracef("node %d: a read hangs", b.n.id)
 	h.trap, h.abandon = false, abandon
-	long := min(s.w.between(10*time.Millisecond, maxHang), faultPhase-s.w.now)
+	long := s.drawHang()
 	s.tookEffectWhile(hangRead, func() bool { return h.abandon != nil })
 	b.n.later(long, func() {
 		if s.w.chance(0.3) {
@@ -139,7 +148,7 @@ func (s *Sim) hangRoleChanges(n *node) restriction {
 		return noTarget
 	}
 	only := s.w.rand.Int32N(3) - 1
-	long := min(s.w.between(10*time.Millisecond, maxHang), faultPhase-s.w.now)
+	long := s.drawHang()
 	s.w.tracef("node %d: role changes of partition number %d hang for %v", n.id, only, long)
 	b.hung.writes = s.w.now + long
 	s.tookEffectWhile(hangRoleChanges, func() bool { return s.w.now < b.hung.writes })

@@ -35,6 +35,8 @@ const (
 	epochStartsLate
 	unlistedLoss
 	unnoticedRestore
+	unnoticedRecreation
+	failoverWhileCopiedAgain
 
 	// The rest hold throughout a run, so they are not counted.
 	noExpiry
@@ -52,6 +54,7 @@ const (
 	fixedCluster
 	clientsReachAll
 	shutdownEndsInKill
+	noExpiryInMirrors
 
 	restrictionCount
 	firstUncounted = noExpiry
@@ -71,6 +74,7 @@ var (
 	recordLossLimit  = limit{"guarantees.md", "Records can be lost"}
 	lateRequestLimit = limit{"guarantees.md", "A request is handled after its sender gave up"}
 	operatorLimit    = limit{"guarantees.md", "An operator has to act"}
+	mirrorLimit      = limit{"mirroring.md", "Limits"}
 	// notSimulated admits the gap, but states no limit of the product.
 	notSimulated = limit{"guarantees.md", "Not simulated"}
 )
@@ -110,6 +114,8 @@ var restrictions = [restrictionCount]struct {
 		limit: limit{"guarantees.md", "Damage that is not noticed, or not at once"}},
 	unnoticedRestore: {what: "a broker without a stamp that is newer than ZooKeeper's backup does not connect to it",
 		limit: limit{"guarantees.md", "ZooKeeper is lost or restored"}},
+	unnoticedRecreation:      {what: "a run ends if a source without topic ids in Fetch is recreated, and a copy has no batch to compare", limit: mirrorLimit},
+	failoverWhileCopiedAgain: {what: "a run ends if a failover leaves a group beyond the end of a tiered log that was being copied again", limit: mirrorLimit},
 
 	noExpiry:             {what: "clocks jump only with expiry and the retention of untiered topics turned off", limit: operatorLimit},
 	uncleanWithoutGroups: {what: "runs with unclean elections have no groups, transactions or lost files", limit: recordLossLimit},
@@ -126,6 +132,7 @@ var restrictions = [restrictionCount]struct {
 	brokersReturn:           {what: "every broker returns, and every full disk gets space again", limit: operatorLimit},
 	fixedCluster:            {what: "a cluster has 3 to 5 brokers of one version, and gets no new ones", limit: undocumented},
 	clientsReachAll:         {what: "no link between a client and a broker is cut", limit: limit{"failure-detection.md", "Limits"}},
+	noExpiryInMirrors:       {what: "with two clusters, tombstones and transaction markers do not expire", limit: mirrorLimit},
 	shutdownEndsInKill:      {what: "a controlled shutdown ends in a kill; logs are closed cleanly only before files are lost", limit: undocumented},
 }
 

@@ -41,6 +41,9 @@ type scenario struct {
 	// of the seeds that were chosen that way: older saved seeds, and those that detect planted bugs.
 	skips bool
 
+	mirror bool  // two clusters and a mirror; see mirror_pair.go
+	site   *site // set for each of those
+
 	untiers bool // tiered topics stop their uploads, turn tiering off, and turn it on again
 }
 
@@ -55,8 +58,9 @@ func (s *Sim) loseFilesOnAGoodNetwork() {
 // scenarios holds the scenario of each hazard test, by hazard. The empty name is a run with all
 // faults and admin operations.
 var scenarios = map[string]scenario{
-	"":            {late: true},
-	"H60-unclean": {tiered: true, kinds: []faultKind{}, prepare: (*Sim).electUncleanly},
+	"":             {late: true},
+	mirrorScenario: {mirror: true},
+	"H60-unclean":  {tiered: true, kinds: []faultKind{}, prepare: (*Sim).electUncleanly},
 	"H60-damage": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, crash, copyDisk, loseFiles},
 		adminOps: []func(*Sim){createTopic, flipLeader, electByAPI, deleteRecords}, tiered: true, prepare: func(s *Sim) { s.losesFiles = true }},
 	"H60-objects": {tiered: true, kinds: []faultKind{crash}, adminOps: []func(*Sim){createTopic, flipLeader}},

@@ -56,6 +56,7 @@ type Sim struct {
 	late             *lateRequestConfig // nil in a run without late requests; see late_requests.go
 	tiers            *tiers             // nil in a run without tiered topics
 	compaction       *compaction        // nil in a run without compacted topics
+	site             *site              // nil in a run with one cluster
 	// assignments caches the decoded topic znodes.
 	assignments     map[string]*cachedAssignment
 	statePaths      map[controller.TopicPartition]string
@@ -106,6 +107,9 @@ func run(seed uint64, trace *strings.Builder, plant string, drop map[int]bool) (
 func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool, only scenario) *Sim {
 	s := &Sim{w: newWorld(seed), cut: map[[2]int32]bool{}, oneWay: map[[2]int32]bool{}, facts: newInvariantHistory(),
 		histories: map[incarnation]*history{}, assignments: map[string]*cachedAssignment{}, drop: drop, only: only}
+	if s.site = only.site; s.site != nil {
+		s.w, s.site.Sim = s.site.pair.w, s
+	}
 	s.bugInjector = bugInjector{s, plant}
 	s.only.skips = only.skips || plant != ""
 	s.txns = newTxnHistory(s)
@@ -138,7 +142,7 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 			damagedRecords: map[commitlog.TopicPartition][]damagedRecords{}, idsBeforeDamage: map[commitlog.TopicPartition]commitlog.TopicID{}})
 	}
 	s.createGroups()
-	if s.compaction != nil {
+	if s.compaction != nil && s.site == nil {
 		s.writeTopic(tableTopic, durablePartitions)
 	}
 	for _, n := range s.nodes {
@@ -163,6 +167,9 @@ func (s *Sim) checkStep() error {
 }
 
 func runScenario(seed uint64, trace *strings.Builder, plant string, drop map[int]bool, only scenario) (*Sim, error) {
+	if only.mirror {
+		return runPair(seed, trace, plant, drop, only)
+	}
 	s := newSim(seed, trace, plant, drop, only)
 	defer s.close()
 	begin := func() {
@@ -203,18 +210,21 @@ func (s *Sim) awaitConvergence() (left error) {
 		if err := s.w.runUntil(s.w.now+time.Second, s.checkStep); err != nil {
 			return err
 		}
-		left = s.converged()
-		if left == nil {
-			left = s.allRepaired()
-		}
-		if left == nil {
-			left = s.tiers.converged()
-		}
-		if left == nil {
+		if left = s.allConverged(); left == nil {
 			return nil
 		}
 	}
 	return fmt.Errorf("not converged %v after the last fault: %w", convergenceTimeout, left)
+}
+
+func (s *Sim) allConverged() error {
+	if err := s.converged(); err != nil {
+		return err
+	}
+	if err := s.allRepaired(); err != nil {
+		return err
+	}
+	return s.tiers.converged()
 }
 
 func (s *Sim) failed(seed uint64, err error) error {

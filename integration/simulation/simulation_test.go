@@ -31,11 +31,15 @@ var (
 	most  = flag.Int("keep", 3, "how many failing seeds to make smaller and keep")
 	which = flag.String("scenario", "", "the scenario to run, as H27; empty for everything")
 
-	defaults = flag.Bool("defaults", false, "use the product's default configs, where otherwise each seed draws its own")
+	twoClusters = flag.Bool("mirror", false, "run two clusters with a mirror; short for -scenario mirror")
+	defaults    = flag.Bool("defaults", false, "use the product's default configs, where otherwise each seed draws its own")
 )
 
 func TestMain(m *testing.M) {
 	flag.Parse() // lane.Count reads -short
+	if *twoClusters {
+		*which = mirrorScenario
+	}
 	if *seeds == 0 {
 		*seeds = lane.Count(20, 300)
 	}
@@ -68,6 +72,7 @@ func TestSeeds(t *testing.T) {
 	}
 	var sum Tally
 	var covered coverageSum
+	mirrored := mirrorTally{}
 	var mu sync.Mutex
 	var failed []uint64
 	inParallel(*seeds, func(i int) {
@@ -77,6 +82,11 @@ func TestSeeds(t *testing.T) {
 		defer mu.Unlock()
 		sum.add(s.Done)
 		covered.add(&s.coverage)
+		if s.site != nil {
+			sum.add(s.site.other.Done)
+			covered.add(&s.site.other.coverage)
+			mirrored.add(s.site.pair.done)
+		}
 		if err != nil {
 			t.Errorf("%v\nreplay: go test ./integration/simulation -run TestSeeds -v -seed %d -scenario %q -defaults=%v", err, seed, *which, *defaults)
 			failed = append(failed, seed)
@@ -91,6 +101,10 @@ func TestSeeds(t *testing.T) {
 	}
 	t.Logf("%d seeds: %+v", *seeds, sum)
 	t.Log(covered.report())
+	if *which == mirrorScenario {
+		t.Log(mirrored.report(*seeds))
+		assert.Empty(t, mirrored.shortfalls(*seeds))
+	}
 	t.Logf("%d of %d seeds failed", len(failed), *seeds)
 	if *seeds >= seedsForCoverage && *which == "" {
 		assert.Empty(t, covered.shortfalls())

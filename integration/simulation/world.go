@@ -19,12 +19,15 @@ type world struct {
 	// digest is a hash of all trace lines, so that two runs can be compared without their traces.
 	digest  uint64
 	digests bool // compute the digest, which costs formatting every line
+	// site is the letter of the cluster whose event runs, for the trace. It is 0 with one cluster.
+	site byte
 }
 
 type event struct {
 	at    time.Duration
 	order uint64
 	do    func()
+	site  byte
 }
 
 func (h *event) before(o *event) bool {
@@ -69,14 +72,14 @@ func newWorld(seed uint64) *world {
 // schedule schedules do after a delay.
 func (w *world) schedule(after time.Duration, do func()) {
 	w.scheduledCount++
-	w.events.push(event{w.now + after, w.scheduledCount, do})
+	w.events.push(event{w.now + after, w.scheduledCount, do, w.site})
 }
 
 // runUntil runs the events up to the time end, and calls the function look after each event.
 func (w *world) runUntil(end time.Duration, look func() error) error {
 	for len(w.events) > 0 && w.events[0].at <= end {
 		next := w.events.pop()
-		w.now = next.at
+		w.now, w.site = next.at, next.site
 		w.steps++
 		next.do()
 		if err := look(); err != nil {
@@ -107,6 +110,13 @@ func (w *world) tracef(format string, args ...any) {
 	}
 	w.digest = (w.digest ^ uint64(w.now)) * prime
 	if w.trace != nil {
-		fmt.Fprintf(w.trace, "%9.3fs  %s\n", w.now.Seconds(), line)
+		fmt.Fprintf(w.trace, "%s%s\n", w.linePrefix(), line)
 	}
+}
+
+func (w *world) linePrefix() string {
+	if w.site != 0 {
+		return fmt.Sprintf("%9.3fs  %c ", w.now.Seconds(), w.site)
+	}
+	return fmt.Sprintf("%9.3fs  ", w.now.Seconds())
 }
