@@ -450,8 +450,11 @@ func (s *Sim) deleteRecordsOf(tp controller.TopicPartition) {
 	if hw == 0 {
 		return
 	}
-	offset := s.w.rand.Int64N(hw) + 1
-	h := s.history(in)
+	s.deleteRecordsBelow(n, in, s.w.rand.Int64N(hw)+1)
+}
+
+func (s *Sim) deleteRecordsBelow(n *node, in incarnation, offset int64) {
+	h, tp := s.history(in), in.tp
 	h.deleted = max(h.deleted, offset)
 	s.w.tracef("records of %s below %d are deleted", tp, offset)
 	n.broker.replicas.DeleteRecords(map[commitlog.TopicPartition]int64{commitlog.TopicPartition(tp): offset}, noTimeout,

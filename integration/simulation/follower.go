@@ -105,7 +105,7 @@ func (f *follower) sendNextRequest() {
 	}, func(resp kmsg.Response) {
 		f.requestInFlight = false
 		f.n.s.bugInjector.alterLeaderResponse(f, req, resp)
-		if resp == nil {
+		if resp == nil || f.n.s.site.holdsFollowersBack() {
 			f.f.Answer(nil, errNoResponse)
 		} else {
 			f.f.Answer(resp, nil)

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"iter"
@@ -138,8 +139,13 @@ func (c *mirrorCoordinator) Read(ops ...zkstate.Op) ([]zkstate.Result, error) {
 	return c.zooKeeper(false, ops)
 }
 
-// Multi implements mirror.Cluster.
+// Multi implements mirror.Cluster. Some promotions begin while the leaders are ahead of their followers.
 func (c *mirrorCoordinator) Multi(ops ...zkstate.Op) error {
+	promotes := func(op zkstate.Op) bool { return bytes.Contains(op.Data, []byte(`"`+mirrors.Promoting+`"`)) }
+	if slices.ContainsFunc(ops, promotes) && !c.ended && c.pair.aims(0.3, plantedEarlyEnd) {
+		c.runUnlessDropped(c.holdFollowersBack)
+		c.sleep(lagMax / 4)
+	}
 	_, err := c.zooKeeper(true, c.pair.alterZnodes(ops))
 	return err
 }
@@ -186,8 +192,8 @@ func (c *mirrorCoordinator) Commit(commits []mirrors.GroupOffsets) (errs []error
 				return
 			}
 			target, req, held := c.nodes[leader-1], mirror.CommitRequest(g), time.Duration(0)
-			if !c.faultsOver && c.w.chance(0.15) {
-				held = c.w.between(0, 4*time.Second)
+			if !c.faultsOver && c.pair.aims(0.2, plantedUnconditionalSync) {
+				held = c.w.between(500*time.Millisecond, 4*time.Second)
 			}
 			c.pair.alterSync(req)
 			reply := func(err error) { c.deliverBetweenNodes(target, c.n, func() { done(err) }) }

@@ -33,7 +33,7 @@ type writtenRecord struct {
 type origin struct {
 	site          *site
 	topicCreation int
-	batchSum      uint32
+	batchSums     []uint32 // a retry may write it again after a crash, with another timestamp
 }
 
 type partitionEpoch struct {
@@ -117,19 +117,20 @@ func (s *site) noteCopy(topic string, znode *mirrors.Topic) {
 			o.reached(returnedUnderFaults)
 		}
 		s.w.schedule(s.w.between(300*time.Millisecond, time.Second), func() { o.startClients(s, topic) })
-		s.aimFault(topic)
+		s.aimFault(topic, s.w.chance(0.2))
 	case c.State == mirrors.Promoted:
 		s.checkNothingMissing(c)
+		s.aimFault(topic, s.pair.aims(0.1, plantedEarlyEnd))
 	}
 }
 
-// aimFault hits a leader while it is being promoted. By chance alone, few faults would.
-func (s *site) aimFault(topic string) {
+// aimFault hits a leader at the start or the end of its promotion. By chance alone, few faults would.
+func (s *site) aimFault(topic string, wanted bool) {
 	s.duringFaults(s.w.between(0, 60*time.Millisecond), func() {
-		if partitions := s.partitionsOf(topic); len(partitions) > 0 && s.w.chance(0.3) {
+		if partitions := s.partitionsOf(topic); len(partitions) > 0 && wanted {
 			s.runUnlessDropped(func() {
 				if n, _ := s.leaderOf(pick(s.w, partitions).tp); n != nil {
-					s.inject(pick(s.w, []faultKind{crash, powerCut, isolate, deposeController}), n)
+					s.inject(pick(s.w, []faultKind{crash, crash, crash, powerCut, isolate, deposeController}), n)
 				}
 			})
 		}
@@ -203,13 +204,14 @@ func (s *site) noteRecord(n *node, r writtenRecord, batchSum uint32) {
 	o, c, in := s.pair.origins[r], s.copies[r.tp.Topic], s.incarnation(r.tp)
 	if o == nil {
 		s.check(c == nil || !c.copiesIn(r.tp.Partition, r.epoch), "I26: node %d writes %+v to the copy %s, and the source never had it", n.id, r.entry, r.tp)
-		o = &origin{s, in.topicCreation, batchSum}
+		o = &origin{site: s, topicCreation: in.topicCreation}
 		if s.pair.origins[r] = o; !r.control {
 			s.pair.byValue[r.value] = r
 		}
 	}
-	if r.tp.Topic != tableTopic && o.batchSum != batchSum {
-		s.check(false, "I24: node %d writes %s offset %d in a batch with other bytes", n.id, r.tp, r.offset)
+	if r.tp.Topic != tableTopic && !slices.Contains(o.batchSums, batchSum) {
+		s.check(o.site == s, "I24: node %d copies %s offset %d in a batch with other bytes", n.id, r.tp, r.offset)
+		o.batchSums = append(o.batchSums, batchSum)
 	}
 	if c == nil || o.site == s && o.topicCreation == in.topicCreation {
 		return

@@ -226,7 +226,7 @@ func (o *operator) moveTopics(to *site, planned bool, named []string) {
 		for len(slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return !busy(topic) })) > 0 && o.retry() {
 			o.doing = "waiting for the clients to stop"
 		}
-	} else if o.w.chance(0.5) {
+	} else if o.w.chance(0.4) {
 		o.a.runUnlessDropped(func() { o.link.cutOff(to.other.nodes, o.w.between(time.Second, 3*time.Second)) })
 		o.sleep(o.w.between(0, 500*time.Millisecond))
 	}
@@ -273,6 +273,21 @@ func deleteSourceRecords(s *Sim) {
 	if tp, ok := s.partitionAmong([]string{topic}); ok && !s.site.isCopy(topic) && s.w.chance(0.5) {
 		s.deleteRecordsOf(tp)
 	}
+}
+
+// deleteUnreplicatedRecords moves a source's start offset past what the copy's followers have.
+func deleteUnreplicatedRecords(s *Sim) {
+	if !s.site.other.isCopy(eventsTopic) || !s.site.pair.aims(0.3, plantedStartBeyondCommit) {
+		return
+	}
+	s.site.other.holdFollowersBack()
+	s.duringFaults(lagMax/2, func() {
+		for _, in := range s.site.partitionsOf(eventsTopic) {
+			if n, log := s.leaderOf(in.tp); log != nil && !n.paused {
+				s.deleteRecordsBelow(n, in, log.HighWatermark())
+			}
+		}
+	})
 }
 
 // changeSourceTopic sometimes gives eventsTopic a partition, or recreates it at site A.

@@ -55,9 +55,10 @@ type site struct {
 	pair  *pair
 	other *site
 
-	fetchVersion int16  // the highest that it serves
-	hidesIDs     bool   // its Metadata has no topic ids
-	drawn        faults // they apply from beginFaults on
+	fetchVersion int16         // the highest that it serves
+	hidesIDs     bool          // its Metadata has no topic ids
+	slowUntil    time.Duration // until then its followers lose their responses
+	drawn        faults        // they apply from beginFaults on
 
 	copies map[string]*copyState // its mirrored and promoted topics
 	// served has, for each leader epoch, the offset below which a mirror was served committed records.
@@ -120,7 +121,7 @@ func (s *site) finishSetup() {
 		_, _ = s.zk.commit(adminSessionID, []zkstate.Op{zkstate.Create(path, nil)}) // the first may exist
 	}
 	s.only.adminOps = []func(*Sim){reassignByAPI, reassignAwayAndBack, cancelReassignment, flipLeader, flipLeader, electByAPI, electByZnode, shutDown,
-		writeToCopy, writeToCopy, deleteSourceRecords, changeSourceTopic}
+		writeToCopy, writeToCopy, deleteSourceRecords, deleteUnreplicatedRecords, changeSourceTopic}
 	s.only.adminOps = append(s.only.adminOps, slices.Repeat([]func(*Sim){func(*Sim) {}}, pick(s.w, []int{0, 12, 36, 36}))...)
 	if c := s.compaction; c != nil {
 		// A copy has gaps from the start, and may give up records, so mirror_invariants.go replaces the model.
@@ -156,6 +157,14 @@ func (p *pair) eachSite(do func(*site)) {
 		do(s)
 	}
 }
+
+// holdFollowersBack lets leaders get ahead, for less time than the followers take to leave the ISR.
+func (s *site) holdFollowersBack() {
+	s.w.tracef("the followers at site %c are held back", s.name)
+	s.slowUntil = s.w.now + lagMax*5/6
+}
+
+func (s *site) holdsFollowersBack() bool { return s != nil && s.w.now < s.slowUntil && !s.faultsOver }
 
 // partitionsOf returns the partitions of a topic that exists at the site.
 func (s *site) partitionsOf(topic string) (all []incarnation) {

@@ -29,6 +29,9 @@ const (
 	plantedNoQuarantine      = "a realignment keeps nothing"
 )
 
+// aims draws whether a rare situation is brought about. In a run with the bug that it exposes, it always is.
+func (p *pair) aims(chance float64, plant string) bool { return p.w.chance(chance) || p.plant == plant }
+
 // alterPromotion replaces markers that a leader has just written by those of an unused producer.
 func (p *pair) alterPromotion(l *partition.MirroredLeader) {
 	if p.plant != plantedNoReset && p.plant != plantedNoAborts {
