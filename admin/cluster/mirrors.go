@@ -116,7 +116,7 @@ func (c *Cluster) ChangeMirror(ctx context.Context, command mirrors.Command) (*m
 			return r, err
 		}
 		if sleep(ctx, 500*time.Millisecond) != nil {
-			return nil, fmt.Errorf("the controller has not completed the command, which may be repeated: %s", Explain(err))
+			return nil, fmt.Errorf("the controller has not completed the command, which may still take effect, and may be repeated: %s", Explain(err))
 		}
 		if _, current, err := c.Brokers(ctx); err == nil {
 			controller = current

@@ -84,9 +84,14 @@ func (p *Partition) realign(log *commitlog.Log, o *LeaderAndISRPartition) error 
 	if to < end {
 		from = beforeCompaction(log, to)
 	}
+	local := max(from, log.LocalStartOffset())
 	kept, err := log.TruncateAndKeepAll(from)
-	if kept != "" {
-		entry.Warnf("Keeping offsets %d to %d, which the source may not have, in %s; read them with 'barnabas log dump --records'", from, end-1, kept)
+	if kept != "" && local < end {
+		entry.Warnf("Keeping offsets %d to %d, which the source may not have, in %s; read them with 'barnabas log dump --records'", local, end-1, kept)
+	}
+	if err == nil && to < end && max(from, log.StartOffset()) < local {
+		entry.Warnf("Offsets %d to %d, which the source may not have, are only in remote storage. Their objects stay until retention.ms has passed; "+
+			"read those with 'barnabas log dump --records'. The partition is copied again from offset %d", from, local-1, log.StartOffset())
 	}
 	if err != nil {
 		// The partition stops again, and the next realignment is another attempt.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"time"
 
@@ -24,7 +25,7 @@ func mirrorPromote() *cli.Command {
 	return command{
 		name: "promote", usage: "make mirrored topics writable once nothing is missing", arguments: "MIRROR", minArgs: 1, maxArgs: 1,
 		alters: true, risky: true, timeout: mirrorTimeout,
-		help: `For a planned move. Stop the producers and the consumers at the source first. It waits until the source's end offsets have not changed for --quiet-time, no transaction is open, no selected group has members there, and records and group offsets are copied. Then the topics become writable. It prints what it waits for, and may be interrupted and repeated. It needs Alter on the cluster.
+		help: `For a planned move. Stop the producers and the consumers at the source first. It waits until the source's end offsets and group offsets have not changed for --quiet-time, no transaction is open, no selected group has members there, and all selected topics, their records and group offsets are copied. Then the topics become writable. It prints what it waits for, and may be interrupted and repeated. It needs Alter on the cluster.
 
 Exits with 1 at the timeout, or if the source has records that the copy lacks, as from a producer that wrote at the last moment. Exits with 6 if that is unknown, as for a topic that was failed over before. --dry-run checks once, without the quiet time, and exits with 5 if it would have to wait.
 
@@ -99,7 +100,7 @@ func (c *call) promote(command mirrors.Command) (d *promotion, _ error) {
 		} else if err != nil {
 			return nil, err
 		}
-		if d = promotionOf(command, r); d.Done || d.DryRun {
+		if d = promotionOf(command, r).after(d); d.Done || d.DryRun {
 			return d, nil
 		}
 		if waiting := d.waiting(); len(waiting) > 0 && time.Since(printed) >= progressEvery && c.String("output") == "table" {
@@ -139,6 +140,15 @@ func promotionOf(command mirrors.Command, r *mirrors.Result) *promotion {
 		topic := documents.MirroredTopicOf(t.TopicStatus, false)
 		topic.Waiting = t.Waiting
 		d.Topics = append(d.Topics, topic)
+	}
+	return d
+}
+
+// after adds the warnings of the previous attempt, if that had begun the promotion. No later attempt
+// syncs, so none would repeat them.
+func (d *promotion) after(previous *promotion) *promotion {
+	if previous != nil && !slices.ContainsFunc(previous.Topics, func(t documents.MirroredTopic) bool { return t.State == mirrors.Following }) {
+		d.Warnings = documents.List(slices.Compact(slices.Sorted(slices.Values(slices.Concat(previous.Warnings, d.Warnings)))))
 	}
 	return d
 }

@@ -122,6 +122,18 @@ func TestAPromotionSucceedsOnlyIfNothingIsMissing(t *testing.T) {
 	assert.Contains(t, text, "t-0 promoted 5 unknown unknown 0 aborted - t-1 promoted 7 9 2 1 aborted - Aborted: t-1, producer id 3, from offset 6 Aborted: 2 more in t")
 }
 
+func TestTheWarningsOfTheAttemptThatBeganAPromotionAreReported(t *testing.T) {
+	var d *promotion
+	for _, attempt := range []struct {
+		state    mirrors.State
+		warnings []string
+	}{{mirrors.Following, []string{"outdated"}}, {mirrors.Promoting, []string{"skipped"}}, {mirrors.Promoting, nil}, {mirrors.Promoted, nil}} {
+		topic := mirrors.TopicResult{TopicStatus: mirrors.TopicStatus{Topic: "t", State: attempt.state}}
+		d = promotionOf(mirrors.Command{}, &mirrors.Result{Warnings: attempt.warnings, Topics: []mirrors.TopicResult{topic}}).after(d)
+	}
+	assert.Equal(t, []string{"skipped"}, d.Warnings)
+}
+
 func TestAcceptingALossShowsWhatIsGivenUp(t *testing.T) {
 	stopped := func(id int32, to int64) mirrors.PartitionStatus {
 		return mirrors.PartitionStatus{Partition: id, Start: 2, Stop: &mirrors.Stop{Realignment: &mirrors.Realignment{End: 9, To: to}}}

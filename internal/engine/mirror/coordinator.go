@@ -50,6 +50,7 @@ type pass struct {
 	local    map[groupPartition]mirrors.Offset
 	partial  error // why local may lack offsets
 
+	deleting []string // selected topics that are copied once their deletion here has ended
 	failures []failure
 	result   mirrors.Sync
 }
@@ -244,7 +245,7 @@ func (p *pass) sync(final bool) []SourceGroup {
 	if following := p.in(mirrors.Following); len(following) > 0 {
 		p.ask(following)
 		p.syncOffsets(following)
-		p.updateTopics(following, func(t *copied, s mirrors.PartitionStatus) bool { return isFailbackTruncation(t, s.Stop) })
+		p.updateTopics(following, func(t *copied, s mirrors.PartitionStatus) bool { return isFailbackTruncation(&t.Topic, s.Stop) })
 	}
 	return found.groups
 }

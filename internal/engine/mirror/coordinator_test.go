@@ -281,6 +281,9 @@ func TestPromoteWaitsUntilNothingCanBeMissing(t *testing.T) {
 		"the source ends at 101":             func(c *fakeCluster) { c.onAsk = func() { c.source.ends["orders"]++ } },
 		"unchanged for 0s of 1s":             func(c *fakeCluster) { c.source.ends["orders"]++ },
 		"no topic or partition is added":     func(c *fakeCluster) { c.source.add("users"); c.unaware = []int32{2} },
+		"topic users: it is not copied":      func(c *fakeCluster) { c.source.add("users"); c.addTopic("users", 0) },
+		"once its deletion here has ended":   func(c *fakeCluster) { c.source.add("users"); c.put(zkstate.DeleteTopicsPath+"/users", nil) },
+		"has committed at the source":        func(c *fakeCluster) { c.source.offsets["spark"] = 1; c.sync(); c.source.offsets["spark"] = 2 },
 		"no leader has reported partition 1": onPartition1(func(s *mirrors.PartitionStatus) { s.Partition = -1 }),
 		"replicated up to offset 99":         onPartition1(func(s *mirrors.PartitionStatus) { s.HighWatermark-- }),
 		"1 open transactions":                onPartition1(func(s *mirrors.PartitionStatus) { s.OpenTransactions = 1 }),
@@ -294,6 +297,22 @@ func TestPromoteWaitsUntilNothingCanBeMissing(t *testing.T) {
 		assert.Contains(t, strings.Join(r.Topics[0].Waiting, "\n"), reason)
 		assert.Equal(t, []any{false, mirrors.Following}, []any{r.Done, c.topic("orders").State}, reason)
 	}
+}
+
+func TestATopicThatIsNotCopiedHoldsUpOnlyThePromotionOfAll(t *testing.T) {
+	conflicted := func() *fakeCluster {
+		c := following(t)
+		c.source.add("users")
+		c.addTopic("users", 0)
+		c.sync()
+		return c
+	}
+	c := conflicted()
+	assert.True(t, c.must(mirrors.Command{Verb: mirrors.Promote, Topics: []string{"orders"}}).Done)
+	assert.Contains(t, c.do(promoteAll).Message, "topic users: it is not copied")
+
+	r := conflicted().must(failOverAll)
+	assert.Equal(t, []any{true, []string{"topic users is not copied: a topic of this name exists here"}}, []any{r.Done, r.Warnings})
 }
 
 func TestAPromotionReportsWhatTheSourceGotAfterwards(t *testing.T) {

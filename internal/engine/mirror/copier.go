@@ -264,8 +264,12 @@ func (c *Copier) retryLocked(r *replica, err error) {
 }
 
 func (c *Copier) stopLocked(r *replica, at location, stop mirrors.Stop, detail string) {
-	if r.stop == nil || r.stop.Cause != stop.Cause {
-		c.log().WithField("partition", r.tp.String()).Errorf("Stopped copying (%s): %s. The copy is kept", stop.Cause, detail)
+	switch log := c.log().WithField("partition", r.tp.String()); {
+	case r.stop != nil && r.stop.Cause == stop.Cause:
+	case isFailbackTruncation(r.leader.Topic, &stop):
+		log.Infof("Failing back: offsets from %d on are set aside next", stop.Realignment.To)
+	default:
+		log.Errorf("Stopped copying (%s): %s. The copy is kept", stop.Cause, detail)
 	}
 	c.detachLocked(r)
 	r.stop, r.stoppedAt, r.err, r.retryAt = &stop, at, detail, c.refreshAt

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -33,6 +34,8 @@ type sourceOffset struct {
 	topicID  string // of the copy
 	offset   int64
 	metadata string
+	// changedAt is when it was seen to replace another offset, or zero.
+	changedAt time.Time
 	// settled means that the group had this offset here, or members. A higher one is then its own progress.
 	settled bool
 }
@@ -49,8 +52,10 @@ func (p *pass) rememberOffsets(groups []SourceGroup, all bool) {
 			if _, same := p.atSource(t); !same {
 				continue
 			}
-			if old := p.offsets[key]; old == nil || old.topicID != t.ID || old.offset != o.Offset {
+			if old := p.offsets[key]; old == nil || old.topicID != t.ID {
 				p.offsets[key] = &sourceOffset{topicID: t.ID, offset: o.Offset}
+			} else if old.offset != o.Offset {
+				p.offsets[key] = &sourceOffset{topicID: t.ID, offset: o.Offset, changedAt: p.Now()}
 			}
 			p.offsets[key].metadata, seen[key] = o.Metadata, true
 		}

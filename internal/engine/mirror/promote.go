@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -43,6 +44,9 @@ func (p *pass) promote(command mirrors.Command, r *mirrors.Result) error {
 			return err
 		}
 	case len(following) > 0:
+		if p.last != nil && len(named) == 0 {
+			p.result.Conflicts = p.last.Conflicts
+		}
 		p.ask(following)
 		p.lowerOffsetsToEnds(following)
 		p.syncOffsets(following)
@@ -91,11 +95,19 @@ func (p *pass) prove(among func([]*copied) []*copied, command mirrors.Command, w
 		}
 	}
 	p.fail("", err)
+	// A finished mirror would never copy these.
+	for _, c := range p.result.Conflicts {
+		p.fail(c.Name, fmt.Errorf("it is not copied: %s; resolve that, or exclude it with 'mirror update'", c.Reason))
+	}
+	p.result.Conflicts = nil
+	for _, name := range p.deleting {
+		p.fail(name, errors.New("it is copied once its deletion here has ended"))
+	}
 	topics := among(p.in(mirrors.Following))
 	if p.metadata != nil {
 		p.readEnds(topics)
 	}
-	selected := setOf(namesOf(topics))
+	selected, quiet := setOf(namesOf(topics)), time.Duration(command.QuietMs)*time.Millisecond
 	failures := slices.DeleteFunc(p.failures, func(f failure) bool { return len(command.Topics) > 0 && f.topic != "" && !selected[f.topic] })
 	if p.failures = nil; len(topics) == 0 && len(failures) > 0 {
 		return refusal(kerr.InvalidRequest, "mirror %s has no topic to promote: %s", p.cfg.Name, failures[0])
@@ -105,14 +117,20 @@ func (p *pass) prove(among func([]*copied) []*copied, command mirrors.Command, w
 			w.add(t, "%s", f)
 		}
 		if p.metadata != nil {
-			p.compare(t, time.Duration(command.QuietMs)*time.Millisecond, w)
+			p.compare(t, quiet, w)
 		}
 	}
 	for _, g := range groups {
-		used := g.Subscribed
+		used, committing := g.Subscribed, map[string]bool{}
 		for _, o := range g.Offsets {
 			if g.Subscribed == nil {
 				used = append(used, o.Topic)
+			}
+			// A consumer that assigns its own partitions is no member.
+			known := p.offsets[groupPartition{g.Group, o.Topic, o.Partition}]
+			if !g.HasMembers && selected[o.Topic] && !committing[o.Topic] && known != nil && p.Now().Sub(known.changedAt) < quiet {
+				committing[o.Topic] = true
+				w.add(p.topic(o.Topic), "group %q has committed at the source within %s", g.Group, quiet)
 			}
 		}
 		for _, name := range slices.Compact(slices.Sorted(slices.Values(used))) {
@@ -231,7 +249,7 @@ func (p *pass) unreplicated(t *copied, w waiting) {
 		} else if !known || s.Promotion == nil {
 			w.add(t, "partition %d has no leader that accepts writes yet", i)
 		} else if !s.Promotion.Replicated {
-			w.add(t, "partition %d accepts writes, and waits for its ISR", i)
+			w.add(t, "partition %d accepts writes, and waits for its ISR, which needs min.insync.replicas members", i)
 		}
 	}
 }

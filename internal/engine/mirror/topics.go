@@ -56,7 +56,8 @@ func (p *pass) findCandidates() (candidates []*copied, err error) {
 		existing, reason := spellings[spelling(t.name)], ""
 		switch o := origins[t.name]; {
 		case deleting[t.name]:
-			return true // until the deletion has ended
+			p.deleting = append(p.deleting, t.name)
+			return true
 		case mirrored[t.name]:
 			reason = "another mirror copies it"
 		case p.metadata.Topics[t.name].Epoch > maxSourceEpoch:
@@ -253,7 +254,7 @@ func (p *pass) growth(t *copied, brokers []admin.BrokerRack) (change, error) {
 
 // isFailbackTruncation reports whether a partition has stopped for records that this cluster wrote beyond
 // a failover. They go into the quarantine, so that needs no consent.
-func isFailbackTruncation(t *copied, stop *mirrors.Stop) bool {
+func isFailbackTruncation(t *mirrors.Topic, stop *mirrors.Stop) bool {
 	return stop.Cause == mirrors.SourceTruncated && t.FailbackEpoch > 0 && stop.Realignment.Epoch < t.FailbackEpoch
 }
 

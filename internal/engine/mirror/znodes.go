@@ -37,7 +37,7 @@ func read(zk ZooKeeper, ops ...zkstate.Op) ([]zkstate.Result, error) {
 	results, err := zk.Read(ops...)
 	for i, r := range results {
 		if err == nil && r.Err != nil && !errors.Is(r.Err, zkstate.ErrNoNode) {
-			err = fmt.Errorf("reading %s: %w", ops[i].Path, r.Err)
+			err = fmt.Errorf("reading %s from ZooKeeper: %w", ops[i].Path, r.Err)
 		}
 	}
 	return results, err
