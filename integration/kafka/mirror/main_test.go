@@ -1,0 +1,9 @@
+package mirror
+
+import (
+	"testing"
+
+	"barnabas/integration/lane"
+)
+
+func TestMain(m *testing.M) { lane.LongSuite(m) }
