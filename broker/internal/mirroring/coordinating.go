@@ -74,6 +74,9 @@ func (s *Service) coordinate(name string, w *coordinating) {
 		switch {
 		case next != nil:
 			next.result = c.Do(next.Command)
+			if next.Verb == mirrors.Create && next.result.Code == 0 && !next.DryRun {
+				s.skipSourceProducerIDs(next.result)
+			}
 			if polled := next.Verb == mirrors.Promote || next.Verb == mirrors.Failover; next.result.Code == 0 && !next.DryRun && !polled {
 				log.Infof("Applied the command %s", next.Verb)
 				due = time.Time{}
@@ -95,6 +98,19 @@ func (s *Service) coordinate(name string, w *coordinating) {
 			}
 		}
 		cancel()
+	}
+}
+
+// skipSourceProducerIDs moves this cluster's next block of producer ids above those of any source.
+// Kafka ignores a producer reset, so after a handback it would take a new producer for a source's.
+func (s *Service) skipSourceProducerIDs(created *mirrors.Result) {
+	ctx, cancel := context.WithTimeout(s.ctx, zkTimeout)
+	defer cancel()
+	if first, err := s.cfg.ProducerIDs.SkipUsed(ctx, nil, true); err != nil {
+		created.Code = kerr.RequestTimedOut.Code
+		created.Message = extension.Clip("the mirror is stored, but the producer ids were not raised; repeat the command: " + err.Error())
+	} else if first != 0 {
+		s.cfg.Log.Infof("Producer ids continue at %d, above those of the mirror's source", first)
 	}
 }
 

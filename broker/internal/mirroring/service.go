@@ -20,6 +20,7 @@ import (
 
 	"barnabas/admin"
 	"barnabas/broker/group"
+	"barnabas/broker/internal/producerids"
 	"barnabas/broker/internal/registrations"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
@@ -40,6 +41,7 @@ type Config struct {
 	Metadata           *metadata.Cache
 	Replicas           *partition.Manager
 	Groups             *group.Coordinator
+	ProducerIDs        *producerids.Allocator
 	ACLs               *admin.ACLs // nil without an authorizer
 	NewPool            func() *peerclient.Pool
 	CreateOffsetsTopic func(context.Context) error

@@ -173,6 +173,9 @@ func TestTopicsAreMirroredPromotedAndFailedBack(t *testing.T) {
 	stored := string(b.run(zkstate.Get(mirrors.Path("dr")))[0].Data)
 	assert.Contains(t, stored, "encryptedPassword")
 	assert.NotContains(t, stored, "s3cret-word")
+	block, err := zkstate.DecodeProducerIDBlock(b.run(zkstate.Get(zkstate.ProducerIDBlockPath))[0].Data)
+	require.NoError(t, err)
+	assert.Greater(t, block.First, int64(1e15), "no later block has an id of the source")
 	b.awaitCopies(3, 0, 4, 0)
 
 	_, err = b.write(b.producer(), "orders", 0, "refused")
@@ -188,7 +191,7 @@ func TestTopicsAreMirroredPromotedAndFailedBack(t *testing.T) {
 	assert.Equal(t, [][]int64{{3, 0}, {3, 0}}, [][]int64{report.Offsets, report.SourceEnds})
 	synced := b.offset("billing", "moved")
 	assert.Equal(t, []any{int64(2), "note"}, []any{synced.At, synced.Metadata})
-	b.mustWrite("moved", 0, "d") // its producer id is one that the source has used
+	b.mustWrite("moved", 0, "d")
 	assert.Equal(t, []string{"0=a", "1=b", "2=c", "4=d"}, b.committed("moved", 4))
 
 	// The open transaction holds up a promotion, and a failover aborts it.
