@@ -225,21 +225,25 @@ func (m *move) useWestsNextProducerIDs() (used []int64) {
 	defer east.Close()
 	defer west.Close()
 	for _, b := range m.west.Brokers {
-		var last int64
-		cluster.Eventually(m.t, patience, func() error {
-			resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(lane.Patience(m.t), west.Broker(b.ID))
-			if err != nil {
-				return err
-			}
-			last = resp.ProducerID
-			return kerr.ErrorForCode(resp.ErrorCode)
-		})
+		last := newProducerID(m.t, west.Broker(b.ID))
 		for id := last + 1; id <= last+10; id++ {
 			writeAs(m.east, east.Broker(1), id)
 			used = append(used, id)
 		}
 	}
 	return used
+}
+
+func newProducerID(t *testing.T, broker *kgo.Broker) (id int64) {
+	cluster.Eventually(t, patience, func() error {
+		resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(lane.Patience(t), broker)
+		if err != nil {
+			return err
+		}
+		id = resp.ProducerID
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+	return id
 }
 
 // Without the producer reset, each of these records would be taken for a duplicate of the source's.
@@ -296,6 +300,10 @@ func (m *move) handOverToKafka() {
 	b.Become(cluster.Kafka("3.9.1"))
 	b.Set("log.cleaner.enable", "true")
 	m.west.restart(b)
+	// Kafka's replay ignores the producer reset, so its ids must be above those that the source has allocated.
+	client := m.west.connect()
+	defer client.Close()
+	require.Greater(m.t, newProducerID(m.t, client.Broker(b.ID)), int64(1e15))
 	for _, name := range consumers {
 		require.Equal(m.t, orders, strings.Fields(m.libraries[name]("consume", m.west.Bootstrap(), "new-"+name, orders[len(orders)-1])), name)
 	}
