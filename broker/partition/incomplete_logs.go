@@ -112,7 +112,13 @@ func describeLog(log *commitlog.Log, doubt logreport.Doubt) *logreport.Log {
 	if log.LacksCommitted() {
 		l.Committed = log.Recovery().KnownCommitted
 	}
-	for end := l.End; end > 0 && len(l.Epochs) < logreport.MaxEpochs; {
+	epochs := logreport.MaxEpochs
+	if log.Config().CleanupCompact {
+		// A replica that has copied compacted offsets takes them for the previous epoch's. The controller
+		// would see a divergence there, so only the last epoch is certain.
+		epochs = 1
+	}
+	for end := l.End; end > 0 && len(l.Epochs) < epochs; {
 		epoch, known := log.EpochAt(end - 1)
 		if !known {
 			break
