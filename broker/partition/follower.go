@@ -3,6 +3,7 @@ package partition
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/record"
@@ -180,11 +181,11 @@ func (p *Partition) truncateUnverifiedLog(log *commitlog.Log, f Fetched) error {
 // batch, and a follower that begins there gets the whole batch (BR-034). A follower whose own,
 // possibly diverged, records end there is emptied too: truncation by epoch cannot remove them,
 // since the leader has nothing to compare them with.
+//
+// A log whose last records were unreadable ends at its checkpointed high watermark. If that is inside
+// the batch, the log is truncated to the batch's base offset, which removes no record.
 func (p *Partition) restartAtFetchedBatch(log *commitlog.Log, f Fetched) error {
 	end := log.EndOffset()
-	if max(log.StartOffset(), f.LogStartOffset) < end {
-		return nil
-	}
 	first, _, err := record.NextEntry(f.Records)
 	if err != nil {
 		return nil // the append that follows reports the error
@@ -196,7 +197,13 @@ func (p *Partition) restartAtFetchedBatch(log *commitlog.Log, f Fetched) error {
 	}
 	p.role.truncating.Lock()
 	defer p.role.truncating.Unlock()
-	return log.TruncateFullyAndStartAt(b.BaseOffset(), None)
+	switch {
+	case max(log.StartOffset(), f.LogStartOffset) >= end:
+		return log.TruncateFullyAndStartAt(b.BaseOffset(), None)
+	case slices.ContainsFunc(log.Damage(), func(d commitlog.Damage) bool { return d.From <= b.BaseOffset() && d.To >= end }):
+		return log.TruncateTo(b.BaseOffset())
+	}
+	return nil
 }
 
 // TruncateTo truncates a follower's log to the offset where it diverges from the leader's.
