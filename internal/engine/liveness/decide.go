@@ -66,7 +66,7 @@ const (
 // Decide returns another leader or ISR for a partition that is stuck, if that helps. The ISR
 // shrinks only if the rest can commit, so never below MinISR.
 func (f Fencing) Decide(p Partition, controller int32) (leader int32, isr []int32, changed bool) {
-	if !f.Stuck(p.Leader, p.ISR) || !slices.Contains(p.Electable, p.Leader) || f.unclear(p) {
+	if !f.Stuck(p.Leader, p.ISR) || f.unclear(p) {
 		return 0, nil, false
 	}
 	var best []int
@@ -77,6 +77,8 @@ func (f Fencing) Decide(p Partition, controller int32) (leader int32, isr []int3
 	}
 	switch {
 	case best == nil:
+		return 0, nil, false
+	case !slices.Contains(p.Electable, leader): // it may be replaced, but the ISR must not shrink to it
 		return 0, nil, false
 	case leader == p.Leader && best[0] != commits:
 		return 0, nil, false
