@@ -176,7 +176,8 @@ func TestKafkaContinuesALogThatBarnabasTiered(t *testing.T) {
 	w.records = w.from(start, false)
 
 	// Kafka also gets the records of a skipped segment and of a deleted topic.
-	lost := c.segments(topic)[2]
+	uploads := c.segments(topic) // the restart may have interrupted one
+	lost := uploads[slices.IndexFunc(uploads, func(s *segment) bool { return s.Start > start && s.state() == copyFinished })]
 	require.NoError(t, os.Remove(filepath.Join(ours, lost.name()+".log")))
 	c.awaitCommand("no good copy", false, "log", "scrub")
 	c.skip(lost)
