@@ -451,6 +451,9 @@ func TestTheDisastersPageRecoversBrokersAndObjects(t *testing.T) {
 	assert.Subset(t, s.objects(), objects)
 
 	s.follow("Objects are lost", func() {
+		// A new leader looks for a copy anew, and refuses the skip meanwhile. So the controller's own
+		// election, 5 s after its start, must find nothing to do.
+		s.shell(`until barnabas health -o json | grep -q '"leaders_not_preferred": *0'; do barnabas elect --all || sleep 0.1; done`)
 		// The first segment has one or two records, depending on when local retention rolled it.
 		records, err := strconv.Atoi(filepath.Base(objects[1])[:20])
 		require.NoError(t, err)
