@@ -86,6 +86,9 @@ func (d *Downgrade) convertBatch(dst []byte, b Batch) ([]byte, error) {
 		if err != nil {
 			return dst, err
 		}
+		if r.Offset < 0 { // the CRC does not cover the base offset
+			return dst, corruptf("a record has the negative offset %d", r.Offset)
+		}
 		if c != None || r.Offset >= d.From {
 			build.Append(&r)
 		}
