@@ -141,7 +141,12 @@ func (c *CrashFS) do(o change) error {
 	return nil
 }
 
-func abs(name string) string { return path.Clean("/" + filepath.ToSlash(name)) }
+func abs(name string) string {
+	if name = filepath.ToSlash(name); !path.IsAbs(name) {
+		name = "/" + name
+	}
+	return path.Clean(name) // it does not allocate for a clean path
+}
 
 func (c *CrashFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	c.mu.Lock()

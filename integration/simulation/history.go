@@ -434,7 +434,7 @@ func (s *Sim) checkLogsMatch(in incarnation, x int32, xs []entry, y int32, ys []
 			continue
 		}
 		same = same || xs[i].epoch == ys[j].epoch
-		if same && xs[i] != ys[j] {
+		if same && !xs[i].equals(&ys[j]) {
 			s.check(false, "I4: %s offset %d is %v at %d and %v at %d, and they agree further on", in.tp, xs[i].offset, xs[i], x, ys[j], y)
 		}
 		i, j = i-1, j-1

@@ -23,6 +23,12 @@ type entry struct {
 	by      writer
 }
 
+// equals is ==, but faster: that calls a function for each part of the struct.
+func (e *entry) equals(o *entry) bool {
+	return e.offset == o.offset && e.epoch == o.epoch && e.tombstone == o.tombstone && e.control == o.control && e.by == o.by &&
+		e.key == o.key && e.value == o.value
+}
+
 // writer is the producer of a batch, with the producer's state after that batch.
 type writer struct {
 	id            int64
@@ -39,6 +45,19 @@ type logCache struct {
 	checked checkProgress
 	// appendedOnly is set while the log's files have only grown since it was last read.
 	appendedOnly bool
+	texts        texts
+}
+
+// texts has one copy of each key and value of a run. Equal entries of two replicas then share their
+// strings, and comparing them reads no bytes.
+type texts map[string]string
+
+func (t texts) intern(s string) string {
+	if first, known := t[s]; known {
+		return first
+	}
+	t[s] = s
+	return s
 }
 
 // readChunk is the result of one Log.Read.
@@ -103,8 +122,12 @@ func (r *logCache) storeChunk(i int, from int64, raw []byte) (next int64, err er
 
 // extend adds bytes to the last piece, and returns the offset to read next.
 func (r *logCache) extend(added []byte) (next int64, err error) {
-	p := &r.chunks[len(r.chunks)-1]
+	p, before := &r.chunks[len(r.chunks)-1], len(r.entries)
 	r.entries, p.next, err = appendEntries(r.entries, added, p.next)
+	for i := before; i < len(r.entries); i++ {
+		e := &r.entries[i]
+		e.key, e.value = r.texts.intern(e.key), r.texts.intern(e.value)
+	}
 	p.raw, p.entries = append(p.raw, added...), len(r.entries)
 	if err != nil {
 		p.from = -1 // no later read matches this piece, so it is decoded again and fails again
@@ -132,7 +155,7 @@ func (b *broker) noteDiskChanges() {
 func (b *broker) read(log *commitlog.Log) (*logCache, error) {
 	r := b.logCaches[log]
 	if r == nil {
-		r = &logCache{}
+		r = &logCache{texts: b.n.s.texts}
 		b.logCaches[log] = r
 	}
 	s, pieces := b.n.s, 0

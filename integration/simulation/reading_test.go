@@ -17,7 +17,7 @@ func TestChangedLogEntriesAreCheckedAgain(t *testing.T) {
 		require.NoError(t, err)
 		return out
 	}
-	r, h := &logCache{}, &history{}
+	r, h := &logCache{texts: texts{}}, &history{}
 	// read takes the pieces of a log and returns its values, and how many of them were checked
 	// before.
 	read := func(pieces ...[]byte) (values string, checked int) {

@@ -65,7 +65,8 @@ type Sim struct {
 	actionCount     int          // the number of faults and admin operations so far
 	executedActions []int
 	scratch         []byte // a buffer for reading logs
-	rereads         bool   // logs are read from their start; see broker.read
+	texts           texts
+	rereads         bool // logs are read from their start; see broker.read
 }
 
 // Tally counts the events of a run, so that tests can tell a run that found no bug from one that
@@ -105,7 +106,7 @@ func run(seed uint64, trace *strings.Builder, plant string, drop map[int]bool) (
 
 // newSim starts the nodes of a cluster.
 func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool, only scenario) *Sim {
-	s := &Sim{w: newWorld(seed), cut: map[[2]int32]bool{}, oneWay: map[[2]int32]bool{}, facts: newInvariantHistory(),
+	s := &Sim{w: newWorld(seed), texts: texts{}, cut: map[[2]int32]bool{}, oneWay: map[[2]int32]bool{}, facts: newInvariantHistory(),
 		histories: map[incarnation]*history{}, assignments: map[string]*cachedAssignment{}, drop: drop, only: only}
 	if s.site = only.site; s.site != nil {
 		s.w, s.site.Sim = s.site.pair.w, s
