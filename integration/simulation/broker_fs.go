@@ -115,6 +115,10 @@ func (f *brokerFile) Append(p ...[]byte) error {
 	if err == nil {
 		f.disk.b.n.overwrite(f.path, from, f.Size()) // the page is written from the page cache
 		f.disk.b.n.noteAppend(f.path, p)
+	} else if info, _ := f.disk.FS.Stat(f.path); info != nil && info.Size() > from {
+		// Recovery keeps the whole batches of a partial write.
+		written := slices.Concat(p...)
+		f.disk.b.n.s.site.noteAppend(f.disk.b.n, f.path, [][]byte{written[:min(len(written), int(info.Size()-from))]})
 	}
 	return err
 }

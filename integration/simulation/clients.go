@@ -419,7 +419,7 @@ func (c *consumer) checkLatestOffset(n *node, in incarnation) {
 	}
 	h := s.history(in)
 	for _, e := range sortedKeys(h.latestOffsetByEpoch) {
-		s.check(e > epoch || h.lossy || h.latestOffsetByEpoch[e] <= latest,
+		s.check(e > epoch || h.lossy || e < h.realignedIn && h.realignedIn <= epoch || h.latestOffsetByEpoch[e] <= latest,
 			"I3: the latest offset of %s was %d in epoch %d and is %d in epoch %d", in.tp, h.latestOffsetByEpoch[e], e, latest, epoch)
 	}
 	h.latestOffsetByEpoch[epoch] = max(h.latestOffsetByEpoch[epoch], latest)

@@ -179,7 +179,12 @@ func (s *Sim) checkNewLeader(n *node, tp commitlog.TopicPartition, log *commitlo
 // applyAllowedLoss forgets the records that a partition's only replica lost in a power cut.
 func (s *Sim) applyAllowedLoss(n *node, h *history, log *commitlog.Log) {
 	if h.lossAllowed {
-		h.dropCommittedFrom(log.EndOffset())
+		end := log.EndOffset()
+		if s.site != nil && !n.awaitsRepair(log) { // a new leader may have appended the markers of a promotion already
+			r, _ := n.broker.read(log) // checkLeaderLog reports errors
+			end = h.divergence(r.entries, end)
+		}
+		h.dropCommittedFrom(end)
 		h.lossAllowed = s.recoversFromPowerCut(n)
 	}
 }

@@ -48,11 +48,12 @@ func (s *Sim) timedOut(in incarnation, state zkstate.PartitionState, id int32) b
 	return found && l.Cause == extension.LossTimed && slices.Contains(l.Absent, id)
 }
 
-// regainsLostRecords tells whether a new leader has records that an earlier election lost, and all
-// that an ISR member has: nothing was written before the replica with those records returned.
+// regainsLostRecords tells whether a new leader has records that an earlier election lost or a
+// realignment gave up, and all that an ISR member has: nothing was written before the replica with
+// those records returned.
 func (s *Sim) regainsLostRecords(in incarnation, member, leader int32) bool {
 	a, exists := s.exists(in)
-	if !exists || leader < 0 || !s.history(in).lossy {
+	if h := s.history(in); !exists || leader < 0 || !h.lossy && h.realignedIn == 0 {
 		return false
 	}
 	shorter, longer := s.nodes[member-1].logOnDisk(in, a), s.nodes[leader-1].logOnDisk(in, a)
@@ -60,7 +61,8 @@ func (s *Sim) regainsLostRecords(in incarnation, member, leader int32) bool {
 		return false
 	}
 	epoch, hasRecords := shorter.EpochAt(shorter.EndOffset() - 1)
-	return shorter.EndOffset() == 0 || hasRecords && loadedEnd{shorter.EndOffset(), epoch}.isIn(longer)
+	emptied := s.history(in).realigning && shorter.StartOffset() == shorter.EndOffset()
+	return shorter.EndOffset() == 0 || emptied || hasRecords && loadedEnd{shorter.EndOffset(), epoch}.isIn(longer)
 }
 
 // noteElection is called for each change of a partition's state.
