@@ -32,6 +32,8 @@ type lossDoubts struct {
 	// LeaderAndIsr request clears it, and leaves in resuming the replicas for which it still matters.
 	lostWrites bool
 	resuming   map[commitlog.TopicPartition]bool
+	// lostMemory narrows lostWrites to a crash that also took the log ends, as a power loss does.
+	lostMemory bool
 	unsaved    bool
 }
 
@@ -76,11 +78,12 @@ func doubtsAtStart(dirs []commitlog.DirAtStart, logs []foundLog, recorded Record
 	for _, tp := range slices.SortedFunc(maps.Keys(newest.Doubts), commitlog.TopicPartition.Compare) {
 		d.raise(tp, logreport.Doubt(newest.Doubts[tp]))
 	}
-	hosted := make(map[commitlog.TopicPartition]bool, len(logs))
+	hosted, anyKnown := make(map[commitlog.TopicPartition]bool, len(logs)), false
 	for _, l := range logs {
 		hosted[l.tp] = true
 		end, known := recorded.LogEnds.End(generations[l.dir], l.tp.Topic, l.tp.Partition)
 		whole := known && l.end >= end
+		anyKnown = anyKnown || known
 		d.lostWrites = d.lostWrites || ofDir[l.dir] == logreport.Crashed && !whole
 		if ofDir[l.dir] != logreport.Crashed || !whole && (known || !d.allFlushed && !d.flushed[l.tp]) {
 			d.raise(l.tp, ofDir[l.dir])
@@ -91,6 +94,7 @@ func doubtsAtStart(dirs []commitlog.DirAtStart, logs []foundLog, recorded Record
 			d.raise(l.tp, logreport.Suspect)
 		}
 	}
+	d.lostMemory = newest.LostWrites || d.lostWrites && !anyKnown && recorded.Generation > 0
 	for _, dir := range dirs {
 		for _, tp := range dir.Missing {
 			if !hosted[tp] { // a log found in another directory was moved, not lost
@@ -139,9 +143,13 @@ func (d *lossDoubts) reviewFlushRecord(self int32, o *LeaderAndISRPartition) {
 // in an epoch that it has led before. Its log cannot tell, since all records of that epoch may be
 // gone. A controller that saw the restart has started a new epoch, so only a state that an earlier
 // controller wrote can have the old one.
+//
+// The controller itself starts a new epoch for the last ISR member, unless that is the only replica.
+// That one needs it too: a mirror or a consumer may have the lost records, and compares by epoch.
 func (d *lossDoubts) reviewResumption(self, controllerEpoch int32, o *LeaderAndISRPartition) {
 	tp := commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}
-	o.mayResume = (d.lostWrites || d.resuming[tp]) && o.Leader == self && len(o.ISR) > 1 && o.ControllerEpoch < controllerEpoch
+	only := len(o.Replicas) == 1 && d.lostMemory && o.controllerComparesLogs // Kafka's would not elect it again
+	o.mayResume = (d.lostWrites || d.resuming[tp]) && o.Leader == self && (len(o.ISR) > 1 || only) && o.ControllerEpoch < controllerEpoch
 	if !o.mayResume {
 		delete(d.resuming, tp)
 		return

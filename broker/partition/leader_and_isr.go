@@ -193,14 +193,14 @@ func (m *Manager) replicaForTransition(o *LeaderAndISRPartition, tp commitlog.To
 	}
 
 	if p == nil && !back && m.controllerMissedCrash(o, tp) {
-		if m.isOnlyLiveBrokerOf(o.ISR) {
+		if len(o.ISR) > 1 && m.isOnlyLiveBrokerOf(o.ISR) {
 			// The controller is about to remove the dead ISR members, in a new leader epoch. Do not
 			// return KAFKA_STORAGE_ERROR: Apache Kafka's controller would then elect no leader.
 			return nil, kerr.StaleControllerEpoch
 		}
 		m.cfg.Log.WithField("partition", tp.String()).Warnf(
-			"Not resuming leadership in leader epoch %d: this broker crashed as the leader, and other replicas are in "+
-				"the ISR", o.LeaderEpoch)
+			"Not resuming leadership in leader epoch %d: this broker crashed as the leader, and may have lost "+
+				"records of that epoch", o.LeaderEpoch)
 		m.mu.Lock()
 		m.setLocked(tp, nil)
 		m.mu.offline[tp] = offlineReplica{recovered: true, endOffset: None}

@@ -79,6 +79,34 @@ func TestH20_ALeaderThatLostItsWholeEpochDoesNotResume(t *testing.T) {
 	require.NoError(t, fromController(w, 2, state), "a killed process that wrote nothing in the epoch")
 }
 
+// A mirror may have the lost records, and would not notice others at their offsets in the same epoch.
+func TestH20_TheOnlyReplicaLeadsInANewEpochAfterAPowerLoss(t *testing.T) {
+	only := []int32{1}
+	for _, memory := range []*logends.Heap{nil, {}} {
+		w := newDoubtsWorld(t)
+		w.memory = memory
+		w.restart()
+		fromController := func(state LeaderAndISRPartition) error {
+			all, each := w.m.ApplyLeaderAndISR(LeaderAndISR{ControllerEpoch: 2, BrokerEpoch: 100, ComparesLogs: true, Partitions: []LeaderAndISRPartition{state}})
+			require.NoError(t, all)
+			return each[0].Err
+		}
+		state := w.partitionState(1, only, only)
+		w.applyWithLogComparison(state)
+		w.restart(cleanMarker)
+		if memory != nil {
+			require.NoError(t, fromController(state), "a killed process has lost nothing")
+			continue
+		}
+		require.ErrorIs(t, fromController(state), kerr.KafkaStorageError)
+		for _, leader := range []int32{None, 1} {
+			state = w.partitionState(leader, only, only)
+			state.ControllerEpoch = 2
+			require.NoError(t, fromController(state))
+		}
+	}
+}
+
 func TestH20_CrashedLastLiveReplicaLeadsInTheNextEpoch(t *testing.T) {
 	w := newWorld(t)
 	w.lead([]int32{1, 2}, []int32{1, 2})

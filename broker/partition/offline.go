@@ -179,15 +179,16 @@ func (m *Manager) lostLogWhileOffline(tp commitlog.TopicPartition) bool {
 // epoch that it led before a crash. That happens when the controller missed the restart, for
 // example because it was elected meanwhile. The log may now lack acknowledged records that other
 // ISR members have (hazard H20), or uncommitted ones that they would keep beside new records of the
-// same epoch. So the replica stays offline until it is told to follow. A new partition is exempt: it
-// was recreated over this log, and its ISR lists the live brokers, not those that have the records.
+// same epoch. So the replica stays offline until it is told to follow, or is elected again. A new
+// partition is exempt: it was recreated over this log, and its ISR lists the live brokers, not those
+// that have the records.
 func (m *Manager) controllerMissedCrash(o *LeaderAndISRPartition, tp commitlog.TopicPartition) bool {
 	log := m.logs.Get(tp)
-	if log == nil || o.IsNew || o.Leader != m.cfg.BrokerID || len(o.ISR) < 2 {
+	if log == nil || o.IsNew || o.Leader != m.cfg.BrokerID {
 		return false
 	}
 	latest, known := log.LatestEpoch()
-	return o.mayResume || log.Recovery().Ran && known && o.LeaderEpoch <= latest
+	return o.mayResume || len(o.ISR) > 1 && log.Recovery().Ran && known && o.LeaderEpoch <= latest
 }
 
 // assumesCompleteLog reports whether the request assumes that a replica still has all its records.
