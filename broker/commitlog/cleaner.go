@@ -61,6 +61,9 @@ func (l *Log) CleanerError() error {
 	return nil
 }
 
+// CleanedOffset returns the offset up to which this replica's cleaner has compacted the log, or -1.
+func (l *Log) CleanedOffset() int64 { return l.cleanerCheckpoint.Load() }
+
 // CleanerStats counts what the log cleaner has done since the broker started.
 type CleanerStats struct {
 	Cleanings                   int64

@@ -88,6 +88,16 @@ func jitter(tp TopicPartition, base int64, c *Config) int64 {
 	return int64(h.Sum64()>>1) % bound
 }
 
+// Roll rolls a new active segment, unless the present one is empty.
+func (l *Log) Roll() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.Err(); err != nil || l.active().size.Load() == 0 {
+		return err
+	}
+	return l.rollLocked(l.EndOffset())
+}
+
 // rollLocked rolls a new active segment at base. The old segment is flushed in the background, and
 // the recovery point advances only then.
 func (l *Log) rollLocked(base int64) error {

@@ -104,10 +104,11 @@ func (p *Partition) realign(log *commitlog.Log, o *LeaderAndISRPartition) error 
 	return log.TruncateFullyAndStartAt(to, None)
 }
 
-// beforeCompaction returns where a copy is truncated that diverges at offset. If the cleaner may have
-// replaced earlier records by the divergent ones, that is the log start: their keys would have no value.
+// beforeCompaction returns where a copy is truncated that diverges at offset. For a compacted log
+// that is its start. A cleaner may have replaced earlier records by the divergent ones, and their keys
+// would have no value. The log cannot tell: it may have been fetched after another replica's cleaning.
 func beforeCompaction(log *commitlog.Log, offset int64) int64 {
-	if log.Config().CleanupCompact && offset < min(log.PresumedHighWatermark(), log.EndPosition().SegmentBase) {
+	if log.Config().CleanupCompact {
 		return min(offset, log.StartOffset())
 	}
 	return offset

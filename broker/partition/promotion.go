@@ -41,7 +41,8 @@ func lacksMarkers(log *commitlog.Log, t *mirrors.Topic, leaderEpoch int32) bool 
 // endSourceProducers appends the markers. The caller holds io for writing.
 func (p *Partition) endSourceProducers(log *commitlog.Log, leaderEpoch int32) error {
 	var batches []byte
-	offset, now := log.EndOffset(), p.m.cfg.Now().UnixMilli()
+	end := log.EndOffset()
+	offset, now := end, p.m.cfg.Now().UnixMilli()
 	add := func(b record.Batch) {
 		b.SetBaseOffset(offset)
 		b.SetPartitionLeaderEpoch(leaderEpoch)
@@ -54,6 +55,10 @@ func (p *Partition) endSourceProducers(log *commitlog.Log, leaderEpoch int32) er
 	}
 	add(record.NewProducerReset(now))
 	_, err := log.AppendAsFollower(batches)
+	// An append reads the active segment, and a read error would take the replica offline until a restart.
+	if commitlog.IsDamage(err) && log.EndOffset() == end && log.Roll() == nil {
+		_, err = log.AppendAsFollower(batches)
+	}
 	return err
 }
 
@@ -64,12 +69,13 @@ func (l *MirroredLeader) Promotion() (*mirrors.Promotion, error) {
 	}
 	out := &mirrors.Promotion{Offset: copyEnd(l.Log, l.Topic)}
 	if out.Offset < l.Log.EndOffset() {
-		aborted, _, err := l.Log.LocalAborted(out.Offset, out.Offset+1)
+		aborted, localBase, err := l.Log.LocalAborted(out.Offset, out.Offset+1)
 		if err != nil {
 			return nil, err
 		}
+		out.AbortedUnknown = out.Offset < localBase
 		for _, t := range aborted {
-			if t.FirstOffset < out.Offset {
+			if t.FirstOffset < out.Offset && !out.AbortedUnknown {
 				out.Aborted = append(out.Aborted, mirrors.AbortedTxn(t))
 			}
 		}

@@ -426,6 +426,10 @@ func (s *site) inspectCopy(in incarnation) {
 			reported[t.ProducerID], s.pair.done[abortedAtFailover] = t.FirstOffset, true
 		}
 	}
+	if slices.Contains(c.Report.AbortedUnknown, in.tp.Partition) {
+		s.check(s.topicConfig(in.tp.Topic).Tiered, "I27: the report lacks the aborted transactions of %s, which has no remote segment", in.tp)
+		return
+	}
 	s.check(h.deleted > 0 || maps.Equal(open, reported), "I27: the report aborts %v in %s, and open were %v", reported, in.tp, open)
 }
 

@@ -155,6 +155,9 @@ func MirroredTopicOf(s mirrors.TopicStatus, paused bool) MirroredTopic {
 		}
 		for id, end := range report.Offsets {
 			t.Partitions = append(t.Partitions, MirroredPartition{Partition: int32(id), State: string(s.State), End: Known(end), Aborted: List(aborted[int32(id)])})
+			if slices.Contains(report.AbortedUnknown, int32(id)) {
+				t.Partitions[id].Aborted = nil
+			}
 		}
 	} else {
 		for _, id := range s.Unknown {

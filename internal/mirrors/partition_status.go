@@ -48,6 +48,8 @@ type Promotion struct {
 	// Offset is where the copy ends, and this cluster's own records begin.
 	Offset  int64        `json:"offset"`
 	Aborted []AbortedTxn `json:"aborted,omitempty"`
+	// AbortedUnknown is set instead if the markers are only in remote storage by now.
+	AbortedUnknown bool `json:"aborted_unknown,omitempty"`
 	// Replicated is set once the markers are committed, and no ISR member has a copied record beyond Offset.
 	Replicated bool `json:"replicated"`
 }

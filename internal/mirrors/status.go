@@ -100,6 +100,8 @@ type Report struct {
 	Offsets     []int64        `json:"offsets,omitempty"`
 	Aborted     []PartitionTxn `json:"aborted,omitempty"`
 	MoreAborted int            `json:"more_aborted,omitempty"` // beyond MaxListed
+	// AbortedUnknown lists the partitions with Promotion.AbortedUnknown.
+	AbortedUnknown []int32 `json:"aborted_unknown,omitempty"`
 }
 
 // PartitionTxn is an aborted transaction with its partition.

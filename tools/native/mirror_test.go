@@ -120,6 +120,8 @@ func TestAPromotionSucceedsOnlyIfNothingIsMissing(t *testing.T) {
 	text := textOf(of(mirrors.Failover, mirrors.Report{SourceEnds: []int64{-1, 9}, MoreAborted: 2,
 		Aborted: []mirrors.PartitionTxn{{Partition: 1, AbortedTxn: mirrors.AbortedTxn{ProducerID: 3, FirstOffset: 6}}}}))
 	assert.Contains(t, text, "t-0 promoted 5 unknown unknown 0 aborted - t-1 promoted 7 9 2 1 aborted - Aborted: t-1, producer id 3, from offset 6 Aborted: 2 more in t")
+	text = textOf(of(mirrors.Failover, mirrors.Report{SourceEnds: []int64{5, 7}, AbortedUnknown: []int32{1}}))
+	assert.Contains(t, text, "t-0 promoted 5 5 0 0 aborted - t-1 promoted 7 7 0 unknown -")
 }
 
 func TestTheWarningsOfTheAttemptThatBeganAPromotionAreReported(t *testing.T) {

@@ -331,6 +331,32 @@ func TestAFailbackSetsAsideWhatTheOldSourceWroteLater(t *testing.T) {
 	}
 }
 
+func TestAFailbackCopiesADivergedCompactedLogWhole(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	b.copyOf("shared")
+	b.promote()
+	b.source.write("late")
+	b.copy.write("new")
+	b.failBack()
+	config := *b.copy.log().Config()
+	config.CleanupCompact = true
+	b.copy.log().SetConfig(config)
+	b.realign()
+	b.requireEqualLogs()
+	assert.Contains(t, b.copy.quarantined(), "shared")
+}
+
+func TestAFailbackCopiesTheOffsetsAtWhichDivergedRecordsWereDeleted(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	b.copyOf("a")
+	b.promote()
+	require.NoError(t, b.source.log().TruncateFullyAndStartAt(3, partition.None))
+	b.copy.write("x", "y", "z")
+	b.failBack()
+	b.realign()
+	b.requireEqualLogs()
+}
+
 func TestAFollowerOfACopyForgetsRecordsThatItCannotCompare(t *testing.T) {
 	b := newTwoBrokers(t, 13)
 	b.copy.lead(0, nil)

@@ -159,6 +159,9 @@ func (f *fetch) AppendFetched(got partition.Fetched) (partition.FollowerState, e
 				return nil
 			}
 		}
+		if err := f.checkEmptyFailback(log, got.LogStartOffset); err != nil {
+			return err
+		}
 		if err := f.dropUncompared(log, got.LogStartOffset); err != nil {
 			return err
 		}
@@ -189,6 +192,18 @@ func (f *fetch) AppendFetched(got partition.Fetched) (partition.FollowerState, e
 		f.responded, f.failures, f.err, f.stop = !f.comparing, 0, "", nil
 		return nil
 	})
+}
+
+// checkEmptyFailback stops a failback whose log has no leader epoch to compare, and starts above the
+// source's. The deleted records may have diverged, and the source's at those offsets would be skipped.
+func (f *fetch) checkEmptyFailback(log *commitlog.Log, sourceStart int64) error {
+	if f.leader.Topic.FailbackEpoch == 0 || sourceStart < 0 || sourceStart >= log.StartOffset() {
+		return nil
+	}
+	if _, known := log.LatestEpoch(); known || log.StartOffset() < log.EndOffset() {
+		return nil
+	}
+	return f.stopWith(mirrors.SourceTruncated, sourceStart, "the offsets below %d were deleted here before they were compared", log.EndOffset())
 }
 
 // dropUncompared empties a copy of which the source has no record left. Leader epochs cannot show

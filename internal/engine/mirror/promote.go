@@ -283,8 +283,11 @@ func (p *pass) endPromotions() {
 	for i, t := range topics {
 		done := t.Topic
 		done.State, done.Report = mirrors.Promoted, p.report(t)
-		changes = append(changes, change{t.name, []zkstate.Op{zkstate.Delete(t.path, t.version), put(mirrors.PromotedPath(t.name), done.Encode(), earlier[i])},
-			fmt.Sprintf("promoted; %d transactions were aborted", len(done.Report.Aborted)+done.Report.MoreAborted)})
+		what := fmt.Sprintf("promoted; %d transactions were aborted", len(done.Report.Aborted)+done.Report.MoreAborted)
+		if unknown := done.Report.AbortedUnknown; len(unknown) > 0 {
+			what += fmt.Sprintf(", and an unknown number in partitions %v", unknown)
+		}
+		changes = append(changes, change{t.name, []zkstate.Op{zkstate.Delete(t.path, t.version), put(mirrors.PromotedPath(t.name), done.Encode(), earlier[i])}, what})
 	}
 	p.write(changes)
 	p.fail("", p.readTopics())
@@ -298,6 +301,9 @@ func (p *pass) report(t *copied) *mirrors.Report {
 		r.Offsets = append(r.Offsets, s.Promotion.Offset)
 		for _, txn := range s.Promotion.Aborted {
 			r.Aborted = append(r.Aborted, mirrors.PartitionTxn{Partition: i, AbortedTxn: txn})
+		}
+		if s.Promotion.AbortedUnknown && !r.Planned { // Promote has waited for all transactions to end
+			r.AbortedUnknown = append(r.AbortedUnknown, i)
 		}
 		if ends := p.quiet[t.ID].ends; int(i) < len(ends) {
 			r.SourceEnds[i] = max(r.SourceEnds[i], ends[i])
