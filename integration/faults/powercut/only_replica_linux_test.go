@@ -1,0 +1,48 @@
+package powercut
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"barnabas/integration/cluster"
+	"barnabas/zkstate/zktest"
+)
+
+// The only broker is the controller too, so no controller sees its restart.
+func TestTheOnlyBrokerLeadsInANewEpochAfterAPowerLoss(t *testing.T) {
+	c := cluster.Start(t, zktest.Embedded(t).Addr(), 1, map[string]string{"zookeeper.session.timeout.ms": "4000"})
+	b := c.Brokers[0]
+	cluster.CreateTopic(t, c, topic, 50, 1)
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ConsumeTopics(topic))
+	require.NoError(t, err)
+	defer client.Close()
+	epochOfNextRecord := func() int32 {
+		cluster.Produce(t, client, cluster.Records(topic, 0, 1, []byte("v"))...)
+		for {
+			if records := client.PollRecords(t.Context(), 1).Records(); len(records) > 0 {
+				return records[0].LeaderEpoch
+			}
+		}
+	}
+	before := epochOfNextRecord()
+
+	// A power loss also takes the log ends that the broker keeps in shared memory.
+	open, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", b.PID()))
+	for _, fd := range open {
+		if file, _ := os.Readlink(fd); strings.Contains(file, "barnabas-log-ends-") {
+			require.NoError(t, os.Remove(file))
+		}
+	}
+	b.Kill(t)
+	b.Start(t)
+	b.WaitReady(t)
+	c.WaitWhole(t, topic, 50, 1)
+	assert.Greater(t, epochOfNextRecord(), before)
+}
