@@ -17,6 +17,7 @@ ORDER_BYTES, ORDERS_PER_BATCH = 600, 100  # as in loadgen/mirror.go
 ROUND_TRIP_MS, LINK_MB_S = 50, 50
 LIMIT = "200s"  # for any one step
 # Tuned for throughput. It does less than a mirror, since it translates no offsets. The timeouts outlast a SIGSTOP.
+# With checkpoints off, it logs one error for that connector at its start.
 MIRROR_MAKER = """clusters=source,destination
 source.bootstrap.servers=127.0.0.1:{source}
 destination.bootstrap.servers=127.0.0.1:{destination}
