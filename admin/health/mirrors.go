@@ -113,7 +113,7 @@ func copyFindings(s *cluster.Snapshot, m mirrors.Status) []Finding {
 	stopped.Summary = "copying has stopped for " + of(stopped) + ", since going on would give up records"
 	recreated.Summary = "copying has stopped for " + of(recreated) + ", since the source has another topic of the same name"
 	stuck.Summary = fmt.Sprintf("the promotion of %s of mirror %s has not ended: writes may fail", countWithNoun(len(stuck.Subjects), "topic"), m.Name)
-	failing.Summary = fmt.Sprintf("%s cannot be copied from %s, and the lag is unknown: %s", of(failing), strings.Join(m.Source.BootstrapServers, ","),
+	failing.Summary = fmt.Sprintf("%s cannot be copied from %s, and the lag is unknown: %s", of(failing), strings.Join(m.Source.Names(), ","),
 		cmp.Or(failure, "the source does not respond"))
 	lagging.Summary = fmt.Sprintf("the copy of %s is behind by up to %s, which a failover would lose", of(lagging), clients.Span(behind))
 	unknown.Summary = "no leader has reported the lag of " + of(unknown)

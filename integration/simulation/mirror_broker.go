@@ -221,7 +221,7 @@ func (m *mirroring) respondToPeer(req mirrors.PeerRequest) *mirrors.PeerResponse
 	}
 	for _, p := range m.b.everyPartition() {
 		if l := m.b.replicas.MirroredLeader(p.TP()); l != nil && l.Topic.Mirror == req.Report {
-			resp.Partitions[l.Topic.ID] = append(resp.Partitions[l.Topic.ID], m.pair.alterStatus(mirror.Status(m.copier, l, m.wallClock())))
+			resp.Partitions[l.Topic.ID] = append(resp.Partitions[l.Topic.ID], m.pair.alterStatus(m.copier.Status(l, m.wallClock())))
 		}
 	}
 	if slices.Contains(req.Topics, ledgerTopic) {

@@ -185,7 +185,7 @@ func (o *operator) hasStopWithCause(s *site, topic string) (found bool) {
 		if l == nil {
 			continue
 		}
-		switch stop := mirror.Status(n.broker.mirroring.copier, l, s.wallClock()).Stop; {
+		switch stop := n.broker.mirroring.copier.Status(l, s.wallClock()).Stop; {
 		case stop == nil:
 		case stop.Cause == mirrors.SourceTruncated && source.lossy:
 			found, o.done[acceptedTruncation] = true, true

@@ -125,7 +125,7 @@ type MirroredPartition struct {
 func MirrorsOf(list []mirrors.Status) *Mirrors {
 	d := &Mirrors{Version, []Mirror{}}
 	for _, s := range list {
-		m := Mirror{Name: s.Name, State: s.State, Error: UnlessEmpty(s.Error), Source: List(s.Source.BootstrapServers), SourceCluster: s.SourceCluster,
+		m := Mirror{Name: s.Name, State: s.State, Error: UnlessEmpty(s.Error), Source: List(s.Source.Names()), SourceCluster: s.SourceCluster,
 			TopicPatterns: s.Topics, GroupPatterns: s.Groups, ACLs: s.ACLs, Rate: Known(cmp.Or(s.Rate, -1)), Topics: []MirroredTopic{}}
 		if sync := s.Sync; sync != nil {
 			m.LastSync, m.SyncErrors, m.Groups = Known(cmp.Or(sync.Succeeded, -1)), List(sync.Errors), &sync.Groups

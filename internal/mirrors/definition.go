@@ -40,6 +40,42 @@ type Source struct {
 	// Properties are a Java client's security.protocol, ssl.* and sasl.*. Files are read on each broker,
 	// and config providers are not resolved there.
 	Properties map[string]string `json:"properties,omitempty"`
+	// Backup makes the source a restore point instead. Properties are then those of the backup's store.
+	Backup *Backup `json:"backup,omitempty"`
+}
+
+// Backup says what a mirror restores.
+type Backup struct {
+	// Location names the store for operators.
+	Location string `json:"location"`
+	// Point is the name of the restore point's object.
+	Point string `json:"point"`
+	// Renames has new names by the backup's. The mirror's patterns apply to the new ones.
+	Renames map[string]string `json:"renames,omitempty"`
+	// KeepRetention leaves retention.ms and retention.bytes as they were, instead of turning them off.
+	KeepRetention bool `json:"keep_retention,omitempty"`
+}
+
+// Names returns what operators know the source by.
+func (s Source) Names() []string {
+	if s.Backup != nil {
+		return []string{s.Backup.Location}
+	}
+	return s.BootstrapServers
+}
+
+func (b *Backup) validate() error {
+	if b.Point == "" || strings.ContainsAny(b.Point, `/\`) {
+		return fmt.Errorf("%.80q is not the name of a restore point", b.Point)
+	}
+	taken := map[string]bool{}
+	for _, old := range slices.Sorted(maps.Keys(b.Renames)) {
+		if taken[b.Renames[old]] {
+			return fmt.Errorf("two topics would be restored as %.249q", b.Renames[old])
+		}
+		taken[b.Renames[old]] = true
+	}
+	return nil
 }
 
 // Selection has regular expressions, which must match a whole name. Exclude wins.
@@ -65,6 +101,9 @@ func (d *Definition) Validate() error {
 	if len(d.Topics.Include) == 0 {
 		faults = append(faults, errors.New("topics.include is required; '.*' selects all topics"))
 	}
+	if d.Source.Backup != nil && (d.Failback || d.ACLs || len(d.Source.BootstrapServers) > 0) {
+		faults = append(faults, errors.New("a mirror of a backup has no bootstrap servers, copies no ACLs and cannot fail back"))
+	}
 	if d.Rate < 0 {
 		faults = append(faults, fmt.Errorf("the rate limit %d is negative", d.Rate))
 	}
@@ -75,6 +114,9 @@ func (d *Definition) Validate() error {
 }
 
 func (s Source) validate() error {
+	if s.Backup != nil {
+		return s.Backup.validate()
+	}
 	var faults []error
 	fault := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
 	if n := len(s.BootstrapServers); n == 0 || n > 100 {
@@ -112,7 +154,7 @@ func (s Source) validate() error {
 
 // IsSecret reports whether a client property is stored encrypted.
 func IsSecret(property string) bool {
-	return slices.ContainsFunc([]string{"password", "passphrase", "secret", "jaas", "keystore.key"},
+	return slices.ContainsFunc([]string{"password", "passphrase", "secret", "jaas", "keystore.key", "session.token"},
 		func(word string) bool { return strings.Contains(strings.ToLower(property), word) })
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 
 	"barnabas/config/secret"
@@ -61,9 +62,9 @@ func DecodeMirror(data []byte) (*Mirror, error) {
 	return &m, nil
 }
 
-// Equal reports whether two sources have the same servers and properties.
+// Equal reports whether two sources have the same servers, properties and restore point.
 func (s Source) Equal(o Source) bool {
-	return slices.Equal(s.BootstrapServers, o.BootstrapServers) && maps.Equal(s.Properties, o.Properties)
+	return slices.Equal(s.BootstrapServers, o.BootstrapServers) && maps.Equal(s.Properties, o.Properties) && reflect.DeepEqual(s.Backup, o.Backup)
 }
 
 // Secrets has a broker's password.encoder.secret and password.encoder.old.secret. Either may be nil.

@@ -16,7 +16,9 @@ import (
 	"barnabas/broker/acl"
 	"barnabas/broker/internal/statetopic"
 	"barnabas/broker/metadata"
+	"barnabas/internal/engine/backup/restore"
 	"barnabas/internal/engine/mirror"
+	"barnabas/internal/engine/sourceclient"
 	"barnabas/internal/extension"
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
@@ -36,7 +38,10 @@ type cluster struct {
 	name      string
 	zkTimeout time.Duration // if not the default
 	sourceCtx context.Context
-	source    *source
+
+	stored mirrors.Source // of client or backup
+	client *sourceclient.Client
+	backup *restore.Source
 }
 
 func (c *cluster) zkContext() (context.Context, context.CancelFunc) {

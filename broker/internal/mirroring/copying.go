@@ -49,10 +49,18 @@ type copying struct {
 	bytes    atomic.Int64
 }
 
-// run is a Copier with its goroutines, for one version of the connection settings.
+// copier fills the logs of the partitions that this broker leads, from a cluster or from a backup.
+type copier interface {
+	Lead(*partition.MirroredLeader)
+	Remove(commitlog.TopicPartition) int
+	Status(*partition.MirroredLeader, time.Time) mirrors.PartitionStatus
+	Close()
+}
+
+// run is a copier with its goroutines, for one version of the connection settings.
 type run struct {
 	*copying
-	copier   *mirror.Copier
+	copier   copier
 	stored   *mirrors.Mirror
 	security atomic.Pointer[peer.Security] // set before the first line exists
 	ctx      context.Context
@@ -115,19 +123,13 @@ func (c *copying) stop() {
 }
 
 func (c *copying) start(m *mirrors.Mirror) {
-	r, wake := &run{copying: c, stored: m}, make(chan struct{}, 1)
+	r := &run{copying: c, stored: m}
 	r.ctx, r.cancel = context.WithCancel(c.s.ctx)
-	r.copier = mirror.NewCopier(mirror.Config{
-		ClusterID: m.SourceCluster, Lines: max(minLines, int(c.s.cfg.Values.Int("num.replica.fetchers"))), Refresh: refreshInterval,
-		Fetch: fetcher.Config{MaxBytes: fetchBytes, PartitionMax: fetchBytes, MinBytes: 1, MaxWait: fetchWait, Backoff: time.Second,
-			Log: c.s.cfg.Log.WithField("mirror", c.name), Now: time.Now},
-		Wake: func() { signal(wake) },
-		OnLine: func(l *mirror.Line) {
-			wake := make(chan struct{}, 1)
-			l.Wake = func() { signal(wake) }
-			r.lines.Go(func() { r.fetch(l, wake) })
-		},
-	})
+	work := r.fromCluster
+	if m.Source.Backup != nil {
+		work = r.fromBackup
+	}
+	drive := work()
 	c.run = r
 	for _, l := range c.led {
 		c.lead(l)
@@ -137,9 +139,32 @@ func (c *copying) start(m *mirrors.Mirror) {
 	c.s.running.Go(func() {
 		defer close(ended)
 		<-previous
-		r.locate(wake)
+		r.lines.Go(func() {
+			for sleep(r.ctx, refreshInterval/2, nil) {
+				r.followMoves()
+			}
+		})
+		drive()
 		r.lines.Wait()
 	})
+}
+
+// fromCluster sets r.copier, and returns the function that drives it.
+func (r *run) fromCluster() (drive func()) {
+	wake := make(chan struct{}, 1)
+	copier := mirror.NewCopier(mirror.Config{
+		ClusterID: r.stored.SourceCluster, Lines: max(minLines, int(r.s.cfg.Values.Int("num.replica.fetchers"))), Refresh: refreshInterval,
+		Fetch: fetcher.Config{MaxBytes: fetchBytes, PartitionMax: fetchBytes, MinBytes: 1, MaxWait: fetchWait, Backoff: time.Second,
+			Log: r.s.cfg.Log.WithField("mirror", r.name), Now: time.Now},
+		Wake: func() { signal(wake) },
+		OnLine: func(l *mirror.Line) {
+			wake := make(chan struct{}, 1)
+			l.Wake = func() { signal(wake) }
+			r.lines.Go(func() { r.fetch(l, wake) })
+		},
+	})
+	r.copier = copier
+	return func() { r.locate(copier, wake) }
 }
 
 // sleep returns false if ctx has ended.
@@ -157,15 +182,11 @@ func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 }
 
 // locate sends the Copier's Metadata requests.
-func (r *run) locate(wake <-chan struct{}) {
+func (r *run) locate(copier *mirror.Copier, wake <-chan struct{}) {
 	b := bootstrap{s: r.s, clientID: r.s.clientID(r.name), stored: r.stored.Source, clusterID: r.stored.SourceCluster}
 	defer b.close()
-	for checked := time.Now(); ; {
-		if time.Since(checked) >= refreshInterval/2 {
-			checked = time.Now()
-			r.followMoves()
-		}
-		req, wait := r.copier.Next()
+	for {
+		req, wait := copier.Next()
 		if req != nil {
 			resp, err := b.metadata(r.ctx, req.(*kmsg.MetadataRequest))
 			if r.ctx.Err() != nil {
@@ -174,7 +195,7 @@ func (r *run) locate(wake <-chan struct{}) {
 			if err == nil {
 				r.security.Store(new(b.security))
 			}
-			r.copier.Answer(resp, err)
+			copier.Answer(resp, err)
 		} else if wait < 0 || !sleep(r.ctx, wait, wake) {
 			return
 		}
@@ -259,12 +280,12 @@ func (r *run) charge(size int64) {
 
 // report returns the status of a mirror's partitions that this broker leads, by topic id.
 func (s *Service) report(name string) map[string][]mirrors.PartitionStatus {
-	var copier *mirror.Copier
+	status := mirror.LogStatus
 	var led []commitlog.TopicPartition
 	s.mu.Lock()
 	if c := s.copying[name]; c != nil {
 		if led = slices.Collect(maps.Keys(c.led)); c.run != nil {
-			copier = c.run.copier
+			status = c.run.copier.Status
 		}
 	}
 	s.mu.Unlock()
@@ -273,7 +294,7 @@ func (s *Service) report(name string) map[string][]mirrors.PartitionStatus {
 	for _, tp := range led {
 		// A leader keeps the state promoting until its next epoch.
 		if l := s.cfg.Replicas.MirroredLeader(tp); l != nil && l.Topic.Mirror == name && (l.Topic.State == mirrors.Following || s.IsMirrored(tp.Topic)) {
-			byTopic[l.Topic.ID] = append(byTopic[l.Topic.ID], mirror.Status(copier, l, now))
+			byTopic[l.Topic.ID] = append(byTopic[l.Topic.ID], status(l, now))
 		}
 	}
 	return byTopic

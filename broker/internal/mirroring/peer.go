@@ -111,6 +111,13 @@ func (s *Service) offsets(ctx context.Context, topics []string) (all []mirrors.G
 
 // probe connects to each broker that a source advertises, as a Copier would, and returns its cluster id.
 func (s *Service) probe(ctx context.Context, stored mirrors.Source) (clusterID string, err error) {
+	if stored.Backup != nil {
+		source, err := s.readBackup(ctx, stored)
+		if err != nil {
+			return "", err
+		}
+		return source.ClusterID(), nil
+	}
 	ask := func(servers []string) ([]*kmsg.MetadataResponse, []error) {
 		responses, errs := make([]*kmsg.MetadataResponse, len(servers)), make([]error, len(servers))
 		var all sync.WaitGroup

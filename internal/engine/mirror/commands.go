@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -81,6 +82,9 @@ func (p *pass) define(d mirrors.Definition, create bool, r *mirrors.Result) (err
 	if d.Source, err = p.cfg.Secrets.Encrypt(d.Source); err != nil {
 		return refusal(kerr.InvalidRequest, "%v", err)
 	}
+	if exists && !reflect.DeepEqual(p.mirror.Source.Backup, d.Source.Backup) {
+		return refusal(kerr.InvalidRequest, "the restore point, names and retention of mirror %s cannot be changed", d.Name)
+	}
 	p.mirror.Definition = d
 	p.filter, _ = d.Filter() // validated
 	if err := p.check(!exists, r); err != nil {
@@ -155,6 +159,9 @@ func (p *pass) check(isNew bool, r *mirrors.Result) error {
 	}
 	slices.Sort(r.Groups)
 	r.Groups = listed(r.Groups)
+	if p.mirror.Source.Backup != nil {
+		return nil
+	}
 	if len(r.Topics) == 0 {
 		r.Warnings = append(r.Warnings, "no topic is selected yet; the source hides those for which the account lacks Describe")
 	} else if len(r.Groups) == 0 {

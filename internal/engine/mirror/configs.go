@@ -21,6 +21,9 @@ var (
 	tieringConfigs = []string{"remote.storage.enable", "local.retention.ms", "local.retention.bytes"}
 )
 
+// CopiesDefault reports whether a copy gets the source's value of a config that is not an override there.
+func CopiesDefault(name string) bool { return slices.Contains(effectiveConfigs, name) }
+
 func configPath(t *copied) string { return zkstate.EntityPath(zkstate.TopicEntity, t.name) }
 
 // copyConfigs returns a topic's overrides with the source's applied. A key that the source does not list

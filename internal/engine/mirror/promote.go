@@ -187,7 +187,7 @@ func (p *pass) compare(t *copied, quiet time.Duration, w waiting) {
 			w.add(t, "the source has not told the end offset of partition %d", i)
 		case s.HighWatermark != end || s.End != end:
 			w.add(t, "partition %d is replicated up to offset %d, and the source ends at %d", i, s.HighWatermark, end)
-		case s.OpenTransactions > 0:
+		case s.OpenTransactions > 0 && p.mirror.Source.Backup == nil: // those of a restore point never end
 			w.add(t, "partition %d has %d open transactions", i, s.OpenTransactions)
 		case s.SourceEnd != end, !p.dry && p.askedAt.Add(-time.Duration(s.BehindMs)*time.Millisecond).Before(q.since):
 			// Equal offsets alone could be those of other records, after an unclean election.

@@ -52,8 +52,8 @@ func (r *replica) noteResponse(now time.Time, sourceEnd int64, compacted bool) {
 	}
 }
 
-// Status describes a mirrored partition. c may be nil, as while the mirror is paused.
-func Status(c *Copier, l *partition.MirroredLeader, now time.Time) mirrors.PartitionStatus {
+// LogStatus describes a mirrored partition of which nothing is known at the source, as during a pause.
+func LogStatus(l *partition.MirroredLeader, now time.Time) mirrors.PartitionStatus {
 	log, tp := l.Log, l.Log.TP()
 	s := mirrors.PartitionStatus{
 		Topic: tp.Topic, Partition: tp.Partition, LeaderEpoch: l.Epoch, State: l.Topic.StateAt(l.Epoch), SourceEnd: -1,
@@ -68,15 +68,21 @@ func Status(c *Copier, l *partition.MirroredLeader, now time.Time) mirrors.Parti
 	if s.Promotion, err = l.Promotion(); err != nil {
 		s.Error = err.Error()
 	}
-	currentAt := log.LastModified()
-	if c != nil {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if r := c.replicas[tp]; r != nil && r.leader.Epoch == l.Epoch {
-			currentAt = r.lastCurrent()
-			s.SourceEnd, s.Error, s.Stop, s.MissedTombstones = r.sourceEnd, r.err, r.stop, r.missedTombstones
-		}
+	s.BehindMs = max(0, now.Sub(log.LastModified()).Milliseconds())
+	return s
+}
+
+// Status describes a mirrored partition. c may be nil.
+func (c *Copier) Status(l *partition.MirroredLeader, now time.Time) mirrors.PartitionStatus {
+	s := LogStatus(l, now)
+	if c == nil {
+		return s
 	}
-	s.BehindMs = max(0, now.Sub(currentAt).Milliseconds())
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r := c.replicas[l.Log.TP()]; r != nil && r.leader.Epoch == l.Epoch {
+		s.BehindMs = max(0, now.Sub(r.lastCurrent()).Milliseconds())
+		s.SourceEnd, s.Error, s.Stop, s.MissedTombstones = r.sourceEnd, r.err, r.stop, r.missedTombstones
+	}
 	return s
 }

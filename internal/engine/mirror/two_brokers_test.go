@@ -210,7 +210,7 @@ func (b *twoBrokers) realign() {
 }
 
 func (b *twoBrokers) status() mirrors.PartitionStatus {
-	return mirror.Status(b.copier, b.copy.replicas.MirroredLeader(copiedTP), b.now)
+	return b.copier.Status(b.copy.replicas.MirroredLeader(copiedTP), b.now)
 }
 
 // run lets 20 s pass.

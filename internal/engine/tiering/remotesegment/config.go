@@ -87,12 +87,7 @@ func ParseConfig(properties map[string]string, prefix string) (*Config, error) {
 	if name := "fetch.chunk.cache.size"; !strings.Contains(p.unread["fetch.chunk.cache.class"], "Disk") && p.unread[name] != "-1" {
 		c.CacheBytes = p.number(name, 0, math.MaxInt64)
 	}
-	_, decided := p.unread["encryption.enabled"]
-	if p.boolean("encryption.enabled", false) {
-		c.keys = p.keyRing()
-	} else if !decided && p.unread["encryption.key.pair.id"] != "" {
-		p.refuse("encryption.enabled", "a key pair is configured, so set this to true, or to false to store segments unencrypted")
-	}
+	p.encryption(c)
 	p.backEnd(c)
 	for _, name := range slices.Sorted(maps.Keys(p.unread)) {
 		ofOtherBackEnd := c.Directory != "" && strings.HasPrefix(name, "storage.")
@@ -134,6 +129,15 @@ func (c *Config) BufferBytes() (upload, download int64) {
 		upload, download = 3*c.chunkSize, 2*c.chunkSize
 	}
 	return upload + c.partSize, download
+}
+
+func (p *parser) encryption(c *Config) {
+	_, decided := p.unread["encryption.enabled"]
+	if p.boolean("encryption.enabled", false) {
+		c.keys = p.keyRing()
+	} else if !decided && p.unread["encryption.key.pair.id"] != "" {
+		p.refuse("encryption.enabled", "a key pair is configured, so set this to true, or to false to store segments unencrypted")
+	}
 }
 
 func (p *parser) backEnd(c *Config) {

@@ -1,0 +1,225 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/engine/backup/backupstore"
+	"barnabas/internal/engine/mirror"
+	"barnabas/internal/mirrors"
+)
+
+// sample is a point while it is read from the source.
+type sample struct {
+	backupstore.Point
+	src        *source
+	partitions map[string]int
+	starts     map[string][]int64
+	ends       map[string][]int64
+	groupsErr  error
+}
+
+// beginPoint reads a point between two Metadata requests, so that nothing comes from a recreated topic.
+func (s *session) beginPoint(ctx context.Context, src *source, before metadata, refresh func() (metadata, bool, error)) error {
+	began := time.Now()
+	p := &sample{src: src, partitions: map[string]int{}}
+	p.readTopics(before)
+	if !s.cfg.NoACLs {
+		p.fault(backupstore.OfACLs, "", p.readACLs())
+	}
+	if !s.cfg.NoQuotas {
+		p.fault(backupstore.OfQuotas, "", p.readQuotas())
+	}
+	transactional := map[string]int{}
+	s.mu.Lock()
+	for _, t := range p.Topics {
+		if tracked := s.tracker.Topics[topicKey(t.Name, t.ID)]; tracked != nil && tracked.Transactional {
+			transactional[t.Name] = len(t.Partitions)
+		}
+	}
+	s.mu.Unlock()
+	var after metadata
+	// After an election in between, the offsets could be those of either leader.
+	for attempt := 0; attempt == 0 || attempt < 3 && !sameEpochs(before, after); attempt++ {
+		if attempt > 0 {
+			before = after
+		}
+		p.readOffsets(ctx, s.filter.Group, transactional, min(s.cfg.Interval/2, 5*time.Second))
+		var err error
+		if after, _, err = refresh(); err != nil {
+			return err
+		}
+	}
+	epochs := p.finish(after)
+	s.locked(func() {
+		// An erasure has dropped the topics that were not listed.
+		p.Topics = slices.DeleteFunc(p.Topics, func(t backupstore.Topic) bool { return s.tracker.Topics[topicKey(t.Name, t.ID)] == nil })
+		s.beginNow = false
+		s.tracker.begin(&p.Point, epochs, began, time.Now())
+	})
+	return nil
+}
+
+func sameEpochs(before, after metadata) bool {
+	for name, d := range before {
+		if now := after[name]; now != nil && !slices.Equal(d.leaders, now.leaders) {
+			return false
+		}
+	}
+	return true
+}
+
+func (p *sample) fault(subject, topic string, err error) {
+	if err != nil {
+		p.Faults = append(p.Faults, backupstore.Fault{Subject: subject, Topic: topic, Cause: err.Error()})
+	}
+}
+
+func (p *sample) readTopics(m metadata) {
+	for names := range slices.Chunk(slices.Sorted(maps.Keys(m)), 200) {
+		configs, failure := p.src.Configs(names)
+		if failure != nil {
+			configs, failure = p.src.Configs(names)
+		}
+		for _, name := range names {
+			c, found := configs[name]
+			if !found {
+				c.Err = cmp.Or(failure, errors.New("the source did not tell its configs"))
+			}
+			if err := cmp.Or(m[name].err, c.Err); err != nil {
+				p.fault(backupstore.OfTopic, name, err)
+				continue
+			}
+			t := backupstore.Topic{Name: name, ID: m[name].idText(), Replicas: m[name].replicas, Configs: map[string]string{}, Defaults: map[string]string{},
+				Partitions: make([]backupstore.Partition, len(m[name].leaders))}
+			for key, value := range c.Values {
+				if c.Overrides[key] {
+					t.Configs[key] = value
+				} else if mirror.CopiesDefault(key) {
+					t.Defaults[key] = value
+				}
+			}
+			p.Topics, p.partitions[name] = append(p.Topics, t), len(t.Partitions)
+		}
+	}
+}
+
+func (p *sample) readACLs() error {
+	bindings, err := p.src.ACLs()
+	if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
+		return fmt.Errorf("cannot read them, which needs Describe on Cluster, or --no-acls: %w", err)
+	}
+	p.ACLs = []backupstore.ACL{}
+	for _, b := range bindings {
+		p.ACLs = append(p.ACLs, backupstore.ACL{ResourceType: int8(b.Resource), PatternType: int8(b.Type), Name: b.Name,
+			Principal: b.Principal, Host: b.Host, Operation: int8(b.Operation), Permission: int8(b.Permission)})
+	}
+	return nil
+}
+
+func (p *sample) readQuotas() error {
+	entries, err := p.src.Quotas()
+	if err != nil {
+		return fmt.Errorf("cannot read them, which needs DescribeConfigs on Cluster, or --no-quotas: %w", err)
+	}
+	p.Quotas = []backupstore.Quota{}
+	for _, e := range entries {
+		q := backupstore.Quota{Entity: map[string]*string{}, Values: map[string]float64{}}
+		for _, part := range e.Entity {
+			q.Entity[part.Type] = part.Name
+		}
+		for _, v := range e.Values {
+			q.Values[v.Key] = v.Value
+		}
+		p.Quotas = append(p.Quotas, q)
+	}
+	return nil
+}
+
+// markerSpread is how far apart the markers of one transaction are expected to be written.
+const markerSpread = 25 * time.Millisecond
+
+// readOffsets reads the log start offsets, the groups' offsets and the high watermarks, in that order, so
+// that each group is within its log and has produced nothing that the point lacks. It tries again for a
+// while if an offset is missing, or a transaction has ended meanwhile.
+func (p *sample) readOffsets(ctx context.Context, selected func(string) bool, transactional map[string]int, patience time.Duration) {
+	deadline := time.Now().Add(patience)
+	for attempt := 1; ; attempt++ {
+		last := attempt == 12 || time.Now().After(deadline) || ctx.Err() != nil
+		if !p.known(p.starts) {
+			p.starts, _ = p.src.Starts(p.partitions) // an offset that is unknown is -1, here and below
+		}
+		before, _ := p.src.StableEnds(transactional)
+		groups, err := p.src.GroupOffsets(selected, !last)
+		if last || err == nil {
+			if len(transactional) > 0 {
+				sleep(ctx, markerSpread, nil)
+			}
+			p.ends, _ = p.src.Ends(p.partitions)
+			p.Time = time.Now().UnixMilli()
+			after, _ := p.src.StableEnds(transactional)
+			p.Quiet = (!last || len(transactional) == 0) && maps.EqualFunc(before, after, slices.Equal)
+			if complete := p.known(p.starts) && p.known(p.ends); last || complete && p.Quiet {
+				p.keepGroups(groups, err)
+				return
+			} else if complete {
+				continue
+			}
+		}
+		if errors.Is(err, kerr.UnstableOffsetCommit) {
+			sleep(ctx, markerSpread/2, nil)
+		} else {
+			sleep(ctx, patience/8, nil)
+		}
+	}
+}
+
+func (p *sample) known(offsets map[string][]int64) bool {
+	for name := range p.partitions {
+		if offsets[name] == nil || slices.Contains(offsets[name], -1) {
+			return false
+		}
+	}
+	return true
+}
+
+func (p *sample) keepGroups(groups []mirror.SourceGroup, err error) {
+	p.Groups, p.groupsErr = nil, err
+	for _, g := range groups {
+		p.Groups = append(p.Groups, g.GroupOffsets)
+	}
+}
+
+// finish drops the topics that were deleted meanwhile, and returns the leader epochs of the others.
+func (p *sample) finish(after metadata) map[string][]int32 {
+	p.fault(backupstore.OfGroups, "", p.groupsErr)
+	epochs := map[string][]int32{}
+	p.Topics = slices.DeleteFunc(p.Topics, func(t backupstore.Topic) bool {
+		d := after[t.Name]
+		if d == nil || d.idText() != t.ID {
+			return true
+		}
+		if len(d.leaders) < len(t.Partitions) || d.err != nil {
+			p.fault(backupstore.OfTopic, t.Name, cmp.Or(d.err, errors.New("the source's brokers disagree on its partitions")))
+			return true
+		}
+		for i := range t.Partitions {
+			t.Partitions[i] = backupstore.Partition{Start: p.starts[t.Name][i], End: p.ends[t.Name][i]}
+			epochs[t.Name] = append(epochs[t.Name], d.leaders[i].epoch)
+		}
+		return false
+	})
+	p.Faults = slices.DeleteFunc(p.Faults, func(f backupstore.Fault) bool { return f.Topic != "" && after[f.Topic] == nil })
+	for i := range p.Groups {
+		p.Groups[i].Offsets = slices.DeleteFunc(p.Groups[i].Offsets, func(o mirrors.Offset) bool { return int(o.Partition) >= len(epochs[o.Topic]) })
+	}
+	p.Groups = slices.DeleteFunc(p.Groups, func(g mirrors.GroupOffsets) bool { return len(g.Offsets) == 0 })
+	return epochs
+}
