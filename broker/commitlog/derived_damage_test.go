@@ -312,6 +312,32 @@ func TestAWrongEpochStartIsNeverGivenAsAnEndOffset(t *testing.T) {
 	}
 }
 
+func TestABatchWithItsNeighboursLeaderEpochDoesNotRebuildTheCache(t *testing.T) {
+	for _, damaged := range []int{2, 3} { // the last batch of epoch 0, and the first of epoch 1
+		disk := vfs.NewCrashFS()
+		l := openManager(t, disk, smallConfig(), newClock(), "/data").log()
+		var size int
+		for batch := range int32(6) {
+			info, err := l.AppendAsLeader(batchSpec{ts: 1, count: 1}.build(t), batch/3, AppendOptions{RequireV2: true})
+			require.NoError(t, err)
+			size = info.Bytes
+		}
+		f, err := disk.OpenFile(l.segmentPath(0, fileformat.LogSuffix), os.O_RDWR, 0)
+		require.NoError(t, err)
+		_, err = f.WriteAt([]byte{byte(1 - damaged/3)}, int64(damaged*size+15))
+		require.NoError(t, err)
+		require.NoError(t, f.Close())
+
+		_, _, err = l.Scrub(0, nil, nil)
+		require.NoError(t, err)
+		first, listed := l.FirstListed()
+		require.True(t, listed)
+		require.EqualValues(t, damaged, first)
+		_, end := l.EndOffsetForEpoch(0)
+		require.EqualValues(t, 3, end)
+	}
+}
+
 func TestTheLossOfAllRecordsIsNoticedAfterACrash(t *testing.T) {
 	disk, clk := vfs.NewCrashFS(), newClock()
 	m := openManager(t, disk, smallConfig(), clk, "/data")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/leaderepoch"
 	"barnabas/broker/commitlog/internal/logdir"
@@ -140,7 +141,7 @@ func (l *Log) EndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int64)
 
 // CheckedEndOffsetForEpoch is EndOffsetForEpoch for a result that a log is truncated by. If the
 // batches at that offset disagree with it, it returns an error for which IsDamage is true, until
-// their segment has been examined.
+// their segment has been examined, and a single such batch compared with another replica's.
 func (l *Log) CheckedEndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int64, err error) {
 	epochs := l.epochs.load()
 	foundEpoch, endOffset = epochs.EndOf(epoch, l.EndOffset())
@@ -149,10 +150,16 @@ func (l *Log) CheckedEndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset
 	}
 	for _, offset := range []int64{endOffset - 1, endOffset} {
 		e, s := l.batchAt(offset)
-		if _, agrees := epochs.Agrees(e); s != nil && (!agrees || epochs.StartsInside(e)) && !l.damage.list().Knows(e.Base, e.Last+1) {
-			l.damage.suspect(s.base)
-			return -1, -1, l.damage.retriable(fmt.Errorf("%s does not match offset %d", fileformat.EpochFile, e.Base))
+		if _, agrees := epochs.Agrees(e); s == nil || agrees && !epochs.StartsInside(e) {
+			continue
 		}
+		damage := l.damage.list()
+		if !damage.Knows(e.Base, e.Last+1) {
+			l.damage.suspect(s.base)
+		} else if r := damage.First(e.Base, e.Last+1); r == nil || r.Kind != damagelist.Mismatch {
+			continue
+		}
+		return -1, -1, l.damage.retriable(fmt.Errorf("%s does not match offset %d", fileformat.EpochFile, e.Base))
 	}
 	l.epochs.confirmed.Store(endOffset)
 	return foundEpoch, endOffset, nil

@@ -51,8 +51,8 @@ type examination struct {
 	epochMismatches []damagelist.Span // single batches that disagree with the leader epoch cache
 	badEpochs       bool              // several consecutive batches disagree with the cache
 
-	cause     string // why the bytes since the last good batch are bad; "" if there are none
-	lastEpoch int32
+	cause string           // why the bytes since the last good batch are bad; "" if there are none
+	last  fileformat.Entry // the last good batch
 	// The state to return to if the batches found by a byte-wise search turn out to be part of a
 	// record's value (see resume).
 	rollbackState *examination
@@ -63,7 +63,7 @@ type examination struct {
 const maxGaps = 1024
 
 func (x *examination) run() error {
-	x.next, x.lastEpoch = x.base, leaderepoch.Undefined
+	x.next, x.last = x.base, fileformat.Entry{}
 	for x.sc.pos < x.sc.limit {
 		e, pos, err := x.sc.next()
 		framed := err == nil
@@ -131,7 +131,7 @@ func (x *examination) checkOffsets(e fileformat.Entry, pos int64) error {
 	}
 	x.endBadRun(e.Base)
 	if _, agrees := x.epochs.Agrees(e); !agrees {
-		if x.lastEpoch == e.Epoch || more && following.Epoch == e.Epoch {
+		if x.epochs.BothDisagree(e, x.last) || more && x.epochs.BothDisagree(e, following) {
 			x.badEpochs = true
 		} else {
 			x.epochMismatches = append(x.epochMismatches, damagelist.Span{From: e.Base, To: e.Last + 1})
@@ -144,7 +144,7 @@ func (x *examination) checkOffsets(e fileformat.Entry, pos int64) error {
 	} else {
 		x.good = append(x.good, goodRun{pos, pos + e.Size})
 	}
-	x.next, x.lastEpoch = e.Last+1, e.Epoch
+	x.next, x.last = e.Last+1, e
 	x.batches++
 	if x.rollbackState != nil && x.indexed(pos) {
 		x.rollbackState = nil

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"barnabas/broker/commitlog/internal/fileformat"
-	"barnabas/broker/commitlog/internal/leaderepoch"
 	"barnabas/broker/vfs"
 )
 
@@ -88,7 +87,7 @@ func (r *segmentRead) check(pos, n int64) (int64, error) {
 	}
 	defer func() { sc.f = nil; checkScanners.Put(sc) }()
 	c := r.s.validatingScanner(sc, r.bound)
-	damage, previous, magic := r.l.damage.list(), int32(leaderepoch.Undefined), int8(0)
+	damage, previous := r.l.damage.list(), fileformat.Entry{}
 	for next := r.from; ; {
 		at := sc.pos
 		if at == pos+n {
@@ -99,7 +98,7 @@ func (r *segmentRead) check(pos, n int64) (int64, error) {
 		low := c.low
 		if head, ok := sc.peek(); ok && at+head.Size > pos+n && at+head.Size <= r.size {
 			// Clients discard a partial batch, but its bytes must be readable for sendfile.
-			if _, err = sc.fill(pos+n-1, 1); err == nil && (at == pos || head.Magic == magic) {
+			if _, err = sc.fill(pos+n-1, 1); err == nil && (at == pos || head.Magic == previous.Magic) {
 				return n, nil
 			} else if at > pos {
 				return at - pos, nil
@@ -123,7 +122,7 @@ func (r *segmentRead) check(pos, n int64) (int64, error) {
 			// Send the good batches. The next read begins with the bad batch, and gets the error.
 			return at - pos, nil
 		}
-		next, previous, magic = e.Last+1, e.Epoch, e.Magic
+		next, previous = e.Last+1, e
 	}
 }
 
@@ -168,12 +167,13 @@ func (r *segmentRead) checkBefore(upTo int64) (int64, error) {
 
 // checkEpoch compares a batch with the leader epoch cache. One damaged byte affects one batch, so
 // if two consecutive batches have the same unexpected epoch, the cache is wrong.
-func (r *segmentRead) checkEpoch(c *checkedScan, e fileformat.Entry, pos int64, previous int32) error {
-	cached, agrees := r.l.epochs.load().Agrees(e)
+func (r *segmentRead) checkEpoch(c *checkedScan, e fileformat.Entry, pos int64, previous fileformat.Entry) error {
+	epochs := r.l.epochs.load()
+	cached, agrees := epochs.Agrees(e)
 	if agrees || r.l.damage.list().Knows(e.Base, e.Last+1) {
 		return nil
 	}
-	if following, ok := c.peek(); previous == e.Epoch || ok && following.Epoch == e.Epoch {
+	if following, ok := c.peek(); epochs.BothDisagree(e, previous) || ok && epochs.BothDisagree(e, following) {
 		r.l.damage.scheduleEpochRebuild()
 		return nil
 	}

@@ -155,3 +155,11 @@ func (e List) Agrees(b fileformat.Entry) (int32, bool) {
 	}
 	return cached, !known || b.Epoch == Undefined || b.Epoch == cached
 }
+
+// BothDisagree reports whether a batch next to b, which disagrees with the list, has b's epoch and
+// disagrees too. If it agrees, b is at the border of an epoch, and may as well be damaged as the list.
+// A neighbour of size 0 is none.
+func (e List) BothDisagree(b, neighbour fileformat.Entry) bool {
+	_, agrees := e.Agrees(neighbour)
+	return neighbour.Size > 0 && neighbour.Epoch == b.Epoch && !agrees
+}
