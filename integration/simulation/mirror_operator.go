@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/internal/engine/mirror"
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
 )
