@@ -202,7 +202,20 @@ func (c candidate) diverged(id int32, among []int32) bool {
 	return !c.inISR(id) && slices.ContainsFunc(among, func(other int32) bool {
 		o := c.logs[other]
 		confirmed := l.lacksRecordsOf(o, o.HighWatermark) || c.inISR(other) && l.lacksRecordsOf(o, o.End)
-		return confirmed && !o.lacksRecordsOf(l, l.HighWatermark)
+		return confirmed && !o.lacksRecordsOf(l, l.HighWatermark) && !c.superseded(other, among)
+	})
+}
+
+// superseded reports whether an ISR member has records of a later leader epoch in the place of those
+// that replica id takes for committed. An unclean election or a mirror's realignment gave those up
+// while id was away, so its high watermark says nothing against a third replica.
+func (c candidate) superseded(id int32, among []int32) bool {
+	l := c.logs[id]
+	return !c.inISR(id) && slices.ContainsFunc(among, func(member int32) bool {
+		last := min(l.HighWatermark, c.logs[member].End) - 1
+		ours, known := l.EpochAt(last)
+		theirs, alsoKnown := c.logs[member].EpochAt(last)
+		return c.inISR(member) && known && alsoKnown && theirs > ours
 	})
 }
 

@@ -58,6 +58,8 @@ func TestTheMostCompleteLogIsElected(t *testing.T) {
 			logs: logs{1: logOf(sure, 3, 1, 3), 2: logOf(sure, 5, 1, 5)}, missing: ids(3)},
 		"unless an unclean election has given that up": {isr: ids(1),
 			logs: logs{1: logOf(sure, 2, 1, 2).withEpoch(3, 3), 2: logOf(sure, 5, 1, 5)}, elected: ids(1)},
+		"records that were given up do not count against a longer replica": {isr: ids(1), elected: ids(3), logs: logs{
+			1: logOf(suspect, 5, 1, 3).withEpoch(2, 5), 2: logOf(sure, 6, 1, 6), 3: logOf(sure, 3, 1, 3).withEpoch(2, 8)}},
 
 		"a member that lost power waits": {isr: ids(1, 2), logs: logs{1: logOf(unverified, 0, 1, 5)}, missing: ids(2, 3)},
 		"so do two":                      {isr: ids(1, 2, 3), logs: logs{1: logOf(unverified, 0, 1, 3), 2: logOf(unverified, 0, 1, 5)}, missing: ids(3)},
