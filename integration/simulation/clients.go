@@ -182,7 +182,9 @@ func (p *producer) send(in incarnation, st *partitionProducer) {
 				return
 			}
 			r, newest, epoch := rs[0], s.leadsNow(leader, in), leader.epochAt(in.tp)
-			if r.Err == nil && p.acks == -1 {
+			// A copy discards the marker of a transaction from before its failback.
+			discarded := origin == commitlog.Coordinator && r.BaseOffset < 0 && s.site != nil && s.site.copies[in.tp.Topic] != nil
+			if r.Err == nil && p.acks == -1 && !discarded {
 				s.checkMinISR(leader, in)
 			}
 			s.deliverClientResponse(leader, func() {
