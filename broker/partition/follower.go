@@ -215,8 +215,7 @@ func (p *Partition) TruncateTo(epoch int32, offset int64) (FollowerState, error)
 		if p.role.keepsTruncated || logreport.PredatesRecovery(last, epoch) && !isCopy(p.role.mirror, epoch) {
 			truncate = log.TruncateAndKeepAll
 		}
-		// Only a realignment takes committed records. After a crash, the cleaner's checkpoint may be the later one.
-		if (p.role.mirror != nil || mirrors.PredatesPromotion(last, epoch)) && offset < max(log.PresumedHighWatermark(), log.CleanedOffset()) {
+		if p.missedRealignment(log, offset, epoch) {
 			offset = beforeCompaction(log, offset)
 		}
 		kept, err := truncate(offset)

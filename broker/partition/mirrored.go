@@ -7,6 +7,7 @@ package partition
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -102,6 +103,19 @@ func (p *Partition) realign(log *commitlog.Log, o *LeaderAndISRPartition) error 
 	}
 	entry.Warnf("The copy ended at offset %d, and starts anew at %d: the source has deleted the records before that", end, to)
 	return log.TruncateFullyAndStartAt(to, None)
+}
+
+// missedRealignment reports whether a follower is truncated to offset because its leader gave up records.
+// Only that takes committed ones. The checkpoints may lag after a crash, and the znode forgets it later.
+func (p *Partition) missedRealignment(log *commitlog.Log, offset int64, leaderEpoch int32) bool {
+	t, end := p.role.mirror, log.EndOffset()
+	last, _ := log.LatestEpoch()
+	if offset >= end || t == nil && !mirrors.PredatesPromotion(last, leaderEpoch) {
+		return false
+	}
+	return offset < max(log.PresumedHighWatermark(), log.CleanedOffset()) || t != nil && slices.ContainsFunc(t.Realignments, func(r mirrors.Realignment) bool {
+		return r.Partition == p.tp.Partition && r.To < min(r.End, end) && last <= r.Epoch
+	})
 }
 
 // beforeCompaction returns where a copy is truncated that diverges at offset. For a compacted log

@@ -346,6 +346,24 @@ func TestAFailbackCopiesADivergedCompactedLogWhole(t *testing.T) {
 	assert.Contains(t, b.copy.quarantined(), "shared")
 }
 
+func TestAFollowerOfARealignedCompactedLogStartsAnewWhateverItsHighWatermark(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	b.copy.lead(0, nil, 2)
+	b.copy.write("a", "b", "c")
+	config := *b.copy.log().Config()
+	config.CleanupCompact = true
+	b.copy.log().SetConfig(config)
+	truncate := func(to int64) int64 {
+		b.copy.assume(2, max(b.copy.epoch+1, b.znode.MinEpoch), new(b.znode), []int32{1, 2}, []int32{2})
+		s, err := b.copy.replicas.Partition(copiedTP.Topic, 0).TruncateTo(b.copy.epoch, to)
+		require.NoError(t, err)
+		return s.End
+	}
+	assert.EqualValues(t, 2, truncate(2), "an uncommitted record")
+	b.znode.Realignments = []mirrors.Realignment{{End: 5, To: 1}}
+	assert.Zero(t, truncate(1))
+}
+
 func TestAFailbackCopiesTheOffsetsAtWhichDivergedRecordsWereDeleted(t *testing.T) {
 	b := newTwoBrokers(t, 13)
 	b.copyOf("a")
