@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"slices"
 	"sync"
 	"time"
 
@@ -115,6 +114,10 @@ func (a *archive) snapshot() backupstore.State {
 func (a *archive) update(ctx context.Context, change func(*backupstore.State)) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	// The lease's timer does not run while a machine is suspended, and may be late after a pause.
+	if err := a.confirm(ctx); err != nil {
+		return err
+	}
 	change(&a.state)
 	a.state.Generation++
 	if err := a.store.Put(ctx, a.state.Key(), &a.state); err != nil {
@@ -160,7 +163,8 @@ func (a *archive) commit(ctx context.Context, j job) error {
 			return err
 		}
 		a.mu.Lock()
-		a.state.Points = append(slices.Clip(a.state.Points), p.Name())
+		// collect may have listed it already.
+		a.state.Points = backupstore.JoinPoints(a.state.Points, []backupstore.PointName{p.Name()})
 		a.mu.Unlock()
 	}
 	return nil

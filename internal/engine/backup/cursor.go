@@ -152,6 +152,9 @@ func (c *cursor) fail(err error, now time.Time) {
 	if c.failure = err; c.failingSince.IsZero() {
 		c.failingSince = now
 	}
+	if c.topic.ID == "" {
+		c.confirmed = -1 // it may have been created again, with the same leader epoch
+	}
 }
 
 // reached reports whether the cursor has all that a target has.

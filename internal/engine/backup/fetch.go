@@ -118,7 +118,7 @@ func (f *fetch) AppendFetched(got partition.Fetched) (partition.FollowerState, e
 			return fmt.Errorf("at offset %d: %w", f.End, damage)
 		}
 		err := t.fetched(f.cursor, batches, got.HighWatermark, f.at.epoch, now)
-		f.line.behind = f.line.behind || f.End < got.HighWatermark
+		f.line.behind = f.line.behind || len(batches) > 0 && f.End < got.HighWatermark
 		return err
 	})
 }

@@ -154,12 +154,12 @@ func (l *lease) confirm(ctx context.Context) error {
 // keep renews the lease until ctx ends. It calls end well before others may take over.
 func (l *lease) keep(ctx context.Context, end context.CancelCauseFunc) {
 	var failure atomic.Pointer[error]
-	limit := l.duration * 3 / 4
-	timer := time.AfterFunc(limit-time.Since(time.UnixMilli(l.writer.RenewedAt)), func() {
+	limit, age := l.duration*3/4, time.Since(time.UnixMilli(l.writer.RenewedAt))
+	timer := time.AfterFunc(limit-age, func() {
 		end(fmt.Errorf("%w: it could not be renewed in time: %w", errLeaseLost, *cmp.Or(failure.Load(), &errSlowStore)))
 	})
 	defer timer.Stop()
-	for wait := l.duration / 3; sleep(ctx, wait, nil); {
+	for wait := l.duration/3 - age; sleep(ctx, wait, nil); {
 		began := time.Now()
 		err := l.confirm(ctx)
 		if err == nil {

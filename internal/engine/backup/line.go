@@ -45,7 +45,7 @@ type line struct {
 
 	// These are for its goroutine alone.
 	batches []batch
-	behind  bool // a partition in the last response has more
+	behind  bool // a partition with batches in the last response has more
 }
 
 var (
@@ -214,10 +214,18 @@ func (s *session) fetch(ctx context.Context, l *line, conn *peer.Line, consumer 
 	l.behind = false
 	consumer.Answer(resp, s.partitionFailed(l))
 	release()
-	if size == 0 || l.behind {
+	// A fetch session leaves out the partitions whose batches did not fit.
+	more, now := l.behind || size > int(req.MaxBytes/2), time.Now()
+	if !more && resp.ThrottleMillis == 0 {
+		s.locked(func() {
+			for _, f := range l.fetches {
+				f.drained(now)
+			}
+		})
+	}
+	if size == 0 || more {
 		pause = 0
 	}
-	now := time.Now()
 	s.throttle.Take(now, int64(size))
 	// The source's quotas expect a client to wait by itself (KIP-219).
 	sleep(ctx, max(pause, s.throttle.Wait(now), min(time.Duration(resp.ThrottleMillis)*time.Millisecond, fetchTimeout)), nil)

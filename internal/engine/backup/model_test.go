@@ -47,6 +47,12 @@ func newMemoryStore(t *testing.T) (*backupstore.Store, *memoryStore) {
 	return store, m
 }
 
+func (m *memoryStore) limitWrites(n int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.writes = n
+}
+
 func (m *memoryStore) write(apply func()) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

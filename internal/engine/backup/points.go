@@ -91,13 +91,20 @@ func (t *tracker) tick(now time.Time) {
 }
 
 // complete adds a checkpoint for the points that no longer wait. It returns true if the next one should be
-// begun at once: the session's first is dropped if the source had changed by the time it was copied.
+// begun at once: the session's first is dropped if the source had changed by the time it was copied, or
+// turned out to have transactions.
 func (t *tracker) complete() (again bool) {
 	var points []*backupstore.Point
 	for len(t.pending) > 0 && t.pending[0].waiting == 0 {
 		p := t.pending[0]
 		t.pending = t.pending[1:]
-		if again = !t.settled && len(p.Faults) > 0 && !p.lasting; !again {
+		// Only the topics that were known to have transactions were watched while the offsets were read.
+		unwatched := slices.ContainsFunc(p.Topics, func(at backupstore.Topic) bool {
+			tracked := t.Topics[topicKey(at.Name, at.ID)]
+			return tracked != nil && !tracked.transactionalAt.Before(p.began)
+		})
+		p.Quiet = p.Quiet && !unwatched
+		if again = !t.settled && (len(p.Faults) > 0 || unwatched) && !p.lasting; !again {
 			slices.SortStableFunc(p.Faults, func(a, b backupstore.Fault) int {
 				return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 			})

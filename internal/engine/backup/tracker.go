@@ -56,6 +56,8 @@ type topic struct {
 	UnlistedAt int64 `json:"unlisted_at,omitempty"`
 
 	hash uint64
+	// transactionalAt is when this session set Transactional.
+	transactionalAt time.Time
 }
 
 func topicKey(name, id string) string { return name + "/" + id }
@@ -208,13 +210,29 @@ func (t *tracker) fetched(c *cursor, batches []batch, highWatermark int64, epoch
 		}
 		t.open.add(c, &e, b.bytes)
 		c.advance(&e, now)
-		if c.topic.Transactional = c.topic.Transactional || b.transactional; len(t.open.buffer) >= t.objectBytes {
+		if b.transactional && !c.topic.Transactional {
+			c.topic.Transactional, c.topic.transactionalAt = true, now
+		}
+		if len(t.open.buffer) >= t.objectBytes {
 			t.seal()
 		}
 	}
-	c.confirmed, c.sourceEnd, c.failure, c.failingSince = epoch, highWatermark, nil, time.Time{}
+	if len(batches) > 0 || highWatermark <= c.End || !errors.Is(c.failure, errNoBatches) {
+		c.failure, c.failingSince = nil, time.Time{}
+	}
+	c.confirmed, c.sourceEnd = epoch, highWatermark
 	t.settle(c, now)
 	return nil
+}
+
+var errNoBatches = errors.New("its leader sends no batches for the offsets below its high watermark")
+
+// drained notes that a cursor's leader has sent all that it can. Compaction may have removed a log's last
+// batches (KAFKA-17076), and no point may wait for those for ever.
+func (c *cursor) drained(now time.Time) {
+	if c.End < c.sourceEnd && c.failure == nil {
+		c.fail(errNoBatches, now)
+	}
 }
 
 func (t *tracker) seal() {

@@ -1,0 +1,108 @@
+package backup
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"barnabas/internal/engine/backup/backupstore"
+)
+
+// onePartition is a tracker of one topic with one partition, in leader epoch 0.
+type onePartition struct {
+	*tracker
+	t      *testing.T
+	cursor *cursor
+	now    time.Time
+}
+
+func trackOne(t *testing.T, id string) *onePartition {
+	logs := backupstore.LogID(0)
+	o := &onePartition{t: t, now: time.UnixMilli(1e12), tracker: newTracker(trackerConfig{retention: time.Hour, patience: time.Minute, objectBytes: 1 << 20,
+		newLog: func() backupstore.LogID { logs++; return logs }, newBuffer: func() []byte { return nil }, logf: t.Logf}, backupstore.Progress{}, 0)}
+	o.observe([]listing{{"a", id, 1}}, o.now)
+	o.cursor = o.Topics[topicKey("a", id)].Partitions[0]
+	return o
+}
+
+func (o *onePartition) beginAt(end int64) {
+	o.now = o.now.Add(time.Second)
+	p := &backupstore.Point{Time: o.now.UnixMilli(), Quiet: true,
+		Topics: []backupstore.Topic{{Name: "a", ID: o.cursor.topic.ID, Partitions: []backupstore.Partition{{End: end}}}}}
+	o.begin(p, map[string][]int32{"a": {0}}, o.now, o.now)
+}
+
+func (o *onePartition) fetch(highWatermark int64, batches ...batch) {
+	o.now = o.now.Add(time.Second)
+	require.NoError(o.t, o.fetched(o.cursor, batches, highWatermark, 0, o.now))
+}
+
+// completed returns the points since the last call.
+func (o *onePartition) completed() (points []*backupstore.Point) {
+	o.tick(o.now)
+	o.complete()
+	for _, j := range o.jobs {
+		points = append(points, j.points...)
+	}
+	o.jobs = nil
+	return points
+}
+
+func TestAPointDoesNotWaitForEverForOffsetsWithoutBatches(t *testing.T) {
+	o := trackOne(t, "id")
+	o.beginAt(5)
+	o.fetch(5, batch{next: 3, count: 3})
+	for range 60 {
+		require.Empty(t, o.completed())
+		o.cursor.drained(o.now)
+		o.fetch(5)
+	}
+	points := o.completed()
+	require.Len(t, points, 1)
+	require.Len(t, points[0].Faults, 1)
+	assert.Equal(t, "it is copied up to offset 3 of 5: "+errNoBatches.Error(), points[0].Faults[0].Cause)
+
+	o.fetch(6, batch{next: 6, count: 1})
+	o.cursor.drained(o.now)
+	o.beginAt(6)
+	assert.Empty(t, o.completed()[0].Faults)
+	assert.NoError(t, o.cursor.failure)
+}
+
+func TestAPointHasNoBatchesOfAnEarlierTopicWithoutAnID(t *testing.T) {
+	o := trackOne(t, "")
+	o.beginAt(9)
+	o.fetch(9, batch{next: 9, count: 9})
+	old := o.completed()[0].Topics[0].Partitions[0].Spans
+
+	o.cursor.fail(errNoLeader, o.now)
+	o.beginAt(2)
+	require.Empty(t, o.completed(), "the source has not agreed with the copy since")
+	o.truncated(o.cursor, 0, o.now.Add(time.Second))
+	assert.NotEmpty(t, o.completed()[0].Faults)
+	o.fetch(2, batch{next: 2, count: 2})
+	o.beginAt(2)
+	p := o.completed()[0]
+	assert.Empty(t, p.Faults)
+	assert.NotEqual(t, old, p.Topics[0].Partitions[0].Spans)
+}
+
+func TestAPointIsNotQuietIfItsTransactionsWereNotWatched(t *testing.T) {
+	first := trackOne(t, "id")
+	first.beginAt(1)
+	first.fetch(1, batch{next: 1, count: 1, transactional: true})
+	require.True(t, first.complete(), "the first point is taken again")
+	require.Empty(t, first.completed())
+	first.beginAt(1)
+	assert.True(t, first.completed()[0].Quiet)
+
+	later := trackOne(t, "id")
+	later.beginAt(0)
+	later.fetch(0)
+	assert.True(t, later.completed()[0].Quiet)
+	later.beginAt(1)
+	later.fetch(1, batch{next: 1, count: 1, transactional: true})
+	assert.False(t, later.completed()[0].Quiet)
+}
