@@ -35,6 +35,7 @@ var layers = []layer{
 			"zkstate/...", "admin", "internal/extension/...", "internal/zkstamp", "internal/losses", "internal/mirrors", "internal/clientauth",
 			"broker/wire", "broker/record",
 			"broker/commitlog/...", "broker/vfs", "broker/purgatory", "broker/acl", "broker/token", "broker/auth",
+			"internal/engine/backup/backupstore", "internal/engine/tiering/objectstore", "internal/engine/tiering/remotesegment",
 		},
 		on:     []string{"base"},
 		reason: "brokers and tools both read and write znodes, requests and files",
@@ -122,7 +123,7 @@ var restricted = []struct {
 		"only the embedded ZooKeeper and the console's history keep a database"},
 	{"net/http", []string{
 		"broker/metrics", "internal/app/jolokia", "internal/app/profiles", "tools/console/internal/...", "oauth",
-		"internal/engine/tiering/objectstore",
+		"internal/engine/tiering/objectstore", "internal/app/backupwriter",
 	}, "only metrics, profiles, the console, OAuth and S3 use HTTP"},
 	{"github.com/minio/minio-go/v7", []string{"internal/engine/tiering/objectstore"},
 		"other packages do not depend on the back end"},

@@ -18,36 +18,46 @@ import (
 // Mirrors describes the mirror with that name, or with "" all. It returns extension.ErrNoMirrors if no
 // broker knows mirrors.
 func (c *Cluster) Mirrors(ctx context.Context, name string) ([]mirrors.Status, error) {
+	all, err := c.queryMirrors(ctx, mirrors.Query{Name: name})
+	if err == nil && name != "" && len(all.Mirrors) == 0 {
+		err = &NotFoundError{Kind: "mirror", Name: name}
+	}
+	return all.Mirrors, err
+}
+
+// MirrorOrigins says what each mirrored or promoted topic is a copy of.
+func (c *Cluster) MirrorOrigins(ctx context.Context) (map[string]mirrors.Origin, error) {
+	all, err := c.queryMirrors(ctx, mirrors.Query{Origins: true})
+	return all.Origins, err
+}
+
+func (c *Cluster) queryMirrors(ctx context.Context, q mirrors.Query) (mirrors.Overview, error) {
 	brokers, controller, err := c.Brokers(ctx)
 	if err != nil {
-		return nil, err
+		return mirrors.Overview{}, err
 	}
 	var ids []int32
 	for _, b := range brokers {
 		ids = append(ids, b.ID)
 	}
-	list, err := c.mirrorsFrom(ctx, ids, controller, name)
-	if err == nil && name != "" && len(list) == 0 {
-		err = &NotFoundError{Kind: "mirror", Name: name}
-	}
-	return list, err
+	return c.mirrorsFrom(ctx, ids, controller, q)
 }
 
 // mirrorsFrom asks brokers in turn. The controller is first, since only it knows the last sync.
-func (c *Cluster) mirrorsFrom(ctx context.Context, brokers []int32, controller int32, name string) ([]mirrors.Status, error) {
+func (c *Cluster) mirrorsFrom(ctx context.Context, brokers []int32, controller int32, q mirrors.Query) (none mirrors.Overview, _ error) {
 	if len(brokers) == 0 {
-		return nil, errNoBroker
+		return none, errNoBroker
 	} else if at := slices.Index(brokers, controller); at > 0 {
 		brokers[0], brokers[at] = controller, brokers[0]
 	}
 	var failures []error
 	for _, id := range brokers {
 		ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
-		query := extension.LogDirsQuery{Mirrors: &mirrors.Query{Name: name}}
+		query := extension.LogDirsQuery{Mirrors: &q}
 		all, err := callLogDirs(ctx, retryOnceRequestor{c.client.Broker(int(id))}, extension.MirrorsSubject, query)
 		cancel()
 		if all != nil && all.Error == "" {
-			return all.Mirrors, nil
+			return *all, nil
 		} else if all != nil {
 			err = errors.New(all.Error)
 		}
@@ -57,7 +67,7 @@ func (c *Cluster) mirrorsFrom(ctx context.Context, brokers []int32, controller i
 			}
 		}
 	}
-	return nil, append(failures, extension.ErrNoMirrors)[0]
+	return none, append(failures, extension.ErrNoMirrors)[0]
 }
 
 // mayBeMirrored relies on the high leader epochs that every mirrored topic gets.
@@ -93,7 +103,8 @@ func (c *Cluster) readMirrors(ctx context.Context, s *Snapshot) {
 	case s.Losses == nil && slices.ContainsFunc(s.Unread, func(text string) bool { return strings.HasPrefix(text, lossesCheck) }):
 		s.MirrorsErr = errors.New("the brokers cannot read ZooKeeper") // do not wait for them again
 	default:
-		s.Mirrors, s.MirrorsErr = c.mirrorsFrom(ctx, brokers, s.Controller, "")
+		all, err := c.mirrorsFrom(ctx, brokers, s.Controller, mirrors.Query{})
+		s.Mirrors, s.MirrorsErr = all.Mirrors, err
 		if !errors.Is(s.MirrorsErr, extension.ErrNoMirrors) && slices.ContainsFunc(s.Topics, mayBeMirrored) {
 			s.recordFetchFailure("mirrors", s.MirrorsErr)
 		}

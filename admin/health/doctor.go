@@ -175,9 +175,9 @@ func (d doctor) uncleanElections() []Finding {
 	}, "unclean.leader.election.enable=false")
 }
 
-// pausedRetention finds the topics that still have the overrides with which "barnabas recover"
-// keeps their records. An operator may choose such overrides too, so the leader epochs must also
-// show a recovery.
+// pausedRetention finds the topics that still have the overrides with which "barnabas recover" or a
+// restore keeps their records. An operator may choose such overrides too, so the leader epochs must also
+// show a recovery or a promotion.
 func (d doctor) pausedRetention() []Finding {
 	f := Finding{Rule: "retention_paused"}
 	for _, t := range d.s.Topics {
@@ -190,6 +190,6 @@ func (d doctor) pausedRetention() []Finding {
 			f.Add(t.Name, finding.Topic(t.Name))
 		}
 	}
-	f.Summary = "topics whose retention or compaction 'barnabas recover' has paused: no records are removed, so the disks fill"
+	f.Summary = "topics whose retention or compaction 'barnabas recover' or a restore has paused: no records are removed, so the disks fill"
 	return findingIfAffected(f)
 }

@@ -50,11 +50,17 @@ type Backup struct {
 	Location string `json:"location"`
 	// Point is the name of the restore point's object.
 	Point string `json:"point"`
+	// Request identifies the options of the command, so that it finds its own restore again.
+	Request string `json:"request,omitempty"`
 	// Renames has new names by the backup's. The mirror's patterns apply to the new ones.
 	Renames map[string]string `json:"renames,omitempty"`
 	// KeepRetention leaves retention.ms and retention.bytes as they were, instead of turning them off.
 	KeepRetention bool `json:"keep_retention,omitempty"`
 }
+
+// ClusterID is the source cluster id of a restore, which its topics keep. It is never that of a cluster, so
+// a restore may go into the one that was backed up.
+func (b Backup) ClusterID() string { return "backup-" + b.Point + "-" + b.Request }
 
 // Names returns what operators know the source by.
 func (s Source) Names() []string {

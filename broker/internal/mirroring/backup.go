@@ -42,7 +42,7 @@ func (c *cluster) backupSource() (_ mirror.Source, err error) {
 // fromBackup is like fromCluster.
 func (r *run) fromBackup() (drive func()) {
 	copier := restore.NewCopier(restore.Config{
-		Backup: *r.stored.Source.Backup, ClusterID: r.stored.SourceCluster, Appended: r.charge, Log: r.s.cfg.Log.WithField("mirror", r.name),
+		Backup: *r.stored.Source.Backup, Appended: r.charge, Log: r.s.cfg.Log.WithField("mirror", r.name),
 		Open: func() (*backupstore.Store, error) { return r.s.openBackup(r.stored.Source) },
 	})
 	r.copier = copier

@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/app/backupwriter"
 	"barnabas/internal/app/node"
 	"barnabas/internal/app/remoterecovery"
 	"barnabas/internal/app/watchdog"
@@ -23,7 +24,8 @@ func newApp(version string) *cli.App {
 	for _, c := range own {
 		checkUsage(c)
 	}
-	withEngine := []*cli.Command{native.MigrateCommand(node.Check), native.RecoverCommand(remoterecovery.Tiering{})}
+	withEngine := []*cli.Command{native.MigrateCommand(node.Check), native.RecoverCommand(remoterecovery.Tiering{}),
+		native.BackupCommand(backupwriter.Writer{})}
 	return &cli.App{
 		Name:                   "barnabas",
 		Usage:                  "a Kafka broker in ZooKeeper mode, and its tools",

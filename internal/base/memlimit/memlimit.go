@@ -37,6 +37,17 @@ func Follow(log *logrus.Entry) {
 	}()
 }
 
+// AtMost sets a soft limit, or that of the cgroup if it is lower, unless GOMEMLIMIT is set.
+func AtMost(bytes int64) {
+	if os.Getenv("GOMEMLIMIT") != "" {
+		return
+	}
+	if limit, err := cgroup.FromCgroup(); err == nil && limit > 0 {
+		bytes = min(bytes, int64(min(limit, noLimit))/10*9)
+	}
+	debug.SetMemoryLimit(bytes)
+}
+
 type follower struct {
 	read   func() (uint64, error)
 	log    *logrus.Entry

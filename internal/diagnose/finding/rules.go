@@ -236,10 +236,21 @@ var Table = []Section{
 		rule("client_too_old_for_kafka_4", Note, Contained, "A client uses API versions that Kafka 4 has removed.",
 			"Barnabas serves these versions. Before a migration to Kafka 4, upgrade the library, or raise the Kafka version that it is configured for"),
 	}},
+	{"Backups", []Rule{
+		rule("backup_too_old", Critical, Soon, "`barnabas backup status` finds no complete restore point within `--max-age`.",
+			"start 'barnabas backup run', or read its log. A first copy has no restore point until it has caught up"),
+		rule("backup_damaged", Critical, Contained, "The newest restore point of a backup, or its writer's state, is missing or damaged.",
+			"run 'barnabas backup verify', and find out what changes the store. A writer that starts without a state copies everything again"),
+		rule("backup_gap", Warning, Contained, "The cluster deleted records before the backup had copied them.",
+			"keep the backup running, and raise its --rate-limit or the topics' retention. The finding ends when the restore points from before the gap expire"),
+		rule("backup_incomplete", Warning, Soon, "The newest restore point of a backup lacks partitions, topics, group offsets, ACLs or quotas.",
+			"check the cluster with 'barnabas doctor', and the rights of the backup's account"),
+		rule("backup_writer_failing", Warning, Soon, "`barnabas backup run` cannot do all its work.", "read its log. It retries by itself"),
+	}},
 	{"Topic configs", []Rule{
 		rule("internal_topic_not_compacted", Critical, Standing, "Retention deletes committed offsets or transaction state.", "set cleanup.policy=compact"),
-		rule("retention_paused", Warning, Soon, "A topic still has the overrides with which `barnabas recover` pauses retention and compaction.",
-			"check the topics' configs, and run the 'barnabas topic alter' commands that the recovery printed. "+
+		rule("retention_paused", Warning, Soon, "A topic still has the overrides with which `barnabas recover` or `barnabas backup restore` pauses retention and compaction.",
+			"check the topics' configs, and run the 'barnabas topic alter' commands that the recovery or the restore printed. "+
 				"For a topic that should keep all records, delete its override of unclean.leader.election.enable"),
 		rule("single_replica", Warning, Standing, "A topic has replication factor 1 in a cluster of several brokers.", "raise the replication factor"),
 		rule("min_isr_leaves_no_room", Warning, Standing, "`acks=all` fails as soon as one broker stops.", "set min.insync.replicas to one less than the replication factor"),

@@ -39,6 +39,7 @@ func (c *CoordinatorConfig) copyConfigs(source SourceConfigs, stored zkstate.Ent
 	}
 	configs := zkstate.EntityConfig{}
 	maps.Copy(configs, stored)
+	maps.Copy(configs, source.Added)
 	for _, name := range sortedKeys(source.Values) {
 		value, effective := source.Values[name], slices.Contains(effectiveConfigs, name)
 		_, known := c.Configs.TopicKey(name)

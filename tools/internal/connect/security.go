@@ -23,6 +23,15 @@ func readSecurity(props map[string]string) (clientauth.Security, error) {
 	return s, err
 }
 
+// SecurityOfFile reads the TLS and SASL of --command-config, which may be "".
+func SecurityOfFile(file string) (clientauth.Security, error) {
+	props, err := ReadClientConfig(file, nil)
+	if err != nil {
+		return clientauth.Security{}, err
+	}
+	return readSecurity(props)
+}
+
 // secure returns the TLS and SASL options for security.protocol and the ssl.* and sasl.* configs.
 func secure(props map[string]string) ([]kgo.Opt, error) {
 	s, err := readSecurity(props)

@@ -53,6 +53,23 @@ type Topic struct {
 // Config returns the effective value of a config, if the point has it.
 func (t *Topic) Config(name string) string { return cmp.Or(t.Configs[name], t.Defaults[name]) }
 
+// HasRetention reports whether the topic deletes records by age or size.
+func (t *Topic) HasRetention() bool {
+	return strings.Contains(t.Config("cleanup.policy"), "delete") && (t.Config("retention.ms") != "-1" || t.Config("retention.bytes") != "-1")
+}
+
+// PausedMark is the config that a restore sets to false when it turns off a topic's retention, as a recovery
+// does. By it, doctor tells such a topic from one that is meant to keep everything.
+const PausedMark = "unclean.leader.election.enable"
+
+// Topic returns nil if the point has no topic of that name.
+func (p *Point) Topic(name string) *Topic {
+	if i := slices.IndexFunc(p.Topics, func(t Topic) bool { return t.Name == name }); i >= 0 {
+		return &p.Topics[i]
+	}
+	return nil
+}
+
 // Partition has the offsets from Start up to End, which it excludes.
 type Partition struct {
 	Start int64 `json:"start"`

@@ -18,9 +18,8 @@ import (
 
 // Config configures a Copier.
 type Config struct {
-	Backup    mirrors.Backup
-	ClusterID string // as Source.ClusterID returned it when the mirror was created
-	Open      func() (*backupstore.Store, error)
+	Backup mirrors.Backup
+	Open   func() (*backupstore.Store, error)
 	// Appended is told the bytes of each append, and may wait for a rate limit.
 	Appended func(bytes int64)
 	Log      *logrus.Entry
@@ -85,7 +84,8 @@ func (c *Copier) Status(l *partition.MirroredLeader, now time.Time) mirrors.Part
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r := c.replicas[l.Log.TP()]; r != nil && r.leader.Epoch == l.Epoch {
-		if s.SourceEnd, s.Error = r.end, r.err; s.End == r.end {
+		// A point does not advance, so a partition that waits for its turn does not fall behind.
+		if s.SourceEnd, s.Error = r.end, r.err; s.End == r.end || r.end >= 0 && r.err == "" {
 			s.BehindMs = 0
 		}
 	}
@@ -146,9 +146,6 @@ func (c *Copier) pass(ctx context.Context, source **Source) (first error) {
 		if *source == nil {
 			*source, err = ReadSource(ctx, store, c.cfg.Backup)
 		}
-	}
-	if err == nil && (*source).ClusterID() != c.cfg.ClusterID {
-		*source, err = nil, fmt.Errorf("%s has another backup now", store)
 	}
 	failures := make([]error, len(due))
 	var readings []*backupstore.Reading

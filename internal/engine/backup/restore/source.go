@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"strings"
 
 	"barnabas/broker/acl"
 	"barnabas/internal/engine/backup/backupstore"
@@ -53,8 +52,8 @@ func NewSource(point *backupstore.Point, b mirrors.Backup) *Source {
 	return s
 }
 
-// ClusterID differs from that of the cluster that was backed up, so that a restore may go into that one.
-func (s *Source) ClusterID() string { return "backup-" + s.point.Backup }
+// ClusterID has the point's time, so it differs for another backup in the same place.
+func (s *Source) ClusterID() string { return s.backup.ClusterID() }
 
 func (s *Source) Metadata(bool) (*mirror.SourceMetadata, error) {
 	m := &mirror.SourceMetadata{ClusterID: s.ClusterID(), Topics: map[string]mirror.SourceTopic{}}
@@ -62,12 +61,6 @@ func (s *Source) Metadata(bool) (*mirror.SourceMetadata, error) {
 		m.Topics[name] = mirror.SourceTopic{ID: t.ID, Partitions: len(t.Partitions), Replicas: t.Replicas, Epoch: t.Epoch}
 	}
 	return m, nil
-}
-
-// PausesRetention reports whether a restore turns off a topic's retention, which would delete the old
-// records at its next check.
-func PausesRetention(t *backupstore.Topic) bool {
-	return strings.Contains(t.Config("cleanup.policy"), "delete") && (t.Config("retention.ms") != "-1" || t.Config("retention.bytes") != "-1")
 }
 
 func (s *Source) Configs(topics []string) (map[string]mirror.SourceConfigs, error) {
@@ -82,8 +75,9 @@ func (s *Source) Configs(topics []string) (map[string]mirror.SourceConfigs, erro
 		for key, value := range t.Configs {
 			c.Values[key], c.Overrides[key] = value, true
 		}
-		if !s.backup.KeepRetention && PausesRetention(t) {
+		if !s.backup.KeepRetention && t.HasRetention() { // which would delete the old records at its next check
 			c.Values["retention.ms"], c.Values["retention.bytes"] = "-1", "-1"
+			c.Added = map[string]string{backupstore.PausedMark: "false"}
 		}
 		all[name] = c
 	}

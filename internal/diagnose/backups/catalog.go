@@ -1,0 +1,139 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"barnabas/admin/cluster"
+	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/diagnose/finding"
+	"barnabas/internal/engine/backup/backupstore"
+)
+
+// Catalog is the restore points of a backup, with its writer's state.
+type Catalog struct {
+	Points []backupstore.PointName // oldest first
+	State  backupstore.State
+	// StateErr is set if the state is missing or damaged. A restore does not need it.
+	StateErr error
+}
+
+// Catalog fails if the place has no backup.
+func (p *Place) Catalog(ctx context.Context) (*Catalog, error) {
+	points, err := p.Points(ctx)
+	if err != nil {
+		return nil, p.Failure(err)
+	}
+	switch state, err := p.State(ctx); {
+	case err == nil:
+		return &Catalog{Points: points, State: *state}, nil
+	case errors.Is(err, backupstore.ErrNotFound) && len(points) == 0:
+		return nil, p.Failure(backupstore.ErrEmpty)
+	case backupstore.IsLost(err):
+		return &Catalog{Points: points, StateErr: err}, nil
+	default:
+		return nil, p.Failure(err)
+	}
+}
+
+// Failure names the place in an error of its store. It does not wrap it, or a store that is down would be
+// reported as brokers that are.
+func (p *Place) Failure(err error) error {
+	if errors.Is(err, backupstore.ErrEmpty) {
+		return &cluster.NotFoundError{Kind: "a backup in", Name: p.Location}
+	} else if err != nil {
+		return fmt.Errorf("%s: %v", p.Location, err)
+	}
+	return nil
+}
+
+// At returns the newest point that is not after a time.
+func (c *Catalog) At(t time.Time) (backupstore.PointName, error) {
+	for _, n := range slices.Backward(c.Points) {
+		if !n.Time.After(t) {
+			return n, nil
+		}
+	}
+	missing := &cluster.NotFoundError{Kind: "a restore point at or before", Name: t.UTC().Format(time.RFC3339)}
+	if len(c.Points) == 0 {
+		return backupstore.PointName{}, fmt.Errorf("%w; the first copy has not ended", missing)
+	}
+	return backupstore.PointName{}, fmt.Errorf("%w; the oldest is %s", missing, c.Points[0])
+}
+
+// NewestWith returns the newest point, or the last before one of some topics was deleted. newest may be nil.
+func (c *Catalog) NewestWith(topics []string, newest *backupstore.Point) (backupstore.PointName, error) {
+	if len(c.Points) == 0 {
+		return c.At(time.Now())
+	}
+	last := len(c.Points) - 1
+	for _, topic := range topics {
+		if newest != nil && newest.Topic(topic) != nil {
+			continue
+		}
+		if i := c.lastOf(topic); i >= 0 {
+			last = min(last, i)
+		}
+	}
+	return c.Points[last], nil
+}
+
+// lastOf returns the index of the last point with an unlisted topic of that name, or -1.
+func (c *Catalog) lastOf(topic string) int {
+	last := -1
+	for _, u := range c.State.Unlisted {
+		if u.Topic == topic {
+			last = max(last, slices.IndexFunc(c.Points, func(n backupstore.PointName) bool { return n.Time.UnixMilli() == u.LastPoint }))
+		}
+	}
+	return last
+}
+
+// NearestComplete returns nil if no point is complete.
+func (c *Catalog) NearestComplete(t time.Time) (nearest *backupstore.PointName) {
+	for _, n := range c.Points {
+		if !n.Incomplete && (nearest == nil || n.Time.Sub(t).Abs() < nearest.Time.Sub(t).Abs()) {
+			nearest = &n
+		}
+	}
+	return nearest
+}
+
+// Findings reports why a backup is not healthy. newest is its newest intact point, and writer the one that
+// is running; each may be nil.
+func (c *Catalog) Findings(newest *backupstore.Point, writer *backupstore.Writer, maxAge time.Duration, now time.Time) (found []finding.Finding) {
+	report := func(rule string, subjects []string, format string, args ...any) {
+		r := finding.RuleOf(rule)
+		found = append(found, finding.Finding{Rule: rule, ID: rule, Severity: r.Severity, Advice: r.Remedy, Subjects: subjects, Summary: fmt.Sprintf(format, args...)})
+	}
+	if n := c.NearestComplete(now); n == nil {
+		report("backup_too_old", []string{"the backup"}, "there is no complete restore point")
+	} else if age := now.Sub(n.Time); age > maxAge {
+		report("backup_too_old", []string{n.String()}, "the newest complete restore point is %s old, and the limit is %s", clients.Span(age), clients.Span(maxAge))
+	}
+	if n := len(c.Points); n > 0 && (newest == nil || newest.Number != c.Points[n-1].Number) {
+		report("backup_damaged", []string{c.Points[n-1].Key()}, "the newest restore point cannot be read")
+	} else if c.StateErr != nil {
+		report("backup_damaged", []string{c.StateErr.Error()}, "the writer's state cannot be read, so gaps are unknown")
+	}
+	var gaps, faults []string
+	for _, g := range c.State.Gaps {
+		gaps = append(gaps, fmt.Sprintf("%s-%d (offsets %d to %d)", g.Topic, g.Partition, g.From, g.To-1))
+	}
+	if len(gaps) > 0 {
+		report("backup_gap", gaps, "the cluster deleted records before they were copied, so no restore point has them")
+	}
+	if newest != nil && len(newest.Faults) > 0 {
+		for _, f := range newest.Faults {
+			faults = append(faults, f.String())
+		}
+		report("backup_incomplete", faults, "the newest restore point differs from what the cluster had")
+	}
+	if writer != nil && writer.Problem != "" {
+		report("backup_writer_failing", []string{fmt.Sprintf("process %d on %s", writer.PID, writer.Host)}, "%s", writer.Problem)
+	}
+	return found
+}

@@ -1,0 +1,213 @@
+package backups
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/admin"
+	"barnabas/admin/cluster"
+	"barnabas/broker/acl"
+	"barnabas/internal/engine/backup/backupstore"
+	"barnabas/internal/mirrors"
+)
+
+// Request has the options that decide what a restore creates. Equal requests are the same restore.
+type Request struct {
+	Location, At                              string   // At is as typed
+	Topics, ExcludeGroups                     []string // sorted
+	As, Suffix                                string
+	NoGroups, NoACLs, NoQuotas, KeepRetention bool
+}
+
+// ID is the last part of the mirror's name, and of the source cluster id that its topics keep.
+func (r Request) ID() string {
+	text, _ := json.Marshal(r) // cannot fail for this type
+	sum := sha256.Sum256(text)
+	return fmt.Sprintf("%x", sum[:5])
+}
+
+// Begun returns the point of an earlier run of the request, which a mirror or a restored topic shows.
+func (r Request) Begun(c *Catalog, running []mirrors.Status, origins map[string]mirrors.Origin) (backupstore.PointName, bool) {
+	id, sources := r.ID(), map[string]bool{}
+	for _, m := range running {
+		var n backupstore.PointName
+		if b := m.Source.Backup; b != nil && b.Request == id && n.UnmarshalText([]byte(b.Point)) == nil {
+			return n, true
+		}
+	}
+	for _, o := range origins {
+		sources[o.SourceCluster] = true
+	}
+	for _, n := range slices.Backward(c.Points) {
+		if sources[mirrors.Backup{Point: n.String(), Request: id}.ClusterID()] {
+			return n, true
+		}
+	}
+	return backupstore.PointName{}, false
+}
+
+// Plan is what a restore creates.
+type Plan struct {
+	// Mirror lacks the store's properties, the rate limit and the replication factor.
+	Mirror mirrors.Definition
+	Topics []PlannedTopic
+	// Groups have the new names, and offsets within the logs.
+	Groups []mirrors.GroupOffsets
+	ACLs   []acl.Binding // DENY before ALLOW
+	Quotas []backupstore.Quota
+	Faults []string // those that concern the request
+	Notes  []string
+}
+
+// PlannedTopic is a topic of the point with its new name.
+type PlannedTopic struct {
+	*backupstore.Topic
+	As string
+}
+
+// Plan applies the request to a point.
+func (r Request) Plan(c *Catalog, name backupstore.PointName, point *backupstore.Point) (*Plan, error) {
+	b := &mirrors.Backup{Location: r.Location, Point: name.String(), Request: r.ID(), KeepRetention: r.KeepRetention}
+	p := &Plan{Mirror: mirrors.Definition{Name: fmt.Sprintf("restore-%d-%s", name.Number, b.Request), Source: mirrors.Source{Backup: b},
+		Groups: mirrors.Selection{Exclude: r.ExcludeGroups}}}
+	if r.NoGroups {
+		p.Mirror.Groups.Exclude = []string{"(?s).*"}
+	}
+	// ACLs have the old names, and may cover topics that are not restored.
+	whole := len(r.Topics) == 0 && r.Suffix == ""
+	wanted := map[string]bool{backupstore.OfGroups: !r.NoGroups, backupstore.OfACLs: whole && !r.NoACLs, backupstore.OfQuotas: whole && !r.NoQuotas}
+	for _, f := range point.Faults {
+		if wanted[f.Subject] || f.Topic != "" && r.selects(f.Topic) {
+			p.Faults = append(p.Faults, f.String())
+		}
+	}
+	if err := p.addTopics(r, c, point); err != nil {
+		return nil, err
+	}
+	if err := p.addGroups(point); err != nil {
+		return nil, err
+	}
+	if wanted[backupstore.OfACLs] {
+		p.addACLs(point)
+	}
+	if wanted[backupstore.OfQuotas] {
+		if p.Quotas = point.Quotas; p.Quotas == nil {
+			p.note("The restore point has no record of quotas.")
+		}
+	}
+	if !whole {
+		p.note("With --topic or --suffix, ACLs and quotas are not restored. The ACLs of this cluster apply to the topics.")
+	}
+	if !point.Quiet {
+		p.note("A transaction ended while the point was read. It may be committed in some partitions and aborted in others.")
+	}
+	p.note("A backup has no users, delegation tokens or broker configs.")
+	return p, nil
+}
+
+func (r Request) selects(topic string) bool {
+	return len(r.Topics) == 0 || slices.Contains(r.Topics, topic)
+}
+
+func (p *Plan) note(format string, args ...any) {
+	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
+}
+
+func (p *Plan) addTopics(r Request, c *Catalog, point *backupstore.Point) error {
+	b, include := p.Mirror.Source.Backup, &p.Mirror.Topics.Include
+	for _, name := range r.Topics {
+		if t := point.Topic(name); t == nil {
+			missing := &cluster.NotFoundError{Kind: "topic", Name: name}
+			return fmt.Errorf("%w in restore point %s; %s", missing, b.Point, strings.Join(append(p.Faults, "'barnabas backup list' shows the topics"), "; "))
+		} else if i := c.lastOf(name); i >= 0 && c.Points[i].Number < point.Number {
+			p.note("An earlier topic %s was deleted, or no longer backed up. To restore that one, use --at %s.", name, c.Points[i])
+		}
+	}
+	if len(r.Topics) == 0 {
+		*include = []string{".*"}
+	}
+	if r.As+r.Suffix != "" {
+		b.Renames = map[string]string{}
+	}
+	minISR := 0
+	for i := range point.Topics {
+		t := PlannedTopic{&point.Topics[i], cmp.Or(r.As, point.Topics[i].Name+r.Suffix)}
+		if !r.selects(t.Name) {
+			continue
+		}
+		if err := admin.ValidateTopicName(t.As); err != nil {
+			return err
+		}
+		if p.Topics = append(p.Topics, t); b.Renames != nil {
+			b.Renames[t.Name] = t.As
+		}
+		if strings.HasPrefix(t.As, "__") { // a mirror selects these only by their names
+			*include = append(*include, t.As)
+		} else if len(r.Topics) > 0 {
+			*include = append(*include, regexp.QuoteMeta(t.As))
+		}
+		if t.Configs["min.insync.replicas"] != "" {
+			minISR++
+		}
+	}
+	if minISR > 0 {
+		p.note("Overrides of min.insync.replicas are not restored, since they depend on the cluster. Topics that had one: %d.", minISR)
+	}
+	return nil
+}
+
+func (p *Plan) addGroups(point *backupstore.Point) error {
+	filter, err := p.Mirror.Filter()
+	if err != nil {
+		return err
+	}
+	topics := map[string]PlannedTopic{}
+	for _, t := range p.Topics {
+		if topics[t.Name] = t; !filter.Topic(t.As) {
+			return fmt.Errorf("%s is the name of an internal topic", t.As)
+		}
+	}
+	for _, g := range point.Groups {
+		to := mirrors.GroupOffsets{Group: g.Group}
+		for _, o := range g.Offsets {
+			if t, found := topics[o.Topic]; found && o.Offset >= 0 && int(o.Partition) < len(t.Partitions) {
+				log := t.Partitions[o.Partition]
+				to.Offsets = append(to.Offsets, mirrors.Offset{Topic: t.As, Partition: o.Partition, Offset: min(max(o.Offset, log.Start), log.End)})
+			}
+		}
+		if len(to.Offsets) > 0 && filter.Group(g.Group) {
+			p.Groups = append(p.Groups, to)
+		}
+	}
+	slices.SortFunc(p.Groups, func(a, b mirrors.GroupOffsets) int { return cmp.Compare(a.Group, b.Group) })
+	return nil
+}
+
+func (p *Plan) addACLs(point *backupstore.Point) {
+	if point.ACLs == nil {
+		p.note("The restore point has no record of ACLs.")
+	}
+	for _, a := range point.ACLs {
+		p.ACLs = append(p.ACLs, acl.Binding{
+			Pattern: acl.Pattern{Resource: kmsg.ACLResourceType(a.ResourceType), Name: a.Name, Type: kmsg.ACLResourcePatternType(a.PatternType)},
+			Entry:   acl.Entry{Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation), Permission: kmsg.ACLPermissionType(a.Permission)},
+		})
+	}
+	slices.SortFunc(p.ACLs, func(a, b acl.Binding) int { return cmp.Or(cmp.Compare(a.Permission, b.Permission), a.Compare(b)) })
+}
+
+// QuotaEntity returns the entity of a quota, with its parts in a fixed order.
+func QuotaEntity(q backupstore.Quota) (entity admin.QuotaEntity) {
+	for _, kind := range slices.Backward(slices.Sorted(maps.Keys(q.Entity))) {
+		entity = append(entity, admin.EntityPart{Type: kind, Name: q.Entity[kind]})
+	}
+	return entity
+}

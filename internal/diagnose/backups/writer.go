@@ -1,0 +1,31 @@
+// Package backups has what `barnabas backup` decides without a cluster: the store of a place, the findings
+// of a backup, and the plan of a restore.
+package backups
+
+import (
+	"context"
+	"time"
+
+	"barnabas/internal/clientauth"
+	"barnabas/internal/engine/backup/backupstore"
+	"barnabas/internal/mirrors"
+)
+
+// Writer changes a backup. It needs the engine, which the tools may not import.
+type Writer interface {
+	// Run backs up until ctx ends. With Job.Once it fails unless it has stored a complete point.
+	Run(ctx context.Context, job Job) error
+	Erase(ctx context.Context, store *backupstore.Store, topic string) error
+}
+
+// Job has the options of `barnabas backup run`.
+type Job struct {
+	Store                      *backupstore.Store
+	BootstrapServers           []string
+	Security                   func() (clientauth.Security, error)
+	Topics, Groups             mirrors.Selection
+	NoACLs, NoQuotas, Once     bool
+	Rate                       int64
+	Interval, Retention, Lease time.Duration
+	MetricsAddress             string
+}

@@ -1,0 +1,180 @@
+package native
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"barnabas/admin"
+	"barnabas/admin/cluster"
+	"barnabas/config"
+	"barnabas/internal/clientauth"
+	"barnabas/internal/diagnose/backups"
+	"barnabas/internal/documents"
+	"barnabas/internal/engine/backup/backupstore"
+	"barnabas/internal/mirrors"
+	"barnabas/tools/internal/connect"
+)
+
+// BackupCommand returns `barnabas backup`.
+func BackupCommand(writer backups.Writer) *cli.Command {
+	return parent("backup", "back up a cluster to S3 or a directory, and restore it to a point in time",
+		backupRun(writer), backupList(), backupStatus(), backupVerify(), backupRestore(), backupErase(writer))
+}
+
+// onPlace completes a command whose argument is the place of a backup.
+func onPlace(d command, run func(*call, *backups.Place) (document, error)) *cli.Command {
+	d.arguments, d.minArgs, d.maxArgs, d.longRunning = "PLACE", 1, 1, true
+	d.help = "PLACE is s3://BUCKET/PREFIX or a directory. " + d.help
+	d.flags = append(d.flags, &cli.BoolFlag{Name: "json", Usage: "short for -o json"},
+		&cli.StringFlag{Name: "store-config", Usage: "property `FILE` with the store's endpoint, credentials and encryption keys"})
+	d.run = func(c *call) (_ document, err error) {
+		properties := map[string]string{}
+		if file := c.String("store-config"); file != "" {
+			if properties, err = config.ReadProperties(file); err == nil {
+				properties, err = config.Resolve(withUsualProviders(properties))
+			}
+			if err != nil {
+				return nil, err
+			}
+			for name := range properties {
+				if strings.HasPrefix(name, "config.providers") {
+					delete(properties, name)
+				}
+			}
+		}
+		place, err := backups.Open(c.Args().First(), properties)
+		if err != nil {
+			return nil, err
+		}
+		defer place.Close()
+		return run(c, place)
+	}
+	built := d.build()
+	built.Before = func(ctx *cli.Context) error {
+		if ctx.Bool("json") {
+			return ctx.Set("output", "json")
+		}
+		return nil
+	}
+	return built
+}
+
+// rateLimit reads --rate-limit. 0 is no limit.
+func (c *call) rateLimit() (int64, error) {
+	if !c.IsSet("rate-limit") {
+		return 0, nil
+	}
+	rate, err := readRate(c.String("rate-limit"))
+	if err == nil && rate <= 0 {
+		err = wrongUsage("--rate-limit must be positive; leave it out for no limit")
+	}
+	return rate, err
+}
+
+func (c *call) checkPatterns(check func(string) error, options ...string) error {
+	for _, option := range options {
+		for _, pattern := range c.values(option) {
+			if err := check(pattern); err != nil {
+				return wrongUsage("--%s: %v", option, err)
+			}
+		}
+	}
+	return nil
+}
+
+func backupRun(writer backups.Writer) *cli.Command {
+	return onPlace(command{
+		name: "run", usage: "copy a cluster continuously, with a restore point in each interval",
+		help: `Copies records, topic configs, group offsets, ACLs and quotas from Barnabas or Apache Kafka, as a client. It goes on where the last run ended, and is refused while another process writes to PLACE. On SIGTERM it stores what it has fetched, and exits with 0. docs/backup.md lists the rights that it needs.
+
+    barnabas backup run s3://backups/east --store-config store.properties
+    barnabas backup run /mnt/backup --topic 'orders.*' --once`,
+		flags: []cli.Flag{
+			many("topic", "only topics whose whole name matches `REGEX` (repeatable)"), many("exclude-topic", "leave out the topics that match `REGEX` (repeatable)"),
+			many("group", "only groups whose whole name matches `REGEX` (repeatable)"), many("exclude-group", "leave out the groups that match `REGEX` (repeatable)"),
+			&cli.DurationFlag{Name: "interval", Value: time.Minute, Usage: "the `DURATION` between restore points"},
+			&cli.DurationFlag{Name: "retention", Value: 7 * 24 * time.Hour, DefaultText: "7d", Usage: "keep restore points for `DURATION`"},
+			&cli.StringFlag{Name: "rate-limit", Usage: "fetch at most `RATE`, such as 50MB/s"},
+			&cli.BoolFlag{Name: "no-acls", Usage: "leave out ACLs"}, &cli.BoolFlag{Name: "no-quotas", Usage: "leave out quotas"},
+			&cli.BoolFlag{Name: "once", Usage: "end after one restore point, and fail if it is incomplete"},
+			&cli.DurationFlag{Name: "lease", Value: time.Minute, Usage: "the `DURATION` that a writer on another host waits after a crash of this one"},
+			&cli.StringFlag{Name: "metrics-address", Usage: "serve Prometheus metrics at `HOST:PORT`"},
+		},
+	}, func(c *call, place *backups.Place) (_ document, err error) {
+		job := backups.Job{Store: place.Store, NoACLs: c.Bool("no-acls"), NoQuotas: c.Bool("no-quotas"), Once: c.Bool("once"),
+			Topics:   mirrors.Selection{Include: c.values("topic"), Exclude: c.values("exclude-topic")},
+			Groups:   mirrors.Selection{Include: c.values("group"), Exclude: c.values("exclude-group")},
+			Interval: c.Duration("interval"), Retention: c.Duration("retention"), Lease: c.Duration("lease"), MetricsAddress: c.String("metrics-address"),
+			Security: func() (clientauth.Security, error) { return connect.SecurityOfFile(c.String("command-config")) },
+		}
+		if len(job.Topics.Include) == 0 {
+			job.Topics.Include = []string{".*"}
+		}
+		if min(job.Interval, job.Retention, job.Lease) <= 0 {
+			return nil, wrongUsage("--interval, --retention and --lease must be positive")
+		}
+		job.Rate, err = c.rateLimit()
+		if err = cmp.Or(err, c.checkPatterns(checkTopicPattern, "topic", "exclude-topic"), c.checkPatterns(checkPattern, "group", "exclude-group")); err != nil {
+			return nil, err
+		}
+		if job.BootstrapServers, err = connect.ParseBootstrap(c.String("bootstrap-server")); err != nil {
+			return nil, err
+		}
+		// This tells brokers that are down from a store that is.
+		if _, _, err := c.cluster.Brokers(c.ctx); c.ctx.Err() != nil && !job.Once {
+			return nil, nil
+		} else if err != nil {
+			return nil, err
+		}
+		if err := writer.Run(c.ctx, job); err != nil {
+			return nil, errors.New(err.Error())
+		}
+		return nil, nil
+	})
+}
+
+func backupErase(writer backups.Writer) *cli.Command {
+	return onPlace(command{
+		name: "erase", usage: "remove a topic from all restore points", backend: localFiles, alters: true, risky: true,
+		help: `Removes the records, configs and group offsets of every topic that had this name. A writer may be running. It copies the topic again if the cluster still has it, so delete or exclude the topic first. Exits with 3 if no restore point had the topic.
+
+` + changeFields + `
+
+    barnabas backup erase s3://backups/east --topic customers`,
+		flags: []cli.Flag{many("topic", "the `TOPIC` (required)")},
+	}, func(c *call, place *backups.Place) (document, error) {
+		if topics := c.values("topic"); len(topics) != 1 || admin.ValidateTopicName(topics[0]) != nil {
+			return nil, wrongUsage("--topic must name one topic")
+		}
+		topic := c.values("topic")[0]
+		catalog, newest, err := c.newestPoint(place)
+		if err != nil {
+			return nil, err
+		}
+		pending, err := place.Names(c.ctx, backupstore.ErasuresFolder)
+		if err != nil {
+			return nil, place.Failure(err)
+		}
+		if err := c.confirm("erasing topic "+topic+" from the backup", topic); err != nil {
+			return nil, err
+		}
+		// Data objects may have a topic that is in no point yet, so it is erased in any case.
+		if !c.Bool("dry-run") {
+			if err := writer.Erase(c.ctx, place.Store, topic); err != nil {
+				return nil, place.Failure(err)
+			}
+		}
+		if newest != nil && newest.Topic(topic) == nil && catalog.StateErr == nil && len(pending) == 0 &&
+			!slices.ContainsFunc(catalog.State.Unlisted, func(u backupstore.Unlisted) bool { return u.Topic == topic }) {
+			return nil, fmt.Errorf("%w in any restore point", &cluster.NotFoundError{Kind: "topic", Name: topic})
+		}
+		d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
+		return d, d.result(change{Kind: "topic", Name: topic, Action: "erase"}, nil)
+	})
+}

@@ -1,0 +1,346 @@
+package native
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strconv"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"barnabas/admin/cluster"
+	"barnabas/internal/base/units"
+	"barnabas/internal/diagnose/backups"
+	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/diagnose/finding"
+	"barnabas/internal/documents"
+	"barnabas/internal/engine/backup/backupstore"
+)
+
+const (
+	pointFields       = "A point has name, time (milliseconds) and complete."
+	backupTopicFields = "topic, replication_factor, partitions (partition, start_offset, end_offset)"
+)
+
+type pointLine struct {
+	Name     string `json:"name"`
+	Time     int64  `json:"time"`
+	Complete bool   `json:"complete"`
+}
+
+func pointLineOf(n *backupstore.PointName) *pointLine {
+	if n == nil {
+		return nil
+	}
+	return &pointLine{n.String(), n.Time.UnixMilli(), !n.Incomplete}
+}
+
+func (p *pointLine) String() string {
+	if p == nil {
+		return "none"
+	}
+	return fmt.Sprintf("%s (%s, %s ago)", p.Name, formatMillis(p.Time), clients.Span(time.Since(time.UnixMilli(p.Time))))
+}
+
+type backupTopic struct {
+	Topic      string            `json:"topic"`
+	Replicas   int               `json:"replication_factor"`
+	Partitions []backupPartition `json:"partitions"`
+}
+
+type backupPartition struct {
+	Partition int   `json:"partition"`
+	Start     int64 `json:"start_offset"`
+	End       int64 `json:"end_offset"`
+}
+
+func backupTopicOf(t *backupstore.Topic) backupTopic {
+	d := backupTopic{Topic: t.Name, Replicas: t.Replicas}
+	for i, p := range t.Partitions {
+		d.Partitions = append(d.Partitions, backupPartition{i, p.Start, p.End})
+	}
+	return d
+}
+
+func (t backupTopic) offsets() (n int64) {
+	for _, p := range t.Partitions {
+		n += p.End - p.Start
+	}
+	return n
+}
+
+func (t backupTopic) row() []string {
+	return []string{t.Topic, strconv.Itoa(len(t.Partitions)), strconv.FormatInt(t.offsets(), 10), strconv.Itoa(t.Replicas)}
+}
+
+func showUnlisted(w io.Writer, list []backupstore.Unlisted) {
+	for _, u := range list {
+		safeLine(w, "Topic %s is only in the restore points up to %s.", u.Topic, formatMillis(u.LastPoint))
+	}
+}
+
+// newestPoint reads the catalog, and the newest intact point if there is one.
+func (c *call) newestPoint(place *backups.Place) (*backups.Catalog, *backupstore.Point, error) {
+	catalog, err := place.Catalog(c.ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	newest, err := place.LatestPoint(c.ctx, catalog.Points)
+	return catalog, newest, place.Failure(err)
+}
+
+func atFlag() cli.Flag {
+	return &cli.StringFlag{Name: "at", DefaultText: "the newest", Usage: "the last restore point up to `TIME`: a date and time, a duration ago, or a point's name"}
+}
+
+// pointAt reads --at.
+func (c *call) pointAt(catalog *backups.Catalog) (name backupstore.PointName, _ error) {
+	for _, n := range catalog.Points {
+		if n.String() == c.String("at") {
+			return n, nil
+		}
+	}
+	if name.UnmarshalText([]byte(c.String("at"))) == nil {
+		return name, &cluster.NotFoundError{Kind: "restore point", Name: c.String("at")}
+	}
+	at, err := units.Time(c.String("at"), time.Now())
+	if err != nil {
+		return name, wrongUsage("--at: %v", err)
+	}
+	return catalog.At(at)
+}
+
+type backupListing struct {
+	Version   int                    `json:"version"`
+	ClusterID string                 `json:"cluster_id"`
+	Bytes     int64                  `json:"bytes"`
+	Count     int                    `json:"point_count"`
+	Oldest    *pointLine             `json:"oldest"`
+	Newest    *pointLine             `json:"newest"`
+	Points    []*pointLine           `json:"points,omitzero"`
+	Point     *pointLine             `json:"point"` // that the next fields describe
+	Topics    []backupTopic          `json:"topics"`
+	Groups    []string               `json:"groups"`
+	Faults    []string               `json:"faults"`
+	Unlisted  []backupstore.Unlisted `json:"unlisted_topics"`
+}
+
+func (d *backupListing) show(w io.Writer) {
+	safeLine(w, "Backup of cluster %s: %s, %s\nOldest: %s\nNewest: %s\n", orDash(d.ClusterID), count(d.Count, "restore point"), size(&d.Bytes),
+		d.Oldest.String(), d.Newest.String())
+	if d.Points != nil {
+		rows := [][]string{{"POINT", "TIME", "COMPLETE"}}
+		for _, p := range d.Points {
+			rows = append(rows, []string{p.Name, formatMillis(p.Time), strconv.FormatBool(p.Complete)})
+		}
+		columns(w, rows)
+		fmt.Fprintln(w)
+	}
+	if d.Point != nil {
+		rows := [][]string{{"TOPIC", "PARTITIONS", "OFFSETS", "REPLICAS"}}
+		for _, t := range d.Topics {
+			rows = append(rows, t.row())
+		}
+		safeLine(w, "Restore point %s has:", d.Point.Name)
+		columns(w, rows)
+		safeLine(w, "Groups: %s", orDash(firstFew(d.Groups)))
+	}
+	showEach(w, "Fault", d.Faults)
+	showUnlisted(w, d.Unlisted)
+}
+
+func backupList() *cli.Command {
+	return onPlace(command{
+		name: "list", usage: "show what a backup can restore", backend: localFiles,
+		help: `Shows the range of restore points, the size, and the content of one point. It needs no cluster.
+
+Fields: cluster_id, bytes, point_count, oldest, newest, points (with --points), point, topics (` + backupTopicFields + `), groups, faults, unlisted_topics (topic, id, last_point). ` + pointFields + `
+
+    barnabas backup list s3://backups/east --at 2h`,
+		flags: []cli.Flag{atFlag(), &cli.BoolFlag{Name: "points", Usage: "list every restore point"}},
+	}, func(c *call, place *backups.Place) (document, error) {
+		catalog, point, err := c.newestPoint(place)
+		if err != nil {
+			return nil, err
+		}
+		if c.IsSet("at") {
+			name, err := c.pointAt(catalog)
+			if err != nil {
+				return nil, err
+			} else if point, err = place.Point(c.ctx, name); err != nil {
+				return nil, place.Failure(err)
+			}
+		}
+		d := &backupListing{Version: documents.Version, ClusterID: catalog.State.ClusterID, Count: len(catalog.Points), Points: []*pointLine{},
+			Topics: []backupTopic{}, Groups: []string{}, Faults: []string{}, Unlisted: documents.List(catalog.State.Unlisted)}
+		for _, folder := range []string{backupstore.DataFolder, backupstore.PointsFolder, backupstore.StateFolder} {
+			entries, err := place.List(c.ctx, folder)
+			if err != nil {
+				return nil, place.Failure(err)
+			}
+			for _, e := range entries {
+				d.Bytes += max(e.Size, 0)
+			}
+		}
+		for _, n := range catalog.Points {
+			d.Newest = pointLineOf(&n)
+			if d.Oldest, d.Points = cmp.Or(d.Oldest, d.Newest), append(d.Points, d.Newest); point != nil && point.Number == n.Number {
+				d.Point = d.Newest
+			}
+		}
+		if !c.Bool("points") {
+			d.Points = nil
+		}
+		if point == nil {
+			return d, nil
+		}
+		d.ClusterID = point.ClusterID
+		for i := range point.Topics {
+			d.Topics = append(d.Topics, backupTopicOf(&point.Topics[i]))
+		}
+		for _, g := range point.Groups {
+			d.Groups = append(d.Groups, g.Group)
+		}
+		for _, f := range point.Faults {
+			d.Faults = append(d.Faults, f.String())
+		}
+		return d, nil
+	})
+}
+
+type backupStatusDocument struct {
+	Version        int                    `json:"version"`
+	Healthy        bool                   `json:"healthy"`
+	Newest         *pointLine             `json:"newest"`
+	NewestComplete *pointLine             `json:"newest_complete"`
+	Writer         *string                `json:"writer"`
+	Lag            *int64                 `json:"lag"`
+	Gaps           []backupstore.Gap      `json:"gaps"`
+	Unlisted       []backupstore.Unlisted `json:"unlisted_topics"`
+	Findings       []finding.Finding      `json:"findings"`
+}
+
+func (d *backupStatusDocument) show(w io.Writer) {
+	safeLine(w, "Newest restore point: %s\nNewest complete one:  %s\nWriter: %s\nOffsets left to copy: %s", d.Newest.String(), d.NewestComplete.String(),
+		*cmp.Or(d.Writer, new("none is running")), numberOrUnknown(d.Lag))
+	showUnlisted(w, d.Unlisted)
+	if showFindings(w, d.Findings); d.Healthy {
+		fmt.Fprintln(w, "The backup is healthy.")
+	}
+}
+
+func backupStatus() *cli.Command {
+	return onPlace(command{
+		name: "status", usage: "check that a backup is current, and has no gaps", backend: localFiles,
+		help: `Reads only the store, so it also notices a writer that has stopped. Exits with 5 if there is a finding.
+
+Fields: healthy, newest, newest_complete, writer, lag (null if unknown), gaps (topic, partition, from, to, time), unlisted_topics (topic, id, last_point), findings (as in doctor). ` + pointFields + `
+
+    barnabas backup status s3://backups/east --max-age 10m`,
+		flags: []cli.Flag{&cli.DurationFlag{Name: "max-age", DefaultText: "3 intervals, and at least 15m", Usage: "the `DURATION` after which the newest complete point is too old"}},
+	}, func(c *call, place *backups.Place) (document, error) {
+		catalog, newest, err := c.newestPoint(place)
+		if err != nil {
+			return nil, err
+		}
+		writers, err := place.Writers(c.ctx)
+		if err != nil {
+			return nil, place.Failure(err)
+		}
+		now, maxAge := time.Now(), max(3*time.Duration(catalog.State.IntervalMs)*time.Millisecond, 15*time.Minute)
+		if c.IsSet("max-age") {
+			maxAge = c.Duration("max-age")
+		}
+		d := &backupStatusDocument{Version: documents.Version, NewestComplete: pointLineOf(catalog.NearestComplete(now)),
+			Unlisted: documents.List(catalog.State.Unlisted)}
+		if n := len(catalog.Points); n > 0 {
+			d.Newest = pointLineOf(&catalog.Points[n-1])
+		}
+		if catalog.StateErr == nil {
+			d.Gaps = documents.List(catalog.State.Gaps)
+		}
+		var running *backupstore.Writer
+		for _, w := range writers {
+			if now.UnixMilli()-w.RenewedAt < w.LeaseMs {
+				running, d.Writer = &w, newText("process %d on %s, last seen at %s", w.PID, w.Host, formatMillis(w.RenewedAt))
+			}
+		}
+		if running != nil && running.Problem == "" && running.Renewals > 1 { // the first lease precedes all fetches
+			d.Lag = &running.Lag
+		}
+		d.Findings = documents.List(catalog.Findings(newest, running, maxAge, now))
+		if d.Healthy = len(d.Findings) == 0; !d.Healthy {
+			return d, Unhealthy
+		}
+		return d, nil
+	})
+}
+
+type verifiedBackup struct {
+	Version   int             `json:"version"`
+	Objects   int64           `json:"objects"`
+	Bytes     int64           `json:"bytes"`
+	Batches   int64           `json:"batches"`
+	Points    int             `json:"points"`
+	Problems  []backupProblem `json:"problems"`
+	Broken    []backupProblem `json:"broken_points"`
+	Leftovers []string        `json:"leftovers"`
+}
+
+type backupProblem struct {
+	Name   string `json:"name"`
+	Reason string `json:"reason"`
+}
+
+func (d *verifiedBackup) show(w io.Writer) {
+	fmt.Fprintf(w, "Read %s with %s of records, and checked %s.\n", count(int(d.Objects), "object"), size(&d.Bytes), count(d.Points, "restore point"))
+	for _, p := range d.Problems {
+		safeLine(w, "Problem: %s", p.Reason)
+	}
+	for i, p := range d.Broken {
+		if i < 10 || i == len(d.Broken)-1 {
+			safeLine(w, "Broken: restore point %s: %s", p.Name, p.Reason)
+		} else if i == 10 {
+			fmt.Fprintf(w, "... and %d more; -o json has all\n", len(d.Broken)-11)
+		}
+	}
+	if len(d.Leftovers) > 0 {
+		fmt.Fprintf(w, "Not needed by any point: %s. The writer adopts or deletes them.\n", count(len(d.Leftovers), "object"))
+	}
+	if len(d.Problems)+len(d.Broken) == 0 {
+		fmt.Fprintln(w, "Nothing is missing or damaged.")
+	}
+}
+
+func backupVerify() *cli.Command {
+	return onPlace(command{
+		name: "verify", usage: "read a whole backup, and name what is missing or damaged", backend: localFiles,
+		help: `Checks every object and batch, and that each restore point has all its offsets. It changes nothing, and a writer may be running. Exits with 5 if anything is missing or damaged.
+
+Fields: objects, bytes, batches, points, problems and broken_points (name, reason), leftovers.
+
+    barnabas backup verify s3://backups/east`,
+	}, func(c *call, place *backups.Place) (document, error) {
+		progress := c.stepProgress()
+		v, err := place.Verify(c.ctx, func(done, total, bytes int64) { progress("Read "+size(&bytes)+"; objects", int(done), int(total)) })
+		if err != nil {
+			return nil, place.Failure(err)
+		}
+		d := &verifiedBackup{documents.Version, v.Objects, v.Bytes, v.Batches, v.Points, []backupProblem{}, []backupProblem{}, documents.List(v.Leftovers)}
+		for _, p := range v.Problems {
+			d.Problems = append(d.Problems, backupProblem{p.Key, p.Err.Error()})
+		}
+		for _, b := range v.Broken {
+			reason := "its own object is missing or damaged"
+			if b.Partitions > 0 {
+				reason = b.First.String() + andMore(b.Partitions-1)
+			}
+			d.Broken = append(d.Broken, backupProblem{b.Name.String(), reason})
+		}
+		if len(d.Problems)+len(d.Broken) > 0 {
+			return d, Unhealthy
+		}
+		return d, nil
+	})
+}

@@ -1,0 +1,317 @@
+package native
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/admin"
+	"barnabas/broker/acl"
+	"barnabas/internal/diagnose/backups"
+	"barnabas/internal/documents"
+	"barnabas/internal/engine/backup/backupstore"
+	"barnabas/internal/mirrors"
+)
+
+// restoration is the plan of a restore for this cluster, and then its result.
+type restoration struct {
+	Version int        `json:"version"`
+	DryRun  bool       `json:"dry_run"`
+	Done    bool       `json:"done"`
+	Earlier string     `json:"earlier_run"`
+	Point   *pointLine `json:"point"`
+	Mirror  string     `json:"mirror"`
+
+	Topics        []restoredTopic `json:"topics"`
+	Groups        []string        `json:"groups"`
+	SkippedGroups []string        `json:"skipped_groups"`
+	ACLs          int             `json:"acls"`
+	Quotas        int             `json:"quotas"`
+	Faults        []string        `json:"faults"`
+	Notes         []string        `json:"notes"`
+	Problems      []string        `json:"problems"`
+
+	Aborted           []string `json:"aborted_transactions"`
+	Unchecked         []string `json:"unchecked_groups"`
+	RetentionCommands []string `json:"retention_commands"`
+
+	plan *backups.Plan
+	// These are the ACLs and quotas that this cluster lacks.
+	acls, clusterACLs []acl.Binding
+	quotas            []admin.QuotaSpec
+}
+
+// The values of restoration.Earlier.
+const (
+	noEarlierRun = "none"
+	interrupted  = "interrupted"
+	finished     = "finished"
+)
+
+type restoredTopic struct {
+	backupTopic
+	As             string `json:"restored_as"`
+	SourceReplicas int    `json:"source_replication_factor"`
+}
+
+// restorePlan shows a restoration before it begins.
+type restorePlan struct{ *restoration }
+
+func (d restorePlan) show(w io.Writer) {
+	safeLine(w, "Restore point: %s\n", d.Point.String())
+	rows := [][]string{{"TOPIC", "PARTITIONS", "OFFSETS", "REPLICAS", "RESTORED-AS"}}
+	for _, t := range d.Topics {
+		row := append(t.row(), t.As)
+		if t.Replicas < t.SourceReplicas {
+			row[3] += ", down from " + strconv.Itoa(t.SourceReplicas)
+		}
+		rows = append(rows, row)
+	}
+	columns(w, rows)
+	safeLine(w, "\nGroups: %s\nTo create: %s, %s", orDash(firstFew(d.Groups)), count(d.ACLs, "ACL"), count(d.Quotas, "quota"))
+	if len(d.SkippedGroups) > 0 {
+		safeLine(w, "These groups have members here, so their offsets are not restored: %s", strings.Join(d.SkippedGroups, ", "))
+	}
+	showEach(w, "Fault", d.Faults)
+	showEach(w, "Note", d.Notes)
+	showEach(w, "Problem", d.Problems)
+	if d.DryRun || len(d.Problems) > 0 {
+		fmt.Fprintln(w, "Nothing was changed.")
+	}
+}
+
+func (d *restoration) note(format string, args ...any) {
+	d.Notes = append(d.Notes, fmt.Sprintf(format, args...))
+}
+
+func (d *restoration) problem(format string, args ...any) {
+	d.Problems = append(d.Problems, fmt.Sprintf(format, args...))
+}
+
+func (c *call) restoreRequest(place *backups.Place) (backups.Request, error) {
+	r := backups.Request{Location: place.Location, At: c.String("at"), Topics: c.mirroredTopics(), As: c.String("as"), Suffix: c.String("suffix"),
+		ExcludeGroups: slices.Sorted(slices.Values(c.values("exclude-group"))), NoGroups: c.Bool("no-groups"), NoACLs: c.Bool("no-acls"),
+		NoQuotas: c.Bool("no-quotas"), KeepRetention: c.Bool("keep-retention")}
+	switch n := c.Int("replication-factor"); {
+	case c.IsSet("as") && (len(r.Topics) != 1 || r.Suffix != ""):
+		return r, wrongUsage("--as needs exactly one --topic, and no --suffix")
+	case c.IsSet("as") && r.As == "", c.IsSet("suffix") && r.Suffix == "", c.IsSet("at") && r.At == "":
+		return r, wrongUsage("--at, --as and --suffix may not be empty")
+	case c.IsSet("replication-factor") && (n < 1 || n > math.MaxInt16):
+		return r, wrongUsage("--replication-factor %d is not from 1 to 32767", n)
+	}
+	return r, c.checkPatterns(checkPattern, "exclude-group")
+}
+
+// planRestore changes nothing. What keeps the restore from starting is in Problems.
+func (c *call) planRestore(place *backups.Place) (*restoration, error) {
+	request, err := c.restoreRequest(place)
+	rate, invalid := c.rateLimit()
+	if err = cmp.Or(err, invalid); err != nil {
+		return nil, err
+	}
+	catalog, newest, err := c.newestPoint(place)
+	if err != nil {
+		return nil, err
+	}
+	running, err := c.cluster.Mirrors(c.ctx, "")
+	if err != nil {
+		return nil, fmt.Errorf("a restore creates a mirror: %w", err)
+	}
+	origins, err := c.cluster.MirrorOrigins(c.ctx)
+	if err != nil {
+		return nil, err
+	}
+	name, begun := request.Begun(catalog, running, origins)
+	if !begun && request.At != "" {
+		name, err = c.pointAt(catalog)
+	} else if !begun {
+		name, err = catalog.NewestWith(request.Topics, newest)
+	}
+	if err != nil {
+		return nil, err
+	}
+	point, err := place.Point(c.ctx, name)
+	if err != nil {
+		return nil, fmt.Errorf("%w; 'barnabas backup list --points' shows the other restore points", place.Failure(err))
+	}
+	p, err := request.Plan(catalog, name, point)
+	if err != nil {
+		return nil, err
+	}
+	p.Mirror.Source.Properties, p.Mirror.Rate, p.Mirror.ReplicationFactor = place.Properties, rate, int16(c.Int("replication-factor"))
+	d := &restoration{Version: documents.Version, DryRun: c.Bool("dry-run"), Earlier: noEarlierRun, Point: pointLineOf(&name), Mirror: p.Mirror.Name,
+		Topics: []restoredTopic{}, Groups: []string{}, SkippedGroups: []string{}, Faults: documents.List(p.Faults), Notes: p.Notes, Problems: []string{},
+		Aborted: []string{}, Unchecked: []string{}, RetentionCommands: []string{}, plan: p}
+	if slices.ContainsFunc(running, func(m mirrors.Status) bool { return m.Name == d.Mirror }) {
+		d.Earlier = interrupted
+		d.note("This command was interrupted before, and goes on with mirror %s.", d.Mirror)
+	} else if begun && !slices.ContainsFunc(p.Topics, func(t backups.PlannedTopic) bool {
+		return origins[t.As].SourceCluster != p.Mirror.Source.Backup.ClusterID()
+	}) {
+		d.Earlier = finished
+		d.note("This command has already restored these topics.")
+	}
+	if len(p.Faults) > 0 && d.Earlier == noEarlierRun && !c.Bool("allow-incomplete") {
+		other := "no restore point is complete"
+		if n := catalog.NearestComplete(name.Time); n != nil {
+			other = "the nearest complete one is --at " + n.String()
+		}
+		d.problem("the restore point is incomplete, which --allow-incomplete accepts; %s", other)
+	}
+	for _, step := range []func(*restoration) error{c.planTopics, c.planACLs, c.planQuotas, c.planGroups} {
+		if err := step(d); err != nil {
+			return nil, err
+		}
+	}
+	if d.Earlier != finished {
+		err = c.checkRestore(d, place, mirrors.ByTopic(running))
+	}
+	return d, err
+}
+
+func (c *call) planTopics(d *restoration) error {
+	brokers, _, err := c.cluster.Brokers(c.ctx)
+	for _, t := range d.plan.Topics {
+		line := restoredTopic{backupTopicOf(t.Topic), t.As, t.Replicas}
+		line.Replicas = cmp.Or(int(d.plan.Mirror.ReplicationFactor), min(t.Replicas, len(brokers)))
+		if d.Topics = append(d.Topics, line); t.HasRetention() && !c.Bool("keep-retention") {
+			d.RetentionCommands = append(d.RetentionCommands, c.connection().Command("topic alter", []string{
+				"--config=retention.ms=" + t.Config("retention.ms"), "--config=retention.bytes=" + t.Config("retention.bytes"), "--delete-config=" + backupstore.PausedMark,
+			}, t.As))
+		}
+	}
+	if n := len(d.RetentionCommands); n > 0 {
+		d.note("Retention is turned off for %s, or it would delete the old records at once. --keep-retention leaves it on.", count(n, "topic"))
+	}
+	return err
+}
+
+func (c *call) planACLs(d *restoration) error {
+	if len(d.plan.ACLs) == 0 {
+		return nil
+	}
+	existing, err := c.cluster.ACLs(c.ctx, acl.Filter{Resource: kmsg.ACLResourceTypeAny, Type: kmsg.ACLResourcePatternTypeAny,
+		Operation: kmsg.ACLOperationAny, Permission: kmsg.ACLPermissionTypeAny})
+	if errors.Is(err, kerr.SecurityDisabled) {
+		d.problem("the backup has %s, and this cluster has no authorizer, so anyone could read the topics; set authorizer.class.name, or use --no-acls",
+			count(len(d.plan.ACLs), "ACL"))
+		return nil
+	}
+	exists, lastStepDone := map[acl.Binding]bool{}, false
+	for _, b := range existing {
+		exists[b] = true
+	}
+	for _, b := range d.plan.ACLs {
+		switch ofCluster := b.Resource == kmsg.ACLResourceTypeCluster; {
+		case exists[b]:
+			lastStepDone = lastStepDone || ofCluster
+		case ofCluster:
+			d.clusterACLs = append(d.clusterACLs, b)
+		case d.Earlier != finished:
+			d.acls = append(d.acls, b)
+		}
+	}
+	// A repetition must not bring back what an operator has removed since.
+	if d.Earlier == finished && lastStepDone {
+		d.clusterACLs = nil
+	}
+	d.ACLs = len(d.acls) + len(d.clusterACLs)
+	return err
+}
+
+func (c *call) planQuotas(d *restoration) error {
+	if d.Earlier == finished {
+		return nil
+	}
+	kept := 0
+	for _, q := range d.plan.Quotas {
+		spec := admin.QuotaSpec{Entity: backups.QuotaEntity(q)}
+		existing, err := c.cluster.QuotasOf(c.ctx, spec.Entity)
+		if err != nil {
+			return fmt.Errorf("cannot read this cluster's quotas, which --no-quotas avoids: %w", err)
+		}
+		for _, key := range slices.Sorted(maps.Keys(q.Values)) {
+			if value, set := existing[key]; !set {
+				spec.Ops = append(spec.Ops, admin.QuotaOp{Key: key, Value: q.Values[key]})
+			} else if value != q.Values[key] {
+				kept++
+			}
+		}
+		if d.Quotas += len(spec.Ops); len(spec.Ops) > 0 {
+			d.quotas = append(d.quotas, spec)
+		}
+	}
+	if kept > 0 {
+		d.note("Quotas that have another value here keep it: %d.", kept)
+	}
+	return nil
+}
+
+func (c *call) planGroups(d *restoration) error {
+	if len(d.plan.Groups) == 0 || d.Earlier == finished {
+		return nil
+	}
+	// Unlike a description, a listing does not create the offsets topic.
+	listed, err := c.cluster.Groups(c.ctx)
+	active := map[string]bool{}
+	for _, g := range listed {
+		active[g.Name] = g.State != "Empty" && g.State != "Dead"
+	}
+	for _, g := range d.plan.Groups {
+		if active[g.Group] {
+			d.SkippedGroups = append(d.SkippedGroups, g.Group)
+		} else {
+			d.Groups = append(d.Groups, g.Group)
+		}
+	}
+	return err
+}
+
+// defineCommand lets a resumed restore have new credentials and limits.
+func (d *restoration) defineCommand(dryRun bool) mirrors.Command {
+	command := mirrors.Command{Verb: mirrors.Create, Name: d.Mirror, Definition: &d.plan.Mirror, DryRun: dryRun}
+	if d.Earlier == interrupted {
+		command.Verb = mirrors.Update
+	}
+	return command
+}
+
+// checkRestore asks the brokers whether they can read the store, and whether the names are free.
+func (c *call) checkRestore(d *restoration, place *backups.Place, mirrored map[string]*mirrors.Status) error {
+	r, err := c.cluster.ChangeMirror(c.ctx, d.defineCommand(true))
+	if r == nil || err != nil && !errors.Is(err, kerr.InvalidRequest) {
+		return err
+	}
+	for _, t := range r.Conflicts {
+		if m := mirrored[t.Name]; m != nil && m.Source.Backup != nil {
+			d.problem("topic %s is being restored with other options; repeat that command, or %s", t.Name, c.howToCancel(m.Name))
+		} else {
+			d.problem("topic %s cannot be created: %s; restore it under another name with --as or --suffix", t.Name, t.Reason)
+		}
+	}
+	if err == nil || len(r.Conflicts) > 0 {
+		return nil
+	}
+	if d.Problems = append(d.Problems, r.Problems...); len(r.Problems) == 0 {
+		d.problem("%s", r.Message)
+	}
+	if r.SourceCluster == "" || slices.ContainsFunc(r.Problems, func(text string) bool { return strings.Contains(text, "cannot use the source") }) {
+		d.problem("the brokers read the backup themselves, so each needs %s", strings.Join(place.BrokerNeeds(), "; and "))
+	}
+	return nil
+}
+
+func (c *call) howToCancel(mirror string) string {
+	return fmt.Sprintf("to cancel it, run '%s', delete its topics, and run '%s'",
+		c.connection().Command("mirror pause", nil, mirror), c.connection().Command("mirror delete", nil, mirror))
+}

@@ -1,0 +1,268 @@
+package native
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/urfave/cli/v2"
+
+	"barnabas/admin/cluster"
+	"barnabas/admin/plan"
+	"barnabas/broker/acl"
+	"barnabas/internal/diagnose/backups"
+	"barnabas/internal/engine/backup/backupstore"
+	"barnabas/internal/mirrors"
+)
+
+func backupRestore() *cli.Command {
+	return onPlace(command{
+		name: "restore", usage: "restore a cluster or some topics as they were at a restore point", alters: true, risky: true,
+		help: `Shows its plan, and then creates the topics with their original offsets, configs and group offsets. Without --topic and --suffix it also creates the ACLs and quotas. It overwrites nothing. With --topic and without --at it takes the newest point that has the topic, even if that was deleted since.
+
+The brokers read the store themselves, through a mirror that the command promotes and deletes. The same command goes on after an interruption, and changes nothing after a success. To cancel, pause that mirror, and delete its topics and then the mirror. It needs Alter and Describe on the cluster.
+
+Exits with 1 if the plan has a problem or a group's offsets differ from it afterwards, and with 6 if the account may not read them.
+
+Fields: dry_run, done, earlier_run (none, interrupted or finished), point, mirror, topics (` + backupTopicFields + `, restored_as, source_replication_factor), groups, skipped_groups, acls, quotas, faults, notes, problems, aborted_transactions, unchecked_groups, retention_commands. ` + pointFields + `
+
+    barnabas backup restore s3://backups/east --dry-run
+    barnabas backup restore s3://backups/east --at 20m --topic orders --as orders-before`,
+		flags: []cli.Flag{atFlag(), many("topic", "only this `TOPIC` (repeatable)"),
+			&cli.StringFlag{Name: "as", Usage: "the new `NAME` of the one topic"}, &cli.StringFlag{Name: "suffix", Usage: "add `TEXT` to each topic's name"},
+			many("exclude-group", "leave out the groups that match `REGEX` (repeatable)"), &cli.BoolFlag{Name: "no-groups", Usage: "leave out all group offsets"},
+			&cli.BoolFlag{Name: "no-acls", Usage: "leave out ACLs"}, &cli.BoolFlag{Name: "no-quotas", Usage: "leave out quotas"},
+			&cli.IntFlag{Name: "replication-factor", DefaultText: "the source's, at most the number of brokers", Usage: "create the topics with `N` replicas"},
+			&cli.StringFlag{Name: "rate-limit", Usage: "let each broker read at most `RATE`, such as 50MB/s"},
+			&cli.BoolFlag{Name: "keep-retention", Usage: "leave retention on, which deletes the records that are older than it"},
+			&cli.BoolFlag{Name: "allow-incomplete", Usage: "accept a restore point with faults"},
+		},
+	}, func(c *call, place *backups.Place) (document, error) {
+		d, err := c.planRestore(place)
+		switch {
+		case err != nil:
+			return nil, err
+		case len(d.Problems) > 0:
+			return restorePlan{d}, errors.New("cannot restore: " + d.Problems[0] + andMore(len(d.Problems)-1))
+		case d.DryRun:
+			return restorePlan{d}, nil
+		case d.Earlier != finished || d.ACLs > 0:
+			if err := c.confirmPreview(restorePlan{d}, "this restore", "restore"); err != nil {
+				return nil, err
+			}
+		}
+		if err := c.restore(d); err != nil {
+			next := "the same command goes on from here; " + c.howToCancel(d.Mirror)
+			if c.ctx.Err() != nil {
+				return nil, &errInterrupted{next}
+			}
+			return nil, fmt.Errorf("%w\nAfter you fix that, %s", err, next)
+		}
+		if d.Done = true; len(d.Problems) > 0 {
+			return d, errors.New("the topics are restored, but " + d.Problems[0] + andMore(len(d.Problems)-1))
+		} else if len(d.Unchecked) > 0 {
+			return d, Incomplete
+		}
+		return d, nil
+	})
+}
+
+func (d *restoration) show(w io.Writer) {
+	if d.Earlier == finished {
+		safeLine(w, "This command has already restored %s from restore point %s. They were not changed.", count(len(d.Topics), "topic"), d.Point.String())
+	} else {
+		safeLine(w, "Restored %s, %s, %s and %s from restore point %s.", count(len(d.Topics), "topic"), count(len(d.Groups), "group"),
+			count(d.ACLs, "ACL"), count(d.Quotas, "quota"), d.Point.Name)
+	}
+	showEach(w, "Aborted the open transaction", d.Aborted)
+	showEach(w, "Not checked, since this account may not read its offsets", d.Unchecked)
+	showEach(w, "Problem", d.Problems)
+	if len(d.RetentionCommands) > 0 {
+		fmt.Fprintln(w, "The restore has turned retention off. These commands put it back, which deletes the records that are older than it:")
+	}
+	for _, command := range d.RetentionCommands {
+		safeLine(w, "    %s", command)
+	}
+}
+
+// restore carries out a plan. The ACLs of topics come first, since a mirrored topic is readable. Those of
+// the cluster come last and in one request, since they may take this account's rights away.
+func (c *call) restore(d *restoration) error {
+	if d.Earlier != finished {
+		for some := range slices.Chunk(d.acls, 500) {
+			if err := c.createACLs(some); err != nil {
+				return err
+			}
+		}
+		if _, err := c.cluster.ChangeMirror(c.ctx, d.defineCommand(false)); err != nil {
+			return err
+		}
+		for _, step := range []func(*restoration) error{c.awaitRestore, c.compareOffsets} {
+			if err := step(d); err != nil {
+				return err
+			}
+		}
+		for _, q := range d.quotas {
+			if err := c.cluster.AlterQuotas(c.ctx, q.Entity, q.Ops, false); err != nil {
+				return fmt.Errorf("cannot create a quota: %w", err)
+			}
+		}
+		_, err := c.cluster.ChangeMirror(c.ctx, mirrors.Command{Verb: mirrors.Delete, Name: d.Mirror})
+		if err != nil && !errors.As(err, new(*cluster.NotFoundError)) { // a request may have been repeated
+			return err
+		}
+	}
+	return c.createACLs(d.clusterACLs)
+}
+
+// createACLs creates no ALLOW after a DENY has failed, except in the one request for the cluster's ACLs.
+func (c *call) createACLs(all []acl.Binding) error {
+	for len(all) > 0 {
+		n := slices.IndexFunc(all, func(b acl.Binding) bool { return b.Permission != all[0].Permission })
+		if n < 0 || all[0].Resource == kmsg.ACLResourceTypeCluster {
+			n = len(all)
+		}
+		failed, err := c.cluster.AddACLs(c.ctx, all[:n])
+		if i := slices.IndexFunc(failed, func(err error) bool { return err != nil }); i >= 0 {
+			return fmt.Errorf("cannot create the ACL of %s on %s %s: %w", all[i].Principal, all[i].Resource, all[i].Name, failed[i])
+		} else if err != nil {
+			return fmt.Errorf("cannot create ACLs: %w", err)
+		}
+		all = all[n:]
+	}
+	return nil
+}
+
+// A leader retries after an error. These are how long a restore without progress waits for that.
+const (
+	lostObjectPatience = 2 * time.Second
+	storePatience      = time.Minute
+)
+
+// awaitRestore promotes the mirror, which waits until the topics and the groups' offsets are complete.
+func (c *call) awaitRestore(d *restoration) error {
+	var total, before int64
+	for _, t := range d.Topics {
+		total += t.offsets()
+	}
+	var pace cluster.Pace
+	printed, healthy := time.Now(), time.Now()
+	for pause := 50 * time.Millisecond; ; pause = min(pause*3/2, progressEvery) {
+		r, err := c.cluster.ChangeMirror(c.ctx, mirrors.Command{Verb: mirrors.Promote, Name: d.Mirror})
+		if err != nil {
+			return err
+		} else if r.Done {
+			d.promoted(r)
+			return nil
+		}
+		left, failure, waiting := d.progress(r)
+		if failure == "" || left != before {
+			healthy, before = time.Now(), left
+		}
+		lost := strings.Contains(failure, backupstore.ErrDamaged.Error()) || strings.Contains(failure, "no data object has offset")
+		if lost && time.Since(healthy) > lostObjectPatience {
+			return fmt.Errorf("%s; 'barnabas backup verify' shows which restore points are intact", failure)
+		} else if time.Since(healthy) > storePatience {
+			return errors.New(failure)
+		}
+		if pace.See(time.Now(), left); time.Since(printed) >= progressEvery && c.String("output") == "table" {
+			line := fmt.Sprintf("Restored %d of %d offsets", total-left, total)
+			if eta, known := pace.Remaining(); failure != "" || left == 0 || pace.Stalled() {
+				line += "; waiting: " + cmp.Or(failure, waiting)
+			} else if known {
+				line += ", about " + cluster.FormatDuration(eta.Round(time.Second)) + " to go"
+			}
+			printed = time.Now()
+			c.note("%s", line)
+		}
+		select {
+		case <-c.ctx.Done():
+			return c.ctx.Err()
+		case <-time.After(pause):
+		}
+	}
+}
+
+// progress returns the offsets that are left, the first error of a partition, and a reason for waiting.
+func (d *restoration) progress(r *mirrors.Result) (left int64, failure, waiting string) {
+	planned := map[string]restoredTopic{}
+	for _, t := range d.Topics {
+		planned[t.As], left = t, left+t.offsets()
+	}
+	for _, t := range r.Topics {
+		if t.State == mirrors.Promoted {
+			left -= planned[t.Topic].offsets()
+		}
+		if waiting == "" && len(t.Waiting) > 0 {
+			waiting = t.Topic + ": " + t.Waiting[0]
+		}
+		for _, p := range t.Partitions {
+			if logs := planned[t.Topic].Partitions; int(p.Partition) < len(logs) {
+				log := logs[p.Partition]
+				left -= min(max(p.HighWatermark, log.Start), log.End) - log.Start
+			}
+			if failure == "" && p.Error != "" {
+				failure = fmt.Sprintf("partition %s-%d: %s", t.Topic, p.Partition, p.Error)
+			}
+		}
+	}
+	return left, failure, waiting
+}
+
+// promoted compares the logs' ends with the plan, since someone may have failed over or deleted a topic.
+func (d *restoration) promoted(r *mirrors.Result) {
+	ends := map[string][]int64{}
+	for _, t := range r.Topics {
+		report := cmp.Or(t.Report, &mirrors.Report{})
+		for _, txn := range report.Aborted {
+			d.Aborted = append(d.Aborted, fmt.Sprintf("%s-%d, producer id %d, from offset %d", t.Topic, txn.Partition, txn.ProducerID, txn.FirstOffset))
+		}
+		if ends[t.Topic] = report.Offsets; report.MoreAborted > 0 {
+			d.Aborted = append(d.Aborted, fmt.Sprintf("%d more in %s", report.MoreAborted, t.Topic))
+		}
+	}
+	for _, t := range d.Topics {
+		if !slices.EqualFunc(t.Partitions, ends[t.As], func(p backupPartition, end int64) bool { return p.End == end }) {
+			d.problem("topic %s does not end where the restore point does: it was failed over or deleted meanwhile", t.As)
+		}
+	}
+}
+
+// compareOffsets reads the groups' offsets back.
+func (c *call) compareOffsets(d *restoration) error {
+	// A response leaves out the topics that the account may not describe.
+	visible, err := c.cluster.TopicNames(c.ctx)
+	if err != nil {
+		return err
+	}
+	for _, g := range d.plan.Groups {
+		if slices.Contains(d.SkippedGroups, g.Group) {
+			continue
+		}
+		committed, err := c.cluster.Committed(c.ctx, g.Group)
+		if err != nil && !errors.Is(err, kerr.GroupAuthorizationFailed) {
+			return fmt.Errorf("cannot read the offsets of group %s: %w", g.Group, err)
+		}
+		for _, o := range g.Offsets {
+			p := plan.Partition{Topic: o.Topic, ID: o.Partition}
+			at, found := committed[p]
+			if found && at == o.Offset {
+				continue
+			}
+			if _, listed := slices.BinarySearch(visible, o.Topic); found {
+				d.problem("group %s has offset %d instead of %d for %s", g.Group, at, o.Offset, p)
+			} else if err == nil && listed {
+				d.problem("group %s has no offset instead of %d for %s", g.Group, o.Offset, p)
+			} else {
+				d.Unchecked = slices.Compact(append(d.Unchecked, g.Group))
+			}
+		}
+	}
+	return nil
+}
