@@ -29,6 +29,7 @@ func (r *release) writePackages(arch string, shared []file) error {
 		{path: "lib/barnabas/logs", link: "/var/log/barnabas"},
 		{path: "lib/systemd/system/barnabas.service", source: "packaging/files/barnabas.service"},
 		{path: "lib/systemd/system/barnabas-zookeeper.service", source: "packaging/files/barnabas-zookeeper.service"},
+		{path: "lib/systemd/system/barnabas-backup.service", source: "packaging/files/barnabas-backup.service"},
 		{path: docDir + "/copyright", source: "LICENSE"},
 	})
 	// rpm removes only the directories that a package lists.

@@ -65,7 +65,7 @@ func (b Backup) ClusterID() string { return "backup-" + b.Point + "-" + b.Reques
 // Names returns what operators know the source by.
 func (s Source) Names() []string {
 	if s.Backup != nil {
-		return []string{s.Backup.Location}
+		return []string{"the backup in " + s.Backup.Location}
 	}
 	return s.BootstrapServers
 }

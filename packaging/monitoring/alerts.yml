@@ -225,3 +225,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Mirror {{ $labels.mirror }} cannot copy new topics, configs, group offsets or ACLs. `barnabas mirror status` has the errors."
+      # The second part is a writer that has no complete point, or has stopped within the last day.
+      - alert: BarnabasBackupTooOld
+        expr: |
+          time() - barnabas_backup_newest_complete_point_timestamp_seconds > 600
+            or last_over_time(barnabas_backup_failing[1d]) * 1 unless barnabas_backup_newest_complete_point_timestamp_seconds
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Backup {{ $labels.instance }} has no recent complete restore point, or has stopped. `barnabas backup status` says why."
+      - alert: BarnabasBackupGap
+        expr: barnabas_backup_gaps > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Backup {{ $labels.instance }} lacks records that the cluster deleted before they were copied. `barnabas backup status` lists them."

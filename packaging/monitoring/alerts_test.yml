@@ -536,3 +536,39 @@ tests:
         exp_alerts:
           - exp_labels: {job: "kafka", mirror: "east", severity: "warning"}
             exp_annotations: {summary: "Mirror east cannot copy new topics, configs, group offsets or ACLs. `barnabas mirror status` has the errors."}
+  - name: BarnabasBackupTooOld
+    interval: 1m
+    input_series:
+      - series: 'barnabas_backup_failing{job="backup",instance="current"}'
+        values: 0x20
+      - series: 'barnabas_backup_newest_complete_point_timestamp_seconds{job="backup",instance="current"}'
+        values: 0+60x20
+      - series: 'barnabas_backup_failing{job="backup",instance="stuck"}'
+        values: 0x20
+      - series: 'barnabas_backup_newest_complete_point_timestamp_seconds{job="backup",instance="stuck"}'
+        values: 0x20
+      - series: 'barnabas_backup_failing{job="backup",instance="stopped"}'
+        values: 0x10 stale
+      - series: 'barnabas_backup_newest_complete_point_timestamp_seconds{job="backup",instance="stopped"}'
+        values: 0+60x10 stale
+    alert_rule_test:
+      - {eval_time: 14m, alertname: BarnabasBackupTooOld}
+      - eval_time: 18m
+        alertname: BarnabasBackupTooOld
+        exp_alerts:
+          - exp_labels: {job: "backup", instance: "stuck", severity: "critical"}
+            exp_annotations: {summary: "Backup stuck has no recent complete restore point, or has stopped. `barnabas backup status` says why."}
+          - exp_labels: {job: "backup", instance: "stopped", severity: "critical"}
+            exp_annotations: {summary: "Backup stopped has no recent complete restore point, or has stopped. `barnabas backup status` says why."}
+  - name: BarnabasBackupGap
+    interval: 1m
+    input_series:
+      - series: 'barnabas_backup_gaps{job="backup",instance="east"}'
+        values: 0x5 1x5
+    alert_rule_test:
+      - {eval_time: 4m, alertname: BarnabasBackupGap}
+      - eval_time: 7m
+        alertname: BarnabasBackupGap
+        exp_alerts:
+          - exp_labels: {job: "backup", instance: "east", severity: "warning"}
+            exp_annotations: {summary: "Backup east lacks records that the cluster deleted before they were copied. `barnabas backup status` lists them."}

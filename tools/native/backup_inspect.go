@@ -76,7 +76,7 @@ func (t backupTopic) row() []string {
 
 func showUnlisted(w io.Writer, list []backupstore.Unlisted) {
 	for _, u := range list {
-		safeLine(w, "Topic %s is only in the restore points up to %s.", u.Topic, formatMillis(u.LastPoint))
+		safeLine(w, "Topic %s (id %s) is only in the restore points up to %s.", u.Topic, cmp.Or(u.ID, "unknown"), formatMillis(u.LastPoint))
 	}
 }
 

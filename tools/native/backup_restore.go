@@ -142,6 +142,8 @@ func (c *call) createACLs(all []acl.Binding) error {
 // A leader retries after an error. These are how long a restore without progress waits for that.
 const (
 	lostObjectPatience = 2 * time.Second
+	// staleErrorPatience is for an error from before the command. It is above the leaders' longest backoff.
+	staleErrorPatience = 20 * time.Second
 	storePatience      = time.Minute
 )
 
@@ -152,21 +154,27 @@ func (c *call) awaitRestore(d *restoration) error {
 		total += t.offsets()
 	}
 	var pace cluster.Pace
-	printed, healthy := time.Now(), time.Now()
+	printed, healthy, patience := time.Now(), time.Now(), staleErrorPatience
 	for pause := 50 * time.Millisecond; ; pause = min(pause*3/2, progressEvery) {
 		r, err := c.cluster.ChangeMirror(c.ctx, mirrors.Command{Verb: mirrors.Promote, Name: d.Mirror})
-		if err != nil {
+		if r == nil || err != nil && !errors.Is(err, kerr.InvalidRequest) {
 			return err
 		} else if r.Done {
 			d.promoted(r)
 			return nil
 		}
 		left, failure, waiting := d.progress(r)
+		if err != nil { // as while a topic of the same name is being deleted
+			failure = r.Message
+		}
+		if failure == "" {
+			patience = lostObjectPatience
+		}
 		if failure == "" || left != before {
 			healthy, before = time.Now(), left
 		}
 		lost := strings.Contains(failure, backupstore.ErrDamaged.Error()) || strings.Contains(failure, "no data object has offset")
-		if lost && time.Since(healthy) > lostObjectPatience {
+		if lost && time.Since(healthy) > patience {
 			return fmt.Errorf("%s; 'barnabas backup verify' shows which restore points are intact", failure)
 		} else if time.Since(healthy) > storePatience {
 			return errors.New(failure)

@@ -32,7 +32,7 @@ func TestNoRuleExplainsItself(t *testing.T) {
 
 func TestTheTableHasTheRulesThatTheCodeReports(t *testing.T) {
 	var source strings.Builder
-	for _, dir := range []string{"../../../admin/health", "../clients", "../migrate"} {
+	for _, dir := range []string{"../../../admin/health", "../backups", "../clients", "../migrate"} {
 		files, err := filepath.Glob(dir + "/*.go")
 		require.NoError(t, err)
 		for _, file := range slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "_test.go") }) {

@@ -94,7 +94,7 @@ func (c *Copier) Status(l *partition.MirroredLeader, now time.Time) mirrors.Part
 
 const (
 	minBackoff = 250 * time.Millisecond
-	maxBackoff = 30 * time.Second
+	maxBackoff = 10 * time.Second
 	// joinInterval is how soon a pass makes way for one that includes the partitions that were added.
 	joinInterval = 2 * time.Second
 )

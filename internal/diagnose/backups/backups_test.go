@@ -1,0 +1,73 @@
+package backups
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/engine/backup/backupstore"
+	"barnabas/internal/mirrors"
+)
+
+func TestAPlaceGivesBrokersAbsolutePathsAndTheEndpoint(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("AWS_ENDPOINT_URL_S3", "http://127.0.0.1:1")
+	require.NoError(t, os.WriteFile("keys", []byte("aws.access.key.id=a\naws.secret.access.key=b\n"), 0o600))
+	p, err := Open("s3://backups/east/", map[string]string{"rsm.config.storage.aws.credentials.file": "keys"})
+	require.NoError(t, err)
+	keys, _ := filepath.Abs("keys")
+	assert.Equal(t, []string{"s3://backups/east", "east", "http://127.0.0.1:1", keys},
+		[]string{p.Location, p.Properties["key.prefix"], p.Properties["storage.s3.endpoint.url"], p.Properties["storage.aws.credentials.file"]})
+	assert.Equal(t, []string{"the file " + keys}, p.BrokerNeeds())
+
+	for location, want := range map[string]string{"gs://backups": "neither s3://", "absent": "create or mount", ".": "key.prefix in the store config contradicts"} {
+		_, err := Open(location, map[string]string{"key.prefix": "other"})
+		assert.ErrorContains(t, err, want)
+	}
+}
+
+func TestAPlanHasOnlyWhatConcernsTheRequest(t *testing.T) {
+	logs := []backupstore.Partition{{Start: 10, End: 20}}
+	point := &backupstore.Point{
+		Topics: []backupstore.Topic{{Name: "a.b", Partitions: logs}, {Name: "c", Partitions: logs}},
+		Groups: []mirrors.GroupOffsets{{Group: "g", Offsets: []mirrors.Offset{{Topic: "a.b", Offset: 3}, {Topic: "c", Offset: 15}}}},
+		ACLs:   []backupstore.ACL{{Name: "a", Permission: int8(kmsg.ACLPermissionTypeAllow)}, {Name: "c", Permission: int8(kmsg.ACLPermissionTypeDeny)}},
+		Faults: []backupstore.Fault{{Subject: backupstore.OfPartition, Topic: "c"}, {Subject: backupstore.OfQuotas}},
+	}
+	plan := func(r Request) *Plan {
+		p, err := r.Plan(&Catalog{}, point.Name(), point)
+		require.NoError(t, err)
+		require.NoError(t, p.Mirror.Validate())
+		return p
+	}
+	whole := plan(Request{})
+	assert.Len(t, whole.Faults, 2)
+	assert.Equal(t, kmsg.ACLPermissionTypeDeny, whole.ACLs[0].Permission)
+	assert.Len(t, plan(Request{NoQuotas: true}).Faults, 1)
+	assert.Empty(t, plan(Request{NoGroups: true}).Groups)
+
+	one := plan(Request{Topics: []string{"a.b"}, Suffix: "-old"})
+	assert.Empty(t, one.Faults)
+	assert.Empty(t, one.ACLs)
+	assert.Equal(t, []string{`a\.b-old`}, one.Mirror.Topics.Include)
+	assert.Equal(t, []mirrors.Offset{{Topic: "a.b-old", Offset: 10}}, one.Groups[0].Offsets)
+	assert.NotEqual(t, whole.Mirror.Name, one.Mirror.Name)
+
+	_, err := Request{Topics: []string{"c"}, As: "__consumer_offsets"}.Plan(&Catalog{}, point.Name(), point)
+	assert.ErrorContains(t, err, "internal topic")
+}
+
+func TestIncompletePointsDoNotMakeABackupCurrent(t *testing.T) {
+	now := time.Now()
+	c := &Catalog{Points: []backupstore.PointName{{Time: now.Add(-time.Hour)}, {Number: 1, Time: now, Incomplete: true}}}
+	var rules []string
+	for _, f := range c.Findings(&backupstore.Point{Number: 1, Faults: []backupstore.Fault{{Subject: backupstore.OfGroups}}}, nil, time.Minute, now) {
+		rules = append(rules, f.Rule)
+	}
+	assert.Equal(t, []string{"backup_too_old", "backup_incomplete"}, rules)
+}
