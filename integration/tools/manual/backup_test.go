@@ -24,7 +24,7 @@ import (
 func backupSites(t *testing.T, ofWest map[string]string) (s twoSites, east *cluster.Cluster) {
 	start := func(own map[string]string) *cluster.Cluster {
 		return cluster.StartProgram(t, cluster.Barnabas, zktest.Embedded(t).Addr(), 1, map[string]string{
-			"offsets.topic.num.partitions": "1", "offsets.topic.replication.factor": "1", "auto.create.topics.enable": "false",
+			"offsets.topic.num.partitions": "1", "offsets.topic.replication.factor": "1", "auto.create.topics.enable": "false", "group.initial.rebalance.delay.ms": "0",
 			"transaction.state.log.num.partitions": "1", "transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1",
 		}, func(int) map[string]string { return own })
 	}
@@ -93,7 +93,7 @@ func TestARestoreEndsThoughItsACLsTakeItsRightsAway(t *testing.T) {
 
 func TestDeletedAndBadRecordsAreRestoredAsWritten(t *testing.T) {
 	t.Parallel()
-	s, _ := backupSites(t, nil)
+	s, east := backupSites(t, nil)
 	s.expect("west backup restore store --yes", 1, "no authorizer.*--no-acls")
 	s.expect("west backup restore store --at 2001-01-01 --yes", 3, "the oldest is 000000000000")
 	s.expect("west backup restore store --topic absent --yes", 3, "topic absent does not exist in restore point")
@@ -119,9 +119,15 @@ func TestDeletedAndBadRecordsAreRestoredAsWritten(t *testing.T) {
 	s.expect("barnabas backup erase store --topic ledger --yes; barnabas backup verify store", 0, "(?s)erase.*done.*Nothing is missing")
 	s.expect("barnabas backup erase store --topic ledger --yes", 3, "does not exist in any restore point")
 
+	member, err := kgo.NewClient(kgo.SeedBrokers(east.Bootstrap()), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+	require.NoError(t, err)
+	defer member.Close()
+	require.NoError(t, member.PollFetches(lane.Patience(t)).Err())
+	s.expect("east backup restore store --topic orders --suffix -live --yes", 0, "(?s)offsets are not restored: billing.*Restored 1 topic, 0 groups")
+
 	address := cluster.FreeAddr(t)
 	writer := exec.Command(cluster.Binary(t), "backup", "run", filepath.Join(s.dir, "store"), "--metrics-address", address,
-		"--bootstrap-server", s.addresses.Replace("east1:9092"))
+		"--bootstrap-server", east.Bootstrap())
 	lane.Bind(writer)
 	require.NoError(t, writer.Start())
 	defer writer.Process.Kill()
@@ -131,7 +137,7 @@ func TestDeletedAndBadRecordsAreRestoredAsWritten(t *testing.T) {
 			series, _ = io.ReadAll(resp.Body)
 			resp.Body.Close()
 		}
-		return strings.Contains(string(series), "barnabas_backup_topics 2\n")
+		return strings.Contains(string(series), "barnabas_backup_topics 3\n")
 	})
 	for _, name := range regexp.MustCompile(`barnabas_backup_\w+`).FindAllString(read(t, filepath.Join(root, "packaging/monitoring/alerts.yml")), -1) {
 		assert.Contains(t, string(series), "\n"+name+" ")
