@@ -31,6 +31,7 @@ import (
 	"barnabas/broker/internal/shutdown"
 	"barnabas/broker/internal/startcheck"
 	"barnabas/broker/internal/statetopic"
+	"barnabas/broker/internal/undeleting"
 	"barnabas/broker/internal/zkguard"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
@@ -119,6 +120,7 @@ type Broker struct {
 
 	// Coordinators.
 	groups       *group.Coordinator
+	deletedNotes *undeleting.Notes
 	producerIDs  *producerids.Allocator
 	transactions *txn.Coordinator
 

@@ -13,6 +13,7 @@ import (
 	"barnabas/broker/internal/isr"
 	"barnabas/broker/internal/logdirs"
 	"barnabas/broker/internal/producerids"
+	"barnabas/broker/internal/undeleting"
 	"barnabas/broker/partition"
 	"barnabas/broker/peer"
 	"barnabas/broker/sockbuf"
@@ -95,6 +96,7 @@ func (b *Broker) connectComponents() error {
 	b.scrubber = scrub.New(scrub.Of(b.logs), b.disks, scrubConfig(b.configs.Values()), logging.Part(b.log, "log"))
 	b.scrubber.IncludeRemote(b.tiered.Segments())
 	b.detector = b.newFailureDetector()
+	b.deletedNotes = undeleting.NewNotes(b.zk, b.log)
 	b.groups = b.newGroups()
 	b.producerIDs = producerids.New(b.zk, b.brokerID)
 	b.producerIDs.OnBlock = b.zkGuard.Changed

@@ -82,6 +82,7 @@ func (b *Broker) openLogs(ctx context.Context) error {
 		MaxDecompressed:               budget.MaxDecompressedBytes(v),
 		Cleaner:                       cleanerConfig(b.configs.Values()),
 		QuarantineBytes:               func() int64 { return b.configs.Values().Int("barnabas.quarantine.max.bytes") },
+		KeptMinFreePercent:            int(v.Int("barnabas.deleted.topic.min.free.percent")),
 		BrokerEpoch:                   b.BrokerEpoch,
 		Now:                           time.Now,
 		Log:                           logging.Part(b.log, "log"),

@@ -11,6 +11,7 @@ import (
 	"barnabas/broker/internal/measure"
 	"barnabas/broker/internal/process"
 	"barnabas/broker/internal/statetopic"
+	"barnabas/broker/internal/undeleting"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/engine/accounting"
@@ -50,6 +51,7 @@ func (b *Broker) Serve(controller Controller) {
 	b.tiered.Start(b.ctx)
 	b.background.Go(func() { b.dirGenerations.Run(b.ctx, b.replicas) })
 	b.background.Go(func() { b.zkGuard.Run(b.ctx) })
+	b.background.Go(func() { b.deletedNotes.Run(b.ctx) })
 	b.detector.Start(b.ctx)
 	b.listeners.Server.Serve(b.gate)
 }
@@ -123,6 +125,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		GroupHistories: b.groups, Backlogs: b.replicas,
 		Authorizer: gate, Tokens: delegated, Meter: meter, Quotas: b.configs.ClientQuotas(), Scrubber: b.scrubber,
 		Clients: clients, Traffic: b.replicas, Losses: losses.Store{ZK: b.zk}, Mirrors: b.mirrors,
+		Undelete: &undeleting.Service{Notes: b.deletedNotes, Logs: b.logs, Replicas: b.replicas, Groups: b.groups},
 		Unreferenced: unreferenced.New(b.ctx, map[string]unreferenced.Source{
 			extension.RemoteData: b.tiered.Unreferenced(),
 			extension.LocalData:  leftovers.Source{BrokerID: b.brokerID, ZK: b.zk, FS: b.disks, Logs: b.logs, Replicas: b.replicas},

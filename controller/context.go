@@ -76,6 +76,8 @@ type topic struct {
 	// deletionIneligible pauses the deletion: a replica is offline, a reassignment is running, or a
 	// broker failed to delete a replica.
 	deletionIneligible bool
+	// undeletion, if not nil, holds the deletion up and may cancel it.
+	undeletion *undeletion
 }
 
 // cluster is the controller's state: what it last read from or wrote to ZooKeeper, which is
@@ -104,6 +106,7 @@ type cluster struct {
 	// recentlyDeletedTopics are the names of the last maxDeletedNames topics that this controller
 	// has deleted.
 	recentlyDeletedTopics []string
+	deleted               deletedTopics
 
 	// withDamage has the partitions whose list of damaged replicas is not empty.
 	withDamage map[TopicPartition]bool

@@ -26,6 +26,10 @@ type CoreConfig struct {
 	LeaderListener string
 	// DeleteTopics is delete.topic.enable.
 	DeleteTopics bool
+	// Undelete enables the records of deleted topics. DeletedTopicRetention is
+	// barnabas.deleted.topic.retention.ms.
+	Undelete              bool
+	DeletedTopicRetention time.Duration
 	// UncleanElection is the cluster's default of unclean.leader.election.enable, called at each
 	// election since it may be changed while the broker runs.
 	UncleanElection func() bool
@@ -435,6 +439,10 @@ func (c *Core) timerFired(id TimerID) error {
 		return c.handleLogReportTimeout()
 	case id == timerElectionWait:
 		return c.endWaits()
+	case id == timerExpiry:
+		return c.expireDeletedTopics()
+	case id == timerUndeletion:
+		return c.advanceUndeletions()
 	case id == TimerFencing:
 		return c.applyFences()
 	}

@@ -181,6 +181,10 @@ const (
 	TimerFencing
 	// timerElectionWait ends the time for which a leader election waits for offline replicas.
 	timerElectionWait
+	// timerExpiry removes the records of deleted topics whose time is over.
+	timerExpiry
+	// timerUndeletion advances the running undeletes and purges.
+	timerUndeletion
 )
 
 // Endpoint is the address of one registration of a broker, which the broker epoch identifies.

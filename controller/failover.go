@@ -49,6 +49,7 @@ func (c *Core) failover() error {
 			unseen, err = c.loadStates()
 			return err
 		}},
+		{"deleted topics", c.loadDeletedTopics},
 		{"deletions", func() error { return c.queueDeletions(found.deletions) }},
 		{"followers outside the ISR", func() error {
 			_, err := c.fenceEarlierFetches(c.cluster.replicasOn(c.cluster.registered())) // the next step sends all states

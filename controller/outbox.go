@@ -197,6 +197,9 @@ func (c *Core) metadataState(tp TopicPartition, t *topic, p *partition) kmsg.Upd
 		// For a topic that is being deleted, UpdateMetadata carries the special leader id -2, and
 		// the initial leader epoch and partition epoch.
 		l.leader, l.leaderEpoch, l.version = leaderInDeletion, initialLeaderEpoch, 0
+		if t.undeletion != nil {
+			t.undeletion.disturbed = true
+		}
 	}
 	return kmsg.UpdateMetadataRequestTopicPartition{
 		Topic: tp.Topic, Partition: tp.Partition, ControllerEpoch: l.controllerEpoch,
@@ -268,6 +271,7 @@ func (o *outbox) stopTopics(c *Core, id int32, want func(deleteIt bool) bool) []
 
 // send queues a request for a registered broker.
 func (c *Core) send(id int32, req kmsg.Request) {
+	c.attachControl(req)
 	c.emit(Send{BrokerID: id, BrokerEpoch: c.cluster.brokers[id].epoch, Request: req})
 }
 

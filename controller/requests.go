@@ -3,6 +3,8 @@ package controller
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/undelete"
 )
 
 // Errors for the core's responses.
@@ -31,6 +33,8 @@ func (c *Core) handleRequest(ev Requested) error {
 		return nil
 	case *kmsg.AllocateProducerIDsRequest:
 		return c.allocateProducerIDs(ev.ID, req)
+	case *kmsg.DeleteTopicsRequest:
+		return c.handleUndeleteCommand(ev.ID, req)
 	case *kmsg.UpdateFeaturesRequest:
 		c.updateFeatures(ev.ID, req)
 		return nil
@@ -59,6 +63,8 @@ func errorResponse(req kmsg.Request, e *kerr.Error) kmsg.Response {
 	case *kmsg.UpdateFeaturesResponse:
 		r.ErrorCode = e.Code
 		r.ErrorMessage = errorMessagePtr(e)
+	case *kmsg.DeleteTopicsResponse:
+		undelete.Attach(&r.UnknownTags, refusal(e, "%s", e.Description))
 	case *kmsg.ElectLeadersResponse:
 		refuseElection(req.(*kmsg.ElectLeadersRequest), r, e)
 	}

@@ -27,6 +27,10 @@ type Config struct {
 	LeaderListener string
 	// DeleteTopics is delete.topic.enable.
 	DeleteTopics bool
+	// Undelete enables the records of deleted topics. DeletedTopicRetention is
+	// barnabas.deleted.topic.retention.ms.
+	Undelete              bool
+	DeletedTopicRetention time.Duration
 	// UncleanElection is unclean.leader.election.enable; see SetUncleanElection.
 	UncleanElection bool
 	// ElectionWait is how long an election waits for a minority of offline replicas before it takes
@@ -110,6 +114,7 @@ func New(cfg Config, zk *zkstate.Client, sender Sender) (*Controller, error) {
 		BrokerID: cfg.BrokerID, IBP: ibp, Listener: cfg.Listener, LeaderListener: cfg.LeaderListener, DeleteTopics: cfg.DeleteTopics,
 		UncleanElection: c.uncleanElectionDefault.Load, AutoRebalance: cfg.AutoRebalance, RebalanceInterval: cfg.RebalanceInterval,
 		RebalancePercent: cfg.RebalancePercent, Random: rand.Reader, ElectionWait: cfg.ElectionWait,
+		Undelete: cfg.Undelete, DeletedTopicRetention: cfg.DeletedTopicRetention,
 		Fencing: cfg.Fencing != nil, MinISR: func() int { return cfg.Fencing.DefaultMinISR() }, Probation: defaultProbation,
 	})
 	stateChange := logging.Named(c.log, logging.StateChange)

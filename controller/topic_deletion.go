@@ -158,7 +158,7 @@ func (c *Core) resumeDeletions() error {
 	var begin []string
 	var retry []replica
 	for _, t := range c.cluster.sortedTopics() {
-		if !t.queuedForDeletion {
+		if !t.queuedForDeletion || t.undeletion != nil {
 			continue
 		}
 		name := t.name
@@ -192,6 +192,9 @@ func (c *Core) beginDeletion(names []string) error {
 		return nil
 	}
 	c.logf(LogInfo, "Deleting topics: %s", abbreviateList(names))
+	if err := c.recordDeletions(names); err != nil {
+		return err
+	}
 	for _, name := range names {
 		t := c.cluster.topics[name]
 		t.beingDeleted = true
@@ -270,6 +273,9 @@ func (c *Core) handleStopReplicaResponse(id int32, req *kmsg.StopReplicaRequest,
 				asked[TopicPartition{t.Topic, p.Partition}] = true
 			}
 		}
+	}
+	if len(req.Topics) == 0 {
+		return c.stepAnswered(id, req, resp)
 	}
 	if len(asked) == 0 {
 		return nil

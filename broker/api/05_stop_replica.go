@@ -7,6 +7,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/undelete"
 )
 
 // StopReplica, key 5, versions 0 to 4, from the controller. Changes by version:
@@ -40,7 +41,19 @@ func (d *Dispatcher) stopReplica(c *call, req *kmsg.StopReplicaRequest) {
 		c.respond(resp)
 		return
 	}
-	all, each := d.deps.Replicas.StopReplicas(command)
+	control, _ := undelete.Read[undelete.Control](&req.UnknownTags)
+	command.Keep = control.Keep
+	all, each, isStep := errLateControl, []partition.PartitionError(nil), control.Step != nil && d.deps.Undelete != nil
+	admitted := d.controlFence.Admit(req.ControllerEpoch, req.BrokerEpoch, control.Serial, func() {
+		if isStep {
+			d.undeleteStep(c, command, control.Step)
+		} else {
+			all, each = d.deps.Replicas.StopReplicas(command)
+		}
+	})
+	if admitted && isStep {
+		return
+	}
 	if all != nil {
 		logging.Named(d.log, logging.StateChange).WithError(all).WithField("controller", req.ControllerID).Info("Rejected a StopReplica request")
 		each = nil

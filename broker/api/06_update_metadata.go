@@ -9,6 +9,7 @@ import (
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/undelete"
 )
 
 // UpdateMetadata, key 6, versions 0 to 8, from the controller. Changes by version:
@@ -27,7 +28,9 @@ func (d *Dispatcher) updateMetadata(c *call, req *kmsg.UpdateMetadataRequest) {
 	resp := kmsg.NewPtrUpdateMetadataResponse()
 	err := error(kerr.ClusterAuthorizationFailed)
 	if d.mayCluster(c, kmsg.ACLOperationClusterAction) {
-		err = d.applyMetadata(req)
+		control, _ := undelete.Read[undelete.Control](&req.UnknownTags)
+		err = errLateControl
+		d.controlFence.Admit(req.ControllerEpoch, req.BrokerEpoch, control.Serial, func() { err = d.applyMetadata(req) })
 	}
 	if err != nil {
 		logging.Named(d.log, logging.StateChange).WithError(err).WithField("controller", req.ControllerID).Info("Rejected an UpdateMetadata request")
@@ -53,11 +56,12 @@ func (d *Dispatcher) applyMetadata(req *kmsg.UpdateMetadataRequest) error {
 		// The registration stands, so this was meant for another broker, and is not the full state.
 		d.deps.Metadata.KeepStateAt(req.BrokerEpoch)
 	}
+	before := d.deps.Metadata.Load()
 	deleted, err := d.deps.Metadata.Apply(req)
 	if err != nil {
 		return err
 	}
-	d.forgetOffsets(deleted)
+	d.forgetOffsets(deleted, req, before)
 	d.deps.Replicas.TakenAway(replicaAssignments(req))
 	d.pendingTopics.removeTopicsIn(req)
 	d.RegistrationsChanged()
@@ -93,7 +97,7 @@ func replicaAssignments(req *kmsg.UpdateMetadataRequest) []partition.Assigned {
 }
 
 // forgetOffsets deletes the committed offsets of deleted partitions.
-func (d *Dispatcher) forgetOffsets(deleted []metadata.TopicPartition) {
+func (d *Dispatcher) forgetOffsets(deleted []metadata.TopicPartition, req *kmsg.UpdateMetadataRequest, before *metadata.Snapshot) {
 	if len(deleted) == 0 {
 		return
 	}
@@ -101,7 +105,11 @@ func (d *Dispatcher) forgetOffsets(deleted []metadata.TopicPartition) {
 	for i, tp := range deleted {
 		partitions[i] = group.TopicPartition{Topic: tp.Topic, Partition: tp.Partition}
 	}
-	d.deps.Groups.TopicsDeleted(partitions)
+	if d.deps.Undelete != nil {
+		d.deps.Undelete.TopicsDeleted(partitions, deletedTopicsIn(req, before))
+	} else {
+		d.deps.Groups.TopicsDeleted(partitions)
+	}
 }
 
 // RegistrationsChanged passes the live brokers and their broker epochs to the replica manager.

@@ -23,6 +23,9 @@ import (
 // Remaining topics then get REQUEST_TIMED_OUT, although their deletion continues. As in Kafka, a
 // timeout of zero or less does not wait and always gives REQUEST_TIMED_OUT.
 func (d *Dispatcher) deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) {
+	if d.handleUndeleteCommand(c, req) {
+		return
+	}
 	op := &deleteCall{call: c, d: d, req: req, resp: kmsg.NewPtrDeleteTopicsResponse(), mutations: c.mutations(5)}
 	topics := topicsToDelete(req)
 	switch {

@@ -49,6 +49,12 @@ func (d *Dispatcher) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) 
 			c.respond(resp)
 		})
 		return
+	case extension.KeptSubject.In(q) && d.deps.Undelete != nil:
+		d.runOnWorker(c, func(context.Context) {
+			extension.KeptSubject.Respond(resp, d.deps.Undelete.Kept())
+			c.respond(resp)
+		})
+		return
 	case extension.MirrorsSubject.In(q) && d.deps.Mirrors != nil:
 		d.deps.Mirrors.Describe(*q.Mirrors, func(o *mirrors.Overview) {
 			extension.MirrorsSubject.Respond(resp, o)

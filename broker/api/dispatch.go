@@ -22,6 +22,7 @@ import (
 	"barnabas/internal/engine/senders"
 	"barnabas/internal/engine/unreferenced"
 	"barnabas/internal/extension"
+	"barnabas/internal/undelete"
 )
 
 // Config is what the handlers need to know of their broker.
@@ -119,6 +120,7 @@ type Dependencies struct {
 
 	Unreferenced *unreferenced.Service // nil: unreferenced data is not reported
 	Mirrors      mirrorService         // nil: the broker responds like one that does not know mirrors
+	Undelete     undeleteService       // nil: it keeps no deleted topics
 
 	Clients *accounting.Table // nil: clients are not counted
 	Traffic Traffic           // nil: bytes out are not reported
@@ -139,6 +141,7 @@ type Dispatcher struct {
 	audit            *logrus.Entry // the authorizer log
 	requests         *logrus.Entry // the request log
 	sessions         *fetchSessions
+	controlFence     undelete.Fence
 	waits            *topicWaits
 	startupDeadline  func() time.Time
 	creating         *autoCreations

@@ -163,6 +163,8 @@ type ManagerConfig struct {
 	Cleaner               CleanerConfig // log compaction
 	// QuarantineBytes returns barnabas.quarantine.max.bytes. If it is nil, the default applies.
 	QuarantineBytes func() int64
+	// KeptMinFreePercent is barnabas.deleted.topic.min.free.percent; see kept.go.
+	KeptMinFreePercent int
 	// BrokerEpoch returns the epoch to write into the clean shutdown marker. If it is nil, -1 is
 	// written.
 	BrokerEpoch func() int64

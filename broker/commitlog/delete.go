@@ -68,26 +68,31 @@ func (m *Manager) forgetLocked(tp TopicPartition, isFuture bool) *Log {
 
 // closeAndRename closes an unregistered log and renames its directory as deleted or stray.
 func (m *Manager) closeAndRename(l *Log, state fileformat.DirState) error {
-	if l.cleanerCheckpoint.Load() >= 0 {
-		// Rewrite the cleaner's checkpoint without this log's line, so that a recreated topic of
-		// the same name does not inherit it.
-		if err := m.writeOffsets(m.dirOf(l), cleanedOffsets); err != nil {
-			return err
-		}
-	}
 	name, err := fileformat.DirName(l.tp.Topic, l.tp.Partition, state)
 	if err != nil {
 		return err
 	}
-	path, err := l.rename(name, true)
-	if err != nil {
-		return err
-	}
-	l.parent.logRemoved.Store(true)
-	if state == fileformat.DeletedDir {
+	path, err := m.retire(l, name)
+	if err == nil && state == fileformat.DeletedDir {
 		m.removeLater(l.parent, l.Config().FileDeleteDelayMs, []string{path})
 	}
-	return nil
+	return err
+}
+
+// retire closes an unregistered log, renames its directory and returns the new path.
+func (m *Manager) retire(l *Log, name string) (string, error) {
+	if l.cleanerCheckpoint.Load() >= 0 {
+		// Rewrite the cleaner's checkpoint without this log's line, so that a recreated topic of
+		// the same name does not inherit it.
+		if err := m.writeOffsets(m.dirOf(l), cleanedOffsets); err != nil {
+			return "", err
+		}
+	}
+	path, err := l.rename(name, true)
+	if err == nil {
+		l.parent.logRemoved.Store(true)
+	}
+	return path, err
 }
 
 // rename durably renames the log's directory. If retire is set, it also closes the log.

@@ -115,7 +115,7 @@ func (m *Manager) scanLogDir(d *managedDir, instance *logDir) (foundDir, error) 
 		case !ok:
 			m.log.WithField("dir", d.path).Warnf("Ignoring %s, which is not a partition directory", name)
 		case state == fileformat.DeletedDir:
-			m.removeLater(instance, m.cfg.Default.FileDeleteDelayMs, []string{filepath.Join(d.path, name)})
+			m.foundDeleted(instance, name)
 		case state == fileformat.StrayDir:
 			m.log.WithField("dir", d.path).Warnf("Keeping the stray log %s; if its records are not needed, remove it with 'barnabas unreferenced delete'", name)
 		case dangling: // a dangling symlink: the volume may be unmounted, so create no empty log

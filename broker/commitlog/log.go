@@ -25,6 +25,8 @@ import (
 // bytes, then the segment's size, then the log end offset. It publishes the first unstable offset
 // before it returns, and so before the high watermark can pass that offset.
 type Log struct {
+	restored atomic.Pointer[KeptLog] // see Restored
+
 	tp     TopicPartition
 	env    *environment
 	parent *logDir

@@ -61,6 +61,7 @@ type Manager struct {
 	cleanerRun      *cleanerRun
 
 	deletions deletions
+	kept      keptLogs
 	stop      chan struct{}
 	running   sync.WaitGroup
 }

@@ -88,6 +88,7 @@ func (m *Manager) jobs(now time.Time) []*job {
 	jobs := []*job{
 		{every: startCheckpointInterval, run: func(time.Time) { m.checkpointMovedStarts() }},
 		{every: startCheckpointInterval, run: func(time.Time) { m.CheckpointRemovals() }},
+		{every: fileRemovalInterval, run: m.sweepKept},
 		{every: fileRemovalInterval, run: m.removeDue},
 		{every: quarantineSweepInterval, run: m.sweepQuarantines},
 		{every: fileRemovalInterval, run: m.freeSpace},

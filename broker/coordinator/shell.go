@@ -233,6 +233,15 @@ func (sh *Shell[C]) Each(f func(core C, nowMs int64)) {
 	}
 }
 
+// EachPartition is like Each, and also passes the number of the core's partition.
+func (sh *Shell[C]) EachPartition(f func(partition int32, core C, nowMs int64)) {
+	sh.mu.RLock()
+	defer sh.mu.RUnlock()
+	for partition, s := range sh.mu.shards {
+		s.Tell(func(core C, nowMs int64) { f(partition, core, nowMs) })
+	}
+}
+
 // Every calls Each at intervals, until Close.
 func (sh *Shell[C]) Every(interval time.Duration, f func(core C, nowMs int64)) {
 	sh.running.Go(func() {

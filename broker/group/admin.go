@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
+	"barnabas/internal/undelete"
 )
 
 func isAny(err error, list ...error) bool {
@@ -85,6 +86,12 @@ func (c *Core) DeleteOffsets(nowMs int64, name string, partitions []TopicPartiti
 
 // TopicsDeleted removes the committed offsets of deleted partitions.
 func (c *Core) TopicsDeleted(nowMs int64, partitions []TopicPartition) {
+	c.takeOffsets(nowMs, partitions)
+}
+
+// takeOffsets returns the offsets that it removes, by topic.
+func (c *Core) takeOffsets(nowMs int64, partitions []TopicPartition) map[string][]undelete.Offset {
+	taken := map[string][]undelete.Offset{}
 	places := make(map[TopicPartition]int, len(partitions))
 	for i, tp := range slices.Backward(partitions) {
 		places[tp] = i
@@ -95,8 +102,16 @@ func (c *Core) TopicsDeleted(nowMs int64, partitions []TopicPartition) {
 		if len(g.committed) < len(partitions) {
 			gone = g.partitionsWithOffsets(places)
 		}
+		for _, tp := range gone {
+			if v, found := g.committed[tp]; found {
+				taken[tp.Topic] = append(taken[tp.Topic], undelete.Offset{
+					Group: []byte(name), Partition: tp.Partition, Offset: v.offset, LeaderEpoch: v.leaderEpoch, Metadata: []byte(v.metadata),
+				})
+			}
+		}
 		c.deleteOffsetsWithTombstones(g, nowMs, gone, false)
 	}
+	return taken
 }
 
 // Expire removes expired offsets, and empty groups that have no offsets left.

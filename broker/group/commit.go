@@ -44,6 +44,7 @@ func (c *Core) Commit(nowMs int64, req *CommitRequest, reply func(CommitResult))
 		err = c.mayCommitAsConsumer(g.consumer, req)
 	}
 	switch {
+	case req.Restores:
 	case err != nil:
 		fail(err)
 		return

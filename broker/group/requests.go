@@ -135,6 +135,9 @@ type CommitRequest struct {
 	// Expected, if not nil, has for each of Offsets the offset that must be committed, or NoOffset. If one
 	// differs or is about to change, the whole request fails with UNSTABLE_OFFSET_COMMIT.
 	Expected []int64
+	// Restores marks the offsets of a topic that is being undeleted. No member consumes it yet, so the
+	// group takes them in any state.
+	Restores bool
 
 	// From identifies the request, to detect that its client has given up on it; nil: no check.
 	From *senders.Request

@@ -9,6 +9,7 @@ import (
 
 	"barnabas/broker/coordinator"
 	"barnabas/broker/internal/consumergroup"
+	"barnabas/internal/undelete"
 )
 
 // Join is [Core.Join] on the group's shard. It replies at once with INVALID_GROUP_ID,
@@ -129,6 +130,11 @@ func (c *Coordinator) DeleteOffsets(group string, partitions []TopicPartition, r
 // TopicsDeleted removes the committed offsets of deleted partitions.
 func (c *Coordinator) TopicsDeleted(partitions []TopicPartition) {
 	c.Each(func(core *Core, nowMs int64) { core.TopicsDeleted(nowMs, partitions) })
+}
+
+// TakeOffsets is TopicsDeleted, and passes the offsets that each shard removes to taken, by topic.
+func (c *Coordinator) TakeOffsets(partitions []TopicPartition, taken func(offsetsPartition int32, byTopic map[string][]undelete.Offset)) {
+	c.EachPartition(func(partition int32, core *Core, nowMs int64) { taken(partition, core.takeOffsets(nowMs, partitions)) })
 }
 
 // List replies with the groups coordinated here, sorted by name. The error is

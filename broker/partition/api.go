@@ -14,6 +14,7 @@ import (
 	"barnabas/internal/engine/senders"
 	"barnabas/internal/extension/logreport"
 	"barnabas/internal/mirrors"
+	"barnabas/internal/undelete"
 )
 
 // None stands for "no broker", "no epoch" and "no offset" wherever Kafka's
@@ -414,6 +415,7 @@ type StopReplicas struct {
 	BrokerEpoch     int64
 	Version         int16
 	Partitions      []StopReplica
+	Keep            map[string]undelete.Keep // the deleted topics whose logs are kept
 }
 
 // Sentinel leader epochs in StopReplica (KIP-570).

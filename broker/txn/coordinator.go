@@ -50,6 +50,10 @@ type Config struct {
 	// existed.
 	Partitions func() (count int32, exists bool)
 
+	// OnSkipped, if set, is called for a marker that is left out because its topic was deleted. It
+	// must not block.
+	OnSkipped func(tp TopicPartition, producerID int64, commit bool)
+
 	Limits record.Limits
 	Now    func() time.Time
 	Log    *logrus.Entry

@@ -60,7 +60,9 @@ func (c *Coordinator) checkUnknownPartitions(ctx context.Context, items []outgoi
 					outcomes[tp] = ErrNoPartition
 				}
 			}
-			errs[i] = outcomes[tp]
+			if errs[i] = outcomes[tp]; errs[i] == ErrNoPartition && c.cfg.OnSkipped != nil {
+				c.cfg.OnSkipped(tp, m.Producer.ID, m.Commit)
+			}
 		}
 		reportMarkerResult(m.from, m.Marker, errs)
 	}

@@ -28,6 +28,8 @@ type LogDirsQuery struct {
 	Unreferenced *UnreferencedQuery `json:"unreferenced,omitempty"`
 	// Mirrors asks for a mirrors.Overview instead, also without log directories.
 	Mirrors *mirrors.Query `json:"mirrors,omitempty"`
+	// Kept asks for the logs of deleted topics instead.
+	Kept bool `json:"kept,omitempty"`
 }
 
 func (q *LogDirsQuery) check() error {

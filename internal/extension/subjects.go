@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/mirrors"
+	"barnabas/internal/undelete"
 )
 
 // The carriers.
@@ -33,6 +34,13 @@ var (
 		empty:        kmsg.NewPtrOffsetForLeaderEpochRequest,
 		requestTags:  func(r *kmsg.OffsetForLeaderEpochRequest) *kmsg.Tags { return &r.UnknownTags },
 		responseTags: func(r *kmsg.OffsetForLeaderEpochResponse) *kmsg.Tags { return &r.UnknownTags },
+	}
+	DeleteTopics = &Carrier[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsResponse, undelete.Command]{
+		MinVersion: 4, acl: ACL{kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic},
+		maxBytes: 4 << 10, check: (*undelete.Command).Check,
+		empty:        kmsg.NewPtrDeleteTopicsRequest,
+		requestTags:  func(r *kmsg.DeleteTopicsRequest) *kmsg.Tags { return &r.UnknownTags },
+		responseTags: func(r *kmsg.DeleteTopicsResponse) *kmsg.Tags { return &r.UnknownTags },
 	}
 	DescribeGroups = &Carrier[*kmsg.DescribeGroupsRequest, *kmsg.DescribeGroupsResponse, GroupsQuery]{
 		MinVersion: 5, acl: ACL{kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup},
@@ -104,6 +112,14 @@ var (
 	}
 	MirrorPeerSubject = &Subject[*kmsg.OffsetForLeaderEpochRequest, *kmsg.OffsetForLeaderEpochResponse, mirrors.PeerRequest, mirrors.PeerResponse]{
 		carrier: OffsetForLeaderEpoch, maxBytes: 96 << 20,
+	}
+	KeptSubject = &LogDirsSubject[undelete.KeptLogs]{
+		carrier: DescribeLogDirs, maxBytes: 64 << 20,
+		selects:   func(q *LogDirsQuery) bool { return q.Kept },
+		supported: func(k *undelete.KeptLogs) bool { return k.Topics != nil },
+	}
+	UndeleteSubject = &Subject[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsResponse, undelete.Command, undelete.Result]{
+		carrier: DeleteTopics, maxBytes: 64 << 20,
 	}
 	GroupsSubject = &Subject[*kmsg.DescribeGroupsRequest, *kmsg.DescribeGroupsResponse, GroupsQuery, GroupReports]{
 		carrier: DescribeGroups, maxBytes: 64 << 20, check: checkGroupReports,

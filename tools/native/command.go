@@ -32,8 +32,8 @@ const (
 // Commands returns the native top-level commands. See also BrokerCommands.
 func Commands() []*cli.Command {
 	return []*cli.Command{
-		parent("topic", "list, describe, create, alter and delete topics", topicList(), topicDescribe(),
-			topicCreate(), topicAlter(), topicFactor(), topicDelete(), topicDeleteRecords(),
+		parent("topic", "list, describe, create, alter, delete and undelete topics", topicList(), topicDescribe(),
+			topicCreate(), topicAlter(), topicFactor(), topicDelete(), topicDeleted(), topicUndelete(), topicPurge(), topicDeleteRecords(),
 			topicUnused()),
 		parent("group", "list, describe, reset and delete consumer groups", groupList(),
 			groupDescribe(), groupReset(), groupDelete(), groupDeleteOffsets(), groupHandback()),

@@ -25,6 +25,7 @@ type diskDocument struct {
 	FailedDirs int     `json:"failed_log_dirs"`
 
 	Remote *remoteLine `json:"remote,omitempty"` // the sum of the tiered partitions
+	Kept   []keptLine  `json:"deleted_topics,omitempty"`
 }
 
 // diskLine has null in the fields that do not apply to its kind of row.
@@ -79,6 +80,14 @@ func (d *diskDocument) show(w io.Writer) {
 		remote, lag := d.Remote.cells()
 		fmt.Fprintf(w, "\nRemote storage, not included in SIZE: %s. Upload lag: %s.\n", remote, lag)
 	}
+	if len(d.Kept) > 0 {
+		fmt.Fprintf(w, "\nDeleted topics that can be undeleted, not included in SIZE:\n")
+		rows = [][]string{{"BROKER", "DIR", "TOPIC", "SIZE"}}
+		for _, k := range d.Kept {
+			rows = append(rows, []string{strconv.Itoa(int(k.Broker)), k.Dir, k.Topic, size(&k.Size)})
+		}
+		columns(w, rows)
+	}
 	if len(d.Down) > 0 {
 		fmt.Fprintf(w, "\nNot included: brokers that are down (%s).\n", ids(d.Down))
 	}
@@ -112,6 +121,7 @@ func disk() *cli.Command {
 
 Fields: by, total_bytes, rows (broker, log_dir, topic, partition, replicas, size_bytes, volume_bytes, usable_bytes, offset_lag, future, error), brokers_down and failed_log_dirs (which the sizes leave out). Fields that do not apply to a row are null.
 With tiered topics, the document and the rows of topics and partitions also have ` + remoteFields + `. It counts each partition once, and is not part of the other sizes. Apache Kafka does not report it.
+While deleted topics are kept, it also has deleted_topics (broker, log_dir, topic, topic_id, size_bytes), which the other sizes leave out.
 
     barnabas disk --by topic --top 10
     barnabas disk --by partition --topic orders --broker 2 -o json`,
@@ -158,6 +168,7 @@ With tiered topics, the document and the rows of topics and partitions also have
 			}
 			d := diskOf(dirs, by, c.String("topic"))
 			d.addRemote(tiers, dirs, c.String("topic"))
+			d.Kept = c.keptOn(slices.Sorted(maps.Keys(dirs)), c.String("topic"))
 			d.Down = documents.List(down)
 			if order == "size" {
 				slices.SortStableFunc(d.Rows, func(a, b diskLine) int { return cmp.Compare(orNone(b.Size), orNone(a.Size)) })

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -314,12 +315,15 @@ func layout(spec cluster.TopicSpec) string {
 func topicDelete() *cli.Command {
 	return command{
 		name: "delete", usage: "delete topics", arguments: "TOPIC...", minArgs: 1, maxArgs: -1, alters: true, risky: true,
-		help: `Deletes the given topics; patterns are not supported. With --dry-run it shows each topic's size, groups, writers, readers, open transactions and last use; if a coordinator is down, it says that the groups are incomplete and exits with 6. If a topic does not exist, nothing is deleted, unless --if-exists is given. At a terminal the first name must be typed to confirm; otherwise --yes is required.
+		help: `Deletes the given topics; patterns are not supported. With --dry-run it shows each topic's size, groups, writers, readers, open transactions and last use; if a coordinator is down, it says that the groups are incomplete and exits with 6. If a topic does not exist, nothing is deleted, unless --if-exists is given. At a terminal the first name must be typed to confirm; otherwise --yes is required. If the cluster keeps a deleted topic for 'barnabas topic undelete', it says until when.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error). With --dry-run also groups_incomplete and usage (topic, groups, last_write, last_read, observed_seconds, writers, readers, clients_incomplete, open_transactions, transactions_incomplete).
 
     barnabas topic delete orders --dry-run`,
-		flags: []cli.Flag{&cli.BoolFlag{Name: "if-exists", Usage: "skip topics that do not exist"}},
+		flags: []cli.Flag{
+			&cli.BoolFlag{Name: "if-exists", Usage: "skip topics that do not exist"},
+			&cli.BoolFlag{Name: "purge", Usage: "erase the topics at once, so that they cannot be undeleted"},
+		},
 		run: func(c *call) (document, error) {
 			names := c.Args().Slice()
 			if err := c.confirm("deleting "+strings.Join(names, ", "), names[0]); err != nil {
@@ -339,12 +343,13 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error). With
 				return c.previewDeletion(names)
 			}
 			d := &changes{documents.Version, false, []change{}}
+			before, _ := c.cluster.DeletedTopics(c.ctx)
 			var failures []error
 			for _, name := range names {
 				failures = append(failures, d.result(change{Kind: "topic", Name: name, Action: "delete"},
 					notYetDeleted(c.cluster.DeleteTopics(c.ctx, []string{name}))))
 			}
-			return d, exitOfFirst(failures)
+			return d, cmp.Or(c.afterDeletion(d, before), exitOfFirst(failures))
 		},
 	}.build()
 }

@@ -103,18 +103,20 @@ func (n *Node) start(v *config.Values, access console.Config) error {
 		electionWait = time.Nanosecond // the controller takes 0 for no limit
 	}
 	n.controller, err = controller.New(controller.Config{
-		BrokerID:          n.broker.ID(),
-		IBP:               v.ProtocolVersion("inter.broker.protocol.version").String(),
-		Listener:          v.ControlListener(),
-		LeaderListener:    v.InterBrokerListener(),
-		DeleteTopics:      v.Bool("delete.topic.enable"),
-		UncleanElection:   v.Bool("unclean.leader.election.enable"),
-		ElectionWait:      electionWait,
-		AutoRebalance:     v.Bool("auto.leader.rebalance.enable"),
-		RebalanceInterval: time.Duration(v.Int("leader.imbalance.check.interval.seconds")) * time.Second,
-		RebalancePercent:  int(v.Int("leader.imbalance.per.broker.percentage")),
-		Fencing:           fencing,
-		Log:               logging.Part(n.log, "controller"),
+		BrokerID:              n.broker.ID(),
+		IBP:                   v.ProtocolVersion("inter.broker.protocol.version").String(),
+		Listener:              v.ControlListener(),
+		LeaderListener:        v.InterBrokerListener(),
+		DeleteTopics:          v.Bool("delete.topic.enable"),
+		Undelete:              true,
+		DeletedTopicRetention: v.Millis("barnabas.deleted.topic.retention.ms"),
+		UncleanElection:       v.Bool("unclean.leader.election.enable"),
+		ElectionWait:          electionWait,
+		AutoRebalance:         v.Bool("auto.leader.rebalance.enable"),
+		RebalanceInterval:     time.Duration(v.Int("leader.imbalance.check.interval.seconds")) * time.Second,
+		RebalancePercent:      int(v.Int("leader.imbalance.per.broker.percentage")),
+		Fencing:               fencing,
+		Log:                   logging.Part(n.log, "controller"),
 	}, n.zk, n.sender)
 	if err == nil {
 		n.controller.Start()

@@ -68,7 +68,7 @@ func (w *topicSweep) run(ctx context.Context) error {
 				continue
 			}
 			// A topic leaves the cluster's metadata when its deletion starts, and ZooKeeper when it ends.
-			znode, failure := w.cfg.LookupTopic(ctx, p.Topic)
+			znode, failure := w.lookupKeptToo(ctx, p)
 			switch {
 			case failure == nil && znode.has(p):
 			case failure == nil && v.marked:
@@ -122,6 +122,19 @@ func (w *topicSweep) delete(ctx context.Context, p tier.Partition, segments []ti
 		w.emptySweeps[p] = 0
 	}
 	return err
+}
+
+// lookupKeptToo is LookupTopic, for which a topic that can be undeleted still exists. A topic moves
+// between the two states in both directions, so one of them is looked at twice.
+func (m *Manager) lookupKeptToo(ctx context.Context, p tier.Partition) (Topic, error) {
+	znode, err := m.cfg.LookupTopic(ctx, p.Topic)
+	if err != nil || znode.has(p) || m.cfg.Kept == nil {
+		return znode, err
+	}
+	if kept, err := m.cfg.Kept(ctx, p.TopicID); kept || err != nil {
+		return Topic{ID: p.TopicID, Partitions: p.Index + 1}, err
+	}
+	return m.cfg.LookupTopic(ctx, p.Topic)
 }
 
 // has tells whether a partition belongs to the topic, or may: an old tool can remove the znode's id.

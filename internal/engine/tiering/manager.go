@@ -40,6 +40,8 @@ type Config struct {
 	Read, Write Request
 	// LookupTopic returns a topic as ZooKeeper has it now.
 	LookupTopic func(ctx context.Context, name string) (Topic, error)
+	// Kept, if set, tells whether a topic id is deleted and can be undeleted.
+	Kept func(ctx context.Context, id tier.ID) (bool, error)
 	// AsksToDelete tells whether a partition's topic, as ZooKeeper has it now, has configs that ask
 	// for the deletion of its remote segments.
 	AsksToDelete func(ctx context.Context, p tier.Partition) (bool, error)

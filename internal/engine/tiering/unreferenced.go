@@ -63,7 +63,7 @@ func (m *Manager) leftoverOf(ctx context.Context, p tier.Partition) (*leftover, 
 	}
 	// An upload is recorded before its first object, and a topic is created before that. So both are
 	// read after the listing.
-	znode, err := m.cfg.LookupTopic(ctx, p.Topic)
+	znode, err := m.lookupKeptToo(ctx, p)
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,7 @@ import (
 	"barnabas/broker/vfs"
 	"barnabas/internal/engine/tiering"
 	"barnabas/internal/engine/tiering/tier"
+	"barnabas/internal/undelete"
 	"barnabas/zkstate"
 )
 
@@ -119,6 +120,9 @@ func (t *Service) forwardDeletions(ctx context.Context) {
 			if err != nil {
 				return nil // A damaged entry is no evidence.
 			}
+			if final, err := t.isFinal(ctx, d, id); !final {
+				return err
+			}
 			return t.manager.RecordDeletion(ctx, d.Topic, tiering.Topic{ID: tier.ID(id), Partitions: d.Partitions}, d.Time)
 		})
 		select {
@@ -128,6 +132,45 @@ func (t *Service) forwardDeletions(ctx context.Context) {
 		case <-time.After(t.values.Millis("remote.log.manager.task.interval.ms")):
 		}
 	}
+}
+
+var errKept = errors.New("the topic can still be undeleted")
+
+// isFinal tells whether a deletion can be marked, which cannot be taken back. If it cannot, errKept
+// means not yet, and no error that the topic was undeleted.
+func (t *Service) isFinal(ctx context.Context, d deletion, id zkstate.TopicID) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	before, err := isKept(ctx, t.zk, id)
+	request, unread := t.zk.One(ctx, zkstate.Exists(zkstate.DeleteTopicPath(d.Topic)))
+	requested := unread == nil && request.Stat.Ctime == d.Time
+	if !errors.Is(unread, zkstate.ErrNoNode) {
+		err = errors.Join(err, unread)
+	}
+	znode, unknown := lookupTopic(ctx, t.zk, d.Topic)
+	after, failed := isKept(ctx, t.zk, id)
+	if err = errors.Join(err, unknown, failed); err == nil && (before || after) {
+		err = errKept
+	}
+	return err == nil && (requested || znode.Partitions == 0 || znode.ID != tier.ID(id)), err
+}
+
+// clockMargin delays the end of a record that no controller removes, as when Kafka's has taken over.
+const clockMargin = 5 * time.Minute
+
+// isKept tells whether a deleted topic can be undeleted.
+func isKept(ctx context.Context, zk *zkstate.Client, id zkstate.TopicID) (bool, error) {
+	if _, err := zk.One(ctx, zkstate.Sync(zkstate.TopicsPath)); err != nil {
+		return false, err
+	}
+	r, err := zk.One(ctx, zkstate.Get(undelete.Path(id.String())))
+	if errors.Is(err, zkstate.ErrNoNode) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	record, err := undelete.DecodeRecord(r.Data)
+	return err == nil && record.KeptAt(time.Now().Add(-clockMargin)), err
 }
 
 // NoteDeletions durably notes the topics that a StopReplica request deletes. It must return before the

@@ -1,0 +1,108 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/group"
+	"barnabas/broker/internal/undeleting"
+	"barnabas/broker/metadata"
+	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
+	"barnabas/internal/extension"
+	"barnabas/internal/undelete"
+)
+
+// undeleteService is the broker's part in keeping deleted topics; *undeleting.Service implements it.
+type undeleteService interface {
+	Step(req partition.StopReplicas, step *undelete.Step, done func(undelete.Report, error))
+	Kept() *undelete.KeptLogs
+	TopicsDeleted(partitions []group.TopicPartition, topics map[string]undeleting.DeletedTopic)
+}
+
+// errLateControl rejects a request that the controller has repeated and gone past.
+var errLateControl = fmt.Errorf("%w: the controller sent the request before an undelete", kerr.StaleControllerEpoch)
+
+// handleUndeleteCommand passes a tool's command on to the controller. It returns false for an
+// ordinary DeleteTopics request.
+func (d *Dispatcher) handleUndeleteCommand(c *call, req *kmsg.DeleteTopicsRequest) bool {
+	if d.deps.Undelete == nil || len(req.Topics)+len(req.TopicNames) > 0 {
+		return false
+	}
+	respond := func(r undelete.Result) {
+		resp := kmsg.NewPtrDeleteTopicsResponse()
+		extension.UndeleteSubject.Respond(resp, &r)
+		c.respond(resp)
+	}
+	command, err := extension.DeleteTopics.Receive(req, d.extensionAuthorizer(c))
+	var missing string
+	if command != nil {
+		missing = d.missingACL(c, command)
+	}
+	switch {
+	case errors.Is(err, extension.ErrDenied):
+		respond(undelete.Result{Code: kerr.TopicAuthorizationFailed.Code, Message: "it needs Describe on a topic"})
+	case err != nil:
+		respond(undelete.Result{Code: kerr.InvalidRequest.Code, Message: err.Error()})
+	case command == nil:
+		return false
+	case missing != "":
+		respond(undelete.Result{Code: kerr.TopicAuthorizationFailed.Code, Message: "it needs " + missing})
+	default:
+		checked := kmsg.NewPtrDeleteTopicsRequest()
+		checked.Version = req.Version
+		undelete.Attach(&checked.UnknownTags, command)
+		d.deps.Controller.Do(checked, func(resp kmsg.Response) {
+			r, _ := undelete.Read[undelete.Result](&resp.(*kmsg.DeleteTopicsResponse).UnknownTags)
+			r.Topics = slices.DeleteFunc(r.Topics, func(t undelete.Deleted) bool {
+				return d.deps.Authorizer != nil && !d.deps.Authorizer.Allows(*c.subject, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Topic)
+			})
+			respond(r)
+		})
+	}
+	return true
+}
+
+// missingACL names a permission that the client lacks. ACLs go by name, so under a new name a topic
+// could get readers that it did not have; only one of its readers may give it such a name.
+func (d *Dispatcher) missingACL(c *call, command *undelete.Command) string {
+	switch {
+	case command.Verb == undelete.List:
+	case !d.mayTopic(c, kmsg.ACLOperationDelete, command.Topic):
+		return "Delete on topic " + command.Topic
+	case command.Verb == undelete.Purge:
+	case !d.mayClusterQuietly(c, kmsg.ACLOperationCreate) && !d.mayTopic(c, kmsg.ACLOperationCreate, command.Name()):
+		return "Create on topic " + command.Name()
+	case command.Name() != command.Topic && !d.mayTopic(c, kmsg.ACLOperationRead, command.Topic):
+		return "Read on topic " + command.Topic
+	}
+	return ""
+}
+
+func (d *Dispatcher) undeleteStep(c *call, req partition.StopReplicas, step *undelete.Step) {
+	d.deps.Undelete.Step(req, step, func(report undelete.Report, err error) {
+		resp := kmsg.NewPtrStopReplicaResponse()
+		resp.ErrorCode, _ = errorCodeAndMessage(err)
+		undelete.Attach(&resp.UnknownTags, report)
+		c.respond(resp)
+	})
+}
+
+// deletedTopicsIn returns the topics with an id whose deletion a request announces.
+func deletedTopicsIn(req *kmsg.UpdateMetadataRequest, before *metadata.Snapshot) map[string]undeleting.DeletedTopic {
+	topics := map[string]undeleting.DeletedTopic{}
+	for i := range req.TopicStates {
+		t := &req.TopicStates[i]
+		if t.TopicID != ([16]byte{}) && len(t.PartitionStates) > 0 && t.PartitionStates[0].Leader == metadata.LeaderDuringDelete {
+			known := before.TopicByID(t.TopicID)
+			topics[t.Topic] = undeleting.DeletedTopic{
+				ID: topicref.TopicID(t.TopicID).String(), First: known != nil && len(t.PartitionStates) >= len(known.Partitions),
+			}
+		}
+	}
+	return topics
+}

@@ -1,0 +1,325 @@
+package commitlog
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/millis"
+)
+
+// The logs of a deleted topic are kept for a while, so that it can be undeleted. Such a log has the
+// usual name of a deleted one, so Kafka and earlier releases delete it, and a file that holds what
+// the checkpoints had about it.
+
+const (
+	keptFile         = "kept.json"
+	keptVersion      = 1
+	maxKeptFileBytes = 4 << 10
+	// A sweep syncs at most so many kept logs, so that it delays no other job for long.
+	keptSyncsPerSweep = 20
+)
+
+// KeptLog describes the log of a deleted topic.
+type KeptLog struct {
+	Version   int     `json:"version"`
+	Name      string  `json:"directory"` // the file is valid only in the directory with this name
+	Topic     string  `json:"topic"`
+	TopicID   TopicID `json:"topic_id"`
+	Partition int32   `json:"partition"`
+	SinceMs   int64   `json:"since_ms"`
+	UntilMs   int64   `json:"until_ms"`
+	Bytes     int64   `json:"bytes"`
+	// InUse means that the replica had its role when it was deleted, so no restart can have cost it
+	// records unnoticed.
+	InUse         bool  `json:"in_use"`
+	Start         int64 `json:"log_start_offset"`
+	End           int64 `json:"log_end_offset"`
+	HighWatermark int64 `json:"high_watermark"`
+	RecoveryPoint int64 `json:"recovery_point"`
+	Cleaned       int64 `json:"cleaner_offset"`
+
+	Dir string `json:"-"` // the log directory
+
+	parent *logDir
+	synced bool
+}
+
+func (k *KeptLog) path() string { return filepath.Join(k.Dir, k.Name) }
+
+// keptLogs lists the kept logs. One that is taken from the list belongs to the taker.
+type keptLogs struct {
+	mu   sync.Mutex
+	list []*KeptLog
+}
+
+func (s *keptLogs) add(k *KeptLog) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list = append(s.list, k)
+}
+
+// take removes the logs that match. It visits the oldest first, in a fixed order.
+func (s *keptLogs) take(match func(*KeptLog) bool) (taken []*KeptLog) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	slices.SortStableFunc(s.list, func(a, b *KeptLog) int {
+		return cmp.Or(cmp.Compare(a.SinceMs, b.SinceMs), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	s.list = slices.DeleteFunc(s.list, func(k *KeptLog) bool {
+		if !match(k) {
+			return false
+		}
+		taken = append(taken, k)
+		return true
+	})
+	return taken
+}
+
+// Kept returns the kept logs of the directories that are online, except those that the next sweep
+// deletes for their space.
+func (m *Manager) Kept() (all []KeptLog) {
+	inTheWay := m.keptInTheWay()
+	m.kept.take(func(k *KeptLog) bool {
+		if !inTheWay(k) && k.parent.Err() == nil {
+			all = append(all, *k)
+		}
+		return false
+	})
+	return all
+}
+
+// Keep is like Delete, but keeps the files for keepMs. It syncs no more than Delete: the sweep does
+// that later. A log whose description cannot be written is deleted.
+func (m *Manager) Keep(tp TopicPartition, keepMs int64, inUse bool) error {
+	l := m.forget(tp, false)
+	if l == nil {
+		return nil
+	}
+	if err := l.parent.Err(); err != nil {
+		return err
+	}
+	if l.corrupt.Load() != nil || m.env.isFull(l.parent) {
+		return m.closeAndRename(l, fileformat.DeletedDir)
+	}
+	if saved := l.epochs.saved.Load(); saved != nil && len(*saved) > 0 && (*saved)[0].Start < l.StartOffset() {
+		l.flushChangedEpochs() // as in prepareStartOffsets
+	}
+	name, err := fileformat.DirName(tp.Topic, tp.Partition, fileformat.DeletedDir)
+	if err != nil {
+		return err
+	}
+	k := l.describeForKeeping(inUse)
+	k.Name, k.UntilMs = name, millis.After(m.env.nowMs(), keepMs)
+	if err := m.writeKept(l.Dir(), k); err != nil {
+		l.warnf("Cannot keep the log of the deleted topic: %v", err)
+		return m.closeAndRename(l, fileformat.DeletedDir)
+	}
+	if _, err = m.retire(l, name); err == nil {
+		m.kept.add(k)
+	}
+	return err
+}
+
+func (l *Log) describeForKeeping(inUse bool) *KeptLog {
+	k := &KeptLog{
+		Version: keptVersion, Topic: l.tp.Topic, TopicID: l.TopicID(), Partition: l.tp.Partition,
+		SinceMs: l.env.nowMs(), Bytes: l.Size(), InUse: inUse, Dir: l.parent.Path, parent: l.parent,
+		Start: l.StartOffset(), End: l.EndOffset(), HighWatermark: l.HighWatermark(),
+		RecoveryPoint: l.recoveryPointToCheckpoint(), Cleaned: l.cleanerCheckpoint.Load(),
+	}
+	if before, whole := l.Restored(); before != nil && !inUse { // an undelete was given up
+		k.SinceMs, k.InUse, k.HighWatermark = before.SinceMs, whole, max(k.HighWatermark, before.HighWatermark)
+	}
+	return k
+}
+
+// MarkRestored makes a log that has missed its deletion count as restored.
+func (l *Log) MarkRestored(inUse bool) error {
+	l.restored.Store(l.describeForKeeping(inUse))
+	return l.Flush()
+}
+
+func (m *Manager) writeKept(dir string, k *KeptLog) error {
+	f, err := m.cfg.FS.OpenFile(filepath.Join(dir, keptFile), openCreate|os.O_TRUNC, 0o644)
+	if err != nil {
+		return err
+	}
+	data, err := json.Marshal(k)
+	return errors.Join(err, f.Append(data), f.Close())
+}
+
+// foundDeleted handles a deleted log that a scan of its log directory has found.
+func (m *Manager) foundDeleted(d *logDir, name string) {
+	k, path := &KeptLog{Dir: d.Path, parent: d}, filepath.Join(d.Path, name)
+	files, _ := m.cfg.FS.ReadDir(path)
+	if slices.ContainsFunc(files, func(f os.DirEntry) bool { return f.Name() == keptFile }) {
+		data, err := readSmallFile(m.cfg.FS, filepath.Join(path, keptFile), maxKeptFileBytes)
+		if err == nil && json.Unmarshal(data, k) == nil && k.Version == keptVersion && k.Name == name {
+			m.kept.take(func(old *KeptLog) bool { return old.parent != d && old.path() == path }) // before a Reopen
+			m.kept.add(k)
+			return
+		}
+	}
+	m.removeLater(d, m.cfg.Default.FileDeleteDelayMs, []string{path})
+}
+
+// Purge deletes the kept logs of a topic id now.
+func (m *Manager) Purge(id TopicID) (err error) {
+	for _, k := range m.kept.take(func(k *KeptLog) bool { return k.TopicID == id }) {
+		err = errors.Join(err, m.removeKept(k))
+	}
+	return err
+}
+
+// removeKept removes the description first, so that a crash leaves no part of a log as kept.
+func (m *Manager) removeKept(k *KeptLog) error {
+	err := m.cfg.FS.RemoveAll(filepath.Join(k.path(), keptFile))
+	_ = m.cfg.FS.SyncDir(k.path()) // a log that returns in part is not taken for whole
+	if err = errors.Join(err, m.cfg.FS.RemoveAll(k.path())); err != nil {
+		m.log.Warnf("Cannot delete %s: %v", k.path(), err)
+	}
+	return err
+}
+
+// keptInTheWay returns a function that is called with the kept logs, the oldest first, and tells
+// whether the space of each is needed.
+func (m *Manager) keptInTheWay() func(*KeptLog) bool {
+	need := map[*logDir]int64{}
+	m.kept.take(func(k *KeptLog) bool { need[k.parent] = 0; return false })
+	for _, dir := range m.dirs {
+		d := dir.instance.Load()
+		if _, keeps := need[d]; keeps {
+			if total, usable, err := m.cfg.FS.Space(d.Path); err == nil {
+				need[d] = total/100*int64(m.cfg.KeptMinFreePercent) - usable
+			}
+		}
+	}
+	return func(k *KeptLog) bool {
+		needed := need[k.parent] > 0 || m.env.isFull(k.parent)
+		need[k.parent] -= k.Bytes
+		return needed
+	}
+}
+
+// sweepKept deletes the kept logs whose time is over or whose space is needed, and syncs new ones.
+func (m *Manager) sweepKept(now time.Time) {
+	inTheWay := m.keptInTheWay()
+	var unsynced []string
+	expired := m.kept.take(func(k *KeptLog) bool { return k.UntilMs <= now.UnixMilli() })
+	evicted := m.kept.take(func(k *KeptLog) bool {
+		if inTheWay(k) {
+			return true
+		}
+		if !k.synced && k.parent.Err() == nil && len(unsynced) < keptSyncsPerSweep {
+			k.synced, unsynced = true, append(unsynced, k.path())
+		}
+		return false
+	})
+	for _, k := range expired {
+		m.removeLater(k.parent, 0, []string{k.path()})
+	}
+	for _, k := range evicted {
+		_ = m.removeKept(k)
+	}
+	if len(evicted) > 0 {
+		m.log.Warnf("Deleted %d logs of deleted topics early, the first of topic %s: %s has under %d %% free space "+
+			"(barnabas.deleted.topic.min.free.percent)", len(evicted), evicted[0].Topic, evicted[0].Dir, m.cfg.KeptMinFreePercent)
+	}
+	for _, path := range unsynced {
+		m.syncKept(path)
+	}
+}
+
+// syncKept ignores errors. The log may have been restored meanwhile, and a restore checks it anyway.
+func (m *Manager) syncKept(path string) {
+	files, _ := m.cfg.FS.ReadDir(path)
+	for _, file := range files {
+		if name := file.Name(); name == keptFile || name == fileformat.PartitionMetadataFile || strings.HasSuffix(name, fileformat.LogSuffix) {
+			if f, err := m.cfg.FS.OpenFile(filepath.Join(path, name), os.O_RDWR, 0); err == nil {
+				_, _ = f.Sync(), f.Close()
+			}
+		}
+	}
+	_ = m.cfg.FS.SyncDir(path)
+}
+
+// Restore makes the kept logs of some partitions the current logs of a topic, which has none. It
+// recovers them as after a crash. A partition without a usable kept log is left out.
+func (m *Manager) Restore(id TopicID, topic string, partitions []int32) error {
+	newest := map[int32]*KeptLog{}
+	for _, k := range m.kept.take(func(k *KeptLog) bool {
+		return k.TopicID == id && k.parent.Err() == nil && slices.Contains(partitions, k.Partition)
+	}) {
+		if older := newest[k.Partition]; older != nil {
+			m.removeLater(older.parent, 0, []string{older.path()})
+		}
+		newest[k.Partition] = k
+	}
+	var failed error
+	var loaded []*Log
+	for _, partition := range partitions {
+		if k := newest[partition]; k != nil {
+			l, err := m.loadKept(k, TopicPartition{Topic: topic, Partition: partition})
+			if failed = errors.Join(failed, err); l != nil {
+				loaded = append(loaded, l)
+			} else {
+				m.kept.add(k)
+			}
+		}
+	}
+	// The checkpoints come before the names: a log that a start found without its log start offset
+	// would serve deleted records.
+	for _, d := range m.dirs {
+		if slices.ContainsFunc(loaded, func(l *Log) bool { return l.parent == d.instance.Load() }) {
+			failed = errors.Join(failed, m.checkpointDir(d), m.writeOffsets(d, cleanedOffsets))
+		}
+	}
+	for _, l := range loaded {
+		path, err := l.rename(l.tp.String(), false)
+		if failed = errors.Join(failed, err); err == nil {
+			_ = m.cfg.FS.Remove(filepath.Join(path, keptFile)) // it is not valid under this name
+		}
+	}
+	return failed
+}
+
+func (m *Manager) loadKept(k *KeptLog, tp TopicPartition) (*Log, error) {
+	if _, err := m.cfg.FS.Stat(filepath.Join(k.path(), keptFile)); err != nil {
+		return nil, nil // removed by hand
+	}
+	defer m.trackCreation(tp)()
+	only := func(offset int64) map[TopicPartition]int64 { return map[TopicPartition]int64{tp: offset} }
+	found := foundDir{recoveryPoints: only(k.RecoveryPoint), starts: only(k.Start), checkpointedHWs: only(k.HighWatermark), cleaned: only(k.Cleaned)}
+	l := m.loadLog(k.parent, foundLog{tp: tp, name: k.Name}, &found)
+	if l == nil || l.corrupt.Load() != nil {
+		return nil, k.parent.Err()
+	}
+	if err := errors.Join(l.RestoreTopicID(k.TopicID), l.SetTopicID(k.TopicID), l.Flush()); err != nil {
+		l.markClosed()
+		return nil, err
+	}
+	l.restored.Store(k)
+	m.mu.Lock()
+	k.parent.logs++
+	m.mu.Unlock()
+	if err := m.register(l); err != nil {
+		l.markClosed()
+		return nil, err
+	}
+	return l, nil
+}
+
+// Restored returns the description from which this process has restored the log, or nil. whole
+// means that the log has lost nothing since it was last in use.
+func (l *Log) Restored() (k *KeptLog, whole bool) {
+	k = l.restored.Load()
+	return k, k != nil && k.InUse && l.EndOffset() >= k.End && !l.LacksCommitted() && !l.NeedsRepair()
+}

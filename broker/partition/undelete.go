@@ -1,0 +1,125 @@
+package partition
+
+import (
+	"errors"
+	"fmt"
+
+	"barnabas/broker/commitlog"
+	"barnabas/broker/record"
+	"barnabas/internal/extension/logreport"
+	"barnabas/internal/undelete"
+)
+
+// A broker's part in undeleting a topic. The controller decides; see controller/undeletion.go.
+
+// disposal returns what a StopReplica request does with the log of a replica that it deletes.
+func (m *Manager) disposal(tp commitlog.TopicPartition, keep undelete.Keep) func(commitlog.TopicPartition) error {
+	if log := m.logs.Get(tp); keep.ForMs <= 0 || log == nil || log.TopicID() != commitlog.TopicID(keep.TopicID) {
+		return m.logs.Delete
+	}
+	inUse := m.lookup(tp) != nil
+	return func(tp commitlog.TopicPartition) error { return m.logs.Keep(tp, keep.ForMs, inUse) }
+}
+
+// Undelete carries out the part of a step that concerns logs. req is the request that has the step.
+// The error rejects that request, as in StopReplicas.
+func (m *Manager) Undelete(req StopReplicas, step *undelete.Step) (report undelete.Report, _ error) {
+	m.requests.Lock()
+	defer m.requests.Unlock()
+	if err := m.checkEpochs(req.ControllerID, req.ControllerEpoch, req.BrokerEpoch, "StopReplica"); err != nil {
+		return report, err
+	}
+	var err error
+	if step.Purge {
+		err = m.logs.Purge(commitlog.TopicID(step.TopicID))
+	}
+	if len(step.Restore) > 0 {
+		report.Logs, err = m.restoreLogs(step)
+	}
+	for _, markers := range step.Markers {
+		err = errors.Join(err, m.endOpenTransactions(step, markers))
+	}
+	if err != nil {
+		report.Error = err.Error()
+	}
+	return report, nil
+}
+
+func (m *Manager) restoreLogs(step *undelete.Step) (logs []undelete.Log, err error) {
+	id := commitlog.TopicID(step.TopicID)
+	var absent []int32
+	for _, partition := range step.Restore {
+		tp := commitlog.TopicPartition{Topic: step.Topic, Partition: partition}
+		m.awaitDelayed(tp)
+		switch log := m.logs.Get(tp); {
+		case log == nil:
+			absent = append(absent, partition)
+		case log.TopicID() != id:
+			absent, err = append(absent, partition), errors.Join(err, m.markStray(tp))
+		case log.Err() == nil: // of an earlier attempt, or the broker has missed the deletion
+			inUse := m.lookup(tp) != nil
+			m.fetchers.Remove([]commitlog.TopicPartition{tp})
+			m.requests.strayLogs = append(m.requests.strayLogs, Role{TP: tp, Stopped: true})
+			err = errors.Join(err, m.removeReplica(tp, func(commitlog.TopicPartition) error { return log.MarkRestored(inUse) }))
+		}
+	}
+	if m.notifyStrayLogs(); err != nil {
+		return nil, err
+	}
+	if err := m.logs.Restore(id, step.Topic, absent); err != nil {
+		return nil, err
+	}
+	for _, partition := range step.Restore {
+		m.requests.progress.Add(1)
+		if log := m.logs.Get(commitlog.TopicPartition{Topic: step.Topic, Partition: partition}); log != nil && log.Err() == nil {
+			logs = append(logs, describeRestored(log))
+		}
+	}
+	return logs, nil
+}
+
+func describeRestored(log *commitlog.Log) undelete.Log {
+	kept, whole := log.Restored()
+	out := undelete.Log{Partition: kept.Partition, End: log.EndOffset(), HighWatermark: kept.HighWatermark, Whole: whole}
+	for _, e := range describeLog(log, logreport.None).Epochs {
+		out.Epochs = append(out.Epochs, undelete.Epoch(e))
+	}
+	for _, s := range log.ProducerStates() {
+		if s.TxnStartOffset >= 0 {
+			out.Open = append(out.Open, s.ProducerID)
+		}
+	}
+	return out
+}
+
+// endOpenTransactions appends the markers that the coordinators have left out or would never send.
+// The log has no role yet, and is going to lead.
+func (m *Manager) endOpenTransactions(step *undelete.Step, markers undelete.Markers) error {
+	tp := commitlog.TopicPartition{Topic: step.Topic, Partition: markers.Partition}
+	log := m.logs.Get(tp)
+	if log == nil || log.TopicID() != commitlog.TopicID(step.TopicID) || m.Hosts(tp) {
+		return fmt.Errorf("%s has no restored log", tp)
+	}
+	var batches []byte
+	offset := log.EndOffset()
+	for _, s := range log.ProducerStates() {
+		commit, listed := markers.Commit[s.ProducerID]
+		if !listed || s.TxnStartOffset < 0 {
+			continue
+		}
+		marker := record.EndTxnMarker{Type: record.Abort, CoordinatorEpoch: max(s.CoordinatorEpoch, 0)}
+		if commit {
+			marker.Type = record.Commit
+		}
+		b := record.NewEndTxnBatch(marker, s.ProducerID, s.Epoch, m.cfg.Now().UnixMilli())
+		b.SetBaseOffset(offset)
+		b.SetPartitionLeaderEpoch(markers.LeaderEpoch)
+		batches, offset = append(batches, b...), offset+1
+	}
+	if len(batches) > 0 {
+		if _, err := log.AppendAsFollower(batches); err != nil {
+			return err
+		}
+	}
+	return log.Flush()
+}

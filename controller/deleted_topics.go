@@ -1,0 +1,279 @@
+package controller
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/topicref"
+	"barnabas/internal/undelete"
+	"barnabas/zkstate"
+)
+
+// This file keeps deleted topics for a while. The controller records a topic before it destroys
+// anything, and only then tells the brokers to keep its logs. A failure to record never delays a
+// deletion: the topic is then not kept.
+
+const (
+	// maxDeletedTopics keeps the listing of undelete.Root well below ZooKeeper's packet size.
+	maxDeletedTopics = 20000
+	// Records that expire within this time of each other are removed together.
+	expiryBatchDelay = time.Second
+	maxExpiryDelay   = time.Minute // the clock may be set forward
+	offsetsTopic     = "__consumer_offsets"
+)
+
+// deletedTopics is the controller's state for undelete.
+type deletedTopics struct {
+	records map[string]*deletedTopic // by topic id
+	running map[string]*undeletion   // by command id
+	results []finishedCommand        // the last ones
+	serial  int64                    // see undelete.Fence
+}
+
+type deletedTopic struct {
+	*undelete.Record
+	mzxid int64 // 0 if this controller has written the znode since it read it
+}
+
+// describes reports whether the record is of this deletion of t, and not of an earlier one.
+func (d *deletedTopic) describes(t *topic) bool {
+	return d != nil && !d.Undeleted && (d.mzxid == 0 || d.mzxid >= t.zxidsAtLastRead.czxid)
+}
+
+func (c *Core) loadDeletedTopics() error {
+	if !c.cfg.Undelete {
+		return nil
+	}
+	c.cluster.deleted = deletedTopics{records: map[string]*deletedTopic{}, running: map[string]*undeletion{}}
+	ids, results, err := c.readChildren(undelete.Root)
+	for i, r := range results {
+		record, invalid := undelete.DecodeRecord(r.Data)
+		if invalid = cmp.Or(r.Err, invalid); invalid != nil {
+			c.logf(LogWarn, "Ignoring %s: %v", undelete.Path(ids[i]), invalid)
+			continue
+		}
+		c.cluster.deleted.records[ids[i]] = &deletedTopic{record, r.Stat.Mzxid}
+	}
+	c.scheduleExpiry()
+	return err
+}
+
+// readChildren returns the names and the data of a znode's children.
+func (c *Core) readChildren(parent string) ([]string, []zkstate.Result, error) {
+	listed, err := c.read(zkstate.Children(parent))
+	if err != nil {
+		return nil, nil, err
+	}
+	names := sortedStrings(listed[0].Children)
+	ops := make([]zkstate.Op, len(names))
+	for i, name := range names {
+		ops[i] = zkstate.Get(parent + "/" + name)
+	}
+	results, err := c.read(ops...)
+	return names, results, err
+}
+
+// recordDeletions saves the topics whose deletion is about to begin.
+func (c *Core) recordDeletions(names []string) error {
+	if !c.cfg.Undelete || c.cfg.DeletedTopicRetention <= 0 || !c.cfg.IBP.topicIDs() {
+		return nil
+	}
+	records := c.cluster.deleted.records
+	var topics []*topic
+	var outdated []string
+	var ops []zkstate.Op
+	for _, name := range names {
+		t := c.cluster.topics[name]
+		switch known := records[t.id.String()]; {
+		case t.deletionStarted || known.describes(t):
+		case len(records)+len(topics) >= maxDeletedTopics:
+			c.logf(LogWarn, "Topic %s cannot be undeleted: %d deleted topics are kept already", name, maxDeletedTopics)
+		default:
+			if known != nil {
+				outdated = append(outdated, t.id.String())
+			}
+			topics, ops = append(topics, t), append(ops, zkstate.Get(zkstate.EntityPath(zkstate.TopicEntity, name)))
+		}
+	}
+	if len(topics) == 0 {
+		return nil
+	}
+	if err := c.removeRecords(outdated); err != nil {
+		return err
+	}
+	if len(records) == 0 {
+		for _, parent := range []string{path.Dir(undelete.Root), undelete.Root} {
+			if _, err := c.write(zkstate.Create(parent, nil)); err != nil {
+				return err
+			}
+		}
+	}
+	configs, err := c.read(ops...)
+	if err != nil {
+		return err
+	}
+	var created []*undelete.Record
+	var ids []string
+	ops = nil
+	for i, t := range topics {
+		r, err := c.recordOf(t, configs[i])
+		if err != nil {
+			c.logf(LogWarn, "Topic %s cannot be undeleted: reading its config: %v", t.name, err)
+			continue
+		}
+		created, ids = append(created, r), append(ids, t.id.String())
+		ops = append(ops, zkstate.Create(undelete.Path(t.id.String()), r.Encode()))
+	}
+	results, err := c.write(ops...)
+	for i, r := range results {
+		if r.Err != nil {
+			c.logf(LogWarn, "Topic %s cannot be undeleted: writing %s: %v", created[i].Topic, ops[i].Path, r.Err)
+		} else {
+			records[ids[i]] = &deletedTopic{Record: created[i]}
+		}
+	}
+	c.scheduleExpiry()
+	return err
+}
+
+func (c *Core) recordOf(t *topic, config zkstate.Result) (*undelete.Record, error) {
+	now := c.now.UnixMilli()
+	r := &undelete.Record{Version: undelete.Version, Topic: t.name, DeletedMs: now, UntilMs: now + c.cfg.DeletedTopicRetention.Milliseconds(),
+		Partitions: map[int32]undelete.Partition{}}
+	if !errors.Is(config.Err, zkstate.ErrNoNode) {
+		decoded, err := zkstate.DecodeEntityConfig(config.Data)
+		if err = cmp.Or(config.Err, err); err != nil {
+			return nil, err
+		}
+		r.Configs = decoded
+	}
+	for _, p := range t.partitionsInOrder() {
+		saved := undelete.Partition{Replicas: p.assignment.replicas, LeaderEpoch: -1}
+		if l := p.leadership; l != nil {
+			if saved.LeaderEpoch = l.leaderEpoch; l.leader != noLeader && p.logCheck == nil {
+				saved.ISR = slices.Clone(l.isr)
+			}
+		}
+		r.Partitions[p.id] = saved
+	}
+	if offsets := c.cluster.topics[offsetsTopic]; offsets != nil {
+		r.OffsetsPartitions = len(offsets.partitions)
+	}
+	if m := c.cluster.mirrorOf(t.name); m != nil {
+		r.Mirror = m.Encode()
+	}
+	return r, nil
+}
+
+// attachControl adds the tagged field of package undelete to a request that needs it.
+func (c *Core) attachControl(req kmsg.Request) {
+	control := undelete.Control{Serial: c.cluster.deleted.serial}
+	var tags *kmsg.Tags
+	switch req := req.(type) {
+	case *kmsg.UpdateMetadataRequest:
+		tags = &req.UnknownTags
+	case *kmsg.StopReplicaRequest:
+		tags, control.Keep = &req.UnknownTags, map[string]undelete.Keep{}
+		for _, stopped := range req.Topics {
+			if t := c.cluster.topics[stopped.Topic]; t != nil && t.deletionStarted {
+				if d := c.cluster.deleted.records[t.id.String()]; d.describes(t) && d.KeptAt(c.now) {
+					control.Keep[t.name] = undelete.Keep{TopicID: topicref.TopicID(t.id), ForMs: d.UntilMs - c.now.UnixMilli()}
+				}
+			}
+		}
+	}
+	if tags != nil && (control.Serial > 0 || len(control.Keep) > 0) {
+		undelete.Attach(tags, control)
+	}
+}
+
+// stillDeleting returns the topic with an id if its deletion has not ended.
+func (c *cluster) stillDeleting(id string) *topic {
+	parsed, _ := zkstate.ParseTopicID(id)
+	if t := c.topics[c.topicNames[parsed]]; t != nil && t.beingDeleted {
+		return t
+	}
+	return nil
+}
+
+func (c *Core) scheduleExpiry() {
+	first := int64(math.MaxInt64)
+	for _, id := range sortedKeys(c.cluster.deleted.records) {
+		if d := c.cluster.deleted.records[id]; d.Undeleted {
+			first = 0
+		} else {
+			first = min(first, d.UntilMs)
+		}
+	}
+	if first < math.MaxInt64 {
+		wait := min(max(first-c.now.UnixMilli(), 0), maxExpiryDelay.Milliseconds())
+		c.emit(SetTimer{ID: timerExpiry, After: time.Duration(wait)*time.Millisecond + expiryBatchDelay})
+	}
+}
+
+// expireDeletedTopics removes the records whose time is over. One whose deletion has not ended
+// stays, or the next controller would record the topic anew.
+func (c *Core) expireDeletedTopics() error {
+	var over []string
+	for _, id := range sortedKeys(c.cluster.deleted.records) {
+		if !c.cluster.deleted.records[id].KeptAt(c.now) && c.cluster.stillDeleting(id) == nil {
+			over = append(over, id)
+		}
+	}
+	err := c.removeRecords(over)
+	c.scheduleExpiry()
+	return err
+}
+
+// removeRecords removes records with their notes. One that has got a note meanwhile stays until the
+// next expiry.
+func (c *Core) removeRecords(ids []string) error {
+	ops := make([]zkstate.Op, len(ids))
+	for i, id := range ids {
+		ops[i] = zkstate.Children(undelete.Path(id))
+	}
+	listed, err := c.read(ops...)
+	if err != nil {
+		return err
+	}
+	var notes []string
+	for i, id := range ids {
+		for _, name := range sortedStrings(listed[i].Children) {
+			notes = append(notes, id+"/"+name)
+		}
+		ops[i] = zkstate.Delete(undelete.Path(id), zkstate.AnyVersion)
+	}
+	if err := c.deleteNodes(undelete.Root, notes); err != nil {
+		return err
+	}
+	results, err := c.write(ops...)
+	for i, r := range results {
+		if !errors.Is(r.Err, zkstate.ErrNotEmpty) {
+			delete(c.cluster.deleted.records, ids[i])
+		}
+	}
+	return err
+}
+
+func (c *Core) listDeletedTopics() (list []undelete.Deleted) {
+	for _, id := range sortedKeys(c.cluster.deleted.records) {
+		if d := c.cluster.deleted.records[id]; d.KeptAt(c.now) && !c.cluster.inUse(id) {
+			list = append(list, undelete.Deleted{Topic: d.Topic, TopicID: id, Partitions: len(d.Partitions), DeletedMs: d.DeletedMs, UntilMs: d.UntilMs})
+		}
+	}
+	slices.SortStableFunc(list, func(a, b undelete.Deleted) int { return cmp.Compare(a.DeletedMs, b.DeletedMs) })
+	return list
+}
+
+// inUse reports whether a topic that is not being deleted has the id.
+func (c *cluster) inUse(id string) bool {
+	parsed, _ := zkstate.ParseTopicID(id)
+	t := c.topics[c.topicNames[parsed]]
+	return t != nil && !t.beingDeleted
+}

@@ -1,0 +1,120 @@
+package controller
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"barnabas/internal/extension/logreport"
+	"barnabas/internal/undelete"
+	"barnabas/zkstate"
+)
+
+// This file decides, in pure functions, how a deleted topic comes back.
+
+// returning is the plan for one partition.
+type returning struct {
+	undelete.Restored
+	leaderEpoch int32          // above those of the logs; the markers are written in it
+	commit      map[int64]bool // the outcome of each open transaction
+	loss        string         // why the partition may lack committed records
+	undecided   []int64        // the producers whose transaction has no known outcome
+}
+
+// planReturn chooses the ISR of a partition from the logs that its replicas have restored.
+//
+// A whole log of an ISR member has all committed records. Without one, any replica may be the only
+// one with some of them, so all are needed: a broker that is down is no evidence.
+func planReturn(id int32, p undelete.Partition, logs map[int32]undelete.Log, live []int32, outcomes []undelete.Outcome, otherwise string) returning {
+	r := returning{Restored: undelete.Restored{Partition: id}, leaderEpoch: p.LeaderEpoch + 1}
+	in := candidate{replicas: p.Replicas, logs: map[int32]replicaLog{}}
+	present := filterIDs(p.Replicas, func(b int32) bool { _, has := logs[b]; return has })
+	var committed int64
+	for _, b := range present {
+		l := logreport.Log{End: logs[b].End, HighWatermark: min(logs[b].HighWatermark, logs[b].End)}
+		for _, e := range logs[b].Epochs {
+			l.Epochs, r.leaderEpoch = append(l.Epochs, logreport.Epoch(e)), max(r.leaderEpoch, e.Epoch+1)
+		}
+		in.logs[b], committed = replicaLog{Log: l}, max(committed, logs[b].HighWatermark)
+	}
+	if len(present) == 0 {
+		if r.ISR = filterIDs(p.Replicas, func(b int32) bool { return slices.Contains(live, b) }); len(r.ISR) == 0 {
+			r.ISR = p.Replicas
+		}
+		if p.LeaderEpoch >= 0 {
+			r.loss = "has no log: " + whyMissing(p.Replicas, live)
+		}
+		return r
+	}
+	whole := filterIDs(present, func(b int32) bool { return logs[b].Whole && slices.Contains(p.ISR, b) })
+	among := whole
+	if len(whole) == 0 {
+		among = present
+	}
+	best := in.mostComplete(among)
+	r.End, r.ISR = logs[best].End, filterIDs(among, func(b int32) bool { return sameEnd(in.logs[b], in.logs[best]) })
+	switch missing := without(p.Replicas, present); {
+	case len(whole) > 0:
+	case len(missing) > 0:
+		r.loss = "may lack records: " + whyMissing(missing, live)
+	case committed > r.End:
+		r.loss = fmt.Sprintf("ends at offset %d, but offsets below %d were committed", r.End, committed)
+	}
+	for _, producer := range logs[best].Open {
+		commit, known := outcomeOf(outcomes, id, producer)
+		if !known && otherwise == "" {
+			r.undecided = append(r.undecided, producer)
+			continue
+		}
+		if r.commit == nil {
+			r.commit, r.ISR = map[int64]bool{}, []int32{best} // only it gets the markers
+		}
+		if r.commit[producer] = commit || !known && otherwise == undelete.Commit; r.commit[producer] {
+			r.Committed++
+		} else {
+			r.Aborted++
+		}
+		r.End++
+	}
+	return r
+}
+
+func whyMissing(replicas, live []int32) string {
+	if down := without(replicas, live); len(down) > 0 {
+		return "brokers that are down: " + joinIDs(down)
+	}
+	return "brokers that have not kept it, as when short of disk space or on Apache Kafka: " + joinIDs(replicas)
+}
+
+// outcomeOf returns how a transaction has ended. Outcomes that contradict each other say nothing.
+func outcomeOf(outcomes []undelete.Outcome, partition int32, producer int64) (commit, known bool) {
+	commit = slices.Contains(outcomes, undelete.Outcome{Partition: partition, ProducerID: producer, Commit: true})
+	abort := slices.Contains(outcomes, undelete.Outcome{Partition: partition, ProducerID: producer})
+	return commit && !abort, commit != abort
+}
+
+// mergeNotes joins the notes of a record, of which the earliest has a group's offset. unsaved counts
+// the partitions of __consumer_offsets that no note has completely.
+func mergeNotes(notes []zkstate.Result, offsetsPartitions int) (all undelete.Note, unsaved int) {
+	type key struct {
+		group     string
+		partition int32
+	}
+	seen, complete := map[key]bool{}, map[int32]bool{}
+	for _, r := range notes {
+		var n undelete.Note
+		if r.Err != nil || json.Unmarshal(r.Data, &n) != nil || n.Version != undelete.Version {
+			return all, max(offsetsPartitions, 1)
+		}
+		for _, o := range n.Offsets {
+			if k := (key{string(o.Group), o.Partition}); !seen[k] {
+				seen[k], all.Offsets = true, append(all.Offsets, o)
+			}
+		}
+		for _, p := range n.Complete {
+			complete[p] = true
+		}
+		all.Outcomes = append(all.Outcomes, n.Outcomes...)
+	}
+	return all, max(offsetsPartitions-len(complete), 0)
+}

@@ -1,0 +1,112 @@
+package undelete
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+)
+
+// The verbs of a Command.
+const (
+	List     = "list"
+	Undelete = "undelete"
+	Purge    = "purge"
+)
+
+// The values of Command.OpenTransactions.
+const (
+	Abort  = "abort"
+	Commit = "commit"
+)
+
+// Command is a tool's request to the controller. The tool repeats it while Result.Pending is set.
+type Command struct {
+	Verb string `json:"verb"`
+	// ID is chosen by the tool, and tells a repetition from a new attempt.
+	ID      string `json:"id,omitempty"`
+	Topic   string `json:"topic,omitempty"`
+	TopicID string `json:"topic_id,omitempty"`
+	As      string `json:"as,omitempty"` // the new name; empty: Topic
+	// AcceptLoss allows partitions that may lack committed records.
+	AcceptLoss bool `json:"accept_loss,omitempty"`
+	// OpenTransactions ends the transactions whose outcome is not known. Empty refuses them.
+	OpenTransactions string `json:"open_transactions,omitempty"`
+}
+
+// Name returns the name that the topic gets.
+func (c *Command) Name() string {
+	if c.As != "" {
+		return c.As
+	}
+	return c.Topic
+}
+
+// Check validates a command.
+func (c *Command) Check() error {
+	switch {
+	case c.Verb == List:
+		return nil
+	case c.Verb != Undelete && c.Verb != Purge:
+		return fmt.Errorf("unknown verb %q", c.Verb)
+	case c.ID == "" || len(c.ID) > 64 || c.TopicID == "":
+		return errors.New("a command needs a topic id, and an id of at most 64 bytes")
+	case c.OpenTransactions != "" && c.OpenTransactions != Abort && c.OpenTransactions != Commit:
+		return fmt.Errorf("open transactions can be ended with abort or commit, not with %q", c.OpenTransactions)
+	}
+	return errors.Join(checkName(c.Topic), checkName(c.Name()))
+}
+
+var legalName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+
+func checkName(name string) error {
+	if !legalName.MatchString(name) || name == "." || name == ".." {
+		return fmt.Errorf("%q is not a topic name: it needs 1 to 249 ASCII letters, digits, '.', '_' and '-'", name)
+	}
+	return nil
+}
+
+// Result is the response to a Command.
+type Result struct {
+	Code    int16  `json:"code"` // a Kafka error code
+	Message string `json:"message,omitempty"`
+	Pending bool   `json:"pending,omitempty"` // Message says for what
+
+	Topics []Deleted `json:"topics,omitempty"` // of List, the oldest first
+
+	Partitions []Restored `json:"partitions,omitempty"`
+	Groups     int        `json:"groups,omitempty"` // whose offsets were restored
+	// Incomplete says what an undelete has not restored, or a purge has not erased.
+	Incomplete []string `json:"incomplete,omitempty"`
+}
+
+// Deleted describes a deleted topic that is kept.
+type Deleted struct {
+	Topic      string `json:"topic"`
+	TopicID    string `json:"topic_id"`
+	Partitions int    `json:"partitions"`
+	DeletedMs  int64  `json:"deleted_ms"`
+	UntilMs    int64  `json:"until_ms"`
+}
+
+// Restored describes a partition that is back.
+type Restored struct {
+	Partition int32   `json:"partition"`
+	ISR       []int32 `json:"isr"`
+	End       int64   `json:"log_end_offset"`
+	Committed int     `json:"committed_transactions"`
+	Aborted   int     `json:"aborted_transactions"`
+}
+
+// KeptLogs is what one broker keeps of deleted topics.
+type KeptLogs struct {
+	Topics []KeptTopic `json:"kept_topics"` // never nil
+}
+
+// KeptTopic is the logs of one topic id in one log directory.
+type KeptTopic struct {
+	Topic      string  `json:"topic"`
+	TopicID    string  `json:"topic_id"`
+	Dir        string  `json:"log_dir"`
+	Partitions []int32 `json:"partitions"`
+	Bytes      int64   `json:"bytes"`
+}

@@ -1,0 +1,246 @@
+package native
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"barnabas/admin/cluster"
+	"barnabas/internal/documents"
+	"barnabas/internal/undelete"
+)
+
+type deletedTopics struct {
+	Version int           `json:"version"`
+	Topics  []deletedLine `json:"topics"`
+}
+
+type deletedLine struct {
+	Topic      string    `json:"topic"`
+	ID         string    `json:"topic_id"`
+	Deleted    time.Time `json:"deleted_at"`
+	Until      time.Time `json:"kept_until"`
+	Partitions int       `json:"partitions"`
+	WithLog    *int64    `json:"kept_partitions"`
+	Size       *int64    `json:"size_bytes"`
+}
+
+func deletedTopicsOf(kept []cluster.KeptTopic) *deletedTopics {
+	d := &deletedTopics{documents.Version, []deletedLine{}}
+	for _, t := range kept {
+		line := deletedLine{Topic: t.Topic, ID: t.TopicID, Deleted: time.UnixMilli(t.DeletedMs).UTC(), Until: time.UnixMilli(t.UntilMs).UTC(), Partitions: t.Partitions}
+		if !t.Unknown {
+			line.WithLog, line.Size = new(int64(t.WithLog)), &t.Bytes
+		}
+		d.Topics = append(d.Topics, line)
+	}
+	return d
+}
+
+func (d *deletedTopics) show(w io.Writer) {
+	rows := [][]string{{"TOPIC", "ID", "DELETED", "KEPT-UNTIL", "PARTITIONS", "KEPT", "SIZE"}}
+	for _, t := range d.Topics {
+		rows = append(rows, []string{t.Topic, t.ID, t.Deleted.Local().Format(clockFormat), t.Until.Local().Format(clockFormat),
+			strconv.Itoa(t.Partitions), numberOrDash(t.WithLog), size(t.Size)})
+	}
+	columns(w, rows)
+}
+
+func topicDeleted() *cli.Command {
+	return command{
+		name: "deleted", usage: "list the deleted topics that can be undeleted", watchable: true,
+		help: `Lists the deleted topics that are kept, the oldest first. KEPT counts the partitions of which a live broker has a log, and SIZE includes all replicas; they need Describe on the cluster.
+
+Fields: topic, topic_id, deleted_at, kept_until, partitions, kept_partitions, size_bytes. Unknown values are null.
+
+    barnabas topic deleted`,
+		run: func(c *call) (document, error) {
+			kept, err := c.cluster.DeletedTopics(c.ctx)
+			if err != nil {
+				return nil, err
+			}
+			return deletedTopicsOf(kept), nil
+		},
+	}.build()
+}
+
+// keptOf returns the kept deletions of the topic that the arguments name, the oldest first.
+func (c *call) keptOf() ([]cluster.KeptTopic, error) {
+	name, id := c.Args().First(), c.String("id")
+	kept, err := c.cluster.DeletedTopics(c.ctx)
+	kept = slices.DeleteFunc(kept, func(t cluster.KeptTopic) bool { return t.Topic != name || id != "" && t.TopicID != id })
+	if err == nil && len(kept) == 0 {
+		err = fmt.Errorf("%w; 'barnabas topic deleted' lists those that are kept", &cluster.NotFoundError{Kind: "deleted topic", Name: name})
+	}
+	return kept, err
+}
+
+func topicIDFlag() cli.Flag {
+	return &cli.StringFlag{Name: "id", Usage: "the deleted topic with this topic `ID`, if several had the name"}
+}
+
+type undeletedTopic struct {
+	Version    int                 `json:"version"`
+	Topic      string              `json:"topic"`
+	ID         string              `json:"topic_id"`
+	Partitions []undelete.Restored `json:"partitions"`
+	Groups     int                 `json:"groups"`
+	Incomplete []string            `json:"incomplete"`
+}
+
+func (d *undeletedTopic) show(w io.Writer) {
+	safeLine(w, "Undeleted topic %s (id %s). Groups with restored offsets: %s.\n", d.Topic, d.ID, strconv.Itoa(d.Groups))
+	rows := [][]string{{"PARTITION", "ISR", "LOG-END", "TRANSACTIONS-COMMITTED", "TRANSACTIONS-ABORTED"}}
+	for _, p := range d.Partitions {
+		rows = append(rows, []string{strconv.Itoa(int(p.Partition)), ids(p.ISR), strconv.FormatInt(p.End, 10), strconv.Itoa(p.Committed), strconv.Itoa(p.Aborted)})
+	}
+	columns(w, rows)
+	for _, text := range d.Incomplete {
+		safeLine(w, "Incomplete: %s.\n", text)
+	}
+}
+
+func topicUndelete() *cli.Command {
+	return command{
+		name: "undelete", usage: "bring a deleted topic back", arguments: "TOPIC", minArgs: 1, maxArgs: 1, timeout: 10 * time.Minute,
+		help: `Brings back a deleted topic with its records, their offsets, its configs and its groups' offsets, or cancels a deletion that waits for a broker. Topics are kept for barnabas.deleted.topic.retention.ms. It needs Delete on the old name and Create on the new one, and with --as also Read on the old one.
+
+It is refused if a partition may lack committed records, or if a transaction was open and its outcome is not known; the topic then stays kept. If something was not restored, it says what and exits with 6. An interrupted command may be repeated.
+
+Fields: topic, topic_id, partitions (partition, isr, log_end_offset, committed_transactions, aborted_transactions), groups, incomplete.
+
+    barnabas topic undelete orders
+    barnabas topic undelete orders --as orders-old`,
+		flags: []cli.Flag{
+			&cli.StringFlag{Name: "as", Usage: "give the topic this `NAME`, as when its own is taken again"},
+			topicIDFlag(),
+			&cli.BoolFlag{Name: "accept-loss", Usage: "also if partitions may lack records; one without a log starts empty"},
+			&cli.StringFlag{Name: "open-transactions", Usage: "end the transactions of unknown outcome with `OUTCOME`: abort or commit"},
+		},
+		run: func(c *call) (document, error) {
+			command := undelete.Command{Verb: undelete.Undelete, ID: "-", Topic: c.Args().First(), TopicID: "-", As: c.String("as"),
+				AcceptLoss: c.Bool("accept-loss"), OpenTransactions: c.String("open-transactions")}
+			if err := command.Check(); err != nil {
+				return nil, wrongUsage("%v", err)
+			}
+			kept, err := c.keptOf()
+			if err != nil {
+				return nil, err
+			}
+			if len(kept) > 1 {
+				deletedTopicsOf(kept).show(c.App.ErrWriter)
+				return nil, wrongUsage("%d deleted topics had the name %s; choose one with --id", len(kept), command.Topic)
+			}
+			command.TopicID = kept[0].TopicID
+			r, err := c.cluster.UndeleteCommand(c.ctx, command, func(step string) { c.note("Undeleting %s: %s", command.Topic, step) })
+			if err != nil {
+				return nil, err
+			}
+			d := &undeletedTopic{documents.Version, command.Name(), command.TopicID, documents.List(r.Partitions), r.Groups, documents.List(r.Incomplete)}
+			if len(r.Incomplete) > 0 {
+				return d, Incomplete
+			}
+			return d, nil
+		},
+	}.build()
+}
+
+func topicPurge() *cli.Command {
+	return command{
+		name: "purge", usage: "erase a deleted topic now", arguments: "TOPIC", minArgs: 1, maxArgs: 1, risky: true,
+		help: `Erases what is kept of the deleted topics with this name, so that they cannot be undeleted. An existing topic with the name is not touched. If a broker with replicas is down, it says so and exits with 6.
+
+Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
+
+    barnabas topic purge orders --yes`,
+		flags: []cli.Flag{topicIDFlag()},
+		run: func(c *call) (document, error) {
+			if err := c.confirm("erasing the deleted topic "+c.Args().First(), c.Args().First()); err != nil {
+				return nil, err
+			}
+			kept, err := c.keptOf()
+			if err != nil {
+				return nil, err
+			}
+			d := &changes{documents.Version, false, []change{}}
+			return d, c.purge(d, kept)
+		},
+	}.build()
+}
+
+func (c *call) purge(d *changes, kept []cluster.KeptTopic) error {
+	var failures, incomplete []error
+	for _, t := range kept {
+		one := change{Kind: "topic", Name: t.Topic, Action: "purge", What: "id " + t.TopicID}
+		r, err := c.cluster.UndeleteCommand(c.ctx, undelete.Command{Verb: undelete.Purge, Topic: t.Topic, TopicID: t.TopicID}, nil)
+		if failures = append(failures, err); err == nil {
+			for _, text := range r.Incomplete {
+				one.What, incomplete = one.What+"; "+text, append(incomplete, Incomplete)
+			}
+		}
+		_ = d.result(one, err)
+	}
+	return exitOfFirst(append(failures, incomplete...))
+}
+
+// The brokers get StopReplica a moment after the deletion is reported as done.
+const (
+	keptPolls    = 10
+	keptPollWait = 100 * time.Millisecond
+)
+
+// afterDeletion purges the topics of a deletion's document, or adds until when they are kept. before
+// is what was kept before the deletion.
+func (c *call) afterDeletion(d *changes, before []cluster.KeptTopic) error {
+	var kept []cluster.KeptTopic
+	for i := range keptPolls {
+		all, err := c.cluster.DeletedTopics(c.ctx)
+		if err != nil && c.Bool("purge") && !errors.Is(err, cluster.ErrNoUndelete) {
+			return fmt.Errorf("nothing was purged; run 'barnabas topic purge': %w", err)
+		}
+		kept = slices.DeleteFunc(all, func(t cluster.KeptTopic) bool {
+			return !slices.ContainsFunc(d.Changes, func(one change) bool { return one.Name == t.Topic }) ||
+				slices.ContainsFunc(before, func(old cluster.KeptTopic) bool { return old.Deleted == t.Deleted })
+		})
+		if c.Bool("purge") {
+			return c.purge(d, kept)
+		}
+		if i == keptPolls-1 || !slices.ContainsFunc(kept, func(t cluster.KeptTopic) bool { return t.WithLog < t.Partitions && !t.Unknown }) {
+			break
+		}
+		time.Sleep(keptPollWait)
+	}
+	for i, one := range d.Changes {
+		if at := slices.IndexFunc(kept, func(t cluster.KeptTopic) bool { return t.Topic == one.Name }); at >= 0 {
+			d.Changes[i].What = kept[at].KeptText()
+		}
+	}
+	return nil
+}
+
+// keptLine is what a log directory keeps of a deleted topic.
+type keptLine struct {
+	Broker int32  `json:"broker"`
+	Dir    string `json:"log_dir"`
+	Topic  string `json:"topic"`
+	ID     string `json:"topic_id"`
+	Size   int64  `json:"size_bytes"`
+}
+
+// keptOn returns the kept logs of the given brokers, of one topic or of all.
+func (c *call) keptOn(brokers []int32, topic string) (lines []keptLine) {
+	logs, _ := c.cluster.KeptLogs(c.ctx) // these brokers have just described their log directories
+	for _, id := range brokers {
+		for _, k := range logs[id] {
+			if topic == "" || k.Topic == topic {
+				lines = append(lines, keptLine{id, k.Dir, k.Topic, k.TopicID, k.Bytes})
+			}
+		}
+	}
+	return lines
+}
