@@ -78,6 +78,7 @@ type topic struct {
 	deletionIneligible bool
 	// undeletion, if not nil, holds the deletion up and may cancel it.
 	undeletion *undeletion
+	doubted    []int32 // see noteRoleOfKept
 }
 
 // cluster is the controller's state: what it last read from or wrote to ZooKeeper, which is

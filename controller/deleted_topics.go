@@ -46,7 +46,8 @@ func (d *deletedTopic) describes(t *topic) bool {
 	return d != nil && !d.Undeleted && (d.mzxid == 0 || d.mzxid >= t.zxidsAtLastRead.czxid)
 }
 
-func (c *Core) loadDeletedTopics() error {
+// loadDeletedTopics reads the records. requested names the topics whose deletion is requested.
+func (c *Core) loadDeletedTopics(requested []string) error {
 	if !c.cfg.Undelete {
 		return nil
 	}
@@ -57,6 +58,11 @@ func (c *Core) loadDeletedTopics() error {
 		if invalid = cmp.Or(r.Err, invalid); invalid != nil {
 			c.logf(LogWarn, "Ignoring %s: %v", undelete.Path(ids[i]), invalid)
 			continue
+		}
+		// The deletion may have been cancelled by hand, or by barnabas recover.
+		id, _ := zkstate.ParseTopicID(ids[i])
+		if name, exists := c.cluster.topicNames[id]; exists && !slices.Contains(requested, name) {
+			record.Undeleted = true
 		}
 		c.cluster.deleted.records[ids[i]] = &deletedTopic{record, r.Stat.Mzxid}
 	}
@@ -156,9 +162,7 @@ func (c *Core) recordOf(t *topic, config zkstate.Result) (*undelete.Record, erro
 	for _, p := range t.partitionsInOrder() {
 		saved := undelete.Partition{Replicas: p.assignment.replicas, LeaderEpoch: -1}
 		if l := p.leadership; l != nil {
-			if saved.LeaderEpoch = l.leaderEpoch; l.leader != noLeader && p.logCheck == nil {
-				saved.ISR = slices.Clone(l.isr)
-			}
+			saved.LeaderEpoch, saved.ISR = l.leaderEpoch, slices.Clone(l.isr)
 		}
 		r.Partitions[p.id] = saved
 	}
@@ -172,7 +176,7 @@ func (c *Core) recordOf(t *topic, config zkstate.Result) (*undelete.Record, erro
 }
 
 // attachControl adds the tagged field of package undelete to a request that needs it.
-func (c *Core) attachControl(req kmsg.Request) {
+func (c *Core) attachControl(broker int32, req kmsg.Request) {
 	control := undelete.Control{Serial: c.cluster.deleted.serial}
 	var tags *kmsg.Tags
 	switch req := req.(type) {
@@ -183,13 +187,30 @@ func (c *Core) attachControl(req kmsg.Request) {
 		for _, stopped := range req.Topics {
 			if t := c.cluster.topics[stopped.Topic]; t != nil && t.deletionStarted {
 				if d := c.cluster.deleted.records[t.id.String()]; d.describes(t) && d.KeptAt(c.now) {
-					control.Keep[t.name] = undelete.Keep{TopicID: topicref.TopicID(t.id), ForMs: d.UntilMs - c.now.UnixMilli()}
+					control.Keep[t.name] = undelete.Keep{
+						TopicID: topicref.TopicID(t.id), ForMs: d.UntilMs - c.now.UnixMilli(), Deletion: d.DeletedMs, Doubted: slices.Contains(t.doubted, broker),
+					}
 				}
 			}
 		}
 	}
 	if tags != nil && (control.Serial > 0 || len(control.Keep) > 0) {
 		undelete.Attach(tags, control)
+	}
+}
+
+// isKept reports whether a topic is being deleted and has a record.
+func (c *cluster) isKept(name string) bool {
+	t := c.topics[name]
+	return t != nil && t.beingDeleted && len(c.deleted.records) > 0 && c.deleted.records[t.id.String()].describes(t)
+}
+
+// noteRoleOfKept is called when a broker is sent LeaderAndIsr for a topic. If the topic's deletion
+// has begun, the ISR is no longer the recorded one. The request may then create an empty log in place
+// of a lost one, and end the broker's doubt about it.
+func (c *cluster) noteRoleOfKept(t *topic, broker int32) {
+	if c.isKept(t.name) && !slices.Contains(t.doubted, broker) {
+		t.doubted = append(t.doubted, broker)
 	}
 }
 

@@ -49,7 +49,7 @@ func (c *Core) failover() error {
 			unseen, err = c.loadStates()
 			return err
 		}},
-		{"deleted topics", c.loadDeletedTopics},
+		{"deleted topics", func() error { return c.loadDeletedTopics(found.deletions) }},
 		{"deletions", func() error { return c.queueDeletions(found.deletions) }},
 		{"followers outside the ISR", func() error {
 			_, err := c.fenceEarlierFetches(c.cluster.replicasOn(c.cluster.registered())) // the next step sends all states

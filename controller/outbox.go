@@ -108,6 +108,7 @@ func (o *outbox) flushLeaderAndISR(c *Core) {
 			if t == nil {
 				continue
 			}
+			c.cluster.noteRoleOfKept(t, id)
 			if c.cluster.hasLosses(name) {
 				withLosses = append(withLosses, name)
 			}
@@ -271,7 +272,7 @@ func (o *outbox) stopTopics(c *Core, id int32, want func(deleteIt bool) bool) []
 
 // send queues a request for a registered broker.
 func (c *Core) send(id int32, req kmsg.Request) {
-	c.attachControl(req)
+	c.attachControl(id, req)
 	c.emit(Send{BrokerID: id, BrokerEpoch: c.cluster.brokers[id].epoch, Request: req})
 }
 

@@ -80,7 +80,9 @@ func (c *Core) transitionReplica(r replica, to replicaState) {
 			c.outbox.leaderAndISR(c, []int32{r.broker}, r.TopicPartition, true)
 		}
 	case onlineReplica:
-		if p.replicas[r.broker] != newReplica && p.leadership != nil {
+		// See noteRoleOfKept. Only the response tells that an offline replica is back.
+		needless := c.cluster.isKept(r.Topic) && !c.cluster.offlineDirs[r.broker][r.TopicPartition]
+		if p.replicas[r.broker] != newReplica && p.leadership != nil && !needless {
 			c.outbox.leaderAndISR(c, []int32{r.broker}, r.TopicPartition, false)
 		}
 	case deletionStarted:

@@ -281,7 +281,7 @@ func (c *Core) beginAttempt(u *undeletion, phase undeletionPhase) {
 func (c *Core) sendStep(u *undeletion, id int32, step undelete.Step) {
 	c.cluster.deleted.serial++
 	serial, epoch := c.cluster.deleted.serial, c.cluster.brokers[id].epoch
-	step.Topic, step.TopicID = u.Name(), topicref.TopicID(u.id)
+	step.Topic, step.TopicID, step.Deletion = u.Name(), topicref.TopicID(u.id), u.record.DeletedMs
 	req := &kmsg.StopReplicaRequest{
 		Version: c.cfg.IBP.requestVersion(stopReplicaVersions), ControllerID: c.cfg.BrokerID, ControllerEpoch: c.cluster.epoch, BrokerEpoch: epoch,
 	}
@@ -307,9 +307,13 @@ func (c *Core) stepAnswered(id int32, req *kmsg.StopReplicaRequest, resp *kmsg.S
 			u.failure = fmt.Sprintf("broker %d failed in %s: %s", id, u.phase, report.Error)
 		}
 		for _, l := range report.Logs {
+			if u.topic == nil {
+				break
+			}
 			if u.logs[l.Partition] == nil {
 				u.logs[l.Partition] = map[int32]undelete.Log{}
 			}
+			l.Whole = l.Whole && !slices.Contains(u.topic.doubted, id)
 			u.logs[l.Partition][id] = l
 		}
 		for _, group := range report.Groups {

@@ -24,7 +24,7 @@ type returning struct {
 // planReturn chooses the ISR of a partition from the logs that its replicas have restored.
 //
 // A whole log of an ISR member has all committed records. Without one, any replica may be the only
-// one with some of them, so all are needed: a broker that is down is no evidence.
+// one with some of them, and the most complete log may still lack some.
 func planReturn(id int32, p undelete.Partition, logs map[int32]undelete.Log, live []int32, outcomes []undelete.Outcome, otherwise string) returning {
 	r := returning{Restored: undelete.Restored{Partition: id}, leaderEpoch: p.LeaderEpoch + 1}
 	in := candidate{replicas: p.Replicas, logs: map[int32]replicaLog{}}
@@ -59,6 +59,8 @@ func planReturn(id int32, p undelete.Partition, logs map[int32]undelete.Log, liv
 		r.loss = "may lack records: " + whyMissing(missing, live)
 	case committed > r.End:
 		r.loss = fmt.Sprintf("ends at offset %d, but offsets below %d were committed", r.End, committed)
+	case p.LeaderEpoch >= 0:
+		r.loss = "may lack records: every ISR member may have lost some, as in a power loss"
 	}
 	for _, producer := range logs[best].Open {
 		commit, known := outcomeOf(outcomes, id, producer)

@@ -34,12 +34,12 @@ type KeptLog struct {
 	Topic     string  `json:"topic"`
 	TopicID   TopicID `json:"topic_id"`
 	Partition int32   `json:"partition"`
+	Deletion  int64   `json:"deletion"` // tells the deletions of one topic id apart
 	SinceMs   int64   `json:"since_ms"`
 	UntilMs   int64   `json:"until_ms"`
 	Bytes     int64   `json:"bytes"`
-	// InUse means that the replica had its role when it was deleted, so no restart can have cost it
-	// records unnoticed.
-	InUse         bool  `json:"in_use"`
+	// Sound means that the broker had no sign that the log had lost records.
+	Sound         bool  `json:"sound"`
 	Start         int64 `json:"log_start_offset"`
 	End           int64 `json:"log_end_offset"`
 	HighWatermark int64 `json:"high_watermark"`
@@ -98,7 +98,7 @@ func (m *Manager) Kept() (all []KeptLog) {
 
 // Keep is like Delete, but keeps the files for keepMs. It syncs no more than Delete: the sweep does
 // that later. A log whose description cannot be written is deleted.
-func (m *Manager) Keep(tp TopicPartition, keepMs int64, inUse bool) error {
+func (m *Manager) Keep(tp TopicPartition, deletion, keepMs int64, sound bool) error {
 	l := m.forget(tp, false)
 	if l == nil {
 		return nil
@@ -116,8 +116,8 @@ func (m *Manager) Keep(tp TopicPartition, keepMs int64, inUse bool) error {
 	if err != nil {
 		return err
 	}
-	k := l.describeForKeeping(inUse)
-	k.Name, k.UntilMs = name, millis.After(m.env.nowMs(), keepMs)
+	k := l.describeForKeeping(sound)
+	k.Name, k.Deletion, k.UntilMs = name, deletion, millis.After(m.env.nowMs(), keepMs)
 	if err := m.writeKept(l.Dir(), k); err != nil {
 		l.warnf("Cannot keep the log of the deleted topic: %v", err)
 		return m.closeAndRename(l, fileformat.DeletedDir)
@@ -128,22 +128,18 @@ func (m *Manager) Keep(tp TopicPartition, keepMs int64, inUse bool) error {
 	return err
 }
 
-func (l *Log) describeForKeeping(inUse bool) *KeptLog {
-	k := &KeptLog{
+func (l *Log) describeForKeeping(sound bool) *KeptLog {
+	return &KeptLog{
 		Version: keptVersion, Topic: l.tp.Topic, TopicID: l.TopicID(), Partition: l.tp.Partition,
-		SinceMs: l.env.nowMs(), Bytes: l.Size(), InUse: inUse, Dir: l.parent.Path, parent: l.parent,
+		SinceMs: l.env.nowMs(), Bytes: l.Size(), Sound: sound, Dir: l.parent.Path, parent: l.parent,
 		Start: l.StartOffset(), End: l.EndOffset(), HighWatermark: l.HighWatermark(),
 		RecoveryPoint: l.recoveryPointToCheckpoint(), Cleaned: l.cleanerCheckpoint.Load(),
 	}
-	if before, whole := l.Restored(); before != nil && !inUse { // an undelete was given up
-		k.SinceMs, k.InUse, k.HighWatermark = before.SinceMs, whole, max(k.HighWatermark, before.HighWatermark)
-	}
-	return k
 }
 
 // MarkRestored makes a log that has missed its deletion count as restored.
-func (l *Log) MarkRestored(inUse bool) error {
-	l.restored.Store(l.describeForKeeping(inUse))
+func (l *Log) MarkRestored(sound bool) error {
+	l.restored.Store(l.describeForKeeping(sound))
 	return l.Flush()
 }
 
@@ -230,8 +226,8 @@ func (m *Manager) sweepKept(now time.Time) {
 		_ = m.removeKept(k)
 	}
 	if len(evicted) > 0 {
-		m.log.Warnf("Deleted %d logs of deleted topics early, the first of topic %s: %s has under %d %% free space "+
-			"(barnabas.deleted.topic.min.free.percent)", len(evicted), evicted[0].Topic, evicted[0].Dir, m.cfg.KeptMinFreePercent)
+		m.log.Infof("Deleted %d logs of deleted topics early, the first of topic %s: %s is short of space "+
+			"(barnabas.deleted.topic.min.free.percent=%d)", len(evicted), evicted[0].Topic, evicted[0].Dir, m.cfg.KeptMinFreePercent)
 	}
 	for _, path := range unsynced {
 		m.syncKept(path)
@@ -253,10 +249,10 @@ func (m *Manager) syncKept(path string) {
 
 // Restore makes the kept logs of some partitions the current logs of a topic, which has none. It
 // recovers them as after a crash. A partition without a usable kept log is left out.
-func (m *Manager) Restore(id TopicID, topic string, partitions []int32) error {
+func (m *Manager) Restore(id TopicID, deletion int64, topic string, partitions []int32) error {
 	newest := map[int32]*KeptLog{}
 	for _, k := range m.kept.take(func(k *KeptLog) bool {
-		return k.TopicID == id && k.parent.Err() == nil && slices.Contains(partitions, k.Partition)
+		return k.TopicID == id && k.Deletion == deletion && k.parent.Err() == nil && slices.Contains(partitions, k.Partition)
 	}) {
 		if older := newest[k.Partition]; older != nil {
 			m.removeLater(older.parent, 0, []string{older.path()})
@@ -318,8 +314,8 @@ func (m *Manager) loadKept(k *KeptLog, tp TopicPartition) (*Log, error) {
 }
 
 // Restored returns the description from which this process has restored the log, or nil. whole
-// means that the log has lost nothing since it was last in use.
+// means that the log has lost no record.
 func (l *Log) Restored() (k *KeptLog, whole bool) {
 	k = l.restored.Load()
-	return k, k != nil && k.InUse && l.EndOffset() >= k.End && !l.LacksCommitted() && !l.NeedsRepair()
+	return k, k != nil && k.Sound && l.EndOffset() >= k.End && !l.LacksCommitted() && !l.NeedsRepair()
 }

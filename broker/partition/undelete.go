@@ -17,8 +17,17 @@ func (m *Manager) disposal(tp commitlog.TopicPartition, keep undelete.Keep) func
 	if log := m.logs.Get(tp); keep.ForMs <= 0 || log == nil || log.TopicID() != commitlog.TopicID(keep.TopicID) {
 		return m.logs.Delete
 	}
-	inUse := m.lookup(tp) != nil
-	return func(tp commitlog.TopicPartition) error { return m.logs.Keep(tp, keep.ForMs, inUse) }
+	sound := m.isSound(tp) && !keep.Doubted
+	return func(tp commitlog.TopicPartition) error { return m.logs.Keep(tp, keep.Deletion, keep.ForMs, sound) }
+}
+
+// isSound reports whether nothing suggests that a log has lost records.
+func (m *Manager) isSound(tp commitlog.TopicPartition) bool {
+	log := m.logs.Get(tp)
+	m.doubtState.mu.Lock()
+	doubt := m.doubtState.doubts.byPartition[tp]
+	m.doubtState.mu.Unlock()
+	return doubt == logreport.None && !log.LacksCommitted() && !log.NeedsRepair()
 }
 
 // Undelete carries out the part of a step that concerns logs. req is the request that has the step.
@@ -57,16 +66,16 @@ func (m *Manager) restoreLogs(step *undelete.Step) (logs []undelete.Log, err err
 		case log.TopicID() != id:
 			absent, err = append(absent, partition), errors.Join(err, m.markStray(tp))
 		case log.Err() == nil: // of an earlier attempt, or the broker has missed the deletion
-			inUse := m.lookup(tp) != nil
+			sound := m.isSound(tp)
 			m.fetchers.Remove([]commitlog.TopicPartition{tp})
 			m.requests.strayLogs = append(m.requests.strayLogs, Role{TP: tp, Stopped: true})
-			err = errors.Join(err, m.removeReplica(tp, func(commitlog.TopicPartition) error { return log.MarkRestored(inUse) }))
+			err = errors.Join(err, m.removeReplica(tp, func(commitlog.TopicPartition) error { return log.MarkRestored(sound) }))
 		}
 	}
 	if m.notifyStrayLogs(); err != nil {
 		return nil, err
 	}
-	if err := m.logs.Restore(id, step.Topic, absent); err != nil {
+	if err := m.logs.Restore(id, step.Deletion, step.Topic, absent); err != nil {
 		return nil, err
 	}
 	for _, partition := range step.Restore {
@@ -75,6 +84,16 @@ func (m *Manager) restoreLogs(step *undelete.Step) (logs []undelete.Log, err err
 			logs = append(logs, describeRestored(log))
 		}
 	}
+	// The doubt outlasts a restart, and makes the controller compare the logs if this one is to lead.
+	m.updateAndSaveDoubts(func(d *lossDoubts) {
+		for _, l := range logs {
+			if tp := (commitlog.TopicPartition{Topic: step.Topic, Partition: l.Partition}); l.Whole {
+				d.drop(tp)
+			} else {
+				d.raise(tp, logreport.Suspect)
+			}
+		}
+	})
 	return logs, nil
 }
 

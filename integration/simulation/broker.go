@@ -21,6 +21,7 @@ import (
 	"barnabas/internal/engine/senders"
 	"barnabas/internal/extension/logreport"
 	"barnabas/internal/mirrors"
+	"barnabas/internal/undelete"
 )
 
 // broker is one broker process: the product's partitions, logs and fetchers on the node's disk,
@@ -55,6 +56,7 @@ type broker struct {
 	logCaches           map[*commitlog.Log]*logCache
 	seenDiskOps         int // the number of disk operations that noteDiskChanges has seen
 	hung                hungDisk
+	fence               undelete.Fence
 	stamps              stamps
 	flushing            bool
 	dead                bool
@@ -238,6 +240,9 @@ func (b *broker) handleControl(req kmsg.Request) kmsg.Response {
 		return nil
 	}
 	defer b.afterStep()
+	if resp := b.admitControl(req); resp != nil {
+		return resp
+	}
 	switch req := req.(type) {
 	case *kmsg.LeaderAndISRRequest:
 		return b.leaderAndISR(req)
@@ -370,6 +375,7 @@ func (b *broker) stopReplica(req *kmsg.StopReplicaRequest) kmsg.Response {
 			}
 		}
 	}
+	request.Keep = keptBy(req)
 	b.n.s.bugInjector.alterStopReplica(&request)
 	ids := make([]*commitlog.TopicID, len(request.Partitions))
 	for i, p := range request.Partitions {

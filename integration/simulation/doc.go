@@ -23,6 +23,8 @@
 //
 // In every seventh seed ZooKeeper falls back to an older state for a while (older_zookeeper.go).
 //
+// In six seeds of eleven deleted topics are kept, and are undeleted, purged or expire (undelete.go).
+//
 // A fault that is not permitted when it is drawn waits until it is (generator.go). The table in
 // restrictions.go lists all that the simulation avoids, each with the documented limit that it
 // stands for. A run of 600 seeds or more fails if a kind of fault, or a pair of kinds, is rare

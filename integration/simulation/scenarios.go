@@ -44,7 +44,8 @@ type scenario struct {
 	mirror bool  // two clusters and a mirror; see mirror_pair.go
 	site   *site // set for each of those
 
-	untiers bool // tiered topics stop their uploads, turn tiering off, and turn it on again
+	undeletes bool // deleted topics are kept, undeleted and purged; see undelete.go
+	untiers   bool // tiered topics stop their uploads, turn tiering off, and turn it on again
 }
 
 // groupKinds says which consumer groups a run has. If it is nil, the seed decides.
@@ -63,6 +64,7 @@ var scenarios = map[string]scenario{
 	"H60-unclean":  {tiered: true, kinds: []faultKind{}, prepare: (*Sim).electUncleanly},
 	"H60-damage": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, crash, copyDisk, loseFiles},
 		adminOps: []func(*Sim){createTopic, flipLeader, electByAPI, deleteRecords}, tiered: true, prepare: func(s *Sim) { s.losesFiles = true }},
+	"H62":         {undeletes: true, groups: &groupKinds{}, adminOps: []func(*Sim){createTopic, createTopic, flipLeader, deleteRecords}},
 	"H60-objects": {tiered: true, kinds: []faultKind{crash}, adminOps: []func(*Sim){createTopic, flipLeader}},
 	"H60":         {late: true, tiered: true},
 	"H60-off": {late: true, tiered: true, untiers: true, groups: &groupKinds{},

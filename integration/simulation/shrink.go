@@ -23,6 +23,7 @@ type savedSeed struct {
 	Overlaps   bool `json:"overlaps,omitempty"`
 	ReadErrors bool `json:"readErrors,omitempty"`
 	Restores   bool `json:"restores,omitempty"`
+	Undeletes  bool `json:"undeletes,omitempty"`
 	// Defaults and Waits are scenario.defaults and the opposite of scenario.skips.
 	Defaults bool   `json:"defaults,omitempty"`
 	Waits    bool   `json:"waits,omitempty"`
@@ -41,6 +42,7 @@ func (k savedSeed) runTraced(trace *strings.Builder) (*Sim, error) {
 	only.tiered, only.hangs = only.tiered || k.Tiered, k.Hangs
 	only.compacted = only.compacted || k.Compacted
 	only.overlaps, only.readErrors = only.overlaps || k.Overlaps, only.readErrors || k.ReadErrors
+	only.undeletes = only.undeletes || k.Undeletes
 	only.restores = only.restores || k.Restores
 	only.late, only.defaults, only.skips = k.Late, k.Defaults, only.skips || !k.Waits
 	return runScenario(k.Seed, trace, k.Plant, drop, only)

@@ -56,6 +56,7 @@ type Sim struct {
 	late             *lateRequestConfig // nil in a run without late requests; see late_requests.go
 	tiers            *tiers             // nil in a run without tiered topics
 	compaction       *compaction        // nil in a run without compacted topics
+	undeletes        *undeletes         // nil in a run that keeps no deleted topics
 	site             *site              // nil in a run with one cluster
 	// assignments caches the decoded topic znodes.
 	assignments     map[string]*cachedAssignment
@@ -81,6 +82,7 @@ type Tally struct {
 	Damaged, PowerCuts, DiskErrors, Reopened, ClockJumps, Leads, Committed, Acked, Read           int
 	Restores, RefusedZooKeeper                                                                    int
 	LowOnSpace, ResignedFull                                                                      int
+	Undeletes, RefusedUndeletes, Purges, RecordsRemoved                                           int
 	UntieredDeletions                                                                             int
 	Uploads, RemoteDeletions, Orphans, RemoteStarts, Downloads                                    int
 	ObjectsDamaged, ObjectsReplaced, WrongStores                                                  int
@@ -132,6 +134,7 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 	s.drawCompaction(seed)
 	s.addHangs()
 	s.addReadErrors()
+	s.drawUndeletes()
 	s.createBaseZnodes()
 	if only.fencing {
 		s.detectFailures()
@@ -225,6 +228,9 @@ func (s *Sim) allConverged() error {
 	if err := s.allRepaired(); err != nil {
 		return err
 	}
+	if err := s.undeletes.converged(); err != nil {
+		return err
+	}
 	return s.tiers.converged()
 }
 
@@ -292,6 +298,7 @@ func (s *Sim) coreConfig(n *node) controller.CoreConfig {
 		BrokerID: n.id, IBP: s.ibp, Listener: "PLAINTEXT", DeleteTopics: true,
 		UncleanElection: func() bool { return s.unclean || s.hasPlantedBug("unclean elections where they are not allowed") },
 		AutoRebalance:   true, RebalanceInterval: 5 * time.Second, RebalancePercent: 0, Random: randReader{s.w.rand}, ElectionWait: s.electionWait,
+		Undelete: s.undeletes != nil, DeletedTopicRetention: deletedRetention,
 		Fencing: s.only.fencing, Probation: probation, MinISR: func() int { return int(s.logConfig.MinInsync) },
 	}
 }

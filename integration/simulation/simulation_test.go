@@ -58,7 +58,7 @@ func seedFromFlags(seed uint64) savedSeed {
 	general := *which == "" && *plant == ""
 	return savedSeed{Scenario: *which, Seed: seed, Plant: *plant, Late: scenarios[*which].late, Defaults: *defaults, Waits: true,
 		Fencing: *defaults || general && seed%2 == 1, Tiered: general && seed%3 == 0, Hangs: general, Compacted: general && seed%5 < 2,
-		Overlaps: general, ReadErrors: general, Restores: general && seed%7 == 3}
+		Overlaps: general, ReadErrors: general, Restores: general && seed%7 == 3, Undeletes: general && seed%11 < 6}
 }
 
 func TestSeeds(t *testing.T) {
@@ -119,6 +119,7 @@ func TestSeeds(t *testing.T) {
 		assert.Greater(t, sum.RefusedAsLate, *seeds/2, "late requests must be refused")
 		assert.Greater(t, min(sum.Uploads, sum.RemoteDeletions, 5*sum.RemoteStarts, sum.Downloads), *seeds, "there must be tiered topics")
 		assert.Greater(t, min(sum.Cleanings, 5*sum.Expired, 50*sum.Interrupted), *seeds, "there must be compaction")
+		assert.Greater(t, min(sum.Undeletes, 4*sum.Purges, sum.RecordsRemoved-sum.Undeletes), *seeds/10, "topics must be undeleted, purged and expire")
 		assert.Less(t, sum.EndedAtLimit, *seeds/20, "few runs may end early")
 		assert.Greater(t, min(sum.ReadErrors, 20*sum.StoppedDamaged), *seeds, "there must be read errors, and crashes with damage")
 	}
@@ -212,6 +213,10 @@ func TestASeedReplaysExactly(t *testing.T) {
 func (t *Tally) add(o Tally) {
 	t.Steps += o.Steps
 	t.Losses += o.Losses
+	t.Undeletes += o.Undeletes
+	t.RefusedUndeletes += o.RefusedUndeletes
+	t.Purges += o.Purges
+	t.RecordsRemoved += o.RecordsRemoved
 	t.Restores += o.Restores
 	t.RefusedZooKeeper += o.RefusedZooKeeper
 	t.TimedElections += o.TimedElections

@@ -227,7 +227,7 @@ func (t *tiering) noteDeletion(r partition.Role) {
 
 // recordDeletion marks a partition whose deletion this node has noted.
 func (t *tiering) recordDeletion(r *routine, p *remotePartition) error {
-	if p.marked || !t.noted[notedDeletion{t.b.n.id, p.id.TopicID}] {
+	if p.marked || !t.noted[notedDeletion{t.b.n.id, p.id.TopicID}] || t.s.undeletes.mayReturn(p.id.Topic, zkstate.TopicID(p.id.TopicID)) {
 		return nil
 	}
 	mark := tier.DeletionMark(p.id, t.b.n.id, t.b.n.clock().UnixMilli())

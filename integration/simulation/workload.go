@@ -95,7 +95,7 @@ func createTopic(s *Sim) {
 			return
 		}
 	}
-	if s.zk.leader.nodes[zkstate.DeleteTopicPath(name)] != nil || s.zk.leader.nodes[zkstate.TopicPath(name)] != nil {
+	if s.zk.leader.nodes[zkstate.DeleteTopicPath(name)] != nil || s.zk.leader.nodes[zkstate.TopicPath(name)] != nil || s.undeletes.reserves(name) {
 		return
 	}
 	s.writeTopic(name, 1+s.w.rand.IntN(3))

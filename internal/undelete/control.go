@@ -26,12 +26,16 @@ type Control struct {
 type Keep struct {
 	TopicID topicref.TopicID `json:"topic_id"`
 	ForMs   int64            `json:"for_ms"`
+	// Deletion is Record.DeletedMs. A broker may still have a log from an earlier deletion of the id.
+	Deletion int64 `json:"deletion"`
+	Doubted  bool  `json:"doubted,omitempty"` // the logs do not count as whole
 }
 
 // Step is one part of an undelete or a purge. A broker may carry it out more than once.
 type Step struct {
-	Topic   string           `json:"topic"` // the new name
-	TopicID topicref.TopicID `json:"topic_id"`
+	Topic    string           `json:"topic"` // the new name
+	TopicID  topicref.TopicID `json:"topic_id"`
+	Deletion int64            `json:"deletion"` // see Keep
 
 	Restore []int32   `json:"restore,omitempty"` // load these partitions' logs, and report them
 	Markers []Markers `json:"markers,omitempty"`
@@ -59,7 +63,7 @@ type Log struct {
 	End           int64   `json:"end"`
 	HighWatermark int64   `json:"high_watermark"` // above End after a loss
 	Epochs        []Epoch `json:"epochs,omitempty"`
-	// Whole means that the replica was in use when it was deleted, and has lost nothing since.
+	// Whole means that the broker has no sign that the log has lost records, before or since the deletion.
 	Whole bool    `json:"whole,omitempty"`
 	Open  []int64 `json:"open,omitempty"` // the producer ids with an open transaction
 }

@@ -39,8 +39,7 @@ type Record struct {
 // Partition is the state of a partition when its deletion began.
 type Partition struct {
 	Replicas []int32 `json:"replicas"`
-	// ISR is empty without a leader, since its members may then have lost records.
-	ISR []int32 `json:"isr,omitempty"`
+	ISR      []int32 `json:"isr,omitempty"`
 	// LeaderEpoch is the highest one used, or -1 if the partition never had a leader.
 	LeaderEpoch int32 `json:"leader_epoch"`
 }

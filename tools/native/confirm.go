@@ -13,7 +13,11 @@ import (
 
 // confirm makes the user type word before an irreversible change. Without a terminal it requires
 // --yes.
-func (c *call) confirm(what, word string) error {
+func (c *call) confirm(what, word string) error { return c.confirmRisk(what, irreversible, word) }
+
+const irreversible = "cannot be undone"
+
+func (c *call) confirmRisk(what, risk, word string) error {
 	if !c.asks() {
 		return nil
 	}
@@ -21,9 +25,9 @@ func (c *call) confirm(what, word string) error {
 		what += " on cluster " + name
 	}
 	if !isTerminal(c.App.Reader) || !isTerminal(c.App.ErrWriter) {
-		return wrongUsage("%s cannot be undone: use --yes to confirm, or --dry-run to preview", what)
+		return wrongUsage("%s %s: use --yes to confirm, or --dry-run to preview", what, risk)
 	}
-	fmt.Fprintf(c.App.ErrWriter, "%s cannot be undone. Type %s to confirm: ", what, word)
+	fmt.Fprintf(c.App.ErrWriter, "%s %s. Type %s to confirm: ", what, risk, word)
 	answer, _ := bufio.NewReader(io.LimitReader(c.App.Reader, 1<<10)).ReadString('\n')
 	if strings.TrimSpace(answer) != word {
 		return errors.New("not confirmed; nothing was changed")

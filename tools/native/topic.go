@@ -326,7 +326,11 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error). With
 		},
 		run: func(c *call) (document, error) {
 			names := c.Args().Slice()
-			if err := c.confirm("deleting "+strings.Join(names, ", "), names[0]); err != nil {
+			risk := "can be undone only while the cluster keeps the data"
+			if c.Bool("purge") {
+				risk = irreversible
+			}
+			if err := c.confirmRisk("deleting "+strings.Join(names, ", "), risk, names[0]); err != nil {
 				return nil, err
 			}
 			there, err := c.cluster.TopicNames(c.ctx)

@@ -152,7 +152,7 @@ Fields: topic, topic_id, partitions (partition, isr, log_end_offset, committed_t
 
 func topicPurge() *cli.Command {
 	return command{
-		name: "purge", usage: "erase a deleted topic now", arguments: "TOPIC", minArgs: 1, maxArgs: 1, risky: true,
+		name: "purge", usage: "erase a deleted topic now", arguments: "TOPIC", minArgs: 1, maxArgs: 1, risky: true, alters: true,
 		help: `Erases what is kept of the deleted topics with this name, so that they cannot be undeleted. An existing topic with the name is not touched. If a broker with replicas is down, it says so and exits with 6.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
@@ -167,7 +167,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			if err != nil {
 				return nil, err
 			}
-			d := &changes{documents.Version, false, []change{}}
+			d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
 			return d, c.purge(d, kept)
 		},
 	}.build()
@@ -177,6 +177,10 @@ func (c *call) purge(d *changes, kept []cluster.KeptTopic) error {
 	var failures, incomplete []error
 	for _, t := range kept {
 		one := change{Kind: "topic", Name: t.Topic, Action: "purge", What: "id " + t.TopicID}
+		if d.DryRun {
+			_ = d.result(one, nil)
+			continue
+		}
 		r, err := c.cluster.UndeleteCommand(c.ctx, undelete.Command{Verb: undelete.Purge, Topic: t.Topic, TopicID: t.TopicID}, nil)
 		if failures = append(failures, err); err == nil {
 			for _, text := range r.Incomplete {

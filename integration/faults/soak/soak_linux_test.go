@@ -51,7 +51,7 @@ var settings = map[string]string{
 	"transactional.id.expiration.ms": "5000", "producer.id.expiration.ms": "5000",
 	"transaction.remove.expired.transaction.cleanup.interval.ms": "1000",
 	"producer.id.expiration.check.interval.ms":                   "1000", "log.initial.task.delay.ms": "0",
-	"log.retention.check.interval.ms": "1000", "log.segment.delete.delay.ms": "500",
+	"log.retention.check.interval.ms": "1000", "log.segment.delete.delay.ms": "500", "barnabas.deleted.topic.retention.ms": "500",
 	"log.cleaner.backoff.ms": "1000", "log.cleaner.delete.retention.ms": "1000",
 	"log.cleaner.dedupe.buffer.size": "4194304", "quota.window.num": "2",
 	"log.flush.offset.checkpoint.interval.ms": "2000", "log.flush.start.offset.checkpoint.interval.ms": "2000",

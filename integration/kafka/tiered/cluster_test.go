@@ -66,6 +66,7 @@ func startPrograms(t *testing.T, programs []cluster.Program, more ...configs) *t
 		"remote.log.manager.task.retry.backoff.ms":                 "50",
 		"remote.log.manager.task.retry.backoff.max.ms":             "200",
 		"log.retention.check.interval.ms":                          "100",
+		"barnabas.deleted.topic.retention.ms":                      "0", // as in Kafka, a deleted topic's objects go at once
 		"log.initial.task.delay.ms":                                "0",
 		"log.segment.delete.delay.ms":                              "1000",
 		"log.cleaner.enable":                                       "false",

@@ -166,7 +166,7 @@ func TestVersion1OfWhatTieredStorageAddsIsWrittenAndRead(t *testing.T) {
 	store := t.TempDir()
 	p := preparePinned(t, map[string]string{
 		"remote.log.storage.system.enable": "true", "rsm.config.storage.root": store, "remote.log.manager.task.interval.ms": "100",
-		"rlmm.config.remote.log.metadata.topic.num.partitions": "1", "log.retention.check.interval.ms": "100",
+		"rlmm.config.remote.log.metadata.topic.num.partitions": "1", "log.retention.check.interval.ms": "100", "barnabas.deleted.topic.retention.ms": "0",
 	})
 	p.put("/config/topics/orders", `{"version":1,"config":{"remote.storage.enable":"true","segment.bytes":"1000","local.retention.bytes":"1"}}`)
 	p.put("/brokers/topics/orders", `{"version":3,"topic_id":"AAAAAAAAAAAAAAAAAAAABw","partitions":{"0":[1]}}`)

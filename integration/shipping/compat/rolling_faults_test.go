@@ -66,6 +66,7 @@ func startLoadedCluster(t *testing.T, version tree) *loadedCluster {
 		"remote.log.storage.system.enable": "true", "rsm.config.storage.root": c.store, "rsm.config.compression.enabled": "true",
 		"rlmm.config.remote.log.metadata.topic.num.partitions": "1", "remote.log.manager.task.interval.ms": "200",
 		"remote.log.manager.task.retry.backoff.max.ms": "500", "log.retention.check.interval.ms": "200", "log.initial.task.delay.ms": "0",
+		"barnabas.deleted.topic.retention.ms": "0", // the test waits for a deleted topic's objects to go
 	}, func(int) map[string]string { return nil }))
 	for _, b := range c.Brokers {
 		b.ExpectDamage()

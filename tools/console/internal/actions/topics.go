@@ -317,7 +317,7 @@ func DeleteTopicAction() core.Action {
 			one := *s
 			one.Topics = []cluster.Topic{t}
 			row := pages.TopicRows(&one)[0]
-			p := &core.Preview{Sentence: fmt.Sprintf("Topic %s would be deleted with all its records, on all brokers. That cannot be undone.", t.Name), Type: t.Name,
+			p := &core.Preview{Sentence: fmt.Sprintf("Topic %s would be deleted with all its records, on all brokers. That can only be undone while the cluster keeps it under Deleted topics.", t.Name), Type: t.Name,
 				Rows:     [][]string{{"Partitions", strconv.Itoa(row.Partitions)}, {"Size, all replicas", sizeText(row.Size)}},
 				Commands: c.Commands([]string{"topic", "delete", t.Name}, []string{"kafka-topics.sh", "--delete", "--topic", t.Name})}
 			if row.Tier != nil {

@@ -1,0 +1,238 @@
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/commitlog"
+	"barnabas/broker/partition"
+	"barnabas/internal/undelete"
+	"barnabas/zkstate"
+)
+
+// An operator deletes topics, and then undeletes them, purges them or lets them expire (H62). A
+// topic that is back continues its history, so every invariant on committed records applies to it.
+
+const (
+	deletedRetention = 8 * time.Second
+
+	plantedEmptyForMissing = "a kept log that is gone counts as empty"
+	plantedEqualLogs       = "restored logs are not compared"
+)
+
+// undeletes is the operator's state. It is nil in a run that keeps no deleted topics.
+type undeletes struct {
+	s *Sim
+	// reserved has the names that an undelete was sent for. They are not created again: the history
+	// goes by name.
+	reserved map[string]bool
+	purged   map[string]bool  // by topic id
+	epochs   map[string]int32 // the highest leader epoch with a leader, by state znode and topic id
+	commands int
+}
+
+func (s *Sim) drawUndeletes() {
+	planted := s.hasPlantedBug(plantedEmptyForMissing) || s.hasPlantedBug(plantedEqualLogs)
+	if (s.only.undeletes || planted) && s.ibp.AtLeast(2, 8, 0) {
+		s.undeletes = &undeletes{s: s, reserved: map[string]bool{}, purged: map[string]bool{}, epochs: map[string]int32{}}
+		s.undeletes.plan()
+	}
+}
+
+func (u *undeletes) reserves(name string) bool {
+	if u == nil || !u.reserved[name] {
+		return false
+	}
+	return slices.ContainsFunc(u.records(), func(id string) bool { return u.record(id).Topic == name })
+}
+
+func (u *undeletes) records() []string {
+	if root := u.s.zk.leader.nodes[undelete.Root]; root != nil {
+		return sortedNames(root.children)
+	}
+	return nil
+}
+
+func (u *undeletes) record(id string) *undelete.Record {
+	n := u.s.zk.leader.nodes[undelete.Path(id)]
+	if n == nil {
+		return nil
+	}
+	r, err := undelete.DecodeRecord(n.data)
+	must(err)
+	return r
+}
+
+// mayReturn models the check before a tiered topic's deletion is marked.
+func (u *undeletes) mayReturn(name string, id zkstate.TopicID) bool {
+	if u == nil {
+		return false
+	}
+	a, _, exists := u.s.topicNode(name)
+	r := u.record(id.String())
+	return r != nil && r.UntilMs > 0 && !r.Undeleted || exists && a.ID == id && u.s.zk.leader.nodes[zkstate.DeleteTopicPath(name)] == nil
+}
+
+// plan deletes a topic now and then, and soon regrets it.
+func (u *undeletes) plan() {
+	s := u.s
+	s.duringFaults(s.w.between(time.Second, 5*time.Second), func() {
+		u.plan()
+		s.runUnlessDropped(func() {
+			names := s.plainTopics()
+			if len(names) == 0 {
+				return
+			}
+			name := pick(s.w, names)
+			a, _, ok := s.topicNode(name)
+			if !ok || a.ID == (zkstate.TopicID{}) {
+				return
+			}
+			_, _ = s.zk.commit(adminSessionID, []zkstate.Op{zkstate.Create(zkstate.DeleteTopicPath(name), nil)})
+			u.commands++
+			command := undelete.Command{Verb: undelete.Undelete, ID: fmt.Sprint(u.commands), Topic: name, TopicID: a.ID.String()}
+			if s.w.chance(0.2) {
+				command.Verb = undelete.Purge
+			}
+			creation := s.facts.topicCreations[name]
+			s.w.schedule(s.w.between(0, 2*time.Second), func() { u.send(command, creation, 40) })
+		})
+	})
+}
+
+// send repeats a command until it has succeeded. A refusal is followed by a new attempt.
+func (u *undeletes) send(command undelete.Command, creation, tries int) {
+	s := u.s
+	if tries == 0 || s.facts.topicCreations[command.Topic] != creation {
+		return
+	}
+	u.reserved[command.Topic] = u.reserved[command.Topic] || command.Verb == undelete.Undelete
+	done := false
+	s.w.schedule(s.w.between(100*time.Millisecond, 400*time.Millisecond), func() {
+		if !done {
+			u.send(command, creation, tries-1)
+		}
+	})
+	req := kmsg.NewPtrDeleteTopicsRequest()
+	req.Version = 6
+	undelete.Attach(&req.UnknownTags, command)
+	s.sendAdminRequest(req, func(resp kmsg.Response) {
+		r, _ := undelete.Read[undelete.Result](&resp.(*kmsg.DeleteTopicsResponse).UnknownTags)
+		s.w.tracef("%s of %s: %+v", command.Verb, command.Topic, r)
+		switch done = r.Code == 0 && !r.Pending; {
+		case done && command.Verb == undelete.Purge:
+			s.Done.Purges++
+		case r.Code == kerr.ReplicaNotAvailable.Code:
+			s.Done.RefusedUndeletes++
+			command.ID, tries = command.ID+"+", min(tries, 4)
+		case r.Code != 0 && r.Code != kerr.NotController.Code:
+			command.ID += "+"
+		}
+	})
+}
+
+// noteChange is called for each change in ZooKeeper.
+func (u *undeletes) noteChange(c change) {
+	if u == nil {
+		return
+	}
+	s := u.s
+	if name, isState := strings.CutPrefix(c.path, zkstate.TopicsPath+"/"); isState && c.kind != zkstate.OpDelete && strings.HasSuffix(name, "/state") {
+		name, _, _ = strings.Cut(name, "/")
+		a, _, _ := s.topicNode(name)
+		state, _ := zkstate.DecodePartitionState(c.data)
+		key := c.path + a.ID.String()
+		if highest, led := u.epochs[key]; state.Leader >= 0 && !s.zk.leader.nodes[zkstate.DeleteTopicsPath].children[name] {
+			s.check(!led || state.LeaderEpoch >= highest, "I30: %s is back in leader epoch %d after %d", c.path, state.LeaderEpoch, highest)
+			u.epochs[key] = state.LeaderEpoch
+		}
+	}
+	id, isRecord := strings.CutPrefix(c.path, undelete.Root+"/")
+	if !isRecord {
+		return
+	}
+	if c.kind == zkstate.OpDelete {
+		s.Done.RecordsRemoved++
+		return
+	}
+	r, err := undelete.DecodeRecord(c.data)
+	if s.check(err == nil, "I19: %s is %q", c.path, c.data); err != nil {
+		return
+	}
+	s.check(!u.purged[id] || r.UntilMs == 0, "I30: topic %s is kept again after its purge", r.Topic)
+	if u.purged[id] = r.UntilMs == 0; r.Undeleted {
+		s.Done.Undeletes++
+	}
+}
+
+// converged returns an error while something of a deleted topic is left (I30).
+func (u *undeletes) converged() error {
+	if u == nil {
+		return nil
+	}
+	for _, id := range u.records() {
+		// A controller whose clock was ahead has recorded a time that the run does not reach.
+		if u.record(id).UntilMs < u.s.wallClock().Add(deletedRetention).UnixMilli() {
+			return fmt.Errorf("I30: the record of deleted topic %s is left", u.record(id).Topic)
+		}
+	}
+	for _, n := range u.s.nodes {
+		for _, k := range n.broker.logs.Kept() {
+			if k.UntilMs < u.s.wallClock().Add(deletedRetention).UnixMilli() {
+				return fmt.Errorf("I30: broker %d keeps a log of deleted topic %s", n.id, k.Topic)
+			}
+		}
+	}
+	return nil
+}
+
+// admitControl models the handlers' part: it passes a request through the fence, and carries out a
+// step. The response is nil for any other request that is not late.
+func (b *broker) admitControl(req kmsg.Request) (resp kmsg.Response) {
+	switch req := req.(type) {
+	case *kmsg.UpdateMetadataRequest:
+		control, _ := undelete.Read[undelete.Control](&req.UnknownTags)
+		if !b.fence.Admit(req.ControllerEpoch, req.BrokerEpoch, control.Serial, func() {}) {
+			return &kmsg.UpdateMetadataResponse{Version: req.Version, ErrorCode: kerr.StaleControllerEpoch.Code}
+		}
+	case *kmsg.StopReplicaRequest:
+		control, _ := undelete.Read[undelete.Control](&req.UnknownTags)
+		if !b.fence.Admit(req.ControllerEpoch, req.BrokerEpoch, control.Serial, func() {}) {
+			return &kmsg.StopReplicaResponse{Version: req.Version, ErrorCode: kerr.StaleControllerEpoch.Code}
+		}
+		if control.Step != nil {
+			return b.undeleteStep(req, control.Step)
+		}
+	}
+	return nil
+}
+
+func (b *broker) undeleteStep(req *kmsg.StopReplicaRequest, step *undelete.Step) kmsg.Response {
+	s := b.n.s
+	report, err := b.replicas.Undelete(partition.StopReplicas{ControllerID: req.ControllerID, ControllerEpoch: req.ControllerEpoch, BrokerEpoch: req.BrokerEpoch}, step)
+	if step.Purge && err == nil {
+		s.check(!slices.ContainsFunc(b.logs.Kept(), func(k commitlog.KeptLog) bool { return k.TopicID == commitlog.TopicID(step.TopicID) }),
+			"I30: broker %d keeps a log of %s after its purge", b.n.id, step.Topic)
+	}
+	for _, p := range step.Restore {
+		switch i := slices.IndexFunc(report.Logs, func(l undelete.Log) bool { return l.Partition == p }); {
+		case i < 0 && s.hasPlantedBug(plantedEmptyForMissing):
+			report.Logs = append(report.Logs, undelete.Log{Partition: p, Whole: true})
+		case i >= 0 && s.hasPlantedBug(plantedEqualLogs):
+			report.Logs[i] = undelete.Log{Partition: p}
+		}
+	}
+	resp := &kmsg.StopReplicaResponse{Version: req.Version, ErrorCode: codeOf(err)}
+	undelete.Attach(&resp.UnknownTags, report)
+	return resp
+}
+
+func keptBy(req *kmsg.StopReplicaRequest) map[string]undelete.Keep {
+	control, _ := undelete.Read[undelete.Control](&req.UnknownTags)
+	return control.Keep
+}
