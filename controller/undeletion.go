@@ -421,15 +421,17 @@ func (c *Core) endTransactions(u *undeletion) error {
 				logs[b] = l
 			}
 		}
-		plan := planReturn(p.id, saved, logs, sortedKeys(u.brokers), u.notes.Outcomes, u.OpenTransactions)
+		plan := planReturn(p.id, saved, logs, sortedKeys(u.brokers), u.notes.Outcomes, u.Command)
 		if plan.loss != "" {
 			losses = append(losses, fmt.Sprintf("partition %d %s", p.id, plan.loss))
 		}
 		for _, producer := range plan.undecided {
 			undecided = append(undecided, fmt.Sprintf("producer id %d in partition %d", producer, p.id))
 		}
-		if plan.commit != nil {
-			markers[plan.ISR[0]] = append(markers[plan.ISR[0]], undelete.Markers{Partition: p.id, LeaderEpoch: plan.leaderEpoch, Commit: plan.commit})
+		if plan.needsMarkers() {
+			markers[plan.ISR[0]] = append(markers[plan.ISR[0]], undelete.Markers{
+				Partition: p.id, LeaderEpoch: plan.leaderEpoch, Commit: plan.commit, ResetProducers: plan.reset,
+			})
 			saved.LeaderEpoch = plan.leaderEpoch
 		}
 		r.Partitions[p.id], u.plan = saved, append(u.plan, plan)
@@ -452,7 +454,9 @@ func (c *Core) endTransactions(u *undeletion) error {
 	}
 	u.phase = phaseMarkers
 	for _, id := range sortedKeys(markers) {
-		c.sendStep(u, id, undelete.Step{Markers: markers[id]})
+		for some := range slices.Chunk(markers[id], logsPerStep) {
+			c.sendStep(u, id, undelete.Step{Markers: some})
+		}
 	}
 	if len(markers) == 0 {
 		return c.advance(u)

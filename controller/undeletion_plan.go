@@ -17,6 +17,7 @@ type returning struct {
 	undelete.Restored
 	leaderEpoch int32          // above those of the logs; the markers are written in it
 	commit      map[int64]bool // the outcome of each open transaction
+	reset       bool           // see undelete.Markers.ResetProducers
 	loss        string         // why the partition may lack committed records
 	undecided   []int64        // the producers whose transaction has no known outcome
 }
@@ -25,8 +26,8 @@ type returning struct {
 //
 // A whole log of an ISR member has all committed records. Without one, any replica may be the only
 // one with some of them, and the most complete log may still lack some.
-func planReturn(id int32, p undelete.Partition, logs map[int32]undelete.Log, live []int32, outcomes []undelete.Outcome, otherwise string) returning {
-	r := returning{Restored: undelete.Restored{Partition: id}, leaderEpoch: p.LeaderEpoch + 1}
+func planReturn(id int32, p undelete.Partition, logs map[int32]undelete.Log, live []int32, outcomes []undelete.Outcome, command undelete.Command) returning {
+	r := returning{Restored: undelete.Restored{Partition: id}, leaderEpoch: p.LeaderEpoch + 1, commit: map[int64]bool{}}
 	in := candidate{replicas: p.Replicas, logs: map[int32]replicaLog{}}
 	present := filterIDs(p.Replicas, func(b int32) bool { _, has := logs[b]; return has })
 	var committed int64
@@ -64,22 +65,27 @@ func planReturn(id int32, p undelete.Partition, logs map[int32]undelete.Log, liv
 	}
 	for _, producer := range logs[best].Open {
 		commit, known := outcomeOf(outcomes, id, producer)
-		if !known && otherwise == "" {
+		if !known && command.OpenTransactions == "" {
 			r.undecided = append(r.undecided, producer)
 			continue
 		}
-		if r.commit == nil {
-			r.commit, r.ISR = map[int64]bool{}, []int32{best} // only it gets the markers
-		}
-		if r.commit[producer] = commit || !known && otherwise == undelete.Commit; r.commit[producer] {
+		if r.commit[producer] = commit || !known && command.OpenTransactions == undelete.Commit; r.commit[producer] {
 			r.Committed++
 		} else {
 			r.Aborted++
 		}
 		r.End++
 	}
+	if r.reset = command.Name() != command.Topic && r.End > 0; r.reset {
+		r.End++
+	}
+	if r.needsMarkers() {
+		r.ISR = []int32{best} // only it gets them
+	}
 	return r
 }
+
+func (r returning) needsMarkers() bool { return len(r.commit) > 0 || r.reset }
 
 func whyMissing(replicas, live []int32) string {
 	if down := without(replicas, live); len(down) > 0 {

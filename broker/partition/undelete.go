@@ -120,7 +120,12 @@ func (m *Manager) endOpenTransactions(step *undelete.Step, markers undelete.Mark
 		return fmt.Errorf("%s has no restored log", tp)
 	}
 	var batches []byte
-	offset := log.EndOffset()
+	offset, now := log.EndOffset(), m.cfg.Now().UnixMilli()
+	add := func(b record.Batch) {
+		b.SetBaseOffset(offset)
+		b.SetPartitionLeaderEpoch(markers.LeaderEpoch)
+		batches, offset = append(batches, b...), offset+1
+	}
 	for _, s := range log.ProducerStates() {
 		commit, listed := markers.Commit[s.ProducerID]
 		if !listed || s.TxnStartOffset < 0 {
@@ -130,10 +135,10 @@ func (m *Manager) endOpenTransactions(step *undelete.Step, markers undelete.Mark
 		if commit {
 			marker.Type = record.Commit
 		}
-		b := record.NewEndTxnBatch(marker, s.ProducerID, s.Epoch, m.cfg.Now().UnixMilli())
-		b.SetBaseOffset(offset)
-		b.SetPartitionLeaderEpoch(markers.LeaderEpoch)
-		batches, offset = append(batches, b...), offset+1
+		add(record.NewEndTxnBatch(marker, s.ProducerID, s.Epoch, now))
+	}
+	if markers.ResetProducers {
+		add(record.NewProducerReset(now))
 	}
 	if len(batches) > 0 {
 		if _, err := log.AppendAsFollower(batches); err != nil {

@@ -48,6 +48,9 @@ type Markers struct {
 	Partition   int32          `json:"partition"`
 	LeaderEpoch int32          `json:"leader_epoch"`
 	Commit      map[int64]bool `json:"commit"` // by producer id
+	// ResetProducers is for a new name. A producer starts there at sequence number 0, and the log would
+	// acknowledge its batches as duplicates of those that it wrote under the old name.
+	ResetProducers bool `json:"reset_producers,omitempty"`
 }
 
 // Report is a broker's response to a Step.

@@ -122,7 +122,7 @@ func TestATopicIsUndeletedAfterEachKindOfDeletion(t *testing.T) {
 	s.shell("barnabas topic create orders --partitions 2 --config retention.ms=-1; barnabas topic create other")
 	producer := s.plainClient()
 	s.fill(producer, "orders", "a", "b", "c")
-	s.shell("barnabas topic delete-records orders --partition 0 --before 1 --yes")
+	s.shell("barnabas topic delete-records orders:0 --before-offset 1 --yes")
 	s.commit("billing", "orders", 2)
 	s.commit("busy", "orders", 1)
 	s.plainClient(kgo.ConsumerGroup("busy"), kgo.ConsumeTopics("other"), kgo.DisableAutoCommit())
@@ -155,8 +155,8 @@ func TestATopicIsUndeletedAfterEachKindOfDeletion(t *testing.T) {
 	s.awaitGone("orders")
 	assert.Contains(t, s.fails(2, "barnabas topic undelete orders"), "choose one with --id")
 	s.shell(". ./old; barnabas topic undelete orders --id=$OLD --as earlier; barnabas topic purge orders --yes")
-	s.fill(producer, "earlier", "d")
-	assert.Equal(t, []string{"1:b", "2:c", "3:d"}, s.records("earlier", "d"))
+	s.fill(producer, "earlier", "d") // with the sequence number of "a"
+	assert.Equal(t, []string{"1:b", "2:c", "4:d"}, s.records("earlier", "d"))
 	assert.EqualValues(t, 2, s.committed("billing", "earlier"))
 
 	s.shell("barnabas topic delete earlier --purge --yes")
@@ -276,4 +276,28 @@ func TestADeletedTopicIsNotKeptBeyondItsTimeOrOnAFullDisk(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAnUndeleteNeedsItsACLs(t *testing.T) {
+	secured := cluster.FreeAddr(t)
+	s := startUndeleteSite(t, 1, map[string]string{
+		"listeners": "PLAINTEXT://${addr},SASL_PLAINTEXT://" + secured, "sasl.enabled.mechanisms": "PLAIN",
+		"listener.name.sasl_plaintext.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_ops="secret";`,
+		"authorizer.class.name":                               "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS",
+	})
+	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "ops.properties"), []byte("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"+
+		`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="ops" password="secret";`), 0o600))
+	ops := "env BARNABAS_BOOTSTRAP=" + secured + " BARNABAS_COMMAND_CONFIG=ops.properties barnabas topic "
+	grant := func(operation, topic, until string) {
+		s.shell(fmt.Sprintf(`barnabas kafka-acls --bootstrap-server $BARNABAS_BOOTSTRAP --add --allow-principal User:ops --operation %s --topic %s
+		until %sundelete orders --as mine 2>&1 | grep -q '%s'; do sleep 0.05; done`, operation, topic, ops, until))
+	}
+	s.shell("barnabas topic create orders; barnabas topic delete orders --yes")
+	s.awaitGone("orders")
+	grant("Describe", "other", "lists those that are kept")
+	grant("Describe", "orders", "Delete on topic orders")
+	assert.Contains(t, s.fails(1, ops+"purge orders --yes"), "Delete on topic orders")
+	grant("Delete", "orders", "Create on topic mine")
+	grant("Create", "mine", "Read on topic orders")
+	grant("Read", "orders", "Undeleted topic mine")
 }

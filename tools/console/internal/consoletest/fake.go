@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,6 +21,8 @@ import (
 
 // Fake is a cluster whose state the test sets. It records the changes that it receives.
 type Fake struct {
+	Kept []cluster.KeptTopic
+
 	core.Basic
 
 	Mu            sync.Mutex
@@ -179,6 +182,10 @@ func (f *Fake) Enlarge(_ context.Context, list []cluster.Enlargement, validateOn
 
 func (f *Fake) DeleteTopics(_ context.Context, names []string) error {
 	return f.RecordCall("delete %v", names)
+}
+
+func (f *Fake) DeletedTopics(context.Context) ([]cluster.KeptTopic, error) {
+	return slices.Clone(f.Kept), nil
 }
 
 func (f *Fake) Committed(context.Context, string) (map[plan.Partition]int64, error) {

@@ -11,6 +11,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/clients"
 	"barnabas/internal/extension"
+	"barnabas/internal/undelete"
 	"barnabas/tools/console/internal/consoletest"
 	"barnabas/tools/console/internal/core"
 )
@@ -45,6 +46,12 @@ func (w withClients) Snapshot(ctx context.Context, now time.Time, thorough bool)
 	with := *s
 	with.Clients = w.Clients(ctx, s, clients.Query{})
 	return &with, nil
+}
+
+func TestThePageOfDeletedTopics(t *testing.T) {
+	fake := consoletest.NewFake()
+	fake.Kept = []cluster.KeptTopic{{Deleted: undelete.Deleted{Topic: "gone", TopicID: "id1", Partitions: 3}, WithLog: 2, Bytes: 2048}}
+	assert.Regexp(t, `gone.*id1.*2 of 3 partitions can be undeleted until`, consoletest.Serve(t, fake, nil).Page("/topics/deleted"))
 }
 
 func TestPagesOfClients(t *testing.T) {

@@ -1,0 +1,47 @@
+package controller
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"barnabas/internal/undelete"
+	"barnabas/zkstate"
+)
+
+func TestThePlanOfAnUndeleteTrustsOnlyWholeLogsOfTheISR(t *testing.T) {
+	log := func(end int64, epoch int32, whole bool) undelete.Log {
+		return undelete.Log{End: end, HighWatermark: end, Epochs: []undelete.Epoch{{Epoch: epoch}}, Whole: whole}
+	}
+	type logs = map[int32]undelete.Log
+	saved := undelete.Partition{Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}, LeaderEpoch: 4}
+	for name, c := range map[string]struct {
+		logs logs
+		isr  []int32
+		loss string
+	}{
+		"equal logs":           {logs{1: log(9, 4, true), 2: log(9, 4, true), 3: log(9, 4, true)}, []int32{1, 2}, ""},
+		"the longer one":       {logs{1: log(8, 4, true), 2: log(9, 4, true)}, []int32{2}, ""},
+		"an abandoned history": {logs{1: log(5, 4, true), 3: log(20, 2, true)}, []int32{1}, ""},
+		"only an outsider":     {logs{3: log(7, 4, true)}, []int32{3}, "brokers that are down: 2"},
+		"a power loss":         {logs{1: log(5, 4, false), 2: log(6, 4, false), 3: log(7, 4, true)}, []int32{3}, "may lack records"},
+		"nothing":              {nil, []int32{1, 3}, "has no log"},
+	} {
+		r := planReturn(0, saved, c.logs, []int32{1, 3}, nil, undelete.Command{})
+		assert.Equal(t, c.isr, r.ISR, name)
+		assert.Contains(t, r.loss, c.loss, name)
+		assert.Equal(t, c.loss == "", r.loss == "", name)
+		assert.EqualValues(t, 5, r.leaderEpoch, name)
+	}
+}
+
+func TestOffsetsAreCompleteOnlyWithANoteForEveryPartition(t *testing.T) {
+	note := func(text string) zkstate.Result { return zkstate.Result{Data: []byte(text)} }
+	first := note(`{"version":1,"complete":[0],"offsets":[{"group":"Zw==","offset":7}]}`)
+	second := note(`{"version":1,"complete":[0,1],"offsets":[{"group":"Zw==","offset":3}]}`)
+	all, unsaved := mergeNotes([]zkstate.Result{first, second}, 3)
+	assert.Equal(t, []undelete.Offset{{Group: []byte("g"), Offset: 7}}, all.Offsets)
+	assert.Equal(t, 1, unsaved)
+	_, unsaved = mergeNotes([]zkstate.Result{second, note("{")}, 2)
+	assert.Equal(t, 2, unsaved)
+}
