@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"barnabas/broker/record"
 	"barnabas/internal/extension/logreport"
 	"barnabas/internal/undelete"
 	"barnabas/zkstate"
@@ -77,7 +78,7 @@ func planReturn(id int32, p undelete.Partition, logs map[int32]undelete.Log, liv
 		r.End++
 	}
 	if r.reset = command.Name() != command.Topic && r.End > 0; r.reset {
-		r.End++
+		r.End, r.leaderEpoch = r.End+1, max(r.leaderEpoch, record.MinProducerResetEpoch)
 	}
 	if r.needsMarkers() {
 		r.ISR = []int32{best} // only it gets them

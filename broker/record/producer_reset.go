@@ -4,8 +4,8 @@ package record
 // producer. NoProducerID itself would not do: Kafka's cleaner refuses to rewrite such a marker.
 const resetProducerID = -2
 
-// MinProducerResetEpoch is the lowest leader epoch of a reset. Only the promotion of a mirrored topic
-// writes one, and it raises the epoch by more than that.
+// MinProducerResetEpoch is the lowest leader epoch of a reset. The promotion of a mirrored topic and
+// an undelete under a new name write one, and raise the epoch at least that far.
 const MinProducerResetEpoch = 50_000
 
 // NewProducerReset returns an abort marker that ends no transaction. Where a log has one, Barnabas
