@@ -60,6 +60,12 @@ var ownKeys = []Key{
 		Doc: "File of web console users, one per line: name:viewer:password (read-only) or name:operator:password. A " +
 			"password may be a bcrypt hash, as `barnabas console hash-password` prints it. If empty, only a proxy can " +
 			"authenticate users. HTTP sends passwords unencrypted, so set barnabas.console.tls.cert for remote access."},
+	{Name: "barnabas.deleted.topic.min.free.percent", Type: Int, Default: new("30"), Valid: between(0, 100), Importance: Low, Acted: true,
+		Doc: "While less of a log directory's volume is free, its logs of deleted topics are deleted, the oldest first. " +
+			"Even with 0 they go when the directory refuses appends."},
+	{Name: "barnabas.deleted.topic.retention.ms", Type: Long, Default: new("3600000"), Valid: between(0, 31536000000), Importance: Medium, Acted: true,
+		Doc: "How long a deleted topic's logs, remote segments, configs and group offsets are kept for `barnabas topic undelete`. " +
+			"0 keeps nothing, as in Kafka. The controller's value applies."},
 	{Name: "barnabas.disk.min.free.bytes", Type: Long, Default: new("-1"), Valid: between(-1, 1<<50), Importance: Medium, Acted: true,
 		Doc: "A log directory with less free space refuses produce requests until twice as much is free, and stays online. " +
 			"-1 is 1 % of the volume, but between 1 MiB and 256 MiB, and at most 1/16. With 0 nothing is refused, and a full disk " +
@@ -68,12 +74,6 @@ var ownKeys = []Key{
 		Doc: "Disk space that the file .barnabas-reserve holds in each log directory. The broker deletes it when another program " +
 			"has filled the disk. -1 is 4 MiB and 8 KiB for each log, but at most the default of barnabas.disk.min.free.bytes; " +
 			"0 keeps no file."},
-	{Name: "barnabas.deleted.topic.min.free.percent", Type: Int, Default: new("30"), Valid: between(0, 100), Importance: Low, Acted: true,
-		Doc: "While less of a log directory's volume is free, its logs of deleted topics are deleted, the oldest first. " +
-			"Even with 0 they go when the directory refuses appends."},
-	{Name: "barnabas.deleted.topic.retention.ms", Type: Long, Default: new("3600000"), Valid: between(0, 31536000000), Importance: Medium, Acted: true,
-		Doc: "How long a deleted topic's logs, remote segments, configs and group offsets are kept for `barnabas topic undelete`. " +
-			"0 keeps nothing, as in Kafka. The controller's value applies."},
 	{Name: "barnabas.election.wait.ms", Type: Long, Default: new("300000"), Valid: between(-1, 31536000000), Importance: Medium, Acted: true,
 		Doc: "How long a partition waits for offline replicas if its online ISR members may have lost records, as after a " +
 			"power loss, and a majority of its replicas is online. The most complete online log then leads, and " +

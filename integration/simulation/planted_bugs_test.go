@@ -87,7 +87,7 @@ var plantedBugs = []struct{ hazard, plant string }{
 	{"H60", "remote transaction indexes are empty"},
 	{"H60", "orphaned objects are not looked for"},
 	{"H62", plantedEmptyForMissing},
-	{"H62", plantedEqualLogs},
+	{"H62", plantedNoPurge},
 }
 
 // quickHazards lists the hazards whose planted bugs are tested in a quick run. The first few seeds

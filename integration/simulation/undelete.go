@@ -22,7 +22,7 @@ const (
 	deletedRetention = 8 * time.Second
 
 	plantedEmptyForMissing = "a kept log that is gone counts as empty"
-	plantedEqualLogs       = "restored logs are not compared"
+	plantedNoPurge         = "a purge leaves the logs"
 )
 
 // undeletes is the operator's state. It is nil in a run that keeps no deleted topics.
@@ -37,7 +37,7 @@ type undeletes struct {
 }
 
 func (s *Sim) drawUndeletes() {
-	planted := s.hasPlantedBug(plantedEmptyForMissing) || s.hasPlantedBug(plantedEqualLogs)
+	planted := s.hasPlantedBug(plantedEmptyForMissing) || s.hasPlantedBug(plantedNoPurge)
 	if (s.only.undeletes || planted) && s.ibp.AtLeast(2, 8, 0) {
 		s.undeletes = &undeletes{s: s, reserved: map[string]bool{}, purged: map[string]bool{}, epochs: map[string]int32{}}
 		s.undeletes.plan()
@@ -213,18 +213,16 @@ func (b *broker) admitControl(req kmsg.Request) (resp kmsg.Response) {
 }
 
 func (b *broker) undeleteStep(req *kmsg.StopReplicaRequest, step *undelete.Step) kmsg.Response {
-	s := b.n.s
+	s, purges := b.n.s, step.Purge
+	step.Purge = purges && !s.hasPlantedBug(plantedNoPurge)
 	report, err := b.replicas.Undelete(partition.StopReplicas{ControllerID: req.ControllerID, ControllerEpoch: req.ControllerEpoch, BrokerEpoch: req.BrokerEpoch}, step)
-	if step.Purge && err == nil {
+	if purges && err == nil {
 		s.check(!slices.ContainsFunc(b.logs.Kept(), func(k commitlog.KeptLog) bool { return k.TopicID == commitlog.TopicID(step.TopicID) }),
 			"I30: broker %d keeps a log of %s after its purge", b.n.id, step.Topic)
 	}
 	for _, p := range step.Restore {
-		switch i := slices.IndexFunc(report.Logs, func(l undelete.Log) bool { return l.Partition == p }); {
-		case i < 0 && s.hasPlantedBug(plantedEmptyForMissing):
+		if s.hasPlantedBug(plantedEmptyForMissing) && !slices.ContainsFunc(report.Logs, func(l undelete.Log) bool { return l.Partition == p }) {
 			report.Logs = append(report.Logs, undelete.Log{Partition: p, Whole: true})
-		case i >= 0 && s.hasPlantedBug(plantedEqualLogs):
-			report.Logs[i] = undelete.Log{Partition: p}
 		}
 	}
 	resp := &kmsg.StopReplicaResponse{Version: req.Version, ErrorCode: codeOf(err)}

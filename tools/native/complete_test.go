@@ -30,8 +30,8 @@ func candidatesFor(line string, names ...string) (list []string, kind string) {
 func TestCandidatesDependOnThePosition(t *testing.T) {
 	for line, want := range map[string][]string{
 		"qu":                              {"quota"},
-		"topic ":                          {"list", "describe", "create", "alter", "rf", "delete", "delete-records", "unused"},
-		"topic de":                        {"describe", "delete", "delete-records"},
+		"topic ":                          {"list", "describe", "create", "alter", "rf", "delete", "deleted", "undelete", "purge", "delete-records", "unused"},
+		"topic de":                        {"describe", "delete", "deleted", "delete-records"},
 		"broker d":                        {"describe", "drain"},
 		"topic describe --wa":             {"--watch"},
 		"topic describe t --out":          {"--output"},

@@ -61,7 +61,7 @@ func TestOptionsMayFollowArguments(t *testing.T) {
 func TestUsageErrorsExitWithTwoAndSayWhy(t *testing.T) {
 	for call, want := range map[string]string{
 		"topic":                         "expected one of: list, describe, create, alter, rf, delete",
-		"topic lst":                     `"lst" is not one of list, describe, create, alter, rf, delete, delete-records, unused (did you mean list?)`,
+		"topic lst":                     `"lst" is not one of list, describe, create, alter, rf, delete, deleted, undelete, purge, delete-records, unused (did you mean list?)`,
 		"topic list --frob":             "flag provided but not defined: -frob",
 		"topic list extra":              "takes no arguments",
 		"topic list -o xml":             "-o xml is not one of table, json, yaml",
