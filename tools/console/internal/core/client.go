@@ -21,6 +21,7 @@ type Client interface {
 
 	Clients(ctx context.Context, s *cluster.Snapshot, q clients.Query) *clients.View
 	TopicUsage(ctx context.Context, s *cluster.Snapshot, t cluster.Topic) *cluster.TopicUsage
+	DeletedTopics(ctx context.Context) ([]cluster.KeptTopic, error)
 	AddACLs(ctx context.Context, bindings []acl.Binding) ([]error, error)
 	RemoveACLs(ctx context.Context, filters []acl.Filter) error
 	DefaultBrokerConfig(ctx context.Context) ([]cluster.DescribedSetting, error)
@@ -199,4 +200,9 @@ func (Basic) Aborted(context.Context, int32, plan.Partition, []int64) (map[int64
 
 func (Basic) MeasureLag(context.Context, map[string][]cluster.GroupPartition) error {
 	return ErrUnsupported
+}
+
+// DeletedTopics implements Client.
+func (Basic) DeletedTopics(context.Context) ([]cluster.KeptTopic, error) {
+	return nil, errors.New("this console's client cannot list deleted topics")
 }

@@ -32,7 +32,6 @@ type Cluster interface {
 	AlterTopicConfig(ctx context.Context, topic string, set []cluster.Setting, remove []string, validateOnly bool) error
 	Enlarge(ctx context.Context, list []cluster.Enlargement, validateOnly bool) error
 	DeleteTopics(ctx context.Context, names []string) error
-	DeletedTopics(ctx context.Context) ([]cluster.KeptTopic, error)
 	Committed(ctx context.Context, group string) (map[plan.Partition]int64, error)
 	Scope(ctx context.Context, args []string) ([]plan.Partition, error)
 	NewOffsets(ctx context.Context, r cluster.Reset, partitions []plan.Partition, committed map[plan.Partition]int64) (map[plan.Partition]int64, []cluster.Clamped, error)
