@@ -29,7 +29,7 @@ type cursor struct {
 	// Base copies a compacted log again, from its start up to Base.Until, and then replaces that part of Spans.
 	Base  *cursor `json:"base,omitempty"`
 	Until int64   `json:"until,omitempty"`
-	// BasedAt is when the copy of the oldest span began, and BasedEnd the end offset then.
+	// BasedAt is when the copy of the oldest span began, or a Base was given up. BasedEnd is where that copy ends.
 	BasedAt  int64 `json:"based_at"`
 	BasedEnd int64 `json:"based_end,omitempty"`
 
@@ -90,6 +90,10 @@ func (c *cursor) endOfEpoch(requested int32) (int32, int64) {
 	return -1, -1
 }
 
+// slowCopy is how long a copy from the log's start may take whatever delete.retention.ms is. Otherwise a
+// topic that keeps tombstones for seconds would be copied again and again.
+const slowCopy = time.Hour
+
 // advance notes an extent's batches, which follow End.
 func (c *cursor) advance(e *backupstore.Extent, now time.Time) {
 	switch {
@@ -98,8 +102,9 @@ func (c *cursor) advance(e *backupstore.Extent, now time.Time) {
 	case e.Epoch > c.latestEpoch():
 		c.Epochs = append(c.Epochs, epochStart{e.Epoch, c.End})
 	}
-	if e.Sparse && c.CurrentAt != 0 && c.End > c.start() {
-		c.LateBy, c.LateEnd = max(c.LateBy, now.UnixMilli()-c.CurrentAt), e.To
+	late := now.UnixMilli() - cmp.Or(c.CurrentAt, c.BasedAt)
+	if e.Sparse && c.End > c.start() && (c.CurrentAt != 0 || late > slowCopy.Milliseconds()) {
+		c.LateBy, c.LateEnd = max(c.LateBy, late), e.To
 	}
 	for _, t := range c.targets {
 		if c.End < t.end && t.end < e.To && e.Sparse {
@@ -197,6 +202,11 @@ func (c *cursor) mayLackTombstones(t *backupstore.Topic) bool {
 func (c *cursor) replaceByBase(t *target) {
 	b := c.Base
 	if b == nil || b.wanted() || b.confirmed > t.epoch || b.latestEpoch() > t.epoch || t.end < max(b.compactedBelow, b.Until) || b.start() > max(t.start, c.start()) {
+		return
+	}
+	if b.mayLackTombstones(t.topic) {
+		c.BasedAt = t.point.Time
+		c.dropBase()
 		return
 	}
 	if c.mayLackTombstones(t.topic) && c.LateEnd > b.Until {

@@ -13,9 +13,10 @@ import (
 // onePartition is a tracker of one topic with one partition, in leader epoch 0.
 type onePartition struct {
 	*tracker
-	t      *testing.T
-	cursor *cursor
-	now    time.Time
+	t       *testing.T
+	cursor  *cursor
+	now     time.Time
+	configs map[string]string
 }
 
 func trackOne(t *testing.T, id string) *onePartition {
@@ -30,7 +31,7 @@ func trackOne(t *testing.T, id string) *onePartition {
 func (o *onePartition) beginAt(end int64) {
 	o.now = o.now.Add(time.Second)
 	p := &backupstore.Point{Time: o.now.UnixMilli(), Quiet: true,
-		Topics: []backupstore.Topic{{Name: "a", ID: o.cursor.topic.ID, Partitions: []backupstore.Partition{{End: end}}}}}
+		Topics: []backupstore.Topic{{Name: "a", ID: o.cursor.topic.ID, Configs: o.configs, Partitions: []backupstore.Partition{{End: end}}}}}
 	o.begin(p, map[string][]int32{"a": {0}}, o.now, o.now)
 }
 
@@ -105,4 +106,38 @@ func TestAPointIsNotQuietIfItsTransactionsWereNotWatched(t *testing.T) {
 	later.beginAt(1)
 	later.fetch(1, batch{next: 1, count: 1, transactional: true})
 	assert.False(t, later.completed()[0].Quiet)
+}
+
+func TestASlowCopyOfACompactedLogIsNotTrusted(t *testing.T) {
+	o := trackOne(t, "id")
+	o.configs = map[string]string{"cleanup.policy": "compact", "delete.retention.ms": "1000"}
+	copyAll := func(c *cursor, outage time.Duration) *backupstore.Point {
+		require.NoError(t, o.fetched(c, []batch{{next: 1, count: 1}}, 9, 0, o.now))
+		o.now = o.now.Add(outage)
+		require.NoError(t, o.fetched(c, []batch{{next: 9, count: 1}}, 9, 0, o.now))
+		o.beginAt(9)
+		return o.completed()[0]
+	}
+	spans := func(p *backupstore.Point) backupstore.Spans { return p.Topics[0].Partitions[0].Spans }
+	first := copyAll(o.cursor, 2*slowCopy)
+	require.Len(t, first.Faults, 1)
+	assert.Contains(t, first.Faults[0].Cause, "tombstones")
+
+	second := copyAll(o.cursor.Base, time.Minute)
+	assert.Empty(t, second.Faults)
+	assert.NotEqual(t, spans(first), spans(second))
+
+	o.fetch(10, batch{next: 10, count: 1})
+	o.now = o.now.Add(2 * o.retention)
+	o.beginAt(10)
+	o.completed()
+	base := o.cursor.Base
+	require.NoError(t, o.fetched(base, []batch{{next: 1, count: 1}}, 10, 0, o.now))
+	o.now = o.now.Add(2 * slowCopy)
+	require.NoError(t, o.fetched(base, []batch{{next: 10, count: 1}}, 10, 0, o.now))
+	o.beginAt(10)
+	third := o.completed()[0]
+	assert.Empty(t, third.Faults)
+	assert.Equal(t, spans(second), spans(third), "the copy that has the tombstones stays")
+	assert.Nil(t, o.cursor.Base)
 }

@@ -169,16 +169,13 @@ func (s *session) load(src *source) error {
 	return nil
 }
 
-// newBuffer returns one that grows as needed, unless there is a large one to use again.
+// newBuffer returns one for a whole object. Its pages take no memory until they are used.
 func (s *session) newBuffer() []byte {
 	select {
 	case b := <-s.buffers:
 		return b[:0]
 	default:
-		if s.uploading > 0 {
-			return make([]byte, 0, objectBytes+extentBytes)
-		}
-		return nil
+		return make([]byte, 0, objectBytes+extentBytes)
 	}
 }
 
@@ -236,7 +233,7 @@ func (s *session) upload(o *object) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err == nil && len(o.buffer) >= objectBytes {
+	if err == nil {
 		select {
 		case s.buffers <- o.buffer:
 		default:
