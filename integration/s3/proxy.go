@@ -26,6 +26,7 @@ const (
 	Hang               // Hang does not respond until the client gives up or Set is called.
 	Corrupt            // Corrupt flips a bit in the body of a PUT, or else of the response.
 	Stall              // Stall sends half of the response's body and then behaves like Hang.
+	Garble             // Garble is like Corrupt for a random bit, so that two attempts differ.
 )
 
 // Proxy forwards HTTP requests to a server and injects faults.
@@ -34,6 +35,7 @@ type Proxy struct {
 	target    string
 	transport *http.Transport
 	rule      atomic.Pointer[rule]
+	active    atomic.Int64
 }
 
 type rule struct {
@@ -64,7 +66,16 @@ func (p *Proxy) Set(choose func(*http.Request) Fault) {
 	}
 }
 
+// Drain waits until no request is on its way.
+func (p *Proxy) Drain() {
+	for p.active.Load() > 0 {
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
 func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
+	p.active.Add(1)
+	defer p.active.Add(-1)
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		panic(http.ErrAbortHandler)
@@ -94,8 +105,8 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 		time.Sleep(rand.N(500 * time.Millisecond))
 	case fault == Truncate && upload:
 		body = body[:size/2]
-	case fault == Corrupt && upload:
-		body[size/2] ^= 1
+	case (fault == Corrupt || fault == Garble) && upload:
+		flip(body, fault)
 		fault = Pass
 	}
 
@@ -123,10 +134,8 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	body, _ = io.ReadAll(response.Body)
-	if fault == Corrupt {
-		if len(body) > 0 {
-			body[len(body)/2] ^= 1
-		}
+	if fault == Corrupt || fault == Garble {
+		flip(body, fault)
 		_, _ = w.Write(body)
 		return
 	}
@@ -136,4 +145,14 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 		hang()
 	}
 	panic(http.ErrAbortHandler)
+}
+
+func flip(body []byte, fault Fault) {
+	switch {
+	case len(body) == 0:
+	case fault == Garble:
+		body[rand.N(len(body))] ^= 1 << rand.N(8)
+	default:
+		body[len(body)/2] ^= 1
+	}
 }
