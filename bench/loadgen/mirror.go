@@ -18,7 +18,7 @@ import (
 // The commands of this file write records that a mirror copies, watch the copy grow, and check it.
 
 var (
-	byteRate = fs.Float64("byte-rate", 0, "orders: bytes of batches per second; by default no limit")
+	byteRate = fs.Float64("byte-rate", 0, "orders, write-all: bytes of batches per second; by default no limit")
 	records  = fs.Int64("records", 0, "orders, checksum, watch-end: records in all partitions together")
 )
 
@@ -185,6 +185,21 @@ func writeEach() {
 	cl := client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(50*time.Millisecond))
 	check(cl.ProduceSync(ctx, all...).FirstErr())
 	out(map[string]any{"records": len(all)})
+}
+
+// writeAll writes -bytes in records of -size to the same partitions, in turn.
+func writeAll() {
+	cl, names, value := producer(kgo.RecordPartitioner(kgo.ManualPartitioner())), topicNames(), make([]byte, *size)
+	count, t0 := int(*total) / *size, time.Now()
+	for i := range count {
+		if *byteRate > 0 {
+			time.Sleep(time.Duration(float64(i**size) / *byteRate * 1e9) - time.Since(t0))
+		}
+		r := &kgo.Record{Topic: names[i%len(names)], Partition: int32(i / len(names) % *parts), Value: value}
+		cl.Produce(context.Background(), r, func(_ *kgo.Record, err error) { check(err) })
+	}
+	check(cl.Flush(context.Background()))
+	out(map[string]any{"records": count, "gb": float64(count**size) / 1e9})
 }
 
 // readEach waits until it has read the first record of writeEach from every partition.
