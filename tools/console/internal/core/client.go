@@ -204,5 +204,5 @@ func (Basic) MeasureLag(context.Context, map[string][]cluster.GroupPartition) er
 
 // DeletedTopics implements Client.
 func (Basic) DeletedTopics(context.Context) ([]cluster.KeptTopic, error) {
-	return nil, errors.New("this console's client cannot list deleted topics")
+	return nil, ErrUnsupported
 }
