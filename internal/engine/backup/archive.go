@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"sync"
 	"time"
 
@@ -55,11 +56,19 @@ func (a *archive) load(ctx context.Context) error {
 			a.logf("The backup's state is lost, so everything is copied again. Its restore points are kept. Cause: %v", lost)
 		}
 	}
-	state.Points, a.lastWriter = backupstore.JoinPoints(points, state.Points), state.Writer
+	state.Points, a.lastWriter = withListed(state.Points, points), state.Writer
 	// The last writer's next state may still be on its way.
 	state.Generation, state.Writer = generation+1, a.writer
 	a.state = *state
 	return nil
+}
+
+// withListed adds the points that a state lacks, except those that have expired. A writer that was killed
+// may still delete one of those, which would then count as missing.
+func withListed(kept, listed []backupstore.PointName) []backupstore.PointName {
+	return slices.DeleteFunc(backupstore.JoinPoints(kept, listed), func(n backupstore.PointName) bool {
+		return len(kept) > 0 && n.Number < kept[0].Number
+	})
 }
 
 func (a *archive) stateFromPoints(ctx context.Context, points []backupstore.PointName) (*backupstore.State, error) {
@@ -189,7 +198,7 @@ func (a *archive) expire(ctx context.Context) error {
 	if n == 0 {
 		return nil
 	}
-	// A point that a crash leaves is listed again by the next writer, and no data was collected meanwhile.
+	// A point that a crash leaves is a leftover. Its data is not collected while it is listed.
 	if err := a.update(ctx, func(s *backupstore.State) { s.Points = s.Points[n:] }); err != nil {
 		return err
 	}

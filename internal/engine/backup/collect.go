@@ -61,7 +61,7 @@ func (a *archive) collect(ctx context.Context, now time.Time) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if errors.As(err, new(damageError)) || err == nil {
-		a.state.CollectedAt, a.state.Points = now.UnixMilli(), backupstore.JoinPoints(a.state.Points, listed)
+		a.state.CollectedAt, a.state.Points = now.UnixMilli(), withListed(a.state.Points, listed)
 	}
 	return err
 }

@@ -64,3 +64,27 @@ func TestDeletedRecordsStayUntilTheirLastPointExpires(t *testing.T) {
 	assert.NotContains(t, memory.objects, key)
 	assert.Len(t, memory.objects, 5, "four points and the state")
 }
+
+func TestAnExpiredPointWhoseDeletionArrivesLateIsNotMissing(t *testing.T) {
+	store, memory := newMemoryStore(t)
+	start := func(writer string) *archive {
+		a := &archive{store: store, writer: writer, confirm: func(context.Context) error { return nil }}
+		require.NoError(t, a.load(t.Context()))
+		a.state.IntervalMs, a.state.RetentionMs = 1000, 1000
+		return a
+	}
+	first := start("first")
+	require.NoError(t, first.commit(t.Context(), job{progress: &backupstore.Progress{}, points: []*backupstore.Point{{Time: 0}, {Time: 1000}, {Time: 2000}}}))
+	memory.limitWrites(3) // the state, the deletion of the one before, and that of the point
+	require.ErrorIs(t, first.expire(t.Context()), errKilled)
+	memory.limitWrites(-1)
+
+	second := start("second")
+	require.NoError(t, second.collect(t.Context(), time.Now()))
+	require.NoError(t, second.commit(t.Context(), job{progress: &backupstore.Progress{}}))
+	memory.late[0]()
+	v, err := store.Verify(t.Context(), func(_, _, _ int64) {})
+	require.NoError(t, err)
+	assert.Empty(t, v.Problems)
+	assert.Equal(t, 2, v.Points)
+}
