@@ -126,8 +126,8 @@ func backupRun(writer backups.Writer) *cli.Command {
 		if job.BootstrapServers, err = connect.ParseBootstrap(c.String("bootstrap-server")); err != nil {
 			return nil, err
 		}
-		// This tells brokers that are down from a store that is.
-		if _, _, err := c.cluster.Brokers(c.ctx); c.ctx.Err() != nil && !job.Once {
+		// This also tells brokers that are down from a store that is.
+		if err := c.checkSelection(job); c.ctx.Err() != nil && !job.Once {
 			return nil, nil
 		} else if err != nil {
 			return nil, err
@@ -137,6 +137,29 @@ func backupRun(writer backups.Writer) *cli.Command {
 		}
 		return nil, nil
 	})
+}
+
+// checkSelection reports a --topic that selects nothing. A writer that keeps running only warns, since the
+// topic may be created later.
+func (c *call) checkSelection(job backups.Job) error {
+	names, err := c.cluster.TopicNames(c.ctx)
+	if err != nil {
+		return err
+	}
+	for _, pattern := range c.values("topic") {
+		filter, err := (&mirrors.Definition{Topics: mirrors.Selection{Include: []string{pattern}, Exclude: job.Topics.Exclude}}).Filter()
+		if err != nil {
+			return err
+		} else if slices.ContainsFunc(names, filter.Topic) {
+			continue
+		}
+		err = fmt.Errorf("--topic %q selects no topic: it is a regular expression for whole names, and the account needs Describe on them", pattern)
+		if job.Once {
+			return err
+		}
+		c.note("Warning: %v", err)
+	}
+	return nil
 }
 
 func backupErase(writer backups.Writer) *cli.Command {
@@ -150,7 +173,7 @@ func backupErase(writer backups.Writer) *cli.Command {
 		flags: []cli.Flag{many("topic", "the `TOPIC` (required)")},
 	}, func(c *call, place *backups.Place) (document, error) {
 		if topics := c.values("topic"); len(topics) != 1 || admin.ValidateTopicName(topics[0]) != nil {
-			return nil, wrongUsage("--topic must name one topic")
+			return nil, wrongUsage("--topic must have the exact name of one topic")
 		}
 		topic := c.values("topic")[0]
 		catalog, newest, err := c.newestPoint(place)

@@ -91,7 +91,7 @@ func (c *call) newestPoint(place *backups.Place) (*backups.Catalog, *backupstore
 }
 
 func atFlag() cli.Flag {
-	return &cli.StringFlag{Name: "at", DefaultText: "the newest", Usage: "the last restore point up to `TIME`: a date and time, a duration ago, or a point's name"}
+	return &cli.StringFlag{Name: "at", DefaultText: "the newest", Usage: "the last restore point up to `TIME`: a date and time (UTC unless it has a zone), a duration ago, or a point's name"}
 }
 
 // pointAt reads --at.
@@ -107,6 +107,8 @@ func (c *call) pointAt(catalog *backups.Catalog) (name backupstore.PointName, _ 
 	at, err := units.Time(c.String("at"), time.Now())
 	if err != nil {
 		return name, wrongUsage("--at: %v", err)
+	} else if time.Until(at) > time.Minute { // a local time would select a point from after the mistake
+		return name, wrongUsage("--at: %s is in the future; a time without a zone is in UTC", formatMillis(at.UnixMilli()))
 	}
 	return catalog.At(at)
 }
@@ -202,9 +204,7 @@ Fields: cluster_id, bytes, point_count, oldest, newest, points (with --points), 
 		for _, g := range point.Groups {
 			d.Groups = append(d.Groups, g.Group)
 		}
-		for _, f := range point.Faults {
-			d.Faults = append(d.Faults, f.String())
-		}
+		d.Faults = documents.List(backups.Faults(point))
 		return d, nil
 	})
 }
@@ -250,7 +250,9 @@ Fields: healthy, newest, newest_complete, writer, lag (null if unknown), gaps (t
 		}
 		now, maxAge := time.Now(), max(3*time.Duration(catalog.State.IntervalMs)*time.Millisecond, 15*time.Minute)
 		if c.IsSet("max-age") {
-			maxAge = c.Duration("max-age")
+			if maxAge = c.Duration("max-age"); maxAge <= 0 {
+				return nil, wrongUsage("--max-age must be positive")
+			}
 		}
 		d := &backupStatusDocument{Version: documents.Version, NewestComplete: pointLineOf(catalog.NearestComplete(now)),
 			Unlisted: documents.List(catalog.State.Unlisted)}

@@ -101,13 +101,15 @@ func (c *call) restoreRequest(place *backups.Place) (backups.Request, error) {
 	r := backups.Request{Location: place.Location, At: c.String("at"), Topics: c.mirroredTopics(), As: c.String("as"), Suffix: c.String("suffix"),
 		ExcludeGroups: slices.Sorted(slices.Values(c.values("exclude-group"))), NoGroups: c.Bool("no-groups"), NoACLs: c.Bool("no-acls"),
 		NoQuotas: c.Bool("no-quotas"), KeepRetention: c.Bool("keep-retention")}
-	switch n := c.Int("replication-factor"); {
+	switch {
 	case c.IsSet("as") && (len(r.Topics) != 1 || r.Suffix != ""):
 		return r, wrongUsage("--as needs exactly one --topic, and no --suffix")
 	case c.IsSet("as") && r.As == "", c.IsSet("suffix") && r.Suffix == "", c.IsSet("at") && r.At == "":
 		return r, wrongUsage("--at, --as and --suffix may not be empty")
-	case c.IsSet("replication-factor") && (n < 1 || n > math.MaxInt16):
-		return r, wrongUsage("--replication-factor %d is not from 1 to 32767", n)
+	case c.IsSet("replication-factor"):
+		if _, err := positive(c, "replication-factor", math.MaxInt16); err != nil {
+			return r, err
+		}
 	}
 	return r, c.checkPatterns(checkPattern, "exclude-group")
 }
@@ -181,17 +183,34 @@ func (c *call) planRestore(place *backups.Place) (*restoration, error) {
 
 func (c *call) planTopics(d *restoration) error {
 	brokers, _, err := c.cluster.Brokers(c.ctx)
+	var lowered, tiered []string
 	for _, t := range d.plan.Topics {
 		line := restoredTopic{backupTopicOf(t.Topic), t.As, t.Replicas}
 		line.Replicas = cmp.Or(int(d.plan.Mirror.ReplicationFactor), min(t.Replicas, len(brokers)))
+		if n, _ := strconv.Atoi(t.Configs["min.insync.replicas"]); n > line.Replicas {
+			lowered = append(lowered, fmt.Sprintf("%s (from %d to %d)", t.As, n, line.Replicas))
+		}
+		if strings.EqualFold(t.Configs["remote.storage.enable"], "true") {
+			tiered = append(tiered, t.As)
+		}
 		if d.Topics = append(d.Topics, line); t.HasRetention() && !c.Bool("keep-retention") {
+			unmark := "--delete-config=" + backupstore.PausedMark
+			if value := t.Configs[backupstore.PausedMark]; value != "" {
+				unmark = "--config=" + backupstore.PausedMark + "=" + value
+			}
 			d.RetentionCommands = append(d.RetentionCommands, c.connection().Command("topic alter", []string{
-				"--config=retention.ms=" + t.Config("retention.ms"), "--config=retention.bytes=" + t.Config("retention.bytes"), "--delete-config=" + backupstore.PausedMark,
+				"--config=retention.ms=" + t.Config("retention.ms"), "--config=retention.bytes=" + t.Config("retention.bytes"), unmark,
 			}, t.As))
 		}
 	}
+	if len(lowered) > 0 {
+		d.note("min.insync.replicas is lowered to the replication factor for %s.", firstFew(lowered))
+	}
+	if len(tiered) > 0 {
+		d.note("All records of tiered topics go to the brokers' disks, and stay there unless this cluster has tiered storage: %s.", firstFew(tiered))
+	}
 	if n := len(d.RetentionCommands); n > 0 {
-		d.note("Retention is turned off for %s, or it would delete the old records at once. --keep-retention leaves it on.", count(n, "topic"))
+		d.note("Retention, which would delete the old records at once, and unclean leader election are turned off for %s, unless you use --keep-retention.", count(n, "topic"))
 	}
 	return err
 }
@@ -289,14 +308,16 @@ func (d *restoration) defineCommand(dryRun bool) mirrors.Command {
 // checkRestore asks the brokers whether they can read the store, and whether the names are free.
 func (c *call) checkRestore(d *restoration, place *backups.Place, mirrored map[string]*mirrors.Status) error {
 	r, err := c.cluster.ChangeMirror(c.ctx, d.defineCommand(true))
-	if r == nil || err != nil && !errors.Is(err, kerr.InvalidRequest) {
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		return fmt.Errorf("a restore needs Alter on the cluster: %w", err)
+	} else if r == nil || err != nil && !errors.Is(err, kerr.InvalidRequest) {
 		return err
 	}
 	for _, t := range r.Conflicts {
 		if m := mirrored[t.Name]; m != nil && m.Source.Backup != nil {
 			d.problem("topic %s is being restored with other options; repeat that command, or %s", t.Name, c.howToCancel(m.Name))
 		} else {
-			d.problem("topic %s cannot be created: %s; restore it under another name with --as or --suffix", t.Name, t.Reason)
+			d.problem("topic %s cannot be created: %s; restore it under another name with --as or --suffix, or delete the one that is here", t.Name, t.Reason)
 		}
 	}
 	if err == nil || len(r.Conflicts) > 0 {

@@ -84,7 +84,7 @@ func (d *restoration) show(w io.Writer) {
 	showEach(w, "Not checked, since this account may not read its offsets", d.Unchecked)
 	showEach(w, "Problem", d.Problems)
 	if len(d.RetentionCommands) > 0 {
-		fmt.Fprintln(w, "The restore has turned retention off. These commands put it back, which deletes the records that are older than it:")
+		fmt.Fprintln(w, "The restore has turned off retention and unclean leader election. These commands put both back, which deletes the expired records:")
 	}
 	for _, command := range d.RetentionCommands {
 		safeLine(w, "    %s", command)
@@ -183,7 +183,7 @@ func (c *call) awaitRestore(d *restoration) error {
 			line := fmt.Sprintf("Restored %d of %d offsets", total-left, total)
 			if eta, known := pace.Remaining(); failure != "" || left == 0 || pace.Stalled() {
 				line += "; waiting: " + cmp.Or(failure, waiting)
-			} else if known {
+			} else if known && eta >= time.Second {
 				line += ", about " + cluster.FormatDuration(eta.Round(time.Second)) + " to go"
 			}
 			printed = time.Now()
@@ -214,6 +214,9 @@ func (d *restoration) progress(r *mirrors.Result) (left int64, failure, waiting 
 			if logs := planned[t.Topic].Partitions; int(p.Partition) < len(logs) {
 				log := logs[p.Partition]
 				left -= min(max(p.HighWatermark, log.Start), log.End) - log.Start
+			}
+			if p.HighWatermark < p.End {
+				waiting = fmt.Sprintf("partition %s-%d is not replicated; its ISR needs min.insync.replicas members", t.Topic, p.Partition)
 			}
 			if failure == "" && p.Error != "" {
 				failure = fmt.Sprintf("partition %s-%d: %s", t.Topic, p.Partition, p.Error)

@@ -63,21 +63,26 @@ func TestALostClusterIsRestoredAsWritten(t *testing.T) {
 	defer producer.Close()
 	require.NoError(t, producer.BeginTransaction())
 	require.NoError(t, producer.ProduceSync(lane.Patience(t), &kgo.Record{Topic: "orders", Value: []byte("open")}).FirstErr())
+	s.expect("east topic alter ledger --config min.insync.replicas=2 --config unclean.leader.election.enable=true --yes", 0, "")
+	s.expect("east topic alter orders --config unclean.leader.election.enable=true --yes", 0, "")
+	s.await("east topic describe ledger || true; east topic describe orders || true", 0, `(?s)enable=true.*Topic orders.*enable=true`)
 	s.expect("east backup run store --once; west quota set --user billing producer_byte_rate=7000", 0, "")
 	s.await("west quota list -o json", 0, "7000")
 
-	s.expect(s.disaster("The cluster is lost", "west"), 0, `(?s)orders +1 +6 +1 +orders.*Nothing was changed.*`+
+	s.expect(s.disaster("The cluster is lost", "west"), 0, `(?s)orders +1 +6 +1 +orders.*lowered .* for ledger \(from 2 to 1\).*Nothing was changed.*`+
 		`Restored 2 topics, 1 group, 4 ACLs and 1 quota.*Aborted the open transaction: orders-0, producer id \d+, from offset 5`)
 	s.await("west quota list -o json", 0, `(?s)2000.*7000`)
 	s.await("west acl list", 0, "User:ops")
 	s.expect("west group describe billing -o json", 0, `"current_offset": 2`)
 	s.expect("west mirror list -o json", 0, `"mirrors": \[\]`)
 	s.expect("west doctor | grep -A1 retention_paused", 0, `\n +orders\n$`)
+	s.expect("west topic describe ledger | grep ^Configs", 0, "min.insync.replicas=1 .*unclean.leader.election.enable=true")
 
 	s.expect("west acl remove User:billing group:billing --yes; east backup run store --once", 0, "")
 	s.expect("west backup restore store --yes >out; cat out; grep 'barnabas topic alter' out | sh -e", 0, "already restored 2 topics from restore point 000000000001")
 	s.await("west acl list | grep -ci group || true", 0, "^0\n$")
 	s.await("west doctor | grep -c retention_paused || true", 0, "^0\n$")
+	s.await("west topic describe orders | grep ^Configs", 0, "retention.ms=604800000 unclean.leader.election.enable=true")
 	s.expect("west backup restore store --at now --yes", 1, "a topic of this name exists here; restore it under another name with --as or --suffix")
 }
 
@@ -96,6 +101,8 @@ func TestDeletedAndBadRecordsAreRestoredAsWritten(t *testing.T) {
 	s, east := backupSites(t, nil)
 	s.expect("west backup restore store --yes", 1, "no authorizer.*--no-acls")
 	s.expect("west backup restore store --at 2001-01-01 --yes", 3, "the oldest is 000000000000")
+	s.expect("west backup restore store --at 2200-01-01 --yes", 2, "is in the future")
+	s.expect("east backup run store --once --topic 'ord*'", 1, "selects no topic")
 	s.expect("west backup restore store --topic absent --yes", 3, "topic absent does not exist in restore point")
 	s.expect("west backup restore store --topic orders", 2, "(?s)ACLs and quotas are not restored.*use --yes")
 

@@ -25,7 +25,8 @@ func TestAPlaceGivesBrokersAbsolutePathsAndTheEndpoint(t *testing.T) {
 		[]string{p.Location, p.Properties["key.prefix"], p.Properties["storage.s3.endpoint.url"], p.Properties["storage.aws.credentials.file"]})
 	assert.Equal(t, []string{"the file " + keys}, p.BrokerNeeds())
 
-	for location, want := range map[string]string{"gs://backups": "neither s3://", "absent": "create or mount", ".": "key.prefix in the store config contradicts"} {
+	for location, want := range map[string]string{"gs://backups": "neither s3://", "s3:/backups": "neither s3://", "s3://": "neither s3://",
+		"absent": "create or mount", ".": "key.prefix in the store config contradicts"} {
 		_, err := Open(location, map[string]string{"key.prefix": "other"})
 		assert.ErrorContains(t, err, want)
 	}
@@ -60,6 +61,15 @@ func TestAPlanHasOnlyWhatConcernsTheRequest(t *testing.T) {
 
 	_, err := Request{Topics: []string{"c"}, As: "__consumer_offsets"}.Plan(&Catalog{}, point.Name(), point)
 	assert.ErrorContains(t, err, "internal topic")
+}
+
+func TestABackupWithoutTopicsIsNotHealthy(t *testing.T) {
+	now := time.Now()
+	c := &Catalog{Points: []backupstore.PointName{{Time: now}}}
+	assert.Empty(t, c.Findings(&backupstore.Point{Topics: []backupstore.Topic{{Name: "a"}}}, nil, time.Minute, now))
+	found := c.Findings(&backupstore.Point{}, nil, time.Minute, now)
+	require.Len(t, found, 1)
+	assert.Contains(t, found[0].Summary, "has no topic")
 }
 
 func TestIncompletePointsDoNotMakeABackupCurrent(t *testing.T) {

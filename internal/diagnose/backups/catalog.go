@@ -102,6 +102,14 @@ func (c *Catalog) NearestComplete(t time.Time) (nearest *backupstore.PointName) 
 	return nearest
 }
 
+// Faults describes the faults of a point.
+func Faults(p *backupstore.Point) (texts []string) {
+	for _, f := range p.Faults {
+		texts = append(texts, f.String())
+	}
+	return texts
+}
+
 // Findings reports why a backup is not healthy. newest is its newest intact point, and writer the one that
 // is running; each may be nil.
 func (c *Catalog) Findings(newest *backupstore.Point, writer *backupstore.Writer, maxAge time.Duration, now time.Time) (found []finding.Finding) {
@@ -119,7 +127,7 @@ func (c *Catalog) Findings(newest *backupstore.Point, writer *backupstore.Writer
 	} else if c.StateErr != nil {
 		report("backup_damaged", []string{c.StateErr.Error()}, "the writer's state cannot be read, so gaps are unknown")
 	}
-	var gaps, faults []string
+	var gaps []string
 	for _, g := range c.State.Gaps {
 		gaps = append(gaps, fmt.Sprintf("%s-%d (offsets %d to %d)", g.Topic, g.Partition, g.From, g.To-1))
 	}
@@ -127,10 +135,10 @@ func (c *Catalog) Findings(newest *backupstore.Point, writer *backupstore.Writer
 		report("backup_gap", gaps, "the cluster deleted records before they were copied, so no restore point has them")
 	}
 	if newest != nil && len(newest.Faults) > 0 {
-		for _, f := range newest.Faults {
-			faults = append(faults, f.String())
-		}
-		report("backup_incomplete", faults, "the newest restore point differs from what the cluster had")
+		report("backup_incomplete", Faults(newest), "the newest restore point differs from what the cluster had")
+	} else if newest != nil && len(newest.Topics) == 0 { // brokers hide topics without an error
+		report("backup_incomplete", []string{newest.Name().String()},
+			"the newest restore point has no topic: the cluster has none, none is selected, or the account may not describe them")
 	}
 	if writer != nil && writer.Problem != "" {
 		report("backup_writer_failing", []string{fmt.Sprintf("process %d on %s", writer.PID, writer.Host)}, "%s", writer.Problem)

@@ -33,9 +33,9 @@ func Open(location string, given map[string]string) (p *Place, err error) {
 		p.Properties[strings.TrimPrefix(name, "rsm.config.")] = value
 	}
 	named := map[string]string{"storage.root": "", "storage.s3.bucket.name": "", "key.prefix": ""}
-	switch scheme, rest, isURL := strings.Cut(location, "://"); {
-	case isURL && strings.EqualFold(scheme, "s3"):
-		bucket, prefix, _ := strings.Cut(strings.TrimRight(rest, "/"), "/")
+	scheme, rest, isURL := strings.Cut(location, "://")
+	switch bucket, prefix, _ := strings.Cut(strings.TrimRight(rest, "/"), "/"); {
+	case strings.EqualFold(scheme, "s3") && bucket != "":
 		p.Location = "s3://" + strings.TrimRight(rest, "/")
 		named["storage.backend.class"], named["storage.s3.bucket.name"], named["key.prefix"] = remotesegment.S3Class, bucket, prefix
 		// Brokers without that variable would send their requests to Amazon.
@@ -44,7 +44,7 @@ func Open(location string, given map[string]string) (p *Place, err error) {
 				p.Properties["storage.s3.endpoint.url"] = endpoint
 			}
 		}
-	case isURL || location == "":
+	case isURL || location == "" || strings.HasPrefix(location, "s3:"):
 		return nil, fmt.Errorf("%.200q is neither s3://BUCKET/PREFIX nor a directory", location)
 	default:
 		if p.Location, err = filepath.Abs(location); err != nil {

@@ -109,7 +109,7 @@ func (r Request) Plan(c *Catalog, name backupstore.PointName, point *backupstore
 	if !point.Quiet {
 		p.note("A transaction ended while the point was read. It may be committed in some partitions and aborted in others.")
 	}
-	p.note("A backup has no users, delegation tokens or broker configs.")
+	p.note("A backup has no users, delegation tokens or broker configs, such as the default of min.insync.replicas.")
 	return p, nil
 }
 
@@ -137,7 +137,6 @@ func (p *Plan) addTopics(r Request, c *Catalog, point *backupstore.Point) error 
 	if r.As+r.Suffix != "" {
 		b.Renames = map[string]string{}
 	}
-	minISR := 0
 	for i := range point.Topics {
 		t := PlannedTopic{&point.Topics[i], cmp.Or(r.As, point.Topics[i].Name+r.Suffix)}
 		if !r.selects(t.Name) {
@@ -154,12 +153,6 @@ func (p *Plan) addTopics(r Request, c *Catalog, point *backupstore.Point) error 
 		} else if len(r.Topics) > 0 {
 			*include = append(*include, regexp.QuoteMeta(t.As))
 		}
-		if t.Configs["min.insync.replicas"] != "" {
-			minISR++
-		}
-	}
-	if minISR > 0 {
-		p.note("Overrides of min.insync.replicas are not restored, since they depend on the cluster. Topics that had one: %d.", minISR)
 	}
 	return nil
 }

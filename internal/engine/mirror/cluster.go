@@ -77,8 +77,8 @@ type SourceConfigs struct {
 	Err       error
 	Values    map[string]string
 	Overrides map[string]bool
-	// Added are overrides that the copy gets whatever the source has.
-	Added map[string]string
+	// Initial are overrides that a new copy starts with, of configs that are otherwise not copied.
+	Initial map[string]string
 }
 
 // SourceGroup is a group of the source.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
@@ -39,7 +40,6 @@ func (c *CoordinatorConfig) copyConfigs(source SourceConfigs, stored zkstate.Ent
 	}
 	configs := zkstate.EntityConfig{}
 	maps.Copy(configs, stored)
-	maps.Copy(configs, source.Added)
 	for _, name := range sortedKeys(source.Values) {
 		value, effective := source.Values[name], slices.Contains(effectiveConfigs, name)
 		_, known := c.Configs.TopicKey(name)
@@ -61,6 +61,15 @@ func (c *CoordinatorConfig) copyConfigs(source SourceConfigs, stored zkstate.Ent
 		return nil, fmt.Errorf("its configs at the source are not valid here: %w", err)
 	}
 	return configs, nil
+}
+
+// initialConfigs returns the overrides of a new copy. Its min.insync.replicas is at most its replicas.
+func (c *CoordinatorConfig) initialConfigs(source SourceConfigs, replicas int) (zkstate.EntityConfig, error) {
+	configs, err := c.copyConfigs(source, source.Initial)
+	if n, _ := strconv.Atoi(configs["min.insync.replicas"]); n > replicas {
+		configs["min.insync.replicas"] = strconv.Itoa(replicas)
+	}
+	return configs, err
 }
 
 // configOps returns the writes that update an existing topic's configs, if any are needed.

@@ -202,12 +202,12 @@ func (p *pass) creation(t *copied, source SourceConfigs, stored zkstate.Result, 
 		ops = append(ops, zkstate.Check(zkstate.TopicPath(t.name), t.assignmentVersion), zkstate.Create(t.path, t.Encode()))
 		return change{t.name, ops, "failing back; it is read-only, and records that the source lacks are set aside"}, err
 	}
-	configs, err := p.cfg.copyConfigs(source, nil)
+	s := p.metadata.Topics[t.name]
+	replicas := cmp.Or(int(p.mirror.ReplicationFactor), min(max(s.Replicas, 1), max(p.mirror.Brokers, len(brokers))))
+	configs, err := p.cfg.initialConfigs(source, replicas)
 	if err != nil {
 		return change{}, err
 	}
-	s := p.metadata.Topics[t.name]
-	replicas := cmp.Or(int(p.mirror.ReplicationFactor), min(max(s.Replicas, 1), max(p.mirror.Brokers, len(brokers))))
 	t.assignment = zkstate.TopicAssignment{Version: 3, ID: p.NewTopicID(), Partitions: map[int32]zkstate.ReplicaAssignment{}}
 	t.ID = t.assignment.ID.String()
 	if err := assign(t, brokers, s.Partitions, replicas); err != nil {

@@ -70,14 +70,18 @@ func (s *Source) Configs(topics []string) (map[string]mirror.SourceConfigs, erro
 		if t == nil {
 			continue
 		}
-		c := mirror.SourceConfigs{Values: map[string]string{}, Overrides: map[string]bool{}}
+		c := mirror.SourceConfigs{Values: map[string]string{}, Overrides: map[string]bool{}, Initial: map[string]string{}}
 		maps.Copy(c.Values, t.Defaults)
 		for key, value := range t.Configs {
 			c.Values[key], c.Overrides[key] = value, true
+			// A mirror leaves these to each cluster, but a restored topic takes the place of the original.
+			if key == "min.insync.replicas" || key == "unclean.leader.election.enable" {
+				c.Initial[key] = value
+			}
 		}
 		if !s.backup.KeepRetention && t.HasRetention() { // which would delete the old records at its next check
 			c.Values["retention.ms"], c.Values["retention.bytes"] = "-1", "-1"
-			c.Added = map[string]string{backupstore.PausedMark: "false"}
+			c.Initial[backupstore.PausedMark] = "false"
 		}
 		all[name] = c
 	}
