@@ -136,7 +136,10 @@ func (dt *damageTracker) deriveEpochs() error {
 	old := l.epochs.load()
 	if l.tiered() {
 		remote, _ := old.TruncateEnd(list[0].base)
-		found = append(remote, found...)
+		for len(found) > 0 && len(remote) > 0 && remote[len(remote)-1].Epoch > found[0].Epoch {
+			remote = remote[:len(remote)-1] // its start offset was damaged
+		}
+		found = slices.Concat(remote, found)
 	}
 	next, _ := withUnseenEpochs(found, old, damage, end.Offset).TruncateStart(l.StartOffset())
 	changed := !slices.Equal(next, old)

@@ -148,21 +148,29 @@ func (l *Log) CheckedEndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset
 	if endOffset <= 0 || endOffset >= l.epochs.loadedEnd.Load() || endOffset == l.epochs.confirmed.Load() || l.damage.epochCacheWasRebuilt() {
 		return foundEpoch, endOffset, nil
 	}
-	for _, offset := range []int64{endOffset - 1, endOffset} {
-		e, s := l.batchAt(offset)
-		if _, agrees := epochs.Agrees(e); s == nil || agrees && !epochs.StartsInside(e) {
-			continue
+	// An epoch that wrongly starts in remote storage disagrees with the first local batch.
+	for _, offset := range []int64{endOffset - 1, max(endOffset, l.LocalStartOffset())} {
+		if err := l.checkEpochAt(epochs, offset); err != nil {
+			return -1, -1, err
 		}
-		damage := l.damage.list()
-		if !damage.Knows(e.Base, e.Last+1) {
-			l.damage.suspect(s.base)
-		} else if r := damage.First(e.Base, e.Last+1); r == nil || r.Kind != damagelist.Mismatch {
-			continue
-		}
-		return -1, -1, l.damage.retriable(fmt.Errorf("%s does not match offset %d", fileformat.EpochFile, e.Base))
 	}
 	l.epochs.confirmed.Store(endOffset)
 	return foundEpoch, endOffset, nil
+}
+
+// checkEpochAt fails while the local batch at offset disagrees with epochs, and either may be wrong.
+func (l *Log) checkEpochAt(epochs leaderepoch.List, offset int64) error {
+	e, s := l.batchAt(offset)
+	if _, agrees := epochs.Agrees(e); s == nil || agrees && !epochs.StartsInside(e) {
+		return nil
+	}
+	damage := l.damage.list()
+	if !damage.Knows(e.Base, e.Last+1) {
+		l.damage.suspect(s.base)
+	} else if r := damage.First(e.Base, e.Last+1); r == nil || r.Kind != damagelist.Mismatch {
+		return nil
+	}
+	return l.damage.retriable(fmt.Errorf("%s does not match offset %d", fileformat.EpochFile, e.Base))
 }
 
 // batchAt returns the first batch of offset's segment that does not end before it. The segment is nil

@@ -232,6 +232,12 @@ func (l *Log) ReportMissing(f TierFacts, from int64) error {
 	if from = max(from, f.Start); from >= f.LocalStart {
 		return nil
 	}
+	// Remote segments are found by their leader epochs, so a wrong cache makes them look lost.
+	if !l.damage.epochCacheWasRebuilt() {
+		if err := l.checkEpochAt(l.epochs.load(), f.LocalStart); err != nil {
+			return err
+		}
+	}
 	// Recovery would truncate the log at the new gap if that were above the recovery point.
 	if err := l.flushAndCheckpoint(); err != nil {
 		return err
