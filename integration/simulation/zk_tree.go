@@ -189,7 +189,9 @@ func (t *tree) applyAtomically(zxid int64, session int64, ops []zkstate.Op) (res
 			results[i].Stat = n.stat()
 		}
 	}
-	t.zxid = zxid
+	if len(done) > 0 { // checks alone log no transaction, so a sync would wait for this zxid
+		t.zxid = zxid
+	}
 	return results, done, nil
 }
 
