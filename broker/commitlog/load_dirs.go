@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	"barnabas/broker/commitlog/internal/fileformat"
@@ -33,12 +34,18 @@ func (m *Manager) loadDir(d *managedDir) error {
 		return nil
 	}
 	d.recordStateAtStart(&found)
-	return m.forEachFoundLog(instance, found, func(f foundLog) error {
+	err = m.forEachFoundLog(instance, found, func(f foundLog) error {
 		if l := m.loadLog(instance, f, &found); l != nil {
 			return m.adopt(l)
 		}
 		return nil
 	})
+	// A start offset that checkStartOffset has ignored would be believed once the log has grown past it.
+	ignored := func(l *Log) bool { return l.Size() == 0 && found.starts[l.tp] > l.EndOffset() }
+	if err == nil && slices.ContainsFunc(m.logsIn(instance), ignored) {
+		_ = m.writeOffsets(d, startOffsets) // a disk error takes the directory offline
+	}
+	return err
 }
 
 // forEachFoundLog calls load for each log of a directory, several in parallel.

@@ -264,4 +264,7 @@ func TestAnEmptyLogDoesNotRestartAtAStartOffsetThatOnlyOneFileHas(t *testing.T) 
 	require.NoError(t, logdir.ReplaceFile(disk, "/data", fileformat.StartOffsetFile, []byte("0\n1\ntopic 0 900\n")))
 	l := openManager(t, disk, smallConfig(), m.clock, "/data").log()
 	requireOffsets(t, l, 0, 0, 0)
+	produce(t, l, batchSpec{count: 2, ts: 1})
+	l = openManager(t, afterKill(disk), smallConfig(), m.clock, "/data").log()
+	require.Zero(t, l.StartOffset(), "nor after a crash")
 }
