@@ -50,7 +50,7 @@ class Backups:
 
     def offsets(self, place: str) -> int:
         """The records in the newest restore point."""
-        listing = json.loads(self.finish(self.command("list", place, "--json"))["output"])
+        listing = json.loads(self.finish(self.command("list", place, "-o", "json"))["output"])
         if not listing["point"] or listing["faults"]:
             raise RuntimeError(f"{place} has no complete restore point: {listing['faults'][:1]}")
         return sum(p["end_offset"] - p["start_offset"] for t in listing["topics"] for p in t["partitions"])

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -31,8 +32,7 @@ func BackupCommand(writer backups.Writer) *cli.Command {
 func onPlace(d command, run func(*call, *backups.Place) (document, error)) *cli.Command {
 	d.arguments, d.minArgs, d.maxArgs, d.longRunning = "PLACE", 1, 1, true
 	d.help = "PLACE is s3://BUCKET/PREFIX or a directory. " + d.help
-	d.flags = append(d.flags, &cli.BoolFlag{Name: "json", Usage: "short for -o json"},
-		&cli.StringFlag{Name: "store-config", Usage: "property `FILE` with the store's endpoint, credentials and encryption keys"})
+	d.flags = append(d.flags, &cli.StringFlag{Name: "store-config", Usage: "property `FILE` with the store's endpoint, credentials and encryption keys"})
 	d.run = func(c *call) (_ document, err error) {
 		properties := map[string]string{}
 		if file := c.String("store-config"); file != "" {
@@ -42,11 +42,7 @@ func onPlace(d command, run func(*call, *backups.Place) (document, error)) *cli.
 			if err != nil {
 				return nil, err
 			}
-			for name := range properties {
-				if strings.HasPrefix(name, "config.providers") {
-					delete(properties, name)
-				}
-			}
+			maps.DeleteFunc(properties, func(name, _ string) bool { return strings.HasPrefix(name, "config.providers") })
 		}
 		place, err := backups.Open(c.Args().First(), properties)
 		if err != nil {
@@ -55,14 +51,7 @@ func onPlace(d command, run func(*call, *backups.Place) (document, error)) *cli.
 		defer place.Close()
 		return run(c, place)
 	}
-	built := d.build()
-	built.Before = func(ctx *cli.Context) error {
-		if ctx.Bool("json") {
-			return ctx.Set("output", "json")
-		}
-		return nil
-	}
-	return built
+	return d.build()
 }
 
 // rateLimit reads --rate-limit. 0 is no limit.

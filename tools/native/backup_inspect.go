@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"time"
 
@@ -96,12 +97,9 @@ func atFlag() cli.Flag {
 
 // pointAt reads --at.
 func (c *call) pointAt(catalog *backups.Catalog) (name backupstore.PointName, _ error) {
-	for _, n := range catalog.Points {
-		if n.String() == c.String("at") {
-			return n, nil
-		}
-	}
-	if name.UnmarshalText([]byte(c.String("at"))) == nil {
+	if i := slices.IndexFunc(catalog.Points, func(n backupstore.PointName) bool { return n.String() == c.String("at") }); i >= 0 {
+		return catalog.Points[i], nil
+	} else if name.UnmarshalText([]byte(c.String("at"))) == nil {
 		return name, &cluster.NotFoundError{Kind: "restore point", Name: c.String("at")}
 	}
 	at, err := units.Time(c.String("at"), time.Now())
@@ -187,9 +185,7 @@ Fields: cluster_id, bytes, point_count, oldest, newest, points (with --points), 
 		}
 		for _, n := range catalog.Points {
 			d.Newest = pointLineOf(&n)
-			if d.Oldest, d.Points = cmp.Or(d.Oldest, d.Newest), append(d.Points, d.Newest); point != nil && point.Number == n.Number {
-				d.Point = d.Newest
-			}
+			d.Oldest, d.Points = cmp.Or(d.Oldest, d.Newest), append(d.Points, d.Newest)
 		}
 		if !c.Bool("points") {
 			d.Points = nil
@@ -197,7 +193,7 @@ Fields: cluster_id, bytes, point_count, oldest, newest, points (with --points), 
 		if point == nil {
 			return d, nil
 		}
-		d.ClusterID = point.ClusterID
+		d.ClusterID, d.Point = point.ClusterID, pointLineOf(new(point.Name()))
 		for i := range point.Topics {
 			d.Topics = append(d.Topics, backupTopicOf(&point.Topics[i]))
 		}

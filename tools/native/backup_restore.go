@@ -103,10 +103,10 @@ func (c *call) restore(d *restoration) error {
 		if _, err := c.cluster.ChangeMirror(c.ctx, d.defineCommand(false)); err != nil {
 			return err
 		}
-		for _, step := range []func(*restoration) error{c.awaitRestore, c.compareOffsets} {
-			if err := step(d); err != nil {
-				return err
-			}
+		if err := c.awaitRestore(d); err != nil {
+			return err
+		} else if err := c.compareOffsets(d); err != nil {
+			return err
 		}
 		for _, q := range d.quotas {
 			if err := c.cluster.AlterQuotas(c.ctx, q.Entity, q.Ops, false); err != nil {

@@ -161,7 +161,7 @@ func (a archive) verify() *backupstore.Verification {
 // listed returns the names of the points that the command lists.
 func (a archive) listed() (names []string) {
 	var listing struct{ Points []struct{ Name string } }
-	require.NoError(a.t, json.Unmarshal([]byte(a.start(nil, "list", "--points", "--json").exits(0)), &listing))
+	require.NoError(a.t, json.Unmarshal([]byte(a.start(nil, "list", "--points", "-o", "json").exits(0)), &listing))
 	for _, p := range listing.Points {
 		names = append(names, p.Name)
 	}

@@ -149,7 +149,7 @@ func TestDeletedAndBadRecordsAreRestoredAsWritten(t *testing.T) {
 	for _, name := range regexp.MustCompile(`barnabas_backup_\w+`).FindAllString(read(t, filepath.Join(root, "packaging/monitoring/alerts.yml")), -1) {
 		assert.Contains(t, string(series), "\n"+name+" ")
 	}
-	s.expect("barnabas backup status store --json || true", 0, `"writer": "process \d+`)
+	s.expect("barnabas backup status store -o json || true", 0, `"writer": "process \d+`)
 	require.NoError(t, writer.Process.Signal(syscall.SIGTERM))
 	assert.NoError(t, writer.Wait())
 }
