@@ -88,13 +88,13 @@ func TestKillsOfTheBackupAndOfTheRestore(t *testing.T) {
 	k.proxy.Set(k.choose)
 	k.killBackups(east, kills)
 	load.stop()
-	last := k.remember(east)
 
 	// The next writer removes what the others have left, once their late requests have arrived.
 	k.proxy.Set(nil)
 	k.proxy.Drain()
 	k.start(east, "run", "--once", "--interval", "200ms", "--retention", k.retention(kills)).exits(0)
 	k.requireNoLeftovers()
+	last := k.remember(east) // after the last point, since the cleaner is still running
 	east.Brokers[0].Kill(t)
 
 	west, points := startEmpty(t, 2), k.listed()
