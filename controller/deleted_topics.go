@@ -26,6 +26,9 @@ const (
 	expiryBatchDelay = time.Second
 	maxExpiryDelay   = time.Minute // the clock may be set forward
 	offsetsTopic     = "__consumer_offsets"
+	// deletionEpochs covers the leader epochs that a deletion starts after its record is written, one
+	// for each replica that it takes out of the ISR.
+	deletionEpochs = 100
 )
 
 // deletedTopics is the controller's state for undelete.
@@ -162,7 +165,7 @@ func (c *Core) recordOf(t *topic, config zkstate.Result) (*undelete.Record, erro
 	for _, p := range t.partitionsInOrder() {
 		saved := undelete.Partition{Replicas: p.assignment.replicas, LeaderEpoch: -1}
 		if l := p.leadership; l != nil {
-			saved.LeaderEpoch, saved.ISR = l.leaderEpoch, slices.Clone(l.isr)
+			saved.LeaderEpoch, saved.ISR = l.leaderEpoch+deletionEpochs, slices.Clone(l.isr)
 		}
 		r.Partitions[p.id] = saved
 	}

@@ -182,14 +182,15 @@ func nameTaken(u *undeletion) undelete.Result {
 // mayUndelete checks the new name. pending is the topic, if its deletion has not ended.
 func (c *Core) mayUndelete(u *undeletion, pending *topic) undelete.Result {
 	name := u.Name()
-	_, tiered := u.record.Configs["remote.storage.enable"]
+	tiered := strings.EqualFold(strings.TrimSpace(u.record.Configs["remote.storage.enable"]), "true")
 	switch holder := c.cluster.topics[name]; {
 	case !c.cfg.DeleteTopics:
 		return refusal(kerr.TopicDeletionDisabled, "a topic cannot be undeleted while delete.topic.enable is false")
 	case name != u.Topic && u.record.Mirror != nil:
 		return refusal(kerr.InvalidRequest, "%s is a mirror's copy, and can only be undeleted under its own name", u.Topic)
 	case name != u.Topic && tiered:
-		return refusal(kerr.InvalidRequest, "%s has remote segments, which are stored by its name, and can only be undeleted under that name", u.Topic)
+		return refusal(kerr.InvalidRequest, "%s has remote segments, which are stored by its name, and can only be undeleted under that name; "+
+			"stop its clients, and delete a new topic that has the name", u.Topic)
 	case pending != nil && pending == holder:
 		return undelete.Result{}
 	case holder != nil && holder.beingDeleted && !holder.deletionIneligible, holder == nil && pending != nil && !pending.deletionIneligible:

@@ -96,8 +96,8 @@ func (m *Manager) Kept() (all []KeptLog) {
 	return all
 }
 
-// Keep is like Delete, but keeps the files for keepMs. It syncs no more than Delete: the sweep does
-// that later. A log whose description cannot be written is deleted.
+// Keep is like Delete, but keeps the files for keepMs. It syncs only leader epochs that have just
+// changed, and the sweep the rest. A log whose description cannot be written is deleted.
 func (m *Manager) Keep(tp TopicPartition, deletion, keepMs int64, sound bool) error {
 	l := m.forget(tp, false)
 	if l == nil {
@@ -109,9 +109,7 @@ func (m *Manager) Keep(tp TopicPartition, deletion, keepMs int64, sound bool) er
 	if l.corrupt.Load() != nil || m.env.isFull(l.parent) {
 		return m.closeAndRename(l, fileformat.DeletedDir)
 	}
-	if saved := l.epochs.saved.Load(); saved != nil && len(*saved) > 0 && (*saved)[0].Start < l.StartOffset() {
-		l.flushChangedEpochs() // as in prepareStartOffsets
-	}
+	l.flushChangedEpochs() // before the high watermark and the log start offset, as for the checkpoints
 	name, err := fileformat.DirName(tp.Topic, tp.Partition, fileformat.DeletedDir)
 	if err != nil {
 		return err

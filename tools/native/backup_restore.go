@@ -155,7 +155,7 @@ func (c *call) awaitRestore(d *restoration) error {
 	}
 	var pace cluster.Pace
 	printed, healthy, patience := time.Now(), time.Now(), staleErrorPatience
-	for pause := 50 * time.Millisecond; ; pause = min(pause*3/2, progressEvery) {
+	for pause := 50 * time.Millisecond; ; pause = min(pause*9/8, progressEvery) {
 		r, err := c.cluster.ChangeMirror(c.ctx, mirrors.Command{Verb: mirrors.Promote, Name: d.Mirror})
 		if r == nil || err != nil && !errors.Is(err, kerr.InvalidRequest) {
 			return err

@@ -22,6 +22,7 @@ import (
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 	"barnabas/internal/engine/liveness"
+	"barnabas/internal/undelete"
 	"barnabas/internal/zkstamp"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
@@ -344,7 +345,7 @@ func dumpZnodes(t *testing.T, addr string) string {
 		sort.Strings(listed.Children)
 		for _, child := range listed.Children {
 			// Skip Barnabas's own znodes, which Kafka ignores.
-			at, own := path.Join(node, child), []string{path.Dir(zkstate.LogDirGenerationPath(0)), liveness.Dir, zkstate.ACLRangesPath, zkstamp.Dir}
+			at, own := path.Join(node, child), []string{path.Dir(zkstate.LogDirGenerationPath(0)), liveness.Dir, zkstate.ACLRangesPath, zkstamp.Dir, undelete.Root}
 			if child != "zookeeper" && !slices.Contains(own, at) {
 				walk(at)
 			}
