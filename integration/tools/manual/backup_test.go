@@ -116,7 +116,7 @@ func TestDeletedAndBadRecordsAreRestoredAsWritten(t *testing.T) {
 	// A deleted topic is found, and a restore that a damaged object has ended goes on with its point.
 	s.expect("east topic delete ledger --yes", 0, "")
 	s.await("east backup run store --once; barnabas backup list store", 0, "Topic ledger .* is only in the restore points up to")
-	s.expect("cp -r store/data intact; for f in store/data/*; do truncate -s 40 $f; done; barnabas backup verify store", 5, "(?s)Problem: data/0+-.*Broken: restore point")
+	s.expect("cp -r store/data intact; for f in store/data/*; do head -c 40 intact/${f##*/} >$f; done; barnabas backup verify store", 5, "(?s)Problem: data/0+-.*Broken: restore point")
 	s.expect("west backup restore store --topic ledger --yes", 1, "(?s)partition ledger-0: .*damaged.*mirror pause .*restore-")
 	s.expect("west mirror status || true", 0, "Source: the backup in .*/store ")
 	s.expect("west backup restore store --topic ledger --no-groups --yes", 1, "is being restored with other options")
