@@ -64,5 +64,5 @@ func (p page) restore(s *site, at time.Time) {
 
 // restoreOrders restores that topic as orders-before.
 func (p page) restoreOrders(s *site, at time.Time) {
-	p.command(s.t, `restore .* --as`, "--yes --bootstrap-server "+s.Bootstrap(), "2026-03-02 14:05", at.Format(time.RFC3339Nano)).exits(0)
+	p.command(s.t, `restore .* --as`, "--yes --bootstrap-server "+s.Bootstrap(), "2026-03-02 14:05+01:00", at.Format(time.RFC3339Nano)).exits(0)
 }
