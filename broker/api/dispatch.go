@@ -264,10 +264,6 @@ var decodedFromCopy = map[int16]bool{
 	11: true, 14: true, // JoinGroup, SyncGroup: member metadata and assignments
 	39: true, 40: true, // RenewDelegationToken, ExpireDelegationToken: HMACs
 	51: true, // AlterUserScramCredentials: salts and salted passwords
-
-	// ListOffsets, LeaderAndIsr, DescribeGroups, OffsetForLeaderEpoch, AlterReplicaLogDirs,
-	// DescribeLogDirs: the tagged fields of internal/extension
-	2: true, 4: true, 15: true, 23: true, 34: true, 35: true,
 }
 
 // handlers maps API keys to handlers. wire.APIs has the supported versions; a test compares the two

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -53,9 +52,7 @@ func TestRequestsThatCarryBytesAreDecodedFromACopy(t *testing.T) {
 	}
 	for _, api := range wire.APIs {
 		if api.Key != produceKey && api.Key != wire.KeySaslAuthenticate {
-			tagged := slices.Contains([]kmsg.Key{kmsg.ListOffsets, kmsg.LeaderAndISR, kmsg.DescribeGroups, kmsg.OffsetForLeaderEpoch,
-				kmsg.AlterReplicaLogDirs, kmsg.DescribeLogDirs}, kmsg.Key(api.Key))
-			require.Equal(t, tagged || carries(reflect.TypeOf(kmsg.RequestForKey(api.Key))), decodedFromCopy[api.Key], api.Name)
+			require.Equal(t, carries(reflect.TypeOf(kmsg.RequestForKey(api.Key))), decodedFromCopy[api.Key], api.Name)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func DecodeConsumerProtocol(h *Header, frame []byte) (req kmsg.Request, err erro
 	}
 	req = kmsg.RequestForKey(h.Key)
 	req.SetVersion(h.Version)
-	if _, err = inspect(parsedLayouts[h.Key], h.Version, true, body); err == nil {
+	if body, err = inspect(parsedLayouts[h.Key], h.Version, true, body); err == nil {
 		err = req.ReadFrom(body)
 	}
 	if err != nil {

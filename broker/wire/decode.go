@@ -8,15 +8,17 @@ import (
 )
 
 // DecodeRequest decodes the body of a request that ParseHeader accepted. Like Kafka, it ignores
-// trailing bytes: kafka-go ends DescribeACLs with an extra byte. Byte fields alias body; strings do
-// not. It allocates nothing until it knows that the body is well-formed, and then at most 16 times
-// the body's size plus 64 KiB. Errors wrap ErrMalformed or are an *UnsupportedError.
+// trailing bytes: kafka-go ends DescribeACLs with an extra byte. Byte fields alias body; strings and
+// unknown tagged fields do not. It allocates nothing until it knows that the body is well-formed, and
+// then at most 16 times the body's size plus 64 KiB. Errors wrap ErrMalformed or are an
+// *UnsupportedError.
 func DecodeRequest(h Header, body []byte) (kmsg.Request, error) {
 	api, served := Lookup(h.Key)
 	if !served || !api.Serves(h.Version) {
 		return nil, &UnsupportedError{Key: h.Key, Version: h.Version}
 	}
-	if _, err := inspect(parsedLayouts[h.Key], h.Version, api.Flexible(h.Version), body); err != nil {
+	body, err := inspect(parsedLayouts[h.Key], h.Version, api.Flexible(h.Version), body)
+	if err != nil {
 		return nil, fmt.Errorf("%w: %s version %d: %w", ErrMalformed, api.Name, h.Version, err)
 	}
 	req := kmsg.RequestForKey(h.Key)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"runtime"
 	"testing"
 
@@ -75,9 +76,9 @@ func TestEveryLayoutIsThatOfKmsg(t *testing.T) {
 			for range 20 {
 				filled := randomRequest(rnd, key, version)
 				body := filled.AppendTo(nil)
-				rest, err := inspect(layout, version, filled.IsFlexible(), body)
+				request, err := inspect(layout, version, filled.IsFlexible(), body)
 				require.NoError(t, err, "%s version %d", kmsg.NameForKey(key), version)
-				require.Empty(t, rest, "%s version %d", kmsg.NameForKey(key), version)
+				require.Len(t, request, len(body), "%s version %d", kmsg.NameForKey(key), version)
 			}
 		}
 	}
@@ -218,4 +219,24 @@ func FuzzDecodeRequest(f *testing.F) {
 			t.Fatal("two encodings of one request")
 		}
 	})
+}
+
+// Private tagged fields carry commands, and handlers read them after the frame is back in its pool.
+func TestUnknownTaggedFieldsDoNotAliasTheBody(t *testing.T) {
+	for _, api := range APIs {
+		if !api.Flexible(api.Max) {
+			continue
+		}
+		h, sent := Header{Key: api.Key, Version: api.Max}, kmsg.RequestForKey(api.Key)
+		sent.SetVersion(api.Max)
+		tagsOf := func(req kmsg.Request) *kmsg.Tags {
+			return reflect.ValueOf(req).Elem().FieldByName("UnknownTags").Addr().Interface().(*kmsg.Tags)
+		}
+		tagsOf(sent).Set(10_000, []byte("keep"))
+		body := asKafkaWrites(h, sent.AppendTo(nil))
+		got, err := DecodeRequest(h, body)
+		require.NoError(t, err, api.Name)
+		clear(body)
+		require.Equal(t, tagsOf(sent), tagsOf(got), api.Name)
+	}
 }

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -190,20 +191,28 @@ type bodyInspector struct {
 	version  int16
 	flexible bool
 	src      []byte
-	cost     int // estimated bytes that decoding will allocate
+	cost     int  // estimated bytes that decoding will allocate
+	tagged   bool // there is a tagged field that kmsg does not know
 }
 
 // inspect checks that body begins with a request of this layout, and that decoding it takes a
-// bounded amount of memory. It returns the trailing bytes.
-func inspect(layout []layoutField, version int16, flexible bool, body []byte) (rest []byte, err error) {
+// bounded amount of memory. It returns the request without trailing bytes. That is a copy if it has
+// unknown tagged fields, which would alias body and which any handler may read after body is reused.
+func inspect(layout []layoutField, version int16, flexible bool, body []byte) (request []byte, err error) {
 	in := bodyInspector{version: version, flexible: flexible, src: body}
 	if err := in.checkItems(layout); err != nil {
 		return nil, err
 	}
+	if request = body[:len(body)-len(in.src)]; in.tagged {
+		in.cost += len(request)
+	}
 	if in.cost > maxAmplification*len(body)+baseAllocationLimit {
 		return nil, fmt.Errorf("%d bytes would become %d", len(body), in.cost)
 	}
-	return in.src, nil
+	if in.tagged {
+		return bytes.Clone(request), nil
+	}
+	return request, nil
 }
 
 func (in *bodyInspector) checkItems(items []layoutField) error {
@@ -351,7 +360,7 @@ func (in *bodyInspector) checkTags(it *layoutField) error {
 		}
 	}
 	if unknown > 0 {
-		in.cost += tagSectionCost
+		in.cost, in.tagged = in.cost+tagSectionCost, true
 	}
 	return nil
 }
@@ -364,6 +373,6 @@ func (in *bodyInspector) checkKnownTag(items []layoutField, content []byte) erro
 	if len(inner.src) > 0 {
 		return fmt.Errorf("%d bytes are left over in a tagged field", len(inner.src))
 	}
-	in.cost += inner.cost
+	in.cost, in.tagged = in.cost+inner.cost, in.tagged || inner.tagged
 	return nil
 }
