@@ -133,7 +133,10 @@ func TestDamagedIndexesAreRebuilt(t *testing.T) {
 		b.Start(t)
 		b.WaitReady(t)
 		k := dial(t, b.Addr)
-		awaitLeaders(t, k, "whole", 2)
+		// After a kill the first metadata may name a leader that waits for a new leader epoch.
+		cluster.Eventually(t, patience, func() bool {
+			return listOffset(k, 5, "whole", 0, latestTimestamp).ErrorCode == 0 && listOffset(k, 5, "whole", 1, latestTimestamp).ErrorCode == 0
+		}, "the broker leads both partitions")
 		end -= damage.lost
 		require.EqualValues(t, end, listOffset(k, 5, "whole", 0, latestTimestamp).Offset, damage.name)
 		for _, i := range []int{0, 1, n / 3, n / 2, end - 1} {
