@@ -1,0 +1,109 @@
+package controller
+
+import (
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/mirrors"
+	"barnabas/internal/undelete"
+	"barnabas/zkstate"
+)
+
+// This file begins an undelete: it checks the name, and reserves it.
+
+// keptAfterAttempt leaves time for another attempt after a refusal.
+const keptAfterAttempt = 10 * time.Minute
+
+func (c *Core) beginUndelete(u *undeletion) (undelete.Result, error) {
+	name, pending := u.Name(), c.cluster.stillDeleting(u.TopicID)
+	if refused := c.mayUndelete(u, pending); refused.Code != 0 || refused.Pending {
+		return refused, nil
+	}
+	r := *u.record.Record
+	r.UntilMs = max(r.UntilMs, c.now.Add(min(keptAfterAttempt, c.cfg.DeletedTopicRetention)).UnixMilli())
+	var ops []zkstate.Op
+	if pending == nil {
+		var err error
+		if ops, err = c.topicCreation(u); err != nil {
+			return undelete.Result{}, err
+		}
+	}
+	if refused, err := c.writeRecord(u, &r, ops...); err != nil || refused.Code != 0 {
+		return refused, err
+	}
+	if u.topic = pending; pending == nil {
+		tps, err := c.readTopics([]string{name}, true)
+		if u.topic = c.cluster.topics[name]; err != nil || u.topic == nil {
+			return refusal(kerr.UnknownServerError, "the znode of topic %s was removed meanwhile", name), err
+		}
+		u.topic.queuedForDeletion, u.topic.beingDeleted, u.topic.deletionStarted = true, true, true
+		for _, replica := range c.cluster.replicasOf(tps) {
+			c.cluster.partition(replica.TopicPartition).replicas[replica.broker] = deletionSuccessful
+		}
+	}
+	u.topic.undeletion = u
+	c.logf(LogInfo, "Undeleting topic %s (id %s) as %s", u.Topic, u.TopicID, name)
+	c.beginAttempt(u, phaseNotes)
+	return undelete.Result{}, nil
+}
+
+// mayUndelete checks the new name. pending is the topic, if its deletion has not ended.
+func (c *Core) mayUndelete(u *undeletion, pending *topic) undelete.Result {
+	name := u.Name()
+	tiered := strings.EqualFold(strings.TrimSpace(u.record.Configs["remote.storage.enable"]), "true")
+	switch holder := c.cluster.topics[name]; {
+	case !c.cfg.DeleteTopics:
+		return refusal(kerr.TopicDeletionDisabled, "a topic cannot be undeleted while delete.topic.enable is false")
+	case name != u.Topic && u.record.Mirror != nil:
+		return refusal(kerr.InvalidRequest, "%s is a mirror's copy, and can only be undeleted under its own name", u.Topic)
+	case name != u.Topic && tiered:
+		return refusal(kerr.InvalidRequest, "%s has remote segments, which are stored by its name, and can only be undeleted under that name; "+
+			"stop its clients, and delete a new topic that has the name", u.Topic)
+	case pending != nil && pending == holder:
+		return undelete.Result{}
+	case holder != nil && holder.beingDeleted && !holder.deletionIneligible, holder == nil && pending != nil && !pending.deletionIneligible:
+		return undelete.Result{Pending: true, Message: "waiting for a deletion to end"}
+	case holder != nil:
+		return nameTaken(u)
+	case pending != nil:
+		return refusal(kerr.InvalidRequest, "the deletion of %s waits for a replica, so the topic can only be undeleted under that name", pending.name)
+	}
+	for _, t := range c.cluster.sortedTopics() {
+		if strings.ReplaceAll(t.name, ".", "_") == strings.ReplaceAll(name, ".", "_") {
+			return refusal(kerr.InvalidTopicException, "the name %s collides with topic %s", name, t.name)
+		}
+	}
+	return undelete.Result{}
+}
+
+func nameTaken(u *undeletion) undelete.Result {
+	return refusal(kerr.TopicAlreadyExists, "another topic has the name %s; delete it, or choose a new name with --as", u.Name())
+}
+
+// topicCreation returns the operations that create the topic as one that is being deleted.
+func (c *Core) topicCreation(u *undeletion) ([]zkstate.Op, error) {
+	name := u.Name()
+	node := zkstate.TopicAssignment{Version: topicNodeVersion, ID: u.id, Partitions: map[int32]zkstate.ReplicaAssignment{}}
+	for _, id := range sortedKeys(u.record.Partitions) {
+		node.Partitions[id] = zkstate.ReplicaAssignment{Replicas: u.record.Partitions[id].Replicas}
+	}
+	config := zkstate.EntityConfig{}
+	maps.Copy(config, u.record.Configs)
+	ops := []zkstate.Op{zkstate.Create(zkstate.EntityPath(zkstate.TopicEntity, name), config.Encode()), zkstate.Create(zkstate.DeleteTopicPath(name), nil)}
+	if u.record.Mirror != nil {
+		ops = append(ops, zkstate.Create(mirrors.TopicPath(name), u.record.Mirror))
+	}
+	for i, op := range ops { // a failed creation or deletion may have left one of these
+		found, err := c.read(zkstate.Exists(op.Path))
+		if err != nil {
+			return nil, err
+		}
+		if found[0].Err == nil {
+			ops[i] = zkstate.Set(op.Path, op.Data, found[0].Stat.Version)
+		}
+	}
+	return append(ops, zkstate.Create(zkstate.TopicPath(name), node.Encode())), nil
+}
