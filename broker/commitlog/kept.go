@@ -86,7 +86,7 @@ func (s *keptLogs) take(match func(*KeptLog) bool) (taken []*KeptLog) {
 // Kept returns the kept logs of the directories that are online, except those that the next sweep
 // deletes for their space.
 func (m *Manager) Kept() (all []KeptLog) {
-	inTheWay := m.keptInTheWay()
+	inTheWay := m.keptInTheWay(m.env.nowMs())
 	m.kept.take(func(k *KeptLog) bool {
 		if !inTheWay(k) && k.parent.Err() == nil {
 			all = append(all, *k)
@@ -184,28 +184,50 @@ func (m *Manager) removeKept(k *KeptLog) error {
 }
 
 // keptInTheWay returns a function that is called with the kept logs, the oldest first, and tells
-// whether the space of each is needed.
-func (m *Manager) keptInTheWay() func(*KeptLog) bool {
-	need := map[*logDir]int64{}
-	m.kept.take(func(k *KeptLog) bool { need[k.parent] = 0; return false })
+// whether the space of each is needed. The log directories of a volume share its shortage, which the
+// logs whose time is over reduce first.
+func (m *Manager) keptInTheWay(nowMs int64) func(*KeptLog) bool {
+	keeps, expiredBytes := map[*logDir]bool{}, map[*logDir]int64{}
+	m.kept.take(func(k *KeptLog) bool {
+		if keeps[k.parent] = true; k.UntilMs <= nowMs && k.parent.Err() == nil {
+			expiredBytes[k.parent] += k.Bytes
+		}
+		return false
+	})
+	volumes, need := map[*logDir]string{}, map[string]int64{}
 	for _, dir := range m.dirs {
 		d := dir.instance.Load()
-		if _, keeps := need[d]; keeps {
-			if total, usable, err := m.cfg.FS.Space(d.Path); err == nil {
-				need[d] = total/100*int64(m.cfg.KeptMinFreePercent) - usable
-			}
+		if !keeps[d] {
+			continue
 		}
+		volumes[d] = m.volumeOf(dir)
+		if _, measured := need[volumes[d]]; !measured {
+			total, usable, err := m.cfg.FS.Space(d.Path)
+			if err != nil {
+				continue
+			}
+			need[volumes[d]] = total/100*int64(m.cfg.KeptMinFreePercent) - usable
+		}
+		need[volumes[d]] -= expiredBytes[d]
 	}
 	return func(k *KeptLog) bool {
-		needed := need[k.parent] > 0 || m.env.isFull(k.parent)
-		need[k.parent] -= k.Bytes
+		needed := need[volumes[k.parent]] > 0 || m.env.isFull(k.parent)
+		if k.UntilMs > nowMs {
+			need[volumes[k.parent]] -= k.Bytes
+		}
 		return needed
 	}
 }
 
+// volumeOf returns the device of a log directory, or its path if that is not known.
+func (m *Manager) volumeOf(d *managedDir) string {
+	device, _, _ := strings.Cut(m.lockIdentity(d), ":")
+	return cmp.Or(device, d.path)
+}
+
 // sweepKept deletes the kept logs whose time is over or whose space is needed, and syncs new ones.
 func (m *Manager) sweepKept(now time.Time) {
-	inTheWay := m.keptInTheWay()
+	inTheWay := m.keptInTheWay(now.UnixMilli())
 	var unsynced []string
 	expired := m.kept.take(func(k *KeptLog) bool { return k.UntilMs <= now.UnixMilli() })
 	evicted := m.kept.take(func(k *KeptLog) bool {

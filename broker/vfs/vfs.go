@@ -69,7 +69,7 @@ type FS interface {
 type Lock interface {
 	io.Closer
 	// Identity distinguishes the locked file from all others on this machine: while the lock is
-	// held, no other file can have the same. It is "" where the system provides none.
+	// held, no other file can have the same. It is DEVICE:INODE, or "" where the system provides none.
 	Identity() string
 }
 
