@@ -18,6 +18,8 @@ const (
 	gatherDelay  = 50 * time.Millisecond
 	retryDelay   = time.Second
 	maxNoteBytes = 256 << 10
+	// lastWriteTimeout is how long an unreachable ZooKeeper may delay a shutdown that has notes to write.
+	lastWriteTimeout = 5 * time.Second
 	// The ids of at least this many of the last deleted topics are remembered.
 	rememberedTopics = 20000
 )
@@ -75,46 +77,62 @@ func (n *Notes) add(id string, more undelete.Note) {
 	}
 }
 
-// Run writes the notes until ctx ends.
+// Run writes the notes until ctx ends, and then those that are left. The coordinators have already
+// removed these offsets, so they must be closed first.
 func (n *Notes) Run(ctx context.Context) {
-	for delay := gatherDelay; ; {
+	for delay := gatherDelay; ctx.Err() == nil; {
 		select {
 		case <-ctx.Done():
-			return
 		case <-n.added:
 		}
 		select {
 		case <-ctx.Done():
-			return
 		case <-time.After(delay):
-		}
-		n.mu.Lock()
-		notes := n.pending
-		n.pending = map[string]undelete.Note{}
-		n.mu.Unlock()
-		delay = gatherDelay
-		for id, note := range notes {
-			switch err := n.write(ctx, id, note); {
-			case err == nil, ctx.Err() != nil, errors.Is(err, zkstate.ErrNoNode): // the topic is not kept
-			case errors.Is(err, zkstate.ErrConnectionLoss), errors.Is(err, zkstate.ErrSessionExpired):
-				n.add(id, note) // a second copy does no harm
+			if delay = gatherDelay; n.writePending(ctx) > 0 {
 				delay = retryDelay
-			default:
-				n.log.WithError(err).Warnf("Cannot save the group offsets and transactions of the deleted topic with id %s", id)
 			}
 		}
 	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastWriteTimeout)
+	defer cancel()
+	for left := n.writePending(ctx); left > 0; left = n.writePending(ctx) {
+		select {
+		case <-ctx.Done():
+			n.log.Warnf("Shutting down without saving the group offsets and transactions of %d deleted topics: ZooKeeper does not respond", left)
+			return
+		case <-time.After(gatherDelay):
+		}
+	}
+}
+
+// writePending returns how many notes have to be tried again.
+func (n *Notes) writePending(ctx context.Context) (left int) {
+	n.mu.Lock()
+	notes := n.pending
+	n.pending = map[string]undelete.Note{}
+	n.mu.Unlock()
+	for id, note := range notes {
+		switch err := n.write(ctx, id, note); {
+		case err == nil, errors.Is(err, zkstate.ErrNoNode): // the topic is not kept
+		case ctx.Err() != nil, errors.Is(err, zkstate.ErrConnectionLoss), errors.Is(err, zkstate.ErrSessionExpired):
+			n.add(id, note) // a second copy does no harm
+			left++
+		default:
+			n.log.WithError(err).Warnf("Cannot save the group offsets and transactions of the deleted topic with id %s", id)
+		}
+	}
+	return left
 }
 
 // write splits a large note. Only its last part claims to be complete.
 func (n *Notes) write(ctx context.Context, id string, note undelete.Note) error {
 	note.Version = undelete.Version
 	data := undelete.Encode(note)
-	if half := len(note.Offsets) / 2; len(data) > maxNoteBytes && half > 0 {
-		if err := n.write(ctx, id, undelete.Note{Offsets: note.Offsets[:half]}); err != nil {
+	if offsets, outcomes := len(note.Offsets)/2, len(note.Outcomes)/2; len(data) > maxNoteBytes && offsets+outcomes > 0 {
+		if err := n.write(ctx, id, undelete.Note{Offsets: note.Offsets[:offsets], Outcomes: note.Outcomes[:outcomes]}); err != nil {
 			return err
 		}
-		note.Offsets = note.Offsets[half:]
+		note.Offsets, note.Outcomes = note.Offsets[offsets:], note.Outcomes[outcomes:]
 		return n.write(ctx, id, note)
 	}
 	_, err := n.zk.One(ctx, zkstate.CreateSequential(undelete.Path(id)+"/note_", data))
