@@ -37,6 +37,8 @@ type deletedTopics struct {
 	running map[string]*undeletion   // by command id
 	results []finishedCommand        // the last ones
 	serial  int64                    // see undelete.Fence
+	// nextExpiryMs is the time that timerExpiry is set for, or math.MaxInt64.
+	nextExpiryMs int64
 }
 
 type deletedTopic struct {
@@ -69,7 +71,7 @@ func (c *Core) loadDeletedTopics(requested []string) error {
 		}
 		c.cluster.deleted.records[ids[i]] = &deletedTopic{record, r.Stat.Mzxid}
 	}
-	c.scheduleExpiry()
+	c.scheduleFirstExpiry()
 	return err
 }
 
@@ -145,9 +147,9 @@ func (c *Core) recordDeletions(names []string) error {
 			c.logf(LogWarn, "Topic %s cannot be undeleted: writing %s: %v", created[i].Topic, ops[i].Path, r.Err)
 		} else {
 			records[ids[i]] = &deletedTopic{Record: created[i]}
+			c.scheduleExpiry(created[i].UntilMs)
 		}
 	}
-	c.scheduleExpiry()
 	return err
 }
 
@@ -226,32 +228,42 @@ func (c *cluster) stillDeleting(id string) *topic {
 	return nil
 }
 
-func (c *Core) scheduleExpiry() {
-	first := int64(math.MaxInt64)
-	for _, id := range sortedKeys(c.cluster.deleted.records) {
-		if d := c.cluster.deleted.records[id]; d.Undeleted {
-			first = 0
-		} else {
-			first = min(first, d.UntilMs)
-		}
-	}
-	if first < math.MaxInt64 {
-		wait := min(max(first-c.now.UnixMilli(), 0), maxExpiryDelay.Milliseconds())
+// scheduleExpiry sets the timer, unless it is set for an earlier time. Setting it for every deletion
+// would put off the expiry for as long as deletions follow each other.
+func (c *Core) scheduleExpiry(atMs int64) {
+	if state := &c.cluster.deleted; atMs < state.nextExpiryMs {
+		state.nextExpiryMs = atMs
+		wait := min(max(atMs-c.now.UnixMilli(), 0), maxExpiryDelay.Milliseconds())
 		c.emit(SetTimer{ID: timerExpiry, After: time.Duration(wait)*time.Millisecond + expiryBatchDelay})
 	}
+}
+
+// scheduleFirstExpiry sets the timer anew, for the record that expires first.
+func (c *Core) scheduleFirstExpiry() {
+	first := int64(math.MaxInt64)
+	//purecore:anyorder finds a minimum
+	for _, d := range c.cluster.deleted.records {
+		if first = min(first, d.UntilMs); d.Undeleted {
+			first = 0
+		}
+	}
+	c.cluster.deleted.nextExpiryMs = math.MaxInt64
+	c.scheduleExpiry(first)
 }
 
 // expireDeletedTopics removes the records whose time is over. One whose deletion has not ended
 // stays, or the next controller would record the topic anew.
 func (c *Core) expireDeletedTopics() error {
 	var over []string
-	for _, id := range sortedKeys(c.cluster.deleted.records) {
-		if !c.cluster.deleted.records[id].KeptAt(c.now) && c.cluster.stillDeleting(id) == nil {
+	//purecore:anyorder sorted below
+	for id, d := range c.cluster.deleted.records {
+		if !d.KeptAt(c.now) && c.cluster.stillDeleting(id) == nil {
 			over = append(over, id)
 		}
 	}
+	slices.Sort(over)
 	err := c.removeRecords(over)
-	c.scheduleExpiry()
+	c.scheduleFirstExpiry()
 	return err
 }
 

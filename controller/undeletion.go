@@ -65,12 +65,11 @@ type undeletion struct {
 	disturbed bool
 	failure   string
 
-	notes   undelete.Note
-	unsaved int
-	logs    map[int32]map[int32]undelete.Log // by partition and broker
-	plan    []returning
-	groups  map[string]bool // the groups that lack their offsets
-	result  undelete.Result
+	notes  savedNotes
+	logs   map[int32]map[int32]undelete.Log // by partition and broker
+	plan   []returning
+	groups map[string]bool // the groups that lack their offsets
+	result undelete.Result
 }
 
 // writeRecord replaces the record, in one multi with other operations.

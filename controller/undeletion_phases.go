@@ -22,8 +22,8 @@ func (c *Core) restoreLogs(u *undeletion) error {
 	if err != nil {
 		return err
 	}
-	u.notes, u.unsaved = mergeNotes(notes, u.record.OffsetsPartitions)
-	if u.unsaved > 0 && c.now.Sub(time.UnixMilli(u.record.DeletedMs)).Abs() < coordinatorPatience {
+	u.notes = mergeNotes(notes, u.record.OffsetsPartitions)
+	if u.notes.unsaved > 0 && c.now.Sub(time.UnixMilli(u.record.DeletedMs)).Abs() < coordinatorPatience {
 		return nil
 	}
 	u.phase = phaseLogs
@@ -175,10 +175,7 @@ func (c *Core) completeUndelete(u *undeletion) error {
 	} else if refused.Code != 0 {
 		return c.giveUp(u, refused)
 	}
-	if u.unsaved > 0 {
-		u.result.Incomplete = append(u.result.Incomplete, fmt.Sprintf("groups may lack their offsets: the coordinators of %d of the %d partitions of %s "+
-			"saved none, as when they are down or on Apache Kafka", u.unsaved, u.record.OffsetsPartitions, offsetsTopic))
-	}
+	u.result.Incomplete = append(u.result.Incomplete, u.notes.gaps(u.TopicID, u.record.OffsetsPartitions)...)
 	if u.result.Groups -= len(u.groups); len(u.groups) > 0 {
 		u.result.Incomplete = append(u.result.Incomplete, "groups whose coordinator did not take their offsets: "+abbreviateList(sortedKeys(u.groups)))
 	}

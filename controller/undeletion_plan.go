@@ -102,9 +102,15 @@ func outcomeOf(outcomes []undelete.Outcome, partition int32, producer int64) (co
 	return commit && !abort, commit != abort
 }
 
-// mergeNotes joins the notes of a record, of which the earliest has a group's offset. unsaved counts
-// the partitions of __consumer_offsets that no note has completely.
-func mergeNotes(notes []zkstate.Result, offsetsPartitions int) (all undelete.Note, unsaved int) {
+// savedNotes is what the coordinators have saved of a deleted topic.
+type savedNotes struct {
+	undelete.Note
+	unsaved    int // the partitions of __consumer_offsets that no note has completely
+	unreadable int // notes
+}
+
+// mergeNotes joins the notes of a record, of which the earliest has a group's offset.
+func mergeNotes(notes []zkstate.Result, offsetsPartitions int) (all savedNotes) {
 	type key struct {
 		group     string
 		partition int32
@@ -113,7 +119,8 @@ func mergeNotes(notes []zkstate.Result, offsetsPartitions int) (all undelete.Not
 	for _, r := range notes {
 		var n undelete.Note
 		if r.Err != nil || json.Unmarshal(r.Data, &n) != nil || n.Version != undelete.Version {
-			return all, max(offsetsPartitions, 1)
+			all.unreadable++
+			continue
 		}
 		for _, o := range n.Offsets {
 			if k := (key{string(o.Group), o.Partition}); !seen[k] {
@@ -125,5 +132,19 @@ func mergeNotes(notes []zkstate.Result, offsetsPartitions int) (all undelete.Not
 		}
 		all.Outcomes = append(all.Outcomes, n.Outcomes...)
 	}
-	return all, max(offsetsPartitions-len(complete), 0)
+	all.unsaved = max(offsetsPartitions-len(complete), 0)
+	return all
+}
+
+// gaps says why groups may lack their offsets. An unreadable note may be the first part of one that
+// claims to be complete.
+func (n savedNotes) gaps(topicID string, offsetsPartitions int) (why []string) {
+	if n.unreadable > 0 {
+		why = append(why, fmt.Sprintf("groups may lack their offsets: %d of the znodes below %s could not be read", n.unreadable, undelete.Path(topicID)))
+	}
+	if n.unsaved > 0 {
+		why = append(why, fmt.Sprintf("groups may lack their offsets: none were saved for %d of the %d partitions of %s, "+
+			"as when their coordinators are down or on Apache Kafka", n.unsaved, offsetsPartitions, offsetsTopic))
+	}
+	return why
 }

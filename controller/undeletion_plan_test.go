@@ -39,9 +39,18 @@ func TestOffsetsAreCompleteOnlyWithANoteForEveryPartition(t *testing.T) {
 	note := func(text string) zkstate.Result { return zkstate.Result{Data: []byte(text)} }
 	first := note(`{"version":1,"complete":[0],"offsets":[{"group":"Zw==","offset":7}]}`)
 	second := note(`{"version":1,"complete":[0,1],"offsets":[{"group":"Zw==","offset":3}]}`)
-	all, unsaved := mergeNotes([]zkstate.Result{first, second}, 3)
+	all := mergeNotes([]zkstate.Result{first, second}, 3)
 	assert.Equal(t, []undelete.Offset{{Group: []byte("g"), Offset: 7}}, all.Offsets)
-	assert.Equal(t, 1, unsaved)
-	_, unsaved = mergeNotes([]zkstate.Result{second, note("{")}, 2)
-	assert.Equal(t, 2, unsaved)
+	assert.Regexp(t, `^\[[^;]*none were saved for 1 of the 3 partitions`, all.gaps("id", 3))
+	assert.Empty(t, mergeNotes([]zkstate.Result{second}, 2).gaps("id", 2))
+}
+
+func TestAnUnreadableNoteIsReportedAndHidesNoOther(t *testing.T) {
+	good := zkstate.Result{Data: []byte(`{"version":1,"complete":[0],"offsets":[{"group":"Zw==","offset":3}],"outcomes":[{"producer_id":5,"commit":true}]}`)}
+	for _, bad := range []zkstate.Result{{Data: []byte("{")}, {Data: []byte(`{"version":2}`)}, {Err: zkstate.ErrNoAuth}} {
+		all := mergeNotes([]zkstate.Result{bad, good}, 1)
+		assert.Equal(t, []undelete.Offset{{Group: []byte("g"), Offset: 3}}, all.Offsets)
+		assert.Equal(t, []undelete.Outcome{{ProducerID: 5, Commit: true}}, all.Outcomes)
+		assert.Equal(t, []string{"groups may lack their offsets: 1 of the znodes below /cluster/barnabas_deleted/id could not be read"}, all.gaps("id", 1))
+	}
 }
