@@ -82,7 +82,7 @@ type Tally struct {
 	Damaged, PowerCuts, DiskErrors, Reopened, ClockJumps, Leads, Committed, Acked, Read           int
 	Restores, RefusedZooKeeper                                                                    int
 	LowOnSpace, ResignedFull                                                                      int
-	Undeletes, RefusedUndeletes, Purges, RecordsRemoved                                           int
+	Undeletes, Renames, RefusedUndeletes, Purges, RecordsRemoved                                  int
 	UntieredDeletions                                                                             int
 	Uploads, RemoteDeletions, Orphans, RemoteStarts, Downloads                                    int
 	ObjectsDamaged, ObjectsReplaced, WrongStores                                                  int

@@ -215,6 +215,7 @@ func (t *Tally) add(o Tally) {
 	t.Losses += o.Losses
 	t.Undeletes += o.Undeletes
 	t.RefusedUndeletes += o.RefusedUndeletes
+	t.Renames += o.Renames
 	t.Purges += o.Purges
 	t.RecordsRemoved += o.RecordsRemoved
 	t.Restores += o.Restores

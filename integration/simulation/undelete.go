@@ -11,12 +11,14 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/controller"
 	"barnabas/internal/undelete"
 	"barnabas/zkstate"
 )
 
 // An operator deletes topics, and then undeletes them, purges them or lets them expire (H62). A
-// topic that is back continues its history, so every invariant on committed records applies to it.
+// topic that is back continues its history, also under a new name, so every invariant on committed
+// records applies to it.
 
 const (
 	deletedRetention = 8 * time.Second
@@ -31,15 +33,17 @@ type undeletes struct {
 	// reserved has the names that an undelete was sent for. They are not created again: the history
 	// goes by name.
 	reserved map[string]bool
-	purged   map[string]bool  // by topic id
-	epochs   map[string]int32 // the highest leader epoch with a leader, by state znode and topic id
+	purged   map[string]bool                 // by topic id
+	epochs   map[string]int32                // the highest leader epoch with a leader, by partition and topic id
+	names    map[zkstate.TopicID]incarnation // the last name of each topic that the operator has deleted
 	commands int
 }
 
 func (s *Sim) drawUndeletes() {
 	planted := s.hasPlantedBug(plantedEmptyForMissing) || s.hasPlantedBug(plantedNoPurge)
 	if (s.only.undeletes || planted) && s.ibp.AtLeast(2, 8, 0) {
-		s.undeletes = &undeletes{s: s, reserved: map[string]bool{}, purged: map[string]bool{}, epochs: map[string]int32{}}
+		s.undeletes = &undeletes{s: s, reserved: map[string]bool{}, purged: map[string]bool{}, epochs: map[string]int32{},
+			names: map[zkstate.TopicID]incarnation{}}
 		s.undeletes.plan()
 	}
 }
@@ -98,7 +102,10 @@ func (u *undeletes) plan() {
 			command := undelete.Command{Verb: undelete.Undelete, ID: fmt.Sprint(u.commands), Topic: name, TopicID: a.ID.String()}
 			if s.w.chance(0.2) {
 				command.Verb = undelete.Purge
+			} else if u.commands%3 == 0 && s.tiers == nil && s.site == nil { // tiered topics and copies keep their names
+				command.As = fmt.Sprintf("r%d", u.commands)
 			}
+			u.names[a.ID] = s.incarnation(controller.TopicPartition{Topic: name})
 			creation := s.facts.topicCreations[name]
 			s.w.schedule(s.w.between(0, 2*time.Second), func() { u.send(command, creation, 40) })
 		})
@@ -108,10 +115,10 @@ func (u *undeletes) plan() {
 // send repeats a command until it has succeeded. A refusal is followed by a new attempt.
 func (u *undeletes) send(command undelete.Command, creation, tries int) {
 	s := u.s
-	if tries == 0 || s.facts.topicCreations[command.Topic] != creation {
+	if tries == 0 || command.As == "" && s.facts.topicCreations[command.Topic] != creation {
 		return
 	}
-	u.reserved[command.Topic] = u.reserved[command.Topic] || command.Verb == undelete.Undelete
+	u.reserved[command.Name()] = u.reserved[command.Name()] || command.Verb == undelete.Undelete
 	done := false
 	s.w.schedule(s.w.between(100*time.Millisecond, 400*time.Millisecond), func() {
 		if !done {
@@ -127,6 +134,8 @@ func (u *undeletes) send(command undelete.Command, creation, tries int) {
 		switch done = r.Code == 0 && !r.Pending; {
 		case done && command.Verb == undelete.Purge:
 			s.Done.Purges++
+		case done && command.As != "":
+			s.Done.Renames++
 		case r.Code == kerr.ReplicaNotAvailable.Code:
 			s.Done.RefusedUndeletes++
 			command.ID, tries = command.ID+"+", min(tries, 4)
@@ -142,11 +151,15 @@ func (u *undeletes) noteChange(c change) {
 		return
 	}
 	s := u.s
-	if name, isState := strings.CutPrefix(c.path, zkstate.TopicsPath+"/"); isState && c.kind != zkstate.OpDelete && strings.HasSuffix(name, "/state") {
-		name, _, _ = strings.Cut(name, "/")
+	path, ofTopic := strings.CutPrefix(c.path, zkstate.TopicsPath+"/")
+	name, below, _ := strings.Cut(path, "/")
+	if ofTopic && below == "" && c.kind == zkstate.OpCreate {
+		u.followName(name)
+	}
+	if ofTopic && c.kind != zkstate.OpDelete && strings.HasSuffix(below, "/state") {
 		a, _, _ := s.topicNode(name)
 		state, _ := zkstate.DecodePartitionState(c.data)
-		key := c.path + a.ID.String()
+		key := below + a.ID.String()
 		if highest, led := u.epochs[key]; state.Leader >= 0 && !s.zk.leader.nodes[zkstate.DeleteTopicsPath].children[name] {
 			s.check(!led || state.LeaderEpoch >= highest, "I30: %s is back in leader epoch %d after %d", c.path, state.LeaderEpoch, highest)
 			u.epochs[key] = state.LeaderEpoch
@@ -167,6 +180,41 @@ func (u *undeletes) noteChange(c change) {
 	s.check(!u.purged[id] || r.UntilMs == 0, "I30: topic %s is kept again after its purge", r.Topic)
 	if u.purged[id] = r.UntilMs == 0; r.Undeleted {
 		s.Done.Undeletes++
+	}
+}
+
+// followName carries what is known of a deleted topic over to the name that an undelete gives it.
+func (u *undeletes) followName(name string) {
+	s := u.s
+	a, _, _ := s.topicNode(name)
+	from, deleted := u.names[a.ID]
+	to := s.incarnation(controller.TopicPartition{Topic: name})
+	if !deleted || from == to {
+		return
+	}
+	u.names[a.ID] = to
+	for p := range int32(len(a.Partitions)) {
+		from.tp.Partition, to.tp.Partition = p, p
+		isNew := s.histories[to] == nil
+		s.histories[to] = s.history(from)
+		for _, n := range s.nodes {
+			carry(n.incompleteLogs, from, to)
+			carry(n.checkpointedWatermarks, from, to)
+			carry(n.damaged, commitlog.TopicPartition(from.tp), commitlog.TopicPartition(to.tp))
+			carry(n.damagedRecords, commitlog.TopicPartition(from.tp), commitlog.TopicPartition(to.tp))
+			carry(n.idsBeforeDamage, commitlog.TopicPartition(from.tp), commitlog.TopicPartition(to.tp))
+		}
+		for _, producer := range s.producers { // a client starts at sequence number 0 under a new name
+			if old := producer.to[from]; old != nil && producer.to[to] == nil && isNew {
+				producer.to[to] = &partitionProducer{pid: old.pid}
+			}
+		}
+	}
+}
+
+func carry[K comparable, V any](m map[K]V, from, to K) {
+	if v, found := m[from]; found {
+		m[to] = v
 	}
 }
 
