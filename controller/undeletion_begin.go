@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"fmt"
 	"maps"
 	"strings"
 	"time"
@@ -53,19 +54,18 @@ func (c *Core) beginUndelete(u *undeletion) (undelete.Result, error) {
 // mayUndelete checks the new name. pending is the topic, if its deletion has not ended.
 func (c *Core) mayUndelete(u *undeletion, pending *topic) undelete.Result {
 	name := u.Name()
-	tiered := strings.EqualFold(strings.TrimSpace(u.record.Configs["remote.storage.enable"]), "true")
 	switch holder := c.cluster.topics[name]; {
 	case !c.cfg.DeleteTopics:
 		return refusal(kerr.TopicDeletionDisabled, "a topic cannot be undeleted while delete.topic.enable is false")
-	case name != u.Topic && u.record.Mirror != nil:
-		return refusal(kerr.InvalidRequest, "%s is a mirror's copy, and can only be undeleted under its own name", u.Topic)
-	case name != u.Topic && tiered:
-		return refusal(kerr.InvalidRequest, "%s has remote segments, which are stored by its name, and can only be undeleted under that name; "+
-			"stop its clients, and delete a new topic that has the name", u.Topic)
+	case name != u.Topic && whyNameIsFixed(u.record.Record) != "":
+		return refusal(kerr.InvalidRequest, "%s", whyNameIsFixed(u.record.Record))
 	case pending != nil && pending == holder:
 		return undelete.Result{}
 	case holder != nil && holder.beingDeleted && !holder.deletionIneligible, holder == nil && pending != nil && !pending.deletionIneligible:
 		return undelete.Result{Pending: true, Message: "waiting for a deletion to end"}
+	case holder != nil && holder.queuedForDeletion:
+		return refusal(kerr.TopicAlreadyExists, "another topic has the name %s, and its deletion waits for a replica or a reassignment; "+
+			"try again when it has ended", name)
 	case holder != nil:
 		return nameTaken(u)
 	case pending != nil:
@@ -80,7 +80,26 @@ func (c *Core) mayUndelete(u *undeletion, pending *topic) undelete.Result {
 }
 
 func nameTaken(u *undeletion) undelete.Result {
+	if why := whyNameIsFixed(u.record.Record); why != "" {
+		return refusal(kerr.TopicAlreadyExists, "another topic has the name %s, and %s", u.Name(), why)
+	}
 	return refusal(kerr.TopicAlreadyExists, "another topic has the name %s; delete it, or choose a new name with --as", u.Name())
+}
+
+// whyNameIsFixed explains why a topic cannot get a new name, and what to do. It is empty if it can.
+// Kafka and earlier releases find remote segments by the topic's name, so no alias could last.
+func whyNameIsFixed(r *undelete.Record) string {
+	var why string
+	switch {
+	case r.Mirror != nil:
+		why = "is a mirror's copy"
+	case strings.EqualFold(strings.TrimSpace(r.Configs["remote.storage.enable"]), "true"):
+		why = "has remote segments, which are stored by its name"
+	default:
+		return ""
+	}
+	return fmt.Sprintf("the deleted topic %s %s, so it cannot get a new name. If another topic has the name, stop its clients and delete it, "+
+		"and then undelete this one with --id. The other topic is kept too; docs/undelete.md shows how to have both", r.Topic, why)
 }
 
 // topicCreation returns the operations that create the topic as one that is being deleted.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -245,7 +246,6 @@ func TestTieredAndCompactedTopicsAreUndeletedAfterRestarts(t *testing.T) {
 		b.WaitReady(t)
 	}
 	s.shell("until barnabas unreferenced list >list; do sleep 0.05; done; if grep orders list; then false; fi")
-	assert.Contains(t, s.fails(1, "barnabas topic undelete orders --as other"), "remote segments")
 	s.shell("barnabas topic undelete orders; barnabas topic undelete prices")
 	assert.Equal(t, []string{"0:a1", "1:b1", "2:c1"}, s.records("orders", big("c1")))
 	assert.Equal(t, []string{"1:a2", "2:b1", "3:c1"}, s.records("prices", big("c1")))
@@ -255,6 +255,36 @@ func TestTieredAndCompactedTopicsAreUndeletedAfterRestarts(t *testing.T) {
 		objects, _ := filepath.Glob(filepath.Join(store, "orders-*", "0", "*"))
 		assert.Empty(try, objects)
 	})
+}
+
+func TestATieredTopicIsUndeletedAfterItsNameWasTaken(t *testing.T) {
+	s := startUndeleteSite(t, 1, map[string]string{
+		"remote.log.storage.system.enable": "true", "rsm.config.storage.root": t.TempDir(), "remote.log.manager.task.interval.ms": "50",
+		"rlmm.config.remote.log.metadata.topic.num.partitions": "1", "log.retention.check.interval.ms": "50",
+	})
+	big := func(v string) string { return fmt.Sprintf("%-700s", v) } // each fills a segment
+	create := func(committed int64, values ...string) {
+		s.shell("barnabas topic create orders --config segment.bytes=1000 --config remote.storage.enable=true --config local.retention.bytes=1")
+		s.fill(s.plainClient(), "orders", values...)
+		s.commit("billing", "orders", committed)
+		cluster.Eventually(t, patience, func(try *assert.CollectT) {
+			assert.NoFileExists(try, filepath.Join(s.Brokers[0].Dir, "orders-0", "00000000000000000000.log"))
+		})
+	}
+	create(2, big("a1"), big("b1"), big("c1"))
+	s.shell("barnabas topic delete orders --yes")
+	s.awaitGone("orders")
+	s.shell(`barnabas topic deleted | awk '$1 == "orders" {printf "%s", $2}' >id`)
+	create(1, big("a2"), big("b2"))
+	for _, as := range []string{"", " --as other"} {
+		assert.Regexp(t, "has remote segments.*delete it.*docs/undelete.md", s.fails(1, "barnabas topic undelete orders"+as))
+	}
+
+	_, section, _ := strings.Cut(read(t, filepath.Join(root, "docs/undelete.md")), "\n## A tiered topic whose name is taken\n")
+	s.shell(shellBlock.FindStringSubmatch(section)[1], "ID="+read(t, filepath.Join(s.dir, "id")), "BACKUP="+t.TempDir())
+	assert.Equal(t, []string{"0:a1", "1:b1", "2:c1"}, s.records("orders", big("c1")))
+	assert.Equal(t, []string{"0:a2", "1:b2"}, s.records("orders-new", big("b2")))
+	assert.Equal(t, []int64{2, 1}, []int64{s.committed("billing", "orders"), s.committed("billing", "orders-new")})
 }
 
 func TestADeletedTopicIsNotKeptBeyondItsTimeOrOnAFullDisk(t *testing.T) {
