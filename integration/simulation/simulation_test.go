@@ -119,6 +119,7 @@ func TestSeeds(t *testing.T) {
 		assert.Greater(t, sum.RefusedAsLate, *seeds/2, "late requests must be refused")
 		assert.Greater(t, min(sum.Uploads, sum.RemoteDeletions, 5*sum.RemoteStarts, sum.Downloads), *seeds, "there must be tiered topics")
 		assert.Greater(t, min(sum.Cleanings, 5*sum.Expired, 50*sum.Interrupted), *seeds, "there must be compaction")
+		assert.GreaterOrEqual(t, sum.Renames, *seeds/200, "topics must be undeleted under new names")
 		assert.Greater(t, min(sum.Undeletes, 4*sum.Purges, sum.RecordsRemoved-sum.Undeletes), *seeds/10, "topics must be undeleted, purged and expire")
 		assert.Less(t, sum.EndedAtLimit, *seeds/20, "few runs may end early")
 		assert.Greater(t, min(sum.ReadErrors, 20*sum.StoppedDamaged), *seeds, "there must be read errors, and crashes with damage")

@@ -102,7 +102,7 @@ func (u *undeletes) plan() {
 			command := undelete.Command{Verb: undelete.Undelete, ID: fmt.Sprint(u.commands), Topic: name, TopicID: a.ID.String()}
 			if s.w.chance(0.2) {
 				command.Verb = undelete.Purge
-			} else if u.commands%3 == 0 && s.tiers == nil && s.site == nil { // tiered topics and copies keep their names
+			} else if u.commands%2 == 1 && s.tiers == nil && s.site == nil { // tiered topics and copies keep their names
 				command.As = fmt.Sprintf("r%d", u.commands)
 			}
 			u.names[a.ID] = s.incarnation(controller.TopicPartition{Topic: name})
