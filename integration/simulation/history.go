@@ -180,7 +180,7 @@ func (s *Sim) checkNewLeader(n *node, tp commitlog.TopicPartition, log *commitlo
 func (s *Sim) applyAllowedLoss(n *node, h *history, log *commitlog.Log) {
 	if h.lossAllowed {
 		end := log.EndOffset()
-		if s.site != nil && !n.awaitsRepair(log) { // a new leader may have appended the markers of a promotion already
+		if (s.site != nil || wasRenamed(log)) && !n.awaitsRepair(log) { // the markers of a promotion or an undelete may follow
 			r, _ := n.broker.read(log) // checkLeaderLog reports errors
 			end = h.divergence(r.entries, end)
 		}

@@ -97,6 +97,7 @@ const quickHazards = "H03,H23,H42,H50"
 // firstSeedFor holds the first seed to try for planted bugs that only one seed in hundreds detects.
 var firstSeedFor = map[string]uint64{
 	"fetches are not fenced": 300,
+	plantedEmptyForMissing:   157,
 
 	// Many seeds detect the next bugs, but each seed that misses one runs for a long time.
 	"a late EndTxn is applied":                   6,

@@ -11,6 +11,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/broker/record"
 	"barnabas/controller"
 	"barnabas/internal/undelete"
 	"barnabas/zkstate"
@@ -210,6 +211,12 @@ func (u *undeletes) followName(name string) {
 			}
 		}
 	}
+}
+
+// wasRenamed reports whether an undelete under a new name has appended a producer reset to a log.
+func wasRenamed(log *commitlog.Log) bool {
+	epoch, _ := log.EpochAt(log.EndOffset() - 1)
+	return epoch >= record.MinProducerResetEpoch
 }
 
 func carry[K comparable, V any](m map[K]V, from, to K) {
