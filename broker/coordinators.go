@@ -85,7 +85,7 @@ func (b *Broker) newTransactions() *txn.Coordinator {
 		AbortCheck:  v.Millis("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
 		ExpiryCheck: v.Millis("transaction.remove.expired.transaction.cleanup.interval.ms"),
 		Partitions:  b.internalPartitions.Transactions,
-		OnSkipped:   b.deletedNotes.MarkerSkipped,
+		OnMarker:    b.deletedNotes.TransactionEnded,
 		Limits:      record.Limits{MaxDecompressed: budget.MaxDecompressedBytes(v)},
 		Now:         time.Now,
 		Log:         logging.Part(b.log, "transactions"),

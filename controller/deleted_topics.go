@@ -51,6 +51,14 @@ func (d *deletedTopic) describes(t *topic) bool {
 	return d != nil && !d.Undeleted && (d.mzxid == 0 || d.mzxid >= t.zxidsAtLastRead.czxid)
 }
 
+// replicasOutside returns the brokers with replicas that are not among the given ones.
+func (d *deletedTopic) replicasOutside(brokers []int32) (others []int32) {
+	for _, id := range sortedKeys(d.Partitions) {
+		others = append(others, without(d.Partitions[id].Replicas, brokers)...)
+	}
+	return distinct(others)
+}
+
 // loadDeletedTopics reads the records. requested names the topics whose deletion is requested.
 func (c *Core) loadDeletedTopics(requested []string) error {
 	if !c.cfg.Undelete {
@@ -90,9 +98,13 @@ func (c *Core) readChildren(parent string) ([]string, []zkstate.Result, error) {
 	return names, results, err
 }
 
+func (c *Core) keepsDeletedTopics() bool {
+	return c.cfg.Undelete && c.cfg.DeletedTopicRetention > 0 && c.cfg.IBP.topicIDs()
+}
+
 // recordDeletions saves the topics whose deletion is about to begin.
 func (c *Core) recordDeletions(names []string) error {
-	if !c.cfg.Undelete || c.cfg.DeletedTopicRetention <= 0 || !c.cfg.IBP.topicIDs() {
+	if !c.keepsDeletedTopics() {
 		return nil
 	}
 	records := c.cluster.deleted.records
@@ -298,9 +310,12 @@ func (c *Core) removeRecords(ids []string) error {
 }
 
 func (c *Core) listDeletedTopics() (list []undelete.Deleted) {
+	live := c.cluster.registered()
 	for _, id := range sortedKeys(c.cluster.deleted.records) {
 		if d := c.cluster.deleted.records[id]; d.KeptAt(c.now) && !c.cluster.inUse(id) {
-			list = append(list, undelete.Deleted{Topic: d.Topic, TopicID: id, Partitions: len(d.Partitions), DeletedMs: d.DeletedMs, UntilMs: d.UntilMs})
+			list = append(list, undelete.Deleted{
+				Topic: d.Topic, TopicID: id, Partitions: len(d.Partitions), DeletedMs: d.DeletedMs, UntilMs: d.UntilMs, Down: d.replicasOutside(live),
+			})
 		}
 	}
 	slices.SortStableFunc(list, func(a, b undelete.Deleted) int { return cmp.Compare(a.DeletedMs, b.DeletedMs) })

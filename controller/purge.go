@@ -21,11 +21,7 @@ func (c *Core) beginPurge(u *undeletion) (refused undelete.Result, _ error) {
 }
 
 func (c *Core) endPurge(u *undeletion) error {
-	var left []int32
-	for _, id := range sortedKeys(u.record.Partitions) {
-		left = append(left, without(u.record.Partitions[id].Replicas, sortedKeys(u.brokers))...)
-	}
-	if left = distinct(append(left, u.silentBrokers()...)); len(left) > 0 {
+	if left := distinct(append(u.record.replicasOutside(sortedKeys(u.brokers)), u.silentBrokers()...)); len(left) > 0 {
 		u.result.Incomplete = append(u.result.Incomplete, "brokers that did not respond delete their logs later: "+joinIDs(left))
 	}
 	if u.failure != "" {

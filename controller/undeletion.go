@@ -55,6 +55,8 @@ type undeletion struct {
 	id     TopicID
 	record *deletedTopic
 	topic  *topic // nil for a purge
+	// detaches is set if a mirror's copy comes back as an ordinary topic, as after a failover.
+	detaches bool
 
 	phase      undeletionPhase
 	phaseSince time.Time

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"strings"
@@ -23,11 +24,14 @@ func (c *Core) beginUndelete(u *undeletion) (undelete.Result, error) {
 	if refused := c.mayUndelete(u, pending); refused.Code != 0 || refused.Pending {
 		return refused, nil
 	}
+	var err error
+	if u.detaches, err = c.mustDetach(u); err != nil {
+		return undelete.Result{}, err
+	}
 	r := *u.record.Record
 	r.UntilMs = max(r.UntilMs, c.now.Add(min(keptAfterAttempt, c.cfg.DeletedTopicRetention)).UnixMilli())
 	var ops []zkstate.Op
 	if pending == nil {
-		var err error
 		if ops, err = c.topicCreation(u); err != nil {
 			return undelete.Result{}, err
 		}
@@ -83,23 +87,36 @@ func nameTaken(u *undeletion) undelete.Result {
 	if why := whyNameIsFixed(u.record.Record); why != "" {
 		return refusal(kerr.TopicAlreadyExists, "another topic has the name %s, and %s", u.Name(), why)
 	}
-	return refusal(kerr.TopicAlreadyExists, "another topic has the name %s; delete it, or choose a new name with --as", u.Name())
+	return refusal(kerr.TopicAlreadyExists, "another topic has the name %s. Choose a new name with --as; or stop its clients, "+
+		"delete it, and undelete this one with --id", u.Name())
 }
 
 // whyNameIsFixed explains why a topic cannot get a new name, and what to do. It is empty if it can.
 // Kafka and earlier releases find remote segments by the topic's name, so no alias could last.
 func whyNameIsFixed(r *undelete.Record) string {
-	var why string
-	switch {
-	case r.Mirror != nil:
-		why = "is a mirror's copy"
-	case strings.EqualFold(strings.TrimSpace(r.Configs["remote.storage.enable"]), "true"):
-		why = "has remote segments, which are stored by its name"
-	default:
+	if !strings.EqualFold(strings.TrimSpace(r.Configs["remote.storage.enable"]), "true") {
 		return ""
 	}
-	return fmt.Sprintf("the deleted topic %s %s, so it cannot get a new name. If another topic has the name, stop its clients and delete it, "+
-		"and then undelete this one with --id. The other topic is kept too; docs/undelete.md shows how to have both", r.Topic, why)
+	return fmt.Sprintf("the deleted topic %s has remote segments, which are stored by its name, so it cannot get a new name. If another topic has "+
+		"the name, stop its clients and delete it, and then undelete this one with --id. The other topic is kept too; "+
+		"docs/undelete.md shows how to have both", r.Topic)
+}
+
+// mustDetach reports whether the topic is a copy that no mirror would follow or promote.
+func (c *Core) mustDetach(u *undeletion) (bool, error) {
+	if u.record.Mirror == nil || u.record.Detached || u.Name() != u.Topic {
+		return u.record.Mirror != nil, nil
+	}
+	copied, err := mirrors.DecodeTopic(u.record.Mirror)
+	if err != nil || copied.Mirror == "" {
+		return false, nil
+	}
+	found, err := c.read(zkstate.Get(mirrors.Path(copied.Mirror)))
+	if err != nil {
+		return false, err
+	}
+	mirror, invalid := mirrors.DecodeMirror(found[0].Data)
+	return errors.Is(found[0].Err, zkstate.ErrNoNode) || invalid == nil && mirror.SourceCluster != copied.SourceCluster, nil
 }
 
 // topicCreation returns the operations that create the topic as one that is being deleted.
@@ -112,7 +129,7 @@ func (c *Core) topicCreation(u *undeletion) ([]zkstate.Op, error) {
 	config := zkstate.EntityConfig{}
 	maps.Copy(config, u.record.Configs)
 	ops := []zkstate.Op{zkstate.Create(zkstate.EntityPath(zkstate.TopicEntity, name), config.Encode()), zkstate.Create(zkstate.DeleteTopicPath(name), nil)}
-	if u.record.Mirror != nil {
+	if u.record.Mirror != nil && !u.detaches {
 		ops = append(ops, zkstate.Create(mirrors.TopicPath(name), u.record.Mirror))
 	}
 	for i, op := range ops { // a failed creation or deletion may have left one of these

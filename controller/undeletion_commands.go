@@ -39,7 +39,7 @@ func (c *Core) handleUndeleteCommand(id uint64, req *kmsg.DeleteTopicsRequest) e
 func (c *Core) undeleteCommand(command undelete.Command) (undelete.Result, error) {
 	state := &c.cluster.deleted
 	if command.Verb == undelete.List {
-		return undelete.Result{Topics: c.listDeletedTopics()}, nil
+		return undelete.Result{Topics: c.listDeletedTopics(), KeepsNone: !c.keepsDeletedTopics()}, nil
 	}
 	if i := slices.IndexFunc(state.results, func(f finishedCommand) bool { return f.Command == command }); i >= 0 {
 		return state.results[i].result, nil

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -45,21 +46,21 @@ func (c *Core) restoreLogs(u *undeletion) error {
 func (c *Core) endTransactions(u *undeletion) error {
 	var losses, undecided []string
 	r := *u.record.Record
-	r.Partitions, u.plan = maps.Clone(r.Partitions), nil
+	r.Partitions, r.Detached, u.plan = maps.Clone(r.Partitions), u.detaches, nil
 	markers := map[int32][]undelete.Markers{}
 	for _, p := range u.topic.partitionsInOrder() {
 		saved, logs := r.Partitions[p.id], u.logs[p.id]
 		if saved.Replicas = p.assignment.replicas; p.leadership != nil {
 			saved.LeaderEpoch = max(saved.LeaderEpoch, p.leadership.leaderEpoch)
 		}
-		if r.Mirror != nil { // the source ends its transactions
+		if r.Mirror != nil && !u.detaches { // the source ends its transactions
 			for _, b := range sortedKeys(logs) {
 				l := logs[b]
 				l.Open = nil
 				logs[b] = l
 			}
 		}
-		plan := planReturn(p.id, saved, logs, sortedKeys(u.brokers), u.notes.Outcomes, u.Command)
+		plan := planReturn(p.id, saved, logs, sortedKeys(u.brokers), u.ending())
 		if plan.loss != "" {
 			losses = append(losses, fmt.Sprintf("partition %d %s", p.id, plan.loss))
 		}
@@ -76,10 +77,12 @@ func (c *Core) endTransactions(u *undeletion) error {
 	}
 	switch {
 	case len(losses) > 0 && !u.AcceptLoss:
-		return c.giveUp(u, refusal(kerr.ReplicaNotAvailable, "%s. With --accept-loss the topic comes back with what is there", abbreviateList(losses)))
+		return c.giveUp(u, refusal(kerr.ReplicaNotAvailable, "%s. With --accept-loss the topic comes back with what is there, "+
+			"and what a broker that is down has kept is lost for good", abbreviateList(losses)))
 	case len(undecided) > 0:
 		return c.giveUp(u, refusal(kerr.InvalidTxnState, "transactions were open at the deletion, and no outcome is recorded: %s. Try again when they have "+
-			"ended or timed out, or decide with --open-transactions abort or commit", abbreviateList(undecided)))
+			"ended or timed out. If 'kafka-transactions list' shows that they have, a restart has lost the outcome: "+
+			"decide with --open-transactions abort or commit", abbreviateList(undecided)))
 	case len(losses) > 0:
 		u.result.Incomplete = append(u.result.Incomplete, abbreviateList(losses))
 	}
@@ -100,6 +103,13 @@ func (c *Core) endTransactions(u *undeletion) error {
 		return c.advance(u)
 	}
 	return nil
+}
+
+func (u *undeletion) ending() ending {
+	if u.detaches { // the producers are the source's, so this cluster knows nothing of them
+		return ending{unknown: cmp.Or(u.OpenTransactions, undelete.Abort), resetProducers: true}
+	}
+	return ending{outcomes: u.notes.Outcomes, unknown: u.OpenTransactions, resetProducers: u.Name() != u.Topic}
 }
 
 // restoreOffsets sends every broker the offsets that are not committed yet.
@@ -167,6 +177,11 @@ func (c *Core) completeUndelete(u *undeletion) error {
 	if !maps.EqualFunc(u.brokers, registered, func(epoch int64, b *broker) bool { return epoch == b.epoch }) {
 		c.beginAttempt(u, phaseNotes)
 		return nil
+	}
+	if u.result.Detached = u.detaches; u.detaches && c.cluster.mirrorOf(name) != nil { // left by a deletion that has not ended
+		if err := c.forgetMirroredTopic(name); err != nil {
+			return err
+		}
 	}
 	r := *u.record.Record
 	r.Undeleted = true

@@ -23,11 +23,18 @@ type returning struct {
 	undecided   []int64        // the producers whose transaction has no known outcome
 }
 
+// ending says what is appended to the restored logs.
+type ending struct {
+	outcomes       []undelete.Outcome
+	unknown        string // see undelete.Command.OpenTransactions
+	resetProducers bool
+}
+
 // planReturn chooses the ISR of a partition from the logs that its replicas have restored.
 //
 // A whole log of an ISR member has all committed records. Without one, any replica may be the only
 // one with some of them, and the most complete log may still lack some.
-func planReturn(id int32, p undelete.Partition, logs map[int32]undelete.Log, live []int32, outcomes []undelete.Outcome, command undelete.Command) returning {
+func planReturn(id int32, p undelete.Partition, logs map[int32]undelete.Log, live []int32, e ending) returning {
 	r := returning{Restored: undelete.Restored{Partition: id}, leaderEpoch: p.LeaderEpoch + 1, commit: map[int64]bool{}}
 	in := candidate{replicas: p.Replicas, logs: map[int32]replicaLog{}}
 	present := filterIDs(p.Replicas, func(b int32) bool { _, has := logs[b]; return has })
@@ -65,19 +72,19 @@ func planReturn(id int32, p undelete.Partition, logs map[int32]undelete.Log, liv
 		r.loss = "may lack records: every ISR member may have lost some, as in a power loss"
 	}
 	for _, producer := range logs[best].Open {
-		commit, known := outcomeOf(outcomes, id, producer)
-		if !known && command.OpenTransactions == "" {
+		commit, known := outcomeOf(e.outcomes, id, producer)
+		if !known && e.unknown == "" {
 			r.undecided = append(r.undecided, producer)
 			continue
 		}
-		if r.commit[producer] = commit || !known && command.OpenTransactions == undelete.Commit; r.commit[producer] {
+		if r.commit[producer] = commit || !known && e.unknown == undelete.Commit; r.commit[producer] {
 			r.Committed++
 		} else {
 			r.Aborted++
 		}
 		r.End++
 	}
-	if r.reset = command.Name() != command.Topic && r.End > 0; r.reset {
+	if r.reset = e.resetProducers && r.End > 0; r.reset {
 		r.End, r.leaderEpoch = r.End+1, max(r.leaderEpoch, record.MinProducerResetEpoch)
 	}
 	if r.needsMarkers() {

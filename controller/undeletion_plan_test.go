@@ -27,7 +27,7 @@ func TestThePlanOfAnUndeleteTrustsOnlyWholeLogsOfTheISR(t *testing.T) {
 		"a power loss":         {logs{1: log(5, 4, false), 2: log(6, 4, false), 3: log(7, 4, true)}, []int32{3}, "may lack records"},
 		"nothing":              {nil, []int32{1, 3}, "has no log"},
 	} {
-		r := planReturn(0, saved, c.logs, []int32{1, 3}, nil, undelete.Command{})
+		r := planReturn(0, saved, c.logs, []int32{1, 3}, ending{})
 		assert.Equal(t, c.isr, r.ISR, name)
 		assert.Contains(t, r.loss, c.loss, name)
 		assert.Equal(t, c.loss == "", r.loss == "", name)

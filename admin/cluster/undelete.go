@@ -5,6 +5,9 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -35,7 +38,7 @@ func (c *Cluster) DeletedTopics(ctx context.Context) ([]KeptTopic, error) {
 	logs, err := c.KeptLogs(ctx)
 	bytes, partitions := map[string]int64{}, map[string]map[int32]bool{}
 	for _, of := range logs {
-		for _, k := range of {
+		for _, k := range of.Topics {
 			if bytes[k.TopicID] += k.Bytes; partitions[k.TopicID] == nil {
 				partitions[k.TopicID] = map[int32]bool{}
 			}
@@ -51,15 +54,46 @@ func (c *Cluster) DeletedTopics(ctx context.Context) ([]KeptTopic, error) {
 	return topics, nil
 }
 
-const keptLogsTimeout = 3 * time.Second
+const (
+	keptLogsTimeout = 3 * time.Second
+	// listPatience is how long a listing waits for a new controller.
+	listPatience = 3 * time.Second
+)
+
+// WhyNotKept says what would prevent the undelete of topics, as far as the brokers respond.
+func (c *Cluster) WhyNotKept(ctx context.Context, names []string) (reasons []string) {
+	switch r, err := c.sendUndeleteCommand(ctx, undelete.Command{Verb: undelete.List}); {
+	case errors.Is(err, ErrNoUndelete):
+		return []string{err.Error()}
+	case err == nil && r.KeepsNone:
+		return []string{"the controller has barnabas.deleted.topic.retention.ms=0, or an inter.broker.protocol.version below 2.8"}
+	}
+	logs, _ := c.KeptLogs(ctx)
+	topics, _ := c.Topics(ctx, names)
+	hosts := map[int32]bool{}
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			for _, id := range p.Replicas {
+				hosts[id] = true
+			}
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(hosts)) {
+		if dirs := logs[id].ShortDirs; len(dirs) > 0 {
+			reasons = append(reasons, fmt.Sprintf("broker %d keeps nothing in %s, where less than barnabas.deleted.topic.min.free.percent is free",
+				id, strings.Join(dirs, ", ")))
+		}
+	}
+	return reasons
+}
 
 // KeptLogs returns the logs of deleted topics, by broker. The error is of the brokers that are left
 // out; Kafka's keep none.
-func (c *Cluster) KeptLogs(ctx context.Context) (map[int32][]undelete.KeptTopic, error) {
+func (c *Cluster) KeptLogs(ctx context.Context) (map[int32]undelete.KeptLogs, error) {
 	ctx, cancel := context.WithTimeout(ctx, keptLogsTimeout)
 	defer cancel()
 	brokers, _, failed := c.Brokers(ctx)
-	all := map[int32][]undelete.KeptTopic{}
+	all := map[int32]undelete.KeptLogs{}
 	var mu sync.Mutex
 	var calls sync.WaitGroup
 	for _, b := range brokers {
@@ -68,7 +102,7 @@ func (c *Cluster) KeptLogs(ctx context.Context) (map[int32][]undelete.KeptTopic,
 			mu.Lock()
 			defer mu.Unlock()
 			if kept != nil {
-				all[b.ID] = kept.Topics
+				all[b.ID] = *kept
 			} else if !isUnsupported(err) {
 				failed = errors.Join(failed, err)
 			}
@@ -85,7 +119,7 @@ func (c *Cluster) UndeleteCommand(ctx context.Context, command undelete.Command,
 	if err := command.Check(); err != nil {
 		return nil, err
 	}
-	for last := ""; ; {
+	for last, began := "", time.Now(); ; {
 		r, err := c.sendUndeleteCommand(ctx, command)
 		switch {
 		case err == nil && r.Pending:
@@ -93,8 +127,14 @@ func (c *Cluster) UndeleteCommand(ctx context.Context, command undelete.Command,
 				progress(r.Message)
 			}
 			last = r.Message
-		case command.Verb == undelete.List, err == nil, !IsUnreachable(err) && !errors.Is(err, kerr.NotController):
+		case err == nil, !IsUnreachable(err) && !errors.Is(err, kerr.NotController):
 			return r, err
+		case command.Verb == undelete.List:
+			if _, _, silent := c.Brokers(ctx); silent != nil {
+				return nil, err
+			} else if time.Since(began) > listPatience {
+				return nil, fmt.Errorf("brokers respond, but no controller does; try again when one is elected: %v", err)
+			}
 		}
 		if sleep(ctx, 100*time.Millisecond) != nil {
 			return nil, fmt.Errorf("the controller has not completed the command, which may still take effect, and may be repeated: %w", errors.Join(err, ctx.Err()))
@@ -130,8 +170,11 @@ func (t KeptTopic) KeptText() string {
 		return "can be undeleted until " + until
 	case t.Unknown:
 		return "kept until " + until + ", on the brokers that have the disk space"
+	case len(t.Down) > 0:
+		return fmt.Sprintf("kept until %s; live brokers have %d of %d partitions, and these brokers are down: %s",
+			until, t.WithLog, t.Partitions, strings.Trim(fmt.Sprint(t.Down), "[]"))
 	case t.WithLog == 0:
-		return "no live broker keeps its logs"
+		return "no live broker keeps its logs, as when short of disk space (barnabas.deleted.topic.min.free.percent) or on Apache Kafka"
 	}
 	return fmt.Sprintf("%d of %d partitions can be undeleted until %s", t.WithLog, t.Partitions, until)
 }

@@ -202,11 +202,7 @@ func (m *Manager) keptInTheWay(nowMs int64) func(*KeptLog) bool {
 		}
 		volumes[d] = m.volumeOf(dir)
 		if _, measured := need[volumes[d]]; !measured {
-			total, usable, err := m.cfg.FS.Space(d.Path)
-			if err != nil {
-				continue
-			}
-			need[volumes[d]] = total/100*int64(m.cfg.KeptMinFreePercent) - usable
+			need[volumes[d]] = m.keptShortage(d)
 		}
 		need[volumes[d]] -= expiredBytes[d]
 	}
@@ -217,6 +213,26 @@ func (m *Manager) keptInTheWay(nowMs int64) func(*KeptLog) bool {
 		}
 		return needed
 	}
+}
+
+// keptShortage returns how many bytes a directory's volume lacks for keeping logs, or 0 if that is
+// not known.
+func (m *Manager) keptShortage(d *logDir) int64 {
+	total, usable, err := m.cfg.FS.Space(d.Path)
+	if err != nil {
+		return 0
+	}
+	return total/100*int64(m.cfg.KeptMinFreePercent) - usable
+}
+
+// DirsTooFullToKeep returns the log directories that would not keep the log of a deleted topic.
+func (m *Manager) DirsTooFullToKeep() (paths []string) {
+	for _, dir := range m.dirs {
+		if d := dir.instance.Load(); m.env.isFull(d) || d.Err() == nil && m.keptShortage(d) > 0 {
+			paths = append(paths, d.Path)
+		}
+	}
+	return paths
 }
 
 // volumeOf returns the device of a log directory, or its path if that is not known.

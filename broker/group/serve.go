@@ -133,6 +133,7 @@ func (c *Coordinator) TopicsDeleted(partitions []TopicPartition) {
 }
 
 // TakeOffsets is TopicsDeleted, and passes the offsets that each shard removes to taken, by topic.
+// The shard writes their tombstones when taken has returned.
 func (c *Coordinator) TakeOffsets(partitions []TopicPartition, taken func(offsetsPartition int32, byTopic map[string][]undelete.Offset)) {
 	c.EachPartition(func(partition int32, core *Core, nowMs int64) { taken(partition, core.takeOffsets(nowMs, partitions)) })
 }

@@ -50,9 +50,9 @@ type Config struct {
 	// existed.
 	Partitions func() (count int32, exists bool)
 
-	// OnSkipped, if set, is called for a marker that is left out because its topic was deleted. It
-	// must not block.
-	OnSkipped func(tp TopicPartition, producerID int64, commit bool)
+	// OnMarker, if set, is called each time that a marker is about to be sent, with the time at which
+	// its transaction began. It must not block, or keep the marker.
+	OnMarker func(m *Marker, beganMs int64)
 
 	Limits record.Limits
 	Now    func() time.Time
@@ -114,6 +114,9 @@ func (c *Coordinator) Close() {
 func (c *Coordinator) dispatchEffects(s *shard, core *Core) coordinator.Effects {
 	out := core.Take()
 	for _, m := range out.Markers {
+		if t := core.ids[m.ID]; t != nil && c.cfg.OnMarker != nil {
+			c.cfg.OnMarker(m, t.openedMs)
+		}
 		c.sendMarker(s, m)
 	}
 	for _, w := range out.Wanted {

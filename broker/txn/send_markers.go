@@ -60,9 +60,7 @@ func (c *Coordinator) checkUnknownPartitions(ctx context.Context, items []outgoi
 					outcomes[tp] = ErrNoPartition
 				}
 			}
-			if errs[i] = outcomes[tp]; errs[i] == ErrNoPartition && c.cfg.OnSkipped != nil {
-				c.cfg.OnSkipped(tp, m.Producer.ID, m.Commit)
-			}
+			errs[i] = outcomes[tp]
 		}
 		reportMarkerResult(m.from, m.Marker, errs)
 	}

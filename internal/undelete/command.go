@@ -1,9 +1,12 @@
 package undelete
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
+
+	"barnabas/internal/base/topicref"
 )
 
 // The verbs of a Command.
@@ -52,8 +55,10 @@ func (c *Command) Check() error {
 		return errors.New("a command needs a topic id, and an id of at most 64 bytes")
 	case c.OpenTransactions != "" && c.OpenTransactions != Abort && c.OpenTransactions != Commit:
 		return fmt.Errorf("open transactions can be ended with abort or commit, not with %q", c.OpenTransactions)
+	case c.Name() != c.Topic && topicref.OfBrokers(c.As):
+		return fmt.Errorf("%s is an internal topic, so no other topic can get that name", c.As)
 	}
-	return errors.Join(checkName(c.Topic), checkName(c.Name()))
+	return cmp.Or(checkName(c.Topic), checkName(c.Name()))
 }
 
 var legalName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
@@ -72,11 +77,15 @@ type Result struct {
 	Pending bool   `json:"pending,omitempty"` // Message says for what
 
 	Topics []Deleted `json:"topics,omitempty"` // of List, the oldest first
+	// KeepsNone, of List, means that the controller's configs turn the keeping off.
+	KeepsNone bool `json:"keeps_none,omitempty"`
 
 	Partitions []Restored `json:"partitions,omitempty"`
 	Groups     int        `json:"groups,omitempty"` // whose offsets were restored
 	// Incomplete says what an undelete has not restored, or a purge has not erased.
 	Incomplete []string `json:"incomplete,omitempty"`
+	// Detached means that a mirror's copy has come back as an ordinary topic.
+	Detached bool `json:"detached,omitempty"`
 }
 
 // Deleted describes a deleted topic that is kept.
@@ -86,6 +95,8 @@ type Deleted struct {
 	Partitions int    `json:"partitions"`
 	DeletedMs  int64  `json:"deleted_ms"`
 	UntilMs    int64  `json:"until_ms"`
+	// Down lists the brokers with replicas that are not registered.
+	Down []int32 `json:"brokers_down,omitempty"`
 }
 
 // Restored describes a partition that is back.
@@ -100,6 +111,8 @@ type Restored struct {
 // KeptLogs is what one broker keeps of deleted topics.
 type KeptLogs struct {
 	Topics []KeptTopic `json:"kept_topics"` // never nil
+	// ShortDirs lists the log directories that have too little free space to keep a log.
+	ShortDirs []string `json:"short_dirs,omitempty"`
 }
 
 // KeptTopic is the logs of one topic id in one log directory.

@@ -49,7 +49,8 @@ type Markers struct {
 	LeaderEpoch int32          `json:"leader_epoch"`
 	Commit      map[int64]bool `json:"commit"` // by producer id
 	// ResetProducers is for a new name. A producer starts there at sequence number 0, and the log would
-	// acknowledge its batches as duplicates of those that it wrote under the old name.
+	// acknowledge its batches as duplicates of those that it wrote under the old name. It is also for
+	// a detached copy, whose producer ids are another cluster's.
 	ResetProducers bool `json:"reset_producers,omitempty"`
 }
 

@@ -34,6 +34,8 @@ type Record struct {
 	OffsetsPartitions int `json:"offsets_partitions"`
 	// Mirror is the topic's znode below mirrors.TopicsRoot, if it is a copy.
 	Mirror json.RawMessage `json:"mirror,omitempty"`
+	// Detached means that an attempt may have written markers to the copy, so it cannot be one again.
+	Detached bool `json:"detached,omitempty"`
 }
 
 // Partition is the state of a partition when its deletion began.

@@ -81,7 +81,7 @@ func (d *diskDocument) show(w io.Writer) {
 		fmt.Fprintf(w, "\nRemote storage, not included in SIZE: %s. Upload lag: %s.\n", remote, lag)
 	}
 	if len(d.Kept) > 0 {
-		fmt.Fprintf(w, "\nDeleted topics that can be undeleted, not included in SIZE:\n")
+		fmt.Fprintf(w, "\nDeleted topics whose logs are kept, not included in SIZE:\n")
 		rows = [][]string{{"BROKER", "DIR", "TOPIC", "SIZE"}}
 		for _, k := range d.Kept {
 			rows = append(rows, []string{strconv.Itoa(int(k.Broker)), k.Dir, k.Topic, size(&k.Size)})

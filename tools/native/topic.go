@@ -329,6 +329,10 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error). With
 			risk := "can be undone only while the cluster keeps the data"
 			if c.Bool("purge") {
 				risk = irreversible
+			} else if c.Bool("dry-run") || c.asks() && isTerminal(c.App.Reader) {
+				for _, reason := range c.cluster.WhyNotKept(c.ctx, names) {
+					c.note("An undelete may not be possible: %s.", reason)
+				}
 			}
 			if err := c.confirmRisk("deleting "+strings.Join(names, ", "), risk, names[0]); err != nil {
 				return nil, err

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -28,12 +29,14 @@ type deletedLine struct {
 	Partitions int       `json:"partitions"`
 	WithLog    *int64    `json:"kept_partitions"`
 	Size       *int64    `json:"size_bytes"`
+	Down       []int32   `json:"brokers_down"`
 }
 
 func deletedTopicsOf(kept []cluster.KeptTopic) *deletedTopics {
 	d := &deletedTopics{documents.Version, []deletedLine{}}
 	for _, t := range kept {
-		line := deletedLine{Topic: t.Topic, ID: t.TopicID, Deleted: time.UnixMilli(t.DeletedMs).UTC(), Until: time.UnixMilli(t.UntilMs).UTC(), Partitions: t.Partitions}
+		line := deletedLine{Topic: t.Topic, ID: t.TopicID, Deleted: time.UnixMilli(t.DeletedMs).UTC(), Until: time.UnixMilli(t.UntilMs).UTC(), Partitions: t.Partitions,
+			Down: documents.List(t.Down)}
 		if !t.Unknown {
 			line.WithLog, line.Size = new(int64(t.WithLog)), &t.Bytes
 		}
@@ -43,10 +46,10 @@ func deletedTopicsOf(kept []cluster.KeptTopic) *deletedTopics {
 }
 
 func (d *deletedTopics) show(w io.Writer) {
-	rows := [][]string{{"TOPIC", "ID", "DELETED", "KEPT-UNTIL", "PARTITIONS", "KEPT", "SIZE"}}
+	rows := [][]string{{"TOPIC", "ID", "DELETED", "KEPT-UNTIL", "PARTITIONS", "KEPT", "SIZE", "BROKERS-DOWN"}}
 	for _, t := range d.Topics {
 		rows = append(rows, []string{t.Topic, t.ID, t.Deleted.Local().Format(clockFormat), t.Until.Local().Format(clockFormat),
-			strconv.Itoa(t.Partitions), numberOrDash(t.WithLog), size(t.Size)})
+			strconv.Itoa(t.Partitions), numberOrDash(t.WithLog), size(t.Size), ids(t.Down)})
 	}
 	columns(w, rows)
 }
@@ -54,9 +57,9 @@ func (d *deletedTopics) show(w io.Writer) {
 func topicDeleted() *cli.Command {
 	return command{
 		name: "deleted", usage: "list the deleted topics that can be undeleted", watchable: true,
-		help: `Lists the deleted topics that are kept, the oldest first. KEPT counts the partitions of which a live broker has a log, and SIZE includes all replicas; they need Describe on the cluster.
+		help: `Lists the deleted topics that are kept, the oldest first. KEPT counts the partitions of which a live broker has a log, and SIZE includes all replicas; they need Describe on the cluster. BROKERS-DOWN may have more. A topic with fewer KEPT than PARTITIONS comes back only with --accept-loss, or when those brokers run.
 
-Fields: topic, topic_id, deleted_at, kept_until, partitions, kept_partitions, size_bytes. Unknown values are null.
+Fields: topic, topic_id, deleted_at, kept_until, partitions, kept_partitions, size_bytes, brokers_down. Unknown values are null.
 
     barnabas topic deleted`,
 		run: func(c *call) (document, error) {
@@ -74,10 +77,28 @@ func (c *call) keptOf() ([]cluster.KeptTopic, error) {
 	name, id := c.Args().First(), c.String("id")
 	kept, err := c.cluster.DeletedTopics(c.ctx)
 	kept = slices.DeleteFunc(kept, func(t cluster.KeptTopic) bool { return t.Topic != name || id != "" && t.TopicID != id })
-	if err == nil && len(kept) == 0 {
-		err = fmt.Errorf("%w; 'barnabas topic deleted' lists those that are kept", &cluster.NotFoundError{Kind: "deleted topic", Name: name})
+	if err != nil || len(kept) > 0 {
+		return kept, err
 	}
-	return kept, err
+	missing, hint := &cluster.NotFoundError{Kind: "deleted topic", Name: name}, ""
+	if id != "" {
+		missing.Name += " with id " + id
+	}
+	now := cmp.Or(c.String("as"), name)
+	if names, _ := c.cluster.TopicNames(c.ctx); slices.Contains(names, now) {
+		hint = "a topic " + now + " exists, so an earlier undelete may have succeeded; "
+	}
+	return nil, fmt.Errorf("%w; %s'barnabas topic deleted' lists those that are kept", missing, hint)
+}
+
+// refuseEmpty keeps an unset shell variable from selecting the default.
+func (c *call) refuseEmpty(flags ...string) error {
+	for _, flag := range flags {
+		if c.IsSet(flag) && c.String(flag) == "" {
+			return wrongUsage("--%s is empty", flag)
+		}
+	}
+	return nil
 }
 
 func topicIDFlag() cli.Flag {
@@ -91,6 +112,7 @@ type undeletedTopic struct {
 	Partitions []undelete.Restored `json:"partitions"`
 	Groups     int                 `json:"groups"`
 	Incomplete []string            `json:"incomplete"`
+	Detached   bool                `json:"detached"`
 }
 
 func (d *undeletedTopic) show(w io.Writer) {
@@ -100,6 +122,9 @@ func (d *undeletedTopic) show(w io.Writer) {
 		rows = append(rows, []string{strconv.Itoa(int(p.Partition)), ids(p.ISR), strconv.FormatInt(p.End, 10), strconv.Itoa(p.Committed), strconv.Itoa(p.Aborted)})
 	}
 	columns(w, rows)
+	if d.Detached {
+		fmt.Fprintln(w, "It was a mirror's copy, and is now an ordinary topic that takes writes.")
+	}
 	for _, text := range d.Incomplete {
 		safeLine(w, "Incomplete: %s.\n", text)
 	}
@@ -112,7 +137,7 @@ func topicUndelete() *cli.Command {
 
 It is refused if a partition may lack committed records, or if a transaction was open and its outcome is not known; the topic then stays kept. If something was not restored, it says what and exits with 6. An interrupted command may be repeated.
 
-Fields: topic, topic_id, partitions (partition, isr, log_end_offset, committed_transactions, aborted_transactions), groups, incomplete.
+Fields: topic, topic_id, partitions (partition, isr, log_end_offset, committed_transactions, aborted_transactions), groups, incomplete, detached.
 
     barnabas topic undelete orders
     barnabas topic undelete orders --as orders-old`,
@@ -125,6 +150,9 @@ Fields: topic, topic_id, partitions (partition, isr, log_end_offset, committed_t
 		run: func(c *call) (document, error) {
 			command := undelete.Command{Verb: undelete.Undelete, ID: "-", Topic: c.Args().First(), TopicID: "-", As: c.String("as"),
 				AcceptLoss: c.Bool("accept-loss"), OpenTransactions: c.String("open-transactions")}
+			if err := c.refuseEmpty("as", "id", "open-transactions"); err != nil {
+				return nil, err
+			}
 			if err := command.Check(); err != nil {
 				return nil, wrongUsage("%v", err)
 			}
@@ -141,7 +169,7 @@ Fields: topic, topic_id, partitions (partition, isr, log_end_offset, committed_t
 			if err != nil {
 				return nil, err
 			}
-			d := &undeletedTopic{documents.Version, command.Name(), command.TopicID, documents.List(r.Partitions), r.Groups, documents.List(r.Incomplete)}
+			d := &undeletedTopic{documents.Version, command.Name(), command.TopicID, documents.List(r.Partitions), r.Groups, documents.List(r.Incomplete), r.Detached}
 			if len(r.Incomplete) > 0 {
 				return d, Incomplete
 			}
@@ -160,6 +188,9 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
     barnabas topic purge orders --yes`,
 		flags: []cli.Flag{topicIDFlag()},
 		run: func(c *call) (document, error) {
+			if err := c.refuseEmpty("id"); err != nil {
+				return nil, err
+			}
 			if err := c.confirm("erasing the deleted topic "+c.Args().First(), c.Args().First()); err != nil {
 				return nil, err
 			}
@@ -209,7 +240,7 @@ func (c *call) afterDeletion(d *changes, before []cluster.KeptTopic) error {
 		}
 		kept = slices.DeleteFunc(all, func(t cluster.KeptTopic) bool {
 			return !slices.ContainsFunc(d.Changes, func(one change) bool { return one.Name == t.Topic }) ||
-				slices.ContainsFunc(before, func(old cluster.KeptTopic) bool { return old.Deleted == t.Deleted })
+				slices.ContainsFunc(before, func(old cluster.KeptTopic) bool { return old.TopicID == t.TopicID && old.DeletedMs == t.DeletedMs })
 		})
 		if c.Bool("purge") {
 			return c.purge(d, kept)
@@ -240,7 +271,7 @@ type keptLine struct {
 func (c *call) keptOn(brokers []int32, topic string) (lines []keptLine) {
 	logs, _ := c.cluster.KeptLogs(c.ctx) // these brokers have just described their log directories
 	for _, id := range brokers {
-		for _, k := range logs[id] {
+		for _, k := range logs[id].Topics {
 			if topic == "" || k.Topic == topic {
 				lines = append(lines, keptLine{id, k.Dir, k.Topic, k.TopicID, k.Bytes})
 			}

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sirupsen/logrus"
 
-	"barnabas/broker/txn"
 	"barnabas/internal/undelete"
 	"barnabas/zkstate"
 )
@@ -20,59 +20,58 @@ const (
 	maxNoteBytes = 256 << 10
 	// lastWriteTimeout is how long an unreachable ZooKeeper may delay a shutdown that has notes to write.
 	lastWriteTimeout = 5 * time.Second
-	// The ids of at least this many of the last deleted topics are remembered.
-	rememberedTopics = 20000
+	// maxSaveWait is how long a group coordinator waits for a note, and so delays its other requests.
+	maxSaveWait = 250 * time.Millisecond
 )
 
-// Notes writes undelete.Note znodes in the background, so that no deletion waits for them.
+// Notes writes undelete.Note znodes in the background.
 type Notes struct {
-	zk    *zkstate.Client
-	log   *logrus.Entry
-	added chan struct{}
+	zk            *zkstate.Client
+	log           *logrus.Entry
+	added, urgent chan struct{}
+	deletions     deletions
+	slow          atomic.Bool // a wait has timed out, and the notes have not been written since
 
 	mu      sync.Mutex
 	pending map[string]undelete.Note // by topic id
-	ids     [2]map[string]string     // by name; the newer generation first
+	tried   chan struct{}            // closed once there was an attempt to write pending
 }
 
 // NewNotes returns a Notes that writes once Run is called.
 func NewNotes(zk *zkstate.Client, log *logrus.Entry) *Notes {
-	return &Notes{zk: zk, log: log, added: make(chan struct{}, 1), pending: map[string]undelete.Note{}}
-}
-
-func (n *Notes) remember(topics map[string]DeletedTopic) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.ids[0] == nil || len(n.ids[0]) >= rememberedTopics {
-		n.ids = [2]map[string]string{{}, n.ids[0]}
-	}
-	for name, t := range topics {
-		n.ids[0][name] = t.ID
+	return &Notes{
+		zk: zk, log: log, added: make(chan struct{}, 1), urgent: make(chan struct{}, 1), pending: map[string]undelete.Note{}, tried: make(chan struct{}),
 	}
 }
 
-// MarkerSkipped saves the outcome of a transaction for a partition of a deleted topic.
-func (n *Notes) MarkerSkipped(tp txn.TopicPartition, producerID int64, commit bool) {
-	n.mu.Lock()
-	id, known := n.ids[0][tp.Topic]
-	if !known {
-		id, known = n.ids[1][tp.Topic]
-	}
-	n.mu.Unlock()
-	if known {
-		n.add(id, undelete.Note{Outcomes: []undelete.Outcome{{Partition: tp.Partition, ProducerID: producerID, Commit: commit}}})
-	}
-}
-
-func (n *Notes) add(id string, more undelete.Note) {
+// add returns a channel that is closed after the attempt to write the note.
+func (n *Notes) add(id string, more undelete.Note) (tried <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	note := n.pending[id]
 	n.pending[id] = undelete.Note{
 		Complete: append(note.Complete, more.Complete...), Offsets: append(note.Offsets, more.Offsets...), Outcomes: append(note.Outcomes, more.Outcomes...),
 	}
+	signal(n.added)
+	return n.tried
+}
+
+// await has the notes written now, and waits for that unless ZooKeeper is slow.
+func (n *Notes) await(tried <-chan struct{}) {
+	if n.slow.Load() {
+		return
+	}
+	signal(n.urgent)
 	select {
-	case n.added <- struct{}{}:
+	case <-tried:
+	case <-time.After(maxSaveWait):
+		n.slow.Store(true)
+	}
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
 	default:
 	}
 }
@@ -87,10 +86,11 @@ func (n *Notes) Run(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
+		case <-n.urgent:
 		case <-time.After(delay):
-			if delay = gatherDelay; n.writePending(ctx) > 0 {
-				delay = retryDelay
-			}
+		}
+		if delay = gatherDelay; n.writePending(ctx) > 0 {
+			delay = retryDelay
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastWriteTimeout)
@@ -108,9 +108,10 @@ func (n *Notes) Run(ctx context.Context) {
 // writePending returns how many notes have to be tried again.
 func (n *Notes) writePending(ctx context.Context) (left int) {
 	n.mu.Lock()
-	notes := n.pending
-	n.pending = map[string]undelete.Note{}
+	notes, tried := n.pending, n.tried
+	n.pending, n.tried = map[string]undelete.Note{}, make(chan struct{})
 	n.mu.Unlock()
+	defer close(tried)
 	for id, note := range notes {
 		switch err := n.write(ctx, id, note); {
 		case err == nil, errors.Is(err, zkstate.ErrNoNode): // the topic is not kept
@@ -121,6 +122,7 @@ func (n *Notes) writePending(ctx context.Context) (left int) {
 			n.log.WithError(err).Warnf("Cannot save the group offsets and transactions of the deleted topic with id %s", id)
 		}
 	}
+	n.slow.Store(left > 0)
 	return left
 }
 

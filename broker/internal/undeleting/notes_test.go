@@ -3,8 +3,11 @@ package undeleting
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"path"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -36,11 +39,11 @@ func TestAShutdownWritesTheNotesThatAreLeft(t *testing.T) {
 	const producers = 6000 // too many for one note
 	offsets := []undelete.Offset{{Group: []byte("g"), Offset: 7}}
 	n := NewNotes(zk, log)
-	n.remember(map[string]DeletedTopic{"orders": {ID: "kept"}})
+	n.deletions.remember(map[string]DeletedTopic{"orders": {ID: "kept"}}, time.Now())
 	n.add("kept", undelete.Note{Complete: []int32{3}, Offsets: offsets})
 	n.add("purged", undelete.Note{Offsets: offsets})
 	for id := range int64(producers) {
-		n.MarkerSkipped(txn.TopicPartition{Topic: "orders"}, id, true)
+		n.TransactionEnded(markerOf(id, true), 0)
 	}
 	stopped, stop := context.WithCancel(t.Context())
 	stop()
@@ -62,4 +65,37 @@ func TestAShutdownWritesTheNotesThatAreLeft(t *testing.T) {
 	assert.Contains(t, all.Complete, int32(3))
 	assert.Contains(t, all.Offsets, offsets[0])
 	assert.Equal(t, producers, len(outcomes))
+}
+
+func markerOf(producer int64, commit bool) *txn.Marker {
+	return &txn.Marker{Producer: txn.Producer{ID: producer}, Commit: commit, Partitions: []txn.TopicPartition{{Topic: "orders"}, {Topic: "other"}}}
+}
+
+func TestAnOutcomeIsSavedForTheTopicsThatWereDeletedDuringItsTransaction(t *testing.T) {
+	var ds deletions
+	ended := func(producer, beganSecond int64) []string {
+		return slices.Sorted(maps.Keys(ds.newOutcomes(markerOf(producer, true), 1000*beganSecond, time.Unix(100, 0))))
+	}
+	ds.remember(map[string]DeletedTopic{"orders": {ID: "first", First: true}}, time.Unix(10, 0))
+	ds.remember(map[string]DeletedTopic{"orders": {ID: "second", First: true}}, time.Unix(20, 0))
+	ds.remember(map[string]DeletedTopic{"orders": {ID: "first"}}, time.Unix(30, 0)) // after a refused undelete
+	assert.Equal(t, []string{"first", "second"}, ended(1, 5))
+	assert.Empty(t, ended(1, 5), "a retry of the marker")
+	assert.Equal(t, []string{"second"}, ended(2, 15))
+	assert.Empty(t, ended(3, 25))
+	ds.remember(map[string]DeletedTopic{"orders": {ID: "first", First: true}}, time.Unix(40, 0)) // undeleted, and deleted again
+	assert.Equal(t, []string{"first"}, ended(1, 35))
+}
+
+func TestACoordinatorWaitsForItsOffsetsOnlyUntilZooKeeperIsSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, topics := NewNotes(nil, nil), map[string]DeletedTopic{"orders": {ID: "id", First: true}}
+		waited := func(taken map[string][]undelete.Offset) time.Duration {
+			began := time.Now()
+			n.saveOffsets(topics, 0, taken)
+			return time.Since(began)
+		}
+		offsets := map[string][]undelete.Offset{"orders": {{Offset: 7}}}
+		assert.Equal(t, []time.Duration{0, maxSaveWait, 0}, []time.Duration{waited(nil), waited(offsets), waited(offsets)})
+	})
 }

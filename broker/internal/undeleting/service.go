@@ -5,6 +5,7 @@ package undeleting
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/group"
@@ -52,7 +53,7 @@ func (s *Service) Step(req partition.StopReplicas, step *undelete.Step, done fun
 
 // Kept describes the logs that the broker keeps.
 func (s *Service) Kept() *undelete.KeptLogs {
-	all := &undelete.KeptLogs{Topics: []undelete.KeptTopic{}}
+	all := &undelete.KeptLogs{Topics: []undelete.KeptTopic{}, ShortDirs: s.Logs.DirsTooFullToKeep()}
 	rows := map[[2]string]int{}
 	for _, k := range s.Logs.Kept() {
 		key := [2]string{k.TopicID.String(), k.Dir}
@@ -73,16 +74,30 @@ type DeletedTopic struct {
 	First bool
 }
 
-// TopicsDeleted removes the committed offsets of deleted partitions, and saves them afterwards.
+// TopicsDeleted removes the committed offsets of deleted partitions, and saves them.
 func (s *Service) TopicsDeleted(partitions []group.TopicPartition, topics map[string]DeletedTopic) {
-	s.remember(topics)
+	s.deletions.remember(topics, time.Now())
 	s.Groups.TakeOffsets(partitions, func(offsetsPartition int32, taken map[string][]undelete.Offset) {
-		for name, t := range topics {
-			if t.First {
-				s.add(t.ID, undelete.Note{Complete: []int32{offsetsPartition}, Offsets: taken[name]})
-			} else if len(taken[name]) > 0 {
-				s.add(t.ID, undelete.Note{Offsets: taken[name]})
-			}
-		}
+		s.saveOffsets(topics, offsetsPartition, taken)
 	})
+}
+
+// saveOffsets waits for the note, since the coordinator writes the tombstones next, and a crash
+// between the two would lose the offsets.
+func (n *Notes) saveOffsets(topics map[string]DeletedTopic, offsetsPartition int32, taken map[string][]undelete.Offset) {
+	var last <-chan struct{}
+	for name, t := range topics {
+		note := undelete.Note{Offsets: taken[name]}
+		if t.First {
+			note.Complete = []int32{offsetsPartition}
+		}
+		if len(note.Offsets) > 0 {
+			last = n.add(t.ID, note)
+		} else if t.First {
+			n.add(t.ID, note)
+		}
+	}
+	if last != nil {
+		n.await(last)
+	}
 }

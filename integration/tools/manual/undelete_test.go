@@ -25,6 +25,10 @@ type undeleteSite struct{ *site }
 
 func startUndeleteSite(t *testing.T, brokers int, more map[string]string) undeleteSite {
 	t.Parallel()
+	return undeleteSiteOf(t, brokers, more)
+}
+
+func undeleteSiteOf(t *testing.T, brokers int, more map[string]string) undeleteSite {
 	c := cluster.StartEach(t, zktest.Embedded(t).Addr(), brokers, map[string]string{
 		"barnabas.deleted.topic.min.free.percent": "0", "auto.create.topics.enable": "false", "zookeeper.session.timeout.ms": "30000",
 		"offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "1", "transaction.state.log.min.isr": "1",
@@ -186,6 +190,51 @@ func TestAnUndeleteEndsOpenTransactionsAsTheirCoordinatorDid(t *testing.T) {
 	assert.Regexp(t, `^\[0:c \d+:z\]$`, fmt.Sprint(s.records("orders", "z"))) // the coordinator may repeat its markers
 }
 
+func TestATransactionsOutcomeIsSavedThoughItsMarkerGoesToANewTopic(t *testing.T) {
+	s := startUndeleteSite(t, 1, nil)
+	s.shell("barnabas topic create orders")
+	p := s.plainClient(kgo.TransactionalID("till"), kgo.TransactionTimeout(5*patience))
+	require.NoError(t, p.BeginTransaction())
+	s.fill(p, "orders", "c")
+	s.shell("barnabas topic delete orders --yes")
+	s.awaitGone("orders")
+	s.shell("barnabas topic create orders")
+	s.WaitWhole(t, "orders", 1, 1)
+	require.NoError(t, p.EndTransaction(lane.Patience(t), kgo.TryCommit))
+	s.awaitSaved(`"commit":true`)
+	s.shell("barnabas topic undelete orders --as earlier")
+	assert.Equal(t, []string{"0:c"}, s.records("earlier", "c"))
+}
+
+func TestACopyThatNoMirrorWouldFollowIsUndeletedAsAnOrdinaryTopic(t *testing.T) {
+	s := startUndeleteSite(t, 1, nil)
+	east := undeleteSiteOf(t, 1, nil)
+	east.shell("barnabas topic create orders payments users")
+	open := east.plainClient(kgo.TransactionalID("till"), kgo.TransactionTimeout(5*patience))
+	require.NoError(t, open.BeginTransaction())
+	east.fill(open, "orders", "o")
+	for _, topic := range []string{"orders", "payments", "users"} {
+		east.fill(east.plainClient(), topic, "a")
+	}
+	s.shell(`echo "{name: east, source: {bootstrap-server: '$EAST'}, topics: ['.*']}" >east.yaml; barnabas mirror create east.yaml`, "EAST="+east.Bootstrap())
+	cluster.Eventually(t, patience, func(try *assert.CollectT) {
+		ends, _ := s.admin.ListEndOffsets(lane.Patience(t), "orders", "payments", "users")
+		assert.Equal(try, []int64{2, 1, 1}, []int64{ends["orders"][0].Offset, ends["payments"][0].Offset, ends["users"][0].Offset})
+	})
+	s.shell("barnabas mirror pause east; barnabas topic delete orders payments users --yes")
+	s.awaitGone("payments")
+	assert.Contains(t, s.shell("barnabas topic undelete payments --as old"), "ordinary topic")
+	assert.Regexp(t, "Mirror: east, read-only", s.shell("barnabas topic undelete users; until barnabas topic describe users; do sleep 0.05; done"))
+	s.shell("barnabas topic delete users --yes")
+	s.awaitGone("users")
+	s.awaitGone("orders")
+	assert.Contains(t, s.shell("barnabas mirror delete east --yes; barnabas topic undelete orders"), "ordinary topic")
+	for topic, want := range map[string][]string{"orders": {"1:a", "4:z"}, "old": {"0:a", "2:z"}} {
+		s.fill(s.plainClient(), topic, "z") // with a producer id that the source has used too
+		assert.Equal(t, want, s.records(topic, "z"))
+	}
+}
+
 func TestAnUndeleteCancelsADeletionThatWaitsForABroker(t *testing.T) {
 	s := startUndeleteSite(t, 2, nil)
 	registry, away := cluster.OpenRegistry(t, s.ZooKeeper), s.Brokers[1]
@@ -201,6 +250,7 @@ func TestAnUndeleteCancelsADeletionThatWaitsForABroker(t *testing.T) {
 	until test $(barnabas topic deleted | grep -c 'orders\|lonely') = 2; do sleep 0.05; done
 	barnabas topic undelete orders`)
 	assert.Contains(t, s.fails(1, "barnabas topic undelete lonely"), "brokers that are down: 2")
+	assert.Regexp(t, `(?m)^lonely .* 1 +0 +0 B +2$`, s.shell("barnabas topic deleted"))
 
 	away.Start(t)
 	s.WaitWhole(t, "orders", 1, 2)
@@ -295,6 +345,8 @@ func TestADeletedTopicIsNotKeptBeyondItsTimeOrOnAFullDisk(t *testing.T) {
 			s := startUndeleteSite(t, 1, config)
 			s.shell("barnabas topic create orders")
 			s.fill(s.plainClient(), "orders", "a")
+			preview := s.shell("barnabas topic delete orders --dry-run")
+			assert.Equal(t, name == "space", strings.Contains(preview, "An undelete may not be possible: broker 1 keeps nothing in"), preview)
 			if out := s.shell("barnabas topic delete orders --yes"); name == "space" {
 				assert.Contains(t, out, "no live broker keeps its logs")
 			}
