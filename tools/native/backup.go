@@ -17,7 +17,6 @@ import (
 	"barnabas/internal/clientauth"
 	"barnabas/internal/diagnose/backups"
 	"barnabas/internal/documents"
-	"barnabas/internal/engine/backup/backupstore"
 	"barnabas/internal/mirrors"
 	"barnabas/tools/internal/connect"
 )
@@ -165,11 +164,11 @@ func backupErase(writer backups.Writer) *cli.Command {
 			return nil, wrongUsage("--topic must have the exact name of one topic")
 		}
 		topic := c.values("topic")[0]
-		catalog, newest, err := c.newestPoint(place)
+		catalog, err := place.Catalog(c.ctx)
 		if err != nil {
 			return nil, err
 		}
-		pending, err := place.Names(c.ctx, backupstore.ErasuresFolder)
+		inPoint, err := place.MayHave(c.ctx, catalog.Points, topic)
 		if err != nil {
 			return nil, place.Failure(err)
 		}
@@ -182,8 +181,7 @@ func backupErase(writer backups.Writer) *cli.Command {
 				return nil, place.Failure(err)
 			}
 		}
-		if newest != nil && newest.Topic(topic) == nil && catalog.StateErr == nil && len(pending) == 0 &&
-			!slices.ContainsFunc(catalog.State.Unlisted, func(u backupstore.Unlisted) bool { return u.Topic == topic }) {
+		if !inPoint {
 			return nil, fmt.Errorf("%w in any restore point", &cluster.NotFoundError{Kind: "topic", Name: topic})
 		}
 		d := &changes{documents.Version, c.Bool("dry-run"), []change{}}

@@ -124,7 +124,7 @@ func TestDeletedAndBadRecordsAreRestoredAsWritten(t *testing.T) {
 	s.expect("west backup restore store --topic ledger --yes", 0, "(?s)goes on with mirror.*Restored 1 topic")
 
 	s.expect("barnabas backup erase store --topic ledger --yes; barnabas backup verify store", 0, "(?s)erase.*done.*Nothing is missing")
-	s.expect("barnabas backup erase store --topic ledger --yes", 3, "does not exist in any restore point")
+	s.expect("barnabas backup erase store --topic ledger --yes", 3, "^[^\n]*does not exist in any restore point\n$")
 
 	member, err := kgo.NewClient(kgo.SeedBrokers(east.Bootstrap()), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
 	require.NoError(t, err)

@@ -81,3 +81,26 @@ func TestIncompletePointsDoNotMakeABackupCurrent(t *testing.T) {
 	}
 	assert.Equal(t, []string{"backup_too_old", "backup_incomplete"}, rules)
 }
+
+func TestATopicIsFoundInAnyPointOrUnfinishedErasure(t *testing.T) {
+	dir := t.TempDir()
+	p, err := Open(dir, nil)
+	require.NoError(t, err)
+	p.RetryDelay = 0
+	var points []backupstore.PointName
+	for i, topic := range []string{"deleted", "orders"} {
+		point := &backupstore.Point{Number: int64(i), Topics: []backupstore.Topic{{Name: topic}}}
+		require.NoError(t, p.Put(t.Context(), point.Name().Key(), point))
+		points = append(points, point.Name())
+	}
+	require.NoError(t, p.Put(t.Context(), backupstore.ErasuresFolder+"a", backupstore.Erasure{Topic: "interrupted"}))
+	mayHave := func(topic string) bool {
+		found, err := p.MayHave(t.Context(), points, topic)
+		require.NoError(t, err)
+		return found
+	}
+	assert.Equal(t, []bool{true, true, true, false}, []bool{mayHave("orders"), mayHave("deleted"), mayHave("interrupted"), mayHave("absent")})
+
+	require.NoError(t, os.Truncate(filepath.Join(dir, points[0].Key()), 10))
+	assert.True(t, mayHave("absent"), "the damaged point may have it")
+}

@@ -50,6 +50,37 @@ func (p *Place) Failure(err error) error {
 	return nil
 }
 
+// MayHave reports whether a point has a topic, or an unfinished erasure or a damaged point leaves that
+// open. It reads the points, since the state forgets deleted topics when it is lost.
+func (p *Place) MayHave(ctx context.Context, points []backupstore.PointName, topic string) (bool, error) {
+	erasures, err := p.Names(ctx, backupstore.ErasuresFolder)
+	if err != nil {
+		return false, err
+	}
+	for _, name := range erasures {
+		var e backupstore.Erasure
+		if err := p.Get(ctx, backupstore.ErasuresFolder+name, &e); err != nil && !backupstore.IsLost(err) || e.Topic == topic {
+			return err == nil, err
+		}
+	}
+	newestFirst := slices.Clone(points)
+	slices.Reverse(newestFirst)
+	for _, err := range backupstore.InOrder(ctx, slices.Values(newestFirst), 4, func(ctx context.Context, n backupstore.PointName) error {
+		point, err := p.Point(ctx, n)
+		if err == nil && point.Topic(topic) == nil {
+			return backupstore.ErrNotFound
+		}
+		return err
+	}) {
+		if err == nil || errors.Is(err, backupstore.ErrDamaged) {
+			return true, nil
+		} else if !errors.Is(err, backupstore.ErrNotFound) {
+			return false, err
+		}
+	}
+	return false, context.Cause(ctx)
+}
+
 // At returns the newest point that is not after a time.
 func (c *Catalog) At(t time.Time) (backupstore.PointName, error) {
 	for _, n := range slices.Backward(c.Points) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"barnabas/internal/engine/backup/backupstore"
@@ -125,18 +126,20 @@ func (a *archive) rewrite(ctx context.Context, o backupstore.Object, keep func(*
 	return err
 }
 
-// erase removes all topics of a name from what a state has. The tracker must have erased them before it.
-// The points come first, so that none has a topic whose batches are gone.
-func (a *archive) erase(ctx context.Context, name string, s backupstore.State) error {
+// erase removes all topics of a name from what a state has, and reports whether it had one. The tracker
+// must have erased them before it. The points come first, so that none has a topic whose batches are gone.
+func (a *archive) erase(ctx context.Context, name string, s backupstore.State) (bool, error) {
 	listed, err := a.store.Points(ctx)
 	if err != nil {
-		return err
+		return false, err
 	}
 	var lost error
+	var found atomic.Bool
 	points := slices.DeleteFunc(listed, func(n backupstore.PointName) bool { return n.Number >= s.NextPoint })
 	for _, err := range backupstore.InOrder(ctx, slices.Values(points), 2, func(ctx context.Context, n backupstore.PointName) error {
 		p, err := a.store.Point(ctx, n)
 		if err == nil && eraseFrom(p, name) {
+			found.Store(true)
 			err = a.store.Put(ctx, n.Key(), p)
 		}
 		return err
@@ -144,21 +147,27 @@ func (a *archive) erase(ctx context.Context, name string, s backupstore.State) e
 		if errors.Is(err, backupstore.ErrDamaged) {
 			lost = cmp.Or(lost, err)
 		} else if err != nil && !errors.Is(err, backupstore.ErrNotFound) {
-			return err
+			return false, err
 		}
 	}
 	if ctx.Err() != nil {
-		return context.Cause(ctx)
+		return false, context.Cause(ctx)
 	}
 	hash := backupstore.TopicHash(name)
-	err = a.remove(ctx, s.NextObject, func(e *backupstore.Extent) bool { return e.Topic != hash }, func(*backupstore.Index, int64) bool { return true })
+	keep := func(e *backupstore.Extent) bool {
+		if e.Topic == hash {
+			found.Store(true)
+		}
+		return e.Topic != hash
+	}
+	err = a.remove(ctx, s.NextObject, keep, func(*backupstore.Index, int64) bool { return true })
 	if damage, ok := errors.AsType[damageError](err); ok {
 		lost, err = cmp.Or(lost, damage.error), nil
 	}
 	if err = cmp.Or(err, a.sweep(ctx)); err == nil && lost != nil {
-		return damageError{fmt.Errorf("topic %s may be left in an object that cannot be rewritten; delete or replace it: %w", name, lost)}
+		err = damageError{fmt.Errorf("topic %s may be left in an object that cannot be rewritten; delete or replace it: %w", name, lost)}
 	}
-	return err
+	return found.Load(), err
 }
 
 // eraseFrom reports whether the point had the topic.

@@ -25,12 +25,16 @@ var ErrOtherWriter = errors.New("another process is writing to this backup")
 type lease struct {
 	store    *backupstore.Store
 	duration time.Duration
-	logf     func(format string, args ...any)
+	waiting  onWait
 	// describe returns Writer.Problem and Writer.Lag.
 	describe func() (string, int64)
 
 	writer backupstore.Writer
 }
+
+// onWait is called each time that the lease of another writer is seen, which runs out after limit unless
+// it is renewed. Its error ends the wait.
+type onWait func(other *backupstore.Writer, limit time.Duration, first bool) error
 
 func newID() string { return strings.ToLower(rand.Text()[:16]) }
 
@@ -124,7 +128,9 @@ func (l *lease) awaitOthers(ctx context.Context, own map[string]bool) error {
 			default:
 				if waiting = true; !known {
 					seen[w.ID] = sighting{w.Renewals, time.Now()}
-					l.logf("Process %d on %s has the backup's lease. Waiting up to %s to see whether it is alive", w.PID, w.Host, duration)
+				}
+				if err := l.waiting(&w, duration, !known); err != nil {
+					return err
 				}
 			}
 		}

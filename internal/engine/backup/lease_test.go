@@ -26,7 +26,8 @@ func inVirtualTime(t *testing.T, test func(*testing.T, *backupstore.Store, *memo
 
 // hold acquires a lease of a minute, and renews it until the context that it returns ends.
 func hold(t *testing.T, store *backupstore.Store) (*lease, context.Context, error) {
-	l := &lease{store: store, duration: time.Minute, logf: t.Logf, describe: func() (string, int64) { return "", 0 }}
+	l := &lease{store: store, duration: time.Minute, describe: func() (string, int64) { return "", 0 },
+		waiting: func(*backupstore.Writer, time.Duration, bool) error { return nil }}
 	if err := l.acquire(t.Context(), newID(), nil); err != nil {
 		return nil, nil, err
 	}

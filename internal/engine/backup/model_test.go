@@ -342,7 +342,8 @@ func (m *model) erase(name string) error {
 	if err := m.commit(); err != nil {
 		return err
 	}
-	return m.archive.erase(m.Context(), name, m.archive.snapshot())
+	_, err := m.archive.erase(m.Context(), name, m.archive.snapshot())
+	return err
 }
 
 func (m *model) step() error {

@@ -111,7 +111,12 @@ func (r *Runner) Run(ctx context.Context) error {
 	for backoff, begun := time.Second, false; ; backoff = min(2*backoff, 30*time.Second) {
 		started := time.Now()
 		s := newSession(r)
-		err := s.run(ctx, true)
+		err := s.run(ctx, true, func(other *backupstore.Writer, limit time.Duration, first bool) error {
+			if first {
+				r.cfg.Log.Infof("Process %d on %s has the backup's lease. Waiting up to %s to see whether it is alive", other.PID, other.Host, limit)
+			}
+			return nil
+		})
 		begun = begun || s.begun
 		switch {
 		case errors.Is(err, errDone), ctx.Err() != nil && !s.begun:
@@ -147,22 +152,39 @@ func (r *Runner) Erase(ctx context.Context, topic string) error {
 	if err := store.Put(ctx, key, backupstore.Erasure{Topic: topic}); err != nil {
 		return err
 	}
+	told := ""
+	waiting := func(writer *backupstore.Writer, limit time.Duration, _ bool) error {
+		if told != writer.ID {
+			told = writer.ID
+			r.cfg.Log.Infof("Waiting for the backup's writer, process %d on %s, to carry out the erasure. If it has stopped, this command takes over after %s",
+				writer.PID, writer.Host, limit)
+		}
+		return erasureResult(ctx, store, key)
+	}
 	for {
 		// This returns ErrOtherWriter when it has seen a renewal of the writer's lease.
-		err := newSession(r).run(ctx, false)
-		if !errors.Is(err, errDone) && !errors.Is(err, ErrOtherWriter) {
-			return err
+		err := newSession(r).run(ctx, false, waiting)
+		if errors.Is(err, errDone) || errors.Is(err, ErrOtherWriter) {
+			err = erasureResult(ctx, store, key)
 		}
-		var e backupstore.Erasure
-		switch err := store.Get(ctx, key, &e); {
-		case errors.Is(err, backupstore.ErrNotFound):
+		if errors.Is(err, errDone) {
 			return nil
-		case err != nil:
+		} else if err != nil {
 			return err
-		case e.Failure != "":
-			return errors.New(e.Failure)
 		}
 	}
+}
+
+// erasureResult returns errDone if a request has been carried out, and nil while it waits.
+func erasureResult(ctx context.Context, store *backupstore.Store, key string) error {
+	var e backupstore.Erasure
+	err := store.Get(ctx, key, &e)
+	if errors.Is(err, backupstore.ErrNotFound) {
+		return errDone
+	} else if err == nil && e.Failure != "" {
+		return errors.New(e.Failure)
+	}
+	return err
 }
 
 // Stats may be called at any time.

@@ -77,7 +77,7 @@ func newSession(r *Runner) *session {
 }
 
 // run returns why the session has ended. Without copies it only carries out erasures.
-func (s *session) run(stop context.Context, copies bool) error {
+func (s *session) run(stop context.Context, copies bool, waiting onWait) error {
 	s.ctx, s.end = context.WithCancelCause(context.WithoutCancel(stop))
 	defer s.end(nil)
 	stopsAtOnce := context.AfterFunc(stop, func() { s.end(context.Cause(stop)) })
@@ -91,7 +91,7 @@ func (s *session) run(stop context.Context, copies bool) error {
 		}
 		defer src.close()
 	}
-	l := &lease{store: s.cfg.Store, duration: s.cfg.Lease, logf: s.cfg.Log.Infof, describe: func() (problem string, lag int64) {
+	l := &lease{store: s.cfg.Store, duration: s.cfg.Lease, waiting: waiting, describe: func() (problem string, lag int64) {
 		stats := s.Stats()
 		if stats.Problem != nil {
 			problem = stats.Problem.Error()

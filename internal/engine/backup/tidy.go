@@ -96,9 +96,9 @@ func (s *session) erase(ctx context.Context, topic string) error {
 	if signal(s.sourceWake); err != nil {
 		return err
 	}
-	if err := s.archive.erase(ctx, topic, state); err != nil {
-		return err
+	found, err := s.archive.erase(ctx, topic, state)
+	if found && err == nil {
+		s.cfg.Log.Infof("Erased topic %s from the backup", topic)
 	}
-	s.cfg.Log.Infof("Erased topic %s from the backup", topic)
-	return nil
+	return err
 }
