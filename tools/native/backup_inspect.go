@@ -172,6 +172,9 @@ Fields: cluster_id, bytes, point_count, oldest, newest, points (with --points), 
 				return nil, place.Failure(err)
 			}
 		}
+		if catalog.StateErr != nil {
+			c.note("Warning: topics that only earlier restore points have are not shown, since the writer's state cannot be read: %v", catalog.StateErr)
+		}
 		d := &backupListing{Version: documents.Version, ClusterID: catalog.State.ClusterID, Count: len(catalog.Points), Points: []*pointLine{},
 			Topics: []backupTopic{}, Groups: []string{}, Faults: []string{}, Unlisted: documents.List(catalog.State.Unlisted)}
 		for _, folder := range []string{backupstore.DataFolder, backupstore.PointsFolder, backupstore.StateFolder} {

@@ -57,12 +57,14 @@ Fields: dry_run, done, earlier_run (none, interrupted or finished), point, mirro
 				return nil, err
 			}
 		}
-		if err := c.restore(d); err != nil {
-			next := "the same command goes on from here; " + c.howToCancel(d.Mirror)
-			if c.ctx.Err() != nil {
-				return nil, &errInterrupted{next}
+		if d.Earlier != finished {
+			if err := c.restore(d); err != nil {
+				return nil, c.resumable(err, "the same command goes on from here; "+c.howToCancel(d.Mirror))
 			}
-			return nil, fmt.Errorf("%w\nAfter you fix that, %s", err, next)
+		}
+		// These come last and in one request, since they may take this account's rights away.
+		if err := c.createACLs(d.clusterACLs); err != nil {
+			return nil, c.resumable(err, "the same command creates the cluster's ACLs; all else is restored")
 		}
 		if d.Done = true; len(d.Problems) > 0 {
 			return d, errors.New("the topics are restored, but " + d.Problems[0] + andMore(len(d.Problems)-1))
@@ -91,34 +93,40 @@ func (d *restoration) show(w io.Writer) {
 	}
 }
 
-// restore carries out a plan. The ACLs of topics come first, since a mirrored topic is readable. Those of
-// the cluster come last and in one request, since they may take this account's rights away.
+// resumable adds to the error of a restore how to go on.
+func (c *call) resumable(err error, next string) error {
+	if c.ctx.Err() != nil {
+		return &errInterrupted{next}
+	}
+	return fmt.Errorf("%w\nAfter you fix that, %s", err, next)
+}
+
+// restore carries out a plan, except for the cluster's ACLs. The others come first, since a mirrored topic
+// is readable.
 func (c *call) restore(d *restoration) error {
-	if d.Earlier != finished {
-		for some := range slices.Chunk(d.acls, 500) {
-			if err := c.createACLs(some); err != nil {
-				return err
-			}
-		}
-		if _, err := c.cluster.ChangeMirror(c.ctx, d.defineCommand(false)); err != nil {
-			return err
-		}
-		if err := c.awaitRestore(d); err != nil {
-			return err
-		} else if err := c.compareOffsets(d); err != nil {
-			return err
-		}
-		for _, q := range d.quotas {
-			if err := c.cluster.AlterQuotas(c.ctx, q.Entity, q.Ops, false); err != nil {
-				return fmt.Errorf("cannot create a quota: %w", err)
-			}
-		}
-		_, err := c.cluster.ChangeMirror(c.ctx, mirrors.Command{Verb: mirrors.Delete, Name: d.Mirror})
-		if err != nil && !errors.As(err, new(*cluster.NotFoundError)) { // a request may have been repeated
+	for some := range slices.Chunk(d.acls, 500) {
+		if err := c.createACLs(some); err != nil {
 			return err
 		}
 	}
-	return c.createACLs(d.clusterACLs)
+	if _, err := c.cluster.ChangeMirror(c.ctx, d.defineCommand(false)); err != nil {
+		return err
+	}
+	if err := c.awaitRestore(d); err != nil {
+		return err
+	} else if err := c.compareOffsets(d); err != nil {
+		return err
+	}
+	for _, q := range d.quotas {
+		if err := c.cluster.AlterQuotas(c.ctx, q.Entity, q.Ops, false); err != nil {
+			return fmt.Errorf("cannot create a quota: %w", err)
+		}
+	}
+	_, err := c.cluster.ChangeMirror(c.ctx, mirrors.Command{Verb: mirrors.Delete, Name: d.Mirror})
+	if errors.As(err, new(*cluster.NotFoundError)) { // a request may have been repeated
+		return nil
+	}
+	return err
 }
 
 // createACLs creates no ALLOW after a DENY has failed, except in the one request for the cluster's ACLs.
@@ -147,6 +155,9 @@ const (
 	storePatience      = time.Minute
 )
 
+// minRestorePause is the first pause between two attempts to promote. Later ones are longer.
+const minRestorePause = 50 * time.Millisecond
+
 // awaitRestore promotes the mirror, which waits until the topics and the groups' offsets are complete.
 func (c *call) awaitRestore(d *restoration) error {
 	var total, before int64
@@ -155,7 +166,7 @@ func (c *call) awaitRestore(d *restoration) error {
 	}
 	var pace cluster.Pace
 	printed, healthy, patience := time.Now(), time.Now(), staleErrorPatience
-	for pause := 50 * time.Millisecond; ; pause = min(pause*9/8, progressEvery) {
+	for pause := minRestorePause; ; pause = min(pause*9/8, progressEvery) {
 		r, err := c.cluster.ChangeMirror(c.ctx, mirrors.Command{Verb: mirrors.Promote, Name: d.Mirror})
 		if r == nil || err != nil && !errors.Is(err, kerr.InvalidRequest) {
 			return err
@@ -170,7 +181,8 @@ func (c *call) awaitRestore(d *restoration) error {
 		if failure == "" {
 			patience = lostObjectPatience
 		}
-		if failure == "" || left != before {
+		advanced := left != before
+		if failure == "" || advanced {
 			healthy, before = time.Now(), left
 		}
 		lost := strings.Contains(failure, backupstore.ErrDamaged.Error()) || strings.Contains(failure, "no data object has offset")
@@ -188,6 +200,10 @@ func (c *call) awaitRestore(d *restoration) error {
 			}
 			printed = time.Now()
 			c.note("%s", line)
+		}
+		// A promotion takes several attempts, which should follow the last batch at once.
+		if eta, known := pace.Remaining(); advanced && (left == 0 || known) {
+			pause = min(pause, max(eta/8, minRestorePause))
 		}
 		select {
 		case <-c.ctx.Done():

@@ -104,3 +104,16 @@ func TestATopicIsFoundInAnyPointOrUnfinishedErasure(t *testing.T) {
 	require.NoError(t, os.Truncate(filepath.Join(dir, points[0].Key()), 10))
 	assert.True(t, mayHave("absent"), "the damaged point may have it")
 }
+
+func TestAWholeRestoreNamesTheTopicsThatWereDeletedBeforeItsPoint(t *testing.T) {
+	c := &Catalog{}
+	c.State.Unlisted = []backupstore.Unlisted{{Topic: "ledger", LastPoint: 1000}, {Topic: "orders", LastPoint: 2000}}
+	point := &backupstore.Point{Time: 2000, Topics: []backupstore.Topic{{Name: "orders"}}}
+	p, err := Request{}.Plan(c, point.Name(), point)
+	require.NoError(t, err)
+	assert.Contains(t, p.Notes[0], "are not restored: ledger;")
+
+	empty := &backupstore.Point{Time: 3000}
+	_, err = Request{}.Plan(c, empty.Name(), empty)
+	assert.ErrorContains(t, err, "has no topic, but earlier ones have ledger, orders")
+}

@@ -133,6 +133,9 @@ func (p *Plan) addTopics(r Request, c *Catalog, point *backupstore.Point) error 
 	}
 	if len(r.Topics) == 0 {
 		*include = []string{".*"}
+		if err := p.noteDeleted(c, point); err != nil {
+			return err
+		}
 	}
 	if r.As+r.Suffix != "" {
 		b.Renames = map[string]string{}
@@ -154,6 +157,30 @@ func (p *Plan) addTopics(r Request, c *Catalog, point *backupstore.Point) error 
 			*include = append(*include, regexp.QuoteMeta(t.As))
 		}
 	}
+	return nil
+}
+
+// noteDeleted names the topics that a whole restore lacks. After a deletion of all topics, the newest point
+// is complete and empty, and restoring it would look like a success.
+func (p *Plan) noteDeleted(c *Catalog, point *backupstore.Point) error {
+	var names []string
+	for _, u := range c.State.Unlisted {
+		if u.LastPoint < point.Time {
+			names = append(names, u.Topic)
+		}
+	}
+	if names = slices.Compact(slices.Sorted(slices.Values(names))); len(names) == 0 {
+		return nil
+	}
+	const shown, advice = 10, "'barnabas backup list' shows their last restore points, for --at"
+	list := strings.Join(names[:min(len(names), shown)], ", ")
+	if len(names) > shown {
+		list += fmt.Sprintf(" and %d more", len(names)-shown)
+	}
+	if len(point.Topics) == 0 {
+		return fmt.Errorf("restore point %s has no topic, but earlier ones have %s; %s", p.Mirror.Source.Backup.Point, list, advice)
+	}
+	p.note("Topics that were deleted, or no longer backed up, before this point are not restored: %s; %s.", list, advice)
 	return nil
 }
 
