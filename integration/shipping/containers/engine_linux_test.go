@@ -66,29 +66,36 @@ func (e *engine) await(t *testing.T, text string, args ...string) {
 
 // Dial connects from the daemon's network, where the published ports are.
 func (e *engine) Dial(network, address string) (net.Conn, error) {
+	return inNetwork(e, func() (net.Conn, error) {
+		return net.DialTimeout(network, strings.Replace(address, "localhost", "127.0.0.1", 1), 10*time.Second)
+	})
+}
+
+// inNetwork opens a socket in the daemon's network.
+func inNetwork[T any](e *engine, open func() (T, error)) (none T, _ error) {
 	runtime.LockOSThread()
 	// Unlock the thread so that it is not terminated. If it started the daemon, its exit would stop
 	// the daemon (Pdeathsig).
 	defer runtime.UnlockOSThread()
 	own, err := os.Open("/proc/thread-self/ns/net")
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	defer own.Close()
 	daemon, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", e.pid))
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	defer daemon.Close()
 	if err := unix.Setns(int(daemon.Fd()), unix.CLONE_NEWNET); err != nil {
-		return nil, err
+		return none, err
 	}
 	defer func() {
 		if err := unix.Setns(int(own.Fd()), unix.CLONE_NEWNET); err != nil {
 			panic(err)
 		}
 	}()
-	return net.DialTimeout(network, strings.Replace(address, "localhost", "127.0.0.1", 1), 10*time.Second)
+	return open()
 }
 
 // startEngine starts the daemon and builds the images. It skips t where no container starts.

@@ -23,6 +23,7 @@ func TestImages(t *testing.T) {
 	e := startEngine(t)
 	for name, test := range map[string]func(*testing.T){
 		"the project's compose file":     e.testOwnComposeFile,
+		"the backup's compose example":   e.testBackupExample,
 		"cp-kafka with two listeners":    e.testConfluent,
 		"cp-kafka with TLS":              e.testConfluentTLS,
 		"Bitnami with SASL":              e.testBitnamiSASL,

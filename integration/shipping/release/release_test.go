@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"debug/elf"
 	"fmt"
 	"os"
@@ -164,8 +165,12 @@ func checkUpgrade(s shell, upgrade, version string) {
 	s.run(fmt.Sprintf(`sed -i 's|//:9092|//127.0.0.1:%d|; s|2181|%d|; $a # edited' /etc/barnabas/*.properties`, port, port+1))
 	startUnit := func(name string) func() {
 		unit := " /usr/lib/systemd/system/" + name + ".service"
-		return s.start(name, "setpriv --reuid barnabas --regid barnabas --clear-groups --pdeathsig KILL env -C /var/lib/barnabas "+
-			s.run("sed -n 's/^Environment=//p'"+unit)+" "+s.run("sed -n 's/^ExecStart=//p'"+unit))
+		value := func(key string) string { return s.run("sed -n 's/^" + key + "=//p'" + unit) }
+		command := os.Expand(value("ExecStart"), func(variable string) string {
+			return s.run("sed -n 's/^" + variable + "=//p' " + value("EnvironmentFile"))
+		})
+		return s.start(name, "setpriv --reuid barnabas --regid barnabas --clear-groups --pdeathsig KILL env -C "+cmp.Or(value("WorkingDirectory"), "/")+
+			" "+value("Environment")+" "+command)
 	}
 	tool := func(name string) string {
 		return fmt.Sprintf("/usr/lib/barnabas/bin/%s --bootstrap-server 127.0.0.1:%d ", name, port)
@@ -180,6 +185,13 @@ func checkUpgrade(s shell, upgrade, version string) {
 	stopBroker = startUnit("barnabas")
 	s.await(tool("kafka-get-offsets") + "--topic kept | grep kept:0:1")
 	require.Equal(s, "one", s.run(tool("kafka-console-consumer")+"--topic kept --partition 0 --offset earliest --max-messages 1 --timeout-ms 120000 2>/dev/null"))
+
+	// The manual's arguments, with a directory in place of the bucket.
+	s.run(fmt.Sprintf(`install -d -o barnabas /var/lib/backup; install -m 640 -g barnabas /dev/null /etc/barnabas/store.properties
+		grep -o 'BACKUP_ARGS=.*' "$ROOT/docs/backup.md" | sed 's|s3://[^ ]*|/var/lib/backup|; s|east1:9092|127.0.0.1:%d|' >/etc/default/barnabas-backup`, port))
+	stopBackup := startUnit("barnabas-backup")
+	s.await("barnabas backup list /var/lib/backup | grep -E '^kept +1 +1 '")
+	stopBackup()
 	stopBroker()
 	stopZooKeeper()
 }
