@@ -96,6 +96,7 @@ func (l *Log) appendFetched(data []byte, entries []appendEntry, c *Config, info 
 	}
 	l.setEpochs(epochs, changed)
 	l.restoreStartLocked(start)
+	l.noteGapsLocked(end, entries)
 
 	info.FirstOffset, info.LastOffset = first.base, entries[len(entries)-1].last
 	for i := range entries {

@@ -47,8 +47,22 @@ func (l *Log) rollInGap() error {
 	return l.rollLocked(l.EndOffset())
 }
 
-// checkpointAboveGaps flushes the log and checkpoints a recovery point above any new gap between
-// segments.
+// noteGapsLocked has the log flushed if the active segment's only gap is before its last batch, which
+// recovery would take for a damaged base offset. All replicas of a mirror get that gap, so all would
+// lose the batch. entries were appended at offset next.
+func (l *Log) noteGapsLocked(next int64, entries []appendEntry) {
+	s := l.active()
+	for i := 0; i < len(entries) && !s.hasGap; i++ {
+		e := &entries[i]
+		if s.hasGap = e.batch != nil && e.base > next; s.hasGap && i == len(entries)-1 {
+			l.unflushedGaps.Store(true)
+		}
+		next = e.last + 1
+	}
+}
+
+// checkpointAboveGaps flushes the log and checkpoints a recovery point above any new gap that
+// recovery would not keep.
 func (l *Log) checkpointAboveGaps() error {
 	if !l.unflushedGaps.Swap(false) {
 		return nil

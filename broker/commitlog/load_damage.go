@@ -103,10 +103,12 @@ func (ld *loader) markLostSegmentsDamaged(plan *recovery.FilePlan, epochs leader
 		// Only the remote segments show whether a first local segment was lost (ReportMissing).
 		start = max(start, first.base)
 	}
-	reachedFirst := max(ld.c.highWatermark, ld.c.recoveryPoint) >= first.base
+	// A roll writes a snapshot, and a full truncation does not.
+	reachedFirst := max(ld.c.highWatermark, ld.c.recoveryPoint) >= first.base || slices.Contains(plan.Snapshots, first.base)
 	if !ld.c.clean && l.Size() == 0 && len(plan.Orphans) == 0 && !reachedFirst {
 		epochs = nil // a follower crashed during a full truncation, so the epochs are stale
 	}
+	plan.Deleted = slices.DeleteFunc(plan.Deleted, l.listed.entries.Surrounds)
 	mark := func(lost segmentlist.Loss, kind damagelist.Kind, presumed bool) {
 		if lost.From >= lost.To || l.damage.list().Knows(lost.From, lost.To) {
 			return

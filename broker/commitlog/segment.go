@@ -51,6 +51,7 @@ type segment struct {
 	created  int64 // ms; when this segment was made or loaded
 	modified int64 // ms; last change of the file, for retention of records without timestamps
 	jitter   int64 // subtracted from segment.ms to spread rolls (segment.jitter.ms), in ms
+	hasGap   bool  // a follower's append has left an offset gap since the last load or truncation
 
 	mu struct {
 		invariants.Mutex[invariants.Segment]
@@ -323,7 +324,7 @@ func (s *segment) truncate(offset, pos int64, nowMs int64) error {
 	if err := f.Truncate(pos); err != nil {
 		return err
 	}
-	s.sinceIndex = 0
+	s.sinceIndex, s.hasGap = 0, false
 	if pos == 0 {
 		s.created, s.rollTime = nowMs, noRollTime
 	}

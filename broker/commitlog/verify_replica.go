@@ -104,6 +104,7 @@ func (c *Checkpoints) VerifyReplica(f vfs.FS, dir string) ([]Problem, error) {
 		}
 		lost[gap.To] = true
 	}
+	plan.Deleted = slices.DeleteFunc(plan.Deleted, entries.Surrounds)
 	for _, loss := range entries.Missing(plan.Segments, plan.DeletedUpTo(local, v.epochs)) {
 		missing(loss.Span)
 	}

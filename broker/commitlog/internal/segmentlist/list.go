@@ -91,6 +91,12 @@ type Loss struct {
 	Bytes int64 // 0 if unknown
 }
 
+// Surrounds reports whether an offset is within a listed segment, after its base. A .deleted file
+// with such a name was left by a truncation or a merge, and is no sign of retention.
+func (l List) Surrounds(offset int64) bool {
+	return slices.ContainsFunc(l, func(e Entry) bool { return e.Base < offset && offset < e.Next })
+}
+
 // Missing returns the listed segments from offset start on that are not among have, the sorted base
 // offsets of the existing ones. It leaves out those after the last one: such a log is short.
 func (l List) Missing(have []int64, start int64) (lost []Loss) {
