@@ -188,16 +188,20 @@ func (s *Segments) Releasable(l Log) (bound int64, pieces []Piece) {
 	return bound, pieces
 }
 
+// lateRecordMs is how long a record may still reach MetadataTopic after its write has failed.
+const lateRecordMs = 30_000
+
 // retirement returns the jobs that delete a damaged segment, if intact ones have all its offsets.
 // Until then other brokers may choose it for a read.
-func (s *Segments) retirement(h History, e *entry) (jobs []Job) {
+func (s *Segments) retirement(h History, e *entry, now int64) (jobs []Job) {
 	p := h.Usable(e.Segment)
 	if !p.Whole() {
 		return nil
 	}
 	for at := p.From; at < p.Until; {
 		other, ok := s.at(h, at, true)
-		if !ok {
+		// Before the damage was found, a leader may have begun to delete the other as a duplicate.
+		if age := now - e.fault.Since; !ok || other.Time < e.fault.Since && age >= 0 && age < lateRecordMs {
 			return nil
 		}
 		steps := []Step{CheckObjects}

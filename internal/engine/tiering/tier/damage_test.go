@@ -69,3 +69,14 @@ func TestTheScrubberChecksEachSegmentOncePerPeriodAndDownloadsThemInTurns(t *tes
 		assert.Equal(t, []int{4, 1}, []int{checks[segment.ID], downloads[segment.ID]})
 	}
 }
+
+// The deletion of an upload that seemed a duplicate may be recorded after the upload has finished.
+func TestADamagedSegmentIsNotReplacedAtOnceByAnEarlierDuplicate(t *testing.T) {
+	damaged, l := segment(1, 0, 10, first), logOf(0, 10, 10, first)
+	s := finished(damaged, segment(2, 0, 10, first))
+	s.Judge(damaged.ID, &Fault{Since: 5})
+	assert.Empty(t, s.Cleanup(l, 4+lateRecordMs, notOwn))
+	jobs := s.Cleanup(l, 5+lateRecordMs, notOwn)
+	require.Len(t, jobs, 2)
+	assert.Equal(t, damaged.ID, jobs[1].Segment.ID)
+}

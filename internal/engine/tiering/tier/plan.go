@@ -231,7 +231,7 @@ func (s *Segments) Cleanup(l Log, now int64, own func(ID) (running, givenUp bool
 				break
 			}
 			if e.fault != nil {
-				jobs = append(jobs, s.retirement(l.History, e)...)
+				jobs = append(jobs, s.retirement(l.History, e, now)...)
 			} else if hidden := s.hiddenBy(l.History, i); hidden != nil {
 				jobs, remove = append(jobs, Job{hidden.Segment, []Step{CheckObjects, RepeatCopyFinished}}), true
 			}
