@@ -163,7 +163,7 @@ func (p *Partition) appendFetched(f Fetched) (FollowerState, bool, error) {
 // have diverged too.
 func (p *Partition) truncateUnverifiedLog(log *commitlog.Log, f Fetched) error {
 	end := log.EndOffset()
-	if f.LogStartOffset < end || log.StartOffset() == end {
+	if f.LogStartOffset < end {
 		return nil
 	}
 	latest, _ := log.LatestEpoch()
@@ -171,8 +171,14 @@ func (p *Partition) truncateUnverifiedLog(log *commitlog.Log, f Fetched) error {
 	if latest == f.LeaderEpoch || log.HighWatermark() == end && !copied {
 		return nil
 	}
+	if log.StartOffset() == end && (p.role.mirror == nil || !hasOpenTransaction(log)) {
+		return nil
+	}
 	p.role.truncating.Lock()
 	defer p.role.truncating.Unlock()
+	if isCopy(p.role.mirror, f.LeaderEpoch) {
+		return deleteCopiedRecords(log)
+	}
 	return log.TruncateFullyAndStartAt(end, None)
 }
 
@@ -218,7 +224,12 @@ func (p *Partition) TruncateTo(epoch int32, offset int64) (FollowerState, error)
 		if p.missedRealignment(log, offset, epoch) {
 			offset = beforeCompaction(log, offset)
 		}
+		start := log.StartOffset()
 		kept, err := truncate(offset)
+		if err == nil && offset >= start && log.EndOffset() < start && p.role.mirror != nil {
+			// The first batch began below the start offset, where the other replicas of a copy may end.
+			err = log.TruncateFullyAndStartAt(start, None)
+		}
 		if kept != "" {
 			p.m.cfg.Log.WithField("partition", p.tp.String()).Warnf(
 				"Keeping the committed records that the leader does not have in %s; read them with 'barnabas log dump --records'", kept)

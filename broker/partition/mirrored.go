@@ -168,6 +168,31 @@ func (l *MirroredLeader) Append(batches []byte) error {
 	})
 }
 
+// deleteCopiedRecords deletes all records of a copy, which may have diverged from those that its leader
+// or source has deleted. The end offset never falls meanwhile, or followers would truncate. The last
+// leader epoch stays, to show a later truncation at the source, unless a transaction has to be
+// forgotten: no marker may follow for it. The caller holds truncating.
+func deleteCopiedRecords(log *commitlog.Log) error {
+	end := log.EndOffset()
+	log.SetHighWatermark(end)
+	if _, err := log.AdvanceStartOffset(end, "the source's log start offset"); err != nil {
+		return err
+	}
+	if err := log.CheckpointStartOffset(); err != nil || !hasOpenTransaction(log) {
+		return err
+	}
+	return log.TruncateFullyAndStartAt(end, None)
+}
+
+func hasOpenTransaction(log *commitlog.Log) bool {
+	return slices.ContainsFunc(log.ProducerStates(), func(s commitlog.ProducerState) bool { return s.TxnStartOffset >= 0 })
+}
+
+// IsBlank reports whether the log has no record, and no open transaction of deleted ones.
+func (l *MirroredLeader) IsBlank() bool {
+	return l.Log.StartOffset() == l.Log.EndOffset() && !hasOpenTransaction(l.Log)
+}
+
 // StartAt empties the log and moves it to the source's log start offset. A log with records must be
 // committed, and end there.
 func (l *MirroredLeader) StartAt(offset int64) error {
@@ -177,6 +202,9 @@ func (l *MirroredLeader) StartAt(offset int64) error {
 		}
 		l.p.role.truncating.Lock()
 		defer l.p.role.truncating.Unlock()
+		if offset == l.Log.EndOffset() {
+			return deleteCopiedRecords(l.Log)
+		}
 		return l.Log.TruncateFullyAndStartAt(offset, None)
 	})
 }

@@ -210,7 +210,7 @@ func (f *fetch) checkEmptyFailback(log *commitlog.Log, sourceStart int64) error 
 // whether those records diverged, and their open transactions would never end.
 func (f *fetch) dropUncompared(log *commitlog.Log, sourceStart int64) error {
 	end := log.EndOffset()
-	if sourceStart < end || log.StartOffset() == end {
+	if sourceStart < end || f.leader.IsBlank() {
 		return nil
 	}
 	if latest, _ := log.LatestEpoch(); latest < f.leader.Topic.FailbackEpoch && f.leader.Topic.FailbackEpoch > 0 {
