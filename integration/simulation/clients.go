@@ -32,6 +32,7 @@ type partitionProducer struct {
 	values  []string // the values of the batch in flight, or nil
 	started time.Duration
 	attempt int
+	lastAt  int64 // the offset of its last acknowledged record
 	// transactional is set for one producer of tableTopic. It writes its own markers, so that it has
 	// transactions also while no coordinator is available.
 	transactional, open bool
@@ -248,6 +249,12 @@ func (p *producer) onProduceError(in incarnation, st *partitionProducer, err err
 			delete(p.to, in)
 			return
 		}
+		// A replica that began after the producer's last record knows it from a marker alone, and
+		// expects sequence 0, as in Kafka. A client then starts anew.
+		if st.transactional && !st.open && st.seq > 0 && st.lastAt < p.s.history(in).deleted && in.tp.Topic != tableTopic {
+			delete(p.to, in)
+			return
+		}
 		p.s.check(false, "I11: producer %d is told %v for sequence %d of %s", p.id, err, st.seq, in.tp)
 	default:
 		retry()
@@ -261,7 +268,9 @@ func (p *producer) onAcked(in incarnation, st *partitionProducer, epoch int32, b
 			p.s.recordCommitted(in, epoch, base+int64(i), v, "acknowledged")
 		}
 	}
-	st.seq += int32(len(st.values))
+	if st.seq += int32(len(st.values)); len(st.values) > 0 {
+		st.lastAt = base + int64(len(st.values)) - 1
+	}
 	st.open = st.transactional && st.marker == nil
 	st.values, st.marker = nil, nil
 	if st.open && p.s.faultsOver {

@@ -63,6 +63,9 @@ func (c *topicClients) scheduleWrite() {
 		}
 		in, p := pick(c.w, partitions), pick(c.w, c.writers)
 		if !c.started[in] {
+			if c.isWritableAsBefore(in) {
+				return
+			}
 			c.started[in] = true
 			// The ids are those of the stay before: 0 and 1, then those or 2 and 3, then 2 and 3.
 			first := [...]int64{0, 2 * c.w.rand.Int64N(2), 2}[c.stay]
@@ -74,6 +77,16 @@ func (c *topicClients) scheduleWrite() {
 			p.writeTo(in)
 		}
 	})
+}
+
+// isWritableAsBefore reports whether a failback has yet to reach a partition's leader; see earlyProducers.
+func (c *topicClients) isWritableAsBefore(in incarnation) bool {
+	znode := c.copies[c.topic]
+	if znode == nil || znode.FailbackEpoch == 0 || !znode.copiesIn(in.tp.Partition, znode.FailbackEpoch) {
+		return false
+	}
+	n, _ := c.leaderOf(in.tp)
+	return n == nil || n.epochAt(in.tp) < znode.FailbackEpoch
 }
 
 // retire lets the clients finish their requests and transactions, and reports whether they have.

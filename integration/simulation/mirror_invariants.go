@@ -472,7 +472,9 @@ func (s *site) copyConverged(in incarnation) error {
 	case in.tp.Topic != tableTopic:
 		deleted := func(e entry) bool { return e.offset < max(s.firstRequired(log), s.other.firstRequired(source)) }
 		ours, theirs = slices.DeleteFunc(slices.Clone(ours), deleted), slices.DeleteFunc(slices.Clone(theirs), deleted)
-		s.check(slices.Equal(ours, theirs), "I24: the copy of %s has other records than the source", in.tp)
+		if !slices.Equal(ours, theirs) { // the leader may have yet to notice a truncation
+			return fmt.Errorf("I24: the copy of %s has other records than the source", in.tp)
+		}
 	}
 	if in.tp.Topic == tableTopic {
 		views := s.keysOf(in.tp)

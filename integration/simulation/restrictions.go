@@ -55,6 +55,7 @@ const (
 	clientsReachAll
 	shutdownEndsInKill
 	noExpiryInMirrors
+	earlyProducers
 
 	restrictionCount
 	firstUncounted = noExpiry
@@ -133,6 +134,7 @@ var restrictions = [restrictionCount]struct {
 	fixedCluster:            {what: "a cluster has 3 to 5 brokers of one version, and gets no new ones", limit: undocumented},
 	clientsReachAll:         {what: "no link between a client and a broker is cut", limit: limit{"failure-detection.md", "Limits"}},
 	noExpiryInMirrors:       {what: "with two clusters, tombstones and transaction markers do not expire", limit: mirrorLimit},
+	earlyProducers:          {what: "producers that return to the first site wait until the failback has reached the leader", limit: mirrorLimit},
 	shutdownEndsInKill:      {what: "a controlled shutdown ends in a kill; logs are closed cleanly only before files are lost", limit: undocumented},
 }
 
