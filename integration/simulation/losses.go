@@ -49,11 +49,13 @@ func (s *Sim) timedOut(in incarnation, state zkstate.PartitionState, id int32) b
 }
 
 // regainsLostRecords tells whether a new leader has records that an earlier election lost or a
-// realignment gave up, and all that an ISR member has: nothing was written before the replica with
-// those records returned.
+// realignment gave up, or the first of a copy, and all that an ISR member has: nothing was written
+// before the replica with those records returned.
 func (s *Sim) regainsLostRecords(in incarnation, member, leader int32) bool {
 	a, exists := s.exists(in)
-	if h := s.history(in); !exists || leader < 0 || !h.lossy && h.realignedIn == 0 {
+	h := s.history(in)
+	lost := h.lossy || h.realignedIn > 0 || h.recorded != nil && slices.Contains(h.recorded.absent, leader)
+	if copyBegins := s.site != nil && s.site.copies[in.tp.Topic] != nil && h.end == 0; !exists || leader < 0 || !lost && !copyBegins {
 		return false
 	}
 	shorter, longer := s.nodes[member-1].logOnDisk(in, a), s.nodes[leader-1].logOnDisk(in, a)
@@ -61,7 +63,7 @@ func (s *Sim) regainsLostRecords(in incarnation, member, leader int32) bool {
 		return false
 	}
 	epoch, hasRecords := shorter.EpochAt(shorter.EndOffset() - 1)
-	emptied := s.history(in).realigning && shorter.StartOffset() == shorter.EndOffset()
+	emptied := h.realigning && shorter.StartOffset() == shorter.EndOffset()
 	return shorter.EndOffset() == 0 || emptied || hasRecords && loadedEnd{shorter.EndOffset(), epoch}.isIn(longer)
 }
 

@@ -220,14 +220,16 @@ func (t *tiering) noteDeletion(r partition.Role) {
 	if t == nil || !r.Deleted || r.LeaderEpoch != partition.EpochDuringDelete {
 		return
 	}
-	if a, _, ok := t.s.topicNode(r.TP.Topic); ok && t.s.zk.leader.nodes[zkstate.DeleteTopicPath(r.TP.Topic)] != nil {
-		t.noted[notedDeletion{t.b.n.id, tier.ID(a.ID)}] = true
+	request := t.s.zk.leader.nodes[zkstate.DeleteTopicPath(r.TP.Topic)]
+	if a, _, ok := t.s.topicNode(r.TP.Topic); ok && request != nil {
+		t.noted[notedDeletion{t.b.n.id, tier.ID(a.ID)}] = request.czxid
 	}
 }
 
 // recordDeletion marks a partition whose deletion this node has noted.
 func (t *tiering) recordDeletion(r *routine, p *remotePartition) error {
-	if p.marked || !t.noted[notedDeletion{t.b.n.id, p.id.TopicID}] || t.s.undeletes.mayReturn(p.id.Topic, zkstate.TopicID(p.id.TopicID)) {
+	request, noted := t.noted[notedDeletion{t.b.n.id, p.id.TopicID}]
+	if p.marked || !noted || t.s.undeletes.mayReturn(p.id.Topic, zkstate.TopicID(p.id.TopicID), request) {
 		return nil
 	}
 	mark := tier.DeletionMark(p.id, t.b.n.id, t.b.n.clock().UnixMilli())

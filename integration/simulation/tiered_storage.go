@@ -26,7 +26,7 @@ type tiers struct {
 	turnedOff      bool             // the plain topics have been untiered at some time
 	lateEnabled    bool             // lateTopic has become tiered
 
-	noted map[notedDeletion]bool // the brokers' files with deleted topics
+	noted map[notedDeletion]int64 // the brokers' files with deleted topics, and the zxid of each request
 	storeFaults
 }
 
@@ -91,7 +91,7 @@ func (s *Sim) drawTiers(seed uint64) {
 		return
 	}
 	w := &world{rand: rand.New(rand.NewPCG(seed, 405))}
-	t := &tiers{s: s, byID: map[tier.Partition]*remotePartition{}, durable: s.logConfig, noted: map[notedDeletion]bool{}}
+	t := &tiers{s: s, byID: map[tier.Partition]*remotePartition{}, durable: s.logConfig, noted: map[notedDeletion]int64{}}
 	s.tiers = t
 	if !s.ibp.AtLeast(2, 8, 1) {
 		s.bugInjector.useTopicIDs(s)

@@ -73,14 +73,15 @@ func (u *undeletes) record(id string) *undelete.Record {
 	return r
 }
 
-// mayReturn models the check before a tiered topic's deletion is marked.
-func (u *undeletes) mayReturn(name string, id zkstate.TopicID) bool {
+// mayReturn models the check before a tiered topic's deletion is marked. noted is the zxid of the
+// request that the broker has seen; a later one is for the topic after its undelete.
+func (u *undeletes) mayReturn(name string, id zkstate.TopicID, noted int64) bool {
 	if u == nil {
 		return false
 	}
 	a, _, exists := u.s.topicNode(name)
-	r := u.record(id.String())
-	return r != nil && r.UntilMs > 0 && !r.Undeleted || exists && a.ID == id && u.s.zk.leader.nodes[zkstate.DeleteTopicPath(name)] == nil
+	r, request := u.record(id.String()), u.s.zk.leader.nodes[zkstate.DeleteTopicPath(name)]
+	return r != nil && r.UntilMs > 0 && !r.Undeleted || exists && a.ID == id && (request == nil || request.czxid != noted)
 }
 
 // plan deletes a topic now and then, and soon regrets it.
