@@ -192,6 +192,7 @@ func checkUpgrade(s shell, upgrade, version string) {
 	stopBackup := startUnit("barnabas-backup")
 	s.await("barnabas backup list /var/lib/backup | grep -E '^kept +1 +1 '")
 	stopBackup()
+	s.run("rm /etc/barnabas/store.properties") // a purge rightly leaves an operator's file
 	stopBroker()
 	stopZooKeeper()
 }
