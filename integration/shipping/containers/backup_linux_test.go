@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"context"
 	"net"
 	"net/http"
 	"net/http/httputil"
@@ -52,7 +53,8 @@ func (e *engine) testBackupExample(t *testing.T) {
 		"--store-config", "/etc/barnabas/store.properties")
 
 	address := strings.TrimSpace(e.run(t, "docker", "inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", container))
-	client := http.Client{Transport: &http.Transport{Dial: e.Dial, DisableKeepAlives: true}}
+	dial := func(_ context.Context, network, address string) (net.Conn, error) { return e.Dial(network, address) }
+	client := http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
 	resp, err := client.Get("http://" + address + ":9405/metrics")
 	require.NoError(t, err)
 	assert.NoError(t, resp.Body.Close())
