@@ -15,7 +15,7 @@
 //     pause past their session timeout, and are replaced by other processes.
 //
 // Each seed chooses the protocol versions, the flush policy, and the kinds (faultKind) and rates of
-// faults. Odd seeds also run failure detection (liveness.go). Every third seed has tiered topics,
+// faults. Odd seeds also run failure detection (liveness.go). Over 40 % have tiered topics,
 // and some of those have unclean elections. Two seeds in five compact the coordinators' topics and
 // one with tombstones and transactions, and compare each replica with a model of the keys
 // (key_model.go). With -defaults, all seeds have the product's default protocol version, flush
