@@ -220,6 +220,8 @@ func TestOnlyARecoveredLastBatchIsDoubtedForItsEpoch(t *testing.T) {
 		}
 		l.DoubtEpochsAbove(2)
 		require.Equal(t, rewritten, len(l.damage.list().Ranges) == 0, "rewritten: %v", rewritten)
+		_, _, err := l.CheckedEndOffsetForEpoch(1)
+		require.Equal(t, !rewritten, IsDamage(err), "no follower may truncate by an epoch that is in doubt: %v", err)
 	}
 }
 

@@ -145,6 +145,10 @@ func (l *Log) EndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int64)
 func (l *Log) CheckedEndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int64, err error) {
 	epochs := l.epochs.load()
 	foundEpoch, endOffset = epochs.EndOf(epoch, l.EndOffset())
+	// The cache may have taken the next epoch from a batch that is in doubt, and then agrees with it.
+	if r := l.damage.list().First(endOffset, endOffset+1); r != nil && r.Kind == damagelist.Mismatch && r.From == endOffset {
+		return -1, -1, l.damage.retriable(fmt.Errorf("the leader epoch of offset %d is being compared with another replica's", endOffset))
+	}
 	if endOffset <= 0 || endOffset >= l.epochs.loadedEnd.Load() || endOffset == l.epochs.confirmed.Load() || l.damage.epochCacheWasRebuilt() {
 		return foundEpoch, endOffset, nil
 	}
