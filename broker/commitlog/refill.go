@@ -28,6 +28,9 @@ type Refill struct {
 	outcome []refillPart
 	spool   vfs.File
 	first   int64 // base offset of the first batch in the temporary file (spool)
+	// unknownEpoch is set once a fetched batch has a leader epoch that the log did not know. The
+	// damaged batches may then have been others, and the producer state still describes them.
+	unknownEpoch bool
 }
 
 // refillPart is the outcome of a repair for one part of a damaged range. A range has several parts
@@ -191,6 +194,7 @@ func (r *Refill) checkFits(w appendEntry, next int64) error {
 	// these batches were missing. It then lacks the epochs that start among them.
 	if later, _ := epochs.At(want.To); cached < epoch && (epoch <= later || want.To == l.EndOffset()) &&
 		(l.damage.list().Stale || l.damage.epochCacheWasRebuilt() || l.recovered.Ran) {
+		r.unknownEpoch = true
 		return nil
 	}
 	l.damage.scheduleEpochRebuild()

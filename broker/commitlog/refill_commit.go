@@ -9,6 +9,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/producerstate"
 	"barnabas/broker/record"
 )
 
@@ -31,6 +32,9 @@ func (r *Refill) Commit() error {
 	}
 	if err != nil {
 		return r.failed(err)
+	}
+	if r.unknownEpoch {
+		l.damage.markProducerStateStale(&producerstate.State{End: r.s.base})
 	}
 	for _, part := range r.outcome {
 		if err := r.applyResult(part, same); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/commitlog"
+	"barnabas/broker/record"
 	"barnabas/broker/vfs"
 )
 
@@ -192,6 +193,33 @@ func TestRecordsOfAnotherLeaderEpochAreNotTaken(t *testing.T) {
 	c.repair(6)
 	require.Len(t, c.replicas[0].log().Damage(), 1)
 	require.True(t, c.replicas[0].log().Damage()[0].NoCopy)
+}
+
+// After a crash the leader epoch cache may be incomplete, so a later epoch is accepted at the log's end.
+func TestProducersAreDerivedAgainAfterARepairWithALaterEpoch(t *testing.T) {
+	c := newCluster(t, 4, 2, false)
+	c.fill(3)
+	victim, end := c.replicas[0], c.end()
+	epoch, _ := victim.log().LatestEpoch()
+	for _, r := range c.replicas {
+		b := record.NewBuilder(record.BuilderOptions{Producer: &record.Producer{ID: 10 + int64(r.id)}})
+		b.Append(c.now.UnixMilli(), nil, []byte("diverged"))
+		data, err := b.Build()
+		require.NoError(t, err)
+		_, err = r.log().AppendAsLeader(data, epoch+r.id, commitlog.AppendOptions{RequireV2: true})
+		require.NoError(t, err)
+		r.log().SetHighWatermark(r.log().EndOffset())
+		if r == victim {
+			c.batches = append(c.batches, data)
+		}
+	}
+	victim.disk = &badDisk{CrashFS: victim.disk.Image(victim.disk.Ops(), vfs.Everything, 0)}
+	c.open(victim)
+	c.flipBatch(victim, end, 70, 1)
+	c.scrub(victim)
+	c.repair(3)
+	require.False(t, victim.log().NeedsRepair(), &victim.output)
+	require.ElementsMatch(t, c.replicas[1].log().ProducerStates(), victim.log().ProducerStates())
 }
 
 func TestOffsetsThatAllOtherReplicasHaveDeletedAreNotDamage(t *testing.T) {
