@@ -106,7 +106,8 @@ func (n *node) scrub(which func(*commitlog.Log) bool) {
 	}
 	n.s.check(err == nil || b.failed || n.s.w.now < n.diskFailsUntil, "H47: node %d cannot scrub: %v", n.id, err)
 	for tp := range n.damaged {
-		if b.logs.Get(tp) == nil {
+		mayReturn := func(k commitlog.KeptLog) bool { return k.Topic == tp.Topic && k.Partition == tp.Partition }
+		if b.logs.Get(tp) == nil && !slices.ContainsFunc(b.logs.Kept(), mayReturn) {
 			n.forgetDamage(tp)
 		}
 	}
