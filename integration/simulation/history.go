@@ -38,6 +38,8 @@ type history struct {
 	// be lost.
 	uncleanEpoch        int32
 	uncleanLeaderUnseen bool // an unclean leader was elected, and its log was not seen yet
+	// outsiderEpoch is the leader epoch of the last election from outside the ISR that was not unclean.
+	outsiderEpoch int32
 
 	// realigning is set while the replicas of a copy may give up committed records, which they were last
 	// allowed to from the leader epoch realignedIn on.

@@ -166,6 +166,7 @@ func (s *Sim) checkPartitionStateChange(c change) {
 		// The leader was elected from outside the ISR because every ISR member may have lost
 		// records, or has stayed away for the whole wait. This is not an unclean election: see acceptRecordedLoss.
 		s.Done.Outsiders++
+		s.history(in).outsiderEpoch = now.LeaderEpoch
 		s.checkUncleanElection(c.path, now)
 	} else {
 		s.check(common, "H22: %s: no member of ISR %v was in %v, and committed records are lost", c.path, now.ISR, before.ISR)

@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -248,5 +247,3 @@ func (m *mirroring) groupOffsets() (g mirrors.GroupOffsets, failure error) {
 	slices.SortFunc(g.Offsets, func(a, b mirrors.Offset) int { return cmp.Compare(a.Partition, b.Partition) })
 	return g, failure
 }
-
-func sortedTopics[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

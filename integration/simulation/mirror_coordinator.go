@@ -327,7 +327,7 @@ func (s sourceClient) Ends(partitions map[string]int) (map[string][]int64, error
 		return nil, err
 	}
 	ends := map[string][]int64{}
-	for _, name := range sortedTopics(partitions) {
+	for _, name := range sortedKeys(partitions) {
 		ends[name] = slices.Repeat([]int64{-1}, partitions[name])
 	}
 	for _, t := range resp.Topics {

@@ -352,7 +352,8 @@ func (s *site) checkNothingMissing(c *copyState) {
 		for _, offset := range sortedOffsets(c.required[source]) {
 			value := c.required[source][offset]
 			copied, known := ours.committed[offset]
-			missing := int(source.tp.Partition) >= len(c.Report.Offsets) || offset >= c.Report.Offsets[source.tp.Partition] || known && copied != value
+			differs := known && copied != value && offset >= ours.deleted // deleted records are not compared with the source
+			missing := int(source.tp.Partition) >= len(c.Report.Offsets) || offset >= c.Report.Offsets[source.tp.Partition] || differs
 			if missing && theirs.committed[offset] == value {
 				s.check(false, "I27: %s offset %d was committed at the source, and the promoted topic lacks it: %+v", source.tp, offset, *c.Report)
 			}
@@ -368,7 +369,7 @@ func (s *site) hasLost(h *history) bool {
 func (s *site) planCopyInspection() {
 	s.w.schedule(700*time.Millisecond, func() {
 		s.planCopyInspection()
-		for _, topic := range sortedTopics(s.copies) {
+		for _, topic := range sortedKeys(s.copies) {
 			for _, in := range s.partitionsOf(topic) {
 				s.inspectCopy(in)
 			}
@@ -412,6 +413,9 @@ func (s *site) inspectCopy(in incarnation) {
 	for i := range entries {
 		e := &entries[i]
 		if (e.epoch >= c.MinEpoch) != (e.offset >= end) && (e.offset >= h.deleted || in.tp.Topic == tableTopic) {
+			if e.offset >= end && h.outsiderEpoch > c.MinEpoch {
+				s.endAtLimit(outsiderAfterFailover)
+			}
 			s.check(false, "I27: the report has offset %d for %s, and offset %d has leader epoch %d", end, in.tp, e.offset, e.epoch)
 		}
 		if _, begun := open[e.by.id]; e.offset < end && e.by.inTransaction && !begun {
@@ -435,7 +439,7 @@ func (s *site) inspectCopy(in incarnation) {
 
 // copiesConverged returns an error unless each copy equals its source, and each promotion has ended.
 func (s *site) copiesConverged() error {
-	for _, topic := range sortedTopics(s.copies) {
+	for _, topic := range sortedKeys(s.copies) {
 		c := s.copies[topic]
 		if c.State == mirrors.Promoting {
 			return fmt.Errorf("the promotion of %s has not ended", topic)
@@ -482,10 +486,34 @@ func (s *site) copyConverged(in incarnation) error {
 			views = append(views, s.other.keysOf(in.tp)...)
 		}
 		for _, view := range views {
+			if !maps.Equal(view, views[0]) && s.pair.differOnlyInUncopiedKeys(in.tp, view, views[0]) {
+				s.endAtLimit(uncopiedKeys)
+			}
 			s.check(maps.Equal(view, views[0]), "I24: replicas of %s have different keys: %v and %v", in.tp, view, views[0])
 		}
 	}
 	return nil
+}
+
+// differOnlyInUncopiedKeys reports whether each key in which two replicas differ has a value that a
+// failover left behind, and only earlier ones in those replicas.
+func (p *pair) differOnlyInUncopiedKeys(tp controller.TopicPartition, a, b map[string]string) bool {
+	return slices.ContainsFunc([]*site{p.a, p.b}, func(s *site) bool {
+		c := s.copies[tp.Topic]
+		if c == nil || c.State != mirrors.Promoted || c.Report.Planned {
+			return false
+		}
+		end, uncopied := c.Report.Offsets[tp.Partition], map[string]bool{}
+		//purecore:anyorder it fills a set
+		for _, r := range p.byValue {
+			if r.tp == tp && r.offset >= end && r.epoch < c.MinEpoch {
+				uncopied[r.key] = true
+			}
+		}
+		return !slices.ContainsFunc(slices.Concat(sortedKeys(a), sortedKeys(b)), func(key string) bool {
+			return a[key] != b[key] && (!uncopied[key] || max(p.byValue[a[key]].offset, p.byValue[b[key]].offset) >= end)
+		})
+	})
 }
 
 // keysOf returns what a read_committed consumer makes of each replica of a compacted partition.

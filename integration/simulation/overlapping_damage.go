@@ -46,6 +46,15 @@ func (n *node) isStillDamaged(tp commitlog.TopicPartition, file string, data []b
 	return slices.ContainsFunc(n.damagedRecords[tp], func(d damagedRecords) bool { return d.file == file && bytes.HasPrefix(data, d.after) })
 }
 
+// hasUnnoticedDamage reports whether a replica has damaged records that its broker does not know of.
+func (n *node) hasUnnoticedDamage(tp controller.TopicPartition) bool {
+	if len(n.damagedRecords[commitlog.TopicPartition(tp)]) == 0 || n.broker.logs == nil {
+		return false
+	}
+	log := n.broker.logs.Get(commitlog.TopicPartition(tp))
+	return log != nil && !log.NeedsRepair()
+}
+
 // keepGoodCopy returns what forbids damage to a range of offsets. Otherwise it makes sure that no
 // power cut takes another replica's copy, as the kernel's writeback does within seconds.
 func (s *Sim) keepGoodCopy(n *node, tp commitlog.TopicPartition, from, to int64) restriction {

@@ -37,6 +37,9 @@ const (
 	unnoticedRestore
 	unnoticedRecreation
 	failoverWhileCopiedAgain
+	outsiderAfterFailover
+	uncopiedKeys
+	scrubBeforeReassignment
 
 	// The rest hold throughout a run, so they are not counted.
 	noExpiry
@@ -117,6 +120,10 @@ var restrictions = [restrictionCount]struct {
 		limit: limit{"guarantees.md", "ZooKeeper is lost or restored"}},
 	unnoticedRecreation:      {what: "a run ends if a source without topic ids in Fetch is recreated, and a copy has no batch to compare", limit: mirrorLimit},
 	failoverWhileCopiedAgain: {what: "a run ends if a failover leaves a group beyond the end of a tiered log that was being copied again", limit: mirrorLimit},
+	outsiderAfterFailover:    {what: "a run ends if an election from outside the ISR brings back records beyond the offset in a failover's report", limit: mirrorLimit},
+	uncopiedKeys:             {what: "a run ends if compacted replicas differ only in keys whose latest value a failover left behind", limit: mirrorLimit},
+	scrubBeforeReassignment: {what: "a partition is not reassigned only to replicas with damaged records that they have yet to find",
+		limit: limit{"damage.md", "Reassignments"}},
 
 	noExpiry:             {what: "clocks jump only with expiry and the retention of untiered topics turned off", limit: operatorLimit},
 	uncleanWithoutGroups: {what: "runs with unclean elections have no groups, transactions or lost files", limit: recordLossLimit},

@@ -183,6 +183,10 @@ func (s *Sim) sendAdminRequest(req kmsg.Request, done func(kmsg.Response)) {
 }
 
 func (s *Sim) alterReassignment(tp controller.TopicPartition, target []int32) {
+	if len(target) > 0 && !slices.ContainsFunc(target, func(id int32) bool { return !s.nodes[id-1].hasUnnoticedDamage(tp) }) {
+		s.avoid(scrubBeforeReassignment)
+		return
+	}
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	p := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: tp.Partition, Replicas: target}
 	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: tp.Topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{p}}}
