@@ -26,16 +26,13 @@ func (l *Log) AppendAsFollower(records []byte) (AppendInfo, error) {
 	}
 	c := l.Config()
 	flush, err := l.appendFetched(records[:size], entries, c, &info)
+	if err == nil && flush {
+		err = l.Flush()
+	}
 	if err != nil {
 		return info, err
 	}
-	if err := l.checkpointAboveGaps(); err != nil {
-		return info, err
-	}
-	if flush {
-		err = l.Flush()
-	}
-	return info, err
+	return info, l.checkpointAboveGaps()
 }
 
 // wholeEntries splits fetched records into batches or legacy messages, and checks their CRCs and
@@ -96,7 +93,9 @@ func (l *Log) appendFetched(data []byte, entries []appendEntry, c *Config, info 
 	}
 	l.setEpochs(epochs, changed)
 	l.restoreStartLocked(start)
-	l.noteGapsLocked(end, entries)
+	if flush = l.active().noteGaps(end, entries); flush {
+		l.unflushedGaps.Store(true)
+	}
 
 	info.FirstOffset, info.LastOffset = first.base, entries[len(entries)-1].last
 	for i := range entries {
@@ -107,7 +106,7 @@ func (l *Log) appendFetched(data []byte, entries []appendEntry, c *Config, info 
 		info.Count += e.count()
 	}
 	info.LogStartOffset, info.Bytes, info.End = l.StartOffset(), len(data), l.EndPosition()
-	return l.flushMessagesReached(c), nil
+	return flush || l.flushMessagesReached(c), nil
 }
 
 // restoreStartLocked raises the log start offset back to start, after the log was emptied to begin

@@ -47,18 +47,16 @@ func (l *Log) rollInGap() error {
 	return l.rollLocked(l.EndOffset())
 }
 
-// noteGapsLocked has the log flushed if the active segment's only gap is before its last batch, which
-// recovery would take for a damaged base offset. All replicas of a mirror get that gap, so all would
-// lose the batch. entries were appended at offset next.
-func (l *Log) noteGapsLocked(next int64, entries []appendEntry) {
-	s := l.active()
+// noteGaps reports whether the segment's only gap is before its last batch, after entries were
+// appended at offset next. Above the recovery point, recovery takes that gap for a damaged base
+// offset. All replicas of a mirror get it, so all would lose the batch.
+func (s *segment) noteGaps(next int64, entries []appendEntry) (beforeLast bool) {
 	for i := 0; i < len(entries) && !s.hasGap; i++ {
 		e := &entries[i]
-		if s.hasGap = e.batch != nil && e.base > next; s.hasGap && i == len(entries)-1 {
-			l.unflushedGaps.Store(true)
-		}
-		next = e.last + 1
+		s.hasGap = e.batch != nil && e.base > next
+		next, beforeLast = e.last+1, s.hasGap && i == len(entries)-1
 	}
+	return beforeLast
 }
 
 // checkpointAboveGaps flushes the log and checkpoints a recovery point above any new gap that

@@ -51,6 +51,21 @@ func TestAKilledFollowerKeepsRecordsAfterCompactionGaps(t *testing.T) {
 	}
 }
 
+func TestAKilledFollowerKeepsItsLastBatchAfterTheFirstGapOfASegment(t *testing.T) {
+	for _, config := range []Config{compactedConfig(), smallConfig()} {
+		for _, want := range [][]int64{{0, 1, 5}, {0, 1, 5, 6, 9}, {3}} {
+			disk := vfs.NewCrashFS()
+			l := openManager(t, disk, config, newClock(), "/data").log()
+			for _, offset := range want {
+				_, err := l.AppendAsFollower(batchAt(t, offset, 10))
+				require.NoError(t, err)
+			}
+			_, got := survivingRecords(t, openManager(t, afterKill(disk), config, newClock(), "/data").log())
+			require.Equal(t, want, got)
+		}
+	}
+}
+
 func TestAKillAfterAMoveKeepsRecordsAfterCompactionGaps(t *testing.T) {
 	disk := vfs.NewCrashFS()
 	m := openManager(t, disk, compactedConfig(), newClock(), "/a", "/b")

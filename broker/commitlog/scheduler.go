@@ -280,7 +280,7 @@ func (m *Manager) checkpointLowered(l *Log) error {
 }
 
 func (m *Manager) checkpointFlushed(l *Log) error {
-	return m.ensureRecoveryPoint(m.dirOf(l), l, l.active().base)
+	return m.ensureRecoveryPoint(m.dirOf(l), l, max(l.active().base, l.recoveryPointToCheckpoint()))
 }
 
 // ensureCheckpointed writes the recovery point checkpoint if it has no line for the log yet
