@@ -343,7 +343,7 @@ func (l *Log) writeLocked(data []byte, entries []appendEntry, c *Config, origin 
 			return l.parent.Fail(err)
 		}
 	}
-	if len(ch.Started) > 0 || len(ch.Ended) > 0 {
+	if ch.AffectsTransactions() {
 		l.updateUnstableLocked()
 	}
 	s.modified = l.env.nowMs()

@@ -22,7 +22,7 @@ func TestAProducerResetForgetsTheEarlierProducers(t *testing.T) {
 	produce(t, l, batchSpec{pid: 8, txn: true, ts: now})
 	require.NoError(t, endTxn(t, l, 8, record.Abort, 50))
 	produce(t, l, batchSpec{pid: 9, txn: true, ts: now})
-	reset := record.NewProducerReset(now)
+	reset := record.NewProducerReset(now, l.EndOffset())
 	reset.SetBaseOffset(l.EndOffset())
 	reset.SetPartitionLeaderEpoch(0)
 	_, err := l.AppendAsFollower(reset)
@@ -52,5 +52,26 @@ func TestAProducerResetForgetsTheEarlierProducers(t *testing.T) {
 		require.False(t, produce(t, l, batchSpec{pid: 7, seq: 1, ts: now}).Duplicate, name)
 		produce(t, l, batchSpec{pid: 8, txn: true, ts: now})
 		require.NoError(t, endTxn(t, l, 8, record.Commit, 0), "%s: the earlier coordinator epoch is forgotten", name)
+	}
+}
+
+// A replica that began at its leader's log start offset does not know the transactions before it.
+func TestAProducerResetEndsTheTransactionsThatItsWriterHadDeleted(t *testing.T) {
+	for retained, stable := range map[int64]int64{-1: 0, 1 << 40: 0, 3: 0, 2: 1, 1: 1, 0: 4} {
+		clk, disk := newClock(), vfs.NewCrashFS()
+		now := clk.at.UnixMilli()
+		l := openManager(t, disk, DefaultConfig(), clk, "/data").log()
+		produce(t, l, batchSpec{pid: 7, txn: true, ts: now})
+		produce(t, l, batchSpec{pid: 8, txn: true, ts: now})
+		produce(t, l, batchSpec{pid: 8, seq: 1, txn: true, ts: now})
+		reset := record.NewProducerReset(now, retained)
+		reset.SetBaseOffset(l.EndOffset())
+		reset.SetPartitionLeaderEpoch(0)
+		_, err := l.AppendAsFollower(reset)
+		require.NoError(t, err)
+		for _, l := range []*Log{l, openManager(t, afterKill(disk), DefaultConfig(), clk, "/data").log()} {
+			l.SetHighWatermark(l.EndOffset())
+			require.Equal(t, stable, l.LastStableOffset(), "%d retained", retained)
+		}
 	}
 }

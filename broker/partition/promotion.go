@@ -53,7 +53,7 @@ func (p *Partition) endSourceProducers(log *commitlog.Log, leaderEpoch int32) er
 			add(record.NewEndTxnBatch(record.EndTxnMarker{Type: record.Abort, CoordinatorEpoch: max(s.CoordinatorEpoch, 0)}, s.ProducerID, s.Epoch, now))
 		}
 	}
-	add(record.NewProducerReset(now))
+	add(record.NewProducerReset(now, offset-log.StartOffset()))
 	_, err := log.AppendAsFollower(batches)
 	// An append reads the active segment, and a read error would take the replica offline until a restart.
 	if commitlog.IsDamage(err) && log.EndOffset() == end && log.Roll() == nil {

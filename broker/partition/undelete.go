@@ -138,7 +138,7 @@ func (m *Manager) endOpenTransactions(step *undelete.Step, markers undelete.Mark
 		add(record.NewEndTxnBatch(marker, s.ProducerID, s.Epoch, now))
 	}
 	if markers.ResetProducers {
-		add(record.NewProducerReset(now))
+		add(record.NewProducerReset(now, offset-log.StartOffset()))
 	}
 	if len(batches) > 0 {
 		if _, err := log.AppendAsFollower(batches); err != nil {

@@ -46,7 +46,7 @@ func TestVersion1OfTheFormatsOfMirrorsIsDescribedAndWritten(t *testing.T) {
 	assert.Equal(t, received, sent)
 
 	assert.Contains(t, strings.Join(strings.Fields(contentOf(t, "../../../broker/commitlog/FORMAT.md")), ""), producerResetV1)
-	reset := record.NewProducerReset(1796000000000)
+	reset := record.NewProducerReset(1796000000000, -1)
 	assert.Equal(t, []any{producerResetV1, true}, []any{hex.EncodeToString(reset), reset.IsProducerReset()})
 }
 

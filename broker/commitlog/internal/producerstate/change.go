@@ -98,7 +98,7 @@ const FewTouched = 8
 // position.
 func (s *State) Plan(c *Change, b record.Batch, at Position, origin Origin) error {
 	if b.IsProducerReset() {
-		s.planReset(c)
+		return s.planReset(c, b)
 	}
 	if !b.HasProducerID() {
 		return nil
@@ -131,9 +131,18 @@ func (s *State) Plan(c *Change, b record.Batch, at Position, origin Origin) erro
 	return nil
 }
 
-// planReset forgets the producers without an open transaction. Abort markers precede a reset, so only a
-// replica that has missed a compacted marker has any others.
-func (s *State) planReset(c *Change) {
+// planReset forgets the producers without an open transaction. Markers precede a reset, but only for the
+// transactions that its writer knew. One whose records the writer had deleted is forgotten, since no
+// marker will follow. Any other stays open: this replica has missed a compacted marker.
+func (s *State) planReset(c *Change, reset record.Batch) error {
+	marker, _, _, err := fileformat.EndTxnMarker(reset)
+	if err != nil {
+		return err
+	}
+	writerStart := int64(fileformat.NoOffset)
+	if marker.CoordinatorEpoch > 0 {
+		writerStart = reset.BaseOffset() - int64(marker.CoordinatorEpoch-1)
+	}
 	before := *c
 	c.touched, c.byID, c.reset = nil, nil, true
 	for _, t := range slices.Concat(s.open, c.Started) {
@@ -141,11 +150,18 @@ func (s *State) planReset(c *Change) {
 		if known := s.ByID[t.producerID]; p == nil && known != nil && !before.reset {
 			p = new(*known)
 		}
-		if p != nil && p.TxnStart != fileformat.NoOffset && c.find(p.ID) == nil {
+		if p == nil || p.TxnStart == fileformat.NoOffset || c.find(p.ID) != nil {
+			continue
+		}
+		if last, _ := p.Last(); max(last.LastOffset, p.TxnStart) >= writerStart {
 			c.touch(p)
 		}
 	}
+	return nil
 }
+
+// AffectsTransactions reports whether the change may begin or end a transaction.
+func (c *Change) AffectsTransactions() bool { return len(c.Started) > 0 || len(c.Ended) > 0 || c.reset }
 
 func checkEpoch(p *Producer, epoch int16, offset int64, origin Origin) error {
 	// A follower accepts whatever the leader accepted.

@@ -12,6 +12,7 @@
 package producerstate
 
 import (
+	"slices"
 	"sort"
 
 	"barnabas/broker/commitlog/internal/fileformat"
@@ -110,6 +111,12 @@ func (s *State) Apply(c *Change, end int64) []fileformat.AbortedTxn {
 			})
 		}
 		s.complete(t)
+	}
+	if c.reset {
+		s.open = slices.DeleteFunc(slices.Clone(s.open), func(t OpenTxn) bool {
+			p := s.ByID[t.producerID]
+			return p == nil || p.TxnStart != t.first.Offset
+		})
 	}
 	for _, id := range c.verificationsToClear {
 		delete(s.Verifications, id)
