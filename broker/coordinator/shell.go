@@ -2,6 +2,8 @@ package coordinator
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -208,6 +210,13 @@ func (sh *Shell[C]) shard(partition int32) *Shard[C] {
 	sh.mu.RLock()
 	defer sh.mu.RUnlock()
 	return sh.mu.shards[partition]
+}
+
+// Led returns the partitions that have a shard, in order.
+func (sh *Shell[C]) Led() []int32 {
+	sh.mu.RLock()
+	defer sh.mu.RUnlock()
+	return slices.Sorted(maps.Keys(sh.mu.shards))
 }
 
 // all returns the loaded shards, and whether any other shard is still loading.

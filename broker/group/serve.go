@@ -138,6 +138,9 @@ func (c *Coordinator) TakeOffsets(partitions []TopicPartition, taken func(offset
 	c.EachPartition(func(partition int32, core *Core, nowMs int64) { taken(partition, core.takeOffsets(nowMs, partitions)) })
 }
 
+// Led returns the partitions of the offsets topic whose groups are coordinated here, in order.
+func (c *Coordinator) Led() []int32 { return c.shell.Led() }
+
 // List replies with the groups coordinated here, sorted by name. The error is
 // COORDINATOR_LOAD_IN_PROGRESS if the list may be incomplete.
 func (c *Coordinator) List(reply func([]Listed, error)) {

@@ -223,6 +223,11 @@ func (m *mirroring) respondToPeer(req mirrors.PeerRequest) *mirrors.PeerResponse
 			resp.Partitions[l.Topic.ID] = append(resp.Partitions[l.Topic.ID], m.pair.alterStatus(m.copier.Status(l, m.wallClock())))
 		}
 	}
+	for p := range int32(coordinatorPartitions) {
+		if m.b.coordinators.shards[controller.TopicPartition{Topic: offsetsTopic, Partition: p}] != nil {
+			resp.Coordinated = append(resp.Coordinated, p)
+		}
+	}
 	if slices.Contains(req.Topics, ledgerTopic) {
 		if g, err := m.groupOffsets(); err == nil {
 			resp.Groups = append(resp.Groups, g)

@@ -15,6 +15,8 @@ type PeerRequest struct {
 type PeerResponse struct {
 	Partitions map[string][]PartitionStatus `json:"by_topic_id,omitempty"`
 	Groups     []GroupOffsets               `json:"groups,omitempty"`
+	// Coordinated has the partitions of the offsets topic that Groups covers.
+	Coordinated []int32 `json:"coordinated,omitempty"`
 	// SourceCluster is what the probe found.
 	SourceCluster string `json:"source_cluster_id,omitempty"`
 	// Error is why the probe failed, or why Groups may be incomplete.

@@ -42,7 +42,10 @@ func (s *Service) serve(ctx context.Context, req mirrors.PeerRequest) *mirrors.P
 			// Groups may be slow to respond, and the partitions must still arrive in time.
 			ctx, cancel := context.WithTimeout(ctx, responseWait*2/3)
 			defer cancel()
-			resp.Groups, err = s.offsets(ctx, req.Topics)
+			led := s.cfg.Groups.Led()
+			if resp.Groups, err = s.offsets(ctx, req.Topics); slices.Equal(led, s.cfg.Groups.Led()) {
+				resp.Coordinated = led
+			}
 		}
 		resp.Partitions = s.report(req.Report)
 	}

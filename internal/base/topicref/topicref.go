@@ -18,11 +18,14 @@ type TopicID [16]byte
 // String returns the id as Kafka prints it: URL-safe base64 without padding.
 func (id TopicID) String() string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
+// Offsets is the topic in which group coordinators keep their state.
+const Offsets = "__consumer_offsets"
+
 // RemoteMetadata is the topic that records the remote segments of all tiered topics.
 const RemoteMetadata = "__remote_log_metadata"
 
 // OfBrokers reports whether brokers keep their own state in a topic. They need all its records to
 // start, so it is never tiered and clients cannot delete its records.
 func OfBrokers(topic string) bool {
-	return topic == "__consumer_offsets" || topic == "__transaction_state" || topic == RemoteMetadata
+	return topic == Offsets || topic == "__transaction_state" || topic == RemoteMetadata
 }

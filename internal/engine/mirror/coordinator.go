@@ -48,7 +48,8 @@ type pass struct {
 	askedAt  time.Time
 	statuses map[topicref.TopicPartition]mirrors.PartitionStatus
 	local    map[groupPartition]mirrors.Offset
-	partial  error // why local may lack offsets
+	partial  error   // why local may lack offsets
+	covered  []int32 // the partitions of the offsets topic whose groups local has
 
 	deleting []string // selected topics that are copied once their deletion here has ended
 	failures []failure
@@ -134,7 +135,9 @@ func (p *pass) ask(offsetsOf []*copied) {
 	p.askedAt = p.Now()
 	responses := p.Ask(mirrors.PeerRequest{Report: p.cfg.Name, Topics: namesOf(offsetsOf)})
 	p.statuses, p.local, p.partial = latestStatuses(p.topics, responses), map[groupPartition]mirrors.Offset{}, nil
+	p.covered = nil
 	for _, id := range sortedKeys(responses) {
+		p.covered = append(p.covered, responses[id].Coordinated...)
 		if text := responses[id].Error; text != "" {
 			p.partial = fmt.Errorf("broker %d: %s", id, text)
 		}

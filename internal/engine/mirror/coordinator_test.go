@@ -1,6 +1,7 @@
 package mirror_test
 
 import (
+	"fmt"
 	"maps"
 	"strings"
 	"testing"
@@ -420,6 +421,19 @@ func TestAFailbackSetsAsideOnlyWhatPredatesThePromotion(t *testing.T) {
 	c.sync()
 	assert.Empty(t, c.topic("orders").Realignments)
 	c.stopPartition0(mirrors.SourceTruncated, mirrors.Realignment{End: 100, Epoch: 9, To: 80})
+	c.sync()
+	assert.Len(t, c.topic("orders").Realignments, 1)
+}
+
+// A group without a coordinator would keep its offset, and skip the records that replace the truncated ones.
+func TestATruncationWaitsForEveryGroupCoordinator(t *testing.T) {
+	c, _ := failingBack(t, 9, func(*mirrors.Origin) {})
+	c.addTopic("__consumer_offsets", 0)
+	c.sync()
+	c.stopPartition0(mirrors.SourceTruncated, mirrors.Realignment{End: 100, Epoch: 9, To: 80})
+	assert.Contains(t, fmt.Sprint(c.sync().Errors), "__consumer_offsets-0 has no group coordinator")
+	assert.Empty(t, c.topic("orders").Realignments)
+	c.coordinated = []int32{0, 1}
 	c.sync()
 	assert.Len(t, c.topic("orders").Realignments, 1)
 }

@@ -37,6 +37,8 @@ type fakeCluster struct {
 	members map[string]bool
 	unaware []int32
 	acls    fakeACLs
+	// coordinated has the partitions of the offsets topic that have a coordinator.
+	coordinated []int32
 	// onAsk runs after the brokers have responded.
 	onAsk func()
 }
@@ -234,7 +236,7 @@ func (c *fakeCluster) Ask(req mirrors.PeerRequest) map[int32]mirrors.PeerRespons
 		c.onAsk = nil
 		after()
 	}
-	return map[int32]mirrors.PeerResponse{1: resp, 2: {SourceCluster: c.source.cluster}}
+	return map[int32]mirrors.PeerResponse{1: resp, 2: {SourceCluster: c.source.cluster, Coordinated: c.coordinated}}
 }
 
 func (c *fakeCluster) Commit(commits []mirrors.GroupOffsets) []error {

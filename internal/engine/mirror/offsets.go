@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/group"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
 )
@@ -163,7 +164,22 @@ func (p *pass) lowerOffsets(t *copied, realignments []mirrors.Realignment) error
 			err = cmp.Or(err, results[key])
 		}
 	}
-	return cmp.Or(err, p.partial)
+	return cmp.Or(err, p.partial, p.checkAllGroupsSeen())
+}
+
+// checkAllGroupsSeen fails if no broker has reported the groups of a partition of the offsets topic.
+func (p *pass) checkAllGroupsSeen() error {
+	found, err := read(p, zkstate.Get(zkstate.TopicPath(topicref.Offsets)))
+	if err != nil || found[0].Err != nil {
+		return err
+	}
+	a, err := zkstate.DecodeTopicAssignment(found[0].Data)
+	for _, partition := range sortedKeys(a.Partitions) {
+		if !slices.Contains(p.covered, partition) {
+			return fmt.Errorf("%s-%d has no group coordinator", topicref.Offsets, partition)
+		}
+	}
+	return err
 }
 
 // lowerOffsetsToEnds precedes a failover. A realignment may have truncated a compacted or tiered log
