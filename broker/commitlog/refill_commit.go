@@ -235,10 +235,10 @@ func (r *Refill) applyResult(part refillPart, unchanged bool) error {
 		l.damage.suspect(r.s.base) // the batch is right, so the index or the checkpoint is wrong
 	}
 	// An epoch that starts after the offsets may have been read from the log while they were missing,
-	// even by an earlier process.
-	first, _ := l.EpochAt(part.From)
+	// even by an earlier process. A start that could not read them has recovered no earlier epoch.
+	first, known := l.EpochAt(part.From)
 	next, _ := l.EpochAt(part.To)
-	if part.Kind == damagelist.Mismatch || repaired && (l.damage.epochCacheWasRebuilt() || l.recovered.Ran || first != next) {
+	if part.Kind == damagelist.Mismatch || repaired && (l.damage.epochCacheWasRebuilt() || l.recovered.Ran || first != next || !known) {
 		l.damage.with(func(d *damageState) { d.epochsNeedRebuild = true })
 	}
 	if part.result == refillCopied && (repaired || listed.Reported) {
