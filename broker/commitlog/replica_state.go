@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -40,6 +41,13 @@ var (
 	everyReplica = TopicPartition{Topic: "*"}
 	lostWrites   = TopicPartition{Topic: "!"}
 )
+
+// checksumEntry begins the last entry of the replica state file. A damaged name would end a doubt.
+const checksumEntry = "#"
+
+func checksumLine(before []byte) []byte {
+	return fmt.Appendf(nil, "%s %d 0\n", checksumEntry, crc32.ChecksumIEEE(before)>>1)
+}
 
 // DirAtStart describes the state in which Open found a log directory.
 type DirAtStart struct {
@@ -143,14 +151,14 @@ func (s ReplicaState) encode() []byte {
 	if s.LostWrites {
 		flushed = append([]TopicPartition{lostWrites}, flushed...)
 	}
-	out := fmt.Appendf(nil, "%d\n%d\n%d %d\n", fileformat.CheckpointVersion, len(s.Doubts)+len(flushed)+1, s.Generation, s.Absent)
+	out := fmt.Appendf(nil, "%d\n%d\n%d %d\n", fileformat.CheckpointVersion, len(s.Doubts)+len(flushed)+2, s.Generation, s.Absent)
 	for _, tp := range flushed {
 		out = fmt.Appendf(out, "%s %d 0\n", tp.Topic, tp.Partition)
 	}
 	for _, tp := range slices.SortedFunc(maps.Keys(s.Doubts), TopicPartition.Compare) {
 		out = fmt.Appendf(out, "%s %d %d\n", tp.Topic, tp.Partition, s.Doubts[tp])
 	}
-	return out
+	return append(out, checksumLine(out)...)
 }
 
 func parseReplicaState(data []byte) (ReplicaState, error) {
@@ -168,6 +176,11 @@ func parseReplicaState(data []byte) (ReplicaState, error) {
 		switch tp := (TopicPartition{fields[0], int32(number)}); {
 		case first:
 			s = ReplicaState{Generation: int64(number), Absent: int8(doubt), Doubts: map[TopicPartition]int8{}}
+		case tp.Topic == checksumEntry:
+			last := bytes.LastIndexByte(data[:len(data)-1], '\n') + 1
+			if !bytes.Equal(data[last:], checksumLine(data[:last])) {
+				return errors.New("wrong checksum")
+			}
 		case doubt > 0:
 			s.Doubts[tp] = int8(doubt)
 		case tp == everyReplica:
