@@ -221,6 +221,8 @@ func TestOnlyARecoveredLastBatchIsDoubtedForItsEpoch(t *testing.T) {
 		l.DoubtEpochsAbove(2)
 		require.Equal(t, rewritten, len(l.damage.list().Ranges) == 0, "rewritten: %v", rewritten)
 		_, _, err := l.CheckedEndOffsetForEpoch(1)
+		require.NoError(t, err, "a follower may truncate its own batch")
+		_, _, err = l.ServedEndOffsetForEpoch(1)
 		require.Equal(t, !rewritten, IsDamage(err), "no follower may truncate by an epoch that is in doubt: %v", err)
 	}
 }

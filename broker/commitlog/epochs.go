@@ -145,10 +145,6 @@ func (l *Log) EndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int64)
 func (l *Log) CheckedEndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int64, err error) {
 	epochs := l.epochs.load()
 	foundEpoch, endOffset = epochs.EndOf(epoch, l.EndOffset())
-	// The cache may have taken the next epoch from a batch that is in doubt, and then agrees with it.
-	if r := l.damage.list().First(endOffset, endOffset+1); r != nil && r.Kind == damagelist.Mismatch && r.From == endOffset {
-		return -1, -1, l.damage.retriable(fmt.Errorf("the leader epoch of offset %d is being compared with another replica's", endOffset))
-	}
 	if endOffset <= 0 || endOffset >= l.epochs.loadedEnd.Load() || endOffset == l.epochs.confirmed.Load() || l.damage.epochCacheWasRebuilt() {
 		return foundEpoch, endOffset, nil
 	}
@@ -160,6 +156,17 @@ func (l *Log) CheckedEndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset
 	}
 	l.epochs.confirmed.Store(endOffset)
 	return foundEpoch, endOffset, nil
+}
+
+// ServedEndOffsetForEpoch is CheckedEndOffsetForEpoch for a leader. It also fails while the batch at
+// the result is in doubt: the cache may have its epoch from that batch, and followers would drop their
+// good copies. A follower can truncate such a batch, and fetch it again.
+func (l *Log) ServedEndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int64, err error) {
+	foundEpoch, endOffset, err = l.CheckedEndOffsetForEpoch(epoch)
+	if r := l.damage.list().First(endOffset, endOffset+1); err == nil && r != nil && r.Kind == damagelist.Mismatch && r.From == endOffset {
+		return -1, -1, l.damage.retriable(fmt.Errorf("the leader epoch of offset %d is being compared with another replica's", endOffset))
+	}
+	return foundEpoch, endOffset, err
 }
 
 // checkEpochAt fails while the local batch at offset disagrees with epochs, and either may be wrong.

@@ -53,7 +53,7 @@ func (p *Partition) refuseIfMirrored() error {
 func endOffsetForEpoch(log *commitlog.Log, epoch, copiedIn int32) (found int32, end int64, err error) {
 	end = log.EndOffset() // read first: an append may start the requested epoch
 	if latest, known := log.LatestEpoch(); epoch > copiedIn || known && epoch <= latest {
-		return log.CheckedEndOffsetForEpoch(epoch)
+		return log.ServedEndOffsetForEpoch(epoch)
 	} else if known {
 		return latest, end, nil
 	}

@@ -58,7 +58,7 @@ func (f *fetch) FollowerState(int32) (partition.FollowerState, error) {
 
 // EndOffsetForEpoch implements fetcher.Replica.
 func (f *fetch) EndOffsetForEpoch(_, requested int32) (int32, int64, error) {
-	found, end, err := f.leader.Log.CheckedEndOffsetForEpoch(requested)
+	found, end, err := f.leader.Log.ServedEndOffsetForEpoch(requested)
 	return found, end, f.abandonOn(err)
 }
 
