@@ -104,43 +104,9 @@ func TestOnlyRecentAppendsAreReadWithoutACRCCheck(t *testing.T) {
 	r, err := l.Read(120, ReadOptions{MaxBytes: 1000, UpTo: 121})
 	require.NoError(t, err)
 	r.Range.Release()
-	m.clock.advance((skipCRCMaxAgeMs + 1) * time.Millisecond)
+	m.clock.advance((recentMs + 1) * time.Millisecond)
 	_, err = l.Read(120, ReadOptions{MaxBytes: 1000, UpTo: 121})
 	require.ErrorContains(t, err, "CRC")
-}
-
-func TestALaggingReaderGetsCRCChecksAfterAPauseOrForOldBatches(t *testing.T) {
-	const batches = 100
-	// firstChecked appends batches, corrupts them, and reads them in order with pauses. It returns
-	// how old the batches are when a read first checks the CRC and fails.
-	firstChecked := func(pauseMs func(batch int64) int64) (ageMs int64) {
-		disk, config, clock := vfs.NewCrashFS(), smallConfig(), newClock()
-		config.SegmentBytes = 1 << 20
-		l := openManager(t, disk, config, clock, "/data").log()
-		for range batches {
-			produce(t, l, batchSpec{size: 100, ts: 1})
-			corruptByte(t, disk, l.segmentPath(0, fileformat.LogSuffix), l.EndPosition().SegmentPos-5)
-		}
-		end := l.EndOffset()
-		for i := range int64(batches) {
-			r, err := l.Read(i*end/batches, ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: end})
-			if err != nil {
-				require.ErrorContains(t, err, "CRC")
-				return ageMs
-			}
-			r.Range.Release()
-			ageMs += pauseMs(i)
-			clock.advance(time.Duration(pauseMs(i)) * time.Millisecond)
-		}
-		return -1
-	}
-	require.EqualValues(t, trailingSkipCRCMaxAgeMs+200, firstChecked(func(int64) int64 { return 200 }))
-	require.EqualValues(t, 5*200+skipCRCMaxAgeMs+1, firstChecked(func(batch int64) int64 {
-		if batch == 5 {
-			return skipCRCMaxAgeMs + 1
-		}
-		return 200
-	}))
 }
 
 func TestAFollowerQuarantinesTheCommittedRecordsThatItTruncates(t *testing.T) {

@@ -52,7 +52,6 @@ type Log struct {
 	epochs        epochCache
 	txnCheck      txnCheck
 	recent        atomic.Pointer[recentAppends]
-	trailing      atomic.Pointer[trailingRead]
 
 	// The parts of a log with jobs of their own.
 	listed     segmentFile

@@ -209,7 +209,7 @@ func (l *Log) readSegment(list []*segment, i int, from int64, upTo, end Position
 		return ReadResult{}, false, err
 	}
 	check := segmentRead{l: l, s: s, f: f, from: from, size: l.readableSize(s, end), bound: boundOfSegment(list, i, end)}
-	pos, first, err := l.findFirst(s, f, from, limit)
+	batch, err := l.findFirst(s, f, from, limit)
 	if err == io.EOF {
 		err = check.checkTail(limit, i+1 < len(list))
 		s.file.Release()
@@ -219,6 +219,7 @@ func (l *Log) readSegment(list []*segment, i int, from int64, upTo, end Position
 		s.file.Release()
 		return ReadResult{}, false, err
 	}
+	pos, first := batch.pos, batch.size
 	r := ReadResult{StartPos: Position{from, s.base, pos}, log: l, list: list}
 	n := min(limit-pos, int64(max(o.MaxBytes, 0)))
 	if n < first {
@@ -233,8 +234,8 @@ func (l *Log) readSegment(list []*segment, i int, from int64, upTo, end Position
 			n = start - pos
 		}
 	}
-	if n > 0 && !l.readsUnchecked(s, pos, n, limit) {
-		if n, err = check.check(pos, n); err != nil {
+	if n > 0 {
+		if n, err = check.sendable(batch, n); err != nil {
 			s.file.Release()
 			return ReadResult{}, false, err
 		}
@@ -251,8 +252,11 @@ func (l *Log) readSegment(list []*segment, i int, from int64, upTo, end Position
 	return r, true, nil
 }
 
-// findFirst returns the position and size of the batch that contains offset from.
-func (l *Log) findFirst(s *segment, f vfs.File, from, limit int64) (pos, size int64, err error) {
+// batchStart is a batch's base offset, and its position and size in the segment.
+type batchStart struct{ offset, pos, size int64 }
+
+// findFirst returns the batch that contains offset from, or else the next one.
+func (l *Log) findFirst(s *segment, f vfs.File, from, limit int64) (batchStart, error) {
 	if c := l.readCursors.find(from); c != nil && c.SegmentBase == s.base && c.SegmentPos < limit {
 		// Check that the cached read position still holds the requested offset: the log may have
 		// been truncated and appended to since it was cached.
@@ -260,11 +264,11 @@ func (l *Log) findFirst(s *segment, f vfs.File, from, limit int64) (pos, size in
 		e, at, err := sc.next()
 		sc.done()
 		if err == nil && e.Base <= from && from <= e.Last {
-			return at, e.Size, nil
+			return batchStart{e.Base, at, e.Size}, nil
 		}
 	}
 	e, at, err := s.locate(f, from, limit)
-	return at, e.Size, err
+	return batchStart{e.Base, at, e.Size}, err
 }
 
 // AbortedTxn is an entry of the list of aborted transactions that a read-committed reader gets.

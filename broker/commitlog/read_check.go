@@ -79,8 +79,9 @@ type segmentRead struct {
 }
 
 // check returns how many of the n bytes at pos may be sent: those before the first batch that is
-// corrupt or in the damage list. It returns an error if that is the very first batch.
-func (r *segmentRead) check(pos, n int64) (int64, error) {
+// corrupt or in the damage list. It returns an error if that is the very first batch. whole
+// leaves out a partial last batch, which is not checked.
+func (r *segmentRead) check(pos, n int64) (good, whole int64, _ error) {
 	sc := checkScanners.Get().(*scanner)
 	*sc = scanner{
 		f: r.f, name: r.f.Name(), pos: pos, limit: r.size, window: int(min(checkWindow, n+2*fileformat.PeekBytes)), buf: sc.buf[:0],
@@ -91,7 +92,7 @@ func (r *segmentRead) check(pos, n int64) (int64, error) {
 	for next := r.from; ; {
 		at := sc.pos
 		if at == pos+n {
-			return n, nil
+			return n, n, nil
 		}
 		var e fileformat.Entry
 		var err error
@@ -99,9 +100,9 @@ func (r *segmentRead) check(pos, n int64) (int64, error) {
 		if head, ok := sc.peek(); ok && at+head.Size > pos+n && at+head.Size <= r.size {
 			// Clients discard a partial batch, but its bytes must be readable for sendfile.
 			if _, err = sc.fill(pos+n-1, 1); err == nil && (at == pos || head.Magic == previous.Magic) {
-				return n, nil
+				return n, at - pos, nil
 			} else if at > pos {
-				return at - pos, nil
+				return at - pos, at - pos, nil
 			}
 		} else if e, _, err = c.next(); err == nil && at == pos {
 			err = r.checkFirst(c, e, pos)
@@ -116,11 +117,11 @@ func (r *segmentRead) check(pos, n int64) (int64, error) {
 			err = listed.Err()
 		}
 		if err != nil && at == pos {
-			return 0, err
+			return 0, 0, err
 		}
 		if err != nil {
 			// Send the good batches. The next read begins with the bad batch, and gets the error.
-			return at - pos, nil
+			return at - pos, at - pos, nil
 		}
 		next, previous = e.Last+1, e
 	}

@@ -15,6 +15,7 @@ import (
 	"barnabas/broker/commitlog/internal/segmentindex"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
+	"barnabas/internal/base/pagecache"
 )
 
 // segment is one log segment: a file of batches and its indexes.
@@ -147,9 +148,11 @@ func (s *segment) append(data []byte, entries []appendEntry, interval int64) err
 	s.file.Pin(true)
 	s.indexSynced.Store(false)
 	start := s.size.Load()
+	check := s.beginAppend(pagecache.Of(f), start)
 	if err := f.Append(data); err != nil {
 		return err
 	}
+	check.Passed(start + int64(len(data)))
 	if start == 0 {
 		s.rollTime = entries[0].maxTime
 		for i := range entries[1:] {

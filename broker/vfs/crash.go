@@ -179,8 +179,11 @@ func (c *CrashFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error
 		}
 	}
 	access := flag & (os.O_WRONLY | os.O_RDWR)
-	return &crashFile{c: c, name: name, node: id, end: int64(len(c.now.nodes[id].data)),
-		reads: access != os.O_WRONLY, writes: access != os.O_RDONLY}, nil
+	c.now.nodes[id].opens++
+	f := &crashFile{c: c, name: name, node: id, end: int64(len(c.now.nodes[id].data)),
+		reads: access != os.O_WRONLY, writes: access != os.O_RDONLY}
+	f.checked.Observer = (*crashPages)(f)
+	return f, nil
 }
 
 func (c *CrashFS) Rename(from, to string) error {

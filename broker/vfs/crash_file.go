@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+
+	"barnabas/internal/base/pagecache"
 )
 
 // crashFile is a handle. Like osFile it tracks the end of the file itself.
@@ -14,7 +16,32 @@ type crashFile struct {
 	end           int64
 	reads, writes bool
 	closed        bool
+
+	checked   pagecache.Checked
+	watchedAt int // the file's number of opens
 }
+
+// CheckedRanges is for pagecache.Of.
+func (f *crashFile) CheckedRanges() *pagecache.Checked { return &f.checked }
+
+// crashPages is a handle's pagecache.Observer. No page is ever evicted.
+type crashPages crashFile
+
+func (f *crashPages) Watch(int64) bool {
+	f.c.mu.Lock()
+	defer f.c.mu.Unlock()
+	n := f.c.now.nodes[f.node]
+	f.watchedAt = n.opens
+	return n.opens == n.closes+1
+}
+
+func (f *crashPages) Undisturbed() bool {
+	f.c.mu.Lock()
+	defer f.c.mu.Unlock()
+	return f.c.now.nodes[f.node].opens == f.watchedAt
+}
+
+func (f *crashPages) Cached(_, _ int64) bool { return true }
 
 func (f *crashFile) Name() string { return f.name }
 
@@ -42,6 +69,7 @@ func (f *crashFile) Close() error {
 		return err
 	}
 	f.closed = true
+	f.c.now.nodes[f.node].closes++
 	return nil
 }
 
@@ -69,6 +97,7 @@ func (f *crashFile) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func (f *crashFile) WriteAt(p []byte, off int64) (int, error) {
+	defer f.checked.Reset()
 	f.c.mu.Lock()
 	defer f.c.mu.Unlock()
 	return f.write(p, off)
@@ -116,6 +145,7 @@ func (f *crashFile) Append(p ...[]byte) error {
 func (f *crashFile) Reserve(int64) {}
 
 func (f *crashFile) Truncate(size int64) error {
+	defer f.checked.Reset()
 	f.c.mu.Lock()
 	defer f.c.mu.Unlock()
 	return f.truncate(size)

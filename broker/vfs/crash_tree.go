@@ -38,6 +38,8 @@ type node struct {
 	entries map[string]int
 	data    []byte
 	shared  bool // data belongs to another tree as well: copy before writing
+
+	opens, closes int // of its handles
 }
 
 func (n *node) names() []string { return slices.Sorted(maps.Keys(n.entries)) }

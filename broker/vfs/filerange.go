@@ -97,9 +97,12 @@ func (r FileRange) Permits() *Permits {
 // WhileReading runs a system call that reads OSFile and waits for nothing but the disk. Like any
 // other read, the call holds a permit and counts in Bounded.ReadProgress.
 func (r FileRange) WhileReading(call func()) {
-	if f, ok := r.File.(*osFile); ok {
-		defer acquirePermit(f.reads).Release()
-		defer f.reading.begin().end()
+	f, ok := r.File.(*osFile)
+	if !ok {
+		call()
+		return
 	}
-	call()
+	defer acquirePermit(f.reads).Release()
+	defer f.reading.begin().end()
+	f.checked.Read(r.Offset, call)
 }

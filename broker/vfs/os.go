@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"time"
+
+	"barnabas/internal/base/pagecache"
 )
 
 type osFS struct{}
@@ -21,7 +23,7 @@ func (osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 		return nil, err
 	}
 	if flag&os.O_TRUNC != 0 && flag&(os.O_WRONLY|os.O_RDWR) != 0 {
-		return &osFile{f: f}, nil // the file is empty, and cannot be a directory since it is open for writing
+		return newOSFile(f), nil // the file is empty, and cannot be a directory since it is open for writing
 	}
 	st, err := f.Stat()
 	if err != nil {
@@ -30,7 +32,7 @@ func (osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	if st.IsDir() {
 		return nil, errors.Join(&fs.PathError{Op: "open", Path: name, Err: errIsDir}, f.Close())
 	}
-	of := &osFile{f: f}
+	of := newOSFile(f)
 	of.end.Store(st.Size())
 	return of, nil
 }
@@ -111,10 +113,22 @@ type osFile struct {
 	end  atomic.Int64
 	tail tailCache
 
+	pages   pagecache.File
+	checked pagecache.Checked
+
 	io, reads, syncs          *Permits // nil unless a Bounded opened the file
 	reading, writing, syncing *callProgress
 	retry                     *readRetry
 }
+
+func newOSFile(file *os.File) *osFile {
+	f := &osFile{f: file}
+	f.pages.File, f.pages.Size, f.checked.Observer = file, &f.end, &f.pages
+	return f
+}
+
+// CheckedRanges is for pagecache.Of.
+func (f *osFile) CheckedRanges() *pagecache.Checked { return &f.checked }
 
 func (f *osFile) Name() string { return f.f.Name() }
 func (f *osFile) Size() int64  { return f.end.Load() }
@@ -124,6 +138,7 @@ func (f *osFile) Size() int64  { return f.end.Load() }
 // any error is lost. Sync reports the errors that matter.
 func (f *osFile) Close() error {
 	f.tail.drop()
+	f.pages.Unwatch()
 	if f.io.tryAcquire() {
 		defer f.io.Release()
 		return f.f.Close()
@@ -154,16 +169,18 @@ func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
 	if f.tail.read(p, off) {
 		return len(p), nil
 	}
-	return f.retry.do(func() (int, error) {
+	return f.retry.do(func() (n int, err error) {
 		f.reads.Acquire()
 		defer f.reads.Release()
 		defer f.reading.begin().end()
-		return f.f.ReadAt(p, off)
+		f.checked.Read(off, func() { n, err = f.f.ReadAt(p, off) })
+		return n, err
 	})
 }
 
 func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
 	defer f.writing.begin().end()
+	defer f.checked.Reset()
 	f.tail.drop()
 	f.io.Acquire()
 	defer f.io.Release()
@@ -176,6 +193,7 @@ func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
 
 func (f *osFile) Truncate(size int64) error {
 	defer f.writing.begin().end()
+	defer f.checked.Reset()
 	f.tail.drop()
 	f.io.Acquire()
 	defer f.io.Release()

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"barnabas/broker/vfs"
+	"barnabas/internal/base/pagecache"
 )
 
 // brokerFS is the disk as a broker's logs see it: reads can hang or fail, and appends are observed.
@@ -33,6 +34,9 @@ func (d *brokerFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, 
 	defer d.mu.Unlock()
 	if flag&os.O_TRUNC != 0 {
 		d.b.n.overwrite(name, 0, math.MaxInt64)
+	}
+	if checked := pagecache.Of(f); d.b.n.s.hasPlantedBug(plantedUnwatchedFile) {
+		checked.Observer = blindObserver{checked.Observer}
 	}
 	file := &brokerFile{f, d, name}
 	d.open = append(d.open, file)
@@ -64,6 +68,19 @@ type brokerFile struct {
 func (f *brokerFile) Close() error {
 	f.disk.locked(func() { f.disk.open = slices.DeleteFunc(f.disk.open, func(o *brokerFile) bool { return o == f }) })
 	return f.File.Close()
+}
+
+// CheckedRanges is for pagecache.Of. The disk's errors show only once the pages are evicted.
+func (f *brokerFile) CheckedRanges() *pagecache.Checked {
+	checked, n := pagecache.Of(f.File), f.disk.b.n
+	f.disk.locked(func() {
+		for _, bad := range n.badBlocks {
+			if bad.file == f.path && n.s.w.now < bad.until {
+				checked.Loaded(bad.from)
+			}
+		}
+	})
+	return checked
 }
 
 func (f *brokerFile) ReadAt(p []byte, off int64) (int, error) {

@@ -55,6 +55,7 @@ var plantedBugs = []struct{ hazard, plant string }{
 	{"H47", "a repair takes other records"},
 	{"H47", "a repair never gets records"},
 	{"H47", plantedZeros},
+	{"H47", plantedUnwatchedFile},
 	{"H48", plantedNoSegmentList},
 	{"H48", plantedEarlyExpiry},
 	{"H48", plantedUnboundedLag},

@@ -7,6 +7,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/broker/record"
+	"barnabas/internal/base/pagecache"
 )
 
 // The planted bugs of compaction, repair and read errors.
@@ -17,12 +18,13 @@ const (
 	plantedHiddenTombstone = "a repair leaves out tombstones"
 	plantedNoSegmentList   = "the list of segments is ignored"
 	plantedZeros           = "a failed read returns zeros"
+	plantedUnwatchedFile   = "checked bytes stay so when another process opens the file"
 )
 
 // logPlants holds the scenario that exposes each of those bugs.
 var logPlants = map[string]string{
 	plantedEarlyExpiry: "H48", plantedUnboundedLag: "H48", plantedUnsyncedSwap: "H48", plantedHiddenTombstone: "H48-damage",
-	plantedNoSegmentList: "H48-damage", plantedZeros: "H47-reads",
+	plantedNoSegmentList: "H48-damage", plantedZeros: "H47-reads", plantedUnwatchedFile: "H48-damage",
 }
 
 // useLogScenario gives a run the scenario of its planted bug.
@@ -45,6 +47,11 @@ func (p bugInjector) useLogScenario(s *Sim) {
 func (p bugInjector) skipsSync(file string) bool {
 	return p.name == plantedUnsyncedSwap && strings.HasSuffix(file, ".cleaned")
 }
+
+// blindObserver is plantedUnwatchedFile.
+type blindObserver struct{ pagecache.Observer }
+
+func (blindObserver) Undisturbed() bool { return true }
 
 // withoutTombstones removes the batches that have a tombstone, apart from the last batch.
 func withoutTombstones(batches []byte) (kept []byte) {

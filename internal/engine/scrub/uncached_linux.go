@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"barnabas/broker/commitlog"
+	"barnabas/internal/base/pagecache"
 )
 
 const (
@@ -88,7 +89,7 @@ func (f *linuxFile) readDirect(p []byte, off int64) (n int, err error) {
 func (f *linuxFile) readAndEvictPages(p []byte, off int64) (int, error) {
 	page := int64(os.Getpagesize())
 	start := off / page * page
-	cached := cachedPages(f.File, start, int(off-start)+len(p))
+	cached := pagecache.Pages(f.File, start, int(off-start)+len(p))
 	n, err := f.File.ReadAt(p, off)
 	for i := 0; i < len(cached); i++ {
 		first := i
@@ -100,20 +101,4 @@ func (f *linuxFile) readAndEvictPages(p []byte, off int64) (int, error) {
 		}
 	}
 	return n, err
-}
-
-// cachedPages returns one byte for each page of the file from start on. The lowest bit is set if
-// the page is in the page cache. It returns nil if the system does not provide that information.
-func cachedPages(f *os.File, start int64, length int) []byte {
-	mapped, err := unix.Mmap(int(f.Fd()), start, length, unix.PROT_READ, unix.MAP_SHARED)
-	if err != nil {
-		return nil
-	}
-	defer func() { _ = unix.Munmap(mapped) }()
-	pages := make([]byte, (length+os.Getpagesize()-1)/os.Getpagesize())
-	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), uintptr(length), uintptr(unsafe.Pointer(&pages[0])))
-	if errno != 0 {
-		return nil
-	}
-	return pages
 }

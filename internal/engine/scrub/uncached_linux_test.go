@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"barnabas/internal/base/pagecache"
 )
 
 // eachMode runs a test with O_DIRECT, where the file system has it, and with the fallback.
@@ -58,7 +60,7 @@ func TestReadsLeaveThePageCacheAsItIs(t *testing.T) {
 	const size, hot = 16 * mib, 4 * mib
 	eachMode(t, size, func(t *testing.T, f *linuxFile, plain *os.File, _ []byte) {
 		cached := func(start int64, length int) (n int) {
-			pages := cachedPages(plain, start, length)
+			pages := pagecache.Pages(plain, start, length)
 			require.NotNil(t, pages)
 			for _, b := range pages {
 				n += int(b & 1)

@@ -1,0 +1,62 @@
+package pagecache
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+type quietObserver struct{ opened bool }
+
+func (o *quietObserver) Watch(int64) bool     { o.opened = false; return true }
+func (o *quietObserver) Undisturbed() bool    { return !o.opened }
+func (*quietObserver) Cached(_, _ int64) bool { return true }
+
+func TestNoByteCountsAsCheckedThatMayHaveChanged(t *testing.T) {
+	const units = 64
+	unit := pageSize / 4
+	for seed := range uint64(50) {
+		rng, observer := rand.New(rand.NewPCG(seed, 1)), &quietObserver{}
+		c, good := &Checked{Observer: observer}, make([]bool, units)
+		for range 200 {
+			from := rng.Int64N(units)
+			to := min(units, from+1+rng.Int64N(4))
+			switch rng.IntN(20) {
+			case 0:
+				c.Loaded(from * unit)
+				clear(good[from/4*4:])
+			case 1:
+				check := c.Begin(from * unit)
+				c.Reset()
+				check.Passed(to * unit)
+				clear(good)
+			case 2:
+				observer.opened = true
+				c.Length(0, 0, 0)
+				clear(good)
+			default:
+				c.Begin(from * unit).Passed(to * unit)
+				copy(good[from:to], slices.Repeat([]bool{true}, 4))
+				require.Equal(t, (to-from)*unit, c.Length(from*unit, 1, (to-from)*unit), "seed %d", seed)
+			}
+			for at := range int64(units) {
+				require.False(t, slices.Contains(good[at:at+c.Length(at*unit, 1, units*unit)/unit], false), "seed %d", seed)
+			}
+			require.LessOrEqual(t, len(c.ranges), maxRanges)
+		}
+	}
+}
+
+func TestAReaderFromTheDiskLeavesOneRange(t *testing.T) {
+	c := &Checked{Observer: &quietObserver{}}
+	const step = 100_000
+	for off := int64(0); off < 20*step; off += step {
+		check := c.Begin(off)
+		c.Loaded(off)
+		check.Passed(off + step)
+	}
+	require.EqualValues(t, 20*step, c.Length(0, 1, 30*step))
+	require.Zero(t, c.Length(0, 21*step, 30*step))
+}

@@ -1,0 +1,192 @@
+package pagecache
+
+import (
+	"encoding/binary"
+	"io"
+	"os"
+	"runtime"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// watchStride is how far a file's use must move between attempts to watch it. So small files,
+	// which are most files of a broker with many partitions, take no watch.
+	watchStride = 1 << 20
+	// maxWatches is half of the lowest default of fs.inotify.max_user_watches.
+	maxWatches = 4096
+)
+
+// File observes a file of the operating system, which must be open for writing.
+type File struct {
+	File *os.File
+	Size *atomic.Int64 // as this process has left the file
+
+	attempted  int64
+	unsuitable bool
+	watch      atomic.Int32 // changed under opens; 0 if there is none, or it has had an event
+}
+
+// opens has the watches of all files.
+var opens struct {
+	sync.Mutex
+	files map[int32]*File
+}
+
+// inotify returns -1 if the kernel has none to give, or does not count the reads of a thread.
+var inotify = sync.OnceValue(func() int {
+	if _, err := os.Stat("/proc/self/io"); err != nil {
+		return -1
+	}
+	fd, _ := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
+	return fd
+})
+
+// Watch implements Observer.
+func (f *File) Watch(off int64) bool {
+	if f.unsuitable || max(off-f.attempted, f.attempted-off) < watchStride {
+		return false
+	}
+	fd := int(f.File.Fd())
+	if f.attempted, f.unsuitable = off, !isLocal(fd) || inotify() < 0; f.unsuitable {
+		return false
+	}
+	opens.Lock()
+	defer opens.Unlock()
+	readEvents()
+	f.unwatch()
+	if len(opens.files) >= maxWatches {
+		return false
+	}
+	watch, err := unix.InotifyAddWatch(inotify(), "/proc/self/fd/"+strconv.Itoa(fd), unix.IN_OPEN|unix.IN_ONESHOT)
+	if err != nil {
+		return false
+	}
+	if opens.files == nil {
+		opens.files = map[int32]*File{}
+	}
+	opens.files[int32(watch)] = f
+	f.watch.Store(int32(watch))
+	if !isOnlyOpen(fd) {
+		f.unwatch()
+		return false
+	}
+	// Otherwise Pages would update the access time, and could wait for the journal.
+	_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, unix.O_NOATIME)
+	return err == nil
+}
+
+// isLocal reports whether a file system uses the page cache, is changed by this host alone, and counts
+// a read from the disk for the thread that caused it.
+func isLocal(fd int) bool {
+	var fs unix.Statfs_t
+	return unix.Fstatfs(fd, &fs) == nil && slices.Contains([]uint32{unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.TMPFS_MAGIC}, uint32(fs.Type))
+}
+
+// isOnlyOpen reports whether a file has no other open descriptor, which is the condition for a write lease.
+func isOnlyOpen(fd int) bool {
+	if _, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_WRLCK); err != nil {
+		return false
+	}
+	_, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_UNLCK)
+	return err == nil
+}
+
+// readEvents ends the watches that have had an event. The kernel queues it before an open returns.
+func readEvents() {
+	var buf [64 * unix.SizeofInotifyEvent]byte // an event of a file has no name
+	for {
+		n, err := unix.Read(inotify(), buf[:])
+		if err == unix.EAGAIN {
+			return
+		}
+		if err != nil {
+			unwatchAll()
+			return
+		}
+		for event := range slices.Chunk(buf[:n], unix.SizeofInotifyEvent) {
+			if watch := int32(binary.NativeEndian.Uint32(event)); watch < 0 {
+				unwatchAll() // the queue has overflowed
+			} else if f := opens.files[watch]; f != nil {
+				f.unwatch()
+			}
+		}
+	}
+}
+
+func unwatchAll() {
+	for _, f := range opens.files {
+		f.unwatch()
+	}
+}
+
+func (f *File) unwatch() {
+	if watch := f.watch.Swap(0); watch != 0 {
+		delete(opens.files, watch)
+		_, _ = unix.InotifyRmWatch(inotify(), uint32(watch)) // an event has removed it already
+	}
+}
+
+// Unwatch is called before the file is closed.
+func (f *File) Unwatch() {
+	if f.watch.Load() != 0 {
+		opens.Lock()
+		defer opens.Unlock()
+		f.unwatch()
+	}
+}
+
+// Undisturbed implements Observer. A truncation by name needs no open. The size is asked for with
+// lseek, because after a stat the kernel gives the next write a finer timestamp, which costs.
+func (f *File) Undisturbed() bool {
+	want := f.Size.Load()
+	if size, err := unix.Seek(int(f.File.Fd()), 0, io.SeekEnd); err != nil || size < want {
+		return false
+	}
+	opens.Lock()
+	defer opens.Unlock()
+	readEvents()
+	return f.watch.Load() != 0
+}
+
+// Cached implements Observer.
+func (f *File) Cached(off, n int64) bool {
+	pages := Pages(f.File, pageStart(off), int(off+n-pageStart(off)))
+	return pages != nil && !slices.ContainsFunc(pages, func(state byte) bool { return state&1 == 0 })
+}
+
+// Pages returns one byte for each page of a file from start on. The lowest bit is set if the page is
+// in the page cache. It returns nil if the system does not tell.
+func Pages(f *os.File, start int64, length int) []byte {
+	mapped, err := unix.MmapPtr(int(f.Fd()), start, nil, uintptr(length), unix.PROT_NONE, unix.MAP_SHARED)
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = unix.MunmapPtr(mapped, uintptr(length)) }()
+	pages := make([]byte, (int64(length)+pageSize-1)/pageSize)
+	if _, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(mapped), uintptr(length), uintptr(unsafe.Pointer(&pages[0]))); errno != 0 {
+		return nil
+	}
+	return pages
+}
+
+// Read runs a system call that reads the file from off on, and notices if it has gone to the disk.
+func (c *Checked) Read(off int64, call func()) {
+	if !c.Active() {
+		call()
+		return
+	}
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	var before, after unix.Rusage
+	err := unix.Getrusage(unix.RUSAGE_THREAD, &before)
+	call()
+	if err != nil || unix.Getrusage(unix.RUSAGE_THREAD, &after) != nil || after.Inblock != before.Inblock {
+		c.Loaded(off)
+	}
+}
