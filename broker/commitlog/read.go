@@ -53,7 +53,7 @@ const largeBatch = 32 << 10
 //
 // It loads the log end once and bounds the whole read by it, so it never returns a batch at or
 // after UpTo, despite concurrent appends (H42). The range ends with a whole batch unless MaxBytes
-// truncates it (see largeBatch).
+// truncates it (see largeBatch), and may then be a little shorter than that.
 func (l *Log) Read(from int64, o ReadOptions) (ReadResult, error) {
 	for attempt := 1; ; attempt++ {
 		truncations, swaps := l.truncations.Load(), l.rewriter.swaps.Load()

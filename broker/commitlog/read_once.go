@@ -5,8 +5,8 @@ import "barnabas/internal/base/pagecache"
 // Deciding which reads need no check. A batch is checked when it arrives, and again only if it may
 // have come from the disk or been changed since. Package pagecache finds that out.
 
-// recentMs is how long after an append that is taken for granted. So reads at the log end make no
-// system call for it, and are not checked where the system cannot tell.
+// recentMs is how long after its append a batch is assumed to be unchanged. So reads at the log end
+// make no system call for that, and need no check on any system.
 const recentMs = 500
 
 // recentAppends has two sampled positions in the active segment, each with the time at which it was
@@ -41,15 +41,6 @@ func (l *Log) isRecent(s *segment, pos int64) bool {
 	return false
 }
 
-// beginAppend is called before an append at pos, whose bytes then count as checked. After a pause the
-// last page may have been evicted, and the kernel reads it again to append to it.
-func (s *segment) beginAppend(checked *pagecache.Checked, pos int64) pagecache.Check {
-	if checked.Active() && !s.files.log.isRecent(s, pos) {
-		checked.Length(pos-1, 1, 1)
-	}
-	return checked.Begin(pos)
-}
-
 // sendable returns how many of the n bytes from a batch on may be sent, and checks them if necessary.
 func (r *segmentRead) sendable(first batchStart, n int64) (int64, error) {
 	if r.l.isRecent(r.s, first.pos) {
@@ -58,12 +49,12 @@ func (r *segmentRead) sendable(first batchStart, n int64) (int64, error) {
 	checked := pagecache.Of(r.f)
 	// A first batch after the requested offset may come from a damaged index, and skip records.
 	if first.offset <= r.from && r.l.damage.list().First(r.from, r.bound) == nil {
-		// A checked range ends with a whole batch. A read that ends just after it can stop there.
+		// A check leaves out a partial last batch. Send a little less, and not check it all again.
 		if good := checked.Length(first.pos, min(n, max(first.size, n-n/8)), n); good > 0 {
 			return good, nil
 		}
 	}
-	check := checked.Begin(first.pos)
+	check := checked.BeginCheck(first.pos)
 	n, whole, err := r.check(first.pos, n)
 	check.Passed(first.pos + whole)
 	return n, err

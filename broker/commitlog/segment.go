@@ -148,7 +148,8 @@ func (s *segment) append(data []byte, entries []appendEntry, interval int64) err
 	s.file.Pin(true)
 	s.indexSynced.Store(false)
 	start := s.size.Load()
-	check := s.beginAppend(pagecache.Of(f), start)
+	checked := pagecache.Of(f)
+	check := checked.BeginAppend(start, checked.Active() && !s.files.log.isRecent(s, start))
 	if err := f.Append(data); err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ const megabyte = 1 << 20
 // appendChecked appends megabytes as a log does. They stay dirty, so the kernel cannot evict them.
 func appendChecked(t *testing.T, f File, megabytes int) {
 	for range megabytes {
-		check := pagecache.Of(f).Begin(f.Size())
+		check := pagecache.Of(f).BeginAppend(f.Size(), true)
 		require.NoError(t, f.Append(make([]byte, megabyte)))
 		check.Passed(f.Size())
 	}
@@ -81,6 +81,43 @@ func TestNothingIsCheckedWhileAFileIsOpenElsewhere(t *testing.T) {
 	appendChecked(t, f, 2)
 	require.False(t, isChecked(f, 5*megabyte))
 	require.NoError(t, other.Close())
+	for range 100 {
+		pagecache.Of(f).BeginCheck(0)
+	}
 	appendChecked(t, f, 1)
 	require.True(t, isChecked(f, 6*megabyte))
+}
+
+func TestAnAppendHidesNoChangeOfTheLastPage(t *testing.T) {
+	for name, disturb := range map[string]func(*testing.T, *osFile){
+		"an eviction":          evict,
+		"a truncation by name": func(t *testing.T, f *osFile) { require.NoError(t, os.Truncate(f.Name(), f.Size()-1)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := checkedFile(t)
+			appendSmall(t, f)
+			disturb(t, f)
+			appendSmall(t, f)
+			require.Zero(t, f.checked.Length(4*megabyte, 1, 100))
+		})
+	}
+}
+
+func TestACheckReadsTheFileAndNotACopyOfItsTail(t *testing.T) {
+	f := checkedFile(t)
+	NewRange(f, f.Size(), 0, nil)
+	appendSmall(t, f)
+	_, err := f.f.WriteAt([]byte{1}, 4*megabyte)
+	require.NoError(t, err)
+	f.checked.BeginCheck(4 * megabyte)
+	got := make([]byte, 1)
+	_, err = f.ReadAt(got, 4*megabyte)
+	require.NoError(t, err)
+	require.Equal(t, []byte{1}, got)
+}
+
+func appendSmall(t *testing.T, f *osFile) {
+	check := f.checked.BeginAppend(f.Size(), true)
+	require.NoError(t, f.Append(make([]byte, 100)))
+	check.Passed(f.Size())
 }

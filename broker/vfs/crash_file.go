@@ -27,7 +27,7 @@ func (f *crashFile) CheckedRanges() *pagecache.Checked { return &f.checked }
 // crashPages is a handle's pagecache.Observer. No page is ever evicted.
 type crashPages crashFile
 
-func (f *crashPages) Watch(int64) bool {
+func (f *crashPages) Watch() bool {
 	f.c.mu.Lock()
 	defer f.c.mu.Unlock()
 	n := f.c.now.nodes[f.node]
@@ -35,12 +35,13 @@ func (f *crashPages) Watch(int64) bool {
 	return n.opens == n.closes+1
 }
 
-func (f *crashPages) Undisturbed() bool {
+func (f *crashPages) Opened() bool {
 	f.c.mu.Lock()
 	defer f.c.mu.Unlock()
-	return f.c.now.nodes[f.node].opens == f.watchedAt
+	return f.c.now.nodes[f.node].opens != f.watchedAt
 }
 
+func (f *crashPages) Truncated() bool        { return false }
 func (f *crashPages) Cached(_, _ int64) bool { return true }
 
 func (f *crashFile) Name() string { return f.name }

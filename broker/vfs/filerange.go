@@ -67,7 +67,13 @@ func (r FileRange) ReadInto(p []byte) error {
 	if int64(len(p)) > r.Length {
 		return fmt.Errorf("read of %d bytes from a range of %d", len(p), r.Length)
 	}
-	n, err := r.File.ReadAt(p, r.Offset)
+	var n int
+	var err error
+	if f, ok := r.File.(*osFile); ok {
+		n, err = f.read(p, r.Offset, true)
+	} else {
+		n, err = r.File.ReadAt(p, r.Offset)
+	}
 	if n == len(p) {
 		return nil
 	}
@@ -104,5 +110,5 @@ func (r FileRange) WhileReading(call func()) {
 	}
 	defer acquirePermit(f.reads).Release()
 	defer f.reading.begin().end()
-	f.checked.Read(r.Offset, call)
+	f.checked.Send(r.Offset, call)
 }

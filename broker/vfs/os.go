@@ -123,7 +123,8 @@ type osFile struct {
 
 func newOSFile(file *os.File) *osFile {
 	f := &osFile{f: file}
-	f.pages.File, f.pages.Size, f.checked.Observer = file, &f.end, &f.pages
+	f.pages.File, f.pages.Size = file, &f.end
+	f.checked.Observer, f.checked.DropCopies = &f.pages, f.tail.drop
 	return f
 }
 
@@ -165,7 +166,10 @@ func (f *osFile) Reserve(size int64) {
 	reserve(f.f, size)
 }
 
-func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
+func (f *osFile) ReadAt(p []byte, off int64) (int, error) { return f.read(p, off, false) }
+
+// read is ReadAt. sending means that the bytes are those of a FileRange.
+func (f *osFile) read(p []byte, off int64, sending bool) (int, error) {
 	if f.tail.read(p, off) {
 		return len(p), nil
 	}
@@ -173,7 +177,12 @@ func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
 		f.reads.Acquire()
 		defer f.reads.Release()
 		defer f.reading.begin().end()
-		f.checked.Read(off, func() { n, err = f.f.ReadAt(p, off) })
+		call := func() { n, err = f.f.ReadAt(p, off) }
+		if sending {
+			f.checked.Send(off, call)
+		} else {
+			f.checked.Read(off, int64(len(p)), call)
+		}
 		return n, err
 	})
 }

@@ -45,7 +45,7 @@ type tailIndex struct {
 }
 
 // tailCache is one open file's use of a ring. Its methods may be called concurrently, but only the
-// file's single writer may call appended and drop.
+// file's single writer may call appended.
 type tailCache struct {
 	index      atomic.Pointer[tailIndex] // nil until an append is cached
 	cacheUntil atomic.Int64              // appends are cached only if they start below this offset
@@ -102,7 +102,7 @@ func (t *tailCache) appended(p []byte, off int64) {
 	r.written += int64(copy(r.data[r.written%tailRingBytes:], p))
 }
 
-// drop discards the cached bytes. It is called before the file is overwritten, truncated or closed.
+// drop discards the cached bytes. It is called before the file is overwritten, truncated, checked or closed.
 func (t *tailCache) drop() {
 	if x := t.index.Load(); x != nil {
 		x.ring.mu.Lock()

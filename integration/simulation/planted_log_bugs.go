@@ -51,7 +51,7 @@ func (p bugInjector) skipsSync(file string) bool {
 // blindObserver is plantedUnwatchedFile.
 type blindObserver struct{ pagecache.Observer }
 
-func (blindObserver) Undisturbed() bool { return true }
+func (blindObserver) Opened() bool { return false }
 
 // withoutTombstones removes the batches that have a tombstone, apart from the last batch.
 func withoutTombstones(batches []byte) (kept []byte) {

@@ -24,11 +24,12 @@ func pageStart(off int64) int64 { return off - off%pageSize }
 
 // Observer reports what the kernel knows about one open file. Its methods do not wait for a disk.
 type Observer interface {
-	// Watch begins to look for other opens of the file, unless there is one or that is not worth it.
-	// off is where the file is being used.
-	Watch(off int64) bool
-	// Undisturbed reports whether nobody else has opened or truncated the file since Watch.
-	Undisturbed() bool
+	// Watch begins to look for other opens of the file, unless there is one or the file is small.
+	Watch() bool
+	// Opened reports whether another open of the file has happened since Watch.
+	Opened() bool
+	// Truncated reports whether the file is shorter than this process has left it. That needs no open.
+	Truncated() bool
 	// Cached reports whether the page cache has all of a range.
 	Cached(off, n int64) bool
 }
@@ -38,11 +39,16 @@ type span struct{ from, to int64 }
 // Checked has the checked ranges of one open file. A nil *Checked never has any.
 type Checked struct {
 	Observer Observer
+	// DropCopies, if set, makes the next reads of the file come from the page cache.
+	DropCopies func()
 
 	watched atomic.Bool
 	mu      sync.Mutex
 	resets  uint64 // a check counts only if there was none since it began
 	ranges  []span // ascending, and not adjacent
+	// loading has the offsets of the reads in progress that may go to the disk. Their pages are
+	// cached before they return.
+	loading []int64
 }
 
 // Of returns a file's checked ranges, or nil if it keeps none.
@@ -65,8 +71,8 @@ func (c *Checked) Length(off, least, n int64) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch n = min(n, c.endOf(off)-off); {
-	case n < least:
-	case !c.Observer.Undisturbed():
+	case n < least || len(c.loading) > 0 && pageStart(slices.Min(c.loading)) < off+n:
+	case c.Observer.Opened() || c.Observer.Truncated():
 		c.reset()
 	case !c.Observer.Cached(off, n):
 		c.forget(off)
@@ -84,6 +90,44 @@ func (c *Checked) endOf(off int64) int64 {
 		}
 	}
 	return off
+}
+
+// Read runs a system call that reads n bytes at off.
+func (c *Checked) Read(off, n int64, call func()) {
+	if c.Active() && c.beginLoading(off, n) {
+		defer c.endLoading(off)
+	}
+	c.Send(off, call)
+}
+
+// Send runs a system call that reads bytes at off which have just been checked, or found to need no check.
+func (c *Checked) Send(off int64, call func()) {
+	if !c.Active() {
+		call()
+	} else if readsFromDisk(call) {
+		c.Loaded(off)
+	}
+}
+
+// beginLoading reports whether a read may go to the disk. Even a cached page that has not been read yet
+// can start read-ahead.
+func (c *Checked) beginLoading(off, n int64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if checked := min(n, c.endOf(off)-off); checked > 0 && !c.Observer.Cached(off, checked) {
+		c.forget(off)
+	} else if checked == n {
+		return false
+	}
+	c.loading = append(c.loading, off)
+	return true
+}
+
+func (c *Checked) endLoading(off int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	i := slices.Index(c.loading, off)
+	c.loading = slices.Delete(c.loading, i, i+1)
 }
 
 // Loaded is called when a read at off has gone to the disk. Read-ahead may have loaded any later page.
@@ -121,24 +165,50 @@ type Check struct {
 	from   int64
 }
 
-// Begin is called before the bytes from off on are checked or appended. The caller has just used the
-// page that contains off, so that its earlier bytes stay checked if later pages come from the disk.
-func (c *Checked) Begin(off int64) Check {
+// BeginAppend is called before an append at off. After a pause the last page may have been evicted, and
+// the kernel reads it again to append to it.
+func (c *Checked) BeginAppend(off int64, paused bool) Check {
 	if c == nil {
 		return Check{}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	switch {
+	case !c.watched.Load():
+	case c.Observer.Truncated(): // the append would hide that
+		c.reset()
+	case paused && off > pageStart(off) && !c.Observer.Cached(off-1, 1):
+		c.forget(off)
+	}
+	return c.begin(off)
+}
+
+// BeginCheck is called before the bytes from off on are checked.
+func (c *Checked) BeginCheck(off int64) Check {
+	if c == nil {
+		return Check{}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	// If the check's later pages come from the disk, the first page's earlier bytes stay checked.
+	if c.endOf(pageStart(off)) >= off && off > pageStart(off) && c.Observer.Cached(off-1, 1) {
+		off = pageStart(off)
+	}
+	check := c.begin(off)
+	if check.c != nil && c.DropCopies != nil {
+		c.DropCopies()
+	}
+	return check
+}
+
+func (c *Checked) begin(from int64) Check {
 	if !c.watched.Load() {
-		if !c.Observer.Watch(off) {
+		if !c.Observer.Watch() {
 			return Check{}
 		}
 		c.watched.Store(true)
 	}
-	if c.endOf(pageStart(off)) >= off {
-		off = pageStart(off)
-	}
-	return Check{c, c.resets, off}
+	return Check{c, c.resets, from}
 }
 
 // Passed records that the bytes up to end are good.

@@ -10,8 +10,9 @@ import (
 
 type quietObserver struct{ opened bool }
 
-func (o *quietObserver) Watch(int64) bool     { o.opened = false; return true }
-func (o *quietObserver) Undisturbed() bool    { return !o.opened }
+func (o *quietObserver) Watch() bool          { o.opened = false; return true }
+func (o *quietObserver) Opened() bool         { return o.opened }
+func (*quietObserver) Truncated() bool        { return false }
 func (*quietObserver) Cached(_, _ int64) bool { return true }
 
 func TestNoByteCountsAsCheckedThatMayHaveChanged(t *testing.T) {
@@ -28,7 +29,7 @@ func TestNoByteCountsAsCheckedThatMayHaveChanged(t *testing.T) {
 				c.Loaded(from * unit)
 				clear(good[from/4*4:])
 			case 1:
-				check := c.Begin(from * unit)
+				check := c.BeginCheck(from * unit)
 				c.Reset()
 				check.Passed(to * unit)
 				clear(good)
@@ -37,7 +38,7 @@ func TestNoByteCountsAsCheckedThatMayHaveChanged(t *testing.T) {
 				c.Length(0, 0, 0)
 				clear(good)
 			default:
-				c.Begin(from * unit).Passed(to * unit)
+				c.BeginCheck(from * unit).Passed(to * unit)
 				copy(good[from:to], slices.Repeat([]bool{true}, 4))
 				require.Equal(t, (to-from)*unit, c.Length(from*unit, 1, (to-from)*unit), "seed %d", seed)
 			}
@@ -53,10 +54,20 @@ func TestAReaderFromTheDiskLeavesOneRange(t *testing.T) {
 	c := &Checked{Observer: &quietObserver{}}
 	const step = 100_000
 	for off := int64(0); off < 20*step; off += step {
-		check := c.Begin(off)
+		check := c.BeginCheck(off)
 		c.Loaded(off)
 		check.Passed(off + step)
 	}
 	require.EqualValues(t, 20*step, c.Length(0, 1, 30*step))
 	require.Zero(t, c.Length(0, 21*step, 30*step))
+}
+
+func TestNothingAfterAReadThatMayBeLoadingCountsAsChecked(t *testing.T) {
+	c := &Checked{Observer: &quietObserver{}}
+	c.BeginCheck(4 * pageSize).Passed(8 * pageSize)
+	for off, want := range map[int64]int64{0: 0, 5 * pageSize: 4 * pageSize, 8 * pageSize: 4 * pageSize} {
+		c.Read(off, 100, func() { require.Equal(t, want, c.Length(4*pageSize, 1, 4*pageSize), "at %d", off) })
+		require.Empty(t, c.loading)
+		c.BeginCheck(4 * pageSize).Passed(8 * pageSize)
+	}
 }

@@ -15,9 +15,10 @@ import (
 )
 
 const (
-	// watchStride is how far a file's use must move between attempts to watch it. So small files,
-	// which are most files of a broker with many partitions, take no watch.
-	watchStride = 1 << 20
+	// minWatchedBytes spares the watches for most files of a broker with many partitions.
+	minWatchedBytes = 1 << 20
+	// retryAfter is how many calls of Watch do nothing after one that failed.
+	retryAfter = 64
 	// maxWatches is half of the lowest default of fs.inotify.max_user_watches.
 	maxWatches = 4096
 )
@@ -27,7 +28,7 @@ type File struct {
 	File *os.File
 	Size *atomic.Int64 // as this process has left the file
 
-	attempted  int64
+	skip       int
 	unsuitable bool
 	watch      atomic.Int32 // changed under opens; 0 if there is none, or it has had an event
 }
@@ -38,7 +39,8 @@ var opens struct {
 	files map[int32]*File
 }
 
-// inotify returns -1 if the kernel has none to give, or does not count the reads of a thread.
+// inotify returns the process's inotify descriptor. It is -1 if there is none, or if the kernel does
+// not count a thread's reads from the disk.
 var inotify = sync.OnceValue(func() int {
 	if _, err := os.Stat("/proc/self/io"); err != nil {
 		return -1
@@ -48,12 +50,22 @@ var inotify = sync.OnceValue(func() int {
 })
 
 // Watch implements Observer.
-func (f *File) Watch(off int64) bool {
-	if f.unsuitable || max(off-f.attempted, f.attempted-off) < watchStride {
+func (f *File) Watch() bool {
+	if f.unsuitable || f.Size.Load() < minWatchedBytes {
 		return false
 	}
-	fd := int(f.File.Fd())
-	if f.attempted, f.unsuitable = off, !isLocal(fd) || inotify() < 0; f.unsuitable {
+	if f.skip > 0 {
+		f.skip--
+		return false
+	}
+	if !f.tryWatch(int(f.File.Fd())) {
+		f.skip = retryAfter
+	}
+	return f.skip == 0
+}
+
+func (f *File) tryWatch(fd int) bool {
+	if f.unsuitable = !isLocal(fd) || inotify() < 0; f.unsuitable {
 		return false
 	}
 	opens.Lock()
@@ -141,17 +153,20 @@ func (f *File) Unwatch() {
 	}
 }
 
-// Undisturbed implements Observer. A truncation by name needs no open. The size is asked for with
-// lseek, because after a stat the kernel gives the next write a finer timestamp, which costs.
-func (f *File) Undisturbed() bool {
-	want := f.Size.Load()
-	if size, err := unix.Seek(int(f.File.Fd()), 0, io.SeekEnd); err != nil || size < want {
-		return false
-	}
+// Opened implements Observer.
+func (f *File) Opened() bool {
 	opens.Lock()
 	defer opens.Unlock()
 	readEvents()
-	return f.watch.Load() != 0
+	return f.watch.Load() == 0
+}
+
+// Truncated implements Observer. It uses lseek, because after a stat the kernel gives the next write a
+// finer timestamp, which changes the inode.
+func (f *File) Truncated() bool {
+	want := f.Size.Load()
+	size, err := unix.Seek(int(f.File.Fd()), 0, io.SeekEnd)
+	return err != nil || size < want
 }
 
 // Cached implements Observer.
@@ -175,18 +190,12 @@ func Pages(f *os.File, start int64, length int) []byte {
 	return pages
 }
 
-// Read runs a system call that reads the file from off on, and notices if it has gone to the disk.
-func (c *Checked) Read(off int64, call func()) {
-	if !c.Active() {
-		call()
-		return
-	}
+// readsFromDisk runs a system call, and reports whether it has started a read from the disk.
+func readsFromDisk(call func()) bool {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	var before, after unix.Rusage
 	err := unix.Getrusage(unix.RUSAGE_THREAD, &before)
 	call()
-	if err != nil || unix.Getrusage(unix.RUSAGE_THREAD, &after) != nil || after.Inblock != before.Inblock {
-		c.Loaded(off)
-	}
+	return err != nil || unix.Getrusage(unix.RUSAGE_THREAD, &after) != nil || after.Inblock != before.Inblock
 }

@@ -14,16 +14,21 @@ type File struct {
 }
 
 // Watch implements Observer.
-func (*File) Watch(int64) bool { return false }
+func (*File) Watch() bool { return false }
 
 // Unwatch does nothing.
 func (*File) Unwatch() {}
 
-// Undisturbed implements Observer.
-func (*File) Undisturbed() bool { return false }
+// Opened implements Observer.
+func (*File) Opened() bool { return true }
+
+// Truncated implements Observer.
+func (*File) Truncated() bool { return true }
 
 // Cached implements Observer.
 func (*File) Cached(_, _ int64) bool { return false }
 
-// Read runs a system call that reads the file.
-func (*Checked) Read(_ int64, call func()) { call() }
+func readsFromDisk(call func()) bool {
+	call()
+	return true
+}
