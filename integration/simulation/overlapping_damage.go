@@ -26,7 +26,7 @@ type damagedRecords struct {
 }
 
 // offsetsIn returns the offsets that are lost with a range of a segment's bytes, and with the gaps
-// before them.
+// before and after them, which the broker can no longer tell from records.
 func offsetsIn(t damageTarget, at, size int) (from, to int64) {
 	from, err := strconv.ParseInt(strings.TrimSuffix(path.Base(t.name), ".log"), 10, 64)
 	must(err)
@@ -35,6 +35,8 @@ func offsetsIn(t damageTarget, at, size int) (from, to int64) {
 		must(err)
 		if rest, to = after, b.NextOffset(); len(t.data)-len(rest) <= at {
 			from = to
+		} else if following, _, err := record.Next(rest); err == nil {
+			to = following.BaseOffset()
 		}
 	}
 	return from, to
