@@ -110,6 +110,9 @@ func (s *Sim) recordCommitted(in incarnation, epoch int32, offset int64, value, 
 			continue
 		}
 		log := n.storedLog(in.tp, a.ID)
+		if log != nil && lackedSpaceAtStart(log) {
+			continue // the previous process fetched the record, and this one has not loaded the log
+		}
 		if log == nil || log.EndOffset() <= offset {
 			s.check(false, "I6: %s offset %d is committed (%s) and in-sync replica %d does not have it: %s", in.tp, offset, how, id, logOffsets{log})
 		} else if written, known := log.EpochAt(offset); known && !n.awaitsRepair(log) {
