@@ -60,8 +60,13 @@ func TestAKilledFollowerKeepsItsLastBatchAfterTheFirstGapOfASegment(t *testing.T
 				_, err := l.AppendAsFollower(batchAt(t, offset, 10))
 				require.NoError(t, err)
 			}
-			_, got := survivingRecords(t, openManager(t, afterKill(disk), config, newClock(), "/data").log())
-			require.Equal(t, want, got)
+			for range 3 {
+				disk = afterKill(disk)
+				m := openManager(t, disk, config, newClock(), "/data")
+				_, got := survivingRecords(t, m.log())
+				require.Equal(t, want, got)
+				m.checkpointRecoveryPoints()
+			}
 		}
 	}
 }

@@ -64,8 +64,9 @@ type Log struct {
 	onStartMoved atomic.Pointer[func()]
 	nextStart    atomic.Int64 // the log start offset to checkpoint during a full truncation, or 0
 
-	recovered Recovery
-	loadedEnd int64 // the log end offset when the log was opened
+	recovered      Recovery
+	recoveredPoint int64 // the checkpointed recovery point from which recovery ran
+	loadedEnd      int64 // the log end offset when the log was opened
 	// The checkpoints do not describe the log, so it is unknown whether it was ever compacted.
 	lacksCheckpoints bool
 	// committedBeforeLoss is the offset known to have been committed before a crash, if recovery

@@ -162,6 +162,9 @@ func (l *Log) RecoveryPoint() int64 { return l.recoveryPoint.Load() }
 // recovery would trust indexes that were never synced.
 func (l *Log) recoveryPointToCheckpoint() int64 {
 	point := l.RecoveryPoint()
+	if point == l.recoveredPoint && point < l.recovered.EndOffset && l.truncations.Load() == 0 {
+		return point // it was checkpointed as it is, and must not fall with each restart
+	}
 	list := l.segmentList()
 	s := list[floorSegmentIndex(list, point-1)]
 	// An empty segment has no indexes. If it stands in for a lost one, a recovery point inside it

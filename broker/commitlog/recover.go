@@ -120,7 +120,7 @@ func (ld *loader) recover(first int, epochs leaderepoch.List, fresh bool) error 
 	l.epochs.set(epochs, true)
 	l.epochs.dirty.Store(fresh || !slices.Equal(kept, epochs))
 	l.recoveryPoint.Store(min(ld.c.recoveryPoint, l.EndOffset()))
-	l.recovered.EndOffset = l.EndOffset()
+	l.recovered.EndOffset, l.recoveredPoint = l.EndOffset(), ld.c.recoveryPoint
 	if l.recovered.LostCommitted() {
 		ld.rememberLoss()
 		l.env.log.WithField("partition", l.tp.String()).Errorf(
