@@ -71,6 +71,7 @@ func (d *Dispatcher) fetch(c *call, req *kmsg.FetchRequest) {
 		MaxBytes:      maxBytes,
 		ReadCommitted: req.IsolationLevel == 1,
 		RackID:        req.Rack,
+		Connection:    c.Conn.ID,
 		Partitions:    op.fetchCtx.fetches[:readable],
 		Waiting:       &c.Conn.Fetches,
 		Session:       op.fetchCtx.reads,

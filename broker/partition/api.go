@@ -266,6 +266,7 @@ type FetchRequest struct {
 	RackID        string
 	ClientID      string
 	ClientAddr    string
+	Connection    uint64 // rises in the order in which connections were accepted; 0 if unknown
 	Partitions    []FetchPartition
 	// Waiting, if not nil, holds the fetch while it waits, so that the caller can end the wait with
 	// List.Trim.

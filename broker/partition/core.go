@@ -94,6 +94,8 @@ type remoteReplica struct {
 	// does during a controlled shutdown. The first fetch after the backoff clears it.
 	expansionRejected bool
 
+	refused refusedFetch // of a copy's follower; see isLateFetch
+
 	passedOverUntil time.Time // the follower does not join the ISR before; see passOver
 }
 
@@ -164,7 +166,7 @@ func (c *core) lead(now time.Time, o *LeaderAndISRPartition, end, hw commitlog.P
 			r = old[i]
 			r.leaderEndAtLastFetch = end.Offset
 			r.lastFetch = time.Time{}
-			r.hasFetched, r.expansionRejected = false, false
+			r.hasFetched, r.expansionRejected, r.refused = false, false, refusedFetch{}
 			if skipped {
 				r.end, r.logStart = unknown, None
 			}

@@ -68,6 +68,29 @@ func (p *Partition) copiedIn() int32 {
 	return None
 }
 
+// refusedFetch is a fetch after which the follower truncates its log.
+type refusedFetch struct {
+	connection uint64
+	offset     int64
+}
+
+// isLateFetch reports whether a fetch from a copy is an earlier attempt of one that was refused. The
+// leader may have copied those records since, with the same leader epoch, so the fetch looks valid,
+// although the follower no longer has them. The caller holds role.
+func (p *Partition) isLateFetch(req *FetchRequest, in *FetchPartition, refused bool) bool {
+	p.state.Lock()
+	defer p.state.Unlock()
+	i := findRemote(p.state.remotes, req.ReplicaID)
+	if i < 0 {
+		return false
+	}
+	last := &p.state.remotes[i].refused
+	if refused && req.Connection > last.connection {
+		*last = refusedFetch{req.Connection, in.FetchOffset}
+	}
+	return req.Connection < last.connection && in.FetchOffset == last.offset
+}
+
 // realign gives up the records that a realignment names, before the replica leads. It follows
 // meanwhile, so that nothing relies on what its followers had. The caller holds io for writing.
 func (p *Partition) realign(log *commitlog.Log, o *LeaderAndISRPartition) error {

@@ -119,6 +119,10 @@ func (p *Partition) read(
 		out.clear(nil)
 		return p.read(now, req, r, in, out, maxBytes, oneBatch, record)
 	}
+	if r.follower && copiedIn != None {
+		late := p.isLateFetch(req, in, out.DivergingEpoch >= 0 || errors.Is(err, kerr.OffsetOutOfRange))
+		record = record && !late
+	}
 	if err != nil && errors.Is(err, kerr.OffsetMovedToTieredStorage) {
 		out.HighWatermark, out.LogStartOffset, out.LastStableOffset, out.readEpoch = hw, start, stable, p.state.leaderEpoch
 		p.role.RUnlock()

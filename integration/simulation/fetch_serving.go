@@ -38,7 +38,7 @@ func (b *broker) fetchSessions() *api.DrivenSessions {
 
 // serveFetch handles a Fetch request. It calls expiring if the fetch is still waiting at its
 // deadline.
-func (b *broker) serveFetch(req *kmsg.FetchRequest, expiring func(), reply func(kmsg.Response)) {
+func (b *broker) serveFetch(req *kmsg.FetchRequest, connection uint64, expiring func(), reply func(kmsg.Response)) {
 	b.n.s.bugInjector.alterFetchRequest(req)
 	b.fetchSessions().Fetch(req, func(q *partition.FetchRequest, done func([]partition.FetchResult)) {
 		for i := range q.Partitions {
@@ -46,7 +46,7 @@ func (b *broker) serveFetch(req *kmsg.FetchRequest, expiring func(), reply func(
 				q.Partitions[i].Err = kerr.UnknownTopicID
 			}
 		}
-		q.MinBytes, q.MaxWait, q.Waiting = 1, noTimeout, new(purgatory.List)
+		q.MinBytes, q.MaxWait, q.Waiting, q.Connection = 1, noTimeout, new(purgatory.List), connection
 		b.n.s.bugInjector.ignoreIdlePartitions(q)
 		b.replicas.Fetch(q, done)
 		if q.Waiting.Len() == 0 {

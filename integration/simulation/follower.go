@@ -17,6 +17,7 @@ import (
 type follower struct {
 	n                  *node
 	leader             int32
+	connection         uint64 // 0 if it is closed
 	f                  *fetcher.Driven
 	requestInFlight    bool
 	requestNumber      int
@@ -96,9 +97,14 @@ func (f *follower) sendNextRequest() {
 	if fetch, ok := req.(*kmsg.FetchRequest); ok {
 		f.requestedPositions.apply(fetch)
 	}
+	if f.connection == 0 {
+		f.n.s.followerConnections++
+		f.connection = f.n.s.followerConnections
+	}
+	connection := f.connection
 	call(f.n, f.n.s.nodes[f.leader-1], fetchTimeout, func(target *node, respond func(kmsg.Response)) {
 		leader := target.broker
-		leader.serve(req, func() {
+		leader.serve(req, connection, func() {
 			if f.requestNumber == mine {
 				f.requestedPositions.checkNoMissedWakeup(leader)
 			}
@@ -107,6 +113,7 @@ func (f *follower) sendNextRequest() {
 		f.requestInFlight = false
 		f.n.s.bugInjector.alterLeaderResponse(f, req, resp)
 		if resp == nil || f.n.s.site.holdsFollowersBack() {
+			f.connection = 0
 			f.f.Answer(nil, errNoResponse)
 		} else {
 			f.f.Answer(resp, nil)
@@ -118,14 +125,14 @@ func (f *follower) sendNextRequest() {
 
 // serve responds to a follower's request, unless the broker is not registered yet. It calls
 // expiring if a fetch is still waiting at its deadline.
-func (b *broker) serve(req kmsg.Request, expiring func(), reply func(kmsg.Response)) {
+func (b *broker) serve(req kmsg.Request, connection uint64, expiring func(), reply func(kmsg.Response)) {
 	if b.epoch == 0 || b.logs == nil || b.failed {
 		return
 	}
 	defer b.afterStep()
 	switch req := req.(type) {
 	case *kmsg.FetchRequest:
-		b.mayHang(func() { b.serveFetch(req, expiring, reply) })
+		b.mayHang(func() { b.serveFetch(req, connection, expiring, reply) })
 	case *kmsg.OffsetForLeaderEpochRequest:
 		reply(b.serveEpochs(req))
 	case *kmsg.ListOffsetsRequest:

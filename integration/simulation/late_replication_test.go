@@ -117,7 +117,7 @@ func TestH59_AFetchFromBeforeARestartAddsNoFollower(t *testing.T) {
 			c.follower.disk = vfs.NewCrashFS()
 			c.follower.start()
 			c.runFor(2 * sessionTimeout)
-			c.leader.broker.serve(delayed, func() {}, func(kmsg.Response) {})
+			c.leader.broker.serve(delayed, 0, func() {}, func(kmsg.Response) {})
 			c.requireJoinOnlyWithPlant()
 		}
 	}

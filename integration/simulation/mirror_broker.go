@@ -179,7 +179,7 @@ func (m *mirroring) serve(req kmsg.Request, reply func(kmsg.Response)) {
 	default:
 		sent := encodeAndDecode(req)
 		m.pair.alterSourceRequest(sent)
-		m.b.serve(sent, func() {}, func(resp kmsg.Response) {
+		m.b.serve(sent, 0, func() {}, func(resp kmsg.Response) {
 			m.noteServed()
 			reply(resp)
 		})

@@ -46,7 +46,7 @@ func (b *broker) repair() {
 	b.repairing = true
 	target := s.nodes[id-1]
 	call(n, target, fetchTimeout, func(target *node, respond func(kmsg.Response)) {
-		target.broker.serve(req, func() {}, respond)
+		target.broker.serve(req, 0, func() {}, respond)
 	}, func(resp kmsg.Response) {
 		var err error
 		if resp == nil && target.up {

@@ -16,7 +16,8 @@ import (
 
 // Sim is one simulation run: a cluster, its clients and its faults, all determined by one seed.
 type Sim struct {
-	lastFetchSession int32 // the last fetch session id
+	lastFetchSession    int32 // the last fetch session id
+	followerConnections uint64
 
 	w     *world
 	zk    *ensemble

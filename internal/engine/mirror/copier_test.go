@@ -346,6 +346,26 @@ func TestAFailbackCopiesADivergedCompactedLogWhole(t *testing.T) {
 	assert.Contains(t, b.copy.quarantined(), "shared")
 }
 
+func TestALateFetchOfAFollowerThatHasTruncatedCommitsNothing(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	b.source.write("a")
+	b.sendZnode(2)
+	b.run()
+	epoch, _ := b.copy.log().LatestEpoch()
+	fetchAt2 := func(connection uint64) partition.FetchResult {
+		b.copy.connection = connection
+		r, _ := b.copy.fetch(2, 12, partition.FetchPartition{FetchOffset: 2, CurrentLeaderEpoch: b.copy.epoch, LastFetchedEpoch: epoch})
+		return r
+	}
+	require.EqualValues(t, 1, fetchAt2(8).DivergingEndOffset)
+	b.source.write("b")
+	b.run()
+	require.NoError(t, fetchAt2(7).Err)
+	assert.Zero(t, b.copy.log().HighWatermark())
+	fetchAt2(8)
+	assert.EqualValues(t, 2, b.copy.log().HighWatermark())
+}
+
 func TestAFollowerOfARealignedCompactedLogStartsAnewWhateverItsHighWatermark(t *testing.T) {
 	b := newTwoBrokers(t, 13)
 	b.copy.lead(0, nil, 2)

@@ -24,6 +24,8 @@ var copiedTP = commitlog.TopicPartition{Topic: "t"}
 
 // replicaHost is a broker with one replica of copiedTP. Its follower, if any, is broker 2.
 type replicaHost struct {
+	connection uint64 // of the next fetch
+
 	t        *testing.T
 	id       commitlog.TopicID
 	disk     *vfs.CrashFS
@@ -108,7 +110,8 @@ func (h *replicaHost) deleteBelow(offset int64) {
 func (h *replicaHost) fetch(replica int32, version int16, in partition.FetchPartition) (r partition.FetchResult, batches []byte) {
 	in.Topic, in.MaxBytes = copiedTP.Topic, 1<<20
 	h.replicas.Fetch(&partition.FetchRequest{
-		ReplicaID: replica, ReplicaEpoch: partition.None, Version: version, MaxBytes: 1 << 20, Partitions: []partition.FetchPartition{in},
+		ReplicaID: replica, ReplicaEpoch: partition.None, Version: version, MaxBytes: 1 << 20, Connection: h.connection,
+		Partitions: []partition.FetchPartition{in},
 	}, func(rs []partition.FetchResult) {
 		r = rs[0]
 		batches, _ = r.Records.ReadAll()
