@@ -98,7 +98,7 @@ func (f *follower) sendNextRequest() {
 		f.requestedPositions.apply(fetch)
 	}
 	if f.connection == 0 {
-		f.n.s.followerConnections++
+		f.n.s.followerConnections += 2
 		f.connection = f.n.s.followerConnections
 	}
 	connection := f.connection
@@ -109,6 +109,7 @@ func (f *follower) sendNextRequest() {
 				f.requestedPositions.checkNoMissedWakeup(leader)
 			}
 		}, respond)
+		connection = (connection - 1) | 1 // a duplicate stands for an attempt on an earlier connection
 	}, func(resp kmsg.Response) {
 		f.requestInFlight = false
 		f.n.s.bugInjector.alterLeaderResponse(f, req, resp)
