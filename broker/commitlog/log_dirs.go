@@ -42,6 +42,9 @@ type managedDir struct {
 	// unsavedReplicaState is newer content that could not be written, or nil; guarded by checkpoint.
 	unsavedReplicaState []byte
 	atStart             DirAtStart
+	// committedAtFailure has the high watermarks of the logs that Reopen has closed, which the
+	// checkpoints of a full disk may lack. Manager.reopening guards it.
+	committedAtFailure map[TopicPartition]int64
 }
 
 // err is why the directory is offline, nil while it works.

@@ -16,8 +16,8 @@ import (
 //
 // The failure is not assumed to have been harmless. The directory's logs are closed permanently,
 // and the directory is opened as after a crash. Each log is recovered from its recovery point,
-// which removes a torn tail and rebuilds indexes, leader epochs and producer state. No in-memory
-// state is reused.
+// which removes a torn tail and rebuilds indexes, leader epochs and producer state. Of the old
+// logs only the high watermarks are kept, to notice a log that comes back without committed records.
 //
 // Two Logs must never write to the same files. So Reopen first waits for all possible writers, and
 // closes the old logs under their locks:
@@ -71,7 +71,7 @@ func (m *Manager) Reopen(dir string) error {
 	if err := logdir.CheckFreeSpace(m.cfg.FS, d.path, need); err != nil {
 		return old.ReopenFailed(err)
 	}
-	if err := m.closeFailedLogs(old); err != nil {
+	if err := m.closeFailedLogs(d, old); err != nil {
 		return err
 	}
 	if err := m.lockDir(d); err != nil {
@@ -89,6 +89,7 @@ func (m *Manager) Reopen(dir string) error {
 		}
 		return old.ReopenFailed(err)
 	}
+	d.committedAtFailure = nil
 	for _, l := range m.bringOnline(d, instance, logs) {
 		m.log.WithField("partition", l.tp.String()).Warnf("Renaming %s as stray: the partition got another log while this log directory was offline", l.Dir())
 		if err := m.closeAndRename(l, fileformat.StrayDir); err != nil {
@@ -110,7 +111,7 @@ func (m *Manager) trackConfigChanges(byTopic map[string]Config) {
 
 // closeFailedLogs closes and unregisters the logs that were open when the directory failed. They
 // are not reused.
-func (m *Manager) closeFailedLogs(instance *logDir) error {
+func (m *Manager) closeFailedLogs(d *managedDir, instance *logDir) error {
 	for i := range m.creating {
 		m.creating[i].Lock()
 		//lint:ignore SA2001 waits for log creations that began before the failure
@@ -125,7 +126,13 @@ func (m *Manager) closeFailedLogs(instance *logDir) error {
 		}
 	}
 	m.cleaner.mu.Unlock() // the cleaner does not choose failed logs, so none becomes busy now
+	if d.committedAtFailure == nil {
+		d.committedAtFailure = map[TopicPartition]int64{}
+	}
 	for _, l := range logs {
+		if !l.IsFuture() && l.HighWatermark() > l.StartOffset() {
+			d.committedAtFailure[l.tp] = l.HighWatermark()
+		}
 		l.flushMu.Lock()
 		l.mu.Lock()
 		l.markClosed()
@@ -162,6 +169,10 @@ func (m *Manager) loadAgain(d *managedDir, instance *logDir) ([]*Log, error) {
 		l := m.loadLog(instance, f, &found)
 		if l == nil {
 			return nil
+		}
+		if committed := d.committedAtFailure[l.tp]; l.EndOffset() < committed && !l.IsFuture() {
+			r := &l.recovered
+			r.Ran, r.EndOffset, r.KnownCommitted = true, l.EndOffset(), max(r.KnownCommitted, committed)
 		}
 		mu.Lock()
 		logs = append(logs, l)

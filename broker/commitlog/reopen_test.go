@@ -104,6 +104,23 @@ func TestH46AFullDirectoryIsReopenedWhenItHasSpace(t *testing.T) {
 	}
 }
 
+func TestALogThatIsReopenedWithoutCommittedRecordsSaysSo(t *testing.T) {
+	for _, lost := range []bool{false, true} {
+		disk := vfs.NewCrashFS()
+		m := openManager(t, disk, smallConfig(), newClock(), "/data")
+		l := m.log()
+		produce(t, l, batchSpec{count: 3, ts: 1})
+		l.SetHighWatermark(3)
+		fillUp(t, disk, l)
+		disk.Inject(nil)
+		if lost {
+			require.NoError(t, disk.Remove(l.segmentPath(0, fileformat.LogSuffix)))
+		}
+		require.NoError(t, m.Reopen("/data"))
+		require.Equal(t, lost, m.Get(tp0).LacksCommitted())
+	}
+}
+
 func TestOnlyADirectoryThatWasMerelyFullIsReopened(t *testing.T) {
 	for name, fault := range map[string]func(vfs.Op) error{
 		"an I/O error":            failingWith("/a", syscall.EIO, vfs.OpWrite),
