@@ -137,14 +137,15 @@ func (n *node) mayVoidSegmentLists() {
 		if s.isCompacted(log.TP().Topic) && (ignored || !n.damaged[log.TP()]) {
 			s.w.tracef("node %d: the list of segments of %s is void", n.id, log.TP())
 			must(n.disk.RemoveAll(path.Join(log.Dir(), ".segments.deleted")))
+			n.listsAreVoid = !ignored
 		}
 	}
 }
 
-// endAtUnlistedLoss ends the run if a power cut has taken a lost segment's entry in the list of
-// segments. The broker then takes the loss for a gap, which reads pass until it has been compared.
+// endAtUnlistedLoss ends the run if a lost segment was not in the list of segments, after a power cut or
+// with a void list. The broker then takes the loss for a gap, which reads pass until it has been compared.
 func (n *node) endAtUnlistedLoss() {
-	if !n.lostWrites || len(n.damagedRecords) == 0 {
+	if !n.lostWrites && !n.listsAreVoid || len(n.damagedRecords) == 0 {
 		return
 	}
 	for _, c := range n.broker.logs.GapChecks() {

@@ -73,6 +73,7 @@ type node struct {
 	lostGeneration bool
 	// lostWrites is set once a power cut or a disk error may have lost writes.
 	lostWrites     bool
+	listsAreVoid   bool // the lists of segments were void at a start, and may still be
 	diskFailsUntil time.Duration
 	stalledUntil   time.Duration
 	// checkpointedWatermarks holds the high watermarks that the broker had to checkpoint when it

@@ -76,6 +76,7 @@ func (b *broker) diesInRepair(first int) bool {
 func (n *node) planScrub() {
 	n.later(n.s.w.between(scrubEvery/2, scrubEvery), func() {
 		n.planScrub()
+		n.listsAreVoid = false // they have been written again by now
 		if logs := n.broker.sortedLogs(); len(logs) > 0 && !n.broker.failed {
 			other := pick(n.s.w, logs)
 			n.scrub(func(log *commitlog.Log) bool { return log == other || n.damaged[log.TP()] })

@@ -114,7 +114,7 @@ var restrictions = [restrictionCount]struct {
 		limit: limit{"guarantees.md", "A deleted key can come back"}},
 	epochStartsLate: {what: "a run ends if a follower keeps an uncommitted record because compaction has removed the start of its leader's epoch",
 		limit: limit{"guarantees.md", "A compacted replica keeps an uncommitted record"}},
-	unlistedLoss: {what: "a run ends if a compacted segment is lost, and a power cut takes its entry in the list of segments",
+	unlistedLoss: {what: "a run ends if a compacted segment is lost while the list of segments is void, or a power cut takes its entry",
 		limit: limit{"guarantees.md", "Damage that is not noticed, or not at once"}},
 	unnoticedRestore: {what: "a broker without a stamp that is newer than ZooKeeper's backup does not connect to it",
 		limit: limit{"guarantees.md", "ZooKeeper is lost or restored"}},
