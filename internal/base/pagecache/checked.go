@@ -4,7 +4,7 @@
 // That a page is cached proves nothing: it may have been evicted and read again from a failing disk,
 // or overwritten. Either takes a read or write by this process, or another open of the file. So a
 // range counts as checked while it is cached, no read of this process has gone to the disk at or
-// before it, and nobody else has opened the file.
+// before it, and there has been no other open of the file.
 package pagecache
 
 import (

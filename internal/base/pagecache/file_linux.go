@@ -169,9 +169,21 @@ func (f *File) Truncated() bool {
 	return err != nil || size < want
 }
 
+// noCachestat is set once that call has failed: before Linux 6.5, or under an older seccomp profile.
+var noCachestat atomic.Bool
+
 // Cached implements Observer.
 func (f *File) Cached(off, n int64) bool {
-	pages := Pages(f.File, pageStart(off), int(off+n-pageStart(off)))
+	length := off + n - pageStart(off)
+	if !noCachestat.Load() {
+		var stat unix.Cachestat_t
+		span := unix.CachestatRange{Off: uint64(pageStart(off)), Len: uint64(length)}
+		if unix.Cachestat(uint(f.File.Fd()), &span, &stat, 0) == nil {
+			return int64(stat.Cache) == (length+pageSize-1)/pageSize
+		}
+		noCachestat.Store(true)
+	}
+	pages := Pages(f.File, pageStart(off), int(length))
 	return pages != nil && !slices.ContainsFunc(pages, func(state byte) bool { return state&1 == 0 })
 }
 

@@ -1,0 +1,28 @@
+package pagecache
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestCachedWithAndWithoutCachestat(t *testing.T) {
+	const hole = 8 << 20
+	file, err := os.Create(filepath.Join(t.TempDir(), "0.log"))
+	require.NoError(t, err)
+	defer file.Close()
+	// Dirty pages cannot be evicted, and those of a hole were never cached.
+	_, err = file.WriteAt(make([]byte, 2*pageSize+1), hole)
+	require.NoError(t, err)
+	f := &File{File: file}
+	defer noCachestat.Store(false)
+	for _, without := range []bool{false, true} {
+		noCachestat.Store(without)
+		require.True(t, f.Cached(hole, 2*pageSize+1))
+		require.True(t, f.Cached(hole+pageSize-1, 2))
+		require.False(t, f.Cached(hole-1, 2))
+		require.False(t, f.Cached(0, 1))
+	}
+}
