@@ -112,6 +112,8 @@ type osFile struct {
 	f    *os.File
 	end  atomic.Int64
 	tail tailCache
+	// sequential is set by the first large read.
+	sequential atomic.Bool
 
 	pages   pagecache.File
 	checked pagecache.Checked
@@ -168,6 +170,9 @@ func (f *osFile) Reserve(size int64) {
 
 func (f *osFile) ReadAt(p []byte, off int64) (int, error) { return f.read(p, off, false) }
 
+// sequentialReadBytes is the size from which a read is taken for part of a scan, and not for a lookup.
+const sequentialReadBytes = 128 << 10
+
 // read is ReadAt. sending means that the bytes are those of a FileRange.
 func (f *osFile) read(p []byte, off int64, sending bool) (int, error) {
 	if f.tail.read(p, off) {
@@ -177,6 +182,9 @@ func (f *osFile) read(p []byte, off int64, sending bool) (int, error) {
 		f.reads.Acquire()
 		defer f.reads.Release()
 		defer f.reading.begin().end()
+		if len(p) >= sequentialReadBytes && !f.sequential.Swap(true) {
+			adviseSequential(f.f)
+		}
 		call := func() { n, err = f.f.ReadAt(p, off) }
 		if sending {
 			f.checked.Send(off, call)

@@ -40,3 +40,5 @@ func held(f *os.File) (bool, error) {
 
 // reserve does nothing: this system cannot preallocate space without changing the file's size.
 func reserve(*os.File, int64) {}
+
+func adviseSequential(*os.File) {}

@@ -93,3 +93,6 @@ func reserve(f *os.File, size int64) {
 	}
 	_ = conn.Control(func(fd uintptr) { _ = unix.Fallocate(int(fd), unix.FALLOC_FL_KEEP_SIZE, 0, size) })
 }
+
+// adviseSequential doubles the file's read-ahead, so that the disk works while a check does.
+func adviseSequential(f *os.File) { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_SEQUENTIAL) }
