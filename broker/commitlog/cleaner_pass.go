@@ -13,6 +13,9 @@ import (
 	"barnabas/broker/record"
 )
 
+// maxUncheckedRead bounds the memory that a batch's damaged length can make the cleaner take.
+const maxUncheckedRead = 8 << 20
+
 // cleanPass is the state of one compaction run (a cleaning) over one log.
 type cleanPass struct {
 	l           *Log
@@ -126,6 +129,7 @@ func (p *cleanPass) each(s *segment, from int64, take func(e fileformat.Entry, w
 		return err
 	}
 	sc := s.validatingScanner(newScanner(f, pos, s.size.Load(), p.buffer), bound)
+	sc.wholeUpTo = max(int64(p.buffer), min(int64(p.c.MaxMessageBytes), maxUncheckedRead))
 	paced := pos
 	for {
 		e, pos, err := sc.next()

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/record"
 	"barnabas/broker/vfs"
 	"barnabas/internal/base/pagecache"
 )
@@ -73,4 +74,18 @@ func TestBatchesAreCheckedOnceUntilTheFileMayHaveChanged(t *testing.T) {
 	corruptByte(t, disk, path, 20*size+100)
 	sent, _ = read(50)
 	require.Equal(t, 20*size, sent)
+}
+
+func TestTheCleanerReadsALargeBatchOnceInEachPhase(t *testing.T) {
+	disk, cfg := readCountingFS{vfs.NewCrashFS(), new(atomic.Int64)}, compactedConfig()
+	cfg.SegmentBytes = 24 << 20
+	m := openManager(t, disk, cfg, newClock(), "/data")
+	l := m.log()
+	for l.Segments() < 2 {
+		appendKeyed(t, l, record.BuilderOptions{}, 1, keyedRecord{key: "k", value: strings.Repeat("v", 600<<10)})
+	}
+	sealed, before := l.segmentList()[0].size.Load(), disk.bytes.Load()
+	require.True(t, m.cleanOnce())
+	require.NoError(t, l.CleanerError())
+	require.InEpsilon(t, 2*sealed, disk.bytes.Load()-before, 0.1, "one read builds the offset map, and one copies")
 }

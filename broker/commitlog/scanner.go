@@ -25,9 +25,11 @@ type scanner struct {
 	pos    int64 // byte position of the entry that the next method will return
 	limit  int64
 	window int
-	buf    []byte
-	at     int64 // the position in the file of buf[0]
-	head   [fileformat.PeekBytes]byte
+	// checkCRC reads an entry of up to this size in one piece, so that entryBytes need not read it again.
+	wholeUpTo int64
+	buf       []byte
+	at        int64 // the position in the file of buf[0]
+	head      [fileformat.PeekBytes]byte
 }
 
 func newScanner(f vfs.File, from, limit int64, window int) *scanner {
@@ -60,12 +62,17 @@ func (s *scanner) fill(pos int64, n int64) ([]byte, error) {
 		return s.buf[pos-s.at:][:n], nil
 	}
 	want := max(n, min(int64(s.window), s.limit-pos))
+	var buffered []byte
+	if pos >= s.at && pos < s.at+int64(len(s.buf)) {
+		buffered = s.buf[pos-s.at:]
+	}
 	if int64(cap(s.buf)) < want {
 		s.buf = make([]byte, want)
 	}
 	s.buf, s.at = s.buf[:want], pos
-	got, err := s.f.ReadAt(s.buf, pos)
-	if int64(got) < want {
+	kept := copy(s.buf, buffered)
+	got, err := s.f.ReadAt(s.buf[kept:], pos+int64(kept))
+	if int64(kept+got) < want {
 		s.buf = s.buf[:0]
 		return nil, &readFailure{s.name, pos, logdir.ShortRead(err)}
 	}
@@ -100,6 +107,11 @@ func (s *scanner) entryBytes(pos, size int64) ([]byte, error) { return s.fill(po
 // checkCRC checks the entry at pos piece by piece: a damaged length must not decide how much
 // memory is taken. The entry's header is not valid afterwards.
 func (s *scanner) checkCRC(e fileformat.Entry, pos int64) error {
+	if e.Size <= s.wholeUpTo {
+		if _, err := s.fill(pos, e.Size); err != nil {
+			return err
+		}
+	}
 	at, table := pos+12, crc32.IEEETable
 	if e.Magic == 2 {
 		at, table = pos+17, fileformat.Castagnoli
