@@ -21,6 +21,11 @@ type Loader struct {
 	consumers map[string]*loadedConsumer
 	names     map[string]string // interned group and topic names
 
+	// A new group's offsets map is sized by the previous group's, up to the records of the current
+	// batch. Growing each map would double the memory that a load allocates.
+	previous     map[TopicPartition]offset
+	batchRecords int
+
 	// Bad counts the unreadable records, which are skipped. First is the error of the first one.
 	Bad   int
 	First error
@@ -41,6 +46,9 @@ func NewLoader(l record.Limits) *Loader {
 // load.
 func (l *Loader) Add(e record.Entry) {
 	b, isBatch := e.Batch()
+	if l.batchRecords = 0; isBatch {
+		l.batchRecords = int(b.Count())
+	}
 	for r, err := range e.Records(l.limits) {
 		if err != nil {
 			l.countBadRecord(e.LastOffset(), err)
@@ -88,8 +96,8 @@ func (l *Loader) marker(producer int64, r *record.Record) {
 func (l *Loader) put(group string, tp TopicPartition, v offset) {
 	committed := l.committed[group]
 	if committed == nil {
-		committed = map[TopicPartition]offset{}
-		l.committed[group] = committed
+		committed = make(map[TopicPartition]offset, max(0, min(len(l.previous), l.batchRecords)))
+		l.committed[group], l.previous = committed, committed
 	}
 	committed[tp] = v
 }
