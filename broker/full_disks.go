@@ -38,7 +38,7 @@ func (b *Broker) spaceForLogs() commitlog.DiskSpace {
 func (b *Broker) watchDiskSpace() {
 	for _, dir := range b.space.Dirs() {
 		b.background.Go(func() {
-			for dir.Check(); wait.For(b.ctx, diskspace.CheckInterval); {
+			for dir.Check(); wait.Next(b.ctx, diskspace.CheckInterval); {
 				dir.Check()
 			}
 		})
@@ -46,7 +46,7 @@ func (b *Broker) watchDiskSpace() {
 	b.background.Go(func() {
 		others := b.newInterBrokerPool() // a slow response must not delay ISR changes
 		defer others.Close()
-		for wait.For(b.ctx, diskspace.CheckInterval) {
+		for wait.Next(b.ctx, diskspace.CheckInterval) {
 			b.resignFullLeaders(others)
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog"
+	"barnabas/broker/internal/wait"
 	"barnabas/broker/purgatory"
 	"barnabas/internal/base/logging"
 )
@@ -19,7 +20,8 @@ import (
 const defaultMaxWaiting = 1_000_000
 
 // retryCheckInterval is how often ISR changes with an unknown outcome are checked for a retry.
-const retryCheckInterval = 100 * time.Millisecond
+// It is the failure detector's default interval, so that an idle broker wakes once for both.
+const retryCheckInterval = 125 * time.Millisecond
 
 // Manager manages all replicas of this broker.
 //
@@ -188,7 +190,7 @@ func (m *Manager) housekeep() {
 	defer close(m.stopped)
 	shrink := time.NewTicker(max(m.cfg.ReplicaLagTimeMax/2, time.Millisecond))
 	defer shrink.Stop()
-	retry := time.NewTicker(retryCheckInterval)
+	retry := time.NewTimer(wait.UntilNext(retryCheckInterval))
 	defer retry.Stop()
 	for {
 		select {
@@ -202,6 +204,7 @@ func (m *Manager) housekeep() {
 			m.releaseIfUncleanAllowed()
 			m.reportChangedDamage()
 			m.repeatRequest()
+			retry.Reset(wait.UntilNext(retryCheckInterval))
 		case <-m.dirs.wake:
 			m.handleDirEvents()
 		}

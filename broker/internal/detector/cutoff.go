@@ -49,7 +49,7 @@ func (d *Detector) watchContact(ctx context.Context) {
 	var dropped, published time.Time
 	var marked []partition.Leadership
 	before := inContact
-	for wait.For(ctx, d.cfg.Timeout/12) {
+	for wait.Next(ctx, d.cfg.Timeout/12) {
 		now, self := time.Now(), d.cfg.BrokerID
 		d.mu.Lock()
 		reports, fencing, report := d.mu.reports, d.mu.fencing, d.mu.Report()

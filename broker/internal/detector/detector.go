@@ -167,15 +167,8 @@ func (d *Detector) WithdrawReport(ctx context.Context) {
 
 func (d *Detector) run(ctx context.Context) {
 	defer d.probes.Close()
-	tick := time.NewTicker(d.mu.TickEvery())
-	defer tick.Stop()
 	var logged liveness.Report
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for wait.Next(ctx, d.mu.TickEvery()) {
 		now, writes, cluster := time.Now(), d.diskWriteStates(), d.cfg.Cluster.Load()
 		empty := !d.cfg.Replicas.HasReplicas()
 		limited := d.cfg.LimitedSince(d.cfg.Listener, now.Add(-d.cfg.Timeout))
