@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // ErrCipherSuite says that the peer chose a cipher suite that the configuration does not allow.
@@ -148,7 +149,7 @@ func (r Runtime) suites(source string, names []string, off disabledAlgorithmList
 		entry, isOff := off.findSuite(name)
 		switch {
 		case name == "TLS_EMPTY_RENEGOTIATION_INFO_SCSV": // a signalling value, not a cipher
-		case at < 0 && !otherSuite.MatchString(name):
+		case at < 0 && !otherSuite().MatchString(name):
 			return nil, fmt.Errorf("%s is not a cipher suite; use names such as TLS_AES_256_GCM_SHA384", written)
 		case at < 0:
 			reasons = append(reasons, written+" is not supported")
@@ -173,8 +174,10 @@ func (r Runtime) suites(source string, names []string, off disabledAlgorithmList
 }
 
 // otherSuite matches the names of the cipher suites that Java implements and Go does not.
-var otherSuite = regexp.MustCompile(`^TLS_(RSA|KRB5|ECDHE?_(RSA|ECDSA|anon)|DHE?_(RSA|DSS|anon))(_EXPORT)?_WITH_` +
-	`(AES_(128|256)_(GCM|CBC)|CHACHA20_POLY1305|3DES_EDE_CBC|DES(40)?_CBC(_40)?|RC4_(40|128)|NULL)_(SHA(256|384)?|MD5)$`)
+var otherSuite = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^TLS_(RSA|KRB5|ECDHE?_(RSA|ECDSA|anon)|DHE?_(RSA|DSS|anon))(_EXPORT)?_WITH_` +
+		`(AES_(128|256)_(GCM|CBC)|CHACHA20_POLY1305|3DES_EDE_CBC|DES(40)?_CBC(_40)?|RC4_(40|128)|NULL)_(SHA(256|384)?|MD5)$`)
+})
 
 var namedGroups = []struct {
 	name, algorithm string

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"barnabas/internal/base/topicref"
 )
@@ -90,11 +91,13 @@ type Selection struct {
 	Exclude []string `json:"exclude,omitempty"`
 }
 
-var namePattern = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}$`)
+var namePattern = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}$`)
+})
 
 // ValidateName checks the name of a mirror.
 func ValidateName(name string) error {
-	if !namePattern.MatchString(name) {
+	if !namePattern().MatchString(name) {
 		return fmt.Errorf("mirror name %.80q must have 1 to 64 letters, digits, '.', '_' or '-', and begin with a letter or digit", name)
 	}
 	return nil

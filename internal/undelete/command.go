@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"sync"
 
 	"barnabas/internal/base/topicref"
 )
@@ -61,10 +62,12 @@ func (c *Command) Check() error {
 	return cmp.Or(checkName(c.Topic), checkName(c.Name()))
 }
 
-var legalName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+var legalName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+})
 
 func checkName(name string) error {
-	if !legalName.MatchString(name) || name == "." || name == ".." {
+	if !legalName().MatchString(name) || name == "." || name == ".." {
 		return fmt.Errorf("%q is not a topic name: it needs 1 to 249 ASCII letters, digits, '.', '_' and '-'", name)
 	}
 	return nil

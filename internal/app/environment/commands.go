@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -49,7 +50,9 @@ func (r *reader) seconds(name string, otherwise int) time.Duration {
 	return time.Duration(n) * time.Second
 }
 
-var topicEntry = regexp.MustCompile(`^([a-zA-Z0-9._-]{1,249}):([1-9]\d{0,8}):([1-9]\d{0,3})(?::((?:compact|delete)(?:,(?:compact|delete))?)?)?$`)
+var topicEntry = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^([a-zA-Z0-9._-]{1,249}):([1-9]\d{0,8}):([1-9]\d{0,3})(?::((?:compact|delete)(?:,(?:compact|delete))?)?)?$`)
+})
 
 func (r *reader) topics(variable string) (topics []Topic) {
 	separator := cmp.Or(r.Vars["KAFKA_CREATE_TOPICS_SEPARATOR"], ",")
@@ -61,7 +64,7 @@ func (r *reader) topics(variable string) (topics []Topic) {
 		if entry = strings.Trim(entry, " \t\r\n\"'"); entry == "" {
 			continue
 		}
-		m := topicEntry.FindStringSubmatch(entry)
+		m := topicEntry().FindStringSubmatch(entry)
 		if m == nil {
 			r.fail("%s has the entry %.100q; expected NAME:PARTITIONS:REPLICAS[:CLEANUP.POLICY]", variable, entry)
 			return nil

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"barnabas/config"
 	"barnabas/textfile"
@@ -24,7 +25,9 @@ const (
 )
 
 // anonymousVolume matches what Docker and containerd mount for the image's VOLUME paths.
-var anonymousVolume = regexp.MustCompile(`/[0-9a-f]{64}/(_data|volumes/[0-9a-f]{64})$`)
+var anonymousVolume = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`/[0-9a-f]{64}/(_data|volumes/[0-9a-f]{64})$`)
+})
 
 // mountDepth is the length of the path of the named volume or bind mount that dir is on, or 0.
 func (r *reader) mountDepth(dir string) int {
@@ -34,7 +37,7 @@ func (r *reader) mountDepth(dir string) int {
 		if len(fields) < 5 || !strings.HasPrefix(dir+"/", fields[4]+"/") || len(fields[4]) < deepest {
 			continue
 		}
-		if deepest, depth = len(fields[4]), 0; !anonymousVolume.MatchString(fields[3]) {
+		if deepest, depth = len(fields[4]), 0; !anonymousVolume().MatchString(fields[3]) {
 			depth = deepest
 		}
 	}

@@ -6,14 +6,17 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
 const aTime = "a time such as 2026-01-31T09:00Z or a duration such as 10m"
 
 var (
-	timeForm = regexp.MustCompile(`(?i)^(?:(\d{4}-\d\d-\d\d|[a-z]{3} \d\d?(?:,? \d{4})?)(?:T|,? |$))?` +
-		`(?:(\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)?)? ?([a-z]{1,5}|(?:UTC|GMT)?[-+]\d\d(?::?\d\d)?)?$`)
+	timeForm = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)^(?:(\d{4}-\d\d-\d\d|[a-z]{3} \d\d?(?:,? \d{4})?)(?:T|,? |$))?` +
+			`(?:(\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)?)? ?([a-z]{1,5}|(?:UTC|GMT)?[-+]\d\d(?::?\d\d)?)?$`)
+	})
 	yearFirst = regexp.MustCompile(`^(\d{4})/(\d\d)/(\d\d)`)
 	dayFirst  = regexp.MustCompile(`^(\d\d?) ([A-Za-z]{3}) (\d{4})`)
 	localDate = regexp.MustCompile(`^\d\d?[/.-]\d\d?[/.-]\d{2,4}\b`)
@@ -50,7 +53,7 @@ func IsTimestamp(n int64) bool { return n >= 1e12 && n < 1e13 }
 
 func calendarTime(text string, now time.Time) (_ *time.Time, why string) {
 	text = dayFirst.ReplaceAllString(yearFirst.ReplaceAllString(text, "$1-$2-$3"), "$2 $1 $3")
-	m := timeForm.FindStringSubmatch(text)
+	m := timeForm().FindStringSubmatch(text)
 	switch {
 	case localDate.MatchString(text):
 		return nil, "the order of day and month is ambiguous; write YYYY-MM-DD"

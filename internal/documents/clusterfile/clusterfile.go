@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"gopkg.in/yaml.v3"
 
@@ -44,11 +45,13 @@ func (c Cluster) JavaOptions(environment string) string {
 	return environment + " -Djava.security.auth.login.config=" + c.ZooKeeperJAAS
 }
 
-var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+var validName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+})
 
 // CheckName returns an error if name cannot name a cluster. Names appear in URLs and file names.
 func CheckName(name string) error {
-	if !validName.MatchString(name) {
+	if !validName().MatchString(name) {
 		return fmt.Errorf("%.80q is not a valid cluster name: use up to 63 letters, digits, '.', '_' and '-', starting with a letter or digit", name)
 	}
 	return nil
