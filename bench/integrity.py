@@ -1,9 +1,12 @@
 """The workloads that show what checking for damage costs: tail-rfN, cold-read and scrub."""
-import signal, statistics, time
+import signal, time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from types import ModuleType
+from typing import Any
+
+from throughput import median_pass
 
 Rows = Iterator[tuple[str, dict]]
 SCRUB_RATE = 16 << 20  # the default of barnabas.scrub.max.bytes.per.second
@@ -29,8 +32,7 @@ def tail(bench: ModuleType, rf: int, target: str, _brokers: int) -> Rows:
             c.gen("create", topic=topic, parts=6, rf=rf, dur="60s")
         c.warm(lambda: produce("warm", volume // 10), lambda: c.gen("rawconsume", topic="warm", size=1000), most=20)
         for row, load in (("produce", produce), ("tail", tailed)):
-            bench.evict(f"{bench.RUN}/b*/data/*/*.log")
-            bench.fault_in(volume * rf)
+            c.make_room(volume * rf)
             yield row, c.measure(partial(load, row))
     finally:
         c.down()
@@ -38,28 +40,19 @@ def tail(bench: ModuleType, rf: int, target: str, _brokers: int) -> Rows:
 
 def cold_read(bench: ModuleType, target: str, _brokers: int) -> Rows:
     """Reads a log from the disk after a restart, so that no part of it is a recent append."""
-    volume, passes = bench.gb(2), 3
-    c = bench.Cluster(target, 1).up()
-    try:
+    def read(c: Any) -> dict:
+        return c.gen("rawconsume", topic="old", size=1000)
+
+    def prepare(c: Any) -> None:
         c.gen("create", topic="old", parts=6, rf=1, dur="60s")
-        c.gen("rawproduce", topic="old", bytes=volume, size=1000, acks=1)
+        c.gen("rawproduce", topic="old", bytes=bench.gb(2), size=1000, acks=1)
         c.kill(0, signal.SIGTERM)
         c.start(0)
         bench.until_up(c, 0, topic="old", parts=6)
-        c.warm(lambda: c.gen("rawconsume", topic="old", size=1000), most=5)
+        c.warm(lambda: [read(c) for _ in range(8)])
 
-        def read() -> dict:
-            before, results = bench.field(c.procs[0].pid, "io", "read_bytes"), []
-            for _ in range(passes):
-                bench.evict(f"{bench.RUN}/b0/data/old-*/*.log")
-                results.append(c.gen("rawconsume", topic="old", size=1000))
-            from_disk = bench.field(c.procs[0].pid, "io", "read_bytes") - before
-            if from_disk < 0.9 * volume * passes:
-                raise RuntimeError(f"only {from_disk} bytes came from a disk: is BENCH_DIR in memory?")
-            return dict(mb_s=statistics.median(r["mb_s"] for r in results), **{k: sum(r[k] for r in results) for k in ("gb", "client_cpu_s")})
-        yield "", c.measure(read)
-    finally:
-        c.down()
+    c = bench.kept_cluster(target, 1, "", prepare)
+    yield "", median_pass(c, partial(read, c), bench.gb(2))
 
 
 def scrub(bench: ModuleType, target: str, _brokers: int) -> Rows:

@@ -16,8 +16,7 @@ def under_load(bench: ModuleType, target: str, heap_mb: int) -> dict:
         cluster.gen("create", topic="t", parts=6, rf=1, dur="60s")
         load = partial(cluster.gen, "produce", topic="t", size=1000, acks=-1, limit=60)
         cluster.warm(partial(load, bytes=bench.gb(1)))
-        bench.evict(f"{cluster.dir}/b0/data/t-*/*.log")
-        bench.fault_in(bench.gb(4))
+        cluster.make_room(bench.gb(4))
         return cluster.measure(partial(load, bytes=bench.gb(4)))
     finally:
         cluster.down()

@@ -40,7 +40,7 @@ class Service:
         self.bench, self.mode = bench, mode
         config = "zookeeper.session.timeout.ms=18000\n"  # Kafka's default; a saturated JVM can miss 6 s
         if mode.secure:
-            config += SECURITY.replace("KEYS", bench.HERE + "/../integration/access/security/testdata")
+            config += SECURITY.replace("KEYS", bench.KEYS)
         if mode.durable:
             config += "barnabas.flush.policy=always" if target in bench.COMMANDS else "log.flush.interval.messages=1"
         self.cluster: Any = bench.kept_cluster(target, 3, config, self.prepare)
@@ -62,8 +62,7 @@ class Service:
                 r = self.load(rate, f"{seconds:g}s")
             return r | {f"echo_{p}": echo.result()[p] for p in ("p50", "p99", "p99.9")}
 
-        self.bench.evict(f"{self.cluster.dir}/b*/data/t-*/*.log")
-        self.bench.fault_in(int(rate * seconds * 3300))
+        self.cluster.make_room(int(rate * seconds * 3300))
         return self.cluster.measure(beside_echo) | dict(rate=rate)
 
 
