@@ -49,13 +49,16 @@ func (d *Detector) watchContact(ctx context.Context) {
 	var dropped, published time.Time
 	var marked []partition.Leadership
 	before := inContact
-	for wait.Next(ctx, d.cfg.Timeout/12) {
+	tick := d.cfg.Timeout / 12
+	// Ticks are a little more or less than their interval apart.
+	ticksSince := func(t time.Time) int64 { return int64(time.Since(t).Round(tick) / tick) }
+	for wait.Next(ctx, tick) {
 		now, self := time.Now(), d.cfg.BrokerID
 		d.mu.Lock()
 		reports, fencing, report := d.mu.reports, d.mu.fencing, d.mu.Report()
 		gone, alone := d.mu.Unlisted(), d.mu.Isolated()
 		d.mu.Unlock()
-		if now.Sub(dropped) >= d.cfg.Timeout/6 {
+		if ticksSince(dropped) >= 2 {
 			dropped = now
 			d.dropConnections(report.Silent)
 		}
@@ -75,7 +78,7 @@ func (d *Detector) watchContact(ctx context.Context) {
 		case gone && (!hasSession || !d.cfg.Registered()):
 			state = unlisted
 		// A report that stays unpublished shows that ZooKeeper is unreachable.
-		case alone && now.Sub(published) >= d.cfg.Timeout/3:
+		case alone && ticksSince(published) >= 4:
 			state = isolated
 		}
 		if state != before {
