@@ -104,8 +104,8 @@ func (s *scanner) next() (e fileformat.Entry, pos int64, err error) {
 // entryBytes returns all bytes of the entry at pos; they are valid until the next step.
 func (s *scanner) entryBytes(pos, size int64) ([]byte, error) { return s.fill(pos, size) }
 
-// checkCRC checks the entry at pos piece by piece: a damaged length must not decide how much
-// memory is taken. The entry's header is not valid afterwards.
+// checkCRC checks the entry at pos piece by piece: beyond wholeUpTo, a damaged length must not
+// decide how much memory is taken. The entry's header is not valid afterwards.
 func (s *scanner) checkCRC(e fileformat.Entry, pos int64) error {
 	if e.Size <= s.wholeUpTo {
 		if _, err := s.fill(pos, e.Size); err != nil {

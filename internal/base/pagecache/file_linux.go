@@ -169,7 +169,7 @@ func (f *File) Truncated() bool {
 	return err != nil || size < want
 }
 
-// noCachestat is set once that call has failed: before Linux 6.5, or under an older seccomp profile.
+// noCachestat is set where that call is missing: before Linux 6.5, or under an older seccomp profile.
 var noCachestat atomic.Bool
 
 // Cached implements Observer.
@@ -178,8 +178,8 @@ func (f *File) Cached(off, n int64) bool {
 	if !noCachestat.Load() {
 		var stat unix.Cachestat_t
 		span := unix.CachestatRange{Off: uint64(pageStart(off)), Len: uint64(length)}
-		if unix.Cachestat(uint(f.File.Fd()), &span, &stat, 0) == nil {
-			return int64(stat.Cache) == (length+pageSize-1)/pageSize
+		if err := unix.Cachestat(uint(f.File.Fd()), &span, &stat, 0); err != unix.ENOSYS && err != unix.EPERM {
+			return err == nil && int64(stat.Cache) == (length+pageSize-1)/pageSize
 		}
 		noCachestat.Store(true)
 	}

@@ -13,6 +13,9 @@ func TestCachedWithAndWithoutCachestat(t *testing.T) {
 	file, err := os.Create(filepath.Join(t.TempDir(), "0.log"))
 	require.NoError(t, err)
 	defer file.Close()
+	if !isLocal(int(file.Fd())) {
+		t.Skip("files are not observed on this file system")
+	}
 	// Dirty pages cannot be evicted, and those of a hole were never cached.
 	_, err = file.WriteAt(make([]byte, 2*pageSize+1), hole)
 	require.NoError(t, err)
