@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Prints the table of BENCHMARKS.md from the JSON lines of bench.py --out, and draws its chart.
 
-Figures are medians. A ratio compares Barnabas with the better Kafka of the same round."""
+Figures are medians. A ratio is that of the printed figures; its range is that of the rounds' ratios. Rows without runs are left out."""
 import argparse
 import json
 from collections.abc import Callable, Iterator
@@ -14,7 +14,7 @@ from service import LADDER, P99_LIMIT_MS
 
 TARGETS = {"barnabas": "Barnabas", "kafka": "Kafka 3.9.1", "kafka4": "Kafka 4.4.0"}
 LADDERS = {"service-ladder": "plaintext", "secure-ladder": "TLS and SASL", "durable-ladder": "a sync before each acknowledgement"}
-MORE_IS_BETTER = ("sustained_records_s", "mb_s", "requests_s")
+MORE_IS_BETTER = ("sustained_records_s", "mb_s", "requests_s", "commits_s", "transactions_s")
 SLOWED = 0.9  # of the throughput with the default heap
 ROUNDS = 3
 Figures = dict[int, float]  # by round
@@ -31,6 +31,10 @@ class Runs:
 
     def figures(self, workload: str, target: str, key: str) -> Figures:
         return {r["round"]: r[key] for r in self.runs if (r["workload"], r["target"]) == (workload, target)}
+
+    def passes(self, workload: str, key: str) -> Figures:
+        """For the workloads that alternate within one round."""
+        return dict(enumerate(r[key] for r in self.runs if (r["workload"], r["target"]) == (workload, "barnabas")))
 
     def limit(self, test: str, key: str) -> Figures:
         """The test uses one connection, so the highest throughput follows from the CPU time of its two ends."""
@@ -69,24 +73,35 @@ def bulk(label: str, workload: str, key: str, test: str) -> Row:
 SECTIONS = {
     "Three brokers in service": [
         *(Row(f"highest rate, {name}, records/s", workload, "sustained_records_s") for workload, name in LADDERS.items()),
-        Row("p50 at 2,000 records/s, ms", "service-ladder/2000", "p50"),
         Row("p99 at 2,000 records/s, ms", "service-ladder/2000", "p99", lambda runs: runs.figures("service-ladder/2000", "barnabas", "echo_p99")),
-        Row("CPU time of that run, s", "service-ladder/2000", "broker_cpu_s")],
-    "One broker": [
-        Row("produce, MB/s", "produce-1k/kgo", "mb_s"),
-        bulk("produce, CPU s/GB", "produce-1k/kgo", "cpu_s_per_gb", "recv_crc_write"),
-        bulk("produce, prepared requests, MB/s", "produce-1k/raw", "mb_s", "recv_crc_write"),
-        Row("consume, MB/s", "consume/1-kgo", "mb_s"),
-        bulk("consume, prepared requests, MB/s", "consume/1-raw", "mb_s", "sendfile"),
-        bulk("consume, prepared requests, CPU s/GB", "consume/1-raw", "cpu_s_per_gb", "sendfile"),
-        Row("consume from the disk, prepared requests, MB/s", "cold-read", "mb_s"),
-        Row("2,000 connections, requests/s", "many/2000", "requests_s"),
-        Row("2,000 connections, CPU µs a request", "many/2000", "cpu_us_per_op"),
+        Row("CPU time of that run, s", "service-ladder/2000", "broker_cpu_s"),
+        Row("a restarted broker returns to the ISRs, s", "rejoin", "seconds")],
+    "Produce to one broker": [
+        Row("MB/s", "produce-1k/kgo", "mb_s"),
+        bulk("CPU s/GB", "produce-1k/kgo", "cpu_s_per_gb", "recv_crc_write"),
+        *(Row(f"{codec}, prepared requests, CPU s/GB", f"produce-{codec}/raw", "cpu_s_per_gb") for codec in ("lz4", "zstd", "snappy", "gzip")),
+        Row("2,000 connections, CPU µs a request", "many/2000", "cpu_us_per_op")],
+    "Consume a backlog, with prepared requests": [
+        bulk("eight readers, from the page cache, MB/s", "consume/8-raw", "mb_s", "sendfile"),
+        bulk("their CPU s/GB", "consume/8-raw", "cpu_s_per_gb", "sendfile"),
+        Row("one reader, from the disk, MB/s", "cold-read", "mb_s"),
+        Row("its CPU s/GB", "cold-read", "cpu_s_per_gb"),
+        Row("p99 of live produce beside it, ms", "backlog/cold", "ack_p99"),
+        Row("one reader over TLS, from the page cache, MB/s", "tls/consume", "mb_s"),
+        Row("its CPU s/GB", "tls/consume", "cpu_s_per_gb")],
+    "Other work of one broker": [
+        Row("transactions/s", "transactions/50", "transactions_s"),
+        Row("offset commits/s", "commits/200", "commits_s"),
+        Row("compaction, MB/s", "clean/100b", "mb_s"),
         Row("memory under produce load, MB", "memory", "rss_mb"),
         Row("start until ready, s", "coldstart", "ready_s")],
     "Longest gap in acknowledgements": [
         Row("the leader shuts down, ms", "failover/sigterm", "gap_ms"),
         Row("its process is killed, ms", "failover/kill9", "gap_ms")]}
+# These have another peer than a Kafka broker: label, workload, the peer's name and workload.
+COPIES = [("a mirror copies a backlog, MB/s", "mirror-lz4/mirror", "MirrorMaker 2", "mirror-lz4/mm2"),
+          ("a backup, MB/s", "backup-rate/backup", "a plain upload", "backup-rate/upload"),
+          ("a restore, MB/s", "backup-rate/restore", "a plain download", "backup-rate/download")]
 
 
 def number(value: float) -> str:
@@ -95,18 +110,25 @@ def number(value: float) -> str:
     return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
 
 
-def cell(figures: Figures, with_range: bool = False) -> str:
+def cell(figures: Figures) -> str:
     if not figures:
         return ""
-    values = figures.values()
-    notes = [f"{number(min(values))} – {number(max(values))}"] * with_range + [f"{len(values)} of {ROUNDS} rounds"] * (len(values) < ROUNDS)
-    return number(median(values)) + (f" ({', '.join(notes)})" if notes else "")
+    return number(median(figures.values())) + f" ({len(figures)} of {ROUNDS} rounds)" * (len(figures) < ROUNDS)
 
 
-def ratios(ours: Figures, kafkas: list[Figures], more_is_better: bool) -> Figures:
-    best = max if more_is_better else min
-    better = {i: best(k[i] for k in kafkas) for i in ours if all(i in k for k in kafkas)}
-    return {i: ours[i] / theirs for i, theirs in better.items() if theirs}
+def printed(figures: Figures) -> float:
+    return float(number(median(figures.values())).replace(",", "").replace("none", "0"))
+
+
+def ratio(ours: Figures, peers: list[Figures], more_is_better: bool) -> str:
+    """Compares with the peer whose median is better."""
+    if not all(peers):
+        return ""
+    theirs = (max if more_is_better else min)(peers, key=printed)
+    rounds = [ours[i] / theirs[i] for i in ours if theirs.get(i)]
+    if not rounds or not printed(theirs):
+        return ""
+    return f"{number(printed(ours) / printed(theirs))} ({number(min(rounds))} – {number(max(rounds))})"
 
 
 def table(runs: Runs) -> Iterator[str]:
@@ -116,8 +138,14 @@ def table(runs: Runs) -> Iterator[str]:
         yield f"| **{title}** | | | | | |"
         for row in rows:
             ours, *kafkas = figures = [row.figures(runs, target) for target in TARGETS]
-            ratio = cell(ratios(ours, kafkas, row.key in MORE_IS_BETTER), with_range=True)
-            yield f"| {' | '.join([row.label, *map(cell, figures), ratio, cell(row.limit(runs))])} |"
+            if ours:
+                yield f"| {' | '.join([row.label, *map(cell, figures), ratio(ours, kafkas, row.key in MORE_IS_BETTER), cell(row.limit(runs))])} |"
+
+
+def copies(runs: Runs) -> Iterator[str]:
+    rows = [(label, runs.passes(workload, "mb_s"), peer, runs.passes(beside, "mb_s")) for label, workload, peer, beside in COPIES]
+    if rows := [f"| {label} | {cell(ours)} | {peer} | {cell(theirs)} | {ratio(ours, [theirs], True)} |" for label, ours, peer, theirs in rows if ours]:
+        yield from ["| | Barnabas | beside | | ratio |", "|---|--:|---|--:|--:|", *rows, ""]
 
 
 def heaps(runs: Runs) -> Iterator[str]:
@@ -142,7 +170,7 @@ def main() -> None:
         runs = Runs(args.runs)
     except (OSError, ValueError) as e:
         parser.error(f"cannot read the runs: {e}")
-    print(*table(runs), "", *heaps(runs), sep="\n")
+    print(*table(runs), "", *copies(runs), *heaps(runs), sep="\n")
     if args.chart:
         panels = {name: [p99_by_rate(runs, workload, target) for target in TARGETS] for workload, name in LADDERS.items()}
         with open(args.chart, "w") as f:
