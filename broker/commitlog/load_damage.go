@@ -274,12 +274,15 @@ func (l *Log) SettleStart(highest int64, responded, replicas int) error {
 // loadOrSalvage loads a log. If a damaged segment stops the load, it isolates the damage and loads
 // again.
 func loadOrSalvage(fresh func() *Log, c checkpoints) (*Log, error) {
-	salvaged := map[string]bool{}
+	salvaged, dropped := map[string]bool{}, int64(0)
 	for {
 		l := fresh()
 		err := (&loader{l, c}).load()
 		file, damaged := l.damage.fileOf(err)
 		if !damaged || salvaged[file] {
+			if l.recovered.Ran {
+				l.recovered.Truncated += dropped
+			}
 			return l, err
 		}
 		salvaged[file] = true
@@ -289,6 +292,7 @@ func loadOrSalvage(fresh func() *Log, c checkpoints) (*Log, error) {
 		unloaded := fresh()
 		salvageErr := (&loader{unloaded, c}).salvage(err)
 		unloaded.markClosed()
+		dropped += unloaded.recovered.Truncated
 		if errors.Is(salvageErr, errNotSalvaged) && logdir.IsUnreadable(err) {
 			salvageErr = nil // the read error has ended
 		}
@@ -346,5 +350,13 @@ func (ld *loader) salvage(cause error) error {
 	if !x.damaged() {
 		return errNotSalvaged
 	}
-	return l.inspector.rewriteWithoutDamage(x)
+	err = l.inspector.rewriteWithoutDamage(x)
+	// No damage list shows a lost end, and it may have been committed after the last checkpoint.
+	if n := len(x.bad); err == nil && n > 0 && x.bad[n-1].To == never {
+		l.recovered.Truncated = x.segmentState.size
+		if n := len(x.good); n > 0 {
+			l.recovered.Truncated -= x.good[n-1].end
+		}
+	}
+	return err
 }

@@ -251,6 +251,15 @@ func TestCommittedRecordsThatAStartCannotReadComeBack(t *testing.T) {
 	}
 }
 
+func TestAStartReportsTheUnreadableEndThatItDrops(t *testing.T) {
+	q := newQuarantineTest(t, smallConfig())
+	produce(t, q.log(), batchSpec{count: 2, size: 600, ts: q.clock.now().UnixMilli()})
+	size := q.log().Size()
+	q.badPath, q.bad = q.path(0), wholeFile
+	q.open(afterKill(q.CrashFS))
+	require.Equal(t, Recovery{Ran: true, Truncated: size}, q.log().Recovery())
+}
+
 func TestRestoredBatchesBringTheirLeaderEpochsBack(t *testing.T) {
 	q := newQuarantineTest(t, smallConfig())
 	for _, epoch := range []int32{0, 0, 3, 5, 5} {
