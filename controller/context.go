@@ -96,6 +96,8 @@ type cluster struct {
 	// fenceRecords has the history of each broker that was fenced. See fencing.go.
 	fences       liveness.Fencing
 	fenceRecords map[int32]*fenceRecord
+	// notAwaited has the cut-off replicas for which a leader's request to add them is void.
+	notAwaited map[TopicPartition][]int32
 
 	topics     map[string]*topic
 	topicNames map[TopicID]string

@@ -111,6 +111,9 @@ func (c *Core) applyFences() error {
 		v = liveness.Fencing{}
 	}
 	c.cluster.fences = v
+	if v.Healthy() {
+		c.cluster.notAwaited = nil
+	}
 	if !c.recordFences() && v.Healthy() {
 		return nil
 	}
@@ -192,7 +195,39 @@ func (c *Core) electForStuckPartitions() error {
 			r.displaced[tp] = true
 		}
 	}
-	_, err := c.bringOnline(changing, forFenced)
+	outcomes, err := c.bringOnline(changing, forFenced)
+	if err != nil {
+		return err
+	}
+	return c.voidISRExpansions(affected, outcomes)
+}
+
+// voidISRExpansions starts a new leader epoch where a leader may wait for a replica that has been
+// cut off, unless the partition has just got one.
+func (c *Core) voidISRExpansions(stuck []TopicPartition, elections map[TopicPartition]error) error {
+	before, now := c.cluster.notAwaited, map[TopicPartition][]int32{}
+	var due []TopicPartition
+	for _, tp := range stuck {
+		p := c.cluster.partition(tp)
+		ids := c.cluster.fences.MayWaitFor(p.leadership.leader, p.assignment.replicas, p.leadership.isr, c.cfg.BrokerID)
+		if len(ids) == 0 {
+			continue
+		}
+		now[tp] = ids
+		if err, held := elections[tp]; (!held || err != nil) && len(without(ids, before[tp])) > 0 {
+			due = append(due, tp)
+		}
+	}
+	c.cluster.notAwaited = now
+	if len(due) == 0 {
+		return nil
+	}
+	outcomes, err := c.bringOnline(due, forUnansweredLeader)
+	for _, tp := range due {
+		if outcomes[tp] != nil {
+			delete(now, tp) // the next check tries again
+		}
+	}
 	return err
 }
 

@@ -67,11 +67,12 @@ const (
 	forControlledShutdown
 	forFenced
 	forDamaged
+	forUnansweredLeader
 )
 
 func (s strategy) String() string {
 	return [...]string{"leader offline", "unclean election requested", "reassignment", "preferred leader", "controlled shutdown",
-		"broker fenced or link broken", "leader's log damaged"}[s]
+		"broker fenced or link broken", "leader's log damaged", "leader's ISR changes cannot reach the controller"}[s]
 }
 
 // kafkaStrategies are Kafka's names for the strategies, as its ElectLeaders error messages show
@@ -353,6 +354,8 @@ func (c *Core) chooseLeaderAndISR(tp TopicPartition, current leadership, s strat
 		v.leadership, v.elected = electPreferred(in)
 	case forFenced:
 		v.leadership, v.elected = electAroundFault(in, c.cluster.fences, c.cfg.BrokerID, c.cluster.topics[tp.Topic].minISR)
+	case forUnansweredLeader:
+		v.leadership, v.elected = current.withLeader(current.leader, current.isr), in.eligible(current.leader)
 	case forControlledShutdown:
 		in.online = c.reachableReplicas(tp, in.replicas)
 		v.leadership, v.elected = electControlledShutdown(in)
@@ -369,7 +372,7 @@ func (c *Core) electionRecipients(tp TopicPartition, s strategy) []int32 {
 		return a.target()
 	case forPreferred:
 		return a.replicas
-	case forControlledShutdown, forFenced, forDamaged:
+	case forControlledShutdown, forFenced, forDamaged, forUnansweredLeader:
 		return c.reachableReplicas(tp, a.replicas)
 	default:
 		return c.cluster.onlineReplicas(tp, a.replicas)

@@ -143,7 +143,7 @@ func (c *Core) reportFailedElections(outcomes map[TopicPartition]error, s strate
 	for _, tp := range sortedPartitions(outcomes) {
 		// An election that moves a partition off a fenced broker or a damaged log may find nothing
 		// to change, because the leader has already changed the ISR. That is not a failure.
-		needless := (s == forFenced || s == forDamaged) && errors.Is(outcomes[tp], errNoLeader)
+		needless := (s == forFenced || s == forDamaged || s == forUnansweredLeader) && errors.Is(outcomes[tp], errNoLeader)
 		if err := outcomes[tp]; err != nil && !errors.Is(err, errAwaitingLogs) && !needless {
 			byCause[err.Error()] = append(byCause[err.Error()], tp)
 		}

@@ -56,6 +56,16 @@ func (f Fencing) Stuck(leader int32, members []int32) bool {
 	})
 }
 
+// MayWaitFor returns the replicas that can hold up a partition from outside the ISR that the
+// controller knows: the leader counts a replica from its request to add it, and gets no response.
+// There are none unless all of the ISR would go on in a new leader epoch, which voids that request.
+func (f Fencing) MayWaitFor(leader int32, replicas, isr []int32, controller int32) []int32 {
+	if !f.quiet(leader, controller) || len(f.Working(leader, isr, controller)) < len(isr) {
+		return nil
+	}
+	return where(replicas, func(id int32) bool { return f.Stuck(leader, []int32{id}) })
+}
+
 // How well a partition works under a leader.
 const (
 	noCommits          = iota // it serves reads, and writes with acks=1

@@ -149,6 +149,18 @@ func TestDecide(t *testing.T) {
 	}
 }
 
+func TestMayWaitFor(t *testing.T) {
+	const leader, controller = 1, 4
+	mayWaitFor := func(rs Reports, isr ...int32) []int32 {
+		return Judge(rs).MayWaitFor(leader, []int32{1, 2, 3}, isr, controller)
+	}
+	assert.Equal(t, []int32{3}, mayWaitFor(healthy(6).cut(leader, 3, controller), 1, 2))
+	assert.Empty(t, mayWaitFor(healthy(6).cut(leader, 3), 1, 2), "the controller responds")
+	assert.Empty(t, mayWaitFor(healthy(6).cut(leader, controller), 1, 2), "all replicas follow")
+	assert.Empty(t, mayWaitFor(healthy(6).cut(leader, 3, controller), 1, 2, 3), "the ISR has to shrink instead")
+	assert.Empty(t, mayWaitFor(healthy(6).cut(leader, 3, controller).lastRelease(leader), 1, 2), "it would not learn of a new epoch")
+}
+
 func TestOtherElectionsAvoidFaults(t *testing.T) {
 	all := []int32{1, 2, 3}
 	link := Judge(healthy(4).cut(1, 2))
