@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
@@ -45,15 +46,23 @@ func evict(t *testing.T, f *osFile) {
 	}
 }
 
+// zeroLastByte changes the file without opening it, and leaves its size and its cached pages.
+func zeroLastByte(t *testing.T, f *osFile) {
+	time.Sleep(25 * time.Millisecond) // a file's times advance only with the kernel's ticks
+	require.NoError(t, os.Truncate(f.Name(), f.Size()-1))
+	require.NoError(t, os.Truncate(f.Name(), f.Size()))
+}
+
 func TestBytesThatMayHaveChangedAreNotChecked(t *testing.T) {
 	buf := make([]byte, 4*megabyte)
 	for name, disturb := range map[string]func(*testing.T, *osFile) error{
-		"another open":             func(_ *testing.T, f *osFile) error { _, err := os.ReadFile(f.Name()); return err },
-		"a truncation by name":     func(_ *testing.T, f *osFile) error { return os.Truncate(f.Name(), 4*megabyte-1) },
-		"a write in place":         func(_ *testing.T, f *osFile) error { _, err := f.WriteAt([]byte{1}, 0); return err },
-		"a truncation":             func(_ *testing.T, f *osFile) error { return f.Truncate(3 * megabyte) },
-		"an eviction":              func(t *testing.T, f *osFile) error { evict(t, f); return nil },
-		"a read after an eviction": func(t *testing.T, f *osFile) error { evict(t, f); _, err := f.ReadAt(buf, 0); return err },
+		"another open":                  func(_ *testing.T, f *osFile) error { _, err := os.ReadFile(f.Name()); return err },
+		"a truncation by name":          func(_ *testing.T, f *osFile) error { return os.Truncate(f.Name(), 4*megabyte-1) },
+		"a truncation and an extension": func(t *testing.T, f *osFile) error { zeroLastByte(t, f); return nil },
+		"a write in place":              func(_ *testing.T, f *osFile) error { _, err := f.WriteAt([]byte{1}, 0); return err },
+		"a truncation":                  func(_ *testing.T, f *osFile) error { return f.Truncate(3 * megabyte) },
+		"an eviction":                   func(t *testing.T, f *osFile) error { evict(t, f); return nil },
+		"a read after an eviction":      func(t *testing.T, f *osFile) error { evict(t, f); _, err := f.ReadAt(buf, 0); return err },
 		"a send after an eviction": func(t *testing.T, f *osFile) (err error) {
 			evict(t, f)
 			r := NewRange(f, 0, f.Size(), nil)
@@ -90,8 +99,9 @@ func TestNothingIsCheckedWhileAFileIsOpenElsewhere(t *testing.T) {
 
 func TestAnAppendHidesNoChangeOfTheLastPage(t *testing.T) {
 	for name, disturb := range map[string]func(*testing.T, *osFile){
-		"an eviction":          evict,
-		"a truncation by name": func(t *testing.T, f *osFile) { require.NoError(t, os.Truncate(f.Name(), f.Size()-1)) },
+		"an eviction":                   evict,
+		"a truncation and an extension": zeroLastByte,
+		"a truncation by name":          func(t *testing.T, f *osFile) { require.NoError(t, os.Truncate(f.Name(), f.Size()-1)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := checkedFile(t)

@@ -42,6 +42,7 @@ func (f *crashPages) Opened() bool {
 }
 
 func (f *crashPages) Truncated() bool        { return false }
+func (f *crashPages) Modified() bool         { return false }
 func (f *crashPages) Cached(_, _ int64) bool { return true }
 
 func (f *crashFile) Name() string { return f.name }

@@ -229,7 +229,9 @@ func (f *osFile) Append(p ...[]byte) error {
 	f.io.Acquire()
 	defer f.io.Release()
 	end := f.end.Load()
-	n, err := writeVector(f.f, p, end)
+	var n int64
+	var err error
+	f.pages.Append(func() { n, err = writeVector(f.f, p, end) })
 	if err == nil {
 		at := end
 		for _, piece := range p {

@@ -30,6 +30,9 @@ type Observer interface {
 	Opened() bool
 	// Truncated reports whether the file is shorter than this process has left it. That needs no open.
 	Truncated() bool
+	// Modified is like Truncated, but also notices a file that was extended again. It makes the next
+	// write slower.
+	Modified() bool
 	// Cached reports whether the page cache has all of a range.
 	Cached(off, n int64) bool
 }
@@ -72,7 +75,7 @@ func (c *Checked) Length(off, least, n int64) int64 {
 	defer c.mu.Unlock()
 	switch n = min(n, c.endOf(off)-off); {
 	case n < least || len(c.loading) > 0 && pageStart(slices.Min(c.loading)) < off+n:
-	case c.Observer.Opened() || c.Observer.Truncated():
+	case c.Observer.Opened() || c.Observer.Modified():
 		c.reset()
 	case !c.Observer.Cached(off, n):
 		c.forget(off)
@@ -175,7 +178,7 @@ func (c *Checked) BeginAppend(off int64, paused bool) Check {
 	defer c.mu.Unlock()
 	switch {
 	case !c.watched.Load():
-	case c.Observer.Truncated(): // the append would hide that
+	case paused && c.Observer.Modified(), !paused && c.Observer.Truncated(): // the append would hide that
 		c.reset()
 	case paused && off > pageStart(off) && !c.Observer.Cached(off-1, 1):
 		c.forget(off)

@@ -13,6 +13,7 @@ type quietObserver struct{ opened bool }
 func (o *quietObserver) Watch() bool          { o.opened = false; return true }
 func (o *quietObserver) Opened() bool         { return o.opened }
 func (*quietObserver) Truncated() bool        { return false }
+func (*quietObserver) Modified() bool         { return false }
 func (*quietObserver) Cached(_, _ int64) bool { return true }
 
 func TestNoByteCountsAsCheckedThatMayHaveChanged(t *testing.T) {

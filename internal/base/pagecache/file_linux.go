@@ -3,12 +3,14 @@ package pagecache
 import (
 	"encoding/binary"
 	"io"
+	"math"
 	"os"
 	"runtime"
 	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -31,6 +33,8 @@ type File struct {
 	skip       int
 	unsuitable bool
 	watch      atomic.Int32 // changed under opens; 0 if there is none, or it has had an event
+	// ownChanges is a time in ns after Watch and this process's appends; the maximum during one.
+	ownChanges atomic.Int64
 }
 
 // opens has the watches of all files.
@@ -83,6 +87,7 @@ func (f *File) tryWatch(fd int) bool {
 		opens.files = map[int32]*File{}
 	}
 	opens.files[int32(watch)] = f
+	f.ownChanges.Store(time.Now().UnixNano())
 	f.watch.Store(int32(watch))
 	if !isOnlyOpen(fd) {
 		f.unwatch()
@@ -167,6 +172,24 @@ func (f *File) Truncated() bool {
 	want := f.Size.Load()
 	size, err := unix.Seek(int(f.File.Fd()), 0, io.SeekEnd)
 	return err != nil || size < want
+}
+
+// Append runs a call that appends to the file.
+func (f *File) Append(call func()) {
+	if f.watch.Load() == 0 {
+		call()
+		return
+	}
+	f.ownChanges.Store(math.MaxInt64)
+	call()
+	f.ownChanges.Store(time.Now().UnixNano())
+}
+
+// Modified implements Observer.
+func (f *File) Modified() bool {
+	want := f.Size.Load()
+	var stat unix.Stat_t
+	return unix.Fstat(int(f.File.Fd()), &stat) != nil || stat.Size < want || stat.Ctim.Nano() > f.ownChanges.Load()
 }
 
 // noCachestat is set where that call is missing: before Linux 6.5, or under an older seccomp profile.

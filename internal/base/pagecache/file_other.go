@@ -25,6 +25,12 @@ func (*File) Opened() bool { return true }
 // Truncated implements Observer.
 func (*File) Truncated() bool { return true }
 
+// Modified implements Observer.
+func (*File) Modified() bool { return true }
+
+// Append runs a call that appends to the file.
+func (*File) Append(call func()) { call() }
+
 // Cached implements Observer.
 func (*File) Cached(_, _ int64) bool { return false }
 
