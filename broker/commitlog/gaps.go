@@ -94,8 +94,10 @@ func (ld *loader) isGapFromPowerFailure(base int64) (bool, error) {
 	if !ld.c.mayBeTorn() || base <= max(ld.c.recoveryPoint, ld.c.cleaned) {
 		return false, nil
 	}
-	if r := ld.l.damage.list().First(base-1, base); r != nil && r.Kind == damagelist.Lost {
-		return false, nil // the gap is where a repair removed damaged batches (contain.go)
+	// Either a repair removed damaged batches here (contain.go), or a segment is missing that had been
+	// synced in part.
+	if r := ld.l.damage.list().First(base-1, base); r != nil && (r.Kind == damagelist.Lost || r.Kind == damagelist.Gap && r.From < ld.c.recoveryPoint) {
+		return false, nil
 	}
 	cfg, last := ld.l.Config(), ld.l.active()
 	if !cfg.CleanupCompact {
