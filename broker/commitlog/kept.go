@@ -310,7 +310,8 @@ func (m *Manager) Restore(id TopicID, deletion int64, topic string, partitions [
 	// The checkpoints come before the names: a log that a start found without its log start offset
 	// would serve deleted records.
 	for _, d := range m.dirs {
-		if slices.ContainsFunc(loaded, func(l *Log) bool { return l.parent == d.instance.Load() }) {
+		if i := slices.IndexFunc(loaded, func(l *Log) bool { return l.parent == d.instance.Load() }); i >= 0 {
+			m.prepareStartOffsets(loaded[i])
 			failed = errors.Join(failed, m.checkpointDir(d), m.writeOffsets(d, cleanedOffsets))
 		}
 	}
