@@ -250,7 +250,8 @@ func (t *tiering) sweepDeletedTopics(r *routine) error {
 		if err != nil {
 			return err
 		}
-		if _, marked := v.DeletionRequested(); !marked {
+		// A mark can precede the controller's record, so the product looks at that again (lookupKeptToo).
+		if _, marked := v.DeletionRequested(); !marked || t.s.undeletes.isKept(zkstate.TopicID(p.id.TopicID)) || !t.topicIsGone(p) {
 			continue
 		}
 		for _, s := range slices.Collect(v.All()) {

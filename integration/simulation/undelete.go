@@ -80,8 +80,16 @@ func (u *undeletes) mayReturn(name string, id zkstate.TopicID, noted int64) bool
 		return false
 	}
 	a, _, exists := u.s.topicNode(name)
-	r, request := u.record(id.String()), u.s.zk.leader.nodes[zkstate.DeleteTopicPath(name)]
-	return r != nil && r.UntilMs > 0 && !r.Undeleted || exists && a.ID == id && (request == nil || request.czxid != noted)
+	request := u.s.zk.leader.nodes[zkstate.DeleteTopicPath(name)]
+	return u.isKept(id) || exists && a.ID == id && (request == nil || request.czxid != noted)
+}
+
+func (u *undeletes) isKept(id zkstate.TopicID) bool {
+	if u == nil {
+		return false
+	}
+	r := u.record(id.String())
+	return r != nil && r.UntilMs > 0 && !r.Undeleted
 }
 
 // plan deletes a topic now and then, and soon regrets it.
