@@ -101,3 +101,30 @@ func TestASlowReadSkipsNoOffsetsThatWereRepairedMeanwhile(t *testing.T) {
 	}
 	require.Equal(t, []int64{2, 4, 6, 8, 10}, offsets)
 }
+
+func TestASlowLookupByTimeSkipsNoOffsetsThatWereRepairedMeanwhile(t *testing.T) {
+	disk, now := vfs.NewCrashFS(), newClock()
+	good, size := openManager(t, disk, smallConfig(), now, "/data").log(), int64(0)
+	began := now.now().UnixMilli()
+	for i := range int64(60) {
+		size = int64(produce(t, good, batchSpec{count: 2, size: 600, ts: began + 10*i}).Bytes)
+	}
+	good.SetHighWatermark(120)
+	require.NoError(t, good.Flush())
+	own := afterKill(disk)
+	slow := &slowReadFS{FS: own}
+	l := openManager(t, slow, smallConfig(), now, "/data").log()
+	l.SetHighWatermark(120)
+	corruptByte(t, own, l.segmentPath(0, fileformat.LogSuffix), 3*size+200)
+	_, err := l.Read(6, ReadOptions{MaxBytes: 1 << 20, UpTo: 120})
+	require.Error(t, err)
+	repairWithoutReplicas(t, l)
+	_, _, _, _, err = l.OffsetForTimestamp(began + 30)
+	require.Error(t, err)
+
+	slow.during = func() { refillFrom(t, l, good) }
+	offset, _, _, _, err := l.OffsetForTimestamp(began + 30)
+	require.NoError(t, err)
+	require.Empty(t, l.Damage())
+	require.EqualValues(t, 6, offset)
+}

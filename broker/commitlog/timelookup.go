@@ -92,9 +92,12 @@ func (q timeSearch) retryLookup(search func() (timeHit, error)) (timeHit, error)
 		if err := q.l.Err(); err != nil {
 			return timeHit{}, err
 		}
-		truncations := q.l.truncations.Load()
+		truncations, swaps := q.l.truncations.Load(), q.l.rewriter.swaps.Load()
 		h, err := search()
-		if err == nil || attempt == readAttempts || !q.l.changedDuringRead(err, truncations) {
+		if err == nil && q.l.rewriter.swaps.Load() != swaps {
+			continue // as in Log.Read, the search may have skipped offsets that are repaired by now
+		}
+		if err == nil || attempt >= readAttempts || !q.l.changedDuringRead(err, truncations) {
 			return h, q.l.readError(err)
 		}
 	}
