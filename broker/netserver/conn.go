@@ -60,6 +60,7 @@ type conn struct {
 	// pipelinedFor is how many more requests count as pipelined. Only the connection's goroutine
 	// uses it.
 	pipelinedFor int
+	slowness     slowness // only the connection's goroutine uses it
 
 	mu struct {
 		sync.Mutex
@@ -152,11 +153,16 @@ func (c *conn) serve() error {
 }
 
 func (c *conn) handle(x *exchange) {
+	if c.slowness.expected() {
+		wakePoller()
+	}
+	received := x.Received
 	if !c.callWithRecover(func() { c.server.handler.Handle(&x.Request) }) {
 		// Another goroutine may still hold the request and read its frame until it responds. So the
 		// frame is left to the garbage collector, and only its share of the budget is released.
 		c.server.memory.release(&x.claim)
 	}
+	c.slowness.record(time.Since(received))
 	c.mu.Lock()
 	c.mu.current = nil
 	c.mu.Unlock()
