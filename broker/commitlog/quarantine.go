@@ -205,14 +205,15 @@ func (l *Log) truncateAndKeep(offset, keepBelow int64) (kept string, err error) 
 // truncates at the start of the gap and fetches it again. On an error endBefore returns offset, and
 // the truncation then reports the error.
 func (l *Log) endBefore(offset int64) int64 {
-	list := l.segmentList()
-	s := list[floorSegmentIndex(list, offset)]
+	logEnd, list := *l.end.Load(), l.segmentList()
+	i := floorSegmentIndex(list, offset)
+	s := list[i]
 	f, err := s.open()
 	if err != nil {
 		return offset
 	}
 	defer s.file.Release()
-	r := segmentRead{l: l, s: s, f: f, from: offset, size: s.size.Load(), bound: never}
+	r := l.readOf(list, i, f, offset, logEnd)
 	e, pos, err := s.locate(f, offset, r.size)
 	if err != nil || e.Magic < 2 {
 		return offset

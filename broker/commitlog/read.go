@@ -208,7 +208,7 @@ func (l *Log) readSegment(list []*segment, i int, from int64, upTo, end Position
 	if err != nil {
 		return ReadResult{}, false, err
 	}
-	check := segmentRead{l: l, s: s, f: f, from: from, size: l.readableSize(s, end), bound: boundOfSegment(list, i, end)}
+	check := l.readOf(list, i, f, from, end)
 	batch, err := l.findFirst(s, f, from, limit)
 	if err == io.EOF {
 		err = check.checkTail(limit, i+1 < len(list))

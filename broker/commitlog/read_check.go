@@ -78,6 +78,12 @@ type segmentRead struct {
 	indexRead bool
 }
 
+// readOf returns a read of the i'th segment, which is open as f, for a reader that sees the log up to
+// end. It has the same bounds as a scan for damage, which must confirm whatever a read reports.
+func (l *Log) readOf(list []*segment, i int, f vfs.File, from int64, end Position) segmentRead {
+	return segmentRead{l: l, s: list[i], f: f, from: from, size: l.readableSize(list[i], end), bound: boundOfSegment(list, i, end)}
+}
+
 // check returns how many of the n bytes at pos may be sent: those before the first batch that is
 // corrupt or in the damage list. It returns an error if that is the very first batch. whole
 // leaves out a partial last batch, which is not checked.

@@ -82,19 +82,20 @@ func (l *Log) truncateTo(offset int64, keepBelow int64) (kept string, err error)
 
 // batchBase returns the first offset of the batch that holds offset, or offset when there is none.
 func (l *Log) batchBase(offset int64) (int64, error) {
-	list := l.segmentList()
-	s := list[floorSegmentIndex(list, offset)]
+	logEnd, list := *l.end.Load(), l.segmentList()
+	i := floorSegmentIndex(list, offset)
+	s := list[i]
 	f, err := s.open()
 	if err != nil {
 		return 0, err
 	}
 	defer s.file.Release()
-	e, pos, err := s.locate(f, offset, s.size.Load())
+	r := l.readOf(list, i, f, offset, logEnd)
+	e, pos, err := s.locate(f, offset, r.size)
 	if err != nil && err != io.EOF {
 		return 0, err
 	}
 	// Check the batches up to here: a damaged base offset must not decide where the log ends.
-	r := segmentRead{l: l, s: s, f: f, from: offset, size: s.size.Load(), bound: never}
 	if _, err := r.checkBefore(min(pos+e.Size, r.size)); err != nil {
 		return 0, err
 	}
