@@ -200,6 +200,10 @@ func (s *Sim) recordLoss(n *node, of []incarnation, what string) {
 	for _, in := range of {
 		n.incompleteLogs[in] = lostFiles
 		s.history(in).forgetFlushed(n)
+		if _, exists := s.exists(in); !exists {
+			// A topic that is being deleted may lose its last copy, and then be undeleted.
+			s.history(in).lostWrites = true
+		}
 		delete(n.checkpointedWatermarks, in)
 		if slices.Equal(s.stateOf(in).ISR, []int32{n.id}) {
 			s.Done.LastCopiesLost++
