@@ -169,6 +169,7 @@ func (s *site) write(topics ...string) {
 	s.t.Helper()
 	fresh := s.client("admin")
 	defer fresh.Close()
+	s.RefreshBrokers(s.t, s.transactional)
 	for _, topic := range topics {
 		require.NoError(s.t, s.transactional.BeginTransaction())
 		s.acknowledged[topic] = append(s.acknowledged[topic], s.produce(s.transactional, topic)...)
