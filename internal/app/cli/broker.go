@@ -14,6 +14,7 @@ import (
 	"barnabas/internal/app/container"
 	"barnabas/internal/app/node"
 	"barnabas/internal/app/watchdog"
+	"barnabas/internal/base/pagecache"
 	"barnabas/tools/native"
 )
 
@@ -59,6 +60,7 @@ func brokerCommand() *cli.Command {
 // runBroker runs a broker until it gets a signal or all its log directories are offline.
 // onStarted, if set, runs before the broker is reported as started.
 func runBroker(values *config.Values, version string, onStarted func(context.Context, *node.Node, *logrus.Entry)) error {
+	pagecache.Init() // before the watchdog's pipe and any socket
 	reportStart := takeStartPipe()
 	log := newServerLog(brokerKind)
 	runAsServer(log)

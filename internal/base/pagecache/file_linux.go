@@ -53,6 +53,11 @@ var inotify = sync.OnceValue(func() int {
 	return fd
 })
 
+// Init opens the inotify descriptor now, and not for the first watch. Linux releases the files of a
+// killed process from the highest descriptor down, and this one takes milliseconds. So call Init
+// before opening the sockets and pipes whose closing starts a failover.
+func Init() { inotify() }
+
 // Watch implements Observer.
 func (f *File) Watch() bool {
 	if f.unsuitable || f.Size.Load() < minWatchedBytes {

@@ -13,6 +13,9 @@ type File struct {
 	Size *atomic.Int64
 }
 
+// Init does nothing.
+func Init() {}
+
 // Watch implements Observer.
 func (*File) Watch() bool { return false }
 
