@@ -30,23 +30,25 @@ func (at EpochAt) matches(e record.Entry) bool {
 }
 
 // readFrom passes a segment's verified batches from an extent on to visit, without the cache. It
-// returns the position that it has reached.
-func readFrom(ctx context.Context, src Source, s Segment, at extent, visit func(record.Entry) error) (int64, error) {
+// returns where the unread batches begin.
+func readFrom(ctx context.Context, src Source, s Segment, at extent, visit func(record.Entry) error) (extent, error) {
 	body, err := src.Open(ctx, s, at.pos, s.Size)
 	if err != nil {
-		return at.pos, err
+		return at, err
 	}
 	defer body.Close()
 	for in := (&stream{ReadCloser: body, segment: s, blockBytes: 1<<20 - peekBytes, at: at}); err == nil && at.pos < s.Size; at = in.at {
 		var data []byte
-		data, err = in.next(s.Size)
+		if data, err = in.next(s.Size); err != nil {
+			break
+		}
 		for rest := data; len(rest) > 0 && err == nil; {
 			e := firstEntry(rest)
 			rest, err = rest[len(e):], visit(e)
 		}
 		wire.PutBuffer(data)
 	}
-	return at.pos, err
+	return at, err
 }
 
 // Verify downloads a whole segment with its indexes, and checks it as a read would. It calls pace with
@@ -119,10 +121,20 @@ func (s Salvage) Run(ctx context.Context, w io.Writer) (Salvaged, error) {
 		if err != nil && !s.IsDamage(err) {
 			return Salvaged{}, err
 		}
+		if errors.Is(err, ErrCorrupt) {
+			next, found, err := s.batchAfter(ctx, reached)
+			if err != nil && !s.IsDamage(err) {
+				return Salvaged{}, err
+			}
+			if found {
+				at = next
+				continue
+			}
+		}
 		// The offset index tells where a later batch begins.
 		for more = false; err != nil && !more && len(offsets) >= 8; offsets = offsets[8:] {
 			at = extent{offset: s.Segment.Base + int64(binary.BigEndian.Uint32(offsets)), pos: int64(binary.BigEndian.Uint32(offsets[4:]))}
-			more = at.pos > reached && at.pos < s.Segment.Size && (reached > 0 || errors.Is(err, ErrCorrupt))
+			more = at.pos > reached.pos && at.pos < s.Segment.Size && (reached.pos > 0 || errors.Is(err, ErrCorrupt))
 		}
 	}
 	err = out.fill(s.To)
@@ -132,6 +144,40 @@ func (s Salvage) Run(ctx context.Context, w io.Writer) (Salvaged, error) {
 		}
 	}
 	return out.Salvaged, err
+}
+
+// batchAfter finds the batch after a corrupt one, which the sparse offset index may not list. The
+// corrupt batch's length is trusted only if it leads to the offset that must follow.
+func (s Salvage) batchAfter(ctx context.Context, corrupt extent) (_ extent, found bool, _ error) {
+	lastPos := s.Segment.Size - record.HeaderSize
+	if !corrupt.exact || corrupt.pos > lastPos {
+		return extent{}, false, nil
+	}
+	header, err := s.headerAt(ctx, corrupt.pos)
+	size, _ := record.PeekSize(header)
+	if err != nil || size < record.HeaderSize || corrupt.pos+size > lastPos {
+		return extent{}, false, err
+	}
+	next, err := s.headerAt(ctx, corrupt.pos+size)
+	if err != nil {
+		return extent{}, false, err
+	}
+	// Either of the two fields may be the damaged one.
+	count := next.BaseOffset() - corrupt.offset
+	found = count > 0 && (count == int64(header.LastOffsetDelta())+1 || count == int64(header.Count()))
+	return extent{pos: corrupt.pos + size, offset: next.BaseOffset(), exact: true}, found, nil
+}
+
+// headerAt returns the unchecked header of the batch at pos.
+func (s Salvage) headerAt(ctx context.Context, pos int64) (record.Batch, error) {
+	body, err := s.Source.Open(ctx, s.Segment, pos, pos+record.HeaderSize)
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	header := make(record.Batch, record.HeaderSize)
+	_, err = io.ReadFull(body, header)
+	return header, err
 }
 
 func (o *salvageWriter) write(e record.Entry) error {
