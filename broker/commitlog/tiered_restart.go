@@ -48,6 +48,16 @@ func (r *ProducerReplay) FirstOpen() (int64, bool) {
 	return first.Offset, open
 }
 
+// OpenOffsets returns the first offset of each open transaction, in the order of the producer ids.
+func (r *ProducerReplay) OpenOffsets() (offsets []int64) {
+	for _, p := range r.state.Sorted() {
+		if p.TxnStart != fileformat.NoOffset {
+			offsets = append(offsets, p.TxnStart)
+		}
+	}
+	return offsets
+}
+
 // Snapshot returns the state as a producer snapshot.
 func (r *ProducerReplay) Snapshot() []byte { return producerstate.EncodeSnapshot(r.state.Sorted()) }
 

@@ -81,15 +81,23 @@ func (Tiering) Attach(ctx context.Context, r recovery.AttachRequest) (recovery.A
 		return a, fmt.Errorf("the leader epochs of remote segment %s match no segment", last.ID)
 	}
 	log.producers = producers.Snapshot() // also valid if the segment has none
-	if first, open := producers.FirstOpen(); open {
-		a.Notes = append(a.Notes, fmt.Sprintf("The transaction at offset %d has lost its marker, and stops read_committed consumers. "+
-			"'barnabas doctor' shows how to abort it.", first))
-	}
+	a.Notes = append(a.Notes, openTransactionNotes(p, producers)...)
 	if leaderEpoch < last.LastEpoch() {
 		a.Notes = append(a.Notes, fmt.Sprintf("ZooKeeper has leader epoch %d, and the segments have %d. Scan the brokers and run "+
 			"'barnabas recover zookeeper' before you start them.", leaderEpoch, last.LastEpoch()))
 	}
 	return a, log.install(r, &a)
+}
+
+// openTransactionNotes tells how to abort each transaction whose marker was not uploaded. The doctor
+// reports a hanging transaction too late: the producer's next marker may have ended it by then.
+func openTransactionNotes(p tier.Partition, producers *commitlog.ProducerReplay) (notes []string) {
+	for _, first := range producers.OpenOffsets() {
+		notes = append(notes, fmt.Sprintf("The transaction at offset %d has lost its marker, and stops read_committed consumers. "+
+			"Its producer's next commit would commit it, even if it was aborted. Abort it after the brokers start and before the producers do: "+
+			"barnabas kafka-transactions --bootstrap-server HOST:PORT abort --topic %s --partition %d --start-offset %d", first, p.Topic, p.Index, first))
+	}
+	return notes
 }
 
 // lastSegment returns the segment after which the log continues. After an unclean election or a

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/commitlog"
+	"barnabas/broker/record"
 	"barnabas/config"
 	"barnabas/internal/diagnose/recovery"
 	"barnabas/internal/engine/tiering/remotesegment"
@@ -72,6 +73,25 @@ func TestAttachingKeepsLocalRecordsAndCanBeRepeated(t *testing.T) {
 		Epochs: []recovery.Epoch{{Epoch: 3, Start: 14}}, HighestEpoch: 3, Tiered: true}}, report.Replicas)
 	require.Len(t, report.Strays, 1)
 	assert.FileExists(t, filepath.Join(report.Strays[0], "00000000000000000000.log"))
+}
+
+func TestEachOpenTransactionGetsAnAbortCommand(t *testing.T) {
+	producers, err := commitlog.NewProducerReplay(nil)
+	require.NoError(t, err)
+	for i, transactional := range []bool{true, false, true} {
+		builder := record.NewBuilder(record.BuilderOptions{Producer: &record.Producer{ID: int64(i), Transactional: transactional}})
+		builder.Append(1, nil, nil)
+		b, err := builder.Build()
+		require.NoError(t, err)
+		b.SetBaseOffset(int64(i))
+		require.NoError(t, producers.Apply(b))
+	}
+	uploaded, err := commitlog.NewProducerReplay(producers.Snapshot())
+	require.NoError(t, err)
+	notes := openTransactionNotes(orders, uploaded)
+	require.Len(t, notes, 2)
+	assert.Contains(t, notes[0], "abort --topic orders --partition 0 --start-offset 0")
+	assert.Contains(t, notes[1], "abort --topic orders --partition 0 --start-offset 2")
 }
 
 func TestOnlyWholeSegmentsAreUsed(t *testing.T) {
