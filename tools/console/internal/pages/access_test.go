@@ -28,6 +28,8 @@ func TestACLsQuotasAndUsersAreShown(t *testing.T) {
 	assert.NotContains(t, body, "User:alice")
 	assert.Contains(t, body, "No matching ACLs.")
 	f.Acls, f.AclFault = nil, cluster.ErrorOf(54, nil) // SECURITY_DISABLED
+
+	s = consoletest.Serve(t, f, nil) // the first console may reuse its last reading
 	assert.Contains(t, s.Page("/access"), "The brokers have no authorizer: every operation is allowed.")
 }
 
