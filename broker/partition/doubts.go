@@ -83,9 +83,10 @@ func doubtsAtStart(dirs []commitlog.DirAtStart, logs []foundLog, recorded Record
 		hosted[l.tp] = true
 		end, known := recorded.LogEnds.End(generations[l.dir], l.tp.Topic, l.tp.Partition)
 		whole := known && l.end >= end
+		shortened := recorded.LogEnds.Shortened(generations[l.dir], l.tp.Topic, l.tp.Partition, l.end)
 		anyKnown = anyKnown || known
 		d.lostWrites = d.lostWrites || ofDir[l.dir] == logreport.Crashed && !whole
-		if ofDir[l.dir] != logreport.Crashed || !whole && (known || !d.allFlushed && !d.flushed[l.tp]) {
+		if ofDir[l.dir] != logreport.Crashed || !whole && (shortened || !d.allFlushed && !d.flushed[l.tp]) {
 			d.raise(l.tp, ofDir[l.dir])
 		}
 		// A damaged batch above the recovery point looks like a torn write, but it may have been

@@ -15,8 +15,9 @@ import (
 	"sync/atomic"
 )
 
-// Cell is a key and a value. The first cell of a table has its generation as the value. Each other
-// one has the hash of a partition's name and its log end offset, or the key 0 if it is free.
+// Cell is a key and a value. The first cell of a table has its generation as the value, negated
+// after Invalidate. Each other one has the hash of a partition's name and its log end offset, or the
+// key 0 if it is free.
 type Cell struct{ key, value atomic.Int64 }
 
 // Memory holds a table's cells.
@@ -76,6 +77,17 @@ func (p *Previous) End(dirGeneration int64, topic string, partition int32) (end 
 	return end, known
 }
 
+// Shortened reports whether a log now ends before the offset that it had reached. Unlike End, it
+// also uses an invalidated table.
+func (p *Previous) Shortened(dirGeneration int64, topic string, partition int32, end int64) bool {
+	if p == nil {
+		return false
+	}
+	valid := Previous{generation: max(p.generation, -p.generation), ends: p.ends}
+	reached, known := valid.End(dirGeneration, topic, partition)
+	return known && end < reached
+}
+
 func keyOf(topic string, partition int32) int64 {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s-%d", topic, partition))
 	return int64(binary.BigEndian.Uint64(sum[:]) | 1)
@@ -109,13 +121,16 @@ func (t *Table) SetGeneration(generation int64) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.used != nil && !t.invalid {
+	if t.invalid {
+		generation = -generation
+	}
+	if t.used != nil {
 		t.header.value.Store(generation)
 	}
 }
 
-// Invalidate makes the next process ignore the table. It is for a failed log directory: after a
-// failed fsync, reads can return records that will never reach the disk.
+// Invalidate keeps the table from proving that a log is whole. It is for a failed log directory:
+// after a failed fsync, reads can return records that will never reach the disk.
 func (t *Table) Invalidate() {
 	if t == nil {
 		return
@@ -124,7 +139,8 @@ func (t *Table) Invalidate() {
 	defer t.mu.Unlock()
 	t.invalid = true
 	if t.header != nil {
-		t.header.value.Store(0)
+		generation := t.header.value.Load()
+		t.header.value.Store(min(generation, -generation))
 	}
 }
 

@@ -37,4 +37,10 @@ func TestTheNextProcessFindsTheLogEndsOfItsGeneration(t *testing.T) {
 	table.Invalidate()
 	table.SetGeneration(7)
 	assert.False(t, known(7, "a"), "a log directory has failed")
+	table.Track("a", 0, 5)
+	table.Invalidate()
+	previous := New(memory).Previous()
+	assert.True(t, previous.Shortened(7, "a", 0, 4), "the table still shows a loss")
+	assert.False(t, previous.Shortened(7, "a", 0, 5))
+	assert.False(t, previous.Shortened(9, "a", 0, 4), "another process has run since")
 }
