@@ -116,25 +116,23 @@ func (s Salvage) Run(ctx context.Context, w io.Writer) (Salvaged, error) {
 		}
 		return errors.Join(out.fill(firstOffset(e)), out.write(e))
 	}
-	for at, more := (extent{offset: s.Segment.Base, exact: true}), true; more; {
+	for at := (extent{offset: s.Segment.Base, exact: true}); at.pos < s.Segment.Size; {
 		reached, err := readFrom(ctx, s.Source, s.Segment, at, keep)
 		if err != nil && !s.IsDamage(err) {
 			return Salvaged{}, err
 		}
-		if errors.Is(err, ErrCorrupt) {
+		corrupt := errors.Is(err, ErrCorrupt)
+		if err == nil || !corrupt && reached.pos == 0 {
+			break
+		}
+		if at, offsets = s.indexedAfter(reached.pos, offsets); corrupt {
+			reached.end = at.pos
 			next, found, err := s.batchAfter(ctx, reached)
 			if err != nil && !s.IsDamage(err) {
 				return Salvaged{}, err
-			}
-			if found {
+			} else if found {
 				at = next
-				continue
 			}
-		}
-		// The offset index tells where a later batch begins.
-		for more = false; err != nil && !more && len(offsets) >= 8; offsets = offsets[8:] {
-			at = extent{offset: s.Segment.Base + int64(binary.BigEndian.Uint32(offsets)), pos: int64(binary.BigEndian.Uint32(offsets[4:]))}
-			more = at.pos > reached.pos && at.pos < s.Segment.Size && (reached.pos > 0 || errors.Is(err, ErrCorrupt))
 		}
 	}
 	err = out.fill(s.To)
@@ -144,40 +142,6 @@ func (s Salvage) Run(ctx context.Context, w io.Writer) (Salvaged, error) {
 		}
 	}
 	return out.Salvaged, err
-}
-
-// batchAfter finds the batch after a corrupt one, which the sparse offset index may not list. The
-// corrupt batch's length is trusted only if it leads to the offset that must follow.
-func (s Salvage) batchAfter(ctx context.Context, corrupt extent) (_ extent, found bool, _ error) {
-	lastPos := s.Segment.Size - record.HeaderSize
-	if !corrupt.exact || corrupt.pos > lastPos {
-		return extent{}, false, nil
-	}
-	header, err := s.headerAt(ctx, corrupt.pos)
-	size, _ := record.PeekSize(header)
-	if err != nil || size < record.HeaderSize || corrupt.pos+size > lastPos {
-		return extent{}, false, err
-	}
-	next, err := s.headerAt(ctx, corrupt.pos+size)
-	if err != nil {
-		return extent{}, false, err
-	}
-	// Either of the two fields may be the damaged one.
-	count := next.BaseOffset() - corrupt.offset
-	found = count > 0 && (count == int64(header.LastOffsetDelta())+1 || count == int64(header.Count()))
-	return extent{pos: corrupt.pos + size, offset: next.BaseOffset(), exact: true}, found, nil
-}
-
-// headerAt returns the unchecked header of the batch at pos.
-func (s Salvage) headerAt(ctx context.Context, pos int64) (record.Batch, error) {
-	body, err := s.Source.Open(ctx, s.Segment, pos, pos+record.HeaderSize)
-	if err != nil {
-		return nil, err
-	}
-	defer body.Close()
-	header := make(record.Batch, record.HeaderSize)
-	_, err = io.ReadFull(body, header)
-	return header, err
 }
 
 func (o *salvageWriter) write(e record.Entry) error {
@@ -218,9 +182,8 @@ func (o *salvageWriter) fill(until int64) (err error) {
 }
 
 func emptyBatch(offsets int64) record.Batch {
-	const lengthEnd, crcAt, crcEnd = 12, 17, 21
-	b := (&kmsg.RecordBatch{Length: record.HeaderSize - lengthEnd, Magic: 2, LastOffsetDelta: int32(offsets - 1), FirstTimestamp: -1,
+	b := (&kmsg.RecordBatch{Length: record.HeaderSize - record.Overhead, Magic: 2, LastOffsetDelta: int32(offsets - 1), FirstTimestamp: -1,
 		MaxTimestamp: -1, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1}).AppendTo(nil)
-	binary.BigEndian.PutUint32(b[crcAt:], crc32.Checksum(b[crcEnd:], crc32.MakeTable(crc32.Castagnoli)))
+	binary.BigEndian.PutUint32(b[crcAt:], crc32.Checksum(b[crcEnd:], castagnoli))
 	return b
 }

@@ -39,10 +39,35 @@ func TestASalvageKeepsTheBatchesAfterADamagedOne(t *testing.T) {
 				}
 			}
 			require.Equal(t, s.End, next)
-			if inLength := 8 <= i && i < record.Overhead; !inLength {
-				require.Equal(t, slices.Concat(all[:v], all[v+1:40]), kept, "batch %d, byte %d", v, i)
-			}
+			require.Equal(t, slices.Concat(all[:v], all[v+1:40]), kept, "batch %d, byte %d", v, i)
 		}
 		pos += len(victim)
+	}
+}
+
+func TestASalvageDoesNotTakeARecordsValueForABatch(t *testing.T) {
+	all := history(3, 1, 4, 45, 60, false)
+	builder := record.NewBuilder(record.BuilderOptions{})
+	builder.Append(began.UnixMilli(), nil, history(4, 1, 4, 1, 60, false)[0])
+	outer, err := builder.Build()
+	require.NoError(t, err)
+	outer.SetPartitionLeaderEpoch(4)
+	n := tieredLeader(t, slices.Insert(slices.Clone(all), 0, outer), 40, func(_ *Config, l *commitlog.Config) { l.IndexInterval = 1000 })
+	s := n.store.segments[0]
+	segment, err := n.store.SegmentAt(n.log, 0)
+	require.NoError(t, err)
+	salvage := Salvage{Source: n.store, Segment: segment, To: s.End, Epochs: s.epochAt,
+		IsDamage: func(err error) bool { return errors.Is(err, ErrCorrupt) }}
+
+	// Without the length, the CRC finds the next batch. Without both, only the offset index does.
+	for _, damagedUpTo := range []int{record.Overhead, crcEnd} {
+		clear(s.data[8:damagedUpTo])
+		var out bytes.Buffer
+		result, err := salvage.Run(t.Context(), &out)
+		require.NoError(t, err)
+		kept := out.Bytes()[record.HeaderSize:] // after the empty batch
+		require.NotEmpty(t, kept)
+		require.True(t, bytes.HasSuffix(s.data, kept))
+		require.Equal(t, damagedUpTo == record.Overhead, result.Lost == 1)
 	}
 }
