@@ -179,6 +179,11 @@ func TestKafkasOwnValidatorRefusesTheSameBrokenRecords(t *testing.T) {
 func TestCompressedDataIsAcceptedOnlyIfKafkaCanReadIt(t *testing.T) {
 	var list []rejectedBatch
 	var taken []bool
+	gzipped := func(raw []byte) []byte {
+		packed, err := Compress(Gzip, 1, nil, raw)
+		require.NoError(t, err)
+		return packed
+	}
 	for _, size := range []int{1000, maxOneShotBytes} {
 		plain := compressionBomb(t, None, size, 2)
 		raw := []byte(plain[HeaderSize:])
@@ -197,6 +202,8 @@ func TestCompressedDataIsAcceptedOnlyIfKafkaCanReadIt(t *testing.T) {
 		add("reserved bits", false, LZ4, described(0x60, 0x41))
 		add("two frames", false, LZ4, compressLZ4Fast(compressLZ4Fast(nil, raw[:100]), raw[100:]))
 		add("snappy", true, Snappy, s2.EncodeSnappy(nil, raw))
+		add("two snappy streams", true, Snappy, appendXerial(appendXerial(nil, raw[:100]), raw[100:]))
+		add("two gzip members", true, Gzip, slices.Concat(gzipped(raw[:100]), gzipped(raw[100:])))
 		add("s2", false, Snappy, s2.Encode(nil, raw))
 	}
 	for i, c := range list {
