@@ -103,7 +103,7 @@ type Broker struct {
 	space          *diskspace.Guard
 	dirGenerations *logdirs.Generations
 	logEnds        *logends.Table // nil without shared memory
-	removeLogEnds  func()
+	closeLogEnds   func(keep bool)
 	sessionFiles   *identity.SessionFiles
 	scrubber       *scrub.Scrubber
 	tiered         *tieredstorage.Service // nil: tiered storage is disabled
@@ -335,6 +335,7 @@ func (b *Broker) Stop(ctx context.Context) error {
 			BrokerID:    b.brokerID,
 			BrokerEpoch: b.BrokerEpoch,
 			Peers:       b.peers,
+			DirsFailed:  b.AllLogDirsOffline(),
 			Attempts:    b.values.Int("controlled.shutdown.max.retries"),
 			Backoff:     b.values.Millis("controlled.shutdown.retry.backoff.ms"),
 			Timeout:     b.values.Millis("controller.socket.timeout.ms"),
@@ -372,6 +373,5 @@ func (b *Broker) Stop(ctx context.Context) error {
 		b.dirGenerations.BeginAtShutdown(ctx, b.replicas)
 		b.background.Wait()
 	}
-	defer b.removeLogEnds()
-	return errors.Join(behind, err, b.logs.Close())
+	return errors.Join(behind, err, b.closeLogs())
 }

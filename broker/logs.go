@@ -103,7 +103,7 @@ func (b *Broker) openLogs(ctx context.Context) error {
 			return errors.Join(err, b.logs.Close())
 		}
 	}
-	if err := errors.Join(b.repairMetaProperties(), b.writeMetaProperties()); err != nil {
+	if err := errors.Join(b.repairMetaProperties(), b.writeMetaProperties(), logdirs.CheckAnyUsable(b.logs.Dirs())); err != nil {
 		return errors.Join(err, b.logs.Close())
 	}
 	return nil
@@ -112,11 +112,19 @@ func (b *Broker) openLogs(ctx context.Context) error {
 // openLogEnds opens the table of log end offsets. A broker works without one.
 func (b *Broker) openLogEnds() {
 	var err error
-	b.logEnds, b.removeLogEnds, err = logends.Open(fmt.Sprintf("%s %d %q", b.clusterID, b.brokerID, logdirs.Absolute(b.values.LogDirs())))
+	b.logEnds, b.closeLogEnds, err = logends.Open(fmt.Sprintf("%s %d %q", b.clusterID, b.brokerID, logdirs.Absolute(b.values.LogDirs())))
 	if err != nil {
-		b.removeLogEnds = func() {}
+		b.closeLogEnds = func(bool) {}
 		b.log.WithError(err).Info("Cannot keep the log end offsets in shared memory; the next start will take a killed process for a power loss")
 	}
+}
+
+// closeLogs keeps the table of log ends unless all directories were closed cleanly: the checkpoints
+// of a failed one lag, so only the table shows the next process that a log has become shorter.
+func (b *Broker) closeLogs() error {
+	err := b.logs.Close()
+	b.closeLogEnds(err != nil || b.logs.OfflineDir() != "")
+	return err
 }
 
 func (b *Broker) logDirFailed(dir string, err error) {

@@ -239,6 +239,19 @@ func TestAKilledBrokerIsTrustedIfItsLogEndsWhereItDid(t *testing.T) {
 	require.Equal(t, logreport.Unverified, w.doubtAfterCrash(everyReplica), "the host has rebooted")
 }
 
+func TestAFlushRecordDoesNotCoverALogThatShrankAfterItsDirectoryFailed(t *testing.T) {
+	for reached, want := range map[int64]logreport.Doubt{3: logreport.None, 4: logreport.Unverified} {
+		w := newDoubtsWorld(t)
+		w.memory = &logends.Heap{}
+		w.restart()
+		w.lead(everyReplica, []int32{1})
+		w.recorded.Generation, _ = w.m.NextGeneration()
+		w.m.cfg.LogEnds.Track("a", 0, reached)
+		w.m.cfg.LogEnds.Invalidate()
+		require.Equal(t, want, w.doubtAfterCrash([]int32{1}), "the log ends at 3 and had reached %d", reached)
+	}
+}
+
 // The controller distrusts an ISR member whose log ends below another replica's high watermark.
 func TestAnEmptyLogWithARaisedStartOffsetReportsNothingAsCommitted(t *testing.T) {
 	w := &doubtsWorld{world: newThinISRFlushWorld(t)}

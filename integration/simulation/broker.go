@@ -189,6 +189,9 @@ func (b *broker) dirFailed(dir string, err error) {
 
 // exit ends a process whose disk has failed. It is restarted soon.
 func (b *broker) exit() {
+	if b.replicas.Manager != nil && b.logs.OfflineDir() != "" {
+		b.replicas.NextGeneration() // as in each shutdown; only the table of log ends gets it
+	}
 	b.n.crash(processCrash)
 	b.n.s.w.schedule(b.n.s.w.between(100*time.Millisecond, 2*time.Second), b.n.startAgain)
 }

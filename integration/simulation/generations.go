@@ -33,6 +33,9 @@ func (b *broker) initDirGeneration() {
 		recorded.Generation = 0
 	}
 	partition.SaveDoubts(b.logs.Manager, recorded, n.s.logger(n))
+	if dir := b.logs.Dirs()[0]; dir.Err != nil && !dir.Full {
+		return // the start fails: dirFailed has scheduled the exit
+	}
 	b.replicas.LoadDoubts(recorded)
 	if generation, stored := b.replicas.NextGeneration(); stored {
 		n.generation, n.generationInZK = generation, generation
@@ -93,7 +96,10 @@ func (n *node) stopCleanly() bool {
 		n.scrub(func(log *commitlog.Log) bool { return n.damaged[log.TP()] })
 	}
 	err := b.logs.Close()
-	b.closed, n.logEnds = true, nil
+	clean := err == nil && !b.failed
+	if b.closed = true; clean {
+		n.logEnds = nil
+	}
 	n.crash(processCrash)
-	return err == nil && !b.failed
+	return clean
 }

@@ -3,6 +3,7 @@ package logdirs
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -105,10 +106,22 @@ func (m *Monitor) monitorOfflineDir(dir string) {
 		return
 	}
 	m.cfg.Log.Errorf("Log directory %s stays offline until the broker restarts", dir)
-	if !slices.ContainsFunc(m.logs.Dirs(), func(d commitlog.DirInfo) bool { return d.Err == nil || d.Full }) {
+	if CheckAnyUsable(m.logs.Dirs()) != nil {
 		m.cfg.Log.Error("Shutting down the broker because all log directories have failed")
 		m.closeAllFailed()
 	}
+}
+
+// CheckAnyUsable returns an error if all log directories have failed. One that is full has not.
+func CheckAnyUsable(dirs []commitlog.DirInfo) error {
+	var causes []error
+	for _, d := range dirs {
+		if d.Err == nil || d.Full {
+			return nil
+		}
+		causes = append(causes, d.Err)
+	}
+	return fmt.Errorf("all log directories are offline: %w", errors.Join(causes...))
 }
 
 func (m *Monitor) isFull(dir string) bool {

@@ -10,16 +10,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/internal/registrations"
+	"barnabas/broker/internal/wait"
 	"barnabas/internal/engine/peerclient"
 )
 
-const registrationCheckInterval = 50 * time.Millisecond
+const (
+	registrationCheckInterval = 50 * time.Millisecond
+	timeoutWithoutDirs        = time.Second
+)
 
 // Controlled is the controlled shutdown of one broker.
 type Controlled struct {
 	BrokerID    int32
 	BrokerEpoch func() int64 // registrations.NoEpoch while the broker is not registered
 	Peers       *peerclient.Pool
+	DirsFailed  <-chan struct{} // closed when all log directories have failed
 
 	Attempts int64         // controlled.shutdown.max.retries
 	Backoff  time.Duration // between attempts
@@ -30,6 +35,18 @@ type Controlled struct {
 // Run asks the controller to move this broker's leaderships away. As in Kafka,
 // controlled.shutdown.max.retries counts the first attempt too.
 func (c Controlled) Run(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	// A broker without log directories must not wait for a dead controller: it could take over and
+	// remove the good replicas from the ISRs. It still tries briefly, since closing its logs may hang.
+	go func() {
+		select {
+		case <-c.DirsFailed:
+			wait.For(ctx, timeoutWithoutDirs)
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
 	for attempt := range c.Attempts {
 		if attempt > 0 && !c.stillRegisteredAfter(ctx, c.Backoff) {
 			return

@@ -27,8 +27,8 @@ type sharedFile struct {
 }
 
 // Open opens or creates the table of the broker with the given identity, for this boot of the
-// kernel. remove deletes it, which a broker does once its logs are closed.
-func Open(identity string) (t *Table, remove func(), err error) {
+// kernel. release unlocks it, and deletes it unless keep is set.
+func Open(identity string) (t *Table, release func(keep bool), err error) {
 	boot, err := os.ReadFile(bootFile)
 	if err != nil {
 		return nil, nil, err
@@ -43,9 +43,12 @@ func Open(identity string) (t *Table, remove func(), err error) {
 	if err := s.load(); err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("%s: %w", path, err), file.Close())
 	}
-	return New(s), func() {
-		// A file that stays is harmless: it is either right or of an older generation.
-		_, _ = os.Remove(path), file.Close()
+	return New(s), func(keep bool) {
+		if !keep {
+			_ = os.Remove(path) // one that stays is either right or of an older generation
+		}
+		// Closing alone does not unlock a mapped file.
+		_, _ = unix.Flock(int(file.Fd()), unix.LOCK_UN), file.Close()
 	}, nil
 }
 

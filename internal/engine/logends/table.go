@@ -78,14 +78,12 @@ func (p *Previous) End(dirGeneration int64, topic string, partition int32) (end 
 }
 
 // Shortened reports whether a log now ends before the offset that it had reached. Unlike End, it
-// also uses an invalidated table.
+// also uses an invalidated table, which may be several generations ahead of a failed directory.
 func (p *Previous) Shortened(dirGeneration int64, topic string, partition int32, end int64) bool {
-	if p == nil {
+	if p == nil || dirGeneration <= 0 || max(p.generation, -p.generation) < dirGeneration {
 		return false
 	}
-	valid := Previous{generation: max(p.generation, -p.generation), ends: p.ends}
-	reached, known := valid.End(dirGeneration, topic, partition)
-	return known && end < reached
+	return end < p.ends[keyOf(topic, partition)]
 }
 
 func keyOf(topic string, partition int32) int64 {

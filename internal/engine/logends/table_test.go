@@ -41,6 +41,7 @@ func TestTheNextProcessFindsTheLogEndsOfItsGeneration(t *testing.T) {
 	table.Invalidate()
 	previous := New(memory).Previous()
 	assert.True(t, previous.Shortened(7, "a", 0, 4), "the table still shows a loss")
+	assert.True(t, previous.Shortened(4, "a", 0, 4), "the directory could not store the later generations")
 	assert.False(t, previous.Shortened(7, "a", 0, 5))
 	assert.False(t, previous.Shortened(9, "a", 0, 4), "another process has run since")
 }
