@@ -29,15 +29,18 @@ func (at EpochAt) matches(e record.Entry) bool {
 	return !ok || b.PartitionLeaderEpoch() < 0 || want < 0 || b.PartitionLeaderEpoch() == want
 }
 
-// readFrom passes a segment's verified batches from an extent on to visit, without the cache. It
-// returns where the unread batches begin.
-func readFrom(ctx context.Context, src Source, s Segment, at extent, visit func(record.Entry) error) (extent, error) {
-	body, err := src.Open(ctx, s, at.pos, s.Size)
+const verifyBlockBytes = 1<<20 - peekBytes
+
+// readFrom passes an extent's verified batches to visit, without the cache. It returns where the
+// unread batches begin.
+func readFrom(ctx context.Context, src Source, s Segment, at extent, blockBytes int64, visit func(record.Entry) error) (extent, error) {
+	body, err := src.Open(ctx, s, at.pos, at.end)
 	if err != nil {
 		return at, err
 	}
 	defer body.Close()
-	for in := (&stream{ReadCloser: body, segment: s, blockBytes: 1<<20 - peekBytes, at: at}); err == nil && at.pos < s.Size; at = in.at {
+	s.Size = at.end // a truncated object has nothing to peek at
+	for in := (&stream{ReadCloser: body, segment: s, blockBytes: blockBytes, at: at}); err == nil && at.pos < s.Size; at = in.at {
 		var data []byte
 		if data, err = in.next(s.Size); err != nil {
 			break
@@ -59,7 +62,7 @@ func Verify(ctx context.Context, src Source, s Segment, epochs EpochAt, pace fun
 			return err
 		}
 	}
-	_, err := readFrom(ctx, src, s, extent{offset: s.Base, exact: true}, func(e record.Entry) error {
+	_, err := readFrom(ctx, src, s, extent{end: s.Size, offset: s.Base, exact: true}, verifyBlockBytes, func(e record.Entry) error {
 		if !epochs.matches(e) {
 			return fmt.Errorf("%w: the batch at offset %d has a wrong leader epoch", ErrCorrupt, firstOffset(e))
 		}
@@ -116,24 +119,8 @@ func (s Salvage) Run(ctx context.Context, w io.Writer) (Salvaged, error) {
 		}
 		return errors.Join(out.fill(firstOffset(e)), out.write(e))
 	}
-	for at := (extent{offset: s.Segment.Base, exact: true}); at.pos < s.Segment.Size; {
-		reached, err := readFrom(ctx, s.Source, s.Segment, at, keep)
-		if err != nil && !s.IsDamage(err) {
-			return Salvaged{}, err
-		}
-		corrupt := errors.Is(err, ErrCorrupt)
-		if err == nil || !corrupt && reached.pos == 0 {
-			break
-		}
-		if at, offsets = s.indexedAfter(reached.pos, offsets); corrupt {
-			reached.end = at.pos
-			next, found, err := s.batchAfter(ctx, reached)
-			if err != nil && !s.IsDamage(err) {
-				return Salvaged{}, err
-			} else if found {
-				at = next
-			}
-		}
+	if err := s.readIntact(ctx, offsets, keep); err != nil {
+		return Salvaged{}, err
 	}
 	err = out.fill(s.To)
 	for _, a := range out.aborted {

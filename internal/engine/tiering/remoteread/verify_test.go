@@ -2,9 +2,12 @@ package remoteread
 
 import (
 	"bytes"
+	"context"
 	"errors"
+	"io"
 	"slices"
 	"testing"
+	"testing/iotest"
 
 	"github.com/stretchr/testify/require"
 
@@ -69,5 +72,44 @@ func TestASalvageDoesNotTakeARecordsValueForABatch(t *testing.T) {
 		require.NotEmpty(t, kept)
 		require.True(t, bytes.HasSuffix(s.data, kept))
 		require.Equal(t, damagedUpTo == record.Overhead, result.Lost == 1)
+	}
+}
+
+var errUnreadable = errors.New("unreadable")
+
+// partialSource has only size bytes of a segment, and cannot decode the one at position bad.
+type partialSource struct {
+	Source
+	size, bad int64
+}
+
+func (p partialSource) Open(ctx context.Context, s Segment, from, to int64) (io.ReadCloser, error) {
+	if to > p.size {
+		return nil, errUnreadable
+	} else if p.bad < from || p.bad >= to {
+		return p.Source.Open(ctx, s, from, to)
+	}
+	body, err := p.Source.Open(ctx, s, from, p.bad)
+	return io.NopCloser(io.MultiReader(body, iotest.ErrReader(errUnreadable))), err
+}
+
+func TestASalvageKeepsTheBatchesAroundUnreadableBytes(t *testing.T) {
+	all := history(3, 0, 4, 45, 60, false)
+	n := tieredLeader(t, all, 40, func(_ *Config, l *commitlog.Config) { l.IndexInterval = 1 })
+	segment, err := n.store.SegmentAt(n.log, 0)
+	require.NoError(t, err)
+	lost := func(size, bad int64) int64 {
+		result, err := Salvage{Source: partialSource{n.store, size, bad}, Segment: segment, To: segment.End, Epochs: n.store.segments[0].epochAt,
+			IsDamage: func(err error) bool { return errors.Is(err, ErrCorrupt) || errors.Is(err, errUnreadable) }}.Run(t.Context(), io.Discard)
+		require.NoError(t, err)
+		return result.Lost
+	}
+	var pos int64
+	for _, b := range all[:40] {
+		require.EqualValues(t, b.Count(), lost(segment.Size, pos+record.HeaderSize), "undecodable at %d", pos)
+		for range b {
+			require.Equal(t, segment.End-b.BaseOffset(), lost(pos, -1), "truncated to %d", pos)
+			pos++
+		}
 	}
 }
