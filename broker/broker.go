@@ -239,6 +239,9 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 	if err == nil {
 		err = zkGuard.Begin(ctx, b.clusterID, b.brokerID, b.logs.Dirs)
 	}
+	if err == nil {
+		err = logdirs.CheckAnyUsable(b.logs.Dirs()) // the writes above may have failed
+	}
 	if err != nil {
 		return nil, errors.Join(err, b.Stop(ctx))
 	}
@@ -328,6 +331,9 @@ func (b *Broker) Stop(ctx context.Context) error {
 	behind := b.zkGuard.Err()
 	if behind != nil {
 		b.SessionExpired()
+	}
+	if logdirs.CheckAnyUsable(b.logs.Dirs()) != nil {
+		b.detector.WithdrawReport(ctx) // no broker is fenced in favour of one without logs
 	}
 	if b.values.Bool("controlled.shutdown.enable") && b.registered() {
 		b.replicas.BeginShutdown()

@@ -103,7 +103,7 @@ func (b *Broker) openLogs(ctx context.Context) error {
 			return errors.Join(err, b.logs.Close())
 		}
 	}
-	if err := errors.Join(b.repairMetaProperties(), b.writeMetaProperties(), logdirs.CheckAnyUsable(b.logs.Dirs())); err != nil {
+	if err := errors.Join(b.repairMetaProperties(), b.writeMetaProperties()); err != nil {
 		return errors.Join(err, b.logs.Close())
 	}
 	return nil

@@ -65,6 +65,10 @@ func (m *Manager) LoadDoubts(recorded Recorded) {
 	defer v.mu.Unlock()
 	recorded.LogEnds = m.cfg.LogEnds.Previous()
 	v.doubts, v.logDirGeneration = checkDirs(m.logs, m.logs.DirsAtStart(), recorded, m.cfg.Log)
+	if m.logs.OfflineDir() != "" {
+		m.cfg.LogEnds.Resume() // the doubts may not be stored, so the next process needs the evidence
+		return
+	}
 	m.cfg.LogEnds.Reset()
 	for _, l := range m.logs.All() {
 		m.cfg.LogEnds.Track(l.TP().Topic, l.TP().Partition, l.EndOffset())

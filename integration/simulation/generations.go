@@ -33,9 +33,6 @@ func (b *broker) initDirGeneration() {
 		recorded.Generation = 0
 	}
 	partition.SaveDoubts(b.logs.Manager, recorded, n.s.logger(n))
-	if dir := b.logs.Dirs()[0]; dir.Err != nil && !dir.Full {
-		return // the start fails: dirFailed has scheduled the exit
-	}
 	b.replicas.LoadDoubts(recorded)
 	if generation, stored := b.replicas.NextGeneration(); stored {
 		n.generation, n.generationInZK = generation, generation

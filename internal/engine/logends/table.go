@@ -92,7 +92,16 @@ func keyOf(topic string, partition int32) int64 {
 }
 
 // Reset empties the table. The next process ignores it until SetGeneration is called.
-func (t *Table) Reset() {
+func (t *Table) Reset() { t.begin(false) }
+
+// Resume takes the place of Reset. It invalidates the table, and keeps each offset of the previous
+// process until Track replaces it.
+func (t *Table) Resume() {
+	t.Invalidate()
+	t.begin(true)
+}
+
+func (t *Table) begin(keep bool) {
 	if t == nil {
 		return
 	}
@@ -105,10 +114,17 @@ func (t *Table) Reset() {
 	if len(cells) == 0 {
 		return
 	}
-	t.header, t.free, t.used = cells[0], cells[1:], map[int64]*Cell{}
-	t.header.value.Store(0)
-	for _, c := range t.free {
-		c.key.Store(0)
+	t.header, t.free, t.used = cells[0], nil, map[int64]*Cell{}
+	if !keep {
+		t.header.value.Store(0)
+	}
+	for _, c := range cells[1:] {
+		if key := c.key.Load(); keep && key != 0 {
+			t.used[key] = c
+		} else {
+			c.key.Store(0)
+			t.free = append(t.free, c)
+		}
 	}
 }
 

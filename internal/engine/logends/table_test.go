@@ -45,3 +45,24 @@ func TestTheNextProcessFindsTheLogEndsOfItsGeneration(t *testing.T) {
 	assert.False(t, previous.Shortened(7, "a", 0, 5))
 	assert.False(t, previous.Shortened(9, "a", 0, 4), "another process has run since")
 }
+
+func TestAResumedTableKeepsItsOffsetsButProvesNoLogWhole(t *testing.T) {
+	memory := &Heap{}
+	first := New(memory)
+	first.Reset()
+	first.Track("a", 0, 5)
+	first.Track("b", 0, 5)
+	first.SetGeneration(3)
+
+	second := New(memory)
+	second.Resume()
+	second.SetGeneration(4)
+	second.Track("c", 0, 1)
+	second.Track("b", 0, 4)
+
+	previous := New(memory).Previous()
+	assert.True(t, previous.Shortened(3, "a", 0, 4))
+	assert.False(t, previous.Shortened(3, "b", 0, 4))
+	_, known := previous.End(3, "a", 0)
+	assert.False(t, known)
+}
