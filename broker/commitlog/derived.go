@@ -50,19 +50,17 @@ func (dt *damageTracker) scheduleEpochRebuild() {
 // marked as wrong or stale.
 func (dt *damageTracker) rebuildEpochsAndProducers() error {
 	d := dt.state.Load()
-	list := d.list.Load()
-	if list.Stale && !list.Lacks(list.StaleFrom, never) {
-		if err := dt.deriveProducers(list.StaleFrom); err != nil {
-			return dt.l.rewriter.fail(err)
-		}
-	}
 	d.mu.Lock()
 	due := d.epochsNeedRebuild
 	d.mu.Unlock()
-	if !due {
-		return nil
+	var err error
+	if due { // first, since deriveProducers clears Stale, which also covers the epochs
+		err = dt.l.rewriter.fail(dt.deriveEpochs())
 	}
-	return dt.l.rewriter.fail(dt.deriveEpochs())
+	if list := d.list.Load(); list.Stale && !list.Lacks(list.StaleFrom, never) {
+		err = cmp.Or(dt.l.rewriter.fail(dt.deriveProducers(list.StaleFrom)), err)
+	}
+	return err
 }
 
 // deriveProducers rebuilds the producer state by replaying the log from the segment that contains

@@ -227,6 +227,44 @@ func TestOnlyARecoveredLastBatchIsDoubtedForItsEpoch(t *testing.T) {
 	}
 }
 
+func TestTheEndOfAnEpochIsNotServedFromACacheThatWasRebuiltWithoutItsBatches(t *testing.T) {
+	for _, checkpoint := range []string{"intact", "corrupt", "missing"} {
+		for lost := range int64(2) {
+			t.Run(fmt.Sprint(checkpoint, lost), func(t *testing.T) {
+				disk := vfs.NewCrashFS()
+				m := openManager(t, disk, smallConfig(), newClock(), "/data")
+				l := m.log()
+				for epoch := range int32(3) { // a segment for each of the epochs 1 to 3
+					_, err := l.AppendAsLeader(batchSpec{size: int(smallConfig().SegmentBytes) / 2}.build(t), epoch+1, AppendOptions{RequireV2: true})
+					require.NoError(t, err)
+				}
+				require.NoError(t, m.Close())
+				require.NoError(t, disk.Remove(l.segmentPath(lost, fileformat.LogSuffix)))
+				switch checkpoint {
+				case "corrupt":
+					require.NoError(t, logdir.ReplaceFile(disk, l.Dir(), fileformat.EpochFile, []byte("x")))
+				case "missing":
+					require.NoError(t, disk.Remove(l.files.PathOf(fileformat.EpochFile)))
+				}
+				for range 2 { // the second start finds the rebuilt file
+					m = openManager(t, disk, smallConfig(), m.clock, "/data")
+					_, end, err := m.log().ServedEndOffsetForEpoch(int32(lost))
+					if checkpoint == "intact" {
+						require.Equal(t, lost, end)
+						_, _, err = m.log().ServedEndOffsetForEpoch(int32(lost) + 1)
+						require.NoError(t, err)
+					} else {
+						require.True(t, IsDamage(err), "epoch %d is said to end at %d: %v", lost, end, err)
+					}
+					_, _, err = m.log().ServedEndOffsetForEpoch(3)
+					require.NoError(t, err)
+					require.NoError(t, m.Close())
+				}
+			})
+		}
+	}
+}
+
 func TestAWrongEpochOfTheFirstBatchIsFoundWithoutACheckpoint(t *testing.T) {
 	disk := vfs.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/data")

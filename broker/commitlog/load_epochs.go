@@ -7,6 +7,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/leaderepoch"
+	"barnabas/broker/commitlog/internal/producerstate"
 )
 
 // Loading the leader epoch checkpoint, and reconciling it with the log.
@@ -65,6 +66,9 @@ func (ld *loader) recoverMissingEpochs(start int64, clean bool) error {
 	}
 	if len(known) > 0 && found[len(found)-1].Epoch == known[0].Epoch {
 		known = known[1:]
+	}
+	if l.epochs.saved.Load() == nil {
+		l.damage.markStaleIfBatchesMissing(&producerstate.State{End: found[0].Start}, end.Offset)
 	}
 	l.epochs.set(append(found, known...), true)
 	return nil
