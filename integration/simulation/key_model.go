@@ -17,14 +17,15 @@ type keyModel struct {
 	s         *Sim
 	tp        controller.TopicPartition
 	written   map[recordID]entry
-	writes    map[int64]int     // the number of leader epochs in which each offset was written
-	contested []int64           // the offsets with more than one
-	appended  map[*node][]int64 // the offsets that each node has appended since its log was checked
-	records   []modelRecord     // all records below the highest high watermark, by offset
-	open      map[int64][]int64 // the offsets of each producer that no marker has decided
-	txnStart  map[int64]int64   // the first offset of each producer after its last marker
-	latest    map[string]int64  // the offset of each key's last visible record
-	lastOf    map[int64]int64   // the offset of each producer's last record
+	writtenBy map[replicaOffset]entry // what each replica last wrote at an offset
+	writes    map[int64]int           // the number of leader epochs in which each offset was written
+	contested []int64                 // the offsets with more than one
+	appended  map[*node][]int64       // the offsets that each node has appended since its log was checked
+	records   []modelRecord           // all records below the highest high watermark, by offset
+	open      map[int64][]int64       // the offsets of each producer that no marker has decided
+	txnStart  map[int64]int64         // the first offset of each producer after its last marker
+	latest    map[string]int64        // the offset of each key's last visible record
+	lastOf    map[int64]int64         // the offset of each producer's last record
 }
 
 type recordID struct {
@@ -40,8 +41,13 @@ type modelRecord struct {
 	expired          bool  // a cleaner has removed the tombstone or marker after delete.retention.ms
 }
 
+type replicaOffset struct {
+	n      *node
+	offset int64
+}
+
 func newKeyModel(s *Sim, tp controller.TopicPartition) *keyModel {
-	return &keyModel{s: s, tp: tp, writes: map[int64]int{},
+	return &keyModel{s: s, tp: tp, writes: map[int64]int{}, writtenBy: map[replicaOffset]entry{},
 		written: map[recordID]entry{}, appended: map[*node][]int64{}, open: map[int64][]int64{},
 		txnStart: map[int64]int64{}, latest: map[string]int64{}, lastOf: map[int64]int64{}}
 }
@@ -69,7 +75,7 @@ func (m *keyModel) noteAppend(n *node, batches []byte) {
 				m.contested = append(m.contested, e.offset)
 			}
 		}
-		m.written[recordID{e.offset, e.epoch}] = e
+		m.written[recordID{e.offset, e.epoch}], m.writtenBy[replicaOffset{n, e.offset}] = e, e
 		m.appended[n] = append(m.appended[n], e.offset)
 	}
 }
@@ -79,6 +85,9 @@ func (m *keyModel) commit(n *node, log *commitlog.Log) {
 	for offset := m.end(); offset < log.HighWatermark(); offset++ {
 		epoch, _ := log.EpochAt(offset)
 		e, written := m.written[recordID{offset, epoch}]
+		if !written && n.awaitsRepair(log) { // the epoch may come from a damaged checkpoint
+			e, written = m.writtenBy[replicaOffset{n, offset}]
+		}
 		if !written {
 			m.s.check(false, "I23: node %d commits %s offset %d of leader epoch %d, which no broker has written", n.id, m.tp, offset, epoch)
 			return
