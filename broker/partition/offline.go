@@ -217,10 +217,11 @@ func (m *Manager) awaitsLeaderAndISR(tp commitlog.TopicPartition) bool {
 
 // isStaleStop reports whether a StopReplica request may be older than the LeaderAndIsr request that
 // brought the replica back online. A StopReplica that is not stale either has a later leader epoch,
-// or is followed by a deletion, which also works on an offline replica.
+// or is followed by a deletion, which also works on an offline replica. EpochDuringDelete promises
+// no deletion: that may wait for a reassignment, which waits for this replica.
 func (p *Partition) isStaleStop(epoch int32) bool {
 	_, now := p.leaderHint()
-	return p.backOnline && (epoch == now || epoch == EpochNotGiven)
+	return p.backOnline && (epoch == now || epoch == EpochNotGiven || epoch == EpochDuringDelete)
 }
 
 // offlineUntilLeaderAndISR takes a recovered replica offline until the next LeaderAndIsr request.
