@@ -45,6 +45,7 @@ type epochCache struct {
 	// Epoch starts below loadedEnd come from the file, which has no checksum. confirmed is the last
 	// of them that was found to agree with the batches.
 	loadedEnd, confirmed atomic.Int64
+	correction           *epochCorrection // set only while the log is opened
 }
 
 func (c *epochCache) load() leaderepoch.List {

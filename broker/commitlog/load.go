@@ -118,6 +118,7 @@ func (ld *loader) load() error {
 		return err
 	}
 	l.epochs.loadedEnd.Store(l.EndOffset())
+	l.checkLastEpoch()
 	// Leader epochs are checkpointed before high watermarks, so the leader epoch checkpoint has the
 	// epoch of every committed batch. A committed last batch with a higher epoch is therefore
 	// suspect.

@@ -64,6 +64,7 @@ type segmentWalk struct {
 	producers       producerstate.State
 	aborted         []fileformat.AbortedTxn
 	epochs          leaderepoch.List
+	previous        fileformat.Entry // the last good batch; its header is no longer valid
 	bad             *CorruptionError
 	damage          recovery.BadBatch
 	pos             int64 // the byte position after the last good batch
@@ -149,6 +150,7 @@ func (w *segmentWalk) checkBatch(sc *scanner, e fileformat.Entry, pos, base int6
 		w.epochs = nil // a legacy message clears the leader epochs, as in appendEntry.follow
 	}
 	w.epochs, _ = w.epochs.Follow(w.likelyEpoch(sc, e), e.Base)
+	w.previous = e
 	return nil
 }
 
@@ -165,6 +167,7 @@ func (w *segmentWalk) likelyEpoch(sc *scanner, e fileformat.Entry) int32 {
 	likely := e.Epoch
 	switch following, more := sc.peek(); {
 	case more && following.Epoch == e.Epoch:
+	case e.Epoch == latest && w.checkpoint.BothDisagree(e, w.previous):
 	case listed && e.Epoch != checkpointed &&
 		(more && following.Epoch == checkpointed || e.Last < w.committed && e.Epoch < checkpointed):
 		likely = checkpointed

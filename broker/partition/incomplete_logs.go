@@ -112,6 +112,10 @@ func describeLog(log *commitlog.Log, doubt logreport.Doubt) *logreport.Log {
 	if log.LacksCommitted() {
 		l.Committed = log.Recovery().KnownCommitted
 	}
+	if epoch, from, corrected := log.CorrectedLastEpoch(); corrected {
+		l.Epochs = []logreport.Epoch{{Epoch: epoch, Start: from}}
+		return l
+	}
 	epochs := logreport.MaxEpochs
 	if log.Config().CleanupCompact {
 		// A replica that has copied compacted offsets takes them for the previous epoch's. The controller

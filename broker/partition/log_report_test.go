@@ -1,0 +1,78 @@
+package partition
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// newTwoEpochWorld has offsets 0 to 2 of leader epoch 1, and the batches 3 and 4 of epoch 3. A new
+// segment starts at rollAt, if that is 4 or 5.
+func newTwoEpochWorld(t *testing.T, rollAt int64) *doubtsWorld {
+	w := newDoubtsWorld(t)
+	w.lead(everyReplica, []int32{1})
+	w.lead(everyReplica, []int32{1})
+	for log := w.logs.Get(topicA); log.EndOffset() < 5; {
+		require.NoError(t, w.produceAndWait(-1, batch(1, 10)).Err)
+		if log.EndOffset() == rollAt {
+			require.NoError(t, log.Roll())
+		}
+	}
+	return w
+}
+
+func (w *doubtsWorld) reportedLastEpoch() int32 {
+	epoch, known := w.applyWithLogComparison(w.partitionState(None, everyReplica, []int32{1})).LastEpoch()
+	require.True(w.t, known)
+	return epoch
+}
+
+func TestALogReportHasTheEpochOfTheLastBatchesDespiteAWrongCheckpoint(t *testing.T) {
+	for _, entry := range []string{"3 3", "7 3", "2 3", "3 7"} {
+		for _, rollAt := range []int64{0, 4, 5} {
+			for _, clean := range []bool{true, false} {
+				t.Run(fmt.Sprintf("entry %s, roll at %d, clean %v", entry, rollAt, clean), func(t *testing.T) {
+					w := newTwoEpochWorld(t, rollAt)
+					w.close()
+					file := filepath.Join(w.dir, "a-0", "leader-epoch-checkpoint")
+					require.NoError(t, os.WriteFile(file, []byte("0\n2\n1 0\n"+entry+"\n"), 0o644))
+					if !clean {
+						require.NoError(t, os.Remove(filepath.Join(w.dir, cleanMarker)))
+					}
+					w.open()
+					w.begin()
+					require.EqualValues(t, 3, w.reportedLastEpoch())
+
+					w.restart()
+					require.EqualValues(t, 3, w.reportedLastEpoch(), "after a second start")
+
+					o := w.partitionState(1, everyReplica, []int32{1})
+					o.Compared = true
+					w.applyWithLogComparison(o)
+					require.NoError(t, w.produceAndWait(-1, batch(1, 10)).Err)
+					require.Equal(t, o.LeaderEpoch, w.reportedLastEpoch(), "after an append")
+				})
+			}
+		}
+	}
+}
+
+func TestAWrongEpochInTheLastBatchDoesNotChangeALogReport(t *testing.T) {
+	const lastByteOfEpoch = 15
+	for _, wrong := range []byte{1, 2, 7} {
+		w := newTwoEpochWorld(t, 4)
+		w.close()
+		segment := filepath.Join(w.dir, "a-0", "00000000000000000004.log")
+		data, err := os.ReadFile(segment)
+		require.NoError(t, err)
+		require.EqualValues(t, 3, data[lastByteOfEpoch])
+		data[lastByteOfEpoch] = wrong
+		require.NoError(t, os.WriteFile(segment, data, 0o644))
+		w.open()
+		w.begin()
+		require.EqualValues(t, 3, w.reportedLastEpoch())
+	}
+}
