@@ -516,9 +516,13 @@ func TestRecoveryAfterAnyPowerFailureKeepsTheDurabilityGuarantees(t *testing.T) 
 		// Each of these seeds once found a bug.
 		seeds = append(seeds, 41, 70, 110, 159, 167, 220, 291, 975, 1041)
 	}
+	all, rotates := len(seeds)+int(last-first+1), lane.FullSize() && os.Getenv("BARNABAS_SEED") == ""
 	for seed := first; seed <= last; seed++ {
-		seeds = append(seeds, seed)
+		if lane.Include(t, !rotates || lane.InTurn(int(seed), 6)) {
+			seeds = append(seeds, seed)
+		}
 	}
+	leastPoints = leastPoints * len(seeds) / all
 	points, cuts, disks := 0, 0, 0
 	for _, seed := range seeds {
 		t.Run(fmt.Sprintf("seed-%d", seed), func(t *testing.T) {

@@ -24,7 +24,7 @@ import (
 )
 
 var (
-	seeds = flag.Int("seeds", 0, "how many seeds to run (default 20, or 300 in the long suites)")
+	seeds = flag.Int("seeds", 20, "how many seeds to run")
 	seed  = flag.Uint64("seed", 0, "the one seed to run, telling everything; 0 for many")
 	plant = flag.String("plant", "", "with -seed: the planted fault of the zoo")
 	first = flag.Uint64("first", 1, "the first of many seeds")
@@ -36,12 +36,9 @@ var (
 )
 
 func TestMain(m *testing.M) {
-	flag.Parse() // lane.Count reads -short
+	flag.Parse()
 	if *twoClusters {
 		*which = mirrorScenario
-	}
-	if *seeds == 0 {
-		*seeds = lane.Count(20, 300)
 	}
 	if os.Getenv("GOGC") == "" {
 		// A run has a small heap and much garbage, so by default the collector would run

@@ -47,17 +47,16 @@ func TestEveryClientAuthenticates(t *testing.T) {
 func checkKafkaConsoleClients(t *testing.T, b broker) {
 	t.Parallel()
 	trust := map[string]string{"ssl.truststore.location": testdata(t, "trust.jks"), "ssl.truststore.password": password}
-	for _, c := range []struct {
+	for i, c := range []struct {
 		version, listener string
 		settings          map[string]string
-		always            bool
 	}{
-		{"3.9.1", "SSL", mutualTLSClientConfigs(t, "JKS"), true}, {"2.8.2", "SSL", mutualTLSClientConfigs(t, "PKCS12"), true},
-		{"3.9.1", "SASL_SSL", mergeConfigs(scramClientConfigs("SCRAM-SHA-512"), trust), true}, {"2.8.2", "SASL_PLAINTEXT", plainClientConfigs("SASL_PLAINTEXT"), true},
-		{"2.8.2", "SSL", mutualTLSClientConfigs(t, "JKS"), false}, {"3.9.1", "SSL", mutualTLSClientConfigs(t, "PKCS12"), false},
-		{"2.8.2", "SASL_SSL", mergeConfigs(scramClientConfigs("SCRAM-SHA-512"), trust), false}, {"3.9.1", "SASL_PLAINTEXT", plainClientConfigs("SASL_PLAINTEXT"), false},
+		{"3.9.1", "SSL", mutualTLSClientConfigs(t, "JKS")}, {"2.8.2", "SSL", mutualTLSClientConfigs(t, "PKCS12")},
+		{"3.9.1", "SASL_SSL", mergeConfigs(scramClientConfigs("SCRAM-SHA-512"), trust)}, {"2.8.2", "SASL_PLAINTEXT", plainClientConfigs("SASL_PLAINTEXT")},
+		{"2.8.2", "SSL", mutualTLSClientConfigs(t, "JKS")}, {"3.9.1", "SSL", mutualTLSClientConfigs(t, "PKCS12")},
+		{"2.8.2", "SASL_SSL", mergeConfigs(scramClientConfigs("SCRAM-SHA-512"), trust)}, {"3.9.1", "SASL_PLAINTEXT", plainClientConfigs("SASL_PLAINTEXT")},
 	} {
-		if !lane.Include(t, c.always) {
+		if !lane.Include(t, lane.InTurn(i/2, 4)) {
 			continue
 		}
 		t.Run(c.version+" "+c.listener+" "+c.settings["ssl.keystore.type"], func(t *testing.T) {

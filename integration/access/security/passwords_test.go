@@ -46,7 +46,7 @@ func TestKeyStorePasswordsAreEncryptedInZooKeeperCompatiblyWithKafka(t *testing.
 		"password.encoder.secret": "the secret", "password.encoder.cipher.algorithm": "AES/GCM/NoPadding", "password.encoder.key.length": "256",
 	}, func(int) map[string]string { return nil })
 	const key = "listener.name.outside.ssl.keystore.password"
-	run(t, "", lane.Java(t), "-cp", filepath.Join(tool, "*"), "kafka.admin.ConfigCommand", "--zookeeper", zk, "--alter", "--entity-type", "brokers", "--entity-name", "1",
+	run(t, "", lane.Java(t), "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(tool, "*"), "kafka.admin.ConfigCommand", "--zookeeper", zk, "--alter", "--entity-type", "brokers", "--entity-name", "1",
 		"--add-config", key+"="+password+",password.encoder.secret=the secret,password.encoder.iterations=8192")
 	b := c.Brokers[0]
 	b.Start(t)

@@ -71,7 +71,7 @@ func TestBrokersAndToolsLogInToZooKeeperWithSASL(t *testing.T) {
 
 	// Our tool and Kafka's remove and restore the znodes' ACLs, with the same result.
 	migrator := func(acl string) {
-		out, err := run(java, "-Xmx128m", "-cp", filepath.Join(jars, "*"), "kafka.admin.ZkSecurityMigrator", "--zookeeper.acl="+acl, "--zookeeper.connect", zk)
+		out, err := run(java, "-Xmx128m", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(jars, "*"), "kafka.admin.ZkSecurityMigrator", "--zookeeper.acl="+acl, "--zookeeper.connect", zk)
 		require.NoError(t, err, out)
 	}
 	tool("zookeeper-security-migration", "--zookeeper.acl", "unsecure", "--zookeeper.connect", zk)

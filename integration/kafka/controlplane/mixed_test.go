@@ -218,14 +218,14 @@ func (m *mixedCluster) runTopicLifecycle(topic string) {
 }
 
 func TestMixedClustersWorkUnderEitherController(t *testing.T) {
-	for _, c := range []struct {
+	for _, c := range lane.Sample(t, []struct {
 		ibp      string
 		versions []string
 	}{
 		{"3.9", []string{"3.9.1", "3.9.1"}},
 		{"2.8", []string{"3.9.1", "2.8.2"}},
 		{"2.4", []string{"2.8.2", "2.4.1"}},
-	} {
+	}, 1) {
 		t.Run(c.ibp, func(t *testing.T) {
 			m := startMixed(t, c.ibp, c.versions...)
 			require.Equal(t, int32(1), m.controller(), "the only broker that stayed up is the controller")

@@ -44,6 +44,14 @@ func clients() []client {
 	return all
 }
 
+// sampledCodecs returns every codec, or one for the older Java clients, which start a JVM for each.
+func (c client) sampledCodecs(t *testing.T) []string {
+	if strings.HasPrefix(c.name, "java-2.") {
+		return lane.Sample(t, codecs, 1)
+	}
+	return codecs
+}
+
 func TestEveryClientReadsBackWhatItSentInOrderWithEachCodec(t *testing.T) {
 	zk := zktest.Embedded(t)
 	c := cluster.Start(t, zk.Addr(), 1, map[string]string{"auto.create.topics.enable": "true"})
@@ -53,11 +61,8 @@ func TestEveryClientReadsBackWhatItSentInOrderWithEachCodec(t *testing.T) {
 			if cl.needs != nil {
 				cl.needs(t)
 			}
-			for i, codec := range codecs {
+			for _, codec := range cl.sampledCodecs(t) {
 				n := recordsPerClient() / len(codecs)
-				if !lane.All() && !lane.InTurn(i+len(cl.name), len(codecs)) {
-					n = min(n, 10_000) // limit the count: a million records take kafka-python minutes
-				}
 				topic := cl.name + "-" + codec
 				began := time.Now()
 				cl.produce(t, c.Bootstrap(), topic, codec, n)
@@ -81,7 +86,7 @@ func TestClientsReadWhatOthersSent(t *testing.T) {
 			if writer.needs != nil {
 				writer.needs(t)
 			}
-			for _, codec := range codecs {
+			for _, codec := range writer.sampledCodecs(t) {
 				topic := "from-" + writer.name + "-" + codec
 				writer.produce(t, c.Bootstrap(), topic, codec, n)
 				franzConsume(t, c.Bootstrap(), topic, n)
@@ -214,7 +219,7 @@ func javaConsume(version string) func(*testing.T, string, string, int) {
 // through a group.
 func TestJavasPerfToolsRun(t *testing.T) {
 	t.Parallel()
-	for _, version := range []string{"2.4.1", "2.8.2", "3.9.1"} {
+	for _, version := range lane.Sample(t, []string{"2.4.1", "2.8.2", "3.9.1"}, 1) {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			lane.Java(t)

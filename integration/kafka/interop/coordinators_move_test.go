@@ -184,7 +184,7 @@ var coordinatorMixes = []struct {
 func TestCoordinatorsMoveBetweenKafkaAndBarnabas(t *testing.T) {
 	t.Parallel()
 	for i, mix := range coordinatorMixes {
-		if !lane.Include(t, !mix.left && mixInTurn(i, 0)) {
+		if !lane.Include(t, !mix.left && mixInTurn(i, 3)) {
 			continue
 		}
 		t.Run(mix.name, func(t *testing.T) {

@@ -33,7 +33,7 @@ import (
 // Barnabas left.
 func TestBarnabasTakesOverADirectoryOfKafkaAndGivesItBack(t *testing.T) {
 	t.Parallel()
-	for _, version := range []string{"2.8.2", "3.9.1"} {
+	for _, version := range lane.Sample(t, []string{"2.8.2", "3.9.1"}, 1) {
 		for _, how := range []string{"clean", "crashed"} {
 			t.Run(version+" "+how, func(t *testing.T) {
 				t.Parallel()

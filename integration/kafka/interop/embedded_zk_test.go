@@ -108,7 +108,7 @@ func (b *apacheBroker) tool(stdin, name string, args ...string) string {
 // restarted.
 func TestApacheKafkaRunsOnTheEmbeddedZooKeeper(t *testing.T) {
 	t.Parallel()
-	for _, version := range []string{"3.9.1", "2.8.2"} {
+	for _, version := range lane.Sample(t, []string{"3.9.1", "2.8.2"}, 1) {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			log := logrus.New()

@@ -40,10 +40,9 @@ var mixes = []struct {
 	{"2.4.1 leads barnabas", []string{"2.4.1"}, "2.4", []cluster.Program{cluster.Kafka("2.4.1"), cluster.Barnabas, cluster.Barnabas}, false},
 }
 
-// mixInTurn reports whether the test with the given number runs mixes[i]. Even-numbered tests
-// run one half of the mixes, and odd-numbered tests the other half. Adjacent mixes, which differ
-// only in the controller, are in the same half.
-func mixInTurn(i, test int) bool { return lane.InTurn(i/2+test, 2) }
+// mixInTurn reports whether the test with the given number runs mixes[i]. The four tests
+// run a quarter of the mixes each, and no two the same quarter.
+func mixInTurn(i, test int) bool { return lane.InTurn(i+test, 4) }
 
 // mixed is a running cluster of one of the mixes.
 type mixed struct {

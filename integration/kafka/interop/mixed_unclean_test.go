@@ -19,7 +19,7 @@ import (
 func TestUncleanElectionInMixedClusters(t *testing.T) {
 	t.Parallel()
 	for i, mix := range mixes {
-		if !lane.Include(t, mixInTurn(i, 1)) {
+		if !lane.Include(t, mixInTurn(i, 2)) {
 			continue
 		}
 		t.Run(mix.name, func(t *testing.T) {

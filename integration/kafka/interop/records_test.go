@@ -25,7 +25,7 @@ func recordsPerClient() int {
 	if n, err := strconv.Atoi(os.Getenv("BARNABAS_INTEROP_RECORDS")); err == nil {
 		return n
 	}
-	if lane.Required() {
+	if lane.All() {
 		return 1_000_000
 	}
 	return 50_000

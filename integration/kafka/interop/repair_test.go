@@ -21,7 +21,8 @@ import (
 // other replica.
 func TestADamagedReplicaIsRepairedFromAKafkaBroker(t *testing.T) {
 	t.Parallel()
-	for version, protocol := range map[string]string{"2.4.1": "2.4", "3.9.1": "3.9"} {
+	for _, version := range lane.Sample(t, []string{"2.4.1", "3.9.1"}, 1) {
+		protocol := version[:len("3.9")]
 		t.Run(version, func(t *testing.T) { repairFromKafka(t, cluster.Kafka(version), protocol) })
 	}
 }

@@ -23,7 +23,7 @@ import (
 // through clean stops and kills. Each reads what the other wrote, byte for byte.
 func TestKafkaAndBarnabasAlternateOnOneDataDirectory(t *testing.T) {
 	t.Parallel()
-	for _, version := range []string{"3.9.1", "2.8.2"} {
+	for _, version := range lane.Sample(t, []string{"3.9.1", "2.8.2"}, 1) {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			lane.KafkaJars(t, version)

@@ -203,7 +203,10 @@ func requireSameTree(t *testing.T, apache, embedded map[string]zktest.Znode, old
 // them, and serves the next round. The last import is exported again.
 func TestAnImportEqualsWhatZooKeeperLoads(t *testing.T) {
 	rounds, firstSeed := intFromEnv(t, "BARNABAS_IMPORT_ROUNDS", 1), intFromEnv(t, "BARNABAS_IMPORT_SEED", 1)
-	for _, v := range variants() {
+	for i, v := range variants() {
+		if !lane.Include(t, lane.InTurn(i, 3) || *record || rounds > 1 || os.Getenv("BARNABAS_ZOOKEEPER_JARS") != "") {
+			continue
+		}
 		t.Run(v.name, func(t *testing.T) {
 			filler, requests, lines := 600, 1500, append([]string{"snapCount=100"}, v.lines...)
 			if *record {

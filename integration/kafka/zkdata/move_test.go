@@ -34,7 +34,7 @@ func TestAClusterMovesToTheEmbeddedServerAndBack(t *testing.T) {
 	if lane.Include(t, false) {
 		programs = []cluster.Program{cluster.Kafka("3.9.1"), cluster.Kafka("2.8.2"), cluster.Barnabas}
 	}
-	for _, n := range []int{1, 3} {
+	for _, n := range lane.Sample(t, []int{1, 3}, 1) {
 		t.Run(fmt.Sprintf("%d servers", n), func(t *testing.T) {
 			jars := lane.KafkaJars(t, "3.9.1")
 			m := &zooKeeperSwap{t: t, servers: newEnsemble(t, n, separateLogs, "snapCount=100")}
