@@ -72,6 +72,7 @@ type damageState struct {
 	// The leader epochs start again from a lower value somewhere in the log, as when its topic was
 	// created again over the old log.
 	epochsRestarted bool
+	epochWait       epochWait
 	handedOver      bool
 }
 

@@ -143,7 +143,7 @@ func (dt *damageTracker) deriveEpochs() error {
 	changed := !slices.Equal(next, old)
 	l.setEpochs(next, changed)
 	l.mu.Unlock()
-	dt.with(func(d *damageState) { d.epochsNeedRebuild, d.epochsRebuilt = false, true })
+	dt.with(func(d *damageState) { d.epochsNeedRebuild, d.epochsRebuilt, d.epochWait = false, true, epochWait{} })
 	if changed {
 		dt.reportRebuilt("the leader epoch cache", fmt.Errorf("%s does not match the log", l.files.PathOf(fileformat.EpochFile)))
 	}

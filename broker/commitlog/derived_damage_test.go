@@ -258,10 +258,33 @@ func TestTheEndOfAnEpochIsNotServedFromACacheThatWasRebuiltWithoutItsBatches(t *
 					}
 					_, _, err = m.log().ServedEndOffsetForEpoch(3)
 					require.NoError(t, err)
+					if checkpoint == "missing" {
+						require.False(t, m.log().damage.list().Stale, "read_committed consumers and producers go on")
+					}
+					if checkpoint != "intact" {
+						requireEpochWaitEnds(t, m.log(), m.clock, int32(lost))
+					}
 					require.NoError(t, m.Close())
 				}
 			})
 		}
+	}
+}
+
+// requireEpochWaitEnds lets repairs fail while a replica is silent.
+func requireEpochWaitEnds(t *testing.T, l *Log, c *clock, epoch int32) {
+	for _, waits := range []bool{true, false} {
+		_, _, err := l.ServedEndOffsetForEpoch(epoch)
+		require.True(t, IsDamage(err), "time alone does not end the wait")
+		refill, err := l.BeginRefill(0)
+		require.NoError(t, err)
+		_, to, _ := refill.Wanted()
+		refill.Leave(to, false)
+		require.NoError(t, refill.Commit())
+		refill.Close()
+		_, _, err = l.ServedEndOffsetForEpoch(epoch)
+		require.Equal(t, waits, IsDamage(err))
+		c.advance(minEpochWait)
 	}
 }
 

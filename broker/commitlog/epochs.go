@@ -167,23 +167,10 @@ func (l *Log) ServedEndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset 
 	if r := l.damage.list().First(endOffset, endOffset+1); err == nil && r != nil && r.Kind == damagelist.Mismatch && r.From == endOffset {
 		return -1, -1, l.damage.retriable(fmt.Errorf("the leader epoch of offset %d is being compared with another replica's", endOffset))
 	}
-	if latest, _ := l.LatestEpoch(); err == nil && epoch < latest && l.mayLackEpochBefore(endOffset) {
+	if latest, _ := l.LatestEpoch(); err == nil && epoch < latest && l.damage.awaitsEpochBefore(endOffset) {
 		return -1, -1, l.damage.retriable(fmt.Errorf("the leader epoch of offset %d is unknown until it is repaired", endOffset-1))
 	}
 	return foundEpoch, endOffset, err
-}
-
-// mayLackEpochBefore reports whether the cache was derived without the batch before offset, and a
-// repair may still bring that batch. An epoch may then start earlier than the cache says, and a
-// follower would keep its uncommitted records in the place of the missing ones.
-func (l *Log) mayLackEpochBefore(offset int64) bool {
-	damage := l.damage.list()
-	stale := damage.Stale && damage.StaleFrom < offset
-	if !damage.Lacks(offset-1, offset) {
-		return stale && !damage.Lacks(damage.StaleFrom, never) // repaired, and about to be derived again
-	}
-	_, known := l.EpochAt(offset - 1)
-	return (stale || !known) && !damage.First(offset-1, offset).NoCopy
 }
 
 // checkEpochAt fails while the local batch at offset disagrees with epochs, and either may be wrong.

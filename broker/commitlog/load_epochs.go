@@ -7,7 +7,6 @@ import (
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/leaderepoch"
-	"barnabas/broker/commitlog/internal/producerstate"
 )
 
 // Loading the leader epoch checkpoint, and reconciling it with the log.
@@ -68,7 +67,7 @@ func (ld *loader) recoverMissingEpochs(start int64, clean bool) error {
 		known = known[1:]
 	}
 	if l.epochs.saved.Load() == nil {
-		l.damage.markStaleIfBatchesMissing(&producerstate.State{End: found[0].Start}, end.Offset)
+		l.damage.markEpochsUnknown(end.Offset)
 	}
 	l.epochs.set(append(found, known...), true)
 	return nil

@@ -193,7 +193,7 @@ func (r *Refill) checkFits(w appendEntry, next int64) error {
 	// Accept an epoch that the leader epoch cache does not have, if the cache was rebuilt while
 	// these batches were missing. It then lacks the epochs that start among them.
 	if later, _ := epochs.At(want.To); cached < epoch && (epoch <= later || want.To == l.EndOffset()) &&
-		(l.damage.list().Stale || l.damage.epochCacheWasRebuilt() || l.recovered.Ran) {
+		(want.EpochsUnknown || l.damage.list().Stale || l.damage.epochCacheWasRebuilt() || l.recovered.Ran) {
 		r.unknownEpoch = true
 		return nil
 	}

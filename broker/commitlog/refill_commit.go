@@ -214,6 +214,7 @@ func (r *Refill) applyResult(part refillPart, unchanged bool) error {
 	}
 	if part.result == refillFailed {
 		r.keepInDamageList(part, *listed)
+		l.damage.endEpochWaitIfDue()
 		return nil
 	}
 	repaired := part.replacesDamage(unchanged)
@@ -224,6 +225,9 @@ func (r *Refill) applyResult(part refillPart, unchanged bool) error {
 		l.warnf("Offsets %d to %d are gone, and no other replica has them; the log starts behind them", part.From, part.To-1)
 		_, err := l.AdvanceStartOffset(min(part.To, l.HighWatermark()), "its first segment is gone")
 		return err
+	}
+	if repaired && listed.EpochsUnknown {
+		l.damage.with(func(d *damageState) { d.epochsNeedRebuild, d.epochWait.repaired = true, true })
 	}
 	l.damage.change(func(d *damagelist.List) {
 		d.Remove(part.From, part.To)

@@ -36,7 +36,8 @@ type storedRange struct {
 	KeptBytes int64  `json:"keptBytes,omitempty"`
 	KeptBound int64  `json:"keptBound,omitempty"`
 
-	MissingBytes int64 `json:"missingBytes,omitempty"`
+	MissingBytes  int64 `json:"missingBytes,omitempty"`
+	EpochsUnknown bool  `json:"epochsUnknown,omitempty"`
 }
 
 // Encode returns the content of the file: a line of JSON and a line with its CRC.
@@ -45,7 +46,7 @@ func (d *List) Encode() []byte {
 	for _, r := range d.Ranges {
 		s.Ranges = append(s.Ranges, storedRange{
 			r.From, r.To, r.Kind, r.File, r.Cause, r.Since.UnixMilli(), r.Presumed, r.Reported, r.KeptFile, r.KeptBytes, r.KeptBound,
-			r.MissingBytes,
+			r.MissingBytes, r.EpochsUnknown,
 		})
 	}
 	for _, a := range d.Accepted {
@@ -86,7 +87,7 @@ func Parse(data []byte) (*List, error) {
 		d.Ranges = append(d.Ranges, Range{
 			Damage: Damage{From: r.From, To: r.To, File: r.File, Cause: r.Cause, Since: time.UnixMilli(r.SinceMs), KeptFile: r.KeptFile},
 			Kind:   r.Kind, Presumed: r.Presumed, Reported: r.Reported, KeptBytes: r.KeptBytes, KeptBound: r.KeptBound,
-			MissingBytes: r.MissingBytes,
+			MissingBytes: r.MissingBytes, EpochsUnknown: r.EpochsUnknown,
 		})
 	}
 	for _, a := range s.Accepted {

@@ -60,6 +60,8 @@ type Range struct {
 	KeptBytes, KeptBound int64
 	// MissingBytes is the size of the range's segments, at least 1, if their files are gone.
 	MissingBytes int64
+	// EpochsUnknown is set if the leader epoch cache was derived without the range's batches.
+	EpochsUnknown bool
 }
 
 // Err returns the error for a read of the range. It is retriable, so no client skips a record.
