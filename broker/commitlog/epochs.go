@@ -188,6 +188,12 @@ func (l *Log) checkEpochAt(epochs leaderepoch.List, offset int64) error {
 	return l.damage.retriable(fmt.Errorf("%s does not match offset %d", fileformat.EpochFile, e.Base))
 }
 
+// HasBatchOfEpoch reads the log, and reports whether a batch of that leader epoch contains offset.
+func (l *Log) HasBatchOfEpoch(offset int64, epoch int32) bool {
+	e, s := l.batchAt(offset)
+	return s != nil && e.Base <= offset && e.Epoch == epoch
+}
+
 // batchAt returns the first batch of offset's segment that does not end before it. The segment is nil
 // if there is no such batch on the local disk or it cannot be read; a read of it reports that.
 func (l *Log) batchAt(offset int64) (fileformat.Entry, *segment) {

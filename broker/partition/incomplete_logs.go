@@ -116,15 +116,15 @@ func describeLog(log *commitlog.Log, doubt logreport.Doubt) *logreport.Log {
 		l.Epochs = []logreport.Epoch{{Epoch: epoch, Start: from}}
 		return l
 	}
-	epochs := logreport.MaxEpochs
-	if log.Config().CleanupCompact {
-		// A replica that has copied compacted offsets takes them for the previous epoch's. The controller
-		// would see a divergence there, so only the last epoch is certain.
-		epochs = 1
-	}
-	for end := l.End; end > 0 && len(l.Epochs) < epochs; {
+	for end := l.End; end > 0 && len(l.Epochs) < logreport.MaxEpochs; {
 		epoch, known := log.EpochAt(end - 1)
 		if !known {
+			break
+		}
+		// A replica that has copied compacted offsets takes them for the previous epoch's, and the
+		// controller would see a divergence there. So an earlier epoch counts only with its last batch.
+		// That costs a read, which is spared below the high watermark.
+		if end < l.End && log.Config().CleanupCompact && (end < l.HighWatermark || !log.HasBatchOfEpoch(end-1, epoch)) {
 			break
 		}
 		start := log.StartOffset()

@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"barnabas/broker/record"
+	"barnabas/internal/extension/logreport"
 )
 
 // newTwoEpochWorld has offsets 0 to 2 of leader epoch 1, and the batches 3 and 4 of epoch 3. A new
@@ -74,5 +77,25 @@ func TestAWrongEpochInTheLastBatchDoesNotChangeALogReport(t *testing.T) {
 		w.open()
 		w.begin()
 		require.EqualValues(t, 3, w.reportedLastEpoch())
+	}
+}
+
+func TestACompactedLogReportsAnEarlierEpochOnlyWithItsLastBatch(t *testing.T) {
+	for base, want := range map[int64][]logreport.Epoch{
+		3: {{Epoch: 6, Start: 3}, {Epoch: 1}},
+		5: {{Epoch: 6, Start: 5}}, // offsets 3 and 4 may be of any epoch from 1 to 6
+	} {
+		w := newDoubtsWorld(t)
+		w.follow(everyReplica)
+		log := w.logs.Get(topicA)
+		config := *log.Config()
+		config.CleanupCompact = true
+		log.SetConfig(config)
+		b := record.Batch(batch(1, 10))
+		b.SetBaseOffset(base)
+		b.SetPartitionLeaderEpoch(6)
+		_, err := log.AppendAsFollower(b)
+		require.NoError(t, err)
+		require.Equal(t, want, describeLog(log, logreport.None).Epochs)
 	}
 }
