@@ -116,18 +116,23 @@ func TestBulkReadsSeeTheClientsOwnWrites(t *testing.T) {
 func TestBulkReadsFallBackOnAServerWithoutMultiRead(t *testing.T) {
 	srv := zktest.Embedded(t)
 	reads := manyNodes(t, srv.Addr(), "/bulk")
-	old := newOldServer(t, srv.Addr())
-	c := connect(t, old.addr, func(c *Config) { c.Servers = old.addr + "/bulk" })
-	want := readOneByOne(t, c, reads)
-	for range 3 {
-		got, err := c.Do(contextWithTimeout(t, time.Minute), reads)
-		require.NoError(t, err)
-		assert.Equal(t, want, got)
+	multiReadsSent := func(inFlight int) int {
+		old := newOldServer(t, srv.Addr())
+		c := connect(t, old.addr, func(c *Config) { c.Servers, c.MaxInFlight = old.addr+"/bulk", inFlight })
+		want := readOneByOne(t, c, reads)
+		for range 3 {
+			got, err := c.Do(contextWithTimeout(t, time.Minute), reads)
+			require.NoError(t, err)
+			assert.Equal(t, want, got)
+		}
+		old.mu.Lock()
+		defer old.mu.Unlock()
+		return old.multiReads
 	}
-	old.mu.Lock()
-	defer old.mu.Unlock()
-	assert.LessOrEqual(t, old.multiReads, 3, "only the first attempt sends multiRead requests")
-	assert.Positive(t, old.multiReads)
+	assert.Equal(t, 1, multiReadsSent(1), "only the first attempt sends a multiRead request")
+	// The server closes the connection with its refusal. A further request can reset the connection
+	// before the client has read that, and the client then tries again at its next bulk read.
+	assert.Positive(t, multiReadsSent(10))
 }
 
 // oldServer imitates a ZooKeeper older than 3.6, which does not know the multiRead operation.
