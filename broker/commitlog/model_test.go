@@ -448,7 +448,11 @@ func TestRandomOperationsAgreeWithTheModel(t *testing.T) {
 	}
 	counts := make(chan map[string]int, last-first+1)
 	t.Run("seeds", func(t *testing.T) {
+		rotates := lane.FullSize() && os.Getenv("BARNABAS_SEED") == ""
 		for seed := first; seed <= last; seed++ {
+			if !lane.Include(t, !rotates || lane.InTurn(int(seed), 3)) {
+				continue
+			}
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				t.Parallel()
 				m := newModel(t, seed)
@@ -465,13 +469,13 @@ func TestRandomOperationsAgreeWithTheModel(t *testing.T) {
 		}
 	})
 	close(counts)
-	total := map[string]int{}
+	ran, total := len(counts), map[string]int{}
 	for c := range counts {
 		for what, n := range c {
 			total[what] += n
 		}
 	}
-	t.Logf("%d seeds of %d operations; compactions: %v", last-first+1, modelSteps, total)
+	t.Logf("%d seeds of %d operations; compactions: %v", ran, modelSteps, total)
 	if last-first >= modelSeeds-1 && !t.Failed() {
 		for _, what := range []string{"messages gone", "tombstones in messages gone", "wrappers made smaller", "down-converted",
 			"done", "in part", "interrupted", "overtaken", "records gone", "tombstones gone", "markers gone", "empty batches"} {
