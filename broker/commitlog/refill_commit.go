@@ -3,6 +3,7 @@ package commitlog
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"slices"
@@ -218,8 +219,12 @@ func (r *Refill) applyResult(part refillPart, unchanged bool) error {
 		return nil
 	}
 	repaired := part.replacesDamage(unchanged)
+	action, source := "fetching these offsets from another replica", fmt.Sprintf("broker %d", part.broker)
+	if part.broker == fromEpochCache {
+		action, source = "restoring the leader epoch, which is out of order", "the leader epoch cache"
+	}
 	if repaired && !listed.Reported {
-		l.damage.reportFound(part.Damage, "fetching these offsets from another replica")
+		l.damage.reportFound(part.Damage, action)
 	}
 	if part.result == refillCleared && part.Kind == damagelist.Gap && r.isFirstSegment(part.Damage) {
 		l.warnf("Offsets %d to %d are gone, and no other replica has them; the log starts behind them", part.From, part.To-1)
@@ -247,7 +252,7 @@ func (r *Refill) applyResult(part refillPart, unchanged bool) error {
 	}
 	if part.result == refillCopied && (repaired || listed.Reported) {
 		l.env.damage.repaired.Add(1)
-		l.warnf("Repaired offsets %d to %d of %s from broker %d", part.From, part.To-1, part.File, part.broker)
+		l.warnf("Repaired offsets %d to %d of %s from %s", part.From, part.To-1, part.File, source)
 	}
 	return nil
 }

@@ -268,10 +268,24 @@ func (r *Repairer) step(now time.Time) (int32, kmsg.Request, error) {
 		case done.sameGap && a.refill.SameGap(done.upTo):
 		case a.others > 0 && a.number < patientAttempts && a.refill.Postpone():
 		default:
-			// A replica that is containing damage of its own fails more offsets than it lacks.
-			a.refill.Leave(done.upTo, a.others == 0 || a.search.silent == 0 && a.number >= 3)
+			if err := a.leave(done.upTo); err != nil {
+				return 0, nil, err
+			}
 		}
 	}
+}
+
+// leave handles the wanted offsets below upTo, which no replica has returned.
+func (a *attempt) leave(upTo int64) error {
+	// A replica that is containing damage of its own fails more offsets than it lacks.
+	noCopy := a.others == 0 || a.search.silent == 0 && a.number >= 3
+	if noCopy {
+		if restored, err := a.refill.RestoreEpoch(); restored || err != nil {
+			return err
+		}
+	}
+	a.refill.Leave(upTo, noCopy)
+	return nil
 }
 
 // settleStart acts on the other replicas' log start offsets.
