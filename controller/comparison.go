@@ -42,9 +42,18 @@ func (l replicaLog) lacksRecordsOf(other replicaLog, end int64) bool {
 	if l.length != lengthKnown || end <= 0 {
 		return false
 	}
-	ours, known := l.EpochAt(end - 1)
-	theirs, alsoKnown := other.EpochAt(end - 1)
-	return l.End < end || known && alsoKnown && ours != theirs
+	return l.End < end || l.hasLaterEpochAt(end-1, other) || other.hasLaterEpochAt(end-1, l)
+}
+
+// hasLaterEpochAt reports whether the record at offset is known to be of a later leader epoch than
+// other's. A report may leave out earlier epochs, but none of them is above the oldest that it has.
+func (l replicaLog) hasLaterEpochAt(offset int64, other replicaLog) bool {
+	ours, known := l.EpochAt(offset)
+	if !known || len(other.Epochs) == 0 {
+		return false
+	}
+	atMost, _ := other.EpochAt(max(offset, other.Epochs[len(other.Epochs)-1].Start))
+	return ours > atMost
 }
 
 // lacksCommittedRecords reports whether another replica has committed records beyond the end of
@@ -213,9 +222,7 @@ func (c candidate) superseded(id int32, among []int32) bool {
 	l := c.logs[id]
 	return !c.inISR(id) && slices.ContainsFunc(among, func(member int32) bool {
 		last := min(l.HighWatermark, c.logs[member].End) - 1
-		ours, known := l.EpochAt(last)
-		theirs, alsoKnown := c.logs[member].EpochAt(last)
-		return c.inISR(member) && known && alsoKnown && theirs > ours
+		return c.inISR(member) && c.logs[member].hasLaterEpochAt(last, l)
 	})
 }
 

@@ -24,6 +24,12 @@ func (l replicaLog) withEpoch(epoch int32, end int64) replicaLog {
 	return l
 }
 
+// compacted returns the log with only its last leader epoch.
+func (l replicaLog) compacted() replicaLog {
+	l.Epochs = l.Epochs[:1]
+	return l
+}
+
 func TestTheMostCompleteLogIsElected(t *testing.T) {
 	const sure, unverified, suspect = logreport.None, logreport.Unverified, logreport.Suspect
 	type logs = map[int32]replicaLog
@@ -60,6 +66,13 @@ func TestTheMostCompleteLogIsElected(t *testing.T) {
 			logs: logs{1: logOf(sure, 2, 1, 2).withEpoch(3, 3), 2: logOf(sure, 5, 1, 5)}, elected: ids(1)},
 		"records that were given up do not count against a longer replica": {isr: ids(1), elected: ids(3), logs: logs{
 			1: logOf(suspect, 5, 1, 3).withEpoch(2, 5), 2: logOf(sure, 6, 1, 6), 3: logOf(sure, 3, 1, 3).withEpoch(2, 8)}},
+		"nor those of a compacted log": {isr: ids(1), elected: ids(3), logs: logs{
+			1: logOf(suspect, 12, 1, 8).withEpoch(6, 12).compacted(),
+			2: logOf(sure, 24, 1, 20).withEpoch(4, 24).compacted(), 3: logOf(sure, 8, 1, 8).withEpoch(6, 16)}},
+		"nor those of a compacted log, beside an emptied member": {isr: ids(1), elected: ids(3), logs: logs{1: empty,
+			2: logOf(sure, 24, 1, 20).withEpoch(4, 24).compacted(), 3: logOf(sure, 16, 1, 8).withEpoch(6, 16).compacted()}},
+		"an epoch whose start was compacted is no divergence": {isr: ids(1), elected: ids(3), logs: logs{
+			1: logOf(suspect, 12, 1, 8).withEpoch(6, 12), 2: empty, 3: logOf(sure, 0, 1, 14).withEpoch(6, 16).compacted()}},
 
 		"a member that lost power waits": {isr: ids(1, 2), logs: logs{1: logOf(unverified, 0, 1, 5)}, missing: ids(2, 3)},
 		"so do two":                      {isr: ids(1, 2, 3), logs: logs{1: logOf(unverified, 0, 1, 3), 2: logOf(unverified, 0, 1, 5)}, missing: ids(3)},
