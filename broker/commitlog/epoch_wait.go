@@ -58,15 +58,6 @@ func (dt *damageTracker) awaitsEpochBefore(offset int64) bool {
 	return true
 }
 
-// ExtendEpochWait restarts the time after which ServedEndOffsetForEpoch stops waiting for a repair.
-func (l *Log) ExtendEpochWait() {
-	if d := l.damage.state.Load(); d != nil {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		d.epochWait.since = time.Time{}
-	}
-}
-
 // endEpochWaitIfDue is called when no replica that responds has a copy of a range.
 func (dt *damageTracker) endEpochWaitIfDue() {
 	d, now := dt.state.Load(), dt.l.env.now()

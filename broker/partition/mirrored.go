@@ -50,14 +50,10 @@ func (p *Partition) refuseIfMirrored() error {
 
 // endOffsetForEpoch is the log's, except that the leader of a copy also responds for the epochs up to
 // its own, which the log lacks. Followers and consumers would take no result for a truncation.
-func (p *Partition) endOffsetForEpoch(log *commitlog.Log, epoch, copiedIn int32) (found int32, end int64, err error) {
+func endOffsetForEpoch(log *commitlog.Log, epoch, copiedIn int32) (found int32, end int64, err error) {
 	end = log.EndOffset() // read first: an append may start the requested epoch
 	if latest, known := log.LatestEpoch(); epoch > copiedIn || known && epoch <= latest {
-		found, end, err = log.ServedEndOffsetForEpoch(epoch)
-		if err != nil && copiedIn == None && p.commitsAlone(log) {
-			log.ExtendEpochWait() // its end risks records, and no write needs the follower
-		}
-		return found, end, err
+		return log.ServedEndOffsetForEpoch(epoch)
 	} else if known {
 		return latest, end, nil
 	}

@@ -179,7 +179,7 @@ func (m *Manager) OffsetForLeaderEpoch(topic string, partition, currentLeaderEpo
 		return None, None, nil
 	}
 	copiedIn := p.copiedIn()
-	if !p.readUnlocked(func() { epoch, endOffset, err = p.endOffsetForEpoch(log, leaderEpoch, copiedIn) }) {
+	if !p.readUnlocked(func() { epoch, endOffset, err = endOffsetForEpoch(log, leaderEpoch, copiedIn) }) {
 		return None, None, kerr.NotLeaderForPartition
 	}
 	return epoch, endOffset, err

@@ -165,13 +165,6 @@ func (p *Partition) Status() Status {
 	return s
 }
 
-// commitsAlone reports whether acks=all writes succeed without any follower.
-func (p *Partition) commitsAlone(log *commitlog.Log) bool {
-	p.state.Lock()
-	defer p.state.Unlock()
-	return len(p.state.maximalISR()) == 1 && !p.state.underMinISR(log.Config().MinInsync)
-}
-
 // minISR is the topic's min.insync.replicas. The caller holds role.
 func (p *Partition) minISR() int32 {
 	if p.role.log == nil {

@@ -183,7 +183,7 @@ func (p *Partition) readLog(
 ) (commitlog.ReadResult, error) {
 	nowhere := commitlog.ReadResult{StartPos: unknown}
 	if in.LastFetchedEpoch >= 0 {
-		epoch, endOffset, err := p.endOffsetForEpoch(log, in.LastFetchedEpoch, copiedIn)
+		epoch, endOffset, err := endOffsetForEpoch(log, in.LastFetchedEpoch, copiedIn)
 		if err != nil {
 			return nowhere, err
 		}
