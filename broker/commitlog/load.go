@@ -92,7 +92,7 @@ func (ld *loader) load() error {
 	}
 	if !l.tiered() {
 		l.start.Store(max(ld.c.start, l.segmentList()[0].base))
-	} else if err := ld.loadTieredStart(epochs); err != nil {
+	} else if err := ld.loadTieredStart(plan, epochs); err != nil {
 		return err
 	}
 	first := recovery.FirstToCheck(plan.Segments, ld.c.clean, ld.c.recoveryPoint)

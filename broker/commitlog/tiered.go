@@ -11,6 +11,7 @@ import (
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/leaderepoch"
 	"barnabas/broker/commitlog/internal/logdir"
+	"barnabas/broker/commitlog/internal/recovery"
 )
 
 // The local part of a tiered log (KIP-405). The offsets from StartOffset to LocalStartOffset are
@@ -452,7 +453,7 @@ func (lt *localTier) markedTiered() bool {
 }
 
 // loadTieredStart sets the log start offset of a tiered log that is being loaded.
-func (ld *loader) loadTieredStart(epochs leaderepoch.List) error {
+func (ld *loader) loadTieredStart(plan recovery.FilePlan, epochs leaderepoch.List) error {
 	start, local := ld.c.start, ld.l.segmentList()[0].base
 	// Tiering may have been turned on since the last checkpoint, which like Kafka's omits the start
 	// offset of an untiered log that begins with its first segment.
@@ -460,7 +461,7 @@ func (ld *loader) loadTieredStart(epochs leaderepoch.List) error {
 	switch {
 	case len(epochs) == 0:
 		if newlyTiered {
-			start = local
+			start = ld.firstUndeleted(plan)
 		}
 	case epochs[0].Start <= start || epochs[0].Start > local:
 	case newlyTiered:
@@ -474,4 +475,18 @@ func (ld *loader) loadTieredStart(epochs leaderepoch.List) error {
 		return nil
 	}
 	return ld.l.tier.markTiered()
+}
+
+// firstUndeleted returns the base offset of the first segment, or of an earlier one whose loss the
+// list of segments or an orphaned index shows.
+func (ld *loader) firstUndeleted(plan recovery.FilePlan) int64 {
+	first := ld.l.segmentList()[0].base
+	deleted := plan.DeletedUpTo(ld.c.start, nil)
+	for _, lost := range ld.l.listed.entries.Missing(plan.Segments, deleted) {
+		first = min(first, lost.From)
+	}
+	for _, lost := range recovery.LostUnlisted(plan, deleted, nil) {
+		first = min(first, lost.From)
+	}
+	return first
 }

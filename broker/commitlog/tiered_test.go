@@ -620,6 +620,26 @@ func TestTieringIsTurnedOnAfterAPowerCutDuringRetention(t *testing.T) {
 	eachPowerCut(t, disk, m, first, func(l *Log) { require.Equal(t, l.StartOffset(), l.LocalStartOffset()) })
 }
 
+func TestANewlyTieredLogKeepsItsStartOffsetWithoutItsFirstSegmentAndEpochs(t *testing.T) {
+	for evidence, alsoLost := range map[string][]string{
+		"the list of segments": {"00000000000000000000.index", "00000000000000000000.timeindex", "00000000000000000000.txnindex"},
+		"orphaned indexes":     {fileformat.SegmentListFile},
+	} {
+		t.Run(evidence, func(t *testing.T) {
+			disk, m, l := tieredLog(t, smallConfig())
+			require.NoError(t, m.Close())
+			for _, name := range append(alsoLost, "00000000000000000000.log", fileformat.EpochFile) {
+				require.NoError(t, disk.RemoveAll(l.files.PathOf(name)))
+			}
+			for range 2 {
+				m = openManager(t, disk, tieredConfig(), m.clock, "/data")
+				requireOffsets(t, m.log(), 0, 10, 40)
+				require.NoError(t, m.Close())
+			}
+		})
+	}
+}
+
 func TestOnlyTheLeaderEpochsOfRemoteOffsetsAreCorrected(t *testing.T) {
 	disk, m, l := tieredLog(t, tieredConfig())
 	expireBelow(t, l, 29)
