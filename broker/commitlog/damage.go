@@ -217,6 +217,18 @@ func (l *Log) Damage() []Damage {
 	return list
 }
 
+// StoredEndOffset returns the log end offset or, if the last records are lost, the first of their
+// offsets. Records with a read error count as stored, since the error may end.
+func (l *Log) StoredEndOffset() int64 {
+	end, list := l.EndOffset(), l.damage.list()
+	for _, r := range slices.Backward(list.Ranges) {
+		if r.To >= end && list.Lacks(r.From, r.To) && !r.Unreadable() {
+			end = min(end, r.From)
+		}
+	}
+	return end
+}
+
 // FirstListed returns the lowest offset in the damage list, whether or not its range has been
 // reported. Reads of that offset fail.
 func (l *Log) FirstListed() (int64, bool) {

@@ -89,7 +89,12 @@ func (m *Manager) describeLogs(req *LeaderAndISR, each []PartitionError) {
 		// Report an empty log, unless the broker has a log for this topic.
 		out.Log = &logreport.Log{Doubt: o.doubt}
 		if log := m.logs.Get(out.TP); log != nil && (out.Err == nil || errors.Is(out.Err, kerr.StaleControllerEpoch)) {
-			out.Log = describeLog(log, o.doubt)
+			end := log.EndOffset()
+			if !slices.Contains(o.ISR, m.cfg.BrokerID) {
+				// If it won by records that it has lost, no replica could repair them, and none could follow it.
+				end = min(end, max(log.StoredEndOffset(), log.PresumedHighWatermark()))
+			}
+			out.Log = describeLogUpTo(log, o.doubt, end)
 		}
 		if o.doubt == logreport.Suspect {
 			doubted = append(doubted, out.TP.String())
@@ -102,7 +107,11 @@ func (m *Manager) describeLogs(req *LeaderAndISR, each []PartitionError) {
 }
 
 func describeLog(log *commitlog.Log, doubt logreport.Doubt) *logreport.Log {
-	l := &logreport.Log{Doubt: doubt, HighWatermark: log.PresumedHighWatermark(), End: log.EndOffset()}
+	return describeLogUpTo(log, doubt, log.EndOffset())
+}
+
+func describeLogUpTo(log *commitlog.Log, doubt logreport.Doubt, end int64) *logreport.Log {
+	l := &logreport.Log{Doubt: doubt, HighWatermark: log.PresumedHighWatermark(), End: end}
 	if log.StartOffset() == l.End {
 		// Without a record, the offset may come from a damaged log-start-offset-checkpoint. It is no
 		// reason to distrust an ISR member with a shorter log.

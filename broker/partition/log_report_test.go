@@ -99,3 +99,35 @@ func TestACompactedLogReportsAnEarlierEpochOnlyWithItsLastBatch(t *testing.T) {
 		require.Equal(t, want, describeLog(log, logreport.None).Epochs)
 	}
 }
+
+func TestALogReportFromOutsideTheISRLeavesOutLostUncommittedRecords(t *testing.T) {
+	for name, c := range map[string]struct {
+		lost []int64
+		isr  []int32
+		end  int64
+	}{
+		"the last segment":       {[]int64{4}, []int32{2}, 4},
+		"committed records too":  {[]int64{0, 3, 4}, []int32{2}, 3},
+		"a later record is left": {[]int64{3}, []int32{2}, 5},
+		"an ISR member":          {[]int64{4}, everyReplica, 5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newDoubtsWorld(t)
+			w.lead(everyReplica, everyReplica)
+			log := w.logs.Get(topicA)
+			require.NoError(t, log.Roll())
+			for range 2 {
+				require.NoError(t, w.produceAndWait(1, batch(1, 10)).Err)
+				require.NoError(t, log.Roll())
+			}
+			var files []string
+			for _, base := range c.lost {
+				files = append(files, fmt.Sprintf("a-0/%020d.log", base))
+			}
+			w.restart(files...)
+			report := w.applyWithLogComparison(w.partitionState(None, everyReplica, c.isr))
+			require.Equal(t, c.end, report.End)
+			require.Less(t, report.Epochs[0].Start, c.end)
+		})
+	}
+}
