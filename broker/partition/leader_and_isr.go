@@ -109,7 +109,9 @@ func (m *Manager) changeRoles(states []LeaderAndISRPartition, each []PartitionEr
 		} else {
 			leader, alive := endpoint(o.Leader)
 			leader.ID = o.Leader
-			followers = append(followers, transition{p: p, request: o, out: &each[i], leader: leader, leaderNotAlive: !alive})
+			followers = append(followers, transition{
+				p: p, request: o, out: &each[i], leader: leader, leaderNotAlive: !alive, resigns: p.mustResignForElection(o),
+			})
 		}
 	}
 	m.notifyStrayLogs()

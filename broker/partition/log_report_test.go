@@ -5,8 +5,10 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/record"
 	"barnabas/internal/extension/logreport"
@@ -130,4 +132,20 @@ func TestALogReportFromOutsideTheISRLeavesOutLostUncommittedRecords(t *testing.T
 			require.Less(t, report.Epochs[0].Start, c.end)
 		})
 	}
+}
+
+func TestALeaderResignsBeforeItReportsItsLog(t *testing.T) {
+	w := newDoubtsWorld(t)
+	w.lead(everyReplica, everyReplica)
+	waiting := w.produce(-1, time.Minute, batch(1, 10))
+	require.NoError(t, w.apply(w.partitionState(None, everyReplica, []int32{1}))[0].Err)
+	require.NoError(t, w.produceAndWait(1, batch(1, 10)).Err, "Kafka's controller compares no logs")
+
+	require.EqualValues(t, 5, w.applyWithLogComparison(w.partitionState(None, everyReplica, []int32{1})).End)
+	require.ErrorIs(t, w.produceAndWait(1, batch(1, 10)).Err, kerr.NotLeaderForPartition)
+	require.ErrorIs(t, (<-waiting)[0].Err, kerr.NotLeaderForPartition)
+	require.Empty(t, w.fetchers.added)
+
+	w.lead(everyReplica, []int32{1})
+	require.NoError(t, w.produceAndWait(-1, batch(1, 10)).Err)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog"
+	"barnabas/internal/extension/logreport"
 )
 
 // This file changes the roles of many replicas at once, together with their fetchers.
@@ -17,8 +18,17 @@ type transition struct {
 	request        *LeaderAndISRPartition
 	out            *PartitionError
 	leader         Endpoint // the leader to follow
-	leaderNotAlive bool     // the role does not change, because the leader to follow is not alive
+	leaderNotAlive bool     // there is no live leader to follow
+	resigns        bool     // the replica stops leading all the same
 	step           *step    // changes the role
+}
+
+func (t transition) changedRole() bool { return t.out.Err == nil && (!t.leaderNotAlive || t.resigns) }
+
+// mustResignForElection reports whether this replica leads, and is about to report its log for an
+// election. If it went on committing records, a follower's later report would look more complete.
+func (p *Partition) mustResignForElection(o *LeaderAndISRPartition) bool {
+	return o.Leader == None && o.controllerComparesLogs && o.doubt == logreport.None && len(o.Replicas) > 1 && p.leadership.Load() != 0
 }
 
 // runTransitions runs do for each transition, several at a time. It returns the transitions for
@@ -83,11 +93,14 @@ func (m *Manager) startLeading(ts []transition) {
 }
 
 // makeFollowers changes the roles first, so that clients can no longer append, and then starts
-// fetching. A partition whose leader is not alive keeps its state; only its log is created, so that
-// its high watermark stays in the checkpoint (KAFKA-1647). It returns the transitions that are not
-// delayed.
+// fetching. A partition whose leader is not alive keeps its state, unless it resigns; only its log
+// is created, so that its high watermark stays in the checkpoint (KAFKA-1647). It returns the
+// transitions that are not delayed.
 func (m *Manager) makeFollowers(ts []transition) []transition {
 	ts = m.runTransitions(ts, func(t *transition) error {
+		if t.resigns {
+			return t.p.becomeFollower(t.request)
+		}
 		if t.leaderNotAlive {
 			return t.p.makeLog(t.request)
 		}
@@ -110,14 +123,12 @@ func (m *Manager) startFollowing(ts []transition) {
 	}
 	m.recordErrors(ts)
 	m.logWithoutLiveLeader(ts)
-	follow := slices.DeleteFunc(slices.Clone(ts), func(t transition) bool {
-		return t.out.Err != nil || t.leaderNotAlive
-	})
+	follow := slices.DeleteFunc(slices.Clone(ts), func(t transition) bool { return !t.changedRole() })
 	m.fetchers.Remove(topicPartitions(follow))
 	m.wakeAll(replicasOf(follow))
 	from := make([]FetchFrom, 0, len(follow))
 	for _, t := range follow {
-		if !m.stopping.Load() || slices.Contains(t.request.ISR, m.cfg.BrokerID) {
+		if !t.leaderNotAlive && (!m.stopping.Load() || slices.Contains(t.request.ISR, m.cfg.BrokerID)) {
 			from = append(from, FetchFrom{Partition: t.p, TopicID: t.request.TopicID, Leader: t.leader, LeaderEpoch: t.request.LeaderEpoch})
 		}
 	}
@@ -151,7 +162,7 @@ func (m *Manager) notifyRoles(leaders, followers []transition) {
 	}
 	var roles []Role
 	for _, t := range slices.Concat(leaders, followers) {
-		if t.out.Err == nil && !t.leaderNotAlive {
+		if t.changedRole() {
 			roles = append(roles, Role{TP: t.p.tp, Leader: t.request.Leader == m.cfg.BrokerID, LeaderEpoch: t.request.LeaderEpoch})
 		}
 	}
