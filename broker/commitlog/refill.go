@@ -164,6 +164,10 @@ func (r *Refill) Add(broker int32, records []byte) (gapEnd int64, err error) {
 	if sparse && next < min(upTo, want.To) {
 		next = upTo
 	}
+	if want.Kind == damagelist.Gap && size > 0 {
+		// The gap had records, so its rest is damage too, even if it is above that replica's high watermark.
+		r.todo[0].Presumed = true
+	}
 	r.advance(next, refillCopied, broker, size > 0)
 	return 0, nil
 }

@@ -235,6 +235,10 @@ func (r *Refill) applyResult(part refillPart, unchanged bool) error {
 		l.damage.with(func(d *damageState) { d.epochsNeedRebuild, d.epochWait.repaired = true, true })
 	}
 	l.damage.change(func(d *damagelist.List) {
+		if rest := *listed; repaired && part.Presumed && !rest.Presumed {
+			rest.Presumed = true
+			d.Add(rest)
+		}
 		d.Remove(part.From, part.To)
 		if !repaired {
 			d.Accepted = append(d.Accepted, damagelist.Span{From: part.From, To: part.To})

@@ -269,3 +269,21 @@ func TestTheSearchAsksLogarithmicallyOften(t *testing.T) {
 		}
 	}
 }
+
+func TestTheRestOfAPartlyRepairedGapStaysDamaged(t *testing.T) {
+	c := newCluster(t, 1, 2, false)
+	r := c.fillEpochs(1, 0, 0, 0, 0)
+	require.NoError(t, r.logs.Close())
+	for _, name := range []string{"segments", "00000000000000000000.log", "00000000000000000000.index", "00000000000000000000.timeindex"} {
+		require.NoError(t, r.disk.Remove(dir+name))
+	}
+	c.open(r)
+	c.replicas[1].log().SetHighWatermark(1)
+	c.repair(10)
+	stopped, err := c.read(r, 0)
+	require.Error(t, err)
+	require.EqualValues(t, 1, stopped)
+	c.catchUp(c.replicas[1])
+	c.repair(3)
+	c.requireWhole(r, 0)
+}
