@@ -154,6 +154,17 @@ func TestSavedSeedsGiveTheirExpectedResult(t *testing.T) {
 	}
 }
 
+// A leader appends to a deleted segment, becomes the only ISR member, and crashes before its full
+// disk has space to restore the file. No simulated operator skips the records, so the run fails.
+func TestALostOnlyCopyIsReportedAndWaitsForAnOperator(t *testing.T) {
+	k, err := readSavedSeed("testdata/only-copy-lost.json")
+	require.NoError(t, err)
+	var trace strings.Builder
+	_, err = k.runTraced(&trace)
+	require.EqualError(t, err, k.Found)
+	require.Contains(t, trace.String(), "[table-1] No replica has a good copy")
+}
+
 // Shrinking a run that fails after many faults and admin operations leaves some of them out. The
 // saved run fails in the same way at every replay.
 func TestAFailingSeedIsShrunkAndSaved(t *testing.T) {
