@@ -29,6 +29,35 @@ func (dt *damageTracker) missingHead() (end, bytes int64) {
 	return end, bytes
 }
 
+// UnconfirmedHead returns the offset after the missing first segments, if only the leader epoch
+// checkpoint suggests their loss. That file may be out of date.
+func (l *Log) UnconfirmedHead() (end int64, ok bool) {
+	if r := l.unconfirmedHead(l.damage.list()); r != nil {
+		return r.To, true
+	}
+	return 0, false
+}
+
+func (l *Log) unconfirmedHead(d *damagelist.List) *damagelist.Range {
+	if r := d.First(0, l.StartOffset()+1); r != nil && r.MissingBytes > 0 && !r.Presumed {
+		return r
+	}
+	return nil
+}
+
+// ConfirmHead takes another replica's log start and end offsets. The part of UnconfirmedHead that
+// it stores is damage, even while that is above its high watermark and cannot be fetched. A log
+// that ends within those offsets does not count: it cannot follow, so the wait would not end.
+func (l *Log) ConfirmHead(start, end int64) {
+	l.damage.change(func(d *damagelist.List) {
+		if r := l.unconfirmedHead(d); r != nil && start < r.To && r.To <= end {
+			stored := *r
+			stored.From, stored.Presumed = max(r.From, start), true
+			d.Add(stored)
+		}
+	})
+}
+
 // StartAfterDamage advances the log start offset over damaged first offsets, at most up to stored,
 // the lowest offset that another replica has. Without other replicas, stored is FirstStored.
 func (l *Log) StartAfterDamage(stored int64) error {

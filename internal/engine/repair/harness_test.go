@@ -22,6 +22,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
+	"barnabas/internal/engine/peerclient"
 )
 
 var tp = commitlog.TopicPartition{Topic: "t"}
@@ -209,8 +210,11 @@ func (c *cluster) respond(id int32, req kmsg.Request) (kmsg.Response, error) {
 		return nil, errors.New("connection refused")
 	}
 	l := r.log()
-	if _, ok := req.(*kmsg.ListOffsetsRequest); ok {
+	if req, ok := req.(*kmsg.ListOffsetsRequest); ok {
 		p := kmsg.ListOffsetsResponseTopicPartition{Offset: l.FirstStored()}
+		if req.Topics[0].Partitions[0].Timestamp == peerclient.Latest {
+			p.Offset = l.EndOffset()
+		}
 		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Partitions: []kmsg.ListOffsetsResponseTopicPartition{p}}}}, nil
 	}
 	if r.throttle != nil {

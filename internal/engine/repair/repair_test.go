@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/commitlog"
@@ -270,20 +271,43 @@ func TestTheSearchAsksLogarithmicallyOften(t *testing.T) {
 	}
 }
 
-func TestTheRestOfAPartlyRepairedGapStaysDamaged(t *testing.T) {
-	c := newCluster(t, 1, 2, false)
+// loseUnlistedFirstSegment leaves the leader epoch checkpoint as the only sign of offsets 0 to 2.
+func (c *cluster) loseUnlistedFirstSegment() *replica {
 	r := c.fillEpochs(1, 0, 0, 0, 0)
-	require.NoError(t, r.logs.Close())
+	require.NoError(c.t, r.logs.Close())
 	for _, name := range []string{"segments", "00000000000000000000.log", "00000000000000000000.index", "00000000000000000000.timeindex"} {
-		require.NoError(t, r.disk.Remove(dir+name))
+		require.NoError(c.t, r.disk.Remove(dir+name))
 	}
 	c.open(r)
-	c.replicas[1].log().SetHighWatermark(1)
-	c.repair(10)
-	stopped, err := c.read(r, 0)
-	require.Error(t, err)
-	require.EqualValues(t, 1, stopped)
-	c.catchUp(c.replicas[1])
-	c.repair(3)
-	c.requireWhole(r, 0)
+	return r
+}
+
+func TestALostFirstSegmentWaitsForACopyAboveTheHighWatermark(t *testing.T) {
+	for _, other := range []struct{ start, highWatermark, end int64 }{{0, 0, 4}, {0, 0, 3}, {1, 1, 4}, {0, 1, 4}, {0, 1, 2}} {
+		t.Run(fmt.Sprintf("%+v", other), func(t *testing.T) {
+			c := newCluster(t, 1, 2, false)
+			r, l := c.loseUnlistedFirstSegment(), c.replicas[1].log()
+			require.NoError(t, l.TruncateTo(other.end))
+			l.SetHighWatermark(other.highWatermark)
+			_, err := l.AdvanceStartOffset(other.start, "test")
+			require.NoError(t, err)
+			c.repair(10)
+			stopped, err := c.read(r, other.start)
+			require.ErrorIs(t, err, kerr.KafkaStorageError)
+			require.Equal(t, other.highWatermark, stopped)
+			c.catchUp(c.replicas[1])
+			c.repair(3)
+			c.requireWhole(r, other.start)
+		})
+	}
+}
+
+func TestALostFirstSegmentDoesNotWaitForAReplicaThatEndsWithinIt(t *testing.T) {
+	for end := range int64(3) {
+		c := newCluster(t, 1, 2, false)
+		r := c.loseUnlistedFirstSegment()
+		require.NoError(t, c.replicas[1].log().TruncateTo(end))
+		c.repair(10)
+		c.requireWhole(r, 3)
+	}
 }

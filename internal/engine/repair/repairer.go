@@ -75,7 +75,8 @@ type attempt struct {
 
 	unasked []int32 // for their log start offset
 	starts  []int64
-	settled bool // the start offsets have been acted on
+	pending *int64 // the start offset of unasked[0], while its end offset is requested
+	settled bool   // the start offsets have been acted on
 
 	search search
 	refill *commitlog.Refill
@@ -232,7 +233,7 @@ func (r *Repairer) step(now time.Time) (int32, kmsg.Request, error) {
 		return 0, nil, nil
 	}
 	if len(a.unasked) > 0 {
-		return a.unasked[0], startRequest(a.log), nil
+		return a.unasked[0], a.boundsRequest(), nil
 	}
 	if !a.settled {
 		a.settled = true
@@ -288,25 +289,6 @@ func (a *attempt) leave(upTo int64) error {
 	return nil
 }
 
-// settleStart acts on the other replicas' log start offsets.
-func (a *attempt) settleStart() error {
-	highest := int64(-1)
-	if len(a.starts) > 0 {
-		highest = slices.Max(a.starts)
-	}
-	if err := a.log.SettleStart(highest, len(a.starts), a.others); err != nil {
-		return err
-	}
-	// What all other replicas have deleted is not fetched again.
-	switch {
-	case a.others == 0:
-		return a.log.StartAfterDamage(a.log.FirstStored())
-	case len(a.starts) == a.others:
-		return a.log.StartAfterDamage(slices.Min(a.starts))
-	}
-	return nil
-}
-
 // Respond brings the response to the last request, or the reason why there is none.
 func (r *Repairer) Respond(now time.Time, resp kmsg.Response, err error) {
 	a := r.attempt
@@ -324,10 +306,10 @@ func (r *Repairer) Respond(now time.Time, resp kmsg.Response, err error) {
 	}
 	if len(a.unasked) > 0 {
 		replica := a.unasked[0]
-		a.unasked = a.unasked[1:]
-		if start, err := startOf(resp, err); err == nil {
-			a.starts, a.search.replicas = append(a.starts, start), append(a.search.replicas, replica)
+		if offset, err := offsetOf(resp, err); err == nil {
+			a.addBound(offset)
 		} else {
+			a.unasked, a.pending = a.unasked[1:], nil
 			a.search.silent++
 			r.noteSilent(now, replica, err)
 		}

@@ -33,13 +33,13 @@ func targetOf(log *commitlog.Log) peerclient.Target {
 	return peerclient.NewTarget(log.TP().Topic, log.TP().Partition, peerclient.AnyEpoch)
 }
 
-func startRequest(log *commitlog.Log) *kmsg.ListOffsetsRequest {
-	req := peerclient.ListOffsets(peerclient.DebuggingConsumer, peerclient.Earliest, targetOf(log))
+func offsetRequest(log *commitlog.Log, timestamp int64) *kmsg.ListOffsetsRequest {
+	req := peerclient.ListOffsets(peerclient.DebuggingConsumer, timestamp, targetOf(log))
 	req.Version = listOffsetsVersion
 	return req
 }
 
-func startOf(resp kmsg.Response, err error) (int64, error) {
+func offsetOf(resp kmsg.Response, err error) (int64, error) {
 	if err != nil {
 		return 0, err
 	}

@@ -1,0 +1,52 @@
+package repair
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/engine/peerclient"
+)
+
+// An attempt first requests each other replica's log start offset, and also its log end offset if
+// that can confirm the loss of first segments.
+
+func (a *attempt) boundsRequest() kmsg.Request {
+	if a.pending != nil {
+		return offsetRequest(a.log, peerclient.Latest)
+	}
+	return offsetRequest(a.log, peerclient.Earliest)
+}
+
+// addBound takes the offset in the response to boundsRequest.
+func (a *attempt) addBound(offset int64) {
+	start := offset
+	if a.pending != nil {
+		start = *a.pending
+		a.log.ConfirmHead(start, offset)
+	} else if end, ok := a.log.UnconfirmedHead(); ok && start < end {
+		a.pending = &start
+		return
+	}
+	a.starts, a.search.replicas = append(a.starts, start), append(a.search.replicas, a.unasked[0])
+	a.unasked, a.pending = a.unasked[1:], nil
+}
+
+// settleStart acts on the other replicas' log start offsets.
+func (a *attempt) settleStart() error {
+	highest := int64(-1)
+	if len(a.starts) > 0 {
+		highest = slices.Max(a.starts)
+	}
+	if err := a.log.SettleStart(highest, len(a.starts), a.others); err != nil {
+		return err
+	}
+	// What all other replicas have deleted is not fetched again.
+	switch {
+	case a.others == 0:
+		return a.log.StartAfterDamage(a.log.FirstStored())
+	case len(a.starts) == a.others:
+		return a.log.StartAfterDamage(slices.Min(a.starts))
+	}
+	return nil
+}
