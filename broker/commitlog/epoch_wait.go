@@ -49,7 +49,8 @@ func (dt *damageTracker) awaitsEpochBefore(offset int64) bool {
 	}
 	r := list.First(offset-1, offset)
 	_, known := dt.l.EpochAt(offset - 1)
-	if known && !stale && !r.EpochsUnknown || r.NoCopy || w.givenUp {
+	// A withheld copy is served only after its replica has truncated and fetched.
+	if known && !stale && !r.EpochsUnknown || r.NoCopy || r.Withheld || w.givenUp {
 		return false
 	}
 	if w.since.IsZero() {

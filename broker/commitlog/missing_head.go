@@ -29,28 +29,12 @@ func (dt *damageTracker) missingHead() (end, bytes int64) {
 	return end, bytes
 }
 
-// UnconfirmedHead returns the offset after the missing first segments, if only the leader epoch
-// checkpoint suggests their loss. That file may be out of date.
-func (l *Log) UnconfirmedHead() (end int64, ok bool) {
-	if r := l.unconfirmedHead(l.damage.list()); r != nil {
-		return r.To, true
-	}
-	return 0, false
-}
-
-func (l *Log) unconfirmedHead(d *damagelist.List) *damagelist.Range {
-	if r := d.First(0, l.StartOffset()+1); r != nil && r.MissingBytes > 0 && !r.Presumed {
-		return r
-	}
-	return nil
-}
-
-// ConfirmHead takes another replica's log start and end offsets. The part of UnconfirmedHead that
-// it stores is damage, even while that is above its high watermark and cannot be fetched. A log
-// that ends within those offsets does not count: it cannot follow, so the wait would not end.
+// ConfirmHead takes another replica's log start and end offsets. If only the leader epoch checkpoint
+// suggests that first segments are lost, the part of them that the replica stores becomes damage. A
+// log that ends within them does not count: it cannot follow, so its high watermark would not rise.
 func (l *Log) ConfirmHead(start, end int64) {
 	l.damage.change(func(d *damagelist.List) {
-		if r := l.unconfirmedHead(d); r != nil && start < r.To && r.To <= end {
+		if r := d.First(0, l.StartOffset()+1); r != nil && r.MissingBytes > 0 && !r.Presumed && start < r.To && r.To <= end {
 			stored := *r
 			stored.From, stored.Presumed = max(r.From, start), true
 			d.Add(stored)

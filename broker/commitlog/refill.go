@@ -265,12 +265,24 @@ func (r *Refill) SameGap(upTo int64) bool {
 // returned. noCopy means that all replicas have responded, so none has a good copy.
 func (r *Refill) Leave(upTo int64, noCopy bool) {
 	want := &r.todo[0]
-	want.NoCopy = noCopy
+	want.NoCopy, want.Withheld = noCopy, false
 	if want.Presumed || !noCopy { // a replica that has not responded could still show that it is damage
 		r.advance(upTo, refillFailed, -1, false)
 	} else {
 		r.advance(upTo, refillCleared, -1, false)
 	}
+}
+
+// AwaitCopy is Leave for offsets that another replica stores above its high watermark. It returns
+// false and records nothing unless they are known to be damaged.
+func (r *Refill) AwaitCopy(upTo int64) bool {
+	want := &r.todo[0]
+	if !want.Presumed {
+		return false
+	}
+	want.NoCopy, want.Withheld = false, true
+	r.advance(upTo, refillFailed, -1, false)
+	return true
 }
 
 // isFirstSegment reports whether range d is exactly the empty segment that stands in for a lost

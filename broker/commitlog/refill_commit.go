@@ -268,7 +268,7 @@ func (r *Refill) keepInDamageList(part refillPart, listed damagelist.Range) {
 	l := r.l
 	if !listed.Reported {
 		l.damage.reportFound(part.Damage, "fetching these offsets from another replica")
-	} else if listed.NoCopy == part.NoCopy && listed.From == part.From && listed.To == part.To {
+	} else if listed.NoCopy == part.NoCopy && listed.Withheld == part.Withheld && listed.From == part.From && listed.To == part.To {
 		return
 	}
 	part.Reported = true

@@ -8,8 +8,8 @@ import (
 	"barnabas/internal/engine/peerclient"
 )
 
-// An attempt first requests each other replica's log start offset, and also its log end offset if
-// that can confirm the loss of first segments.
+// An attempt first requests each other replica's log start offset. One that may conclude that there
+// is no copy also requests the log end offset, since a Fetch returns nothing above the high watermark.
 
 func (a *attempt) boundsRequest() kmsg.Request {
 	if a.pending != nil {
@@ -22,9 +22,9 @@ func (a *attempt) boundsRequest() kmsg.Request {
 func (a *attempt) addBound(offset int64) {
 	start := offset
 	if a.pending != nil {
-		start = *a.pending
+		start, a.ends[a.unasked[0]] = *a.pending, offset
 		a.log.ConfirmHead(start, offset)
-	} else if end, ok := a.log.UnconfirmedHead(); ok && start < end {
+	} else if a.number >= inconclusiveAttempts {
 		a.pending = &start
 		return
 	}

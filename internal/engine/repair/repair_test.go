@@ -311,3 +311,22 @@ func TestALostFirstSegmentDoesNotWaitForAReplicaThatEndsWithinIt(t *testing.T) {
 		c.requireWhole(r, 3)
 	}
 }
+
+func TestACopyAboveTheHighWatermarkCountsForALimitedTime(t *testing.T) {
+	for _, otherEnd := range []int64{1, 2, 4} {
+		c := newCluster(t, 1, 2, false)
+		r := c.fillEpochs(1, 0, 0, 0, 0)
+		require.NoError(t, c.replicas[1].log().TruncateTo(otherEnd))
+		c.flipBatch(r, 1, 70, 1)
+		c.scrub(r)
+		c.repair(inconclusiveAttempts + 3)
+		require.Equal(t, otherEnd == 1, r.log().Damage()[0].NoCopy, "the other log ends at %d", otherEnd)
+		for range 5 {
+			c.repair(1)
+			require.True(t, r.log().Damage()[0].NoCopy)
+		}
+		c.catchUp(c.replicas[1])
+		c.repair(2)
+		c.requireWhole(r, 0)
+	}
+}

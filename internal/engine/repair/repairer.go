@@ -31,6 +31,14 @@ const (
 	firstPause = 100 * time.Millisecond
 	lastPause  = 10 * time.Second
 
+	// So many attempts do not conclude that there is no copy: a replica that is containing damage of
+	// its own fails more offsets than it lacks.
+	inconclusiveAttempts = 3
+
+	// A copy above a replica's high watermark counts for so long. That replica may be unable to fetch,
+	// and idempotent producers can be waiting for the repair.
+	withheldWait = 30 * time.Second
+
 	// An unconfirmed finding waits so many attempts, about 6 s, for replicas that do not respond.
 	patientAttempts = 6
 
@@ -64,6 +72,8 @@ type schedule struct {
 	copy      *replacement
 	notWhole  []int32   // the replicas from which a copy has failed, the latest last
 	copyAfter time.Time // no second copy from one of those begins earlier
+
+	withheldSince time.Time // of the last attempt
 }
 
 // attempt is one pass over a log's ranges.
@@ -75,12 +85,16 @@ type attempt struct {
 
 	unasked []int32 // for their log start offset
 	starts  []int64
+	ends    map[int32]int64
 	pending *int64 // the start offset of unasked[0], while its end offset is requested
 	settled bool   // the start offsets have been acted on
 
 	search search
 	refill *commitlog.Refill
 	next   int64 // the segments below this offset are done
+
+	// withheldSince is the time from which each attempt has found a copy only above a high watermark.
+	withheldSince time.Time
 
 	fetched bool // the copy of a compacted log has grown
 	throttle
@@ -178,7 +192,7 @@ func (r *Repairer) begin(now time.Time) (sleep time.Duration) {
 		s.due = now.Add(firstPause)
 		return 0
 	}
-	a := &attempt{log: next, number: s.attempts, began: now}
+	a := &attempt{log: next, number: s.attempts, began: now, ends: map[int32]int64{}}
 	// The replicas from which no copy has failed are asked first.
 	rank := func(id int32) int { return slices.Index(s.notWhole, id) }
 	for _, id := range slices.SortedStableFunc(slices.Values(replicas), func(a, b int32) int { return cmp.Compare(rank(a), rank(b)) }) {
@@ -218,7 +232,7 @@ func (r *Repairer) end(now time.Time, err error) {
 		delete(r.waiting, a.log)
 		return
 	}
-	s.due, s.damage = now.Add(pauseAfter(s.attempts)), a.log.Damage()
+	s.due, s.damage, s.withheldSince = now.Add(pauseAfter(s.attempts)), a.log.Damage(), a.withheldSince
 	s.attempts++
 }
 
@@ -269,7 +283,7 @@ func (r *Repairer) step(now time.Time) (int32, kmsg.Request, error) {
 		case done.sameGap && a.refill.SameGap(done.upTo):
 		case a.others > 0 && a.number < patientAttempts && a.refill.Postpone():
 		default:
-			if err := a.leave(done.upTo); err != nil {
+			if err := a.leave(done.upTo, r.waiting[a.log]); err != nil {
 				return 0, nil, err
 			}
 		}
@@ -277,9 +291,14 @@ func (r *Repairer) step(now time.Time) (int32, kmsg.Request, error) {
 }
 
 // leave handles the wanted offsets below upTo, which no replica has returned.
-func (a *attempt) leave(upTo int64) error {
-	// A replica that is containing damage of its own fails more offsets than it lacks.
-	noCopy := a.others == 0 || a.search.silent == 0 && a.number >= 3
+func (a *attempt) leave(upTo int64, s *schedule) error {
+	noCopy := a.others == 0 || a.search.silent == 0 && a.number >= inconclusiveAttempts
+	if noCopy && a.search.withheld {
+		a.withheldSince = cmp.Or(s.withheldSince, a.began)
+		if a.began.Sub(a.withheldSince) < withheldWait && a.refill.AwaitCopy(upTo) {
+			return nil
+		}
+	}
 	if noCopy {
 		if restored, err := a.refill.RestoreEpoch(); restored || err != nil {
 			return err
@@ -319,6 +338,9 @@ func (r *Repairer) Respond(now time.Time, resp kmsg.Response, err error) {
 	got, err := fetchedOf(resp, err)
 	if a.waitsOut(now, err) {
 		return
+	}
+	if isAboveHighWatermark(got, err) && a.ends[replica] >= a.search.to {
+		a.search.withheld = true
 	}
 	switch {
 	case lacksOffset(err):

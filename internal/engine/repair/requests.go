@@ -90,6 +90,10 @@ func lacksOffset(err error) bool {
 	return false
 }
 
+func isAboveHighWatermark(p kmsg.FetchResponseTopicPartition, err error) bool {
+	return err == nil && len(p.RecordBatches) == 0 || errors.Is(err, kerr.OffsetNotAvailable)
+}
+
 // throttle paces the Fetch requests to a replica that has a consumer quota.
 type throttle struct {
 	throttles int // in a row

@@ -13,6 +13,7 @@ type search struct {
 	asked    int   // replicas that did not have the present offset
 	gaps     int   // those of them that serve past it
 	gapEnd   int64 // the lowest offset at which one of those goes on
+	withheld bool  // one of them reaches the end of the range, but its high watermark does not
 
 	probe     int64 // the offset that is probed; 0 while from is asked for
 	low, high int64 // no replica has low; one has high, or it is to

@@ -54,6 +54,7 @@ type Range struct {
 	Damage
 	Kind     Kind
 	Presumed bool // the range counts as damage unless another replica shows otherwise
+	Withheld bool // all replicas have responded, and the only copy is above a high watermark; not stored
 	Reported bool // the range has been logged and is shown to the operator
 
 	// The size and the bound that the segment in KeptFile had in the log.
