@@ -89,12 +89,7 @@ func (m *Manager) describeLogs(req *LeaderAndISR, each []PartitionError) {
 		// Report an empty log, unless the broker has a log for this topic.
 		out.Log = &logreport.Log{Doubt: o.doubt}
 		if log := m.logs.Get(out.TP); log != nil && (out.Err == nil || errors.Is(out.Err, kerr.StaleControllerEpoch)) {
-			end := log.EndOffset()
-			if !slices.Contains(o.ISR, m.cfg.BrokerID) {
-				// If it won by records that it has lost, no replica could repair them, and none could follow it.
-				end = min(end, max(log.StoredEndOffset(), log.PresumedHighWatermark()))
-			}
-			out.Log = describeLogUpTo(log, o.doubt, end)
+			out.Log = describeLogUpTo(log, o.doubt, m.endToReport(log, o))
 		}
 		if o.doubt == logreport.Suspect {
 			doubted = append(doubted, out.TP.String())

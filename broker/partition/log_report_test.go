@@ -104,14 +104,14 @@ func TestACompactedLogReportsAnEarlierEpochOnlyWithItsLastBatch(t *testing.T) {
 
 func TestALogReportFromOutsideTheISRLeavesOutLostUncommittedRecords(t *testing.T) {
 	for name, c := range map[string]struct {
-		lost []int64
-		isr  []int32
-		end  int64
+		lost           []int64
+		isr            []int32
+		end, leadsFrom int64
 	}{
-		"the last segment":       {[]int64{4}, []int32{2}, 4},
-		"committed records too":  {[]int64{0, 3, 4}, []int32{2}, 3},
-		"a later record is left": {[]int64{3}, []int32{2}, 5},
-		"an ISR member":          {[]int64{4}, everyReplica, 5},
+		"the last segment":       {[]int64{4}, []int32{2}, 4, 4},
+		"committed records too":  {[]int64{0, 3, 4}, []int32{2}, 3, 5},
+		"a later record is left": {[]int64{3}, []int32{2}, 5, 5},
+		"an ISR member":          {[]int64{4}, everyReplica, 5, 5},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newDoubtsWorld(t)
@@ -130,6 +130,12 @@ func TestALogReportFromOutsideTheISRLeavesOutLostUncommittedRecords(t *testing.T
 			report := w.applyWithLogComparison(w.partitionState(None, everyReplica, c.isr))
 			require.Equal(t, c.end, report.End)
 			require.Less(t, report.Epochs[0].Start, c.end)
+
+			w.lead(everyReplica, []int32{1})
+			log = w.logs.Get(topicA)
+			require.Equal(t, c.leadsFrom, log.EndOffset())
+			_, damaged := log.FirstListed()
+			require.Equal(t, c.leadsFrom == 5, damaged)
 		})
 	}
 }

@@ -73,6 +73,7 @@ type Partition struct {
 	readOnly   atomic.Int64 // the value of leadership that is marked as read-only
 
 	leaderSince atomic.Pointer[time.Time] // see LeaderSince
+	reportedEnd atomic.Pointer[int64]     // set while a log report has left out lost records (lost_tail.go)
 
 	// backOnline is set when a LeaderAndIsr request has brought the replica back online. It is
 	// guarded by Manager.requests.

@@ -30,6 +30,9 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error
 	if err := p.m.refuseIncompleteLog(log, o); err != nil {
 		return actions{}, err
 	}
+	if err := p.truncateToReportedEnd(log); err != nil {
+		return actions{}, err
+	}
 	if err := p.startEpoch(log, o); err != nil {
 		return actions{}, err
 	}
@@ -81,6 +84,7 @@ func (p *Partition) becomeFollower(o *LeaderAndISRPartition) error {
 	p.io.Lock()
 	defer p.io.Unlock()
 	p.leaderSince.Store(nil)
+	p.reportedEnd.Store(nil)
 	p.m.hasFollowed.Store(true)
 	if err := p.makeLogLocked(o); err != nil {
 		return err
