@@ -648,6 +648,9 @@ func describe(req kmsg.Request) string {
 				if compared, _ := logreport.Asked(r); compared[logreport.Partition{Topic: t.Topic, Partition: p.Partition}] {
 					b.WriteString(" compared")
 				}
+				if logreport.ComparedAll(r)[logreport.Partition{Topic: t.Topic, Partition: p.Partition}] {
+					b.WriteString(" all")
+				}
 				if m := mirrors.Named(r)[t.Topic]; m != nil {
 					fmt.Fprintf(&b, " mirrored %q from epoch %d", m.State, m.MinEpoch)
 				}

@@ -27,7 +27,7 @@ type outbox struct {
 
 	// The fields below are for the leader elections that compare the replicas' logs; see
 	// log_reports.go.
-	compared         partitionSet            // partitions whose leader was elected by comparing logs
+	compared         partitionSet            // elected by comparing logs; flagged if those of all replicas
 	lengths          map[int32]*partitionSet // by broker: the partitions for ListOffsets
 	startReportTimer bool
 }
@@ -89,10 +89,14 @@ func (o *outbox) flush(c *Core) {
 
 func (o *outbox) flushLeaderAndISR(c *Core) {
 	version := c.cfg.IBP.requestVersion(leaderAndISRVersions)
-	var compared []logreport.Partition
+	var compared, comparedAll []logreport.Partition
 	for _, name := range o.compared.topics() {
-		for number := range o.compared.of(name) {
-			compared = append(compared, logreport.Partition{Topic: name, Partition: number})
+		for number, all := range o.compared.of(name) {
+			p := logreport.Partition{Topic: name, Partition: number}
+			compared = append(compared, p)
+			if all {
+				comparedAll = append(comparedAll, p)
+			}
 		}
 	}
 	for _, id := range sortedKeys(o.leaders) {
@@ -138,6 +142,7 @@ func (o *outbox) flushLeaderAndISR(c *Core) {
 		}
 		if len(req.TopicStates) > 0 {
 			logreport.Ask(req, compared)
+			logreport.NameComparedAll(req, comparedAll)
 			logreport.NameLosses(req, withLosses)
 			logreport.AskForDamage(req)
 			mirrors.Name(req, mirrored)

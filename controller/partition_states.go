@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"barnabas/internal/extension"
 	"barnabas/zkstate"
 )
 
@@ -219,7 +220,7 @@ func (c *Core) elect(tps []TopicPartition, s strategy, outcomes map[TopicPartiti
 				c.enqueue(look{zkstate.PartitionStatePath(tp.Topic, tp.Partition)})
 			}
 			if v.compared {
-				c.outbox.compared.add(tp, false)
+				c.outbox.compared.add(tp, v.loss == extension.LossCompared)
 			}
 			c.outbox.leaderAndISR(c, c.electionRecipients(tp, s), tp, false)
 		case errors.Is(results[i].Err, zkstate.ErrBadVersion):

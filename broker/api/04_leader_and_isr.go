@@ -63,11 +63,13 @@ func (d *Dispatcher) leaderAndISR(c *call, req *kmsg.LeaderAndISRRequest) {
 		return
 	}
 	compared, requested := logreport.Asked(req)
+	comparedAll := logreport.ComparedAll(req)
 	command.ComparesLogs, command.TopicsWithLosses = requested, logreport.NamedLosses(req)
 	command.ReplacesDamagedLeaders, command.Mirrored = logreport.AskedForDamage(req), mirrors.Named(req)
 	for i := range command.Partitions {
 		p := &command.Partitions[i]
-		p.Compared = compared[logreport.Partition{Topic: p.Topic, Partition: p.Partition}]
+		tp := logreport.Partition{Topic: p.Topic, Partition: p.Partition}
+		p.Compared, p.ComparedAll = compared[tp], comparedAll[tp]
 	}
 	d.pendingTopics.add(req, d.deps.Metadata.Load())
 	all, each := d.deps.Replicas.ApplyLeaderAndISR(command)

@@ -386,6 +386,7 @@ type LeaderAndISRPartition struct {
 	IsNew           bool
 	LeaderRecovery  int8
 	Compared        bool // leader and ISR result from a comparison of the replicas' logs
+	ComparedAll     bool // that comparison had the log of every replica
 
 	// Mirror is nil unless the topic is mirrored. ApplyLeaderAndISR sets it from the request.
 	Mirror *mirrors.Topic

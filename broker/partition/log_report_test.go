@@ -107,11 +107,13 @@ func TestALogReportFromOutsideTheISRLeavesOutLostUncommittedRecords(t *testing.T
 		lost           []int64
 		isr            []int32
 		end, leadsFrom int64
+		comparedAll    bool
 	}{
-		"the last segment":       {[]int64{4}, []int32{2}, 4, 4},
-		"committed records too":  {[]int64{0, 3, 4}, []int32{2}, 3, 5},
-		"a later record is left": {[]int64{3}, []int32{2}, 5, 5},
-		"an ISR member":          {[]int64{4}, everyReplica, 5, 5},
+		"the last segment":       {[]int64{4}, []int32{2}, 4, 4, true},
+		"a replica is offline":   {[]int64{4}, []int32{2}, 4, 5, false},
+		"committed records too":  {[]int64{0, 3, 4}, []int32{2}, 3, 5, true},
+		"a later record is left": {[]int64{3}, []int32{2}, 5, 5, true},
+		"an ISR member":          {[]int64{4}, everyReplica, 5, 5, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newDoubtsWorld(t)
@@ -131,7 +133,9 @@ func TestALogReportFromOutsideTheISRLeavesOutLostUncommittedRecords(t *testing.T
 			require.Equal(t, c.end, report.End)
 			require.Less(t, report.Epochs[0].Start, c.end)
 
-			w.lead(everyReplica, []int32{1})
+			elected := w.partitionState(1, everyReplica, []int32{1})
+			elected.Compared, elected.ComparedAll = true, c.comparedAll
+			require.NoError(t, w.apply(elected)[0].Err)
 			log = w.logs.Get(topicA)
 			require.Equal(t, c.leadsFrom, log.EndOffset())
 			_, damaged := log.FirstListed()

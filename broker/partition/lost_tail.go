@@ -8,7 +8,7 @@ import (
 
 // A replica outside the ISR may have lost its last records, above its high watermark. If it led with
 // their offsets, no replica could repair them, and none could follow it. So it leaves them out of
-// its log report, and truncates them if it is elected all the same.
+// its log report, and truncates them if it wins against all other replicas.
 
 // endToReport returns the end offset for a log report, and keeps it if it is below the log's.
 func (m *Manager) endToReport(log *commitlog.Log, o *LeaderAndISRPartition) int64 {
@@ -23,14 +23,17 @@ func (m *Manager) endToReport(log *commitlog.Log, o *LeaderAndISRPartition) int6
 	return end
 }
 
-// truncateToReportedEnd removes the offsets that the election did not count. They stay if some have
-// been repaired since, are known to be committed, or may be in remote storage. The caller holds io
-// for writing.
-func (p *Partition) truncateToReportedEnd(log *commitlog.Log) error {
+// truncateToReportedEnd removes the offsets that the election did not count. The caller holds io for
+// writing.
+func (p *Partition) truncateToReportedEnd(log *commitlog.Log, o *LeaderAndISRPartition) error {
 	reported, end := p.reportedEnd.Swap(nil), log.EndOffset()
-	if reported == nil || *reported >= end || *reported != log.StoredEndOffset() || *reported < log.PresumedHighWatermark() ||
-		log.Config().Tiered || p.leadership.Load() != 0 {
+	switch {
+	case reported == nil || *reported >= end || p.leadership.Load() != 0:
 		return nil
+	case !o.ComparedAll || log.Config().Tiered:
+		return nil // an offline replica or remote storage may have them
+	case *reported != log.StoredEndOffset() || *reported < log.PresumedHighWatermark():
+		return nil // some have been repaired since, or are known to be committed
 	}
 	entry := p.m.cfg.Log.WithField("partition", p.tp.String())
 	entry.Warnf("Elected without offsets %d to %d, which are lost and above the high watermark; truncating them", *reported, end-1)

@@ -30,7 +30,7 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error
 	if err := p.m.refuseIncompleteLog(log, o); err != nil {
 		return actions{}, err
 	}
-	if err := p.truncateToReportedEnd(log); err != nil {
+	if err := p.truncateToReportedEnd(log, o); err != nil {
 		return actions{}, err
 	}
 	if err := p.startEpoch(log, o); err != nil {

@@ -276,6 +276,7 @@ func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 		request.LiveLeaders[l.BrokerID] = partition.Endpoint{ID: l.BrokerID, Host: l.Host, Port: l.Port}
 	}
 	compared, asked := logreport.Asked(req)
+	comparedAll := logreport.ComparedAll(req)
 	request.ComparesLogs, request.TopicsWithLosses = asked, logreport.NamedLosses(req)
 	request.ReplacesDamagedLeaders, request.Mirrored = logreport.AskedForDamage(req), mirrors.Named(req)
 	add := func(topic string, id controller.TopicID, p *kmsg.LeaderAndISRRequestTopicPartition) {
@@ -283,6 +284,7 @@ func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 			Topic: topic, TopicID: commitlog.TopicID(id), Partition: p.Partition, ControllerEpoch: p.ControllerEpoch, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
 			ISR: p.ISR, PartitionEpoch: p.ZKVersion, Replicas: p.Replicas, Adding: p.AddingReplicas, Removing: p.RemovingReplicas, IsNew: p.IsNew,
 			LeaderRecovery: p.LeaderRecoveryState, Compared: compared[logreport.Partition{Topic: topic, Partition: p.Partition}],
+			ComparedAll: comparedAll[logreport.Partition{Topic: topic, Partition: p.Partition}],
 		})
 	}
 	for i := range req.PartitionStates {

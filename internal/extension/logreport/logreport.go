@@ -11,8 +11,9 @@ import (
 // tag is far above those that Kafka assigns, which count up from 0. Another layout needs another
 // tag.
 const (
-	tag       = 0x4241
-	lossesTag = 0x4242
+	tag            = 0x4241
+	lossesTag      = 0x4242
+	comparedAllTag = 0x4248
 )
 
 // RecoveryEpochMargin is what `barnabas recover` adds to the highest leader epoch that it finds. An
@@ -91,25 +92,44 @@ type Report struct {
 
 // Ask marks a request as that of a controller that compares logs. compared are the partitions whose
 // leader and ISR result from a comparison.
-func Ask(req *kmsg.LeaderAndISRRequest, compared []Partition) {
-	out := kbin.AppendInt32(nil, int32(len(compared)))
-	for _, p := range compared {
+func Ask(req *kmsg.LeaderAndISRRequest, compared []Partition) { setPartitions(req, tag, compared) }
+
+// Asked reads what Ask wrote. A malformed field counts as absent.
+func Asked(req *kmsg.LeaderAndISRRequest) (compared map[Partition]bool, asked bool) {
+	return partitionsIn(req, tag)
+}
+
+// NameComparedAll names the partitions, if there are any, whose comparison had every replica's log.
+func NameComparedAll(req *kmsg.LeaderAndISRRequest, partitions []Partition) {
+	if len(partitions) > 0 {
+		setPartitions(req, comparedAllTag, partitions)
+	}
+}
+
+// ComparedAll reads what NameComparedAll wrote. A malformed field counts as absent.
+func ComparedAll(req *kmsg.LeaderAndISRRequest) map[Partition]bool {
+	partitions, _ := partitionsIn(req, comparedAllTag)
+	return partitions
+}
+
+func setPartitions(req *kmsg.LeaderAndISRRequest, tag uint32, partitions []Partition) {
+	out := kbin.AppendInt32(nil, int32(len(partitions)))
+	for _, p := range partitions {
 		out = appendPartition(out, p)
 	}
 	req.UnknownTags.Set(tag, out)
 }
 
-// Asked reads what Ask wrote. A malformed field counts as absent.
-func Asked(req *kmsg.LeaderAndISRRequest) (compared map[Partition]bool, asked bool) {
+func partitionsIn(req *kmsg.LeaderAndISRRequest, tag uint32) (map[Partition]bool, bool) {
 	r := readerOf(&req.UnknownTags, tag)
-	compared = map[Partition]bool{}
+	partitions := map[Partition]bool{}
 	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
-		compared[readPartition(r)] = true
+		partitions[readPartition(r)] = true
 	}
 	if r.Complete() != nil {
 		return nil, false
 	}
-	return compared, true
+	return partitions, true
 }
 
 // NameLosses names the topics, if there are any, in which an election may have lost committed records.
