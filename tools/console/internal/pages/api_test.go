@@ -35,22 +35,22 @@ func jsonFields(typ reflect.Type) (names []string) {
 }
 
 func TestTheAPIIsDocumented(t *testing.T) {
-	text, err := os.ReadFile("../../../../docs/api.md")
+	text, err := os.ReadFile("../../../../docs/reference/api.md")
 	require.NoError(t, err)
 	for _, route := range regexp.MustCompile(`/api/v1/\w+`).FindAllString(string(text), -1) {
-		assert.Contains(t, pages.API, route, "docs/api.md names a route that does not exist")
+		assert.Contains(t, pages.API, route, "docs/reference/api.md names a route that does not exist")
 	}
 	console := consoletest.Serve(t, consoletest.NewFake(), nil).Console
 	for route, serve := range pages.API {
 		_, section, found := strings.Cut(string(text), "\n## GET "+route+"\n")
-		require.True(t, found, "docs/api.md has no section on %s", route)
+		require.True(t, found, "docs/reference/api.md has no section on %s", route)
 		section, _, _ = strings.Cut(section, "\n## ")
 		document, _, err := serve(t.Context(), console)
 		require.NoError(t, err, route)
 		fields := jsonFields(reflect.TypeOf(document))
 		require.Contains(t, fields, "version", route) // described once, for all routes
 		for _, name := range fields {
-			assert.True(t, name == "version" || strings.Contains(section, "`"+name+"`"), "docs/api.md lacks the field %s of %s", name, route)
+			assert.True(t, name == "version" || strings.Contains(section, "`"+name+"`"), "docs/reference/api.md lacks the field %s of %s", name, route)
 		}
 	}
 }
