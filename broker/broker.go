@@ -151,7 +151,7 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 	if err := startcheck.RefuseKRaft(ctx, zk, log); err != nil {
 		return nil, err
 	}
-	zkGuard, err := zkguard.Open(ctx, zk, vfs.OS, v.LogDirs(), logging.Part(log, "zookeeper"))
+	zkGuard, err := zkguard.Open(ctx, zk, vfs.OS, v, logging.Part(log, "zookeeper"))
 	if err != nil {
 		return nil, err
 	}
@@ -237,7 +237,7 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 		err = b.dirGenerations.BeginAtStartup(ctx, b.replicas)
 	}
 	if err == nil {
-		err = zkGuard.Begin(ctx, b.clusterID, b.brokerID, b.logs.Dirs)
+		err = zkGuard.Begin(ctx, b.clusterID, b.brokerID, b.logs)
 	}
 	if err == nil {
 		err = logdirs.CheckAnyUsable(b.logs.Dirs()) // the writes above may have failed
@@ -306,6 +306,7 @@ func (b *Broker) ControlPlane() peer.Security { return b.security.ControlPlane()
 // rolesChanged tells the coordinators which partitions this broker now leads or follows, and drops
 // the cached configs of topics whose replicas were deleted from this broker.
 func (b *Broker) rolesChanged(roles []partition.Role) {
+	b.zkGuard.Changed()
 	b.notifyCoordinators(roles)
 	b.mirrors.RolesChanged(roles)
 	b.tiered.ReplicasChanged()
@@ -319,6 +320,7 @@ func (b *Broker) rolesChanged(roles []partition.Role) {
 	}
 	for _, r := range roles {
 		if r.Deleted {
+			b.zkGuard.Needs.Deleted(r.TP)
 			b.configs.LogDeleted(r.TP.Topic, !left[r.TP.Topic])
 		}
 	}

@@ -63,6 +63,7 @@ func (b *Broker) openLogs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	recorded.OlderZooKeeper = b.zkGuard.Start.Restored
 	b.openLogEnds()
 	recorded.LogEnds = b.logEnds.Previous()
 	b.logs, err = commitlog.Open(commitlog.ManagerConfig{

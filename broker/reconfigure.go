@@ -13,8 +13,8 @@ import (
 func (b *Broker) configSubscribers(controller Controller) dynconfig.Subscribers {
 	return dynconfig.Subscribers{
 		Logs: func(byTopic map[string]commitlog.Config) {
-			b.zkGuard.Changed()
 			b.logs.UpdateTopicConfigs(byTopic)
+			b.zkGuard.Changed()
 			b.replicas.StopTiered(byTopic)
 			b.tiered.ReplicasChanged()
 		},

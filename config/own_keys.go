@@ -121,6 +121,9 @@ var ownKeys = []Key{
 	{Name: "barnabas.scrub.period.ms", Type: Long, Default: new("604800000"), Valid: between(1000, 31536000000),
 		Importance: Low, Update: ClusterWide, Acted: true,
 		Doc: "How often the background scrubber checks every replica. It spreads its reads over this time."},
+	{Name: "barnabas.zookeeper.allow.older", Type: Boolean, Default: new("false"), Importance: Low, Acted: true,
+		Doc: "Whether the broker uses a ZooKeeper that has lost changes which its logs depend on, as Kafka does. Records may then be " +
+			"deleted or truncated. Another cluster id than that of meta.properties is still refused."},
 	{Name: "super.users", Type: String, Default: new(""), Importance: Medium, Acted: true,
 		Doc: "Principals that the authorizer allows every operation, as Type:name, separated by semicolons."},
 }

@@ -49,6 +49,8 @@ type foundLog struct {
 type Recorded struct {
 	Generation int64 // generation of its log directories; 0 if Kafka or an older release ran last
 	HasTopics  bool  // the cluster has topics, so the broker may have had replicas
+	// OlderZooKeeper is set if ZooKeeper is an earlier copy, whose ISRs the broker may have left since.
+	OlderZooKeeper bool
 
 	LogEnds *logends.Previous // where the logs of the previous process ended
 }
@@ -81,6 +83,9 @@ func doubtsAtStart(dirs []commitlog.DirAtStart, logs []foundLog, recorded Record
 	hosted, anyKnown := make(map[commitlog.TopicPartition]bool, len(logs)), false
 	for _, l := range logs {
 		hosted[l.tp] = true
+		if recorded.OlderZooKeeper {
+			d.raise(l.tp, logreport.Unverified)
+		}
 		end, known := recorded.LogEnds.End(generations[l.dir], l.tp.Topic, l.tp.Partition)
 		whole := known && l.end >= end
 		shortened := recorded.LogEnds.Shortened(generations[l.dir], l.tp.Topic, l.tp.Partition, l.end)

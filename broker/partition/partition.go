@@ -330,8 +330,11 @@ func (p *Partition) handleISRResponse(serial int64, got ISRChanged, err error) {
 	}
 	minISR := p.minISR()
 	p.state.Lock()
-	before, wasAlone := p.state.isr, p.state.isOnlyISRMember()
+	before, wasAlone, committed := p.state.isr, p.state.isOnlyISRMember(), p.state.hw.Offset
 	s := p.state.handleISRResponse(p.m.cfg.Now(), serial, got, err, log.EndPosition(), minISR)
+	if len(p.state.isr) < len(before) {
+		p.noteStateLocked(log, committed)
+	}
 	p.applyStep(log, &s)
 	p.noteISRLocked(wasAlone)
 	p.reportChange()

@@ -50,6 +50,9 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error
 	if p.state.role != roleLeader && o.LeaderEpoch > 0 && p.m.hasFollowed.Load() {
 		p.leaderSince.Store(&now)
 	}
+	if resumed := len(o.Replicas) == 1 && o.LeaderEpoch == lastRecordEpoch(log); !resumed {
+		p.noteStateLocked(log, p.state.hw.Offset)
+	}
 	p.role.mirror = o.Mirror
 	p.state.lead(now, o, end, log.HighWatermarkPosition(), log.RecoveryPoint())
 	p.leadership.Store(int64(o.LeaderEpoch) + 1)
@@ -62,6 +65,25 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error
 		"Leader in leader epoch %d from offset %d, partition epoch %d, high watermark %d, ISR %s, replicas %s",
 		o.LeaderEpoch, end.Offset, o.PartitionEpoch, p.state.hw.Offset, joinIDs(o.ISR), joinIDs(o.Replicas))
 	return s, nil
+}
+
+// lastRecordEpoch returns the leader epoch of the log's last record, or 0 without one.
+func lastRecordEpoch(log *commitlog.Log) int32 {
+	epoch, _ := log.EpochAt(log.EndOffset() - 1)
+	return max(epoch, 0)
+}
+
+// noteStateLocked reports a new leader epoch or a smaller ISR to the stamps. Later records depend on
+// it, and so do those that a leader has not committed before. The caller holds state.
+func (p *Partition) noteStateLocked(log *commitlog.Log, committed int64) {
+	if log == nil {
+		return
+	}
+	end := log.EndOffset()
+	if p.state.role != roleLeader {
+		committed = end
+	}
+	p.m.cfg.Stamps.StateChanged(p.tp, committed, end)
 }
 
 // startEpoch prepares the log for a leader epoch of this replica. The caller holds io for writing.
@@ -109,6 +131,7 @@ func (p *Partition) follow(o *LeaderAndISRPartition) {
 	p.state.Lock()
 	defer p.state.Unlock()
 	p.state.follow(o)
+	p.noteStateLocked(p.role.log, None)
 	p.leadership.Store(0)
 	p.reportChange()
 }

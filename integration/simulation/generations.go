@@ -29,6 +29,7 @@ func (s *Sim) createGenerationZnode(id int32) {
 func (b *broker) initDirGeneration() {
 	n := b.n
 	recorded := partition.Recorded{Generation: n.generationInZK, HasTopics: len(n.s.facts.states) > 0, LogEnds: b.logEnds.Previous()}
+	recorded.OlderZooKeeper = b.stamps.restored
 	if n.s.hasPlantedBug("generations are not compared") {
 		recorded.Generation = 0
 	}
@@ -92,6 +93,7 @@ func (n *node) stopCleanly() bool {
 		n.s.avoid(scrubBeforeStop)
 		n.scrub(func(log *commitlog.Log) bool { return n.damaged[log.TP()] })
 	}
+	b.endStamps()
 	err := b.logs.Close()
 	clean := err == nil && !b.failed
 	if b.closed = true; clean {

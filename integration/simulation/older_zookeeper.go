@@ -2,6 +2,8 @@ package simulation
 
 import (
 	"errors"
+	"fmt"
+	"hash/crc32"
 	"time"
 
 	"barnabas/internal/zkstamp"
@@ -119,7 +121,7 @@ func (c *zkClient) reachAndCompare() {
 			s.w.tracef("node %d: %v", n.id, err)
 			s.Done.RefusedZooKeeper++
 			n.broker.exit()
-		case e != s.zk && !unguarded:
+		case e != s.zk && !unguarded && !s.olderZKStays:
 			s.avoid(unnoticedRestore)
 			c.connect()
 		default:
@@ -132,16 +134,27 @@ func (c *zkClient) reachAndCompare() {
 
 // stamps is the state of a broker's zkguard.Guard.
 type stamps struct {
-	own              zkstamp.Stamp
+	own              zkstamp.Stamp // what ZooKeeper must have
+	needs            *zkstamp.Needs
+	restored         bool // the broker has started on an earlier copy that lacks nothing it needs
+	begun            bool // this process has written a stamp
 	writing, changed bool
 	written          time.Duration
 }
 
-// loadStamp reads the stamp of the log directory at a start.
+// loadStamp reads the stamp of the log directory at a start, and compares it as zkguard.Check does.
+// A refusal follows when the broker connects.
 func (b *broker) loadStamp() {
-	if b.n.s.only.restores {
-		b.stamps.own, _, _ = zkstamp.Read(b.n.disk, dataDir)
-		b.stamps.own.Cluster, b.stamps.own.Broker, b.stamps.changed = clusterID, b.n.id, true
+	s := b.n.s
+	if !s.only.restores {
+		return
+	}
+	c, _, _ := zkstamp.Read(b.n.disk, dataDir)
+	c.Cluster, c.Broker = clusterID, b.n.id
+	b.stamps = stamps{own: c.Stamp, needs: zkstamp.NewNeeds(c), changed: true}
+	stored, err := c.Compare(func(path string) ([]byte, error) { return s.reachableZK().leader.read(zkstate.Get(path)).Data, nil })
+	if err == nil && stored.Count < c.Count && s.olderZKStays {
+		b.stamps.own, b.stamps.restored = stored, !s.hasPlantedBug("the ISR of an earlier copy is trusted")
 	}
 }
 
@@ -152,11 +165,27 @@ func (b *broker) requiredStamps() []zkstamp.Stamp {
 	return []zkstamp.Stamp{b.stamps.own}
 }
 
+// definitions is a digest of the broker's replicas. The simulation's configs are not in ZooKeeper.
+func (b *broker) definitions() (digest uint64) {
+	for _, l := range b.logs.All() {
+		digest += uint64(crc32.ChecksumIEEE(fmt.Append(nil, l.TP(), l.TopicID())))
+	}
+	return digest
+}
+
+// endStamps stores the needed stamp at a clean shutdown.
+func (b *broker) endStamps() {
+	if st := &b.stamps; st.begun {
+		st.needs.Stopped(zkstamp.EndsOf(b.logs.Manager))
+		_ = zkstamp.Write(b.n.disk, dataDir, st.needs.Copy(st.own))
+	}
+}
+
 // raiseStamp writes the next stamp to ZooKeeper and then to the disk, if one is due.
 func (b *broker) raiseStamp() {
 	n, st := b.n, &b.stamps
 	if n.s.hasPlantedBug("a stamp is stored before ZooKeeper has it") {
-		_ = zkstamp.Write(n.disk, dataDir, st.own.Next(nil))
+		_ = zkstamp.Write(n.disk, dataDir, zkstamp.Copy{Stamp: zkstamp.Stamp{Cluster: clusterID, Broker: n.id, Count: st.own.Count + 1}})
 	}
 	since := n.s.w.now - st.written
 	if !n.s.only.restores || st.writing || !n.zk.connected || since < minStampInterval || !st.changed && since < maxStampInterval {
@@ -174,14 +203,14 @@ func (b *broker) raiseStamp() {
 		}})
 	}
 	do(zkstate.Get(path), func(r zkstate.Result) {
-		next := st.own.Next(r.Data)
+		next := st.needs.Next(st.own, r.Data, b.definitions())
 		write := zkstate.Set(path, next.Encode(), r.Stat.Version)
 		if r.Err != nil {
 			write = zkstate.Create(path, next.Encode())
 		}
 		do(write, func(zkstate.Result) {
-			st.own, st.writing, st.written = next, false, n.s.w.now
-			_ = zkstamp.Write(n.disk, dataDir, next) // a directory that keeps its earlier stamp stays usable
+			st.own, st.begun, st.writing, st.written = next, true, false, n.s.w.now
+			_ = zkstamp.Write(n.disk, dataDir, st.needs.Copy(next)) // a directory that keeps its earlier stamp stays usable
 		})
 	})
 }

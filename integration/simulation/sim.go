@@ -24,6 +24,8 @@ type Sim struct {
 	nodes []*node
 	// olderZK takes the place of zk for the brokers after a restore; see older_zookeeper.go.
 	olderZK *ensemble
+	// olderZKStays lets the brokers that accept olderZK use it. The test then checks the logs itself.
+	olderZKStays bool
 
 	ibp                   controller.IBP
 	alterPartition        bool

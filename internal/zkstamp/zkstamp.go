@@ -2,8 +2,8 @@
 //
 // Each broker counts up a number, its stamp, first in a znode and then in its log directories. So
 // the znode is never below the files, unless ZooKeeper has lost writes: it was emptied, restored
-// from a backup, or is another one. That one comparison covers epochs, ISRs, assignments, topic ids,
-// configs and pending deletions alike.
+// from a backup, or is another one. The files also name the first stamp after the last change that
+// the logs depend on (needs.go). A znode that has reached that one has missed nothing that matters.
 //
 // Zxids, epochs and znode versions could not do that: after a restore they rise again, as soon as
 // any broker or tool writes. A stamp is raised only by its own broker, after the comparison. It is
@@ -11,17 +11,12 @@
 package zkstamp
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"strconv"
 
-	"barnabas/broker/vfs"
 	"barnabas/zkstate"
 )
 
@@ -34,14 +29,16 @@ const (
 	version = 1
 )
 
-// ErrBehind is wrapped by the errors of Verify.
+// ErrBehind is wrapped by the errors of Compare and Verify.
 var ErrBehind = errors.New("ZooKeeper's data is older than this broker's logs")
 
-// Stamp is the content of a broker's znode, and of the file in each of its log directories.
+// Stamp is the content of a broker's znode.
 type Stamp struct {
 	Cluster string `json:"cluster"`
 	Broker  int32  `json:"broker"`
 	Count   int64  `json:"count"`
+	// LeftOut is set by a recovery that had no report of the broker. Only its last stamp will do then.
+	LeftOut bool `json:"left_out,omitempty"`
 }
 
 // Path returns the znode of a broker's stamp.
@@ -53,52 +50,48 @@ func (s Stamp) IsIn(znode []byte) bool {
 	return stored.Cluster == s.Cluster && stored.Count >= s.Count
 }
 
-// Next returns the stamp that follows both s and the data of its znode. The znode is ahead after a
-// crash between the two writes, and after a disk was replaced.
-func (s Stamp) Next(znode []byte) Stamp {
-	stored, _ := Decode(znode)
-	s.Count = max(s.Count, stored.Count) + 1
-	return s
-}
-
-// Highest returns the highest of the stamps of each cluster and broker id, in order of appearance.
-func Highest(stamps []Stamp) (highest []Stamp) {
-	at := map[Stamp]int{}
-	for _, s := range stamps {
-		owner := Stamp{Cluster: s.Cluster, Broker: s.Broker}
-		if i, found := at[owner]; found {
-			highest[i].Count = max(highest[i].Count, s.Count)
-		} else {
-			at[owner], highest = len(highest), append(highest, s)
-		}
+// Compare returns ZooKeeper's stamp, which is zero if it has none of this cluster. The error is
+// ErrBehind if that is below the needed one. read returns nil for a missing znode. It must use a
+// server that has caught up with its leader since the copy was read.
+func (c Copy) Compare(read func(path string) ([]byte, error)) (Stamp, error) {
+	znode, err := read(Path(c.Broker))
+	if err != nil {
+		return Stamp{}, err
 	}
-	return highest
+	stored, _ := Decode(znode)
+	if stored.Cluster != c.Cluster {
+		stored = Stamp{}
+	} else if stored.Count >= c.Count || stored.Count >= c.Needed && !stored.LeftOut {
+		return stored, nil
+	}
+	id, errRead := read(zkstate.ClusterIDPath)
+	cluster, err := zkstate.DecodeClusterID(id)
+	switch {
+	case errRead != nil: // the cluster id only improves the message
+	case len(id) == 0:
+		return stored, fmt.Errorf("%w: they belong to cluster %s, and ZooKeeper has no cluster id", ErrBehind, c.Cluster)
+	case err != nil:
+		return stored, fmt.Errorf("%w: %w", ErrBehind, err)
+	case cluster != c.Cluster:
+		return stored, fmt.Errorf("%w: they belong to cluster %s, and ZooKeeper has cluster id %s", ErrBehind, c.Cluster, cluster)
+	}
+	err = fmt.Errorf("%w: the broker has written stamp %d to %s, and ZooKeeper has %d", ErrBehind, c.Count, Path(c.Broker), stored.Count)
+	switch {
+	case stored.LeftOut:
+		err = fmt.Errorf("%w; it was recovered without this broker", err)
+	case c.Definitions != 0:
+		err = fmt.Errorf("%w; topics, configs, ACLs, leaders or ISRs have changed in between", err)
+	}
+	return stored, err
 }
 
-// Verify returns ErrBehind if ZooKeeper lacks one of the stamps. read returns nil for a missing
-// znode. It must use a server that has caught up with its leader since the stamps were read.
+// Verify is Compare for a running broker, which needs its last stamps: it has epochs and znode
+// versions in memory.
 func Verify(stamps []Stamp, read func(path string) ([]byte, error)) error {
 	for _, s := range stamps {
-		znode, err := read(Path(s.Broker))
-		if err != nil {
+		if _, err := (Copy{Stamp: s, Needed: s.Count}).Compare(read); err != nil {
 			return err
 		}
-		if s.IsIn(znode) {
-			continue
-		}
-		id, errRead := read(zkstate.ClusterIDPath)
-		cluster, err := zkstate.DecodeClusterID(id)
-		switch {
-		case errRead != nil: // the cluster id only improves the message
-		case len(id) == 0:
-			return fmt.Errorf("%w: they belong to cluster %s, and ZooKeeper has no cluster id", ErrBehind, s.Cluster)
-		case err != nil:
-			return fmt.Errorf("%w: %w", ErrBehind, err)
-		case cluster != s.Cluster:
-			return fmt.Errorf("%w: they belong to cluster %s, and ZooKeeper has cluster id %s", ErrBehind, s.Cluster, cluster)
-		}
-		stored, _ := Decode(znode)
-		return fmt.Errorf("%w: the broker has written stamp %d to %s, and ZooKeeper has %d", ErrBehind, s.Count, Path(s.Broker), stored.Count)
 	}
 	return nil
 }
@@ -114,7 +107,7 @@ func (s Stamp) checksum() uint32 {
 	return crc32.ChecksumIEEE(fmt.Appendf(nil, "%s %d %d", s.Cluster, s.Broker, s.Count))
 }
 
-// Encode returns the data of the znode and the file.
+// Encode returns the data of the znode.
 func (s Stamp) Encode() []byte {
 	data, _ := json.Marshal(encoded{version, s, s.checksum()}) // strings and numbers always encode
 	return data
@@ -132,50 +125,4 @@ func Decode(data []byte) (Stamp, error) {
 		return Stamp{}, errors.New("wrong checksum")
 	}
 	return e.Stamp, nil
-}
-
-// The file holds the stamp twice, in lines of one sector each, which are overwritten one after the
-// other. So a power cut leaves one intact, and a full disk needs no space for the next stamp.
-const (
-	copies    = 2
-	lineBytes = 512
-)
-
-// Read returns the stamp of a log directory. found is false if there is none, and with an error.
-func Read(disk vfs.FS, dir string) (s Stamp, found bool, err error) {
-	f, err := disk.OpenFile(filepath.Join(dir, File), os.O_RDONLY, 0)
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, false, nil
-	}
-	if err != nil {
-		return s, false, err
-	}
-	defer f.Close()
-	for at := int64(0); at < min(f.Size(), copies*lineBytes); at += lineBytes {
-		line := make([]byte, min(f.Size()-at, lineBytes))
-		n, errRead := f.ReadAt(line, at)
-		if s, err = Decode(line[:n]); err == nil {
-			return s, true, nil
-		}
-		err = fmt.Errorf("%s: %w", f.Name(), cmp.Or(errRead, err))
-	}
-	return s, false, err
-}
-
-// Write durably replaces the stamp of a log directory. ZooKeeper must have acknowledged it.
-func Write(disk vfs.FS, dir string, s Stamp) error {
-	f, err := disk.OpenFile(filepath.Join(dir, File), os.O_RDWR|os.O_CREATE, 0o644)
-	if err != nil {
-		return err
-	}
-	created, line := f.Size() == 0, fmt.Appendf(nil, "%-*s\n", lineBytes-1, s.Encode())
-	for i := int64(0); i < copies && err == nil; i++ {
-		if _, err = f.WriteAt(line, i*lineBytes); err == nil {
-			err = f.Sync()
-		}
-	}
-	if err = errors.Join(err, f.Close()); err != nil || !created {
-		return err
-	}
-	return disk.SyncDir(dir)
 }

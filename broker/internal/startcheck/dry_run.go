@@ -30,7 +30,7 @@ func DryRun(ctx context.Context, v *config.Values, zk *zkstate.Client, r *prefli
 		}
 	}
 	if zk != nil {
-		if err := zkguard.Check(ctx, zk, vfs.OS, v.LogDirs(), r.Log(preflight.LogDirs)); errors.Is(err, zkstamp.ErrBehind) {
+		if _, err := zkguard.Check(ctx, zk, vfs.OS, v, r.Log(preflight.LogDirs)); errors.Is(err, zkstamp.ErrBehind) {
 			r.Refuse(preflight.ZooKeeper, err)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,13 +17,15 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/internal/wait"
 	"barnabas/broker/vfs"
+	"barnabas/config"
 	"barnabas/internal/zkstamp"
 	"barnabas/zkstate"
 )
 
 const (
-	// minInterval lets many changes share one stamp.
-	minInterval = time.Second
+	// minInterval lets many changes share one stamp. A backup between a change and its stamp counts
+	// as one without the change.
+	minInterval = 250 * time.Millisecond
 	// maxInterval limits how long after a backup a broker can crash without a newer stamp. It would
 	// not notice the restore of that backup, and could lead with a log that has fallen behind since.
 	maxInterval = time.Minute
@@ -33,19 +34,23 @@ const (
 
 // Guard compares and raises the stamp of one broker.
 type Guard struct {
+	Start Start
+	// Needs is told of the partitions' states.
+	Needs *zkstamp.Needs
+
 	zk  *zkstate.Client
 	fs  vfs.FS
 	log *logrus.Entry
 
-	// required holds the stamps that ZooKeeper must have: those of the log directories at first, and
+	// required holds the stamps that ZooKeeper must have: those that it had at the start, and
 	// then the last one that this process has written.
-	required atomic.Pointer[[]zkstamp.Stamp]
-	stamped  bool
-	wanted   chan struct{}
+	required   atomic.Pointer[[]zkstamp.Stamp]
+	allowOlder bool
+	wanted     chan struct{}
 
 	// Set by Begin.
 	own        zkstamp.Stamp
-	dirs       func() []commitlog.DirInfo
+	logs       *commitlog.Manager
 	unwritable map[string]bool // directories whose last write failed
 
 	failing sync.Once
@@ -53,18 +58,26 @@ type Guard struct {
 	err     error // set before failed is closed
 }
 
-// Check compares ZooKeeper with the stamps in the log directories, and writes nothing.
-func Check(ctx context.Context, zk *zkstate.Client, disk vfs.FS, dirs []string, log *logrus.Entry) error {
-	return withRemedy(zkstamp.Verify(readStamps(disk, dirs, log), syncedReader(ctx, zk)))
-}
-
-// Open is like Check, and repeats the comparison whenever zk reconnects, before anything else is
-// read. Call it before the logs are opened and before anything is written to ZooKeeper.
-func Open(ctx context.Context, zk *zkstate.Client, disk vfs.FS, dirs []string, log *logrus.Entry) (*Guard, error) {
-	g := &Guard{zk: zk, fs: disk, log: log, wanted: make(chan struct{}, 1), failed: make(chan struct{}), unwritable: map[string]bool{}}
-	stamps := readStamps(disk, dirs, log)
-	g.required.Store(&stamps)
-	g.stamped = len(stamps) > 0
+// Open is like Check, and compares again whenever zk reconnects, before anything else is read. Call it
+// before the logs are opened and before anything is written to ZooKeeper.
+func Open(ctx context.Context, zk *zkstate.Client, disk vfs.FS, v *config.Values, log *logrus.Entry) (*Guard, error) {
+	g := &Guard{zk: zk, fs: disk, log: log, allowOlder: v.Bool(allowKey),
+		wanted: make(chan struct{}, 1), failed: make(chan struct{}), unwritable: map[string]bool{}}
+	err := zk.RetryOnSessionLoss(ctx, "comparing ZooKeeper with the log directories", func() (err error) {
+		g.Start, err = Check(ctx, zk, disk, v, log)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	var previous zkstamp.Copy
+	for _, c := range g.Start.copies {
+		if c.Count > previous.Count {
+			previous = c
+		}
+	}
+	g.Needs = zkstamp.NewNeeds(previous)
+	g.required.Store(&g.Start.required)
 	zk.CheckConnections(func(read func(string) ([]byte, error)) error {
 		if err := g.verify(read); errors.Is(err, zkstamp.ErrBehind) {
 			return err
@@ -72,35 +85,7 @@ func Open(ctx context.Context, zk *zkstate.Client, disk vfs.FS, dirs []string, l
 		g.Changed() // the server may have been stopped for a backup
 		return nil  // a failed read is no evidence
 	})
-	return g, zk.RetryOnSessionLoss(ctx, "comparing ZooKeeper with the log directories", func() error {
-		return g.verify(syncedReader(ctx, zk))
-	})
-}
-
-// readStamps returns no stamps if the directories have no logs, since nothing can be lost then.
-func readStamps(disk vfs.FS, dirs []string, log *logrus.Entry) []zkstamp.Stamp {
-	var stamps []zkstamp.Stamp
-	hasLogs := false
-	for _, dir := range dirs {
-		entries, err := disk.ReadDir(dir)
-		if err != nil {
-			continue // the directory is new, or the log manager takes it offline
-		}
-		hasLogs = hasLogs || slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
-			_, _, ok := commitlog.PartitionOfDir(e.Name())
-			return ok
-		})
-		switch s, found, err := zkstamp.Read(disk, dir); {
-		case err != nil:
-			log.WithField("dir", dir).Warnf("Ignoring the unreadable file %s: %v", zkstamp.File, err)
-		case found:
-			stamps = append(stamps, s)
-		}
-	}
-	if !hasLogs {
-		return nil
-	}
-	return zkstamp.Highest(stamps)
+	return g, nil
 }
 
 func syncedReader(ctx context.Context, zk *zkstate.Client) func(string) ([]byte, error) {
@@ -123,22 +108,17 @@ func readSynced(ctx context.Context, zk *zkstate.Client, path string) (zkstate.R
 	return r, err
 }
 
-func withRemedy(err error) error {
-	if !errors.Is(err, zkstamp.ErrBehind) {
-		return err
-	}
-	return fmt.Errorf("%w. ZooKeeper was emptied or restored from a backup, or zookeeper.connect names another one. "+
-		"With it, records could be deleted or truncated; the logs are unchanged. Correct zookeeper.connect, or stop all brokers "+
-		"and run 'barnabas recover'. To start anyway and risk those records, delete the file %s in each log directory", err, zkstamp.File)
-}
-
 func (g *Guard) verify(read func(string) ([]byte, error)) error {
+	if g.allowOlder {
+		return nil
+	}
 	err := zkstamp.Verify(*g.required.Load(), read)
 	if !errors.Is(err, zkstamp.ErrBehind) {
 		return err
 	}
 	g.failing.Do(func() {
-		g.err = withRemedy(err)
+		g.err = fmt.Errorf("%w. ZooKeeper was emptied or restored from a backup; the logs are unchanged. The broker can start again "+
+			"if ZooKeeper lacks no change that they depend on. Otherwise stop all brokers and run 'barnabas recover'", err)
 		close(g.failed)
 	})
 	return g.err
@@ -157,12 +137,9 @@ func (g *Guard) Err() error {
 	}
 }
 
-// Stamped reports whether Open had a stamp to compare. Logs of Kafka and Barnabas 1.0.0 have none.
-func (g *Guard) Stamped() bool { return g.stamped }
-
 // Begin writes this process's first stamp. No other process may be registered as the broker.
-func (g *Guard) Begin(ctx context.Context, cluster string, broker int32, dirs func() []commitlog.DirInfo) error {
-	g.own, g.dirs = zkstamp.Stamp{Cluster: cluster, Broker: broker}, dirs
+func (g *Guard) Begin(ctx context.Context, cluster string, broker int32, logs *commitlog.Manager) error {
+	g.own, g.logs = zkstamp.Stamp{Cluster: cluster, Broker: broker}, logs
 	if err := g.zk.RetryOnSessionLoss(ctx, "writing the broker's stamp", func() error { return g.advance(ctx) }); err != nil {
 		return fmt.Errorf("writing %s: %w", zkstamp.Path(broker), err)
 	}
@@ -180,6 +157,17 @@ func (g *Guard) Changed() {
 
 // Run writes a stamp after each change and at least every minute, until ctx ends.
 func (g *Guard) Run(ctx context.Context) {
+	events := g.zk.Subscribe() // the watches are those of the components that apply the changes
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer events.Close()
+	watching.Go(func() {
+		for e := range events.C() {
+			if slices.Contains(changeParents, e.Path) {
+				g.Changed()
+			}
+		}
+	})
 	for failing := false; ; {
 		select {
 		case <-ctx.Done():
@@ -201,11 +189,16 @@ func (g *Guard) Run(ctx context.Context) {
 	}
 }
 
-// End writes the last stamp of a broker that is still registered. Run must have returned.
+// End writes the last stamp of a broker that is still registered. Run must have returned, and the
+// appends must have ended.
 func (g *Guard) End(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
-	g.warn(g.advance(ctx))
+	g.Needs.Stopped(zkstamp.EndsOf(g.logs))
+	if err := g.advance(ctx); err != nil {
+		g.warn(err)
+		g.writeCopies()
+	}
 }
 
 // warn logs a failed write, unless its cause is logged elsewhere.
@@ -226,18 +219,23 @@ func (g *Guard) advance(ctx context.Context) error {
 	}
 	g.own = next
 	g.required.Store(&[]zkstamp.Stamp{next})
-	for _, dir := range g.dirs() {
+	g.writeCopies()
+	return nil
+}
+
+func (g *Guard) writeCopies() {
+	c := g.Needs.Copy(g.own)
+	for _, dir := range g.logs.Dirs() {
 		if dir.Err != nil {
 			continue
 		}
 		// A directory that keeps its earlier stamp stays usable.
-		err := zkstamp.Write(g.fs, dir.Path, next)
+		err := zkstamp.Write(g.fs, dir.Path, c)
 		if err != nil && !g.unwritable[dir.Path] {
 			g.log.WithField("dir", dir.Path).WithError(err).Warnf("Could not write the file %s", zkstamp.File)
 		}
 		g.unwritable[dir.Path] = err != nil
 	}
-	return nil
 }
 
 // raiseZnode writes the next stamp by compare-and-set, so that it never covers up an older one.
@@ -247,7 +245,11 @@ func (g *Guard) raiseZnode(ctx context.Context) (zkstamp.Stamp, error) {
 	if err != nil {
 		return g.own, err
 	}
-	next := g.own.Next(r.Data)
+	definitions, err := readDefinitions(ctx, g.zk, g.logs.All())
+	if err != nil {
+		return g.own, err
+	}
+	next := g.Needs.Next(g.own, r.Data, definitions)
 	write := zkstate.Set(path, next.Encode(), r.Stat.Version)
 	if r.Err != nil {
 		// A restore breaks the connection, and is noticed then. So unless the cluster id has gone

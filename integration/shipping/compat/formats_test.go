@@ -135,7 +135,11 @@ func TestVersion1OfWhatABrokerKeepsAboutItselfIsWrittenAndRead(t *testing.T) {
 	crc := crc32.ChecksumIEEE(fmt.Appendf(nil, "%s 1 %d", pinnedCluster, written.Count))
 	stamp := strings.Replace(stampV1, `412,"crc":1385958257`, fmt.Sprintf(`%d,"crc":%d`, written.Count, crc), 1)
 	assert.Equal(t, stamp, p.get(znode))
-	assert.Equal(t, lines(stamp), contentOf(t, p.Dir, file))
+	var added struct{ Needed, Definitions uint64 }
+	require.NoError(t, json.Unmarshal([]byte(contentOf(t, p.Dir, file)[:512]), &added))
+	crc = crc32.ChecksumIEEE(fmt.Appendf(nil, "%d %d %d", written.Count, added.Needed, added.Definitions))
+	copied := fmt.Sprintf(`%s,"needed":%d,"definitions":%d,"needed_crc":%d}`, strings.TrimSuffix(stamp, "}"), added.Needed, added.Definitions, crc)
+	assert.Equal(t, lines(copied), contentOf(t, p.Dir, file))
 
 	require.NoError(t, os.WriteFile(filepath.Join(p.Dir, file), []byte(lines(stampV1)), 0o644))
 	p.requireRefusal("has written stamp 412")

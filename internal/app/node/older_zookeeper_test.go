@@ -25,12 +25,13 @@ import (
 
 // restorable is one broker on a ZooKeeper whose data can be copied and replaced.
 type restorable struct {
-	t         *testing.T
-	zk        zktest.Server
-	zkDir     string
-	dir, addr string
-	log       *logrus.Entry
-	node      *Node
+	t          *testing.T
+	zk         zktest.Server
+	zkDir      string
+	dir, addr  string
+	log        *logrus.Entry
+	node       *Node
+	allowOlder bool
 }
 
 func newRestorable(t *testing.T) *restorable {
@@ -53,7 +54,7 @@ func newRestorable(t *testing.T) *restorable {
 func (r *restorable) start() error {
 	v, err := config.New(map[string]string{"broker.id": "1", "listeners": "PLAINTEXT://" + r.addr, "log.dirs": r.dir,
 		"zookeeper.connect": r.zk.Addr(), "zookeeper.session.timeout.ms": "60000", "auto.create.topics.enable": "false",
-		"controlled.shutdown.enable":               "false",
+		"controlled.shutdown.enable": "false", "barnabas.zookeeper.allow.older": strconv.FormatBool(r.allowOlder),
 		"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1", "transaction.state.log.num.partitions": "1"})
 	require.NoError(r.t, err)
 	r.node, err = Start(v, Options{Log: r.log})
@@ -135,11 +136,9 @@ func TestABrokerDoesNotStartOnAnEmptiedZooKeeper(t *testing.T) {
 	require.NoError(t, r.stop())
 	r.restore(t.TempDir())
 	r.requireRefusal(r.start())
-	r.remove("meta.properties", "orders-0/partition.metadata")
-	r.requireRefusal(r.start())
 	require.ErrorIs(t, r.run(zkstate.Exists(zkstate.ClusterPath))[0].Err, zkstate.ErrNoNode, "a refused start writes nothing")
 
-	r.remove(zkstamp.File)
+	r.remove("meta.properties", "orders-0/partition.metadata")
 	require.NoError(t, r.start())
 	r.createTopic("orders")
 	require.EqualValues(t, 1, r.produce(), "the new producer is not taken for the old one")
@@ -151,6 +150,7 @@ func TestABrokerDoesNotStartOnARestoredZooKeeper(t *testing.T) {
 	older := r.backUp()
 	require.NoError(t, r.start())
 	require.EqualValues(t, 0, r.produce())
+	r.createTopic("payments")
 	require.NoError(t, r.stop())
 	current := r.backUp()
 
@@ -161,10 +161,35 @@ func TestABrokerDoesNotStartOnARestoredZooKeeper(t *testing.T) {
 	require.NoError(t, r.start(), "a copy that lacks nothing is accepted")
 	require.NoError(t, r.stop())
 
-	r.restore(older)
-	r.remove(zkstamp.File)
+	for i, consent := range []func(){func() { r.remove(zkstamp.File) }, func() { r.remove("meta.properties") }, func() { r.allowOlder = true }} {
+		r.restore(older)
+		r.requireRefusal(r.start())
+		consent()
+		require.NoError(t, r.start())
+		require.EqualValues(t, i+1, r.produce(), "the new producer is not taken for the old one")
+		require.NoError(t, r.stop())
+	}
+}
+
+func TestABrokerStartsOnAZooKeeperThatHasMissedNothingThatMatters(t *testing.T) {
+	r := newRestorable(t)
+	r.produce()
+	require.NoError(t, r.stop())
+	older := r.backUp()
+	for i := range 3 { // ZooKeeper loses a start, a block of producer ids and a shutdown each time
+		require.NoError(t, r.start())
+		require.EqualValues(t, i+1, r.produce(), "the new producer is not taken for the old one")
+		require.NoError(t, r.stop())
+		r.restore(older)
+	}
+
+	// An ACL changes while the broker is down.
+	r.run(zkstate.Create(zkstate.ACLChangesPath, nil))
+	require.NoError(t, r.run(zkstate.CreateSequential(zkstate.ACLChangesPath+"/acl_changes_", []byte("TOPIC:orders")))[0].Err)
 	require.NoError(t, r.start())
-	require.EqualValues(t, 1, r.produce(), "the new producer is not taken for the old one")
+	require.NoError(t, r.stop())
+	r.restore(older)
+	r.requireRefusal(r.start())
 }
 
 func TestAReplacedDiskAndADamagedStampAreNoAlarm(t *testing.T) {

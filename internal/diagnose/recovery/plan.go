@@ -213,6 +213,7 @@ func (p *planner) planCounters(unfinished bool) {
 			p.refuse("the cluster has run or was recovered since broker %d was scanned; scan it again", r.Broker)
 		}
 	}
+	p.markLeftOut()
 
 	if producerID > math.MaxInt64-2*producerIDMargin {
 		p.note("A log has producer id %d, which no broker gave out. New ids stay below it.", producerID)
@@ -250,7 +251,18 @@ func (p *planner) planBroker(r Report) (ran bool) {
 		p.put(stampPath, zkstamp.Stamp{Cluster: p.ClusterID, Broker: r.Broker, Count: r.Stamp}.Encode())
 	}
 	return generation > r.Generation && p.tree[generationPath].ModifiedMs > r.ScannedMs ||
-		stamp.Count > r.Stamp && p.tree[stampPath].ModifiedMs > r.ScannedMs
+		stamp.Count > r.Stamp && !stamp.LeftOut && p.tree[stampPath].ModifiedMs > r.ScannedMs
+}
+
+// markLeftOut keeps the brokers without a report from taking the result for a harmless earlier copy.
+func (p *planner) markLeftOut() {
+	for _, id := range slices.Sorted(slices.Values(p.tree[zkstamp.Dir].Children)) {
+		path := zkstamp.Dir + "/" + id
+		if stamp, err := zkstamp.Decode(p.tree[path].Data); err == nil && !p.reported[stamp.Broker] {
+			stamp.LeftOut = true
+			p.put(path, stamp.Encode())
+		}
+	}
 }
 
 func brokerList(ids []int32) string {

@@ -18,6 +18,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/config"
 	"barnabas/internal/losses"
+	"barnabas/internal/zkstamp"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )
@@ -412,4 +413,16 @@ func TestAReportMayBeReformattedButNotChanged(t *testing.T) {
 		_, err := decodeReport(changed)
 		assert.ErrorContains(t, err, want)
 	}
+}
+
+func TestABrokerWithoutAReportDoesNotAcceptTheRecoveredBackup(t *testing.T) {
+	e := restore(t, map[string][]byte{zkstamp.Path(2): zkstamp.Stamp{Cluster: "c", Broker: 2, Count: 5}.Encode()})
+	compare := func() error {
+		onDisk := zkstamp.Copy{Stamp: zkstamp.Stamp{Cluster: "c", Broker: 2, Count: 9}, Needed: 3}
+		_, err := onDisk.Compare(func(path string) ([]byte, error) { return e.get(path).Data, nil })
+		return err
+	}
+	require.NoError(t, compare())
+	e.recover(reportsOf([]Replica{replica(0, 9, 9, 1, 0)}))
+	require.ErrorContains(t, compare(), "recovered without this broker")
 }

@@ -23,7 +23,7 @@ func TestTheIDsSurviveTheRemovalOfMetaPropertiesAndPartitionMetadata(t *testing.
 	_, err = logs.GetOrCreate(commitlog.TopicPartition{Topic: "orders"}, id, false)
 	require.NoError(t, err)
 	require.NoError(t, logs.Close())
-	require.NoError(t, zkstamp.Write(vfs.OS, dir, zkstamp.Stamp{Cluster: "first", Broker: 1001, Count: 5}))
+	require.NoError(t, zkstamp.Write(vfs.OS, dir, zkstamp.Copy{Stamp: zkstamp.Stamp{Cluster: "first", Broker: 1001, Count: 5}}))
 	// A log with records gets this copy when it is closed.
 	require.NoError(t, os.Rename(filepath.Join(dir, "orders-0", "partition.metadata"), filepath.Join(dir, "orders-0", "topic-id")))
 

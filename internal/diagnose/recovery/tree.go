@@ -59,7 +59,7 @@ func ReadTree(ctx context.Context, zk *zkstate.Client, reports []Report, progres
 		fixed = append(fixed, r.Path())
 	}
 	for _, r := range reports {
-		fixed = append(fixed, zkstate.LogDirGenerationPath(r.Broker), zkstamp.Path(r.Broker))
+		fixed = append(fixed, zkstate.LogDirGenerationPath(r.Broker))
 	}
 	for i := 0; i < len(fixed); i++ {
 		if parent := path.Dir(fixed[i]); parent != "/" && !slices.Contains(fixed, parent) {
@@ -69,7 +69,14 @@ func ReadTree(ctx context.Context, zk *zkstate.Client, reports []Report, progres
 	if err := read("Reading the cluster's znodes", zkstate.Get, fixed); err != nil {
 		return nil, err
 	}
-	if err := read("Listing topics", zkstate.Children, []string{zkstate.BrokerIDsPath, zkstate.TopicsPath, zkstate.DeleteTopicsPath}); err != nil {
+	if err := read("Listing topics", zkstate.Children, []string{zkstate.BrokerIDsPath, zkstate.TopicsPath, zkstate.DeleteTopicsPath, zkstamp.Dir}); err != nil {
+		return nil, err
+	}
+	var stamps []string
+	for _, id := range t[zkstamp.Dir].Children {
+		stamps = append(stamps, zkstamp.Dir+"/"+id)
+	}
+	if err := read("Reading the brokers' stamps", zkstate.Get, stamps); err != nil {
 		return nil, err
 	}
 	names := map[string]bool{}

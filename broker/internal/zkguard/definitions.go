@@ -1,0 +1,45 @@
+package zkguard
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+
+	"barnabas/broker/commitlog"
+	"barnabas/internal/mirrors"
+	"barnabas/zkstate"
+)
+
+// changeParents get a new child with each change of the topics, configs, users, ACLs, delegation
+// tokens or mirrors.
+var changeParents = []string{
+	zkstate.TopicsPath, zkstate.DeleteTopicsPath, zkstate.ConfigChangesPath, zkstate.ACLChangesPath, zkstate.ExtendedACLChangesPath,
+	zkstate.DelegationTokenChangesPath, mirrors.TopicsRoot, mirrors.PromotedRoot,
+}
+
+// readDefinitions returns a digest that differs after such a change, even one that was made while
+// the broker was down, and after a change of the broker's replicas or of their retention.
+func readDefinitions(ctx context.Context, zk *zkstate.Client, logs []*commitlog.Log) (digest uint64, _ error) {
+	add := func(values ...any) {
+		sum := sha256.Sum256(fmt.Appendln(nil, values...))
+		digest += binary.BigEndian.Uint64(sum[:])
+	}
+	var ops []zkstate.Op
+	for _, path := range changeParents {
+		ops = append(ops, zkstate.Exists(path))
+	}
+	results, err := zk.Do(ctx, ops)
+	if err != nil {
+		return 0, err
+	}
+	for i, r := range results {
+		// The sum counts each created child twice. It stays when old notifications are deleted.
+		add(changeParents[i], r.Stat.Cversion+r.Stat.NumChildren)
+	}
+	for _, l := range logs {
+		c := l.Config()
+		add(l.TP(), l.TopicID(), c.RetentionMs, c.RetentionBytes, c.CleanupDelete, c.CleanupCompact)
+	}
+	return digest, nil
+}
