@@ -14,6 +14,7 @@ import (
 
 	"barnabas/broker/acl"
 	"barnabas/internal/base/cidr"
+	"barnabas/internal/diagnose/warning"
 	"barnabas/tools/console/internal/core"
 )
 
@@ -157,40 +158,6 @@ func (a aclChange) commands(c *core.Console, adding bool) []string {
 	return c.Commands(own, kafka)
 }
 
-// warnings says what the change can break. Brokers report neither the console's principal nor
-// super.users, so a lock-out can only be described.
-func (a aclChange) warnings(existing []acl.Binding, adding bool) (warnings []string, lockOut bool) {
-	b := a.bindings[0]
-	others := slices.ContainsFunc(existing, func(e acl.Binding) bool {
-		covers := e.Pattern == b.Pattern || e.Name == "*" || e.Type == kmsg.ACLResourcePatternTypePrefixed && strings.HasPrefix(b.Name, e.Name)
-		return covers && !slices.Contains(a.bindings, e)
-	})
-	has := func(operations ...kmsg.ACLOperation) bool {
-		return slices.ContainsFunc(a.bindings, func(b acl.Binding) bool {
-			return b.Operation == kmsg.ACLOperationAll || slices.Contains(operations, b.Operation)
-		})
-	}
-	restricts := adding == (b.Permission == kmsg.ACLPermissionTypeDeny)
-	critical := b.Resource == kmsg.ACLResourceTypeCluster || b.Resource == kmsg.ACLResourceTypeTopic && b.Name == "*"
-	switch {
-	case !others && adding:
-		warnings = append(warnings, "This is the resource's first ACL. If allow.everyone.if.no.acl.found is true, all other principals except super users lose their access to it.")
-	case !others:
-		warnings = append(warnings, "This is the resource's last ACL. If allow.everyone.if.no.acl.found is true, every principal gets full access to it.")
-	}
-	lockOut = critical && (restricts || adding && !others)
-	if lockOut {
-		warnings = append(warnings, "This can lock out the brokers and this console unless their principals are in super.users. Brokers need ClusterAction on the cluster to replicate; the console needs Alter on it to undo this change.")
-	}
-	if restricts && has(kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, kmsg.ACLOperationIdempotentWrite) && b.Resource != kmsg.ACLResourceTypeGroup {
-		warnings = append(warnings, "Producers of "+b.Principal+" can be refused as soon as this is applied.")
-	}
-	if restricts && has(kmsg.ACLOperationRead, kmsg.ACLOperationDescribe) && (b.Resource == kmsg.ACLResourceTypeTopic || b.Resource == kmsg.ACLResourceTypeGroup) {
-		warnings = append(warnings, "Consumers of "+b.Principal+" can be refused as soon as this is applied.")
-	}
-	return warnings, lockOut
-}
-
 func previewACLs(ctx context.Context, c *core.Console, in url.Values, adding bool) (*core.Preview, error) {
 	change, err := readACLs(in, adding)
 	if err != nil {
@@ -215,12 +182,7 @@ func previewACLs(ctx context.Context, c *core.Console, in url.Values, adding boo
 			change.resource.word + " " + b.Name + " (" + strings.ToLower(b.Type.String()) + ")", b.Host,
 		})
 	}
-	var lockOut bool
-	p.Warnings, lockOut = change.warnings(existing, adding)
-	if lockOut {
-		p.Type = c.Name
-	}
-	return p, nil
+	return p.Warn(warning.ACLs(existing, change.bindings, adding), c.Name), nil
 }
 
 func ACLAction(path, title string, adding bool) core.Action {

@@ -15,15 +15,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/diagnose/warning"
 	"barnabas/tools/console/internal/core"
 )
 
 const allBrokers = "all brokers"
 
-var (
-	secretConfig   = regexp.MustCompile(`(?i)password|jaas\.config|secret$|keystore\.key$|certificate\.chain$|truststore\.certificates$`)
-	listenerConfig = regexp.MustCompile(`listener|^ssl\.|^sasl\.|^max\.connection|^principal\.builder`)
-)
+var secretConfig = regexp.MustCompile(`(?i)password|jaas\.config|secret$|keystore\.key$|certificate\.chain$|truststore\.certificates$`)
 
 // brokerChange is one config of one broker, or of the cluster-wide default if entity is "".
 type brokerChange struct {
@@ -141,8 +139,8 @@ func previewBrokerConfig(ctx context.Context, c *core.Console, in url.Values) (*
 	entity := cmp.Or(b.entity, "default")
 	if b.remove {
 		to = "the next source's value"
-		if next, known := inheritedValue(b.now); known {
-			to, value = next, next
+		if next, known := warning.Inherited(b.now, b.now.Source); known {
+			to = next
 		}
 		p.Commands = c.Commands([]string{"config", "unset", "broker", entity, b.name}, append(kafka, "--delete-config", b.name))
 	} else {
@@ -150,24 +148,16 @@ func previewBrokerConfig(ctx context.Context, c *core.Console, in url.Values) (*
 	}
 	p.Rows = [][]string{{b.name, from, origin, to}}
 	if b.now.Name == "" && b.entity == "" && !b.secret {
-		p.Rows = currentValues(ctx, c, &b, to)
+		p.Rows = currentValues(ctx, c, b, to)
 	}
-	p.Warnings = brokerConfigWarnings(b, value)
-	if listenerConfig.MatchString(b.name) {
-		p.Warnings = append(p.Warnings, "A wrong value can lock out clients, the other brokers and this console. It also applies after a restart, and may then have to be removed with kafka-configs.sh --zookeeper.")
-		p.Type = c.Name
-	} else if b.now.Name == "" && !knowsConfig(ctx, c, b) {
-		p.Warnings = append(p.Warnings, "The brokers do not list this config. They store a misspelt name and ignore it.")
-	}
-	return p, nil
+	return p.Warn(b.warnings(ctx, value), c.Name), nil
 }
 
 // currentValues has a row for each value that brokers use in the absence of a cluster-wide one, as
-// from their files. It sets b.now if they all agree.
-func currentValues(ctx context.Context, c *core.Console, b *brokerChange, to string) (rows [][]string) {
+// from their files.
+func currentValues(ctx context.Context, c *core.Console, b brokerChange, to string) (rows [][]string) {
 	type current struct{ value, source, to string }
 	var order []current
-	var last cluster.DescribedSetting
 	brokers := map[current][]int32{}
 	for _, broker := range b.snapshot.Brokers {
 		one := current{"unknown", "–", to}
@@ -175,9 +165,9 @@ func currentValues(ctx context.Context, c *core.Console, b *brokerChange, to str
 			at := slices.IndexFunc(configs, func(s cluster.DescribedSetting) bool { return s.Name == b.name })
 			one.value = "not set"
 			if at >= 0 && configs[at].Value != nil {
-				last = configs[at]
-				one.value, one.source = *last.Value, core.Source(last.Source)
-				if last.Own() { // it takes precedence over the cluster-wide value
+				now := configs[at]
+				one.value, one.source = *now.Value, core.Source(now.Source)
+				if now.Own() { // it takes precedence over the cluster-wide value
 					one.to = one.value
 				}
 			}
@@ -193,9 +183,6 @@ func currentValues(ctx context.Context, c *core.Console, b *brokerChange, to str
 			name += " of broker " + core.JoinIDs(brokers[one])
 		}
 		rows = append(rows, []string{name, one.value, one.source, one.to})
-	}
-	if len(order) == 1 {
-		b.now = last
 	}
 	return rows
 }
@@ -219,27 +206,16 @@ func knowsConfig(ctx context.Context, c *core.Console, b brokerChange) bool {
 	return slices.ContainsFunc(configs, func(s cluster.DescribedSetting) bool { return s.Name == b.name })
 }
 
-// brokerConfigWarnings checks a broker config as the default of the topics' config.
-func brokerConfigWarnings(b brokerChange, value string) []string {
-	name := strings.TrimPrefix(b.name, "log.")
-	if b.name == "message.max.bytes" {
-		name = "max.message.bytes"
+func (b brokerChange) warnings(ctx context.Context, value string) warning.List {
+	change := warning.BrokerChange{Broker: b.snapshot.Controller, All: true, Set: []cluster.Setting{{Name: b.name, Value: value}},
+		Topics: func(context.Context) ([]cluster.Topic, error) { return b.snapshot.Topics, nil }}
+	if id, err := strconv.ParseInt(b.entity, 10, 32); err == nil {
+		change.Broker, change.All = int32(id), false
 	}
-	factor := 0
-	for _, t := range b.snapshot.Topics {
-		if own := slices.ContainsFunc(t.Overrides, func(s cluster.Setting) bool { return s.Name == name }); !own && (factor == 0 || t.ReplicationFactor < factor) {
-			factor = t.ReplicationFactor
-		}
+	if b.remove {
+		change.Set, change.Remove = nil, []string{b.name}
 	}
-	was := ""
-	if b.now.Value != nil {
-		was = *b.now.Value
-	}
-	warnings := configWarnings(name, was, value, factor)
-	for i := range warnings {
-		warnings[i] = "In topics without an override: " + warnings[i]
-	}
-	return warnings
+	return warning.BrokerConfigs(ctx, b.editor, change)
 }
 
 func BrokerConfigAction() core.Action {

@@ -13,6 +13,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
+	"barnabas/internal/diagnose/warning"
 	"barnabas/tools/console/internal/core"
 )
 
@@ -142,7 +143,7 @@ func previewDeleteRecords(ctx context.Context, c *core.Console, in url.Values) (
 	}
 	p.Sentence = fmt.Sprintf("The records of topic %s at %s in %s would be deleted on all replicas. That cannot be undone.",
 		topic, core.Plural(int(total), "offset"), core.Plural(len(file), "partition"))
-	p.Warnings = append(c.Cluster.DeletionWarnings(ctx, deletions), c.ZooKeeperReaderWarnings(ctx, topic)...)
+	p.Warnings = append(warning.DeleteRecords(ctx, c.Cluster, topic, deletions).Texts(), c.ZooKeeperReaderWarnings(ctx, topic)...)
 	p.Commands = c.Commands(append([]string{"topic", "delete-records", scope}, flags...), []string{"kafka-delete-records.sh", "--offset-json-file", "offsets.json"})
 	p.Note = `offsets.json: {"version":1,"partitions":[` + strings.Join(file, ", ") + "]}"
 	p.Carry = map[string]string{"settle": settle.String()}

@@ -13,6 +13,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
+	"barnabas/internal/diagnose/warning"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/pages"
 )
@@ -92,6 +93,7 @@ func previewReset(ctx context.Context, c *core.Console, in url.Values) (*core.Pr
 		p.Rows = append(p.Rows, []string{at.String(), old, strconv.FormatInt(to[at], 10), difference})
 		fmt.Fprintf(&settle, "%s,%d,%d\n", at.Topic, at.ID, to[at])
 	}
+	p.Warnings = warning.ResetOffsets(ctx, c.Cluster, name, committed, to).Texts()
 	for _, one := range clamped {
 		p.Warnings = append(p.Warnings, one.String()+".")
 	}

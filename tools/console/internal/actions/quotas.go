@@ -9,6 +9,7 @@ import (
 
 	"barnabas/admin"
 	"barnabas/internal/base/units"
+	"barnabas/internal/diagnose/warning"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/pages"
 )
@@ -101,19 +102,14 @@ func previewQuotas(ctx context.Context, c *core.Console, in url.Values) (*core.P
 			set = append(set, op.Key+"="+to)
 		}
 		p.Rows = append(p.Rows, []string{op.Key, from, to})
-		for _, k := range pages.QuotaKeys {
-			if k.Name == op.Key && !op.Remove && op.Value < k.Low {
-				p.Warnings = append(p.Warnings, fmt.Sprintf("%s=%s (%s) all but blocks the clients that it applies to.", k.Name, to, k.Help))
-			}
-		}
 	}
+	p.Warnings = warning.Quotas(q.entity, q.ops).Texts()
 	kafka := []string{"kafka-configs.sh", "--alter"}
 	for _, part := range pages.QuotaParts {
 		switch name := in.Get(part.Name); name {
 		case "":
 		case pages.DefaultEntity:
 			own, kafka = append(own, part.Own+"-default"), append(kafka, "--entity-type", part.Kafka, "--entity-default")
-			p.Warnings = append(p.Warnings, "A default applies to every "+part.Name+" without a quota of its own, also to this console's.")
 		default:
 			own, kafka = append(own, part.Own, name), append(kafka, "--entity-type", part.Kafka, "--entity-name", name)
 		}

@@ -12,10 +12,9 @@ import (
 
 	"barnabas/admin"
 	"barnabas/admin/cluster"
+	"barnabas/internal/diagnose/warning"
 	"barnabas/tools/console/internal/core"
 )
-
-const scramLockOut = "If the brokers or this console authenticate as this user, they are locked out at their next connection."
 
 // readCredential reads the form, and reports whether the credential exists.
 func readCredential(ctx context.Context, c *core.Console, in url.Values) (info admin.ScramInfo, exists bool, err error) {
@@ -73,7 +72,7 @@ func SetUserAction() core.Action {
 				Commands: c.Commands([]string{"user", "add", name, "--mechanism", mechanism, "--iterations", iterations},
 					[]string{"kafka-configs.sh", "--alter", "--entity-type", "users", "--entity-name", name, "--add-config", mechanism + "=[iterations=" + iterations + ",password=" + core.SecretVariable + "]"})}
 			if exists {
-				p.Warnings = []string{"This replaces the user's password. Clients with the old one fail at their next connection.", scramLockOut}
+				p.Warnings = warning.ReplacePassword().Texts()
 			}
 			return p, nil
 		},
@@ -98,7 +97,7 @@ func DeleteUserAction() core.Action {
 				return nil, fmt.Errorf("user %s has no %s credential", name, mechanism)
 			}
 			return &core.Preview{Sentence: "The " + mechanism + " credential of " + name + " would be deleted. The user's ACLs and quotas stay.", Type: name,
-				Warnings: []string{"Clients with this credential fail at their next connection.", scramLockOut},
+				Warnings: warning.RemoveCredential().Texts(),
 				Commands: c.Commands([]string{"user", "remove", name, "--mechanism", mechanism},
 					[]string{"kafka-configs.sh", "--alter", "--entity-type", "users", "--entity-name", name, "--delete-config", mechanism})}, nil
 		},

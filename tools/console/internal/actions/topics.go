@@ -13,6 +13,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
+	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/diagnose/zkgroups"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/pages"
@@ -73,13 +74,8 @@ func CreateTopicAction() core.Action {
 			for _, s := range spec.Settings {
 				option("--config", s.String())
 				p.Rows = append(p.Rows, []string{s.Name, s.Value})
-				if n, err := strconv.ParseInt(s.Value, 10, 64); s.Name == "min.insync.replicas" || s.Name == "retention.ms" && err == nil && n < time.Hour.Milliseconds() {
-					p.Warnings = append(p.Warnings, configWarnings(s.Name, "", s.Value, factorOf(ctx, c, spec))...)
-				}
 			}
-			if spec.ReplicationFactor == 1 {
-				p.Warnings = append(p.Warnings, "With one replica the topic is offline while its broker is down, and is lost if its disk fails.")
-			}
+			p.Warnings = warning.CreateTopic(ctx, c.Cluster, spec, func(ctx context.Context) int32 { return controllerOf(ctx, c) }).Texts()
 			p.Commands = c.Commands(own, kafka)
 			return p, nil
 		},
@@ -102,23 +98,13 @@ func CreateTopicAction() core.Action {
 	}
 }
 
-// factorOf is the replication factor that a new topic gets, or 0 if it is unknown.
-func factorOf(ctx context.Context, c *core.Console, spec cluster.TopicSpec) int {
-	if spec.ReplicationFactor > 0 {
-		return int(spec.ReplicationFactor)
-	}
+// controllerOf is -1 if the controller is unknown.
+func controllerOf(ctx context.Context, c *core.Console) int32 {
 	s, err := c.Snapshot(ctx, time.Second)
-	if err != nil || s.Controller < 0 {
-		return 0
+	if err != nil {
+		return -1
 	}
-	configs, _ := c.Cluster.BrokerConfig(ctx, s.Controller)
-	for _, one := range configs {
-		if one.Name == "default.replication.factor" && one.Value != nil {
-			n, _ := strconv.Atoi(*one.Value)
-			return n
-		}
-	}
-	return 0
+	return s.Controller
 }
 
 func topicSpec(in url.Values) (cluster.TopicSpec, error) {
@@ -204,11 +190,11 @@ func TopicConfigAction() core.Action {
 			if remove != nil {
 				change, kafka = []string{"--delete-config", in.Get("setting")}, []string{"--delete-config", in.Get("setting")}
 			}
-			return &core.Preview{Sentence: "The brokers validated the change. It takes effect immediately.", Heading: []string{"Config", "Current", "Source", "New"},
-				Rows:     [][]string{{in.Get("setting"), from, core.Source(now.Source), to}},
-				Warnings: topicConfigWarnings(t, now, in.Get("value"), remove != nil),
+			p := &core.Preview{Sentence: "The brokers validated the change. It takes effect immediately.", Heading: []string{"Config", "Current", "Source", "New"},
+				Rows: [][]string{{in.Get("setting"), from, core.Source(now.Source), to}},
 				Commands: c.Commands(append([]string{"topic", "alter", in.Get("topic")}, change...),
-					append([]string{"kafka-configs.sh", "--alter", "--entity-type", "topics", "--entity-name", in.Get("topic")}, kafka...))}, nil
+					append([]string{"kafka-configs.sh", "--alter", "--entity-type", "topics", "--entity-name", in.Get("topic")}, kafka...))}
+			return p.Warn(warning.TopicConfigs(ctx, c.Cluster, t, set, remove), t.Name), nil
 		},
 		Do: func(ctx context.Context, c *core.Console, in url.Values) (string, error) {
 			if err := convertValue(in); err != nil {
@@ -275,12 +261,8 @@ func AddPartitionsAction() core.Action {
 			}
 			count := in.Get("count")
 			p := &core.Preview{Sentence: "The controller would add partitions.", Heading: []string{"Topic", "Partitions", "New total"}, Rows: [][]string{{e.Topic, strconv.Itoa(len(t.Partitions)), count}},
-				Warnings: []string{"Keyed records will go to different partitions. This affects consumers that rely on per-key order or keep state by partition.", "Partitions cannot be removed later."},
 				Commands: c.Commands([]string{"topic", "alter", e.Topic, "--partitions", count}, []string{"kafka-topics.sh", "--alter", "--topic", e.Topic, "--partitions", count})}
-			if text := growthWarning(e.Topic); text != "" {
-				p.Warnings[0], p.Type = text, e.Topic
-			}
-			return p, nil
+			return p.Warn(warning.AddPartitions(e.Topic), e.Topic), nil
 		},
 		Do: func(ctx context.Context, c *core.Console, in url.Values) (string, error) {
 			e, err := partitionIncrease(in)
@@ -323,12 +305,7 @@ func DeleteTopicAction() core.Action {
 			if row.Tier != nil {
 				p.Rows = append(p.Rows, []string{"Remote size, also deleted", row.Tier.RemoteText()})
 			}
-			if t.Name == cluster.RemoteMetadataTopic {
-				p.Warnings = append(p.Warnings, "Deleting this topic makes the remote records of all tiered topics unreadable. Barnabas refuses it while a topic is tiered.")
-			}
-			if t.Internal {
-				p.Warnings = append(p.Warnings, "This is an internal topic: deleting it loses all committed offsets or all transaction state.")
-			}
+			p.Warnings = warning.DeleteTopic(t.Name).Texts()
 			if usage, err := pages.UsageOf(ctx, c, s, t); err != nil {
 				p.Warnings = append(p.Warnings, "Its writers, readers and open transactions are unknown: "+core.Fault(err)+".")
 			} else {

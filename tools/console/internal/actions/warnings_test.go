@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -12,28 +11,6 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/tools/console/internal/consoletest"
 )
-
-func TestConfigsThatDeleteRecordsOrBlockProducersAreWarnedOf(t *testing.T) {
-	for _, c := range [][4]string{
-		{"retention.ms", "604800000", "1000", "Records older than 1s are deleted"},
-		{"retention.ms", "-1", "3600000", "Records older than 1h are deleted"},
-		{"retention.ms", "1000", "2000", ""},
-		{"retention.ms", "1000", "-1", ""},
-		{"retention.bytes", "-1", "1000", "beyond 1.0 kB per partition"},
-		{"min.insync.replicas", "1", "4", "above the replication factor of 3"},
-		{"min.insync.replicas", "1", "3", "while any replica is down"},
-		{"min.insync.replicas", "1", "2", ""},
-		{"cleanup.policy", "delete", "compact", "Compaction deletes"},
-		{"cleanup.policy", "compact", "compact,delete", "also a key's latest"},
-	} {
-		got := strings.Join(configWarnings(c[0], c[1], c[2], 3), "")
-		assert.Contains(t, got, c[3], c)
-		assert.Equal(t, c[3] == "", got == "", c)
-	}
-	week, hour := "604800000", "1"
-	now := cluster.DescribedSetting{Name: "retention.ms", Value: &week, Synonyms: []cluster.SettingSource{{Name: "retention.ms", Value: &week}, {Name: "log.retention.hours", Value: &hour}}}
-	assert.Contains(t, topicConfigWarnings(cluster.Topic{}, now, "", true)[0], "older than 1h")
-}
 
 func TestTopicPreviewsWarn(t *testing.T) {
 	f, s := consoletest.NewFake(), consoletest.ThreeBrokers()
@@ -58,7 +35,7 @@ func TestACLsThatCanLockOutNeedTheClustersName(t *testing.T) {
 	s := consoletest.Serve(t, consoletest.NewFake(), nil)
 	form := url.Values{"principal": {"User:alice"}, "resource": {"Cluster"}, "operations": {"Describe"}, "permission": {"Allow"}, "step": {"do"}}
 	body := s.Post("/do/add-acl", form).Body
-	assert.Contains(t, body, "lock out the brokers and this console")
+	assert.Contains(t, body, "lock out the brokers and the console")
 	assert.Contains(t, body, "the confirmation does not match")
 	form.Set("host", "example.com")
 	assert.Contains(t, s.Post("/do/add-acl", form).Body, "is not an IP address")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"barnabas/admin/health"
+	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/documents"
 )
 
@@ -46,6 +47,15 @@ type Preview struct {
 	Carry    map[string]string // values that the execution needs besides the form's fields
 	Type     string            // the text to type as confirmation; "": none
 	Secret   string            // the label of a password that is entered only in the last step
+}
+
+// Warn adds warnings to the preview. If one is grave, the user has to type name.
+func (p *Preview) Warn(list warning.List, name string) *Preview {
+	p.Warnings = append(p.Warnings, list.Texts()...)
+	if list.Has(warning.Grave) {
+		p.Type = name
+	}
+	return p
 }
 
 // SecretVariable stands for a password in a command; it is shown as "$PASSWORD".

@@ -106,16 +106,13 @@ var QuotaParts = []struct{ Name, Label, Own, Kafka string }{
 	{admin.IPPart, "IP address", "--ip", "ips"},
 }
 
-// Below low, a quota all but stops its clients.
-var QuotaKeys = []struct {
-	Name, Help string
-	Low        float64
-}{
-	{"producer_byte_rate", "bytes per second, on each broker", 10_000},
-	{"consumer_byte_rate", "bytes per second, on each broker", 10_000},
-	{"request_percentage", "percent of one thread's time", 1},
-	{"controller_mutation_rate", "partitions created or deleted per second", 0},
-	{"connection_creation_rate", "connections per second; only for an IP address", 1},
+// QuotaKeys are the quotas with their units.
+var QuotaKeys = []struct{ Name, Help string }{
+	{"producer_byte_rate", "bytes per second, on each broker"},
+	{"consumer_byte_rate", "bytes per second, on each broker"},
+	{"request_percentage", "percent of one thread's time"},
+	{"controller_mutation_rate", "partitions created or deleted per second"},
+	{"connection_creation_rate", "connections per second; only for an IP address"},
 }
 
 func QuotaText(value float64) string { return strconv.FormatFloat(value, 'f', -1, 64) }

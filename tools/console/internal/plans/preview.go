@@ -14,6 +14,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/lag"
+	"barnabas/internal/diagnose/warning"
 	"barnabas/textfile"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/runner"
@@ -199,16 +200,11 @@ func planWarnings(d *draft, p plan.Preview, s *cluster.Snapshot) []string {
 	if s == nil {
 		s = &cluster.Snapshot{}
 	}
-	minISR := map[string]int{}
-	for _, t := range s.Topics {
-		minISR[t.Name] = t.MinISR
-	}
+	warnings = append(warnings, warning.Replicas(d.world, d.targets, s.Topics).Texts()...)
 	for _, check := range []struct {
 		text string
 		hits func(plan.Change) bool
 	}{
-		{"Producers with acks=all will be refused, because fewer replicas than min.insync.replicas remain", func(c plan.Change) bool { return len(c.To) < minISR[c.Topic] }},
-		{"One replica remains, so the records are lost if its disk fails", func(c plan.Change) bool { return len(c.To) == 1 && len(c.From) > 1 }},
 		{"No live replica is in the ISR to copy from", func(c plan.Change) bool {
 			return d.world.InSync[c.Partition] == 0 || !slices.ContainsFunc(c.From, func(id int32) bool { return isAlive(d.world, id) })
 		}},

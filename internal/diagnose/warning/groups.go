@@ -1,0 +1,58 @@
+package warning
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"barnabas/admin/cluster"
+	"barnabas/admin/plan"
+	"barnabas/textfile"
+	"barnabas/tools/spelling"
+)
+
+// ResetOffsets checks moving a group from its committed offsets to new ones.
+func ResetOffsets(ctx context.Context, src Source, group string, committed, to map[plan.Partition]int64) List {
+	ctx, cancel := Bounded(ctx)
+	defer cancel()
+	if len(committed) == 0 && len(to) > 0 {
+		return withoutOffsets(ctx, src, group)
+	}
+	forward := slices.DeleteFunc(cluster.PartitionsOf(committed), func(p plan.Partition) bool {
+		offset, moves := to[p]
+		return !moves || offset <= committed[p]
+	})
+	// Records that retention has deleted are not skipped. A start that is unknown counts as 0.
+	starts, _, _ := src.Offsets(ctx, forward, cluster.Earliest)
+	var skipped int64
+	var partitions []plan.Partition
+	for _, p := range forward {
+		if n := to[p] - max(committed[p], starts[p]); n > 0 {
+			skipped, partitions = skipped+n, append(partitions, p)
+		}
+	}
+	amount := fmt.Sprintf("%d offsets", skipped)
+	switch skipped {
+	case 0:
+		return nil
+	case 1:
+		amount = "1 offset"
+	}
+	return List{skippedRecords.with(group, amount, textfile.List(partitions, ", "))}
+}
+
+func withoutOffsets(ctx context.Context, src Source, group string) List {
+	groups, _ := src.Groups(ctx)
+	var names []string
+	for _, g := range groups {
+		if g.Name == group {
+			return nil
+		}
+		names = append(names, g.Name)
+	}
+	hint := ""
+	if like := spelling.Closest(group, names); like != nil {
+		hint = " Did you mean " + like[0] + "?"
+	}
+	return List{newGroup.with(group, hint)}
+}

@@ -1,0 +1,90 @@
+package warning
+
+// The table of warnings. The names are part of the commands' JSON output.
+var (
+	// Configs.
+	retentionTime = rule{"retention_time", Harmful,
+		"Records older than %s are deleted, whether or not they were consumed. That cannot be undone. %s"}
+	retentionSize = rule{"retention_size", Harmful,
+		"The oldest records beyond %s per partition are deleted, whether or not they were consumed. That cannot be undone. %s"}
+	retentionUnit = rule{"retention_unit", Harmful,
+		"%s is in %s. For another unit, write it as in %s."}
+	retentionUnused = rule{"retention_unused", Note,
+		"Retention has no effect while cleanup.policy is compact."}
+	defaultUnknown = rule{"default_unknown", Harmful,
+		"The value of %s that applies instead could not be read. It may delete records."}
+	compaction = rule{"compaction", Harmful,
+		"Compaction deletes all but each key's latest record, and records without a key are refused."}
+	deletePolicy = rule{"delete_policy", Harmful,
+		"Records beyond the retention are deleted, also a key's latest."}
+	tieringOn = rule{"tiering_on", Note,
+		"Closed segments are uploaded to the remote store. Turning it off again deletes the records that are only there."}
+	tieringOff = rule{"tiering_off", Harmful,
+		"Turning remote storage off deletes the records that are only in the remote store. That cannot be undone."}
+	smallerBatches = rule{"smaller_batches", Harmful,
+		"Producers' batches above %s are refused."}
+	uncleanElection = rule{"unclean_election", Harmful,
+		"A replica outside the ISR can become the leader, which loses acknowledged records."}
+	minISRAbove = rule{"min_isr_above_factor", Harmful,
+		"min.insync.replicas=%d is above the replication factor of %d: producers with acks=all are refused."}
+	minISREqual = rule{"min_isr_equals_factor", Harmful,
+		"min.insync.replicas=%d equals the replication factor: producers with acks=all are refused while any replica is down."}
+	listenerConfig = rule{"listener_config", Grave,
+		"A wrong value of %s can lock out clients, the other brokers, the console and the commands. " +
+			"It also applies after a restart, and may then have to be removed with kafka-configs.sh --zookeeper."}
+	unlistedConfig = rule{"unlisted_config", Harmful,
+		"The brokers do not list the config %s. They store a misspelt name and ignore it."}
+
+	// Topics.
+	shortRetention = rule{"short_retention", Note,
+		"Records older than %s are deleted, whether or not they were consumed."}
+	unreplicated = rule{"unreplicated_topic", Note,
+		"With one replica the topic is offline while its broker is down, and is lost if its disk fails."}
+	keysMove = rule{"keys_move", Harmful,
+		"Keyed records will go to different partitions. This affects consumers that rely on per-key order or keep state by partition. " +
+			"Partitions cannot be removed later."}
+	internalGrowth = rule{"internal_topic_partitions", Grave,
+		"%s are assigned to the partitions of %s by their number. As brokers restart, %s. Partitions cannot be removed later."}
+	internalDeletion = rule{"internal_topic_records", Grave,
+		"%s is an internal topic: without its records, %s."}
+
+	// Replicas.
+	belowMinISR = rule{"replicas_below_min_isr", Harmful,
+		"Producers with acks=all will be refused, because fewer replicas than min.insync.replicas remain: %s."}
+	atMinISR = rule{"replicas_at_min_isr", Harmful,
+		"Only min.insync.replicas replicas remain, so producers with acks=all are refused while any of them is down: %s."}
+	oneReplica = rule{"one_replica", Harmful,
+		"One replica remains, so the records are lost if its disk fails: %s."}
+	fewerReplicas = rule{"fewer_replicas", Harmful,
+		"Fewer replicas remain, so the records survive fewer failures: %s."}
+	fewerRacks = rule{"fewer_racks", Harmful,
+		"The replicas are in fewer racks than before: %s."}
+
+	// Groups.
+	newGroup = rule{"new_group", Harmful,
+		"Group %s does not exist, and is created.%s"}
+	skippedRecords = rule{"skipped_records", Harmful,
+		"Group %s skips %s that it has not consumed, in %s."}
+	unconsumedRecords = rule{"unconsumed_records", Harmful, "%s"}
+
+	// Access.
+	firstACL = rule{"first_acl", Note,
+		"This is the first ACL of %s. If allow.everyone.if.no.acl.found is true, all other principals except super users lose their access to it."}
+	lastACL = rule{"last_acl", Harmful,
+		"This is the last ACL of %s. If allow.everyone.if.no.acl.found is true, every principal gets full access to it."}
+	aclLockOut = rule{"acl_lock_out", Grave,
+		"This can lock out the brokers and the console unless their principals are in super.users. " +
+			"Brokers need ClusterAction on the cluster to replicate, and undoing this change needs Alter on it."}
+	clientsRefused = rule{"clients_refused", Note,
+		"%s of %s can be refused as soon as this is applied."}
+	lowQuota = rule{"low_quota", Harmful,
+		"%s=%v (%s) all but blocks the clients that it applies to."}
+	defaultQuota = rule{"default_quota", Note,
+		"A default applies to every %s without a quota of its own, also to the console's."}
+	passwordReplaced = rule{"password_replaced", Note,
+		"This replaces the user's password. Clients with the old one fail at their next connection."}
+	credentialRemoved = rule{"credential_removed", Note,
+		"Clients with this credential fail at their next connection."}
+	userLockOut = rule{"user_lock_out", Note,
+		"If the brokers or the console authenticate as this user, they are locked out at their next connection."}
+)
