@@ -14,7 +14,7 @@ import (
 
 func aclAdd() *cli.Command {
 	return command{
-		name: "add", usage: "add allow or deny ACLs", arguments: "PRINCIPAL RESOURCE...", minArgs: 2, maxArgs: -1, alters: true,
+		name: "add", usage: "add allow or deny ACLs", arguments: "PRINCIPAL RESOURCE...", minArgs: 2, maxArgs: -1, alters: true, warns: true,
 		help: `Adds ACLs for a principal (TYPE:NAME; User:* is every user) to each resource, one per operation and host. ` + resourceArguments + `; a NAME of * matches every resource of the type. Existing ACLs are unchanged.
 
 --producer allows create, write and describe on topics, write and describe on transactional ids. --consumer allows read and describe on topics, read on groups.
@@ -57,6 +57,13 @@ func addACLs(c *call) (document, error) {
 		there = append(there, found...)
 	}
 	missing := slices.DeleteFunc(slices.Clone(bindings), func(b acl.Binding) bool { return slices.Contains(there, b) })
+	warnings, err := c.aclWarnings(missing, true)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.warn(warnings, c.Args().Get(1)); err != nil {
+		return nil, err
+	}
 	d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
 	failed := make([]error, len(missing))
 	if !d.DryRun && len(missing) > 0 {
@@ -211,7 +218,8 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			if filters, err = c.withEntryFlags(filters); err != nil {
 				return nil, err
 			}
-			if err := c.confirm("removing ACLs from "+strings.Join(args[1:], ", "), args[1]); err != nil {
+			what := "removing ACLs from " + strings.Join(args[1:], ", ")
+			if err := c.confirmable(what, irreversible); err != nil {
 				return nil, err
 			}
 			found, err := c.findACLs(filters)
@@ -220,6 +228,14 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			}
 			if len(found) == 0 {
 				return nil, &cluster.NotFoundError{Kind: "ACL", Name: "for " + args[0] + " on " + strings.Join(args[1:], ", ")}
+			}
+			warnings, err := c.aclWarnings(found, false)
+			if err != nil {
+				return nil, err
+			}
+			c.showWarnings(warnings)
+			if err := c.confirm(what, args[1]); err != nil {
+				return nil, err
 			}
 			d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
 			if !d.DryRun {

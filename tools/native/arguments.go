@@ -112,11 +112,15 @@ func timeoutFlag(longRunning bool) *cli.DurationFlag {
 }
 
 // yesFlag is --yes. Commands that never ask accept it too, so that scripts can always pass it.
-func yesFlag(confirms bool) cli.Flag {
-	if !confirms {
-		return &cli.BoolFlag{Name: "yes", Usage: "no effect: this command never asks for confirmation"}
+func (d command) yesFlag() cli.Flag {
+	usage := "no effect: this command never asks for confirmation"
+	switch {
+	case d.risky:
+		usage = "do not ask for confirmation; required without a terminal"
+	case d.warns:
+		usage = "do not ask after a warning; a script is never asked"
 	}
-	return &cli.BoolFlag{Name: "yes", Usage: "do not ask for confirmation; required without a terminal"}
+	return &cli.BoolFlag{Name: "yes", Usage: usage}
 }
 
 // byFlag is --by, which selects the kind of rows; kind reads it.

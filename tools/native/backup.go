@@ -53,16 +53,10 @@ func onPlace(d command, run func(*call, *backups.Place) (document, error)) *cli.
 	return d.build()
 }
 
-// rateLimit reads --rate-limit. 0 is no limit.
+// rateLimit reads --throttle. 0 is no limit.
 func (c *call) rateLimit() (int64, error) {
-	if !c.IsSet("rate-limit") {
-		return 0, nil
-	}
-	rate, err := readRate(c.String("rate-limit"))
-	if err == nil && rate <= 0 {
-		err = wrongUsage("--rate-limit must be positive; leave it out for no limit")
-	}
-	return rate, err
+	rate, err := c.rate()
+	return max(0, rate), err
 }
 
 func (c *call) checkPatterns(check func(string) error, options ...string) error {
@@ -78,17 +72,18 @@ func (c *call) checkPatterns(check func(string) error, options ...string) error 
 
 func backupRun(writer backups.Writer) *cli.Command {
 	return onPlace(command{
-		name: "run", usage: "copy a cluster continuously, with a restore point in each interval",
-		help: `Copies records, topic configs, group offsets, ACLs and quotas from Barnabas or Apache Kafka, as a client. It goes on where the last run ended, and is refused while another process writes to PLACE. On SIGTERM it stores what it has fetched, and exits with 0. docs/backup.md lists the rights that it needs.
+		name: "run", usage: "copy a cluster continuously, with a restore point in each interval", alters: true,
+		help: `Copies records, topic configs, group offsets, ACLs and quotas from Barnabas or Apache Kafka, as a client. It goes on where the last run ended, and is refused while another process writes to PLACE. On SIGTERM it stores what it has fetched, and exits with 0. docs/backup.md lists the rights that it needs. With --dry-run it lists the topics that it would copy now, as dry_run and changes, and does not check the store.
 
     barnabas backup run s3://backups/east --store-config store.properties
-    barnabas backup run /mnt/backup --topic 'orders.*' --once`,
+    barnabas backup run /mnt/backup --match 'orders.*' --once`,
 		flags: []cli.Flag{
-			many("topic", "only topics whose whole name matches `REGEX` (repeatable)"), many("exclude-topic", "leave out the topics that match `REGEX` (repeatable)"),
+			matchFlag(), many("topic", "only this `TOPIC`; it is read as a pattern, like --match (repeatable)"),
+			many("exclude-topic", "leave out the topics that match `REGEX` (repeatable)"),
 			many("group", "only groups whose whole name matches `REGEX` (repeatable)"), many("exclude-group", "leave out the groups that match `REGEX` (repeatable)"),
 			&cli.DurationFlag{Name: "interval", Value: time.Minute, Usage: "the `DURATION` between restore points"},
 			&cli.DurationFlag{Name: "retention", Value: 7 * 24 * time.Hour, DefaultText: "7d", Usage: "keep restore points for `DURATION`"},
-			&cli.StringFlag{Name: "rate-limit", Usage: "fetch at most `RATE`, such as 50MB/s"},
+			rateFlag("fetch at most `RATE`, such as 50MB/s", "rate-limit"),
 			&cli.BoolFlag{Name: "no-acls", Usage: "leave out ACLs"}, &cli.BoolFlag{Name: "no-quotas", Usage: "leave out quotas"},
 			&cli.BoolFlag{Name: "once", Usage: "end after one restore point, and fail if it is incomplete"},
 			&cli.DurationFlag{Name: "lease", Value: time.Minute, Usage: "the `DURATION` that a writer on another host waits after a crash of this one"},
@@ -96,7 +91,7 @@ func backupRun(writer backups.Writer) *cli.Command {
 		},
 	}, func(c *call, place *backups.Place) (_ document, err error) {
 		job := backups.Job{Store: place.Store, NoACLs: c.Bool("no-acls"), NoQuotas: c.Bool("no-quotas"), Once: c.Bool("once"),
-			Topics:   mirrors.Selection{Include: c.values("topic"), Exclude: c.values("exclude-topic")},
+			Topics:   mirrors.Selection{Include: slices.Concat(c.values("topic"), c.values("match")), Exclude: c.values("exclude-topic")},
 			Groups:   mirrors.Selection{Include: c.values("group"), Exclude: c.values("exclude-group")},
 			Interval: c.Duration("interval"), Retention: c.Duration("retention"), Lease: c.Duration("lease"), MetricsAddress: c.String("metrics-address"),
 			Security: func() (clientauth.Security, error) { return connect.SecurityOfFile(c.String("command-config")) },
@@ -108,7 +103,7 @@ func backupRun(writer backups.Writer) *cli.Command {
 			return nil, wrongUsage("--interval, --retention and --lease must be positive")
 		}
 		job.Rate, err = c.rateLimit()
-		if err = cmp.Or(err, c.checkPatterns(checkTopicPattern, "topic", "exclude-topic"), c.checkPatterns(checkPattern, "group", "exclude-group")); err != nil {
+		if err = cmp.Or(err, c.checkPatterns(checkTopicPattern, "topic", "match", "exclude-topic"), c.checkPatterns(checkPattern, "group", "exclude-group")); err != nil {
 			return nil, err
 		}
 		if job.BootstrapServers, err = connect.ParseBootstrap(c.String("bootstrap-server")); err != nil {
@@ -120,6 +115,9 @@ func backupRun(writer backups.Writer) *cli.Command {
 		} else if err != nil {
 			return nil, err
 		}
+		if c.Bool("dry-run") {
+			return c.previewBackup(job)
+		}
 		if err := writer.Run(c.ctx, job); err != nil {
 			return nil, errors.New(err.Error())
 		}
@@ -127,21 +125,39 @@ func backupRun(writer backups.Writer) *cli.Command {
 	})
 }
 
-// checkSelection reports a --topic that selects nothing. A writer that keeps running only warns, since the
+func (c *call) previewBackup(job backups.Job) (document, error) {
+	filter, err := (&mirrors.Definition{Topics: job.Topics}).Filter()
+	if err != nil {
+		return nil, err
+	}
+	names, err := c.topicNames()
+	if err != nil {
+		return nil, err
+	}
+	d := &changes{documents.Version, true, []change{}}
+	for _, name := range names {
+		if filter.Topic(name) {
+			_ = d.result(change{Kind: "topic", Name: name, Action: "back up"}, nil)
+		}
+	}
+	return d, nil
+}
+
+// checkSelection reports a pattern that selects nothing. A writer that keeps running only warns, since the
 // topic may be created later.
 func (c *call) checkSelection(job backups.Job) error {
 	names, err := c.cluster.TopicNames(c.ctx)
 	if err != nil {
 		return err
 	}
-	for _, pattern := range c.values("topic") {
+	for _, pattern := range slices.Concat(c.values("topic"), c.values("match")) {
 		filter, err := (&mirrors.Definition{Topics: mirrors.Selection{Include: []string{pattern}, Exclude: job.Topics.Exclude}}).Filter()
 		if err != nil {
 			return err
 		} else if slices.ContainsFunc(names, filter.Topic) {
 			continue
 		}
-		err = fmt.Errorf("--topic %q selects no topic: it is a regular expression for whole names, and the account needs Describe on them", pattern)
+		err = fmt.Errorf("the pattern %q selects no topic: it is a regular expression for whole names, and the account needs Describe on them", pattern)
 		if job.Once {
 			return err
 		}

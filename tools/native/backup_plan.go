@@ -98,12 +98,12 @@ func (d *restoration) problem(format string, args ...any) {
 }
 
 func (c *call) restoreRequest(place *backups.Place) (backups.Request, error) {
-	r := backups.Request{Location: place.Location, At: c.String("at"), Topics: c.mirroredTopics(), As: c.String("as"), Suffix: c.String("suffix"),
+	r := backups.Request{Location: place.Location, At: c.String("at"), Topics: c.namedTopics(), As: c.String("as"), Suffix: c.String("suffix"),
 		ExcludeGroups: slices.Sorted(slices.Values(c.values("exclude-group"))), NoGroups: c.Bool("no-groups"), NoACLs: c.Bool("no-acls"),
 		NoQuotas: c.Bool("no-quotas"), KeepRetention: c.Bool("keep-retention")}
 	switch {
-	case c.IsSet("as") && (len(r.Topics) != 1 || r.Suffix != ""):
-		return r, wrongUsage("--as needs exactly one --topic, and no --suffix")
+	case c.IsSet("as") && (len(r.Topics) != 1 || r.Suffix != "" || c.IsSet("match")):
+		return r, wrongUsage("--as needs exactly one --topic, and no --suffix or --match")
 	case c.IsSet("as") && r.As == "", c.IsSet("suffix") && r.Suffix == "", c.IsSet("at") && r.At == "":
 		return r, wrongUsage("--at, --as and --suffix may not be empty")
 	case c.IsSet("replication-factor"):
@@ -111,7 +111,11 @@ func (c *call) restoreRequest(place *backups.Place) (backups.Request, error) {
 			return r, err
 		}
 	}
-	return r, c.checkPatterns(checkPattern, "exclude-group")
+	pattern, err := c.topicPattern()
+	if c.IsSet("match") {
+		r.Match = pattern
+	}
+	return r, cmp.Or(err, c.checkPatterns(checkPattern, "exclude-group"))
 }
 
 // planRestore changes nothing. What keeps the restore from starting is in Problems.

@@ -24,7 +24,7 @@ import (
 func backupRestore() *cli.Command {
 	return onPlace(command{
 		name: "restore", usage: "restore a cluster or some topics as they were at a restore point", alters: true, risky: true,
-		help: `Shows its plan, and then creates the topics with their original offsets, configs and group offsets. Without --topic and --suffix it also creates the ACLs and quotas. It overwrites nothing. With --topic and without --at it takes the newest point that has the topic, even if that was deleted since.
+		help: `Shows its plan, and then creates the topics with their original offsets, configs and group offsets. Without --topic, --match and --suffix it also creates the ACLs and quotas. It overwrites nothing. With --topic and without --at it takes the newest point that has the topic, even if that was deleted since. --match selects among the topics of the point.
 
 The brokers read the store themselves, through a mirror that the command promotes and deletes. The same command goes on after an interruption, and changes nothing after a success. To cancel, pause that mirror, and delete its topics and then the mirror. It needs Alter and Describe on the cluster.
 
@@ -34,12 +34,12 @@ Fields: dry_run, done, earlier_run (none, interrupted or finished), point, mirro
 
     barnabas backup restore s3://backups/east --dry-run
     barnabas backup restore s3://backups/east --at 20m --topic orders --as orders-before`,
-		flags: []cli.Flag{atFlag(), many("topic", "only this `TOPIC` (repeatable)"),
+		flags: []cli.Flag{atFlag(), many("topic", "only this `TOPIC` (repeatable)"), matchFlag(),
 			&cli.StringFlag{Name: "as", Usage: "the new `NAME` of the one topic"}, &cli.StringFlag{Name: "suffix", Usage: "add `TEXT` to each topic's name"},
 			many("exclude-group", "leave out the groups that match `REGEX` (repeatable)"), &cli.BoolFlag{Name: "no-groups", Usage: "leave out all group offsets"},
 			&cli.BoolFlag{Name: "no-acls", Usage: "leave out ACLs"}, &cli.BoolFlag{Name: "no-quotas", Usage: "leave out quotas"},
 			&cli.IntFlag{Name: "replication-factor", DefaultText: "the source's, at most the number of brokers", Usage: "create the topics with `N` replicas"},
-			&cli.StringFlag{Name: "rate-limit", Usage: "let each broker read at most `RATE`, such as 50MB/s"},
+			rateFlag("let each broker read at most `RATE`, such as 50MB/s", "rate-limit"),
 			&cli.BoolFlag{Name: "keep-retention", Usage: "leave retention on, which deletes the records that are older than it"},
 			&cli.BoolFlag{Name: "allow-incomplete", Usage: "accept a restore point with faults"},
 		},

@@ -67,10 +67,16 @@ func (c *changes) result(one change, err error) error {
 
 // validated runs a command's changes as a dry run, and for real only if none of them fails there.
 // After a failed dry run the document marks the valid changes as not done.
-func (c *call) validated(apply func(d *changes) error) (document, error) {
+// The dry run leaves its warnings in c.warnings, and subject is what confirms a grave one.
+func (c *call) validated(subject string, apply func(d *changes) error) (document, error) {
 	d := &changes{documents.Version, true, []change{}}
 	err := apply(d)
 	d.DryRun = c.Bool("dry-run")
+	if err == nil {
+		if err := c.warn(c.warnings, subject); err != nil {
+			return nil, err
+		}
+	}
 	if err == nil && !d.DryRun {
 		d.Changes = []change{}
 		err = apply(d)

@@ -17,6 +17,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/base/units/unitflags"
+	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/documents"
 	"barnabas/textfile"
 	"barnabas/tools"
@@ -53,6 +54,9 @@ type call struct {
 	tree    *zkTree          // set if the backend is ZooKeeper
 
 	throttles *throttle.Record // see throttleRecord
+	warnings  warning.List     // see validated
+	// restartTimeout gives ctx the whole timeout again. It is nil for a long-running command.
+	restartTimeout func()
 }
 
 // emit prints one document of a long-running command's stream.
@@ -76,6 +80,8 @@ type command struct {
 	watchable        bool          // has --watch
 	alters           bool          // has --dry-run
 	risky            bool          // needs confirmation or --yes
+	warns            bool          // asks at a terminal if the change has a warning
+	mayWait          bool          // is long-running with --wait or --throttle
 	longRunning      bool          // has no default timeout: runs until it is done or interrupted
 	timeout          time.Duration // the default of --timeout, if it is not the usual one
 	backend          backend
@@ -176,7 +182,10 @@ func (d command) build() *cli.Command {
 	if d.timeout > 0 {
 		timeout.Value, timeout.DefaultText = d.timeout, cluster.FormatDuration(d.timeout)
 	}
-	flags = append(flags, timeout, yesFlag(d.risky))
+	if d.mayWait {
+		timeout.DefaultText = cluster.FormatDuration(timeout.Value) + ", or no limit if it waits"
+	}
+	flags = append(flags, timeout, d.yesFlag())
 	if d.watchable {
 		flags = append(flags, &cli.DurationFlag{Name: "watch", DefaultText: "once",
 			Usage: "repeat every `INTERVAL` until interrupted (2s if no interval follows)"})
@@ -218,14 +227,24 @@ func (d command) perform(ctx *cli.Context, format string) error {
 		return d.end(ctx, format, err)
 	}
 	defer release()
-	interval := ctx.Duration("watch")
-	once := func(parent context.Context) error {
-		if !d.longRunning {
-			limited, cancel := context.WithTimeout(parent, ctx.Duration("timeout"))
-			defer cancel()
-			parent = limited
+	interval, timeout := ctx.Duration("watch"), ctx.Duration("timeout")
+	if d.mayWait && c.waits() {
+		if d.longRunning = true; !ctx.IsSet("timeout") {
+			timeout = 0
 		}
+	}
+	once := func(parent context.Context) error {
 		c.ctx = parent
+		if !d.longRunning {
+			cancel := func() {}
+			defer func() { cancel() }()
+			c.restartTimeout = func() {
+				cancel()
+				limited, stop := context.WithTimeout(parent, timeout)
+				c.ctx, cancel = limited, stop
+			}
+			c.restartTimeout()
+		}
 		result, err := d.run(c)
 		if result != nil {
 			if err := render(ctx.App.Writer, format, result, interval > 0); err != nil {
@@ -237,7 +256,7 @@ func (d command) perform(ctx *cli.Context, format string) error {
 	if d.longRunning {
 		until, stop := signal.NotifyContext(ctx.Context, os.Interrupt, syscall.SIGTERM)
 		defer stop()
-		return d.end(ctx, format, runWithin(until, ctx.Duration("timeout"), once))
+		return d.end(ctx, format, runWithin(until, timeout, once))
 	}
 	if interval <= 0 {
 		return d.end(ctx, format, once(ctx.Context))

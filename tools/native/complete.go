@@ -17,6 +17,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
+	"barnabas/config"
 	"barnabas/internal/base/units/unitflags"
 	"barnabas/internal/documents/clusterfile"
 	"barnabas/tools"
@@ -40,8 +41,8 @@ var shells = []string{"bash", "zsh", "fish"}
 func completionCommand() *cli.Command {
 	return &cli.Command{Name: "completion", Usage: "print a shell completion script",
 		ArgsUsage: "SHELL", Category: category, HideHelpCommand: true, OnUsageError: refuse,
-		Flags: unitflags.WithUnits([]cli.Flag{timeoutFlag(true), yesFlag(false)}),
-		Description: "SHELL is " + strings.Join(shells, ", ") + `. Topics, groups, brokers, users and mirrors are completed from the cluster in --bootstrap-server or BARNABAS_BOOTSTRAP, if it responds promptly.
+		Flags: unitflags.WithUnits([]cli.Flag{timeoutFlag(true), command{}.yesFlag()}),
+		Description: "SHELL is " + strings.Join(shells, ", ") + `. Topics, groups, brokers, users and mirrors are completed from the cluster in --bootstrap-server or BARNABAS_BOOTSTRAP, if it responds promptly. Config keys and the names of --context are completed too.
 
     . <(barnabas completion bash)
     barnabas completion zsh > "${fpath[1]}/_barnabas"
@@ -118,10 +119,10 @@ func completionOf(commands []*cli.Command, line []string) completion {
 	name, _, joined := strings.Cut(strings.TrimLeft(w.prefix, "-"), "=")
 	switch {
 	case option != "":
-		w.value(option)
+		w.value(current, option)
 	case current != nil && strings.HasPrefix(w.prefix, "-") && joined:
 		w.before = w.prefix[:strings.IndexByte(w.prefix, '=')+1]
-		w.value(name)
+		w.value(current, name)
 	case current != nil && strings.HasPrefix(w.prefix, "-"):
 		w.flags(current)
 	case len(level) > 0 && len(arguments) == 0:
@@ -158,14 +159,46 @@ func (w *completion) plain(words ...string) {
 }
 
 // value completes the value of a flag.
-func (w *completion) value(option string) {
+func (w *completion) value(c *cli.Command, option string) {
 	switch option {
 	case "topic", "group", "broker", "user":
 		w.names = option
+	case "config":
+		if strings.HasPrefix(c.ArgsUsage, "TOPIC") { // elsewhere it is a file
+			w.configKeys("topic", "=", true)
+		}
+	case "delete-config":
+		w.configKeys("topic", "", true)
+	case "context":
+		path, _ := clusterfile.Path(cmp.Or(w.options["clusters-file"], os.Getenv("BARNABAS_CLUSTERS_FILE")))
+		clusters, _ := clusterfile.Read(path)
+		for _, one := range clusters {
+			w.words = append(w.words, candidate{one.Name, one.Bootstrap})
+		}
 	case "output", "o":
 		w.plain(formats...)
 	case "principal", "super-user":
 		w.before, w.names = w.before+"User:", "user"
+	}
+}
+
+// configKeys adds the config keys of a kind of entity; with dynamic, only those that can be changed.
+func (w *completion) configKeys(kind, suffix string, dynamic bool) {
+	var keys []config.Key
+	switch kind {
+	case "topic":
+		keys = config.Topic.Keys()
+	case "broker":
+		keys = slices.DeleteFunc(slices.Concat(config.Broker.Keys(), config.Own.Keys()), func(k config.Key) bool { return dynamic && k.Update == config.ReadOnly })
+	case "user", "client":
+		for _, name := range quotaNames {
+			w.plain(name + suffix)
+		}
+	}
+	for _, k := range keys {
+		if !k.Internal {
+			w.plain(k.Name + suffix)
+		}
 	}
 }
 
@@ -178,13 +211,15 @@ func (w *completion) argument(usage string, given []string) {
 	at := len(given)
 	if at >= len(kinds) {
 		at = len(kinds) - 1
-		if !strings.Contains(kinds[at], "...") {
+		if !strings.Contains(strings.ReplaceAll(kinds[at], ",...", ""), "...") {
 			return
 		}
 	}
-	switch kind := strings.Trim(kinds[at], "[]."); kind {
-	case "TOPIC[-PARTITION":
-		w.names = "topic"
+	switch kind, _, _ := strings.Cut(strings.Trim(kinds[at], "[]."), "["); kind {
+	case "CONFIG":
+		w.configKeys(given[0], "", kinds[at] == "CONFIG...") // optional keys are read, not removed
+	case "CONFIG=VALUE":
+		w.configKeys(given[0], "=", true)
 	case "QUOTA":
 		w.plain(quotaNames...)
 	case "QUOTA=VALUE":

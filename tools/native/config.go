@@ -184,7 +184,7 @@ const changeFields = `Fields: dry_run, changes (kind, name, action, what, from, 
 
 func configSet() *cli.Command {
 	return command{
-		name: "set", usage: "set configs; if one is invalid, none is set", arguments: "KIND NAME CONFIG=VALUE...", minArgs: 3, maxArgs: -1, alters: true,
+		name: "set", usage: "set configs; if one is invalid, none is set", arguments: "KIND NAME CONFIG=VALUE...", minArgs: 3, maxArgs: -1, alters: true, warns: true,
 		help: `KIND NAME is one of ` + entities + `. Durations, sizes and rates may have units, such as 7d, 1GiB or 10MB/s. With --dry-run the brokers only validate the change.
 
 ` + changeFields + `
@@ -204,7 +204,7 @@ func configSet() *cli.Command {
 
 func configUnset() *cli.Command {
 	return command{
-		name: "unset", usage: "remove config overrides", arguments: "KIND NAME CONFIG...", minArgs: 3, maxArgs: -1, alters: true,
+		name: "unset", usage: "remove config overrides", arguments: "KIND NAME CONFIG...", minArgs: 3, maxArgs: -1, alters: true, warns: true,
 		help: `The configs revert to the broker's value or to the default that 'barnabas config get' shows. KIND NAME is one of ` + entities + `.
 
 ` + changeFields,
@@ -227,35 +227,39 @@ func (c *call) alter(kind, name string, set []cluster.Setting, remove []string) 
 			own[s.Name] = s.Value
 		}
 	}
-	d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
-	switch kind {
-	case "user", "client":
-		err = c.alterQuotas(kind, name, set, remove, d.DryRun)
-	default:
-		resource := name
-		if kind == "broker" && name == defaultEntity {
-			resource = ""
+	return c.validated(name, func(d *changes) error {
+		err := c.alterEntity(kind, name, set, remove, d.DryRun)
+		for _, s := range set {
+			_ = d.result(change{Kind: kind, Name: name, Action: "set", What: s.Name, From: own[s.Name], To: &s.Value}, err)
 		}
-		err = c.cluster.AlterEntity(c.ctx, kind == "topic", resource, set, remove, d.DryRun)
-	}
-	for _, s := range set {
-		_ = d.result(change{Kind: kind, Name: name, Action: "set", What: s.Name, From: own[s.Name], To: &s.Value}, err)
-	}
-	for _, key := range remove {
-		_ = d.result(change{Kind: kind, Name: name, Action: "remove", What: key, From: own[key]}, err)
-	}
-	return d, exitOfFirst([]error{err})
+		for _, key := range remove {
+			_ = d.result(change{Kind: kind, Name: name, Action: "remove", What: key, From: own[key]}, err)
+		}
+		return exitOfFirst([]error{err})
+	})
 }
 
-func (c *call) alterQuotas(kind, name string, set []cluster.Setting, remove []string, dry bool) error {
-	ops, err := quotaOps(set)
-	if err != nil {
-		return err
+// alterEntity is a step of validated.
+func (c *call) alterEntity(kind, name string, set []cluster.Setting, remove []string, dry bool) error {
+	if kind == "user" || kind == "client" {
+		ops, err := quotaOps(set)
+		if err != nil {
+			return err
+		}
+		for _, key := range remove {
+			ops = append(ops, admin.QuotaOp{Key: key, Remove: true})
+		}
+		return c.alterQuotas(quotaEntity(kind, name), ops, dry)
 	}
-	for _, key := range remove {
-		ops = append(ops, admin.QuotaOp{Key: key, Remove: true})
+	resource := name
+	if kind == "broker" && name == defaultEntity {
+		resource = ""
 	}
-	return c.cluster.AlterQuotas(c.ctx, quotaEntity(kind, name), ops, dry)
+	err := c.cluster.AlterEntity(c.ctx, kind == "topic", resource, set, remove, dry)
+	if err == nil && dry {
+		c.warnings = c.configWarnings(kind, name, set, remove)
+	}
+	return err
 }
 
 type diffDocument struct {

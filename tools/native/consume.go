@@ -23,7 +23,7 @@ import (
 
 func consumeCommand() *cli.Command {
 	c := command{
-		name: "consume", usage: "print the records of a topic", arguments: "TOPIC", minArgs: 1,
+		name: "consume", usage: "print the records of a topic", arguments: "TOPIC[:PARTITION,...]", minArgs: 1,
 		maxArgs: 1, longRunning: true, formats: []string{"table", "json", "json-rows", "yaml"},
 		help: `Prints records up to the log end offsets at the time of the call, unless --follow is given. It joins no group and commits no offsets. Records of open and aborted transactions are included (read_uncommitted).
 
@@ -40,7 +40,7 @@ Fields: topic, partition, offset, timestamp (milliseconds; -1 is none), timestam
 			many("partition", "only partition `NUMBER` (repeatable)"),
 			&cli.StringFlag{Name: "from", Value: "oldest", Usage: "start position: oldest, newest, an `OFFSET` or a time"},
 			&cli.StringFlag{Name: "since", Usage: "start at `TIME`, or a duration ago such as 10m"},
-			&cli.StringFlag{Name: "until", Usage: "stop before the first record at or after `TIME`"},
+			&cli.StringFlag{Name: "until", Usage: "stop before the first record at or after `TIME`; a number without a unit is an offset"},
 			&cli.IntFlag{Name: "tail", Usage: "only the last `N` records by timestamp, across all partitions"},
 			&cli.IntFlag{Name: "max", Usage: "stop after `N` records"},
 			&cli.BoolFlag{Name: "follow", Usage: "keep consuming new records until interrupted"},
@@ -75,7 +75,7 @@ type partitionCursor struct {
 }
 
 func consume(c *call) (document, error) {
-	k := &consumption{call: c, topic: c.Args().First(), left: -1, out: bufio.NewWriter(c.App.Writer)}
+	k := &consumption{call: c, left: -1, out: bufio.NewWriter(c.App.Writer)}
 	if n := c.Int("max"); n > 0 {
 		k.left = n
 	}
@@ -86,6 +86,13 @@ func consume(c *call) (document, error) {
 		return nil, wrongUsage("--from cannot be combined with --since")
 	}
 	var err error
+	if k.topic, err = c.cutPartitions(c.Args().First()); err != nil {
+		return nil, err
+	}
+	// Releases took such a number for an offset, so it cannot be refused.
+	if n, err := units.Count(c.String("since")); err == nil && n > 0 && !units.IsTimestamp(n) {
+		c.note("Warning: --since %d has no unit, so it means offset %[1]d. Write --since %[1]dm for minutes, or --from %[1]d for the offset.", n)
+	}
 	if k.wanted, err = readFilter(c); err != nil {
 		return nil, err
 	}

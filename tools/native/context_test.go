@@ -15,6 +15,8 @@ func TestContextPrecedence(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte(`clusters:
 - {name: a, bootstrap-server: "a:9092", command-config: /a.properties}
 - {name: b, bootstrap-server: "b:9092"}`), 0o600))
+	names, _ := candidatesFor("health --clusters-file " + file + " --context ")
+	assert.Equal(t, []string{"a", "b"}, names)
 	for _, c := range []struct {
 		env  map[string]string
 		args []string

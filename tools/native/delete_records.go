@@ -10,6 +10,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
+	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/documents"
 )
 
@@ -17,7 +18,7 @@ func topicDeleteRecords() *cli.Command {
 	return command{
 		name: "delete-records", usage: "delete the oldest records of a topic", arguments: "TOPIC[:PARTITION,...]",
 		minArgs: 1, maxArgs: 1, alters: true, risky: true,
-		help: `Raises the log start offset of a topic's partitions, or of the given ones. With --dry-run it shows the offsets and names the groups that have not consumed them. Nothing is deleted if a partition is offline, if the offset is beyond a partition's end, or if cleanup.policy lacks delete. At a terminal the topic's name must be typed to confirm; otherwise --yes is required.
+		help: `Raises the log start offset of a topic's partitions, or of the given ones. It warns of the groups that have not consumed these records. Nothing is deleted if a partition is offline, if the offset is beyond a partition's end, or if cleanup.policy lacks delete. At a terminal the topic's name must be typed to confirm; otherwise --yes is required.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error). from and to are the old and the new log start offset.
 
@@ -63,7 +64,8 @@ func deleteRecords(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.confirm("deleting records of "+scope, topic); err != nil {
+	what := "deleting records of " + scope
+	if err := c.confirmable(what, irreversible); err != nil {
 		return nil, err
 	}
 	if err := c.requireTopics([]string{topic}); err != nil {
@@ -73,13 +75,18 @@ func deleteRecords(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
+	checking, cancel := warning.Bounded(c.ctx)
+	defer cancel()
+	if c.Bool("dry-run") { // no change follows, so many groups may take the whole timeout
+		checking = c.ctx
+	}
+	c.showWarnings(warning.DeleteRecords(checking, c.cluster, topic, deletions))
+	if err := c.confirm(what, topic); err != nil {
+		return nil, err
+	}
 	d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
 	var failed map[plan.Partition]error
-	if d.DryRun {
-		for _, warning := range c.cluster.DeletionWarnings(c.ctx, deletions) {
-			c.note("%s", warning)
-		}
-	} else {
+	if !d.DryRun {
 		before := map[plan.Partition]int64{}
 		for _, one := range deletions {
 			before[one.Partition] = one.Before

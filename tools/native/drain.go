@@ -38,6 +38,9 @@ func drain(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := c.warn(c.replicaWarnings(w, to), c.Args().First()); err != nil {
+		return nil, err
+	}
 	if err := d.files(c); err != nil {
 		return nil, err
 	}
@@ -53,7 +56,7 @@ func drain(c *call) (document, error) {
 		}
 	}
 	result, err := c.executePlan(w, d, to)
-	if err != nil || !c.Bool("wait") && !c.IsSet("throttle") {
+	if err != nil || !c.waits() {
 		return result, err
 	}
 	left, err := c.cluster.ReplicasOn(c.ctx, id)

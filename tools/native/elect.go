@@ -17,14 +17,14 @@ import (
 
 func electCommand() *cli.Command {
 	c := command{
-		name: "elect", usage: "run a preferred or unclean leader election", arguments: "[TOPIC[-PARTITION]...]", maxArgs: -1, alters: true, risky: true,
-		help: `Elects leaders for the given topics or partitions, or with --all for every partition. The preferred (first) replica becomes leader if it is in the ISR. With --unclean a replica outside the ISR is elected if no ISR member is alive, and the records that it lacks are lost; this needs confirmation or --yes. Partitions whose leader does not change are not shown.
+		name: "elect", usage: "run a preferred or unclean leader election", arguments: "[TOPIC[:PARTITION,...]...]", maxArgs: -1, alters: true, risky: true,
+		help: `Elects leaders for the given topics or partitions, or with --all for every partition. A partition may also be written as orders-3. The preferred (first) replica becomes leader if it is in the ISR. With --unclean a replica outside the ISR is elected if no ISR member is alive, and the records that it lacks are lost; this needs confirmation or --yes. Partitions whose leader does not change are not shown.
 
 ` + changeFields + `
 
     barnabas elect --all
-    barnabas elect orders-3 --unclean --dry-run`,
-		flags: []cli.Flag{&cli.BoolFlag{Name: "all", Usage: "all partitions"},
+    barnabas elect orders:3 --unclean --dry-run`,
+		flags: []cli.Flag{matchFlag(), &cli.BoolFlag{Name: "all", Usage: "all partitions"},
 			&cli.BoolFlag{Name: "unclean", Usage: "elect a replica outside the ISR if no ISR member is alive; may lose records"}},
 		run: elect,
 	}.build()
@@ -37,7 +37,7 @@ func elect(c *call) (document, error) {
 	if c.Bool("unclean") {
 		kind = cluster.ElectUnclean
 	}
-	if (c.NArg() > 0) == c.Bool("all") {
+	if (c.NArg() > 0 || c.IsSet("match")) == c.Bool("all") {
 		return nil, wrongUsage("either topics or partitions, or --all, is required")
 	}
 	if kind == cluster.ElectUnclean {
@@ -49,7 +49,22 @@ func elect(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
-	due, err := electable(topics, c.Args().Slice(), kind)
+	matched, err := c.withMatches(nil, c.topicNames)
+	if err != nil {
+		return nil, err
+	}
+	named := c.Args().Slice()
+	for _, t := range topics {
+		if _, matches := slices.BinarySearch(matched, t.Name); matches {
+			for _, p := range t.Partitions { // by its name alone, topic a-1 would also select partition 1 of a
+				named = append(named, fmt.Sprintf("%s:%d", t.Name, p.ID))
+			}
+		}
+	}
+	if len(named) == 0 && !c.Bool("all") {
+		return nil, &cluster.NotFoundError{Kind: "topic", Name: matched[0]}
+	}
+	due, err := electable(topics, named, kind)
 	if err != nil {
 		return nil, err
 	}
@@ -84,16 +99,25 @@ type election struct {
 }
 
 // electable returns the partitions whose leader would change, among the named ones or all.
-func electable(topics []cluster.Topic, named []string, kind cluster.ElectionType) ([]election, error) {
+func electable(topics []cluster.Topic, args []string, kind cluster.ElectionType) ([]election, error) {
+	named, partitions, err := cluster.ParseScope(args)
+	if err != nil {
+		return nil, err
+	}
+	missing := map[plan.Partition]bool{}
+	for _, p := range partitions {
+		missing[p] = true
+	}
 	found := map[string]bool{}
 	var due []election
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			name := plan.Partition{Topic: t.Name, ID: p.ID}
-			if len(named) > 0 && !slices.Contains(named, t.Name) && !slices.Contains(named, name.String()) {
+			if len(args) > 0 && !missing[name] && !slices.Contains(named, t.Name) && !slices.Contains(named, name.String()) {
 				continue
 			}
 			found[t.Name], found[name.String()] = true, true
+			delete(missing, name)
 			e := election{partition: name}
 			if !p.Unavailable() {
 				e.from = newText("%d", p.Leader)
@@ -106,6 +130,11 @@ func electable(topics []cluster.Topic, named []string, kind cluster.ElectionType
 				continue
 			}
 			due = append(due, e)
+		}
+	}
+	for _, p := range partitions {
+		if missing[p] {
+			return nil, &cluster.NotFoundError{Kind: "partition", Name: p.String()}
 		}
 	}
 	for _, name := range named {

@@ -336,7 +336,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			if err != nil {
 				return nil, err
 			}
-			return c.validated(func(d *changes) error {
+			return c.validated(c.Args().First(), func(d *changes) error {
 				var failures []error
 				for _, name := range names {
 					one := change{Kind: "group", Name: name, Action: "delete"}

@@ -14,6 +14,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
+	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/documents"
 	"barnabas/textfile"
 )
@@ -56,8 +57,8 @@ var resetModes = []string{"to-earliest", "to-latest", "to-offset", "shift-by", "
 
 func groupReset() *cli.Command {
 	return command{
-		name: "reset", usage: "reset the offsets of a group without members", arguments: "GROUP", minArgs: 1, maxArgs: 1, alters: true,
-		help: `Resets a group's committed offsets, and shows the old and new offsets and their difference. --topic or --all-topics selects the partitions, and one of the other flags the new offsets. An offset out of range becomes the log start or log end offset. A group with active members is refused, and its members are listed. With --topic or --from-file, a group that does not exist is created.
+		name: "reset", usage: "reset the offsets of a group without members", arguments: "GROUP", minArgs: 1, maxArgs: 1, alters: true, warns: true,
+		help: `Resets a group's committed offsets, and shows the old and new offsets and their difference. --topic, --match or --all-topics selects the partitions, and one of the other flags the new offsets. An offset out of range becomes the log start or log end offset. A group with active members is refused, and its members are listed. Except with --all-topics, a group that does not exist is created. It warns of that, and of records that the group skips.
 
 Unlike kafka-consumer-groups, this command applies the change unless --dry-run is given.
 
@@ -68,6 +69,7 @@ Fields: group, dry_run, offsets (topic, partition, old_offset, new_offset, diffe
     barnabas group reset billing --all-topics --by-duration 1h`,
 		flags: []cli.Flag{
 			many("topic", "`TOPIC`, or TOPIC:0,1 for some of its partitions (repeatable)"),
+			matchFlag(),
 			&cli.BoolFlag{Name: "all-topics", Usage: "all partitions for which the group has committed offsets"},
 			&cli.BoolFlag{Name: "to-earliest", Usage: "reset to the log start offset"},
 			&cli.BoolFlag{Name: "to-latest", Usage: "reset to the log end offset"},
@@ -113,12 +115,19 @@ func resetGroup(c *call) (document, error) {
 	}
 	partitions := cluster.PartitionsOf(committed)
 	if !c.Bool("all-topics") {
-		if partitions, err = c.cluster.Scope(c.ctx, c.values("topic")); err != nil {
+		scope, err := c.withMatches(c.values("topic"), c.topicNames)
+		if err != nil {
+			return nil, err
+		}
+		if partitions, err = c.cluster.Scope(c.ctx, scope); err != nil {
 			return nil, err
 		}
 	}
 	to, clamped, err := c.cluster.NewOffsets(c.ctx, reset, partitions, committed)
 	if err != nil {
+		return nil, err
+	}
+	if err := c.warn(warning.ResetOffsets(c.ctx, c.cluster, name, committed, to), name); err != nil {
 		return nil, err
 	}
 	if !c.Bool("dry-run") && len(to) > 0 {
@@ -155,7 +164,7 @@ func readReset(c *call, group string, now time.Time) (cluster.Reset, error) {
 		}
 	}
 	scopes := 0
-	for _, scope := range []bool{c.Bool("all-topics"), len(c.values("topic")) > 0, c.IsSet("from-file")} {
+	for _, scope := range []bool{c.Bool("all-topics"), scoped(c), c.IsSet("from-file")} {
 		if scope {
 			scopes++
 		}

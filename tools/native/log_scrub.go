@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -15,27 +16,29 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/documents"
 	"barnabas/internal/extension"
 )
 
 func logScrub() *cli.Command {
+	rate := rateFlag("read each log directory at up to `RATE`, such as 200MB/s", "rate")
+	rate.DefaultText = "barnabas.scrub.max.bytes.per.second"
 	return command{
-		name: "scrub", usage: "check the replicas of a running cluster for damage now", longRunning: true,
+		name: "scrub", usage: "check the replicas of a running cluster for damage now", alters: true, longRunning: true,
 		help: `Makes the brokers read and verify their replicas, as their background scrubbers do once per barnabas.scrub.period.ms. Leaders also download and verify all remote segments of tiered topics. It prints progress on standard error, waits for repairs, and reports what was found, repaired and left. Interrupting it cancels the scrub. It needs Alter and Describe on the cluster.
 
 Exits with 5 if damage is left, and with 6 if a broker or a replica could not be checked. Apache Kafka's brokers have no scrubber. The counts cover the whole broker while the command ran.
 
-Fields: sound (null if unknown), brokers (id, replicas, bytes_read, found, repaired, rebuilt_files, unrepaired, errors), damage (` + damageFields + `).
+Fields: sound (null if unknown), brokers (id, replicas, bytes_read, found, repaired, rebuilt_files, unrepaired, errors), damage (` + damageFields + `). With --dry-run it lists the brokers that it would ask, as dry_run and changes.
 
     barnabas log scrub
-    barnabas log scrub --broker 2 --rate 200MB/s
-    barnabas log scrub --topic orders --partition 3 -o json`,
+    barnabas log scrub --broker 2 --throttle 200MB/s
+    barnabas log scrub --topic orders:3 -o json`,
 		flags: []cli.Flag{
 			&cli.StringFlag{Name: "broker", Usage: "only the broker with this `ID`"},
-			&cli.StringFlag{Name: "topic", Usage: "only the replicas of `TOPIC`"},
+			&cli.StringFlag{Name: "topic", Usage: "only the replicas of `TOPIC`, or of TOPIC:PARTITION"},
 			&cli.Int64Flag{Name: "partition", DefaultText: "all", Usage: "only partition `N` of --topic"},
-			&cli.StringFlag{Name: "rate", DefaultText: "barnabas.scrub.max.bytes.per.second",
-				Usage: "read each log directory at up to `RATE`, such as 200MB/s"},
+			rate,
 			&cli.DurationFlag{Name: "repair-wait", Value: 30 * time.Second, Usage: "stop waiting for repairs when none has finished for `DURATION`"},
 		},
 		run: scrubLogs,
@@ -44,8 +47,11 @@ Fields: sound (null if unknown), brokers (id, replicas, bytes_read, found, repai
 
 // partitionScope reads --topic and --partition.
 func (c *call) partitionScope() (extension.Scope, error) {
-	scope, n := extension.Scope{Topic: c.String("topic")}, c.Int64("partition")
+	topic, err := c.cutPartitions(c.String("topic"))
+	scope, n := extension.Scope{Topic: topic}, c.Int64("partition")
 	switch {
+	case err != nil:
+		return scope, err
 	case c.IsSet("topic") && scope.Topic == "":
 		return scope, wrongUsage("--topic is empty")
 	case !c.IsSet("partition"):
@@ -120,6 +126,9 @@ func scrubLogs(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.Bool("dry-run") {
+		return r.preview()
+	}
 	refused := c.cluster.DamageCommand(c.ctx, r.active, extension.ScrubberCommand{Scrub: &r.request})
 	defer r.cancel(slices.Clone(r.active))
 	for id, err := range refused {
@@ -140,10 +149,8 @@ func newScrubRun(c *call) (r *scrubRun, err error) {
 	if r.request.Scope, err = c.partitionScope(); err != nil {
 		return nil, err
 	}
-	if c.IsSet("rate") {
-		if r.request.Rate, err = readRate(c.String("rate")); err != nil {
-			return nil, err
-		}
+	if r.request.Rate, err = c.rateLimit(); err != nil {
+		return nil, err
 	}
 	var only int32
 	if c.IsSet("broker") {
@@ -169,6 +176,21 @@ func newScrubRun(c *call) (r *scrubRun, err error) {
 		r.lastResponse[id] = time.Now()
 	}
 	return r, nil
+}
+
+func (r *scrubRun) preview() (document, error) {
+	d := &changes{documents.Version, true, []change{}}
+	what := cmp.Or(r.request.Topic, "all replicas")
+	if id := r.request.Partition; id != nil {
+		what = plan.Partition{Topic: what, ID: *id}.String()
+	}
+	for _, id := range slices.Concat(r.active, slices.Sorted(maps.Keys(r.failed))) {
+		_ = d.result(change{Kind: "broker", Name: fmt.Sprint(id), Action: "scrub", What: what}, r.failed[id])
+	}
+	if len(r.failed) > 0 {
+		return d, Incomplete
+	}
+	return d, nil
 }
 
 func (r *scrubRun) drop(id int32, err error) {

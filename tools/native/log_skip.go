@@ -26,10 +26,10 @@ Without --force it changes nothing while a replica may still have a good copy or
 
 ` + changeFields + `
 
-    barnabas log skip --topic orders --partition 3 --offsets 1200-1349 --dry-run`,
+    barnabas log skip --topic orders:3 --offsets 1200-1349 --dry-run`,
 		flags: []cli.Flag{
-			&cli.StringFlag{Name: "topic", Usage: "the `TOPIC` (required)"},
-			&cli.Int64Flag{Name: "partition", DefaultText: "none", Usage: "the partition `N` (required)"},
+			&cli.StringFlag{Name: "topic", Usage: "the partition, as `TOPIC:PARTITION` (required)"},
+			&cli.Int64Flag{Name: "partition", DefaultText: "none", Usage: "the partition `N`, if --topic has only the name"},
 			&cli.StringFlag{Name: "offsets", Usage: "the damaged range, as `FIRST-LAST` (required)"},
 			&cli.BoolFlag{Name: "force", Usage: "skip the range even if a replica may still have a good copy"},
 		},

@@ -207,10 +207,14 @@ If the source has truncated its log, the copy's later records go to the quaranti
     barnabas mirror resume east --accept-loss --topic orders --dry-run`,
 		flags: []cli.Flag{
 			&cli.BoolFlag{Name: "accept-loss", Usage: "let the stopped partitions of --topic give up records"},
-			many("topic", "a `TOPIC` for --accept-loss (repeatable)"),
+			many("topic", "a `TOPIC` for --accept-loss (repeatable)"), matchFlag(),
 		},
 		run: func(c *call) (document, error) {
-			command := mirrors.Command{Verb: mirrors.Resume, AcceptLoss: c.Bool("accept-loss"), Topics: c.mirroredTopics()}
+			topics, err := c.mirroredTopics()
+			if err != nil {
+				return nil, err
+			}
+			command := mirrors.Command{Verb: mirrors.Resume, AcceptLoss: c.Bool("accept-loss"), Topics: topics}
 			if command.AcceptLoss != (len(command.Topics) > 0) {
 				return nil, wrongUsage("--accept-loss and --topic need each other")
 			}
@@ -230,8 +234,21 @@ If the source has truncated its log, the copy's later records go to the quaranti
 	}.build()
 }
 
-// mirroredTopics reads --topic. Topic names have no commas, so those separate them too.
-func (c *call) mirroredTopics() (names []string) {
+// mirroredTopics reads --topic, and --match among the topics of the mirror.
+func (c *call) mirroredTopics() ([]string, error) {
+	return c.withMatches(c.namedTopics(), func() (names []string, _ error) {
+		list, err := c.cluster.Mirrors(c.ctx, c.Args().First())
+		for _, m := range list {
+			for _, t := range m.Copies {
+				names = append(names, t.Topic)
+			}
+		}
+		return names, err
+	})
+}
+
+// namedTopics reads --topic. Topic names have no commas, so those separate them too.
+func (c *call) namedTopics() (names []string) {
 	for _, value := range c.values("topic") {
 		names = append(names, strings.Split(value, ",")...)
 	}

@@ -18,7 +18,7 @@ import (
 const promotionFields = "Fields: dry_run, mirror, done, warnings, topics, and in those waiting.\n" + mirrorTopicFields
 
 func promotedTopicsFlag() cli.Flag {
-	return many("topic", "only this `TOPIC` (repeatable); without it all, and the mirror then copies no further topic")
+	return many("topic", "only this `TOPIC` (repeatable); without it or --match all, and the mirror then copies no further topic")
 }
 
 func mirrorPromote() *cli.Command {
@@ -33,7 +33,7 @@ Exits with 1 at the timeout, or if the source has records that the copy lacks, a
 
     barnabas mirror promote east --dry-run
     barnabas mirror promote east --topic orders --timeout 30m`,
-		flags: []cli.Flag{promotedTopicsFlag(),
+		flags: []cli.Flag{promotedTopicsFlag(), matchFlag(),
 			&cli.DurationFlag{Name: "quiet-time", Value: 5 * time.Second, Usage: "the `DURATION` for which the source must have had no writes"}},
 		run: func(c *call) (document, error) {
 			quiet := c.Duration("quiet-time")
@@ -68,7 +68,7 @@ Exits with 1 at the timeout, as while a partition has no leader; the other parti
 
     barnabas mirror failover east --dry-run
     barnabas mirror failover east --yes -o json > failover.json`,
-		flags: []cli.Flag{promotedTopicsFlag()},
+		flags: []cli.Flag{promotedTopicsFlag(), matchFlag()},
 		run: func(c *call) (document, error) {
 			if c.asks() {
 				preview, err := c.promote(mirrors.Command{Verb: mirrors.Failover, DryRun: true})
@@ -91,7 +91,11 @@ Exits with 1 at the timeout, as while a partition has no leader; the other parti
 // promote repeats a promotion or failover until it is done. With an error it returns the last result,
 // if there was one.
 func (c *call) promote(command mirrors.Command) (d *promotion, _ error) {
-	command.Name, command.Topics = c.Args().First(), c.mirroredTopics()
+	topics, err := c.mirroredTopics()
+	if err != nil {
+		return nil, err
+	}
+	command.Name, command.Topics = c.Args().First(), topics
 	var printed time.Time
 	for c.ctx.Err() == nil {
 		r, err := c.cluster.ChangeMirror(c.ctx, command)

@@ -151,6 +151,14 @@ func TestUsageErrorsExitWithTwoAndSayWhy(t *testing.T) {
 		"mirror promote m":                                  "promoting the topics of mirror m cannot be undone: use --yes",
 		"mirror promote m --quiet-time 1h":                  "--quiet-time 1h must be from 0 to below --timeout 5m",
 		"mirror delete m":                                   "deleting mirror m cannot be undone: use --yes",
+		"consume t:x":                                       `"t:x" is not of the form TOPIC or TOPIC:PARTITION`,
+		"consume t:0 --partition 1":                         "t:0 cannot be combined with --partition",
+		"produce t:0,1":                                     "t:0,1 names 2 partitions, and this command takes one",
+		"log scrub --topic :0":                              `":0" is not of the form`,
+		"log scrub --rate fast":                             `"fast" is not a rate`,
+		"log scrub --throttle fast":                         `"fast" is not a rate`,
+		"topic rf t 2 --throttle fast":                      `"fast" is not a rate`,
+		"topic alter t --partitions 2 --wait":               "--throttle and --wait need --replication-factor",
 		"completion tcsh":                                   "expected one of: bash, zsh, fish",
 	} {
 		code, stdout, stderr := run(strings.Fields(call)...)

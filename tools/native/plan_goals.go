@@ -1,7 +1,6 @@
 package native
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -82,7 +81,7 @@ const planFields = `Fields: goal, partitions (what kafka-reassign-partitions and
 func scope() []cli.Flag {
 	return []cli.Flag{
 		many("topic", "reassign only partitions of `TOPIC` (repeatable)"),
-		&cli.StringFlag{Name: "match", Usage: "reassign only partitions of topics whose whole name matches the regular `EXPRESSION`"},
+		matchFlag(),
 	}
 }
 
@@ -116,9 +115,9 @@ func planCommand() *cli.Command {
 // plan computes a plan for the selected topics.
 func (c *call) plan(name string, of func(c *call, w *cluster.World) (plan.Assignment, error)) (*planDocument, *cluster.World, plan.Assignment, error) {
 	topics := c.values("topic")
-	pattern, err := regexp.Compile("^(?:" + c.String("match") + ")$")
+	pattern, err := c.topicPattern()
 	if err != nil {
-		return nil, nil, nil, wrongUsage("--match: %v", err)
+		return nil, nil, nil, err
 	}
 	if len(topics) > 0 {
 		if err := c.requireTopics(topics); err != nil {

@@ -47,7 +47,7 @@ func (d *producedDocument) show(w io.Writer) {
 
 func produceCommand() *cli.Command {
 	c := command{
-		name: "produce", usage: "produce records from standard input", arguments: "TOPIC", minArgs: 1, maxArgs: 1, alters: true, longRunning: true,
+		name: "produce", usage: "produce records from standard input", arguments: "TOPIC[:PARTITION]", minArgs: 1, maxArgs: 1, alters: true, longRunning: true,
 		help: `Produces one record per line of standard input, with acks=all. An invalid line ends the command with exit code 1 and its line number; earlier lines have been sent. The topic must exist.
 
 With --input json-rows a line is a row as 'barnabas consume -o json-rows' prints it: key, value, headers and timestamp are sent as they are, null as null, to the topic that is named here. The partition is chosen by the key, or with --keep-partition is that of the row. A row with an unknown or repeated field, or with bytes that are not UTF-8, is refused. With --dry-run lines are read and nothing is sent.
@@ -70,7 +70,10 @@ Fields: topic, dry_run, records, partitions (records per partition), failed, err
 }
 
 func produce(c *call) (document, error) {
-	topic := c.Args().First()
+	topic, err := c.cutPartitions(c.Args().First())
+	if err != nil {
+		return nil, err
+	}
 	parse, err := readInput(c)
 	if err != nil {
 		return nil, err

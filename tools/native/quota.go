@@ -13,6 +13,7 @@ import (
 	"barnabas/admin"
 	"barnabas/admin/cluster"
 	"barnabas/internal/base/units"
+	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/documents"
 )
 
@@ -195,7 +196,7 @@ Fields: quotas (user, client, ip, quotas, defaults). user, client and ip are nul
 
 func quotaSet() *cli.Command {
 	return command{
-		name: "set", usage: "set quotas of a user, a client, both, or an IP address", arguments: "QUOTA=VALUE...", minArgs: 1, maxArgs: -1, alters: true,
+		name: "set", usage: "set quotas of a user, a client, both, or an IP address", arguments: "QUOTA=VALUE...", minArgs: 1, maxArgs: -1, alters: true, warns: true,
 		help: `Sets quotas; if one is invalid, none is set. Quotas are ` + quotaKeys + `. Byte rates may be written as 10MB/s or 50MiB. With --dry-run the brokers only validate the change.
 
 ` + changeFields + `
@@ -276,21 +277,28 @@ func (c *call) changeQuotas(ops []admin.QuotaOp) (document, error) {
 			return nil, &cluster.NotFoundError{Kind: "quota", Name: op.Key + " of " + entityText(entity)}
 		}
 	}
-	d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
-	if len(ops) > 0 {
-		err = c.cluster.AlterQuotas(c.ctx, entity, ops, d.DryRun)
-	}
-	for _, op := range ops {
-		one := change{Kind: "quota", Name: entityText(entity), Action: "set", What: op.Key}
-		if before, set := now[op.Key]; set {
-			one.From = newText("%s", quotaNumber(before))
+	return c.validated(entityText(entity), func(d *changes) (err error) {
+		if len(ops) > 0 {
+			err = c.alterQuotas(entity, ops, d.DryRun)
 		}
-		if op.Remove {
-			one.Action = "remove"
-		} else {
-			one.To = newText("%s", quotaNumber(op.Value))
+		for _, op := range ops {
+			one := change{Kind: "quota", Name: entityText(entity), Action: "set", What: op.Key}
+			if before, set := now[op.Key]; set {
+				one.From = newText("%s", quotaNumber(before))
+			}
+			if op.Remove {
+				one.Action = "remove"
+			} else {
+				one.To = newText("%s", quotaNumber(op.Value))
+			}
+			_ = d.result(one, err)
 		}
-		_ = d.result(one, err)
-	}
-	return d, exitOfFirst([]error{err})
+		return exitOfFirst([]error{err})
+	})
+}
+
+// alterQuotas is a step of validated.
+func (c *call) alterQuotas(entity admin.QuotaEntity, ops []admin.QuotaOp, dry bool) error {
+	c.warnings = warning.Quotas(entity, ops)
+	return c.cluster.AlterQuotas(c.ctx, entity, ops, dry)
 }

@@ -54,6 +54,9 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 			if _, err := c.cluster.Admissible(c.ctx, targets); err != nil {
 				return nil, err
 			}
+			if err := c.warn(c.replicaWarnings(w, targets), "reassign"); err != nil {
+				return nil, err
+			}
 			d := planOf("run", w, targets)
 			if err := save(c.String("rollback"), d.Rollback); err != nil {
 				return nil, err
@@ -73,7 +76,7 @@ func (c *call) executePlan(w *cluster.World, d *planDocument, targets plan.Assig
 	if len(d.Warnings) > 0 && !out.DryRun && !c.Bool("yes") {
 		return nil, fmt.Errorf("%s; use --yes to proceed anyway", d.Warnings[0])
 	}
-	waits := c.Bool("wait") || rate >= 0
+	waits := c.waits()
 	action := "start moving"
 	if waits {
 		action = "move"
@@ -197,7 +200,7 @@ func reassignList() *cli.Command {
 
 func reassignWatch() *cli.Command {
 	return command{
-		name: "watch", usage: "wait for all reassignments to complete, then remove the throttles", longRunning: true,
+		name: "watch", usage: "wait for all reassignments to complete, then remove the throttles", alters: true, longRunning: true,
 		help: `Prints the remaining bytes, rate and estimated time until no reassignment is running; -o json prints one document per line. Then it removes the throttle of these reassignments and of earlier native commands, unless --keep-throttles is given. Throttles that were set before are restored. A reassignment is stalled if it has copied nothing for 10 s.
 
 ` + progressFields,
@@ -213,7 +216,7 @@ func reassignWatch() *cli.Command {
 			if errors.As(err, &interrupted) {
 				return nil, nil
 			}
-			if err == nil && !c.Bool("keep-throttles") {
+			if err == nil && !c.keepsThrottles() {
 				if err = c.restoreThrottles(ended); err == nil {
 					c.noteOtherThrottles()
 				}

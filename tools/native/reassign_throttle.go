@@ -16,7 +16,18 @@ import (
 )
 
 func throttleFlag() cli.Flag {
-	return &cli.StringFlag{Name: "throttle", Usage: "throttle the reassignment to `RATE`, such as 80MB/s; waits, then removes the throttle"}
+	return rateFlag("throttle the reassignment to `RATE`, such as 80MB/s; waits, then removes the throttle")
+}
+
+// waits reports whether the command waits for its reassignment.
+func (c *call) waits() bool { return c.Bool("wait") || c.IsSet("throttle") }
+
+// keepsThrottles reports whether a command that would remove throttles has to leave them.
+func (c *call) keepsThrottles() bool {
+	if c.Bool("dry-run") && !c.Bool("keep-throttles") {
+		c.note("The throttles of ended reassignments, if there are any, were not removed (--dry-run).")
+	}
+	return c.Bool("dry-run") || c.Bool("keep-throttles")
 }
 
 // rate returns the value of --throttle, or -1 if it is not set.

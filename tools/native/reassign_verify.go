@@ -55,7 +55,7 @@ func verified(targets, now plan.Assignment, active cluster.Moves) *verifyDocumen
 
 func reassignVerify() *cli.Command {
 	return command{
-		name: "verify", usage: "compare a plan with the current assignment", arguments: "FILE", minArgs: 1, maxArgs: 1,
+		name: "verify", usage: "compare a plan with the current assignment", arguments: "FILE", minArgs: 1, maxArgs: 1, alters: true,
 		help: `Reports each partition of the plan as complete, moving, different (and not being reassigned) or missing. Exits with 1 unless all are complete. If none is moving, it removes the throttle that an interrupted native command has left, and restores the earlier one, unless --keep-throttles is given. It changes no other throttle.
 
 Fields: complete, partitions (topic, partition, wanted_replicas, replicas, state).`,
@@ -81,7 +81,7 @@ Fields: complete, partitions (topic, partition, wanted_replicas, replicas, state
 				d = verified(targets, now, active)
 			}
 			reassigning := slices.ContainsFunc(d.Partitions, func(p verifyLine) bool { return p.State == "moving" })
-			if !reassigning && !c.Bool("keep-throttles") {
+			if !reassigning && !c.keepsThrottles() {
 				if err := c.restoreThrottles(nil); err != nil {
 					return d, err
 				}

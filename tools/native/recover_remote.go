@@ -43,6 +43,20 @@ func (d *rebuiltDocument) show(w io.Writer) {
 	}
 }
 
+func (c *call) tieredTopics() (tiered []string, _ error) {
+	names, err := c.topicNames()
+	if err != nil {
+		return nil, err
+	}
+	topics, err := c.cluster.Topics(c.ctx, names)
+	for _, t := range topics {
+		if t.Settings["remote.storage.enable"] == "true" {
+			tiered = append(tiered, t.Name)
+		}
+	}
+	return tiered, err
+}
+
 func recoverRemoteMetadata(tiering recovery.Tiering) *cli.Command {
 	return command{
 		name: "remote-metadata", usage: "rebuild __remote_log_metadata from the manifests in the store", alters: true, risky: true, longRunning: true,
@@ -53,7 +67,7 @@ Segments below the log start offset are counted as expired, and left alone. Exit
 Fields: dry_run, partitions (topic, partition, known, added, expired, unusable).
 
     barnabas recover remote-metadata --config server.properties --dry-run`,
-		flags: brokerConfigFlags("a broker's server.properties `FILE`, for the store", many("topic", "only the partitions of `TOPIC` (repeatable)")),
+		flags: brokerConfigFlags("a broker's server.properties `FILE`, for the store", many("topic", "only the partitions of `TOPIC` (repeatable)"), matchFlag()),
 		run: func(c *call) (document, error) {
 			v, err := c.brokerConfig()
 			if err != nil {
@@ -62,8 +76,12 @@ Fields: dry_run, partitions (topic, partition, known, added, expired, unusable).
 			if err := c.confirm("Adding records to __remote_log_metadata", "recover"); err != nil {
 				return nil, err
 			}
+			topics, err := c.withMatches(c.values("topic"), c.tieredTopics)
+			if err != nil {
+				return nil, err
+			}
 			partitions, err := tiering.RebuildMetadata(c.ctx, recovery.MetadataRequest{
-				Config: v, Topics: c.values("topic"), DryRun: c.Bool("dry-run"), Progress: c.stepProgress(),
+				Config: v, Topics: topics, DryRun: c.Bool("dry-run"), Progress: c.stepProgress(),
 				Connect: func(more ...kgo.Opt) (*kgo.Client, error) {
 					return tools.Connect(c.String("bootstrap-server"), c.String("command-config"), "barnabas", more...)
 				},
@@ -108,15 +126,19 @@ func recoverAttach(tiering recovery.Tiering) *cli.Command {
 
 Fields: dry_run, dir, start_offset, end_offset, segments, changed, notes.
 
-    barnabas recover attach --config server.properties --topic orders --partition 0 --dry-run`,
+    barnabas recover attach --config server.properties --topic orders:0 --dry-run`,
 		flags: brokerConfigFlags("the broker's server.properties `FILE`",
-			&cli.StringFlag{Name: "topic", Usage: "the `TOPIC` (required)"},
-			&cli.IntFlag{Name: "partition", DefaultText: "none", Usage: "the partition `N` (required)"},
+			&cli.StringFlag{Name: "topic", Usage: "the partition, as `TOPIC:PARTITION` (required)"},
+			&cli.IntFlag{Name: "partition", DefaultText: "none", Usage: "the partition `N`, if --topic has only the name"},
 			&cli.IntFlag{Name: "leader-epoch", DefaultText: "the newest", Usage: "of several histories, use the one that ends in leader epoch `N`"},
 			&cli.Int64Flag{Name: "end-offset", DefaultText: "after the last segment", Usage: "continue at `OFFSET`, where a remote segment ends"},
 			&cli.BoolFlag{Name: "set-aside", Usage: "rename a local log that has records as stray"}),
 		run: func(c *call) (document, error) {
-			if n := c.Int("partition"); admin.ValidateTopicName(c.String("topic")) != nil || !c.IsSet("partition") || n < 0 || n > math.MaxInt32 {
+			topic, err := c.cutPartitions(c.String("topic"))
+			if err != nil {
+				return nil, err
+			}
+			if n := c.Int("partition"); admin.ValidateTopicName(topic) != nil || !c.IsSet("partition") || n < 0 || n > math.MaxInt32 {
 				return nil, wrongUsage("--topic and --partition must name a partition")
 			}
 			var epoch *int32
@@ -132,7 +154,7 @@ Fields: dry_run, dir, start_offset, end_offset, segments, changed, notes.
 			if err := c.confirm("Replacing the partition's log", "attach"); err != nil {
 				return nil, err
 			}
-			a, err := tiering.Attach(c.ctx, recovery.AttachRequest{Config: v, Topic: c.String("topic"), Partition: int32(c.Int("partition")),
+			a, err := tiering.Attach(c.ctx, recovery.AttachRequest{Config: v, Topic: topic, Partition: int32(c.Int("partition")),
 				LeaderEpoch: epoch, EndOffset: c.Int64("end-offset"), SetAside: c.Bool("set-aside"),
 				DryRun: c.Bool("dry-run"), Progress: c.stepProgress()})
 			if err != nil {

@@ -34,7 +34,7 @@ Fields: dry_run, cluster_id, controller_epoch, next_producer_id, topics (name, i
 			&cli.StringFlag{Name: "brokers", Usage: "the `IDS` of all brokers of the cluster, such as 1,2,3 (required)"},
 			&cli.StringFlag{Name: "lost", Usage: "the `IDS` of brokers that are gone and have no report"},
 			many("topic-id", "of several topics with one name, keep the one with this id, as `TOPIC=ID` (repeatable)"),
-			many("leader", "of a partition's diverged logs, keep this broker's, as `TOPIC-PARTITION=BROKER` (repeatable)"),
+			many("leader", "of a partition's diverged logs, keep this broker's, as `TOPIC:PARTITION=BROKER` (repeatable)"),
 			&cli.BoolFlag{Name: "allow-empty", Usage: "accept empty log directories, and let partitions that no report has start empty"},
 			&cli.BoolFlag{Name: "keep-configs", Usage: "the topic configs in ZooKeeper are current: do not pause retention and compaction for them"},
 			&cli.BoolFlag{Name: "keep-acls", Usage: "do not close the resources that allow.everyone.if.no.acl.found opens"},
@@ -68,10 +68,10 @@ func (c *call) recoveryChoices() (ch recovery.Choices, _ error) {
 	}
 	for _, text := range c.values("leader") {
 		name, broker, _ := strings.Cut(text, "=")
-		tp, _, ok := commitlog.PartitionOfDir(name)
+		tp, _, ok := commitlog.PartitionOfDir(strings.Replace(name, ":", "-", 1))
 		id, err := brokerID(broker)
 		if !ok || err != nil {
-			return ch, wrongUsage("--leader %q is not TOPIC-PARTITION=BROKER", text)
+			return ch, wrongUsage("--leader %q is not TOPIC:PARTITION=BROKER", text)
 		}
 		ch.Leaders[tp] = id
 	}

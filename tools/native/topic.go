@@ -8,7 +8,6 @@ import (
 	"io"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
 	"barnabas/internal/diagnose/finding"
+	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/documents"
 )
 
@@ -47,13 +47,13 @@ Fields: topic, topic_id, internal, partitions, replication_factor, under_replica
 
     barnabas topic list --match 'orders.*' -o json`,
 		flags: []cli.Flag{
-			&cli.StringFlag{Name: "match", Usage: "only topics whose whole name matches the regular `EXPRESSION`"},
+			matchFlag(),
 			&cli.BoolFlag{Name: "exclude-internal", Usage: "exclude internal topics"},
 		},
 		run: func(c *call) (document, error) {
-			pattern, err := regexp.Compile("^(?:" + c.String("match") + ")$")
+			pattern, err := c.topicPattern()
 			if err != nil {
-				return nil, wrongUsage("--match: %v", err)
+				return nil, err
 			}
 			topics, err := c.cluster.AllTopics(c.ctx)
 			if err != nil {
@@ -241,7 +241,7 @@ func parseConfigs(given []string) ([]cluster.Setting, error) {
 
 func topicCreate() *cli.Command {
 	return command{
-		name: "create", usage: "create topics", arguments: "TOPIC...", minArgs: 1, maxArgs: -1, alters: true,
+		name: "create", usage: "create topics", arguments: "TOPIC...", minArgs: 1, maxArgs: -1, alters: true, warns: true,
 		help: `Creates topics with the same options. Omitted options take the cluster's defaults. With --dry-run the controller only validates the request.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
@@ -274,11 +274,14 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			if err := distinctTopics(c.Args().Slice(), c.Bool("if-not-exists")); err != nil {
 				return nil, err
 			}
-			return c.validated(func(d *changes) error {
+			return c.validated(c.Args().First(), func(d *changes) error {
 				var failures []error
 				for _, name := range c.Args().Slice() {
 					spec.Name = name
 					err := c.cluster.CreateTopic(c.ctx, spec, d.DryRun)
+					if err == nil && d.DryRun && c.warnings == nil {
+						c.warnings = warning.CreateTopic(c.ctx, c.cluster, spec, c.controllerID)
+					}
 					one := change{Kind: "topic", Name: name, Action: "create", What: layout(spec)}
 					if errors.Is(err, kerr.TopicAlreadyExists) && c.Bool("if-not-exists") {
 						one.Action, one.What, err = "leave", "already exists", nil
@@ -333,6 +336,9 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error). With
 				for _, reason := range c.cluster.WhyNotKept(c.ctx, names) {
 					c.note("An undelete may not be possible: %s.", reason)
 				}
+			}
+			for _, name := range names {
+				c.showWarnings(warning.DeleteTopic(name))
 			}
 			if err := c.confirmRisk("deleting "+strings.Join(names, ", "), risk, names[0]); err != nil {
 				return nil, err

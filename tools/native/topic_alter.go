@@ -2,7 +2,9 @@ package native
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"maps"
 	"strconv"
 	"time"
 
@@ -10,12 +12,13 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/internal/documents"
+	"barnabas/internal/diagnose/warning"
 )
 
 func topicAlter() *cli.Command {
 	return command{
-		name: "alter", usage: "change configs, partitions and the replication factor of a topic", arguments: "TOPIC", minArgs: 1, maxArgs: 1, alters: true,
+		name: "alter", usage: "change configs, partitions and the replication factor of a topic", arguments: "TOPIC", minArgs: 1, maxArgs: 1,
+		alters: true, warns: true, mayWait: true,
 		help: `Changes a topic, and shows the old and new values. All changes are validated first; if one is invalid, none is made. With --dry-run the brokers only validate the change.
 
 Adding partitions changes the partition of keyed records. A new replication factor starts a reassignment, which adds replicas in other racks and on the brokers with the fewest, or removes the last ones, and never changes the preferred leader; 'barnabas reassign watch' shows its progress.
@@ -24,12 +27,12 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 
     barnabas topic alter orders --config retention.ms=86400000 --delete-config segment.bytes
     barnabas topic alter orders --replication-factor 3 --dry-run`,
-		flags: []cli.Flag{
+		flags: append([]cli.Flag{
 			many("config", "config to set, as `NAME=VALUE` (repeatable)"),
 			many("delete-config", "`NAME` of a config override to remove (repeatable)"),
 			&cli.IntFlag{Name: "partitions", Usage: "new total number of partitions"},
 			&cli.IntFlag{Name: "replication-factor", Usage: "new number of replicas per partition"},
-		},
+		}, factorFlags()...),
 		run: alterTopic,
 	}.build()
 }
@@ -55,6 +58,22 @@ func alterTopic(c *call) (document, error) {
 			return nil, err
 		}
 	}
+	if factor == 0 && c.waits() {
+		return nil, wrongUsage("--throttle and --wait need --replication-factor")
+	}
+	return c.alterTopic(name, set, remove, partitions, factor)
+}
+
+func factorFlags() []cli.Flag {
+	return []cli.Flag{throttleFlag(), &cli.BoolFlag{Name: "wait", Usage: "wait for the reassignment to complete"},
+		&cli.BoolFlag{Name: "additional", Usage: "with --throttle: start even if other reassignments are running, and throttle them too"}}
+}
+
+// alterTopic leaves the partitions or the factor unchanged if it is 0.
+func (c *call) alterTopic(name string, set []cluster.Setting, remove []string, partitions, factor int32) (document, error) {
+	if _, err := c.rate(); err != nil {
+		return nil, err
+	}
 	if err := c.requireTopics([]string{name}); err != nil {
 		return nil, err
 	}
@@ -62,11 +81,11 @@ func alterTopic(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.validated(func(d *changes) error {
+	return c.validated(name, func(d *changes) error {
 		a := alteration{call: c, topic: topics[0], changes: d}
 		var failures []error
 		if len(set)+len(remove) > 0 {
-			failures = append(failures, a.configs(set, remove))
+			failures = append(failures, a.configs(set, remove, int(factor)))
 		}
 		if partitions > 0 {
 			failures = append(failures, a.partitions(partitions))
@@ -91,14 +110,22 @@ func (a alteration) result(action, what string, from, to *string, err error) err
 	return a.changes.result(change{Kind: "topic", Name: a.topic.Name, Action: action, What: what, From: from, To: to}, err)
 }
 
-// configs changes the topic's configs, all or none.
-func (a alteration) configs(set []cluster.Setting, remove []string) error {
+// configs changes the topic's configs, all or none. factor is the new replication factor, or 0.
+func (a *alteration) configs(set []cluster.Setting, remove []string, factor int) error {
 	own := map[string]*string{}
 	for _, s := range a.topic.Overrides {
 		own[s.Name] = &s.Value
 	}
 	err := a.cluster.AlterTopicConfig(a.ctx, a.topic.Name, set, remove, a.changes.DryRun)
+	if err == nil && a.changes.DryRun {
+		t := a.topic
+		t.ReplicationFactor = cmp.Or(factor, t.ReplicationFactor)
+		a.warnings = append(a.warnings, warning.TopicConfigs(a.ctx, a.cluster, t, set, remove)...)
+	}
 	for _, s := range set {
+		if s.Name == "min.insync.replicas" { // for the warnings of a new factor
+			a.topic.MinISR, _ = strconv.Atoi(s.Value)
+		}
 		_ = a.result("set", s.Name, own[s.Name], &s.Value, err)
 	}
 	for _, name := range remove {
@@ -109,7 +136,9 @@ func (a alteration) configs(set []cluster.Setting, remove []string) error {
 
 func (a *alteration) partitions(n int32) error {
 	err := a.cluster.Enlarge(a.ctx, []cluster.Enlargement{{Topic: a.topic.Name, Count: n}}, a.changes.DryRun)
-	if err == nil && !a.changes.DryRun {
+	if a.changes.DryRun {
+		a.warnings = append(a.warnings, warning.AddPartitions(a.topic.Name)...)
+	} else if err == nil {
 		a.partitionCount = int(n)
 	}
 	return a.result("set", "partitions", newText("%d", len(a.topic.Partitions)), newText("%d", n), err)
@@ -131,11 +160,7 @@ func (a alteration) factor(n int) error {
 	if len(targets) == 0 {
 		return nil
 	}
-	partitions := targets.Partitions()
-	if a.changes.DryRun {
-		partitions = nil // such a request only checks that this client may reassign
-	}
-	failed, err := a.cluster.Reassign(a.ctx, partitions, targets)
+	failed, err := a.reassign(w, targets)
 	if err != nil {
 		return refused(err)
 	}
@@ -144,6 +169,33 @@ func (a alteration) factor(n int) error {
 		first = cmp.Or(first, a.result("set", "replicas of "+strconv.Itoa(int(p.ID)), newText("%s", ids(now[p])), newText("%s", ids(targets[p])), failed[p]))
 	}
 	return first
+}
+
+// reassign starts the reassignment of a new factor, and waits for it on request.
+func (a alteration) reassign(w *cluster.World, targets plan.Assignment) (failed map[plan.Partition]error, _ error) {
+	rate, err := a.rate()
+	switch {
+	case err != nil:
+		return nil, err
+	case rate >= 0 && len(w.Moving) > 0 && !a.Bool("additional"):
+		return nil, errors.New("other reassignments are running; with --additional they are throttled too")
+	case a.changes.DryRun:
+		a.warnings = append(a.warnings, warning.Replicas(w, targets, []cluster.Topic{a.topic})...)
+		return a.cluster.Reassign(a.ctx, nil, targets) // such a request only checks that this client may reassign
+	case rate < 0:
+		failed, err = a.cluster.Reassign(a.ctx, targets.Partitions(), targets)
+	default:
+		var refused *cluster.RefusedError
+		if _, err = a.startReassignments(targets, rate); errors.As(err, &refused) {
+			failed, err = refused.Partitions, nil
+		}
+	}
+	started := maps.Clone(targets)
+	maps.DeleteFunc(started, func(p plan.Partition, _ []int32) bool { return failed[p] != nil })
+	if err != nil || !a.waits() || len(started) == 0 {
+		return failed, err
+	}
+	return failed, a.awaitReassignments(w, started, rate >= 0)
 }
 
 // world returns the cluster to plan on, and the topic's replicas in it. It waits for partitions
@@ -175,27 +227,22 @@ func (a alteration) world() (*cluster.World, plan.Assignment, error) {
 
 func topicFactor() *cli.Command {
 	return command{
-		name: "rf", usage: "change the replication factor of a topic", arguments: "TOPIC N", minArgs: 2, maxArgs: 2, alters: true,
+		name: "rf", usage: "change the replication factor of a topic", arguments: "TOPIC N", minArgs: 2, maxArgs: 2,
+		alters: true, warns: true, mayWait: true,
 		help: `Starts the reassignment that 'barnabas plan rf' shows. Replicas are added in other racks and on the brokers with the fewest, or removed from the end of the replica list. The preferred leader does not change. 'barnabas reassign watch' shows the progress. Partitions that already have N replicas are skipped. It refuses partitions that are being reassigned, and removing replicas from under-replicated partitions.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 
-    barnabas topic rf orders 3 --dry-run`,
+    barnabas topic rf orders 3 --dry-run
+    barnabas topic rf orders 3 --throttle 50MB/s`,
+		flags: factorFlags(),
 		run: func(c *call) (document, error) {
 			name := c.Args().First()
 			n, err := strconv.ParseInt(c.Args().Get(1), 10, 16)
 			if err != nil || n < 1 {
 				return nil, wrongUsage("the replication factor %q is not a number from 1 to 32767", c.Args().Get(1))
 			}
-			if err := c.requireTopics([]string{name}); err != nil {
-				return nil, err
-			}
-			topics, err := c.cluster.Topics(c.ctx, []string{name})
-			if err != nil {
-				return nil, err
-			}
-			a := alteration{call: c, topic: topics[0], changes: &changes{documents.Version, c.Bool("dry-run"), []change{}}}
-			return a.changes, exitOfFirst([]error{a.factor(int(n))})
+			return c.alterTopic(name, nil, nil, 0, int32(n))
 		},
 	}.build()
 }

@@ -132,12 +132,12 @@ func (d *undeletedTopic) show(w io.Writer) {
 
 func topicUndelete() *cli.Command {
 	return command{
-		name: "undelete", usage: "bring a deleted topic back", arguments: "TOPIC", minArgs: 1, maxArgs: 1, timeout: 10 * time.Minute,
+		name: "undelete", usage: "bring a deleted topic back", arguments: "TOPIC", minArgs: 1, maxArgs: 1, alters: true, timeout: 10 * time.Minute,
 		help: `Brings back a deleted topic with its records, their offsets, its configs and its groups' offsets, or cancels a deletion that waits for a broker. Topics are kept for barnabas.deleted.topic.retention.ms. It needs Delete on the old name and Create on the new one, and with --as also Read on the old one.
 
 It is refused if a partition may lack committed records, or if a transaction was open and its outcome is not known; the topic then stays kept. If something was not restored, it says what and exits with 6. An interrupted command may be repeated.
 
-Fields: topic, topic_id, partitions (partition, isr, log_end_offset, committed_transactions, aborted_transactions), groups, incomplete, detached.
+Fields: topic, topic_id, partitions (partition, isr, log_end_offset, committed_transactions, aborted_transactions), groups, incomplete, detached. With --dry-run it checks that the name is free and that every partition has a log, and has the fields dry_run and changes.
 
     barnabas topic undelete orders
     barnabas topic undelete orders --as orders-old`,
@@ -165,6 +165,9 @@ Fields: topic, topic_id, partitions (partition, isr, log_end_offset, committed_t
 				return nil, wrongUsage("%d deleted topics had the name %s; choose one with --id", len(kept), command.Topic)
 			}
 			command.TopicID = kept[0].TopicID
+			if c.Bool("dry-run") {
+				return c.previewUndelete(command, kept[0])
+			}
 			r, err := c.cluster.UndeleteCommand(c.ctx, command, func(step string) { c.note("Undeleting %s: %s", command.Topic, step) })
 			if err != nil {
 				return nil, err
@@ -176,6 +179,24 @@ Fields: topic, topic_id, partitions (partition, isr, log_end_offset, committed_t
 			return d, nil
 		},
 	}.build()
+}
+
+// previewUndelete checks what can be known before the brokers load the logs.
+func (c *call) previewUndelete(command undelete.Command, t cluster.KeptTopic) (document, error) {
+	names, err := c.topicNames()
+	switch {
+	case err != nil:
+		return nil, err
+	case slices.Contains(names, command.Name()):
+		err = fmt.Errorf("topic %s exists; choose another name with --as", command.Name())
+	case t.WithLog < t.Partitions && !t.Unknown && !command.AcceptLoss:
+		err = fmt.Errorf("live brokers have the logs of %d of %s; --accept-loss starts the others empty", t.WithLog, count(t.Partitions, "partition"))
+	default:
+		c.note("ACLs, missing records and open transactions are checked only by the undelete itself.")
+	}
+	d := &changes{documents.Version, true, []change{}}
+	one := change{Kind: "topic", Name: t.Topic, Action: "undelete", What: "id " + t.TopicID + ", " + t.KeptText(), To: new(command.Name())}
+	return d, exitOfFirst([]error{d.result(one, err)})
 }
 
 func topicPurge() *cli.Command {

@@ -15,6 +15,7 @@ import (
 
 	"barnabas/admin"
 	"barnabas/admin/cluster"
+	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/documents"
 	"barnabas/textfile"
 )
@@ -141,6 +142,9 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			if err != nil {
 				return nil, err
 			}
+			if slices.ContainsFunc(mechanisms, func(m admin.ScramMechanism) bool { return has[m] > 0 }) {
+				c.showWarnings(warning.ReplacePassword())
+			}
 			d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
 			if !d.DryRun {
 				password := ""
@@ -233,6 +237,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 			if err != nil {
 				return nil, err
 			}
+			c.showWarnings(warning.RemoveCredential())
 			if err := c.confirm("removing the credentials of "+name, name); err != nil {
 				return nil, err
 			}

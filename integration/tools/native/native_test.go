@@ -107,6 +107,8 @@ var varying = []struct {
 	// A group without members needs attention only after 75 s, so this value depends on timing.
 	{regexp.MustCompile(`("?needs_attention"?): \w+`), "$1: BOOL"},
 	{regexp.MustCompile(`lag in time: \d.*`), "lag in time: DURATION"},
+	// The age of the records depends on timing.
+	{regexp.MustCompile(`older now: \d+`), "older now: SOME"},
 	// Kafka has no scrubber, so mask the scrub state. damage_test.go checks it on both kinds of
 	// broker.
 	{regexp.MustCompile(`(scrub|"?state"?): ("?)(?:never|not.available)`), "$1: ${2}NO-SCRUB"},
@@ -188,10 +190,13 @@ func (s *fixture) play(list []goldenCall, write bool) {
 }
 
 func TestOutputMatchesGoldens(t *testing.T) {
-	s := newFixture(t, cluster.Barnabas)
+	s := newFixture(t, cluster.Barnabas, "barnabas.deleted.topic.min.free.percent=0")
 	s.play(goldenCalls, *record)
 	s.testProduceAndConsume()
 	s.testConfigCommands()
+	s.testWarnings()
+	s.testSpellings()
+	s.testDryRuns()
 }
 
 func TestOutputOnKafkaMatchesGoldens(t *testing.T) {
@@ -200,4 +205,6 @@ func TestOutputOnKafkaMatchesGoldens(t *testing.T) {
 	s.play(goldenCalls, false)
 	s.testProduceAndConsume()
 	s.testConfigCommands()
+	s.testWarnings()
+	s.testSpellings()
 }

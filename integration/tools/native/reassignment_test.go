@@ -267,7 +267,7 @@ func TestABrokerIsDrainedAndFilledAgain(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte(piped.stdout), 0o600))
 	m.mustRun("reassign run " + file + " --wait")
 	m.awaitReplicas(forAllPartitions(func(replicas []int32, _ int32) bool { return len(replicas) == 3 }), "three replicas")
-	m.mustRun("topic rf orders 1")
+	assert.Contains(t, m.mustRun("topic rf orders 1").stderr, "Warning: One replica remains")
 	m.mustRun("reassign watch -o json")
 	m.awaitReplicas(forAllPartitions(func(replicas []int32, leader int32) bool { return slices.Equal([]int32{leader}, replicas) }), "one replica")
 	for _, goal := range []string{"spread", "leaders", "bytes", "racks", "fill 1", "replace 1 2"} {
@@ -280,8 +280,8 @@ func TestABrokerIsDrainedAndFilledAgain(t *testing.T) {
 	assert.Equal(t, 3, m.run("plan fill 9").code)
 	assert.Equal(t, 3, m.run("plan rf 2 --topic nope").code)
 
-	m.mustRun("topic rf orders 2")
-	m.mustRun("reassign watch")
+	m.mustRun("topic rf orders 2 --throttle 1GB/s")
+	assert.Contains(t, m.mustRun("reassign list -o json").stdout, `"moves": []`)
 	m.awaitReplicas(forAllPartitions(func(replicas []int32, _ int32) bool { return len(replicas) == 2 }), "two replicas")
 	m.c.Brokers[brokers-1].Kill(t)
 	got := m.mustRun("broker drain 3 --wait")

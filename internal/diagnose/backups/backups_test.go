@@ -3,6 +3,7 @@ package backups
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 	"time"
 
@@ -61,6 +62,13 @@ func TestAPlanHasOnlyWhatConcernsTheRequest(t *testing.T) {
 
 	_, err := Request{Topics: []string{"c"}, As: "__consumer_offsets"}.Plan(&Catalog{}, point.Name(), point)
 	assert.ErrorContains(t, err, "internal topic")
+
+	matched := plan(Request{Match: regexp.MustCompile("^a.*$")})
+	assert.Equal(t, []string{`a\.b`}, matched.Mirror.Topics.Include)
+	assert.Empty(t, matched.ACLs)
+	assert.NotEqual(t, matched.Mirror.Name, plan(Request{Match: regexp.MustCompile("^c$")}).Mirror.Name)
+	_, err = Request{Match: regexp.MustCompile("^x$")}.Plan(&Catalog{}, point.Name(), point)
+	assert.ErrorContains(t, err, "does not exist")
 }
 
 func TestABackupWithoutTopicsIsNotHealthy(t *testing.T) {

@@ -25,6 +25,8 @@ type Request struct {
 	Topics, ExcludeGroups                     []string // sorted
 	As, Suffix                                string
 	NoGroups, NoACLs, NoQuotas, KeepRetention bool
+	// Match selects further topics of the point. Without it the ID is the one that releases compute.
+	Match *regexp.Regexp `json:",omitempty"`
 }
 
 // ID is the last part of the mirror's name, and of the source cluster id that its topics keep.
@@ -81,6 +83,19 @@ func (r Request) Plan(c *Catalog, name backupstore.PointName, point *backupstore
 	if r.NoGroups {
 		p.Mirror.Groups.Exclude = []string{"(?s).*"}
 	}
+	if r.Match != nil {
+		var matched []string
+		for _, t := range point.Topics {
+			if r.Match.MatchString(t.Name) {
+				matched = append(matched, t.Name)
+			}
+		}
+		if matched == nil {
+			return nil, fmt.Errorf("%w in restore point %s; 'barnabas backup list' shows the topics",
+				&cluster.NotFoundError{Kind: "topic", Name: "matching the pattern"}, b.Point)
+		}
+		r.Topics = slices.Compact(slices.Sorted(slices.Values(append(matched, r.Topics...))))
+	}
 	// ACLs have the old names, and may cover topics that are not restored.
 	whole := len(r.Topics) == 0 && r.Suffix == ""
 	wanted := map[string]bool{backupstore.OfGroups: !r.NoGroups, backupstore.OfACLs: whole && !r.NoACLs, backupstore.OfQuotas: whole && !r.NoQuotas}
@@ -114,7 +129,7 @@ func (r Request) Plan(c *Catalog, name backupstore.PointName, point *backupstore
 }
 
 func (r Request) selects(topic string) bool {
-	return len(r.Topics) == 0 || slices.Contains(r.Topics, topic)
+	return len(r.Topics) == 0 || slices.Contains(r.Topics, topic) || r.Match != nil && r.Match.MatchString(topic)
 }
 
 func (p *Plan) note(format string, args ...any) {

@@ -9,3 +9,8 @@ changes:
     to: null
     done: false
     error: null
+version: 1
+warnings:
+  - rule: clients_refused
+    level: note
+    text: Producers of User:billing can be refused as soon as this is applied.

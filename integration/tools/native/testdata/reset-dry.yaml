@@ -14,3 +14,8 @@ offsets:
     new_offset: 4
     difference: null
     asked_offset: null
+version: 1
+warnings:
+  - rule: skipped_records
+    level: warning
+    text: Group billing skips 2 offsets that it has not consumed, in orders-0.
