@@ -111,7 +111,11 @@ func (w *commandChecker) checkFlags(t *testing.T, env, path []string, seen resul
 	}
 	below := *w
 	below.env = env
-	for _, sub := range subcommandsIn(oldHelp.String()) {
+	listing := oldHelp
+	if len(path) == 0 {
+		listing = run(w.old, "help") // from 1.2.0 on, --help is an overview
+	}
+	for _, sub := range subcommandsIn(listing.String()) {
 		below.checkCommandTree(t, append(slices.Clone(path), sub))
 	}
 	w.commands, w.flags = below.commands, below.flags

@@ -29,7 +29,7 @@ var (
 // helpOf runs the binary with an empty environment, so that no default depends on the machine.
 func helpOf(t *testing.T, words ...string) helpPage {
 	t.Helper()
-	cmd := exec.Command(cluster.Binary(t), append(slices.Clone(words), "--help")...)
+	cmd := exec.Command(cluster.Binary(t), append([]string{"help"}, words...)...)
 	cmd.Env = []string{}
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)

@@ -31,6 +31,7 @@ func newApp(version string) *cli.App {
 		Usage:                  "a Kafka broker in ZooKeeper mode, and its tools",
 		Version:                version,
 		HideHelpCommand:        true,
+		CustomAppHelpTemplate:  overview,
 		Flags:                  []cli.Flag{cli.HelpFlag}, // the library adds it only where there is no command named help
 		UseShortOptionHandling: true,
 		Commands: slices.Concat(own, []*cli.Command{watchdogCommand(), native.CompleteCommand()},

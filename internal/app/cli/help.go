@@ -28,9 +28,11 @@ func helpCommand() *cli.Command {
 				}
 				level = level[at].Subcommands
 			}
+			app := newApp(c.App.Version)
+			app.CustomAppHelpTemplate = "" // the whole list, which scripts read
 			// Kafka's tools exit with 1 after their help, as the originals do. Asking for it is no
 			// failure.
-			_ = newApp(c.App.Version).Run(slices.Concat([]string{c.App.Name}, words, []string{"--help"}))
+			_ = app.Run(slices.Concat([]string{c.App.Name}, words, []string{"--help"}))
 			return nil
 		},
 	}

@@ -66,10 +66,10 @@ func TestEveryOwnCommandRefusesAnUnknownFlag(t *testing.T) {
 
 func TestHelpAndVersion(t *testing.T) {
 	for line, want := range map[string]string{
-		"":                             "COMMANDS:",
-		"help":                         "COMMANDS:",
-		"--help":                       "COMMANDS:",
-		"-h":                           "COMMANDS:",
+		"":                             overview,
+		"help":                         "kafka-delegation-tokens",
+		"--help":                       overview,
+		"-h":                           overview,
 		"help broker":                  "--help-config",
 		"help topic list":              "barnabas topic list - ",
 		"topic describe orders --help": "barnabas topic describe - ",
@@ -82,6 +82,19 @@ func TestHelpAndVersion(t *testing.T) {
 		out, code := call(t, nil, cluster.Binary(t), strings.Fields(line)...)
 		assert.Zero(t, code, line)
 		assert.Contains(t, out, want, line)
+	}
+}
+
+func TestTheOverviewFitsAScreenAndNamesEveryCommand(t *testing.T) {
+	lines := strings.Split(overview, "\n")
+	assert.LessOrEqual(t, len(lines), 24)
+	for _, line := range lines {
+		assert.Less(t, len(line), 80, line)
+	}
+	for _, c := range Commands() {
+		if !IsKafkaTool(c) && c.Name != "help" {
+			assert.Regexp(t, `(?m)^.{8}  (\S+, )*`+c.Name+`\b`, overview)
+		}
 	}
 }
 
@@ -106,7 +119,7 @@ func link(t *testing.T, dir, name string) string {
 func TestALinkWithAToolsNameIsThatTool(t *testing.T) {
 	for name, want := range map[string]string{
 		"kafka-topics": "--replication-factor", "kafka-acls.sh": "--allow-principal", "kafka-server-start": "USAGE: kafka-server-start.sh",
-		"health": "COMMANDS:", // only Kafka's names count
+		"health": overview, // only Kafka's names count
 	} {
 		out, _ := call(t, nil, link(t, t.TempDir(), name), "--help")
 		assert.Contains(t, out, want, name)
